@@ -41,7 +41,7 @@ protobuf_c_dep = dependency('libprotobuf-c', version: '>=1.4.1')
 event_dep = dependency('libevent_core', version: '>=2.1.12')
 if with_kvctl
   yaml_dep = dependency('yaml-0.1')
-  jansson_dep = dependency('jansson')
+  jansson_dep = dependency('jansson', version: '>=2.14')
   csv_dep = cc.find_library('csv', has_headers: ['csv.h'])
   zlib_dep = dependency('zlib')
   smartcols_dep = dependency('smartcols')

@@ -221,6 +221,12 @@ static const struct command table[] = {
 	 "Redis:       redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE]; the password may be in REDISCLI_AUTH\n"
 	 "  copies strings and collections with their TTLs; without --bucket, into the bucket that the\n"
 	 "  Redis port serves under the same database number\n"
+	 "  rediss://            with TLS; may end with ?ssl_ca_certs=PATH&ssl_certfile=PATH&ssl_keyfile=PATH\n"
+	 "  dump.rdb             all its databases, through a private redis-server or valkey-server\n"
+	 "  --dry-run            lists the types, sizes and used commands that kvd would refuse; exit code 10 if any\n"
+	 "  --follow             keeps the copy current until Ctrl-C, then catches up and compares both sides; exit\n"
+	 "                       code 10 if they differ. It deletes the keys that Redis lacks, so a bucket that has\n"
+	 "                       keys needs --overwrite\n"
 	 "A header in TSV or CSV names the columns: key, value, ttl_ms, expires_ms, bucket, fence, type.\n"
 	 "The format comes from --format, else from the file's name, else from its content. gzip, UTF-16 and byte order\n"
 	 "marks are recognized. Where a file can be read in two ways, a notice names the flag that decides.\n"
@@ -230,7 +236,8 @@ static const struct command table[] = {
 	 ASK | BUCKET | FLAG_BIT(FLAG_CONSISTENCY) | FLAG_BIT(FLAG_ACKS) | FLAG_BIT(FLAG_NO_SYNC) |
 		 FLAG_BIT(FLAG_TTL) | FLAG_BIT(FLAG_FORMAT) | FLAG_BIT(FLAG_ENCODING) | FLAG_BIT(FLAG_DELIMITER) |
 		 FLAG_BIT(FLAG_HEADER) | FLAG_BIT(FLAG_QUOTES) | FLAG_BIT(FLAG_ESCAPES) |
-		 FLAG_BIT(FLAG_TTL_COLUMN) | FLAG_BIT(FLAG_INFLIGHT),
+		 FLAG_BIT(FLAG_TTL_COLUMN) | FLAG_BIT(FLAG_INFLIGHT) | FLAG_BIT(FLAG_ALL_DATABASES) |
+		 FLAG_BIT(FLAG_FOLLOW) | FLAG_BIT(FLAG_OVERWRITE) | FLAG_BIT(FLAG_DRY_RUN),
 	 DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_load},
 	{DATA, "export", "", "export keys and values in a format that kvctl load reads",
 	 "Rows are JSON lines, or TSV or CSV with --format. A value that expires has its remaining time as\n"

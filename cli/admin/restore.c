@@ -106,7 +106,7 @@ static int write_rows(struct restore *r)
 	if (!r->at_end && !interrupt_pending())
 		row_writer_reject(writer, /* line= */ 0, 1, "the restore stops here", &why);
 	row_writer_describe(writer, r->source->summary);
-	return row_writer_finish(writer, /* skipped= */ NULL);
+	return row_writer_finish(writer);
 }
 
 /** A mistyped prefix or number must not look like a success. A named bucket may well be empty. */

@@ -278,7 +278,7 @@ static int write_rows(struct standby *s, const struct segment_list *segments, bo
 				    .stops_at_failure = true};
 	enum kv_status status = restore_rows_copy(&rows, s->ctl, &source, &why);
 	s->rows = rows.count;
-	int code = row_writer_finish(writer, /* skipped= */ NULL);
+	int code = row_writer_finish(writer);
 	replay_free(replay);
 	if (code == 0 && status != KV_NOT_FOUND)
 		code = archive_ctl_fail(s->ctl, &why);

@@ -506,6 +506,8 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 		return read_switch(text, &args->unencrypted);
 	case FLAG_AT:
 		return read_text(text, &args->at);
+	case FLAG_ALL_DATABASES:
+		return read_switch(text, &args->all_databases);
 	case FLAG_FOLLOW:
 		return read_switch(text, &args->follow);
 	case FLAG_WITHOUT_ARCHIVE:

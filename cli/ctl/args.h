@@ -87,7 +87,7 @@ struct args {
 	const char *config, *survivors, *cluster; /* of kvctl unsafe recover */
 	const char *encryption_key_files;         /* of kvctl backup restore, separated by commas */
 	const char *source_bucket, *into;         /* of a restore: a name or a number; NULL: none */
-	bool overwrite, dry_run;
+	bool overwrite, dry_run, all_databases;
 	uint64_t keep_ms, backlog_ms, backlog_bytes; /* of kvctl archive, and --keep-old; 0: not given */
 	const char *at;                              /* NULL: not given */
 	bool once, unencrypted, follow, without_archive;

@@ -8,7 +8,9 @@
 
 #include "cli/data/commands.h"
 #include "cli/data/redis_bucket.h"
-#include "cli/data/redis_source.h"
+#include "cli/data/redis_check.h"
+#include "cli/data/redis_dump.h"
+#include "cli/data/redis_follow.h"
 #include "cli/data/row_writer.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/rows_reader.h"
@@ -18,8 +20,9 @@ struct load {
 	struct row_writer *writer;
 	struct rows_reader reader;
 	struct redis_source *redis; /* read instead of `reader`; NULL: none */
-	json_t *buckets;            /* by name: the number, or null if the cluster has no such bucket */
-	uint64_t file_size;         /* 0: not known */
+	uint32_t redis_bucket;
+	json_t *buckets;    /* by name: the number, or null if the cluster has no such bucket */
+	uint64_t file_size; /* 0: not known */
 };
 
 /** False, after a message, if the file is refused. */
@@ -76,10 +79,13 @@ static enum kv_status read_row(struct load *load, struct row *row, struct error 
 	enum kv_status status = redis_source_read(load->redis, row, why);
 	/* A persistent key of Redis gets the TTL of --ttl, but not the default of its bucket. */
 	row->no_expiry = load->ctl->args.ttl_ms == 0;
+	row->bucket = load->redis_bucket;
+	row->has_bucket = true;
 	return status;
 }
 
-static void read_rows(struct load *load)
+/** True if it has reached the end. */
+static bool read_rows(struct load *load)
 {
 	CLEANUP(row_release) struct row row = {0};
 	enum kv_status status = KV_OK;
@@ -95,6 +101,7 @@ static void read_rows(struct load *load)
 			row_writer_reject(load->writer, line, 1,
 					  status == KV_INVALID ? "not stored" : "the load stops here", &why);
 	}
+	return status == KV_NOT_FOUND && !interrupt_pending();
 }
 
 static void init(struct load *load, struct ctl *ctl, const struct kv_options *options)
@@ -107,7 +114,7 @@ static void init(struct load *load, struct ctl *ctl, const struct kv_options *op
 /** Reports the result, releases LOAD and returns the exit code. */
 static int finish(struct load *load)
 {
-	int code = row_writer_finish(load->writer, load->redis ? load->redis->skipped : NULL);
+	int code = row_writer_finish(load->writer);
 	rows_reader_release(&load->reader);
 	json_decref(load->buckets);
 	return code;
@@ -125,61 +132,112 @@ static int load_file(struct ctl *ctl, int fd, const char *name, const struct kv_
 	return finish(&load);
 }
 
-/** Reports what the copy lacks, or may lack. */
-static void say_skipped(struct ctl *ctl, const struct redis_source *source)
+static int copy_databases(struct ctl *ctl, struct redis_source *source, json_t *databases,
+			  const struct kv_options *options)
 {
-	const char *type;
-	json_t *count;
-	json_object_foreach(source->skipped, type, count)
-		ctl_say(ctl, "keys of type %s skipped: %lld", type, (long long)json_integer_value(count));
-	if (source->groups > 0)
-		ctl_say(ctl, "consumer groups skipped: %llu; kvd has none", (unsigned long long)source->groups);
-	if (source->is_cluster)
-		ctl_say(ctl, "this server holds only its share of a Redis Cluster; load from each primary");
-	if (source->is_stale)
-		ctl_say(ctl,
-			"this server is a replica without a link to its primary, so its keys may be out of date");
-	if (source->evicted > 0)
-		ctl_say(ctl, "keys that Redis evicted during the load, which the copy may lack: %llu",
-			(unsigned long long)source->evicted);
+	CLEANUP(json_release) json_t *buckets = json_object();
+	const char *name;
+	json_t *value;
+	json_object_foreach(databases, name, value)
+	{
+		struct kv_error err;
+		if (redis_bucket_choose(ctl, buckets, redis_info_database(name), &(uint32_t){0}, &err) != KV_OK)
+			return ctl_fail(ctl, NULL, &err);
+	}
+	struct load load;
+	init(&load, ctl, options);
+	load.redis = source;
+	json_object_foreach(buckets, name, value)
+	{
+		struct error why;
+		load.redis_bucket = (uint32_t)json_integer_value(value);
+		bool begun = redis_source_begin(source, redis_info_database(name), /* keys= */ NULL, &why) == KV_OK;
+		if (!begun)
+			row_writer_reject(load.writer, /* line= */ 0, 1, "the load stops here", &why);
+		if (!begun || !read_rows(&load))
+			break;
+		if (source->seen == 0)
+			ctl_say(ctl, "database %s of this server has no keys", name);
+	}
+	row_writer_drain(load.writer);
+	CLEANUP(json_release) json_t *left = redis_source_say_left(source, ctl, buckets);
+	row_writer_describe(load.writer, left);
+	return finish(&load);
 }
 
-static int load_redis(struct ctl *ctl, const char *text, struct kv_options *options)
+static int load_redis(struct ctl *ctl, const struct redis_url *url, bool all, const struct kv_options *options)
 {
-	CLEANUP(redis_url_release) struct redis_url url = {0};
 	CLEANUP(redis_source_release) struct redis_source source = {0};
+	CLEANUP(buf_release) struct buf name = BUF_INIT;
 	struct error why;
-	struct kv_error err;
-	if (redis_url_parse(text, &url, &why) != KV_OK)
-		return ctl_usage(ctl, "%s", why.message);
-	if (redis_source_open(&source, &url, &why) != KV_OK) {
+	enum kv_status status = redis_source_open(&source, url, &why);
+	if (status == KV_OK && all && !source.info.known)
+		status = error_set(
+			&why, KV_IO,
+			"Redis refuses INFO, which lists its databases; allow it, or load each with redis://HOST/DATABASE");
+	if (status != KV_OK) {
 		ctl_say(ctl, "%s", why.message);
 		return 1;
 	}
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();
-	if (!args_given(&ctl->args, FLAG_BUCKET) &&
-	    redis_bucket_choose(ctl, url.database, &options->bucket, &err) != KV_OK)
-		return ctl_fail(ctl, NULL, &err);
-	struct load load;
-	init(&load, ctl, options);
-	load.redis = &source;
-	read_rows(&load);
-	int code = finish(&load);
-	say_skipped(ctl, &source);
-	if (code == 0 && source.seen == 0)
-		ctl_say(ctl, "database %u of this server has no keys", url.database);
-	return code;
+	buf_printf(&name, "%u", url->database);
+	CLEANUP(json_release) json_t *databases = NULL;
+	databases =
+		all && source.info.keys > 0 ? json_copy(source.info.databases) : json_pack("{sn}", buf_cstr(&name));
+	return ctl->args.dry_run ? redis_check(ctl, &source, databases)
+				 : copy_databases(ctl, &source, databases, options);
+}
+
+static int load_url(struct ctl *ctl, const char *text, const struct kv_options *options)
+{
+	CLEANUP(redis_url_release) struct redis_url url = {0};
+	struct error why;
+	if (redis_url_parse(text, &url, &why) != KV_OK)
+		return ctl_usage(ctl, "%s", why.message);
+	if (ctl->args.all_databases && url.database != 0)
+		return ctl_usage(ctl, "--all-databases takes a URL without a database");
+	if (!ctl->args.follow)
+		return load_redis(ctl, &url, ctl->args.all_databases, options);
+	return ctl_open(ctl, NULL) ? redis_follow(ctl, &url, options) : ctl_not_open();
+}
+
+static int load_dump(struct ctl *ctl, int fd, const struct kv_options *options)
+{
+	CLEANUP(redis_dump_release) struct redis_dump dump = {0};
+	struct error why;
+	interrupt_defer();
+	if (redis_dump_serve(&dump, fd, &why) == KV_OK)
+		return load_redis(ctl, &dump.url, /* all= */ !args_given(&ctl->args, FLAG_BUCKET), options);
+	ctl_say(ctl, "%s", why.message);
+	return interrupt_pending() ? INTERRUPT_EXIT_CODE : status_exit_code(why.status);
+}
+
+/** NULL if the flags fit together. */
+static const char *flags_flaw(const struct args *args, bool is_url)
+{
+	if (args->all_databases && args_given(args, FLAG_BUCKET))
+		return "--all-databases gives each database its own bucket; omit --bucket, also from the context and KVCTL_BUCKET";
+	if (!args->follow)
+		return args->overwrite ? "--overwrite applies only to --follow; any other load overwrites anyway"
+				       : NULL;
+	if (!is_url)
+		return "--follow needs a running server, like redis://HOST";
+	if (args->dry_run || args->ttl_ms != 0 || args->no_sync || args_typed(args, FLAG_ACKS))
+		return "--follow makes an exact copy with strong writes; omit --dry-run, --ttl, --acks and --no-sync";
+	return NULL;
 }
 
 int cmd_load(struct ctl *ctl)
 {
-	const char *path = ctl->operands[0];
+	const char *path = ctl->operands[0], *flaw = flags_flaw(&ctl->args, redis_url_is(path));
 	struct kv_options options;
-	if (!ctl_write_options(ctl, /* strong_only= */ false, &options))
+	if (flaw)
+		return ctl_usage(ctl, "%s", flaw);
+	if (!ctl_write_options(ctl, /* strong_only= */ ctl->args.follow, &options))
 		return 2;
 	if (redis_url_is(path))
-		return load_redis(ctl, path, &options);
+		return load_url(ctl, path, &options);
 	bool is_stream = strcmp(path, "-") == 0;
 	if (is_stream && !ctl_may_read_stdin(ctl))
 		return 2;
@@ -188,7 +246,13 @@ int cmd_load(struct ctl *ctl)
 		ctl_say(ctl, "%s: %s", path, strerror(errno));
 		return 1;
 	}
-	int code = ctl_open(ctl, NULL) ? load_file(ctl, fd, is_stream ? NULL : path, &options) : 1;
+	int code;
+	if (redis_dump_is(fd))
+		code = load_dump(ctl, fd, &options);
+	else if (ctl->args.dry_run || ctl->args.all_databases)
+		code = ctl_usage(ctl, "--dry-run and --all-databases apply only to a Redis server or its dump");
+	else
+		code = ctl_open(ctl, NULL) ? load_file(ctl, fd, is_stream ? NULL : path, &options) : 1;
 	if (!is_stream)
 		close(fd);
 	return code;

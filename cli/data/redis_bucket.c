@@ -1,23 +1,34 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/data/redis_bucket.h"
 
-#include <kv/admin.h>
 #include <kv/catalog.h>
+
+#include "cli/data/setting.h"
+#include "collection/hidden_key.h"
 
 void redis_bucket_name(struct ctl *ctl, struct buf *ret)
 {
-	struct kv_settings *all = NULL;
 	struct kv_error ignored;
-	const char *name = "redis";
-	if (kv_settings_get(ctl->client, NULL, ctl_timeout_ms(ctl), &all, &ignored) != KV_OK)
-		all = NULL;
-	for (size_t i = 0; all && i < all->count; i++) {
-		if (strcmp(all->settings[i].name, "redis.bucket") == 0)
-			name = all->settings[i].value;
-	}
-	buf_append_str(ret, name);
-	if (all)
-		kv_settings_free(all);
+	if (setting_read(ctl, "redis.bucket", ret, &ignored) != KV_OK)
+		buf_append_str(ret, "redis");
+}
+
+static const char *name_of(struct ctl *ctl, uint32_t database, struct buf *name)
+{
+	if (database == 0)
+		redis_bucket_name(ctl, name);
+	else
+		buf_printf(name, "%u", database);
+	return buf_cstr(name);
+}
+
+enum kv_status redis_bucket_find(struct ctl *ctl, uint32_t database, uint32_t *ret, struct kv_error *err)
+{
+	CLEANUP(buf_release) struct buf name = BUF_INIT;
+	if (!args_given(&ctl->args, FLAG_BUCKET))
+		return kv_bucket_find(ctl->client, name_of(ctl, database, &name), ctl->args.timeout_ms, ret, err);
+	*ret = ctl->args.bucket;
+	return KV_OK;
 }
 
 static enum kv_status find_or_create(struct ctl *ctl, const char *name, uint32_t *ret, struct kv_error *err)
@@ -34,27 +45,65 @@ static enum kv_status find_or_create(struct ctl *ctl, const char *name, uint32_t
 					     : status;
 }
 
-enum kv_status redis_bucket_choose(struct ctl *ctl, uint32_t database, uint32_t *ret, struct kv_error *err)
+enum kv_status redis_bucket_choose(struct ctl *ctl, json_t *chosen, uint32_t database, uint32_t *ret,
+				   struct kv_error *err)
 {
-	CLEANUP(buf_release) struct buf name = BUF_INIT;
-	if (database == 0)
-		redis_bucket_name(ctl, &name);
-	else
-		buf_printf(&name, "%u", database);
-	enum kv_status status = find_or_create(ctl, buf_cstr(&name), ret, err);
-	if (status == KV_OK)
+	CLEANUP(buf_release) struct buf key = BUF_INIT, name = BUF_INIT;
+	buf_printf(&key, "%u", database);
+	const char *other;
+	json_t *bucket = json_object_get(chosen, buf_cstr(&key));
+	*ret = bucket ? (uint32_t)json_integer_value(bucket) : ctl->args.bucket;
+	if (!bucket && !args_given(&ctl->args, FLAG_BUCKET)) {
+		if (find_or_create(ctl, name_of(ctl, database, &name), ret, err) != KV_OK)
+			return err->status;
+		json_object_foreach(chosen, other, bucket)
+		{
+			if (json_integer_value(bucket) != *ret)
+				continue;
+			*err = (struct kv_error){.status = KV_REFUSED};
+			snprintf(
+				err->message, sizeof err->message,
+				"databases %s and %u would share bucket %u; change redis.bucket, or load each with --bucket",
+				other, database, *ret);
+			return KV_REFUSED;
+		}
 		ctl_say(ctl, "loading into bucket %s, which is database %u of the Redis port", buf_cstr(&name),
 			database);
-	return status;
+	}
+	json_set_number(chosen, buf_cstr(&key), *ret);
+	return KV_OK;
+}
+
+void redis_bucket_forget(json_t *chosen, uint32_t database)
+{
+	CLEANUP(buf_release) struct buf key = BUF_INIT;
+	buf_printf(&key, "%u", database);
+	json_object_del(chosen, buf_cstr(&key));
+}
+
+enum kv_status redis_bucket_scan(struct ctl *ctl, uint32_t bucket, struct kv_scan **ret, struct kv_error *err)
+{
+	struct kv_scan_options options = KV_SCAN_OPTIONS_INIT;
+	options.bucket = bucket;
+	options.timeout_ms = ctl_timeout_ms(ctl);
+	options.level = KV_LEVEL_STRONG;
+	options.keys_only = true;
+	return kv_scan_open(ctl->client, &options, ret, err);
+}
+
+const char *redis_bucket_key_flaw(struct slice key)
+{
+	if (key.size == 0 || key.size > REDIS_BUCKET_KEY_SIZE_MAX)
+		return "a key must have 1 to 4096 bytes";
+	return hidden_key_is(key) ? "kvd reserves this key" : NULL;
 }
 
 bool redis_bucket_adopt(struct kv_client *client, uint32_t number, unsigned timeout_ms)
 {
-	enum { DATABASES_MAX = 15 };
 	CLEANUP(buf_release) struct buf name = BUF_INIT;
 	struct kv_bucket_policy policy = KV_BUCKET_POLICY_INIT;
 	policy.strong_writes = true;
 	buf_printf(&name, "redis-db%u", number);
-	return number >= 1 && number <= DATABASES_MAX &&
+	return number >= 1 && number < REDIS_BUCKET_DATABASES &&
 	       kv_bucket_adopt(client, buf_cstr(&name), number, &policy, timeout_ms, NULL) == KV_OK;
 }

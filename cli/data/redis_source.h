@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * The strings, hashes, sets, sorted sets and lists of a running Redis server as rows for `load`, read with hiredis.
+ * The strings and collections of a running Redis server as rows for `load`.
  *
- * Each batch is a SCAN, a pipeline of TYPE, one of STRLEN or MEMORY USAGE, and pipelines of reads and PTTL whose replies
+ * Each batch is a SCAN or some given keys, a pipeline of TYPE, one of STRLEN or MEMORY USAGE, and pipelines of reads and PTTL whose replies
  * are taken one row at a time. One command reads a whole collection, so that it is a state that the key really had. Redis counts replies that wait for a client towards maxmemory and evicts keys to make room for them, so the
  * pipelines of reads are bounded by the size of their values.
  *
@@ -12,12 +12,11 @@
 #ifndef KV_CLI_DATA_REDIS_SOURCE_H
 #define KV_CLI_DATA_REDIS_SOURCE_H
 
-#include "cli/data/redis_url.h"
-#include "cli/text/json.h"
+#include "cli/ctl/ctl.h"
+#include "cli/data/redis_info.h"
 #include "cli/text/rows.h"
 
-#define REDIS_SOURCE_BATCH     256 /* COUNT of each SCAN */
-#define REDIS_SOURCE_TIMEOUT_S 30  /* for the connection, and for each read and write */
+#define REDIS_SOURCE_BATCH 256 /* COUNT of each SCAN */
 
 /** Of the values that one pipeline asks for. A larger value is asked for alone. */
 #define REDIS_SOURCE_PIPELINE_SIZE (256u << 10)
@@ -29,41 +28,56 @@
 #define REDIS_SOURCE_MEMORY_MAX (16 * (uint64_t)REDIS_SOURCE_VALUE_SIZE_MAX)
 
 struct redis_source {
-	/* read-only */
-	uint64_t seen, total; /* keys of all types: so far, and at the start (0: not known) */
-	json_t *skipped;      /* the name of a type -> the number of its keys */
-	bool is_cluster;      /* the server is one node of a Redis Cluster */
-	bool is_stale;        /* the server is a replica without a link to its primary */
-	uint64_t evicted;     /* keys that the server evicted during the load; set at its end */
+	struct redis_link link; /* read-only, and the next three */
+	struct redis_info info;
+	uint64_t seen, total; /* keys of all types in this pass: so far, and at the start (0: not known) */
+	json_t *skipped;      /* public: the name of a type -> the number of its keys */
+	uint64_t groups;      /* public: consumer groups of the streams, which are left behind */
+	bool only_absent;     /* public, for one pass over given keys: it returns nothing but the tombstones */
 
 	/* private */
-	struct redisContext *link;
-	struct redisReply *page; /* of the last SCAN; NULL before the first */
-	uint64_t *sizes;         /* of the value of each of its keys */
-	enum value_type *types;  /* the same */
-	size_t next, asked;      /* a read and PTTL are in flight for the keys from `next` up to `asked` */
-	uint64_t asked_ms;       /* wall time before they were sent */
+	uint32_t database;
+	json_t *given;
+	void *given_at;
+	redisReply *scan;   /* the last reply; NULL before the first */
+	struct slice *keys; /* of the batch */
+	size_t count;
+	uint64_t *sizes;        /* of the value of each of its keys */
+	enum value_type *types; /* the same */
+	size_t next, asked;     /* a read and PTTL are in flight for the keys from `next` up to `asked` */
+	uint64_t asked_ms;      /* wall time before they were sent */
 	uint64_t evicted_before;
-	uint64_t room;                     /* bytes below maxmemory */
-	uint64_t groups;                   /* read-only: consumer groups of the streams, which are left behind */
 	uint64_t members_left, expires_ms; /* of the collection that is being returned in parts */
 	uint32_t part;
 };
 
-/**
- * Connects, logs in and selects the database. Without a password in URL, that in REDISCLI_AUTH is used. KV_IO, also for
- * a replica that has not synced. SOURCE is to be released in any case.
- */
+/** KV_IO, also for a replica that has not synced. SOURCE is to be released in any case. */
 MUST_USE enum kv_status redis_source_open(struct redis_source *source, const struct redis_url *url,
 					  struct error *err);
 
 /** Fits CLEANUP. */
 void redis_source_release(struct redis_source *source);
 
+/** Reads `info` again, between two passes. KV_IO. */
+MUST_USE enum kv_status redis_source_refresh(struct redis_source *source, struct error *err);
+
+/**
+ * Begins a pass over DATABASE, once the last one has ended. KEYS is NULL for all, or a borrowed object whose keys are to be read. Each
+ * of those that is absent, or has a type that kvd lacks, gives a tombstone. KV_IO.
+ */
+MUST_USE enum kv_status redis_source_begin(struct redis_source *source, uint32_t database, json_t *keys,
+					   struct error *err);
+
 /**
  * The next row, with expires_ms on this machine's clock. KV_NOT_FOUND: there are no more, or Ctrl-C. KV_INVALID: this value is
  * too large, and the next call continues after it. KV_IO: reading cannot continue.
  */
 MUST_USE enum kv_status redis_source_read(struct redis_source *source, struct row *row, struct error *err);
+
+/** KV_INVALID, with the start of KEY before WHY. */
+enum kv_status redis_source_blame(struct slice key, const char *why, struct error *err);
+
+/** Says what a copy of DATABASES, an object by their numbers, lacks or may lack. Returns a new object with fields for its summary. */
+json_t *redis_source_say_left(const struct redis_source *source, const struct ctl *ctl, const json_t *databases);
 
 #endif

@@ -9,9 +9,9 @@ enum { PORT_DEFAULT = 6379 };
 
 static const char scheme[] = "redis://", tls_scheme[] = "rediss://";
 
-static bool has_scheme(const char *text, const char *name) { return strncasecmp(text, name, strlen(name)) == 0; }
+static bool begins_with(const char *text, const char *name) { return strncasecmp(text, name, strlen(name)) == 0; }
 
-bool redis_url_is(const char *text) { return has_scheme(text, scheme) || has_scheme(text, tls_scheme); }
+bool redis_url_is(const char *text) { return begins_with(text, scheme) || begins_with(text, tls_scheme); }
 
 /** A percent sign without two hexadecimal digits stands for itself. */
 static void append_decoded(struct buf *out, const char *at, const char *end)
@@ -41,21 +41,46 @@ static bool is_number(const char *at, size_t size, int64_t least, int64_t most, 
 	return decimal_parse(slice_of(at, size), ret) && *ret >= least && *ret <= most;
 }
 
+static char *decoded(const char *at, const char *end)
+{
+	struct buf text = BUF_INIT;
+	append_decoded(&text, at, end);
+	buf_append_u8(&text, 0);
+	return (char *)text.data;
+}
+
+/** AT is at the question mark, or at the end. */
+static enum kv_status take_parameters(const char *at, struct redis_url *url, struct error *err)
+{
+	while (*at++) {
+		const char *end = at + strcspn(at, "&");
+		char **file = begins_with(at, "ssl_ca_certs=")   ? &url->ca_file
+			      : begins_with(at, "ssl_certfile=") ? &url->cert_file
+			      : begins_with(at, "ssl_keyfile=")  ? &url->key_file
+								 : NULL;
+		if (!url->tls || !file || *file)
+			return error_set(
+				err, KV_INVALID,
+				"only rediss:// takes parameters: ssl_ca_certs, ssl_certfile and ssl_keyfile, each once");
+		*file = decoded(at + strcspn(at, "=") + 1, end);
+		at = end;
+	}
+	return KV_OK;
+}
+
 enum kv_status redis_url_parse(const char *text, struct redis_url *ret, struct error *err)
 {
 	KV_ASSERT(redis_url_is(text));
-	if (!has_scheme(text, scheme))
-		return error_set(
-			err, KV_INVALID,
-			"rediss:// is not supported; run a TLS tunnel such as stunnel, and load from its local port");
-	const char *at = text + strlen(scheme), *sign = strrchr(at, '@');
+	ret->tls = begins_with(text, tls_scheme);
+	const char *at = text + strlen(ret->tls ? tls_scheme : scheme), *sign = strrchr(at, '@');
 	if (sign) {
 		take_credentials(at, sign, ret);
 		at = sign + 1;
 	}
 	bool brackets = *at == '[' && strchr(at, ']');
 	size_t size = brackets ? strcspn(++at, "]") : strcspn(at, ":/?");
-	buf_append(&ret->host, at, size);
+	ret->host = strndup(at, size);
+	KV_ASSERT(ret->host);
 	at += size + brackets;
 	int64_t port = PORT_DEFAULT, database = 0;
 	if (*at == ':') {
@@ -64,12 +89,13 @@ enum kv_status redis_url_parse(const char *text, struct redis_url *ret, struct e
 			return error_set(err, KV_INVALID, "the port in the URL must be a number from 1 to 65535");
 		at += size;
 	}
-	if (ret->host.size == 0 || (*at && *at != '/') ||
-	    (*at && at[1] && !is_number(at + 1, strlen(at + 1), 0, INT32_MAX, &database)))
+	size = strcspn(at, "?");
+	if (!*ret->host || (size > 0 && *at != '/') ||
+	    (size > 1 && !is_number(at + 1, size - 1, 0, INT32_MAX, &database)))
 		return error_set(err, KV_INVALID, "expected redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE]");
 	ret->port = (uint16_t)port;
 	ret->database = (uint32_t)database;
-	return KV_OK;
+	return take_parameters(at + size, ret, err);
 }
 
 void redis_url_release(struct redis_url *url)
@@ -78,5 +104,8 @@ void redis_url_release(struct redis_url *url)
 		explicit_bzero(url->password.data, url->password.size);
 	buf_release(&url->user);
 	buf_release(&url->password);
-	buf_release(&url->host);
+	free(url->host);
+	free(url->ca_file);
+	free(url->cert_file);
+	free(url->key_file);
 }

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/** The address of a Redis server: redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE], with percent-encoding. */
+/**
+ * The address of a Redis server: redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE], with percent-encoding. rediss:// means TLS, and
+ * takes the parameters ssl_ca_certs, ssl_certfile and ssl_keyfile, as redis-py does.
+ */
 #ifndef KV_CLI_DATA_REDIS_URL_H
 #define KV_CLI_DATA_REDIS_URL_H
 
@@ -8,9 +11,12 @@
 
 struct redis_url {
 	struct buf user, password; /* empty: none */
-	struct buf host;           /* an IPv6 address is without its brackets */
+	char *host;                /* an IPv6 address is without its brackets */
 	uint16_t port;
 	uint32_t database;
+	bool tls;
+	bool is_private;                      /* `host` is the Unix socket of a server that kvctl has started */
+	char *ca_file, *cert_file, *key_file; /* NULL: none */
 };
 
 /** True if TEXT is meant as such a URL, whether or not it is valid. */

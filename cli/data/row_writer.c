@@ -55,7 +55,8 @@ struct joined {
 struct row_writer {
 	struct ctl *ctl;
 	struct kv_options options; /* of each row */
-	enum row_writer_mode mode;
+	enum row_writer_mode mode; /* never ROW_WRITER_FOLLOW */
+	bool has_summary;
 	struct progress progress;
 	uint64_t part, whole; /* of the source */
 	struct bucket_list buckets;
@@ -78,6 +79,7 @@ struct row_writer {
 	uint64_t overwritten;    /* in a dry run without if_absent: records that have a value */
 	uint64_t ended;          /* rows whose time to live is over */
 	uint64_t failed, bad_lines;
+	enum kv_status setback;
 	int code; /* the worst so far */
 };
 
@@ -105,6 +107,8 @@ static void note_failure(struct row_writer *w, const struct ticket *ticket, cons
 	buf_printf(&what, "%s: %s", ticket->key.size > KEY_SHOWN ? "..." : "", kv_status_name(err->status));
 	say_line(w, ticket->line, buf_cstr(&what), *err->message ? err->message : kv_status_text(err->status));
 	w->failed++;
+	if (err->status != KV_TOO_LARGE && err->status != KV_INVALID)
+		w->setback = err->status;
 	w->code = ctl_worse(w->code, ctl_exit_code(err));
 }
 
@@ -501,7 +505,7 @@ bool row_writer_has_failed(struct row_writer *w)
 
 void row_writer_describe(struct row_writer *w, json_t *fields) { w->fields = fields; }
 
-static void summarise(const struct row_writer *w, json_t *skipped)
+static void summarise(const struct row_writer *w)
 {
 	static const struct output_column columns[] = {
 		{"RECORDS", "records", COLUMN_RIGHT},     {"FAILED", "failed", COLUMN_RIGHT},
@@ -518,8 +522,6 @@ static void summarise(const struct row_writer *w, json_t *skipped)
 	}
 	json_set_number(row, "failed", w->failed);
 	json_set_number(row, "bad_lines", w->bad_lines);
-	if (skipped)
-		json_set(row, "skipped", json_incref(skipped));
 	json_set_number(row, "bytes", w->bytes);
 	json_set(row, "seconds", json_real(seconds));
 	json_set(row, "records_per_second", json_real(seconds > 0 ? (double)w->records / seconds : 0));
@@ -536,7 +538,10 @@ struct row_writer *row_writer_new(struct ctl *ctl, const struct kv_options *opti
 {
 	uint32_t count = ctl->args.inflight ? ctl->args.inflight : (uint32_t)window;
 	struct row_writer *w = xmalloc(sizeof *w);
-	*w = (struct row_writer){.ctl = ctl, .options = *options, .mode = mode};
+	*w = (struct row_writer){.ctl = ctl,
+				 .options = *options,
+				 .mode = mode == ROW_WRITER_FOLLOW ? ROW_WRITER_LOAD : mode,
+				 .has_summary = mode != ROW_WRITER_FOLLOW && mode != ROW_WRITER_MIRROR};
 	w->tickets = xcalloc(count, sizeof *w->tickets);
 	w->ticket_count = count;
 	for (uint32_t i = 0; i < count; i++) {
@@ -550,11 +555,11 @@ struct row_writer *row_writer_new(struct ctl *ctl, const struct kv_options *opti
 	pthread_cond_init(&w->changed, &attributes);
 	pthread_condattr_destroy(&attributes);
 	interrupt_defer();
-	progress_start(&w->progress, mode == ROW_WRITER_LOAD ? "load" : "restore", "records");
+	progress_start(&w->progress, w->mode == ROW_WRITER_LOAD ? "load" : "restore", "records");
 	return w;
 }
 
-int row_writer_finish(struct row_writer *w, json_t *skipped)
+enum kv_status row_writer_drain(struct row_writer *w)
 {
 	abandon_parts(w);
 	pthread_mutex_lock(&w->lock);
@@ -562,8 +567,14 @@ int row_writer_finish(struct row_writer *w, json_t *skipped)
 		wait_a_moment(w);
 	pthread_mutex_unlock(&w->lock);
 	progress_clear(&w->progress);
-	if (w->mode != ROW_WRITER_MIRROR)
-		summarise(w, skipped);
+	return w->setback;
+}
+
+int row_writer_finish(struct row_writer *w)
+{
+	row_writer_drain(w);
+	if (w->has_summary)
+		summarise(w);
 	if (w->mode == ROW_WRITER_DRY_RUN)
 		ctl_say(w->ctl,
 			"keys that would be written: %llu, of which %llu have a value that would be overwritten",

@@ -16,6 +16,7 @@
 
 enum row_writer_mode {
 	ROW_WRITER_LOAD,
+	ROW_WRITER_FOLLOW, /* the same without a summary */
 	/* A tombstone only sets its fencing token, and a key that has seen a higher token than its row still gets the value. */
 	ROW_WRITER_RESTORE,
 	ROW_WRITER_DRY_RUN, /* counts what ROW_WRITER_RESTORE would do, with a read in place of each write */
@@ -51,10 +52,13 @@ void row_writer_notice(void *writer, const char *message);
 /** True after Ctrl-C, or once a row was not stored. */
 bool row_writer_has_failed(struct row_writer *w);
 
+/** Waits for all responses, and takes the progress bar away. Returns the status of a failure that was not its row's fault, or KV_OK. */
+enum kv_status row_writer_drain(struct row_writer *w);
+
 /** Adds the fields of the object FIELDS (borrowed; may be NULL) to the summary. */
 void row_writer_describe(struct row_writer *w, json_t *fields);
 
-/** Waits for all responses, prints the summary with SKIPPED (borrowed; may be NULL), frees W and returns the exit code. */
-int row_writer_finish(struct row_writer *w, json_t *skipped);
+/** Waits for all responses, prints the summary, frees W and returns the exit code. */
+int row_writer_finish(struct row_writer *w);
 
 #endif

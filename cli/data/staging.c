@@ -10,10 +10,6 @@
 #include "cli/text/interrupt.h"
 #include "collection/hidden_key.h"
 
-struct score_text {
-	char digits[sizeof "-2.2250738585072014e-308"];
-};
-
 /** Finds out early what would fail the commit, and waits until a new bucket has transactions. */
 static enum kv_status probe(struct staging *s, bool if_absent)
 {
@@ -39,55 +35,20 @@ void staging_begin(struct staging *s, struct kv_client *client, const struct kv_
 		   enum value_type type)
 {
 	KV_ASSERT(type != VALUE_STRING && value_type_is_known(type));
-	*s = (struct staging){.client = client,
-			      .options = KV_OPTIONS_INIT,
-			      .type = type,
-			      .key = key,
-			      .command_size = STAGING_COMMAND_SIZE};
+	*s = (struct staging){.client = client, .options = KV_OPTIONS_INIT, .key = key};
 	s->options.level = KV_LEVEL_STRONG;
 	s->options.bucket = options->bucket;
 	s->options.timeout_ms = MAX(options->timeout_ms, (uint32_t)STAGING_TIMEOUT_MS);
 	buf_append(&s->name, key.data, MIN(key.size, (size_t)STAGING_KEY_START_MAX));
 	buf_printf(&s->name, "%s%016llx", STAGING_KEY_MARK, (unsigned long long)rng_entropy());
+	s->sender = (struct item_sender){
+		.client = client, .options = s->options, .key = buf_slice(&s->name), .type = type};
+	s->sender.options.ttl_ms = STAGING_TTL_MS;
 	if (probe(s, options->if_absent) == KV_REFUSED)
 		s->error = (struct kv_error){
 			.status = KV_TOO_LARGE,
 			.message =
 				"a collection above limits.value_size needs a bucket with strong writes; use one, or split it over several keys"};
-}
-
-/** Sends the next items of IN as one command, and returns their number. */
-static size_t send_command(struct staging *s, struct reader *in)
-{
-	static const char *const names[VALUE_TYPE_COUNT] = {[VALUE_HASH] = "HSET",
-							    [VALUE_SET] = "SADD",
-							    [VALUE_ZSET] = "ZADD",
-							    [VALUE_LIST] = "RPUSH",
-							    [VALUE_STREAM] = "XLOAD"};
-	CLEANUP(free_ptr) struct kv_slice *words = xmalloc((2 + 2 * (size_t)STAGING_COMMAND_ITEMS) * sizeof *words);
-	CLEANUP(free_ptr) struct score_text *scores = xmalloc(STAGING_COMMAND_ITEMS * sizeof *scores);
-	size_t count = 0, items = 0, size = in->rest.size;
-	words[count++] = kv_slice_str(names[s->type]);
-	words[count++] = ctl_slice(buf_slice(&s->name));
-	for (struct reader next = *in; in->rest.size > 0 && items < STAGING_COMMAND_ITEMS; *in = next, items++) {
-		const struct coll_item item = coll_read_item(&next, s->type);
-		KV_ASSERT(!next.failed);
-		if (items > 0 && size - next.rest.size > s->command_size)
-			break;
-		if (s->type == VALUE_ZSET) {
-			snprintf(scores[items].digits, sizeof scores->digits, "%.17g", item.score);
-			words[count++] = kv_slice_str(scores[items].digits);
-		}
-		words[count++] = ctl_slice(item.member);
-		if (value_type_has_values(s->type))
-			words[count++] = ctl_slice(item.value);
-	}
-	struct kv_options options = s->options;
-	options.ttl_ms = STAGING_TTL_MS;
-	options.if_present = s->exists;
-	s->exists |= kv_command(s->client, &options, words, count, NULL, &s->error) == KV_OK;
-	s->error.in_doubt = false; /* the real key is untouched */
-	return items;
 }
 
 static void note_expiry(struct staging *s)
@@ -99,19 +60,11 @@ static void note_expiry(struct staging *s)
 
 void staging_add(struct staging *s, struct slice items)
 {
-	while (items.size > 0 && s->error.status == KV_OK) {
-		struct reader in = reader_of(items);
-		if (interrupt_pending()) {
-			s->error = (struct kv_error){.status = KV_CLOSED, .message = "interrupted"};
-		} else if (send_command(s, &in) > 1 && s->error.status == KV_TOO_LARGE) {
-			s->command_size = (items.size - in.rest.size) / 2;
-			s->error.status = KV_OK;
-		} else if (s->error.status == KV_CONDITION_FAILED) {
-			note_expiry(s);
-		} else {
-			items = in.rest;
-		}
-	}
+	if (s->error.status == KV_OK &&
+	    item_sender_send(&s->sender, ITEM_ADD, items, &s->error) == KV_CONDITION_FAILED)
+		note_expiry(s);
+	s->exists = s->sender.options.if_present;
+	s->error.in_doubt = false; /* the real key is untouched */
 }
 
 void staging_commit(struct staging *s, const struct kv_options *options)

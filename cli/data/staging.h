@@ -6,26 +6,22 @@
 #ifndef KV_CLI_DATA_STAGING_H
 #define KV_CLI_DATA_STAGING_H
 
-#include "cli/ctl/ctl.h"
-#include "collection/encoding.h"
+#include "cli/data/item_sender.h"
 
 enum {
 	STAGING_TTL_MS = 10 * 60 * 1000, /* since the last command */
 	STAGING_TIMEOUT_MS = 30000,      /* of each request, at least: it may wait for flushes */
 	STAGING_PAUSE_MS = 50,           /* between two looks at a new bucket */
-	STAGING_COMMAND_SIZE = 1 << 20,  /* bytes of items; halved until the cluster takes it */
-	STAGING_COMMAND_ITEMS = 4096,
-	STAGING_KEY_START_MAX = 1024, /* more than the prefix of any grant */
+	STAGING_KEY_START_MAX = 1024,    /* more than the prefix of any grant */
 };
 
 struct staging {
 	struct kv_error error;    /* read-only: the first. From then on nothing is sent */
 	struct kv_client *client; /* private, and all below */
 	struct kv_options options;
-	enum value_type type;
 	struct slice key;
 	struct buf name;
-	size_t command_size;
+	struct item_sender sender;
 	bool exists;
 };
 

@@ -39,3 +39,5 @@ void interrupt_begin_line(void)
 }
 
 bool interrupt_pending(void) { return pending; }
+
+void interrupt_forget(void) { pending = 0; }

@@ -18,6 +18,9 @@ void interrupt_defer(void);
 void interrupt_begin_line(void);
 bool interrupt_pending(void);
 
+/** Forgets what is pending, for a command that has more to do after Ctrl-C. */
+void interrupt_forget(void);
+
 /** SIGTERM does what Ctrl-C does, until the next line. */
 void interrupt_on_terminate(void);
 

@@ -6,12 +6,15 @@ usage: load_redis.py KVCTL KVD      (TAP on stdout)
 
 import contextlib
 import json
+import os
+import shutil
 import socket
 import subprocess
 import sys
 
 from cluster import Cluster, contains, equal, run_tests, wait_for
 from resp import REDIS_SERVER, Connection, addresses
+from tls import CA, KEY, certify, openssl
 
 PASSWORD, ENCODED = 'p@ss:/w', 'p%40ss%3A%2Fw'
 
@@ -22,9 +25,9 @@ def free_port():
 
 
 @contextlib.contextmanager
-def redis_server(c, *flags):
+def redis_server(c, *flags, port=None):
     """Yields a connection to a new server, and its address."""
-    port = free_port()
+    port = port or free_port()
     words = ['redis-server', '--bind', '127.0.0.1', '--port', str(port), '--save', '', '--dir', c.base, *flags]
     with subprocess.Popen(words, executable=REDIS_SERVER, stdout=subprocess.DEVNULL) as server:
         try:
@@ -113,12 +116,112 @@ def a_replica_that_has_not_synced_is_not_taken_for_empty(c, *_):
         equal((code, c.must('get', 'left', '--bucket', '8')), (0, b'1'))
 
 
+def other_databases_are_named_or_copied(c, *_):
+    with redis_server(c) as (source, address):
+        source.pipeline([['SET', 'db', 0], ['SELECT', 1], ['MSET', 'db', 1, 'b', 1], ['SELECT', 2], ['SET', 'db', 2]])
+        _, out, talk = c.run('load', f'redis://{address}', '-o', 'json')
+        contains(talk, 'database 1: 2; --all-databases')
+        equal(json.loads(out)['other_databases'], {'1': 2, '2': 1})
+        report = c.json('load', f'redis://{address}', '--all-databases')
+        equal((report['records'], report['other_databases']), (4, {}))
+        equal([c.must('get', 'db', '--bucket', name, '-c', 'strong') for name in ('redis', '1', '2')],
+              [b'0', b'1', b'2'])
+        for words in ([f'redis://{address}/1', '--all-databases'], ['-', '--follow'], ['-', '--dry-run'],
+                      [f'redis://{address}', '--all-databases', '--bucket', '1']):
+            equal((words, c.run('load', *words)[0]), (words, 2))
+
+
+@contextlib.contextmanager
+def tls_server(c, *flags):
+    """Yields a plain connection, the port with TLS, and the parameters of a URL for it."""
+    port, ca, cert, key = free_port(), c.path('ca.pem'), c.path('all.pem'), c.path('all.key')
+    openssl('req', '-x509', *KEY, *CA, '-keyout', c.path('ca.key'), '-out', ca)
+    certify(c, 1)
+    with redis_server(c, '--tls-port', str(port), '--tls-ca-cert-file', ca, '--tls-cert-file', cert,
+                      '--tls-key-file', key, *flags) as (source, _):
+        yield source, port, f'?ssl_ca_certs={ca}&ssl_certfile={cert}&ssl_keyfile={key}'
+
+
+def tls_checks_both_certificates(c, *_):
+    with tls_server(c) as (source, port, files):
+        source('RPUSH', 'list', *['x' * 1000] * 500)
+        for url, words in [(f'rediss://127.0.0.1:{port}', 'not trusted'),
+                           (f'rediss://localhost:{port}{files}', 'mismatch'),
+                           (f'rediss://127.0.0.1:{port}{files.split("&")[0]}', 'client certificate'),
+                           (f'rediss://127.0.0.1:{port}{files}.none', 'No such file'),
+                           (f'redis://127.0.0.1:{port}', 'use rediss://')]:
+            code, _, talk = c.run('load', url)
+            contains(talk, words)
+            equal(code, 1)
+        for version in 'TLSv1.2', 'TLSv1.3':
+            equal(source('CONFIG', 'SET', 'tls-protocols', version), '+OK')
+            equal(c.json('load', f'rediss://127.0.0.1:{port}/0{files}', '--bucket', '9')['records'], 1)
+        equal(c.must('do', 'LLEN', 'list', '--bucket', '9'), b'500\n')
+
+
+def a_dump_is_read_by_a_private_server(c, *_):
+    with redis_server(c, '--dbfilename', 'old.rdb', '--databases', '32') as (source, _):
+        source.pipeline([['SET', 'dumped', 0], ['SELECT', 20], ['SET', 'dumped', 20, 'EX', 5000], ['SAVE']])
+    dump, folder = c.path('old.rdb'), c.path('bin')
+    os.mkdir(folder)
+
+    def load(expected, words):
+        code, _, talk = c.run('load', dump, PATH=folder, TMPDIR=folder, REDISCLI_AUTH='unused')
+        contains(talk, words)
+        equal(code, expected)
+    load(2, 'needs redis-server or valkey-server')
+    os.symlink(shutil.which(REDIS_SERVER), os.path.join(folder, 'valkey-server'))
+    load(0, 'database 20')
+    equal([c.must('get', 'dumped', '--bucket', name) for name in ('redis', '20')], [b'0', b'20'])
+    os.truncate(dump, os.path.getsize(dump) - 12)
+    load(2, 'cannot read this dump (Short read')
+    equal(os.listdir(folder), ['valkey-server'])
+
+
+def refused(c, url, kind, *flags):
+    report = c.json('load', url, '--dry-run', *flags, codes=(10,))
+    return {row['what'] for row in report['refused'] if row['kind'] == kind}
+
+
+def a_dry_run_names_what_kvd_would_refuse(c, *_):
+    with redis_server(c) as (source, address):
+        url = f'redis://{address}/10'
+        source.pipeline([['SELECT', 10], ['SET', 'fine', 1], ['RPUSH', 'long', *[b'x' * 2**20] * 9]])
+        equal(c.json('load', url, '--dry-run')['refused'], [])
+        contains(refused(c, url, 'key', '--bucket', '99').pop(), 'strong writes')
+        source.pipeline([['SETRANGE', 'large', 2**23, 'x'], ['SETRANGE', 'huge', 2**24, 'x'], ['SET', '', 1],
+                         ['SET', 'k' * 4097, 1], ['SADD', 'item', b'x' * 2**23], ['PFADD', 'visitors', 1],
+                         ['XGROUP', 'CREATE', 'stream', 'group', 0, 'MKSTREAM']])
+        equal(refused(c, url, 'command'), {'pfadd', 'xgroup|create'})
+        equal({what.split(': ')[1] for what in refused(c, url, 'key')}, {'large', 'huge', '""', 'k' * 64, 'item'})
+        equal(refused(c, url, 'type'), {'consumer groups of streams'})
+        equal(c.json('scan', '--bucket', '10'), [])
+
+
+def the_dry_run_agrees_with_the_redis_port(c, *_):
+    """Sends both servers each command of Redis that is not for operators."""
+    operators = 'acl', 'memory', 'latency', 'module', 'slowlog'
+    with redis_server(c) as (source, address):
+        rows = [sub for row in source('COMMAND') for sub in row[9] or [row]]
+        lacking = set()
+        for name, arity in ((row[0].decode(), abs(int(row[1][1:]))) for row in rows if '+@admin' not in row[6]):
+            words = (name.split('|') + ['x'] * arity)[:arity + name.startswith('flush')]
+            if words[0] in operators:
+                continue
+            with Connection(source.socket.getpeername()) as redis, Connection(addresses(c)[0]) as r:
+                redis(*words)
+                reply = str(r(*words))
+                if 'unknown command' in reply or 'unknown subcommand' in reply:
+                    lacking.add(name)
+        equal((len(lacking) > 30, refused(c, f'redis://{address}', 'command') ^ lacking), (True, set()))
+
+
 def errors_say_what_to_do_and_do_not_show_the_password(c, source, address):
     for url, expected, words in [(f'redis://{address}', 1, 'set REDISCLI_AUTH'),
                                  (f'redis://:hunter2@{address}', 1, 'WRONGPASS'),
                                  (f'redis://:{ENCODED}@{address}/99', 1, 'out of range'),
                                  (f'redis://:hunter2@127.0.0.1:{free_port()}', 1, 'cannot connect'),
-                                 (f'rediss://:hunter2@{address}', 2, 'TLS tunnel'),
+                                 (f'rediss://:hunter2@{address}?ssl_cert_reqs=none', 2, 'ssl_ca_certs'),
                                  ('redis://:hunter2@127.0.0.1:65536', 2, 'from 1 to 65535'),
                                  (f'redis://:hunter2@{address}/x', 2, 'expected redis://'),
                                  ('redis://', 2, 'expected redis://')]:
@@ -136,6 +239,9 @@ def main(kvctl, kvd):
                           a_key_that_kvd_cannot_store_is_reported_and_the_rest_is_loaded,
                           a_cache_that_is_nearly_full_evicts_nothing,
                           a_replica_that_has_not_synced_is_not_taken_for_empty,
+                          other_databases_are_named_or_copied, tls_checks_both_certificates,
+                          a_dump_is_read_by_a_private_server, a_dry_run_names_what_kvd_would_refuse,
+                          the_dry_run_agrees_with_the_redis_port,
                           errors_say_what_to_do_and_do_not_show_the_password], c, source, address)
 
 

@@ -66,6 +66,7 @@ cli_tests = {
   'one_down': [files('one_down.py'), kvctl, kvd],
   'quota': [files('quota.py'), kvctl, kvd],
   'kvctl_load_redis': [files('load_redis.py'), kvctl, kvd],
+  'kvctl_follow_redis': [files('follow_redis.py'), kvctl, kvd],
   'redis_blocking': [files('redis_blocking.py'), kvctl, kvd],
   'redis_stranded': [files('redis_stranded.py'), kvctl, kvd],
   'redis_channels': [files('redis_channels.py'), kvctl, kvd],

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/** Adds any number of items to a collection, or removes them, with commands as large as the cluster takes. One owner. */
+#ifndef KV_CLI_DATA_ITEM_SENDER_H
+#define KV_CLI_DATA_ITEM_SENDER_H
+
+#include "cli/ctl/ctl.h"
+#include "collection/encoding.h"
+
+enum {
+	ITEM_SENDER_COMMAND_SIZE = 1 << 20, /* bytes of items; halved until the cluster takes it */
+	ITEM_SENDER_COMMAND_ITEMS = 4096,
+};
+
+/** Only a list takes ITEM_PREPEND, and it does not take ITEM_REMOVE. */
+enum item_action { ITEM_ADD, ITEM_PREPEND, ITEM_REMOVE };
+
+/** The caller sets all but the last field. It owns nothing. */
+struct item_sender {
+	struct kv_client *client;
+	struct kv_options
+		options; /* the first command sets if_present, so that a key that expires does not begin again */
+	struct slice key;
+	enum value_type type;
+	size_t refused_size; /* private */
+};
+
+/** ITEMS are encoded one after another, without a header. The errors of kv_command. KV_CLOSED: Ctrl-C. */
+MUST_USE enum kv_status item_sender_send(struct item_sender *s, enum item_action action, struct slice items,
+					 struct kv_error *err);
+
+#endif
