@@ -337,6 +337,13 @@ static uint64_t pack_reply(struct slice reply)
 static const struct write_effect without_pages = {
 	.status = KV_NOT_READY, .text = "the pages of the collection are not loaded", .lacks_pages = true};
 
+/** True if W has a TTL or a fencing token to store, even when its command changes no item. */
+static bool changes_record(const struct write *w, const struct record *old, const struct write_context *context)
+{
+	bool sets_expiry = old && !w->update.keep_ttl && (w->ttl_ms || w->update.expires_ms != old->expires_ms);
+	return !context->draft && (sets_expiry || w->fence > context->fence);
+}
+
 static void change_collection(const struct write *w, const struct record *old, const struct write_context *context,
 			      struct write_effect *e)
 {
@@ -352,7 +359,12 @@ static void change_collection(const struct write *w, const struct record *old, c
 	}
 	e->reply = blob_new(buf_slice(&reply));
 	e->returned = blob_slice(e->reply);
-	if (e->reply && key.change == COLL_UNCHANGED) {
+	if (e->reply && key.change == COLL_UNCHANGED && reply.data[0] != '-' && changes_record(w, old, context)) {
+		e->value = blob_new(key.value);
+		e->type = key.type;
+		e->tombstone = !old;
+		e->result = pack_reply(e->returned);
+	} else if (e->reply && key.change == COLL_UNCHANGED) {
 		refuse(e, REFUSAL_CONDITION, "the command changed nothing");
 	} else if (e->reply) {
 		e->value = blob_new(buf_slice(&key.made));
