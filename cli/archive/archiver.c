@@ -7,6 +7,7 @@
 #include "cli/archive/segment.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/timestamp.h"
+#include "collection/page_key.h"
 
 enum { WAIT_MS = 50, ONCE_PATIENCE_MS = 60000 };
 
@@ -189,10 +190,19 @@ static bool resume(struct term *t, struct resumption *r)
 	return true;
 }
 
+/** An archiver of release 0.3.0, whose marks have no `lacks`, is sent no pages. The roots that this one gets would need them. */
+static bool may_lack_pages(struct term *t, const struct archive_mark *mark)
+{
+	struct kv_cluster_info cluster;
+	return !mark->lacks.known &&
+	       (kv_cluster_info(t->ctl->client, &cluster, NULL) != KV_OK || cluster.feature_level >= FEATURE_PAGES);
+}
+
 static bool open_changes(struct archiver *a, const struct resumption *r)
 {
-	struct kv_slice cursor =
-		r->whole ? kv_slice_of(r->newest.cursor, r->newest.cursor_size) : kv_slice_of(NULL, 0);
+	struct kv_slice cursor = r->whole && !may_lack_pages(a->term, &r->newest)
+					 ? kv_slice_of(r->newest.cursor, r->newest.cursor_size)
+					 : kv_slice_of(NULL, 0);
 	struct kv_error err;
 	for (unsigned failures = 1; kv_changes_open(a->term->ctl->client, cursor, &a->changes, &err) != KV_OK;
 	     failures++) {

@@ -2,6 +2,7 @@
 #include "server/shard/unfold.h"
 
 #include "base/clock.h"
+#include "collection/hidden_key.h"
 #include "collection/operand.h"
 #include "proto/codec.h"
 #include "proto/request_facts.h"
@@ -16,6 +17,7 @@ struct unfold {
 	struct buf frame;
 	usec_t arrived_us;
 	bool computes; /* its result is not the core's, even without a root */
+	bool filters;  /* the core lists hidden keys, which the client does not know */
 	struct job *job;
 };
 
@@ -248,9 +250,30 @@ static void begin_work(struct job *j, const struct msg *reply)
 	run(j);
 }
 
+/** Returns the new items of R, which the caller frees. */
+static struct scan_item *drop_hidden(struct msg_result *r)
+{
+	struct scan_item *items = xcalloc(r->item_count + 1, sizeof *items);
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < r->item_count; i++) {
+		if (!hidden_key_is(r->items[i].key))
+			items[count++] = r->items[i];
+	}
+	r->items = items;
+	r->item_count = count;
+	return items;
+}
+
 void unfold_reply(struct shard *s, const struct node_origin *origin, const struct msg *reply)
 {
 	struct unfold *u = origin->unfold;
+	CLEANUP(free_ptr) struct scan_item *items = NULL;
+	struct msg visible;
+	if (u && u->filters) {
+		visible = *reply;
+		items = drop_hidden(&visible.result);
+		reply = &visible;
+	}
 	if (u && (u->computes ? status_class(reply->result.status) == STATUS_DONE : has_root(&reply->result))) {
 		if (!u->job)
 			u->job = job_new(s, origin);
@@ -270,8 +293,8 @@ void unfold_reply(struct shard *s, const struct node_origin *origin, const struc
 static bool wants_whole_values(const struct shard *s, const struct node_origin *origin, const struct msg *m)
 {
 	const struct msg_request *r = &m->request;
-	if (origin->waiter || !r->typed || r->large == LARGE_PAGES || request_lists_pages(m->opcode, r) ||
-	    opcode_has(m->opcode, IS_WRITE))
+	bool as_stored = r->large == LARGE_PAGES || (r->large == LARGE_OMIT && request_lists_pages(m->opcode, r));
+	if (origin->waiter || !r->typed || as_stored || opcode_has(m->opcode, IS_WRITE))
 		return false;
 	const struct catalog *catalog = node_core_catalog(s->node.core);
 	const struct catalog_bucket *named = catalog ? catalog_bucket_numbered(catalog, r->bucket) : NULL;
@@ -288,7 +311,9 @@ static const char *command_flaw(const struct msg *m)
 static void start(struct shard *s, struct node_origin origin, const struct msg *m, bool computes, usec_t arrived_us)
 {
 	struct unfold *u = origin.unfold = xmalloc(sizeof *u);
-	*u = (struct unfold){.arrived_us = arrived_us, .computes = computes};
+	*u = (struct unfold){.arrived_us = arrived_us,
+			     .computes = computes,
+			     .filters = request_lists_pages(m->opcode, &m->request)};
 	ilist_push_back(&s->unfolds.all, &u->link);
 	const char *flaw = computes ? command_flaw(m) : NULL;
 	if (flaw || codec_encode(m, &u->frame) != KV_OK)

@@ -127,9 +127,10 @@ static enum unfold_status refuse_value(struct unfold_work *w, struct slice key, 
 	buf_printf(&w->out, "the %s \"", value_type_name(type));
 	for (size_t i = 0; i < MIN(key.size, (size_t)KEY_QUOTED_MAX); i++)
 		buf_append_u8(&w->out, key.data[i] >= ' ' && key.data[i] <= '~' ? key.data[i] : '?');
-	buf_append_str(
-		&w->out,
-		"\" is larger than limits.value_size; read it in parts with kv_command, kvctl do or a Redis client");
+	buf_printf(&w->out, "\" is larger than limits.value_size; %s",
+		   request_lists_pages(w->request->opcode, &w->request->request)
+			   ? "archive it with a newer kvctl, or a program that sets omit_large"
+			   : "read it in parts with kv_command, kvctl do or a Redis client");
 	return fail(w, KV_TOO_LARGE, buf_cstr(&w->out));
 }
 

@@ -150,8 +150,11 @@ struct kv_page_ref {
 };
 
 /**
- * Changes and bases hold a large collection as it is stored: a root under its key, and pages under reserved keys
- * (docs/internals/storage-format.md). This reads those of one KEY like kv_get, and needs only the grant to read that key.
+ * Changes and bases hold whole collections, and fail with KV_TOO_LARGE at one above limits.value_size. With "omit_large" in the
+ * configuration they hold a large one as it is stored: a root under its key, and pages under reserved keys
+ * (docs/internals/storage-format.md). Read a new base when you turn that on.
+ *
+ * This reads the root or pages of one KEY like kv_get, and needs only the grant to read that key.
  *
  * If COUNT is 0, the item has the stored value. Otherwise its value is a list with an element for each of the first PAGES, at
  * least one. An element is empty if the collection no longer has that page.
