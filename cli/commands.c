@@ -551,8 +551,8 @@ static const struct command table[] = {
 	 "It takes over from kvctl archive restore --follow, which need not be running. URL is the one that\n"
 	 "the standby follows, unless you give another path to the same archive.\n"
 	 "Exit code 4 if the cluster is not a standby.\n",
-	 ASK | KEY_FILE | FLAG_BIT(FLAG_INFLIGHT) | FLAG_BIT(FLAG_WITHOUT_ARCHIVE), DOCUMENTS, OUTPUT_TABLE, 10000,
-	 0, 1, cmd_archive_promote},
+	 ASK | KEY_FILE | FLAG_BIT(FLAG_INFLIGHT) | FLAG_BIT(FLAG_WITHOUT_ARCHIVE) | FLAG_BIT(FLAG_YES), DOCUMENTS,
+	 OUTPUT_TABLE, 10000, 0, 1, cmd_archive_promote},
 	{CLUSTER, "archive end", "", "declare that the cluster is no longer archived",
 	 "The nodes stop keeping changes for an archiver, and stop reporting the age of the newest mark. The\n"
 	 "archive itself stays. Exit code 4 if an archiver is running.\n",

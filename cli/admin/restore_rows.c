@@ -43,6 +43,8 @@ enum kv_status restore_rows_copy(struct restore_rows *r, struct ctl *ctl, const 
 			row.expires_ms -= ahead_ms;
 		r->count++;
 		r->values += !row.tombstone;
+		if (r->divert && r->divert(source->arg, &row))
+			continue;
 		restore_settings_admit(r->settings, ctl, row.value.size);
 		row_writer_send(r->writer, &row, /* line= */ 0);
 	}

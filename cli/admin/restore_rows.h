@@ -14,7 +14,10 @@ struct restore_rows {
 	const struct restore_buckets *buckets;
 	struct restore_settings *settings;
 	struct row_writer *writer;
-	bool stops_at_failure;  /* of a write */
+	bool (*divert)(
+		void *source_arg,
+		const struct row *row); /* true if it takes a mapped row in place of the writer; may be NULL */
+	bool stops_at_failure;          /* of a write */
 	uint64_t count, values; /* results: the rows that were sent, and those among them that are no tombstones */
 };
 

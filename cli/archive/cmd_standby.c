@@ -6,6 +6,7 @@
 #include "cli/archive/backoff.h"
 #include "cli/archive/commands.h"
 #include "cli/archive/standby.h"
+#include "cli/archive/tree_log.h"
 #include "cli/ctl/output.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"
@@ -120,9 +121,17 @@ static int catch_up_and_promote(struct standby *s)
 	return code == 0 ? standby_promote(s) : code;
 }
 
-static int promote_as_it_is(struct ctl *ctl)
+static int promote_as_it_is(struct ctl *ctl, const char *source)
 {
 	struct kv_error err;
+	if (kv_standby_begin(ctl->client, source, &err) != KV_OK)
+		return ctl_fail(ctl, NULL, &err);
+	int code = tree_log_settle(ctl);
+	if (code != 0 && (!ctl->args.yes || interrupt_pending())) {
+		ctl_say(ctl,
+			"not promoted, because large collections may be half written. Try again, or give those up with --yes");
+		return code;
+	}
 	if (kv_standby_end(ctl->client, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
 	ctl_say(ctl,
@@ -144,7 +153,7 @@ static int promote(struct standby *s)
 		return status_exit_code(KV_CONDITION_FAILED);
 	}
 	if (ctl->args.without_archive)
-		return promote_as_it_is(ctl);
+		return promote_as_it_is(ctl, info.source);
 	const char *url = ctl->operand_count > 0 ? ctl->operands[0] : standby_url(&info);
 	if (!*url)
 		return ctl_usage(ctl, "the standby does not know the URL of its archive; give it");

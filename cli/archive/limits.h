@@ -49,4 +49,7 @@ enum {
 /** The bytes of large collections whose pages a restore collects in one pass. */
 #define ARCHIVE_SPOOL_SIZE (4ull << 30)
 
+/** Of each value of a standby's redo log, unless limits.value_size is lower. */
+#define ARCHIVE_LOG_CHUNK_SIZE (1u << 20)
+
 #endif

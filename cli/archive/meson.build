@@ -32,6 +32,7 @@ cli_sources += files(
   'segment.c',
   'standby.c',
   'term.c',
+  'tree_log.c',
 )
 # libcurl is loaded when S3 is first used, so only its headers are needed here.
 archive_deps = [storage_cipher_dep, zstd_dep, expat_dep, dl_dep, curl_dep.partial_dependency(compile_args: true)]

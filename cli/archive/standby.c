@@ -6,6 +6,7 @@
 #include "cli/admin/restore_target.h"
 #include "cli/archive/archive_ctl.h"
 #include "cli/archive/replay.h"
+#include "cli/archive/tree_log.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"
 #include "cli/text/timestamp.h"
@@ -201,6 +202,7 @@ static int apply_catalog(struct standby *s, const struct object_ref *catalog)
 struct sweep {
 	struct standby *standby;
 	struct row_writer *writer;
+	struct tree_log *log;
 };
 
 /** The number in the source of the bucket that has NUMBER here. */
@@ -231,7 +233,8 @@ static enum kv_status delete_other_keys(void *arg, const struct replay *replay, 
 			continue;
 		buf_clear(&row.key);
 		buf_append_slice(&row.key, ctl_bytes(entry->key));
-		row_writer_send(sweep->writer, &row, /* line= */ 0);
+		if (!tree_log_take(sweep->log, &row))
+			row_writer_send(sweep->writer, &row, /* line= */ 0);
 	}
 	kv_base_close(base);
 	if (status == KV_OK || status == KV_NOT_FOUND)
@@ -242,7 +245,14 @@ static enum kv_status delete_other_keys(void *arg, const struct replay *replay, 
 struct reading {
 	struct replay *replay;
 	uint64_t rows;
+	struct tree_log *log;
 };
+
+static bool log_row(void *arg, const struct row *row)
+{
+	const struct reading *r = arg;
+	return tree_log_take(r->log, row);
+}
 
 static enum kv_status read_row(void *arg, struct row *row, struct error *why)
 {
@@ -264,17 +274,19 @@ static int write_rows(struct standby *s, const struct segment_list *segments, bo
 	options.level = KV_LEVEL_STRONG;
 	struct row_writer *writer = row_writer_new(s->ctl, &options, ROW_WRITER_MIRROR, ROW_WRITER_WINDOW_WIDE);
 	struct replay *replay = replay_new(&s->archive, segments, s->dropped, ARCHIVE_REPLAY_MEMORY);
-	struct sweep sweep = {.standby = s, .writer = writer};
+	CLEANUP(tree_log_release) struct tree_log log = {.ctl = s->ctl, .skips_pages = s->empty};
+	struct sweep sweep = {.standby = s, .writer = writer, .log = &log};
 	if (sweeps)
 		replay_set_sweep(replay, delete_other_keys, &sweep);
 	s->empty = false;
 	struct error why;
-	struct reading reading = {.replay = replay, .rows = segments->rows};
+	struct reading reading = {.replay = replay, .rows = segments->rows, .log = &log};
 	const struct restore_source source = {.arg = &reading, .read = read_row, .measure = measure};
 	struct restore_rows rows = {.entries = s->mirror.entries,
 				    .buckets = &s->mirror.buckets,
 				    .settings = &s->mirror.settings,
 				    .writer = writer,
+				    .divert = log_row,
 				    .stops_at_failure = true};
 	enum kv_status status = restore_rows_copy(&rows, s->ctl, &source, &why);
 	s->rows = rows.count;
@@ -282,10 +294,21 @@ static int write_rows(struct standby *s, const struct segment_list *segments, bo
 	replay_free(replay);
 	if (code == 0 && status != KV_NOT_FOUND)
 		code = archive_ctl_fail(s->ctl, &why);
-	return ctl_worse(code, restore_settings_finish(&s->mirror.settings, s->ctl));
+	code = ctl_worse(code, restore_settings_finish(&s->mirror.settings, s->ctl));
+	if (code == 0)
+		code = tree_log_commit(&log);
+	s->settled = code == 0;
+	return code;
 }
 
 /* ---- A step ---- */
+
+static int settle(struct standby *s)
+{
+	int code = s->settled ? 0 : tree_log_settle(s->ctl);
+	s->settled = code == 0;
+	return code;
+}
 
 /**
  * Lists the changes from the standby's mark to NEWEST, which is the last of the LATER marks. Where a new base began, they continue in the
@@ -337,7 +360,7 @@ static int advance(struct standby *s, const struct mark_list *later, const struc
 		code = write_rows(s, &segments, /* sweeps= */ false);
 	/* A newer base does without the damaged changes. */
 	if (code == status_exit_code(KV_CHECK_FAILED) &&
-	    object_id_compare(newest->generation.since, s->at.last) > 0)
+	    object_id_compare(newest->generation.since, s->at.last) > 0 && (code = settle(s)) == 0)
 		code = fill(s, newest);
 	return code;
 }
@@ -355,9 +378,10 @@ int standby_step(struct standby *s, bool *ret_moved)
 	/* The nodes would not stop a deposed writer from changing their settings. */
 	if (report(s, &err) != KV_OK)
 		return s->deposed ? status_exit_code(KV_CONDITION_FAILED) : ctl_fail(s->ctl, NULL, &err);
-	if (later.count == 0)
-		return 0;
-	int code = advance(s, &later, &newest);
+	int code = settle(s);
+	if (code != 0 || later.count == 0)
+		return code;
+	code = advance(s, &later, &newest);
 	if (code != 0)
 		return code;
 	s->at = newest;

@@ -32,7 +32,8 @@ struct standby {
 	struct mirror mirror;  /* private, and all below */
 	struct digest catalog; /* that the mirror has applied */
 	json_t *dropped;
-	bool empty; /* the cluster is known to have no key */
+	bool empty;   /* the cluster is known to have no key */
+	bool settled; /* it is known to have no log (tree_log.h) */
 };
 
 /** The URL, which follows the ID of the archived cluster in a standby's source. It is "" if it was too long. */

@@ -25,6 +25,9 @@ static enum kv_status check_copies_trees(struct shard *s, struct caller *caller,
 					 const char *why, struct error *err)
 {
 	const struct catalog *catalog = node_core_catalog(s->node.core);
+	uint64_t tree, number; /* no collection has tree 0, where that writer keeps its redo log */
+	if (catalog && m->opcode == OP_GET && page_key_parse(m->request.key, &tree, &number) && tree == 0)
+		return access_require(caller, catalog, PERMIT_ADMIN, "reading the log of a standby", err);
 	if (!catalog || catalog->standby.token == 0 || !request_writes(m))
 		return error_set(err, KV_REFUSED, "%s", why);
 	if (s->feature_level < FEATURE_PAGES)
