@@ -5,6 +5,7 @@
  * usage: collection_driver BUCKET commands     checks kv_command
  *        collection_driver BUCKET guards KEY OTHER   checks that the pages of KEY cannot be reached through OTHER
  *        collection_driver BUCKET read KEY     prints the status and the number of members for each way to read KEY
+ *        collection_driver BUCKET archive KEY  the same for a base, and for the changes after an SADD
  */
 #include <kv/archive.h>
 #include <kv/catalog.h>
@@ -203,6 +204,36 @@ static void read_in_every_way(struct kv_slice key)
 	}
 }
 
+static void show_change(const struct kv_change *change, const char *way)
+{
+	CHECK(!page_key_is(slice_of(change->key.data, change->key.size)));
+	if (change->kind == KV_CHANGE_PUT)
+		show(way, change->type, change->value);
+}
+
+static void read_as_archiver(const char *key)
+{
+	static const char member[20000]; /* makes a flush due */
+	const struct kv_slice words[] = {kv_slice_str("SADD"), kv_slice_str(key),
+					 kv_slice_of(member, sizeof member)};
+	struct kv_changes *changes = NULL;
+	struct kv_base *base = NULL;
+	const struct kv_change *change;
+	CHECK(kv_changes_open(client, kv_slice_of(NULL, 0), &changes, &err) == KV_OK);
+	CHECK(kv_changes_next(changes, PATIENCE_MS, &change, &err) == KV_OK && change->kind == KV_CHANGE_RESYNC);
+	CHECK(kv_base_open(client, &base, &err) == KV_OK);
+	while (kv_base_next(base, &change, &err) == KV_OK)
+		show_change(change, "base");
+	printf("base %s\n", kv_status_name(err.status));
+	CHECK(kv_command(client, &options, words, ARRAY_SIZE(words), NULL, &err) == KV_OK);
+	kv_changes_mark(changes);
+	while (kv_changes_next(changes, PATIENCE_MS, &change, &err) == KV_OK && change->kind != KV_CHANGE_MARK)
+		show_change(change, "changes");
+	printf("changes %s\n", kv_status_name(err.status));
+	kv_base_close(base);
+	kv_changes_close(changes);
+}
+
 int main(int argc, char **argv)
 {
 	const char *const settings[][2] = {{"endpoints", getenv("KVCTL_ENDPOINTS")},
@@ -217,6 +248,8 @@ int main(int argc, char **argv)
 	CHECK(kv_bucket_find(client, argv[1], PATIENCE_MS, &options.bucket, &err) == KV_OK);
 	if (argc == 3)
 		check_commands();
+	else if (strcmp(argv[2], "archive") == 0)
+		read_as_archiver(argv[3]);
 	else if (argc == 4)
 		read_in_every_way(kv_slice_str(argv[3]));
 	else

@@ -40,15 +40,15 @@ DATA = {f'{size}/{kind}': value for size, count in (('medium', 200), ('large', 1
 
 
 @contextlib.contextmanager
-def cluster(kvctl, kvd, **shape):
+def cluster(kvctl, kvd, settings=(), **shape):
     c = Cluster(kvctl, kvd, **shape)
-    c.environment.update(KVD_LIMITS_COLLECTION_PAGE_SIZE='2KiB', KVD_LIMITS_VALUE_SIZE='64KiB')
+    c.environment.update(settings, KVD_LIMITS_COLLECTION_PAGE_SIZE='2KiB', KVD_LIMITS_VALUE_SIZE='64KiB')
     with c:
         yield c
 
 
-def another(c):
-    return cluster(c.kvctl, c.environment['KVD'], nodes=1, partitions=32)
+def another(c, **settings):
+    return cluster(c.kvctl, c.environment['KVD'], settings, nodes=1, partitions=32)
 
 
 def create(c, bucket, *flags):
@@ -263,6 +263,57 @@ def an_archive_and_a_standby_do_too(c):
         same(exported(standby, 'data'), exported(c, 'data'))
 
 
+def a_standby_that_is_promoted_within_a_mark_has_whole_collections(c):
+    def has_log(r, number):
+        return isinstance(r('GET', b'\xff\xffkvd.page:%032x' % number), bytes)
+    states = [{'hash': dict.fromkeys(DATA['large/hash'], value)} for value in 'ab']
+    url = 'file://' + c.path('interrupted')
+    follow = 'archive', 'restore', url, '--follow'
+    with another(c) as source, another(c, KVD_REDIS_BUCKET='0') as early, another(c, KVD_REDIS_BUCKET='0') as late:
+        create(source, 'data')
+        load(source, 'data', states[0])
+        first = once(source, url)['mark']
+        for standby in early, late:
+            with Background(standby, *follow) as follower:
+                follower.reaches(first)
+        for start in range(0, 1000, 250):
+            do(source, 'HSET', 'hash', *(word for name in DATA['large/set'][start:start + 250] for word in (name, 'b')))
+        once(source, url)
+        # The first is stopped while it writes its log, and the second while it applies it.
+        for standby, number, allowed in (early, 1, states), (late, 0, states[1:]):
+            with Connection(addresses(standby)[0]) as r, Background(standby, *follow, '--inflight', '1') as follower:
+                while not (has_log(r, number) or follower.marks() or follower.process.poll() is not None):
+                    continue
+                follower.kill()
+                standby.must('archive', 'promote', '--without-archive', *SLOW)
+                equal((exported(standby, 'data') in allowed, has_log(r, 0), has_log(r, 1)), (True, False, False))
+
+
+def an_earlier_archiver_gets_the_whole_value_or_a_clear_status(c):
+    with another(c) as new:
+        create(new, 'data')
+        once(new, 'file://' + c.path('earlier'))
+        load(new, 'data', {'set': DATA['medium/set']})
+        got = drive(new, 'data', 'archive', 'set').splitlines()
+        equal(got[:2] + got[-2:], ['base OK 200', 'base NOT_FOUND', 'changes OK 201', 'changes OK'])
+        load(new, 'data', {'set': DATA['large/set']})
+        equal(drive(new, 'data', 'archive', 'set').splitlines(), ['base TOO_LARGE', 'changes TOO_LARGE'])
+
+
+def a_command_that_changes_no_item_still_sets_its_ttl_and_token(c):
+    create(c, 'idle')
+    load(c, 'idle', {'small/set': ['a'], 'large/set': DATA['large/set']})
+    where = '--bucket', 'idle', *SLOW
+    for key, count in ('small/set', 1), ('large/set', 1000), ('absent', 0):
+        equal(do(c, 'SREM', key, 'none', '--fence', 7, bucket='idle'), 0)
+        fails(c, 4, 'fencing token', 'do', 'SADD', key, 'late', '--fence', '6', *where)
+        equal(do(c, 'SREM', key, 'none', '--ttl', '1h', bucket='idle'), 0)
+        equal(do(c, 'SCARD', key, bucket='idle'), count)
+        if count:
+            fails(c, REFUSED, 'WRONG_TYPE', 'do', 'LPOP', key, '--ttl', '1s', *where)
+            equal(int(c.must('ttl', key, *where)) > 3_000_000, True)
+
+
 def parts_arrive_together_or_not_at_all(c):
     items = [f'{i:03}' + 'x' * 30_000 for i in range(600)]  # above 16 MiB, so that the load has to stream
     rows = [{'key': 'list', 'type': 'list', 'part': i + 1, 'more': i < 29, 'value': items[20 * i:20 * i + 20],
@@ -348,6 +399,9 @@ def main(kvctl, kvd):
                           kvctl_and_the_library_run_commands, each_item_goes_to_one_waiter,
                           an_export_and_a_backup_hold_one_state_of_a_busy_collection,
                           an_archive_and_a_standby_do_too, parts_arrive_together_or_not_at_all,
+                          a_standby_that_is_promoted_within_a_mark_has_whole_collections,
+                          an_earlier_archiver_gets_the_whole_value_or_a_clear_status,
+                          a_command_that_changes_no_item_still_sets_its_ttl_and_token,
                           a_listing_of_many_whole_values_is_cut_into_pages,
                           a_load_from_redis_streams_large_collections,
                           a_grant_on_its_key_is_all_that_a_collection_needs], c)
