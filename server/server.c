@@ -74,8 +74,8 @@ static enum kv_status open_store(struct server *s, struct error *err)
 	if (status == KV_OK && files_is_read_only(s->config->node_data_dir))
 		status = error_set(
 			err, KV_IO,
-			"node.data_dir: %.80s is read-only for kvd; under systemd, create it for kvd's user, "
-			"outside /home, and add it to ReadWritePaths (systemctl edit kvd)",
+			"node.data_dir: %.70s is read-only for kvd; under systemd, create it for kvd's user, "
+			"outside /home and /tmp, and add it to ReadWritePaths (systemctl edit kvd)",
 			s->config->node_data_dir);
 	if (status == KV_OK)
 		status = files_make_directory(s->config->node_data_dir, err);

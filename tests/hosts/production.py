@@ -267,7 +267,7 @@ def a_data_directory_outside_the_sandbox_is_explained(w):
     db4 = w.machines['db4']
     db4.must('systemctl stop kvd; mount -t tmpfs -o size=1g,mode=755 disk /srv; cp -a /var/lib/kvd /srv;'
              'rm /var/lib/kvd/store/KEYRING')  # as in the store that the package leaves there
-    for place in '/home/kvd', '/opt/missing/kvd', '/srv/kvd':
+    for place in '/home/kvd', '/var/tmp/kvd', '/opt/missing/kvd', '/srv/kvd':
         w.must(f'sed -i "s,data_dir: .*,data_dir: {place}," prod/nodes/db4/kvd.yaml')
         w.fails('prod/deploy node db4', f'{place} is read-only for kvd; under systemd')
     db4.must('systemctl stop kvd; cd /etc/systemd/system; mkdir kvd.service.d;'
