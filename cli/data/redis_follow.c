@@ -24,6 +24,7 @@ struct follow {
 	usec_t rest_us;
 	uint64_t written, deleted;
 	bool stuck; /* no further round can succeed */
+	int code;
 };
 
 static double seconds_since(usec_t us) { return (double)(clock_mono_us() - us) / (double)USEC_PER_SEC; }
@@ -285,16 +286,37 @@ static int report(struct follow *f, const struct redis_sync *all, const struct r
 	return equal ? 0 : status_exit_code(KV_CHECK_FAILED);
 }
 
-static enum kv_status finish(struct follow *f, int *ret_code, struct error *err)
+static enum kv_status compare(struct follow *f, struct error *err)
+{
+	struct redis_sync all, late;
+	enum kv_status status = look(f, err);
+	json_object_clear(f->source.skipped);
+	f->source.groups = 0;
+	if (status != KV_OK || (status = pass_over(f, /* keys= */ NULL, /* writer= */ NULL, &all, err)) != KV_OK)
+		return status;
+	CLEANUP(json_release) json_t *row = redis_source_say_left(&f->source, f->ctl, f->buckets);
+	if ((status = look(f, err)) == KV_OK &&
+	    (status = pass_over(f, f->pending, /* writer= */ NULL, &late, err)) == KV_OK)
+		f->code = report(f, &all, &late, row);
+	return status;
+}
+
+static enum kv_status insist(struct follow *f, enum kv_status (*step)(struct follow *, struct error *),
+			     struct error *err)
+{
+	for (int tries = 1;; tries++) {
+		enum kv_status status = step(f, err);
+		if (status == KV_OK || f->stuck || interrupt_pending() || tries == REDIS_FOLLOW_LAST_TRIES)
+			return status;
+		ctl_say(f->ctl, "%s; trying again", err->message);
+		rest(REDIS_FOLLOW_RETRY_MS * USEC_PER_MSEC);
+	}
+}
+
+static enum kv_status finish(struct follow *f, struct error *err)
 {
 	usec_t began_us = clock_mono_us();
-	struct redis_sync all, late;
-	enum kv_status status = run_round(f, err);
-	for (int tries = 1; status != KV_OK && !f->stuck && !interrupt_pending() && tries < REDIS_FOLLOW_LAST_TRIES;
-	     tries++) {
-		rest(REDIS_FOLLOW_RETRY_MS * USEC_PER_MSEC);
-		status = run_round(f, err);
-	}
+	enum kv_status status = insist(f, run_round, err);
 	if (status != KV_OK) {
 		ctl_say(f->ctl, "could not catch up: the copy may lack the changes of the last %.1f s",
 			seconds_since(f->current_us));
@@ -302,22 +324,13 @@ static enum kv_status finish(struct follow *f, int *ret_code, struct error *err)
 	}
 	ctl_say(f->ctl, "caught up in %.1f s. Comparing all keys; another Ctrl-C skips that",
 		seconds_since(began_us));
-	json_object_clear(f->source.skipped);
-	f->source.groups = 0;
-	if ((status = pass_over(f, /* keys= */ NULL, /* writer= */ NULL, &all, err)) != KV_OK)
-		return status;
-	CLEANUP(json_release) json_t *row = redis_source_say_left(&f->source, f->ctl, f->buckets);
-	if ((status = look(f, err)) == KV_OK &&
-	    (status = pass_over(f, f->pending, /* writer= */ NULL, &late, err)) == KV_OK)
-		*ret_code = report(f, &all, &late, row);
-	return status;
+	return insist(f, compare, err);
 }
 
 int redis_follow(struct ctl *ctl, const struct redis_url *url, const struct kv_options *options)
 {
 	struct follow f = {.ctl = ctl, .url = url, .options = options, .buckets = json_object()};
 	struct error why;
-	int code = 0;
 	KV_ASSERT(options->level == KV_LEVEL_STRONG);
 	enum kv_status status = look(&f, &why);
 	if (status == KV_OK) {
@@ -328,15 +341,15 @@ int redis_follow(struct ctl *ctl, const struct redis_url *url, const struct kv_o
 	}
 	if (status == KV_OK) {
 		interrupt_forget();
-		status = finish(&f, &code, &why);
+		status = finish(&f, &why);
 	}
 	if (status != KV_OK) {
 		ctl_say(ctl, "%s", why.message);
-		code = interrupt_pending() ? INTERRUPT_EXIT_CODE : status_exit_code(status);
+		f.code = interrupt_pending() ? INTERRUPT_EXIT_CODE : status_exit_code(status);
 	}
 	redis_changes_free(f.changes);
 	redis_source_release(&f.source);
 	json_decref(f.buckets);
 	json_decref(f.pending);
-	return code;
+	return f.code;
 }

@@ -10,7 +10,7 @@ import sys
 import builds
 from archive_tools import SLOW, Background, await_commits, balances, export, once, open_bank, transfers
 from builds import PATIENCE, with_archives
-from cluster import contains, equal
+from cluster import Cluster, contains, equal
 from stored import add_to_collections, assert_collections, finalize, start_as, wait_until_healthy
 
 MEMBERS, FAST = 1000, ('--interval', '1s')
@@ -129,7 +129,25 @@ def either_kvctl_makes_and_promotes_a_standby_of_the_other_build(old, new):
                 assert_holds(standby, state(source), MEMBERS)
 
 
+@with_archives
+def either_archiver_carries_a_collection_in_pages(old, new):
+    where = '--bucket', 'paged', *SLOW
+    with Cluster(new.kvctl, new.kvd, nodes=1) as ctl:
+        url = 'file://' + ctl.path('archive')
+        ctl.must('bucket', 'create', 'paged', '--strong-writes', '-c', 'strong', *SLOW)
+        ctl.must('do', 'RPUSH', 'list', *(f'{i:0200}' for i in range(1000)), *where)
+        for step, build in enumerate([old, old, new]):
+            ctl.must('do', 'RPUSH', 'list', 'one more', *where)
+            ctl.kvctl = build.kvctl
+            once(ctl, url)
+            ctl.must('archive', 'restore', url, '--into', f'copy{step}', *where)
+            ctl.kvctl = new.kvctl
+            copy = ctl.json('get', 'list', '--bucket', f'copy{step}', *SLOW)['value']
+            equal(copy == ctl.json('get', 'list', *where)['value'], True)
+
+
 if __name__ == '__main__':
     sys.exit(builds.run([an_encrypted_archive_is_restored_and_continued_through_an_upgrade,
                          a_standby_follows_through_its_upgrade_and_that_of_its_source_and_is_promoted,
-                         either_kvctl_makes_and_promotes_a_standby_of_the_other_build]))
+                         either_kvctl_makes_and_promotes_a_standby_of_the_other_build,
+                         either_archiver_carries_a_collection_in_pages]))
