@@ -70,11 +70,13 @@ def every_kind_of_change_arrives(c):
         source.pipeline([['MSET', *'a1b2c3d4e5f6', b'\0\xff', ''], ['SET', 'kept', 1, 'EX', 5900],
                          ['ZADD', 'z', '-0', 'a'], ['XADD', 'x', '*', 'a', 1], ['SELECT', 1], ['SET', 'a', 'one']])
         with follow(c, f'redis://{address}', '--all-databases') as follower:
-            for commands in ([['DEL', 'a', b'\0\xff'], ['RENAME', 'b', 'B'], ['MOVE', 'c', 2], ['EXPIRE', 'd', 7900],
-                              ['PERSIST', 'kept'], ['PEXPIRE', 'e', 1], ['DEL', 'f'], ['HSET', 'f', 'a', 1],
+            for commands in ([['DEL', 'a', b'\0\xff'], ['RENAME', 'b', 'B'], ['MOVE', 'c', 2],
+                              ['EXPIRE', 'd', 7900], ['PERSIST', 'kept'], ['PEXPIRE', 'e', 1],
+                              ['DEL', 'f'], ['HSET', 'f', 'a', 1],
                               ['EVAL', 'redis.call("SADD", "s", 1)', 0], ['XTRIM', 'x', 'MAXLEN', 0]],
                              [['SWAPDB', 0, 3]], [['SELECT', 2], ['FLUSHDB']],
-                             [['MULTI'], ['CLIENT', 'KILL', 'TYPE', 'pubsub'], ['SELECT', 3], ['DEL', 'B'], ['EXEC']]):
+                             [['MULTI'], ['CLIENT', 'KILL', 'TYPE', 'pubsub'],
+                              ['SELECT', 3], ['DEL', 'B'], ['EXEC']]):
                 source.pipeline([['SELECT', 0], *commands])
                 await_round(c, follower, source, 0)
                 same(c, source, 0, 1, 2, 3)
@@ -97,7 +99,8 @@ def large_collections_keep_changing(c):
 
     def change(r):
         a, b = item(rng.randrange(4000)), item(rng.randrange(4000))
-        r.pipeline([['SELECT', 4], ['HSET', 'hash', a, b], ['HDEL', 'hash', b], ['SADD', 'set', a], ['SREM', 'set', b],
+        r.pipeline([['SELECT', 4], ['HSET', 'hash', a, b], ['HDEL', 'hash', b],
+                    ['SADD', 'set', a], ['SREM', 'set', b],
                     ['ZINCRBY', 'zset', 0.5, a], ['ZREM', 'zset', b], ['XADD', 'log', 'MAXLEN', 3000, '*', 'a', a],
                     [rng.choice(['LPUSH', 'RPUSH']), 'list', a, b], [rng.choice(['LPOP', 'RPOP']), 'list']])
 
@@ -118,7 +121,8 @@ def large_collections_keep_changing(c):
             source.pipeline([['PERSIST', 'set'], ['EXPIRE', 'hash', 5900], ['LPUSH', 'list', *'abc']])
             switch(follower)
         same(c, source, 4)
-        source.pipeline([['LSET', 'list', 1000, 'x'], ['RENAME', 'set', 'hash'], ['ZREMRANGEBYRANK', 'zset', 0, 2000],
+        source.pipeline([['LSET', 'list', 1000, 'x'], ['RENAME', 'set', 'hash'],
+                         ['ZREMRANGEBYRANK', 'zset', 0, 2000],
                          ['XDEL', 'log', source('XREVRANGE', 'log', '+', '-', 'COUNT', 1)[0][0]]])
         with follow(c, f'redis://{address}/4', '--overwrite') as follower:
             switch(follower)

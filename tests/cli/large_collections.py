@@ -277,11 +277,13 @@ def a_standby_that_is_promoted_within_a_mark_has_whole_collections(c):
             with Background(standby, *follow) as follower:
                 follower.reaches(first)
         for start in range(0, 1000, 250):
-            do(source, 'HSET', 'hash', *(word for name in DATA['large/set'][start:start + 250] for word in (name, 'b')))
+            names = DATA['large/set'][start:start + 250]
+            do(source, 'HSET', 'hash', *(word for name in names for word in (name, 'b')))
         once(source, url)
         # The first is stopped while it writes its log, and the second while it applies it.
         for standby, number, allowed in (early, 1, states), (late, 0, states[1:]):
-            with Connection(addresses(standby)[0]) as r, Background(standby, *follow, '--inflight', '1') as follower:
+            with Connection(addresses(standby)[0]) as r, \
+                    Background(standby, *follow, '--inflight', '1') as follower:
                 while not (has_log(r, number) or follower.marks() or follower.process.poll() is not None):
                     continue
                 follower.kill()

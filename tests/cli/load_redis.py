@@ -118,7 +118,8 @@ def a_replica_that_has_not_synced_is_not_taken_for_empty(c, *_):
 
 def other_databases_are_named_or_copied(c, *_):
     with redis_server(c) as (source, address):
-        source.pipeline([['SET', 'db', 0], ['SELECT', 1], ['MSET', 'db', 1, 'b', 1], ['SELECT', 2], ['SET', 'db', 2]])
+        source.pipeline([['SET', 'db', 0], ['SELECT', 1], ['MSET', 'db', 1, 'b', 1],
+                         ['SELECT', 2], ['SET', 'db', 2]])
         _, out, talk = c.run('load', f'redis://{address}', '-o', 'json')
         contains(talk, 'database 1: 2; --all-databases')
         equal(json.loads(out)['other_databases'], {'1': 2, '2': 1})
