@@ -16,6 +16,10 @@ add_project_arguments('-D_GNU_SOURCE', '-DKVD_VERSION="@0@"'.format(meson.projec
 if get_option('buildtype') != 'debug' and get_option('b_sanitize') == 'none'
   add_project_arguments('-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=2', language: 'c')
 endif
+# scripts/train. Code that the simulator does not run is optimized as without a profile, not for size.
+if get_option('b_pgo') == 'use'
+  add_project_arguments('-fprofile-partial-training', '-Wno-missing-profile', language: 'c')
+endif
 if get_option('verify_asserts')
   add_project_arguments('-DKV_VERIFY', language: 'c')
 endif
