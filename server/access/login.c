@@ -227,6 +227,7 @@ static void conclude_right(struct logins *l, struct job *job, struct attempt *a,
 static void run_hash(struct logins *l, struct job *job)
 {
 	struct attempt *a = job_pop_attempt(job);
+	KV_ASSERT(a);
 	uint32_t passes = l->passes;
 	pthread_mutex_unlock(&l->mutex);
 	bool hashed = password_hash(buf_slice(&job->password), passes, a->result.hash);
