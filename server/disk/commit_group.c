@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/disk/commit_group.h"
 
-enum { SYNC_RISE_GROUPS = 64 }; /* the estimate of a sync falls at once, and rises over so many small groups */
+enum {
+	SYNC_RISE_PARTS = 64
+}; /* the estimate of a sync falls at once, and a slower small group adds one part in so many */
 
 static const struct commit_write *write_of(struct mpsc_node *node)
 {
@@ -72,10 +74,10 @@ void commit_group_took(struct commit_group *g, usec_t took_us)
 {
 	if (g->count == 0)
 		return; /* a sync of nothing is faster than any other */
-	if (took_us < g->sync_us)
+	if (g->sync_us == 0 || took_us <= g->sync_us)
 		g->sync_us = took_us;
 	else if (g->count < GROUP_SPLIT_OPS_MIN)
-		g->sync_us += (took_us - g->sync_us) / SYNC_RISE_GROUPS;
+		g->sync_us += 1 + g->sync_us / SYNC_RISE_PARTS;
 }
 
 void commit_group_release(struct commit_group *g) { free(TAKE_PTR(g->ops)); }

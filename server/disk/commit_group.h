@@ -17,8 +17,8 @@ enum {
 	/* A longer queue makes several groups, so that memory for the batch stays bounded. */
 	GROUP_BYTES_MAX = 2 << 20,
 	GROUP_OPS_MAX = 16384,
-	GROUP_SPLIT_OPS_MIN = 96, /* beside the largest part; fewer do not pay for waking the threads */
-	GROUP_OP_US = 3,          /* about what a row takes */
+	GROUP_SPLIT_OPS_MIN = 32, /* beside the largest part; fewer do not pay for waking the threads */
+	GROUP_OP_US = 4,          /* about what a row takes */
 };
 
 /** All members are read-only. They borrow from the writes. */

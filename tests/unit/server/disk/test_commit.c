@@ -349,7 +349,8 @@ static void a_group_stays_whole_for_one_shard_a_shared_row_or_a_slow_disk(void *
 	for (unsigned i = 0; i < MANY; i++)
 		assert_int_equal(g.ops[i].value.size, i);
 	assert_int_equal(parts_of(&g, 8, 4, 1), 0);
-	for (unsigned i = 0; i < 100; i++)
+	commit_group_took(&g, 100);
+	for (unsigned i = 0; i < 200; i++)
 		commit_group_took(&g, 10 * USEC_PER_MSEC);
 	assert_int_equal(parts_of(&g, MANY, 4, 1), 0);
 	commit_group_took(&g, 100);
