@@ -46,6 +46,7 @@ server_sources += files(
   'commands/resp_update.c',
   'program/resp_asked.c',
   'program/resp_program.c',
+  'program/resp_ration.c',
   'resp_dispatch.c',
   'resp_port.c',
   'session/resp_block.c',

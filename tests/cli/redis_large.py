@@ -33,12 +33,11 @@ def scripts_and_transactions_read_and_change_them(c):
         equal(set(r('SMEMBERS', 'moved')), {member(n) for n in range(COUNT) if n not in (1, 4)} | {b'new'})
 
 
-def a_script_with_too_many_keys_applies_nothing_unless_it_catches_the_errors(c):
+def a_script_with_too_many_keys_applies_nothing_even_if_it_catches_the_errors(c):
     loop = "local n = 0; for i = 1, 10100 do n = n + (%s'set', 'many' .. i, 1) and 1 or 0) end; return n"
     with connect(c) as r:
-        equal((r('EVAL', loop % 'redis.call(', 0)[:9], r('EXISTS', 'many1')), ('-TOOLARGE', ':0'))
-        equal(r('EVAL', loop % 'pcall(redis.call, ', 0), ':1000')
-        equal(r('MGET', 'many1000', 'many1001'), [b'1', '$-1'])
+        for call in 'redis.call(', 'redis.pcall(', 'pcall(redis.call, ':
+            equal((r('EVAL', loop % call, 0)[:9], r('EXISTS', 'many1')), ('-TOOLARGE', ':0'))
 
 
 def a_database_gets_a_name_when_it_needs_pages(c):
@@ -74,7 +73,7 @@ def a_queue_keeps_each_item_once_while_other_nodes_are_killed(c):
 
 
 TESTS = [scripts_and_transactions_read_and_change_them,
-         a_script_with_too_many_keys_applies_nothing_unless_it_catches_the_errors,
+         a_script_with_too_many_keys_applies_nothing_even_if_it_catches_the_errors,
          a_database_gets_a_name_when_it_needs_pages,
          a_queue_keeps_each_item_once_while_other_nodes_are_killed]
 

@@ -179,6 +179,7 @@ static void on_read(struct resp_request *r, const struct msg *reply)
 	const struct msg_result *result = &reply->result;
 	KV_ASSERT(key->asked && !key->loaded && !key->now.written);
 	resp_view_end_read(v, result);
+	v->read_size += key->key.size + result->value.size;
 	key->loaded = true;
 	key->existed = result->status == KV_OK;
 	key->version = result->version;

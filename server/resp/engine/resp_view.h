@@ -43,6 +43,7 @@ struct resp_view {
 	/* read-only */
 	struct resp_engine *engine;
 	uint64_t expires_ms; /* no value here expires earlier; 0: none expires */
+	size_t read_size;    /* of the keys and values that were read */
 	bool returns;        /* see resp_op */
 	struct error failure;
 	const struct view_key *outdated; /* it cannot commit, since the pages of this root are gone */

@@ -5,6 +5,7 @@
 #include "server/resp/engine/resp_group.h"
 #include "server/resp/engine/resp_view.h"
 #include "server/resp/program/resp_asked.h"
+#include "server/resp/program/resp_ration.h"
 #include "server/resp/session/resp_gate.h"
 #include "server/resp/shared/resp_scripts.h"
 #include "server/resp/shared/resp_share.h"
@@ -27,8 +28,6 @@ struct attempt {
 	const struct script_command *asked; /* by the script, and not yet looked at */
 	struct resp_call *command;          /* that is being evaluated, or NULL */
 	bool resp3;                         /* its protocol */
-	size_t keys_before;                 /* in the view, when the item began */
-	bool was_refused;                   /* a key, by `ration` */
 };
 
 struct resp_program {
@@ -37,7 +36,7 @@ struct resp_program {
 	struct ilist commands; /* holds the command of a script */
 	struct attempt a;
 	struct resp_tab tab;
-	bool is_rationed;
+	bool is_rationed;  /* its latest script */
 	usec_t started_us; /* its first script */
 	uint32_t finding;  /* items whose scripts were looked for */
 	struct resp_ask ask;
@@ -94,8 +93,6 @@ static void on_done(void *data, enum script_outcome outcome, struct slice reply)
 	struct resp_program *p = data;
 	struct item *item = item_at(p, p->a.at);
 	p->a.script = NULL;
-	if (outcome == SCRIPT_REPLIED && p->a.was_refused && reply.data[0] == '-')
-		outcome = SCRIPT_STOPPED;
 	p->a.outcome = outcome;
 	if (outcome == SCRIPT_STOPPED) {
 		resp_call_fail_as(p->call, reply);
@@ -116,6 +113,7 @@ static void start_script(struct resp_program *p, bool speculative)
 	const struct resp_call *call = item->call;
 	struct resp_session *s = call->session;
 	const struct slice *keys = call->argv + 3;
+	p->is_rationed = resp_ration_applies(item->script->source);
 	const struct script_request request = {.user = slice_str(s->caller.name),
 					       .sha = item->script->sha,
 					       .source = item->script->source,
@@ -235,33 +233,12 @@ static void begin_item(struct resp_program *p)
 		start_script(p, /* speculative= */ false);
 }
 
-/**
- * Scripts that are written for Redis Cluster catch the error for a key that they cannot have, and leave that key to their client.
- * Symfony invalidates tags so. A script that needs too many keys therefore runs again, and gets such errors early enough to
- * have room for its notes. False if it has to start again.
- */
-static bool ration(struct resp_program *p, struct resp_view *view, struct resp_call *command)
-{
-	size_t count = resp_view_key_count(view);
-	bool has_view_alone = p->a.keys_before <= p->call->op.step_count;
-	bool is_full = p->is_rationed ? count >= p->a.keys_before + RESP_RATIONED_KEYS
-				      : has_view_alone && count == TXN_KEYS_MAX;
-	if (!is_full || !command->op.events || resp_view_count_new(view, &command->op) < command->op.step_count)
-		return true;
-	resp_call_fail(command, RESP_TOO_LARGE " a transaction may use at most %u keys", TXN_KEYS_MAX);
-	command->op.events = NULL;
-	p->a.was_refused = p->is_rationed;
-	p->is_rationed = true;
-	return p->a.was_refused;
-}
-
 /** PROGRESS_ENDED if another step can follow. */
 static enum resp_progress take_step(struct resp_program *p, struct resp_view *view)
 {
 	if (p->a.command)
 		return evaluate_command(p, view);
 	if (!p->a.has_begun) {
-		p->a.keys_before = resp_view_key_count(view);
 		begin_item(p);
 		return PROGRESS_ENDED;
 	}
@@ -273,8 +250,8 @@ static enum resp_progress take_step(struct resp_program *p, struct resp_view *vi
 	swap_settings(p);
 	struct resp_call *command = resp_asked_call(p->call->session, TAKE_PTR(p->a.asked), &p->commands);
 	swap_settings(p);
-	if (!ration(p, view, command))
-		return PROGRESS_VOID;
+	if (p->is_rationed)
+		resp_ration_check(command, view);
 	begin_command(p, command);
 	return PROGRESS_ENDED;
 }

@@ -77,9 +77,11 @@
 /* Scripts and other optimistic commits. Those of a transaction and of server/script/script_limits.h apply as well. */
 #define RESP_SMALL_SIZE                                                                                            \
 	4096u /* a call or a view that is never refused for memory: limits.inflight bounds their number */
-#define RESP_SCRIPT_US        RESP_DEADLINE_US /* then a script that still runs is stopped */
-#define RESP_RATIONED_KEYS    1000u            /* that a script gets when it runs again for having used too many, */
-#define RESP_RATIONED_US      (50 * USEC_PER_SEC)   /* and its time then */
+#define RESP_SCRIPT_US RESP_DEADLINE_US /* then a script that still runs is stopped */
+#define RESP_RATIONED_KEYS                                                                                         \
+	(TXN_KEYS_MAX - 1)               /* of a script of resp_ration.h, which needs one more for its notes; */
+#define RESP_RATIONED_SIZE    (3u << 20) /* their bytes, with their values; */
+#define RESP_RATIONED_US      (50 * USEC_PER_SEC)   /* and its time */
 #define RESP_EVALUATION_US    (60 * USEC_PER_SEC)   /* of any operation on a view */
 #define RESP_SLOW_US          (100 * USEC_PER_MSEC) /* then a script leaves its line, and SCRIPT KILL can end it */
 #define RESP_REPLIES_SIZE_MAX (48u << 20)          /* of a script or an EXEC, with the messages that it publishes */
