@@ -193,12 +193,21 @@ static void order_store(struct coll_call *call, enum value_type type, uint32_t c
 {
 	KV_ASSERT(call->command->flags & COLL_STORES);
 	call->progress->stored_type = type;
+	call->progress->stored_count = count;
 	resp_reply_integer(call->out, count);
 }
 
 void coll_store_rows(struct coll_call *call, enum value_type type)
 {
 	order_store(call, type, call->progress->rows.count);
+}
+
+void coll_store_root(struct coll_call *call, const struct coll_view *view)
+{
+	KV_ASSERT(view->paged);
+	coll_view_encode(view, &call->progress->stored);
+	call->progress->rows_size = call->progress->stored.size;
+	order_store(call, view->type, view->count);
 }
 
 void coll_store_span(struct coll_call *call, struct coll_view *view, struct coll_span span)

@@ -71,7 +71,8 @@ struct coll_progress {
 		struct coll_edits edits;
 	} changed[CHANGED_KEYS_MAX];
 	enum value_type stored_type; /* as which `rows` replace the first key; VALUE_STRING if they do not */
-	struct buf stored;           /* the new value. Items that need no sorting go here at once */
+	uint32_t stored_count;
+	struct buf stored; /* the new value. Items that need no sorting go here at once */
 };
 
 #endif

@@ -163,7 +163,7 @@ static void store(struct coll_call *call)
 	buf_release(&key->made);
 	key->change = COLL_REPLACED;
 	key->made_type = p->stored_type;
-	key->made_count = coll_iter_of(p->stored_type, buf_slice(&p->stored)).left;
+	key->made_count = p->stored_count;
 	key->made = p->stored;
 	p->stored = BUF_INIT;
 	if (key->draft)

@@ -47,7 +47,7 @@ if ($library === 'laravel') {
     $cache = $open();
     foreach (array_chunk($keys, 1000) as $part) {
         foreach ($cache->getItems($part) as $item) {
-            $cache->saveDeferred($item->set('old')->tag('products'));
+            $cache->saveDeferred($item->set(str_repeat('old', 300))->tag('products'));
         }
         $cache->commit() or step('tagging', false);
     }

@@ -21,6 +21,7 @@ bool resp_ration_applies(struct slice source)
 
 void resp_ration_check(struct resp_call *command, const struct resp_view *view)
 {
+	command->rationed = true;
 	bool has_room = resp_view_key_count(view) < RESP_RATIONED_KEYS && view->read_size < RESP_RATIONED_SIZE;
 	if (has_room || !command->op.events || resp_view_count_new(view, &command->op) < command->op.step_count)
 		return;

@@ -4,7 +4,8 @@
  *
  * A script that passes a limit fails as a whole and cannot catch that, because most scripts would then give a wrong result. Symfony's
  * is written for Redis Cluster: it expects that some keys are refused, stores their names, and has its client delete them. So this
- * script alone is rationed. It gets an error for each key that no longer fits, and the rest of it commits.
+ * script alone is rationed. It gets an error for each key that no longer fits, and the rest of it commits. It copies the set of the remaining
+ * names and deletes the original, which becomes a rename, so that the set may have any size.
  */
 #ifndef KV_SERVER_RESP_RATION_H
 #define KV_SERVER_RESP_RATION_H

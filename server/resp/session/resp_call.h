@@ -75,8 +75,9 @@ struct resp_call {
 	struct ilink link;
 	enum call_state state;
 	bool failed;
-	bool queued; /* a part of an EXEC or a script; it is not among the session's calls */
-	bool muted;  /* by CLIENT REPLY: the reply is dropped */
+	bool queued;   /* a part of an EXEC or a script; it is not among the session's calls */
+	bool rationed; /* a command of the script of program/resp_ration.h */
+	bool muted;    /* by CLIENT REPLY: the reply is dropped */
 	usec_t arrived_us;
 	usec_t waiting_us; /* see resp_call_has_time */
 	bool rehearsal;   /* it runs before its transaction's commit, and again after it; it may send nothing yet */
