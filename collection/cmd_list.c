@@ -138,6 +138,10 @@ void coll_lset(struct coll_call *call)
 		coll_fail(call, "ERR %s", view->count == 0 ? "no such key" : "index out of range");
 		return;
 	}
+	const struct coll_item old = coll_tree_at(view->trees, span.from);
+	if (!coll_goes_on(call))
+		return;
+	coll_edits_of(call, 0)->freed_size = coll_item_size(VALUE_LIST, &old);
 	coll_splice(call, 0, span, &(struct coll_item){.member = call->argv[3]});
 	resp_reply_status(call->out, "OK");
 }

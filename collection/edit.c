@@ -155,10 +155,21 @@ static void apply_next(struct coll_view *view, struct coll_tree *tree, struct co
 	tree->effort->spent += run.count + run.size / BYTES_PER_COST;
 }
 
+/** An estimate takes a replaced item for one of average size, so a quota could not tell whether the collection has grown. */
+static uint64_t size_after(const struct coll_edits *edits)
+{
+	uint64_t before = edits->view->root.size, sum = before + edits->lists->size;
+	if (before == 0 || (edits->lists->removed > 0 && edits->freed_size == 0))
+		return 0;
+	return sum - MIN(sum, (uint64_t)edits->freed_size);
+}
+
 bool coll_edits_apply(struct coll_edits *edits)
 {
 	CLEANUP(buf_release) struct buf scratch = BUF_INIT;
 	struct coll_view *view = edits->view;
+	if (edits->applied)
+		return true;
 	for (uint32_t i = 0; i < view->tree_count; i++) {
 		struct coll_edit_list *list = &edits->lists[i];
 		KV_ASSERT(list->resolved == list->sort.count);
@@ -171,5 +182,7 @@ bool coll_edits_apply(struct coll_edits *edits)
 		KV_ASSERT(view->trees[i].rope.count == view->trees->rope.count);
 	}
 	view->count = view->trees->rope.count;
+	view->root.size = size_after(edits);
+	edits->applied = true;
 	return true;
 }

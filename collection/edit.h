@@ -24,6 +24,8 @@ struct coll_edits {
 	struct coll_view *view;
 	struct arena *arena;
 	struct coll_edit_list lists[TREES_MAX];
+	size_t freed_size; /* of all items that are removed or replaced, if the command has read them; otherwise 0 */
+	bool applied;
 };
 
 void coll_edits_release(struct coll_edits *edits);

@@ -259,6 +259,7 @@ bool coll_flush_apply(struct slice step, enum value_type type, struct slice valu
 	CLEANUP(coll_top_release)
 	struct coll_top top = {.root = old.root, .serial = old.serial, .tree_count = old.tree_count};
 	top.root.stamp = reader_le64(&in);
+	top.root.size = 0;
 	for (uint32_t i = 0; i < top.tree_count; i++) {
 		if (!rebase(&in, type, &old.nodes[i], &top.nodes[i]))
 			return false;

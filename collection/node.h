@@ -119,7 +119,7 @@ MUST_USE enum coll_status coll_page_load(const struct coll_pages *pages, uint64_
 
 void coll_top_release(struct coll_top *top);
 
-/** Computes the count, size and weight. */
+/** Computes the count and weight, and the size if that is 0. */
 void coll_top_encode(const struct coll_top *top, struct buf *out);
 MUST_USE bool coll_top_decode(enum value_type type, struct slice value, struct coll_top *top);
 

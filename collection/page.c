@@ -62,7 +62,7 @@ void coll_top_encode(const struct coll_top *top, struct buf *out)
 	buf_append_le64(out, top->root.tree);
 	buf_append_le64(out, top->root.stamp);
 	coll_append_number(out, top->root.next_page);
-	coll_append_number(out, COLL_HEADER_SIZE + coll_node_size(top->nodes));
+	coll_append_number(out, top->root.size ? top->root.size : COLL_HEADER_SIZE + coll_node_size(top->nodes));
 	coll_append_number(out, top->serial);
 	buf_append_le32(out, (uint32_t)MIN(weight, UINT32_MAX));
 	buf_append_u8(out, (uint8_t)top->tree_count);

@@ -41,7 +41,8 @@ struct coll_root {
 	uint64_t tree;
 	uint64_t stamp;     /* of the last flush */
 	uint64_t next_page; /* above every page number so far */
-	uint64_t size;      /* an estimate of the bytes of the plain value */
+	uint64_t
+		size; /* an estimate of the bytes of the plain value. An overwrite changes it by the exact difference */
 };
 
 static inline bool coll_is_root(enum value_type type, struct slice value)

@@ -30,6 +30,8 @@ static void find_member(struct coll_call *call, const struct coll_patch *patch, 
 	struct coll_item item = {0};
 	entry->present = entry->stored = coll_view_find(patch->view, entry->item.member, &entry->position, &item);
 	entry->item.score = entry->stored_score = item.score;
+	if (entry->stored && patch->view->paged)
+		entry->stored_size = (uint32_t)coll_item_size(patch->view->type, &item);
 	if (!coll_goes_on(call) || ((call->command->flags & COLL_WRITES) && patch->sort.count > 1))
 		return;
 	item.member = slice_of(NULL, 0);
@@ -98,6 +100,7 @@ void coll_patch_store(struct coll_call *call, struct coll_patch *patch)
 		struct coll_view *view = patch->view;
 		struct coll_edits *edits = coll_edits_of(call, patch->key);
 		const struct coll_item old = {.member = e->item.member, .score = e->stored_score};
+		edits->freed_size += e->stored ? e->stored_size : 0;
 		if (coll_view_members(view)->order != ORDER_SCORE)
 			coll_edits_splice(edits, view->tree_count - 1,
 					  (struct coll_span){e->position, e->position + e->stored},

@@ -17,6 +17,7 @@ struct coll_entry {
 	bool stored, changed;
 	uint32_t position; /* as coll_view_find gives it */
 	uint32_t same;     /* the first entry with this member */
+	uint32_t stored_size;
 	double stored_score;
 };
 

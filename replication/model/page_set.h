@@ -95,10 +95,11 @@ static inline bool root_same_pages(struct coll_root a, struct coll_root b)
 	return a.tree != 0 && a.tree == b.tree && a.stamp == b.stamp;
 }
 
-/** A removal is a buffered change, so it makes the root larger. Quotas must let it pass all the same. */
-static inline bool root_has_lost_items(struct coll_root before, struct coll_root after)
+/** A removal or an overwrite is a buffered change, so it makes the root larger. Quotas must let it pass all the same. */
+static inline bool root_has_not_grown(struct coll_root before, struct coll_root after)
 {
-	return root_same_pages(before, after) && after.count < before.count;
+	return root_same_pages(before, after) &&
+	       (after.count < before.count || (after.count == before.count && after.size <= before.size));
 }
 
 #endif

@@ -74,7 +74,7 @@ static void settle(const struct node_core *core, struct txn *txn, const struct b
 	if (COVER_IF(!from, page_root_overtaken)) {
 		refuse(txn, k, REFUSAL_CONDITION, WRITE_OLD_ROOT_TEXT);
 	} else if (from->key == k) {
-		k->shrinks = root_has_lost_items(from->root, root);
+		k->shrinks = root_has_not_grown(from->root, root);
 	} else if (!from->moved && from->key->bucket == k->bucket &&
 		   (root_now(from->key).tree != root.tree || MUTANT(pageshared))) {
 		from->moved = true;

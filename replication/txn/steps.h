@@ -34,7 +34,7 @@ struct step_key {
 	/* Only within a run: commands in a row change a root without encoding it. */
 	struct coll_draft draft;
 	bool drafted; /* now.value lacks those changes */
-	bool shrinks; /* its root has lost items (roots.h) */
+	bool shrinks; /* its collection has not grown, whatever its root has (roots.h) */
 	uint32_t
 		found_bytes; /* what it counted in its bucket when it was locked; for buckets with a quota (claim.h) */
 	uint32_t claimed;    /* for its bucket, if it is the first key there */

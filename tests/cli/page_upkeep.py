@@ -15,7 +15,8 @@ from resp import Connection, addresses
 from watch import watch
 
 ITEMS, BATCH = 1500, 100  # more than twice limits.value_size
-BUCKETS = {'queue': [], 'renamed': [], 'swept': ['--no-index'], 'watched': [], 'quota': [], 'disk': []}
+BUCKETS = {'queue': [], 'renamed': [], 'swept': ['--no-index'], 'watched': [], 'quota': [], 'disk': [],
+           'overwritten': []}
 UP = ['n1', 'n2', 'n3', 'n4']
 
 
@@ -118,6 +119,24 @@ def a_full_quota_admits_removals(c):
         drain(r, 's')
 
 
+def a_full_quota_admits_overwrites_that_do_not_grow(c):
+    with connect(c, 'overwritten') as r:
+        equal([r('HSET', 'h', 'f', 'a' * 300), r('RPUSH', 'l', 'a' * 300), r('ZADD', 'z', 0, 'a' * 300)], [':1'] * 3)
+        for batch in batches()[:8]:
+            r('HSET', 'h', *batch)
+            r('RPUSH', 'l', *batch)
+            r('ZADD', 'z', *batch)
+        c.must('bucket', 'set', 'overwritten', '--quota', '1KiB')
+        wait_for('the quota', lambda: is_refused(r('HSET', 'h', 'more', '')) or not r('HDEL', 'h', 'more'))
+        for turn in range(1, 9):
+            commands = [['HSET', 'h', 'f', str(turn) * 300], ['LSET', 'l', 0, str(turn) * 300],
+                        ['ZADD', 'z', turn, 'a' * 300]]
+            equal(r.pipeline([['MULTI'], *commands, ['EXEC']])[-1], [':0', '+OK', ':0'])
+            equal([r(*command) for command in commands], [':0', '+OK', ':0'])
+            equal(r('EVAL', 'return redis.call(unpack(ARGV))', 0, *commands[0]), ':0')
+        equal(is_refused(r('HSET', 'h', 'f', 'a' * 301)), True)
+
+
 def a_full_disk_admits_removals_and_sweeps(c):
     with connect(c, 'disk') as r:
         fill(r, 's')
@@ -147,6 +166,7 @@ def main():
                           a_flush_does_not_abort_a_watch,
                           a_flush_is_no_event_and_fails_no_condition,
                           a_full_quota_admits_removals,
+                          a_full_quota_admits_overwrites_that_do_not_grow,
                           a_full_disk_admits_removals_and_sweeps], c)
 
 

@@ -40,7 +40,7 @@ static bool update_claim(struct node_core *core, struct op *op, const struct rec
 	struct slice made = blob_slice(write_stored(e));
 	int64_t growth = op_key_bytes(op, !e->tombstone, made.size) - op_key_bytes(op, visible, m->value_size);
 	return op_claim(core, op,
-			root_has_lost_items(root_of(m->type, m->value), root_of(e->type, made)) ? 0 : growth);
+			root_has_not_grown(root_of(m->type, m->value), root_of(e->type, made)) ? 0 : growth);
 }
 
 bool update_change(struct node_core *core, struct op *op, const struct record *m, bool visible, uint64_t fence,
