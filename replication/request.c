@@ -210,7 +210,8 @@ static void start_strong(struct node_core *core, struct op *op, const struct msg
 /** Also starts OUTCOME. */
 static void start_write(struct node_core *core, struct op *op, const struct msg *m)
 {
-	const char *no_room = COVER_IF(op_lacks_room(core, op), write_lacks_room) ? op_no_room_text : NULL;
+	bool lacks_room = !write_may_shrink(&op->write) && op_lacks_room(core, op);
+	const char *no_room = COVER_IF(lacks_room, write_lacks_room) ? op_no_room_text : NULL;
 	make_request_id(core, op);
 	if (opcode_has(op->opcode, IS_WRITE) && !page_key_is(blob_slice(op->key)))
 		policy_give_ttl(core, op->bucket, &op->write);

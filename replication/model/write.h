@@ -98,6 +98,12 @@ static inline bool write_is_blind(const struct write *w)
 /** True if W cannot make its key's value larger. */
 bool write_never_grows(const struct write *w);
 
+/** True if W may be the commit of a pop that its client has evaluated. Only the key's value shows whether it grows. */
+static inline bool write_may_shrink(const struct write *w)
+{
+	return !w->basic && w->update.action == UPDATE_SET && w->condition.has_expected;
+}
+
 /** True if a record keeps all of the response to W, so that a retry through any node finds it. */
 bool write_is_recoverable(const struct write *w);
 

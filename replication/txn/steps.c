@@ -420,7 +420,7 @@ struct response steps_run_at(const struct node_core *core, struct steps *steps, 
 	}
 	blob_unref(run.before.value);
 	if (steps->recallable && response.status == KV_OK && !too_large &&
-	    (results->size > TXN_RESULTS_KEPT_MAX || run.returns_root))
+	    (results->size > steps_kept_max(steps) || run.returns_root))
 		too_large =
 			"the results of a recallable transaction may have at most 64 KiB, and no collection with pages";
 	for (uint32_t i = 0; i < steps->key_count; i++)

@@ -104,6 +104,13 @@ struct response steps_run(const struct node_core *core, struct steps *steps, str
 struct response steps_run_at(const struct node_core *core, struct steps *steps, uint64_t now_ms,
 			     struct buf *results);
 
+/** Bytes of results that a record keeps for retries. A recallable transaction has room for a number from each step besides. */
+static inline size_t steps_kept_max(const struct steps *steps)
+{
+	enum { RESULT_WITH_NUMBER_SIZE = 56 };
+	return TXN_RESULTS_KEPT_MAX + (steps->recallable ? (size_t)steps->count * RESULT_WITH_NUMBER_SIZE : 0);
+}
+
 /** Tells requests apart. A client that does not know SALT cannot aim for a collision. */
 uint64_t steps_digest(const struct steps *steps, uint64_t salt);
 

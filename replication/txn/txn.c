@@ -126,7 +126,7 @@ void txn_end_too_old(struct node_core *core, struct txn *txn)
 void txn_append_response(struct node_core *core, const struct txn *txn, struct buf *out)
 {
 	struct response kept = txn->response;
-	if (kept.results.size > (txn->writes && !txn->done ? TXN_RESULTS_KEPT_MAX : 0))
+	if (kept.results.size > (txn->writes && !txn->done ? steps_kept_max(&txn->steps) : 0))
 		kept = (struct response){
 			.status = kept.status, .lost = true, .failed = kept.failed, .message = kept.message};
 	if (txn->opcode == OP_TXN && !txn->done) {

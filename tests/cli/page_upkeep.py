@@ -141,10 +141,16 @@ def a_full_disk_admits_removals_and_sweeps(c):
     with connect(c, 'disk') as r:
         fill(r, 's')
         fill(r, 'deleted')
+        equal(r('RPUSH', 'plain', 'a', 'b'), ':2')
         for node in UP:
             c.must('config', 'set', 'limits.disk_reserve', '1000000GiB', '--node', node)
         wait_for('full disks', lambda: r('SADD', 's', 'more').startswith('-OOM') or not r('SREM', 's', 'more'))
         pop_through_each_node(c, 'disk', 'deleted')
+        # A script has only the way to commit that cannot lose a reply.
+        script = 'EVAL', 'return redis.call(unpack(ARGV))', 0
+        contains(sum(batches(), []), r(*script, 'SPOP', 'deleted'))
+        equal([r(*script, 'SADD', 's', 'more')[:4], r(*script, 'RPUSH', 'plain', 'c')[:4]], ['-OOM'] * 2)
+        equal([r(*script, 'LPOP', 'plain'), r('LPOP', 'plain')], [b'a', b'b'])
         equal(r('DEL', 'deleted'), ':1')
         drain(r, 's')
     for bucket in 'disk', 'quota', 'renamed', 'queue':

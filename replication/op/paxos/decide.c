@@ -34,13 +34,12 @@ const struct coll_pages *update_pages(struct node_core *core, struct op *op, con
 	return page_set_source(op->paxos.pages, op->bucket);
 }
 
-static bool update_claim(struct node_core *core, struct op *op, const struct record *m, bool visible,
-			 const struct write_effect *e)
+static int64_t update_growth(const struct op *op, const struct record *m, bool visible,
+			     const struct write_effect *e)
 {
 	struct slice made = blob_slice(write_stored(e));
 	int64_t growth = op_key_bytes(op, !e->tombstone, made.size) - op_key_bytes(op, visible, m->value_size);
-	return op_claim(core, op,
-			root_has_not_grown(root_of(m->type, m->value), root_of(e->type, made)) ? 0 : growth);
+	return root_has_not_grown(root_of(m->type, m->value), root_of(e->type, made)) ? 0 : growth;
 }
 
 bool update_change(struct node_core *core, struct op *op, const struct record *m, bool visible, uint64_t fence,
@@ -57,7 +56,10 @@ bool update_change(struct node_core *core, struct op *op, const struct record *m
 	blob_unref(op->paxos.reply);
 	op->paxos.made = ret->value;
 	op->paxos.reply = ret->reply;
-	if (core->hooks.claim && ret->status == KV_OK && !update_claim(core, op, m, visible, ret))
+	if (ret->status == KV_OK && write_may_shrink(&op->write) && op_lacks_room(core, op) &&
+	    update_growth(op, m, visible, ret) > 0)
+		*ret = (struct write_effect){.status = KV_NO_SPACE, .text = op_no_room_text};
+	if (core->hooks.claim && ret->status == KV_OK && !op_claim(core, op, update_growth(op, m, visible, ret)))
 		*ret = (struct write_effect){.status = KV_NO_SPACE, .text = QUOTA_FULL_TEXT};
 	/* A command may be refused because the value is full, so that asks for a flush too. */
 	struct slice left = ret->status == KV_OK ? blob_slice(write_stored(ret)) : m->value;

@@ -9,7 +9,7 @@
 struct locking {
 	struct resp_op *first;
 	uint32_t count;
-	bool writes, recallable;
+	bool writes;
 	struct buf steps;
 	struct resp_request *request;
 };
@@ -38,7 +38,7 @@ static bool build(struct resp_request *r, struct msg *m)
 	m->opcode = OP_TXN;
 	m->request.level = LEVEL_STRONG;
 	m->request.txn = txn;
-	m->request.recallable = l->recallable;
+	m->request.recallable = l->writes;
 	return true;
 }
 
@@ -125,8 +125,6 @@ void resp_locking_start(struct resp_op *first, uint32_t count)
 		l->writes |= op->writes;
 		returns |= op->returns;
 	}
-	/* One large EXEC or DEL that takes nothing out is better off with its locks. */
-	l->recallable = l->writes && (returns || count > 1 || first->computes);
 	l->request = resp_pipeline_request(first->pipeline, l->writes ? OP_TXN : OP_GET, &events, l);
 	l->request->retries = count > 1 || first->hurried ? RETRIES_IN_DOUBT : RETRIES_USUAL;
 	l->request->insists = returns;

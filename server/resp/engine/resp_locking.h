@@ -2,7 +2,7 @@
 /**
  * The locking method: the steps of a batch as one OP_TXN, which this node coordinates.
  *
- * The transaction's record keeps its results for a retry, but only up to TXN_RESULTS_KEPT_MAX. So the request is
+ * The transaction's record keeps its results for a retry, but only up to steps_kept_max. So the request is
  * `recallable`: with larger results, or if it reads a collection with pages, it is refused, and the batch runs optimistically instead.
  */
 #ifndef KV_SERVER_RESP_LOCKING_H

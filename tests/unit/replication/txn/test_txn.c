@@ -317,6 +317,24 @@ static void a_transaction_older_than_its_record_is_never_applied(void **state)
 	cluster_free(c);
 }
 
+static void a_recallable_transaction_keeps_the_numbers_of_all_its_steps(void **state)
+{
+	enum { COUNT = 3000 };
+	struct cluster *c = bank(FEATURE_TXN_LINKS);
+	CLEANUP(free_ptr) struct txn_step *steps = xcalloc(COUNT, sizeof *steps);
+	for (size_t i = 0; i < COUNT; i++)
+		steps[i] = add("a", 1);
+	struct msg_request r = request(c, (struct msg_txn){COUNT, steps});
+	r.recallable = true;
+	c->on_answer = NULL;
+	for (; r.attempt < 2; r.attempt++) {
+		assert_int_equal(call(c, (node_id)r.attempt, OP_TXN, "", NULL, r), KV_OK);
+		assert_int_equal(c->result.txn.count, COUNT);
+	}
+	assert_reads(c, 0, "a", "3010");
+	cluster_free(c);
+}
+
 static void large_values_are_limited_and_not_kept_for_a_retry(void **state)
 {
 	struct cluster *c = bank(FEATURE_TXN);
@@ -446,6 +464,7 @@ int main(void)
 		cmocka_unit_test(a_transaction_takes_no_lock_during_the_hold_of_a_backup),
 		cmocka_unit_test(a_value_keeps_its_expiry_under_a_lock),
 		cmocka_unit_test(a_transaction_older_than_its_record_is_never_applied),
+		cmocka_unit_test(a_recallable_transaction_keeps_the_numbers_of_all_its_steps),
 		cmocka_unit_test(large_values_are_limited_and_not_kept_for_a_retry),
 		cmocka_unit_test(a_short_request_cannot_make_large_values_without_bound),
 		cmocka_unit_test(other_steps_under_the_same_id_learn_nothing),
