@@ -195,6 +195,7 @@ struct node_core *node_core_new(const struct core_config *config)
 	feed_init(core);
 	txns_init(core);
 	page_cache_init(core->page_cache, config->record_cache_bytes / PAGE_CACHE_SHARE);
+	core->slots->cache.other_bytes = &core->page_cache->pages.bytes;
 	fetches_init(core);
 	flusher_init(core);
 	listings_init(core);

@@ -3,7 +3,7 @@
 #ifndef KV_REPLICATION_MODEL_PAGE_LIMITS_H
 #define KV_REPLICATION_MODEL_PAGE_LIMITS_H
 
-#define PAGE_CACHE_SHARE 4u           /* the page cache has this part of the record cache's size */
+#define PAGE_CACHE_SHARE 4u           /* the page cache takes up to this part of the record cache's size */
 #define PAGE_LOAD_CALLS  16u          /* reads that one load has in flight */
 #define PAGE_PINNED_MAX  (256u << 20) /* bytes of pages that one write or transaction may read */
 #define PAGE_LOADING_MAX (512u << 20) /* and that all hold which wait for more on one core */

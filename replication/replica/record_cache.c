@@ -91,8 +91,10 @@ static void shorten(struct record_cache *c, struct cached *e)
 static void make_room(struct record_cache *c)
 {
 	uint32_t chances = CHANCES_MAX;
-	while (c->bytes > c->bytes_max) {
-		bool heads = c->heads_bytes > c->bytes_max / 2 || ilist_is_empty(&c->whole);
+	size_t others = c->other_bytes ? *c->other_bytes : 0, room = c->bytes_max - others;
+	KV_ASSERT(others <= c->bytes_max);
+	while (c->bytes > room) {
+		bool heads = c->heads_bytes > room / 2 || ilist_is_empty(&c->whole);
 		struct ilink *oldest = ilist_first(heads ? &c->heads : &c->whole);
 		KV_ASSERT(oldest);
 		struct cached *e = container_of(oldest, struct cached, link);

@@ -40,6 +40,7 @@ struct record_cache {
 	struct ilist whole, heads; /* oldest first */
 	size_t bytes, heads_bytes; /* read-only: memory of all, and of heads */
 	size_t bytes_max;          /* read-only */
+	const size_t *other_bytes; /* the owner may point it to the size of a smaller cache that shares bytes_max */
 	uint32_t partitions;       /* private */
 	uint32_t *lives;           /* private: one a partition, another after each removal of its range */
 };

@@ -228,9 +228,27 @@ static void a_record_in_memory_is_what_was_written_last(void **state)
 	cluster_free(c);
 }
 
+static void records_make_room_for_a_cache_that_shares_the_limit(void **state)
+{
+	enum { LIMIT = 1 << 16 };
+	struct record_cache c;
+	struct slot slot = {0};
+	size_t others = 0;
+	record_cache_init(&c, LIMIT);
+	record_cache_set_partitions(&c, 1);
+	c.other_bytes = &others;
+	for (uint32_t i = 0; i < 4000; i++) {
+		others = i < 2000 ? 0 : LIMIT / 4;
+		record_cache_keep(&c, record_cache_lend(&c, 0, 0, slice_of(&i, sizeof i), &slot).place, NULL, 0);
+		assert_in_range(c.bytes + others, i < 1000 ? 1 : LIMIT * 9 / 10, LIMIT);
+	}
+	record_cache_release(&c);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(records_make_room_for_a_cache_that_shares_the_limit),
 		cmocka_unit_test(a_record_loses_its_value_before_it_goes),
 		cmocka_unit_test(what_was_used_outlives_what_was_not),
 		cmocka_unit_test(room_is_made_at_once_though_all_were_used),
