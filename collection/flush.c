@@ -3,8 +3,8 @@
  * Every item of a root has a name that commands do not change: its position in the child, or the serial number of a buffered item.
  * A step says at which position of the new child each name now is, and so applies to any later root with the same stamp.
  *
- *   u8 enum step_kind, u64 tree; and unless it only converts:
- *   u64 the old stamp, or hash64 of the plain value; u64 the new stamp
+ *   u8 enum step_kind, u64 tree. A conversion goes on with u64 the hash of the plain value, and the root that replaces it. A flush:
+ *   u64 the old stamp, u64 the new stamp
  *   for each tree: a node (node.h) with the new child, u32 number of moves, and the moves, sorted by name
  *   number: the next page
  */
@@ -12,10 +12,9 @@
 
 #include "base/hash.h"
 #include "collection/rewrite.h"
-#include "collection/view.h"
 
 enum step_kind {
-	STEP_CONVERT = 1,
+	STEP_CONVERT = 1, /* a value that has changed since is converted again, without a pause */
 	STEP_FLUSH = 2,
 	STEP_BOTH = 3, /* for a value whose root would be too large without pages; it applies only to that value */
 };
@@ -34,28 +33,49 @@ static uint64_t name_of(const struct coll_piece *piece)
 	return piece->first | (piece->data ? UINT64_C(1) << 63 : 0);
 }
 
-static bool convert(enum value_type type, struct slice value, uint64_t tree, struct buf *out)
+struct coll_conversion {
+	struct coll_top top; /* it has no trees until the value is decoded */
+	struct coll_hash_sort sort;
+};
+
+static void conversion_release(struct coll_conversion *c)
 {
-	struct coll_view *view = coll_is_root(type, value) ? NULL : coll_view_open(type, value);
-	if (!view)
-		return false;
-	if (type != VALUE_LIST && type != VALUE_STREAM)
-		coll_view_hash(view, type == VALUE_ZSET ? TREE_INDEX : TREE_ITEMS);
-	view->paged = true;
-	view->root = (struct coll_root){.tree = tree, .stamp = tree, .next_page = 1};
-	coll_view_encode(view, out);
-	coll_view_free(view);
-	return true;
+	coll_top_release(&c->top);
+	coll_hash_sort_release(&c->sort);
 }
 
-bool coll_convert(enum value_type type, struct slice value, uint64_t tree, struct buf *out)
+/** Appends a root without pages that has the items of the plain value of F. */
+static enum coll_status convert(struct coll_conversion *c, const struct coll_flush *f, struct buf *out)
 {
-	size_t start = out->size, least = value.size * (type == VALUE_ZSET ? TREES_MAX : 1);
-	if (least <= COLL_ROOT_SIZE_MAX && convert(type, value, tree, out) &&
-	    out->size - start <= COLL_ROOT_SIZE_MAX)
-		return true;
-	out->size = start;
-	return false;
+	struct coll_top *top = &c->top;
+	if (top->tree_count == 0 && !coll_plain_decode(f->type, f->value, top->nodes))
+		return COLL_MALFORMED;
+	top->tree_count = f->type == VALUE_ZSET ? TREES_MAX : 1;
+	if (f->type != VALUE_LIST && f->type != VALUE_STREAM) {
+		struct coll_node *hashed = &top->nodes[top->tree_count - 1];
+		if (!coll_hash_sort_run(&c->sort, f->type, f->value, &(struct coll_effort){.budget = f->effort}))
+			return COLL_PAUSED;
+		coll_node_release(hashed);
+		bool sound = coll_plain_decode(f->type, buf_slice(&c->sort.sorted), hashed);
+		KV_ASSERT(sound);
+	}
+	top->root = (struct coll_root){.tree = f->tree, .stamp = f->tree, .next_page = 1};
+	top->serial = top->nodes->count;
+	coll_top_encode(top, out);
+	return COLL_DONE;
+}
+
+/** The bytes that its root takes at least. */
+static size_t converted_size(enum value_type type, struct slice value)
+{
+	return value.size * (type == VALUE_ZSET ? TREES_MAX : 1);
+}
+
+static void end_conversion(struct coll_flush *f)
+{
+	if (f->conversion)
+		conversion_release(f->conversion);
+	free(TAKE_PTR(f->conversion));
 }
 
 bool coll_flush_is_due(enum value_type type, struct slice value, uint32_t page_size)
@@ -74,6 +94,7 @@ void coll_flush_release(struct coll_flush *flush)
 	free(TAKE_PTR(flush->writes));
 	flush->write_count = 0;
 	buf_release(&flush->step);
+	end_conversion(flush);
 }
 
 /* ---- planning ---- */
@@ -131,20 +152,21 @@ static void plan_tree(struct coll_rewrite *r, const struct coll_node *node, uint
 	buf_append(&r->flush->step, moves, count * sizeof *moves);
 }
 
-static enum coll_status plan_root(struct coll_flush *f, struct slice root, enum step_kind kind)
+static enum coll_status plan_root(struct coll_flush *f, struct slice root)
 {
 	COLL_TOP(top);
 	if (!coll_top_decode(f->type, root, &top))
 		return COLL_MALFORMED;
-	buf_append_u8(&f->step, (uint8_t)kind);
+	buf_append_u8(&f->step, STEP_FLUSH);
 	buf_append_le64(&f->step, top.root.tree);
-	buf_append_le64(&f->step, kind == STEP_BOTH ? hash64(f->value) : top.root.stamp);
+	buf_append_le64(&f->step, top.root.stamp);
 	buf_append_le64(&f->step, f->stamp);
 	struct coll_rewrite r = {.flush = f, .root = &top.root, .budget = MAX(f->budget / top.tree_count, 1u)};
 	uint64_t room = (uint64_t)r.budget * f->page_size / 2;
-	if (kind == STEP_BOTH) {
+	if (root.size > COLL_ROOT_SIZE_MAX) {
 		uint64_t excess = (root.size - COLL_ROOT_SIZE_MAX) / top.tree_count;
 		room += excess + excess * top.root.count / f->value.size * PIECE_WEIGHT;
+		r.budget = (uint32_t)(2 * room / f->page_size);
 	}
 	for (uint32_t i = 0; i < top.tree_count; i++) {
 		r.order = i == TREE_INDEX ? ORDER_HASH : coll_order_of(f->type, /* paged= */ true);
@@ -155,23 +177,36 @@ static enum coll_status plan_root(struct coll_flush *f, struct slice root, enum 
 	return coll_effort_status(&r.effort);
 }
 
+static void begin_conversion(const struct coll_flush *f, enum step_kind kind, struct buf *step)
+{
+	buf_append_u8(step, (uint8_t)kind);
+	buf_append_le64(step, f->tree);
+	buf_append_le64(step, hash64_seeded(f->value, f->type));
+}
+
 static enum coll_status plan_plain(struct coll_flush *f)
 {
 	CLEANUP(buf_release) struct buf root = BUF_INIT;
-	COLL_NODE(node);
-	size_t least = f->value.size * (f->type == VALUE_ZSET ? TREES_MAX : 1);
-	if (least > COLL_CONVERT_SIZE_MAX)
+	if (converted_size(f->type, f->value) > COLL_ROOT_SIZE_MAX + (size_t)COLL_CONVERT_PAGES_MAX * f->page_size)
 		return COLL_DONE;
-	bool surely_fits = least + (size_t)coll_iter_of(f->type, f->value).left * TREES_MAX + COLL_PAGE_SIZE <=
-			   COLL_ROOT_SIZE_MAX;
-	if (!(surely_fits ? coll_plain_decode(f->type, f->value, &node)
-			  : convert(f->type, f->value, f->tree, &root)))
-		return COLL_MALFORMED;
-	if (root.size > COLL_ROOT_SIZE_MAX)
-		return plan_root(f, buf_slice(&root), STEP_BOTH);
-	buf_append_u8(&f->step, STEP_CONVERT);
-	buf_append_le64(&f->step, f->tree);
-	return COLL_DONE;
+	if (!f->conversion)
+		f->conversion = xcalloc(1, sizeof *f->conversion);
+	enum coll_status status = convert(f->conversion, f, &root);
+	if (status != COLL_DONE)
+		return status;
+	end_conversion(f);
+	if (root.size <= COLL_ROOT_SIZE_MAX) {
+		begin_conversion(f, STEP_CONVERT, &f->step);
+		buf_append_slice(&f->step, buf_slice(&root));
+		return COLL_DONE;
+	}
+	if ((status = plan_root(f, buf_slice(&root))) != COLL_DONE)
+		return status;
+	CLEANUP(buf_release) struct buf flush = f->step;
+	f->step = BUF_INIT;
+	begin_conversion(f, STEP_BOTH, &f->step);
+	return coll_flush_apply(buf_slice(&flush), f->type, buf_slice(&root), &f->step) ? COLL_DONE
+											: COLL_MALFORMED;
 }
 
 enum coll_status coll_flush_plan(struct coll_flush *flush)
@@ -179,10 +214,11 @@ enum coll_status coll_flush_plan(struct coll_flush *flush)
 	KV_ASSERT(flush->type != VALUE_STRING);
 	KV_ASSERT(flush->page_size >= COLL_PAGE_SIZE_MIN);
 	KV_ASSERT(flush->stamp != 0);
-	coll_flush_release(flush);
+	if (!flush->conversion)
+		coll_flush_release(flush);
 	bool is_root = coll_is_root(flush->type, flush->value);
-	enum coll_status status = is_root ? plan_root(flush, flush->value, STEP_FLUSH) : plan_plain(flush);
-	if (status != COLL_DONE || (is_root && flush->write_count == 0))
+	enum coll_status status = is_root ? plan_root(flush, flush->value) : plan_plain(flush);
+	if ((status != COLL_DONE && status != COLL_PAUSED) || (is_root && flush->write_count == 0))
 		coll_flush_release(flush);
 	return status;
 }
@@ -236,25 +272,35 @@ static bool rebase(struct reader *in, enum value_type type, const struct coll_no
 	return !in->failed && end <= out->below;
 }
 
+static bool convert_at_once(enum value_type type, struct slice value, uint64_t tree, struct buf *out)
+{
+	CLEANUP(conversion_release) struct coll_conversion c = {0};
+	size_t start = out->size;
+	if (converted_size(type, value) <= COLL_ROOT_SIZE_MAX &&
+	    convert(&c, &(struct coll_flush){.type = type, .value = value, .tree = tree}, out) == COLL_DONE &&
+	    out->size - start <= COLL_ROOT_SIZE_MAX)
+		return true;
+	out->size = start;
+	return false;
+}
+
 bool coll_flush_apply(struct slice step, enum value_type type, struct slice value, struct buf *out)
 {
-	CLEANUP(buf_release) struct buf converted = BUF_INIT;
 	COLL_TOP(old);
 	struct reader in = reader_of(step);
 	uint8_t kind = reader_u8(&in);
-	uint64_t tree = reader_le64(&in);
+	uint64_t tree = reader_le64(&in), expected = reader_le64(&in);
 	if (in.failed || type == VALUE_STRING || kind < STEP_CONVERT || kind > STEP_BOTH)
 		return false;
-	if (kind == STEP_CONVERT)
-		return in.rest.size == 0 && coll_convert(type, value, tree, out);
-	uint64_t expected = reader_le64(&in);
-	if (kind == STEP_BOTH) {
-		if (hash64(value) != expected || !convert(type, value, tree, &converted))
-			return false;
-		value = buf_slice(&converted);
+	if (kind != STEP_FLUSH && hash64_seeded(value, type) != expected)
+		return kind == STEP_CONVERT && convert_at_once(type, value, tree, out);
+	if (kind != STEP_FLUSH) {
+		bool sound = in.rest.size <= COLL_ROOT_SIZE_MAX && coll_top_decode(type, in.rest, &old);
+		if (sound)
+			buf_append_slice(out, in.rest);
+		return sound;
 	}
-	if (!coll_top_decode(type, value, &old) || old.root.tree != tree ||
-	    (kind == STEP_FLUSH && old.root.stamp != expected))
+	if (!coll_top_decode(type, value, &old) || old.root.tree != tree || old.root.stamp != expected)
 		return false;
 	CLEANUP(coll_top_release)
 	struct coll_top top = {.root = old.root, .serial = old.serial, .tree_count = old.tree_count};

@@ -26,19 +26,18 @@ struct coll_flush {
 	uint32_t budget;    /* pages to write or delete. Finishing what was begun can take about twice as many */
 	uint64_t stamp;     /* unique to this attempt, not 0 */
 	uint64_t tree;      /* the ID that a plain value gets, not 0 */
+	uint32_t effort;    /* work after which a conversion pauses, such as COLL_EFFORT; 0: never */
 
 	struct buf step; /* for coll_flush_apply. Empty: there is nothing to do */
 	uint32_t write_count;
-	struct coll_page_write *writes; /* each number once */
+	struct coll_page_write *writes;     /* each number once */
+	struct coll_conversion *conversion; /* private */
 };
-
-/** Appends a root without pages that has the items of the plain VALUE. False if that is malformed, or the root too large. */
-MUST_USE bool coll_convert(enum value_type type, struct slice value, uint64_t tree, struct buf *out);
 
 /** Whether VALUE should be converted or flushed. Constant time. */
 bool coll_flush_is_due(enum value_type type, struct slice value, uint32_t page_size);
 
-/** Replaces the results in FLUSH, which count only after COLL_DONE. Never pauses. */
+/** Replaces the results in FLUSH, which count only after COLL_DONE. After COLL_PAUSED, `value` must stay as it is. */
 MUST_USE enum coll_status coll_flush_plan(struct coll_flush *flush);
 
 /** Frees the results. Fits CLEANUP. */

@@ -14,15 +14,14 @@
 #define COLL_HELD_ITEMS_MAX  (1u << 22)   /* that a command picks, collects, or removes one by one */
 #define COLL_HELD_SIZE_MAX   (256u << 20) /* their bytes */
 
-#define COLL_ROOT_SIZE_MAX ((16u << 20) - (192u << 10)) /* leaves room for what a page adds to its largest item */
-#define COLL_CONVERT_SIZE_MAX                                                                                      \
-	(20u << 20) /* of a root and the pages that must be written with it; beyond it a value stays plain */
-#define COLL_PAGE_SIZE     (16u << 10) /* recommended */
-#define COLL_PAGE_SIZE_MIN 32u
-#define COLL_FLUSH_BUDGET  64u    /* pages; recommended */
-#define COLL_HEIGHT_MAX    40u    /* levels of pages */
-#define COLL_AHEAD_PAGES   64u    /* missing pages that one run asks for, if it keeps its progress */
-#define COLL_RESTART_PAGES 1024u  /* and if it does not */
-#define COLL_EFFORT        20000u /* recommended for one run: about 2 ms */
+#define COLL_ROOT_SIZE_MAX     ((16u << 20) - (192u << 10)) /* leaves room for what a page adds to its largest item */
+#define COLL_CONVERT_PAGES_MAX 2048u /* by which a new root may exceed that; beyond them a value stays plain */
+#define COLL_PAGE_SIZE         (16u << 10) /* recommended */
+#define COLL_PAGE_SIZE_MIN     32u
+#define COLL_FLUSH_BUDGET      64u    /* pages; recommended */
+#define COLL_HEIGHT_MAX        40u    /* levels of pages */
+#define COLL_AHEAD_PAGES       64u    /* missing pages that one run asks for, if it keeps its progress */
+#define COLL_RESTART_PAGES     1024u  /* and if it does not */
+#define COLL_EFFORT            20000u /* recommended for one run: about 2 ms */
 
 #endif

@@ -153,28 +153,57 @@ static void sort_bucket(enum value_type type, struct slice items, uint8_t *to, s
 		memcpy(to, rows[i].bytes.data, rows[i].bytes.size);
 }
 
-void coll_sort_by_hash(enum value_type type, struct slice value, struct buf *out)
+void coll_hash_sort_release(struct coll_hash_sort *sort)
+{
+	buf_release(&sort->sorted);
+	free(sort->offsets);
+	*sort = (struct coll_hash_sort){0};
+}
+
+/** Takes the item of IT at the offset *AT. False at the end, or if the run has paused. */
+static bool next_hashed(const struct coll_iter *it, size_t *at, struct coll_effort *effort, struct hashed *ret)
+{
+	struct reader in = reader_of(slice_of(it->in.rest.data + *at, it->in.rest.size - *at));
+	if (in.rest.size == 0 || !coll_step(effort, COST_ITEM))
+		return false;
+	*ret = read_hashed(&in, it->type);
+	*at += ret->bytes.size;
+	effort->spent += ret->bytes.size / BYTES_PER_COST;
+	return true;
+}
+
+bool coll_hash_sort_run(struct coll_hash_sort *s, enum value_type type, struct slice value,
+			struct coll_effort *effort)
 {
 	const struct coll_iter it = coll_iter_of(type, value);
 	const uint64_t buckets = it.left / 2 + 1;
 	KV_ASSERT(it.left > 0);
-	CLEANUP(buf_release) struct buf scratch = BUF_INIT;
-	CLEANUP(free_ptr) uint32_t *offsets = xcalloc(buckets + 1, sizeof *offsets);
-	CLEANUP(free_ptr) uint8_t *spread = xmalloc(value.size);
-	for (struct reader in = it.in; in.rest.size > 0;) {
-		struct hashed item = read_hashed(&in, type);
-		offsets[((item.hash >> 32) * buckets >> 32) + 1] += (uint32_t)item.bytes.size;
+	if (!s->offsets)
+		s->offsets = xcalloc(buckets + 1, sizeof *s->offsets);
+	for (struct hashed item; next_hashed(&it, &s->counted_size, effort, &item);)
+		s->offsets[((item.hash >> 32) * buckets >> 32) + 1] += (uint32_t)item.bytes.size;
+	if (coll_halted(effort))
+		return false;
+	if (s->sorted.size == 0) {
+		for (uint64_t i = 0; i < buckets; i++)
+			s->offsets[i + 1] += s->offsets[i];
+		coll_append_header(&s->sorted, it.left);
+		buf_extend(&s->sorted, it.in.rest.size);
 	}
-	for (uint64_t i = 0; i < buckets; i++)
-		offsets[i + 1] += offsets[i];
-	for (struct reader in = it.in; in.rest.size > 0;) {
-		struct hashed item = read_hashed(&in, type);
-		uint32_t *offset = &offsets[(item.hash >> 32) * buckets >> 32];
-		memcpy(spread + *offset, item.bytes.data, item.bytes.size);
+	uint8_t *items = s->sorted.data + COLL_HEADER_SIZE;
+	for (struct hashed item; next_hashed(&it, &s->spread_size, effort, &item);) {
+		uint32_t *offset = &s->offsets[(item.hash >> 32) * buckets >> 32];
+		memcpy(items + *offset, item.bytes.data, item.bytes.size);
 		*offset += (uint32_t)item.bytes.size;
 	}
-	coll_append_header(out, it.left);
-	uint8_t *sorted = buf_extend(out, it.in.rest.size);
-	for (uint32_t i = 0, start = 0; i < buckets; start = offsets[i++])
-		sort_bucket(type, slice_of(spread + start, offsets[i] - start), sorted + start, &scratch);
+	CLEANUP(buf_release) struct buf bucket = BUF_INIT;
+	CLEANUP(buf_release) struct buf scratch = BUF_INIT;
+	for (; s->finished < buckets && coll_step(effort, COST_ITEM + bucket.size / BYTES_PER_COST);
+	     s->finished++) {
+		uint32_t start = s->finished > 0 ? s->offsets[s->finished - 1] : 0;
+		buf_clear(&bucket);
+		buf_append(&bucket, items + start, s->offsets[s->finished] - start);
+		sort_bucket(type, buf_slice(&bucket), items + start, &scratch);
+	}
+	return s->finished == buckets;
 }

@@ -53,7 +53,19 @@ MUST_USE bool coll_sort_run(struct coll_sort *sort, enum coll_order order, struc
 MUST_USE bool coll_sort_encode(struct coll_sort *sort, enum value_type type, enum coll_order order,
 			       struct coll_effort *effort, struct buf *out);
 
-/** Appends the well-formed plain VALUE with its items in ORDER_HASH. It cannot pause, so it is a bucket sort, in linear time. */
-void coll_sort_by_hash(enum value_type type, struct slice value, struct buf *out);
+/** A bucket sort of a plain value into ORDER_HASH, in linear time. Zero-initialised, it is at its start. */
+struct coll_hash_sort {
+	struct buf sorted; /* the result, like a plain value */
+	/* private */
+	uint32_t *offsets;
+	size_t counted_size, spread_size;
+	uint32_t finished; /* buckets */
+};
+
+void coll_hash_sort_release(struct coll_hash_sort *sort);
+
+/** VALUE is well-formed, and the same in each run. False if it has paused. */
+MUST_USE bool coll_hash_sort_run(struct coll_hash_sort *sort, enum value_type type, struct slice value,
+				 struct coll_effort *effort);
 
 #endif

@@ -106,21 +106,22 @@ size_t coll_view_size(const struct coll_view *view)
 	return size;
 }
 
-void coll_view_hash(struct coll_view *view, uint32_t target)
+/** Gives a plain sorted set its second tree. */
+static void build_index(struct coll_view *view)
 {
-	KV_ASSERT(!view->paged);
+	KV_ASSERT(!view->paged && view->owned[TREE_INDEX].size == 0);
 	COLL_NODE(node);
 	CLEANUP(buf_release) struct buf plain = BUF_INIT;
-	struct buf *bytes = &view->owned[TREE_INDEX];
-	KV_ASSERT(bytes->size == 0);
+	CLEANUP(coll_hash_sort_release) struct coll_hash_sort sort = {0};
 	coll_view_encode(view, &plain);
-	coll_sort_by_hash(view->type, buf_slice(&plain), bytes);
-	bool sound = coll_plain_decode(view->type, buf_slice(bytes), &node);
+	bool sound = coll_hash_sort_run(&sort, view->type, buf_slice(&plain), &(struct coll_effort){0}) &&
+		     coll_plain_decode(view->type, buf_slice(&sort.sorted), &node);
 	KV_ASSERT(sound);
-	coll_tree_forget(&view->trees[target]);
-	view->trees[target].rope = coll_rope_of(&node, &view->arena);
-	view->trees[target].order = ORDER_HASH;
-	view->tree_count = target + 1;
+	view->owned[TREE_INDEX] = sort.sorted;
+	sort.sorted = BUF_INIT;
+	coll_tree_forget(&view->trees[TREE_INDEX]);
+	view->trees[TREE_INDEX].rope = coll_rope_of(&node, &view->arena);
+	view->tree_count = TREES_MAX;
 }
 
 bool coll_view_expect(struct coll_view *view, uint32_t lookups)
@@ -130,7 +131,7 @@ bool coll_view_expect(struct coll_view *view, uint32_t lookups)
 		return true;
 	if (!coll_step(view->trees->effort, view->count))
 		return false;
-	coll_view_hash(view, TREE_INDEX);
+	build_index(view);
 	return true;
 }
 

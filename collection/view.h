@@ -45,9 +45,6 @@ size_t coll_view_size(const struct coll_view *view);
 /** What a piece of a root counts in that, beyond its items. */
 enum { PIECE_SIZE_GUESS = 12 };
 
-/** Makes tree number TARGET of a plain view with items hold them in ORDER_HASH. Only once; it takes linear time. */
-void coll_view_hash(struct coll_view *view, uint32_t target);
-
 /** Prepares for so many calls of coll_view_find. False if the run has paused. */
 MUST_USE bool coll_view_expect(struct coll_view *view, uint32_t lookups);
 

@@ -31,7 +31,7 @@ struct flush {
 	struct page_load load;
 };
 
-static txn_call_fn on_root;
+static txn_call_fn on_root, on_yielded;
 static page_load_fn on_loaded;
 
 static struct flush *find(const struct node_core *core, uint32_t bucket, struct slice key)
@@ -228,12 +228,19 @@ static void plan(struct node_core *core, struct flush *f)
 	enum coll_status status = coll_flush_plan(&f->plan);
 	if (status == COLL_MISSING)
 		page_load_start(core, &f->load, &f->pages, core->now.mono_us + FLUSH_DEADLINE_US, on_loaded);
+	else if (status == COLL_PAUSED)
+		txn_call_sleep(core, &f->call, core->now.mono_us + FLUSH_YIELD_US, on_yielded);
 	else if (status != COLL_DONE || !pages_are_kept(core, f->bucket) || f->plan.write_count + 2 > TXN_KEYS_MAX)
 		end_round(core, f, ROUND_FAILED);
 	else if (f->plan.step.size == 0)
 		end_round(core, f, ROUND_IDLE);
 	else
 		commit(core, f);
+}
+
+static void on_yielded(struct node_core *core, struct txn_call *call, const struct msg_result *none)
+{
+	plan(core, container_of(call, struct flush, call));
 }
 
 static void on_loaded(struct node_core *core, struct page_load *load, enum kv_status status, const char *text)
@@ -265,6 +272,7 @@ static void begin_plan(struct node_core *core, struct flush *f, enum value_type 
 				      .pages = page_set_source(&f->pages, f->bucket),
 				      .page_size = page_size,
 				      .budget = budget,
+				      .effort = COLL_EFFORT,
 				      .stamp = fresh_id(core)};
 	f->plan.tree = tree ? tree : fresh_id(core);
 	plan(core, f);

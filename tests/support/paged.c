@@ -156,13 +156,15 @@ enum coll_status paged_plan(struct paged *p, struct coll_flush *flush)
 				     .pages = &p->source,
 				     .page_size = p->page_size,
 				     .budget = p->budget,
+				     .effort = p->effort,
 				     .stamp = p->stamps,
 				     .tree = p->stamps + 1};
 	enum coll_status status;
 	do {
 		status = coll_flush_plan(flush);
+		p->runs += status == COLL_PAUSED;
 		end_run(p, status, /* resumes= */ false);
-	} while (status == COLL_MISSING);
+	} while (status == COLL_MISSING || status == COLL_PAUSED);
 	return status;
 }
 

@@ -373,6 +373,22 @@ static void a_sorted_set_at_the_default_size_limit_converts_and_grows(void **sta
 	assert_memory_equal(paged_run(&p, "flatten a"), "-TOOLARGE", 9);
 }
 
+static void a_sorted_set_at_the_highest_size_limit_converts_in_slices(void **state)
+{
+	PAGED(p, COLL_PAGE_SIZE);
+	CLEANUP(coll_flush_release) struct coll_flush flush = {0};
+	p.size_max = 16u << 20;
+	assert_string_equal(run_many(&p, "zadd a", "1 ", 1014, 0, 16383), ":16383\r\n");
+	p.effort = COLL_EFFORT;
+	p.runs = 0;
+	assert_int_equal(paged_plan(&p, &flush), COLL_DONE);
+	assert_true(p.runs > 10);
+	assert_true(paged_commit(&p, &flush));
+	assert_in_range(p.page_size_max, 1, 4 * COLL_PAGE_SIZE);
+	paged_check(&p);
+	assert_string_equal(paged_run(&p, "zrank a %01014d", 16000), ":16000\r\n");
+}
+
 static void a_draft_takes_a_long_series_and_survives_a_refusal(void **state)
 {
 	PAGED(p, COLL_PAGE_SIZE);
@@ -410,6 +426,7 @@ int main(void)
 		cmocka_unit_test(scattered_changes_leave_neither_large_nor_sparse_pages),
 		cmocka_unit_test(long_commands_pause_hold_few_pages_and_stop_at_their_limit),
 		cmocka_unit_test(a_sorted_set_at_the_default_size_limit_converts_and_grows),
+		cmocka_unit_test(a_sorted_set_at_the_highest_size_limit_converts_in_slices),
 		cmocka_unit_test(a_draft_takes_a_long_series_and_survives_a_refusal),
 		cmocka_unit_test(a_damaged_page_is_reported_and_a_root_is_no_plain_value),
 	};
