@@ -265,12 +265,16 @@ static enum kv_status check_files_passed(struct store_scan *scan, struct slice k
 		if (!has_reached(scan, start, key))
 			break;
 		char *message = NULL;
+		/* Otherwise each file would cost another pass over the deletion markers that follow. */
+		rocksdb_readoptions_set_max_skippable_internal_keys(scan->options, 1);
 		rocksdb_iterator_t *second =
 			rocksdb_create_iterator_cf(r->db, scan->options, r->tables[scan->table]);
 		(scan->reverse ? rocksdb_iter_seek_for_prev : rocksdb_iter_seek)(second, (const char *)start.data,
 										 start.size);
 		rocksdb_iter_get_error(second, &message);
 		rocksdb_iter_destroy(second);
+		if (message && rocks_status_of(message) == KV_AGAIN)
+			rocksdb_free(TAKE_PTR(message));
 		if (message)
 			return store_rocks_fail(r, "scan", message);
 		rocks_starts_next(&r->starts, r->db, scan->table, scan->reverse, &scan->file_start);

@@ -312,6 +312,20 @@ static void ask_page(struct node_core *core, const struct range *r, const struct
 	core_send(core, share->node, m);
 }
 
+/** A node that is asked again may be slow, as after a mass deletion. Further rounds would only add to its work. */
+static void await_pages(struct node_core *core, struct range *r)
+{
+	enum { SPARE_SHARE = 16 }; /* of the time that is left, for the response */
+	struct op *op = r->op;
+	bool asks_again = false;
+	for (uint32_t i = 0; is_ordered(r) && i < r->plan.share_count; i++)
+		asks_again |= r->failures[r->plan.shares[i].node] > 0;
+	op_pause(core, op, PHASE_SCANNING,
+		 op->deadline_us - (op->deadline_us - MIN(op->deadline_us, core->now.mono_us)) / SPARE_SHARE);
+	if (!asks_again)
+		op_await(core, op);
+}
+
 static call_fn on_page;
 
 static void begin_round(struct node_core *core, struct range *r)
@@ -324,8 +338,7 @@ static void begin_round(struct node_core *core, struct range *r)
 		give_up(core, r);
 		return;
 	}
-	op_pause(core, r->op, PHASE_SCANNING, r->op->deadline_us);
-	op_await(core, r->op);
+	await_pages(core, r);
 	r->op->rounds++;
 	r->merge = scan_merge_of(&r->request, r->order, partitions);
 	call_open(core, &r->pages, is_ordered(r) ? OP_LIST : OP_SCAN, USEC_NEVER, on_page);

@@ -228,6 +228,33 @@ static void a_damaged_first_block_of_any_file_is_reported(void **state)
 	globfree(&files);
 }
 
+static void a_scan_passes_deletion_markers_once_however_many_files_hold_them(void **state)
+{
+	enum { FILES = 3, MARKERS = 3000 };
+	struct store *s = open_store("disable_auto_compactions=true");
+	for (int file = 0; file < FILES; file++) {
+		for (int i = file; i < MARKERS; i += FILES) {
+			char key[16];
+			snprintf(key, sizeof key, "k%06d", i);
+			const struct store_op op = {.table = STORE_TREE, .remove = true, .key = slice_str(key)};
+			assert_int_equal(store_write(s, &op, 1, /* sync= */ false), KV_OK);
+		}
+		assert_true(rocks_space_flush(s));
+	}
+	struct store_scan *scan;
+	struct store_row row;
+	struct store_stats stats;
+	enum kv_status status;
+	assert_int_equal(
+		store_seek_open(s, STORE_TREE, slice_str("k"), slice_str("l"), /* reverse= */ false, &scan), KV_OK);
+	assert_false(store_scan_next(s, scan, &row, &status));
+	assert_int_equal(status, KV_OK);
+	store_scan_close(s, scan);
+	store_stats(s, &stats);
+	assert_in_range(stats.markers_passed, MARKERS, MARKERS + 10 * FILES);
+	store_close(s);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -235,6 +262,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(scans_agree_with_the_model_over_old_and_new_files, set_up,
 						tear_down),
 		cmocka_unit_test_setup_teardown(a_damaged_first_block_of_any_file_is_reported, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(a_scan_passes_deletion_markers_once_however_many_files_hold_them,
+						set_up, tear_down),
 	};
 	return test_run("partition_scans", tests);
 }
