@@ -11,7 +11,8 @@ void buf_release(struct buf *b)
 {
 	if (!b)
 		return;
-	free(b->data);
+	if (b->data) /* most buffers of a request stay empty, and NULL takes the allocator's slow path */
+		free(b->data);
 	*b = BUF_INIT;
 }
 

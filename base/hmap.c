@@ -55,7 +55,8 @@ static void add_bucket(struct hmap *map)
 
 void hmap_release(struct hmap *map)
 {
-	free(map->buckets);
+	if (map->buckets)
+		free(map->buckets);
 	*map = (struct hmap){0};
 }
 

@@ -55,7 +55,8 @@ void free_ptr(void *ptr_to_ptr)
 	/* Copied, not cast: the variable is some `T *`, and reading it as `void *` would break the aliasing rules. */
 	void *ptr;
 	memcpy(&ptr, ptr_to_ptr, sizeof ptr);
-	free(ptr);
+	if (ptr)
+		free(ptr);
 	ptr = NULL;
 	memcpy(ptr_to_ptr, &ptr, sizeof ptr);
 }

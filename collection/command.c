@@ -23,7 +23,8 @@ const struct coll_command coll_flatten = {"flatten", flatten, 2, COLL_ONE, COLL_
 
 static int compare_name(const void *name, const void *command)
 {
-	return strcmp(name, ((const struct coll_command *)command)->name);
+	const char *a = name, *b = ((const struct coll_command *)command)->name;
+	return a[0] != b[0] ? a[0] - b[0] : a[1] != b[1] ? a[1] - b[1] : strcmp(a, b);
 }
 
 const struct coll_command *coll_command_find(struct slice name)

@@ -171,7 +171,8 @@ struct search {
 	struct coll_item item;
 };
 
-static struct coll_place read_place(const struct coll_tree *tree, struct reader *in, struct coll_item *item)
+static inline __attribute__((always_inline)) struct coll_place read_place(const struct coll_tree *tree,
+									  struct reader *in, struct coll_item *item)
 {
 	*item = coll_read_item(in, tree->type);
 	tree->effort->malformed |= in->failed || __builtin_isnan(item->score);

@@ -16,17 +16,24 @@ _Static_assert(RESP_ARGS_MAX <= COLL_ARGS_MAX, "every command fits into an opera
 _Static_assert(COLL_WRITE_REPLY_MAX <= VALUE_SIZE_MAX, "a reply fits into a response");
 /* NOLINTEND(misc-redundant-expression) */
 
+/** The table of the port ends with the commands on collections, in their order. */
+static const struct coll_command *command_of(const struct resp_call *call)
+{
+	size_t index = (size_t)(call->command - resp_commands) - (resp_command_count - coll_command_count);
+	KV_ASSERT(index < coll_command_count);
+	return &coll_commands[index];
+}
+
 static struct coll_call pure_call(const struct resp_call *call)
 {
 	struct resp_session *s = call->session;
-	struct coll_call pure = {.command = coll_command_find(call->argv[0]),
+	struct coll_call pure = {.command = command_of(call),
 				 .argc = call->argc,
 				 .argv = call->argv,
 				 .resp3 = s->resp3,
 				 .may_store_root = call->rationed,
 				 .seed = rng_next(&s->shared->engine.rng),
 				 .size_max = s->conn->set->config.value_size_max};
-	KV_ASSERT(pure.command);
 	if (pure.command->flags & COLL_STREAM)
 		pure.seed = (uint64_t)resp_session_now_ms(s);
 	return pure;
@@ -89,7 +96,7 @@ static bool has_feature(struct resp_call *call, const struct coll_command *comma
 /** A core cannot pause. */
 static bool may_take_long(const struct resp_call *call)
 {
-	uint32_t flags = coll_command_find(call->argv[0])->flags;
+	uint32_t flags = command_of(call)->flags;
 	return call->argc > RESP_CORE_ARGS || (flags & COLL_SEARCHES);
 }
 
@@ -129,7 +136,7 @@ static void use_several(struct resp_call *call)
 	static const struct resp_plan plan = {.compute = run_on_view};
 	static const struct txn_step reads = {.kind = STEP_READ};
 	static const struct txn_step changes = {STEP_UPDATE, .update.action = UPDATE_DELETE, .if_present = true};
-	const struct coll_command *command = coll_command_find(call->argv[0]);
+	const struct coll_command *command = command_of(call);
 	uint32_t count = coll_key_count(command, call->argc, call->argv);
 	if (count == 0) {
 		run_on_value(call, &(struct msg_result){.status = KV_NOT_FOUND}); /* for its error */

@@ -35,13 +35,38 @@ static const struct {
 	{"substr", "use GETRANGE", false},
 };
 
+/** An open-addressing hash table of the rows. */
+enum { ROW_SLOTS = 1024 };
+static const struct resp_command *rows_by_name[ROW_SLOTS];
+
+_Static_assert(2 * ARRAY_SIZE(resp_commands) < ROW_SLOTS, "searches are short");
+
+/** Ignores case. */
+static size_t slot_of(struct slice name)
+{
+	enum { HASHED_SIZE_MAX = 12 };
+	size_t hash = name.size;
+	for (size_t i = 0; i < MIN(name.size, (size_t)HASHED_SIZE_MAX); i++)
+		hash = hash * 37 + (name.data[i] | 0x20u);
+	return hash % ROW_SLOTS;
+}
+
+__attribute__((constructor)) static void index_rows(void)
+{
+	for (size_t i = 0; i < resp_command_count; i++) {
+		size_t at = slot_of(slice_str(resp_commands[i].name));
+		while (rows_by_name[at])
+			at = (at + 1) % ROW_SLOTS;
+		rows_by_name[at] = &resp_commands[i];
+	}
+}
+
 const struct resp_command *resp_command_find(struct slice name)
 {
-	for (size_t i = 0; name.size > 0 && i < resp_command_count; i++) {
-		if ((name.data[0] | 0x20) == resp_commands[i].name[0] && resp_is(name, resp_commands[i].name))
-			return &resp_commands[i];
-	}
-	return NULL;
+	size_t at = slot_of(name);
+	while (rows_by_name[at] && !resp_is(name, rows_by_name[at]->name))
+		at = (at + 1) % ROW_SLOTS;
+	return rows_by_name[at];
 }
 
 static bool is_listed(const char *names, struct slice name)

@@ -28,9 +28,9 @@ static void direct_free(struct direct *d)
 {
 	resp_request_cancel_all(&d->requests);
 	resp_timer_set(d->op->pipeline->engine, &d->timer, USEC_NEVER);
-	for (uint32_t i = 0; i < d->width; i++)
-		free(d->slots[i].result);
-	free(d->failure);
+	for (uint32_t i = d->taken; i < d->sent; i++)
+		free(d->slots[i % d->width].result);
+	free_ptr(&d->failure);
 	buf_release(&d->operand);
 	free(d);
 }

@@ -114,7 +114,7 @@ void resp_call_free(struct resp_call *call)
 	buf_release(&call->operand);
 	buf_release(&call->steps);
 	buf_release(&call->reply);
-	free(call->glob);
+	free_ptr(&call->glob);
 	free(call);
 }
 
