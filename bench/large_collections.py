@@ -37,6 +37,8 @@ ROWS = {'hget': Row('HSET', 'HGET @ {key}', 5),
         'zrange': Row('ZADD', 'ZRANGEBYSCORE @ {random} +inf LIMIT 0 10', 5),
         'zadd': Row('ZADD', f'ZADD @ {{random}} {MEMBER}', 8),
         'queue': Row('RPUSH', 'RPUSH @ {value};LPOP @', 2)}
+# These go through the whole collection, so one client sends them.
+LONG_ROWS = {'sintercard': Row('SADD', 'SINTERCARD 2 @ @', 0), 'lrem': Row('RPUSH', 'LREM @ 0 absent', 0)}
 COUNTS = {'HSET': 'HLEN', 'SADD': 'SCARD', 'ZADD': 'ZCARD', 'RPUSH': 'LLEN'}
 
 
@@ -102,10 +104,10 @@ class Collections:
         self.bench.emit(self.row(name, f'{peer}, {peer_count} items', ours, theirs, goals, ratio=ratio,
                                  ratio_of='cost', keys=count))
 
-    def get_beside(self, name: str, one: Row) -> None:
+    def get_beside(self, name: str, one: Row, clients: int = 64) -> None:
         if not self.bench.wants(name):
             return
-        argv = self.loaded(one, 'large', self.large).load('put', 64, 1, self.large, 100, 3600, 1000)
+        argv = self.loaded(one, 'large', self.large).load('put', clients, 1, self.large, 100, 3600, 1000)
         side = Side(self.server('large'))
         gets = side.server.load('get', 1, 1, SMALL, 100, self.plan.seconds, self.plan.interval_ms)
         with subprocess.Popen(argv, stdout=subprocess.DEVNULL) as load:
@@ -150,6 +152,8 @@ class Collections:
             if shutil.which('kvrocks'):
                 self.compare(f'{name}_kvrocks', one, 'kvrocks', self.large, None)
             self.get_beside(f'{name}_beside', one)
+        for word, one in LONG_ROWS.items():
+            self.get_beside(f'items_{word}_beside', one, clients=1)
         if self.bench.wants('items_whole'):
             self.whole()
         self.bench.stop(*self.servers.values())

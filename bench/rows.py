@@ -4,6 +4,7 @@ What is measured. A row compares kvd with one peer doing the same work, in alter
 neighbours) meets both alike.
 """
 
+import fnmatch
 import json
 import os
 import shutil
@@ -170,7 +171,7 @@ class Bench:
         if time.monotonic() > self.plan.deadline:
             say(f'{", ".join(names)}: left out, there is no time left')
             return False
-        return self.only is None or any(name in self.only for name in names)
+        return self.only is None or any(fnmatch.filter(names, pattern) for pattern in self.only)
 
     def compare(self, name, kvd, peer, peer_name, operation, targets=lambda kvd, peer: (), **load):
         if not self.wants(name):

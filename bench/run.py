@@ -52,7 +52,7 @@ def parse(words):
     parser.add_argument('--quick', action='store_true', help='the main rows only, briefly: under five minutes')
     parser.add_argument('--json', action='store_true', help='one JSON object a row, as soon as it is known')
     parser.add_argument('--page', action='store_true', help='the rows of docs/reference/benchmarks.md only')
-    parser.add_argument('--only', metavar='ROW,...', help='these rows only; without --quick they take the place of earlier ones in docs/reference/benchmarks.md')
+    parser.add_argument('--only', metavar='ROW,...', help='these rows only, with * for any text; without --quick they take the place of earlier ones in docs/reference/benchmarks.md')
     parser.add_argument('--keys', type=int, metavar='N', help='different keys')
     parser.add_argument('--seconds', type=int, metavar='N', help='of each run')
     parser.add_argument('--turns', type=int, metavar='N', help='a short row: A B B A so many times, without waiting for a compaction')
