@@ -184,6 +184,14 @@ static bool is_confirmed(struct resp_op *op)
 	return bucket && bucket->bound != 0;
 }
 
+/** A direct push would make the pops of this shard lose their commit, so it commits with them. */
+static bool joins_line(struct resp_op *op)
+{
+	const struct hmap *lines = &op->pipeline->engine->lines;
+	return op->writes && lines->count > 0 && hmap_first_same(lines, op->hash) && !is_contended(op) &&
+	       op->events->step(op, 0).update.action == UPDATE_COLLECTION;
+}
+
 struct resp_batch resp_batch_form(struct resp_queue *q)
 {
 	static const struct resp_batch direct = {1, METHOD_DIRECT, 0};
@@ -194,7 +202,8 @@ struct resp_batch resp_batch_form(struct resp_queue *q)
 	if (can_share(first) && resp_queue_next(q, first))
 		f = gather(first, f);
 	KV_ASSERT(f.methods != 0);
-	if (f.methods == METHOD_DIRECT || (f.count == 1 && suits_direct && !first->prefers_view))
+	if (f.methods == METHOD_DIRECT ||
+	    (f.count == 1 && suits_direct && !first->prefers_view && !joins_line(first)))
 		return direct;
 	bool can_lock = (f.methods & METHOD_LOCKING) &&
 			(!f.one_key || !(f.methods & METHOD_OPTIMISTIC) || is_confirmed(first));

@@ -4,6 +4,7 @@
  * for one rule: an operation that returns what it removed does not run directly, where a failover could lose its reply.
  *
  *   - Consecutive operations on one key run optimistically, and so share one ballot. Under contention they lock.
+ *     A lone write to a collection joins those that already run so on its key.
  *   - Operations on several keys form one transaction, if their bucket has transactions.
  *     But many short pipelines in one data centre share round trips anyway, and write more cheaply one key at a time.
  *   - A hot key gets a batch of its own. A transaction would hold its lock for several round trips, while single requests
