@@ -88,6 +88,16 @@ def a_write_through_any_node_wakes_a_waiter_on_any_node(c):
             r('DEL', 'no')
 
 
+def an_item_passes_once_through_a_circle_of_moves(c):
+    with connect(c) as r, waiting(c, 0, 'BRPOPLPUSH', 'here', 'there', 0) as first, \
+            waiting(c, 1, 'BRPOPLPUSH', 'there', 'here', 0) as second:
+        r('RPUSH', 'here', 'x')
+        for _ in range(10):
+            equal(sorted(r.pipeline([['MULTI'], ['LLEN', 'here'], ['LLEN', 'there'], ['EXEC']])[-1]), [':0', ':1'])
+        equal([first.read(), second.read()], [b'x', b'x'])
+        equal([r('LRANGE', key, 0, -1) for key in ('here', 'there')], [[b'x'], []])
+
+
 def each_item_goes_to_one_client(c):
     def work(number):
         with connect(c, number % NODES) as r:
@@ -195,6 +205,7 @@ def a_revoked_grant_ends_a_wait(c):
 TESTS = [the_replies_are_those_of_redis,
          a_script_does_not_wait,
          a_write_through_any_node_wakes_a_waiter_on_any_node,
+         an_item_passes_once_through_a_circle_of_moves,
          each_item_goes_to_one_client,
          no_waiter_starves_beside_those_that_come_back_at_once,
          a_client_that_is_gone_or_has_timed_out_takes_nothing,
