@@ -163,11 +163,13 @@ void resp_claimant_end(struct resp_claimant *c)
 		blob_unref(c->keys[--c->key_count].key);
 }
 
-const struct view_key *resp_claimant_obstacle(const struct resp_claimant *c, const struct resp_view *view)
+const struct view_key *resp_claimant_obstacle(const struct resp_claimant *c, const struct resp_view *view,
+					      bool any_key)
 {
 	struct resp_claims *claims = c->engine->claims;
 	for (const struct view_key *k = NULL; resp_claims_exist(claims) && (k = resp_view_next(view, k));) {
-		if (k->now.written && has_older(c->engine, &claims->writes, k->hash, c->since, c->owner))
+		if ((any_key || k->now.written) &&
+		    has_older(c->engine, &claims->writes, k->hash, c->since, c->owner))
 			return k;
 	}
 	return NULL;

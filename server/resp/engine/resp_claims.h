@@ -60,7 +60,8 @@ void resp_claimant_claim(struct resp_claimant *c, const struct view_key *key);
 /** Ends all claims. C then owns no memory. */
 void resp_claimant_end(struct resp_claimant *c);
 
-/** A key that VIEW would write, and that an older group has claimed. NULL if there is none. */
-const struct view_key *resp_claimant_obstacle(const struct resp_claimant *c, const struct resp_view *view);
+/** A key that VIEW would write, or ANY_KEY of it, that an older group has claimed. NULL if there is none. */
+const struct view_key *resp_claimant_obstacle(const struct resp_claimant *c, const struct resp_view *view,
+					      bool any_key);
 
 #endif

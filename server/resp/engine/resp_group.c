@@ -125,6 +125,20 @@ static void admit_waiting(struct group *g)
 
 /* ---- Executing ---- */
 
+/** True if G has queued behind an older claim on a key of FIRST, a program that would otherwise run in vain. */
+static bool wait_for_turn(struct group *g, struct resp_op *first)
+{
+	if (!g->has_line || !first->events->run || !first->writes || !resp_claims_exist(g->engine->claims))
+		return false;
+	resp_view_want_op(&g->view, first);
+	const struct view_key *claimed = resp_claimant_obstacle(&g->claimant, &g->view, /* any_key= */ true);
+	if (!claimed || g->view.failure.status != KV_OK)
+		return false;
+	resp_claimant_claim(&g->claimant, claimed);
+	g->a.phase = PHASE_DELAYED;
+	return true;
+}
+
 static void begin(struct group *g)
 {
 	send_back(g, next_in(&g->members, NULL));
@@ -137,8 +151,10 @@ static void begin(struct group *g)
 		return;
 	for (uint32_t i = 0; i < first->watches.count; i++)
 		resp_view_watch(&g->view, &first->watches.steps[i]);
-	admit_waiting(g);
 	g->claimant.since = first->since;
+	if (wait_for_turn(g, first))
+		return;
+	admit_waiting(g);
 	g->wary -= g->wary > 0;
 	/* One strong read is all that it costs to read one key. */
 	g->view.strong = g->losses > 0 || (first->one_key && !first->writes);
@@ -271,7 +287,8 @@ static void commit(struct group *g)
 {
 	static const struct resp_request_events events = {.build = build_commit, .done = on_committed};
 	const struct resp_op *first = next_in(&g->members, NULL);
-	const struct view_key *claimed = first ? resp_claimant_obstacle(&g->claimant, &g->view) : NULL;
+	const struct view_key *claimed =
+		first ? resp_claimant_obstacle(&g->claimant, &g->view, /* any_key= */ false) : NULL;
 	g->a.executed_us = resp_engine_now_us(g->engine);
 	g->a.phase = claimed ? PHASE_DELAYED : PHASE_COMMIT;
 	resp_timer_set(g->engine, &g->watchdog, USEC_NEVER);
@@ -416,7 +433,7 @@ static bool take_step(struct group *g)
 			commit(g);
 		return true;
 	case PHASE_DELAYED:
-		if (resp_claimant_obstacle(&g->claimant, &g->view)) {
+		if (resp_claimant_obstacle(&g->claimant, &g->view, /* any_key= */ g->a.count == 0)) {
 			resp_timer_set(g->engine, &g->timer, resp_engine_now_us(g->engine) + RESP_POLL_US);
 			return false;
 		}

@@ -11,7 +11,7 @@
  * they all take effect at that instant, in that order. Those that arrive too late form the next attempt.
  *
  *   - A first attempt reads the nearest copy. After a conflict it reads strongly. After another, batches that can take
- *     locks leave, and the others claim the key (resp_claims.h).
+ *     locks leave, and the others claim the key (resp_claims.h). Programs wait for older claims before they run.
  *   - Waiting for an interpreter would limit a hot key. So all scripts start together, and one that has called as many commands
  *     as is usual is presumed to have ended. That is confirmed before the commit; otherwise the attempt is repeated.
  *   - An operation that is slow leaves the line with its batch, so that it delays no other connection.
