@@ -7,6 +7,7 @@ usage: distant.py KVCTL KVD      (TAP on stdout)
 import asyncio
 import json
 import os
+import pathlib
 import shutil
 import signal
 import socket
@@ -169,10 +170,20 @@ def a_node_joins(c):
     contains(c.must('status').decode(), '4 of 4 nodes up')
 
 
+def strandings(c):
+    return [pathlib.Path(c.path(name + '.log')).read_bytes().count(b'need another node') for name in 'abc']
+
+
+def no_node_has_taken_the_distance_for_a_cut(c):
+    equal(strandings(c), c.while_forming)
+
+
 def main():
     with Distant(*sys.argv[1:3]) as c:
+        c.while_forming = strandings(c)
         return run_tests([keys_transactions_and_locks_work, status_and_doctor_find_all_nodes_up,
-                          backup_export_and_scan_work, a_watch_sees_a_put, the_redis_port_works, a_node_joins], c)
+                          backup_export_and_scan_work, a_watch_sees_a_put, the_redis_port_works, a_node_joins,
+                          no_node_has_taken_the_distance_for_a_cut], c)
 
 
 if __name__ == '__main__':

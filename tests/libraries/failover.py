@@ -92,8 +92,8 @@ def survive(c, fault, numbers, start_client, group):
     with contextlib.ExitStack() as stack:
         queue = stack.enter_context(contextlib.closing(Queue('bullmq', settings('root'), home, start_client)))
         queue.numbers = numbers
-        clients = group([queue, *(stack.enter_context(contextlib.closing(start_client([*run, settings('app')], name)))
-                                  for name, run in CLIENTS.items())])
+        started = (start_client([*program, settings('app')], name) for name, program in CLIENTS.items())
+        clients = group([queue, *(stack.enter_context(contextlib.closing(client)) for client in started)])
         clients.all('the first node', prepare)
         try:
             with fault(c):
@@ -110,4 +110,5 @@ def by_sentinel(kvctl, kvd, start_client, group):
     with c:
         add_user(c, 'app', 'readwrite', bucket='*')
         enable(c)
-        return [test for fault in (killed, paused, cut_off) for test in survive(c, fault, numbers, start_client, group)]
+        return [test for fault in (killed, paused, cut_off)
+                for test in survive(c, fault, numbers, start_client, group)]
