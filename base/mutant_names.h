@@ -94,6 +94,13 @@
 	X(confirmlow, "a lock may have a version below the bound of its bucket")                                   \
 	X(txnstale, "a strong read returns a locked value without asking the holder's record")                     \
 	X(txnonce, "a transaction that only reads does not read a second time")                                    \
+	X(batchone, "a batch read asks one replica of each key")                                                   \
+	X(batchonce, "a batch read has no second round")                                                           \
+	X(batchskip, "the second round of a batch read leaves out several sources")                                \
+	X(batchweak, "a batch read counts weak copies")                                                            \
+	X(batchlocked, "a batch read returns the value under a lock")                                              \
+	X(batchdirty, "a batch read counts copies that are not durable")                                           \
+	X(batchexpired, "a batch read returns an expired value")                                                   \
 	X(txntwice, "a retry of a transaction ignores the decision of an earlier try")                             \
 	X(txnrelink, "a decision replaces the link of a transaction record to its parent")                         \
 	X(txnguess, "a linked transaction record is resolved without aborting its parent")                         \

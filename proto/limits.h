@@ -75,6 +75,14 @@
 #define TXN_HELP_US          (2 * USEC_PER_SEC)  /* deadline of each request that cleans up */
 #define TXN_SEARCH_ROWS      128u                /* records a tick, in the search for locks after a start */
 
+/* Batch reads (replication/txn/batch_read.h). Beyond these, each key is read by itself. */
+#define BATCH_READ_KEYS_MAX     1024u
+#define BATCH_READ_SOURCES_MAX  64u
+#define BATCH_READ_SIZE_MAX     (256u << 10)        /* of a request or a reply, roughly */
+#define BATCH_READ_GRACE_US     (4 * USEC_PER_MSEC) /* a source has so much longer than for a single read */
+#define BATCH_READ_FAILURES_MAX 8u                  /* in a row */
+#define BATCH_READ_RETRY_ONE_IN 16u                 /* are tried after those */
+
 /* Cluster shape. */
 #define PARTITIONS_MIN       16u
 #define PARTITIONS_MAX       4096u

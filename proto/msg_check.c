@@ -135,7 +135,7 @@ enum kv_status body_check_result(const struct msg *m)
 	CHECK(valid(r->item_count == 0 && r->cursor.size == 0));
 	bool is_token = m->opcode == OP_CLUSTER_CHANGE;
 	CHECK(valid(r->value.size == 0 || opcode_is_client(m->opcode) || m->opcode == OP_PING ||
-		    m->opcode == OP_SCRIPT_FIND || is_token));
+		    m->opcode == OP_SCRIPT_FIND || m->opcode == OP_READ_MANY || is_token));
 	return at_most(r->value.size, is_token ? TOKEN_SIZE_MAX : VALUE_SIZE_MAX);
 }
 

@@ -33,6 +33,7 @@
 #include "replication/range/tidy.h"
 #include "replication/repair/repair.h"
 #include "replication/repair/tree_serve.h"
+#include "replication/replica/read_many.h"
 #include "replication/replica/replica.h"
 #include "replication/request.h"
 #include "replication/txn/pause.h"
@@ -231,6 +232,8 @@ static handler_fn *handler_of(uint16_t opcode, bool reply)
 		return archive_reports_synced;
 	case OP_TXN_PROBE:
 		return reply ? NULL : txn_probe_asked;
+	case OP_READ_MANY:
+		return reply ? NULL : read_many_asked;
 	case OP_CENSUS:
 		return on_census;
 	case OP_LIST:

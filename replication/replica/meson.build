@@ -7,6 +7,7 @@ replication_sources += files(
   'ledger_row.c',
   'memory.c',
   'partition.c',
+  'read_many.c',
   'record_cache.c',
   'replica.c',
   'rescue.c',

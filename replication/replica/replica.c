@@ -460,6 +460,11 @@ static enum replica_answer refuse(struct node_core *core, node_id from, const st
 	return 0;
 }
 
+static bool awaits_catalog(const struct node_core *core)
+{
+	return !core->catalog_stored && core->map->desc.catalog_version > 0 && !core->catalog;
+}
+
 /**
  * Answers REQ if its bucket is dropped, or may be for all that this node knows yet. A push is acknowledged and discarded, so that hints,
  * repair and moves come to an end. All else is refused: the key may have been removed here, and a coordinator that has not heard of the drop
@@ -470,7 +475,7 @@ static bool answer_dropped(struct node_core *core, node_id from, const struct ms
 	const struct msg_replica *r = &req->replica;
 	if (r->bucket == 0 || r->purge || MUTANT(dropstores))
 		return false;
-	bool unknown = !core->catalog_stored && core->map->desc.catalog_version > 0 && !core->catalog;
+	bool unknown = awaits_catalog(core);
 	if (!unknown && !core_is_dropped(core, r->bucket))
 		return false;
 	if (unknown || req->opcode != OP_PUSH) {
@@ -558,6 +563,36 @@ static void take_request(struct node_core *core, node_id from, const struct msg 
 void replica_request(struct node_core *core, node_id from, const struct msg *m, usec_t arrived_us)
 {
 	take_request(core, from, m, arrived_us, /* absent= */ false);
+}
+
+bool replica_recall(struct node_core *core, uint32_t bucket, struct slice key, bool want_value, struct record *ret)
+{
+	const struct cached *cached = record_cache_use(&core->slots->cache, bucket, key, want_value);
+	if (cached) {
+		*ret = (struct record){0};
+		if (cached->record)
+			record_reread(blob_slice(cached->record), cached->left_out, ret);
+		return true;
+	}
+	const struct slot *slot = slots_find(core->slots, bucket, key);
+	bool loaded = slot && (slot->state == SLOT_READY || (slot->state == SLOT_HEAD && !want_value));
+	if (!loaded || (slot->write_token > core->write_done && !MUTANT(batchdirty)))
+		return false;
+	*ret = slot->key_state.rec;
+	return true;
+}
+
+bool replica_peek(struct node_core *core, node_id from, const struct msg *m, struct record *ret)
+{
+	const struct msg_replica *r = &m->replica;
+	KV_ASSERT(m->opcode == OP_READ);
+	KV_VERIFY_ASSERT(is_placed_well(core, r));
+	if (!partitions_are_loaded(core) || core->feed_loading || refuse(core, from, m) || awaits_catalog(core) ||
+	    core_is_dropped(core, r->bucket) || !replica_recall(core, r->bucket, r->key, r->want_value, ret))
+		return false;
+	core->stats.replica_requests++;
+	core->stats.record_cache_hits++;
+	return true;
 }
 
 void replica_transfer(struct node_core *core, const struct msg *m, bool absent)

@@ -9,6 +9,13 @@
 /** Handles a request from FROM (the own node included). M is borrowed. */
 void replica_request(struct node_core *core, node_id from, const struct msg *m, usec_t arrived_us);
 
+/** The key's record, if this core has it in memory and it is durable. It is valid until the next change of the replica. */
+MUST_USE bool replica_recall(struct node_core *core, uint32_t bucket, struct slice key, bool want_value,
+			     struct record *ret);
+
+/** The same for M, a READ of a key of this core. Also false if M would be refused. */
+MUST_USE bool replica_peek(struct node_core *core, node_id from, const struct msg *m, struct record *ret);
+
 /**
  * Handles M, a PUSH that a move of this core makes. With ABSENT the caller knows that the disk has no record of the key, apart
  * from what was stored in this step, so none is read.

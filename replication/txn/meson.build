@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 replication_sources += files(
   'admit.c',
+  'batch_read.c',
   'call.c',
   'claim.c',
   'command.c',

@@ -2,6 +2,7 @@
 #include "replication/txn/snapshot.h"
 
 #include "base/mutant.h"
+#include "replication/txn/batch_read.h"
 #include "replication/txn/line.h"
 
 struct snapshot_read {
@@ -22,6 +23,7 @@ static txn_call_fn on_read;
 
 void snapshot_free(struct node_core *core, struct txn *txn)
 {
+	batch_read_free(core, txn);
 	if (!txn->snapshot)
 		return;
 	for (uint32_t i = 0; i < txn->steps.key_count; i++)
@@ -48,13 +50,18 @@ static void read_keys(struct node_core *core, struct txn *txn)
 	}
 }
 
+static void answer(struct node_core *core, struct txn *txn)
+{
+	txn->response = steps_run(core, &txn->steps, &txn->results);
+	txn_answer(core, txn, &txn->response);
+}
+
 static void end_round(struct node_core *core, struct txn *txn)
 {
 	const struct snapshot *s = txn->snapshot;
 	bool stable = s->rounds > 1 ? s->changed == 0 : txn->steps.key_count == 1 || MUTANT(txnonce);
 	if (stable) {
-		txn->response = steps_run(core, &txn->steps, &txn->results);
-		txn_answer(core, txn, &txn->response);
+		answer(core, txn);
 	} else if (s->rounds == 1 || txn->unconfirmed) {
 		read_keys(core, txn);
 	} else {
@@ -99,12 +106,21 @@ static void on_read(struct node_core *core, struct txn_call *call, const struct 
 		end_round(core, txn);
 }
 
-void snapshot_start(struct node_core *core, struct txn *txn)
+static void on_batch_read(struct node_core *core, struct txn *txn, bool succeeded)
 {
-	KV_ASSERT(!txn->writes && !txn->snapshot && txn->steps.key_count > 0);
+	if (COVER_IF(succeeded, txn_reads_batch)) {
+		answer(core, txn);
+		return;
+	}
 	struct snapshot *s = txn->snapshot = xcalloc(1, sizeof *s + txn->steps.key_count * sizeof s->reads[0]);
 	txn_window_init(&s->window);
 	for (uint32_t i = 0; i < txn->steps.key_count; i++)
 		s->reads[i] = (struct snapshot_read){.call.window = &s->window, .txn = txn};
 	read_keys(core, txn);
+}
+
+void snapshot_start(struct node_core *core, struct txn *txn)
+{
+	KV_ASSERT(!txn->writes && !txn->snapshot && txn->steps.key_count > 0);
+	batch_read_start(core, txn, on_batch_read);
 }

@@ -5,7 +5,7 @@
  *
  *   txn.h       a client's request; admit.h checks it, steps.h computes it, response.h stores its result
  *   delegate.h  passes it to another region, if its keys are contended
- *   snapshot.h  reads its keys without locks, if it only reads
+ *   snapshot.h  reads its keys without locks, if it only reads; batch_read.h is its fast path
  *   line.h      makes groups of the requests that wait for the same keys on this core
  *   commit.h    locks the keys of a request or a group, and decides it; group.h runs a group, parts.h splits a large one
  *   roots.h     keeps one owner for the pages of a large collection; page_load.h reads them
@@ -48,9 +48,10 @@ struct txns {
 	struct txn_window *help; /* for ending locks and records that nobody waits for */
 	struct hmap busy;        /* of struct busy_key: the keys of its commits, by their hash */
 	struct ilist running, commits, releases, looks;
-	uint32_t count;    /* of running */
-	uint64_t bytes;    /* of the values that they and the releases keep */
-	size_t page_bytes; /* that running loads of pages have pinned */
+	uint32_t count;          /* of running */
+	uint64_t bytes;          /* of the values that they and the releases keep */
+	size_t page_bytes;       /* that running loads of pages have pinned */
+	uint64_t batch_failures; /* batch reads in a row that asked other cores in vain */
 	struct txn_search search;
 	struct txn_pause pause;
 	usec_t *contended_us; /* TXN_CONTENDED_KEYS of them, by a hash of the key: until when (call.h); NULL: none yet */

@@ -47,7 +47,8 @@ REVERTS = {'revertblind', 'revertforget', 'revertmute'}
 
 # What only transactions show: hunted with --txn.
 TXN = {'txnsteal', 'txnunfenced', 'txnforget', 'txnstale', 'txnonce', 'txntwice', 'txnorphan', 'txnrelink',
-       'txnshallow', 'txnhasty', 'marknocheck', 'marklocked', 'marknodrain', 'markminority', 'markstuck'}
+       'txnshallow', 'txnhasty', 'marknocheck', 'marklocked', 'marknodrain', 'markminority', 'markstuck',
+       'batchone', 'batchlocked'}
 
 # What only connections of the Redis port show: hunted with --port.
 PORT = {'portorder', 'portback', 'portlost', 'portwake'}
@@ -67,6 +68,7 @@ ELSEWHERE = {'deadmixed', 'mapearly', 'mapforget', 'mapvoters', 'mapfresh', 'map
              'feedoverflow', 'feedoldttl', 'feedskipall', 'feednorewind',  # watch/test_watch.c
              'txnblind', 'confirmlow',  # test_txn.c
              'txnpair', 'txnsame', 'txnguess',  # test_commit.c
+             'batchonce', 'batchskip', 'batchweak', 'batchdirty', 'batchexpired',  # test_batch_read.c
              'pushepoch',  # test_joint.c
              'confirmold',  # test_new_bucket.c
              'combinelow', 'searchgap'}  # test_combine.c

@@ -463,7 +463,8 @@ static void gen_result(struct rng *rng, struct arena *arena, uint16_t opcode, st
 		gen_page(rng, arena, r);
 	else if (opcode == OP_TXN)
 		gen_txn_result(rng, arena, &r->txn);
-	else if (opcode_is_client(opcode) || opcode == OP_PING || opcode == OP_SCRIPT_FIND)
+	else if (opcode_is_client(opcode) || opcode == OP_PING || opcode == OP_SCRIPT_FIND ||
+		 opcode == OP_READ_MANY)
 		r->value = bytes(rng, arena, 0, 1u << 16);
 	else if (opcode == OP_CLUSTER_CHANGE)
 		r->value = bytes(rng, arena, 0, TOKEN_SIZE_MAX);

@@ -79,14 +79,15 @@ enum msg_outcome outcome_of(struct cluster *c, struct msg_request r)
 	return c->result.outcome;
 }
 
-struct cluster *bank(uint32_t feature_level)
+struct cluster *bank(uint32_t feature_level) { return bank_in(cluster_make(3), feature_level); }
+
+struct cluster *bank_in(struct cluster *c, uint32_t feature_level)
 {
-	struct cluster *c = cluster_make(3);
 	c->map.feature_level = feature_level;
 	c->map.catalog_version = 2;
 	c->features = (1u << feature_level) - 1;
 	c->on_answer = note;
-	for (node_id i = 0; i < 3; i++)
+	for (node_id i = 0; i < c->node_count; i++)
 		start(c, i);
 	pass(c, 3 * USEC_PER_SEC);
 	assert_int_equal(call(c, 0, OP_PUT, "a", "10", strong), KV_OK);

@@ -28,6 +28,9 @@ enum msg_outcome outcome_of(struct cluster *c, struct msg_request r);
 /** Keys a and b hold 10 each. */
 struct cluster *bank(uint32_t feature_level);
 
+/** The same in C, which comes from cluster_make. */
+struct cluster *bank_in(struct cluster *c, uint32_t feature_level);
+
 void assert_clean(const struct cluster *c);
 
 #endif

@@ -5,3 +5,5 @@ kv_tests += {'name': 'core_new_bucket', 'suite': get_option('mutants') ? 'mutant
   'sources': files('test_new_bucket.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'core_commit', 'suite': get_option('mutants') ? 'mutants' : 'unit',
   'sources': files('test_commit.c', 'bank.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
+kv_tests += {'name': 'batch_read', 'suite': 'unit',
+  'sources': files('test_batch_read.c', 'bank.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}

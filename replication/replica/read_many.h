@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * READ_MANY: one core's copies of several keys at one instant, for txn/batch_read.h. docs/reference/protocol.md has the format.
+ *
+ * It is served from memory and never waits. It fails as a whole unless each copy is durable, strong and unlocked.
+ */
+#ifndef KV_REPLICATION_REPLICA_READ_MANY_H
+#define KV_REPLICATION_REPLICA_READ_MANY_H
+
+#include "base/bytes.h"
+#include "replication/core/core.h"
+#include "replication/model/record.h"
+
+enum { FEATURE_READ_MANY = 5 };
+
+/** Adds a key to the value of a request. */
+void read_many_append_key(struct buf *keys, uint32_t bucket, struct slice key, bool want_value);
+
+/** The next copy in the value of a reply, pointing into it. It has only what a read returns. Check IN->failed. */
+struct record read_many_take_copy(struct reader *in);
+
+/** Appends the value of the reply to M, a request of FROM, to COPIES. After false they are incomplete. */
+MUST_USE bool read_many_serve(struct node_core *core, node_id from, const struct msg *m, struct buf *copies);
+
+/** Serves M and sends the reply. */
+void read_many_asked(struct node_core *core, node_id from, const struct msg *m);
+
+#endif

@@ -1,0 +1,270 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/txn/batch_read.h"
+
+#include "replication/core/actions.h"
+#include "replication/op/op.h"
+#include "replication/peers/nearest.h"
+#include "replication/replica/read_many.h"
+
+struct source {
+	struct call call;
+	struct batch_read *read;
+	node_id node;
+	uint16_t shard;
+	uint64_t epoch; /* of the newest replica set among its keys */
+	usec_t patience_us;
+	struct buf keys; /* as READ_MANY carries them */
+	uint32_t count;
+	uint16_t indexes[]; /* of its keys in the transaction */
+};
+
+struct batch_key {
+	const struct source *giver; /* of the value */
+	bool seen;
+	struct version version; /* of every copy so far */
+};
+
+struct batch_read {
+	struct txn *txn;
+	batch_read_fn *done;
+	uint64_t epoch;
+	bool again; /* in the second round */
+	usec_t asked_us;
+	uint32_t count, pending; /* of the others */
+	struct source *own;      /* this core, or NULL */
+	struct source *others[BATCH_READ_SOURCES_MAX];
+	struct batch_key keys[];
+};
+
+_Static_assert(BATCH_READ_KEYS_MAX <= UINT16_MAX, "a source keeps indexes of 16 bits");
+
+static void source_free(struct node_core *core, struct source *s)
+{
+	if (!s)
+		return;
+	call_cancel(core, &s->call);
+	buf_release(&s->keys);
+	free(s);
+}
+
+void batch_read_free(struct node_core *core, struct txn *txn)
+{
+	struct batch_read *b = TAKE_PTR(txn->batch_read);
+	if (!b)
+		return;
+	source_free(core, b->own);
+	for (uint32_t i = 0; i < b->count; i++)
+		source_free(core, b->others[i]);
+	free(b);
+}
+
+/* ---- the sources ---- */
+
+/** The core of the replica at POSITION. NULL if that is unknown, one too many, or too far away for the deadline. */
+static struct source *source_at(struct node_core *core, struct batch_read *b, const struct place *place,
+				uint32_t position)
+{
+	node_id node = place->row.nodes[position];
+	uint32_t shards = node == core->self ? core->config.shard_count : core->detector->peers[node].shards;
+	if (shards == 0)
+		return NULL;
+	uint16_t shard = (uint16_t)(place->partition % shards);
+	bool own = node == core->self && shard == core->config.shard;
+	if (own && b->own)
+		return b->own;
+	for (uint32_t i = 0; i < b->count; i++) {
+		if (b->others[i]->node == node && b->others[i]->shard == shard)
+			return b->others[i];
+	}
+	usec_t patience_us =
+		nearest_patience_us(core, &place->row, 1u << position, /* spared= */ 0) + BATCH_READ_GRACE_US;
+	/* Two rounds in vain leave half of the time. */
+	if (b->count == BATCH_READ_SOURCES_MAX || core->now.mono_us + 4 * patience_us > b->txn->deadline_us)
+		return NULL;
+	if (node == core->self) /* a strong read would wait for the same core */
+		patience_us = MIN(core->config.replica_timeout_us, (b->txn->deadline_us - core->now.mono_us) / 4);
+	struct source *s = xmalloc(sizeof *s + b->txn->steps.key_count * sizeof s->indexes[0]);
+	*s = (struct source){.read = b, .node = node, .shard = shard, .patience_us = patience_us};
+	*(own ? &b->own : &b->others[b->count++]) = s;
+	return s;
+}
+
+/** Gives the key at INDEX to the sources of its nearest quorum. */
+static bool plan_key(struct node_core *core, struct batch_read *b, uint16_t index)
+{
+	const struct step_key *key = &b->txn->steps.keys[index];
+	const struct place place = core_locate(core, blob_slice(key->key));
+	const struct row *row = &place.row;
+	if (row->old != row->next)
+		return false;
+	uint32_t left = row->old;
+	for (uint32_t need = MUTANT(batchone) ? 1 : quorum_majority(row->count); need > 0; need--) {
+		int position = nearest_reader(core, row, left);
+		struct source *s = position < 0 ? NULL : source_at(core, b, &place, (uint32_t)position);
+		if (!s || s->keys.size > BATCH_READ_SIZE_MAX)
+			return false;
+		KV_ASSERT(s->count <= index);
+		bool gives = left == row->old;
+		if (gives)
+			b->keys[index].giver = s;
+		left &= ~(1u << position);
+		s->epoch = MAX(s->epoch, row->config_epoch);
+		s->indexes[s->count++] = index;
+		read_many_append_key(&s->keys, key->bucket, blob_slice(key->key), gives && key->wants_value);
+	}
+	return true;
+}
+
+/* ---- the copies ---- */
+
+static bool take_value(struct node_core *core, struct steps *steps, uint32_t index, const struct record *rec)
+{
+	bool exists = !version_is_none(rec->ver) && !rec->tombstone;
+	const struct key_value found = {.exists = exists,
+					.version = rec->org,
+					.type = exists ? rec->type : VALUE_STRING,
+					.expires_ms = exists ? rec->expires_ms : 0};
+	core_observe(core, rec->ver.hlc);
+	return !core_is_ahead(core, rec->ver) && steps_take(core, steps, &steps->keys[index], found, rec->value);
+}
+
+/** False unless the COPIES of S agree with all so far. */
+static bool take_copies(struct node_core *core, const struct source *s, struct slice copies)
+{
+	struct batch_read *b = s->read;
+	struct reader in = reader_of(copies);
+	for (uint32_t i = 0; i < s->count; i++) {
+		struct batch_key *key = &b->keys[s->indexes[i]];
+		const struct record rec = read_many_take_copy(&in);
+		if (in.failed || (key->seen && !version_equal(key->version, rec.ver)))
+			return false;
+		key->seen = true;
+		key->version = rec.ver;
+		if (key->giver == s && !b->again && !take_value(core, &b->txn->steps, s->indexes[i], &rec))
+			return false;
+	}
+	return in.rest.size == 0;
+}
+
+/** A value expires by a ballot. So it is left to a strong read as soon as any clock may have reached its end. */
+static bool may_have_expired(const struct node_core *core, const struct steps *steps)
+{
+	uint64_t latest_ms = hlc_ms(core_clock(core)) + 2 * (uint64_t)MAX_DRIFT_MS;
+	for (const struct step_key *k = steps->keys; k != steps->keys + steps->key_count; k++) {
+		if (k->now.expires_ms != 0 && k->now.expires_ms <= latest_ms)
+			return !MUTANT(batchexpired);
+	}
+	return false;
+}
+
+/* ---- the rounds ---- */
+
+static void finish(struct node_core *core, struct batch_read *b, bool agreed)
+{
+	struct txn *txn = b->txn;
+	batch_read_fn *done = b->done;
+	bool succeeded = agreed && !may_have_expired(core, &txn->steps);
+	if (succeeded) {
+		core->txns->batch_failures = 0;
+	} else {
+		core->txns->batch_failures += b->asked_us != 0;
+		steps_forget(core, &txn->steps);
+	}
+	batch_read_free(core, txn);
+	done(core, txn, succeeded);
+}
+
+static struct msg *request_for(struct node_core *core, const struct source *s)
+{
+	struct msg *m = core_msg(core, OP_READ_MANY, 0, /* reply= */ false);
+	m->epoch = s->epoch;
+	m->request.partition = s->shard; /* a node routes by the partition modulo its number of shards */
+	m->request.value = actions_copy_slice(core->out, buf_slice(&s->keys));
+	m->request.range.keys_only = s->read->again;
+	return m;
+}
+
+static bool read_own(struct node_core *core, const struct batch_read *b)
+{
+	CLEANUP(buf_release) struct buf copies = BUF_INIT;
+	return !b->own || (read_many_serve(core, core->self, request_for(core, b->own), &copies) &&
+			   take_copies(core, b->own, buf_slice(&copies)));
+}
+
+static call_fn on_copies;
+
+static void begin_round(struct node_core *core, struct batch_read *b)
+{
+	KV_ASSERT(b->pending == 0);
+	bool agreed = read_own(core, b);
+	if (!agreed || b->count == 0 || (b->again && (b->count == 1 || MUTANT(batchskip)))) {
+		finish(core, b, agreed);
+		return;
+	}
+	b->pending = b->count;
+	b->asked_us = core->now.mono_us;
+	for (uint32_t i = 0; i < b->count; i++) {
+		struct source *s = b->others[i];
+		call_start(core, &s->call, s->node, s->shard, request_for(core, s), s->patience_us, on_copies);
+		if (s->node != core->self)
+			distance_asked(core, s->node, s->keys.size);
+	}
+}
+
+static void on_copies(struct node_core *core, struct call *call, const struct msg *m)
+{
+	const struct source *s = container_of(call, struct source, call);
+	struct batch_read *b = s->read;
+	KV_ASSERT(b->pending > 0);
+	if (m)
+		detector_replica_answered(core, s->node, REPLICA_READ, core->now.mono_us - b->asked_us);
+	else
+		detector_read_abandoned(core, s->node, core->now.mono_us - b->asked_us);
+	bool counts = m && m->result.status == KV_OK && core_epoch(core) == b->epoch &&
+		      !core_is_ahead(core, (struct version){.hlc = m->hlc});
+	if (!counts || !take_copies(core, s, m->result.value)) {
+		finish(core, b, /* agreed= */ false);
+	} else if (--b->pending > 0) {
+		return;
+	} else if (b->again || MUTANT(batchonce)) {
+		finish(core, b, /* agreed= */ true);
+	} else {
+		b->again = true;
+		begin_round(core, b);
+	}
+}
+
+/** While batch reads keep failing, as with data that exceeds the caches, few are tried. */
+static bool is_promising(struct node_core *core, const struct steps *steps)
+{
+	if (core->map->desc.feature_level < FEATURE_READ_MANY || steps->key_count < 2 ||
+	    steps->key_count > BATCH_READ_KEYS_MAX || BUGGIFY(core, batch_read_off))
+		return false;
+	return core->txns->batch_failures < BATCH_READ_FAILURES_MAX ||
+	       rng_below(&core->rng, BATCH_READ_RETRY_ONE_IN) == 0;
+}
+
+void batch_read_start(struct node_core *core, struct txn *txn, batch_read_fn *done)
+{
+	const struct steps *steps = &txn->steps;
+	KV_ASSERT(!txn->writes && !txn->batch_read);
+	if (!is_promising(core, steps)) {
+		done(core, txn, /* succeeded= */ false);
+		return;
+	}
+	struct batch_read *b = txn->batch_read = xcalloc(1, sizeof *b + steps->key_count * sizeof b->keys[0]);
+	b->txn = txn;
+	b->done = done;
+	b->epoch = core_epoch(core);
+	for (uint32_t i = 0; i < steps->key_count; i++) {
+		if (!plan_key(core, b, (uint16_t)i)) {
+			finish(core, b, /* agreed= */ false);
+			return;
+		}
+	}
+	/* A read of all replicas shows how fast the spared ones are. */
+	if (nearest_explores(core))
+		(void)!op_repair(core, steps->keys[0].bucket, blob_slice(steps->keys[0].key), /* done= */ NULL,
+				 /* owner= */ NULL);
+	begin_round(core, b);
+}

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The fast path of snapshot.h: a double collect of the replicas' copies, with one READ_MANY for each core and round.
+ *
+ * A *source* is a core in the nearest quorum of some of the keys. If all copies of a key have one version in both rounds, a quorum held it
+ * strongly in between, so it was the key's value then. A source reads its keys at one instant. Therefore the only source besides this core
+ * needs no second round: this core reads its own copies before it asks and after the reply.
+ *
+ * Nothing is repaired, retried or waited for. Whatever is unusual ends the batch read, and leaves the keys to strong reads.
+ */
+#ifndef KV_REPLICATION_TXN_BATCH_READ_H
+#define KV_REPLICATION_TXN_BATCH_READ_H
+
+#include "replication/txn/txn.h"
+
+/** With SUCCEEDED the keys of TXN hold what was found. Otherwise they hold nothing. */
+typedef void batch_read_fn(struct node_core *core, struct txn *txn, bool succeeded);
+
+/** TXN only reads. DONE is called once, perhaps within this call, unless batch_read_free comes first. */
+void batch_read_start(struct node_core *core, struct txn *txn, batch_read_fn *done);
+
+/** Cancels the batch read of TXN, if it has one. */
+void batch_read_free(struct node_core *core, struct txn *txn);
+
+#endif

@@ -1,0 +1,131 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * An exhaustive model of a batch read (replication/txn/batch_read.h) of two keys on three replicas.
+ *
+ * Each key gets two writes, which reach any replicas in any order, perhaps as weak copies. A crash takes back what is not durable. A key's
+ * value is the greatest version that a quorum has held strongly and durably. The reader must return the values of one instant of its run.
+ *
+ * The reader is on replica 0. It asks replica 1 for both keys or, with -apart, replica 2 for the second one.
+ *
+ * usage: kvmodel_batch [-max STATES] [-apart] [-weak] [-crash] [-mut NAME]
+ * Exit status: 0 no violation, 1 violation, 2 usage, 4 undecided.
+ */
+#include "tests/model/explore.hh"
+
+namespace
+{
+
+constexpr int KEYS = 2, REPLICAS = 3, VERSIONS = 3;
+
+const std::set<std::string> MUTANTS = {
+	"one",   /* only the own copies are read */
+	"once",  /* there is no second round */
+	"skip",  /* the second round leaves out several sources */
+	"weak",  /* weak copies count */
+	"dirty", /* copies that are not durable count */
+};
+
+struct Copy {
+	uint8_t version, weak;
+	uint8_t unsynced; /* a newer version in memory, or 0 */
+};
+
+struct State {
+	Copy copies[KEYS][REPLICAS];
+	uint8_t holders[KEYS][VERSIONS]; /* bits of replicas, for the versions above the value */
+	uint8_t values[KEYS];
+	uint8_t round, pending; /* pending: bits of replicas */
+	uint8_t seen[KEYS];
+	uint8_t was_true; /* the keys have had the values in `seen` since the reader began */
+};
+
+class Model : public Explorer<State>
+{
+	void check(const State &s) override
+	{
+		require(s.round < 3 || s.was_true, "the keys never had these values together");
+	}
+
+	void note(State s)
+	{
+		s.was_true |= s.round > 0 && std::memcmp(s.seen, s.values, KEYS) == 0;
+		add(s);
+	}
+
+	void store(State s, int k, int r, uint8_t version, bool weak)
+	{
+		s.copies[k][r] = Copy{version, weak, 0};
+		if (!weak && version > s.values[k])
+			s.holders[k][version] |= uint8_t(1 << r);
+		if (__builtin_popcount(s.holders[k][version]) > REPLICAS / 2) {
+			s.values[k] = version;
+			std::memset(s.holders[k], 0, version + 1u);
+		}
+		note(s);
+	}
+
+	/** Only the first key has faults, which keeps the states few. */
+	void write(const State &s, int k, int r)
+	{
+		for (uint8_t version = uint8_t(s.copies[k][r].version + 1); version < VERSIONS; version++) {
+			store(s, k, r, version, false);
+			if (k == 0 && has("-weak"))
+				store(s, k, r, version, true);
+			if (k == 0 && has("-crash")) {
+				State n = s;
+				n.copies[k][r].unsynced = s.copies[k][r].unsynced ? 0 : version;
+				add(n);
+			}
+		}
+	}
+
+	int other_of(int k) const { return has("-apart") ? 1 + k : 1; }
+
+	/** False if the reader gives up. */
+	bool read(State &s, int r) const
+	{
+		for (int k = 0; k < KEYS; k++) {
+			const Copy &copy = s.copies[k][r];
+			uint8_t version = copy.unsynced ? copy.unsynced : copy.version;
+			if (r != 0 && r != other_of(k))
+				continue;
+			if (s.round == 0)
+				s.seen[k] = version;
+			if (version != s.seen[k] || (copy.weak && mutant != "weak") ||
+			    (copy.unsynced && mutant != "dirty"))
+				return false;
+		}
+		return true;
+	}
+
+	void next_round(State s)
+	{
+		bool ends = s.round == (mutant == "once" ? 1 : 2);
+		if (!ends && !read(s, 0))
+			return;
+		ends |= mutant == "one" || (s.round == 1 && (!has("-apart") || mutant == "skip"));
+		s.round = ends ? 3 : uint8_t(s.round + 1);
+		s.pending = uint8_t(1 << other_of(0) | 1 << other_of(1));
+		note(s);
+	}
+
+	void expand(const State &s) override
+	{
+		if (s.round == 3)
+			return;
+		if (s.pending == 0)
+			next_round(s);
+		for (int r = 0; r < REPLICAS; r++) {
+			for (int k = 0; k < KEYS; k++)
+				write(s, k, r);
+			State n = s;
+			n.pending &= uint8_t(~(1 << r));
+			if (n.pending != s.pending && read(n, r))
+				add(n);
+		}
+	}
+};
+
+} // namespace
+
+int main(int argc, char **argv) { return Model().run(argc, argv, {"-apart", "-weak", "-crash"}, MUTANTS); }

@@ -1,0 +1,212 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Batch reads on whole cores: what they cost, and what they leave to strong reads. */
+#include "tests/support/test.h"
+
+#include "replication/replica/read_many.h"
+#include "tests/unit/replication/txn/bank.h"
+
+enum { OUTSIDER = 3 }; /* a node that is no replica */
+
+#define BOTH STEPS(get("a"), get("b"))
+
+static struct cluster *cached_bank(uint32_t feature_level)
+{
+	struct cluster *c = cluster_make(OUTSIDER + 1);
+	c->record_cache_bytes = 1u << 20;
+	return bank_in(c, feature_level);
+}
+
+static uint64_t strong_operations(const struct cluster *c)
+{
+	return stats_of(c, 0).ops_strong + stats_of(c, 1).ops_strong + stats_of(c, 2).ops_strong;
+}
+
+/** Node I finds EXPECTED. True if it needed no strong read for that. */
+static bool reads_in_a_batch(struct cluster *c, node_id i, struct msg_txn steps, const char *expected)
+{
+	uint64_t before = strong_operations(c);
+	assert_int_equal(transact(c, i, steps), KV_OK);
+	assert_string_equal(results, expected);
+	return strong_operations(c) == before;
+}
+
+/** The status of node 0's reply to a READ_MANY with KEYS, which are released. */
+static enum kv_status status_for(struct cluster *c, struct buf *keys)
+{
+	const struct msg m = {
+		.opcode = OP_READ_MANY, .id = 1, .epoch = c->map.epoch, .request.value = buf_slice(keys)};
+	const struct msg reply = answer_at(c, 2, 0, &m);
+	assert_int_equal(reply.opcode, OP_READ_MANY);
+	buf_release(keys);
+	return reply.result.status;
+}
+
+static enum kv_status status_of(struct cluster *c, const char *key)
+{
+	struct buf keys = BUF_INIT;
+	read_many_append_key(&keys, 0, slice_str(key), /* want_value= */ true);
+	return status_for(c, &keys);
+}
+
+static void a_replica_needs_one_message_for_all_keys(void **state)
+{
+	struct cluster *c = cached_bank(FEATURE_READ_MANY);
+	uint32_t answers = c->answers;
+	keep(c, 0, ANY, OP_READ_MANY, FOR_REQUESTS);
+	ask(c, 0, OP_TXN, "", NULL, request(c, BOTH));
+	assert_int_equal(kept_count(c), 1);
+	heal(c);
+	drop(c, 0, ANY, OP_READ, FOR_REQUESTS);
+	release_kept(c);
+	assert_int_equal(c->answers, answers + 1);
+	assert_string_equal(results, "ok:10 ok:10 ");
+	assert_true(version_equal(first_version, on_disk(c, 0, "a").org));
+	cluster_free(c);
+}
+
+static void any_node_reads_deleted_and_absent_keys_once_they_are_cached(void **state)
+{
+	struct cluster *c = cached_bank(FEATURE_READ_MANY);
+	const struct msg_txn steps = STEPS(get("a"), get("b"), get("c"));
+	assert_int_equal(call(c, 0, OP_DEL, "a", NULL, strong), KV_OK);
+	assert_false(reads_in_a_batch(c, 0, steps, "absent: ok:10 absent: "));
+	struct version deleted = first_version;
+	assert_int_equal(call(c, 0, OP_GET, "c", NULL, (struct msg_request){.acks = ACKS_ALL}), KV_NOT_FOUND);
+	for (node_id i = 0; i <= OUTSIDER; i++) {
+		assert_true(reads_in_a_batch(c, i, steps, "absent: ok:10 absent: "));
+		assert_true(version_equal(first_version, deleted));
+	}
+	cluster_free(c);
+}
+
+static void an_earlier_feature_level_has_no_batch_reads(void **state)
+{
+	struct cluster *c = cached_bank(FEATURE_READ_MANY - 1);
+	assert_false(reads_in_a_batch(c, 0, BOTH, "ok:10 ok:10 "));
+	cluster_free(c);
+}
+
+static void a_write_that_the_own_replica_missed_is_found(void **state)
+{
+	struct cluster *c = cached_bank(FEATURE_READ_MANY);
+	drop(c, 1, 0, OP_ACCEPT, FOR_REQUESTS);
+	assert_int_equal(call(c, 1, OP_PUT, "b", "11", strong), KV_OK);
+	assert_false(reads_in_a_batch(c, 0, BOTH, "ok:10 ok:11 "));
+	cluster_free(c);
+}
+
+static void the_second_round_finds_a_write_during_the_first(void **state)
+{
+	for (node_id i = 0; i <= OUTSIDER; i += OUTSIDER) {
+		struct cluster *c = cached_bank(FEATURE_READ_MANY);
+		keep(c, ANY, i, OP_READ_MANY, FOR_REPLIES);
+		ask(c, i, OP_TXN, "", NULL, request(c, BOTH));
+		heal(c);
+		assert_int_equal(call(c, 1, OP_PUT, "b", "11", strong), KV_OK);
+		release_kept(c);
+		assert_string_equal(results, "ok:10 ok:11 ");
+		cluster_free(c);
+	}
+}
+
+static void a_lost_message_costs_a_short_wait_and_many_end_the_tries(void **state)
+{
+	enum { READS = 64 };
+	struct cluster *c = cached_bank(FEATURE_READ_MANY);
+	keep(c, 0, ANY, OP_READ_MANY, FOR_REQUESTS);
+	uint32_t answers = c->answers;
+	ask(c, 0, OP_TXN, "", NULL, request(c, BOTH));
+	pass(c, READ_HEDGE_MIN_US + BATCH_READ_GRACE_US);
+	assert_int_equal(c->answers, answers + 1);
+	for (int i = 0; i < READS; i++)
+		assert_false(reads_in_a_batch(c, 0, BOTH, "ok:10 ok:10 "));
+	assert_in_range(kept_count(c), BATCH_READ_FAILURES_MAX, READS / 2);
+	heal(c);
+	release_kept(c);
+	for (int i = 0; !reads_in_a_batch(c, 0, BOTH, "ok:10 ok:10 "); i++)
+		assert_true(i < 4 * READS);
+	assert_true(reads_in_a_batch(c, 0, BOTH, "ok:10 ok:10 "));
+	cluster_free(c);
+}
+
+static void a_value_that_may_have_expired_is_left_to_a_strong_read(void **state)
+{
+	struct cluster *c = cached_bank(FEATURE_READ_MANY);
+	assert_int_equal(call(c, 0, OP_PUT, "a", "1", (struct msg_request){.level = LEVEL_STRONG, .ttl_ms = 2500}),
+			 KV_OK);
+	assert_true(reads_in_a_batch(c, 0, BOTH, "ok:1 ok:10 "));
+	pass(c, 2 * USEC_PER_SEC);
+	assert_false(reads_in_a_batch(c, 0, BOTH, "ok:1 ok:10 "));
+	cluster_free(c);
+}
+
+static void a_copy_counts_once_it_is_durable(void **state)
+{
+	struct cluster *c = cached_bank(FEATURE_READ_MANY);
+	c->nodes[0].hold_writes = true;
+	assert_int_equal(call(c, 1, OP_PUT, "a", "11", strong), KV_OK);
+	assert_int_equal(status_of(c, "a"), KV_NOT_READY);
+	c->nodes[0].hold_writes = false;
+	run(c);
+	assert_int_equal(status_of(c, "a"), KV_OK);
+	cluster_free(c);
+}
+
+static void a_weak_copy_does_not_count(void **state)
+{
+	struct cluster *c = cached_bank(FEATURE_READ_MANY);
+	struct msg prepare = replica_msg(c, OP_PREPARE, "a"), push = replica_msg(c, OP_PUSH, "a");
+	prepare.replica.ballot = version_of_node(clock_of(c, 0), 2);
+	push.replica.record = whole_record(version_of_node(clock_of(c, 0), 1), "11");
+	assert_int_equal(answer_to(c, &prepare), ANSWER_PROMISE);
+	assert_int_equal(answer_to(c, &push), ANSWER_STORED);
+	assert_true(on_disk(c, 0, "a").weak);
+	assert_int_equal(status_of(c, "a"), KV_NOT_READY);
+	cluster_free(c);
+}
+
+static void a_locked_copy_does_not_count(void **state)
+{
+	struct cluster *c = cached_bank(FEATURE_READ_MANY);
+	drop(c, ANY, OUTSIDER, OP_REWRITE, FOR_REPLIES);
+	ask(c, OUTSIDER, OP_TXN, "", NULL, request(c, STEPS(add("a", 1), add("b", 1))));
+	assert_int_not_equal(on_disk(c, 0, "a").intent, INTENT_NONE);
+	assert_int_equal(status_of(c, "a"), KV_NOT_READY);
+	cluster_free(c);
+}
+
+static void a_request_that_is_cut_short_or_too_long_is_refused(void **state)
+{
+	struct cluster *c = cached_bank(FEATURE_READ_MANY);
+	struct buf keys = BUF_INIT;
+	for (size_t cut = 1; cut < 8; cut++) {
+		read_many_append_key(&keys, 0, slice_str("a"), /* want_value= */ true);
+		keys.size -= cut;
+		assert_int_equal(status_for(c, &keys), KV_NOT_READY);
+	}
+	assert_int_equal(status_of(c, ""), KV_NOT_READY);
+	for (uint32_t count = BATCH_READ_KEYS_MAX; count <= BATCH_READ_KEYS_MAX + 1; count++) {
+		for (uint32_t i = 0; i < count; i++)
+			read_many_append_key(&keys, 0, slice_str("a"), /* want_value= */ true);
+		assert_int_equal(status_for(c, &keys), count == BATCH_READ_KEYS_MAX ? KV_OK : KV_NOT_READY);
+	}
+	cluster_free(c);
+}
+
+int main(void)
+{
+	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_replica_needs_one_message_for_all_keys),
+		cmocka_unit_test(any_node_reads_deleted_and_absent_keys_once_they_are_cached),
+		cmocka_unit_test(an_earlier_feature_level_has_no_batch_reads),
+		cmocka_unit_test(a_write_that_the_own_replica_missed_is_found),
+		cmocka_unit_test(the_second_round_finds_a_write_during_the_first),
+		cmocka_unit_test(a_lost_message_costs_a_short_wait_and_many_end_the_tries),
+		cmocka_unit_test(a_value_that_may_have_expired_is_left_to_a_strong_read),
+		cmocka_unit_test(a_copy_counts_once_it_is_durable),
+		cmocka_unit_test(a_weak_copy_does_not_count),
+		cmocka_unit_test(a_locked_copy_does_not_count),
+		cmocka_unit_test(a_request_that_is_cut_short_or_too_long_is_refused),
+	};
+	return test_run("batch_read", tests);
+}
