@@ -289,6 +289,7 @@
 #define TIDY_READS_MAX      32u        /* and how many of them it reads at a time */
 #define RANGES_MAX          256u       /* pages of ordered scans that a core coordinates at a time */
 #define LISTINGS_MAX        256u       /* and that it reads at a time */
+#define LISTINGS_AFTER_MISS 16u        /* do not try the record cache, after one that lacked a record */
 #define RANGE_GETS_MAX      16u        /* in flight for one page */
 #define RANGE_BUILD_WAIT_US (500 * USEC_PER_MSEC) /* a page waits so long for indexes to be complete */
 

@@ -31,8 +31,9 @@ static enum kv_status walk(struct store *s, struct store_scan *scan, const struc
 		buf_clear(&key);
 		buf_clear(&record);
 		keyspace_data_key(&key, &parts);
-		status = wanted ? store_get(s, STORE_DATA, buf_slice(&key), /* cache_only= */ false, &record)
-				: KV_OK;
+		status = wanted && !query->keys_only
+				 ? store_get(s, STORE_DATA, buf_slice(&key), /* cache_only= */ false, &record)
+				 : KV_OK;
 		if (status != KV_OK && status != KV_NOT_FOUND)
 			return status;
 		take(owner, &(struct store_row){.key = buf_slice(&key), .value = buf_slice(&record)});

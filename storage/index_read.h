@@ -20,6 +20,7 @@ struct index_read {
 	struct slice partitions; /* a bit for each partition whose records are wanted, lowest bit first */
 	uint32_t rows_max;
 	uint32_t bytes_max; /* stop once the rows have so many bytes */
+	bool keys_only;     /* no record is looked up */
 };
 
 /** Takes a data key and its record, which is empty if there is none. Both are borrowed for the call. */

@@ -68,6 +68,7 @@ struct disk_index_scan {
 	uint32_t bucket;
 	struct slice first, end; /* keys; `end` is excluded, and no bound if empty */
 	bool reverse;
+	bool keys_only;          /* no row has a value */
 	struct slice partitions; /* a bit for each one that is wanted */
 };
 

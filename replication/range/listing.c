@@ -11,6 +11,8 @@
 #include "replication/peers/map_spread.h"
 #include "replication/range/range_plan.h"
 #include "replication/range/tidy.h"
+#include "replication/replica/ahead.h"
+#include "replication/replica/replica.h"
 
 struct listing {
 	struct ilink link;
@@ -19,6 +21,9 @@ struct listing {
 	uint32_t shard; /* the asker's */
 	uint32_t bucket;
 	bool keys_only, strong, reverse;
+	bool cached; /* the disk is asked for the keys only */
+	uint32_t rows_max;
+	struct key_range range;
 	struct partition_set partitions;
 };
 
@@ -29,6 +34,7 @@ static void listing_free(struct node_core *core, struct listing *l)
 	KV_ASSERT(core->listings->count > 0);
 	core->listings->count--;
 	ilist_remove(&l->link);
+	key_range_release(&l->range);
 	free(l);
 }
 
@@ -71,17 +77,21 @@ static void reply(struct node_core *core, struct listing *l, const struct msg_re
 
 static disk_scan_fn listing_scan_done;
 
-static void read_rows(struct node_core *core, struct listing *l, const struct msg_request *r)
+static void read_rows(struct node_core *core, struct listing *l)
 {
-	CLEANUP(key_range_release) struct key_range range = key_range_of(r);
+	struct listings *all = core->listings;
+	l->cached = core->config.shard_count == 1 && core->config.record_cache_bytes > 0 && all->uncached == 0;
+	all->uncached -= all->uncached > 0;
 	struct disk_scan scan = {
 		.table = DISK_INDEX,
 		.index = {.bucket = l->bucket,
-			  .first = actions_copy_slice(core->out, buf_slice(&range.first)),
-			  .end = actions_copy_slice(core->out, buf_slice(&range.end)),
-			  .reverse = r->range.reverse,
-			  .partitions = actions_copy_slice(core->out, r->range.partitions)},
-		.rows_max = r->limit ? r->limit : SCAN_ITEMS_MAX,
+			  .first = actions_copy_slice(core->out, buf_slice(&l->range.first)),
+			  .end = actions_copy_slice(core->out, buf_slice(&l->range.end)),
+			  .reverse = l->reverse,
+			  .keys_only = l->cached,
+			  .partitions = actions_copy_slice(
+				  core->out, slice_of(l->partitions.bits, sizeof l->partitions.bits))},
+		.rows_max = l->rows_max,
 		.bytes_max = SCAN_SIZE_MAX,
 	};
 	core_scan(core, &scan, listing_scan_done, l);
@@ -101,6 +111,8 @@ void listing_asked(struct node_core *core, node_id from, const struct msg *m)
 			      .bucket = r->bucket,
 			      .keys_only = r->range.keys_only,
 			      .reverse = r->range.reverse,
+			      .rows_max = r->limit ? r->limit : SCAN_ITEMS_MAX,
+			      .range = key_range_of(r),
 			      .strong = r->level == LEVEL_STRONG};
 	if (r->range.partitions.size > 0)
 		memcpy(l->partitions.bits, r->range.partitions.data,
@@ -108,7 +120,7 @@ void listing_asked(struct node_core *core, node_id from, const struct msg *m)
 	ilist_push_back(&core->listings->all, &l->link);
 	enum kv_status status = ++core->listings->count > LISTINGS_MAX ? KV_OVERLOADED : judge(core, l);
 	if (status == KV_OK)
-		read_rows(core, l, r);
+		read_rows(core, l);
 	else
 		reply(core, l, &(struct msg_result){.status = status});
 }
@@ -140,29 +152,61 @@ static struct scan_item item_of(const struct listing *l, struct slice key, const
 				  .fence = rec->fence};
 }
 
-/** False if a record is damaged. */
-static bool fill_page(struct node_core *core, const struct listing *l, const struct disk_row *rows, uint32_t count,
-		      struct msg_result *page)
+/** Starts to load the records of the first ROWS into the processor's cache. */
+static void prefetch(const struct node_core *core, const struct disk_row *rows, uint32_t count)
+{
+	struct msg_glance glances[AHEAD_MANY];
+	count = MIN(count, (uint32_t)AHEAD_MANY);
+	for (uint32_t i = 0; i < count; i++)
+		glances[i] = (struct msg_glance){
+			.opcode = OP_READ, .bucket = rows[i].key.bucket, .key = rows[i].key.key};
+	ahead_many(core, glances, count);
+}
+
+/** The record of ROW. Its value lives as long as the actions. KV_AGAIN if memory lacks it, or it exceeds ROOM. */
+static enum kv_status record_of(struct node_core *core, const struct listing *l, const struct disk_row *row,
+				size_t room, struct record *ret)
+{
+	if (!l->cached) {
+		struct slice bytes = actions_copy_slice(core->out, row->value); /* aligned */
+		*ret = (struct record){0};
+		return bytes.size == 0 || record_decode(bytes, ret) == KV_OK ? KV_OK : KV_CORRUPT;
+	}
+	if (!replica_recall(core, row->key.bucket, row->key.key, /* want_value= */ true, ret) ||
+	    ret->value.size > room)
+		return KV_AGAIN;
+	COVER(list_from_cache);
+	ret->value = actions_copy_slice(core->out, ret->value);
+	return KV_OK;
+}
+
+/** Fails as record_of does. */
+static enum kv_status fill_page(struct node_core *core, const struct listing *l, const struct disk_row *rows,
+				uint32_t count, struct msg_result *page)
 {
 	struct scan_item *items = actions_alloc(core->out, MAX(count, 1u) * sizeof *items);
+	size_t room = SCAN_SIZE_MAX;
 	page->items = items;
 	for (uint32_t i = 0; i < count; i++) {
 		const struct disk_key *key = &rows[i].key;
+		if (l->cached && i % AHEAD_MANY == 0)
+			prefetch(core, rows + i, count - i);
 		if (!partition_set_has(&l->partitions, key->partition) || txn_record_is(key->bucket, key->key))
 			continue;
-		struct record rec = {0};
-		struct slice bytes = actions_copy_slice(core->out, rows[i].value); /* aligned */
-		if (bytes.size > 0 && record_decode(bytes, &rec) != KV_OK)
-			return false;
+		struct record rec;
+		enum kv_status status = record_of(core, l, &rows[i], room, &rec);
+		if (status != KV_OK)
+			return status;
+		room -= MIN(room, key->key.size + rec.value.size);
 		if (is_litter(core, l, &rec))
 			tidy_report(core, key);
 		/* The holder of a lock may have committed, which the get that settles a weak copy finds out. */
 		rec.weak |= rec.intent != INTENT_NONE;
 		rec = record_committed(&rec);
-		if (bytes.size > 0 && !hidden_key_is(key->key))
+		if (!version_is_none(rec.ver) && !hidden_key_is(key->key))
 			items[page->item_count++] = item_of(l, actions_copy_slice(core->out, key->key), &rec);
 	}
-	return true;
+	return KV_OK;
 }
 
 /** The disk stops after the row that fills a page. If that row is very large, no frame holds it and those before it. */
@@ -191,7 +235,14 @@ static void listing_scan_done(struct node_core *core, void *owner, const struct 
 	}
 	/* A partition or the bucket may have been removed while the disk was read. */
 	struct msg_result page = {.status = judge(core, l)};
-	if (page.status == KV_OK && !fill_page(core, l, rows, count, &page)) {
+	if (page.status == KV_OK)
+		page.status = fill_page(core, l, rows, count, &page);
+	if (COVER_IF(page.status == KV_AGAIN, list_misses_cache)) {
+		core->listings->uncached = LISTINGS_AFTER_MISS;
+		read_rows(core, l);
+		return;
+	}
+	if (page.status == KV_CORRUPT) {
 		core->stats.records_corrupt++;
 		core_stop(core, KV_CORRUPT, RECORD_CORRUPT_TEXT);
 		page = (struct msg_result){.status = KV_CORRUPT};

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * A replica's side of an ordered scan: LIST returns the node's copies of the keys in a range, for the partitions that
- * the request names. One core serves it for the whole node, from the disk alone, so it costs one seek.
+ * the request names. One core serves it for the whole node, so it costs one seek. The only core of a node takes the records
+ * from its memory, and reads the page again, with the records, if one of them is not there.
  *
  * As for a read, a node refuses with KV_STALE unless it has the same replica set as the coordinator for each of those
  * partitions. Other refusals are KV_NOT_READY (the index is not complete), KV_UNSUPPORTED (the bucket has none),
@@ -22,6 +23,7 @@ struct listing;
 struct listings {
 	struct ilist all; /* of struct listing: those that wait for the disk */
 	uint32_t count;
+	uint32_t uncached; /* so many of the next ones read their records from the disk */
 };
 
 void listings_init(struct node_core *core);

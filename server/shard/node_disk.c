@@ -259,7 +259,7 @@ struct node_scan {
 	uint32_t rows_max, bytes_max;
 	struct buf first, end;
 	struct row_filter filter;
-	bool reverse;
+	bool reverse, keys_only;
 	struct buf partitions;
 	struct buf bytes;        /* keys and values of the rows, one after the other */
 	struct store_row *sizes; /* of each row: only the sizes count until the scan is done */
@@ -295,6 +295,7 @@ static void index_work(struct reader_job *job)
 	const struct index_read query = {.first = buf_slice(&scan->first),
 					 .end = buf_slice(&scan->end),
 					 .reverse = scan->reverse,
+					 .keys_only = scan->keys_only,
 					 .partitions = buf_slice(&scan->partitions),
 					 .rows_max = scan->rows_max,
 					 .bytes_max = scan->bytes_max};
@@ -387,6 +388,7 @@ void node_disk_scan(struct node *n, uint64_t token, const struct disk_scan *aske
 	if (asked->table == DISK_INDEX) {
 		scan->job.work = index_work;
 		scan->table = DISK_DATA;
+		scan->keys_only = asked->index.keys_only;
 		scan->reverse = asked->index.reverse;
 		buf_append_slice(&scan->partitions, asked->index.partitions);
 		/* A write without fsync is acknowledged before it reaches the store. */

@@ -87,7 +87,7 @@ SUBSYSTEMS = {
         'repair': 'model core peers tree replica op',
         'handoff': 'model core peers tree op repair',
         'gc': 'model core peers tree replica op repair',
-        'range': 'model core peers index op',
+        'range': 'model core peers index replica op',
         'move': 'model core peers tree index replica op repair',
         'cluster': 'model plan core peers tree',
         'catalog': 'model core peers cluster',

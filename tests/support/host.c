@@ -46,11 +46,12 @@ static void take_map(struct disk_work *work, const struct map_desc *map)
 static void take_scan(struct disk_work *work, const struct disk_scan *scan)
 {
 	work->table = scan->table == DISK_INDEX ? DISK_DATA : scan->table;
-	work->scan = (struct disk_scan){
-		.table = scan->table,
-		.index = {.reverse = scan->index.reverse, .partitions = keep(work, scan->index.partitions)},
-		.rows_max = scan->rows_max,
-		.bytes_max = scan->bytes_max};
+	work->scan = (struct disk_scan){.table = scan->table,
+					.index = {.reverse = scan->index.reverse,
+						  .keys_only = scan->index.keys_only,
+						  .partitions = keep(work, scan->index.partitions)},
+					.rows_max = scan->rows_max,
+					.bytes_max = scan->bytes_max};
 	work->filter = diskkey_filter(&scan->filter);
 	diskkey_range(scan, &work->first, &work->end);
 }
@@ -147,8 +148,8 @@ static enum kv_status scan_rows(struct disk_work *work, struct store *store)
 	const struct disk_scan *s = &work->scan;
 	struct slice first = buf_slice(&work->first), end = buf_slice(&work->end);
 	if (s->table == DISK_INDEX) {
-		const struct index_read query = {first,       end,         s->index.reverse, s->index.partitions,
-						 s->rows_max, s->bytes_max};
+		const struct index_read query = {first,       end,          s->index.reverse,  s->index.partitions,
+						 s->rows_max, s->bytes_max, s->index.keys_only};
 		return index_read(store, &query, add_row, work, &work->complete);
 	}
 	const struct row_read query = {diskkey_table(s->table), first,       end,

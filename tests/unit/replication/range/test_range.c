@@ -96,6 +96,26 @@ static struct cluster *one_replica_behind(void)
 
 static const char current[] = "a=new c=old d=new e=new ";
 
+static void records_come_from_memory_unless_one_is_missing(void **state)
+{
+	struct cluster *c = indexed_cluster(3);
+	const struct disk_key a = data_key("a");
+	put(c, "c", "3");
+	c->record_cache_bytes = 1u << 20;
+	crash(c, 0);
+	start_node(c, 0, &c->map);
+	pass(c, 3 * USEC_PER_SEC);
+	put(c, "a", "1");
+	put(c, "b", "2");
+	for (uint32_t i = 0; i < LISTINGS_AFTER_MISS; i++)
+		assert_lists(c, 0, eventual, "a=1 b=2 c=3 ");
+	assert_reads(c, 0, "c", "3");
+	row_damage(&c->nodes[0], &a, /* at= */ 20); /* reading it would stop the node */
+	assert_lists(c, 0, strong, "a=1 b=2 c=3 ");
+	assert_false(c->nodes[0].stopped);
+	cluster_free(c);
+}
+
 static void pages_of_any_size_list_what_was_acknowledged(void **state)
 {
 	for (uint32_t limit = 0; limit < 4; limit++) {
@@ -369,6 +389,7 @@ static void the_build_resumes_and_nothing_is_listed_before_its_end(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(records_come_from_memory_unless_one_is_missing),
 		cmocka_unit_test(pages_of_any_size_list_what_was_acknowledged),
 		cmocka_unit_test(a_session_scan_needs_every_replica),
 		cmocka_unit_test(a_silent_node_is_replaced_until_no_quorum_is_left),
