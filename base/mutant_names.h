@@ -101,6 +101,7 @@
 	X(batchlocked, "a batch read returns the value under a lock")                                              \
 	X(batchdirty, "a batch read counts copies that are not durable")                                           \
 	X(batchexpired, "a batch read returns an expired value")                                                   \
+	X(nohedge, "a ballot never asks the replicas that its PREPARE has spared")                                 \
 	X(txntwice, "a retry of a transaction ignores the decision of an earlier try")                             \
 	X(txnrelink, "a decision replaces the link of a transaction record to its parent")                         \
 	X(txnguess, "a linked transaction record is resolved without aborting its parent")                         \

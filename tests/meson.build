@@ -40,6 +40,7 @@ if get_option('mutants')
   unit_mutants = {
     'acceptor': 'pushstrong,prepver,wbsuper',
     'batch_read': 'batchone,batchonce,batchskip,batchweak,batchlocked,batchdirty,batchexpired',
+    'prepare': 'nohedge',
     'core_steps': 'readahead',
     'core_strong': 'noprom,nover,super,nohist,nolin,casfail,failshort,yblind,yfail,deadmixed',
     'exchange': 'treeunready,treeahead,exchangeold',

@@ -15,6 +15,7 @@
 #include "replication/op/receipt.h"
 #include "replication/op/staleness.h"
 #include "replication/peers/detector.h"
+#include "replication/peers/nearest.h"
 #include "replication/peers/reply.h"
 #include "replication/replica/rescue.h"
 
@@ -192,6 +193,24 @@ void op_await(struct node_core *core, struct op *op)
 	if (BUGGIFY(core, phase_short))
 		wait_us = 0;
 	op_set_timer(core, op, core->now.mono_us + MAX(wait_us, MIN(left_us, PHASE_TIMEOUT_MIN_US)));
+}
+
+uint32_t op_hedge(struct node_core *core, struct op *op)
+{
+	KV_ASSERT(op_spared(op) != 0);
+	op->hedged = op_spared(op);
+	op->hedged_us = core->now.mono_us;
+	op_await(core, op);
+	return op->hedged;
+}
+
+void op_plan_hedge(struct node_core *core, struct op *op, usec_t extra_us)
+{
+	uint32_t spared = op_spared(op);
+	if (spared == 0)
+		return;
+	usec_t soon_us = core->now.mono_us + nearest_patience_us(core, &op->row, op->asked, spared) + extra_us;
+	op_set_timer(core, op, MIN(timer_due_us(&op->timer), soon_us));
 }
 
 static void read_state_check(const struct op *op)

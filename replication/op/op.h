@@ -227,6 +227,18 @@ static inline bool op_heard_all(const struct op *op)
 	return (op->asked & ~(op->quorum.yes | op->quorum.no)) == 0;
 }
 
+/** Replicas that were not asked yet in this phase and may be. */
+static inline uint32_t op_spared(const struct op *op)
+{
+	return row_everyone(&op->row) & ~(op->asked | op->quorum.no);
+}
+
+/** The spared replicas are about to be asked after all, and get a whole phase for it. Returns them. */
+uint32_t op_hedge(struct node_core *core, struct op *op);
+
+/** If replicas were spared, the timer is due when the others have taken EXTRA_US longer than usual. */
+void op_plan_hedge(struct node_core *core, struct op *op, usec_t extra_us);
+
 /** A message of the present phase, filled with the key; the caller adds the body. */
 struct msg *op_message(struct node_core *core, struct op *op, uint16_t opcode);
 

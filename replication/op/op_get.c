@@ -152,20 +152,14 @@ static bool is_sparing(struct node_core *core, const struct op *op)
 	       op->row.old == op->row.next && own_position(core, op) >= 0 && !nearest_explores(core);
 }
 
-/** Replicas that were not asked yet in this phase and may be. */
-static uint32_t get_spared(const struct op *op) { return op_everyone(op) & ~(op->asked | op->quorum.no); }
-
 /** Asks the replicas that were spared, if there are any. Only for their versions: one copy of the value is enough. */
 static bool get_ask_spared(struct node_core *core, struct op *op)
 {
-	uint32_t spared = get_spared(op);
-	if (op->phase != PHASE_READING || spared == 0)
+	if (op->phase != PHASE_READING || op_spared(op) == 0)
 		return false;
 	COVER(get_hedges);
 	core->stats.read_hedges++;
-	op->hedged = spared;
-	op->hedged_us = core->now.mono_us;
-	op_await(core, op);
+	uint32_t spared = op_hedge(core, op);
 	op_send_all(core, op, spared, op_message(core, op, OP_READ));
 	return true;
 }
@@ -178,13 +172,8 @@ static void get_ask(struct node_core *core, struct op *op, uint32_t asked, uint3
 	op_send_all(core, op, asked & ~(1u << at), m);
 	m->replica.want_value = !op_is_for(op, FOR_HAND_OVER) && !op->read.no_value;
 	op_send_all(core, op, asked & 1u << at, m);
-	uint32_t spared = get_spared(op);
-	if (spared == 0)
-		return;
-	usec_t soon_us = core->now.mono_us + nearest_patience_us(core, &op->row, op->asked, spared);
-	if (op->read.for_feed) /* the archive reads in bursts, which wait for each other */
-		soon_us += ARCHIVE_HEDGE_US;
-	op_set_timer(core, op, MIN(timer_due_us(&op->timer), soon_us));
+	/* The archive reads in bursts, which wait for each other. */
+	op_plan_hedge(core, op, op->read.for_feed ? ARCHIVE_HEDGE_US : 0);
 }
 
 static void get_read(struct node_core *core, struct op *op)
@@ -215,7 +204,7 @@ static void get_read(struct node_core *core, struct op *op)
 		return;
 	}
 	if (is_sparing(core, op))
-		asked = nearest_majority(core, &op->row, get_spared(op));
+		asked = nearest_majority(core, &op->row, op_spared(op));
 	get_ask(core, op, asked, at);
 }
 

@@ -328,7 +328,7 @@ void detector_replica_answered(struct node_core *core, node_id node, enum replic
 		return;
 	p->took[work].count++;
 	p->took[work].us += took_us;
-	detector_request_answered(core, node, work == REPLICA_READ, took_us);
+	detector_request_answered(core, node, work != REPLICA_WRITE, took_us);
 }
 
 void detector_request_failed(struct node_core *core, node_id node)

@@ -39,7 +39,7 @@ struct peer {
 	usec_t asked_us;      /* last heartbeat of its own that came here; 0 before */
 	uint32_t answers;     /* in a row while DOWN */
 	usec_t round_trip_us; /* of heartbeats, smoothed; 0 before the first */
-	usec_t read_us;       /* of reads, smoothed; 0 before the first */
+	usec_t read_us;       /* of reads and PREPAREs, smoothed; 0 before the first */
 	usec_t read_off_us;   /* how far reads are from it, smoothed */
 	usec_t refused_us;    /* when it last refused a request; 0: never */
 	struct replica_took took[REPLICA_WORK_COUNT];

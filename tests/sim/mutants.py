@@ -69,6 +69,7 @@ ELSEWHERE = {'deadmixed', 'mapearly', 'mapforget', 'mapvoters', 'mapfresh', 'map
              'txnblind', 'confirmlow',  # test_txn.c
              'txnpair', 'txnsame', 'txnguess',  # test_commit.c
              'batchonce', 'batchskip', 'batchweak', 'batchdirty', 'batchexpired',  # test_batch_read.c
+             'nohedge',  # test_prepare.c
              'pushepoch',  # test_joint.c
              'confirmold',  # test_new_bucket.c
              'combinelow', 'searchgap'}  # test_combine.c

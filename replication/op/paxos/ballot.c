@@ -8,6 +8,7 @@
 #include "replication/op/paxos/recall.h"
 #include "replication/op/paxos/rival.h"
 #include "replication/op/paxos/turn.h"
+#include "replication/peers/nearest.h"
 
 static void update_prepare(struct node_core *core, struct op *op);
 
@@ -132,7 +133,7 @@ static usec_t update_wait_us(const struct node_core *core, const struct op *op)
 	return (window - now) * USEC_PER_MSEC / HLC_UNITS_PER_MS + 1;
 }
 
-static void update_ask(struct node_core *core, struct op *op)
+static void update_ask(struct node_core *core, struct op *op, uint32_t to)
 {
 	struct msg *m = op_message(core, op, OP_PREPARE);
 	m->replica.ballot = op->paxos.ballot;
@@ -145,9 +146,33 @@ static void update_ask(struct node_core *core, struct op *op)
 	m->replica.want_value = op->paxos.values_wanted || op->paxos.attempt_count > 0 ||
 				write_needs_value(&op->write) || op->retry;
 	if (op->opcode == OP_REWRITE)
-		op_rewrite_ask(core, op, m);
+		op_rewrite_ask(core, op, to, m);
 	else
-		op_send_all(core, op, op_everyone(op), m);
+		op_send_all(core, op, to, m);
+}
+
+/**
+ * A write's first PREPARE goes to the nearest quorum only, as a strong read does. All replicas are asked if earlier attempts may have to be
+ * traced, and between regions, where a promise also announces a rival (rival.h).
+ */
+static uint32_t update_prepare_to(struct node_core *core, const struct op *op)
+{
+	bool first = op->rounds == 1 && op->paxos.attempt_count == 0 && !op->retry && !op->paxos.late;
+	if (!first || op->row.old != op->row.next || distance_span_us(core) > 0 || op->receipt_wanted ||
+	    nearest_explores(core))
+		return op_everyone(op);
+	int own = row_position(&op->row, core->self);
+	return nearest_majority(core, &op->row, op_spared(op)) | (own >= 0 ? 1u << own : 0);
+}
+
+bool update_ask_spared(struct node_core *core, struct op *op)
+{
+	if (op->phase != PHASE_PREPARING || op_spared(op) == 0 || MUTANT(nohedge))
+		return false;
+	COVER(prepare_hedges);
+	op_note_abandoned(core, op);
+	update_ask(core, op, op_hedge(core, op));
+	return true;
 }
 
 static void update_prepare(struct node_core *core, struct op *op)
@@ -173,10 +198,12 @@ static void update_prepare(struct node_core *core, struct op *op)
 	op->paxos.ballot = ballot;
 	op->asked_hlc = ballot.hlc;
 	core->stats.ballots++;
-	if (quorum_verdict(&op->quorum) == QUORUM_IMPOSSIBLE || !update_has_quorum(core, op))
+	if (quorum_verdict(&op->quorum) == QUORUM_IMPOSSIBLE || !update_has_quorum(core, op)) {
 		update_give_up(core, op);
-	else
-		update_ask(core, op);
+		return;
+	}
+	update_ask(core, op, update_prepare_to(core, op));
+	op_plan_hedge(core, op, /* extra_us= */ 0);
 }
 
 /* ---- accept ---- */
@@ -372,6 +399,8 @@ static void update_promised(struct node_core *core, struct op *op, uint32_t posi
 		update_evaluate(core, op);
 	else if (update_is_lost(core, op))
 		update_again(core, op);
+	else if (!promised)
+		update_ask_spared(core, op);
 }
 
 /* ---- a majority has accepted ---- */
@@ -521,7 +550,7 @@ static void update_on_timer(struct node_core *core, struct op *op)
 		update_queue(core, op);
 	else if (op->phase == PHASE_BACKOFF)
 		update_prepare(core, op);
-	else
+	else if (!update_ask_spared(core, op))
 		update_again(core, op);
 }
 

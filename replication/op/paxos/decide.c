@@ -126,6 +126,8 @@ static bool update_past_is_settled(struct node_core *core, struct op *op, const 
 		op->paxos.unknowable = f.expired || f.over;
 		if (quorum_complete(&op->quorum))
 			update_again(core, op);
+		else
+			update_ask_spared(core, op);
 		return false;
 	case FATE_DEAD:
 		/* For as long as this ballot holds: a higher one may still find an attempt alive and finish it. */

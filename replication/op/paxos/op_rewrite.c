@@ -44,15 +44,15 @@ void op_rewrite_start(struct node_core *core, struct op *op)
 
 static uint32_t large_size(struct node_core *core) { return BUGGIFY(core, splice_small) ? 1 : SPLICE_SIZE_MIN; }
 
-void op_rewrite_ask(struct node_core *core, struct op *op, struct msg *prepare)
+void op_rewrite_ask(struct node_core *core, struct op *op, uint32_t to, struct msg *prepare)
 {
 	int own = row_position(&op->row, core->self);
 	op->paxos.values_own = own >= 0 && !op->paxos.values_wanted;
 	uint32_t first = op->paxos.values_own ? 1u << own : 0;
 	prepare->replica.want_value = true;
-	op_send_all(core, op, first, prepare);
+	op_send_all(core, op, to & first, prepare);
 	prepare->replica.value_max = first ? large_size(core) : 0;
-	op_send_all(core, op, op_everyone(op) & ~first, prepare);
+	op_send_all(core, op, to & ~first, prepare);
 }
 
 /** The others were faster than the own replica, and have left out the value of M. */

@@ -22,8 +22,8 @@ void op_rewrite_start(struct node_core *core, struct op *op);
 
 /* For the rounds of the ballot (ballot.c). */
 
-/** Sends PREPARE. The first ballot takes a large value only from the own replica. */
-void op_rewrite_ask(struct node_core *core, struct op *op, struct msg *prepare);
+/** Sends PREPARE to the replicas in TO. The first ballot takes a large value only from the own replica. */
+void op_rewrite_ask(struct node_core *core, struct op *op, uint32_t to, struct msg *prepare);
 
 /** What an ACCEPT of NEXT on top of BASE may leave out (model/splice.h). */
 struct msg_splice op_rewrite_splice(struct node_core *core, const struct record *base, const struct record *next);

@@ -61,6 +61,9 @@ static inline void update_note_failure(struct op *op, const struct write_effect 
 /** Next ballot after a while, unless no majority can be reached or time is up. */
 void update_again(struct node_core *core, struct op *op);
 
+/** Sends the present PREPARE to the replicas that it has spared. False if there are none. */
+bool update_ask_spared(struct node_core *core, struct op *op);
+
 /** M's life ends before the ballot: whoever says so must first make it so, for a lower ballot may have seen it alive. */
 bool update_is_expired(const struct op *op, const struct record *m);
 

@@ -244,10 +244,12 @@ static void a_condition_that_fails_after_an_attempt_buries_the_attempt(void **st
 	uint32_t before = c->answers;
 	keep(c, 0, ANY, OP_ACCEPT, FOR_REQUESTS);
 	drop(c, 0, 2, OP_PREPARE, FOR_REQUESTS);
-	ask(c, 0, OP_CAS, "k", large_text(), if_present);
+	struct msg_request asks_all = if_present;
+	asks_all.receipt_wanted = true;
+	ask(c, 0, OP_CAS, "k", large_text(), asks_all);
 	/* Nodes 1 and 2, which know of nothing, promise a higher ballot. */
 	drop(c, 1, 0, OP_PREPARE, FOR_REQUESTS);
-	assert_int_equal(call(c, 1, OP_CAS, "k", "y", if_present), KV_CONDITION_FAILED);
+	assert_int_equal(call(c, 1, OP_CAS, "k", "y", asks_all), KV_CONDITION_FAILED);
 	assert_int_equal(c->answers, before + 1);
 	/* So they refuse. They answer the next ballot before node 0's disk does, and on what they know the condition fails. */
 	c->rule_count = 0;

@@ -452,6 +452,7 @@ static void promises_of_two_rows_do_not_add_up(void **state)
 	keep(c, ANY, 0, OP_PREPARE, FOR_REPLIES);
 	uint32_t before = c->answers;
 	ask(c, 0, OP_CAS, "k", "v1", (struct msg_request){.level = LEVEL_STRONG, .if_present = true});
+	pass(c, READ_HEDGE_MIN_US);
 	assert_int_equal(kept_count(c), 2);
 	heal(c);
 	drop(c, 0, ANY, OP_PREPARE, FOR_REQUESTS);

@@ -214,7 +214,9 @@ static void a_write_joins_no_ballot_below_its_clients_eventual_write(void **stat
 {
 	struct cluster *c = cluster_at(FEATURE_COMBINE);
 	queue_adds(c, 1);
+	keep(c, ANY, 0, OP_PREPARE, FOR_REPLIES); /* of the replica that is asked late */
 	pass(c, TICK_US);
+	heal(c);
 	struct msg_request later = add_of(clock_of(c, 0), 1);
 	later.after = later.t0 - 1;
 	ask(c, 0, OP_ADD, "k", NULL, later);
@@ -266,6 +268,7 @@ static void a_preempted_ballot_is_decided_after_the_lineage_has_dropped_it(void 
 		c->mono_us += 100; /* node 1's ballot is the higher one */
 		for (uint32_t i = 10; i < 10 + 2 * LIN_MAX; i++)
 			ask(c, 1, OP_ADD, "k", NULL, add_of(t0, i));
+		pass(c, READ_HEDGE_MIN_US); /* its first PREPARE may be the one that is lost */
 		heal(c);
 		release_kept(c);
 		pass(c, 5 * TICK_US);
