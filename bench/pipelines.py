@@ -22,7 +22,7 @@ class Row(NamedTuple):
 
 ROWS = {'old_get': Row('GET {key}', 1, 1),
         'old_get_16': Row('GET {key}', 16, 1.7),
-        'old_set': Row(SET, 1, 1),
+        'old_set': Row(SET, 1, 0.93),
         'old_set_16': Row(SET, 16, 2.2),
         'old_set_16_alone': Row(SET, 16, 2.2, clients=1),
         'old_set_16_unordered': Row(SET, 16, 1, ordered=False),

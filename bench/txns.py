@@ -21,8 +21,8 @@ COUNTED_SIZE = 16 << 10  # of the values whose bytes are counted, so that header
 class KvdTxns(servers.Kvd):
     """Its load is transactions on two keys of a bucket with strong writes."""
 
-    def __init__(self, tools: Any, folder: str):
-        super().__init__(tools, folder)
+    def __init__(self, tools: Any, folder: str, **variables: Any):
+        super().__init__(tools, folder, **variables)
         self.kvctl('bucket', 'create', 'measured', '--strong-writes')
         buckets = json.loads(self.kvctl('bucket', 'ls', '-o', 'json'))
         self.bucket = next(bucket['number'] for bucket in buckets if bucket.get('name') == 'measured')
@@ -46,6 +46,28 @@ class EtcdTxns(servers.Etcd):
              interval_ms: int) -> list[str]:
         *command, address = super().load('put', clients, depth, keys - 1, size, seconds, interval_ms)
         return [*command, '--txn', '2', address]
+
+
+class KvdManyKeys(servers.KvdRedisPort):
+    """Its load is MSET or MGET."""
+
+    def peerload(self, protocol: str, verb: str, addresses: list[str], *options: Any) -> list[str]:
+        return list(super().peerload(protocol, verb, addresses, *options, '--txn', MSET_KEYS))
+
+
+def earlier(bench: Any, pair: Any, row: Any, target: Any) -> None:
+    """Compares with the release that --old-kvd names."""
+    keys = max(bench.plan.keys // MSET_KEYS, MSET_KEYS)
+    for name, kind, operation in (('old_mget', KvdManyKeys, 'get'), ('old_mset', KvdManyKeys, 'put'),
+                                  ('old_txn', KvdTxns, 'txn')):
+        if not bench.wants(name) or not bench.tools.old_kvd:
+            continue
+        new, old = bench.start(kind, keys=keys), bench.start(kind, keys=keys, KVD=bench.tools.old_kvd)
+        ours, theirs = pair(bench.plan, new, old, operation, keys=keys)
+        ratio = ours['cpu_us'] / theirs['cpu_us']
+        bench.emit(row(name, 'the earlier kvd', ours, theirs, [target('times the CPU', ratio, 0.8)], ratio=ratio,
+                       ratio_of='cost', keys=keys, short=True))
+        bench.stop()
 
 
 def uncontended(bench: Any, pair: Any, row: Any, target: Any) -> None:
@@ -149,6 +171,7 @@ def run(bench: Any, pair: Any, row: Any, target: Any) -> None:
     short.puts, short.rest_seconds = 0, 1
     try:
         uncontended(bench, pair, row, target)
+        earlier(bench, pair, row, target)
         mset(bench, row, target)
         sent(bench, row, target)
         contended(bench, row, target)

@@ -30,7 +30,7 @@ struct load_options {
 	bool wait_aof;       /* redis: wait for their fsync, and the primary's */
 	uint32_t wait;       /* redis: replicas to wait for */
 	uint32_t page;       /* etcd: a get reads so many consecutive keys; 0: one */
-	uint32_t txn;        /* a put stores so many consecutive keys with Txn or MSET; 0: one, without */
+	uint32_t txn;        /* so many consecutive keys in one Txn, MSET or MGET; 0: one, without */
 	const char *command; /* redis: sent in place of SET, as append_command describes; NULL: none */
 	bool serializable;   /* etcd: any member may answer a get */
 };

@@ -46,6 +46,16 @@ static void append_mset(struct load_conn *conn, const struct load_lane *lane)
 	}
 }
 
+static void append_mget(struct load_conn *conn, const struct load_lane *lane)
+{
+	char key[LOAD_KEY_SIZE_MAX + 1];
+	buf_printf(&conn->out, "*%u\r\n$4\r\nMGET\r\n", 1 + lane->count);
+	for (uint32_t i = 0; i < lane->count; i++) {
+		size_t size = load_key(conn->options, (lane->number + i) % conn->options->keys, key);
+		buf_printf(&conn->out, "$%zu\r\n%s\r\n", size, key);
+	}
+}
+
 static bool cut_ending(struct slice *word, const char *ending)
 {
 	size_t size = strlen(ending);
@@ -90,6 +100,10 @@ static void redis_request(struct load_conn *conn, struct load_lane *lane, enum l
 	char key[LOAD_KEY_SIZE_MAX + 1];
 	const struct load_options *options = conn->options;
 	size_t size = load_key(options, lane->number, key);
+	if (kind == LOAD_GET && options->txn > 0) {
+		append_mget(conn, lane);
+		return;
+	}
 	if (kind == LOAD_GET) {
 		buf_printf(&conn->out, "*2\r\n$3\r\nGET\r\n$%zu\r\n%s\r\n", size, key);
 		return;
