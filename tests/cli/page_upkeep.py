@@ -121,7 +121,8 @@ def a_full_quota_admits_removals(c):
 
 def a_full_quota_admits_overwrites_that_do_not_grow(c):
     with connect(c, 'overwritten') as r:
-        equal([r('HSET', 'h', 'f', 'a' * 300), r('RPUSH', 'l', 'a' * 300), r('ZADD', 'z', 0, 'a' * 300)], [':1'] * 3)
+        for command in ['HSET', 'h', 'f'], ['RPUSH', 'l'], ['ZADD', 'z', 0]:
+            equal(r(*command, 'a' * 300), ':1')
         for batch in batches()[:8]:
             r('HSET', 'h', *batch)
             r('RPUSH', 'l', *batch)
