@@ -17,7 +17,7 @@ enum { OUTPUT_PAUSE = 1 << 20, OUTPUT_FAIR = 64 << 10 };
 
 bool conn_memory_is_short(const struct conn *c)
 {
-	return budget_used(c->set->config.budget) > budget_limit(c->set->config.budget) / 2;
+	return budget_passes(c->set->config.budget, 0, budget_limit(c->set->config.budget) / 2);
 }
 
 /* Of a pipeline whose client does not read, the node holds the replies or the commands, whichever are smaller. */
@@ -32,7 +32,7 @@ bool conn_can_afford(const struct conn *c, size_t size)
 	const struct budget *budget = c->set->config.budget;
 	if (c->out.size + size > c->set->config.output_max)
 		return false;
-	return c->out.size + size <= OUTPUT_FAIR || budget_used(budget) + size <= budget_limit(budget) / 4 * 3;
+	return c->out.size + size <= OUTPUT_FAIR || !budget_passes(budget, size, budget_limit(budget) / 4 * 3);
 }
 
 bool conn_is_paused(const struct conn *c)

@@ -79,6 +79,13 @@ static inline bool budget_links_are_full(const struct budget *budget)
 	return budget_limit(budget) < 4 || striped_exceeds(&budget->links, budget_limit(budget) / 4 - 1);
 }
 
+/** True if SIZE bytes more would pass SHARE. */
+static inline bool budget_passes(const struct budget *budget, uint64_t size, uint64_t share)
+{
+	return size > share || striped_exceeds(&budget->used, share - size);
+}
+
+/** Reads a cache line of every thread, so not for each request. */
 static inline uint64_t budget_used(const struct budget *budget) { return striped_sum(&budget->used); }
 
 #endif

@@ -49,7 +49,10 @@ static void set_expected(struct resp_pipeline *p, size_t size)
 /** Replies may stay unread, so the windows of all connections together have to fit into the memory. */
 static size_t window_of(const struct resp_engine *e)
 {
-	uint64_t half = budget_limit(e->budget) / 2, taken = budget_used(e->budget) + e->expected_size;
+	uint64_t half = budget_limit(e->budget) / 2;
+	if (!budget_passes(e->budget, e->expected_size + (uint64_t)RESP_WINDOW_SIZE * RESP_WINDOW_SHARE, half))
+		return RESP_WINDOW_SIZE;
+	uint64_t taken = budget_used(e->budget) + e->expected_size;
 	size_t share = (half - MIN(half, taken)) / RESP_WINDOW_SHARE;
 	return MIN(MAX(share, (size_t)RESP_WINDOW_SIZE_MIN), (size_t)RESP_WINDOW_SIZE);
 }
