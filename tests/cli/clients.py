@@ -145,7 +145,8 @@ def memory_usage_is_the_size_of_key_and_value_also_with_pages(c):
 def the_operator_gets_into_a_full_node(c, tls=None):
     c.must('config', 'set', 'limits.connections', '16')
     with contextlib.ExitStack() as stack:
-        wait_for('a refusal', lambda: b'limits.connections' in stack.enter_context(native(c, b'leak', 0, tls)).hello)
+        wait_for('a refusal',
+                 lambda: b'limits.connections' in stack.enter_context(native(c, b'leak', 0, tls)).hello)
         for _ in range(RESERVE + 1):
             last = stack.enter_context(native(c, b'kvctl', 0, tls))
         for _ in range(RESERVE * 2):

@@ -46,11 +46,11 @@ void cmd_client(struct resp_call *call)
 	} else if (resp_is(sub, "id")) {
 		resp_reply_integer(resp_out(call), (int64_t)s->id);
 	} else if (resp_is(sub, "info")) {
-		cmd_client_info(call);
+		resp_client_info(call);
 	} else if (resp_is(sub, "list")) {
-		cmd_client_list(call);
+		resp_client_list(call);
 	} else if (resp_is(sub, "kill")) {
-		cmd_client_kill(call);
+		resp_client_kill(call);
 	} else if (resp_is(sub, "reply")) {
 		set_replies(call, call->argv[2]);
 	} else {

@@ -39,7 +39,7 @@ static void describe(const struct resp_session *s, const struct client_row *row,
 		   conn_unsent_size(s->conn), TEXT(command), TEXT(user), s->resp3 ? 3 : 2);
 }
 
-void cmd_client_info(struct resp_call *call)
+void resp_client_info(struct resp_call *call)
 {
 	const struct resp_session *s = call->session;
 	const struct client_row row = client_describe(s->shard, s->conn->client, clock_mono_us());
@@ -140,7 +140,7 @@ static void on_listed(struct client_sweep *w, bool live)
 	buf_release(&l->text);
 }
 
-void cmd_client_list(struct resp_call *call)
+void resp_client_list(struct resp_call *call)
 {
 	struct resp_session *s = call->session;
 	CLEANUP(free_ptr) struct selection *l = xcalloc(1, sizeof *l + call->argc * sizeof *l->ids);
@@ -237,7 +237,7 @@ static void take_filter(struct resp_call *call, struct selection *l, struct msg_
 		resp_call_fail(call, RESP_SYNTAX_ERROR);
 }
 
-void cmd_client_kill(struct resp_call *call)
+void resp_client_kill(struct resp_call *call)
 {
 	CLEANUP(free_ptr) struct selection *l = xcalloc(1, sizeof *l);
 	struct msg_client_query query = {0};

@@ -114,9 +114,9 @@ RESP_COMMANDS(RESP_COMMAND_DECLARE)
 void cmd_collection(struct resp_call *call);
 
 /** Subcommands of cmd_client. */
-void cmd_client_info(struct resp_call *call);
-void cmd_client_list(struct resp_call *call);
-void cmd_client_kill(struct resp_call *call);
+void resp_client_info(struct resp_call *call);
+void resp_client_list(struct resp_call *call);
+void resp_client_kill(struct resp_call *call);
 
 extern const struct resp_command resp_commands[];
 extern const size_t resp_command_count;
