@@ -325,7 +325,7 @@ static size_t parts_of(struct commit_group *g, unsigned count, unsigned shards, 
 			(struct commit_write){.link.next = i + 1 < count ? &writes[i + 1].commit.link : NULL,
 					      .ops = &writes[i].op,
 					      .count = 1,
-					      .lane = i ? (uint8_t)(1 + i % shards) : first_lane};
+					      .lane = (uint8_t)(i ? 1 + i % shards : first_lane)};
 	}
 	assert_null(commit_group_gather(g, &writes[0].commit.link));
 	assert_int_equal(g->count, count);
