@@ -48,6 +48,12 @@ SECTIONS = {
         Line('SET, 16 pipelined', ['cluster_set_16_redis', 'cluster_set_16_valkey']),
         Line('INCR', ['cluster_incr_redis', 'cluster_incr_valkey']),
     ],
+    'One large collection, three nodes': [
+        Line(title, [f'items_{name}{ending}' for ending in ('', '_tenth', '_redis', '_kvrocks')], method) for title, name, method in (
+            ('HGET', 'hget', 'In this table, "Keys" counts the items, which have 100 bytes and are chosen at random. Redis and Kvrocks are single servers that fsync each write.'),
+            ('HSET', 'hset', ''), ('SISMEMBER', 'sismember', ''), ('SADD and SREM', 'sadd', ''), ('ZSCORE', 'zscore', ''), ('ZRANK', 'zrank', ''),
+            ('ZRANGEBYSCORE of 10', 'zrange', ''), ('ZADD', 'zadd', ''), ('RPUSH and LPOP', 'queue', ''))
+    ],
 }
 
 # Results that fit no column: the row, its field or the name of its figure, the divisor that gives the unit, and the method.
@@ -73,6 +79,7 @@ BASELINES = {
     'redis 1+2 WAIT 1': 'Redis with WAIT 1', 'redis 1+2 everysec': 'Redis with everysec', 'kvd with 3 nodes': 'three nodes',
     'all keys cached': 'a cached key', 'ordinary bucket': 'an ordinary bucket', 'redis 1+2': 'Redis with replicas',
     'valkey 1+2': 'Valkey with replicas', 'valkey 1+2 WAITAOF 1 1': 'Valkey with WAITAOF',
+    'smaller, 20 items': '20 items', 'smaller, 100000 items': '100,000 items', 'redis, 1000000 items': 'Redis', 'kvrocks, 1000000 items': 'Kvrocks',
 }
 
 # A ratio that is closer to 1 than this varies by as much between runs.
