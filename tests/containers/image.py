@@ -62,7 +62,7 @@ def no_other_start_is_open(w):
         contains(node.log(), said)
     node = Container(w.engine, 'node', ['dev'])
     equal(node.wait(), 1)
-    contains(node.log(), 'cannot create /var/lib/kvd/data: Read-only file system')
+    contains(node.log(), '/var/lib/kvd/data is read-only')
 
 
 def the_first_process_reaps_and_passes_signals_on(w):
