@@ -362,6 +362,7 @@ static void take_catalog(struct node_core *core)
 	quotas_set_catalog(core);
 	sweep_set_catalog(core);
 	feed_set_catalog(core);
+	archive_reports_tick(core); /* the first archiver asks as soon as its lock is in force */
 	if (core->catalog->dropped_count > 0)
 		ledger_end_dropped(core);
 }

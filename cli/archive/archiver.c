@@ -19,8 +19,9 @@ struct archiver {
 	uint64_t requested;      /* the mark that is awaited; 0: none */
 	uint64_t requested_base; /* the base that had ended before it */
 	usec_t requested_us;
-	usec_t due_us;         /* of the next request */
-	struct buf catalog;    /* of the last mark */
+	usec_t due_us;      /* of the next request */
+	struct buf catalog; /* of the last mark */
+	unsigned catalog_failures;
 	usec_t unavailable_us; /* since when no node serves the changes; 0: one does */
 };
 
@@ -76,7 +77,8 @@ static void take_mark(struct archiver *a, const struct kv_change *mark)
 	a->requested = 0;
 	a->batch.time_ms = mark->ended_ms;
 	if (add_catalog(a, &err) != KV_OK) {
-		if (term_retry_request(a->term, 1, "read the catalog", &err))
+		if (term_retry_request(a->term, a->term->once ? ++a->catalog_failures : 1, "read the catalog",
+				       &err))
 			a->due_us = MIN(a->due_us, clock_mono_us() + USEC_PER_SEC);
 		return;
 	}

@@ -44,6 +44,7 @@ enum {
 	ARCHIVE_CREDENTIALS_RETRY_MS = 30000, /* after a failed renewal, while the old ones are valid */
 	ARCHIVE_BACKOFF_MS_FIRST = 50,
 	ARCHIVE_BACKOFF_MS_MAX = 5000,
+	ARCHIVE_NOT_READY_RETRIES = 7, /* with --once, which retries no other failure */
 };
 
 /** The bytes of large collections whose pages a restore collects in one pass. */
