@@ -10,6 +10,7 @@ import json
 import sys
 
 from cluster import Cluster, contains, equal, run_tests, wait_for
+from look import status_json
 from quota import is_refused, size
 from resp import Connection, addresses
 from watch import watch
@@ -145,7 +146,9 @@ def a_full_disk_admits_removals_and_sweeps(c):
         equal(r('RPUSH', 'plain', 'a', 'b'), ':2')
         for node in UP:
             c.must('config', 'set', 'limits.disk_reserve', '1000000GiB', '--node', node)
-        wait_for('full disks', lambda: r('SADD', 's', 'more').startswith('-OOM') or not r('SREM', 's', 'more'))
+        wait_for('full disks', lambda: all(seen['disk_low'] for node in range(len(UP))
+                                           for seen in status_json(c, node)['nodes'] if seen['name'] in UP))
+        equal(r('SADD', 's', 'more')[:4], '-OOM')
         pop_through_each_node(c, 'disk', 'deleted')
         # A script has only the way to commit that cannot lose a reply.
         script = 'EVAL', 'return redis.call(unpack(ARGV))', 0
