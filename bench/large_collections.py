@@ -29,7 +29,7 @@ class Row(NamedTuple):
 
 MEMBER = PADDING + '{key}'
 ROWS = {'hget': Row('HSET', 'HGET @ {key}', 5),
-        'hset': Row('HSET', 'HSET @ {key} ' + 'v' * 74 + '{random}', 4),
+        'hset': Row('HSET', 'HSET @ {key} {noise}', 4),
         'sismember': Row('SADD', f'SISMEMBER @ {MEMBER}', 5),
         'sadd': Row('SADD', f'SADD @ {MEMBER};SREM @ {MEMBER}', 4),
         'zscore': Row('ZADD', f'ZSCORE @ {MEMBER}', 5),

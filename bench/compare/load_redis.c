@@ -56,6 +56,8 @@ static void append_mget(struct load_conn *conn, const struct load_lane *lane)
 	}
 }
 
+enum { NOISE_SIZE = 84 }; /* with a key, an item of 100 bytes */
+
 static bool cut_ending(struct slice *word, const char *ending)
 {
 	size_t size = strlen(ending);
@@ -64,7 +66,10 @@ static bool cut_ending(struct slice *word, const char *ending)
 	return has;
 }
 
-/** A word may be {value}, or end with {key} or with {random}, which is ten digits. Commands between semicolons take turns. */
+/**
+ * A word may be {value}, or {noise}, which is NOISE_SIZE new random bytes. It may end with {key} or with {random}, which is ten
+ * digits. Commands between semicolons take turns.
+ */
 static void append_command(struct load_conn *conn, struct slice key)
 {
 	const struct load_options *options = conn->options;
@@ -77,10 +82,15 @@ static void append_command(struct load_conn *conn, struct slice key)
 	buf_printf(&conn->out, "*%zu\r\n", count);
 	for (const char *at = command; count > 0; count--) {
 		char digits[24];
+		uint64_t noise[NOISE_SIZE / sizeof(uint64_t) + 1];
 		struct slice word = slice_of(at, strcspn(at, " ;")), rest = slice_str("");
 		at += word.size + 1;
 		if (slice_equal(word, slice_str("{value}"))) {
 			word = slice_of(load_value(options), options->value_size);
+		} else if (slice_equal(word, slice_str("{noise}"))) {
+			for (size_t i = 0; i < ARRAY_SIZE(noise); i++)
+				noise[i] = rng_next(&redis->rng);
+			word = slice_of(noise, NOISE_SIZE);
 		} else if (cut_ending(&word, "{key}")) {
 			rest = key;
 		} else if (cut_ending(&word, "{random}")) {
