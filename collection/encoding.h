@@ -66,6 +66,10 @@ static inline uint64_t coll_read_number(struct reader *in)
 {
 	if (in->rest.size > 0 && in->rest.data[0] <= INT8_MAX)
 		return reader_u8(in);
+	if (in->rest.size > 1 && (int8_t)in->rest.data[1] > 0) {
+		uint64_t low = reader_u8(in) & INT8_MAX;
+		return low + reader_u8(in) * (uint64_t)(INT8_MAX + 1);
+	}
 	struct reader copy = *in; /* lets the caller keep IN in registers */
 	uint64_t number = coll_read_long_number(&copy);
 	*in = copy;

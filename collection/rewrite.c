@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "collection/rewrite.h"
 
-enum { FANOUT_MIN = 4, FANOUT_MAX = 16, BYTES_PER_CHILD = 1024 };
+enum { FANOUT_MIN = 4, FANOUT_MAX = 8, BYTES_PER_CHILD = 1024 };
 
 /** An inner node that is being changed. Each slot is a node with one child, and the changes that are buffered for it. */
 struct slots {
