@@ -497,6 +497,7 @@
 #define PARKED_BYTES_MAX         (64u << 20)  /* requests that wait for a key's disk read */
 #define SLOTS_MAX                65536u       /* keys with volatile state */
 #define SLOT_VALUE_KEEP          1024u        /* bytes of a value kept in memory beside a promise or memory */
+#define SLOT_VALUES_SHARE        4u           /* larger ones are kept within this part of the record cache's size */
 #define SLOT_QUEUE_MAX           1024u        /* requests waiting for one key's disk read */
 #define SLOT_SPARES_MAX          1024u        /* memory of slots that went, kept for the next */
 #define OP_SPARES_MAX            256u         /* the same of operations */

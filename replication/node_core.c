@@ -716,7 +716,7 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 	ret->slots = core->slots->count;
 	ret->slots_evicted = core->slots->evicted;
 	ret->records_cached = core->slots->cache.map.count - core->slots->count;
-	ret->record_cache_bytes = core->slots->cache.bytes;
+	ret->record_cache_bytes = core->slots->cache.bytes + core->slots->cache.lent_bytes;
 	ret->record_cache_bytes_max = core->slots->cache.bytes_max;
 	ret->ledger_entries = core->ledger->entries.count;
 	ret->rescues_pending = core->rescues->entries.count;

@@ -91,7 +91,7 @@ static void shorten(struct record_cache *c, struct cached *e)
 static void make_room(struct record_cache *c)
 {
 	uint32_t chances = CHANCES_MAX;
-	size_t others = c->other_bytes ? *c->other_bytes : 0, room = c->bytes_max - others;
+	size_t others = c->lent_bytes + (c->other_bytes ? *c->other_bytes : 0), room = c->bytes_max - others;
 	KV_ASSERT(others <= c->bytes_max);
 	while (c->bytes > room) {
 		bool heads = c->heads_bytes > room / 2 || ilist_is_empty(&c->whole);
@@ -185,6 +185,16 @@ void record_cache_keep(struct record_cache *c, struct cached *place, struct blob
 	if (record && record->size > c->bytes_max / SHARE)
 		shorten(c, place);
 	make_room(c);
+}
+
+void record_cache_claim(struct record_cache *c, uint32_t *claimed, size_t bytes)
+{
+	KV_ASSERT(c->lent_bytes >= *claimed);
+	c->lent_bytes -= *claimed;
+	*claimed = c->lent_bytes + bytes <= c->bytes_max / SLOT_VALUES_SHARE ? (uint32_t)bytes : 0;
+	c->lent_bytes += *claimed;
+	if (*claimed > 0)
+		make_room(c);
 }
 
 void record_cache_forget(struct record_cache *c, struct cached *place)

@@ -8,7 +8,7 @@
  * there is nothing to invalidate but the range that is removed as a whole.
  *
  * Where room is short a record first loses its value. What is left, its head, is all that a replica needs to accept a write,
- * or to confirm what another one answers. Whole records and heads share the room half and half; places that are lent do not count.
+ * or to confirm what another one answers. Whole records and heads share the room half and half; of lent places, only large values count.
  */
 #ifndef KV_REPLICATION_RECORD_CACHE_H
 #define KV_REPLICATION_RECORD_CACHE_H
@@ -40,6 +40,7 @@ struct record_cache {
 	struct ilist whole, heads; /* oldest first */
 	size_t bytes, heads_bytes; /* read-only: memory of all, and of heads */
 	size_t bytes_max;          /* read-only */
+	size_t lent_bytes;         /* read-only: see record_cache_claim */
 	const size_t *other_bytes; /* the owner may point it to the size of a smaller cache that shares bytes_max */
 	uint32_t partitions;       /* private */
 	uint32_t *lives;           /* private: one a partition, another after each removal of its range */
@@ -72,6 +73,9 @@ struct loan record_cache_lend(struct record_cache *c, uint16_t partition, uint32
  * Others go for it, oldest first, or it goes itself if it is too large.
  */
 void record_cache_keep(struct record_cache *c, struct cached *place, struct blob *record, uint32_t left_out);
+
+/** Changes *CLAIMED, the room that a slot takes for its value, to BYTES. If slots have their share, it becomes 0. */
+void record_cache_claim(struct record_cache *c, uint32_t *claimed, size_t bytes);
 
 /** Takes PLACE back from a slot that does not know what the disk has. */
 void record_cache_forget(struct record_cache *c, struct cached *place);

@@ -31,6 +31,7 @@ struct slot {
 	uint16_t partition;
 	uint16_t leaf;
 	uint32_t bucket;
+	uint32_t claimed;     /* see record_cache_claim */
 	struct cached *place; /* the key's, lent */
 	enum slot_state state;
 	bool dropped;         /* while LOADING: the key's range was removed meanwhile */
@@ -104,8 +105,8 @@ void slots_count_memory(struct slots *s, struct slot *slot);
 void slot_forget_record(struct slot *slot);
 
 /**
- * Called when a slot became idle: it goes if nothing volatile is left, and its record to the cache. Until then only a small value
- * stays with it.
+ * Called when a slot became idle: it goes if nothing volatile is left, and its record to the cache. Until then a large value
+ * stays with it only if the cache has room.
  */
 void slots_settle(struct slots *s, struct slot *slot);
 

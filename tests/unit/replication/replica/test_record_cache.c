@@ -178,6 +178,27 @@ static void a_large_value_does_not_stay_beside_a_promise(void **state)
 	slots_release(&s);
 }
 
+static void large_values_stay_beside_promises_within_a_share_of_the_cache(void **state)
+{
+	struct slots s;
+	slots_init(&s, SLOT_VALUES_SHARE * 3 * SLOT_VALUE_KEEP);
+	slots_set_partitions(&s, PARTITIONS, (struct version){.hlc = 1});
+	for (uint8_t key = 0; key < 3; key++) {
+		struct slot *slot = slots_add(&s, 2, 0, 0, slice_of(&key, 1), 0);
+		slot->state = SLOT_READY;
+		slot->bytes = record_of(SLOT_VALUE_KEEP + 1);
+		record_reread(blob_slice(slot->bytes), 0, &slot->key_state.rec);
+		slot->key_state.promised = (struct version){.hlc = 50};
+		slots_settle(&s, slot);
+		slots_settle(&s, slot);
+		assert_int_equal(slot->state, key < 2 ? SLOT_READY : SLOT_HEAD);
+	}
+	slots_sweep(&s, MEM_AGE_US, 0);
+	assert_int_equal(s.cache.lent_bytes, 0);
+	assert_in_range(s.cache.bytes, 2 * SLOT_VALUE_KEEP, 4 * SLOT_VALUE_KEEP);
+	slots_release(&s);
+}
+
 static struct cluster *new_cluster(void)
 {
 	struct cluster *c = cluster_make(3);
@@ -257,6 +278,7 @@ int main(void)
 		cmocka_unit_test(a_range_that_is_removed_takes_its_records_along),
 		cmocka_unit_test(a_slot_that_is_old_leaves_its_record_once_floors_stand_for_its_promise),
 		cmocka_unit_test(a_large_value_does_not_stay_beside_a_promise),
+		cmocka_unit_test(large_values_stay_beside_promises_within_a_share_of_the_cache),
 		cmocka_unit_test(a_record_is_asked_of_the_disk_once),
 		cmocka_unit_test(a_record_in_memory_is_what_was_written_last),
 	};
