@@ -72,7 +72,10 @@ static bool is_hot(const struct resp_op *op, bool batch_writes)
 
 static bool is_in_crowd(const struct resp_pipeline *p)
 {
-	return p->engine->busy >= RESP_CROWD && p->count <= RESP_CROWD && node_core_span_us(p->engine->core) == 0;
+	const struct resp_engine *e = p->engine;
+	KV_ASSERT(e->op_count >= p->count);
+	size_t short_count = RESP_CROWD + (e->busy >= RESP_CROWD_DEEP ? 2 * e->op_count / e->busy : 0);
+	return e->busy >= RESP_CROWD && p->count <= short_count && node_core_span_us(e->core) == 0;
 }
 
 static bool can_share(const struct resp_op *op)

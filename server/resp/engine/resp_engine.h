@@ -78,6 +78,7 @@ struct resp_engine {
 	struct hmap lines; /* of the groups that others may join, by the hash of their key */
 	struct hmap waits; /* the lines of resp_wait.h, likewise */
 	uint32_t busy;     /* pipelines with operations */
+	size_t op_count;   /* of all of them */
 	hlc_t instant;     /* of the last operation on a view */
 	/* Hints by the hash of a key. A collision costs only time. */
 	uint16_t writers[RESP_WRITER_SLOTS];       /* batches in flight that write it */

@@ -45,7 +45,8 @@
 #define RESP_LARGE_SIZE      (64u << 10) /* of a collection that is read without a pause */
 #define RESP_CORE_ARGS       4096u       /* of a write to a collection that a core is given to evaluate */
 #define RESP_CROWD           32u /* busy pipelines that fill the messages and fsyncs of a shard, one short batch each */
-#define RESP_HOT_WRITERS     2u /* other batches that write a key which is hot */
+#define RESP_CROWD_DEEP      128u /* among so many, a pipeline of up to twice their mean length counts as short */
+#define RESP_HOT_WRITERS     2u   /* other batches that write a key which is hot */
 #define RESP_WRITER_SLOTS    32768u
 #define RESP_PATIENCE        2u           /* lost commits after which a batch takes locks, */
 #define RESP_CONTENDED_US    USEC_PER_SEC /* as do those on its key for so long */
