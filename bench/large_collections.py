@@ -19,6 +19,7 @@ SMALL = 20
 FILL_ITEMS = 1000  # in one command
 PADDING = 'm' * 84
 BESIDE_P99_US = 20000
+COMPACTING_SECONDS = 20  # of writes, in which each node compacts about twice
 
 
 class Row(NamedTuple):
@@ -77,6 +78,7 @@ class Collections:
         self.plan = copy.copy(bench.plan)
         self.plan.puts = 0
         self.large = bench.plan.keys
+        self.has_written = False  # in the last row, whose compactions must not count for the next
         self.servers: dict[str, Any] = {}
 
     def server(self, name: str) -> Any:
@@ -95,11 +97,18 @@ class Collections:
         if not self.bench.wants(name):
             return
         own, count = ('smaller', SMALL) if peer == 'old' else ('large', self.large)
-        ours, theirs = self.pair(self.plan, self.loaded(one, own, count), self.loaded(one, peer, peer_count), 'put',
-                                 keys=count, peer_keys=peer_count)
+        sides = self.loaded(one, own, count), self.loaded(one, peer, peer_count)
+        plan = copy.copy(self.plan)
+        counts_bytes = name.endswith('_tenth') and one.command.startswith(one.fill)
+        if counts_bytes:
+            plan.turns = max(plan.turns, COMPACTING_SECONDS // (2 * plan.turn_seconds))
+        if self.has_written:
+            let_rest(plan, *sides)
+        self.has_written = one.command.startswith(one.fill)
+        ours, theirs = self.pair(plan, *sides, 'put', keys=count, peer_keys=peer_count)
         ratio = ours['cpu_us'] / theirs['cpu_us']
         goals = [self.target('times the CPU', ratio, limit)] if limit else []
-        if name.endswith('_tenth') and one.command.startswith(one.fill) and theirs['bytes_per_op']:
+        if counts_bytes and theirs['bytes_per_op']:
             goals.append(self.target('times the disk bytes', ours['bytes_per_op'] / theirs['bytes_per_op'], limit))
         self.bench.emit(self.row(name, f'{peer}, {peer_count} items', ours, theirs, goals, ratio=ratio,
                                  ratio_of='cost', keys=count))
