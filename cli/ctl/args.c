@@ -626,14 +626,15 @@ static void explain_mistake(char **argv, int code, flag_set allowed, struct buf 
 		explain_unknown(argv[optind - 1], allowed, why);
 }
 
-/* getopt takes "-5" for flags. While it works the minus of such words is another byte. */
+/* getopt takes "-5" and "-inf" for flags. While it works the minus of such words is another byte. */
 enum { MINUS = '\1' };
 
 static void hide_minus(int argc, char **argv)
 {
 	for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++) {
 		const char *digits = argv[i] + 1;
-		if (argv[i][0] == '-' && *digits && digits[strspn(digits, "0123456789")] == '\0')
+		if (argv[i][0] == '-' && *digits &&
+		    (digits[strspn(digits, "0123456789.")] == '\0' || strcmp(digits, "inf") == 0))
 			argv[i][0] = MINUS;
 	}
 }

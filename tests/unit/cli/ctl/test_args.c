@@ -106,6 +106,9 @@ static void negative_numbers_are_operands(void **state)
 	assert_string_equal(line.words[first + 4], "-o");
 	assert_int_equal(args.output, OUTPUT_JSON);
 	assert_int_equal(parse(&line, "kvctl key -5x", &args, ALL, false, &why), 0);
+	first = parse(&line, "kvctl key -inf -1.5", &args, ALL, false, &why);
+	assert_string_equal(line.words[first + 1], "-inf");
+	assert_string_equal(line.words[first + 2], "-1.5");
 }
 
 static void leading_flags_end_at_the_command(void **state)
