@@ -73,6 +73,8 @@ static void check_commands(struct check *c)
 		    !is_listed(administrative, name, strlen(name)) &&
 		    !is_listed(administrative, name, strcspn(name, "|")))
 			add_finding(c, "command", name, (uint64_t)json_integer_value(calls));
+		if (is_listed("xinfo|stream client|tracking ", name, strlen(name)))
+			ctl_say(c->ctl, "the calls of %s may be those of an earlier kvctl load", name);
 	}
 }
 
