@@ -21,7 +21,7 @@ struct load {
 	struct rows_reader reader;
 	struct redis_source *redis; /* read instead of `reader`; NULL: none */
 	uint32_t redis_bucket;
-	json_t *buckets;    /* by name: the number, or null if the cluster has no such bucket */
+	json_t *buckets;    /* by name: the number, or flags_to_create if it is missing */
 	uint64_t file_size; /* 0: not known */
 };
 
@@ -44,6 +44,14 @@ static bool open_rows(struct load *load, int fd, const char *name)
 	return false;
 }
 
+/** Those of `bucket create` for the missing bucket NAME. Strong writes cannot be added later. */
+static json_t *flags_to_create(struct ctl *ctl, const char *name)
+{
+	CLEANUP(buf_release) struct buf redis = BUF_INIT;
+	redis_bucket_name(ctl, &redis);
+	return json_string(strcmp(name, buf_cstr(&redis)) == 0 ? " --strong-writes -c strong" : "");
+}
+
 /** Gives ROW the number of the bucket that it names, if any. KV_INVALID: there is no such bucket. */
 static enum kv_status find_bucket(struct load *load, struct row *row, struct error *why)
 {
@@ -57,13 +65,14 @@ static enum kv_status find_bucket(struct load *load, struct row *row, struct err
 			kv_bucket_find(load->ctl->client, name, ctl_timeout_ms(load->ctl), &number, &err);
 		if (status != KV_OK && status != KV_NOT_FOUND)
 			return error_set(why, KV_IO, "cannot look up bucket \"%s\": %.150s", name, err.message);
-		json_object_set_new(load->buckets, name, status == KV_OK ? json_integer(number) : json_null());
+		json_object_set_new(load->buckets, name,
+				    status == KV_OK ? json_integer(number) : flags_to_create(load->ctl, name));
 	}
 	const json_t *number = json_object_get(load->buckets, name);
 	if (!json_is_integer(number))
 		return error_set(why, KV_INVALID,
-				 "there is no bucket \"%s\"; run 'kvctl bucket create %s' and load again", name,
-				 name);
+				 "there is no bucket \"%s\"; run 'kvctl bucket create %s%s' and load again", name,
+				 name, json_string_value(number));
 	row->bucket = (uint32_t)json_integer_value(number);
 	row->has_bucket = true;
 	return KV_OK;

@@ -296,6 +296,13 @@ def context_files_take_lists_and_have_limits(c):
         contains(talk, says)
 
 
+def the_advice_for_a_missing_redis_bucket_gives_it_transactions(c):
+    row = b'{"key": "k", "value": "1", "bucket": "redis"}'
+    c.must(*c.run('load', '-', stdin=row)[2].split("'")[1].split()[1:])
+    c.must('load', '-', '--timeout', '10s', stdin=row)
+    wait_for('a transaction', lambda: c.run('txn', '--bucket', 'redis', '[{"op": "get", "key": "k"}]')[0] == 0)
+
+
 def main():
     tests = [marks_encodings_and_line_endings_are_undone, gzip_is_unpacked_and_checked_first,
              a_small_file_cannot_take_gigabytes,
@@ -305,7 +312,8 @@ def main():
              json_comes_in_several_layouts, exports_of_etcd_and_consul_are_decoded,
              a_file_in_the_wrong_format_stores_nothing, the_last_row_of_a_key_wins,
              a_slow_pipe_is_loaded_as_it_comes, a_csv_export_holds_no_formula_and_loads_back,
-             a_header_may_name_the_type, context_files_take_lists_and_have_limits]
+             a_header_may_name_the_type, context_files_take_lists_and_have_limits,
+             the_advice_for_a_missing_redis_bucket_gives_it_transactions]
     with Cluster(sys.argv[1], sys.argv[2]) as cluster:
         return run_tests(tests, cluster)
 
