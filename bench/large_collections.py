@@ -19,7 +19,7 @@ SMALL = 20
 FILL_ITEMS = 1000  # in one command
 PADDING = 'm' * 84
 BESIDE_P99_US = 20000
-COMPACTING_SECONDS = 20  # of writes, in which each node compacts about twice
+COMPACTING_SECONDS = 60  # of writes, in which each node compacts several times
 
 
 class Row(NamedTuple):
