@@ -14,6 +14,7 @@
 #define FLUSH_FAILURES_MAX  3u   /* in a row, until a key is left to its next write or the sweeper */
 #define FLUSH_DEADLINE_US   (10 * USEC_PER_SEC)
 #define FLUSH_YIELD_US      100u                 /* between two slices of a conversion */
+#define FLUSH_REST_US       (50 * USEC_PER_MSEC) /* between flushes of a list, unless its root is half full */
 #define FLUSH_DEFER_US      (20 * USEC_PER_MSEC) /* between looks at a root that another core is flushing */
 
 #define SWEEPER_ROUND_US (5 * USEC_PER_SEC)   /* between two passes over all trees */

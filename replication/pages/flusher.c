@@ -17,6 +17,7 @@ struct flush {
 	struct blob *key;
 	bool written;   /* since the round began */
 	bool defers;    /* another core is flushing */
+	bool rests;     /* see deserves_rest */
 	uint64_t stamp; /* of the root, when it was read last */
 	uint32_t failures;
 
@@ -142,6 +143,20 @@ static void enqueue(struct node_core *core, struct txn_call *call, const struct 
 	start_rounds(core);
 }
 
+/** A flush locks the root and makes the pops in flight start again. So a busy queue buffers more, and is flushed less often. */
+static bool deserves_rest(const struct node_core *core, size_t size) { return !is_full(core, 2 * size); }
+
+static void on_rested(struct node_core *core, struct txn_call *call, const struct msg_result *none)
+{
+	struct flush *f = container_of(call, struct flush, call);
+	KV_ASSERT(f->rests && (f->written || !f->full));
+	f->rests = false;
+	if (f->written)
+		enqueue(core, call, NULL);
+	else
+		flush_free(core, f);
+}
+
 enum round_end { ROUND_IDLE, ROUND_FLUSHED, ROUND_DEFERRED, ROUND_FAILED };
 
 static void end_round(struct node_core *core, struct flush *f, enum round_end end)
@@ -151,7 +166,10 @@ static void end_round(struct node_core *core, struct flush *f, enum round_end en
 	forget_plan(f);
 	f->defers = end == ROUND_DEFERRED || end == ROUND_FAILED;
 	f->failures = end == ROUND_FAILED ? f->failures + 1 : 0;
-	if ((end == ROUND_IDLE && !f->written) || f->failures == FLUSH_FAILURES_MAX) {
+	if (f->rests) {
+		f->written = end == ROUND_FLUSHED;
+		txn_call_sleep(core, &f->call, core->now.mono_us + FLUSH_REST_US, on_rested);
+	} else if ((end == ROUND_IDLE && !f->written) || f->failures == FLUSH_FAILURES_MAX) {
 		resume_writers(core, f);
 		flush_free(core, f);
 	} else {
@@ -190,6 +208,7 @@ static void on_committed(struct node_core *core, void *owner, const struct key_v
 	}
 	if (!is_full(core, root->value->size))
 		resume_writers(core, f);
+	f->rests = root->type == VALUE_LIST && deserves_rest(core, root->value->size);
 	f->written = false; /* ROOT has those writes */
 	end_round(core, f,
 		  core_flush_is_due(core, root->type, blob_slice(root->value)) ? ROUND_FLUSHED : ROUND_IDLE);
@@ -313,6 +332,10 @@ void flusher_note(struct node_core *core, uint32_t bucket, struct blob *key, siz
 	}
 	f->written = true;
 	f->full |= is_full(core, size);
+	if (f->rests && !deserves_rest(core, size)) {
+		txn_call_cancel(core, &f->call);
+		on_rested(core, &f->call, NULL);
+	}
 }
 
 void flusher_init(struct node_core *core) { ilist_init(&core->flusher->queue); }
