@@ -165,9 +165,9 @@ def text_of(about, rows):
             parts += section(heading, measured(lines, rows))
     parts += figures(rows)
     if any(row.get('short') for row in rows.values()):
-        parts.append('‡ A short run, which does not wait for a compaction. Its puts cost slightly more than shown.\n')
+        parts.append('‡ A short run, which does not wait for a compaction. Whether one falls into it changes the cost of writes, for collections by up to half.\n')
     if any(row['disturbed'] for row in rows.values()):
-        parts.append('† Other activity on the machine disturbed this run.\n')
+        parts.append('† The hypervisor or other processes took CPU time during most of this run. Under many fsyncs, this hypervisor takes 2 to 3%.\n')
     return '\n'.join(part for part in parts if part)
 
 
