@@ -7,13 +7,18 @@ usage: taplog.py LOG NAME COMMAND [ARGUMENT]...
 import json
 import subprocess
 import sys
+import tempfile
 
 
 def main(log, name, command):
-    done = subprocess.run(command, stdout=subprocess.PIPE, encoding='utf-8', errors='replace', check=False)
+    # A file, because a process that the test leaves behind would keep a pipe open.
+    with tempfile.TemporaryFile('w+', encoding='utf-8', errors='replace') as errors:
+        done = subprocess.run(command, stdout=subprocess.PIPE, stderr=errors, encoding='utf-8', errors='replace', check=False)
+        errors.seek(0)
+        entry = {'name': name, 'result': 'FAIL' if done.returncode else 'OK', 'stdout': done.stdout, 'stderr': errors.read()}
     print(done.stdout, end='')
     with open(log, 'a', encoding='utf-8') as file:
-        file.write(json.dumps({'name': name, 'result': 'FAIL' if done.returncode else 'OK', 'stdout': done.stdout}) + '\n')
+        file.write(json.dumps(entry) + '\n')
     return 1 if done.returncode else 0
 
 

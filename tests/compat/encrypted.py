@@ -24,6 +24,7 @@ from resp import Connection, addresses
 from stored import NODES
 
 TELLERS = [f'redis{i}' for i in range(6)]
+SEARCH_SECONDS = 10  # for a node to find its locks; otherwise the crash is repeated
 
 
 @contextlib.contextmanager
@@ -97,16 +98,26 @@ def locks_on(ctl, node):
         return next(int(line.split()[1]) for line in page if line.startswith(b'kvd_txn_locks '))
 
 
+def has_stored_locks(ctl, node):
+    """Starts NODE alone for a moment. Before a crash, its gauge lags, and counts locks that only peers store."""
+    ctl.start(node)
+    try:
+        return wait_for('locks on its disk', lambda: locks_on(ctl, node) > 0, SEARCH_SECONDS)
+    except AssertionError:
+        return False
+    finally:
+        ctl.kill(node)
+
+
 def crash_with_locked_keys(ctl, old, committed):
     """Kills all nodes amid transactions. False, with the nodes running again, if n1 had no lock to keep."""
     pids = [pid_of(ctl, node) for node in NODES]
     with transfers(ctl, committed):
         for pid in pids[1:]:
             os.kill(pid, signal.SIGSTOP)
-        for node in NODES[1:]:
+        for node in reversed(NODES):
             ctl.kill(node)
-        locked = locks_on(ctl, 'n1') > 0  # which stay, because there is no quorum
-        ctl.kill('n1')
+    locked = has_stored_locks(ctl, 'n1')  # which stay, because there is no quorum
     if not locked:
         stored.start_as(ctl, old)
     return locked

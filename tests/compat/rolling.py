@@ -113,7 +113,8 @@ class Collector:
         for n in itertools.takewhile(lambda _: not self.stops, itertools.count()):
             adds = ['HSET', 'hash', n, 'x' * 500], ['SADD', 'set', n], ['ZADD', 'zset', n, n], ['RPUSH', 'list', n]
             with contextlib.suppress(OSError), Connection(self.ports[n % len(self.ports)]) as r:
-                if all(reply.startswith(':') for reply in r.pipeline([self.login, *adds])[1:]):
+                replies = r.pipeline([self.login, *adds])[1:]  # None from a node that was killed meanwhile
+                if all(reply and reply.startswith(':') for reply in replies):
                     self.added.append(b'%d' % n)
                     self.rounds += 1
             pause_briefly()
