@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/** What store_rocks.c, rocks_open.c, rocks_write.c, rocks_space.c and rocks_convert.c share. */
+/** What store_rocks.c, rocks_open.c, rocks_write.c, rocks_space.c, rocks_memtable.c and rocks_convert.c share. */
 #ifndef KV_STORAGE_ROCKS_INSIDE_H
 #define KV_STORAGE_ROCKS_INSIDE_H
 
@@ -29,7 +29,9 @@ struct store_rocks {
 	struct sync_marker marker; /* inactive if the store is read-only */
 	struct rocks_torn torn;
 	struct rocks_starts starts;
-	uint64_t step_limit; /* rocks_step_limit of its configuration */
+	uint64_t step_limit;                 /* rocks_step_limit of its configuration */
+	struct rocks_memtables memtables[2]; /* small and large */
+	bool has_large_memtables;
 
 	struct striped reads, reads_again;
 	_Atomic uint64_t batches, syncs, ops, markers_passed;

@@ -76,6 +76,8 @@ static enum kv_status database_open(struct store_rocks *r, const struct rocks_co
 	r->guard = handles[GUARD];
 	rocks_pace_start(&r->pace, r->db, r->tables[STORE_DATA], rocks_data_files(config));
 	r->step_limit = rocks_step_limit(config);
+	r->memtables[false] = rocks_small_memtables(config);
+	r->memtables[true] = rocks_large_memtables(config);
 	return KV_OK;
 }
 

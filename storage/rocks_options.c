@@ -19,6 +19,10 @@ extern __typeof(rocks_crc_extend) rocks_crc_extend __attribute__((weak)); /* NUL
 /* What a compaction reads of a file at a time, instead of a block of 8 KiB; it has some twenty files open. */
 #define COMPACTION_READ (256 << 10)
 
+/* Of logs beyond two memtables. A larger memtable would be flushed for the sake of its log. */
+#define LOGS_SIZE                   (32 * MIB)
+#define LARGE_WRITE_BUFFER_SIZE_MAX LOGS_SIZE
+
 #define MEMTABLE_BLOOM_RATIO 0.01 /* of a memtable's size: 14 bits for a record of 100 bytes */
 
 /* Parts of the headroom. A compaction of the first level takes that level and the next, a step each. */
@@ -31,6 +35,7 @@ enum {
 	BLOOM_BITS_PER_KEY = 10,
 	LEVELS_BASE_FILES = 4, /* memtables' worth of a table file */
 	WRITE_BUFFERS = 6,     /* memtables of a table: one that is written to, others on their way to the disk */
+	LARGE_WRITE_BUFFERS = 2,
 	CORES_PER_FLUSH = 8,
 	CORES_PER_COMPACTION = 4,
 	LEVEL0_FILES_MIN = 4,
@@ -87,7 +92,7 @@ static void set_resources(rocksdb_options_t *o, const struct rocks_config *confi
 	rocksdb_options_compaction_readahead_size(o, COMPACTION_READ);
 	/* A table that is hardly written would else keep old logs, and make the next start replay them. */
 	rocksdb_options_set_max_total_wal_size(o, 2 * config->write_buffer_size +
-							  fitted(config, 32 * MIB, HEADROOM_STEPS));
+							  fitted(config, LOGS_SIZE, HEADROOM_STEPS));
 	rocksdb_options_set_max_manifest_file_size(o, 16 * MIB);
 	rocksdb_options_set_keep_log_file_num(o, 4);
 	rocksdb_options_set_max_log_file_size(o, 8 * MIB);
@@ -110,6 +115,18 @@ unsigned rocks_files_compacted(uint64_t write_buffer_size)
 uint64_t rocks_write_buffer_size(const struct rocks_config *config)
 {
 	return fitted(config, config->write_buffer_size, HEADROOM_FILES);
+}
+
+struct rocks_memtables rocks_small_memtables(const struct rocks_config *config)
+{
+	return (struct rocks_memtables){config->write_buffer_size, WRITE_BUFFERS};
+}
+
+/* One takes most of the memory, because RocksDB flushes the second early if the first is still there. */
+struct rocks_memtables rocks_large_memtables(const struct rocks_config *config)
+{
+	uint64_t size = MIN((config->memory - config->cache_size) / 4 * 3, LARGE_WRITE_BUFFER_SIZE_MAX);
+	return (struct rocks_memtables){fitted(config, size, HEADROOM_FILES), LARGE_WRITE_BUFFERS};
 }
 
 unsigned rocks_data_files(const struct rocks_config *config)
@@ -167,7 +184,8 @@ static void set_data_sizes(rocksdb_options_t *o, const struct rocks_config *conf
 {
 	set_first_level(o, rocks_data_files(config));
 	uint64_t file_size = rocksdb_options_get_target_file_size_base(o);
-	uint64_t level_size = rocksdb_options_get_max_bytes_for_level_base(o);
+	/* RocksDB also compacts the first level when it has this size. */
+	uint64_t level_size = MAX(rocksdb_options_get_max_bytes_for_level_base(o), LEVEL0_DATA_SIZE);
 	rocksdb_options_set_target_file_size_base(o, fitted(config, file_size, HEADROOM_FILES));
 	rocksdb_options_set_max_bytes_for_level_base(o, fitted(config, level_size, HEADROOM_STEPS));
 	rocksdb_options_set_max_compaction_bytes(o, rocks_step_limit(config));

@@ -21,6 +21,22 @@ static uint64_t field(const char *text, const char *label)
 	return at ? strtoull(at + strlen(label), NULL, 10) : 0;
 }
 
+/** What table files hold, without compression. */
+struct contents {
+	uint64_t size, entries, deletions;
+};
+
+static struct contents contents_of(struct store_rocks *r, enum store_table table, const char *name)
+{
+	char *text = rocksdb_property_value_cf(r->db, r->tables[table], name);
+	struct contents c = {.size = field(text, "raw key size=") + field(text, "raw value size="),
+			     .entries = field(text, "# entries="),
+			     .deletions = field(text, "# deletions=")};
+	c.size -= MIN(c.size, c.entries * KEY_TRAILER_SIZE);
+	rocksdb_free(text);
+	return c;
+}
+
 /** Level 0 is merged with the base level in one step. */
 static void measure_first(struct store_rocks *r, enum store_table table, struct rocks_space *space)
 {
@@ -41,18 +57,17 @@ void rocks_space_measure(struct store *s, enum store_table table, struct rocks_s
 {
 	struct store_rocks *r = store_rocks_of(s);
 	KV_ASSERT(table < STORE_TABLE_COUNT);
-	char *text = rocksdb_property_value_cf(r->db, r->tables[table], "rocksdb.aggregated-table-properties");
-	uint64_t entries = field(text, "# entries=");
-	uint64_t size = field(text, "raw key size=") + field(text, "raw value size=");
+	struct contents all = contents_of(r, table, "rocksdb.aggregated-table-properties");
+	struct contents first = contents_of(r, table, "rocksdb.aggregated-table-properties-at-level0");
 	uint64_t in_memory = property(r, table, "rocksdb.cur-size-all-mem-tables");
 	*ret = (struct rocks_space){
-		.stored_size = size - MIN(size, entries * KEY_TRAILER_SIZE) + in_memory,
-		.entries = entries + property(r, table, "rocksdb.num-entries-active-mem-table"),
-		.deletions =
-			field(text, "# deletions=") + property(r, table, "rocksdb.num-deletes-active-mem-table"),
+		.stored_size = all.size + in_memory,
+		.entries = all.entries + property(r, table, "rocksdb.num-entries-active-mem-table"),
+		.deletions = all.deletions + property(r, table, "rocksdb.num-deletes-active-mem-table"),
 		.file_size = property(r, table, "rocksdb.live-sst-files-size"),
+		.first_stored_size = first.size,
+		.first_entries = first.entries,
 	};
-	rocksdb_free(text);
 	measure_first(r, table, ret);
 	/* Below the base level a step reads about step_limit, and up to twice that. */
 	ret->step_size = MAX(ret->first_size, MIN(ret->file_size, 2 * r->step_limit)) + in_memory;

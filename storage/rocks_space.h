@@ -19,6 +19,7 @@ struct rocks_space {
 	uint64_t step_size;   /* what one step of it then writes before it deletes the step's input, at most */
 	uint64_t first_files; /* in level 0: a read may have to ask each of them */
 	uint64_t first_size;  /* of the files that rocks_space_merge_first rewrites */
+	uint64_t first_stored_size, first_entries; /* of the files in level 0 alone */
 };
 
 void rocks_space_measure(struct store *s, enum store_table table, struct rocks_space *ret);

@@ -5,18 +5,21 @@
 
 #include "base/clock.h"
 #include "base/klog.h"
+#include "storage/rocks_memtable.h"
 
 #define MIB ((uint64_t)1 << 20)
 
 /* Garbage that is worth a compaction: a part of the live data, which bounds write amplification, and at least some bytes. */
 #define GARBAGE_PART         4
+#define PAUSE_GARBAGE_PART   1 /* in a pause between bursts of writes, which would each cause a compaction */
 #define GARBAGE_SIZE_MIN     (8 * MIB)
 #define LOW_GARBAGE_PART     64 /* while the disk is low */
 #define LOW_GARBAGE_SIZE_MIN MIB
 #define LOW_GARBAGE_SIZE_MAX (64 * MIB) /* so much is then always enough */
 
-#define QUIET_PART   64  /* writes between two looks above this part of the garbage leave the work to RocksDB */
-#define SPARE_SIZE   MIB /* stays free during a compaction, for the log */
+#define QUIET_PART   64 /* writes between two looks above this part of the garbage leave the work to RocksDB */
+#define PAUSE_US     (30 * USEC_PER_SEC) /* after such writes */
+#define SPARE_SIZE   MIB                 /* stays free during a compaction, for the log */
 #define WARN_EACH_US (60 * USEC_PER_SEC)
 
 enum {
@@ -38,6 +41,7 @@ struct reclaim {
 	/* The thread's own. */
 	uint64_t written_size; /* at the last look */
 	uint64_t left_size[STORE_TABLE_COUNT];
+	usec_t pause_until_us[STORE_TABLE_COUNT];
 	usec_t rest_until_us, warn_us;
 	struct reclaim_reads reads;
 	uint64_t markers_passed; /* when the index was last compacted */
@@ -48,14 +52,21 @@ static uint64_t garbage_size(const struct reclaim_table *t)
 	return t->space.stored_size - MIN(t->space.stored_size, t->live_size);
 }
 
+static uint64_t removable_size(const struct reclaim_table *t)
+{
+	return garbage_size(t) - MIN(garbage_size(t), t->left_size);
+}
+
+static bool is_busy(const struct reclaim_table *t) { return t->recent_size > removable_size(t) / QUIET_PART; }
+
 enum reclaim_verdict reclaim_decide(const struct reclaim_table *t, const struct reclaim_facts *facts,
 				    uint64_t *ret_needed_size)
 {
-	uint64_t garbage = garbage_size(t) - MIN(garbage_size(t), t->left_size);
+	uint64_t part = t->pausing ? PAUSE_GARBAGE_PART : GARBAGE_PART;
 	uint64_t enough = facts->disk_low ? MAX(MIN(t->live_size / LOW_GARBAGE_PART, LOW_GARBAGE_SIZE_MAX),
 						LOW_GARBAGE_SIZE_MIN)
-					  : MAX(t->live_size / GARBAGE_PART, GARBAGE_SIZE_MIN);
-	if (garbage < enough || (!facts->disk_low && t->recent_size > garbage / QUIET_PART))
+					  : MAX(t->live_size / part, GARBAGE_SIZE_MIN);
+	if (removable_size(t) < enough || (!facts->disk_low && is_busy(t)))
 		return RECLAIM_WAIT;
 	/* Output holds live rows only; an eighth more is for indexes and filters. */
 	uint64_t output = MIN(t->space.step_size, t->live_size);
@@ -154,7 +165,12 @@ static void look(struct reclaim *r, const struct reclaim_facts *facts)
 	for (size_t i = 0; i < STORE_TABLE_COUNT && now_us >= r->rest_until_us; i++) {
 		uint64_t needed_size;
 		measure(r, (enum store_table)i, facts, &t);
+		if (i == STORE_DATA && !facts->disk_low)
+			rocks_memtable_fit(r->store, &t.space);
 		t.left_size = r->left_size[i] = MIN(r->left_size[i], garbage_size(&t));
+		if (is_busy(&t))
+			r->pause_until_us[i] = now_us + PAUSE_US;
+		t.pausing = now_us < r->pause_until_us[i];
 		enum reclaim_verdict verdict = reclaim_decide(&t, facts, &needed_size);
 		if (verdict == RECLAIM_COMPACT) {
 			compact(r, (enum store_table)i, facts, &t);

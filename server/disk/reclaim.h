@@ -9,7 +9,8 @@
  * The same thread merges level 0 early when reads have spent as much time on its files as the merge takes (the ski rental rule, like
  * LevelDB's seek compaction). Level 0 is large to make writes cheap, and without writes it would stay so.
  *
- * By the same rule it compacts the table of the key index once ordered scans have stepped over enough deletion markers.
+ * By the same rule it compacts the table of the key index once ordered scans have stepped over enough deletion markers. What it
+ * measures of level 0 also sizes the memtables (storage/rocks_memtable.h).
  *
  * A compaction writes its output before it deletes its input, and ENOSPC stops the node. So none starts unless its largest step fits.
  */
@@ -35,6 +36,7 @@ struct reclaim_table {
 	uint64_t live_size;
 	uint64_t left_size;   /* apparent garbage that the last compaction did not remove */
 	uint64_t recent_size; /* written to the store since the last look */
+	bool pausing;         /* writes were too many for a compaction a short while ago, and may go on */
 };
 
 enum reclaim_verdict {

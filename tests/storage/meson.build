@@ -10,3 +10,5 @@ kv_tests += {'name': 'encrypted', 'suite': 'storage', 'deps': [storage_rocks_dep
   'sources': [storage_suite, files('test_encrypted.c')], 'timeout': 180}
 kv_tests += {'name': 'partition_scans', 'suite': 'storage', 'deps': [storage_rocks_dep, storage_dep, cmocka_dep],
   'sources': files('test_partition_scans.c'), 'timeout': 180}
+kv_tests += {'name': 'memtables', 'suite': 'storage', 'deps': [storage_rocks_dep, cmocka_dep],
+  'sources': files('test_memtables.c'), 'timeout': 180}

@@ -34,6 +34,16 @@ static void a_busy_store_is_left_to_its_own_compactions(void **state)
 	assert_int_equal(decide(table, roomy), RECLAIM_WAIT);
 }
 
+static void a_pause_between_bursts_compacts_only_garbage_as_large_as_the_live_data(void **state)
+{
+	struct reclaim_table less = table_of(1000, 999), enough = table_of(1000, 1000);
+	less.pausing = enough.pausing = true;
+	assert_int_equal(decide(less, roomy), RECLAIM_WAIT);
+	assert_int_equal(decide(enough, roomy), RECLAIM_COMPACT);
+	assert_int_equal(decide(less, (struct reclaim_facts){.free_size = 900 * MIB, .disk_low = true}),
+			 RECLAIM_COMPACT);
+}
+
 static void garbage_that_a_compaction_left_starts_no_other(void **state)
 {
 	struct reclaim_table table = table_of(100, 50);
@@ -99,6 +109,7 @@ int main(void)
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(garbage_is_compacted_once_it_is_a_quarter_of_the_live_data),
 		cmocka_unit_test(a_busy_store_is_left_to_its_own_compactions),
+		cmocka_unit_test(a_pause_between_bursts_compacts_only_garbage_as_large_as_the_live_data),
 		cmocka_unit_test(garbage_that_a_compaction_left_starts_no_other),
 		cmocka_unit_test(on_a_low_disk_little_garbage_is_enough),
 		cmocka_unit_test(no_compaction_starts_that_could_fill_the_disk),

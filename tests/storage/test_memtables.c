@@ -1,0 +1,140 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Memtables grow while large rows are overwritten in them, and shrink again. */
+#include "tests/support/test.h"
+
+#include <ftw.h>
+#include <sched.h>
+
+#include "base/clock.h"
+#include "base/rng.h"
+#include "storage/rocks_memtable.h"
+#include "storage/store_rocks.h"
+
+#define MIB         ((uint64_t)1 << 20)
+#define PATIENCE_US (60 * USEC_PER_SEC)
+
+enum { PAGE_SIZE = 16 << 10, SMALL_SIZE = 100 };
+
+static char root[256];
+static struct rng rng;
+
+static int set_up(void **state)
+{
+	const char *base = getenv("TMPDIR");
+	snprintf(root, sizeof root, "%s/kvd-memtables-XXXXXX", base ? base : "/tmp");
+	rng_init(&rng, 1);
+	return mkdtemp(root) ? 0 : -1;
+}
+
+static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *ftw) { return remove(path); }
+
+static int tear_down(void **state) { return nftw(root, remove_entry, 16, FTW_DEPTH | FTW_PHYS); }
+
+/** With memtables of 1 MiB, and 8 MiB for all of them. */
+static struct store *open_store(uint64_t headroom)
+{
+	const struct rocks_config config = {
+		.path = root, .write_buffer_size = MIB, .headroom = headroom, .create_if_missing = true};
+	struct store *s = NULL;
+	struct error err = {0};
+	if (store_rocks_open(&config, &s, &err) != KV_OK)
+		fail_msg("%s", err.message);
+	return s;
+}
+
+/** Writes TOTAL bytes as rows of SIZE, each of them TIMES in a row. */
+static void write_rows(struct store *s, uint64_t total, size_t size, unsigned times)
+{
+	CLEANUP(buf_release) struct buf value = BUF_INIT;
+	while (value.size < size)
+		buf_append_le64(&value, rng_next(&rng));
+	for (uint64_t i = 0, key = 0; i < total / size; i++) {
+		key = i % times == 0 ? rng_next(&rng) : key;
+		const struct store_op op = {
+			.table = STORE_DATA, .key = slice_of(&key, sizeof key), .value = buf_slice(&value)};
+		assert_int_equal(store_write(s, &op, 1, /* sync= */ false), KV_OK);
+	}
+}
+
+static struct rocks_space measure(struct store *s)
+{
+	struct rocks_space space;
+	rocks_space_measure(s, STORE_DATA, &space);
+	return space;
+}
+
+/** Flushes, and returns the size that is then chosen. */
+static uint64_t fit(struct store *s)
+{
+	assert_true(rocks_space_flush(s));
+	struct rocks_space space = measure(s);
+	return rocks_memtable_fit(s, &space);
+}
+
+static void overwritten_pages_stay_in_memory_for_longer_until_small_rows_follow(void **state)
+{
+	struct store *s = open_store(0);
+	/* The change is at the eighth file, and applies from the next memtable on. */
+	for (unsigned files = 1; files <= 9; files++) {
+		write_rows(s, MIB / 2, PAGE_SIZE, 3);
+		assert_int_equal(fit(s), files < 8 ? MIB : 6 * MIB);
+	}
+	write_rows(s, 4 * MIB, PAGE_SIZE, 3);
+	assert_int_equal(measure(s).first_files, 9);
+	assert_true(measure(s).flush_size >= 4 * MIB);
+
+	write_rows(s, 2 * MIB, SMALL_SIZE, 1);
+	assert_int_equal(fit(s), MIB);
+	uint64_t files = measure(s).first_files;
+	write_rows(s, 3 * MIB, PAGE_SIZE, 3);
+	for (usec_t end_us = clock_mono_us() + PATIENCE_US; measure(s).first_files == files; sched_yield())
+		assert_true(clock_mono_us() < end_us);
+	store_close(s);
+}
+
+static void a_small_disk_keeps_small_memtables(void **state)
+{
+	const struct rocks_space pages = {.first_files = 20, .first_entries = 400, .first_stored_size = 6 * MIB};
+	struct store *s = open_store(16 * MIB);
+	assert_int_equal(rocks_memtable_fit(s, &pages), MIB);
+	store_close(s);
+}
+
+/** Of memtables of 1,000 KiB, which left FILES with PERCENT of them in rows of ROW_SIZE. */
+static bool should_be_large(bool large, uint64_t files, uint64_t percent, uint64_t row_size)
+{
+	const uint64_t size = 1000 << 10, stored_size = files * size * percent / 100;
+	const struct rocks_space data = {
+		.first_files = files, .first_stored_size = stored_size, .first_entries = stored_size / row_size};
+	return rocks_memtable_should_be_large(&data, size, large);
+}
+
+static void only_a_lasting_load_of_large_overwritten_rows_makes_them_grow(void **state)
+{
+	assert_true(should_be_large(false, 8, 25, PAGE_SIZE));
+	assert_false(should_be_large(false, 7, 25, PAGE_SIZE));
+	assert_false(should_be_large(false, 8, 95, PAGE_SIZE));
+	assert_false(should_be_large(false, 8, 25, SMALL_SIZE));
+	assert_false(should_be_large(true, 1, 95, PAGE_SIZE));
+}
+
+static void a_compaction_or_a_load_between_the_thresholds_changes_nothing(void **state)
+{
+	for (int large = 0; large < 2; large++) {
+		assert_int_equal(should_be_large(large, 0, 25, PAGE_SIZE), large);
+		assert_int_equal(should_be_large(large, 8, 60, PAGE_SIZE), large);
+		assert_int_equal(should_be_large(large, 8, 25, 700), large);
+	}
+}
+
+int main(void)
+{
+	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(overwritten_pages_stay_in_memory_for_longer_until_small_rows_follow,
+						set_up, tear_down),
+		cmocka_unit_test_setup_teardown(a_small_disk_keeps_small_memtables, set_up, tear_down),
+		cmocka_unit_test(only_a_lasting_load_of_large_overwritten_rows_makes_them_grow),
+		cmocka_unit_test(a_compaction_or_a_load_between_the_thresholds_changes_nothing),
+	};
+	return test_run("memtables", tests);
+}
