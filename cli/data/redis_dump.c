@@ -11,6 +11,7 @@
 
 #include "cli/data/redis_info.h"
 #include "cli/text/interrupt.h"
+#include "cli/text/rows_input.h"
 
 enum { NOT_INSTALLED = 127, POLL_MS = 20, TMPDIR_SIZE_MAX = 70 /* the path of a socket is short */ };
 
@@ -18,11 +19,9 @@ enum { NOT_INSTALLED = 127, POLL_MS = 20, TMPDIR_SIZE_MAX = 70 /* the path of a 
 
 bool redis_dump_is(int fd)
 {
-	char magic[sizeof "REDIS0011\xfa"] = {0};
-	if (pread(fd, magic, sizeof magic - 1, 0) != sizeof magic - 1)
-		return false;
-	/* An opcode follows the version, and no text has such a byte. */
-	return (strncmp(magic, "REDIS0", 6) == 0 || strncmp(magic, "VALKEY", 6) == 0) && (uint8_t)magic[9] >= 0xf5;
+	uint8_t start[ROWS_DUMP_MAGIC_SIZE];
+	return pread(fd, start, sizeof start, 0) == sizeof start &&
+	       rows_is_redis_dump(slice_of(start, sizeof start));
 }
 
 /** The caller frees it. */

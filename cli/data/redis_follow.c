@@ -273,7 +273,7 @@ static int report(struct follow *f, const struct redis_sync *all, const struct r
 						       {"DELETED", "deleted", COLUMN_RIGHT}};
 	uint64_t different = MAX(all->different + all->extra, late->different + late->extra);
 	bool equal = different == 0 && json_object_size(f->source.skipped) == 0 && f->source.groups == 0 &&
-		     f->source.info.expiring_hashes == 0;
+		     redis_info_expiring_hashes(&f->source.info, f->buckets) == 0;
 	json_set_number(row, "keys", all->keys);
 	json_set_number(row, "different", different);
 	json_set_number(row, "written", f->written);

@@ -459,9 +459,10 @@ json_t *redis_source_say_left(const struct redis_source *source, const struct ct
 		ctl_say(ctl, "keys of type %s skipped: %lld", name, (long long)json_integer_value(count));
 	if (source->groups > 0)
 		ctl_say(ctl, "consumer groups skipped: %llu; kvd has none", (unsigned long long)source->groups);
-	if (info->expiring_hashes > 0)
+	uint64_t expiring = redis_info_expiring_hashes(info, databases);
+	if (expiring > 0)
 		ctl_say(ctl, "hashes whose fields expire in Redis, but not in kvd: %llu",
-			(unsigned long long)info->expiring_hashes);
+			(unsigned long long)expiring);
 	if (info->is_cluster)
 		ctl_say(ctl, "this server holds only its share of a Redis Cluster; load from each primary");
 	if (info->is_stale)

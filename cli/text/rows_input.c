@@ -233,6 +233,13 @@ static enum kv_status start_converting(struct rows_input *input, const char *enc
 	return convert(input, err);
 }
 
+bool rows_is_redis_dump(struct slice bytes)
+{
+	/* An opcode follows the version, and no text has such a byte. */
+	return bytes.size >= ROWS_DUMP_MAGIC_SIZE && bytes.data[ROWS_DUMP_MAGIC_SIZE - 1] >= 0xf5 &&
+	       (begins_with(bytes, "REDIS0", 6) || begins_with(bytes, "VALKEY", 6));
+}
+
 enum kv_status rows_input_open(struct rows_input *input, int fd, const char *encoding, struct error *err)
 {
 	KV_ASSERT(input->line == 0);
@@ -246,6 +253,10 @@ enum kv_status rows_input_open(struct rows_input *input, int fd, const char *enc
 	if (status != KV_OK)
 		return status;
 	struct slice bytes = buf_slice(&input->encoded);
+	if (rows_is_redis_dump(bytes))
+		return error_set(err, KV_INVALID,
+				 "this is a Redis dump, which can be read only from a plain file; %s it first",
+				 input->gzip ? "unpack" : "save");
 	if (input->is_binary || rows_without_mark(bytes).size < bytes.size)
 		encoding = NULL;
 	else if (!encoding)

@@ -72,9 +72,14 @@ struct rows_input {
 
 /**
  * Reads the sample from FD, which is borrowed. ENCODING is as in struct rows_options. INPUT is zeroed but for its public fields,
- * and is to be released after an error too. KV_INVALID: there is no such encoding.
+ * and is to be released after an error too. KV_INVALID: there is no such encoding, or the bytes are a Redis dump.
  */
 MUST_USE enum kv_status rows_input_open(struct rows_input *input, int fd, const char *encoding, struct error *err);
+
+enum { ROWS_DUMP_MAGIC_SIZE = sizeof "REDIS0011" };
+
+/** True if BYTES begin like a dump of Redis or Valkey, which has no rows. */
+bool rows_is_redis_dump(struct slice bytes);
 
 /** An input over a copy of the whole lines that FROM has read so far, for looking ahead. It gives no notices. */
 void rows_input_sample(const struct rows_input *from, struct rows_input *ret);

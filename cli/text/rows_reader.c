@@ -106,7 +106,6 @@ static const char *advice_for(struct slice text)
 		{"%PDF-", "a PDF document; load takes JSON, TSV and CSV"},
 		{"PAR1", "a Parquet file; convert it to CSV or JSON"},
 		{"SQLite format 3", "an SQLite database; export its rows as CSV or JSON"},
-		{"REDIS00", "a Redis snapshot; convert it to CSV or JSON"},
 		{"<?xml", "XML; load takes JSON, TSV and CSV"},
 	};
 	enum { TAR_MAGIC_AT = 257 };

@@ -5,12 +5,14 @@ usage: load_redis.py KVCTL KVD      (TAP on stdout)
 """
 
 import contextlib
+import gzip
 import json
 import os
 import shutil
 import socket
 import subprocess
 import sys
+import threading
 
 from cluster import Cluster, contains, equal, run_tests, wait_for
 from resp import REDIS_SERVER, Connection, addresses
@@ -174,6 +176,12 @@ def a_dump_is_read_by_a_private_server(c, *_):
     os.symlink(shutil.which(REDIS_SERVER), os.path.join(folder, 'valkey-server'))
     load(0, 'database 20')
     equal([c.must('get', 'dumped', '--bucket', name) for name in ('redis', '20')], [b'0', b'20'])
+    with open(dump, 'rb') as file:
+        plain = file.read()
+    for given, advice in (plain, 'save it first'), (gzip.compress(plain), 'unpack it first'):
+        code, _, talk = c.run('load', '-', stdin=given)
+        contains(talk, advice)
+        equal(code, 2)
     os.truncate(dump, os.path.getsize(dump) - 12)
     load(2, 'cannot read this dump (Short read')
     equal(os.listdir(folder), ['valkey-server'])
@@ -197,6 +205,35 @@ def a_dry_run_names_what_kvd_would_refuse(c, *_):
         equal({what.split(': ')[1] for what in refused(c, url, 'key')}, {'large', 'huge', '""', 'k' * 64, 'item'})
         equal(refused(c, url, 'type'), {'consumer groups of streams'})
         equal(c.json('scan', '--bucket', '10'), [])
+
+
+@contextlib.contextmanager
+def with_field_ttls(address, database):
+    """Yields the address of a relay whose INFO says, as Redis 7.4 would, that a hash of DATABASE has field TTLs."""
+    plain, marked = (b'db%d:keys=1,%s' % (database, rest) for rest in (b'expires=0,avg_ttl=0', b'subexpiry=1,other=0'))
+
+    def carry(source, target):
+        with contextlib.suppress(OSError):
+            while data := source.recv(2**20):
+                target.sendall(data.replace(plain, marked))
+            target.shutdown(socket.SHUT_RDWR)
+
+    def serve():
+        with contextlib.suppress(OSError):
+            while True:
+                ends = relay.accept()[0], socket.create_connection(address)
+                for pair in ends, ends[::-1]:
+                    threading.Thread(target=carry, args=pair, daemon=True).start()
+    with socket.create_server(('127.0.0.1', 0)) as relay:
+        threading.Thread(target=serve, daemon=True).start()
+        yield f'127.0.0.1:{relay.getsockname()[1]}'
+
+
+def field_ttls_count_only_in_the_databases_that_are_copied(c, *_):
+    with redis_server(c) as (source, _), with_field_ttls(source.socket.getpeername(), 12) as address:
+        source.pipeline([['SELECT', 11], ['HSET', 'lasting', 'a', 1], ['SELECT', 12], ['HSET', 'brief', 'a', 1]])
+        equal(c.json('load', f'redis://{address}/11', '--dry-run')['refused'], [])
+        equal(refused(c, f'redis://{address}/12', 'type'), {'hashes whose fields expire'})
 
 
 def the_dry_run_agrees_with_the_redis_port(c, *_):
@@ -242,6 +279,7 @@ def main(kvctl, kvd):
                           a_replica_that_has_not_synced_is_not_taken_for_empty,
                           other_databases_are_named_or_copied, tls_checks_both_certificates,
                           a_dump_is_read_by_a_private_server, a_dry_run_names_what_kvd_would_refuse,
+                          field_ttls_count_only_in_the_databases_that_are_copied,
                           the_dry_run_agrees_with_the_redis_port,
                           errors_say_what_to_do_and_do_not_show_the_password], c, source, address)
 
