@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Generates the tables of docs/reference/benchmarks.md and its plot from the results in benchmarks.json beside it.
 
-The page shows the results of one build only. A row that this build has not measured is left out.
+A table shows the results of one build only. A row that this build has not measured is left out.
 """
 
 import collections
@@ -86,13 +86,23 @@ BASELINES = {
 NOISE = 0.2
 
 
-def rows_of_one_build(rows):
-    """By name, the page's rows of the build that measured most of them. Of two such builds, the later one wins."""
+def rows_of_one_build(rows, names):
+    """By name, the rows with NAMES of the build that measured most of them. Of two such builds, the later one wins."""
     builds = collections.defaultdict(dict)
     for row in rows:
-        if row['row'] in PAGE_ROWS and row.get('build'):
+        if row['row'] in names and row.get('build'):
             builds[row['build']][row['row']] = row
-    return max(builds.values(), key=lambda one: (len(one), max(row['when'] for row in one.values())))
+    return max(builds.values(), key=lambda one: (len(one), max(row['when'] for row in one.values())), default={})
+
+
+def shown_rows(rows):
+    tables = [[name for line in lines for name in line.rows] for lines in SECTIONS.values()] + [[figure.row for figure in FIGURES]]
+    return {name: row for names in tables for name, row in rows_of_one_build(rows, names).items()}
+
+
+def origin(rows):
+    last = max(rows, key=lambda row: row['when'])
+    return f'Commit {last["build"]}, measured on {last["when"].split()[0]}.\n'
 
 
 def measured(lines, rows):
@@ -140,7 +150,7 @@ def section(heading, found):
                       number(first['kvd_cpu_us']), number(first['kvd_ops']), milliseconds(first['kvd_p50_us']),
                       milliseconds(first['kvd_p99_us']), '; '.join(ratio(row) for row in rows if has_baseline(row)) or '-'])
     heads = ['Workload', 'Keys', 'CPU µs', 'Requests/s', 'p50 ms', 'p99 ms', 'CPU compared with']
-    return [f'### {heading}\n', table(heads, ['---', *['---:'] * 5, '---'], lines), methods(line for line, _ in found)]
+    return [f'### {heading}\n', origin(row for _, rows in found for row in rows), table(heads, ['---', *['---:'] * 5, '---'], lines), methods(line for line, _ in found)]
 
 
 def figures(rows):
@@ -149,13 +159,13 @@ def figures(rows):
     for figure, row in found:
         values = {**row, **{target['what']: target['value'] for target in row['targets']}}
         lines.append([marked(figure.title, [row]), number(values[figure.name] / figure.divisor)])
-    parts = ['### Capacity\n', table(['Figure', 'Value'], ['---', '---:'], lines), methods(figure for figure, _ in found)]
-    return parts if found else []
+    if not found:
+        return []
+    return ['### Capacity\n', origin(row for _, row in found), table(['Figure', 'Value'], ['---', '---:'], lines), methods(figure for figure, _ in found)]
 
 
 def text_of(about, rows):
-    last = max(rows.values(), key=lambda row: row['when'])
-    parts = [f'Commit {last["build"]} was measured on {last["when"].split()[0]}, on {about["cores"]} cores of {about["cpu"]} with '
+    parts = [f'The machine has {about["cores"]} cores of {about["cpu"]}, '
              f'{about["memory_mib"]:,} MiB of memory and Linux {about["kernel"]}.\nUnless noted, keys have 16 bytes and values '
              f'{about["value_size"]} bytes, and {about["clients"]} clients have one request in flight each.\n'
              + (f'The baselines are {", ".join(about["peers"])}.\n' if about.get('peers') else ''),
@@ -208,7 +218,7 @@ def made():
     with open(DOCUMENT, encoding='utf-8') as file:
         head, rest = file.read().split(BEGIN)
     _, tail = rest.split(END)
-    rows = rows_of_one_build(results['rows'])
+    rows = shown_rows(results['rows'])
     return {DOCUMENT: head + BEGIN + '\n' + text_of(results['about'], rows) + '\n' + END + tail, PLOT: plot(rows)}
 
 

@@ -74,10 +74,12 @@ def build_name():
 def save(plan, tools, row):
     """Keeps a result for the report, in place of an earlier one of that row, with what it was measured on."""
     with open(report.RESULTS, encoding='utf-8') as file:
-        kept = json.load(file)['rows']
+        before = json.load(file)
+    kept = before['rows']
+    peers = {peer.split()[0]: peer for peer in before['about'].get('peers', []) + tools.versions()}  # other rows may be of those that are not here
     at = next((i for i, one in enumerate(kept) if one['row'] == row['row']), len(kept))
     kept[at:at + 1] = [row]
-    about = {**machine.settings(), 'peers': tools.versions(), 'keys': plan.keys, 'value_size': rows.VALUE_SIZE, 'clients': rows.CLIENTS,
+    about = {**machine.settings(), 'peers': list(peers.values()), 'keys': plan.keys, 'value_size': rows.VALUE_SIZE, 'clients': rows.CLIENTS,
              'seconds_a_turn': plan.turn_seconds, 'when': time.strftime('%Y-%m-%d %H:%M UTC', time.gmtime())}
     with open(report.RESULTS, 'w', encoding='utf-8') as file:
         json.dump({'about': about, 'rows': kept}, file, indent=1)

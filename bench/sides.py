@@ -3,7 +3,7 @@
 One side of a row: a server and what was measured of it over all its turns.
 
 RocksDB flushes and compacts in threads of its own, seldom and then much: during the other side's turn, too, and above all in slices that count as
-disturbed. So their CPU time is taken over the whole row, and only the rest from the slices that are kept.
+disturbed. So their CPU time and all bytes written are taken over the whole row, and only the rest from the slices that are kept.
 """
 
 import time
@@ -35,6 +35,7 @@ class Side:
         self.server, self.slices, self.syncs, self.count = server, [], [], 0
         self.background = machine.CpuMeter(server.pids(), named=slices.BACKGROUND_THREADS)
         self.background_before_us = self.background.read_us()
+        self.written_before = machine.written_bytes(self.background.pids)
         self.tables = server.tables()
         self.compactions = [0] * len(self.tables)
 
@@ -60,6 +61,7 @@ class Side:
         self.count_compactions()
         result = slices.summary(self.slices)
         background_us = (self.background.read_us() - self.background_before_us) / self.count
-        return {**result, 'cpu_us': result['cpu_us'] - result['background_us'] + background_us, 'background_us': background_us,
+        written = machine.written_bytes(self.background.pids) - self.written_before
+        return {**result, 'bytes_per_op': max(written, 0) / self.count, 'cpu_us': result['cpu_us'] - result['background_us'] + background_us, 'background_us': background_us,
                 'count': self.count, 'compactions': sum(self.compactions) if self.compactions else None,
                 'syncs_per_op': sum(self.syncs) / len(self.syncs) if self.syncs else None}

@@ -22,9 +22,10 @@ def main(root):
         if not same:
             print('# run scripts/bench --report')
     rows = [{'row': name, 'build': build, 'when': when} for name, build, when in (
-        ('put_strong', 'a', '1'), ('get_strong', 'a', '1'), ('get_eventual', 'b', '2'), ('echo', 'b', '2'), ('join', None, '3'))]
-    one = set(report.rows_of_one_build(rows)) == {'put_strong', 'get_strong'}
-    print(f'{"ok" if one else "not ok"} {len(made) + 1} - results of different builds are not mixed')
+        ('put_strong', 'a', '1'), ('get_strong', 'a', '1'), ('get_eventual', 'b', '2'), ('echo', 'b', '2'), ('join', None, '3'),
+        ('items_hset', 'b', '2'))]
+    one = set(report.shown_rows(rows)) == {'put_strong', 'get_strong', 'items_hset'}
+    print(f'{"ok" if one else "not ok"} {len(made) + 1} - results of different builds are not mixed in a table')
     return 1 if failed or not one else 0
 
 
