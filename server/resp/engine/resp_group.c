@@ -37,6 +37,7 @@ struct group {
 	uint32_t usual_answers; /* of the last script that was followed to its end */
 	uint32_t wary;          /* attempts that are to presume nothing */
 	uint32_t losses;        /* attempts in a row that met a conflict or an older claim */
+	uint32_t spared;        /* those of them that met a flush, which is no sign of contention */
 	struct resp_claimant claimant;
 	struct resp_view view;
 	struct resp_request *request; /* the commit */
@@ -346,6 +347,7 @@ static void lose(struct group *g)
 	static const char text[] = "the keys kept changing or were unavailable, so nothing was changed";
 	const struct msg_result late = {.status = KV_CONFLICT, .message = slice_str(text)};
 	usec_t now_us = resp_engine_now_us(g->engine);
+	g->spared += (g->view.met_flush || g->view.outdated) && g->spared < RESP_SPARED_MAX;
 	if (++g->losses > RESP_CLAIM_KEYS &&
 	    resp_view_key_count(&g->view) > RESP_CLAIM_KEYS) /* claims have not helped */
 		g->room = MAX(g->a.count / 2, 1u);
@@ -358,7 +360,7 @@ static void lose(struct group *g)
 	send_back(g, next_in(&g->members, NULL));
 	for (struct resp_op *op = next_in(&g->waiting, NULL), *next; op; op = next) {
 		next = next_in(&g->waiting, op);
-		if (op->patience == 0 || g->losses < op->patience)
+		if (op->patience == 0 || g->losses < op->patience + g->spared)
 			continue;
 		resp_batch_note_contention(op);
 		resp_pipeline_give_back(detach(op));
@@ -382,7 +384,7 @@ static void end_attempt(struct group *g)
 	if (!has_failed && (g->a.verdict == VIEW_CONFLICT || g->a.phase == PHASE_DELAYED)) {
 		lose(g);
 	} else {
-		g->losses = 0;
+		g->losses = g->spared = 0;
 		resp_claimant_end(&g->claimant);
 		(has_failed ? fail : succeed)(g);
 	}

@@ -497,6 +497,7 @@ enum view_verdict resp_view_committed(struct resp_view *v, const struct msg *m, 
 	bool holds = m->opcode != OP_GET
 			     ? ok
 			     : ok == k->existed && (!ok || version_same_write(result->version, k->version));
+	v->met_flush = !holds && k->existed && version_same_write(result->version, k->version);
 	k->version = result->version;
 	*ret_key = holds ? NULL : k;
 	return holds ? VIEW_COMMITTED : VIEW_CONFLICT;

@@ -47,6 +47,7 @@ struct resp_view {
 	bool returns;        /* see resp_op */
 	struct error failure;
 	const struct view_key *outdated; /* it cannot commit, since the pages of this root are gone */
+	bool met_flush; /* the commit of one key was refused only because its root has been flushed */
 
 	/* private to this folder */
 	struct resp_timer *loaded;

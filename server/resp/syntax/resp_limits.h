@@ -50,6 +50,7 @@
 #define RESP_WRITER_SLOTS    32768u
 #define RESP_PATIENCE        2u           /* lost commits after which a batch takes locks, */
 #define RESP_CONTENDED_US    USEC_PER_SEC /* as do those on its key for so long */
+#define RESP_SPARED_MAX      3u           /* commits lost to flushes that do not count for that */
 #define RESP_CONTENDED_SLOTS 1024u
 
 /* Blocking commands. */
