@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 import commands
 import servers
 from redis_link import Link, encode, latencies
-from sides import Side, let_rest
+from sides import RECLAIM_SECONDS, Side, let_rest
 
 SMALL = 20
 FILL_ITEMS = 1000  # in one command
@@ -57,7 +57,7 @@ def item(fill: str, number: int) -> list[Any]:
     return [random.randrange(10 ** 10), PADDING + key] if fill == 'ZADD' else [PADDING + key]
 
 
-def filled(bench: Any, server: Any, fill: str, count: int) -> str:
+def filled(plan: Any, server: Any, fill: str, count: int) -> str:
     """The name of a collection of COUNT items, which is made if it is missing."""
     name = f'{fill}:{count}'
     with contextlib.closing(Link(server.address)) as link:
@@ -66,7 +66,7 @@ def filled(bench: Any, server: Any, fill: str, count: int) -> str:
                 numbers = range(first, min(count, first + FILL_ITEMS))
                 must(link, fill, name, *(word for number in numbers for word in item(fill, number)))
             if count > SMALL:
-                let_rest(bench.plan, server)
+                let_rest(plan, server)
     return name
 
 
@@ -76,7 +76,7 @@ class Collections:
     def __init__(self, bench: Any, pair: Any, row: Any, target: Any) -> None:
         self.bench, self.pair, self.row, self.target = bench, pair, row, target
         self.plan = copy.copy(bench.plan)
-        self.plan.puts = 0
+        self.plan.puts, self.plan.rest_seconds = 0, RECLAIM_SECONDS
         self.large = bench.plan.keys
         self.has_written = False  # in the last row, whose compactions must not count for the next
         self.servers: dict[str, Any] = {}
@@ -91,7 +91,7 @@ class Collections:
 
     def loaded(self, one: Row, name: str, count: int) -> Any:
         server = self.server(name)
-        return commands.sending(server, one.command.replace('@', filled(self.bench, server, one.fill, count)))
+        return commands.sending(server, one.command.replace('@', filled(self.plan, server, one.fill, count)))
 
     def compare(self, name: str, one: Row, peer: str, peer_count: int, limit: float | None) -> None:
         if not self.bench.wants(name):
@@ -134,7 +134,7 @@ class Collections:
         took: dict[str, list[float]] = {}
         with contextlib.closing(Link(server.address)) as link:
             for fill, length in COUNTS.items():
-                name = filled(self.bench, server, fill, count)
+                name = filled(self.plan, server, fill, count)
                 for words in [length, name], ['EXPIRE', name, '3600'], ['RENAME', name, 'moved'], ['DEL', 'moved']:
                     began = time.monotonic()
                     must(link, *words)

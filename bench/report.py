@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Generates the tables of docs/reference/benchmarks.md and its plot from the results in benchmarks.json beside it.
 
-A table shows the results of one build only. A row that this build has not measured is left out.
+A line of a table shows the results of one build only. A row that this build has not measured is left out.
 """
 
 import collections
@@ -96,13 +96,14 @@ def rows_of_one_build(rows, names):
 
 
 def shown_rows(rows):
-    tables = [[name for line in lines for name in line.rows] for lines in SECTIONS.values()] + [[figure.row for figure in FIGURES]]
-    return {name: row for names in tables for name, row in rows_of_one_build(rows, names).items()}
+    lines = [line.rows for line in LINES] + [[figure.row] for figure in FIGURES]
+    return {name: row for names in lines for name, row in rows_of_one_build(rows, names).items()}
 
 
 def origin(rows):
-    last = max(rows, key=lambda row: row['when'])
-    return f'Commit {last["build"]}, measured on {last["when"].split()[0]}.\n'
+    rows = sorted(rows, key=lambda row: row['when'])
+    builds = list(dict.fromkeys(row['build'] for row in rows))
+    return f'Commit{"s" * (len(builds) > 1)} {" and ".join(builds)}, measured on {rows[-1]["when"].split()[0]}.\n'
 
 
 def measured(lines, rows):

@@ -30,7 +30,7 @@ import transfer
 import tenants
 import txns
 import watches
-from sides import Side, let_rest
+from sides import RECLAIM_SECONDS, Side, let_rest
 
 CLIENTS = 64
 VALUE_SIZE = 100
@@ -48,7 +48,7 @@ class Plan:
 
 QUICK = {'keys': 100000, 'interval_ms': 500, 'seconds': 3, 'turn_seconds': 3, 'turns': 1, 'puts': 0, 'rest_seconds': 2, 'deadline_seconds': 240}
 # Turns are short, because the machine's speed changes within seconds. A million puts are about as many as kvd compacts at a time.
-FULL = {'keys': 1000000, 'interval_ms': 500, 'seconds': 11, 'turn_seconds': 3, 'turns': 4, 'puts': 1000000, 'rest_seconds': 15,
+FULL = {'keys': 1000000, 'interval_ms': 500, 'seconds': 11, 'turn_seconds': 3, 'turns': 4, 'puts': 1000000, 'rest_seconds': RECLAIM_SECONDS,
         'deadline_seconds': 3 * 3600}
 
 # Rows that have kvd beside its floor (bench/compare/quorum_floor.c): the operation, and what the floor does for it.

@@ -12,7 +12,8 @@ import machine
 import slices
 
 IDLE_US = 50000  # of CPU a second that a process without requests may take
-REST_SECONDS_MAX = 120
+REST_SECONDS_MAX = 180
+RECLAIM_SECONDS = 35  # after writes, until a node has begun to compact their garbage
 COMPACTED_FILES_MIN = 32  # that go at once when a node's data is compacted; its small tables have fewer
 
 

@@ -22,10 +22,10 @@ def main(root):
         if not same:
             print('# run scripts/bench --report')
     rows = [{'row': name, 'build': build, 'when': when} for name, build, when in (
-        ('put_strong', 'a', '1'), ('get_strong', 'a', '1'), ('get_eventual', 'b', '2'), ('echo', 'b', '2'), ('join', None, '3'),
-        ('items_hset', 'b', '2'))]
-    one = set(report.shown_rows(rows)) == {'put_strong', 'get_strong', 'items_hset'}
-    print(f'{"ok" if one else "not ok"} {len(made) + 1} - results of different builds are not mixed in a table')
+        ('put_strong', 'a', '1'), ('put_strong_redis', 'a', '1'), ('put_strong_waitaof', 'b', '2'), ('get_eventual', 'b', '2'),
+        ('echo', 'b', '2'), ('join', None, '3'))]
+    one = set(report.shown_rows(rows)) == {'put_strong', 'put_strong_redis', 'get_eventual'}
+    print(f'{"ok" if one else "not ok"} {len(made) + 1} - results of different builds are not mixed in a line')
     return 1 if failed or not one else 0
 
 
