@@ -69,9 +69,10 @@ def a_side(tables):
 def a_compaction_counts_though_its_slice_is_thrown_away(*_):
     side = a_side([])
     side.slices, side.count = [a_slice(100, 1100, 0, 100), a_slice(100, 1800, 0.5, 800), a_slice(100, 1000, 0)], 300
-    side.background = types.SimpleNamespace(read_us=lambda: 1200)  # 300 of them in the other side's turn
+    side.background = types.SimpleNamespace(read_us=lambda: 1200, pids=[])  # 300 of them in the other side's turn
+    side.written_before = -6000  # none of them in a slice
     got = side.summary()
-    equal((got['cpu_us'], got['background_us']), (14, 4))
+    equal((got['cpu_us'], got['background_us'], got['bytes_per_op']), (14, 4, 20))
 
 
 def puts_go_on_until_each_node_has_compacted_but_not_for_ever(*_):

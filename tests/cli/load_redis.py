@@ -210,7 +210,8 @@ def a_dry_run_names_what_kvd_would_refuse(c, *_):
 @contextlib.contextmanager
 def with_field_ttls(address, database):
     """Yields the address of a relay whose INFO says, as Redis 7.4 would, that a hash of DATABASE has field TTLs."""
-    plain, marked = (b'db%d:keys=1,%s' % (database, rest) for rest in (b'expires=0,avg_ttl=0', b'subexpiry=1,other=0'))
+    start = b'db%d:keys=1,' % database
+    plain, marked = start + b'expires=0,avg_ttl=0', start + b'subexpiry=1,other=0'  # of one length
 
     def carry(source, target):
         with contextlib.suppress(OSError):
