@@ -8,14 +8,17 @@
 #define PAGE_PINNED_MAX  (256u << 20) /* bytes of pages that one write or transaction may read */
 #define PAGE_LOADING_MAX (512u << 20) /* and that all hold which wait for more on one core */
 
-#define FLUSH_FULL_PAGES    4u   /* writers wait while a root is larger than so many pages */
-#define FLUSH_BUDGET_MAX    256u /* pages of one flush of a very large root */
-#define FLUSHES_RUNNING_MAX 16u  /* on a core; other keys wait for their turn */
-#define FLUSH_FAILURES_MAX  3u   /* in a row, until a key is left to its next write or the sweeper */
+#define FLUSH_FULL_PAGES    4u    /* writers wait while a root is larger than so many pages */
+#define FLUSH_LARGE_PAGES   64u   /* beyond so many, no flush begins while another node has one under way */
+#define FLUSH_BUDGET_MAX    256u  /* pages of one flush of a very large root */
+#define FLUSH_BUDGET_FIRST  3072u /* and of the first flush of a tree, which writes half as many */
+#define FLUSHES_RUNNING_MAX 16u   /* on a core; other keys wait for their turn */
+#define FLUSH_FAILURES_MAX  3u    /* in a row, until a key is left to its next write or the sweeper */
 #define FLUSH_DEADLINE_US   (10 * USEC_PER_SEC)
 #define FLUSH_YIELD_US      100u                 /* between two slices of a conversion */
 #define FLUSH_REST_US       (50 * USEC_PER_MSEC) /* between flushes of a list, unless its root is half full */
-#define FLUSH_DEFER_US      (20 * USEC_PER_MSEC) /* between looks at a root that another core is flushing */
+#define FLUSH_DEFER_US      (20 * USEC_PER_MSEC) /* between looks at a root that another core is flushing, */
+#define FLUSH_DEFER_SIZE    (256u << 10)         /* and once more for so many of its bytes */
 
 #define SWEEPER_ROUND_US (5 * USEC_PER_SEC)   /* between two passes over all trees */
 #define SWEEPER_TREE_US  (20 * USEC_PER_MSEC) /* after each live tree, and each bucket */

@@ -19,6 +19,7 @@ struct flush {
 	bool defers;    /* another core is flushing */
 	bool rests;     /* see deserves_rest */
 	uint64_t stamp; /* of the root, when it was read last */
+	size_t size;    /* of the root, when this core saw it last */
 	uint32_t failures;
 
 	bool full;
@@ -137,9 +138,22 @@ static void start_rounds(struct node_core *core)
 	}
 }
 
+/** A race for a large root is worth avoiding: the loser would read it, and keep it locked until it had locked all its pages. */
+static bool has_rival(const struct node_core *core, const struct flush *f)
+{
+	return f->size > (size_t)FLUSH_LARGE_PAGES * core_page_size(core) &&
+	       hold_is_foreign_upkeep(core, f->bucket, blob_slice(f->key));
+}
+
 static void enqueue(struct node_core *core, struct txn_call *call, const struct msg_result *none)
 {
-	ilist_push_back(&core->flusher->queue, &container_of(call, struct flush, call)->link);
+	struct flush *f = container_of(call, struct flush, call);
+	if (has_rival(core, f)) {
+		f->defers = true;
+		txn_call_sleep(core, call, core->now.mono_us + FLUSH_DEFER_US, enqueue);
+		return;
+	}
+	ilist_push_back(&core->flusher->queue, &f->link);
 	start_rounds(core);
 }
 
@@ -173,7 +187,8 @@ static void end_round(struct node_core *core, struct flush *f, enum round_end en
 		resume_writers(core, f);
 		flush_free(core, f);
 	} else {
-		usec_t pause_us = f->defers ? FLUSH_DEFER_US + 2 * txns_lock_us(core) : 0;
+		usec_t pause_us =
+			f->defers ? FLUSH_DEFER_US * (1 + f->size / FLUSH_DEFER_SIZE) + 2 * txns_lock_us(core) : 0;
 		txn_call_sleep(core, &f->call, core->now.mono_us + pause_us, enqueue);
 	}
 	start_rounds(core);
@@ -206,7 +221,8 @@ static void on_committed(struct node_core *core, void *owner, const struct key_v
 		const struct page_name name = {f->bucket, f->plan.tree, f->plan.writes[i].number, f->plan.stamp};
 		page_cache_put(core->page_cache, &name, buf_slice(&f->plan.writes[i].bytes));
 	}
-	if (!is_full(core, root->value->size))
+	f->size = root->value->size;
+	if (!is_full(core, f->size))
 		resume_writers(core, f);
 	f->rests = root->type == VALUE_LIST && deserves_rest(core, root->value->size);
 	f->written = false; /* ROOT has those writes */
@@ -253,6 +269,8 @@ static void plan(struct node_core *core, struct flush *f)
 		end_round(core, f, ROUND_FAILED);
 	else if (f->plan.step.size == 0)
 		end_round(core, f, ROUND_IDLE);
+	else if (has_rival(core, f))
+		end_round(core, f, ROUND_DEFERRED);
 	else
 		commit(core, f);
 }
@@ -277,12 +295,22 @@ static uint64_t fresh_id(struct node_core *core)
 	return MAX(id, (uint64_t)1);
 }
 
+/* Leaves may be half empty, and have a third as many pages above them. */
+_Static_assert((FLUSH_BUDGET_FIRST / 2 + COLL_CONVERT_PAGES_MAX) * 2 * 4 / 3 < TXN_KEYS_MAX,
+	       "a first flush fits one transaction");
+
+/** Each round rewrites the root, so a large one is worth more pages. A tree without pages has none to load, and gets all at once. */
+static uint32_t budget_for(const struct coll_root *root, size_t size, uint32_t page_size)
+{
+	if (root->next_page <= 1)
+		return FLUSH_BUDGET_FIRST;
+	return MIN(COLL_FLUSH_BUDGET + (uint32_t)size / page_size, FLUSH_BUDGET_MAX);
+}
+
 static void begin_plan(struct node_core *core, struct flush *f, enum value_type type, struct slice value)
 {
-	uint64_t tree = root_of(type, value).tree;
+	const struct coll_root root = root_of(type, value);
 	uint32_t page_size = core_page_size(core);
-	/* Each round rewrites the root, so a large one is worth more pages. */
-	uint32_t budget = MIN(COLL_FLUSH_BUDGET + (uint32_t)value.size / page_size, FLUSH_BUDGET_MAX);
 	f->value = blob_new(value);
 	KV_ASSERT(f->value);
 	page_set_init(&f->pages, core->page_cache);
@@ -290,10 +318,10 @@ static void begin_plan(struct node_core *core, struct flush *f, enum value_type 
 				      .value = blob_slice(f->value),
 				      .pages = page_set_source(&f->pages, f->bucket),
 				      .page_size = page_size,
-				      .budget = budget,
+				      .budget = budget_for(&root, value.size, page_size),
 				      .effort = COLL_EFFORT,
 				      .stamp = fresh_id(core)};
-	f->plan.tree = tree ? tree : fresh_id(core);
+	f->plan.tree = root.tree ? root.tree : fresh_id(core);
 	plan(core, f);
 }
 
@@ -306,7 +334,8 @@ static void on_root(struct node_core *core, struct txn_call *call, const struct 
 	}
 	uint64_t before = f->stamp;
 	f->stamp = root_of(result->type, result->value).stamp;
-	if (!is_full(core, result->value.size))
+	f->size = result->value.size;
+	if (!is_full(core, f->size))
 		resume_writers(core, f);
 	if (!core_flush_is_due(core, result->type, result->value))
 		end_round(core, f, ROUND_IDLE);
@@ -325,12 +354,13 @@ void flusher_note(struct node_core *core, uint32_t bucket, struct blob *key, siz
 		return;
 	if (!f) {
 		f = xmalloc(sizeof *f);
-		*f = (struct flush){.bucket = bucket, .key = blob_ref(key)};
+		*f = (struct flush){.bucket = bucket, .key = blob_ref(key), .size = size};
 		ilist_init(&f->txns);
 		hmap_add(&core->flusher->by_key, &f->node, hash64_seeded(blob_slice(key), bucket));
 		enqueue(core, &f->call, NULL);
 	}
 	f->written = true;
+	f->size = size;
 	f->full |= is_full(core, size);
 	if (f->rests && !deserves_rest(core, size)) {
 		txn_call_cancel(core, &f->call);

@@ -4,7 +4,8 @@
  *
  * A flush reads the root strongly, loads pages and plans (collection/flush.h) without any lock. One transaction then writes the pages
  * and edits whichever version of the root it finds, unless another flush came first. The loser of such a race only watches the root
- * for as long as the winner makes progress. A flush that fails loses nothing: the next write or the sweeper starts another.
+ * for as long as the winner makes progress. No node enters a race for a large root that it knows to be locked.
+ * A flush that fails loses nothing: the next write or the sweeper starts another.
  *
  * Back-pressure: while a root is full, this core's writes to it wait, but only for half of their time.
  */

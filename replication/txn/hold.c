@@ -272,6 +272,12 @@ bool hold_has_lock(const struct node_core *core)
 	return false;
 }
 
+bool hold_is_foreign_upkeep(const struct node_core *core, uint32_t bucket, struct slice key)
+{
+	const struct hold *hold = find(core, bucket, key);
+	return hold && (hold->tries & INTENT_UPKEEP) && attempt_node(hold->holder.attempt) != core->self;
+}
+
 /* ---- waiting ---- */
 
 static bool is_older(const struct waiter *a, const struct waiter *b)

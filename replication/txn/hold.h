@@ -28,6 +28,9 @@ void hold_note(struct node_core *core, uint32_t bucket, struct slice key, const 
 /** True if a key is known to be locked. Unfinished transaction records do not count. */
 bool hold_has_lock(const struct node_core *core);
 
+/** True if KEY is known to be locked by a flush or sweep of another node. */
+bool hold_is_foreign_upkeep(const struct node_core *core, uint32_t bucket, struct slice key);
+
 /** OP, which has found the locked record REC, waits. It starts anew when the lock is gone, or ends at its deadline. */
 void hold_wait(struct node_core *core, struct op *op, const struct record *rec);
 

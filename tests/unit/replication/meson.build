@@ -14,6 +14,7 @@ subdir('range')
 subdir('move')
 subdir('cluster')
 subdir('txn')
+subdir('pages')
 subdir('feed')
 
 kv_tests += {'name': 'core_explain', 'suite': 'unit', 'sources': files('test_core_explain.c', 'core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}

@@ -1,0 +1,158 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* When and how often whole cores flush a root. */
+#include "tests/support/test.h"
+
+#include "collection/operand.h"
+#include "replication/pages/flusher.h"
+#include "replication/pages/pages.h"
+#include "replication/txn/txns.h"
+#include "tests/unit/replication/txn/bank.h"
+
+enum { PAGE_SIZE_HERE = 256, ITEM_SIZE = 40, LARGE_ITEMS = 4000 };
+
+static void set_page_size(struct cluster *c, uint32_t size)
+{
+	for (node_id i = 0; i < c->node_count; i++)
+		c->nodes[i].core->config.page_size = size;
+}
+
+/** Node 0 runs COMMAND on the key "k", with COUNT new items. */
+static void add_items(struct cluster *c, const char *command, uint32_t count)
+{
+	static uint32_t items;
+	CLEANUP(buf_release) struct buf operand = BUF_INIT;
+	CLEANUP(free_ptr) char *text = xcalloc(count, ITEM_SIZE + 1);
+	CLEANUP(free_ptr) struct slice *argv = xcalloc(2 + count, sizeof *argv);
+	argv[0] = slice_str(command);
+	argv[1] = slice_str("k");
+	for (uint32_t i = 0; i < count; i++) {
+		char *item = text + (size_t)i * ITEM_SIZE;
+		snprintf(item, ITEM_SIZE + 1, "%0*u", ITEM_SIZE, items++);
+		argv[2 + i] = slice_of(item, ITEM_SIZE);
+	}
+	coll_operand_encode(
+		&(struct coll_call){.command = coll_command_find(argv[0]), .argc = 2 + count, .argv = argv},
+		&operand);
+	struct msg_request r = request(c, (struct msg_txn){0});
+	r.update = (struct msg_update){.action = UPDATE_COLLECTION, .keep_ttl = true};
+	r.value = buf_slice(&operand);
+	assert_int_equal(call(c, 0, OP_UPDATE, "k", NULL, r), KV_OK);
+}
+
+static struct coll_root stored_root(const struct cluster *c)
+{
+	struct record rec = on_disk(c, 1, "k");
+	assert_int_equal(rec.intent, INTENT_NONE);
+	return root_of(rec.type, rec.value);
+}
+
+/** The key "k" holds a large plain set, as an earlier release has left it. */
+static struct cluster *with_plain_set(void)
+{
+	struct cluster *c = bank(FEATURE_PAGES);
+	set_page_size(c, 0);
+	add_items(c, "sadd", LARGE_ITEMS);
+	pass(c, USEC_PER_SEC);
+	assert_int_equal(stored_root(c).tree, 0);
+	set_page_size(c, PAGE_SIZE_HERE);
+	return c;
+}
+
+static void assert_is_in_pages(const struct cluster *c, uint32_t count)
+{
+	assert_int_equal(stored_root(c).count, count);
+	assert_true(on_disk(c, 1, "k").value.size < PAGE_SIZE_HERE);
+}
+
+/* Each further flush would store the large root again, and keep its writers waiting. */
+static void a_large_value_gets_all_its_pages_at_once(void **state)
+{
+	struct cluster *c = with_plain_set();
+	add_items(c, "sadd", 1);
+	pass(c, 5 * USEC_PER_SEC);
+	assert_is_in_pages(c, LARGE_ITEMS + 1);
+	struct version org = on_disk(c, 1, "k").org;
+	assert_in_range((org.id - version_of_write(org).id) / VERSION_FLUSH_STEP, 1, 2);
+	cluster_free(c);
+}
+
+static void ask_for_flush(struct cluster *c, node_id i)
+{
+	struct node_core *core = c->nodes[i].core;
+	struct blob *key = blob_new(slice_str("k"));
+	core->out = &c->nodes[i].actions;
+	flusher_note(core, 0, key, (size_t)LARGE_ITEMS * ITEM_SIZE);
+	blob_unref(key);
+	step(c, i, &(struct node_event){.kind = EV_TICK});
+}
+
+static void no_node_joins_a_race_for_a_large_root(void **state)
+{
+	struct cluster *c = with_plain_set();
+	keep(c, ANY, 0, OP_ACCEPT, FOR_REPLIES);
+	ask_for_flush(c, 0);
+	pass(c, 5 * TICK_US);
+	assert_int_not_equal(on_disk(c, 1, "k").intent, INTENT_NONE);
+	ask_for_flush(c, 1);
+	pass(c, 5 * TICK_US);
+	assert_int_equal(c->nodes[1].core->flusher->running, 0);
+	assert_int_equal(c->nodes[1].core->txns->count, 0);
+	heal(c);
+	release_kept(c);
+	pass(c, 5 * USEC_PER_SEC);
+	assert_is_in_pages(c, LARGE_ITEMS);
+	assert_int_equal(c->nodes[1].core->flusher->by_key.count, 0);
+	cluster_free(c);
+}
+
+static void a_node_takes_over_from_a_rival_that_has_died(void **state)
+{
+	struct cluster *c = with_plain_set();
+	keep(c, ANY, 0, OP_ACCEPT, FOR_REPLIES);
+	ask_for_flush(c, 0);
+	pass(c, 5 * TICK_US);
+	assert_int_not_equal(on_disk(c, 1, "k").intent, INTENT_NONE);
+	ask_for_flush(c, 1);
+	crash(c, 0);
+	pass(c, 3 * TXN_ORPHAN_US + USEC_PER_SEC);
+	assert_is_in_pages(c, LARGE_ITEMS);
+	cluster_free(c);
+}
+
+/** How often a collection is flushed in a second in which COMMAND adds an item every 10 ms. */
+static uint32_t flushes_in_a_second(const char *command)
+{
+	struct cluster *c = bank(FEATURE_PAGES);
+	uint32_t flushes = 0;
+	set_page_size(c, PAGE_SIZE_HERE);
+	add_items(c, command, 20);
+	pass(c, USEC_PER_SEC);
+	for (uint32_t i = 0; i < 100; i++) {
+		uint64_t before = stored_root(c).stamp;
+		add_items(c, command, 1);
+		pass(c, 10 * USEC_PER_MSEC);
+		flushes += stored_root(c).stamp != before;
+	}
+	pass(c, USEC_PER_SEC);
+	assert_is_in_pages(c, 120);
+	cluster_free(c);
+	return flushes;
+}
+
+static void a_list_rests_between_flushes(void **state)
+{
+	uint32_t most = USEC_PER_SEC / FLUSH_REST_US;
+	assert_in_range(flushes_in_a_second("rpush"), most / 2, most);
+	assert_true(flushes_in_a_second("sadd") > 2 * most);
+}
+
+int main(void)
+{
+	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_large_value_gets_all_its_pages_at_once),
+		cmocka_unit_test(no_node_joins_a_race_for_a_large_root),
+		cmocka_unit_test(a_node_takes_over_from_a_rival_that_has_died),
+		cmocka_unit_test(a_list_rests_between_flushes),
+	};
+	return test_run("flusher", tests);
+}
