@@ -6,7 +6,6 @@ import datetime
 import json
 import os
 import random
-import re
 import subprocess
 import time
 from typing import Any
@@ -47,11 +46,6 @@ def write_rows(kvd: Any, keys: int, seed: int) -> str:
     return path
 
 
-def peak_mib(pid: int) -> float:
-    with open(f'/proc/{pid}/status', encoding='ascii') as file:
-        return int(re.findall(r'VmHWM:\s*(\d+)', file.read())[0]) / 1024
-
-
 def keeping_up(bench: Any, row: Any, target: Any, name: str) -> None:
     """A mark ends only when the archiver has all changes before it, so the time between marks shows any lag."""
     kvd = bench.start(servers.Kvd, keys=1)
@@ -73,7 +67,7 @@ def keeping_up(bench: Any, row: Any, target: Any, name: str) -> None:
                 raise RuntimeError('the archiver has ended')
             ours, nodes = ({'cpu_us': (meter.read_us() - start) / puts, 'ops': puts / seconds}
                            for meter, start in zip(meters, before))
-            memory = peak_mib(archiver.pid)
+            memory = machine.peak_resident_mib(archiver.pid)
         finally:
             archiver.terminate()
     longest = max(time_of(later) - time_of(earlier) for earlier, later in zip(marks, marks[1:]))

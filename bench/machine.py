@@ -33,6 +33,13 @@ def resident_bytes(pid):
     return int(_stat(pid)[21]) * os.sysconf('SC_PAGESIZE')
 
 
+def peak_resident_mib(pid: int) -> float:
+    status = dict(line.split(':', 1) for line in _read(f'/proc/{pid}/status').splitlines())
+    if 'VmHWM' not in status:
+        raise RuntimeError(f'process {pid} has ended')
+    return int(status['VmHWM'].split()[0]) / 1024
+
+
 class CpuMeter:
     """CPU time of processes in microseconds: nanoseconds of each thread, added up. A thread that ends keeps what was seen of it."""
 

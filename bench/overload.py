@@ -8,11 +8,11 @@ requests that wait.
 """
 
 import json
-import re
 import subprocess
 from dataclasses import dataclass
 from typing import Any
 
+import machine
 import servers
 
 STORAGE_MIB, BUFFERS_MIB, PROCESS_MIB = 256, 256, 64
@@ -64,11 +64,6 @@ class Phase:
         return float(sum(line['statuses'].get('OK', 0) for line in lines) / sum(line['seconds'] for line in lines))
 
 
-def peak_resident_mib(pid: int) -> float:
-    with open(f'/proc/{pid}/status', encoding='ascii') as file:
-        return int(re.findall(r'VmHWM:\s*(\d+) kB', file.read())[0]) / 1024
-
-
 def measure(bench: Any, row: Any, target: Any, name: str) -> float:
     """Emits the row NAME if it is wanted. Returns the highest resident size of a node with SETTINGS, in MiB."""
     case, seconds = CASES[name], max(bench.plan.seconds, 3)
@@ -79,7 +74,7 @@ def measure(bench: Any, row: Any, target: Any, name: str) -> float:
               for load in ((clients, max(depth // 16, 1)), case.moderate, (4 * clients, 2 * depth))]
     flood = Phase(kvd, case, case.flood, seconds)
     after = Phase(kvd, case, case.moderate, RECOVERY_SECONDS + 1).goodput(RECOVERY_SECONDS - 2)
-    resident = max(map(peak_resident_mib, kvd.pids()))
+    resident = max(map(machine.peak_resident_mib, kvd.pids()))
     bench.stop(kvd)
     peak = max(*rising, flood.goodput(), after)
     ratio, served = flood.goodput() / peak, flood.statuses.get('OK', 0)

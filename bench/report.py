@@ -61,6 +61,9 @@ Figure = collections.namedtuple('Figure', 'title row name divisor method', defau
 
 FIGURES = [
     Figure('Memory of an idle node, MiB', 'memory_idle', 'MiB resident', 1),
+    Figure('Peak memory of a node with a hash of ten million fields, MiB', 'items_memory', 'MiB resident', 1,
+           'The fields take 1 GB. One node has two caches of 32 MiB, and `limits.memory` is 64 MiB. One client sets 1,000 fields at a time, '
+           'reads 20,000, scans all and deletes the hash. The node is killed during and after the fill, and each value that is read is checked.'),
     Figure('Catch-up after an outage, keys/s', 'catch_up', 'kvd_ops', 1,
            'A node misses one write of every key and returns to an idle cluster. Both caches have 8 MiB.'),
     Figure('Copying to a new node, keys/s', 'join', 'kvd_ops', 1, 'A fourth node joins an idle cluster. Both caches have 8 MiB.'),

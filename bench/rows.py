@@ -16,6 +16,7 @@ import archive_cost
 import archives
 import cold
 import commands
+import huge_collection
 import large_collections
 import machine
 import overload
@@ -569,6 +570,9 @@ class Bench:
     def collections_of_any_size(self):
         large_collections.Collections(self, pair, row, target).run()
 
+    def beyond_the_caches(self):
+        huge_collection.run(self, row, target)
+
     def job_queues(self):
         queues.Queues(self, pair, row, target).run()
 
@@ -590,7 +594,7 @@ class Bench:
         self.quick = quick
         groups = [self.three_nodes, self.one_node]
         if not quick:
-            groups += [self.redis_port, self.port_of_three_nodes, self.pipelines_in_order, self.scripts_and_collections, self.collections_of_any_size, self.job_queues, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.overloaded, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.hot_counter, self.ordered_scans, self.transactions, self.across_regions, self.watched, self.archives, self.moving, self.transfers, self.more_nodes, self.more_keys, self.cold_data]
+            groups += [self.redis_port, self.port_of_three_nodes, self.pipelines_in_order, self.scripts_and_collections, self.collections_of_any_size, self.job_queues, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.overloaded, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.hot_counter, self.ordered_scans, self.transactions, self.across_regions, self.watched, self.archives, self.moving, self.transfers, self.more_nodes, self.more_keys, self.cold_data, self.beyond_the_caches]
         good = True
         for group in groups:
             try:
