@@ -226,7 +226,7 @@ static const struct command table[] = {
 	 "  --dry-run            lists the types, sizes and used commands that kvd would refuse; exit code 10 if any\n"
 	 "  --follow             keeps the copy current until Ctrl-C, then catches up and compares both sides; exit\n"
 	 "                       code 10 if they differ. It deletes the keys that Redis lacks, so a bucket that has\n"
-	 "                       keys needs --overwrite\n"
+	 "                       keys needs --overwrite. Any other load replaces existing keys without that flag\n"
 	 "A header in TSV or CSV names the columns: key, value, ttl_ms, expires_ms, bucket, fence, type.\n"
 	 "The format comes from --format, else from the file's name, else from its content. gzip, UTF-16 and byte order\n"
 	 "marks are recognized. Where a file can be read in two ways, a notice names the flag that decides.\n"

@@ -181,12 +181,15 @@ void *coll_collect(struct coll_call *call, const struct coll_tree *tree, const s
 	return kept;
 }
 
+#define STORE_SIZE_ERROR                                                                                           \
+	"TOOLARGE a STORE command may store at most 16 MiB; scan the sources, and add their items in batches"
+
 bool coll_may_store(struct coll_call *call)
 {
 	const struct coll_key *key = call->keys;
 	size_t size = call->progress->rows_size, old = coll_is_root(key->type, key->value) ? 0 : key->value.size;
-	return size == 0 || COLL_HEADER_SIZE + size <= MAX((size_t)call->size_max, old) ||
-	       coll_fail(call, COLL_SIZE_ERROR);
+	return size == 0 || COLL_HEADER_SIZE + size <= MAX(coll_size_max(call, key), old) ||
+	       coll_fail(call, "%s", key->room ? STORE_SIZE_ERROR : COLL_SIZE_ERROR);
 }
 
 static void order_store(struct coll_call *call, enum value_type type, uint32_t count)

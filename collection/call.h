@@ -28,6 +28,12 @@ static inline bool coll_goes_on(const struct coll_call *call)
 	return !call->failed && !coll_halted(&call->progress->effort);
 }
 
+/** The bytes to which the plain value of KEY may grow. */
+static inline size_t coll_size_max(const struct coll_call *call, const struct coll_key *key)
+{
+	return MAX(call->size_max, key->room);
+}
+
 /** Memory that lasts as long as the call. */
 void *coll_zeroed(struct coll_call *call, size_t size);
 struct slice coll_copy(struct coll_call *call, struct slice bytes);

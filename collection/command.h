@@ -15,7 +15,17 @@
 
 /** Clients swallow errors with the code ERR, and a write that was refused must not pass unnoticed. */
 #define COLL_SIZE_ERROR                                                                                            \
-	"TOOLARGE the collection would exceed limits.value_size; remove items, or spread them over more keys"
+	"TOOLARGE the collection would exceed limits.value_size; remove items, or let it have pages, which need "  \
+	"feature level 5 and a bucket with strong writes that every node has confirmed"
+
+/** What a limit says in REPLY, or nothing. Redis has no such limits, so the commands that share a transaction must fail too. */
+static inline struct slice coll_limit_text(struct slice reply)
+{
+	const struct slice code = slice_str("-TOOLARGE ");
+	if (reply.size <= code.size || memcmp(reply.data, code.data, code.size) != 0)
+		return slice_of(NULL, 0);
+	return slice_of(reply.data + code.size, reply.size - code.size - strlen("\r\n"));
+}
 
 /** Which arguments are keys. */
 enum coll_keys {
@@ -168,6 +178,8 @@ struct coll_key {
 	struct slice value;
 	const struct coll_pages *pages; /* of a root. NULL: all are missing */
 	struct coll_draft *draft;       /* for all keys of a call, or for none */
+	uint32_t
+		room; /* if a plain value will get pages: the bytes that it may have until then, despite `size_max` */
 
 	bool full; /* the command failed because the value or root would be too large. A flush may make room */
 	enum coll_change change;

@@ -71,6 +71,16 @@ static size_t converted_size(enum value_type type, struct slice value)
 	return value.size * (type == VALUE_ZSET ? TREES_MAX : 1);
 }
 
+static size_t converted_size_max(uint32_t page_size)
+{
+	return COLL_ROOT_SIZE_MAX + (size_t)COLL_CONVERT_PAGES_MAX * page_size;
+}
+
+uint32_t coll_flush_room(uint32_t page_size)
+{
+	return (uint32_t)MIN(converted_size_max(page_size) / TREES_MAX, (size_t)COLL_ROOT_SIZE_MAX);
+}
+
 static void end_conversion(struct coll_flush *f)
 {
 	if (f->conversion)
@@ -187,7 +197,7 @@ static void begin_conversion(const struct coll_flush *f, enum step_kind kind, st
 static enum coll_status plan_plain(struct coll_flush *f)
 {
 	CLEANUP(buf_release) struct buf root = BUF_INIT;
-	if (converted_size(f->type, f->value) > COLL_ROOT_SIZE_MAX + (size_t)COLL_CONVERT_PAGES_MAX * f->page_size)
+	if (converted_size(f->type, f->value) > converted_size_max(f->page_size))
 		return COLL_DONE;
 	if (!f->conversion)
 		f->conversion = xcalloc(1, sizeof *f->conversion);

@@ -37,6 +37,9 @@ struct coll_flush {
 /** Whether VALUE should be converted or flushed. Constant time. */
 bool coll_flush_is_due(enum value_type type, struct slice value, uint32_t page_size);
 
+/** The size up to which a plain value of any type can be converted. */
+uint32_t coll_flush_room(uint32_t page_size);
+
 /** Replaces the results in FLUSH, which count only after COLL_DONE. After COLL_PAUSED, `value` must stay as it is. */
 MUST_USE enum coll_status coll_flush_plan(struct coll_flush *flush);
 

@@ -83,7 +83,7 @@ static void reply(struct coll_call *call)
 static void fail_full(struct coll_call *call, const struct coll_changed *c)
 {
 	c->key->full = true;
-	coll_fail(call, "%s", c->edits.view->paged ? ROOT_SIZE_ERROR : COLL_SIZE_ERROR);
+	coll_fail(call, "%s", c->edits.view->paged || c->key->room ? ROOT_SIZE_ERROR : COLL_SIZE_ERROR);
 }
 
 /** A plain value that is over a limit which was lowered may still shrink. A root without a draft is measured once it is encoded. */
@@ -92,7 +92,7 @@ static bool fits(const struct coll_call *call, const struct coll_changed *c)
 	const struct coll_view *view = c->edits.view;
 	if (view->paged)
 		return !c->key->draft || coll_edits_fit(&c->edits, COLL_ROOT_SIZE_MAX);
-	return coll_edits_fit(&c->edits, MAX((size_t)call->size_max, coll_view_size(view)));
+	return coll_edits_fit(&c->edits, MAX(coll_size_max(call, c->key), coll_view_size(view)));
 }
 
 static void resolve(struct coll_call *call)

@@ -117,8 +117,10 @@ int cmd_do(struct ctl *ctl)
 	const struct coll_blocking *blocking = coll_blocking_find(slice_str(name));
 	const struct coll_command *command = coll_command_find(slice_str(blocking ? blocking->attempt : name));
 	if (!command)
-		return ctl_usage(ctl, "\"%.40s\" is not a command on a hash, set, sorted set, list or stream",
-				 ctl->operands[0]);
+		return ctl_usage(
+			ctl,
+			"\"%.40s\" is not a command on a hash, set, sorted set, list or stream; for whole keys, use 'kvctl get', 'del' or 'expire'",
+			ctl->operands[0]);
 	bool writes = command->flags & COLL_WRITES;
 	if ((!writes || command->keys != COLL_ONE) &&
 	    (args_typed(&ctl->args, FLAG_TTL) || args_typed(&ctl->args, FLAG_FENCE)))

@@ -69,7 +69,7 @@ enum kv_status item_sender_send(struct item_sender *s, enum item_action action, 
 	while (items.size > 0 && err->status == KV_OK) {
 		struct reader in = reader_of(items);
 		if (interrupt_pending()) {
-			*err = (struct kv_error){.status = KV_CLOSED, .message = "interrupted"};
+			*err = (struct kv_error){.status = KV_CLOSED, .message = "interrupted; run this again"};
 		} else if (send_command(s, action, &in, err) > 1 && err->status == KV_TOO_LARGE) {
 			s->refused_size = items.size - in.rest.size;
 			err->status = KV_OK;

@@ -2,9 +2,11 @@
 #include "replication/core/core.h"
 
 #include "collection/flush.h"
+#include "collection/page_key.h"
 #include "proto/keyhash.h"
 #include "replication/core/actions.h"
 #include "replication/core/setback.h"
+#include "replication/model/page_limits.h"
 
 uint64_t core_next_id(struct node_core *core) { return ++core->id_last; }
 
@@ -226,6 +228,39 @@ bool core_flush_is_due(const struct node_core *core, enum value_type type, struc
 {
 	return type != VALUE_STRING && (core->config.page_size != 0 || coll_is_root(type, value)) &&
 	       coll_flush_is_due(type, value, core_page_size(core));
+}
+
+bool core_allows_pages(const struct node_core *core, uint32_t bucket)
+{
+	if (!core->catalog || !core->map || core->map->desc.feature_level < FEATURE_PAGES)
+		return false;
+	const struct catalog_bucket *named = catalog_bucket_numbered(core->catalog, bucket);
+	return named && named->policy.strong_writes && named->bound != 0;
+}
+
+uint32_t core_collection_room(const struct node_core *core, uint32_t bucket)
+{
+	bool converts = core->config.page_size != 0 && core_allows_pages(core, bucket);
+	return converts ? coll_flush_room(core_page_size(core)) : 0;
+}
+
+uint32_t core_value_size_max(const struct node_core *core, uint32_t bucket, enum value_type type)
+{
+	uint32_t room = type == VALUE_STRING ? 0 : core_collection_room(core, bucket);
+	return MAX(core->config.value_size_max, room);
+}
+
+bool core_root_is_full(const struct node_core *core, size_t size)
+{
+	return size > MIN(FLUSH_FULL_PAGES * core_page_size(core), core->config.value_size_max / 2);
+}
+
+bool core_awaits_flush(const struct node_core *core, uint32_t bucket, enum value_type type, struct slice value)
+{
+	if (!core_root_is_full(core, value.size) || !core_flush_is_due(core, type, value))
+		return false;
+	return coll_is_root(type, value) ? core_allows_pages(core, bucket)
+					 : value.size <= core_collection_room(core, bucket);
 }
 
 struct place core_locate(const struct node_core *core, struct slice key)

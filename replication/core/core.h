@@ -208,6 +208,21 @@ uint32_t core_page_size(const struct node_core *core);
 /** True if VALUE should be converted to pages, or is a root that should be flushed. */
 bool core_flush_is_due(const struct node_core *core, enum value_type type, struct slice value);
 
+/** True if the feature level and the policy of BUCKET allow pages. */
+bool core_allows_pages(const struct node_core *core, uint32_t bucket);
+
+/** coll_key.room for BUCKET: not 0 if its plain collections get pages. */
+uint32_t core_collection_room(const struct node_core *core, uint32_t bucket);
+
+/** limits.value_size, or what a plain collection of TYPE may have beyond that until it gets pages. */
+uint32_t core_value_size_max(const struct node_core *core, uint32_t bucket, enum value_type type);
+
+/** True if writers wait for the flush of a value of SIZE. */
+bool core_root_is_full(const struct node_core *core, size_t size);
+
+/** True if a flush will make room in VALUE, so that a command which is too large for it should be tried again. */
+bool core_awaits_flush(const struct node_core *core, uint32_t bucket, enum value_type type, struct slice value);
+
 /** True if BUCKET is known to be dropped. */
 static inline bool core_is_dropped(const struct node_core *core, uint32_t bucket)
 {

@@ -353,10 +353,12 @@ static void change_collection(const struct write *w, const struct record *old, c
 		key = (struct coll_key){.exists = true, .type = old->type, .value = old->value};
 	key.pages = context->pages;
 	key.draft = context->draft;
+	key.room = context->room;
 	if (coll_operand_run(operand_of(w), context->value_size_max, &key, &reply) == COLL_MISSING) {
 		*e = without_pages;
 		return;
 	}
+	e->is_full = key.full;
 	e->reply = blob_new(buf_slice(&reply));
 	e->returned = blob_slice(e->reply);
 	if (e->reply && key.change == COLL_UNCHANGED && reply.data[0] != '-' && changes_record(w, old, context)) {

@@ -44,6 +44,7 @@ struct write_effect {
 	enum kv_status status; /* KV_OK: the key changes. Otherwise why not */
 	const char *text;      /* static; NULL with KV_OK */
 	bool lacks_pages;      /* there is no verdict yet: load them, and evaluate the write again */
+	bool is_full;          /* see coll_key.full */
 	bool tombstone;
 	struct blob
 		*value;  /* that the action made, even if it has expired at once; the caller owns this reference */
@@ -58,11 +59,18 @@ struct write_effect {
 	char number[WRITE_NUMBER_SIZE];
 };
 
+/** True if E is no outcome, because a retry may find room. */
+static inline bool write_is_turned_away(const struct write_effect *e)
+{
+	return e->status == KV_NO_SPACE || e->status == KV_OVERLOADED;
+}
+
 /** What an effect depends on besides the write and the record. */
 struct write_context {
 	uint64_t fence;  /* of the key */
 	uint64_t now_ms; /* on the cluster's clock */
 	uint32_t value_size_max;
+	uint32_t room;                  /* see coll_key */
 	const struct coll_pages *pages; /* of the record, if it is a root */
 	struct coll_draft *draft;       /* optional: a command changes it, and leaves the effect's value empty */
 	bool takes_any_root;            /* else a root replaces only one that names the same pages */

@@ -50,11 +50,6 @@ static struct flush *find(const struct node_core *core, uint32_t bucket, struct 
 
 /* ---- back-pressure ---- */
 
-static bool is_full(const struct node_core *core, size_t size)
-{
-	return size > MIN(FLUSH_FULL_PAGES * core_page_size(core), core->config.value_size_max / 2);
-}
-
 static void resume_txn(struct node_core *core, struct timer *timer)
 {
 	struct txn *txn = container_of(timer, struct txn, deadline);
@@ -158,7 +153,7 @@ static void enqueue(struct node_core *core, struct txn_call *call, const struct 
 }
 
 /** A flush locks the root and makes the pops in flight start again. So a busy queue buffers more, and is flushed less often. */
-static bool deserves_rest(const struct node_core *core, size_t size) { return !is_full(core, 2 * size); }
+static bool deserves_rest(const struct node_core *core, size_t size) { return !core_root_is_full(core, 2 * size); }
 
 static void on_rested(struct node_core *core, struct txn_call *call, const struct msg_result *none)
 {
@@ -222,7 +217,7 @@ static void on_committed(struct node_core *core, void *owner, const struct key_v
 		page_cache_put(core->page_cache, &name, buf_slice(&f->plan.writes[i].bytes));
 	}
 	f->size = root->value->size;
-	if (!is_full(core, f->size))
+	if (!core_root_is_full(core, f->size))
 		resume_writers(core, f);
 	f->rests = root->type == VALUE_LIST && deserves_rest(core, root->value->size);
 	f->written = false; /* ROOT has those writes */
@@ -335,7 +330,7 @@ static void on_root(struct node_core *core, struct txn_call *call, const struct 
 	uint64_t before = f->stamp;
 	f->stamp = root_of(result->type, result->value).stamp;
 	f->size = result->value.size;
-	if (!is_full(core, f->size))
+	if (!core_root_is_full(core, f->size))
 		resume_writers(core, f);
 	if (!core_flush_is_due(core, result->type, result->value))
 		end_round(core, f, ROUND_IDLE);
@@ -361,7 +356,7 @@ void flusher_note(struct node_core *core, uint32_t bucket, struct blob *key, siz
 	}
 	f->written = true;
 	f->size = size;
-	f->full |= is_full(core, size);
+	f->full |= core_root_is_full(core, size);
 	if (f->rests && !deserves_rest(core, size)) {
 		txn_call_cancel(core, &f->call);
 		on_rested(core, &f->call, NULL);

@@ -25,10 +25,7 @@
 /** True if this core may flush and sweep in BUCKET. A standby only mirrors what its source does. */
 static inline bool pages_are_kept(const struct node_core *core, uint32_t bucket)
 {
-	if (!core->catalog || core->catalog->standby.active || core->map->desc.feature_level < FEATURE_PAGES)
-		return false;
-	const struct catalog_bucket *named = catalog_bucket_numbered(core->catalog, bucket);
-	return named && named->policy.strong_writes && named->bound != 0 && !detector_clock_is_off(core);
+	return core_allows_pages(core, bucket) && !core->catalog->standby.active && !detector_clock_is_off(core);
 }
 
 #endif

@@ -56,7 +56,8 @@ struct response txn_command_run(const struct node_core *core, struct steps *step
 		keys[i] = (struct coll_key){.exists = k->now.exists,
 					    .type = k->now.type,
 					    .value = blob_slice(k->now.value),
-					    .pages = page_set_source(steps->pages, k->bucket)};
+					    .pages = page_set_source(steps->pages, k->bucket),
+					    .room = core_collection_room(core, k->bucket)};
 	}
 	bool done = coll_run(&call) == COLL_DONE;
 	KV_ASSERT(done || page_set_missing(steps->pages) > 0);

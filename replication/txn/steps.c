@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/txn/steps.h"
 
+#include "collection/command.h"
 #include "replication/bucket/policy.h"
 #include "replication/txn/txns.h"
 
@@ -228,12 +229,14 @@ static struct write_effect judge(const struct node_core *core, struct steps *ste
 	}
 	if (!page_key_is(blob_slice(step->key->key)))
 		policy_give_ttl(core, s->bucket, &w);
-	const struct write_context context = {.fence = v->fence,
-					      .now_ms = now_ms,
-					      .value_size_max = core->config.value_size_max,
-					      .pages = page_set_source(steps->pages, s->bucket),
-					      .draft = uses_draft(step) ? &step->key->draft : NULL,
-					      .takes_any_root = true};
+	const struct write_context context = {
+		.fence = v->fence,
+		.now_ms = now_ms,
+		.value_size_max = core->config.value_size_max,
+		.room = s->update.action == UPDATE_COLLECTION ? core_collection_room(core, s->bucket) : 0,
+		.pages = page_set_source(steps->pages, s->bucket),
+		.draft = uses_draft(step) ? &step->key->draft : NULL,
+		.takes_any_root = true};
 	if (!write_apply(&w, v->exists ? &rec : NULL, &context, &c))
 		return refusal_of(REFUSAL_TOO_LARGE, "out of memory for the new value");
 	return c;
@@ -287,6 +290,7 @@ struct run {
 	bool typed;              /* as in struct steps */
 	bool refused;            /* that step was refused or skipped */
 	bool returns_root;       /* a read has */
+	bool met_limit;          /* a command on a collection has, in a bucket with pages */
 	size_t made;             /* bytes of the values that steps have made */
 	size_t written;          /* bytes of the values that the keys would get */
 	size_t returned;         /* bytes of the values in the results */
@@ -357,6 +361,8 @@ static struct response run_step(const struct node_core *core, struct step *step,
 			result = result_of(step, &c);
 		}
 		run->refused = c.status != KV_OK;
+		run->met_limit |= coll_limit_text(blob_slice(c.reply)).size > 0 &&
+				  core_collection_room(core, step->fields.bucket) > 0;
 		run->returned += result.value.size;
 		run->returns_root |= step->fields.kind == STEP_READ && coll_is_root(result.type, result.value);
 		/* A void run goes on, to find what else it lacks. */
@@ -390,6 +396,8 @@ static const char *excess(const struct node_core *core, const struct run *run)
 {
 	if (run->steps->upkeep)
 		return NULL; /* a few large items may fill its pages */
+	if (run->met_limit)
+		return "a command would exceed a limit of its collection; change fewer items at a time";
 	if (run->returned > TXN_SIZE_MAX)
 		return "a transaction may return at most 16 MiB of values; read fewer keys";
 	if (run->made > TXN_MADE_MAX)

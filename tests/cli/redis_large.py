@@ -11,6 +11,7 @@ from cluster import Cluster, equal, run_tests, wait_for
 from redis_scripts import CALL, connect, together
 
 COUNT = 6000
+BULK = 'x' * 400_000  # with the pages of this test, 31 of these fit a collection that has none yet
 
 
 def member(number):
@@ -38,6 +39,43 @@ def a_script_with_too_many_keys_applies_nothing_even_if_it_catches_the_errors(c)
     with connect(c) as r:
         for call in 'redis.call(', 'redis.pcall(', 'pcall(redis.call, ':
             equal((r('EVAL', loop % call, 0)[:9], r('EXISTS', 'many1')), ('-TOOLARGE', ':0'))
+
+
+def a_new_collection_may_exceed_the_value_size_before_it_has_pages(c):
+    members = list(map(member, range(COUNT)))
+    adds = [['SADD', 'rebuilt', *members[at:at + 100]] for at in range(0, COUNT, 100)]
+    script = "for i = 1, ARGV[1] do redis.call('rpush', KEYS[1], string.rep('x', 100)) end"
+    with connect(c) as r:
+        for deleted in ':0', ':1':
+            replies = r.pipeline([['MULTI'], ['DEL', 'rebuilt'], *adds, ['EXEC']])[-1]
+            equal(replies, [deleted] + [':100'] * len(adds))
+        equal((r('EVAL', script, 1, 'scripted', COUNT), r('LLEN', 'scripted')), ('$-1', f':{COUNT}'))
+        for store in ['SUNIONSTORE', 'copy', 'rebuilt'], ['ZUNIONSTORE', 'copy', 1, 'rebuilt']:
+            equal(r(*store), f':{COUNT}')
+        equal(r('ZRANGE', 'copy', 0, -1) == members, True)
+        equal([r('SADD', 'twice', *half) for half in (members[:4500], members[4500:])], [':4500', ':1500'])
+
+
+def a_transaction_beyond_the_limit_of_a_collection_applies_nothing(c):
+    script = "redis.call('del', KEYS[1]); for i = 1, 50 do %s'rpush', KEYS[1], ARGV[1]) end"
+    with connect(c) as r:
+        equal(r('RPUSH', 'kept', 'old'), ':1')
+        replies = [r.pipeline([['MULTI'], ['DEL', 'kept'], *[['RPUSH', 'kept', BULK]] * 34, ['EXEC']])[-1]]
+        replies += [r('EVAL', script % call, 1, 'kept', BULK) for call in ('redis.call(', 'redis.pcall(')]
+        equal([reply[:9] for reply in replies], ['-TOOLARGE'] * 3)
+        equal(r('LRANGE', 'kept', 0, -1), [b'old'])
+        equal(r('SADD', 'source', 'item'), ':1')
+        commands = ['DEL', 'kept'], ['SRANDMEMBER', 'source', -2**62]
+        equal((r.pipeline([['MULTI'], *commands, ['EXEC']])[-1][:9], r('LLEN', 'kept')), ('-TOOLARGE', ':1'))
+        deleted, refused = r.pipeline(commands)
+        equal((deleted, refused[:9]), (':1', '-TOOLARGE'))
+
+
+def a_transaction_waits_for_the_room_that_a_flush_makes(c):
+    script = "for i = 1, 25 do redis.call('rpush', KEYS[1], ARGV[1]) end; return redis.call('llen', KEYS[1])"
+    with connect(c) as r:
+        equal(r.pipeline([['EVAL', script, 1, 'bulk', BULK]] * 2), [':25', ':50'])
+        equal(r('DEL', 'bulk'), ':1')
 
 
 def a_database_gets_a_name_when_it_needs_pages(c):
@@ -74,6 +112,9 @@ def a_queue_keeps_each_item_once_while_other_nodes_are_killed(c):
 
 TESTS = [scripts_and_transactions_read_and_change_them,
          a_script_with_too_many_keys_applies_nothing_even_if_it_catches_the_errors,
+         a_new_collection_may_exceed_the_value_size_before_it_has_pages,
+         a_transaction_beyond_the_limit_of_a_collection_applies_nothing,
+         a_transaction_waits_for_the_room_that_a_flush_makes,
          a_database_gets_a_name_when_it_needs_pages,
          a_queue_keeps_each_item_once_while_other_nodes_are_killed]
 

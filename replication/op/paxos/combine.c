@@ -116,7 +116,7 @@ static bool may_join(const struct node_core *core, const struct members *all, st
 static bool apply(struct node_core *core, struct op *op, struct combination *made, struct write_effect *ret)
 {
 	struct record *r = made->rec;
-	if (!update_change(core, op, r, !r->tombstone, r->fence, ret) || ret->status == KV_NO_SPACE)
+	if (!update_change(core, op, r, !r->tombstone, r->fence, ret) || write_is_turned_away(ret))
 		return false;
 	if (ret->status != KV_OK)
 		return ret->lacks_pages || op_take_best(core, op, r, made->value);

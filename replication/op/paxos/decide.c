@@ -45,9 +45,11 @@ static int64_t update_growth(const struct op *op, const struct record *m, bool v
 bool update_change(struct node_core *core, struct op *op, const struct record *m, bool visible, uint64_t fence,
 		   struct write_effect *ret)
 {
+	bool is_command = op->write.update.action == UPDATE_COLLECTION;
 	const struct write_context context = {.fence = fence,
 					      .now_ms = hlc_ms(core_clock(core)),
 					      .value_size_max = core->config.value_size_max,
+					      .room = is_command ? core_collection_room(core, op->bucket) : 0,
 					      .pages = update_pages(core, op, m),
 					      .takes_any_root = core->catalog && core->catalog->standby.active};
 	if (!write_apply(&op->write, visible ? m : NULL, &context, ret))
@@ -56,6 +58,10 @@ bool update_change(struct node_core *core, struct op *op, const struct record *m
 	blob_unref(op->paxos.reply);
 	op->paxos.made = ret->value;
 	op->paxos.reply = ret->reply;
+	if (ret->is_full && visible && core_awaits_flush(core, op->bucket, m->type, m->value))
+		*ret = (struct write_effect){
+			.status = KV_OVERLOADED,
+			.text = "the collection's last changes are still being written to its pages; try again shortly"};
 	if (ret->status == KV_OK && write_may_shrink(&op->write) && op_lacks_room(core, op) &&
 	    update_growth(op, m, visible, ret) > 0)
 		*ret = (struct write_effect){.status = KV_NO_SPACE, .text = op_no_room_text};
@@ -216,8 +222,7 @@ static void update_write(struct node_core *core, struct op *op, const struct rec
 		update_accept(core, op, m, ACCEPT_MINE, &c);
 	} else if (c.lacks_pages) {
 		combine_fetch(core, op, m);
-	} else if (c.status == KV_NO_SPACE) {
-		/* This is not stored as the outcome: a retry may find room. */
+	} else if (write_is_turned_away(&c)) {
 		op_fail(core, op, c.status, /* in_doubt= */ op->retry || op->paxos.attempt_open, c.text);
 		op_free(core, op);
 	} else {

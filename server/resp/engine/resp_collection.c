@@ -2,6 +2,7 @@
 #include "server/resp/engine/resp_collection.h"
 
 #include "collection/operand.h"
+#include "replication/core/core.h"
 #include "replication/model/page_set.h"
 #include "server/resp/engine/resp_request.h"
 
@@ -119,7 +120,8 @@ static void begin(struct resp_view *v, struct resp_op *op, const struct coll_cal
 						    .type = k->now.type,
 						    .value = blob_slice(k->now.value),
 						    .pages = page_set_source(&c->pages, step.bucket),
-						    .draft = &k->draft};
+						    .draft = &k->draft,
+						    .room = core_collection_room(v->engine->core, step.bucket)};
 	}
 }
 
@@ -142,7 +144,30 @@ static void store(struct resp_view *v, struct view_key *k, const struct coll_key
 	resp_view_write(v, &step, now);
 }
 
-static enum resp_progress go_on(struct resp_view *v, hlc_t now)
+/**
+ * True if the view has to start again or has failed. A command just replies with its limit only if it is all of its operation,
+ * and no other has used up its room.
+ */
+static bool stops_at_limit(struct resp_view *v, const struct resp_op *op)
+{
+	const struct view_command *c = v->command;
+	struct slice text = coll_limit_text(buf_slice(&c->out));
+	if (text.size == 0 || c->call.keys->room == 0)
+		return false;
+	for (uint32_t i = 0; i < c->key_count; i++) {
+		if (c->call.keys[i].full && c->keys[i]->awaits_flush) {
+			v->outdated = c->keys[i];
+			v->retry_us = resp_engine_now_us(v->engine) + RESP_FLUSH_PAUSE_US;
+			return true;
+		}
+	}
+	if (op->pipeline && op->step_count == 1 && !op->events->run && !c->keys[0]->now.written)
+		return false;
+	resp_view_fail(v, KV_TOO_LARGE, text);
+	return true;
+}
+
+static enum resp_progress go_on(struct resp_view *v, const struct resp_op *op)
 {
 	struct view_command *c = v->command;
 	page_set_rewind(&c->pages);
@@ -152,10 +177,12 @@ static enum resp_progress go_on(struct resp_view *v, hlc_t now)
 	v->command_size = c->out.size;
 	if (status != COLL_DONE)
 		return status == COLL_MISSING ? PROGRESS_WAITS : PROGRESS_YIELDS;
+	if (stops_at_limit(v, op))
+		return PROGRESS_WAITS;
 	for (uint32_t i = 0; i < c->key_count; i++) {
 		struct view_key *k = c->keys[i];
 		if (c->call.keys[i].change != COLL_UNCHANGED) {
-			store(v, k, &c->call.keys[i], now);
+			store(v, k, &c->call.keys[i], op->now);
 			v->returns |= (c->call.command->flags & COLL_RETURNS) != 0;
 		}
 		size_t size = k->is_drafted ? coll_draft_size(&k->draft) : 0;
@@ -172,7 +199,7 @@ enum resp_progress resp_collection_run(struct resp_view *v, struct resp_op *op, 
 {
 	if (!v->command)
 		begin(v, op, call, key_count);
-	enum resp_progress progress = go_on(v, op->now);
+	enum resp_progress progress = go_on(v, op);
 	if (progress == PROGRESS_ENDED) {
 		buf_append_slice(out, buf_slice(&v->command->out));
 		resp_collection_abandon(v);
@@ -193,7 +220,7 @@ bool resp_collection_step(struct resp_view *v, struct resp_op *op, const struct 
 	}
 	if (!v->command)
 		return false;
-	if ((*ret = go_on(v, op->now)) != PROGRESS_ENDED)
+	if ((*ret = go_on(v, op)) != PROGRESS_ENDED)
 		return true;
 	const struct coll_key *key = v->command->call.keys;
 	struct msg_result result = {.value = buf_slice(&v->command->out)};

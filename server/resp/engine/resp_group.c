@@ -423,6 +423,10 @@ static bool take_step(struct group *g)
 	case PHASE_EXECUTE:
 		if (!resp_view_load(&g->view))
 			return false;
+		if (g->view.retry_us > 0 && g->view.retry_us > resp_engine_now_us(g->engine)) {
+			resp_timer_set(g->engine, &g->timer, g->view.retry_us);
+			return false;
+		}
 		if (g->view.failure.status != KV_OK || g->view.outdated)
 			end_attempt(g);
 		else if (g->a.is_void)

@@ -183,6 +183,7 @@ static void on_read(struct resp_request *r, const struct msg *reply)
 	key->loaded = true;
 	key->existed = result->status == KV_OK;
 	key->version = result->version;
+	key->awaits_flush = core_awaits_flush(v->engine->core, key->bucket, result->type, result->value);
 	struct blob *value = key->existed ? blob_new(result->value) : NULL;
 	if (value)
 		set_value(v, key,

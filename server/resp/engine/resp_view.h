@@ -32,8 +32,9 @@ struct view_key {
 	bool is_drafted;   /* the draft is newer than now.value */
 	bool was_drafted;  /* and so `before` is not */
 	bool asked, loaded;
-	bool existed; /* when it was read */
-	bool matters; /* a step depended on what was read */
+	bool existed;      /* when it was read */
+	bool awaits_flush; /* core_awaits_flush of what was read */
+	bool matters;      /* a step depended on what was read */
 };
 
 struct resp_view {
@@ -46,8 +47,9 @@ struct resp_view {
 	size_t read_size;    /* of the keys and values that were read */
 	bool returns;        /* see resp_op */
 	struct error failure;
-	const struct view_key *outdated; /* it cannot commit, since the pages of this root are gone */
-	bool met_flush; /* the commit of one key was refused only because its root has been flushed */
+	const struct view_key *outdated; /* it cannot commit, since the pages of this root are gone, */
+	usec_t retry_us; /* or since the root is full: then the next view should wait until this time */
+	bool met_flush;  /* the commit of one key was refused only because its root has been flushed */
 
 	/* private to this folder */
 	struct resp_timer *loaded;

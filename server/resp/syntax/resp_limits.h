@@ -48,9 +48,10 @@
 #define RESP_CROWD_DEEP      128u /* among so many, a pipeline of up to twice their mean length counts as short */
 #define RESP_HOT_WRITERS     2u   /* other batches that write a key which is hot */
 #define RESP_WRITER_SLOTS    32768u
-#define RESP_PATIENCE        2u           /* lost commits after which a batch takes locks, */
-#define RESP_CONTENDED_US    USEC_PER_SEC /* as do those on its key for so long */
-#define RESP_SPARED_MAX      3u           /* commits lost to flushes that do not count for that */
+#define RESP_PATIENCE        2u                   /* lost commits after which a batch takes locks, */
+#define RESP_CONTENDED_US    USEC_PER_SEC         /* as do those on its key for so long */
+#define RESP_SPARED_MAX      3u                   /* commits lost to flushes that do not count for that */
+#define RESP_FLUSH_PAUSE_US  (80 * USEC_PER_MSEC) /* of a commit that needs the room which a flush will make */
 #define RESP_CONTENDED_SLOTS 1024u
 
 /* Blocking commands. */

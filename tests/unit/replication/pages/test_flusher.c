@@ -9,34 +9,49 @@
 #include "tests/unit/replication/txn/bank.h"
 
 enum { PAGE_SIZE_HERE = 256, ITEM_SIZE = 40, LARGE_ITEMS = 4000 };
+enum { HUGE_SIZE = 1 << 20 }; /* five such items fit a plain value, and ten do not */
 
 static void set_page_size(struct cluster *c, uint32_t size)
 {
-	for (node_id i = 0; i < c->node_count; i++)
+	for (node_id i = 0; i < c->node_count; i++) {
 		c->nodes[i].core->config.page_size = size;
+		c->nodes[i].core->config.value_size_max = 8 * HUGE_SIZE;
+	}
 }
 
-/** Node 0 runs COMMAND on the key "k", with COUNT new items. */
-static void add_items(struct cluster *c, const char *command, uint32_t count)
+/** A step that runs COMMAND on the key "k", with COUNT new items of SIZE. It points into OPERAND. */
+static struct txn_step adding(const char *command, uint32_t count, size_t size, struct buf *operand)
 {
 	static uint32_t items;
-	CLEANUP(buf_release) struct buf operand = BUF_INIT;
-	CLEANUP(free_ptr) char *text = xcalloc(count, ITEM_SIZE + 1);
+	CLEANUP(free_ptr) char *text = xcalloc(count, size);
 	CLEANUP(free_ptr) struct slice *argv = xcalloc(2 + count, sizeof *argv);
 	argv[0] = slice_str(command);
 	argv[1] = slice_str("k");
 	for (uint32_t i = 0; i < count; i++) {
-		char *item = text + (size_t)i * ITEM_SIZE;
-		snprintf(item, ITEM_SIZE + 1, "%0*u", ITEM_SIZE, items++);
-		argv[2 + i] = slice_of(item, ITEM_SIZE);
+		snprintf(text + i * size, size, "%u", items++);
+		argv[2 + i] = slice_of(text + i * size, size);
 	}
 	coll_operand_encode(
 		&(struct coll_call){.command = coll_command_find(argv[0]), .argc = 2 + count, .argv = argv},
-		&operand);
+		operand);
+	return (struct txn_step){STEP_UPDATE, .key = argv[1], .value = buf_slice(operand), .optional = true,
+				 .update = {.action = UPDATE_COLLECTION, .keep_ttl = true}};
+}
+
+/** Node 0 runs such a command. */
+static enum kv_status try_adding(struct cluster *c, const char *command, uint32_t count, size_t size)
+{
+	CLEANUP(buf_release) struct buf operand = BUF_INIT;
+	const struct txn_step step = adding(command, count, size, &operand);
 	struct msg_request r = request(c, (struct msg_txn){0});
-	r.update = (struct msg_update){.action = UPDATE_COLLECTION, .keep_ttl = true};
-	r.value = buf_slice(&operand);
-	assert_int_equal(call(c, 0, OP_UPDATE, "k", NULL, r), KV_OK);
+	r.update = step.update;
+	r.value = step.value;
+	return call(c, 0, OP_UPDATE, "k", NULL, r);
+}
+
+static void add_items(struct cluster *c, const char *command, uint32_t count)
+{
+	assert_int_equal(try_adding(c, command, count, ITEM_SIZE), KV_OK);
 }
 
 static struct coll_root stored_root(const struct cluster *c)
@@ -119,6 +134,37 @@ static void a_node_takes_over_from_a_rival_that_has_died(void **state)
 	cluster_free(c);
 }
 
+static void a_command_that_fits_after_a_flush_is_to_be_tried_again(void **state)
+{
+	struct cluster *c = bank(FEATURE_PAGES);
+	set_page_size(c, 0);
+	assert_int_equal(try_adding(c, "rpush", 5, HUGE_SIZE), KV_OK);
+	assert_int_equal(try_adding(c, "rpush", 5, HUGE_SIZE), KV_CONDITION_FAILED);
+	assert_true(coll_limit_text(buf_slice(&c->value)).size > 0);
+	set_page_size(c, PAGE_SIZE_HERE);
+	assert_int_equal(try_adding(c, "rpush", 5, HUGE_SIZE), KV_OVERLOADED);
+	assert_false(c->result.in_doubt);
+	pass(c, USEC_PER_SEC);
+	assert_int_equal(try_adding(c, "rpush", 5, HUGE_SIZE), KV_OK);
+	pass(c, USEC_PER_SEC);
+	assert_is_in_pages(c, 10);
+	cluster_free(c);
+}
+
+static void a_command_beyond_a_limit_fails_its_whole_transaction(void **state)
+{
+	CLEANUP(buf_release) struct buf operand = BUF_INIT;
+	const struct txn_step push = adding("rpush", 5, HUGE_SIZE, &operand);
+	struct cluster *c = bank(FEATURE_PAGES);
+	set_page_size(c, PAGE_SIZE_HERE);
+	struct msg_request r = request(c, STEPS(put("a", "new"), push, push));
+	r.typed = true;
+	assert_int_equal(call(c, 0, OP_TXN, "", NULL, r), KV_TOO_LARGE);
+	assert_reads(c, 1, "a", "10");
+	assert_reads(c, 1, "k", NULL);
+	cluster_free(c);
+}
+
 /** How often a collection is flushed in a second in which COMMAND adds an item every 10 ms. */
 static uint32_t flushes_in_a_second(const char *command)
 {
@@ -152,6 +198,8 @@ int main(void)
 		cmocka_unit_test(a_large_value_gets_all_its_pages_at_once),
 		cmocka_unit_test(no_node_joins_a_race_for_a_large_root),
 		cmocka_unit_test(a_node_takes_over_from_a_rival_that_has_died),
+		cmocka_unit_test(a_command_that_fits_after_a_flush_is_to_be_tried_again),
+		cmocka_unit_test(a_command_beyond_a_limit_fails_its_whole_transaction),
 		cmocka_unit_test(a_list_rests_between_flushes),
 	};
 	return test_run("flusher", tests);
