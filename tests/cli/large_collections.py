@@ -171,6 +171,7 @@ def kvctl_and_the_library_run_commands(c):
                           (names[0], 'LMOVE', 'large/list', 'c:list', 'LEFT', 'LEFT'),
                           (names[0], 'LMOVE', 'c:list', 'large/list', 'LEFT', 'RIGHT'), (0, 'LLEN', 'c:list'),
                           (200, 'SINTERSTORE', 'c:set', 'large/set', 'medium/set'), (0, 'SADD', 'c:set', names[0]),
+                          (1000, 'SUNIONSTORE', 'c:set', 'large/set'),
                           (0, 'SDIFFSTORE', 'c:set', 'c:set', 'large/set'), (0, 'SCARD', 'c:set'),
                           (2, 'HSET', 'c:hash', 'a', 'b\nc', 'd', os.fsdecode(b'\xff'), '--ttl', '1h'),
                           (-1, 'HINCRBY', 'c:hash', 'n', -1),
@@ -186,7 +187,7 @@ def kvctl_and_the_library_run_commands(c):
                                (USAGE, 'takes 2 arguments', 'HGET', 'k'),
                                (USAGE, 'number of its', 'ZUNION', '2', 'k'),
                                (USAGE, 'not an integer', 'HINCRBY', 'c:hash', 'a', '1'),
-                               (TOO_LARGE, 'TOO_LARGE', 'SUNIONSTORE', 'c:set', 'large/set')]:
+                               (TOO_LARGE, 'TOO_LARGE', '--', 'SRANDMEMBER', 'large/set', '-200000')]:
         fails(c, code, text, *command, *words)
     drive(c, 'data', 'commands')
     c.must('del', '--prefix', 'c:', '--bucket', 'data', '--yes', *SLOW)

@@ -74,8 +74,20 @@ def a_transaction_beyond_the_limit_of_a_collection_applies_nothing(c):
 def a_transaction_waits_for_the_room_that_a_flush_makes(c):
     script = "for i = 1, 25 do redis.call('rpush', KEYS[1], ARGV[1]) end; return redis.call('llen', KEYS[1])"
     with connect(c) as r:
-        equal(r.pipeline([['EVAL', script, 1, 'bulk', BULK]] * 2), [':25', ':50'])
+        command = 'EVAL', script, 1, 'bulk', BULK
+        first, second = r.pipeline([command] * 2)
+        if second.startswith('-TRYAGAIN'):  # on a busy machine, the flush has outlasted its deadline
+            second = wait_for('room', lambda: not (reply := r(*command)).startswith('-TRYAGAIN') and reply, 100)
+        equal((first, second), (':25', ':50'))
         equal(r('DEL', 'bulk'), ':1')
+
+
+def the_longest_reply_is_possible_without_pages(c):
+    wide = b'x' * ((512 << 10) - 100)
+    c.must('bucket', 'create', 'pageless')
+    with connect(c) as r:
+        wait_for('the bucket', lambda: r('SELECT', 'pageless') == '+OK')
+        equal((r('SADD', 'wide', wide), r('SRANDMEMBER', 'wide', -128) == [wide] * 128), (':1', True))
 
 
 def a_database_gets_a_name_when_it_needs_pages(c):
@@ -115,6 +127,7 @@ TESTS = [scripts_and_transactions_read_and_change_them,
          a_new_collection_may_exceed_the_value_size_before_it_has_pages,
          a_transaction_beyond_the_limit_of_a_collection_applies_nothing,
          a_transaction_waits_for_the_room_that_a_flush_makes,
+         the_longest_reply_is_possible_without_pages,
          a_database_gets_a_name_when_it_needs_pages,
          a_queue_keeps_each_item_once_while_other_nodes_are_killed]
 

@@ -173,8 +173,9 @@ static enum resp_progress go_on(struct resp_view *v, const struct resp_op *op)
 	page_set_rewind(&c->pages);
 	c->asked = 0;
 	enum coll_status status = coll_run(&c->call);
-	resp_view_resize(v, v->command_size, c->out.size);
+	size_t before = v->command_size;
 	v->command_size = c->out.size;
+	resp_view_resize(v, before, v->command_size);
 	if (status != COLL_DONE)
 		return status == COLL_MISSING ? PROGRESS_WAITS : PROGRESS_YIELDS;
 	if (stops_at_limit(v, op))

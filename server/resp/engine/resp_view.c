@@ -29,7 +29,7 @@ void resp_view_resize(struct resp_view *v, size_t from, size_t to)
 	bool fits = budget_take_always(v->engine->budget, to - from) || v->size <= RESP_SMALL_SIZE;
 	if (v->by_hash.count > TXN_KEYS_MAX)
 		error_set(&v->failure, KV_TOO_LARGE, "a transaction may use at most %u keys", TXN_KEYS_MAX);
-	else if (v->size > RESP_VIEW_SIZE_MAX)
+	else if (v->size - v->command_size > RESP_VIEW_SIZE_MAX) /* a reply has its own limit */
 		error_set(&v->failure, KV_TOO_LARGE,
 			  "the values that a transaction reads and writes may have at most %u MiB together",
 			  RESP_VIEW_SIZE_MAX >> 20);
