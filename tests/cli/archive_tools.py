@@ -61,7 +61,7 @@ class Background:
 
     def marks(self):
         with open(self.out_path, encoding='utf-8') as file:
-            return [json.loads(line) for line in file if line.endswith('\n')]
+            return [json.loads(line) for line in file.read().split('\n')[:-1]]
 
     def until(self, what, condition):
         try:

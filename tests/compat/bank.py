@@ -90,7 +90,7 @@ class Watcher:
 
     def events(self):
         with open(self.path, encoding='utf-8') as file:
-            return [json.loads(line) for line in file if line.endswith('\n')]
+            return [json.loads(line) for line in file.read().split('\n')[:-1]]
 
     def wait_until_it_shows(self, state):
         """STATE has the last value of each key; None for a deleted one."""
