@@ -178,8 +178,7 @@ struct coll_key {
 	struct slice value;
 	const struct coll_pages *pages; /* of a root. NULL: all are missing */
 	struct coll_draft *draft;       /* for all keys of a call, or for none */
-	uint32_t
-		room; /* if a plain value will get pages: the bytes that it may have until then, despite `size_max` */
+	uint32_t room;                  /* bytes that a plain value may have until it gets pages; 0: it gets none */
 
 	bool full; /* the command failed because the value or root would be too large. A flush may make room */
 	enum coll_change change;

@@ -131,7 +131,7 @@ static enum kv_status check_request(const struct node_core *core, const struct m
 		*ret_text = "the value is not a collection in the plain format";
 		return KV_INVALID;
 	}
-	if (r->value.size - compared > core_value_size_max(core, r->bucket, r->type) &&
+	if (!core_value_fits(core, r->bucket, r->type, slice_of(r->value.data, r->value.size - compared)) &&
 	    !write_is_unlimited(r->key, r->type, r->value)) {
 		*ret_text = "the value is larger than this node's limit (limits.value_size)";
 		return KV_TOO_LARGE;

@@ -244,10 +244,18 @@ uint32_t core_collection_room(const struct node_core *core, uint32_t bucket)
 	return converts ? coll_flush_room(core_page_size(core)) : 0;
 }
 
-uint32_t core_value_size_max(const struct node_core *core, uint32_t bucket, enum value_type type)
+bool core_value_fits(const struct node_core *core, uint32_t bucket, enum value_type type, struct slice value)
 {
-	uint32_t room = type == VALUE_STRING ? 0 : core_collection_room(core, bucket);
-	return MAX(core->config.value_size_max, room);
+	if (value.size <= core->config.value_size_max)
+		return true;
+	if (type == VALUE_STRING || !value_type_is_known(type) || value.size > core_collection_room(core, bucket))
+		return false;
+	struct coll_iter it = coll_iter_of(type, value);
+	for (struct coll_item item; coll_iter_next(&it, &item);) {
+		if (coll_item_size(type, &item) > core->config.value_size_max)
+			return false;
+	}
+	return true;
 }
 
 bool core_root_is_full(const struct node_core *core, size_t size)

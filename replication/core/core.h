@@ -214,8 +214,8 @@ bool core_allows_pages(const struct node_core *core, uint32_t bucket);
 /** coll_key.room for BUCKET: not 0 if its plain collections get pages. */
 uint32_t core_collection_room(const struct node_core *core, uint32_t bucket);
 
-/** limits.value_size, or what a plain collection of TYPE may have beyond that until it gets pages. */
-uint32_t core_value_size_max(const struct node_core *core, uint32_t bucket, enum value_type type);
+/** Applies limits.value_size to the untrusted VALUE, or to each item of a plain collection that will get pages. */
+bool core_value_fits(const struct node_core *core, uint32_t bucket, enum value_type type, struct slice value);
 
 /** True if writers wait for the flush of a value of SIZE. */
 bool core_root_is_full(const struct node_core *core, size_t size);

@@ -81,7 +81,8 @@ static enum kv_status check_step(const struct node_core *core, const struct txn_
 		if (flaw)
 			return error_set(err, KV_INVALID, "%s", flaw);
 	}
-	if (s->value.size - s->update.match_size > core_value_size_max(core, s->bucket, s->type) &&
+	if (!core_value_fits(core, s->bucket, s->type,
+			     slice_of(s->value.data, s->value.size - s->update.match_size)) &&
 	    !write_is_unlimited(s->key, s->type, s->value))
 		return error_set(err, KV_TOO_LARGE,
 				 "the value for the key \"%.*s\" has %zu bytes, but limits.value_size is %u",

@@ -165,6 +165,31 @@ static void a_command_beyond_a_limit_fails_its_whole_transaction(void **state)
 	cluster_free(c);
 }
 
+/** Stores a plain list of COUNT items of SIZE through a transaction, whose frame may exceed the value size. */
+static enum kv_status put_list(struct cluster *c, uint32_t count, size_t size)
+{
+	CLEANUP(buf_release) struct buf list = BUF_INIT;
+	CLEANUP(free_ptr) char *item = xcalloc(1, size);
+	struct txn_step step = put("k", "");
+	coll_append_header(&list, count);
+	for (uint32_t i = 0; i < count; i++)
+		coll_append_item(&list, VALUE_LIST, &(struct coll_item){.member = slice_of(item, size)});
+	step.type = VALUE_LIST;
+	step.value = buf_slice(&list);
+	return transact(c, 0, STEPS(step));
+}
+
+/* No command could have added such an item, and no load could bring it back. */
+static void the_value_size_still_bounds_each_item(void **state)
+{
+	struct cluster *c = bank(FEATURE_PAGES);
+	set_page_size(c, PAGE_SIZE_HERE);
+	c->nodes[0].core->config.value_size_max = HUGE_SIZE;
+	assert_int_equal(put_list(c, 1, 2 * HUGE_SIZE), KV_TOO_LARGE);
+	assert_int_equal(put_list(c, 4, HUGE_SIZE / 2), KV_OK);
+	cluster_free(c);
+}
+
 /** How often a collection is flushed in a second in which COMMAND adds an item every 10 ms. */
 static uint32_t flushes_in_a_second(const char *command)
 {
@@ -200,6 +225,7 @@ int main(void)
 		cmocka_unit_test(a_node_takes_over_from_a_rival_that_has_died),
 		cmocka_unit_test(a_command_that_fits_after_a_flush_is_to_be_tried_again),
 		cmocka_unit_test(a_command_beyond_a_limit_fails_its_whole_transaction),
+		cmocka_unit_test(the_value_size_still_bounds_each_item),
 		cmocka_unit_test(a_list_rests_between_flushes),
 	};
 	return test_run("flusher", tests);
