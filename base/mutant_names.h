@@ -76,6 +76,18 @@
 	X(anyack, "an eventual write is acknowledged before it is settled")                                        \
 	X(goneorigin, "a ballot that finds no value writes a tombstone with the ballot as its origin")             \
 	X(aheadlow, "a ballot that was promised ahead is used below the client's eventual writes")                 \
+	X(heldnowait, "a strong request does not wait for the node's held write of its key")                       \
+	X(heldoneshard, "a transaction waits only for the held writes of its own shard")                           \
+	X(heldahead, "a transaction may lock a key below the client's held writes")                                \
+	X(heldflush, "a flush raises the origin of an eventual write to its lock's ballot")                        \
+	X(heldtwice, "the first try of a write with acks=any has its ballot as its origin")                        \
+	X(heldrepair, "a read pushes the held write that it shows to the replicas")                                \
+	X(heldtoken, "a session is shown a held write whatever its token, and keeps that token")                   \
+	X(heldsilent, "a held write that is too old counts as handed over")                                        \
+	X(heldlock, "a held write replaces a lock")                                                                \
+	X(heldpurge, "tombstones are purged above a replica's held write")                                         \
+	X(heldearly, "a held write is acknowledged before it is durable")                                          \
+	X(helddrain, "a node leaves with held writes")                                                             \
 	X(combinelow, "a waiting write joins a ballot that is too old for it")                                     \
 	X(combineblind, "a waiting write joins a ballot whatever became of its earlier attempts")                  \
 	X(combinenolin, "the lineage does not name the writes that a ballot combined")                             \

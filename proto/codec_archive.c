@@ -96,7 +96,8 @@ enum kv_status body_check_catalog_export(const struct msg *m)
 	F(BOOL, 8, k->locked)                                                                                      \
 	F(FIXED64, 9, k->locks)                                                                                    \
 	F(FIXED64, 10, k->noted)                                                                                   \
-	F(FIXED64, 11, k->floor)
+	F(FIXED64, 11, k->floor)                                                                                   \
+	F(BOOL, 12, k->held)
 
 enum kv_status codec_write_mark(struct codec_out *out, const struct msg *m)
 {

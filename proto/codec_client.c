@@ -285,6 +285,7 @@ static enum kv_status cut_values(struct codec_in *codec, const struct msg_result
 	F(TIMELINE, 18, r->timeline)                                                                               \
 	F(U32, 19, r->value_size)                                                                                  \
 	F(ENUM, 20, r->type)                                                                                       \
+	F(BOOL, 21, r->held)                                                                                       \
 	F(U64, 25, r->fence)                                                                                       \
 	F(U64, 33, r->defaults)                                                                                    \
 	F(U32, 38, r->txn.failed)                                                                                  \

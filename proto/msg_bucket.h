@@ -15,34 +15,43 @@
 enum {
 	DEFAULTS_NONE = 1,
 	DEFAULTS_STRONG_WRITES = 2,
-	DEFAULTS_ACKS_AT = 2,  /* 2 bits */
-	DEFAULTS_LEVEL_AT = 4, /* 3 bits */
-	DEFAULTS_STALENESS_AT = 7,
+	DEFAULTS_ACKS_AT = 2,      /* 2 bits */
+	DEFAULTS_LEVEL_AT = 4,     /* 3 bits */
+	DEFAULTS_STALENESS_AT = 7, /* 32 bits */
+	DEFAULTS_ANY_AT = 39,      /* ACKS_ANY, which older clients read as ACKS_DEFAULT */
 };
 
 _Static_assert(ACKS_ALL <= 3 && LEVEL_STRONG <= 7, "they fit their bits");
 
 static inline uint64_t defaults_pack(const struct bucket_policy *p)
 {
-	return DEFAULTS_NONE | (p->strong_writes ? DEFAULTS_STRONG_WRITES : 0u) |
-	       (uint64_t)p->acks << DEFAULTS_ACKS_AT | (uint64_t)p->level << DEFAULTS_LEVEL_AT |
-	       (uint64_t)p->staleness_ms << DEFAULTS_STALENESS_AT;
+	uint64_t acks =
+		p->acks == ACKS_ANY ? UINT64_C(1) << DEFAULTS_ANY_AT : (uint64_t)p->acks << DEFAULTS_ACKS_AT;
+	return DEFAULTS_NONE | (p->strong_writes ? DEFAULTS_STRONG_WRITES : 0u) | acks |
+	       (uint64_t)p->level << DEFAULTS_LEVEL_AT | (uint64_t)p->staleness_ms << DEFAULTS_STALENESS_AT;
 }
 
 /** A level that this version does not know becomes strong. */
 static inline struct bucket_policy defaults_unpack(uint64_t packed)
 {
 	uint64_t level = packed >> DEFAULTS_LEVEL_AT & 7;
+	uint64_t acks = packed >> DEFAULTS_ANY_AT & 1 ? ACKS_ANY : packed >> DEFAULTS_ACKS_AT & 3;
 	return (struct bucket_policy){.strong_writes = (packed & DEFAULTS_STRONG_WRITES) != 0,
-				      .acks = (enum msg_acks)(packed >> DEFAULTS_ACKS_AT & 3),
+				      .acks = (enum msg_acks)acks,
 				      .level = level > LEVEL_STRONG ? LEVEL_STRONG : (enum msg_level)level,
 				      .staleness_ms = (uint32_t)(packed >> DEFAULTS_STALENESS_AT)};
+}
+
+/** True if the bucket accepts writes with ACKS_ANY. */
+static inline bool policy_allows_any(const struct bucket_policy *p)
+{
+	return !p->strong_writes || p->promotes || p->acks == ACKS_ANY;
 }
 
 /** The level that P gives to a get, put or delete that names none. LEVEL_DEFAULT: P leaves it open. */
 static inline enum msg_level defaults_level(const struct bucket_policy *p, bool writes)
 {
-	if (writes && p->strong_writes)
+	if (writes && p->strong_writes && (p->acks != ACKS_ANY || p->level == LEVEL_DEFAULT))
 		return LEVEL_STRONG;
 	return writes && p->level == LEVEL_BOUNDED ? LEVEL_EVENTUAL : p->level;
 }

@@ -166,6 +166,7 @@ struct msg_request {
 	bool timeline_wanted;
 	bool receipt_wanted;
 	bool forwarded; /* sent on by a node that is not a replica; never sent on again */
+	bool awaits_held; /* waits for this node's held write of the key, or without a key for all. Stays on the node */
 	/* SCAN: of one partition, on the node asked. RANGE: of all; `partition` only picks the shard that merges. */
 	uint16_t partition;
 	struct slice cursor; /* from the page before; SCAN: opaque; RANGE: a key */
@@ -254,6 +255,7 @@ struct msg_result {
 	struct msg_txn_result txn;
 	uint32_t staleness_ms; /* reads: the value is at most that old, rounded up; 0 = not known */
 	bool try_other;        /* another replica may be better connected */
+	bool held;             /* the write, or the value read, is a held write (ACKS_ANY) */
 	uint16_t row_count;    /* with KV_STALE: the replicas of the key's partition */
 	node_id row[ROW_MAX];
 	uint64_t defaults; /* with KV_STALE: those of the bucket, if the request named others */

@@ -109,6 +109,10 @@ enum msg_level {
 	LEVEL_STRONG = 4,
 };
 
-enum msg_acks { ACKS_DEFAULT = 0, ACKS_ONE = 1, ACKS_MAJORITY = 2, ACKS_ALL = 3 };
+/** ACKS_ANY is the weakest, despite its number: a node that cannot carry the write out holds it (replication/held/held.h). */
+enum msg_acks { ACKS_DEFAULT = 0, ACKS_ONE = 1, ACKS_MAJORITY = 2, ACKS_ALL = 3, ACKS_ANY = 4 };
+
+/** The feature level of ACKS_ANY, in requests and in policies. */
+enum { FEATURE_HELD = 6 };
 
 #endif

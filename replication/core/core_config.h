@@ -115,6 +115,11 @@ struct core_config {
 	X(partitions_dirty) /* gauge, all targets */                                                               \
 	X(rescues)          /* eventual writes saved from the record of a strong operation */                      \
 	X(rescues_pending)  /* gauge: those that are not finished */                                               \
+	X(held_writes)      /* gauge: writes with acks=any that wait here */                                       \
+	X(held_bytes)       /* gauge: of their rows */                                                             \
+	X(held_taken)       /* acknowledged as held */                                                             \
+	X(held_landed)      /* handed over */                                                                      \
+	X(held_dropped)     /* too old to be handed over */                                                        \
 	X(ledger_entries)   /* gauge: lost values that are kept */                                                 \
 	X(ledger_added)     /* the sum of the next three */                                                        \
 	X(ledger_late)                                                                                             \
@@ -182,7 +187,8 @@ struct core_stats {
 	uint64_t internal_count;  /* of the others, transaction records and hidden keys */
 	struct partition_size {
 		uint64_t partition, records, bytes;
-	} largest; /* of those partitions, by bytes; all 0 if they are empty */
+	} largest;            /* of those partitions, by bytes; all 0 if they are empty */
+	uint64_t held_age_ms; /* no held write is older; 0 if there is none */
 	uint32_t peer_count;
 	bool starting;   /* it does not count in its quorums yet (replication/peers/welcome.h) */
 	node_id awaited; /* then a member that it waits for, or NODE_NONE */

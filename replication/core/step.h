@@ -123,6 +123,7 @@ struct node_event {
 			uint64_t client;       /* the caller's name for the request, given back in ACT_REPLY */
 			const struct msg *msg; /* client opcode, MAP, STATUS or CLUSTER_INIT */
 			usec_t arrived_us;     /* monotonic; the request's deadline counts from here */
+			uint64_t holders;      /* a bit for each core of this node that has held writes */
 		} request;
 		struct {
 			node_id from;

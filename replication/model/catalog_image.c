@@ -38,7 +38,7 @@ const char *catalog_name_fault(struct slice name)
 
 const char *catalog_policy_fault(const struct bucket_policy *policy)
 {
-	if ((uint32_t)policy->level > LEVEL_STRONG || (uint32_t)policy->acks > ACKS_ALL)
+	if ((uint32_t)policy->level > LEVEL_STRONG || (uint32_t)policy->acks > ACKS_ANY)
 		return "the policy has an unknown level or acks value";
 	if ((policy->level == LEVEL_BOUNDED) != (policy->staleness_ms != 0))
 		return "the level bounded needs a staleness bound, and no other level takes one";

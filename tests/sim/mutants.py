@@ -64,6 +64,8 @@ STORIES = {'nofloor', 'shrinkblind', 'shrinknofloor', 'nosession', 'phasemix', '
 # simulated cluster was seen to break, test_core_strong.c.
 ELSEWHERE = {'deadmixed', 'mapearly', 'mapforget', 'mapvoters', 'mapfresh', 'mapnojoint', 'treemarked', 'treeahead', 'exchangeold',
              'noguard', 'goneorigin', 'aheadlow',  # test_rescue.c
+             'heldnowait', 'heldoneshard', 'heldahead', 'heldflush', 'heldtwice', 'heldrepair',
+             'heldtoken', 'heldsilent', 'heldlock', 'heldpurge', 'heldearly', 'helddrain',  # test_held_writes.c
              'unlistearly', 'indexearly', 'listnoepoch', 'rangeexpired',  # test_range.c
              'feedoverflow', 'feedoldttl', 'feedskipall', 'feednorewind',  # watch/test_watch.c
              'txnblind', 'confirmlow',  # test_txn.c

@@ -292,6 +292,7 @@ static const char *differ_mark(const struct msg_mark *a, const struct msg_mark *
 	SAME(pause_ms);
 	SAME(committing);
 	SAME(releasing);
+	SAME(held);
 	SAME(locked);
 	SAME(locks);
 	SAME(noted);
@@ -395,6 +396,7 @@ static const char *differ_result(const struct msg_result *a, const struct msg_re
 	SAME(value_hash);
 	SAME(expires_ms);
 	SAME(try_other);
+	SAME(held);
 	SAME(type);
 	SAME(defaults);
 	SAME(outcome);

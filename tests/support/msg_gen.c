@@ -130,6 +130,7 @@ static void gen_mark(struct rng *rng, struct msg_mark *k)
 	k->pause_ms = (uint32_t)rng_below(rng, MARK_PAUSE_MAX_US / USEC_PER_MSEC + 1);
 	k->committing = coin(rng);
 	k->releasing = coin(rng);
+	k->held = coin(rng);
 	k->locked = coin(rng);
 	k->locks = number(rng, 64);
 	k->noted = number(rng, 64);
@@ -220,7 +221,7 @@ static void gen_request(struct rng *rng, struct arena *arena, uint16_t opcode, s
 	r->value = opcode_has(opcode, HAS_VALUE) ? bytes(rng, arena, 0, 1u << 16) : slice_of(NULL, 0);
 	r->value_hash = coin(rng) ? hash64(r->value) : 0;
 	r->level = (enum msg_level)rng_between(rng, LEVEL_DEFAULT, LEVEL_STRONG);
-	r->acks = (enum msg_acks)rng_between(rng, ACKS_DEFAULT, ACKS_ALL);
+	r->acks = (enum msg_acks)rng_between(rng, ACKS_DEFAULT, ACKS_ANY);
 	r->deadline_ms = (uint32_t)rng_between(rng, 0, DEADLINE_MAX_MS);
 	r->staleness_ms = number32(rng);
 	r->rid = request_id(rng);
@@ -442,6 +443,7 @@ static void gen_result(struct rng *rng, struct arena *arena, uint16_t opcode, st
 	r->expires_ms = number(rng, 64);
 	r->defaults = number(rng, 64);
 	r->try_other = coin(rng);
+	r->held = coin(rng);
 	r->type = (enum value_type)rng_below(rng, VALUE_TYPE_COUNT);
 	r->outcome = (enum msg_outcome)rng_between(rng, OUTCOME_NONE, OUTCOME_EXPIRED);
 	r->staleness_ms = number32(rng);
