@@ -6,6 +6,7 @@ usage: redis_scripts.py KVCTL KVD      (TAP on stdout)
 
 import contextlib
 import hashlib
+import itertools
 import socket
 import struct
 import sys
@@ -144,6 +145,28 @@ def scripts_run_inside_multi_and_watch_guards_them(c):
               ['+OK', sha(COUNT + ' -- m')[:9], ':2', '+PONG', '-NOSCRIPT', '-ERR user', ':3'])
         equal([r('WATCH', 'watched'), other('SET', 'watched', 1)], ['+OK'] * 2)
         equal([r.pipeline([['MULTI'], *body, ['EXEC']])[-1], r('GET', 'm')], ['*-1', b'3'])
+
+
+def each_command_of_a_block_sees_what_the_earlier_ones_did_to_the_cache(c):
+    lacking = '-NOSCRIPT No matching script. Please use EVAL.'
+    with connect(c) as r:
+        r('SET', 'watched', 1)
+        for number, order in enumerate(itertools.product(['eval', 'sha', 'load', 'exists', 'flush'], repeat=3)):
+            script, cached, commands, replies = f'return {number} -- ordered', False, [], []
+            for name in *order, 'sha':
+                cached = name in ('eval', 'load') or (cached and name != 'flush')
+                command, reply = {'eval': (['EVAL', script, 0], f':{number}'),
+                                  'sha': (['EVALSHA', sha(script).upper(), 0], f':{number}' if cached else lacking),
+                                  'load': (['SCRIPT', 'LOAD', script], sha(script)),
+                                  'exists': (['SCRIPT', 'EXISTS', sha(script)], [f':{int(cached)}']),
+                                  'flush': (['SCRIPT', 'FLUSH'], '+OK')}[name]
+                commands.append(command)
+                replies.append(reply)
+            got = r.pipeline([['MULTI'], *commands[:-1], ['EXEC'], commands[-1]])
+            equal((order, [*got[-2], got[-1]]), (order, replies))
+            equal((order, r.pipeline([['SCRIPT', 'FLUSH'], *commands])[1:]), (order, replies))
+        equal(r.pipeline([['WATCH', 'watched'], ['INCR', 'watched'], ['MULTI'], ['EVAL', 'return -1', 0],
+                          ['SCRIPT', 'FLUSH'], ['EXEC'], ['EVALSHA', sha('return -1'), 0]])[-2:], ['*-1', ':-1'])
 
 
 def a_message_is_sent_once_and_after_the_commit(c):
@@ -393,6 +416,7 @@ TESTS = [a_script_sees_its_writes_and_uses_keys_that_it_did_not_declare,
          a_pipeline_keeps_its_order,
          scripts_run_inside_multi_and_watch_guards_them,
          a_message_is_sent_once_and_after_the_commit,
+         each_command_of_a_block_sees_what_the_earlier_ones_did_to_the_cache,
          a_script_of_one_node_runs_on_all_and_is_flushed_from_all,
          generated_scripts_do_not_displace_loaded_ones,
          every_node_gets_its_turn_on_a_hot_key,

@@ -101,6 +101,8 @@ static void reply_rest(struct resp_call *call)
 				       RESP_REPLIES_SIZE_MAX >> 20);
 		else if (!resp_command_has_keys(queued->command))
 			queued->command->run(queued);
+		else
+			resp_program_cache(call);
 		resp_program_publish(queued);
 		buf_append_slice(&call->reply, buf_slice(&queued->reply));
 		buf_release(&queued->reply);

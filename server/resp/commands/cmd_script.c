@@ -11,6 +11,7 @@
 
 static void on_committed(struct resp_call *call, bool changed)
 {
+	resp_program_cache(call);
 	resp_program_publish(call);
 	call->failed = call->reply.data[0] == '-';
 }
@@ -133,7 +134,13 @@ static void compile(struct resp_call *call)
 	resp_call_suspend(call);
 }
 
-/** In an EXEC, a later command can name the script, so the rehearsal already keeps it. */
+/** That of the EXEC which rehearses CALL. */
+static struct resp_script_draft *draft_of(const struct resp_call *call)
+{
+	KV_ASSERT(call->rehearsal);
+	return resp_program_draft(call->session->barrier);
+}
+
 static void load(struct resp_call *call)
 {
 	if (!resp_gate_admit_user(call))
@@ -143,7 +150,9 @@ static void load(struct resp_call *call)
 		return;
 	}
 	struct resp_script *script = resp_scripts_get(scripts_of(call), call->argv[2]);
-	if (keep(call, script) && !call->rehearsal) {
+	if (call->rehearsal) {
+		resp_script_draft_apply(draft_of(call), script);
+	} else if (keep(call, script)) {
 		resp_share_ask(call->session->shard, NULL, resp_call_user(call), OP_SCRIPT_KEEP, script->source,
 			       NULL);
 		resp_reply_text(resp_out(call), script->sha);
@@ -206,6 +215,13 @@ static void reply_ok(struct resp_call *call) { resp_reply_status(resp_out(call),
 
 static void flush_others(struct resp_call *call) { share(call->work, OP_SCRIPT_FLUSH, slice_of(NULL, 0)); }
 
+static bool is_admin(struct resp_session *s)
+{
+	const struct catalog *catalog = node_core_catalog(s->shard->node.core);
+	const struct catalog_user *user = caller_user(&s->caller, catalog);
+	return catalog && (!catalog->auth_enabled || (user && user->admin));
+}
+
 /** All users share the cache, and some clients do not recover from NOSCRIPT, so this is for admins. */
 static void flush(struct resp_call *call)
 {
@@ -216,7 +232,9 @@ static void flush(struct resp_call *call)
 		resp_call_fail(call, "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
 		return;
 	}
-	if (!resp_gate_admit_act(call))
+	if (call->rehearsal && is_admin(s))
+		resp_script_draft_apply(draft_of(call), NULL);
+	if (call->rehearsal || !resp_gate_admit_act(call))
 		return;
 	struct audit_line *line = audit_act_on_bucket(&s->caller, catalog, "script.flush", s->bucket.number);
 	resp_scripts_flush(scripts_of(call));
@@ -234,10 +252,7 @@ static void flush(struct resp_call *call)
 static void kill_slow(struct resp_call *call)
 {
 	struct resp_session *s = call->session;
-	const struct catalog *catalog = node_core_catalog(s->shard->node.core);
-	const struct catalog_user *user = caller_user(&s->caller, catalog);
-	bool is_admin = catalog && (!catalog->auth_enabled || (user && user->admin));
-	if (resp_scripts_kill(scripts_of(call), is_admin ? NULL : s->caller.name))
+	if (resp_scripts_kill(scripts_of(call), is_admin(s) ? NULL : s->caller.name))
 		reply_ok(call);
 	else
 		resp_call_fail(call, "NOTBUSY No scripts in execution right now.");
@@ -252,10 +267,10 @@ void cmd_script(struct resp_call *call)
 	struct slice sub = call->argv[1];
 	if (resp_is(sub, "load"))
 		load(call);
-	else if (call->rehearsal)
-		return;
 	else if (resp_is(sub, "flush"))
 		flush(call);
+	else if (call->rehearsal)
+		return;
 	else if (resp_is(sub, "kill"))
 		kill_slow(call);
 	else if (call->queued)

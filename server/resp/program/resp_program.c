@@ -17,6 +17,7 @@ struct item {
 	struct resp_bucket bucket;  /* that was selected */
 	struct resp_script *script; /* a reference; NULL for another command, or if it is not found */
 	uint32_t key_count;         /* that the script declares */
+	bool is_invalid;            /* the script does not compile */
 };
 
 struct attempt {
@@ -39,6 +40,8 @@ struct resp_program {
 	bool is_rationed;  /* its latest script */
 	usec_t started_us; /* its first script */
 	uint32_t finding;  /* items whose scripts were looked for */
+	uint32_t cached;   /* items that resp_program_cache has passed */
+	struct resp_script_draft draft;
 	struct resp_ask ask;
 	struct resp_killable killable;
 };
@@ -97,9 +100,7 @@ static void on_done(void *data, enum script_outcome outcome, struct slice reply)
 	if (outcome == SCRIPT_STOPPED) {
 		resp_call_fail_as(p->call, reply);
 	} else if (outcome == SCRIPT_REPLIED) {
-		if (!(item->call->command->flags & RESP_BY_SHA) && !is_compile_error(reply))
-			resp_scripts_keep(scripts_of(p->call), item->script, resp_call_user(p->call),
-					  /* loaded= */ false);
+		item->is_invalid = is_compile_error(reply);
 		buf_append_slice(&item->call->reply, reply);
 		end_item(p);
 	}
@@ -316,7 +317,7 @@ void resp_program_publish(struct resp_call *item)
 
 /* ---- Making a program ---- */
 
-static void parse_script(struct item *item)
+static void parse_script(struct resp_program *p, struct item *item)
 {
 	struct resp_call *call = item->call;
 	bool by_sha = call->command->flags & RESP_BY_SHA;
@@ -335,27 +336,50 @@ static void parse_script(struct item *item)
 	if (call->failed)
 		return;
 	item->key_count = (uint32_t)count;
-	item->script = (by_sha ? resp_scripts_find : resp_scripts_get)(scripts_of(call), call->argv[1]);
+	item->script = by_sha ? resp_script_draft_find(&p->draft, scripts_of(call), call->argv[1])
+			      : resp_scripts_get(scripts_of(call), call->argv[1]);
+	if (!by_sha && call->queued)
+		resp_script_draft_apply(&p->draft, item->script);
+	else if (!item->script && p->draft.flushed)
+		resp_call_fail(call, NO_SCRIPT_ERROR);
 }
 
-void resp_program_add(struct resp_call *call, struct resp_call *item)
+static struct resp_program *program_of(struct resp_call *call)
 {
-	struct item added = {.call = item, .bucket = call->session->bucket};
 	if (!call->program) {
 		call->program = xcalloc(1, sizeof *call->program);
 		call->program->call = call;
 		ilist_init(&call->program->commands);
 	}
+	return call->program;
+}
+
+void resp_program_add(struct resp_call *call, struct resp_call *item)
+{
+	struct resp_program *p = program_of(call);
+	struct item added = {.call = item, .bucket = call->session->bucket};
 	if (item->command->flags & RESP_SCRIPT)
-		parse_script(&added);
-	buf_append(&call->program->items, &added, sizeof added);
+		parse_script(p, &added);
+	buf_append(&p->items, &added, sizeof added);
+}
+
+struct resp_script_draft *resp_program_draft(struct resp_call *call) { return &program_of(call)->draft; }
+
+void resp_program_cache(struct resp_call *call)
+{
+	const struct item *item = item_at(call->program, call->program->cached++);
+	if (item->script && !(item->call->command->flags & RESP_BY_SHA) && !item->is_invalid)
+		resp_scripts_keep(scripts_of(call), item->script, resp_call_user(call), /* loaded= */ false);
 }
 
 void resp_program_free(struct resp_call *call)
 {
+	while (call->program && call->program->cached < item_count(call->program))
+		resp_program_cache(call);
 	struct resp_program *p = TAKE_PTR(call->program);
 	if (!p)
 		return;
+	resp_script_draft_apply(&p->draft, NULL);
 	end_attempt(p);
 	resp_share_cancel(&p->ask);
 	for (uint32_t i = 0; i < item_count(p); i++)

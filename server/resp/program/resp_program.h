@@ -27,7 +27,16 @@ void resp_program_start(struct resp_call *call);
 /** After the commit: publishes the messages of the script in ITEM. */
 void resp_program_publish(struct resp_call *item);
 
-/** CALL need not have a program. */
+/** For SCRIPT LOAD and SCRIPT FLUSH between the items of CALL, an EXEC. */
+struct resp_script_draft *resp_program_draft(struct resp_call *call);
+
+/** After the commit, once for each item in turn: caches the script that it has brought, if any. */
+void resp_program_cache(struct resp_call *call);
+
+/**
+ * CALL need not have a program. If it has not committed, its scripts are cached all the same: clients send a script once for each
+ * connection and then only its SHA-1, even if the first attempt got TRYAGAIN.
+ */
 void resp_program_free(struct resp_call *call);
 
 /** The shard's interpreters, which start on first use. */

@@ -294,3 +294,64 @@ bool resp_scripts_kill(struct resp_scripts *scripts, const char *user)
 	pthread_mutex_unlock(&scripts->mutex);
 	return found;
 }
+
+/* ---- Drafts ---- */
+
+struct drafted {
+	struct hmap_node node;
+	struct resp_script *script;
+};
+
+/** Ignores case. */
+static uint64_t hash_digits(struct slice sha)
+{
+	uint64_t hash = 0;
+	for (size_t i = 0; i < sha.size; i++)
+		hash = hash * 37 + (sha.data[i] | 0x20u);
+	return hash_u64(hash);
+}
+
+static struct resp_script *find_drafted(const struct resp_script_draft *draft, struct slice sha)
+{
+	for (struct hmap_node *n = hmap_first_same(&draft->added, hash_digits(sha)); n; n = hmap_next_same(n)) {
+		struct resp_script *script = container_of(n, struct drafted, node)->script;
+		if (resp_is(sha, script->sha))
+			return script;
+	}
+	return NULL;
+}
+
+static void flush_draft(struct resp_script_draft *draft)
+{
+	for (struct hmap_node *node = hmap_first(&draft->added), *next; node; node = next) {
+		struct drafted *d = container_of(node, struct drafted, node);
+		next = hmap_next(&draft->added, node);
+		hmap_remove(&draft->added, node);
+		resp_script_unref(d->script);
+		free(d);
+	}
+	hmap_release(&draft->added);
+	*draft = (struct resp_script_draft){.flushed = true};
+}
+
+void resp_script_draft_apply(struct resp_script_draft *draft, struct resp_script *script)
+{
+	if (!script) {
+		flush_draft(draft);
+	} else if (!find_drafted(draft, slice_str(script->sha))) {
+		struct drafted *d = xmalloc(sizeof *d);
+		*d = (struct drafted){.script = script};
+		script->refs++;
+		hmap_add(&draft->added, &d->node, hash_digits(slice_str(script->sha)));
+	}
+}
+
+struct resp_script *resp_script_draft_find(const struct resp_script_draft *draft, struct resp_scripts *scripts,
+					   struct slice sha)
+{
+	struct resp_script *script = draft->added.count > 0 ? find_drafted(draft, sha) : NULL;
+	if (!script)
+		return draft->flushed ? NULL : resp_scripts_find(scripts, sha);
+	script->refs++;
+	return script;
+}

@@ -52,6 +52,22 @@ size_t resp_scripts_count(struct resp_scripts *scripts, size_t *ret_size);
 /** NULL is allowed. */
 void resp_script_unref(struct resp_script *script);
 
+/**
+ * What the commands of one MULTI block have done to the cache so far. The cache itself changes only after the commit, but a later
+ * command of the block must already find a script that an earlier one has brought. Zeroed, it is empty. For one thread.
+ */
+struct resp_script_draft {
+	bool flushed;      /* read-only: nothing that the nodes have cached counts */
+	struct hmap added; /* private */
+};
+
+/** Takes a reference of its own to SCRIPT. NULL stands for SCRIPT FLUSH, which also frees all that DRAFT holds. */
+void resp_script_draft_apply(struct resp_script_draft *draft, struct resp_script *script);
+
+/** As resp_scripts_find, in the cache as DRAFT would leave it. */
+struct resp_script *resp_script_draft_find(const struct resp_script_draft *draft, struct resp_scripts *scripts,
+					   struct slice sha);
+
 /** A run that SCRIPT KILL can see. Its owner polls `killed`. Zeroed, it is not listed. */
 struct resp_killable {
 	_Atomic bool killed;
