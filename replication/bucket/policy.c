@@ -113,7 +113,7 @@ void policy_give_ttl(const struct node_core *core, uint32_t bucket, struct write
 	if ((!never && !by_default) || write_deletes(w))
 		return;
 	/* An update that is about the expiry means what it says, even if that is "never". */
-	if (u->action == UPDATE_KEEP || u->expires_ms != 0 || u->if_ttl != 0)
+	if (by_default && (u->action == UPDATE_KEEP || u->expires_ms != 0 || u->if_ttl != 0))
 		return;
 	w->ttl_ms = by_default ? policy->ttl_ms : 0;
 	u->ttl_if_new = by_default && u->keep_ttl;
