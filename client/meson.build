@@ -46,5 +46,6 @@ endforeach
 # The programs of docs/guide/client-api.md and docs/guide/watch.md, built as a user builds them.
 if with_tests
   client_hello = executable('hello', '../docs/examples/hello.c', dependencies: client_shared_dep, install: false)
+  event_loop = executable('event_loop', '../docs/examples/event_loop.c', dependencies: [client_shared_dep, event_dep], install: false)
   follow_config = executable('follow_config', '../docs/examples/follow_config.c', dependencies: client_shared_dep, install: false)
 endif

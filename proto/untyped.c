@@ -33,7 +33,7 @@ static void explain(enum value_type type, struct slice key, struct untyped_text 
 		*at = '"';
 	}
 	snprintf(text->bytes, sizeof text->bytes,
-		 "the key%s holds a %s, and this program reads only strings; use a newer kvctl or a Redis client",
+		 "the key%s holds a %s, and this program reads only strings; set the client option types=true",
 		 quoted, type == VALUE_STRING ? "collection" : value_type_name(type));
 }
 

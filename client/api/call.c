@@ -20,15 +20,17 @@ void call_done(struct request *r)
 
 enum kv_status call_may_wait(struct kv_client *client, struct kv_error *err)
 {
-	if (client->engine.config.base)
-		return client_error(err, KV_INVALID,
-				    "this client runs in the caller's event loop: use the _async calls");
+	if (engine_is_callers_loop(&client->engine))
+		return client_error(
+			err, KV_INVALID,
+			"a blocking call would stop the client's event loop: use its _async form, or make it inside kv_work_async");
 	enum kv_status status = fork_resume(&client->engine, err);
 	if (status != KV_OK)
 		return status;
 	if (pthread_equal(pthread_self(), client->engine.thread) && !client->engine.thread_ended)
-		return client_error(err, KV_INVALID,
-				    "a callback cannot make a blocking call: use the _async calls");
+		return client_error(
+			err, KV_INVALID,
+			"a callback cannot make a blocking call: use its _async form, or make it inside kv_work_async");
 	return KV_OK;
 }
 

@@ -33,7 +33,7 @@ struct call {
 	struct waiter *waiter;
 };
 
-/** KV_INVALID if the calling thread must not wait: in a callback, or the client runs in the caller's loop. */
+/** KV_INVALID if the calling thread must not wait: in a callback, or on the thread of the caller's loop. */
 MUST_USE enum kv_status call_may_wait(struct kv_client *client, struct kv_error *err);
 
 /** request_init for a call, with the client's number of tries. */

@@ -205,3 +205,38 @@ enum kv_status kv_bucket_find(struct kv_client *client, const char *bucket, unsi
 	kv_catalog_free(catalog);
 	return status;
 }
+
+struct lookup {
+	kv_bucket_callback callback;
+	void *arg;
+	unsigned timeout_ms;
+	uint32_t number;
+	char bucket[];
+};
+
+static enum kv_status look_up(struct kv_client *client, void *arg, struct kv_error *err)
+{
+	struct lookup *l = arg;
+	return kv_bucket_find(client, l->bucket, l->timeout_ms, &l->number, err);
+}
+
+static void looked_up(struct kv_client *client, const struct kv_error *error, const struct kv_item *item, void *arg)
+{
+	CLEANUP(free_ptr) struct lookup *l = arg;
+	l->callback(client, error, l->number, l->arg);
+}
+
+enum kv_status kv_bucket_find_async(struct kv_client *client, const char *bucket, unsigned timeout_ms,
+				    kv_bucket_callback callback, void *arg, struct kv_error *err)
+{
+	if (!bucket || !callback)
+		return client_error(err, KV_INVALID, "kv_bucket_find_async needs a bucket and a callback");
+	size_t size = strlen(bucket) + 1;
+	struct lookup *l = xmalloc(sizeof *l + size);
+	*l = (struct lookup){.callback = callback, .arg = arg, .timeout_ms = timeout_ms};
+	memcpy(l->bucket, bucket, size);
+	enum kv_status status = kv_work_async(client, look_up, looked_up, l, err);
+	if (status != KV_OK)
+		free(l);
+	return status;
+}

@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "client/engine/fork.h"
+#include "client/engine/work.h"
 
 const char *kv_status_name(enum kv_status status) { return status_name(status); }
 
@@ -56,6 +57,14 @@ int kv_version_compare(struct kv_version a, struct kv_version b)
 }
 
 uint64_t kv_hash(struct kv_slice value) { return hash64(slice_in(value)); }
+
+enum kv_status kv_work_async(struct kv_client *client, kv_work_fn work, kv_callback callback, void *arg,
+			     struct kv_error *err)
+{
+	if (!work || !callback)
+		return client_error(err, KV_INVALID, "kv_work_async needs a function and a callback");
+	return work_start(&client->engine, client, work, callback, arg, err);
+}
 
 /* ---- Open and close ---- */
 

@@ -413,7 +413,7 @@ void kv_watch_close(struct kv_watch *w)
 		return;
 	pthread_mutex_lock(&w->lock);
 	cancel_locked(w);
-	if (w->calling && call_may_wait(w->client, NULL) == KV_OK) {
+	if (w->calling && !w->client->engine.config.base && call_may_wait(w->client, NULL) == KV_OK) {
 		while (w->calling)
 			pthread_cond_wait(&w->changed, &w->lock);
 	}

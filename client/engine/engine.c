@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "client/engine/fork.h"
+#include "client/engine/work.h"
 #include "proto/opcode.h"
 #include "proto/request_facts.h"
 
@@ -34,6 +35,7 @@ static void init_lists(struct engine *e)
 	ilist_init(&e->active);
 	ilist_init(&e->links.dirty);
 	ilist_init(&e->submitted);
+	ilist_init(&e->works);
 }
 
 enum kv_status engine_init(struct engine *e, const struct kv_config *config, struct kv_error *err)
@@ -104,28 +106,28 @@ static void *thread_main(void *arg)
 	return NULL;
 }
 
-/* The program's signals are none of this thread's business. */
-static int start_thread(struct engine *e)
+enum kv_status engine_start_thread(pthread_t *thread, void *(*run)(void *arg), void *arg, struct kv_error *err)
 {
 	sigset_t all, before;
 	sigfillset(&all);
 	pthread_sigmask(SIG_SETMASK, &all, &before);
-	int failed = pthread_create(&e->thread, NULL, thread_main, e);
+	int failed = pthread_create(thread, NULL, run, arg);
 	pthread_sigmask(SIG_SETMASK, &before, NULL);
-	return failed;
+	return failed ? client_error(err, KV_OVERLOADED, "cannot start a thread: %s", strerror(failed)) : KV_OK;
 }
 
 enum kv_status engine_start(struct engine *e, struct kv_error *err)
 {
-	if (e->config.base)
+	if (e->config.base) {
+		e->turn_thread = e->thread = pthread_self();
 		return attach(e, e->config.base, err);
+	}
 	e->own_base = new_base();
 	if (!e->own_base)
 		return client_error(err, KV_OVERLOADED, "cannot create an event loop: out of file descriptors");
 	enum kv_status status = attach(e, e->own_base, err);
-	int failed = status == KV_OK ? start_thread(e) : 0;
-	if (failed)
-		status = client_error(err, KV_OVERLOADED, "cannot start a thread: %s", strerror(failed));
+	if (status == KV_OK)
+		status = engine_start_thread(&e->thread, thread_main, e, err);
 	if (status != KV_OK) {
 		detach(e);
 		event_base_free(TAKE_PTR(e->own_base));
@@ -169,6 +171,7 @@ void engine_forget(struct engine *e)
 	for (uint32_t i = 0; i < e->links.count; i++)
 		link_forget(e->links.all[i]);
 	e->submitted_count = e->submitted_bytes = 0;
+	e->work_count = 0;
 	e->own_base =
 		NULL; /* it cannot be freed: the parent's thread was inside it, and shares its epoll instance */
 	e->wake_sent = e->map_wanted = e->polls_cancelled = false;
@@ -305,6 +308,7 @@ static void on_wake(evutil_socket_t fd, short what, void *arg)
 	eventfd_t count;
 	(void)eventfd_read(e->links.wake_fd, &count);
 	take_submitted(e);
+	work_collect(e);
 	for (uint32_t i = 0; i < e->links.count; i++)
 		link_poll_lookup(e->links.all[i]);
 	leave(&e->links);
@@ -366,7 +370,15 @@ static bool enter(struct link_set *links)
 		return false;
 	}
 	pthread_mutex_lock(&e->turn_lock);
+	atomic_store_explicit(&e->turn_thread, pthread_self(), memory_order_relaxed);
 	return true;
+}
+
+bool engine_is_callers_loop(const struct engine *e)
+{
+	pthread_t self = pthread_self();
+	return e->config.base &&
+	       (e->inherited || pthread_equal(self, e->thread) || pthread_equal(self, e->turn_thread));
 }
 
 /* False: the program's callback has forked, and this is the child, which holds no lock and must leave the turn alone. */
@@ -470,7 +482,13 @@ static void leave(struct link_set *links)
 void engine_fail_all(struct engine *e)
 {
 	pthread_mutex_lock(&e->turn_lock);
-	if (fail_all(e))
+	if (!fail_all(e))
+		return;
+	pthread_mutex_unlock(&e->turn_lock);
+	work_await(e);
+	pthread_mutex_lock(&e->turn_lock);
+	work_collect(e);
+	if (run_finished(e))
 		pthread_mutex_unlock(&e->turn_lock);
 }
 

@@ -29,9 +29,10 @@ struct engine {
 
 	/* Immutable while started, as are `base` and `wake_fd` of the links. */
 	struct event_base *own_base; /* NULL: the caller's loop */
-	pthread_t thread;            /* with own_base */
+	pthread_t thread;            /* of own_base, or the one that opened the client */
 	atomic_bool thread_ended;    /* so its ID may be that of another thread */
 
+	_Atomic pthread_t turn_thread;  /* that ran the last turn */
 	_Atomic uint32_t standby_token; /* that its writes carry, from kv_standby_begin to kv_standby_end */
 
 	/* For fork.h. */
@@ -67,6 +68,8 @@ struct engine {
 	struct ilist submitted;
 	size_t submitted_count; /* submitted and not done, batches included */
 	size_t submitted_bytes;
+	struct ilist works;     /* see work.h; they count as submitted */
+	atomic_uint work_count; /* may be read without the lock */
 	bool wake_sent;
 	bool polls_cancelled;
 	bool closing;
@@ -81,6 +84,13 @@ MUST_USE enum kv_status engine_init(struct engine *e, const struct kv_config *co
  * descriptors or threads; nothing is left behind.
  */
 MUST_USE enum kv_status engine_start(struct engine *e, struct kv_error *err);
+
+/** Starts a thread that takes none of the program's signals. KV_OVERLOADED: out of threads. */
+MUST_USE enum kv_status engine_start_thread(pthread_t *thread, void *(*run)(void *arg), void *arg,
+					    struct kv_error *err);
+
+/** True if the client runs in the program's loop, and this may be that loop's thread. */
+bool engine_is_callers_loop(const struct engine *e);
 
 /** In a child, inside fork(): lets go of the parent's descriptors and sets `inherited`. Allocates and frees nothing. */
 void engine_disown(struct engine *e);
@@ -105,7 +115,7 @@ void engine_cancel_polls(struct engine *e);
 /** Any thread: nothing new is taken, and once all is done or DRAIN_MS have passed the loop is left. */
 void engine_close(struct engine *e, unsigned drain_ms);
 
-/** Outside the loop, which has ended or runs on this thread: ends all active requests with KV_CLOSED and runs their completions. */
+/** Outside the loop, which has ended or runs on this thread: ends all active requests with KV_CLOSED, waits for the works, and runs all completions. */
 void engine_fail_all(struct engine *e);
 
 /* ---- For the parts of the client, on the I/O thread ---- */

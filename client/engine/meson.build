@@ -11,4 +11,5 @@ client_sources += files(
   'request_send.c',
   'route.c',
   'session.c',
+  'work.c',
 )

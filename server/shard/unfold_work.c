@@ -129,7 +129,7 @@ static enum unfold_status refuse_value(struct unfold_work *w, struct slice key, 
 		buf_append_u8(&w->out, key.data[i] >= ' ' && key.data[i] <= '~' ? key.data[i] : '?');
 	buf_printf(&w->out, "\" is larger than limits.value_size; %s",
 		   request_lists_pages(w->request->opcode, &w->request->request)
-			   ? "archive it with a newer kvctl, or a program that sets omit_large"
+			   ? "set the client option omit_large=true, as a newer kvctl does"
 			   : "read it in parts with kv_command, kvctl do or a Redis client");
 	return fail(w, KV_TOO_LARGE, buf_cstr(&w->out));
 }

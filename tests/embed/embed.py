@@ -124,6 +124,12 @@ class Embedding:
                 '-o', 'app', cwd=self.work)
             expect_program_works(self.work / 'app', LD_LIBRARY_PATH=library)
 
+    def event_loop_example_links_as_printed(self):
+        command = re.search(r'^cc event_loop\.c .*', (self.root / 'docs/guide/client-api.md').read_text(), re.M)
+        expect(command, 'docs/guide/client-api.md has no command that builds event_loop.c')
+        shutil.copy(self.root / 'docs/examples/event_loop.c', self.work)
+        run('sh', '-c', command[0], cwd=self.work, PKG_CONFIG_PATH=str(self.prefix / 'lib/pkgconfig'))
+
     def cmake_find_package(self):
         project = self.project('cmake', 'CMakeLists.txt')
         moved = self.prefix.rename(self.work / 'moved')
@@ -157,7 +163,7 @@ def main(root):
         embedding = Embedding(root, Path(work))
         embedding.publish()
         cases = (embedding.client_only_install, embedding.pkg_config_from_c_and_cxx, embedding.cmake_find_package,
-                 embedding.meson_subproject)
+                 embedding.event_loop_example_links_as_printed, embedding.meson_subproject)
         print(f'1..{len(cases)}')
         for number, case in enumerate(cases, 1):
             try:

@@ -79,6 +79,14 @@ enum kv_status kv_bucket_adopt(struct kv_client *client, const char *name, uint3
 enum kv_status kv_bucket_find(struct kv_client *client, const char *bucket, unsigned timeout_ms,
 			      uint32_t *ret_number, struct kv_error *err);
 
+/** Runs as a kv_callback does. NUMBER is 0 after an error. */
+typedef void (*kv_bucket_callback)(struct kv_client *client, const struct kv_error *error, uint32_t number,
+				   void *arg);
+
+/** Works like kv_bucket_find, and copies BUCKET. It uses kv_work_async, and can fail as that does. */
+enum kv_status kv_bucket_find_async(struct kv_client *client, const char *bucket, unsigned timeout_ms,
+				    kv_bucket_callback callback, void *arg, struct kv_error *err);
+
 /** Replaces the parts of the policy that FIELDS names (KV_POLICY_*, or-ed). */
 enum kv_status kv_bucket_set(struct kv_client *client, const char *name, const struct kv_bucket_policy *policy,
 			     unsigned fields, unsigned timeout_ms, struct kv_error *err);

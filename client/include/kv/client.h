@@ -38,8 +38,9 @@
  * from making an overload worse.
  *
  * Threads: each client has one I/O thread. Any thread may make any call, unless noted, but a callback must not make
- * a blocking call. With kv_config_set_event_base, the client runs in your libevent loop and starts threads only for
- * host name lookups. Blocking calls then return KV_INVALID; use the _async calls, kv_open and kv_close.
+ * a blocking call. With kv_config_set_event_base, the client runs in your libevent loop and has no I/O thread.
+ * Blocking calls then return KV_INVALID on the loop's thread: use their _async forms, or kv_work_async for any
+ * other. On other threads they work, and wait for as long as the loop does not run.
  *
  * fork(): a child process may use or close an inherited client. Its first call creates new connections and request
  * IDs, without affecting the parent's connections or TLS sessions.
@@ -169,7 +170,7 @@ void kv_config_free(struct kv_config *config);
  *                                  measured. Among those within 10 ms of it, nodes in this zone are tried first,
  *                                  except by strong writes that compare or add, which follow the replica order.
  *   level               eventual   Default consistency level: strong (or quorum), session, bounded or eventual.
- *   acks                1          Replicas that must acknowledge an eventual write: 1, majority or all.
+ *   acks                1          Replicas that must acknowledge an eventual write: any, 1, majority or all.
  *                                  Unless these two are set, the policy of a named bucket goes first.
  *   no_sync             false      If true, eventual puts and deletes do not wait for fsync. See kv_options.
  *   staleness_ms        1000       Default staleness limit of bounded reads, 1 to 3600000.
@@ -244,14 +245,23 @@ enum kv_level {
 	KV_LEVEL_STRONG = 4    /* linearizable; writes are durable on a quorum */
 };
 
-enum kv_acks { KV_ACKS_DEFAULT = 0, KV_ACKS_ONE = 1, KV_ACKS_MAJORITY = 2, KV_ACKS_ALL = 3 };
+/** How many replicas an eventual write waits for. */
+enum kv_acks {
+	KV_ACKS_DEFAULT = 0,
+	KV_ACKS_ONE = 1,
+	KV_ACKS_MAJORITY = 2,
+	KV_ACKS_ALL = 3,
+	/* A put or delete succeeds as long as the client reaches one node. If that node cannot apply the write, it
+	 * holds it on its disk and hands it over later; see kv_receipt.held. Needs feature level 6. */
+	KV_ACKS_ANY = 4
+};
 
 /** The versions that a sequence of requests has read and written. See kv_session_new. */
 struct kv_session;
 
 /**
- * As the ttl_ms of a put: the key never expires, even in a bucket with a default TTL. This is the longest TTL. Below
- * feature level 4 it counts as what it is, 4,459 years.
+ * As the ttl_ms of a put or an update: the key never expires, even in a bucket with a default TTL. This is the longest
+ * TTL. Below feature level 4 it counts as what it is, 4,459 years.
  */
 #define KV_TTL_NEVER (UINT64_C(1) << 47)
 
@@ -337,6 +347,7 @@ struct kv_receipt {
 	uint32_t staleness_ms; /* upper bound on the value's age; 0: unknown, or a write */
 	bool repaired;
 	bool no_sync;      /* the write did not wait for fsync */
+	bool held;         /* one node holds the write, and no replica need have it yet; see KV_ACKS_ANY */
 	uint32_t attempts; /* how many times the library sent the request */
 	uint32_t replica_count;
 	struct kv_receipt_replica replicas[KV_ROW_MAX];
@@ -644,6 +655,24 @@ enum kv_status kv_append_async(struct kv_client *client, const struct kv_options
 enum kv_status kv_outcome_async(struct kv_client *client, const struct kv_options *options, struct kv_slice key,
 				const struct kv_write_id *id, kv_callback callback, void *arg,
 				struct kv_error *err);
+
+/** The maximum number of kv_work_async functions that one client runs at a time. */
+#define KV_WORKS_MAX 1024u
+
+/** Returns the result for the callback. Pass ERR, which is never NULL, to the calls that the function makes. */
+typedef enum kv_status (*kv_work_fn)(struct kv_client *client, void *arg, struct kv_error *err);
+
+/**
+ * Makes any blocking calls asynchronous: scans, batches, blocking pops, recipes and administration. WORK runs on a
+ * new thread, and its requests share the client's connections. When it has returned, CALLBACK gets its result and
+ * an empty item. Both get ARG, which carries anything else between them without a lock.
+ *
+ * WORK must not use your event loop or close the client. kv_close makes its requests fail and waits for it to
+ * return. KV_OVERLOADED: KV_WORKS_MAX functions are running, or no thread can be started. If the call fails,
+ * neither function runs.
+ */
+enum kv_status kv_work_async(struct kv_client *client, kv_work_fn work, kv_callback callback, void *arg,
+			     struct kv_error *err);
 
 /* ---- Scan ------------------------------------------------------------------------------------------------------- */
 

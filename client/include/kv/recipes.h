@@ -4,7 +4,7 @@
  * public calls alone, keep their state in ordinary strong keys, and work in any bucket unless noted. The
  * conventions of <kv/client.h> apply. See docs/guide/recipes.md.
  *
- * All calls block, so they need a client with its own I/O thread and must not be made from a kv_callback. Options may
+ * All calls block. From a kv_callback or your event loop, make them inside kv_work_async. Options may
  * be NULL for the defaults. timeout_ms limits each request, and 0 means the client's default. A wait_ms of 0 does not
  * wait, and KV_WAIT_FOREVER has no limit. A call that has begun to wait rides out node failures.
  *

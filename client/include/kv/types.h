@@ -98,7 +98,7 @@ size_t kv_txn_move(struct kv_txn *txn, const struct kv_options *options, struct 
 enum kv_status kv_command(struct kv_client *client, const struct kv_options *options, const struct kv_slice *words,
 			  size_t count, struct kv_item *ret_item, struct kv_error *err);
 
-/** Works like kv_command, and copies the words, but takes no blocking command. It can fail as kv_put_async does. */
+/** Works like kv_command, and copies the words. It can fail as kv_put_async does. A blocking pop needs kv_work_async. */
 enum kv_status kv_command_async(struct kv_client *client, const struct kv_options *options,
 				const struct kv_slice *words, size_t count, kv_callback callback, void *arg,
 				struct kv_error *err);

@@ -649,6 +649,33 @@ static void the_callers_event_loop_can_carry_a_client(void **state)
 	fake_stop(f);
 }
 
+static enum kv_status put_and_ping(struct kv_client *client, void *arg, struct kv_error *err)
+{
+	enum kv_status status = kv_put(client, NULL, kv_slice_str("k"), kv_slice_str("v"), NULL, err);
+	return status == KV_OK ? kv_ping(client, NULL, 0, NULL, err) : status;
+}
+
+static void an_event_loop_makes_blocking_calls_as_work(void **state)
+{
+	struct fake_server *f = fake_start(3);
+	struct event_base *base = event_base_new();
+	struct kv_client *client = open_in(base, f);
+	struct tally t = TALLY_INIT;
+	struct mark marks[3] = {{.tally = &t}, {.tally = &t}, {.tally = &t}};
+	assert_int_equal(kv_work_async(client, NULL, on_done, &marks[0], NULL), KV_INVALID);
+	for (size_t i = 0; i < 2; i++)
+		assert_int_equal(kv_work_async(client, put_and_ping, on_done, &marks[i], NULL), KV_OK);
+	while (t.count < 2)
+		event_base_loop(base, EVLOOP_ONCE);
+	assert_int_equal(t.ok, 2);
+	/* The loop does not run again, so only the close can end this one. */
+	assert_int_equal(kv_work_async(client, put_and_ping, on_done, &marks[2], NULL), KV_OK);
+	kv_close(client, 0);
+	assert_int_equal(t.closed, 1);
+	event_base_free(base);
+	fake_stop(f);
+}
+
 /** Each completion submits the next request. */
 struct chain {
 	uint32_t left;
@@ -760,6 +787,7 @@ int main(void)
 		cmocka_unit_test(closing_lets_requests_finish_in_the_time_given),
 		cmocka_unit_test(threads_share_a_client),
 		cmocka_unit_test(the_callers_event_loop_can_carry_a_client),
+		cmocka_unit_test(an_event_loop_makes_blocking_calls_as_work),
 		cmocka_unit_test(a_completion_may_submit_the_next_request),
 		cmocka_unit_test(a_host_name_is_looked_up),
 		cmocka_unit_test(too_much_at_once_is_refused_until_some_is_done),
