@@ -121,7 +121,12 @@ static enum msg_level level_under(const struct request *r, uint64_t packed)
 	if (!open->level)
 		policy.level = LEVEL_DEFAULT;
 	policy.strong_writes &= open->strong;
+	if (!open->acks)
+		policy.acks = (enum msg_acks)open->own_acks;
 	enum msg_level level = defaults_level(&policy, request_is_write(r));
+	/* A write that asks for availability itself is refused, rather than made to wait for a quorum. */
+	if (level == LEVEL_STRONG && open->own_acks == ACKS_ANY)
+		level = LEVEL_DEFAULT;
 	return level != LEVEL_DEFAULT ? level : (enum msg_level)open->own_level;
 }
 

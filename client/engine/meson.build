@@ -9,6 +9,7 @@ client_sources += files(
   'pick.c',
   'request.c',
   'request_send.c',
+  'roll_call.c',
   'route.c',
   'session.c',
   'work.c',

@@ -2,6 +2,7 @@
 #include "client/engine/pick.h"
 
 #include "client/engine/engine.h"
+#include "client/engine/roll_call.h"
 #include "proto/keyhash.h"
 
 static bool was_tried(const struct request *r, const struct link *link)
@@ -21,12 +22,17 @@ static bool is_eligible(const struct request *r, const struct link *link)
 	return link && !link->draining && !was_tried(r, link) && !may_be_cut_off(r, link);
 }
 
+static enum link_health health_of(const struct request *r, const struct link *link, usec_t now_us)
+{
+	return roll_call_missed(r, link) ? LINK_FAILING : link_health(link, now_us);
+}
+
 /* A link that is passed by gets a probe in place of the request. */
 static bool is_candidate(const struct request *r, struct link *link, usec_t now_us, enum link_health worst)
 {
 	if (!is_eligible(r, link))
 		return false;
-	if (link_health(link, now_us) <= worst)
+	if (health_of(r, link, now_us) <= worst)
 		return true;
 	link_probe(link, now_us);
 	return false;
@@ -65,7 +71,7 @@ static usec_t radius_us(const struct request *r, struct link *const *links, uint
 	usec_t nearest_us = DISTANCE_UNKNOWN;
 	for (uint32_t i = 0; i < count && r->engine->links.spread; i++) {
 		struct link *link = links[i];
-		if (!is_eligible(r, link) || link->aside || link_health(link, now_us) > MAX(worst, LINK_LATE))
+		if (!is_eligible(r, link) || link->aside || health_of(r, link, now_us) > MAX(worst, LINK_LATE))
 			continue;
 		usec_t us = distance_us(link);
 		if (us == DISTANCE_UNKNOWN ? nearest_us > 0 : link_is_open(link))

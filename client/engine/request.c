@@ -8,6 +8,7 @@
 #include "client/engine/engine.h"
 #include "client/engine/hedge.h"
 #include "client/engine/pick.h"
+#include "client/engine/roll_call.h"
 #include "proto/keyhash.h"
 #include "proto/opcode.h"
 #include "proto/request_facts.h"
@@ -288,7 +289,8 @@ static void attempt_passed(struct request *r)
 	retry_budget_failed(&r->engine->budget);
 	/* A node that is overloaded and still responds has not lost the request, and a second one would add to the load. */
 	bool busy = link_is_overloaded(from, now_us) && !link_is_paused(from, now_us) && !is_forsaken(r, now_us);
-	if (busy || !retry_budget_allows(&r->engine->budget)) {
+	bool affordable = retry_budget_allows(&r->engine->budget) || roll_call_missed(r, from);
+	if (busy || !affordable || roll_call_found_no_other(r)) {
 		timer_set(&r->engine->links, &r->timer, r->deadline_us); /* then wait for this one */
 		return;
 	}
@@ -314,7 +316,8 @@ static usec_t attempt_deadline_us(const struct request *r, usec_t now_us)
 void request_wait_for_node(struct request *r, usec_t now_us, usec_t end_us)
 {
 	r->attempt_end_us = end_us;
-	timer_set(&r->engine->links, &r->timer, MIN(end_us, hedge_due_us(r, now_us)));
+	usec_t late_us = roll_call_applies(r) ? roll_call_due_us(r, now_us) : hedge_due_us(r, now_us);
+	timer_set(&r->engine->links, &r->timer, MIN(end_us, late_us));
 }
 
 static void wait_in_queue(struct request *r)
@@ -344,9 +347,12 @@ static void turn_passed(struct request *r)
 	make_ready(r);
 }
 
-static void hedge_passed(struct request *r)
+static void usual_time_passed(struct request *r)
 {
-	hedge_start(r);
+	if (roll_call_applies(r))
+		roll_call_start(r);
+	else
+		hedge_start(r);
 	timer_set(&r->engine->links, &r->timer, r->attempt_end_us);
 }
 
@@ -397,7 +403,7 @@ static void on_timer(struct timer *timer)
 	if (now_us >= r->deadline_us)
 		deadline_passed(r);
 	else if (r->at && now_us < r->attempt_end_us)
-		hedge_passed(r);
+		usual_time_passed(r);
 	else if (r->phase == REQUEST_PAUSED)
 		make_ready(r);
 	else if (r->phase == REQUEST_SENT)
@@ -610,7 +616,9 @@ static bool may_retry(struct request *r, const struct answer *a)
 	if (budgeted)
 		retry_budget_failed(&e->budget);
 	r->tries++;
-	return r->tries < r->tries_max && retry_answer(r->safety, a->status, a->in_doubt) &&
+	/* Another node can hold what this one has left in doubt. */
+	enum retry_safety safety = request_may_be_held(r) && r->safety == RETRY_SAME ? RETRY_FOUND : r->safety;
+	return r->tries < r->tries_max && retry_answer(safety, a->status, a->in_doubt) &&
 	       (!budgeted || retry_budget_allows(&e->budget));
 }
 

@@ -116,6 +116,7 @@ struct request {
 	bool stretches;           /* its timeout is the default, which grows with the distance of the nodes */
 	uint32_t stretch_ms;      /* by so much so far */
 	usec_t no_quorum_us; /* when a node refused this write for lack of a quorum across regions; 0: none did */
+	usec_t roll_call_us; /* when its last roll call began; 0: it had none */
 	bool has_time;       /* rid and t0 are set */
 	struct lane lane;    /* held while rid is made from it */
 	bool maybe_applied;  /* a write that was sent once without a definite answer */
@@ -133,6 +134,11 @@ void request_init(struct request *r, uint16_t opcode, enum request_target target
 static inline bool request_is_write(const struct request *r) { return r->safety != RETRY_READ; }
 
 static inline bool request_is_poll(const struct request *r) { return r->park_ms > 0; }
+
+static inline bool request_may_be_held(const struct request *r)
+{
+	return (r->msg.opcode == OP_PUT || r->msg.opcode == OP_DEL) && r->msg.request.acks == ACKS_ANY;
+}
 
 /** It cannot go anywhere, or end, without a cluster map. */
 static inline bool request_needs_map(const struct request *r)
@@ -177,7 +183,7 @@ void request_requeue(struct link_try *t);
 /** For policies: R goes on at RESUME_US. */
 void request_pause_until(struct request *r, usec_t resume_us);
 
-/** For policies: R waits on its link until END_US, or until a hedge is due. */
+/** For policies: R waits on its link until END_US, or until a hedge or a roll call is due. */
 void request_wait_for_node(struct request *r, usec_t now_us, usec_t end_us);
 
 /** R does not go to LINK (may be NULL) again in this round. */

@@ -88,6 +88,12 @@ bool request_encode(struct link_try *t, uint64_t id, struct buf *out)
 			     TAKE_PTR(r->at)->address);
 		return false;
 	}
+	if (r->at->feature_level < FEATURE_HELD && request_may_be_held(r)) {
+		request_fail(r, KV_UNSUPPORTED,
+			     "%s is too old for acks=any; upgrade every node, then run 'kvctl upgrade finalize'",
+			     TAKE_PTR(r->at)->address);
+		return false;
+	}
 	m->id = id;
 	m->epoch = route_epoch(&e->route);
 	if (opcode_body(m->opcode, false) == BODY_REQUEST) {

@@ -262,6 +262,9 @@ void link_measure(struct link *link, usec_t now_us);
 /** Pings the node of an open link with the next flush, unless a PING is unanswered. */
 void link_check(struct link *link);
 
+/** Like link_check, but also connects an idle link, unless that has failed a moment ago. */
+void link_reach(struct link *link, usec_t now_us);
+
 /** When the node sent its last byte. */
 static inline usec_t link_heard_us(const struct link *link) { return link->heard_us; }
 

@@ -78,13 +78,20 @@ void link_check(struct link *link)
 	link_mark_dirty(link);
 }
 
-void link_measure(struct link *link, usec_t now_us)
+void link_reach(struct link *link, usec_t now_us)
 {
-	struct link_distance *d = &link->distance;
-	if (d->fastest_us == 0 && link->state == LINK_IDLE && now_us >= link->probe_at_us) {
+	link_check(link);
+	if (link->state == LINK_IDLE && now_us >= link->probe_at_us) {
 		link->probe_wanted = true;
 		link_mark_dirty(link);
 	}
+}
+
+void link_measure(struct link *link, usec_t now_us)
+{
+	struct link_distance *d = &link->distance;
+	if (d->fastest_us == 0 && link->state == LINK_IDLE)
+		link_reach(link, now_us);
 	d->measuring = d->fastest_us >= FAR_US &&
 		       (d->pings < DISTANCE_SAMPLES || now_us > d->pinged_us + MEASURE_AGAIN_MS * USEC_PER_MSEC);
 	if (d->measuring)

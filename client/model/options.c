@@ -40,10 +40,7 @@ static const struct choice level_choices[] = {
 };
 
 static const struct choice acks_choices[] = {
-	{"1", KV_ACKS_ONE},
-	{"majority", KV_ACKS_MAJORITY},
-	{"all", KV_ACKS_ALL},
-	{NULL, 0},
+	{"any", KV_ACKS_ANY}, {"1", KV_ACKS_ONE}, {"majority", KV_ACKS_MAJORITY}, {"all", KV_ACKS_ALL}, {NULL, 0},
 };
 
 static const struct choice bool_choices[] = {
@@ -261,7 +258,7 @@ static enum kv_status check_ranges(const struct kv_options *o, struct kv_error *
 {
 	if ((unsigned)o->level > KV_LEVEL_STRONG)
 		return client_error(err, KV_INVALID, "%u is not a valid consistency level", (unsigned)o->level);
-	if ((unsigned)o->acks > KV_ACKS_ALL)
+	if ((unsigned)o->acks > KV_ACKS_ANY)
 		return client_error(err, KV_INVALID, "%u is not a valid value for acks", (unsigned)o->acks);
 	if (o->ttl_ms > TTL_MS_MAX)
 		return client_error(err, KV_INVALID, "ttl_ms must be at most %llu", TTL_MS_MAX);
@@ -313,7 +310,8 @@ static enum kv_status settle_level(const struct kv_config *config, uint16_t opco
 		o->level = KV_LEVEL_STRONG;
 	} else if (o->level == KV_LEVEL_DEFAULT) {
 		o->level = o->session ? KV_LEVEL_SESSION : (enum kv_level)config->level;
-		if (o->level == KV_LEVEL_BOUNDED && !read)
+		if (!read &&
+		    (o->level == KV_LEVEL_BOUNDED || (o->level == KV_LEVEL_STRONG && o->acks == KV_ACKS_ANY)))
 			o->level = KV_LEVEL_EVENTUAL;
 	} else if (o->level == KV_LEVEL_BOUNDED && !read) {
 		return client_error(err, KV_INVALID, "the level bounded applies only to reads");

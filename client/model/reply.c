@@ -11,7 +11,7 @@ _Static_assert(KV_ROW_MAX == ROW_MAX, "the public header repeats this limit");
 _Static_assert(KV_NODE_NONE == NODE_NONE, "the public header repeats this number");
 _Static_assert(KV_LEVEL_STRONG == (int)LEVEL_STRONG && KV_LEVEL_EVENTUAL == (int)LEVEL_EVENTUAL,
 	       "levels are the wire's");
-_Static_assert(KV_ACKS_ALL == (int)ACKS_ALL && KV_ACKS_ONE == (int)ACKS_ONE, "acks are the wire's");
+_Static_assert(KV_ACKS_ANY == (int)ACKS_ANY && KV_ACKS_ONE == (int)ACKS_ONE, "acks are the wire's");
 
 struct reply *reply_new(const struct frame_header *header)
 {
@@ -90,6 +90,7 @@ struct kv_item item_from_reply(struct reply *r, uint32_t attempts, usec_t took_u
 	const struct msg_result *result = &r->msg.result;
 	if (result->receipt)
 		receipt_fill(&r->receipt, result->receipt, attempts);
+	r->receipt.held = result->held;
 	if (result->timeline)
 		r->timeline = timeline_out(result->timeline, took_us, &r->arena);
 	/* An empty value that was told has the hash of one; another hash is that of a value that was not at hand. */

@@ -231,7 +231,10 @@ enum kv_on_disk {
 	KV_ON_DISK_UNREADABLE = 4, /* the storage engine cannot read its block */
 };
 
-/** A pending hint for the node TARGET, about the key or its whole partition. */
+/**
+ * A pending hint for the node TARGET, about the key or its whole partition. A hint for the reporting node itself is a
+ * write with KV_ACKS_ANY that it holds.
+ */
 struct kv_explained_hint {
 	uint16_t target;           /* index in kv_nodes */
 	bool key;                  /* a hint for this key: the target lacked VERSION at CREATED_MS */

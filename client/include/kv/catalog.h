@@ -32,7 +32,7 @@ struct kv_bucket_policy {
 	uint32_t size;         /* sizeof(struct kv_bucket_policy) */
 	enum kv_level level;   /* for requests that name no level */
 	uint32_t staleness_ms; /* required with KV_LEVEL_BOUNDED, and only then */
-	enum kv_acks acks;
+	enum kv_acks acks;     /* KV_ACKS_ANY also allows such writes in a bucket with strong_writes */
 	uint64_t ttl_ms;
 	uint64_t quota_bytes;
 	uint32_t rate;          /* requests a second, across the cluster */
