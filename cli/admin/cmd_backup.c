@@ -8,6 +8,7 @@
 #include "cli/admin/backup_cover.h"
 #include "cli/admin/commands.h"
 #include "cli/cluster/each_node.h"
+#include "cli/cluster/survey.h"
 #include "cli/ctl/output.h"
 #include "cli/ctl/progress.h"
 #include "cli/text/interrupt.h"
@@ -209,6 +210,20 @@ static const struct output_column part_columns[] = {{"NODE", "node", COLUMN_RAW}
 
 /* ---- create ------------------------------------------------------------------------------------------------------- */
 
+/** Such a write could land after its replicas' checkpoints, and leave its node before that one's. */
+static bool has_waiting_writes(struct ctl *ctl)
+{
+	CLEANUP(survey_release) struct survey s = {0};
+	struct kv_error err;
+	bool any = false, known = survey_take(ctl, &s, &err) == KV_OK;
+	for (size_t i = 0; known && i < s.node_count; i++) {
+		const struct kv_node_status *answer = s.answers[i];
+		any |= answer && survey_has_counter(answer, "held_writes") &&
+		       survey_counter(answer, "held_writes") + survey_counter(answer, "rescues_pending") > 0;
+	}
+	return any;
+}
+
 /** Transactions exist only in buckets with strong writes. The checkpoint of a single node is atomic. */
 static bool needs_hold(const struct asking *a)
 {
@@ -224,7 +239,7 @@ static bool needs_hold(const struct asking *a)
 	for (size_t i = 0; status == KV_OK && i < catalog->bucket_count; i++)
 		needs |= catalog->buckets[i].policy->strong_writes != 0;
 	kv_catalog_free(catalog);
-	return needs;
+	return needs || has_waiting_writes(a->ctl);
 }
 
 static void open_unless_failed(struct asking *a)

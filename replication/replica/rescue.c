@@ -7,7 +7,7 @@
 #include "replication/core/core.h"
 #include "replication/replica/slot.h"
 
-static const char prefix[] = "rescue/";
+static const char prefix[] = RESCUE_ROW_PREFIX;
 enum { PREFIX_SIZE = sizeof prefix - 1, BUCKET_AT = PREFIX_SIZE + 16, KEY_AT = BUCKET_AT + 4 };
 
 /* ---- what may be lost ---- */
@@ -117,6 +117,15 @@ static struct disk_key row_key(struct node_core *core, const struct rescue *r)
 	return (struct disk_key){.table = DISK_META, .key = slice_of(name, KEY_AT + r->key->size)};
 }
 
+bool rescue_row_parse(struct slice name, uint32_t *ret_bucket, struct slice *ret_key)
+{
+	if (name.size <= KEY_AT || memcmp(name.data, prefix, PREFIX_SIZE) != 0)
+		return false;
+	*ret_bucket = load_le32(name.data + BUCKET_AT);
+	*ret_key = slice_of(name.data + KEY_AT, name.size - KEY_AT);
+	return true;
+}
+
 static void remove_row(struct node_core *core, struct disk_key key)
 {
 	struct disk_put put = {.key = key, .remove = true};
@@ -197,6 +206,8 @@ bool rescue_ended(struct node_core *core, struct rescue *r, bool complete)
 	struct rescues *all = core->rescues;
 	KV_ASSERT(all->running > 0 && !ilink_is_linked(&r->link));
 	all->running--;
+	/* During a backup the row stays: the other replicas may have taken their checkpoints before they got the write. */
+	complete &= core->now.mono_us >= core->slots->held_until_us;
 	if (!complete || !version_equal(r->started, r->rec.org)) {
 		r->due_us = complete ? 0 : core->now.mono_us + RESCUE_RETRY_US;
 		ilist_push_back(&all->waiting, &r->link);
@@ -224,12 +235,11 @@ static void load_page(struct node_core *core, struct slice after)
 /** False if the row is damaged. Of two writes of a key the later one stays. */
 static bool load_row(struct node_core *core, const struct disk_row *row)
 {
-	struct slice name = row->key.key;
+	struct slice name = row->key.key, key;
 	struct record rec;
-	if (name.size <= KEY_AT || record_peek(row->value, &rec) != KV_OK)
+	uint32_t bucket;
+	if (!rescue_row_parse(name, &bucket, &key) || record_peek(row->value, &rec) != KV_OK)
 		return false;
-	struct slice key = slice_of(name.data + KEY_AT, name.size - KEY_AT);
-	uint32_t bucket = load_le32(name.data + BUCKET_AT);
 	uint16_t partition = core_locate(core, key).partition;
 	if (partition % core->config.shard_count != core->config.shard)
 		return true;

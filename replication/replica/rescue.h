@@ -28,6 +28,12 @@
 struct node_core;
 struct slot;
 
+#define RESCUE_ROW_PREFIX "rescue/"
+#define RESCUE_ROW_END    "rescue0" /* the first name after all of them */
+
+/** False if NAME is not that of a saved write's row. *RET_KEY points into NAME. */
+MUST_USE bool rescue_row_parse(struct slice name, uint32_t *ret_bucket, struct slice *ret_key);
+
 enum { RESCUE_PUTS_MAX = 2 /* the new row, and the removal of the key's row before */ };
 
 /** A saved write. Read-only outside rescue.c. */

@@ -63,6 +63,7 @@ enum kv_status backup_source_open(struct backup_source *s, struct error *err)
 void backup_source_release(struct backup_source *s)
 {
 	store_scan_close(s->store, s->scan);
+	backup_waiting_release(&s->waiting);
 	cluster_map_free(s->map);
 	free(s->drops);
 	buf_release(&s->key);
@@ -150,43 +151,45 @@ static enum kv_status next_row(struct backup_source *s, struct error *err)
 	return status == KV_OK ? KV_OK : unreadable(s, status, err);
 }
 
-/** The source that has the least key, and of those the newest record; NULL when all are at their end. */
-static const struct backup_source *best_of(const struct backup_source *sources, size_t count)
+static struct slice lesser(struct slice a, struct slice b)
 {
-	const struct backup_source *best = NULL;
-	for (size_t i = 0; i < count; i++) {
-		const struct backup_source *s = &sources[i];
-		if (s->key.size == 0)
-			continue;
-		int order = best ? slice_compare(buf_slice(&s->key), buf_slice(&best->key)) : -1;
-		if (order < 0 || (order == 0 && version_less(best->record.ver, s->record.ver)))
-			best = s;
-	}
-	return best;
+	return a.size == 0 || (b.size > 0 && slice_compare(b, a) < 0) ? b : a;
 }
 
-/** A replica that has everything does not have the key any more. */
-static bool was_deleted(const struct backup_source *sources, size_t count, const struct backup_source *best,
-			uint16_t partition)
+/** Empty when all sources are at their end. */
+static struct slice least_key(const struct backup_source *sources, size_t count)
 {
-	for (size_t i = 0; i < count; i++) {
-		const struct backup_source *s = &sources[i];
-		if (!slice_equal(buf_slice(&s->key), buf_slice(&best->key)) && is_whole(s, partition) &&
-		    version_at_most(best->record.ver, s->drops[partition]))
-			return true;
-	}
-	return false;
+	struct slice least = slice_of(NULL, 0);
+	for (const struct backup_source *s = sources; s != sources + count; s++)
+		least = lesser(least, lesser(buf_slice(&s->key), buf_slice(&s->waiting.key)));
+	return least;
 }
 
-/** A fencing token only rises, and the replica with the newest record need not be the one that saw the highest. */
-static uint64_t highest_fence(const struct backup_source *sources, size_t count, const struct backup_source *best)
+/** What the sources have of one key. */
+struct copies {
+	struct record newest;  /* a tombstone without a version if they have no record */
+	struct record waiting; /* the latest rescued or held write; it has no origin if there is none */
+	struct version drop;   /* the highest drop floor of the replicas that have everything but this key */
+	uint64_t fence;        /* the highest, which the replica with the newest record need not have seen */
+};
+
+static struct copies copies_of(const struct backup_source *sources, size_t count, struct slice key,
+			       uint16_t partition)
 {
-	uint64_t fence = 0;
-	for (size_t i = 0; i < count; i++) {
-		if (slice_equal(buf_slice(&sources[i].key), buf_slice(&best->key)))
-			fence = MAX(fence, sources[i].record.fence);
+	struct copies c = {.newest.tombstone = true};
+	for (const struct backup_source *s = sources; s != sources + count; s++) {
+		if (slice_equal(buf_slice(&s->waiting.key), key) &&
+		    version_less(c.waiting.org, s->waiting.record.org))
+			c.waiting = s->waiting.record;
+		if (slice_equal(buf_slice(&s->key), key)) {
+			c.fence = MAX(c.fence, s->record.fence);
+			if (version_less(c.newest.ver, s->record.ver))
+				c.newest = s->record;
+		} else if (is_whole(s, partition)) {
+			c.drop = version_max(c.drop, s->drops[partition]);
+		}
 	}
-	return fence;
+	return c;
 }
 
 /** Appends the key of the row of NAME to ROW_KEY, and returns its partition. */
@@ -268,25 +271,30 @@ void backup_merge_read_page(const struct backup_source *sources, size_t count, u
 	}
 }
 
-static enum kv_status take_best(struct backup_source *sources, size_t count, const struct backup_source *best,
-				backup_clock *now_ms, backup_take *take, void *arg, struct error *err)
+static enum kv_status take_key(struct backup_source *sources, size_t count, struct slice row_key,
+			       backup_clock *now_ms, backup_take *take, void *arg, struct error *err)
 {
 	struct keyspace_key key;
-	struct record record = best->record;
-	bool parsed = keyspace_data_parse(buf_slice(&best->key), &key);
-	KV_ASSERT(parsed); /* it was before */
+	if (!keyspace_data_parse(row_key, &key) || key.partition >= sources[0].map->desc.partitions)
+		return error_set(err, KV_CORRUPT, "the key of a held write is damaged; use another backup");
+	const struct copies copies = copies_of(sources, count, row_key, key.partition);
+	struct record record = copies.newest;
 	if (txn_record_is(key.bucket, key.key) || hidden_key_is(key.key))
 		return KV_OK;
 	CLEANUP(buf_release) struct buf decided = BUF_INIT;
 	enum kv_status status = settle(sources, count, key.bucket, key.key, &decided, &record, err);
 	if (status != KV_OK)
 		return status;
+	uint64_t fence = MAX(record.fence, copies.fence);
+	if (version_at_most(copies.newest.ver, copies.drop))
+		record = (struct record){.tombstone = true, .org = copies.drop};
+	if (version_less(record.org, copies.waiting.org))
+		record = copies.waiting;
 	bool expires = record.expires_ms != 0;
 	uint64_t at_ms =
 		expires ? now_ms() + backup_merge_newest_map(sources, count)->desc.settings.clock_offset_ms : 0;
-	record.fence = MAX(record.fence, highest_fence(sources, count, best));
-	record.tombstone |=
-		(expires && record.expires_ms <= at_ms) || was_deleted(sources, count, best, key.partition);
+	record.fence = fence;
+	record.tombstone |= expires && record.expires_ms <= at_ms;
 	if (record.tombstone && record.fence == 0)
 		return KV_OK;
 	if (record.tombstone)
@@ -300,8 +308,13 @@ static enum kv_status pass(struct backup_source *sources, size_t count, struct s
 {
 	enum kv_status status = KV_OK;
 	for (size_t i = 0; i < count && status == KV_OK; i++) {
-		if (slice_equal(buf_slice(&sources[i].key), key))
-			status = next_row(&sources[i], err);
+		struct backup_source *s = &sources[i];
+		if (slice_equal(buf_slice(&s->waiting.key), key))
+			status = backup_waiting_next(&s->waiting);
+		if (status != KV_OK)
+			return unreadable(s, status, err);
+		if (slice_equal(buf_slice(&s->key), key))
+			status = next_row(s, err);
 	}
 	return status;
 }
@@ -314,13 +327,16 @@ enum kv_status backup_merge(struct backup_source *sources, size_t count, backup_
 	for (size_t i = 0; i < count && status == KV_OK; i++) {
 		struct backup_source *s = &sources[i];
 		status = store_scan_open(s->store, STORE_DATA, slice_of(NULL, 0), slice_of(NULL, 0), &s->scan);
+		if (status == KV_OK)
+			status = backup_waiting_open(&s->waiting, s->store, s->map->desc.partitions);
 		status = status == KV_OK ? next_row(s, err) : unreadable(s, status, err);
 	}
-	const struct backup_source *best;
-	while (status == KV_OK && (best = best_of(sources, count))) {
+	while (status == KV_OK) {
 		buf_clear(&key);
-		buf_append_slice(&key, buf_slice(&best->key));
-		status = take_best(sources, count, best, now_ms, take, arg, err);
+		buf_append_slice(&key, least_key(sources, count));
+		if (key.size == 0)
+			break;
+		status = take_key(sources, count, buf_slice(&key), now_ms, take, arg, err);
 		if (status == KV_OK)
 			status = pass(sources, count, buf_slice(&key), err);
 	}

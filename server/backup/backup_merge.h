@@ -10,6 +10,8 @@
  * A key that a transaction has locked gets that transaction's write if its record says that it committed, and otherwise keeps its value.
  * The transaction records themselves are left out, and so are hidden keys (collection/hidden_key.h).
  *
+ * A rescued or held write of any store (backup_waiting.h) then lands as it would have: if its origin is later than the key's.
+ *
  * A store counts for what its own map gives it: rows of other partitions are left-overs on their way out.
  */
 #ifndef KV_SERVER_BACKUP_MERGE_H
@@ -17,6 +19,7 @@
 
 #include "collection/page.h"
 #include "proto/msg.h"
+#include "server/backup/backup_waiting.h"
 #include "storage/keyspace.h"
 #include "storage/store.h"
 
@@ -30,6 +33,7 @@ struct backup_source {
 	struct store_scan *scan;
 	struct buf key, value; /* of the present row; KEY is empty at the end */
 	struct record record;  /* points into VALUE */
+	struct backup_waiting waiting;
 };
 
 /** Reads the map and the floors. KV_CORRUPT, KV_NOT_FOUND: it is no node's store. SOURCE is released after an error, too. */

@@ -4,6 +4,7 @@ server_sources += files(
   'backup_hold.c',
   'backup_merge.c',
   'backup_read.c',
+  'backup_waiting.c',
   'backups.c',
   'encryption.c',
   'recovery.c',

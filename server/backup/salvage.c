@@ -10,6 +10,7 @@
 #include "proto/codec.h"
 #include "replication/model/catalog_image.h"
 #include "replication/model/record.h"
+#include "server/backup/backup_waiting.h"
 #include "server/backup/salvage_catalog.h"
 #include "server/disk/identity.h"
 #include "server/disk/map_store.h"
@@ -42,21 +43,22 @@ static void put(struct salvage *s, enum store_table table, struct store_row row)
 	s->status = store_write(s->store, &op, 1, /* sync= */ false);
 }
 
-static void take_record(struct salvage *s, struct store_row row)
+static void take_record(struct salvage *s, enum store_table table, struct store_row row)
 {
 	struct keyspace_key key;
 	struct record found, kept;
-	if (!keyspace_data_parse(row.key, &key) || record_peek(row.value, &found) != KV_OK) {
+	if ((table == STORE_DATA && !keyspace_data_parse(row.key, &key)) ||
+	    record_peek(row.value, &found) != KV_OK) {
 		s->bad_records++;
 		return;
 	}
 	buf_clear(&s->stored);
-	enum kv_status status = store_get(s->store, STORE_DATA, row.key, /* cache_only= */ false, &s->stored);
+	enum kv_status status = store_get(s->store, table, row.key, /* cache_only= */ false, &s->stored);
 	s->records += status == KV_NOT_FOUND;
 	if (status == KV_OK)
 		status = record_peek(buf_slice(&s->stored), &kept);
 	if (status == KV_NOT_FOUND || (status == KV_OK && version_less(kept.ver, found.ver)))
-		put(s, STORE_DATA, row);
+		put(s, table, row);
 	else
 		s->status = status;
 }
@@ -76,16 +78,17 @@ static void take_row(void *arg, enum store_table table, struct store_row row)
 	struct salvage *s = arg;
 	if (s->status != KV_OK)
 		return;
+	bool is_record = table == STORE_DATA || backup_waiting_is_row(row.key);
 	if (s->cipher) {
 		buf_clear(&s->plain);
 		if (!cipher_open(s->cipher, (uint8_t)table, row.key, row.value, &s->plain)) {
-			s->bad_records += table == STORE_DATA;
+			s->bad_records += is_record;
 			return;
 		}
 		row.value = buf_slice(&s->plain);
 	}
-	if (table == STORE_DATA)
-		take_record(s, row);
+	if (is_record)
+		take_record(s, table, row);
 	else if (slice_equal(row.key, slice_str(META_MAP)))
 		take_map(s, row);
 	else if (slice_equal(row.key, slice_str(META_IDENTITY)))

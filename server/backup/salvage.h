@@ -6,7 +6,7 @@
  * that may have lost acknowledged writes must never vote again. Restoring the salvaged backups of all nodes into a new cluster takes the
  * newest version of each key, so a write is lost only if every copy of it was damaged.
  *
- * The backup has the cluster-wide settings, which are part of the map, and the catalog as far as it is intact.
+ * The backup has rescued and held writes, the cluster-wide settings, which are part of the map, and the catalog as far as it is intact.
  *
  * The backup has no purge floors. With them a key that the damage took would count as deleted, and would hide the other nodes' copies.
  */

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "proto/codec.h"
 #include "proto/keyhash.h"
+#include "replication/model/held_row.h"
 #include "replication/model/txn_record.h"
 #include "server/backup/backup_merge.h"
 #include "storage/store_mem.h"
@@ -367,6 +368,70 @@ static void locked_keys_keep_their_values_without_a_record(void **state)
 	assert_merged(f, "9/a=old@0 9/b=old@0 9/d=only read@0 ");
 }
 
+enum row_kind { STORED, RESCUED, HELD };
+
+/** A write of KEY in bucket 9, on NODE. A stored one is a strong copy with the version 100, on all nodes. */
+static void put_write(struct fixture *f, node_id node, enum row_kind kind, const char *key, uint64_t origin,
+		      const char *value)
+{
+	CLEANUP(buf_release) struct buf name = BUF_INIT;
+	struct slice bytes = value ? slice_str(value) : slice_of(NULL, 0);
+	const struct record record = {.ver = {kind == STORED ? 100 : origin, 1},
+				      .org = {origin, 1},
+				      .strong = kind == STORED,
+				      .tombstone = !value,
+				      .has_value = value,
+				      .fence = kind == STORED ? fence : 0,
+				      .value_hash = value ? hash64(bytes) : 0,
+				      .value_size = (uint32_t)bytes.size,
+				      .value = bytes};
+	uint64_t hash = key_hash(slice_str(key));
+	const struct held_row row = {hash_partition(hash, PARTITIONS), hash_leaf(hash, PARTITIONS), 9,
+				     slice_str(key)};
+	if (kind == STORED) {
+		keyspace_data_key(&name, &(struct keyspace_key){0, row.partition, row.leaf, row.bucket, row.key});
+	} else if (kind == HELD) {
+		held_row_name(&name, &row);
+	} else {
+		buf_append_str(&name, "rescue/");
+		buf_append_le64(&name, origin);
+		buf_append_le64(&name, 1);
+		buf_append_le32(&name, row.bucket);
+		buf_append_str(&name, key);
+	}
+	struct blob *blob = record_encode(&record);
+	for (node_id i = 0; i < NODES; i++) {
+		if (kind == STORED || i == node)
+			put(f, i, kind == STORED ? STORE_DATA : STORE_META, buf_slice(&name), blob_slice(blob));
+	}
+	blob_unref(blob);
+}
+
+static void a_rescued_write_replaces_an_older_value_under_a_newer_version(void **state)
+{
+	struct fixture *f = *state;
+	put_write(f, 0, STORED, "{t}later", 30, "kept");
+	put_write(f, 0, RESCUED, "{t}later", 20, "lost");
+	put_write(f, 0, STORED, "{t}deleted", 10, "old");
+	put_write(f, 1, RESCUED, "{t}deleted", 20, NULL);
+	fence = 7;
+	put_write(f, 0, STORED, "{t}a", 10, "old");
+	put_write(f, 0, RESCUED, "{t}a", 20, "rescued");
+	assert_merged(f, "9/{t}a=rescued@0 #7 9/{t}later=kept@0 ");
+}
+
+static void the_latest_held_or_rescued_write_of_any_node_lands(void **state)
+{
+	struct fixture *f = *state;
+	static const char *const keys[NODES] = {"{t}a", "{t}b", "{t}c", "{t}d"};
+	for (node_id i = 0; i < NODES; i++) {
+		put_write(f, i, i % 2 ? HELD : RESCUED, keys[i], 22, "new");
+		put_write(f, i, i % 2 ? RESCUED : HELD, keys[i], 21, "old");
+		put_write(f, (node_id)((i + 1) % NODES), HELD, keys[i], 20, NULL);
+	}
+	assert_merged(f, "9/{t}a=new@0 9/{t}b=new@0 9/{t}c=new@0 9/{t}d=new@0 ");
+}
+
 int main(void)
 {
 #define WITH_STORES(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
@@ -381,6 +446,8 @@ int main(void)
 		WITH_STORES(a_deletion_that_was_dropped_everywhere_does_not_come_back),
 		WITH_STORES(what_a_node_has_of_partitions_that_are_not_its_own_does_not_count),
 		WITH_STORES(the_highest_fencing_token_is_taken_and_outlives_its_value),
+		WITH_STORES(a_rescued_write_replaces_an_older_value_under_a_newer_version),
+		WITH_STORES(the_latest_held_or_rescued_write_of_any_node_lands),
 		WITH_STORES(a_damaged_record_names_its_source),
 		WITH_STORES(a_majority_of_every_partition_is_told_from_less),
 		WITH_STORES(a_store_from_before_a_partition_moved_does_not_count_for_it),

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Reads the acknowledged writes that wait in a store's META table, in the order of the data: rescued writes
+ * (replication/replica/rescue.h) and held ones (replication/model/held_row.h). No record of their key need have them yet.
+ *
+ * Held writes may fill a disk, and are stored in that order. Rescued ones are few, and are sorted in memory.
+ */
+#ifndef KV_SERVER_BACKUP_WAITING_H
+#define KV_SERVER_BACKUP_WAITING_H
+
+#include "proto/msg.h"
+#include "storage/omap.h"
+#include "storage/store.h"
+
+struct backup_waiting {
+	struct buf key;       /* read-only: the data key of the present write; empty at the end */
+	struct record record; /* read-only: valid until the next call */
+	/* Private. */
+	struct store *store;
+	struct store_scan *scan;
+	struct omap ahead;   /* by data key: the latest of the writes that were read and not yet returned */
+	struct buf held_key; /* of the held write that was read last */
+	struct buf value;
+};
+
+/** True if NAME, a key of the META table, is that of such a write. */
+bool backup_waiting_is_row(struct slice name);
+
+/** Goes to the first write. STORE is borrowed. KV_CORRUPT, KV_IO: a row cannot be read, and W must still be released. */
+MUST_USE enum kv_status backup_waiting_open(struct backup_waiting *w, struct store *store, uint32_t partitions);
+
+/** Goes to the latest write of the next key. It fails as backup_waiting_open does. */
+MUST_USE enum kv_status backup_waiting_next(struct backup_waiting *w);
+
+/** Accepts a zeroed or released W. */
+void backup_waiting_release(struct backup_waiting *w);
+
+#endif
