@@ -347,7 +347,7 @@ static const struct command table[] = {
 	 "guarantees hold, deleted values do not reappear, and all replicas converge. Prints PASS with\n"
 	 "statistics, or the shortest counterexample it found (exit code 10). It deletes its keys afterwards,\n"
 	 "even if interrupted. If a node is down, it judges what it could check, and says what it could not.\n"
-	 "From feature level 3, it also checks ordered scans, watches and transactions, and says if it had to\n"
+	 "It also checks ordered scans, watches, transactions and writes with acks=any, and says if it had to\n"
 	 "skip one. Transactions run in the bucket kvctl-verify, which it creates once and leaves empty.\n"
 	 "Each of --clients clients (default 8) sends one request at a time through different nodes, for\n"
 	 "--duration (default 10s) or --ops operations. They use --keys keys at a time (default 5). Some\n"

@@ -134,9 +134,10 @@ void cluster_health_judge(struct cluster_health *h)
 		h->members_up += serves(node);
 		h->missed_by_max = MAX(h->missed_by_max, missed_by(node));
 		h->hints_pending += node->hints_pending;
+		h->held_writes += node->held_writes;
 		h->partitions_dirty += node->partitions_dirty;
 		quiet = quiet && votes(node) && node->seen_down_by == 0 && node->hints_pending == 0 &&
-			node->partitions_dirty == 0 && !node->disk_low && !node->damaged;
+			node->partitions_dirty == 0 && node->held_writes == 0 && !node->disk_low && !node->damaged;
 	}
 	if (h->partitions == 0) {
 		h->state = CLUSTER_NONE;
@@ -286,6 +287,8 @@ static void append_work(const struct cluster_health *h, struct buf *out)
 	if (h->hints_pending > 0)
 		buf_printf(out, "; %llu pending hint%s", (unsigned long long)h->hints_pending,
 			   plural(h->hints_pending));
+	if (h->held_writes > 0)
+		buf_printf(out, "; %llu held write%s", (unsigned long long)h->held_writes, plural(h->held_writes));
 	if (h->moving > 0)
 		buf_printf(out, "; %u partition%s moving to other nodes", h->moving,
 			   h->moving == 1 ? " is" : "s are");

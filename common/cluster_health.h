@@ -22,6 +22,7 @@ struct node_health {
 	bool answers; /* is alive */
 	bool ready;   /* and serves requests */
 	uint64_t hints_pending;    /* kept on others, for it */
+	uint64_t held_writes;      /* with acks=any, which it has yet to hand over */
 	uint32_t partitions_dirty; /* on others, for it */
 	uint32_t seen_down_by;     /* nodes that hold it for down although it answers */
 	uint32_t
@@ -66,7 +67,7 @@ struct cluster_health {
 	enum cluster_state state;
 	uint32_t members, members_up;
 	uint32_t missed_by_max; /* nodes that do not reach the one that most of them miss, although it serves */
-	uint64_t hints_pending, partitions_dirty;
+	uint64_t hints_pending, partitions_dirty, held_writes;
 };
 
 /** Replicas of a partition, positions in nodes. */

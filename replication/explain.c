@@ -3,6 +3,7 @@
 
 #include "replication/core/actions.h"
 #include "replication/core/core.h"
+#include "replication/model/held_row.h"
 #include "replication/model/intent.h"
 #include "replication/op/hints.h"
 #include "replication/peers/reply.h"
@@ -14,7 +15,7 @@
 #include "replication/tree/tree.h"
 #include "replication/tree/tree_inside.h"
 
-/** One look at the disk: at the key's record (target NODE_NONE), or at a hint of it. */
+/** One look at the disk: at the key's record (target NODE_NONE), at a hint of it, or at its held write (this node). */
 struct explain_read {
 	struct explain *of;
 	node_id target;
@@ -27,7 +28,7 @@ struct explain {
 	struct blob *key;
 	uint16_t partition, leaf;
 	uint32_t reads_out;
-	struct explain_read reads[1 + EXPLAIN_HINTS_MAX];
+	struct explain_read reads[2 + EXPLAIN_HINTS_MAX];
 	enum explain_disk disk;
 	uint32_t stored_size;
 	struct record stored; /* without value and lineage */
@@ -208,6 +209,15 @@ static void hint_read(struct explain *e, node_id target, bool found, struct slic
 	hint->created = created;
 }
 
+/** A held write is reported as a hint for the node itself, which has no other. */
+static void held_read(struct explain *e, node_id self, bool found, struct slice bytes)
+{
+	struct record rec;
+	struct explain_hint *hint = found && record_peek(bytes, &rec) == KV_OK ? hint_of(e, self) : NULL;
+	if (hint)
+		*hint = (struct explain_hint){.target = self, .key = true, .ver = rec.org, .created = rec.org.hlc};
+}
+
 static void explain_read_done(struct node_core *core, void *owner, const struct disk_read *result)
 {
 	struct explain_read *read = owner;
@@ -216,8 +226,11 @@ static void explain_read_done(struct node_core *core, void *owner, const struct 
 	if (read->target == NODE_NONE) {
 		record_read(e, result->found, result->unreadable, result->value);
 		count_damage(core, e);
-	} else
+	} else if (read->target == core->self) {
+		held_read(e, core->self, result->found, result->value);
+	} else {
 		hint_read(e, read->target, result->found, result->value);
+	}
 	if (--e->reads_out == 0)
 		answer(core, e);
 }
@@ -239,6 +252,18 @@ static void look(struct node_core *core, struct explain *e, enum disk_table tabl
 	core_look(core, &key, explain_read_done, read);
 }
 
+static void look_for_held(struct node_core *core, struct explain *e)
+{
+	if (core->self == NODE_NONE || core->map->desc.feature_level < FEATURE_HELD)
+		return;
+	CLEANUP(buf_release) struct buf name = BUF_INIT;
+	struct explain_read *read = &e->reads[e->reads_out++];
+	*read = (struct explain_read){.of = e, .target = core->self};
+	held_row_name(&name, &(struct held_row){e->partition, e->leaf, e->bucket, blob_slice(e->key)});
+	const struct disk_key key = {.table = DISK_META, .key = actions_copy_slice(core->out, buf_slice(&name))};
+	core_look(core, &key, explain_read_done, read);
+}
+
 static void look_for_hints(struct node_core *core, struct explain *e)
 {
 	for (node_id i = 0; i < core->hints->targets_end; i++) {
@@ -249,7 +274,7 @@ static void look_for_hints(struct node_core *core, struct explain *e)
 		if (hint)
 			hint->partition = true;
 		bool may_have_hint = hints_is_keyed(t, e->partition) || t->phase == HINT_COUNTING;
-		if (may_have_hint && e->reads_out == 1 + EXPLAIN_HINTS_MAX)
+		if (may_have_hint && e->reads_out == ARRAY_SIZE(e->reads))
 			e->more_hints = true;
 		else if (may_have_hint)
 			look(core, e, DISK_HINT, i);
@@ -293,6 +318,7 @@ void explain_asked(struct node_core *core, uint64_t client, const struct msg *m,
 	ilist_push_back(&core->explains->list, &e->link);
 	core->explains->count++;
 	look(core, e, DISK_DATA, NODE_NONE);
+	look_for_held(core, e);
 	look_for_hints(core, e);
 	actions_hold(core->out, e->key);
 }

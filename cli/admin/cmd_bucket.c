@@ -69,7 +69,7 @@ static void set_amount(const struct ctl *ctl, json_t *row, const char *field, ui
 static void set_policy(const struct ctl *ctl, json_t *row, const struct kv_bucket_policy *policy)
 {
 	static const char *const acks[] = {
-		[KV_ACKS_ONE] = "1", [KV_ACKS_MAJORITY] = "majority", [KV_ACKS_ALL] = "all"};
+		[KV_ACKS_ONE] = "1", [KV_ACKS_MAJORITY] = "majority", [KV_ACKS_ALL] = "all", [KV_ACKS_ANY] = "any"};
 	CLEANUP(buf_release) struct buf level = BUF_INIT;
 	if (policy->level != KV_LEVEL_DEFAULT) {
 		buf_append_str(&level, level_name(policy->level));

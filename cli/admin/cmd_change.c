@@ -5,10 +5,32 @@
 
 #include "cli/admin/commands.h"
 #include "cli/cluster/change.h"
+#include "cli/cluster/survey.h"
 #include "cli/ctl/output.h"
 #include "cli/dev/dev_node.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
+
+/** No other node knows what NAME holds, so it is asked, although it rarely responds. */
+static void warn_of_held_writes(struct ctl *ctl, const char *name)
+{
+	enum { FEATURE_LEVEL_HELD = 6, ASK_MS = 500 };
+	struct kv_cluster_info cluster;
+	struct kv_node_status *status = NULL;
+	if (kv_cluster_info(ctl->client, &cluster, NULL) == KV_OK && cluster.feature_level < FEATURE_LEVEL_HELD)
+		return;
+	bool known = kv_status_get(ctl->client, name, ASK_MS, &status, NULL) == KV_OK && status->ready;
+	uint64_t held = survey_counter(status, "held_writes");
+	kv_node_status_free(status);
+	if (held > 0)
+		ctl_say(ctl,
+			"%s holds %llu write%s with acks=any, which the commit will lose; to avoid that, let it reach the other nodes and drain it",
+			name, (unsigned long long)held, text_plural(held));
+	else if (!known)
+		ctl_say(ctl,
+			"if %s holds writes with acks=any, the commit will lose them; if its disk is intact, start it and drain it instead",
+			name);
+}
 
 /** OLD: the name of a dead node in whose place it comes; NULL: beside the others. */
 static int add_node(struct ctl *ctl, const char *address, const char *old)
@@ -27,6 +49,8 @@ static int add_node(struct ctl *ctl, const char *address, const char *old)
 		return ctl_fail(ctl, address, &err);
 	if (!change_wait_known(ctl, address))
 		ctl_say(ctl, "%s is staged, but does not appear in the cluster map yet", address);
+	if (old)
+		warn_of_held_writes(ctl, old);
 	ctl_say(ctl, "%s is staged; no data moves until you run kvctl cluster commit", address);
 	return change_tell_plan(ctl);
 }
@@ -51,6 +75,8 @@ int cmd_node_remove(struct ctl *ctl)
 		return code;
 	if (kv_node_remove(ctl->client, node, ctl->args.gone, ctl_timeout_ms(ctl), &err) != KV_OK)
 		return ctl_fail(ctl, ctl->operands[0], &err);
+	if (ctl->args.gone)
+		warn_of_held_writes(ctl, ctl->operands[0]);
 	ctl_say(ctl, "the removal of %s is staged; no data moves until you run kvctl cluster commit",
 		ctl->operands[0]);
 	return change_tell_plan(ctl);

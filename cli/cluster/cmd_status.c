@@ -93,6 +93,7 @@ static json_t *node_row(const struct survey *s, const struct node_health *health
 	json_set_number(row, "uptime_ms", answer->uptime_ms);
 	json_set_number(row, "incarnation", answer->incarnation);
 	json_set_number(row, "map_epoch", answer->map_epoch);
+	json_set_number(row, "held_writes", health->held_writes);
 	set_data(row, answer);
 	return row;
 }
@@ -125,6 +126,7 @@ static json_t *document(const struct survey *s, const struct cluster_health *h, 
 	json_set_number(row, "nodes_losable", h->losable);
 	json_set_number(row, "partitions_without_quorum", h->without_quorum);
 	json_set_number(row, "hints_pending", h->hints_pending);
+	json_set_number(row, "held_writes", h->held_writes);
 	json_set_number(row, "partitions_dirty", h->partitions_dirty);
 	json_set_text(cluster, "name", s->cluster.name);
 	json_set_text(cluster, "uuid", s->cluster.uuid);

@@ -112,6 +112,7 @@ enum kv_status survey_health_stopping(struct ctl *ctl, const struct survey *s, s
 		nodes[i].answers = s->answers[i] || s->errors[i].status == KV_NOT_READY;
 		nodes[i].ready = s->answers[i] && s->answers[i]->ready;
 		nodes[i].clock_wait_ms = survey_counter(s->answers[i], "clock_wait_ms");
+		nodes[i].held_writes = survey_counter(s->answers[i], "held_writes");
 		nodes[i].damaged = survey_counter(s->answers[i], "records_corrupt") != 0;
 		nodes[i].insecure = survey_counter(s->answers[i], "insecure") != 0;
 		nodes[i].unsure = survey_counter(s->answers[i], "starting") != 0 ||

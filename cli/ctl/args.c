@@ -134,10 +134,10 @@ static const char *read_write(const char *text, enum write_kind *ret)
 static const char *read_acks(const char *text, enum kv_acks *ret)
 {
 	static const struct word words[] = {
-		{"1", KV_ACKS_ONE}, {"majority", KV_ACKS_MAJORITY}, {"all", KV_ACKS_ALL}};
+		{"any", KV_ACKS_ANY}, {"1", KV_ACKS_ONE}, {"majority", KV_ACKS_MAJORITY}, {"all", KV_ACKS_ALL}};
 	int value;
 	if (!choose(text, words, ARRAY_SIZE(words), &value))
-		return "expected 1, majority or all";
+		return "expected any, 1, majority or all";
 	*ret = (enum kv_acks)value;
 	return NULL;
 }

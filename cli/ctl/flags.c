@@ -29,7 +29,8 @@ static const struct flag_info flags[FLAG_COUNT] = {
 	[FLAG_KEEP_OLD] = {"keep-old", 0, "TIME", false, "accept the old password too for this long, like 1h"},
 	[FLAG_CONSISTENCY] = {"consistency", 'c', "LEVEL", true,
 			      "strong (or quorum), session, bounded=TIME or eventual (default)"},
-	[FLAG_ACKS] = {"acks", 0, "N", true, "replicas an eventual write waits for: 1 (default), majority or all"},
+	[FLAG_ACKS] = {"acks", 0, "N", true,
+		       "replicas an eventual write waits for: any, 1 (default), majority or all"},
 	[FLAG_NO_SYNC] = {"no-sync", 0, NULL, false, "do not wait for fsync; a crash may lose an eventual write"},
 	[FLAG_RECEIPT] = {"receipt", 0, NULL, true, "show how the request was served"},
 	[FLAG_TTL] = {"ttl", 0, "TIME", false, "time to live, like 30s or 7d"},
@@ -137,7 +138,8 @@ static const struct flag_info flags[FLAG_COUNT] = {
 	[FLAG_INTERVAL] = {"interval", 0, "TIME", false, "with -o jsonl, print statistics at this interval"},
 	[FLAG_POLICY_LEVEL] = {"consistency", 'c', "LEVEL", false,
 			       "default level: strong, session, bounded=TIME, eventual or none"},
-	[FLAG_POLICY_ACKS] = {"acks", 0, "N", false, "default acks of eventual writes: 1, majority, all or none"},
+	[FLAG_POLICY_ACKS] = {"acks", 0, "N", false,
+			      "default acks of eventual writes: any, 1, majority, all or none"},
 	[FLAG_POLICY_TTL] = {"ttl", 0, "TIME", false, "default time to live, like 30s or 7d, or none"},
 	[FLAG_QUOTA] = {"quota", 0, "SIZE", false, "limit on the size of keys and values, like 10GiB, or none"},
 	[FLAG_POLICY_RATE] = {"rate", 0, "N", false, "limit on requests per second across the cluster, or none"},
@@ -176,9 +178,9 @@ const char *flag_choices(enum flag flag)
 	case FLAG_POLICY_LEVEL:
 		return "strong session bounded= eventual none";
 	case FLAG_POLICY_ACKS:
-		return "1 majority all none";
+		return "any 1 majority all none";
 	case FLAG_ACKS:
-		return "1 majority all";
+		return "any 1 majority all";
 	case FLAG_FORMAT:
 		return "jsonl tsv csv json map";
 	case FLAG_HEADER:

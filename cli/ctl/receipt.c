@@ -45,6 +45,7 @@ void receipt_set(struct ctl *ctl, json_t *row, const struct kv_receipt *receipt)
 	json_set_number(object, "staleness_ms", receipt->staleness_ms);
 	json_set_bool(object, "repaired", receipt->repaired);
 	json_set_bool(object, "no_sync", receipt->no_sync);
+	json_set_bool(object, "held", receipt->held);
 	for (uint32_t i = 0; i < receipt->replica_count; i++) {
 		const struct kv_receipt_replica *replica = &receipt->replicas[i];
 		char name[NODE_NAME_ROOM];
@@ -81,6 +82,10 @@ void receipt_say(struct ctl *ctl, const struct kv_receipt *receipt)
 	kv_version_format(receipt->version, text);
 	ctl_say(ctl, "requested %s, achieved %s, version %s, map epoch %llu", level_name(receipt->asked),
 		level_name(receipt->achieved), text, (unsigned long long)receipt->epoch);
+	if (receipt->held) {
+		ctl_say(ctl, "held on one node's disk, until that node reaches a quorum of the key's replicas");
+		return;
+	}
 	char age[40] = "";
 	if (receipt->staleness_ms)
 		snprintf(age, sizeof age, ", at most %u ms old", receipt->staleness_ms);

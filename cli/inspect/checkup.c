@@ -144,6 +144,10 @@ static void fill_status(const struct checkup *c, size_t i, const struct kv_node_
 	n->connections_max = survey_counter(answer, "connections_max");
 	n->connections_wanted = survey_counter(answer, "connections_wanted");
 	n->hints_overflowed = growth(before, answer, "hints_overflowed");
+	n->held_writes = survey_counter(answer, "held_writes");
+	n->held_bytes = survey_counter(answer, "held_bytes");
+	n->held_age_ms = survey_counter(answer, "held_age_ms");
+	n->held_dropped = survey_counter(answer, "held_dropped");
 	n->ledger_entries = survey_counter(answer, "ledger_entries");
 	n->ledger_dropped = survey_counter(answer, "ledger_dropped");
 	n->overloaded = growth(before, answer, "ops_overloaded");

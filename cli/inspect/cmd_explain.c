@@ -39,6 +39,19 @@ static bool names(const uint16_t *row, uint32_t count, uint16_t node)
 	return false;
 }
 
+/** Moves the hint for the node itself, which stands for a held write, out of the hints. */
+static void take_held(struct explain_node *n)
+{
+	uint32_t kept = 0;
+	for (uint32_t i = 0; i < n->e.hint_count; i++) {
+		if (n->e.hints[i].target == n->index)
+			n->held = n->e.hints[i];
+		else
+			n->e.hints[kept++] = n->e.hints[i];
+	}
+	n->e.hint_count = kept;
+}
+
 static void ask(void *arg, size_t i)
 {
 	const struct inquiry *q = arg;
@@ -49,6 +62,7 @@ static void ask(void *arg, size_t i)
 				      ctl_timeout_ms(q->ctl), &n->e, &n->type, &q->errors[i]) == KV_OK;
 	if (!n->answers)
 		n->error = kv_status_name(q->errors[i].status);
+	take_held(n);
 }
 
 /** A move of the key's partition, if there is one. Who cannot tell of moves tells of none. */
@@ -226,6 +240,7 @@ static json_t *node_row(const struct inquiry *q, const struct explain *x, const 
 	set_record(row, e);
 	if (n->type != KV_TYPE_STRING)
 		json_set_text(row, "type", kv_type_name(n->type));
+	set_version(row, "held", n->held.version);
 	set_version(row, "promised", e->promised);
 	json_set_number(row, "overwritten_remembered", e->memories);
 	json_t *floors = json_object();
@@ -252,7 +267,7 @@ static bool is_worth_telling(const struct explain_node *n)
 {
 	if (!n->name)
 		return false;
-	bool holds = n->answers && (n->e.disk != KV_ON_DISK_NOTHING || n->e.hint_count > 0);
+	bool holds = n->answers && (n->e.disk != KV_ON_DISK_NOTHING || n->e.hint_count > 0 || n->held.key);
 	return n->old || n->next || holds;
 }
 

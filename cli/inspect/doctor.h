@@ -74,6 +74,9 @@ struct doctor_node {
 	uint32_t partitions_dirty; /* on all others, for it */
 	uint64_t hints_overflowed; /* of its own for others, since the first look */
 
+	uint64_t held_writes, held_bytes, held_age_ms;
+	uint64_t held_dropped; /* since it started */
+
 	bool repair_known;
 	uint64_t unverified_ms; /* since its least recently compared partition was; DOCTOR_NEVER */
 	const char *unverified_peer;

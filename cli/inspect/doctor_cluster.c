@@ -118,6 +118,43 @@ void check_hints(const struct doctor_survey *s, const struct rule *rule, struct 
 	}
 }
 
+void check_held(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (n->held_writes == 0)
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what, "%s holds %llu write%s (", n->name, (unsigned long long)n->held_writes,
+			   text_plural(n->held_writes));
+		text_append_size(&f->what, n->held_bytes);
+		buf_append_str(&f->what, "), for up to ");
+		text_append_ms(&f->what, n->held_age_ms);
+		buf_printf(
+			&f->next,
+			"keep the disk of %s, and let it reach the other nodes; the writes then land by themselves",
+			n->name);
+		if (n->deletes_keep_ms == 0 || n->held_age_ms < n->deletes_keep_ms / 2)
+			continue;
+		f->severity = DOCTOR_CRITICAL;
+		buf_append_str(&f->what, ", and deletes.keep is ");
+		text_append_ms(&f->what, n->deletes_keep_ms);
+	}
+}
+
+void check_held_dropped(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (n->held_dropped == 0)
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what, "%s has dropped %llu held write%s older than deletes.keep since it started",
+			   n->name, (unsigned long long)n->held_dropped, text_plural(n->held_dropped));
+		buf_append_str(&f->next, "find them with kvctl ledger ls, and write those again that still matter");
+	}
+}
+
 void check_hint_overflow(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
 {
 	for (size_t i = 0; i < s->node_count; i++) {

@@ -112,6 +112,14 @@ void explain_judge(struct explain *x, const struct explain_node *nodes, size_t c
 
 /* ---- Words ---- */
 
+static bool is_held(const struct explain *x)
+{
+	bool held = false;
+	for (size_t i = 0; i < x->count; i++)
+		held |= x->nodes[i].held.key;
+	return held;
+}
+
 /** "n1", "n1 and n3", "n1, n2 and n3": the nodes for which PICK holds. Returns how many. */
 static size_t append_names(const struct explain *x,
 			   bool (*pick)(const struct explain *, const struct explain_node *), struct buf *out)
@@ -221,8 +229,9 @@ void explain_words(const struct explain *x, struct buf *out)
 		append_agreement(x, out);
 		return;
 	case EXPLAIN_NOWHERE:
-		buf_printf(out, "no %sreplica has the key: it was never written, or its tombstone was purged",
-			   x->filling > 0 ? "present " : "");
+		buf_printf(out, "no %sreplica has the key: %s", x->filling > 0 ? "present " : "",
+			   is_held(x) ? "its write is still held"
+				      : "it was never written, or its tombstone was purged");
 		return;
 	case EXPLAIN_BEHIND:
 		append_behind_names(x, out);
@@ -410,6 +419,17 @@ static void note_maps(const struct explain *x, struct buf *out)
 	}
 }
 
+static void note_held(const struct explain *x, const struct explain_node *n, struct buf *out)
+{
+	if (!n->held.key)
+		return;
+	char version[KV_VERSION_TEXT_SIZE];
+	kv_version_format(n->held.version, version);
+	buf_printf(out, "%s has held a write with version %s for ", n->name, version);
+	text_append_ms(out, x->now_ms - MIN(x->now_ms, n->held.created_ms));
+	buf_printf(out, "; it lands when %s reaches a quorum, unless the key has a later write\n", n->name);
+}
+
 void explain_notes(const struct explain *x, struct buf *out)
 {
 	if (x->state == EXPLAIN_DAMAGED && !has_majority(x)) {
@@ -420,8 +440,10 @@ void explain_notes(const struct explain *x, struct buf *out)
 		buf_append_str(
 			out,
 			"the partition is moving: strong requests need a quorum of both the current and the new replicas\n");
-	for (size_t i = 0; i < x->count; i++)
+	for (size_t i = 0; i < x->count; i++) {
+		note_held(x, &x->nodes[i], out);
 		note_node(x, &x->nodes[i], out);
+	}
 	note_maps(x, out);
 	if (x->state == EXPLAIN_BEHIND && x->holders * 2 <= x->members && x->answering == x->members)
 		buf_printf(

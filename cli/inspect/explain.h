@@ -27,6 +27,7 @@ struct explain_node {
 	uint16_t index;    /* in the map */
 	struct kv_explanation e;
 	enum kv_type type;
+	struct kv_explained_hint held; /* with `key`: the write that it holds */
 };
 
 struct explain {

@@ -170,6 +170,8 @@ static const struct metric metrics[] = {
 	GAUGE("kvd_held_writes", CORE(held_writes), METRIC_ONE,
 	      "Writes with acks=any that this node holds until it can hand them over"),
 	GAUGE("kvd_held_bytes", CORE(held_bytes), METRIC_ONE, "Size of the held writes"),
+	GAUGE("kvd_held_age_seconds", NUMBER(held_age_ms), METRIC_MS,
+	      "Upper bound on the age of the oldest held write"),
 	COUNTER("kvd_held_taken_total", CORE(held_taken), "Writes that were acknowledged as held"),
 	COUNTER("kvd_held_landed_total", CORE(held_landed), "Held writes that were handed over to their replicas"),
 	COUNTER("kvd_held_dropped_total", CORE(held_dropped),

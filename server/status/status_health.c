@@ -55,6 +55,7 @@ static void fill_nodes(struct status *s)
 	if (s->index != NODE_NONE) { /* of the others only they know */
 		s->nodes[s->index].insecure = s->numbers.insecure != 0;
 		s->nodes[s->index].clock_wait_ms = s->numbers.clock_wait_ms;
+		s->nodes[s->index].held_writes = s->core.held_writes;
 		s->nodes[s->index].damaged = s->core.records_corrupt != 0;
 	}
 	compare_clocks(s);

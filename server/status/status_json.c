@@ -88,6 +88,7 @@ static void put_verdict(struct jsonw *w, const struct status *s)
 	jsonw_u64(w, "losable", h->losable);
 	jsonw_u64(w, "hints_pending", own_hints(s));
 	jsonw_u64(w, "cluster_hints_pending", h->hints_pending);
+	jsonw_u64(w, "held_writes", s->core.held_writes);
 	jsonw_u64(w, "partitions_dirty", h->partitions_dirty);
 	jsonw_u64(w, "moving", h->moving);
 	jsonw_object_end(w);

@@ -20,6 +20,8 @@ tests:
       - {series: 'kvd_disk_free_ratio{job="kvd",instance="a"}', values: '0.5x60'}
       - {series: 'kvd_peer_disk_slow{job="kvd",instance="a",peer="n2"}', values: '0x60'}
       - {series: 'kvd_hints_pending{job="kvd",instance="a",target="n2"}', values: '5000-80x60'}
+      - {series: 'kvd_held_age_seconds{job="kvd",instance="a"}', values: '30x60'}
+      - {series: 'kvd_held_dropped_total{job="kvd",instance="a"}', values: '2x60'}
       - {series: 'kvd_aae_oldest_equal_seconds{job="kvd",instance="a"}', values: '60x60'}
       - {series: 'kvd_gc_watermark_age_seconds{job="kvd",instance="a"}', values: '60x60'}
       - {series: 'kvd_corruption_total{job="kvd",instance="a",where="record"}', values: '0x60'}
@@ -54,6 +56,8 @@ tests:
       - {eval_time: 50m, alertname: KvdDiskFull, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdDiskSlow, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdHintsPile, exp_alerts: []}
+      - {eval_time: 50m, alertname: KvdWritesHeld, exp_alerts: []}
+      - {eval_time: 50m, alertname: KvdHeldWritesDropped, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdUnverified, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdDeletesWait, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdCorruption, exp_alerts: []}
@@ -191,6 +195,8 @@ tests:
       - {series: 'kvd_disk_free_ratio{job="kvd",instance="a"}', values: '0.05x200'}
       - {series: 'kvd_peer_disk_slow{job="kvd",instance="a",peer="n2"}', values: '1x200'}
       - {series: 'kvd_hints_pending{job="kvd",instance="a",target="n2"}', values: '2000+10x200'}
+      - {series: 'kvd_held_age_seconds{job="kvd",instance="a"}', values: '0+60x200'}
+      - {series: 'kvd_held_dropped_total{job="kvd",instance="a"}', values: '0x100 1x100'}
       - {series: 'kvd_aae_oldest_equal_seconds{job="kvd",instance="a"}', values: '100000x200'}
       - {series: 'kvd_gc_watermark_age_seconds{job="kvd",instance="a"}', values: '700000x200'}
       - {series: 'kvd_corruption_total{job="kvd",instance="a",where="record"}', values: '0x100 1x100'}
@@ -210,6 +216,8 @@ tests:
           - {labels: '{alertname="KvdDiskFull"}', value: 1}
           - {labels: '{alertname="KvdDiskSlow"}', value: 1}
           - {labels: '{alertname="KvdHintsPile"}', value: 1}
+          - {labels: '{alertname="KvdWritesHeld"}', value: 1}
+          - {labels: '{alertname="KvdHeldWritesDropped"}', value: 1}
           - {labels: '{alertname="KvdMoveStuck"}', value: 1}
           - {labels: '{alertname="KvdOverloaded"}', value: 1}
           - {labels: '{alertname="KvdQuorumLost"}', value: 1}

@@ -109,6 +109,8 @@ def the_default_ttl_goes_to_new_values_that_have_none(c):
     for key in 'eventual', 'strong', 'absent', 'set', 'incr':
         equal((key, HOUR_MS / 2 < ttl(c, key, 'brief') <= HOUR_MS), (key, True))
     equal((ttl(c, 'before', 'brief'), ttl(c, 'own', 'brief') > HOUR_MS), (-1, True))
+    c.must('expire', 'own', f'{1 << 47}ms', *there)  # KV_UPDATE_KEEP with KV_TTL_NEVER
+    equal(ttl(c, 'own', 'brief'), -1)
 
 
 def a_full_bucket_does_not_grow(c):

@@ -51,15 +51,15 @@ def json_field_names_are_stable(c):
     equal(sorted(c.json('get', 'none', codes=(3,))), ['found', 'key'])
     equal(sorted(c.json('put', 'shape', 'w')), ['key', 'status', 'version'])
     receipt = c.json('get', 'shape', '-c', 'strong', '--receipt')['receipt']
-    equal(sorted(receipt), ['achieved', 'acks', 'asked', 'attempts', 'epoch', 'hinted', 'no_sync', 'repaired', 'replicas',
+    equal(sorted(receipt), ['achieved', 'acks', 'asked', 'attempts', 'epoch', 'held', 'hinted', 'no_sync', 'repaired', 'replicas',
                             'rounds', 'staleness_ms', 'version'])
     equal(sorted(receipt['replicas'][0]), ['node', 'status', 'version'])
     equal(sorted(r['node'] for r in receipt['replicas']), ['n1', 'n2', 'n3'])
     status = c.json('status')
-    equal(sorted(status), ['cluster', 'hints_pending', 'nodes', 'nodes_losable', 'nodes_total', 'nodes_up',
+    equal(sorted(status), ['cluster', 'held_writes', 'hints_pending', 'nodes', 'nodes_losable', 'nodes_total', 'nodes_up',
                            'partitions_dirty', 'partitions_without_quorum', 'state', 'verdict', 'zones'])
     equal(sorted(status['nodes'][0]), ['client_address', 'clock_wait_ms', 'clock_wrong',
-                                       'damaged', 'data', 'data_bytes', 'degraded', 'disk_low', 'encrypted', 'encrypted_at_rest', 'hints_pending', 'incarnation',
+                                       'damaged', 'data', 'data_bytes', 'degraded', 'disk_low', 'encrypted', 'encrypted_at_rest', 'held_writes', 'hints_pending', 'incarnation',
                                        'index', 'insecure', 'keys', 'map_epoch', 'name', 'partitions_dirty', 'peer_address', 'seen_down_by', 'state',
                                        'state_text', 'tls', 'unreached_by', 'uptime', 'uptime_ms', 'version', 'zone'])
     equal(sorted(c.json('node', 'ls')[0]), ['client_address', 'down', 'index', 'name', 'partitions', 'peer_address', 'state',

@@ -59,6 +59,7 @@ cli_tests = {
   'kvctl_tls': [files('tls.py'), kvctl, kvd],
   'kvctl_updates': [files('updates.py'), kvctl, kvd],
   'watch': [files('watch.py'), kvctl, kvd, follow_config],
+  'event_loop': [files('event_loop.py'), kvctl, kvd, event_loop],
   'wire_retry': [files('wire_retry.py'), kvctl, kvd],
   'txn': [files('txn.py'), kvctl, kvd],
   'distant': [files('distant.py'), kvctl, kvd],

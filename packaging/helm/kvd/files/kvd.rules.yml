@@ -79,6 +79,19 @@ groups:
         annotations:
           summary: '{{ $value }} hints are pending for {{ $labels.target }} and the backlog is not shrinking'
           description: Check that the node is up and that the other nodes can reach it. After three hours, anti-entropy repair replaces hinted handoff.
+      - alert: KvdWritesHeld
+        expr: kvd_held_age_seconds > 600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} holds writes that it cannot hand over'
+          description: They are on its disk only. Let it reach the other nodes before deletes.keep has passed, and do not replace it.
+      - alert: KvdHeldWritesDropped
+        expr: increase(kvd_held_dropped_total[1h]) > 0 or (kvd_held_dropped_total > 0 and kvd_uptime_seconds < 3600)
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} has dropped acknowledged writes that it held for longer than deletes.keep'
+          description: Find them with kvctl ledger ls, and write those again that still matter.
       - alert: KvdUnverified
         expr: kvd_aae_oldest_equal_seconds > 86400
         for: 1h

@@ -278,6 +278,19 @@ static void rules_about_copies(void **state)
 	nodes[1].hints_pending = 1000;
 	assert_found("hints.growing", DOCTOR_WARNING, "n2",
 		     "1000 hints pending for n2, although it is up (up by 20 in the last second)", "kvctl hint ls");
+	nodes[1].held_writes = 2;
+	nodes[1].held_bytes = 300;
+	nodes[1].held_age_ms = 3600 * 1000;
+	assert_found("held.waiting", DOCTOR_WARNING, "n2", "n2 holds 2 writes (300 B), for up to 1h00m",
+		     "keep the disk of n2");
+	nodes[1].held_writes = 1;
+	nodes[1].held_age_ms = 2 * 3600 * 1000;
+	nodes[1].deletes_keep_ms = 2 * nodes[1].held_age_ms;
+	assert_found("held.waiting", DOCTOR_CRITICAL, "n2",
+		     "n2 holds 1 write (0 B), for up to 2h00m, and deletes.keep is 4h00m", "keep the disk of n2");
+	nodes[1].held_dropped = 3;
+	assert_found("held.dropped", DOCTOR_WARNING, "n2",
+		     "n2 has dropped 3 held writes older than deletes.keep since it started", "kvctl ledger ls");
 	nodes[1].partitions_dirty = 3;
 	assert_found("hints.overflowed", DOCTOR_NOTE, "n2",
 		     "n2 may have missed writes in 3 partitions that hints do not cover", "kvctl repair status");
