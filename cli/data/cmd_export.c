@@ -8,6 +8,7 @@
 #include "cli/ctl/progress.h"
 #include "cli/data/bucket_list.h"
 #include "cli/data/commands.h"
+#include "cli/data/redis_bucket.h"
 #include "cli/data/scan_options.h"
 #include "cli/data/snapshot.h"
 #include "cli/text/interrupt.h"
@@ -55,9 +56,7 @@ static void set_bucket(struct export_run *x, uint32_t bucket)
 	if (bucket == 0)
 		return;
 	const struct kv_bucket *named = bucket_list_find(&x->named, x->ctl, bucket);
-	char database[sizeof "redis-db4294967295"];
-	snprintf(database, sizeof database, "redis-db%u", bucket);
-	if (named && strcmp(named->name, database) != 0)
+	if (named && !redis_bucket_is_database(named->name, bucket))
 		snprintf(x->row.bucket_name, sizeof x->row.bucket_name, "%s", named->name);
 	if (x->named.error.status != KV_OK && !x->names_missed)
 		ctl_say(x->ctl, "buckets are written by number, because their names are not available: %s",

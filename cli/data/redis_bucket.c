@@ -98,12 +98,32 @@ const char *redis_bucket_key_flaw(struct slice key)
 	return hidden_key_is(key) ? "kvd reserves this key" : NULL;
 }
 
+/* The second is for a database whose first name belongs to another bucket. */
+static const char *const database_stems[] = {"redis-db", "redis-database"};
+
+enum { DATABASE_NAME_SIZE = sizeof "redis-database4294967295" };
+
+bool redis_bucket_is_database(const char *name, uint32_t number)
+{
+	for (size_t i = 0; i < ARRAY_SIZE(database_stems); i++) {
+		char own[DATABASE_NAME_SIZE];
+		snprintf(own, sizeof own, "%s%u", database_stems[i], number);
+		if (strcmp(name, own) == 0)
+			return true;
+	}
+	return false;
+}
+
 bool redis_bucket_adopt(struct kv_client *client, uint32_t number, unsigned timeout_ms)
 {
-	CLEANUP(buf_release) struct buf name = BUF_INIT;
 	struct kv_bucket_policy policy = KV_BUCKET_POLICY_INIT;
+	char name[DATABASE_NAME_SIZE];
+	uint32_t other;
 	policy.strong_writes = true;
-	buf_printf(&name, "redis-db%u", number);
-	return number >= 1 && number < REDIS_BUCKET_DATABASES &&
-	       kv_bucket_adopt(client, buf_cstr(&name), number, &policy, timeout_ms, NULL) == KV_OK;
+	if (number < 1 || number >= REDIS_BUCKET_DATABASES)
+		return false;
+	snprintf(name, sizeof name, "%s%u", database_stems[0], number);
+	if (kv_bucket_find(client, name, timeout_ms, &other, NULL) == KV_OK && other != number)
+		snprintf(name, sizeof name, "%s%u", database_stems[1], number);
+	return kv_bucket_adopt(client, name, number, &policy, timeout_ms, NULL) == KV_OK;
 }

@@ -36,4 +36,7 @@ const char *redis_bucket_key_flaw(struct slice key);
 /** Gives the unnamed bucket NUMBER strong writes as the Redis port would, if it is one of its databases 1 to 15. True if it did. */
 bool redis_bucket_adopt(struct kv_client *client, uint32_t number, unsigned timeout_ms);
 
+/** True if the Redis port gives NAME to the database with NUMBER. */
+bool redis_bucket_is_database(const char *name, uint32_t number);
+
 #endif

@@ -107,12 +107,22 @@ static bool covers(const struct catalog_grant *grant, uint32_t bucket, struct sl
 	       slice_equal(slice_of(key.data, grant->prefix.size), grant->prefix);
 }
 
-struct slice catalog_database_name(uint32_t number, char text[DATABASE_NAME_SIZE])
+static struct slice database_name(const char *stem, uint32_t number, char text[DATABASE_NAME_SIZE])
 {
 	if (number < 1 || number > DATABASES_MAX)
 		return slice_of(NULL, 0);
-	snprintf(text, DATABASE_NAME_SIZE, "redis-db%u", number);
+	snprintf(text, DATABASE_NAME_SIZE, "%s%u", stem, number);
 	return slice_str(text);
+}
+
+struct slice catalog_database_name(uint32_t number, char text[DATABASE_NAME_SIZE])
+{
+	return database_name("redis-db", number, text);
+}
+
+struct slice catalog_database_second_name(uint32_t number, char text[DATABASE_NAME_SIZE])
+{
+	return database_name("redis-database", number, text);
 }
 
 uint32_t catalog_database_bucket(const struct catalog *c, uint32_t database)

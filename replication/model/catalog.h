@@ -32,13 +32,17 @@ static inline bool catalog_bucket_is_unconfirmed(const struct catalog_bucket *b)
 }
 
 /** From this level on, databases 1 to DATABASES_MAX of the Redis port get a name when they need transactions. */
-enum { FEATURE_DATABASES = 4, DATABASES_MAX = 15, DATABASE_NAME_SIZE = sizeof "redis-db15" };
+enum { FEATURE_DATABASES = 4, DATABASES_MAX = 15, DATABASE_NAME_SIZE = sizeof "redis-database15" };
+
+/** From this level on, a transaction that only reads needs no such name, and a database whose name is taken gets its second one. */
+enum { FEATURE_LAZY_NAMES = 6 };
 
 /**
  * That name, in TEXT; empty for other numbers. Native clients have always been free to write to these numbers at any level, so a
  * bucket with strong writes that has such a number and its name promotes their writes. The name alone says so, and backups keep it.
  */
 struct slice catalog_database_name(uint32_t number, char text[DATABASE_NAME_SIZE]);
+struct slice catalog_database_second_name(uint32_t number, char text[DATABASE_NAME_SIZE]);
 
 /** A number without a name that is confirmed in advance for the bucket that will get it (catalog/catalog_spare.h). */
 struct spare_bucket {

@@ -286,8 +286,9 @@ static void get_buckets(struct reader *r, struct catalog *c)
 		b->number = reader_le32(r);
 		get_policy(r, &b->policy);
 		char database[DATABASE_NAME_SIZE];
-		b->policy.promotes =
-			b->policy.strong_writes && slice_equal(b->name, catalog_database_name(b->number, database));
+		b->policy.promotes = b->policy.strong_writes &&
+				     (slice_equal(b->name, catalog_database_name(b->number, database)) ||
+				      slice_equal(b->name, catalog_database_second_name(b->number, database)));
 		b->bound = b->policy.strong_writes ? reader_le64(r) : 0;
 		c->unconfirmed_count += catalog_bucket_is_unconfirmed(b);
 		r->failed |= catalog_bucket_name_fault(b->name) || catalog_policy_fault(&b->policy) ||

@@ -48,6 +48,10 @@ static enum kv_status check_bucket(const struct node_core *core, uint32_t number
 	/* A standby cannot name the bucket for this, and need not: all writes of its follower are strong. */
 	if (!bucket && !writes && core->catalog->standby.active)
 		return KV_OK;
+	/* Naming a database of the Redis port would cost it its eventual writes, and reads that agree twice need no lock. */
+	if (!bucket && !writes && number >= 1 && number <= DATABASES_MAX &&
+	    core->map->desc.feature_level >= FEATURE_LAZY_NAMES)
+		return KV_OK;
 	if (!bucket && core->catalog->version < core->map->desc.catalog_version)
 		return error_set(err, KV_NOT_READY,
 				 "the node has not heard of the newest buckets yet; try again shortly");

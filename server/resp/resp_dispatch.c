@@ -74,7 +74,8 @@ static bool must_follow_message(const struct resp_call *call)
 static void call_function(struct resp_call *call)
 {
 	call->command->run(call);
-	if (!call->failed && call->op.events && call->pending == 0 && resp_gate_admit_steps(call))
+	if (!call->failed && call->op.events && call->pending == 0 && resp_command_check_choice(call) &&
+	    resp_gate_admit_steps(call))
 		resp_steps_submit(call);
 }
 
@@ -89,6 +90,7 @@ static void run(struct resp_call *call)
 		if (!resp_call_is_first(call))
 			return;
 	}
+	s->uses_server |= !(call->command->flags & (RESP_GUEST | RESP_SUBSCRIBED | RESP_MONITORS));
 	call->state = CALL_RUNNING;
 	call->bucket = s->bucket.number;
 	if (lacks_bucket)
@@ -104,6 +106,8 @@ static void run(struct resp_call *call)
 static void start(struct resp_call *call)
 {
 	KV_ASSERT(call->state == CALL_WAITING);
+	if (call->command && (call->command->flags & RESP_WRAPS) && !resp_gate_is_guest(call->session))
+		call->command->run(call);
 	if (is_admitted(call))
 		run(call);
 	if (call->pending == 0 && (call->failed || call->state == CALL_RUNNING))

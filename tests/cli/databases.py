@@ -65,6 +65,46 @@ def scripts_and_renames_name_it_too(c):
         equal(r.pipeline([['SELECT', 10], ['EVAL', script, 0]]), ['+OK', ':1'])
 
 
+def namings(c):
+    with open(os.path.join(c.dir, 'n1', 'log'), encoding='utf-8') as file:
+        return ''.join(line for line in file if 'redis.naming' in line)
+
+
+def what_needs_no_transaction_leaves_its_database_as_it_is(c):
+    with Connection(addresses(c)[0]) as r:
+        equal(r.pipeline([['SELECT', 11], ['EVAL', 'return 1', 0], ['SET', 'b', 2]]), ['+OK', ':1', '+OK'])
+        for block, replies in (([['GET', 'b']], [b'2']), ([['INCR', 'a'], ['EXPIRE', 'a', 900]], [':1', ':1']),
+                               ([['GET', 'a'], ['GET', 'b']], [b'1', b'2']), ([['SUNION', 's', 't']], [[]])):
+            equal(r.pipeline([['MULTI'], *block, ['EXEC']])[-1], replies)
+        equal(r.pipeline([['MULTI'], ['RENAME', 'a', 'b'], ['DISCARD'],
+                          ['EVAL', "return redis.call('MGET', 'a', 'b')", 0]])[-1], [b'1', b'2'])
+        equal(r.pipeline([['EVAL', "return redis.call('INCR', ARGV[1])", 1, 'a', i] for i in range(8)]), [':1'] * 8)
+        equal((11 in named(c), 'redis-db11' in namings(c)), (False, False))
+        equal(r.pipeline([['EVAL', "return redis.call('RENAME', 'a', 'c')", 0], ['GET', 'c']]), ['+OK', b'1'])
+    equal(named(c)[11], 'redis-db11')
+    wait_for('the log', lambda: 'redis-db11' in namings(c))
+
+
+def a_select_in_a_block_or_a_script_names_the_database_that_it_selects(c):
+    with Connection(addresses(c)[0]) as r:
+        equal(r.pipeline([['SELECT', 14], ['MULTI'], ['SELECT', 0], ['INCR', 'first'], ['SELECT', 12],
+                          ['INCR', 'n'], ['EXEC'], ['GET', 'n']])[-2:], [['+OK', ':1'] * 2, b'1'])
+        equal(r.pipeline([['SELECT', 14], ['MULTI'], ['SELECT', 12], ['DISCARD'], ['GET', 'n']])[-1], '$-1')
+        c.must('bucket', 'create', 'redis-db13')  # with another number
+        equal(r('EVAL', "redis.call('SELECT', 13); return redis.call('MSETNX', 'n', 1, 'm', 1)", 0), ':1')
+    equal([named(c).get(number) for number in (12, 13, 14)], ['redis-db12', 'redis-database13', None])
+    c.must('put', 'n', '5', '--bucket', '13', '-c', 'eventual', *PATIENT)
+    equal(increment(c, 13), [':6', ':2'])
+    contains({json.loads(line)['bucket'] for line in c.must('export').splitlines()}, 13)
+
+
+def a_script_that_makes_one_collection_large_names_it(c):
+    script = "for i = 1, 200 do redis.call('RPUSH', 'l', string.rep('x', 1000)) end return redis.call('LLEN', 'l')"
+    with Connection(addresses(c)[0]) as r:
+        equal(r.pipeline([['SELECT', 14], ['EVAL', script, 0]]), ['+OK', ':200'])
+    equal(named(c)[14], 'redis-db14')
+
+
 def a_node_that_is_down_delays_only_the_first_transaction(c):
     c.kill('n3')
     equal(increment(c, 4), [':7', ':7'])
@@ -98,7 +138,10 @@ def main(kvctl, kvd):
         return run_tests([the_first_transaction_names_the_bucket_and_the_keys_stay,
                           native_clients_write_at_any_level,
                           another_name_keeps_its_refusal, clients_on_all_nodes_may_begin_at_once,
-                          scripts_and_renames_name_it_too, a_node_that_is_down_delays_only_the_first_transaction,
+                          scripts_and_renames_name_it_too, what_needs_no_transaction_leaves_its_database_as_it_is,
+                          a_select_in_a_block_or_a_script_names_the_database_that_it_selects,
+                          a_script_that_makes_one_collection_large_names_it,
+                          a_node_that_is_down_delays_only_the_first_transaction,
                           only_a_user_who_may_write_there_names_it], c)
 
 

@@ -35,6 +35,7 @@ SCRIPT = "return(redis.call('get','k'))"
 BY_SHA = [hashlib.sha1(SCRIPT.encode()).hexdigest() + ' 1 k']
 ARGUMENTS = {'eval': [SCRIPT + ' 0', SCRIPT + ' 1 k'], 'eval_ro': [SCRIPT + ' 1 k'],
              'evalsha': BY_SHA, 'evalsha_ro': BY_SHA,
+             'kv.with': ['eventual GET k', 'strong SET k 1', 'eventual any SET k 1', 'eventual any DEL k l'],
              'memory': ['USAGE k'],
              'scan': ['0', '0 MATCH k*'], 'keys': ['*', 'k*'], 'dbsize': [''], 'flushdb': [''], 'flushall': [''],
              'subscribe': ['__keyspace@{}__:k'], 'psubscribe': ['__keyspace@{}__:k*'],

@@ -7,10 +7,12 @@ usage: redis_stranded.py KVCTL KVD      (TAP on stdout)
 import contextlib
 import http.client
 import os
+import signal
 import sys
 
-from cluster import Cluster, contains, equal, run_tests, wait_for
+from cluster import Cluster, contains, equal, pause, run_tests, wait_for
 from redis_blocking import waiting
+from redis_order import pid_of
 from redis_scripts import connect
 from resp import PATIENCE, addresses
 
@@ -60,6 +62,33 @@ def each_node_names_itself_the_master_and_the_others_as_sentinels(c):
             equal([master[name] for name in (b'ip', b'port', b'num-other-sentinels')], [*own, b'4'])
 
 
+def a_connection_that_uses_only_the_sentinel_is_told_that_it_is_one(c):
+    with connect(c) as r:
+        for command, mode in (['PING'], b'standalone'), (['SENTINEL', 'MASTERS'], b'sentinel'), \
+                             (['GET', 'a'], b'standalone'):
+            contains(r.pipeline([command, ['INFO', 'server']])[1], b'redis_mode:' + mode)
+
+
+def master_of(r, name):
+    host, port = r('SENTINEL', 'GET-MASTER-ADDR-BY-NAME', name)
+    return host.decode(), int(port)
+
+
+def listeners_are_told_of_another_master_when_a_node_hangs(c):
+    first, second, own = addresses(c)[:3]
+    with connect(c, 2) as plain, connect(c, 2) as single, connect(c, 2) as pattern:
+        wait_for('the first node', lambda: master_of(single, 'main-single') == first)
+        equal([plain('SUBSCRIBE', '+switch-master')[2], single('SUBSCRIBE', '+switch-master')[2],
+               pattern('PSUBSCRIBE', '+sw*')[2]], [':1'] * 3)
+        pause(pid_of(c, 'n1'))
+        try:
+            for r, name, new in (plain, 'main', own), (single, 'main-single', second), (pattern, 'main', own):
+                equal(r.read()[-2:], [b'+switch-master', ' '.join(map(str, [name, *first, *new])).encode()])
+        finally:
+            os.kill(pid_of(c, 'n1'), signal.SIGCONT)
+    wait_until_serving(c, NODES)
+
+
 def a_misspelled_level_is_an_error(c):
     queries = {'level=strog': 400, 'level=': 400, 'a&level=x&b': 400, 'level=eventual': 200, 'verbose': 200}
     equal({query: get(c, 'n1', '/readyz?' + query)[0] for query in queries}, queries)
@@ -78,6 +107,12 @@ def check_that_n1_sends_clients_away(c, why):
         contains(r('SENTINEL', 'MASTER', 'main'), why)
         equal(list(sentinels(r).values()), [b'sentinel'] * 4)
         equal(r.pipeline([['KV.CONSISTENCY', 'eventual'], ['GET', c.local], ['PING']]), ['+OK', b'here', '+PONG'])
+        equal([master_of(r, 'main-eventual'), master_of(r, 'main-single')], addresses(c)[:2])
+        equal([(row[3].decode(), int(row[5])) for row in r('SENTINEL', 'REPLICAS', 'main')], addresses(c))
+        for pipeline in STRONG_PIPELINES:
+            if pipeline[0][0] not in ('GET', 'MGET', 'KEYS'):
+                contains(f'{pipeline} {r.pipeline(pipeline)[-1]}', f'-TRYAGAIN {why}')
+                equal(r.pipeline([['UNWATCH'], ['GET', c.local]]), ['+OK', b'here'])
 
 
 def three_nodes_of_five_keep_their_clients(c):
@@ -125,6 +160,8 @@ def main(kvctl, kvd):
         with connect(c) as r:
             equal(r.pipeline([['MSET', 'a', 1, 'b', 1], ['SET', c.local, 'here']]), ['+OK'] * 2)
         return run_tests([each_node_names_itself_the_master_and_the_others_as_sentinels,
+                          a_connection_that_uses_only_the_sentinel_is_told_that_it_is_one,
+                          listeners_are_told_of_another_master_when_a_node_hangs,
                           a_misspelled_level_is_an_error, three_nodes_of_five_keep_their_clients,
                           a_node_without_a_quorum_sends_its_clients_away_until_it_has_one,
                           so_does_a_node_whose_clock_is_wrong], c)

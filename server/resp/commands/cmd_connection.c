@@ -78,55 +78,6 @@ void cmd_wait(struct resp_call *call)
 	}
 }
 
-static const char *const acks_names[] = {[ACKS_ONE] = "one", [ACKS_MAJORITY] = "majority", [ACKS_ALL] = "all"};
-
-static void reply_consistency(struct resp_call *call)
-{
-	struct resp_session *s = call->session;
-	if (!resp_bucket_resolve(s))
-		s->bucket.policy = (struct bucket_policy){0};
-	struct bucket_policy now = resp_session_policy(s);
-	CLEANUP(buf_release) struct buf text = BUF_INIT;
-	buf_append_str(&text, level_text(now.level));
-	if (now.level == LEVEL_BOUNDED)
-		buf_printf(&text, " %u", now.staleness_ms);
-	if (now.acks != ACKS_DEFAULT && now.level != LEVEL_STRONG)
-		buf_printf(&text, " %s", acks_names[now.acks]);
-	resp_reply_bulk(resp_out(call), buf_slice(&text));
-}
-
-void cmd_consistency(struct resp_call *call)
-{
-	enum msg_level level = LEVEL_STRONG;
-	enum msg_acks acks = ACKS_DEFAULT;
-	int64_t bound_ms = 0;
-	uint32_t used = 2;
-	if (call->argc == 1) {
-		reply_consistency(call);
-		return;
-	}
-	while (level != LEVEL_DEFAULT && !resp_is(call->argv[1], level_text(level)))
-		level--;
-	if (level == LEVEL_BOUNDED && call->argc > used && decimal_parse(call->argv[used], &bound_ms))
-		used++;
-	for (enum msg_acks a = ACKS_ONE; a <= ACKS_ALL && level != LEVEL_STRONG && call->argc == used + 1; a++) {
-		if (resp_is(call->argv[used], acks_names[a]))
-			acks = a;
-	}
-	if (level == LEVEL_DEFAULT || call->argc != used + (acks != ACKS_DEFAULT) ||
-	    (level == LEVEL_BOUNDED && (bound_ms < 1 || bound_ms > UINT32_MAX))) {
-		resp_call_fail(call,
-			       "ERR syntax error; expected strong, or one of session, bounded MILLISECONDS and "
-			       "eventual, optionally followed by one, majority or all");
-		return;
-	}
-	struct resp_level *own = &call->session->pipeline.level;
-	own->level = level;
-	own->staleness_ms = (uint32_t)bound_ms;
-	own->acks = acks;
-	reply_ok(call);
-}
-
 void cmd_order(struct resp_call *call)
 {
 	bool *by_key = &call->session->pipeline.by_key;

@@ -20,12 +20,13 @@ static void put_server(struct resp_session *s, struct buf *text)
 {
 	const struct server *server = s->shard->server;
 	uint64_t uptime_s = (clock_mono_us() - server->started_us) / USEC_PER_SEC;
-	buf_printf(
-		text,
-		"redis_version:%s\r\nredis_mode:standalone\r\nserver_name:kvd\r\nkvd_version:%s\r\nkvd_node:%s\r\n"
-		"tcp_port:%s\r\n",
-		RESP_REDIS_VERSION, release.version, server->config->node_name,
-		strrchr(server->redis_door.address, ':') + 1);
+	/* The port is both. Clients check that it is the kind of server that they use it as. */
+	const char *mode = s->uses_sentinel && !s->uses_server ? "sentinel" : "standalone";
+	buf_printf(text,
+		   "redis_version:%s\r\nredis_mode:%s\r\nserver_name:kvd\r\nkvd_version:%s\r\nkvd_node:%s\r\n"
+		   "tcp_port:%s\r\n",
+		   RESP_REDIS_VERSION, mode, release.version, server->config->node_name,
+		   strrchr(server->redis_door.address, ':') + 1);
 	put_number(text, "arch_bits", 8 * sizeof(void *));
 	put_number(text, "process_id", (uint64_t)getpid());
 	put_number(text, "uptime_in_seconds", uptime_s);

@@ -5,6 +5,7 @@
 #include "server/resp/program/resp_program.h"
 #include "server/resp/session/resp_gate.h"
 #include "server/resp/session/resp_multi.h"
+#include "server/resp/session/resp_naming.h"
 
 /* ---- WATCH ---- */
 
@@ -55,6 +56,8 @@ void cmd_multi(struct resp_call *call)
 		resp_call_fail(call, "ERR MULTI calls can not be nested");
 	else
 		reply_ok(call);
+	if (!call->session->in_multi)
+		call->session->before_multi = call->session->bucket;
 	call->session->in_multi = true;
 }
 
@@ -187,13 +190,20 @@ static bool add_conditions(struct resp_call *call, const struct resp_multi *m)
 /** Adds QUEUED both to the steps and to the program of CALL. False if its steps are not known beforehand. */
 static bool add_command(struct resp_call *call, struct resp_call *queued)
 {
+	/* It may put the connection at level session, whose reads have to see what the rest of the block writes. */
+	if (queued->command->flags & RESP_SETS) {
+		call->has_choice = true;
+		call->choice.level = LEVEL_SESSION;
+	}
 	if (queued->command->flags & RESP_REHEARSES)
 		resp_multi_rehearse(queued, NULL);
 	if (!resp_command_has_keys(queued->command))
 		return true;
 	if (!resp_bucket_resolve(call->session))
-		resp_call_fail(call, RESP_DISCARDED " database 0 does not exist yet; use it once outside MULTI");
-	if (call->failed || !resp_bucket_check_transactions(call, RESP_DISCARDED))
+		resp_call_fail(call, RESP_DISCARDED " the bucket of database 0 was dropped meanwhile");
+	bool only_reads = !(queued->command->flags & RESP_WRITE) &&
+			  resp_naming_allows_reads(call->session, call->session->bucket.number);
+	if (call->failed || (!only_reads && !resp_bucket_check_transactions(call, RESP_DISCARDED)))
 		return true;
 	resp_program_add(call, queued);
 	if (queued->command->flags & RESP_SCRIPT)
@@ -256,6 +266,8 @@ void cmd_exec(struct resp_call *call)
 	for (struct resp_call *queued = NULL; !call->failed && (queued = resp_multi_next(m, queued));)
 		is_fixed &= add_command(call, queued);
 	s->bucket = selected;
+	if (!resp_bucket_resolve(s)) /* the block has not used database 0 */
+		s->bucket.policy = (struct bucket_policy){0};
 	if (watch_failed)
 		resp_call_fail(call, RESP_DISCARDED " an earlier WATCH failed");
 	if (!call->failed)

@@ -56,12 +56,12 @@ static bool may_match(struct slice literal)
 	return memcmp(literal.data, RESP_KEYSPACE, size) == 0 || memcmp(literal.data, RESP_KEYEVENT, size) == 0;
 }
 
-/** What clients of a Sentinel subscribe to. No node publishes there, but a refusal would keep them from connecting. */
+/** What clients of a Sentinel subscribe to. They need no grant, because a refusal would keep them from connecting. */
 static bool is_sentinel_event(struct slice name)
 {
 	static const char *const names[] = {
-		"+switch-master", "switch-master", "[-+]sdown",          "[-+]odown",
-		"+slave",         "+sentinel",     "+slave-reconf-done", "+replica-reconf-done"};
+		RESP_SWITCH_MASTER, "switch-master", "[-+]sdown",          "[-+]odown",
+		"+slave",           "+sentinel",     "+slave-reconf-done", "+replica-reconf-done"};
 	for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
 		if (slice_equal(name, slice_str(names[i])))
 			return true;
@@ -164,7 +164,7 @@ static void await_listening(struct resp_call *call)
 {
 	struct resp_session *s = call->session;
 	struct resp_subscription *sub = previous_new(s, NULL);
-	while (sub && !sub->member.topic)
+	while (sub && (!sub->member.topic || slice_equal(sub->name, slice_str(RESP_SWITCH_MASTER))))
 		sub = previous_new(s, sub);
 	if (sub && !channel_hub_is_listening(s->shard->server->resp->channels, s->shard))
 		resp_channel_ask(call, OP_LISTEN, &(struct msg_channel){0}, resp_channel_end);

@@ -64,8 +64,10 @@ static void prepare_step(struct resp_call *call, struct scan_pager *pager, struc
 	r->range.keys_only = true;
 	scan_pager_fill(&w->pager, call->session->shard->index % walk->partitions, m);
 	r->all_buckets = walk->kind == WALK_FLUSH_ALL;
-	if (walk->kind == WALK_FLUSH || walk->kind == WALK_FLUSH_ALL)
-		r->level = LEVEL_STRONG; /* no acknowledged key may survive */
+	if (walk->kind == WALK_FLUSH || walk->kind == WALK_FLUSH_ALL) { /* no acknowledged key may survive */
+		r->level = LEVEL_STRONG;
+		r->awaits_held = pager->partition < RESP_WALKERS && pager->cursor.size == 0;
+	}
 }
 
 static void doom(struct walker *w, uint32_t bucket, struct slice key)

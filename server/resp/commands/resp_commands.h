@@ -76,6 +76,7 @@
 	X("hello",          cmd_hello,      -1, -1, RESP_ALONE | RESP_GUEST | RESP_SETS) \
 	X("select",         cmd_select,      2, -1, RESP_ALONE | RESP_QUEUES | RESP_SETS | RESP_IN_SCRIPT | RESP_REHEARSES) \
 	X("kv.consistency", cmd_consistency,-1, -1, RESP_ALONE | RESP_QUEUES | RESP_SETS) \
+	X("kv.with",        cmd_with,       -3, -1, RESP_WRAPS) \
 	X("kv.order",       cmd_order,      -1, -1, RESP_ALONE) \
 	X("quit",           cmd_quit,       -1, -1, RESP_GUEST | RESP_IN_MULTI | RESP_SUBSCRIBED) \
 	X("reset",          cmd_reset,       1, -1, RESP_ALONE | RESP_GUEST | RESP_IN_MULTI | RESP_SUBSCRIBED) \
@@ -98,9 +99,9 @@
 	X("client",         cmd_client,     -2, -1, RESP_ALONE | RESP_QUEUES) \
 	X("slowlog",        cmd_slowlog,     -2, -1, RESP_ALONE | RESP_QUEUES) \
 	X("memory",         cmd_memory,      -2,  1, RESP_READ | RESP_SUBCOMMAND) \
-	X("info",           cmd_info,       -1, -1, RESP_ALONE | RESP_QUEUES | RESP_IN_SCRIPT) \
-	X("role",           cmd_role,        1, -1, RESP_QUEUES) \
-	X("sentinel",       cmd_sentinel,   -2, -1, RESP_QUEUES) \
+	X("info",           cmd_info,       -1, -1, RESP_MONITORS | RESP_ALONE | RESP_QUEUES | RESP_IN_SCRIPT) \
+	X("role",           cmd_role,        1, -1, RESP_MONITORS | RESP_QUEUES) \
+	X("sentinel",       cmd_sentinel,   -2, -1, RESP_MONITORS | RESP_QUEUES) \
 	X("config",         cmd_config,     -2, -1, RESP_QUEUES) \
 	X("command",        cmd_command,    -1, -1, RESP_QUEUES | RESP_IN_SCRIPT)
 
@@ -137,6 +138,9 @@ struct resp_subcommand {
 
 /** Fails the call and returns false unless argv[1] is one of SUBCOMMANDS with a valid number of arguments. */
 MUST_USE bool resp_command_check_sub(struct resp_call *call, const struct resp_subcommand *subcommands);
+
+/** Fails the call and returns false unless its operation will run at the level that KV.WITH has asked for. */
+MUST_USE bool resp_command_check_choice(struct resp_call *call);
 
 /** Names the connection, or fails the call. */
 void resp_command_set_name(struct resp_call *call, struct slice name);

@@ -3,6 +3,7 @@
 
 #include "collection/operand.h"
 #include "proto/retry.h"
+#include "replication/peers/detector.h"
 #include "server/resp/engine/resp_claims.h"
 #include "server/resp/engine/resp_pipeline.h"
 #include "server/resp/engine/resp_request.h"
@@ -11,6 +12,8 @@ struct slot {
 	uint32_t index;
 	uint64_t hash;
 	struct msg_result *result; /* a copy, while an earlier step has none */
+	bool peeks;                /* see must_peek */
+	bool was_absent;           /* according to that read */
 };
 
 struct direct {
@@ -59,6 +62,22 @@ static void leave_to_view(struct direct *d)
 	resp_pipeline_give_back(op);
 }
 
+/** Such a step is sent without its condition, as an OP_DEL that a node can hold. */
+static bool deletes_blindly(const struct resp_op *op, const struct txn_step *step)
+{
+	return op->weak && step->update.action == UPDATE_DELETE;
+}
+
+/** Only a delete under a ballot learns whether the key existed. Before any other, one attempt to read the key does that. */
+static bool must_peek(struct resp_op *op, uint32_t index)
+{
+	if (op->policy.acks != ACKS_ANY)
+		return false;
+	const struct txn_step step = op->events->step(op, index);
+	return deletes_blindly(op, &step) &&
+	       (!op->policy.strong_writes || detector_first_unreachable(op->pipeline->engine->core) != NODE_NONE);
+}
+
 static bool build(struct resp_request *r, struct msg *m)
 {
 	struct direct *d = r->owner;
@@ -70,8 +89,13 @@ static bool build(struct resp_request *r, struct msg *m)
 		return false;
 	}
 	const struct txn_step step = op->events->step(op, slot->index);
-	resp_step_request(&step, m);
-	m->request.range.keys_only |= op->keys_only;
+	if (deletes_blindly(op, &step))
+		*m = (struct msg){.opcode = slot->peeks ? OP_GET : OP_DEL,
+				  .id = m->id,
+				  .request = {.bucket = step.bucket, .key = step.key}};
+	else
+		resp_step_request(&step, m);
+	m->request.range.keys_only |= op->keys_only || slot->peeks;
 	if (op->is_large && d->operand.size == 0 && resp_op_command(op, &call))
 		coll_operand_encode(&call, &d->operand);
 	op->evaluated = d->operand.size > 0;
@@ -85,9 +109,9 @@ static bool build(struct resp_request *r, struct msg *m)
 	}
 	if (r->attempts > 0)
 		resp_level_refresh(&op->policy, r->engine->core, step.bucket);
-	resp_level_apply(&op->pipeline->level, &op->policy, m, r->scratch);
 	if (op->strong)
 		m->request.level = LEVEL_STRONG;
+	resp_level_apply(&op->pipeline->level, &op->policy, m, r->scratch);
 	return true;
 }
 
@@ -97,10 +121,10 @@ static void send_step(struct direct *d, struct slot *slot)
 {
 	static const struct resp_request_events events = {.build = build, .done = on_done};
 	struct resp_request *r =
-		resp_pipeline_request(d->op->pipeline, d->op->writes ? OP_PUT : OP_GET, &events, d);
+		resp_pipeline_request(d->op->pipeline, d->op->writes && !slot->peeks ? OP_PUT : OP_GET, &events, d);
 	r->data = slot;
 	r->insists = d->op->returns;
-	r->retries = d->op->hurried ? RETRIES_IN_DOUBT : RETRIES_USUAL;
+	r->retries = d->op->hurried || slot->peeks ? RETRIES_IN_DOUBT : RETRIES_USUAL;
 	ilist_push_back(&d->requests, &r->link);
 }
 
@@ -129,6 +153,7 @@ static bool send_next(struct direct *d)
 	}
 	struct slot *slot = &d->slots[d->sent % d->width];
 	*slot = (struct slot){.index = d->sent++, .hash = hash};
+	slot->peeks = must_peek(op, slot->index);
 	send_step(d, slot);
 	return true;
 }
@@ -163,11 +188,21 @@ static bool lacks_reason(const struct txn_step *step, const struct msg_result *r
 
 static void on_done(struct resp_request *r, const struct msg *reply)
 {
+	static const struct msg_result absent = {.status = KV_NOT_FOUND};
 	struct direct *d = r->owner;
 	struct slot *slot = r->data;
 	const struct msg_result *result = &reply->result;
 	const struct txn_step step = d->op->events->step(d->op, slot->index);
 	resp_level_learn(&d->op->pipeline->level, step.bucket, step.key, result->session);
+	if (slot->peeks) {
+		slot->peeks = false;
+		slot->was_absent = result->status == KV_NOT_FOUND;
+		send_step(d, slot);
+		return;
+	}
+	if (deletes_blindly(d->op, &step) && result->status == KV_OK &&
+	    (d->op->policy.strong_writes && !result->held ? !result->update.existed : slot->was_absent))
+		result = &absent;
 	if (d->op->evaluated && result->status == KV_TOO_LARGE) {
 		leave_to_view(d);
 		return;
@@ -202,6 +237,7 @@ void resp_direct_start(struct resp_op *op)
 	d->timer.run = advance;
 	d->sent = 1;
 	d->slots[0].hash = op->hash;
+	d->slots[0].peeks = must_peek(op, 0);
 	ilist_init(&d->requests);
 	send_step(d, &d->slots[0]);
 	while (send_next(d))

@@ -268,7 +268,25 @@ static bool build_commit(struct resp_request *r, struct msg *m)
 	const struct group *g = r->owner;
 	*m = g->a.commit;
 	r->insists = g->view.returns && !ilist_is_empty(&g->members);
-	return true;
+	/* Members that are refused together may each do without a transaction. */
+	struct resp_op *lone = g->a.count == 1 ? next_in(&g->members, NULL) : NULL;
+	return !lone || m->opcode != OP_TXN || !resp_pipeline_awaits_bucket(lone, r, &m->request.txn);
+}
+
+/** True if the attempt is void: a collection has grown large, and has other limits once its bucket can hold pages. */
+static bool awaits_pages(struct group *g)
+{
+	struct resp_op *op = next_in(&g->members, NULL);
+	for (const struct view_key *k = NULL;
+	     op && op->pipeline->awaits_bucket && (k = resp_view_next(&g->view, k));) {
+		if (k->now.written && resp_engine_is_large(g->engine, k->hash) &&
+		    op->pipeline->awaits_bucket(op, k->bucket, NEED_PAGES)) {
+			g->a.is_void = true;
+			g->view.retry_us = resp_engine_now_us(g->engine) + RESP_FLUSH_PAUSE_US;
+			return true;
+		}
+	}
+	return false;
 }
 
 static void on_committed(struct resp_request *r, const struct msg *reply)
@@ -435,7 +453,7 @@ static bool take_step(struct group *g)
 			return execute_member(g, g->a.current);
 		else if (next_presumed(g, NULL))
 			pass_turn(g, next_presumed(g, NULL));
-		else if (!admit_late(g))
+		else if (!admit_late(g) && !awaits_pages(g))
 			commit(g);
 		return true;
 	case PHASE_DELAYED:

@@ -2,6 +2,7 @@
 #include "server/resp/engine/resp_level.h"
 
 #include "proto/keyhash.h"
+#include "proto/msg_bucket.h"
 #include "replication/model/catalog.h"
 #include "replication/model/version.h"
 #include "server/resp/engine/resp_engine.h"
@@ -34,8 +35,11 @@ static struct slice token_of(struct resp_level *level, const struct msg_request 
 	return slice_of(token, session_encode(hash, known, token));
 }
 
-struct bucket_policy resp_level_in_force(const struct resp_level *own, struct bucket_policy policy)
+struct bucket_policy resp_level_in_force(const struct resp_choice *own, struct bucket_policy policy)
 {
+	/* Such a policy only allows `any`. A client that has asked for weaker reads still counts on strong writes. */
+	if (policy.strong_writes && defaults_level(&policy, /* writes= */ true) == LEVEL_STRONG)
+		policy.acks = ACKS_DEFAULT;
 	if (own->level != LEVEL_DEFAULT) {
 		policy.level = own->level;
 		policy.staleness_ms = own->staleness_ms;
@@ -47,18 +51,25 @@ struct bucket_policy resp_level_in_force(const struct resp_level *own, struct bu
 	return policy;
 }
 
+enum msg_level resp_level_of_puts(const struct bucket_policy *policy)
+{
+	if (policy->strong_writes && policy->acks != ACKS_ANY)
+		return LEVEL_STRONG;
+	return policy->level == LEVEL_BOUNDED ? LEVEL_EVENTUAL : policy->level;
+}
+
 static void apply_to_write(struct resp_level *own, const struct bucket_policy *policy, struct msg *m)
 {
 	struct msg_request *r = &m->request;
-	if (policy->strong_writes || request_level(m) == LEVEL_STRONG)
-		r->level = LEVEL_STRONG;
-	else
-		r->level = policy->level == LEVEL_BOUNDED ? LEVEL_EVENTUAL : policy->level;
-	if (policy->strong_writes && !policy->promotes)
-		r->after = 1; /* there is no earlier eventual write to order it after */
+	r->level = request_level(m) == LEVEL_STRONG ? LEVEL_STRONG : resp_level_of_puts(policy);
 	if (r->level != LEVEL_STRONG)
 		r->acks = policy->acks;
+	own->has_sent_any |= r->acks == ACKS_ANY;
+	if (policy->strong_writes && !policy->promotes && !own->has_sent_any)
+		r->after = 1; /* there is no earlier eventual write to order it after */
 	enum msg_acks acks = r->acks == ACKS_DEFAULT ? ACKS_MAJORITY : r->acks;
+	if (acks == ACKS_ANY)
+		acks = ACKS_ONE;
 	own->least_acks = own->least_acks == ACKS_DEFAULT ? acks : MIN(own->least_acks, acks);
 }
 
@@ -84,7 +95,7 @@ void resp_level_apply(struct resp_level *own, const struct bucket_policy *policy
 		r->session = token_of(own, r, token);
 	if (opcode_has(m->opcode, IS_WRITE)) {
 		apply_to_write(own, policy, m);
-	} else {
+	} else if (r->level != LEVEL_STRONG) {
 		r->level = policy->level;
 		r->staleness_ms = policy->staleness_ms;
 	}

@@ -39,7 +39,7 @@ static bool build(struct resp_request *r, struct msg *m)
 	m->request.level = LEVEL_STRONG;
 	m->request.txn = txn;
 	m->request.recallable = l->writes;
-	return true;
+	return l->count > 1 || !resp_pipeline_awaits_bucket(l->first, r, &txn);
 }
 
 /** Gives OP the results from AT on. Those that were lost say so, which is all that the reply to a plain put needs. */

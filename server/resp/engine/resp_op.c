@@ -72,6 +72,16 @@ bool resp_op_meets_large(struct resp_op *op, enum value_type type, struct slice 
 	return true;
 }
 
+bool resp_step_is_weak(const struct txn_step *step, const struct bucket_policy *policy)
+{
+	if (step->kind != STEP_UPDATE)
+		return policy->level != LEVEL_STRONG;
+	bool only_deletes =
+		step->update.action == UPDATE_DELETE && !step->update.want_old && !step->update.if_match;
+	return resp_level_of_puts(policy) != LEVEL_STRONG &&
+	       (is_put(step) || (only_deletes && policy->acks == ACKS_ANY));
+}
+
 void resp_op_examine(struct resp_op *op)
 {
 	KV_ASSERT(op->step_count > 0 || op->watches.count > 0 || op->events->run);
@@ -86,8 +96,7 @@ void resp_op_examine(struct resp_op *op)
 		op->size += step.key.size + step.value.size;
 		op->writes |= step.kind == STEP_UPDATE;
 		op->returns |= resp_step_returns(&step);
-		op->weak = count == 1 && op->policy.level != LEVEL_STRONG && !op->strong && !op->events->run &&
-			   (step.kind != STEP_UPDATE || (is_put(&step) && !op->policy.strong_writes));
+		op->weak = count == 1 && !op->strong && !op->events->run && resp_step_is_weak(&step, &op->policy);
 	}
 	op->is_large = op->computes && resp_engine_is_large(op->pipeline->engine, op->hash);
 }

@@ -118,6 +118,9 @@ void resp_step_request(const struct txn_step *step, struct msg *m);
 /** What the request of a step would have returned. It borrows from RESULT. */
 struct msg_result resp_step_result(const struct step_result *result);
 
+/** True if STEP, as a command of its own, runs below level strong under the POLICY in force. */
+bool resp_step_is_weak(const struct txn_step *step, const struct bucket_policy *policy);
+
 /** See resp_op.returns. */
 bool resp_step_returns(const struct txn_step *step);
 

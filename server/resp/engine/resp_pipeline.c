@@ -147,6 +147,22 @@ struct resp_request *resp_pipeline_request(struct resp_pipeline *p, uint16_t opc
 	return r;
 }
 
+bool resp_pipeline_awaits_bucket(struct resp_op *op, struct resp_request *r, const struct msg_txn *txn)
+{
+	enum resp_need need = r->attempts < RESP_PATIENCE ? NEED_SNAPSHOT : NEED_READ_LOCKS;
+	if (txn_writes(txn))
+		need = NEED_WRITE_LOCKS;
+	for (uint32_t i = 0; op->pipeline->awaits_bucket && i < txn->count; i++) {
+		uint32_t bucket = txn->steps[i].bucket;
+		if ((i == 0 || bucket != txn->steps[i - 1].bucket) &&
+		    op->pipeline->awaits_bucket(op, bucket, need)) {
+			resp_request_postpone(r, RESP_PAUSE_US);
+			return true;
+		}
+	}
+	return false;
+}
+
 /* ---- Ending ---- */
 
 static void uncount(struct resp_op *op)

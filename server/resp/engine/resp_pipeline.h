@@ -26,12 +26,22 @@ struct resp_queue {
 	struct ilink ready_link;
 };
 
+/** What an operation asks of a bucket, beyond strong requests on single keys. */
+enum resp_need {
+	NEED_SNAPSHOT,    /* it reads several keys */
+	NEED_READ_LOCKS,  /* and they keep changing */
+	NEED_WRITE_LOCKS, /* it writes, and uses several keys */
+	NEED_PAGES,       /* it writes to a large collection */
+};
+
 struct resp_pipeline {
 	/* The owner may change these while the pipeline is empty. */
 	struct resp_level level;
 	uint64_t user;   /* request_owner */
 	uint64_t client; /* by which the host names the sender of a slow request */
 	bool by_key;     /* only the operations of one key are ordered */
+	/* True while OP has to wait until the owner has made BUCKET fit for NEED. May be NULL. */
+	bool (*awaits_bucket)(struct resp_op *op, uint32_t bucket, enum resp_need need);
 
 	/* read-only */
 	struct resp_engine *engine;
@@ -95,6 +105,9 @@ static inline void resp_pipeline_expect(struct resp_pipeline *p, size_t size)
 }
 
 struct resp_request_events;
+
+/** For `build`: true, with R postponed, if a bucket is not yet fit for TXN, which is the transaction of OP alone. */
+bool resp_pipeline_awaits_bucket(struct resp_op *op, struct resp_request *r, const struct msg_txn *txn);
 
 /** Starts a request in the name of P. */
 struct resp_request *resp_pipeline_request(struct resp_pipeline *p, uint16_t opcode,

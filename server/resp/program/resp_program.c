@@ -430,7 +430,7 @@ static void submit(struct resp_program *p)
 		return;
 	call->op.events = &events;
 	call->op.watches.steps = resp_steps_of(&call->steps).steps;
-	call->op.policy = resp_session_policy(call->session);
+	call->op.policy = resp_call_policy(call);
 	resp_steps_submit(call);
 }
 

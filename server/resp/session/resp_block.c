@@ -35,10 +35,12 @@ static bool may_go_on(struct resp_call *call)
 	bool is_gone = !resp_session_is_open(s) || conn_has_hung_up(s->conn);
 	if (!is_gone && !s->shard->draining && !s->shard->stranded)
 		return resp_gate_require(call, PERMIT_USER) && resp_gate_permits(call);
-	resp_call_fail(call, RESP_LEAVE_FORMAT,
-		       s->shard->stranded ? s->shard->stranded : "the node is shutting down");
+	if (s->shard->stranded)
+		resp_call_fail_stranded(call);
+	else
+		resp_call_fail(call, RESP_LEAVE_FORMAT, "the node is shutting down");
 	call->muted |= is_gone;
-	s->closing = true;
+	s->closing |= is_gone || s->shard->draining;
 	return false;
 }
 

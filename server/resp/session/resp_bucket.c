@@ -3,9 +3,8 @@
 
 #include "base/clock.h"
 #include "base/hash.h"
-#include "collection/page_key.h"
 #include "replication/model/archive_rules.h"
-#include "replication/peers/detector.h"
+#include "server/resp/session/resp_naming.h"
 #include "server/resp/session/resp_query.h"
 
 static const struct catalog *catalog_of(const struct resp_session *s)
@@ -51,36 +50,22 @@ bool resp_bucket_resolve(struct resp_session *s)
 	return true;
 }
 
-/** With a node down the name would not be confirmed, and commands on several keys would fail until then. */
-static bool needs_pages(const struct resp_call *call)
-{
-	const struct resp_session *s = call->session;
-	return (call->command->flags & RESP_WRITE) && call->command->key_step == 0 &&
-	       s->shard->feature_level >= FEATURE_PAGES &&
-	       resp_engine_is_large(&s->shared->engine, resp_key_hash(s->bucket.number, call->argv[1])) &&
-	       detector_first_unreachable(s->shard->node.core) == NODE_NONE;
-}
-
 bool resp_bucket_needs_name(const struct resp_call *call)
 {
 	struct resp_session *s = call->session;
-	const struct catalog *catalog = catalog_of(s);
+	uint32_t flags = call->command->flags;
 	/* A write must not keep the empty number until after a promotion. The core refuses that of a transaction. */
 	if (s->bucket.absent)
-		return !s->in_multi &&
-		       (call->command->flags & (RESP_WRITE | RESP_SCRIPT | RESP_PUBLISHES)) == RESP_WRITE;
-	if (s->bucket.policy.strong_writes ||
-	    !(s->in_multi || (call->command->flags & RESP_TRANSACTS) || needs_pages(call)))
+		return !s->in_multi && (flags & (RESP_WRITE | RESP_SCRIPT | RESP_PUBLISHES)) == RESP_WRITE;
+	if (s->bucket.policy.strong_writes)
 		return false;
-	char text[DATABASE_NAME_SIZE];
-	struct slice name = catalog_database_name(s->bucket.number, text);
-	if (name.size == 0 || s->shard->feature_level < FEATURE_DATABASES || catalog_bucket_named(catalog, name) ||
-	    catalog_bucket_numbered(catalog, s->bucket.number) || catalog_is_dropped(catalog, s->bucket.number))
-		return false;
-	/* The name changes how others write there, so a mere reader cannot bring it about. */
-	const struct catalog_user *user = catalog->auth_enabled ? caller_user(&s->caller, catalog) : NULL;
-	return !catalog->auth_enabled ||
-	       (user && catalog_allows_some(catalog, user, s->bucket.number, ACCESS_WRITE));
+	if (flags & RESP_WATCHES)
+		return resp_naming_is_due(s, s->bucket.number, NEED_WRITE_LOCKS);
+	if ((flags & (RESP_TRANSACTS | RESP_WRITE | RESP_SCRIPT)) == (RESP_TRANSACTS | RESP_WRITE))
+		return !s->in_multi && resp_naming_is_due(s, s->bucket.number, NEED_WRITE_LOCKS);
+	return (flags & RESP_WRITE) && call->command->key_step == 0 &&
+	       resp_engine_is_large(&s->shared->engine, resp_key_hash(s->bucket.number, call->argv[1])) &&
+	       resp_naming_is_due(s, s->bucket.number, NEED_PAGES);
 }
 
 static bool is_ready(const struct resp_call *call)
@@ -88,7 +73,7 @@ static bool is_ready(const struct resp_call *call)
 	return resp_bucket_resolve(call->session) && !resp_bucket_needs_name(call);
 }
 
-/* ---- Creating and naming ---- */
+/* ---- Creating ---- */
 
 enum step { SENT_CHECK, SENT_CREATE }; /* what the call has sent; in call->numbers[0] */
 
@@ -129,34 +114,17 @@ static bool claim(struct resp_session *s)
 	return true;
 }
 
-/** The policy has no level, so the reads of native clients stay as they are. */
-static void prepare_name(struct resp_session *s, struct msg *m)
-{
-	*m = (struct msg){.opcode = OP_CATALOG_CHANGE, .id = m->id};
-	m->catalog_change.change = (struct catalog_change){
-		.kind = CATALOG_BUCKET_CREATE,
-		.name = catalog_database_name(s->bucket.number, s->shared->creation.name),
-		.number = s->bucket.number,
-		.policy.strong_writes = true,
-	};
-}
-
 static void prepare_create(struct resp_call *call, struct scan_pager *pager, struct msg *m)
 {
 	struct resp_session *s = call->session;
 	struct resp_creation *creation = &s->shared->creation;
 	const struct catalog *catalog = catalog_of(s);
 	int64_t *step = &call->numbers[0];
-	if (is_ready(call) || catalog->standby.active ||
+	if (resp_bucket_resolve(s) || catalog->standby.active ||
 	    !claim(s)) { /* since the request began; any cheap one will do */
 		*step = SENT_CREATE;
 		*m = (struct msg){
 			.opcode = OP_SCAN, .id = m->id, .request = {.bucket = s->bucket.number, .limit = 1}};
-		return;
-	}
-	if (s->bucket.resolved) {
-		*step = SENT_CREATE;
-		prepare_name(s, m);
 		return;
 	}
 	uint32_t number = candidate(s, catalog);
@@ -217,6 +185,10 @@ static void create_in_turn(struct resp_call *call)
 			s->shared->creation.claimed_until_us = 0;
 	} else if (catalog_of(s) && standby_admit(catalog_of(s), /* token= */ 0, &err) != KV_OK) {
 		resp_call_fail(call, "READONLY %s", err.message);
+	} else if (s->bucket.resolved) {
+		if (!resp_naming_delays(call, s->bucket.number, NEED_WRITE_LOCKS) ||
+		    !resp_call_pause(call, create_in_turn))
+			resp_call_fail(call, RESP_UNNAMED_ERROR);
 	} else if (catalog_of(s) && claim(s)) {
 		resp_query_start(call, /* opcode= */ 0, NULL);
 	} else {
@@ -295,8 +267,8 @@ void resp_bucket_select(struct resp_call *call, struct slice text)
 
 bool resp_bucket_check_transactions(struct resp_call *call, const char *code)
 {
-	const struct resp_session *s = call->session;
-	if (s->bucket.policy.strong_writes)
+	struct resp_session *s = call->session;
+	if (s->bucket.policy.strong_writes || resp_naming_is_due(s, s->bucket.number, NEED_WRITE_LOCKS))
 		return true;
 	const struct catalog *catalog = node_core_catalog(s->shard->node.core);
 	const struct catalog_bucket *named = catalog ? catalog_bucket_numbered(catalog, s->bucket.number) : NULL;

@@ -4,8 +4,7 @@
  * that needs it creates, as a rule with the number of the spare bucket (catalog_spare.h). Any other number is the bucket
  * with that number, or its successor (catalog_database_bucket).
  *
- * Transactions need a named bucket with strong writes, so the first one in database 1 to 15 gives its number a name
- * (catalog_database_name). So does a write to a large collection, whose pages need transactions. The keys stay.
+ * Databases 1 to 15 get a name and strong writes when they need transactions: see resp_naming.h.
  *
  * A standby gets its buckets from its follower alone. There, a missing database 0 reads as empty, and reads need no name.
  */
@@ -32,7 +31,7 @@ struct resp_bucket {
 /** Brings s->bucket up to date. False if database 0 has yet to be created, or the catalog is not known yet. */
 MUST_USE bool resp_bucket_resolve(struct resp_session *s);
 
-/** True if CALL needs transactions, and its database, which is resolved, can be named for that first. */
+/** True if CALL is sure to need transactions, and its database, which is resolved, can be named for that first. */
 bool resp_bucket_needs_name(const struct resp_call *call);
 
 /** Runs in place of CALL, a barrier, until resp_bucket_resolve succeeds and it needs no name, and then leaves the call waiting again. */
@@ -44,7 +43,7 @@ void resp_bucket_await_catalog(struct resp_call *call);
 /** The bucket of database 0. False if there is none yet. */
 MUST_USE bool resp_bucket_of_database_0(const struct resp_session *s, uint32_t *ret);
 
-/** Fails the call with CODE and the reason, and returns false, unless the selected bucket has strong writes. */
+/** Fails the call with CODE and the reason, and returns false, unless the selected bucket has or can get strong writes. */
 MUST_USE bool resp_bucket_check_transactions(struct resp_call *call, const char *code);
 
 /** Selects the database or bucket that TEXT names, or fails the call. */

@@ -183,17 +183,39 @@ static const char *error_code(const struct resp_call *call, enum kv_status statu
 	return status == KV_TOO_LARGE ? RESP_TOO_LARGE : RESP_REFUSED;
 }
 
-/** Why the client of CALL, which has met an outage, should use another node; NULL if it should not. */
-static const char *why_to_leave(const struct resp_call *call)
+struct bucket_policy resp_call_policy(const struct resp_call *call)
+{
+	const struct resp_session *s = call->session;
+	struct bucket_policy policy =
+		call->has_choice ? resp_level_in_force(&call->choice, s->bucket.policy) : resp_session_policy(s);
+	if (s->multi) /* what is read after WATCH must not be older than the versions that EXEC compares */
+		policy.level = LEVEL_STRONG;
+	return policy;
+}
+
+void resp_call_fail_stranded(struct resp_call *call)
+{
+	const struct resp_session *s = call->session;
+	KV_ASSERT(s->shard->stranded);
+	if (resp_session_is_weak(s))
+		resp_call_fail(call,
+			       "TRYAGAIN %s, and this command is strong; send it again later, or to another node",
+			       s->shard->stranded);
+	else
+		resp_call_fail(call, RESP_LEAVE_FORMAT, s->shard->stranded);
+}
+
+/** True if CALL is strong, and the node is stranded. */
+static bool needs_other_node(const struct resp_call *call)
 {
 	const struct resp_session *s = call->session;
 	if (!s->shard->stranded || !call->command ||
 	    !(call->command->flags & (RESP_READ | RESP_WRITE | RESP_COMMITS)))
-		return NULL;
+		return false;
 	bool is_weak = call->begun && call->op.events
 			       ? call->op.weak
-			       : (call->command->flags & RESP_READ) && resp_session_policy(s).level != LEVEL_STRONG;
-	return is_weak ? NULL : s->shard->stranded;
+			       : (call->command->flags & RESP_READ) && resp_call_policy(call).level != LEVEL_STRONG;
+	return !is_weak;
 }
 
 void resp_call_fail_result(struct resp_call *call, const struct msg_result *result)
@@ -208,8 +230,8 @@ void resp_call_fail_result(struct resp_call *call, const struct msg_result *resu
 		resp_call_fail(call, "%s %s: %.*s", in_doubt ? "INDOUBT" : error_code(call, result->status),
 			       partial ? "some of the keys may have been changed" : status_text(KV_IN_DOUBT),
 			       (int)why.size, (const char *)why.data);
-	else if (resp_failure_is_outage(result) && why_to_leave(call))
-		resp_call_fail(call, RESP_LEAVE_FORMAT, why_to_leave(call));
+	else if (resp_failure_is_outage(result) && needs_other_node(call))
+		resp_call_fail_stranded(call);
 	else if (result->status == KV_WRONG_TYPE)
 		resp_call_fail(call, RESP_TYPE_ERROR);
 	else if (result->update.refusal == REFUSAL_TOO_LARGE)
@@ -293,9 +315,11 @@ void resp_call_complete(struct resp_call *call)
 	call->state = CALL_DONE;
 	if (call->failed)
 		guard_later_commands(call);
-	if ((has_failed_with(call, "-TRYAGAIN ") || has_failed_with(call, "-INDOUBT ")) && why_to_leave(call))
+	bool is_outage = has_failed_with(call, "-TRYAGAIN ") || has_failed_with(call, "-INDOUBT ");
+	bool stays = is_outage && resp_session_is_weak(call->session);
+	if (is_outage && !stays && needs_other_node(call))
 		call->session->closing = true; /* only that makes a client ask its balancer or Sentinels again */
-	if (is_unexpected_abort(call))
+	if (!stays && is_unexpected_abort(call))
 		resp_session_close_if_silent(call->session);
 	if (call->audit) /* one that failed after it had begun may have done a part */
 		audit_end(TAKE_PTR(call->audit),
@@ -331,7 +355,7 @@ bool resp_call_has_time(struct resp_call *call)
 	usec_t now_us = clock_mono_us();
 	call->waiting_us = call->waiting_us != 0 ? call->waiting_us : now_us;
 	return now_us - call->waiting_us < RESP_DEADLINE_US && !call->session->shard->draining &&
-	       !why_to_leave(call);
+	       !needs_other_node(call);
 }
 
 bool resp_call_pause(struct resp_call *call, void (*then)(struct resp_call *call))

@@ -55,6 +55,8 @@ struct resp_call {
 	const struct resp_command *command; /* NULL: unknown */
 	uint32_t argc;
 	struct slice *argv; /* argv[0] is the command's name */
+	bool has_choice;    /* as after KV.WITH: `choice` replaces that of the connection */
+	struct resp_choice choice;
 
 	/* For the command. */
 	const struct resp_plan *plan;
@@ -82,6 +84,7 @@ struct resp_call {
 	usec_t waiting_us; /* see resp_call_has_time */
 	bool rehearsal;   /* it runs before its transaction's commit, and again after it; it may send nothing yet */
 	bool begun;       /* it has passed the rate limits */
+	bool unnamed;     /* see resp_naming_delays */
 	uint32_t pending; /* see resp_call_suspend */
 	uint32_t hits, misses;
 	size_t size;         /* bytes charged to the session */
@@ -114,6 +117,12 @@ static inline uint64_t resp_call_user(const struct resp_call *call)
 {
 	return request_owner(slice_str(call->session->caller.name));
 }
+
+/** The policy of the selected bucket, with the level that is in force for CALL. */
+struct bucket_policy resp_call_policy(const struct resp_call *call);
+
+/** Fails CALL, which needs a quorum, because the node is stranded. A connection at level strong then closes. */
+void resp_call_fail_stranded(struct resp_call *call);
 
 /** True if the call has failed for lack of a login or a grant. */
 bool resp_call_is_denied(const struct resp_call *call);

@@ -44,6 +44,8 @@ void resp_multi_end(struct resp_session *s)
 {
 	if (s->multi)
 		resp_multi_free(TAKE_PTR(s->multi));
+	if (s->in_multi)
+		s->bucket = s->before_multi;
 	s->watch_failed = false;
 	s->in_multi = false;
 }
@@ -116,6 +118,8 @@ void resp_multi_queue(struct resp_call *call)
 		resp_call_fail(call, RESP_MEMORY_ERROR);
 	else if (!m->spoiled && (call->command->flags & RESP_PUBLISHES))
 		resp_multi_rehearse(resp_call_at(ilist_last(&m->queue)), call);
+	else if (!m->spoiled && (call->command->flags & RESP_SETS) && (call->command->flags & RESP_REHEARSES))
+		resp_multi_rehearse(resp_call_at(ilist_last(&m->queue)), NULL);
 	if (call->failed)
 		return;
 	m->queue_count += !m->spoiled;

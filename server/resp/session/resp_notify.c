@@ -229,7 +229,8 @@ static void on_timer(void *data)
 static void on_lost(struct topic_member *m, const char *why)
 {
 	const struct resp_subscription *sub = container_of(m, struct resp_subscription, member);
-	if (sub->state == SUBSCRIPTION_ACTIVE)
+	/* The listener of a Sentinel needs its connection most when nodes fail. */
+	if (sub->state == SUBSCRIPTION_ACTIVE && !slice_equal(sub->name, slice_str(RESP_SWITCH_MASTER)))
 		end_connection(sub->session, "TRYAGAIN", slice_str(why));
 }
 
@@ -241,9 +242,18 @@ static void on_message(struct topic_member *m, struct slice channel, struct slic
 	struct error err;
 	if (sub->state != SUBSCRIPTION_ACTIVE || !resp_session_is_open(s) || s->notify.verdict.size > 0)
 		return;
-	if (resp_channel_check(s, channel, &err) != KV_OK) {
+	if (resp_channel_check(s, channel, &err) != KV_OK)
 		end_connection(s, "NOPERM", slice_str(err.message));
-	} else if (s->output) { /* it ends with a whole reply */
+	else
+		resp_notify_send(sub, channel, message);
+}
+
+void resp_notify_send(const struct resp_subscription *sub, struct slice channel, struct slice message)
+{
+	struct resp_session *s = sub->session;
+	if (!resp_session_is_open(s))
+		return;
+	if (s->output) { /* it ends with a whole reply */
 		put_message(sub, channel, message, s->output);
 	} else if (conn_can_afford(s->conn, sub->name.size + channel.size + message.size)) {
 		put_message(sub, channel, message, conn_output_open(s->conn));
@@ -325,6 +335,7 @@ void resp_notify_activate(struct resp_subscription *sub)
 {
 	KV_ASSERT(sub->state == SUBSCRIPTION_NEW);
 	sub->state = SUBSCRIPTION_ACTIVE;
+	resp_sentinel_add(sub);
 	sub->session->notify.active++;
 	sub->session->notify.sharded += sub->kind == TOPIC_SHARD_CHANNEL;
 	if (sub->scope.watched)
@@ -338,6 +349,7 @@ void resp_notify_remove(struct resp_subscription *sub)
 	n->active -= sub->state == SUBSCRIPTION_ACTIVE;
 	n->sharded -= sub->state == SUBSCRIPTION_ACTIVE && sub->kind == TOPIC_SHARD_CHANNEL;
 	n->watches -= sub->scope.watched;
+	resp_sentinel_remove(sub);
 	topics_leave(topics_of(sub->session), sub->session->shard, &sub->member);
 	n->cost -= sub->glob ? resp_glob_cost(sub->glob) : 0;
 	hmap_remove(&n->by_name, &sub->node);

@@ -44,9 +44,10 @@ struct resp_subscription {
 	struct slice name;
 	struct resp_scope scope;
 	struct buf cursor;
+	struct resp_session *session;
+	struct ilink sentinel_link; /* for resp_sentinel.h */
 
 	/* private */
-	struct resp_session *session;
 	struct hmap_node node; /* in resp_notify.by_name while it is listed */
 	struct topic_member member;
 	size_t size; /* taken from limits.memory */
@@ -98,6 +99,9 @@ struct msg_request resp_notify_request(const struct resp_subscription *sub);
 
 /** Starts to deliver the events after SUB's cursor. */
 void resp_notify_activate(struct resp_subscription *sub);
+
+/** Sends MESSAGE on CHANNEL to SUB, which is active. It checks no grant, and removes no subscription. */
+void resp_notify_send(const struct resp_subscription *sub, struct slice channel, struct slice message);
 
 /** Nothing more is delivered for SUB, which may be freed. */
 void resp_notify_remove(struct resp_subscription *sub);

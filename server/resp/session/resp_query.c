@@ -9,7 +9,7 @@
 static void prepare(struct resp_call *call, struct resp_request *r, struct msg *m)
 {
 	struct resp_session *s = call->session;
-	struct bucket_policy policy = resp_session_policy(s);
+	struct bucket_policy policy = resp_call_policy(call);
 	m->request.bucket = call->bucket;
 	call->plan->prepare(call, r->data, m);
 	if (!opcode_has(m->opcode, IS_OPERATION))

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "server/resp/engine/resp_request.h"
 #include "server/resp/session/resp_multi.h"
+#include "server/resp/session/resp_naming.h"
 
 static void on_silence(void *data)
 {
@@ -35,6 +36,11 @@ static bool is_congested(const struct resp_pipeline *p)
 	       (s->size >= 2 * RESP_QUEUE_SIZE_MAX && p->running > 0);
 }
 
+static bool awaits_bucket(struct resp_op *op, uint32_t bucket, enum resp_need need)
+{
+	return resp_naming_delays(container_of(op, struct resp_call, op), bucket, need);
+}
+
 struct resp_session *resp_session_new(struct resp_port *port, struct shard *shard, struct conn *c)
 {
 	struct resp_session *s = xcalloc(1, sizeof *s);
@@ -49,6 +55,7 @@ struct resp_session *resp_session_new(struct resp_port *port, struct shard *shar
 	ilist_push_back(&s->shared->sessions, &s->link);
 	resp_pipeline_init(&s->pipeline, &s->shared->engine, is_congested);
 	s->pipeline.client = s->id;
+	s->pipeline.awaits_bucket = awaits_bucket;
 	loop_timer_init(&s->pause, &shard->loop, on_pause, s);
 	resp_notify_init(s);
 	loop_timer_init(&s->silence, &shard->loop, on_silence, s);
@@ -94,10 +101,7 @@ void resp_session_reset(struct resp_session *s)
 
 struct bucket_policy resp_session_policy(const struct resp_session *s)
 {
-	struct bucket_policy policy = resp_level_in_force(&s->pipeline.level, s->bucket.policy);
-	if (s->multi) /* what is read after WATCH must not be older than the versions that EXEC compares */
-		policy.level = LEVEL_STRONG;
-	return policy;
+	return resp_level_in_force(&s->pipeline.level.choice, s->bucket.policy);
 }
 
 hlc_t resp_session_clock(const struct resp_session *s)

@@ -17,6 +17,7 @@
 #include "server/resp/engine/resp_pipeline.h"
 #include "server/resp/session/resp_bucket.h"
 #include "server/resp/session/resp_notify.h"
+#include "server/resp/session/resp_sentinel.h"
 #include "server/resp/shared/resp_shared.h"
 #include "server/resp/syntax/resp_parse.h"
 #include "server/shard/shard.h"
@@ -38,8 +39,13 @@ struct resp_session {
 	bool setting_denied;       /* a RESP_SETS command was refused for lack of a login, and none has followed */
 	struct resp_multi *multi;  /* watched keys and queued commands; NULL: none */
 	enum resp_replies replies; /* CLIENT REPLY */
-	struct resp_bucket bucket;
+	struct resp_bucket bucket; /* after MULTI, that of the next command to be queued */
+	struct resp_bucket before_multi; /* which resp_multi_end restores */
 	struct resp_notify notify;
+
+	enum resp_master master; /* that SENTINEL was last asked about */
+	bool uses_sentinel;      /* it has sent SENTINEL */
+	bool uses_server;        /* it has sent a command that a Sentinel lacks */
 
 	hlc_t frozen; /* while a command of a program is evaluated: its instant. Otherwise 0 */
 	struct resp_parser parser;
@@ -72,6 +78,12 @@ bool resp_session_is_full(const struct resp_session *s);
 
 /** The policy of the selected bucket, with the connection's level. */
 struct bucket_policy resp_session_policy(const struct resp_session *s);
+
+/** True if its client has asked for availability, so that the lack of a quorum is no reason to send it to another node. */
+static inline bool resp_session_is_weak(const struct resp_session *s)
+{
+	return resp_session_policy(s).level != LEVEL_STRONG;
+}
 
 /** Restores the settings of a new connection. */
 void resp_session_reset(struct resp_session *s);

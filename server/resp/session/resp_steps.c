@@ -3,6 +3,7 @@
 
 #include "server/resp/engine/resp_view.h"
 #include "server/resp/session/resp_gate.h"
+#include "server/resp/session/resp_naming.h"
 
 /* ---- Events ---- */
 
@@ -73,6 +74,8 @@ void resp_steps_done(struct resp_op *op, const struct msg_result *failure)
 		resp_op_rewind(op);
 	if (is_refused && !changed)
 		resp_call_fail(call, "TRYAGAIN the command was cancelled, and nothing was changed");
+	else if (failure && failure->status == KV_REFUSED && call->unnamed)
+		resp_call_fail(call, RESP_UNNAMED_ERROR);
 	else if (failure && !changed)
 		resp_call_fail_result(call, failure);
 	else if (!call->failed && call->plan->committed)
@@ -145,7 +148,7 @@ static enum resp_atomicity atomicity_of(struct resp_call *call)
 	if (op->step_count == 1 || call->queued)
 		return ATOMIC_ALWAYS;
 	if (op->step_count > TXN_STEPS_MAX || !op->policy.strong_writes || (call->command->flags & RESP_WATCHES) ||
-	    (call->step.kind != STEP_UPDATE && op->policy.level != LEVEL_STRONG))
+	    resp_step_is_weak(&call->step, &op->policy))
 		return ATOMIC_NEVER;
 	resp_op_append_steps(op, &steps);
 	return resp_steps_flaw(call->session, &steps) ? ATOMIC_NEVER : ATOMIC_IF_POSSIBLE;
@@ -165,7 +168,9 @@ void resp_steps_for_keys(struct resp_call *call, enum step_kind kind, const stru
 	if (call->failed)
 		return;
 	op->events = &fixed_events;
-	op->policy = resp_session_policy(call->session);
+	op->policy = resp_call_policy(call);
+	if (key_step == 2 && op->policy.acks == ACKS_ANY) /* MSET stays atomic where it can be */
+		op->policy.acks = ACKS_ONE;
 	op->atomicity = atomicity_of(call);
 }
 
@@ -188,7 +193,7 @@ void resp_steps_end(struct resp_call *call, const struct resp_plan *plan)
 		return;
 	call->op.events = plan->compute ? &computed_events : &fixed_events;
 	call->op.step_count = resp_steps_of(&call->steps).count - call->op.watches.count;
-	call->op.policy = resp_session_policy(call->session);
+	call->op.policy = resp_call_policy(call);
 	call->op.strong = true;
 }
 

@@ -12,6 +12,7 @@
 struct channel_hub;
 struct resp_command;
 struct resp_scripts;
+struct resp_sentinel;
 struct resp_slowlog;
 struct script_pool;
 
@@ -27,7 +28,12 @@ struct resp_creation {
 	struct buf cursor;
 	uint64_t session; /* the ID of the connection whose turn it is */
 	usec_t claimed_until_us;
-	char name[DATABASE_NAME_SIZE]; /* of the request that is being sent for another database */
+};
+
+/** One shard's last request to name a database (session/resp_naming.h). */
+struct resp_naming {
+	char name[DATABASE_NAME_SIZE];
+	usec_t next_us; /* it is not repeated earlier */
 };
 
 /** For that shard's thread. */
@@ -35,6 +41,8 @@ struct resp_shard {
 	struct shard *shard;
 	struct ilist sessions;
 	struct resp_creation creation;
+	struct resp_naming namings[DATABASES_MAX + 1];
+	struct resp_sentinel *sentinel; /* NULL while nobody listens to it */
 	struct resp_stats stats;
 	struct resp_figures figures;      /* for INFO */
 	usec_t surveyed_us;               /* when its last survey began */

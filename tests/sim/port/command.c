@@ -271,7 +271,7 @@ void sim_command_submit(struct sim_command *c, struct resp_pipeline *p, uint32_t
 		serial_tell(h, c->txn, /* committed= */ false);
 	op->events = c->is_script ? &script : &fixed;
 	op->step_count = MIN(c->count - op->watches.count, c->is_script ? c->declared : UINT32_MAX);
-	op->policy = resp_level_in_force(&p->level, (struct bucket_policy){0});
+	op->policy = resp_level_in_force(&p->level.choice, (struct bucket_policy){0});
 	resp_level_refresh(&op->policy, p->engine->core, SIM_TXN_BUCKET);
 	trace_add(&sim->trace, sim->now_us, TRACE_invoke, connection, c->node->index, c->txn, 1);
 	resp_pipeline_submit(p, op);
