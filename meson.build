@@ -110,4 +110,5 @@ if get_option('mutants')
   test('mutants', find_program('python3'), suite: 'mutants', protocol: 'tap', timeout: 900, is_parallel: false,
     args: ['-B', files('tests/sim/mutants.py'), kvsim, '--quick', '--seeds', '2000'])
   test('gc_mutants', kv_test_exes['gc'], suite: 'mutants', protocol: 'tap', timeout: 300, args: ['--mutants'])
+  test('held_mutants', kv_test_exes['held_writes'], suite: 'mutants', protocol: 'tap', timeout: 300, args: ['--mutants'])
 endif

@@ -20,6 +20,8 @@
 #include "replication/feed/feed.h"
 #include "replication/gc/gc.h"
 #include "replication/handoff/hint_credit.h"
+#include "replication/held/held_store.h"
+#include "replication/held/landing.h"
 #include "replication/move/leaving.h"
 #include "replication/move/move.h"
 #include "replication/move/move_source.h"
@@ -184,6 +186,7 @@ static void on_mark(struct node_core *core, node_id from, const struct msg *m)
 	pause_set(core, m->mark.pause_ms * USEC_PER_MSEC);
 	pause_report(core, &reply->mark);
 	reply->mark.noted = raise_floors(core, m->mark.floor) ? journal_noted(core, FEED_ALL_BUCKETS) : 0;
+	reply->mark.held = !held_store_is_empty(core);
 	reply->mark.core = core->config.shard;
 	reply->shard = m->mark.core;
 	core_send_shard(core, from, m->mark.core, reply);
@@ -232,6 +235,8 @@ static handler_fn *handler_of(uint16_t opcode, bool reply)
 		return archive_reports_synced;
 	case OP_TXN_PROBE:
 		return reply ? NULL : txn_probe_asked;
+	case OP_HELD_WAIT:
+		return reply ? NULL : landing_asked;
 	case OP_READ_MANY:
 		return reply ? NULL : read_many_asked;
 	case OP_CENSUS:

@@ -31,6 +31,10 @@
 #include "replication/handoff/hint_map.h"
 #include "replication/handoff/hint_push.h"
 #include "replication/handoff/hint_replay.h"
+#include "replication/held/held.h"
+#include "replication/held/held_gate.h"
+#include "replication/held/held_store.h"
+#include "replication/held/landing.h"
 #include "replication/inbox.h"
 #include "replication/index/index_build.h"
 #include "replication/model/intent.h"
@@ -107,6 +111,7 @@ static const struct core_hooks hooks = {.stored = on_stored,
 					.locked = txns_locked,
 					.held = is_held,
 					.txn_held = flusher_holds_txn,
+					.answering = held_answering,
 					.lacks_pages = fetch_start,
 					.flush_due = flusher_note,
 					.grown = quotas_grown,
@@ -161,6 +166,7 @@ struct node_core *node_core_new(const struct core_config *config)
 	core->config.peer_address = keep_text(core, config->peer_address);
 	core->config.client_address = keep_text(core, config->client_address);
 	core->config.zone = keep_text(core, config->zone);
+	core->config.redis_bucket = keep_text(core, config->redis_bucket);
 	core->config.join_token = keep_text(core, config->join_token);
 	core->config.seed_count = MIN(config->seed_count, JOIN_SEEDS_MAX);
 	for (uint32_t i = 0; i < core->config.seed_count; i++)
@@ -192,6 +198,7 @@ struct node_core *node_core_new(const struct core_config *config)
 	gc_member_init(core);
 	explains_init(core);
 	rescues_init(core);
+	held_init(core);
 	feed_init(core);
 	txns_init(core);
 	page_cache_init(core->page_cache, config->record_cache_bytes / PAGE_CACHE_SHARE);
@@ -225,6 +232,7 @@ void node_core_free(struct node_core *core)
 	staleness_release(core);
 	ledger_release(core);
 	rescues_release(core);
+	held_release(core);
 	moves_release(core);
 	leaving_release(core);
 	exchanges_release(core);
@@ -420,6 +428,7 @@ static void take_map(struct node_core *core, const struct map_desc *desc)
 	hints_set_map(core);
 	ledger_set_map(core);
 	rescues_set_map(core);
+	held_store_set_map(core);
 	trees_set_map(core);
 	repair_set_map(core);
 	move_status_set_map(core);
@@ -498,11 +507,16 @@ bool node_core_holds(const struct node_core *core, uint16_t partition)
 	return core->map && core_holds_whole(core, partition);
 }
 
+bool node_core_is_holding(const struct node_core *core) { return !held_store_is_empty(core); }
+
 bool node_core_clock_is_off(const struct node_core *core) { return detector_clock_is_off(core); }
 
 uint64_t node_core_epoch(const struct node_core *core) { return core_epoch(core); }
 
-bool node_core_is_ready(const struct node_core *core) { return core_is_ready(core) && core->catalog; }
+bool node_core_is_ready(const struct node_core *core)
+{
+	return core_is_ready(core) && core->catalog && !core->held_store->loading;
+}
 
 node_id node_core_index(const struct node_core *core) { return core->map ? core->self : NODE_NONE; }
 
@@ -520,6 +534,7 @@ static void on_write_done(struct node_core *core, const struct node_event *ev)
 	map_acceptor_written(core);
 	catalog_copy_written(core);
 	gc_member_written(core);
+	held_store_written(core);
 }
 
 /* ---- time ---- */
@@ -588,6 +603,7 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	hint_replay_tick(core); /* before moves, which get the rest of the budget */
 	ledger_tick(core);
 	op_rescue_tick(core);
+	landings_tick(core);
 	trees_tick(core);
 	exchanges_tick(core);
 	repair_tick(core);
@@ -720,6 +736,7 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 	ret->record_cache_bytes_max = core->slots->cache.bytes_max;
 	ret->ledger_entries = core->ledger->entries.count;
 	ret->rescues_pending = core->rescues->entries.count;
+	held_store_stats(core, ret);
 	feed_stats(core, ret);
 	archive_reports_stats(core, ret);
 	ret->gc_blocked = core->gc->blocked;

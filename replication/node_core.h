@@ -86,6 +86,9 @@ uint32_t node_core_partitions(const struct node_core *core);
 /** True if the map makes this node a replica of PARTITION, and not only the target of its move. */
 bool node_core_holds(const struct node_core *core, uint16_t partition);
 
+/** True while the core may have held writes. The host notes it before it carries out a step's actions (node_event.holders). */
+bool node_core_is_holding(const struct node_core *core);
+
 /** True if most other nodes contradict this node's wall clock. */
 bool node_core_clock_is_off(const struct node_core *core);
 

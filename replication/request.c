@@ -16,12 +16,16 @@
 #include "replication/explain.h"
 #include "replication/feed/feed.h"
 #include "replication/gc/gc.h"
+#include "replication/held/held.h"
+#include "replication/held/held_gate.h"
+#include "replication/held/held_store.h"
 #include "replication/model/archive_rules.h"
 #include "replication/model/recent.h"
 #include "replication/op/claim.h"
 #include "replication/op/level.h"
 #include "replication/op/op_trace.h"
 #include "replication/op/paxos/op_delegate.h"
+#include "replication/op/paxos/op_land.h"
 #include "replication/op/paxos/op_rewrite.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/nearest.h"
@@ -100,6 +104,24 @@ static enum kv_status check_update(const struct node_core *core, const struct ms
 	return *ret_text ? KV_INVALID : KV_OK;
 }
 
+static enum kv_status check_any(const struct node_core *core, const struct msg *m, const char **ret_text)
+{
+	if (m->request.acks != ACKS_ANY || core->map->desc.feature_level >= FEATURE_HELD)
+		return KV_OK;
+	*ret_text = "acks=any needs feature level 6; upgrade every node, then run 'kvctl upgrade finalize'";
+	return KV_UNSUPPORTED;
+}
+
+/** A write that its holder hands over has passed the policy and the limits of its time (held/landing.h). */
+static enum kv_status check_landing(const struct node_core *core, const struct msg *m, const char **ret_text)
+{
+	*ret_text = "a standby takes no held writes";
+	if (core->catalog->standby.active)
+		return KV_REFUSED;
+	enum kv_status status = level_check(&m->request, m->opcode, ret_text);
+	return status == KV_OK ? check_strong(m, ret_text) : status;
+}
+
 /** What is wrong with the request itself: KV_OK if nothing. */
 static enum kv_status check_request(const struct node_core *core, const struct msg *m, const char **ret_text)
 {
@@ -118,6 +140,8 @@ static enum kv_status check_request(const struct node_core *core, const struct m
 		status = check_strong(m, ret_text);
 	if (status == KV_OK)
 		status = check_no_sync(m, ret_text);
+	if (status == KV_OK && !m->request.forwarded)
+		status = check_any(core, m, ret_text);
 	if (status == KV_OK && m->opcode == OP_UPDATE)
 		status = check_update(core, m, ret_text);
 	if (status != KV_OK)
@@ -155,6 +179,10 @@ static enum kv_status check_state(struct node_core *core, const struct msg *m, c
 	}
 	if (!core->catalog) {
 		*ret_text = CATALOG_UNKNOWN_TEXT;
+		return KV_NOT_READY;
+	}
+	if (core->held_store->loading) {
+		*ret_text = "the node has just started and is looking for held writes; try again shortly";
 		return KV_NOT_READY;
 	}
 	if (needs_clock && detector_clock_is_off(core)) {
@@ -213,12 +241,14 @@ static void start_write(struct node_core *core, struct op *op, const struct msg 
 	bool lacks_room = !write_may_shrink(&op->write) && op_lacks_room(core, op);
 	const char *no_room = COVER_IF(lacks_room, write_lacks_room) ? op_no_room_text : NULL;
 	make_request_id(core, op);
-	if (opcode_has(op->opcode, IS_WRITE) && !page_key_is(blob_slice(op->key)))
+	if (opcode_has(op->opcode, IS_WRITE) && !page_key_is(blob_slice(op->key)) && !policy_is_any(m))
 		policy_give_ttl(core, op->bucket, &op->write);
 	if (no_room) {
 		refuse(core, op, KV_NO_SPACE, /* in_doubt= */ op->retry || op->sent_before, no_room);
 	} else if (op->level == LEVEL_STRONG) {
 		start_strong(core, op, m);
+	} else if (op->any.lands) {
+		op_land_start(core, op, m);
 	} else {
 		op->class = &op_put_class;
 		if (op_claim(core, op, op_put_bytes(op)))
@@ -259,22 +289,19 @@ static void start_scan(struct node_core *core, struct op *op, const struct msg *
 	}
 }
 
-static void take_txn(struct node_core *core, uint64_t client, node_id from, const struct msg *m, usec_t arrived_us)
+static held_gate_fn take_from_client;
+
+static void take_txn(struct node_core *core, const struct arrival *a, const struct msg *m)
 {
 	const char *text = NULL;
 	enum kv_status status = check_state(core, m, &text);
 	struct error err;
 	if (status == KV_OK && (status = txn_admit(core, m, &err)) != KV_OK)
 		text = actions_copy(core->out, err.message, strlen(err.message) + 1);
-	if (status == KV_OK)
-		txn_start(core, client, from, m, arrived_us);
-	else
-		answer_error(core, client, from, m, arrived_us, status, text);
-}
-
-static void handle_txn(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us)
-{
-	take_txn(core, client, NODE_NONE, m, arrived_us);
+	if (status != KV_OK)
+		answer_error(core, a->client, a->from, m, a->arrived_us, status, text);
+	else if (a->holders == 0 || !held_gate_takes(core, a, m, take_from_client))
+		txn_start(core, a->client, a->from, m, a->arrived_us);
 }
 
 static void handle_wait(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us)
@@ -305,7 +332,7 @@ static void handle_repair(struct node_core *core, uint64_t client, const struct 
 	core_reply(core, client, reply);
 }
 
-/** A request is either served by its subsystem, or becomes an operation of `class`, which `start` takes over. */
+/** Unless it is about a transaction, a request is either served by its subsystem, or becomes an operation of `class`, which `start` takes over. */
 static const struct handler {
 	void (*serve)(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us);
 	const struct op_class *class;
@@ -323,8 +350,6 @@ static const struct handler {
 	[PLACE_SCAN] = {.class = &op_scan_class, .start = start_scan},
 	[PLACE_RANGE] = {.class = &range_class, .start = range_start},
 	[PLACE_LEDGER] = {.class = &op_ledger_class, .start = op_ledger_start},
-	[PLACE_TXN] = {.serve = handle_txn},
-	[PLACE_TXN_OUTCOME] = {.serve = handle_txn},
 	[PLACE_WATCH] = {.serve = watch_asked},
 	[PLACE_WAIT] = {.serve = handle_wait},
 	[PLACE_MAP] = {.serve = handle_map},
@@ -351,40 +376,72 @@ static bool needs_stand_in(const struct node_core *core, const struct handler *h
 	return handler->start == start_write && !m->request.forwarded && nearest_stand_in(core, &op->row) >= 0;
 }
 
-/** The request of CLIENT, or one that FROM has forwarded unless that is NODE_NONE. */
-static void handle_operation(struct node_core *core, uint64_t client, node_id from, const struct msg *m,
-			     usec_t arrived_us)
+static void start_or_forward(struct node_core *core, struct op *op, const struct msg *m)
 {
 	const struct handler *handler = &handlers[opcode_place(m->opcode)];
+	if ((opcode_has(m->opcode, HAS_KEY) && row_position(&op->row, core->self) < 0) ||
+	    COVER_IF(needs_stand_in(core, handler, op, m), stalled_forwards))
+		start_forward(core, op, m);
+	else
+		handler->start(core, op, m);
+}
+
+/** The write gets its origin and its TTL before it is forwarded, because this node may have to hold it. */
+static void start_any(struct node_core *core, struct op *op, const struct msg *m)
+{
+	struct msg fixed = *m;
+	const char *text = NULL;
+	make_request_id(core, op);
+	enum kv_status status = held_prepare(core, op, &fixed.request, &text);
+	if (status != KV_OK) {
+		refuse(core, op, status, /* in_doubt= */ op->sent_before, text);
+		return;
+	}
+	if (!op->any.was_held)
+		policy_give_ttl(core, op->bucket, &op->write);
+	start_or_forward(core, op, &fixed);
+}
+
+static void start_operation(struct node_core *core, const struct arrival *a, struct op *op, const struct msg *m)
+{
+	if (a->from == NODE_NONE)
+		op_from_client(op, a->client);
+	else
+		op_from_node(op, a->from, m);
+	if (a->shown)
+		held_show(core, op, a->shown);
+	if (op_is_late(core, op))
+		refuse(core, op, KV_DEADLINE, /* in_doubt= */ false,
+		       "the deadline passed before the request was processed");
+	else if (policy_is_any(m))
+		start_any(core, op, m);
+	else
+		start_or_forward(core, op, m);
+}
+
+static void handle_operation(struct node_core *core, const struct arrival *a, const struct msg *m)
+{
 	const char *text = NULL;
 	struct msg completed;
-	bool has_policy = core->catalog && opcode_has(m->opcode, IS_OPERATION);
+	bool is_landing = a->from != NODE_NONE && m->request.raw && policy_is_any(m);
+	bool has_policy = core->catalog && opcode_has(m->opcode, IS_OPERATION) && !is_landing;
 	enum kv_status status = has_policy ? policy_admit(core, &m, &completed, &text) : KV_OK;
 	if (status == KV_OK)
 		status = check_state(core, m, &text);
 	if (status == KV_OK)
-		status = check_request(core, m, &text);
-	struct op *op = status == KV_OK ? op_new(core, handler->class, m, arrived_us) : NULL;
-	if (status == KV_OK && !op) {
-		status = KV_OVERLOADED;
-		text = "out of memory for the request";
-	}
+		status = is_landing ? check_landing(core, m, &text) : check_request(core, m, &text);
 	if (status != KV_OK) {
-		answer_error(core, client, from, m, arrived_us, status, text);
+		answer_error(core, a->client, a->from, m, a->arrived_us, status, text);
 		return;
 	}
-	if (from == NODE_NONE)
-		op_from_client(op, client);
+	if (a->holders != 0 && held_gate_takes(core, a, m, take_from_client))
+		return;
+	struct op *op = op_new(core, handlers[opcode_place(m->opcode)].class, m, a->arrived_us);
+	if (op)
+		start_operation(core, a, op, m);
 	else
-		op_from_node(op, from, m);
-	if (op_is_late(core, op))
-		refuse(core, op, KV_DEADLINE, /* in_doubt= */ false,
-		       "the deadline passed before the request was processed");
-	else if ((opcode_has(m->opcode, HAS_KEY) && row_position(&op->row, core->self) < 0) ||
-		 COVER_IF(needs_stand_in(core, handler, op, m), stalled_forwards))
-		start_forward(core, op, m);
-	else
-		handler->start(core, op, m);
+		answer_error(core, a->client, a->from, m, a->arrived_us, KV_OVERLOADED,
+			     "out of memory for the request");
 }
 
 /** Only nodes may read and write these. Listings leave them out. */
@@ -403,22 +460,33 @@ static enum kv_status check_standby(const struct node_core *core, const struct m
 	return standby_admit(core->catalog, m->request.standby_token, err);
 }
 
-void request_from_client(struct node_core *core, const struct node_event *ev)
+static void take_from_client(struct node_core *core, const struct arrival *a, const struct msg *m)
 {
-	const struct msg *m = ev->request.msg;
 	const struct handler *handler = &handlers[opcode_place(m->opcode)];
 	struct error err;
 	core_observe(core, m->hlc);
 	if (names_txn_record(m))
-		answer_error(core, ev->request.client, NODE_NONE, m, ev->request.arrived_us, KV_REFUSED,
+		answer_error(core, a->client, NODE_NONE, m, a->arrived_us, KV_REFUSED,
 			     "the key is reserved for the record of a transaction");
 	else if (check_standby(core, m, &err) != KV_OK)
-		answer_error(core, ev->request.client, NODE_NONE, m, ev->request.arrived_us, err.status,
+		answer_error(core, a->client, NODE_NONE, m, a->arrived_us, err.status,
 			     actions_copy(core->out, err.message, strlen(err.message) + 1));
 	else if (handler->serve)
-		handler->serve(core, ev->request.client, m, ev->request.arrived_us);
+		handler->serve(core, a->client, m, a->arrived_us);
+	else if (m->opcode == OP_TXN || m->opcode == OP_TXN_OUTCOME)
+		take_txn(core, a, m);
 	else
-		handle_operation(core, ev->request.client, NODE_NONE, m, ev->request.arrived_us);
+		handle_operation(core, a, m);
+}
+
+void request_from_client(struct node_core *core, const struct node_event *ev)
+{
+	uint64_t own = held_store_is_empty(core) ? 0 : UINT64_C(1) << core->config.shard;
+	const struct arrival arrival = {.client = ev->request.client,
+					.from = NODE_NONE,
+					.arrived_us = ev->request.arrived_us,
+					.holders = ev->holders | own};
+	take_from_client(core, &arrival, ev->request.msg);
 }
 
 static bool take_forwarded(struct node_core *core, node_id from, const struct msg *m)
@@ -432,10 +500,11 @@ static bool take_forwarded(struct node_core *core, node_id from, const struct ms
 
 void request_forwarded(struct node_core *core, node_id from, const struct msg *m, usec_t arrived_us)
 {
+	const struct arrival arrival = {.from = from, .arrived_us = arrived_us};
 	if (!take_forwarded(core, from, m))
 		return;
 	if (m->opcode == OP_TXN)
-		take_txn(core, /* client= */ 0, from, m, arrived_us);
+		take_txn(core, &arrival, m);
 	else
-		handle_operation(core, /* client= */ 0, from, m, arrived_us);
+		handle_operation(core, &arrival, m);
 }

@@ -146,6 +146,7 @@ static enum kv_status build_shards(struct server *s, hlc_t hlc_limit, struct err
 		.zone = slice_str(config->node_zone),
 		.weight = (uint32_t)config->node_weight,
 		.keeps_spare = resp_port_needs_spare(config),
+		.redis_bucket = slice_str(config->redis_bucket),
 		.features = release_features(),
 		.seed_count = s->join.seed_count,
 		.join_token = slice_str(s->join.token),

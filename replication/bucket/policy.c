@@ -16,17 +16,34 @@ static uint64_t pack(const struct bucket_policy *policy) { return policy ? defau
 
 uint64_t policy_defaults(const struct node_core *core, uint32_t bucket) { return pack(policy_of(core, bucket)); }
 
+bool policy_is_any(const struct msg *m)
+{
+	return (m->opcode == OP_PUT || m->opcode == OP_DEL) && m->request.acks == ACKS_ANY &&
+	       request_level(m) != LEVEL_STRONG;
+}
+
+/** R names a bucket that has a name. A node that forwards a request has decided this. */
+static bool accepts_any(const struct node_core *core, const struct msg_request *r)
+{
+	const struct catalog_bucket *bucket = catalog_bucket_numbered(core->catalog, r->bucket);
+	return policy_allows_any(&bucket->policy) || r->forwarded ||
+	       slice_equal(bucket->name, core->config.redis_bucket);
+}
+
 /** M itself, or COPY with the level and acks that M leaves to POLICY. */
 static const struct msg *complete(const struct bucket_policy *policy, const struct msg *m, struct msg *copy)
 {
 	const struct msg_request *r = &m->request;
 	bool writes = opcode_has(m->opcode, IS_WRITE);
 	enum msg_level level = request_level(m);
-	/* no_sync exists only at level eventual, so it is a choice of that level. */
-	bool takes_level =
-		level == LEVEL_DEFAULT && !r->no_sync && (opcode_has(m->opcode, HAS_KEY) || m->opcode == OP_RANGE);
+	/* Strong writes have neither no_sync nor acks=any, so these are a choice of level eventual. */
+	bool takes_level = level == LEVEL_DEFAULT && !r->no_sync && !policy_is_any(m) &&
+			   (opcode_has(m->opcode, HAS_KEY) || m->opcode == OP_RANGE);
 	if (takes_level)
 		level = defaults_level(policy, writes);
+	/* Only acks=any makes a write weaker in such a bucket, and this one has asked for more. */
+	if (takes_level && writes && policy->strong_writes && r->acks != ACKS_DEFAULT)
+		level = LEVEL_STRONG;
 	/* A session scan fails while any node is down, which only a request that names that level has accepted. */
 	if (takes_level && level == LEVEL_SESSION && m->opcode == OP_RANGE)
 		level = LEVEL_STRONG;
@@ -59,7 +76,7 @@ static enum kv_status admit_to_spare(struct node_core *core, const struct msg *m
 	struct msg *told = core_msg(core, OP_CATALOG_SYNC, core_next_id(core), /* reply= */ true);
 	told->catalog_sync.written = m->request.bucket;
 	core_send_first(core, told);
-	if (request_level(m) == LEVEL_STRONG)
+	if (request_level(m) == LEVEL_STRONG || policy_is_any(m))
 		return KV_OK;
 	*ret_text =
 		"the bucket's number was set aside for the Redis port, and is being released; try again shortly";
@@ -92,6 +109,11 @@ enum kv_status policy_admit(struct node_core *core, const struct msg **m, struct
 	if (!policy)
 		return KV_OK;
 	*m = complete(policy, *m, copy);
+	if (policy_is_any(*m)) {
+		*ret_text =
+			"the bucket was created with --strong-writes; allow acks=any with 'kvctl bucket set NAME --acks any'";
+		return accepts_any(core, r) ? KV_OK : KV_REFUSED;
+	}
 	bool weak = opcode_has((*m)->opcode, IS_WRITE) && request_level(*m) != LEVEL_STRONG;
 	if (weak && policy->promotes && request_level(*m) != LEVEL_BOUNDED && core->map &&
 	    core->map->desc.feature_level >= FEATURE_DATABASES) {

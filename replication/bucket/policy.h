@@ -32,4 +32,7 @@ enum { FEATURE_TTL_NEVER = 4 };
 /** Gives W, which has not started, the default TTL of BUCKET, or none if it asks for that. */
 void policy_give_ttl(const struct node_core *core, uint32_t bucket, struct write *w);
 
+/** True if M is a write that may be held: a put or delete with ACKS_ANY, below level strong. */
+bool policy_is_any(const struct msg *m);
+
 #endif

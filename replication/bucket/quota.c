@@ -13,6 +13,7 @@ struct quota {
 	uint64_t landed;            /* the part of that which is taken to be in `growth` already */
 	uint64_t committed;         /* by transactions, and neither in `growth` nor in the total */
 	uint64_t committed_counted; /* the part of that which the next total will contain */
+	uint64_t held;              /* by this core's held writes, which no census counts */
 };
 
 void quotas_release(struct node_core *core)
@@ -161,7 +162,8 @@ bool quota_claim(struct node_core *core, uint32_t bucket, int64_t bytes, uint32_
 	KV_ASSERT(q->landed <= q->claimed && bytes <= UINT32_MAX);
 	if (bytes <= 0)
 		return true;
-	uint64_t stored = (uint64_t)MAX((int64_t)q->total + q->growth, (int64_t)0);
+	uint64_t stored =
+		(uint64_t)MAX((int64_t)q->total + q->growth, (int64_t)0) + q->held * core->config.shard_count;
 	if (stored + q->committed + (q->claimed - q->landed) + (uint64_t)bytes > q->limit) {
 		core->quotas->urgent = true; /* others may have deleted keys */
 		return false;
@@ -176,4 +178,11 @@ void quota_committed(struct node_core *core, uint32_t bucket, int64_t bytes)
 	struct quota *q = find(core->quotas, bucket);
 	if (q)
 		q->committed = (uint64_t)MAX((int64_t)q->committed + bytes, (int64_t)0);
+}
+
+void quota_held(struct node_core *core, uint32_t bucket, int64_t bytes)
+{
+	struct quota *q = find(core->quotas, bucket);
+	if (q)
+		q->held = (uint64_t)MAX((int64_t)q->held + bytes, (int64_t)0);
 }

@@ -62,6 +62,10 @@ struct local_msg {
 	X(turns, turns)                                                                                            \
 	X(hints, hints)                                                                                            \
 	X(staleness, staleness)                                                                                    \
+	X(held_store, held_store)                                                                                  \
+	X(held_takes, held_takes)                                                                                  \
+	X(landings, landings)                                                                                      \
+	X(held_gate, held_gate)                                                                                    \
 	X(tree_served, served)                                                                                     \
 	X(exchanges, exchanges)                                                                                    \
 	X(repair, repair)                                                                                          \

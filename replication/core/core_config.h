@@ -29,8 +29,9 @@ struct core_config {
 	uint64_t boot_nonce;  /* random at each start */
 	struct slice name, peer_address, client_address, zone; /* offered when a cluster is formed */
 	uint32_t weight;
-	bool keeps_spare;  /* sees to it that the cluster has a spare bucket (catalog/catalog_spare.h) */
-	uint64_t features; /* what it can do, as a map's node has it */
+	bool keeps_spare;          /* sees to it that the cluster has a spare bucket (catalog/catalog_spare.h) */
+	struct slice redis_bucket; /* name of Redis database 0, which accepts ACKS_ANY whatever its policy */
+	uint64_t features;         /* what it can do, as a map's node has it */
 	struct slice
 		join_token; /* a node without a map asks SEEDS to be admitted with it; empty: it waits to be added */
 	uint32_t seed_count;                /* at most JOIN_SEEDS_MAX */

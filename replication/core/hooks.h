@@ -39,6 +39,8 @@ struct core_hooks {
 	bool (*held)(struct node_core *core, struct op *op);
 	/** The same for a transaction and a flush. */
 	bool (*txn_held)(struct node_core *core, struct txn *txn);
+	/** OP, which has any.may_hold or any.shown, ends with M, which may be changed. True if the hook will answer the client. */
+	bool (*answering)(struct node_core *core, const struct op *op, struct msg *m);
 	/** Takes over the write OP, whose op->paxos.pages lacks pages of ROOT. */
 	void (*lacks_pages)(struct node_core *core, struct op *op, const struct record *root);
 	/** KEY probably holds a value of SIZE bytes for which core_flush_is_due. */

@@ -118,12 +118,12 @@ enum event_kind {
 struct node_event {
 	enum event_kind kind;
 	struct moment now;
+	uint64_t holders; /* EV_REQUEST: a bit for each core of this node for which node_core_is_holding */
 	union {
 		struct {
 			uint64_t client;       /* the caller's name for the request, given back in ACT_REPLY */
 			const struct msg *msg; /* client opcode, MAP, STATUS or CLUSTER_INIT */
 			usec_t arrived_us;     /* monotonic; the request's deadline counts from here */
-			uint64_t holders;      /* a bit for each core of this node that has held writes */
 		} request;
 		struct {
 			node_id from;

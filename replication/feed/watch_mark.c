@@ -38,6 +38,7 @@ struct mark_node {
 	bool clean;     /* free of locks since before those positions */
 	bool included; /* drained at some time in this attempt, so the mark has the eventual writes that only it holds */
 	bool heals; /* it has a hole, all of which is older than the attempt */
+	bool holds; /* it had held writes during this attempt, which the mark may lack */
 };
 
 struct node_set {
@@ -369,6 +370,7 @@ static void on_report(struct node_core *core, struct call *call, const struct ms
 		return;
 	n->now.heard |= bit;
 	n->now.locks += told->locks;
+	n->holds |= told->held;
 	n->now.locked |= told->locked || reply->epoch > m->epoch;
 	n->noted[told->core] = told->noted;
 	m->committing |= told->committing;
@@ -449,7 +451,7 @@ static struct blob *name_lacking(const struct node_core *core, const struct mark
 	KV_ASSERT(m->node_count <= core->map->desc.node_count);
 	for (uint32_t i = 0; i < m->node_count; i++) {
 		const struct map_node *node = &core->map->desc.nodes[i];
-		if (m->nodes[i].included || node->state == NODE_REMOVED)
+		if ((m->nodes[i].included && !m->nodes[i].holds) || node->state == NODE_REMOVED)
 			continue;
 		buf_append_str(&names, names.size > 0 ? ", " : "");
 		buf_append_slice(&names, node->name.size > 0 ? node->name : slice_str("unnamed"));

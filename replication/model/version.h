@@ -60,9 +60,11 @@ static inline struct version version_of_expiry(struct version org)
 #define VERSION_FLUSH_STEP (UINT64_C(1) << 16)
 #define VERSION_FLUSH_BITS (UINT32_MAX * VERSION_FLUSH_STEP)
 
+/** The origin after a flush. It stays just above ORG, so that it displaces no held write. The origin of a request has no such bits. */
 static inline struct version version_of_flush(struct version org)
 {
-	KV_ASSERT(!version_is_of_request(org));
+	if (version_is_of_request(org))
+		return version_of_expiry(version_of_expiry(org));
 	return (struct version){.hlc = org.hlc, .id = org.id + VERSION_FLUSH_STEP};
 }
 

@@ -43,15 +43,26 @@ bool level_session_is_met(const struct op *op)
 }
 
 /** What the session has seen of the key with this answer. */
-static struct version seen_now(const struct op *op, const struct msg_result *result)
+static struct version seen_now(const struct node_core *core, const struct op *op, const struct msg_result *result)
 {
 	struct version read = op->best.rec.ver;
 	if (op->opcode != OP_GET)
 		return version_max(op->session.seen, result->version);
+	/* The landing of its write may have reached only this replica, and a higher ballot may renew the older value. */
+	if (version_is_of_request(op->session.seen) && version_equal(op->session.seen, op->best.rec.org) &&
+	    op_may_meet_locks(core, op))
+		return op->session.seen;
 	/* Told as it is: one that is older than the session asked for must show. */
 	if (op->level == LEVEL_SESSION && version_less(op->drop_max, read))
 		return read;
 	return version_max(op->session.seen, read);
+}
+
+struct slice level_token(struct node_core *core, uint32_t bucket, struct slice key, struct version seen)
+{
+	uint8_t *token = actions_alloc(core->out, SESSION_KEY_SIZE);
+	return slice_of(token,
+			session_encode(session_key_hash(bucket, key), (struct session){.seen = seen}, token));
 }
 
 void level_answer(struct node_core *core, const struct op *op, struct msg_result *result)
@@ -61,10 +72,6 @@ void level_answer(struct node_core *core, const struct op *op, struct msg_result
 		return; /* the replica it was sent on to has said all */
 	if (op->opcode == OP_GET)
 		result->staleness_ms = staleness_of_read(core, op);
-	if (!op->session_wanted)
-		return;
-	uint8_t *token = actions_alloc(core->out, SESSION_KEY_SIZE);
-	uint64_t hash = session_key_hash(op->bucket, blob_slice(op->key));
-	result->session =
-		slice_of(token, session_encode(hash, (struct session){.seen = seen_now(op, result)}, token));
+	if (op->session_wanted)
+		result->session = level_token(core, op->bucket, blob_slice(op->key), seen_now(core, op, result));
 }

@@ -19,4 +19,7 @@ bool level_session_is_met(const struct op *op);
 /** Adds token and staleness to an answer. */
 void level_answer(struct node_core *core, const struct op *op, struct msg_result *result);
 
+/** The token of a session that has seen SEEN of the key. It lives as long as the actions. */
+struct slice level_token(struct node_core *core, uint32_t bucket, struct slice key, struct version seen);
+
 #endif

@@ -137,6 +137,7 @@ void op_free(struct node_core *core, struct op *op)
 	hmap_remove(&core->ops, &op->node);
 	timer_cancel(core, &op->timer);
 	blob_unref(op->key);
+	blob_unref(op->any.shown);
 	blob_unref(op->paxos.made);
 	blob_unref(op->paxos.reply);
 	page_set_free(op->paxos.pages);
@@ -337,7 +338,7 @@ bool op_lacks_room(const struct node_core *core, const struct op *op)
 
 struct need op_need(const struct op *op)
 {
-	if (op->level == LEVEL_STRONG || op->acks == ACKS_MAJORITY)
+	if (op->level == LEVEL_STRONG || op->acks == ACKS_MAJORITY || op->any.lands)
 		return op_majority(op);
 	return op->acks == ACKS_ALL ? need_all(&op->row) : need_old(1);
 }
@@ -438,9 +439,12 @@ void op_answer(struct node_core *core, struct op *op, struct msg *m)
 	if (m->result.status == KV_OK)
 		staleness_write_answered(core, op);
 	level_answer(core, op, &m->result);
-	if (op->receipt_wanted)
+	if (op->receipt_wanted && !op->relayed)
 		receipt_fill(core, op, &m->result);
+	bool deferred = (op->any.may_hold || op->any.shown) && core->hooks.answering(core, op, m);
 	op_trace_answered(core, op, m->result.timeline, m);
+	if (deferred)
+		return;
 	core->stats.ops_unavailable += m->result.status == KV_UNAVAILABLE;
 	core->stats.ops_deadline += m->result.status == KV_DEADLINE;
 	core->stats.ops_in_doubt += m->result.in_doubt;
@@ -473,7 +477,7 @@ void op_hint(struct node_core *core, struct op *op, uint32_t position)
 	op->hinted |= 1u << position;
 	staleness_hinted(core, op->row.nodes[position], op->started_us);
 	hints_add(core, op->row.nodes[position], op->partition, op->leaf, op->bucket, blob_slice(op->key),
-		  op->version, op->level == LEVEL_STRONG, write_deletes(&op->write));
+		  op->version, op->level == LEVEL_STRONG || op->any.lands, write_deletes(&op->write));
 }
 
 void op_finish_write(struct node_core *core, struct op *op)

@@ -89,6 +89,19 @@ struct eventual_state {
 	uint32_t shadowed; /* bits: replicas that hold an older value under a newer version */
 };
 
+/** Of a write with ACKS_ANY, and of a read of a key with a held write (held/held.h). */
+struct any_state {
+	struct version origin;  /* of the write, in every try */
+	bool may_hold;          /* the client asked this node, which holds the write if this try fails */
+	bool lands;             /* it runs under a ballot (paxos/op_land.h) */
+	bool was_held;          /* its holder hands it over, and has admitted it long ago */
+	bool too_old;           /* a later deletion may have been purged */
+	bool existed;           /* the first ballot found a value */
+	struct version covered; /* the origin that the key has once the present ballot is accepted */
+	usec_t deadline_us;     /* of the request; op.deadline_us is that of the first try */
+	struct blob *shown; /* owned: the held record that a read returns unless it finds a later one; or NULL */
+};
+
 /** What is known of one replica of the key. */
 struct op_reply {
 	bool valid;  /* it told its record in this phase */
@@ -148,6 +161,7 @@ struct op {
 	struct row row; /* nodes points into row_nodes */
 	node_id row_nodes[ROW_MAX];
 	node_id forward_to; /* PHASE_FORWARDING: who was asked */
+	bool relayed;       /* the answer is that node's, with its receipt */
 
 	/* the present phase */
 	struct quorum quorum;
@@ -172,6 +186,7 @@ struct op {
 
 	struct read_state read;
 	struct eventual_state eventual;
+	struct any_state any;
 
 	/* Their arrays are not initialised until they are used: a new operation touches a third of this. */
 	struct timeline timeline;
@@ -343,6 +358,15 @@ void op_hint(struct node_core *core, struct op *op, uint32_t position);
 
 /** After the answer: waits for the other replicas, but not for long. */
 void op_linger(struct node_core *core, struct op *op);
+
+/** Chooses the version of the eventual write OP. Otherwise *RET_TEXT says why there is none. */
+MUST_USE enum kv_status op_put_version(struct node_core *core, const struct op *op, struct version *ret,
+				       const char **ret_text);
+
+/** The record of the eventual write OP under VERSION. It points into OP. */
+struct record op_put_record(const struct op *op, struct version version);
+
+extern const char op_sealed_text[];
 
 /* The kinds. Each takes over OP and answers it. */
 void op_get_start(struct node_core *core, struct op *op);

@@ -49,7 +49,7 @@ static void forward_on_answer(struct node_core *core, struct op *op, uint32_t po
 {
 	struct msg *reply = op_result(core, op, m->result.status);
 	reply->result = m->result;
-	op->receipt_wanted = false; /* the replica has filled it */
+	op->relayed = true;
 	op_answer(core, op, reply);
 	op_free(core, op);
 }

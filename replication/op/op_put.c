@@ -13,36 +13,38 @@
 #include "replication/replica/rescue.h"
 #include "replication/replica/slot.h"
 
-/** Chooses the version; the reason in *RET_TEXT if there is none that will do. */
-static enum kv_status put_choose_version(struct node_core *core, struct op *op, const char **ret_text)
+enum kv_status op_put_version(struct node_core *core, const struct op *op, struct version *ret,
+			      const char **ret_text)
 {
 	struct version seen = op->session.seen;
 	/* A client that fixed time and id makes every retry, through any node, the same write. */
 	if (op->t0 != 0 && !request_id_is_none(op->rid)) {
-		op->version = version_of_request(op->t0, op->rid);
+		*ret = version_of_request(op->t0, op->rid);
 		/* The clock stays above every version that this core sends: the bound of a bucket relies on that. */
 		*ret_text =
 			"the write's timestamp is more than 500 ms ahead of this node's clock; check the clocks (NTP)";
-		if (core_is_ahead(core, op->version))
+		if (core_is_ahead(core, *ret))
 			return KV_CLOCK;
 		core_observe(core, op->t0);
 		*ret_text =
 			"the write's timestamp is not later than the session token; read the cluster clock again";
-		return op->level == LEVEL_SESSION && version_less(op->version, seen) ? KV_INVALID : KV_OK;
+		return op->level == LEVEL_SESSION && version_less(*ret, seen) ? KV_INVALID : KV_OK;
 	}
 	if (op->level == LEVEL_SESSION)
 		core_observe(core, seen.hlc);
 	*ret_text = "the node's clock is not ready; try again shortly";
-	if (!core_fresh_version(core, &op->version))
+	if (!core_fresh_version(core, ret))
 		return KV_NOT_READY;
 	*ret_text = "the session token has a timestamp that is ahead of this node's clock";
-	return op->level == LEVEL_SESSION && version_less(op->version, seen) ? KV_CLOCK : KV_OK;
+	return op->level == LEVEL_SESSION && version_less(*ret, seen) ? KV_CLOCK : KV_OK;
 }
 
-static void put_fill_record(const struct op *op, struct record *r)
+struct record op_put_record(const struct op *op, struct version version)
 {
-	write_blindly(&op->write, op->value_hash, op->version, r);
-	r->rid = op->rid;
+	struct record rec;
+	write_blindly(&op->write, op->value_hash, version, &rec);
+	rec.rid = op->rid;
+	return rec;
 }
 
 static uint32_t own_bit(const struct node_core *core, const struct op *op)
@@ -55,7 +57,7 @@ static uint32_t own_bit(const struct node_core *core, const struct op *op)
 static void put_send(struct node_core *core, struct op *op)
 {
 	struct msg *m = op_message(core, op, OP_PUSH);
-	put_fill_record(op, &m->replica.record);
+	m->replica.record = op_put_record(op, op->version);
 	m->replica.read_epoch = op->row.config_epoch;
 	m->replica.no_sync = op->no_sync;
 	core_lend_value(core, m, op->write.value);
@@ -68,7 +70,7 @@ static void put_send(struct node_core *core, struct op *op)
 	op_send_all(core, op, to & own_bit(core, op), m);
 }
 
-static const char sealed_text[] =
+const char op_sealed_text[] =
 	"the write's timestamp is so old that later tombstones may have been purged; read the "
 	"cluster clock again";
 
@@ -103,14 +105,14 @@ void op_put_start(struct node_core *core, struct op *op)
 		return;
 	}
 	const char *text;
-	enum kv_status status = put_choose_version(core, op, &text);
+	enum kv_status status = op_put_version(core, op, &op->version, &text);
 	if (status != KV_OK) {
 		op_fail(core, op, status, /* in_doubt= */ op->sent_before, text);
 		op_free(core, op);
 		return;
 	}
 	if (COVER_IF(put_is_sealed(core, op), put_sealed)) {
-		op_fail(core, op, KV_INVALID, /* in_doubt= */ op->sent_before, sealed_text);
+		op_fail(core, op, KV_INVALID, /* in_doubt= */ op->sent_before, op_sealed_text);
 		op_free(core, op);
 		return;
 	}
@@ -135,7 +137,7 @@ static void put_give_up(struct node_core *core, struct op *op)
 	}
 	if (op->rejected) {
 		status = KV_INVALID;
-		text = sealed_text;
+		text = op_sealed_text;
 	}
 	op_fail(core, op, status, /* in_doubt= */ true, text);
 	op_finish_write(core, op);
@@ -153,11 +155,10 @@ static void put_finished(struct node_core *core, const struct op *finisher, bool
 /** Starts op_finish_eventual, unless that is running. If it fails, the timer comes back here. */
 static void put_settle(struct node_core *core, struct op *op)
 {
-	struct record rec;
 	if (op->partner || !op_reaches_majority(core, op))
 		return;
 	COVER(put_settles);
-	put_fill_record(op, &rec);
+	const struct record rec = op_put_record(op, op->version);
 	op->partner =
 		op_finish_eventual(core, op->bucket, blob_slice(op->key), &rec, op->write.value, put_finished, op);
 	if (op->partner)

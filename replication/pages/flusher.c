@@ -199,8 +199,8 @@ static bool edit_root(struct key_value *root, struct slice step)
 	blob_unref(root->value);
 	root->value = blob_new(buf_slice(&made));
 	KV_ASSERT(root->value);
-	bool has_room = !version_is_of_request(root->version) && !MUTANT(pageversion);
-	root->version = has_room ? version_of_flush(root->version) : root->next;
+	bool renews = MUTANT(pageversion) || (MUTANT(heldflush) && version_is_of_request(root->version));
+	root->version = renews ? root->next : version_of_flush(root->version);
 	root->written = true;
 	return true;
 }

@@ -200,16 +200,16 @@ static uint64_t end_of(const struct node_core *core, const struct record *loser)
 }
 
 /** Adds the entry of LOSER's value, which is WINNER's loss, to PUTS, with the removals that make room for it. */
-static void add_entry(struct node_core *core, const struct slot *slot, const struct record *loser,
+static void add_entry(struct node_core *core, const struct disk_key *of, const struct record *loser,
 		      const struct record *winner, enum ledger_cause cause, struct put_list *puts)
 {
-	size_t name_size = slot_key(slot).size + LEDGER_KEY_SUFFIX_SIZE;
+	size_t name_size = of->key.size + LEDGER_KEY_SUFFIX_SIZE;
 	uint8_t *name = actions_alloc(core->out, name_size);
-	ledger_key_encode(slot_key(slot), loser->org, name);
+	ledger_key_encode(of->key, loser->org, name);
 	struct disk_key key = {.table = DISK_LEDGER,
-			       .partition = slot->partition,
-			       .leaf = slot->leaf,
-			       .bucket = slot->bucket,
+			       .partition = of->partition,
+			       .leaf = of->leaf,
+			       .bucket = of->bucket,
 			       .key = slice_of(name, name_size)};
 	if (find_entry(core->ledger, &key))
 		return;
@@ -234,6 +234,12 @@ static void add_entry(struct node_core *core, const struct slot *slot, const str
 	count_added(core, cause);
 }
 
+static struct disk_key key_of(const struct slot *slot)
+{
+	return (struct disk_key){
+		.partition = slot->partition, .leaf = slot->leaf, .bucket = slot->bucket, .key = slot_key(slot)};
+}
+
 uint64_t ledger_write_over(struct node_core *core, const struct slot *slot, const struct record *before,
 			   const struct record *after, const struct disk_put *puts, uint32_t count)
 {
@@ -243,7 +249,8 @@ uint64_t ledger_write_over(struct node_core *core, const struct slot *slot, cons
 	struct put_list list = {0};
 	for (uint32_t i = 0; i < count; i++)
 		*add_put(core, &list) = puts[i];
-	add_entry(core, slot, before, after, cause, &list);
+	const struct disk_key key = key_of(slot);
+	add_entry(core, &key, before, after, cause, &list);
 	return core_write(core, list.items, list.count);
 }
 
@@ -257,8 +264,15 @@ void ledger_pushed_late(struct node_core *core, const struct slot *slot, const s
 	/* What was stored here lately is the same message, or the same write, once more. */
 	if (!cause || memories_have(&k->mem, push->record.ver))
 		return;
+	const struct disk_key key = key_of(slot);
+	ledger_add_late(core, &key, &push->record, &k->rec);
+}
+
+void ledger_add_late(struct node_core *core, const struct disk_key *key, const struct record *late,
+		     const struct record *winner)
+{
 	struct put_list puts = {0};
-	add_entry(core, slot, &push->record, &k->rec, cause, &puts);
+	add_entry(core, key, late, winner, LEDGER_LATE, &puts);
 	if (puts.count == 0)
 		return;
 	core_write(core, puts.items, puts.count);

@@ -132,8 +132,18 @@ static void carry_out(struct node *n, const struct action *action)
 	KV_UNREACHABLE("action kind");
 }
 
+/** The other shards must know of a held write before its client does. */
+static void note_holding(struct node *n)
+{
+	if (n->holding == node_core_is_holding(n->core))
+		return;
+	n->holding = !n->holding;
+	atomic_fetch_xor(n->config.holders, UINT64_C(1) << (n->lane - 1));
+}
+
 static void finish_step(struct node *n)
 {
+	note_holding(n);
 	for (size_t i = 0; i < n->actions.count; i++)
 		carry_out(n, &n->actions.items[i]);
 	actions_reset(&n->actions);
@@ -193,6 +203,7 @@ void node_init(struct node *n, const struct node_config *config)
 	actions_init(&n->actions);
 	loop_timer_init(&n->tick, config->loop, on_tick, n);
 	n->core = node_core_new(config->core);
+	note_holding(n);
 	requests_grow(n);
 }
 
@@ -231,6 +242,7 @@ void node_request(struct node *n, const struct node_origin *origin, const struct
 		opcode_is_client(msg->opcode) && msg->opcode != OP_MAP ? request_level(msg) : LEVEL_DEFAULT;
 	struct node_event event = {
 		.kind = EV_REQUEST,
+		.holders = atomic_load(n->config.holders),
 		.request = {.client = request_open(n, origin, level, arrived_us),
 			    .msg = msg,
 			    .arrived_us = arrived_us},

@@ -62,6 +62,7 @@ struct node_config {
 	struct commit *commit;
 	struct reader *reader;
 	struct server_stats *stats;
+	_Atomic uint64_t *holders; /* of all shards: node_event.holders */
 	struct opstats *opstats;
 	const struct node_events *events;
 	void *owner;
@@ -88,6 +89,7 @@ struct node {
 	uint32_t request_count, request_free, requests_open;
 	bool busy; /* in a step or carrying out its actions */
 	bool delivering;
+	bool holding;         /* its bit in config.holders */
 	bool reads_queued;    /* and the reader threads are yet to be told */
 	unsigned read_misses; /* recent reads that memory could not answer, less those that it could */
 	unsigned read_skips;  /* reads since memory was last tried */

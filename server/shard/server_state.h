@@ -77,6 +77,7 @@ struct server {
 	struct settings settings;                             /* shared */
 	struct budget budget;                                 /* shared */
 	struct server_stats stats;                            /* shared */
+	_Atomic uint64_t holders;                             /* shared: node_event.holders */
 	uint32_t next_shard;                                  /* private to shard 0's thread */
 	struct reserve reserve;                               /* the same */
 	struct cpu_meter cpu;                                 /* shard 0's thread writes it */

@@ -41,6 +41,7 @@ static void publish(struct shard *s)
 	if (s->index == 0 && wait_ms > 0 && s->status.clock_wait_ms == 0)
 		log_warn("clock.went_back", L_U64("wait_ms", wait_ms),
 			 L_STR("action", "writes are refused until the clock catches up; see kvctl doctor"));
+	uint64_t dropped = s->status.core.held_dropped;
 	pthread_mutex_lock(&s->status_mutex);
 	s->status.clock_wait_ms = wait_ms;
 	s->status.clock_offset_ms = setback_offset_ms(s->node.core);
@@ -55,6 +56,9 @@ static void publish(struct shard *s)
 	s->catalog = catalog_ref(node_core_catalog(s->node.core));
 	catalog_unref(before);
 	pthread_mutex_unlock(&s->status_mutex);
+	if (s->status.core.held_dropped > dropped)
+		log_error("held.dropped", L_U64("writes", s->status.core.held_dropped - dropped),
+			  L_STR("action", "they were held for longer than deletes.keep; see kvctl ledger ls"));
 }
 
 void shard_status_copy(struct shard *s, struct shard_status *ret)
@@ -247,6 +251,7 @@ enum kv_status shard_new(struct server *server, uint32_t index, const struct cor
 						  .store = server->store,
 						  .commit = server->commit,
 						  .reader = server->reader,
+						  .holders = &server->holders,
 						  .stats = &server->stats,
 						  .opstats = s->opstats,
 						  .events = &shard_node_events,

@@ -4,6 +4,7 @@
 #   faults/    what goes wrong, and when                           stories/                  scripted counterexamples
 #   regions/   distances, lost regions, and latency in round trips
 #   pages/     clients and checks of large collections
+#   held/      clients and checks of writes with acks=any
 #   founding/  nodes that form and join the cluster by themselves
 #   port/      the engine of the Redis port, and its connections
 sim_lib = static_library('sim',
@@ -17,6 +18,7 @@ sim_lib = static_library('sim',
   'port/clients.c', 'port/command.c', 'port/host.c', 'port/plan.c', 'port/record.c', 'port/run.c', 'port/workers.c',
   'pages/clients.c', 'pages/run.c',
   'regions/regions.c',
+  'held/judge.c', 'held/run.c',
   'txn/archiver.c', 'txn/clients.c', 'txn/request.c', 'txn/run.c', 'txn/token.c', 'txn/watcher.c',
   'watch/repeats.c',
   'watch/watchers.c',
@@ -68,6 +70,8 @@ kv_tests += {'name': 'sim_txn', 'suite': ['sim', 'seeds'], 'sources': files('txn
 kv_tests += {'name': 'sim_port', 'suite': ['sim', 'seeds'], 'sources': files('port/test_sim_port.c', 'run/batch.c'), 'deps': [sim_dep],
   'timeout': 900}
 kv_tests += {'name': 'sim_pages', 'suite': ['sim', 'seeds'], 'sources': files('pages/test_sim_pages.c', 'run/batch.c'), 'deps': [sim_dep],
+  'timeout': 900}
+kv_tests += {'name': 'sim_held', 'suite': ['sim', 'seeds'], 'sources': files('held/test_sim_held.c', 'run/batch.c'), 'deps': [sim_dep],
   'timeout': 900}
 kv_tests += {'name': 'sim_regions', 'suite': ['sim', 'seeds'], 'deps': [sim_dep], 'timeout': 900,
   'sources': files('regions/test_sim_regions.c', 'regions/stopwatch.c', 'run/batch.c')}

@@ -3,6 +3,7 @@
 #include "base/mutant.h"
 #include "replication/core/actions.h"
 #include "replication/op/paxos/combine.h"
+#include "replication/op/paxos/op_land.h"
 #include "replication/op/paxos/op_rewrite.h"
 #include "replication/op/paxos/paxos.h"
 #include "replication/op/paxos/recall.h"
@@ -326,7 +327,7 @@ void update_accept(struct node_core *core, struct op *op, const struct record *m
 		update_note_attempt(core, op, c, op->paxos.ballot);
 	}
 	record_lineage_after(m, op->paxos.ballot.hlc, made.lin, made.lin_count, r);
-	if (changes)
+	if (changes || kind == ACCEPT_LANDING)
 		update_cut_lineage(core, op, m, r);
 	else
 		req->replica.adopts = !update_builds_on_stable(op, m);
@@ -342,6 +343,8 @@ void update_accept(struct node_core *core, struct op *op, const struct record *m
 		req->replica.no_sync = op->no_sync;
 		core_lend_value(core, req, op->paxos.made);
 		update_plan_next(core, op, req);
+	} else if (kind == ACCEPT_LANDING) {
+		op_land_fill(core, op, req);
 	} else if (kind == ACCEPT_EVENTUAL) {
 		update_fill_same(op, &op->task.record->rec, r);
 		core_lend_value(core, req, op->task.record->value);
@@ -409,6 +412,10 @@ static void update_done(struct node_core *core, struct op *op)
 {
 	if (row_majority(&op->row, op->paxos.next_holders))
 		turn_keep(op, op->paxos.next);
+	if (op->any.lands) {
+		op_land_accepted(core, op);
+		return;
+	}
 	if (op->paxos.accept_kind == ACCEPT_IDENTITY) {
 		if (update_is_expired(op, &op->best.rec))
 			op_unlist(core, op, origin_of_gone(op, &op->best.rec));
@@ -467,7 +474,8 @@ static bool update_by_promise(struct node_core *core, struct op *op)
 	struct write_effect c;
 	if (op->paxos.attempt_count > 0 || !turn_use(core, op, &op->paxos.ballot, &base))
 		return false;
-	if (!op_expects_majority(core, op))
+	/* A ballot that was promised ahead lies below the origin of a write that lands. */
+	if (!op_expects_majority(core, op) || op->any.lands)
 		return false;
 	/* A failed condition may not be answered from here: someone else may have taken the promise back. */
 	bool rewrites = op->opcode == OP_REWRITE;

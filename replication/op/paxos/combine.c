@@ -36,21 +36,6 @@ bool combine_fresh_ballot(struct node_core *core, struct op *op, struct version 
 	return true;
 }
 
-static struct op *waiting_at(struct ilink *link)
-{
-	return link ? container_of(link, struct op, paxos.turn_link) : NULL;
-}
-
-static struct op *first_waiting(const struct op *leader)
-{
-	return waiting_at(ilist_first(&leader->paxos.turn->waiting));
-}
-
-static struct op *next_waiting(const struct op *op)
-{
-	return waiting_at(ilist_next(&op->paxos.turn->waiting, &op->paxos.turn_link));
-}
-
 static struct version ballot_of(const struct op *op, uint32_t attempt)
 {
 	struct version v = op->paxos.attempts[attempt];
@@ -106,7 +91,7 @@ static bool may_join(const struct node_core *core, const struct members *all, st
 		     const struct record *base, hlc_t lowest)
 {
 	bool keeps_an_attempt = op->paxos.attempt_count + 1 < ATTEMPTS_MAX; /* for a ballot of its own */
-	if (op->retry || op->opcode == OP_REWRITE || op_is_late(core, op) || !keeps_an_attempt ||
+	if (op->retry || op->opcode == OP_REWRITE || op->any.lands || op_is_late(core, op) || !keeps_an_attempt ||
 	    !is_new_enough(op, lowest) || is_superseded(all, op))
 		return false;
 	return has_dead_past(core, all->items[0].op, op, base);
@@ -130,9 +115,9 @@ static void gather(struct node_core *core, const struct record *base, hlc_t lowe
 		   struct members *all)
 {
 	size_t bytes = 0;
-	struct op *op = first_waiting(all->items[0].op);
+	struct op *op = turn_first_waiting(all->items[0].op);
 	for (struct op *next; op && all->count < BALLOT_WRITES_MAX; op = next) {
-		next = next_waiting(op);
+		next = turn_next_waiting(op);
 		struct member *member = &all->items[all->count];
 		bytes += made->rec->value.size;
 		/* Whoever finds a value expired first has to make that so, with a ballot of its own. */
@@ -152,9 +137,9 @@ static void gather(struct node_core *core, const struct record *base, hlc_t lowe
 
 void combine_fetch(struct node_core *core, struct op *leader, const struct record *root)
 {
-	struct op *op = first_waiting(leader);
+	struct op *op = turn_first_waiting(leader);
 	for (size_t bytes = 0; op && bytes <= BALLOT_BYTES_MAX;
-	     bytes += root->value.size, op = first_waiting(leader)) {
+	     bytes += root->value.size, op = turn_first_waiting(leader)) {
 		if (!write_lacks_pages(&op->write, root->type, root->value, update_pages(core, op, root)))
 			break;
 		core->hooks.lacks_pages(core, op, root);
@@ -192,7 +177,7 @@ struct version combine_waiting(struct node_core *core, struct op *leader, const 
 	struct version ballot = leader->paxos.ballot;
 	hlc_t lowest = ballot.hlc - (BALLOT_WRITES_MAX - 1);
 	KV_ASSERT(leader->paxos.turn && leader->paxos.turn->running == leader && made->lin_count == 0);
-	if (!first_waiting(leader) || !version_equal(leader->paxos.turn->reserving, ballot))
+	if (!turn_first_waiting(leader) || !version_equal(leader->paxos.turn->reserving, ballot))
 		return ballot;
 	if (lowest <= MAX(base->ver.hlc, base->lin_floor.hlc) || !is_new_enough(leader, lowest))
 		return ballot;
@@ -234,9 +219,9 @@ static void note_holders(struct op *op)
 /* The leader stays to see which replicas miss the record. Its hints cover these writes too. */
 void combine_accepted(struct node_core *core, struct op *leader)
 {
-	struct op *op = leader->paxos.turn ? first_waiting(leader) : NULL, *next;
+	struct op *op = leader->paxos.turn ? turn_first_waiting(leader) : NULL, *next;
 	for (; op && version_equal(op->paxos.ballot, leader->paxos.ballot); op = next) {
-		next = next_waiting(op);
+		next = turn_next_waiting(op);
 		if (MUTANT(combineearly) && leader->holders == 0 && op->paxos.accept_kind != ACCEPT_FAILED)
 			continue;
 		COVER(combine_answers);
@@ -268,9 +253,9 @@ void combine_found(struct node_core *core, struct op *leader, struct version att
 	if (own == leader->paxos.attempt_count || !leader->paxos.turn)
 		return;
 	struct version ballot = ballot_of(leader, own);
-	struct op *op = first_waiting(leader), *next;
+	struct op *op = turn_first_waiting(leader), *next;
 	for (uint32_t i = 0; op && i < BALLOT_WRITES_MAX; i++, op = next) {
-		next = next_waiting(op);
+		next = turn_next_waiting(op);
 		if (op->paxos.attempt_count == 0 ||
 		    !version_equal(ballot_of(op, op->paxos.attempt_count - 1), ballot))
 			continue;

@@ -10,6 +10,7 @@
 #include "base/mutant.h"
 #include "replication/op/paxos/combine.h"
 #include "replication/op/paxos/fate.h"
+#include "replication/op/paxos/op_land.h"
 #include "replication/op/paxos/op_rewrite.h"
 #include "replication/op/paxos/paxos.h"
 
@@ -287,6 +288,8 @@ void update_evaluate(struct node_core *core, struct op *op)
 		update_read(core, op, m);
 	else if (op->opcode == OP_REWRITE)
 		op_rewrite_evaluate(core, op, m);
+	else if (op->any.lands)
+		op_land_evaluate(core, op, m);
 	else if (!update_past_is_settled(core, op, m))
 		return;
 	else if (op->opcode == OP_OUTCOME)

@@ -6,6 +6,7 @@ replication_sources += files(
   'direct.c',
   'fate.c',
   'op_delegate.c',
+  'op_land.c',
   'op_rewrite.c',
   'recall.c',
   'rival.c',

@@ -11,8 +11,8 @@ static void take_back(struct node_core *core, struct op *op, bool in_doubt)
 {
 	COVER(delegate_takes_back);
 	turn_end_contention(core, op);
-	op->paxos.attempt_open = false;
-	op->retry = in_doubt && !MUTANT(delegatetwice);
+	op->paxos.attempt_open = in_doubt && op->any.lands;
+	op->retry = in_doubt && !op->any.lands && !MUTANT(delegatetwice);
 	op_update_start(core, op);
 }
 
@@ -54,7 +54,7 @@ bool op_delegate(struct node_core *core, struct op *op, const struct msg *m)
 	if ((blind && distance_span_us(core) == 0) || m->request.forwarded || op->retry || !is_recoverable(op) ||
 	    !combine_is_on(core))
 		return false;
-	KV_ASSERT(op->level == LEVEL_STRONG && row_position(&op->row, core->self) >= 0);
+	KV_ASSERT((op->level == LEVEL_STRONG || op->any.lands) && row_position(&op->row, core->self) >= 0);
 	int position = nearest_coordinator(core, &op->row, op->row.old);
 	node_id node = position < 0 ? core->self : op->row.nodes[position];
 	if (node == core->self || (blind && distance_us(core, node) == 0))

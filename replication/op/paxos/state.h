@@ -16,6 +16,7 @@ enum accept_kind {
 	ACCEPT_ADOPT,    /* the record as it is: an attempt of this operation is in it */
 	ACCEPT_IDENTITY, /* the record as it is, for a read */
 	ACCEPT_EVENTUAL, /* the eventual write that the operation finishes */
+	ACCEPT_LANDING,  /* a write with ACKS_ANY, under its own origin */
 	ACCEPT_REWRITE,  /* what a transaction's command makes of the record */
 	ACCEPT_FAILED,   /* the record as it is, for a condition that does not hold */
 };

@@ -118,6 +118,21 @@ void turn_leave(struct node_core *core, struct op *op)
 	t->idle_count++;
 }
 
+static struct op *waiting_at(struct ilink *link)
+{
+	return link ? container_of(link, struct op, paxos.turn_link) : NULL;
+}
+
+struct op *turn_first_waiting(const struct op *leader)
+{
+	return waiting_at(ilist_first(&leader->paxos.turn->waiting));
+}
+
+struct op *turn_next_waiting(const struct op *op)
+{
+	return waiting_at(ilist_next(&op->paxos.turn->waiting, &op->paxos.turn_link));
+}
+
 void turns_run(struct node_core *core)
 {
 	struct ilink *link;

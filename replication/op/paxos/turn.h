@@ -55,6 +55,10 @@ MUST_USE bool turn_take(struct node_core *core, struct op *op);
 /** OP, which may have no turn, is done: the next one's has come. */
 void turn_leave(struct node_core *core, struct op *op);
 
+/** The first write that waits behind LEADER, which has the turn, and the one behind the waiting OP. NULL at the end. */
+struct op *turn_first_waiting(const struct op *leader);
+struct op *turn_next_waiting(const struct op *op);
+
 /** Runs those whose turn has come. */
 void turns_run(struct node_core *core);
 

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <getopt.h>
 
+#include "tests/sim/held/run.h"
 #include "tests/sim/pages/run.h"
 #include "tests/sim/port/run.h"
 #include "tests/sim/regions/regions.h"
@@ -29,6 +30,7 @@ void arguments_usage(FILE *to)
 	      "  --port           the clients send pipelines through the engine of the Redis port\n"
 	      "  --txn            the clients run transfers and list appends as transactions\n"
 	      "  --pages          the clients change, rename and delete collections with tiny pages\n"
+	      "  --held           the clients write with acks=any, among transactions and flushes\n"
 	      "  --mutant NAME    with a seeded bug; only in a build with -Dmutants=true\n"
 	      "  --list-mutants   their names and the rules they break\n"
 	      "  --keep-going     goes on after a violation\n"
@@ -119,6 +121,7 @@ enum {
 	OPT_PORT,
 	OPT_TXN,
 	OPT_PAGES,
+	OPT_HELD,
 	OPT_MUTANT,
 	OPT_LIST,
 	OPT_KEEP,
@@ -161,6 +164,8 @@ static bool take(struct arguments *ret, int option, const char *text)
 		return ret->txn = true;
 	case OPT_PAGES:
 		return ret->pages = true;
+	case OPT_HELD:
+		return ret->held = true;
 	case OPT_MUTANT:
 		return mutant_parse(text, &ret->mutant);
 	case OPT_LIST:
@@ -215,6 +220,7 @@ bool arguments_parse(int argc, char **argv, struct arguments *ret)
 		{"port", no_argument, NULL, OPT_PORT},
 		{"txn", no_argument, NULL, OPT_TXN},
 		{"pages", no_argument, NULL, OPT_PAGES},
+		{"held", no_argument, NULL, OPT_HELD},
 		{NULL, 0, NULL, 0},
 	};
 	*ret = (struct arguments){.seed = 1, .count = 1, .mutant = MUTANT_NONE, .shrink_s = 20};
@@ -242,6 +248,8 @@ void arguments_options(const struct arguments *args, uint64_t seed, struct sim_o
 		sim_options_make_txn(ret);
 	if (args->pages)
 		sim_options_make_pages(ret);
+	if (args->held)
+		sim_options_make_held(ret);
 	if (args->regions)
 		sim_options_add_regions(ret);
 	for (int i = 0; i < SIM_CLASS_COUNT; i++)

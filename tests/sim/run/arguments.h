@@ -21,6 +21,7 @@ struct arguments {
 	bool port; /* the clients are connections of the Redis port */
 	bool txn;  /* the clients run transactions */
 	bool pages;
+	bool held;
 	enum mutant mutant;
 	bool verbose, keep_going, list_mutants, help;
 	uint32_t shrink_s; /* longest search for a smaller failure; 0: none */

@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/rng.h"
 #include "proto/limits.h"
+#include "tests/sim/held/run.h"
 #include "tests/sim/pages/run.h"
 #include "tests/sim/port/run.h"
 #include "tests/sim/regions/regions.h"
@@ -583,7 +584,10 @@ void sim_options_arguments(const struct sim_options *o, uint32_t nodes, struct b
 		sim_options_make_port(&drawn);
 		buf_append_str(out, " --port");
 	}
-	if (o->mix.page_size) {
+	if (o->mix.held) {
+		sim_options_make_held(&drawn);
+		buf_append_str(out, " --held");
+	} else if (o->mix.page_size) {
 		sim_options_make_pages(&drawn);
 		buf_append_str(out, " --pages");
 	} else if (o->mix.txn) {

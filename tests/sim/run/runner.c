@@ -5,6 +5,7 @@
 #include <malloc.h>
 #include <signal.h>
 
+#include "tests/sim/held/run.h"
 #include "tests/sim/pages/run.h"
 #include "tests/sim/port/run.h"
 #include "tests/sim/sim.h"
@@ -52,6 +53,7 @@ void runner_run(const struct sim_options *options, enum runner_talk talk, struct
 	signal(SIGABRT, on_abort);
 	*ret = (struct run_result){0};
 	ret->clean = options->mix.port        ? sim_port_run(sim, &ret->text)
+		     : options->mix.held      ? sim_held_run(sim, &ret->text)
 		     : options->mix.page_size ? sim_pages_run(sim)
 		     : options->mix.txn       ? sim_txn_run(sim, &ret->text)
 					      : sim_run(sim);

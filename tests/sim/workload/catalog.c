@@ -163,10 +163,12 @@ bool sim_catalog_commit(struct sim *sim, const struct catalog_change *change)
 bool sim_catalog_create_strong(struct sim *sim, uint32_t number)
 {
 	rng_init(&sim->catalog.rng, hash_u64(sim->options.seed));
-	return sim_catalog_commit(sim, &(struct catalog_change){.kind = CATALOG_BUCKET_CREATE,
-								.name = slice_str("strong"),
-								.number = number,
-								.policy.strong_writes = true});
+	return sim_catalog_commit(
+		sim, &(struct catalog_change){.kind = CATALOG_BUCKET_CREATE,
+					      .name = slice_str("strong"),
+					      .number = number,
+					      .policy.acks = sim->options.mix.held ? ACKS_ANY : ACKS_DEFAULT,
+					      .policy.strong_writes = true});
 }
 
 /* --- the true order --- */

@@ -6,14 +6,12 @@
  */
 #include "tests/support/test.h"
 
-#include <sys/wait.h>
-#include <unistd.h>
-
 #include "base/buf.h"
 #include "base/mutant.h"
 #include "replication/core/core.h"
 #include "replication/core/page.h"
 #include "replication/replica/partition.h"
+#include "tests/support/mutant_runs.h"
 #include "tests/unit/replication/core_cluster.h"
 
 #define STRONG(...)   ((struct msg_request){.level = LEVEL_STRONG, __VA_ARGS__})
@@ -521,35 +519,12 @@ static void a_hint_that_the_seal_refuses_is_made_up_for_by_a_session(void **stat
 	cluster_free(c);
 }
 
-/** Runs itself with each mutant of its rules, in a process of its own: speaks TAP, says which was not noticed. */
-static int run_mutants(const char *self)
+int main(int argc, char **argv)
 {
 	static const char *const names[] = {"gcnoall",  "gcnoseal", "gcnosync", "gcweak",
 					    "gcabsent", "gcnovirt", "gctime",   "gclin"};
-	int survivors = 0;
-	printf("1..%zu\n", ARRAY_SIZE(names));
-	for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
-		fflush(stdout);
-		pid_t child = fork();
-		if (child == 0) {
-			if (!freopen("/dev/null", "w", stdout) || !freopen("/dev/null", "w", stderr))
-				_exit(2);
-			execl(self, self, "--mutant", names[i], (char *)NULL);
-			_exit(2);
-		}
-		int status = 0;
-		bool ended = child > 0 && waitpid(child, &status, 0) == child;
-		bool noticed = ended && WIFEXITED(status) && WEXITSTATUS(status) == 1;
-		printf("%sok %zu - %s\n", noticed ? "" : "not ", i + 1, names[i]);
-		survivors += !noticed;
-	}
-	return survivors > 0;
-}
-
-int main(int argc, char **argv)
-{
 	if (argc == 2 && strcmp(argv[1], "--mutants") == 0)
-		return run_mutants("/proc/self/exe");
+		return mutant_runs(names, ARRAY_SIZE(names));
 	if (argc == 3 && strcmp(argv[1], "--mutant") == 0 && !mutant_switch(mutant_find(argv[2])))
 		return 2;
 	static const struct CMUnitTest tests[] = {

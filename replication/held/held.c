@@ -1,0 +1,276 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/held/held.h"
+
+#include "base/mutant.h"
+#include "proto/request_facts.h"
+#include "replication/bucket/quota.h"
+#include "replication/core/actions.h"
+#include "replication/held/held_gate.h"
+#include "replication/held/held_store.h"
+#include "replication/held/landing.h"
+#include "replication/op/claim.h"
+#include "replication/op/level.h"
+#include "replication/peers/detector.h"
+#include "replication/peers/reply.h"
+
+/** A write on its way to the disk, and what the answer to its client needs. */
+struct take {
+	struct ilink link;
+	struct held_use use;
+	struct timer deadline;
+	bool answered;
+	struct blob *bytes;
+	struct record rec; /* points into bytes */
+	uint64_t client;
+	enum msg_level level;
+	struct version seen; /* by its session, with this write; none: it has no session */
+	bool receipt_wanted;
+	bool in_doubt; /* an earlier try may take effect */
+};
+
+/* ---- the first try ---- */
+
+/** Leaves at least half of the time for what follows if the replicas are silent. */
+static void hurry(const struct node_core *core, struct op *op, usec_t extra_us)
+{
+	usec_t left_us = op->deadline_us - MIN(op->deadline_us, core->now.mono_us);
+	usec_t try_us = core->config.replica_timeout_us + DEADLINE_TRIPS * distance_span_us(core) + extra_us;
+	op->any.deadline_us = op->deadline_us;
+	op->deadline_us = core->now.mono_us + MIN(try_us, left_us / 2);
+}
+
+enum kv_status held_prepare(struct node_core *core, struct op *op, struct msg_request *r, const char **ret_text)
+{
+	KV_ASSERT(op->acks == ACKS_ANY && !request_id_is_none(op->rid));
+	struct version version;
+	enum kv_status status = op_put_version(core, op, &version, ret_text);
+	if (status != KV_OK)
+		return status;
+	r->t0 = op->t0 = version.hlc;
+	r->rid = op->rid;
+	op->any.origin = version_of_request(op->t0, op->rid);
+	op->any.was_held = op->remote && r->raw;
+	op->any.lands = op->any.was_held || op_may_meet_locks(core, op);
+	op->any.may_hold = !op->remote;
+	r->raw = false;
+	if (op->any.may_hold)
+		hurry(core, op, request_extra_ms(r) * USEC_PER_MSEC);
+	return KV_OK;
+}
+
+/** Makes RESULT the answer to a request at LEVEL that wrote or read the held write with ORIGIN. */
+static void fill_result(struct node_core *core, struct msg_result *result, struct version origin,
+			enum msg_level level, bool receipt_wanted)
+{
+	*result = (struct msg_result){.status = KV_OK, .held = true, .version = origin};
+	const struct msg_receipt receipt = {.asked = level,
+					    .achieved = level == LEVEL_DEFAULT ? LEVEL_EVENTUAL : level,
+					    .version = origin,
+					    .epoch = core_epoch(core)};
+	if (receipt_wanted)
+		result->receipt = actions_copy(core->out, &receipt, sizeof receipt);
+}
+
+/* ---- holding ---- */
+
+static void take_free(struct node_core *core, struct take *t)
+{
+	held_store_close(core, &t->use);
+	timer_cancel(core, &t->deadline);
+	ilist_remove(&t->link);
+	blob_unref(t->bytes);
+	free(t);
+}
+
+static void answer(struct node_core *core, struct take *t, const struct msg_result *result)
+{
+	struct msg *m = core_msg(core, t->rec.tombstone ? OP_DEL : OP_PUT, 0, /* reply= */ true);
+	m->result = *result;
+	if (!t->answered)
+		core_reply(core, t->client, m);
+	t->answered = true;
+}
+
+static void take_end(struct node_core *core, struct take *t, const struct msg_result *result)
+{
+	answer(core, t, result);
+	take_free(core, t);
+}
+
+/** A write that the disk has already been given keeps its key open. */
+static void on_deadline(struct node_core *core, struct timer *timer)
+{
+	struct take *t = container_of(timer, struct take, deadline);
+	core->stats.ops_deadline++;
+	core->stats.ops_in_doubt++;
+	answer(core, t,
+	       &(struct msg_result){
+		       .status = KV_DEADLINE,
+		       .in_doubt = true,
+		       .version = t->rec.org,
+		       .message = slice_str(
+			       "neither the replicas of the key nor this node's disk responded in time")});
+	if (!t->use.of->loaded)
+		take_free(core, t);
+}
+
+static void on_durable(struct node_core *core, struct held_use *use)
+{
+	struct take *t = container_of(use, struct take, use);
+	struct msg_result result;
+	fill_result(core, &result, t->rec.org, t->level, t->receipt_wanted);
+	if (!version_is_none(t->seen))
+		result.session = level_token(core, use->of->bucket, blob_slice(use->of->key), t->seen);
+	core->stats.held_taken += !t->answered;
+	take_end(core, t, &result);
+}
+
+/** Whether this node can answer for REC. Nothing of this is checked again when it lands. */
+static enum kv_status admit(struct node_core *core, const struct held_key *k, const struct record *rec,
+			    const char **ret_text)
+{
+	const struct map_node *self = cluster_map_node(core->map, core->self);
+	uint32_t claimed = 0;
+	*ret_text = "this node is leaving the cluster, and cannot reach the replicas of the key; use another node";
+	if (!self || (self->state != NODE_NORMAL && self->state != NODE_JOINING))
+		return KV_UNAVAILABLE;
+	*ret_text = op_sealed_text;
+	if (rec->org.hlc <= core_ago(core, core->config.gc_grace_ms))
+		return KV_INVALID;
+	*ret_text =
+		"this node cannot reach the replicas of the key, and its disk is too full to hold the write; free disk space";
+	if (rec->tombstone ? core->disk.state.exhausted : core->disk.state.low)
+		return KV_NO_SPACE;
+	*ret_text = QUOTA_FULL_TEXT;
+	bool fits = quota_claim(core, k->bucket, held_store_growth(k, rec), &claimed);
+	return quota_claim(core, k->bucket, 0, &claimed) && fits ? KV_OK : KV_NO_SPACE;
+}
+
+static void on_opened(struct node_core *core, struct held_use *use)
+{
+	struct take *t = container_of(use, struct take, use);
+	const char *text = NULL;
+	bool is_later = version_less(use->of->rec.org, t->rec.org);
+	enum kv_status status = is_later ? admit(core, use->of, &t->rec, &text) : KV_OK;
+	if (status != KV_OK) {
+		take_end(core, t,
+			 &(struct msg_result){.status = status,
+					      .in_doubt = t->in_doubt,
+					      .version = t->in_doubt ? t->rec.org : VERSION_NONE,
+					      .try_other = status == KV_UNAVAILABLE,
+					      .message = slice_str(text)});
+		return;
+	}
+	if (is_later)
+		held_store_set(core, use->of, t->bytes);
+	held_store_sync(core, use, on_durable);
+}
+
+/** True if STATUS says that the replicas could not do the work now, and not that they refuse it or ask to slow down. */
+static bool is_out_of_reach(enum kv_status status)
+{
+	return status == KV_UNAVAILABLE || status == KV_DEADLINE || status == KV_IN_DOUBT ||
+	       status == KV_CONFLICT || status == KV_STALE || status == KV_NOT_READY || status == KV_CLOCK;
+}
+
+static bool hold(struct node_core *core, const struct op *op, bool in_doubt)
+{
+	const struct record rec = op_put_record(op, op->any.origin);
+	struct blob *bytes = record_encode(&rec);
+	if (!bytes)
+		return false;
+	struct take *t = xmalloc(sizeof *t);
+	*t = (struct take){.bytes = bytes,
+			   .client = op->client,
+			   .level = op->level,
+			   .seen = op->session_wanted ? version_max(op->session.seen, rec.org) : VERSION_NONE,
+			   .receipt_wanted = op->receipt_wanted,
+			   .in_doubt = in_doubt || op->sent_before};
+	record_reread(blob_slice(bytes), /* left_out= */ 0, &t->rec);
+	ilist_push_back(&core->held_takes->list, &t->link);
+	timer_set(core, &t->deadline, op->any.deadline_us, on_deadline);
+	held_store_open(core, &t->use, op->bucket, blob_slice(op->key), on_opened);
+	return true;
+}
+
+/* ---- reading ---- */
+
+void held_show(struct node_core *core, struct op *op, struct blob *held)
+{
+	KV_ASSERT(op->opcode == OP_GET && op->level != LEVEL_STRONG && !op->any.shown);
+	op->any.shown = blob_ref(held);
+	hurry(core, op, /* extra_us= */ 0);
+}
+
+static void push_as_repair(struct node_core *core, const struct op *op, const struct record *rec)
+{
+	actions_hold(core->out, op->key);
+	for (uint32_t i = 0; i < op->row.count; i++) {
+		struct msg *m = core_msg(core, OP_PUSH, core_next_id(core), /* reply= */ false);
+		m->replica = (struct msg_replica){.partition = op->partition,
+						  .bucket = op->bucket,
+						  .key = blob_slice(op->key),
+						  .record = *rec};
+		m->epoch = m->replica.read_epoch = op->row.config_epoch;
+		core_send(core, op->row.nodes[i], m);
+	}
+}
+
+/** Only the answer changes. As the read's best record, the held write would repair replicas, and could replace a lock. */
+static void overlay(struct node_core *core, const struct op *op, struct msg_result *result)
+{
+	struct record rec;
+	record_reread(blob_slice(op->any.shown), /* left_out= */ 0, &rec);
+	if ((result->status == KV_OK || result->status == KV_NOT_FOUND) &&
+	    version_at_most(rec.org, result->version))
+		return;
+	actions_hold(core->out, op->any.shown);
+	if (MUTANT(heldrepair))
+		push_as_repair(core, op, &rec);
+	fill_result(core, result, rec.org, op->session_wanted ? LEVEL_SESSION : op->level, op->receipt_wanted);
+	/* Replicas compare the origin of a request with their origin, so none meets this token with an older value. */
+	if (op->session_wanted)
+		result->session = level_token(core, op->bucket, blob_slice(op->key),
+					      MUTANT(heldtoken) ? op->session.seen : rec.org);
+	if (record_hidden(&rec, detector_time(core))) {
+		result->status = KV_NOT_FOUND;
+		return;
+	}
+	result->type = rec.type;
+	result->expires_ms = rec.expires_ms;
+	if (op->read.no_value) {
+		result->value_size = rec.value_size;
+	} else {
+		result->value = rec.value;
+		result->value_hash = rec.value_hash;
+	}
+}
+
+bool held_answering(struct node_core *core, const struct op *op, struct msg *m)
+{
+	if (op->any.may_hold)
+		return is_out_of_reach(m->result.status) && hold(core, op, m->result.in_doubt);
+	overlay(core, op, &m->result);
+	if (m->result.held)
+		m->value_in = op->any.shown;
+	return false;
+}
+
+/* ---- life ---- */
+
+void held_init(struct node_core *core)
+{
+	ilist_init(&core->held_takes->list);
+	held_store_init(core);
+	landings_init(core);
+	held_gate_init(core);
+}
+
+void held_release(struct node_core *core)
+{
+	for (struct ilink *link; (link = ilist_first(&core->held_takes->list));)
+		take_free(core, container_of(link, struct take, link));
+	held_gate_release(core);
+	landings_release(core);
+	held_store_release(core);
+}

@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Held writes: hinted handoff for puts and deletes with ACKS_ANY (docs/internals/consistency.md#held-writes).
+ *
+ * The problem: such a write has to succeed on any node that is up. But that node may be no replica of the key, and in a bucket with
+ * transactions only a ballot may change a record, which needs a quorum.
+ *
+ * The algorithm: the node that the client asks fixes the write's origin, and tries it as usual for one phase time-out at most. If
+ * that fails, the node stores the write beside the data, answers after the fsync, and hands it over later.
+ *
+ *   held.h             the first try, holding, and what reads are shown
+ *   held_store.h       the rows on disk
+ *   landing.h          handing over; op/paxos/op_land.h is the replica's half
+ *   held_gate.h        requests on keys that this node may hold
+ *
+ * tests/model/held.cc has the same rules. The core owns all memory here.
+ */
+#ifndef KV_REPLICATION_HELD_HELD_H
+#define KV_REPLICATION_HELD_HELD_H
+
+#include "replication/op/op.h"
+
+/** All private. */
+struct held_takes {
+	struct ilist list; /* writes that are being stored */
+};
+
+void held_init(struct node_core *core);
+void held_release(struct node_core *core);
+
+/**
+ * Gives OP, a write with ACKS_ANY and a request ID, its origin. If a client sent it, it will be held unless this try ends soon.
+ * R is its request, which is changed so that any other node finds the same origin. On failure *RET_TEXT says why.
+ */
+MUST_USE enum kv_status held_prepare(struct node_core *core, struct op *op, struct msg_request *r,
+				     const char **ret_text);
+
+/** The read OP returns the record in HELD, which is borrowed, unless it soon finds a later write. */
+void held_show(struct node_core *core, struct op *op, struct blob *held);
+
+/** The hook `answering` (core/hooks.h). */
+bool held_answering(struct node_core *core, const struct op *op, struct msg *m);
+
+#endif

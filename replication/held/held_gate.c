@@ -1,0 +1,270 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/held/held_gate.h"
+
+#include "base/mutant.h"
+#include "proto/keyhash.h"
+#include "proto/request_facts.h"
+#include "replication/core/actions.h"
+#include "replication/core/call.h"
+#include "replication/held/held_store.h"
+#include "replication/op/op.h"
+#include "replication/peers/reply.h"
+
+enum { QUESTIONS_MAX = 32 }; /* in flight for one request */
+
+#define ASK_AGAIN_US (10 * USEC_PER_MSEC)
+
+/** One HELD_WAIT, repeated until it succeeds. */
+struct question {
+	struct parked *of;
+	uint32_t index; /* of the request's key, or of the core if it waits for all keys */
+	struct call call;
+	struct timer pause;
+};
+
+struct parked {
+	struct ilink link;
+	struct arrival arrival; /* owns `shown` */
+	held_gate_fn *resume;
+	struct msg msg;
+	struct blob *bytes; /* what msg points to */
+	struct timer deadline;
+	struct held_use use; /* of a get */
+	uint32_t next;       /* the first index that was not asked about */
+	uint32_t open, question_count;
+	struct question questions[];
+};
+
+/* ---- the copy ---- */
+
+/** Returns the size of what the slices of R, whose steps are STEPS, point to. Moves that to TO, unless it is NULL. */
+static size_t move_slices(struct msg_request *r, struct txn_step *steps, uint8_t *to)
+{
+	struct slice *own[] = {&r->key,    &r->value,      &r->session,  &r->cursor,
+			       &r->prefix, &r->range.from, &r->range.to, &r->range.partitions};
+	size_t size = 0, of_steps = steps ? 2 * (size_t)r->txn.count : 0;
+	for (size_t i = 0; i < of_steps + ARRAY_SIZE(own); i++) {
+		struct slice *s = i >= of_steps ? own[i - of_steps]
+				  : i % 2       ? &steps[i / 2].value
+						: &steps[i / 2].key;
+		if (to && s->size > 0)
+			s->data = memcpy(to + size, s->data, s->size);
+		size += s->size;
+	}
+	return size;
+}
+
+/** Makes R point into the blob that is returned. */
+static struct blob *detach(struct msg_request *r)
+{
+	size_t steps_size = r->txn.count * sizeof *r->txn.steps, size = move_slices(r, NULL, NULL);
+	for (uint32_t i = 0; i < r->txn.count; i++)
+		size += r->txn.steps[i].key.size + r->txn.steps[i].value.size;
+	struct blob *bytes = blob_new_uninit(steps_size + size);
+	KV_ASSERT(bytes);
+	struct txn_step *steps = steps_size > 0 ? memcpy(bytes->data, r->txn.steps, steps_size) : NULL;
+	r->txn.steps = steps;
+	move_slices(r, steps, bytes->data + steps_size);
+	return bytes;
+}
+
+/* ---- the end ---- */
+
+static void parked_free(struct node_core *core, struct parked *p)
+{
+	for (uint32_t i = 0; i < p->question_count; i++) {
+		call_cancel(core, &p->questions[i].call);
+		timer_cancel(core, &p->questions[i].pause);
+	}
+	timer_cancel(core, &p->deadline);
+	held_store_close(core, &p->use);
+	ilist_remove(&p->link);
+	core->held_gate->count--;
+	blob_unref(p->arrival.shown);
+	blob_unref(p->bytes);
+	free(p);
+}
+
+static void go_on(struct node_core *core, struct parked *p)
+{
+	p->arrival.holders = 0;
+	actions_hold(core->out, p->bytes);
+	p->resume(core, &p->arrival, actions_copy(core->out, &p->msg, sizeof p->msg));
+	parked_free(core, p);
+}
+
+static void fail(struct node_core *core, struct parked *p, enum kv_status status, const char *text)
+{
+	struct msg *m = core_msg(core, p->msg.opcode, p->msg.id, /* reply= */ true);
+	m->result = (struct msg_result){.status = status,
+					.in_doubt = request_writes(&p->msg) && request_is_retry(&p->msg.request),
+					.try_other = status == KV_UNAVAILABLE,
+					.message = slice_str(text)};
+	core->stats.ops_unavailable += status == KV_UNAVAILABLE;
+	core->stats.ops_overloaded += status == KV_OVERLOADED;
+	core_reply(core, p->arrival.client, m);
+	parked_free(core, p);
+}
+
+static void on_deadline(struct node_core *core, struct timer *timer)
+{
+	fail(core, container_of(timer, struct parked, deadline), KV_UNAVAILABLE,
+	     "this node has yet to hand over earlier writes with acks=any; try again shortly, or see 'kvctl doctor'");
+}
+
+/* ---- waiting for landings ---- */
+
+static uint32_t index_count(const struct node_core *core, const struct msg *m)
+{
+	return op_is_page(m->opcode) ? core->config.shard_count : request_key_count(m);
+}
+
+/** The body of the HELD_WAIT for INDEX. A node routes it by the partition modulo its number of cores. */
+static struct msg_request question_at(const struct node_core *core, const struct msg *m, uint32_t index)
+{
+	if (op_is_page(m->opcode))
+		return (struct msg_request){.partition = (uint16_t)index};
+	struct request_key key = request_key_at(m, index);
+	return (struct msg_request){
+		.partition = core_locate(core, key.key).partition, .bucket = key.bucket, .key = key.key};
+}
+
+/** The first index from FROM on whose key may be held, or index_count. */
+static uint32_t next_index(const struct node_core *core, const struct msg *m, uint64_t holders, uint32_t from)
+{
+	for (; from < index_count(core, m); from++) {
+		uint16_t partition = question_at(core, m, from).partition;
+		uint32_t shard = partition % core->config.shard_count;
+		bool known = shard == core->config.shard && !op_is_page(m->opcode);
+		if (known ? core->held_store->sums[partition].count > 0
+			  : holders >> shard & 1 && !MUTANT(heldoneshard))
+			break;
+	}
+	return from;
+}
+
+static call_fn on_answer;
+
+static void ask(struct node_core *core, struct timer *pause)
+{
+	struct question *q = container_of(pause, struct question, pause);
+	struct msg *m = core_msg(core, OP_HELD_WAIT, 0, /* reply= */ false);
+	m->request = question_at(core, &q->of->msg, q->index);
+	actions_hold(core->out, q->of->bytes);
+	call_start(core, &q->call, core->self, m->request.partition % core->config.shard_count, m,
+		   core->config.replica_timeout_us + DEADLINE_TRIPS * distance_span_us(core), on_answer);
+}
+
+/** Uses the idle Q for the next key that may be held, if there is one. */
+static void ask_next(struct node_core *core, struct parked *p, struct question *q)
+{
+	p->next = next_index(core, &p->msg, p->arrival.holders, p->next);
+	if (p->next == index_count(core, &p->msg))
+		return;
+	q->of = p;
+	q->index = p->next++;
+	p->open++;
+	ask(core, &q->pause);
+}
+
+static void on_answer(struct node_core *core, struct call *call, const struct msg *reply)
+{
+	struct question *q = container_of(call, struct question, call);
+	struct parked *p = q->of;
+	if (reply && reply->result.status == KV_UNAVAILABLE) {
+		fail(core, p, KV_UNAVAILABLE,
+		     "not enough replicas of the key responded; see 'kvctl status' for the nodes that are down");
+	} else if (!reply || reply->result.status != KV_OK) {
+		timer_set(core, &q->pause, core->now.mono_us + ASK_AGAIN_US, ask);
+	} else {
+		ask_next(core, p, q);
+		if (--p->open == 0)
+			go_on(core, p);
+	}
+}
+
+/* ---- gets ---- */
+
+static void on_durable(struct node_core *core, struct held_use *use)
+{
+	go_on(core, container_of(use, struct parked, use));
+}
+
+/** A session that has seen something later must not go back to the held write. Nor may one that has forgotten what it saw. */
+static bool session_admits(const struct msg_request *r, struct version origin)
+{
+	struct session session;
+	const char *why;
+	if (session_decode(r->session, session_key_hash(r->bucket, r->key), &session, &why) != KV_OK)
+		return false;
+	return version_is_none(session.seen) ? !session.overflowed : version_at_most(session.seen, origin);
+}
+
+static void on_opened(struct node_core *core, struct held_use *use)
+{
+	struct parked *p = container_of(use, struct parked, use);
+	if (!use->of->bytes || (!session_admits(&p->msg.request, use->of->rec.org) && !MUTANT(heldtoken))) {
+		go_on(core, p);
+		return;
+	}
+	p->arrival.shown = blob_ref(use->of->bytes);
+	/* The answer will be the held write or a later one, so no replica has to meet the token. */
+	struct msg_request *r = &p->msg.request;
+	if (r->level == LEVEL_SESSION && r->session.size > 0)
+		r->level = LEVEL_EVENTUAL;
+	held_store_sync(core, use, on_durable);
+}
+
+/* ---- the entrance ---- */
+
+static bool waits(const struct msg *m)
+{
+	bool strong = request_level(m) == LEVEL_STRONG && !op_is_page(m->opcode) && m->opcode != OP_OUTCOME;
+	return (strong || m->request.awaits_held) && !MUTANT(heldnowait);
+}
+
+static bool shows(const struct msg *m)
+{
+	const struct msg_request *r = &m->request;
+	return m->opcode == OP_GET && request_level(m) <= LEVEL_SESSION && r->acks != ACKS_MAJORITY &&
+	       r->acks != ACKS_ALL;
+}
+
+bool held_gate_takes(struct node_core *core, const struct arrival *arrival, const struct msg *m,
+		     held_gate_fn *resume)
+{
+	KV_ASSERT(arrival->from == NODE_NONE && !arrival->shown);
+	uint32_t count = index_count(core, m);
+	if (core->catalog->standby.active || !(waits(m) || shows(m)) ||
+	    next_index(core, m, arrival->holders, 0) == count)
+		return false;
+	uint32_t question_count = waits(m) ? MIN(count, (uint32_t)QUESTIONS_MAX) : 0;
+	struct parked *p = xcalloc(1, sizeof *p + question_count * sizeof p->questions[0]);
+	p->arrival = *arrival;
+	p->resume = resume;
+	p->msg = *m;
+	p->msg.value_in = NULL;
+	p->bytes = detach(&p->msg.request);
+	p->question_count = question_count;
+	ilist_push_back(&core->held_gate->parked, &p->link);
+	timer_set(core, &p->deadline, op_deadline(core, &m->request, arrival->arrived_us), on_deadline);
+	if (++core->held_gate->count > core->config.ops_max) {
+		fail(core, p, KV_OVERLOADED,
+		     "too many requests wait for held writes on this node; slow down or use another node");
+	} else if (question_count == 0) {
+		held_store_open(core, &p->use, m->request.bucket, m->request.key, on_opened);
+	} else {
+		for (uint32_t i = 0; i < question_count; i++)
+			ask_next(core, p, &p->questions[i]);
+		KV_ASSERT(p->open > 0);
+	}
+	return true;
+}
+
+void held_gate_init(struct node_core *core) { ilist_init(&core->held_gate->parked); }
+
+void held_gate_release(struct node_core *core)
+{
+	for (struct ilink *link; (link = ilist_first(&core->held_gate->parked));)
+		parked_free(core, container_of(link, struct parked, link));
+}

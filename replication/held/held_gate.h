@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Keeps a client's request back while this node may hold a write of its keys (held.h).
+ *
+ * The problem: a strong request that overtakes a held write would not see it, and the held write could land on top of its result.
+ * So a strong request or a transaction waits until those writes have landed, before it is forwarded anywhere. It asks the cores that own
+ * the keys with HELD_WAIT. An eventual or session get only waits for the key's row, and then shows it.
+ *
+ * The gate keeps a copy of the request. Nothing passes through it while the node holds nothing.
+ */
+#ifndef KV_REPLICATION_HELD_HELD_GATE_H
+#define KV_REPLICATION_HELD_HELD_GATE_H
+
+#include "replication/core/core.h"
+
+/** All private. */
+struct held_gate {
+	struct ilist parked;
+	uint32_t count;
+};
+
+/** Where a request comes from, and what the gate has found for it. */
+struct arrival {
+	uint64_t client;
+	node_id from; /* the node that forwarded it; NODE_NONE: `client` asks */
+	usec_t arrived_us;
+	uint64_t holders;   /* the cores of this node whose held writes it has yet to look at, as bits */
+	struct blob *shown; /* borrowed: the held record for held_show; or NULL */
+};
+
+typedef void held_gate_fn(struct node_core *core, const struct arrival *arrival, const struct msg *m);
+
+void held_gate_init(struct node_core *core);
+void held_gate_release(struct node_core *core);
+
+/**
+ * Returns false if the valid request M can go on at once. Otherwise the gate either answers it with an error, or passes it to RESUME
+ * with no holders left, which may be within this call.
+ */
+MUST_USE bool held_gate_takes(struct node_core *core, const struct arrival *arrival, const struct msg *m,
+			      held_gate_fn *resume);
+
+#endif

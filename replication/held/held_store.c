@@ -1,0 +1,275 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/held/held_store.h"
+
+#include "base/bytes.h"
+#include "base/mutant.h"
+#include "replication/bucket/quota.h"
+#include "replication/core/actions.h"
+#include "replication/model/held_row.h"
+
+#define SUM_PREFIX "held_sum/"
+#define SUM_END    "held_sum0"
+
+enum { SUM_PARTITION_AT = sizeof SUM_PREFIX - 1, SUM_NAME_SIZE = SUM_PARTITION_AT + 2, SUM_SIZE = 24 };
+
+/* ---- rows ---- */
+
+static struct disk_key row_key(struct node_core *core, const struct held_key *k)
+{
+	CLEANUP(buf_release) struct buf name = BUF_INIT;
+	held_row_name(&name, &(struct held_row){k->partition, k->leaf, k->bucket, blob_slice(k->key)});
+	return (struct disk_key){.table = DISK_META, .key = actions_copy_slice(core->out, buf_slice(&name))};
+}
+
+static struct disk_put sum_put(struct node_core *core, uint16_t partition)
+{
+	const struct held_sum *sum = &core->held_store->sums[partition];
+	uint8_t *name = actions_alloc(core->out, SUM_NAME_SIZE + SUM_SIZE), *value = name + SUM_NAME_SIZE;
+	memcpy(name, SUM_PREFIX, SUM_PARTITION_AT);
+	store_be16(name + SUM_PARTITION_AT, partition);
+	store_le64(value, sum->count);
+	store_le64(value + 8, sum->bytes);
+	store_le64(value + 16, sum->oldest);
+	return (struct disk_put){.key = {.table = DISK_META, .key = slice_of(name, SUM_NAME_SIZE)},
+				 .remove = sum->count == 0,
+				 .value = slice_of(value, sum->count == 0 ? 0 : SUM_SIZE)};
+}
+
+static int64_t quota_bytes(const struct held_key *k, const struct record *rec)
+{
+	return rec->has_value ? (int64_t)(k->key->size + rec->value_size) : 0;
+}
+
+int64_t held_store_growth(const struct held_key *k, const struct record *rec)
+{
+	return quota_bytes(k, rec) - quota_bytes(k, &k->rec);
+}
+
+/** Adds the key's held write to the sums if SIGN is 1, or takes it out if SIGN is -1. */
+static void account(struct node_core *core, const struct held_key *k, int64_t sign)
+{
+	struct held_sum *sum = &core->held_store->sums[k->partition];
+	if (!k->bytes || (sign < 0 && sum->count == 0))
+		return;
+	sum->oldest = sum->count == 0 ? k->rec.org.hlc : MIN(sum->oldest, k->rec.org.hlc);
+	sum->count += sign;
+	sum->bytes += sign * (int64_t)(k->key->size + k->bytes->size);
+	core->held_store->count += sign;
+	quota_held(core, k->bucket, sign * quota_bytes(k, &k->rec));
+}
+
+void held_store_set(struct node_core *core, struct held_key *k, struct blob *bytes)
+{
+	KV_ASSERT(k->loaded && k->users > 0 && core->map->desc.feature_level >= FEATURE_HELD);
+	account(core, k, -1);
+	blob_unref(k->bytes);
+	k->bytes = bytes ? blob_ref(bytes) : NULL;
+	k->rec = (struct record){0};
+	if (bytes)
+		record_reread(blob_slice(bytes), /* left_out= */ 0, &k->rec);
+	account(core, k, 1);
+	actions_hold(core->out, bytes);
+	const struct disk_put puts[] = {
+		{.key = row_key(core, k), .remove = !bytes, .value = blob_slice(bytes), .value_in = bytes},
+		sum_put(core, k->partition)};
+	k->token = core_write(core, puts, ARRAY_SIZE(puts));
+	if (!bytes)
+		core_write_may_wait(core);
+}
+
+/* ---- keys in use ---- */
+
+static struct held_key *find(const struct held_store *store, uint32_t bucket, struct slice key)
+{
+	struct hmap_node *node = hmap_first_same(&store->keys, hash64_seeded(key, bucket));
+	for (; node; node = hmap_next_same(node)) {
+		struct held_key *k = container_of(node, struct held_key, node);
+		if (k->bucket == bucket && slice_equal(blob_slice(k->key), key))
+			return k;
+	}
+	return NULL;
+}
+
+static void key_unref(struct held_store *store, struct held_key *k)
+{
+	KV_ASSERT(k->users > 0);
+	if (--k->users > 0)
+		return;
+	hmap_remove(&store->keys, &k->node);
+	blob_unref(k->key);
+	blob_unref(k->bytes);
+	free(k);
+}
+
+static void on_read(struct node_core *core, void *owner, const struct disk_read *read)
+{
+	struct held_key *k = owner;
+	k->bytes = read->found ? blob_new(read->value) : NULL;
+	KV_ASSERT(k->bytes || !read->found);
+	if (k->bytes && record_decode(blob_slice(k->bytes), &k->rec) != KV_OK) {
+		core_stop(core, KV_CORRUPT, RECORD_CORRUPT_TEXT);
+		return;
+	}
+	k->loaded = true;
+	for (struct ilink *link; (link = ilist_pop_front(&k->loading));) {
+		struct held_use *use = container_of(link, struct held_use, link);
+		use->ready(core, use);
+	}
+	key_unref(core->held_store, k);
+}
+
+static struct held_key *key_new(struct node_core *core, uint32_t bucket, struct slice key)
+{
+	struct place place = core_locate(core, key);
+	struct held_key *k = xmalloc(sizeof *k);
+	*k = (struct held_key){.partition = place.partition,
+			       .leaf = place.leaf,
+			       .bucket = bucket,
+			       .key = blob_new(key),
+			       .loaded = core->held_store->sums[place.partition].count == 0};
+	KV_ASSERT(k->key);
+	ilist_init(&k->loading);
+	hmap_add(&core->held_store->keys, &k->node, hash64_seeded(key, bucket));
+	if (!k->loaded) {
+		const struct disk_key row = row_key(core, k);
+		k->users++;
+		core_read(core, &row, on_read, k);
+	}
+	return k;
+}
+
+void held_store_open(struct node_core *core, struct held_use *use, uint32_t bucket, struct slice key,
+		     held_use_fn *ready)
+{
+	KV_ASSERT(!use->of && !core->held_store->loading);
+	struct held_key *known = find(core->held_store, bucket, key);
+	use->of = known ? known : key_new(core, bucket, key);
+	use->of->users++;
+	use->ready = ready;
+	if (use->of->loaded)
+		ready(core, use);
+	else
+		ilist_push_back(&use->of->loading, &use->link);
+}
+
+void held_store_sync(struct node_core *core, struct held_use *use, held_use_fn *ready)
+{
+	KV_ASSERT(use->of->loaded && !ilink_is_linked(&use->link));
+	use->ready = ready;
+	use->token = core->write_issued;
+	if (use->of->token <= core->write_done || MUTANT(heldearly))
+		ready(core, use);
+	else
+		ilist_push_back(&core->held_store->syncing, &use->link);
+}
+
+void held_store_written(struct node_core *core)
+{
+	for (struct ilink *link; (link = ilist_first(&core->held_store->syncing));) {
+		struct held_use *use = container_of(link, struct held_use, link);
+		if (use->token > core->write_done)
+			return;
+		ilist_remove(link);
+		use->ready(core, use);
+	}
+}
+
+void held_store_close(struct node_core *core, struct held_use *use)
+{
+	if (ilink_is_linked(&use->link))
+		ilist_remove(&use->link);
+	if (use->of)
+		key_unref(core->held_store, TAKE_PTR(use->of));
+}
+
+/* ---- the sums ---- */
+
+bool held_store_blocks_purge(const struct node_core *core, uint16_t partition, struct version floor)
+{
+	const struct held_sum *sum = &core->held_store->sums[partition];
+	return core->held_store->loading || (sum->count > 0 && sum->oldest <= floor.hlc && !MUTANT(heldpurge));
+}
+
+void held_store_stats(const struct node_core *core, struct core_stats *ret)
+{
+	const struct held_store *store = core->held_store;
+	hlc_t now = core_clock(core), oldest = now;
+	ret->held_writes = store->count;
+	ret->held_bytes = 0;
+	for (uint32_t p = 0; store->count > 0 && p < core->map->desc.partitions; p++) {
+		ret->held_bytes += store->sums[p].bytes;
+		oldest = store->sums[p].count > 0 ? MIN(oldest, store->sums[p].oldest) : oldest;
+	}
+	ret->held_age_ms = hlc_ms(now) - hlc_ms(oldest);
+}
+
+/** False if the row is damaged. */
+static bool take_sum(struct node_core *core, const struct disk_row *row)
+{
+	if (row->key.key.size != SUM_NAME_SIZE || row->value.size != SUM_SIZE)
+		return false;
+	uint16_t partition = load_be16(row->key.key.data + SUM_PARTITION_AT);
+	if (partition >= core->map->desc.partitions)
+		return false;
+	if (partition % core->config.shard_count == core->config.shard) {
+		const uint8_t *value = row->value.data;
+		const struct held_sum sum = {load_le64(value), load_le64(value + 8), load_le64(value + 16)};
+		core->held_store->sums[partition] = sum;
+		core->held_store->count += sum.count;
+	}
+	return true;
+}
+
+static disk_scan_fn on_sums;
+
+static void load_sums(struct node_core *core, struct slice after)
+{
+	const struct disk_scan scan = {.table = DISK_META,
+				       .has_after = true,
+				       .after = {.table = DISK_META, .key = actions_copy_slice(core->out, after)},
+				       .name_end = slice_str(SUM_END),
+				       .rows_max = SCAN_ITEMS_MAX,
+				       .bytes_max = SCAN_SIZE_MAX};
+	core_scan(core, &scan, on_sums, NULL);
+}
+
+static void on_sums(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count, bool done)
+{
+	for (uint32_t i = 0; i < count; i++) {
+		if (!take_sum(core, &rows[i])) {
+			core_stop(core, KV_CORRUPT, RECORD_CORRUPT_TEXT);
+			return;
+		}
+	}
+	if (done || count == 0)
+		core->held_store->loading = false;
+	else
+		load_sums(core, rows[count - 1].key.key);
+}
+
+/* ---- life ---- */
+
+void held_store_init(struct node_core *core)
+{
+	ilist_init(&core->held_store->syncing);
+	core->held_store->loading = core->boot_map && core->boot_map->desc.feature_level >= FEATURE_HELD;
+}
+
+void held_store_set_map(struct node_core *core)
+{
+	struct held_store *store = core->held_store;
+	if (store->sums)
+		return;
+	store->sums = xcalloc(core->map->desc.partitions, sizeof *store->sums);
+	if (store->loading)
+		load_sums(core, slice_str(SUM_PREFIX));
+}
+
+void held_store_release(struct node_core *core)
+{
+	struct held_store *store = core->held_store;
+	for (struct hmap_node *node; (node = hmap_first(&store->keys));)
+		key_unref(store, container_of(node, struct held_key, node)); /* for its read */
+	hmap_release(&store->keys);
+	free(store->sums);
+}

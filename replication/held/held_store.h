@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The held writes of one core on disk (held.h): one row for each key (model/held_row.h), and one summary row for each partition
+ * that has any. The summary is "held_sum/" and the partition (u16, big-endian), with the three numbers of struct held_sum (u64,
+ * little-endian). Both change in one batch, so a start reads only the summaries, however many writes are held.
+ *
+ * A key is in memory only while it is in use. A user that changes it stays until that is durable, because a read of the disk does not
+ * see a write in flight. Rows outlive the removal of their partition. A damaged row stops the node.
+ */
+#ifndef KV_REPLICATION_HELD_HELD_STORE_H
+#define KV_REPLICATION_HELD_HELD_STORE_H
+
+#include "replication/core/core.h"
+
+struct held_sum {
+	uint64_t count;
+	uint64_t bytes; /* of keys and records */
+	hlc_t oldest;   /* no origin is older. It is the least since the count was last 0 */
+};
+
+/** A key in use. Read-only outside held_store.c, except for `landings`. */
+struct held_key {
+	struct hmap_node node;
+	uint16_t partition, leaf;
+	uint32_t bucket;
+	struct blob *key;
+	struct blob *bytes; /* the record of its held write; NULL: there is none */
+	struct record rec;  /* points into bytes */
+	bool loaded;
+	uint64_t token; /* of its last write */
+	uint32_t users, landings;
+	struct ilist loading; /* of struct held_use */
+};
+
+struct held_use;
+
+typedef void held_use_fn(struct node_core *core, struct held_use *use);
+
+/** The caller embeds a zeroed one, and closes it before freeing it. */
+struct held_use {
+	struct held_key *of; /* read-only; NULL while closed */
+	struct ilink link;   /* private, as is the rest */
+	uint64_t token;
+	held_use_fn *ready;
+};
+
+/** Read-only outside held_store.c. */
+struct held_store {
+	bool loading;          /* the summaries are not known yet, and no key may be opened */
+	uint64_t count;        /* of all partitions */
+	struct held_sum *sums; /* by partition */
+	struct hmap keys;
+	struct ilist syncing; /* of struct held_use, by token */
+};
+
+void held_store_init(struct node_core *core);
+
+/** All uses are closed. */
+void held_store_release(struct node_core *core);
+
+/** A map came into force. The first one starts the loading. */
+void held_store_set_map(struct node_core *core);
+
+/** More writes are durable. */
+void held_store_written(struct node_core *core);
+
+/** Opens a key of this core. READY runs once use->of shows what is held, which may be within this call. */
+void held_store_open(struct node_core *core, struct held_use *use, uint32_t bucket, struct slice key,
+		     held_use_fn *ready);
+
+/** READY runs once what the key shows now is durable, which may be within this call. */
+void held_store_sync(struct node_core *core, struct held_use *use, held_use_fn *ready);
+
+/** No callback will run. Accepts a use that is closed. */
+void held_store_close(struct node_core *core, struct held_use *use);
+
+/** Replaces the key's held write with the record in BYTES, which is borrowed. NULL removes it. */
+void held_store_set(struct node_core *core, struct held_key *k, struct blob *bytes);
+
+/** What the bucket would grow by, as its quota counts, if REC replaced the key's held write. */
+int64_t held_store_growth(const struct held_key *k, const struct record *rec);
+
+/** True if nothing is held. */
+static inline bool held_store_is_empty(const struct node_core *core)
+{
+	return !core->held_store->loading && core->held_store->count == 0;
+}
+
+/** True while a write of PARTITION at or below FLOOR may be held: no tombstone up to FLOOR may be purged. */
+bool held_store_blocks_purge(const struct node_core *core, uint16_t partition, struct version floor);
+
+/** Fills the gauges. */
+void held_store_stats(const struct node_core *core, struct core_stats *ret);
+
+#endif

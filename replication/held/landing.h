@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Hands held writes over to their replicas (held.h).
+ *
+ * A landing is the original put or delete, sent to a replica with `raw` set. The replica runs it under a ballot
+ * (op/paxos/op_land.h). The row is removed once that has succeeded, unless a later write has replaced it. Landings of one key may
+ * overlap, since each takes effect at most once.
+ *
+ * In the background, the core walks over the rows of the partitions whose quorum it reaches, with a window of landings in flight. A
+ * request that waits for a key (held_gate.h) asks with HELD_WAIT, and that key lands at once. A standby lands nothing.
+ */
+#ifndef KV_REPLICATION_HELD_LANDING_H
+#define KV_REPLICATION_HELD_LANDING_H
+
+#include "replication/core/timer.h"
+
+/** All private. */
+struct landings {
+	struct ilist running;
+	uint32_t count; /* of those that the walk has started and that are not answered */
+	size_t bytes;   /* of their records */
+	uint32_t partition;
+	struct buf cursor; /* the name of the last row seen there; empty: none */
+	bool scanning;
+	usec_t rest_us; /* the walk pauses until then */
+};
+
+void landings_init(struct node_core *core);
+void landings_release(struct node_core *core);
+
+/** Continues the walk. */
+void landings_tick(struct node_core *core);
+
+/**
+ * HELD_WAIT from a core of this node. The reply is KV_OK once the write that is held for the key has landed, KV_UNAVAILABLE without a
+ * quorum, and anything else to be asked again. Without a key, it tells whether all have landed.
+ */
+void landing_asked(struct node_core *core, node_id from, const struct msg *m);
+
+#endif

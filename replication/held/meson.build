@@ -1,0 +1,7 @@
+# SPDX-License-Identifier: Apache-2.0
+replication_sources += files(
+  'held.c',
+  'held_gate.c',
+  'held_store.c',
+  'landing.c',
+)

@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Batches of seeds with held writes, as kvsim --held runs them. KV_SIM_FIRST and KV_SIM_HELD_SEEDS choose others. */
+#include "tests/support/test.h"
+
+#include "tests/sim/held/run.h"
+#include "tests/sim/run/batch.h"
+
+enum { SEEDS_DEFAULT = 48, MEMBERSHIP_ONE_IN = 3 };
+
+static void a_batch_of_seeds_with_held_writes_is_clean(void **state)
+{
+	uint64_t first = batch_number("KV_SIM_FIRST", 1), count = batch_number("KV_SIM_HELD_SEEDS", SEEDS_DEFAULT);
+	struct cover cover = {0};
+	for (uint64_t seed = first; seed < first + count; seed++) {
+		struct sim_options options;
+		batch_options(seed, /* membership= */ seed % MEMBERSHIP_ONE_IN == 0, &options);
+		sim_options_make_held(&options);
+		assert_true(batch_run_is_clean(&options, &cover));
+	}
+	if (count < SEEDS_DEFAULT)
+		return;
+	assert_true(cover.cores.held_landed > count && cover.cores.txn_started > count);
+	assert_true(cover.cores.gc_purged > 0 && cover.cores.moves_done > 0 && batch_hit("page_swept"));
+}
+
+int main(void)
+{
+	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_batch_of_seeds_with_held_writes_is_clean),
+	};
+	return test_run("sim_held", tests);
+}

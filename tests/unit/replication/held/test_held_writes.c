@@ -1,0 +1,440 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Writes with acks=any on whole cores, one step at a time. Nodes 0 to 2 are the replicas of every key.
+ *
+ * In a build with mutants, --mutants breaks each rule in turn and wants a test to fail; --mutant NAME shows which.
+ */
+#include "tests/support/test.h"
+
+#include "collection/builder.h"
+#include "replication/core/core.h"
+#include "replication/model/catalog_rules.h"
+#include "replication/model/page_set.h"
+#include "replication/move/leaving.h"
+#include "tests/support/mutant_runs.h"
+#include "tests/unit/replication/txn/bank.h"
+
+enum { REPLICA = 2, OUTSIDER = 3, GRACE_MS = 20000 };
+
+#define NOTICED_US (5 * USEC_PER_SEC) /* until the failure detectors know of a change */
+#define PURGED_US  ((GRACE_MS + 16000) * USEC_PER_MSEC)
+
+static const struct bucket_policy transactional = {.strong_writes = true, .acks = ACKS_ANY};
+static const struct msg_request eventual = {.level = LEVEL_EVENTUAL};
+static const struct catalog *catalog; /* of the present cluster */
+
+static void change_catalog(struct cluster *c, struct catalog_change change)
+{
+	const struct catalog *next = catalog_apply(catalog, &change, catalog->version + 1);
+	assert_non_null(next);
+	catalog_unref(catalog);
+	catalog = next;
+	c->map.catalog_version = next->version;
+	c->map.epoch++;
+	for (node_id i = 0; i < c->node_count && c->nodes[i].core; i++) {
+		give_map(c, i);
+		step(c, i, &(struct node_event){.kind = EV_CATALOG, .catalog = catalog});
+	}
+}
+
+static void boot(struct cluster *c, node_id i)
+{
+	start_node(c, i, &c->map);
+	step(c, i, &(struct node_event){.kind = EV_CATALOG, .catalog = catalog});
+}
+
+/** Bucket 0 has POLICY. */
+static struct cluster *cluster_at(uint32_t feature_level, struct bucket_policy policy)
+{
+	struct cluster *c = cluster_make(4);
+	c->map.feature_level = feature_level;
+	c->features = (1u << FEATURE_HELD) - 1;
+	c->gc_grace_ms = GRACE_MS;
+	c->gc_interval_us = USEC_PER_SEC;
+	catalog_unref(catalog);
+	catalog = catalog_empty();
+	change_catalog(c, (struct catalog_change){
+				  .kind = CATALOG_BUCKET_CREATE, .name = slice_str("b"), .policy = policy});
+	if (policy.strong_writes)
+		change_catalog(c, (struct catalog_change){.kind = CATALOG_CONFIRM, .bound = 1});
+	for (node_id i = 0; i < c->node_count; i++)
+		boot(c, i);
+	pass(c, 3 * USEC_PER_SEC);
+	return c;
+}
+
+static struct cluster *cluster_with(struct bucket_policy policy) { return cluster_at(FEATURE_HELD, policy); }
+
+static void cut_off(struct cluster *c, node_id i)
+{
+	drop(c, i, ANY, ANY, FOR_BOTH);
+	drop(c, ANY, i, ANY, FOR_BOTH);
+}
+
+static void rejoin(struct cluster *c)
+{
+	heal(c);
+	pass(c, NOTICED_US);
+}
+
+/** A write that is later than all before it. */
+static struct msg_request any(struct cluster *c)
+{
+	pass(c, TICK_US);
+	struct msg_request r = request(c, (struct msg_txn){0});
+	r.acks = ACKS_ANY;
+	return r;
+}
+
+/** Node I holds a put of VALUE, or a delete if that is NULL. */
+static void hold(struct cluster *c, node_id i, const char *key, const char *value)
+{
+	assert_int_equal(call(c, i, value ? OP_PUT : OP_DEL, key, value, any(c)), KV_OK);
+	assert_true(c->result.held);
+}
+
+static void assert_shows(struct cluster *c, node_id i, const char *value, struct msg_request how)
+{
+	assert_int_equal(call(c, i, OP_GET, "k", NULL, how), value ? KV_OK : KV_NOT_FOUND);
+	if (value)
+		assert_slice_equal(buf_slice(&c->value), slice_str(value));
+}
+
+static void assert_ends_as(struct cluster *c, const char *value)
+{
+	rejoin(c);
+	for (node_id i = 0; i < c->node_count; i++)
+		assert_int_equal(stats_of(c, i).held_writes + stats_of(c, i).held_bytes, 0);
+	assert_reads(c, 0, "k", value);
+	cluster_free(c);
+}
+
+static void a_healthy_cluster_holds_nothing(void **state)
+{
+	for (int strong_writes = 0; strong_writes < 2; strong_writes++) {
+		struct cluster *c = cluster_with(strong_writes ? transactional : (struct bucket_policy){0});
+		for (node_id i = 0; i < c->node_count; i++) {
+			assert_int_equal(call(c, i, OP_PUT, "k", "v", any(c)), KV_OK);
+			assert_false(c->result.held);
+			assert_true(version_equal(on_disk(c, 1, "k").org, c->result.version));
+		}
+		assert_int_equal(stats_of(c, 1).ballots, strong_writes);
+		pass(c, TICK_US);
+		assert_int_equal(call(c, OUTSIDER, OP_DEL, "k", NULL, (struct msg_request){.acks = ACKS_ANY}),
+				 KV_OK);
+		assert_ends_as(c, NULL);
+	}
+}
+
+static void a_held_write_is_shown_survives_a_restart_and_lands(void **state)
+{
+	for (int variant = 0; variant < 3; variant++) {
+		struct cluster *c = cluster_with(variant < 2 ? transactional : (struct bucket_policy){0});
+		node_id holder = variant == 0 ? REPLICA : OUTSIDER;
+		assert_int_equal(call(c, 0, OP_PUT, "k", "old", strong), KV_OK);
+		cut_off(c, holder);
+		hold(c, holder, "k", NULL);
+		assert_shows(c, holder, NULL, eventual);
+		hold(c, holder, "k", "new");
+		crash(c, holder);
+		boot(c, holder);
+		pass(c, NOTICED_US);
+		assert_int_equal(stats_of(c, holder).held_writes, 1);
+		assert_true(stats_of(c, holder).held_age_ms >= NOTICED_US / USEC_PER_MSEC);
+		assert_shows(c, holder, "new", eventual);
+		assert_int_equal(call(c, holder, OP_GET, "k", NULL, strong), KV_UNAVAILABLE);
+		assert_reads(c, 0, "k", "old");
+		assert_ends_as(c, "new");
+	}
+}
+
+static void the_answer_waits_for_the_disk_and_for_nothing_else(void **state)
+{
+	struct cluster *c = cluster_with(transactional);
+	cut_off(c, REPLICA);
+	pass(c, NOTICED_US);
+	struct msg_request r = any(c);
+	c->nodes[REPLICA].hold_writes = true;
+	ask(c, REPLICA, OP_PUT, "k", "v", r);
+	assert_int_equal(c->answers, 0);
+	c->nodes[REPLICA].hold_writes = false;
+	run(c);
+	assert_int_equal(c->answers, 1);
+	assert_ends_as(c, "v");
+}
+
+static void strong_requests_wait_for_the_held_write(void **state)
+{
+	struct cluster *c = cluster_with(transactional);
+	drop(c, OUTSIDER, ANY, OP_PUT, FOR_REQUESTS);
+	hold(c, OUTSIDER, "k", "5");
+	assert_int_equal(call(c, OUTSIDER, OP_ADD, "k", NULL, (struct msg_request){.delta = 1}), KV_UNAVAILABLE);
+	assert_int_equal(call(c, OUTSIDER, OP_RANGE, "", NULL, (struct msg_request){.awaits_held = true}),
+			 KV_UNAVAILABLE);
+	assert_reads(c, OUTSIDER, "other", NULL);
+	heal(c);
+	assert_int_equal(transact(c, OUTSIDER, STEPS(put("other", "x"), add("k", 1))), KV_OK);
+	assert_ends_as(c, "6");
+}
+
+static void a_later_transaction_elsewhere_stays(void **state)
+{
+	struct cluster *c = cluster_with(transactional);
+	cut_off(c, OUTSIDER);
+	pass(c, NOTICED_US);
+	for (int i = 0; i < 3; i++) /* leaves a ballot that is promised ahead */
+		assert_int_equal(transact(c, 0, STEPS(put("k", "old"))), KV_OK);
+	hold(c, OUTSIDER, "k", "held");
+	struct msg_request r = request(c, STEPS(put("k", "later")));
+	r.after = r.t0++;
+	assert_int_equal(call(c, 0, OP_TXN, "", NULL, r), KV_OK);
+	assert_ends_as(c, "later");
+}
+
+static void a_flush_displaces_no_held_write(void **state)
+{
+	static const char member[200];
+	struct cluster *c = cluster_with(transactional);
+	CLEANUP(coll_builder_release) struct coll_builder list = coll_builder_of(VALUE_LIST);
+	CLEANUP(buf_release) struct buf value = BUF_INIT;
+	for (int i = 0; i < 20; i++)
+		coll_builder_add(&list, &(struct coll_item){.member = slice_of(member, sizeof member)});
+	coll_builder_finish(&list, &value);
+	c->nodes[0].core->config.page_size = 256;
+	struct msg_request earlier = any(c);
+	earlier.type = VALUE_LIST;
+	earlier.value = buf_slice(&value);
+	cut_off(c, OUTSIDER);
+	hold(c, OUTSIDER, "k", "held");
+	assert_int_equal(call(c, 0, OP_PUT, "k", NULL, earlier), KV_OK);
+	pass(c, NOTICED_US);
+	assert_int_not_equal(root_of(VALUE_LIST, on_disk(c, 1, "k").value).tree, 0);
+	assert_ends_as(c, "held");
+}
+
+static void a_late_first_try_does_not_take_effect_again(void **state)
+{
+	struct cluster *c = cluster_with(transactional);
+	struct msg_request first = any(c), second = any(c);
+	keep(c, OUTSIDER, ANY, OP_PUT, FOR_REQUESTS);
+	assert_int_equal(call(c, OUTSIDER, OP_PUT, "k", "first", first), KV_OK);
+	assert_true(c->result.held);
+	heal(c);
+	release_kept(c);
+	assert_int_equal(call(c, 1, OP_PUT, "k", "second", second), KV_OK);
+	first.attempt = 1;
+	assert_int_equal(call(c, 2, OP_PUT, "k", "first", first), KV_OK);
+	assert_ends_as(c, "second");
+}
+
+static void neither_a_read_nor_a_landing_replaces_a_lock(void **state)
+{
+	struct cluster *c = cluster_with(transactional);
+	keep(c, ANY, 0, OP_ACCEPT, FOR_REPLIES);
+	ask(c, 0, OP_TXN, "", NULL, request(c, STEPS(get("k"), put("other", "x"))));
+	struct msg_request r = any(c);
+	r.deadline_ms = 40;
+	assert_int_equal(call(c, REPLICA, OP_PUT, "k", "held", r), KV_OK);
+	assert_shows(c, REPLICA, "held", eventual);
+	for (node_id i = 0; i < REPLICAS; i++)
+		assert_int_not_equal(on_disk(c, i, "k").intent, INTENT_NONE);
+	assert_ends_as(c, "held");
+}
+
+static void a_replica_that_has_missed_a_lock_waits_for_it_too(void **state)
+{
+	struct cluster *c = cluster_with(transactional);
+	drop(c, 0, REPLICA, OP_ACCEPT, FOR_REQUESTS);
+	keep(c, ANY, 0, OP_ACCEPT, FOR_REPLIES);
+	ask(c, 0, OP_TXN, "", NULL, request(c, STEPS(put("k", "locked"))));
+	ask(c, REPLICA, OP_PUT, "k", "later", any(c));
+	assert_int_not_equal(on_disk(c, 1, "k").intent, INTENT_NONE);
+	crash(c, 0);
+	boot(c, 0);
+	assert_ends_as(c, "later");
+}
+
+static void a_session_never_goes_back(void **state)
+{
+	struct cluster *c = cluster_with(transactional);
+	struct msg_request session = {.level = LEVEL_SESSION};
+	CLEANUP(buf_release) struct buf token = BUF_INIT;
+	assert_int_equal(call(c, 0, OP_PUT, "k", "old", strong), KV_OK);
+	cut_off(c, REPLICA);
+	hold(c, REPLICA, "k", "held");
+	assert_shows(c, REPLICA, "held", session);
+	buf_append_slice(&token, buf_slice(&c->token));
+	session.session = buf_slice(&token);
+	assert_shows(c, REPLICA, "held", session);
+	assert_int_equal(call(c, 0, OP_GET, "k", NULL, session), KV_UNAVAILABLE);
+	assert_int_equal(call(c, 0, OP_PUT, "k", "later", strong), KV_OK);
+	assert_shows(c, 0, "later", session);
+	buf_clear(&token);
+	buf_append_slice(&token, buf_slice(&c->token));
+	session.session = buf_slice(&token);
+	assert_int_equal(call(c, REPLICA, OP_GET, "k", NULL, session), KV_UNAVAILABLE);
+	rejoin(c);
+	assert_int_equal(stats_of(c, REPLICA).ledger_late, 1);
+	assert_ends_as(c, "later");
+}
+
+static void a_write_below_a_purge_is_dropped_and_reported(void **state)
+{
+	struct cluster *c = cluster_with(transactional);
+	cut_off(c, OUTSIDER);
+	hold(c, OUTSIDER, "k", "held");
+	assert_int_equal(call(c, 0, OP_DEL, "k", NULL, strong), KV_OK);
+	pass(c, PURGED_US);
+	assert_int_equal(stats_of(c, 0).gc_purged, 1);
+	rejoin(c);
+	assert_int_equal(stats_of(c, OUTSIDER).held_dropped, 1);
+	assert_int_equal(stats_of(c, 0).ledger_late + stats_of(c, 1).ledger_late + stats_of(c, 2).ledger_late, 1);
+	assert_ends_as(c, NULL);
+}
+
+static void a_replica_keeps_the_purge_below_its_held_writes(void **state)
+{
+	struct cluster *c = cluster_with(transactional);
+	assert_int_equal(call(c, 0, OP_DEL, "k", NULL, strong), KV_OK);
+	cut_off(c, REPLICA);
+	hold(c, REPLICA, "k", "held");
+	pass(c, PURGED_US);
+	heal(c);
+	drop(c, REPLICA, ANY, OP_PREPARE, FOR_REQUESTS);
+	pass(c, PURGED_US);
+	assert_ends_as(c, "held");
+}
+
+static void a_leaving_node_holds_no_more_and_hands_over_first(void **state)
+{
+	struct cluster *c = cluster_with(transactional);
+	drop(c, OUTSIDER, ANY, OP_PUT, FOR_REQUESTS);
+	hold(c, OUTSIDER, "k", "held");
+	c->map_nodes[OUTSIDER].state = NODE_LEAVING;
+	c->map.epoch++;
+	give_map_to_all(c);
+	assert_int_equal(call(c, OUTSIDER, OP_PUT, "k", "refused", any(c)), KV_UNAVAILABLE);
+	pass(c, NOTICED_US);
+	assert_false(leaving_is_drained(c->nodes[OUTSIDER].core));
+	rejoin(c);
+	assert_true(leaving_is_drained(c->nodes[OUTSIDER].core));
+	assert_ends_as(c, "held");
+}
+
+static void limits_apply_when_a_write_is_held_and_not_when_it_lands(void **state)
+{
+	struct cluster *c = cluster_with((struct bucket_policy){.quota_bytes = 12, .ttl_ms = 600000});
+	cut_off(c, OUTSIDER);
+	hold(c, OUTSIDER, "k", "12345678");
+	hold(c, OUTSIDER, "k", "87654321");
+	uint64_t expires_ms = hlc_ms(c->result.version.hlc) + 600000;
+	assert_int_equal(call(c, OUTSIDER, OP_PUT, "more", "12345678", any(c)), KV_NO_SPACE);
+	c->nodes[OUTSIDER].disk_low = true;
+	assert_int_equal(call(c, OUTSIDER, OP_PUT, "s", "1", any(c)), KV_NO_SPACE);
+	hold(c, OUTSIDER, "deleted", NULL);
+	assert_int_equal(call(c, 0, OP_PUT, "full", "12345678", strong), KV_OK);
+	rejoin(c);
+	assert_int_equal(on_disk(c, 0, "k").expires_ms, expires_ms);
+	assert_ends_as(c, "87654321");
+}
+
+static void the_policy_and_the_feature_level_have_to_allow_it(void **state)
+{
+	struct cluster *c = cluster_at(FEATURE_HELD - 1, (struct bucket_policy){0});
+	assert_int_equal(call(c, 0, OP_PUT, "k", "v", any(c)), KV_UNSUPPORTED);
+	cluster_free(c);
+	c = cluster_with((struct bucket_policy){.strong_writes = true});
+	struct catalog_change set = {.kind = CATALOG_BUCKET_SET,
+				     .name = slice_str("b"),
+				     .fields = POLICY_ACKS | POLICY_LEVEL,
+				     .policy.acks = ACKS_ANY};
+	assert_int_equal(call(c, 0, OP_PUT, "k", "v", any(c)), KV_REFUSED);
+	change_catalog(c, set);
+	cut_off(c, REPLICA);
+	pass(c, NOTICED_US);
+	hold(c, REPLICA, "k", "v");
+	assert_int_equal(call(c, REPLICA, OP_PUT, "k", "strong", (struct msg_request){0}), KV_UNAVAILABLE);
+	set.policy.level = LEVEL_EVENTUAL;
+	change_catalog(c, set);
+	pass(c, TICK_US);
+	assert_int_equal(call(c, REPLICA, OP_PUT, "k", "by default", (struct msg_request){0}), KV_OK);
+	assert_int_equal(call(c, REPLICA, OP_PUT, "k", "x", (struct msg_request){.acks = ACKS_ONE}),
+			 KV_UNAVAILABLE);
+	assert_ends_as(c, "by default");
+}
+
+static void rows_stay_on_a_standby_and_during_a_backup(void **state)
+{
+	struct cluster *c = cluster_with(transactional);
+	cut_off(c, OUTSIDER);
+	hold(c, OUTSIDER, "k", "held");
+	change_catalog(c, (struct catalog_change){
+				  .kind = CATALOG_STANDBY_BEGIN, .number = 1, .prefix = slice_str("source")});
+	rejoin(c);
+	assert_reads(c, OUTSIDER, "k", NULL);
+	node_core_hold_transactions(c->nodes[OUTSIDER].core, c->mono_us + USEC_PER_SEC);
+	change_catalog(c, (struct catalog_change){.kind = CATALOG_STANDBY_END, .number = 1});
+	assert_reads(c, OUTSIDER, "k", "held");
+	assert_true(answer_at(c, 0, OUTSIDER, &(struct msg){.opcode = OP_MARK, .id = 1}).mark.held);
+	assert_ends_as(c, "held");
+}
+
+static void the_writes_of_a_dropped_bucket_are_forgotten(void **state)
+{
+	struct cluster *c = cluster_with(transactional);
+	struct catalog_change change = {
+		.kind = CATALOG_BUCKET_CREATE, .name = slice_str("gone"), .number = BUCKET_PICKED_FIRST};
+	change_catalog(c, change);
+	cut_off(c, OUTSIDER);
+	struct msg_request r = any(c);
+	r.bucket = change.number;
+	assert_int_equal(call(c, OUTSIDER, OP_PUT, "k", "v", r), KV_OK);
+	change.kind = CATALOG_BUCKET_DROP;
+	change_catalog(c, change);
+	assert_ends_as(c, NULL);
+}
+
+static void waiting_writes_share_a_ballot(void **state)
+{
+	struct cluster *c = cluster_with(transactional);
+	keep(c, ANY, 0, OP_PREPARE, FOR_REPLIES);
+	for (int i = 0; i < 10; i++)
+		ask(c, 0, OP_PUT, "k", i < 9 ? "earlier" : "last", any(c));
+	heal(c);
+	release_kept(c);
+	assert_int_equal(c->answers, 10);
+	assert_int_equal(stats_of(c, 0).ballots, 2);
+	assert_ends_as(c, "last");
+}
+
+int main(int argc, char **argv)
+{
+	static const char *const mutants[] = {"heldnowait", "heldahead", "heldflush",  "heldtwice",
+					      "heldrepair", "heldtoken", "heldsilent", "heldlock",
+					      "heldpurge",  "heldearly", "helddrain"};
+	if (argc == 2 && strcmp(argv[1], "--mutants") == 0)
+		return mutant_runs(mutants, ARRAY_SIZE(mutants));
+	if (argc == 3 && strcmp(argv[1], "--mutant") == 0 && !mutant_switch(mutant_find(argv[2])))
+		return 2;
+	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_healthy_cluster_holds_nothing),
+		cmocka_unit_test(a_held_write_is_shown_survives_a_restart_and_lands),
+		cmocka_unit_test(the_answer_waits_for_the_disk_and_for_nothing_else),
+		cmocka_unit_test(strong_requests_wait_for_the_held_write),
+		cmocka_unit_test(a_later_transaction_elsewhere_stays),
+		cmocka_unit_test(a_flush_displaces_no_held_write),
+		cmocka_unit_test(a_late_first_try_does_not_take_effect_again),
+		cmocka_unit_test(neither_a_read_nor_a_landing_replaces_a_lock),
+		cmocka_unit_test(a_replica_that_has_missed_a_lock_waits_for_it_too),
+		cmocka_unit_test(a_session_never_goes_back),
+		cmocka_unit_test(a_write_below_a_purge_is_dropped_and_reported),
+		cmocka_unit_test(a_replica_keeps_the_purge_below_its_held_writes),
+		cmocka_unit_test(a_leaving_node_holds_no_more_and_hands_over_first),
+		cmocka_unit_test(limits_apply_when_a_write_is_held_and_not_when_it_lands),
+		cmocka_unit_test(the_policy_and_the_feature_level_have_to_allow_it),
+		cmocka_unit_test(rows_stay_on_a_standby_and_during_a_backup),
+		cmocka_unit_test(the_writes_of_a_dropped_bucket_are_forgotten),
+		cmocka_unit_test(waiting_writes_share_a_ballot),
+	};
+	return test_run("held_writes", tests);
+}
