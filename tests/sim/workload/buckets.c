@@ -18,7 +18,8 @@ static bool must_refuse(const struct catalog *c, const struct bucket_use *use)
 {
 	const struct catalog_bucket *named = catalog_bucket_numbered(c, use->bucket);
 	bool weak = use->opcode == OP_PUT && use->level == LEVEL_EVENTUAL;
-	return catalog_is_dropped(c, use->bucket) || (weak && named && named->policy.strong_writes);
+	return catalog_is_dropped(c, use->bucket) ||
+	       (weak && named && named->policy.strong_writes && named->policy.acks != ACKS_ANY);
 }
 
 /** True if all cores of N serve by catalogs that rule USE out. Later catalogs do so too. */
