@@ -8,7 +8,10 @@
 #include "collection/call.h"
 
 enum { SCAN_COUNT_DEFAULT = 10, CURSOR_SHIFT = 32, MATCHED_BYTES_PER_COST = 32 };
-enum { SCAN_PLAIN_MIN = 4096, SCAN_BIN_SHIFT = 22, SCAN_BINS = 1 << (32 - SCAN_BIN_SHIFT) };
+enum { SCAN_BIN_SHIFT = 22, SCAN_BINS = 1 << (32 - SCAN_BIN_SHIFT) };
+
+/* Redis 7.0's default limits for its compact encodings, which a scan returns whole. */
+enum { COMPACT_ITEMS_MAX = 512, COMPACT_ZSET_ITEMS_MAX = 128, COMPACT_STRING_SIZE_MAX = 64 };
 
 struct draw {
 	struct rng rng;
@@ -192,8 +195,8 @@ struct scan_state {
 };
 
 /**
- * A large value that has no pages yet is not in hash order, so a histogram finds the cursor *RET that is about COUNT items
- * after FROM. That reads all items, so it takes at least SCAN_PLAIN_MIN. False if it has paused.
+ * A plain value is not in hash order, so a histogram finds the cursor *RET that is about COUNT items
+ * after FROM. That reads all items, but a scan takes at most SCAN_BINS calls. False if it has paused.
  */
 static bool scan_end(struct coll_view *view, struct scan_state *state, uint64_t from, int64_t count, uint64_t *ret)
 {
@@ -204,13 +207,25 @@ static bool scan_end(struct coll_view *view, struct scan_state *state, uint64_t 
 		state->bins[at >> SCAN_BIN_SHIFT] += at >= from;
 	}
 	uint64_t bin = 0;
-	for (int64_t left = MAX(count, (int64_t)SCAN_PLAIN_MIN); left > 0 && bin < SCAN_BINS; bin++)
+	for (int64_t left = count; bin < SCAN_BINS && (left > 0 || state->bins[bin] == 0); bin++)
 		left -= state->bins[bin];
 	*ret = bin << SCAN_BIN_SHIFT;
 	return true;
 }
 
-/** A small plain value comes whole, whatever the cursor is, as in Redis. */
+static bool is_compact(struct coll_view *view)
+{
+	bool compact = view->count <= (view->type == VALUE_ZSET ? COMPACT_ZSET_ITEMS_MAX : COMPACT_ITEMS_MAX);
+	for (uint32_t i = 0; compact && i < view->count; i++) {
+		const struct coll_item item = coll_tree_at(view->trees, i);
+		compact = view->type == VALUE_SET
+				  ? decimal_parse(item.member, &(int64_t){0})
+				  : MAX(item.member.size, item.value.size) <= COMPACT_STRING_SIZE_MAX;
+	}
+	return compact;
+}
+
+/** A compact plain value comes whole, whatever the cursor is, as in Redis. */
 static void scan(struct coll_call *call, enum value_type type)
 {
 	struct coll_view *view;
@@ -224,7 +239,7 @@ static void scan(struct coll_call *call, enum value_type type)
 		return;
 	struct coll_tree *tree = view->paged ? coll_view_members(view) : view->trees;
 	struct coll_span span = view->paged ? scan_span(tree, count, &cursor) : coll_view_all(view);
-	bool sifts = !view->paged && view->count > SCAN_PLAIN_MIN;
+	bool sifts = !view->paged && !is_compact(view);
 	struct scan_state *state = coll_state(call, sizeof *state + (sifts ? SCAN_BINS * sizeof *state->bins : 0));
 	uint64_t from = cursor;
 	if (sifts && !scan_end(view, state, from, count, &cursor))

@@ -157,7 +157,8 @@ def a_scan_pages_a_large_collection_that_has_no_pages_yet(c):
             redis.call(ARGV[1], KEYS[1], unpack(words))
         end
         local pages, cursor = {}, '0'
-        repeat cursor, pages[#pages + 1] = unpack(redis.call(ARGV[2], KEYS[1], cursor)) until cursor == '0'
+        repeat cursor, pages[#pages + 1] = unpack(redis.call(ARGV[2], KEYS[1], cursor, 'COUNT', 4096))
+        until cursor == '0'
         redis.call('DEL', KEYS[1])
         return pages"""
     with connect(c) as r:
