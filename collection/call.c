@@ -5,7 +5,7 @@
 
 #include "collection/stream.h"
 
-enum { ERROR_SIZE_MAX = 240 };
+enum { ERROR_SIZE_MAX = 360 };
 
 bool coll_fail(struct coll_call *call, const char *format, ...)
 {
@@ -151,11 +151,13 @@ struct coll_edits *coll_edits_of(struct coll_call *call, uint32_t index)
 	struct coll_progress *p = call->progress;
 	KV_ASSERT(call->command->flags & COLL_WRITES);
 	KV_ASSERT(!coll_halted(&p->effort));
-	for (uint32_t i = 0; i < p->changed_count; i++) {
+	for (uint32_t i = p->changed_count; i-- > 0;) {
 		if (p->changed[i].key == &call->keys[index])
 			return &p->changed[i].edits;
 	}
-	KV_ASSERT(p->changed_count < CHANGED_KEYS_MAX);
+	KV_ASSERT(p->changed_count < p->key_count);
+	if (!p->changed)
+		p->changed = coll_zeroed(call, p->key_count * sizeof *p->changed);
 	struct coll_changed *changed = &p->changed[p->changed_count++];
 	changed->key = &call->keys[index];
 	changed->edits.view = p->views[index];

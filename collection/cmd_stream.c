@@ -1,66 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The commands on streams (stream.h). A trim of any length is one change, so "~" trims as exactly as "=" does. */
+/* The commands on the entries of streams (stream.h). A trim of any length is one change, so "~" trims as exactly as "=" does. */
 #include "collection/patch.h"
-#include "collection/stream.h"
+#include "collection/stream_call.h"
 
-#define ID_ERROR    "ERR Invalid stream ID specified as stream command argument"
 #define ORDER_ERROR "ERR The ID specified in XADD is equal or smaller than the target stream top item"
-
-static const struct stream_id lowest_id = {0, 0}, highest_id = {UINT64_MAX, UINT64_MAX};
-
-struct stream {
-	struct coll_view *view;
-	uint32_t length; /* entries */
-	struct stream_id last;
-};
-
-static bool is_before(struct stream_id a, struct stream_id b) { return a.ms != b.ms ? a.ms < b.ms : a.seq < b.seq; }
-
-static struct stream_id successor(struct stream_id id)
-{
-	return (struct stream_id){id.ms + (id.seq == UINT64_MAX), id.seq + 1};
-}
 
 static struct slice member_of(struct coll_call *call, struct stream_id id)
 {
 	return stream_id_member(id, coll_zeroed(call, STREAM_ID_SIZE));
 }
 
-static bool parse_id(struct coll_call *call, struct slice text, uint64_t seq, struct stream_id *ret)
-{
-	return stream_id_parse(text, seq, ret) || coll_fail(call, ID_ERROR);
-}
-
-static bool open_stream(struct coll_call *call, uint32_t index, struct stream *s)
-{
-	*s = (struct stream){0};
-	if (!coll_open(call, index, VALUE_STREAM, &s->view))
-		return false;
-	if (s->view->count > 0) {
-		struct coll_item item = coll_tree_at(s->view->trees, s->view->count - 1);
-		s->length = s->view->count - (item.value.size == 0);
-		s->last = stream_id_of(item.member);
-	}
-	return coll_goes_on(call);
-}
-
-/** How many entries are below ID, or with OR_EQUAL not above it. */
-static uint32_t count_below(const struct stream *s, struct stream_id id, bool or_equal)
-{
-	uint8_t bytes[STREAM_ID_SIZE];
-	if (or_equal ? !is_before(id, s->last) : is_before(s->last, id))
-		return s->length;
-	if (!is_before(lowest_id, id))
-		return 0;
-	const struct coll_item item = {.member = stream_id_member(or_equal ? successor(id) : id, bytes)};
-	uint32_t rank = coll_tree_rank(s->view->trees, coll_place_of(ORDER_MEMBER, &item));
-	return MIN(rank, s->length);
-}
-
 void coll_xlen(struct coll_call *call)
 {
 	struct stream s;
-	if (open_stream(call, 0, &s))
+	if (stream_open(call, 0, &s))
 		resp_reply_integer(call->out, s.length);
 }
 
@@ -92,7 +45,7 @@ static bool parse_threshold(struct coll_call *call, struct options *o)
 		o->at += o->approximate || coll_arg_is(call, o->at, "=");
 	}
 	return o->trim == TRIM_MAXLEN ? parse_amount(call, o->at, "MAXLEN", &o->maxlen)
-				      : parse_id(call, call->argv[o->at], 0, &o->minid);
+				      : stream_parse_id(call, call->argv[o->at], 0, &o->minid);
 }
 
 static void parse_new_id(struct coll_call *call, struct options *o)
@@ -101,7 +54,7 @@ static void parse_new_id(struct coll_call *call, struct options *o)
 	bool is_open = text.size > 2 && memchr(text.data, '-', text.size) == text.data + text.size - 2 &&
 		       text.data[text.size - 1] == '*';
 	o->has_ms = !coll_arg_is(call, o->at, "*") &&
-		    parse_id(call, slice_of(text.data, text.size - (is_open ? 2 : 0)), 0, &o->id);
+		    stream_parse_id(call, slice_of(text.data, text.size - (is_open ? 2 : 0)), 0, &o->id);
 	o->has_seq = o->has_ms && !is_open;
 }
 
@@ -138,21 +91,22 @@ static uint32_t count_trimmed(const struct stream *s, const struct options *o, b
 	if (o->trim == TRIM_MAXLEN)
 		count = MAX((int64_t)s->length + adds - o->maxlen, 0);
 	else if (o->trim == TRIM_MINID)
-		count = count_below(s, o->minid, /* or_equal= */ false) + (adds && is_before(o->id, o->minid));
+		count = stream_count_below(s, o->minid, /* or_equal= */ false) +
+			(adds && stream_id_before(o->id, o->minid));
 	return (uint32_t)(o->limit > 0 ? MIN(count, o->limit) : count);
 }
 
 /** A clock that is behind the last ID only counts on from it. */
 static bool complete_id(struct coll_call *call, const struct stream *s, struct options *o)
 {
-	if (!is_before(s->last, highest_id))
+	if (!stream_id_before(s->last, STREAM_ID_MAX))
 		return coll_fail(call,
 				 "ERR The stream has exhausted the last possible ID, unable to add more items");
 	if (!o->has_ms)
-		o->id = call->seed > s->last.ms ? (struct stream_id){.ms = call->seed} : successor(s->last);
+		o->id = call->seed > s->last.ms ? (struct stream_id){.ms = call->seed} : stream_id_next(s->last);
 	else if (!o->has_seq && o->id.ms == s->last.ms)
 		o->id.seq = s->last.seq + 1;
-	return is_before(s->last, o->id) || coll_fail(call, ORDER_ERROR);
+	return stream_id_before(s->last, o->id) || coll_fail(call, ORDER_ERROR);
 }
 
 static struct slice encode_fields(struct coll_call *call, uint32_t first)
@@ -171,9 +125,9 @@ void coll_xadd(struct coll_call *call)
 	struct stream s;
 	if (parse_options(call, /* adds= */ true, &o) && (o.at + 3 > call->argc || (call->argc - o.at) % 2 == 0))
 		coll_fail_arity(call);
-	if (o.has_seq && !is_before(lowest_id, o.id))
+	if (o.has_seq && !stream_id_before(STREAM_ID_MIN, o.id))
 		coll_fail(call, "ERR The ID specified in XADD must be greater than 0-0");
-	if (call->failed || !open_stream(call, 0, &s) || !complete_id(call, &s, &o))
+	if (call->failed || !stream_open(call, 0, &s) || !complete_id(call, &s, &o))
 		return;
 	if (o.must_exist && !call->keys->exists) {
 		resp_reply_null(call->out, call->resp3);
@@ -186,7 +140,12 @@ void coll_xadd(struct coll_call *call)
 	if (trimmed <= s.length)
 		item.value = encode_fields(call, o.at + 1);
 	coll_splice(call, 0, (struct coll_span){0, MIN(trimmed, s.length)}, NULL);
-	coll_splice(call, 0, (struct coll_span){s.length, s.view->count}, &item);
+	coll_splice(call, 0, (struct coll_span){s.length, s.first_row}, &item);
+	if (s.has_counters) {
+		s.counters.count = stream_count_up(s.counters.count);
+		item = stream_row_encode(&s.counters, &call->progress->stored);
+		coll_splice(call, 0, (struct coll_span){s.first_row, s.first_row + 1}, &item);
+	}
 	resp_reply_bulk(call->out, stream_id_format(o.id, text));
 }
 
@@ -194,106 +153,147 @@ void coll_xtrim(struct coll_call *call)
 {
 	struct options o;
 	struct stream s;
-	if (!parse_options(call, /* adds= */ false, &o) || !open_stream(call, 0, &s))
+	if (!parse_options(call, /* adds= */ false, &o) || !stream_open(call, 0, &s))
 		return;
 	uint32_t trimmed = count_trimmed(&s, &o, /* adds= */ false);
 	const struct coll_item last = {.member = member_of(call, s.last)};
 	if (coll_goes_on(call) && trimmed > 0)
-		coll_splice(call, 0, (struct coll_span){0, trimmed}, trimmed == s.view->count ? &last : NULL);
+		coll_splice(call, 0, (struct coll_span){0, trimmed}, trimmed == s.first_row ? &last : NULL);
 	resp_reply_integer(call->out, trimmed);
 }
 
 void coll_xdel(struct coll_call *call)
 {
-	struct slice *members = coll_state(call, call->argc * sizeof *members);
-	struct coll_patch *patch = call->progress->patches;
+	struct {
+		uint32_t done, removed;
+		struct stream_id highest; /* of those removed */
+	} *state = coll_state(call, sizeof *state);
 	struct stream s;
-	struct stream_id id;
-	int64_t removed = 0;
-	if (!open_stream(call, 0, &s))
+	if (!stream_open(call, 0, &s))
 		return;
-	for (uint32_t i = 2; i < call->argc && call->keys->exists && !patch->words; i++) {
-		if (!parse_id(call, call->argv[i], 0, &id))
-			return;
-		members[i] = member_of(call, id);
-	}
-	patch->words = members;
-	if (!coll_patch_open(&patch, call, 0, VALUE_STREAM, /* first= */ 2, /* step= */ 1))
-		return;
-	bool has_last = s.length == s.view->count;
-	for (uint32_t i = 2; i < call->argc; i++) {
-		struct coll_entry *entry = coll_patch_entry(patch, i);
-		if (is_before(stream_id_of(members[i]), s.last)) {
-			removed += coll_entry_remove(entry);
-		} else if (entry->present && has_last) {
-			coll_entry_set(entry, slice_of(NULL, 0), 0);
-			has_last = false;
-			removed++;
+	for (uint32_t i = 2 + state->done; call->keys->exists && i < call->argc && stream_step(call); i++) {
+		struct stream_id id;
+		struct coll_item entry;
+		bool exists = stream_parse_id(call, call->argv[i], 0, &id) && stream_find_entry(&s, id, &entry);
+		if (!coll_goes_on(call))
+			continue;
+		if (exists) {
+			stream_drop_entry(&s, id, /* keeps_id= */ stream_id_equal(id, s.last));
+			state->highest = stream_id_before(state->highest, id) ? id : state->highest;
+			state->removed++;
 		}
+		stream_advance(call, &state->done);
 	}
-	resp_reply_integer(call->out, removed);
+	if (!coll_goes_on(call))
+		return;
+	if (s.has_counters && stream_id_before(s.counters.id, state->highest)) {
+		s.counters.id = state->highest;
+		stream_put(&s, STREAM_COUNTERS, &s.counters);
+	}
+	resp_reply_integer(call->out, state->removed);
 }
 
+/* ---- setting what is stored ---- */
+
+/** Reads the options of XSETID into COUNTERS. */
+static bool parse_counters(struct coll_call *call, struct stream_id last, struct stream_row *counters)
+{
+	for (uint32_t i = 3; i < call->argc && !call->failed; i += 2) {
+		bool is_count = coll_arg_is(call, i, "entriesadded");
+		if (i + 1 == call->argc || (!is_count && !coll_arg_is(call, i, "maxdeletedid")))
+			coll_fail(call, RESP_SYNTAX_ERROR);
+		else if (is_count && coll_integer(call, i + 1, &counters->count) && counters->count < 0)
+			coll_fail(call, "ERR entries_added must be positive");
+		else if (!is_count && stream_parse_id(call, call->argv[i + 1], 0, &counters->id) &&
+			 stream_id_before(last, counters->id))
+			coll_fail(
+				call,
+				"ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id");
+	}
+	return !call->failed;
+}
+
+void coll_xsetid(struct coll_call *call)
+{
+	struct stream_row counters = {STREAM_COUNTERS, .count = STREAM_COUNT_UNKNOWN};
+	struct stream_id last;
+	struct stream s;
+	if (!stream_parse_id(call, call->argv[2], 0, &last) || !parse_counters(call, last, &counters) ||
+	    !stream_open(call, 0, &s))
+		return;
+	struct stream_id newest =
+		s.length > 0 ? stream_id_of(coll_tree_at(s.view->trees, s.length - 1).member) : STREAM_ID_MIN;
+	counters.count = counters.count == STREAM_COUNT_UNKNOWN ? s.counters.count : counters.count;
+	counters.id = stream_id_equal(counters.id, STREAM_ID_MIN) ? s.counters.id : counters.id;
+	if (!call->keys->exists)
+		coll_fail(call, "ERR no such key");
+	else if (stream_id_before(last, newest))
+		coll_fail(call, "ERR The ID specified in XSETID is smaller than the target stream top item");
+	else if (counters.count < s.length)
+		coll_fail(call,
+			  "ERR The entries_added specified in XSETID is smaller than the target stream length");
+	if (!coll_goes_on(call))
+		return;
+	if (s.length < s.first_row)
+		stream_drop_entry(&s, s.last, /* keeps_id= */ false);
+	if (s.length == 0 || stream_id_before(newest, last))
+		stream_drop_entry(&s, last, /* keeps_id= */ true);
+	stream_put(&s, STREAM_COUNTERS, &counters);
+	resp_reply_status(call->out, "OK");
+}
+
+/* Entries are appended. A row replaces the one with its key. */
 void coll_xload(struct coll_call *call)
 {
 	struct stream s;
+	struct coll_item previous = {0};
 	if (call->argc % 2 != 0)
 		coll_fail_arity(call);
-	if (call->failed || !open_stream(call, 0, &s))
+	if (call->failed || !stream_open(call, 0, &s))
 		return;
+	bool has_entries = !stream_is_row(call->argv[2]);
+	if (has_entries && s.first_row > 0 && !stream_id_before(s.last, stream_id_of(call->argv[2])))
+		coll_fail(call, ORDER_ERROR);
+	if (has_entries && s.length < s.first_row)
+		stream_drop_entry(&s, s.last, /* keeps_id= */ false);
 	for (uint32_t i = 2; i < call->argc && !call->failed; i += 2) {
 		const struct coll_item item = {.member = call->argv[i], .value = call->argv[i + 1]};
-		if (!stream_item_is_valid(&item, /* is_last= */ i + 2 == call->argc))
-			coll_fail(call, "ERR an entry of the stream is malformed");
-		else if (!is_before(s.last, stream_id_of(item.member)) && (i > 2 || call->keys->exists))
+		const char *flaw = stream_item_flaw(&item, i > 2 ? &previous : NULL);
+		if (flaw)
+			coll_fail(call, "ERR %s", flaw);
+		else if (coll_compare(VALUE_STREAM, &previous, &item) >= 0)
 			coll_fail(call, ORDER_ERROR);
-		coll_splice(call, 0, (struct coll_span){i == 2 ? s.length : s.view->count, s.view->count}, &item);
-		s.last = stream_id_of(item.member);
+		coll_edits_set(coll_edits_of(call, 0), &item, /* exists= */ true);
+		previous = item;
 	}
 	if (!call->failed)
 		resp_reply_status(call->out, "OK");
 }
 
+void coll_xunload(struct coll_call *call) { coll_remove_members(call, VALUE_STREAM); }
+
 /* ---- reading ---- */
-
-struct bound {
-	struct stream_id id;
-	bool exclusive;
-};
-
-static bool parse_bound(struct coll_call *call, uint32_t at, bool is_end, struct bound *ret)
-{
-	struct slice text = call->argv[at];
-	*ret = (struct bound){coll_arg_is(call, at, "+") ? highest_id : lowest_id,
-			      text.size > 1 && text.data[0] == '('};
-	if (coll_arg_is(call, at, "-") || coll_arg_is(call, at, "+"))
-		return true;
-	if (!parse_id(call, ret->exclusive ? slice_of(text.data + 1, text.size - 1) : text, is_end ? UINT64_MAX : 0,
-		      &ret->id))
-		return false;
-	return !ret->exclusive || (is_end ? is_before(lowest_id, ret->id) : is_before(ret->id, highest_id)) ||
-	       coll_fail(call, "ERR invalid %s ID for the interval", is_end ? "end" : "start");
-}
 
 static void range(struct coll_call *call, bool reverse)
 {
-	struct bound start, end;
+	struct stream_id start, end;
 	struct stream s;
 	int64_t count = INT64_MAX;
-	if (!parse_bound(call, 2 + reverse, /* is_end= */ false, &start) ||
-	    !parse_bound(call, 3 - reverse, /* is_end= */ true, &end))
+	if (!stream_parse_bound(call, 2 + reverse, /* is_end= */ false, &start) ||
+	    !stream_parse_bound(call, 3 - reverse, /* is_end= */ true, &end))
 		return;
 	for (uint32_t i = 4; i < call->argc && !call->failed; i += 2) {
 		if (i + 1 == call->argc || !coll_arg_is(call, i, "count") || !coll_integer(call, i + 1, &count))
 			coll_fail(call, RESP_SYNTAX_ERROR);
 	}
-	if (call->failed || !open_stream(call, 0, &s))
+	if (call->failed || !stream_open(call, 0, &s))
 		return;
 	if (count <= 0 && call->keys->exists) {
 		resp_reply_null_array(call->out, call->resp3);
 		return;
 	}
-	uint32_t from = count_below(&s, start.id, start.exclusive), to = count_below(&s, end.id, !end.exclusive);
+	uint32_t from = stream_count_below(&s, start, /* or_equal= */ false),
+		 to = stream_count_below(&s, end, /* or_equal= */ true);
 	uint32_t taken = from < to ? (uint32_t)MIN(count, (int64_t)to - from) : 0;
 	from = reverse ? to - taken : from;
 	coll_reply_span(call, s.view, (struct coll_span){from, from + taken}, reverse, SHAPE_ENTRY);
@@ -317,16 +317,16 @@ static bool locate(struct coll_call *call, uint32_t index, int64_t count, struct
 	struct stream s = {0};
 	uint32_t at = 2 + call->progress->key_count + index;
 	bool is_ignored = call->keys[index].type != VALUE_STREAM && coll_arg_is(call, call->argc - 1, XREAD_AGAIN);
-	if (!coll_step(&call->progress->effort, COST_SEARCH) || (!is_ignored && !open_stream(call, index, &s)))
+	if (!coll_step(&call->progress->effort, COST_SEARCH) || (!is_ignored && !stream_open(call, index, &s)))
 		return false;
 	if (coll_arg_is(call, at, ">"))
 		return coll_fail(
 			call,
 			"ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.");
 	ret->after = s.last;
-	if (!coll_arg_is(call, at, "$") && !parse_id(call, call->argv[at], 0, &ret->after))
+	if (!coll_arg_is(call, at, "$") && !stream_parse_id(call, call->argv[at], 0, &ret->after))
 		return false;
-	uint32_t from = s.view ? count_below(&s, ret->after, /* or_equal= */ true) : 0;
+	uint32_t from = s.view ? stream_count_below(&s, ret->after, /* or_equal= */ true) : 0;
 	ret->span =
 		(struct coll_span){from, count > 0 && count < s.length - from ? from + (uint32_t)count : s.length};
 	return coll_goes_on(call);

@@ -34,22 +34,34 @@ const struct coll_command *coll_command_find(struct slice name)
 		return NULL;
 	/* Only letters become letters, and no byte becomes NUL. */
 	for (size_t i = 0; i < name.size; i++)
-		lower[i] = (char)(name.data[i] | ('a' - 'A'));
+		lower[i] = (char)(name.data[i] == '_' ? '_' : name.data[i] | ('a' - 'A'));
 	const struct coll_command *found =
 		bsearch(lower, coll_commands, coll_command_count, sizeof *coll_commands, compare_name);
 	return found ? found
 		     : bsearch(lower, own_commands, ARRAY_SIZE(own_commands), sizeof *own_commands, compare_name);
 }
 
+#define LEVEL_ADVICE "; upgrade every node, then run 'kvctl upgrade finalize'"
+
+const char *coll_level_flaw(uint32_t flags, uint64_t level)
+{
+	if ((flags & COLL_GROUPS) && level < FEATURE_CONSUMER_GROUPS)
+		return "consumer groups and XSETID need feature level 6" LEVEL_ADVICE;
+	if ((flags & COLL_BITMAP) && level < FEATURE_BITMAPS)
+		return "bitmaps need feature level 6" LEVEL_ADVICE;
+	return (flags & COLL_STREAM) && level < FEATURE_STREAMS ? "streams need feature level 5" LEVEL_ADVICE
+								: NULL;
+}
+
 uint32_t coll_key_count(const struct coll_command *command, uint32_t argc, const struct slice *argv)
 {
 	KV_ASSERT(coll_arity_allows(command, argc));
 	if (command->keys == COLL_ONE)
-		return 1;
+		return coll_key_position(command, 0) < argc;
 	if (command->keys == COLL_TWO)
 		return 2;
 	if (command->keys == COLL_ALL)
-		return argc - 1;
+		return argc - coll_key_position(command, 0);
 	uint32_t targets = command->keys == COLL_INTO;
 	int64_t count;
 	if (!decimal_parse(argv[1 + targets], &count) || count < 1 || count > argc - 2 - targets)
@@ -60,5 +72,5 @@ uint32_t coll_key_count(const struct coll_command *command, uint32_t argc, const
 uint32_t coll_key_position(const struct coll_command *command, uint32_t index)
 {
 	bool after_count = command->keys == COLL_COUNTED || (command->keys == COLL_INTO && index > 0);
-	return 1 + index + after_count;
+	return 1 + index + (after_count || (command->flags & COLL_SUBCOMMAND));
 }

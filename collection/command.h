@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Redis 7.0's commands on hashes, sets, sorted sets, lists and streams, as pure functions.
+ * Redis 7.0's commands on hashes, sets, sorted sets, lists, streams and bitmaps, as pure functions.
  *
  * A command maps its arguments, a seed and the values of its keys to new values and a reply in the Redis protocol. It does not
  * know where the values come from, so single commands, transactions and scripts cannot disagree. A command that fails changes
@@ -27,7 +27,9 @@ static inline struct slice coll_limit_text(struct slice reply)
 	return slice_of(reply.data + code.size, reply.size - code.size - strlen("\r\n"));
 }
 
-/** Which arguments are keys. */
+enum { FEATURE_STREAMS = 5, FEATURE_CONSUMER_GROUPS = 6, FEATURE_BITMAPS = 6 };
+
+/** Which arguments are keys. With COLL_SUBCOMMAND, they are counted from the second. */
 enum coll_keys {
 	COLL_ONE,     /* the first */
 	COLL_TWO,     /* the first two */
@@ -43,7 +45,14 @@ enum coll_flag {
 	COLL_RETURNS = 1 << 2,  /* a write that replies with items or a float, not with an integer or OK */
 	COLL_STORES = 1 << 3,   /* it replaces its first key, and only reads the others */
 	COLL_SEARCHES = 1 << 8, /* a write that may go through any number of items */
-	COLL_STREAM = 1 << 4,   /* a write that needs FEATURE_STREAMS. Its seed is the time, in ms since 1970 */
+	COLL_STREAM = 1 << 4,   /* its seed is the time, in ms since 1970. A write needs FEATURE_STREAMS */
+	COLL_GROUPS = 1 << 10,  /* a write needs FEATURE_CONSUMER_GROUPS */
+	COLL_BITMAP =
+		1
+		<< 11, /* a write that needs FEATURE_BITMAPS. It makes a string, in `made` even if the key has a draft */
+	COLL_SUBCOMMAND = 1 << 12, /* a word precedes its keys */
+	COLL_NAMES_KEY = 1 << 13,  /* its reply may hold the name of its one key */
+	COLL_CONSUMES = COLL_STREAM | COLL_GROUPS | COLL_NAMES_KEY,
 	COLL_REMOVES = COLL_WRITES | COLL_SHRINKS,
 	COLL_POPS = COLL_REMOVES | COLL_RETURNS,
 };
@@ -52,6 +61,12 @@ enum coll_flag {
 
 /** X(name, arity, keys, flags), sorted by name. The arity counts the name; -N is at least N. */
 #define COLL_COMMANDS(X) \
+	X(bitcount,         -2, COLL_ONE,     COLL_READS) \
+	X(bitfield,         -2, COLL_ONE,     COLL_WRITES | COLL_BITMAP | COLL_RETURNS) \
+	X(bitfield_ro,      -2, COLL_ONE,     COLL_READS) \
+	X(bitop,            -4, COLL_ALL,     COLL_WRITES | COLL_BITMAP | COLL_STORES | COLL_SUBCOMMAND) \
+	X(bitpos,           -3, COLL_ONE,     COLL_READS) \
+	X(getbit,            3, COLL_ONE,     COLL_READS) \
 	X(hdel,             -3, COLL_ONE,     COLL_REMOVES) \
 	X(hexists,           3, COLL_ONE,     COLL_READS) \
 	X(hget,              3, COLL_ONE,     COLL_READS) \
@@ -89,6 +104,7 @@ enum coll_flag {
 	X(scard,             2, COLL_ONE,     COLL_READS) \
 	X(sdiff,            -2, COLL_ALL,     COLL_READS) \
 	X(sdiffstore,       -3, COLL_ALL,     COLL_WRITES | COLL_STORES) \
+	X(setbit,            4, COLL_ONE,     COLL_WRITES | COLL_BITMAP) \
 	X(sinter,           -2, COLL_ALL,     COLL_READS) \
 	X(sintercard,       -3, COLL_COUNTED, COLL_READS) \
 	X(sinterstore,      -3, COLL_ALL,     COLL_WRITES | COLL_STORES) \
@@ -102,11 +118,18 @@ enum coll_flag {
 	X(sscan,            -3, COLL_ONE,     COLL_READS) \
 	X(sunion,           -2, COLL_ALL,     COLL_READS) \
 	X(sunionstore,      -3, COLL_ALL,     COLL_WRITES | COLL_STORES) \
+	X(xack,             -4, COLL_ONE,     COLL_REMOVES | COLL_GROUPS) \
 	X(xadd,             -5, COLL_ONE,     COLL_WRITES | COLL_STREAM | COLL_RETURNS) \
+	X(xautoclaim,       -6, COLL_ONE,     COLL_WRITES | COLL_CONSUMES | COLL_RETURNS | COLL_SEARCHES) \
+	X(xclaim,           -6, COLL_ONE,     COLL_WRITES | COLL_CONSUMES | COLL_RETURNS) \
 	X(xdel,             -3, COLL_ONE,     COLL_REMOVES | COLL_STREAM) \
+	X(xgroup,           -2, COLL_ONE,     COLL_WRITES | COLL_CONSUMES | COLL_SUBCOMMAND | COLL_SEARCHES) \
+	X(xinfo,            -2, COLL_ONE,     COLL_READS | COLL_CONSUMES | COLL_SUBCOMMAND) \
 	X(xlen,              2, COLL_ONE,     COLL_READS) \
+	X(xpending,         -3, COLL_ONE,     COLL_READS | COLL_CONSUMES) \
 	X(xrange,           -4, COLL_ONE,     COLL_READS) \
 	X(xrevrange,        -4, COLL_ONE,     COLL_READS) \
+	X(xsetid,           -3, COLL_ONE,     COLL_WRITES | COLL_GROUPS) \
 	X(xtrim,            -4, COLL_ONE,     COLL_REMOVES | COLL_STREAM) \
 	X(zadd,             -4, COLL_ONE,     COLL_WRITES) \
 	X(zcard,             2, COLL_ONE,     COLL_READS) \
@@ -141,10 +164,16 @@ enum coll_flag {
 	X(zunion,           -3, COLL_COUNTED, COLL_READS) \
 	X(zunionstore,      -4, COLL_INTO,    COLL_WRITES | COLL_STORES)
 
-/** Not of Redis: the form in which XREAD runs (stream.h), and "xload KEY MEMBER VALUE...", with which tools append stored items. */
+/**
+ * Not of Redis: the forms in which XREAD and XREADGROUP run (stream.h), and "xload KEY MEMBER VALUE..." and "xunload KEY MEMBER...",
+ * with which tools add and remove the stored items of a stream.
+ */
 #define COLL_OWN_COMMANDS(X) \
+	X(xdeliver,         -8, COLL_COUNTED, COLL_WRITES | COLL_CONSUMES | COLL_RETURNS) \
+	X(xdeliverone,       8, COLL_ONE,     COLL_WRITES | COLL_CONSUMES | COLL_RETURNS | COLL_SUBCOMMAND) \
 	X(xfollow,          -6, COLL_COUNTED, COLL_READS) \
-	X(xload,            -4, COLL_ONE,     COLL_WRITES | COLL_STREAM)
+	X(xload,            -4, COLL_ONE,     COLL_WRITES | COLL_STREAM) \
+	X(xunload,          -3, COLL_ONE,     COLL_REMOVES | COLL_GROUPS)
 
 /* clang-format on */
 
@@ -196,7 +225,9 @@ struct coll_call {
 	uint64_t seed;       /* for the commands that pick at random, and see COLL_STREAM */
 	uint32_t size_max;     /* bytes to which a plain value may grow; a root has COLL_ROOT_SIZE_MAX */
 	struct coll_key *keys; /* as many as coll_key_count says */
-	struct buf *out;       /* the reply is appended */
+	uint64_t
+		now_ms; /* optional: when it runs. Consumer groups prefer this to the seed, which ages while a command waits */
+	struct buf *out; /* the reply is appended */
 	uint32_t
 		effort; /* work after which a run pauses, such as COLL_EFFORT. 0: it neither pauses nor keeps progress */
 
@@ -212,6 +243,9 @@ static inline bool coll_arity_allows(const struct coll_command *command, uint32_
 {
 	return command->arity > 0 ? argc == (uint32_t)command->arity : argc >= (uint32_t)-command->arity;
 }
+
+/** Why a cluster at feature LEVEL takes no write with FLAGS (static storage), or NULL. */
+const char *coll_level_flaw(uint32_t flags, uint64_t level);
 
 /** How many of the arguments are keys. 0 if their number is invalid, which coll_run then reports. */
 uint32_t coll_key_count(const struct coll_command *command, uint32_t argc, const struct slice *argv);

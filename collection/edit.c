@@ -5,6 +5,7 @@ struct edit {
 	struct coll_item item;
 	struct coll_span span;
 	bool inserts;
+	enum { SPAN_KNOWN, SPAN_OF_PLACE, SPAN_OF_MEMBER } search;
 };
 
 static struct edit *edit_at(const struct coll_edit_list *list, uint32_t index)
@@ -43,7 +44,20 @@ void coll_edits_splice(struct coll_edits *edits, uint32_t tree, struct coll_span
 
 void coll_edits_place(struct coll_edits *edits, uint32_t tree, const struct coll_item *item, bool inserts)
 {
-	add(edits, tree, /* by_item= */ true, &(struct edit){*item, {0, !inserts}, inserts});
+	add(edits, tree, /* by_item= */ true, &(struct edit){*item, {0, !inserts}, inserts, SPAN_OF_PLACE});
+}
+
+void coll_edits_set(struct coll_edits *edits, const struct coll_item *item, bool exists)
+{
+	KV_ASSERT(edits->view->tree_count == 1);
+	add(edits, TREE_ITEMS, /* by_item= */ true, &(struct edit){*item, {0, 0}, exists, SPAN_OF_MEMBER});
+}
+
+void coll_edits_cut(struct coll_edits *edits, struct slice member, struct coll_span span)
+{
+	KV_ASSERT(edits->view->tree_count == 1 && span.from < span.to && span.to <= edits->view->count);
+	add(edits, TREE_ITEMS, /* by_item= */ true, &(struct edit){.item.member = member, .span = span});
+	edits->freed_size += edits->view->root.size / edits->view->count * coll_span_count(span);
 }
 
 uint64_t coll_edits_count(const struct coll_edits *edits)
@@ -67,7 +81,24 @@ static bool follow_removal(struct coll_edits *edits)
 	return true;
 }
 
-static bool resolve(struct coll_edit_list *list, struct coll_tree *tree)
+/** Completes edit number INDEX, of coll_edits_set, which has found THERE or NULL. */
+static void settle_member(struct coll_edits *edits, uint32_t index, const struct coll_item *there)
+{
+	struct coll_edit_list *list = edits->lists;
+	struct edit *edit = edit_at(list, index);
+	edit->span.to = edit->span.from;
+	if (index + 1 < list->sort.count && slice_equal(edit_at(list, index + 1)->item.member, edit->item.member)) {
+		list->inserted -= edit->inserts;
+		list->size -= edit->inserts ? coll_item_size(edits->view->type, &edit->item) : 0;
+		edit->inserts = false;
+	} else if (there) {
+		edit->span.to++;
+		list->removed++;
+		edits->freed_size += coll_item_size(edits->view->type, there);
+	}
+}
+
+static bool resolve(struct coll_edits *edits, struct coll_edit_list *list, struct coll_tree *tree)
 {
 	struct coll_effort *effort = tree->effort;
 	if (list->by_item && !coll_sort_run(&list->sort, tree->order, effort))
@@ -75,11 +106,14 @@ static bool resolve(struct coll_edit_list *list, struct coll_tree *tree)
 	for (uint32_t i = list->resolved; i < list->sort.count && coll_step(effort, COST_ITEM); i++) {
 		struct edit *edit = edit_at(list, i);
 		bool sound = true;
-		if (list->by_item) {
+		if (edit->search != SPAN_KNOWN) {
 			struct coll_place place = {list->sort.rows[i].prefix, edit->item.member};
 			struct coll_item there;
-			sound = coll_tree_find(tree, place, &edit->span.from, &there) || edit->inserts;
+			bool found = coll_tree_find(tree, place, &edit->span.from, &there);
+			sound = found || edit->inserts || edit->search == SPAN_OF_MEMBER;
 			edit->span.to = edit->span.from + !edit->inserts;
+			if (edit->search == SPAN_OF_MEMBER && !effort->missing)
+				settle_member(edits, i, found ? &there : NULL);
 		}
 		if (effort->missing)
 			continue;
@@ -95,7 +129,7 @@ bool coll_edits_resolve(struct coll_edits *edits)
 	if (view->tree_count > TREE_INDEX && !edits->lists[TREE_ITEMS].by_item && !follow_removal(edits))
 		return false;
 	for (uint32_t i = 0; i < view->tree_count; i++) {
-		if (!resolve(&edits->lists[i], &view->trees[i]))
+		if (!resolve(edits, &edits->lists[i], &view->trees[i]))
 			return false;
 	}
 	return true;

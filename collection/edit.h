@@ -39,7 +39,14 @@ void coll_edits_splice(struct coll_edits *edits, uint32_t tree, struct coll_span
 /** Inserts ITEM at its place in the order, or removes the item there. At one place, the insertion is listed first. */
 void coll_edits_place(struct coll_edits *edits, uint32_t tree, const struct coll_item *item, bool inserts);
 
-/** How many items the view will have. Only before the edits are applied, as is the next. */
+/**
+ * These are by item too, for a view with one tree. The first replaces or removes whatever has the member of ITEM, without a lookup
+ * by the command; of several for one member, the last counts. The second removes SPAN, which begins at the place of MEMBER.
+ */
+void coll_edits_set(struct coll_edits *edits, const struct coll_item *item, bool exists);
+void coll_edits_cut(struct coll_edits *edits, struct slice member, struct coll_span span);
+
+/** How many items the view will have; at most, until they are resolved. Only before the edits are applied, as is the next. */
 uint64_t coll_edits_count(const struct coll_edits *edits);
 
 /** Whether the resolved edits leave coll_view_size within LIMIT. */

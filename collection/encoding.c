@@ -90,8 +90,9 @@ const char *coll_flaw(enum value_type type, struct slice value)
 			return "a score is not a number";
 		if (!first && type != VALUE_LIST && coll_compare(type, &previous, &item) >= 0)
 			return "the items of the collection are repeated or out of order";
-		if (type == VALUE_STREAM && !stream_item_is_valid(&item, /* is_last= */ it.left == 0))
-			return "an entry of the stream needs an ID above 0-0, and fields with a value each";
+		const char *flaw = type == VALUE_STREAM ? stream_item_flaw(&item, first ? NULL : &previous) : NULL;
+		if (flaw)
+			return flaw;
 		previous = item;
 	}
 	if (it.in.failed || it.in.rest.size > 0)

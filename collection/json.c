@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "collection/json.h"
 
-#include "collection/stream.h"
+#include "collection/stream_row.h"
 
 void coll_json_write_bytes(struct jsonw *w, const char *name, struct slice bytes)
 {
@@ -65,6 +65,22 @@ static void write_entry(struct jsonw *w, const struct coll_item *item)
 	jsonw_array_end(w);
 }
 
+static void write_row(struct jsonw *w, const struct stream_row *row)
+{
+	char text[STREAM_ID_TEXT_SIZE];
+	jsonw_object(w, NULL);
+	for (enum stream_field field = 0; field < STREAM_FIELDS; field++) {
+		const char *name = stream_field_names[row->kind][field];
+		if (name && field <= STREAM_FIELD_CONSUMER)
+			coll_json_write_bytes(w, name, field == STREAM_FIELD_GROUP ? row->group : row->consumer);
+		else if (name && field == STREAM_FIELD_ID)
+			jsonw_text(w, name, stream_id_format(row->id, text));
+		else if (name)
+			jsonw_i64(w, name, field == STREAM_FIELD_TIME ? row->time_ms : row->count);
+	}
+	jsonw_object_end(w);
+}
+
 void coll_json_write(struct jsonw *w, const char *name, enum value_type type, struct slice value)
 {
 	KV_ASSERT(type != VALUE_STRING);
@@ -79,7 +95,10 @@ void coll_json_write(struct jsonw *w, const char *name, enum value_type type, st
 	struct coll_item item;
 	jsonw_array(w, name);
 	for (struct coll_iter it = coll_iter_of(type, value); coll_iter_next(&it, &item);) {
-		if (type == VALUE_STREAM)
+		struct stream_row row;
+		if (type == VALUE_STREAM && stream_row_decode(&item, &row))
+			write_row(w, &row);
+		else if (type == VALUE_STREAM)
 			write_entry(w, &item);
 		else if (type == VALUE_HASH || type == VALUE_ZSET)
 			write_pair(w, type, &item);

@@ -5,7 +5,8 @@
  *   hash        {"field":"value"}, or [["field","value"]] if a field is not text
  *   set, list   ["member"]
  *   sorted set  [["member",1.5]]; an infinite score is "inf" or "-inf"
- *   stream      [["1-0",["field","value"]]]; a last entry without fields keeps the ID of one that was removed
+ *   stream      [["1-0",["field","value"]]]; a last entry without fields keeps the ID of one that was removed.
+ *               Each row of its consumer groups follows as an object, with the fields that stream_row.h names
  *
  * Bytes that are not UTF-8 stand as {"b64":"..."} in place of a string. Nothing is lost: a score has the digits that it needs.
  */

@@ -3,10 +3,11 @@
 #ifndef KV_COLLECTION_LIMITS_H
 #define KV_COLLECTION_LIMITS_H
 
-#define COLL_ARGS_MAX        (1u << 20)   /* of an operand (operand.h), with the name and the key */
-#define COLL_READ_REPLY_MAX  (64u << 20)  /* bytes; any plain hash, set or sorted set fits */
-#define COLL_WRITE_REPLY_MAX (16u << 20)  /* bytes; the reply travels between nodes as a value */
-#define COLL_REPEATS_MAX     100000u      /* items that a negative count may pick */
+#define COLL_ARGS_MAX        (1u << 20)  /* of an operand (operand.h), with the name and the key */
+#define COLL_READ_REPLY_MAX  (64u << 20) /* bytes; any plain hash, set or sorted set fits */
+#define COLL_WRITE_REPLY_MAX (16u << 20) /* bytes; the reply travels between nodes as a value */
+#define COLL_DELIVERY_SIZE   (4u << 20) /* bytes of reply and changes after which XREADGROUP takes no more entries */
+#define COLL_REPEATS_MAX     100000u    /* items that a negative count may pick */
 #define COLL_INPUTS_MAX      (1u << 16)   /* keys of a union, intersection or difference */
 #define COLL_INPUT_ITEMS_MAX 1000000u     /* that those read in a call that may not pause */
 #define COLL_INPUT_SIZE_MAX  (64u << 20)  /* bytes of their plain values; twice as many with their roots */

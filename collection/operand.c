@@ -2,7 +2,7 @@
 #include "collection/operand.h"
 
 #include "base/resp_text.h"
-#include "collection/encoding.h"
+#include "collection/stream_row.h"
 
 enum { FLAG_RESP3 = 1 };
 
@@ -14,7 +14,10 @@ struct parsed {
 };
 
 /** The first that the operand holds. */
-static uint32_t first_argument(const struct coll_command *command) { return command->keys == COLL_ONE ? 2 : 1; }
+static uint32_t first_argument(const struct coll_command *command)
+{
+	return command->keys == COLL_ONE && !(command->flags & COLL_NAMES_KEY) ? 2 : 1;
+}
 
 void coll_operand_encode(const struct coll_call *call, struct buf *out)
 {
@@ -81,6 +84,10 @@ uint32_t coll_operand_flags(struct slice operand)
 	bool is_zadd = strcmp(p.command->name, "zadd") == 0;
 	for (struct coll_item arg; is_zadd && coll_iter_next(&p.args, &arg);)
 		flags |= resp_is(arg.member, "incr") ? COLL_RETURNS : 0;
+	bool is_xload = strcmp(p.command->name, "xload") == 0;
+	for (struct coll_item member, value;
+	     is_xload && coll_iter_next(&p.args, &member) && coll_iter_next(&p.args, &value);)
+		flags |= stream_is_row(member.member) ? COLL_GROUPS : 0;
 	return flags;
 }
 
@@ -95,16 +102,17 @@ struct slice *coll_operand_decode(struct slice operand, struct coll_call *call)
 	call->resp3 = p.flags & FLAG_RESP3;
 	call->seed = p.seed;
 	argv[call->argc++] = slice_str(p.command->name);
-	if (p.command->keys == COLL_ONE)
-		argv[call->argc++] = slice_str(""); /* a command on one key never looks at its name */
+	if (first_argument(p.command) > 1)
+		argv[call->argc++] = slice_str(""); /* the key, whose name this command never looks at */
 	for (struct coll_item arg; coll_iter_next(&p.args, &arg);)
 		argv[call->argc++] = arg.member;
 	return argv;
 }
 
-enum coll_status coll_operand_run(struct slice operand, uint32_t size_max, struct coll_key *key, struct buf *out)
+enum coll_status coll_operand_run(struct slice operand, uint32_t size_max, uint64_t now_ms, struct coll_key *key,
+				  struct buf *out)
 {
-	struct coll_call call = {.size_max = size_max, .keys = key, .out = out};
+	struct coll_call call = {.size_max = size_max, .keys = key, .now_ms = now_ms, .out = out};
 	struct slice *argv = coll_operand_decode(operand, &call);
 	enum coll_status status = coll_run(&call);
 	free(argv);

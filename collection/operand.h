@@ -5,7 +5,7 @@
  *
  *   u8   flags: 1 the reply is in RESP3
  *   u64  seed (little-endian)
- *   a list (encoding.h) of the command's name and its arguments after the key
+ *   a list (encoding.h) of the command's name and its arguments after the key; with COLL_NAMES_KEY, all its arguments
  *
  * Native clients send reads, and commands that can take several keys, in the same form. The latter have their keys in the list too.
  */
@@ -39,6 +39,7 @@ uint32_t coll_operand_flags(struct slice operand);
 MUST_USE struct slice *coll_operand_decode(struct slice operand, struct coll_call *call);
 
 /** Runs it as coll_run does without `effort`. */
-enum coll_status coll_operand_run(struct slice operand, uint32_t size_max, struct coll_key *key, struct buf *out);
+enum coll_status coll_operand_run(struct slice operand, uint32_t size_max, uint64_t now_ms, struct coll_key *key,
+				  struct buf *out);
 
 #endif

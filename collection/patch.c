@@ -19,7 +19,7 @@ static bool sort_members(struct coll_call *call, struct coll_patch *patch)
 		if (!coll_step(effort, COST_ITEM))
 			return false;
 		patch->entries[i] =
-			(struct coll_entry){.item.member = patch->words[patch->first + i * patch->step], .same = i};
+			(struct coll_entry){.item.member = call->argv[patch->first + i * patch->step], .same = i};
 		coll_sort_add(&patch->sort, &patch->entries[i].item);
 	}
 	return coll_sort_run(&patch->sort, coll_view_members(patch->view)->order, effort);
@@ -43,10 +43,9 @@ bool coll_patch_open(struct coll_patch **ret, struct coll_call *call, uint32_t i
 		     uint32_t first, uint32_t step)
 {
 	KV_ASSERT(first < call->argc);
-	KV_ASSERT(index < CHANGED_KEYS_MAX);
+	KV_ASSERT(index < PATCHED_KEYS_MAX);
 	struct coll_effort *effort = &call->progress->effort;
 	struct coll_patch *patch = &call->progress->patches[index];
-	patch->words = patch->words ? patch->words : call->argv;
 	patch->key = index;
 	patch->first = first;
 	patch->step = step;

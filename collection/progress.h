@@ -12,7 +12,7 @@
 #include "collection/command.h"
 #include "collection/edit.h"
 
-enum { CHANGED_KEYS_MAX = 2 };
+enum { PATCHED_KEYS_MAX = 2 };
 
 enum coll_phase { PHASE_DECIDE, PHASE_REPLY, PHASE_RESOLVE, PHASE_APPLY };
 
@@ -40,7 +40,6 @@ struct coll_listing {
 /** The members that a command names in one key (patch.h). */
 struct coll_patch {
 	struct coll_view *view;
-	const struct slice *words; /* if set before it is opened, they stand for the arguments */
 	uint32_t key, first, step;
 	struct coll_entry *entries; /* one for each argument */
 	struct coll_sort sort;      /* of those */
@@ -57,9 +56,9 @@ struct coll_progress {
 	/* For the command's function. */
 	void *state;
 	size_t replied; /* bytes of the reply that the next run keeps */
-	struct coll_patch patches[CHANGED_KEYS_MAX];
+	struct coll_patch patches[PATCHED_KEYS_MAX];
 	struct coll_sort rows; /* items or positions that it has collected */
-	size_t rows_size;      /* bytes of those items */
+	size_t rows_size;      /* bytes of those items, or of a stream's changes */
 	struct hmap table;
 
 	/* Its orders. */
@@ -69,7 +68,7 @@ struct coll_progress {
 		struct coll_key *key;
 		bool emptied;
 		struct coll_edits edits;
-	} changed[CHANGED_KEYS_MAX];
+	} * changed;                 /* NULL, or with room for every key */
 	enum value_type stored_type; /* as which `rows` replace the first key; VALUE_STRING if they do not */
 	uint32_t stored_count;
 	struct buf stored; /* the new value. Items that need no sorting go here at once */

@@ -33,7 +33,7 @@ static void end_call(struct coll_call *call)
 		if (!call->keys[i].draft)
 			coll_view_free(p->views[i]);
 	}
-	for (uint32_t i = 0; i < CHANGED_KEYS_MAX; i++)
+	for (uint32_t i = 0; i < PATCHED_KEYS_MAX; i++)
 		coll_sort_release(&p->patches[i].sort);
 	coll_sort_release(&p->rows);
 	hmap_release(&p->table);
@@ -98,9 +98,10 @@ static bool fits(const struct coll_call *call, const struct coll_changed *c)
 static void resolve(struct coll_call *call)
 {
 	struct coll_progress *p = call->progress;
-	for (uint32_t i = 0; i < CHANGED_KEYS_MAX; i++)
+	for (uint32_t i = 0; i < PATCHED_KEYS_MAX; i++)
 		coll_patch_store(call, &p->patches[i]);
-	for (struct coll_changed *c = p->changed; c != p->changed + p->changed_count && coll_goes_on(call); c++) {
+	for (uint32_t i = 0; i < p->changed_count && coll_goes_on(call); i++) {
+		struct coll_changed *c = &p->changed[i];
 		c->emptied = coll_edits_count(&c->edits) == 0;
 		if (c->emptied)
 			continue;

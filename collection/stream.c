@@ -6,6 +6,7 @@
 #include "base/decimal.h"
 #include "base/resp_reply.h"
 #include "base/resp_text.h"
+#include "collection/stream_row.h"
 
 static bool parse_part(const uint8_t *at, const uint8_t *end, uint64_t *ret)
 {
@@ -50,16 +51,26 @@ struct slice stream_id_member(struct stream_id id, uint8_t bytes[STREAM_ID_SIZE]
 	return slice_of(bytes, STREAM_ID_SIZE);
 }
 
-bool stream_item_is_valid(const struct coll_item *item, bool is_last)
+static bool is_entry(const struct coll_item *item)
 {
 	if (item->value.size == 0)
-		return is_last && item->member.size == STREAM_ID_SIZE;
+		return item->member.size == STREAM_ID_SIZE;
 	struct stream_id id = stream_id_of(item->member);
 	struct coll_iter it = coll_iter_of(VALUE_LIST, item->value);
 	bool has_pairs = it.left > 0 && it.left % 2 == 0;
 	for (struct coll_item word; coll_iter_next(&it, &word);)
 		continue;
 	return (id.ms != 0 || id.seq != 0) && has_pairs && !it.in.failed && it.in.rest.size == 0;
+}
+
+const char *stream_item_flaw(const struct coll_item *item, const struct coll_item *previous)
+{
+	struct stream_row row;
+	if (stream_is_row(item->member))
+		return stream_row_decode(item, &row) ? NULL : "the state of a consumer group is malformed";
+	return is_entry(item) && (!previous || previous->value.size > 0)
+		       ? NULL
+		       : "an entry of the stream needs an ID above 0-0, and fields with a value each";
 }
 
 bool stream_reply_entry(struct buf *out, const struct coll_item *item)
@@ -74,35 +85,41 @@ bool stream_reply_entry(struct buf *out, const struct coll_item *item)
 	return !it.in.failed && item->member.size == STREAM_ID_SIZE;
 }
 
-/** WORDS are the option and the LEFT words after it. */
-static const char *parse_read_option(const struct slice *words, uint32_t left, struct slice *count,
-				     int64_t *block_ms)
+bool stream_is_read(struct slice name) { return resp_is(name, "xread") || resp_is(name, "xreadgroup"); }
+
+/** Reads the option at the argument *AT, and steps over it. */
+static const char *parse_read_option(uint32_t argc, const struct slice *argv, uint32_t *at, struct stream_read *r)
 {
-	int64_t number;
-	if (left > 0 && resp_is(words[0], "block")) {
-		if (!decimal_parse(words[1], block_ms))
+	bool takes_group = resp_is(argv[0], "xreadgroup");
+	struct slice name = argv[(*at)++];
+	if (*at < argc && resp_is(name, "block")) {
+		if (!decimal_parse(argv[(*at)++], &r->block_ms))
 			return "ERR timeout is not an integer or out of range";
-		return *block_ms < 0 ? "ERR timeout is negative" : NULL;
+		return r->block_ms < 0 ? "ERR timeout is negative" : NULL;
 	}
-	if (left > 0 && resp_is(words[0], "count")) {
-		*count = words[1];
-		return decimal_parse(*count, &number) ? NULL : RESP_INTEGER_ERROR;
+	if (*at < argc && resp_is(name, "count"))
+		return decimal_parse(argv[(*at)++], &r->count) ? NULL : RESP_INTEGER_ERROR;
+	if (*at + 1 < argc && resp_is(name, "group")) {
+		r->group = argv + *at;
+		*at += 2;
+		return takes_group
+			       ? NULL
+			       : "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead.";
 	}
-	if (left > 1 && resp_is(words[0], "group"))
-		return "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead.";
-	if (resp_is(words[0], "noack"))
-		return "ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead.";
-	return RESP_SYNTAX_ERROR;
+	if (!resp_is(name, "noack"))
+		return RESP_SYNTAX_ERROR;
+	r->noack = true;
+	return takes_group ? NULL
+			   : "ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead.";
 }
 
 const char *stream_read_parse(uint32_t argc, const struct slice *argv, struct stream_read *ret)
 {
-	enum { OTHER_WORDS = 4, NUMBER_SIZE = sizeof "4294967295" };
-	struct slice count = slice_str("0");
+	enum { OTHER_WORDS = 4, GROUP_WORDS = 2, NUMBER_SIZE = sizeof "-9223372036854775808" };
 	uint32_t at = 1;
 	*ret = (struct stream_read){.block_ms = -1};
-	for (; at < argc && !resp_is(argv[at], "streams"); at += 2) {
-		const char *error = parse_read_option(argv + at, argc - at - 1, &count, &ret->block_ms);
+	while (at < argc && !resp_is(argv[at], "streams")) {
+		const char *error = parse_read_option(argc, argv, &at, ret);
 		if (error)
 			return error;
 	}
@@ -110,15 +127,20 @@ const char *stream_read_parse(uint32_t argc, const struct slice *argv, struct st
 		return RESP_SYNTAX_ERROR;
 	if ((argc - at) % 2 != 0)
 		return "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.";
+	if (resp_is(argv[0], "xreadgroup") && !ret->group)
+		return "ERR Missing GROUP option for XREADGROUP";
 	ret->key_count = (argc - at) / 2;
-	ret->argc = argc - at + OTHER_WORDS;
-	ret->argv = xmalloc(ret->argc * sizeof *argv + NUMBER_SIZE);
-	char *number = (char *)(ret->argv + ret->argc);
-	snprintf(number, NUMBER_SIZE, "%u", ret->key_count);
-	ret->argv[0] = slice_str("xfollow");
-	ret->argv[1] = slice_str(number);
+	ret->argc = argc - at + OTHER_WORDS + (ret->group ? GROUP_WORDS : 0);
+	ret->argv = xmalloc(ret->argc * sizeof *argv + 2 * (size_t)NUMBER_SIZE);
+	char *key_count = (char *)(ret->argv + ret->argc), *count = key_count + NUMBER_SIZE;
+	snprintf(key_count, NUMBER_SIZE, "%u", ret->key_count);
+	snprintf(count, NUMBER_SIZE, "%" PRId64, ret->count);
+	ret->argv[0] = slice_str(!ret->group ? "xfollow" : ret->key_count > 1 ? "xdeliver" : "xdeliverone");
+	ret->argv[1] = slice_str(key_count);
 	memcpy(ret->argv + 2, argv + at, (argc - at) * sizeof *argv);
-	ret->argv[ret->argc - 2] = count;
-	ret->argv[ret->argc - 1] = slice_str(XREAD_ONCE);
+	if (ret->group)
+		memcpy(ret->argv + 2 + (argc - at), ret->group, GROUP_WORDS * sizeof *argv);
+	ret->argv[ret->argc - 2] = slice_str(count);
+	ret->argv[ret->argc - 1] = slice_str(!ret->group ? XREAD_ONCE : ret->noack ? "noack" : "ack");
 	return NULL;
 }

@@ -4,22 +4,37 @@
  * (encoding.h) of its fields and their values.
  *
  * IDs must rise even after the newest entry was removed, so that entry stays as a last item with an empty value until another is
- * added. A stream without entries therefore still has one item, and exists. All functions are pure.
+ * added. A stream without entries therefore still has one item, and exists. The rows of consumer groups (stream_row.h) follow it.
+ * All functions are pure.
  */
 #ifndef KV_COLLECTION_STREAM_H
 #define KV_COLLECTION_STREAM_H
 
 #include "collection/command.h"
 
-enum { FEATURE_STREAMS = 5 };
-
-#define STREAM_LEVEL_TEXT "streams need feature level 5; upgrade every node, then run 'kvctl upgrade finalize'"
-
 enum { STREAM_ID_SIZE = 16, STREAM_ID_TEXT_SIZE = 2 * sizeof "18446744073709551615" };
 
 struct stream_id {
 	uint64_t ms, seq;
 };
+
+#define STREAM_ID_MIN ((struct stream_id){0, 0})
+#define STREAM_ID_MAX ((struct stream_id){UINT64_MAX, UINT64_MAX})
+
+static inline bool stream_id_before(struct stream_id a, struct stream_id b)
+{
+	return a.ms != b.ms ? a.ms < b.ms : a.seq < b.seq;
+}
+
+static inline bool stream_id_equal(struct stream_id a, struct stream_id b)
+{
+	return a.ms == b.ms && a.seq == b.seq;
+}
+
+static inline struct stream_id stream_id_next(struct stream_id id)
+{
+	return (struct stream_id){id.ms + (id.seq == UINT64_MAX), id.seq + 1};
+}
 
 /** Reads "MS-SEQ", or "MS", which gets the sequence number SEQ. */
 MUST_USE bool stream_id_parse(struct slice text, uint64_t seq, struct stream_id *ret);
@@ -29,8 +44,8 @@ struct slice stream_id_format(struct stream_id id, char text[STREAM_ID_TEXT_SIZE
 struct stream_id stream_id_of(struct slice member);
 struct slice stream_id_member(struct stream_id id, uint8_t bytes[STREAM_ID_SIZE]);
 
-/** Whether the untrusted ITEM can be in a stream. */
-bool stream_item_is_valid(const struct coll_item *item, bool is_last);
+/** Why the untrusted ITEM cannot be in a stream after PREVIOUS, which may be NULL (static storage), or NULL. Ignores their order. */
+const char *stream_item_flaw(const struct coll_item *item, const struct coll_item *previous);
 
 /** Appends an entry in the Redis protocol. False if ITEM is none. */
 MUST_USE bool stream_reply_entry(struct buf *out, const struct coll_item *item);
@@ -40,12 +55,25 @@ MUST_USE bool stream_reply_entry(struct buf *out, const struct coll_item *item);
 #define XREAD_FIRST "first"
 #define XREAD_AGAIN "again" /* and a key of another type counts as absent */
 
-/** XREAD, rewritten as "xfollow NUMKEYS KEY... ID... COUNT once", so that its keys are where other commands have them. */
+/**
+ * XREAD or XREADGROUP, rewritten so that its keys are where other commands have them:
+ *
+ *   xfollow NUMKEYS KEY... ID... COUNT once
+ *   xdeliver NUMKEYS KEY... ID... GROUP CONSUMER COUNT ack|noack
+ *
+ * With one key, the second is called xdeliverone, which is a write of one key and so needs no transaction.
+ */
 struct stream_read {
 	uint32_t argc, key_count;
-	struct slice *argv; /* the caller frees it. It borrows the words of XREAD */
-	int64_t block_ms;   /* -1 without BLOCK */
+	struct slice *argv;        /* the caller frees it. It borrows the words of the command */
+	const struct slice *group; /* the group and the consumer among those words; NULL for XREAD */
+	int64_t count;
+	bool noack;
+	int64_t block_ms; /* -1 without BLOCK */
 };
+
+/** Whether NAME is one of the two. Ignores case. */
+bool stream_is_read(struct slice name);
 
 /** Returns Redis's error (static storage), or NULL. */
 const char *stream_read_parse(uint32_t argc, const struct slice *argv, struct stream_read *ret);

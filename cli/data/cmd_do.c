@@ -113,13 +113,15 @@ static void run(struct ctl *ctl, const struct kv_options *options, const struct 
 
 int cmd_do(struct ctl *ctl)
 {
-	const char *name = strcasecmp(ctl->operands[0], "xread") == 0 ? "xfollow" : ctl->operands[0];
+	const char *name = strcasecmp(ctl->operands[0], "xread") == 0        ? "xfollow"
+			   : strcasecmp(ctl->operands[0], "xreadgroup") == 0 ? "xdeliver"
+									     : ctl->operands[0];
 	const struct coll_blocking *blocking = coll_blocking_find(slice_str(name));
 	const struct coll_command *command = coll_command_find(slice_str(blocking ? blocking->attempt : name));
 	if (!command)
 		return ctl_usage(
 			ctl,
-			"\"%.40s\" is not a command on a hash, set, sorted set, list or stream; for whole keys, use 'kvctl get', 'del' or 'expire'",
+			"\"%.40s\" is not a command on a hash, set, sorted set, list, stream or bitmap; for whole keys, use 'kvctl get', 'del' or 'expire'",
 			ctl->operands[0]);
 	bool writes = command->flags & COLL_WRITES;
 	if ((!writes || command->keys != COLL_ONE) &&
@@ -138,7 +140,9 @@ int cmd_do(struct ctl *ctl)
 	if (writes)
 		write_begin_once();
 	run(ctl, &options, blocking, words, &item, &err);
-	int code = report(ctl, command->keys == COLL_ONE ? ctl->operands[1] : "", &err, &item);
+	int key = (int)coll_key_position(command, 0);
+	int code = report(ctl, command->keys == COLL_ONE && key < ctl->operand_count ? ctl->operands[key] : "",
+			  &err, &item);
 	if (code == status_exit_code(KV_NOT_FOUND))
 		err.status = KV_NOT_FOUND; /* nothing was applied */
 	return writes ? write_end_once(ctl, &err, code) : code;

@@ -18,11 +18,12 @@ static const char *const names[VALUE_TYPE_COUNT][ITEM_REMOVE + 1] = {
 };
 
 /** Writes one or two WORDS, which may point into TEXT, and returns how many. */
-static size_t spell(enum value_type type, enum item_action action, const struct coll_item *item,
+static size_t spell(const struct item_sender *s, enum item_action action, const struct coll_item *item,
 		    struct number_text *text, struct kv_slice *words)
 {
+	enum value_type type = s->type;
 	words[0] = ctl_slice(item->member);
-	if (action == ITEM_REMOVE && type == VALUE_STREAM) {
+	if (action == ITEM_REMOVE && type == VALUE_STREAM && !s->has_groups) {
 		struct stream_id id = stream_id_of(item->member);
 		snprintf(text->digits, sizeof text->digits, "%llu-%llu", (unsigned long long)id.ms,
 			 (unsigned long long)id.seq);
@@ -47,7 +48,7 @@ static size_t send_command(struct item_sender *s, enum item_action action, struc
 	CLEANUP(free_ptr) struct number_text *texts = xmalloc(ITEM_SENDER_COMMAND_ITEMS * sizeof *texts);
 	size_t count = 0, items = 0, size = in->rest.size;
 	size_t size_max = s->refused_size ? s->refused_size / 2 : ITEM_SENDER_COMMAND_SIZE;
-	words[count++] = kv_slice_str(names[s->type][action]);
+	words[count++] = kv_slice_str(action == ITEM_REMOVE && s->has_groups ? "XUNLOAD" : names[s->type][action]);
 	words[count++] = ctl_slice(s->key);
 	for (struct reader next = *in; in->rest.size > 0 && items < ITEM_SENDER_COMMAND_ITEMS;
 	     *in = next, items++) {
@@ -55,7 +56,7 @@ static size_t send_command(struct item_sender *s, enum item_action action, struc
 		KV_ASSERT(!next.failed);
 		if (items > 0 && size - next.rest.size > size_max)
 			break;
-		count += spell(s->type, action, &item, &texts[items], words + count);
+		count += spell(s, action, &item, &texts[items], words + count);
 	}
 	s->options.if_present |= kv_command(s->client, &s->options, words, count, NULL, err) == KV_OK;
 	return items;

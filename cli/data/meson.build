@@ -24,6 +24,7 @@ cli_sources += files(
   'redis_check.c',
   'redis_dump.c',
   'redis_follow.c',
+  'redis_groups.c',
   'redis_info.c',
   'redis_link.c',
   'redis_source.c',

@@ -21,7 +21,7 @@ static const char served[] =
 	"pubsub|shardchannels pubsub|shardnumsub punsubscribe quit rename renamenx reset scan script "
 	"script|exists script|flush script|kill script|load select set setex setnx setrange spublish "
 	"ssubscribe strlen subscribe sunsubscribe time touch ttl type unlink unsubscribe unwatch wait watch "
-	"xread ";
+	"xread xreadgroup ";
 
 /* Replicas, monitoring and operators send these, so they say nothing about the application. */
 static const char administrative[] =
@@ -69,11 +69,11 @@ static void check_commands(struct check *c)
 		add_finding(c, "unchecked", "the commands, because Redis refuses INFO commandstats", 1);
 	json_object_foreach(c->source->info.calls, name, calls)
 	{
-		if (!coll_command_find(slice_str(name)) && !is_listed(served, name, strlen(name)) &&
-		    !is_listed(administrative, name, strlen(name)) &&
+		if (!coll_command_find(slice_of(name, strcspn(name, "|"))) &&
+		    !is_listed(served, name, strlen(name)) && !is_listed(administrative, name, strlen(name)) &&
 		    !is_listed(administrative, name, strcspn(name, "|")))
 			add_finding(c, "command", name, (uint64_t)json_integer_value(calls));
-		if (is_listed("xinfo|stream client|tracking ", name, strlen(name)))
+		if (strcmp(name, "client|tracking") == 0)
 			ctl_say(c->ctl, "the calls of %s may be those of an earlier kvctl load", name);
 	}
 }

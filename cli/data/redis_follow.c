@@ -17,6 +17,8 @@ struct follow {
 	struct redis_source source;
 	bool connected; /* the source is */
 	struct redis_changes *changes;
+	struct redis_streams streams;
+	bool copies_groups;
 	json_t *buckets;           /* the number of each database that is followed -> its bucket */
 	json_t *pending;           /* the keys of the next round; NULL: all */
 	uint64_t run, swaps, keys; /* of the server, at the last look */
@@ -177,6 +179,8 @@ static enum kv_status look(struct follow *f, struct error *err)
 		redis_source_release(&f->source);
 		if (redis_source_open(&f->source, f->url, err) != KV_OK)
 			return KV_IO;
+		f->source.copies_groups = f->copies_groups;
+		f->source.streams = &f->streams;
 	}
 	enum kv_status status = take_changes(f, err);
 	if (status != KV_OK && f->run == 0)
@@ -186,6 +190,8 @@ static enum kv_status look(struct follow *f, struct error *err)
 		status = redis_source_refresh(&f->source, err);
 	if (status == KV_OK)
 		status = check_server(f, err);
+	if (status == KV_OK)
+		redis_streams_suspect(&f->streams, f->source.info.calls, f->pending);
 	f->connected = status == KV_OK;
 	return status == KV_OK ? add_databases(f, err) : status;
 }
@@ -333,6 +339,7 @@ int redis_follow(struct ctl *ctl, const struct redis_url *url, const struct kv_o
 	struct follow f = {.ctl = ctl, .url = url, .options = options, .buckets = json_object()};
 	struct error why;
 	KV_ASSERT(options->level == KV_LEVEL_STRONG);
+	f.copies_groups = redis_groups_are_stored(ctl->client);
 	enum kv_status status = look(&f, &why);
 	if (status == KV_OK) {
 		json_decref(redis_source_say_left(&f.source, ctl, f.buckets));
@@ -350,6 +357,7 @@ int redis_follow(struct ctl *ctl, const struct redis_url *url, const struct kv_o
 	}
 	redis_changes_free(f.changes);
 	redis_source_release(&f.source);
+	redis_streams_release(&f.streams);
 	json_decref(f.buckets);
 	json_decref(f.pending);
 	return f.code;

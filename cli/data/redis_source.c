@@ -70,7 +70,7 @@ enum kv_status redis_source_begin(struct redis_source *source, uint32_t database
 {
 	if (interrupt_pending()) /* replies of the last pass may be outstanding */
 		return error_set(err, KV_IO, "interrupted");
-	KV_ASSERT(source->next == source->count && source->members_left == 0);
+	KV_ASSERT(source->next == source->count && source->members_left == 0 && source->tail.unread.left == 0);
 	redis_reply_release(&source->scan);
 	source->given = keys;
 	source->given_at = json_object_iter(keys);
@@ -85,6 +85,7 @@ void redis_source_release(struct redis_source *source)
 	redis_reply_release(&source->scan);
 	redis_link_release(&source->link);
 	redis_info_release(&source->info);
+	buf_release(&source->tail.rows);
 	free(source->keys);
 	json_decref(source->skipped);
 	free(source->sizes);
@@ -311,6 +312,22 @@ static enum kv_status add_last_id(struct redis_source *s, struct slice key, cons
 	return KV_OK;
 }
 
+/** Takes what follows the entries of a stream. NEWEST is the ID of the last in BUILDER. */
+static enum kv_status end_entries(struct redis_source *s, struct slice key, const uint8_t newest[STREAM_ID_SIZE],
+				  struct coll_builder *builder, struct error *err)
+{
+	uint8_t id[STREAM_ID_SIZE];
+	if (!s->reads_groups)
+		return add_last_id(s, key, newest, builder, err);
+	const struct coll_item last = {.member = stream_id_member(s->tail.last, id)};
+	if (builder->count == 0 || memcmp(id, newest, sizeof id) > 0)
+		coll_builder_add(builder, &last);
+	enum kv_status status = redis_groups_end(&s->tail, &s->link, err);
+	if (s->streams)
+		redis_streams_add(s->streams, key, /* has_groups= */ s->tail.unread.left > 0);
+	return status;
+}
+
 /** The next part of the collection that is being streamed. */
 static enum kv_status read_part(struct redis_source *s, struct row *row, struct error *err)
 {
@@ -325,14 +342,17 @@ static enum kv_status read_part(struct redis_source *s, struct row *row, struct 
 						  : add_member(&builder, first, last ? last : first, err)) != KV_OK)
 			return KV_IO;
 	}
-	if (builder.type == VALUE_STREAM && s->members_left == 0 && add_last_id(s, key, id, &builder, err) != KV_OK)
+	if (builder.type == VALUE_STREAM && s->members_left == 0 && s->tail.unread.left == 0 &&
+	    end_entries(s, key, id, &builder, err) != KV_OK)
 		return KV_IO;
+	for (struct coll_item item; builder.items.size < COLL_PART_SIZE && coll_iter_next(&s->tail.unread, &item);)
+		coll_builder_add(&builder, &item);
 	row_clear(row);
 	buf_append(&row->key, key.data, key.size);
 	row->type = builder.type;
 	row->expires_ms = s->expires_ms;
 	row->part = ++s->part;
-	row->more = s->members_left > 0;
+	row->more = s->members_left > 0 || s->tail.unread.left > 0;
 	return coll_builder_finish(&builder, &row->value) > 0 ? KV_OK : KV_NOT_FOUND;
 }
 
@@ -349,7 +369,14 @@ static enum kv_status begin_stream(struct redis_source *s, struct slice key, enu
 		return KV_IO;
 	if (ttl->integer == PTTL_NO_KEY)
 		return KV_NOT_FOUND;
-	redis_link_ask(&s->link, reads[type].command, key.data, key.size);
+	enum kv_status status = type == VALUE_STREAM && s->copies_groups
+					? redis_groups_begin(&s->tail, &s->link, key, err)
+					: KV_UNSUPPORTED;
+	s->reads_groups = status == KV_OK;
+	if (status == KV_UNSUPPORTED)
+		redis_link_ask(&s->link, reads[type].command, key.data, key.size);
+	else if (status != KV_OK)
+		return status;
 	if (redis_link_take_header(&s->link, &line, err) != KV_OK)
 		return KV_IO;
 	buf_cstr(&line);
@@ -427,7 +454,7 @@ static enum kv_status next_key(struct redis_source *s, struct row *row, struct e
 
 enum kv_status redis_source_read(struct redis_source *source, struct row *row, struct error *err)
 {
-	if (source->members_left > 0)
+	if (source->members_left > 0 || source->tail.unread.left > 0)
 		return read_part(source, row, err);
 	while (!interrupt_pending()) {
 		if (source->next == source->count) {
@@ -458,7 +485,9 @@ json_t *redis_source_say_left(const struct redis_source *source, const struct ct
 	json_object_foreach(source->skipped, name, count)
 		ctl_say(ctl, "keys of type %s skipped: %lld", name, (long long)json_integer_value(count));
 	if (source->groups > 0)
-		ctl_say(ctl, "consumer groups skipped: %llu; kvd has none", (unsigned long long)source->groups);
+		ctl_say(ctl,
+			"consumer groups skipped: %llu; copying them needs Redis 6 or later, and feature level 6",
+			(unsigned long long)source->groups);
 	uint64_t expiring = redis_info_expiring_hashes(info, databases);
 	if (expiring > 0)
 		ctl_say(ctl, "hashes whose fields expire in Redis, but not in kvd: %llu",

@@ -13,6 +13,7 @@
 #define KV_CLI_DATA_REDIS_SOURCE_H
 
 #include "cli/ctl/ctl.h"
+#include "cli/data/redis_groups.h"
 #include "cli/data/redis_info.h"
 #include "cli/text/rows.h"
 
@@ -30,10 +31,12 @@
 struct redis_source {
 	struct redis_link link; /* read-only, and the next three */
 	struct redis_info info;
-	uint64_t seen, total; /* keys of all types in this pass: so far, and at the start (0: not known) */
-	json_t *skipped;      /* public: the name of a type -> the number of its keys */
-	uint64_t groups;      /* public: consumer groups of the streams, which are left behind */
-	bool only_absent;     /* public, for one pass over given keys: it returns nothing but the tombstones */
+	uint64_t seen, total;          /* keys of all types in this pass: so far, and at the start (0: not known) */
+	json_t *skipped;               /* public: the name of a type -> the number of its keys */
+	uint64_t groups;               /* public: consumer groups of the streams, which are left behind */
+	bool copies_groups;            /* public: the cluster can store them */
+	struct redis_streams *streams; /* public, optional: gets the name of each stream that is read */
+	bool only_absent; /* public, for one pass over given keys: it returns nothing but the tombstones */
 
 	/* private */
 	uint32_t database;
@@ -49,6 +52,8 @@ struct redis_source {
 	uint64_t evicted_before;
 	uint64_t members_left, expires_ms; /* of the collection that is being returned in parts */
 	uint32_t part;
+	bool reads_groups; /* it is a stream whose groups follow its entries */
+	struct redis_groups tail;
 };
 
 /** KV_IO, also for a replica that has not synced. SOURCE is to be released in any case. */

@@ -6,7 +6,7 @@
 #include "cli/text/json.h"
 #include "cli/text/json_text.h"
 #include "collection/json.h"
-#include "collection/stream.h"
+#include "collection/stream_row.h"
 
 void collection_text_write(enum value_type type, struct slice value, struct buf *out)
 {
@@ -91,11 +91,71 @@ static bool take_entry(struct slice *rest, struct buf *id, struct buf *fields)
 	return coll_builder_finish(&words, fields) % 2 == 0 && take_mark(rest, ']');
 }
 
+/** The fields of a JSON object, as take_bytes gives them. */
+struct fields {
+	uint32_t count;
+	struct buf names[STREAM_FIELDS], values[STREAM_FIELDS];
+};
+
+static void fields_release(struct fields *f)
+{
+	for (uint32_t i = 0; i < STREAM_FIELDS; i++) {
+		buf_release(&f->names[i]);
+		buf_release(&f->values[i]);
+	}
+}
+
+static bool read_field(struct stream_row *row, enum stream_field field, struct slice text)
+{
+	if (field == STREAM_FIELD_ID)
+		return stream_id_parse(text, 0, &row->id);
+	if (field > STREAM_FIELD_ID)
+		return decimal_parse(text, field == STREAM_FIELD_TIME ? &row->time_ms : &row->count);
+	*(field == STREAM_FIELD_GROUP ? &row->group : &row->consumer) = text;
+	return true;
+}
+
+/** False unless F has exactly the fields of the kind of ROW, in any order. */
+static bool read_row(const struct fields *f, struct stream_row *row)
+{
+	uint32_t found = 0;
+	for (enum stream_field field = 0; field < STREAM_FIELDS; field++) {
+		const char *name = stream_field_names[row->kind][field];
+		uint32_t i = 0;
+		while (name && i < f->count && !slice_equal(buf_slice(&f->names[i]), slice_str(name)))
+			i++;
+		if (name && (i == f->count || !read_field(row, field, buf_slice(&f->values[i]))))
+			return false;
+		found += name != NULL;
+	}
+	return found == f->count;
+}
+
+/** Takes the rest of an object that is a row of a stream's consumer groups. The item points into BYTES. */
+static bool take_row(struct slice *rest, struct buf *bytes, struct coll_item *ret)
+{
+	CLEANUP(fields_release) struct fields f = {0};
+	do {
+		if (f.count == STREAM_FIELDS || !take_bytes(rest, &f.names[f.count]) || !take_mark(rest, ':') ||
+		    !take_bytes(rest, &f.values[f.count++]))
+			return false;
+	} while (take_mark(rest, ','));
+	for (struct stream_row row = {0}; row.kind < STREAM_ROW_KINDS; row.kind++) {
+		if (read_row(&f, &row)) {
+			*ret = stream_row_encode(&row, bytes);
+			return take_mark(rest, '}') && !stream_item_flaw(ret, NULL);
+		}
+	}
+	return false;
+}
+
 /** Takes one member, and what goes with it in a collection of TYPE. */
 static bool take_item(struct slice *rest, enum value_type type, bool in_object, struct buf *first,
 		      struct buf *second, struct coll_item *ret)
 {
 	bool taken;
+	if (type == VALUE_STREAM && take_mark(rest, '{'))
+		return take_row(rest, first, ret);
 	if (type == VALUE_SET || type == VALUE_LIST)
 		taken = take_bytes(rest, first);
 	else if (type == VALUE_STREAM)

@@ -55,7 +55,7 @@ static enum kv_status prepare(struct command *c, const struct kv_options *option
 		argv[i] = slice_in(words[i]);
 		size += argv[i].size;
 	}
-	if (resp_is(argv[0], "xread")) {
+	if (stream_is_read(argv[0])) {
 		struct stream_read read;
 		const char *error = stream_read_parse((uint32_t)count, argv, &read);
 		free(argv);
@@ -65,7 +65,7 @@ static enum kv_status prepare(struct command *c, const struct kv_options *option
 			return client_error(
 				err, KV_INVALID, "%s",
 				error ? error + strlen("ERR ")
-				      : "XREAD takes no BLOCK here; wait for the key to change, then read it");
+				      : "XREAD and XREADGROUP take no BLOCK here; wait for the key to change, then read it");
 	}
 	const struct coll_command *command = coll_command_find(argv[0]);
 	/* A write that is sent again under its ID must be the same request. */
@@ -80,15 +80,16 @@ static enum kv_status prepare(struct command *c, const struct kv_options *option
 			"only kv_command can block; pop without blocking, and wait with kv_get_newer_async");
 	if (!command)
 		return client_error(err, KV_INVALID,
-				    "\"%.*s\" is not a command on a hash, set, sorted set, list or stream",
+				    "\"%.*s\" is not a command on a hash, set, sorted set, list, stream or bitmap",
 				    RESP_QUOTE(argv[0]));
 	if (!coll_arity_allows(command, call.argc))
 		return client_error(err, KV_INVALID, "%s takes %s%d arguments, not %zu", command->name,
 				    command->arity < 0 ? "at least " : "", abs(command->arity) - 1, count - 1);
 	uint32_t key_count = coll_key_count(command, call.argc, argv);
 	if (key_count == 0)
-		return client_error(err, KV_INVALID, "%s needs the number of its keys, and then that many keys",
-				    command->name);
+		return client_error(err, KV_INVALID, "%s needs %s", command->name,
+				    command->keys == COLL_ONE ? "a subcommand and a key"
+							      : "the number of its keys, and then that many keys");
 	if (size > VALUE_SIZE_MAX)
 		return client_error(err, KV_TOO_LARGE, "a command may have at most %u MiB; split it",
 				    VALUE_SIZE_MAX >> 20);
@@ -96,7 +97,7 @@ static enum kv_status prepare(struct command *c, const struct kv_options *option
 	bool writes = command->flags & COLL_WRITES;
 	c->what = (struct call_what){
 		.opcode = writes ? OP_UPDATE : OP_GET,
-		.key = argv[1],
+		.key = argv[coll_key_position(command, 0)],
 		.value = buf_slice(&c->operand),
 		.update = {.action = UPDATE_COLLECTION, .keep_ttl = writes && c->options.ttl_ms == 0}};
 	if (command->keys != COLL_ONE)

@@ -6,7 +6,7 @@
 #include "base/decimal.h"
 #include "collection/encoding.h"
 #include "collection/operand.h"
-#include "collection/stream.h"
+#include "collection/stream_row.h"
 
 /* ---- requests ---- */
 
@@ -73,10 +73,15 @@ const char *write_update_flaw(const struct msg_request *r)
 	return u->action == UPDATE_COLLECTION ? coll_operand_flaw(slice_of(r->value.data, operand_size)) : NULL;
 }
 
-static bool writes_stream(enum update_action action, enum value_type type, struct slice operand)
+/** As coll_level_flaw. It reads the operand only if the cluster lacks a feature. */
+static const char *level_flaw(enum update_action action, enum value_type type, struct slice operand, uint64_t level)
 {
-	return type == VALUE_STREAM || (action == UPDATE_COLLECTION && !coll_operand_flaw(operand) &&
-					(coll_operand_flags(operand) & COLL_STREAM));
+	if (!coll_level_flaw(UINT32_MAX, level))
+		return NULL;
+	if (type == VALUE_STREAM)
+		return coll_level_flaw(stream_has_rows(operand) ? COLL_GROUPS : COLL_STREAM, level);
+	bool is_command = action == UPDATE_COLLECTION && !coll_operand_flaw(operand);
+	return is_command ? coll_level_flaw(coll_operand_flags(operand), level) : NULL;
 }
 
 enum kv_status write_check_type(enum update_action action, enum value_type type, struct slice operand,
@@ -86,10 +91,8 @@ enum kv_status write_check_type(enum update_action action, enum value_type type,
 		*ret_text = WRITE_TYPES_LEVEL_TEXT;
 		return KV_UNSUPPORTED;
 	}
-	if (feature_level < FEATURE_STREAMS && writes_stream(action, type, operand)) {
-		*ret_text = STREAM_LEVEL_TEXT;
+	if ((*ret_text = level_flaw(action, type, operand, feature_level)))
 		return KV_UNSUPPORTED;
-	}
 	if (type == VALUE_STRING)
 		return KV_OK;
 	if (!value_type_is_known(type))
@@ -354,7 +357,8 @@ static void change_collection(const struct write *w, const struct record *old, c
 	key.pages = context->pages;
 	key.draft = context->draft;
 	key.room = context->room;
-	if (coll_operand_run(operand_of(w), context->value_size_max, &key, &reply) == COLL_MISSING) {
+	if (coll_operand_run(operand_of(w), context->value_size_max, context->now_ms, &key, &reply) ==
+	    COLL_MISSING) {
 		*e = without_pages;
 		return;
 	}
@@ -378,13 +382,15 @@ static void change_collection(const struct write *w, const struct record *old, c
 }
 
 bool write_lacks_pages(const struct write *w, enum value_type type, struct slice root,
-		       const struct coll_pages *pages)
+		       const struct coll_pages *pages, uint64_t now_ms)
 {
 	uint64_t hash;
 	struct write_effect e = {.lacks_pages = w->condition.has_hash && !hash_of_root(type, root, pages, &hash)};
 	if (w->update.action == UPDATE_COLLECTION)
-		change_collection(w, &(struct record){.type = type, .value = root},
-				  &(struct write_context){.pages = pages, .value_size_max = VALUE_SIZE_MAX}, &e);
+		change_collection(
+			w, &(struct record){.type = type, .value = root},
+			&(struct write_context){.now_ms = now_ms, .pages = pages, .value_size_max = VALUE_SIZE_MAX},
+			&e);
 	write_effect_release(&e);
 	return e.lacks_pages;
 }

@@ -124,7 +124,7 @@ MUST_USE bool write_apply(const struct write *w, const struct record *old, const
 
 /** True if W, on the ROOT of TYPE, asks PAGES for one that is not at hand. */
 bool write_lacks_pages(const struct write *w, enum value_type type, struct slice root,
-		       const struct coll_pages *pages);
+		       const struct coll_pages *pages, uint64_t now_ms);
 
 /** Gives the empty RET the plain value with the items of ROOT, unless that exceeds SIZE_MAX. False if pages are lacking. */
 MUST_USE bool write_flatten(enum value_type type, struct slice root, const struct coll_pages *pages,

@@ -33,17 +33,18 @@ void fetches_release(struct node_core *core)
 		fetch_free(core, container_of(link, struct fetch, link));
 }
 
-static bool lacks_more(const struct fetch *f, const struct op *op)
+static bool lacks_more(const struct node_core *core, const struct fetch *f, const struct op *op)
 {
 	page_set_rewind(f->pages);
-	return write_lacks_pages(&op->write, f->type, blob_slice(f->root), page_set_source(f->pages, op->bucket));
+	return write_lacks_pages(&op->write, f->type, blob_slice(f->root), page_set_source(f->pages, op->bucket),
+				 hlc_ms(core_clock(core)));
 }
 
 static void on_loaded(struct node_core *core, struct page_load *load, enum kv_status status, const char *text)
 {
 	struct fetch *f = container_of(load, struct fetch, load);
 	struct op *op = op_find(core, f->op_id);
-	if (op && status == KV_OK && lacks_more(f, op)) {
+	if (op && status == KV_OK && lacks_more(core, f, op)) {
 		page_load_start(core, load, f->pages, op->deadline_us, on_loaded);
 		return;
 	}

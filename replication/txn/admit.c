@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/txn/admit.h"
 
+#include "collection/operand.h"
 #include "replication/model/write.h"
 #include "replication/peers/detector.h"
 #include "replication/txn/command.h"
@@ -71,7 +72,10 @@ static enum kv_status check_command(const struct node_core *core, const struct m
 			err, KV_UNSUPPORTED,
 			"this command needs feature level 5; upgrade every node, then run 'kvctl upgrade finalize'");
 	const char *flaw = txn_writes(txn) ? txn_command_flaw(txn) : "the core runs only commands that write";
-	return flaw ? error_set(err, KV_INVALID, "%s", flaw)
+	if (flaw)
+		return error_set(err, KV_INVALID, "%s", flaw);
+	flaw = coll_level_flaw(coll_operand_flags(txn->steps[0].value), core->map->desc.feature_level);
+	return flaw ? error_set(err, KV_UNSUPPORTED, "%s", flaw)
 		    : check_bucket(core, txn->steps[0].bucket, /* writes= */ true, err);
 }
 

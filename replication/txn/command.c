@@ -49,7 +49,10 @@ struct response txn_command_run(const struct node_core *core, struct steps *step
 	KV_ASSERT(steps->pages);
 	CLEANUP(buf_release) struct buf reply = BUF_INIT;
 	CLEANUP(free_ptr) struct coll_key *keys = xcalloc(steps->count, sizeof *keys);
-	struct coll_call call = {.size_max = core->config.value_size_max, .keys = keys, .out = &reply};
+	struct coll_call call = {.size_max = core->config.value_size_max,
+				 .keys = keys,
+				 .now_ms = hlc_ms(core_clock(core)),
+				 .out = &reply};
 	struct slice *argv = coll_operand_decode(blob_slice(steps->items[0].value), &call);
 	for (uint32_t i = 0; i < steps->count; i++) {
 		const struct step_key *k = steps->items[i].key;

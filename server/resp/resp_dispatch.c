@@ -163,9 +163,10 @@ static void look_ahead(struct resp_session *s, size_t call_count)
 	     link = ilist_prev(&s->calls, link)) {
 		const struct resp_call *call = resp_call_at(link);
 		if (call->op.events && call->command->key_step == 0)
-			glances[count++] = (struct msg_glance){.key = call->argv[1],
-							       .bucket = call->bucket,
-							       .opcode = call->op.writes ? OP_PUT : OP_GET};
+			glances[count++] =
+				(struct msg_glance){.key = call->argv[resp_command_first_key(call->command)],
+						    .bucket = call->bucket,
+						    .opcode = call->op.writes ? OP_PUT : OP_GET};
 	}
 	if (count > 1)
 		ahead_many(s->shard->node.core, glances, count);

@@ -61,7 +61,8 @@ def a_role_limits_every_command_and_a_denied_one_changes_nothing(c):
                              b'xread': ['STREAMS', 'b/k', 0]}.get(row[0], words[1:])
                 equal((words, code(ann(*words))), (words, '-NOPERM'))
         for words in ('MSET a/k x b/k x', 'DEL a/k b/k', 'MGET a/k b/k', 'SCAN 0', 'KEYS *', 'KEYS a*', 'DBSIZE',
-                      'FLUSHDB', 'FLUSHALL'):
+                      'FLUSHDB', 'FLUSHALL', 'BITOP OR a/k b/k', 'BITOP OR b/k a/k', 'XINFO a/k b/k',
+                      'XGROUP a/k b/k', 'XREADGROUP GROUP g c STREAMS a/k b/k > >'):
             reply = ann(*words.split())
             equal((words, code(reply), 'may have been changed' in reply), (words, '-NOPERM', False))
         equal(root('MGET', 'a/k', 'b/k'), [b'mine', b'hidden'])

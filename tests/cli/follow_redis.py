@@ -91,13 +91,6 @@ def every_kind_of_change_arrives(c):
         same(c, source, 0, 1, 2, 3)
 
 
-def a_copy_without_the_consumer_groups_is_not_equal(c):
-    with redis_server(c) as (source, address):
-        source('XGROUP', 'CREATE', 'jobs', 'workers', 0, 'MKSTREAM')
-        with follow(c, f'redis://{address}', '--bucket', '77') as follower:
-            equal([(row['equal'], row['different']) for row in switch(follower, DIFFERENT)], [(False, 0)])
-
-
 def large_collections_keep_changing(c):
     rng, ended = random.Random(1), threading.Event()
 
@@ -193,7 +186,6 @@ def main(kvctl, kvd):
     with c:
         return run_tests([every_kind_of_change_arrives, large_collections_keep_changing,
                           a_restart_is_followed_unless_it_lost_the_data, the_comparison_finds_each_difference,
-                          a_copy_without_the_consumer_groups_is_not_equal,
                           a_user_who_only_reads_follows_over_tls_through_an_outage_of_kvd], c)
 
 

@@ -44,6 +44,9 @@ ARGUMENTS = {'eval': [SCRIPT + ' 0', SCRIPT + ' 1 k'], 'eval_ro': [SCRIPT + ' 1 
              'blmove': ['k l LEFT LEFT 0.001'], 'brpoplpush': ['k l 0.001'],
              'blmpop': ['0.001 1 k LEFT'], 'bzmpop': ['0.001 1 k MIN'],
              'xread': ['STREAMS k 0', 'BLOCK 1 STREAMS k l 0 0'],
+             'xreadgroup': ['GROUP 1 c STREAMS k >', 'GROUP 1 c BLOCK 1 STREAMS k l > >'],
+             'xgroup': ['CREATE k new 0 MKSTREAM'], 'xinfo': ['STREAM k'],
+             'bitop': ['OR k l'], 'bitfield': ['k INCRBY u8 0 1'],
              'lmove': ['k l LEFT LEFT'], 'lmpop': ['1 k LEFT'], 'zmpop': ['1 k MIN'],
              **dict.fromkeys(('sintercard', 'zdiff', 'zinter', 'zintercard', 'zunion'), ['2 k l']),
              'mset': ['k 1', 'k 1 l 2'], 'mget': ['k', 'k l'], 'del': ['k', 'k l'], 'exists': ['k', 'k l']}

@@ -48,8 +48,8 @@ def strings_arrive_with_their_ttls_where_redis_clients_look(c, source, address):
     report = json.loads(out)
     equal((code, report['records'], report['skipped']), (0, 1004, {}))
     contains(talk, 'loading into bucket redis')
-    contains(talk, 'consumer groups skipped: 1')
     with Connection(addresses(c)[0]) as r:
+        equal(r('XINFO', 'GROUPS', 'stream'), source('XINFO', 'GROUPS', 'stream'))
         equal(r('MGET', *strings), list(strings.values()))
         equal(r.pipeline([['DBSIZE'], ['TTL', 'key1']]), [':1004', ':-1'])
         equal(4500 < int(r('TTL', 'brief')[1:]) <= 5000, True)
@@ -201,9 +201,9 @@ def a_dry_run_names_what_kvd_would_refuse(c, *_):
         source.pipeline([['SETRANGE', 'large', 2**23, 'x'], ['SETRANGE', 'huge', 2**24, 'x'], ['SET', '', 1],
                          ['SET', 'k' * 4097, 1], ['SADD', 'item', b'x' * 2**23], ['PFADD', 'visitors', 1],
                          ['XGROUP', 'CREATE', 'stream', 'group', 0, 'MKSTREAM']])
-        equal(refused(c, url, 'command'), {'pfadd', 'xgroup|create'})
+        equal(refused(c, url, 'command'), {'pfadd'})
         equal({what.split(': ')[1] for what in refused(c, url, 'key')}, {'large', 'huge', '""', 'k' * 64, 'item'})
-        equal(refused(c, url, 'type'), {'consumer groups of streams'})
+        equal(refused(c, url, 'type'), set())
         equal(c.json('scan', '--bucket', '10'), [])
 
 

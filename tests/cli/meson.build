@@ -77,6 +77,8 @@ cli_tests = {
   'redis_clients': [files('redis_clients.py'), kvctl, kvd],
   'redis_collections': [files('redis_collections.py'), kvctl, kvd],
   'redis_streams': [files('redis_streams.py'), kvctl, kvd],
+  'redis_groups': [files('redis_groups.py'), kvctl, kvd],
+  'redis_bitmaps': [files('redis_bitmaps.py'), kvctl, kvd],
   'redis_diff': [files('redis_diff.py'), kvctl, kvd],
   'redis_info': [files('redis_info.py'), kvctl, kvd],
   'redis_diff_scripts': [files('redis_diff_scripts.py'), kvctl, kvd],

@@ -102,12 +102,6 @@ def a_reader_gets_each_entry_of_concurrent_writers_once(c):
     equal(seen, sorted(sum(written, []), key=lambda text: [int(part) for part in text.split(b'-')]))
 
 
-def consumer_groups_are_refused(c):
-    with connect(c) as r:
-        for command in ['XGROUP', 'CREATE', 'k', 'g', '$'], ['XREADGROUP', 'GROUP', 'g', 'c', 'STREAMS', 'k', '>']:
-            contains(r(*command), 'no consumer groups')
-
-
 def kvctl_runs_the_commands_and_carries_a_stream_above_the_value_limit(c):
     where = '--bucket', 'redis'
     c.must('config', 'set', 'limits.value_size', '16KiB')
@@ -129,7 +123,6 @@ TESTS = [the_replies_are_those_of_redis,
          ids_follow_the_clock_and_rise_when_it_is_behind,
          a_new_entry_wakes_every_reader,
          a_reader_gets_each_entry_of_concurrent_writers_once,
-         consumer_groups_are_refused,
          kvctl_runs_the_commands_and_carries_a_stream_above_the_value_limit]
 
 

@@ -18,7 +18,8 @@ from resp import Connection, addresses
 
 CATALOG_CHANGE, STANDBY_BEGIN = 0x510, 20
 # One database for each type, in which the keys k, l and 1 exist.
-FILLS = {2: 'SET {} 1', 3: 'RPUSH {} 1 2', 4: 'SADD {} 1 2', 5: 'ZADD {} 1 1 2 2', 6: 'HSET {} 1 1'}
+FILLS = {2: 'SET {} 1', 3: 'RPUSH {} 1 2', 4: 'SADD {} 1 2', 5: 'ZADD {} 1 1 2 2', 6: 'HSET {} 1 1',
+         7: 'XADD {0} 1 f 1;XADD {0} 2 f 1;XGROUP CREATE {0} 1 1;XCLAIM {0} 1 c 0 1 FORCE'}
 FORMS = {**ARGUMENTS, 'lmpop': ['1 k LEFT', '2 none k LEFT'], 'zmpop': ['1 k MIN', '2 none k MIN'],
          'linsert': ['k BEFORE 1 x'], 'getex': ['k EX 100'], 'eval': ["return(redis.call('del','k')) 0"],
          'evalsha': [], 'copy': ['k new'], 'renamenx': ['k new']}
@@ -90,7 +91,7 @@ def no_change_of_the_catalog_is_accepted(source, standby):
 def no_redis_command_changes_it(source, standby):
     with Connection(addresses(source)[0]) as r:
         for database, fill in FILLS.items():
-            steps = [fill.format(key).split() for key in ('k', 'l', '1')]
+            steps = [step.split() for key in ('k', 'l', '1') for step in fill.format(key).split(';')]
             equal(type(r.pipeline([['SELECT', database], ['MULTI'], *steps, ['EXEC']])[-1]), list)
     with follow(standby, source) as follower:
         follower.reaches(mark(source))

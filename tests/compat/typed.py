@@ -11,6 +11,7 @@ import sys
 import builds
 from builds import PATIENCE
 from cluster import contains, equal, wait_for
+from load_redis import redis_server
 from resp import Connection, addresses
 
 ROW = b'{"key":"h","type":"hash","value":{"a":"1"}}\n'
@@ -90,8 +91,32 @@ def it_writes_at_any_level_to_a_database_with_transactions(old, new):
             equal(r.pipeline([['MULTI'], ['INCR', 'n'], ['EXEC']])[-1], [f':{10 * n + 1}'])
 
 
+@builds.at_levels(5, below=6)
+def groups_and_bitmaps_wait_for_the_finalize_and_other_streams_keep_their_format(old, new):
+    where = '--bucket', 'redis', *STRONG
+    writes = [text.split() for text in ('XGROUP CREATE log g 0', 'XSETID log 9', 'SETBIT b 0 1', 'BITOP NOT c b',
+                                        'XREADGROUP GROUP g c STREAMS log log > >')]
+    row = b'{"key":"k","type":"stream","value":[["1-0",[]],{"max_deleted":"1-0","entries_added":1}]}'
+    with old.cluster(new.kvctl) as ctl, redis_server(ctl) as (source, address):
+        for node in 'n1', 'n2', 'n3':
+            restart(ctl, node, new)
+        source.pipeline([['XADD', 'log', 1, 'f', 1], writes[0]])
+        contains(ctl.run('load', f'redis://{address}', *STRONG)[2], 'consumer groups skipped: 1')
+        contains(ctl.run('load', '-', *where, stdin=row)[2], 'feature level 6')
+        with Connection(addresses(ctl)[0]) as r:
+            for words in writes:
+                contains(r(*words), 'feature level 6')
+                contains(ctl.run('do', *words, *where)[2], 'feature level 6')
+        wait_for('the new level', lambda: ctl.run('upgrade', 'finalize', '--timeout', '30s')[0] == 0, PATIENCE)
+        ctl.must('do', 'XADD', 'log', 'MAXLEN', '1', '2', 'f', '2', *where)
+        equal(json.loads(run(ctl, old, 'get', 'log', *where)[1])['value'], [['2-0', ['f', '2']]])
+        for words in writes:
+            wait_for('the command', lambda words=words: ctl.must('do', *words, *where), PATIENCE)
+
+
 if __name__ == '__main__':
     sys.exit(builds.run([an_upgrade_brings_collections_at_its_end_and_keeps_the_size_limit,
                          the_released_kvctl_is_refused_and_loses_nothing,
                          its_transactions_and_watches_are_refused_too,
+                         groups_and_bitmaps_wait_for_the_finalize_and_other_streams_keep_their_format,
                          it_writes_at_any_level_to_a_database_with_transactions]))

@@ -7,7 +7,7 @@
 #include "base/decimal.h"
 #include "collection/builder.h"
 #include "collection/operand.h"
-#include "collection/stream.h"
+#include "collection/stream_row.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { WORDS_MAX = 32, SIZE_LIMIT = 200 };
@@ -47,7 +47,7 @@ static void check_as_operand(const struct coll_call *call)
 	struct coll_key key = {.exists = call->keys->exists, .type = call->keys->type, .value = call->keys->value};
 	coll_operand_encode(call, &operand);
 	KV_ASSERT(!coll_operand_flaw(buf_slice(&operand)));
-	coll_operand_run(buf_slice(&operand), call->size_max, &key, &reply);
+	coll_operand_run(buf_slice(&operand), call->size_max, call->now_ms, &key, &reply);
 	KV_ASSERT(slice_equal(buf_slice(&reply), buf_slice(call->out)));
 	KV_ASSERT(key.change == call->keys->change);
 	KV_ASSERT(slice_equal(buf_slice(&key.made), buf_slice(&call->keys->made)));
@@ -81,7 +81,8 @@ static void check_command(const struct slice *argv, uint32_t argc, struct coll_k
 		check_as_operand(&call);
 	for (struct coll_key *key = keys; key != keys + count; key++) {
 		bool stores = key->change != COLL_UNCHANGED && key->made.size > 0;
-		KV_ASSERT(!stores || !is_valid || !coll_flaw(key->made_type, buf_slice(&key->made)));
+		KV_ASSERT(!stores || !is_valid || key->made_type == VALUE_STRING ||
+			  !coll_flaw(key->made_type, buf_slice(&key->made)));
 		KV_ASSERT(!stores || !is_valid || !(call.command->flags & COLL_SHRINKS) ||
 			  key->made.size < key->value.size);
 		buf_release(&key->made);
@@ -95,7 +96,7 @@ static void check_operand(struct slice operand)
 	if (coll_operand_flaw(operand))
 		return;
 	KV_ASSERT(coll_operand_flags(operand) & COLL_WRITES);
-	coll_operand_run(operand, SIZE_LIMIT, &absent, &reply);
+	coll_operand_run(operand, SIZE_LIMIT, /* now_ms= */ 0, &absent, &reply);
 	check_reply(buf_slice(&reply));
 	buf_release(&absent.made);
 }
@@ -165,6 +166,21 @@ static const char *const commands[] = {"hset k b 1 x 2 b 3",
 				       "xdel k 1 3 3",
 				       "xrange k (1 + count 1",
 				       "xfollow 2 k - 1 $ 0 again",
+				       "xgroup create k h $",
+				       "xgroup delconsumer k g c",
+				       "xgroup destroy k g",
+				       "xdeliver 2 k k > 0 g c 0 ack",
+				       "xack k g 1 1",
+				       "xclaim k g d 0 1 2 force idle 1",
+				       "xautoclaim k g d 0 - count 2",
+				       "xpending k g - + 5 c",
+				       "xinfo stream k full",
+				       "xsetid k 7 entriesadded 9",
+				       "setbit - 9 1",
+				       "bitfield k overflow sat incrby i5 #3 99 get u9 1",
+				       "bitop xor - k k",
+				       "bitcount k 1 -2 bit",
+				       "bitpos k 0 1",
 				       "xload k 0123456789abcdef "};
 
 static enum value_type type_of(const char *command)
@@ -194,7 +210,13 @@ bool fuzz_seed(uint32_t index, struct buf *out)
 						  slice_of("\1\2\0\0\0\1f\1v", 9), 0};
 		coll_builder_add(&builder, &item);
 	}
-	buf_printf(out, "%s\n%c", commands[index], builder.type);
+	struct stream_row row = {STREAM_COUNTERS, slice_str("g"), slice_str("c"), {1, 0}, .count = 3};
+	for (; builder.type == VALUE_STREAM && row.kind < STREAM_ROW_KINDS; row.kind++) {
+		CLEANUP(buf_release) struct buf bytes = BUF_INIT;
+		const struct coll_item item = stream_row_encode(&row, &bytes);
+		coll_builder_add(&builder, &item);
+	}
+	buf_printf(out, "%s\n%c", commands[index], commands[index][0] == 'b' ? VALUE_STRING : builder.type);
 	coll_builder_finish(&builder, out);
 	return true;
 }

@@ -80,7 +80,7 @@ size_t kv_txn_move(struct kv_txn *txn, const struct kv_options *options, struct 
 /* ---- Commands ------------------------------------------------------------------------------------------------ */
 
 /**
- * Runs one of Redis's commands on collections, streams included. WORDS are its name and its arguments, such as "HSET",
+ * Runs one of Redis's commands on collections, streams or bitmaps. WORDS are its name and its arguments, such as "HSET",
  * "user:7", "name" and "Ada". It needs feature level 5, and not "types". With KV_OK, the value of RET_ITEM is the reply, which
  * kv_reply_next reads. The caller releases the item. OPTIONS and RET_ITEM may be NULL.
  *
@@ -119,7 +119,8 @@ bool kv_reply_next(struct kv_slice value, size_t *position, struct kv_reply *ret
 
 /**
  * In a stream, the name is an entry's ID, as two big-endian 64-bit numbers, and the value is a KV_TYPE_LIST of its fields and their
- * values. If the newest entry was removed, the last member has its ID and an empty value.
+ * values. If the newest entry was removed, the last such member has its ID and an empty value. After XGROUP CREATE or
+ * XSETID, members with longer names follow. They hold the consumer groups: skip them to read the entries, and keep them in a copy.
  */
 struct kv_member {
 	struct kv_slice name;  /* the field of a hash, the member of a set or a sorted set, the element of a list */

@@ -140,7 +140,8 @@ void combine_fetch(struct node_core *core, struct op *leader, const struct recor
 	struct op *op = turn_first_waiting(leader);
 	for (size_t bytes = 0; op && bytes <= BALLOT_BYTES_MAX;
 	     bytes += root->value.size, op = turn_first_waiting(leader)) {
-		if (!write_lacks_pages(&op->write, root->type, root->value, update_pages(core, op, root)))
+		if (!write_lacks_pages(&op->write, root->type, root->value, update_pages(core, op, root),
+				       hlc_ms(core_clock(core))))
 			break;
 		core->hooks.lacks_pages(core, op, root);
 	}

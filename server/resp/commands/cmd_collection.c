@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The commands on hashes, sets, sorted sets, lists and streams. collection/command.h computes them; this file brings them their values.
+ * The commands on hashes, sets, sorted sets, lists, streams and bitmaps. collection/command.h computes them; this file brings them their values.
  *
  * A read of one key is OP_GET, and runs here if the collection is small. A write of one key runs at the key's coordinator, as UPDATE_COLLECTION, so that
  * it shares ballots with other writes and is one step of a transaction. A command on several keys computes on a view.
  */
 #include "collection/operand.h"
-#include "collection/stream.h"
 #include "replication/model/write.h"
 #include "server/resp/commands/resp_update.h"
 #include "server/resp/engine/resp_collection.h"
@@ -60,7 +59,7 @@ static void run_on_value(struct resp_call *call, const struct msg_result *result
 	pass_on(call, buf_slice(&reply));
 }
 
-static void take_reply(struct resp_call *call, const struct msg_result *result)
+void resp_command_take_reply(struct resp_call *call, const struct msg_result *result)
 {
 	if (result->value.size >= sizeof "_\r\n" - 1)
 		pass_on(call, result->value);
@@ -74,7 +73,7 @@ static void take_reply(struct resp_call *call, const struct msg_result *result)
 
 static void take_read(struct resp_call *call, const struct msg_result *result)
 {
-	(call->op.evaluated ? take_reply : run_on_value)(call, result);
+	(call->op.evaluated ? resp_command_take_reply : run_on_value)(call, result);
 }
 
 static bool give_command(struct resp_call *call, struct coll_call *ret)
@@ -83,11 +82,12 @@ static bool give_command(struct resp_call *call, struct coll_call *ret)
 	return true;
 }
 
-static bool has_feature(struct resp_call *call, const struct coll_command *command)
+bool resp_command_check_level(struct resp_call *call, uint32_t flags)
 {
 	uint64_t level = call->session->shard->feature_level;
-	if (level != 0 && level < FEATURE_STREAMS && (command->flags & COLL_STREAM))
-		resp_call_fail(call, RESP_UNSUPPORTED " " STREAM_LEVEL_TEXT);
+	const char *flaw = level != 0 ? coll_level_flaw(flags, level) : NULL;
+	if (flaw)
+		resp_call_fail(call, RESP_UNSUPPORTED " %s", flaw);
 	else if (level != 0 && level < FEATURE_TYPES)
 		resp_call_fail(call, RESP_UNSUPPORTED " " WRITE_TYPES_LEVEL_TEXT);
 	return !call->failed;
@@ -102,7 +102,7 @@ static bool may_take_long(const struct resp_call *call)
 
 static void write_one(struct resp_call *call)
 {
-	static const struct resp_plan plan = {.take = take_reply};
+	static const struct resp_plan plan = {.take = resp_command_take_reply};
 	struct coll_call pure = pure_call(call);
 	struct buf *operand = &call->operand;
 	buf_clear(operand);
@@ -110,7 +110,7 @@ static void write_one(struct resp_call *call)
 	if (operand->size > pure.size_max)
 		resp_call_fail(call, RESP_TOO_LARGE " the arguments have %zu bytes, but limits.value_size is %u",
 			       operand->size, pure.size_max);
-	if (!has_feature(call, pure.command) || !resp_call_charge(call, operand->size))
+	if (!resp_command_check_level(call, pure.command->flags) || !resp_call_charge(call, operand->size))
 		return;
 	/* A collection gets pages only once its database has a name (resp_bucket.h), so some writes look whether it needs them. */
 	call->op.prefers_view =
@@ -138,10 +138,8 @@ static void use_several(struct resp_call *call)
 	static const struct txn_step changes = {STEP_UPDATE, .update.action = UPDATE_DELETE, .if_present = true};
 	const struct coll_command *command = command_of(call);
 	uint32_t count = coll_key_count(command, call->argc, call->argv);
-	if (count == 0) {
-		run_on_value(call, &(struct msg_result){.status = KV_NOT_FOUND}); /* for its error */
-		KV_ASSERT(call->failed);
-	}
+	if (command->flags & COLL_BITMAP)
+		resp_command_check_level(call, command->flags);
 	for (uint32_t i = 0; i < count && !call->failed; i++) {
 		bool is_target = (command->flags & COLL_WRITES) && (i == 0 || !(command->flags & COLL_STORES));
 		resp_steps_add(call, call->argv[coll_key_position(command, i)], is_target ? changes : reads);
@@ -153,7 +151,9 @@ void cmd_collection(struct resp_call *call)
 {
 	static const struct resp_plan read = {.take = take_read, .command = give_command};
 	call->op.computes = call->command->flags & RESP_READ;
-	if (call->command->key_step != 0)
+	if (coll_key_count(command_of(call), call->argc, call->argv) == 0)
+		run_on_value(call, &(struct msg_result){.status = KV_NOT_FOUND}); /* for its error or its help */
+	else if (call->command->key_step != 0)
 		use_several(call);
 	else if (call->command->flags & RESP_WRITE)
 		write_one(call);

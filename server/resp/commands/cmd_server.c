@@ -78,16 +78,17 @@ static void describe(struct buf *out, bool resp3, const struct resp_command *com
 	bool pops = (command->flags & RESP_BLOCKING_POP) == RESP_BLOCKING_POP;
 	const struct coll_command *pure = coll_command_find(slice_str(command->name + pops));
 	enum coll_keys keys = pure ? pure->keys : command->flags & RESP_BLOCKS ? COLL_COUNTED : COLL_ALL;
-	int step = command->flags & (RESP_SCRIPT | RESP_SUBCOMMAND) || keys == COLL_COUNTED ? -1
-		   : keys == COLL_INTO                                                      ? 0
-											    : command->key_step;
+	bool is_container = (command->flags & RESP_SUBCOMMAND) && command->arity == -2; /* its keys vary */
+	int step = (command->flags & RESP_SCRIPT) || is_container || keys == COLL_COUNTED ? -1
+		   : keys == COLL_INTO                                                    ? 0
+											  : command->key_step;
 	resp_reply_array(out, 10);
 	resp_reply_text(out, command->name);
 	resp_reply_integer(out, command->arity);
 	resp_reply_set(out, resp3, flag != NULL);
 	if (flag)
 		resp_reply_status(out, flag);
-	resp_reply_integer(out, step >= 0);
+	resp_reply_integer(out, step >= 0 ? resp_command_first_key(command) : 0);
 	resp_reply_integer(out, keys == COLL_TWO   ? 2
 				: pops && step > 0 ? -2
 				: step > 0         ? MAX(command->arity - 1, -1)

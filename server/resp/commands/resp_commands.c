@@ -6,7 +6,8 @@
 #define RESP_COMMAND_ROW(name, function, arity, key_step, flags) {name, function, arity, key_step, flags},
 #define COLLECTION_ROW(name, arity, keys, flags)                                                                   \
 	{#name, cmd_collection, arity, (keys) != COLL_ONE,                                                         \
-	 ((flags)&COLL_WRITES ? RESP_WRITE : RESP_READ) | ((keys) != COLL_ONE ? RESP_TRANSACTS : 0)},
+	 ((flags)&COLL_WRITES ? RESP_WRITE : RESP_READ) | ((keys) != COLL_ONE ? RESP_TRANSACTS : 0) |              \
+		 ((flags)&COLL_SUBCOMMAND ? RESP_SUBCOMMAND : 0)},
 const struct resp_command resp_commands[] = {RESP_COMMANDS(RESP_COMMAND_ROW) COLL_COMMANDS(COLLECTION_ROW)};
 const size_t resp_command_count = ARRAY_SIZE(resp_commands);
 
@@ -19,11 +20,7 @@ static const struct {
 	{"geoadd geodist geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch "
 	 "geosearchstore",
 	 "it has no geospatial indexes", false},
-	{"xack xautoclaim xclaim xgroup xpending xreadgroup",
-	 "its streams have no consumer groups; use XREAD, or a list with BLMOVE", false},
-	{"xinfo xsetid", "use XLEN, XRANGE and XADD", false},
-	{"bitcount bitfield bitfield_ro bitop bitpos getbit setbit pfadd pfcount pfdebug pfmerge pfselftest",
-	 "it has no bitmap or HyperLogLog operations", false},
+	{"pfadd pfcount pfdebug pfmerge pfselftest", "it has no HyperLogLog operations", false},
 	{"fcall fcall_ro function module", "it has no functions or modules; use EVAL", false},
 	{"copy move swapdb lcs", "read the keys and write them, with WATCH and MULTI if that must be atomic",
 	 false},

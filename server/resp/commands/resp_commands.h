@@ -54,6 +54,7 @@
 	X("pexpiretime",    cmd_pexpiretime, 2,  0, RESP_READ) \
 	X("persist",        cmd_persist,     2,  0, RESP_WRITE) \
 	X("xread",          cmd_xread,      -4,  1, RESP_READ | RESP_TRANSACTS | RESP_BLOCKS | RESP_ALONE) \
+	X("xreadgroup",     cmd_xreadgroup, -7,  1, RESP_BLOCKING_POP) \
 	X("blpop",          cmd_block_list, -3, 1, RESP_BLOCKING_POP) \
 	X("brpop",          cmd_block_list, -3, 1, RESP_BLOCKING_POP) \
 	X("blmove",         cmd_block_list,  6, 1, RESP_BLOCKING_POP) \
@@ -113,6 +114,12 @@ RESP_COMMANDS(RESP_COMMAND_DECLARE)
 
 /** The table also has a row with this function for each of COLL_COMMANDS (collection/command.h). */
 void cmd_collection(struct resp_call *call);
+
+/** Fails the call and returns false if the cluster's feature level allows no write with these enum coll_flag. */
+bool resp_command_check_level(struct resp_call *call, uint32_t flags);
+
+/** Replies with the RESULT of a step that has run a command on a collection. */
+void resp_command_take_reply(struct resp_call *call, const struct msg_result *result);
 
 /** Subcommands of cmd_client. */
 void resp_client_info(struct resp_call *call);

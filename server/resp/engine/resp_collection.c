@@ -108,6 +108,7 @@ static void begin(struct resp_view *v, struct resp_op *op, const struct coll_cal
 	c->call = *call;
 	c->call.size_max = node_core_value_size_max(v->engine->core);
 	c->call.effort = COLL_EFFORT;
+	c->call.now_ms = hlc_ms(op->now);
 	c->call.out = &c->out;
 	c->call.keys = xcalloc(key_count, sizeof(struct coll_key));
 	page_set_init(&c->pages, node_core_page_cache(v->engine->core));
@@ -125,18 +126,21 @@ static void begin(struct resp_view *v, struct resp_op *op, const struct coll_cal
 	}
 }
 
-/** A key that appears or goes is written by a step, which knows the rules for its expiry. */
+/** A string, or a key that appears or goes, is written by a step, which knows the rules for its expiry. */
 static void store(struct resp_view *v, struct view_key *k, const struct coll_key *made, hlc_t now)
 {
 	CLEANUP(buf_release) struct buf value = BUF_INIT;
 	struct txn_step step = {STEP_UPDATE, k->bucket, k->key, .update.action = UPDATE_DELETE};
-	if (k->now.exists && made->change == COLL_CHANGED && made->made_count > 0) {
+	bool is_string = made->made_type == VALUE_STRING;
+	step.update.keep_ttl = k->now.exists && made->change == COLL_CHANGED && made->made_count > 0;
+	if (step.update.keep_ttl && !is_string) {
 		k->is_drafted = k->now.written = true;
 		return;
 	}
 	if (made->made_count > 0) {
-		coll_draft_encode(&k->draft, &value);
-		step.value = buf_slice(&value);
+		if (!is_string)
+			coll_draft_encode(&k->draft, &value);
+		step.value = buf_slice(is_string ? &made->made : &value);
 		step.type = made->made_type;
 		step.update.action = UPDATE_SET;
 	}

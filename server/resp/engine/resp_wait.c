@@ -20,13 +20,14 @@ struct wait_line {
 	struct resp_engine *engine;
 	uint32_t bucket;
 	struct slice key;             /* its bytes follow the struct */
+	uint64_t group;               /* of its waiters */
 	struct ilist takers, readers; /* of places, oldest first */
 	struct resp_request *poll;
 	usec_t failing_us; /* since when polls have failed; 0 if the last did not */
 	struct resp_timer timer;
 
 	struct version polled;  /* of the last response, which may be that of a deletion */
-	struct version version; /* of the key's value; none if it is absent */
+	struct version version; /* of the key's value; none if it is absent, except for a group */
 	enum value_type type;
 	struct version drained; /* a taker found nothing after the key had this */
 	uint32_t awake, credit; /* takers that it has woken, and how many it may */
@@ -60,7 +61,7 @@ static bool has_news(const struct wait_place *place)
 {
 	const struct resp_waiter *w = place->waiter;
 	return !w->is_awake && version_less(place->seen, place->line->version) &&
-	       (w->type == place->line->type || !w->has_tried);
+	       (w->type == place->line->type || !w->has_tried || w->group != 0);
 }
 
 /** True, with the timer set, while an older taker elsewhere has its head start over W. */
@@ -118,7 +119,7 @@ static void claim_turn(struct wait_line *line, const struct resp_waiter *w)
 
 static void count_loss(struct wait_line *line, struct resp_waiter *w)
 {
-	if (++w->losses >= RESP_WAIT_LOSSES && !line->claimer)
+	if (++w->losses >= RESP_WAIT_LOSSES && !line->claimer && line->group == 0)
 		claim_turn(line, w);
 }
 
@@ -188,10 +189,12 @@ static void on_poll(struct resp_request *r, const struct msg *reply)
 	    version_less(line->polled, result->version) && !ilist_is_empty(&line->takers))
 		count_loss(line, next_place(&line->takers, NULL)->waiter);
 	line->polled = result->version;
-	line->version = result->status == KV_OK ? result->version : (struct version){0};
+	line->version = result->status == KV_OK || line->group != 0 ? result->version : (struct version){0};
 	line->type = result->type;
 	if (line->claimer)
 		claim_turn(line, line->claimer);
+	if (line->group != 0 && result->status == KV_NOT_FOUND) /* an expiry makes no new version */
+		wake_all(&line->takers, /* is_forced= */ true);
 	wake_all(&line->readers, /* is_forced= */ false);
 	wake_takers(&line->timer);
 }
@@ -203,20 +206,20 @@ static void start_poll(struct wait_line *line)
 	line->poll->retries = RETRIES_NONE;
 }
 
-static struct wait_line *find_line(struct resp_engine *e, const struct txn_step *step)
+static struct wait_line *find_line(struct resp_engine *e, const struct txn_step *step, uint64_t group)
 {
 	for (struct hmap_node *node = hmap_first_same(&e->waits, resp_key_hash(step->bucket, step->key)); node;
 	     node = hmap_next_same(node)) {
 		struct wait_line *line = container_of(node, struct wait_line, node);
-		if (line->bucket == step->bucket && slice_equal(line->key, step->key))
+		if (line->bucket == step->bucket && line->group == group && slice_equal(line->key, step->key))
 			return line;
 	}
 	return NULL;
 }
 
-static struct wait_line *line_of(struct resp_engine *e, const struct txn_step *step)
+static struct wait_line *line_of(struct resp_engine *e, const struct txn_step *step, uint64_t group)
 {
-	struct wait_line *line = find_line(e, step);
+	struct wait_line *line = find_line(e, step, group);
 	if (line)
 		return line;
 	line = xmalloc(sizeof *line + step->key.size);
@@ -224,6 +227,7 @@ static struct wait_line *line_of(struct resp_engine *e, const struct txn_step *s
 		.engine = e,
 		.bucket = step->bucket,
 		.key = slice_of(memcpy(line + 1, step->key.data, step->key.size), step->key.size),
+		.group = group,
 		.timer.run = wake_takers,
 		.polled.id = 1, /* with none, a WAIT ignores deletions */
 		.credit = 1,
@@ -250,7 +254,7 @@ static void join_lines(struct resp_waiter *w)
 	w->places = xcalloc(w->key_count, sizeof *w->places);
 	for (uint32_t i = 0; i < w->key_count; i++) {
 		const struct txn_step step = w->op->events->step(w->op, i);
-		struct wait_line *line = line_of(w->engine, &step);
+		struct wait_line *line = line_of(w->engine, &step, w->group);
 		w->places[i] = (struct wait_place){.line = line, .waiter = w};
 		ilist_push_back(w->takes ? &line->takers : &line->readers, &w->places[i].link);
 	}
@@ -278,9 +282,10 @@ bool resp_wait_begin(struct resp_engine *e, struct resp_waiter *w)
 	w->timer.run = on_timer;
 	w->since = e->host->clock(e);
 	w->is_awake = true;
-	for (uint32_t i = 0; w->takes && i < w->key_count; i++) {
+	bool may_queue = w->takes && (w->group == 0 || w->key_count == 1); /* another key may lack the group */
+	for (uint32_t i = 0; may_queue && i < w->key_count; i++) {
 		const struct txn_step step = w->op->events->step(w->op, i);
-		const struct wait_line *line = find_line(e, &step);
+		const struct wait_line *line = find_line(e, &step, w->group);
 		const struct ilink *last = line ? ilist_last(&line->takers) : NULL;
 		if ((last && !container_of(last, const struct wait_place, link)->waiter->is_awake) ||
 		    resp_claims_has_turn(e, resp_key_hash(step.bucket, step.key), w->since, /* owner= */ 0)) {

@@ -12,6 +12,9 @@
  * The shards race for an item, and the nearest would always win. So a taker that keeps losing claims the next turn on all nodes
  * (resp_claims.h), and younger ones give it a head start. A newcomer does not overtake those that wait.
  *
+ * Each consumer group of a stream gets every entry, so it has a line of its own. Its takers claim no turns, because acknowledgements
+ * and other groups wake them in vain. The end of the stream wakes them too, since it ends their group.
+ *
  * The owner provides the memory of a waiter. Events come from timers, and may run a pipeline.
  */
 #ifndef KV_SERVER_RESP_WAIT_H
@@ -35,6 +38,7 @@ struct resp_waiter {
 	uint32_t key_count;
 	enum value_type type; /* a value of another type does not wake it */
 	bool takes;           /* otherwise it only reads */
+	uint64_t group;       /* a hash of its consumer group; 0: none */
 	usec_t deadline_us;   /* or USEC_NEVER */
 
 	/* read-only */

@@ -92,7 +92,8 @@ void resp_block_attempted(struct resp_call *call, bool changed)
 	suspend(call->block);
 }
 
-void resp_block_start(struct resp_call *call, uint32_t key_count, enum value_type type, uint64_t timeout_ms)
+void resp_block_start(struct resp_call *call, uint32_t key_count, enum value_type type, uint64_t group,
+		      uint64_t timeout_ms)
 {
 	static const struct resp_waiter_events events = {.attempt = on_attempt, .expired = on_expired};
 	struct resp_session *s = call->session;
@@ -107,6 +108,7 @@ void resp_block_start(struct resp_call *call, uint32_t key_count, enum value_typ
 			   .op = &call->op,
 			   .key_count = key_count,
 			   .type = type,
+			   .group = group,
 			   .takes = call->command->flags & RESP_WRITE,
 			   .deadline_us = is_endless ? USEC_NEVER : clock_mono_us() + timeout_ms * USEC_PER_MSEC}};
 	loop_timer_init(&b->check, &s->shard->loop, on_check, b);

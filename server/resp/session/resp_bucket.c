@@ -63,8 +63,9 @@ bool resp_bucket_needs_name(const struct resp_call *call)
 		return resp_naming_is_due(s, s->bucket.number, NEED_WRITE_LOCKS);
 	if ((flags & (RESP_TRANSACTS | RESP_WRITE | RESP_SCRIPT)) == (RESP_TRANSACTS | RESP_WRITE))
 		return !s->in_multi && resp_naming_is_due(s, s->bucket.number, NEED_WRITE_LOCKS);
-	return (flags & RESP_WRITE) && call->command->key_step == 0 &&
-	       resp_engine_is_large(&s->shared->engine, resp_key_hash(s->bucket.number, call->argv[1])) &&
+	uint32_t at = resp_command_first_key(call->command);
+	return (flags & RESP_WRITE) && call->command->key_step == 0 && at < call->argc &&
+	       resp_engine_is_large(&s->shared->engine, resp_key_hash(s->bucket.number, call->argv[at])) &&
 	       resp_naming_is_due(s, s->bucket.number, NEED_PAGES);
 }
 

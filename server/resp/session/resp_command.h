@@ -45,6 +45,12 @@ struct resp_command {
 
 static inline bool resp_command_has_keys(const struct resp_command *row) { return row->key_step >= 0; }
 
+/** The position of the first key. */
+static inline uint32_t resp_command_first_key(const struct resp_command *row)
+{
+	return row->flags & RESP_SUBCOMMAND ? 2 : 1;
+}
+
 static inline bool resp_command_allows(const struct resp_command *row, uint32_t argc)
 {
 	if (argc > 1 + RESP_KEYLESS_ARGS_MAX && !resp_command_has_keys(row))

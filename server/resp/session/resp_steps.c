@@ -13,7 +13,7 @@ struct txn_step resp_steps_at(struct resp_op *op, uint32_t index)
 	KV_ASSERT(index < op->step_count);
 	if (call->steps.size > 0)
 		return resp_steps_of(&call->steps).steps[op->watches.count + index];
-	uint32_t at = 1 + index * (uint32_t)call->command->key_step;
+	uint32_t at = resp_command_first_key(call->command) + index * (uint32_t)call->command->key_step;
 	struct txn_step step = call->step;
 	step.bucket = call->bucket;
 	step.key = call->argv[at];

@@ -8,7 +8,7 @@
 #include "collection/walk.h"
 #include "tests/support/paged.h"
 
-enum { KEYS = 3, SEEDS = 40, COMMANDS = 500 };
+enum { KEYS = 3, SEEDS = 48, COMMANDS = 500 };
 
 /* K is a key, M a member, N a count, I an index, S a score, T a time and @ a new ID. What follows * is repeated. */
 static const char *const hash_commands[] = {
@@ -78,8 +78,30 @@ static const char *const stream_commands[] = {"xadd K @ M M",
 					      "xrevrange K T - count N",
 					      "xfollow 3 K K K T $ T N first",
 					      NULL};
-static const char *const *const commands[] = {hash_commands, set_commands, zset_commands, list_commands,
-					      stream_commands};
+static const char *const group_commands[] = {"xadd K @ M M",
+					     "xadd a maxlen NN @ M M",
+					     "xadd a @ M M",
+					     "xgroup create K gK 0 mkstream",
+					     "xgroup create K ga $ mkstream",
+					     "xdeliver 1 a > ga K N ack",
+					     "xdeliver 2 K K > T gK K N ack",
+					     "xack K gK* T",
+					     "xdel K T T T T",
+					     "xclaim K gK K N T T T T T T T T force",
+					     "xautoclaim K gK K N 0 count N",
+					     "xpending K gK",
+					     "xpending a ga idle N - + N K",
+					     "xinfo groups K",
+					     "xinfo consumers K gK",
+					     "xinfo stream K",
+					     "xinfo stream K full count N",
+					     "xgroup setid K gK T",
+					     "xgroup delconsumer K gK K",
+					     "xgroup destroy K gb",
+					     "xsetid c T",
+					     NULL};
+static const char *const *const commands[] = {hash_commands, set_commands,    zset_commands,
+					      list_commands, stream_commands, group_commands};
 
 static void draw_command(struct rng *rng, const char *const *patterns, uint32_t members, struct buf *line)
 {

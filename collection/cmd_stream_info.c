@@ -1,0 +1,357 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* XPENDING and XINFO, which describe a stream and its consumer groups. */
+#include "collection/stream_call.h"
+
+enum { ARG_KEY = 2, ARG_GROUP, FULL_COUNT_DEFAULT = 10 };
+
+/** The progress of one array of a reply. */
+struct list {
+	uint32_t begun; /* not 0 once all that precedes its elements is written */
+	uint32_t done, listed;
+	size_t start; /* of its elements in the reply */
+	bool ended;
+};
+
+static bool begin_list(struct coll_call *call, struct list *list)
+{
+	if (!stream_step(call) || !coll_goes_on(call))
+		return false;
+	list->start = stream_reply_size(call);
+	stream_advance(call, &list->begun);
+	return true;
+}
+
+static bool end_list(struct coll_call *call, struct list *list)
+{
+	if (coll_goes_on(call) && !list->ended) {
+		stream_reply_wrap(call, list->start, list->listed);
+		call->progress->replied = stream_reply_size(call);
+		list->ended = true;
+	}
+	return coll_goes_on(call);
+}
+
+static uint32_t count_rows(const struct stream *s, enum stream_row_kind kind, const struct stream_row *of)
+{
+	return coll_span_count(stream_rows(s, kind, of));
+}
+
+/** Which pending entries a reply lists, and how. */
+struct selection {
+	struct coll_span rows; /* of STREAM_PENDING or STREAM_OWNED */
+	int64_t count, idle_ms_min;
+	bool with_consumer;
+	bool with_idle; /* in place of the time of delivery */
+};
+
+static bool list_pending(const struct stream *s, const struct selection *which, struct list *list)
+{
+	struct coll_call *call = s->call;
+	for (uint32_t i = list->done;
+	     i < coll_span_count(which->rows) && list->listed + i - list->done < which->count && stream_step(call);
+	     i++) {
+		struct stream_row row = stream_row_at(s, which->rows.from + i);
+		bool is_pending = row.kind == STREAM_PENDING || stream_find_owned(s, &row);
+		if (!coll_goes_on(call))
+			continue;
+		if (is_pending && stream_idle_ms(call, &row) >= which->idle_ms_min) {
+			resp_reply_array(call->out, which->with_consumer ? 4 : 3);
+			stream_reply_id(call->out, row.id);
+			if (which->with_consumer)
+				resp_reply_bulk(call->out, row.consumer);
+			resp_reply_integer(call->out, which->with_idle ? stream_idle_ms(call, &row) : row.time_ms);
+			resp_reply_integer(call->out, row.count);
+			list->listed++;
+		}
+		stream_advance(call, &list->done);
+	}
+	return end_list(call, list);
+}
+
+/** Lists what DESCRIBE writes about each of ROWS. It returns false to leave one out. */
+static void list_rows(const struct stream *s, struct coll_span rows, struct list *list,
+		      bool (*describe)(const struct stream *s, const struct stream_row *row))
+{
+	for (uint32_t at = rows.from + list->done; at < rows.to && stream_step(s->call); at++) {
+		const struct stream_row row = stream_row_at(s, at);
+		bool is_listed = describe(s, &row);
+		if (!coll_goes_on(s->call))
+			continue;
+		list->listed += is_listed;
+		stream_advance(s->call, &list->done);
+	}
+	end_list(s->call, list);
+}
+
+/* ---- XPENDING ---- */
+
+static bool describe_share(const struct stream *s, const struct stream_row *consumer)
+{
+	char text[sizeof "4294967295"];
+	uint32_t count = count_rows(s, STREAM_OWNED, consumer);
+	if (count == 0)
+		return false;
+	snprintf(text, sizeof text, "%u", count);
+	resp_reply_array(s->call->out, 2);
+	resp_reply_bulk(s->call->out, consumer->consumer);
+	resp_reply_text(s->call->out, text);
+	return true;
+}
+
+static void summarize_pending(const struct stream *s, const struct stream_row *group, struct list *list)
+{
+	struct coll_call *call = s->call;
+	if (!list->begun) {
+		struct coll_span pending = stream_rows(s, STREAM_PENDING, group);
+		resp_reply_array(call->out, 4);
+		resp_reply_integer(call->out, coll_span_count(pending));
+		if (coll_span_count(pending) == 0) {
+			resp_reply_null(call->out, call->resp3);
+			resp_reply_null(call->out, call->resp3);
+			resp_reply_null_array(call->out, call->resp3);
+			return;
+		}
+		stream_reply_id(call->out, stream_row_at(s, pending.from).id);
+		stream_reply_id(call->out, stream_row_at(s, pending.to - 1).id);
+		if (!begin_list(call, list))
+			return;
+	}
+	list_rows(s, stream_rows(s, STREAM_CONSUMER, group), list, describe_share);
+}
+
+/* XPENDING key group [[IDLE ms] start end count [consumer]] */
+void coll_xpending(struct coll_call *call)
+{
+	struct list *list = coll_state(call, sizeof *list);
+	struct selection which = {.with_consumer = true, .with_idle = true};
+	struct stream_row group = {.kind = STREAM_GROUP, .group = call->argv[2]};
+	struct stream_id first = {0}, last = {0};
+	struct stream s;
+	bool is_summary = call->argc == 3, has_idle = coll_arg_is(call, 3, "idle");
+	uint32_t at = has_idle ? 5 : 3;
+	if (!is_summary &&
+	    (call->argc < 6 || call->argc > 9 || (has_idle && !coll_integer(call, 4, &which.idle_ms_min)) ||
+	     call->argc < at + 3 || !coll_integer(call, at + 2, &which.count) ||
+	     !stream_parse_bound(call, at, /* is_end= */ false, &first) ||
+	     !stream_parse_bound(call, at + 1, /* is_end= */ true, &last)))
+		coll_fail(call, RESP_SYNTAX_ERROR);
+	if (call->failed || !stream_open(call, 0, &s))
+		return;
+	if (!stream_find(&s, &group)) {
+		coll_fail(call, STREAM_NO_KEY_OR_GROUP, RESP_QUOTE(call->argv[1]), RESP_QUOTE(group.group));
+	} else if (is_summary) {
+		summarize_pending(&s, &group, list);
+	} else {
+		bool has_consumer = at + 3 < call->argc;
+		if (has_consumer)
+			group.consumer = call->argv[at + 3];
+		which.rows =
+			stream_rows_between(&s, has_consumer ? STREAM_OWNED : STREAM_PENDING, &group, first, last);
+		list_pending(&s, &which, list);
+	}
+}
+
+/* ---- XINFO ---- */
+
+/** Writes the NAME of a field, and returns the buffer for its value. */
+static struct buf *field(const struct stream *s, const char *name)
+{
+	resp_reply_text(s->call->out, name);
+	return s->call->out;
+}
+
+static void begin_named(const struct stream *s, size_t field_count, struct slice name)
+{
+	resp_reply_map(s->call->out, s->call->resp3, field_count);
+	resp_reply_bulk(field(s, "name"), name);
+}
+
+static bool open_existing(struct coll_call *call, struct stream *s)
+{
+	return stream_open(call, 0, s) && (call->keys->exists || coll_fail(call, "ERR no such key"));
+}
+
+static struct coll_span all_groups(const struct stream *s) { return stream_rows(s, STREAM_GROUP, &s->counters); }
+
+static void describe_progress(const struct stream *s, const struct stream_row *group)
+{
+	struct stream_id first = stream_first_id(s);
+	int64_t read = 0;
+	if (s->counters.count > 0)
+		read = stream_count_holds(s, first, group, group->id) ? group->count
+								      : stream_count_until(s, first, group->id);
+	stream_reply_id(field(s, "last-delivered-id"), group->id);
+	if (group->count == STREAM_COUNT_UNKNOWN)
+		resp_reply_null(field(s, "entries-read"), s->call->resp3);
+	else
+		resp_reply_integer(field(s, "entries-read"), group->count);
+	if (read == STREAM_COUNT_UNKNOWN)
+		resp_reply_null(field(s, "lag"), s->call->resp3);
+	else
+		resp_reply_integer(field(s, "lag"), s->counters.count - read);
+}
+
+static bool describe_group(const struct stream *s, const struct stream_row *group)
+{
+	begin_named(s, 6, group->group);
+	resp_reply_integer(field(s, "consumers"), count_rows(s, STREAM_CONSUMER, group));
+	resp_reply_integer(field(s, "pending"), count_rows(s, STREAM_PENDING, group));
+	describe_progress(s, group);
+	return true;
+}
+
+static void info_groups(struct coll_call *call)
+{
+	struct stream s;
+	if (open_existing(call, &s))
+		list_rows(&s, all_groups(&s), coll_state(call, sizeof(struct list)), describe_group);
+}
+
+static bool describe_consumer(const struct stream *s, const struct stream_row *consumer)
+{
+	begin_named(s, 3, consumer->consumer);
+	resp_reply_integer(field(s, "pending"), count_rows(s, STREAM_OWNED, consumer));
+	resp_reply_integer(field(s, "idle"), stream_idle_ms(s->call, consumer));
+	return true;
+}
+
+static void info_consumers(struct coll_call *call)
+{
+	struct stream_row group = {.kind = STREAM_GROUP, .group = call->argv[ARG_GROUP]};
+	struct stream s;
+	if (!open_existing(call, &s))
+		return;
+	if (stream_find(&s, &group))
+		list_rows(&s, stream_rows(&s, STREAM_CONSUMER, &group), coll_state(call, sizeof(struct list)),
+			  describe_consumer);
+	else
+		coll_fail(call, STREAM_NO_GROUP, RESP_QUOTE(group.group), RESP_QUOTE(call->argv[ARG_KEY]));
+}
+
+/** Clients expect the two fields about Redis's radix tree, which kvd does not have. */
+static void describe_stream(const struct stream *s, size_t field_count)
+{
+	resp_reply_map(s->call->out, s->call->resp3, field_count);
+	resp_reply_integer(field(s, "length"), s->length);
+	resp_reply_integer(field(s, "radix-tree-keys"), 0);
+	resp_reply_integer(field(s, "radix-tree-nodes"), 0);
+	stream_reply_id(field(s, "last-generated-id"), s->last);
+	stream_reply_id(field(s, "max-deleted-entry-id"), s->counters.id);
+	resp_reply_integer(field(s, "entries-added"), s->counters.count);
+	stream_reply_id(field(s, "recorded-first-entry-id"), stream_first_id(s));
+}
+
+static void describe_end(const struct stream *s, const char *name, uint32_t position)
+{
+	struct buf *out = field(s, name);
+	if (s->length == 0) {
+		resp_reply_null(out, s->call->resp3);
+		return;
+	}
+	const struct coll_item entry = coll_tree_at(s->view->trees, position);
+	if (coll_goes_on(s->call))
+		coll_reply_item(s->call, VALUE_STREAM, SHAPE_ENTRY, &entry);
+}
+
+/** The nested arrays of XINFO STREAM FULL. Each is reset when the array around it moves on. */
+struct full {
+	int64_t count;
+	struct list entries, groups, pending, consumers, owned;
+};
+
+/** The first fields of ROW, a group or a consumer, up to its pending entries. */
+static bool describe_holder(const struct stream *s, const struct stream_row *row, int64_t count, struct list *list)
+{
+	bool is_group = row->kind == STREAM_GROUP;
+	const struct selection which = {stream_rows(s, is_group ? STREAM_PENDING : STREAM_OWNED, row), count,
+					.with_consumer = is_group};
+	if (!list->begun) {
+		begin_named(s, is_group ? 7 : 4, is_group ? row->group : row->consumer);
+		if (is_group)
+			describe_progress(s, row);
+		else
+			resp_reply_integer(field(s, "seen-time"), row->time_ms);
+		resp_reply_integer(field(s, "pel-count"), coll_span_count(which.rows));
+		field(s, "pending");
+	}
+	return (list->begun || begin_list(s->call, list)) && list_pending(s, &which, list);
+}
+
+/** Begins a field whose array is known to have COUNT elements, unless an earlier run has. */
+static bool begin_field(const struct stream *s, const char *name, uint32_t count, struct list *list)
+{
+	if (list->begun)
+		return coll_goes_on(s->call);
+	resp_reply_array(field(s, name), count);
+	return begin_list(s->call, list);
+}
+
+static bool describe_group_fully(const struct stream *s, const struct stream_row *group, struct full *f)
+{
+	struct coll_span rows = stream_rows(s, STREAM_CONSUMER, group);
+	if (!describe_holder(s, group, f->count, &f->pending) ||
+	    !begin_field(s, "consumers", coll_span_count(rows), &f->consumers))
+		return false;
+	for (; f->consumers.done < coll_span_count(rows); f->consumers.done++) {
+		const struct stream_row consumer = stream_row_at(s, rows.from + f->consumers.done);
+		if (!describe_holder(s, &consumer, f->count, &f->owned))
+			return false;
+		f->owned = (struct list){0};
+	}
+	f->pending = f->consumers = (struct list){0};
+	return true;
+}
+
+static void describe_fully(const struct stream *s, int64_t count)
+{
+	struct coll_call *call = s->call;
+	struct full *f = coll_state(call, sizeof *f);
+	const struct coll_span entries = {0, (uint32_t)MIN(count, (int64_t)s->length)}, groups = all_groups(s);
+	f->count = count;
+	if (!f->entries.begun)
+		describe_stream(s, 9);
+	if (!begin_field(s, "entries", entries.to, &f->entries))
+		return;
+	for (struct coll_item entry; f->entries.done < entries.to; stream_advance(call, &f->entries.done)) {
+		if (!coll_may_reply(call) ||
+		    !coll_tree_read(s->view->trees, entries, /* reverse= */ false, f->entries.done, &entry))
+			return;
+		coll_reply_item(call, VALUE_STREAM, SHAPE_ENTRY, &entry);
+	}
+	if (!begin_field(s, "groups", coll_span_count(groups), &f->groups))
+		return;
+	for (; f->groups.done < coll_span_count(groups); f->groups.done++) {
+		const struct stream_row group = stream_row_at(s, groups.from + f->groups.done);
+		if (!describe_group_fully(s, &group, f))
+			return;
+	}
+}
+
+static void info_stream(struct coll_call *call)
+{
+	struct stream s;
+	int64_t count = FULL_COUNT_DEFAULT;
+	bool has_count = call->argc == 6 && coll_arg_is(call, 4, "count");
+	if (!open_existing(call, &s))
+		return;
+	if (call->argc == 3) {
+		describe_stream(&s, 10);
+		resp_reply_integer(field(&s, "groups"), coll_span_count(all_groups(&s)));
+		describe_end(&s, "first-entry", 0);
+		describe_end(&s, "last-entry", s.length - 1);
+	} else if (!coll_arg_is(call, 3, "full") || (call->argc > 4 && !has_count)) {
+		stream_fail_subcommand(call, "XINFO");
+	} else if (!has_count || coll_integer(call, 5, &count)) {
+		describe_fully(&s, count < 0 ? FULL_COUNT_DEFAULT : count == 0 ? INT64_MAX : count);
+	}
+}
+
+void coll_xinfo(struct coll_call *call)
+{
+	static const struct stream_subcommand subcommands[] = {
+		{"stream", -3, "STREAM key [FULL [COUNT count]]", info_stream},
+		{"groups", 3, "GROUPS key", info_groups},
+		{"consumers", 4, "CONSUMERS key group", info_consumers},
+		{0}};
+	stream_dispatch(call, "XINFO", subcommands);
+}

@@ -1,0 +1,101 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "collection/stream_row.h"
+
+const char *const stream_field_names[STREAM_ROW_KINDS][STREAM_FIELDS] = {
+	[STREAM_COUNTERS] = {NULL, NULL, "max_deleted", NULL, "entries_added"},
+	[STREAM_GROUP] = {"group", NULL, "last_delivered", NULL, "entries_read"},
+	[STREAM_CONSUMER] = {"group", "consumer", NULL, "seen_ms", NULL},
+	[STREAM_PENDING] = {"group", "consumer", "pending", "delivered_ms", "deliveries"},
+	[STREAM_OWNED] = {"group", "consumer", "owns", NULL, NULL},
+};
+
+/** Each letter is a field: group, consumer, ID, time or number. A name follows its length, unless it is the last field. */
+static const struct {
+	const char *key, *value;
+} layouts[STREAM_ROW_KINDS] = {
+	[STREAM_COUNTERS] = {"", "in"},   [STREAM_GROUP] = {"g", "in"}, [STREAM_CONSUMER] = {"gc", "t"},
+	[STREAM_PENDING] = {"gi", "tnc"}, [STREAM_OWNED] = {"gci", ""},
+};
+
+bool stream_has_rows(struct slice value)
+{
+	struct coll_item item;
+	for (struct coll_iter it = coll_iter_of(VALUE_STREAM, value); coll_iter_next(&it, &item);) {
+		if (stream_is_row(item.member))
+			return true;
+	}
+	return false;
+}
+
+static void append_field(const struct stream_row *row, const char *field, struct buf *out)
+{
+	if (*field == 'i') {
+		stream_id_member(row->id, buf_extend(out, STREAM_ID_SIZE));
+	} else if (*field == 't' || *field == 'n') {
+		buf_append_le64(out, (uint64_t)(*field == 't' ? row->time_ms : row->count));
+	} else {
+		struct slice name = *field == 'g' ? row->group : row->consumer;
+		if (field[1])
+			coll_append_number(out, name.size);
+		buf_append_slice(out, name);
+	}
+}
+
+struct slice stream_row_prefix(enum stream_row_kind kind, const struct stream_row *of, struct buf *out)
+{
+	KV_ASSERT(kind < STREAM_ROW_KINDS);
+	buf_clear(out);
+	stream_id_member(STREAM_ID_MAX, buf_extend(out, STREAM_ID_SIZE));
+	buf_append_u8(out, (uint8_t)kind);
+	for (const char *field = layouts[kind].key; field[0] && field[1]; field++) {
+		if (*field == 'g' || of->kind != STREAM_GROUP)
+			append_field(of, field, out);
+	}
+	return buf_slice(out);
+}
+
+struct coll_item stream_row_encode(const struct stream_row *row, struct buf *out)
+{
+	stream_row_prefix(row->kind, row, out);
+	const char *key = layouts[row->kind].key;
+	if (*key)
+		append_field(row, key + strlen(key) - 1, out);
+	size_t size = out->size;
+	for (const char *field = layouts[row->kind].value; *field; field++)
+		append_field(row, field, out);
+	return (struct coll_item){.member = slice_of(out->data, size),
+				  .value = slice_of(out->data + size, out->size - size)};
+}
+
+static struct slice take(struct reader *in, size_t size)
+{
+	const uint8_t *data = size > 0 ? reader_take(in, size) : in->rest.data;
+	return slice_of(data, in->failed ? 0 : size);
+}
+
+static bool read_fields(struct reader in, const char *field, struct stream_row *row)
+{
+	for (; *field; field++) {
+		if (*field == 'i')
+			row->id = stream_id_of(take(&in, STREAM_ID_SIZE));
+		else if (*field == 't' || *field == 'n')
+			*(*field == 't' ? &row->time_ms : &row->count) = (int64_t)reader_le64(&in);
+		else
+			*(*field == 'g' ? &row->group : &row->consumer) =
+				field[1] ? coll_read_sized(&in) : take(&in, in.rest.size);
+	}
+	return !in.failed && in.rest.size == 0;
+}
+
+bool stream_row_decode(const struct coll_item *item, struct stream_row *ret)
+{
+	struct reader in = reader_of(item->member);
+	bool follows_entries = !stream_id_before(stream_id_of(take(&in, STREAM_ID_SIZE)), STREAM_ID_MAX);
+	struct stream_row row = {.kind = (enum stream_row_kind)reader_u8(&in)};
+	if (!follows_entries || row.kind >= STREAM_ROW_KINDS || !read_fields(in, layouts[row.kind].key, &row) ||
+	    !read_fields(reader_of(item->value), layouts[row.kind].value, &row) || row.time_ms < 0 ||
+	    row.count < (row.kind == STREAM_GROUP ? STREAM_COUNT_UNKNOWN : 0))
+		return false;
+	*ret = row;
+	return true;
+}

@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The state of a stream's consumer groups, as rows that are items of the stream itself.
+ *
+ * A row's member is the highest ID, its kind and its key, so the rows sort after all entries. One write therefore changes entries and
+ * groups atomically, whatever copies the items copies the groups, and the counted tree gives the number of pending entries in
+ * O(log n). A stream has no rows until its first XGROUP CREATE or XSETID, so earlier releases can read all other streams.
+ *
+ * No row depends on another for its validity, because a part of an export or a damaged stream holds only some of them.
+ * All functions are pure.
+ */
+#ifndef KV_COLLECTION_STREAM_ROW_H
+#define KV_COLLECTION_STREAM_ROW_H
+
+#include "collection/stream.h"
+
+/** The numbers are stored. Each comment names the fields of the key, and then those of the value. */
+enum stream_row_kind {
+	STREAM_COUNTERS, /* no key; the highest `id` that XDEL removed, and the `count` of entries ever added */
+	STREAM_GROUP,    /* `group`; the last `id` delivered, and the `count` of entries read */
+	STREAM_CONSUMER, /* `group` and `consumer`; the `time_ms` when it was last seen */
+	STREAM_PENDING, /* `group` and `id`; its `consumer`, the `time_ms` of its last delivery, and their `count` */
+	STREAM_OWNED,   /* `group`, `consumer` and `id`; no value. This indexes the pending entries by consumer */
+	STREAM_ROW_KINDS
+};
+
+enum { STREAM_COUNT_UNKNOWN = -1 }; /* of the entries that a group has read */
+
+/** The names are borrowed. */
+struct stream_row {
+	enum stream_row_kind kind;
+	struct slice group, consumer;
+	struct stream_id id;
+	int64_t time_ms, count;
+};
+
+enum stream_field {
+	STREAM_FIELD_GROUP,
+	STREAM_FIELD_CONSUMER,
+	STREAM_FIELD_ID,
+	STREAM_FIELD_TIME,
+	STREAM_FIELD_COUNT,
+	STREAM_FIELDS
+};
+
+/** What JSON calls each field of each kind; NULL if the kind lacks it. */
+extern const char *const stream_field_names[STREAM_ROW_KINDS][STREAM_FIELDS];
+
+static inline bool stream_is_row(struct slice member) { return member.size > STREAM_ID_SIZE; }
+
+/** Whether the untrusted plain VALUE has a row. */
+bool stream_has_rows(struct slice value);
+
+/** Replaces OUT with the bytes of ROW. The item points into OUT. */
+struct coll_item stream_row_encode(const struct stream_row *row, struct buf *out);
+
+/** Likewise the start of the members of all rows of KIND that belong to OF, a group or a consumer. Groups belong to anything. */
+struct slice stream_row_prefix(enum stream_row_kind kind, const struct stream_row *of, struct buf *out);
+
+/** False if the untrusted ITEM is no row. The names point into it. */
+MUST_USE bool stream_row_decode(const struct coll_item *item, struct stream_row *ret);
+
+#endif
