@@ -67,6 +67,8 @@ kv_tests += {'name': 'sim_watch', 'suite': ['sim', 'seeds'], 'sources': files('w
   'timeout': 900}
 kv_tests += {'name': 'sim_txn', 'suite': ['sim', 'seeds'], 'sources': files('txn/test_sim_txn.c', 'run/batch.c'), 'deps': [sim_dep],
   'timeout': 900}
+kv_tests += {'name': 'sim_groups', 'suite': ['sim', 'seeds'], 'sources': files('port/test_sim_groups.c', 'run/batch.c'), 'deps': [sim_dep],
+  'timeout': 900}
 kv_tests += {'name': 'sim_port', 'suite': ['sim', 'seeds'], 'sources': files('port/test_sim_port.c', 'run/batch.c'), 'deps': [sim_dep],
   'timeout': 900}
 kv_tests += {'name': 'sim_pages', 'suite': ['sim', 'seeds'], 'sources': files('pages/test_sim_pages.c', 'run/batch.c'), 'deps': [sim_dep],
