@@ -14,6 +14,7 @@ TEST_PACKAGES="ccache clang-format clang-tidy flake8 mypy shellcheck python3 ipr
 	python3-redis"
 SLOW_TEST_PACKAGES="man-db systemd zsh fish python3-django python3-django-redis ruby ruby-redis libnghttp2-dev e2fsprogs"
 LIBRARY_PACKAGES="haproxy prometheus-redis-exporter php-cli php-redis php-laravel-framework php-symfony-cache php-symfony-lock
+	php-symfony-redis-messenger
 	php-symfony-semaphore python3-django python3-django-redis python3-flask-session python3-flask-caching python3-flask-limiter
 	python3-dogpile.cache python3-tooz python3-celery ruby ruby-redis ruby-activesupport ruby-rack-attack
 	ruby-sidekiq python3-rq python3-channels-redis nftables"

@@ -157,6 +157,29 @@ $trials = [
         expect($permit()->acquire(), true);
         return fn () => expect($permit()->acquire(), false);
     },
+
+    // A worker gets the last message and dies. No other worker gets it, until one may claim it.
+    'symfony-messenger' => function (string $url, string $key) {
+        require_once 'Symfony/Component/Messenger/autoload.php';
+        require_once 'Symfony/Component/Messenger/Bridge/Redis/autoload.php';
+        $worker = fn (string $name, int $patience = TTL) =>
+            Symfony\Component\Messenger\Bridge\Redis\Transport\Connection::fromDsn(
+                "$url/$key/workers/$name", ['delete_after_ack' => true, 'redeliver_timeout' => $patience]);
+        $body = fn (?array $message) => json_decode($message['data']['message'] ?? '{}', true)['body'] ?? null;
+        $first = $worker('first');
+        foreach (range(0, 10) as $number) {
+            $first->add("job $number", []);
+        }
+        foreach (range(0, 9) as $number) {
+            expect($body($message = $first->get()), "job $number");
+            $number % 3 ? $first->ack($message['id']) : $first->reject($message['id']);
+        }
+        expect($body($first->get()), 'job 10');
+        return function () use ($worker, $body) {
+            $heir = $worker('heir', 0); // its first call finds nothing of its own, and its second claims
+            expect([$worker('second')->get(), $body($heir->get() ?? $heir->get())], [null, 'job 10']);
+        };
+    },
 ];
 
 if ($argc === 1) {

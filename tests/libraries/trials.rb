@@ -5,6 +5,7 @@ TTL = 600 # seconds; longer than the whole test
 TIMEOUT = 60
 
 class Wrong < StandardError; end
+class TooOld < StandardError; end
 
 def expect(got, expected)
   raise Wrong, "got #{got.inspect}, expected #{expected.inspect}" unless got == expected
@@ -44,6 +45,27 @@ TRIALS = {
     -> { expect(client.get('/', 'HTTP_COOKIE' => cookie).body, key) }
   end,
 
+  'sidekiq-metrics' => lambda do |url, key|
+    require 'logger'
+    require 'sidekiq'
+    raise TooOld, "Sidekiq #{Sidekiq::VERSION} has no metrics" if Sidekiq::VERSION.to_i < 7
+
+    %w[component metrics/tracking metrics/query].each { |part| require "sidekiq/#{part}" }
+    config = Sidekiq::Config.new
+    config.logger.level = Logger::FATAL
+    config.redis = { url: url, network_timeout: TIMEOUT }
+    tracker = Sidekiq::Metrics::ExecutionTracker.new(config)
+    now = Time.now
+    2.times do
+      5.times { tracker.track('default', key) { nil } }
+      tracker.flush(now)
+    end
+    lambda do
+      job = Sidekiq::Metrics::Query.new(pool: config.redis_pool, now: now).for_job(key, minutes: 2).job_results[key]
+      expect([job.totals['p'], job.hist.values.flatten.sum], [10, 10])
+    end
+  end,
+
   # Its windows are aligned with the clock, and this one lasts for decades.
   'rack-attack' => lambda do |url, key|
     store = rails_cache(url, 'attack')
@@ -68,6 +90,8 @@ $stdin.each_line do |line|
   puts 'ok'
 rescue LoadError => e
   puts "#{ARGV[0] == 'redis-rack' ? 'skip' : 'error'} #{e.message}" # Debian 13 lacks it
+rescue TooOld => e
+  puts "skip #{e.message}"
 rescue StandardError => e
   puts "#{e.is_a?(Wrong) ? 'wrong' : 'error'} #{e.message[0, 500].inspect}"
 end
