@@ -71,6 +71,7 @@ struct read_state {
 	bool for_feed; /* a strong read that includes this node's copy, and reports an expiry (feed/key_read.h) */
 	bool no_value; /* only the size, version and expiry are returned */
 	bool wide;     /* the replicas that were asked first could not serve it, so all are asked */
+	bool behind;   /* one copy would do, but this node lacks writes: it waits briefly for a quorum */
 	bool repaired;
 	uint32_t fetch_tried;    /* bits: asked again for the value, in this phase */
 	uint32_t wanted;         /* bits: without their records a quorum is not enough */

@@ -9,6 +9,9 @@
  * An eventual read asks the nearest copy, mostly this node's own, and all others if that does not answer. A session read asks
  * this node's own copy and, if that is older than what the session has seen, all others, again and again until one has
  * it. A bounded read asks a majority unless the own copy is known to be fresh enough.
+ *
+ * A node that knows it is behind (staleness.h) asks all replicas for an eventual or session read, and answers with the newest copy of a
+ * quorum. If no quorum responds soon, any copy will do, so the read stays as available as it was.
  */
 #include "base/mutant.h"
 #include "replication/core/actions.h"
@@ -169,11 +172,16 @@ static void get_ask(struct node_core *core, struct op *op, uint32_t asked, uint3
 {
 	struct msg *m = op_message(core, op, OP_READ);
 	m->replica.no_sync = needs_no_sync(op);
+	m->replica.want_value = op->read.behind && !op->read.no_value;
 	op_send_all(core, op, asked & ~(1u << at), m);
 	m->replica.want_value = !op_is_for(op, FOR_HAND_OVER) && !op->read.no_value;
 	op_send_all(core, op, asked & 1u << at, m);
 	/* The archive reads in bursts, which wait for each other. */
 	op_plan_hedge(core, op, op->read.for_feed ? ARCHIVE_HEDGE_US : 0);
+	if (op->read.behind)
+		op_set_timer(core, op,
+			     MIN(timer_due_us(&op->timer),
+				 core->now.mono_us + distance_allow_us(core, STALENESS_WAIT_US, 1)));
 }
 
 static void get_read(struct node_core *core, struct op *op)
@@ -188,7 +196,8 @@ static void get_read(struct node_core *core, struct op *op)
 	op->holders = 0;
 	op->read.read_us = core->now.mono_us;
 	op->read.known_us = is_strong(op) || own_position(core, op) < 0 ? 0 : staleness_known_us(core, op);
-	op->read.wide |= is_too_old(core, op);
+	op->read.behind = is_narrow(op) && op->level != LEVEL_BOUNDED && staleness_lags_in(core, &op->row);
+	op->read.wide |= COVER_IF(op->read.behind, read_while_behind) || is_too_old(core, op);
 	op_begin(core, op, PHASE_READING, get_need(op));
 	int position = row_position(&op->row, core->self);
 	op->task.renews = false;
@@ -418,6 +427,8 @@ static enum quorum_verdict get_verdict(const struct op *op)
 	enum quorum_verdict verdict = quorum_verdict(&op->quorum);
 	if (verdict == QUORUM_REACHED && op->phase == PHASE_READING && !get_heard_enough(op))
 		return quorum_complete(&op->quorum) ? QUORUM_IMPOSSIBLE : QUORUM_PENDING;
+	if (op->read.behind && !row_old_majority(&op->row, op->quorum.yes) && !quorum_complete(&op->quorum))
+		return QUORUM_PENDING;
 	if (verdict != QUORUM_REACHED || !is_session(op) || level_session_is_met(op))
 		return verdict;
 	return quorum_complete(&op->quorum) ? QUORUM_IMPOSSIBLE : QUORUM_PENDING;
@@ -482,10 +493,19 @@ static void get_on_answer(struct node_core *core, struct op *op, uint32_t positi
 	}
 }
 
+static void get_accept_any_copy(struct node_core *core, struct op *op)
+{
+	op->read.behind = false;
+	op_await(core, op);
+	get_advance(core, op);
+}
+
 static void get_on_timer(struct node_core *core, struct op *op)
 {
 	if (op->answered)
 		get_finish(core, op);
+	else if (op->read.behind && op->phase == PHASE_READING && !op_is_late(core, op))
+		get_accept_any_copy(core, op);
 	else if (op_is_late(core, op))
 		get_unavailable(core, op);
 	else if (get_ask_spared(core, op))

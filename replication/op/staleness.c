@@ -3,6 +3,7 @@
 
 #include "replication/op/hints.h"
 #include "replication/op/op.h"
+#include "replication/peers/detector.h"
 #include "replication/replica/partition.h"
 
 static uint64_t hash_of(const struct op *op) { return hash64_seeded(blob_slice(op->key), op->bucket) | 1; }
@@ -100,15 +101,43 @@ void staleness_hear(struct node_core *core, node_id from, const struct msg *m)
 		p->incarnation = h->incarnation;
 		p->life_us = core->now.mono_us;
 	}
-	/* With another number of cores, the one that answered has other partitions than this one. */
-	bool comparable = h->shards == core->config.shard_count && h->map_epoch == core->map->desc.epoch;
-	if (!comparable || h->stored_hlc == 0 || h->stored_hlc > m->hlc)
+	if (h->stored_hlc == 0 || h->stored_hlc > m->hlc)
 		return;
 	uint64_t lag_ms = hlc_ms(m->hlc - h->stored_hlc) + 1;
+	p->ahead = lag_ms > distance_allow_us(core, STALENESS_BEHIND_US, 1) / USEC_PER_MSEC;
+	/* With another number of cores, the one that answered has other partitions than this one. */
+	if (h->shards != core->config.shard_count || h->map_epoch != core->map->desc.epoch)
+		return;
 	if (lag_ms >= h->sent_us / USEC_PER_MSEC || h->sent_us - lag_ms * USEC_PER_MSEC < p->known_us)
 		return;
 	p->known_us = h->sent_us - lag_ms * USEC_PER_MSEC;
 	p->told_us = h->sent_us;
+}
+
+static bool is_ahead(const struct node_core *core, node_id node)
+{
+	return core->staleness->peers[node].ahead && detector_state(core, node) == PEER_UP;
+}
+
+bool staleness_lags_in(const struct node_core *core, const struct row *row)
+{
+	for (uint32_t i = 0; i < row->count; i++) {
+		if (is_ahead(core, row->nodes[i]))
+			return true;
+	}
+	return false;
+}
+
+bool staleness_is_behind(const struct node_core *core, node_id node)
+{
+	if (node != core->self)
+		return hints_pending(core, node) > 0 || hints_dirty(core, node) > 0 ||
+		       backlog_pending(&core->detector->reported, node) > 0;
+	for (node_id i = 0; i < core->detector->peers_end; i++) {
+		if (is_ahead(core, i))
+			return true;
+	}
+	return false;
 }
 
 /* ---- this node's own copy ---- */

@@ -24,9 +24,13 @@
 struct cluster_map;
 struct node_core;
 struct op;
+struct row;
 
 #define STALENESS_KEYS_MAX 65536u /* keys known to be checked; others are checked again */
 #define STALENESS_OWN_MAX  64u    /* keys known to be missed here; more cast doubt on all */
+
+#define STALENESS_BEHIND_US (500 * USEC_PER_MSEC) /* a node that lacks a write of this age is behind */
+#define STALENESS_WAIT_US   (100 * USEC_PER_MSEC) /* for better copies, before it answers from its own after all */
 
 /** What is known of one other node. */
 struct staleness_peer {
@@ -35,6 +39,7 @@ struct staleness_peer {
 	usec_t told_us;       /* when it was asked for that */
 	usec_t life_us;       /* when its present life was first heard of */
 	uint64_t incarnation; /* of that life; 0: none yet */
+	bool ahead; /* by its last answer, this node has lacked one of its writes for STALENESS_BEHIND_US */
 };
 
 struct staleness_key {
@@ -68,6 +73,12 @@ hlc_t staleness_tell(struct node_core *core, node_id peer);
 
 /** FROM answered a heartbeat of ours. */
 void staleness_hear(struct node_core *core, node_id from, const struct msg *m);
+
+/** True if a replica in ROW is up, and has said that this node lacks some of its writes. */
+bool staleness_lags_in(const struct node_core *core, const struct row *row);
+
+/** True if NODE, which may be this one, is known to lack writes. It serves only to choose among replicas. */
+bool staleness_is_behind(const struct node_core *core, node_id node);
 
 /** A hint was left for NODE, for a write acknowledged at or after SINCE_US; 0: in an earlier life. */
 void staleness_hinted(struct node_core *core, node_id node, usec_t since_us);

@@ -6,7 +6,8 @@
  * sender reports to exactly one core of the receiver. The sum over a node's cores, plus its own hints, is therefore
  * the count of the whole cluster, which `kvctl status` gets by asking every node.
  *
- * The count is for display only. It is a lower bound if a core has hints for more than PING_BACKLOG_MAX nodes, if the
+ * The count is for display, and for choosing the replicas of a scan.
+ * It is a lower bound if a core has hints for more than PING_BACKLOG_MAX nodes, if the
  * table is full, or if a node runs a version that does not report.
  *
  * A table belongs to one core. A zeroed table is empty, and no call fails.

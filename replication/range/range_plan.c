@@ -3,6 +3,7 @@
 
 #include "replication/core/core.h"
 #include "replication/model/quorum.h"
+#include "replication/op/staleness.h"
 #include "replication/peers/detector.h"
 
 #define RANK_UNREACHABLE UINT64_MAX
@@ -15,7 +16,8 @@ static uint64_t rank_of(const struct node_core *core, node_id node, uint8_t fail
 	const struct peer *p = &core->detector->peers[node];
 	bool other = node != core->self;
 	bool troubled = detector_state(core, node) == PEER_SUSPECT || detector_is_degraded(core, node);
-	uint64_t rank = (uint64_t)failures << 3 | (uint64_t)troubled << 2 | (uint64_t)other << 1 |
+	uint64_t rank = (uint64_t)failures << 4 | (uint64_t)troubled << 3 |
+			(uint64_t)staleness_is_behind(core, node) << 2 | (uint64_t)other << 1 |
 			(uint64_t)(other && !p->same_zone);
 	return (rank << 32 | MIN(p->round_trip_us, (usec_t)UINT32_MAX)) << 16 | node;
 }

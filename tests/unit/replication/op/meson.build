@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
+kv_tests += {'name': 'behind', 'suite': 'unit', 'sources': files('test_behind.c', '../core_cluster.c'),
+  'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'change_collection', 'suite': 'unit', 'sources': files('test_change_collection.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'change_update', 'suite': 'unit', 'sources': files('test_change_update.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'combine', 'suite': 'unit', 'sources': files('paxos/test_combine.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}

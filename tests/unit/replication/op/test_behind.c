@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Weak reads through a node that has missed writes. */
+#include "tests/support/test.h"
+
+#include "replication/index/index.h"
+#include "tests/unit/replication/core_cluster.h"
+
+enum { RETURNED = 0, OUTSIDER = 3 };
+
+static const struct msg_request eventual = {.level = LEVEL_EVENTUAL};
+
+/** The node RETURNED has missed the key "k", and nothing delivers it. */
+static struct cluster *with_returned_node(void)
+{
+	struct cluster *c = cluster_make(OUTSIDER + 1);
+	c->features = (1u << FEATURE_RANGE) - 1;
+	c->map.feature_level = FEATURE_RANGE;
+	for (node_id i = 0; i < c->node_count; i++)
+		start_node(c, i, &c->map);
+	pass(c, 2 * USEC_PER_SEC);
+	crash(c, RETURNED);
+	pass(c, 3 * USEC_PER_SEC);
+	assert_int_equal(call(c, 1, OP_PUT, "k", "v", eventual), KV_OK);
+	drop(c, ANY, RETURNED, OP_HINT_OPEN, FOR_REQUESTS);
+	drop(c, ANY, ANY, OP_TREE_ROOTS, FOR_REQUESTS);
+	start_node(c, RETURNED, &c->map);
+	pass(c, 2 * USEC_PER_SEC);
+	assert_true(version_is_none(on_disk(c, RETURNED, "k").ver));
+	return c;
+}
+
+static void gets_and_scans_find_what_it_has_missed(void **state)
+{
+	for (node_id i = 0; i <= OUTSIDER; i++) {
+		struct cluster *c = with_returned_node();
+		assert_int_equal(call(c, i, OP_RANGE, "", NULL, eventual), KV_OK);
+		assert_string_equal(buf_cstr(&c->listed), "k=v ");
+		assert_int_equal(call(c, i, OP_GET, "k", NULL, eventual), KV_OK);
+		assert_string_equal(buf_cstr(&c->value), "v");
+		cluster_free(c);
+	}
+}
+
+static void it_answers_in_time_when_the_others_fall_silent(void **state)
+{
+	struct cluster *c = with_returned_node();
+	crash(c, 1);
+	crash(c, 2);
+	assert_int_equal(call(c, RETURNED, OP_GET, "k", NULL, (struct msg_request){.deadline_ms = 150}),
+			 KV_NOT_FOUND);
+	cluster_free(c);
+}
+
+static void it_asks_nobody_once_it_has_caught_up(void **state)
+{
+	struct cluster *c = with_returned_node();
+	heal(c);
+	pass(c, 6 * USEC_PER_SEC);
+	keep(c, RETURNED, ANY, OP_READ, FOR_REQUESTS);
+	assert_int_equal(call(c, RETURNED, OP_GET, "k", NULL, eventual), KV_OK);
+	assert_int_equal(kept_count(c), 0);
+	cluster_free(c);
+}
+
+int main(void)
+{
+	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(gets_and_scans_find_what_it_has_missed),
+		cmocka_unit_test(it_answers_in_time_when_the_others_fall_silent),
+		cmocka_unit_test(it_asks_nobody_once_it_has_caught_up),
+	};
+	return test_run("behind", tests);
+}
