@@ -6,6 +6,7 @@
 
 #include "base/mutant.h"
 #include "replication/gc/gc_session.h"
+#include "replication/op/staleness.h"
 #include "replication/peers/detector.h"
 #include "replication/replica/partition.h"
 #include "replication/tree/tree.h"
@@ -111,6 +112,21 @@ static bool others_let(const struct node_core *core, struct gc_partition *g, con
 	if (away != NODE_NONE)
 		g->blocked_by = away;
 	return away == NODE_NONE && is_my_turn(core, g, row);
+}
+
+/** True while a replica that has returned gets its hints. A seal would refuse them, and SYNC is much slower. */
+static bool awaits_handoff(const struct node_core *core, const struct row *row)
+{
+	bool returned = false, behind = false;
+	for (uint32_t i = 0; i < row->count; i++) {
+		node_id node = row->nodes[i];
+		const struct peer *p = &core->detector->peers[node];
+		if (!gc_is_up(core, node))
+			return false;
+		behind |= staleness_is_behind(core, node) || (node != core->self && !p->welcome.answers);
+		returned |= node != core->self && core->now.mono_us < p->up_since_us + GC_HANDOFF_US;
+	}
+	return returned && behind;
 }
 
 static void nothing_to_do(const struct node_core *core, struct gc_partition *g)
@@ -228,6 +244,8 @@ static void look_at(struct node_core *core, uint16_t partition, struct gc_sessio
 		return;
 	bool unfinished = is_unfinished(core, partition), known = g->oldest != 0;
 	if ((known || unfinished) && !others_let(core, g, &row))
+		return;
+	if (!unfinished && awaits_handoff(core, &row))
 		return;
 	struct version floor = version_max(version_floor(grace_end(core)), partition_at(core, partition)->seal);
 	struct gc_session *s = *place = gc_session_new(core, partition, floor, worth_end(core));

@@ -30,6 +30,9 @@ struct gc_session;
 
 #define GC_NOTHING UINT64_MAX
 
+/** For so long after a replica has come up, no session begins while it has hints to take. */
+#define GC_HANDOFF_US (300 * USEC_PER_SEC)
+
 /** Byte a key in the reply to CHECK. Numbers never change. */
 enum gc_check {
 	GC_KEPT = 0, /* it must stay */

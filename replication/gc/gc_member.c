@@ -208,8 +208,10 @@ static enum kv_status may_take_part(struct node_core *core, node_id from, const 
 		return KV_NOT_READY;
 	}
 	bool ready = partitions_are_loaded(core) && partition_serves(core, m->gc.partition);
-	ready = ready && !rescue_blocks_purge(core, m->gc.partition, m->gc.floor);
-	ready = ready && !held_store_blocks_purge(core, m->gc.partition, m->gc.floor);
+	/* SYNC removes nothing, and causes rescues itself: each message would hold up the next. */
+	if (m->gc.step != GC_SYNC)
+		ready = ready && !rescue_blocks_purge(core, m->gc.partition, m->gc.floor) &&
+			!held_store_blocks_purge(core, m->gc.partition, m->gc.floor);
 	return ready && core->gc->task_count < GC_TASKS_MAX ? KV_OK : KV_NOT_READY;
 }
 

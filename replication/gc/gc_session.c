@@ -286,7 +286,8 @@ static void drop(struct node_core *core, struct gc_session *s)
 
 static void end_list(struct node_core *core, struct gc_session *s)
 {
-	if (s->count > 0 && !MUTANT(gctime))
+	/* Even without tombstones, no drop floor rises before every replica has finished the rescues that SYNC caused. */
+	if ((s->count > 0 || !s->dropped) && !MUTANT(gctime))
 		begin_step(core, s, GC_CHECKING);
 	else
 		drop(core, s);

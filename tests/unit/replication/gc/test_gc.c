@@ -10,6 +10,7 @@
 #include "base/mutant.h"
 #include "replication/core/core.h"
 #include "replication/core/page.h"
+#include "replication/gc/gc.h"
 #include "replication/replica/partition.h"
 #include "tests/support/mutant_runs.h"
 #include "tests/unit/replication/core_cluster.h"
@@ -132,9 +133,43 @@ static void a_node_that_is_away_stands_in_the_way_and_is_named(void **state)
 	cluster_free(c);
 }
 
+static void return_late(bool sealed)
+{
+	static char keys[1000][12];
+	struct cluster *c = gc_cluster();
+	for (uint32_t i = 0, name = 0; i < ARRAY_SIZE(keys); i++) {
+		do
+			snprintf(keys[i], sizeof keys[i], "k%u", name++);
+		while (data_key(keys[i]).partition != 0);
+		assert_int_equal(call(c, 1, OP_PUT, keys[i], "v", EVENTUAL(.acks = ACKS_ALL)), KV_OK);
+	}
+	crash(c, 0);
+	pass(c, 3 * USEC_PER_SEC);
+	for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
+		assert_int_equal(call(c, 1, OP_DEL, keys[i], NULL, strong), KV_OK);
+	pass(c, LONG_US);
+	start_node(c, 0, &c->map);
+	run(c);
+	if (sealed)
+		partition_at(c->nodes[0].core, 0)->seal = version_floor(clock_of(c, 0) - hlc_from_ms(GRACE_MS));
+	else
+		drop(c, ANY, ANY, OP_TREE_ROOTS, FOR_REQUESTS); /* so only hints can bring them */
+	pass(c, 8 * USEC_PER_SEC);
+	for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
+		assert_true(!is_here(c, 0, keys[i]) || on_disk(c, 0, keys[i]).tombstone);
+	cluster_free(c);
+}
+
+static void a_node_that_returns_late_takes_its_deletions_at_once(void **state)
+{
+	return_late(/* sealed= */ false);
+	return_late(/* sealed= */ true);
+}
+
 static void a_replica_that_does_not_take_part_keeps_all_tombstones(void **state)
 {
 	struct cluster *c = gc_cluster();
+	pass(c, GC_HANDOFF_US);
 	assert_int_equal(call(c, 0, OP_PUT, "k", "v", strong), KV_OK);
 	drop(c, ANY, 2, OP_ACCEPT, FOR_REQUESTS);
 	drop(c, ANY, 2, OP_PUSH, FOR_REQUESTS);
@@ -154,6 +189,7 @@ static void a_replica_that_does_not_take_part_keeps_all_tombstones(void **state)
 static void a_value_that_a_replica_missed_is_there_before_the_floor_rises(void **state)
 {
 	struct cluster *c = gc_cluster();
+	pass(c, GC_HANDOFF_US);
 	put_and_delete(c, "k");
 	/* In the same partition, so that one session is about both. */
 	char other[32];
@@ -532,6 +568,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(deletions_are_kept_for_as_long_as_the_map_says),
 		cmocka_unit_test(an_idle_cluster_without_deletions_has_no_sessions),
 		cmocka_unit_test(a_node_that_is_away_stands_in_the_way_and_is_named),
+		cmocka_unit_test(a_node_that_returns_late_takes_its_deletions_at_once),
 		cmocka_unit_test(a_replica_that_does_not_take_part_keeps_all_tombstones),
 		cmocka_unit_test(a_value_that_a_replica_missed_is_there_before_the_floor_rises),
 		cmocka_unit_test(a_push_that_comes_after_the_purge_is_refused),
