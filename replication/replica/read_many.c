@@ -15,7 +15,7 @@ void read_many_append_key(struct buf *keys, uint32_t bucket, struct slice key, b
 	buf_append_slice(keys, key);
 }
 
-static bool take_key(struct reader *in, struct msg_replica *ret)
+bool read_many_take_key(struct reader *in, struct msg_replica *ret)
 {
 	ret->bucket = reader_le32(in);
 	ret->want_value = reader_u8(in) != 0;
@@ -24,7 +24,7 @@ static bool take_key(struct reader *in, struct msg_replica *ret)
 	return !in->failed && ret->key.size > 0;
 }
 
-static void append_copy(struct buf *copies, const struct record *rec, struct slice value)
+void read_many_append_copy(struct buf *copies, const struct record *rec, struct slice value)
 {
 	version_append(copies, rec->ver);
 	version_append(copies, rec->org);
@@ -41,6 +41,7 @@ struct record read_many_take_copy(struct reader *in)
 	rec.org = version_take(in);
 	rec.expires_ms = reader_le64(in);
 	rec.type = reader_u8(in);
+	in->failed |= !value_type_is_known(rec.type);
 	rec.tombstone = reader_u8(in) != 0;
 	rec.value.size = reader_le32(in);
 	rec.value.data = reader_take(in, rec.value.size);
@@ -55,7 +56,7 @@ bool read_many_serve(struct node_core *core, node_id from, const struct msg *m, 
 	struct reader in = reader_of(m->request.value);
 	for (uint32_t count = 0; in.rest.size > 0; count++) {
 		struct record rec;
-		if (count == BATCH_READ_KEYS_MAX || !take_key(&in, r))
+		if (count == BATCH_READ_KEYS_MAX || !read_many_take_key(&in, r))
 			return false;
 		r->want_value &= !m->request.range.keys_only;
 		r->partition = hash_partition(key_hash(r->key), core->map->desc.partitions);
@@ -69,7 +70,7 @@ bool read_many_serve(struct node_core *core, node_id from, const struct msg *m, 
 		struct slice value = r->want_value ? rec.value : slice_of(NULL, 0);
 		if (copies->size + value.size > BATCH_READ_SIZE_MAX)
 			return false;
-		append_copy(copies, &rec, value);
+		read_many_append_copy(copies, &rec, value);
 	}
 	return true;
 }

@@ -16,6 +16,11 @@ enum { FEATURE_READ_MANY = 5 };
 /** Adds a key to the value of a request. */
 void read_many_append_key(struct buf *keys, uint32_t bucket, struct slice key, bool want_value);
 
+/** Sets the bucket, the key and want_value of RET. The key is borrowed from IN. False if it is malformed. */
+MUST_USE bool read_many_take_key(struct reader *in, struct msg_replica *ret);
+
+void read_many_append_copy(struct buf *copies, const struct record *rec, struct slice value);
+
 /** The next copy in the value of a reply, pointing into it. It has only what a read returns. Check IN->failed. */
 struct record read_many_take_copy(struct reader *in);
 

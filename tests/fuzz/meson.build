@@ -8,6 +8,7 @@ fuzz_targets = [
   {'name': 'frame', 'sources': fuzz_msg_sources, 'deps': [proto_dep]},
   {'name': 'codec', 'sources': fuzz_msg_sources, 'deps': [proto_dep]},
   {'name': 'record', 'sources': [], 'deps': [replication_dep]},
+  {'name': 'read_many', 'sources': [], 'deps': [replication_dep]},
   {'name': 'catalog', 'sources': [], 'deps': [replication_dep]},
   {'name': 'collection', 'sources': [], 'deps': [collection_dep]},
   {'name': 'pages', 'sources': files('../support/paged.c'), 'deps': [collection_dep]},
