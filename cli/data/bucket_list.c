@@ -42,3 +42,19 @@ void bucket_list_release(struct bucket_list *list)
 	free(list->by_number);
 	*list = (struct bucket_list){0};
 }
+
+enum kv_status bucket_list_find_key(struct ctl *ctl, uint32_t bucket, struct kv_error *err)
+{
+	struct kv_scan_options options = KV_SCAN_OPTIONS_INIT;
+	struct kv_scan *scan = NULL;
+	struct kv_entry entry;
+	options.bucket = bucket;
+	options.level = KV_LEVEL_STRONG;
+	options.keys_only = true;
+	options.timeout_ms = ctl_timeout_ms(ctl);
+	enum kv_status status = kv_scan_open(ctl->client, &options, &scan, err);
+	if (status == KV_OK)
+		status = kv_scan_next(scan, &entry, err);
+	kv_scan_close(scan);
+	return status;
+}

@@ -13,6 +13,7 @@
 #include "cli/text/json.h"
 
 enum {
+	REDIS_CHANGES_MAJOR_MIN = 6,
 	REDIS_CHANGES_PING_MS = 50,
 	REDIS_CHANGES_MEMORY = 256 << 20, /* for names; beyond it, all keys count as changed */
 };

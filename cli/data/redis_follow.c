@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "cli/ctl/output.h"
+#include "cli/data/bucket_list.h"
 #include "cli/data/redis_bucket.h"
 #include "cli/data/redis_changes.h"
 #include "cli/data/redis_sync.h"
@@ -15,7 +16,8 @@ struct follow {
 	const struct redis_url *url;
 	const struct kv_options *options;
 	struct redis_source source;
-	bool connected; /* the source is */
+	bool connected;            /* the source is */
+	struct redis_link witness; /* see redis_sync.h */
 	struct redis_changes *changes;
 	struct redis_streams streams;
 	bool copies_groups;
@@ -39,18 +41,6 @@ static void rest(usec_t us)
 
 /* ---- The databases ---- */
 
-/** KV_NOT_FOUND if it is empty. */
-static enum kv_status find_any_key(struct ctl *ctl, uint32_t bucket, struct kv_error *err)
-{
-	struct kv_scan *scan = NULL;
-	struct kv_entry entry;
-	enum kv_status status = redis_bucket_scan(ctl, bucket, &scan, err);
-	if (status == KV_OK)
-		status = kv_scan_next(scan, &entry, err);
-	kv_scan_close(scan);
-	return status;
-}
-
 /** Sets `stuck` if the user has yet to give up the keys of its bucket. */
 static enum kv_status add_database(struct follow *f, uint32_t database, struct error *err)
 {
@@ -62,7 +52,7 @@ static enum kv_status add_database(struct follow *f, uint32_t database, struct e
 		return error_set(err, status, "%s", why.message);
 	if (json_object_size(f->buckets) == known || f->ctl->args.overwrite)
 		return KV_OK;
-	status = find_any_key(f->ctl, bucket, &why);
+	status = bucket_list_find_key(f->ctl, bucket, &why);
 	if (status == KV_OK)
 		ctl_say(f->ctl, "the bucket for database %u has keys already", database);
 	f->stuck |= status == KV_OK;
@@ -78,7 +68,7 @@ static enum kv_status add_emptied_databases(struct follow *f, struct error *err)
 	enum kv_status status = KV_OK;
 	for (uint32_t database = 1; database < REDIS_BUCKET_DATABASES && status == KV_OK; database++) {
 		struct kv_error why;
-		enum kv_status found = find_any_key(f->ctl, database, &why);
+		enum kv_status found = bucket_list_find_key(f->ctl, database, &why);
 		if (found == KV_OK)
 			status = add_database(f, database, err);
 		else if (found != KV_NOT_FOUND && status_class(found) != STATUS_FINAL)
@@ -140,6 +130,15 @@ static enum kv_status take_changes(struct follow *f, struct error *err)
 	return KV_OK;
 }
 
+static uint64_t keys_followed(const struct follow *f)
+{
+	char name[16];
+	snprintf(name, sizeof name, "%u", f->url->database);
+	const struct redis_info *info = &f->source.info;
+	return f->ctl->args.all_databases ? info->keys
+					  : (uint64_t)json_integer_value(json_object_get(info->databases, name));
+}
+
 /** Notices what tracking does not report. */
 static enum kv_status check_server(struct follow *f, struct error *err)
 {
@@ -154,22 +153,33 @@ static enum kv_status check_server(struct follow *f, struct error *err)
 	if (info->is_stale)
 		return error_set(err, KV_IO, "this Redis server is a replica without a link to its primary");
 	bool replaced = f->run != 0 && info->run != f->run;
-	f->stuck = replaced && 2 * info->keys < f->keys;
+	f->stuck = replaced && 2 * keys_followed(f) < f->keys;
 	if (f->stuck)
-		return error_set(err, KV_REFUSED,
-				 "Redis has restarted with %llu of its %llu keys, so the copy is left as it is. "
-				 "To delete the others here too, run this again with --overwrite",
-				 (unsigned long long)info->keys, (unsigned long long)f->keys);
+		return error_set(
+			err, KV_REFUSED,
+			"Redis or its primary has restarted with %llu of its %llu keys, so the copy is left as it is. "
+			"To delete the others here too, run this again with --overwrite",
+			(unsigned long long)keys_followed(f), (unsigned long long)f->keys);
 	uint64_t swaps = (uint64_t)json_integer_value(json_object_get(info->calls, "swapdb"));
 	if (swaps != f->swaps)
 		suspect_all(f, "databases were swapped");
 	f->swaps = swaps;
 	f->run = info->run;
-	f->keys = info->keys;
+	f->keys = keys_followed(f);
 	if (!replaced)
 		return KV_OK;
 	lose_changes(f); /* after a failover they may still come from the old server */
 	return take_changes(f, err);
+}
+
+static const char *lacking_for_tracking(const struct follow *f, const struct error *refusal)
+{
+	if (strstr(refusal->message, "NOPERM"))
+		return "a user who may run CLIENT ID, CLIENT TRACKING, SUBSCRIBE and PING";
+	if (f->source.info.major != 0 && f->source.info.major < REDIS_CHANGES_MAJOR_MIN)
+		return "Redis 6 or later";
+	return "CLIENT TRACKING with REDIRECT and BCAST, which some hosted services and proxies do not allow. "
+	       "There, stop the writers and load without --follow";
 }
 
 /** Extends `pending` by all that has changed up to this call. */
@@ -184,8 +194,7 @@ static enum kv_status look(struct follow *f, struct error *err)
 	}
 	enum kv_status status = take_changes(f, err);
 	if (status != KV_OK && f->run == 0)
-		ctl_say(f->ctl,
-			"--follow needs Redis 6 or later, and a user who may run CLIENT ID, CLIENT TRACKING, SUBSCRIBE and PING");
+		ctl_say(f->ctl, "--follow needs %s", lacking_for_tracking(f, err));
 	if (status == KV_OK)
 		status = redis_source_refresh(&f->source, err);
 	if (status == KV_OK)
@@ -204,7 +213,12 @@ static enum kv_status pass_over(struct follow *f, json_t *keys, struct row_write
 	const char *name;
 	json_t *bucket;
 	enum kv_status status = KV_OK;
-	*sync = (struct redis_sync){.ctl = f->ctl, .source = &f->source, .options = *f->options, .writer = writer};
+	*sync = (struct redis_sync){.ctl = f->ctl,
+				    .source = &f->source,
+				    .options = *f->options,
+				    .writer = writer,
+				    .url = f->url,
+				    .witness = &f->witness};
 	json_object_foreach(f->buckets, name, bucket)
 	{
 		if (status == KV_OK && (!keys || json_object_size(keys) > 0))
@@ -256,7 +270,8 @@ static enum kv_status keep_following(struct follow *f, struct error *err)
 		if (status != KV_OK)
 			ctl_say(f->ctl, "%s; trying again", err->message);
 		if (f->current_us != 0 && clock_mono_us() >= report_us) {
-			ctl_say(f->ctl, "lag %.1f s; keys written: %llu, deleted: %llu",
+			ctl_say(f->ctl,
+				"the copy is %.1f s behind Redis; so far %llu keys were written and %llu deleted",
 				seconds_since(f->current_us), (unsigned long long)f->written,
 				(unsigned long long)f->deleted);
 			report_us = clock_mono_us() + REDIS_FOLLOW_REPORT_MS * USEC_PER_MSEC;
@@ -356,6 +371,7 @@ int redis_follow(struct ctl *ctl, const struct redis_url *url, const struct kv_o
 		f.code = interrupt_pending() ? INTERRUPT_EXIT_CODE : status_exit_code(status);
 	}
 	redis_changes_free(f.changes);
+	redis_link_release(&f.witness);
 	redis_source_release(&f.source);
 	redis_streams_release(&f.streams);
 	json_decref(f.buckets);

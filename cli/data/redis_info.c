@@ -21,8 +21,8 @@ static void take_line(struct redis_info *info, char *name)
 	if (*value != ':')
 		return;
 	*value++ = '\0';
-	if (strcmp(name, "run_id") == 0) {
-		info->run = hash64(slice_str(value));
+	if (strcmp(name, "run_id") == 0 || strcmp(name, "master_replid") == 0) {
+		info->run = hash64_seeded(slice_str(value), info->run);
 	} else if (strcmp(name, "master_link_status") == 0) {
 		info->is_stale = strcmp(value, "up") != 0;
 	} else if (strncmp(name, command, strlen(command)) == 0 && number_after(value, "calls=") > 0) {
@@ -55,6 +55,7 @@ enum kv_status redis_info_read(struct redis_info *info, struct redis_link *link,
 				    .is_syncing = number_after(text, "\nmaster_sync_in_progress:") != 0,
 				    .room = limit ? limit - MIN(limit, number_after(text, "\nused_memory:"))
 						  : INT64_MAX,
+				    .major = number_after(text, "\nredis_version:"),
 				    .evicted = number_after(text, "\nevicted_keys:"),
 				    .databases = json_object(),
 				    .expiring_hashes = json_object(),

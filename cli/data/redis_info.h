@@ -12,7 +12,8 @@ struct redis_info {
 	bool is_cluster; /* the server is one node of a Redis Cluster */
 	bool is_stale;   /* it is a replica without a link to its primary */
 	bool is_syncing;
-	uint64_t run;            /* changes with each start of the server */
+	uint64_t major;          /* of its version; 0: not known */
+	uint64_t run;            /* changes when the server starts, or takes the data of another primary */
 	uint64_t room;           /* bytes below maxmemory */
 	uint64_t evicted;        /* keys, since its start */
 	uint64_t keys;           /* of all databases */

@@ -26,6 +26,8 @@ struct redis_link {
 /** Connects and logs in. Without a password in URL, that in REDISCLI_AUTH is used. LINK is to be released in any case. */
 MUST_USE enum kv_status redis_link_open(struct redis_link *link, const struct redis_url *url, struct error *err);
 
+static inline bool redis_link_is_open(const struct redis_link *link) { return link->context != NULL; }
+
 /** Leaves it closed. Fits CLEANUP. */
 void redis_link_release(struct redis_link *link);
 

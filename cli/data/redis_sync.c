@@ -167,6 +167,31 @@ static enum kv_status settle_pair(struct pass *p, struct pair *pair, struct erro
 	return KV_OK;
 }
 
+static bool deletes_any(const struct pass *p)
+{
+	for (size_t i = 0; p->sync->writer && i < p->count; i++) {
+		if (p->pairs[i].row.tombstone && p->pairs[i].error.status == KV_OK)
+			return true;
+	}
+	return false;
+}
+
+static enum kv_status confirm_source(struct redis_sync *s, struct error *err)
+{
+	CLEANUP(redis_info_release) struct redis_info now = {0};
+	if (!redis_link_is_open(s->witness) || redis_info_read(&now, s->witness, err) != KV_OK) {
+		redis_link_release(s->witness); /* the server may close an idle connection */
+		if (redis_link_open(s->witness, s->url, err) != KV_OK ||
+		    redis_info_read(&now, s->witness, err) != KV_OK) {
+			redis_link_release(s->witness);
+			return KV_IO;
+		}
+	}
+	if (now.is_stale || now.run != s->source->info.run)
+		return error_set(err, KV_IO, "Redis has lost or changed its primary");
+	return KV_OK;
+}
+
 static enum kv_status settle_batch(struct pass *p, struct error *err)
 {
 	sem_t answered;
@@ -184,7 +209,7 @@ static enum kv_status settle_batch(struct pass *p, struct error *err)
 	while (waiting > 0)
 		waiting -= sem_wait(&answered) == 0;
 	sem_destroy(&answered);
-	enum kv_status status = KV_OK;
+	enum kv_status status = deletes_any(p) ? confirm_source(p->sync, err) : KV_OK;
 	for (size_t i = 0; i < p->count; i++) {
 		if (status == KV_OK)
 			status = settle_pair(p, &p->pairs[i], err);

@@ -2,7 +2,9 @@
 /**
  * Compares a database of Redis with a bucket, and makes the bucket equal to it. Copying, following and the final check of
  * `load --follow` are all this one pass, over all keys or over some. It writes only what differs, so it can be repeated at any time.
- * One thread.
+ *
+ * A replica can lose all its keys during a pass without closing the connection. So no key is deleted before a second connection has
+ * confirmed that the server still has the data that the source's `info` describes. One thread.
  */
 #ifndef KV_CLI_DATA_REDIS_SYNC_H
 #define KV_CLI_DATA_REDIS_SYNC_H
@@ -19,12 +21,14 @@ enum {
 	REDIS_SYNC_SHOWN_MAX = 20,      /* keys that a check names */
 };
 
-/** The caller sets the first four fields, which are borrowed, and zeroes the rest. */
+/** The caller sets the first six fields, which are borrowed, and zeroes the rest. */
 struct redis_sync {
 	struct ctl *ctl;
 	struct redis_source *source;
 	struct kv_options options;
-	struct row_writer *writer; /* NULL: a check, which writes nothing and names the keys that differ */
+	struct row_writer *writer;   /* NULL: a check, which writes nothing and names the keys that differ */
+	const struct redis_url *url; /* of the source */
+	struct redis_link *witness;  /* the second connection, which is opened when needed */
 
 	/* Read-only, summed over all passes. */
 	uint64_t keys;      /* that the source has */

@@ -12,7 +12,7 @@ import sys
 import threading
 
 from archive_tools import PATIENCE, SLOW, Background
-from cluster import Cluster, contains, equal, run_tests
+from cluster import Cluster, contains, equal, pause, run_tests, wait_for
 from load_redis import free_port, redis_server, tls_server
 from resp import Connection, addresses
 
@@ -45,7 +45,7 @@ def same(c, source, *databases):
 @contextlib.contextmanager
 def follow(c, url, *flags):
     with Background(c, 'load', url, '--follow', *SLOW, *flags) as follower:
-        follower.says('lag ')
+        follower.says('behind Redis')
         yield follower
 
 
@@ -146,6 +146,35 @@ def a_restart_is_followed_unless_it_lost_the_data(c):
         equal(len(content(addresses(c)[0], 5)), 4)
 
 
+def a_replica_whose_primary_restarts_empty_does_not_wipe_the_copy(c):
+    port, at_once, count = free_port(), ('--repl-diskless-sync-delay', '0'), 5000
+    for database, amid_a_pass in (8, False), (9, True):
+        with contextlib.ExitStack() as stack:
+            with redis_server(c, *at_once, port=port) as (primary, _):
+                primary.pipeline([['SELECT', database], ['MSET', *range(2 * count)]])
+                replica, address = stack.enter_context(redis_server(
+                    c, '--replicaof', '127.0.0.1', str(port), '--dbfilename', f'replica{database}.rdb'))
+                wait_for('the sync', lambda: b'link_status:up' in replica('INFO', 'replication'))
+                follower = stack.enter_context(follow(c, f'redis://{address}/{database}'))
+                if amid_a_pass:
+                    replica('CONFIG', 'RESETSTAT')
+                    primary('SWAPDB', 1, 2)
+                    wait_for('a pass', lambda: b'cmdstat_type' in replica('INFO', 'commandstats'))
+                pause(follower.process.pid)
+            with redis_server(c, *at_once, port=port) as (primary, _):
+                primary('MSET', *range(2 * count))  # in a database that is not followed
+                wait_for('the sync', lambda: replica('DBSIZE') == f':{count}')
+                follower.process.send_signal(signal.SIGCONT)
+                equal(follower.process.wait(PATIENCE), REFUSED)
+        equal(int(c.must('scan', '--count', '--bucket', str(database), '-c', 'strong', *SLOW)), count)
+
+
+def a_server_that_refuses_tracking_is_not_called_old(c):
+    with redis_server(c, '--rename-command', 'CLIENT', '') as (_, address):
+        code, _, talk = c.run('load', f'redis://{address}/10', '--follow')
+        equal((code, 'Redis 6' in talk, 'load without --follow' in talk), (1, False, True))
+
+
 def the_comparison_finds_each_difference(c):
     with redis_server(c) as (source, address), Connection(addresses(c)[0]) as r:
         source.pipeline([['SELECT', 6], ['MSET', *'a1b2c3d4', '', 1], ['RPUSH', 'list', *['x' * 1000] * 300]])
@@ -185,6 +214,8 @@ def main(kvctl, kvd):
     c.environment['KVD_LIMITS_VALUE_SIZE'] = '512KiB'
     with c:
         return run_tests([every_kind_of_change_arrives, large_collections_keep_changing,
+                          a_replica_whose_primary_restarts_empty_does_not_wipe_the_copy,
+                          a_server_that_refuses_tracking_is_not_called_old,
                           a_restart_is_followed_unless_it_lost_the_data, the_comparison_finds_each_difference,
                           a_user_who_only_reads_follows_over_tls_through_an_outage_of_kvd], c)
 
