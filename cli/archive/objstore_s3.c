@@ -39,9 +39,7 @@ static enum kv_status explain_refusal(const struct s3_http_request *request, lon
 	const char *words = s3_xml_parse(reply, &document) ? s3_xml_error(&document, &text) : "";
 	const char *name = buf_cstr(&document.code), *advice = "";
 	enum kv_status status = is_transient(code, name) ? KV_UNAVAILABLE : KV_IO;
-	if (request->if_absent && (code == 501 || strcmp(name, "NotImplemented") == 0)) {
-		status = KV_UNSUPPORTED;
-	} else if (code == 507 || strstr(name, "QuotaExceeded")) {
+	if (code == 507 || strstr(name, "QuotaExceeded")) {
 		status = KV_NO_SPACE;
 	} else if (strcmp(name, "ExpiredToken") == 0 || strcmp(name, "InvalidToken") == 0 ||
 		   strcmp(name, "TokenRefreshRequired") == 0) {
@@ -52,6 +50,9 @@ static enum kv_status explain_refusal(const struct s3_http_request *request, lon
 		advice = "; check the AWS_* variables and the bucket's policy";
 	} else if (strcmp(name, "NoSuchBucket") == 0) {
 		advice = "; create the bucket first";
+	} else if (request->if_absent && (status == KV_IO || strcmp(name, "NotImplemented") == 0)) {
+		status =
+			KV_UNSUPPORTED; /* servers refuse the condition in many ways; any other cause recurs without it */
 	} else if (code == 404) {
 		status = KV_NOT_FOUND;
 	} else if (code / 100 == 3 || strcmp(name, "AuthorizationHeaderMalformed") == 0) {

@@ -84,6 +84,14 @@ def of_two_clusters_that_race_for_a_url_one_wins(*clusters):
         equal(winner.json('archive', 'verify', URL)['cluster'], winner.json('status', *SLOW)['cluster']['uuid'])
 
 
+def a_store_may_refuse_the_condition_in_any_way(c, other):
+    for refusal in error(400, 'InvalidArgument'), error(404, 'NoSuchKey'), (405, b''):
+        with s3(c, other) as server:
+            server.rule = lambda request, *_, reply=refusal: request.headers['If-None-Match'] and reply
+            equal([once(c, URL)['mark'] > 0 for _ in range(2)], [True, True])
+            contains(other.run(*RUN, '--once')[2], 'belongs to cluster')
+
+
 def a_foreign_writer_is_noticed_later(c, other):
     with s3(c, other) as server:
         once(other, URL)
@@ -262,6 +270,7 @@ def main():
     with Cluster(*sys.argv[1:3], nodes=1) as c, another(c) as other:
         return run_tests([only_a_flag_changes_the_retention_and_says_what_that_removes,
                           of_two_clusters_that_race_for_a_url_one_wins, a_foreign_writer_is_noticed_later,
+                          a_store_may_refuse_the_condition_in_any_way,
                           full_storage_is_pruned, an_archiver_with_an_expired_token_leaves_the_lock_to_a_spare,
                           redirects_are_signed_again_and_puts_ask_for_encryption,
                           the_shared_files_and_their_process_are_read_again,
