@@ -139,6 +139,7 @@ static void fill_status(const struct checkup *c, size_t i, const struct kv_node_
 	n->encrypts = health->encrypts;
 	n->stores_plain = health->stores_plain;
 	n->certificate_left_s = survey_counter(answer, "certificate_left_s");
+	n->lacks_script_program = survey_counter(answer, "script_program_missing") != 0;
 	n->open_files_max = survey_counter(answer, "open_files_max");
 	n->connections = survey_counter(answer, "connections");
 	n->connections_max = survey_counter(answer, "connections_max");

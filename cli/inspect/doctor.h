@@ -65,6 +65,7 @@ struct doctor_node {
 	bool encrypted;              /* it has TLS */
 	uint64_t certificate_left_s; /* with encrypted */
 
+	bool lacks_script_program;
 	bool met_foreign; /* a node of another cluster, lately */
 
 	uint64_t open_files_max, connections, connections_max, connections_wanted;

@@ -413,6 +413,18 @@ void check_connections(const struct doctor_survey *s, const struct rule *rule, s
 	}
 }
 
+void check_script_program(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (!n->lacks_script_program)
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what, "%s cannot find the program kvd-script", n->name);
+		buf_printf(&f->next, "copy kvd-script next to kvd on %s, and restart it", n->name);
+	}
+}
+
 void check_files(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
 {
 	EACH_ANSWERING(n, s)

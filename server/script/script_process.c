@@ -26,6 +26,12 @@ char *script_process_find_program(void)
 								   : KVD_LIBEXEC_DIR "/" PROGRAM_NAME);
 }
 
+bool script_process_has_program(void)
+{
+	CLEANUP(free_ptr) char *path = script_process_find_program();
+	return access(path, X_OK) == 0;
+}
+
 static void empty(struct buf *b)
 {
 	if (b->capacity > SCRIPT_BUFFER_KEPT_MAX)

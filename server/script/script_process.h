@@ -31,6 +31,9 @@ struct script_process {
 	const struct script_process_events *events;
 };
 
+/** True if kvd-script is where it is looked for, and executable. Any thread. */
+bool script_process_has_program(void);
+
 /** The path of kvd-script: next to this program if it is there, and otherwise where it is installed. The caller frees it. */
 char *script_process_find_program(void);
 

@@ -340,6 +340,8 @@ static const struct metric metrics[] = {
 	      PART("reason=\"crash\"", NUMBER(scripts_crashed))),
 	COUNTER("kvd_script_refusals_total", NUMBER(scripts_refused),
 		"Scripts refused because no confined process could start"),
+	GAUGE("kvd_script_program_missing", NUMBER(script_program_missing), METRIC_ONE,
+	      "1 if the Redis port is on and kvd-script is not installed"),
 	GAUGE("kvd_script_processes", NUMBER(script_processes), METRIC_ONE, "Confined processes that run scripts"),
 	COUNTER("kvd_script_process_starts_total", NUMBER(script_process_starts), "Script processes started"),
 	/* Loops and network. */

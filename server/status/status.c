@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "proto/codec.h"
+#include "server/script/script_process.h"
 #include "server/shard/shard.h"
 #include "storage/store_rocks.h"
 
@@ -48,6 +49,7 @@ static void fill_numbers(const struct server *server, struct status_numbers *n)
 	n->connections_max = atomic_load(&server->connections_max);
 	n->connections_wanted = atomic_load(&server->connections_wanted);
 	n->open_files_max = server->open_files_max;
+	n->script_program_missing = !config_redis_is_off(server->config) && !script_process_has_program();
 	n->config_refused = atomic_load(&server->settings.refused);
 	n->encrypted = server->tls != NULL;
 	n->encrypted_at_rest = store_rocks_is_encrypted(server->store);

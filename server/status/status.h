@@ -28,14 +28,15 @@ enum { STATUS_PEER_UP = 1, STATUS_PEER_SUSPECT, STATUS_PEER_DOWN, STATUS_PEER_MY
 	X(connections_max)                                                                                         \
 	X(connections_wanted)                                                                                      \
 	X(open_files_max)                                                                                          \
-	X(config_refused)     /* 0 or 1: the file is no good, and all stays as it was */                           \
-	X(insecure)           /* 0 or 1 */                                                                         \
-	X(starting)           /* 0 or 1: it does not count in its quorums yet */                                   \
-	X(disk_stalled)       /* 0 or 1 */                                                                         \
-	X(encrypted_at_rest)  /* 0 or 1 */                                                                         \
-	X(encrypted)          /* 0 or 1: it has TLS */                                                             \
-	X(certificate_left_s) /* until it ends; 0 without one */                                                   \
-	X(foreign_cluster)    /* 0 or 1: it has met a node of another cluster within STATUS_FOREIGN_US */          \
+	X(script_program_missing) /* 0 or 1: the Redis port is on, and cannot run scripts */                       \
+	X(config_refused)         /* 0 or 1: the file is no good, and all stays as it was */                       \
+	X(insecure)               /* 0 or 1 */                                                                     \
+	X(starting)               /* 0 or 1: it does not count in its quorums yet */                               \
+	X(disk_stalled)           /* 0 or 1 */                                                                     \
+	X(encrypted_at_rest)      /* 0 or 1 */                                                                     \
+	X(encrypted)              /* 0 or 1: it has TLS */                                                         \
+	X(certificate_left_s)     /* until it ends; 0 without one */                                               \
+	X(foreign_cluster)        /* 0 or 1: it has met a node of another cluster within STATUS_FOREIGN_US */      \
 	X(wall_clock_ms)                                                                                           \
 	X(held_age_ms)       /* gauge: no held write is older */                                                   \
 	X(clock_wait_ms)     /* gauge: until a clock that went back has caught up */                               \

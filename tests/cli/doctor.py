@@ -285,6 +285,13 @@ def clocks_that_were_ahead_are_told_with_the_way_out(ctl):
             stop(processes)
 
 
+def a_missing_script_program_is_reported(ctl):
+    with Cluster(ctl.kvctl, shutil.copy(ctl.environment['KVD'], ctl.base), nodes=1) as alone:
+        contains(found(alone, 'script.missing')['what'], 'n1 cannot find the program kvd-script')
+        shutil.copy(ctl.environment['KVD'] + '-script', ctl.base)
+        equal('script.missing' in rules(alone), False)
+
+
 def main():
     global PRELOAD
     PRELOAD = os.path.abspath(sys.argv[3])
@@ -294,6 +301,7 @@ def main():
              old_deletions_wait_for_a_node_that_is_down, a_node_that_misses_more_than_hints_hold_is_compared_as_a_whole,
              a_replica_that_was_not_compared_for_an_hour_is_told, a_move_of_which_nothing_is_heard_is_told,
              moves_that_are_paused_are_told, uneven_zones_cannot_be_balanced, one_copy_is_few,
+             a_missing_script_program_is_reported,
              clocks_that_were_ahead_are_told_with_the_way_out]
     with Cluster(sys.argv[1], sys.argv[2]) as ctl:
         return run_tests(tests, ctl)

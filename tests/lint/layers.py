@@ -50,7 +50,7 @@ PROJECT = {
     'tests/storage': ['base/*', 'storage/*', 'tests/support/*', 'tests/storage/*'],
     'tests/sim': ['base/*', 'collection/*', 'proto/*', 'replication/*', 'storage/store.h', 'storage/store_mem.h', 'storage/keyspace.h',
                   'storage/index_read.h', 'storage/row_read.h',
-                  'server/resp/engine/*',
+                  'server/resp/engine/*', 'cli/archive/redo_log.h',
                   'server/shard/dispatch.h', 'client/engine/cluster_clock.h', 'verify/*', 'tests/support/*', 'tests/sim/*'],
     'tests/cluster': ['base/*', 'verify/*', 'kv/*', 'tests/support/*', 'tests/cluster/*'],
     # Records responses as kvctl verify does.
@@ -107,7 +107,7 @@ SUBSYSTEMS = {
         'access': 'sys',
         'script': 'sys',
         'shard': 'sys config disk meter link access',
-        'status': 'sys config disk meter link access shard',
+        'status': 'sys config disk meter link access script shard',
         'api': 'sys config disk backup meter link access shard status resp',
         'resp': 'sys config disk meter link access script shard',
     },
