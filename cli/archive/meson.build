@@ -21,6 +21,7 @@ cli_sources += files(
   'objstore_file.c',
   'objstore_s3.c',
   'recorder.c',
+  'redo_log.c',
   'replay.c',
   'retention.c',
   's3_credentials.c',

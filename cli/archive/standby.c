@@ -274,7 +274,7 @@ static int write_rows(struct standby *s, const struct segment_list *segments, bo
 	options.level = KV_LEVEL_STRONG;
 	struct row_writer *writer = row_writer_new(s->ctl, &options, ROW_WRITER_MIRROR, ROW_WRITER_WINDOW_WIDE);
 	struct replay *replay = replay_new(&s->archive, segments, s->dropped, ARCHIVE_REPLAY_MEMORY);
-	CLEANUP(tree_log_release) struct tree_log log = {.ctl = s->ctl, .skips_pages = s->empty};
+	CLEANUP(tree_log_release) struct tree_log log = tree_log_of(s->ctl, /* skips_pages= */ s->empty);
 	struct sweep sweep = {.standby = s, .writer = writer, .log = &log};
 	if (sweeps)
 		replay_set_sweep(replay, delete_other_keys, &sweep);

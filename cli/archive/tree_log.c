@@ -18,22 +18,42 @@ static struct kv_options strong(const struct ctl *ctl)
 	return options;
 }
 
-static enum kv_status get(struct ctl *ctl, uint64_t number, struct kv_item *item, struct kv_error *err)
+static enum kv_status get(struct redo_log *redo, uint64_t number, struct buf *value,
+			  struct redo_version *ret_version)
 {
+	CLEANUP(kv_item_release) struct kv_item item = {0};
+	struct tree_log *log = container_of(redo, struct tree_log, redo);
 	uint8_t bytes[PAGE_KEY_SIZE];
-	const struct kv_options options = strong(ctl);
-	kv_item_release(item);
-	return kv_get(ctl->client, &options, ctl_slice(page_key_make(/* tree= */ 0, number, bytes)), item, err);
+	const struct kv_options options = strong(log->ctl);
+	struct kv_slice key = ctl_slice(page_key_make(/* tree= */ 0, number, bytes));
+	enum kv_status status = kv_get(log->ctl->client, &options, key, &item, &log->error);
+	buf_clear(value);
+	buf_append_slice(value, ctl_bytes(item.value));
+	*ret_version = (struct redo_version){item.version.hlc, item.version.id};
+	return status;
 }
 
-/** An empty VALUE deletes. */
-static enum kv_status set(struct ctl *ctl, uint64_t number, struct slice value, struct kv_error *err)
+static enum kv_status set(struct redo_log *redo, uint64_t number, struct slice value, struct redo_version *version)
 {
+	CLEANUP(kv_item_release) struct kv_item item = {0};
+	struct tree_log *log = container_of(redo, struct tree_log, redo);
 	uint8_t bytes[PAGE_KEY_SIZE];
-	const struct kv_options options = strong(ctl);
+	struct kv_options options = strong(log->ctl);
+	options.expected = &(struct kv_version){version->hlc, version->id};
 	struct kv_slice key = ctl_slice(page_key_make(/* tree= */ 0, number, bytes));
-	return value.size > 0 ? kv_put(ctl->client, &options, key, ctl_slice(value), NULL, err)
-			      : kv_del(ctl->client, &options, key, NULL, err);
+	enum kv_status status =
+		value.size > 0 ? kv_put(log->ctl->client, &options, key, ctl_slice(value), &item, &log->error)
+			       : kv_del(log->ctl->client, &options, key, NULL, &log->error);
+	*version = (struct redo_version){item.version.hlc, item.version.id};
+	if (status == KV_CONDITION_FAILED)
+		log->error = (struct kv_error){.status = KV_UNAVAILABLE,
+					       .message = "an earlier write has arrived late; try again"};
+	return log->error.status;
+}
+
+static int exit_code(const struct tree_log *log, enum kv_status status)
+{
+	return status == KV_OK || log->code != 0 ? log->code : ctl_fail(log->ctl, log_name, &log->error);
 }
 
 /* ---- Writing ---- */
@@ -42,7 +62,7 @@ static void send_chunks(struct tree_log *log, size_t size_min)
 {
 	while (log->error.status == KV_OK && log->unsent.size >= size_min) {
 		size_t size = MIN(log->unsent.size, (size_t)log->chunk_size);
-		set(log->ctl, ++log->count, slice_of(log->unsent.data, size), &log->error);
+		log->error.status = redo_log_append(&log->redo, slice_of(log->unsent.data, size));
 		buf_consume(&log->unsent, size);
 	}
 }
@@ -72,14 +92,8 @@ bool tree_log_take(struct tree_log *log, const struct row *row)
 
 int tree_log_commit(struct tree_log *log)
 {
-	uint8_t count[sizeof log->count];
 	send_chunks(log, /* size_min= */ 1);
-	store_le64(count, log->count);
-	if (log->error.status == KV_OK && log->count > 0)
-		set(log->ctl, PAGE_ANCHOR, slice_of(count, sizeof count), &log->error);
-	if (log->error.status != KV_OK)
-		return ctl_fail(log->ctl, log_name, &log->error);
-	return log->count > 0 ? tree_log_settle(log->ctl) : 0;
+	return exit_code(log, log->error.status == KV_OK ? redo_log_commit(&log->redo) : log->error.status);
 }
 
 void tree_log_release(struct tree_log *log) { buf_release(&log->unsent); }
@@ -102,49 +116,37 @@ static void send_rows(struct ctl *ctl, struct restore_settings *settings, struct
 	buf_consume(bytes, bytes->size - left);
 }
 
-static int apply(struct ctl *ctl, uint64_t count)
+static enum kv_status apply(struct redo_log *redo, uint64_t count)
 {
-	CLEANUP(kv_item_release) struct kv_item chunk = {0};
-	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
+	CLEANUP(buf_release) struct buf chunk = BUF_INIT, bytes = BUF_INIT;
+	struct tree_log *log = container_of(redo, struct tree_log, redo);
+	struct ctl *ctl = log->ctl;
 	const struct kv_options options = strong(ctl);
 	struct restore_settings settings = {0};
-	struct kv_error err = {0};
-	int code = restore_settings_apply(&settings, ctl, /* entries= */ NULL);
-	if (code != 0)
-		return code;
+	struct redo_version version;
+	if ((log->code = restore_settings_apply(&settings, ctl, /* entries= */ NULL)) != 0)
+		return KV_IO;
 	struct row_writer *writer = row_writer_new(ctl, &options, ROW_WRITER_MIRROR, ROW_WRITER_WINDOW_WIDE);
-	for (uint64_t i = 1; i <= count && !row_writer_has_failed(writer) && get(ctl, i, &chunk, &err) == KV_OK;
-	     i++) {
-		buf_append_slice(&bytes, ctl_bytes(chunk.value));
+	for (uint64_t i = 1;
+	     i <= count && !row_writer_has_failed(writer) && get(redo, i, &chunk, &version) == KV_OK; i++) {
+		buf_append_slice(&bytes, buf_slice(&chunk));
 		send_rows(ctl, &settings, writer, &bytes);
 	}
-	code = row_writer_finish(writer);
-	if (code == 0 && err.status == KV_OK && (bytes.size > 0 || count == 0))
-		err = (struct kv_error){.status = KV_CORRUPT, .message = "it is malformed"};
-	if (err.status != KV_OK)
-		code = ctl_fail(ctl, log_name, &err);
-	return ctl_worse(code, restore_settings_finish(&settings, ctl));
+	log->code = row_writer_finish(writer);
+	if (log->code == 0 && log->error.status == KV_OK && (bytes.size > 0 || count == 0))
+		log->error = (struct kv_error){.status = KV_CORRUPT, .message = "it is malformed"};
+	log->code = ctl_worse(log->code, restore_settings_finish(&settings, ctl));
+	return log->code != 0 ? KV_IO : log->error.status;
+}
+
+struct tree_log tree_log_of(struct ctl *ctl, bool skips_pages)
+{
+	return (struct tree_log){
+		.ctl = ctl, .skips_pages = skips_pages, .redo = {.get = get, .set = set, .apply = apply}};
 }
 
 int tree_log_settle(struct ctl *ctl)
 {
-	CLEANUP(kv_item_release) struct kv_item item = {0};
-	struct kv_error err;
-	uint64_t count = 0;
-	if (get(ctl, PAGE_ANCHOR, &item, &err) == KV_OK) {
-		struct reader in = reader_of(ctl_bytes(item.value));
-		count = reader_le64(&in);
-		int code = apply(ctl, count);
-		if (code != 0)
-			return code;
-		set(ctl, PAGE_ANCHOR, slice_of(NULL, 0), &err);
-	} else if (err.status == KV_NOT_FOUND) {
-		while (get(ctl, count + 1, &item, &err) == KV_OK)
-			count++;
-	}
-	/* From the end, so that what an interruption leaves has no gap. */
-	bool sound = err.status == KV_OK || err.status == KV_NOT_FOUND;
-	for (; sound && count > 0; count--)
-		sound = set(ctl, count, slice_of(NULL, 0), &err) == KV_OK;
-	return sound ? 0 : ctl_fail(ctl, log_name, &err);
+	struct tree_log log = tree_log_of(ctl, /* skips_pages= */ false);
+	return exit_code(&log, redo_log_settle(&log.redo));
 }

@@ -75,6 +75,8 @@ kv_tests += {'name': 'sim_pages', 'suite': ['sim', 'seeds'], 'sources': files('p
   'timeout': 900}
 kv_tests += {'name': 'sim_held', 'suite': ['sim', 'seeds'], 'sources': files('held/test_sim_held.c', 'run/batch.c'), 'deps': [sim_dep],
   'timeout': 900}
+kv_tests += {'name': 'sim_redo_log', 'suite': 'sim', 'deps': [sim_dep], 'timeout': 300,
+  'sources': files('pages/test_sim_redo_log.c', 'run/batch.c', '../../cli/archive/redo_log.c')}
 kv_tests += {'name': 'sim_regions', 'suite': ['sim', 'seeds'], 'deps': [sim_dep], 'timeout': 900,
   'sources': files('regions/test_sim_regions.c', 'regions/stopwatch.c', 'run/batch.c')}
 kv_tests += {'name': 'sim_founding', 'suite': 'sim', 'deps': [sim_dep], 'timeout': 300,
