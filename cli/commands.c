@@ -504,7 +504,7 @@ static const struct command table[] = {
 	 "cluster that was backed up. A bucket that was dropped is created again. Exit code 3 if the backup\n"
 	 "has no such bucket or keys.\n"
 	 "The restore is refused (exit code 11) if the parts lack a quorum of some partition or may hold half a\n"
-	 "transaction, if a full restore finds another restore in the cluster, or if --bucket would put\n"
+	 "transaction, if the cluster or the bucket holds another restore, or if --bucket would put\n"
 	 "keys that needed a login into a cluster that needs none. --yes accepts all four.\n"
 	 "kvctl runs kvd to read the files. It looks for it in $KVD, next to kvctl, then in PATH.\n",
 	 ASK | FLAG_BIT(FLAG_SOURCE_BUCKET) | FLAG_BIT(FLAG_PREFIX) | FLAG_BIT(FLAG_INTO) |
@@ -524,7 +524,8 @@ static const struct command table[] = {
 	 "Exit code 11 if the archive is another cluster's, or if an encrypted cluster would be archived in\n"
 	 "plain text.\n",
 	 ASK | KEY_FILE | FLAG_BIT(FLAG_MARK_INTERVAL) | FLAG_BIT(FLAG_KEEP_FOR) | FLAG_BIT(FLAG_BACKLOG) |
-		 FLAG_BIT(FLAG_BACKLOG_SIZE) | FLAG_BIT(FLAG_ONCE) | FLAG_BIT(FLAG_UNENCRYPTED),
+		 FLAG_BIT(FLAG_BACKLOG_SIZE) | FLAG_BIT(FLAG_ONCE) | FLAG_BIT(FLAG_STRICT) |
+		 FLAG_BIT(FLAG_UNENCRYPTED),
 	 DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_archive_run},
 	{CLUSTER, "archive ls", "URL", "list the times that can be restored, and the gaps",
 	 "It reads only the names of the marks, and needs no cluster. Exit code 3 if there is no mark.\n",
@@ -543,16 +544,17 @@ static const struct command table[] = {
 	 "writers until kvctl archive promote. Run it again to continue after it was stopped.\n"
 	 "Exit code 3 if there is no such mark, bucket or key, 10 if the archive is damaged, and 11 if --at is\n"
 	 "in the future or the cluster holds another state.\n",
-	 ASK | KEY_FILE | FLAG_BIT(FLAG_AT) | FLAG_BIT(FLAG_SOURCE_BUCKET) | FLAG_BIT(FLAG_PREFIX) |
-		 FLAG_BIT(FLAG_INTO) | FLAG_BIT(FLAG_OVERWRITE) | FLAG_BIT(FLAG_DRY_RUN) | FLAG_BIT(FLAG_INFLIGHT) |
-		 FLAG_BIT(FLAG_YES) | FLAG_BIT(FLAG_FOLLOW),
+	 ASK | KEY_FILE | FLAG_BIT(FLAG_AT) | FLAG_BIT(FLAG_STRICT) | FLAG_BIT(FLAG_SOURCE_BUCKET) |
+		 FLAG_BIT(FLAG_PREFIX) | FLAG_BIT(FLAG_INTO) | FLAG_BIT(FLAG_OVERWRITE) | FLAG_BIT(FLAG_DRY_RUN) |
+		 FLAG_BIT(FLAG_INFLIGHT) | FLAG_BIT(FLAG_YES) | FLAG_BIT(FLAG_FOLLOW),
 	 DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_archive_restore},
 	{CLUSTER, "archive promote", "[URL]", "bring a standby to the newest mark and let it accept writes",
 	 "It takes over from kvctl archive restore --follow, which need not be running. URL is the one that\n"
 	 "the standby follows, unless you give another path to the same archive.\n"
 	 "Exit code 4 if the cluster is not a standby.\n",
-	 ASK | KEY_FILE | FLAG_BIT(FLAG_INFLIGHT) | FLAG_BIT(FLAG_WITHOUT_ARCHIVE) | FLAG_BIT(FLAG_YES), DOCUMENTS,
-	 OUTPUT_TABLE, 10000, 0, 1, cmd_archive_promote},
+	 ASK | KEY_FILE | FLAG_BIT(FLAG_INFLIGHT) | FLAG_BIT(FLAG_WITHOUT_ARCHIVE) | FLAG_BIT(FLAG_STRICT) |
+		 FLAG_BIT(FLAG_YES),
+	 DOCUMENTS, OUTPUT_TABLE, 10000, 0, 1, cmd_archive_promote},
 	{CLUSTER, "archive end", "", "declare that the cluster is no longer archived",
 	 "The nodes stop keeping changes for an archiver, and stop reporting the age of the newest mark. The\n"
 	 "archive itself stays. Exit code 4 if an archiver is running.\n",

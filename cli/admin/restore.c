@@ -3,6 +3,7 @@
 
 #include "cli/admin/archive_intent.h"
 #include "cli/admin/restore_catalog.h"
+#include "cli/admin/restore_claim.h"
 #include "cli/admin/restore_login.h"
 #include "cli/admin/restore_rows.h"
 #include "cli/admin/restore_target.h"
@@ -15,6 +16,8 @@ struct restore {
 	struct kv_options options; /* of each row */
 	bool partial;
 	struct restore_target target;
+	struct restore_claim claim;
+	char identity[KV_ARCHIVE_NAME_MAX + 1]; /* of the source's state, in words */
 	json_t *entries;
 	struct restore_login login;
 	struct restore_settings settings;
@@ -52,19 +55,21 @@ static int prepare_partial(struct restore *r)
 	/* A drop removes the grants on its bucket. In another cluster, a role of the same name is another role. */
 	if (code == 0 && r->buckets.created > 0 && r->target.same_cluster && !ctl->args.into)
 		code = restore_catalog_grants(ctl, r->entries, r->buckets.items[0].name);
-	return code;
+	if (code != 0 || (ctl->args.dry_run && r->buckets.created > 0))
+		return code;
+	r->claim = (struct restore_claim){
+		.bucket = r->buckets.items[0].to, .identity = r->identity, .possible = r->target.records};
+	return restore_claim_take(&r->claim, ctl);
 }
 
 static int prepare_full(struct restore *r)
 {
 	struct ctl *ctl = r->ctl;
-	char identity[KV_ARCHIVE_NAME_MAX + 1];
-	snprintf(identity, sizeof identity, "%s of cluster %s", r->source->state, r->source->cluster);
 	int code = restore_buckets_plan_all(&r->buckets, ctl, r->entries);
 	if (code == 0)
-		code = restore_target_check(&r->target, ctl, identity, r->source->tolerates_keys);
+		code = restore_target_check(&r->target, ctl, r->identity, r->source->tolerates_keys);
 	if (code == 0)
-		code = restore_target_record(&r->target, ctl, identity);
+		code = restore_target_record(&r->target, ctl, r->identity);
 	if (code == 0)
 		code = restore_settings_apply(&r->settings, ctl, r->entries);
 	if (code == 0)
@@ -126,6 +131,7 @@ static int restore_opened(struct restore *r)
 {
 	struct ctl *ctl = r->ctl;
 	interrupt_defer();
+	snprintf(r->identity, sizeof r->identity, "%s of cluster %s", r->source->state, r->source->cluster);
 	int code = r->partial ? prepare_partial(r) : prepare_full(r);
 	if (code != 0) {
 		r->source->close(r->source->arg, /* at_end= */ false);
@@ -133,6 +139,7 @@ static int restore_opened(struct restore *r)
 		return code;
 	}
 	code = write_rows(r);
+	restore_claim_end(&r->claim, ctl);
 	code = ctl_worse(code, r->source->close(r->source->arg, r->at_end));
 	code = ctl_worse(code, restore_settings_finish(&r->settings, ctl));
 	if (code == 0 && !r->partial)

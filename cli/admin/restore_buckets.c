@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "cli/admin/new_bucket.h"
 #include "cli/admin/restore_catalog.h"
+#include "cli/data/bucket_list.h"
 #include "cli/data/redis_bucket.h"
 #include "cli/text/interrupt.h"
 
@@ -73,17 +74,7 @@ static bool is_dropped(const struct target *t, uint32_t number)
 /** True only if a strong scan finds no key in the bucket, and it is not the default one. */
 static bool may_drop(const struct target *t, uint32_t number)
 {
-	struct kv_scan_options options = KV_SCAN_OPTIONS_INIT;
-	struct kv_scan *scan;
-	struct kv_entry entry;
-	options.bucket = number;
-	options.level = KV_LEVEL_STRONG;
-	options.timeout_ms = ctl_timeout_ms(t->ctl);
-	if (number == 0 || kv_scan_open(t->ctl->client, &options, &scan, NULL) != KV_OK)
-		return false;
-	enum kv_status status = kv_scan_next(scan, &entry, NULL);
-	kv_scan_close(scan);
-	return status == KV_NOT_FOUND;
+	return number != 0 && bucket_list_find_key(t->ctl, number, NULL) == KV_NOT_FOUND;
 }
 
 /** True only if BUCKET is that of database 0 of the Redis port, and is empty. */

@@ -48,3 +48,11 @@ void archive_ctl_warn_if_lacking(const struct ctl *ctl, const struct archive_mar
 			"warning: the mark was taken without %s, so it lacks the eventual writes that no other node had; %s",
 			buf_cstr(&names), advice);
 }
+
+enum kv_status archive_ctl_check_strict(const struct ctl *ctl, const struct archive_mark *mark, struct error *err)
+{
+	if (!ctl->args.strict || (mark->lacks.known && !*mark->lacks.names))
+		return KV_OK;
+	return error_set(err, KV_CHECK_FAILED, "--strict: the mark %s; store another while every node is up",
+			 mark->lacks.known ? "was taken without some nodes" : "does not say which nodes it lacks");
+}

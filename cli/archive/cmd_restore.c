@@ -66,6 +66,7 @@ static int open_mark(void *arg, json_t *entries)
 	struct archive_mark mark;
 	struct error why;
 	if (archive_read_mark(&s->archive, s->id, &mark, &why) != KV_OK ||
+	    archive_ctl_check_strict(s->ctl, &mark, &why) != KV_OK ||
 	    archive_read_catalog(&s->archive, &mark.catalog, entries, dropped, &why) != KV_OK ||
 	    archive_list_segments(&s->archive, &mark, NULL, &s->segments, &why) != KV_OK) {
 		int code = archive_ctl_fail(s->ctl, &why);

@@ -210,6 +210,8 @@ int cmd_archive_run(struct ctl *ctl)
 			.interval_ms = args->interval_ms ? args->interval_ms : ARCHIVE_INTERVAL_MS_DEFAULT};
 	if (r.interval_ms < ARCHIVE_INTERVAL_MS_MIN || r.interval_ms > ARCHIVE_INTERVAL_MS_MAX)
 		return ctl_usage(ctl, "--interval must be from 100ms to 1d");
+	if (args->strict && !args->once)
+		return ctl_usage(ctl, "--strict needs --once");
 	int code = prepare(&r);
 	if (code == 0) {
 		interrupt_defer();

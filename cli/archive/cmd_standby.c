@@ -69,8 +69,8 @@ static int keep_following(struct standby *s)
 
 static int check_follow_flags(const struct ctl *ctl)
 {
-	static const enum flag excluded[] = {FLAG_AT,   FLAG_SOURCE_BUCKET, FLAG_PREFIX,
-					     FLAG_INTO, FLAG_OVERWRITE,     FLAG_DRY_RUN};
+	static const enum flag excluded[] = {FLAG_AT,        FLAG_SOURCE_BUCKET, FLAG_PREFIX, FLAG_INTO,
+					     FLAG_OVERWRITE, FLAG_DRY_RUN,       FLAG_STRICT};
 	for (size_t i = 0; i < ARRAY_SIZE(excluded); i++) {
 		if (args_given(&ctl->args, excluded[i]))
 			return ctl_usage(ctl, "--follow copies the whole cluster, and cannot be combined with --%s",
@@ -118,6 +118,9 @@ static int catch_up_and_promote(struct standby *s)
 		ctl_say(s->ctl, "the archive has no mark");
 		return status_exit_code(KV_NOT_FOUND);
 	}
+	struct error why;
+	if (code == 0 && archive_ctl_check_strict(s->ctl, &s->at, &why) != KV_OK)
+		return archive_ctl_fail(s->ctl, &why);
 	return code == 0 ? standby_promote(s) : code;
 }
 
@@ -183,8 +186,8 @@ static int record_promotion(struct ctl *ctl)
 int cmd_archive_promote(struct ctl *ctl)
 {
 	struct standby s = {.ctl = ctl};
-	if (ctl->args.without_archive && ctl->operand_count > 0)
-		return ctl_usage(ctl, "--without-archive takes no URL");
+	if (ctl->args.without_archive && (ctl->operand_count > 0 || ctl->args.strict))
+		return ctl_usage(ctl, "--without-archive takes no URL and no --strict");
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();
 	int code = restore_login_begin(&s.login, ctl, LOGIN_SOURCE, /* needs_admin= */ true);

@@ -152,6 +152,7 @@ static void report_mark(const struct recorder *r)
 	json_set_text(row, "time", timestamp_of(r->mark.id.time_ms).text);
 	json_set_number(row, "changes", r->rows);
 	json_set_number(row, "bytes", r->bytes);
+	json_set_bool(row, "after_gap", r->mark.id.gap != MARK_GAP_NONE);
 	mark_lacks_describe(&r->mark.lacks, row);
 	output_one(r->term->once ? format : OUTPUT_JSONL, columns, ARRAY_SIZE(columns), row);
 	fflush(stdout);
@@ -201,8 +202,9 @@ static void record_mark(struct recorder *r, const struct batch *batch)
 	report_mark(r);
 	r->lost = false;
 	r->rows = r->bytes = 0;
+	struct error why;
 	if (t->once && r->copy.serial == 0)
-		term_end(t, NULL);
+		term_end(t, archive_ctl_check_strict(t->ctl, &r->mark, &why) == KV_OK ? NULL : &why);
 }
 
 /* ---- The thread ---- */

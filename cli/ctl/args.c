@@ -510,6 +510,8 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 		return read_switch(text, &args->all_databases);
 	case FLAG_FOLLOW:
 		return read_switch(text, &args->follow);
+	case FLAG_STRICT:
+		return read_switch(text, &args->strict);
 	case FLAG_WITHOUT_ARCHIVE:
 		return read_switch(text, &args->without_archive);
 	case FLAG_YES:

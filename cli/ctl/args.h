@@ -90,7 +90,7 @@ struct args {
 	bool overwrite, dry_run, all_databases;
 	uint64_t keep_ms, backlog_ms, backlog_bytes; /* of kvctl archive, and --keep-old; 0: not given */
 	const char *at;                              /* NULL: not given */
-	bool once, unencrypted, follow, without_archive;
+	bool once, strict, unencrypted, follow, without_archive;
 	bool yes;
 	uint64_t within_ms; /* 0: for ever */
 	const char *dir;

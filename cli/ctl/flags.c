@@ -103,6 +103,7 @@ static const struct flag_info flags[FLAG_COUNT] = {
 			  "how long nodes keep changes for an absent archiver (default 24h)"},
 	[FLAG_BACKLOG_SIZE] = {"backlog-size", 0, "SIZE", false, "how much of them each node keeps (default 1GiB)"},
 	[FLAG_ONCE] = {"once", 0, NULL, false, "store one mark and exit"},
+	[FLAG_STRICT] = {"strict", 0, NULL, false, "exit with 10 if the mark may lack acknowledged writes"},
 	[FLAG_UNENCRYPTED] = {"unencrypted", 0, NULL, false,
 			      "archive in plain text although the cluster is encrypted"},
 	[FLAG_AT] = {"at", 0, "TIME", false, "restore the last mark before this time: RFC 3339, or like -15m"},

@@ -16,6 +16,8 @@ from cluster import Cluster, contains, equal, run_tests, wait_for
 from resp import Connection, addresses
 from restore import back_up
 
+CHECK_FAILED = 10
+
 
 def sources(c, name):
     """The commands that restore the present state from an archive and from a backup."""
@@ -67,6 +69,32 @@ def a_cluster_takes_one_state_only(c):
     with another(c) as target, Background(target, *firsts[0]) as one, Background(target, *seconds[0]) as other:
         done = [restore.process.wait(PATIENCE) == 0 for restore in (one, other)]
         equal((sum(done), values(target, '0')), (1, {'ada': '100'} if done[0] else {'ada': '60', 'bob': '40'}))
+
+
+def a_bucket_takes_one_state_only(shared):
+    with another(shared) as c:
+        put(c, 'a', '100')
+        firsts = sources(c, 'first')
+        c.must('del', 'a', '-c', 'strong', *SLOW)
+        put(c, 'b', '100')
+        seconds = sources(c, 'second')
+        for first, second, name in zip(firsts, seconds, ('look', '7')):
+            into = '--bucket', '0', '--into', name
+            c.must(*second, *into, '--dry-run')
+            c.must(*first, *into)
+            for flags in [], ['--overwrite'], ['--prefix', 'b']:
+                fails(c, REFUSED, 'would be mixed', *second, *into, *flags)
+            code, _, talk = c.run(*first, *into)
+            equal((code, 'warning' in talk, values(c, name)), (0, False, {'a': '100'}))
+            c.must('del', 'a', '--bucket', name, '-c', 'strong', *SLOW)
+            c.must(*second, *into)
+            fails(c, 0, 'a mix of two states', *first, *into, '--yes')
+            fails(c, 0, 'a mix of two states', *second, *into)
+        fails(c, 0, 'a mix of two states', *firsts[0], '--bucket', '0')
+        into = '--bucket', '0', '--into', '8'
+        with Background(c, *firsts[0], *into) as one, Background(c, *seconds[0], *into) as other:
+            done = [restore.process.wait(PATIENCE) == 0 for restore in (one, other)]
+            equal((sum(done), values(c, '8')), (1, {'a' if done[0] else 'b': '100'}))
 
 
 def a_time_in_the_future_is_refused(c):
@@ -135,17 +163,19 @@ def a_mark_names_the_nodes_that_it_lacks(c):
         wait_for('a quorum', lambda: once(old, url), PATIENCE)
         restore = 'archive', 'restore', url, '--bucket', '0', *SLOW
         for cluster, *words in (old, 'archive', 'run', url, '--once'), (new, 'archive', 'promote'), (new, *restore):
+            fails(cluster, CHECK_FAILED, 'without some nodes', *words, '--strict')
             _, out, talk = cluster.run(*words, '-o', 'json')
             contains(talk, 'taken without n1,')
             equal(json.loads(out)['lacks'], 'n1')
         old.start('n1')
         wait_for('a mark of all nodes', lambda: once(old, url)['lacks'] == '', PATIENCE)
-        new.must(*restore)
+        new.must(*restore, '--strict')
         equal(values(new, '0'), rows)
 
 
 if __name__ == '__main__':
     with Cluster(*sys.argv[1:3], nodes=1) as shared:
-        sys.exit(run_tests([a_cluster_takes_one_state_only, a_time_in_the_future_is_refused,
+        sys.exit(run_tests([a_cluster_takes_one_state_only, a_bucket_takes_one_state_only,
+                            a_time_in_the_future_is_refused,
                             a_dropped_redis_database_comes_back, a_clock_offset_prolongs_no_key,
                             a_mark_names_the_nodes_that_it_lacks], shared))

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Keeps two states out of one bucket, as restore_target.h does for a cluster.
+ *
+ * A restore that finds its bucket empty claims it, by a compare-and-set of a hidden key (collection/hidden_key.h) that names the state.
+ * A restore of another state is refused while the first one runs, or the bucket has keys. The claim expires, since a bucket that
+ * applications use soon holds neither state. Keys without a claim get a warning only: restoring among them is how a mistake is undone.
+ *
+ * Functions that return an exit code have reported their error. The client is open.
+ */
+#ifndef KV_CLI_ADMIN_RESTORE_CLAIM_H
+#define KV_CLI_ADMIN_RESTORE_CLAIM_H
+
+#include "cli/ctl/ctl.h"
+
+enum { RESTORE_CLAIM_TTL_MS = 7 * 24 * 3600 * 1000 };
+
+/** The caller sets the first three fields. It owns nothing. */
+struct restore_claim {
+	uint32_t bucket;
+	const char *identity;      /* of the state, in words */
+	bool possible;             /* the cluster's feature level has hidden keys */
+	struct kv_version version; /* private: of the key, as last read or written */
+	bool held;                 /* private */
+};
+
+/** Before the first key is written. --yes and --dry-run make a refusal a warning. */
+int restore_claim_take(struct restore_claim *c, struct ctl *ctl);
+
+/** No further key will be written. */
+void restore_claim_end(struct restore_claim *c, struct ctl *ctl);
+
+#endif
