@@ -255,8 +255,11 @@ static void a_write_that_waits_as_a_hint_holds_the_bound_back(void **state)
 	assert_int_equal(call(c, 0, OP_PUT, "k", "new", eventual), KV_OK);
 	pass(c, 3 * USEC_PER_SEC); /* heartbeats and pings pass, the hint's push does not */
 	assert_true(stats_of(c, 0).hints_pending > 0);
+	drop(c, 2, ANY, OP_READ, FOR_REQUESTS); /* no better copy is in reach */
 	assert_int_equal(call(c, 2, OP_GET, "k", NULL, eventual), KV_NOT_FOUND);
 	assert_true(c->result.staleness_ms > 3000);
+	heal(c);
+	drop(c, 0, 2, OP_PUSH, FOR_REQUESTS);
 	assert_int_equal(call(c, 2, OP_GET, "k", NULL, bounded(2000)), KV_OK);
 	assert_value(c, "new");
 	/* Once it is delivered, the own copy serves again. */
@@ -294,6 +297,7 @@ static void a_wrong_clock_makes_no_copy_fresher(void **state)
 	pass(c, 700 * USEC_PER_MSEC);
 	c->nodes[0].wall_us -= 600 * USEC_PER_SEC; /* its hybrid clock all but stands still from now on */
 	pass(c, 4 * USEC_PER_SEC);
+	drop(c, 2, ANY, OP_READ, FOR_REQUESTS); /* no better copy is in reach */
 	assert_int_equal(call(c, 2, OP_GET, "k", NULL, eventual), KV_NOT_FOUND);
 	assert_true(c->result.staleness_ms > 4000);
 	cluster_free(c);
