@@ -63,6 +63,19 @@ library_packages() {
 	! grep -qs '^12' /etc/debian_version || echo ruby-redis-rack
 }
 
+# Runs a command with its output in a log, which is shown only if it fails. Meanwhile it prints $1 and a dot for every 20 lines.
+quietly() {
+	printf '%s ' "$1" >&2
+	shift
+	quiet=$(mktemp -d)
+	{ "$@" 2>&1 || : >"$quiet/failed"; } | tee "$quiet/log" | sed -un '0~20p' | while read -r _; do printf . >&2; done
+	say ''
+	set -- 0
+	[ ! -e "$quiet/failed" ] || { cat "$quiet/log" >&2 && set -- 1; }
+	rm -r "$quiet"
+	return "$1"
+}
+
 # Installs those of the named packages that are missing. On a system without dpkg it trusts that they are there.
 need_packages() {
 	command -v dpkg-query >/dev/null 2>&1 || return 0
@@ -71,10 +84,10 @@ need_packages() {
 		package_is_installed "$package" || missing="$missing $package"
 	done
 	[ -n "$missing" ] || return 0
-	say "installing:$missing"
 	as_root apt-get -o DPkg::Lock::Timeout=600 update -qq >&2
 	# shellcheck disable=SC2086 # one word a package
-	as_root env DEBIAN_FRONTEND=noninteractive apt-get -o DPkg::Lock::Timeout=600 install -y -qq --no-install-recommends $missing >&2
+	quietly "installing:$missing" as_root env DEBIAN_FRONTEND=noninteractive \
+		apt-get -o DPkg::Lock::Timeout=600 install -y -q --no-install-recommends $missing
 }
 
 # Puts the program $1 into build-test/tools, unless the system has it: from the package $2, whose service is not wanted.
