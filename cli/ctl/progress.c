@@ -48,6 +48,8 @@ void progress_update(struct progress *p, uint64_t count, uint64_t part, uint64_t
 		buf_printf(&line, "%.0f%%, ", (double)part * 100 / (double)whole);
 	buf_printf(&line, "%llu %s, %.0f/s", (unsigned long long)count, p->unit,
 		   (double)count * (double)USEC_PER_SEC / (double)elapsed_us);
+	if (p->items > 0)
+		buf_printf(&line, ", and %llu items of a collection", (unsigned long long)p->items);
 	if (part > 0 && part < whole) {
 		buf_append_str(&line, ", ");
 		text_append_us(&line, (usec_t)((double)elapsed_us / (double)part * (double)(whole - part)));

@@ -9,8 +9,9 @@
 #include "base/types.h"
 
 struct progress {
-	const char *what;     /* "load"; static */
-	const char *unit;     /* what is counted: "records"; static */
+	const char *what; /* "load"; static */
+	const char *unit; /* what is counted: "records"; static */
+	uint64_t items;   /* the caller may set it: of a large collection that is not done yet; 0: there is none */
 	bool terminal, drawn; /* private */
 	usec_t start_us;      /* read-only */
 	usec_t next_us;       /* private */

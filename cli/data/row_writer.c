@@ -45,6 +45,7 @@ struct ticket {
 struct joined {
 	struct row row; /* without a value; `part` is the last so far, and `more` is false if there is none */
 	uint64_t line;  /* of its first part */
+	uint64_t items; /* in the parts so far */
 	size_t size;
 	struct coll_builder builder;
 	bool overflowed;       /* no put can take it */
@@ -233,7 +234,11 @@ static bool stage_oversized(struct row_writer *w)
 /* ---- Sending ---- */
 
 /** Under lock. */
-static void show_progress(struct row_writer *w) { progress_update(&w->progress, w->records, w->part, w->whole); }
+static void show_progress(struct row_writer *w)
+{
+	w->progress.items = w->joined.items;
+	progress_update(&w->progress, w->records, w->part, w->whole);
+}
 
 /** Waits for a change, a moment at most, and shows how far it is. Under lock. */
 static void wait_a_moment(struct row_writer *w)
@@ -460,6 +465,9 @@ void row_writer_send(struct row_writer *w, const struct row *row, uint64_t line)
 	}
 	j->row.part = row->part;
 	add_part(w, row);
+	struct coll_item item;
+	for (struct coll_iter it = coll_iter_of(row->type, buf_slice(&row->value)); coll_iter_next(&it, &item);)
+		j->items++;
 	if (!row->more)
 		end_parts(w);
 }
