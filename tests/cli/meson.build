@@ -70,6 +70,7 @@ cli_tests = {
   'kvctl_follow_redis': [files('follow_redis.py'), kvctl, kvd],
   'redis_blocking': [files('redis_blocking.py'), kvctl, kvd],
   'redis_stranded': [files('redis_stranded.py'), kvctl, kvd],
+  'last_node': [files('last_node.py'), kvctl, kvd],
   'redis_channels': [files('redis_channels.py'), kvctl, kvd],
   'large_collections': [files('large_collections.py'), kvctl, kvd, collection_driver],
   'typed': [files('typed.py'), kvctl, kvd],
@@ -100,7 +101,7 @@ cli_tests = {
 cli_sanitized = ['redis_blocking', 'redis_large', 'redis_port', 'redis_scripts', 'redis_collections', 'redis_channels', 'kvctl_shell', 'kvctl_usage']
 # Those that scripts/test leaves to its phase slow.
 cli_slow = ['kvctl_zones', 'databases', 'recipes', 'kvctl_restore', 'kvctl_restore_state', 'kvctl_backup_txn', 'redis_clients', 'txn', 'disks', 'power', 'idle', 'insight', 'kvctl_export',
-  'kvctl_members', 'kvctl_trace', 'redis_info', 'distant', 'readiness', 'redis_stranded']
+  'kvctl_members', 'kvctl_trace', 'redis_info', 'distant', 'readiness', 'redis_stranded', 'last_node']
 foreach name, args : cli_tests
   suite = ['cli'] + (name in cli_sanitized ? ['sanitized'] : []) + (name in cli_slow ? ['slow'] : [])
   test(name, find_program('/usr/bin/python3'), args: args, suite: suite, protocol: 'tap', timeout: 400,

@@ -137,11 +137,18 @@ def a_node_without_a_quorum_sends_its_clients_away_until_it_has_one(c):
         equal(waiter.read(), None)
     check_that_n1_sends_clients_away(c, 'the node cannot reach a quorum')
     equal(get(c, 'n1', '/readyz'), (200, 'ready\n'))
+    keys = [f'held{i}' for i in range(40)]  # it is no replica of some
+    with connect(c) as r:
+        r('KV.CONSISTENCY', 'eventual', 'any')
+        equal(r.pipeline([['SET', key, 1] for key in keys]), ['+OK'] * 40)
+        equal(r.pipeline([['DEL', *keys[:20]], ['MGET', *keys]]), [':20', ['$-1'] * 20 + [b'1'] * 20])
+        equal(r('DEL', *(f'unknown{i}' for i in range(20)))[0], ':')
     for node in NODES[1:]:
         c.start(node)
     wait_until_serving(c, NODES)
     with connect(c) as r:
         equal(r('MGET', 'a', 'b'), [b'1', b'1'])
+        equal(r('MGET', *keys), ['$-1'] * 20 + [b'1'] * 20)
 
 
 def so_does_a_node_whose_clock_is_wrong(c):

@@ -107,7 +107,7 @@ def a_time_in_the_future_is_refused(c):
 def in_database_3(c, *command):
     with Connection(addresses(c)[0]) as r:
         equal(r('SELECT', 3), '+OK')
-        return r.pipeline([['MULTI'], command, ['EXEC']])[-1]
+        return r.pipeline([['WATCH', 'k'], ['MULTI'], command, ['EXEC']])[-1]
 
 
 def a_dropped_redis_database_comes_back(c):

@@ -88,7 +88,7 @@ def it_writes_at_any_level_to_a_database_with_transactions(old, new):
         for n, level in enumerate(['strong', 'eventual', 'session']):
             flags = ['--session-file', os.path.join(ctl.base, 'session')] if level == 'session' else []
             equal(run(ctl, old, 'put', 'n', str(10 * n), '--bucket', '1', '-c', level, *flags)[::2], (0, ''))
-            equal(r.pipeline([['MULTI'], ['INCR', 'n'], ['EXEC']])[-1], [f':{10 * n + 1}'])
+            equal(r.pipeline([['WATCH', 'n'], ['MULTI'], ['INCR', 'n'], ['EXEC']])[-1], [f':{10 * n + 1}'])
 
 
 @builds.at_levels(5, below=6)

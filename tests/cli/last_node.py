@@ -1,0 +1,160 @@
+# SPDX-License-Identifier: Apache-2.0
+"""How Redis clients choose a level, and what works on the last node of three: the table in docs/guide/concepts.md.
+
+usage: last_node.py KVCTL KVD      (TAP on stdout)
+"""
+
+import contextlib
+import functools
+import os
+import shlex
+import sys
+
+from cluster import Cluster, contains, equal, run_tests, wait_for
+from redis_scripts import connect, together
+from redis_stranded import wait_until_serving
+from resp import PATIENCE
+
+ANY, EVENTUAL = ('KV.WITH', 'eventual', 'any'), ('KV.WITH', 'eventual')
+IN_FORCE = [['KV.CONSISTENCY', 'reads'], ['KV.CONSISTENCY', 'writes']]
+COLUMNS = '1', 'redis'  # the buckets of the table
+NOT_SERVED = 5, 6, 8  # exit codes
+
+
+@contextlib.contextmanager
+def selected(c, bucket, node=0):
+    with connect(c, node) as r:
+        wait_for('the bucket', lambda: r('SELECT', bucket) == '+OK')
+        yield r
+
+
+def a_connection_says_what_is_in_force(c):
+    for bucket, choice, reads, writes in (
+            (0, 'default', 'strong', 'strong'), (0, 'eventual one', 'eventual', 'strong'),
+            (0, 'eventual any', 'eventual', 'eventual any'), (1, 'bounded 50', 'bounded 50', 'eventual one'),
+            ('cache', 'default', 'eventual', 'eventual any'), ('cache', 'strong', 'strong', 'strong'),
+            ('allows', 'eventual', 'eventual', 'strong'), ('allows', 'session any', 'session', 'session any')):
+        with selected(c, bucket) as r:
+            replies = r.pipeline([['KV.CONSISTENCY', 'session', 'all'], ['KV.CONSISTENCY', *choice.split()],
+                                  ['KV.WITH', 'bounded', 9000, 'GET', 'none'], *IN_FORCE])
+            equal((bucket, choice, replies[2:]), (bucket, choice, ['$-1', reads.encode(), writes.encode()]))
+
+
+def a_level_that_cannot_apply_is_refused_with_the_reason(c):
+    with connect(c) as r:
+        for words, why in (('', 'syntax'), ('eventual', 'syntax'), ('eventual any', 'syntax'), ('GET x', 'syntax'),
+                           ('strong any SET x 1', 'syntax'), ('bounded GET x', 'syntax'),
+                           ('eventual GET', "arguments for 'get'"), ('eventual FETCH x', "command 'FETCH'"),
+                           ('eventual SELECT 1', 'no key'), ('eventual KV.WITH strong GET x', 'no key'),
+                           ('eventual any INCR x', 'always strong'), ('eventual any SET x 1 NX', 'always strong'),
+                           ('eventual any GETDEL x', 'always strong'), ('eventual FLUSHDB', 'always strong'),
+                           ('eventual EVAL return 0', 'always strong'), ('eventual BLPOP x 0', 'always strong'),
+                           ('eventual any MSET x 1', 'a SET for each'), ('eventual SET x 1', "followed by 'any'"),
+                           ('eventual DEL x', "followed by 'any'")):
+            contains(r('KV.WITH', *words.split()), why)
+        _, _, refusal, abort, exists = r.pipeline([['MULTI'], ['SET', 'x', 1], [*EVENTUAL, 'GET', 'x'], ['EXEC'],
+                                                   ['EXISTS', 'x']])
+        equal(('after MULTI' in refusal, abort.split()[0], exists), (True, '-EXECABORT', ':0'))
+        contains(r('EVAL', "return redis.call('KV.WITH', 'eventual', 'GET', 'x')", 0), 'not allowed from script')
+    with selected(c, 'strict') as r:
+        for reply in r.pipeline([['KV.CONSISTENCY', 'eventual', 'any'], ['SET', 'x', 1], IN_FORCE[1]])[1:]:
+            contains(reply, '--acks any')
+
+
+def with_all_nodes_up_any_gives_the_usual_replies(c):
+    for bucket in 0, 1, 'allows':
+        with selected(c, bucket) as r:
+            equal(r.pipeline([[*ANY, 'SET', 'x', 1], [*ANY, 'SETEX', 'y', 900, 1], ['INCR', 'x'], ['PERSIST', 'y'],
+                              [*ANY, 'DEL', 'x', 'y', 'x', 'none'], ['EXISTS', 'x', 'y']]),
+                  ['+OK', '+OK', ':2', ':1', ':2', ':0'])
+
+
+def leave_one_node(c):
+    for bucket in COLUMNS:
+        with selected(c, bucket) as r:
+            equal(r.pipeline([['MSET', 'k', 1, 'd', 1, 'e', 1, 'old', 1], ['HSET', 'h', 'f', 1]]), ['+OK', ':1'])
+            wait_for('the copies', lambda r=r: r(*EVENTUAL, 'EXISTS', 'k', 'd', 'e', 'old', 'h') == ':5')
+    c.kill('n2')
+    c.kill('n3')
+    with connect(c) as r:
+        wait_for('the node to be stranded', lambda: r('ROLE')[0] == b'slave', PATIENCE)
+
+
+def check_kvctl(c, words, bucket, works):
+    words = [c.path(bucket) if word == 'FILE' else word for word in words]
+    code, _, talk = c.run(*words, '--bucket', bucket, '--timeout', '30s' if works else '2s')
+    holds = code == 0 if works else code in NOT_SERVED or 'REFUSED' in talk
+    return [] if holds else [(words, bucket, code, talk)]
+
+
+def check_redis(c, words, bucket, works):
+    with selected(c, bucket) as r:
+        reply = str(r(*words))
+    holds = not reply.startswith('-') if works else reply.startswith(('-TRYAGAIN', '-INDOUBT', '-UNSUPPORTED'))
+    return [] if holds else [(words, bucket, reply)]
+
+
+def the_table_of_the_manual_holds(c):
+    with open(os.path.join(os.path.dirname(__file__), '../../docs/guide/concepts.md'), encoding='utf-8') as file:
+        lines = file.read().split('### On the last node')[1].split('\n#')[0].splitlines()
+    rows = [[cell.strip(' `') for cell in line.split('|')[2:-1]] for line in lines if line.startswith('|')][2:]
+    equal(len(rows) > 10, True)
+    leave_one_node(c)
+    checks = [functools.partial(check, c, shlex.split(command), bucket, {'Yes': True, 'No': False}[cell])
+              for native, redis, *cells in rows for bucket, cell in zip(COLUMNS, cells, strict=True)
+              for check, command in ((check_kvctl, native), (check_redis, redis)) if command]
+    equal(sum(together(checks), []), [])
+
+
+def a_client_that_chooses_only_its_database_fills_and_invalidates_a_cache(c):
+    with selected(c, 'cache') as r:
+        equal(r.pipeline([['PSETEX', 'page', 900000, 1], ['SET', 'other', 2], ['ROLE']])[2][0], b'master')
+        contains(r('INCR', 'views'), '-TRYAGAIN')
+        equal(800 < int(r('TTL', 'page')[1:]) <= 900, True)
+        equal(r.pipeline([['GET', 'page'], ['UNLINK', 'page', 'none'], ['MGET', 'page', 'other']]),
+              [b'1', ':1', ['$-1', b'2']])
+
+
+def until_served(r, *commands):
+    return wait_for('a quorum', lambda: not str(got := r.pipeline(commands)[-1]).startswith('-TRYAGAIN') and got,
+                    PATIENCE)
+
+
+def strong_commands_come_after_the_writes_that_their_node_holds(c):
+    followers = [(0, [['DEL', 'k0']], ':1'), (0, [['INCR', 'k1']], ':6'), (0, [['SET', 'k2', 7, 'KEEPTTL']], '+OK'),
+                 (0, [['EVAL', "return redis.call('INCR', 'k3')", 0]], ':6'),
+                 (0, [['MULTI'], ['INCR', 'k4'], ['EXISTS', 'old'], ['EXEC']], [':6', ':0']),
+                 (0, [['MSET', 'k5', 7, 'k6', 7]], '+OK'), ('cache', [['FLUSHDB']], '+OK')]
+    keys = [f'k{i}' for i in range(8)]
+
+    def follow(bucket, commands, reply):
+        with selected(c, bucket) as r:
+            r('KV.CONSISTENCY', 'eventual')
+            equal(until_served(r, *commands), reply)
+
+    with connect(c) as r:
+        equal(r.pipeline([[*ANY, 'DEL', 'old'], *([*ANY, 'SET', key, 5] for key in keys)]), [':1'] + ['+OK'] * 8)
+        contains(r('EVAL', "return redis.call('GET', 'k3')", 0), '-TRYAGAIN')
+    together([lambda: c.start('n2'), *(functools.partial(follow, *row) for row in followers)])
+    wait_until_serving(c, ['n1', 'n2'])
+    for node in 0, 1:
+        with connect(c, node) as r:
+            equal(r('MGET', *keys), ['$-1', b'6', b'7', b'6', b'6', b'7', b'7', b'5'])
+        with selected(c, 'cache', node) as r:
+            equal(r('KV.WITH', 'strong', 'GET', 'other'), '$-1')
+
+
+def main(kvctl, kvd):
+    c = Cluster(kvctl, kvd)
+    c.environment['KVD_SHARDS'] = '2'
+    with c:
+        for flags in ['cache', '-c', 'eventual', '--acks', 'any'], ['allows', '--acks', 'any'], ['strict']:
+            c.must('bucket', 'create', *flags, '--strong-writes', '--timeout', '30s')
+        return run_tests([a_connection_says_what_is_in_force, a_level_that_cannot_apply_is_refused_with_the_reason,
+                          with_all_nodes_up_any_gives_the_usual_replies, the_table_of_the_manual_holds,
+                          a_client_that_chooses_only_its_database_fills_and_invalidates_a_cache,
+                          strong_commands_come_after_the_writes_that_their_node_holds], c)
+
+
+if __name__ == '__main__':
+    sys.exit(main(*sys.argv[1:]))
