@@ -35,6 +35,8 @@ struct store_rocks {
 
 	struct striped reads, reads_again;
 	_Atomic uint64_t batches, syncs, ops, markers_passed;
+	_Atomic uint64_t
+		dropped[(UINT16_MAX + 1) / 64]; /* a bit for each partition whose removal is not compacted yet */
 	_Atomic uint64_t scans_open;
 
 	_Atomic int failed; /* enum kv_status of failure, KV_OK before */

@@ -1,11 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "storage/rocks_space.h"
 
+#include <stdatomic.h>
+
+#include "base/bytes.h"
+#include "storage/keyspace.h"
 #include "storage/rocks_inside.h"
 
 enum {
-	KEY_TRAILER_SIZE = 8, /* sequence number and type, which RocksDB counts as part of each key */
-	BOTTOMMOST_SKIP = 0,  /* BottommostLevelCompaction::kSkip; c.h has no name for it */
+	KEY_TRAILER_SIZE = 8,        /* sequence number and type, which RocksDB counts as part of each key */
+	DROPPED_SIZE_MIN = 16 << 10, /* the estimate for an empty range can be a block */
+	BOTTOMMOST_SKIP = 0,         /* BottommostLevelCompaction::kSkip; c.h has no name for it */
 };
 
 static uint64_t property(struct store_rocks *r, enum store_table table, const char *name)
@@ -23,7 +28,7 @@ static uint64_t field(const char *text, const char *label)
 
 /** What table files hold, without compression. */
 struct contents {
-	uint64_t size, entries, deletions;
+	uint64_t size, entries, deletions, range_deletions;
 };
 
 static struct contents contents_of(struct store_rocks *r, enum store_table table, const char *name)
@@ -31,7 +36,8 @@ static struct contents contents_of(struct store_rocks *r, enum store_table table
 	char *text = rocksdb_property_value_cf(r->db, r->tables[table], name);
 	struct contents c = {.size = field(text, "raw key size=") + field(text, "raw value size="),
 			     .entries = field(text, "# entries="),
-			     .deletions = field(text, "# deletions=")};
+			     .deletions = field(text, "# deletions="),
+			     .range_deletions = field(text, "# range deletions=")};
 	c.size -= MIN(c.size, c.entries * KEY_TRAILER_SIZE);
 	rocksdb_free(text);
 	return c;
@@ -65,6 +71,8 @@ void rocks_space_measure(struct store *s, enum store_table table, struct rocks_s
 		.entries = all.entries + property(r, table, "rocksdb.num-entries-active-mem-table"),
 		.deletions = all.deletions + property(r, table, "rocksdb.num-deletes-active-mem-table"),
 		.file_size = property(r, table, "rocksdb.live-sst-files-size"),
+		.memory_size = in_memory,
+		.range_deletions = all.range_deletions,
 		.first_stored_size = first.size,
 		.first_entries = first.entries,
 	};
@@ -80,14 +88,15 @@ uint64_t rocks_space_backlog(struct store *s)
 	return property(store_rocks_of(s), STORE_DATA, "rocksdb.estimate-pending-compaction-bytes");
 }
 
-/** KEY may be NULL, for all keys. */
-static void compact_range(struct store_rocks *r, enum store_table table, const char *key, size_t key_size)
+/** FIRST and LAST have KEY_SIZE bytes, or are NULL for all keys. */
+static void compact_range(struct store_rocks *r, enum store_table table, const char *first, const char *last,
+			  size_t key_size)
 {
 	rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
 	rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0);
 	/* Without snapshots the last level has no obsolete versions. */
 	rocksdb_compactoptions_set_bottommost_level_compaction(options, BOTTOMMOST_SKIP);
-	rocksdb_compact_range_cf_opt(r->db, r->tables[table], options, key, key_size, key, key_size);
+	rocksdb_compact_range_cf_opt(r->db, r->tables[table], options, first, key_size, last, key_size);
 	rocksdb_compactoptions_destroy(options);
 }
 
@@ -108,7 +117,7 @@ void rocks_space_compact(struct store *s, enum store_table table)
 {
 	KV_ASSERT(table < STORE_TABLE_COUNT);
 	if (rocks_space_flush(s))
-		compact_range(store_rocks_of(s), table, NULL, 0);
+		compact_range(store_rocks_of(s), table, NULL, NULL, 0);
 }
 
 /*
@@ -124,12 +133,45 @@ void rocks_space_merge_first(struct store *s)
 	if (file) {
 		size_t size;
 		char *key = rocksdb_sst_file_metadata_get_smallestkey(file, &size);
-		compact_range(r, STORE_DATA, key, size);
+		compact_range(r, STORE_DATA, key, key, size);
 		rocksdb_free(key);
 		rocksdb_sst_file_metadata_destroy(file);
 	}
 	rocksdb_level_metadata_destroy(level);
 	rocksdb_column_family_metadata_destroy(all);
+}
+
+/** Small partitions share their files, so the compaction of one often leaves nothing to do for the next. */
+static void compact_partition(struct store_rocks *r, uint16_t partition)
+{
+	char keys[2][PARTITION_KEY_SIZE], *message = NULL;
+	const char *first = keys[0], *end = keys[1];
+	const size_t key_size = PARTITION_KEY_SIZE;
+	uint64_t size = 0;
+	store_be16(keys[0], partition);
+	store_be16(keys[1], (uint16_t)MIN(partition + 1, UINT16_MAX));
+	rocksdb_approximate_sizes_cf(r->db, r->tables[STORE_DATA], 1, &first, &key_size, &end, &key_size, &size,
+				     &message);
+	if (message || size >= DROPPED_SIZE_MIN)
+		compact_range(r, STORE_DATA, first, end, key_size);
+	rocksdb_free(message);
+}
+
+bool rocks_space_compact_dropped(struct store *s)
+{
+	struct store_rocks *r = store_rocks_of(s);
+	uint64_t dropped[ARRAY_SIZE(r->dropped)], any = 0;
+	for (size_t i = 0; i < ARRAY_SIZE(dropped); i++) {
+		dropped[i] = atomic_exchange(&r->dropped[i], 0);
+		any |= dropped[i];
+	}
+	if (!any || !rocks_space_flush(s))
+		return false;
+	for (uint32_t partition = 0; partition <= UINT16_MAX; partition++) {
+		if (dropped[partition / 64] >> partition % 64 & 1)
+			compact_partition(r, (uint16_t)partition);
+	}
+	return true;
 }
 
 void rocks_space_cancel(struct store *s)

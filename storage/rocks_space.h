@@ -11,14 +11,16 @@
 
 /** All counts include the table's memtables. */
 struct rocks_space {
-	uint64_t stored_size; /* uncompressed keys and values of all versions, the obsolete ones included */
-	uint64_t entries;     /* versions, deletion markers included */
-	uint64_t deletions;   /* deletion markers */
-	uint64_t file_size;   /* of the table files alone */
-	uint64_t flush_size;  /* what rocks_space_compact writes first, for all tables together, at most */
-	uint64_t step_size;   /* what one step of it then writes before it deletes the step's input, at most */
-	uint64_t first_files; /* in level 0: a read may have to ask each of them */
-	uint64_t first_size;  /* of the files that rocks_space_merge_first rewrites */
+	uint64_t stored_size;     /* uncompressed keys and values of all versions, the obsolete ones included */
+	uint64_t entries;         /* versions, deletion markers included */
+	uint64_t deletions;       /* deletion markers */
+	uint64_t file_size;       /* of the table files alone */
+	uint64_t memory_size;     /* of the memtables alone, which their logs take on the disk */
+	uint64_t range_deletions; /* range tombstones in the table files */
+	uint64_t flush_size;      /* what rocks_space_compact writes first, for all tables together, at most */
+	uint64_t step_size;       /* what one step of it then writes before it deletes the step's input, at most */
+	uint64_t first_files;     /* in level 0: a read may have to ask each of them */
+	uint64_t first_size;      /* of the files that rocks_space_merge_first rewrites */
 	uint64_t first_stored_size, first_entries; /* of the files in level 0 alone */
 };
 
@@ -39,7 +41,13 @@ void rocks_space_compact(struct store *s, enum store_table table);
 /** Merges level 0 of STORE_DATA into the level below. Errors as for rocks_space_compact; no step is larger than one of that. */
 void rocks_space_merge_first(struct store *s);
 
-/** Makes both return soon, now and in the future. No write to the store may follow. */
+/**
+ * Compacts the key ranges of the partitions that were removed from STORE_DATA since the last call, or since the store was opened. It
+ * rewrites level 0 and the files that hold such a range. False if there were none. Errors and steps as for rocks_space_compact.
+ */
+bool rocks_space_compact_dropped(struct store *s);
+
+/** Makes all three return soon, now and in the future. No write to the store may follow. */
 void rocks_space_cancel(struct store *s);
 
 #endif

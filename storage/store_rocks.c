@@ -5,6 +5,7 @@
 #include <stdatomic.h>
 #include <unistd.h>
 
+#include "base/bytes.h"
 #include "storage/keyspace.h"
 #include "storage/rocks_write.h"
 
@@ -387,6 +388,10 @@ static enum kv_status store_rocks_remove_range(struct store *s, enum store_table
 		rocksdb_writebatch_delete_cf(batch, r->tables[table], (const char *)end.data, end.size);
 	bool any = rocksdb_writebatch_count(batch) > 0;
 	enum kv_status status = any ? rocks_write_batch(r, batch) : KV_OK;
+	if (table == STORE_DATA && first.size == PARTITION_KEY_SIZE) {
+		uint16_t partition = load_be16(first.data);
+		atomic_fetch_or(&r->dropped[partition / 64], UINT64_C(1) << partition % 64);
+	}
 	rocksdb_writebatch_destroy(batch);
 	return status;
 }

@@ -11,7 +11,8 @@
 
 /* Garbage that is worth a compaction: a part of the live data, which bounds write amplification, and at least some bytes. */
 #define GARBAGE_PART         4
-#define PAUSE_GARBAGE_PART   1 /* in a pause between bursts of writes, which would each cause a compaction */
+#define PAUSE_GARBAGE_PART   1  /* in a pause between bursts of writes, which would each cause a compaction */
+#define MOVED_GARBAGE_PART   32 /* once, after partitions have moved away */
 #define GARBAGE_SIZE_MIN     (8 * MIB)
 #define LOW_GARBAGE_PART     64 /* while the disk is low */
 #define LOW_GARBAGE_SIZE_MIN MIB
@@ -42,6 +43,7 @@ struct reclaim {
 	uint64_t written_size; /* at the last look */
 	uint64_t left_size[STORE_TABLE_COUNT];
 	usec_t pause_until_us[STORE_TABLE_COUNT];
+	bool after_move[STORE_TABLE_COUNT];
 	usec_t rest_until_us, warn_us;
 	struct reclaim_reads reads;
 	uint64_t markers_passed; /* when the index was last compacted */
@@ -59,10 +61,15 @@ static uint64_t removable_size(const struct reclaim_table *t)
 
 static bool is_busy(const struct reclaim_table *t) { return t->recent_size > removable_size(t) / QUIET_PART; }
 
+static bool step_fits(const struct rocks_space *space, uint64_t free_size)
+{
+	return space->flush_size + space->step_size + space->step_size / 8 + SPARE_SIZE <= free_size;
+}
+
 enum reclaim_verdict reclaim_decide(const struct reclaim_table *t, const struct reclaim_facts *facts,
 				    uint64_t *ret_needed_size)
 {
-	uint64_t part = t->pausing ? PAUSE_GARBAGE_PART : GARBAGE_PART;
+	uint64_t part = t->pausing ? PAUSE_GARBAGE_PART : t->after_move ? MOVED_GARBAGE_PART : GARBAGE_PART;
 	uint64_t enough = facts->disk_low ? MAX(MIN(t->live_size / LOW_GARBAGE_PART, LOW_GARBAGE_SIZE_MAX),
 						LOW_GARBAGE_SIZE_MIN)
 					  : MAX(t->live_size / part, GARBAGE_SIZE_MIN);
@@ -87,8 +94,7 @@ bool reclaim_merges_first(struct reclaim_reads *seen, const struct store_stats *
 	if (space->first_files <= FIRST_FILES_FEW || space->file_size == 0)
 		return false;
 	double rows = (double)space->entries * (double)space->first_size / (double)space->file_size;
-	uint64_t needed_size = space->flush_size + space->step_size + space->step_size / 8 + SPARE_SIZE;
-	if ((double)probes < PROBES_PER_ROW * rows || needed_size > free_size)
+	if ((double)probes < PROBES_PER_ROW * rows || !step_fits(space, free_size))
 		return false;
 	seen->probes = 0;
 	return true;
@@ -96,8 +102,8 @@ bool reclaim_merges_first(struct reclaim_reads *seen, const struct store_stats *
 
 bool reclaim_compacts_index(uint64_t passed, const struct rocks_space *space, uint64_t free_size)
 {
-	uint64_t needed_size = space->flush_size + space->step_size + space->step_size / 8 + SPARE_SIZE;
-	return passed >= MAX(space->entries / ROWS_PER_MARKER, (uint64_t)MARKERS_FEW) && needed_size <= free_size;
+	return passed >= MAX(space->entries / ROWS_PER_MARKER, (uint64_t)MARKERS_FEW) &&
+	       step_fits(space, free_size);
 }
 
 /** Rows of the other tables are removed outright, so each deletion marker stands for one obsolete row of average size. */
@@ -112,6 +118,13 @@ static void measure(struct reclaim *r, enum store_table table, const struct recl
 {
 	rocks_space_measure(r->store, table, &ret->space);
 	ret->live_size = table == STORE_DATA ? facts->live_size : guess_live_size(&ret->space);
+	ret->after_move = r->after_move[table];
+}
+
+static void log_reclaimed(const struct rocks_space *before, const struct rocks_space *after, usec_t took_us)
+{
+	log_info("disk.reclaimed", L_U64("before_bytes", before->file_size), L_U64("after_bytes", after->file_size),
+		 L_U64("took_us", took_us));
 }
 
 static void compact(struct reclaim *r, enum store_table table, const struct reclaim_facts *facts,
@@ -121,13 +134,13 @@ static void compact(struct reclaim *r, enum store_table table, const struct recl
 	rocks_space_compact(r->store, table);
 	usec_t took_us = clock_mono_us() - began_us;
 	r->rest_until_us = began_us + 2 * took_us;
+	r->after_move[table] = false;
 	struct reclaim_table after;
 	measure(r, table, facts, &after);
 	/* What was written meanwhile is no error of the estimate: the next look finds that garbage, if it is any. */
 	bool unchanged = garbage_size(&after) > garbage_size(before) / 2 && took_us < RECLAIM_LOOK_US;
 	r->left_size[table] = unchanged ? garbage_size(&after) : 0;
-	log_info("disk.reclaimed", L_U64("before_bytes", before->space.file_size),
-		 L_U64("after_bytes", after.space.file_size), L_U64("took_us", took_us));
+	log_reclaimed(&before->space, &after.space, took_us);
 }
 
 /** False if it was not worthwhile. */
@@ -156,13 +169,31 @@ static bool compact_index(struct reclaim *r, const struct rocks_space *space, co
 	return true;
 }
 
+/** False if no partition was dropped, or if the disk has no room for the compaction yet. */
+static bool compact_dropped(struct reclaim *r, const struct reclaim_facts *facts)
+{
+	struct rocks_space before, after;
+	usec_t began_us = clock_mono_us();
+	rocks_space_measure(r->store, STORE_DATA, &before);
+	if (!step_fits(&before, facts->free_size) || !rocks_space_compact_dropped(r->store))
+		return false;
+	usec_t took_us = clock_mono_us() - began_us;
+	r->rest_until_us = began_us + 2 * took_us;
+	r->after_move[STORE_TREE] = true; /* the key index is not ordered by partition */
+	rocks_space_measure(r->store, STORE_DATA, &after);
+	log_reclaimed(&before, &after, took_us);
+	return true;
+}
+
 /** Compacts one table at most, because FACTS are outdated after that. */
 static void look(struct reclaim *r, const struct reclaim_facts *facts)
 {
 	struct reclaim_table t = {.recent_size = facts->written_size - r->written_size};
 	r->written_size = facts->written_size;
 	usec_t now_us = clock_mono_us();
-	for (size_t i = 0; i < STORE_TABLE_COUNT && now_us >= r->rest_until_us; i++) {
+	if (now_us < r->rest_until_us || compact_dropped(r, facts) || facts->undercounted)
+		return;
+	for (size_t i = 0; i < STORE_TABLE_COUNT; i++) {
 		uint64_t needed_size;
 		measure(r, (enum store_table)i, facts, &t);
 		if (i == STORE_DATA && !facts->disk_low)
@@ -214,6 +245,10 @@ struct reclaim *reclaim_new(struct store *store)
 	struct reclaim *r = xmalloc(sizeof *r);
 	*r = (struct reclaim){
 		.store = store, .mutex = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
+	/* A restart forgets which partitions were dropped, but their tombstones show that some were. */
+	struct rocks_space space;
+	rocks_space_measure(store, STORE_DATA, &space);
+	r->after_move[STORE_DATA] = r->after_move[STORE_TREE] = space.range_deletions > 0;
 	int failed = pthread_create(&r->thread, NULL, reclaim_main, r);
 	KV_ASSERT(failed == 0);
 	pthread_setname_np(r->thread, "kvd-reclaim");

@@ -6,6 +6,8 @@
  * store that was emptied would keep its size. The Merkle trees know the exact size of the live records. What the store holds beyond
  * that is garbage, and a thread compacts the store once there is enough of it. The estimate needs no state on disk.
  *
+ * A partition that moved away is one range of keys. That range is compacted at once, however small a part of the store it is.
+ *
  * The same thread merges level 0 early when reads have spent as much time on its files as the merge takes (the ski rental rule, like
  * LevelDB's seek compaction). Level 0 is large to make writes cheap, and without writes it would stay so.
  *
@@ -27,7 +29,8 @@ struct reclaim_facts {
 	uint64_t live_size;    /* of the keys and values in STORE_DATA that are in use */
 	uint64_t written_size; /* of all keys and values written since the start */
 	uint64_t free_size;    /* on the disk */
-	bool disk_low;         /* the node refuses new values */
+	bool disk_low;         /* the node refuses new values, or moves to it wait for space */
+	bool undercounted;     /* live_size lacks partitions that are about to be dropped */
 };
 
 /** One table, as reclaim_decide sees it. */
@@ -36,6 +39,7 @@ struct reclaim_table {
 	uint64_t live_size;
 	uint64_t left_size;   /* apparent garbage that the last compaction did not remove */
 	uint64_t recent_size; /* written to the store since the last look */
+	bool after_move;      /* it may hold the remains of partitions that moved away */
 	bool pausing;         /* writes were too many for a compaction a short while ago, and may go on */
 };
 

@@ -104,6 +104,14 @@ static void the_index_is_compacted_once_scans_have_paid_for_its_markers(void **s
 	assert_false(reclaim_compacts_index(100, &small, roomy.free_size));
 }
 
+static void after_a_move_less_garbage_is_enough(void **state)
+{
+	struct reclaim_table table = table_of(1000, 40);
+	assert_int_equal(decide(table, roomy), RECLAIM_WAIT);
+	table.after_move = true;
+	assert_int_equal(decide(table, roomy), RECLAIM_COMPACT);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -116,6 +124,7 @@ int main(void)
 		cmocka_unit_test(level_0_is_merged_once_reads_have_paid_for_it),
 		cmocka_unit_test(level_0_stays_under_writes_with_few_files_and_on_a_full_disk),
 		cmocka_unit_test(the_index_is_compacted_once_scans_have_paid_for_its_markers),
+		cmocka_unit_test(after_a_move_less_garbage_is_enough),
 	};
 	return test_run("reclaim", tests);
 }
