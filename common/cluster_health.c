@@ -72,10 +72,21 @@ static void note_zones(struct cluster_health *h, struct health_row row)
 	}
 }
 
+/** Ballots on the map use no clock, and are stored even on a nearly full disk. */
+static bool votes_on_map(const struct node_health *node) { return node->voter && node->answers && !node->cut_off; }
+
+static bool are_too_few(const struct cluster_health *h, uint32_t voters)
+{
+	return h->voters > 0 && 2 * voters <= h->voters;
+}
+
+bool cluster_health_lacks_voters(const struct cluster_health *h) { return are_too_few(h, h->voters_up); }
+
 bool cluster_health_zone(const struct cluster_health *h, size_t position, struct zone_health *ret)
 {
 	KV_ASSERT(position < h->node_count);
 	*ret = (struct zone_health){.losable = h->partitions > 0 && h->without_quorum == 0};
+	uint32_t voters_left = h->voters_up;
 	for (size_t i = 0; h->nodes[position].member && i < h->node_count; i++) {
 		if (!h->nodes[i].member || !slice_equal(h->nodes[i].zone, h->nodes[position].zone))
 			continue;
@@ -84,7 +95,10 @@ bool cluster_health_zone(const struct cluster_health *h, size_t position, struct
 		ret->members++;
 		ret->members_up += serves(&h->nodes[i]);
 		ret->losable &= !h->zone_needed[i];
+		ret->voters += h->nodes[i].voter;
+		voters_left -= votes_on_map(&h->nodes[i]);
 	}
+	ret->losable &= !are_too_few(h, voters_left);
 	return ret->members > 0;
 }
 
@@ -128,6 +142,8 @@ void cluster_health_judge(struct cluster_health *h)
 	bool quiet = true;
 	for (size_t i = 0; i < h->node_count; i++) {
 		const struct node_health *node = &h->nodes[i];
+		h->voters += node->voter;
+		h->voters_up += votes_on_map(node);
 		if (!node->member)
 			continue;
 		h->members++;
@@ -311,6 +327,9 @@ void cluster_health_words(const struct cluster_health *h, struct buf *out)
 	buf_printf(out, "%u of %u node%s up", h->members_up, h->members, plural(h->members));
 	append_nodes(h, out);
 	append_copies(h, out);
+	if (h->without_quorum == 0 && cluster_health_lacks_voters(h))
+		buf_append_str(out,
+			       "; the map's voters have no quorum, so nodes, buckets and users cannot be changed");
 	append_work(h, out);
 	if (h->losable > 0)
 		buf_printf(out, "; any %u node%s can be lost", h->losable, plural(h->losable));

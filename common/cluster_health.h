@@ -19,6 +19,7 @@ enum cluster_state {
 struct node_health {
 	struct slice name, zone; /* borrowed */
 	bool member;  /* neither removed nor only staged: others are not counted, though rows may name them */
+	bool voter;   /* decides on the cluster map */
 	bool answers; /* is alive */
 	bool ready;   /* and serves requests */
 	uint64_t hints_pending;    /* kept on others, for it */
@@ -66,6 +67,7 @@ struct cluster_health {
 	/* Out: cluster_health_judge. */
 	enum cluster_state state;
 	uint32_t members, members_up;
+	uint32_t voters, voters_up;
 	uint32_t missed_by_max; /* nodes that do not reach the one that most of them miss, although it serves */
 	uint64_t hints_pending, partitions_dirty, held_writes;
 };
@@ -85,9 +87,13 @@ void cluster_health_add_partition(struct cluster_health *h, struct health_row ro
 /** Without partitions: CLUSTER_NONE. */
 void cluster_health_judge(struct cluster_health *h);
 
+/** True if too few voters are up to change the cluster map. After cluster_health_judge, as the functions below. */
+bool cluster_health_lacks_voters(const struct cluster_health *h);
+
 struct zone_health {
 	uint32_t members, members_up;
-	bool losable; /* all its nodes may be lost besides, and every key keeps its majority */
+	uint32_t voters;
+	bool losable; /* all its nodes may be lost besides, and every key and the cluster map keep their majority */
 };
 
 /** Judges the zone of the node at POSITION. False unless that is the zone's first member. */

@@ -109,6 +109,8 @@ enum kv_status survey_health_stopping(struct ctl *ctl, const struct survey *s, s
 		nodes[i].name = slice_str(s->nodes[i].name);
 		nodes[i].zone = slice_str(s->nodes[i].zone);
 		nodes[i].member = survey_is_member(&s->nodes[i]) && s->nodes[i].state != KV_NODE_STAGED;
+		for (uint32_t k = 0; k < s->cluster.voter_count; k++)
+			nodes[i].voter |= s->cluster.voters[k] == s->nodes[i].index;
 		nodes[i].answers = s->answers[i] || s->errors[i].status == KV_NOT_READY;
 		nodes[i].ready = s->answers[i] && s->answers[i]->ready;
 		nodes[i].clock_wait_ms = survey_counter(s->answers[i], "clock_wait_ms");

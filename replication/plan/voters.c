@@ -23,13 +23,22 @@ static bool names(const node_id *nodes, uint32_t count, node_id node)
 	return false;
 }
 
-static bool zone_is_taken(const struct map_desc *map, const node_id *chosen, uint32_t count, struct slice zone)
+static uint32_t count_in_zone(const struct map_desc *map, const node_id *voters, uint32_t count, struct slice zone)
+{
+	uint32_t found = 0;
+	for (uint32_t i = 0; i < count; i++)
+		found += slice_equal(map->nodes[voters[i]].zone, zone);
+	return found;
+}
+
+const struct slice *voters_dominant_zone(const struct map_desc *map, const node_id *voters, uint32_t count)
 {
 	for (uint32_t i = 0; i < count; i++) {
-		if (slice_equal(map->nodes[chosen[i]].zone, zone))
-			return true;
+		const struct slice *zone = &map->nodes[voters[i]].zone;
+		if (2 * count_in_zone(map, voters, count, *zone) > count)
+			return zone;
 	}
-	return false;
+	return NULL;
 }
 
 static void sort(node_id *nodes, uint32_t count)
@@ -43,9 +52,9 @@ static void sort(node_id *nodes, uint32_t count)
 	}
 }
 
-uint32_t voters_choose(const struct map_desc *map, const bool *fit, node_id ret[VOTERS_MAX])
+/** Fills RET with WANTED voters, the best first. */
+static void pick(const struct map_desc *map, const bool *fit, uint32_t wanted, node_id ret[VOTERS_MAX])
 {
-	uint32_t wanted = voters_wanted(map);
 	KV_ASSERT(wanted <= VOTERS_MAX);
 	for (uint32_t count = 0; count < wanted; count++) {
 		node_id best = NODE_NONE;
@@ -54,9 +63,9 @@ uint32_t voters_choose(const struct map_desc *map, const bool *fit, node_id ret[
 			const struct map_node *node = &map->nodes[i];
 			if (!may_vote(node) || names(ret, count, (node_id)i))
 				continue;
-			uint32_t rank = 1 + (!fit || fit[i] ? 4u : 0) +
-					(zone_is_taken(map, ret, count, node->zone) ? 0 : 2u) +
-					(names(map->voters, map->voter_count, (node_id)i) ? 1u : 0);
+			uint32_t rank = (!fit || fit[i] ? VOTERS_MAX : 0) + VOTERS_MAX -
+					count_in_zone(map, ret, count, node->zone);
+			rank = 2 * rank + names(map->voters, map->voter_count, (node_id)i);
 			if (rank > best_rank) {
 				best = (node_id)i;
 				best_rank = rank;
@@ -65,6 +74,19 @@ uint32_t voters_choose(const struct map_desc *map, const bool *fit, node_id ret[
 		KV_ASSERT(best != NODE_NONE);
 		ret[count] = best;
 	}
+}
+
+uint32_t voters_choose(const struct map_desc *map, const bool *fit, node_id ret[VOTERS_MAX])
+{
+	/* The number follows the zones alone, so that an outage does not change it. */
+	uint32_t wanted = voters_wanted(map);
+	pick(map, /* fit= */ NULL, wanted, ret);
+	if (wanted == 5 && map->replicas <= 3 && voters_dominant_zone(map, ret, 5) &&
+	    !voters_dominant_zone(map, ret, 3))
+		wanted = 3;
+	pick(map, fit, wanted, ret);
+	for (uint32_t i = wanted; i < VOTERS_MAX; i++)
+		ret[i] = 0;
 	sort(ret, wanted);
 	return wanted;
 }

@@ -52,6 +52,8 @@ static void fill_nodes(struct status *s)
 		s->nodes[i].zone = s->map->nodes[i].zone;
 		s->nodes[i].member = state != NODE_REMOVED && state != NODE_STAGED;
 	}
+	for (uint32_t i = 0; s->map && i < s->map->voter_count; i++)
+		s->nodes[s->map->voters[i]].voter = true;
 	if (s->index != NODE_NONE) { /* of the others only they know */
 		s->nodes[s->index].insecure = s->numbers.insecure != 0;
 		s->nodes[s->index].clock_wait_ms = s->numbers.clock_wait_ms;

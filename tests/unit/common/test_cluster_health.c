@@ -296,6 +296,31 @@ static void without_a_map_there_is_no_cluster(void **state)
 	assert_non_null(strstr(buf_cstr(&text), "kvctl cluster init"));
 }
 
+static void a_zone_with_most_voters_cannot_be_lost(void **state)
+{
+	static const uint16_t row[] = {0, 1, 2};
+	static const char *const zones[] = {"a", "b", "big", "big", "big"};
+	struct node_health nodes[] = {UP("n1"), UP("n2"), UP("n3"), UP("n4"), UP("n5")};
+	for (size_t voters = 3; voters <= 5; voters += 2) {
+		for (size_t i = 0; i < 5; i++) {
+			nodes[i].zone = slice_str(zones[i]);
+			nodes[i].voter = i < voters;
+		}
+		struct cluster_health h;
+		struct zone_health zone;
+		cluster_health_init(&h, nodes, 5, 3);
+		cluster_health_add_partition(&h, (struct health_row){row, 3}, STAYS);
+		cluster_health_judge(&h);
+		assert_true(cluster_health_zone(&h, 0, &zone) && zone.losable);
+		assert_true(cluster_health_zone(&h, 2, &zone) && zone.losable == (voters == 3));
+	}
+	nodes[2].answers = nodes[3].answers = nodes[4].answers = false;
+	assert_verdict(
+		nodes, 5, 3, CLUSTER_DEGRADED,
+		"2 of 5 nodes up; n3, n4 and n5 are down; every key has 2 replicas of 3; the map's voters have no "
+		"quorum, so nodes, buckets and users cannot be changed; no further node can be lost");
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -317,6 +342,7 @@ int main(void)
 		cmocka_unit_test(a_node_that_others_cannot_reach_is_named),
 		cmocka_unit_test(the_weakest_partition_decides),
 		cmocka_unit_test(without_a_map_there_is_no_cluster),
+		cmocka_unit_test(a_zone_with_most_voters_cannot_be_lost),
 	};
 	return test_run("cluster_health", tests);
 }

@@ -404,6 +404,40 @@ static void voters_stay_unless_a_zone_or_a_live_node_is_won(void **state)
 	assert_memory_equal(voters, again, 3 * sizeof voters[0]);
 }
 
+static void with_three_zones_of_any_sizes_none_has_most_voters(void **state)
+{
+	static const char *const zones[] = {"a", "b", "c"};
+	struct map_node nodes[7];
+	for (uint32_t count = 3, layouts = 27; count <= ARRAY_SIZE(nodes); count++, layouts *= 3) {
+		for (uint32_t layout = 0; layout < layouts; layout++) {
+			uint32_t sizes[3] = {0}, votes[3] = {0};
+			for (uint32_t i = 0, rest = layout; i < count; i++, rest /= 3) {
+				nodes[i] =
+					(struct map_node){.state = NODE_NORMAL, .zone = slice_str(zones[rest % 3])};
+				sizes[rest % 3]++;
+			}
+			if (!sizes[0] || !sizes[1] || !sizes[2])
+				continue;
+			struct map_desc map = {.replicas = 3,
+					       .node_count = count,
+					       .nodes = nodes,
+					       .voter_count = count >= 5 ? 5 : 3,
+					       .voters = {0, 1, 2, 3, 4}};
+			node_id voters[VOTERS_MAX];
+			map.voter_count = voters_choose(&map, NULL, voters);
+			assert_int_equal(map.voter_count,
+					 (sizes[0] > 1) + (sizes[1] > 1) + (sizes[2] > 1) >= 2 ? 5 : 3);
+			for (uint32_t i = 0; i < map.voter_count; i++)
+				assert_true(2 * ++votes[nodes[voters[i]].zone.data[0] - 'a'] < map.voter_count);
+			memcpy(map.voters, voters, sizeof voters);
+			assert_int_equal(voters_choose(&map, NULL, voters), map.voter_count);
+			assert_memory_equal(voters, map.voters, sizeof voters);
+			map.replicas = 5;
+			assert_int_equal(voters_choose(&map, NULL, voters), count >= 5 ? 5 : 3);
+		}
+	}
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -422,6 +456,7 @@ int main(void)
 		cmocka_unit_test(a_damaged_image_does_no_harm),
 		cmocka_unit_test(voters_are_as_many_as_there_are_nodes_for),
 		cmocka_unit_test(voters_stay_unless_a_zone_or_a_live_node_is_won),
+		cmocka_unit_test(with_three_zones_of_any_sizes_none_has_most_voters),
 	};
 	return test_run("cluster_map", tests);
 }
