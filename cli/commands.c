@@ -381,15 +381,17 @@ static const struct command table[] = {
 	 ASK, DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_cluster_replicas},
 	{CLUSTER, "cluster plan", "", "show what the staged or running membership change does",
 	 "Shows which partitions move, how much data is copied, the estimated time on an idle and on a busy\n"
-	 "cluster, and how many nodes may fail during the change. It changes nothing.\n",
+	 "cluster, how full each disk will be, and how many nodes may fail during the change. It changes\n"
+	 "nothing.\n",
 	 ASK, DOCUMENTS, OUTPUT_TABLE, 10000, 0, 0, cmd_cluster_plan},
 	{CLUSTER, "cluster commit", "", "start the staged membership change",
+	 "Lists the staged changes, and starts only those. Exit code 11 if the data will not fit on a disk.\n"
 	 "With --epoch, the commit is refused if anything was staged after kvctl cluster plan showed that\n"
 	 "epoch.\n"
 	 "With --wait, shows progress until every node has joined or left. Ctrl-C stops waiting, but the\n"
 	 "change continues.\n",
-	 CHANGE | FLAG_BIT(FLAG_WAIT) | FLAG_BIT(FLAG_EPOCH), DOCUMENTS, OUTPUT_TABLE, 10000, 0, 0,
-	 cmd_cluster_commit},
+	 CHANGE | FLAG_BIT(FLAG_WAIT) | FLAG_BIT(FLAG_EPOCH) | FLAG_BIT(FLAG_FORCE), DOCUMENTS, OUTPUT_TABLE, 10000,
+	 0, 0, cmd_cluster_commit},
 	{CLUSTER, "cluster discard", "", "discard the staged membership change",
 	 "A node that was staged to join cannot reuse its identity. Restart it with an empty data directory\n"
 	 "before you add it again.\n",
@@ -429,10 +431,11 @@ static const struct command table[] = {
 	 ASK, DOCUMENTS, OUTPUT_TABLE, 2000, 1, 1, cmd_node_ok_to_stop},
 	{CLUSTER, "node drain", "NODE", "move all data off a node and remove it from the cluster",
 	 "Combines kvctl node remove and kvctl cluster commit --wait. --plan only shows what would move.\n"
+	 "Exit code 11 if other changes are staged, or if the data will not fit on the other disks.\n"
 	 "Ctrl-C stops waiting, but the moves continue; kvctl node keep reverses them.\n"
 	 "Do not drain a node just to restart it. Stop it with SIGTERM or systemctl stop, and it finishes the\n"
 	 "requests in flight.\n",
-	 ASK | FLAG_BIT(FLAG_PLAN), DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_node_drain},
+	 CHANGE | FLAG_BIT(FLAG_FORCE), DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_node_drain},
 	{CLUSTER, "node keep", "NODE", "cancel the removal of a node",
 	 "A removal that is only staged is discarded. If the removal is committed and the node has not left\n"
 	 "yet, this stages its reversal: after kvctl cluster commit, the node keeps its partitions and gets\n"
@@ -680,13 +683,14 @@ static const struct command table[] = {
 	 OUTPUT_TABLE, 0, 1, 1, cmd_dev_start},
 	{DEV, "dev add", "", "start a new node and add it to the cluster",
 	 "Shows progress until the node has received its partitions. With --replace, it replaces a dead node.\n",
-	 FLAG_BIT(FLAG_DIR) | FLAG_BIT(FLAG_REPLACE) | FLAGS_TLS_FILES | FLAGS_LOGIN, 0, OUTPUT_TABLE, 10000, 0, 0,
-	 cmd_dev_add},
+	 FLAG_BIT(FLAG_DIR) | FLAG_BIT(FLAG_REPLACE) | FLAG_BIT(FLAG_FORCE) | FLAGS_TLS_FILES | FLAGS_LOGIN, 0,
+	 OUTPUT_TABLE, 10000, 0, 0, cmd_dev_add},
 	{DEV, "dev remove", "NODE", "remove a node from the cluster",
 	 "Waits until the node has handed over its partitions and exited. A node that is not running is\n"
 	 "removed as gone, and its data is copied from the other replicas. A node that never joined is only\n"
 	 "dropped from the list of local nodes.\n",
-	 FLAG_BIT(FLAG_DIR) | FLAGS_TLS_FILES | FLAGS_LOGIN, 0, OUTPUT_TABLE, 10000, 1, 1, cmd_dev_remove},
+	 FLAG_BIT(FLAG_DIR) | FLAG_BIT(FLAG_FORCE) | FLAGS_TLS_FILES | FLAGS_LOGIN, 0, OUTPUT_TABLE, 10000, 1, 1,
+	 cmd_dev_remove},
 	{DEV, "dev ls", "", "list the nodes", "", FLAG_BIT(FLAG_DIR) | FLAG_BIT(FLAG_OUTPUT), ALL_OUTPUTS,
 	 OUTPUT_TABLE, 0, 0, 0, cmd_dev_ls},
 	{TOOL, "shell", "", "run commands interactively over one connection",

@@ -17,6 +17,7 @@ enum kv_status codec_encode_change(struct codec_out *out, const struct msg *m)
 	CODEC_SET_BYTES(&pb, zone, c->zone);
 	CODEC_SET(&pb, ttl_ms, c->ttl_ms);
 	CODEC_SET(&pb, planned, c->epoch);
+	CODEC_SET(&pb, at_once, c->at_once);
 	CODEC_SET(&pb, deadline_ms, c->deadline_ms);
 	CODEC_SET(&pb, features, c->features);
 	CODEC_SET(&pb, deletes_keep_ms, c->settings.deletes_keep_ms);
@@ -41,6 +42,7 @@ enum kv_status codec_decode_change(struct codec_in *in, const ProtobufCMessage *
 	c->zone = codec_get_bytes(&pb->zone);
 	c->ttl_ms = pb->ttl_ms;
 	c->epoch = pb->planned;
+	c->at_once = pb->at_once;
 	c->deadline_ms = pb->deadline_ms;
 	c->features = pb->features;
 	c->settings = (struct map_settings){.deletes_keep_ms = pb->deletes_keep_ms,

@@ -357,6 +357,7 @@ enum kv_status body_check_change(const struct msg *m)
 {
 	const struct msg_change *c = &m->change;
 	CHECK(valid(c->kind >= NODE_ADD && c->kind <= NODE_ZONE));
+	CHECK(valid(!c->at_once || c->kind == NODE_LEAVE));
 	CHECK(at_most(c->zone.size, NAME_SIZE_MAX));
 	CHECK(valid(c->node == NODE_NONE || c->node < NODES_MAX));
 	CHECK(at_most(c->address.size, ADDRESS_SIZE_MAX));

@@ -295,7 +295,9 @@ enum change_kind {
 	NODE_ZONE = 16,       /* stage: `zone` becomes that of `node` */
 };
 
-/** OP_CLUSTER_CHANGE from kvctl, or from a node about itself; the reply is a msg_result. */
+enum { FEATURE_DRAIN = 6 }; /* every node knows msg_change.at_once */
+
+/** OP_CLUSTER_CHANGE from kvctl, or from a node about itself; the reply is a msg_result. OP_CHANGE_PLAN only predicts it. */
 struct msg_change {
 	enum change_kind kind;
 	node_id node; /* NODE_NONE: none */
@@ -304,7 +306,8 @@ struct msg_change {
 	uint32_t weight, replicas;
 	struct slice zone;
 	uint64_t ttl_ms; /* of a token; 0 = TOKEN_TTL_DEFAULT_MS */
-	uint64_t epoch;  /* COMMIT: of the map that was planned on; 0: any */
+	uint64_t epoch;  /* COMMIT, at_once: of the map that was planned on; 0: any */
+	bool at_once;    /* NODE_LEAVE: staged and committed in one map */
 	uint32_t deadline_ms;
 	struct map_settings settings;
 };
@@ -317,7 +320,7 @@ struct plan_node {
 	uint64_t bytes_in, bytes_out;
 };
 
-/** Reply to OP_CLUSTER_PLAN. */
+/** Reply to OP_CLUSTER_PLAN and OP_CHANGE_PLAN. */
 struct msg_plan {
 	enum kv_status status;
 	struct slice message; /* why there is none, or what to mind: uneven zones, too few nodes left, ... */

@@ -358,6 +358,7 @@ static const struct handler {
 	[PLACE_CLUSTER_INIT] = {.serve = form_start},
 	[PLACE_CLUSTER_CHANGE] = {.serve = membership_change},
 	[PLACE_CLUSTER_PLAN] = {.serve = membership_plan},
+	[PLACE_CHANGE_PLAN] = {.serve = membership_plan},
 	[PLACE_MOVE_LIST] = {.serve = move_status_list},
 	[PLACE_CATALOG_CHANGE] = {.serve = catalog_calls_asked},
 	[PLACE_CATALOG_LIST] = {.serve = catalog_calls_asked},

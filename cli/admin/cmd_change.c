@@ -5,6 +5,7 @@
 
 #include "cli/admin/commands.h"
 #include "cli/cluster/change.h"
+#include "cli/cluster/change_start.h"
 #include "cli/cluster/survey.h"
 #include "cli/ctl/output.h"
 #include "cli/dev/dev_node.h"
@@ -47,8 +48,6 @@ static int add_node(struct ctl *ctl, const char *address, const char *old)
 	}
 	if (kv_node_add(ctl->client, address, replaces, ctl_timeout_ms(ctl), &err) != KV_OK)
 		return ctl_fail(ctl, address, &err);
-	if (!change_wait_known(ctl, address))
-		ctl_say(ctl, "%s is staged, but does not appear in the cluster map yet", address);
 	if (old)
 		warn_of_held_writes(ctl, old);
 	ctl_say(ctl, "%s is staged; no data moves until you run kvctl cluster commit", address);
@@ -82,47 +81,15 @@ int cmd_node_remove(struct ctl *ctl)
 	return change_tell_plan(ctl);
 }
 
-/** True if something is staged already: a commit would let it begin, too. Also after an error, which is told; *RET_CODE says which. */
-static bool others_are_staged(struct ctl *ctl, int *ret_code)
-{
-	struct kv_plan *plan;
-	struct kv_error err;
-	if (kv_plan_get(ctl->client, ctl_timeout_ms(ctl), &plan, &err) == KV_OK) {
-		bool staged = plan->staged;
-		kv_plan_free(plan);
-		if (!staged)
-			return false;
-		err = (struct kv_error){
-			.status = KV_REFUSED,
-			.message =
-				"other changes are staged and would start together with this one; review them with kvctl "
-				"cluster plan, then commit or discard them first"};
-	}
-	*ret_code = ctl_fail(ctl, NULL, &err);
-	return true;
-}
-
 int cmd_node_drain(struct ctl *ctl)
 {
-	struct kv_error err;
-	struct kv_plan *plan = NULL;
 	int code = 0;
 	uint16_t node = open_and_find(ctl, &code);
-	if (node == KV_NODE_NONE || others_are_staged(ctl, &code))
+	if (node == KV_NODE_NONE)
 		return code;
-	if (kv_node_remove(ctl->client, node, /* gone: */ false, ctl_timeout_ms(ctl), &err) != KV_OK)
-		return ctl_fail(ctl, ctl->operands[0], &err);
-	if (ctl->args.plan) {
-		code = change_tell_plan(ctl);
-		if (kv_node_keep(ctl->client, node, ctl_timeout_ms(ctl), &err) != KV_OK)
-			return ctl_fail(ctl, ctl->operands[0], &err);
-		return code;
-	}
-	code = change_commit(ctl, &plan);
-	if (code == 0)
-		code = change_wait(ctl, plan);
-	kv_plan_free(plan);
-	return code;
+	if (ctl->args.plan)
+		return change_tell_drain_plan(ctl, node);
+	return change_remove(ctl, node, ctl->operands[0], /* gone= */ false);
 }
 
 int cmd_node_keep(struct ctl *ctl)
@@ -213,14 +180,7 @@ int cmd_cluster_commit(struct ctl *ctl)
 		return ctl_not_open();
 	if (ctl->args.plan)
 		return change_tell_plan(ctl);
-	struct kv_plan *plan;
-	int code = change_commit(ctl, &plan);
-	if (code == 0 && ctl->args.wait)
-		code = change_wait(ctl, plan);
-	else if (code == 0 && plan)
-		ctl_say(ctl, "follow the progress with kvctl move ls");
-	kv_plan_free(plan);
-	return code;
+	return change_commit(ctl);
 }
 
 int cmd_cluster_discard(struct ctl *ctl)

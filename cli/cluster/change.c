@@ -4,15 +4,15 @@
 #include <poll.h>
 
 #include "base/clock.h"
+#include "cli/cluster/staged.h"
 #include "cli/ctl/output.h"
 #include "cli/ctl/progress.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
 
-enum { POLL_MS = 250, COMMIT_TRIES = 5 };
+enum { POLL_MS = 250 };
 
-#define KNOWN_US   (10 * USEC_PER_SEC) /* until a change shows in the map */
 #define TROUBLE_US (60 * USEC_PER_SEC) /* without an answer before the waiting ends */
 #define STILL_US   (5 * USEC_PER_SEC)  /* without anything moved: something may be in the way */
 
@@ -44,17 +44,59 @@ const char *change_node_name(const struct kv_node *nodes, size_t count, uint16_t
 
 /* ---- Plans -------------------------------------------------------------------------------------------------------- */
 
-static json_t *plan_node_row(const struct kv_plan_node *n, const struct kv_node *nodes, size_t count)
+/** A plan, and what is shown with it. */
+struct shown {
+	const struct kv_plan *plan;
+	bool dry; /* the change is neither staged nor running */
+	struct kv_node *nodes;
+	size_t count;
+	struct disk_reports disks;
+	struct buf shortage;
+};
+
+void change_append_shortage(struct ctl *ctl, const struct disk_reports *disks, const struct kv_plan *plan,
+			    struct buf *out)
 {
+	struct kv_node *nodes;
+	size_t count;
+	const char *before = "the data will not fit on the disks: ";
+	if (kv_nodes(ctl->client, &nodes, &count, NULL) != KV_OK)
+		count = 0, nodes = NULL;
+	for (size_t i = 0; i < plan->node_count; i++) {
+		uint64_t missing = disk_forecast_missing(disks, plan, &plan->nodes[i]);
+		if (missing == 0)
+			continue;
+		buf_printf(out, "%s%s lacks ", before, change_node_name(nodes, count, plan->nodes[i].node));
+		text_append_size(out, missing);
+		before = ", ";
+	}
+	kv_nodes_free(nodes);
+}
+
+/** Sets FIELD to BYTES, and TEXT_FIELD to their share of DISK. */
+static void set_disk_share(json_t *row, const char *field, const char *text_field, uint64_t bytes,
+			   const struct disk_report *disk)
+{
+	char text[32] = "unknown";
+	if (disk->size > 0) {
+		json_set_number(row, field, bytes);
+		snprintf(text, sizeof text, "%.0f%%", 100 * (double)bytes / (double)disk->size);
+	}
+	json_set_text(row, text_field, text);
+}
+
+static json_t *plan_node_row(const struct shown *s, const struct kv_plan_node *n)
+{
+	const struct disk_report *disk = &s->disks.of[n->node];
 	CLEANUP(buf_release) struct buf in = BUF_INIT, out = BUF_INIT;
 	json_t *row = json_object();
 	text_append_size(&in, n->bytes_in);
 	text_append_size(&out, n->bytes_out);
-	json_set_text(row, "name", change_node_name(nodes, count, n->node));
+	json_set_text(row, "name", change_node_name(s->nodes, s->count, n->node));
 	json_set_number(row, "index", n->node);
-	for (size_t i = 0; i < count; i++) {
-		if (nodes[i].index == n->node)
-			json_set_text(row, "state", change_node_word(nodes[i].state));
+	for (size_t i = 0; i < s->count; i++) {
+		if (s->nodes[i].index == n->node)
+			json_set_text(row, "state", change_node_word(s->nodes[i].state));
 	}
 	json_set_number(row, "partitions_before", n->before);
 	json_set_number(row, "partitions_after", n->after);
@@ -64,18 +106,25 @@ static json_t *plan_node_row(const struct kv_plan_node *n, const struct kv_node 
 	json_set_number(row, "bytes_out", n->bytes_out);
 	json_set_text(row, "size_in", buf_cstr(&in));
 	json_set_text(row, "size_out", buf_cstr(&out));
+	set_disk_share(row, "disk_bytes_before", "disk_before", disk->used, disk);
+	set_disk_share(row, "disk_bytes_after", "disk_after", disk_forecast_used(&s->disks, s->plan, n), disk);
+	set_disk_share(row, "disk_bytes_limit", "disk_limit", disk->limit, disk);
 	return row;
 }
 
 /** One sentence: what moves, how long, what may fail meanwhile. */
-static void append_words(struct buf *out, const struct kv_plan *plan)
+static void append_words(struct buf *out, struct shown *s)
 {
-	if (!plan->staged && plan->moves == 0) {
+	const struct kv_plan *plan = s->plan;
+	if (!s->dry && !plan->staged && plan->moves == 0) {
 		buf_append_str(out, "no change is staged and no partitions are moving");
 		return;
 	}
-	buf_printf(out, "%s: %u partition%s move%s, ", plan->staged ? "staged" : "in progress", plan->moves,
-		   plan->moves == 1 ? "" : "s", plan->moves == 1 ? "s" : "");
+	buf_printf(out, "%s: %u partition%s move%s, ",
+		   s->dry         ? "dry run"
+		   : plan->staged ? "staged"
+				  : "in progress",
+		   plan->moves, plan->moves == 1 ? "" : "s", plan->moves == 1 ? "s" : "");
 	text_append_size(out, plan->bytes);
 	buf_append_str(out, " to copy");
 	if (plan->duration_ms > 0) {
@@ -91,13 +140,16 @@ static void append_words(struct buf *out, const struct kv_plan *plan)
 		   plan->survives, plan->survives == 1 ? "" : "s");
 	if (plan->message[0])
 		buf_printf(out, "\n%s", plan->message);
-	if (plan->staged)
+	if (s->shortage.size > 0)
+		buf_printf(out, "\n%s; free disk space or add a node", buf_cstr(&s->shortage));
+	else if (plan->staged)
 		buf_printf(out, "\nto start exactly this change, run kvctl cluster commit --epoch %llu",
 			   (unsigned long long)plan->epoch);
 }
 
-static json_t *plan_document(const struct kv_plan *plan, const struct kv_node *nodes, size_t count)
+static json_t *plan_document(const struct shown *s)
 {
+	const struct kv_plan *plan = s->plan;
 	json_t *row = json_object(), *list = json_array();
 	json_set_number(row, "map_epoch", plan->epoch);
 	json_set_bool(row, "staged", plan->staged);
@@ -106,14 +158,15 @@ static json_t *plan_document(const struct kv_plan *plan, const struct kv_node *n
 	json_set_number(row, "duration_ms", plan->duration_ms);
 	json_set_number(row, "duration_busy_ms", plan->duration_busy_ms);
 	json_set_number(row, "nodes_losable", plan->survives);
+	json_set_bool(row, "fits", s->shortage.size == 0);
 	json_set_text(row, "message", plan->message);
 	for (size_t i = 0; i < plan->node_count; i++)
-		json_array_append_new(list, plan_node_row(&plan->nodes[i], nodes, count));
+		json_array_append_new(list, plan_node_row(s, &plan->nodes[i]));
 	json_set(row, "nodes", list);
 	return row;
 }
 
-int change_show_plan(struct ctl *ctl, const struct kv_plan *plan)
+static void print_plan(struct shown *s)
 {
 	static const struct output_column columns[] = {{"NODE", "name", 0},
 						       {"STATE", "state", 0},
@@ -122,31 +175,47 @@ int change_show_plan(struct ctl *ctl, const struct kv_plan *plan)
 						       {"IN", "moves_in", COLUMN_RIGHT},
 						       {"OUT", "moves_out", COLUMN_RIGHT},
 						       {"COPIED_IN", "size_in", COLUMN_RIGHT},
-						       {"COPIED_OUT", "size_out", COLUMN_RIGHT}};
-	struct kv_node *nodes;
-	size_t count;
-	struct kv_error err;
-	if (kv_nodes(ctl->client, &nodes, &count, &err) != KV_OK)
-		return ctl_fail(ctl, NULL, &err);
-	if (ctl->args.output != OUTPUT_TABLE) {
-		output_one(ctl->args.output, NULL, 0, plan_document(plan, nodes, count));
-		kv_nodes_free(nodes);
-		return 0;
-	}
+						       {"COPIED_OUT", "size_out", COLUMN_RIGHT},
+						       {"DISK", "disk_before", COLUMN_RIGHT},
+						       {"DISK_AFTER", "disk_after", COLUMN_RIGHT},
+						       {"LIMIT", "disk_limit", COLUMN_RIGHT}};
+	const struct kv_plan *plan = s->plan;
 	CLEANUP(buf_release) struct buf words = BUF_INIT;
-	append_words(&words, plan);
+	append_words(&words, s);
 	printf("%s\n", buf_cstr(&words));
 	struct output out;
 	if (plan->node_count > 0) {
 		printf("\n");
 		output_begin(&out, OUTPUT_TABLE, columns, ARRAY_SIZE(columns));
 		for (size_t i = 0; i < plan->node_count; i++)
-			output_add(&out, plan_node_row(&plan->nodes[i], nodes, count));
+			output_add(&out, plan_node_row(s, &plan->nodes[i]));
 		output_end(&out);
 	}
-	kv_nodes_free(nodes);
+}
+
+static int show_plan(struct ctl *ctl, const struct kv_plan *plan, bool dry)
+{
+	struct shown s = {.plan = plan, .dry = dry};
+	CLEANUP(staged_release) struct staged staged = {0};
+	struct kv_error err;
+	if (staged_read(ctl, plan->epoch, &staged, &err) != KV_OK ||
+	    kv_nodes(ctl->client, &s.nodes, &s.count, &err) != KV_OK)
+		return ctl_fail(ctl, NULL, &err);
+	disk_reports_take(ctl, &s.disks);
+	change_append_shortage(ctl, &s.disks, plan, &s.shortage);
+	if (ctl->args.output != OUTPUT_TABLE) {
+		output_one(ctl->args.output, NULL, 0, plan_document(&s));
+	} else {
+		if (plan->staged)
+			printf("changes: %s\n", buf_cstr(&staged.words));
+		print_plan(&s);
+	}
+	buf_release(&s.shortage);
+	kv_nodes_free(s.nodes);
 	return 0;
 }
+
+int change_show_plan(struct ctl *ctl, const struct kv_plan *plan) { return show_plan(ctl, plan, /* dry= */ false); }
 
 int change_tell_plan(struct ctl *ctl)
 {
@@ -159,65 +228,18 @@ int change_tell_plan(struct ctl *ctl)
 	return code;
 }
 
-/** Commits what is staged, as *ret_plan tells, which is the caller's; NULL there: nothing is staged. */
-static enum kv_status commit_planned(struct ctl *ctl, struct kv_plan **ret_plan, struct kv_error *err)
+int change_tell_drain_plan(struct ctl *ctl, uint16_t node)
 {
-	enum kv_status status = kv_plan_get(ctl->client, ctl_timeout_ms(ctl), ret_plan, err);
-	if (status != KV_OK || !(*ret_plan)->staged)
-		return status;
-	uint64_t epoch = ctl->args.epoch ? ctl->args.epoch : (*ret_plan)->epoch;
-	return kv_changes_commit(ctl->client, epoch, ctl_timeout_ms(ctl), err);
-}
-
-int change_commit(struct ctl *ctl, struct kv_plan **ret_plan)
-{
-	struct kv_plan *plan = NULL;
+	struct kv_plan *plan;
 	struct kv_error err;
-	*ret_plan = NULL;
-	enum kv_status status = commit_planned(ctl, &plan, &err);
-	/* The map may change between the two by itself; who gave no --epoch means whatever is staged now. */
-	for (int i = 1; i < COMMIT_TRIES && status == KV_CONFLICT && !ctl->args.epoch; i++) {
-		kv_plan_free(TAKE_PTR(plan));
-		status = commit_planned(ctl, &plan, &err);
-	}
-	if (status != KV_OK) {
-		kv_plan_free(plan);
+	if (kv_plan_drain(ctl->client, node, ctl_timeout_ms(ctl), &plan, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
-	}
-	if (!plan->staged) {
-		ctl_say(ctl, "no change is staged");
-		kv_plan_free(plan);
-		return 0;
-	}
-	CLEANUP(buf_release) struct buf words = BUF_INIT;
-	text_append_size(&words, plan->bytes);
-	ctl_say(ctl, "committed: %u partition%s to move, %s to copy", plan->moves, text_plural(plan->moves),
-		buf_cstr(&words));
-	*ret_plan = plan;
-	return 0;
+	int code = show_plan(ctl, plan, /* dry= */ true);
+	kv_plan_free(plan);
+	return code;
 }
 
 /* ---- Waiting ------------------------------------------------------------------------------------------------------ */
-
-bool change_wait_known(struct ctl *ctl, const char *peer_address)
-{
-	usec_t until_us = clock_mono_us() + KNOWN_US;
-	do {
-		struct kv_node *nodes;
-		size_t count;
-		if (kv_nodes(ctl->client, &nodes, &count, NULL) != KV_OK)
-			continue;
-		bool found = false;
-		for (size_t i = 0; i < count; i++)
-			found |= strcmp(nodes[i].peer_address, peer_address) == 0 &&
-				 nodes[i].state != KV_NODE_REMOVED;
-		kv_nodes_free(nodes);
-		if (found)
-			return true;
-		kv_ping(ctl->client, NULL, ctl_timeout_ms(ctl), NULL, NULL); /* whose answer tells of a newer map */
-	} while (clock_mono_us() < until_us && poll(NULL, 0, POLL_MS) == 0);
-	return false;
-}
 
 /** What one look at the cluster shows. */
 struct look {
@@ -289,23 +311,64 @@ static int end_well(struct ctl *ctl, struct progress *progress, uint32_t total)
 	return 0;
 }
 
-void change_say_obstacles(struct ctl *ctl)
+bool change_say_obstacles(struct ctl *ctl)
 {
+	bool said = false;
 	struct kv_node_status *status;
 	struct kv_node *nodes;
 	size_t count;
 	if (kv_status_get(ctl->client, NULL, ctl_timeout_ms(ctl), &status, NULL) != KV_OK)
-		return;
+		return false;
 	if (kv_nodes(ctl->client, &nodes, &count, NULL) != KV_OK)
 		count = 0, nodes = NULL;
 	for (size_t i = 0; i < status->peer_count; i++) {
 		const struct kv_peer_status *peer = &status->peers[i];
 		const struct kv_node *node = peer->node < count ? &nodes[peer->node] : NULL;
-		if (peer->state == KV_PEER_DOWN && node && node->state != KV_NODE_REMOVED)
-			ctl_say(ctl, "node %s is not responding; the moves that need it are waiting", node->name);
+		if (peer->state != KV_PEER_DOWN || !node || node->state == KV_NODE_REMOVED)
+			continue;
+		ctl_say(ctl, "node %s is not responding; the moves that need it are waiting", node->name);
+		said = true;
 	}
 	kv_nodes_free(nodes);
 	kv_node_status_free(status);
+	return said;
+}
+
+/** The first reason that NODE gives for an unfinished move to it, or NULL. */
+static const char *reason_of(const struct kv_moves *list, uint16_t node)
+{
+	for (size_t i = 0; i < list->count; i++) {
+		const struct kv_move *move = &list->moves[i];
+		if (move->node == node && move->stage != KV_MOVE_DONE && move->message[0])
+			return move->message;
+	}
+	return NULL;
+}
+
+/** Says why the change makes no progress. */
+static void say_why_still(struct ctl *ctl)
+{
+	struct kv_moves *list;
+	struct kv_node *nodes;
+	size_t count;
+	bool any_down = change_say_obstacles(ctl);
+	if (kv_moves_get(ctl->client, NULL, ctl_timeout_ms(ctl), &list, NULL) != KV_OK)
+		return;
+	if (kv_nodes(ctl->client, &nodes, &count, NULL) != KV_OK)
+		count = 0, nodes = NULL;
+	bool all_moved = list->count + list->waiting == 0;
+	for (size_t i = 0; i < count; i++) {
+		const char *reason = reason_of(list, nodes[i].index);
+		if (reason)
+			ctl_say(ctl, "the moves to %s are waiting: %s", nodes[i].name, reason);
+		else if (all_moved && nodes[i].state == KV_NODE_LEAVING)
+			ctl_say(ctl, "%s is handing off its last writes and hints; see kvctl hint ls",
+				nodes[i].name);
+	}
+	if (!any_down && !all_moved)
+		ctl_say(ctl, "no data is moving; see kvctl move ls, kvctl cluster plan and kvctl doctor");
+	kv_nodes_free(nodes);
+	kv_moves_free(list);
 }
 
 /** What a change that is waited for did last. */
@@ -323,16 +386,16 @@ static void watch_motion(struct ctl *ctl, struct progress *progress, struct moti
 	} else if (!motion->told && now_us - motion->since_us >= STILL_US) {
 		motion->told = true;
 		progress_clear(progress);
-		change_say_obstacles(ctl);
+		say_why_still(ctl);
 	}
 }
 
-int change_wait(struct ctl *ctl, const struct kv_plan *plan)
+int change_wait(struct ctl *ctl, uint64_t epoch, uint32_t moves)
 {
 	struct progress progress;
 	struct kv_error err;
 	struct look look;
-	uint32_t total = plan ? plan->moves : 0;
+	uint32_t total = moves;
 	struct motion motion = {.since_us = clock_mono_us()};
 	usec_t answered_us = motion.since_us;
 	bool told_pause = false;
@@ -344,7 +407,7 @@ int change_wait(struct ctl *ctl, const struct kv_plan *plan)
 			ctl_say(ctl, "the change continues in the background; follow it with kvctl move ls");
 			return INTERRUPT_EXIT_CODE;
 		}
-		if (take_look(ctl, plan ? plan->epoch + 1 : 0, &look, &err) != KV_OK) {
+		if (take_look(ctl, epoch, &look, &err) != KV_OK) {
 			if (clock_mono_us() - answered_us < TROUBLE_US)
 				continue;
 			progress_clear(&progress);
@@ -360,6 +423,7 @@ int change_wait(struct ctl *ctl, const struct kv_plan *plan)
 			ctl_say(ctl, "partition moves are paused; run kvctl cluster resume to continue");
 		told_pause = look.paused;
 		watch_motion(ctl, &progress, &motion, &look);
-		tell(&progress, &look, &total);
+		if (!motion.told) /* otherwise the reason stays the last line */
+			tell(&progress, &look, &total);
 	}
 }

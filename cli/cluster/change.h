@@ -8,6 +8,7 @@
 
 #include <kv/admin.h>
 
+#include "cli/cluster/disk_forecast.h"
 #include "cli/ctl/ctl.h"
 
 /** Shows PLAN on standard output as the flags say. Gives the exit code. */
@@ -16,23 +17,21 @@ int change_show_plan(struct ctl *ctl, const struct kv_plan *plan);
 /** Asks for the plan and shows it. Gives the exit code. */
 int change_tell_plan(struct ctl *ctl);
 
-/**
- * Commits what is staged and tells in a line what that is. *ret_plan is what was committed, to be freed; NULL if nothing is
- * staged. Gives the exit code; *ret_plan is set with 0 only.
- */
-int change_commit(struct ctl *ctl, struct kv_plan **ret_plan);
+/** Shows the plan for draining NODE, and changes nothing. Gives the exit code. */
+int change_tell_drain_plan(struct ctl *ctl, uint16_t node);
+
+/** Appends a sentence that names the nodes whose disks are too small for PLAN, or nothing if it fits. */
+void change_append_shortage(struct ctl *ctl, const struct disk_reports *disks, const struct kv_plan *plan,
+			    struct buf *out);
 
 /**
- * Waits until all moves are done and every node has arrived or left, showing the progress. PLAN is what was committed, or NULL:
- * whatever is under way. Ctrl-C ends the waiting, not the change. Gives the exit code.
+ * Waits until all moves are done and every node has arrived or left, showing the progress. It goes by maps of EPOCH or later,
+ * and expects MOVES moves; either may be 0. Ctrl-C ends the waiting, not the change. Gives the exit code.
  */
-int change_wait(struct ctl *ctl, const struct kv_plan *plan);
+int change_wait(struct ctl *ctl, uint64_t epoch, uint32_t moves);
 
-/** Says which nodes are down, for whom partitions that ought to move may be waiting. */
-void change_say_obstacles(struct ctl *ctl);
-
-/** Waits until the map that the client has names a node at PEER_ADDRESS; false after some seconds. */
-MUST_USE bool change_wait_known(struct ctl *ctl, const char *peer_address);
+/** Says which nodes are down, for whom partitions that ought to move may be waiting. False if none is. */
+bool change_say_obstacles(struct ctl *ctl);
 
 /** "staged", "joining". Static storage. */
 const char *change_node_word(enum kv_node_state state);

@@ -2,6 +2,7 @@
 /* cluster init, node ls, partition ls, partition locate. */
 #include "cli/cluster/change.h"
 #include "cli/cluster/commands.h"
+#include "cli/cluster/staged.h"
 #include "cli/ctl/output.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
@@ -64,23 +65,7 @@ static void set_change(json_t *row, const struct kv_node *node, const struct kv_
 		       const struct kv_staged *staged)
 {
 	CLEANUP(buf_release) struct buf words = BUF_INIT;
-	if (node->state == KV_NODE_STAGED && node->replaces != KV_NODE_NONE)
-		buf_printf(&words, "replaces %s", change_node_name(nodes, count, node->replaces));
-	else if (node->state == KV_NODE_STAGED)
-		buf_append_str(&words, "joins");
-	else if (node->gone_staged)
-		buf_append_str(&words, "gone");
-	else if (node->leave_staged)
-		buf_append_str(&words, "leaves");
-	else if (node->keep_staged)
-		buf_append_str(&words, "stays");
-	const struct kv_staged_node *next =
-		staged && node->index < staged->node_count ? &staged->nodes[node->index] : NULL;
-	if (next && next->weight != 0)
-		buf_printf(&words, "%sweight %u", words.size ? ", " : "", next->weight);
-	if (next && next->has_zone)
-		buf_printf(&words, "%s%s%s", words.size ? ", " : "", next->zone[0] ? "zone " : "no zone",
-			   next->zone);
+	staged_node_words(node, nodes, count, staged, &words);
 	if (words.size > 0)
 		json_set_text(row, "change", buf_cstr(&words));
 }

@@ -42,6 +42,7 @@ json_t *zones_document(const struct survey *s, const struct cluster_health *h)
 		json_set_text(row, "name", s->nodes[i].zone);
 		json_set_number(row, "nodes_up", zone.members_up);
 		json_set_number(row, "nodes_total", zone.members);
+		json_set_number(row, "voters", zone.voters);
 		json_set_bool(row, "losable", zone.losable);
 		for (size_t other = 0; other < h->node_count; other++) {
 			uint64_t us = other != i && cluster_health_zone(h, other, &zone)

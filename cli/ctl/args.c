@@ -467,6 +467,8 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 		return text_count(text, 1, UINT64_MAX, &args->epoch)
 			       ? NULL
 			       : "expected the epoch shown by kvctl cluster plan";
+	case FLAG_FORCE:
+		return read_switch(text, &args->force);
 	case FLAG_PLAN:
 		return read_switch(text, &args->plan);
 	case FLAG_WAIT:

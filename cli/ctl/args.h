@@ -80,7 +80,7 @@ struct args {
 	const char *client;            /* of kvctl setup; NULL: none */
 	bool add, renew, redis;
 	const char *shared_name; /* NULL: not given */
-	bool gone, plan, wait, scrub;
+	bool gone, plan, force, wait, scrub;
 	uint64_t epoch;                           /* 0: not given */
 	const char *node;                         /* NULL: all */
 	uint64_t times;                           /* 0: not given */

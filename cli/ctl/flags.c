@@ -111,6 +111,7 @@ static const struct flag_info flags[FLAG_COUNT] = {
 	[FLAG_ALL_DATABASES] = {"all-databases", 0, NULL, false, "copy every database of a Redis server"},
 	[FLAG_WITHOUT_ARCHIVE] = {"without-archive", 0, NULL, false,
 				  "promote the standby as it is, even between two marks"},
+	[FLAG_FORCE] = {"force", 0, NULL, false, "start the change even if the data will not fit on a disk"},
 	[FLAG_EPOCH] = {"epoch", 0, "N", false, "commit only if the plan is still the one shown for this epoch"},
 	[FLAG_WAIT] = {"wait", 0, NULL, false, "wait for completion and show progress"},
 	[FLAG_SCRUB] = {"scrub", 0, NULL, false, "also read every record and verify its checksum"},

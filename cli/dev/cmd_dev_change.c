@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* dev add, dev remove: the cluster on this machine grows and shrinks while it serves. */
+#include <kv/admin.h>
 #include <poll.h>
 #include <signal.h>
 
 #include "base/clock.h"
-#include "cli/cluster/change.h"
+#include "cli/cluster/change_start.h"
 #include "cli/dev/commands.h"
 #include "cli/dev/dev.h"
 
@@ -37,17 +38,6 @@ static int write_endpoints(const struct dev *dev)
 	return 0;
 }
 
-/** Commits what was staged and waits for it. */
-static int carry_out(struct ctl *ctl)
-{
-	struct kv_plan *plan;
-	int code = change_commit(ctl, &plan);
-	if (code == 0)
-		code = change_wait(ctl, plan);
-	kv_plan_free(plan);
-	return code;
-}
-
 /* ---- dev add ------------------------------------------------------------------------------------------------------ */
 
 /** The node that is to be replaced; REPLACES its index in the map. NULL after a mistake, which it has told. */
@@ -78,11 +68,11 @@ static enum kv_status stage(struct ctl *ctl, const char *peer, uint16_t replaces
 	return status;
 }
 
-/** Starts the last node, which is empty, and stages it. *ret_peer is where it listens for others. */
-static int start_and_stage(struct dev *dev, uint16_t replaces, char peer[DEV_ADDRESS_SIZE])
+/** Starts the last node, which is empty, and stages it. */
+static int start_and_stage(struct dev *dev, uint16_t replaces)
 {
 	struct dev_node *node = &dev->nodes[dev->count - 1];
-	char kvd[DEV_PATH_SIZE], client[DEV_ADDRESS_SIZE];
+	char kvd[DEV_PATH_SIZE], client[DEV_ADDRESS_SIZE], peer[DEV_ADDRESS_SIZE];
 	struct error err;
 	enum kv_status status = dev_find_kvd(kvd, &err);
 	if (status == KV_OK)
@@ -108,12 +98,15 @@ static int run_add(struct dev *dev)
 	struct dev_node *replaced = dev->ctl->args.replace ? find_replaced(dev, &replaces, &code) : NULL;
 	if (dev->ctl->args.replace && !replaced)
 		return code;
+	code = change_check_none_staged(dev->ctl);
+	if (code != 0)
+		return code;
 	if (dev_create_node(dev, &err) != KV_OK)
 		return dev_fail(dev, &err);
 	struct dev_node *node = &dev->nodes[dev->count - 1];
-	char peer[DEV_ADDRESS_SIZE], name[sizeof node->name];
+	char name[sizeof node->name];
 	memcpy(name, node->name, sizeof name);
-	code = start_and_stage(dev, replaces, peer);
+	code = start_and_stage(dev, replaces);
 	if (code != 0) {
 		/* Part of no cluster, and not to be started with the others. */
 		dev_node_signal(node, SIGKILL);
@@ -121,9 +114,12 @@ static int run_add(struct dev *dev)
 			dev_fail(dev, &err);
 		return code;
 	}
-	if (!change_wait_known(dev->ctl, peer))
-		ctl_say(dev->ctl, "%s is not in the cluster map yet", name);
-	code = carry_out(dev->ctl);
+	CLEANUP(buf_release) struct buf own = BUF_INIT;
+	if (replaced)
+		buf_printf(&own, "%s replaces %s", name, replaced->name);
+	else
+		buf_printf(&own, "%s joins", name);
+	code = change_commit_own(dev->ctl, buf_cstr(&own));
 	if (code != 0)
 		return code;
 	if (replaced && dev_drop_node(dev, replaced, &err) != KV_OK)
@@ -177,7 +173,6 @@ static int forget(struct dev *dev, struct dev_node *node)
 
 static int run_remove(struct dev *dev, struct dev_node *node)
 {
-	struct kv_error why;
 	struct error err;
 	int code = 0;
 	bool gone = dev_node_pid(node) == 0;
@@ -186,9 +181,7 @@ static int run_remove(struct dev *dev, struct dev_node *node)
 	uint16_t index = ctl_find_node(dev->ctl, node->name, &code);
 	if (index == KV_NODE_NONE)
 		return code;
-	if (kv_node_remove(dev->ctl->client, index, gone, ctl_timeout_ms(dev->ctl), &why) != KV_OK)
-		return ctl_fail(dev->ctl, node->name, &why);
-	code = carry_out(dev->ctl);
+	code = change_remove(dev->ctl, index, node->name, gone);
 	if (code != 0)
 		return code;
 	if (!dev_wait_stopped(node, 1, DEV_STOP_US)) {

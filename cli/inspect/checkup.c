@@ -244,22 +244,6 @@ static void fill_moves(struct checkup *c)
 	s->moves_paused = c->moves->paused;
 }
 
-static void note_staged_shape(struct ctl *ctl, struct checkup *c)
-{
-	struct kv_staged *staged;
-	if (kv_staged_get(ctl->client, &staged, NULL) != KV_OK)
-		return;
-	if (staged->replicas != 0)
-		buf_printf(&c->staged, "the replication factor becomes %u", staged->replicas);
-	for (size_t i = 0; i < MIN(staged->node_count, c->second.node_count); i++) {
-		const struct kv_staged_node *n = &staged->nodes[i];
-		if (n->weight != 0 || n->has_zone)
-			buf_printf(&c->staged, "%s%s gets another %s", c->staged.size ? ", " : "",
-				   c->second.nodes[i].name, n->has_zone ? "zone" : "weight");
-	}
-	kv_staged_free(staged);
-}
-
 static bool has_users(struct ctl *ctl)
 {
 	struct kv_login *login;
@@ -270,19 +254,17 @@ static bool has_users(struct ctl *ctl)
 	return enabled;
 }
 
-static void fill_staged(struct checkup *c)
+static void fill_voters(struct checkup *c)
 {
-	for (size_t i = 0; i < c->second.node_count; i++) {
-		const struct kv_node *n = &c->second.nodes[i];
-		const char *what = n->state == KV_NODE_STAGED ? "joins"
-				   : n->gone_staged           ? "is gone"
-				   : n->leave_staged          ? "leaves"
-				   : n->keep_staged           ? "stays"
-							      : NULL;
-		if (what)
-			buf_printf(&c->staged, "%s%s %s", c->staged.size ? ", " : "", n->name, what);
+	const struct cluster_health *h = &c->health;
+	c->survey.voters = h->voters;
+	c->survey.voters_up = h->voters_up;
+	c->survey.lacks_voters = cluster_health_lacks_voters(h);
+	for (size_t i = 0; i < h->node_count; i++) {
+		struct zone_health zone;
+		if (cluster_health_zone(h, i, &zone) && zone.members < h->members && 2 * zone.voters > h->voters)
+			c->survey.voters_zone = c->second.nodes[i].zone;
 	}
-	c->survey.staged = buf_cstr(&c->staged);
 }
 
 static void fill_survey(struct checkup *c)
@@ -301,10 +283,11 @@ static void fill_survey(struct checkup *c)
 		.partitions = s->cluster.partitions,
 		.without_majority = c->health.without_quorum,
 		.losable = c->health.losable,
+		.staged = buf_cstr(&c->staged.words),
 		.archive = archive_health_of(s),
 	};
 	fill_moves(c);
-	fill_staged(c);
+	fill_voters(c);
 }
 
 enum kv_status checkup_take(struct ctl *ctl, struct checkup *ret, struct kv_error *err)
@@ -324,9 +307,11 @@ enum kv_status checkup_take(struct ctl *ctl, struct checkup *ret, struct kv_erro
 	status = survey_health(ctl, &ret->second, ret->health_nodes, &ret->health, err);
 	if (status != KV_OK)
 		return status;
+	status = staged_read(ctl, /* epoch= */ 0, &ret->staged, err);
+	if (status != KV_OK)
+		return status;
 	if (kv_moves_get(ctl->client, NULL, ctl_timeout_ms(ctl), &ret->moves, NULL) != KV_OK)
 		ret->moves = NULL;
-	note_staged_shape(ctl, ret);
 	ret->users_enabled = has_users(ctl);
 	fill_survey(ret);
 	return KV_OK;
@@ -342,7 +327,7 @@ void checkup_release(struct checkup *c)
 	survey_release(&c->first);
 	survey_release(&c->second);
 	kv_moves_free(c->moves);
-	buf_release(&c->staged);
+	staged_release(&c->staged);
 	free(c->asked);
 	free(c->health_nodes);
 	free(c->nodes);

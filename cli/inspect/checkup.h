@@ -6,6 +6,7 @@
 #define KV_CLI_CHECKUP_H
 
 #include "cli/cluster/repair_sum.h"
+#include "cli/cluster/staged.h"
 #include "cli/cluster/survey_health.h"
 #include "cli/inspect/doctor.h"
 
@@ -26,7 +27,7 @@ struct checkup {
 	struct doctor_node *nodes;
 	struct doctor_move *doctor_moves;
 	bool users_enabled;
-	struct buf staged;
+	struct staged staged;
 	struct doctor_survey survey; /* what all this comes to; points into the rest */
 };
 

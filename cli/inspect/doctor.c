@@ -7,6 +7,7 @@
 
 static const struct rule rules[] = {
 	{"quorum.lost", DOCTOR_CRITICAL, "strong requests for keys in these partitions fail", check_majority},
+	{"voters.lost", DOCTOR_CRITICAL, "nodes, buckets and users cannot be changed", check_voters},
 	{"node.down", DOCTOR_WARNING, "its replicas fall behind, and the cluster can tolerate one failure fewer",
 	 check_down},
 	{"node.not_ready", DOCTOR_WARNING, "its replicas do not count towards any quorum", check_ready},
@@ -41,6 +42,8 @@ static const struct rule rules[] = {
 	{"connections.limit", DOCTOR_WARNING, "at the limit, applications cannot connect", check_connections},
 	{"copies.few", DOCTOR_NOTE, "if a node fails, its keys are lost or have no quorum for strong writes",
 	 check_copies},
+	{"voters.zone", DOCTOR_NOTE, "if that zone is lost, nodes, buckets and users cannot be changed",
+	 check_voters_zone},
 	{"ownership.unbalanced", DOCTOR_WARNING, "the fullest node limits the capacity of the cluster",
 	 check_balance},
 	{"partition.large", DOCTOR_NOTE,

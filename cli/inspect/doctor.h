@@ -104,6 +104,9 @@ struct doctor_survey {
 	uint32_t replicas;                     /* of each key */
 	uint32_t partitions, without_majority; /* that have no majority of their replicas */
 	uint32_t losable;                      /* nodes any of which may be lost now */
+	uint32_t voters, voters_up;            /* of the cluster map */
+	bool lacks_voters;                     /* they have no quorum */
+	const char *voters_zone;               /* the one of several zones that has most of them, or NULL */
 	const struct doctor_move *moves;
 	size_t move_count;
 	uint32_t moves_waiting;

@@ -37,6 +37,28 @@ void check_copies(const struct doctor_survey *s, const struct rule *rule, struct
 		       "cluster commit");
 }
 
+void check_voters(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	if (!s->lacks_voters || s->without_majority > 0)
+		return; /* quorum.lost gives the same advice */
+	struct doctor_finding *f = doctor_find(d, rule, "cluster");
+	buf_printf(&f->what, "the cluster map has no quorum: %u of its %u voters can be reached", s->voters_up,
+		   s->voters);
+	buf_append_str(
+		&f->next,
+		"start the nodes that are down; if they are permanently lost, see kvctl help unsafe recover");
+}
+
+void check_voters_zone(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	if (!s->voters_zone || s->replicas < 3)
+		return;
+	struct doctor_finding *f = doctor_find(d, rule, "cluster");
+	buf_printf(&f->what, "zone \"%s\" has most of the cluster map's %u voters", s->voters_zone, s->voters);
+	buf_append_str(&f->next,
+		       "run nodes in at least three zones of similar size; the voters then spread by themselves");
+}
+
 void check_balance(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
 {
 	uint64_t weights = 0, held = 0;

@@ -55,6 +55,21 @@ enum kv_status kv_node_remove(struct kv_client *client, uint16_t node, bool gone
 		      err);
 }
 
+enum kv_status kv_node_drain(struct kv_client *client, uint16_t node, uint64_t epoch, unsigned timeout_ms,
+			     struct kv_error *err)
+{
+	struct kv_cluster_info info;
+	enum kv_status status = kv_cluster_info(client, &info, err);
+	if (status != KV_OK)
+		return status;
+	if (info.feature_level < FEATURE_DRAIN)
+		return client_error(
+			err, KV_UNSUPPORTED,
+			"an older node would only stage the removal; upgrade every node, then run 'kvctl upgrade finalize'");
+	const struct msg_change what = {.kind = NODE_LEAVE, .node = node, .epoch = epoch, .at_once = true};
+	return change(client, what, timeout_ms, err);
+}
+
 enum kv_status kv_node_keep(struct kv_client *client, uint16_t node, unsigned timeout_ms, struct kv_error *err)
 {
 	return change(client, (struct msg_change){.kind = NODE_KEEP, .node = node}, timeout_ms, err);
@@ -208,6 +223,27 @@ enum kv_status kv_plan_get(struct kv_client *client, unsigned timeout_ms, struct
 {
 	struct call call;
 	enum kv_status status = question(client, &call, OP_CLUSTER_PLAN, NULL, timeout_ms, err);
+	if (status != KV_OK)
+		return status;
+	*ret_plan = plan_build(&call.request.reply->msg.plan);
+	reply_unref(call.request.reply);
+	return KV_OK;
+}
+
+enum kv_status kv_plan_drain(struct kv_client *client, uint16_t node, unsigned timeout_ms,
+			     struct kv_plan **ret_plan, struct kv_error *err)
+{
+	struct call call;
+	enum kv_status status =
+		admin_call_init(client, &call, OP_CHANGE_PLAN, RETRY_READ, /* target= */ NULL, timeout_ms, err);
+	if (status != KV_OK)
+		return status;
+	call.request.msg.change = (struct msg_change){.kind = NODE_LEAVE, .node = node};
+	status = call_run(client, &call, err);
+	if (status == KV_UNSUPPORTED)
+		return client_error(
+			err, status,
+			"a node before 0.5.0 plans only what is staged; upgrade every node, or run 'kvctl node remove' and then 'kvctl node keep'");
 	if (status != KV_OK)
 		return status;
 	*ret_plan = plan_build(&call.request.reply->msg.plan);

@@ -123,6 +123,14 @@ static void judge_cluster(struct request *r)
 	}
 }
 
+/* The node that refused the last try of a membership change knows of no other, and may say that nothing was changed. */
+static void blame_earlier_try(struct kv_error *error)
+{
+	const struct kv_error last = *error;
+	snprintf(error->message, sizeof error->message, "an earlier try was not confirmed; the last try: %.190s",
+		 last.message);
+}
+
 /* Every path ends here, once. R is detached, its error filled but for in_doubt. */
 static void request_finish(struct request *r, bool answered_in_doubt)
 {
@@ -138,8 +146,11 @@ static void request_finish(struct request *r, bool answered_in_doubt)
 		set_in_doubt(r, &r->error);
 	/* The code tells what became of this call's own tries, and must not claim that nothing happened. */
 	bool all_refused = r->id_given && r->refused_count == r->sent_count;
-	if (doubted && !all_refused && status_class(status) != STATUS_DOUBT)
+	if (doubted && !all_refused && status_class(status) != STATUS_DOUBT) {
 		r->error.status = KV_IN_DOUBT;
+		if (r->msg.opcode == OP_CLUSTER_CHANGE)
+			blame_earlier_try(&r->error);
+	}
 	if (status == KV_OK)
 		r->error.message[0] = '\0';
 	lanes_leave(&e->lanes, &r->lane, r->error.in_doubt);

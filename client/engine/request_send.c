@@ -58,6 +58,11 @@ static bool has_command(const struct msg *m)
 	       (m->request.update.action == UPDATE_COLLECTION || txn_is_command(&m->request.txn));
 }
 
+static usec_t try_end_us(const struct request *r, usec_t now_us)
+{
+	return retry_unanswered(r->safety) ? r->policy->attempt_end_us(r, now_us) : r->deadline_us;
+}
+
 bool request_encode(struct link_try *t, uint64_t id, struct buf *out)
 {
 	struct request *r = request_of(t);
@@ -115,7 +120,9 @@ bool request_encode(struct link_try *t, uint64_t id, struct buf *out)
 	} else if (m->opcode == OP_CLUSTER_INIT) {
 		m->cluster_init.deadline_ms = answer_within_ms(left_ms);
 	} else if (m->opcode == OP_CLUSTER_CHANGE) {
-		m->change.deadline_ms = MIN(answer_within_ms(left_ms), DEADLINE_MAX_MS);
+		/* A refusal that comes after this try was given up would leave the change in doubt. */
+		usec_t try_us = MAX(try_end_us(r, now_us), now_us) - now_us;
+		m->change.deadline_ms = MIN(answer_within_ms((uint32_t)(try_us / USEC_PER_MSEC)), DEADLINE_MAX_MS);
 	} else if (m->opcode == OP_CATALOG_CHANGE) {
 		m->catalog_change.deadline_ms = MIN(answer_within_ms(left_ms), DEADLINE_MAX_MS);
 	} else if (m->opcode == OP_CATALOG_LIST) {
@@ -130,7 +137,6 @@ bool request_encode(struct link_try *t, uint64_t id, struct buf *out)
 	r->phase = REQUEST_SENT;
 	r->sent_count++;
 	r->on_link.sent_us = now_us;
-	request_wait_for_node(r, now_us,
-			      retry_unanswered(r->safety) ? r->policy->attempt_end_us(r, now_us) : r->deadline_us);
+	request_wait_for_node(r, now_us, try_end_us(r, now_us));
 	return true;
 }

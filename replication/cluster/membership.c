@@ -26,7 +26,7 @@ enum change_phase {
 
 enum change_origin {
 	FROM_CLIENT,
-	FROM_PLANNER, /* a client that wants to know what is staged, and changes nothing */
+	FROM_PLANNER, /* a client that wants to know what is staged, or what a change would do */
 	FROM_NEWCOMER,
 	FROM_NODE,
 };
@@ -109,7 +109,7 @@ static void change_end(struct node_core *core, struct change *c, enum kv_status 
 	if (c->origin == FROM_CLIENT)
 		answer_client(core, c->client, status, text, status == KV_OK ? c->token : slice_of(NULL, 0));
 	else if (c->origin == FROM_PLANNER)
-		prediction_answer(core, c->client, status, text);
+		prediction_answer(core, c->client, c->order.kind ? &c->order : NULL, status, text);
 	else if (c->origin == FROM_NEWCOMER)
 		answer_newcomer(core, c->order.self.peer_address, c->message_id, c->message_shard, status, text);
 	/* The link to a node that was asked who it is, unless it is the map's by now. */
@@ -138,7 +138,7 @@ static void change_decided(struct node_core *core, void *owner, enum map_verdict
 	c->phase = CHANGE_WAITING;
 	if (verdict == MAP_DONE)
 		change_end(core, c, KV_OK, "");
-	else if (verdict == MAP_OPEN)
+	else if (verdict == MAP_OPEN || (verdict == MAP_FAILED && c->order.may_have_happened))
 		change_end(core, c, KV_IN_DOUBT,
 			   "a quorum of the map voters did not respond in time, so the change may or may not have "
 			   "been applied; check 'kvctl status' and retry");
@@ -411,6 +411,7 @@ void membership_change(struct node_core *core, uint64_t client, const struct msg
 	c->order.replicas = in->replicas;
 	c->order.zone = keep(c, in->zone);
 	c->order.epoch = in->epoch;
+	c->order.at_once = in->at_once;
 	c->order.settings = in->kind == CHANGE_FINALIZE ? form_own_settings(core) : in->settings;
 	if (in->kind == CHANGE_TOKEN)
 		make_token(core, c, in->ttl_ms);
@@ -421,18 +422,27 @@ void membership_change(struct node_core *core, uint64_t client, const struct msg
 
 void membership_plan(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us)
 {
+	const struct change_order drain = {.kind = NODE_LEAVE, .node = m->change.node, .at_once = true};
+	const struct change_order *order = m->opcode == OP_CHANGE_PLAN ? &drain : NULL;
+	if (order && m->change.kind != NODE_LEAVE) {
+		prediction_answer(core, client, order, KV_UNSUPPORTED,
+				  "only a removal can be planned before it is staged");
+		return;
+	}
 	if (!core->map) {
-		prediction_answer(core, client, KV_NOT_READY,
+		prediction_answer(core, client, order, KV_NOT_READY,
 				  "the node is not part of a cluster yet; run 'kvctl cluster init'");
 		return;
 	}
 	struct change *c = change_new(core, FROM_PLANNER, 0, arrived_us + PLAN_DEADLINE_MS * USEC_PER_MSEC);
 	if (!c) {
-		prediction_answer(core, client, KV_OVERLOADED,
+		prediction_answer(core, client, order, KV_OVERLOADED,
 				  "too many membership changes are in progress on this node; retry shortly");
 		return;
 	}
 	c->client = client;
+	if (order)
+		c->order = *order;
 	propose_first(core);
 }
 

@@ -30,7 +30,7 @@ void membership_release(struct node_core *core);
 /** OP_CLUSTER_CHANGE from a client: answered with a msg_result. */
 void membership_change(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us);
 
-/** OP_CLUSTER_PLAN from a client: answered by prediction.h, from a map that has all that was staged before. */
+/** OP_CLUSTER_PLAN or OP_CHANGE_PLAN from a client: answered by prediction.h, from a map that has all that was staged before. */
 void membership_plan(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us);
 
 /** OP_CLUSTER_CHANGE from a node: CHANGE_ADDRESS about itself. Not answered: the map tells. */

@@ -8,7 +8,7 @@
 #include "replication/core/core.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/reply.h"
-#include "replication/plan/map_draft.h"
+#include "replication/plan/membership_rules.h"
 #include "replication/plan/voters.h"
 #include "replication/tree/tree.h"
 
@@ -161,6 +161,13 @@ static void mind_zones(struct draft_plan *d)
 	if (zones > 1 && zones <= replicas && most > least)
 		mind(d, "zones are uneven: each zone holds a replica of every key, so nodes in small zones hold "
 			"more than their share");
+	node_id voters[VOTERS_MAX];
+	uint32_t count = voters_choose(&d->draft.desc, NULL, voters);
+	const struct slice *zone = voters_dominant_zone(&d->draft.desc, voters, count);
+	if (zones > 1 && replicas > 1 && zone)
+		mind(d,
+		     "zone \"%.*s\" will have most of the map's voters: without it, nodes, buckets and users cannot be changed",
+		     (int)zone->size, (const char *)zone->data);
 }
 
 static void mind_nodes(struct draft_plan *d, const struct node_core *core)
@@ -240,14 +247,19 @@ static void mind_shape(struct draft_plan *d, const struct map_desc *map)
 	}
 }
 
-static void draw_up(struct node_core *core, struct draft_plan *d)
+static void draw_up(struct node_core *core, const struct change_order *order, struct draft_plan *d)
 {
 	struct error err = {0};
 	const struct map_desc *map = &d->draft.desc;
-	(void)map_draft_commit(&d->draft);
+	enum kv_status status = KV_OK;
+	if (!order)
+		(void)map_draft_commit(&d->draft);
+	else if (change_apply(&d->draft, order, &err) == CHANGE_REFUSED)
+		status = err.status;
 	for (uint32_t i = 0; i < map->node_count; i++)
 		d->nodes[i].index = (node_id)i;
-	enum kv_status status = driver_plan(map, d->rows, &err);
+	if (status == KV_OK)
+		status = driver_plan(map, d->rows, &err);
 	if (status != KV_OK) {
 		d->plan->status = status;
 		mind(d, "%s", err.message);
@@ -287,7 +299,7 @@ static bool holds_anything(const struct node_core *core)
 	return false;
 }
 
-static void predict(struct node_core *core, struct msg_plan *plan)
+static void predict(struct node_core *core, const struct change_order *order, struct msg_plan *plan)
 {
 	struct draft_plan *d = actions_alloc(core->out, sizeof *d);
 	memset(d, 0, sizeof *d);
@@ -298,17 +310,18 @@ static void predict(struct node_core *core, struct msg_plan *plan)
 	d->nodes = actions_alloc(core->out, map->node_count * sizeof *d->nodes);
 	memset(d->nodes, 0, map->node_count * sizeof *d->nodes);
 	plan->epoch = map->epoch;
-	plan->staged = cluster_map_is_staged(map);
-	draw_up(core, d);
+	plan->staged = !order && cluster_map_is_staged(map);
+	draw_up(core, order, d);
 	plan->node_count = leave_out_removed(map, d->nodes);
 	plan->nodes = d->nodes;
 	plan->message = slice_of(d->text, d->text_size);
 	map_draft_release(&d->draft);
 }
 
-void prediction_answer(struct node_core *core, uint64_t client, enum kv_status status, const char *message)
+void prediction_answer(struct node_core *core, uint64_t client, const struct change_order *order,
+		       enum kv_status status, const char *message)
 {
-	struct msg *reply = core_msg(core, OP_CLUSTER_PLAN, 0, /* reply= */ true);
+	struct msg *reply = core_msg(core, order ? OP_CHANGE_PLAN : OP_CLUSTER_PLAN, 0, /* reply= */ true);
 	if (status == KV_OK && !holds_anything(core)) {
 		status = KV_NOT_READY;
 		message = "this node holds no data and cannot estimate the size of the moves; ask another node";
@@ -316,6 +329,6 @@ void prediction_answer(struct node_core *core, uint64_t client, enum kv_status s
 	reply->plan.status = status;
 	reply->plan.message = actions_copy_slice(core->out, slice_str(message));
 	if (status == KV_OK)
-		predict(core, &reply->plan);
+		predict(core, order, &reply->plan);
 	core_reply(core, client, reply);
 }

@@ -11,8 +11,13 @@
 #include "proto/msg.h"
 
 struct node_core;
+struct change_order;
 
-/** Answers CLIENT's OP_CLUSTER_PLAN from the map in force; with MESSAGE if STATUS is not KV_OK. */
-void prediction_answer(struct node_core *core, uint64_t client, enum kv_status status, const char *message);
+/**
+ * Answers CLIENT's OP_CLUSTER_PLAN from the map in force, or its OP_CHANGE_PLAN from a copy to which ORDER is applied, unless that
+ * is NULL. The reply has only MESSAGE if STATUS is not KV_OK.
+ */
+void prediction_answer(struct node_core *core, uint64_t client, const struct change_order *order,
+		       enum kv_status status, const char *message);
 
 #endif

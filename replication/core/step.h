@@ -151,6 +151,7 @@ struct node_event {
 		} unreached;
 		struct {
 			uint32_t disk_free_pct; /* room on the disk, 1 to 100; 0: not known */
+			bool disk_tight;        /* so little that the rest is for clients' writes, and moves wait */
 			bool disk_low;          /* so little that nothing may grow */
 			bool disk_exhausted;    /* so little that not even a purge may store what it needs */
 		} tick;

@@ -299,6 +299,10 @@ static void end_pass(struct node_core *core, struct move *move)
 /** Returns the number of rows that it went through. */
 static uint32_t push_rows(struct node_core *core, struct move *move)
 {
+	if (core->disk.state.tight && move->row_next < move->row_count) {
+		move_fails(core, move, no_room_text);
+		return 0;
+	}
 	uint32_t first = move->row_next;
 	actions_hold(core->out, move->page);
 	while (move->row_next < move->row_count && pace_allows(core, PACE_IN))

@@ -457,6 +457,20 @@ static enum change_effect commit(struct map_draft *d, const struct change_order 
 	return CHANGE_DRAFTED;
 }
 
+/** Stages and commits a removal in one map. No other commit can take it along, and it takes no other change along. */
+static enum change_effect drain(struct map_draft *d, const struct change_order *o, struct error *err)
+{
+	const struct map_node *node = o->node < d->desc.node_count ? &d->nodes[o->node] : NULL;
+	if (node && (node->state == NODE_LEAVING || node->state == NODE_REMOVED) && !map_node_is_staged(node))
+		return CHANGE_NOTHING;
+	if (cluster_map_is_staged(&d->desc))
+		return refuse(
+			err, KV_REFUSED,
+			"other changes are staged; review them with 'kvctl cluster plan', then commit or discard them");
+	enum change_effect effect = leave(d, o, err);
+	return effect == CHANGE_DRAFTED ? commit(d, o, err) : effect;
+}
+
 static enum change_effect discard(struct map_draft *d)
 {
 	bool staged = cluster_map_is_staged(&d->desc);
@@ -646,7 +660,7 @@ static enum change_effect apply(struct map_draft *draft, const struct change_ord
 	case NODE_ADD:
 		return order->automatic ? add_automatically(draft, order, err) : add_node(draft, order, err);
 	case NODE_LEAVE:
-		return leave(draft, order, err);
+		return order->at_once ? drain(draft, order, err) : leave(draft, order, err);
 	case NODE_GONE:
 		return give_up(draft, order, err);
 	case NODE_KEEP:
@@ -689,7 +703,7 @@ static bool is_made_once(enum change_kind kind)
 
 enum change_effect change_apply(struct map_draft *draft, const struct change_order *order, struct error *err)
 {
-	KV_ASSERT(order->live);
+	KV_ASSERT(order->live || order->kind == NODE_LEAVE);
 	enum change_effect effect = apply(draft, order, err);
 	bool again = effect == CHANGE_DRAFTED && order->may_have_happened && is_made_once(order->kind);
 	return again ? refuse_in_doubt(err) : effect;

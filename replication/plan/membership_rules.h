@@ -12,6 +12,7 @@ struct change_order {
 	enum change_kind kind;
 	bool by_token;        /* ADD: the node asked itself, with the token whose hash is token_hash */
 	bool automatic;       /* ADD: it asked without one; it replaces its namesake, and is committed at once */
+	bool at_once;         /* LEAVE: it is committed too, and nothing else with it */
 	node_id node;         /* NODE_NONE: none. ADD: whom it replaces */
 	struct map_node self; /* ADD: the node, without index and state */
 	struct slice address, client_address; /* ADDRESS */
@@ -22,7 +23,7 @@ struct change_order {
 	uint64_t clock_offset_max_ms; /* SETTINGS: see setback_offset_max_ms */
 	uint64_t token_hash;          /* TOKEN, ADD by token */
 	uint64_t expires_ms;          /* TOKEN */
-	uint64_t epoch;               /* COMMIT: of the map that was planned on; 0: any */
+	uint64_t epoch;               /* COMMIT, at_once: of the map that was planned on; 0: any */
 	uint64_t now_ms;              /* on the cluster's clock */
 	uint32_t fresh_max;           /* ADD: see tenure_next_index; 0: NODES_MAX */
 	bool may_have_happened;       /* an earlier try may have become a map that was not seen here */

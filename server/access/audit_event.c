@@ -145,6 +145,8 @@ static void put_cluster_change(struct jsonw *w, const struct msg_change *c)
 		jsonw_u64(w, "kind", c->kind);
 	if (c->node != NODE_NONE)
 		jsonw_u64(w, "node_index", c->node);
+	if (c->at_once)
+		jsonw_bool(w, "committed", true);
 	put_text(w, "address", c->address);
 	put_number(w, "weight", c->weight);
 	put_number(w, "replicas", c->replicas);

@@ -168,6 +168,7 @@ static const char *purpose_of(const struct msg *request)
 	case OP_CLUSTER_CHANGE:
 		return "change the cluster";
 	case OP_CLUSTER_PLAN:
+	case OP_CHANGE_PLAN:
 	case OP_MOVE_LIST:
 		return "see plans and moves";
 	case OP_CONFIG_GET:

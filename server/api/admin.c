@@ -62,7 +62,7 @@ static void add_latencies(struct counters *c, struct server *server)
 /** "peer_3_silent_ms". These are counters because the client's struct kv_peer_status cannot grow. False: out of memory. */
 static bool add_silent_peers(struct counters *c, const struct status *s, struct arena *arena)
 {
-	for (uint32_t i = 0; i < s->core.peer_count; i++) {
+	for (uint32_t i = 0; i < s->core.peer_count && c->count < COUNTERS_MAX; i++) {
 		if (s->core.peer_silent_ms[i] == 0)
 			continue;
 		const size_t size = sizeof "peer_65535_silent_ms";

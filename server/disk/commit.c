@@ -18,6 +18,7 @@
 #define ROOM_LOOK_SIZE (256 << 10)
 
 enum { BACKLOG_RESERVES_MAX = 3 }; /* default reserves that a backlog of compactions may add */
+enum { CLIENT_ROOM_PART = 20 }; /* moves leave room for the store to grow by this part, or by a default reserve */
 
 /*
  * A sync costs about the same for one write as for fifty. While many wait for each, the next one does not begin before
@@ -31,7 +32,8 @@ struct commit {
 	struct mpsc queue;
 	_Atomic bool awaited; /* somebody waits for what was queued since the thread looked last */
 	_Atomic bool taken;   /* the thread may have writes that are neither in the queue nor durable */
-	sem_t wakes;          /* no system call unless the thread waits for it */
+	_Atomic uint64_t store_size;
+	sem_t wakes; /* no system call unless the thread waits for it */
 	pthread_t thread;
 	_Atomic bool stopping;
 	struct commit_group group; /* being written */
@@ -148,12 +150,18 @@ static void look_at_room(struct commit *c, usec_t now_us, size_t written)
 	uint64_t usual = default_reserve(&room);
 	keep = keep ? keep : usual;
 	atomic_store_explicit(&c->stats.room_exhausted, free < MIN(keep, usual) / 2, memory_order_relaxed);
+	uint64_t for_clients =
+		MAX(usual, atomic_load_explicit(&c->store_size, memory_order_relaxed) / CLIENT_ROOM_PART);
+	uint64_t size = (uint64_t)room.f_blocks * room.f_frsize;
+	atomic_store_explicit(&c->stats.move_reserve, MIN(keep, size) + for_clients, memory_order_relaxed);
+	atomic_store_explicit(&c->stats.disk_bytes, size, memory_order_relaxed);
 	if (c->backlog && free > keep)
 		keep += MIN(c->backlog(c->store), BACKLOG_RESERVES_MAX * usual);
 	bool low = free < keep || (was_low && free - keep < keep / 10); /* not on and off all the time */
 	if (low != was_low)
 		log_room(low, free);
 	atomic_store_explicit(&c->stats.room_low, low, memory_order_relaxed);
+	atomic_store_explicit(&c->stats.room_tight, low || free - keep < for_clients, memory_order_relaxed);
 }
 
 static usec_t gather_time(uint64_t writes, usec_t took_us)
@@ -263,6 +271,11 @@ struct commit *commit_new(struct store *store)
 }
 
 void commit_watch_room(struct commit *c, const char *directory) { c->directory = directory; }
+
+void commit_note_store_size(struct commit *c, uint64_t bytes)
+{
+	atomic_store_explicit(&c->store_size, bytes, memory_order_relaxed);
+}
 
 void commit_watch_backlog(struct commit *c, uint64_t (*backlog)(struct store *store)) { c->backlog = backlog; }
 

@@ -44,8 +44,11 @@ struct commit_stats {
 	_Atomic usec_t writing_since_us; /* the engine has a batch since then; 0: it has none */
 	_Atomic uint32_t free_pct;       /* room on the disk, 1 to 100; 0: not known */
 	_Atomic uint64_t free_bytes;     /* the same in bytes */
-	_Atomic bool room_low;           /* less than is to stay free */
-	_Atomic bool room_exhausted;     /* less than half of that, and of the default reserve */
+	_Atomic uint64_t disk_bytes;     /* size of the disk; 0: not known */
+	_Atomic uint64_t move_reserve; /* bytes that moves leave free: the reserve, and room for clients' writes */
+	_Atomic bool room_tight;       /* less than that is free */
+	_Atomic bool room_low;         /* less than is to stay free */
+	_Atomic bool room_exhausted;   /* less than half of that, and of the default reserve */
 };
 
 struct commit;
@@ -64,6 +67,9 @@ void commit_watch_backlog(struct commit *c, uint64_t (*backlog)(struct store *st
 
 /** So many bytes are to stay free there; 0: a twentieth of the disk, at most DISK_RESERVE_MAX. Any thread, any time. */
 void commit_keep_free(struct commit *c, uint64_t bytes);
+
+/** The store takes BYTES on the disk. The room that moves leave for clients' writes grows with it. Any thread, any time. */
+void commit_note_store_size(struct commit *c, uint64_t bytes);
 
 /** What commit_keep_free with 0 keeps free on the disk of DIRECTORY; 0 if that is not known. */
 uint64_t commit_default_reserve(const char *directory);

@@ -84,7 +84,7 @@ struct server {
 	struct overview *overview;                            /* shared */
 	_Atomic uint64_t clients_entered;                     /* since the start */
 	struct notify notify;                                 /* private to server_run */
-	struct upkeep upkeep;                                 /* private to server_run */
+	struct upkeep upkeep;                                 /* of server_run */
 	const char *tls_paths[3];
 	struct file_watch tls_watch;  /* of those; private to server_run */
 	usec_t tls_look_us;           /* the same */

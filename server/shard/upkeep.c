@@ -40,6 +40,20 @@ static void log_obstacle(struct upkeep *u, const char *obstacle)
 	u->obstacle = obstacle;
 }
 
+/** LIVE_SIZE is uncompressed, and UINT64_MAX if it is not known. Garbage is assumed to compress as well as the rest. */
+static void measure_disk(struct upkeep *u, struct server *s, uint64_t live_size)
+{
+	struct rocks_space data, index;
+	rocks_space_measure(s->store, STORE_DATA, &data);
+	rocks_space_measure(s->store, STORE_TREE, &index);
+	uint64_t size = data.file_size + data.memory_size, live = size;
+	if (live_size < data.stored_size)
+		live = (uint64_t)((double)size * (double)live_size / (double)data.stored_size);
+	atomic_store_explicit(&u->live_size, live + index.file_size, memory_order_relaxed);
+	atomic_store_explicit(&u->garbage_size, size - MIN(size, live), memory_order_relaxed);
+	commit_note_store_size(s->commit, size + index.file_size);
+}
+
 usec_t upkeep_tick(struct upkeep *u, struct server *s)
 {
 	usec_t now_us = clock_mono_us();
@@ -53,23 +67,25 @@ usec_t upkeep_tick(struct upkeep *u, struct server *s)
 		.disk_low = atomic_load_explicit(&commit->room_low, memory_order_relaxed),
 	};
 	uint64_t row_overhead = DATA_KEY_PREFIX_SIZE + (store_rocks_is_encrypted(s->store) ? CIPHER_OVERHEAD : 0);
-	bool all_counted = true;
+	bool tight = atomic_load_explicit(&commit->room_tight, memory_order_relaxed), loaded = true;
 	for (uint32_t i = 0; i < s->shard_count; i++) {
 		struct shard_status status;
 		shard_status_copy(s->shards[i], &status);
 		if (i == 0)
 			log_obstacle(u, status.core.form_obstacle);
-		if (!status.ready || status.core.trees_building > 0)
-			return u->next_us;
+		loaded &= status.ready && status.core.trees_building == 0;
 		facts.live_size += status.core.record_bytes + status.core.record_count * row_overhead;
-		all_counted &= status.core.ranges_left ==
-			       0; /* a partition that moved away has no tree until it is dropped */
+		/* A partition that moved away has no tree until it is dropped. */
+		facts.undercounted |= status.core.ranges_left > 0;
+		facts.disk_low |= tight && status.core.move_bytes_left > 0;
 	}
+	measure_disk(u, s, loaded ? facts.live_size : UINT64_MAX);
+	if (!loaded)
+		return u->next_us;
 	if (u->repair_due)
 		start_repair(s);
 	u->repair_due = false;
-	if (all_counted)
-		reclaim_look(u->reclaim, &facts);
+	reclaim_look(u->reclaim, &facts);
 	return u->next_us;
 }
 

@@ -12,8 +12,9 @@
 
 struct server;
 
-/** All members are private. */
 struct upkeep {
+	/* Estimates of the disk space that records and their index take. Any thread may read these two; the rest is private. */
+	_Atomic uint64_t live_size, garbage_size;
 	struct reclaim *reclaim;
 	bool repair_due;
 	const char *obstacle; /* that was logged last */

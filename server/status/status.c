@@ -59,6 +59,11 @@ static void fill_numbers(const struct server *server, struct status_numbers *n)
 	n->wall_clock_ms = clock_wall_us() / USEC_PER_MSEC;
 	uint64_t ends_s = server->tls ? tls_expires(server->tls) : 0, now_s = n->wall_clock_ms / 1000;
 	n->certificate_left_s = ends_s > now_s ? ends_s - now_s : 0;
+	n->disk_size_bytes = stats_get(&commit->disk_bytes);
+	n->disk_free_bytes = stats_get(&commit->free_bytes);
+	n->disk_move_reserve_bytes = stats_get(&commit->move_reserve);
+	n->disk_live_bytes = stats_get(&server->upkeep.live_size);
+	n->disk_garbage_bytes = stats_get(&server->upkeep.garbage_size);
 	n->commit_groups = stats_get(&commit->groups);
 	n->commit_split_groups = stats_get(&commit->split_groups);
 	n->commit_writes = stats_get(&commit->writes);

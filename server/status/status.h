@@ -46,6 +46,11 @@ enum { STATUS_PEER_UP = 1, STATUS_PEER_SUSPECT, STATUS_PEER_DOWN, STATUS_PEER_MY
 	X(largest_partition) /* gauge: the number of the partition with the most data_bytes */                     \
 	X(largest_partition_records) /* gauge: including tombstones */                                             \
 	X(largest_partition_bytes)   /* gauge */                                                                   \
+	X(disk_size_bytes)           /* gauge; 0: not known */                                                     \
+	X(disk_free_bytes)           /* gauge */                                                                   \
+	X(disk_move_reserve_bytes)   /* gauge: what moves leave free */                                            \
+	X(disk_live_bytes)           /* gauge: what data_bytes and their index take on the disk */                 \
+	X(disk_garbage_bytes)        /* gauge: what a compaction would free */                                     \
 	X(commit_groups)                                                                                           \
 	X(commit_split_groups)                                                                                     \
 	X(commit_writes)                                                                                           \

@@ -15,8 +15,8 @@ import signal
 import subprocess
 import sys
 
-from cluster import Cluster, Skipped, contains, equal, pause, run_tests, wait_for
-from look import wait_until_heard
+from cluster import Cluster, Skipped, contains, equal, run_tests, wait_for
+from look import stall_moves_to
 from members import Node
 
 PRELOAD = None
@@ -203,9 +203,7 @@ def a_move_of_which_nothing_is_heard_is_told(ctl):
         node = Node(cluster, 'n4')
         try:
             cluster.must('node', 'add', node.peer())
-            wait_until_heard(cluster, 'n4')
-            pause(node.process.pid)
-            cluster.must('cluster', 'commit')
+            stall_moves_to(cluster, node, 'n4')
             wait_for('moves begin', lambda: cluster.json('move', 'ls')['moves'])
             equal('moves.stuck' in rules(cluster), False)
             let_pass(90)

@@ -10,8 +10,8 @@ import signal
 import subprocess
 import sys
 
-from cluster import Cluster, contains, equal, pause, run_tests, wait_for
-from look import wait_until_heard
+from cluster import Cluster, contains, equal, run_tests, wait_for
+from look import stall_moves_to
 from members import PATIENCE, Node
 
 CONDITION_FAILED, USAGE = 4, 2
@@ -87,8 +87,7 @@ def an_export_is_complete_while_partitions_move(kvctl, kvd):
         node = Node(c, 'n4')
         try:
             c.must('node', 'add', node.peer())
-            wait_until_heard(c, 'n4')
-            pause(node.process.pid)  # moves to it begin, and go no further
+            stall_moves_to(c, node, 'n4')
             commit = subprocess.Popen([c.kvctl, 'cluster', 'commit', '--wait'], env=c.environment,
                                       stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
             try:

@@ -24,7 +24,7 @@ from cluster import Cluster, contains, equal, or_skip, run_tests, wait_for
 VARIABLE = re.compile(r'(version|present_version|copy|uuid|cluster|peer_address|client_address|uptime|uptime_ms|expires_ms|fence|'
                       r'ttl_ms|seconds?|epoch|map_epoch|incarnation|attempts|rounds|exchanges|oldest\w*|purge\w*|bytes\w*|'
                       r'size_\w+|age_ms|hash|leaf|id|estimate\w*|duration\w*|'
-                      r'keys|data_bytes|down_ms)$')
+                      r'disk_(bytes_)?(before|after|limit)|keys|data_bytes|down_ms)$')
 TEXT = [
     (re.compile(r'\b[0-9a-f]{16}-[0-9a-f]{16}\b'), 'VERSION'),
     (re.compile(r'\b[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}\b'), 'UUID'),
@@ -32,6 +32,7 @@ TEXT = [
     (re.compile(r'127\.0\.0\.1:\d+'), 'ADDRESS'),
     (re.compile(r'\b\d+(\.\d+)? (us|ms|s|min|h|B|KiB|MiB)\b'), 'FIGURE'),
     (re.compile(r'\b\d+m\d\ds\b'), 'FIGURE'),
+    (re.compile(r'(?<=FIGURE)( +\d+%){3}'), '  SHARE  SHARE  SHARE'),  # of a plan's disks
     (re.compile(r'\bdown for FIGURE'), 'down'),  # only once the other nodes have noticed
     (re.compile(r'(?<=ADDRESS) +\d+ +FIGURE(?= +\d+ +\d+ )'), '  KEYS  FIGURE'),  # of status, which lags a little
     (re.compile(r'\b\d+\.\d+\.\d+\b'), 'RELEASE'),

@@ -46,6 +46,15 @@ def status_json(ctl, node=0):
         return json.loads(answer.read())
 
 
+def stall_moves_to(ctl, node, name):
+    """Commits the staged NODE and stops its process, so that moves to it begin and go no further."""
+    ctl.must('cluster', 'pause')
+    ctl.must('cluster', 'commit')
+    wait_until_heard(ctl, name)
+    pause(node.process.pid)
+    ctl.must('cluster', 'resume')
+
+
 def wait_until_heard(ctl, name):
     """Until all nodes know that NAME has the map: before that nothing is moved to it."""
     def is_heard(asked):
@@ -268,8 +277,7 @@ def a_partition_that_moves_is_told_with_who_comes_and_goes(ctl):
         equal([f['what'] for f in ctl.json('doctor', codes=(10,))['findings'] if f['severity'] != 'note'],
               ['the nodes differ in listen.redis: on (n1, n2, n3), off (n4)'])
         contains(found['changes.staged']['what'], 'n4 joins')
-        wait_until_heard(ctl, 'n4')
-        pause(node.process.pid)  # moves to it begin, and go no further
+        stall_moves_to(ctl, node, 'n4')
         commit_and_go_away(ctl)
         moves = wait_for('moves begin', lambda: ctl.json('move', 'ls')['moves'])
         told = explain(ctl, key_in(ctl, [m['partition'] for m in moves]))

@@ -96,12 +96,13 @@ cli_tests = {
   'kvctl_shape': [files('shape.py'), kvctl, kvd],
   'kvctl_zones': [files('zones.py'), kvctl, kvd],
   'kvctl_members': [files('members.py'), kvctl, kvd],
+  'kvctl_plans': [files('plans.py'), kvctl, kvd],
 }
 # Those whose stories take other paths through kvctl than each other, for builds with sanitizers.
 cli_sanitized = ['redis_blocking', 'redis_large', 'redis_port', 'redis_scripts', 'redis_collections', 'redis_channels', 'kvctl_shell', 'kvctl_usage']
 # Those that scripts/test leaves to its phase slow.
 cli_slow = ['kvctl_zones', 'databases', 'recipes', 'kvctl_restore', 'kvctl_restore_state', 'kvctl_backup_txn', 'redis_clients', 'txn', 'disks', 'power', 'idle', 'insight', 'kvctl_export',
-  'kvctl_members', 'kvctl_trace', 'redis_info', 'distant', 'readiness', 'redis_stranded', 'last_node']
+  'kvctl_members', 'kvctl_plans', 'kvctl_trace', 'redis_info', 'distant', 'readiness', 'redis_stranded', 'last_node']
 foreach name, args : cli_tests
   suite = ['cli'] + (name in cli_sanitized ? ['sanitized'] : []) + (name in cli_slow ? ['slow'] : [])
   test(name, find_program('/usr/bin/python3'), args: args, suite: suite, protocol: 'tap', timeout: 400,

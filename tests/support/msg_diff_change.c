@@ -158,6 +158,7 @@ static const char *differ_change(const struct msg_change *a, const struct msg_ch
 	SAME_BYTES(client_address);
 	SAME(features);
 	SAME(weight);
+	SAME(at_once);
 	SAME(replicas);
 	SAME_BYTES(zone);
 	SAME(ttl_ms);

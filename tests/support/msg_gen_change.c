@@ -189,6 +189,7 @@ static void gen_change(struct rng *rng, struct arena *arena, struct msg_change *
 	c->features = number(rng, 64);
 	c->weight = number32(rng);
 	c->replicas = number32(rng);
+	c->at_once = c->kind == NODE_LEAVE && coin(rng);
 	c->zone = bytes(rng, arena, 0, NAME_SIZE_MAX);
 	c->ttl_ms = number(rng, 47);
 	c->epoch = number(rng, 64);

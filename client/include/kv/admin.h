@@ -42,6 +42,13 @@ enum kv_status kv_node_remove(struct kv_client *client, uint16_t node, bool gone
 			      struct kv_error *err);
 
 /**
+ * Stages and commits the removal of NODE in one atomic step. EPOCH is as for kv_changes_commit. KV_REFUSED: other
+ * changes are staged, or too few nodes would remain. KV_UNSUPPORTED: the cluster is below feature level 6.
+ */
+enum kv_status kv_node_drain(struct kv_client *client, uint16_t node, uint64_t epoch, unsigned timeout_ms,
+			     struct kv_error *err);
+
+/**
  * Discards a staged removal of NODE. If the node is already leaving, stages a cancellation: the commit stops the
  * moves away from it and gives it back its share of partitions. KV_REFUSED: it has already left.
  */
@@ -83,7 +90,7 @@ void kv_staged_free(struct kv_staged *staged);
 
 /**
  * Starts the staged changes. EPOCH is the epoch of the plan that you reviewed, or 0 to skip the check. KV_CONFLICT:
- * the cluster map no longer has that epoch.
+ * the cluster map no longer has that epoch. Disk space is not checked: a move that does not fit waits.
  */
 enum kv_status kv_changes_commit(struct kv_client *client, uint64_t epoch, unsigned timeout_ms,
 				 struct kv_error *err);
@@ -141,6 +148,13 @@ struct kv_plan {
 enum kv_status kv_plan_get(struct kv_client *client, unsigned timeout_ms, struct kv_plan **ret_plan,
 			   struct kv_error *err);
 void kv_plan_free(struct kv_plan *plan);
+
+/**
+ * Describes what kv_node_drain would do, together with the running change, and changes nothing. Free *ret_plan with
+ * kv_plan_free. KV_REFUSED: as for kv_node_drain. KV_UNSUPPORTED: the node that was asked is older than 0.5.0.
+ */
+enum kv_status kv_plan_drain(struct kv_client *client, uint16_t node, unsigned timeout_ms,
+			     struct kv_plan **ret_plan, struct kv_error *err);
 
 /* ---- Partition moves ----------------------------------------------------------------------------------------- */
 

@@ -339,7 +339,9 @@ static bool grows_or_shrinks(struct sim *sim)
 	if (!member || (maps_live(&sim->maps) <= machines_needed(sim) && percent(sim, 80)))
 		return false;
 	sim->cover.changes_leave++;
-	ask_kind(sim, NODE_LEAVE, maps_find(&sim->maps, &member->uuid)->index);
+	ask(sim, (struct msg_change){.kind = NODE_LEAVE,
+				     .node = maps_find(&sim->maps, &member->uuid)->index,
+				     .at_once = sim->admin.turn % 4 == 0});
 	return true;
 }
 

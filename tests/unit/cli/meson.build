@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 subdir('text')
 subdir('ctl')
+subdir('cluster')
 subdir('dev')
 subdir('admin')
 subdir('archive')

@@ -400,6 +400,16 @@ static void the_worst_comes_first(void **state)
 	assert_int_equal(doctor_to_mend(&d), 2);
 }
 
+static void rules_about_voters(void **state)
+{
+	make_healthy();
+	survey.voters = 5;
+	survey.voters_up = 2;
+	survey.lacks_voters = true;
+	assert_found("voters.lost", DOCTOR_CRITICAL, "cluster",
+		     "the cluster map has no quorum: 2 of its 5 voters can be reached", "unsafe recover");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -415,6 +425,7 @@ int main(void)
 		cmocka_unit_test(a_partition_that_is_far_larger_is_named_once),
 		cmocka_unit_test(rules_about_changes_and_load),
 		cmocka_unit_test(the_worst_comes_first),
+		cmocka_unit_test(rules_about_voters),
 	};
 	return test_run("doctor", tests);
 }

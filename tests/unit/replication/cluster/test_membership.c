@@ -695,6 +695,27 @@ static void settings_are_in_the_map_from_the_level_that_brought_them(void **stat
 	bed_free(b);
 }
 
+static void a_drain_is_one_map_and_takes_no_other_change_along(void **state)
+{
+	struct bed *b = bed_new(5, 5);
+	struct msg_change drain = {.kind = NODE_LEAVE, .node = 4, .at_once = true, .epoch = bed_map(b, 0)->epoch};
+	assert_int_equal(bed_change(b, 0, bed_about(NODE_LEAVE, 3)), KV_OK);
+	bed_expect_refused(b, 0, drain, KV_REFUSED, "other changes are staged");
+	assert_int_equal(bed_change(b, 0, bed_about(NODE_KEEP, 3)), KV_OK);
+	bed_expect_refused(b, 0, drain, KV_CONFLICT, "review the plan again");
+	assert_false(cluster_map_is_staged(bed_map(b, 0)));
+	drain.epoch = bed_map(b, 0)->epoch;
+	assert_int_equal(bed_change(b, 0, drain), KV_OK);
+	assert_int_equal(bed_node(b, 4)->state, NODE_LEAVING);
+	assert_int_equal(bed_change(b, 0, bed_about(NODE_LEAVE, 3)), KV_OK);
+	assert_int_equal(bed_change(b, 0, drain), KV_OK); /* a retry */
+	assert_int_equal(bed_node(b, 3)->state, NODE_NORMAL);
+	drain.node = 77;
+	assert_int_equal(bed_change(b, 0, bed_about(NODE_KEEP, 3)), KV_OK);
+	bed_expect_refused(b, 0, drain, KV_INVALID, "is not in the cluster");
+	bed_free(b);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -733,6 +754,7 @@ int main(void)
 		cmocka_unit_test(a_plan_tells_what_may_be_lost_meanwhile),
 		cmocka_unit_test(levels_rise_when_every_node_can_and_never_fall),
 		cmocka_unit_test(settings_are_in_the_map_from_the_level_that_brought_them),
+		cmocka_unit_test(a_drain_is_one_map_and_takes_no_other_change_along),
 	};
 	return test_run("membership", tests);
 }

@@ -84,9 +84,9 @@ static bool is_for_users(const struct msg *m)
 static bool is_for_monitors(const struct msg *m)
 {
 	uint16_t op = m->opcode;
-	return is_for_users(m) || op == OP_STATUS || op == OP_CLUSTER_PLAN || op == OP_MOVE_LIST ||
-	       op == OP_CONFIG_GET || op == OP_HOT_KEYS || op == OP_BUCKET_USAGE || op == OP_TRACES ||
-	       op == OP_CLIENT_LIST || (op == OP_ARCHIVE && m->archive.work == ARCHIVE_INFO) ||
+	return is_for_users(m) || op == OP_STATUS || op == OP_CLUSTER_PLAN || op == OP_CHANGE_PLAN ||
+	       op == OP_MOVE_LIST || op == OP_CONFIG_GET || op == OP_HOT_KEYS || op == OP_BUCKET_USAGE ||
+	       op == OP_TRACES || op == OP_CLIENT_LIST || (op == OP_ARCHIVE && m->archive.work == ARCHIVE_INFO) ||
 	       op == OP_CATALOG_LIST || (op == OP_REPAIR && !m->repair.run && !m->repair.scrub);
 }
 

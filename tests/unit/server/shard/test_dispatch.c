@@ -94,7 +94,8 @@ static void the_map_is_the_first_shards_affair(void **state)
 {
 	static const uint16_t opcodes[] = {OP_MAP,          OP_MAP_PUSH,       OP_MAP_PULL,     OP_INIT_RESERVE,
 					   OP_CLUSTER_INIT, OP_MAP_PREPARE,    OP_MAP_ACCEPT,   OP_JOIN,
-					   OP_MOVE_REPORT,  OP_CLUSTER_CHANGE, OP_CLUSTER_PLAN, OP_MOVE_LIST};
+					   OP_MOVE_REPORT,  OP_CLUSTER_CHANGE, OP_CLUSTER_PLAN, OP_CHANGE_PLAN,
+					   OP_MOVE_LIST};
 	for (size_t i = 0; i < ARRAY_SIZE(opcodes); i++) {
 		struct msg msg = {.opcode = opcodes[i], .shard = 2};
 		if (msg.opcode == OP_MOVE_REPORT)

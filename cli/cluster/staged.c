@@ -1,0 +1,83 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/cluster/staged.h"
+
+#include <poll.h>
+
+#include "base/clock.h"
+#include "cli/cluster/change.h"
+
+enum { POLL_MS = 2 };
+
+#define MAP_WAIT_US (10 * USEC_PER_SEC)
+
+void staged_node_words(const struct kv_node *node, const struct kv_node *nodes, size_t count,
+		       const struct kv_staged *staged, struct buf *words)
+{
+	KV_ASSERT(words->size == 0);
+	if (node->state == KV_NODE_STAGED && node->replaces != KV_NODE_NONE)
+		buf_printf(words, "replaces %s", change_node_name(nodes, count, node->replaces));
+	else if (node->state == KV_NODE_STAGED)
+		buf_append_str(words, "joins");
+	else if (node->gone_staged)
+		buf_append_str(words, "gone");
+	else if (node->leave_staged)
+		buf_append_str(words, "leaves");
+	else if (node->keep_staged)
+		buf_append_str(words, "stays");
+	const struct kv_staged_node *next =
+		staged && node->index < staged->node_count ? &staged->nodes[node->index] : NULL;
+	if (next && next->weight != 0)
+		buf_printf(words, "%sweight %u", words->size ? ", " : "", next->weight);
+	if (next && next->has_zone)
+		buf_printf(words, "%s%s%s", words->size ? ", " : "", next->zone[0] ? "zone " : "no zone",
+			   next->zone);
+}
+
+static enum kv_status describe(struct ctl *ctl, struct buf *out, struct kv_error *err)
+{
+	struct kv_staged *staged;
+	struct kv_node *nodes = NULL;
+	size_t count = 0;
+	enum kv_status status = kv_staged_get(ctl->client, &staged, err);
+	if (status != KV_OK)
+		return status;
+	status = kv_nodes(ctl->client, &nodes, &count, err);
+	buf_clear(out);
+	for (size_t i = 0; i < count; i++) {
+		CLEANUP(buf_release) struct buf words = BUF_INIT;
+		staged_node_words(&nodes[i], nodes, count, staged, &words);
+		if (words.size > 0)
+			buf_printf(out, "%s%s %s%s", out->size ? ", " : "", nodes[i].name,
+				   nodes[i].gone_staged ? "is " : "", buf_cstr(&words));
+	}
+	if (staged->replicas != 0)
+		buf_printf(out, "%sthe replication factor becomes %u", out->size ? ", " : "", staged->replicas);
+	kv_nodes_free(nodes);
+	kv_staged_free(staged);
+	return status;
+}
+
+enum kv_status staged_read(struct ctl *ctl, uint64_t epoch, struct staged *s, struct kv_error *err)
+{
+	for (usec_t until_us = clock_mono_us() + MAP_WAIT_US; clock_mono_us() < until_us; poll(NULL, 0, POLL_MS)) {
+		/* The client may get another map between any two calls. */
+		struct kv_cluster_info before, after;
+		enum kv_status status = kv_cluster_info(ctl->client, &before, err);
+		if (status == KV_OK)
+			status = describe(ctl, &s->words, err);
+		if (status == KV_OK)
+			status = kv_cluster_info(ctl->client, &after, err);
+		if (status != KV_OK)
+			return status;
+		s->epoch = after.epoch;
+		if (before.epoch == after.epoch && after.epoch >= epoch)
+			return KV_OK;
+		kv_ping(ctl->client, NULL, ctl_timeout_ms(ctl), NULL,
+			NULL); /* whose response announces a newer map */
+	}
+	*err = (struct kv_error){.status = KV_UNAVAILABLE,
+				 .message = "no node has sent the newest cluster map; try again"};
+	return err->status;
+}
+
+void staged_release(struct staged *s) { buf_release(&s->words); }
