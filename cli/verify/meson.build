@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 cli_sources += files(
   'cmd_verify.c',
+  'verify_any.c',
   'verify_call.c',
   'verify_end.c',
   'verify_example.c',

@@ -8,7 +8,7 @@
 #include "cli/verify/verify_end.h"
 #include "verify/check_serial.h"
 
-enum { FEATURE_LEVEL = 3, CREATE_MAX_MS = 10000, CATCH_UP_MS = 15000 };
+enum { FEATURE_LEVEL = 3, FEATURE_LEVEL_ANY = 6, CREATE_MAX_MS = 10000, CATCH_UP_MS = 15000 };
 
 static bool runs(const struct verify_parts *p, enum verify_part_kind kind)
 {
@@ -20,11 +20,12 @@ static void skip(struct verify_parts *p, enum verify_part_kind kind, const struc
 	buf_append_str(&p->parts[kind].skipped, err->message[0] ? err->message : kv_status_name(err->status));
 }
 
-static enum kv_status find_bucket(struct kv_client *client, uint32_t timeout_ms, uint32_t *ret,
+static enum kv_status find_bucket(struct kv_client *client, uint32_t timeout_ms, bool any, uint32_t *ret,
 				  struct kv_error *err)
 {
 	struct kv_bucket_policy policy = KV_BUCKET_POLICY_INIT;
 	policy.strong_writes = 1;
+	policy.acks = any ? KV_ACKS_ANY : KV_ACKS_DEFAULT;
 	/* A change of the catalog takes longer than the requests that the time-out is meant for. */
 	uint32_t create_ms = MAX(timeout_ms, MIN(3 * timeout_ms, (uint32_t)CREATE_MAX_MS));
 	enum kv_status status = kv_bucket_find(client, VERIFY_TXN_BUCKET, timeout_ms, ret, err);
@@ -63,37 +64,71 @@ static void open_transfers(struct verify_parts *p, struct kv_client *client)
 	connect_transfers(p);
 	t->timeout_ms = l->timeout_ms;
 	snprintf(t->prefix, sizeof t->prefix, "%" PRIu32 "/", l->bucket);
-	enum kv_status status = find_bucket(client, l->timeout_ms, &t->bucket, &err);
+	bool any = runs(p, VERIFY_PART_ANY);
+	enum kv_status status = find_bucket(client, l->timeout_ms, any, &t->bucket, &err);
 	if (status == KV_DENIED)
-		buf_append_str(
+		buf_printf(
 			&p->parts[VERIFY_PART_TXNS].skipped,
 			"this user may not create a bucket; an admin can run: kvctl bucket create " VERIFY_TXN_BUCKET
-			" --strong-writes");
+			" --strong-writes%s",
+			any ? " --acks any" : "");
 	else if (status != KV_OK)
 		skip(p, VERIFY_PART_TXNS, &err);
+}
+
+/** Half of the writes go to the bucket of the transactions, which an earlier release may have created without that policy. */
+static void open_any(struct verify_parts *p)
+{
+	const struct verify_load *l = p->load;
+	struct kv_catalog *found = NULL;
+	struct kv_bucket_policy policy = KV_BUCKET_POLICY_INIT;
+	struct kv_error err;
+	p->any.load = l;
+	p->any.buckets[0] = p->any.buckets[1] = l->bucket;
+	if (!runs(p, VERIFY_PART_TXNS) || !runs(p, VERIFY_PART_ANY))
+		return;
+	p->any.buckets[1] = p->transfers.bucket;
+	policy.acks = KV_ACKS_ANY;
+	enum kv_status status = kv_catalog_get(p->client, KV_CATALOG_BUCKETS | KV_CATALOG_LOCAL, VERIFY_TXN_BUCKET,
+					       l->timeout_ms, &found, &err);
+	if (status == KV_OK && found->bucket_count > 0 && found->buckets[0].policy->acks != KV_ACKS_ANY)
+		status = kv_bucket_set(p->client, VERIFY_TXN_BUCKET, &policy, KV_POLICY_ACKS, CREATE_MAX_MS, &err);
+	kv_catalog_free(found);
+	if (status == KV_DENIED)
+		buf_append_str(
+			&p->parts[VERIFY_PART_ANY].skipped,
+			"this user may not change a bucket; an admin can run: kvctl bucket set " VERIFY_TXN_BUCKET
+			" --acks any");
+	else if (status != KV_OK)
+		skip(p, VERIFY_PART_ANY, &err);
 }
 
 void verify_parts_open(struct verify_parts *p, struct verify_load *load, struct kv_client *client, uint64_t seed)
 {
 	struct kv_cluster_info info;
 	struct kv_error err;
-	*p = (struct verify_parts){.load = load,
-				   .client = client,
-				   .parts = {{.check = "range", .what = "ordered scans", .field = "scans"},
-					     {.check = "watch", .what = "watches", .field = "watch_events"},
-					     {.check = "serial", .what = "transactions", .field = "transactions"}}};
-	if (kv_cluster_info(client, &info, NULL) == KV_OK && info.feature_level < FEATURE_LEVEL) {
-		for (uint32_t i = 0; i < VERIFY_PARTS; i++)
+	*p = (struct verify_parts){
+		.load = load,
+		.client = client,
+		.parts = {{.check = "range", .what = "ordered scans", .field = "scans"},
+			  {.check = "watch", .what = "watches", .field = "watch_events"},
+			  {.check = "serial", .what = "transactions", .field = "transactions"},
+			  {.check = "any", .what = "writes with acks=any", .field = "any_writes"}}};
+	uint64_t level = kv_cluster_info(client, &info, NULL) == KV_OK ? info.feature_level : UINT64_MAX;
+	for (uint32_t i = 0; i < VERIFY_PARTS; i++) {
+		unsigned needed = i == VERIFY_PART_ANY ? FEATURE_LEVEL_ANY : FEATURE_LEVEL;
+		if (level < needed)
 			buf_printf(&p->parts[i].skipped,
-				   "they need feature level %d, and the cluster is at %" PRIu64, FEATURE_LEVEL,
-				   info.feature_level);
-		return;
+				   "they need feature level %u, and the cluster is at %" PRIu64, needed, level);
 	}
+	if (level < FEATURE_LEVEL)
+		return;
 	if (verify_scan_open(&p->scan, load, seed, &err) != KV_OK)
 		skip(p, VERIFY_PART_SCANS, &err);
 	if (verify_watch_open(&p->watch, load, client, &err) != KV_OK)
 		skip(p, VERIFY_PART_WATCHES, &err);
 	open_transfers(p, client);
+	open_any(p);
 }
 
 void verify_parts_start(struct verify_parts *p, uint64_t seed)
@@ -101,6 +136,8 @@ void verify_parts_start(struct verify_parts *p, uint64_t seed)
 	p->has_transfers = runs(p, VERIFY_PART_TXNS);
 	if (p->has_transfers)
 		verify_transfers_start(&p->transfers, seed);
+	if (runs(p, VERIFY_PART_ANY))
+		verify_any_start(&p->any, seed);
 }
 
 void verify_parts_step(struct verify_parts *p)
@@ -113,6 +150,9 @@ void verify_parts_step(struct verify_parts *p)
 
 void verify_parts_stop(struct verify_parts *p)
 {
+	verify_any_stop(&p->any);
+	if (runs(p, VERIFY_PART_ANY) && p->any.done == 0)
+		buf_append_str(&p->parts[VERIFY_PART_ANY].skipped, "none succeeded");
 	if (!p->has_transfers)
 		return;
 	verify_transfers_stop(&p->transfers);
@@ -149,6 +189,9 @@ static enum kv_status check_part(struct verify_parts *p, enum verify_part_kind k
 		p->parts[kind].count = p->watch.events;
 		if (v->violated)
 			explain_watch(p, v);
+	} else if (kind == VERIFY_PART_ANY) {
+		status = verify_any_check(&p->any, CATCH_UP_MS, stops, v, err);
+		p->parts[kind].count = p->any.done;
 	} else {
 		connect_transfers(p);
 		/* A lock whose holder ran out of time may delay the first try. */
@@ -190,6 +233,8 @@ enum kv_status verify_parts_check(struct verify_parts *p, bool (*stops)(void), s
 enum kv_status verify_parts_clean(struct verify_parts *p, struct kv_client *client, struct kv_error *err)
 {
 	enum kv_status status = verify_scan_clean(&p->scan, client, err);
+	if (status == KV_OK)
+		status = verify_any_clean(&p->any, err);
 	bool never_wrote =
 		!p->has_transfers || (p->transfers.refused.status == KV_DENIED && p->transfers.committed == 0);
 	return status != KV_OK || never_wrote ? status : verify_transfers_clean(&p->transfers, client, err);
@@ -197,6 +242,7 @@ enum kv_status verify_parts_clean(struct verify_parts *p, struct kv_client *clie
 
 void verify_parts_release(struct verify_parts *p)
 {
+	verify_any_release(&p->any);
 	verify_scan_release(&p->scan);
 	verify_watch_release(&p->watch);
 	if (p->has_transfers)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * The parts of kvctl verify that run beside its load and need feature level 3: ordered scans, watches and transactions. A part
+ * The parts of kvctl verify that run beside its load: ordered scans, watches, transactions and writes with acks=any. A part
  * that the cluster or the user's grants do not allow is skipped, with the reason.
  *
  * Transactions need a named bucket with strong writes. A cluster can only ever drop a limited number of buckets, so all runs
@@ -11,17 +11,18 @@
 #ifndef KV_CLI_VERIFY_PARTS_H
 #define KV_CLI_VERIFY_PARTS_H
 
+#include "cli/verify/verify_any.h"
 #include "cli/verify/verify_scan.h"
 #include "cli/verify/verify_transfers.h"
 #include "cli/verify/verify_watch.h"
 
-enum verify_part_kind { VERIFY_PART_SCANS, VERIFY_PART_WATCHES, VERIFY_PART_TXNS, VERIFY_PARTS };
+enum verify_part_kind { VERIFY_PART_SCANS, VERIFY_PART_WATCHES, VERIFY_PART_TXNS, VERIFY_PART_ANY, VERIFY_PARTS };
 
 struct verify_part {
 	const char *check; /* the checker's name */
 	const char *what;  /* "ordered scans" */
 	const char *field; /* of the JSON report, for `count` */
-	uint64_t count;    /* of pages, events or committed transactions */
+	uint64_t count;    /* of pages, events, committed transactions or acknowledged writes */
 	bool checked;
 	struct buf skipped; /* the reason; empty: it runs */
 };
@@ -35,6 +36,7 @@ struct verify_parts {
 	struct verify_scan scan;
 	struct verify_watch watch;
 	struct verify_transfers transfers;
+	struct verify_any any;
 };
 
 /** Prepares each part, or notes why it is skipped. LOAD is open and has not started. Both are borrowed until the release. */
@@ -52,7 +54,7 @@ void verify_parts_stop(struct verify_parts *p);
 MUST_USE enum kv_status verify_parts_check(struct verify_parts *p, bool (*stops)(void), struct verdict *v,
 					   struct kv_error *err);
 
-/** Deletes the keys of the scans and transactions. Stops at the first error. */
+/** Deletes the keys of the parts. Stops at the first error. */
 MUST_USE enum kv_status verify_parts_clean(struct verify_parts *p, struct kv_client *client, struct kv_error *err);
 
 /** Accepts a zeroed P. */

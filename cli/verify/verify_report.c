@@ -101,6 +101,8 @@ static void set_parts(json_t *row, const struct verify_parts *p)
 		json_set(entry, "reason", json_stringn((const char *)part->skipped.data, part->skipped.size));
 		json_array_append_new(skipped, entry);
 	}
+	json_set_number(row, "any_held", p->any.held);
+	json_set_number(row, "any_failed", p->any.failed);
 	json_set(row, "skipped", skipped);
 }
 
@@ -250,6 +252,12 @@ static void show(const struct verify_load *l, const struct verify_result *r, con
 			   " committed transactions\n",
 			   parts[VERIFY_PART_SCANS].count, parts[VERIFY_PART_WATCHES].count,
 			   parts[VERIFY_PART_TXNS].count);
+	if (parts[VERIFY_PART_ANY].checked)
+		buf_printf(&text,
+			   "With acks=any: %" PRIu64 " writes, of which %" PRIu64 " were held; %" PRIu64
+			   " more failed\n",
+			   parts[VERIFY_PART_ANY].count, (uint64_t)r->parts->any.held,
+			   (uint64_t)r->parts->any.failed);
 	if (r->judged)
 		show_checks(json_object_get(row, "checks"), &text);
 	output_bytes(buf_slice(&text));

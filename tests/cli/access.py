@@ -156,10 +156,10 @@ def verify_skips_transactions_until_an_admin_has_made_their_bucket(c):
     c.must('user', 'grant', 'tester', 'tester')
     code, out, talk = c.run('verify', '--ops', '50', **login(c, 'tester'))
     contains(talk, 'transactions were not checked (this user may not create a bucket')
-    equal((code, b'range, watch\n' in out, talk), (0, True, talk))
+    equal((code, b'range, watch, any\n' in out, talk), (0, True, talk))
     c.must(*talk.split('an admin can run: kvctl ')[1].split(')')[0].split())
     code, out, talk = c.run('verify', '--ops', '50', **login(c, 'tester'))
-    equal((code, b'range, watch, serial\n' in out, 'not checked' in talk), (0, True, False))
+    equal((code, b'range, watch, serial, any\n' in out, 'not checked' in talk), (0, True, False))
 
 
 def a_byte_order_mark_is_no_part_of_a_password(c):

@@ -144,7 +144,7 @@ static void a_healthy_cluster_passes_and_nothing_is_left(void **state)
 	assert_int_equal(number_of(row, "keys_at_a_time"), 7);
 	assert_true(number_of(row, "done") > 0);
 	assert_true(number_of(row, "sent_again") > 0);
-	assert_int_equal(json_array_size(json_object_get(row, "checks")), 14);
+	assert_int_equal(json_array_size(json_object_get(row, "checks")), 15);
 	assert_int_equal(json_array_size(json_object_get(row, "skipped")), 0);
 	assert_true(number_of(row, "scans") > 0);
 	assert_true(number_of(row, "watch_events") > 0);
@@ -233,9 +233,10 @@ static void check_failure(json_t *row, const char *mutant)
 	size_t count = json_array_size(operations);
 	fprintf(stderr, "# %s: %s: %s (%zu operations)\n", mutant, text_of(failure, "check"),
 		text_of(failure, "message"), count);
-	/* The checkers of scans, watches and transactions may be the first to notice. They shorten nothing. */
+	/* The checkers of the parts beside the load may be the first to notice. They shorten nothing. */
 	const char *check = text_of(failure, "check");
-	if (strcmp(check, "range") == 0 || strcmp(check, "watch") == 0 || strcmp(check, "serial") == 0)
+	if (strcmp(check, "range") == 0 || strcmp(check, "watch") == 0 || strcmp(check, "serial") == 0 ||
+	    strcmp(check, "any") == 0)
 		return;
 	assert_true(count > 0);
 	assert_true(count < number_of(failure, "key_operations"));

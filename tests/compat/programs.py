@@ -96,7 +96,7 @@ def the_present_kvctl_verifies_released_nodes_and_says_what_it_skips(old, new):
         report = ctl.json('verify', '--ops', '100', '--timeout', '10s')
         equal(report['verdict'], 'pass')
         equal([part['check'] for part in report.get('skipped', [])],
-              ['range', 'watch', 'serial'] if old.level < CATALOG_LEVEL else [])
+              (['range', 'watch', 'serial'] if old.level < CATALOG_LEVEL else []) + ['any'] * (old.level < 6))
 
 
 def flags(program, *command):
