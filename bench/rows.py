@@ -16,6 +16,7 @@ import archive_cost
 import archives
 import cold
 import commands
+import held
 import huge_collection
 import large_collections
 import machine
@@ -585,6 +586,7 @@ class Bench:
     def archives(self):
         archives.run(self, row, target)
         archive_cost.run(self, pair, row, target)
+        held.run(self, pair, row, target)
 
     def watched(self):
         watches.run(self, pair, row, target)
