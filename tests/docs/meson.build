@@ -4,7 +4,7 @@ docs_pages = {
   'kvctl': files('../../docs/reference/kvctl.md'),
   'readme': files('../../README.md'),
 }
-foreach name : ['archive', 'backups', 'buckets', 'collections', 'concepts', 'deploying', 'encryption', 'getting-started', 'loading',
+foreach name : ['archive', 'availability', 'backups', 'buckets', 'collections', 'concepts', 'deploying', 'encryption', 'getting-started', 'loading',
     'membership', 'monitoring', 'recipes', 'recovery', 'redis', 'regions', 'scans', 'security', 'transactions', 'troubleshooting', 'upgrading', 'watch']
   docs_pages += {name.underscorify(): files('../../docs/guide' / name + '.md')}
 endforeach
