@@ -11,6 +11,7 @@ enum {
 	KEY_TRAILER_SIZE = 8,        /* sequence number and type, which RocksDB counts as part of each key */
 	DROPPED_SIZE_MIN = 16 << 10, /* the estimate for an empty range can be a block */
 	BOTTOMMOST_SKIP = 0,         /* BottommostLevelCompaction::kSkip; c.h has no name for it */
+	BOTTOMMOST_FORCE = 3,        /* kForceOptimized: rewrite the files that this compaction has not written */
 };
 
 static uint64_t property(struct store_rocks *r, enum store_table table, const char *name)
@@ -94,8 +95,12 @@ static void compact_range(struct store_rocks *r, enum store_table table, const c
 {
 	rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
 	rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0);
-	/* Without snapshots the last level has no obsolete versions. */
-	rocksdb_compactoptions_set_bottommost_level_compaction(options, BOTTOMMOST_SKIP);
+	/*
+	 * Without snapshots the last level has no obsolete versions. But a file that overlaps no other is moved there with its deletion
+	 * markers. That is rare among records, which are ordered by hash.
+	 */
+	rocksdb_compactoptions_set_bottommost_level_compaction(options, table == STORE_DATA ? BOTTOMMOST_SKIP
+											    : BOTTOMMOST_FORCE);
 	rocksdb_compact_range_cf_opt(r->db, r->tables[table], options, first, key_size, last, key_size);
 	rocksdb_compactoptions_destroy(options);
 }

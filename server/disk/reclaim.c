@@ -24,11 +24,12 @@
 #define WARN_EACH_US (60 * USEC_PER_SEC)
 
 enum {
-	PROBES_PER_ROW = 8,  /* so many looks into a file's Bloom filter cost as much as rewriting a row */
-	READS_PER_WRITE = 4, /* with fewer, writes will merge level 0 soon enough */
-	MARKERS_FEW = 4096,  /* scans step over so many in about a millisecond */
-	ROWS_PER_MARKER = 4, /* rewriting so many rows of the index is worth one marker that scans step over */
-	FIRST_FILES_FEW = 4, /* are not worth a merge */
+	PROBES_PER_ROW = 8,   /* so many looks into a file's Bloom filter cost as much as rewriting a row */
+	READS_PER_WRITE = 4,  /* with fewer, writes will merge level 0 soon enough */
+	MARKERS_FEW = 4096,   /* scans step over so many in about a millisecond */
+	MARKERS_MANY = 32768, /* even the first scan should not have to step over so many */
+	ROWS_PER_MARKER = 4,  /* rewriting so many rows of the index is worth one marker that scans step over */
+	FIRST_FILES_FEW = 4,  /* are not worth a merge */
 };
 
 struct reclaim {
@@ -47,6 +48,8 @@ struct reclaim {
 	usec_t rest_until_us, warn_us;
 	struct reclaim_reads reads;
 	uint64_t markers_passed; /* when the index was last compacted */
+	uint64_t markers;        /* in the index, at the last look */
+	usec_t index_rest_until_us;
 };
 
 static uint64_t garbage_size(const struct reclaim_table *t)
@@ -106,6 +109,11 @@ bool reclaim_compacts_index(uint64_t passed, const struct rocks_space *space, ui
 	       step_fits(space, free_size);
 }
 
+uint64_t reclaim_markers_at_rest(uint64_t before, uint64_t now)
+{
+	return now >= MARKERS_MANY && now - MIN(now, before) <= now / QUIET_PART ? now : 0;
+}
+
 /** Rows of the other tables are removed outright, so each deletion marker stands for one obsolete row of average size. */
 static uint64_t guess_live_size(const struct rocks_space *space)
 {
@@ -155,15 +163,20 @@ static bool merge_first(struct reclaim *r, const struct rocks_space *space, cons
 }
 
 /** False if it was not worthwhile. */
-static bool compact_index(struct reclaim *r, const struct rocks_space *space, const struct reclaim_facts *facts)
+static bool compact_index(struct reclaim *r, const struct reclaim_facts *facts)
 {
 	struct store_stats stats;
-	store_stats(r->store, &stats);
-	if (!reclaim_compacts_index(stats.markers_passed - r->markers_passed, space, facts->free_size))
-		return false;
+	struct rocks_space space;
 	usec_t began_us = clock_mono_us();
+	store_stats(r->store, &stats);
+	rocks_space_measure(r->store, STORE_TREE, &space);
+	uint64_t passed =
+		stats.markers_passed - r->markers_passed + reclaim_markers_at_rest(r->markers, space.deletions);
+	r->markers = space.deletions;
+	if (began_us < r->index_rest_until_us || !reclaim_compacts_index(passed, &space, facts->free_size))
+		return false;
 	rocks_space_compact(r->store, STORE_TREE);
-	r->rest_until_us = began_us + 2 * (clock_mono_us() - began_us);
+	r->index_rest_until_us = began_us + 2 * (clock_mono_us() - began_us) + 2 * RECLAIM_LOOK_US;
 	store_stats(r->store, &stats);
 	r->markers_passed = stats.markers_passed;
 	return true;
@@ -191,7 +204,9 @@ static void look(struct reclaim *r, const struct reclaim_facts *facts)
 	struct reclaim_table t = {.recent_size = facts->written_size - r->written_size};
 	r->written_size = facts->written_size;
 	usec_t now_us = clock_mono_us();
-	if (now_us < r->rest_until_us || compact_dropped(r, facts) || facts->undercounted)
+	/* The index comes first, since scans wait for it and the records may take long. */
+	if (compact_index(r, facts) || now_us < r->rest_until_us || compact_dropped(r, facts) ||
+	    facts->undercounted)
 		return;
 	for (size_t i = 0; i < STORE_TABLE_COUNT; i++) {
 		uint64_t needed_size;
@@ -208,8 +223,6 @@ static void look(struct reclaim *r, const struct reclaim_facts *facts)
 			return;
 		}
 		if (i == STORE_DATA && merge_first(r, &t.space, facts))
-			return;
-		if (i == STORE_TREE && compact_index(r, &t.space, facts))
 			return;
 		if (verdict == RECLAIM_BLOCKED && now_us >= r->warn_us) {
 			r->warn_us = now_us + WARN_EACH_US;

@@ -66,6 +66,9 @@ bool reclaim_merges_first(struct reclaim_reads *seen, const struct store_stats *
 /** The policy for the key index; pure. True: scans have PASSED so many deletion markers that it is to be compacted. */
 bool reclaim_compacts_index(uint64_t passed, const struct rocks_space *space, uint64_t free_size);
 
+/** The markers of a mass deletion that has ended, which count as passed; else 0. The index had BEFORE at the last look, and has NOW. */
+uint64_t reclaim_markers_at_rest(uint64_t before, uint64_t now);
+
 struct reclaim;
 
 /** Starts the thread. STORE was made by store_rocks_open and outlives it. Never NULL. */

@@ -326,6 +326,20 @@ static void a_reverse_scan_reports_a_damaged_last_block_of_any_table_file(void *
 	remove_root();
 }
 
+static void a_compaction_drops_the_markers_of_a_file_that_overlaps_no_other(void **state)
+{
+	struct store *s = make_store();
+	struct rocks_space space;
+	rocks_space_compact(s, STORE_TREE);
+	const struct store_op op = {.table = STORE_TREE, .key = slice_str("~"), .remove = true};
+	assert_int_equal(store_write(s, &op, 1, /* sync= */ false), KV_OK);
+	rocks_space_compact(s, STORE_TREE);
+	rocks_space_measure(s, STORE_TREE, &space);
+	assert_int_equal(space.deletions, 0);
+	store_close(s);
+	remove_root();
+}
+
 /** The bug that hides such a block from scans must not make a compaction drop the rest of the level. */
 static void a_compaction_loses_nothing_behind_a_damaged_first_block(void **state)
 {
@@ -447,6 +461,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(without_a_mark_damage_to_the_manifest_is_still_refused),
 		cmocka_unit_test(a_scan_reports_a_damaged_first_block_of_any_table_file),
 		cmocka_unit_test(a_reverse_scan_reports_a_damaged_last_block_of_any_table_file),
+		cmocka_unit_test(a_compaction_drops_the_markers_of_a_file_that_overlaps_no_other),
 		cmocka_unit_test(a_compaction_loses_nothing_behind_a_damaged_first_block),
 		cmocka_unit_test(an_undamaged_store_opens_whatever_its_last_change_was),
 		cmocka_unit_test(a_torn_last_record_is_dropped_and_reported),

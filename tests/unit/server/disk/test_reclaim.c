@@ -102,6 +102,9 @@ static void the_index_is_compacted_once_scans_have_paid_for_its_markers(void **s
 	assert_true(reclaim_compacts_index(300000, &large, roomy.free_size));
 	assert_false(reclaim_compacts_index(300000, &large, 10 * MIB));
 	assert_false(reclaim_compacts_index(100, &small, roomy.free_size));
+	assert_int_equal(reclaim_markers_at_rest(299000, 300000), 300000);
+	assert_int_equal(reclaim_markers_at_rest(250000, 300000), 0);
+	assert_int_equal(reclaim_markers_at_rest(5000, 5000), 0);
 }
 
 static void after_a_move_less_garbage_is_enough(void **state)
