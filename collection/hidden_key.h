@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * The keys that no scan, watch or count shows: pages (page_key.h), and staging keys.
+ * The keys that no scan, watch or count shows: pages (page_key.h), deletion lists (replication/model/deletion_list.h), and staging keys.
  *
  * A collection that is too large for one write is loaded under a staging key, and then renamed, so that it appears whole or not at
  * all. The name begins like the real one, so the same grants cover it. It has a TTL, so an interrupted load leaves nothing.
@@ -22,6 +22,21 @@ static inline bool staging_key_is(struct slice key)
 	       memcmp(key.data + key.size - STAGING_KEY_TAIL_SIZE, STAGING_KEY_MARK, STAGING_KEY_MARK_SIZE) == 0;
 }
 
-static inline bool hidden_key_is(struct slice key) { return page_key_is(key) || staging_key_is(key); }
+#define DELETION_HEAD_PREFIX  "\xff\xff{kvd.del}"
+#define DELETION_CHUNK_PREFIX "\xff\xff(kvd.del)"
+
+enum { DELETION_PREFIX_SIZE = sizeof DELETION_HEAD_PREFIX - 1, DELETION_KEY_SIZE = DELETION_PREFIX_SIZE + 32 };
+
+static inline bool deletion_key_is(struct slice key)
+{
+	return key.size == DELETION_KEY_SIZE &&
+	       (memcmp(key.data, DELETION_HEAD_PREFIX, DELETION_PREFIX_SIZE) == 0 ||
+		memcmp(key.data, DELETION_CHUNK_PREFIX, DELETION_PREFIX_SIZE) == 0);
+}
+
+static inline bool hidden_key_is(struct slice key)
+{
+	return page_key_is(key) || staging_key_is(key) || deletion_key_is(key);
+}
 
 #endif

@@ -20,6 +20,7 @@
 #include "replication/held/held_gate.h"
 #include "replication/held/held_store.h"
 #include "replication/model/archive_rules.h"
+#include "replication/model/deletion_list.h"
 #include "replication/model/recent.h"
 #include "replication/op/claim.h"
 #include "replication/op/level.h"
@@ -156,7 +157,7 @@ static enum kv_status check_request(const struct node_core *core, const struct m
 		return KV_INVALID;
 	}
 	if (!core_value_fits(core, r->bucket, r->type, slice_of(r->value.data, r->value.size - compared)) &&
-	    !write_is_unlimited(r->key, r->type, r->value)) {
+	    !write_is_unlimited(r->key, r->type, r->value) && !deletion_key_is(r->key)) {
 		*ret_text = "the value is larger than this node's limit (limits.value_size)";
 		return KV_TOO_LARGE;
 	}

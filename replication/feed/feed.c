@@ -3,6 +3,7 @@
 
 #include "base/mutant.h"
 #include "collection/hidden_key.h"
+#include "replication/model/deletion_list.h"
 #include "replication/model/intent.h"
 
 void feed_init(struct node_core *core)
@@ -81,7 +82,7 @@ static void append_to_all(struct node_core *core, struct journal *all, uint32_t 
 
 static uint32_t on_changed(struct node_core *core, const struct stored_change *change, struct disk_put *put)
 {
-	if (txn_record_is(change->key->bucket, change->key->key))
+	if (key_is_transient(change->key->bucket, change->key->key))
 		return 0;
 	const struct record old = record_committed(change->before), *before = &old;
 	const struct record new = change->after ? record_committed(change->after) : old;

@@ -6,6 +6,7 @@ replication_sources += files(
   'catalog_image.c',
   'catalog_rules.c',
   'cluster_map.c',
+  'deletion_list.c',
   'held_row.c',
   'intent.c',
   'page_set.c',

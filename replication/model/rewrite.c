@@ -3,6 +3,7 @@
 
 #include "base/cover.h"
 #include "base/mutant.h"
+#include "replication/model/deletion_list.h"
 
 static struct blob *blob_of(struct slice first, struct slice second)
 {
@@ -38,7 +39,9 @@ bool rewrite_decode(struct slice bytes, struct rewrite *ret)
 	ret->tries = reader_le32(&in);
 	ret->want_value = reader_u8(&in) != 0;
 	ret->body = in.rest;
-	if (in.failed || ret->kind < REWRITE_LOCK || ret->kind > REWRITE_RESOLVE)
+	if (in.failed || ret->kind < REWRITE_LOCK || ret->kind > REWRITE_DELETE)
+		return false;
+	if (ret->kind == REWRITE_DELETE && ret->dead.hlc >= ret->after)
 		return false;
 	if (ret->kind == REWRITE_DECIDE || ret->kind == REWRITE_RESOLVE) {
 		struct txn_record record = txn_record_decode(ret->body);
@@ -58,11 +61,17 @@ static bool is_dead(const struct rewrite *cmd, const struct txn_name *holder)
 
 bool rewrite_waits_for(const struct rewrite *cmd, const struct txn_name *holder)
 {
+	if (cmd->kind == REWRITE_DELETE)
+		return true;
 	return cmd->kind == REWRITE_LOCK && !txn_name_equal(holder, &cmd->name) && !is_dead(cmd, holder);
 }
 
 static enum rewrite_verdict judge_key(const struct rewrite *cmd, const struct record *r)
 {
+	if (r->intent && cmd->kind == REWRITE_DELETE)
+		return VERDICT_WAITS;
+	if (cmd->kind == REWRITE_DELETE)
+		return !r->tombstone && deletion_covers(cmd->dead, r->org) ? VERDICT_CHANGES : VERDICT_SAME;
 	if (!r->intent && cmd->kind == REWRITE_UNLOCK)
 		return VERDICT_SAME;
 	if (!r->intent)
@@ -126,6 +135,20 @@ static struct blob *unlock(const struct rewrite *cmd, struct record *r)
 	bool writes = txn_name_equal(&holder, &cmd->name) && txn_write_take(&in, &write);
 	*r = record_unlocked(r, writes ? &write : NULL);
 	return keep_value(r);
+}
+
+/** The origin is not the ballot, so that a write from after the commit survives even if it lands later. */
+static struct blob *delete_value(const struct rewrite *cmd, struct record *r)
+{
+	KV_ASSERT(r->org.hlc < cmd->after);
+	r->org = (struct version){.hlc = cmd->after};
+	r->tombstone = true;
+	r->has_value = false;
+	r->value = slice_of(NULL, 0);
+	r->type = VALUE_STRING;
+	r->value_size = 0;
+	r->value_hash = r->expires_ms = 0;
+	return NULL;
 }
 
 /* ---- transaction records ---- */
@@ -206,5 +229,7 @@ struct blob *rewrite_apply(const struct rewrite *cmd, struct record *r)
 		return keep_value(r);
 	if (rewrite_is_on_record(cmd))
 		return change_record(cmd, r);
+	if (cmd->kind == REWRITE_DELETE)
+		return delete_value(cmd, r);
 	return cmd->kind == REWRITE_LOCK ? lock(cmd, r) : unlock(cmd, r);
 }

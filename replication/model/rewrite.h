@@ -3,7 +3,7 @@
  * The commands of OP_REWRITE: all that a transaction does to a key or to its own record.
  *
  * Each is a function of one register's value, and applying it twice does no harm. So a command needs no request ID and no
- * search for earlier attempts: whoever is in doubt sends it again. tests/model/txn.cc and link.cc have the same rules.
+ * search for earlier attempts: whoever is in doubt sends it again. tests/model/txn.cc and link.cc have the same rules for locks and records.
  *
  * Pure. A decoded command points into its bytes.
  */
@@ -23,6 +23,9 @@ enum rewrite_kind {
 	REWRITE_DECIDE = 5,  /* body: the decision, or a link. Returns an empty value if the record holds that */
 	REWRITE_FINISH = 6,  /* drops the writes of an attempt that has committed. Returns an empty value */
 	REWRITE_RESOLVE = 7, /* body: what replaces the link of the attempt, if that is still there */
+	/* On a key of a deletion list (deletion_list.h). */
+	REWRITE_DELETE =
+		8, /* deletes a value with a version up to `dead`. The deletion gets the later time `after` */
 };
 
 struct rewrite {
@@ -40,7 +43,10 @@ struct blob *rewrite_encode(const struct rewrite *cmd);
 /** False if BYTES are malformed. */
 MUST_USE bool rewrite_decode(struct slice bytes, struct rewrite *ret);
 
-static inline bool rewrite_is_on_record(const struct rewrite *cmd) { return cmd->kind >= REWRITE_OPEN; }
+static inline bool rewrite_is_on_record(const struct rewrite *cmd)
+{
+	return cmd->kind >= REWRITE_OPEN && cmd->kind <= REWRITE_RESOLVE;
+}
 
 /** True if CMD has to wait until HOLDER's lock on its key is gone. */
 bool rewrite_waits_for(const struct rewrite *cmd, const struct txn_name *holder);

@@ -3,6 +3,7 @@
 #ifndef KV_REPLICATION_OP_CLAIM_H
 #define KV_REPLICATION_OP_CLAIM_H
 
+#include "collection/hidden_key.h"
 #include "replication/op/op.h"
 
 #define QUOTA_FULL_TEXT "the bucket has reached its quota; delete keys, or raise it with 'kvctl bucket set'"
@@ -19,10 +20,11 @@ static inline int64_t op_put_bytes(const struct op *op)
 	return op_key_bytes(op, op->opcode != OP_DEL, blob_slice(op->write.value).size);
 }
 
-/** True if OP may make its bucket grow by BYTES. It replaces an earlier claim of OP. */
+/** True if OP may make its bucket grow by BYTES. It replaces an earlier claim of OP. A full bucket takes the head of a deletion list. */
 MUST_USE static inline bool op_claim(struct node_core *core, struct op *op, int64_t bytes)
 {
-	return !core->hooks.claim || core->hooks.claim(core, op->bucket, bytes, &op->claimed);
+	return !core->hooks.claim || deletion_key_is(blob_slice(op->key)) ||
+	       core->hooks.claim(core, op->bucket, bytes, &op->claimed);
 }
 
 static inline void op_unclaim(struct node_core *core, struct op *op)

@@ -5,6 +5,7 @@
 #include "proto/scan_position.h"
 #include "replication/core/actions.h"
 #include "replication/core/page.h"
+#include "replication/model/deletion_list.h"
 #include "replication/model/intent.h"
 #include "replication/op/op_trace.h"
 #include "replication/peers/detector.h"
@@ -75,7 +76,7 @@ static void read_rows(struct node_core *core, struct op *op, struct disk_scan sc
 		.all_buckets = want->all_buckets,
 		.bucket = op->bucket,
 		.prefix = actions_copy_slice(core->out, slice_of(want->prefix, want->prefix_size)),
-		.hides = want->lists_pages ? txn_record_is : is_internal,
+		.hides = want->lists_pages ? key_is_transient : is_internal,
 		.leaf_end = want->leaf_end};
 	core_scan(core, &scan, op_scan_done, op);
 }
@@ -111,7 +112,7 @@ static bool add_item(struct node_core *core, const struct op *op, const struct d
 	const struct scan_request *want = (const struct scan_request *)(const void *)op->write.value->data;
 	/* Raw pages at level strong are merged into a strong scan, which must not list a dropped bucket. */
 	bool shows_dropped = want->raw && op->level != LEVEL_STRONG;
-	if (txn_record_is(row->key.bucket, row->key.key) ||
+	if (key_is_transient(row->key.bucket, row->key.key) ||
 	    (!shows_dropped && core_is_dropped(core, row->key.bucket)))
 		return true;
 	struct record rec;

@@ -432,7 +432,9 @@ static void take_level(struct range *r, const struct msg_request *q)
 	r->request.level = strong ? LEVEL_STRONG : LEVEL_EVENTUAL;
 	if (!strong)
 		r->request.acks = q->level == LEVEL_SESSION ? ACKS_ALL : q->acks;
-	if (strong || r->request.acks == ACKS_MAJORITY)
+	if (r->request.after != 0 && q->acks == ACKS_ALL && !q->fences)
+		r->cover = COVER_ALL; /* a deletion list raises the floor of every replica */
+	else if (strong || r->request.acks == ACKS_MAJORITY)
 		r->cover = COVER_QUORUM;
 	else
 		r->cover = r->request.acks == ACKS_ALL ? COVER_ALL : COVER_ONE;

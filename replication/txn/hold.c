@@ -5,6 +5,7 @@
 #include "replication/op/paxos/op_rewrite.h"
 #include "replication/op/paxos/turn.h"
 #include "replication/replica/slot.h"
+#include "replication/txn/deleter.h"
 #include "replication/txn/inquiry.h"
 #include "replication/txn/probe.h"
 #include "replication/txn/release.h"
@@ -253,6 +254,7 @@ void hold_note(struct node_core *core, uint32_t bucket, struct slice key, const 
 {
 	struct hold *hold = find(core, bucket, key);
 	core->txns->pause.locks_stored += rec->intent != 0;
+	deleter_note(core, bucket, key, rec);
 	if (hold && version_at_most(rec->ver, hold->ver))
 		return;
 	if (rec->intent || (txn_record_is(bucket, key) && !rec->tombstone && rec->expires_ms == 0))

@@ -7,6 +7,7 @@ replication_sources += files(
   'command.c',
   'commit.c',
   'delegate.c',
+  'deleter.c',
   'group.c',
   'hold.c',
   'inquiry.c',

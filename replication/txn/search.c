@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/txn/search.h"
 
+#include "proto/scan_position.h"
 #include "replication/core/actions.h"
 #include "replication/core/page.h"
+#include "replication/model/deletion_list.h"
 #include "replication/model/intent.h"
 #include "replication/tree/tree.h"
 #include "replication/txn/hold.h"
@@ -26,6 +28,35 @@ static bool is_worth_reading(const struct node_core *core, const struct tree_usa
 
 static disk_scan_fn txn_search_scan_done;
 
+static void read_rows(struct node_core *core, uint16_t partition)
+{
+	struct txn_search *s = &core->txns->search;
+	struct disk_scan scan = {.table = DISK_DATA,
+				 .partition = partition,
+				 .rows_max = TXN_SEARCH_ROWS,
+				 .bytes_max = SCAN_SIZE_MAX};
+	bool found = page_seek(blob_slice(s->cursor), &scan);
+	KV_ASSERT(found);
+	actions_hold(core->out, s->cursor);
+	s->scanning = true;
+	core_scan(core, &scan, txn_search_scan_done, NULL);
+}
+
+/** No request meets a deletion list, as one meets a lock, so its keys would stay until the search came by. */
+static void search_heads(struct node_core *core)
+{
+	CLEANUP(buf_release) struct buf cursor = BUF_INIT;
+	struct txn_search *s = &core->txns->search;
+	const struct slice prefix = slice_str(DELETION_HEAD_PREFIX);
+	const struct place place = core_locate(core, prefix);
+	s->has_heads = place.partition % core->config.shard_count != core->config.shard;
+	if (s->has_heads)
+		return;
+	scan_position_append(&cursor, (struct scan_position){.leaf = place.leaf, .key = prefix});
+	s->cursor = s->cursor ? s->cursor : blob_new(buf_slice(&cursor));
+	read_rows(core, place.partition);
+}
+
 void txn_search_tick(struct node_core *core)
 {
 	struct txn_search *s = &core->txns->search;
@@ -37,7 +68,11 @@ void txn_search_tick(struct node_core *core)
 		s->passed = PARTITIONS_MAX;
 		return;
 	}
-	if (core->catalog->version < core->map->desc.catalog_version || trees_building(core) > 0)
+	if (core->catalog->version < core->map->desc.catalog_version)
+		return;
+	if (!s->has_heads)
+		search_heads(core);
+	if (s->scanning || trees_building(core) > 0)
 		return;
 	if (!tree_is_ready(core, (uint16_t)partition) ||
 	    !is_worth_reading(core, tree_usage_of(core, (uint16_t)partition))) {
@@ -45,15 +80,7 @@ void txn_search_tick(struct node_core *core)
 		s->passed++;
 		return;
 	}
-	struct disk_scan scan = {.table = DISK_DATA,
-				 .partition = (uint16_t)partition,
-				 .rows_max = TXN_SEARCH_ROWS,
-				 .bytes_max = SCAN_SIZE_MAX};
-	bool found = page_seek(blob_slice(s->cursor), &scan);
-	KV_ASSERT(found);
-	actions_hold(core->out, s->cursor);
-	s->scanning = true;
-	core_scan(core, &scan, txn_search_scan_done, NULL);
+	read_rows(core, (uint16_t)partition);
 }
 
 /** Damaged records are the scrub's business. */
@@ -62,7 +89,7 @@ static void look_at(struct node_core *core, const struct disk_row *row)
 	struct record rec;
 	if (!may_have_locks(core, row->key.bucket) || record_peek(row->value, &rec) != KV_OK)
 		return;
-	bool unfinished = txn_record_is(row->key.bucket, row->key.key) && !rec.tombstone && rec.expires_ms == 0;
+	bool unfinished = key_is_transient(row->key.bucket, row->key.key) && !rec.tombstone && rec.expires_ms == 0;
 	if (COVER_IF(rec.intent || unfinished, txn_found_on_disk) &&
 	    record_decode(actions_copy_slice(core->out, row->value), &rec) == KV_OK)
 		hold_note(core, row->key.bucket, row->key.key, &rec);
@@ -76,7 +103,10 @@ static void txn_search_scan_done(struct node_core *core, void *owner, const stru
 	for (uint32_t i = 0; i < count; i++)
 		look_at(core, &rows[i]);
 	s->scanning = false;
-	s->passed += done;
+	done = done || (!s->has_heads &&
+			rows[count - 1].key.leaf > core_locate(core, slice_str(DELETION_HEAD_PREFIX)).leaf);
+	s->passed += done && s->has_heads;
+	s->has_heads |= done;
 	blob_unref(s->cursor);
 	s->cursor = done ? NULL : blob_new(page_cursor(core->out, &rows[count - 1].key));
 }

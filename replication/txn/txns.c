@@ -2,6 +2,7 @@
 #include "replication/txn/txns.h"
 
 #include "replication/txn/commit.h"
+#include "replication/txn/deleter.h"
 #include "replication/txn/hold.h"
 #include "replication/txn/inquiry.h"
 #include "replication/txn/look.h"
@@ -15,6 +16,7 @@ void txns_init(struct node_core *core)
 	ilist_init(&core->txns->commits);
 	ilist_init(&core->txns->releases);
 	ilist_init(&core->txns->looks);
+	ilist_init(&core->txns->deleters);
 	ilist_init(&core->txns->pause.waiting);
 	core->txns->help = xmalloc(sizeof *core->txns->help);
 	txn_window_init(core->txns->help);
@@ -28,6 +30,7 @@ void txns_release(struct node_core *core)
 	txn_free_all(core);
 	release_free_all(core);
 	look_free_all(core);
+	deleter_free_all(core);
 	hold_free_all(core);
 	inquiry_free_all(core);
 	txn_window_release(core, all->help);

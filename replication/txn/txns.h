@@ -14,6 +14,7 @@
  *   hold.h      queues the operations that meet a lock, and ends locks that are in the way or forgotten
  *   inquiry.h   fetches the record of a lock's holder, once for all its locks
  *   search.h    finds forgotten locks after a restart
+ *   deleter.h   deletes the keys that were too many to lock, after the commit
  *   look.h      reads through a lock
  *   pause.h     holds transactions back for a mark of the archive
  *   call.h      the requests to registers that all of them make
@@ -29,6 +30,7 @@
 
 struct txn_search {
 	uint32_t passed; /* partitions of this core */
+	bool has_heads;  /* the leaf with the heads of deletion lists, which comes first, is passed */
 	bool scanning;
 	struct blob *cursor; /* in the next one; NULL: its start */
 };
@@ -47,7 +49,7 @@ struct txns {
 	struct hmap inquiries; /* of struct inquiry, by holder */
 	struct txn_window *help; /* for ending locks and records that nobody waits for */
 	struct hmap busy;        /* of struct busy_key: the keys of its commits, by their hash */
-	struct ilist running, commits, releases, looks;
+	struct ilist running, commits, releases, looks, deleters;
 	uint32_t count;          /* of running */
 	uint64_t bytes;          /* of the values that they and the releases keep */
 	size_t page_bytes;       /* that running loads of pages have pinned */

@@ -6,6 +6,7 @@
 #include "replication/model/cluster_map.h"
 #include "replication/model/txn_record.h"
 #include "replication/replica/partition.h"
+#include "server/backup/backup_deletions.h"
 #include "server/disk/map_store.h"
 
 static enum kv_status unreadable(const struct backup_source *s, enum kv_status status, struct error *err)
@@ -203,14 +204,13 @@ static uint16_t locate(const struct backup_source *sources, uint32_t bucket, str
 	return key.partition;
 }
 
-/** Puts the newest value of the record of transaction RID into the empty RET, if there is one. Its expiry does not matter. */
-static enum kv_status read_transaction(const struct backup_source *sources, size_t count, struct request_id rid,
-				       struct buf *ret, struct error *err)
+/** Gives RET the newest record of KEY, or a zeroed one. Its value lies in VALUE, which is empty. Its expiry does not matter. */
+static enum kv_status read_newest(const struct backup_source *sources, size_t count, uint32_t bucket,
+				  struct slice key, struct buf *value, struct record *ret, struct error *err)
 {
 	CLEANUP(buf_release) struct buf row_key = BUF_INIT, row = BUF_INIT;
-	uint8_t bytes[TXN_RECORD_KEY_SIZE];
-	uint16_t partition = locate(sources, TXN_BUCKET, txn_record_key(rid, bytes), &row_key);
-	struct version newest = VERSION_NONE;
+	uint16_t partition = locate(sources, bucket, key, &row_key);
+	*ret = (struct record){0};
 	for (const struct backup_source *s = sources; s != sources + count; s++) {
 		struct row replicas = cluster_map_row(s->map, partition);
 		struct record record;
@@ -223,13 +223,23 @@ static enum kv_status read_transaction(const struct backup_source *sources, size
 			continue;
 		if (status != KV_OK || record_decode(buf_slice(&row), &record) != KV_OK)
 			return unreadable(s, status == KV_OK ? KV_CORRUPT : status, err);
-		if (version_less(newest, record.ver)) {
-			newest = record.ver;
-			buf_clear(ret);
-			buf_append_slice(ret, record.value);
+		if (version_less(ret->ver, record.ver)) {
+			buf_clear(value);
+			buf_append_slice(value, record.value);
+			*ret = record;
+			ret->value = buf_slice(value);
+			ret->lin_count = 0;
 		}
 	}
 	return KV_OK;
+}
+
+/** Puts the value of the record of transaction RID into the empty RET, if there is one. */
+static enum kv_status read_transaction(const struct backup_source *sources, size_t count, struct request_id rid,
+				       struct buf *ret, struct error *err)
+{
+	uint8_t bytes[TXN_RECORD_KEY_SIZE];
+	return read_newest(sources, count, TXN_BUCKET, txn_record_key(rid, bytes), ret, &(struct record){0}, err);
 }
 
 /** Resolves the lock of RECORD, if it has one. Its value may then lie in OWN, which is empty. */
@@ -248,6 +258,19 @@ static enum kv_status settle(const struct backup_source *sources, size_t count, 
 	}
 	if (status == KV_OK)
 		*record = txn_settle(record, bucket, key, &decision);
+	return status;
+}
+
+enum kv_status backup_merge_read(const struct backup_source *sources, size_t count, uint32_t bucket,
+				 struct slice key, struct buf *out, struct error *err)
+{
+	CLEANUP(buf_release) struct buf value = BUF_INIT, decided = BUF_INIT;
+	struct record record;
+	enum kv_status status = read_newest(sources, count, bucket, key, &value, &record, err);
+	if (status == KV_OK)
+		status = settle(sources, count, bucket, key, &decided, &record, err);
+	if (status == KV_OK && !record.tombstone)
+		buf_append_slice(out, record.value);
 	return status;
 }
 
@@ -271,8 +294,9 @@ void backup_merge_read_page(const struct backup_source *sources, size_t count, u
 	}
 }
 
-static enum kv_status take_key(struct backup_source *sources, size_t count, struct slice row_key,
-			       backup_clock *now_ms, backup_take *take, void *arg, struct error *err)
+static enum kv_status take_key(struct backup_source *sources, size_t count,
+			       const struct backup_deletions *deletions, struct slice row_key, backup_clock *now_ms,
+			       backup_take *take, void *arg, struct error *err)
 {
 	struct keyspace_key key;
 	if (!keyspace_data_parse(row_key, &key) || key.partition >= sources[0].map->desc.partitions)
@@ -295,6 +319,7 @@ static enum kv_status take_key(struct backup_source *sources, size_t count, stru
 		expires ? now_ms() + backup_merge_newest_map(sources, count)->desc.settings.clock_offset_ms : 0;
 	record.fence = fence;
 	record.tombstone |= expires && record.expires_ms <= at_ms;
+	record.tombstone |= backup_deletions_cover(deletions, key.bucket, key.key, record.org);
 	if (record.tombstone && record.fence == 0)
 		return KV_OK;
 	if (record.tombstone)
@@ -323,7 +348,8 @@ enum kv_status backup_merge(struct backup_source *sources, size_t count, backup_
 			    void *arg, struct error *err)
 {
 	CLEANUP(buf_release) struct buf key = BUF_INIT;
-	enum kv_status status = KV_OK;
+	CLEANUP(backup_deletions_release) struct backup_deletions deletions = {0};
+	enum kv_status status = backup_deletions_load(&deletions, sources, count, err);
 	for (size_t i = 0; i < count && status == KV_OK; i++) {
 		struct backup_source *s = &sources[i];
 		status = store_scan_open(s->store, STORE_DATA, slice_of(NULL, 0), slice_of(NULL, 0), &s->scan);
@@ -336,7 +362,7 @@ enum kv_status backup_merge(struct backup_source *sources, size_t count, backup_
 		buf_append_slice(&key, least_key(sources, count));
 		if (key.size == 0)
 			break;
-		status = take_key(sources, count, buf_slice(&key), now_ms, take, arg, err);
+		status = take_key(sources, count, &deletions, buf_slice(&key), now_ms, take, arg, err);
 		if (status == KV_OK)
 			status = pass(sources, count, buf_slice(&key), err);
 	}

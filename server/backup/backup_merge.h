@@ -11,6 +11,7 @@
  * The transaction records themselves are left out, and so are hidden keys (collection/hidden_key.h).
  *
  * A rescued or held write of any store (backup_waiting.h) then lands as it would have: if its origin is later than the key's.
+ * Last, the committed deletion lists are carried out (backup_deletions.h).
  *
  * A store counts for what its own map gives it: rows of other partitions are left-overs on their way out.
  */
@@ -68,5 +69,9 @@ typedef uint64_t backup_clock(void);
  */
 MUST_USE enum kv_status backup_merge(struct backup_source *sources, size_t count, backup_clock *now_ms,
 				     backup_take *take, void *arg, struct error *err);
+
+/** Appends the committed value of KEY, a hidden one, to OUT; nothing if it is absent. */
+MUST_USE enum kv_status backup_merge_read(const struct backup_source *sources, size_t count, uint32_t bucket,
+					  struct slice key, struct buf *out, struct error *err);
 
 #endif

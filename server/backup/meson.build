@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
   'backup_catalog.c',
+  'backup_deletions.c',
   'backup_hold.c',
   'backup_merge.c',
   'backup_read.c',

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/shard/gate.h"
 
+#include "collection/hidden_key.h"
 #include "collection/page.h"
-#include "collection/page_key.h"
 #include "replication/model/archive_rules.h"
 #include "server/access/check.h"
 #include "server/shard/throttle.h"
@@ -37,11 +37,11 @@ static enum kv_status check_copies_trees(struct shard *s, struct caller *caller,
 	return access_require(caller, catalog, PERMIT_ADMIN, "copying large collections", err);
 }
 
-static bool names_page(const struct msg *m)
+static bool names_key(const struct msg *m, bool (*is_reserved)(struct slice key))
 {
 	bool names = false;
 	for (uint32_t i = 0; i < request_key_count(m); i++)
-		names |= page_key_is(request_key_at(m, i).key);
+		names |= is_reserved(request_key_at(m, i).key);
 	return names;
 }
 
@@ -69,7 +69,9 @@ enum kv_status gate_check(struct shard *s, struct caller *caller, const struct m
 	enum kv_status status = access_check(caller, catalog, m, err);
 	if (status == KV_OK && catalog && catalog->standby.token != 0 && request_writes(m))
 		status = standby_admit(catalog, m->request.standby_token, err);
-	if (status == KV_OK && names_page(m))
+	if (status == KV_OK && names_key(m, deletion_key_is))
+		status = error_set(err, KV_REFUSED, "the key is reserved for the deletions of large transactions");
+	if (status == KV_OK && names_key(m, page_key_is))
 		status = check_copies_trees(s, caller, m, "the key is reserved for the pages of large collections",
 					    err);
 	if (status == KV_OK && !paid && catalog && catalog->version > 0)

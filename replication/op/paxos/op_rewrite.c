@@ -161,7 +161,7 @@ void op_rewrite_answer(struct node_core *core, struct op *op)
 			m->result.value = rec->value;
 	}
 	op_answer(core, op, m);
-	if (cmd.kind == REWRITE_UNLOCK && rec->tombstone)
+	if ((cmd.kind == REWRITE_UNLOCK || cmd.kind == REWRITE_DELETE) && rec->tombstone)
 		op_unlist(core, op, rec->org);
 }
 
@@ -174,8 +174,8 @@ static void answer_unchanged(struct node_core *core, struct op *op, const struct
 	op->version = m->ver;
 	op->holders = op_strong_holders(op, m->ver);
 	op_rewrite_answer(core, op);
-	/* Bounded reads count on a hint for each replica that may lack the lock. */
-	if (kind == REWRITE_LOCK)
+	/* Bounded reads count on a hint for each replica that may lack the lock or the deletion. */
+	if (kind == REWRITE_LOCK || (kind == REWRITE_DELETE && !version_is_none(m->ver)))
 		op_finish_write(core, op);
 	else
 		op_free(core, op);
