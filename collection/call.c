@@ -207,14 +207,6 @@ void coll_store_rows(struct coll_call *call, enum value_type type)
 	order_store(call, type, call->progress->rows.count);
 }
 
-void coll_store_root(struct coll_call *call, const struct coll_view *view)
-{
-	KV_ASSERT(view->paged);
-	coll_view_encode(view, &call->progress->stored);
-	call->progress->rows_size = call->progress->stored.size;
-	order_store(call, view->type, view->count);
-}
-
 void coll_store_span(struct coll_call *call, struct coll_view *view, struct coll_span span)
 {
 	struct coll_progress *p = call->progress;

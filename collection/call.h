@@ -96,9 +96,6 @@ void coll_store_rows(struct coll_call *call, enum value_type type);
 /** Likewise for the items of SPAN. Uses coll_state. */
 void coll_store_span(struct coll_call *call, struct coll_view *view, struct coll_span span);
 
-/** The same with the root of VIEW. The commit moves its pages if their old key has let go of them, and otherwise copies the items. */
-void coll_store_root(struct coll_call *call, const struct coll_view *view);
-
 /* ---- replies ---- */
 
 /** False once the call has failed, which it does here if its reply is too long. Every loop that replies asks this. */

@@ -341,11 +341,6 @@ static void combine(struct coll_call *call, enum value_type type, enum operation
 	}
 	if (!open_inputs(call, job))
 		return;
-	const struct coll_view *only = job->input_count == 1 ? job->inputs->view : NULL;
-	if (call->may_store_root && outlet == TO_KEY && type == VALUE_SET && only && only->paged) {
-		coll_store_root(call, only);
-		return;
-	}
 	if (!(needs_table(job) ? tabulate(call, job) : stream(call, job)))
 		return;
 	if (outlet == TO_KEY)

@@ -221,8 +221,7 @@ struct coll_call {
 	uint32_t argc; /* within the command's arity */
 	const struct slice *argv;
 	bool resp3;
-	bool may_store_root; /* a copy of one set may be that set's root, because the next command may delete the set */
-	uint64_t seed;       /* for the commands that pick at random, and see COLL_STREAM */
+	uint64_t seed;         /* for the commands that pick at random, and see COLL_STREAM */
 	uint32_t size_max;     /* bytes to which a plain value may grow; a root has COLL_ROOT_SIZE_MAX */
 	struct coll_key *keys; /* as many as coll_key_count says */
 	uint64_t

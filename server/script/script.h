@@ -43,11 +43,10 @@ struct script_request {
 	struct slice source;
 	const struct slice *keys, *args;
 	uint32_t key_count, arg_count;
-	usec_t time_max_us; /* in the interpreter; 0: that of the pool */
-	bool read_only;     /* EVAL_RO or EVALSHA_RO */
-	bool resp3;         /* the client's protocol, in which the reply is encoded */
-	bool compile_only;  /* SCRIPT LOAD: nothing runs, and the reply is +OK or the compiler's error */
-	bool speculative;   /* started before its turn: its first command may wait for other runs to end */
+	bool read_only;    /* EVAL_RO or EVALSHA_RO */
+	bool resp3;        /* the client's protocol, in which the reply is encoded */
+	bool compile_only; /* SCRIPT LOAD: nothing runs, and the reply is +OK or the compiler's error */
+	bool speculative;  /* started before its turn: its first command may wait for other runs to end */
 };
 
 /** A command that a script asks for. Untrusted. Borrowed until the run is answered or cancelled. */
@@ -100,6 +99,9 @@ struct script_run *script_start(struct script_pool *pool, const struct script_re
 
 /** Answers the run's command with one RESP value, which is copied. redis.call raises an error reply. */
 void script_answer(struct script_run *run, struct slice reply);
+
+/** Lets the run spend MORE_US longer in the interpreter. */
+void script_extend(struct script_run *run, usec_t more_us);
 
 /** Frees the run; no callback follows. Cheap while a command is unanswered; otherwise it may cost a process. */
 void script_cancel(struct script_run *run);

@@ -159,7 +159,7 @@ struct script_run *script_start(struct script_pool *pool, const struct script_re
 	struct script_run *run = xcalloc(1, sizeof *run);
 	run->pool = pool;
 	run->events = events;
-	run->time_max_us = request->time_max_us != 0 ? request->time_max_us : pool->time_max_us;
+	run->time_max_us = pool->time_max_us;
 	run->data = data;
 	memcpy(run->sha, request->sha, SCRIPT_SHA_SIZE);
 	run->slot = (uint32_t)(hash64(slice_of(run->sha, SCRIPT_SHA_SIZE)) % SCRIPT_SLOTS);
@@ -212,6 +212,8 @@ void script_answer(struct script_run *run, struct slice reply)
 	else
 		script_pool_dispatch(run->pool);
 }
+
+void script_extend(struct script_run *run, usec_t more_us) { run->time_max_us += more_us; }
 
 void script_cancel(struct script_run *run)
 {

@@ -111,7 +111,7 @@ def a_numbered_database_needs_no_setup(c):
 
 def what_cannot_be_part_of_a_transaction_is_refused(c):
     with connect(c) as r:
-        for words, error in [('KEYS *', '-UNSUPPORTED'), ('FLUSHDB', '-UNSUPPORTED'), ('MULTI', 'not allowed from'),
+        for words, error in [('DBSIZE', '-UNSUPPORTED'), ('FLUSHDB', '-UNSUPPORTED'), ('MULTI', 'not allowed from'),
                              ('EVAL 1 0', 'not allowed from'), ('NOTHING', 'Unknown Redis command'),
                              ('GETBIT k 0', '-UNSUPPORTED'), ('GET', 'Wrong number of args')]:
             contains(r('EVAL', CALL, 0, *words.split()), error)

@@ -81,10 +81,24 @@ void cmd_setrange(struct resp_call *call)
 	}
 }
 
+/** For deletes that MULTI has merged. numbers[0] counts the results. */
+static void count_part(struct resp_call *call, const struct msg_result *result)
+{
+	KV_ASSERT((size_t)call->numbers[0] < call->parts.size);
+	call->tally += result->status == KV_OK;
+	if (call->parts.data[call->numbers[0]++]) {
+		resp_reply_integer(&call->reply, call->tally);
+		call->tally = 0;
+	}
+}
+
+static void rewind_parts(struct resp_call *call) { call->numbers[0] = 0; }
+
 void cmd_del(struct resp_call *call)
 {
+	static const struct resp_plan merged = {.take = count_part, .rewind = rewind_parts};
 	call->step.if_present = true;
-	resp_update_ask(call, UPDATE_DELETE, &resp_plan_count);
+	resp_update_ask(call, UPDATE_DELETE, call->parts.size > 0 ? &merged : &resp_plan_count);
 }
 
 void cmd_getdel(struct resp_call *call)

@@ -30,7 +30,6 @@ static struct coll_call pure_call(const struct resp_call *call)
 				 .argc = call->argc,
 				 .argv = call->argv,
 				 .resp3 = s->resp3,
-				 .may_store_root = call->rationed,
 				 .seed = rng_next(&s->shared->engine.rng),
 				 .size_max = s->conn->set->config.value_size_max};
 	if (pure.command->flags & COLL_STREAM)

@@ -107,6 +107,10 @@ static void reply_rest(struct resp_call *call)
 		else
 			resp_program_cache(call);
 		resp_program_publish(queued);
+		for (size_t i = 1; queued->failed && i < queued->parts.size; i++) {
+			if (queued->parts.data[i - 1]) /* each of the merged commands has that error */
+				buf_append_slice(&call->reply, buf_slice(&queued->reply));
+		}
 		buf_append_slice(&call->reply, buf_slice(&queued->reply));
 		buf_release(&queued->reply);
 		resp_call_charge_reply(queued);
@@ -219,13 +223,14 @@ static bool add_command(struct resp_call *call, struct resp_call *queued)
 	return !queued->plan->compute;
 }
 
-/** A view combines the steps on one key, so it may take what a transaction cannot. */
+/** A view combines the steps on one key and has a deletion list, so it may take what a transaction cannot. */
 static void start_exec(struct resp_call *call, bool is_fixed)
 {
 	const struct msg_txn txn = resp_steps_of(&call->steps);
 	const char *why = is_fixed && txn.count > 0 ? resp_steps_flaw(call->session, &call->steps) : NULL;
 	uint32_t key_count = why ? txn_count_keys(&txn, NULL) : 0;
-	if (why && (key_count == txn.count || key_count > TXN_KEYS_MAX)) {
+	bool deletes = ((struct exec *)call->work)->multi->delete_count > 0;
+	if (why && !deletes && (key_count == txn.count || key_count > TXN_KEYS_MAX)) {
 		resp_call_fail(call, RESP_DISCARDED " %s", why);
 	} else if (why || !is_fixed) {
 		call->steps.size = call->op.watches.count * sizeof(struct txn_step);

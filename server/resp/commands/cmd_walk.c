@@ -90,6 +90,8 @@ static bool is_database(const struct resp_call *call, const struct walk *walk, u
 
 static void visit(struct resp_call *call, struct walk *walk, struct walker *w, const struct scan_item *item)
 {
+	uint32_t count_max = call->queued ? RESP_DELETIONS_MAX : RESP_KEYS_MAX;
+	uint32_t size_max = call->queued ? RESP_REPLIES_SIZE_MAX : RESP_LIST_SIZE_MAX;
 	switch (walk->kind) {
 	case WALK_COUNT:
 		walk->count++;
@@ -105,9 +107,9 @@ static void visit(struct resp_call *call, struct walk *walk, struct walker *w, c
 		if (!resp_glob_match(call->glob, item->key) || !resp_call_charge(call, item->key.size))
 			return;
 		resp_reply_bulk(&walk->keys, item->key);
-		if (++walk->count > RESP_KEYS_MAX || walk->keys.size > RESP_LIST_SIZE_MAX)
+		if (++walk->count > count_max || walk->keys.size > size_max)
 			resp_call_fail(call, RESP_TOO_LARGE " more than %u keys or %u MiB match; use SCAN",
-				       RESP_KEYS_MAX, RESP_LIST_SIZE_MAX >> 20);
+				       count_max, size_max >> 20);
 		return;
 	}
 }

@@ -18,7 +18,7 @@
 	X("set",            cmd_set,        -3,  0, RESP_WRITE) \
 	X("evalsha",        cmd_eval,       -3,  1, RESP_WRITE | RESP_TRANSACTS | RESP_SCRIPT | RESP_BY_SHA) \
 	X("eval",           cmd_eval,       -3,  1, RESP_WRITE | RESP_TRANSACTS | RESP_SCRIPT) \
-	X("del",            cmd_del,        -2,  1, RESP_WRITE) \
+	X("del",            cmd_del,        -2,  1, RESP_WRITE | RESP_DELETES) \
 	X("incr",           cmd_incr,        2,  0, RESP_WRITE) \
 	X("incrby",         cmd_incrby,      3,  0, RESP_WRITE) \
 	X("decr",           cmd_decr,        2,  0, RESP_WRITE) \
@@ -40,7 +40,7 @@
 	X("strlen",         cmd_strlen,      2,  0, RESP_READ) \
 	X("getrange",       cmd_getrange,    4,  0, RESP_READ) \
 	X("setrange",       cmd_setrange,    4,  0, RESP_WRITE) \
-	X("unlink",         cmd_del,        -2,  1, RESP_WRITE) \
+	X("unlink",         cmd_del,        -2,  1, RESP_WRITE | RESP_DELETES) \
 	X("exists",         cmd_exists,     -2,  1, RESP_READ) \
 	X("touch",          cmd_exists,      -2,  1, RESP_READ) \
 	X("type",           cmd_type,        2,  0, RESP_READ) \
@@ -66,8 +66,8 @@
 	X("evalsha_ro",     cmd_eval,       -3,  1, RESP_READ | RESP_TRANSACTS | RESP_SCRIPT | RESP_BY_SHA) \
 	X("eval_ro",        cmd_eval,       -3,  1, RESP_READ | RESP_TRANSACTS | RESP_SCRIPT) \
 	X("script",         cmd_script,     -2, -1, RESP_ALONE | RESP_QUEUES | RESP_REHEARSES) \
-	X("scan",           cmd_scan,       -2, -1, RESP_READ | RESP_ALONE | RESP_ALL_KEYS) \
-	X("keys",           cmd_keys,        2, -1, RESP_READ | RESP_ALONE | RESP_ALL_KEYS) \
+	X("scan",           cmd_scan,       -2, -1, RESP_READ | RESP_ALONE | RESP_ALL_KEYS | RESP_IN_SCRIPT) \
+	X("keys",           cmd_keys,        2, -1, RESP_READ | RESP_ALONE | RESP_ALL_KEYS | RESP_IN_SCRIPT) \
 	X("dbsize",         cmd_dbsize,      1, -1, RESP_READ | RESP_ALONE | RESP_ALL_KEYS) \
 	X("flushdb",        cmd_flushdb,    -1, -1, RESP_WRITE | RESP_ALONE | RESP_ALL_KEYS) \
 	X("flushall",       cmd_flushall,   -1, -1, RESP_WRITE | RESP_ALONE | RESP_ALL_KEYS | RESP_ADMIN) \

@@ -17,6 +17,7 @@
  *   optimistic  resp_group.h    evaluated here on a view (resp_view.h), and committed if what it read is unchanged.
  *                               Batches on one key commit as a group, and groups take turns by claims (resp_claims.h)
  *
+ * An operation that deletes more keys than a transaction can is evaluated again, with a deletion list (resp_deletions.h).
  * A blocking command repeats its operation whenever resp_wait.h says so.
  *
  * The engine knows no command, user, clock or socket. Its host provides time and transport, so the simulator runs the same
@@ -66,6 +67,7 @@ struct resp_engine {
 	struct resp_claims *claims; /* of the node */
 
 	struct rng rng;
+	uint32_t keys_max; /* of a view: TXN_KEYS_MAX, unless a simulation lowers it */
 
 	/* private to this folder */
 	struct lanes lanes;

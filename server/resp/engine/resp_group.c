@@ -3,10 +3,11 @@
 
 #include "server/resp/engine/resp_batch.h"
 #include "server/resp/engine/resp_claims.h"
+#include "server/resp/engine/resp_deletions.h"
 #include "server/resp/engine/resp_request.h"
 #include "server/resp/engine/resp_view.h"
 
-enum phase { PHASE_BEGIN, PHASE_EXECUTE, PHASE_DELAYED, PHASE_COMMIT, PHASE_OVER };
+enum phase { PHASE_BEGIN, PHASE_EXECUTE, PHASE_DELAYED, PHASE_COMMIT, PHASE_DELETE, PHASE_OVER };
 
 struct attempt {
 	enum phase phase;
@@ -41,6 +42,8 @@ struct group {
 	struct resp_claimant claimant;
 	struct resp_view view;
 	struct resp_request *request; /* the commit */
+	struct resp_deletions *deletions;
+	struct resp_op *deleting; /* the only member while there are deletions; NULL once it has left */
 	struct attempt a;
 };
 
@@ -67,6 +70,10 @@ static struct resp_op *detach(struct resp_op *op)
 {
 	struct group *g = TAKE_PTR(op->runner);
 	g->a.is_void |= op->presumed;
+	if (op == g->deleting) {
+		g->deleting = NULL;
+		g->a.is_void = true;
+	}
 	if (op == g->a.current) {
 		g->a.is_void |= !resp_view_undo(&g->view);
 		pass_turn(g, next_in(&g->members, op));
@@ -115,7 +122,8 @@ static void admit_waiting(struct group *g)
 	     g->a.count < g->room && programs < RESP_GROUP_PROGRAMS && (op = op_at(ilist_pop_front(&g->waiting)));
 	     g->a.count++) {
 		ilist_push_back(&g->members, &op->group_link);
-		resp_view_want_op(&g->view, op);
+		if (!g->deletions) /* what a program foresees may be the keys that it deletes */
+			resp_view_want_op(&g->view, op);
 		programs += op->events->run != NULL;
 		if (!g->a.current)
 			pass_turn(g, op);
@@ -145,6 +153,11 @@ static void begin(struct group *g)
 	send_back(g, next_in(&g->members, NULL));
 	resp_view_release(&g->view);
 	resp_view_init(&g->view, g->engine, &g->timer);
+	if (g->deleting)
+		resp_deletions_begin(g->deletions);
+	else
+		resp_deletions_free(TAKE_PTR(g->deletions));
+	g->view.deletions = g->deletions;
 	struct resp_op *first = next_in(&g->waiting, NULL);
 	g->a = (struct attempt){.phase = first ? PHASE_EXECUTE : PHASE_OVER,
 				.began_us = resp_engine_now_us(g->engine)};
@@ -244,6 +257,10 @@ static bool execute_member(struct group *g, struct resp_op *op)
 	case PROGRESS_YIELDS:
 		break;
 	case PROGRESS_UNDONE:
+		if (g->deletions) {
+			finish(op, NULL);
+			break;
+		}
 		g->a.is_void |= !resp_view_undo(&g->view);
 		go_to_next_member(g);
 		break;
@@ -338,6 +355,24 @@ static void succeed(struct group *g)
 		give_back(g, NULL); /* pipelines know whether their clients keep up */
 }
 
+static void isolate(struct group *g);
+
+/** OP was alone, and has failed. True if it starts again with a deletion list. One that has not begun may yet delete. */
+static bool defer_deletions(struct group *g, struct resp_op *op, const struct msg_result *failure)
+{
+	bool may_delete = g->view.deleted_count > 0 || (op->writes && op->events->run && op->now == 0);
+	if (failure->status != KV_TOO_LARGE || failure->in_doubt || g->deletions || !may_delete)
+		return false;
+	g->deletions = resp_deletions_new(&g->view, op->pipeline->user);
+	if (!g->deletions)
+		return false;
+	g->deleting = op;
+	op->patience = 0;
+	pass_turn(g, op);
+	isolate(g);
+	return true;
+}
+
 static void fail(struct group *g)
 {
 	const struct msg_result failure = {.status = g->view.failure.status,
@@ -350,7 +385,7 @@ static void fail(struct group *g)
 	} else if (op && resp_batch_has_fallback(op, &failure)) {
 		give_back(g, op->queue);
 		resp_pipeline_refuse(detach(op), &failure);
-	} else {
+	} else if (!op || !defer_deletions(g, op, &failure)) {
 		while ((op = next_in(&g->members, NULL)))
 			finish(op, &failure);
 		/* The line has waited out this deadline too. */
@@ -371,8 +406,8 @@ static void lose(struct group *g)
 		g->room = MAX(g->a.count / 2, 1u);
 	for (struct resp_op *op = next_in(&g->members, NULL), *next; op; op = next) {
 		next = next_in(&g->members, op);
-		if (op->patience == 0 &&
-		    now_us >= MAX(op->started_us, op->pipeline->progress_us) + RESP_DEADLINE_US)
+		bool is_late = now_us >= MAX(op->started_us, op->pipeline->progress_us) + RESP_DEADLINE_US;
+		if (op->patience == 0 && is_late && (!g->deletions || g->losses >= RESP_DELETION_LOSSES))
 			resp_pipeline_end(detach(op), &late);
 	}
 	send_back(g, next_in(&g->members, NULL));
@@ -385,7 +420,7 @@ static void lose(struct group *g)
 	}
 	/* A first loss may be due to a stale copy. A claim of a slow script would delay the others for long. */
 	bool pays = g->losses > 1 && g->a.executed_us - g->a.began_us < RESP_CLAIM_MAX_US / 2;
-	if (!ilist_is_empty(&g->waiting) && (pays || g->a.phase == PHASE_DELAYED))
+	if (!ilist_is_empty(&g->waiting) && (pays || g->deleting || g->a.phase == PHASE_DELAYED))
 		resp_claimant_claim(&g->claimant, g->a.conflict);
 }
 
@@ -420,6 +455,7 @@ static void group_free(struct group *g)
 	resp_claimant_end(&g->claimant);
 	resp_timer_set(g->engine, &g->timer, USEC_NEVER);
 	resp_timer_set(g->engine, &g->watchdog, USEC_NEVER);
+	resp_deletions_free(g->deletions);
 	resp_view_release(&g->view);
 	ilist_remove(&g->link);
 	free(g);
@@ -429,6 +465,18 @@ void resp_group_free_all(struct resp_engine *e)
 {
 	for (struct ilink *link; (link = ilist_first(&e->groups));)
 		group_free(container_of(link, struct group, link));
+}
+
+/** One step towards the commit. The view waits in between. */
+static void commit_deletions(struct group *g)
+{
+	enum deletions_state state = resp_deletions_prepare(g->deletions);
+	if (state == DELETIONS_READY) {
+		commit(g);
+	} else if (state == DELETIONS_WRONG) {
+		g->a.verdict = VIEW_CONFLICT;
+		end_attempt(g);
+	}
 }
 
 /** False if G has to wait. */
@@ -453,6 +501,8 @@ static bool take_step(struct group *g)
 			return execute_member(g, g->a.current);
 		else if (next_presumed(g, NULL))
 			pass_turn(g, next_presumed(g, NULL));
+		else if (g->deletions)
+			commit_deletions(g);
 		else if (!admit_late(g) && !awaits_pages(g))
 			commit(g);
 		return true;
@@ -465,6 +515,17 @@ static bool take_step(struct group *g)
 		return true;
 	case PHASE_COMMIT:
 		if (g->request)
+			return false;
+		if (g->deleting && g->a.verdict == VIEW_COMMITTED && g->view.failure.status == KV_OK) {
+			resp_claimant_end(&g->claimant);
+			g->a.phase = PHASE_DELETE;
+			g->a.in_doubt = true; /* no failure may claim that nothing was changed */
+		} else {
+			end_attempt(g);
+		}
+		return true;
+	case PHASE_DELETE:
+		if (g->deleting && !resp_deletions_finish(g->deletions))
 			return false;
 		end_attempt(g);
 		return true;
@@ -515,10 +576,13 @@ static void on_watchdog(struct resp_timer *timer)
 	if (g->a.phase != PHASE_EXECUTE)
 		return;
 	resp_timer_set(g->engine, timer, slow_us > now_us ? slow_us : now_us + RESP_SLOW_US);
-	if (now_us >= slow_us + RESP_EVALUATION_US && g->view.failure.status == KV_OK)
+	if (g->deleting)
+		resp_claimant_claim(&g->claimant, NULL);
+	usec_t limit_us = RESP_EVALUATION_US + resp_view_extra_us(&g->view);
+	if (now_us >= slow_us + limit_us && g->view.failure.status == KV_OK)
 		error_set(&g->view.failure, KV_REFUSED,
 			  "the transaction did not end within %u s, so nothing was changed",
-			  (unsigned)(RESP_EVALUATION_US / USEC_PER_SEC));
+			  (unsigned)(limit_us / USEC_PER_SEC));
 	/* Reads at a distance are slow for every member, so they are no reason to start again. */
 	if (slow_us <= now_us && (g->has_line || g->a.ended > 0) && (g->a.ended == 0 || !resp_view_waits(&g->view)))
 		isolate(g);

@@ -16,6 +16,8 @@
  *     as is usual is presumed to have ended. That is confirmed before the commit; otherwise the attempt is repeated.
  *   - An operation that is slow leaves the line with its batch, so that it delays no other connection.
  *   - If a commit is refused, as for a quota, its members are repeated in halves, so that only the one at fault fails.
+ *   - If that one is too large and deletes keys, it leaves the line and runs with a deletion list (resp_deletions.h). Its attempts are
+ *     long, so it claims a key after its first conflict, and renews the claim.
  *
  * The operations of a batch stay in one group and in their order. The engine owns the groups.
  */

@@ -4,6 +4,7 @@
 #include "proto/request_facts.h"
 #include "replication/bucket/policy.h"
 #include "server/resp/engine/resp_collection.h"
+#include "server/resp/engine/resp_deletions.h"
 #include "server/resp/engine/resp_level.h"
 #include "server/resp/engine/resp_request.h"
 
@@ -27,8 +28,8 @@ void resp_view_resize(struct resp_view *v, size_t from, size_t to)
 		return;
 	}
 	bool fits = budget_take_always(v->engine->budget, to - from) || v->size <= RESP_SMALL_SIZE;
-	if (v->by_hash.count > TXN_KEYS_MAX)
-		error_set(&v->failure, KV_TOO_LARGE, "a transaction may use at most %u keys", TXN_KEYS_MAX);
+	if (v->by_hash.count > v->engine->keys_max)
+		error_set(&v->failure, KV_TOO_LARGE, "a transaction may use at most %u keys", v->engine->keys_max);
 	else if (v->size - v->command_size > RESP_VIEW_SIZE_MAX) /* a reply has its own limit */
 		error_set(&v->failure, KV_TOO_LARGE,
 			  "the values that a transaction reads and writes may have at most %u MiB together",
@@ -46,18 +47,23 @@ void resp_view_init(struct resp_view *v, struct resp_engine *e, struct resp_time
 	ilist_init(&v->reads);
 }
 
+static void free_key(struct resp_view *v, struct view_key *k)
+{
+	ilist_remove(&k->link);
+	hmap_remove(&v->by_hash, &k->node);
+	blob_unref(k->now.value);
+	coll_draft_release(&k->draft);
+	free(k);
+}
+
 void resp_view_release(struct resp_view *v)
 {
+	v->deletions = NULL;
 	resp_collection_abandon(v);
 	resp_request_cancel_all(&v->reads);
 	resp_view_keep(v);
-	for (struct ilink *link; (link = ilist_pop_front(&v->keys));) {
-		struct view_key *k = container_of(link, struct view_key, link);
-		hmap_remove(&v->by_hash, &k->node);
-		blob_unref(k->now.value);
-		coll_draft_release(&k->draft);
-		free(k);
-	}
+	for (struct view_key *k; (k = resp_view_next(v, NULL));)
+		free_key(v, k);
 	resp_view_resize(v, v->size, 0);
 	hmap_release(&v->by_hash);
 	buf_release(&v->steps);
@@ -69,41 +75,110 @@ struct view_key *resp_view_next(const struct resp_view *v, const struct view_key
 	return link ? container_of(link, struct view_key, link) : NULL;
 }
 
-static struct view_key *key_of(struct resp_view *v, uint32_t bucket, struct slice key)
+static struct view_key *find_key(const struct resp_view *v, uint64_t hash, uint32_t bucket, struct slice key)
 {
-	uint64_t hash = resp_key_hash(bucket, key);
 	for (struct hmap_node *node = hmap_first_same(&v->by_hash, hash); node; node = hmap_next_same(node)) {
 		struct view_key *k = container_of(node, struct view_key, node);
 		if (k->bucket == bucket && slice_equal(k->key, key))
 			return k;
 	}
+	return NULL;
+}
+
+static struct view_key *key_of(struct resp_view *v, uint32_t bucket, struct slice key)
+{
+	uint64_t hash = resp_key_hash(bucket, key);
+	struct view_key *k = find_key(v, hash, bucket, key);
+	if (k)
+		return k;
 	KV_ASSERT(key.size > 0 && key.size <= KEY_SIZE_MAX);
-	struct view_key *k = xmalloc(sizeof *k + key.size);
+	k = xmalloc(sizeof *k + key.size);
 	*k = (struct view_key){
 		.bucket = bucket, .key = slice_of(memcpy(k + 1, key.data, key.size), key.size), .hash = hash};
 	hmap_add(&v->by_hash, &k->node, hash);
 	ilist_push_back(&v->keys, &k->link);
 	resp_view_resize(v, 0, sizeof *k + key.size);
+	k->is_deferrable = v->by_hash.count > v->engine->keys_max / RESP_DELETION_KEPT_SHARE;
+	if (v->deletions && resp_deletions_return(v->deletions, k))
+		resp_view_will_change(v, k);
 	return k;
 }
 
-uint32_t resp_view_count_new(const struct resp_view *v, struct resp_op *op)
+bool resp_view_knows(const struct resp_view *v, uint32_t bucket, struct slice key)
 {
-	uint32_t count = 0;
-	for (uint32_t i = 0; i < op->step_count; i++) {
-		const struct txn_step step = op->events->step(op, i);
-		count += !hmap_first_same(&v->by_hash, resp_key_hash(step.bucket, step.key));
-	}
-	return count;
+	const struct view_key *k = find_key(v, resp_key_hash(bucket, key), bucket, key);
+	return k ? k->matters || k->now.written : v->deletions && resp_deletions_have(v->deletions, bucket, key);
+}
+
+usec_t resp_view_extra_us(const struct resp_view *v)
+{
+	usec_t count = v->deleted_count + (v->deletions ? resp_deletions_count(v->deletions) : 0);
+	return MIN(count * RESP_DELETION_US, RESP_EXTRA_MAX_US);
 }
 
 void resp_view_watch(struct resp_view *v, const struct txn_step *step)
 {
 	KV_ASSERT(step->kind == STEP_CHECK && step->value.size == 0);
 	struct txn_step copy = *step;
-	copy.key = key_of(v, step->bucket, step->key)->key;
+	struct view_key *k = key_of(v, step->bucket, step->key);
+	k->is_deferrable = false;
+	copy.key = k->key;
 	buf_append(&v->steps, &copy, sizeof copy);
 	v->watch_count++;
+}
+
+/* ---- Deferring deletions ---- */
+
+static bool is_delete(const struct txn_step *s)
+{
+	return s->kind == STEP_UPDATE && s->update.action == UPDATE_DELETE;
+}
+
+/** True if S goes straight to the deletion list: it only asks whether its key existed, and the view has not used that key. */
+static bool is_deferred(const struct resp_view *v, const struct txn_step *s)
+{
+	if (!v->deletions || !is_delete(s) || !s->if_present || !s->optional || s->chained)
+		return false;
+	struct txn_step rest = *s;
+	rest.if_present = false;
+	return txn_step_is_blind(&rest) && !find_key(v, resp_key_hash(s->bucket, s->key), s->bucket, s->key) &&
+	       resp_deletions_accept(v->deletions, s->bucket);
+}
+
+/** False unless the next step of OP is such a one. */
+static bool run_deferred(struct resp_view *v, struct resp_op *op, enum resp_progress *ret)
+{
+	struct txn_step step = op->events->step(op, op->taken);
+	struct msg_result result = {.status = KV_CONDITION_FAILED, .update.refusal = REFUSAL_CONDITION};
+	bool existed;
+	if (!is_deferred(v, &step) ||
+	    (op->taken + 1 < op->step_count && op->events->step(op, op->taken + 1).chained))
+		return false;
+	if (resp_deletions_add(v->deletions, step.bucket, step.key, &existed)) {
+		result = existed ? (struct msg_result){.update.existed = true} : result;
+		*ret = op->events->take(op, op->taken++, &result) ? PROGRESS_ENDED : PROGRESS_ABORTED;
+		return true;
+	}
+	for (uint32_t i = op->taken; i < MIN(op->step_count, op->taken + RESP_PREFETCH_KEYS); i++) {
+		step = op->events->step(op, i);
+		if (is_deferred(v, &step))
+			resp_deletions_foresee(v->deletions, step.bucket, step.key);
+	}
+	*ret = PROGRESS_WAITS;
+	return true;
+}
+
+/** Moves K, which has been changed, to the deletion list if it belongs there. */
+static void defer_key(struct resp_view *v, struct view_key *k)
+{
+	bool is_deleted = !k->now.exists && (k->now.written || (k->deleted && k->matters));
+	if (!is_deleted || !k->is_deferrable || k->asked != k->loaded ||
+	    !resp_deletions_accept(v->deletions, k->bucket))
+		return;
+	resp_deletions_adopt(v->deletions, k);
+	v->deleted_count -= k->deleted;
+	resp_view_resize(v, sizeof *k + k->key.size + k->draft_size, 0);
+	free_key(v, k);
 }
 
 /* ---- Reading ---- */
@@ -111,6 +186,8 @@ void resp_view_watch(struct resp_view *v, const struct txn_step *step)
 static void want(struct resp_view *v, const struct txn_step *step)
 {
 	struct view_key *k = key_of(v, step->bucket, step->key);
+	v->deleted_count += is_delete(step) && !k->deleted;
+	k->deleted |= is_delete(step);
 	if (k->asked || k->now.written)
 		return;
 	ilist_push_back(&v->wanted, &k->wanted_link);
@@ -121,7 +198,7 @@ bool resp_view_want_op(struct resp_view *v, struct resp_op *op)
 {
 	for (uint32_t i = 0; i < op->step_count && v->failure.status == KV_OK; i++) {
 		const struct txn_step step = op->events->step(op, i);
-		if (!txn_step_is_blind(&step))
+		if (!txn_step_is_blind(&step) && (op->events->run || !is_deferred(v, &step)))
 			want(v, &step);
 	}
 	return resp_view_waits(v);
@@ -130,7 +207,7 @@ bool resp_view_want_op(struct resp_view *v, struct resp_op *op)
 bool resp_view_waits(const struct resp_view *v)
 {
 	return !ilist_is_empty(&v->wanted) || v->read_count > 0 || resp_collection_lacks_pages(v) || v->outdated ||
-	       v->failure.status != KV_OK;
+	       v->failure.status != KV_OK || (v->deletions && resp_deletions_wait(v->deletions));
 }
 
 /** Takes over the reference that VALUE holds. */
@@ -180,7 +257,8 @@ static void on_read(struct resp_request *r, const struct msg *reply)
 	const struct msg_result *result = &reply->result;
 	KV_ASSERT(key->asked && !key->loaded && !key->now.written);
 	resp_view_end_read(v, result);
-	v->read_size += key->key.size + result->value.size;
+	key->is_deferrable &=
+		!coll_is_root(result->type, result->value); /* the commit may have to move its pages */
 	key->loaded = true;
 	key->existed = result->status == KV_OK;
 	key->version = result->version;
@@ -211,7 +289,7 @@ bool resp_view_load(struct resp_view *v)
 		else
 			break;
 	}
-	return v->read_count == 0;
+	return v->read_count == 0 && !(v->deletions && resp_deletions_wait(v->deletions));
 }
 
 struct view_key *resp_view_read(struct resp_view *v, uint32_t bucket, struct slice key)
@@ -236,6 +314,8 @@ void resp_view_will_change(struct resp_view *v, struct view_key *k)
 	if (ilink_is_linked(&k->changed_link))
 		return;
 	ilist_push_back(&v->changed, &k->changed_link);
+	if (v->deletions)
+		return;
 	k->before = k->now;
 	k->was_drafted = k->is_drafted;
 	resp_view_resize(v, 0, blob_slice(blob_ref(k->before.value)).size);
@@ -295,6 +375,8 @@ static bool apply(struct resp_view *v, const struct msg_txn *txn, uint64_t now_m
 		k->matters |= step_reads(txn, i) && !k->now.written;
 		KV_ASSERT(k->loaded || !k->matters);
 		v->returns |= resp_step_returns(&txn->steps[i]);
+		if (v->deletions && is_delete(&txn->steps[i])) /* even if it is absent */
+			resp_view_will_change(v, k);
 		if (txn->count > 1) /* a chain may copy it; other steps look only at the type and the expiry */
 			encode_draft(v, k);
 		blob_unref(value->value);
@@ -323,6 +405,17 @@ void resp_view_write(struct resp_view *v, const struct txn_step *step, hlc_t now
 	apply(v, &(struct msg_txn){1, step}, hlc_ms(now), &scratch, &result);
 }
 
+void resp_view_replace(struct resp_view *v, uint32_t bucket, struct slice key, struct version expected,
+		       struct slice value)
+{
+	struct view_key *k = key_of(v, bucket, key);
+	KV_ASSERT(!k->asked && !k->now.written);
+	k->asked = k->loaded = k->existed = k->matters = true;
+	k->version = expected;
+	set_value(v, k, (struct key_value){.exists = true, .written = true, .value = blob_new(value)});
+	KV_ASSERT(k->now.value);
+}
+
 /** Evaluates CHAIN, the next steps of OP. False if OP has ended itself. A plain read needs no copy of the value. */
 static bool run_chain(struct resp_view *v, struct resp_op *op, const struct msg_txn *chain)
 {
@@ -348,29 +441,41 @@ static bool run_chain(struct resp_view *v, struct resp_op *op, const struct msg_
 	return true;
 }
 
+/** Evaluates the next step of OP, with those that are chained to it. STEPS is scratch space. */
+static enum resp_progress run_next(struct resp_view *v, struct resp_op *op, struct buf *steps)
+{
+	enum resp_progress progress;
+	if (v->deletions && !v->command && !resp_view_waits(v)) {
+		resp_view_keep(v);
+		if (run_deferred(v, op, &progress))
+			return progress;
+	}
+	buf_clear(steps);
+	for (uint32_t i = op->taken; i < op->step_count && v->failure.status == KV_OK; i++) {
+		const struct txn_step step = op->events->step(op, i);
+		if (i > op->taken && !step.chained)
+			break;
+		buf_append(steps, &step, sizeof step);
+		key_of(v, step.bucket, step.key);
+	}
+	const struct msg_txn chain = resp_steps_of(steps);
+	for (uint32_t i = 0; i < chain.count; i++) {
+		if (step_reads(&chain, i))
+			want(v, &chain.steps[i]);
+	}
+	if (resp_view_waits(v))
+		return PROGRESS_WAITS;
+	if (resp_collection_step(v, op, chain.steps, &progress))
+		return progress;
+	return run_chain(v, op, &chain) ? PROGRESS_ENDED : PROGRESS_ABORTED;
+}
+
 enum resp_progress resp_view_run(struct resp_view *v, struct resp_op *op)
 {
 	CLEANUP(buf_release) struct buf steps = BUF_INIT;
 	KV_ASSERT(op->now != 0);
 	while (op->taken < op->step_count) {
-		buf_clear(&steps);
-		for (uint32_t i = op->taken; i < op->step_count && v->failure.status == KV_OK; i++) {
-			const struct txn_step step = op->events->step(op, i);
-			if (i > op->taken && !step.chained)
-				break;
-			buf_append(&steps, &step, sizeof step);
-			key_of(v, step.bucket, step.key);
-		}
-		const struct msg_txn chain = resp_steps_of(&steps);
-		for (uint32_t i = 0; i < chain.count; i++) {
-			if (step_reads(&chain, i))
-				want(v, &chain.steps[i]);
-		}
-		if (resp_view_waits(v))
-			return PROGRESS_WAITS;
-		enum resp_progress progress;
-		if (!resp_collection_step(v, op, chain.steps, &progress))
-			progress = run_chain(v, op, &chain) ? PROGRESS_ENDED : PROGRESS_ABORTED;
+		enum resp_progress progress = run_next(v, op, &steps);
 		if (progress != PROGRESS_ENDED)
 			return progress;
 		if (op->taken < op->step_count && resp_engine_must_yield(v->engine))
@@ -385,6 +490,8 @@ void resp_view_keep(struct resp_view *v)
 		struct view_key *k = container_of(link, struct view_key, changed_link);
 		resp_view_resize(v, blob_slice(k->before.value).size, 0);
 		blob_unref(TAKE_PTR(k->before.value));
+		if (v->deletions)
+			defer_key(v, k);
 	}
 }
 
@@ -392,6 +499,8 @@ bool resp_view_undo(struct resp_view *v)
 {
 	bool is_whole = true;
 	resp_collection_abandon(v);
+	if (v->deletions)
+		return false;
 	for (struct ilink *link = ilist_first(&v->changed); link; link = ilist_next(&v->changed, link)) {
 		struct view_key *k = container_of(link, struct view_key, changed_link);
 		blob_ref(k->before.value);
@@ -458,7 +567,8 @@ bool resp_view_commit(struct resp_view *v, struct msg *ret)
 	if (txn.count == 0 || (txn.count == 1 && last && v->strong && txn.steps[0].kind == STEP_CHECK))
 		return false;
 	*ret = (struct msg){.opcode = OP_TXN, .id = 1, .request.level = LEVEL_STRONG};
-	if (txn.count == 1 && last) {
+	/* Marks and backups rely on the lock that a transaction takes on the head of a deletion list. */
+	if (txn.count == 1 && last && !v->deletions) {
 		request_one(v, &txn.steps[0], ret);
 		return true;
 	}

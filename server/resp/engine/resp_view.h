@@ -32,20 +32,23 @@ struct view_key {
 	bool is_drafted;   /* the draft is newer than now.value */
 	bool was_drafted;  /* and so `before` is not */
 	bool asked, loaded;
-	bool existed;      /* when it was read */
-	bool awaits_flush; /* core_awaits_flush of what was read */
-	bool matters;      /* a step depended on what was read */
+	bool existed;       /* when it was read */
+	bool awaits_flush;  /* core_awaits_flush of what was read */
+	bool matters;       /* a step depended on what was read */
+	bool deleted;       /* a step was to delete it */
+	bool is_deferrable; /* its deletion may go to the deletion list */
 };
 
 struct resp_view {
-	bool strong;  /* the level of its reads; the owner sets these two before the first */
-	bool hurried; /* they are not retried */
+	bool strong;                      /* the level of its reads; the owner sets these two before the first */
+	bool hurried;                     /* they are not retried */
+	struct resp_deletions *deletions; /* the same. NULL, or where its deletions go; then it cannot undo */
 
 	/* read-only */
 	struct resp_engine *engine;
-	uint64_t expires_ms; /* no value here expires earlier; 0: none expires */
-	size_t read_size;    /* of the keys and values that were read */
-	bool returns;        /* see resp_op */
+	uint64_t expires_ms;    /* no value here expires earlier; 0: none expires */
+	uint32_t deleted_count; /* of its keys */
+	bool returns;           /* see resp_op */
 	struct error failure;
 	const struct view_key *outdated; /* it cannot commit, since the pages of this root are gone, */
 	usec_t retry_us; /* or since the root is full: then the next view should wait until this time */
@@ -76,8 +79,18 @@ void resp_view_watch(struct resp_view *v, const struct txn_step *step);
 
 static inline size_t resp_view_key_count(const struct resp_view *v) { return v->by_hash.count; }
 
-/** How many steps of OP name a key that the view does not have. */
-uint32_t resp_view_count_new(const struct resp_view *v, struct resp_op *op);
+/** True if KEY has been written, or the commit depends on it. It then exists only if resp_view_next says so. */
+bool resp_view_knows(const struct resp_view *v, uint32_t bucket, struct slice key);
+
+/** What its deletions add to the time limits of an operation. */
+usec_t resp_view_extra_us(const struct resp_view *v);
+
+/** Runs its timer, as the end of a read does. */
+static inline void resp_view_wake(struct resp_view *v) { resp_timer_set(v->engine, v->loaded, 0); }
+
+/** Has the commit store VALUE under KEY, which is new in the view, on condition that KEY has the version EXPECTED. */
+void resp_view_replace(struct resp_view *v, uint32_t bucket, struct slice key, struct version expected,
+		       struct slice value);
 
 /** Only the first failure counts. */
 void resp_view_fail(struct resp_view *v, enum kv_status status, struct slice message);

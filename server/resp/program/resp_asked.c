@@ -23,7 +23,7 @@ static void check_for_script(struct resp_call *command, bool read_only)
 		resp_call_fail(command, "ERR Unknown Redis command called from script");
 	else if (!resp_command_allows(row, command->argc))
 		resp_call_fail(command, "ERR Wrong number of args calling Redis command from script");
-	else if (row->flags & RESP_ALL_KEYS)
+	else if ((row->flags & RESP_ALL_KEYS) && !is_for_scripts(row))
 		resp_call_fail(command,
 			       RESP_UNSUPPORTED " kvd cannot run '%s' in a script, because it uses all keys",
 			       row->name);
@@ -56,6 +56,7 @@ static void answer_check(struct resp_call *call)
 		resp_gate_permits(call);
 	bool is_denied = resp_call_is_denied(call);
 	call->op.events = NULL;
+	buf_clear(&call->parts);
 	call->rehearsal = false;
 	buf_clear(&call->reply);
 	resp_reply_integer(&call->reply, !is_denied);

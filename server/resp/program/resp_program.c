@@ -5,7 +5,7 @@
 #include "server/resp/engine/resp_group.h"
 #include "server/resp/engine/resp_view.h"
 #include "server/resp/program/resp_asked.h"
-#include "server/resp/program/resp_ration.h"
+#include "server/resp/program/resp_listing.h"
 #include "server/resp/session/resp_gate.h"
 #include "server/resp/shared/resp_scripts.h"
 #include "server/resp/shared/resp_share.h"
@@ -29,6 +29,9 @@ struct attempt {
 	const struct script_command *asked; /* by the script, and not yet looked at */
 	struct resp_call *command;          /* that is being evaluated, or NULL */
 	bool resp3;                         /* its protocol */
+	struct resp_listing listing;        /* of that command */
+	uint32_t listed;                    /* keys of the longest one */
+	usec_t extra_us;                    /* that the deletions so far add to the time limits */
 };
 
 struct resp_program {
@@ -37,7 +40,6 @@ struct resp_program {
 	struct ilist commands; /* holds the command of a script */
 	struct attempt a;
 	struct resp_tab tab;
-	bool is_rationed;  /* its latest script */
 	usec_t started_us; /* its first script */
 	uint32_t finding;  /* items whose scripts were looked for */
 	uint32_t cached;   /* items that resp_program_cache has passed */
@@ -114,7 +116,6 @@ static void start_script(struct resp_program *p, bool speculative)
 	const struct resp_call *call = item->call;
 	struct resp_session *s = call->session;
 	const struct slice *keys = call->argv + 3;
-	p->is_rationed = resp_ration_applies(item->script->source);
 	const struct script_request request = {.user = slice_str(s->caller.name),
 					       .sha = item->script->sha,
 					       .source = item->script->source,
@@ -124,7 +125,6 @@ static void start_script(struct resp_program *p, bool speculative)
 					       .arg_count = call->argc - 3 - item->key_count,
 					       .read_only = !(call->command->flags & RESP_WRITE),
 					       .resp3 = s->resp3,
-					       .time_max_us = p->is_rationed ? RESP_RATIONED_US : 0,
 					       .speculative = speculative};
 	p->a.script = script_start(resp_program_pool(s), &request, &events, p);
 }
@@ -141,7 +141,8 @@ static void warm_up(struct resp_op *op)
 static void watch_time(struct resp_program *p)
 {
 	usec_t took_us = p->started_us != 0 && p->a.at < item_count(p) ? clock_mono_us() - p->started_us : 0;
-	usec_t limit_us = p->is_rationed ? RESP_RATIONED_US : RESP_SCRIPT_US;
+	usec_t limit_us =
+		RESP_SCRIPT_US + MIN(p->a.extra_us + (usec_t)p->a.listed * RESP_LISTED_US, RESP_EXTRA_MAX_US);
 	if (took_us < RESP_SLOW_US / 2)
 		return;
 	resp_scripts_list(scripts_of(p->call), &p->killable, p->call->session->caller.name);
@@ -196,6 +197,30 @@ static void answer_script(struct resp_program *p, struct resp_call *command)
 	ilist_push_back(&item->effects, &command->link);
 }
 
+/** A script can catch only a missing grant. It could not do without the keys that a limit has kept from it. */
+static enum resp_progress list_keys(struct resp_program *p, struct resp_view *view)
+{
+	struct resp_call *command = p->a.command;
+	bool has_ended = resp_listing_run(&p->a.listing, command, view);
+	p->a.listed = MAX(p->a.listed, p->a.listing.key_count);
+	p->call->op.answers = 0; /* so that its group does not presume that it has ended */
+	if (!has_ended)
+		return PROGRESS_WAITS;
+	if (p->a.listing.page_count > 0)
+		resp_gate_charge(p->call, &p->tab, command->bucket, p->a.listing.page_count);
+	if (!resp_call_charge_reply(command))
+		resp_call_fail(command, RESP_MEMORY_ERROR);
+	return command->failed && !resp_call_is_denied(command) ? PROGRESS_ABORTED : PROGRESS_ENDED;
+}
+
+static void extend_time(struct resp_program *p, const struct resp_view *view)
+{
+	usec_t extra_us = MAX(p->a.extra_us, resp_view_extra_us(view));
+	if (p->a.script)
+		script_extend(p->a.script, extra_us - p->a.extra_us);
+	p->a.extra_us = extra_us;
+}
+
 static enum resp_progress evaluate_command(struct resp_program *p, struct resp_view *view)
 {
 	struct resp_call *command = p->a.command;
@@ -204,6 +229,9 @@ static enum resp_progress evaluate_command(struct resp_program *p, struct resp_v
 		swap_settings(p);
 		progress = resp_steps_run(&command->op, view);
 		swap_settings(p);
+		extend_time(p, view);
+	} else if (p->a.script && (p->a.listing.command || command->parts.size > 0)) {
+		progress = list_keys(p, view);
 	}
 	if (progress == PROGRESS_ABORTED)
 		resp_call_fail_as(p->call, buf_slice(&command->reply));
@@ -251,8 +279,6 @@ static enum resp_progress take_step(struct resp_program *p, struct resp_view *vi
 	swap_settings(p);
 	struct resp_call *command = resp_asked_call(p->call->session, TAKE_PTR(p->a.asked), &p->commands);
 	swap_settings(p);
-	if (p->is_rationed)
-		resp_ration_check(command, view);
 	begin_command(p, command);
 	return PROGRESS_ENDED;
 }
@@ -280,6 +306,7 @@ static void end_attempt(struct resp_program *p)
 {
 	if (p->a.script)
 		script_cancel(p->a.script);
+	resp_listing_end(&p->a.listing);
 	resp_call_free_all(&p->commands);
 	resp_scripts_unlist(scripts_of(p->call), &p->killable);
 	p->a = (struct attempt){0};

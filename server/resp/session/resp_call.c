@@ -112,6 +112,7 @@ void resp_call_free(struct resp_call *call)
 	if (call->work)
 		call->plan->release(call->work);
 	buf_release(&call->operand);
+	buf_release(&call->parts);
 	buf_release(&call->steps);
 	buf_release(&call->reply);
 	free_ptr(&call->glob);

@@ -69,6 +69,7 @@ struct resp_call {
 	void *work;
 	struct resp_glob *glob; /* of resp_command_take_pattern; freed with the call */
 	struct buf operand;     /* what step.value may point into; freed with the call */
+	struct buf parts;       /* of a merged delete (resp_multi.h), or for resp_query_take; freed with the call */
 	struct resp_program *program;
 	struct resp_block *block; /* ended with the call */
 	struct ilist effects;     /* calls by which its script publishes after the commit; freed with the call */
@@ -77,9 +78,8 @@ struct resp_call {
 	struct ilink link;
 	enum call_state state;
 	bool failed;
-	bool queued;   /* a part of an EXEC or a script; it is not among the session's calls */
-	bool rationed; /* a command of the script of program/resp_ration.h */
-	bool muted;    /* by CLIENT REPLY: the reply is dropped */
+	bool queued; /* a part of an EXEC or a script; it is not among the session's calls */
+	bool muted;  /* by CLIENT REPLY: the reply is dropped */
 	usec_t arrived_us;
 	usec_t waiting_us; /* see resp_call_has_time */
 	bool rehearsal;   /* it runs before its transaction's commit, and again after it; it may send nothing yet */

@@ -126,12 +126,21 @@ bool resp_gate_admit_steps(struct resp_call *call)
 		const struct msg m = request_at(call, 0);
 		return resp_gate_admit(call, &m);
 	}
-	if (op->step_count > TXN_STEPS_MAX) {
+	if (op->step_count > TXN_STEPS_MAX && !(call->command->flags & RESP_DELETES)) {
 		resp_call_fail(call, RESP_TOO_LARGE " a transaction may have at most %u steps", TXN_STEPS_MAX);
 		return false;
 	}
-	resp_op_append_steps(op, &steps);
-	return resp_gate_admit(call, &(struct msg){.opcode = OP_TXN, .request.txn = resp_steps_of(&steps)});
+	buf_append(&steps, op->watches.steps, op->watches.count * sizeof(struct txn_step));
+	for (uint32_t at = 0;; buf_clear(&steps)) {
+		for (uint32_t end = MIN(op->step_count, at + TXN_STEPS_MAX); at < end; at++) {
+			const struct txn_step step = op->events->step(op, at);
+			buf_append(&steps, &step, sizeof step);
+		}
+		if (!resp_gate_admit(call, &(struct msg){.opcode = OP_TXN, .request.txn = resp_steps_of(&steps)}))
+			return false;
+		if (at == op->step_count)
+			return true;
+	}
 }
 
 bool resp_gate_admit_user(struct resp_call *call)

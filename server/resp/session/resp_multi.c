@@ -17,7 +17,7 @@ struct resp_multi *resp_multi_of(struct resp_session *s)
 static void drop_queue(struct resp_multi *m)
 {
 	resp_call_free_all(&m->queue);
-	m->queue_size = 0;
+	m->queue_size = m->delete_size = 0;
 }
 
 void resp_multi_free(struct resp_multi *m)
@@ -101,16 +101,74 @@ void resp_multi_rehearse(struct resp_call *queued, struct resp_call *blamed)
 	buf_clear(&queued->reply);
 }
 
+/** True for a delete that cannot fail by itself. */
+static bool is_valid_delete(const struct resp_call *call)
+{
+	bool is_valid = (call->command->flags & RESP_DELETES) != 0;
+	for (uint32_t i = 1; is_valid && i < call->argc; i++)
+		is_valid = call->argv[i].size > 0 && call->argv[i].size <= KEY_SIZE_MAX;
+	return is_valid;
+}
+
+/** Replaces the run of deletes by one call. False for lack of memory. */
+static bool merge_run(struct resp_multi *m)
+{
+	CLEANUP(buf_release) struct buf argv = BUF_INIT;
+	struct buf parts = BUF_INIT;
+	struct ilist run;
+	size_t size = 0;
+	ilist_init(&run);
+	for (; m->run > 0; m->run--) {
+		struct ilink *last = ilist_last(&m->queue);
+		ilist_remove(last);
+		ilist_push_front(&run, last);
+	}
+	buf_append(&argv, &(struct slice){(const uint8_t *)"del", strlen("del")}, sizeof(struct slice));
+	for (struct ilink *link = ilist_first(&run); link; link = ilist_next(&run, link)) {
+		const struct resp_call *call = resp_call_at(link);
+		buf_append(&argv, call->argv + 1, (call->argc - 1) * sizeof *call->argv);
+		for (uint32_t i = 1; i < call->argc; i++)
+			buf_append_u8(&parts, i + 1 == call->argc);
+		size += call->size;
+	}
+	struct resp_call *merged =
+		resp_call_of(m->session, (const void *)argv.data, (uint32_t)parts.size + 1, &m->queue);
+	merged->parts = parts;
+	resp_call_free_all(&run);
+	m->queue_size -= size - merged->size;
+	m->delete_size -= size - merged->size;
+	return !merged->failed;
+}
+
+/** Accounts for the last call of the queue. False for lack of memory. */
+static bool count_last(struct resp_multi *m, bool deletes)
+{
+	const struct resp_call *last = resp_call_at(ilist_last(&m->queue));
+	m->queue_count++;
+	m->queue_size += last->size;
+	m->run = deletes && last->argc <= RESP_DELETION_RUN ? m->run + 1 : 0;
+	if (deletes) {
+		m->delete_count++;
+		m->deleted_keys += last->argc - 1;
+		m->delete_size += last->size;
+	}
+	return m->run < RESP_DELETION_RUN || merge_run(m);
+}
+
 void resp_multi_queue(struct resp_call *call)
 {
 	struct resp_multi *m = resp_multi_of(call->session);
+	bool deletes = is_valid_delete(call);
 	if (!resp_command_has_keys(call->command) && !(call->command->flags & RESP_QUEUES))
 		resp_call_fail(call,
 			       RESP_UNSUPPORTED " kvd cannot run '%s' in a transaction; send it outside MULTI",
 			       call->command->name);
-	else if (m->queue_count == TXN_STEPS_MAX)
+	else if (deletes && m->deleted_keys + call->argc - 1 > RESP_DELETIONS_MAX)
+		resp_call_fail(call, RESP_TOO_LARGE " a transaction may delete at most %u keys",
+			       RESP_DELETIONS_MAX);
+	else if (!deletes && m->queue_count - m->delete_count == TXN_STEPS_MAX)
 		resp_call_fail(call, RESP_TOO_LARGE " a transaction may have at most %u commands", TXN_STEPS_MAX);
-	else if (m->queue_size + call->size > RESP_MULTI_SIZE_MAX)
+	else if (!deletes && m->queue_size - m->delete_size + call->size > RESP_MULTI_SIZE_MAX)
 		resp_call_fail(call,
 			       RESP_TOO_LARGE " the commands of a transaction may take at most %u MiB of memory",
 			       RESP_MULTI_SIZE_MAX >> 20);
@@ -120,9 +178,8 @@ void resp_multi_queue(struct resp_call *call)
 		resp_multi_rehearse(resp_call_at(ilist_last(&m->queue)), call);
 	else if (!m->spoiled && (call->command->flags & RESP_SETS) && (call->command->flags & RESP_REHEARSES))
 		resp_multi_rehearse(resp_call_at(ilist_last(&m->queue)), NULL);
-	if (call->failed)
-		return;
-	m->queue_count += !m->spoiled;
-	m->queue_size += m->spoiled ? 0 : resp_call_at(ilist_last(&m->queue))->size;
-	resp_reply_status(resp_out(call), "QUEUED");
+	if (!call->failed && !m->spoiled && !count_last(m, deletes))
+		resp_call_fail(call, RESP_MEMORY_ERROR);
+	if (!call->failed)
+		resp_reply_status(resp_out(call), "QUEUED");
 }

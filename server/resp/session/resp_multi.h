@@ -2,6 +2,9 @@
 /**
  * The state of a connection between WATCH or MULTI and EXEC: the versions of the watched keys, and a copy of each queued
  * command. The session owns it until EXEC takes it over. Its memory counts in limits.memory.
+ *
+ * A call is many times as large as a key. So RESP_DELETION_RUN deletes in a row are merged into one call with all their keys, which gives
+ * all their replies. Its `parts` has a byte for each key, which is 1 for the last key of a command.
  */
 #ifndef KV_SERVER_RESP_MULTI_H
 #define KV_SERVER_RESP_MULTI_H
@@ -19,9 +22,12 @@ struct watched_key {
 
 struct resp_multi {
 	struct resp_session *session;
-	struct ilist queue; /* of calls */
-	uint32_t queue_count;
+	struct ilist queue;   /* of calls */
+	uint32_t queue_count; /* of commands */
 	size_t queue_size;
+	uint32_t delete_count, deleted_keys; /* the deletes among them have a limit of their own */
+	size_t delete_size;
+	uint32_t run; /* deletes at the end of the queue that can be merged */
 	bool spoiled;
 	struct hmap watched;
 	size_t watched_size; /* charged to the session and to limits.memory */

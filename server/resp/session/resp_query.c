@@ -53,10 +53,25 @@ static void on_done(struct resp_request *r, const struct msg *reply)
 	resp_call_resume(call);
 }
 
+struct scan_pager *resp_query_take(struct resp_call *call)
+{
+	void *pager = NULL;
+	if (call->parts.size > 0) {
+		call->parts.size -= sizeof pager;
+		memcpy((void *)&pager, call->parts.data + call->parts.size, sizeof pager);
+	}
+	return pager;
+}
+
 void resp_query_start(struct resp_call *call, uint16_t opcode, struct scan_pager *pager)
 {
 	static const struct resp_request_events events = {.build = build, .done = on_done};
 	struct resp_session *s = call->session;
+	if (call->queued) {
+		KV_ASSERT(opcode == OP_SCAN && pager);
+		buf_append(&call->parts, (const void *)&pager, sizeof(void *));
+		return;
+	}
 	KV_ASSERT(call == s->barrier);
 	s->pipeline.user = resp_call_user(call);
 	struct resp_request *r = resp_pipeline_request(&s->pipeline, opcode, &events, call);

@@ -14,4 +14,7 @@
 /** Suspends CALL for one request, which is admitted as OPCODE. The plan gets PAGER, which may be NULL. */
 void resp_query_start(struct resp_call *call, uint16_t opcode, struct scan_pager *pager);
 
+/** A command of a script only collects its queries, for its program to send. Takes the pager of one; NULL if none is left. */
+struct scan_pager *resp_query_take(struct resp_call *call);
+
 #endif

@@ -80,11 +80,7 @@
 /* Scripts and other optimistic commits. Those of a transaction and of server/script/script_limits.h apply as well. */
 #define RESP_SMALL_SIZE                                                                                            \
 	4096u /* a call or a view that is never refused for memory: limits.inflight bounds their number */
-#define RESP_SCRIPT_US RESP_DEADLINE_US /* then a script that still runs is stopped */
-#define RESP_RATIONED_KEYS                                                                                         \
-	(TXN_KEYS_MAX - 1)               /* of a script of resp_ration.h, which needs one more for its notes; */
-#define RESP_RATIONED_SIZE    (3u << 20) /* their bytes, with their values; */
-#define RESP_RATIONED_US      (50 * USEC_PER_SEC)   /* and its time */
+#define RESP_SCRIPT_US        RESP_DEADLINE_US      /* then a script that still runs is stopped */
 #define RESP_EVALUATION_US    (60 * USEC_PER_SEC)   /* of any operation on a view */
 #define RESP_SLOW_US          (100 * USEC_PER_MSEC) /* then a script leaves its line, and SCRIPT KILL can end it */
 #define RESP_REPLIES_SIZE_MAX (48u << 20)          /* of a script or an EXEC, with the messages that it publishes */
@@ -103,6 +99,18 @@
 #define RESP_SCRIPTS_SIZE_MAX (64u << 20)           /* of their sources, */
 #define RESP_SCRIPTS_SHARE    8u                    /* and at most this fraction of limits.memory */
 #define RESP_SHARE_US         USEC_PER_SEC          /* to wait for other nodes about a script */
+
+/* Scripts and blocks that delete or list many keys. */
+#define RESP_DELETIONS_MAX (1u << 20)           /* keys of a deletion list, and of the reply to KEYS in a script */
+#define RESP_DELETION_US   (5 * USEC_PER_MSEC)  /* by which each deleted key extends the time limits, */
+#define RESP_LISTED_US     100u                 /* and each key of a script's longest listing, */
+#define RESP_EXTRA_MAX_US  (600 * USEC_PER_SEC) /* up to this */
+#define RESP_DELETION_KEPT_SHARE                                                                                   \
+	10u /* this fraction of TXN_KEYS_MAX is validated by the commit even if it is deleted */
+#define RESP_DELETION_LOSSES     8u /* conflicts after which an operation with a deletion list fails */
+#define RESP_DELETION_CHUNK_SIZE (512u << 10)
+#define RESP_DELETION_POLL_US    (20 * USEC_PER_MSEC) /* between looks at whether the list is finished */
+#define RESP_DELETION_RUN        256u /* deletes in a row after MULTI that are stored as one command */
 
 /* Keyspace notifications. */
 #define RESP_NOTIFY_WATCHES_MAX 1024u /* subscriptions of a connection */
