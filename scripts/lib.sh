@@ -57,10 +57,11 @@ package_is_installed() {
 }
 
 # For the phase libraries. Debian's npm conflicts with other builds of Node.js, and Debian 13 has no redis-rack.
+# The trial of django-cacheops is written for the version in Debian 12.
 library_packages() {
 	echo "$LIBRARY_PACKAGES"
 	command -v npm >/dev/null 2>&1 || echo npm
-	! grep -qs '^12' /etc/debian_version || echo ruby-redis-rack
+	! grep -qs '^12' /etc/debian_version || echo ruby-redis-rack python3-django-cacheops
 }
 
 # Runs a command with its output in a log, which is shown only if it fails. Meanwhile it prints $1 and a dot for every 20 lines.

@@ -241,7 +241,7 @@ def by_health_check(kvctl, kvd):
 def cache_tags(kvctl, kvd):
     def tags_of_several_pages_are_invalidated_and_flushed():
         cluster = Cluster(kvctl, kvd)
-        cluster.environment['KVD_LIMITS_VALUE_SIZE'] = '128KiB'  # less than the names that Symfony's script leaves
+        cluster.environment['KVD_LIMITS_VALUE_SIZE'] = '128KiB'  # less than a chunk of a deletion list
         with cluster as c:
             for library, count in ('laravel', '2000'), ('symfony-sets', '12000'), ('symfony-versions', '2000'):
                 subprocess.run(['php', 'tags.php', library, url_of(addresses(c)[0]), count], cwd=HERE, check=True)

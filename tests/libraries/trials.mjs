@@ -34,6 +34,18 @@ function serve(...handlers) {
 }
 
 const trials = {
+  async bull(url, key) {
+    const queue = new (require('bull'))(key, url).on('error', ignore);
+    const waiting = async () => (await queue.getWaiting()).map((job) => job.id).sort();
+    await queue.addBulk(['kept', ...Array.from({ length: 25 }, (_, i) => `old${i}`)].map((jobId) => ({ opts: { jobId } })));
+    await queue.removeJobs('old*'); // its script calls SCAN, and returns the cursor for the next one
+    expect(await waiting(), ['kept']);
+    await queue.add({ number: 21 }, { jobId: 'urgent', lifo: true });
+    const job = await queue.getNextJob();
+    await job.moveToCompleted(2 * job.data.number, true, true);
+    return async () => expect([await waiting(), (await queue.getJob('urgent')).returnvalue], [['kept'], 42]);
+  },
+
   async keyv(url, key) {
     const keyv = new (require('keyv').default)(new (require('@keyv/redis').default)(url)).on('error', ignore);
     const keys = Array.from({ length: 150 }, (_, i) => `${key}:${i}`);

@@ -3,6 +3,7 @@
 
 import concurrent.futures
 import functools
+import importlib.util
 import os
 import re
 import subprocess
@@ -11,7 +12,7 @@ import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), '..', 'cli'))
 
-from cluster import wait_for  # noqa: E402
+from cluster import Skipped, wait_for  # noqa: E402
 
 TRIALS = {}
 TTL = 600  # seconds; longer than the whole test
@@ -55,6 +56,38 @@ def django_settings():
     if not settings.configured:
         settings.configure(SECRET_KEY='test')
     return settings
+
+
+@trial('django-cacheops')
+def cacheops_queries(url, key):
+    import django
+    import redis
+    from django.conf import settings
+    from django.core.management import call_command
+    if not importlib.util.find_spec('cacheops'):
+        raise Skipped('django-cacheops is not installed')
+    if not settings.configured:
+        settings.configure(DATABASES={'default': {'ENGINE': 'django.db.backends.sqlite3', 'NAME': ':memory:'}},
+                           INSTALLED_APPS=['django.contrib.contenttypes', 'django.contrib.auth', 'cacheops'],
+                           CACHEOPS_REDIS=url, CACHEOPS={'auth.user': {'ops': 'all', 'timeout': TTL}})
+        django.setup()
+        call_command('migrate', verbosity=0)
+    from cacheops.redis import redis_client
+    from django.contrib.auth.models import User
+    redis_client.ping  # it connects on first use, and reads its URL only once
+    redis_client.connection_pool = redis.ConnectionPool.from_url(url)
+
+    def cached():
+        return [user.first_name for user in User.objects.filter(username=key)]
+    user = User.objects.create(username=key, first_name='old')
+    expect(cached(), ['old'])
+    if key.endswith('-0'):  # the names of more cached queries than a transaction can delete
+        redis_client.sadd(f'conj:auth_user:username={key}', *(f'q:{i}' for i in range(10500)))
+    user.first_name = 'new'
+    user.save()
+    expect(cached(), ['new'])
+    User.objects.filter(username=key).update(first_name='uncached')  # this invalidates nothing
+    return lambda: expect(cached(), ['new'])
 
 
 @trial('django-redis')
@@ -232,6 +265,8 @@ def main(name=None):
             else:
                 checks[words[0]]()
             print('ok', flush=True)
+        except Skipped as why:
+            print('skip', why, flush=True)
         except Exception as why:
             print('wrong' if isinstance(why, Wrong) else 'error', repr(why), flush=True)
 
