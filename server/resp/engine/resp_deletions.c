@@ -160,7 +160,7 @@ static void on_read(struct resp_request *r, const struct msg *reply)
 	d->guess = e->exists = exists;
 	e->version = exists ? reply->result.version : VERSION_LEAST;
 	e->assumed = e->asked = false;
-	e->loaded = true;
+	e->loaded = exists || reply->result.status == KV_NOT_FOUND;
 	read_wanted(d);
 	end_request(d, &reply->result);
 }
