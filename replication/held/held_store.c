@@ -58,9 +58,18 @@ static void account(struct node_core *core, const struct held_key *k, int64_t si
 	quota_held(core, k->bucket, sign * quota_bytes(k, &k->rec));
 }
 
+static void pin(struct held_store *store, struct held_key *k)
+{
+	if (!store->scanning || ilink_is_linked(&k->pin))
+		return;
+	k->users++;
+	ilist_push_back(&store->pinned, &k->pin);
+}
+
 void held_store_set(struct node_core *core, struct held_key *k, struct blob *bytes)
 {
 	KV_ASSERT(k->loaded && k->users > 0 && core->map->desc.feature_level >= FEATURE_HELD);
+	pin(core->held_store, k);
 	account(core, k, -1);
 	blob_unref(k->bytes);
 	k->bytes = bytes ? blob_ref(bytes) : NULL;
@@ -101,12 +110,18 @@ static void key_unref(struct held_store *store, struct held_key *k)
 	free(k);
 }
 
+/** False if VALUE is damaged. */
+static bool take_record(struct held_key *k, struct slice value)
+{
+	k->bytes = blob_new(value);
+	KV_ASSERT(k->bytes);
+	return record_decode(blob_slice(k->bytes), &k->rec) == KV_OK;
+}
+
 static void on_read(struct node_core *core, void *owner, const struct disk_read *read)
 {
 	struct held_key *k = owner;
-	k->bytes = read->found ? blob_new(read->value) : NULL;
-	KV_ASSERT(k->bytes || !read->found);
-	if (k->bytes && record_decode(blob_slice(k->bytes), &k->rec) != KV_OK) {
+	if (read->found && !take_record(k, read->value)) {
 		core_stop(core, KV_CORRUPT, RECORD_CORRUPT_TEXT);
 		return;
 	}
@@ -130,11 +145,6 @@ static struct held_key *key_new(struct node_core *core, uint32_t bucket, struct 
 	KV_ASSERT(k->key);
 	ilist_init(&k->loading);
 	hmap_add(&core->held_store->keys, &k->node, hash64_seeded(key, bucket));
-	if (!k->loaded) {
-		const struct disk_key row = row_key(core, k);
-		k->users++;
-		core_read(core, &row, on_read, k);
-	}
 	return k;
 }
 
@@ -145,11 +155,41 @@ void held_store_open(struct node_core *core, struct held_use *use, uint32_t buck
 	struct held_key *known = find(core->held_store, bucket, key);
 	use->of = known ? known : key_new(core, bucket, key);
 	use->of->users++;
+	if (!known && !use->of->loaded) {
+		const struct disk_key row = row_key(core, use->of);
+		use->of->users++;
+		core_read(core, &row, on_read, use->of);
+	}
 	use->ready = ready;
 	if (use->of->loaded)
 		ready(core, use);
 	else
 		ilist_push_back(&use->of->loading, &use->link);
+}
+
+void held_store_begin_scan(struct node_core *core) { core->held_store->scanning = true; }
+
+struct held_key *held_store_take_row(struct node_core *core, const struct disk_row *row)
+{
+	struct held_row name;
+	KV_ASSERT(core->held_store->scanning);
+	if (!held_row_parse(row->key.key, &name))
+		return NULL;
+	struct held_key *k = find(core->held_store, name.bucket, name.key);
+	if (k)
+		return k;
+	k = key_new(core, name.bucket, name.key);
+	pin(core->held_store, k);
+	k->loaded = take_record(k, row->value);
+	return k->loaded ? k : NULL;
+}
+
+void held_store_end_scan(struct node_core *core)
+{
+	struct held_store *store = core->held_store;
+	store->scanning = false;
+	for (struct ilink *link; (link = ilist_pop_front(&store->pinned));)
+		key_unref(store, container_of(link, struct held_key, pin));
 }
 
 void held_store_sync(struct node_core *core, struct held_use *use, held_use_fn *ready)
@@ -252,6 +292,7 @@ static void on_sums(struct node_core *core, void *owner, const struct disk_row *
 void held_store_init(struct node_core *core)
 {
 	ilist_init(&core->held_store->syncing);
+	ilist_init(&core->held_store->pinned);
 	core->held_store->loading = core->boot_map && core->boot_map->desc.feature_level >= FEATURE_HELD;
 }
 
@@ -268,6 +309,7 @@ void held_store_set_map(struct node_core *core)
 void held_store_release(struct node_core *core)
 {
 	struct held_store *store = core->held_store;
+	held_store_end_scan(core);
 	for (struct hmap_node *node; (node = hmap_first(&store->keys));)
 		key_unref(store, container_of(node, struct held_key, node)); /* for its read */
 	hmap_release(&store->keys);

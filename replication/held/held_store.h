@@ -30,6 +30,7 @@ struct held_key {
 	uint64_t token; /* of its last write */
 	uint32_t users, landings;
 	struct ilist loading; /* of struct held_use */
+	struct ilink pin;     /* in held_store.pinned */
 };
 
 struct held_use;
@@ -51,6 +52,8 @@ struct held_store {
 	struct held_sum *sums; /* by partition */
 	struct hmap keys;
 	struct ilist syncing; /* of struct held_use, by token */
+	bool scanning;        /* between held_store_begin_scan and held_store_end_scan */
+	struct ilist pinned;  /* of struct held_key: in use by that scan */
 };
 
 void held_store_init(struct node_core *core);
@@ -67,6 +70,14 @@ void held_store_written(struct node_core *core);
 /** Opens a key of this core. READY runs once use->of shows what is held, which may be within this call. */
 void held_store_open(struct node_core *core, struct held_use *use, uint32_t bucket, struct slice key,
 		     held_use_fn *ready);
+
+/**
+ * A scan of the rows saves their reads: held_store_take_row keeps a row of its result in memory until the end, and returns
+ * NULL if it is damaged. Keys that change meanwhile stay in memory too, because their rows in the result may be outdated.
+ */
+void held_store_begin_scan(struct node_core *core);
+MUST_USE struct held_key *held_store_take_row(struct node_core *core, const struct disk_row *row);
+void held_store_end_scan(struct node_core *core);
 
 /** READY runs once what the key shows now is durable, which may be within this call. */
 void held_store_sync(struct node_core *core, struct held_use *use, held_use_fn *ready);

@@ -201,26 +201,25 @@ static void next_partition(struct node_core *core)
 	all->rest_us = core->now.mono_us + REST_US;
 }
 
-/** A row may have changed since the scan, so only its name is used. */
 static void on_rows(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count, bool done)
 {
 	struct landings *all = core->landings;
 	for (uint32_t i = 0; i < count; i++) {
-		struct held_row row;
-		if (!held_row_parse(rows[i].key.key, &row)) {
+		const struct held_key *k = held_store_take_row(core, &rows[i]);
+		if (!k) {
 			core_stop(core, KV_CORRUPT, RECORD_CORRUPT_TEXT);
 			return;
 		}
 		all->count++;
 		all->bytes += rows[i].value.size;
-		landing_start(core, row.bucket, row.key, (struct asker){0}, rows[i].value.size);
+		landing_start(core, k->bucket, blob_slice(k->key), (struct asker){0}, rows[i].value.size);
 	}
 	buf_clear(&all->cursor);
 	if (done || count == 0)
 		next_partition(core);
 	else
 		buf_append_slice(&all->cursor, rows[count - 1].key.key);
-	all->scanning = false;
+	held_store_end_scan(core);
 	landings_tick(core);
 }
 
@@ -238,7 +237,7 @@ static void scan_page(struct node_core *core, uint32_t rows_max)
 		.name_end = actions_copy_slice(core->out, buf_slice(&end)),
 		.rows_max = rows_max,
 		.bytes_max = SCAN_SIZE_MAX};
-	all->scanning = true;
+	held_store_begin_scan(core);
 	core_scan(core, &scan, on_rows, NULL);
 }
 
@@ -250,7 +249,7 @@ void landings_tick(struct node_core *core)
 	if (store->count == 0 || store->loading || !core->catalog || core->catalog->standby.active ||
 	    backup_needs_rows(core))
 		return;
-	while (!all->scanning && all->count <= window / 2 && all->bytes < WINDOW_BYTES &&
+	while (!store->scanning && all->count <= window / 2 && all->bytes < WINDOW_BYTES &&
 	       core->now.mono_us >= all->rest_us) {
 		if (store->sums[all->partition].count > 0 && reaches_quorum(core, (uint16_t)all->partition))
 			scan_page(core, window - all->count);

@@ -21,8 +21,7 @@ struct landings {
 	size_t bytes;   /* of their records */
 	uint32_t partition;
 	struct buf cursor; /* the name of the last row seen there; empty: none */
-	bool scanning;
-	usec_t rest_us; /* the walk pauses until then */
+	usec_t rest_us;    /* the walk pauses until then */
 };
 
 void landings_init(struct node_core *core);
