@@ -56,6 +56,9 @@ PORT = {'portorder', 'portback', 'portlost', 'portwake'}
 # What only large collections show: hunted with --pages.
 PAGES = {'pagestale', 'pageoldroot', 'pageanchor', 'pageshared', 'pageversion', 'pageleak', 'pagesweep', 'pageorphan'}
 
+# What only writes with acks=any show: hunted with --held.
+HELD = {'heldnowait', 'heldoneshard', 'heldahead', 'heldflush', 'heldtwice', 'heldtoken', 'heldlock'}
+
 # What chance does not bring about, tests/sim/stories/test_stories.c does.
 STORIES = {'nofloor', 'shrinkblind', 'shrinknofloor', 'nosession', 'phasemix', 'gcabsent', 'gcweak', 'dropearly', 'treeunready',
            'markbase', 'marksettle', 'markadopt', 'markheal'}
@@ -64,8 +67,7 @@ STORIES = {'nofloor', 'shrinkblind', 'shrinknofloor', 'nosession', 'phasemix', '
 # simulated cluster was seen to break, test_core_strong.c.
 ELSEWHERE = {'deadmixed', 'mapearly', 'mapforget', 'mapvoters', 'mapfresh', 'mapnojoint', 'treemarked', 'treeahead', 'exchangeold',
              'noguard', 'goneorigin', 'aheadlow',  # test_rescue.c
-             'heldnowait', 'heldoneshard', 'heldahead', 'heldflush', 'heldtwice', 'heldrepair',
-             'heldtoken', 'heldsilent', 'heldlock', 'heldpurge', 'heldearly', 'helddrain',  # test_held_writes.c
+             'heldrepair', 'heldsilent', 'heldpurge', 'heldearly', 'helddrain',  # test_held_writes.c
              'unlistearly', 'indexearly', 'listnoepoch', 'rangeexpired',  # test_range.c
              'feedoverflow', 'feedoldttl', 'feedskipall', 'feednorewind',  # watch/test_watch.c
              'txnblind', 'confirmlow',  # test_txn.c
@@ -92,6 +94,7 @@ def hunt(kvsim, name, first, seeds):
     kind += ['--txn'] if name in TXN else []
     kind += ['--port'] if name in PORT else []
     kind += ['--pages'] if name in PAGES else []
+    kind += ['--held'] if name in HELD else []
     done = subprocess.run([kvsim, '--mutant', name, '--seed', str(first), '--count', str(seeds), '--shrink', '0'] + kind,
                           stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
     found = re.search(r'^FIRST seed=\d+ run=(\d+) check=(\S+)$', done.stdout, re.MULTILINE)
