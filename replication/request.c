@@ -105,9 +105,13 @@ static enum kv_status check_update(const struct node_core *core, const struct ms
 	return *ret_text ? KV_INVALID : KV_OK;
 }
 
+/** M, which has ACKS_ANY, is a client's. The replicas rely on what the node that forwards it has checked. */
 static enum kv_status check_any(const struct node_core *core, const struct msg *m, const char **ret_text)
 {
-	if (m->request.acks != ACKS_ANY || core->map->desc.feature_level >= FEATURE_HELD)
+	*ret_text = "only nodes may mark a request with acks=any as forwarded";
+	if (m->request.forwarded)
+		return KV_INVALID;
+	if (core->map->desc.feature_level >= FEATURE_HELD)
 		return KV_OK;
 	*ret_text = "acks=any needs feature level 6; upgrade every node, then run 'kvctl upgrade finalize'";
 	return KV_UNSUPPORTED;
@@ -141,8 +145,6 @@ static enum kv_status check_request(const struct node_core *core, const struct m
 		status = check_strong(m, ret_text);
 	if (status == KV_OK)
 		status = check_no_sync(m, ret_text);
-	if (status == KV_OK && !m->request.forwarded)
-		status = check_any(core, m, ret_text);
 	if (status == KV_OK && m->opcode == OP_UPDATE)
 		status = check_update(core, m, ret_text);
 	if (status != KV_OK)
@@ -432,6 +434,8 @@ static void handle_operation(struct node_core *core, const struct arrival *a, co
 		status = check_state(core, m, &text);
 	if (status == KV_OK)
 		status = is_landing ? check_landing(core, m, &text) : check_request(core, m, &text);
+	if (status == KV_OK && m->request.acks == ACKS_ANY && a->from == NODE_NONE)
+		status = check_any(core, m, &text);
 	if (status != KV_OK) {
 		answer_error(core, a->client, a->from, m, a->arrived_us, status, text);
 		return;

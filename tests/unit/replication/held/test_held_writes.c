@@ -349,6 +349,8 @@ static void the_policy_and_the_feature_level_have_to_allow_it(void **state)
 				     .fields = POLICY_ACKS | POLICY_LEVEL,
 				     .policy.acks = ACKS_ANY};
 	assert_int_equal(call(c, 0, OP_PUT, "k", "v", any(c)), KV_REFUSED);
+	const struct msg_request as_landing = {.acks = ACKS_ANY, .forwarded = true, .raw = true};
+	assert_int_equal(call(c, 0, OP_PUT, "k", "v", as_landing), KV_INVALID);
 	change_catalog(c, set);
 	cut_off(c, REPLICA);
 	pass(c, NOTICED_US);
