@@ -586,6 +586,8 @@ class Bench:
     def archives(self):
         archives.run(self, row, target)
         archive_cost.run(self, pair, row, target)
+
+    def held_writes(self):
         held.run(self, pair, row, target)
 
     def watched(self):
@@ -596,7 +598,7 @@ class Bench:
         self.quick = quick
         groups = [self.three_nodes, self.one_node]
         if not quick:
-            groups += [self.redis_port, self.port_of_three_nodes, self.pipelines_in_order, self.scripts_and_collections, self.collections_of_any_size, self.job_queues, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.overloaded, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.hot_counter, self.ordered_scans, self.transactions, self.across_regions, self.watched, self.archives, self.moving, self.transfers, self.more_nodes, self.more_keys, self.cold_data, self.beyond_the_caches]
+            groups += [self.redis_port, self.port_of_three_nodes, self.pipelines_in_order, self.scripts_and_collections, self.collections_of_any_size, self.job_queues, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.overloaded, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.hot_counter, self.ordered_scans, self.transactions, self.across_regions, self.watched, self.archives, self.held_writes, self.moving, self.transfers, self.more_nodes, self.more_keys, self.cold_data, self.beyond_the_caches]
         good = True
         for group in groups:
             try:
