@@ -7,7 +7,6 @@ import os
 import re
 import ssl
 import subprocess
-import time
 
 import yaml
 
@@ -47,7 +46,7 @@ class Release:
 
     def __init__(self, engine, values, secrets):
         self.engine, self.values, self.secrets = engine, values, secrets
-        self.claims, self.pods = {}, {}
+        self.claims, self.pods, self.templates = {}, {}, {}
         self.objects = render(values)
         for each in self.objects:
             if each['kind'] == 'Secret':
@@ -56,11 +55,15 @@ class Release:
 
     def upgrade(self, **values):
         """Runs the hook, and takes the new objects if it succeeds. Gives the hook's container."""
-        objects = render({**self.values, **values})
-        hook = self.run(find(objects, 'Job', 'kvd-check-replicas'))
+        hook = self.run(find(render({**self.values, **values}), 'Job', 'kvd-check-replicas'))
         if hook.wait() == 0:
-            self.objects, self.values = objects, {**self.values, **values}
+            self.apply(**values)
         return hook
+
+    def apply(self, **values):
+        """An upgrade with --no-hooks."""
+        self.values = {**self.values, **values}
+        self.objects = render(self.values)
 
     def form(self):
         return self.run(find(self.objects, 'Job', 'kvd-form'))
@@ -114,6 +117,7 @@ class Release:
 
     def start(self, ordinal, named=True):
         self.pods[ordinal] = self.run(find(self.objects, 'StatefulSet'), f'kvd-{ordinal}', f'zone-{ordinal % 3}')
+        self.templates[ordinal] = self.spec()['template']
         if named:
             self.name(ordinal)
 
@@ -137,10 +141,22 @@ class Release:
     def wait(self, ordinal, probe='readinessProbe'):
         self.pods[ordinal].wait_for(probe, lambda: self.passes(ordinal, probe))
 
-    def wait_available(self, ordinal):
-        end = time.monotonic() + self.spec()['minReadySeconds']
-        self.pods[ordinal].wait_for('minReadySeconds', lambda: time.monotonic() > end)
-        equal(self.passes(ordinal, 'readinessProbe'), True)
+    def has_crashed(self, ordinal):
+        """Such a pod still exists, and a kubelet would restart it from its old template."""
+        return self.pods[ordinal].outer.poll() is not None
+
+    def roll(self):
+        """One pass of a rolling update that ignores minReadySeconds. Gives the pod that it replaced."""
+        if self.spec()['updateStrategy']['type'] == 'OnDelete':
+            return None
+        for ordinal in sorted(self.pods, reverse=True):
+            if self.templates[ordinal] != self.spec()['template']:
+                self.delete(ordinal)
+                self.start(ordinal)
+                return ordinal
+            if self.has_crashed(ordinal) or not self.passes(ordinal, 'readinessProbe'):
+                break
+        return None
 
     def scale(self):
         """Starts the missing pods at once, and waits until all are ready."""
@@ -155,10 +171,12 @@ class Release:
         return subprocess.Popen(self.pods[ordinal].enter(*command))
 
     def delete(self, ordinal):
-        equal(self.pre_stop(ordinal).wait(), 0)
-        equal(self.pods[ordinal].stop(), 0)
+        if not self.has_crashed(ordinal):
+            equal(self.pre_stop(ordinal).wait(), 0)
+            equal(self.pods[ordinal].stop(), 0)
         self.lose(ordinal)
 
     def lose(self, ordinal):
+        """The pod is gone, so its successor gets the newest template."""
         self.pods.pop(ordinal).kill()
         self.engine.publish({self.host(ordinal): None})

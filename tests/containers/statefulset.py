@@ -152,14 +152,13 @@ def a_rolling_restart_fails_no_strong_write(w):
                       'kvctl bench --mix put@strong=1 --rate 20 --threads 1 --duration 1h --interval 1s '
                       '--timeout 10s -o jsonl'.split(), w.release.pods[0].env, mounts)
     bench.wait_for('its first writes', lambda: '{' in bench.log())
+    w.release.apply(**{'podAnnotations.restarted': 'once'})
     with Load(w) as load:
         for ordinal in 2, 1, 0:
             load.route(ordinal, False)
-            w.release.delete(ordinal)
-            w.release.start(ordinal)
+            equal(w.release.roll(), ordinal)
             w.release.wait(ordinal)
             load.route(ordinal, True)
-            w.release.wait_available(ordinal)
     os.kill(bench.first_process(), signal.SIGINT)
     bench.wait()
     total = json.loads([line for line in bench.log().splitlines() if line.startswith('{')][-1])
@@ -210,9 +209,33 @@ def all_pods_return_at_new_addresses(w):
     before = {name: each['uuid'] for name, each in members(w).items()}
     for ordinal in range(3):
         w.release.lose(ordinal)
-    equal(w.release.upgrade().wait(), 0)  # an upgrade may repair a cluster that is down
     w.release.scale()
     equal({name: each['uuid'] for name, each in members(w).items()}, before)
+    all_is_there(w)
+
+
+def pods_that_all_crash_are_repaired_by_deleting_them_and_not_by_a_rolling_update(w):
+    repair = {'env.KVD_LOG_LEVEL': 'info'}
+    w.release.apply(**{'env.KVD_LOG_LEVEL': 'wrong'})
+    for ordinal in range(3):
+        w.release.lose(ordinal)
+        w.release.start(ordinal)
+        wait_for('the crash', lambda: w.release.has_crashed(ordinal), PATIENCE)
+    hook = w.release.upgrade(**repair)
+    equal(hook.wait(), 1)
+    contains(hook.log(), 'upgrade with updateStrategy=OnDelete, delete all pods')
+
+    w.release.apply(**repair)
+    equal(w.release.roll(), 2)
+    w.release.wait(2, 'startupProbe')
+    equal((w.release.roll(), w.release.has_crashed(1)), (None, True))
+
+    equal(w.release.upgrade(updateStrategy='OnDelete').wait(), 0)
+    for ordinal in range(3):
+        w.release.lose(ordinal)
+    w.release.scale()
+    wait_for('the upgrade', lambda: w.release.upgrade(updateStrategy='RollingUpdate').wait() == 0, PATIENCE)
+    equal(w.release.roll(), None)
     all_is_there(w)
 
 
@@ -284,13 +307,16 @@ def pods_that_lost_their_volumes_form_nothing_even_if_the_chart_is_installed_aga
 
 def one_replica_without_tls_starts_and_stops(w):
     w.engine.clear()
-    w.release = Release(w.engine, {'tls.enabled': 'false', 'replicas': 1, 'replicationFactor': 1, 'partitions': 16},
-                        {})
+    w.release = Release(w.engine, {'tls.enabled': 'false', 'replicas': 1, 'replicationFactor': 1, 'partitions': 16,
+                                   'env.KVD_ADVERTISE_REDIS': 'kv.example:30379'}, {})
     w.release.pods[0] = w.release.run(find(w.release.objects, 'StatefulSet'), 'kvd-0')  # without a zone
     w.release.name(0)
     equal(w.release.form().wait(), 0)
     w.release.scale()
     kvctl(w, 'put', 'key', 'value', '-c', 'strong')
+    sentinel = redis.Redis(w.release.pods[0].address, username='admin', socket_timeout=PATIENCE,
+                           password=w.release.secrets['kvd-auth']['admin-password'])
+    equal(sentinel.execute_command('SENTINEL', 'GET-MASTER-ADDR-BY-NAME', 'kvd'), [b'kv.example', b'30379'])
     w.release.delete(0)
 
 
@@ -301,6 +327,7 @@ TESTS = [a_cluster_forms_although_its_names_resolve_late,
          an_upgrade_is_refused_if_it_would_replace_a_pod_while_another_is_down,
          a_pod_without_a_quorum_leaves_only_the_redis_service,
          all_pods_return_at_new_addresses,
+         pods_that_all_crash_are_repaired_by_deleting_them_and_not_by_a_rolling_update,
          a_pod_that_lost_its_volume_replaces_its_predecessor, more_replicas_add_nodes_and_restart_none,
          fewer_replicas_are_refused_until_the_nodes_are_drained, a_drained_pod_joins_again_with_a_new_volume,
          pods_that_lost_their_volumes_form_nothing_even_if_the_chart_is_installed_again,

@@ -41,6 +41,7 @@ encryption:
 
 redis:
   enabled: true
+  # Sentinel names the pods, which resolve only inside Kubernetes. For Sentinel clients outside, set env.KVD_ADVERTISE_REDIS.
   serviceType: ClusterIP
   serviceAnnotations: {}
 
@@ -65,7 +66,7 @@ spread:
   # true reads it from the Node, with a ClusterRole that may get Nodes.
   zoneFromNode: false
 
-# With OnDelete an upgrade restarts no pod, and each gets its new settings when you delete it. Use it to repair a pod that is down.
+# With OnDelete an upgrade restarts no pod, and each gets its new settings when you delete it. Use it to repair pods that are down.
 updateStrategy: RollingUpdate
 
 # How long a pod that is told to stop waits until the others have their quorums without it.

@@ -1,6 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Fails if a StatefulSet of this size would leave out a member of the cluster, or its rolling update would take a quorum away.
+# Fails if a StatefulSet of this size would leave out a member of the cluster, or its rolling update would take a quorum away or
+# could not finish.
 # usage: check-replicas.sh NAME REPLICAS DOMAIN [ROLLING]      ROLLING false skips the second check
 set -eu
 name=$1 replicas=$2 domain=$3 rolling=${4:-true}
@@ -22,7 +23,10 @@ members=$(kvctl node ls --output jsonl --timeout 10s) || {
 	[ "$resolved" -eq 6 ] ||
 		refuse "cannot list the cluster's nodes, so $name-$replicas may still hold data; keep the number of replicas"
 	[ "$listed,$rolling" != 9,true ] || refuse "cannot log in to check the quorums; put the password of admin into the Secret"
-	# An upgrade must be able to repair a cluster that is down.
+	# A rolling update would replace the highest pod, and wait forever for it to become ready without the others.
+	[ "$rolling" != true ] ||
+		refuse "no node serves, so a rolling update would stop at its first pod; upgrade with updateStrategy=OnDelete," \
+			"delete all pods of $name, and then set updateStrategy=RollingUpdate again"
 	exit 0
 }
 

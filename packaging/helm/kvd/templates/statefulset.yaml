@@ -48,7 +48,8 @@ spec:
   replicas: {{ int .Values.replicas }}
   # A pod becomes ready only together with others. Updates still take one pod at a time.
   podManagementPolicy: Parallel
-  # Clients need a moment to connect and log in to a restarted node, before the next one goes.
+  # Clients need a moment to connect and log in to a restarted node, before the next one goes. Older releases of Kubernetes
+  # ignore this with Parallel, so pre-stop.sh waits too.
   minReadySeconds: 10
   updateStrategy: {type: {{ .Values.updateStrategy | default "RollingUpdate" }}}
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
