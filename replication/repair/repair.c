@@ -483,7 +483,8 @@ static void report_partition(const struct node_core *core, uint16_t partition, s
 	if (tree_totals(core, partition, NULL, NULL, &tombstones))
 		ret->tombstones += tombstones;
 	for (uint32_t i = 0; i < row.count; i++) {
-		if (row.nodes[i] == core->self)
+		/* A removed node stays in the row while too few others are left, and is never compared. */
+		if (row.nodes[i] == core->self || core->map->desc.nodes[row.nodes[i]].state == NODE_REMOVED)
 			continue;
 		struct repair_pair pair = {.partition = partition, .peer = row.nodes[i]};
 		pair.equal_age_ms = repair_equal_age_ms(core, partition, pair.peer);
