@@ -30,6 +30,7 @@ collection_sources = files(
   'rewrite.c',
   'rope.c',
   'run.c',
+  'salvage.c',
   'stream.c',
   'stream_call.c',
   'stream_row.c',

@@ -112,6 +112,10 @@ MUST_USE bool coll_node_decode(struct reader *in, bool serials, struct coll_node
 MUST_USE bool coll_plain_decode(enum value_type type, struct slice value, struct coll_node *node);
 
 void coll_page_encode(const struct coll_node *node, uint64_t stamp, struct buf *out);
+MUST_USE bool coll_page_decode(struct slice page, struct coll_node *node);
+
+/** Whether NODE, a page with STAMP, is what CHILD says. */
+bool coll_page_is(const struct coll_child *child, uint64_t stamp, const struct coll_node *node);
 
 /** Gets the page CHILD of TREE and decodes it, if it is what CHILD says. PAGES may be NULL. */
 MUST_USE enum coll_status coll_page_load(const struct coll_pages *pages, uint64_t tree,

@@ -22,10 +22,19 @@ uint64_t coll_page_stamp(struct slice page)
 	return read_stamp(&in);
 }
 
-static bool decode_page(struct slice page, struct coll_node *node)
+bool coll_page_decode(struct slice page, struct coll_node *node)
 {
 	struct reader in = reader_of(page);
 	return read_stamp(&in) != 0 && coll_node_decode(&in, /* serials= */ false, node) && in.rest.size == 0;
+}
+
+bool coll_page_is(const struct coll_child *child, uint64_t stamp, const struct coll_node *node)
+{
+	bool is = stamp == child->stamp && node->count == child->count &&
+		  (node->child_count == 0) == (child->height == 0);
+	for (uint32_t i = 0; is && i < node->child_count; i++)
+		is = node->children[i].height + 1 == child->height;
+	return is;
 }
 
 enum coll_status coll_page_load(const struct coll_pages *pages, uint64_t tree, const struct coll_child *child,
@@ -35,10 +44,7 @@ enum coll_status coll_page_load(const struct coll_pages *pages, uint64_t tree, c
 	struct slice page = pages ? pages->get(pages->context, &ref) : slice_of(NULL, 0);
 	if (page.size == 0)
 		return COLL_MISSING;
-	bool sound = coll_page_stamp(page) == child->stamp && decode_page(page, node) &&
-		     node->count == child->count && (node->child_count == 0) == (child->height == 0);
-	for (uint32_t i = 0; sound && i < node->child_count; i++)
-		sound = node->children[i].height + 1 == child->height;
+	bool sound = coll_page_decode(page, node) && coll_page_is(child, coll_page_stamp(page), node);
 	return sound ? COLL_DONE : COLL_MALFORMED;
 }
 
@@ -117,7 +123,7 @@ bool coll_root_read(struct slice value, struct coll_root *ret)
 bool coll_children(struct slice bytes, uint64_t tree, struct buf *refs)
 {
 	COLL_TOP(top);
-	if (!(coll_page_stamp(bytes) ? decode_page(bytes, top.nodes) : decode_top(bytes, &top)))
+	if (!(coll_page_stamp(bytes) ? coll_page_decode(bytes, top.nodes) : decode_top(bytes, &top)))
 		return false;
 	for (const struct coll_node *node = top.nodes; node != top.nodes + TREES_MAX; node++) {
 		for (uint32_t i = 0; i < node->child_count; i++) {

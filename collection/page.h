@@ -13,6 +13,9 @@
 
 enum { COLL_FORMAT_ROOT = 2, COLL_FORMAT_PAGE = 3 };
 
+/** No page has this stamp. A repair asks with it for whatever is stored under a number. */
+enum { COLL_STAMP_ANY = 0 };
+
 struct coll_ref {
 	uint64_t tree;
 	uint64_t number; /* from 1. A rewritten page keeps its number; that of a deleted page is never used again */

@@ -32,6 +32,14 @@ static bool add_item(void *context, const struct coll_item *item)
 	return !c->parts->more;
 }
 
+static enum coll_status add_salvaged(struct cut *c)
+{
+	struct coll_item item;
+	for (struct coll_iter it = c->parts->rest; coll_iter_next(&it, &item) && add_item(c, &item);)
+		c->parts->rest = it;
+	return COLL_DONE;
+}
+
 bool coll_parts_next(struct coll_parts *parts, size_t size_limit, struct buf *out)
 {
 	KV_ASSERT(parts->number == 0 || parts->more);
@@ -43,7 +51,7 @@ bool coll_parts_next(struct coll_parts *parts, size_t size_limit, struct buf *ou
 				 .visit = add_item,
 				 .context = &c,
 				 .position = parts->position};
-	enum coll_status status = coll_walk(&walk);
+	enum coll_status status = parts->salvaged.size > 0 ? add_salvaged(&c) : coll_walk(&walk);
 	parts->position += c.builder.count;
 	parts->number++;
 	buf_clear(out);

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * Paged collections. An input is a byte for the type, and as sized bytes a root, the step of a flush, and the pages from number 1 on.
- * Whatever they are, commands, walks and flushes stay within them, and a flush keeps the number of items.
+ * Whatever they are, commands, walks, salvages and flushes stay within them, and a flush keeps the number of items.
  */
+#include "collection/salvage.h"
 #include "collection/walk.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/paged.h"
@@ -93,6 +94,32 @@ static bool visit(void *context, const struct coll_item *item)
 	return ((const struct coll_walk *)context)->position < 1000;
 }
 
+struct damaged {
+	struct coll_parts parts;
+	const struct slice *pages;
+};
+
+static void read_any(struct coll_parts *parts, const struct coll_ref *ref, struct buf *out)
+{
+	if (ref->number < PAGES_MAX)
+		buf_append_slice(out, container_of(parts, struct damaged, parts)->pages[ref->number]);
+}
+
+static void check_salvage(const struct coll_key *key, const struct slice *pages)
+{
+	CLEANUP(buf_release) struct buf part = BUF_INIT;
+	struct damaged d = {{key->type, key->value, .read = read_any}, pages};
+	struct coll_salvage salvage;
+	struct coll_root root;
+	if (!coll_root_read(key->value, &root) || root.next_page > UINT8_MAX || root.count > UINT16_MAX)
+		return; /* it would take that long */
+	if (coll_salvage(&d.parts, &salvage) && salvage.kept > 0) {
+		bool whole = coll_parts_next(&d.parts, SIZE_MAX, &part);
+		KV_ASSERT(whole && load_le32(part.data + 1) == salvage.kept);
+	}
+	coll_parts_release(&d.parts);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	CLEANUP(buf_release) struct buf refs = BUF_INIT;
@@ -110,6 +137,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct coll_walk walk = {key.type, key.value, &source, visit, &walk, 0};
 	if (coll_walk(&walk) == COLL_DONE)
 		KV_ASSERT(walk.position == load_le32(key.value.data + 1));
+	check_salvage(&key, pages);
 	check_step(pages[0], key.type, key.value);
 	check_flush(&key, key.value);
 	for (int i = 0; commands[key.type][i][0]; i++)
