@@ -159,6 +159,8 @@ node:
   # limits.value_size. At 20m or less, a write that only one node acknowledged may be lost if that node leaves the
   # cluster right away.
 #  keep: 4h
+  # Keeps the pages of large collections after an unsafe recovery, until kvctl repair collections. Not for this file.
+#  keep_pages: false
 
 # The cluster clock, which orders writes and expires values.
 #clock:

@@ -24,6 +24,8 @@ enum kv_status codec_encode_change(struct codec_out *out, const struct msg *m)
 	CODEC_SET(&pb, value_size_max, c->settings.value_size_max);
 	pb.has_clock_offset_ms = c->settings.has_clock_offset;
 	pb.clock_offset_ms = c->settings.clock_offset_ms;
+	pb.has_keep_pages = c->settings.keep_pages != SWITCH_UNSET;
+	pb.keep_pages = c->settings.keep_pages == SWITCH_ON;
 	return codec_emit(out, &pb.base, slice_of(NULL, 0));
 }
 
@@ -48,7 +50,8 @@ enum kv_status codec_decode_change(struct codec_in *in, const ProtobufCMessage *
 	c->settings = (struct map_settings){.deletes_keep_ms = pb->deletes_keep_ms,
 					    .value_size_max = pb->value_size_max,
 					    .has_clock_offset = pb->has_clock_offset_ms,
-					    .clock_offset_ms = pb->clock_offset_ms};
+					    .clock_offset_ms = pb->clock_offset_ms,
+					    .keep_pages = map_switch_of(pb->has_keep_pages, pb->keep_pages)};
 	return KV_OK;
 }
 

@@ -174,6 +174,8 @@ static void set_map(const struct map_desc *map, struct map_scratch *s, Kv__Clust
 	CODEC_SET(pb, value_size_max, map->settings.value_size_max);
 	pb->has_clock_offset_ms = map->settings.has_clock_offset;
 	pb->clock_offset_ms = map->settings.clock_offset_ms;
+	pb->has_keep_pages = map->settings.keep_pages != SWITCH_UNSET;
+	pb->keep_pages = map->settings.keep_pages == SWITCH_ON;
 	CODEC_SET(pb, catalog_version, map->catalog_version);
 	CODEC_SET_BYTES(pb, catalog_change, map->catalog_change);
 }
@@ -283,7 +285,8 @@ static enum kv_status get_map(const Kv__ClusterMap *pb, struct arena *arena, str
 	ret->settings = (struct map_settings){.deletes_keep_ms = pb->deletes_keep_ms,
 					      .value_size_max = pb->value_size_max,
 					      .has_clock_offset = pb->has_clock_offset_ms,
-					      .clock_offset_ms = pb->clock_offset_ms};
+					      .clock_offset_ms = pb->clock_offset_ms,
+					      .keep_pages = map_switch_of(pb->has_keep_pages, pb->keep_pages)};
 	enum kv_status status = get_table(pb, arena, ret);
 	if (status == KV_OK)
 		status = get_nodes(pb, arena, ret);

@@ -88,12 +88,21 @@ enum {
 	FEATURE_RESCUE = 3        /* rescued eventual writes are stored */
 };
 
+/** A setting that is on or off. Numbers never change. */
+enum map_switch { SWITCH_UNSET = 0, SWITCH_OFF = 1, SWITCH_ON = 2 };
+
+static inline enum map_switch map_switch_of(bool is_set, bool on)
+{
+	return !is_set ? SWITCH_UNSET : on ? SWITCH_ON : SWITCH_OFF;
+}
+
 /** What all nodes have to do alike, as in conf/kvd.yaml. 0: nothing is said, each node goes by its own configuration. */
 struct map_settings {
-	uint32_t deletes_keep_ms; /* deletes.keep */
-	uint32_t value_size_max;  /* limits.value_size, bytes */
-	bool has_clock_offset;    /* 0 is a value of clock.offset, so its presence is explicit */
-	uint64_t clock_offset_ms; /* clock.offset: the cluster's clock minus the machines' clocks */
+	uint32_t deletes_keep_ms;   /* deletes.keep */
+	uint32_t value_size_max;    /* limits.value_size, bytes */
+	bool has_clock_offset;      /* 0 is a value of clock.offset, so its presence is explicit */
+	uint64_t clock_offset_ms;   /* clock.offset: the cluster's clock minus the machines' clocks */
+	enum map_switch keep_pages; /* deletes.keep_pages */
 };
 
 /** The cluster map as a value. rows is partitions x map_width, to be read by map_row; config_epochs has one a partition. */

@@ -85,6 +85,7 @@
 	X(TXN_PROBE,      0x0413, REQUEST,      RESULT,      MEMBER,   PEER,    PARTITION, 0) \
 	X(READ_MANY,      0x0414, REQUEST,      RESULT,      MEMBER,   PEER,    PARTITION, HAS_VALUE) \
 	X(HELD_WAIT,      0x0415, REQUEST,      RESULT,      MEMBER,   PEER,    PARTITION, 0) \
+	X(SWEEP,          0x0418, REPLICA,      ANSWER,      MEMBER,   PEER,    PARTITION, 0) \
 	X(FEED,           0x0430, FEED,         FEED,        MEMBER,   PEER,    SHARD,     0) \
 	X(MARK,           0x0460, MARK,         MARK,        MEMBER,   PEER,    SHARD,     0) \
 	X(ARCHIVE_SYNC,   0x0461, ARCHIVE,      ARCHIVE,     MEMBER,   PEER,    FIRST,     0) \

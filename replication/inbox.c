@@ -27,6 +27,7 @@
 #include "replication/move/move_source.h"
 #include "replication/op/op.h"
 #include "replication/op/staleness.h"
+#include "replication/pages/sweeper.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/map_spread.h"
 #include "replication/peers/probe.h"
@@ -245,6 +246,8 @@ static handler_fn *handler_of(uint16_t opcode, bool reply)
 		return listing_asked;
 	case OP_TIDY:
 		return tidy_asked;
+	case OP_SWEEP:
+		return reply ? NULL : sweeper_asked;
 	case OP_PROBE:
 		return on_probe;
 	case OP_CLUSTER_CHANGE:

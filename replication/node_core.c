@@ -99,6 +99,8 @@ static void on_stored(struct node_core *core, const struct stored_change *change
 	leaving_note_stored(core, change->key->partition, change->after->ver);
 	if (change->before->expires_ms != 0 || change->after->expires_ms != 0)
 		expiry_stored(core, change);
+	if (change->before->type != VALUE_STRING)
+		sweeper_stored(core, change);
 }
 
 static bool is_held(struct node_core *core, struct op *op)

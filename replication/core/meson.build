@@ -7,6 +7,7 @@ replication_sources += files(
   'disk_watch.c',
   'pace.c',
   'page.c',
+  'page_loss.c',
   'setback.c',
   'timeline.c',
 )

@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "base/mutant.h"
+#include "collection/page.h"
 #include "replication/core/actions.h"
 #include "replication/feed/feed.h"
 #include "replication/model/intent.h"
@@ -109,7 +110,8 @@ static bool is_wanted(const struct node_core *core, const struct disk_key *key, 
 {
 	if (rec->tombstone || rec->expires_ms == 0 || txn_record_is(key->bucket, key->key))
 		return false;
-	if (rec->value_size >= EXPIRY_VALUE_MIN || has_quota(core, key->bucket))
+	if (rec->value_size >= EXPIRY_VALUE_MIN || coll_is_root(rec->type, rec->value) ||
+	    has_quota(core, key->bucket))
 		return true;
 	const struct journal *j = journal_find(core, key->bucket);
 	return j && journal_covers_expiry(j, rec->expires_ms);
@@ -266,6 +268,7 @@ static void on_leaf(struct node_core *core, void *owner, const struct disk_row *
 			return;
 		}
 		rec.value_size = record_value_size(rows[i].value);
+		rec.value = slice_of(rows[i].value.data + rows[i].value.size - rec.value_size, rec.value_size);
 		if (is_wanted(core, &rows[i].key, &rec) && !find_key(&core->feed->expiry, &rows[i].key))
 			schedule(core, &rows[i].key, &rec);
 	}

@@ -2,7 +2,8 @@
 /**
  * Active expiry. A value whose TTL ends stays on disk until something reads it strongly, which writes a tombstone. This module
  * does that read on time, so that the space is freed, a quota stops counting it, and a journal notes it. That needs a quorum, whereas
- * a purge needs all replicas and waits for deletes.keep. Without a journal or a quota, values below EXPIRY_VALUE_MIN are left to the purge.
+ * a purge needs all replicas and waits for deletes.keep. Without a journal or a quota, values below EXPIRY_VALUE_MIN are left to the purge,
+ * except the roots of large collections.
  *
  * The schedule has two levels, like a hierarchical timing wheel. Keys are kept by name in a heap of bounded size, so that an expiry
  * reads no other key. Of those that do not fit, only the earliest time of each leaf is kept. A leaf that is due is scanned, which moves

@@ -20,8 +20,12 @@
 #define FLUSH_DEFER_US      (20 * USEC_PER_MSEC) /* between looks at a root that another core is flushing, */
 #define FLUSH_DEFER_SIZE    (256u << 10)         /* and once more for so many of its bytes */
 
-#define SWEEPER_ROUND_US (5 * USEC_PER_SEC)   /* between two passes over all trees */
-#define SWEEPER_TREE_US  (20 * USEC_PER_MSEC) /* after each live tree, and each bucket */
-#define SWEEPER_ROWS     32u                  /* pages that a node deletes at once */
+#define SWEEPER_ROUND_US    (5 * USEC_PER_SEC)    /* between two passes over all trees */
+#define SWEEPER_TREE_US     (20 * USEC_PER_MSEC)  /* after each live tree, and each bucket */
+#define SWEEPER_ROWS        32u                   /* pages that a node deletes at once */
+#define SWEEPER_WALKS       5u                    /* the patrol, and those that visit one reported tree each */
+#define SWEEPER_DELAY_US    (200 * USEC_PER_MSEC) /* from a report to its visit, so that the delete has ended */
+#define SWEEPER_TRIES_MAX   3u                    /* visits that may fail, until a tree is left to the patrol */
+#define SWEEPER_REPORTS_MAX (1u << 18)            /* that wait on a node; further ones are left to it too */
 
 #endif

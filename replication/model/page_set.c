@@ -142,13 +142,14 @@ struct page_name page_set_wanted(const struct page_set *set, uint32_t index)
 
 bool page_set_offer(struct page_set *set, const struct page_name *name, struct slice value)
 {
-	if (name->stamp == 0 || coll_page_stamp(value) != name->stamp)
+	if (name->stamp == COLL_STAMP_ANY ? value.size == 0 : coll_page_stamp(value) != name->stamp)
 		return false;
 	struct blob *copy = blob_new(value);
 	KV_ASSERT(copy);
 	drop(&set->pinned, find(&set->pinned, name, /* any_stamp= */ false));
 	add(&set->pinned, name, copy);
-	cache_keep(set->cache, name, copy);
+	if (name->stamp != COLL_STAMP_ANY)
+		cache_keep(set->cache, name, copy);
 	blob_unref(copy);
 	return true;
 }

@@ -28,10 +28,21 @@ struct page_table {
 	size_t bytes;
 };
 
+enum { PAGE_MISSES_KEPT = 64 };
+
+/** The roots of which a page was last found missing (core/page_loss.h). */
+struct page_misses {
+	uint64_t count;
+	struct page_miss {
+		uint64_t stamp, number;
+	} by_tree[PAGE_MISSES_KEPT];
+};
+
 /** It has at most one version of each page. */
 struct page_cache {
 	struct page_table pages;
 	size_t bytes_max;
+	struct page_misses misses;
 };
 
 void page_cache_init(struct page_cache *cache, size_t bytes_max);
@@ -73,7 +84,7 @@ static inline uint32_t page_set_missing(const struct page_set *set)
 
 struct page_name page_set_wanted(const struct page_set *set, uint32_t index);
 
-/** Pins and caches a copy of the untrusted VALUE. False if it is not the page NAME. */
+/** Pins and caches a copy of the untrusted VALUE. False if it is not the page NAME. One for COLL_STAMP_ANY is only pinned. */
 MUST_USE bool page_set_offer(struct page_set *set, const struct page_name *name, struct slice value);
 
 /** Call it once before each further run. It forgets the misses, and unpins the pages that the last run did not ask for. */

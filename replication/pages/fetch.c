@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/pages/fetch.h"
 
+#include "replication/core/page_loss.h"
 #include "replication/op/paxos/turn.h"
 #include "replication/txn/hold.h"
 #include "replication/txn/page_load.h"
@@ -54,8 +55,10 @@ static void on_loaded(struct node_core *core, struct page_load *load, enum kv_st
 		op->paxos.pages = TAKE_PTR(f->pages);
 		txns_wake(core, op->id);
 	} else if (op) {
-		op_fail(core, op, status == KV_NOT_FOUND ? KV_CORRUPT : status,
-			/* in_doubt= */ op->retry || op->paxos.attempt_open, text);
+		const struct error lost = page_loss_error(f->type, blob_slice(op->key));
+		op_fail(core, op, status == KV_NOT_FOUND ? lost.status : status,
+			/* in_doubt= */ op->retry || op->paxos.attempt_open,
+			status == KV_NOT_FOUND ? lost.message : text);
 		op_free(core, op);
 	}
 	fetch_free(core, f);

@@ -11,6 +11,7 @@ enum {
 	FORMAT_CATALOG = 4,
 	FORMAT_SHAPE = 5,
 	FORMAT_TENURE = 6,
+	FORMAT_KEEP_PAGES = 7,
 	NODE_LEAVES = 1,
 	NODE_IS_GONE = 2,
 	NODE_STAYS = 4
@@ -101,6 +102,8 @@ void map_image_encode(const struct map_desc *map, struct buf *out)
 		format = FORMAT_SHAPE;
 	if (has_tenures(map))
 		format = FORMAT_TENURE;
+	if (map->settings.keep_pages != SWITCH_UNSET)
+		format = FORMAT_KEEP_PAGES;
 	buf_append_u8(out, format);
 	buf_append(out, map->cluster.bytes, sizeof map->cluster.bytes);
 	put_text(out, map->name);
@@ -142,6 +145,8 @@ void map_image_encode(const struct map_desc *map, struct buf *out)
 		buf_append_le32(out, map->nodes[i].tenure);
 		buf_append_le64(out, map->nodes[i].removed_epoch);
 	}
+	if (format >= FORMAT_KEEP_PAGES)
+		buf_append_u8(out, (uint8_t)map->settings.keep_pages);
 }
 
 static struct slice get_text(struct reader *r)
@@ -247,7 +252,7 @@ bool map_image_decode(struct slice bytes, struct arena *arena, struct map_desc *
 	struct reader r = reader_of(bytes);
 	struct map_desc map = {0};
 	uint8_t format = reader_u8(&r);
-	r.failed |= format < FORMAT_PLAIN || format > FORMAT_TENURE;
+	r.failed |= format < FORMAT_PLAIN || format > FORMAT_KEEP_PAGES;
 	get_uuid(&r, &map.cluster);
 	map.name = get_text(&r);
 	map.epoch = reader_le64(&r);
@@ -281,7 +286,9 @@ bool map_image_decode(struct slice bytes, struct arena *arena, struct map_desc *
 		nodes[i].tenure = reader_le32(&r);
 		nodes[i].removed_epoch = reader_le64(&r);
 	}
-	if (r.failed || r.rest.size != 0)
+	if (format >= FORMAT_KEEP_PAGES)
+		map.settings.keep_pages = reader_u8(&r);
+	if (r.failed || r.rest.size != 0 || map.settings.keep_pages > SWITCH_ON)
 		return false;
 	*ret = map;
 	return true;

@@ -3,6 +3,7 @@
 
 #include "base/cover.h"
 #include "base/status.h"
+#include "collection/page_key.h"
 #include "replication/model/quorum.h"
 #include "replication/model/tenure.h"
 
@@ -629,7 +630,13 @@ static enum change_effect set_settings(struct map_draft *d, const struct change_
 		.has_clock_offset = o->settings.has_clock_offset || now->has_clock_offset,
 		.clock_offset_ms =
 			o->settings.has_clock_offset ? o->settings.clock_offset_ms : now->clock_offset_ms,
+		.keep_pages = o->settings.keep_pages ? o->settings.keep_pages : now->keep_pages,
 	};
+	if (o->settings.keep_pages && d->desc.feature_level < FEATURE_PAGE_REPAIR)
+		return refuse(
+			err, KV_REFUSED,
+			"nodes of an older version would ignore deletes.keep_pages: upgrade them all, then run "
+			"'kvctl upgrade finalize'");
 	if (o->settings.has_clock_offset && check_clock_offset(d, o, err) == CHANGE_REFUSED)
 		return CHANGE_REFUSED;
 	if (d->desc.feature_level < FEATURE_SETTINGS)
@@ -638,7 +645,7 @@ static enum change_effect set_settings(struct map_draft *d, const struct change_
 			"nodes of an older version would lose this setting; upgrade them all, then run 'kvctl "
 			"upgrade finalize'. Until then, each node uses its own configuration file");
 	if (next.deletes_keep_ms == now->deletes_keep_ms && next.value_size_max == now->value_size_max &&
-	    next.clock_offset_ms == now->clock_offset_ms)
+	    next.clock_offset_ms == now->clock_offset_ms && next.keep_pages == now->keep_pages)
 		return CHANGE_NOTHING;
 	*now = next;
 	return CHANGE_DRAFTED;

@@ -341,6 +341,8 @@ static bool lacks_value(const struct node_core *core, const struct slot *slot, c
 	if (!writes)
 		return wants_value(&req->replica, &slot->key_state.rec);
 	const struct record *next = &req->replica.record;
+	if (slot->key_state.rec.type != VALUE_STRING && next->type != slot->key_state.rec.type)
+		return true; /* a root names the pages that are to be swept */
 	/* A slot that writes is whole, also if it only rescues what it refuses. */
 	return req->replica.splice.kept > 0 || meets_strong_record(&slot->key_state.rec, next) ||
 	       ledger_judge_overwrite(&slot->key_state.rec, next) != 0 || rescue_is_needed(core, slot, next);

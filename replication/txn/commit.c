@@ -2,6 +2,7 @@
 #include "replication/txn/commit.h"
 
 #include "replication/bucket/quota.h"
+#include "replication/core/page_loss.h"
 #include "replication/op/claim.h"
 #include "replication/replica/slot.h"
 #include "replication/txn/claim.h"
@@ -48,6 +49,7 @@ struct commit {
 
 	struct page_set pages;
 	struct page_load load;
+	uint64_t misses_before; /* see page_loss_note */
 	struct txn_call record;
 	struct txn_window window;
 	struct commit_call calls[]; /* one for each key; then the parts use the first ones */
@@ -297,6 +299,19 @@ static void link_parts(struct node_core *core, struct commit *c)
 
 static void advance(struct node_core *core, struct commit *c);
 
+/** Unless the page is lost, a flush has taken the lock away. */
+static void fail_without_page(struct node_core *core, struct commit *c, const char *text)
+{
+	struct error err;
+	error_set(&err, KV_CONFLICT, "%s", text);
+	for (const struct step_key *k = c->keys->keys; k != c->keys->keys + c->keys->key_count; k++) {
+		struct coll_root root = root_of(k->now.type, blob_slice(k->now.value));
+		if (root.tree == c->load.missed_tree && page_loss_note(core, root, c->misses_before))
+			err = page_loss_error(k->now.type, blob_slice(k->key));
+	}
+	fail(core, c, err.status, slice_str(err.message));
+}
+
 static void on_pages_loaded(struct node_core *core, struct page_load *load, enum kv_status status, const char *text)
 {
 	struct commit *c = container_of(load, struct commit, load);
@@ -304,8 +319,7 @@ static void on_pages_loaded(struct node_core *core, struct page_load *load, enum
 	if (status == KV_OK)
 		advance(core, c);
 	else if (status == KV_NOT_FOUND)
-		fail(core, c, KV_CONFLICT,
-		     slice_str("a page of a collection was replaced while the transaction read it; retry"));
+		fail_without_page(core, c, text);
 	else
 		fail(core, c, status, slice_str(text));
 }
@@ -539,6 +553,7 @@ static struct commit *commit_new(struct node_core *core, uint32_t key_count)
 {
 	struct commit *c = xcalloc(1, sizeof *c + key_count * sizeof c->calls[0]);
 	ilist_init(&c->members);
+	c->misses_before = page_loss_misses(core);
 	txn_window_init(&c->window);
 	page_set_init(&c->pages, core->page_cache);
 	for (uint32_t i = 0; i < key_count; i++) {

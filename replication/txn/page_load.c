@@ -25,7 +25,7 @@ void page_load_cancel(struct node_core *core, struct page_load *load)
 		txn_call_cancel(core, &load->reads[i].call);
 	count_bytes(core, load, 0);
 	free(load->reads);
-	*load = (struct page_load){0};
+	*load = (struct page_load){.missed_tree = load->missed_tree};
 }
 
 static void finish(struct node_core *core, struct page_load *load, enum kv_status status, const char *text)
@@ -69,6 +69,7 @@ static void on_read(struct node_core *core, struct txn_call *call, const struct 
 {
 	struct page_read *read = container_of(call, struct page_read, call);
 	struct page_load *load = read->load;
+	load->missed_tree = read->name.tree;
 	if (result->status == KV_REFUSED)
 		finish(core, load, KV_REFUSED, "the bucket was dropped");
 	else if (result->status == KV_DEADLINE)
@@ -81,7 +82,7 @@ static void on_read(struct node_core *core, struct txn_call *call, const struct 
 	else if (COVER_IF(!read->strong, page_read_strongly))
 		ask(core, read, /* strong= */ true);
 	else
-		finish(core, load, KV_NOT_FOUND, PAGE_LOST_TEXT);
+		finish(core, load, KV_NOT_FOUND, "a page of a collection was replaced while it was read; retry");
 }
 
 void page_load_start(struct node_core *core, struct page_load *load, struct page_set *set, usec_t deadline_us,

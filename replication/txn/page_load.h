@@ -3,7 +3,7 @@
  * Loads the pages that a set lacks (model/page_set.h).
  *
  * Any copy with the right stamp will do, so one replica is asked first. If it has another, the page is read strongly. If that
- * differs too, the root that named it is outdated.
+ * differs too, the root that named it is outdated, or the page is lost (core/page_loss.h).
  *
  * The caller embeds a zeroed struct page_load, and cancels it before freeing it or the set.
  */
@@ -13,8 +13,6 @@
 #include "replication/model/page_set.h"
 #include "replication/txn/call.h"
 
-#define PAGE_LOST_TEXT "a page of the collection is missing; restore the key from a backup, or delete it"
-
 struct page_load;
 
 /**
@@ -23,8 +21,8 @@ struct page_load;
  */
 typedef void page_load_fn(struct node_core *core, struct page_load *load, enum kv_status status, const char *text);
 
-/** All private. */
 struct page_load {
+	uint64_t missed_tree; /* read-only: with KV_NOT_FOUND. The rest is private */
 	struct page_set *set;
 	page_load_fn *done;
 	struct page_read *reads; /* NULL: not running */

@@ -156,6 +156,8 @@ static void put_cluster_change(struct jsonw *w, const struct msg_change *c)
 	put_number(w, "value_size_max", c->settings.value_size_max);
 	if (c->settings.has_clock_offset)
 		jsonw_u64(w, "clock_offset_ms", c->settings.clock_offset_ms);
+	if (c->settings.keep_pages != SWITCH_UNSET)
+		jsonw_bool(w, "keep_pages", c->settings.keep_pages == SWITCH_ON);
 }
 
 /** CLUSTER_INIT becomes cluster.init. To users, an ordered scan is a scan. */

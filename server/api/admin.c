@@ -167,7 +167,8 @@ static bool admin_change_config(struct server *server, struct conn *c, const str
 	struct map_settings *cluster = &ret_change->settings;
 	reply.result.status = settings_set(&server->settings, request->config_set.name, request->config_set.value,
 					   cluster, &error);
-	if (cluster->deletes_keep_ms != 0 || cluster->value_size_max != 0 || cluster->has_clock_offset)
+	if (cluster->deletes_keep_ms != 0 || cluster->value_size_max != 0 || cluster->has_clock_offset ||
+	    cluster->keep_pages != SWITCH_UNSET)
 		return true;
 	if (reply.result.status != KV_OK)
 		reply.result.message = slice_str(error.message);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/backup/recovery.h"
 
+#include "collection/page_key.h"
 #include "replication/model/cluster_map.h"
 
 enum { ARENA_MAX = 4 << 20 };
@@ -200,6 +201,9 @@ enum kv_status recovery_make(const struct map_desc *map, const struct uuid *self
 	ret->map.token_count = 0;
 	set_rows(&b);
 	set_voters(&b);
+	/* The sweeper would take a live collection whose anchor is lost for a deleted one. Without a catalog there is none. */
+	if (ret->without_majority > 0 && map->catalog_version > 0 && map->feature_level >= FEATURE_PAGE_REPAIR)
+		ret->map.settings.keep_pages = SWITCH_ON;
 	return cluster_map_check(&ret->map, err);
 }
 

@@ -86,6 +86,10 @@ static void describe(const struct map_desc *before, const struct recovery *r, st
 	buf_printf(out, "  %u lose their quorum: acknowledged writes may be lost, and deleted keys may come back\n",
 		   r->without_majority - r->lost);
 	buf_printf(out, "  %u have no replica left: their data is lost\n", r->lost);
+	if (r->map.settings.keep_pages == SWITCH_ON)
+		buf_append_str(
+			out,
+			"large collections may lack pages: once the nodes run, use kvctl repair collections\n");
 }
 
 static enum kv_status write_map(struct store *store, const struct recovery *r, struct error *err)

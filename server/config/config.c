@@ -177,6 +177,9 @@ static const struct config_key keys[] = {
 	     "Minimum time to keep tombstones before reclaiming their space, 1s to "
 	     "24h. At 20m or less, a write that only one node acknowledged may be lost if that node leaves "
 	     "the cluster right away"),
+	WIDE("deletes", "keep_pages", CONFIG_BOOL, "false", 0, 0, deletes_keep_pages,
+	     "Keep the pages of large collections that seem to be deleted. An unsafe recovery turns this on, and "
+	     "`kvctl repair collections` turns it off. It cannot be set in a file"),
 	WIDE("clock", "offset", CONFIG_DURATION, "0s", 0, CLOCK_OFFSET_MAX_MS *USEC_PER_MSEC, clock_offset_us,
 	     "How far the cluster clock runs ahead of the system clocks. Use it to resume writes "
 	     "after correcting clocks that were ahead; `kvctl doctor` shows the value. It can be set "
@@ -313,16 +316,18 @@ unsigned config_line_of(const struct config_text *texts, size_t offset)
 	KV_UNREACHABLE("no such field");
 }
 
-/** A node that shifted its clock alone would only disagree with the others. */
-static bool check_clock_offset(const struct config *c, const char *file, struct buf *why)
+/** A node that shifted its clock or kept pages alone would only disagree with the others. */
+static bool check_map_only(const struct config *c, const char *file, struct buf *why)
 {
-	if (c->clock_offset_us == 0)
-		return true;
-	buf_printf(why,
-		   "%s: clock.offset is a cluster-wide setting; remove it from the file and the "
-		   "environment, and use 'kvctl config set clock.offset'\n",
-		   file);
-	return false;
+	const char *name = c->clock_offset_us      ? "clock.offset"
+			   : c->deletes_keep_pages ? "deletes.keep_pages"
+						   : NULL;
+	if (name)
+		buf_printf(why,
+			   "%s: %s is a cluster-wide setting; remove it from the file and the "
+			   "environment, and use 'kvctl config set %s'\n",
+			   file, name, name);
+	return !name;
 }
 
 /** Lowers the size at OFFSET to SHARE, or to its minimum, unless the user has set it. */
@@ -372,7 +377,7 @@ enum kv_status config_parse(struct slice yaml, const char *file, const char *con
 			good &= take_value(&c, &keys[i], &texts[i], file, environment, why);
 		fit_memory(&c);
 		good &= config_check(&c, texts, file, why);
-		good &= check_clock_offset(&c, file, why);
+		good &= check_map_only(&c, file, why);
 		if (!good)
 			status = KV_INVALID;
 	}

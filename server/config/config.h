@@ -16,7 +16,7 @@
 #include "proto/msg.h"
 #include "storage/store_rocks.h"
 
-#define CONFIG_KEYS_MAX 64
+#define CONFIG_KEYS_MAX 96
 
 /** Who may speak without encryption to a node that has a certificate: the steps in which a running cluster gets certificates. */
 enum tls_mode {
@@ -85,7 +85,8 @@ struct config {
 	/* deletes */
 	usec_t deletes_keep_us;
 	/* clock */
-	usec_t clock_offset_us; /* only the cluster map sets it */
+	bool deletes_keep_pages; /* only the cluster map sets it */
+	usec_t clock_offset_us;  /* only the cluster map sets it */
 	/* log */
 	enum log_level log_level;
 	enum log_format log_format;

@@ -58,6 +58,8 @@ static enum kv_status for_cluster(const struct config_key *key, const char *valu
 				     .value_size_max = (uint32_t)only.limits_value_size,
 				     .has_clock_offset = key->offset == offsetof(struct config, clock_offset_us),
 				     .clock_offset_ms = only.clock_offset_us / USEC_PER_MSEC};
+	ret->keep_pages =
+		map_switch_of(key->offset == offsetof(struct config, deletes_keep_pages), only.deletes_keep_pages);
 	return KV_OK;
 }
 
@@ -161,13 +163,16 @@ static bool take_one(struct config *c, const char *name, uint64_t value)
 {
 	size_t count;
 	const struct config_key *keys = config_keys(&count), *key = config_find(slice_str(name));
-	uint64_t *field = (uint64_t *)(void *)((char *)c + key->offset);
+	const bool on = value != 0;
+	const struct slice given =
+		key->kind == CONFIG_BOOL ? slice_of(&on, sizeof on) : slice_of(&value, sizeof value);
+	char *field = (char *)c + key->offset;
 	uint8_t *source = &c->sources[key - keys];
-	if (*field == value && *source == CONFIG_MAP)
+	if (memcmp(field, given.data, given.size) == 0 && *source == CONFIG_MAP)
 		return false;
 	CLEANUP(buf_release) struct buf from = BUF_INIT, to = BUF_INIT;
 	config_value(c, key, &from);
-	*field = value;
+	memcpy(field, given.data, given.size);
 	*source = CONFIG_MAP;
 	config_value(c, key, &to);
 	if (!slice_equal(buf_slice(&from), buf_slice(&to)))
@@ -194,6 +199,8 @@ void settings_take_map(struct settings *s, const struct map_settings *map)
 		s->now.limits_value_size = settings_unmapped_value_size(&s->now);
 	bool offset =
 		map->has_clock_offset && take_one(&s->now, "clock.offset", map->clock_offset_ms * USEC_PER_MSEC);
+	if (map->keep_pages != SWITCH_UNSET)
+		take_one(&s->now, "deletes.keep_pages", map->keep_pages == SWITCH_ON);
 	if (keep || size || offset)
 		log_overruled(s);
 	pthread_mutex_unlock(&s->mutex);

@@ -21,6 +21,7 @@ struct page_fetch {
 	page_fetch_fn *done;
 	void *owner;
 	enum kv_status status;
+	uint64_t failed_tree;
 	bool awake; /* `item` is posted or running */
 	uint32_t begun, sent, read_count;
 	struct page_read reads[];
@@ -42,30 +43,39 @@ static void on_page(struct node_waiter *waiter, const struct msg *reply)
 	read->sent = false;
 	f->sent--;
 	bool found = f->set && status == KV_OK && page_set_offer(f->set, &read->name, reply->result.value);
-	if (!found && read->level == LEVEL_STRONG)
-		f->status = status_class(status) == STATUS_DONE ? KV_STALE : status;
+	if (!found && read->level == LEVEL_STRONG && (f->status == KV_OK || f->status == KV_STALE)) {
+		enum kv_status error = status == KV_STALE ? KV_NOT_READY : status; /* that is about the map */
+		f->status = status_class(status) == STATUS_DONE ? KV_STALE : error;
+		f->failed_tree = read->name.tree;
+	}
 	read->level = found || read->level == LEVEL_STRONG ? LEVEL_DEFAULT : LEVEL_STRONG;
 	wake(f);
 }
 
-/** A copy gets only half of the time, in case its node is down. */
+void page_fetch_get(struct shard *s, struct node_waiter *waiter, uint32_t bucket, struct slice key,
+		    enum msg_level level, usec_t deadline_us)
+{
+	usec_t now_us = clock_mono_us();
+	/* A copy gets only half of the time, in case its node is down. */
+	usec_t left_ms = (deadline_us - MIN(deadline_us, now_us)) / USEC_PER_MSEC / (level == LEVEL_STRONG ? 1 : 2);
+	const struct node_origin origin = {.shard = s->index, .id = 1, .opcode = OP_GET, .waiter = waiter};
+	const struct msg m = {.opcode = OP_GET,
+			      .id = 1,
+			      .request = {.bucket = bucket,
+					  .key = key,
+					  .typed = true,
+					  .level = level,
+					  .deadline_ms = (uint32_t)MIN(left_ms + 1, (usec_t)DEADLINE_MAX_MS)}};
+	shard_route_built(s, &origin, &m, now_us);
+}
+
 static void send_read(struct page_fetch *f, struct page_read *read)
 {
 	uint8_t key[PAGE_KEY_SIZE];
-	usec_t now_us = clock_mono_us();
-	usec_t left_ms = (f->deadline_us - MIN(f->deadline_us, now_us)) / USEC_PER_MSEC /
-			 (read->level == LEVEL_STRONG ? 1 : 2);
-	const struct node_origin origin = {
-		.shard = f->shard->index, .id = 1, .opcode = OP_GET, .waiter = &read->waiter};
-	const struct msg m = {.opcode = OP_GET,
-			      .id = 1,
-			      .request = {.bucket = read->name.bucket,
-					  .key = page_key_make(read->name.tree, read->name.number, key),
-					  .level = read->level,
-					  .deadline_ms = (uint32_t)MIN(left_ms + 1, (usec_t)DEADLINE_MAX_MS)}};
 	read->sent = true;
 	f->sent++;
-	shard_route_built(f->shard, &origin, &m, now_us);
+	page_fetch_get(f->shard, &read->waiter, read->name.bucket,
+		       page_key_make(read->name.tree, read->name.number, key), read->level, f->deadline_us);
 }
 
 static void advance(struct loop_item *item, bool live)
@@ -75,9 +85,10 @@ static void advance(struct loop_item *item, bool live)
 		return;
 	bool sends = false;
 	for (struct page_read *read = f->reads; f->set && read != f->reads + f->read_count; read++) {
-		if (read->level == LEVEL_DEFAULT && f->begun < page_set_missing(f->set))
-			*read = (struct page_read){
-				{on_page}, f, page_set_wanted(f->set, f->begun++), .level = LEVEL_EVENTUAL};
+		if (read->level == LEVEL_DEFAULT && f->begun < page_set_missing(f->set)) {
+			*read = (struct page_read){{on_page}, f, .name = page_set_wanted(f->set, f->begun++)};
+			read->level = read->name.stamp == COLL_STAMP_ANY ? LEVEL_STRONG : LEVEL_EVENTUAL;
+		}
 		if (read->level != LEVEL_DEFAULT && !read->sent) {
 			send_read(f, read);
 			sends = true;
@@ -89,7 +100,7 @@ static void advance(struct loop_item *item, bool live)
 	} else if (f->sent == 0) {
 		ilist_remove(&f->link);
 		if (f->set)
-			f->done(f->owner, f->status);
+			f->done(f->owner, f->status, f->failed_tree);
 		free(f);
 	}
 }

@@ -11,6 +11,7 @@
 #include "base/status.h"
 #include "base/types.h"
 #include "replication/model/page_set.h"
+#include "server/shard/node.h"
 
 enum { PAGE_FETCH_READS_MAX = 32 }; /* in flight for one fetch */
 
@@ -19,13 +20,18 @@ struct page_fetch;
 
 /**
  * KV_OK: the set has all that it missed. KV_STALE: it has those that still exist; read the root again. Anything else is the
- * error of a read. Runs from the loop, so it may call the core. The fetch is gone by then.
+ * error of a read. Unless it is KV_OK, TREE is that of a page which failed so.
+ * Runs from the loop, so it may call the core. The fetch is gone by then.
  */
-typedef void page_fetch_fn(void *owner, enum kv_status status);
+typedef void page_fetch_fn(void *owner, enum kv_status status, uint64_t tree);
 
 /** SET must live until DONE or page_fetch_cancel. May be called from inside a reply. DEADLINE_US is of clock_mono_us. */
 struct page_fetch *page_fetch_start(struct shard *s, struct page_set *set, usec_t deadline_us, page_fetch_fn *done,
 				    void *owner);
+
+/** One such read, of a page or a root. WAITER may get the reply within this call, which must not come from inside a reply. */
+void page_fetch_get(struct shard *s, struct node_waiter *waiter, uint32_t bucket, struct slice key,
+		    enum msg_level level, usec_t deadline_us);
 
 /** DONE will not run. NULL is allowed. */
 void page_fetch_cancel(struct page_fetch *fetch);

@@ -6,6 +6,7 @@
 #include "collection/operand.h"
 #include "proto/codec.h"
 #include "proto/request_facts.h"
+#include "replication/core/page_loss.h"
 #include "replication/txn/command.h"
 #include "server/shard/page_fetch.h"
 #include "server/shard/shard.h"
@@ -35,6 +36,12 @@ struct job {
 	struct unfold_work work;
 	enum unfold_status status; /* of the last run */
 	uint32_t failures;
+	struct {
+		struct node_waiter waiter;
+		enum kv_status fetched;
+		uint32_t index; /* of the value */
+	} inquiry;              /* into a failed fetch */
+	struct buf lost;        /* see unfold_work */
 	bool heavy;
 };
 
@@ -97,6 +104,7 @@ static void unfold_free(struct unfold *u)
 		page_set_release(&j->pages);
 		arena_release(&j->request_arena);
 		arena_release(&j->reply_arena);
+		buf_release(&j->lost);
 		buf_release(&j->reply_frame);
 		free(j);
 	}
@@ -150,15 +158,8 @@ static void ask_core(struct shard *s, const struct node_origin *origin, const st
 
 static void run(struct job *j);
 
-static void on_fetched(void *owner, enum kv_status status)
+static void start_again(struct job *j)
 {
-	struct job *j = owner;
-	j->fetch = NULL;
-	page_set_rewind(&j->pages);
-	if (status == KV_OK || (status == KV_STALE && j->request.request.large == LARGE_PAGES)) {
-		run(j);
-		return;
-	}
 	/* The fewer collections a listing has, the sooner all their pages are at hand together. */
 	if (j->failures > 0 && j->reply.result.item_count > 1)
 		j->request.request.limit = j->reply.result.item_count / 2;
@@ -166,6 +167,69 @@ static void on_fetched(void *owner, enum kv_status status)
 	loop_timer_set(&j->timer,
 		       clock_mono_us() + MIN(j->failures / 4, (uint32_t)UNFOLD_PAUSE_MS_MAX) * USEC_PER_MSEC);
 	j->failures++;
+}
+
+/** A native client tries other nodes after KV_UNAVAILABLE. The Redis port would only try this one again. */
+static void refuse_mixed_ages(struct job *j, enum value_type type, struct slice key)
+{
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	page_loss_name(&text, type, key);
+	buf_append_str(
+		&text,
+		" has pages that are missing or of different ages on the replicas in reach, which are no quorum; "
+		"see 'kvctl status' for the nodes that are down");
+	refuse(j->shard, &j->origin, j->origin.waiter ? KV_AGAIN : KV_UNAVAILABLE, buf_cstr(&text));
+}
+
+static void on_inquired(struct node_waiter *waiter, const struct msg *reply)
+{
+	struct job *j = container_of(waiter, struct job, inquiry.waiter);
+	struct msg_request *q = &j->request.request;
+	const struct coll_key *read = &j->work.keys[j->inquiry.index];
+	const struct slice key = j->work.values[j->inquiry.index].key;
+	const struct coll_root root = root_of(read->type, read->value);
+	bool is_current = root_same_pages(root, root_of(reply->result.type, reply->result.value));
+	bool is_lost = is_current && j->inquiry.fetched == KV_STALE && page_loss_is_provable(j->shard->node.core);
+	bool is_weak = request_level(&j->request) != LEVEL_STRONG;
+	if (is_lost && (q->large != LARGE_OMIT || j->reply.result.item_count == 0)) {
+		const struct error err = page_loss_error(read->type, key);
+		refuse(j->shard, &j->origin, err.status, err.message);
+		return;
+	}
+	if (is_weak && (is_current ? j->inquiry.fetched : reply->result.status) == KV_UNAVAILABLE) {
+		refuse_mixed_ages(j, read->type, key);
+		return;
+	}
+	if (is_lost)
+		buf_append_le64(&j->lost, root.tree);
+	if (is_weak && !is_current && j->request.opcode == OP_GET && q->acks != ACKS_ALL)
+		q->acks = ACKS_MAJORITY;
+	start_again(j);
+}
+
+/** Reads the root of TREE strongly. Only the reply can end the job from now on. */
+static void inquire(struct job *j, enum kv_status fetched, uint64_t tree)
+{
+	j->inquiry.waiter = (struct node_waiter){on_inquired};
+	j->inquiry.fetched = fetched;
+	j->inquiry.index = unfold_work_owner(&j->work, tree);
+	const struct unfold_value *value = &j->work.values[j->inquiry.index];
+	CLEANUP(buf_release) struct buf key = BUF_INIT; /* the reply may end the job within the call */
+	buf_append_slice(&key, value->key);
+	page_fetch_get(j->shard, &j->inquiry.waiter, value->bucket, buf_slice(&key), LEVEL_STRONG, j->deadline_us);
+}
+
+static void on_fetched(void *owner, enum kv_status status, uint64_t tree)
+{
+	struct job *j = owner;
+	j->fetch = NULL;
+	page_set_rewind(&j->pages);
+	if (status == KV_OK || (status == KV_STALE && j->request.request.large == LARGE_PAGES))
+		run(j);
+	else if (j->failures > 0 && clock_mono_us() < j->deadline_us)
+		inquire(j, status, tree);
+	else
+		start_again(j);
 }
 
 static void fetch(struct job *j)
@@ -244,6 +308,7 @@ static void begin_work(struct job *j, const struct msg *reply)
 	decode(&j->reply_frame, &j->reply_arena, &j->reply);
 	j->work = (struct unfold_work){.request = &j->request,
 				       .result = &j->reply.result,
+				       .lost = &j->lost,
 				       .pages = &j->pages,
 				       .size_max = j->shard->conns.config.value_size_max,
 				       .gathers = j->failures > 0 && (j->heavy || !j->origin.unfold->computes)};

@@ -6,6 +6,9 @@
  * reply, and one with LARGE_PAGES the pages that it names. The result is that of the root which the core returned, so the read keeps
  * its level. If a flush has replaced one of its pages meanwhile, the core gets the same request again, until the deadline.
  *
+ * From the second failure on, a strong read of the root finds the cause. Another stamp means that a flush came between or the replica lags, so a
+ * get then asks a majority. The same stamp means that the page is lost (replication/core/page_loss.h). Without a quorum, the read fails at once.
+ *
  * Long work pauses every few milliseconds, and only UNFOLD_HEAVY_MAX requests do it at a time, which bounds the memory.
  * For the thread of the shard whose core serves the request.
  */

@@ -3,17 +3,8 @@
 
 #include "base/resp_reply.h"
 #include "collection/operand.h"
+#include "replication/core/page_loss.h"
 #include "server/shard/unfold.h"
-
-enum { KEY_QUOTED_MAX = 40 };
-
-/** Where a value lies in the result. */
-struct unfold_value {
-	uint32_t bucket;
-	struct slice key;
-	struct slice *bytes;
-	uint64_t *hash; /* NULL: it has none */
-};
 
 static void add_value(struct unfold_work *w, struct unfold_value value, enum value_type type, bool exists)
 {
@@ -64,11 +55,29 @@ static struct coll_root root_at(const struct unfold_work *w, uint32_t index)
 	return root_of(w->keys[index].type, w->keys[index].value);
 }
 
+uint32_t unfold_work_owner(const struct unfold_work *w, uint64_t tree)
+{
+	uint32_t index = 0;
+	while (index < w->count && root_at(w, index).tree != tree)
+		index++;
+	KV_ASSERT(index < w->count);
+	return index;
+}
+
 /** The size in a root is an estimate, which errs most after large items were removed. A client that would fail gets more leeway. */
 static bool is_far_above(const struct unfold_work *w, struct coll_root root, uint64_t size)
 {
 	return root.size >
 	       (w->request->request.large == LARGE_OMIT ? size + size / 4 : PAGE_ESTIMATE_LEEWAY * size);
+}
+
+/** True if the pages of ROOT are not worth reading for a value of at most SIZE. */
+static bool is_left_out(const struct unfold_work *w, struct coll_root root, uint64_t size)
+{
+	bool is_lost = false;
+	for (size_t at = 0; at < w->lost->size; at += sizeof root.tree)
+		is_lost |= load_le64(w->lost->data + at) == root.tree;
+	return is_lost || is_far_above(w, root, size);
 }
 
 /* ---- Gathering ---- */
@@ -90,7 +99,7 @@ static bool gather(struct unfold_work *w, uint32_t size_max)
 	w->gathers &= w->pages->pinned.bytes < UNFOLD_GATHER_SIZE;
 	for (uint32_t i = 0; w->gathers && i < w->count; i++) {
 		struct coll_root root = root_at(w, i);
-		if (root.tree != 0 && !is_far_above(w, root, size_max))
+		if (root.tree != 0 && !is_left_out(w, root, size_max))
 			ask_below(w->pages, page_set_source(w->pages, w->values[i].bucket), w->keys[i].value,
 				  root.tree, /* depth= */ 0);
 	}
@@ -124,10 +133,8 @@ static bool shorten_ahead(struct unfold_work *w)
 static enum unfold_status refuse_value(struct unfold_work *w, struct slice key, enum value_type type)
 {
 	buf_clear(&w->out);
-	buf_printf(&w->out, "the %s \"", value_type_name(type));
-	for (size_t i = 0; i < MIN(key.size, (size_t)KEY_QUOTED_MAX); i++)
-		buf_append_u8(&w->out, key.data[i] >= ' ' && key.data[i] <= '~' ? key.data[i] : '?');
-	buf_printf(&w->out, "\" is larger than limits.value_size; %s",
+	page_loss_name(&w->out, type, key);
+	buf_printf(&w->out, " is larger than limits.value_size; %s",
 		   request_lists_pages(w->request->opcode, &w->request->request)
 			   ? "set the client option omit_large=true, as a newer kvctl does"
 			   : "read it in parts with kv_command, kvctl do or a Redis client");
@@ -152,7 +159,7 @@ static enum unfold_status flatten_values(struct unfold_work *w)
 		const struct unfold_value *v = &w->values[w->next];
 		struct coll_key *key = &w->keys[w->next];
 		bool is_root = coll_is_root(key->type, key->value);
-		if (is_root && !q->range.keys_only && !is_far_above(w, root_at(w, w->next), w->size_max)) {
+		if (is_root && !q->range.keys_only && !is_left_out(w, root_at(w, w->next), w->size_max)) {
 			if (w->call.keys != key)
 				w->call = (struct coll_call){.command = &coll_flatten, .argc = 2, .keys = key};
 			key->pages = page_set_source(w->pages, v->bucket);

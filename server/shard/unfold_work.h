@@ -16,13 +16,22 @@ enum unfold_status {
 	UNFOLD_AGAIN,   /* the request was changed: ask the core again */
 };
 
+/** Where a value lies in the result. */
+struct unfold_value {
+	uint32_t bucket;
+	struct slice key;
+	struct slice *bytes;
+	uint64_t *hash; /* NULL: it has none */
+};
+
 struct unfold_work {
 	/* The caller sets these and zeroes the rest. Both messages may be changed, with their arrays. */
 	struct msg *request;
 	struct msg_result *result; /* in the end it points into the work */
 	struct page_set *pages;
 	uint32_t size_max;
-	bool gathers; /* pin all pages before the work begins, so that no flush can spoil it */
+	const struct buf *lost; /* the IDs of trees that lack a page, as u64: a listing omits their values */
+	bool gathers;           /* pin all pages before the work begins, so that no flush can spoil it */
 
 	bool begun;
 	uint32_t count, next;
@@ -45,6 +54,9 @@ static inline struct slice unfold_operand(const struct msg *m)
 
 /** Call it until it is done. An error replaces the result. */
 MUST_USE enum unfold_status unfold_work_run(struct unfold_work *w);
+
+/** The index of the value whose root has TREE, which the last run has asked a page of. */
+uint32_t unfold_work_owner(const struct unfold_work *w, uint64_t tree);
 
 /** Leaves a zeroed struct. */
 void unfold_work_release(struct unfold_work *w);

@@ -74,6 +74,7 @@ const char *msg_map_difference(const struct map_desc *a, const struct map_desc *
 	SAME(settings.value_size_max);
 	SAME(settings.has_clock_offset);
 	SAME(settings.clock_offset_ms);
+	SAME(settings.keep_pages);
 	return NULL;
 }
 
@@ -168,6 +169,7 @@ static const char *differ_change(const struct msg_change *a, const struct msg_ch
 	SAME(settings.value_size_max);
 	SAME(settings.has_clock_offset);
 	SAME(settings.clock_offset_ms);
+	SAME(settings.keep_pages);
 	return NULL;
 }
 

@@ -59,6 +59,7 @@ static struct map_settings gen_settings(struct rng *rng)
 	s.has_clock_offset = rng_chance(rng, 500000);
 	if (s.has_clock_offset && rng_chance(rng, 800000))
 		s.clock_offset_ms = rng_between(rng, 0, CLOCK_OFFSET_MAX_MS);
+	s.keep_pages = s.value_size_max % (SWITCH_ON + 1);
 	return s;
 }
 

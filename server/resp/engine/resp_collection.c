@@ -2,7 +2,7 @@
 #include "server/resp/engine/resp_collection.h"
 
 #include "collection/operand.h"
-#include "replication/core/core.h"
+#include "replication/core/page_loss.h"
 #include "replication/model/page_set.h"
 #include "server/resp/engine/resp_request.h"
 
@@ -60,8 +60,13 @@ static void on_strong(struct resp_request *r, const struct msg *reply)
 		return;
 	for (uint32_t i = 0; i < c->key_count; i++) {
 		const struct key_value *now = &c->keys[i]->now;
-		if (!v->outdated || root_of(now->type, blob_slice(now->value)).tree == page_of(r).tree)
+		struct coll_root root = root_of(now->type, blob_slice(now->value));
+		bool is_owner = root.tree == page_of(r).tree;
+		if (!v->outdated || is_owner)
 			v->outdated = c->keys[i];
+		if (is_owner && v->failure.status == KV_OK &&
+		    page_loss_note(v->engine->core, root, v->strong ? v->misses_before : 0))
+			v->failure = page_loss_error(now->type, c->keys[i]->key);
 	}
 }
 

@@ -4,7 +4,8 @@
  *
  * A key stays decoded from one command to the next (collection/draft.h), so each pays for the items that it touches. A command
  * on a large collection changes only its root, so the commit validates no page. It runs in slices, and waits for the pages
- * that it lacks. Any copy with the right stamp will do. If even a strong read finds none, the root is outdated, which is a conflict.
+ * that it lacks. Any copy with the right stamp will do. If even a strong read finds none, the root is outdated, which is a conflict,
+ * or the page is lost (replication/core/page_loss.h).
  *
  * A view runs one command at a time, and owns its state.
  */

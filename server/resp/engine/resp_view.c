@@ -3,6 +3,7 @@
 
 #include "proto/request_facts.h"
 #include "replication/bucket/policy.h"
+#include "replication/core/page_loss.h"
 #include "server/resp/engine/resp_collection.h"
 #include "server/resp/engine/resp_deletions.h"
 #include "server/resp/engine/resp_level.h"
@@ -41,6 +42,7 @@ void resp_view_resize(struct resp_view *v, size_t from, size_t to)
 void resp_view_init(struct resp_view *v, struct resp_engine *e, struct resp_timer *loaded)
 {
 	*v = (struct resp_view){.engine = e, .loaded = loaded};
+	v->misses_before = page_loss_misses(e->core);
 	ilist_init(&v->keys);
 	ilist_init(&v->wanted);
 	ilist_init(&v->changed);

@@ -62,6 +62,7 @@ struct resp_view {
 	size_t largest_size; /* 1 + that of the values that were read; 0 before the first */
 	struct buf steps;    /* of the commit, beginning with the watches */
 	uint32_t watch_count;
+	uint64_t misses_before; /* see page_loss_note */
 	size_t size;
 	struct view_command *command; /* resp_collection.h */
 	size_t command_size;

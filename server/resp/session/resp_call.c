@@ -173,6 +173,8 @@ static const char *error_code(const struct resp_call *call, enum kv_status statu
 		return "NOPERM";
 	if (status == KV_NO_SPACE)
 		return "OOM";
+	if (status == KV_CHECK_FAILED)
+		return "CORRUPT";
 	const struct catalog *catalog = node_core_catalog(call->session->shard->node.core);
 	if (status == KV_REFUSED && (call->command->flags & (RESP_WRITE | RESP_COMMITS)) && catalog &&
 	    catalog->standby.active)

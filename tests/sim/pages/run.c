@@ -5,6 +5,8 @@
 
 #include "collection/flush.h"
 #include "collection/walk.h"
+#include "replication/core/core.h"
+#include "replication/model/page_limits.h"
 #include "replication/model/page_set.h"
 #include "replication/model/record.h"
 #include "storage/keyspace.h"
@@ -14,7 +16,8 @@
 #include "tests/sim/txn/request.h"
 #include "tests/sim/txn/run.h"
 
-#define CLEAN_MAX_US (180 * USEC_PER_SEC)
+#define CLEAN_MAX_US    (180 * USEC_PER_SEC)
+#define REPORTED_MAX_US (30 * USEC_PER_SEC)
 
 #define VIOLATED(disks, ...) verdict_fail(&(disks)->verdict, "pages", UINT32_MAX, __VA_ARGS__)
 
@@ -164,17 +167,33 @@ static struct verdict check_disks(const struct sim_pages_clients *all)
 	return d.verdict;
 }
 
-static void await_clean_disks(const struct sim_pages_clients *all)
+static void await_clean_disks(const struct sim_pages_clients *all, usec_t most_us)
 {
 	struct sim *sim = all->sim;
 	for (usec_t us = 0; !sim->verdict.violated; us += USEC_PER_SEC) {
 		struct verdict verdict = check_disks(all);
-		if (!verdict.violated || us >= CLEAN_MAX_US) {
+		if (!verdict.violated || us >= most_us) {
 			sim->verdict = verdict;
 			return;
 		}
 		sim_until(sim, NULL, USEC_PER_SEC);
 	}
+}
+
+/** Beside many live trees, the patrol would take long to come by. Without faults, the reports alone must do. */
+static void sweep_without_patrol(struct sim_pages_clients *all)
+{
+	struct sim *sim = all->sim;
+	for (struct sim_node *n = sim->nodes; n < sim->nodes + sim->options.node_count; n++) {
+		struct node_core *core = n->cores[0].core;
+		if (core && core->map && core->map->desc.feature_level < FEATURE_PAGE_REPAIR)
+			return;
+		if (core)
+			core->config.sweep_round_us = CLEAN_MAX_US;
+	}
+	sim_until(sim, NULL, SWEEPER_ROUND_US);
+	if (sim_pages_keep_versions(all))
+		await_clean_disks(all, REPORTED_MAX_US);
 }
 
 bool sim_pages_run(struct sim *sim)
@@ -183,7 +202,9 @@ bool sim_pages_run(struct sim *sim)
 	if (sim_start(sim) && sim_catalog_create_strong(sim, SIM_TXN_BUCKET) && sim_pages_create(&all)) {
 		faults_start(sim);
 		if (sim_pages_work(&all) && sim_finish(sim) && sim_pages_keep_versions(&all))
-			await_clean_disks(&all);
+			await_clean_disks(&all, CLEAN_MAX_US);
+		if (!sim->verdict.violated)
+			sweep_without_patrol(&all);
 	} else {
 		verdict_fail(&sim->verdict, "liveness", UINT32_MAX, "the cluster does not come up");
 	}
