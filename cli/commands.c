@@ -465,6 +465,13 @@ static const struct command table[] = {
 	 "--wait, the command returns once every partition on every node has been found in sync with its other\n"
 	 "replicas.\n",
 	 CONNECT | FLAG_BIT(FLAG_SCRUB) | FLAG_BIT(FLAG_WAIT), 0, OUTPUT_TABLE, 5000, 0, 0, cmd_repair_run},
+	{CLUSTER, "repair collections", "[KEY...]", "rebuild large collections that have lost pages",
+	 "Run it after an unsafe recovery or a forced promotion. It reads the large collections of all buckets,\n"
+	 "or those that --bucket and KEY select, and replaces each damaged one by the items that are left.\n"
+	 "It lists these keys. UNCERTAIN counts kept items that may be outdated or, in a list, out of place.\n"
+	 "A complete run over all buckets turns deletes.keep_pages off. You can interrupt and repeat it.\n"
+	 "Exit code 0 if no damaged collection is left, and 10 if --dry-run finds one.\n",
+	 ASK | BUCKET | FLAG_BIT(FLAG_DRY_RUN), DOCUMENTS, OUTPUT_TABLE, 10000, 0, -1, cmd_repair_collections},
 	{CLUSTER, "partition ls", "", "list the partitions and their replicas", "", ASK, ALL_OUTPUTS, OUTPUT_TABLE,
 	 0, 0, 0, cmd_partition_ls},
 	{CLUSTER, "partition locate", "KEY", "show the partition and the replicas of a key", "", ASK, ALL_OUTPUTS,
@@ -490,9 +497,10 @@ static const struct command table[] = {
 	 ASK, ALL_OUTPUTS, OUTPUT_TABLE, 10000, 0, 0, cmd_backup_ls},
 	{CLUSTER, "backup verify", "NAME | DIR...", "check a backup against its checksums",
 	 "With NAME, each node verifies its own part. With DIR, which must contain a slash, kvctl verifies a\n"
-	 "copied part on this machine, or a folder of parts, and needs no cluster.\n"
+	 "copied part on this machine, or a folder of parts, and needs no cluster. Given all parts, it also\n"
+	 "has kvd check that no large collection lacks a page.\n"
 	 "Exit code 10 if anything is damaged or missing.\n",
-	 ASK, ALL_OUTPUTS, OUTPUT_TABLE, 10000, 1, -1, cmd_backup_verify},
+	 ASK | KEY_FILE, ALL_OUTPUTS, OUTPUT_TABLE, 10000, 1, -1, cmd_backup_verify},
 	{CLUSTER, "backup rm", "NAME", "delete a backup from every node", "", CONNECT, 0, OUTPUT_TABLE, 60000, 1, 1,
 	 cmd_backup_rm},
 	{CLUSTER, "backup restore", "DIR...", "restore a backup into a new cluster, or one bucket into any",
@@ -535,7 +543,7 @@ static const struct command table[] = {
 	 READ_ARCHIVE, ALL_OUTPUTS, OUTPUT_TABLE, 10000, 1, 1, cmd_archive_ls},
 	{CLUSTER, "archive verify", "URL", "read an archive back and check every object",
 	 "It needs no cluster, and the archiver may keep running. Exit code 10 if an object is missing or\n"
-	 "was changed.\n",
+	 "was changed, or if a large collection lacks a page in some mark.\n",
 	 READ_ARCHIVE, DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_archive_verify},
 	{CLUSTER, "archive restore", "URL", "restore a cluster or a bucket to a moment, or run a standby",
 	 "It restores the newest mark, or the last one before --at, by the rules of kvctl backup restore.\n"

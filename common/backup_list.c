@@ -43,6 +43,8 @@ void backup_list_write(const struct backup_info *info, const struct backup_file 
 	buf_printf(out, "map_epoch %" PRIu64 "\nkvd %s\n", info->map_epoch, info->version);
 	if (info->held)
 		buf_append_str(out, "held 1\n");
+	if (info->unrepaired)
+		buf_append_str(out, "unrepaired 1\n");
 	for (uint32_t i = 0; i < info->files; i++)
 		buf_printf(out, "file %s %" PRIu64 " %016" PRIx64 "\n", files[i].name, files[i].size,
 			   files[i].hash);
@@ -86,10 +88,15 @@ static bool read_field(const char *key, const char *value, struct backup_info *i
 		char *text;
 		struct uuid *uuid;
 		uint64_t *number;
-	} fields[] = {{"name", info->name, NULL, NULL},           {"began_ms", NULL, NULL, &info->began_ms},
-		      {"cluster", NULL, &info->cluster, NULL},    {"node", NULL, &info->node, NULL},
-		      {"node_name", info->node_name, NULL, NULL}, {"map_epoch", NULL, NULL, &info->map_epoch},
-		      {"kvd", info->version, NULL, NULL},         {"held", NULL, NULL, &info->held}};
+	} fields[] = {{"name", info->name, NULL, NULL},
+		      {"began_ms", NULL, NULL, &info->began_ms},
+		      {"cluster", NULL, &info->cluster, NULL},
+		      {"node", NULL, &info->node, NULL},
+		      {"node_name", info->node_name, NULL, NULL},
+		      {"map_epoch", NULL, NULL, &info->map_epoch},
+		      {"kvd", info->version, NULL, NULL},
+		      {"held", NULL, NULL, &info->held},
+		      {"unrepaired", NULL, NULL, &info->unrepaired}};
 	for (size_t i = 0; i < ARRAY_SIZE(fields); i++) {
 		if (strcmp(key, fields[i].key) != 0)
 			continue;

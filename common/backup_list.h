@@ -19,8 +19,9 @@ struct backup_info {
 	char node_name[BACKUP_TEXT_MAX];
 	char version[BACKUP_TEXT_MAX]; /* of kvd */
 	uint64_t map_epoch;
-	uint64_t held; /* nonzero: no transaction was decided between the checkpoints of the nodes */
-	uint64_t size; /* bytes of all files */
+	uint64_t held;       /* nonzero: no transaction was decided between the checkpoints of the nodes */
+	uint64_t unrepaired; /* nonzero: deletes.keep_pages was on, so large collections may lack pages */
+	uint64_t size;       /* bytes of all files */
 	uint32_t files;
 };
 

@@ -54,7 +54,8 @@ static const char usage[] =
 	"Usage: kvd [--config FILE]\n"
 	"       kvd --dev [--config FILE]\n"
 	"       kvd --config FILE --encrypt | --decrypt | --rotate-key OLD_KEY_FILE\n"
-	"       kvd --read-backup DIR... [--fences | --catalog | --all] [--yes] [--encryption-key-file LIST]\n"
+	"       kvd --read-backup DIR... [--fences | --catalog | --all | --collections] [--yes]\n"
+	"           [--encryption-key-file LIST]\n"
 	"       kvd --salvage DATA_DIR BACKUP_DIR [--encryption-key-file FILE]\n\n"
 	"Run one node of a kvd cluster. SIGTERM or SIGINT stops it after requests in flight finish.\n"
 	"SIGHUP reloads the settings that can change at run time.\n\n"
@@ -71,6 +72,7 @@ static const char usage[] =
 	"  --fences            with --read-backup, also print fencing tokens, as tombstones for deleted keys\n"
 	"  --catalog           with --read-backup, print the buckets, roles and users instead of the values\n"
 	"  --all               with --read-backup, print settings, catalog, tokens and values for kvctl backup restore\n"
+	"  --collections       with --read-backup, only report the large collections that lack pages\n"
 	"  --salvage           copy the intact data of a stopped node's damaged DATA_DIR to a new backup, BACKUP_DIR\n"
 	"  --encryption-key-file LIST\n"
 	"                      key files for encrypted data, separated by commas\n\n"
@@ -131,6 +133,7 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		OPT_YES,
 		OPT_FENCES,
 		OPT_CATALOG,
+		OPT_COLLECTIONS,
 		OPT_VERSION,
 		OPT_SALVAGE,
 		OPT_KEY_FILES,
@@ -153,6 +156,7 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		{"read-backup", no_argument, NULL, OPT_BACKUP},
 		{"fences", no_argument, NULL, OPT_FENCES},
 		{"catalog", no_argument, NULL, OPT_CATALOG},
+		{"collections", no_argument, NULL, OPT_COLLECTIONS},
 		{"all", no_argument, NULL, OPT_ALL},
 		{"salvage", no_argument, NULL, OPT_SALVAGE},
 		{"encryption-key-file", required_argument, NULL, OPT_KEY_FILES},
@@ -190,7 +194,8 @@ static int parse_options(int argc, char **argv, struct options *ret)
 			ret->output = option == OPT_FENCES ? BACKUP_FENCES : BACKUP_CATALOG;
 			break;
 		case OPT_ALL:
-			ret->output = BACKUP_ALL;
+		case OPT_COLLECTIONS:
+			ret->output = option == OPT_ALL ? BACKUP_ALL : BACKUP_COLLECTIONS;
 			break;
 		case OPT_YES:
 			ret->recovery.confirmed = true;
@@ -241,9 +246,10 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		return -1;
 	if (ret->output != BACKUP_VALUES && !ret->read_backup) {
 		fprintf(stderr, "kvd: %s needs --read-backup\nTry kvd --help.\n",
-			ret->output == BACKUP_ALL      ? "--all"
-			: ret->output == BACKUP_FENCES ? "--fences"
-						       : "--catalog");
+			ret->output == BACKUP_ALL           ? "--all"
+			: ret->output == BACKUP_FENCES      ? "--fences"
+			: ret->output == BACKUP_COLLECTIONS ? "--collections"
+							    : "--catalog");
 		return EXIT_USAGE;
 	}
 	if (ret->read_backup) {

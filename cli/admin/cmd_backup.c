@@ -540,6 +540,20 @@ static int verify_directory(struct ctl *ctl, const char *path)
 	return status == KV_CORRUPT ? EXIT_DAMAGED : status_exit_code(status);
 }
 
+/** A check that is impossible, as with one part of many, fails only if there is a reason to expect damage. */
+static int verify_collections(struct ctl *ctl, const struct backup_parts *parts)
+{
+	int code = backup_check_collections(ctl);
+	struct backup_info info;
+	for (size_t i = 0; code != 0 && code != EXIT_DAMAGED && i < parts->count; i++) {
+		if (backup_dir_read(parts->paths[i], &info, NULL) != KV_OK || !info.unrepaired)
+			continue;
+		ctl_say(ctl, "%s was made before kvctl repair collections, so they may lack some", parts->paths[i]);
+		code = EXIT_DAMAGED;
+	}
+	return code == EXIT_DAMAGED ? code : 0;
+}
+
 static int verify_on_nodes(struct asking *a)
 {
 	struct output out;
@@ -578,7 +592,7 @@ int cmd_backup_verify(struct ctl *ctl)
 			backup_parts_add(&parts, ctl->operands[i]);
 		for (size_t i = 0; i < parts.count; i++)
 			code = ctl_worse(code, verify_directory(ctl, parts.paths[i]));
-		return code;
+		return code == 0 ? verify_collections(ctl, &parts) : code;
 	}
 	if (ctl->operand_count > 1)
 		return ctl_usage(ctl, "expected one backup name, or directories whose paths contain a slash");

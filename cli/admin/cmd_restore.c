@@ -111,6 +111,22 @@ static bool read_entries(int fd, json_t *entries)
 	return restore_entries_parse(buf_cstr(&text), entries);
 }
 
+int backup_check_collections(struct ctl *ctl)
+{
+	struct reader r = {.ctl = ctl, .pid = -1};
+	char kvd[DEV_PATH_SIZE];
+	struct error why;
+	if (dev_find_kvd(kvd, &why) == KV_OK)
+		r.pid = start_reader(ctl, kvd, "--collections", &r.fd);
+	else
+		ctl_say(ctl, "%s", why.message);
+	int code = r.pid < 0 ? 1 : end_reader(&r);
+	if (code != 0 && code != EXIT_DAMAGED)
+		ctl_say(ctl,
+			"large collections were not checked for missing pages; that needs kvd, all parts of one backup, and their keys");
+	return code;
+}
+
 static int open_backup(void *arg, json_t *entries)
 {
 	struct reader *r = arg;
@@ -138,7 +154,7 @@ static int open_backup(void *arg, json_t *entries)
 static enum kv_status read_row(void *arg, struct row *row, struct error *why)
 {
 	struct reader *r = arg;
-	const struct rows_file file = {.fd = r->fd, .format = ROWS_JSONL};
+	const struct rows_file file = {.fd = r->fd, .format = ROWS_JSONL, .options.reports_damage = true};
 	enum kv_status status = r->rows_open ? KV_OK : rows_reader_open(&r->rows, &file, why);
 	r->rows_open = true;
 	return status == KV_OK ? rows_read(&r->rows, row, why) : status;

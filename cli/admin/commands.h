@@ -31,6 +31,9 @@ int cmd_backup_ls(struct ctl *ctl);
 int cmd_backup_verify(struct ctl *ctl);
 int cmd_backup_rm(struct ctl *ctl);
 int cmd_backup_restore(struct ctl *ctl);
+
+/** Has kvd look for missing pages in the parts that the operands name. Returns its exit code, and has reported any but 0. */
+int backup_check_collections(struct ctl *ctl);
 int cmd_unsafe_recover(struct ctl *ctl);
 int cmd_bucket_create(struct ctl *ctl);
 int cmd_bucket_set(struct ctl *ctl);

@@ -23,6 +23,7 @@ struct restore {
 	struct restore_settings settings;
 	struct restore_buckets buckets;
 	uint64_t selected; /* values */
+	uint64_t damaged;  /* collections */
 	bool at_end;       /* of the source */
 };
 
@@ -107,7 +108,8 @@ static int write_rows(struct restore *r)
 		.entries = r->entries, .buckets = &r->buckets, .settings = &r->settings, .writer = writer};
 	struct error why;
 	r->at_end = restore_rows_copy(&rows, r->ctl, r->source, &why) == KV_NOT_FOUND;
-	r->selected = rows.values;
+	r->selected = rows.values + rows.damaged;
+	r->damaged = rows.damaged;
 	if (!r->at_end && !interrupt_pending())
 		row_writer_reject(writer, /* line= */ 0, 1, "the restore stops here", &why);
 	row_writer_describe(writer, r->source->summary);
@@ -177,6 +179,12 @@ int restore_run(struct ctl *ctl, const struct restore_source *source)
 	code = ctl_worse(code, restore_login_end(&r.login, ctl, /* complete= */ code == 0));
 	if (code == 0 && ctl->args.dry_run)
 		ctl_say(ctl, "this was a dry run; nothing was changed");
+	if (code == 0 && r.damaged > 0) {
+		ctl_say(ctl,
+			"collections that lack pages: %llu. They get the items that are left, and all other keys are complete",
+			(unsigned long long)r.damaged);
+		code = status_exit_code(KV_CHECK_FAILED);
+	}
 	restore_buckets_release(&r.buckets);
 	return code;
 }

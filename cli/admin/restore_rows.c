@@ -2,6 +2,7 @@
 #include "cli/admin/restore_rows.h"
 
 #include "cli/text/interrupt.h"
+#include "cli/text/text.h"
 #include "collection/page.h"
 
 /** Gives ROW its bucket in this cluster. False if it is not selected. */
@@ -16,6 +17,14 @@ static bool select_row(const struct restore_rows *r, const struct args *args, st
 	row->has_bucket = true;
 	row->no_expiry = true; /* unless it has a time: a restore applies no default TTL */
 	return true;
+}
+
+static void report_damage(const struct ctl *ctl, const struct row *row)
+{
+	CLEANUP(buf_release) struct buf name = BUF_INIT;
+	text_escape_all(&name, buf_slice(&row->key));
+	ctl_say(ctl, "the collection \"%s\" in bucket %u %.*s", buf_cstr(&name), row->bucket, (int)row->value.size,
+		(const char *)row->value.data);
 }
 
 enum kv_status restore_rows_copy(struct restore_rows *r, struct ctl *ctl, const struct restore_source *source,
@@ -34,6 +43,11 @@ enum kv_status restore_rows_copy(struct restore_rows *r, struct ctl *ctl, const 
 		const struct row original = row;
 		if (!select_row(r, &ctl->args, &row))
 			continue;
+		if (row.damage) {
+			report_damage(ctl, &original);
+			r->damaged++;
+			continue;
+		}
 		if (source->put_aside && !ctl->args.dry_run && coll_is_root(row.type, buf_slice(&row.value))) {
 			if ((status = source->put_aside(source->arg, &original, why)) != KV_OK)
 				break;

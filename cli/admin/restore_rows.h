@@ -19,6 +19,7 @@ struct restore_rows {
 		const struct row *row); /* true if it takes a mapped row in place of the writer; may be NULL */
 	bool stops_at_failure;          /* of a write */
 	uint64_t count, values; /* results: the rows that were sent, and those among them that are no tombstones */
+	uint64_t damaged;       /* result: selected collections that lack pages. Each was reported */
 };
 
 /**

@@ -17,7 +17,6 @@ struct source {
 	struct segment_list segments;
 	struct replay *replay; /* NULL after its last row */
 	struct large_rows *large;
-	bool torn;             /* a collection lacked a page */
 	enum kv_status status; /* of the last read */
 	json_t *summary;
 	bool has_rows; /* some were read */
@@ -82,20 +81,15 @@ static int open_mark(void *arg, json_t *entries)
 
 static enum kv_status next_row(struct source *s, struct row *row, struct error *why)
 {
-	enum kv_status status;
 	while (s->replay) {
-		status = replay_next(s->replay, row, why);
+		enum kv_status status = replay_next(s->replay, row, why);
 		if (status == KV_NOT_FOUND)
 			replay_free(TAKE_PTR(s->replay));
 		else if (status != KV_OK ||
 			 ((!row->tombstone || row->fence != 0) && !hidden_key_is(buf_slice(&row->key))))
 			return status;
 	}
-	while ((status = large_rows_next(s->large, row, why)) == KV_INVALID) {
-		ctl_say(s->ctl, "%s", why->message);
-		s->torn = true;
-	}
-	return status;
+	return large_rows_next(s->large, row, why);
 }
 
 static enum kv_status put_aside(void *arg, const struct row *row, struct error *why)
@@ -126,7 +120,7 @@ static int close_mark(void *arg, bool at_end)
 	struct source *s = arg;
 	replay_free(s->replay);
 	large_rows_free(s->large);
-	if (s->status != KV_CORRUPT && !s->torn)
+	if (s->status != KV_CORRUPT)
 		return at_end ? 0 : status_exit_code(s->status);
 	ctl_say(s->ctl,
 		"the archive is damaged; kvctl archive verify shows what else is, and --at selects another mark");
@@ -151,7 +145,9 @@ static int restore_mark(struct source *s)
 					      .measure = measure,
 					      .close = close_mark};
 	int code = restore_run(s->ctl, &source);
-	if (code != 0 && s->has_rows && !s->ctl->args.dry_run && code != status_exit_code(KV_NOT_FOUND))
+	bool is_complete = s->status == KV_NOT_FOUND && code == status_exit_code(KV_CHECK_FAILED);
+	if (code != 0 && !is_complete && s->has_rows && !s->ctl->args.dry_run &&
+	    code != status_exit_code(KV_NOT_FOUND))
 		ctl_say(s->ctl, "to continue with the same mark, pass --at %s", timestamp_of(s->id.time_ms).text);
 	return code;
 }

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* archive restore --follow and archive promote. */
+#include <kv/admin.h>
+
 #include "cli/admin/archive_intent.h"
 #include "cli/admin/restore_target.h"
 #include "cli/archive/archive_ctl.h"
@@ -132,9 +134,16 @@ static int promote_as_it_is(struct ctl *ctl, const char *source)
 	int code = tree_log_settle(ctl);
 	if (code != 0 && (!ctl->args.yes || interrupt_pending())) {
 		ctl_say(ctl,
-			"not promoted, because large collections may be half written. Try again, or give those up with --yes");
+			"not promoted, because large collections may be half written. Try again, or pass --yes and repair them afterwards");
 		return code;
 	}
+	/* Below feature level 6 the setting is refused, and the promotion goes on without it. */
+	if (code != 0 &&
+	    kv_setting_set(ctl->client, NULL, "deletes.keep_pages", "true", ctl_timeout_ms(ctl), &err) != KV_OK &&
+	    status_class(err.status) != STATUS_FINAL)
+		return ctl_fail(ctl, NULL, &err);
+	if (code != 0)
+		ctl_say(ctl, "large collections may lack pages: run kvctl repair collections after the promotion");
 	if (kv_standby_end(ctl->client, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
 	ctl_say(ctl,

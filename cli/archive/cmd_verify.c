@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* archive verify: reads every mark, and once each object that a mark needs. An archiver may be running meanwhile. */
+/* archive verify: reads every mark and each object that a mark needs, twice if there are large collections. An archiver may be running meanwhile. */
 #include "cli/archive/archive_ctl.h"
 #include "cli/archive/commands.h"
+#include "cli/archive/tree_check.h"
 #include "cli/ctl/output.h"
 #include "cli/ctl/progress.h"
 #include "cli/text/interrupt.h"
@@ -17,6 +18,8 @@ struct check {
 	json_t *verdicts;   /* by name and hash: true if the object is whole, and for a list all that it names */
 	json_t *problems;
 	struct buf content;
+	bool has_roots; /* in the segments so far */
+	struct tree_check trees;
 	uint64_t first; /* the oldest mark that is kept, as last read */
 	uint64_t mark;  /* the number of the one that is being checked */
 	uint64_t marks, restorable, objects, rows, bytes;
@@ -92,6 +95,7 @@ static bool check_object(struct check *c, const struct object_ref *ref, bool is_
 	enum kv_status status = is_catalog ? archive_read_catalog(&c->archive, ref, entries, entries, &why)
 					   : archive_read_segment(&c->archive, ref, &c->content, &why);
 	bool whole = judge(c, status, &why);
+	c->has_roots = c->has_roots || (whole && !is_catalog && tree_check_applies(buf_slice(&c->content)));
 	if (goes_on(c))
 		json_set_bool(c->verdicts, key.text, whole);
 	count_object(c, ref);
@@ -131,6 +135,19 @@ static bool check_chain(struct check *c, struct chain chain)
 	return whole;
 }
 
+static bool check_collections(struct check *c, const struct archive_mark *mark)
+{
+	CLEANUP(json_release) json_t *problems = json_array();
+	struct error why;
+	bool whole;
+	enum kv_status status = tree_check_mark(&c->trees, &c->archive, mark, problems, &whole, &why);
+	for (size_t i = 0; i < json_array_size(problems); i++)
+		add_problem(c, json_string_value(json_array_get(problems, i)));
+	if (status == KV_CORRUPT) /* which is also the status of a segment that has expired meanwhile */
+		read_first(c);
+	return judge(c, status, &why) && whole;
+}
+
 static void check_mark(struct check *c, struct mark_id id)
 {
 	struct archive_mark mark;
@@ -142,6 +159,8 @@ static void check_mark(struct check *c, struct mark_id id)
 		whole = check_chain(c, (struct chain){.earlier = mark.generation.base}) && whole;
 		whole = check_chain(c, mark.generation.changes) && whole;
 	}
+	if (whole && c->has_roots && goes_on(c))
+		whole = check_collections(c, &mark);
 	c->marks += goes_on(c);
 	c->restorable += goes_on(c) && whole;
 	progress_update(&c->progress, c->objects, ++c->done, c->total);
@@ -212,6 +231,7 @@ int cmd_archive_verify(struct ctl *ctl)
 		code = c.failure.status != KV_OK || interrupt_pending() ? archive_ctl_fail(ctl, &c.failure)
 									: report(&c);
 	}
+	tree_check_release(&c.trees);
 	archive_release(&c.archive);
 	json_decref(c.verdicts);
 	json_decref(c.problems);

@@ -5,11 +5,8 @@
 #include "cli/archive/segment.h"
 #include "cli/data/page_spool.h"
 #include "cli/text/interrupt.h"
-#include "cli/text/text.h"
 #include "collection/page_key.h"
-#include "collection/parts.h"
-
-enum { KEY_SHOWN = 64 };
+#include "collection/salvage.h"
 
 static const char spool_name[] = "spool";
 
@@ -23,6 +20,7 @@ struct large_rows {
 	struct buf bytes;
 	struct segment_row root; /* points into `bytes` */
 	struct coll_parts parts;
+	bool has_parts;
 };
 
 static enum kv_status put(const struct large_rows *l, struct page_spool *spool, const struct coll_ref *ref,
@@ -47,7 +45,7 @@ static void get(const struct large_rows *l, const struct page_spool *spool, cons
 static void read_page(struct coll_parts *parts, const struct coll_ref *ref, struct buf *out)
 {
 	const struct large_rows *l = container_of(parts, struct large_rows, parts);
-	get(l, &l->pages, ref, out);
+	get(l, &l->pages, &(struct coll_ref){ref->tree, ref->number, COLL_STAMP_ANY}, out);
 }
 
 static enum kv_status read_root(struct large_rows *l, uint64_t number, struct coll_root *ret, struct error *err)
@@ -57,6 +55,7 @@ static enum kv_status read_root(struct large_rows *l, uint64_t number, struct co
 	if (!segment_next(&in, &l->root) || !value_type_is_known(l->root.type) ||
 	    !coll_root_read(l->root.value, ret))
 		return error_set(err, KV_CORRUPT, "the root of a collection cannot be read");
+	coll_parts_release(&l->parts);
 	l->parts = (struct coll_parts){(enum value_type)l->root.type, l->root.value, .read = read_page};
 	return KV_OK;
 }
@@ -67,7 +66,7 @@ static enum kv_status spool_pages(struct large_rows *l, struct error *err)
 	CLEANUP(key_set_release) struct key_set trees = {0};
 	CLEANUP(row_release) struct row row = {0};
 	struct coll_root root = {0};
-	struct coll_ref ref = {0};
+	struct coll_ref ref = {.stamp = COLL_STAMP_ANY};
 	const struct slice id = slice_of(&ref.tree, sizeof ref.tree);
 	for (uint64_t size = 0; size < ARCHIVE_SPOOL_SIZE && l->spooled < l->count; size += root.size) {
 		if (read_root(l, l->spooled++, &root, err) != KV_OK)
@@ -79,10 +78,10 @@ static enum kv_status spool_pages(struct large_rows *l, struct error *err)
 	struct replay *replay = replay_new(l->archive, l->segments, l->dropped, ARCHIVE_REPLAY_MEMORY);
 	enum kv_status status = KV_OK;
 	while (status == KV_OK && (status = replay_next(replay, &row, err)) == KV_OK) {
-		ref.stamp = coll_page_stamp(buf_slice(&row.value));
 		if (interrupt_pending())
 			status = error_set(err, KV_CLOSED, "interrupted");
-		else if (ref.stamp != 0 && page_key_parse(buf_slice(&row.key), &ref.tree, &ref.number) &&
+		else if (coll_page_stamp(buf_slice(&row.value)) != 0 &&
+			 page_key_parse(buf_slice(&row.key), &ref.tree, &ref.number) &&
 			 key_set_has(&trees, key_set_hash(0, row.bucket, id), row.bucket, id))
 			status = put(l, &l->pages, &ref, buf_slice(&row.value), err);
 	}
@@ -105,7 +104,8 @@ enum kv_status large_rows_add(struct large_rows *l, const struct row *row, struc
 
 enum kv_status large_rows_next(struct large_rows *l, struct row *row, struct error *err)
 {
-	if (!l->parts.more) {
+	struct coll_salvage salvage;
+	if (!l->has_parts) {
 		if (l->next == l->count)
 			return KV_NOT_FOUND;
 		enum kv_status status = l->next == l->spooled ? spool_pages(l, err) : KV_OK;
@@ -113,11 +113,15 @@ enum kv_status large_rows_next(struct large_rows *l, struct row *row, struct err
 			return status;
 	}
 	replay_copy_row(&l->root, row);
-	if (row_take_part(row, &l->parts))
-		return KV_OK;
-	CLEANUP(buf_release) struct buf name = BUF_INIT;
-	text_escape_all(&name, slice_of(row->key.data, MIN(row->key.size, (size_t)KEY_SHOWN)));
-	return error_set(err, KV_INVALID, "%.100s: the mark lacks a page of this collection", buf_cstr(&name));
+	row->damage = !l->has_parts && coll_salvage(&l->parts, &salvage);
+	if (row->damage) {
+		buf_clear(&row->value);
+		coll_salvage_describe(&salvage, &row->value);
+	} else if (!row_take_part(row, &l->parts)) {
+		return error_set(err, KV_IO, "cannot read a temporary file; check the disk of $TMPDIR");
+	}
+	l->has_parts = row->damage ? salvage.kept > 0 : row->more;
+	return KV_OK;
 }
 
 struct large_rows *large_rows_new(const struct archive *a, const struct segment_list *segments,
@@ -134,6 +138,7 @@ void large_rows_free(struct large_rows *l)
 		return;
 	page_spool_release(&l->roots);
 	page_spool_release(&l->pages);
+	coll_parts_release(&l->parts);
 	buf_release(&l->bytes);
 	json_decref(l->dropped);
 	free(l);

@@ -33,6 +33,7 @@ cli_sources += files(
   'segment.c',
   'standby.c',
   'term.c',
+  'tree_check.c',
   'tree_log.c',
 )
 # libcurl is loaded when S3 is first used, so only its headers are needed here.

@@ -35,4 +35,7 @@ int cmd_watch(struct ctl *ctl);
 int cmd_load(struct ctl *ctl);
 int cmd_export(struct ctl *ctl);
 
+/* cli/data/cmd_repair_collections.c */
+int cmd_repair_collections(struct ctl *ctl);
+
 #endif

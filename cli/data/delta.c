@@ -69,7 +69,7 @@ static enum kv_status read_present(struct delta *d, struct error *err)
 	CLEANUP(buf_release) struct buf part = BUF_INIT;
 	enum kv_status status = snapshot_take(&s, d->client, d->options, ctl_slice(d->key), err);
 	if (status != KV_OK || s.parts.type != d->type)
-		return status == KV_NOT_FOUND ? KV_OK : status;
+		return status == KV_NOT_FOUND || status == KV_CHECK_FAILED ? KV_OK : status; /* it is replaced */
 	d->expires_ms = s.item.expires_ms;
 	do {
 		if (!coll_parts_next(&s.parts, COLL_PART_SIZE, &part))

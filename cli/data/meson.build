@@ -8,6 +8,7 @@ cli_sources += files(
   'cmd_ledger.c',
   'cmd_load.c',
   'cmd_lock.c',
+  'cmd_repair_collections.c',
   'cmd_saga.c',
   'cmd_scan.c',
   'cmd_txn.c',

@@ -5,6 +5,7 @@
 
 #include "cli/text/interrupt.h"
 #include "collection/limits.h"
+#include "collection/page_key.h"
 
 struct copy {
 	struct kv_client *client;
@@ -13,6 +14,7 @@ struct copy {
 	struct page_spool *spool; /* a marked page has all its descendants there */
 	struct buf wanted;        /* of struct coll_ref */
 	bool torn;                /* a page of this round's root is gone */
+	bool thorough;
 };
 
 static const struct coll_ref *refs_in(const struct buf *refs, size_t *ret_count)
@@ -31,7 +33,8 @@ static enum kv_status ask(const struct copy *c, const struct coll_ref *refs, siz
 		options.level = KV_LEVEL_EVENTUAL;
 	KV_ASSERT(count <= ARRAY_SIZE(pages));
 	for (size_t i = 0; i < count; i++)
-		pages[i] = (struct kv_page_ref){refs[i].tree, refs[i].number, refs[i].stamp};
+		pages[i] = (struct kv_page_ref){refs[i].tree, refs[i].number,
+						c->thorough ? COLL_STAMP_ANY : refs[i].stamp};
 	for (int tries = 0; !interrupt_pending(); tries++) {
 		kv_item_release(item);
 		enum kv_status status = kv_archive_pages(c->client, &options, c->key, pages, count, item, &why);
@@ -50,7 +53,7 @@ static bool want_children(struct copy *c, struct slice parent, uint64_t tree, un
 	bool whole = depth <= COLL_HEIGHT_MAX && coll_children(parent, tree, &children);
 	size_t count;
 	const struct coll_ref *refs = refs_in(&children, &count);
-	if (coll_page_stamp(parent) == 0)
+	if (coll_page_stamp(parent) == 0 && !c->thorough)
 		count = MIN(count, (size_t)1); /* the second tree of a sorted set has the same items */
 	for (size_t i = 0; i < count; i++) {
 		struct spooled_page *page = page_spool_find(c->spool, &refs[i]);
@@ -81,8 +84,9 @@ static enum kv_status copy_level(struct copy *c, struct error *err)
 		struct coll_item page;
 		for (struct coll_iter it = coll_iter_of(VALUE_LIST, ctl_bytes(item.value));
 		     i < count && coll_iter_next(&it, &page); i++) {
-			c->torn |= page.member.size == 0;
-			if (page.member.size == 0)
+			bool is_gone = page.member.size == 0 || coll_page_stamp(page.member) != refs[i].stamp;
+			c->torn |= is_gone;
+			if (is_gone)
 				continue;
 			if (page_spool_put(c->spool, &refs[i], page.member, err) != KV_OK)
 				return KV_IO;
@@ -98,35 +102,137 @@ static void read_page(struct coll_parts *parts, const struct coll_ref *ref, stru
 	page_spool_read(&container_of(parts, struct snapshot, parts)->spool, ref, out);
 }
 
+/** Element INDEX of a reply with pages. */
+static bool element_of(const struct kv_item *item, uint64_t index, struct coll_item *ret)
+{
+	struct coll_iter it = coll_iter_of(VALUE_LIST, ctl_bytes(item->value));
+	bool found = index < it.left;
+	for (uint64_t i = 0; found && i <= index; i++)
+		found = coll_iter_next(&it, ret);
+	return found;
+}
+
+/** Unless the anchor names the key, the sweeper will delete the pages. */
+static enum kv_status check_anchor(struct copy *c, uint64_t tree, struct error *err)
+{
+	CLEANUP(kv_item_release) struct kv_item item = {0};
+	struct coll_item owner;
+	enum kv_status status = ask(c, &(struct coll_ref){tree, .number = PAGE_ANCHOR}, 1, &item, err);
+	c->torn |= !element_of(&item, 0, &owner) || !slice_equal(owner.member, ctl_bytes(c->key));
+	return status;
+}
+
+/** It gets its roots and pages one by one. */
+static bool is_standby(struct kv_client *client)
+{
+	struct kv_archive_info info = {.size = sizeof info};
+	return kv_archive_info(client, &info, NULL) == KV_OK && info.standby;
+}
+
+/** All zero unless ITEM is a root. */
+static struct coll_root root_in(const struct kv_item *item)
+{
+	struct coll_root root;
+	bool is_root = kv_item_type(item) != KV_TYPE_STRING && coll_root_read(ctl_bytes(item->value), &root);
+	return is_root ? root : (struct coll_root){0};
+}
+
+static struct copy copy_of(struct snapshot *s, struct kv_client *client, const struct kv_options *options,
+			   struct kv_slice key)
+{
+	struct copy c = {.client = client,
+			 .options = *options,
+			 .key = key,
+			 .spool = &s->spool,
+			 .torn = true,
+			 .thorough = s->thorough};
+	if (c.options.timeout_ms == 0)
+		c.options.timeout_ms = SNAPSHOT_TIMEOUT_MS;
+	return c;
+}
+
 enum kv_status snapshot_take(struct snapshot *s, struct kv_client *client, const struct kv_options *options,
 			     struct kv_slice key, struct error *err)
 {
-	struct copy c = {.client = client, .options = *options, .key = key, .spool = &s->spool, .torn = true};
+	struct copy c = copy_of(s, client, options, key);
 	enum kv_status status = KV_OK;
-	if (c.options.timeout_ms == 0)
-		c.options.timeout_ms = SNAPSHOT_TIMEOUT_MS;
+	struct coll_root root = {0};
 	for (int round = 0; status == KV_OK && c.torn && round < SNAPSHOT_ROUNDS_MAX; round++) {
-		struct coll_root root;
-		status = ask(&c, NULL, 0, &s->item, err);
+		uint64_t stamp_before = root.stamp;
+		if ((status = ask(&c, NULL, 0, &s->item, err)) != KV_OK)
+			break;
 		s->parts = (struct coll_parts){(enum value_type)kv_item_type(&s->item), ctl_bytes(s->item.value),
 					       .read = read_page};
+		root = root_in(&s->item);
 		c.torn = false;
-		if (status == KV_OK && s->parts.type != VALUE_STRING && coll_root_read(s->parts.root, &root))
+		if (root.tree != 0)
 			want_children(&c, s->parts.root, root.tree, /* depth= */ 0);
 		while (status == KV_OK && c.wanted.size > 0)
 			status = copy_level(&c, err);
+		if (status == KV_OK && root.tree != 0 && c.thorough && !c.torn)
+			status = check_anchor(&c, root.tree, err);
+		if (status == KV_OK && c.torn && root.stamp == stamp_before && !is_standby(client))
+			status = error_set(err, KV_CHECK_FAILED, "the collection " PAGE_LOST_TEXT);
 		c.options.level = KV_LEVEL_STRONG; /* the marks hold only if no later root is an older one */
 	}
 	buf_release(&c.wanted);
 	if (status == KV_OK && c.torn)
 		return error_set(
 			err, KV_CONFLICT,
-			"the collection changes faster than it can be read, or lacks a page; try again, or use kvctl backup");
+			"the collection changes faster than it can be read; try again, or use kvctl backup");
 	return status;
+}
+
+/* ---- Salvaging ---- */
+
+struct search {
+	struct coll_parts parts;
+	struct copy copy;
+	struct kv_item batch; /* the pages from number `first` on */
+	uint64_t first;
+	struct error error;
+};
+
+/** The search for strays tries one number after the other, so those are read ahead. */
+static void read_any_page(struct coll_parts *parts, const struct coll_ref *ref, struct buf *out)
+{
+	struct search *s = container_of(parts, struct search, parts);
+	struct coll_item page;
+	page_spool_read(s->copy.spool, ref, out);
+	if (out->size > 0 || s->error.status != KV_OK)
+		return;
+	if (!element_of(&s->batch, ref->number - s->first, &page)) {
+		struct coll_ref refs[KV_ARCHIVE_PAGES_MAX];
+		for (size_t i = 0; i < ARRAY_SIZE(refs); i++)
+			refs[i] = (struct coll_ref){ref->tree, .number = ref->number + i};
+		s->first = ref->number;
+		size_t count = ref->stamp == COLL_STAMP_ANY ? ARRAY_SIZE(refs) : 1;
+		if (ask(&s->copy, refs, count, &s->batch, &s->error) != KV_OK || !element_of(&s->batch, 0, &page))
+			return;
+	}
+	buf_append_slice(out, page.member);
+}
+
+enum kv_status snapshot_salvage(struct snapshot *s, struct kv_client *client, const struct kv_options *options,
+				struct kv_slice key, struct coll_salvage *ret, struct error *err)
+{
+	KV_ASSERT(s->thorough && options->level == KV_LEVEL_STRONG);
+	struct search search = {s->parts, .copy = copy_of(s, client, options, key)};
+	search.parts.read = read_any_page;
+	coll_salvage(&search.parts, ret);
+	s->parts = search.parts;
+	s->parts.read = read_page;
+	if (search.error.status == KV_OK && ask(&search.copy, NULL, 0, &search.batch, &search.error) == KV_OK &&
+	    root_in(&search.batch).stamp != root_in(&s->item).stamp)
+		error_set(&search.error, KV_CONFLICT, "the collection has changed while it was read");
+	kv_item_release(&search.batch);
+	*err = search.error;
+	return err->status;
 }
 
 void snapshot_release(struct snapshot *s)
 {
 	kv_item_release(&s->item);
+	coll_parts_release(&s->parts);
 	page_spool_release(&s->spool);
 }

@@ -77,6 +77,8 @@ static void fill_settings(struct checkup_node *asked, bool users_enabled, struct
 		n->insecure = "a tls.mode that accepts unencrypted connections";
 	if (keep && text_duration_ms(keep, &number))
 		n->deletes_keep_ms = number;
+	const char *keep_pages = setting(asked, "deletes.keep_pages");
+	n->keeps_pages = keep_pages && strcmp(keep_pages, "true") == 0;
 	n->test_settings = buf_cstr(&asked->test_settings);
 	n->waiting_settings = buf_cstr(&asked->waiting_settings);
 }

@@ -57,6 +57,7 @@ struct doctor_node {
 	const struct kv_settings *settings;
 	const char *insecure; /* the setting by which anybody may ask it for anything; NULL: none */
 	uint64_t deletes_keep_ms;
+	bool keeps_pages;             /* deletes.keep_pages */
 	const char *test_settings;    /* those of section test that are set */
 	bool config_refused;          /* its file has a mistake since it was read last */
 	const char *waiting_settings; /* those that the file has changed and a restart is needed for */

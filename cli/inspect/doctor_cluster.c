@@ -269,6 +269,21 @@ void check_moves(const struct doctor_survey *s, const struct rule *rule, struct 
 	}
 }
 
+void check_collections(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	bool is_due = false;
+	EACH_ANSWERING(n, s)
+	is_due |= n->keeps_pages;
+	if (!is_due)
+		return;
+	struct doctor_finding *f = doctor_find(d, rule, "cluster");
+	buf_append_str(
+		&f->what,
+		"large collections may have lost pages in an unsafe recovery or a forced promotion (deletes.keep_pages is on)");
+	buf_append_str(&f->next,
+		       "list them with kvctl repair collections --dry-run, then run it without that flag");
+}
+
 void check_paused(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
 {
 	if (!s->moves_paused)

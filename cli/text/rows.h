@@ -46,6 +46,7 @@ struct row {
 	bool has_bucket;     /* set by reading: the row names its bucket, which may be 0 */
 	bool no_expiry;      /* the row says, with a TTL of 0, that its value never expires */
 	bool tombstone;
+	bool damage; /* only from the source of a restore: the value is a report on a collection that lacks pages */
 	char bucket_name[ROW_BUCKET_NAME_ROOM]; /* if not empty, it is read and written instead of `bucket` */
 };
 
@@ -94,6 +95,7 @@ struct rows_options {
 	enum rows_choice quotes;     /* cells may be quoted as in RFC 4180 */
 	enum rows_choice escapes;    /* backslash escapes are decoded */
 	enum rows_choice ttl_column; /* the third column is a TTL in milliseconds */
+	bool reports_damage;         /* kvd wrote the file for a restore, so a row may have "damage" */
 };
 
 #endif

@@ -161,6 +161,10 @@ static enum kv_status read_field(struct draft *draft, const struct field *field,
 		return json_is_boolean(field->value) ? KV_OK
 						     : error_set(err, KV_INVALID, "more is neither true nor false");
 	}
+	if (is_named(name, "damage") && draft->input->reports_damage) {
+		draft->row->damage = true;
+		return read_value(draft, field, false, err);
+	}
 	if (skip_field(draft, field))
 		return KV_OK;
 	const char *nearest = text_nearest(field->name, names, ARRAY_SIZE(names));

@@ -124,6 +124,7 @@ static enum kv_status start_parser(struct rows_reader *reader, const struct rows
 {
 	if (is_table(reader->format))
 		return rows_table_init(&reader->table, &reader->input, reader->format, &file->options, err);
+	reader->input.reports_damage = file->options.reports_damage;
 	rows_json_init(&reader->json, &reader->input, reader->format);
 	if (reader->json.layout == LAYOUT_MAP && reader->format != ROWS_MAP)
 		rows_notice(&reader->input, NOTICE_LAYOUT,

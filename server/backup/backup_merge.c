@@ -274,12 +274,19 @@ enum kv_status backup_merge_read(const struct backup_source *sources, size_t cou
 	return status;
 }
 
+static bool is_page(const struct record *record, const struct coll_ref *ref)
+{
+	return ref->stamp != COLL_STAMP_ANY && coll_page_stamp(record->value) == ref->stamp;
+}
+
 void backup_merge_read_page(const struct backup_source *sources, size_t count, uint32_t bucket,
 			    const struct coll_ref *ref, struct buf *out)
 {
 	CLEANUP(buf_release) struct buf row_key = BUF_INIT;
 	uint8_t bytes[PAGE_KEY_SIZE];
 	struct slice key = page_key_make(ref->tree, ref->number, bytes);
+	struct version newest = VERSION_NONE;
+	size_t start = out->size;
 	locate(sources, bucket, key, &row_key);
 	for (const struct backup_source *s = sources; s != sources + count; s++) {
 		CLEANUP(buf_release) struct buf row = BUF_INIT, decided = BUF_INIT;
@@ -287,9 +294,12 @@ void backup_merge_read_page(const struct backup_source *sources, size_t count, u
 		if (store_get(s->store, STORE_DATA, buf_slice(&row_key), /* cache_only= */ false, &row) == KV_OK &&
 		    record_decode(buf_slice(&row), &record) == KV_OK &&
 		    settle(sources, count, bucket, key, &decided, &record, NULL) == KV_OK &&
-		    coll_page_stamp(record.value) == ref->stamp) {
+		    (is_page(&record, ref) || version_less(newest, record.ver))) {
+			newest = record.ver;
+			out->size = start;
 			buf_append_slice(out, record.value);
-			return;
+			if (is_page(&record, ref))
+				return;
 		}
 	}
 }

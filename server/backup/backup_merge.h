@@ -52,7 +52,7 @@ const struct cluster_map *backup_merge_newest_map(const struct backup_source *so
  */
 uint32_t backup_merge_lacks(const struct backup_source *sources, size_t count, uint32_t *ret_partitions);
 
-/** Appends the page REF of a collection in BUCKET from any source that has it; nothing if none does. */
+/** Appends the page REF of a collection in BUCKET from any source that has it, or else the newest value with its number. */
 void backup_merge_read_page(const struct backup_source *sources, size_t count, uint32_t bucket,
 			    const struct coll_ref *ref, struct buf *out);
 

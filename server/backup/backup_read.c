@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "base/jsonw.h"
 #include "collection/json.h"
-#include "collection/parts.h"
+#include "collection/salvage.h"
 #include "common/backup_dir.h"
 #include "common/backup_parts.h"
 #include "replication/model/cluster_map.h"
@@ -26,7 +26,7 @@ struct reading {
 	uint64_t torn; /* collections that lack a page */
 	struct coll_parts parts;
 	uint32_t parts_bucket;
-	bool fences, only_catalog, all;
+	bool fences, only_catalog, all, only_checks;
 	const struct catalog *catalog;
 	struct master_keys keys;
 };
@@ -69,7 +69,7 @@ static enum kv_status open_source(struct reading *r, size_t i, struct error *err
 					    .read_only = true,
 					    .keys = &r->keys,
 					    .accept_unencrypted = true};
-	enum kv_status status = r->only_catalog ? KV_OK : backup_dir_check(s->name, NULL, err);
+	enum kv_status status = r->only_catalog || r->only_checks ? KV_OK : backup_dir_check(s->name, NULL, err);
 	if (status == KV_OK)
 		status = store_rocks_open(&config, &s->store, err);
 	return status == KV_OK ? backup_source_open(s, err) : status;
@@ -164,6 +164,20 @@ static enum kv_status check_transactions(const struct reading *r, bool incomplet
 	return KV_OK;
 }
 
+static enum kv_status check_parts(const struct reading *r, bool incomplete, struct error *err)
+{
+	uint32_t partitions;
+	if (r->only_checks && !incomplete && backup_merge_lacks(r->sources, r->count, &partitions) > 0)
+		return error_set(err, KV_REFUSED,
+				 "the pages of large collections may be in the parts of other nodes");
+	if (r->only_checks)
+		return KV_OK;
+	enum kv_status status = check_catalog(r, incomplete, err);
+	if (status == KV_OK)
+		status = check_majorities(r, incomplete, err);
+	return status == KV_OK ? check_transactions(r, incomplete, err) : status;
+}
+
 /* ---- Writing ------------------------------------------------------------------------------------------------------ */
 
 static bool flush(struct reading *r)
@@ -231,16 +245,43 @@ static void read_page(struct coll_parts *parts, const struct coll_ref *ref, stru
 	backup_merge_read_page(r->sources, r->count, r->parts_bucket, ref, out);
 }
 
+/** kvctl gets a row, because only it knows whether the key is among those to restore. */
+static void report_damage(struct reading *r, const struct keyspace_key *key, const struct coll_salvage *salvage)
+{
+	CLEANUP(buf_release) struct buf name = BUF_INIT, text = BUF_INIT;
+	coll_salvage_describe(salvage, &text);
+	if (!r->all) {
+		jsonw_text(&JSONW_INIT(&name), NULL, key->key);
+		fprintf(stderr, "kvd: the collection %s in bucket %u %s\n", buf_cstr(&name), key->bucket,
+			buf_cstr(&text));
+		r->torn++;
+		return;
+	}
+	struct jsonw w = JSONW_INIT(&r->out);
+	jsonw_object(&w, NULL);
+	jsonw_u64(&w, "bucket", key->bucket);
+	jsonw_bytes(&w, "key", key->key);
+	jsonw_str(&w, "damage", buf_cstr(&text));
+	jsonw_object_end(&w);
+	buf_append_str(&r->out, "\n");
+}
+
 static bool write_value(void *arg, const struct keyspace_key *key, const struct record *record, uint64_t ttl_ms)
 {
 	struct reading *r = arg;
 	if ((record->tombstone && !r->fences) || catalog_is_dropped(r->catalog, key->bucket))
 		return true;
+	coll_parts_release(&r->parts);
 	r->parts = (struct coll_parts){record->type, record->value, .read = read_page};
 	r->parts_bucket = key->bucket;
 	if (!coll_is_root(record->type, record->value))
-		return write_row(r, key, record, ttl_ms);
-	CLEANUP(buf_release) struct buf value = BUF_INIT, name = BUF_INIT;
+		return r->only_checks || write_row(r, key, record, ttl_ms);
+	struct coll_salvage salvage;
+	if (coll_salvage(&r->parts, &salvage))
+		report_damage(r, key, &salvage);
+	if (r->only_checks || salvage.kept == 0)
+		return true;
+	CLEANUP(buf_release) struct buf value = BUF_INIT;
 	struct record part = *record;
 	/* A collection that a get returns whole is one row. */
 	size_t size = MAX((size_t)backup_merge_newest_map(r->sources, r->count)->desc.settings.value_size_max,
@@ -251,9 +292,7 @@ static bool write_value(void *arg, const struct keyspace_key *key, const struct 
 		if (!written || !r->parts.more)
 			return written;
 	}
-	jsonw_text(&JSONW_INIT(&name), NULL, key->key);
-	fprintf(stderr, "kvd: the collection %s in bucket %u lacks a page\n", buf_cstr(&name), key->bucket);
-	r->torn++;
+	r->torn++; /* a page that was there a moment ago cannot be read */
 	return true;
 }
 
@@ -275,12 +314,10 @@ static enum kv_status read_all(struct reading *r, char *const *paths, bool incom
 		status = backup_catalog_load(r->sources, r->count, &r->catalog, err);
 	if (status == KV_OK && r->only_catalog)
 		backup_catalog_write(r->catalog, &r->out);
+	else if (status == KV_OK && r->only_checks && !may_have_transactions(r))
+		return KV_OK; /* nor pages */
 	else if (status == KV_OK)
-		status = check_catalog(r, incomplete, err);
-	if (status == KV_OK && !r->only_catalog)
-		status = check_majorities(r, incomplete, err);
-	if (status == KV_OK && !r->only_catalog)
-		status = check_transactions(r, incomplete, err);
+		status = check_parts(r, incomplete, err);
 	if (status == KV_OK && r->all)
 		write_head(r);
 	if (status == KV_OK && !r->only_catalog)
@@ -290,7 +327,7 @@ static enum kv_status read_all(struct reading *r, char *const *paths, bool incom
 	if (status == KV_OK && r->torn > 0)
 		return error_set(
 			err, KV_CORRUPT,
-			"collections that cannot be read: %llu; add the directories of more nodes, or use another backup",
+			"collections that lack pages: %llu; add the directories of more nodes, use another backup, or restore what is left of them",
 			(unsigned long long)r->torn);
 	return status;
 }
@@ -307,6 +344,7 @@ int backup_read_run(char *const *paths, size_t count, bool incomplete, enum back
 	struct reading r = {.count = count,
 			    .fences = output == BACKUP_FENCES || output == BACKUP_ALL,
 			    .only_catalog = output == BACKUP_CATALOG,
+			    .only_checks = output == BACKUP_COLLECTIONS,
 			    .all = output == BACKUP_ALL};
 	r.sources = xcalloc(count, sizeof *r.sources);
 	r.infos = xcalloc(count, sizeof *r.infos);
@@ -320,13 +358,14 @@ int backup_read_run(char *const *paths, size_t count, bool incomplete, enum back
 		store_close(r.sources[i].store);
 	}
 	catalog_unref(r.catalog);
-	if (status == KV_OK && !r.only_catalog)
+	if (status == KV_OK && !r.only_catalog && !r.only_checks)
 		fprintf(stderr, "kvd: read %llu values of backup \"%s\" (nodes: %zu)\n",
 			(unsigned long long)r.values, r.infos[0].name, count);
 	else if (status != KV_OK)
 		fprintf(stderr, "kvd: %s\n", err.message);
 	free(r.sources);
 	free(r.infos);
+	coll_parts_release(&r.parts);
 	buf_release(&r.out);
 	return status == KV_CORRUPT ? EXIT_DAMAGED : status == KV_REFUSED ? EXIT_REFUSED : status != KV_OK;
 }

@@ -12,15 +12,17 @@ enum backup_output {
 	BACKUP_FENCES,  /* also fencing tokens, and a tombstone for each deleted key that has one */
 	BACKUP_CATALOG, /* only buckets, roles and users; the other files are not checked */
 	/* For kvctl backup restore: a line with a number of bytes, that many bytes with the cluster-wide settings and the catalog,
-	 * then the rows of BACKUP_FENCES with expires_ms, which stays right while they wait to be read. */
+	 * then the rows of BACKUP_FENCES with expires_ms, which stays right while they wait to be read. A row with "damage"
+	 * precedes what is left of a collection that lacks pages. */
 	BACKUP_ALL,
+	BACKUP_COLLECTIONS, /* nothing: it only reports those collections, and does not check the files */
 };
 
 /**
  * Checks all files of the directories, which are parts of one backup or folders of them, then writes every value that they hold together. INCOMPLETE: also where no
  * majority of a partition's replicas is among them, or where transactions may be incomplete. Keys of dropped buckets are left out.
  * KEY_FILES (may be NULL) names the keys of encrypted parts, separated by commas.
- * Returns the process's exit code: 10 if a file is damaged, 11 if it refuses.
+ * Returns the process's exit code: 10 if a file or a collection is damaged, 11 if it refuses.
  */
 int backup_read_run(char *const *paths, size_t count, bool incomplete, enum backup_output output,
 		    const char *key_files);

@@ -171,6 +171,7 @@ static enum kv_status describe(struct backups *b, struct backup_info *ret, struc
 				    .cluster = map.cluster,
 				    .node = c->node,
 				    .map_epoch = map.epoch,
+				    .unrepaired = map.settings.keep_pages == SWITCH_ON,
 				    .held = b->held};
 	snprintf(ret->name, sizeof ret->name, "%s", b->name);
 	snprintf(ret->node_name, sizeof ret->node_name, "%s", c->node_name);
@@ -216,7 +217,13 @@ static enum kv_status verify(struct backups *b, struct error *err)
 	if (status != KV_OK)
 		return status;
 	begin_reading(b, info.size);
-	return backup_dir_check(buf_cstr(&path), &watch, err);
+	status = backup_dir_check(buf_cstr(&path), &watch, err);
+	if (status != KV_OK || !info.unrepaired)
+		return status;
+	return error_set(
+		err, KV_CHECK_FAILED,
+		"the files are intact, but were made before 'kvctl repair collections', so large collections may lack pages; "
+		"verify copies of all parts together to find out");
 }
 
 static enum kv_status create_or_verify(struct backups *b, struct error *err)

@@ -223,7 +223,9 @@ def an_export_and_a_backup_hold_one_state_of_a_busy_collection(c):
     with writers(c, 'data'):
         is_one_state(exported(c, 'data'))
         c.must('backup', 'create', 'busy', *SLOW)
+        equal(c.json('repair', 'collections', '--dry-run', *SLOW), [])
     parts = sorted(glob.glob(os.path.join(c.dir, '*', 'data', 'backups', 'busy')))[1:]
+    c.must('backup', 'verify', *parts)
     with another(c) as new:
         new.must('backup', 'restore', *parts, *SLOW, seconds=PATIENCE)
         is_one_state(exported(new, 'data'))
@@ -243,6 +245,7 @@ def an_archive_and_a_standby_do_too(c):
                 follower.reaches(first['mark'])
                 await_commits(commits, 20)
                 follower.reaches(once(c, url)['mark'])
+        c.must('archive', 'verify', url)
         new.must('archive', 'restore', url, *SLOW, seconds=PATIENCE)
         same(exported(standby, 'data'), exported(new, 'data'))
         is_one_state(exported(new, 'data'))
