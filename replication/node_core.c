@@ -601,7 +601,8 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	archive_reports_tick(core);
 	refill_repairs(core);
 	fill_backlog(core, &core->detector->backlog);
-	detector_tick(core, leaving_is_drained(core));
+	if (detector_tick(core, leaving_is_drained(core)))
+		op_note_hung(core);
 	pace_tick(core);
 	hint_replay_tick(core); /* before moves, which get the rest of the budget */
 	ledger_tick(core);

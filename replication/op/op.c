@@ -141,6 +141,7 @@ void op_free(struct node_core *core, struct op *op)
 	blob_unref(op->paxos.made);
 	blob_unref(op->paxos.reply);
 	page_set_free(op->paxos.pages);
+	free(op->forward_again);
 	recall_release(core, op);
 	drop_value(core, op);
 	if (op->task.record) {

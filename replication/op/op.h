@@ -31,6 +31,8 @@ struct op_class {
 	void (*timer)(struct node_core *core, struct op *op);
 	/** The replicas have changed, and op->row is the new one: begins anew. Not called once it is answered. NULL: does not care. */
 	void (*restart)(struct node_core *core, struct op *op);
+	/** True if OP, which is not answered, should stop waiting for a hung node. Its timer then fires early. May be NULL. */
+	bool (*is_stuck)(const struct node_core *core, const struct op *op);
 };
 
 enum op_phase {
@@ -163,6 +165,7 @@ struct op {
 	node_id row_nodes[ROW_MAX];
 	node_id forward_to; /* PHASE_FORWARDING: who was asked */
 	bool relayed;       /* the answer is that node's, with its receipt */
+	struct msg_request *forward_again; /* owned: what another replica gets if that one hangs; NULL: nothing */
 
 	/* the present phase */
 	struct quorum quorum;
@@ -277,6 +280,12 @@ MUST_USE bool op_back_off(struct node_core *core, struct op *op);
 
 /** The operation's timer is due: whoever was asked a whole time-out ago and has not answered is told of to the detector. */
 void op_note_silence(struct node_core *core, const struct op *op);
+
+/** True if the round was refused, and could only succeed with a replica that is overdue or hung. */
+bool op_round_is_stuck(const struct node_core *core, const struct op *op);
+
+/** A peer has become hung (peers/distance.h). */
+void op_note_hung(struct node_core *core);
 
 /** A read ends now: what is known of replicas that have not answered it yet is told to the detector. */
 void op_note_abandoned(struct node_core *core, const struct op *op);

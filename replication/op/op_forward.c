@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * A request for a key of which this node is no replica, or a write while its disk is stalled: sent on once, to a replica that
- * answers in our place.
+ * answers in our place. If that one hangs, a request that is safe to repeat goes to a second replica, as a retry.
  */
+#include "replication/core/actions.h"
 #include "replication/op/op_trace.h"
 #include "replication/peers/distance.h"
 #include "replication/peers/nearest.h"
@@ -19,7 +20,8 @@ static int choose(struct node_core *core, const struct op *op)
 	return nearest_writer(core, &op->row, op->row.old);
 }
 
-void op_forward_start(struct node_core *core, struct op *op, const struct msg *m)
+/** False if OP has ended instead. */
+static bool forward(struct node_core *core, struct op *op, const struct msg_request *request)
 {
 	op->phase = PHASE_FORWARDING;
 	op->phase_us = core->now.mono_us;
@@ -29,11 +31,11 @@ void op_forward_start(struct node_core *core, struct op *op, const struct msg *m
 		op_fail(core, op, KV_UNAVAILABLE, /* in_doubt= */ false,
 			op_unreachable_text(core, op, "cannot reach any replica of the key; see 'kvctl status'"));
 		op_free(core, op);
-		return;
+		return false;
 	}
-	struct msg *sent = core_msg(core, m->opcode, op->id, /* reply= */ false);
+	struct msg *sent = core_msg(core, op->opcode, op->id, /* reply= */ false);
 	sent->shard = core->config.shard;
-	sent->request = m->request;
+	sent->request = *request;
 	sent->request.forwarded = true;
 	usec_t left_us = op->deadline_us - MIN(op->deadline_us, core->now.mono_us);
 	left_us -= MIN(distance_us(core, op->row.nodes[position]), left_us / 2);
@@ -42,7 +44,60 @@ void op_forward_start(struct node_core *core, struct op *op, const struct msg *m
 	op->forward_to = op->row.nodes[position];
 	op_trace_sent(core, op, op->forward_to, sent);
 	core_send(core, op->forward_to, sent);
+	if (distance_us(core, op->forward_to) == 0) /* a distant one would be overdue, without a heartbeat */
+		distance_asked(core, op->forward_to, request->value.size);
 	op_set_timer(core, op, op->deadline_us);
+	return true;
+}
+
+/** A write needs a name by which its retry finds the whole result. */
+static bool may_repeat(const struct op *op, const struct msg_request *r)
+{
+	if (op->class != &op_forward_class)
+		return false;
+	return op->opcode == OP_GET ||
+	       (opcode_has(op->opcode, IS_WRITE) && op->level == LEVEL_STRONG && r->t0 != 0 &&
+		!request_id_is_none(r->rid) && write_is_recoverable(&op->write));
+}
+
+void op_forward_start(struct node_core *core, struct op *op, const struct msg *m)
+{
+	if (!forward(core, op, &m->request) || !may_repeat(op, &m->request))
+		return;
+	struct msg_request *again = op->forward_again = xmalloc(sizeof *again + m->request.session.size);
+	*again = m->request;
+	if (again->session.size > 0)
+		again->session.data = memcpy(again + 1, again->session.data, again->session.size);
+	/* The rest of what M borrows means nothing for one key. */
+	again->cursor = again->prefix = slice_of(NULL, 0);
+	again->range = (struct msg_range){.keys_only = m->request.range.keys_only};
+	again->watch = (struct msg_watch){0};
+	again->txn = (struct msg_txn){0};
+	again->key = blob_slice(op->key);
+	again->value = blob_slice(op->write.value);
+	again->attempt += op->opcode != OP_GET && again->attempt == 0;
+}
+
+static bool forward_is_stuck(const struct node_core *core, const struct op *op)
+{
+	return op->forward_again && distance_is_hung(core, op->forward_to);
+}
+
+static void forward_again(struct node_core *core, struct op *op)
+{
+	if (!(op->row.old & op_reachable(core, op) & ~distance_hung(core, &op->row))) {
+		op_set_timer(core, op, op->deadline_us);
+		return;
+	}
+	COVER(forward_again);
+	CLEANUP(free_ptr) struct msg_request *again = TAKE_PTR(op->forward_again);
+	op->paxos.attempt_open = op->opcode != OP_GET;
+	actions_hold(core->out, op->key);
+	if (op->write.value)
+		actions_hold(core->out, op->write.value);
+	op_pause(core, op, PHASE_FORWARDING, op->deadline_us);
+	bool sent = forward(core, op, again);
+	KV_ASSERT(sent);
 }
 
 static void forward_on_answer(struct node_core *core, struct op *op, uint32_t position, const struct msg *m)
@@ -50,16 +105,23 @@ static void forward_on_answer(struct node_core *core, struct op *op, uint32_t po
 	struct msg *reply = op_result(core, op, m->result.status);
 	reply->result = m->result;
 	op->relayed = true;
+	if (op->class == &op_forward_class && op->paxos.attempt_open) /* the first replica may have applied it */
+		reply->result.in_doubt |= status_class(m->result.status) != STATUS_DONE;
 	op_answer(core, op, reply);
 	op_free(core, op);
 }
 
 static void forward_on_timer(struct node_core *core, struct op *op)
 {
+	if (op->forward_again && core->now.mono_us < op->deadline_us) {
+		forward_again(core, op);
+		return;
+	}
 	bool writes = op->opcode != OP_GET && !op_is_page(op->opcode) && op->opcode != OP_OUTCOME;
 	op_fail(core, op, writes ? KV_DEADLINE : KV_UNAVAILABLE, /* in_doubt= */ writes,
 		"the request was forwarded to a replica that did not respond in time");
 	op_free(core, op);
 }
 
-const struct op_class op_forward_class = {.answer = forward_on_answer, .timer = forward_on_timer};
+const struct op_class op_forward_class = {
+	.answer = forward_on_answer, .timer = forward_on_timer, .is_stuck = forward_is_stuck};

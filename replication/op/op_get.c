@@ -444,7 +444,7 @@ static void get_hurry(struct node_core *core, struct op *op)
 
 static void get_advance(struct node_core *core, struct op *op)
 {
-	switch (get_verdict(op)) {
+	switch (op_round_is_stuck(core, op) ? QUORUM_IMPOSSIBLE : get_verdict(op)) {
 	case QUORUM_PENDING:
 		if (row_majority(&op->row, op->asked & ~op->quorum.no) || !get_ask_spared(core, op))
 			get_hurry(core, op);
@@ -518,4 +518,5 @@ static void get_on_timer(struct node_core *core, struct op *op)
 		get_again(core, op);
 }
 
-const struct op_class op_get_class = {.answer = get_on_answer, .timer = get_on_timer, .restart = op_get_start};
+const struct op_class op_get_class = {
+	.answer = get_on_answer, .timer = get_on_timer, .restart = op_get_start, .is_stuck = op_round_is_stuck};

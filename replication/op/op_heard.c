@@ -64,6 +64,24 @@ void op_note_silence(struct node_core *core, const struct op *op)
 	}
 }
 
+bool op_round_is_stuck(const struct node_core *core, const struct op *op)
+{
+	if (!op->rejected ||
+	    (op->phase != PHASE_PREPARING && op->phase != PHASE_ACCEPTING && op->phase != PHASE_COPYING))
+		return false;
+	uint32_t expected = distance_responsive(core, &op->row) & ~distance_hung(core, &op->row);
+	return !row_majority(&op->row, op->quorum.yes | (expected & ~op->quorum.no));
+}
+
+void op_note_hung(struct node_core *core)
+{
+	for (struct hmap_node *node = hmap_first(&core->ops); node; node = hmap_next(&core->ops, node)) {
+		struct op *op = container_of(node, struct op, node);
+		if (!op->answered && op->class->is_stuck && op->class->is_stuck(core, op))
+			op_set_timer(core, op, core->now.mono_us);
+	}
+}
+
 void op_note_abandoned(struct node_core *core, const struct op *op)
 {
 	for (uint32_t i = 0; i < op->row.count; i++) {

@@ -88,8 +88,9 @@ static void send_heartbeat(struct node_core *core, node_id to, uint32_t shard, b
 void detector_check(struct node_core *core, node_id node)
 {
 	const struct peer *p = peer_of(core, node);
-	if (p && distance_us(core, node) > 0 && p->distance.owed_us == 0 &&
-	    core->now.mono_us >= p->heard_us + OVERDUE_US)
+	if (p && distance_us(core, node) == 0)
+		distance_asked(core, node, /* size= */ 0);
+	else if (p && p->distance.owed_us == 0 && core->now.mono_us >= p->heard_us + OVERDUE_US)
 		send_heartbeat(core, node, core->config.shard, core->detector->drained);
 }
 
@@ -127,13 +128,14 @@ static void judge_silence(struct node_core *core, node_id node)
 	probe_tick(core, node, silent);
 }
 
-void detector_tick(struct node_core *core, bool drained)
+bool detector_tick(struct node_core *core, bool drained)
 {
 	struct detector *d = core->detector;
 	usec_t now = core->now.mono_us;
 	/* Time that this core itself slept through says nothing about the others. */
 	usec_t gap_us = now - d->looked_us;
 	usec_t slept_us = COVER_IF(gap_us > PING_INTERVAL_US, detector_slept) ? gap_us : 0;
+	bool hangs = false;
 	d->looked_us = now;
 	d->drained = drained;
 	d->farthest_us = 0;
@@ -142,6 +144,10 @@ void detector_tick(struct node_core *core, bool drained)
 			continue;
 		d->peers[i].heard_us += slept_us;
 		judge_silence(core, i);
+		enum distance_news news = distance_watch(core, i, gap_us);
+		if (news == DISTANCE_PING)
+			send_heartbeat(core, i, core->config.shard, drained);
+		hangs |= news == DISTANCE_HUNG;
 		if (d->peers[i].state == PEER_UP)
 			d->farthest_us = MAX(d->farthest_us, MIN(d->peers[i].round_trip_us, ROUND_TRIP_MAX_US));
 	}
@@ -152,6 +158,7 @@ void detector_tick(struct node_core *core, bool drained)
 		send_heartbeats(core, drained);
 		d->ping_us = now + PING_INTERVAL_US;
 	}
+	return hangs;
 }
 
 void detector_hear_life(struct peer *p, uint64_t incarnation)
@@ -236,10 +243,14 @@ static usec_t smooth(usec_t before_us, usec_t sample_us)
 	return before_us ? (before_us * 7 + sample_us) / 8 : MAX(sample_us, (usec_t)1);
 }
 
-/** The first heartbeats have waited for the connection, so they are not averaged. */
+/**
+ * The first heartbeats have waited for the connection, and others for a node that stood still. They are not averaged, since every
+ * wait for a lock grows with the round trip.
+ */
 static void note_round_trip(struct peer *p, usec_t took_us)
 {
 	bool restarts = p->distance.samples < DISTANCE_SAMPLES && took_us < p->round_trip_us;
+	restarts |= took_us < FAR_US && p->round_trip_us > 2 * FAR_US;
 	p->round_trip_us = smooth(restarts ? 0 : p->round_trip_us, took_us);
 	distance_measured(&p->distance, took_us);
 }
@@ -268,6 +279,9 @@ bool detector_answer(struct node_core *core, node_id from, const struct msg *m)
 	const struct msg_heartbeat *h = &m->heartbeat;
 	take_word(core, from, h);
 	note_round_trip(p, now - MIN(h->sent_us, now));
+	if (p->distance.was_hung)
+		send_heartbeat(core, from, core->config.shard, core->detector->drained); /* for a true round trip */
+	p->distance.was_hung = false;
 	p->heard_us = now;
 	p->map_epoch = h->map_epoch;
 	p->shards = h->shards;

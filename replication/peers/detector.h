@@ -85,10 +85,13 @@ struct detector {
 /** Takes the nodes of the core's map as peers; those already known keep their state, those removed are forgotten. */
 void detector_set_map(struct node_core *core);
 
-/** Sends heartbeats when due and lets silent peers grow suspect. They carry DRAINED: this core may leave the cluster. */
-void detector_tick(struct node_core *core, bool drained);
+/**
+ * Sends heartbeats when due and lets silent peers grow suspect. They carry DRAINED: this core may leave the cluster.
+ * True if a peer has just become hung (distance.h).
+ */
+bool detector_tick(struct node_core *core, bool drained);
 
-/** Something waits for NODE without asking it anything. If it is distant, an early heartbeat shows whether it is overdue. */
+/** Something waits for NODE without asking it anything. An early heartbeat shows whether it is overdue or hung. */
 void detector_check(struct node_core *core, node_id node);
 
 /** A heartbeat of FROM: returns the reply, in which the caller sets drained and stored_hlc, or NULL if none is due. */

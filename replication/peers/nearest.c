@@ -22,7 +22,8 @@ static enum trouble trouble_of(const struct node_core *core, node_id node)
 	if (detector_is_degraded(core, node))
 		return TROUBLE_DEGRADED;
 	bool poor = state != PEER_SELF && core->detector->peers[node].health >= HEALTH_POOR;
-	return state == PEER_SUSPECT || poor || distance_is_overdue(core, node) ? TROUBLE_SUSPECT : TROUBLE_NONE;
+	bool late = distance_is_overdue(core, node) || distance_is_hung(core, node);
+	return state == PEER_SUSPECT || poor || late ? TROUBLE_SUSPECT : TROUBLE_NONE;
 }
 
 static struct rank rank_of(const struct node_core *core, node_id node)

@@ -178,12 +178,6 @@ static usec_t patience_us(const struct node_core *core, const struct txn_call *c
 	return MIN(MAX(wait_us, PHASE_TIMEOUT_MIN_US) + 2 * txns_lock_us(core), left_us);
 }
 
-static usec_t next_check_us(const struct node_core *core)
-{
-	return core->now.mono_us +
-	       (distance_span_us(core) > 0 ? OVERDUE_CHECK_US : core->config.replica_timeout_us);
-}
-
 static void send_request(struct node_core *core, struct txn_call *call)
 {
 	struct place place = core_locate(core, blob_slice(call->key));
@@ -196,8 +190,8 @@ static void send_request(struct node_core *core, struct txn_call *call)
 	usec_t wait_us = patience_us(core, call);
 	usec_t travel_us = MIN(core->detector->farthest_us, wait_us / 2);
 	call->sent_us = core->now.mono_us;
-	if ((call->queues && is_contended(core, call)) || distance_us(core, place.row.nodes[position]) > 0)
-		timer_set(core, &call->pause, next_check_us(core), on_long_try);
+	if (place.row.nodes[position] != core->self)
+		timer_set(core, &call->pause, core->now.mono_us + OVERDUE_CHECK_US, on_long_try);
 	call->position = (uint32_t)position;
 	uint16_t plain = call->plain == CALL_DELETE ? OP_DEL : OP_GET;
 	struct msg *m = core_msg(core, call->command ? OP_REWRITE : plain, 0, /* reply= */ false);
@@ -302,15 +296,27 @@ static void try_again(struct node_core *core, struct txn_call *call)
 		send_request(core, call);
 }
 
+static bool has_fallen_silent(const struct node_core *core, const struct txn_call *call)
+{
+	node_id node = call->request.from;
+	bool is_up = detector_state(core, node) == PEER_UP;
+	if (distance_us(core, node) > 0)
+		return !is_up || distance_is_overdue(core, node);
+	/* Only once, since a large response on a slow link makes each replica look hung. */
+	if (call->avoided == 0 && distance_is_hung(core, node))
+		return true;
+	return !is_up && call->queues && is_contended(core, call) &&
+	       core->now.mono_us >= call->sent_us + core->config.replica_timeout_us;
+}
+
 /** A long try ends early if its node has fallen silent. */
 static void on_long_try(struct node_core *core, struct timer *timer)
 {
 	struct txn_call *call = container_of(timer, struct txn_call, pause);
-	enum peer_state state = detector_state(core, call->request.from);
 	KV_ASSERT(call_is_running(&call->request));
-	if ((state == PEER_UP || state == PEER_SELF) && !distance_is_overdue(core, call->request.from)) {
+	if (!has_fallen_silent(core, call)) {
 		detector_check(core, call->request.from);
-		timer_set(core, timer, next_check_us(core), on_long_try);
+		timer_set(core, timer, core->now.mono_us + OVERDUE_CHECK_US, on_long_try);
 		return;
 	}
 	call_cancel(core, &call->request);

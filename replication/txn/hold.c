@@ -15,6 +15,7 @@ struct waiter {
 	hlc_t t0;
 	struct version attempt; /* of a transaction; its parts share it */
 	bool wounds;            /* an older transaction, or a read */
+	bool succeeds;          /* a later attempt of the holder: its unlock has overtaken its lock */
 };
 
 struct hold {
@@ -28,7 +29,7 @@ struct hold {
 	bool wounded; /* one of the waiters wounds */
 	bool ending;  /* the call is under way; otherwise it is the timer, or the probe is */
 	struct call probe;
-	struct timer check; /* of a holder in another region, while somebody waits */
+	struct timer check; /* of a holder on another node, while somebody waits */
 	struct inquirer inquirer;
 	struct txn_call call;
 	struct waiter *waiters; /* oldest first */
@@ -157,6 +158,16 @@ static bool is_wounded(const struct node_core *core, const struct hold *hold)
 	return false;
 }
 
+/** The holder has begun again, and waits for its own lock. No unlock may follow. */
+static bool is_abandoned(const struct node_core *core, const struct hold *hold)
+{
+	for (uint32_t i = 0; i < hold->count && txns_can_link(core); i++) {
+		if (hold->waiters[i].succeeds && op_find(core, hold->waiters[i].op_id))
+			return true;
+	}
+	return false;
+}
+
 static void on_probed(struct node_core *core, struct call *probe, const struct msg *m)
 {
 	struct hold *hold = container_of(probe, struct hold, probe);
@@ -180,19 +191,20 @@ static void on_due(struct node_core *core, struct txn_call *call, const struct m
 
 static bool end_if_overdue(struct node_core *core, struct hold *hold)
 {
-	if (hold->ending || !distance_is_overdue(core, attempt_node(hold->holder.attempt)))
+	node_id node = attempt_node(hold->holder.attempt);
+	if (hold->ending || !(distance_is_overdue(core, node) || distance_is_hung(core, node)))
 		return false;
 	call_cancel(core, &hold->probe);
 	end_lock(core, hold);
 	return true;
 }
 
-/** The waiters do not sit out their patience for a coordinator whose region seems to be cut off. */
+/** The waiters do not sit out their patience for a coordinator that hangs, or whose region seems to be cut off. */
 static void on_check(struct node_core *core, struct timer *timer)
 {
 	struct hold *hold = container_of(timer, struct hold, check);
 	node_id node = attempt_node(hold->holder.attempt);
-	if (hold->count == 0 || hold->ending || distance_us(core, node) == 0)
+	if (hold->count == 0 || hold->ending || node == core->self)
 		return;
 	if (COVER_IF(end_if_overdue(core, hold), txn_holder_overdue))
 		return;
@@ -217,7 +229,7 @@ static void arm(struct node_core *core, struct hold *hold)
 	}
 	usec_t wait_us = TXN_PATIENCE_US << (txns_can_link(core) ? 0 : MIN(hold->tries, TXN_PATIENCE_DOUBLINGS));
 	usec_t distance_us = MUTANT(txnhasty) ? 0 : txns_lock_us(core);
-	if (hold->wounded || BUGGIFY(core, txn_impatient))
+	if (hold->wounded || is_abandoned(core, hold) || BUGGIFY(core, txn_impatient))
 		wait_us = TXN_WOUND_US + (txns_can_link(core) ? distance_us / 2 : distance_us);
 	else if (hold->count == 0)
 		wait_us += distance_us + rng_between(&core->rng, TXN_ORPHAN_US, 2 * TXN_ORPHAN_US);
@@ -333,6 +345,8 @@ static void enqueue(struct node_core *core, struct hold *hold, struct op *op)
 	struct waiter w = waiter_of(core, op), holder = {.t0 = hold->holder.t0, .attempt = hold->holder.attempt};
 	/* A plain write holds no lock, so it cannot be part of a deadlock. */
 	w.wounds = op->opcode == OP_GET || (op->opcode == OP_REWRITE && is_older(&w, &holder));
+	w.succeeds = op->opcode == OP_REWRITE && w.attempt.id == holder.attempt.id &&
+		     request_id_equal(op_rewrite_command(op).name.rid, hold->holder.rid);
 	if (hold->count == hold->capacity) {
 		hold->capacity = MAX(2 * hold->capacity, 4u);
 		hold->waiters = xrealloc(hold->waiters, hold->capacity * sizeof *hold->waiters);
@@ -344,9 +358,9 @@ static void enqueue(struct node_core *core, struct hold *hold, struct op *op)
 	hold->wounded |= COVER_IF(w.wounds, txn_wounds);
 	if (txn_call_awaits_window(&hold->call))
 		end_lock(core, hold);
-	else if (w.wounds || hold->count == 1)
+	else if (w.wounds || w.succeeds || hold->count == 1)
 		arm(core, hold);
-	if (hold->count == 1 && distance_span_us(core) > 0)
+	if (hold->count == 1)
 		timer_set(core, &hold->check, core->now.mono_us, on_check);
 	(void)hold_turns_away(core, op); /* it has asked for the end of the lock all the same */
 }

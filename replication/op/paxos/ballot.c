@@ -112,13 +112,9 @@ void update_again(struct node_core *core, struct op *op)
 		update_give_up(core, op);
 }
 
-/** True if the round has failed, or was refused and could only succeed with an overdue replica. */
 static bool update_is_lost(const struct node_core *core, const struct op *op)
 {
-	if (quorum_verdict(&op->quorum) == QUORUM_IMPOSSIBLE)
-		return true;
-	return op->rejected && distance_span_us(core) > 0 &&
-	       !row_majority(&op->row, op->quorum.yes | (distance_responsive(core, &op->row) & ~op->quorum.no));
+	return quorum_verdict(&op->quorum) == QUORUM_IMPOSSIBLE || op_round_is_stuck(core, op);
 }
 
 /* ---- prepare ---- */
@@ -558,7 +554,7 @@ static void update_on_timer(struct node_core *core, struct op *op)
 		update_queue(core, op);
 	else if (op->phase == PHASE_BACKOFF)
 		update_prepare(core, op);
-	else if (!update_ask_spared(core, op))
+	else if (op_round_is_stuck(core, op) || !update_ask_spared(core, op))
 		update_again(core, op);
 }
 
@@ -573,5 +569,7 @@ static void update_restart(struct node_core *core, struct op *op)
 		update_prepare(core, op);
 }
 
-const struct op_class op_update_class = {
-	.answer = update_on_answer, .timer = update_on_timer, .restart = update_restart};
+const struct op_class op_update_class = {.answer = update_on_answer,
+					 .timer = update_on_timer,
+					 .restart = update_restart,
+					 .is_stuck = op_round_is_stuck};

@@ -5,6 +5,7 @@
 #include "replication/op/paxos/combine.h"
 #include "replication/op/paxos/rival.h"
 #include "replication/op/paxos/turn.h"
+#include "replication/peers/distance.h"
 #include "replication/peers/nearest.h"
 
 static void take_back(struct node_core *core, struct op *op, bool in_doubt)
@@ -36,8 +37,15 @@ static void delegate_on_timer(struct node_core *core, struct op *op) { take_back
 /** The other node goes on with the new replicas, or says that it is none of them. */
 static void delegate_restart(struct node_core *core, struct op *op) { KV_ASSERT(op->phase == PHASE_FORWARDING); }
 
-static const struct op_class delegate_class = {
-	.answer = delegate_on_answer, .timer = delegate_on_timer, .restart = delegate_restart};
+static bool delegate_is_stuck(const struct node_core *core, const struct op *op)
+{
+	return distance_is_hung(core, op->forward_to);
+}
+
+static const struct op_class delegate_class = {.answer = delegate_on_answer,
+					       .timer = delegate_on_timer,
+					       .restart = delegate_restart,
+					       .is_stuck = delegate_is_stuck};
 
 /** An unconditional put or delete needs no ballot, so it waits in no turn. It collides only with other regions. */
 static bool is_blind(const struct node_core *core, const struct op *op)
