@@ -261,6 +261,9 @@ uint32_t coll_key_position(const struct coll_command *command, uint32_t index);
  */
 enum coll_status coll_run(struct coll_call *call);
 
+/** About how many bytes CALL holds between two runs, with `out`, but without pages and drafts. */
+size_t coll_call_memory(const struct coll_call *call);
+
 /** Gives up an unfinished call and its part of `out`, if any. A write given up after COLL_PAUSED spoils its drafts. Fits CLEANUP. */
 void coll_abandon(struct coll_call *call);
 

@@ -15,3 +15,5 @@ size_t coll_draft_size(const struct coll_draft *draft)
 {
 	return draft->view && draft->view->count > 0 ? coll_view_size(draft->view) : 0;
 }
+
+size_t coll_draft_memory(const struct coll_draft *draft) { return coll_view_memory(draft->view); }

@@ -24,4 +24,7 @@ void coll_draft_encode(const struct coll_draft *draft, struct buf *out);
 /** The bytes that this would append, in constant time: exact for a plain value, and a generous estimate for a root. */
 size_t coll_draft_size(const struct coll_draft *draft);
 
+/** About how many bytes it holds. */
+size_t coll_draft_memory(const struct coll_draft *draft);
+
 #endif

@@ -42,6 +42,26 @@ static void end_call(struct coll_call *call)
 	free(p);
 }
 
+/** Sorting takes a second array. */
+static size_t sort_memory(const struct coll_sort *sort) { return 2 * (size_t)sort->count * sizeof *sort->rows; }
+
+size_t coll_call_memory(const struct coll_call *call)
+{
+	const struct coll_progress *p = call->progress;
+	size_t size = call->out ? call->out->size : 0;
+	if (!p)
+		return size;
+	size += p->arena.used + p->stored.size + sort_memory(&p->rows) + p->table.capacity * sizeof(void *);
+	for (uint32_t i = 0; i < CHANGED_KEYS_MAX; i++) {
+		size += sort_memory(&p->patches[i].sort);
+		for (uint32_t tree = 0; tree < TREES_MAX; tree++)
+			size += sort_memory(&p->changed[i].edits.lists[tree].sort);
+	}
+	for (uint32_t i = 0; i < p->key_count; i++)
+		size += call->keys[i].draft ? 0 : coll_view_memory(p->views[i]);
+	return size;
+}
+
 void coll_abandon(struct coll_call *call)
 {
 	if (!call->progress)

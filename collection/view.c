@@ -96,6 +96,14 @@ void coll_view_encode(const struct coll_view *view, struct buf *out)
 		buf_append(out, top.nodes->pieces[i].data, top.nodes->pieces[i].size);
 }
 
+size_t coll_view_memory(const struct coll_view *view)
+{
+	size_t size = view ? sizeof *view + view->arena.used : 0;
+	for (uint32_t i = 0; view && i < TREES_MAX; i++)
+		size += view->owned[i].size;
+	return size;
+}
+
 size_t coll_view_size(const struct coll_view *view)
 {
 	if (!view->paged)

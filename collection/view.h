@@ -42,6 +42,9 @@ void coll_view_encode(const struct coll_view *view, struct buf *out);
 /** As coll_draft_size. */
 size_t coll_view_size(const struct coll_view *view);
 
+/** The bytes that VIEW, which may be NULL, has allocated. */
+size_t coll_view_memory(const struct coll_view *view);
+
 /** What a piece of a root counts in that, beyond its items. */
 enum { PIECE_SIZE_GUESS = 12 };
 

@@ -13,6 +13,7 @@
 #include "base/blob.h"
 #include "base/hmap.h"
 #include "base/ilist.h"
+#include "collection/limits.h"
 #include "collection/page.h"
 #include "collection/page_key.h"
 
@@ -80,6 +81,12 @@ const struct coll_pages *page_set_source(struct page_set *set, uint32_t bucket);
 static inline uint32_t page_set_missing(const struct page_set *set)
 {
 	return (uint32_t)(set->wanted.size / sizeof(struct page_name));
+}
+
+/** About how many bytes the set pins once those are loaded. */
+static inline size_t page_set_memory(const struct page_set *set)
+{
+	return set->pinned.bytes + (size_t)page_set_missing(set) * COLL_PAGE_SIZE;
 }
 
 struct page_name page_set_wanted(const struct page_set *set, uint32_t index);

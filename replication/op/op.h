@@ -163,8 +163,8 @@ struct op {
 	uint16_t partition, leaf;
 	struct row row; /* nodes points into row_nodes */
 	node_id row_nodes[ROW_MAX];
-	node_id forward_to; /* PHASE_FORWARDING: who was asked */
-	bool relayed;       /* the answer is that node's, with its receipt */
+	node_id forward_to;                /* PHASE_FORWARDING: who was asked */
+	bool relayed;                      /* the answer is that node's, with its receipt */
 	struct msg_request *forward_again; /* owned: what another replica gets if that one hangs; NULL: nothing */
 
 	/* the present phase */

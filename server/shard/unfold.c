@@ -34,6 +34,8 @@ struct job {
 	struct page_set pages;
 	struct page_fetch *fetch;
 	struct unfold_work work;
+	struct workspace workspace;
+	bool starves;
 	enum unfold_status status; /* of the last run */
 	uint32_t failures;
 	struct {
@@ -65,7 +67,7 @@ static void decode(const struct buf *frame, struct arena *arena, struct msg *ret
 static bool become_heavy(struct job *j)
 {
 	struct unfolds *all = &j->shard->unfolds;
-	if (!j->heavy && all->heavy == UNFOLD_HEAVY_MAX) {
+	if (!j->heavy && all->heavy >= UNFOLD_HEAVY_MAX && !j->workspace.leads) {
 		ilist_push_back(&all->waiting, &j->link);
 		loop_timer_set(&j->timer, j->deadline_us);
 		return false;
@@ -78,7 +80,7 @@ static bool become_heavy(struct job *j)
 static void end_turn(struct job *j)
 {
 	struct unfolds *all = &j->shard->unfolds;
-	struct ilink *link = j->heavy ? ilist_pop_front(&all->waiting) : NULL;
+	struct ilink *link = j->heavy && all->heavy <= UNFOLD_HEAVY_MAX ? ilist_pop_front(&all->waiting) : NULL;
 	KV_ASSERT(all->heavy >= j->heavy);
 	all->heavy -= j->heavy && !link;
 	j->heavy = false;
@@ -91,21 +93,27 @@ static void end_turn(struct job *j)
 
 /* ---- Ending ---- */
 
+static void drop_work(struct job *j)
+{
+	end_turn(j);
+	unfold_work_release(&j->work);
+	page_set_release(&j->pages);
+	arena_release(&j->reply_arena);
+	buf_release(&j->reply_frame);
+	workspace_release(&j->workspace, &j->shard->server->budget);
+}
+
 static void unfold_free(struct unfold *u)
 {
 	struct job *j = u->job;
 	if (j) {
 		if (ilink_is_linked(&j->link))
 			ilist_remove(&j->link);
-		end_turn(j);
 		loop_timer_release(&j->timer);
 		page_fetch_cancel(j->fetch);
-		unfold_work_release(&j->work);
-		page_set_release(&j->pages);
+		drop_work(j);
 		arena_release(&j->request_arena);
-		arena_release(&j->reply_arena);
 		buf_release(&j->lost);
-		buf_release(&j->reply_frame);
 		free(j);
 	}
 	ilist_remove(&u->link);
@@ -237,14 +245,43 @@ static void fetch(struct job *j)
 	j->fetch = page_fetch_start(j->shard, &j->pages, j->deadline_us, on_fetched, j);
 }
 
+/** False if J has to wait for memory. */
+static bool charge(struct job *j)
+{
+	if (workspace_resize(&j->workspace, &j->shard->server->budget,
+			     j->reply_frame.size + unfold_work_memory(&j->work)))
+		return true;
+	drop_work(j);
+	page_set_init(&j->pages, node_core_page_cache(j->shard->node.core));
+	j->starves = true;
+	j->status = UNFOLD_AGAIN;
+	loop_timer_set(&j->timer, clock_mono_us() + WORKSPACE_POLL_US);
+	return false;
+}
+
+/** A reply that does not fit would cost the client its connection. */
+static void deliver(struct job *j)
+{
+	struct budget *budget = &j->shard->server->budget;
+	size_t size = j->work.size + j->work.out.size;
+	workspace_release(&j->workspace, budget);
+	if (status_class(j->reply.result.status) == STATUS_DONE && size > WORKSPACE_SMALL_SIZE &&
+	    budget_passes(budget, size, budget_limit(budget)))
+		refuse(j->shard, &j->origin, KV_OVERLOADED, WORKSPACE_FULL_TEXT);
+	else
+		finish(j->shard, &j->origin, &j->reply);
+}
+
 /** May be called from inside a reply. */
 static void run(struct job *j)
 {
 	j->status = unfold_work_run(&j->work);
 	if (j->status == UNFOLD_DONE) {
-		finish(j->shard, &j->origin, &j->reply);
+		deliver(j);
 		return;
 	}
+	if (!charge(j))
+		return;
 	if ((j->status == UNFOLD_PAUSED || page_set_missing(&j->pages) > UNFOLD_LIGHT_PAGES) && !become_heavy(j))
 		return;
 	if (j->status == UNFOLD_MISSING)
@@ -256,12 +293,22 @@ static void run(struct job *j)
 static void on_timer(void *data)
 {
 	struct job *j = data;
-	if (clock_mono_us() >= j->deadline_us) {
+	struct budget *budget = &j->shard->server->budget;
+	if (j->starves && clock_mono_us() + ANSWER_MARGIN_MAX_US >= j->deadline_us) {
+		refuse(j->shard, &j->origin, KV_OVERLOADED, WORKSPACE_FULL_TEXT);
+		return;
+	}
+	j->starves = j->starves && !workspace_resume(&j->workspace, budget);
+	if (j->starves) {
+		loop_timer_set(&j->timer, clock_mono_us() + WORKSPACE_POLL_US);
+	} else if (clock_mono_us() >= j->deadline_us) {
 		refuse(j->shard, &j->origin, KV_UNAVAILABLE,
 		       "the pages of a large collection could not be read in time; try again, raise the timeout, or read less of it");
 	} else if (j->status == UNFOLD_AGAIN) {
-		if (opcode_has(j->origin.opcode, IS_POLL))
-			end_turn(j); /* it may be parked */
+		if (opcode_has(j->origin.opcode, IS_POLL)) { /* it may be parked */
+			end_turn(j);
+			workspace_release(&j->workspace, budget);
+		}
 		ask_core(j->shard, &j->origin, &j->request, j->origin.unfold->arrived_us);
 	} else if (j->status == UNFOLD_MISSING) {
 		fetch(j);

@@ -9,13 +9,15 @@
  * From the second failure on, a strong read of the root finds the cause. Another stamp means that a flush came between or the replica lags, so a
  * get then asks a majority. The same stamp means that the page is lost (replication/core/page_loss.h). Without a quorum, the read fails at once.
  *
- * Long work pauses every few milliseconds, and only UNFOLD_HEAVY_MAX requests do it at a time, which bounds the memory.
+ * Long work pauses every few milliseconds, and only UNFOLD_HEAVY_MAX requests do it at a time. A request that finds no
+ * working memory (server/sys/workspace.h) drops its work, waits, and asks the core again.
  * For the thread of the shard whose core serves the request.
  */
 #ifndef KV_SERVER_SHARD_UNFOLD_H
 #define KV_SERVER_SHARD_UNFOLD_H
 
 #include "server/shard/node.h"
+#include "server/sys/workspace.h"
 
 enum {
 	UNFOLD_HEAVY_MAX = 4,

@@ -256,6 +256,11 @@ enum unfold_status unfold_work_run(struct unfold_work *w)
 	return !begun && shorten_ahead(w) ? UNFOLD_AGAIN : flatten_values(w);
 }
 
+size_t unfold_work_memory(const struct unfold_work *w)
+{
+	return w->size + coll_call_memory(&w->call) + page_set_memory(w->pages);
+}
+
 void unfold_work_release(struct unfold_work *w)
 {
 	coll_abandon(&w->call);

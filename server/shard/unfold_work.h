@@ -58,6 +58,9 @@ MUST_USE enum unfold_status unfold_work_run(struct unfold_work *w);
 /** The index of the value whose root has TREE, which the last run has asked a page of. */
 uint32_t unfold_work_owner(const struct unfold_work *w, uint64_t tree);
 
+/** About how many bytes it holds, with its pages. */
+size_t unfold_work_memory(const struct unfold_work *w);
+
 /** Leaves a zeroed struct. */
 void unfold_work_release(struct unfold_work *w);
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * How much memory the buffers of all connections, the links to other nodes and the requests that wait for admission may
- * take together. Shared by all shards; any thread.
+ * How much memory the buffers of all connections, the links to other nodes, the requests that wait for admission and
+ * the commands at work (workspace.h) may take together. Shared by all shards; any thread.
  */
 #ifndef KV_SERVER_BUDGET_H
 #define KV_SERVER_BUDGET_H
@@ -11,9 +11,10 @@
 #include "base/striped.h"
 
 struct budget {
-	struct striped used;    /* private */
-	struct striped links;   /* private: the part of it that links to other nodes hold */
-	_Atomic uint64_t limit; /* may change while in use */
+	struct striped used;     /* private */
+	struct striped links;    /* private: the part of it that links to other nodes hold */
+	_Atomic uint64_t limit;  /* may change while in use */
+	_Atomic bool has_leader; /* private to workspace.h */
 };
 
 static inline uint64_t budget_limit(const struct budget *budget)

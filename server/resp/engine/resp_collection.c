@@ -97,8 +97,6 @@ void resp_collection_abandon(struct resp_view *v)
 	for (uint32_t i = 0; i < c->key_count; i++)
 		buf_release(&c->call.keys[i].made);
 	page_set_release(&c->pages);
-	resp_view_resize(v, v->command_size, 0);
-	v->command_size = 0;
 	buf_release(&c->out);
 	free(c->call.keys);
 	free(c->argv);
@@ -176,15 +174,29 @@ static bool stops_at_limit(struct resp_view *v, const struct resp_op *op)
 	return true;
 }
 
+/** The owner of OP charges a finished reply, but that of a script's command is copied once more for the interpreter. */
+static bool charge(struct resp_view *v, const struct resp_op *op, bool is_done)
+{
+	const struct view_command *c = v->command;
+	for (uint32_t i = 0; i < c->key_count; i++) {
+		size_t size = coll_draft_memory(&c->keys[i]->draft);
+		v->draft_memory += size - c->keys[i]->draft_memory;
+		c->keys[i]->draft_memory = size;
+	}
+	size_t size = is_done ? (op->pipeline ? 0 : c->out.size)
+			      : coll_call_memory(&c->call) + page_set_memory(&c->pages);
+	v->lacks_memory |= !workspace_resize(v->workspace, v->engine->budget, v->draft_memory + size);
+	return !v->lacks_memory;
+}
+
 static enum resp_progress go_on(struct resp_view *v, const struct resp_op *op)
 {
 	struct view_command *c = v->command;
 	page_set_rewind(&c->pages);
 	c->asked = 0;
 	enum coll_status status = coll_run(&c->call);
-	size_t before = v->command_size;
-	v->command_size = c->out.size;
-	resp_view_resize(v, before, v->command_size);
+	if (!charge(v, op, status == COLL_DONE))
+		return PROGRESS_WAITS;
 	if (status != COLL_DONE)
 		return status == COLL_MISSING ? PROGRESS_WAITS : PROGRESS_YIELDS;
 	if (stops_at_limit(v, op))

@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/resp/engine/resp_group.h"
 
+#include "base/cover.h"
 #include "server/resp/engine/resp_batch.h"
 #include "server/resp/engine/resp_claims.h"
 #include "server/resp/engine/resp_deletions.h"
 #include "server/resp/engine/resp_request.h"
 #include "server/resp/engine/resp_view.h"
 
-enum phase { PHASE_BEGIN, PHASE_EXECUTE, PHASE_DELAYED, PHASE_COMMIT, PHASE_DELETE, PHASE_OVER };
+enum phase { PHASE_BEGIN, PHASE_EXECUTE, PHASE_STARVED, PHASE_DELAYED, PHASE_COMMIT, PHASE_DELETE, PHASE_OVER };
 
 struct attempt {
 	enum phase phase;
@@ -41,6 +42,8 @@ struct group {
 	uint32_t spared;        /* those of them that met a flush, which is no sign of contention */
 	struct resp_claimant claimant;
 	struct resp_view view;
+	struct workspace workspace;
+	usec_t starved_us;            /* since when it has lacked working memory; 0: it has not */
 	struct resp_request *request; /* the commit */
 	struct resp_deletions *deletions;
 	struct resp_op *deleting; /* the only member while there are deletions; NULL once it has left */
@@ -148,16 +151,22 @@ static bool wait_for_turn(struct group *g, struct resp_op *first)
 	return true;
 }
 
-static void begin(struct group *g)
+static void reset(struct group *g)
 {
 	send_back(g, next_in(&g->members, NULL));
 	resp_view_release(&g->view);
 	resp_view_init(&g->view, g->engine, &g->timer);
+	g->view.workspace = &g->workspace;
 	if (g->deleting)
 		resp_deletions_begin(g->deletions);
 	else
 		resp_deletions_free(TAKE_PTR(g->deletions));
 	g->view.deletions = g->deletions;
+}
+
+static void begin(struct group *g)
+{
+	reset(g);
 	struct resp_op *first = next_in(&g->waiting, NULL);
 	g->a = (struct attempt){.phase = first ? PHASE_EXECUTE : PHASE_OVER,
 				.began_us = resp_engine_now_us(g->engine)};
@@ -327,6 +336,8 @@ static void commit(struct group *g)
 		first ? resp_claimant_obstacle(&g->claimant, &g->view, /* any_key= */ false) : NULL;
 	g->a.executed_us = resp_engine_now_us(g->engine);
 	g->a.phase = claimed ? PHASE_DELAYED : PHASE_COMMIT;
+	if (g->workspace.leads) /* an outage may keep the commit waiting for long */
+		workspace_release(&g->workspace, g->engine->budget);
 	resp_timer_set(g->engine, &g->watchdog, USEC_NEVER);
 	if (claimed)
 		resp_claimant_claim(&g->claimant, claimed);
@@ -428,6 +439,8 @@ static void lose(struct group *g)
 static void end_attempt(struct group *g)
 {
 	bool has_failed = g->view.failure.status != KV_OK;
+	workspace_release(&g->workspace, g->engine->budget);
+	g->starved_us = 0;
 	if (g->view.outdated) {
 		g->a.verdict = VIEW_CONFLICT;
 		g->a.conflict = g->view.outdated;
@@ -457,6 +470,7 @@ static void group_free(struct group *g)
 	resp_timer_set(g->engine, &g->watchdog, USEC_NEVER);
 	resp_deletions_free(g->deletions);
 	resp_view_release(&g->view);
+	workspace_release(&g->workspace, g->engine->budget);
 	ilist_remove(&g->link);
 	free(g);
 }
@@ -479,6 +493,32 @@ static void commit_deletions(struct group *g)
 	}
 }
 
+static void starve(struct group *g)
+{
+	COVER(port_starved);
+	if (g->a.current)
+		isolate(g);
+	reset(g);
+	workspace_release(&g->workspace, g->engine->budget);
+	g->starved_us = g->starved_us != 0 ? g->starved_us : resp_engine_now_us(g->engine);
+	g->a.phase = PHASE_STARVED;
+}
+
+/** False while G waits for working memory. */
+static bool end_starving(struct group *g)
+{
+	usec_t now_us = resp_engine_now_us(g->engine);
+	bool resumes = ilist_is_empty(&g->waiting) || workspace_resume(&g->workspace, g->engine->budget);
+	if (!resumes && now_us < g->starved_us + RESP_DEADLINE_US && !g->engine->host->is_stopping(g->engine)) {
+		resp_timer_set(g->engine, &g->timer, now_us + WORKSPACE_POLL_US);
+		return false;
+	}
+	begin(g);
+	if (!resumes)
+		resp_view_fail(&g->view, KV_OVERLOADED, slice_str(WORKSPACE_FULL_TEXT));
+	return g->a.phase != PHASE_OVER;
+}
+
 /** False if G has to wait. */
 static bool take_step(struct group *g)
 {
@@ -495,6 +535,8 @@ static bool take_step(struct group *g)
 		}
 		if (g->view.failure.status != KV_OK || g->view.outdated)
 			end_attempt(g);
+		else if (g->view.lacks_memory)
+			starve(g);
 		else if (g->a.is_void)
 			g->a.phase = PHASE_BEGIN;
 		else if (g->a.current)
@@ -506,6 +548,8 @@ static bool take_step(struct group *g)
 		else if (!admit_late(g) && !awaits_pages(g))
 			commit(g);
 		return true;
+	case PHASE_STARVED:
+		return end_starving(g);
 	case PHASE_DELAYED:
 		if (resp_claimant_obstacle(&g->claimant, &g->view, /* any_key= */ g->a.count == 0)) {
 			resp_timer_set(g->engine, &g->timer, resp_engine_now_us(g->engine) + RESP_POLL_US);

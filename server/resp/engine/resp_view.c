@@ -10,7 +10,6 @@
 #include "server/resp/engine/resp_request.h"
 
 #define HLC_UNITS_PER_US (HLC_UNITS_PER_MS / USEC_PER_MSEC + 1)
-#define MEMORY_TEXT      "the node has reached limits.memory; retry later"
 
 void resp_view_fail(struct resp_view *v, enum kv_status status, struct slice message)
 {
@@ -31,12 +30,12 @@ void resp_view_resize(struct resp_view *v, size_t from, size_t to)
 	bool fits = budget_take_always(v->engine->budget, to - from) || v->size <= RESP_SMALL_SIZE;
 	if (v->by_hash.count > v->engine->keys_max)
 		error_set(&v->failure, KV_TOO_LARGE, "a transaction may use at most %u keys", v->engine->keys_max);
-	else if (v->size - v->command_size > RESP_VIEW_SIZE_MAX) /* a reply has its own limit */
+	else if (v->size > RESP_VIEW_SIZE_MAX)
 		error_set(&v->failure, KV_TOO_LARGE,
 			  "the values that a transaction reads and writes may have at most %u MiB together",
 			  RESP_VIEW_SIZE_MAX >> 20);
 	else if (!fits)
-		resp_view_fail(v, KV_OVERLOADED, slice_str(MEMORY_TEXT));
+		resp_view_fail(v, KV_OVERLOADED, slice_str(WORKSPACE_FULL_TEXT));
 }
 
 void resp_view_init(struct resp_view *v, struct resp_engine *e, struct resp_timer *loaded)
@@ -209,7 +208,7 @@ bool resp_view_want_op(struct resp_view *v, struct resp_op *op)
 bool resp_view_waits(const struct resp_view *v)
 {
 	return !ilist_is_empty(&v->wanted) || v->read_count > 0 || resp_collection_lacks_pages(v) || v->outdated ||
-	       v->failure.status != KV_OK || (v->deletions && resp_deletions_wait(v->deletions));
+	       v->lacks_memory || v->failure.status != KV_OK || (v->deletions && resp_deletions_wait(v->deletions));
 }
 
 /** Takes over the reference that VALUE holds. */
@@ -273,15 +272,15 @@ static void on_read(struct resp_request *r, const struct msg *reply)
 					     .type = result->type,
 					     .value = value});
 	else if (key->existed)
-		resp_view_fail(v, KV_OVERLOADED, slice_str(MEMORY_TEXT));
+		resp_view_fail(v, KV_OVERLOADED, slice_str(WORKSPACE_FULL_TEXT));
 }
 
 bool resp_view_load(struct resp_view *v)
 {
 	static const struct resp_request_events events = {.build = build_read, .done = on_read};
 	size_t size = v->largest_size > 0 ? v->largest_size : RESP_REPLY_GUESS_FIRST;
-	while (v->failure.status == KV_OK && !v->outdated && v->read_count < RESP_DIRECT_WINDOW &&
-	       v->read_count * size < RESP_WINDOW_SIZE) {
+	while (v->failure.status == KV_OK && !v->outdated && !v->lacks_memory &&
+	       v->read_count < RESP_DIRECT_WINDOW && v->read_count * size < RESP_WINDOW_SIZE) {
 		if (resp_collection_lacks_pages(v))
 			resp_collection_read_page(v);
 		else if (!ilist_is_empty(&v->wanted))
@@ -341,7 +340,7 @@ static void encode_draft(struct resp_view *v, struct view_key *k)
 	if (value.value)
 		set_value(v, k, value);
 	else
-		resp_view_fail(v, KV_OVERLOADED, slice_str(MEMORY_TEXT));
+		resp_view_fail(v, KV_OVERLOADED, slice_str(WORKSPACE_FULL_TEXT));
 }
 
 void resp_view_settle(struct resp_view *v)

@@ -15,6 +15,7 @@
 #include "collection/draft.h"
 #include "replication/txn/steps.h"
 #include "server/resp/engine/resp_op.h"
+#include "server/sys/workspace.h"
 
 struct view_key {
 	uint32_t bucket;
@@ -28,9 +29,10 @@ struct view_key {
 	struct ilink link, wanted_link, changed_link;
 	struct key_value before; /* while changed_link is linked: what resp_view_undo restores */
 	struct coll_draft draft;
-	size_t draft_size; /* that is charged for it */
-	bool is_drafted;   /* the draft is newer than now.value */
-	bool was_drafted;  /* and so `before` is not */
+	size_t draft_size;   /* that is charged for it */
+	size_t draft_memory; /* and what it counts in the workspace */
+	bool is_drafted;     /* the draft is newer than now.value */
+	bool was_drafted;    /* and so `before` is not */
 	bool asked, loaded;
 	bool existed;       /* when it was read */
 	bool awaits_flush;  /* core_awaits_flush of what was read */
@@ -43,6 +45,7 @@ struct resp_view {
 	bool strong;                      /* the level of its reads; the owner sets these two before the first */
 	bool hurried;                     /* they are not retried */
 	struct resp_deletions *deletions; /* the same. NULL, or where its deletions go; then it cannot undo */
+	struct workspace *workspace;      /* of its commands on collections; the owner provides and releases it */
 
 	/* read-only */
 	struct resp_engine *engine;
@@ -51,8 +54,9 @@ struct resp_view {
 	bool returns;           /* see resp_op */
 	struct error failure;
 	const struct view_key *outdated; /* it cannot commit, since the pages of this root are gone, */
-	usec_t retry_us; /* or since the root is full: then the next view should wait until this time */
-	bool met_flush;  /* the commit of one key was refused only because its root has been flushed */
+	usec_t retry_us;   /* or since the root is full: then the next view should wait until this time */
+	bool met_flush;    /* the commit of one key was refused only because its root has been flushed */
+	bool lacks_memory; /* it cannot go on, since its workspace was refused */
 
 	/* private to this folder */
 	struct resp_timer *loaded;
@@ -65,7 +69,7 @@ struct resp_view {
 	uint64_t misses_before; /* see page_loss_note */
 	size_t size;
 	struct view_command *command; /* resp_collection.h */
-	size_t command_size;
+	size_t draft_memory;          /* of all keys */
 };
 
 /** LOADED runs after each read. */

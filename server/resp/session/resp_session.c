@@ -126,8 +126,11 @@ static void send_replies(struct resp_session *s)
 		conn_output_close(s->conn);
 	for (struct resp_call *call;
 	     resp_session_is_open(s) && (call = first_call(s)) && call->state == CALL_DONE;) {
-		if (call->reply.size > 0 && !call->muted)
-			conn_send_bytes(s->conn, buf_slice(&call->reply));
+		CLEANUP(buf_release) struct buf reply = call->reply;
+		call->reply = BUF_INIT;
+		resp_call_charge_reply(call); /* the connection charges it from now on */
+		if (reply.size > 0 && !call->muted)
+			conn_send_bytes(s->conn, buf_slice(&reply));
 		if (call == s->barrier)
 			s->barrier = NULL;
 		resp_call_free(call);
