@@ -215,9 +215,16 @@ static struct search *search(struct coll_call *call, struct coll_view *view, str
 	for (; s->searched < end && (o.count == 0 || s->found < magnitude(o.count)); s->searched++) {
 		/* A search that may end early reads only as far ahead as it has come. */
 		int64_t ahead = o.count == 0 ? end : MIN(end, 2 * (int64_t)s->searched + 1);
+		const struct coll_span span = coll_view_end(view, reverse, ahead);
+		uint32_t skipped =
+			call->sieve ? coll_tree_skip(view->trees, span, reverse, s->searched, element, call->sieve)
+				    : 0;
+		if (skipped > 0) {
+			s->searched += skipped - 1;
+			continue;
+		}
 		struct coll_item item;
-		if (!coll_may_hold(call) ||
-		    !coll_tree_read(view->trees, coll_view_end(view, reverse, ahead), reverse, s->searched, &item))
+		if (!coll_may_hold(call) || !coll_tree_read(view->trees, span, reverse, s->searched, &item))
 			return NULL;
 		if (!slice_equal(item.member, element) || ++s->matches < magnitude(o.rank))
 			continue;

@@ -230,6 +230,8 @@ struct coll_call {
 	uint32_t
 		effort; /* work after which a run pauses, such as COLL_EFFORT. 0: it neither pauses nor keeps progress */
 
+	struct coll_sieve *sieve; /* optional (sieve.h): shared by calls with the same arguments */
+
 	struct coll_progress *progress; /* private */
 	bool failed;                    /* read-only: the reply is an error */
 	size_t start;                   /* private: of the reply in `out` */

@@ -31,6 +31,7 @@ collection_sources = files(
   'rope.c',
   'run.c',
   'salvage.c',
+  'sieve.c',
   'stream.c',
   'stream_call.c',
   'stream_row.c',

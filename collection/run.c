@@ -52,8 +52,9 @@ size_t coll_call_memory(const struct coll_call *call)
 	if (!p)
 		return size;
 	size += p->arena.used + p->stored.size + sort_memory(&p->rows) + p->table.capacity * sizeof(void *);
-	for (uint32_t i = 0; i < CHANGED_KEYS_MAX; i++) {
+	for (uint32_t i = 0; i < PATCHED_KEYS_MAX; i++)
 		size += sort_memory(&p->patches[i].sort);
+	for (uint32_t i = 0; i < p->changed_count; i++) {
 		for (uint32_t tree = 0; tree < TREES_MAX; tree++)
 			size += sort_memory(&p->changed[i].edits.lists[tree].sort);
 	}

@@ -74,11 +74,11 @@ static void narrow(struct coll_span *around, uint32_t position, uint32_t index, 
 }
 
 /**
- * The run that holds POSITION, as its item number *RET_INDEX, or NULL if a page is lacking.
+ * The run that holds POSITION, as its item number *RET_INDEX, or NULL if a page is lacking or SIEVE, if any, rules it out.
  * *AROUND becomes the positions next to it that lie in the same run, or below that page.
  */
 static const struct coll_piece *descend(struct coll_tree *tree, uint32_t position, struct coll_span *around,
-					uint32_t *ret_index)
+					const struct coll_sieve *sieve, uint32_t *ret_index)
 {
 	const struct coll_level *level = NULL;
 	const struct coll_child *child = &tree->child;
@@ -94,6 +94,9 @@ static const struct coll_piece *descend(struct coll_tree *tree, uint32_t positio
 		for (at = at - start + (uint32_t)piece->first; at >= child->count; child++)
 			at -= child->count;
 		narrow(around, position, at, child->count);
+		if (sieve && coll_sieve_find(sieve, &(struct coll_ref){tree->id, child->number, child->stamp}) ==
+				     SIFTED_LACKS)
+			return NULL;
 		level = enter(tree, child);
 		if (!level)
 			return NULL;
@@ -105,7 +108,7 @@ static bool move_window(struct coll_tree *tree, uint32_t position)
 {
 	struct coll_span around;
 	uint32_t index;
-	const struct coll_piece *found = descend(tree, position, &around, &index);
+	const struct coll_piece *found = descend(tree, position, &around, /* sieve= */ NULL, &index);
 	if (!found)
 		return false;
 	struct coll_piece run = *found;
@@ -136,13 +139,13 @@ struct coll_item coll_tree_at(struct coll_tree *tree, uint32_t position)
 	return (struct coll_item){0};
 }
 
-static void ask_ahead(struct coll_tree *tree, struct coll_span span, bool reverse)
+static void ask_ahead(struct coll_tree *tree, struct coll_span span, bool reverse, const struct coll_sieve *sieve)
 {
 	uint32_t pages = coll_missing_max(tree->effort), index;
 	for (uint32_t i = 0;
 	     i < pages * AHEAD_RUNS_PER_PAGE && span.from < span.to && tree->effort->missing < pages; i++) {
 		struct coll_span around;
-		descend(tree, reverse ? span.to - 1 : span.from, &around, &index);
+		descend(tree, reverse ? span.to - 1 : span.from, &around, sieve, &index);
 		span = reverse ? (struct coll_span){span.from, around.from}
 			       : (struct coll_span){around.to, span.to};
 	}
@@ -158,8 +161,51 @@ bool coll_tree_read(struct coll_tree *tree, struct coll_span span, bool reverse,
 		       : (struct coll_span){span.from + index, span.to};
 	*ret = coll_tree_at(tree, reverse ? span.to - 1 : span.from);
 	if (tree->effort->missing)
-		ask_ahead(tree, span, reverse);
+		ask_ahead(tree, span, reverse, /* sieve= */ NULL);
 	return !coll_halted(tree->effort);
+}
+
+/** Notes the leaf that was entered last, if there is one. */
+static void sift(struct coll_tree *tree, struct slice element, struct coll_sieve *sieve)
+{
+	const struct coll_level *leaf = tree->levels;
+	if (!leaf || leaf->child.number == 0 || leaf->status != COLL_DONE)
+		return;
+	const struct coll_ref ref = {tree->id, leaf->child.number, leaf->child.stamp};
+	if (coll_sieve_find(sieve, &ref) != SIFTED_UNKNOWN)
+		return;
+	bool has = false;
+	for (uint32_t i = 0; i < leaf->node.piece_count && !has; i++) {
+		const struct coll_piece *piece = &leaf->node.pieces[i];
+		struct reader in = coll_run_reader(piece);
+		for (uint32_t left = piece->count; left > 0 && !has; left--)
+			has = !piece->data || slice_equal(coll_read_item(&in, tree->type).member, element) ||
+			      in.failed;
+		tree->effort->spent += (uint64_t)piece->count * COST_ITEM + piece->size / BYTES_PER_COST;
+	}
+	coll_sieve_add(sieve, &ref, has ? SIFTED_HAS : SIFTED_LACKS);
+}
+
+uint32_t coll_tree_skip(struct coll_tree *tree, struct coll_span span, bool reverse, uint32_t index,
+			struct slice element, struct coll_sieve *sieve)
+{
+	KV_ASSERT(index < coll_span_count(span) && !coll_halted(tree->effort));
+	uint32_t position = reverse ? span.to - 1 - index : span.from + index, unused;
+	struct coll_span around;
+	if (position >= tree->window.from && position < tree->window.to)
+		return 0;
+	if (descend(tree, position, &around, sieve, &unused)) {
+		sift(tree, element, sieve);
+		return 0;
+	}
+	if (tree->effort->missing)
+		ask_ahead(tree,
+			  reverse ? (struct coll_span){span.from, position + 1}
+				  : (struct coll_span){position, span.to},
+			  reverse, sieve);
+	if (coll_halted(tree->effort) || !coll_step(tree->effort, COST_ITEM))
+		return 0;
+	return reverse ? position + 1 - around.from : around.to - position;
 }
 
 struct search {

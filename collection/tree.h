@@ -9,6 +9,7 @@
 #define KV_COLLECTION_TREE_H
 
 #include "collection/rope.h"
+#include "collection/sieve.h"
 
 struct coll_tree {
 	enum value_type type;
@@ -34,6 +35,13 @@ struct coll_item coll_tree_at(struct coll_tree *tree, uint32_t position);
 /** One step (effort.h) of a loop over SPAN: its item number INDEX. False if the run halts; it has then asked for the pages ahead. */
 MUST_USE bool coll_tree_read(struct coll_tree *tree, struct coll_span span, bool reverse, uint32_t index,
 			     struct coll_item *ret);
+
+/**
+ * Before that step of a search for ELEMENT: how many items from there on lie in a leaf without it, also beyond SPAN.
+ * It notes the leaf in SIEVE. 0 if the run halts; it has then asked for the pages ahead that SIEVE does not rule out.
+ */
+uint32_t coll_tree_skip(struct coll_tree *tree, struct coll_span span, bool reverse, uint32_t index,
+			struct slice element, struct coll_sieve *sieve);
 
 /** How many items are before PLACE. Not for a list. */
 uint32_t coll_tree_rank(struct coll_tree *tree, struct coll_place place);

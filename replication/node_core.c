@@ -70,6 +70,7 @@
 #include "replication/tree/scrub.h"
 #include "replication/tree/tree.h"
 #include "replication/txn/hold.h"
+#include "replication/txn/page_load.h"
 #include "replication/txn/search.h"
 #include "replication/txn/txns.h"
 
@@ -640,8 +641,9 @@ void node_core_hold_transactions(struct node_core *core, usec_t until_us) { core
 
 usec_t node_core_deadline_us(const struct node_core *core)
 {
+	usec_t due_us = MIN(timers_next_us(core), page_loads_due_us(core));
 	/* Counted from the last tick: what else happens meanwhile does not put it off. */
-	return MIN(core->ticked_us + pace_tick_us(core), timers_next_us(core));
+	return MIN(core->ticked_us + pace_tick_us(core), due_us);
 }
 
 /* ---- the step ---- */
@@ -720,6 +722,7 @@ void node_core_step(struct node_core *core, const struct node_event *event, stru
 		break;
 	case EV_TICK:
 		on_tick(core, event);
+		page_loads_tick(core);
 		break;
 	}
 	run_local(core);

@@ -7,6 +7,7 @@ replication_sources += files(
   'catalog_rules.c',
   'cluster_map.c',
   'deletion_list.c',
+  'evaluation.c',
   'held_row.c',
   'intent.c',
   'page_set.c',

@@ -3,10 +3,14 @@
 #ifndef KV_REPLICATION_MODEL_PAGE_LIMITS_H
 #define KV_REPLICATION_MODEL_PAGE_LIMITS_H
 
-#define PAGE_CACHE_SHARE 4u           /* the page cache takes up to this part of the record cache's size */
-#define PAGE_LOAD_CALLS  16u          /* reads that one load has in flight */
-#define PAGE_PINNED_MAX  (256u << 20) /* bytes of pages that one write or transaction may read */
-#define PAGE_LOADING_MAX (512u << 20) /* and that all hold which wait for more on one core */
+#define PAGE_CACHE_SHARE     4u           /* the page cache takes up to this part of the record cache's size */
+#define PAGE_LOAD_CALLS      16u          /* reads that one load has in flight */
+#define PAGE_PINNED_MAX      (256u << 20) /* bytes of pages that one write or transaction may read */
+#define PAGE_LOADING_MAX     (512u << 20) /* and that all hold which wait for more on one core */
+#define PAGE_LOAD_SMALL_SIZE (1u << 20)   /* a write that holds no more goes on when memory is short */
+
+#define EVALUATION_STARTS_MAX 3u /* of a command whose pages keep changing, until it runs without a pause */
+#define EVALUATION_STEPS_MAX  8u /* the first steps of a transaction, which may pause. The others share a draft */
 
 #define FLUSH_FULL_PAGES    4u    /* writers wait while a root is larger than so many pages */
 #define FLUSH_LARGE_PAGES   64u   /* beyond so many, no flush begins while another node has one under way */

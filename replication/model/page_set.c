@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "base/mutant.h"
+#include "replication/model/evaluation.h"
 
 struct page_entry {
 	struct hmap_node node;
@@ -58,7 +59,7 @@ static void shrink(struct page_table *table, size_t bytes_max)
 
 void page_cache_init(struct page_cache *cache, size_t bytes_max)
 {
-	*cache = (struct page_cache){.bytes_max = bytes_max};
+	*cache = (struct page_cache){.effort = COLL_EFFORT, .bytes_max = bytes_max};
 	ilist_init(&cache->pages.order);
 }
 
@@ -118,6 +119,7 @@ void page_set_init(struct page_set *set, struct page_cache *cache)
 
 void page_set_release(struct page_set *set)
 {
+	evaluation_free_all(set);
 	shrink(&set->pinned, 0);
 	hmap_release(&set->pinned.map);
 	buf_release(&set->wanted);
@@ -130,6 +132,11 @@ const struct coll_pages *page_set_source(struct page_set *set, uint32_t bucket)
 	KV_ASSERT(set->source.context == set);
 	set->bucket = bucket;
 	return &set->source;
+}
+
+struct page_set *page_set_of(const struct coll_pages *pages)
+{
+	return pages && pages->get == get ? pages->context : NULL;
 }
 
 struct page_name page_set_wanted(const struct page_set *set, uint32_t index)
@@ -157,6 +164,7 @@ bool page_set_offer(struct page_set *set, const struct page_name *name, struct s
 void page_set_rewind(struct page_set *set)
 {
 	buf_clear(&set->wanted);
+	set->pending = NULL;
 	for (struct ilink *link = ilist_first(&set->pinned.order), *next; link; link = next) {
 		next = ilist_next(&set->pinned.order, link);
 		struct page_entry *e = container_of(link, struct page_entry, link);

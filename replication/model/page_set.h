@@ -41,6 +41,7 @@ struct page_misses {
 
 /** It has at most one version of each page. */
 struct page_cache {
+	uint32_t effort; /* of a slice of an evaluation; COLL_EFFORT unless it is set */
 	struct page_table pages;
 	size_t bytes_max;
 	struct page_misses misses;
@@ -54,8 +55,11 @@ void page_cache_put(struct page_cache *cache, const struct page_name *name, stru
 
 struct page_set {
 	struct page_table pinned;
+	bool is_upkeep;             /* its owner may set this: a shortage of memory does not stop its loads */
+	struct evaluation *pending; /* read-only: the command that has more slices to run (evaluation.h), or NULL */
 	/* The rest is private. */
 	struct page_cache *cache;
+	struct evaluation *evaluations;
 	struct buf wanted; /* of struct page_name */
 	struct coll_pages source;
 	uint32_t bucket;
@@ -77,11 +81,17 @@ static inline void page_set_free(struct page_set *set)
 /** What a command reads the pages of BUCKET through, until this is called with another bucket. NULL if SET is. */
 const struct coll_pages *page_set_source(struct page_set *set, uint32_t bucket);
 
+/** The set that has given out PAGES; NULL for any other source. */
+struct page_set *page_set_of(const struct coll_pages *pages);
+
 /** How many distinct pages were lacking since the last rewind. Offers do not change that. */
 static inline uint32_t page_set_missing(const struct page_set *set)
 {
 	return (uint32_t)(set->wanted.size / sizeof(struct page_name));
 }
+
+/** True if the last run was void, because it lacked pages or has paused. */
+static inline bool page_set_waits(const struct page_set *set) { return set->pending || page_set_missing(set) > 0; }
 
 /** About how many bytes the set pins once those are loaded. */
 static inline size_t page_set_memory(const struct page_set *set)

@@ -7,6 +7,7 @@
 #include "collection/encoding.h"
 #include "collection/operand.h"
 #include "collection/stream_row.h"
+#include "replication/model/evaluation.h"
 
 /* ---- requests ---- */
 
@@ -357,8 +358,7 @@ static void change_collection(const struct write *w, const struct record *old, c
 	key.pages = context->pages;
 	key.draft = context->draft;
 	key.room = context->room;
-	if (coll_operand_run(operand_of(w), context->value_size_max, context->now_ms, &key, &reply) ==
-	    COLL_MISSING) {
+	if (!evaluation_run(operand_of(w), context->value_size_max, context->now_ms, &key, 1, &reply)) {
 		*e = without_pages;
 		return;
 	}

@@ -66,7 +66,7 @@ static void on_loaded(struct node_core *core, struct page_load *load, enum kv_st
 
 void fetch_start(struct node_core *core, struct op *op, const struct record *root)
 {
-	KV_ASSERT(op->paxos.pages && page_set_missing(op->paxos.pages) > 0);
+	KV_ASSERT(op->paxos.pages && page_set_waits(op->paxos.pages));
 	if (hold_turns_away(core, op))
 		return;
 	struct fetch *f = xmalloc(sizeof *f);

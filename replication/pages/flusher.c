@@ -309,6 +309,7 @@ static void begin_plan(struct node_core *core, struct flush *f, enum value_type 
 	f->value = blob_new(value);
 	KV_ASSERT(f->value);
 	page_set_init(&f->pages, core->page_cache);
+	f->pages.is_upkeep = true;
 	f->plan = (struct coll_flush){.type = type,
 				      .value = blob_slice(f->value),
 				      .pages = page_set_source(&f->pages, f->bucket),

@@ -3,6 +3,7 @@
 
 #include "collection/operand.h"
 #include "replication/bucket/policy.h"
+#include "replication/model/evaluation.h"
 #include "replication/txn/txns.h"
 
 const char *txn_command_flaw(const struct msg_txn *txn)
@@ -49,11 +50,6 @@ struct response txn_command_run(const struct node_core *core, struct steps *step
 	KV_ASSERT(steps->pages);
 	CLEANUP(buf_release) struct buf reply = BUF_INIT;
 	CLEANUP(free_ptr) struct coll_key *keys = xcalloc(steps->count, sizeof *keys);
-	struct coll_call call = {.size_max = core->config.value_size_max,
-				 .keys = keys,
-				 .now_ms = hlc_ms(core_clock(core)),
-				 .out = &reply};
-	struct slice *argv = coll_operand_decode(blob_slice(steps->items[0].value), &call);
 	for (uint32_t i = 0; i < steps->count; i++) {
 		const struct step_key *k = steps->items[i].key;
 		keys[i] = (struct coll_key){.exists = k->now.exists,
@@ -62,9 +58,9 @@ struct response txn_command_run(const struct node_core *core, struct steps *step
 					    .pages = page_set_source(steps->pages, k->bucket),
 					    .room = core_collection_room(core, k->bucket)};
 	}
-	bool done = coll_run(&call) == COLL_DONE;
-	KV_ASSERT(done || page_set_missing(steps->pages) > 0);
-	free(argv);
+	bool done = evaluation_run(blob_slice(steps->items[0].value), core->config.value_size_max,
+				   hlc_ms(core_clock(core)), keys, steps->count, &reply);
+	KV_ASSERT(done || page_set_waits(steps->pages));
 	size_t written = 0;
 	buf_clear(results);
 	for (uint32_t i = 0; i < steps->count; i++) {

@@ -327,7 +327,7 @@ static void on_pages_loaded(struct node_core *core, struct page_load *load, enum
 /** Ends a run that began with SAVED. True if it is void. */
 static bool loads_pages(struct node_core *core, struct commit *c, struct step_key *saved)
 {
-	bool lacks = page_set_missing(&c->pages) > 0;
+	bool lacks = page_set_waits(&c->pages);
 	steps_unsave(c->keys, saved, /* restores= */ lacks && saved);
 	if (lacks && !saved) /* a step has brought the root along, and no key has it */
 		fail(core, c, KV_CONFLICT, slice_str(WRITE_OLD_ROOT_TEXT));

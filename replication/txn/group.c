@@ -68,7 +68,7 @@ bool group_run(struct node_core *core, struct steps *shared, struct txn *txn, st
 		k->found_bytes = own->found_bytes;
 	}
 	roots_run(core, txn, pages);
-	if (page_set_missing(pages) > 0 || txn->anchors.size > 0)
+	if (page_set_waits(pages) || txn->anchors.size > 0)
 		return true; /* the run is void */
 	if (!txn_claim(core, &txn->steps))
 		return false;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/txn/page_load.h"
 
+#include "replication/model/evaluation.h"
 #include "replication/model/page_limits.h"
 
 struct page_read {
@@ -23,6 +24,8 @@ void page_load_cancel(struct node_core *core, struct page_load *load)
 {
 	for (uint32_t i = 0; i < load->read_count; i++)
 		txn_call_cancel(core, &load->reads[i].call);
+	if (ilink_is_linked(&load->sliced_link))
+		ilist_remove(&load->sliced_link);
 	count_bytes(core, load, 0);
 	free(load->reads);
 	*load = (struct page_load){.missed_tree = load->missed_tree};
@@ -49,17 +52,80 @@ static void ask_next(struct node_core *core, struct page_read *read)
 	ask(core, read, /* strong= */ false);
 }
 
+size_t page_loads_memory(const struct node_core *core) { return core->txns->page_bytes; }
+
+void page_loads_allow(struct node_core *core, enum load_room room) { core->txns->load_room = room; }
+
+static bool has_room(const struct txns *all, const struct page_load *load)
+{
+	if (all->page_bytes > PAGE_LOADING_MAX)
+		return false;
+	return all->load_room == LOAD_ROOM_ALL || load->counted <= PAGE_LOAD_SMALL_SIZE || load->set->is_upkeep ||
+	       (all->load_room == LOAD_ROOM_LARGEST && 2 * load->counted >= all->page_bytes);
+}
+
+/** False if LOAD has ended instead. */
+static bool charge(struct node_core *core, struct page_load *load)
+{
+	count_bytes(core, load, load->set->pinned.bytes + evaluation_memory(load->set));
+	if (load->set->pinned.bytes > PAGE_PINNED_MAX)
+		finish(core, load, KV_TOO_LARGE,
+		       "a write may read at most 256 MiB of a collection; change fewer items at once");
+	else if (!has_room(core->txns, load))
+		finish(core, load, KV_OVERLOADED,
+		       "too many large commands on collections are in flight on this node; slow down");
+	else
+		return true;
+	return false;
+}
+
+/** Reads what the last run lacked, or else lets others work. */
+static void begin_round(struct node_core *core, struct page_load *load)
+{
+	load->begun = load->loaded = 0;
+	load->read_count = MIN(page_set_missing(load->set), PAGE_LOAD_CALLS);
+	free(TAKE_PTR(load->reads));
+	if (COVER_IF(load->read_count == 0, evaluation_pauses)) {
+		ilist_push_back(&core->txns->sliced, &load->sliced_link);
+		return;
+	}
+	load->reads = xcalloc(load->read_count, sizeof *load->reads);
+	for (uint32_t i = 0; i < load->read_count; i++) {
+		load->reads[i].load = load;
+		ask_next(core, &load->reads[i]);
+	}
+}
+
+usec_t page_loads_due_us(const struct node_core *core)
+{
+	return ilist_is_empty(&core->txns->sliced) ? USEC_NEVER : core->now.mono_us + 1;
+}
+
+void page_loads_tick(struct node_core *core)
+{
+	struct ilink *link = ilist_pop_front(&core->txns->sliced);
+	if (!link)
+		return;
+	struct page_load *load = container_of(link, struct page_load, sliced_link);
+	evaluation_resume(load->set);
+	if (!load->set->pending)
+		finish(core, load, KV_OK, NULL);
+	else if (core->now.mono_us >= load->deadline_us)
+		finish(core, load, KV_DEADLINE,
+		       "the deadline passed before the command had read the collection; allow more time");
+	else if (charge(core, load))
+		begin_round(core, load);
+}
+
 static void advance(struct node_core *core, struct page_read *read)
 {
 	struct page_load *load = read->load;
-	count_bytes(core, load, load->set->pinned.bytes);
-	if (load->counted > PAGE_PINNED_MAX)
-		finish(core, load, KV_TOO_LARGE,
-		       "a write may read at most 256 MiB of a collection; change fewer items at once");
-	else if (core->txns->page_bytes > PAGE_LOADING_MAX)
-		finish(core, load, KV_OVERLOADED,
-		       "too many large commands on collections are in flight on this node; slow down");
-	else if (++load->loaded == page_set_missing(load->set))
+	if (!charge(core, load))
+		return;
+	bool is_complete = ++load->loaded == page_set_missing(load->set);
+	if (is_complete && load->set->pending)
+		ilist_push_back(&core->txns->sliced, &load->sliced_link);
+	else if (is_complete)
 		finish(core, load, KV_OK, NULL);
 	else if (load->begun < page_set_missing(load->set))
 		ask_next(core, read);
@@ -88,15 +154,7 @@ static void on_read(struct node_core *core, struct txn_call *call, const struct 
 void page_load_start(struct node_core *core, struct page_load *load, struct page_set *set, usec_t deadline_us,
 		     page_load_fn *done)
 {
-	uint32_t count = MIN(page_set_missing(set), PAGE_LOAD_CALLS);
-	KV_ASSERT(count > 0 && !page_load_is_running(load));
-	*load = (struct page_load){.set = set,
-				   .done = done,
-				   .reads = xcalloc(count, sizeof *load->reads),
-				   .read_count = count,
-				   .deadline_us = deadline_us};
-	for (uint32_t i = 0; i < count; i++) {
-		load->reads[i].load = load;
-		ask_next(core, &load->reads[i]);
-	}
+	KV_ASSERT(page_set_waits(set) && !page_load_is_running(load));
+	*load = (struct page_load){.set = set, .done = done, .deadline_us = deadline_us};
+	begin_round(core, load);
 }

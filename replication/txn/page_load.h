@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Loads the pages that a set lacks (model/page_set.h).
+ * Loads the pages that a set lacks (model/page_set.h), and runs its pending command to the end (model/evaluation.h).
  *
  * Any copy with the right stamp will do, so one replica is asked first. If it has another, the page is read strongly. If that
  * differs too, the root that named it is outdated, or the page is lost (core/page_loss.h).
@@ -25,16 +25,27 @@ struct page_load {
 	uint64_t missed_tree; /* read-only: with KV_NOT_FOUND. The rest is private */
 	struct page_set *set;
 	page_load_fn *done;
-	struct page_read *reads; /* NULL: not running */
+	struct page_read *reads;
 	uint32_t read_count, begun, loaded;
 	size_t counted; /* in txns->page_bytes */
 	usec_t deadline_us;
+	struct ilink sliced_link;
 };
 
 void page_load_start(struct node_core *core, struct page_load *load, struct page_set *set, usec_t deadline_us,
 		     page_load_fn *done);
 void page_load_cancel(struct node_core *core, struct page_load *load);
 
-static inline bool page_load_is_running(const struct page_load *load) { return load->reads != NULL; }
+static inline bool page_load_is_running(const struct page_load *load) { return load->done != NULL; }
+
+/** Runs one slice. Only a tick does so, because the host serves its connections between two ticks, but not between any two steps. */
+void page_loads_tick(struct node_core *core);
+
+/** When the next tick is due for that. */
+usec_t page_loads_due_us(const struct node_core *core);
+
+/** For the host, between steps: the bytes that all loads hold, and which of the large ones may go on. The others get KV_OVERLOADED. */
+size_t page_loads_memory(const struct node_core *core);
+void page_loads_allow(struct node_core *core, enum load_room room);
 
 #endif

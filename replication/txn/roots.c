@@ -101,7 +101,7 @@ void roots_run(struct node_core *core, struct txn *txn, struct page_set *pages)
 	txn->response = (is_command ? txn_command_run : steps_run)(core, steps, &txn->results);
 	size_t settled = 0;
 	bool verbatim = steps->upkeep || core->catalog->standby.active;
-	for (struct step_key *k = steps->keys; k != end && !verbatim && page_set_missing(pages) == 0; k++) {
+	for (struct step_key *k = steps->keys; k != end && !verbatim && !page_set_waits(pages); k++) {
 		if (!k->now.written || !coll_is_root(k->now.type, blob_slice(k->now.value)))
 			continue;
 		settle(core, txn, &found, k);

@@ -2,7 +2,10 @@
 #include "replication/txn/steps.h"
 
 #include "collection/command.h"
+#include "collection/operand.h"
 #include "replication/bucket/policy.h"
+#include "replication/model/evaluation.h"
+#include "replication/model/page_limits.h"
 #include "replication/txn/txns.h"
 
 static bool uses_value(const struct txn_step *s)
@@ -195,14 +198,18 @@ static struct write_effect refusal_of(enum update_refusal refusal, const char *t
 		.status = update_refusal_status(refusal), .text = text, .update.refusal = refusal};
 }
 
-static bool uses_draft(const struct step *step)
+static bool uses_draft(const struct steps *steps, const struct step *step)
 {
-	return step->fields.update.action == UPDATE_COLLECTION && is_root(&step->key->now);
+	if (step->fields.update.action != UPDATE_COLLECTION || !is_root(&step->key->now))
+		return false;
+	/* Without a draft, the step counts the root towards TXN_MADE_MAX. */
+	return step - steps->items >= EVALUATION_STEPS_MAX || step->key->now.value->size > TXN_RECORD_SIZE ||
+	       !evaluation_is_sliced(coll_operand_flags(blob_slice(step->value)));
 }
 
 /** BEFORE is what the step before found. The effect borrows from the key. */
 static struct write_effect judge(const struct node_core *core, struct steps *steps, const struct step *step,
-				 uint64_t now_ms, struct key_value *before)
+				 bool drafts, uint64_t now_ms, struct key_value *before)
 {
 	const struct key_value *v = &step->key->now;
 	const struct txn_step *s = &step->fields;
@@ -235,7 +242,7 @@ static struct write_effect judge(const struct node_core *core, struct steps *ste
 		.value_size_max = core->config.value_size_max,
 		.room = s->update.action == UPDATE_COLLECTION ? core_collection_room(core, s->bucket) : 0,
 		.pages = page_set_source(steps->pages, s->bucket),
-		.draft = uses_draft(step) ? &step->key->draft : NULL,
+		.draft = drafts ? &step->key->draft : NULL,
 		.takes_any_root = true};
 	if (!write_apply(&w, v->exists ? &rec : NULL, &context, &c))
 		return refusal_of(REFUSAL_TOO_LARGE, "out of memory for the new value");
@@ -337,7 +344,7 @@ static void return_whole(const struct node_core *core, struct steps *steps, cons
 /** KV_OK unless STEP fails the transaction. */
 static struct response run_step(const struct node_core *core, struct step *step, struct run *run)
 {
-	bool drafts = uses_draft(step), is_last = step + 1 == run->steps->items + run->steps->count;
+	bool drafts = uses_draft(run->steps, step), is_last = step + 1 == run->steps->items + run->steps->count;
 	if (!drafts || (!is_last && step[1].fields.copies))
 		close_draft(step->key, run);
 	struct key_value found = step->key->now;
@@ -347,7 +354,7 @@ static struct response run_step(const struct node_core *core, struct step *step,
 		response_add_result(run->results,
 				    &(struct step_result){.status = KV_CONDITION_FAILED, .skipped = true});
 	} else {
-		struct write_effect c = judge(core, run->steps, step, run->now_ms, &run->before);
+		struct write_effect c = judge(core, run->steps, step, drafts, run->now_ms, &run->before);
 		struct step_result result = result_of(step, &c);
 		CLEANUP(buf_release) struct buf plain = BUF_INIT;
 		if (run->steps->whole && coll_is_root(result.type, result.value))

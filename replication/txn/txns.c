@@ -17,6 +17,7 @@ void txns_init(struct node_core *core)
 	ilist_init(&core->txns->releases);
 	ilist_init(&core->txns->looks);
 	ilist_init(&core->txns->deleters);
+	ilist_init(&core->txns->sliced);
 	ilist_init(&core->txns->pause.waiting);
 	core->txns->help = xmalloc(sizeof *core->txns->help);
 	txn_window_init(core->txns->help);

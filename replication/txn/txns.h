@@ -50,9 +50,11 @@ struct txns {
 	struct txn_window *help; /* for ending locks and records that nobody waits for */
 	struct hmap busy;        /* of struct busy_key: the keys of its commits, by their hash */
 	struct ilist running, commits, releases, looks, deleters;
-	uint32_t count;          /* of running */
-	uint64_t bytes;          /* of the values that they and the releases keep */
-	size_t page_bytes;       /* that running loads of pages have pinned */
+	uint32_t count;    /* of running */
+	uint64_t bytes;    /* of the values that they and the releases keep */
+	size_t page_bytes; /* that running loads of pages hold, with their commands */
+	enum load_room { LOAD_ROOM_ALL, LOAD_ROOM_LARGEST, LOAD_ROOM_NONE } load_room; /* see page_load.h */
+	struct ilist sliced;     /* of the loads that wait to run a slice, oldest first */
 	uint64_t batch_failures; /* batch reads in a row that asked other cores in vain */
 	struct txn_search search;
 	struct txn_pause pause;

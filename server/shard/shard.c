@@ -186,6 +186,7 @@ static void after_round(void *data)
 	clients_trim(&s->clients);
 	intake_flush(s);
 	peer_set_flush(&s->peers);
+	unfolds_charge_writes(s);
 	node_flush(&s->node);
 	tell_if_quiet(s);
 }

@@ -7,7 +7,9 @@
 #include "proto/codec.h"
 #include "proto/request_facts.h"
 #include "replication/core/page_loss.h"
+#include "replication/model/page_limits.h"
 #include "replication/txn/command.h"
+#include "replication/txn/page_load.h"
 #include "server/shard/page_fetch.h"
 #include "server/shard/shard.h"
 #include "server/shard/unfold_work.h"
@@ -91,6 +93,16 @@ static void end_turn(struct job *j)
 	}
 }
 
+void unfolds_charge_writes(struct shard *s)
+{
+	struct workspace *w = &s->unfolds.writes;
+	size_t size = page_loads_memory(s->node.core);
+	if (w->leads && size <= PAGE_LOAD_SMALL_SIZE)
+		workspace_release(w, &s->server->budget);
+	bool fits = workspace_resize(w, &s->server->budget, size);
+	page_loads_allow(s->node.core, !fits ? LOAD_ROOM_NONE : w->leads ? LOAD_ROOM_LARGEST : LOAD_ROOM_ALL);
+}
+
 /* ---- Ending ---- */
 
 static void drop_work(struct job *j)
@@ -123,6 +135,7 @@ static void unfold_free(struct unfold *u)
 
 void unfolds_release(struct shard *s)
 {
+	workspace_release(&s->unfolds.writes, &s->server->budget);
 	for (struct ilink *link; (link = ilist_first(&s->unfolds.all));)
 		unfold_free(container_of(link, struct unfold, link));
 }

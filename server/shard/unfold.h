@@ -34,6 +34,7 @@ struct shard;
 struct unfolds {
 	struct ilist all, waiting;
 	uint32_t heavy;
+	struct workspace writes; /* of all that the core evaluates on pages */
 };
 
 /** Gives the request M to the core. */
@@ -41,6 +42,9 @@ void unfold_request(struct shard *s, const struct node_origin *origin, const str
 
 /** Takes the core's REPLY, and passes it to shard_reply, now or later. */
 void unfold_reply(struct shard *s, const struct node_origin *origin, const struct msg *reply);
+
+/** After each round of the loop: charges what the core holds for writes on pages, and tells the core whether they may go on. */
+void unfolds_charge_writes(struct shard *s);
 
 /** Forgets all requests, when the loop has ended. */
 void unfolds_release(struct shard *s);

@@ -92,7 +92,7 @@ bool resp_command_check_level(struct resp_call *call, uint32_t flags)
 	return !call->failed;
 }
 
-/** A core cannot pause. */
+/** A view can always pause, and a core only in some cases (replication/model/evaluation.h). */
 static bool may_take_long(const struct resp_call *call)
 {
 	uint32_t flags = command_of(call)->flags;
