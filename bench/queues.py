@@ -3,11 +3,14 @@
 
 import contextlib
 import copy
+import itertools
 import json
 import os
 import re
+import signal
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import commands
@@ -19,11 +22,30 @@ from redis_link import Link, encode, latencies
 HERE = os.path.dirname(os.path.abspath(__file__))
 MODULES = os.environ.get('NODE_PATH', os.path.join(HERE, '../build-test/npm/node_modules'))
 ROUNDS, WAITERS, IDLE_SECONDS, JOBS = 300, 1000, 10, 2000
+CALM_SECONDS, PAUSE_SECONDS, RETURN_SECONDS = 3, 3, 1
+JOB = '.' * 200
+SHARED = {'string': ['SET shared:string x'], 'hash': [f'HSET shared:hash {n} {JOB}' for n in range(JOBS)],
+          'list': [f'RPUSH shared:list {JOB}', 'LPOP shared:list'],
+          'stream': [f'XADD shared:stream MAXLEN {JOBS} * job {JOB}']}
 
 
 def await_blocked(link: Link, count: int) -> None:
     while int(re.findall(rb'blocked_clients:(\d+)', must(link, 'INFO', 'clients'))[0]) != count:
         continue
+
+
+def successes(link: Link, lines: list[str], until: float) -> list[float]:
+    """Sends LINES round and round, and returns when they succeeded."""
+    times, requests = [], itertools.cycle(lines)
+    while time.monotonic() < until:
+        if not link.ask(encode(*next(requests).split())).startswith(b'-'):
+            times.append(time.monotonic())
+    return times
+
+
+def longest_gap_ms(times: list[float], begin: float, end: float) -> float:
+    marks = [begin, *(at for at in times if begin < at < end), end]
+    return round(1000 * max(b - a for a, b in itertools.pairwise(marks)))
 
 
 class Queues:
@@ -88,6 +110,31 @@ class Queues:
             rates[workers] += float(self.server.run(words + self.addresses, seconds=300)) / 2
         self.emit_rates(name, 'one worker', {'ops': rates[16]}, {'ops': rates[1]}, 1)
 
+    def stall(self, name: str) -> None:
+        """Each node is paused in turn, while a client on every node writes to each shared key."""
+        must(self.link(0), 'RPUSH', 'shared:list', *[JOB] * JOBS)
+        links = {(kind, node): self.link(node) for kind in SHARED for node in range(len(self.addresses))}
+        calm, paused = dict.fromkeys(SHARED, 0.0), dict.fromkeys(SHARED, 0.0)
+        for victim, pid in enumerate(self.server.pids()):
+            began = time.monotonic()
+            until = began + CALM_SECONDS + PAUSE_SECONDS + RETURN_SECONDS
+            with ThreadPoolExecutor(len(links)) as pool:
+                runs = {key: pool.submit(successes, link, SHARED[key[0]], until) for key, link in links.items()}
+                time.sleep(CALM_SECONDS)
+                stopped = time.monotonic()
+                try:
+                    os.kill(pid, signal.SIGSTOP)
+                    time.sleep(PAUSE_SECONDS)
+                finally:
+                    os.kill(pid, signal.SIGCONT)
+            for (kind, node), run in runs.items():
+                calm[kind] = max(calm[kind], longest_gap_ms(run.result(), began, stopped))
+                if node != victim:
+                    paused[kind] = max(paused[kind], longest_gap_ms(run.result(), stopped, until))
+        goals = [self.target('ms without a fault', max(calm.values()), 250),
+                 self.target('ms with a paused node', max(paused.values()), 1000)]
+        self.bench.emit(self.row(name, None, None, None, goals, calm_ms=calm, paused_ms=paused))
+
     def emit_rates(self, name: str, peer: str, ours: Any, theirs: Any, least: float) -> None:
         ratio = ours['ops'] / theirs['ops']
         self.bench.emit(self.row(name, peer, ours, theirs, [self.target('times the rate', ratio, least, True)],
@@ -101,7 +148,8 @@ class Queues:
 
     def run(self) -> None:
         rows = {'queue_wake': self.wake, 'queue_idle': self.idle, 'queue_idle_keys': self.idle,
-                'queue_bullmq': self.bullmq, 'queue_drain': self.drain, 'queue_failover': self.failover}
+                'queue_bullmq': self.bullmq, 'queue_drain': self.drain, 'queue_failover': self.failover,
+                'queue_stall': self.stall}
         if not self.bench.wants(*rows):
             return
         self.server = self.bench.start(servers.KvdRedisPort, keys=SMALL)
