@@ -85,6 +85,7 @@ cli_tests = {
   'redis_info': [files('redis_info.py'), kvctl, kvd],
   'redis_diff_scripts': [files('redis_diff_scripts.py'), kvctl, kvd],
   'redis_large': [files('redis_large.py'), kvctl, kvd],
+  'working_memory': [files('working_memory.py'), kvctl, kvd],
   'redis_port': [files('redis_port.py'), kvctl, kvd],
   'redis_scripts': [files('redis_scripts.py'), kvctl, kvd],
   'redis_deletions': [files('redis_deletions.py'), kvctl, kvd],
