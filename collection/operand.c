@@ -108,13 +108,3 @@ struct slice *coll_operand_decode(struct slice operand, struct coll_call *call)
 		argv[call->argc++] = arg.member;
 	return argv;
 }
-
-enum coll_status coll_operand_run(struct slice operand, uint32_t size_max, uint64_t now_ms, struct coll_key *key,
-				  struct buf *out)
-{
-	struct coll_call call = {.size_max = size_max, .keys = key, .now_ms = now_ms, .out = out};
-	struct slice *argv = coll_operand_decode(operand, &call);
-	enum coll_status status = coll_run(&call);
-	free(argv);
-	return status;
-}

@@ -38,8 +38,4 @@ uint32_t coll_operand_flags(struct slice operand);
 /** Sets the command, arguments, protocol and seed of CALL. Returns its `argv`, which the caller frees. */
 MUST_USE struct slice *coll_operand_decode(struct slice operand, struct coll_call *call);
 
-/** Runs it as coll_run does without `effort`. */
-enum coll_status coll_operand_run(struct slice operand, uint32_t size_max, uint64_t now_ms, struct coll_key *key,
-				  struct buf *out);
-
 #endif

@@ -41,13 +41,23 @@ static void check_reply(struct slice reply)
 	KV_ASSERT(!in.failed && in.rest.size == 0);
 }
 
+static enum coll_status run_operand(struct slice operand, uint32_t size_max, uint64_t now_ms, struct coll_key *key,
+				    struct buf *out)
+{
+	struct coll_call call = {.size_max = size_max, .keys = key, .now_ms = now_ms, .out = out};
+	struct slice *argv = coll_operand_decode(operand, &call);
+	enum coll_status status = coll_run(&call);
+	free(argv);
+	return status;
+}
+
 static void check_as_operand(const struct coll_call *call)
 {
 	CLEANUP(buf_release) struct buf operand = BUF_INIT, reply = BUF_INIT;
 	struct coll_key key = {.exists = call->keys->exists, .type = call->keys->type, .value = call->keys->value};
 	coll_operand_encode(call, &operand);
 	KV_ASSERT(!coll_operand_flaw(buf_slice(&operand)));
-	coll_operand_run(buf_slice(&operand), call->size_max, call->now_ms, &key, &reply);
+	run_operand(buf_slice(&operand), call->size_max, call->now_ms, &key, &reply);
 	KV_ASSERT(slice_equal(buf_slice(&reply), buf_slice(call->out)));
 	KV_ASSERT(key.change == call->keys->change);
 	KV_ASSERT(slice_equal(buf_slice(&key.made), buf_slice(&call->keys->made)));
@@ -96,7 +106,7 @@ static void check_operand(struct slice operand)
 	if (coll_operand_flaw(operand))
 		return;
 	KV_ASSERT(coll_operand_flags(operand) & COLL_WRITES);
-	coll_operand_run(operand, SIZE_LIMIT, /* now_ms= */ 0, &absent, &reply);
+	run_operand(operand, SIZE_LIMIT, /* now_ms= */ 0, &absent, &reply);
 	check_reply(buf_slice(&reply));
 	buf_release(&absent.made);
 }
