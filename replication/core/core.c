@@ -241,7 +241,9 @@ bool core_allows_pages(const struct node_core *core, uint32_t bucket)
 uint32_t core_collection_room(const struct node_core *core, uint32_t bucket)
 {
 	bool converts = core->config.page_size != 0 && core_allows_pages(core, bucket);
-	return converts ? coll_flush_room(core_page_size(core)) : 0;
+	if (!converts)
+		return 0;
+	return core->config.collection_room ? core->config.collection_room : coll_flush_room(core_page_size(core));
 }
 
 bool core_value_fits(const struct node_core *core, uint32_t bucket, enum value_type type, struct slice value)

@@ -46,6 +46,7 @@ struct core_config {
 	uint32_t slots_max;          /* keys with volatile state; 0 = SLOTS_MAX */
 	size_t record_cache_bytes;   /* for records that stay in memory after use; 0: none do */
 	uint32_t page_size;          /* of large collections; 0: none is converted, and no tree is swept */
+	uint32_t collection_room;    /* bytes of a collection that is yet to get pages; 0 = coll_flush_room */
 	uint64_t hints_max;          /* pending hints a target; 0 = HINT_KEYS_MAX */
 	uint64_t transfer_rate;      /* of the node, for hints and moves; 0 = TRANSFER_RATE_DEFAULT */
 	usec_t replica_timeout_us;   /* 0 = REPLICA_TIMEOUT_US */

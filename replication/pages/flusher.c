@@ -92,6 +92,7 @@ bool flusher_holds_txn(struct node_core *core, struct txn *txn)
 		struct flush *f = buffers ? find(core, s->key->bucket, blob_slice(s->key->key)) : NULL;
 		if (!f || !f->full)
 			continue;
+		COVER(page_txn_waits);
 		ilist_push_back(&f->txns, &txn->queue_link);
 		timer_set(core, &txn->deadline, (core->now.mono_us + txn->deadline_us) / 2, resume_txn);
 		return true;
@@ -143,7 +144,7 @@ static bool has_rival(const struct node_core *core, const struct flush *f)
 static void enqueue(struct node_core *core, struct txn_call *call, const struct msg_result *none)
 {
 	struct flush *f = container_of(call, struct flush, call);
-	if (has_rival(core, f)) {
+	if (COVER_IF(has_rival(core, f), page_flush_awaits_rival)) {
 		f->defers = true;
 		txn_call_sleep(core, call, core->now.mono_us + FLUSH_DEFER_US, enqueue);
 		return;
@@ -175,7 +176,7 @@ static void end_round(struct node_core *core, struct flush *f, enum round_end en
 	forget_plan(f);
 	f->defers = end == ROUND_DEFERRED || end == ROUND_FAILED;
 	f->failures = end == ROUND_FAILED ? f->failures + 1 : 0;
-	if (f->rests) {
+	if (COVER_IF(f->rests, page_flush_rests)) {
 		f->written = end == ROUND_FLUSHED;
 		txn_call_sleep(core, &f->call, core->now.mono_us + FLUSH_REST_US, on_rested);
 	} else if ((end == ROUND_IDLE && !f->written) || f->failures == FLUSH_FAILURES_MAX) {
@@ -237,6 +238,7 @@ static void commit(struct node_core *core, struct flush *f)
 	struct txn_step *steps = xcalloc(plan->write_count + 2, sizeof *steps);
 	uint8_t(*keys)[PAGE_KEY_SIZE] = xcalloc(plan->write_count + 1, sizeof *keys);
 	uint32_t count = 0;
+	COVER_IF(plan->write_count > TXN_RECORD_KEYS_MAX, page_flush_in_parts);
 	steps[count++] = step_of(f, blob_slice(f->key), buf_slice(&plan->step));
 	for (uint32_t i = 0; i < plan->write_count; i++) {
 		const struct coll_page_write *page = &plan->writes[i];

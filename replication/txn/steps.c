@@ -403,7 +403,7 @@ static const char *excess(const struct node_core *core, const struct run *run)
 {
 	if (run->steps->upkeep)
 		return NULL; /* a few large items may fill its pages */
-	if (run->met_limit)
+	if (COVER_IF(run->met_limit, page_txn_lacks_room))
 		return "a command would exceed a limit of its collection; change fewer items at a time";
 	if (run->returned > TXN_SIZE_MAX)
 		return "a transaction may return at most 16 MiB of values; read fewer keys";

@@ -59,7 +59,8 @@ bool update_change(struct node_core *core, struct op *op, const struct record *m
 	blob_unref(op->paxos.reply);
 	op->paxos.made = ret->value;
 	op->paxos.reply = ret->reply;
-	if (ret->is_full && visible && core_awaits_flush(core, op->bucket, m->type, m->value))
+	if (COVER_IF(ret->is_full && visible && core_awaits_flush(core, op->bucket, m->type, m->value),
+		     page_write_lacks_room))
 		*ret = (struct write_effect){
 			.status = KV_OVERLOADED,
 			.text = "the collection's last changes are still being written to its pages; try again shortly"};

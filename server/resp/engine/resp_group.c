@@ -411,7 +411,8 @@ static void lose(struct group *g)
 	static const char text[] = "the keys kept changing or were unavailable, so nothing was changed";
 	const struct msg_result late = {.status = KV_CONFLICT, .message = slice_str(text)};
 	usec_t now_us = resp_engine_now_us(g->engine);
-	g->spared += (g->view.met_flush || g->view.outdated) && g->spared < RESP_SPARED_MAX;
+	g->spared +=
+		(COVER_IF(g->view.met_flush, port_met_flush) || g->view.outdated) && g->spared < RESP_SPARED_MAX;
 	if (++g->losses > RESP_CLAIM_KEYS &&
 	    resp_view_key_count(&g->view) > RESP_CLAIM_KEYS) /* claims have not helped */
 		g->room = MAX(g->a.count / 2, 1u);

@@ -51,6 +51,7 @@ void sim_options_make_held(struct sim_options *o)
 {
 	sim_options_make_pages(o);
 	o->mix.held = true;
+	o->mix.flood_size = 0;
 }
 
 static uint32_t below(struct run *run, uint32_t end) { return (uint32_t)rng_below(&run->judge.sim->rng, end); }

@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "base/mutant.h"
+#include "replication/model/page_set.h"
 #include "storage/store_mem.h"
 #include "tests/sim/faults/faults.h"
 #include "tests/sim/node/node_inside.h"
@@ -422,7 +423,8 @@ static void node_start_core(struct sim_node *n, uint32_t index, hlc_t limit, con
 		.features = SIM_FEATURES,
 		.hlc_limit = limit,
 		.map = map,
-		.value_size_max = VALUE_SIZE_DEFAULT_MAX,
+		.value_size_max = o->mix.flood_size ? o->mix.flood_size : VALUE_SIZE_DEFAULT_MAX,
+		.collection_room = 2 * o->mix.flood_size,
 		.ops_max = o->ops_max,
 		.slots_max = o->slots_max,
 		.record_cache_bytes = o->record_cache_bytes,
@@ -447,6 +449,8 @@ static void node_start_core(struct sim_node *n, uint32_t index, hlc_t limit, con
 	};
 	config.seed_count = n->token[0] || n->seeded ? node_seeds(n, config.seeds) : 0;
 	n->cores[index].core = node_core_new(&config);
+	if (o->seed % 3 != 0) /* so that commands on a few tiny pages pause too */
+		node_core_page_cache(n->cores[index].core)->effort = 4 * o->mix.page_size + 1;
 	node_core_start(n->cores[index].core, sim_node_now(n), &n->actions);
 	node_after(n, index);
 }

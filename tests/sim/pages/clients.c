@@ -14,6 +14,7 @@ enum {
 	CALM_ATTEMPTS = 50,
 	RID_CLIENT = 7000,
 	LOST_PCT = 5,
+	FLOOD_PCT = 3,
 	BULK_ITEMS = 24,
 	BULK_TTL_MS = 500
 };
@@ -25,6 +26,12 @@ struct slice sim_pages_key(enum value_type type, bool side)
 {
 	static const char *const others[VALUE_TYPE_COUNT] = {"scratch", "hash2", "set2", "zset2", "list2"};
 	return slice_str(side || type == VALUE_STRING ? others[type] : value_type_name(type));
+}
+
+struct slice sim_pages_flood_key(uint32_t index)
+{
+	static const char *const keys[SIM_FLOOD_KEYS] = {"flooded list", "flooded set", "flooded list2"};
+	return slice_str(keys[index]);
 }
 
 static uint32_t below(struct sim_pages_clients *all, uint32_t end)
@@ -154,12 +161,48 @@ static void draw_change(struct sim_pages_clients *all, struct sim_pages_client *
 	item->taken = true;
 }
 
+static void begin_flood(struct sim_pages_clients *all, struct sim_pages_client *c)
+{
+	uint32_t number = all->flood_count++, key = number / SIM_FLOOD_KEYS,
+		 steps = 1 + below(all, SIM_PAGES_STEPS);
+	uint8_t items[SIM_FLOOD_ITEMS][SIM_FLOOD_ITEM_SIZE] = {0};
+	struct slice argv[2 + SIM_FLOOD_ITEMS] = {slice_str(key % 2 ? "sadd" : "rpush"), sim_pages_flood_key(key)};
+	for (uint32_t step = 0; step < steps; step++) {
+		for (uint32_t i = 0; i < SIM_FLOOD_ITEMS; i++) {
+			store_le32(items[i], number | step << 8 | i << 16);
+			argv[2 + i] = slice_of(items[i], SIM_FLOOD_ITEM_SIZE);
+		}
+		set_command(c, step, argv, ARRAY_SIZE(argv))->optional = true;
+	}
+	c->flood = &all->floods[number];
+	c->flood->count = steps * SIM_FLOOD_ITEMS;
+	begin(all, c, steps > 1 ? OP_TXN : OP_UPDATE, steps);
+}
+
+/** The floods of a key come in a row. */
+static bool floods_now(struct sim_pages_clients *all)
+{
+	return all->sim->options.mix.flood_size > 0 && all->flood_count < SIM_FLOODS &&
+	       (all->flood_count % SIM_FLOOD_KEYS != 0 || below(all, 100) < FLOOD_PCT);
+}
+
+static void begin_store(struct sim_pages_clients *all, struct sim_pages_client *c, struct slice to,
+			struct slice from)
+{
+	const struct slice argv[] = {slice_str("sunionstore"), to, from};
+	set_command(c, 0, argv, ARRAY_SIZE(argv))->update.action = UPDATE_COMMAND;
+	set_step(c, 1, from, UPDATE_COMMAND)->kind = STEP_READ;
+	begin(all, c, OP_TXN, 2);
+}
+
 static void next_request(struct sim_pages_clients *all, struct sim_pages_client *c)
 {
 	enum value_type type = draw_type(all);
 	struct slice key = sim_pages_key(type, all->sides[type]), scratch = sim_pages_key(VALUE_STRING, false);
 	uint32_t pct = below(all, 100);
-	if (pct < 45) {
+	if (floods_now(all)) {
+		begin_flood(all, c);
+	} else if (pct < 45) {
 		draw_change(all, c, 0, type);
 		begin(all, c, OP_UPDATE, 1);
 	} else if (pct < 70) {
@@ -174,6 +217,8 @@ static void next_request(struct sim_pages_clients *all, struct sim_pages_client 
 		set_step(c, 0, key, UPDATE_DELETE);
 		set_step(c, 1, sim_pages_key(type, all->sides[type]), UPDATE_SET)->copies = true;
 		begin(all, c, OP_TXN, 2);
+	} else if (pct < 93 && type == VALUE_SET) {
+		begin_store(all, c, scratch, key);
 	} else if (pct < 93) {
 		set_step(c, 0, key, UPDATE_KEEP);
 		set_step(c, 1, scratch, UPDATE_SET)->copies = true;
@@ -207,6 +252,9 @@ static void finish(struct sim_pages_clients *all, struct sim_pages_client *c, en
 			change->item->taken = c->doubt;
 		change->item = NULL;
 	}
+	if (c->flood)
+		*c->flood = (struct sim_item){status == KV_OK || c->doubt ? c->flood->count : 0, c->doubt};
+	c->flood = NULL;
 	all->sim->cover.ops_doubt += c->doubt;
 	c->status = status;
 	c->busy = false;
@@ -273,8 +321,10 @@ static void on_answer(struct sim *sim, const struct sim_event *event, const stru
 	cluster_clock_observe(&c->clock, m->hlc, sim->now_us);
 	if (r->status == KV_CLOCK)
 		cluster_clock_correct(&c->clock, m->hlc, sim->now_us);
-	if (r->status == KV_INVALID || r->status == KV_UNSUPPORTED || r->status == KV_TOO_LARGE ||
-	    r->status == KV_CORRUPT || r->status == KV_CHECK_FAILED)
+	if (c->flood && c->request.opcode == OP_TXN && r->status == KV_TOO_LARGE && !r->in_doubt)
+		on_result(all, c, r);
+	else if (r->status == KV_INVALID || r->status == KV_UNSUPPORTED || r->status == KV_TOO_LARGE ||
+		 r->status == KV_CORRUPT || r->status == KV_CHECK_FAILED)
 		verdict_fail(&sim->verdict, "pages", UINT32_MAX, "a request was rejected with %s: %.*s",
 			     status_name(r->status), (int)r->message.size, (const char *)r->message.data);
 	else if (r->in_doubt || (all->works && below(all, 100) < LOST_PCT))

@@ -25,6 +25,8 @@ void sim_options_make_pages(struct sim_options *o)
 {
 	sim_options_make_txn(o);
 	o->mix.page_size = 64u << hash_u64(o->seed) % 3;
+	if (o->mix.page_size == SIM_FLOOD_ITEM_SIZE && o->ops_max == 0 && o->seed % 4 == 2) /* they are costly */
+		o->mix.flood_size = SIM_FLOOD_SIZE;
 	o->ops_max = o->ops_max ? MAX(o->ops_max, 32u) : 0; /* a flush locks dozens of keys */
 }
 
@@ -136,6 +138,33 @@ static void check_items(struct disks *d, enum value_type type, const struct sim_
 				 counts[i], items[i].count);
 }
 
+static bool count_flood(void *counts, const struct coll_item *item)
+{
+	((uint32_t *)counts)[item->member.data[0] % SIM_FLOODS]++;
+	return true;
+}
+
+static void check_floods(struct disks *d, const struct sim_item *floods)
+{
+	uint32_t counts[SIM_FLOODS] = {0};
+	const struct coll_pages pages = {.get = get_page, .context = d};
+	for (uint32_t i = 0; i < SIM_FLOOD_KEYS; i++) {
+		const struct stored *s = find(d, sim_pages_flood_key(i));
+		if (!s || s->rec.tombstone)
+			continue;
+		struct coll_walk walk = {.type = s->rec.type,
+					 .value = s->rec.value,
+					 .pages = &pages,
+					 .visit = count_flood,
+					 .context = counts};
+		if (coll_walk(&walk) != COLL_DONE)
+			VIOLATED(d, "flooded key %u is unreadable", i);
+	}
+	for (uint32_t i = 0; i < SIM_FLOODS; i++)
+		if (counts[i] != floods[i].count && !(floods[i].taken && counts[i] == 0))
+			VIOLATED(d, "flood %u has left %u items, not %u", i, counts[i], floods[i].count);
+}
+
 static struct verdict check_disks(const struct sim_pages_clients *all)
 {
 	struct sim *sim = all->sim;
@@ -155,6 +184,8 @@ static struct verdict check_disks(const struct sim_pages_clients *all)
 	}
 	for (enum value_type type = VALUE_HASH; type <= VALUE_LIST && !d.verdict.violated; type++)
 		check_items(&d, type, all->items[type]);
+	if (!d.verdict.violated)
+		check_floods(&d, all->floods);
 	for (uint32_t i = 0; i < d.count; i++) {
 		const struct stored *s = &d.keys[i];
 		uint64_t tree, number;

@@ -7,6 +7,10 @@
 
 enum { SEEDS_DEFAULT = 32, MEMBERSHIP_ONE_IN = 4 };
 
+static const char *const large_marks[] = {"page_flush_awaits_rival", "page_flush_in_parts",   "page_flush_rests",
+					  "page_txn_waits",          "page_write_lacks_room", "page_txn_lacks_room",
+					  "evaluation_pauses",       "evaluation_outrun"};
+
 static void a_batch_of_seeds_with_large_collections_is_clean(void **state)
 {
 	static const char *const marks[] = {"page_read_strongly", "page_root_outdated", "page_anchor_moved",
@@ -24,6 +28,9 @@ static void a_batch_of_seeds_with_large_collections_is_clean(void **state)
 		return;
 	for (size_t i = 0; i < ARRAY_SIZE(marks); i++)
 		assert_true(batch_hit(marks[i]));
+	for (size_t i = 0; i < ARRAY_SIZE(large_marks); i++)
+		if (!batch_hit(large_marks[i]))
+			fail_msg("no seed reached %s", large_marks[i]);
 	assert_true(cover.ops_done > 30 * count && cover.ops_retried > 0);
 }
 

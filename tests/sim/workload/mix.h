@@ -39,6 +39,7 @@ struct sim_mix {
 	bool hot;            /* made by sim_options_make_hot */
 	bool port;           /* made by sim_options_make_port: the rest of the mix does not apply */
 	uint32_t page_size;  /* not 0: made by sim_options_make_pages */
+	uint32_t flood_size; /* not 0: limits.value_size, and half the room of a new collection */
 	bool held;           /* made by sim_options_make_held */
 	bool txn;            /* made by sim_options_make_txn: the rest of the mix does not apply */
 	uint32_t home_pct;   /* of requests: go to the same node, where they wait for each other */
