@@ -25,7 +25,7 @@ PROJECT = {
     'storage': ['base/*', 'storage/*'],
     'server': ['base/*', 'collection/*', 'common/*', 'net/*', 'proto/*', 'replication/*', 'storage/*', 'server/*'],
     # The simulator runs it.
-    'server/resp/engine': ['base/*', 'collection/*', 'proto/*', 'replication/*', 'server/resp/*', 'server/sys/budget.h'],
+    'server/resp/engine': ['base/*', 'collection/*', 'proto/*', 'replication/*', 'server/resp/*', 'server/sys/budget.h', 'server/sys/workspace.h'],
     'client': ['base/*', 'collection/*', 'net/*', 'proto/*', 'client/*', 'kv/*'],
     'client/include': ['kv/*'],
     # The recipes use the library as an application does.
