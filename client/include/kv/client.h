@@ -347,10 +347,10 @@ struct kv_receipt {
 	uint32_t staleness_ms; /* upper bound on the value's age; 0: unknown, or a write */
 	bool repaired;
 	bool no_sync;      /* the write did not wait for fsync */
-	bool held;         /* one node holds the write, and no replica need have it yet; see KV_ACKS_ANY */
 	uint32_t attempts; /* how many times the library sent the request */
 	uint32_t replica_count;
 	struct kv_receipt_replica replicas[KV_ROW_MAX];
+	bool held; /* one node holds the write, and no replica need have it yet; see KV_ACKS_ANY */
 };
 
 /** The node index that means "no node" in a span. */
