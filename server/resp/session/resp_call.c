@@ -319,8 +319,9 @@ void resp_call_complete(struct resp_call *call)
 	if (call->failed)
 		guard_later_commands(call);
 	bool is_outage = has_failed_with(call, "-TRYAGAIN ") || has_failed_with(call, "-INDOUBT ");
-	bool stays = is_outage && resp_session_is_weak(call->session);
-	if (is_outage && !stays && needs_other_node(call))
+	bool stranded = is_outage && needs_other_node(call);
+	bool stays = stranded && resp_session_is_weak(call->session);
+	if (stranded && !stays)
 		call->session->closing = true; /* only that makes a client ask its balancer or Sentinels again */
 	if (!stays && is_unexpected_abort(call))
 		resp_session_close_if_silent(call->session);
