@@ -295,7 +295,7 @@ def wait_until_healthy(ctl):
 
 def finalize(ctl):
     wait_for('the upgrade to be finalized', lambda: ctl.must('upgrade', 'finalize') is not None and
-             ctl.json('upgrade', 'status')['feature_level'] > builds.ARCHIVE_LEVEL, PATIENCE)
+             ctl.json('upgrade', 'status')['feature_level'] > builds.RELEASES[-1].level, PATIENCE)
 
 
 def use_up_node_indexes(ctl):
