@@ -93,7 +93,7 @@ def a_script_reads_each_of_many_keys_before_it_deletes_it(c):
         equal([r('EVAL', script, 0, 'r'), r('KEYS', 'r*')], [f':{2 * STORED}', [b'rdone']])
 
 
-def a_script_that_empties_an_index_wins_against_its_writers(c):
+def a_script_that_empties_an_index_wins_against_its_writers_while_a_node_is_down(c):
     script = "local all = redis.call('smembers', 'index'); redis.call('del', 'index') " + DELETE + 'return all'
     ended, added = threading.Event(), []
 
@@ -101,15 +101,22 @@ def a_script_that_empties_an_index_wins_against_its_writers(c):
         with connect(c, 1) as r:
             while not ended.wait(0.01):
                 added.append(b'%d' % len(added))
-                equal(r('SADD', 'index', added[-1]), ':1')
+                equal([r('SET', b'i' + added[-1], 1), r('SADD', 'index', added[-1])], ['+OK', ':1'])
 
     def empty():
         try:
             return r('EVAL', script, 0, 'i')
         finally:
             ended.set()
-    with connect(c) as r:
-        equal(sorted(together([empty, add])[0] + r('SMEMBERS', 'index')), sorted(added))
+    c.kill('n3')
+    try:
+        with connect(c) as r:
+            taken = together([empty, add])[0]
+            equal(sorted(taken + r('SMEMBERS', 'index')), sorted(added))
+            equal(r('EXISTS', 'none', *(b'i' + member for member in taken)), ':0')
+    finally:
+        c.start('n3')
+    wait_for('a healthy cluster', lambda: c.json('status')['state'] == 'healthy', PATIENCE)
 
 
 def backups_marks_and_watches_have_all_deletions_although_the_node_dies(c):
@@ -163,7 +170,7 @@ TESTS = [keys_and_scan_see_the_writes_of_their_script,
          a_script_deletes_many_keys_in_a_full_bucket_and_sees_that,
          a_block_has_a_reply_for_each_of_many_deletes_and_obeys_watch,
          a_script_reads_each_of_many_keys_before_it_deletes_it,
-         a_script_that_empties_an_index_wins_against_its_writers,
+         a_script_that_empties_an_index_wins_against_its_writers_while_a_node_is_down,
          backups_marks_and_watches_have_all_deletions_although_the_node_dies,
          listing_and_deleting_need_grants_and_lists_cannot_be_forged]
 

@@ -29,6 +29,7 @@ struct list {
 	enum stage stage;
 	uint32_t count;
 	bool is_wrong;
+	bool is_fresh; /* its versions were read during this attempt */
 	struct deletion_name name;
 	struct deletion_head head;
 	struct version head_version;
@@ -97,7 +98,7 @@ void resp_deletions_begin(struct resp_deletions *d)
 {
 	KV_ASSERT(d->list.stage != STAGE_COMMITTED);
 	d->attempts++;
-	d->list = (struct list){0};
+	d->list = (struct list){.is_fresh = d->attempts == 1};
 	for (struct hmap_node *node = hmap_first(&d->entries); node; node = hmap_next(&d->entries, node)) {
 		struct entry *e = container_of(node, struct entry, node);
 		e->deleted = e->matters = e->assumed = false;
@@ -418,6 +419,19 @@ static void raise_floors(struct resp_deletions *d)
 		add_head_to_view(d);
 }
 
+/** The attempt may have learned of a key from a write that came after the key was read. That write has to be deleted too. */
+static void refresh_versions(struct resp_deletions *d)
+{
+	d->list.is_fresh = true;
+	for (struct hmap_node *node = hmap_first(&d->entries); node; node = hmap_next(&d->entries, node)) {
+		struct entry *e = container_of(node, struct entry, node);
+		if (e->deleted && !e->matters) {
+			e->loaded = false;
+			want(d, e);
+		}
+	}
+}
+
 enum deletions_state resp_deletions_prepare(struct resp_deletions *d)
 {
 	struct list *l = &d->list;
@@ -428,6 +442,8 @@ enum deletions_state resp_deletions_prepare(struct resp_deletions *d)
 		return DELETIONS_WRONG;
 	else if (l->stage == STAGE_READY || l->count == 0)
 		return DELETIONS_READY;
+	else if (d->lacks_floors && !l->is_fresh)
+		refresh_versions(d);
 	else if (l->stage == STAGE_READS)
 		put_head(d);
 	else if (l->unwritten)

@@ -369,12 +369,15 @@ static void succeed(struct group *g)
 static void isolate(struct group *g);
 
 /** OP was alone, and has failed. True if it starts again with a deletion list. One that has not begun may yet delete. */
-static bool defer_deletions(struct group *g, struct resp_op *op, const struct msg_result *failure)
+static bool defer_deletions(struct group *g, struct resp_op *op, struct msg_result *failure)
 {
 	bool may_delete = g->view.deleted_count > 0 || (op->writes && op->events->run && op->now == 0);
 	if (failure->status != KV_TOO_LARGE || failure->in_doubt || g->deletions || !may_delete)
 		return false;
 	g->deletions = resp_deletions_new(&g->view, op->pipeline->user);
+	if (!g->deletions && g->view.deleted_count > 1)
+		failure->message = slice_str(
+			"the transaction is too large; to delete more than 10000 keys or 64 MiB, upgrade every node, then run 'kvctl upgrade finalize'");
 	if (!g->deletions)
 		return false;
 	g->deleting = op;
@@ -386,9 +389,9 @@ static bool defer_deletions(struct group *g, struct resp_op *op, const struct ms
 
 static void fail(struct group *g)
 {
-	const struct msg_result failure = {.status = g->view.failure.status,
-					   .message = slice_str(g->view.failure.message),
-					   .in_doubt = g->a.in_doubt};
+	struct msg_result failure = {.status = g->view.failure.status,
+				     .message = slice_str(g->view.failure.message),
+				     .in_doubt = g->a.in_doubt};
 	struct resp_op *op = next_in(&g->members, NULL);
 	bool began_with_others = op && g->view.hurried && !op->hurried; /* so its reads were not retried */
 	if ((g->a.count > 1 || began_with_others) && !failure.in_doubt) {

@@ -4,6 +4,7 @@
 #include "proto/request_facts.h"
 #include "replication/bucket/policy.h"
 #include "replication/core/page_loss.h"
+#include "replication/model/page_set.h"
 #include "server/resp/engine/resp_collection.h"
 #include "server/resp/engine/resp_deletions.h"
 #include "server/resp/engine/resp_level.h"
@@ -114,7 +115,7 @@ bool resp_view_knows(const struct resp_view *v, uint32_t bucket, struct slice ke
 usec_t resp_view_extra_us(const struct resp_view *v)
 {
 	usec_t count = v->deleted_count + (v->deletions ? resp_deletions_count(v->deletions) : 0);
-	return MIN(count * RESP_DELETION_US, RESP_EXTRA_MAX_US);
+	return MIN(count * RESP_DELETION_US + (usec_t)v->largest_count * RESP_LISTED_US, RESP_EXTRA_MAX_US);
 }
 
 void resp_view_watch(struct resp_view *v, const struct txn_step *step)
@@ -260,6 +261,7 @@ static void on_read(struct resp_request *r, const struct msg *reply)
 	resp_view_end_read(v, result);
 	key->is_deferrable &=
 		!coll_is_root(result->type, result->value); /* the commit may have to move its pages */
+	v->largest_count = MAX(v->largest_count, root_of(result->type, result->value).count);
 	key->loaded = true;
 	key->existed = result->status == KV_OK;
 	key->version = result->version;

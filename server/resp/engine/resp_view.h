@@ -51,6 +51,7 @@ struct resp_view {
 	struct resp_engine *engine;
 	uint64_t expires_ms;    /* no value here expires earlier; 0: none expires */
 	uint32_t deleted_count; /* of its keys */
+	uint32_t largest_count; /* of the items of a collection in pages that it has read */
 	bool returns;           /* see resp_op */
 	struct error failure;
 	const struct view_key *outdated; /* it cannot commit, since the pages of this root are gone, */
@@ -87,7 +88,7 @@ static inline size_t resp_view_key_count(const struct resp_view *v) { return v->
 /** True if KEY has been written, or the commit depends on it. It then exists only if resp_view_next says so. */
 bool resp_view_knows(const struct resp_view *v, uint32_t bucket, struct slice key);
 
-/** What its deletions add to the time limits of an operation. */
+/** What its deletions and its largest collection add to the time limits of an operation. */
 usec_t resp_view_extra_us(const struct resp_view *v);
 
 /** Runs its timer, as the end of a read does. */

@@ -31,7 +31,7 @@ struct attempt {
 	bool resp3;                         /* its protocol */
 	struct resp_listing listing;        /* of that command */
 	uint32_t listed;                    /* keys of the longest one */
-	usec_t extra_us;                    /* that the deletions so far add to the time limits */
+	usec_t extra_us;                    /* resp_view_extra_us, as of the last command */
 };
 
 struct resp_program {

@@ -103,7 +103,7 @@
 /* Scripts and blocks that delete or list many keys. */
 #define RESP_DELETIONS_MAX (1u << 20)           /* keys of a deletion list, and of the reply to KEYS in a script */
 #define RESP_DELETION_US   (5 * USEC_PER_MSEC)  /* by which each deleted key extends the time limits, */
-#define RESP_LISTED_US     100u                 /* and each key of a script's longest listing, */
+#define RESP_LISTED_US     100u                 /* and each item of its longest listing and collection, */
 #define RESP_EXTRA_MAX_US  (600 * USEC_PER_SEC) /* up to this */
 #define RESP_DELETION_KEPT_SHARE                                                                                   \
 	10u /* this fraction of TXN_KEYS_MAX is validated by the commit even if it is deleted */
