@@ -51,7 +51,7 @@ struct run {
 	struct sim_port port;
 	struct consumer consumers[CLIENTS];
 	struct job jobs[JOBS_MAX];
-	uint32_t job_count, begun;
+	uint32_t job_count, begun, group_count;
 	bool works;
 };
 
@@ -83,6 +83,10 @@ static uint32_t note_reply(struct consumer *c)
 	struct job *job = &c->run->jobs[c->job];
 	const char *reply = buf_cstr(&c->reply), *id = "";
 	uint32_t count = 0;
+	if (c->act == DO_CREATE) {
+		c->run->group_count += reply[0] == '+' || strstr(reply, "BUSYGROUP");
+		return 0;
+	}
 	if (reply[0] == '-' || (reply[0] == 0 && c->run->port.is_calm))
 		FAIL(c->run, "command %u has the reply \"%s\"", c->number, reply);
 	job->was_added |= c->act == DO_ADD && reply[0] == '$';
@@ -229,7 +233,7 @@ static void on_turn(struct sim_timer *timer)
 		return;
 	if (!client->host)
 		sim_port_connect(client);
-	else if (sim_plan_percent(&client->port->plan, client->port->plan.close_pct / 8))
+	else if (sim_plan_percent(&client->port->plan, client->port->plan.close_pct / 16))
 		sim_port_disconnect(client);
 	else if (!c->is_busy)
 		begin_any(c);
@@ -267,19 +271,28 @@ static bool in_each_group(struct run *r, enum act act)
 	return ends(r);
 }
 
-/** All but one consumer wait for ever, and there are just enough jobs for them. */
+static bool last_is_served(const struct sim *sim)
+{
+	const struct run *r = sim->on_answer_arg;
+	return !r->consumers[0].is_busy && !r->consumers[CLIENTS - 1].is_busy;
+}
+
+/** Consumers of one group wait for ever, and behind them one of the other. The first job must reach it, and each of them gets one. */
 static bool wakes_all(struct run *r)
 {
-	for (uint32_t i = 1; i < CLIENTS; i++)
-		begin(&r->consumers[i], DO_READ, i > CLIENTS / GROUPS, USEC_NEVER);
-	for (uint32_t added = 0; added < CLIENTS / GROUPS && !r->port.sim->verdict.violated;) {
+	r->port.plan.crowd_pct = 90;
+	for (uint32_t i = 1; i < CLIENTS; i++) {
+		if (r->consumers[i].client->host)
+			sim_port_disconnect(r->consumers[i].client);
+		begin(&r->consumers[i], DO_READ, i == CLIENTS - 1, USEC_NEVER);
 		sim_until(r->port.sim, NULL, WAIT_MAX_US);
-		if (!r->consumers->is_busy) {
-			begin(r->consumers, DO_ADD, 0, 0);
-			added++;
-		}
 	}
-	return ends(r);
+	for (uint32_t i = 1; i < CLIENTS - 1; i++) {
+		begin(r->consumers, DO_ADD, 0, 0);
+		if (!sim_until(r->port.sim, last_is_served, SIM_PORT_CALM_MAX_US))
+			return FAIL(r, "a consumer sleeps behind those of another group");
+	}
+	return in_each_group(r, DO_READ);
 }
 
 static void check_jobs(struct run *r)
@@ -301,13 +314,16 @@ static void work(struct run *r)
 					      .name = slice_str("port"),
 					      .number = SIM_TXN_BUCKET,
 					      .policy.strong_writes = true};
-	sim->options.mix.page_size = 256u << rng_below(&sim->rng, 3);
+	sim->options.mix.page_size = 512u << rng_below(&sim->rng, 3);
 	sim->options.ops_max = 0; /* a flush locks dozens of keys */
 	rng_init(&sim->catalog.rng, rng_next(&sim->rng));
 	assert_true(sim_start(sim) && sim_catalog_commit(sim, &bucket));
-	sim_until(sim, NULL, USEC_PER_SEC);
-	if (!in_each_group(r, DO_CREATE))
-		return;
+	while (ends(r) && r->group_count < GROUPS) { /* the network loses frames from the start */
+		sim_until(sim, NULL, WAIT_MAX_US);
+		assert_true(sim->now_us < SIM_PORT_CALM_MAX_US);
+		if (r->consumers->client->host || sim_port_connect(r->consumers->client))
+			begin(r->consumers, DO_CREATE, r->group_count, 0);
+	}
 	faults_start(sim);
 	r->works = true;
 	for (uint32_t i = 0; i < CLIENTS; i++)
@@ -332,6 +348,8 @@ static void run_seed(uint64_t seed, struct cover *cover)
 	struct sim_options options;
 	batch_options(seed, /* membership= */ false, &options);
 	sim_options_make_port(&options);
+	if (seed % 3 != 0) /* with lost frames, one key gets through few commands */
+		sim_options_take_out(&options, SIM_CLASS_drop);
 	sim_init(sim, &options);
 	sim_port_init(&r->port, sim);
 	for (uint32_t i = 0; i < CLIENTS; i++) {
