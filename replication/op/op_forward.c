@@ -91,6 +91,8 @@ static void forward_again(struct node_core *core, struct op *op)
 	}
 	COVER(forward_again);
 	CLEANUP(free_ptr) struct msg_request *again = TAKE_PTR(op->forward_again);
+	if (again->session.size > 0)
+		again->session = actions_copy_slice(core->out, again->session);
 	op->paxos.attempt_open = op->opcode != OP_GET;
 	actions_hold(core->out, op->key);
 	if (op->write.value)
