@@ -60,6 +60,9 @@ MUST_USE bool deletion_take(struct reader *chunk, hlc_t cutoff, struct deletion 
 /** True if an entry with the version NEWEST deletes a value with ORIGIN. */
 static inline bool deletion_covers(struct version newest, struct version origin)
 {
+	/* version_of_write cannot undo the two flushes that convert a collection from an eventual put. */
+	if (version_is_of_request(newest))
+		newest = version_of_flush(version_of_flush(newest));
 	return version_at_most(version_of_write(origin), newest);
 }
 

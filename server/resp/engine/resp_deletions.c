@@ -97,7 +97,7 @@ void resp_deletions_free(struct resp_deletions *d)
 void resp_deletions_begin(struct resp_deletions *d)
 {
 	KV_ASSERT(d->list.stage != STAGE_COMMITTED);
-	d->attempts++;
+	d->attempts = d->entries.count > 0 ? d->attempts + 1 : 1;
 	d->list = (struct list){.is_fresh = d->attempts == 1};
 	for (struct hmap_node *node = hmap_first(&d->entries); node; node = hmap_next(&d->entries, node)) {
 		struct entry *e = container_of(node, struct entry, node);

@@ -178,6 +178,7 @@ static void defer_key(struct resp_view *v, struct view_key *k)
 	    !resp_deletions_accept(v->deletions, k->bucket))
 		return;
 	resp_deletions_adopt(v->deletions, k);
+	v->draft_memory -= k->draft_memory;
 	v->deleted_count -= k->deleted;
 	resp_view_resize(v, sizeof *k + k->key.size + k->draft_size, 0);
 	free_key(v, k);
