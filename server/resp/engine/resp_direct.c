@@ -53,7 +53,7 @@ static struct msg_result *copy_result(const struct msg_result *result)
 	return copy;
 }
 
-/** A command or its reply is too large for a message. */
+/** A command or its reply is too large for a message, or it takes too long for one attempt. */
 static void leave_to_view(struct direct *d)
 {
 	struct resp_op *op = d->op;
@@ -99,7 +99,9 @@ static bool build(struct resp_request *r, struct msg *m)
 	if (op->is_large && d->operand.size == 0 && resp_op_command(op, &call))
 		coll_operand_encode(&call, &d->operand);
 	op->evaluated = d->operand.size > 0;
-	if (op->evaluated && d->operand.size > VALUE_SIZE_MAX) {
+	/* Each attempt would start from nothing, with a short deadline, so in a crowd none might end. */
+	bool is_slow = r->attempts > 0 && !op->weak;
+	if (op->evaluated && (d->operand.size > VALUE_SIZE_MAX || is_slow)) {
 		leave_to_view(d);
 		return false;
 	}
