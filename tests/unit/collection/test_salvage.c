@@ -5,7 +5,7 @@
 #include "base/rng.h"
 #include "collection/node.h"
 #include "collection/salvage.h"
-#include "collection/stream.h"
+#include "collection/stream_row.h"
 #include "tests/support/paged.h"
 
 enum { SMALL_PAGE = 128, ITEMS = 300, PAGES_MAX = 1024, MIXES = 40 };
@@ -179,6 +179,36 @@ static void a_stream_with_an_old_root_stays_valid(void **state)
 	assert_true(w.kept[1] && w.kept[ITEMS + 1] && !w.kept[ITEMS]);
 }
 
+static void each_pending_entry_keeps_its_group_and_its_consumer(void **state)
+{
+	PAGED(p, SMALL_PAGE);
+	CLEANUP(buf_release) struct buf value = BUF_INIT;
+	add_items(&p, VALUE_STREAM, 1, ITEMS / 5);
+	paged_run(&p, "xgroup create a g 0");
+	for (int i = 1; i <= ITEMS / 5; i++) {
+		paged_run(&p, "xclaim a g me 0 %d force", i);
+		paged_settle(&p);
+	}
+	for (uint64_t number = 1; number < p.page_limit; number++) {
+		struct wreck w = wreck_of(&p);
+		uint32_t rows[STREAM_ROW_KINDS] = {0};
+		struct coll_item item;
+		struct stream_row row;
+		w.pages[number].size = 0;
+		coll_salvage(&w.parts, &w.result);
+		assert_true(coll_parts_next(&w.parts, SIZE_MAX, &value));
+		assert_null(coll_flaw(VALUE_STREAM, buf_slice(&value)));
+		for (struct coll_iter it = coll_iter_of(VALUE_STREAM, buf_slice(&value));
+		     coll_iter_next(&it, &item);) {
+			if (stream_is_row(item.member) && stream_row_decode(&item, &row))
+				rows[row.kind]++;
+		}
+		assert_true(rows[STREAM_GROUP] == 1 && rows[STREAM_CONSUMER] == 1 && rows[STREAM_PENDING] > 0);
+		assert_int_equal(rows[STREAM_OWNED], rows[STREAM_PENDING]);
+		coll_parts_release(&w.parts);
+	}
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -187,6 +217,7 @@ int main(void)
 		cmocka_unit_test(only_an_uncertain_item_can_be_one_that_was_removed),
 		cmocka_unit_test(pages_of_two_ages_keep_their_items),
 		cmocka_unit_test(a_stream_with_an_old_root_stays_valid),
+		cmocka_unit_test(each_pending_entry_keeps_its_group_and_its_consumer),
 	};
 	return test_run("coll_salvage", tests);
 }
