@@ -121,7 +121,8 @@ static bool awaits_handoff(const struct node_core *core, const struct row *row)
 	for (uint32_t i = 0; i < row->count; i++) {
 		node_id node = row->nodes[i];
 		const struct peer *p = &core->detector->peers[node];
-		if (!gc_is_up(core, node))
+		if (!gc_is_up(core, node) ||
+		    detector_disk_is_low(core, node)) /* a full disk needs the purge first */
 			return false;
 		behind |= staleness_is_behind(core, node) || (node != core->self && !p->welcome.answers);
 		returned |= node != core->self && core->now.mono_us < p->up_since_us + GC_HANDOFF_US;
