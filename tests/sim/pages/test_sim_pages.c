@@ -5,7 +5,7 @@
 #include "tests/sim/pages/run.h"
 #include "tests/sim/run/batch.h"
 
-enum { SEEDS_DEFAULT = 32, MEMBERSHIP_ONE_IN = 4 };
+enum { SEEDS_DEFAULT = 32, MEMBERSHIP_ONE_IN = 4, FURTHER_SEEDS_MAX = 1000 };
 
 static const char *const large_marks[] = {"page_flush_awaits_rival", "page_flush_in_parts",   "page_flush_rests",
 					  "page_txn_waits",          "page_write_lacks_room", "page_txn_lacks_room",
@@ -28,9 +28,19 @@ static void a_batch_of_seeds_with_large_collections_is_clean(void **state)
 		return;
 	for (size_t i = 0; i < ARRAY_SIZE(marks); i++)
 		assert_true(batch_hit(marks[i]));
-	for (size_t i = 0; i < ARRAY_SIZE(large_marks); i++)
-		if (!batch_hit(large_marks[i]))
-			fail_msg("no seed reached %s", large_marks[i]);
+	/* Few seeds have floods, so further ones of those run until each of their paths is reached. */
+	uint64_t seed = first + count;
+	for (size_t i = 0; i < ARRAY_SIZE(large_marks); i++) {
+		while (!batch_hit(large_marks[i])) {
+			struct sim_options options;
+			do {
+				batch_options(seed++, /* membership= */ false, &options);
+				sim_options_make_pages(&options);
+			} while (options.mix.flood_size == 0);
+			assert_true(seed < first + count + FURTHER_SEEDS_MAX);
+			assert_true(batch_run_is_clean(&options, &cover));
+		}
+	}
 	assert_true(cover.ops_done > 30 * count && cover.ops_retried > 0);
 }
 
