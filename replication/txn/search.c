@@ -50,6 +50,10 @@ static void search_heads(struct node_core *core)
 	const struct slice prefix = slice_str(DELETION_HEAD_PREFIX);
 	const struct place place = core_locate(core, prefix);
 	s->has_heads = place.partition % core->config.shard_count != core->config.shard;
+	if (s->has_heads || (!tree_takes(core, place.partition) && trees_building(core) > 0))
+		return;
+	const struct tree_leaf *leaves = tree_leaves(core, place.partition);
+	s->has_heads = !s->cursor && leaves && leaves[place.leaf].keys == 0;
 	if (s->has_heads)
 		return;
 	scan_position_append(&cursor, (struct scan_position){.leaf = place.leaf, .key = prefix});
@@ -72,7 +76,7 @@ void txn_search_tick(struct node_core *core)
 		return;
 	if (!s->has_heads)
 		search_heads(core);
-	if (s->scanning || trees_building(core) > 0)
+	if (!s->has_heads || trees_building(core) > 0)
 		return;
 	if (!tree_is_ready(core, (uint16_t)partition) ||
 	    !is_worth_reading(core, tree_usage_of(core, (uint16_t)partition))) {
