@@ -5,6 +5,7 @@ usage: upgrade.py KVCTL KVD KVD_NEXT KVD_FIRST
 """
 
 import os
+import shutil
 import sys
 
 from cluster import Cluster, contains, equal, run_tests, wait_for
@@ -13,7 +14,10 @@ NEXT, FIRST = map(os.path.abspath, sys.argv[3:5])
 
 
 def start_next(ctl, node, kvd=NEXT):
-    code, _, talk = ctl.run('dev', 'start', node, '--dir', ctl.dir, KVD=kvd)
+    if not os.path.exists(copy := ctl.path(os.path.basename(kvd))):  # installed with its kvd-script
+        shutil.copy(kvd, copy)
+        shutil.copy(sys.argv[2] + '-script', ctl.base)
+    code, _, talk = ctl.run('dev', 'start', node, '--dir', ctl.dir, KVD=copy)
     equal((code, talk if code else ''), (0, ''))
 
 

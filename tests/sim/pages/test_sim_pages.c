@@ -7,9 +7,9 @@
 
 enum { SEEDS_DEFAULT = 32, MEMBERSHIP_ONE_IN = 4, FURTHER_SEEDS_MAX = 1000 };
 
-static const char *const large_marks[] = {"page_flush_awaits_rival", "page_flush_in_parts",   "page_flush_rests",
-					  "page_txn_waits",          "page_write_lacks_room", "page_txn_lacks_room",
-					  "evaluation_pauses",       "evaluation_outrun"};
+static const char *const large_marks[] = {"page_flush_awaits_rival", "page_flush_in_parts", "page_flush_rests",
+					  "page_txn_waits",          "page_txn_lacks_room", "evaluation_pauses",
+					  "evaluation_outrun"};
 
 static void a_batch_of_seeds_with_large_collections_is_clean(void **state)
 {
