@@ -104,7 +104,7 @@ enum kv_status large_rows_add(struct large_rows *l, const struct row *row, struc
 
 enum kv_status large_rows_next(struct large_rows *l, struct row *row, struct error *err)
 {
-	struct coll_salvage salvage;
+	struct coll_salvage salvage = {0};
 	if (!l->has_parts) {
 		if (l->next == l->count)
 			return KV_NOT_FOUND;

@@ -69,6 +69,8 @@ static void choose_options(uint32_t replacements, struct sim_options *o)
 	o->zone_count = 0;
 	o->tick_us = 50 * USEC_PER_MSEC;
 	o->reborn_max_us = 100 * USEC_PER_MSEC;
+	o->gc_grace_ms = 8000; /* a key may end as a tombstone, whose purge the last check awaits */
+	o->gc_interval_us = 2 * USEC_PER_SEC;
 	o->strong_pct = 100;
 	o->client_count = 2;
 	o->op_count = replacements;
