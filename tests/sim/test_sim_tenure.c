@@ -77,7 +77,11 @@ static void choose_options(uint32_t replacements, struct sim_options *o)
 	o->think_us = 4 * USEC_PER_SEC;
 }
 
-static bool has_left(const struct sim *sim) { return sim->nodes[RETURNS].left; }
+/** Its machine may be back under a new identity before this is asked. */
+static bool has_left(const struct sim *sim)
+{
+	return sim->nodes[RETURNS].left || sim->nodes[RETURNS].life > sim->nodes[STAYS].life;
+}
 
 static void a_thousand_nodes_are_replaced_and_the_first_one_cannot_return(void **state)
 {
@@ -105,6 +109,7 @@ static void a_thousand_nodes_are_replaced_and_the_first_one_cannot_return(void *
 	assert_int_equal(tenure_newest(map), MEMBERS + count - NODES_MAX);
 	assert_true(maps_is_succeeded(&sim->maps, &sim->nodes[RETURNS].uuid));
 
+	assert_false(has_left(sim));
 	sim_node_start(&sim->nodes[RETURNS]);
 	assert_true(sim_until(sim, has_left, CHANGE_US));
 	assert_true(sim_until(sim, workload_is_done, count * options.think_us));
