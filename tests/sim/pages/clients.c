@@ -321,10 +321,12 @@ static void on_answer(struct sim *sim, const struct sim_event *event, const stru
 	cluster_clock_observe(&c->clock, m->hlc, sim->now_us);
 	if (r->status == KV_CLOCK)
 		cluster_clock_correct(&c->clock, m->hlc, sim->now_us);
-	if (c->flood && c->request.opcode == OP_TXN && r->status == KV_TOO_LARGE && !r->in_doubt)
+	if (c->flood && c->request.opcode == OP_TXN && r->status == KV_TOO_LARGE && !r->in_doubt) {
 		on_result(all, c, r);
-	else if (r->status == KV_INVALID || r->status == KV_UNSUPPORTED || r->status == KV_TOO_LARGE ||
-		 r->status == KV_CORRUPT || r->status == KV_CHECK_FAILED)
+		return;
+	}
+	if (r->status == KV_INVALID || r->status == KV_UNSUPPORTED || r->status == KV_TOO_LARGE ||
+	    r->status == KV_CORRUPT || r->status == KV_CHECK_FAILED)
 		verdict_fail(&sim->verdict, "pages", UINT32_MAX, "a request was rejected with %s: %.*s",
 			     status_name(r->status), (int)r->message.size, (const char *)r->message.data);
 	else if (r->in_doubt || (all->works && below(all, 100) < LOST_PCT))
