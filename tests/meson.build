@@ -44,7 +44,7 @@ if get_option('mutants')
     'core_steps': 'readahead',
     'core_strong': 'noprom,nover,super,nohist,nolin,casfail,failshort,yblind,yfail,deadmixed',
     'exchange': 'treeunready,treeahead,exchangeold',
-    'fate': 'twoout',
+    'fate': 'twoout,lincount',
     'joint': 'noweak,nocount,noepoch,nojoint,nofloor,phasemix,pushepoch',
     'leaving': 'dropearly',
     'move': 'noxfer,nosession,earlysource,onesource,nodrop',

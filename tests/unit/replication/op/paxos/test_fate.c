@@ -143,10 +143,23 @@ static void while_the_row_changes_an_attempt_is_dead_where_no_majority_of_either
 	assert_int_equal(fate_judge(&op, &m).fate, FATE_OPEN);
 }
 
+static void different_copies_of_an_attempt_make_no_majority(void **state)
+{
+	struct op op = op_alone(in_lane(7, 1), 10);
+	struct record m = {.ver = ver(15), .rid = in_lane(8, 1)};
+	struct carrier own = {.copy = ver(10), .attempt = ver(10)}, later = {.copy = ver(12), .attempt = ver(10)};
+	tells_copy(&op, 0, &own);
+	tells_copy(&op, 1, &later);
+	assert_int_not_equal(fate_judge(&op, &m).fate, FATE_EFFECTIVE);
+	tells_copy(&op, 1, &own);
+	assert_int_equal(fate_judge(&op, &m).fate, FATE_EFFECTIVE);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(an_attempt_that_no_majority_can_have_is_dead),
+		cmocka_unit_test(different_copies_of_an_attempt_make_no_majority),
 		cmocka_unit_test(an_attempt_that_a_whole_lineage_passes_by_is_dead),
 		cmocka_unit_test(a_retry_needs_a_lineage_or_memories_that_reach_back_to_it),
 		cmocka_unit_test(nothing_is_dead_whose_traces_may_have_been_dropped),
