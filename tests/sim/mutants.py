@@ -19,7 +19,7 @@ import sys
 
 # Noticed only after many seeds, or not yet: scripts/mutants hunts them.
 SLOW = {
-    'failshort', 'prepver', 'linack', 'deadprom', 'crashprom', 'yfail', 'readahead', 'lincount',
+    'failshort', 'prepver', 'linack', 'deadprom', 'crashprom', 'yfail', 'readahead', 'lincount', 'gcnoseal', 'gcnosync',
     'noepoch', 'earlysource', 'onesource', 'nodrop', 'gcnovirt', 'gclin', 'losedisk2', 'treetwice', 'ylow', 'norescue',
 }
 # What only a cluster that changes can show: hunted with --membership.
