@@ -107,9 +107,12 @@ cli_sanitized = ['redis_blocking', 'redis_large', 'redis_port', 'redis_scripts',
 # Those that scripts/test leaves to its phase slow.
 cli_slow = ['held_tools', 'kvctl_zones', 'databases', 'recipes', 'kvctl_restore', 'kvctl_restore_state', 'kvctl_backup_txn', 'redis_clients', 'txn', 'disks', 'power', 'idle', 'insight', 'kvctl_export',
   'kvctl_members', 'kvctl_plans', 'kvctl_trace', 'redis_deletions', 'redis_info', 'distant', 'readiness', 'redis_stranded', 'last_node', 'lost_pages']
+# With a sanitizer and beside other tests, their longest scripts reach the time limit.
+cli_alone = get_option('b_sanitize') == 'none' ? [] : ['redis_large', 'redis_scripts']
 foreach name, args : cli_tests
   suite = ['cli'] + (name in cli_sanitized ? ['sanitized'] : []) + (name in cli_slow ? ['slow'] : [])
   test(name, find_program('/usr/bin/python3'), args: args, suite: suite, protocol: 'tap', timeout: 400,
+    is_parallel: name not in cli_alone,
     depends: [kvctl, kvd], env: {'PYTHONDONTWRITEBYTECODE': '1'})
 endforeach
 
