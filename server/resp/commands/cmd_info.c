@@ -11,6 +11,8 @@
 #include "server/resp/shared/resp_scripts.h"
 #include "server/sys/release.h"
 
+#define RESP_SURVEY_FRESH_US USEC_PER_SEC /* INFO reuses its figures for so long */
+
 static void put_number(struct buf *text, const char *name, uint64_t number)
 {
 	buf_printf(text, "%s:%" PRIu64 "\r\n", name, number);

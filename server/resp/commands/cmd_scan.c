@@ -16,6 +16,9 @@
 #include "server/resp/commands/resp_commands.h"
 #include "server/resp/session/resp_query.h"
 
+#define RESP_SCAN_US       (100 * USEC_PER_MSEC) /* SCAN returns what it has found by then */
+#define RESP_SCAN_ROWS_MIN 128u                  /* rows that SCAN reads at a time */
+
 struct scan {
 	struct slice pattern;
 	struct slice type; /* the name that TYPE gave; no data: any */

@@ -12,6 +12,8 @@
 #include "server/resp/session/resp_gate.h"
 #include "server/resp/session/resp_query.h"
 
+#define RESP_WALKERS 32u /* partitions that KEYS, DBSIZE or FLUSHDB reads at a time */
+
 enum walk_kind { WALK_KEYS, WALK_COUNT, WALK_FLUSH, WALK_FLUSH_ALL };
 
 enum { DOOMED_HEAD_SIZE = 6 }; /* bucket u32 | key size u16, before each key */

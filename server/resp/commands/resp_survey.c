@@ -4,6 +4,8 @@
 #include "server/resp/engine/resp_request.h"
 #include "server/resp/session/resp_call.h"
 
+#define RESP_SURVEY_PAGE_MS 1000u
+
 /* NOLINTNEXTLINE(misc-redundant-expression): they must stay equal */
 _Static_assert(RESP_DATABASES == CENSUS_NUMBERED_END, "the census counts all databases");
 

@@ -5,6 +5,16 @@
 #include "replication/core/core.h"
 #include "replication/model/catalog.h"
 
+#define RESP_BATCH_KEYS     TXN_RECORD_KEYS_MAX /* more would make a large transaction */
+#define RESP_BATCH_SIZE     TXN_RECORD_SIZE
+#define RESP_BATCH_RUN      8u   /* reads, or operations on one key, that are better off in a batch of their own */
+#define RESP_BATCH_RUNS_MIN 3u   /* keys in a row from which a transaction is quicker than one request each */
+#define RESP_BATCH_REPEATS  256u /* further steps on the same keys that a core is given to evaluate */
+#define RESP_CROWD          32u /* busy pipelines that fill the messages and fsyncs of a shard, one short batch each */
+#define RESP_CROWD_DEEP     128u /* among so many, a pipeline of up to twice their mean length counts as short */
+#define RESP_HOT_WRITERS    2u   /* other batches that write a key which is hot */
+#define RESP_CONTENDED_US   USEC_PER_SEC /* as do those on its key for so long */
+
 /** Of a prefix of a queue. */
 struct facts {
 	uint32_t count, steps;

@@ -16,6 +16,9 @@
 
 #include "server/resp/engine/resp_pipeline.h"
 
+#define RESP_BATCH_STEPS 1024u
+#define RESP_PATIENCE    2u /* lost commits after which a batch takes locks */
+
 struct resp_batch {
 	uint32_t count; /* at least 1 */
 	enum resp_method method;

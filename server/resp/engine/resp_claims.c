@@ -6,6 +6,8 @@
 
 #include "server/resp/engine/resp_pipeline.h"
 
+#define RESP_CLAIMS_MAX 256u /* claims that a node remembers */
+
 struct resp_claim {
 	uint64_t owner; /* random; with the hash it names the claim */
 	uint64_t key_hash;

@@ -14,6 +14,13 @@
 
 #include "server/resp/engine/resp_view.h"
 
+#define RESP_CLAIM_KEYS     8u /* keys that a group claims */
+#define RESP_CLAIM_ATTEMPTS 4u /* a claim lasts for this many attempts, plus RESP_CLAIM_MIN_US */
+#define RESP_CLAIM_MIN_US   (200 * USEC_PER_MSEC)
+#define RESP_CLAIM_MAX_US   (2 * USEC_PER_SEC)
+#define RESP_WAIT_PARK_MS   10000u /* a waiter's WAIT request is renewed after this time */
+#define RESP_TURN_US        (3 * USEC_PER_MSEC * RESP_WAIT_PARK_MS)
+
 /** One node's table. Any thread. */
 struct resp_claims *resp_claims_new(void);
 void resp_claims_free(struct resp_claims *claims);

@@ -8,6 +8,9 @@
 #include "replication/model/deletion_list.h"
 #include "server/resp/engine/resp_request.h"
 
+#define RESP_DELETION_CHUNK_SIZE (512u << 10)
+#define RESP_DELETION_POLL_US    (20 * USEC_PER_MSEC) /* between checks of whether the list is finished */
+
 struct entry {
 	struct hmap_node node;
 	struct version version; /* that was read; VERSION_LEAST if it was absent */

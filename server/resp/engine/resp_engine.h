@@ -36,6 +36,17 @@
 #include "server/resp/syntax/resp_limits.h"
 #include "server/sys/budget.h"
 
+#define RESP_WINDOW_SIZE       (4u << 20)   /* bytes expected in the replies to a connection's requests in flight */
+#define RESP_REPLY_GUESS_FIRST (256u << 10) /* the size expected of a reply before any was seen */
+#define RESP_DIRECT_WINDOW     256u         /* requests in flight for one operation or view */
+#define RESP_SLICE_US          (5 * USEC_PER_MSEC) /* long work pauses after this time */
+#define RESP_YIELD_US          100u                /* the length of that pause */
+#define RESP_PAUSE_US          (10 * USEC_PER_MSEC) /* between attempts of a command that waits for its bucket or its turn */
+#define RESP_POLL_US           (USEC_PER_MSEC / 2) /* between checks of whether a claim has ended */
+#define RESP_SMALL_SIZE        4096u               /* a call or view up to this size is never refused for memory */
+#define RESP_WRITER_SLOTS      32768u
+#define RESP_CONTENDED_SLOTS   1024u
+
 struct resp_claims;
 struct resp_engine;
 struct resp_request;

@@ -8,6 +8,9 @@
 #include "server/resp/engine/resp_request.h"
 #include "server/resp/engine/resp_view.h"
 
+#define RESP_GROUP_WARY 8u /* attempts that wait for each script to end, after one has not ended as usual */
+#define RESP_SPARED_MAX 3u /* commits lost to flushes that do not count as contention */
+
 enum phase { PHASE_BEGIN, PHASE_EXECUTE, PHASE_STARVED, PHASE_DELAYED, PHASE_COMMIT, PHASE_DELETE, PHASE_OVER };
 
 struct attempt {

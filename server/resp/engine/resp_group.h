@@ -27,6 +27,9 @@
 
 #include "server/resp/engine/resp_op.h"
 
+#define RESP_GROUP_PROGRAMS 128u                 /* programs that share a commit */
+#define RESP_GROUP_US       (20 * USEC_PER_MSEC) /* members start for this long after the first has ended */
+
 /** Takes COUNT operations from FIRST on. No event comes from inside this call. */
 void resp_group_enter(struct resp_op *first, uint32_t count);
 

@@ -7,6 +7,8 @@
 #include "replication/model/version.h"
 #include "server/resp/engine/resp_engine.h"
 
+#define RESP_SESSION_KEYS 256u /* keys whose version is remembered at level session */
+
 /** One slot of a direct-mapped table. A key that finds another in its slot may have been evicted. */
 struct resp_seen {
 	uint64_t hash;

@@ -13,6 +13,9 @@
 
 #include "server/resp/engine/resp_engine.h"
 
+#define RESP_LARGE_SIZE (64u << 10) /* a collection up to this size is read without a pause */
+#define RESP_CORE_ARGS  4096u       /* a collection command with more arguments is evaluated on a view */
+
 struct coll_call;
 struct resp_op;
 struct resp_queue;

@@ -8,6 +8,10 @@
 #include "server/resp/engine/resp_locking.h"
 #include "server/resp/engine/resp_request.h"
 
+#define RESP_WINDOW_SIZE_MIN (64u << 10) /* the least that a window shrinks to when memory is short */
+#define RESP_WINDOW_SHARE    16u         /* a window takes this fraction of what is left of half of limits.memory */
+#define RESP_TURN_BATCHES    16u         /* batches that a pipeline starts before others get a turn */
+
 static void queue_init(struct resp_queue *q)
 {
 	*q = (struct resp_queue){.room = RESP_BATCH_STEPS};

@@ -10,7 +10,8 @@
 #include "server/resp/engine/resp_level.h"
 #include "server/resp/engine/resp_request.h"
 
-#define HLC_UNITS_PER_US (HLC_UNITS_PER_MS / USEC_PER_MSEC + 1)
+#define RESP_DELETION_KEPT_SHARE 10u /* the commit validates this fraction of TXN_KEYS_MAX even if it is deleted */
+#define HLC_UNITS_PER_US         (HLC_UNITS_PER_MS / USEC_PER_MSEC + 1)
 
 void resp_view_fail(struct resp_view *v, enum kv_status status, struct slice message)
 {

@@ -17,6 +17,9 @@
 #include "server/resp/engine/resp_op.h"
 #include "server/sys/workspace.h"
 
+#define RESP_FLUSH_PAUSE_US (80 * USEC_PER_MSEC) /* a commit waits this long for a full root to be flushed */
+#define RESP_PREFETCH_KEYS  1024u                /* declared keys that are read before a script starts */
+
 struct view_key {
 	uint32_t bucket;
 	struct slice key;

@@ -5,6 +5,8 @@
 #include "server/resp/engine/resp_wait.h"
 #include "server/resp/session/resp_gate.h"
 
+#define RESP_BLOCK_CHECK_US (500 * USEC_PER_MSEC) /* between checks of a waiter's connection and grants */
+
 struct resp_block {
 	struct resp_call *call;
 	struct resp_waiter waiter;

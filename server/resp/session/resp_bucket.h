@@ -14,6 +14,8 @@
 #include "base/buf.h"
 #include "replication/model/catalog.h"
 
+#define RESP_CREATION_CLAIM_US USEC_PER_SEC /* of one attempt to create or name the bucket of a database */
+
 struct resp_call;
 struct resp_session;
 

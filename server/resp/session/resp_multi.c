@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/resp/session/resp_multi.h"
 
+#define RESP_DELETION_RUN 256u /* deletes in a row after MULTI that are stored as one command */
+
 _Static_assert(TXN_SIZE_MAX + TXN_STEPS_MAX * (sizeof(struct resp_call) + 256) <= RESP_MULTI_SIZE_MAX,
 	       "the largest transaction fits, with the names and options of its commands");
 

@@ -9,6 +9,11 @@
 #include "server/resp/session/resp_channel.h"
 #include "server/shard/gate.h"
 
+#define RESP_NOTIFY_PAGE_ITEMS 256u /* events of one poll */
+#define RESP_NOTIFY_TRIES      8u   /* failed polls, over at least RESP_DEADLINE_US, that end a connection */
+#define RESP_NOTIFY_PARK_MS    10000u
+#define RESP_NOTIFY_PAUSE_US   (100 * USEC_PER_MSEC) /* after a poll failed or had to wait */
+
 static struct resp_subscription *first_of(const struct ilist *list)
 {
 	struct ilink *link = ilist_first(list);

@@ -6,6 +6,8 @@
 #include "base/rng.h"
 #include "server/resp/syntax/resp_limits.h"
 
+#define RESP_CURSORS 1024u /* SCANs with a prefix whose position a node remembers */
+
 /* A cursor lies in [SAVED, 2 * SAVED), and its remainder by RESP_CURSORS is the index of its slot. */
 #define SAVED (UINT64_C(1) << 52)
 

@@ -11,6 +11,8 @@
 
 #include "server/shard/shard.h"
 
+#define RESP_SHARE_US USEC_PER_SEC /* the longest wait for other nodes */
+
 enum { FEATURE_SCRIPTS = 4 };
 
 /** A request to all other nodes. Zeroed, it is not in flight. */

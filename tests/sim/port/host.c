@@ -4,6 +4,7 @@
 #include "base/cover.h"
 #include "collection/page_key.h"
 #include "server/resp/engine/resp_claims.h"
+#include "server/resp/engine/resp_group.h"
 #include "server/resp/engine/resp_request.h"
 #include "tests/sim/node/wire.h"
 
