@@ -5,8 +5,21 @@
 #include "replication/model/quorum.h"
 #include "replication/peers/detector.h"
 
+enum { SAMPLES_ENOUGH = DISTANCE_WINDOW / 3 }; /* so many confirm a distance even if they all differ */
+
+static usec_t fastest_us(const struct distance *d) { return MIN(d->least_us[0], d->least_us[1]); }
+
+static bool is_confirmed(const struct distance *d)
+{
+	return d->alike == DISTANCE_SAMPLES || d->samples >= SAMPLES_ENOUGH;
+}
+
 void distance_measured(struct distance *d, usec_t round_trip_us)
 {
+	if (d->samples == 0 || round_trip_us < fastest_us(d) * 7 / 8)
+		d->alike = 1;
+	else if (round_trip_us <= fastest_us(d) * 9 / 8)
+		d->alike = MIN(d->alike + 1, DISTANCE_SAMPLES);
 	if (d->samples % DISTANCE_WINDOW == 0) {
 		d->least_us[1] = d->samples > 0 ? d->least_us[0] : round_trip_us;
 		d->least_us[0] = round_trip_us;
@@ -20,7 +33,7 @@ usec_t distance_us(const struct node_core *core, node_id node)
 	if (node >= NODES_MAX)
 		return 0;
 	const struct distance *d = &core->detector->peers[node].distance;
-	usec_t least_us = MIN(d->least_us[0], d->least_us[1]);
+	usec_t least_us = fastest_us(d);
 	return d->samples < DISTANCE_SAMPLES || least_us < FAR_US ? 0 : MIN(least_us, ROUND_TRIP_MAX_US);
 }
 
@@ -100,7 +113,7 @@ void distance_answered(struct node_core *core, node_id node)
 bool distance_is_overdue(const struct node_core *core, node_id node)
 {
 	usec_t trip_us = distance_span_us(core) > 0 ? distance_us(core, node) : 0;
-	if (trip_us == 0)
+	if (trip_us == 0 || !is_confirmed(&core->detector->peers[node].distance))
 		return false;
 	const struct peer *p = &core->detector->peers[node];
 	usec_t patience_us = trip_us + MIN(p->round_trip_us, ROUND_TRIP_MAX_US) + OVERDUE_US;

@@ -9,7 +9,9 @@
  *
  * A region that is cut off breaks no connection, and the detector needs seconds to call its nodes down. A distant peer is therefore
  * overdue once it has owed a response for two round trips and OVERDUE_US. Its next response ends that. Requests are the probes,
- * so this adds no traffic. Like the detector's verdict, it is only a hint: no quorum is counted by it.
+ * so this adds no traffic. Like the detector's verdict, it is only a hint: no quorum is counted by it. Writes are refused because of
+ * it, though, and all the first heartbeats of a node that starts under load can be slow. So the distance must be confirmed: a long
+ * link gives the same round trip again and again, and a queue does not.
  *
  * A near peer that is paused breaks no connection either, but a slow response may only mean a slow disk. So it gets an early heartbeat
  * once it has owed a response for OVERDUE_CHECK_US, and is hung if it then responds to nothing for HUNG_US. Its next response ends
@@ -28,6 +30,7 @@ struct node_core;
 struct distance {
 	usec_t least_us[2]; /* in the present window and the one before */
 	uint32_t samples;
+	uint32_t alike;   /* samples within an eighth of the fastest, counted up to DISTANCE_SAMPLES */
 	usec_t owed_us;   /* since when a request is known to be unanswered; 0: none is */
 	usec_t asked_us;  /* when the last request was sent */
 	usec_t busy_us;   /* until then large values may be on their way, and hold up all responses */

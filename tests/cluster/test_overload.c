@@ -52,7 +52,9 @@ static void a_burst_beyond_the_window_waits_and_is_served(void **state)
 		for (unsigned i = 0; i < EACH; i++) {
 			struct msg said;
 			assert_true(wire_receive(&wires[c], &said));
-			assert_int_equal(said.result.status, KV_OK);
+			if (said.result.status != KV_OK)
+				fail_msg("%s: %.*s", kv_status_name(said.result.status),
+					 (int)said.result.message.size, said.result.message.data);
 		}
 		wire_close(&wires[c]);
 	}

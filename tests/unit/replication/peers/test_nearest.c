@@ -295,6 +295,19 @@ static void only_a_distant_peer_becomes_overdue_and_a_response_ends_that(void **
 	bed_release(&b);
 }
 
+static void slow_first_heartbeats_that_differ_make_no_peer_overdue(void **state)
+{
+	struct bed b = bed_make();
+	for (uint32_t i = 1; i <= DISTANCE_SAMPLES; i++)
+		measure(&b, 3, 40 * USEC_PER_MSEC * i, 1);
+	distance_asked(b.core, 3, /* size= */ 0);
+	b.core->now.mono_us += USEC_PER_SEC;
+	assert_false(distance_is_overdue(b.core, 3));
+	measure(&b, 3, 90 * USEC_PER_MSEC, DISTANCE_WINDOW / 2);
+	assert_true(distance_is_overdue(b.core, 3));
+	bed_release(&b);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -309,6 +322,7 @@ int main(void)
 		cmocka_unit_test(now_and_then_another_sound_one_is_tried),
 		cmocka_unit_test(load_is_not_distance_but_a_lasting_delay_is),
 		cmocka_unit_test(rivals_meet_nearest_to_a_quorum_once_all_replicas_report_it),
+		cmocka_unit_test(slow_first_heartbeats_that_differ_make_no_peer_overdue),
 		cmocka_unit_test(only_a_distant_peer_becomes_overdue_and_a_response_ends_that),
 	};
 	return test_run("nearest", tests);
