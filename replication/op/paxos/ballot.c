@@ -183,6 +183,12 @@ static void update_prepare(struct node_core *core, struct op *op)
 			update_give_up(core, op);
 		return;
 	}
+	if (update_is_read(op) && rival_read_yields(core, op)) {
+		op->class = &op_get_class;
+		if (!op_back_off(core, op))
+			update_give_up(core, op);
+		return;
+	}
 	rival_lead(core, op);
 	if (!combine_fresh_ballot(core, op, &ballot)) {
 		update_again(core, op);

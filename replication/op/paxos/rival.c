@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/op/paxos/rival.h"
 
+#include "replication/op/paxos/turn.h"
 #include "replication/peers/distance.h"
 #include "replication/replica/slot.h"
+
+enum { READ_RETRIES_FREE = 4, READ_HOLD_SPANS = 4 };
 
 void rival_lead(struct node_core *core, const struct op *op)
 {
@@ -45,6 +48,19 @@ usec_t rival_yield_us(const struct node_core *core, struct op *op)
 	usec_t wait_us = op->paxos.yielded ? 0 : rival_wait_us(core, op);
 	op->paxos.yielded = wait_us > 0 && core->now.mono_us + 2 * wait_us < op->deadline_us;
 	return op->paxos.yielded ? wait_us : 0;
+}
+
+bool rival_read_yields(struct node_core *core, const struct op *op)
+{
+	KV_ASSERT(op->opcode == OP_GET);
+	usec_t hold_us = READ_HOLD_SPANS * distance_span_us(core);
+	if (hold_us == 0 || op_is_internal(op))
+		return false;
+	if (turn_holds_reads(core, op))
+		return true;
+	if (op->retries >= READ_RETRIES_FREE)
+		turn_hold_reads(core, op, rng_between(&core->rng, hold_us, 2 * hold_us));
+	return false;
 }
 
 bool rival_is_better(const struct node_core *core, uint32_t bucket, struct slice key, node_id coordinator,

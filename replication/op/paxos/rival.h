@@ -12,6 +12,9 @@
  *
  * Neither matters to safety: any proposer may be slow, and any clock may be ahead within MAX_DRIFT_MS. Later writes to the key
  * are delegated (op_delegate.h).
+ *
+ * Reads that need a ballot take no turns, so many of them could preempt each other for ever. Once one has been preempted several
+ * times, a core starts only one such ballot in a few round trips. The other reads read again, and find what that ballot settled.
  */
 #ifndef KV_REPLICATION_OP_PAXOS_RIVAL_H
 #define KV_REPLICATION_OP_PAXOS_RIVAL_H
@@ -26,6 +29,9 @@ usec_t rival_wait_us(const struct node_core *core, const struct op *op);
 
 /** How long OP waits for that before it prepares. After a wait, the next call returns 0. */
 usec_t rival_yield_us(const struct node_core *core, struct op *op);
+
+/** Before the read OP prepares: true if it is to read again instead. */
+MUST_USE bool rival_read_yields(struct node_core *core, const struct op *op);
 
 /**
  * True if this replica has just seen another node write KEY, and COORDINATOR would finish a request of ROUNDS rounds as soon as

@@ -206,7 +206,7 @@ bool turn_is_taken(const struct node_core *core, const struct op *op)
 	return turn && turn->running;
 }
 
-void turn_note_collision(struct node_core *core, const struct op *op)
+static struct turn *turn_find_or_add(struct node_core *core, const struct op *op)
 {
 	struct turns *t = core->turns;
 	struct turn *turn = turn_find(t, op->bucket, blob_slice(op->key));
@@ -216,7 +216,23 @@ void turn_note_collision(struct node_core *core, const struct op *op)
 		ilist_push_back(&t->idle, &turn->idle_link);
 		t->idle_count++;
 	}
-	turn->contended_us = core->now.mono_us + CONTENTION_US;
+	return turn;
+}
+
+void turn_note_collision(struct node_core *core, const struct op *op)
+{
+	turn_find_or_add(core, op)->contended_us = core->now.mono_us + CONTENTION_US;
+}
+
+void turn_hold_reads(struct node_core *core, const struct op *op, usec_t us)
+{
+	turn_find_or_add(core, op)->reads_wait_us = core->now.mono_us + us;
+}
+
+bool turn_holds_reads(const struct node_core *core, const struct op *op)
+{
+	const struct turn *turn = turn_find(core->turns, op->bucket, blob_slice(op->key));
+	return turn && core->now.mono_us < turn->reads_wait_us;
 }
 
 bool turn_is_contended(struct node_core *core, const struct op *op)

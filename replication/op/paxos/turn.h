@@ -34,6 +34,7 @@ struct turn {
 
 	struct version reserving; /* the last ballot that has versions reserved below it (combine.h) */
 	usec_t contended_us;      /* until then other nodes are taken to run ballots on the key too */
+	usec_t reads_wait_us;     /* until then no further read of this core starts a ballot on the key (rival.h) */
 };
 
 struct turns {
@@ -90,6 +91,10 @@ void turn_note_collision(struct node_core *core, const struct op *op);
 /** True if a ballot on OP's key was preempted within CONTENTION_US, and the key was not idle since. OP counts as a use of it. */
 bool turn_is_contended(struct node_core *core, const struct op *op);
 void turn_end_contention(struct node_core *core, const struct op *op);
+
+/** No further read of OP's key is to start a ballot for US; whether that holds now. */
+void turn_hold_reads(struct node_core *core, const struct op *op, usec_t us);
+bool turn_holds_reads(const struct node_core *core, const struct op *op);
 
 /** Drops what has been idle too long. */
 void turns_sweep(struct node_core *core);

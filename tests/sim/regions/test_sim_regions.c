@@ -214,10 +214,21 @@ static void an_isolated_region_refuses_strong_writes(void **state)
 	stopwatch_release(&w);
 }
 
+/* This seed has five replicas and one key, which all watchers read after each change. */
+static void many_reads_of_one_key_do_not_preempt_each_other_for_ever(void **state)
+{
+	struct cover cover = {0};
+	struct sim_options options;
+	batch_options(/* seed= */ 7, /* membership= */ false, &options);
+	sim_options_add_regions(&options);
+	options.watches = true;
+	assert_true(batch_run_is_clean(&options, &cover));
+}
+
 static void a_batch_of_seeds_across_regions_is_clean(void **state)
 {
 	uint64_t first = batch_number("KV_SIM_FIRST", 1),
-		 count = batch_number("KV_SIM_REGION_SEEDS", SEEDS_DEFAULT);
+		 count = batch_length("KV_SIM_REGION_SEEDS", SEEDS_DEFAULT);
 	struct cover cover = {0};
 	for (uint64_t seed = first; seed < first + count; seed++) {
 		struct sim_options options;
@@ -248,6 +259,7 @@ int main(void)
 		cmocka_unit_test(far_reads_and_writes_that_cannot_be_delegated_do_not_starve),
 		cmocka_unit_test(transactions_stall_for_under_a_second_when_a_region_is_cut_off),
 		cmocka_unit_test(an_isolated_region_refuses_strong_writes),
+		cmocka_unit_test(many_reads_of_one_key_do_not_preempt_each_other_for_ever),
 		cmocka_unit_test(a_batch_of_seeds_across_regions_is_clean),
 	};
 	return test_run("sim_regions", tests);
