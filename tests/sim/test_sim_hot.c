@@ -10,7 +10,7 @@ enum { SEEDS_DEFAULT = 80, MEMBERSHIP_ONE_IN = 8 };
 
 static void a_batch_of_seeds_with_a_hot_key_is_clean(void **state)
 {
-	uint64_t first = batch_number("KV_SIM_FIRST", 1), count = batch_number("KV_SIM_HOT_SEEDS", SEEDS_DEFAULT);
+	uint64_t first = batch_number("KV_SIM_FIRST", 1), count = batch_length("KV_SIM_HOT_SEEDS", SEEDS_DEFAULT);
 	struct cover cover = {0};
 	for (uint64_t seed = first; seed < first + count; seed++) {
 		struct sim_options options;

@@ -10,7 +10,7 @@ enum { SEEDS_DEFAULT = 100, MEMBERSHIP_ONE_IN = 8 };
 static void a_reverted_node_is_kept_out_and_no_other_one(void **state)
 {
 	uint64_t first = batch_number("KV_SIM_FIRST", 1),
-		 count = batch_number("KV_SIM_REVERT_SEEDS", SEEDS_DEFAULT);
+		 count = batch_length("KV_SIM_REVERT_SEEDS", SEEDS_DEFAULT);
 	struct cover cover = {0};
 	for (uint64_t seed = first; seed < first + count; seed++) {
 		struct sim_options options;

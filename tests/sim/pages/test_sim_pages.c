@@ -16,7 +16,7 @@ static void a_batch_of_seeds_with_large_collections_is_clean(void **state)
 	static const char *const marks[] = {"page_read_strongly", "page_root_outdated", "page_anchor_moved",
 					    "page_write_waits",   "page_flush_fails",   "page_swept",
 					    "txn_loads_pages",    "page_tree_reported"};
-	uint64_t first = batch_number("KV_SIM_FIRST", 1), count = batch_number("KV_SIM_PAGES_SEEDS", SEEDS_DEFAULT);
+	uint64_t first = batch_number("KV_SIM_FIRST", 1), count = batch_length("KV_SIM_PAGES_SEEDS", SEEDS_DEFAULT);
 	struct cover cover = {0};
 	for (uint64_t seed = first; seed < first + count; seed++) {
 		struct sim_options options;

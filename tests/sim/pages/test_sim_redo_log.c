@@ -201,7 +201,7 @@ static void run_seed(uint64_t seed)
 
 static void a_batch_of_seeds_with_redo_logs_is_clean(void **state)
 {
-	uint64_t first = batch_number("KV_SIM_FIRST", 1), count = batch_number("KV_SIM_REDO_SEEDS", SEEDS_DEFAULT);
+	uint64_t first = batch_number("KV_SIM_FIRST", 1), count = batch_length("KV_SIM_REDO_SEEDS", SEEDS_DEFAULT);
 	for (uint64_t seed = first; seed < first + count; seed++)
 		run_seed(seed);
 	assert_true(count < SEEDS_DEFAULT || (logs_applied > 2 * count && logs_taken_over > 0 && late_anchors > 0));

@@ -344,7 +344,7 @@ static void simulate(struct world *w)
 static void many_deletions_are_all_or_nothing_under_faults(void **state)
 {
 	uint64_t first = batch_number("KV_SIM_FIRST", 1),
-		 count = batch_number("KV_SIM_DELETION_SEEDS", SEEDS_DEFAULT);
+		 count = batch_length("KV_SIM_DELETION_SEEDS", SEEDS_DEFAULT);
 	uint32_t failures = 0;
 	for (uint64_t seed = first; seed < first + count; seed++) {
 		struct world *w = xcalloc(1, sizeof *w);

@@ -376,7 +376,7 @@ static void run_seed(uint64_t seed, struct cover *cover)
 static void each_group_gets_each_job_once_and_loses_none(void **state)
 {
 	uint64_t first = batch_number("KV_SIM_FIRST", 1),
-		 count = batch_number("KV_SIM_GROUPS_SEEDS", SEEDS_DEFAULT);
+		 count = batch_length("KV_SIM_GROUPS_SEEDS", SEEDS_DEFAULT);
 	struct cover cover = {0};
 	for (uint64_t seed = first; seed < first + count; seed++)
 		run_seed(seed, &cover);

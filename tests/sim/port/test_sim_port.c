@@ -14,7 +14,7 @@ static void a_batch_of_seeds_with_pipelines_is_clean(void **state)
 					    "port_optimistic",      "port_watch_held",       "port_claim",
 					    "port_presumed",        "port_presumed_wrongly", "port_large_result",
 					    "port_closed_in_flight"};
-	uint64_t first = batch_number("KV_SIM_FIRST", 1), count = batch_number("KV_SIM_PORT_SEEDS", SEEDS_DEFAULT);
+	uint64_t first = batch_number("KV_SIM_FIRST", 1), count = batch_length("KV_SIM_PORT_SEEDS", SEEDS_DEFAULT);
 	struct cover cover = {0};
 	for (uint64_t seed = first; seed < first + count; seed++) {
 		struct sim_options options;

@@ -183,7 +183,7 @@ static bool waits_are_short(enum load load, uint64_t seed)
 static void check_load(enum load load)
 {
 	uint64_t first = batch_number("KV_SIM_FIRST", 3), stalled = 0;
-	for (uint64_t i = 0; i < batch_number("KV_SIM_STALL_SEEDS", SEEDS_DEFAULT); i++)
+	for (uint64_t i = 0; i < batch_length("KV_SIM_STALL_SEEDS", SEEDS_DEFAULT); i++)
 		stalled += !waits_are_short(load, first + i);
 	assert_int_equal(stalled, 0);
 }

@@ -13,7 +13,7 @@ enum { SEEDS_DEFAULT = 24, MEMBERSHIP_ONE_IN = 4 };
 
 static void a_batch_of_seeds_with_transactions_is_clean(void **state)
 {
-	uint64_t first = batch_number("KV_SIM_FIRST", 1), count = batch_number("KV_SIM_TXN_SEEDS", SEEDS_DEFAULT);
+	uint64_t first = batch_number("KV_SIM_FIRST", 1), count = batch_length("KV_SIM_TXN_SEEDS", SEEDS_DEFAULT);
 	struct cover cover = {0};
 	for (uint64_t seed = first; seed < first + count; seed++) {
 		struct sim_options options;

@@ -1,0 +1,28 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the compatibility tests side by side, in one process for each program and release, since they mostly wait.
+
+usage: together.py LOG CACHE BUILD      adds the results to LOG, as scripts/taplog.py does
+"""
+
+import concurrent.futures
+import subprocess
+import sys
+
+from builds import RELEASES, ROOT
+
+PROGRAMS = 'stored', 'rolling', 'programs', 'archives', 'locks', 'encrypted', 'channels', 'typed'
+AT_ONCE = 4
+
+
+def run(job):
+    program, version = job
+    log, *directories = sys.argv[1:]
+    logged = [sys.executable, '-B', f'{ROOT}/scripts/taplog.py', log, f'compat_{program}_{version}']
+    test = [sys.executable, '-B', f'{ROOT}/tests/compat/{program}.py', *directories, f'{version}:']
+    return subprocess.run(logged + test).returncode
+
+
+if __name__ == '__main__':
+    with concurrent.futures.ThreadPoolExecutor(AT_ONCE) as pool:
+        codes = list(pool.map(run, [(program, release.version) for release in RELEASES for program in PROGRAMS]))
+    sys.exit(any(codes))
