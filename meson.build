@@ -79,6 +79,7 @@ endif
 
 # Each folder adds its library and a declared dependency of the same name; the order is the architecture.
 subdir('base')
+subdir('resp')
 subdir('collection')
 subdir('common')
 subdir('net')

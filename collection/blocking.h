@@ -4,8 +4,8 @@
 #define KV_COLLECTION_BLOCKING_H
 
 #include "base/decimal.h"
-#include "base/resp_text.h"
 #include "collection/command.h"
+#include "resp/resp_text.h"
 
 struct coll_blocking {
 	const char *name;

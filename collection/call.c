@@ -7,7 +7,7 @@
 
 enum { ERROR_SIZE_MAX = 360 };
 
-bool coll_fail(struct coll_call *call, const char *format, ...)
+bool coll_fail_as(struct coll_call *call, enum failure_kind kind, const char *format, ...)
 {
 	if (!coll_goes_on(call))
 		return false;
@@ -18,13 +18,13 @@ bool coll_fail(struct coll_call *call, const char *format, ...)
 	va_end(args);
 	call->failed = true;
 	call->out->size = call->start;
-	resp_reply_error(call->out, "%s", text);
+	resp_failure_encode(call->out, kind, text);
 	return false;
 }
 
 void coll_fail_arity(struct coll_call *call)
 {
-	coll_fail(call, "ERR wrong number of arguments for '%s' command", call->command->name);
+	coll_fail(call, "wrong number of arguments for '%s' command", call->command->name);
 }
 
 void *coll_zeroed(struct coll_call *call, size_t size)
@@ -50,7 +50,7 @@ bool coll_may_hold(struct coll_call *call)
 {
 	const struct coll_progress *p = call->progress;
 	return (p->rows.count <= COLL_HELD_ITEMS_MAX && p->arena.used <= COLL_HELD_SIZE_MAX) ||
-	       coll_fail(call, COLL_HELD_ERROR);
+	       coll_fail_as(call, FAILURE_TOO_LARGE, COLL_HELD_ERROR);
 }
 
 /* ---- arguments ---- */
@@ -60,7 +60,7 @@ bool coll_integer(struct coll_call *call, uint32_t index, int64_t *ret)
 	KV_ASSERT(index < call->argc);
 	if (decimal_parse(call->argv[index], ret))
 		return true;
-	coll_fail(call, RESP_INTEGER_ERROR);
+	coll_fail(call, REASON_INTEGER);
 	return false;
 }
 
@@ -76,7 +76,7 @@ bool coll_at_least(struct coll_call *call, uint32_t index, int64_t least, const 
 bool coll_either(struct coll_call *call, uint32_t index, const char *first, const char *second, bool *ret)
 {
 	*ret = coll_arg_is(call, index, second);
-	return *ret || coll_arg_is(call, index, first) || coll_fail(call, RESP_SYNTAX_ERROR);
+	return *ret || coll_arg_is(call, index, first) || coll_fail(call, REASON_SYNTAX);
 }
 
 bool coll_mpop(struct coll_call *call, const char *start, const char *end, struct coll_mpop *ret)
@@ -89,12 +89,12 @@ bool coll_mpop(struct coll_call *call, const char *start, const char *end, struc
 	if (!coll_either(call, at++, start, end, &ret->from_end))
 		return false;
 	if (at + 1 < call->argc && coll_arg_is(call, at, "count")) {
-		if (!coll_at_least(call, at + 1, 1, "ERR count should be greater than 0", &ret->count))
+		if (!coll_at_least(call, at + 1, 1, "count should be greater than 0", &ret->count))
 			return false;
 		at += 2;
 	}
 	if (at < call->argc)
-		return coll_fail(call, RESP_SYNTAX_ERROR);
+		return coll_fail(call, REASON_SYNTAX);
 	while (ret->key < keys && !call->keys[ret->key].exists)
 		ret->key++;
 	if (ret->key == keys)
@@ -136,7 +136,7 @@ bool coll_open(struct coll_call *call, uint32_t index, enum value_type type, str
 	KV_ASSERT(index < p->key_count);
 	if (!p->views[index]) {
 		if (key->exists && key->type != type)
-			coll_fail(call, RESP_TYPE_ERROR);
+			coll_fail_type(call);
 		else if ((p->views[index] = open_key(key, type, &p->effort)))
 			coll_view_attach(p->views[index], key->pages, &p->effort);
 		else
@@ -184,14 +184,14 @@ void *coll_collect(struct coll_call *call, const struct coll_tree *tree, const s
 }
 
 #define STORE_SIZE_ERROR                                                                                           \
-	"TOOLARGE a STORE command may store at most 16 MiB; scan the sources, and add their items in batches"
+	"a STORE command may store at most 16 MiB; scan the sources, and add their items in batches"
 
 bool coll_may_store(struct coll_call *call)
 {
 	const struct coll_key *key = call->keys;
 	size_t size = call->progress->rows_size, old = coll_is_root(key->type, key->value) ? 0 : key->value.size;
 	return size == 0 || COLL_HEADER_SIZE + size <= MAX(coll_size_max(call, key), old) ||
-	       coll_fail(call, "%s", key->room ? STORE_SIZE_ERROR : COLL_SIZE_ERROR);
+	       coll_fail_as(call, FAILURE_TOO_LARGE, "%s", key->room ? STORE_SIZE_ERROR : COLL_SIZE_ERROR);
 }
 
 static void order_store(struct coll_call *call, enum value_type type, uint32_t count)
@@ -234,8 +234,8 @@ bool coll_may_reply(struct coll_call *call)
 {
 	uint32_t size_max = call->command->flags & COLL_WRITES ? COLL_WRITE_REPLY_MAX : COLL_READ_REPLY_MAX;
 	if (call->out->size - call->start > size_max)
-		coll_fail(call, "TOOLARGE the reply would exceed %u MiB; ask for fewer items at a time",
-			  size_max >> 20);
+		coll_fail_as(call, FAILURE_TOO_LARGE,
+			     "the reply would exceed %u MiB; ask for fewer items at a time", size_max >> 20);
 	return !call->failed;
 }
 

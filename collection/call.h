@@ -8,20 +8,23 @@
 #ifndef KV_COLLECTION_CALL_H
 #define KV_COLLECTION_CALL_H
 
-#include "base/resp_reply.h"
-#include "base/resp_text.h"
 #include "collection/progress.h"
+#include "resp/resp_reply.h"
+#include "resp/resp_text.h"
 
 #define COLL_COMMAND_DECLARE(name, ...) void coll_##name(struct coll_call *call);
 COLL_COMMANDS(COLL_COMMAND_DECLARE)
 COLL_OWN_COMMANDS(COLL_COMMAND_DECLARE)
 #undef COLL_COMMAND_DECLARE
 
-#define COLL_FLOAT_ERROR    "ERR value is not a valid float"
-#define COLL_NEGATIVE_ERROR "ERR value is out of range, must be positive"
-#define COLL_NUMKEYS_ERROR  "ERR numkeys should be greater than 0"
-#define COLL_CORRUPT_ERROR  "CORRUPT the stored collection is malformed; delete the key or restore it from a backup"
-#define COLL_HELD_ERROR     "TOOLARGE the command would hold too many items in memory; ask for fewer at a time"
+#define COLL_FLOAT_ERROR    "value is not a valid float"
+#define COLL_NEGATIVE_ERROR "value is out of range, must be positive"
+#define COLL_NUMKEYS_ERROR  "numkeys should be greater than 0"
+#define COLL_CORRUPT_ERROR  "the stored collection is malformed; delete the key or restore it from a backup"
+#define COLL_HELD_ERROR     "the command would hold too many items in memory; ask for fewer at a time"
+#define COLL_SIZE_ERROR                                                                                            \
+	"the collection would exceed limits.value_size; remove items, or let it have pages, which need "           \
+	"feature level 5 and a bucket with strong writes that every node has confirmed"
 
 static inline bool coll_goes_on(const struct coll_call *call)
 {
@@ -44,8 +47,10 @@ void *coll_state(struct coll_call *call, size_t size);
 /** Fails the call if it holds more than limits.h allows. Every loop that collects asks this. */
 bool coll_may_hold(struct coll_call *call);
 
-/** Replaces the reply by an error. Only the first counts, and none after the run has halted. Returns false. */
-bool coll_fail(struct coll_call *call, const char *format, ...) PRINTF_LIKE(2, 3);
+/** Replaces the reply by a failure of KIND. Only the first counts, and none after the run has halted. Returns false. */
+bool coll_fail_as(struct coll_call *call, enum failure_kind kind, const char *format, ...) PRINTF_LIKE(3, 4);
+#define coll_fail(call, ...) coll_fail_as(call, FAILURE_INVALID, __VA_ARGS__)
+#define coll_fail_type(call) coll_fail_as(call, FAILURE_WRONG_TYPE, REASON_TYPE)
 void coll_fail_arity(struct coll_call *call);
 
 /* ---- arguments ---- */

@@ -15,7 +15,7 @@ static bool open_string(struct coll_call *call, uint32_t index, struct slice *re
 {
 	const struct coll_key *key = &call->keys[index];
 	*ret = key->exists ? key->value : slice_of(NULL, 0);
-	return !key->exists || key->type == VALUE_STRING || coll_fail(call, RESP_TYPE_ERROR);
+	return !key->exists || key->type == VALUE_STRING || coll_fail_type(call);
 }
 
 /** Pads the new string with zeros to SIZE bytes. */
@@ -23,10 +23,10 @@ static bool grow(struct coll_call *call, uint64_t size)
 {
 	struct buf *made = &call->progress->stored;
 	if (size > call->size_max)
-		return coll_fail(call,
-				 RESP_TOO_LARGE " the bitmap would have %llu bytes, but limits.value_size is %u; "
-						"raise that limit, or spread the bits over several keys",
-				 (unsigned long long)size, call->size_max);
+		return coll_fail_as(call, FAILURE_TOO_LARGE,
+				    "the bitmap would have %llu bytes, but limits.value_size is %u; "
+				    "raise that limit, or spread the bits over several keys",
+				    (unsigned long long)size, call->size_max);
 	size_t added = size - MIN(size, made->size);
 	if (added > 0)
 		memset(buf_extend(made, added), 0, added);
@@ -76,8 +76,7 @@ static bool parse_offset(struct coll_call *call, uint32_t at, uint32_t width, ui
 	bool is_valid = decimal_parse(is_index ? slice_of(text.data + 1, text.size - 1) : text, &number) &&
 			number >= 0 && number < OFFSET_LIMIT;
 	*ret = (uint64_t)number * (is_index ? width : 1);
-	return (is_valid && *ret < OFFSET_LIMIT) ||
-	       coll_fail(call, "ERR bit offset is not an integer or out of range");
+	return (is_valid && *ret < OFFSET_LIMIT) || coll_fail(call, "bit offset is not an integer or out of range");
 }
 
 void coll_getbit(struct coll_call *call)
@@ -94,7 +93,7 @@ void coll_setbit(struct coll_call *call)
 	uint64_t offset;
 	bool bit = coll_arg_is(call, 3, "1");
 	if (parse_offset(call, 2, /* width= */ 0, &offset) && !bit && !coll_arg_is(call, 3, "0"))
-		coll_fail(call, "ERR bit is not an integer or out of range");
+		coll_fail(call, "bit is not an integer or out of range");
 	if (call->failed || !open_string(call, 0, &old))
 		return;
 	resp_reply_integer(call->out, bit_at(old, offset));
@@ -129,7 +128,7 @@ void coll_bitcount(struct coll_call *call)
 	bool in_bits = false;
 	if (open_string(call, 0, &bitmap) && call->keys->exists && call->argc > 2 &&
 	    (call->argc == 3 || call->argc > 5 || !coll_integer(call, 2, &first) || !coll_integer(call, 3, &last)))
-		coll_fail(call, RESP_SYNTAX_ERROR);
+		coll_fail(call, REASON_SYNTAX);
 	bool is_empty = !call->keys->exists || (first < 0 && last < first);
 	if (call->failed || (!is_empty && call->argc == 5 && !coll_either(call, 4, "byte", "bit", &in_bits)))
 		return;
@@ -148,7 +147,7 @@ void coll_bitpos(struct coll_call *call)
 	int64_t bit = 0, first = 0, last = -1;
 	bool in_bits = false, has_last = call->argc > 4;
 	if (coll_integer(call, 2, &bit) && bit != 0 && bit != 1)
-		coll_fail(call, "ERR The bit argument must be 1 or 0.");
+		coll_fail(call, "The bit argument must be 1 or 0.");
 	if (call->failed || !open_string(call, 0, &bitmap))
 		return;
 	if (!call->keys->exists) {
@@ -158,7 +157,7 @@ void coll_bitpos(struct coll_call *call)
 	if (call->argc > 6 || (call->argc > 3 && !coll_integer(call, 3, &first)) ||
 	    (call->argc == 6 && !coll_either(call, 5, "byte", "bit", &in_bits)) ||
 	    (has_last && !coll_integer(call, 4, &last))) {
-		coll_fail(call, RESP_SYNTAX_ERROR);
+		coll_fail(call, REASON_SYNTAX);
 		return;
 	}
 	struct bits b = bits_of(bitmap, first, last, in_bits);
@@ -201,9 +200,9 @@ void coll_bitop(struct coll_call *call)
 	while (operation < BIT_OPERATIONS && !coll_arg_is(call, 1, names[operation]))
 		operation++;
 	if (operation == BIT_OPERATIONS)
-		coll_fail(call, RESP_SYNTAX_ERROR);
+		coll_fail(call, REASON_SYNTAX);
 	if (operation == BIT_NOT && call->argc > BITOP_SOURCES + 1)
-		coll_fail(call, "ERR BITOP NOT must be called with a single source key.");
+		coll_fail(call, "BITOP NOT must be called with a single source key.");
 	for (uint32_t *done = coll_state(call, sizeof *done); BITOP_SOURCES + *done < call->argc; ++*done) {
 		struct slice source;
 		if (call->failed || !open_string(call, 1 + *done, &source) || !grow(call, source.size) ||
@@ -237,7 +236,7 @@ static bool parse_type(struct coll_call *call, struct slice text, struct field *
 	    width > WORD_BITS - !f->is_signed)
 		return coll_fail(
 			call,
-			"ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.");
+			"Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.");
 	f->width = (uint32_t)width;
 	return true;
 }
@@ -252,7 +251,7 @@ static bool parse_field(struct coll_call *call, uint32_t *next, struct field *f)
 						      : FIELD_OVERFLOW;
 	*next += f->action == FIELD_OVERFLOW ? 2 : f->action == FIELD_GET ? 3 : 4;
 	if (*next > call->argc || (f->action == FIELD_OVERFLOW && !coll_arg_is(call, at, "overflow")))
-		return coll_fail(call, RESP_SYNTAX_ERROR);
+		return coll_fail(call, REASON_SYNTAX);
 	if (f->action != FIELD_OVERFLOW)
 		return parse_type(call, call->argv[at + 1], f) &&
 		       parse_offset(call, at + 2, f->width, &f->offset) &&
@@ -261,7 +260,7 @@ static bool parse_field(struct coll_call *call, uint32_t *next, struct field *f)
 		      : coll_arg_is(call, at + 1, "fail") ? OVERFLOW_FAIL
 							  : OVERFLOW_WRAP;
 	return f->overflow != OVERFLOW_WRAP || coll_arg_is(call, at + 1, "wrap") ||
-	       coll_fail(call, "ERR Invalid OVERFLOW type specified");
+	       coll_fail(call, "Invalid OVERFLOW type specified");
 }
 
 static int64_t read_field(struct slice bitmap, const struct field *f)
@@ -313,7 +312,7 @@ void coll_bitfield(struct coll_call *call)
 	}
 	bool writes = s->end > 0;
 	if (writes && !(call->command->flags & COLL_WRITES))
-		coll_fail(call, "ERR BITFIELD_RO only supports the GET subcommand");
+		coll_fail(call, "BITFIELD_RO only supports the GET subcommand");
 	if (call->failed || !open_string(call, 0, &old) ||
 	    (s->done == 0 && writes && !copy_string(call, old, s->end)))
 		return;

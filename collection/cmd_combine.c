@@ -9,7 +9,7 @@
 #include "base/hash.h"
 #include "collection/call.h"
 
-#define LIMIT_ERROR "ERR LIMIT can't be negative"
+#define LIMIT_ERROR "LIMIT can't be negative"
 
 enum {
 	PROBED_INPUTS_MAX = 8, /* of a difference whose first input fits a table */
@@ -57,11 +57,11 @@ static void fail_key_count(struct coll_call *call, const struct job *job)
 	int64_t count;
 	if (job->type == VALUE_SET) {
 		if (coll_at_least(call, 1, 1, COLL_NUMKEYS_ERROR, &count))
-			coll_fail(call, "ERR Number of keys can't be greater than number of args");
+			coll_fail(call, "Number of keys can't be greater than number of args");
 	} else if (coll_integer(call, job->outlet == TO_KEY ? 2 : 1, &count) && count < 1) {
-		coll_fail(call, "ERR at least 1 input key is needed for '%s' command", call->command->name);
+		coll_fail(call, "at least 1 input key is needed for '%s' command", call->command->name);
 	} else {
-		coll_fail(call, RESP_SYNTAX_ERROR);
+		coll_fail(call, REASON_SYNTAX);
 	}
 }
 
@@ -70,7 +70,7 @@ static bool check_types(struct coll_call *call, const struct job *job)
 	for (uint32_t i = 0; i < job->input_count; i++) {
 		const struct coll_key *key = job->inputs[i].key;
 		if (key->exists && key->type != VALUE_SET && key->type != job->type)
-			return coll_fail(call, RESP_TYPE_ERROR);
+			return coll_fail_type(call);
 	}
 	return true;
 }
@@ -85,7 +85,7 @@ static uint32_t parse_option(struct coll_call *call, uint32_t at, struct job *jo
 	if (has_scores && values >= job->input_count && coll_arg_is(call, at, "weights")) {
 		for (uint32_t i = 0; i < job->input_count; i++) {
 			if (!decimal_parse_double(call->argv[at + 1 + i], &job->inputs[i].weight))
-				return coll_fail(call, "ERR weight value is not a float");
+				return coll_fail(call, "weight value is not a float");
 		}
 		return 1 + job->input_count;
 	}
@@ -101,7 +101,7 @@ static uint32_t parse_option(struct coll_call *call, uint32_t at, struct job *jo
 	}
 	if (job->outlet == TO_COUNT && values > 0 && coll_arg_is(call, at, "limit"))
 		return coll_at_least(call, at + 1, 0, LIMIT_ERROR, &job->limit) ? 2 : 0;
-	return coll_fail(call, RESP_SYNTAX_ERROR);
+	return coll_fail(call, REASON_SYNTAX);
 }
 
 static bool parse(struct coll_call *call, struct job *job)
@@ -113,8 +113,8 @@ static bool parse(struct coll_call *call, struct job *job)
 	}
 	job->input_count = key_count - targets;
 	if (job->input_count > COLL_INPUTS_MAX)
-		return coll_fail(call, "TOOLARGE a command may combine at most %u keys; combine fewer",
-				 COLL_INPUTS_MAX);
+		return coll_fail_as(call, FAILURE_TOO_LARGE, "a command may combine at most %u keys; combine fewer",
+				    COLL_INPUTS_MAX);
 	job->inputs = coll_zeroed(call, job->input_count * sizeof *job->inputs);
 	for (uint32_t i = 0; i < job->input_count; i++)
 		job->inputs[i] = (struct input){.key = &call->keys[targets + i], .weight = 1};
@@ -137,9 +137,9 @@ static int by_count(const void *left, const void *right)
 
 static bool fail_inputs(struct coll_call *call)
 {
-	return coll_fail(call,
-			 "TOOLARGE the inputs may have at most %u members and %u MiB together; combine fewer keys",
-			 COLL_INPUT_ITEMS_MAX, COLL_INPUT_SIZE_MAX >> 20);
+	return coll_fail_as(call, FAILURE_TOO_LARGE,
+			    "the inputs may have at most %u members and %u MiB together; combine fewer keys",
+			    COLL_INPUT_ITEMS_MAX, COLL_INPUT_SIZE_MAX >> 20);
 }
 
 static bool open_inputs(struct coll_call *call, struct job *job)

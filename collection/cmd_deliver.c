@@ -57,11 +57,12 @@ static bool check_source(struct coll_call *call, struct delivery *d, uint32_t in
 	if (!coll_step(&call->progress->effort, COST_SEARCH + source->key) || !stream_open(call, source->key, &s))
 		return false;
 	if (!stream_find(&s, &(struct stream_row){.kind = STREAM_GROUP, .group = d->consumer.group}))
-		return coll_fail(call, STREAM_NO_KEY_OR_GROUP " in XREADGROUP with GROUP option", RESP_QUOTE(name),
-				 RESP_QUOTE(d->consumer.group));
+		return coll_fail_as(call, FAILURE_NO_GROUP,
+				    STREAM_NO_KEY_OR_GROUP " in XREADGROUP with GROUP option", RESP_QUOTE(name),
+				    RESP_QUOTE(d->consumer.group));
 	if (coll_arg_is(call, at, "$"))
 		return coll_fail(call,
-				 "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the "
+				 "The $ ID is meaningless in the context of XREADGROUP: you want to read the "
 				 "history of this consumer by specifying a proper ID, or use the > ID to get new "
 				 "messages. The $ ID would just return an empty result set.");
 	return coll_arg_is(call, at, ">") || stream_parse_id(call, call->argv[at], 0, &source->after);
@@ -240,8 +241,8 @@ static bool open_group(struct coll_call *call, struct stream *s, struct stream_r
 	*group = (struct stream_row){.kind = STREAM_GROUP, .group = call->argv[ARG_GROUP]};
 	if (!stream_open(call, 0, s))
 		return false;
-	return stream_find(s, group) ||
-	       coll_fail(call, STREAM_NO_KEY_OR_GROUP, RESP_QUOTE(call->argv[1]), RESP_QUOTE(group->group));
+	return stream_find(s, group) || coll_fail_as(call, FAILURE_NO_GROUP, STREAM_NO_KEY_OR_GROUP,
+						     RESP_QUOTE(call->argv[1]), RESP_QUOTE(group->group));
 }
 
 /** Takes one turn, for the entry that OLD names. True if that is no longer pending, because it was removed from the stream. */
@@ -276,7 +277,7 @@ static int64_t claim_number(struct coll_call *call, uint32_t at, const char *wha
 {
 	int64_t number = 0;
 	if (!decimal_parse(call->argv[at], &number))
-		coll_fail(call, "ERR Invalid %s argument for %s", what, command);
+		coll_fail(call, "Invalid %s argument for %s", what, command);
 	return number;
 }
 
@@ -303,7 +304,7 @@ static bool parse_claim(struct coll_call *call, struct claim *c)
 		} else if (has_value && coll_arg_is(call, i, "lastid")) {
 			stream_parse_id(call, call->argv[++i], 0, &c->last);
 		} else {
-			coll_fail(call, "ERR Unrecognized XCLAIM option '%.*s'", RESP_QUOTE(call->argv[i]));
+			coll_fail(call, "Unrecognized XCLAIM option '%.*s'", RESP_QUOTE(call->argv[i]));
 		}
 	}
 	c->time_ms = c->time_ms < 0 ? now_ms : MIN(c->time_ms, now_ms);
@@ -342,9 +343,9 @@ static bool parse_autoclaim(struct coll_call *call, struct claim *c, struct stre
 		if (coll_arg_is(call, i, "justid"))
 			c->only_ids = true;
 		else if (i + 1 == call->argc || !coll_arg_is(call, i, "count"))
-			coll_fail(call, RESP_SYNTAX_ERROR);
+			coll_fail(call, REASON_SYNTAX);
 		else if (!decimal_parse(call->argv[++i], count) || *count < 1 || *count > AUTOCLAIM_COUNT_MAX)
-			coll_fail(call, "ERR COUNT must be > 0");
+			coll_fail(call, "COUNT must be > 0");
 	}
 	return !call->failed;
 }

@@ -20,17 +20,18 @@ static bool open_request(struct coll_call *call, bool needs_group, struct reques
 		else if (i + 1 == call->argc || !coll_arg_is(call, i, "entriesread"))
 			stream_fail_subcommand(call, "XGROUP");
 		else if (coll_integer(call, ++i, &r->group.count) && r->group.count < STREAM_COUNT_UNKNOWN)
-			coll_fail(call, "ERR value for ENTRIESREAD must be positive or -1");
+			coll_fail(call, "value for ENTRIESREAD must be positive or -1");
 	}
 	if (call->failed || !stream_open(call, 0, &r->stream))
 		return false;
 	if (!call->keys->exists && !makes_stream)
 		coll_fail(call,
-			  "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want "
+			  "The XGROUP subcommand requires the key to exist. Note that for CREATE you may want "
 			  "to use the MKSTREAM option to create an empty stream automatically.");
 	r->exists = stream_find(&r->stream, &(struct stream_row){.kind = STREAM_GROUP, .group = r->group.group});
 	if (needs_group && !r->exists)
-		coll_fail(call, STREAM_NO_GROUP, RESP_QUOTE(r->group.group), RESP_QUOTE(call->argv[ARG_KEY]));
+		coll_fail_as(call, FAILURE_NO_GROUP, STREAM_NO_GROUP, RESP_QUOTE(r->group.group),
+			     RESP_QUOTE(call->argv[ARG_KEY]));
 	if (call->argc > CREATE_ARGS_MAX)
 		stream_fail_subcommand(call, "XGROUP");
 	return coll_goes_on(call);
@@ -49,7 +50,7 @@ static void create(struct coll_call *call)
 	if (!open_request(call, /* needs_group= */ false, &r) || !parse_position(call, &r))
 		return;
 	if (r.exists) {
-		coll_fail(call, "BUSYGROUP Consumer Group name already exists");
+		coll_fail_as(call, FAILURE_GROUP_EXISTS, "Consumer Group name already exists");
 		return;
 	}
 	if (!call->keys->exists)

@@ -55,9 +55,9 @@ void coll_hincrby(struct coll_call *call)
 	if (!coll_integer(call, 3, &delta) || !open_fields(&patch, call, 2))
 		return;
 	if (patch->entries->present && !decimal_parse(patch->entries->item.value, &sum)) {
-		coll_fail(call, "ERR hash value is not an integer");
+		coll_fail(call, "hash value is not an integer");
 	} else if (__builtin_add_overflow(sum, delta, &sum)) {
-		coll_fail(call, "ERR increment or decrement would overflow");
+		coll_fail(call, "increment or decrement would overflow");
 	} else {
 		snprintf(text, sizeof text, "%" PRId64, sum);
 		coll_entry_set(patch->entries, coll_copy(call, slice_str(text)), 0);
@@ -73,13 +73,13 @@ void coll_hincrbyfloat(struct coll_call *call)
 	if (!decimal_parse_float(call->argv[3], &delta))
 		coll_fail(call, COLL_FLOAT_ERROR);
 	else if (!__builtin_isfinite(delta))
-		coll_fail(call, "ERR value is NaN or Infinity");
+		coll_fail(call, "value is NaN or Infinity");
 	if (call->failed || !open_fields(&patch, call, 2))
 		return;
 	if (patch->entries->present && !decimal_parse_float(patch->entries->item.value, &present)) {
-		coll_fail(call, "ERR hash value is not a float");
+		coll_fail(call, "hash value is not a float");
 	} else if (!__builtin_isfinite(present + delta)) {
-		coll_fail(call, "ERR increment would produce NaN or Infinity");
+		coll_fail(call, "increment would produce NaN or Infinity");
 	} else {
 		struct slice sum = decimal_format_float(present + delta, text);
 		coll_entry_set(patch->entries, coll_copy(call, sum), 0);

@@ -135,7 +135,7 @@ void coll_lset(struct coll_call *call)
 	if (!open_at_index(call, &view, &span))
 		return;
 	if (coll_span_count(span) == 0) {
-		coll_fail(call, "ERR %s", view->count == 0 ? "no such key" : "index out of range");
+		coll_fail(call, "%s", view->count == 0 ? "no such key" : "index out of range");
 		return;
 	}
 	const struct coll_item old = coll_tree_at(view->trees, span.from);
@@ -272,15 +272,15 @@ static bool parse_lpos_option(struct coll_call *call, uint32_t at, struct lpos *
 {
 	bool has_value = at + 1 < call->argc;
 	if (has_value && coll_arg_is(call, at, "count"))
-		return coll_at_least(call, at + 1, 0, "ERR COUNT can't be negative", &o->count);
+		return coll_at_least(call, at + 1, 0, "COUNT can't be negative", &o->count);
 	if (has_value && coll_arg_is(call, at, "maxlen"))
-		return coll_at_least(call, at + 1, 0, "ERR MAXLEN can't be negative", &o->maxlen);
+		return coll_at_least(call, at + 1, 0, "MAXLEN can't be negative", &o->maxlen);
 	if (!has_value || !coll_arg_is(call, at, "rank"))
-		return coll_fail(call, RESP_SYNTAX_ERROR);
+		return coll_fail(call, REASON_SYNTAX);
 	if (!coll_integer(call, at + 1, &o->rank))
 		return false;
 	return o->rank != 0 ||
-	       coll_fail(call, "ERR RANK can't be zero: use 1 to start from the first match, 2 from the "
+	       coll_fail(call, "RANK can't be zero: use 1 to start from the first match, 2 from the "
 			       "second ... or use negative to start from the end of the list");
 }
 

@@ -3,9 +3,9 @@
 #include <inttypes.h>
 
 #include "base/hash.h"
-#include "base/resp_glob.h"
 #include "base/rng.h"
 #include "collection/call.h"
+#include "resp/resp_glob.h"
 
 enum { SCAN_COUNT_DEFAULT = 10, CURSOR_SHIFT = 32, MATCHED_BYTES_PER_COST = 32 };
 enum { SCAN_BIN_SHIFT = 22, SCAN_BINS = 1 << (32 - SCAN_BIN_SHIFT) };
@@ -32,7 +32,7 @@ static bool draw(struct coll_call *call, struct draw *d, const struct coll_view 
 	KV_ASSERT(distinct ? count <= view->count : count == 0 || view->count > 0);
 	struct coll_progress *p = call->progress;
 	if (count > COLL_HELD_ITEMS_MAX)
-		return coll_fail(call, COLL_HELD_ERROR);
+		return coll_fail_as(call, FAILURE_TOO_LARGE, COLL_HELD_ERROR);
 	if (p->rows.count == 0)
 		rng_init(&d->rng, call->seed);
 	while (p->rows.count < count) {
@@ -64,17 +64,17 @@ static void reply_drawn(struct coll_call *call, struct draw *d, struct coll_view
 static bool parse_count(struct coll_call *call, const char *with, int64_t *ret)
 {
 	if (!with && call->argc > 3)
-		return coll_fail(call, RESP_SYNTAX_ERROR);
+		return coll_fail(call, REASON_SYNTAX);
 	if (!coll_integer(call, 2, ret))
 		return false;
 	if (*ret == INT64_MIN)
-		return coll_fail(call, "ERR value is out of range, value must between %" PRId64 " and %" PRId64,
+		return coll_fail(call, "value is out of range, value must between %" PRId64 " and %" PRId64,
 				 -INT64_MAX, INT64_MAX);
 	if (call->argc == 3)
 		return true;
 	if (call->argc > 4 || !coll_arg_is(call, 3, with))
-		return coll_fail(call, RESP_SYNTAX_ERROR);
-	return (*ret >= -INT64_MAX / 2 && *ret <= INT64_MAX / 2) || coll_fail(call, "ERR value is out of range");
+		return coll_fail(call, REASON_SYNTAX);
+	return (*ret >= -INT64_MAX / 2 && *ret <= INT64_MAX / 2) || coll_fail(call, "value is out of range");
 }
 
 static void pick(struct coll_call *call, enum value_type type, const char *with)
@@ -85,8 +85,9 @@ static void pick(struct coll_call *call, enum value_type type, const char *with)
 		return;
 	bool repeats = wanted < 0 && view->count > 0;
 	if (repeats && -wanted > COLL_REPEATS_MAX) {
-		coll_fail(call, "TOOLARGE a negative count may pick at most %u items; ask for fewer at a time",
-			  COLL_REPEATS_MAX);
+		coll_fail_as(call, FAILURE_TOO_LARGE,
+			     "a negative count may pick at most %u items; ask for fewer at a time",
+			     COLL_REPEATS_MAX);
 		return;
 	}
 	uint32_t count = (uint32_t)(repeats ? -wanted : MIN(MAX(wanted, 0), (int64_t)view->count));
@@ -112,7 +113,7 @@ void coll_spop(struct coll_call *call)
 	struct coll_view *view;
 	int64_t wanted = 1;
 	if (call->argc > 3)
-		coll_fail(call, RESP_SYNTAX_ERROR);
+		coll_fail(call, REASON_SYNTAX);
 	if (call->failed || (call->argc == 3 && !coll_at_least(call, 2, 0, COLL_NEGATIVE_ERROR, &wanted)) ||
 	    !coll_open(call, 0, VALUE_SET, &view))
 		return;
@@ -155,10 +156,10 @@ static bool parse_scan_options(struct coll_call *call, struct slice *pattern, in
 			*pattern = call->argv[i + 1];
 		else if (!has_value || !coll_arg_is(call, i, "count") || !coll_integer(call, i + 1, count) ||
 			 *count < 1)
-			return coll_fail(call, RESP_SYNTAX_ERROR);
+			return coll_fail(call, REASON_SYNTAX);
 	}
 	return pattern->size <= RESP_PATTERN_SIZE_MAX ||
-	       coll_fail(call, "ERR a pattern may have at most %u bytes", RESP_PATTERN_SIZE_MAX);
+	       coll_fail(call, "a pattern may have at most %u bytes", RESP_PATTERN_SIZE_MAX);
 }
 
 static uint64_t cursor_of(const struct coll_item *item)
@@ -233,7 +234,7 @@ static void scan(struct coll_call *call, enum value_type type)
 	uint64_t cursor = 0;
 	int64_t count = SCAN_COUNT_DEFAULT;
 	if (!parse_cursor(call->argv[2], &cursor))
-		coll_fail(call, "ERR invalid cursor");
+		coll_fail(call, "invalid cursor");
 	if (call->failed || !coll_open(call, 0, type, &view) ||
 	    (view->count > 0 && !parse_scan_options(call, &pattern, &count)))
 		return;

@@ -3,7 +3,7 @@
 #include "collection/patch.h"
 #include "collection/stream_call.h"
 
-#define ORDER_ERROR "ERR The ID specified in XADD is equal or smaller than the target stream top item"
+#define ORDER_ERROR "The ID specified in XADD is equal or smaller than the target stream top item"
 
 static struct slice member_of(struct coll_call *call, struct stream_id id)
 {
@@ -30,15 +30,14 @@ struct options {
 
 static bool parse_amount(struct coll_call *call, uint32_t at, const char *name, int64_t *ret)
 {
-	return coll_integer(call, at, ret) &&
-	       (*ret >= 0 || coll_fail(call, "ERR The %s argument must be >= 0.", name));
+	return coll_integer(call, at, ret) && (*ret >= 0 || coll_fail(call, "The %s argument must be >= 0.", name));
 }
 
 static bool parse_threshold(struct coll_call *call, struct options *o)
 {
 	if (o->trim != TRIM_NONE)
-		return coll_fail(call, RESP_SYNTAX_ERROR
-				 ", MAXLEN and MINID options at the same time are not compatible");
+		return coll_fail(call,
+				 REASON_SYNTAX ", MAXLEN and MINID options at the same time are not compatible");
 	o->trim = coll_arg_is(call, o->at++, "maxlen") ? TRIM_MAXLEN : TRIM_MINID;
 	if (o->at + 1 < call->argc) {
 		o->approximate = coll_arg_is(call, o->at, "~");
@@ -67,7 +66,7 @@ static bool parse_options(struct coll_call *call, bool adds, struct options *o)
 		} else if (has_value && coll_arg_is(call, o->at, "limit")) {
 			o->has_limit = parse_amount(call, ++o->at, "LIMIT", &o->limit);
 		} else if (!adds) {
-			coll_fail(call, RESP_SYNTAX_ERROR);
+			coll_fail(call, REASON_SYNTAX);
 		} else if (coll_arg_is(call, o->at, "nomkstream")) {
 			o->must_exist = true;
 		} else {
@@ -76,11 +75,11 @@ static bool parse_options(struct coll_call *call, bool adds, struct options *o)
 		}
 	}
 	if (o->limit != 0 && o->trim == TRIM_NONE)
-		coll_fail(call, RESP_SYNTAX_ERROR ", LIMIT cannot be used without specifying a trimming strategy");
+		coll_fail(call, REASON_SYNTAX ", LIMIT cannot be used without specifying a trimming strategy");
 	if (!adds && o->trim == TRIM_NONE)
-		coll_fail(call, RESP_SYNTAX_ERROR ", XTRIM must be called with a trimming strategy");
+		coll_fail(call, REASON_SYNTAX ", XTRIM must be called with a trimming strategy");
 	if (o->has_limit && !o->approximate)
-		coll_fail(call, RESP_SYNTAX_ERROR ", LIMIT cannot be used without the special ~ option");
+		coll_fail(call, REASON_SYNTAX ", LIMIT cannot be used without the special ~ option");
 	return !call->failed;
 }
 
@@ -100,8 +99,7 @@ static uint32_t count_trimmed(const struct stream *s, const struct options *o, b
 static bool complete_id(struct coll_call *call, const struct stream *s, struct options *o)
 {
 	if (!stream_id_before(s->last, STREAM_ID_MAX))
-		return coll_fail(call,
-				 "ERR The stream has exhausted the last possible ID, unable to add more items");
+		return coll_fail(call, "The stream has exhausted the last possible ID, unable to add more items");
 	if (!o->has_ms)
 		o->id = call->seed > s->last.ms ? (struct stream_id){.ms = call->seed} : stream_id_next(s->last);
 	else if (!o->has_seq && o->id.ms == s->last.ms)
@@ -126,7 +124,7 @@ void coll_xadd(struct coll_call *call)
 	if (parse_options(call, /* adds= */ true, &o) && (o.at + 3 > call->argc || (call->argc - o.at) % 2 == 0))
 		coll_fail_arity(call);
 	if (o.has_seq && !stream_id_before(STREAM_ID_MIN, o.id))
-		coll_fail(call, "ERR The ID specified in XADD must be greater than 0-0");
+		coll_fail(call, "The ID specified in XADD must be greater than 0-0");
 	if (call->failed || !stream_open(call, 0, &s) || !complete_id(call, &s, &o))
 		return;
 	if (o.must_exist && !call->keys->exists) {
@@ -201,14 +199,13 @@ static bool parse_counters(struct coll_call *call, struct stream_id last, struct
 	for (uint32_t i = 3; i < call->argc && !call->failed; i += 2) {
 		bool is_count = coll_arg_is(call, i, "entriesadded");
 		if (i + 1 == call->argc || (!is_count && !coll_arg_is(call, i, "maxdeletedid")))
-			coll_fail(call, RESP_SYNTAX_ERROR);
+			coll_fail(call, REASON_SYNTAX);
 		else if (is_count && coll_integer(call, i + 1, &counters->count) && counters->count < 0)
-			coll_fail(call, "ERR entries_added must be positive");
+			coll_fail(call, "entries_added must be positive");
 		else if (!is_count && stream_parse_id(call, call->argv[i + 1], 0, &counters->id) &&
 			 stream_id_before(last, counters->id))
-			coll_fail(
-				call,
-				"ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id");
+			coll_fail(call,
+				  "The ID specified in XSETID is smaller than the provided max_deleted_entry_id");
 	}
 	return !call->failed;
 }
@@ -226,12 +223,11 @@ void coll_xsetid(struct coll_call *call)
 	counters.count = counters.count == STREAM_COUNT_UNKNOWN ? s.counters.count : counters.count;
 	counters.id = stream_id_equal(counters.id, STREAM_ID_MIN) ? s.counters.id : counters.id;
 	if (!call->keys->exists)
-		coll_fail(call, "ERR no such key");
+		coll_fail(call, "no such key");
 	else if (stream_id_before(last, newest))
-		coll_fail(call, "ERR The ID specified in XSETID is smaller than the target stream top item");
+		coll_fail(call, "The ID specified in XSETID is smaller than the target stream top item");
 	else if (counters.count < s.length)
-		coll_fail(call,
-			  "ERR The entries_added specified in XSETID is smaller than the target stream length");
+		coll_fail(call, "The entries_added specified in XSETID is smaller than the target stream length");
 	if (!coll_goes_on(call))
 		return;
 	if (s.length < s.first_row)
@@ -260,7 +256,7 @@ void coll_xload(struct coll_call *call)
 		const struct coll_item item = {.member = call->argv[i], .value = call->argv[i + 1]};
 		const char *flaw = stream_item_flaw(&item, i > 2 ? &previous : NULL);
 		if (flaw)
-			coll_fail(call, "ERR %s", flaw);
+			coll_fail(call, "%s", flaw);
 		else if (coll_compare(VALUE_STREAM, &previous, &item) >= 0)
 			coll_fail(call, ORDER_ERROR);
 		coll_edits_set(coll_edits_of(call, 0), &item, /* exists= */ true);
@@ -284,7 +280,7 @@ static void range(struct coll_call *call, bool reverse)
 		return;
 	for (uint32_t i = 4; i < call->argc && !call->failed; i += 2) {
 		if (i + 1 == call->argc || !coll_arg_is(call, i, "count") || !coll_integer(call, i + 1, &count))
-			coll_fail(call, RESP_SYNTAX_ERROR);
+			coll_fail(call, REASON_SYNTAX);
 	}
 	if (call->failed || !stream_open(call, 0, &s))
 		return;
@@ -322,7 +318,7 @@ static bool locate(struct coll_call *call, uint32_t index, int64_t count, struct
 	if (coll_arg_is(call, at, ">"))
 		return coll_fail(
 			call,
-			"ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.");
+			"The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.");
 	ret->after = s.last;
 	if (!coll_arg_is(call, at, "$") && !stream_parse_id(call, call->argv[at], 0, &ret->after))
 		return false;

@@ -134,11 +134,12 @@ void coll_xpending(struct coll_call *call)
 	     call->argc < at + 3 || !coll_integer(call, at + 2, &which.count) ||
 	     !stream_parse_bound(call, at, /* is_end= */ false, &first) ||
 	     !stream_parse_bound(call, at + 1, /* is_end= */ true, &last)))
-		coll_fail(call, RESP_SYNTAX_ERROR);
+		coll_fail(call, REASON_SYNTAX);
 	if (call->failed || !stream_open(call, 0, &s))
 		return;
 	if (!stream_find(&s, &group)) {
-		coll_fail(call, STREAM_NO_KEY_OR_GROUP, RESP_QUOTE(call->argv[1]), RESP_QUOTE(group.group));
+		coll_fail_as(call, FAILURE_NO_GROUP, STREAM_NO_KEY_OR_GROUP, RESP_QUOTE(call->argv[1]),
+			     RESP_QUOTE(group.group));
 	} else if (is_summary) {
 		summarize_pending(&s, &group, list);
 	} else {
@@ -168,7 +169,7 @@ static void begin_named(const struct stream *s, size_t field_count, struct slice
 
 static bool open_existing(struct coll_call *call, struct stream *s)
 {
-	return stream_open(call, 0, s) && (call->keys->exists || coll_fail(call, "ERR no such key"));
+	return stream_open(call, 0, s) && (call->keys->exists || coll_fail(call, "no such key"));
 }
 
 static struct coll_span all_groups(const struct stream *s) { return stream_rows(s, STREAM_GROUP, &s->counters); }
@@ -225,7 +226,8 @@ static void info_consumers(struct coll_call *call)
 		list_rows(&s, stream_rows(&s, STREAM_CONSUMER, &group), coll_state(call, sizeof(struct list)),
 			  describe_consumer);
 	else
-		coll_fail(call, STREAM_NO_GROUP, RESP_QUOTE(group.group), RESP_QUOTE(call->argv[ARG_KEY]));
+		coll_fail_as(call, FAILURE_NO_GROUP, STREAM_NO_GROUP, RESP_QUOTE(group.group),
+			     RESP_QUOTE(call->argv[ARG_KEY]));
 }
 
 /** Clients expect the two fields about Redis's radix tree, which kvd does not have. */

@@ -29,11 +29,11 @@ static bool parse_bound(struct coll_call *call, uint32_t index, enum range_by by
 		return coll_integer(call, index, &ret->rank);
 	if (by == BY_SCORE)
 		return decimal_parse_bound(ret->exclusive ? rest : text, &ret->score) ||
-		       coll_fail(call, "ERR min or max is not a float");
+		       coll_fail(call, "min or max is not a float");
 	if (rest.size == 0)
 		ret->infinity = (mark == '+') - (mark == '-');
 	return mark == '(' || mark == '[' || ret->infinity != 0 ||
-	       coll_fail(call, "ERR min or max not valid string range item");
+	       coll_fail(call, "min or max not valid string range item");
 }
 
 /** How many items are below BOUND, or with OR_EQUAL not above it. */
@@ -106,14 +106,14 @@ static bool parse_options(struct coll_call *call, uint32_t first, bool general, 
 		} else if (general && q->by == BY_RANK && coll_arg_is(call, i, "bylex")) {
 			q->by = BY_LEX;
 		} else {
-			return coll_fail(call, RESP_SYNTAX_ERROR);
+			return coll_fail(call, REASON_SYNTAX);
 		}
 	}
 	if (q->limit != -1 && q->by == BY_RANK)
-		return coll_fail(call, RESP_SYNTAX_ERROR
+		return coll_fail(call, REASON_SYNTAX
 				 ", LIMIT is only supported in combination with either BYSCORE or BYLEX");
 	if (q->with_scores && q->by == BY_LEX)
-		return coll_fail(call, RESP_SYNTAX_ERROR ", WITHSCORES not supported in combination with BYLEX");
+		return coll_fail(call, REASON_SYNTAX ", WITHSCORES not supported in combination with BYLEX");
 	return true;
 }
 

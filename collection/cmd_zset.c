@@ -32,13 +32,13 @@ static bool check_zadd(struct coll_call *call, uint32_t flags, uint32_t first, s
 	uint32_t rest = call->argc - first, exclusive = flags & (ZADD_NX | ZADD_GT | ZADD_LT);
 	double score;
 	if (rest == 0 || rest % 2 != 0)
-		return coll_fail(call, RESP_SYNTAX_ERROR);
+		return coll_fail(call, REASON_SYNTAX);
 	if ((flags & ZADD_NX) && (flags & ZADD_XX))
-		return coll_fail(call, "ERR XX and NX options at the same time are not compatible");
+		return coll_fail(call, "XX and NX options at the same time are not compatible");
 	if (exclusive & (exclusive - 1))
-		return coll_fail(call, "ERR GT, LT, and/or NX options at the same time are not compatible");
+		return coll_fail(call, "GT, LT, and/or NX options at the same time are not compatible");
 	if ((flags & ZADD_INCR) && rest > 2)
-		return coll_fail(call, "ERR INCR option supports a single increment-element pair");
+		return coll_fail(call, "INCR option supports a single increment-element pair");
 	for (uint32_t i = first + 2 * z->checked; i < call->argc; i += 2, z->checked++) {
 		if (!coll_step(&call->progress->effort, COST_ITEM))
 			return false;
@@ -90,7 +90,7 @@ static void add(struct coll_call *call, uint32_t flags)
 	if (!(flags & ZADD_INCR))
 		resp_reply_integer(call->out, z->counted);
 	else if (outcome == NOT_A_NUMBER)
-		coll_fail(call, "ERR resulting score is not a number (NaN)");
+		coll_fail(call, "resulting score is not a number (NaN)");
 	else if (outcome == SKIPPED)
 		resp_reply_null(call->out, call->resp3);
 	else
@@ -156,7 +156,7 @@ static void pop(struct coll_call *call, bool highest)
 {
 	struct coll_mpop m = {.from_end = highest, .count = 1};
 	if (call->argc > 3)
-		coll_fail(call, RESP_SYNTAX_ERROR);
+		coll_fail(call, REASON_SYNTAX);
 	else if (call->argc == 2)
 		pop_from(call, &m, SHAPE_FLAT);
 	else if (coll_at_least(call, 2, 0, COLL_NEGATIVE_ERROR, &m.count))

@@ -14,7 +14,7 @@ static void flatten(struct coll_call *call)
 {
 	struct coll_view *view;
 	if (!call->keys->exists || call->keys->type == VALUE_STRING)
-		coll_fail(call, RESP_TYPE_ERROR);
+		coll_fail_type(call);
 	else if (coll_open(call, 0, call->keys->type, &view))
 		coll_store_span(call, view, coll_view_all(view));
 }

@@ -12,20 +12,7 @@
 #include "collection/draft.h"
 #include "collection/limits.h"
 #include "collection/page.h"
-
-/** Clients swallow errors with the code ERR, and a write that was refused must not pass unnoticed. */
-#define COLL_SIZE_ERROR                                                                                            \
-	"TOOLARGE the collection would exceed limits.value_size; remove items, or let it have pages, which need "  \
-	"feature level 5 and a bucket with strong writes that every node has confirmed"
-
-/** What a limit says in REPLY, or nothing. Redis has no such limits, so the commands that share a transaction must fail too. */
-static inline struct slice coll_limit_text(struct slice reply)
-{
-	const struct slice code = slice_str("-TOOLARGE ");
-	if (reply.size <= code.size || memcmp(reply.data, code.data, code.size) != 0)
-		return slice_of(NULL, 0);
-	return slice_of(reply.data + code.size, reply.size - code.size - strlen("\r\n"));
-}
+#include "resp/resp_failure.h"
 
 enum { FEATURE_STREAMS = 5, FEATURE_CONSUMER_GROUPS = 6, FEATURE_BITMAPS = 6 };
 
@@ -233,7 +220,7 @@ struct coll_call {
 	struct coll_sieve *sieve; /* optional (sieve.h): shared by calls with the same arguments */
 
 	struct coll_progress *progress; /* private */
-	bool failed;                    /* read-only: the reply is an error */
+	bool failed;                    /* read-only: the reply is a failure (resp/resp_failure.h) */
 	size_t start;                   /* private: of the reply in `out` */
 };
 

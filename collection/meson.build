@@ -39,5 +39,5 @@ collection_sources = files(
   'view.c',
   'walk.c',
 )
-collection_lib = static_library('collection', collection_sources, include_directories: root_inc, dependencies: base_dep, pic: true)
-collection_dep = declare_dependency(link_with: collection_lib, dependencies: base_dep)
+collection_lib = static_library('collection', collection_sources, include_directories: root_inc, dependencies: resp_dep, pic: true)
+collection_dep = declare_dependency(link_with: collection_lib, dependencies: resp_dep)

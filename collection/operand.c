@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "collection/operand.h"
 
-#include "base/resp_text.h"
 #include "collection/stream_row.h"
+#include "resp/resp_text.h"
 
 enum { FLAG_RESP3 = 1 };
 

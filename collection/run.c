@@ -2,7 +2,7 @@
 /* Takes a call through its phases (progress.h). */
 #include "collection/patch.h"
 
-#define ROOT_SIZE_ERROR "TOOLARGE the changes to the collection would exceed 16 MiB; change fewer items at a time"
+#define ROOT_SIZE_ERROR "the changes to the collection would exceed 16 MiB; change fewer items at a time"
 
 enum { DRAFT_SLACK_SIZE = 1 << 20, DRAFT_BYTES_PER_PIECE = 256 };
 
@@ -104,7 +104,8 @@ static void reply(struct coll_call *call)
 static void fail_full(struct coll_call *call, const struct coll_changed *c)
 {
 	c->key->full = true;
-	coll_fail(call, "%s", c->edits.view->paged || c->key->room ? ROOT_SIZE_ERROR : COLL_SIZE_ERROR);
+	coll_fail_as(call, FAILURE_TOO_LARGE, "%s",
+		     c->edits.view->paged || c->key->room ? ROOT_SIZE_ERROR : COLL_SIZE_ERROR);
 }
 
 /** A plain value that is over a limit which was lowered may still shrink. A root without a draft is measured once it is encoded. */
@@ -127,11 +128,11 @@ static void resolve(struct coll_call *call)
 		if (c->emptied)
 			continue;
 		if (coll_edits_count(&c->edits) > COLL_ITEMS_MAX)
-			coll_fail(call,
-				  "TOOLARGE a collection may have at most %u items; spread them over more keys",
-				  COLL_ITEMS_MAX);
+			coll_fail_as(call, FAILURE_TOO_LARGE,
+				     "a collection may have at most %u items; spread them over more keys",
+				     COLL_ITEMS_MAX);
 		else if (!coll_edits_resolve(&c->edits))
-			coll_fail(call, COLL_HELD_ERROR);
+			coll_fail_as(call, FAILURE_TOO_LARGE, COLL_HELD_ERROR);
 		else if (!fits(call, c))
 			fail_full(call, c);
 	}
@@ -221,7 +222,7 @@ enum coll_status coll_run(struct coll_call *call)
 	enum coll_status status = call->failed ? COLL_DONE : coll_effort_status(&p->effort);
 	if (status == COLL_MALFORMED) {
 		p->effort = (struct coll_effort){0};
-		coll_fail(call, COLL_CORRUPT_ERROR);
+		coll_fail_as(call, FAILURE_CORRUPT, COLL_CORRUPT_ERROR);
 		status = COLL_DONE;
 	}
 	if (status == COLL_DONE) {

@@ -4,9 +4,10 @@
 #include <inttypes.h>
 
 #include "base/decimal.h"
-#include "base/resp_reply.h"
-#include "base/resp_text.h"
 #include "collection/stream_row.h"
+#include "resp/resp_failure.h"
+#include "resp/resp_reply.h"
+#include "resp/resp_text.h"
 
 static bool parse_part(const uint8_t *at, const uint8_t *end, uint64_t *ret)
 {
@@ -94,23 +95,21 @@ static const char *parse_read_option(uint32_t argc, const struct slice *argv, ui
 	struct slice name = argv[(*at)++];
 	if (*at < argc && resp_is(name, "block")) {
 		if (!decimal_parse(argv[(*at)++], &r->block_ms))
-			return "ERR timeout is not an integer or out of range";
-		return r->block_ms < 0 ? "ERR timeout is negative" : NULL;
+			return "timeout is not an integer or out of range";
+		return r->block_ms < 0 ? "timeout is negative" : NULL;
 	}
 	if (*at < argc && resp_is(name, "count"))
-		return decimal_parse(argv[(*at)++], &r->count) ? NULL : RESP_INTEGER_ERROR;
+		return decimal_parse(argv[(*at)++], &r->count) ? NULL : REASON_INTEGER;
 	if (*at + 1 < argc && resp_is(name, "group")) {
 		r->group = argv + *at;
 		*at += 2;
-		return takes_group
-			       ? NULL
-			       : "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead.";
+		return takes_group ? NULL
+				   : "The GROUP option is only supported by XREADGROUP. You called XREAD instead.";
 	}
 	if (!resp_is(name, "noack"))
-		return RESP_SYNTAX_ERROR;
+		return REASON_SYNTAX;
 	r->noack = true;
-	return takes_group ? NULL
-			   : "ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead.";
+	return takes_group ? NULL : "The NOACK option is only supported by XREADGROUP. You called XREAD instead.";
 }
 
 const char *stream_read_parse(uint32_t argc, const struct slice *argv, struct stream_read *ret)
@@ -124,11 +123,11 @@ const char *stream_read_parse(uint32_t argc, const struct slice *argv, struct st
 			return error;
 	}
 	if (++at >= argc)
-		return RESP_SYNTAX_ERROR;
+		return REASON_SYNTAX;
 	if ((argc - at) % 2 != 0)
-		return "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.";
+		return "Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.";
 	if (resp_is(argv[0], "xreadgroup") && !ret->group)
-		return "ERR Missing GROUP option for XREADGROUP";
+		return "Missing GROUP option for XREADGROUP";
 	ret->key_count = (argc - at) / 2;
 	ret->argc = argc - at + OTHER_WORDS + (ret->group ? GROUP_WORDS : 0);
 	ret->argv = xmalloc(ret->argc * sizeof *argv + 2 * (size_t)NUMBER_SIZE);

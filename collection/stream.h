@@ -75,7 +75,7 @@ struct stream_read {
 /** Whether NAME is one of the two. Ignores case. */
 bool stream_is_read(struct slice name);
 
-/** Returns Redis's error (static storage), or NULL. */
+/** Returns why the arguments are invalid (static storage), or NULL. */
 const char *stream_read_parse(uint32_t argc, const struct slice *argv, struct stream_read *ret);
 
 #endif

@@ -62,7 +62,7 @@ int64_t stream_idle_ms(const struct coll_call *call, const struct stream_row *ro
 bool stream_parse_id(struct coll_call *call, struct slice text, uint64_t seq, struct stream_id *ret)
 {
 	return stream_id_parse(text, seq, ret) ||
-	       coll_fail(call, "ERR Invalid stream ID specified as stream command argument");
+	       coll_fail(call, "Invalid stream ID specified as stream command argument");
 }
 
 bool stream_parse_bound(struct coll_call *call, uint32_t at, bool is_end, struct stream_id *ret)
@@ -76,7 +76,7 @@ bool stream_parse_bound(struct coll_call *call, uint32_t at, bool is_end, struct
 			     is_end ? UINT64_MAX : 0, ret))
 		return false;
 	if (excludes && stream_id_equal(*ret, is_end ? STREAM_ID_MIN : STREAM_ID_MAX))
-		return coll_fail(call, "ERR invalid %s ID for the interval", is_end ? "end" : "start");
+		return coll_fail(call, "invalid %s ID for the interval", is_end ? "end" : "start");
 	if (excludes)
 		*ret = is_end ? (struct stream_id){ret->ms - (ret->seq == 0), ret->seq - 1} : stream_id_next(*ret);
 	return true;
@@ -88,9 +88,9 @@ void stream_dispatch(struct coll_call *call, const char *command, const struct s
 	while (sub->name && !coll_arg_is(call, 1, sub->name))
 		sub++;
 	if (!sub->name && !coll_arg_is(call, 1, "help")) {
-		coll_fail(call, "ERR unknown subcommand '%.*s'. Try %s HELP.", RESP_QUOTE(call->argv[1]), command);
+		coll_fail(call, "unknown subcommand '%.*s'. Try %s HELP.", RESP_QUOTE(call->argv[1]), command);
 	} else if (!coll_arity_allows(&(struct coll_command){.arity = sub->name ? sub->arity : 2}, call->argc)) {
-		coll_fail(call, "ERR wrong number of arguments for '%s|%s' command", call->command->name,
+		coll_fail(call, "wrong number of arguments for '%s|%s' command", call->command->name,
 			  sub->name ? sub->name : "help");
 	} else if (sub->name) {
 		sub->run(call);
@@ -103,7 +103,7 @@ void stream_dispatch(struct coll_call *call, const char *command, const struct s
 
 void stream_fail_subcommand(struct coll_call *call, const char *command)
 {
-	coll_fail(call, "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try %s HELP.",
+	coll_fail(call, "unknown subcommand or wrong number of arguments for '%.*s'. Try %s HELP.",
 		  RESP_QUOTE(call->argv[1]), command);
 }
 

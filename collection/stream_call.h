@@ -12,9 +12,9 @@
 #include "collection/call.h"
 #include "collection/stream_row.h"
 
-/* Redis's errors. The arguments of the first are the key and the group, and those of the second the group and the key. */
-#define STREAM_NO_KEY_OR_GROUP "NOGROUP No such key '%.*s' or consumer group '%.*s'"
-#define STREAM_NO_GROUP        "NOGROUP No such consumer group '%.*s' for key name '%.*s'"
+/* For FAILURE_NO_GROUP. The arguments of the first are the key and the group, and those of the second the group and the key. */
+#define STREAM_NO_KEY_OR_GROUP "No such key '%.*s' or consumer group '%.*s'"
+#define STREAM_NO_GROUP        "No such consumer group '%.*s' for key name '%.*s'"
 
 /** A stream as it was before the command. It lasts for one run, and owns nothing. */
 struct stream {

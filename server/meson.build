@@ -30,8 +30,8 @@ http_request_lib = static_library('http_request', http_request_sources, include_
 http_request_dep = declare_dependency(link_with: http_request_lib, dependencies: base_dep)
 
 # resp_syntax_dep: the syntax of the Redis protocol alone, for its fuzzer.
-resp_syntax_lib = static_library('resp_syntax', resp_syntax_sources, include_directories: root_inc, dependencies: base_dep)
-resp_syntax_dep = declare_dependency(link_with: resp_syntax_lib, dependencies: base_dep)
+resp_syntax_lib = static_library('resp_syntax', resp_syntax_sources, include_directories: root_inc, dependencies: resp_dep)
+resp_syntax_dep = declare_dependency(link_with: resp_syntax_lib, dependencies: resp_dep)
 
 # resp_engine_dep: the part of the Redis port that the simulator runs.
 resp_engine_deps = [base_dep, proto_dep, replication_dep, threads_dep]

@@ -5,13 +5,13 @@
 #include "base/clock.h"
 #include "base/decimal.h"
 #include "base/hlc.h"
-#include "base/resp_reply.h"
-#include "base/resp_text.h"
 #include "base/rng.h"
 #include "client/api/call.h"
 #include "client/api/command_wait.h"
 #include "collection/operand.h"
 #include "collection/stream.h"
+#include "resp/resp_reply.h"
+#include "resp/resp_text.h"
 
 struct command {
 	struct kv_options options;
@@ -64,7 +64,7 @@ static enum kv_status prepare(struct command *c, const struct kv_options *option
 		if (error || read.block_ms >= 0)
 			return client_error(
 				err, KV_INVALID, "%s",
-				error ? error + strlen("ERR ")
+				error ? error
 				      : "XREAD and XREADGROUP take no BLOCK here; wait for the key to change, then read it");
 	}
 	const struct coll_command *command = coll_command_find(argv[0]);
@@ -105,11 +105,6 @@ static enum kv_status prepare(struct command *c, const struct kv_options *option
 	return KV_OK;
 }
 
-static bool begins_with(struct slice text, const char *start)
-{
-	return text.size >= strlen(start) && memcmp(text.data, start, strlen(start)) == 0;
-}
-
 /** Turns the result of the request into that of the command. A write that changes nothing is refused, but has its reply. */
 static void take_reply(struct kv_item *item, struct kv_error *err)
 {
@@ -119,14 +114,12 @@ static void take_reply(struct kv_item *item, struct kv_error *err)
 		return;
 	if (kv_txn_result(item, 0, &first))
 		item->value = first.value;
-	struct slice reply = slice_in(item->value);
-	if (reply.size >= FRAMING_SIZE && reply.data[0] == '-') {
-		enum kv_status status = begins_with(reply, "-" RESP_TOO_LARGE) ? KV_TOO_LARGE : KV_INVALID;
-		const uint8_t *end = reply.data + reply.size - 2,
-			      *code_end = memchr(reply.data, ' ', reply.size - 2);
-		const uint8_t *text = (code_end ? code_end : reply.data) + 1;
-		client_error(err, begins_with(reply, "-WRONGTYPE") ? KV_WRONG_TYPE : status, "%.*s",
-			     (int)(end - text), (const char *)text);
+	struct slice reply = slice_in(item->value), reason;
+	enum failure_kind failure = resp_failure_decode(reply, &reason);
+	if (failure != FAILURE_NONE) {
+		enum kv_status status = failure == FAILURE_TOO_LARGE ? KV_TOO_LARGE : KV_INVALID;
+		client_error(err, failure == FAILURE_WRONG_TYPE ? KV_WRONG_TYPE : status, "%.*s", (int)reason.size,
+			     (const char *)reason.data);
 	} else if (reply.size >= FRAMING_SIZE) {
 		client_ok(err);
 	} else if (err->status == KV_OK) {

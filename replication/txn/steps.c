@@ -368,7 +368,7 @@ static struct response run_step(const struct node_core *core, struct step *step,
 			result = result_of(step, &c);
 		}
 		run->refused = c.status != KV_OK;
-		run->met_limit |= coll_limit_text(blob_slice(c.reply)).size > 0 &&
+		run->met_limit |= resp_failure_decode(blob_slice(c.reply), NULL) == FAILURE_TOO_LARGE &&
 				  core_collection_room(core, step->fields.bucket) > 0;
 		run->returned += result.value.size;
 		run->returns_root |= step->fields.kind == STEP_READ && coll_is_root(result.type, result.value);

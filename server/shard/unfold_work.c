@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/shard/unfold_work.h"
 
-#include "base/resp_reply.h"
 #include "collection/operand.h"
 #include "replication/core/page_loss.h"
 #include "server/shard/unfold.h"
@@ -166,7 +165,7 @@ static enum unfold_status flatten_values(struct unfold_work *w)
 			enum unfold_status status = has_run ? UNFOLD_PAUSED : run_call(w);
 			if (status != UNFOLD_DONE)
 				return status;
-			if (w->call.failed && !strstr(buf_cstr(&w->out), RESP_TOO_LARGE))
+			if (w->call.failed && resp_failure_decode(buf_slice(&w->out), NULL) != FAILURE_TOO_LARGE)
 				return fail(w, KV_CORRUPT, "a collection is malformed; restore or delete its key");
 			has_run = true;
 			buf_clear(&w->out);

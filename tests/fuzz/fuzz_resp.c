@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /** Commands of the Redis protocol: any bytes give a verdict, the same however they arrive, and arguments survive a round trip. */
-#include "base/resp_glob.h"
-#include "base/resp_reply.h"
-#include "base/resp_text.h"
 #include "proto/limits.h"
+#include "resp/resp_glob.h"
+#include "resp/resp_reply.h"
+#include "resp/resp_text.h"
 #include "server/resp/syntax/resp_limits.h"
 #include "server/resp/syntax/resp_parse.h"
 #include "tests/fuzz/fuzz.h"

@@ -14,19 +14,20 @@ from lint import Tap, c_files, read_lines
 # Folder or file -> what may be included there of this project, as patterns of paths. The longest that matches counts.
 PROJECT = {
     'base': ['base/*'],
-    'collection': ['base/*', 'collection/*'],
+    'resp': ['base/*', 'resp/*'],
+    'collection': ['base/*', 'resp/*', 'collection/*'],
     'common': ['base/*', 'common/*'],
     'net': ['base/*', 'net/*'],
     'verify': ['base/*', 'verify/*'],
     'proto': ['base/*', 'collection/type.h', 'proto/*'],
-    'replication': ['base/*', 'collection/*', 'replication/*', 'proto/msg.h', 'proto/limits.h', 'proto/keyhash.h',
+    'replication': ['base/*', 'resp/*', 'collection/*', 'replication/*', 'proto/msg.h', 'proto/limits.h', 'proto/keyhash.h',
                     'proto/scan_merge.h', 'proto/scan_pager.h', 'proto/scan_position.h', 'proto/key_range.h',
                     'proto/request_facts.h', 'proto/request_id.h', 'proto/session_token.h'],
     'storage': ['base/*', 'storage/*'],
-    'server': ['base/*', 'collection/*', 'common/*', 'net/*', 'proto/*', 'replication/*', 'storage/*', 'server/*'],
+    'server': ['base/*', 'resp/*', 'collection/*', 'common/*', 'net/*', 'proto/*', 'replication/*', 'storage/*', 'server/*'],
     # The simulator runs it.
-    'server/resp/engine': ['base/*', 'collection/*', 'proto/*', 'replication/*', 'server/resp/*', 'server/sys/budget.h', 'server/sys/workspace.h'],
-    'client': ['base/*', 'collection/*', 'net/*', 'proto/*', 'client/*', 'kv/*'],
+    'server/resp/engine': ['base/*', 'resp/*', 'collection/*', 'proto/*', 'replication/*', 'server/resp/*', 'server/sys/budget.h', 'server/sys/workspace.h'],
+    'client': ['base/*', 'resp/*', 'collection/*', 'net/*', 'proto/*', 'client/*', 'kv/*'],
     'client/include': ['kv/*'],
     # The recipes use the library as an application does.
     'client/recipes': ['base/*', 'client/recipes/*', 'kv/*'],
@@ -45,7 +46,7 @@ PROJECT = {
     'tests/support/host.h': ['base/*', 'replication/node_core.h', 'storage/row_read.h'],
     'tests/support/host.c': ['base/*', 'replication/*', 'server/disk/diskkey.h', 'storage/index_read.h', 'tests/support/*'],
     'tests/support/paged.h': ['collection/*'],
-    'tests/unit': ['base/*', 'net/*', 'proto/*', 'replication/*', 'storage/*', 'server/*', 'client/*', 'cli/*', 'verify/*',
+    'tests/unit': ['base/*', 'resp/*', 'net/*', 'proto/*', 'replication/*', 'storage/*', 'server/*', 'client/*', 'cli/*', 'verify/*',
                    'collection/*', 'common/*', 'kv/*', 'tests/support/*', 'tests/unit/*'],
     'tests/storage': ['base/*', 'storage/*', 'tests/support/*', 'tests/storage/*'],
     'tests/sim': ['base/*', 'collection/*', 'proto/*', 'replication/*', 'storage/store.h', 'storage/store_mem.h', 'storage/keyspace.h',
@@ -68,7 +69,7 @@ PROJECT = {
     'tests/cluster/release_before.c': ['proto/opcode.h'],
     'tests/compat': ['kv/*', 'tests/compat/*'],
     'tests/cli': ['base/*', 'collection/*', 'kv/*', 'tests/support/*', 'tests/cli/*'],
-    'tests/fuzz': ['base/*', 'common/*', 'proto/*', 'replication/*', 'storage/*', 'server/*', 'client/*', 'cli/*',
+    'tests/fuzz': ['base/*', 'resp/*', 'common/*', 'proto/*', 'replication/*', 'storage/*', 'server/*', 'client/*', 'cli/*',
                    'collection/*', 'tests/support/*', 'tests/fuzz/*'],
 }
 
@@ -195,7 +196,7 @@ SYSTEM = set('''
 COMPUTING = set('''
     assert.h ctype.h errno.h inttypes.h limits.h stdalign.h stdarg.h stdatomic.h stdbool.h stddef.h stdint.h stdlib.h
     string.h strings.h'''.split())
-SYSTEM_ONLY = {'collection': COMPUTING, 'proto': COMPUTING, 'replication': COMPUTING}
+SYSTEM_ONLY = {'resp': COMPUTING, 'collection': COMPUTING, 'proto': COMPUTING, 'replication': COMPUTING}
 
 # Folder -> the system headers it must not have: base and storage know no network.
 NETWORK = {'arpa/inet.h', 'netdb.h', 'netinet/in.h', 'netinet/ip.h', 'netinet/tcp.h', 'sys/socket.h', 'sys/un.h',

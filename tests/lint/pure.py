@@ -2,7 +2,7 @@
 """The replication layer is a function of events: it calls nothing that reads a clock, draws a random number, does I/O or
 starts a thread. Checked on what the compiler left: the undefined symbols of its archive.
 
-usage: pure.py NM REPLICATION_ARCHIVE BASE_ARCHIVE COLLECTION_ARCHIVE
+usage: pure.py NM REPLICATION_ARCHIVE BASE_ARCHIVE PURE_ARCHIVE...
 """
 
 import fnmatch
@@ -14,7 +14,7 @@ from lint import Tap
 # Of the C library: memory, strings, arithmetic, sorting by a total order, formatting into memory, and the way out.
 LIBC = set('''
     memcpy memmove memset memcmp memchr memrchr memmem rawmemchr
-    strlen strnlen strcmp strncmp strchr strrchr strspn strcspn strstr
+    strlen strnlen strcmp strncmp strchr strrchr strspn strcspn strpbrk strstr
     malloc calloc realloc reallocarray free
     qsort bsearch snprintf vsnprintf abort
     __memcpy_chk __memmove_chk __memset_chk __snprintf_chk __vsnprintf_chk __stack_chk_fail __stack_chk_guard'''.split())
@@ -71,9 +71,9 @@ def users(replication_nm, name):
     return ', '.join(found)
 
 
-def main(nm, replication, base, collection):
+def main(nm, replication, base, *pure):
     tap = Tap()
-    replication_nm, base_nm = run_nm(nm, replication) + run_nm(nm, collection), run_nm(nm, base)
+    replication_nm, base_nm = ''.join(run_nm(nm, archive) for archive in (replication, *pure)), run_nm(nm, base)
     tap.check('both archives have symbols', [
         f'{archive}: none' for archive, text in ((replication, replication_nm), (base, base_nm)) if not symbols(text)[0]])
     tap.check('the replication layer is a function of its events', [
@@ -82,4 +82,4 @@ def main(nm, replication, base, collection):
 
 
 if __name__ == '__main__':
-    main(*sys.argv[1:5])
+    main(*sys.argv[1:])

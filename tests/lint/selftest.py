@@ -30,6 +30,8 @@ BAD_INCLUDES = [
     # collection is pure, and each library of scripts and archives has one home
     ('collection/encoding.c', '#include "proto/msg.h"'),
     ('cli/archive/envelope.c', '#include "storage/store.h"'),
+    ('resp/resp_reply.c', '#include "collection/command.h"'),
+    ('base/buf.c', '#include "resp/resp_reply.h"'),
     ('server/resp/engine/resp_op.c', '#include "server/shard/shard.h"'),
     ('server/resp/session/resp_call.c', '#include "server/resp/commands/resp_commands.h"'),
     ('server/resp/session/resp_call.c', '#include <lua.h>'),

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The folders mirror the source tree.
 subdir('base')
+subdir('resp')
 subdir('collection')
 subdir('common')
 subdir('net')

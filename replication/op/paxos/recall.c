@@ -2,9 +2,9 @@
 #include "replication/op/paxos/recall.h"
 
 #include "base/bytes.h"
-#include "base/resp_reply.h"
 #include "replication/core/actions.h"
 #include "replication/model/intent.h"
+#include "resp/resp_reply.h"
 
 struct recall_note {
 	struct recall_note *next;

@@ -3,7 +3,7 @@
 
 #include "base/hash.h"
 #include "base/hmap.h"
-#include "base/resp_glob.h"
+#include "resp/resp_glob.h"
 #include "server/resp/syntax/resp_limits.h"
 
 _Static_assert(SHARDS_MAX <= 64, "a shard is a bit of a uint64_t");

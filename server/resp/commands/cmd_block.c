@@ -54,7 +54,7 @@ static void take_popped(struct resp_call *call, const struct msg_result *result)
 {
 	struct slice reply = result->value;
 	bool is_error = reply.size > 0 && reply.data[0] == '-';
-	bool is_other_type = slice_equal(reply, slice_str("-" RESP_TYPE_ERROR "\r\n"));
+	bool is_other_type = resp_failure_decode(reply, NULL) == FAILURE_WRONG_TYPE;
 	if (result->status == KV_OK && reply.size == 0)
 		resp_call_fail(
 			call,

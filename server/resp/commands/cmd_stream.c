@@ -26,7 +26,7 @@ static struct stream_read *parse(struct resp_call *call, const struct resp_plan 
 	call->plan = plan;
 	const char *error = stream_read_parse(call->argc, call->argv, &x->read);
 	if (error || x->read.block_ms > INT64_MAX - (int64_t)resp_session_now_ms(call->session))
-		resp_call_fail(call, "%s", error ? error : "ERR timeout is out of range");
+		resp_call_fail(call, "ERR %s", error ? error : "timeout is out of range");
 	return call->failed ? NULL : &x->read;
 }
 

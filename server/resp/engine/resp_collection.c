@@ -158,8 +158,8 @@ static void store(struct resp_view *v, struct view_key *k, const struct coll_key
 static bool stops_at_limit(struct resp_view *v, const struct resp_op *op)
 {
 	const struct view_command *c = v->command;
-	struct slice text = coll_limit_text(buf_slice(&c->out));
-	if (text.size == 0 || c->call.keys->room == 0)
+	struct slice text;
+	if (resp_failure_decode(buf_slice(&c->out), &text) != FAILURE_TOO_LARGE || c->call.keys->room == 0)
 		return false;
 	for (uint32_t i = 0; i < c->key_count; i++) {
 		if (c->call.keys[i].full && c->keys[i]->awaits_flush) {

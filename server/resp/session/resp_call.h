@@ -9,14 +9,30 @@
 #ifndef KV_SERVER_RESP_CALL_H
 #define KV_SERVER_RESP_CALL_H
 
-#include "base/resp_glob.h"
-#include "base/resp_reply.h"
-#include "base/resp_text.h"
 #include "proto/scan_pager.h"
+#include "resp/resp_failure.h"
+#include "resp/resp_glob.h"
+#include "resp/resp_reply.h"
+#include "resp/resp_text.h"
 #include "server/resp/session/resp_command.h"
 #include "server/resp/session/resp_session.h"
 
-#define RESP_LEAVE_FORMAT "TRYAGAIN %s; reconnect and send the command again"
+#define RESP_LEAVE_FORMAT  "TRYAGAIN %s; reconnect and send the command again"
+#define RESP_SYNTAX_ERROR  "ERR " REASON_SYNTAX
+#define RESP_INTEGER_ERROR "ERR " REASON_INTEGER
+#define RESP_TYPE_ERROR    "WRONGTYPE " REASON_TYPE
+#define RESP_SIZE_ERROR    RESP_TOO_LARGE " string exceeds maximum allowed size (proto-max-bulk-len)"
+#define RESP_MEMORY_ERROR  "TRYAGAIN the node has reached limits.memory; retry later"
+#define RESP_DISCARDED     "EXECABORT Transaction discarded because of:"
+#define RESP_SPOILED       "EXECABORT Transaction discarded because of previous errors."
+
+/*
+ * The codes with which kvd refuses what Redis would have done. They are not ERR, which phpredis turns into false: the
+ * program would go on as if its write had been applied.
+ */
+#define RESP_UNSUPPORTED "UNSUPPORTED"
+#define RESP_TOO_LARGE   "TOOLARGE"
+#define RESP_REFUSED     "REFUSED"
 
 struct resp_block;
 struct resp_program;

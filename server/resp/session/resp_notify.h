@@ -16,7 +16,7 @@
 
 #include "base/buf.h"
 #include "base/hmap.h"
-#include "base/resp_glob.h"
+#include "resp/resp_glob.h"
 #include "server/resp/channels/channel_topics.h"
 #include "server/shard/node.h"
 

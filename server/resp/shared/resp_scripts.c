@@ -4,7 +4,7 @@
 #include <pthread.h>
 
 #include "base/hash.h"
-#include "base/resp_text.h"
+#include "resp/resp_text.h"
 #include "server/resp/syntax/resp_limits.h"
 
 /** One user's share. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/resp/syntax/resp_parse.h"
 
-#include "base/resp_text.h"
+#include "resp/resp_text.h"
 #include "server/resp/syntax/resp_limits.h"
 
 enum { LENGTH_LINE_MAX = 24 }; /* a type byte, a 64-bit integer and CRLF */

@@ -23,5 +23,4 @@ kv_tests += {'name': 'pool', 'suite': 'unit', 'sources': files('test_pool.c'), '
 kv_tests += {'name': 'rng', 'suite': 'unit', 'sources': files('test_rng.c'), 'deps': [base_dep, cmocka_dep]}
 kv_tests += {'name': 'status', 'suite': 'unit', 'sources': files('test_status.c'), 'deps': [base_dep, cmocka_dep]}
 kv_tests += {'name': 'uuid', 'suite': 'unit', 'sources': files('test_uuid.c'), 'deps': [base_dep, cmocka_dep]}
-kv_tests += {'name': 'resp_glob', 'suite': 'unit', 'sources': files('test_resp_glob.c'), 'deps': [base_dep, cmocka_dep]}
 kv_tests += {'name': 'striped', 'suite': ['unit', 'threads'], 'sources': files('test_striped.c'), 'deps': [base_dep, cmocka_dep, threads_dep]}

@@ -140,7 +140,7 @@ static void a_command_that_fits_after_a_flush_is_to_be_tried_again(void **state)
 	set_page_size(c, 0);
 	assert_int_equal(try_adding(c, "rpush", 5, HUGE_SIZE), KV_OK);
 	assert_int_equal(try_adding(c, "rpush", 5, HUGE_SIZE), KV_CONDITION_FAILED);
-	assert_true(coll_limit_text(buf_slice(&c->value)).size > 0);
+	assert_int_equal(resp_failure_decode(buf_slice(&c->value), NULL), FAILURE_TOO_LARGE);
 	set_page_size(c, PAGE_SIZE_HERE);
 	assert_int_equal(try_adding(c, "rpush", 5, HUGE_SIZE), KV_OVERLOADED);
 	assert_false(c->result.in_doubt);

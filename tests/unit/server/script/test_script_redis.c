@@ -15,7 +15,7 @@
 #include <sys/wait.h>
 
 #include "base/fd.h"
-#include "base/resp_reply.h"
+#include "resp/resp_reply.h"
 #include "tests/unit/server/script/fixture.h"
 
 #define END_MARK "end of the reply"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "base/resp_text.h"
+#include "resp/resp_text.h"
 
 bool resp_is(struct slice text, const char *word)
 {

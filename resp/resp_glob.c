@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "base/resp_glob.h"
+#include "resp/resp_glob.h"
 
 #include "base/base.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "base/resp_reply.h"
+#include "resp/resp_reply.h"
 
 #include <stdarg.h>
 

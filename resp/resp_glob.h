@@ -8,8 +8,8 @@
  *
  * Pure; any thread. Patterns have at most RESP_PATTERN_SIZE_MAX bytes, and every such text is a valid one.
  */
-#ifndef KV_BASE_RESP_GLOB_H
-#define KV_BASE_RESP_GLOB_H
+#ifndef KV_RESP_GLOB_H
+#define KV_RESP_GLOB_H
 
 #include "base/slice.h"
 

@@ -1,25 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /** Replies of the Redis protocol, appended to a buffer. RESP3 differs from RESP2 only where a function takes it. */
-#ifndef KV_BASE_RESP_REPLY_H
-#define KV_BASE_RESP_REPLY_H
+#ifndef KV_RESP_REPLY_H
+#define KV_RESP_REPLY_H
 
 #include "base/buf.h"
-
-#define RESP_SYNTAX_ERROR  "ERR syntax error"
-#define RESP_INTEGER_ERROR "ERR value is not an integer or out of range"
-#define RESP_TYPE_ERROR    "WRONGTYPE Operation against a key holding the wrong kind of value"
-#define RESP_SIZE_ERROR    RESP_TOO_LARGE " string exceeds maximum allowed size (proto-max-bulk-len)"
-#define RESP_MEMORY_ERROR  "TRYAGAIN the node has reached limits.memory; retry later"
-#define RESP_DISCARDED     "EXECABORT Transaction discarded because of:"
-#define RESP_SPOILED       "EXECABORT Transaction discarded because of previous errors."
-
-/*
- * The codes with which kvd refuses what Redis would have done. They are not ERR, which phpredis turns into false: the
- * program would go on as if its write had been applied.
- */
-#define RESP_UNSUPPORTED "UNSUPPORTED"
-#define RESP_TOO_LARGE   "TOOLARGE"
-#define RESP_REFUSED     "REFUSED"
 
 /** Arguments for "%.*s" that quote a client's text in an error. */
 #define RESP_QUOTE(text) (int)MIN((text).size, (size_t)128), (const char *)(text).data

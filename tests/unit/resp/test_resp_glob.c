@@ -3,8 +3,8 @@
 #include "tests/support/test.h"
 
 #include "base/buf.h"
-#include "base/resp_glob.h"
 #include "base/rng.h"
+#include "resp/resp_glob.h"
 
 /** Tests BYTE against the set that starts at *AT, behind its bracket, and steps over it. The end closes a set. */
 static bool set_has(struct slice pattern, size_t *at, uint8_t byte)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /** Redis's syntax for words; base/decimal.h has that of numbers, resp_glob.h that of patterns. Pure; any thread. */
-#ifndef KV_BASE_RESP_TEXT_H
-#define KV_BASE_RESP_TEXT_H
+#ifndef KV_RESP_TEXT_H
+#define KV_RESP_TEXT_H
 
 #include "base/decimal.h"
 
