@@ -8,6 +8,7 @@
 #include "cli/data/commands.h"
 #include "cli/dev/commands.h"
 #include "cli/inspect/commands.h"
+#include "cli/load/commands.h"
 #include "cli/setup/commands.h"
 #include "cli/verify/commands.h"
 

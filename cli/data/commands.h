@@ -32,7 +32,6 @@ int cmd_mget(struct ctl *ctl);
 int cmd_mput(struct ctl *ctl);
 int cmd_scan(struct ctl *ctl);
 int cmd_watch(struct ctl *ctl);
-int cmd_load(struct ctl *ctl);
 int cmd_export(struct ctl *ctl);
 
 /* cli/data/cmd_repair_collections.c */

@@ -113,7 +113,7 @@ BAD_INCLUDES = [
     ('replication/op/op_get.c', '#include "verify/history.h"'),
     # tests and examples
     ('cli/ctl/output.c', '#include <histedit.h>'),
-    ('cli/data/cmd_load.c', '#include <hiredis/hiredis.h>'),
+    ('cli/load/cmd_load.c', '#include <hiredis/hiredis.h>'),
     ('tests/sim/sim.c', '#include "server/shard/node.h"'),
     ('tests/cluster/plant.c', '#include "server/shard/node.h"'),
     ('tests/cluster/plant_record.c', '#include "replication/core/core.h"'),
@@ -142,8 +142,8 @@ BAD_INCLUDES = [
     ('docs/example.c', '#include "base/buf.h"'),
     ('tests/compat/program.c', '#include "base/buf.h"'),
     # one library, its own files
-    ('cli/data/cmd_load.c', '#include <csv.h>'),
-    ('cli/data/cmd_load.c', '#include <zlib.h>'),
+    ('cli/load/cmd_load.c', '#include <csv.h>'),
+    ('cli/load/cmd_load.c', '#include <zlib.h>'),
     ('base/buf.c', '#include <xxhash.h>'),
     ('storage/wal_check.c', '#include <isa-l/crc.h>'),
     ('storage/keyspace.c', '#include <xxhash.h>'),

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/data/redis_changes.h"
+#include "cli/load/redis_changes.h"
 
 #include <poll.h>
 #include <pthread.h>
 
-#include "cli/data/redis_link.h"
+#include "cli/load/redis_link.h"
 
 enum { NAME_OVERHEAD = 100 }; /* bytes */
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/data/redis_info.h"
+#include "cli/load/redis_info.h"
 
 #include <ctype.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/data/redis_source.h"
+#include "cli/load/redis_source.h"
 
 #include "base/clock.h"
 #include "base/decimal.h"

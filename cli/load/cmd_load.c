@@ -6,12 +6,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/data/commands.h"
 #include "cli/data/redis_bucket.h"
-#include "cli/data/redis_check.h"
-#include "cli/data/redis_dump.h"
-#include "cli/data/redis_follow.h"
 #include "cli/data/row_writer.h"
+#include "cli/load/commands.h"
+#include "cli/load/redis_check.h"
+#include "cli/load/redis_dump.h"
+#include "cli/load/redis_follow.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/rows_reader.h"
 

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/data/redis_sync.h"
+#include "cli/load/redis_sync.h"
 
 #include <kv/update.h>
 #include <semaphore.h>
 
 #include "base/clock.h"
 #include "base/hlc.h"
-#include "cli/data/delta.h"
 #include "cli/data/redis_bucket.h"
+#include "cli/load/delta.h"
 #include "cli/text/interrupt.h"
 
 /** A row of the source, and what the bucket has under its key. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/data/delta.h"
+#include "cli/load/delta.h"
 
 #include <kv/types.h>
 
