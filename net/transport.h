@@ -31,7 +31,7 @@ struct transport_class {
 
 struct transport {
 	const struct transport_class *class;
-	int fd;               /* read-only: to wait for */
+	int fd;               /* read-only: the socket, for the event loop to watch */
 	struct tls_link *tls; /* NULL: not encrypted */
 };
 

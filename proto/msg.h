@@ -21,13 +21,11 @@
 struct msg {
 	uint16_t opcode; /* enum msg_opcode */
 	bool reply;
-	uint64_t id; /* unique at the sender of the request; a reply carries its request's */
-	hlc_t hlc;   /* sender's clock; 0 from clients that have none */
-	uint64_t
-		epoch; /* sender's map epoch; replica requests: epoch of the partition's row as the sender knows it */
-	uint32_t shard; /* background messages: which core of the sender asked, echoed in the reply */
-	struct blob *
-		value_in; /* holds the value, for who keeps it without a copy; NULL: it lives as all the rest. Not sent */
+	uint64_t id;           /* chosen by the sender of a request, and repeated in the reply */
+	hlc_t hlc;             /* the sender's hybrid logical clock; 0 from a client without one */
+	uint64_t epoch;        /* the sender's map epoch; in a request to a replica, the epoch of the replica set */
+	uint32_t shard;        /* background requests: the sender's shard, repeated so that the reply finds it */
+	struct blob *value_in; /* not sent: the value's buffer, to keep it without a copy; may be NULL */
 	union { /* one member for each row of MSG_BODIES; OPCODES says which is in use (proto/opcodes.h) */
 #define MSG_MEMBER(name, member, type, ...) struct type member;
 		MSG_BODIES(MSG_MEMBER)

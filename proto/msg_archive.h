@@ -52,19 +52,19 @@ struct msg_catalog_export {
 	/* reply */
 	enum kv_status status;
 	struct slice message;
-	uint32_t size; /* of the whole text */
-	uint64_t hash; /* the same */
+	uint32_t size; /* the size of the whole exported text */
+	uint64_t hash; /* the hash of the whole exported text */
 	struct slice text;
 };
 
 /** OP_MARK and its reply, between two cores (replication/feed/watch_mark.c). */
 struct msg_mark {
-	uint32_t core;     /* the sender's */
+	uint32_t core;     /* the sending shard */
 	uint32_t pause_ms; /* start no transaction for so long; 0 ends a pause */
 	hlc_t floor;       /* raise the promise floors of all partitions to it first; 0: none */
 	/* reply */
 	bool committing; /* a transaction of this core is being locked or decided */
-	bool releasing;  /* one is being unlocked */
+	bool releasing;  /* a transaction of this core is being unlocked */
 	bool locked;     /* the core may hold a locked key */
 	bool held;       /* it has held writes, which no journal notes */
 	uint64_t locks;  /* changes whenever it stores a lock, or restarts */

@@ -21,7 +21,7 @@ struct bucket_policy {
 	uint32_t rate;                          /* requests a second, across the cluster */
 	bool strong_writes;                     /* fixed at creation */
 	bool promotes; /* a write at another level runs as a strong one, and is not refused; see catalog_database_name */
-	bool no_index; /* the same: its keys are not in the key index, so it has no ordered scans */
+	bool no_index; /* fixed at creation: its keys are not indexed, so it has no ordered scans */
 };
 
 /** The parts of a policy that CATALOG_BUCKET_SET replaces. */

@@ -20,7 +20,7 @@ struct msg_channel {
 	struct slice name;  /* PUBLISH: the channel. TOPICS without a value: a pattern for the names */
 	struct slice value; /* PUBLISH: the message. TOPICS and its reply: rows of names and counts */
 	uint64_t run;       /* PUBLISH, reply to LISTEN: identifies the sending process */
-	uint64_t sequence;  /* the same: how many messages that process has published */
+	uint64_t sequence;  /* with `run`: how many messages that process has published */
 	uint64_t count;     /* reply to PUBLISH: the subscriptions that get the message */
 	bool truncated;     /* reply to TOPICS: not all rows fit */
 };

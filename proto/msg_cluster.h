@@ -24,17 +24,16 @@ struct map_node {
 	struct slice client_address;
 	struct slice zone;
 	uint32_t weight;
-	uint64_t features;      /* bit N - 1: it can do what came with feature level N */
+	uint64_t features;      /* bit N - 1 is set if the node supports feature level N */
 	bool leave_staged;      /* NORMAL or JOINING: a commit makes it LEAVING */
 	bool gone_staged;       /* a commit makes it REMOVED: it is dead, and nothing is copied from it */
-	bool keep_staged;       /* LEAVING: a commit makes it stay after all */
+	bool keep_staged;       /* LEAVING: a commit cancels its departure */
 	node_id replaces;       /* STAGED: a commit makes that node REMOVED; NODE_NONE: none */
 	uint32_t weight_staged; /* a commit makes it the weight; 0: none */
 	bool zone_staged;       /* a commit makes zone_next the zone */
 	struct slice zone_next;
-	uint32_t
-		tenure; /* 0: the first holder of its index; else above those before it (replication/model/tenure.h) */
-	uint64_t removed_epoch; /* REMOVED: of a map in which it was so already; 0: not noted yet */
+	uint32_t tenure;        /* tells apart the nodes that have had this index (replication/model/tenure.h) */
+	uint64_t removed_epoch; /* REMOVED: an epoch by which it had been removed; 0: not recorded yet */
 };
 
 /** True if a commit does something to NODE. */
@@ -67,7 +66,7 @@ struct map_move {
 	uint16_t partition;
 	uint16_t old_count, new_count;
 	node_id old_row[REPLICAS_MAX], new_row[REPLICAS_MAX];
-	struct uuid session; /* of this try; what says another is refused */
+	struct uuid session; /* identifies this attempt of the move; messages of other attempts are refused */
 };
 
 /** Admits one node once. */
@@ -113,7 +112,7 @@ struct map_desc {
 	uint32_t partitions;
 	uint32_t replicas;        /* the replication factor */
 	uint32_t replicas_staged; /* a commit makes it the replication factor; 0: none */
-	bool resizing;            /* some rows still have the size of an earlier factor */
+	bool resizing;            /* some replica sets still have the size of an earlier replication factor */
 	uint32_t node_count;
 	const struct map_node *nodes;
 	const node_id *rows;
@@ -121,11 +120,11 @@ struct map_desc {
 	uint32_t move_count;
 	const struct map_move *moves;
 	uint32_t voter_count;
-	node_id voters[VOTERS_MAX]; /* decide on the map after this one */
+	node_id voters[VOTERS_MAX]; /* the Paxos acceptors for the next map */
 	uint32_t token_count;
 	struct map_token tokens[TOKENS_MAX];
 	bool paused;                  /* no move starts */
-	uint64_t feature_level;       /* every node can do what came up to it, and may */
+	uint64_t feature_level;       /* all nodes support the features up to this level, and may use them */
 	struct map_settings settings; /* 0 below FEATURE_SETTINGS */
 	uint64_t catalog_version;     /* of the catalog of buckets, users and roles; 0 below FEATURE_CATALOG */
 	struct slice catalog_change;  /* encoded change that made that version; never shown to clients */
@@ -165,7 +164,7 @@ struct msg_map {
 /** OP_INIT_RESERVE: asks an empty node to take part in forming a cluster; the reply says who it is. */
 struct msg_init {
 	struct uuid cluster; /* zero: a probe, which reserves nothing */
-	node_id from, index; /* the asker and the node asked, in the map to be */
+	node_id from, index; /* the indexes of the sender and the receiver in the first map */
 	struct slice from_address;
 	bool open; /* the cluster is new, and would have no users */
 	/* reply */
@@ -189,15 +188,14 @@ struct msg_cluster_init {
  */
 struct msg_vote {
 	struct version ballot;
-	uint64_t epoch; /* of the map to be decided: one above the asker's */
-	const struct map_desc
-		*map; /* ACCEPT: proposed. Reply to PREPARE: accepted here before, or NULL. Any reply with
-				       KV_STALE: the newer map in force here */
+	uint64_t epoch; /* the epoch to be decided, which is one above the sender's */
+	/* ACCEPT: the proposal. Reply to PREPARE: the map accepted earlier, or NULL. With KV_STALE: the newer map. */
+	const struct map_desc *map;
 	/* reply */
-	enum kv_status
-		status; /* KV_OK; KV_CONFLICT: a higher ballot is promised; KV_STALE; KV_NOT_READY: my map is older */
+	/* KV_CONFLICT: a higher ballot is promised. KV_NOT_READY: the voter's map is older. */
+	enum kv_status status;
 	struct version promised; /* highest ballot promised here */
-	struct version accepted; /* PREPARE: ballot of map; {0,0} none */
+	struct version accepted; /* PREPARE: the ballot under which `map` was accepted; {0,0}: none */
 };
 
 /** OP_JOIN and its reply; the map follows by MAP_PUSH. */
@@ -221,12 +219,12 @@ struct msg_move {
 	uint16_t partition;
 	struct uuid session;
 	/* OPEN reply */
-	hlc_t fence;               /* clock after the joint map came into force here */
-	struct version seal, drop; /* floors of the partition */
-	uint64_t keys, bytes;      /* in the partition; REPORT: to copy, an estimate */
+	hlc_t fence;               /* the old replica's clock after it adopted the joint map */
+	struct version seal, drop; /* see struct partition_floors (replication/replica/acceptor.h) */
+	uint64_t keys, bytes;      /* the partition's size; REPORT: the estimated total to copy */
 	/* PULL */
 	struct slice cursor; /* empty: the start; reply: where the next page begins */
-	bool done;           /* reply: there is none */
+	bool done;           /* reply: this is the last page */
 	struct slice page;   /* reply: records, replication/core/page.h; travels as the frame's value */
 	/* REPORT */
 	enum move_stage stage;
@@ -235,7 +233,7 @@ struct msg_move {
 	uint32_t retries;
 	struct slice message; /* last error */
 	/* replies */
-	enum kv_status status; /* KV_OK; KV_STALE: another session or epoch; KV_NOT_READY: later */
+	enum kv_status status; /* KV_STALE: wrong session or epoch. KV_NOT_READY: retry later */
 };
 
 struct tree_root {
@@ -248,16 +246,14 @@ enum { FEATURE_LEAF_SPANS = 4 };
 
 /** OP_TREE_ROOTS, OP_TREE_LEAVES, OP_TREE_KEYS and replies: where do two replicas of a partition differ? */
 struct msg_tree {
-	uint32_t root_count; /* ROOTS: the sender's; reply: of those the receiver has another hash for */
+	uint32_t root_count; /* ROOTS: the sender's Merkle roots; reply: the receiver's, where they differ */
 	const struct tree_root *roots;
 	uint16_t partition;   /* LEAVES, KEYS */
 	uint16_t leaf;        /* KEYS */
-	uint16_t more_leaves; /* KEYS: so many after that one are listed too */
+	uint16_t more_leaves; /* KEYS: how many of the following leaves to list too */
 	struct slice cursor;
 	bool done;
-	struct slice
-		page; /* reply: LEAVES: a u64 a leaf, little-endian, then a bit a leaf: it holds weak copies; KEYS:
-			      keys and versions, replication/core/page.h; travels as the frame's value */
+	struct slice page; /* reply: the leaf hashes, or keys and versions; proto/peer.proto has the layouts */
 	enum kv_status status;
 };
 
@@ -273,15 +269,14 @@ struct msg_gc {
 	uint16_t partition;
 	enum gc_step step;
 	struct version floor;
-	struct slice
-		page; /* keys and versions, or records; reply to CHECK: a byte each (replication/gc/gc.h); travels as the value */
+	struct slice page; /* keys and versions, or records; reply to CHECK: a verdict byte for each key */
 	enum kv_status status;
 };
 
 /** OP_PROBE and its reply. */
 struct msg_probe {
 	node_id target;
-	bool reached; /* reply */
+	bool reached; /* reply: the node that was asked could reach `target` */
 };
 
 enum change_kind {
@@ -311,11 +306,11 @@ struct msg_change {
 	enum change_kind kind;
 	node_id node; /* NODE_NONE: none */
 	struct slice address, client_address;
-	uint64_t features; /* ADDRESS: of `node` */
+	uint64_t features; /* ADDRESS: the new map_node.features of `node` */
 	uint32_t weight, replicas;
 	struct slice zone;
-	uint64_t ttl_ms; /* of a token; 0 = TOKEN_TTL_DEFAULT_MS */
-	uint64_t epoch;  /* COMMIT, at_once: of the map that was planned on; 0: any */
+	uint64_t ttl_ms; /* TOKEN: how long it is valid; 0: TOKEN_TTL_DEFAULT_MS */
+	uint64_t epoch;  /* COMMIT, at_once: the epoch of the map that the plan assumed; 0: any */
 	bool at_once;    /* NODE_LEAVE: staged and committed in one map */
 	uint32_t deadline_ms;
 	struct map_settings settings;
@@ -332,14 +327,14 @@ struct plan_node {
 /** Reply to OP_CLUSTER_PLAN and OP_CHANGE_PLAN. */
 struct msg_plan {
 	enum kv_status status;
-	struct slice message; /* why there is none, or what to mind: uneven zones, too few nodes left, ... */
-	uint64_t epoch;       /* of the map it is for */
-	bool staged;          /* false: of the change under way */
+	struct slice message; /* why there is no plan, or a warning such as uneven zones */
+	uint64_t epoch;       /* the epoch of the map that the plan assumes */
+	bool staged;          /* the plan is for staged changes; otherwise for the change in progress */
 	uint32_t moves;       /* partitions that change members */
 	uint64_t bytes;
-	uint64_t duration_ms;      /* estimate, with nothing else to do; 0 = not known */
-	uint64_t duration_busy_ms; /* while clients keep nodes so busy that copying is slowed down to the least */
-	uint32_t survives; /* nodes that may fail at any time of it without an acknowledged strong write lost */
+	uint64_t duration_ms;      /* the estimate for an idle cluster; 0: unknown */
+	uint64_t duration_busy_ms; /* the estimate if client load slows copying to its lowest rate */
+	uint32_t survives; /* how many nodes may fail meanwhile without losing an acknowledged strong write */
 	uint32_t node_count;
 	const struct plan_node *nodes;
 };
@@ -349,12 +344,12 @@ struct move_status {
 	uint16_t partition;
 	uint32_t old_count, new_count;
 	node_id old_row[REPLICAS_MAX], new_row[REPLICAS_MAX];
-	node_id node; /* new member; one entry each */
+	node_id node; /* the new replica; a move has one entry for each */
 	enum move_stage stage;
 	uint64_t keys, bytes, keys_done, bytes_done, bytes_per_sec;
 	node_id source;
 	uint32_t retries;
-	uint64_t age_ms; /* of what is told; of the move, if nothing was heard of it yet */
+	uint64_t age_ms; /* the age of this report, or of the move if there is no report yet */
 	struct slice message;
 };
 
@@ -371,15 +366,14 @@ struct msg_move_list {
 struct repair_pair {
 	uint16_t partition;
 	node_id peer;
-	uint64_t
-		equal_age_ms; /* since the two were last known to hold the same; UINT64_MAX: never since the start */
+	uint64_t equal_age_ms; /* time since they were last found equal; UINT64_MAX: not since the node started */
 };
 
 /** OP_REPAIR: asks one core of the node; the reply tells how it stands. */
 struct msg_repair {
 	uint32_t shard; /* which core; the reply echoes it */
 	bool run;       /* compare everything now */
-	bool scrub;     /* and read every record, checking its checksum */
+	bool scrub;     /* also read every record and verify its checksum */
 	/* reply */
 	enum kv_status status;
 	uint32_t shards; /* cores of the node */
@@ -388,11 +382,10 @@ struct msg_repair {
 	uint32_t building;  /* partitions whose tree is not ready */
 	uint64_t exchanges, differing, repaired, scrubbed, corrupt;
 	uint64_t tombstones;
-	uint64_t
-		purge_age_ms; /* old deletions wait: for how long at most; 0: none does; UINT64_MAX: since the start */
+	uint64_t purge_age_ms;    /* how long a purge has been pending; 0: none is; UINT64_MAX: since the start */
 	uint32_t purge_blocked;   /* partitions with old tombstones that cannot be purged */
-	node_id purge_blocked_by; /* a node they wait for; NODE_NONE */
-	uint32_t pair_count;      /* those never equal or oldest first, at most REPAIR_PAIRS_MAX */
+	node_id purge_blocked_by; /* a node that those partitions wait for, or NODE_NONE */
+	uint32_t pair_count;      /* at most REPAIR_PAIRS_MAX, in descending order of equal_age_ms */
 	const struct repair_pair *pairs;
 };
 

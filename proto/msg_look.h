@@ -28,9 +28,9 @@ enum { EXPLAIN_PRESENT = 1, EXPLAIN_TO_BE = 2 };
 /** What a node keeps to tell TARGET about the key, or about all of its partition. */
 struct explain_hint {
 	node_id target;
-	bool key;           /* a hint of the key: it lacks VER, as was noted at CREATED */
-	bool partition;     /* a mark: anything of the partition may be missing there */
-	struct version ver; /* of the key's hint; {0,0}: whatever it is now */
+	bool key;           /* a hint, stored at `created`, says that the target lacks version `ver` */
+	bool partition;     /* the target may lack any key of the partition */
+	struct version ver; /* {0,0}: the hint is for the key's current version */
 	hlc_t created;
 };
 
@@ -39,26 +39,26 @@ struct msg_explanation {
 	enum kv_status status; /* KV_NOT_READY: no map, or its partitions are still being read */
 	struct slice message;
 	uint16_t partition, leaf;
-	uint64_t config_epoch; /* of the row here */
-	uint32_t member;       /* set of EXPLAIN_x; 0: no replica */
-	bool serves;           /* as a replica */
-	enum move_stage stage; /* how far its own joining is or was; 0: was there from the start */
+	uint64_t config_epoch; /* the epoch of the replica set, as this node knows it */
+	uint32_t member;       /* EXPLAIN_PRESENT and EXPLAIN_TO_BE, or-ed; 0: the node is not a replica */
+	bool serves;           /* the node serves the partition as a replica */
+	enum move_stage stage; /* the stage of the partition's move to this node; 0: there was none */
 	enum explain_disk disk;
 	uint32_t stored_size;      /* bytes on disk */
 	bool in_memory;            /* the record below is the one in memory, which the disk has or will have */
 	bool writing;              /* a write of the key is not durable yet */
-	struct record record;      /* without value and lineage; ver 0: none, or it cannot be told */
-	uint32_t lineage;          /* entries */
+	struct record record;      /* without value and lineage; ver 0: absent or unreadable */
+	uint32_t lineage;          /* how many entries the record's lineage has */
 	uint32_t memories;         /* strong copies that were overwritten here and are remembered */
-	struct version promised;   /* highest ballot promised on the key; {0,0}: none above what follows */
-	struct version promise;    /* below it nothing is promised or accepted in the partition */
-	struct version memory;     /* copies up to it may have been forgotten */
-	struct version seal, drop; /* floors of the partition */
-	uint32_t tree;             /* its hash tree: 0 not here, 1 being built, 2 ready, 3 and saved */
-	bool more_hints;           /* than fit */
-	uint32_t hint_count;       /* at most EXPLAIN_HINTS_MAX */
+	struct version promised;   /* the highest ballot promised on the key; {0,0}: only `promise` applies */
+	struct version promise;    /* the partition promises and accepts nothing below this ballot */
+	struct version memory;     /* overwritten copies up to this version may be forgotten */
+	struct version seal, drop; /* see struct partition_floors (replication/replica/acceptor.h) */
+	uint32_t tree;       /* the partition's Merkle tree: 0 absent, 1 being built, 2 ready, 3 ready and saved */
+	bool more_hints;     /* some hints did not fit into the reply */
+	uint32_t hint_count; /* at most EXPLAIN_HINTS_MAX */
 	const struct explain_hint *hints;
-	uint32_t pair_count; /* since when it was known to hold the same as the other replicas; at most ROW_MAX */
+	uint32_t pair_count; /* the anti-entropy state with each other replica; at most ROW_MAX */
 	const struct repair_pair *pairs;
 };
 
@@ -85,8 +85,7 @@ struct config_entry {
 	struct slice fallback; /* the default; empty: there is none, or it is empty */
 	enum config_scope scope;
 	enum config_source source;
-	struct slice
-		waits; /* the file says this since it was read again, and a restart is needed for it; empty: no */
+	struct slice waits; /* a value from the reloaded file that takes effect at a restart; empty: none */
 	bool needs_restart;
 };
 
@@ -107,15 +106,15 @@ struct msg_config_set {
 struct hot_key {
 	uint32_t bucket;
 	struct slice key;
-	uint64_t reads, writes; /* at least */
-	uint64_t error;         /* and at most so many more in all */
+	uint64_t reads, writes; /* lower bounds */
+	uint64_t error;         /* the true total is at most this much higher */
 };
 
 /** Reply to OP_HOT_KEYS. */
 struct msg_hot_keys {
 	enum kv_status status;
-	uint64_t window_ms; /* what is counted happened within it */
-	uint64_t total;     /* requests for keys, of all keys */
+	uint64_t window_ms; /* the period that the counts cover */
+	uint64_t total;     /* the requests for all keys, listed or not */
 	uint32_t count;     /* most asked for first; at most HOT_KEYS_MAX */
 	const struct hot_key *keys;
 };
@@ -146,7 +145,7 @@ struct msg_backup {
 
 struct backup_entry {
 	struct slice name;
-	enum kv_status status; /* KV_OK, or why nothing more is known of it */
+	enum kv_status status; /* KV_OK, or why the fields below are unknown */
 	uint64_t began_ms, size, map_epoch;
 	uint32_t files;
 };
@@ -155,11 +154,11 @@ struct backup_entry {
 struct msg_backups {
 	enum kv_status status;
 	struct slice message;
-	enum backup_work work; /* the last that took time, under way or not; 0: none since the node started */
-	struct slice name;     /* and its backup */
+	enum backup_work work; /* the running or last background job; 0: none since the node started */
+	struct slice name;     /* the backup of that job */
 	bool working;
-	uint64_t size, size_done;   /* of its files, as far as it is known */
-	enum kv_status work_status; /* how it ended */
+	uint64_t size, size_done;   /* the job's total bytes as far as known, and its progress */
+	enum kv_status work_status; /* how the job ended */
 	struct slice work_message;
 	uint32_t count; /* at most BACKUPS_MAX, latest first */
 	const struct backup_entry *entries;
@@ -167,8 +166,7 @@ struct msg_backups {
 
 /** OP_TRACES: which ones. */
 struct msg_trace_query {
-	uint64_t trace_hi,
-		trace_lo; /* those of this trace, whole; both 0: the newest of all, each with its first span alone */
+	uint64_t trace_hi, trace_lo; /* the trace to return; both 0: the first spans of the newest traces */
 };
 
 struct kept_timeline {
@@ -191,12 +189,12 @@ struct status_peer {
 	usec_t round_trip_us;
 	uint64_t hints_pending;
 	uint32_t partitions_dirty;
-	bool link_bad;        /* it is alive and does not answer here */
+	bool link_bad;        /* the peer is alive, but does not respond to this node */
 	bool degraded;        /* its disk has been slow for a while */
-	uint32_t health;      /* as in heartbeats, and what follows */
+	uint32_t health;      /* this and the fields below are as in msg_heartbeat */
 	uint32_t disk_p99_us; /* 0 = not known */
 	uint32_t disk_free_pct;
-	bool disk_low; /* nearly full: no record that grows is stored there */
+	bool disk_low; /* the peer refuses writes that need more disk space */
 };
 
 struct status_counter {

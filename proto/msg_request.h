@@ -17,26 +17,26 @@ enum hello_kind { HELLO_CLIENT = 1, HELLO_PEER = 2, HELLO_KINDS /* their end */ 
 /** OP_HELLO and its reply: first frame both ways. */
 struct msg_hello {
 	enum hello_kind kind;
-	uint32_t proto_min, proto_max; /* reply: both are the chosen one */
+	uint32_t proto_min, proto_max; /* the protocol versions offered; in the reply, both are the chosen one */
 	uint64_t features;
 	struct uuid cluster;        /* zero: none yet */
 	struct uuid node;           /* zero for clients */
 	node_id index;              /* NODE_NONE for clients and nodes without a map */
-	uint64_t incarnation;       /* starts of this node so far */
+	uint64_t incarnation;       /* how often the sending node has started */
 	uint64_t boot_nonce;        /* random at each start: tells two processes with one identity apart */
 	struct slice name;          /* client name and version, or node name */
 	struct slice peer_address;  /* where the sender listens for peers; empty for clients */
-	struct slice http_address;  /* of its status page, as others reach it; empty: none */
+	struct slice http_address;  /* where others reach the sender's status page; empty: it has none */
 	struct slice redis_address; /* the same for its Redis port */
 	uint64_t map_epoch;
 	uint32_t frame_size_max;
-	uint32_t window; /* requests the sender accepts unanswered */
+	uint32_t window; /* how many requests the receiver may have in flight to the sender */
 	uint32_t shards;
 	struct slice auth_mechanisms; /* space separated */
-	struct progress_marks marks;  /* between nodes: the receiver's, and in a request the sender's own */
+	struct progress_marks marks;  /* between nodes: progress marks that reveal a reverted disk */
 	enum kv_status status;        /* reply only: KV_OK, or why the connection is refused */
 	struct slice message;         /* reply only */
-	struct slice user;            /* reply only: whom the client's certificate names; empty: nobody */
+	struct slice user;            /* reply only: the user in the client's certificate; empty: none */
 	uint32_t span_us;             /* reply only: round trip to the farthest peer; 0 within one data centre */
 };
 
@@ -74,37 +74,37 @@ const char *span_name(enum span_kind kind);
 
 struct timeline_span {
 	enum span_kind kind;
-	uint32_t parent; /* index of an earlier one; of the first: 0 */
-	node_id node;    /* where */
-	node_id peer;    /* REPLICA, FORWARD: who was asked; NODE_NONE */
-	usec_t start_us; /* since the request came to the node that tells */
+	uint32_t parent; /* the index of the enclosing span; 0 in the first span */
+	node_id node;    /* the node that spent the time */
+	node_id peer;    /* REPLICA, FORWARD: the node that was asked; otherwise NODE_NONE */
+	usec_t start_us; /* counted from the request's arrival at the reporting node */
 	usec_t took_us;
-	bool open;       /* it had not ended when this was told; took_us is until then */
+	bool open;       /* still running when it was reported; took_us is the time so far */
 	uint32_t result; /* REPLICA: enum replica_answer; REQUEST, FORWARD: enum kv_status; only if !open */
-	uint64_t id;     /* W3C span id; stays on the node. 0: told by another node, which has a span of its own */
+	uint64_t id;     /* not sent: the W3C span ID; 0 in a span that another node reported */
 };
 
 /** Where the time of one request went, as its coordinator saw it; spans[0] is the whole. Or of one served as a replica. */
 struct msg_timeline {
-	struct trace_context context; /* span: of the parent of spans[0], 0: none. The trace id is never 0 */
+	struct trace_context context; /* always has a trace ID; its span is the parent of spans[0], or 0 */
 	uint64_t span;                /* id of spans[0] */
 	node_id node;
 	uint16_t opcode;
 	enum msg_level level;
 	uint16_t partition;
 	uint64_t epoch;
-	struct version ballot; /* the last one, or the version put without one */
-	uint32_t rounds;       /* of messages to replicas */
+	struct version ballot; /* the last Paxos ballot, or the version of a write that needed none */
+	uint32_t rounds;       /* round trips to the replicas */
 	enum kv_status status;
 	bool in_doubt;
-	usec_t took_us; /* until the answer */
+	usec_t took_us; /* from the request's arrival to its response */
 	uint32_t span_count;
 	const struct timeline_span *spans;
-	uint32_t left_out;   /* events that there was no room for */
-	usec_t arrived_us;   /* monotonic; stays on the node */
-	bool slow;           /* it took longer than it should; stays on the node */
-	uint64_t token;      /* of the EV_REQUEST; 0 if another node asked. Stays on the node */
-	struct slice client; /* who sent a slow request, as the host describes it. Stays on the node */
+	uint32_t left_out;   /* how many events did not fit into `spans` */
+	usec_t arrived_us;   /* not sent: the arrival on the monotonic clock */
+	bool slow;           /* not sent: the request counts as slow */
+	uint64_t token;      /* not sent: identifies the EV_REQUEST; 0 if another node asked */
+	struct slice client; /* not sent: describes the client of a slow request */
 };
 
 enum { FEATURE_RANGE = 3 };
@@ -133,46 +133,46 @@ enum { LARGE_REF_SIZE = 24, LARGE_REFS_MAX = 128 }; /* of LARGE_PAGES: a tree, a
 struct msg_request {
 	uint32_t bucket; /* 0 = default */
 	struct slice key;
-	struct slice value;   /* PUT, CAS, APPEND, UPDATE: raw bytes outside the meta part */
+	struct slice value;   /* PUT, CAS, APPEND, UPDATE: the value or the operand */
 	uint64_t value_hash;  /* XXH3 of value computed by the client; 0 = none given */
-	enum value_type type; /* PUT, CAS, UPDATE_SET: of the value, which the node validates */
+	enum value_type type; /* PUT, CAS, UPDATE_SET: the value's type, which the node validates */
 	bool typed;           /* the sender understands types; others never get a collection (proto/untyped.h) */
 	enum msg_level level;
 	enum msg_acks acks;
 	enum msg_large large;
 	/* A strong SCAN of all buckets: the replicas that it reads first raise their promise floor to it; 0: none. */
-	hlc_t after;  /* strong writes: no earlier eventual write of the client has a later t0; 0: assume t0 */
-	bool no_sync; /* eventual PUT, DEL: acks counts replicas that have it in memory */
-	uint32_t deadline_ms;  /* remaining when sent; 0 = DEADLINE_DEFAULT_MS */
-	uint32_t staleness_ms; /* LEVEL_BOUNDED */
-	uint64_t defaults;     /* of the bucket, as the client applied them (msg_bucket.h); 0: it relies on none */
+	hlc_t after;  /* strong writes: the highest t0 of the client's earlier eventual writes; 0: same as t0 */
+	bool no_sync; /* eventual PUT, DEL: replicas acknowledge before their fsync */
+	uint32_t deadline_ms;  /* the time left when it was sent; 0: DEADLINE_DEFAULT_MS */
+	uint32_t staleness_ms; /* LEVEL_BOUNDED: how out of date the value may be */
+	uint64_t defaults;     /* the bucket's defaults that the client applied (msg_bucket.h); 0: none */
 	struct defaults_open open;
 	struct request_id rid;
-	hlc_t t0;         /* the client's reading of the cluster's clock before its first try; 0 = none */
-	uint32_t attempt; /* 0 on the first try, counts retries */
-	uint64_t ttl_ms;  /* 0 = keep for ever */
-	uint64_t fence;
-	uint32_t standby_token; /* of the client that writes to a standby; 0: any other */
+	hlc_t t0;               /* the client's reading of the cluster's clock before its first try; 0 = none */
+	uint32_t attempt;       /* 0 on the first try, counts retries */
+	uint64_t ttl_ms;        /* 0 = keep for ever */
+	uint64_t fence;         /* a fencing token: the write is refused if the key has seen a higher one */
+	uint32_t standby_token; /* entitles the client to write to a standby cluster; 0 from other clients */
 	bool has_expected;
 	struct version expected; /* {0,0} with has_expected: the key must be absent */
 	bool has_expected_hash;
 	uint64_t expected_hash; /* XXH3 that the present value must have */
 	bool if_present;
 	bool recallable; /* TXN: refuse it if its results are too large for a retry to get them */
-	int64_t delta;   /* ADD, UPDATE */
+	int64_t delta;   /* ADD, UPDATE: the increment */
 	struct msg_update update;
-	struct slice session; /* token */
+	struct slice session; /* the session token (proto/session_token.h) */
 	struct trace_context trace;
 	bool timeline_wanted;
 	bool receipt_wanted;
-	bool forwarded; /* sent on by a node that is not a replica; never sent on again */
-	bool awaits_held; /* waits for this node's held write of the key, or without a key for all. Stays on the node */
+	bool forwarded;   /* a node has forwarded it, so it is not forwarded again */
+	bool awaits_held; /* not sent: wait for this node's held write of the key; without a key, for all */
 	/* SCAN: of one partition, on the node asked. RANGE: of all; `partition` only picks the shard that merges. */
 	uint16_t partition;
 	struct slice cursor; /* from the page before; SCAN: opaque; RANGE: a key */
 	struct slice prefix;
 	uint32_t limit;   /* items; 0 = SCAN_ITEMS_MAX */
-	bool raw;         /* also tombstones, expired and weak copies: what is on this replica */
+	bool raw;         /* list all that this replica stores, including tombstones, expired and weak copies */
 	bool all_buckets; /* keys of every bucket; `bucket` is ignored */
 	bool fences;      /* strong SCAN: also deleted keys that have a fencing token, as tombstones */
 	struct msg_range range;
@@ -197,10 +197,10 @@ struct msg_receipt {
 	struct version version;
 	uint64_t epoch;
 	uint32_t acks, hinted;
-	uint32_t rounds; /* phases of messages it took */
+	uint32_t rounds; /* round trips to the replicas */
 	uint32_t staleness_ms;
 	bool repaired;
-	bool no_sync; /* a write that did not wait for the disks: acks counts replicas that have it in memory */
+	bool no_sync; /* the replicas in `acks` acknowledged the write before their fsync */
 	uint32_t replica_count;
 	struct receipt_replica replicas[ROW_MAX];
 };
@@ -212,12 +212,12 @@ struct scan_item {
 	uint64_t expires_ms;
 	uint64_t value_hash;
 	bool tombstone, weak, strong;
-	uint32_t
-		cause; /* LEDGER: enum ledger_cause; org is then the version it lost to, expires_ms the entry's end */
+	/* LEDGER: enum ledger_cause; `org` is then the winner, and `expires_ms` the entry's expiry. */
+	uint32_t cause;
 	uint32_t bucket;      /* SCAN and WATCH with all_buckets */
 	uint32_t event;       /* WATCH: enum watch_event */
 	uint64_t fence;       /* SCAN, WATCH with all_buckets: highest fencing token of the key; 0 = none */
-	enum value_type type; /* also where the value is left out */
+	enum value_type type; /* set even if the value is left out */
 };
 
 /** Why an eventual value is in the ledger. Numbers never change. */
@@ -240,32 +240,30 @@ struct msg_result {
 	enum kv_status status;
 	bool in_doubt; /* a write that may have been applied */
 	uint32_t retry_after_ms;
-	struct slice message;   /* what, why, what next; may be empty */
-	struct version version; /* org of the value read or written */
+	struct slice message;   /* explains a failure to a person; may be empty */
+	struct version version; /* the origin (record.org) of the value that was read or written */
 	struct slice value;
-	uint32_t
-		value_size; /* GET with keys_only: of the value that was left out. Nodes of 0.2.0 return the value. */
-	enum value_type
-		type; /* of the value that was read, or that a refused write found; also if it is left out */
+	uint32_t value_size;  /* GET with keys_only: the omitted value's size. Nodes of 0.2.0 send the value */
+	enum value_type type; /* the type that a read or a refused write found, even without the value */
 	uint64_t value_hash;
 	uint64_t expires_ms;
-	enum msg_outcome outcome; /* OUTCOME */
+	enum msg_outcome outcome; /* OUTCOME: what became of the write in question */
 	uint64_t fence;           /* a GET for the change feed: highest fencing token of the key */
 	struct msg_update_result update;
 	struct msg_txn_result txn;
 	uint32_t staleness_ms; /* reads: the value is at most that old, rounded up; 0 = not known */
 	bool try_other;        /* another replica may be better connected */
 	bool held;             /* the write, or the value read, is a held write (ACKS_ANY) */
-	uint16_t row_count;    /* with KV_STALE: the replicas of the key's partition */
+	uint16_t row_count;    /* with KV_STALE: the size of `row`, which is the key's replica set */
 	node_id row[ROW_MAX];
-	uint64_t defaults; /* with KV_STALE: those of the bucket, if the request named others */
+	uint64_t defaults; /* with KV_STALE: the bucket's defaults, if the request assumed others */
 	struct slice session;
 	const struct msg_receipt *receipt;   /* NULL: none */
-	const struct msg_timeline *timeline; /* the same */
+	const struct msg_timeline *timeline; /* NULL: none */
 	/* SCAN, LEDGER, RANGE, WATCH */
 	uint32_t item_count;
 	const struct scan_item *items;
-	struct slice cursor; /* empty: the partition, or the range, is done */
+	struct slice cursor; /* where the next page begins; empty after the last page */
 	bool all_buckets;    /* SCAN: the request's all_buckets was honoured; older nodes ignore it */
 };
 
@@ -282,34 +280,34 @@ struct msg_replica {
 	uint16_t partition;
 	uint32_t bucket;
 	struct slice key;
-	uint32_t deadline_ms; /* remaining when sent */
-	bool want_value;      /* READ: answer the value, not only its hash */
-	bool no_sync;         /* PUSH, READ: the answer need not wait for the disk */
-	bool adopts;          /* ACCEPT: it keeps the origin of a record that was not known to be stable */
-	bool keep;            /* PUSH: the replica answers for this eventual write until a quorum has it */
-	bool search;          /* PREPARE: also look among the ancestors that the lineage has dropped */
-	bool hinted;          /* PUSH: replay of a hint */
-	bool transfer; /* PUSH: of a move or a tombstone session. Only from a core to itself, never on the wire */
-	bool purge; /* PUSH: removes the record, if it is still this version. Only from a core to itself as well */
-	struct version ballot; /* PREPARE. UNLIST: the origin of the deletion */
-	struct request_id rid; /* PREPARE: look this request up */
+	uint32_t deadline_ms; /* the time left when it was sent */
+	bool want_value;      /* READ, PREPARE: return the value, not only its hash */
+	bool no_sync;  /* PUSH, READ: the reply need not wait for the fsync. ACCEPT: the fsync may be delayed */
+	bool adopts;   /* ACCEPT: it keeps the origin of a record that was not known to be stable */
+	bool keep;     /* PUSH: the replica must preserve this eventual write until a quorum has it */
+	bool search;   /* PREPARE: also look among the ancestors that the lineage has dropped */
+	bool hinted;   /* PUSH: replay of a hint */
+	bool transfer; /* PUSH, never sent: a partition move or a tombstone purge copies the record */
+	bool purge;    /* PUSH, never sent: remove the record if it still has this version */
+	struct version ballot; /* PREPARE: the ballot to promise. UNLIST: the origin of the deletion */
+	struct request_id rid; /* PREPARE: report the copies that descend from this request or `attempts` */
 	uint32_t attempt_count;
 	const struct version *attempts;
 	struct record record;     /* ACCEPT, COPY, PUSH */
-	uint64_t read_epoch;      /* PUSH: epoch of the row the copy was read under */
-	bool direct;              /* ACCEPT: no ballot was prepared for it */
-	struct version next;      /* ACCEPT: ballot to promise with the store; {0,0} none */
+	uint64_t read_epoch;      /* PUSH: the epoch of the replica set when the copy was read */
+	bool direct;              /* ACCEPT: a blind write, which has skipped PREPARE */
+	struct version next;      /* ACCEPT: also promise this ballot, to save the next PREPARE; {0,0}: none */
 	struct msg_splice splice; /* ACCEPT */
-	uint32_t value_max;       /* PREPARE: a larger value is not wanted; 0: any size */
+	uint32_t value_max;       /* PREPARE: a larger value may be left out of the reply; 0: no limit */
 	struct trace_context trace;
 };
 
 /** Where a replica's time went. */
 struct served_time {
-	uint32_t queue_us;  /* until the request was taken up */
-	uint32_t disk_us;   /* until the record was read */
-	uint32_t commit_us; /* until the disk began to write */
-	uint32_t sync_us;   /* until it was durable */
+	uint32_t queue_us;  /* waiting for the shard */
+	uint32_t disk_us;   /* reading the record */
+	uint32_t commit_us; /* waiting for the disk to begin the write */
+	uint32_t sync_us;   /* writing, including the fsync */
 };
 
 enum replica_answer {
@@ -327,20 +325,22 @@ enum replica_answer {
 struct msg_replica_reply {
 	uint16_t partition;
 	enum replica_answer answer;
-	struct record record; /* RECORD, PROMISE */
-	struct version drop_floor;
-	struct version
-		promise; /* REJECT, ACK; OLD, PROMISE: the seal, if what was pushed or asked about is below it and newer than the copy here */
-	struct version stored; /* REJECT, ACK, STORED, OLD: version now here */
-	bool above, no_promise,
-		out; /* REJECT, as in docs/internals/consistency.md. STORED, OLD: above, the value here has an older origin; out, it is a weak copy */
-	bool no_room;                /* BUSY: the disk is nearly full, and the record would take more of it */
-	bool no_base;                /* BUSY: the spliced record cannot be made whole here */
-	struct version memory_floor; /* PROMISE */
-	struct version searched; /* PROMISE: no ancestor of the record above it was asked about; none: not known */
+	struct record record;      /* RECORD, PROMISE */
+	struct version drop_floor; /* with an absent record: tombstones up to this version may be purged */
+	/* REJECT, ACK: the promised ballot. OLD, PROMISE: the partition's seal, if it bars the version in question. */
+	struct version promise;
+	struct version stored; /* REJECT, ACK, STORED, OLD: the version that the replica has now */
+	/* REJECT: a newer version is stored. OLD: a newer version with an older origin. PROMISE: see acceptor_prepare. */
+	bool above;
+	bool no_promise; /* REJECT: the cause was not a promise */
+	bool out;        /* REJECT: no strong copy here descends from the attempt. STORED, OLD: the copy is weak */
+	bool no_room;    /* BUSY: the disk is nearly full, and the record would take more of it */
+	bool no_base;    /* BUSY: the replica lacks the base of the splice, so send the whole value */
+	struct version memory_floor; /* PROMISE: overwritten copies up to this version may be forgotten */
+	struct version searched;     /* PROMISE: no ancestor above this version matches; {0,0}: unknown */
 	uint32_t carrier_count;
 	const struct carrier *carriers;
-	uint64_t config_epoch;     /* EPOCH: epoch of the partition's row here */
+	uint64_t config_epoch;     /* EPOCH: the epoch of the replica set, as this replica knows it */
 	struct served_time served; /* zero unless the request has a trace */
 };
 
@@ -360,18 +360,18 @@ struct msg_heartbeat {
 	usec_t sent_us; /* sender's monotonic clock, echoed */
 	uint64_t incarnation;
 	uint64_t map_epoch;
-	uint32_t health; /* 0 best to 7 */
+	uint32_t health; /* the sender's health score, from 0 (best) to 7 */
 	uint32_t queue_us;
 	uint32_t disk_p99_us;
 	uint32_t disk_free_pct;
-	bool disk_low; /* no record that grows is stored */
+	bool disk_low; /* the sender's disk is nearly full, so it refuses writes that need more space */
 	bool disk_stalled;
-	bool starting; /* the sender's core does not count in its quorums yet */
-	hlc_t stored_hlc; /* what the sender acknowledged before this reading of its clock is at the receiver; 0 = unknown */
-	uint32_t shards; /* cores of the sender */
-	bool drained; /* a node that leaves: this core of it has no partition, and no hint or mark for others, any more */
-	uint32_t quorum_us;          /* round trip to the sender's nearest quorum; 0 within one data centre */
-	uint32_t core;               /* which of the sender's cores tells so */
+	bool starting;      /* the sender's core does not count in its quorums yet */
+	hlc_t stored_hlc;   /* the receiver has all that the sender acknowledged before this time; 0: unknown */
+	uint32_t shards;    /* how many shards the sender has */
+	bool drained;       /* the sender is leaving, and this shard has no partitions or hints left */
+	uint32_t quorum_us; /* round trip to the sender's nearest quorum; 0 within one data centre */
+	uint32_t core;      /* the sending shard */
 	struct hint_backlog backlog; /* empty in replies, and from older versions */
 };
 
@@ -379,8 +379,8 @@ struct msg_heartbeat {
 struct msg_hint {
 	uint64_t pending;
 	uint32_t granted; /* keys that may be pushed now; 0 = ask later */
-	uint32_t pace_ms; /* ask again after */
-	/* The sender leaves PARTITION: the receiver is to remember that it owes TARGET all of it. Reply: granted 1, it does. */
+	uint32_t pace_ms; /* how long to wait before asking again */
+	/* The sender leaves `partition`, and asks the receiver to repair all of it on `target`. granted = 1 confirms. */
 	bool mark;
 	uint16_t partition;
 	node_id target;

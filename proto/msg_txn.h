@@ -59,10 +59,10 @@ struct step_result {
 	enum update_refusal refusal;
 	bool existed;           /* the key had a value before the step; always false for a blind write */
 	bool skipped;           /* a chained step that did not run; its status is KV_CONDITION_FAILED */
-	struct version version; /* of what was read; after a write, the key's version after the transaction */
+	struct version version; /* the version read; for a write, the key's version after the transaction */
 	uint64_t expires_ms;
 	struct slice value;   /* READ: the value. UPDATE: as OP_UPDATE returns it */
-	enum value_type type; /* of what the step found; VALUE_STRING for a blind write */
+	enum value_type type; /* the type that the step found; VALUE_STRING for a blind write */
 };
 
 /**

@@ -32,8 +32,8 @@ struct version {
 
 /** Names a write for ever, retries included. {0,0} means the client gave none. */
 struct request_id {
-	uint64_t client; /* random, one a client instance */
-	uint64_t seq;    /* counts up in that client; with REQUEST_LANE in that lane */
+	uint64_t client; /* a random number that identifies a client instance, or one of its lanes */
+	uint64_t seq;    /* rises with each write of that client; the top bits are the flags below */
 };
 
 /**
@@ -73,31 +73,30 @@ enum { FEATURE_TYPES = 4 };
  * ver 0 means absent; then drop_floor tells up to which version tombstones were dropped.
  */
 struct record {
-	struct version ver; /* of this copy */
-	struct version org; /* attempt that made the value; what clients see as the version */
-	bool weak;          /* stored below a promise */
+	struct version ver; /* orders the copies of a key; rises also when Paxos stores the same value again */
+	struct version org; /* origin: the version that first wrote this value, which clients see */
+	bool weak;          /* stored under a newer Paxos promise, so it does not count towards a quorum */
 	bool tombstone;
 	bool strong;    /* written by a strong operation */
-	bool has_value; /* false where only a digest travels, and for tombstones */
+	bool has_value; /* false for a tombstone, and if a message has only the value's hash and size */
 	uint32_t value_size;
 	struct request_id rid;
-	uint64_t result;     /* outcome to repeat to a retried request */
-	uint64_t expires_ms; /* milliseconds since 1970 on the cluster's clock; 0 = never */
-	uint64_t fence;
-	uint64_t value_hash; /* XXH3 of the value */
-	struct version lin_floor;
-	const struct lineage *lin; /* newest first */
+	uint64_t result;           /* what a retry of the request `rid` returns */
+	uint64_t expires_ms;       /* milliseconds since 1970 on the cluster's clock; 0 = never */
+	uint64_t fence;            /* the highest fencing token that the key has seen; 0: none */
+	uint64_t value_hash;       /* XXH3 of the value */
+	struct version lin_floor;  /* the highest version that was dropped from `lin` */
+	const struct lineage *lin; /* lineage: the earlier writes that this value builds on, newest first */
 	struct slice value;
 	uint32_t lin_count;
 	enum record_intent intent;
-	enum value_type
-		type; /* also where only a digest travels; of a locked record, that of the committed value */
+	enum value_type type; /* set even without has_value; if locked, the type of the committed value */
 };
 
 /** A strong copy, current or overwritten, that is or descends from an attempt asked about. */
 struct carrier {
 	struct version copy;    /* version of that copy */
-	struct version attempt; /* which attempt it carries */
+	struct version attempt; /* the attempt that the copy is, or descends from */
 	uint64_t result;
 };
 

@@ -38,10 +38,9 @@ enum update_if_ttl {
 };
 
 struct msg_update {
-	uint64_t
-		expires_ms; /* absolute alternative to ttl_ms; a time in the past deletes the key. Both 0: no expiry */
+	uint64_t expires_ms; /* an absolute alternative to ttl_ms; a past time deletes the key; 0: not given */
 	enum update_action action;
-	uint32_t offset;     /* SPLICE */
+	uint32_t offset;     /* SPLICE: where in the value the operand goes */
 	uint32_t match_size; /* that many bytes at the end of the value section are for if_match, not the operand */
 	uint32_t if_ttl;     /* enum update_if_ttl, or-ed */
 	bool if_match;       /* the key must hold exactly those bytes */

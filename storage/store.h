@@ -58,12 +58,12 @@ struct store_row {
 /** What an engine counts. Monotonic unless said. */
 struct store_stats {
 	uint64_t batches; /* store_write calls */
-	uint64_t syncs;   /* of them with sync */
-	uint64_t ops;     /* changes in them */
+	uint64_t syncs;   /* the batches that were written with an fsync */
+	uint64_t ops;     /* the changes in all batches */
 	uint64_t reads;
 	uint64_t reads_again;    /* cache-only reads that answered KV_AGAIN */
 	uint64_t markers_passed; /* deletion markers that the scans of store_seek_open had to step over */
-	uint64_t bytes_live;     /* estimate, gauge */
+	uint64_t bytes_live;     /* gauge: the estimated size of the live data */
 	bool write_stopped;      /* gauge: the engine refuses writes for now */
 	bool write_slowed;       /* gauge: it takes them slowly on purpose, until compaction has caught up */
 };

@@ -25,10 +25,10 @@ struct node_core;
 
 struct founding {
 	usec_t probe_us;        /* when the next round of probes is due; 0: the node has just started */
-	usec_t listen_until_us; /* since the start */
-	bool loaded, heard;     /* the disk has been read; a member was heard */
+	usec_t listen_until_us; /* after a start, it waits until then to hear from an existing cluster */
+	bool loaded, heard;     /* `heard` was read from disk; an existing cluster has made contact */
 	usec_t seed_until_us[JOIN_SEEDS_MAX]; /* until then a seed counts as empty */
-	struct uuid empty[JOIN_SEEDS_MAX];    /* who has answered in this round, by position in the list */
+	struct uuid empty[JOIN_SEEDS_MAX];    /* the empty nodes that responded in this round, in list order */
 };
 
 /** True if M, an OP_INIT_RESERVE, is a probe or its answer. */

@@ -14,8 +14,8 @@ struct core_config;
 struct node_core;
 
 struct newcomer {
-	usec_t ask_us;  /* when it asks again */
-	uint32_t seeds; /* that it has asked */
+	usec_t ask_us;  /* when the node next asks to join */
+	uint32_t seeds; /* counts the contacts tried, and so selects the next one */
 	bool settled;   /* it has had a map since its start */
 };
 

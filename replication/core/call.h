@@ -20,7 +20,7 @@ struct call {
 	struct hmap_node node; /* private */
 	struct timer timer;    /* private */
 	call_fn *done;         /* private */
-	uint64_t id;           /* read-only: of its messages; 0: not running */
+	uint64_t id;           /* read-only: the ID of its request and response; 0: not running */
 	uint16_t opcode;       /* private */
 	bool shared;           /* private: started by call_open */
 	node_id from;          /* read-only: the node that must respond; in a shared call, the one that just did */

@@ -31,7 +31,7 @@ struct recent;
 /** A write that is not durable yet. */
 struct write_under_way {
 	uint32_t size;
-	bool may_wait; /* the time until the disk begins is not the disk's */
+	bool may_wait; /* it may be delayed on purpose, which does not count as disk latency */
 	usec_t since_us;
 };
 
@@ -99,41 +99,41 @@ struct local_msg {
 	X(explains, explains)
 
 struct node_core {
-	struct core_config config; /* slices point into texts */
+	struct core_config config; /* its slices point into `texts` */
 	struct core_hooks hooks;
 	struct arena texts;
 	struct rng rng;
-	struct moment now;   /* of the event being handled */
-	usec_t ticked_us;    /* last EV_TICK */
-	struct actions *out; /* where its actions go */
-	struct ilist local;  /* of struct local_msg */
+	struct moment now;   /* the time of the current event */
+	usec_t ticked_us;    /* the time of the last EV_TICK */
+	struct actions *out; /* collects the actions of the current event */
+	struct ilist local;  /* of struct local_msg: messages to this core, handled in the same step */
 
-	struct hlc clock;
-	hlc_t boot_limit;     /* the clock must pass it before the core is ready */
-	uint64_t limit_token; /* write that makes limit_next durable; 0 none */
+	struct hlc clock; /* issues versions only up to a limit that is on disk, so none repeats after a restart */
+	hlc_t boot_limit; /* the limit found at the start; the core is ready once the clock has passed it */
+	uint64_t limit_token; /* the disk write that stores limit_next; 0: none is in flight */
 	hlc_t limit_next;
-	usec_t limit_us;  /* when the limit was raised last, or the start */
-	usec_t jumped_us; /* since when the wall clock has been far beyond it; 0: it is not */
+	usec_t limit_us;  /* when the limit was last raised, or the core started */
+	usec_t jumped_us; /* when the wall clock was found to have jumped ahead; 0: it has not */
 
 	struct cluster_map *map;      /* NULL before the node is part of a cluster */
-	struct cluster_map *boot_map; /* between new and start */
+	struct cluster_map *boot_map; /* the map that was on disk, until node_core_start adopts it */
 	node_id self;                 /* index in map, or NODE_NONE */
 
-	const struct catalog *catalog; /* what requests go by; NULL: not known yet (catalog/catalog_view.h) */
+	const struct catalog *catalog; /* applies to requests; NULL: not known yet (catalog/catalog_view.h) */
 	const struct catalog *catalog_stored; /* the newest on this node's disk; NULL: none, or not read yet */
 	uint64_t catalog_durable;             /* shard 0: version of the catalog on this node's disk */
 
 	uint64_t write_issued;               /* token of the last ACT_WRITE */
-	uint64_t write_done;                 /* all writes up to it are durable */
-	usec_t write_began_us;               /* the disk began the write told of last then; 0: not known */
-	uint64_t write_bytes;                /* of writes that are not durable */
-	struct write_under_way *write_sizes; /* of each such write, at its token modulo the capacity */
+	uint64_t write_done;                 /* all writes up to this token are durable */
+	usec_t write_began_us;               /* `began_us` of the last EV_WRITE_DONE */
+	uint64_t write_bytes;                /* the total size of the writes that are not durable yet */
+	struct write_under_way *write_sizes; /* a ring of those writes, indexed by token */
 	size_t write_sizes_capacity;
 	struct ilist held; /* of struct held_reply, in order of token: answers that wait for a write */
 	struct pool held_pool;
 
 	struct hmap reads;   /* of struct disk_call, by token */
-	uint64_t token_last; /* reads and scans */
+	uint64_t token_last; /* the last token given to a read or a scan */
 
 	struct hmap calls;   /* of struct call, by message ID */
 	struct iheap timers; /* of struct timer */
@@ -141,8 +141,8 @@ struct node_core {
 	struct hmap ops; /* of struct op, by message id */
 	struct pool op_pool;
 	uint32_t op_count;
-	uint64_t op_bytes; /* values of operations in flight */
-	uint64_t id_last;  /* message ids */
+	uint64_t op_bytes; /* the total size of the values of operations in flight */
+	uint64_t id_last;  /* the last message ID that was used */
 
 	struct recent *recent[NODES_MAX]; /* forwarded requests taken from each node; NULL until the first */
 
@@ -154,12 +154,12 @@ struct node_core {
 	struct form *form;        /* a cluster being formed, or NULL */
 	struct uuid reserved_for; /* the cluster this empty node agreed to join */
 	usec_t reserved_until_us;
-	uint64_t reserved_asker; /* hash of the address of who formed it */
-	usec_t guest_until_us;   /* then NODE_GUEST's link is given up; 0: there is none */
+	uint64_t reserved_asker; /* hash of the address of the node that is forming that cluster */
+	usec_t guest_until_us;   /* when to close the link to NODE_GUEST; 0: there is none */
 
 	usec_t repair_refill_us;
-	uint32_t repair_tokens;
-	usec_t explore_us; /* until then strong reads ask the nearest majority first */
+	uint32_t repair_tokens; /* a token bucket that limits the rate of read repairs */
+	usec_t explore_us;      /* the earliest time at which a read may try replicas other than the nearest */
 
 #define CORE_PART_POINTER_(type, name) struct type *name;
 	CORE_PARTS(CORE_PART_POINTER_)

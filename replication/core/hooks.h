@@ -20,7 +20,7 @@ struct txn;
 struct stored_change {
 	const struct disk_key *key;
 	const struct record *before, *after; /* AFTER is NULL for a purge */
-	bool transfer;                       /* by a move or a purge */
+	bool transfer;                       /* a partition move or a tombstone purge has made the change */
 	bool adopts; /* even with BEFORE's origin, AFTER may be what makes that value stable */
 };
 

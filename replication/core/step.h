@@ -19,7 +19,7 @@ struct catalog;
 
 /** The present, as the caller's clocks tell it. */
 struct moment {
-	usec_t mono_us; /* never goes back: time-outs */
+	usec_t mono_us; /* the monotonic clock, for timeouts */
 	usec_t wall_us; /* since 1970; may be wrong and may jump: only feeds the hybrid logical clock */
 };
 
@@ -33,9 +33,9 @@ enum disk_table { DISK_DATA, DISK_HINT, DISK_META, DISK_LEDGER, DISK_TREE, DISK_
     LEDGER `key` is the user's key with a version behind it (replication/replica/ledger_row.h); TREE uses only partition and leaf. */
 struct disk_key {
 	enum disk_table table;
-	uint16_t target; /* HINT and INDEX only */
+	uint16_t target; /* HINT: the node that the hint is for. INDEX: 0 or DISK_INDEX_MARKS */
 	uint16_t partition;
-	uint16_t leaf;
+	uint16_t leaf; /* the key's leaf in the partition's Merkle tree */
 	uint32_t bucket;
 	struct slice key;
 };
@@ -44,14 +44,13 @@ struct disk_put {
 	struct disk_key key;
 	bool remove;
 	struct slice value;
-	struct blob
-		*value_in; /* holds the value, for who keeps it without a copy; NULL: it lives as the actions do */
+	struct blob *value_in; /* the value's buffer, to keep it beyond actions_reset; may be NULL */
 };
 
 struct disk_read {
 	uint64_t token;
 	bool found;
-	bool unreadable; /* of a look: the disk, or the engine, could not give it */
+	bool unreadable; /* the read failed; only if ACT_READ had `look` */
 	struct slice value;
 };
 
@@ -69,7 +68,7 @@ struct disk_index_scan {
 	struct slice first, end; /* keys; `end` is excluded, and no bound if empty */
 	bool reverse;
 	bool keys_only;          /* no row has a value */
-	struct slice partitions; /* a bit for each one that is wanted */
+	struct slice partitions; /* a bitmap of the wanted partitions */
 };
 
 /** The DATA or LEDGER rows that a client asked for. Others are not returned and count towards no limit. */
@@ -78,8 +77,8 @@ struct disk_filter {
 	bool all_buckets;
 	uint32_t bucket;
 	struct slice prefix;
-	uint32_t tail_size;                               /* a key has at least so many bytes after the prefix */
-	bool (*hides)(uint32_t bucket, struct slice key); /* pure, for any thread: rows to leave out; may be NULL */
+	uint32_t tail_size; /* only keys with at least this many bytes after the prefix */
+	bool (*hides)(uint32_t bucket, struct slice key); /* true omits the row; pure, on any thread; may be NULL */
 	uint16_t leaf_end;                                /* only leaves below it; 0: all */
 };
 
@@ -91,16 +90,16 @@ struct disk_scan {
 	enum disk_table table;
 	uint16_t target;
 	uint16_t partition;
-	bool onward;   /* HINT, DATA: the rows of later partitions too */
+	bool onward;   /* HINT, DATA: continue into the following partitions */
 	bool one_leaf; /* DATA: only rows of `leaf` */
 	uint16_t leaf;
 	bool has_after;
 	struct disk_key after;
 	struct slice name_end; /* META: only names below it; empty: all */
 	struct disk_filter filter;
-	struct disk_index_scan index; /* INDEX: in place of all the above */
+	struct disk_index_scan index; /* INDEX: replaces the fields between `table` and this one */
 	uint32_t rows_max;
-	uint32_t bytes_max; /* stop once this many bytes of keys and values are in hand */
+	uint32_t bytes_max; /* stop after this many bytes of keys and values */
 };
 
 enum event_kind {
@@ -118,10 +117,10 @@ enum event_kind {
 struct node_event {
 	enum event_kind kind;
 	struct moment now;
-	uint64_t holders; /* EV_REQUEST: a bit for each core of this node for which node_core_is_holding */
+	uint64_t holders; /* EV_REQUEST: a bit for each shard with held writes (node_core_is_holding) */
 	union {
 		struct {
-			uint64_t client;       /* the caller's name for the request, given back in ACT_REPLY */
+			uint64_t client;       /* the caller's token for the request, repeated in ACT_REPLY */
 			const struct msg *msg; /* client opcode, MAP, STATUS or CLUSTER_INIT */
 			usec_t arrived_us;     /* monotonic; the request's deadline counts from here */
 		} request;
@@ -133,13 +132,13 @@ struct node_event {
 		struct disk_read read;
 		struct {
 			uint64_t token;
-			usec_t began_us; /* monotonic: the disk began to write it; 0: not known */
+			usec_t began_us; /* when the disk began the write, on the monotonic clock; 0: unknown */
 		} write;
 		struct {
 			uint64_t token;
 			uint32_t count;
 			const struct disk_row *rows;
-			bool done; /* no row behind the last */
+			bool done; /* the scan has reached the end of its range */
 		} scan;
 		struct {
 			const struct map_desc *map;
@@ -150,10 +149,10 @@ struct node_event {
 			struct slice why;
 		} unreached;
 		struct {
-			uint32_t disk_free_pct; /* room on the disk, 1 to 100; 0: not known */
-			bool disk_tight;        /* so little that the rest is for clients' writes, and moves wait */
-			bool disk_low;          /* so little that nothing may grow */
-			bool disk_exhausted;    /* so little that not even a purge may store what it needs */
+			uint32_t disk_free_pct; /* free disk space, 1 to 100; 0: unknown */
+			bool disk_tight;        /* partition moves wait, to leave the space to clients */
+			bool disk_low;          /* writes that need more space are refused */
+			bool disk_exhausted;    /* even the writes of a tombstone purge are refused */
 		} tick;
 	};
 };
@@ -187,16 +186,16 @@ struct action {
 		struct {
 			uint64_t token;
 			struct disk_key key;
-			bool look; /* only to tell: what cannot be read is told and does not stop the process */
+			bool look; /* for diagnosis: a failed read is reported, and does not stop the process */
 		} read;
 		struct {
 			uint64_t token; /* counts up by one with each ACT_WRITE and ACT_DROP of this core */
-			bool may_wait;  /* nobody waits for it: some milliseconds, for others to share its sync */
+			bool may_wait;  /* it may be delayed by some milliseconds, to share an fsync */
 			uint32_t count;
 			const struct disk_put *puts;
 		} write;
 		struct {
-			uint64_t token; /* one of the writes' */
+			uint64_t token; /* from the same sequence as write.token */
 			uint16_t partition;
 		} drop;
 		struct {
@@ -227,10 +226,10 @@ struct actions {
 	size_t count;         /* read-only */
 	size_t capacity;      /* private */
 	struct arena arena;   /* private */
-	struct blob **held;   /* private: references given back at reset */
+	struct blob **held;   /* private: the blobs that actions point into, until actions_reset */
 	size_t held_count, held_capacity;
-	struct cluster_map *map;       /* private: list, of ACT_SAVE_MAP */
-	struct held_catalog *catalogs; /* private: list, of ACT_CATALOG */
+	struct cluster_map *map;       /* private: a list of the maps of ACT_SAVE_MAP */
+	struct held_catalog *catalogs; /* private: a list of the catalogs of ACT_CATALOG */
 };
 
 void actions_init(struct actions *a);

@@ -20,11 +20,11 @@ struct need {
 };
 
 struct quorum {
-	uint32_t size;      /* read-only: replicas, of both sets */
-	uint32_t old, next; /* read-only: bit sets by position */
+	uint32_t size;      /* read-only: the number of replicas in the old and the next set together */
+	uint32_t old, next; /* read-only: the members of each set, as a bit for each position */
 	struct need need;   /* read-only */
-	uint32_t yes;       /* read-only: bit set by position */
-	uint32_t no;        /* read-only */
+	uint32_t yes;       /* read-only: the replicas that have agreed, likewise */
+	uint32_t no;        /* read-only: the replicas that have refused or failed */
 };
 
 _Static_assert(ROW_MAX < 32, "positions are bits of a uint32_t");

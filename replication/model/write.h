@@ -15,16 +15,15 @@
 /** What a client requires of the present value. All that is set must hold. */
 struct write_condition {
 	bool has_expected, has_hash, present;
-	struct version expected; /* none: the key is absent */
+	struct version expected; /* the version that the key must have; {0,0}: it must be absent */
 	uint64_t hash;
 };
 
 struct write {
-	struct msg_update update; /* the action, 0 for a request that writes nothing, and its options */
+	struct msg_update update; /* the action and its options; action 0 if the request writes nothing */
 	struct write_condition condition;
-	struct blob
-		*value; /* borrowed: the operand, then the bytes for if_match; NULL if the request has neither */
-	enum value_type type; /* UPDATE_SET: of the operand */
+	struct blob *value;   /* borrowed: the operand, then the bytes for if_match; NULL without either */
+	enum value_type type; /* UPDATE_SET: the operand's type */
 	int64_t delta;
 	uint64_t ttl_ms;
 	uint64_t fence;
@@ -41,19 +40,17 @@ struct write {
 #define WRITE_NUMBER_SIZE 24u
 
 struct write_effect {
-	enum kv_status status; /* KV_OK: the key changes. Otherwise why not */
-	const char *text;      /* static; NULL with KV_OK */
-	bool lacks_pages;      /* there is no verdict yet: load them, and evaluate the write again */
-	bool is_full;          /* see coll_key.full */
+	enum kv_status status; /* KV_OK if the key changes; otherwise why it does not */
+	const char *text;      /* explains a refusal, in static storage; NULL with KV_OK */
+	bool lacks_pages;      /* no verdict yet: load the collection's missing pages, and evaluate again */
+	bool is_full;          /* refused because the collection's value or root is too large; a flush may help */
 	bool tombstone;
-	struct blob
-		*value;  /* that the action made, even if it has expired at once; the caller owns this reference */
-	uint64_t result; /* as the record keeps it */
-	enum value_type type; /* of `value` */
-	uint64_t expires_ms;  /* of the new value; 0: never */
+	struct blob *value;   /* the new value, even if it has already expired; the caller owns the reference */
+	uint64_t result;      /* for record.result, from which a retry gets its response */
+	enum value_type type; /* the new value's type */
+	uint64_t expires_ms;  /* when the new value expires; 0: never */
 	struct msg_update_result update;
-	struct blob
-		*reply; /* of a command on a collection, even if the key does not change; the caller owns it too */
+	struct blob *reply; /* a collection command's reply, even without a change; the caller owns it */
 	/* Private, for write_returned. */
 	struct slice returned;
 	char number[WRITE_NUMBER_SIZE];
@@ -67,13 +64,13 @@ static inline bool write_is_turned_away(const struct write_effect *e)
 
 /** What an effect depends on besides the write and the record. */
 struct write_context {
-	uint64_t fence;  /* of the key */
+	uint64_t fence;  /* the highest fencing token that the key has seen */
 	uint64_t now_ms; /* on the cluster's clock */
 	uint32_t value_size_max;
-	uint32_t room;                  /* see coll_key */
-	const struct coll_pages *pages; /* of the record, if it is a root */
+	uint32_t room; /* the size that a collection may reach before it gets pages; 0: it gets none */
+	const struct coll_pages *pages; /* reads the pages, if the value is the root of a large collection */
 	struct coll_draft *draft;       /* optional: a command changes it, and leaves the effect's value empty */
-	bool takes_any_root;            /* else a root replaces only one that names the same pages */
+	bool takes_any_root;            /* if false, a root may only replace a root that names the same pages */
 };
 
 /** Translates the request R with OPCODE. VALUE holds its value. */

@@ -28,9 +28,8 @@ struct node_core;
 
 /** What is known of another node. A mark with count 0 is none. */
 struct witnessed {
-	struct progress_mark
-		shown; /* a later run replaces it only if the node itself, which has checked it, says so */
-	struct progress_mark newest; /* from any source */
+	struct progress_mark shown; /* the last run that the node itself reported, or else the first one heard of */
+	struct progress_mark newest; /* the latest mark, from the node or from another witness */
 };
 
 /** All members are private. */
@@ -39,10 +38,10 @@ struct witness {
 	uint32_t run_count;
 	uint64_t next_run; /* ID of the run that the next write begins; 0: the last run goes on */
 	uint64_t nonce;
-	bool has_met; /* a peer has passed HELLO; until then nobody would hear of a write */
-	bool writing; /* the last run's count is not durable yet */
-	bool stored,
-		hurried; /* since the last write: records were stored here; a peer has stored some, or has connected */
+	bool has_met;          /* a peer has passed HELLO; until then nobody would hear of a write */
+	bool writing;          /* the last run's count is not durable yet */
+	bool stored;           /* this node has stored records since the counter was last written */
+	bool hurried;          /* since then, a peer has stored records or has connected */
 	bool announces_stored; /* the write in flight, or the last one, came after stored records */
 	struct moment ticked;
 	usec_t wrote_us;

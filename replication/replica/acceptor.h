@@ -13,20 +13,19 @@
 
 /** Volatile and durable state of one key. */
 struct key_state {
-	struct record rec;        /* ver 0: absent */
-	struct version promised;  /* highest ballot promised; none if not above rec.ver */
-	struct version mem_floor; /* greatest version dropped from memory */
-	struct memories mem;      /* strong copies overwritten here */
+	struct record rec;        /* the stored copy; ver 0: the key is absent */
+	struct version promised;  /* the highest ballot promised; cleared once rec.ver reaches it */
+	struct version mem_floor; /* copies up to this version may have been dropped from `mem` */
+	struct memories mem;      /* recently overwritten strong copies, from which a retry learns its fate */
 };
 
 /** Floors of the key's partition. */
 struct partition_floors {
-	struct version promise; /* volatile: nothing below is promised or accepted */
-	struct version
-		fence; /* the same, for what members before this one may have promised: see push_way.copied */
-	struct version memory; /* volatile: copies up to it may have been forgotten */
-	struct version seal;   /* durable: nothing up to it is stored any more */
-	struct version drop;   /* durable: all up to it was on all replicas; tombstones among it may be gone */
+	struct version promise; /* volatile: counts as a promised ballot on every key */
+	struct version fence;   /* likewise, and covers what was promised before this replica joined */
+	struct version memory;  /* volatile: overwritten copies up to this version may be forgotten */
+	struct version seal;    /* durable: versions up to this one are refused, so that a purge is final */
+	struct version drop;    /* durable: all replicas agreed up to this version, so its tombstones may be gone */
 };
 
 void key_state_release(struct key_state *k);
@@ -76,10 +75,10 @@ void acceptor_promise_ahead(struct key_state *k, const struct partition_floors *
 
 /** How a record comes to be pushed. */
 struct push_way {
-	uint64_t read_epoch;   /* of the row it was read under */
-	uint64_t config_epoch; /* of the row here */
-	bool transfer; /* by a move or a tombstone session: the seal does not count, but what was dropped stays so */
-	bool copied; /* by a move under its joint map: who joins compares it with a majority before it counts for more */
+	uint64_t read_epoch;   /* the epoch of the replica set when the record was read */
+	uint64_t config_epoch; /* the epoch of the replica set, as this replica knows it */
+	bool transfer;         /* from a move or a purge: it must be above the drop floor, but not above the seal */
+	bool copied; /* from a move, which checks it against a quorum later: the fence does not make it weak */
 };
 
 /** PUSH of REC. Fills the answer (STORED or OLD; promise: the floor, if that refused it); with ACCEPTOR_STORE *ret_weak says how to store it. */

@@ -29,17 +29,17 @@
 #include "replication/peers/detector.h"
 
 struct txn_search {
-	uint32_t passed; /* partitions of this core */
-	bool has_heads;  /* the leaf with the heads of deletion lists, which comes first, is passed */
+	uint32_t passed; /* how many of this core's partitions have been searched */
+	bool has_heads;  /* the heads of deletion lists, which come first, have been searched */
 	bool scanning;
-	struct blob *cursor; /* in the next one; NULL: its start */
+	struct blob *cursor; /* where the search continues in the current partition; NULL: at its start */
 };
 
 struct txn_pause {
 	bool active;
 	struct timer end;
 	struct ilist waiting;  /* of struct txn */
-	uint64_t locks_stored; /* by this core's replica, since its start */
+	uint64_t locks_stored; /* how many locks this core's replica has stored since it started */
 };
 
 struct txns {
@@ -50,15 +50,15 @@ struct txns {
 	struct txn_window *help; /* for ending locks and records that nobody waits for */
 	struct hmap busy;        /* of struct busy_key: the keys of its commits, by their hash */
 	struct ilist running, commits, releases, looks, deleters;
-	uint32_t count;    /* of running */
-	uint64_t bytes;    /* of the values that they and the releases keep */
-	size_t page_bytes; /* that running loads of pages hold, with their commands */
+	uint32_t count;    /* the number of running transactions */
+	uint64_t bytes;    /* the size of the values kept by them and by the release of their locks */
+	size_t page_bytes; /* the memory held by page loads and their commands */
 	enum load_room { LOAD_ROOM_ALL, LOAD_ROOM_LARGEST, LOAD_ROOM_NONE } load_room; /* see page_load.h */
 	struct ilist sliced;     /* of the loads that wait to run a slice, oldest first */
 	uint64_t batch_failures; /* batch reads in a row that asked other cores in vain */
 	struct txn_search search;
 	struct txn_pause pause;
-	usec_t *contended_us; /* TXN_CONTENDED_KEYS of them, by a hash of the key: until when (call.h); NULL: none yet */
+	usec_t *contended_us; /* by key hash: until when a key counts as contended (call.h); may be NULL */
 };
 
 void txns_init(struct node_core *core);

@@ -30,18 +30,17 @@ struct node_waiter {
 /** Where a client's request came from and where its answer goes. The connection may be gone by then. */
 struct node_origin {
 	uint32_t shard;
-	uint32_t catalog_version; /* of a poll: the low bits of the version under which its grants were checked */
-	uint64_t conn;            /* handle on that shard; 0: the process itself asked */
-	uint64_t id;              /* the client's, of the request; 0 from the process: it ignores the reply */
+	uint32_t catalog_version; /* polls: the low bits of the catalog version of the last access check */
+	uint64_t conn;            /* the connection's handle on that shard; 0: the process itself asked */
+	uint64_t id;              /* the request's message ID; 0 if the process asked and ignores the reply */
 	uint64_t client;          /* its ID in clients.h; 0: none */
 	uint16_t opcode;
-	bool untyped;             /* the client does not understand types (proto/untyped.h) */
-	uint32_t age;             /* of a poll: how often its reply had no room (poll_room.h) */
-	struct audit_line *audit; /* of an administrative act, or NULL; the reply ends it */
-	struct node_waiter
-		*waiter;       /* lives as long as the connection, if any; NULL: the reply is sent as a frame */
-	struct unfold *unfold; /* on the core's shard (unfold.h), or NULL */
-	struct admission_pass pass; /* of that shard */
+	bool untyped;               /* the client does not understand types (proto/untyped.h) */
+	uint32_t age;               /* polls: how often there was no memory for the reply (poll_room.h) */
+	struct audit_line *audit;   /* an administrative action's audit entry, which the reply ends; or NULL */
+	struct node_waiter *waiter; /* takes the reply, and lives as long as `conn`; NULL: send a frame */
+	struct unfold *unfold;      /* reads large collections for the reply (unfold.h); may be NULL */
+	struct admission_pass pass; /* from the admission control of the core's shard */
 };
 
 /** What a core wants done that is not disk. Called while actions are carried out: none may call back into the node. */
@@ -62,7 +61,7 @@ struct node_config {
 	struct commit *commit;
 	struct reader *reader;
 	struct server_stats *stats;
-	_Atomic uint64_t *holders; /* of all shards: node_event.holders */
+	_Atomic uint64_t *holders; /* shared by all shards: the source of node_event.holders */
 	struct opstats *opstats;
 	const struct node_events *events;
 	void *owner;
@@ -78,22 +77,22 @@ struct node {
 	usec_t slow_us;            /* public: trace.slow */
 	struct node_config config; /* private, and all below */
 	struct actions actions;
-	uint8_t lane; /* of its writes: server/disk/commit.h */
+	uint8_t lane; /* identifies this shard's writes in a group commit (server/disk/commit.h) */
 	struct loop_timer tick;
-	struct ilist ready; /* reads to be delivered */
+	struct ilist ready; /* finished reads that the core has not been given yet */
 	struct ilist spare; /* read structs for reuse */
 	size_t spare_count;
-	struct ilist scans;                /* that wait for writes before them */
-	uint64_t write_issued, write_done; /* the last ones' tokens */
+	struct ilist scans;                /* scans that wait for earlier writes to finish */
+	uint64_t write_issued, write_done; /* the tokens of the last write started and the last one finished */
 	struct node_request *requests;
 	uint32_t request_count, request_free, requests_open;
 	bool busy; /* in a step or carrying out its actions */
 	bool delivering;
-	bool holding;         /* its bit in config.holders */
-	bool reads_queued;    /* and the reader threads are yet to be told */
+	bool holding;         /* the core has held writes, so its bit in config.holders is set */
+	bool reads_queued;    /* node_flush must wake the reader threads */
 	unsigned read_misses; /* recent reads that memory could not answer, less those that it could */
 	unsigned read_skips;  /* reads since memory was last tried */
-	bool write_awaited;   /* and the commit thread is yet to be told */
+	bool write_awaited;   /* node_flush must wake the commit thread */
 	/* A ring. An operation is traced when its last replica has responded, which may be long after the reply. */
 	struct slow_reply {
 		uint64_t token, client;

@@ -74,22 +74,22 @@ struct status_numbers {
 };
 
 struct status {
-	/* Who, since when. */
+	/* Identity and uptime. */
 	struct uuid cluster, node;
 	node_id index; /* NODE_NONE: in no cluster */
 	uint64_t incarnation, map_epoch, uptime_us, shards;
-	struct slice version, name, zone, client_address,
-		http_address; /* of the server; addresses as others dial them */
+	/* Borrowed from the server; the addresses are those that others connect to. */
+	struct slice version, name, zone, client_address, http_address;
 
-	/* Fit to serve? */
+	/* Readiness. */
 	bool joined;
 	bool ready;           /* every core can issue versions */
-	bool draining;        /* it is going down */
-	bool map_old;         /* a peer told of a newer map for longer than STATUS_MAP_LAG_US */
+	bool draining;        /* the node is shutting down */
+	bool map_old;         /* a peer has had a newer map for longer than STATUS_MAP_LAG_US */
 	const char *stranded; /* why strong requests need another node, in static storage; or NULL */
 
-	/* Counted. */
-	struct core_stats core; /* of all cores together; of peers the gloomiest view */
+	/* Counters. */
+	struct core_stats core; /* summed over the shards; for each peer, the worst state that a shard sees */
 	struct status_numbers numbers;
 	uint64_t disk_free_pct; /* 0: not known */
 
@@ -99,18 +99,19 @@ struct status {
 	struct hist queue_us[OPSTATS_QUEUE_COUNT], loop_lag_us, sync_us;
 
 	/* The cluster as this node knows it, by status_collect only. They live in its arena. */
-	const struct map_desc *map;                 /* NULL before the first */
-	struct msg_move_list moves;                 /* as MOVE_LIST tells them */
-	struct msg_repair repair;                   /* of all cores together, but pairs */
-	struct repair_pair pairs[STATUS_PAIRS_MAX]; /* compared longest ago, the oldest first */
+	const struct map_desc *map; /* NULL before the first */
+	struct msg_move_list moves; /* as in the reply to MOVE_LIST */
+	struct msg_repair repair;   /* summed over the shards, without its pairs */
+	/* The replicas that were found equal longest ago, oldest first. */
+	struct repair_pair pairs[STATUS_PAIRS_MAX];
 	uint32_t pair_count;
-	struct node_health nodes[NODES_MAX]; /* by index: what health is judged from */
+	struct node_health nodes[NODES_MAX]; /* by node index: the facts from which `health` is derived */
 	struct cluster_health health;
 
 	/* Where the nodes' pages are, by index: host:port as others reach them; empty: not known. By status_collect only. */
 	struct slice pages[NODES_MAX];
 
-	/* What took long, newest first, by status_collect only. */
+	/* Slow requests, newest first, by status_collect only. */
 	uint32_t slow_count;
 	struct slow_op slow[STATUS_SLOW_MAX];
 };

@@ -75,7 +75,7 @@ struct resp_engine {
 	const struct resp_host *host;
 	struct node_core *core; /* only for its limits, map, catalog and page cache */
 	struct budget *budget;
-	struct resp_claims *claims; /* of the node */
+	struct resp_claims *claims; /* shared by all shards of the node */
 
 	struct rng rng;
 	uint32_t keys_max; /* of a view: TXN_KEYS_MAX, unless a simulation lowers it */
@@ -90,9 +90,9 @@ struct resp_engine {
 	struct ilist requests, groups;
 	struct hmap lines; /* of the groups that others may join, by the hash of their key */
 	struct hmap waits; /* the lines of resp_wait.h, likewise */
-	uint32_t busy;     /* pipelines with operations */
-	size_t op_count;   /* of all of them */
-	hlc_t instant;     /* of the last operation on a view */
+	uint32_t busy;     /* how many pipelines have operations */
+	size_t op_count;   /* the operations of all pipelines */
+	hlc_t instant;     /* the cluster's time at the last operation on a view */
 	/* Hints by the hash of a key. A collision costs only time. */
 	uint16_t writers[RESP_WRITER_SLOTS];       /* batches in flight that write it */
 	size_t expected_size;                      /* the sum of its pipelines' */
