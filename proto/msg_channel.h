@@ -8,13 +8,18 @@
 
 #include "proto/msg_types.h"
 
-/** The feature level of a node that knows these messages. */
-enum { FEATURE_CHANNELS = 4 };
+/** The feature level of a node that knows these messages, and of one that knows REDIS_CLIENTS too. */
+enum { FEATURE_CHANNELS = 4, FEATURE_REDIS_CLIENTS = 6 };
 
 /** The three name spaces of subscriptions. Numbers never change. */
 enum topic_kind { TOPIC_CHANNEL = 0, TOPIC_PATTERN = 1, TOPIC_SHARD_CHANNEL = 2, TOPIC_KINDS };
 
-/** OP_PUBLISH, OP_LISTEN, OP_TOPICS and their replies. */
+/**
+ * OP_PUBLISH, OP_LISTEN, OP_TOPICS and their replies.
+ *
+ * Also OP_REDIS_CLIENTS. Its `value` has a row for each word of a CLIENT LIST or CLIENT KILL, and its `name`, if any, limits that
+ * to the connections of one user. The reply has the lines in `value`, unless they are `truncated`, or the `count` of those closed.
+ */
 struct msg_channel {
 	uint32_t kind;      /* PUBLISH, TOPICS: enum topic_kind */
 	struct slice name;  /* PUBLISH: the channel. TOPICS without a value: a pattern for the names */

@@ -96,6 +96,7 @@
 	X(PUBLISH,        0x0448, CHANNEL,      CHANNEL,     MEMBER,   PEER,    FIRST,     0) \
 	X(LISTEN,         0x0449, CHANNEL,      CHANNEL,     MEMBER,   PEER,    FIRST,     0) \
 	X(TOPICS,         0x044A, CHANNEL,      CHANNEL,     MEMBER,   PEER,    FIRST,     0) \
+	X(REDIS_CLIENTS,  0x044B, CHANNEL,      CHANNEL,     MEMBER,   PEER,    FIRST,     0) \
 	/* 0x05xx: administration. A node sends CLUSTER_CHANGE only to announce its own new address. */ \
 	X(STATUS,         0x0501, NONE,         STATUS,      CLIENT,   MONITOR, SERVER,    0) \
 	X(CLUSTER_INIT,   0x0502, CLUSTER_INIT, RESULT,      CLIENT,   ADMIN,   FIRST,     0) \

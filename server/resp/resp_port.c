@@ -52,7 +52,7 @@ struct resp_port *resp_port_new(struct server *server)
 	port->table = (struct resp_table){resp_commands, resp_command_find, resp_command_why_missing};
 	port->cursors = resp_cursors_new();
 	port->slowlog = resp_slowlog_new(shard_count);
-	port->channels = channel_hub_new(server);
+	port->channels = channel_hub_new(server, resp_client_serve);
 	port->scripts = resp_scripts_new(&server->budget);
 	port->claims = resp_claims_new();
 	port->shard_count = shard_count;

@@ -46,13 +46,23 @@ void clients_release(struct clients *all)
 /** One to one, so equal hashes mean equal IDs. The IDs of a shard may all have the same low bits. */
 static uint64_t hash_of(uint64_t id) { return __builtin_bswap64(id * UINT64_C(0x9E3779B97F4A7C15)); }
 
+/** Each member has its own range of IDs, so an ID from the list of one node names the same client on every other. */
+static uint64_t next_id(struct shard *s)
+{
+	const uint64_t range = UINT64_C(1000000000000);
+	node_id node = node_core_index(s->node.core);
+	if (node != NODE_NONE)
+		s->clients.first_id = MAX(s->clients.first_id, node * range);
+	uint64_t number = atomic_fetch_add(&s->server->clients_entered, 1) + 1;
+	return (s->clients.first_id / s->server->shard_count + number) * s->server->shard_count + s->index;
+}
+
 void clients_enter(struct shard *s, struct conn *c, const struct caller *caller)
 {
 	KV_ASSERT(!c->client && c->kind == HELLO_CLIENT);
-	uint64_t number = atomic_fetch_add(&s->server->clients_entered, 1) + 1;
 	usec_t now_us = clock_mono_us();
 	struct client *client = c->client = xmalloc(sizeof *client);
-	*client = (struct client){.id = number * s->server->shard_count + s->index,
+	*client = (struct client){.id = next_id(s),
 				  .conn = c,
 				  .caller = caller,
 				  .redis = c->stream != NULL,

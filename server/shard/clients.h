@@ -45,6 +45,7 @@ struct clients {
 	struct ilist departed;
 	uint32_t departed_count;
 	struct hmap by_id;
+	uint64_t first_id; /* of the node's range */
 	uint64_t requests; /* of all, in this window */
 	uint64_t rate;     /* of all, in the last */
 	usec_t window_us;  /* when this one began */

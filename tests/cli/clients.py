@@ -90,6 +90,27 @@ def client_kill_ends_subscribers_waiters_and_the_caller(c):
         equal([one.read() for one in (r, listens, waits, third)], [None] * 4)
 
 
+def client_list(r, *words):
+    rows = [dict(field.split('=') for field in line.split())
+            for line in r('CLIENT', 'LIST', *words).decode().splitlines()]
+    return {row['name']: row for row in rows}
+
+
+def any_node_lists_the_redis_clients_of_all_and_closes_the_one_that_is_named(c):
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(redis(c, f'w{i}', i % 3)) for i in range(9)]
+        ids = {f'w{i}': one('CLIENT', 'ID')[1:] for i, one in enumerate(clients)}
+        equal(len(set(ids.values())), len(ids))
+        clients[8]('SUBSCRIBE', 'news')
+        for r in clients[:3]:
+            wait_for('all', lambda r=r: {name: row['id'] for name, row in client_list(r).items()} == ids)
+            equal(sorted(client_list(r, 'ID', ids['w4'], ids['w3'])), ['w3', 'w4'])
+            equal(list(client_list(r, 'TYPE', 'pubsub')), ['w8'])
+        filters = ['ID', ids['w4']], [place(clients[5].socket)], ['ID', ids['w7'], 'USER', 'x'], ['TYPE', 'pubsub']
+        equal([clients[0]('CLIENT', 'KILL', *words) for words in filters], [':1', '+OK', ':0', ':0'])
+        equal([clients[4].read(), clients[5].read(), ids.keys() - client_list(r)], [None, None, {'w4', 'w5'}])
+
+
 def thousands_of_silent_connections_are_listed_once_each(c):
     with contextlib.ExitStack() as stack:
         places = sorted(place(stack.enter_context(socket.create_connection(addresses(c)[1]))) for _ in range(2100))
@@ -172,7 +193,8 @@ def the_same_holds_with_tls_and_a_page_without_login_names_nobody(_):
 
 def a_node_that_is_down_is_reported_and_the_others_answer(c):
     c.kill('n3')
-    with redis(c, 'left') as r:
+    with redis(c, 'left') as r, redis(c, 'right', 1):
+        equal(sorted(client_list(r)), ['left', 'right'])
         code, out, talk = c.run('client', 'kill', 'name=left', '-o', 'raw')
         equal((code, out, 'n3' in talk, r.read()), (5, b'n1\t1\nn2\t0\n', True, None))
     wait_for('reports', lambda: [node['name'] for node in fetch(c, '/cluster.json')['nodes']] == ['n1', 'n2'])
@@ -193,10 +215,15 @@ def monitors_see_and_admins_act_and_the_acts_are_audited(c):
         equal([reply[:7] for r in (ann, monitor) for reply in r.pipeline(commands)],
               ['-NOPERM'] * 3 + [[]] + ['-NOPERM'] * 2)
         equal([r('CLIENT', 'LIST').count(b'\n') for r in (ann, monitor)], [1, 3])
+        with Connection(addresses(c)[1]) as far:
+            wait_for('the login', lambda: far('AUTH', 'ann', 'ann secret') == '+OK')
+            wait_for('only her own', lambda: sorted(client_list(far)) == ['', 'a'])
+            equal(root('CLIENT', 'KILL', far_place := place(far.socket)), '+OK')
         equal([root('CLIENT', 'KILL', 'USER', 'ann'), root('SLOWLOG', 'RESET')], [':1', '+OK'])
         equal(killed(c, 'user=max', 'name=m'), [1, 0, 0])
     logged(c, 'admin', action='client.kill', user='root', port='redis', client_user='ann', closed=1)
     logged(c, 'admin', action='client.kill', user='root', port='native', client_name='m', closed=1)
+    logged(c, 'admin', action='client.kill', user='root', port='redis', client_address=far_place, closed=1)
     logged(c, 'admin', action='slowlog.reset', user='root')
     logged(c, 'access', action='client.kill', user='max', status='DENIED')
 
@@ -209,6 +236,7 @@ if __name__ == '__main__':
         sys.exit(run_tests([
             both_ports_of_all_nodes_are_listed_and_the_busiest_comes_first, a_mistaken_filter_closes_nothing,
             client_kill_ends_subscribers_waiters_and_the_caller,
+            any_node_lists_the_redis_clients_of_all_and_closes_the_one_that_is_named,
             thousands_of_silent_connections_are_listed_once_each,
             slow_requests_name_their_client_and_show_no_value,
             memory_usage_is_the_size_of_key_and_value_also_with_pages, the_operator_gets_into_a_full_node,

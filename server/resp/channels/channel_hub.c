@@ -39,6 +39,7 @@ struct channel_hub {
 	struct budget *budget;
 	struct shard *shard; /* 0 */
 	struct topics *topics;
+	channel_clients_fn *serve_clients;
 	bool shard_listens[SHARDS_MAX]; /* each for the thread of that shard */
 	struct loop_timer timer;
 	usec_t due_us;
@@ -47,7 +48,7 @@ struct channel_hub {
 
 	/* As a publisher. */
 	uint64_t run, sequence;
-	struct ilist queued, flying; /* of PUBLISH and TOPICS, oldest first */
+	struct ilist queued, flying; /* of all but LISTEN, oldest first */
 	struct hmap flying_by_id;
 	size_t flying_size;
 
@@ -182,7 +183,7 @@ static uint64_t deliver(struct channel_hub *hub, const struct msg_channel *m)
 	return count;
 }
 
-/* ---- PUBLISH and TOPICS ---- */
+/* ---- PUBLISH and questions ---- */
 
 static void set_awaited(struct channel_request *r, node_id node, bool awaited)
 {
@@ -213,12 +214,13 @@ static void launch(struct channel_hub *hub, struct channel_request *r, usec_t no
 		r->msg.channel.run = hub->run;
 		r->msg.channel.sequence = ++hub->sequence;
 		r->count = deliver(hub, &r->msg.channel);
-	} else {
+	} else if (r->msg.opcode == OP_TOPICS) {
 		r->truncated = !topics_list(hub->topics, &r->msg.channel, &r->rows);
 	}
 	for (const struct status_peer *p = NULL; (p = next_peer(hub, p));) {
 		const struct channel_peer *peer = &hub->peers[p->index];
-		if (!may_send(hub, p->index) || (peer->link != PEER_LINK_UNTRIED && now_us >= peer->lease_us))
+		bool listens = peer->link == PEER_LINK_UNTRIED || now_us < peer->lease_us;
+		if (!may_send(hub, p->index) || (!listens && r->msg.opcode != OP_REDIS_CLIENTS))
 			continue;
 		peer_send(&hub->shard->peers, p->index, &r->msg);
 		set_awaited(r, p->index, will_reply(hub, p, now_us));
@@ -396,6 +398,9 @@ static void take_message(struct channel_hub *hub, node_id from, const struct msg
 	} else if (m->opcode == OP_TOPICS) {
 		reply.channel.truncated = !topics_list(hub->topics, &m->channel, &rows);
 		reply.channel.value = buf_slice(&rows);
+	} else if (m->opcode == OP_REDIS_CLIENTS) {
+		hub->serve_clients(hub->shard, from, m);
+		return;
 	} else if (advance(hub, from, m)) {
 		reply.channel.count = deliver(hub, &m->channel);
 	}
@@ -522,12 +527,13 @@ void channel_hub_link_failed(struct shard *s, node_id node)
 
 /* ---- Life cycle ---- */
 
-struct channel_hub *channel_hub_new(struct server *server)
+struct channel_hub *channel_hub_new(struct server *server, channel_clients_fn *serve_clients)
 {
 	struct channel_hub *hub = xcalloc(1, sizeof *hub);
 	hub->budget = &server->budget;
 	hub->shard = server->shards[0];
 	hub->topics = topics_new(server);
+	hub->serve_clients = serve_clients;
 	hub->due_us = USEC_NEVER;
 	hub->run = rng_entropy() | 1;
 	hub->last_id = rng_entropy() >> 1; /* replies to an earlier run may still arrive */

@@ -13,6 +13,8 @@
  * Flow control. A PUBLISH ends when the reachable listeners have replied with their counts, and only
  * RESP_PUBLISH_WINDOW_SIZE bytes are unanswered at a time.
  *
+ * TOPICS and REDIS_CLIENTS are questions to the other nodes. They end in the same way, without the nodes that are down.
+ *
  * The hub's state belongs to the thread of shard 0, and other shards post to it. The port owns the hub.
  */
 #ifndef KV_SERVER_RESP_CHANNEL_HUB_H
@@ -39,8 +41,8 @@ struct channel_request {
 
 	/* For `done`. */
 	const char *failure; /* why nothing was done, or NULL */
-	uint64_t count;      /* PUBLISH: the subscriptions that were reached */
-	struct buf rows;     /* TOPICS: those of each node, one after the other */
+	uint64_t count;  /* PUBLISH: the subscriptions that were reached. REDIS_CLIENTS: the sum of the replies */
+	struct buf rows; /* TOPICS: those of each node, one after the other. REDIS_CLIENTS: of each other node */
 	bool truncated;
 
 	/* private */
@@ -56,8 +58,11 @@ struct channel_request {
 	uint8_t bytes[];
 };
 
+/** On the thread of S: takes M, a borrowed REDIS_CLIENTS, and sends node FROM its reply later. */
+typedef void channel_clients_fn(struct shard *s, node_id from, const struct msg *m);
+
 /** Before the shards run. Never NULL. */
-struct channel_hub *channel_hub_new(struct server *server);
+struct channel_hub *channel_hub_new(struct server *server, channel_clients_fn *serve_clients);
 
 /** After the shards' threads have ended, and before the shards are freed. */
 void channel_hub_stop(struct channel_hub *hub);
@@ -71,7 +76,7 @@ struct topics *channel_hub_topics(struct channel_hub *hub);
 bool channel_hub_is_listening(const struct channel_hub *hub, const struct shard *s);
 
 /**
- * On the asker's thread: starts OP_PUBLISH, OP_LISTEN or OP_TOPICS with a copy of BODY. The messages of one shard keep
+ * On the asker's thread: starts OPCODE, one of proto/msg_channel.h, with a copy of BODY. The messages of one shard keep
  * their order. `done` never runs inside this call. False if limits.memory has no room; a message for which nobody
  * waits then counts as lost.
  */

@@ -1,11 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* CLIENT INFO, LIST and KILL: the Redis connections among the node's clients (server/shard/clients.h). */
+/*
+ * CLIENT INFO, LIST and KILL: the Redis connections among the clients (server/shard/clients.h).
+ *
+ * An application takes the cluster for one server, and its workers connect to different nodes. So a node first sweeps its own
+ * clients, and then has the others run the same words. That holds for LIST, and for a KILL whose ID or address it has not found.
+ */
 #include <inttypes.h>
 
 #include "base/clock.h"
 #include "server/access/audit_event.h"
 #include "server/access/check.h"
 #include "server/resp/commands/resp_commands.h"
+#include "server/resp/session/resp_channel.h"
 #include "server/resp/session/resp_gate.h"
 #include "server/shard/client_sweep.h"
 
@@ -56,12 +62,15 @@ enum { TYPE_NORMAL = 1, TYPE_PUBSUB = 2 };
 /** It holds nothing of the call, whose connection may close meanwhile. */
 struct selection {
 	struct client_sweep sweep;
-	uint64_t conn, asker;
+	uint64_t conn, asker; /* if a client of this node asks: its handle and its ID */
+	node_id from;         /* if another node does */
+	uint64_t message_id;  /* the same */
 	struct buf text;
 	struct audit_line *audit;
 	uint64_t killed;
 	bool skips_asker, kills_asker;
-	unsigned excluded; /* set of TYPE_x */
+	bool names_connections; /* by an ID or an address */
+	unsigned excluded;      /* set of TYPE_x */
 	int64_t age_min_s;
 	char user[CLIENT_TEXT_SIZE_MAX + 1], local[CLIENT_TEXT_SIZE_MAX + 1]; /* empty: any */
 	uint32_t id_count;                                                    /* 0: any ID */
@@ -86,39 +95,6 @@ static bool is_selected(const struct selection *l, const struct client *c, const
 	       (l->id_count == 0 || bsearch(&id, l->ids, l->id_count, sizeof id, compare_ids));
 }
 
-static void take_type(struct resp_call *call, struct selection *l, struct slice type)
-{
-	if (resp_is(type, "normal"))
-		l->excluded = TYPE_PUBSUB;
-	else if (resp_is(type, "pubsub"))
-		l->excluded = TYPE_NORMAL;
-	else if (resp_is(type, "master") || resp_is(type, "replica") || resp_is(type, "slave"))
-		l->excluded = TYPE_NORMAL | TYPE_PUBSUB;
-	else
-		resp_call_fail(call, "ERR Unknown client type; expected normal, pubsub, master or replica");
-}
-
-static void start(struct resp_call *call, struct selection *l, const struct msg_client_query *query)
-{
-	static const struct resp_plan plan = {0};
-	struct resp_session *s = call->session;
-	KV_ASSERT(call == s->barrier);
-	l->conn = s->conn->handle;
-	l->asker = s->id;
-	call->plan = &plan;
-	resp_call_suspend(call);
-	client_sweep_start(&l->sweep, s->shard, query);
-}
-
-/** NULL if its connection has closed. */
-static struct resp_call *call_of(const struct selection *l, bool live)
-{
-	struct conn *c = live ? conn_find(&l->sweep.home->conns, l->conn) : NULL;
-	return c ? ((struct resp_session *)c->session)->barrier : NULL;
-}
-
-/* ---- LIST ---- */
-
 static bool list_one(struct client_sweep *w, struct client *c, const struct client_row *row)
 {
 	struct selection *l = container_of(w, struct selection, sweep);
@@ -128,45 +104,6 @@ static bool list_one(struct client_sweep *w, struct client *c, const struct clie
 	}
 	return true;
 }
-
-static void on_listed(struct client_sweep *w, bool live)
-{
-	struct selection *l = container_of(w, struct selection, sweep);
-	struct resp_call *call = call_of(l, live);
-	if (call) {
-		resp_reply_verbatim(resp_out(call), call->session->resp3, buf_slice(&l->text));
-		resp_call_resume(call);
-	}
-	buf_release(&l->text);
-}
-
-void resp_client_list(struct resp_call *call)
-{
-	struct resp_session *s = call->session;
-	CLEANUP(free_ptr) struct selection *l = xcalloc(1, sizeof *l + call->argc * sizeof *l->ids);
-	if (call->argc == 4 && resp_is(call->argv[2], "type")) {
-		take_type(call, l, call->argv[3]);
-	} else if (call->argc >= 4 && resp_is(call->argv[2], "id")) {
-		for (uint32_t i = 3; i < call->argc; i++) {
-			if (!decimal_parse(call->argv[i], &l->ids[l->id_count++]))
-				resp_call_fail(call, "ERR Invalid client ID");
-		}
-		qsort(l->ids, l->id_count, sizeof *l->ids, compare_ids);
-	} else if (call->argc > 2) {
-		resp_call_fail(call, RESP_SYNTAX_ERROR);
-	}
-	if (call->queued)
-		resp_call_fail(call, RESP_UNSUPPORTED " kvd cannot run CLIENT LIST in a transaction");
-	if (call->failed)
-		return;
-	bool sees_all = access_has(&s->caller, node_core_catalog(s->shard->node.core), PERMIT_MONITOR);
-	KV_ASSERT(sees_all || s->caller.name[0] != '\0'); /* the command needs a login */
-	l->sweep.visit = list_one;
-	l->sweep.done = on_listed;
-	start(call, TAKE_PTR(l), &(struct msg_client_query){.user = slice_str(sees_all ? "" : s->caller.name)});
-}
-
-/* ---- KILL ---- */
 
 static bool kill_one(struct client_sweep *w, struct client *c, const struct client_row *row)
 {
@@ -181,24 +118,38 @@ static bool kill_one(struct client_sweep *w, struct client *c, const struct clie
 	return true;
 }
 
-/** CLIENT KILL host:port has other replies, and does not skip its own connection. */
-static bool is_old_form(const struct resp_call *call) { return call->argc == 3; }
+/* ---- Arguments. These functions return an error in static storage, or NULL ---- */
 
-static void on_killed(struct client_sweep *w, bool live)
+/** CLIENT KILL host:port has other replies, and does not skip its own connection. */
+enum { OLD_KILL_ARGC = 3 };
+
+static const char *parse_type(struct selection *l, struct slice type)
 {
-	struct selection *l = container_of(w, struct selection, sweep);
-	struct resp_call *call = call_of(l, live);
-	audit_kill_ended(l->audit, l->killed);
-	if (!call)
-		return;
-	if (!is_old_form(call))
-		resp_reply_integer(resp_out(call), (int64_t)l->killed);
-	else if (l->killed > 0)
-		resp_reply_status(resp_out(call), "OK");
+	if (resp_is(type, "normal"))
+		l->excluded = TYPE_PUBSUB;
+	else if (resp_is(type, "pubsub"))
+		l->excluded = TYPE_NORMAL;
+	else if (resp_is(type, "master") || resp_is(type, "replica") || resp_is(type, "slave"))
+		l->excluded = TYPE_NORMAL | TYPE_PUBSUB;
 	else
-		resp_call_fail(call, "ERR No such client");
-	call->session->closing |= l->kills_asker;
-	resp_call_resume(call);
+		return "ERR Unknown client type; expected normal, pubsub, master or replica";
+	return NULL;
+}
+
+/** L has room for ARGC IDs. */
+static const char *parse_list(struct selection *l, uint32_t argc, const struct slice *argv)
+{
+	l->sweep.visit = list_one;
+	if (argc == 4 && resp_is(argv[2], "type"))
+		return parse_type(l, argv[3]);
+	if (argc < 4 || !resp_is(argv[2], "id"))
+		return argc == 2 ? NULL : RESP_SYNTAX_ERROR;
+	for (uint32_t i = 3; i < argc; i++) {
+		if (!decimal_parse(argv[i], &l->ids[l->id_count++]))
+			return "ERR Invalid client ID";
+	}
+	qsort(l->ids, l->id_count, sizeof *l->ids, compare_ids);
+	return NULL;
 }
 
 /** A sweep would take a host alone for all of its connections, which Redis does not. */
@@ -209,8 +160,8 @@ static bool has_port(struct slice address)
 	return address_split(address, host, &port);
 }
 
-static void take_filter(struct resp_call *call, struct selection *l, struct msg_client_query *q, struct slice name,
-			struct slice value)
+static const char *parse_filter(struct selection *l, struct msg_client_query *q, struct slice name,
+				struct slice value)
 {
 	int64_t number = 0;
 	bool is_positive = decimal_parse(value, &number) && number > 0;
@@ -220,11 +171,11 @@ static void take_filter(struct resp_call *call, struct selection *l, struct msg_
 	if (resp_is(name, "id") && is_positive)
 		q->id = (uint64_t)number;
 	else if (resp_is(name, "id"))
-		resp_call_fail(call, "ERR client-id should be greater than 0");
+		return "ERR client-id should be greater than 0";
 	else if (resp_is(name, "maxage") && is_positive)
 		l->age_min_s = number;
 	else if (resp_is(name, "type"))
-		take_type(call, l, value);
+		return parse_type(l, value);
 	else if (resp_is(name, "skipme") && (resp_is(value, "yes") || resp_is(value, "no")))
 		l->skips_asker = resp_is(value, "yes");
 	else if (resp_is(name, "addr") && is_text && has_port(value))
@@ -234,28 +185,187 @@ static void take_filter(struct resp_call *call, struct selection *l, struct msg_
 	else if (resp_is(name, "user") && is_text)
 		snprintf(l->user, sizeof l->user, "%.*s", TEXT(value));
 	else
-		resp_call_fail(call, RESP_SYNTAX_ERROR);
+		return RESP_SYNTAX_ERROR;
+	return NULL;
+}
+
+static const char *parse_kill(struct selection *l, struct msg_client_query *q, uint32_t argc,
+			      const struct slice *argv)
+{
+	const char *error = NULL;
+	l->sweep.visit = kill_one;
+	l->skips_asker = argc != OLD_KILL_ARGC;
+	if (argc == OLD_KILL_ARGC)
+		error = parse_filter(l, q, slice_str("addr"), argv[2]);
+	else if (argc % 2 != 0)
+		error = RESP_SYNTAX_ERROR;
+	for (uint32_t i = 2; !error && i + 1 < argc; i += 2)
+		error = parse_filter(l, q, argv[i], argv[i + 1]);
+	l->names_connections = q->id != 0 || q->address.size > 0;
+	return error;
+}
+
+/* ---- For another node ---- */
+
+/* NOLINTNEXTLINE(misc-redundant-expression): they may be equal */
+_Static_assert(RESP_LIST_SIZE_MAX <= VALUE_SIZE_MAX, "a node's lines fit in one message");
+
+static void on_served(struct client_sweep *w, bool live)
+{
+	struct selection *l = container_of(w, struct selection, sweep);
+	struct msg reply = {.opcode = OP_REDIS_CLIENTS, .reply = true, .id = l->message_id};
+	reply.channel = (struct msg_channel){.count = l->killed, .truncated = l->text.size > RESP_LIST_SIZE_MAX};
+	if (!reply.channel.truncated)
+		reply.channel.value = buf_slice(&l->text);
+	if (live && node_core_has(w->home->node.core, l->from))
+		peer_send(&w->home->peers, l->from, &reply);
+	buf_release(&l->text);
+}
+
+/* The sender has checked the words, so a message with others is dropped. */
+void resp_client_serve(struct shard *s, node_id from, const struct msg *m)
+{
+	CLEANUP(buf_release) struct buf words = BUF_INIT;
+	struct reader in = reader_of(m->channel.value);
+	uint32_t argc = 0;
+	for (struct topic_row row; argc < RESP_KEYLESS_ARGS_MAX && topic_row_take(&in, &row); argc++)
+		buf_append(&words, &row.name, sizeof row.name);
+	const struct slice *argv = (const void *)words.data;
+	CLEANUP(free_ptr) struct selection *l = xcalloc(1, sizeof *l + argc * sizeof *l->ids);
+	struct msg_client_query query = {.user = m->channel.name};
+	bool kills = argc >= OLD_KILL_ARGC && resp_is(argv[1], "kill");
+	if (kills ? parse_kill(l, &query, argc, argv) : parse_list(l, argc, argv))
+		return;
+	l->from = from;
+	l->message_id = m->id;
+	l->sweep.done = on_served;
+	client_sweep_start(&TAKE_PTR(l)->sweep, s, &query);
+}
+
+/* ---- For a client ---- */
+
+static void start(struct resp_call *call, struct selection *l, const struct resp_plan *plan,
+		  const struct msg_client_query *query)
+{
+	struct resp_session *s = call->session;
+	KV_ASSERT(call == s->barrier);
+	l->conn = s->conn->handle;
+	l->asker = s->id;
+	call->plan = plan;
+	resp_call_suspend(call);
+	client_sweep_start(&l->sweep, s->shard, query);
+}
+
+/** NULL if its connection has closed. */
+static struct resp_call *call_of(const struct selection *l, bool live)
+{
+	struct conn *c = live ? conn_find(&l->sweep.home->conns, l->conn) : NULL;
+	return c ? ((struct resp_session *)c->session)->barrier : NULL;
+}
+
+/* The call collects the lines in `operand`, and the closed connections in `tally`. A node that is cut off has only its own. */
+static void on_others(struct channel_request *r)
+{
+	struct resp_call *call = r->asker.owner;
+	buf_append_slice(&call->operand, buf_slice(&r->rows));
+	call->tally += (int64_t)r->count;
+	if (r->truncated)
+		resp_call_fail(call,
+			       RESP_TOO_LARGE
+			       " the list exceeds %u MiB; give a TYPE or IDs, or use 'kvctl client ls'",
+			       RESP_LIST_SIZE_MAX >> 20);
+	resp_call_resume(call);
+}
+
+static void ask_others(struct resp_call *call, struct slice user)
+{
+	CLEANUP(buf_release) struct buf words = BUF_INIT;
+	if (call->session->shard->feature_level < FEATURE_REDIS_CLIENTS)
+		return;
+	for (uint32_t i = 0; i < call->argc; i++)
+		topic_row_put(&words, call->argv[i], 0);
+	resp_channel_ask(call, OP_REDIS_CLIENTS, &(struct msg_channel){.name = user, .value = buf_slice(&words)},
+			 on_others);
+}
+
+static void on_listed(struct client_sweep *w, bool live)
+{
+	struct selection *l = container_of(w, struct selection, sweep);
+	struct resp_call *call = call_of(l, live);
+	if (call) {
+		buf_append_slice(&call->operand, buf_slice(&l->text));
+		ask_others(call, slice_str(l->user));
+		resp_call_resume(call);
+	}
+	buf_release(&l->text);
+}
+
+static void reply_list(struct resp_call *call)
+{
+	resp_reply_verbatim(resp_out(call), call->session->resp3, buf_slice(&call->operand));
+	buf_release(&call->operand);
+}
+
+void resp_client_list(struct resp_call *call)
+{
+	static const struct resp_plan plan = {.finish = reply_list};
+	struct resp_session *s = call->session;
+	CLEANUP(free_ptr) struct selection *l = xcalloc(1, sizeof *l + call->argc * sizeof *l->ids);
+	const char *error = parse_list(l, call->argc, call->argv);
+	if (error || call->queued) {
+		resp_call_fail(call, "%s",
+			       error ? error : RESP_UNSUPPORTED " kvd cannot run CLIENT LIST in a transaction");
+		return;
+	}
+	bool sees_all = access_has(&s->caller, node_core_catalog(s->shard->node.core), PERMIT_MONITOR);
+	KV_ASSERT(sees_all || s->caller.name[0] != '\0'); /* the command needs a login */
+	snprintf(l->user, sizeof l->user, "%s", sees_all ? "" : s->caller.name);
+	const struct msg_client_query query = {.user = slice_str(l->user)};
+	l->sweep.done = on_listed;
+	start(call, TAKE_PTR(l), &plan, &query);
+}
+
+static void on_killed(struct client_sweep *w, bool live)
+{
+	struct selection *l = container_of(w, struct selection, sweep);
+	struct resp_call *call = call_of(l, live);
+	if (!call) {
+		audit_kill_ended(l->audit, l->killed);
+		return;
+	}
+	call->audit = l->audit;
+	call->tally = (int64_t)l->killed;
+	call->session->closing |= l->kills_asker;
+	if (l->killed == 0 && l->names_connections)
+		ask_others(call, /* user= */ slice_str(""));
+	resp_call_resume(call);
+}
+
+static void reply_killed(struct resp_call *call)
+{
+	audit_kill_ended(TAKE_PTR(call->audit), (uint64_t)call->tally);
+	if (call->argc != OLD_KILL_ARGC)
+		resp_reply_integer(resp_out(call), call->tally);
+	else if (call->tally > 0)
+		resp_reply_status(resp_out(call), "OK");
+	else
+		resp_call_fail(call, "ERR No such client");
 }
 
 void resp_client_kill(struct resp_call *call)
 {
+	static const struct resp_plan plan = {.finish = reply_killed};
 	CLEANUP(free_ptr) struct selection *l = xcalloc(1, sizeof *l);
 	struct msg_client_query query = {0};
-	l->skips_asker = !is_old_form(call);
-	if (is_old_form(call))
-		take_filter(call, l, &query, slice_str("addr"), call->argv[2]);
-	else if (call->argc % 2 != 0)
-		resp_call_fail(call, RESP_SYNTAX_ERROR);
-	for (uint32_t i = 2; i + 1 < call->argc; i += 2)
-		take_filter(call, l, &query, call->argv[i], call->argv[i + 1]);
-	if (call->queued)
-		resp_call_fail(call, RESP_UNSUPPORTED " kvd cannot run CLIENT KILL in a transaction");
+	const char *error = parse_kill(l, &query, call->argc, call->argv);
+	if (error || call->queued)
+		resp_call_fail(call, "%s",
+			       error ? error : RESP_UNSUPPORTED " kvd cannot run CLIENT KILL in a transaction");
 	if (call->failed || !resp_gate_admit_act(call))
 		return;
 	struct msg act = {.opcode = OP_CLIENT_KILL, .client_query = query};
 	act.client_query.user = slice_str(l->user);
 	l->audit = audit_act(&call->session->caller, &act);
-	l->sweep.visit = kill_one;
 	l->sweep.done = on_killed;
-	start(call, TAKE_PTR(l), &query);
+	start(call, TAKE_PTR(l), &plan, &query);
 }

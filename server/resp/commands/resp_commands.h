@@ -126,6 +126,9 @@ void resp_client_info(struct resp_call *call);
 void resp_client_list(struct resp_call *call);
 void resp_client_kill(struct resp_call *call);
 
+/** Runs one of the last two for another node; see channel_clients_fn. */
+void resp_client_serve(struct shard *s, node_id from, const struct msg *m);
+
 extern const struct resp_command resp_commands[];
 extern const size_t resp_command_count;
 
