@@ -55,7 +55,7 @@ static void create(struct coll_call *call)
 	}
 	if (!call->keys->exists)
 		stream_drop_entry(&r.stream, STREAM_ID_MIN, /* keeps_id= */ true);
-	stream_put(&r.stream, STREAM_COUNTERS, &r.stream.counters);
+	stream_put_counters(&r.stream);
 	stream_put(&r.stream, STREAM_GROUP, &r.group);
 	resp_reply_status(call->out, "OK");
 }

@@ -116,6 +116,12 @@ static struct slice encode_fields(struct coll_call *call, uint32_t first)
 	return coll_copy(call, buf_slice(&fields));
 }
 
+static void replace_last(const struct stream *s, bool with_trailer)
+{
+	const struct coll_item last = stream_copy_item(s, s->last_item, with_trailer);
+	coll_splice(s->call, 0, (struct coll_span){s->first_row - 1, s->first_row}, &last);
+}
+
 void coll_xadd(struct coll_call *call)
 {
 	char text[STREAM_ID_TEXT_SIZE];
@@ -138,9 +144,13 @@ void coll_xadd(struct coll_call *call)
 	if (trimmed <= s.length)
 		item.value = encode_fields(call, o.at + 1);
 	coll_splice(call, 0, (struct coll_span){0, MIN(trimmed, s.length)}, NULL);
+	if (s.has_trailer && trimmed < s.length && s.length == s.first_row)
+		replace_last(&s, /* with_trailer= */ false);
+	s.counters.count = stream_count_up(s.counters.count);
+	if (stream_needs_trailer(&s, /* removes= */ trimmed > 0))
+		item = stream_copy_item(&s, item, /* with_trailer= */ true);
 	coll_splice(call, 0, (struct coll_span){s.length, s.first_row}, &item);
 	if (s.has_counters) {
-		s.counters.count = stream_count_up(s.counters.count);
 		item = stream_row_encode(&s.counters, &call->progress->stored);
 		coll_splice(call, 0, (struct coll_span){s.first_row, s.first_row + 1}, &item);
 	}
@@ -154,9 +164,15 @@ void coll_xtrim(struct coll_call *call)
 	if (!parse_options(call, /* adds= */ false, &o) || !stream_open(call, 0, &s))
 		return;
 	uint32_t trimmed = count_trimmed(&s, &o, /* adds= */ false);
-	const struct coll_item last = {.member = member_of(call, s.last)};
-	if (coll_goes_on(call) && trimmed > 0)
-		coll_splice(call, 0, (struct coll_span){0, trimmed}, trimmed == s.first_row ? &last : NULL);
+	if (coll_goes_on(call) && trimmed > 0) {
+		bool with_trailer = stream_needs_trailer(&s, /* removes= */ true),
+		     trims_last = trimmed == s.first_row;
+		coll_splice(call, 0, (struct coll_span){0, trimmed - trims_last}, NULL);
+		if (trims_last)
+			s.last_item.value.size = 0;
+		if (trims_last || with_trailer != s.has_trailer)
+			replace_last(&s, with_trailer);
+	}
 	resp_reply_integer(call->out, trimmed);
 }
 
@@ -184,10 +200,12 @@ void coll_xdel(struct coll_call *call)
 	}
 	if (!coll_goes_on(call))
 		return;
-	if (s.has_counters && stream_id_before(s.counters.id, state->highest)) {
+	if (stream_id_before(s.counters.id, state->highest))
 		s.counters.id = state->highest;
-		stream_put(&s, STREAM_COUNTERS, &s.counters);
-	}
+	if (state->removed > 0 && s.has_counters)
+		stream_put_counters(&s);
+	else if (state->removed > 0 && stream_needs_trailer(&s, /* removes= */ true))
+		stream_put_trailer(&s, /* exists= */ true);
 	resp_reply_integer(call->out, state->removed);
 }
 
@@ -234,7 +252,8 @@ void coll_xsetid(struct coll_call *call)
 		stream_drop_entry(&s, s.last, /* keeps_id= */ false);
 	if (s.length == 0 || stream_id_before(newest, last))
 		stream_drop_entry(&s, last, /* keeps_id= */ true);
-	stream_put(&s, STREAM_COUNTERS, &counters);
+	s.counters = counters;
+	stream_put_counters(&s);
 	resp_reply_status(call->out, "OK");
 }
 

@@ -65,10 +65,10 @@ static void write_entry(struct jsonw *w, const struct coll_item *item)
 	jsonw_array_end(w);
 }
 
-static void write_row(struct jsonw *w, const struct stream_row *row)
+static void write_row(struct jsonw *w, const char *row_name, const struct stream_row *row)
 {
 	char text[STREAM_ID_TEXT_SIZE];
-	jsonw_object(w, NULL);
+	jsonw_object(w, row_name);
 	for (enum stream_field field = 0; field < STREAM_FIELDS; field++) {
 		const char *name = stream_field_names[row->kind][field];
 		if (name && field <= STREAM_FIELD_CONSUMER)
@@ -97,7 +97,7 @@ void coll_json_write(struct jsonw *w, const char *name, enum value_type type, st
 	for (struct coll_iter it = coll_iter_of(type, value); coll_iter_next(&it, &item);) {
 		struct stream_row row;
 		if (type == VALUE_STREAM && stream_row_decode(&item, &row))
-			write_row(w, &row);
+			write_row(w, NULL, &row);
 		else if (type == VALUE_STREAM)
 			write_entry(w, &item);
 		else if (type == VALUE_HASH || type == VALUE_ZSET)
@@ -106,4 +106,16 @@ void coll_json_write(struct jsonw *w, const char *name, enum value_type type, st
 			coll_json_write_bytes(w, NULL, item.member);
 	}
 	jsonw_array_end(w);
+}
+
+void coll_json_write_counters(struct jsonw *w, const char *name, enum value_type type, struct slice value)
+{
+	struct coll_item last = {0};
+	struct stream_row counters;
+	if (type != VALUE_STREAM)
+		return;
+	for (struct coll_iter it = coll_iter_of(type, value); coll_iter_next(&it, &last);)
+		continue;
+	if (stream_take_trailer(&last, &counters))
+		write_row(w, name, &counters);
 }

@@ -19,6 +19,9 @@
 /** Writes VALUE, whose TYPE is not VALUE_STRING. One of an unknown type is written as its bytes. */
 void coll_json_write(struct jsonw *w, const char *name, enum value_type type, struct slice value);
 
+/** Writes the trailer of a stream (stream_row.h), if VALUE has one. It stands apart, so that the array holds only entries. */
+void coll_json_write_counters(struct jsonw *w, const char *name, enum value_type type, struct slice value);
+
 /** Writes one member or value. */
 void coll_json_write_bytes(struct jsonw *w, const char *name, struct slice bytes);
 

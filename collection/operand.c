@@ -4,7 +4,7 @@
 #include "collection/stream_row.h"
 #include "resp/resp_text.h"
 
-enum { FLAG_RESP3 = 1 };
+enum { FLAG_RESP3 = 1, FLAG_COUNTS = 2 };
 
 struct parsed {
 	uint8_t flags;
@@ -21,7 +21,7 @@ static uint32_t first_argument(const struct coll_command *command)
 
 void coll_operand_encode(const struct coll_call *call, struct buf *out)
 {
-	buf_append_u8(out, call->resp3 ? FLAG_RESP3 : 0);
+	buf_append_u8(out, (uint8_t)((call->resp3 ? FLAG_RESP3 : 0) | (call->counts_removals ? FLAG_COUNTS : 0)));
 	buf_append_le64(out, call->seed);
 	coll_append_header(out, call->argc + 1 - first_argument(call->command));
 	coll_append_item(out, VALUE_LIST, &(struct coll_item){.member = slice_str(call->command->name)});
@@ -43,7 +43,7 @@ static struct parsed parse(struct slice operand)
 
 static const char *arguments_flaw(struct parsed p)
 {
-	if (p.flags & ~FLAG_RESP3)
+	if (p.flags & ~(FLAG_RESP3 | FLAG_COUNTS))
 		return "the command on the collection has a flag that this version does not know";
 	if (p.args.left > COLL_ARGS_MAX - 2 ||
 	    !coll_arity_allows(p.command, first_argument(p.command) + p.args.left))
@@ -87,7 +87,8 @@ uint32_t coll_operand_flags(struct slice operand)
 	bool is_xload = strcmp(p.command->name, "xload") == 0;
 	for (struct coll_item member, value;
 	     is_xload && coll_iter_next(&p.args, &member) && coll_iter_next(&p.args, &value);)
-		flags |= stream_is_row(member.member) ? COLL_GROUPS : 0;
+		flags |=
+			stream_item_has_state((struct coll_item){member.member, value.member, 0}) ? COLL_GROUPS : 0;
 	return flags;
 }
 
@@ -100,6 +101,7 @@ struct slice *coll_operand_decode(struct slice operand, struct coll_call *call)
 	call->argv = argv;
 	call->argc = 0;
 	call->resp3 = p.flags & FLAG_RESP3;
+	call->counts_removals = p.flags & FLAG_COUNTS;
 	call->seed = p.seed;
 	argv[call->argc++] = slice_str(p.command->name);
 	if (first_argument(p.command) > 1)

@@ -3,7 +3,7 @@
  * A command that writes one key, as bytes: the operand of UPDATE_COLLECTION. It travels to the key's coordinator, which runs it on
  * the present value. The seed travels with it, so every attempt on the same value has the same effect.
  *
- *   u8   flags: 1 the reply is in RESP3
+ *   u8   flags: 1 the reply is in RESP3; 2 see counts_removals in struct coll_call
  *   u64  seed (little-endian)
  *   a list (encoding.h) of the command's name and its arguments after the key; with COLL_NAMES_KEY, all its arguments
  *

@@ -372,7 +372,7 @@ static uint32_t build(const struct work *w, bool with_uncertain, struct buf *out
 				continue;
 			if (is_entry(w, &item) && slice_compare(item.member, last.member) >= 0)
 				last = item;
-			if (!is_entry(w, &item) || item.value.size > 0)
+			if (!is_entry(w, &item) || stream_has_fields(item))
 				coll_builder_add(&builder, &item);
 		}
 	}

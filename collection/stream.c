@@ -69,7 +69,9 @@ const char *stream_item_flaw(const struct coll_item *item, const struct coll_ite
 	struct stream_row row;
 	if (stream_is_row(item->member))
 		return stream_row_decode(item, &row) ? NULL : "the state of a consumer group is malformed";
-	return is_entry(item) && (!previous || previous->value.size > 0)
+	struct coll_item entry = *item;
+	stream_take_trailer(&entry, NULL);
+	return is_entry(&entry) && (!previous || stream_has_fields(*previous))
 		       ? NULL
 		       : "an entry of the stream needs an ID above 0-0, and fields with a value each";
 }

@@ -3,7 +3,7 @@
  * The items of a stream. An entry's member is its ID, as two big-endian u64 so that IDs sort as bytes. Its value is a plain list
  * (encoding.h) of its fields and their values.
  *
- * IDs must rise even after the newest entry was removed, so that entry stays as a last item with an empty value until another is
+ * IDs must rise even after the newest entry was removed, so that entry stays as a last item without fields until another is
  * added. A stream without entries therefore still has one item, and exists. The rows of consumer groups (stream_row.h) follow it.
  * All functions are pure.
  */

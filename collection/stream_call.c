@@ -39,9 +39,10 @@ bool stream_open(struct coll_call *call, uint32_t key, struct stream *s)
 		s->counters = decode(s, &item);
 	}
 	if (s->first_row > 0) {
-		item = coll_tree_at(tree, s->first_row - 1);
-		s->length = s->first_row - (item.value.size == 0);
-		s->last = stream_id_of(item.member);
+		s->last_item = coll_tree_at(tree, s->first_row - 1);
+		s->has_trailer = stream_take_trailer(&s->last_item, s->has_counters ? NULL : &s->counters);
+		s->length = s->first_row - !stream_has_fields(s->last_item);
+		s->last = stream_id_of(s->last_item.member);
 	}
 	s->counters.count = MAX(s->counters.count, (int64_t)s->length);
 	return coll_goes_on(call);
@@ -195,7 +196,7 @@ static bool find_item(const struct stream *s, struct slice member, struct coll_i
 bool stream_find_entry(const struct stream *s, struct stream_id id, struct coll_item *ret)
 {
 	uint8_t bytes[STREAM_ID_SIZE];
-	return find_item(s, stream_id_member(id, bytes), ret) && ret->value.size > 0;
+	return find_item(s, stream_id_member(id, bytes), ret) && stream_has_fields(*ret);
 }
 
 bool stream_find(const struct stream *s, struct stream_row *row)
@@ -263,6 +264,33 @@ void stream_drop_entry(const struct stream *s, struct stream_id id, bool keeps_i
 {
 	uint8_t bytes[STREAM_ID_SIZE];
 	change_item(s, (struct coll_item){.member = stream_id_member(id, bytes)}, keeps_id);
+}
+
+struct coll_item stream_copy_item(const struct stream *s, struct coll_item item, bool with_trailer)
+{
+	CLEANUP(buf_release) struct buf value = BUF_INIT;
+	if (with_trailer) {
+		buf_append_slice(&value, item.value);
+		stream_append_trailer(&s->counters, &value);
+		item.value = buf_slice(&value);
+	}
+	return (struct coll_item){.member = coll_copy(s->call, item.member),
+				  .value = coll_copy(s->call, item.value)};
+}
+
+void stream_put_trailer(const struct stream *s, bool exists)
+{
+	KV_ASSERT(s->first_row > 0);
+	const struct change *c = change_of(s, s->last_item.member);
+	if (!c || c->exists)
+		change_item(s, stream_copy_item(s, c ? c->item : s->last_item, exists), /* exists= */ true);
+}
+
+void stream_put_counters(const struct stream *s)
+{
+	if (s->has_trailer)
+		stream_put_trailer(s, /* exists= */ false);
+	stream_put(s, STREAM_COUNTERS, &s->counters);
 }
 
 /* ---- the progress of a group ---- */

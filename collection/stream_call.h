@@ -24,8 +24,10 @@ struct stream {
 	uint32_t length;    /* entries */
 	uint32_t first_row; /* a position: `length`, or one more if the ID of a removed entry is kept */
 	struct stream_id last;
-	bool has_counters;          /* they are stored, at `first_row` */
-	struct stream_row counters; /* otherwise as if no entry had ever been removed */
+	struct coll_item last_item; /* before the rows, without its trailer */
+	bool has_counters;          /* in a row, at `first_row` */
+	bool has_trailer;
+	struct stream_row counters; /* without either, as if no entry had ever been removed */
 };
 
 /** An absent key is an empty stream. */
@@ -97,6 +99,21 @@ void stream_drop_rows(const struct stream *s, enum stream_row_kind kind, const s
 
 /** Removes the entry ID, if any. With KEEPS_ID it leaves the item that records the stream's last ID. */
 void stream_drop_entry(const struct stream *s, struct stream_id id, bool keeps_id);
+
+/** Whether the counters belong in a trailer after the command, which REMOVES entries or not. */
+static inline bool stream_needs_trailer(const struct stream *s, bool removes)
+{
+	return !s->has_counters && (s->has_trailer || (removes && s->call->counts_removals));
+}
+
+/** A copy of ITEM that lasts for the call, and ends with the counters of S if WITH_TRAILER. */
+struct coll_item stream_copy_item(const struct stream *s, struct coll_item item, bool with_trailer);
+
+/** Stores the last item again, as the command has left it, with the counters of S or without a trailer. */
+void stream_put_trailer(const struct stream *s, bool exists);
+
+/** Stores the counters of S as a row, in the place of any trailer. */
+void stream_put_counters(const struct stream *s);
 
 /* ---- the progress of a group; FIRST is stream_first_id ---- */
 

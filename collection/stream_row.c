@@ -17,16 +17,6 @@ static const struct {
 	[STREAM_PENDING] = {"gi", "tnc"}, [STREAM_OWNED] = {"gci", ""},
 };
 
-bool stream_has_rows(struct slice value)
-{
-	struct coll_item item;
-	for (struct coll_iter it = coll_iter_of(VALUE_STREAM, value); coll_iter_next(&it, &item);) {
-		if (stream_is_row(item.member))
-			return true;
-	}
-	return false;
-}
-
 static void append_field(const struct stream_row *row, const char *field, struct buf *out)
 {
 	if (*field == 'i') {
@@ -98,4 +88,65 @@ bool stream_row_decode(const struct coll_item *item, struct stream_row *ret)
 		return false;
 	*ret = row;
 	return true;
+}
+
+/* ---- trailers ---- */
+
+enum { TRAILER_MARK = INT8_MAX, TRAILER_SIZE = 1 + STREAM_ID_SIZE + sizeof(int64_t) };
+
+/* A field may end with the same bytes, so the list has to be complete without them. */
+bool stream_take_trailer(struct coll_item *item, struct stream_row *ret_counters)
+{
+	if (stream_is_row(item->member) || item->value.size < TRAILER_SIZE)
+		return false;
+	struct reader in = reader_of(item->value);
+	struct slice fields = take(&in, item->value.size - TRAILER_SIZE);
+	struct stream_row counters = {.kind = STREAM_COUNTERS};
+	if (reader_u8(&in) != TRAILER_MARK || !read_fields(in, layouts[STREAM_COUNTERS].value, &counters) ||
+	    counters.count < 0 || (fields.size > 0 && coll_flaw(VALUE_LIST, fields)))
+		return false;
+	item->value = fields;
+	if (ret_counters)
+		*ret_counters = counters;
+	return true;
+}
+
+void stream_append_trailer(const struct stream_row *counters, struct buf *out)
+{
+	buf_append_u8(out, TRAILER_MARK);
+	for (const char *field = layouts[STREAM_COUNTERS].value; *field; field++)
+		append_field(counters, field, out);
+}
+
+bool stream_set_trailer(struct buf *stream, const struct stream_row *counters)
+{
+	CLEANUP(buf_release) struct buf value = BUF_INIT;
+	struct coll_item last = {0};
+	for (struct coll_iter it = coll_iter_of(VALUE_STREAM, buf_slice(stream)); coll_iter_next(&it, &last);)
+		continue;
+	if (last.member.size != STREAM_ID_SIZE)
+		return false;
+	buf_append_slice(&value, last.value);
+	stream_append_trailer(counters, &value);
+	stream->size = (size_t)(last.member.data - stream->data) + last.member.size;
+	coll_append_number(stream, value.size);
+	buf_append_slice(stream, buf_slice(&value));
+	return true;
+}
+
+bool stream_has_fields(struct coll_item item) { return item.value.size > 0 && item.value.data[0] != TRAILER_MARK; }
+
+bool stream_item_has_state(struct coll_item item)
+{
+	return stream_is_row(item.member) || stream_take_trailer(&item, NULL);
+}
+
+bool stream_has_state(struct slice value)
+{
+	struct coll_item item;
+	for (struct coll_iter it = coll_iter_of(VALUE_STREAM, value); coll_iter_next(&it, &item);) {
+		if (stream_item_has_state(item))
+			return true;
+	}
+	return false;
 }

@@ -6,6 +6,10 @@
  * groups atomically, whatever copies the items copies the groups, and the counted tree gives the number of pending entries in
  * O(log n). A stream has no rows until its first XGROUP CREATE or XSETID, so earlier releases can read all other streams.
  *
+ * A stream without rows still has to count the entries that it has lost. Its counters are then a trailer of its last item's value.
+ * The trailer begins with a length that exceeds it, so a program of 0.4.0 stops there and sees only the fields (decision 0305).
+ * The row of counters overrides a trailer, and a trailer of any other item means nothing.
+ *
  * No row depends on another for its validity, because a part of an export or a damaged stream holds only some of them.
  * All functions are pure.
  */
@@ -48,8 +52,21 @@ extern const char *const stream_field_names[STREAM_ROW_KINDS][STREAM_FIELDS];
 
 static inline bool stream_is_row(struct slice member) { return member.size > STREAM_ID_SIZE; }
 
-/** Whether the untrusted plain VALUE has a row. */
-bool stream_has_rows(struct slice value);
+/** If the untrusted ITEM has a trailer, takes that off its value and returns true. RET_COUNTERS may be NULL. */
+bool stream_take_trailer(struct coll_item *item, struct stream_row *ret_counters);
+
+/** Appends COUNTERS to the value in OUT. */
+void stream_append_trailer(const struct stream_row *counters, struct buf *out);
+
+/** Gives the last item of the sound plain STREAM, which has no trailer, one. False if that item is a row. */
+bool stream_set_trailer(struct buf *stream, const struct stream_row *counters);
+
+/** False if ITEM, which is no row, only keeps the ID of a removed entry. */
+bool stream_has_fields(struct coll_item item);
+
+/** Whether the untrusted ITEM is a row or has a trailer, and whether the plain VALUE has such an item. They need level 6. */
+bool stream_item_has_state(struct coll_item item);
+bool stream_has_state(struct slice value);
 
 /** Replaces OUT with the bytes of ROW. The item points into OUT. */
 struct coll_item stream_row_encode(const struct stream_row *row, struct buf *out);

@@ -23,7 +23,7 @@ static size_t spell(const struct item_sender *s, enum item_action action, const 
 {
 	enum value_type type = s->type;
 	words[0] = ctl_slice(item->member);
-	if (action == ITEM_REMOVE && type == VALUE_STREAM && !s->has_groups) {
+	if (action == ITEM_REMOVE && type == VALUE_STREAM && !s->has_state) {
 		struct stream_id id = stream_id_of(item->member);
 		snprintf(text->digits, sizeof text->digits, "%llu-%llu", (unsigned long long)id.ms,
 			 (unsigned long long)id.seq);
@@ -48,7 +48,7 @@ static size_t send_command(struct item_sender *s, enum item_action action, struc
 	CLEANUP(free_ptr) struct number_text *texts = xmalloc(ITEM_SENDER_COMMAND_ITEMS * sizeof *texts);
 	size_t count = 0, items = 0, size = in->rest.size;
 	size_t size_max = s->refused_size ? s->refused_size / 2 : ITEM_SENDER_COMMAND_SIZE;
-	words[count++] = kv_slice_str(action == ITEM_REMOVE && s->has_groups ? "XUNLOAD" : names[s->type][action]);
+	words[count++] = kv_slice_str(action == ITEM_REMOVE && s->has_state ? "XUNLOAD" : names[s->type][action]);
 	words[count++] = ctl_slice(s->key);
 	for (struct reader next = *in; in->rest.size > 0 && items < ITEM_SENDER_COMMAND_ITEMS;
 	     *in = next, items++) {

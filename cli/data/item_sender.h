@@ -21,7 +21,7 @@ struct item_sender {
 		options; /* the first command sets if_present, so that a key that expires does not begin again */
 	struct slice key;
 	enum value_type type;
-	bool has_groups;     /* of a stream: its items are removed as they are stored, so that no counter changes */
+	bool has_state;      /* of a stream: its items are removed as they are stored, so that no counter changes */
 	size_t refused_size; /* private */
 };
 

@@ -39,7 +39,7 @@ static enum kv_status add_part(struct delta *d, struct delta_side *side, struct 
 		side->last = hash_item(&item);
 		buf_append(&side->hashes, &side->last, sizeof side->last);
 		d->has_last_id |= d->type == VALUE_STREAM && item.value.size == 0;
-		d->has_groups |= d->type == VALUE_STREAM && stream_is_row(item.member);
+		d->has_state |= d->type == VALUE_STREAM && stream_item_has_state(item);
 	}
 	return page_spool_put(&side->parts, &(struct coll_ref){.number = side->part_count++}, part, err);
 }
@@ -134,7 +134,7 @@ enum kv_status delta_compare(struct delta *d, struct error *err)
 	/* XDEL of a stream's newest entry would leave its ID behind. */
 	d->can_patch =
 		d->kept > count_of(&d->present) / 2 &&
-		(d->type != VALUE_STREAM || d->has_groups || (!d->has_last_id && has(&d->wanted, d->present.last)));
+		(d->type != VALUE_STREAM || d->has_state || (!d->has_last_id && has(&d->wanted, d->present.last)));
 	return KV_OK;
 }
 
@@ -193,7 +193,7 @@ enum kv_status delta_patch(struct delta *d, struct error *err)
 {
 	KV_ASSERT(d->can_patch && d->kept > 0); /* so the key never becomes empty */
 	struct item_sender sender = {.client = d->client, .options = *d->options, .key = d->key, .type = d->type};
-	sender.has_groups = d->has_groups;
+	sender.has_state = d->has_state;
 	sender.options.if_present = true;
 	enum kv_status status = KV_OK;
 	if (d->kept < count_of(&d->present))

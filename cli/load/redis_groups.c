@@ -37,7 +37,9 @@ static enum kv_status take_scalar(struct redis_link *link, struct buf *line, str
 /** Redis 6 has no counters, so the length stands in. */
 static bool note_field(struct redis_groups *g, struct slice name, struct slice value)
 {
-	if (slice_equal(name, slice_str("length")) || slice_equal(name, slice_str("entries-added")))
+	if (slice_equal(name, slice_str("length")))
+		return decimal_parse(value, &g->length) && decimal_parse(value, &g->counters.count);
+	if (slice_equal(name, slice_str("entries-added")))
 		return decimal_parse(value, &g->counters.count);
 	if (slice_equal(name, slice_str("max-deleted-entry-id")))
 		return stream_id_parse(value, 0, &g->counters.id);
@@ -143,6 +145,13 @@ enum kv_status redis_groups_end(struct redis_groups *g, struct redis_link *link,
 		g->unread = coll_iter_of(VALUE_STREAM, buf_slice(&g->rows));
 	}
 	return KV_OK;
+}
+
+void redis_groups_complete(const struct redis_groups *g, struct buf *last_part)
+{
+	if (g->rows.size == 0 &&
+	    (g->counters.count != g->length || !stream_id_equal(g->counters.id, STREAM_ID_MIN)))
+		stream_set_trailer(last_part, &g->counters);
 }
 
 /* ---- Changes ---- */

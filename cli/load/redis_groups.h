@@ -23,7 +23,7 @@ struct redis_groups {
 	struct coll_iter unread; /* of `rows`; there are none if the stream has no group */
 
 	struct stream_row counters; /* private, and the next */
-	int64_t elements_left;
+	int64_t length, elements_left;
 };
 
 /**
@@ -35,6 +35,9 @@ MUST_USE enum kv_status redis_groups_begin(struct redis_groups *g, struct redis_
 
 /** Reads the rest of the reply, once the caller has taken the entries. KV_IO. */
 MUST_USE enum kv_status redis_groups_end(struct redis_groups *g, struct redis_link *link, struct error *err);
+
+/** Gives the LAST_PART of a stream its counters, if it has lost entries and has no rows. */
+void redis_groups_complete(const struct redis_groups *g, struct buf *last_part);
 
 /**
  * Client tracking does not report the commands on groups, nor XSETID. So a follower remembers the streams, and reads them again

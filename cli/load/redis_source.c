@@ -353,7 +353,11 @@ static enum kv_status read_part(struct redis_source *s, struct row *row, struct 
 	row->expires_ms = s->expires_ms;
 	row->part = ++s->part;
 	row->more = s->members_left > 0 || s->tail.unread.left > 0;
-	return coll_builder_finish(&builder, &row->value) > 0 ? KV_OK : KV_NOT_FOUND;
+	if (coll_builder_finish(&builder, &row->value) == 0)
+		return KV_NOT_FOUND;
+	if (s->reads_groups && !row->more)
+		redis_groups_complete(&s->tail, &row->value);
+	return KV_OK;
 }
 
 /** Returns the first part of KEY. No reply is outstanding. */

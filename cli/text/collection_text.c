@@ -207,3 +207,16 @@ enum kv_status collection_text_read(enum value_type type, struct slice text, str
 		return error_set(err, KV_INVALID, COLL_REPEATED_ID_TEXT);
 	return KV_OK;
 }
+
+enum kv_status collection_text_read_counters(struct slice text, struct buf *stream, struct error *err)
+{
+	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
+	struct coll_item item;
+	struct stream_row row;
+	if (take_mark(&text, '{') && take_row(&text, &bytes, &item) && stream_row_decode(&item, &row) &&
+	    row.kind == STREAM_COUNTERS && stream_set_trailer(stream, &row))
+		return KV_OK;
+	return error_set(
+		err, KV_INVALID,
+		"counters must be like {\"max_deleted\":\"0-0\",\"entries_added\":5}, for a stream without groups");
+}

@@ -11,6 +11,7 @@
 #include "cli/text/json.h"
 #include "cli/text/numeral.h"
 #include "cli/text/text.h"
+#include "collection/json.h"
 #include "collection/parts.h"
 
 void row_release(struct row *row)
@@ -133,6 +134,10 @@ static void format_json(const struct row *row, struct buf *out)
 	out->size--; /* the closing brace */
 	buf_append_str(out, ",\"value\":");
 	collection_text_write(row->type, buf_slice(&row->value), out);
+	CLEANUP(buf_release) struct buf counters = BUF_INIT;
+	coll_json_write_counters(&JSONW_INIT(&counters), NULL, row->type, buf_slice(&row->value));
+	if (counters.size > 0)
+		buf_printf(out, ",\"counters\":%s", buf_cstr(&counters));
 	buf_append_u8(out, '}');
 }
 

@@ -20,6 +20,7 @@ struct draft {
 	enum origin origin;
 	bool has_key, has_value;
 	struct slice collection; /* the text of the value, if the row has the type of a collection */
+	struct slice counters;   /* the text of that field of a stream */
 };
 
 struct field {
@@ -161,6 +162,10 @@ static enum kv_status read_field(struct draft *draft, const struct field *field,
 		return json_is_boolean(field->value) ? KV_OK
 						     : error_set(err, KV_INVALID, "more is neither true nor false");
 	}
+	if (is_named(name, "counters") && draft->row->type == VALUE_STREAM) {
+		draft->counters = field->text;
+		return KV_OK;
+	}
 	if (is_named(name, "damage") && draft->input->reports_damage) {
 		draft->row->damage = true;
 		return read_value(draft, field, false, err);
@@ -242,7 +247,7 @@ static enum kv_status parse_row(struct rows_input *input, struct slice text, str
 		return error_set(err, KV_INVALID, "a tombstone has a value");
 	if (!draft.has_value && !row->tombstone && draft.origin != FROM_ETCD) /* etcd omits an empty value */
 		return error_set(err, KV_INVALID, "there is no \"value\"");
-	return KV_OK;
+	return draft.counters.size > 0 ? collection_text_read_counters(draft.counters, &row->value, err) : KV_OK;
 }
 
 static enum kv_status read_line(struct rows_input *input, struct row *row, struct error *err)

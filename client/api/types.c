@@ -5,6 +5,7 @@
 #include "client/model/options.h"
 #include "client/model/reply.h"
 #include "collection/builder.h"
+#include "collection/stream_row.h"
 
 _Static_assert(KV_TYPE_HASH == (int)VALUE_HASH && KV_TYPE_SET == (int)VALUE_SET &&
 		       KV_TYPE_ZSET == (int)VALUE_ZSET && KV_TYPE_LIST == (int)VALUE_LIST &&
@@ -28,9 +29,11 @@ bool kv_collection_next(enum kv_type type, struct kv_slice value, size_t *positi
 	if (!is_collection(type) || at >= value.size || bytes[0] != COLL_FORMAT)
 		return false;
 	struct reader in = reader_of(slice_of(bytes + at, value.size - at));
-	const struct coll_item item = coll_read_item(&in, (enum value_type)type);
+	struct coll_item item = coll_read_item(&in, (enum value_type)type);
 	if (in.failed)
 		return false;
+	if (type == KV_TYPE_STREAM)
+		stream_take_trailer(&item, NULL);
 	*position = value.size - in.rest.size;
 	*ret_member = (struct kv_member){
 		.name = slice_out(item.member), .value = slice_out(item.value), .score = item.score};

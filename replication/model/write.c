@@ -80,7 +80,7 @@ static const char *level_flaw(enum update_action action, enum value_type type, s
 	if (!coll_level_flaw(UINT32_MAX, level))
 		return NULL;
 	if (type == VALUE_STREAM)
-		return coll_level_flaw(stream_has_rows(operand) ? COLL_GROUPS : COLL_STREAM, level);
+		return coll_level_flaw(stream_has_state(operand) ? COLL_GROUPS : COLL_STREAM, level);
 	bool is_command = action == UPDATE_COLLECTION && !coll_operand_flaw(operand);
 	return is_command ? coll_level_flaw(coll_operand_flags(operand), level) : NULL;
 }

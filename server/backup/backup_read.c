@@ -226,6 +226,7 @@ static bool write_row(struct reading *r, const struct keyspace_key *key, const s
 		if (r->parts.more)
 			jsonw_bool(&w, "more", true);
 		coll_json_write(&w, "value", record->type, record->value);
+		coll_json_write_counters(&w, "counters", record->type, record->value);
 	}
 	if (ttl_ms != 0 && r->all)
 		jsonw_u64(&w, "expires_ms", wall_ms() + ttl_ms);

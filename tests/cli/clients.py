@@ -194,7 +194,7 @@ def the_same_holds_with_tls_and_a_page_without_login_names_nobody(_):
 def a_node_that_is_down_is_reported_and_the_others_answer(c):
     c.kill('n3')
     with redis(c, 'left') as r, redis(c, 'right', 1):
-        equal(sorted(client_list(r)), ['left', 'right'])
+        wait_for('the others', lambda: sorted(client_list(r)) == ['left', 'right'])
         code, out, talk = c.run('client', 'kill', 'name=left', '-o', 'raw')
         equal((code, out, 'n3' in talk, r.read()), (5, b'n1\t1\nn2\t0\n', True, None))
     wait_for('reports', lambda: [node['name'] for node in fetch(c, '/cluster.json')['nodes']] == ['n1', 'n2'])

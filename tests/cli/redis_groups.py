@@ -21,11 +21,11 @@ from load_redis import redis_server
 from redis_blocking import waiting
 from redis_order import during, revive
 from redis_scripts import CALL, connect
-from redis_streams import LAST
+from redis_streams import HOUR, LAST, comparable
 from resp import Connection, addresses
 
-HOUR = 3_600_000  # ms
 WHERE = '--bucket', 'redis', *SLOW
+FILLED = 'small', 'large', 'capped', 'emptied'
 
 
 def random_command(rng, now):
@@ -53,7 +53,7 @@ def random_command(rng, now):
     keys = [key, *rng.sample([other for other in 'abc' if other != key], pick([0, 0, 1, 2]))]
     group, consumer = mostly(['g', 'g', b'g\xff'], ['', 'h']), pick(['ann', 'an', '', b'\xff'])
     ids, idle = [near() for _ in range(rng.randint(1, 6))], mostly([0, 0, HOUR, 3 * HOUR], [-1, 'x'])
-    add = ['XADD', key, 'NOMKSTREAM', *pick([[], [], ['MAXLEN', 30]]), f'{now}-*', 'f', now]
+    add = ['XADD', key, *['NOMKSTREAM'] * (key == 'none'), *pick([[], [], ['MAXLEN', 30]]), f'{now}-*', 'f', now]
     read = ['XREADGROUP', 'GROUP', group, consumer, *some(['COUNT', number()], ['NOACK'], ['BLOCK', 1]), 'STREAMS',
             *keys, *[pick(['>', '>', near(), 0]) for _ in keys]]
     create = ['XGROUP', 'CREATE', key, group, pick([0, '$', near()]),
@@ -73,20 +73,6 @@ def random_command(rng, now):
                ['XREVRANGE', key, '+', '-', 'COUNT', 2]])],
         [['XGROUP', 'DESTROY', key, group], ['XTRIM', key, 'MAXLEN', 0], ['DEL', 'c'],
          ['XREADGROUP', 'GROUP', group, consumer, 'COUNT', 1, 'STREAMS', key, key, pick([0, '>']), '>']])
-
-
-def comparable(reply, began=0):
-    """Without the figures of Redis's radix tree. With BEGAN, a time in ms, all times are rounded to hours."""
-    if isinstance(reply, dict):
-        return 'map', comparable([word for pair in reply.items() for word in pair], began)
-    if not isinstance(reply, list):
-        is_time = began and isinstance(reply, str) and reply[0] == ':' and int(reply[1:]) > began // 2
-        return round((int(reply[1:]) - began) / HOUR) if is_time else reply
-    reply = [comparable(each, began) for each in reply]
-    if began and [type(each) for each in reply] == [bytes, bytes, str, str]:
-        reply[2] = round(int(reply[2][1:]) / HOUR)
-    return [None if name in (b'radix-tree-keys', b'radix-tree-nodes', b'idle') else each
-            for name, each in zip([None, *reply], reply)]
 
 
 def the_replies_are_those_of_redis(c):
@@ -171,7 +157,10 @@ def no_job_is_lost_or_new_twice_while_nodes_die(c):
 
 
 def fill(r, count):
-    """A small stream, and a large one with COUNT entries."""
+    """A small stream, and a large one with COUNT entries. Two more have lost entries, and have no groups."""
+    for key, length in ('capped', 100), ('emptied', 0):
+        r.pipeline([*(['XADD', key, 'MAXLEN', length, n + 1, 'f', 'x' * 200] for n in range(110)),
+                    ['XDEL', key, 50]])
     for key, entries in ('small', 3), ('large', count):
         r.pipeline([['MULTI'], *(['XGROUP', 'CREATE', key, group, 0, 'MKSTREAM'] for group in ('g', b'\xff')),
                     *(['XADD', key, n + 1, 'f', n] for n in range(entries)),
@@ -179,7 +168,7 @@ def fill(r, count):
                       for name in ('a' * 200, b'\x00\xff')), ['XDEL', key, 1, entries], ['EXEC']])
 
 
-def state(r, keys=('small', 'large')):
+def state(r, keys=FILLED):
     replies = r.pipeline([['XINFO', 'STREAM', key, 'FULL', 'COUNT', 0] for key in keys])
     equal([reply for reply in replies if not isinstance(reply, list)], [])
     return comparable(replies)
@@ -209,7 +198,7 @@ def groups_survive_export_backup_archive_and_standby(c):
             new.must(*words, *(SLOW if words[0] == 'archive' else WHERE), stdin=rows, seconds=PATIENCE)
             with connect(new) as copy:
                 equal(state(copy), state(r))
-                equal(copy('DEL', 'small', 'large'), ':2')
+                equal(copy('DEL', *FILLED), ':4')
         standby.must('archive', 'promote', *SLOW)
         with connect(standby) as copy:
             equal(state(copy), state(r))
@@ -217,6 +206,7 @@ def groups_survive_export_backup_archive_and_standby(c):
         for old, bad in (b'"deliveries":1', b'"deliveries":-1'), (b'"seen_ms"', b'"seen"'):
             code, _, talk = new.run('load', '-', *WHERE, stdin=rows.replace(old, bad))
             equal((code, 'malformed' in talk), (2, True))
+        contains(new.run('load', '-', *WHERE, stdin=rows.replace(b'added":110', b'added":-1'))[2], 'counters must')
 
 
 def a_follower_sees_the_changes_that_redis_does_not_announce(c):
@@ -226,10 +216,12 @@ def a_follower_sees_the_changes_that_redis_does_not_announce(c):
         with follow(new, f'redis://{address}') as follower:
             for commands in ([read('g', 'small', 'large'), ['XACK', 'large', 'g', 5, 4000]],
                              [['XGROUP', 'CREATE', 'bare', 'g', 0], ['XGROUP', 'DESTROY', 'large', b'\xff']],
+                             [['XADD', 'capped', 'MAXLEN', 90, 200, 'f', 1], ['XADD', 'emptied', 200, 'f', 1]],
+                             [['XDEL', 'capped', 200], ['XGROUP', 'CREATE', 'emptied', 'g', 0]],
                              [['XADD', 'large', 'MINID', 20, 9000, 'f', 1], read('g', 'bare')]):
                 source.pipeline(commands)
                 await_round(new, follower, source, 0)
-                equal(*(state(r, ['small', 'large', 'bare']) for r in (copy, source)))
+                equal(*(state(r, [*FILLED, 'bare']) for r in (copy, source)))
             source('XCLAIM', 'small', 'g', 'other', 0, 2)
             equal(switch(follower)[0]['equal'], True)
         equal(state(copy), state(source))

@@ -15,6 +15,8 @@ from redis_scripts import CALL, connect, together
 from resp import Connection
 
 LAST = f'{2**64 - 1}-{2**64 - 1}'
+LIKE_COUNTERS = b'\x7f' + b'\x01' * 24  # the trailer of a stored entry
+HOUR = 3_600_000  # ms
 
 
 def random_command(rng, now):
@@ -43,13 +45,28 @@ def random_command(rng, now):
                    ['MAXLEN', 1, 'MINID', 1], ['MAXLEN', '~'], ['LIMIT', 0], ['LIMIT', -1]])
     keys = [key() for _ in range(rng.randint(1, 3))]
     add = ['XADD', key(), *pick([[], [], ['NOMKSTREAM'], trim]), pick([near(2), f'{now}-*']),
-           *mostly([['f', now], ['f', b'\x00\xff' * 40, 'f', '']], [['f'], ['f', 1, 'g']])]
+           *mostly([['f', now], ['f', LIKE_COUNTERS], ['f', b'\x00\xff' * 40, 'f', '']],
+                   [['f'], ['f', 1, 'g']])]
     return mostly([add, add, add, add, ['XTRIM', key(), *trim], ['XDEL', key(), near(), near(3), near(3)],
                    ['XLEN', key()], ['XRANGE', key(), bound('-'), bound('+'), *count()],
                    ['XREVRANGE', key(), bound('+'), bound('-'), *count()],
                    ['XREAD', *count(), *mostly([[]], [['BLOCK', 1]]), 'STREAMS', *keys,
                     *[mostly([near(), near(), '$'], ['>', LAST]) for _ in mostly([keys], [keys[1:]])]]],
                   [['DEL', 'b', 'none'], ['TYPE', key()], ['LLEN', key()], ['XADD', 'b', LAST, 'f', 1]])
+
+
+def comparable(reply, began=0):
+    """Without the figures of Redis's radix tree. With BEGAN, a time in ms, all times are rounded to hours."""
+    if isinstance(reply, dict):
+        return 'map', comparable([word for pair in reply.items() for word in pair], began)
+    if not isinstance(reply, list):
+        is_time = began and isinstance(reply, str) and reply[0] == ':' and int(reply[1:]) > began // 2
+        return round((int(reply[1:]) - began) / HOUR) if is_time else reply
+    reply = [comparable(each, began) for each in reply]
+    if began and [type(each) for each in reply] == [bytes, bytes, str, str]:
+        reply[2] = round(int(reply[2][1:]) / HOUR)
+    return [None if name in (b'radix-tree-keys', b'radix-tree-nodes', b'idle') else each
+            for name, each in zip([None, *reply], reply)]
 
 
 def the_replies_are_those_of_redis(c):
@@ -62,8 +79,9 @@ def the_replies_are_those_of_redis(c):
                     client.pipeline([['HELLO', 2 + node % 2], ['SET', 'text', 1]])
                 for now in range(200 * node, 200 * node + 200):
                     commands = [random_command(rng, now) for _ in range(rng.randint(1, 6))]
+                    commands.append(['XINFO', 'STREAM', rng.choice('ab')])
                     commands = commands if rng.random() < 0.7 else [['MULTI'], *commands, ['EXEC']]
-                    equal((commands, r.pipeline(commands)), (commands, redis.pipeline(commands)))
+                    equal(*((commands, comparable(client.pipeline(commands))) for client in (r, redis)))
 
 
 def ids_follow_the_clock_and_rise_when_it_is_behind(c):

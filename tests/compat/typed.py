@@ -91,6 +91,11 @@ def it_writes_at_any_level_to_a_database_with_transactions(old, new):
             equal(r.pipeline([['WATCH', 'n'], ['MULTI'], ['INCR', 'n'], ['EXEC']])[-1], [f':{10 * n + 1}'])
 
 
+def counts_removals(r, key, length):
+    info = r.pipeline([*[['XADD', key, 'MAXLEN', length, '*', 'f', 1]] * 2, ['XINFO', 'STREAM', key]])[-1]
+    return info[info.index(b'entries-added') + 1] != f':{length}'
+
+
 @builds.at_levels(5, below=6)
 def groups_and_bitmaps_wait_for_the_finalize_and_other_streams_keep_their_format(old, new):
     where = '--bucket', 'redis', *STRONG
@@ -103,13 +108,21 @@ def groups_and_bitmaps_wait_for_the_finalize_and_other_streams_keep_their_format
         source.pipeline([['XADD', 'log', 1, 'f', 1], writes[0]])
         contains(ctl.run('load', f'redis://{address}', *STRONG)[2], 'consumer groups skipped: 1')
         contains(ctl.run('load', '-', *where, stdin=row)[2], 'feature level 6')
+        contains(ctl.run('load', '-', *where, stdin=row.replace(b',{', b'],"counters":{').replace(b'}]', b'}'))[2],
+                 'feature level 6')
         with Connection(addresses(ctl)[0]) as r:
+            equal(counts_removals(r, 'capped', 1), False)
             for words in writes:
                 contains(r(*words), 'feature level 6')
                 contains(ctl.run('do', *words, *where)[2], 'feature level 6')
         wait_for('the new level', lambda: ctl.run('upgrade', 'finalize', '--timeout', '30s')[0] == 0, PATIENCE)
         ctl.must('do', 'XADD', 'log', 'MAXLEN', '1', '2', 'f', '2', *where)
         equal(json.loads(run(ctl, old, 'get', 'log', *where)[1])['value'], [['2-0', ['f', '2']]])
+        with Connection(addresses(ctl)[0]) as r:
+            wait_for('counters', lambda: counts_removals(r, 'capped', 1) and counts_removals(r, 'empty', 0))
+        rows = map(json.loads, run(ctl, old, 'export', *where)[1].splitlines())
+        equal({row['key']: [fields for _, fields in row['value']] for row in rows},
+              {'log': [['f', '2']], 'capped': [['f', '1']], 'empty': [[]]})
         for words in writes:
             wait_for('the command', lambda words=words: ctl.must('do', *words, *where), PATIENCE)
 

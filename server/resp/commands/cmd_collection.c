@@ -32,8 +32,10 @@ static struct coll_call pure_call(const struct resp_call *call)
 				 .resp3 = s->resp3,
 				 .seed = rng_next(&s->shared->engine.rng),
 				 .size_max = s->conn->set->config.value_size_max};
-	if (pure.command->flags & COLL_STREAM)
+	if (pure.command->flags & COLL_STREAM) {
 		pure.seed = (uint64_t)resp_session_now_ms(s);
+		pure.counts_removals = s->shard->feature_level >= FEATURE_CONSUMER_GROUPS;
+	}
 	return pure;
 }
 
