@@ -170,6 +170,9 @@
 	X(portback, "a command that is repeated goes to the end of its pipeline")                                  \
 	X(portwake, "an empty pop also counts for the pushes that came after it began")                            \
 	X(portlost, "a pop is evaluated where a failover can lose its reply")                                      \
+	X(listblind, "a deletion list also deletes what was written after its commit")                             \
+	X(listmark, "a mark does not wait for a deletion list")                                                    \
+	X(listguess, "an operation commits although it was told wrongly which keys existed")                       \
 	X(pagestale, "a cached page is used whatever its stamp")                                                   \
 	X(pageoldroot, "a transaction stores a root from before a flush")                                          \
 	X(pageanchor, "a rename leaves the anchor as it is")                                                       \

@@ -25,18 +25,19 @@ static inline bool staging_key_is(struct slice key)
 #define DELETION_HEAD_PREFIX  "\xff\xff{kvd.del}"
 #define DELETION_CHUNK_PREFIX "\xff\xff(kvd.del)"
 
-enum { DELETION_PREFIX_SIZE = sizeof DELETION_HEAD_PREFIX - 1, DELETION_KEY_SIZE = DELETION_PREFIX_SIZE + 32 };
+enum {
+	DELETION_PREFIX_SIZE = sizeof DELETION_HEAD_PREFIX - 1,
+	DELETION_KEY_SIZE = DELETION_PREFIX_SIZE + 18 + STAGING_KEY_TAIL_SIZE
+};
 
+/** These end like staging keys, so release 0.4.0 hides them too, and does not restore them. */
 static inline bool deletion_key_is(struct slice key)
 {
-	return key.size == DELETION_KEY_SIZE &&
+	return key.size == DELETION_KEY_SIZE && staging_key_is(key) &&
 	       (memcmp(key.data, DELETION_HEAD_PREFIX, DELETION_PREFIX_SIZE) == 0 ||
 		memcmp(key.data, DELETION_CHUNK_PREFIX, DELETION_PREFIX_SIZE) == 0);
 }
 
-static inline bool hidden_key_is(struct slice key)
-{
-	return page_key_is(key) || staging_key_is(key) || deletion_key_is(key);
-}
+static inline bool hidden_key_is(struct slice key) { return page_key_is(key) || staging_key_is(key); }
 
 #endif

@@ -3,11 +3,13 @@
  * A deletion list: the keys that a transaction deletes after its commit, because they are too many to lock
  * (docs/internals/consistency.md#deletion-lists). It is a redo log in hidden keys. Stored data depends on this format.
  *
- *   key    DELETION_HEAD_PREFIX or DELETION_CHUNK_PREFIX | the head's bucket | the list's ID | number, as 8, 16 and 8 hexadecimal digits
+ *   key    DELETION_HEAD_PREFIX or DELETION_CHUNK_PREFIX | {the list's ID} | STAGING_KEY_MARK | the head's bucket | number,
+ *          with 16, 8 and 8 hexadecimal digits
  *   head   number 0, in a bucket of the transaction: cutoff u64 | chunks u32. The commit sets the cutoff, which is 0 before
  *   chunk  numbers from 1, in TXN_BUCKET, which has no quota. For each key: bucket u32 | size u16 | key | 0, or 1 and a version
  *
- * All heads have one {tag}, so one leaf holds them. Pure; results point into the arguments.
+ * All heads have one {tag}, so one leaf holds them. The chunks of a list share its ID as their tag.
+ * Pure; results point into the arguments.
  */
 #ifndef KV_REPLICATION_MODEL_DELETION_LIST_H
 #define KV_REPLICATION_MODEL_DELETION_LIST_H
@@ -15,7 +17,10 @@
 #include "collection/hidden_key.h"
 #include "replication/model/intent.h"
 
-enum { FEATURE_DELETION_LISTS = 6 };
+enum {
+	FEATURE_DELETION_LISTS = 5, /* every node stores and hides lists, and raises its floors for them */
+	FEATURE_DELETERS = 6,       /* every node also carries them out, and knows REWRITE_DELETE */
+};
 
 enum { DELETION_HEAD = 0, DELETION_HEAD_SIZE = 12 };
 

@@ -202,6 +202,9 @@ static void send_request(struct node_core *core, struct txn_call *call)
 	m->request.value = blob_slice(call->command);
 	m->request.level = call->plain == CALL_PEEK ? LEVEL_EVENTUAL : LEVEL_STRONG;
 	m->request.deadline_ms = (uint32_t)MAX((wait_us - travel_us) / USEC_PER_MSEC, (usec_t)1);
+	m->request.range.keys_only = call->plain == CALL_CHECK;
+	m->request.has_expected = !version_is_none(call->expected);
+	m->request.expected = call->expected;
 	m->request.forwarded = true;
 	m->request.raw = call->nearby;
 	call_start(core, &call->request, place.row.nodes[position], place.partition % core->config.shard_count, m,
@@ -249,6 +252,15 @@ void txn_call_plain(struct node_core *core, struct txn_call *call, enum call_pla
 	start(core, call, bucket, blob_new(key), NULL, plain, deadline_us, done);
 }
 
+void txn_call_delete_version(struct node_core *core, struct txn_call *call, uint32_t bucket, struct slice key,
+			     struct version expected, usec_t deadline_us, txn_call_fn *done)
+{
+	KV_ASSERT(!version_is_none(expected));
+	txn_call_cancel(core, call); /* here, because it clears the condition */
+	call->expected = expected;
+	txn_call_plain(core, call, CALL_DELETE, bucket, key, deadline_us, done);
+}
+
 static struct blob *record_key(struct request_id rid)
 {
 	uint8_t bytes[TXN_RECORD_KEY_SIZE];
@@ -270,7 +282,7 @@ void txn_call_get_record(struct node_core *core, struct txn_call *call, struct r
 static bool is_final(enum kv_status status)
 {
 	return status == KV_OK || status == KV_NOT_FOUND || status == KV_TOO_LARGE || status == KV_NO_SPACE ||
-	       status == KV_REFUSED || status == KV_INVALID;
+	       status == KV_REFUSED || status == KV_INVALID || status == KV_CONDITION_FAILED;
 }
 
 static void give_up(struct node_core *core, struct txn_call *call)

@@ -60,6 +60,7 @@ static inline void txn_window_release(struct node_core *core, struct txn_window 
 /** What a call without a command asks for. */
 enum call_plain {
 	CALL_GET,
+	CALL_CHECK,  /* a GET without the value */
 	CALL_PEEK,   /* an eventual GET */
 	CALL_DELETE, /* of a key that is never written again, so that a repeat does no harm */
 };
@@ -78,9 +79,10 @@ struct txn_call {
 	struct blob *key;     /* NULL: it only sleeps */
 	struct blob *command; /* NULL: `plain` */
 	enum call_plain plain;
-	bool anywhere; /* there are no rivals to meet at the key's preferred coordinator */
-	bool queues;   /* it is a LOCK */
-	bool nearby;   /* there may be, and the own replica is tried first */
+	struct version expected; /* CALL_DELETE: its condition, if any */
+	bool anywhere;           /* there are no rivals to meet at the key's preferred coordinator */
+	bool queues;             /* it is a LOCK */
+	bool nearby;             /* there may be, and the own replica is tried first */
 	usec_t started_us, sent_us, deadline_us;
 	uint32_t position; /* of the replica that was asked last */
 	uint32_t avoided;  /* bits: replicas that failed */
@@ -96,6 +98,10 @@ void txn_call_key(struct node_core *core, struct txn_call *call, uint32_t bucket
 
 void txn_call_plain(struct node_core *core, struct txn_call *call, enum call_plain plain, uint32_t bucket,
 		    struct slice key, usec_t deadline_us, txn_call_fn *done);
+
+/** Deletes KEY if it has the version EXPECTED. KV_CONDITION_FAILED may also mean that an earlier try has done so. */
+void txn_call_delete_version(struct node_core *core, struct txn_call *call, uint32_t bucket, struct slice key,
+			     struct version expected, usec_t deadline_us, txn_call_fn *done);
 
 /** For the record of the transaction cmd->name. */
 void txn_call_record(struct node_core *core, struct txn_call *call, const struct rewrite *cmd, usec_t deadline_us,

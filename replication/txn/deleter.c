@@ -2,10 +2,10 @@
 #include "replication/txn/deleter.h"
 
 #include "base/cover.h"
-#include "replication/model/deletion_list.h"
+#include "base/mutant.h"
 #include "replication/txn/txn.h"
 
-enum { SLOTS = DELETER_WINDOWS * TXN_WINDOW_CALLS };
+enum { SLOTS = DELETER_WINDOWS * TXN_WINDOW_CALLS, FIRST_CHUNK = DELETION_HEAD + 1 };
 
 /** One deletion in flight. */
 struct deleter_slot {
@@ -30,7 +30,7 @@ struct deleter {
 	uint32_t number;
 	struct version stored;
 	bool may_be_committed;
-	usec_t since_us;
+	usec_t since_us; /* when this replica got it, or last stored a deletion of its list */
 	struct txn_call call;
 	struct deletion_head head;
 	uint32_t chunks_done;
@@ -51,15 +51,6 @@ static void ask(struct node_core *core, struct deleter *d, enum call_plain what,
 	uint8_t key[DELETION_KEY_SIZE];
 	txn_call_plain(core, &d->call, what, deletion_key_bucket(d->name, number),
 		       deletion_key_make(d->name, number, key), deadline_us(core), done);
-}
-
-static void delete_key(struct node_core *core, struct txn_call *call, const struct deletion *deletion, hlc_t cutoff,
-		       txn_call_fn *done)
-{
-	const struct rewrite cmd = {.kind = REWRITE_DELETE, .dead = deletion->newest, .after = cutoff};
-	struct blob *key = blob_new(deletion->key);
-	txn_call_key(core, call, deletion->bucket, key, &cmd, deadline_us(core), done);
-	blob_unref(key);
 }
 
 static void end_work(struct node_core *core, struct deleter *d)
@@ -106,16 +97,43 @@ static void pass_chunk(struct node_core *core, struct deleter *d)
 static void on_deleted(struct node_core *core, struct txn_call *call, const struct msg_result *result)
 {
 	struct deleter_slot *slot = container_of(call, struct deleter_slot, call);
-	if (COVER_IF(result->status != KV_OK && !core_is_dropped(core, slot->deletion.bucket), deletion_repeated))
+	if (COVER_IF(result->status == KV_CONDITION_FAILED, deletion_met_change))
+		send_deletion(core, call, NULL);
+	else if (COVER_IF(!txn_call_succeeded(result) && !core_is_dropped(core, slot->deletion.bucket),
+			  deletion_repeated))
 		txn_call_sleep(core, call, core->now.mono_us + DELETER_LOOK_US, send_deletion);
 	else if (!fill_slot(core, slot) && --slot->deleter->work->running == 0)
 		pass_chunk(core, slot->deleter);
 }
 
+static void on_checked(struct node_core *core, struct txn_call *call, const struct msg_result *result)
+{
+	const struct deletion *deletion = &container_of(call, struct deleter_slot, call)->deletion;
+	if (COVER_IF(result->status == KV_OK && deletion_covers(deletion->newest, result->version),
+		     deletion_by_version))
+		txn_call_delete_version(core, call, deletion->bucket, deletion->key, result->version,
+					deadline_us(core), on_deleted);
+	else
+		on_deleted(core, call, result);
+}
+
 static void send_deletion(struct node_core *core, struct txn_call *call, const struct msg_result *none)
 {
 	const struct deleter_slot *slot = container_of(call, struct deleter_slot, call);
-	delete_key(core, call, &slot->deletion, slot->deleter->head.cutoff, on_deleted);
+	const struct deletion *deletion = &slot->deletion;
+	if (MUTANT(listblind)) {
+		txn_call_plain(core, call, CALL_DELETE, deletion->bucket, deletion->key, deadline_us(core),
+			       on_deleted);
+	} else if (core->map->desc.feature_level < FEATURE_DELETERS) {
+		txn_call_plain(core, call, CALL_CHECK, deletion->bucket, deletion->key, deadline_us(core),
+			       on_checked);
+	} else {
+		const struct rewrite cmd = {
+			.kind = REWRITE_DELETE, .dead = deletion->newest, .after = slot->deleter->head.cutoff};
+		struct blob *key = blob_new(deletion->key);
+		txn_call_key(core, call, deletion->bucket, key, &cmd, deadline_us(core), on_deleted);
+		blob_unref(key);
+	}
 }
 
 /** A chunk is absent if another node has finished the list. */
@@ -163,16 +181,38 @@ static void finish_list(struct node_core *core, struct deleter *d)
 		txn_start_upkeep(core, &(struct msg_txn){ARRAY_SIZE(steps), steps}, exists, on_finished, NULL);
 }
 
+/** The first reachable replica of that head or chunk which carries out lists, or NODE_NONE. */
+static node_id first_deleter(const struct node_core *core, struct deletion_name name, uint32_t number)
+{
+	uint8_t key[DELETION_KEY_SIZE];
+	const struct row row = core_locate(core, deletion_key_make(name, number, key)).row;
+	for (uint32_t i = 0; i < row.count; i++) {
+		node_id node = row.nodes[i];
+		bool is_able = node == core->self ||
+			       feature_level_of(core->map->desc.nodes[node].features) >= FEATURE_DELETERS;
+		if (row.old & 1u << i && is_able && detector_is_reachable(core, node))
+			return node;
+	}
+	return NODE_NONE;
+}
+
+bool deleter_would_serve(const struct node_core *core, struct deletion_name name)
+{
+	return core->map->desc.feature_level >= FEATURE_DELETERS ||
+	       first_deleter(core, name, FIRST_CHUNK) != NODE_NONE;
+}
+
+/** The deletions of a list that was copied to a standby come from the archive. */
+static bool is_standby(const struct node_core *core) { return core->catalog && core->catalog->standby.active; }
+
 static bool is_in_charge(const struct node_core *core, const struct deleter *d)
 {
-	const struct row row = core_locate(core, slice_str(DELETION_HEAD_PREFIX)).row;
-	if (d->chunks_done > 0 || (core->now.mono_us - d->since_us) / DELETER_PATIENCE_US > d->head.chunk_count)
-		return true;
-	for (uint32_t i = 0; i < row.count; i++) {
-		if (row.old & 1u << i && detector_is_reachable(core, row.nodes[i]))
-			return row.nodes[i] == core->self;
-	}
-	return false;
+	if (d->number > FIRST_CHUNK || is_standby(core) ||
+	    (d->number == FIRST_CHUNK && first_deleter(core, d->name, DELETION_HEAD) != NODE_NONE))
+		return false;
+	return d->chunks_done > 0 ||
+	       (core->now.mono_us - d->since_us) / DELETER_PATIENCE_US > d->head.chunk_count ||
+	       first_deleter(core, d->name, d->number) == core->self;
 }
 
 static void on_chunk_deleted(struct node_core *core, struct txn_call *call, const struct msg_result *result)
@@ -196,10 +236,9 @@ static void on_head(struct node_core *core, struct txn_call *call, const struct 
 		ask(core, d, CALL_DELETE, d->number, on_chunk_deleted);
 	} else if (COVER_IF(is_abandoned, deletion_list_abandoned)) {
 		uint8_t key[DELETION_KEY_SIZE];
-		const struct deletion head = {d->name.bucket, deletion_key_make(d->name, DELETION_HEAD, key),
-					      result->version};
-		delete_key(core, call, &head, result->version.hlc + 1, rest);
-	} else if (d->head.cutoff == 0 || d->number != DELETION_HEAD || !is_in_charge(core, d)) {
+		txn_call_delete_version(core, call, d->name.bucket, deletion_key_make(d->name, DELETION_HEAD, key),
+					result->version, deadline_us(core), rest);
+	} else if (d->head.cutoff == 0 || !is_in_charge(core, d)) {
 		rest(core, call, NULL);
 	} else if (d->chunks_done < d->head.chunk_count) {
 		ask(core, d, CALL_GET, d->chunks_done + 1, on_chunk);
@@ -225,10 +264,22 @@ static struct deleter *next_deleter(const struct node_core *core, const struct d
 	return link ? container_of(link, struct deleter, link) : NULL;
 }
 
+/** REWRITE_DELETE gives a tombstone the cutoff as its origin. A second deleter would only slow the first one down. */
+static void note_progress(struct node_core *core, hlc_t origin)
+{
+	struct deleter *d = next_deleter(core, NULL);
+	while (d && (d->number != DELETION_HEAD || d->head.cutoff != origin))
+		d = next_deleter(core, d);
+	if (d)
+		d->since_us = core->now.mono_us;
+}
+
 void deleter_note(struct node_core *core, uint32_t bucket, struct slice key, const struct record *rec)
 {
 	struct deletion_name name;
 	uint32_t number;
+	if (rec->tombstone && rec->org.id == 0 && rec->org.hlc != 0)
+		note_progress(core, rec->org.hlc);
 	if (!deletion_key_is(key) || !deletion_key_parse(bucket, key, &name, &number))
 		return;
 	struct deleter *d = next_deleter(core, NULL);
@@ -254,7 +305,7 @@ bool deleter_is_pending(const struct node_core *core)
 	const struct deleter *d = next_deleter(core, NULL);
 	while (d && !d->may_be_committed)
 		d = next_deleter(core, d);
-	return d != NULL;
+	return d && !is_standby(core) && !MUTANT(listmark);
 }
 
 void deleter_free_all(struct node_core *core)

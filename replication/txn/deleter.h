@@ -4,10 +4,13 @@
  *
  * A replica looks after each head and chunk that it stores. It reads the list's head strongly from time to time:
  *
- *   committed      the head's first reachable replica deletes the keys. The others do so too if that takes too long.
+ *   committed      the head's first reachable replica deletes the keys. The others do so too if they see no progress.
  *                  A transaction then deletes the head, so that it does not vanish while a backup is being taken
  *   not committed  the head is deleted after DELETER_ABANDON_US, unless it has changed. The commit then fails
  *   absent         the chunks are deleted, because the head is written first and never comes back
+ *
+ * During an upgrade, nodes of release 0.4.0 only store lists. If the head has no other replica, those of the first chunk stand in.
+ * Below FEATURE_DELETERS a key is read, and then deleted on condition of its version, which such nodes understand.
  *
  * Every step can be repeated, by several nodes at once, and failed ones are. Nothing is stored about the progress.
  */
@@ -15,6 +18,7 @@
 #define KV_REPLICATION_TXN_DELETER_H
 
 #include "replication/core/core.h"
+#include "replication/model/deletion_list.h"
 
 #define DELETER_LOOK_US     USEC_PER_SEC /* between reads of a head */
 #define DELETER_ABANDON_US  (120 * USEC_PER_SEC)
@@ -27,6 +31,9 @@ void deleter_note(struct node_core *core, uint32_t bucket, struct slice key, con
 
 /** True if this replica has a head that may be committed, and is not known to be finished. For a mark, that is a lock. */
 bool deleter_is_pending(const struct node_core *core);
+
+/** True if a reachable node that carries out lists would store the chunks of NAME. */
+bool deleter_would_serve(const struct node_core *core, struct deletion_name name);
 
 void deleter_free_all(struct node_core *core);
 

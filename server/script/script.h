@@ -55,6 +55,7 @@ struct script_command {
 	uint32_t argc;  /* 1 to SCRIPT_ARGS_MAX */
 	bool resp3;     /* the protocol in which to answer: redis.setresp */
 	bool read_only; /* by the request or the flag no-writes; the caller refuses a write */
+	bool is_series; /* see script_answer_ahead */
 	bool check_only; /* redis.acl_check_cmd: run nothing, and answer :1 if it is allowed, :0 if not, or an error */
 };
 
@@ -100,7 +101,18 @@ struct script_run *script_start(struct script_pool *pool, const struct script_re
 /** Answers the run's command with one RESP value, which is copied. redis.call raises an error reply. */
 void script_answer(struct script_run *run, struct slice reply);
 
-/** Lets the run spend MORE_US longer in the interpreter. */
+/**
+ * Likewise, and saves the exchanges of a loop by speculation. While the script repeats this command, with any one argument, it may take
+ * the COUNT (up to SCRIPT_SERIES_MAX) values of AHEAD as the answers :0 or :1, without asking. Before it does anything else, it reports
+ * those calls as a series: one command with an argument for each, whose answer it ignores. The caller executes them one by one,
+ * and discards the run's result if an answer was wrong.
+ */
+void script_answer_ahead(struct script_run *run, struct slice reply, const bool *ahead, uint32_t count);
+
+/** About how long the run has had the turn without getting a processor. */
+usec_t script_delay_us(const struct script_run *run);
+
+/** Gives the run MORE_US of CPU time. It counts as slow later in the same proportion. */
 void script_extend(struct script_run *run, usec_t more_us);
 
 /** Frees the run; no callback follows. Cheap while a command is unanswered; otherwise it may cost a process. */

@@ -42,6 +42,7 @@ struct script_run {
 	enum script_outcome outcome;
 	usec_t spent_us; /* RUNNING, before since_us */
 	usec_t since_us;
+	usec_t delay_us; /* script_delay_us */
 };
 
 /** A process, and what the pool knows of it. */

@@ -29,7 +29,7 @@ enum script_kind {
 	SCRIPT_MSG_DIVERGED,  /* byte: 0 */
 	SCRIPT_MSG_EXHAUSTED, /* it has reached its memory limit, and exits. Byte: 0 */
 	/* From the node. */
-	SCRIPT_MSG_ANSWER, /* byte: 0; one RESP value */
+	SCRIPT_MSG_ANSWER, /* byte: a count; one RESP value; so many bytes, 0 or 1, for script_answer_ahead */
 	/*
 	 * Byte: flags; slot (le32); seed (le64); SHA-1; the lists KEYS and ARGV; the source (a string); then for each
 	 * command to replay two strings: its COMMAND message without the size, and its answer.
@@ -44,6 +44,7 @@ enum script_flag {
 	SCRIPT_FLAG_CACHED = 4,       /* RUN: the source is left out. DONE: the slot holds the script */
 	SCRIPT_FLAG_CHECK_ONLY = 8,   /* COMMAND */
 	SCRIPT_FLAG_RETIRE = 16,      /* DONE: the process has grown large */
+	SCRIPT_FLAG_SERIES = 32,      /* COMMAND */
 };
 
 enum script_log_level { SCRIPT_LOG_DEBUG, SCRIPT_LOG_VERBOSE, SCRIPT_LOG_NOTICE, SCRIPT_LOG_WARNING };

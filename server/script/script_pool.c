@@ -189,16 +189,19 @@ static usec_t worker_check(struct worker *w, usec_t now_us)
 	}
 	if (!run || run->state != RUN_RUNNING)
 		return (run ? now_us : w->idle_since_us) + SCRIPT_IDLE_US;
-	if (run->spent_us + (now_us - run->since_us) >= run->time_max_us) {
+	usec_t cpu_us = script_process_cpu_us(&w->process), turn_us = run->spent_us + (now_us - run->since_us);
+	w->first_cpu_us = MIN(w->first_cpu_us, cpu_us);
+	cpu_us -= w->first_cpu_us;
+	run->delay_us = turn_us - MIN(turn_us, cpu_us);
+	if (cpu_us >= run->time_max_us || turn_us >= run->time_max_us + SCRIPT_DELAY_MAX_US) {
 		usec_t limit_us = run->time_max_us;
 		script_run_stop(script_worker_stop(w, "time", &pool->stats->scripts_timed_out),
 				"BUSY the script was stopped at its limit of %llu ms; nothing was written",
 				(unsigned long long)(limit_us / USEC_PER_MSEC));
 		return USEC_NEVER;
 	}
-	usec_t cpu_us = script_process_cpu_us(&w->process);
-	w->first_cpu_us = MIN(w->first_cpu_us, cpu_us);
-	if (!w->slow && cpu_us - w->first_cpu_us >= SCRIPT_SLOW_US) {
+	/* A run that was given more time has work to show for it. */
+	if (!w->slow && cpu_us >= SCRIPT_SLOW_US * run->time_max_us / pool->time_max_us) {
 		w->slow = true;
 		script_process_demote(&w->process);
 	}

@@ -185,14 +185,17 @@ struct script_run *script_start(struct script_pool *pool, const struct script_re
 	return run;
 }
 
-void script_answer(struct script_run *run, struct slice reply)
+void script_answer(struct script_run *run, struct slice reply) { script_answer_ahead(run, reply, NULL, 0); }
+
+void script_answer_ahead(struct script_run *run, struct slice reply, const bool *ahead, uint32_t count)
 {
+	KV_ASSERT(count <= SCRIPT_SERIES_MAX);
 	KV_ASSERT(run->state == RUN_ASKING);
 	if (reply.size > SCRIPT_MESSAGE_SIZE_MAX)
 		reply = slice_str("-ERR the command's reply is too large for a script\r\n");
 	/* A parked run needs this answer for its replay, whatever its size. */
 	bool fits = run->journal.size + run->asked.size + reply.size <= SCRIPT_REPLAY_SIZE_MAX;
-	run->replayable = run->replayable && fits;
+	run->replayable = run->replayable && fits && count == 0;
 	run->answer_count++;
 	if (run->replayable || !run->worker) {
 		script_put_string(&run->journal, buf_slice(&run->asked));
@@ -200,8 +203,10 @@ void script_answer(struct script_run *run, struct slice reply)
 	}
 	if (run->worker) {
 		struct buf *out = &run->worker->process.out;
-		size_t offset = script_message_begin(out, SCRIPT_MSG_ANSWER, 0);
+		size_t offset = script_message_begin(out, SCRIPT_MSG_ANSWER, (uint8_t)count);
 		buf_append_slice(out, reply);
+		for (uint32_t i = 0; i < count; i++)
+			buf_append_u8(out, ahead[i]);
 		script_message_end(out, offset);
 		script_run_resume(run);
 		return;
@@ -212,6 +217,8 @@ void script_answer(struct script_run *run, struct slice reply)
 	else
 		script_pool_dispatch(run->pool);
 }
+
+usec_t script_delay_us(const struct script_run *run) { return run->delay_us; }
 
 void script_extend(struct script_run *run, usec_t more_us) { run->time_max_us += more_us; }
 

@@ -130,6 +130,7 @@ static void take_command(struct script_run *run, const struct script_message *m)
 					       .argc = m->argc,
 					       .resp3 = m->byte & SCRIPT_FLAG_RESP3,
 					       .read_only = run->read_only,
+					       .is_series = m->byte & SCRIPT_FLAG_SERIES,
 					       .check_only = m->byte & SCRIPT_FLAG_CHECK_ONLY};
 	run->events->command(run->data, run, &run->command);
 }

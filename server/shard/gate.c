@@ -69,8 +69,10 @@ enum kv_status gate_check(struct shard *s, struct caller *caller, const struct m
 	enum kv_status status = access_check(caller, catalog, m, err);
 	if (status == KV_OK && catalog && catalog->standby.token != 0 && request_writes(m))
 		status = standby_admit(catalog, m->request.standby_token, err);
+	/* Nodes of release 0.4.0 pass these keys on to an archive, and so to its standby. */
 	if (status == KV_OK && names_key(m, deletion_key_is))
-		status = error_set(err, KV_REFUSED, "the key is reserved for the deletions of large transactions");
+		status = check_copies_trees(s, caller, m,
+					    "the key is reserved for the deletions of large transactions", err);
 	if (status == KV_OK && names_key(m, page_key_is))
 		status = check_copies_trees(s, caller, m, "the key is reserved for the pages of large collections",
 					    err);

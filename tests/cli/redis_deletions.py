@@ -6,12 +6,12 @@ usage: redis_deletions.py KVCTL KVD [COUNT]      (TAP on stdout)
 Only some of the COUNT keys exist, since writing them would take most of the time.
 """
 
-import json
 import sys
 import threading
 
 from access import add_user, enable
-from archive_tools import PATIENCE, SLOW, Background
+from archive import another
+from archive_tools import PATIENCE, SLOW, Background, export
 from backup_txn import parts, read_backup
 from cluster import Cluster, contains, equal, run_tests, wait_for
 from redis_scripts import CALL, connect, together
@@ -43,6 +43,10 @@ def fill(r, prefix, value='v', numbers=range(0, COUNT, 20)):
 def select_new(c, r, name, *flags):
     c.must('bucket', 'create', name, '--strong-writes', '-c', 'strong', *flags, *SLOW)
     wait_for('the bucket', lambda: r('SELECT', name) == '+OK')
+
+
+def keys_of(c, bucket):
+    return sorted(key for rows in export(c, '--bucket', bucket).values() for key in rows)
 
 
 def keys_and_scan_see_the_writes_of_their_script(c):
@@ -93,6 +97,19 @@ def a_script_reads_each_of_many_keys_before_it_deletes_it(c):
         equal([r('EVAL', script, 0, 'r'), r('KEYS', 'r*')], [f':{2 * STORED}', [b'rdone']])
 
 
+def single_deletes_get_their_true_replies_although_they_are_answered_ahead(c):
+    script = DELETE + """local found = {}
+                         for i = 0, 1999 do
+                             if redis.pcall('del', 'one' .. i % 1500) == 1 then found[#found + 1] = i end
+                             if i == 900 then redis.call('set', 'one1001', 1) end
+                         end
+                         return found"""
+    with connect(c) as r:
+        stored = [*range(300), *range(300, 1500, 50)]
+        fill(r, 'one', numbers=stored)
+        equal([r('EVAL', script, 0, 'none'), r('KEYS', 'one*')], [[f':{i}' for i in sorted([*stored, 1001])], []])
+
+
 def a_script_that_empties_an_index_wins_against_its_writers_while_a_node_is_down(c):
     script = "local all = redis.call('smembers', 'index'); redis.call('del', 'index') " + DELETE + 'return all'
     ended, added = threading.Event(), []
@@ -119,15 +136,17 @@ def a_script_that_empties_an_index_wins_against_its_writers_while_a_node_is_down
     wait_for('a healthy cluster', lambda: c.json('status')['state'] == 'healthy', PATIENCE)
 
 
-def backups_marks_and_watches_have_all_deletions_although_the_node_dies(c):
+def backups_standbys_and_watches_have_all_deletions_although_the_node_dies(c):
     url = 'file://' + c.path('archive')
-    with connect(c) as r, connect(c, 1) as other, \
+    with connect(c) as r, connect(c, 1) as other, another(c) as standby, \
             Background(c, 'archive', 'run', url, '--interval', '1s') as archiver:
         select_new(c, r, 'copied')
         wait_for('the bucket', lambda: other('SELECT', 'copied') == '+OK')
         fill(r, 'c')
         first = archiver.next_marks()['mark']
-        with Background(c, 'watch', 'c', '--bucket', 'copied') as watch:
+        with Background(c, 'watch', 'c', '--bucket', 'copied') as watch, \
+                Background(standby, 'archive', 'restore', url, '--follow') as follower:
+            follower.reaches(first)
             watch.until('the watch', lambda: r('SET', 'c0', 'v') and watch.marks())
             r.socket.sendall(encode('EVAL', DELETE, 0, 'c'))
             wait_for('the commit', lambda: other('EXISTS', 'cdone') == ':1', PATIENCE)
@@ -138,13 +157,14 @@ def backups_marks_and_watches_have_all_deletions_although_the_node_dies(c):
             c.start('n1')
             watch.until('the events', lambda: {f'c{i}' for i in range(40, COUNT, 20)} <=
                         {event['key'] for event in watch.marks() if 'delete' in event.values()})
-        archiver.next_marks()
+            follower.reaches(archiver.next_marks()['mark'])
         archiver.stop()
+        equal(keys_of(standby, 'copied'), ['c20', 'cdone'])
+    c.must('archive', 'restore', url, '--bucket', 'copied', '--into', 'restored', *SLOW)
     code, rows, talk = read_backup(c, *parts(c, 'during', ['n1', 'n2', 'n3']))
     equal((code, talk), (0, talk))
     equal(sorted(row['key'] for row in rows if row['key'].startswith('c')), ['c20', 'cdone'])
-    equal(sorted(json.loads(line)['key'] for line in c.must('export', '--bucket', 'copied').splitlines()),
-          ['c20', 'cdone'])
+    equal([keys_of(c, 'copied'), keys_of(c, 'restored')], [['c20', 'cdone']] * 2)
     counts = {c.json('archive', 'restore', url, '--at', mark['time'], '--bucket', 'copied', '--into', 'new',
                      '--dry-run')['records'] for mark in archiver.marks() if mark['mark'] >= first}
     equal(counts - {1}, {STORED, 2})
@@ -154,7 +174,7 @@ def listing_and_deleting_need_grants_and_lists_cannot_be_forged(c):
     with connect(c, 1) as r:
         fill(r, 'a/')
         equal(r('SET', 'secret', 1), '+OK')
-        contains(r('SET', b'\xff\xff{kvd.del}' + b'0' * 32, 1), 'reserved')
+        contains(r('SET', b'\xff\xff{kvd.del}{%016d}\xff\xffkvd.load:%016d' % (0, 0), 1), 'reserved')
         add_user(c, 'app', 'readwrite', 'redis')
         enable(c)
         wait_for('the login', lambda: 'NOPERM' in str(r.pipeline([['AUTH', 'app', 'app secret'], ['GET', 'k']])))
@@ -170,8 +190,9 @@ TESTS = [keys_and_scan_see_the_writes_of_their_script,
          a_script_deletes_many_keys_in_a_full_bucket_and_sees_that,
          a_block_has_a_reply_for_each_of_many_deletes_and_obeys_watch,
          a_script_reads_each_of_many_keys_before_it_deletes_it,
+         single_deletes_get_their_true_replies_although_they_are_answered_ahead,
          a_script_that_empties_an_index_wins_against_its_writers_while_a_node_is_down,
-         backups_marks_and_watches_have_all_deletions_although_the_node_dies,
+         backups_standbys_and_watches_have_all_deletions_although_the_node_dies,
          listing_and_deleting_need_grants_and_lists_cannot_be_forged]
 
 

@@ -14,7 +14,7 @@ import sys
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path.insert(0, os.path.join(ROOT, 'tests', 'cli'))
 
-from cluster import Cluster, Skipped, run_tests  # noqa: E402
+from cluster import Cluster, Skipped, equal, run_tests, wait_for  # noqa: E402
 
 Release = collections.namedtuple('Release', 'version commit level')
 RELEASES = [Release('0.1.0', 'fe6841b9319cf483b2167f917f9c90746cbe8ce2', level=2),
@@ -51,6 +51,12 @@ class Build:
 def pid_of(ctl, node):
     with open(os.path.join(ctl.dir, node, 'pid'), encoding='ascii') as file:
         return int(file.read())
+
+
+def restart(ctl, node, build):
+    ctl.kill(node)
+    equal(ctl.run('dev', 'start', node, '--dir', ctl.dir, KVD=build.kvd)[0], 0)
+    wait_for('a healthy cluster', lambda: ctl.json('status')['state'] == 'healthy', PATIENCE)
 
 
 def release_in(cache, release):

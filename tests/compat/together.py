@@ -10,7 +10,7 @@ import sys
 
 from builds import RELEASES, ROOT
 
-PROGRAMS = 'stored', 'rolling', 'programs', 'archives', 'locks', 'encrypted', 'channels', 'typed'
+PROGRAMS = 'stored', 'rolling', 'programs', 'archives', 'locks', 'encrypted', 'channels', 'typed', 'deletions'
 AT_ONCE = 4
 
 

@@ -9,7 +9,7 @@ import os
 import sys
 
 import builds
-from builds import PATIENCE
+from builds import PATIENCE, restart
 from cluster import contains, equal, wait_for
 from load_redis import redis_server
 from resp import Connection, addresses
@@ -26,12 +26,6 @@ def run(ctl, build, *words, stdin=b'', **variables):
         return ctl.run(*words, stdin=stdin, **variables)
     finally:
         ctl.kvctl = own
-
-
-def restart(ctl, node, build):
-    ctl.kill(node)
-    equal(ctl.run('dev', 'start', node, '--dir', ctl.dir, KVD=build.kvd)[0], 0)
-    wait_for('a healthy cluster', lambda: ctl.json('status')['state'] == 'healthy', PATIENCE)
 
 
 def assert_refused(result):

@@ -71,7 +71,8 @@ kv_tests += {'name': 'sim_groups', 'suite': ['sim', 'seeds'], 'sources': files('
   'timeout': 900}
 kv_tests += {'name': 'sim_port', 'suite': ['sim', 'seeds'], 'sources': files('port/test_sim_port.c', 'run/batch.c'), 'deps': [sim_dep],
   'timeout': 900}
-kv_tests += {'name': 'sim_deletions', 'suite': ['sim', 'seeds'], 'sources': files('port/test_sim_deletions.c', 'run/batch.c'),
+kv_tests += {'name': 'sim_deletions', 'suite': get_option('mutants') ? 'mutants' : ['sim', 'seeds'],
+  'sources': files('port/test_sim_deletions.c', 'run/batch.c'),
   'deps': [sim_dep], 'timeout': 900}
 kv_tests += {'name': 'sim_stalls', 'suite': 'sim', 'sources': files('port/test_sim_stalls.c', 'run/batch.c'), 'deps': [sim_dep],
   'timeout': 900}

@@ -73,6 +73,7 @@ ELSEWHERE = {'deadmixed', 'mapearly', 'mapforget', 'mapvoters', 'mapfresh', 'map
              'txnblind', 'confirmlow',  # test_txn.c
              'txnpair', 'txnsame', 'txnguess',  # test_commit.c
              'batchonce', 'batchskip', 'batchweak', 'batchdirty', 'batchexpired',  # test_batch_read.c
+             'listblind', 'listmark', 'listguess',  # port/test_sim_deletions.c
              'nohedge',  # test_prepare.c
              'pushepoch',  # test_joint.c
              'confirmold',  # test_new_bucket.c

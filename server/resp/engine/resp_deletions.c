@@ -3,16 +3,23 @@
 
 #include "base/arena.h"
 #include "base/cover.h"
+#include "base/mutant.h"
 #include "proto/scan_position.h"
 #include "replication/core/core.h"
-#include "replication/model/deletion_list.h"
+#include "replication/txn/deleter.h"
 #include "server/resp/engine/resp_request.h"
 
 #define RESP_DELETION_CHUNK_SIZE (512u << 10)
 #define RESP_DELETION_POLL_US    (20 * USEC_PER_MSEC) /* between checks of whether the list is finished */
 
+enum {
+	ID_TRIES = 4096,
+	MISTOLD_MAX = 2, /* attempts with a wrong forecast: one that guessed, and one that knew the keys */
+};
+
 struct entry {
 	struct hmap_node node;
+	struct entry *next;     /* in the order of first use */
 	struct version version; /* that was read; VERSION_LEAST if it was absent */
 	uint32_t bucket;
 	uint16_t size;
@@ -32,11 +39,13 @@ struct list {
 	enum stage stage;
 	uint32_t count;
 	bool is_wrong;
-	bool is_fresh; /* its versions were read during this attempt */
+	bool is_mistold;
+	const struct entry *latest; /* that it has deleted */
+	bool is_fresh;              /* its versions were read during this attempt */
 	struct deletion_name name;
 	struct deletion_head head;
 	struct version head_version;
-	struct hmap_node *unwritten;
+	const struct entry *unwritten;
 	uint32_t partitions_asked;
 	uint64_t epoch; /* of the map when that began */
 	usec_t deadline_us;
@@ -47,6 +56,7 @@ struct resp_deletions {
 	struct resp_view *view;
 	uint64_t user;
 	struct hmap entries;
+	struct entry *first, *last;
 	struct arena arena;
 	size_t size;       /* that is charged */
 	struct buf wanted; /* of pointers to entries; those from `wanted_at` on are to be read */
@@ -56,7 +66,8 @@ struct resp_deletions {
 	bool waits; /* until no request is left */
 	bool guess;
 	bool lacks_floors; /* so a later write may get a version below the cutoff, and only those that were read are deleted */
-	uint32_t attempts;
+	bool knows_keys; /* an attempt has run to its end, so few are left to read */
+	uint32_t mistold_count;
 	hlc_t floor;     /* of its writes */
 	hlc_t newest;    /* of the versions that were read */
 	struct buf body; /* of the requests of the present stage */
@@ -64,6 +75,19 @@ struct resp_deletions {
 };
 
 _Static_assert(DELETION_KEY_SIZE <= sizeof((struct resp_request *)0)->scratch, "a request has room for the key");
+
+/** The ID places the chunks. During an upgrade, some places have no node that would carry the list out. */
+static bool choose_id(struct resp_engine *e, uint64_t *ret)
+{
+	struct deletion_name name = {.id = e->host->secret(e)};
+	for (uint32_t i = 0; i < ID_TRIES; i++, name.id++) {
+		if (deleter_would_serve(e->core, name)) {
+			*ret = name.id;
+			return true;
+		}
+	}
+	return false;
+}
 
 struct resp_deletions *resp_deletions_new(struct resp_view *view, uint64_t user)
 {
@@ -82,6 +106,7 @@ static void drop_entries(struct resp_deletions *d)
 	KV_ASSERT(ilist_is_empty(&d->requests));
 	budget_give(d->engine->budget, d->size);
 	d->size = 0;
+	d->list.latest = d->first = d->last = NULL;
 	hmap_release(&d->entries);
 	arena_release(&d->arena);
 	buf_release(&d->wanted);
@@ -100,12 +125,11 @@ void resp_deletions_free(struct resp_deletions *d)
 void resp_deletions_begin(struct resp_deletions *d)
 {
 	KV_ASSERT(d->list.stage != STAGE_COMMITTED);
-	d->attempts = d->entries.count > 0 ? d->attempts + 1 : 1;
-	d->list = (struct list){.is_fresh = d->attempts == 1};
-	for (struct hmap_node *node = hmap_first(&d->entries); node; node = hmap_next(&d->entries, node)) {
-		struct entry *e = container_of(node, struct entry, node);
+	d->knows_keys |= d->list.stage != STAGE_EVALUATE;
+	d->mistold_count += d->list.is_mistold && d->list.stage != STAGE_EVALUATE;
+	d->list = (struct list){.is_fresh = !d->first};
+	for (struct entry *e = d->first; e; e = e->next)
 		e->deleted = e->matters = e->assumed = false;
-	}
 }
 
 uint32_t resp_deletions_count(const struct resp_deletions *d) { return d->list.count; }
@@ -214,6 +238,8 @@ static struct entry *entry_of(struct resp_deletions *d, uint32_t bucket, struct 
 	*e = (struct entry){.bucket = bucket, .size = (uint16_t)key.size};
 	memcpy(e->key, key.data, key.size);
 	hmap_add(&d->entries, &e->node, resp_key_hash(bucket, key));
+	*(d->last ? &d->last->next : &d->first) = e;
+	d->last = e;
 	d->size += size;
 	if (!budget_take_always(d->engine->budget, size))
 		resp_view_fail(
@@ -226,6 +252,7 @@ static void mark_deleted(struct resp_deletions *d, struct entry *e)
 {
 	KV_ASSERT(!e->deleted && d->list.stage == STAGE_EVALUATE);
 	e->deleted = true;
+	d->list.latest = e;
 	if (d->list.count++ == 0)
 		d->list.name.bucket = e->bucket;
 	if (d->list.count > RESP_DELETIONS_MAX)
@@ -253,7 +280,7 @@ bool resp_deletions_add(struct resp_deletions *d, uint32_t bucket, struct slice 
 	if (e->deleted)
 		return true;
 	want(d, e);
-	if (COVER_IF(!e->loaded && d->attempts > 1, deletion_waits_for_read)) {
+	if (COVER_IF(!e->loaded && d->knows_keys, deletion_waits_for_read)) {
 		d->waits = true;
 		return false;
 	}
@@ -265,6 +292,20 @@ bool resp_deletions_add(struct resp_deletions *d, uint32_t bucket, struct slice 
 	mark_deleted(d, e);
 	return !has_failed(d);
 }
+
+bool resp_deletions_forecast(const struct resp_deletions *d, uint32_t count, bool *ret_existed)
+{
+	const struct entry *e = d->list.latest;
+	if (d->mistold_count >= MISTOLD_MAX)
+		return false;
+	for (uint32_t i = 0; i < count; i++) {
+		e = e ? e->next : NULL;
+		ret_existed[i] = e && e->loaded ? e->exists : d->guess;
+	}
+	return true;
+}
+
+void resp_deletions_mistold(struct resp_deletions *d) { d->list.is_wrong = d->list.is_mistold = true; }
 
 void resp_deletions_adopt(struct resp_deletions *d, const struct view_key *k)
 {
@@ -332,8 +373,14 @@ static const struct resp_request_events put_events = {.build = build_put, .done 
 static void put_head(struct resp_deletions *d)
 {
 	d->list.stage = STAGE_CHUNKS;
-	d->list.name.id = d->engine->host->secret(d->engine);
-	d->list.unwritten = hmap_first(&d->entries);
+	if (!choose_id(d->engine, &d->list.name.id)) {
+		resp_view_fail(
+			d->view, KV_UNAVAILABLE,
+			slice_str(
+				"deleting so many keys needs an upgraded node that holds data; upgrade another node"));
+		return;
+	}
+	d->list.unwritten = d->first;
 	buf_clear(&d->body);
 	deletion_head_encode(d->list.head, buf_extend(&d->body, DELETION_HEAD_SIZE));
 	start(d, OP_PUT, &put_events, NULL);
@@ -342,11 +389,14 @@ static void put_head(struct resp_deletions *d)
 static void put_chunk(struct resp_deletions *d)
 {
 	struct list *l = &d->list;
+	size_t size = RESP_DELETION_CHUNK_SIZE;
+	if (d->engine->core->map->desc.feature_level <
+	    FEATURE_DELETERS) /* older nodes make no exception for a chunk */
+		size = MIN(size, (size_t)node_core_value_size_max(d->engine->core) / 2);
 	buf_clear(&d->body);
-	for (uint32_t count = 0;
-	     l->unwritten && d->body.size < RESP_DELETION_CHUNK_SIZE && count < d->engine->keys_max;
-	     l->unwritten = hmap_next(&d->entries, l->unwritten)) {
-		const struct entry *e = container_of(l->unwritten, struct entry, node);
+	for (uint32_t count = 0; l->unwritten && d->body.size < size && count < d->engine->keys_max;
+	     l->unwritten = l->unwritten->next) {
+		const struct entry *e = l->unwritten;
 		count += e->deleted;
 		if (e->deleted)
 			deletion_append(&d->body, &(struct deletion){e->bucket, slice_of(e->key, e->size),
@@ -413,7 +463,7 @@ static void raise_floors(struct resp_deletions *d)
 	if (COVER_IF(d->lacks_floors, deletion_lacks_floors)) {
 		l->stage = STAGE_CHUNKS; /* again, with the versions */
 		l->head.chunk_count = 0;
-		l->unwritten = hmap_first(&d->entries);
+		l->unwritten = d->first;
 		return;
 	}
 	while (l->partitions_asked < node_core_partitions(d->engine->core) && d->request_count < RESP_DIRECT_WINDOW)
@@ -426,8 +476,7 @@ static void raise_floors(struct resp_deletions *d)
 static void refresh_versions(struct resp_deletions *d)
 {
 	d->list.is_fresh = true;
-	for (struct hmap_node *node = hmap_first(&d->entries); node; node = hmap_next(&d->entries, node)) {
-		struct entry *e = container_of(node, struct entry, node);
+	for (struct entry *e = d->first; e; e = e->next) {
 		if (e->deleted && !e->matters) {
 			e->loaded = false;
 			want(d, e);
@@ -441,7 +490,7 @@ enum deletions_state resp_deletions_prepare(struct resp_deletions *d)
 	KV_ASSERT(!d->waits && !has_failed(d));
 	if (l->stage == STAGE_EVALUATE)
 		l->stage = STAGE_READS;
-	else if (COVER_IF(l->is_wrong, deletion_guessed_wrongly))
+	else if (COVER_IF(l->is_wrong && !MUTANT(listguess), deletion_guessed_wrongly))
 		return DELETIONS_WRONG;
 	else if (l->stage == STAGE_READY || l->count == 0)
 		return DELETIONS_READY;

@@ -5,7 +5,7 @@
  *
  * A delete replies whether its key existed, and a script cannot wait a round trip for each of a million. So the first attempt
  * speculates: it gets the answer that the latest read gave, while the key is read strongly. If an answer was wrong, the operation
- * runs again. What was read stays for further attempts, which wait for the keys that are new.
+ * runs again. What was read stays for further attempts. Once one has run to its end, they wait for the keys that are new.
  *
  * A group owns it, for one operation. Its memory counts in limits.memory. Any error fails the view, and the view's timer runs when a wait ends.
  */
@@ -37,6 +37,12 @@ void resp_deletions_foresee(struct resp_deletions *d, uint32_t bucket, struct sl
 
 /** Deletes KEY, which the view does not have. False if the attempt has to wait, or has failed. */
 MUST_USE bool resp_deletions_add(struct resp_deletions *d, uint32_t bucket, struct slice key, bool *ret_existed);
+
+/** Predicts what the next COUNT calls of that function will find, from the order of earlier attempts. False if that has failed too often. */
+MUST_USE bool resp_deletions_forecast(const struct resp_deletions *d, uint32_t count, bool *ret_existed);
+
+/** The attempt has relied on a wrong prediction. It goes on, to learn the other keys, and ends with DELETIONS_WRONG. */
+void resp_deletions_mistold(struct resp_deletions *d);
 
 /** Takes over K, which the view has deleted. If what was read of it matters, that is checked, and only that version is deleted. */
 void resp_deletions_adopt(struct resp_deletions *d, const struct view_key *k);

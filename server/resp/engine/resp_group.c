@@ -39,10 +39,13 @@ struct group {
 	struct ilist members, waiting; /* of operations, oldest first; the members are older */
 	uint32_t room;                 /* members of the next attempt */
 	struct resp_timer timer, watchdog;
-	uint32_t usual_answers; /* of the last script that was followed to its end */
-	uint32_t wary;          /* attempts that are to presume nothing */
-	uint32_t losses;        /* attempts in a row that met a conflict or an older claim */
-	uint32_t spared;        /* those of them that met a flush, which is no sign of contention */
+	uint32_t usual_answers;  /* of the last script that was followed to its end */
+	uint32_t wary;           /* attempts that are to presume nothing */
+	uint32_t losses;         /* attempts in a row that met a conflict or an older claim */
+	uint32_t spared;         /* those of them that met a flush, which is no sign of contention */
+	uint32_t conflicts;      /* those of them that were not lost_to_backlog */
+	struct version outdated; /* of the last root that an attempt could not use */
+	usec_t flushed_us;       /* when one was last seen to be working off a backlog of flushes */
 	struct resp_claimant claimant;
 	struct resp_view view;
 	struct workspace workspace;
@@ -411,12 +414,31 @@ static void fail(struct group *g)
 	}
 }
 
+/**
+ * True if the attempt has lost only to the flushes that follow a large write. They replace pages faster than a long operation reads
+ * them, but they come to an end, so they use up none of its time. Further writes, or a flush that is stuck, do.
+ */
+static bool lost_to_backlog(struct group *g)
+{
+	const struct view_key *root = g->view.outdated;
+	if (!root)
+		return false;
+	const struct version before = g->outdated;
+	g->outdated = root->version;
+	return version_is_none(before) ||
+	       (version_same_write(before, root->version) && version_less(before, root->version));
+}
+
 /** After a conflict. Whole batches leave for locks, and operations that are out of time fail. */
 static void lose(struct group *g)
 {
 	static const char text[] = "the keys kept changing or were unavailable, so nothing was changed";
 	const struct msg_result late = {.status = KV_CONFLICT, .message = slice_str(text)};
 	usec_t now_us = resp_engine_now_us(g->engine);
+	if (lost_to_backlog(g))
+		g->flushed_us = now_us;
+	else
+		g->conflicts++;
 	g->spared +=
 		(COVER_IF(g->view.met_flush, port_met_flush) || g->view.outdated) && g->spared < RESP_SPARED_MAX;
 	if (++g->losses > RESP_CLAIM_KEYS &&
@@ -424,8 +446,10 @@ static void lose(struct group *g)
 		g->room = MAX(g->a.count / 2, 1u);
 	for (struct resp_op *op = next_in(&g->members, NULL), *next; op; op = next) {
 		next = next_in(&g->members, op);
-		bool is_late = now_us >= MAX(op->started_us, op->pipeline->progress_us) + RESP_DEADLINE_US;
-		if (op->patience == 0 && is_late && (!g->deletions || g->losses >= RESP_DELETION_LOSSES))
+		usec_t since_us = MAX(op->started_us, op->pipeline->progress_us);
+		usec_t flushed_us = MIN(g->flushed_us, since_us + RESP_EXTRA_MAX_US);
+		bool is_late = now_us >= MAX(since_us, flushed_us) + RESP_DEADLINE_US;
+		if (op->patience == 0 && is_late && (!g->deletions || g->conflicts >= RESP_DELETION_LOSSES))
 			resp_pipeline_end(detach(op), &late);
 	}
 	send_back(g, next_in(&g->members, NULL));
@@ -457,7 +481,8 @@ static void end_attempt(struct group *g)
 	if (!has_failed && (g->a.verdict == VIEW_CONFLICT || g->a.phase == PHASE_DELAYED)) {
 		lose(g);
 	} else {
-		g->losses = g->spared = 0;
+		g->losses = g->spared = g->conflicts = 0;
+		g->outdated = VERSION_NONE;
 		resp_claimant_end(&g->claimant);
 		(has_failed ? fail : succeed)(g);
 	}

@@ -6,6 +6,7 @@
 #include "server/resp/engine/resp_view.h"
 #include "server/resp/program/resp_asked.h"
 #include "server/resp/program/resp_listing.h"
+#include "server/resp/program/resp_series.h"
 #include "server/resp/session/resp_gate.h"
 #include "server/resp/shared/resp_scripts.h"
 #include "server/resp/shared/resp_share.h"
@@ -32,6 +33,8 @@ struct attempt {
 	struct resp_listing listing;        /* of that command */
 	uint32_t listed;                    /* keys of the longest one */
 	usec_t extra_us;                    /* resp_view_extra_us, as of the last command */
+	usec_t delay_us, earlier_delay_us;  /* script_delay_us of the present script, and of those before it */
+	struct resp_series series;
 };
 
 struct resp_program {
@@ -98,6 +101,8 @@ static void on_done(void *data, enum script_outcome outcome, struct slice reply)
 	struct resp_program *p = data;
 	struct item *item = item_at(p, p->a.at);
 	p->a.script = NULL;
+	p->a.earlier_delay_us += p->a.delay_us;
+	p->a.delay_us = 0;
 	p->a.outcome = outcome;
 	if (outcome == SCRIPT_STOPPED) {
 		resp_call_fail_as(p->call, reply);
@@ -137,7 +142,7 @@ static void warm_up(struct resp_op *op)
 		start_script(p, /* speculative= */ true);
 }
 
-/** The scripts of one EXEC count together. */
+/** The scripts of one EXEC count together. The time in which a busy machine does not run them is left out. */
 static void watch_time(struct resp_program *p)
 {
 	usec_t took_us = p->started_us != 0 && p->a.at < item_count(p) ? clock_mono_us() - p->started_us : 0;
@@ -145,10 +150,12 @@ static void watch_time(struct resp_program *p)
 		RESP_SCRIPT_US + MIN(p->a.extra_us + (usec_t)p->a.listed * RESP_LISTED_US, RESP_EXTRA_MAX_US);
 	if (took_us < RESP_SLOW_US / 2)
 		return;
+	if (p->a.script)
+		p->a.delay_us = script_delay_us(p->a.script);
 	resp_scripts_list(scripts_of(p->call), &p->killable, p->call->session->caller.name);
 	if (p->killable.killed)
 		resp_call_fail(p->call, "ERR Script killed by user with SCRIPT KILL...");
-	else if (took_us >= limit_us)
+	else if (took_us >= limit_us + p->a.earlier_delay_us + p->a.delay_us)
 		resp_call_fail(p->call, RESP_REFUSED " the script did not end within %u s, so nothing was changed",
 			       (unsigned)(limit_us / USEC_PER_SEC));
 }
@@ -179,11 +186,11 @@ static void begin_command(struct resp_program *p, struct resp_call *command)
 		resp_call_fail_as(p->call, buf_slice(&command->reply));
 }
 
-static void answer_script(struct resp_program *p, struct resp_call *command)
+static void answer_script(struct resp_program *p, const struct resp_view *view, struct resp_call *command)
 {
 	struct resp_call *item = item_at(p, p->a.at)->call;
 	uint32_t bucket = command->bucket;
-	script_answer(p->a.script, buf_slice(&command->reply));
+	p->a.asked = resp_series_answer(&p->a.series, p->a.script, view->deletions, buf_slice(&command->reply));
 	p->call->op.answers += item == p->call;
 	if (command->failed || !command->rehearsal) {
 		resp_call_free(command);
@@ -239,7 +246,7 @@ static enum resp_progress evaluate_command(struct resp_program *p, struct resp_v
 		return progress == PROGRESS_ENDED ? PROGRESS_WAITS : progress;
 	p->a.command = NULL;
 	if (p->a.script)
-		answer_script(p, command);
+		answer_script(p, view, command);
 	else
 		end_item(p);
 	return PROGRESS_ENDED;
@@ -275,9 +282,10 @@ static enum resp_progress take_step(struct resp_program *p, struct resp_view *vi
 		return PROGRESS_WAITS;
 	if (!view)
 		return PROGRESS_VOID;
-	p->a.resp3 = p->a.asked->resp3;
+	const struct script_command asked = resp_series_next(&p->a.series, TAKE_PTR(p->a.asked));
+	p->a.resp3 = asked.resp3;
 	swap_settings(p);
-	struct resp_call *command = resp_asked_call(p->call->session, TAKE_PTR(p->a.asked), &p->commands);
+	struct resp_call *command = resp_asked_call(p->call->session, &asked, &p->commands);
 	swap_settings(p);
 	begin_command(p, command);
 	return PROGRESS_ENDED;

@@ -52,6 +52,12 @@ void channel_send(void)
 		write_all(buf_slice(&out));
 }
 
+void channel_send_other(struct slice message)
+{
+	KV_ASSERT(!in_bundle && held.size == 0);
+	write_all(message);
+}
+
 static struct slice read_message(void)
 {
 	empty(&in);

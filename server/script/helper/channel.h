@@ -14,6 +14,9 @@ struct slice channel_draft(void);
 /** Inside a bundle, the messages of all its runs leave together. */
 void channel_send(void);
 
+/** Sends a whole MESSAGE, and keeps the draft. Not in a bundle. */
+void channel_send_other(struct slice message);
+
 /**
  * The next message without its size, borrowed until the next call. It has at least its kind and its byte. A BUNDLE is
  * returned run by run.

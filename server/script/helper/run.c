@@ -28,6 +28,17 @@ static struct {
 	struct buf place; /* where the run's error was raised */
 } state;
 
+/** The commands that were answered in advance (script_answer_ahead). */
+static struct {
+	struct slice answers; /* in the channel's input */
+	struct buf
+		message; /* the COMMAND that will report them. Until then it has the number of arguments that each had */
+	size_t shared_size; /* of the start of its draft, up to the name, which all have in common */
+	uint32_t count;
+} series;
+
+enum { DRAFT_ARGC_AT = 2, DRAFT_NAME_AT = DRAFT_ARGC_AT + sizeof(uint32_t) };
+
 static void *allocate(void *data, void *old, size_t old_size, size_t size)
 {
 	state.heap_size = state.heap_size - old_size + size;
@@ -59,6 +70,51 @@ static NORETURN void diverge(void)
 	abandon(channel_receive());
 }
 
+static struct slice receive_answer(void)
+{
+	struct slice message = channel_receive();
+	if (message.data[0] != SCRIPT_MSG_ANSWER)
+		abandon(message);
+	return message;
+}
+
+static void begin_series(struct slice draft, struct slice answers)
+{
+	KV_ASSERT(series.count == 0);
+	if (answers.size == 0 || load_le32(draft.data + DRAFT_ARGC_AT) != 2)
+		return;
+	series.answers = answers;
+	series.shared_size = DRAFT_NAME_AT + sizeof(uint32_t) + load_le32(draft.data + DRAFT_NAME_AT);
+	buf_clear(&series.message);
+	buf_extend(&series.message, SCRIPT_HEADER_SIZE);
+	buf_append(&series.message, draft.data, series.shared_size);
+}
+
+static bool join_series(struct slice draft)
+{
+	if (series.count == series.answers.size || draft.size < series.shared_size ||
+	    series.message.size + draft.size > SCRIPT_SERIES_SIZE_MAX ||
+	    memcmp(draft.data, series.message.data + SCRIPT_HEADER_SIZE, series.shared_size) != 0)
+		return false;
+	buf_append(&series.message, draft.data + series.shared_size, draft.size - series.shared_size);
+	series.count++;
+	return true;
+}
+
+static void end_series(void)
+{
+	uint32_t count = series.count;
+	series.answers.size = series.count = 0;
+	if (count == 0)
+		return;
+	uint8_t *draft = series.message.data + SCRIPT_HEADER_SIZE;
+	draft[1] |= SCRIPT_FLAG_SERIES;
+	store_le32(draft + DRAFT_ARGC_AT, 1 + count);
+	script_message_end(&series.message, 0);
+	channel_send_other(buf_slice(&series.message));
+	receive_answer();
+}
+
 struct slice run_ask(void)
 {
 	if (run_is_replaying()) {
@@ -66,11 +122,15 @@ struct slice run_ask(void)
 			diverge();
 		return script_take_string(&state.journal);
 	}
+	if (join_series(channel_draft()))
+		return slice_str(series.answers.data[series.count - 1] ? ":1\r\n" : ":0\r\n");
+	end_series();
 	channel_send();
-	struct slice message = channel_receive();
-	if (message.data[0] != SCRIPT_MSG_ANSWER)
-		abandon(message);
-	return slice_of(message.data + 2, message.size - 2);
+	struct slice message = receive_answer();
+	size_t ahead = message.data[1];
+	KV_ASSERT(message.size > 2 + ahead);
+	begin_series(channel_draft(), slice_of(message.data + message.size - ahead, ahead));
+	return slice_of(message.data + 2, message.size - 2 - ahead);
 }
 
 /** The message handler: notes the innermost place in Lua code, while the stack still has it. */
@@ -206,6 +266,7 @@ void run_serve(void)
 	(void)setjmp(state.abandon);
 	for (;;) {
 		execute(state.next);
+		end_series();
 		channel_send();
 		state.next = channel_receive();
 	}

@@ -1,13 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Deletion lists under the faults that each seed draws. KV_SIM_FIRST and KV_SIM_DELETION_SEEDS choose other seeds.
+ * Without the latter, a build with seeded bugs hunts those.
  *
  * In each round a script deletes more keys than a view may hold, and sets a marker. Another client watches for the marker and writes
  * two of the keys, while the script's node or all nodes crash. The keys have to go if and only if the marker appears, and before the reply.
  * A write after the marker has to survive, no mark may be possible in between, and nothing of a list may stay on the disks.
+ * Every third cluster has not finalized its upgrade.
  */
 #include "tests/support/test.h"
 
+#include "base/mutant.h"
 #include "collection/limits.h"
 #include "proto/keyhash.h"
 #include "replication/model/deletion_list.h"
@@ -31,7 +34,7 @@
 #define PATIENCE_US (60 * USEC_PER_SEC)
 #define PAUSE_US    (20 * USEC_PER_MSEC)
 
-enum { SEEDS_DEFAULT = 12, ROUNDS = 5, LOOKS_MAX = 300, VIEW_KEYS = 20, KEYS = 48, MARKER = KEYS };
+enum { SEEDS_DEFAULT = 12, HUNT_SEEDS = 50, ROUNDS = 5, LOOKS_MAX = 300, VIEW_KEYS = 20, KEYS = 48, MARKER = KEYS };
 enum {
 	HOT = 1,
 	READ_FIRST = 40,
@@ -341,35 +344,58 @@ static void simulate(struct world *w)
 	}
 }
 
+static bool fails(uint64_t seed)
+{
+	struct world *w = xcalloc(1, sizeof *w);
+	struct sim_options options;
+	batch_options(seed, /* membership= */ seed % 4 == 0, &options);
+	sim_options_make_port(&options);
+	options.ops_max = 0;
+	options.mix.page_size = COLL_PAGE_SIZE; /* then the cluster never becomes a standby */
+	options.levels_behind = seed % 3 == 0;
+	sim_init(&w->sim, &options);
+	simulate(w);
+	for (uint32_t i = 0; i < options.node_count; i++)
+		sim_host_stop(&w->sim.nodes[i]);
+	if (w->sim.verdict.violated)
+		printf("# seed %llu: %s\n", (unsigned long long)seed, w->sim.verdict.message);
+	bool violated = w->sim.verdict.violated;
+	sim_release(&w->sim);
+	free(w);
+	return violated;
+}
+
 static void many_deletions_are_all_or_nothing_under_faults(void **state)
 {
 	uint64_t first = batch_number("KV_SIM_FIRST", 1),
 		 count = batch_length("KV_SIM_DELETION_SEEDS", SEEDS_DEFAULT);
 	uint32_t failures = 0;
-	for (uint64_t seed = first; seed < first + count; seed++) {
-		struct world *w = xcalloc(1, sizeof *w);
-		struct sim_options options;
-		batch_options(seed, /* membership= */ seed % 4 == 0, &options);
-		sim_options_make_port(&options);
-		options.ops_max = 0;
-		options.mix.page_size = COLL_PAGE_SIZE; /* then the cluster never becomes a standby */
-		sim_init(&w->sim, &options);
-		simulate(w);
-		for (uint32_t i = 0; i < options.node_count; i++)
-			sim_host_stop(&w->sim.nodes[i]);
-		if (w->sim.verdict.violated)
-			printf("# seed %llu: %s\n", (unsigned long long)seed, w->sim.verdict.message);
-		failures += w->sim.verdict.violated;
-		sim_release(&w->sim);
-		free(w);
-	}
+	for (uint64_t seed = first; seed < first + count; seed++)
+		failures += fails(seed);
 	assert_int_equal(failures, 0);
 	assert_true(batch_hit("deletion_guessed_wrongly") && batch_hit("deletion_list_finished"));
-	assert_true(count < SEEDS_DEFAULT || batch_hit("deletion_lacks_floors"));
+	assert_true(count < SEEDS_DEFAULT ||
+		    (batch_hit("deletion_lacks_floors") && batch_hit("deletion_by_version")));
+}
+
+static void seeded_bugs_are_noticed(void **state)
+{
+	static const enum mutant bugs[] = {MUTANT_listblind, MUTANT_listmark, MUTANT_listguess};
+	for (size_t i = 0; i < ARRAY_SIZE(bugs); i++) {
+		uint64_t seed = 1;
+		assert_true(mutant_switch(bugs[i]));
+		while (seed <= HUNT_SEEDS && !fails(seed))
+			seed++;
+		assert_true(mutant_switch(MUTANT_NONE));
+		assert_true(seed <= HUNT_SEEDS && !fails(seed));
+	}
 }
 
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {cmocka_unit_test(many_deletions_are_all_or_nothing_under_faults)};
+	static const struct CMUnitTest hunts[] = {cmocka_unit_test(seeded_bugs_are_noticed)};
+	if (mutant_is_built() && !getenv("KV_SIM_DELETION_SEEDS"))
+		return test_run("sim_deletions", hunts);
 	return test_run("sim_deletions", tests);
 }

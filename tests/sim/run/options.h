@@ -102,9 +102,10 @@ struct sim_options {
 	uint32_t replicas;   /* 3, sometimes 5 */
 	uint32_t core_count; /* cores a node, 1 or 2 */
 	uint32_t partitions;
-	bool form;        /* empty nodes and a CLUSTER_INIT; otherwise they start with a map */
-	bool founds;      /* empty nodes form it and join it by themselves (founding/) */
-	uint32_t ops_max; /* core limits; 0 = default */
+	uint32_t levels_behind; /* of the map that they start with, as before an upgrade is finalized */
+	bool form;              /* empty nodes and a CLUSTER_INIT; otherwise they start with a map */
+	bool founds;            /* empty nodes form it and join it by themselves (founding/) */
+	uint32_t ops_max;       /* core limits; 0 = default */
 	uint32_t slots_max;
 	uint64_t hints_max;
 	uint32_t record_cache_bytes; /* 0: none */

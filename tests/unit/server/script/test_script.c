@@ -216,6 +216,46 @@ static void endless_scripts_are_stopped(void **state)
 	assert_int_equal(stats_get(&f.stats.scripts_timed_out), ARRAY_SIZE(sources));
 }
 
+static void time_without_a_processor_does_not_count(void **state)
+{
+	const usec_t limit_us = 200 * USEC_PER_MSEC;
+	struct trial t = {0};
+	fixture_init(&f, (struct script_pool_options){.program = program, .time_max_us = limit_us});
+	start_and_wait(&t, "return redis.call('ping')");
+	pid_t pid = only_child(getpid());
+	assert_int_equal(kill(pid, SIGSTOP), 0);
+	assert_int_equal(waitpid(pid, NULL, WUNTRACED), pid);
+	answer_one(&t);
+	fixture_until(&f, t.done || script_delay_us(t.run) > 2 * limit_us);
+	assert_false(t.done);
+	assert_int_equal(kill(pid, SIGCONT), 0);
+	trial_expect(&t, &f, SCRIPT_REPLIED, ":1\r\n");
+}
+
+static void calls_that_were_answered_ahead_are_reported_before_anything_else(void **state)
+{
+	static const bool ahead[] = {false, true};
+	static const char *const expected[] = {"del a", "series del b c", "del d",       "series del e",
+					       "get f", "del g",          "series del h"};
+	struct trial t = {0};
+	open_pool(1);
+	trial_start(&t, &f,
+		    "local all = '' for key in ('abcdefgh'):gmatch('.') do "
+		    "all = all .. redis.call(key == 'f' and 'get' or 'del', key) end return all");
+	for (uint32_t i = 0; i < ARRAY_SIZE(expected); i++) {
+		CLEANUP(buf_release) struct buf text = BUF_INIT;
+		fixture_until(&f, t.commands > i || t.done);
+		assert_false(t.done);
+		buf_append_str(&text, t.command->is_series ? "series" : "");
+		for (const struct slice *word = t.command->argv; word != t.command->argv + t.command->argc; word++)
+			buf_printf(&text, "%s%.*s", text.size > 0 ? " " : "", (int)word->size,
+				   (const char *)word->data);
+		assert_string_equal(buf_cstr(&text), expected[i]);
+		script_answer_ahead(t.run, slice_str(":7\r\n"), ahead, ARRAY_SIZE(ahead));
+	}
+	trial_expect(&t, &f, SCRIPT_REPLIED, "$8\r\n70170770\r\n");
+}
+
 static void endless_allocation_is_stopped(void **state)
 {
 	open_pool(1);
@@ -557,6 +597,8 @@ int main(int argc, char **argv)
 		POOL_TEST(odd_values_get_a_reply),
 		POOL_TEST(large_values_pass_both_ways),
 		POOL_TEST(endless_scripts_are_stopped),
+		POOL_TEST(time_without_a_processor_does_not_count),
+		POOL_TEST(calls_that_were_answered_ahead_are_reported_before_anything_else),
 		POOL_TEST(endless_allocation_is_stopped),
 		POOL_TEST(a_stack_overflow_costs_only_its_process),
 		POOL_TEST(loops_delay_no_other_run),
