@@ -5,20 +5,19 @@
 #include "replication/core/core.h"
 #include "replication/model/catalog.h"
 
-#define RESP_BATCH_KEYS     TXN_RECORD_KEYS_MAX /* more would make a large transaction */
-#define RESP_BATCH_SIZE     TXN_RECORD_SIZE
-#define RESP_BATCH_RUN      8u   /* reads, or operations on one key, that are better off in a batch of their own */
-#define RESP_BATCH_RUNS_MIN 3u   /* keys in a row from which a transaction is quicker than one request each */
-#define RESP_BATCH_REPEATS  256u /* further steps on the same keys that a core is given to evaluate */
-#define RESP_CROWD          32u /* busy pipelines that fill the messages and fsyncs of a shard, one short batch each */
-#define RESP_CROWD_DEEP     128u /* among so many, a pipeline of up to twice their mean length counts as short */
-#define RESP_HOT_WRITERS    2u   /* other batches that write a key which is hot */
-#define RESP_CONTENDED_US   USEC_PER_SEC /* as do those on its key for so long */
+#define LONG_RUN     8u   /* reads, or operations on one key, that are worth a batch of their own */
+#define RUNS_MIN     3u   /* keys in a row from which a transaction is quicker than one request each */
+#define CORE_REPEATS 256u /* further steps on the same keys that a core is given to evaluate */
+#define CROWD        32u  /* busy pipelines that fill the messages and fsyncs of a shard */
+#define CROWD_DEEP   128u /* among so many, a pipeline of up to twice their mean length counts as short */
+#define HOT_WRITERS  2u   /* other batches that write a key which is hot */
+#define CONTENDED_US USEC_PER_SEC
 
-/** Of a prefix of a queue. */
+/** What the rules know about a prefix of a queue. */
 struct facts {
+	struct resp_op *first, *last;
 	uint32_t count, steps;
-	uint32_t keys;  /* at most */
+	uint32_t keys;  /* an upper bound */
 	uint32_t runs;  /* of operations on one key */
 	uint32_t reads; /* steps whose results can be large */
 	size_t size;
@@ -64,53 +63,80 @@ bool resp_batch_has_fallback(struct resp_op *op, const struct msg_result *failur
 void resp_batch_note_contention(struct resp_op *op)
 {
 	struct resp_engine *e = op->pipeline->engine;
-	e->contended_us[op->hash % RESP_CONTENDED_SLOTS] = resp_engine_now_us(e) + RESP_CONTENDED_US;
+	e->contended_us[op->hash % RESP_CONTENDED_SLOTS] = resp_engine_now_us(e) + CONTENDED_US;
 }
 
-static bool is_contended(const struct resp_op *op)
+/* ---- Where a batch ends. Each rule is true if the batch F must not grow to NEXT, which has one more operation ---- */
+
+/** A changed watch would cancel the whole commit, and a weak or stepwise operation has no commit to share. */
+static bool needs_own_commit(const struct facts *f, const struct facts *next)
 {
-	struct resp_engine *e = op->pipeline->engine;
-	return e->contended_us[op->hash % RESP_CONTENDED_SLOTS] > resp_engine_now_us(e);
+	return !(next->methods & METHOD_OPTIMISTIC) || f->first->watches.count > 0 || next->last->watches.count > 0;
 }
 
-/** A transaction that only reads has to lock its keys as soon as one of them changes. */
-static bool is_hot(const struct resp_op *op, bool batch_writes)
+/** A batch fits into one transaction record, and its results into that record or the connection's window. */
+static bool is_full(const struct facts *f, const struct facts *next)
 {
-	return op->pipeline->engine->writers[op->hash % RESP_WRITER_SLOTS] >=
-	       (batch_writes ? RESP_HOT_WRITERS : 1u);
+	const struct resp_pipeline *p = f->first->pipeline;
+	size_t results_max = next->writes && !next->one_key ? TXN_RESULTS_KEPT_MAX / 2 : p->window;
+	return next->count > f->first->queue->room || next->steps > RESP_BATCH_STEPS ||
+	       next->keys > TXN_RECORD_KEYS_MAX || next->size > TXN_RECORD_SIZE ||
+	       next->reads * p->reply_size > results_max;
 }
 
-static bool is_in_crowd(const struct resp_pipeline *p)
+/** Operations on one key share a ballot in any bucket. Several keys need a transaction. */
+static bool lacks_transactions(const struct facts *f, const struct facts *next)
 {
+	return !next->one_key && !(f->first->policy.strong_writes && next->last->policy.strong_writes);
+}
+
+/** Many short pipelines in one data centre share round trips anyway, and write more cheaply one key at a time. */
+static bool writes_in_crowd(const struct facts *f, const struct facts *next)
+{
+	const struct resp_pipeline *p = f->first->pipeline;
 	const struct resp_engine *e = p->engine;
-	KV_ASSERT(e->op_count >= p->count);
-	size_t short_count = RESP_CROWD + (e->busy >= RESP_CROWD_DEEP ? 2 * e->op_count / e->busy : 0);
-	return e->busy >= RESP_CROWD && p->count <= short_count && node_core_span_us(e->core) == 0;
+	size_t short_count = CROWD + (e->busy >= CROWD_DEEP ? 2 * e->op_count / e->busy : 0);
+	return next->writes && e->busy >= CROWD && p->count <= short_count && node_core_span_us(e->core) == 0;
 }
 
-static bool can_share(const struct resp_op *op)
+/** A transaction locks a key for several round trips, while single requests share ballots. One writer makes a snapshot lock. */
+static bool meets_hot_key(const struct facts *f, const struct facts *next)
 {
-	return (methods_of(op) & METHOD_OPTIMISTIC) && op->watches.count == 0;
+	const uint16_t *writers = f->first->pipeline->engine->writers;
+	return MAX(writers[f->first->hash % RESP_WRITER_SLOTS], writers[next->last->hash % RESP_WRITER_SLOTS]) >=
+	       (next->writes ? HOT_WRITERS : 1u);
 }
 
-static bool begins_many_reads(const struct resp_op *op)
+/** A long run of reads, or on one key, needs no locks by itself. */
+static bool ends_long_run(const struct facts *f, const struct facts *next)
+{
+	return f->count >= LONG_RUN && (f->one_key || f->writes != next->writes);
+}
+
+/** Nor does a long run of reads that follows writes. */
+static bool begins_many_reads(const struct facts *f, const struct facts *next)
 {
 	uint32_t count = 0;
-	for (; op && !op->writes && count < RESP_BATCH_RUN; op = resp_queue_next(op->queue, op))
-		count++;
-	return count == RESP_BATCH_RUN;
+	for (const struct resp_op *op = next->last; f->writes && op && !op->writes && count < LONG_RUN; count++)
+		op = resp_queue_next(op->queue, op);
+	return count == LONG_RUN;
 }
 
-static bool has_same_key(const struct resp_op *a, const struct resp_op *b)
+/** The first three rules are limits. The others avoid a transaction that would cost more than it saves. */
+static bool must_end(const struct facts *f, const struct facts *next)
 {
-	return a->one_key && b->one_key && a->hash == b->hash;
+	if (needs_own_commit(f, next) || is_full(f, next) || lacks_transactions(f, next))
+		return true;
+	return !next->one_key && (writes_in_crowd(f, next) || meets_hot_key(f, next) || ends_long_run(f, next) ||
+				  begins_many_reads(f, next));
 }
 
-/** F with OP, which follows PREVIOUS. IS_NEW: no earlier operation begins with its key. */
-static struct facts extended(struct facts f, const struct resp_op *previous, const struct resp_op *op, bool is_new)
+/** F with OP appended. IS_NEW: no earlier operation begins with its key. */
+static struct facts extended(struct facts f, struct resp_op *op, bool is_new)
 {
-	bool continues = previous && has_same_key(previous, op);
-	f.one_key = previous ? f.one_key && continues : op->one_key;
+	bool continues = f.last && f.last->one_key && op->one_key && f.last->hash == op->hash;
+	f.one_key = f.last ? f.one_key && continues : op->one_key;
+	f.last = op;
 	f.count++;
 	f.steps += MAX(op->step_count, 1u);
 	f.keys += op->one_key ? is_new : op->step_count;
@@ -124,26 +150,7 @@ static struct facts extended(struct facts f, const struct resp_op *previous, con
 	return f;
 }
 
-/** Whether OP is to join the batch F, which begins with FIRST and would become NEXT. */
-static bool may_join(const struct resp_op *first, const struct facts *f, const struct resp_op *op,
-		     const struct facts *next)
-{
-	size_t results_max = next->writes && !next->one_key ? TXN_RESULTS_KEPT_MAX / 2 : op->pipeline->window;
-	if (!can_share(op) || next->count > op->queue->room || next->steps > RESP_BATCH_STEPS ||
-	    next->size > RESP_BATCH_SIZE || next->reads * op->pipeline->reply_size > results_max)
-		return false;
-	if (next->one_key)
-		return true;
-	if ((next->writes && is_in_crowd(op->pipeline)) || !op->policy.strong_writes ||
-	    !first->policy.strong_writes || next->keys > RESP_BATCH_KEYS || is_hot(op, next->writes) ||
-	    is_hot(first, next->writes))
-		return false;
-	if (f->count >= RESP_BATCH_RUN && (f->one_key || f->writes != next->writes))
-		return false;
-	return !f->writes || !begins_many_reads(op);
-}
-
-enum { SEEN_SLOTS = 2 * RESP_BATCH_KEYS };
+enum { SEEN_SLOTS = 2 * TXN_RECORD_KEYS_MAX };
 
 /** Adds HASH to a set with linear probing. False if it was there. */
 static bool see(uint32_t seen[SEEN_SLOTS], uint64_t hash)
@@ -157,35 +164,44 @@ static bool see(uint32_t seen[SEEN_SLOTS], uint64_t hash)
 	return is_new;
 }
 
-static struct facts gather(struct resp_op *first, struct facts f)
+static struct facts gather(struct facts f)
 {
 	uint32_t seen[SEEN_SLOTS] = {0};
 	struct facts first_run = f;
-	see(seen, first->hash);
-	for (struct resp_op *previous = first, *op; (op = resp_queue_next(first->queue, previous)); previous = op) {
+	see(seen, f.first->hash);
+	for (struct resp_op *op; (op = resp_queue_next(f.first->queue, f.last));) {
 		bool is_new = see(seen, op->hash);
-		const struct facts next = extended(f, previous, op, is_new);
-		if (!may_join(first, &f, op, &next))
+		const struct facts next = extended(f, op, is_new);
+		if (must_end(&f, &next))
 			break;
 		op->counted = is_new && op->writes;
 		f = next;
 		first_run = f.runs == 1 ? f : first_run;
 	}
-	return f.runs < RESP_BATCH_RUNS_MIN ? first_run : f;
+	return f.runs < RUNS_MIN ? first_run : f;
+}
+
+/* ---- How a batch runs ---- */
+
+/** Optimistic commits on this key have lately kept losing. */
+static bool is_contended(const struct resp_op *op)
+{
+	struct resp_engine *e = op->pipeline->engine;
+	return e->contended_us[op->hash % RESP_CONTENDED_SLOTS] > resp_engine_now_us(e);
 }
 
 /** The core evaluates a transaction without a pause, and a reply that is too large has to show before the commit. */
-static bool suits_view(struct resp_op *first, const struct facts *f)
+static bool suits_view(const struct facts *f)
 {
 	if (f->one_key || f->prefers_view || (f->computes && (f->writes || f->steps > f->count)))
 		return true;
-	if (f->count > 1 || f->steps <= RESP_BATCH_REPEATS || first->atomicity != ATOMIC_ALWAYS)
-		return f->steps > f->keys + RESP_BATCH_REPEATS;
+	if (f->count > 1 || f->steps <= CORE_REPEATS || f->first->atomicity != ATOMIC_ALWAYS)
+		return f->steps > f->keys + CORE_REPEATS;
 	CLEANUP(buf_release) struct buf steps = BUF_INIT;
-	resp_op_append_steps(first, &steps);
+	resp_op_append_steps(f->first, &steps);
 	const struct msg_txn txn = resp_steps_of(&steps);
 	uint32_t key_count = txn_count_keys(&txn, NULL);
-	return f->steps > 4 * key_count + RESP_BATCH_REPEATS;
+	return f->steps > 4 * key_count + CORE_REPEATS;
 }
 
 /** A bucket has no locks until every node has confirmed it. */
@@ -209,18 +225,18 @@ struct resp_batch resp_batch_form(struct resp_queue *q)
 {
 	static const struct resp_batch direct = {1, METHOD_DIRECT, 0};
 	struct resp_op *first = resp_queue_next(q, NULL);
-	struct facts f = extended((struct facts){.methods = ~0u}, NULL, first, /* is_new= */ true);
+	struct facts f = extended((struct facts){.first = first, .methods = ~0u}, first, /* is_new= */ true);
 	bool suits_direct = (f.methods & METHOD_DIRECT) && !first->returns && (f.steps == 1 || first->refused);
 	first->counted = first->writes && first->step_count > 0;
-	if (can_share(first) && resp_queue_next(q, first))
-		f = gather(first, f);
+	if (resp_queue_next(q, first))
+		f = gather(f);
 	KV_ASSERT(f.methods != 0);
 	if (f.methods == METHOD_DIRECT ||
 	    (f.count == 1 && suits_direct && !first->prefers_view && !joins_line(first)))
 		return direct;
 	bool can_lock = (f.methods & METHOD_LOCKING) &&
 			(!f.one_key || !(f.methods & METHOD_OPTIMISTIC) || is_confirmed(first));
-	if (can_lock && (!(f.methods & METHOD_OPTIMISTIC) || !suits_view(first, &f) ||
+	if (can_lock && (!(f.methods & METHOD_OPTIMISTIC) || !suits_view(&f) ||
 			 ((f.writes || !f.one_key) && is_contended(first))))
 		return (struct resp_batch){f.count, METHOD_LOCKING, 0};
 	if (!can_lock && suits_direct && is_contended(first))
