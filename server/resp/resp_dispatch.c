@@ -67,7 +67,14 @@ static bool must_follow_message(const struct resp_call *call)
 {
 	struct resp_session *s = call->session;
 	s->has_published = publishes(call) || (s->has_published && !resp_call_is_first(call));
-	return s->has_published && !s->pipeline.by_key && resp_command_has_keys(call->command);
+	return s->has_published && (!s->pipeline.by_key || s->in_multi) && resp_command_has_keys(call->command);
+}
+
+static bool runs_alone(const struct resp_call *call)
+{
+	uint32_t flags = call->command->flags;
+	return (flags & RESP_ALONE) || waits_for_catalog(call) ||
+	       ((flags & RESP_COMMITS) && resp_multi_needs_barrier(call->session));
 }
 
 /* A program has submitted itself, and its commands pass the gate one by one. */
@@ -84,8 +91,7 @@ static void run(struct resp_call *call)
 	struct resp_session *s = call->session;
 	bool has_data = call->command->flags & (RESP_READ | RESP_WRITE);
 	bool lacks_bucket = has_data && (!resp_bucket_resolve(s) || resp_bucket_needs_name(call));
-	if (must_follow_message(call) || lacks_bucket || (call->command->flags & RESP_ALONE) ||
-	    must_follow_writes(call)) {
+	if (must_follow_message(call) || lacks_bucket || runs_alone(call) || must_follow_writes(call)) {
 		s->barrier = call;
 		if (!resp_call_is_first(call))
 			return;

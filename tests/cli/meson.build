@@ -90,6 +90,7 @@ cli_tests = {
   'redis_scripts': [files('redis_scripts.py'), kvctl, kvd],
   'redis_deletions': [files('redis_deletions.py'), kvctl, kvd],
   'redis_gate': [files('redis_gate.py'), kvctl, kvd],
+  'redis_multi': [files('redis_multi.py'), kvctl, kvd],
   'redis_order': [files('redis_order.py'), kvctl, kvd],
   'page_upkeep': [files('page_upkeep.py'), kvctl, kvd],
   'lost_pages': [files('lost_pages.py'), kvctl, kvd],

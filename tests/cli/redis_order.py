@@ -221,6 +221,28 @@ def no_reply_is_lost_when_another_node_dies(c):
             lambda: kill_with_writes_in_flight(c, 'n4'), lambda: revive(c, 'n4')], clients)
 
 
+def each_block_of_a_shared_commit_is_applied_as_its_reply_says(c):
+    replies = []
+
+    def client():
+        with connect(c) as r:
+            while True:
+                blocks = [[['MULTI'], ['INCR', 'jobs:count'], ['RPUSH', 'jobs', len(replies) + i], ['EXEC']]
+                          for i in range(8)]
+                replies.extend(r.pipeline(sum(blocks, []))[3::4])
+                yield
+    victim = max(c.json('partition', 'locate', 'jobs')['nodes'])
+    during([lambda: kill_with_writes_in_flight(c, victim)], [client()])
+    revive(c, victim)
+    with connect(c) as r:
+        count, jobs = r.pipeline([['MULTI'], ['GET', 'jobs:count'], ['LRANGE', 'jobs', 0, -1], ['EXEC']])[-1]
+    places = {int(job): [f':{at}'] * 2 for at, job in enumerate(jobs, 1)}
+    equal((int(count), len(places)), (len(jobs), len(jobs)))
+    for job, reply in enumerate(replies):
+        if not str(reply).startswith('-INDOUBT'):
+            equal(places.get(job), None if is_error(reply) else reply)
+
+
 def a_partition_without_a_quorum_fails_only_its_own_commands(c):
     def replicas(key):
         return set(c.json('partition', 'locate', key)['nodes'])
@@ -251,6 +273,7 @@ TESTS = [the_order_can_be_relaxed_by_a_connection_or_the_configuration,
          a_hot_key_in_many_pipelines_stalls_none,
          no_observer_and_no_crash_shows_a_later_command_without_an_earlier_one,
          no_reply_is_lost_when_another_node_dies,
+         each_block_of_a_shared_commit_is_applied_as_its_reply_says,
          a_partition_without_a_quorum_fails_only_its_own_commands]
 
 

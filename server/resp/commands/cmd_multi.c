@@ -239,6 +239,7 @@ static void start_exec(struct resp_call *call, bool is_fixed)
 		reply_all(call, /* changed= */ false);
 	} else {
 		call->op.watches.steps = txn.steps;
+		call->op.ordered = true;
 		resp_steps_end(call, &exec_plan);
 		call->op.policy.strong_writes =
 			true; /* in the buckets of its steps, which need not be the selected one */

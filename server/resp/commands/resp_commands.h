@@ -81,8 +81,8 @@
 	X("kv.order",       cmd_order,      -1, -1, RESP_ALONE) \
 	X("quit",           cmd_quit,       -1, -1, RESP_GUEST | RESP_IN_MULTI | RESP_SUBSCRIBED) \
 	X("reset",          cmd_reset,       1, -1, RESP_ALONE | RESP_GUEST | RESP_IN_MULTI | RESP_SUBSCRIBED) \
-	X("multi",          cmd_multi,       1, -1, RESP_ALONE | RESP_IN_MULTI | RESP_SETS) \
-	X("exec",           cmd_exec,        1, -1, RESP_ALONE | RESP_IN_MULTI | RESP_SETS | RESP_COMMITS) \
+	X("multi",          cmd_multi,       1, -1, RESP_IN_MULTI | RESP_SETS) \
+	X("exec",           cmd_exec,        1, -1, RESP_IN_MULTI | RESP_SETS | RESP_COMMITS) \
 	X("discard",        cmd_discard,     1, -1, RESP_ALONE | RESP_IN_MULTI | RESP_SETS) \
 	X("watch",          cmd_watch,      -2,  1, RESP_READ | RESP_ALONE | RESP_IN_MULTI | RESP_TRANSACTS | RESP_WATCHES) \
 	X("unwatch",        cmd_unwatch,     1, -1, RESP_ALONE | RESP_QUEUES | RESP_SETS) \

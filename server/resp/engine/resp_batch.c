@@ -22,6 +22,7 @@ struct facts {
 	uint32_t reads; /* steps whose results can be large */
 	size_t size;
 	unsigned methods; /* that all operations allow */
+	bool one_line;    /* all operations use several keys, and begin with the same one */
 	bool one_key, writes, computes, prefers_view;
 };
 
@@ -122,13 +123,16 @@ static bool begins_many_reads(const struct facts *f, const struct facts *next)
 	return count == LONG_RUN;
 }
 
+/** Operations on one key need no transaction. Those of one line each need one anyway, and would only wait for each other. */
+static bool shares_for_free(const struct facts *f) { return f->one_key || f->one_line; }
+
 /** The first three rules are limits. The others avoid a transaction that would cost more than it saves. */
 static bool must_end(const struct facts *f, const struct facts *next)
 {
 	if (needs_own_commit(f, next) || is_full(f, next) || lacks_transactions(f, next))
 		return true;
-	return !next->one_key && (writes_in_crowd(f, next) || meets_hot_key(f, next) || ends_long_run(f, next) ||
-				  begins_many_reads(f, next));
+	return !shares_for_free(next) && (writes_in_crowd(f, next) || meets_hot_key(f, next) ||
+					  ends_long_run(f, next) || begins_many_reads(f, next));
 }
 
 /** F with OP appended. IS_NEW: no earlier operation begins with its key. */
@@ -136,6 +140,7 @@ static struct facts extended(struct facts f, struct resp_op *op, bool is_new)
 {
 	bool continues = f.last && f.last->one_key && op->one_key && f.last->hash == op->hash;
 	f.one_key = f.last ? f.one_key && continues : op->one_key;
+	f.one_line = (!f.last || f.one_line) && !op->one_key && op->step_count > 0 && op->hash == f.first->hash;
 	f.last = op;
 	f.count++;
 	f.steps += MAX(op->step_count, 1u);
@@ -176,7 +181,7 @@ static struct facts gather(struct facts f)
 			break;
 		op->counted = is_new && op->writes;
 		f = next;
-		first_run = f.runs == 1 ? f : first_run;
+		first_run = f.runs == 1 || shares_for_free(&f) ? f : first_run;
 	}
 	return f.runs < RUNS_MIN ? first_run : f;
 }

@@ -63,6 +63,7 @@ struct resp_op {
 	struct bucket_policy policy; /* resp_level_in_force */
 	enum resp_atomicity atomicity;
 	bool strong;       /* whatever the level of the policy */
+	bool ordered;      /* it keeps its place among all keys, even with resp_pipeline.by_key */
 	bool keys_only;    /* its reads need no value */
 	bool prefers_view; /* which can pause, and notes whether a collection is large */
 	bool computes;     /* it has reads for commands on collections */

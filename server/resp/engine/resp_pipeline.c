@@ -27,7 +27,8 @@ static struct resp_queue *queue_at(struct hmap_node *node)
 
 static bool is_ordered_by_key(const struct resp_op *op)
 {
-	return op->one_key && !op->events->run && (op->weak || op->pipeline->by_key || MUTANT(portorder));
+	return op->one_key && !op->events->run && !op->ordered &&
+	       (op->weak || op->pipeline->by_key || MUTANT(portorder));
 }
 
 /* Keys with the same hash share a queue, which only costs concurrency. */

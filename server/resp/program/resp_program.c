@@ -494,7 +494,8 @@ static void find_scripts(struct resp_program *p, bool has_asked)
 		if (!lacks_script(item) ||
 		    (item->script = resp_scripts_find(scripts_of(call), item->call->argv[1])))
 			continue;
-		KV_ASSERT(call == call->session->barrier);
+		call->session->barrier =
+			call; /* an EXEC is not yet one if another shard has just evicted the script */
 		if (!has_asked && resp_call_has_time(call) &&
 		    resp_share_ask(call->session->shard, &p->ask, resp_call_user(call), OP_SCRIPT_FIND,
 				   item->call->argv[1], on_asked)) {

@@ -19,7 +19,7 @@ void resp_program_add(struct resp_call *call, struct resp_call *item);
 bool resp_program_lacks_script(const struct resp_call *call);
 
 /**
- * Asks the other nodes for such scripts, for which CALL has to be the barrier, and submits the program. call->steps holds
+ * Asks the other nodes for such scripts, which makes CALL the barrier, and submits the program. call->steps holds
  * only its watches. When the plan is told of the commit, each item has its reply.
  */
 void resp_program_start(struct resp_call *call);

@@ -265,7 +265,7 @@ void resp_call_fail_arity(struct resp_call *call)
 	bool aborts = call->command->flags & RESP_COMMITS;
 	if (aborts)
 		resp_multi_end(call->session);
-	else if (call->session->in_multi)
+	else if (call->session->in_multi && !call->queued) /* an earlier script is no part of the open block */
 		resp_multi_spoil(call->session);
 	if (call->argc > 1 + RESP_KEYLESS_ARGS_MAX && !resp_command_has_keys(call->command))
 		resp_call_fail(call, RESP_TOO_LARGE " a command without keys may have at most %u arguments",
@@ -316,14 +316,16 @@ void resp_call_complete(struct resp_call *call)
 	resp_block_free(TAKE_PTR(call->block));
 	count(call);
 	call->state = CALL_DONE;
-	if (call->failed)
+	/* Any MULTI that has followed CALL is unrelated to it, and a client that has sent more is not silent. */
+	bool is_last = ilist_last(&call->session->calls) == &call->link;
+	if (call->failed && is_last)
 		guard_later_commands(call);
 	bool is_outage = has_failed_with(call, "-TRYAGAIN ") || has_failed_with(call, "-INDOUBT ");
 	bool stranded = is_outage && needs_other_node(call);
 	bool stays = stranded && resp_session_is_weak(call->session);
 	if (stranded && !stays)
 		call->session->closing = true; /* only that makes a client ask its balancer or Sentinels again */
-	if (!stays && is_unexpected_abort(call))
+	if (!stays && is_last && is_unexpected_abort(call))
 		resp_session_close_if_silent(call->session);
 	if (call->audit) /* one that failed after it had begun may have done a part */
 		audit_end(TAKE_PTR(call->audit),

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/resp/session/resp_multi.h"
 
+#include "server/resp/shared/resp_scripts.h"
+
 #define RESP_DELETION_RUN 256u /* deletes in a row after MULTI that are stored as one command */
 
 _Static_assert(TXN_SIZE_MAX + TXN_STEPS_MAX * (sizeof(struct resp_call) + 256) <= RESP_MULTI_SIZE_MAX,
@@ -50,6 +52,26 @@ void resp_multi_end(struct resp_session *s)
 		s->bucket = s->before_multi;
 	s->watch_failed = false;
 	s->in_multi = false;
+}
+
+static bool lacks_script(const struct resp_call *queued)
+{
+	if (!(queued->command->flags & RESP_BY_SHA))
+		return false;
+	struct resp_script *script =
+		resp_scripts_find(queued->session->shard->server->resp->scripts, queued->argv[1]);
+	bool lacks = !script;
+	resp_script_unref(script);
+	return lacks;
+}
+
+bool resp_multi_needs_barrier(const struct resp_session *s)
+{
+	for (const struct resp_call *queued = NULL; s->multi && (queued = resp_multi_next(s->multi, queued));) {
+		if (!resp_command_has_keys(queued->command) || lacks_script(queued))
+			return true;
+	}
+	return !s->bucket.policy.strong_writes || s->bucket.absent;
 }
 
 void resp_multi_spoil(struct resp_session *s)

@@ -55,6 +55,12 @@ void resp_multi_rehearse(struct resp_call *queued, struct resp_call *blamed);
 /** Queues a copy of CALL, which came after MULTI, and replies QUEUED or fails it. */
 void resp_multi_queue(struct resp_call *call);
 
+/**
+ * True if the EXEC of S cannot join the pipeline as any other operation does. Its block has a command without keys, which runs
+ * after the commit; or names a script that this node lacks; or its database has no bucket with transactions yet.
+ */
+bool resp_multi_needs_barrier(const struct resp_session *s);
+
 /** A command after MULTI was refused, so EXEC will abort. */
 void resp_multi_spoil(struct resp_session *s);
 

@@ -5,7 +5,8 @@
  * `calls` keeps the commands in the order of arrival, and replies leave from its head. The pipeline orders what they do
  * with keys. A command marked RESP_ALONE is a barrier: it starts when all earlier ones have finished, and
  * nothing is read until it has finished. Only such commands change the connection's settings, so these are constant
- * while other commands are in flight.
+ * while other commands are in flight. The exception is MULTI: a block is queued while earlier commands run, so that its EXEC can share
+ * their commit.
  *
  * A core may not be called from inside its own reply, so replies only queue further work, and resp_dispatch does
  * it. The connection owns the session. For the shard's thread.
