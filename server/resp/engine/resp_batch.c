@@ -17,7 +17,7 @@
 struct facts {
 	struct resp_op *first, *last;
 	uint32_t count, steps;
-	uint32_t keys;  /* an upper bound */
+	uint32_t keys;  /* that differ; of a lone operation, an upper bound */
 	uint32_t runs;  /* of operations on one key */
 	uint32_t reads; /* steps whose results can be large */
 	size_t size;
@@ -135,8 +135,8 @@ static bool must_end(const struct facts *f, const struct facts *next)
 					  ends_long_run(f, next) || begins_many_reads(f, next));
 }
 
-/** F with OP appended. IS_NEW: no earlier operation begins with its key. */
-static struct facts extended(struct facts f, struct resp_op *op, bool is_new)
+/** F with OP appended, which brings NEW_KEYS. */
+static struct facts extended(struct facts f, struct resp_op *op, uint32_t new_keys)
 {
 	bool continues = f.last && f.last->one_key && op->one_key && f.last->hash == op->hash;
 	f.one_key = f.last ? f.one_key && continues : op->one_key;
@@ -144,7 +144,7 @@ static struct facts extended(struct facts f, struct resp_op *op, bool is_new)
 	f.last = op;
 	f.count++;
 	f.steps += MAX(op->step_count, 1u);
-	f.keys += op->one_key ? is_new : op->step_count;
+	f.keys += new_keys;
 	f.runs += !continues;
 	f.reads += !op->writes || op->returns ? op->step_count : 0;
 	f.size += op->size;
@@ -169,17 +169,27 @@ static bool see(uint32_t seen[SEEN_SLOTS], uint64_t hash)
 	return is_new;
 }
 
+/** The number of keys of OP that SEEN lacked. Sets op->counted. It stops beyond ROOM, so that the set never fills. */
+static uint32_t see_keys(uint32_t seen[SEEN_SLOTS], struct resp_op *op, uint32_t room)
+{
+	uint32_t count = see(seen, op->hash);
+	op->counted = count > 0 && op->writes && op->step_count > 0;
+	for (uint32_t i = 1; !op->one_key && i < MIN(op->step_count, RESP_BATCH_STEPS) && count <= room; i++) {
+		const struct txn_step step = op->events->step(op, i);
+		count += see(seen, resp_key_hash(step.bucket, step.key));
+	}
+	return count;
+}
+
 static struct facts gather(struct facts f)
 {
 	uint32_t seen[SEEN_SLOTS] = {0};
 	struct facts first_run = f;
-	see(seen, f.first->hash);
-	for (struct resp_op *op; (op = resp_queue_next(f.first->queue, f.last));) {
-		bool is_new = see(seen, op->hash);
-		const struct facts next = extended(f, op, is_new);
+	f.keys = see_keys(seen, f.first, TXN_RECORD_KEYS_MAX);
+	for (struct resp_op *op; f.keys <= TXN_RECORD_KEYS_MAX && (op = resp_queue_next(f.first->queue, f.last));) {
+		const struct facts next = extended(f, op, see_keys(seen, op, TXN_RECORD_KEYS_MAX - f.keys));
 		if (must_end(&f, &next))
 			break;
-		op->counted = is_new && op->writes;
 		f = next;
 		first_run = f.runs == 1 || shares_for_free(&f) ? f : first_run;
 	}
@@ -230,7 +240,8 @@ struct resp_batch resp_batch_form(struct resp_queue *q)
 {
 	static const struct resp_batch direct = {1, METHOD_DIRECT, 0};
 	struct resp_op *first = resp_queue_next(q, NULL);
-	struct facts f = extended((struct facts){.first = first, .methods = ~0u}, first, /* is_new= */ true);
+	struct facts f = extended((struct facts){.first = first, .methods = ~0u}, first,
+				  first->one_key ? 1 : first->step_count);
 	bool suits_direct = (f.methods & METHOD_DIRECT) && !first->returns && (f.steps == 1 || first->refused);
 	first->counted = first->writes && first->step_count > 0;
 	if (resp_queue_next(q, first))
