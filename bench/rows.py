@@ -12,6 +12,7 @@ import subprocess
 import sys
 import time
 
+import applications
 import archive_cost
 import archives
 import cold
@@ -577,6 +578,9 @@ class Bench:
     def job_queues(self):
         queues.Queues(self, pair, row, target).run()
 
+    def through_libraries(self) -> None:
+        applications.run(self, row)
+
     def across_regions(self):
         regions.run(self, row, target)
 
@@ -598,7 +602,7 @@ class Bench:
         self.quick = quick
         groups = [self.three_nodes, self.one_node]
         if not quick:
-            groups += [self.redis_port, self.port_of_three_nodes, self.pipelines_in_order, self.scripts_and_collections, self.collections_of_any_size, self.job_queues, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.overloaded, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.hot_counter, self.ordered_scans, self.transactions, self.across_regions, self.watched, self.archives, self.held_writes, self.moving, self.transfers, self.more_nodes, self.more_keys, self.cold_data, self.beyond_the_caches]
+            groups += [self.redis_port, self.port_of_three_nodes, self.pipelines_in_order, self.scripts_and_collections, self.collections_of_any_size, self.job_queues, self.through_libraries, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.overloaded, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.hot_counter, self.ordered_scans, self.transactions, self.across_regions, self.watched, self.archives, self.held_writes, self.moving, self.transfers, self.more_nodes, self.more_keys, self.cold_data, self.beyond_the_caches]
         good = True
         for group in groups:
             try:
