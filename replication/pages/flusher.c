@@ -48,6 +48,12 @@ static struct flush *find(const struct node_core *core, uint32_t bucket, struct 
 	return NULL;
 }
 
+bool flusher_is_at_work(const struct node_core *core, uint32_t bucket, struct slice key)
+{
+	const struct flush *f = find(core, bucket, key);
+	return f && !f->rests && !f->defers && !ilink_is_linked(&f->link);
+}
+
 /* ---- back-pressure ---- */
 
 static void resume_txn(struct node_core *core, struct timer *timer)

@@ -30,6 +30,9 @@ void flusher_release(struct node_core *core);
 /** The hook `flush_due` (core/hooks.h). */
 void flusher_note(struct node_core *core, uint32_t bucket, struct blob *key, size_t size);
 
+/** True if this core is flushing KEY, so that a root which is read now is about to be outdated. */
+bool flusher_is_at_work(const struct node_core *core, uint32_t bucket, struct slice key);
+
 /** Each takes over the write, and returns true, if it has to wait for a flush. */
 bool flusher_holds_op(struct node_core *core, struct op *op);
 bool flusher_holds_txn(struct node_core *core, struct txn *txn);

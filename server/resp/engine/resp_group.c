@@ -2,14 +2,16 @@
 #include "server/resp/engine/resp_group.h"
 
 #include "base/cover.h"
+#include "replication/pages/flusher.h"
 #include "server/resp/engine/resp_batch.h"
 #include "server/resp/engine/resp_claims.h"
 #include "server/resp/engine/resp_deletions.h"
 #include "server/resp/engine/resp_request.h"
 #include "server/resp/engine/resp_view.h"
 
-#define RESP_GROUP_WARY 8u /* attempts that wait for each script to end, after one has not ended as usual */
-#define RESP_SPARED_MAX 3u /* commits lost to flushes that do not count as contention */
+#define RESP_FLUSH_WAIT_US (20 * USEC_PER_MSEC) /* the longest that an attempt lets flushes go first */
+#define RESP_GROUP_WARY    8u /* attempts that wait for each script to end, after one has not ended as usual */
+#define RESP_SPARED_MAX    3u /* commits lost to flushes that do not count as contention */
 
 enum phase { PHASE_BEGIN, PHASE_EXECUTE, PHASE_STARVED, PHASE_DELAYED, PHASE_COMMIT, PHASE_DELETE, PHASE_OVER };
 
@@ -190,6 +192,25 @@ static void begin(struct group *g)
 	g->view.hurried = first->hurried || g->a.count > 1;
 	g->a.takes_late = !g->view.strong;
 	resp_timer_set(g->engine, &g->watchdog, g->a.began_us + RESP_SLOW_US);
+}
+
+/** The last commit may have started the flush of a collection. Programs that wrote it meanwhile would all have to run again. */
+static bool awaits_flush(struct group *g)
+{
+	const struct resp_op *op = g->a.current;
+	bool has_begun =
+		g->a.current_us > 0 || g->a.ended > 0 || g->view.read_count > 0 || g->view.largest_size > 0;
+	if (has_begun || !op || !op->events->run || !op->writes)
+		return false;
+	usec_t now_us = resp_engine_now_us(g->engine);
+	for (const struct view_key *k = NULL;
+	     now_us < g->a.began_us + RESP_FLUSH_WAIT_US && (k = resp_view_next(&g->view, k));) {
+		if (flusher_is_at_work(g->engine->core, k->bucket, k->key)) {
+			resp_timer_set(g->engine, &g->timer, now_us + RESP_POLL_US);
+			return true;
+		}
+	}
+	return false;
 }
 
 /** A view ends before one of its values expires, before its first members have waited for long, and before replies pile up. */
@@ -559,7 +580,7 @@ static bool take_step(struct group *g)
 		begin(g);
 		return g->a.phase != PHASE_OVER;
 	case PHASE_EXECUTE:
-		if (!resp_view_load(&g->view))
+		if (awaits_flush(g) || !resp_view_load(&g->view))
 			return false;
 		if (g->view.retry_us > 0 && g->view.retry_us > resp_engine_now_us(g->engine)) {
 			resp_timer_set(g->engine, &g->timer, g->view.retry_us);
