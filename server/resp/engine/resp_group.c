@@ -465,7 +465,8 @@ static void lose(struct group *g)
 	if (++g->losses > RESP_CLAIM_KEYS &&
 	    resp_view_key_count(&g->view) > RESP_CLAIM_KEYS) /* claims have not helped */
 		g->room = MAX(g->a.count / 2, 1u);
-	for (struct resp_op *op = next_in(&g->members, NULL), *next; op; op = next) {
+	/* However long it took, a first attempt may have met only a stale copy or a flush. */
+	for (struct resp_op *op = next_in(&g->members, NULL), *next; op && g->losses > 1; op = next) {
 		next = next_in(&g->members, op);
 		usec_t since_us = MAX(op->started_us, op->pipeline->progress_us);
 		usec_t flushed_us = MIN(g->flushed_us, since_us + RESP_EXTRA_MAX_US);

@@ -203,9 +203,54 @@ static void those_runs_have_met_flushes_and_hung_nodes(void **state)
 	assert_true(batch_hit("port_met_flush") && batch_hit("page_flush_rests") && batch_hit("peer_hangs"));
 }
 
+/** Its first attempt outlasts the deadline. */
+static enum resp_progress run_slowly(struct resp_op *op, struct resp_view *view)
+{
+	const struct writer *w = container_of(op, struct writer, op);
+	return w->node->sim->now_us <= w->done_us + RESP_DEADLINE_US ? PROGRESS_WAITS : resp_view_run(view, op);
+}
+
+static void count_success(struct resp_op *op, const struct msg_result *failure)
+{
+	container_of(op, struct writer, op)->sent += !failure;
+}
+
+static void a_slow_script_runs_again_after_one_conflict(void **state)
+{
+	static const struct resp_op_events events[] = {
+		{.step = step, .take = take, .rewind = forget, .done = count_success, .run = run_slowly},
+		{.step = step, .take = take, .rewind = forget, .done = count_success}};
+	struct writer writers[ARRAY_SIZE(events)];
+	struct sim *sim = xcalloc(1, sizeof *sim);
+	start_cluster(sim, /* seed= */ 1, /* nodes= */ 3);
+	sim->on_answer_arg = writers;
+	for (uint32_t i = 0; i < ARRAY_SIZE(writers); i++) {
+		struct sim_host *host = sim_host_of(&sim->nodes[i], close_writer);
+		struct writer *w = &writers[i];
+		host->delay_ppm = host->stall_ppm = 0;
+		*w = (struct writer){LOAD_QUEUE, host->node, .done_us = sim->now_us};
+		w->op = (struct resp_op){.events = &events[i],
+					 .step_count = 1,
+					 .policy = {.level = LEVEL_STRONG, .strong_writes = true}};
+		encode_command(w);
+		resp_pipeline_init(&w->pipeline, &host->shards[0].engine, is_congested);
+		resp_pipeline_submit(&w->pipeline, &w->op);
+		resp_pipeline_run(&w->pipeline);
+		sim_until(sim, NULL, CALM_US);
+	}
+	sim_until(sim, NULL, RESP_DEADLINE_US);
+	for (uint32_t i = 0; i < ARRAY_SIZE(writers); i++) {
+		assert_int_equal(writers[i].sent, 1);
+		sim_host_stop(&sim->nodes[i]);
+	}
+	sim_release(sim);
+	free(sim);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_slow_script_runs_again_after_one_conflict),
 		cmocka_unit_test(a_string_does_not_stall),
 		cmocka_unit_test(a_hash_does_not_stall),
 		cmocka_unit_test(a_queue_does_not_stall),
