@@ -69,6 +69,7 @@ static void check_command(const struct slice *argv, uint32_t argc, struct coll_k
 	CLEANUP(buf_release) struct buf reply = BUF_INIT;
 	struct coll_key keys[WORDS_MAX] = {0};
 	struct coll_call call = {.command = coll_command_find(argv[0]),
+				 .counts_removals = true,
 				 .argc = argc,
 				 .argv = argv,
 				 .resp3 = held.value.size % 2 != argc % 2,

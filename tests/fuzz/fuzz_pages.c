@@ -70,7 +70,12 @@ static void check_command(const char *const *words, struct coll_key key)
 	CLEANUP(buf_release) struct buf reply = BUF_INIT;
 	struct slice argv[WORDS_MAX] = {0};
 	struct coll_key keys[] = {key, key, key};
-	struct coll_call call = {.argv = argv, .size_max = 1000, .keys = keys, .out = &reply, .effort = 500};
+	struct coll_call call = {.argv = argv,
+				 .size_max = 1000,
+				 .keys = keys,
+				 .out = &reply,
+				 .effort = 500,
+				 .counts_removals = true};
 	for (; words[call.argc]; call.argc++)
 		argv[call.argc] = slice_str(words[call.argc]);
 	call.command = coll_command_find(argv[0]);
