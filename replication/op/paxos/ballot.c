@@ -265,7 +265,9 @@ static void update_plan_next(struct node_core *core, struct op *op, struct msg *
 	struct version next;
 	const struct record *r = &req->replica.record;
 	bool small = r->value.size <= PROMISE_VALUE_MAX;
-	if (!op->paxos.followed && !(turn_wants_promise(op) && small && r->expires_ms == 0))
+	/* The next command on a collection needs its value in any case, and a PREPARE would only fetch it. */
+	bool worth_keeping = small || (r->type != VALUE_STRING && !core_root_is_full(core, r->value.size));
+	if (!op->paxos.followed && !(turn_wants_promise(op) && worth_keeping && r->expires_ms == 0))
 		return;
 	if (combine_fresh_ballot(core, op, &next) && turn_plan(core, op, r, small ? NULL : req->value_in))
 		op->paxos.next = req->replica.next = next;
