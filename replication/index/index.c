@@ -31,7 +31,11 @@ struct disk_put index_row(struct node_core *core, const struct disk_key *key, bo
 	return put;
 }
 
-static bool is_value(const struct record *rec) { return !version_is_none(rec->ver) && !rec->tombstone; }
+/** Only the value of a lock on an absent key tells whether it has got a row. */
+static bool has_row(const struct record *rec)
+{
+	return record_may_exist(rec) && (rec->has_value || rec->intent != INTENT_ON_ABSENT);
+}
 
 void index_put(struct node_core *core, const struct disk_key *key, const struct record *before,
 	       const struct record *after, struct disk_put *puts, uint32_t *count)
@@ -40,7 +44,7 @@ void index_put(struct node_core *core, const struct disk_key *key, const struct 
 		return;
 	bool goes = !after || (MUTANT(unlistearly) && after->tombstone);
 	bool appears =
-		!goes && !after->tombstone && !is_value(before) && !(MUTANT(indexrevive) && before->tombstone);
+		!goes && record_may_exist(after) && !has_row(before) && !(MUTANT(indexrevive) && before->tombstone);
 	/* Also in a bucket without an index: its number may have been in use before it was named. */
 	if (goes || (appears && index_covers_key(core, key->bucket, key->key)))
 		puts[(*count)++] = index_row(core, key, /* remove= */ goes);
@@ -49,7 +53,7 @@ void index_put(struct node_core *core, const struct disk_key *key, const struct 
 void index_unlist(struct node_core *core, const struct disk_key *key, const struct record *here,
 		  struct version deleted)
 {
-	bool gone = version_is_none(here->ver) || (here->tombstone && version_equal(here->org, deleted));
+	bool gone = version_is_none(here->ver) || (!record_may_exist(here) && version_equal(here->org, deleted));
 	if (!index_is_kept(core) || !(gone || MUTANT(unlistany)))
 		return;
 	struct disk_put put = index_row(core, key, /* remove= */ true);

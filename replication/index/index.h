@@ -5,6 +5,9 @@
  * The invariant: a key whose record is a value has a row, and keeps it until its deletion is known to be on a quorum.
  * A row is therefore added in the batch of the record that makes the key appear, and an overwrite costs nothing.
  *
+ * A transaction commits before it stores its values, and a scan has to find the keys that it has created. So the lock on an absent
+ * key adds the row, unless it says that the key stays absent (model/intent.h).
+ *
  * The row cannot go in the tombstone's batch. A deletion that reached one replica may never take effect, and if the
  * other replica that a scan asks has missed the value, neither would list a key that a later get returns. So the row
  * goes when the coordinator says that the deletion is stable (UNLIST), or when the record is purged.
@@ -47,7 +50,7 @@ struct disk_put index_row(struct node_core *core, const struct disk_key *key, bo
 void index_put(struct node_core *core, const struct disk_key *key, const struct record *before,
 	       const struct record *after, struct disk_put *puts, uint32_t *count);
 
-/** Removes the row of KEY if HERE, its record, is absent or is the stable deletion with the origin DELETED. */
+/** Removes the row of KEY if HERE, its record, is absent or is the stable deletion with the origin DELETED, and stays so. */
 void index_unlist(struct node_core *core, const struct disk_key *key, const struct record *here,
 		  struct version deleted);
 

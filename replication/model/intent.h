@@ -32,6 +32,10 @@ struct txn_name {
 /** Set in `tries` by a flush or a sweep, whose locks a nearly full disk accepts. */
 #define INTENT_UPKEEP (UINT32_C(1) << 31)
 
+/** Set in `tries` if the key is absent and no step of the holder can create it. Such a key needs no index row. */
+#define INTENT_STAYS_ABSENT (UINT32_C(1) << 30)
+enum { FEATURE_STAYS_ABSENT = 6 };
+
 struct intent {
 	struct txn_name holder;
 	uint32_t tries;         /* earlier attempts that were aborted */
@@ -61,6 +65,19 @@ static inline uint32_t record_committed_size(const struct record *rec, uint32_t 
 static inline bool record_is_deleted(const struct record *rec)
 {
 	return rec->tombstone || rec->intent == INTENT_ON_ABSENT;
+}
+
+/** True if REC is a lock with INTENT_STAYS_ABSENT. False also where its value is not at hand. */
+static inline bool record_stays_absent(const struct record *rec)
+{
+	return rec->intent == INTENT_ON_ABSENT && rec->has_value &&
+	       intent_decode(rec->value).tries & INTENT_STAYS_ABSENT;
+}
+
+/** True if REC is a value, even an expired one, or a lock whose holder may have committed one. */
+static inline bool record_may_exist(const struct record *rec)
+{
+	return !version_is_none(rec->ver) && !rec->tombstone && !record_stays_absent(rec);
 }
 
 static inline bool txn_name_equal(const struct txn_name *a, const struct txn_name *b)

@@ -16,5 +16,6 @@ replication_sources += files(
   'splice.c',
   'tenure.c',
   'txn_record.c',
+  'value_delta.c',
   'write.c',
 )

@@ -133,7 +133,10 @@ static struct blob *unlock(const struct rewrite *cmd, struct record *r)
 	struct reader in = reader_of(cmd->body);
 	struct txn_write write;
 	bool writes = txn_name_equal(&holder, &cmd->name) && txn_write_take(&in, &write);
-	*r = record_unlocked(r, writes ? &write : NULL);
+	CLEANUP(buf_release) struct buf made = BUF_INIT;
+	/* A ballot builds on the newest copy of a quorum. So only an unsafe recovery, which has lost the real lock, gets here. */
+	if (!record_unlock(r, writes ? &write : NULL, &made))
+		COVER(txn_delta_lost);
 	return keep_value(r);
 }
 

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/model/txn_record.h"
 
+#include "base/cover.h"
+#include "replication/model/value_delta.h"
+
 void sized_append(struct buf *out, struct slice bytes)
 {
 	buf_append_le32(out, (uint32_t)bytes.size);
@@ -92,15 +95,17 @@ struct txn_record txn_record_follow(const struct txn_record *child, const struct
 	return record;
 }
 
-/** One byte holds the type and, in its lowest bit, whether the write deletes. */
-enum { WRITE_TYPE_SHIFT = 4 };
+/** One byte holds the type, in its lowest bit whether the write deletes, and in its highest whether the value is a delta. */
+enum { WRITE_TYPE_SHIFT = 4, WRITE_DELTA = 0x80 };
 
 void txn_write_append(struct buf *out, const struct txn_write *write)
 {
+	KV_ASSERT(write->type << WRITE_TYPE_SHIFT < WRITE_DELTA);
 	buf_append_le32(out, write->bucket);
 	sized_append(out, write->key);
 	version_append(out, write->version);
-	buf_append_u8(out, (uint8_t)(write->tombstone | write->type << WRITE_TYPE_SHIFT));
+	buf_append_u8(out, (uint8_t)(write->tombstone | write->type << WRITE_TYPE_SHIFT |
+				     (write->is_delta ? WRITE_DELTA : 0)));
 	buf_append_le64(out, write->expires_ms);
 	buf_append_le64(out, write->fence);
 	sized_append(out, write->value);
@@ -113,7 +118,8 @@ bool txn_write_take(struct reader *in, struct txn_write *ret)
 	ret->version = version_take(in);
 	uint8_t form = reader_u8(in);
 	ret->tombstone = form & 1;
-	ret->type = form >> WRITE_TYPE_SHIFT;
+	ret->is_delta = form & WRITE_DELTA;
+	ret->type = (form & ~WRITE_DELTA) >> WRITE_TYPE_SHIFT;
 	ret->expires_ms = reader_le64(in);
 	ret->fence = reader_le64(in);
 	ret->value = sized_take(in);
@@ -133,30 +139,34 @@ bool txn_record_find(const struct txn_record *record, const struct txn_name *hol
 	return false;
 }
 
-struct record record_unlocked(const struct record *rec, const struct txn_write *write)
+bool record_unlock(struct record *rec, const struct txn_write *write, struct buf *made)
 {
-	struct record r = record_committed(rec);
+	KV_ASSERT(made->size == 0);
+	*rec = record_committed(rec);
 	/* A request for a lock can arrive after its transaction has finished. */
-	if (!write || !version_less(r.org, write->version))
-		return r;
-	r.org = write->version;
-	r.tombstone = write->tombstone;
-	r.has_value = !write->tombstone;
-	r.value = write->value;
-	r.type = write->type;
-	r.value_size = (uint32_t)write->value.size;
-	r.value_hash = write->tombstone ? 0 : hash64(write->value);
-	r.expires_ms = write->expires_ms;
-	r.fence = MAX(r.fence, write->fence);
-	return r;
+	if (!write || !version_less(rec->org, write->version))
+		return true;
+	if (COVER_IF(write->is_delta, txn_delta_applied) && !value_delta_apply(rec->value, write->value, made))
+		return false;
+	rec->org = write->version;
+	rec->tombstone = write->tombstone;
+	rec->has_value = !write->tombstone;
+	rec->value = write->is_delta ? buf_slice(made) : write->value;
+	rec->type = write->type;
+	rec->value_size = (uint32_t)rec->value.size;
+	rec->value_hash = write->tombstone ? 0 : hash64(rec->value);
+	rec->expires_ms = write->expires_ms;
+	rec->fence = MAX(rec->fence, write->fence);
+	return true;
 }
 
-struct record txn_settle(const struct record *rec, uint32_t bucket, struct slice key,
-			 const struct txn_record *record)
+bool txn_settle(struct record *rec, uint32_t bucket, struct slice key, const struct txn_record *record,
+		struct buf *made)
 {
 	if (!rec->intent)
-		return *rec;
+		return true;
 	struct intent intent = intent_decode(rec->value);
 	struct txn_write write;
-	return record_unlocked(rec, txn_record_find(record, &intent.holder, bucket, key, &write) ? &write : NULL);
+	return record_unlock(rec, txn_record_find(record, &intent.holder, bucket, key, &write) ? &write : NULL,
+			     made);
 }

@@ -60,6 +60,7 @@ struct txn_write {
 	uint64_t expires_ms;
 	uint64_t fence;
 	struct slice value;
+	bool is_delta; /* `value` is encoded against the value under the lock (value_delta.h) */
 };
 
 /** Bytes with their size before them. */
@@ -103,14 +104,20 @@ struct txn_record txn_record_follow(const struct txn_record *child, const struct
 MUST_USE bool txn_record_find(const struct txn_record *record, const struct txn_name *holder, uint32_t bucket,
 			      struct slice key, struct txn_write *ret);
 
-/** REC without its lock, and with WRITE (NULL: none) unless it has that or something newer already. */
-struct record record_unlocked(const struct record *rec, const struct txn_write *write);
+/**
+ * Removes the lock of REC, and gives it WRITE (NULL: none) unless it has that or something newer already. The value of a delta is put
+ * into MADE, which is empty.
+ *
+ * False if a delta does not fit the value under the lock; REC is then unlocked without the write. Such a copy comes from a ballot that
+ * failed, and a quorum has a newer one.
+ */
+MUST_USE bool record_unlock(struct record *rec, const struct txn_write *write, struct buf *made);
 
 /**
- * What the key holds according to RECORD, the transaction record that REC's intent names, followed if it is linked. REC has its
- * value. The result keeps the version and lineage of REC.
+ * Makes REC, which has its value, what the key holds according to RECORD. That is the transaction record which REC's intent names,
+ * followed if it is linked. REC keeps its version and lineage. MADE and the result are those of record_unlock.
  */
-struct record txn_settle(const struct record *rec, uint32_t bucket, struct slice key,
-			 const struct txn_record *record);
+MUST_USE bool txn_settle(struct record *rec, uint32_t bucket, struct slice key, const struct txn_record *record,
+			 struct buf *made);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include "replication/bucket/quota.h"
 #include "replication/core/page_loss.h"
+#include "replication/model/value_delta.h"
 #include "replication/op/claim.h"
 #include "replication/replica/slot.h"
 #include "replication/txn/claim.h"
@@ -15,6 +16,8 @@
 #include "replication/txn/roots.h"
 
 #define HOLD_POLL_US (10 * USEC_PER_MSEC) /* a backup's hold usually ends long before its lease */
+
+enum { DELTA_PAGE_SHARE = 32 }; /* a collection below this part of a page goes into the record whole */
 
 enum commit_stage {
 	COMMIT_PAUSED,   /* before an attempt */
@@ -448,6 +451,13 @@ static void on_member_deadline(struct node_core *core, struct timer *timer)
 
 /* ---- the locks ---- */
 
+/** A command usually leaves most of a collection as it is, whereas a string is replaced. */
+static bool deserves_delta(const struct node_core *core, const struct key_value *found)
+{
+	return found->type != VALUE_STRING && core->map->desc.feature_level >= FEATURE_VALUE_DELTAS &&
+	       blob_slice(found->value).size >= core_page_size(core) / DELTA_PAGE_SHARE;
+}
+
 static void on_locked(struct node_core *core, struct txn_call *call, const struct msg_result *result)
 {
 	struct commit_call *k = container_of(call, struct commit_call, call);
@@ -468,10 +478,13 @@ static void on_locked(struct node_core *core, struct txn_call *call, const struc
 					.fence = intent.fence};
 	key->found_bytes = found.exists ? (uint32_t)(key->key->size + value.size) : 0;
 	c->pending--;
-	if (steps_take(core, c->keys, key, found, value))
-		advance(core, c);
-	else
+	if (!steps_take(core, c->keys, key, found, value)) {
 		fail(core, c, KV_TOO_LARGE, slice_str(steps_found_too_large_text));
+		return;
+	}
+	KV_ASSERT(!key->base);
+	key->base = deserves_delta(core, &key->now) ? blob_ref(key->now.value) : NULL;
+	advance(core, c);
 }
 
 /** An attempt does not wait for this: a failure only costs it a round. */
@@ -504,13 +517,15 @@ static void on_wounded(struct node_core *core, struct attempt_mark *mark)
 
 static void lock_keys(struct node_core *core, struct commit *c)
 {
-	struct rewrite lock = {.kind = REWRITE_LOCK, .dead = c->dead, .after = c->bound, .tries = c->tries};
-	lock.tries |= c->keys->upkeep ? INTENT_UPKEEP : 0;
+	struct rewrite lock = {.kind = REWRITE_LOCK, .dead = c->dead, .after = c->bound};
+	uint32_t tries = c->tries | (c->keys->upkeep ? INTENT_UPKEEP : 0);
+	uint32_t stays_absent = core->map->desc.feature_level >= FEATURE_STAYS_ABSENT ? INTENT_STAYS_ABSENT : 0;
 	steps_forget(core, c->keys);
 	c->pending = c->keys->key_count;
 	for (uint32_t i = 0; i < c->keys->key_count; i++) {
 		const struct step_key *key = &c->keys->keys[i];
 		lock.name = parts_holder(c->parts, &c->name, key);
+		lock.tries = tries | (key->gets_no_value ? stays_absent : 0);
 		lock.want_value = key->wants_value || quota_is_set(core, key->bucket); /* for its size */
 		txn_call_key(core, &c->calls[i].call, key->bucket, key->key, &lock, c->deadline_us, on_locked);
 	}

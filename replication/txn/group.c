@@ -22,9 +22,13 @@ static void add_keys(struct steps *shared, const struct txn *txn)
 		struct step_key *own = steps_find(shared, k);
 		if (!own) {
 			own = &shared->keys[shared->key_count++];
-			*own = (struct step_key){.bucket = k->bucket, .key = blob_ref(k->key), .hash = k->hash};
+			*own = (struct step_key){.bucket = k->bucket,
+						 .key = blob_ref(k->key),
+						 .hash = k->hash,
+						 .gets_no_value = true};
 		}
 		own->wants_value |= k->wants_value;
+		own->gets_no_value &= k->gets_no_value;
 	}
 }
 

@@ -37,10 +37,13 @@ static bool has_forgotten(const struct node_core *core, const struct txn_record 
 static void answer(struct node_core *core, struct op *op, const struct txn_record *record)
 {
 	struct txn_name holder = intent_decode(op->best.rec.value).holder;
-	struct record settled = txn_settle(&op->best.rec, op->bucket, blob_slice(op->key), record);
+	CLEANUP(buf_release) struct buf made = BUF_INIT;
+	struct record settled = op->best.rec;
+	bool known = txn_settle(&settled, op->bucket, blob_slice(op->key), record, &made) &&
+		     !has_forgotten(core, record, &holder);
 	hlc_t now = MAX(core_clock(core), detector_time(core));
 	/* Only a ballot may say that a value has expired. */
-	if (COVER_IF(has_forgotten(core, record, &holder) || record_expired(&settled, now), look_waits)) {
+	if (COVER_IF(!known || record_expired(&settled, now), look_waits)) {
 		op->level = LEVEL_STRONG; /* one replica might show the same lock again */
 		hold_wait(core, op, &op->best.rec);
 		return;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/txn/parts.h"
 
+#include "replication/model/value_delta.h"
 #include "replication/txn/txns.h"
 
 struct txn_parts parts_split(struct node_core *core, struct steps *steps)
@@ -32,6 +33,10 @@ void parts_append_writes(struct buf *out, const struct steps *steps, uint32_t *a
 		if (!steps->keys[*at].now.written)
 			continue;
 		struct txn_write write = step_key_write(&steps->keys[*at]);
+		CLEANUP(buf_release) struct buf delta = BUF_INIT;
+		write.is_delta = value_delta_make(blob_slice(steps->keys[*at].base), write.value, &delta);
+		if (write.is_delta)
+			write.value = buf_slice(&delta);
 		txn_write_append(out, &write);
 	}
 }

@@ -34,8 +34,12 @@ void steps_init(struct steps *steps, const struct msg_txn *txn)
 		const struct txn_step *s = &txn->steps[i];
 		struct step *step = &steps->items[i];
 		*step = (struct step){.fields = *s, .value = blob_new(s->value), .key = &steps->keys[key_of[i]]};
-		if (!step->key->key)
+		if (!step->key->key) {
 			*step->key = step_key_of(s->bucket, s->key);
+			step->key->gets_no_value =
+				!page_key_is(s->key); /* a rename writes an anchor without a step */
+		}
+		step->key->gets_no_value &= s->kind != STEP_UPDATE || s->update.action == UPDATE_DELETE;
 		KV_ASSERT(step->value);
 		step->fields.key = step->fields.value = slice_of(NULL, 0);
 		step->key->wants_value |= uses_value(s) || (i + 1 < txn->count && s[1].copies);
@@ -50,6 +54,7 @@ void steps_release(struct steps *steps)
 		blob_unref(steps->items[i].value);
 	for (uint32_t i = 0; i < steps->key_count; i++) {
 		blob_unref(steps->keys[i].key);
+		blob_unref(steps->keys[i].base);
 		blob_unref(steps->keys[i].now.value);
 	}
 	free(steps->items);
@@ -160,6 +165,7 @@ void steps_forget(struct node_core *core, struct steps *steps)
 {
 	for (uint32_t i = 0; i < steps->key_count; i++) {
 		blob_unref(steps->keys[i].now.value);
+		blob_unref(TAKE_PTR(steps->keys[i].base));
 		steps->keys[i].now = (struct key_value){0};
 	}
 	core->txns->bytes -= steps->found_size;
@@ -477,6 +483,7 @@ uint64_t steps_digest(const struct steps *steps, uint64_t salt)
 struct txn_write step_key_write(const struct step_key *key)
 {
 	KV_ASSERT(key->now.written);
+	KV_ASSERT(!key->now.exists || !key->gets_no_value);
 	return (struct txn_write){.bucket = key->bucket,
 				  .key = blob_slice(key->key),
 				  .version = key->now.version,

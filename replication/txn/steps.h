@@ -28,9 +28,12 @@ struct step_key {
 	struct blob *key;
 	uint64_t hash; /* of both */
 	bool wants_value;
-	uint32_t size; /* bytes of its steps */
-	uint32_t part; /* parts.h */
+	bool gets_no_value; /* its steps only check, read or delete it */
+	uint32_t size;      /* bytes of its steps */
+	uint32_t part;      /* parts.h */
 	struct key_value now;
+	struct blob
+		*base; /* owned: the value under its lock, if the record may store a delta against it; or NULL */
 	/* Only within a run: commands in a row change a root without encoding it. */
 	struct coll_draft draft;
 	bool drafted; /* now.value lacks those changes */

@@ -256,8 +256,13 @@ static enum kv_status settle(const struct backup_source *sources, size_t count, 
 		const struct txn_record parent = txn_record_decode(buf_slice(&parents));
 		decision = txn_record_follow(&decision, &parent);
 	}
-	if (status == KV_OK)
-		*record = txn_settle(record, bucket, key, &decision);
+	/* Only sources that are no quorum can lack the lock that a delta fits. They give the old value, as they would without a lock. */
+	CLEANUP(buf_release) struct buf made = BUF_INIT;
+	if (status == KV_OK && txn_settle(record, bucket, key, &decision, &made) && made.size > 0) {
+		buf_release(own);
+		*own = made;
+		made = BUF_INIT;
+	}
 	return status;
 }
 

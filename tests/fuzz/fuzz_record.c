@@ -40,7 +40,10 @@ static void check_transaction(const struct record *r)
 		const struct txn_record parent = txn_record_decode(decision.response);
 		decision = txn_record_follow(&decision, &parent);
 	}
-	struct record settled = txn_settle(r, 0, slice_str("k"), &decision);
+	CLEANUP(buf_release) struct buf made = BUF_INIT;
+	struct record settled = *r;
+	bool fits = txn_settle(&settled, 0, slice_str("k"), &decision, &made);
+	KV_ASSERT(fits || made.size == 0);
 	KV_ASSERT(!settled.intent);
 	struct rewrite cmd;
 	if (!rewrite_decode(settled.value, &cmd))

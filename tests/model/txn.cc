@@ -10,6 +10,8 @@
  * The specification is a pair of counters that a transaction changes at the instant of its decision. Every value that is
  * returned, or that a write is based on, must be the counter's value at some instant of that operation.
  *
+ * A record stores deltas: whoever settles a lock by it increments the value under that lock. The coordinator sends whole values.
+ *
  * usage: kvmodel_txn [-max STATES] [-one] [-retry] [-late] [-expire] [-write] [-read] [-mut NAME]
  * Exit status: 0 no violation, 1 violation, 2 usage, 4 undecided.
  */
@@ -41,7 +43,7 @@ struct Record {
 	uint8_t aborted; /* attempts up to this one can no longer commit */
 	uint8_t winner;  /* the attempt that committed, or 0 */
 	uint8_t finished, expired;
-	uint8_t value[KEYS], version[KEYS];
+	uint8_t delta[KEYS], version[KEYS];
 };
 
 enum Phase : uint8_t { LOCKING, COMMITTED, GIVEN_UP, OVER };
@@ -56,6 +58,7 @@ struct Attempt {
 /** Whoever found a lock: has the verdict on it, and is about to rewrite the key. */
 struct Helper {
 	uint8_t attempt, writes, value, version;
+	uint8_t is_delta;
 };
 
 struct Reader {
@@ -82,7 +85,7 @@ class Model : public Explorer<State>
 	{
 		const Record &r = s.records[txn_of(key.lock)];
 		if (key.lock && is_committed(r, key.lock) && !r.finished && key.version < r.version[k])
-			return Key{r.value[k], r.version[k], 0};
+			return Key{uint8_t(key.value + r.delta[k]), r.version[k], 0};
 		return key;
 	}
 
@@ -99,7 +102,7 @@ class Model : public Explorer<State>
 			return;
 		key.lock = 0;
 		if (h.writes && (key.version < h.version || mutant == "reapply"))
-			key = Key{h.value, h.version, 0};
+			key = Key{uint8_t(h.value + (h.is_delta ? key.value : 0)), h.version, 0};
 	}
 
 	void lock(State s, int a, int k)
@@ -134,7 +137,8 @@ class Model : public Explorer<State>
 		at.phase = open ? COMMITTED : GIVEN_UP;
 		for (int k = 0; open && k < KEYS; k++) {
 			require(at.value[k] == s.counters[k], "a transaction commits on a value that is gone");
-			r.value[k] = s.counters[k] = uint8_t(at.value[k] + 1);
+			r.delta[k] = 1;
+			s.counters[k] = uint8_t(at.value[k] + 1);
 			r.version[k] = at.version[k];
 		}
 		if (open) {
@@ -156,7 +160,7 @@ class Model : public Explorer<State>
 			if ((at.phase == COMMITTED || at.phase == GIVEN_UP) && !(at.released & 1 << k)) {
 				State n = s;
 				unlock(n.keys[k], Helper{uint8_t(a), at.phase == COMMITTED,
-							 uint8_t(at.value[k] + 1), at.version[k]});
+							 uint8_t(at.value[k] + 1), at.version[k], 0});
 				n.attempts[a].released |= uint8_t(1 << k);
 				add(n);
 			}
@@ -186,7 +190,7 @@ class Model : public Explorer<State>
 				r.aborted = uint8_t(a);
 			h.attempt = uint8_t(a);
 			if (is_committed(r, a) && !r.finished)
-				h = Helper{uint8_t(a), 1, r.value[k], r.version[k]};
+				h = Helper{uint8_t(a), 1, r.delta[k], r.version[k], 1};
 		}
 		add(s);
 	}

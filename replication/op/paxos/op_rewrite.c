@@ -115,9 +115,13 @@ bool op_rewrite_changes(const struct op *op, const struct record *base)
 	return judge(op, base) == VERDICT_CHANGES;
 }
 
-void op_rewrite_fill(struct op *op, struct record *r)
+void op_rewrite_fill(struct op *op, const struct record *base, struct record *r)
 {
 	struct rewrite cmd = op_rewrite_command(op);
+	/* A value that has expired still has its index row, which the unlock has to remove. */
+	if (record_may_exist(base))
+		cmd.tries &= ~INTENT_STAYS_ABSENT;
+	op->paxos.unlisted = record_stays_absent(base);
 	blob_unref(op->paxos.made);
 	op->paxos.made = rewrite_apply(&cmd, r);
 	r->rid = (struct request_id){.client = REWRITE_LANE, .seq = REQUEST_LANE | r->ver.hlc};
@@ -161,7 +165,8 @@ void op_rewrite_answer(struct node_core *core, struct op *op)
 			m->result.value = rec->value;
 	}
 	op_answer(core, op, m);
-	if ((cmd.kind == REWRITE_UNLOCK || cmd.kind == REWRITE_DELETE) && rec->tombstone)
+	if ((cmd.kind == REWRITE_UNLOCK || cmd.kind == REWRITE_DELETE) && rec->tombstone &&
+	    !COVER_IF(op->paxos.unlisted, txn_key_stays_absent))
 		op_unlist(core, op, rec->org);
 }
 

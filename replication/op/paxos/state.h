@@ -36,6 +36,7 @@ struct paxos_state {
 	bool values_wanted; /* the next PREPARE asks for values */
 	bool values_own;    /* the present one has asked only the own replica for a large value */
 	uint32_t spliced;   /* bits: were sent a spliced ACCEPT, and not the whole one yet */
+	bool unlisted;      /* REWRITE: it builds on a lock that has added no index row */
 	bool yielded;       /* it has waited for a distant rival (rival.h) */
 	bool promised;      /* a quorum has promised at least once */
 	struct blob *made;  /* owned: the new value */

@@ -9,7 +9,7 @@ enum { SEEDS_DEFAULT = 32, MEMBERSHIP_ONE_IN = 4, FURTHER_SEEDS_MAX = 1000 };
 
 static const char *const large_marks[] = {"page_flush_awaits_rival", "page_flush_in_parts", "page_flush_rests",
 					  "page_txn_waits",          "page_txn_lacks_room", "evaluation_pauses",
-					  "evaluation_outrun"};
+					  "evaluation_outrun",       "txn_delta_applied"};
 
 static void a_batch_of_seeds_with_large_collections_is_clean(void **state)
 {
@@ -24,6 +24,7 @@ static void a_batch_of_seeds_with_large_collections_is_clean(void **state)
 		sim_options_make_pages(&options);
 		assert_true(batch_run_is_clean(&options, &cover));
 	}
+	assert_false(batch_hit("txn_delta_lost"));
 	if (count < SEEDS_DEFAULT)
 		return;
 	for (size_t i = 0; i < ARRAY_SIZE(marks); i++)

@@ -2,6 +2,7 @@
 #include "tests/unit/replication/txn/bank.h"
 
 #include "replication/model/catalog_rules.h"
+#include "replication/txn/txns.h"
 #include "tests/support/test.h"
 
 char results[256];
@@ -94,6 +95,27 @@ struct cluster *bank_in(struct cluster *c, uint32_t feature_level)
 	assert_int_equal(call(c, 0, OP_PUT, "b", "10", strong), KV_OK);
 	pass(c, 2 * PROMISE_AGE_US);
 	return c;
+}
+
+void die_with_locks(struct cluster *c, struct msg_request r, bool decides)
+{
+	uint32_t answers = c->answers;
+	/* As after a conflict, its locks go through node 0 at every feature level. */
+	struct txns *txns = c->nodes[2].core->txns;
+	txns->contended_us = xrealloc(txns->contended_us, TXN_CONTENDED_KEYS * sizeof *txns->contended_us);
+	for (uint32_t i = 0; i < TXN_CONTENDED_KEYS; i++)
+		txns->contended_us[i] = USEC_NEVER;
+	keep(c, 0, 2, OP_REWRITE, FOR_REPLIES);
+	ask(c, 2, OP_TXN, "", NULL, r);
+	heal(c);
+	drop(c, 2, ANY, OP_REWRITE, FOR_REQUESTS);
+	if (decides)
+		release_kept(c);
+	frames_free(&c->kept);
+	assert_int_equal(c->answers, answers + decides);
+	crash(c, 2);
+	heal(c);
+	assert_int_not_equal(on_disk(c, 1, "a").intent, INTENT_NONE);
 }
 
 void assert_clean(const struct cluster *c)

@@ -31,6 +31,9 @@ struct cluster *bank(uint32_t feature_level);
 /** The same in C, which comes from cluster_make. */
 struct cluster *bank_in(struct cluster *c, uint32_t feature_level);
 
+/** Node 2 locks the keys of R, which include a, and dies. With DECIDES it has stored the decision and answered by then. */
+void die_with_locks(struct cluster *c, struct msg_request r, bool decides);
+
 void assert_clean(const struct cluster *c);
 
 #endif

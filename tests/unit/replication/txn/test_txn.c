@@ -14,23 +14,6 @@ static void assert_reads_at(struct cluster *c, enum msg_level level, const char 
 	assert_slice_equal(buf_slice(&c->value), slice_str(value ? value : ""));
 }
 
-/** Node 2 locks the keys of R, and dies. With DECIDES it has stored the decision and answered by then. */
-static void die_with_locks(struct cluster *c, struct msg_request r, bool decides)
-{
-	uint32_t answers = c->answers;
-	keep(c, 0, 2, OP_REWRITE, FOR_REPLIES);
-	ask(c, 2, OP_TXN, "", NULL, r);
-	heal(c);
-	drop(c, 2, ANY, OP_REWRITE, FOR_REQUESTS);
-	if (decides)
-		release_kept(c);
-	frames_free(&c->kept);
-	assert_int_equal(c->answers, answers + decides);
-	crash(c, 2);
-	heal(c);
-	assert_int_not_equal(on_disk(c, 1, "a").intent, INTENT_NONE);
-}
-
 static void a_transfer_is_answered_after_two_writes_in_sequence(void **state)
 {
 	struct cluster *c = bank(FEATURE_TXN);

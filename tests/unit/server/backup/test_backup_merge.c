@@ -7,6 +7,7 @@
 #include "proto/keyhash.h"
 #include "replication/model/held_row.h"
 #include "replication/model/txn_record.h"
+#include "replication/model/value_delta.h"
 #include "server/backup/backup_merge.h"
 #include "storage/store_mem.h"
 
@@ -311,7 +312,9 @@ static void put_locked(struct fixture *f, const char *key, const char *value)
 			       .value = buf_slice(&bytes)});
 }
 
-/** The record of `attempt` on one of its replicas. It writes a and c, and deletes b. */
+#define LONG_VALUE "a value that is worth a delta"
+
+/** The record of `attempt` on one of its replicas. It writes a and c, deletes b, and extends LONG_VALUE in e. */
 static void put_decision(struct fixture *f, uint32_t replica, uint64_t version, enum txn_state state)
 {
 	CLEANUP(buf_release) struct buf writes = BUF_INIT, value = BUF_INIT;
@@ -323,6 +326,12 @@ static void put_decision(struct fixture *f, uint32_t replica, uint64_t version, 
 	txn_write_append(&writes, &write);
 	write.key = slice_str("c");
 	write.expires_ms = NOW_MS + 7;
+	txn_write_append(&writes, &write);
+	CLEANUP(buf_release) struct buf delta = BUF_INIT;
+	assert_true(value_delta_make(slice_str(LONG_VALUE), slice_str(LONG_VALUE "!"), &delta));
+	write.key = slice_str("e");
+	write.value = buf_slice(&delta);
+	write.is_delta = true;
 	txn_write_append(&writes, &write);
 	if (state != TXN_DECIDED)
 		buf_clear(&writes);
@@ -349,7 +358,8 @@ static void locked_keys_get_the_writes_of_a_transaction_that_committed(void **st
 	lock_keys(f);
 	put_decision(f, 0, 30, TXN_ABORTED);
 	put_decision(f, 1, 31, TXN_DECIDED);
-	assert_merged(f, "9/a=new@0 9/c=new@7 9/d=only read@0 ");
+	put_locked(f, "e", LONG_VALUE);
+	assert_merged(f, "9/a=new@0 9/c=new@7 9/d=only read@0 9/e=" LONG_VALUE "!@7 ");
 }
 
 static void locked_keys_keep_their_values_if_the_newest_record_is_an_abort(void **state)
