@@ -16,6 +16,7 @@ enum {
 	/* Of each replica for those before it. More than some ticks: of two sessions that begin at once neither comes to an end, and both would
 	   rest equally long before the next. */
 	PATIENCE_MIN_US = 250 * 1000,
+	HANDOFF_STALL_US = 30 * 1000 * 1000,
 };
 
 hlc_t gc_end_of(const struct record *rec)
@@ -128,6 +129,15 @@ static bool awaits_handoff(const struct node_core *core, const struct row *row)
 		returned |= node != core->self && core->now.mono_us < p->up_since_us + GC_HANDOFF_US;
 	}
 	return returned && behind;
+}
+
+/**
+ * A tombstone that an interrupted purge has left here is refused by the replicas that have dropped it, so they seem to stay behind.
+ * If the handoff takes long, such tombstones are purged under the present SEAL, which refuses no further hint.
+ */
+static bool may_stall_handoff(const struct node_core *core, const struct gc_partition *g, struct version seal)
+{
+	return !version_is_none(seal) && g->oldest <= seal.hlc && core->now.mono_us >= g->due_us + HANDOFF_STALL_US;
 }
 
 static void nothing_to_do(const struct node_core *core, struct gc_partition *g)
@@ -246,10 +256,13 @@ static void look_at(struct node_core *core, uint16_t partition, struct gc_sessio
 	bool unfinished = is_unfinished(core, partition), known = g->oldest != 0;
 	if ((known || unfinished) && !others_let(core, g, &row))
 		return;
-	if (!unfinished && awaits_handoff(core, &row))
+	struct version seal = partition_at(core, partition)->seal;
+	bool keeps_seal = !unfinished && awaits_handoff(core, &row);
+	if (keeps_seal && !COVER_IF(may_stall_handoff(core, g, seal), gc_during_handoff))
 		return;
-	struct version floor = version_max(version_floor(grace_end(core)), partition_at(core, partition)->seal);
-	struct gc_session *s = *place = gc_session_new(core, partition, floor, worth_end(core));
+	struct version floor = keeps_seal ? seal : version_max(version_floor(grace_end(core)), seal);
+	struct gc_session *s = *place =
+		gc_session_new(core, partition, floor, keeps_seal ? seal.hlc : worth_end(core));
 	if (unfinished)
 		gc_session_go(core, s);
 	else
