@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/txn/clients.h"
 
+#include "storage/keyspace.h"
 #include "tests/sim/faults/faults.h"
 #include "tests/sim/txn/request.h"
+#include "tests/sim/workload/value.h"
 
 #define NONE        UINT32_MAX
 #define PATIENCE_US (200 * USEC_PER_MSEC) /* beyond the deadline */
@@ -222,6 +224,31 @@ static void on_outcome(struct sim_txn_clients *all, struct sim_txn_client *c, en
 	pause_client(all, c);
 }
 
+static bool is_indexed(const struct sim *sim, uint32_t key)
+{
+	CLEANUP(buf_release) struct buf name = BUF_INIT, value = BUF_INIT;
+	char text[16];
+	keyspace_index_key(&name, &(struct keyspace_key){.bucket = SIM_TXN_BUCKET, .key = value_key(key, text)});
+	for (const struct sim_node *n = sim->nodes; n < sim->nodes + sim->options.node_count; n++) {
+		if (!n->up || store_get(n->store, STORE_TREE, buf_slice(&name), /* cache_only= */ false, &value) !=
+				      KV_NOT_FOUND)
+			return true;
+	}
+	return false;
+}
+
+/** A scan seldom falls between the commit that creates a key and its unlock, so this looks at the disks while all nodes are up. */
+static void check_index(struct sim_txn_clients *all, uint32_t txn)
+{
+	const struct serial_txn *t = &all->history.txns[txn];
+	for (uint32_t i = 0; i < t->count; i++) {
+		const struct serial_step *s = &all->history.steps[t->first + i];
+		if (s->kind != SERIAL_READ && s->kind != SERIAL_EXPECT && !is_indexed(all->sim, s->key))
+			verdict_fail(&all->sim->verdict, "index", UINT32_MAX,
+				     "T%u has committed a key that no index has", txn);
+	}
+}
+
 static void on_result(struct sim_txn_clients *all, struct sim_txn_client *c, const struct msg_result *r)
 {
 	bool done = r->status != KV_CONDITION_FAILED;
@@ -233,6 +260,8 @@ static void on_result(struct sim_txn_clients *all, struct sim_txn_client *c, con
 		return;
 	}
 	sim_txn_record(&all->history, c->txn, r, &all->sim->verdict);
+	if (done)
+		check_index(all, c->txn);
 	serial_plan_learn(&all->plan, &all->history, c->txn);
 	all->sim->cover.ops_done += done;
 	all->sim->cover.ops_failed += !done;
