@@ -154,7 +154,7 @@ static void look_at_room(struct commit *c, usec_t now_us, size_t written)
 		MAX(usual, atomic_load_explicit(&c->store_size, memory_order_relaxed) / CLIENT_ROOM_PART);
 	uint64_t size = (uint64_t)room.f_blocks * room.f_frsize;
 	atomic_store_explicit(&c->stats.move_reserve, MIN(keep, size) + for_clients, memory_order_relaxed);
-	atomic_store_explicit(&c->stats.disk_bytes, size, memory_order_relaxed);
+	atomic_store(&c->stats.disk_bytes, size); /* says that the numbers above are known */
 	if (c->backlog && free > keep)
 		keep += MIN(c->backlog(c->store), BACKLOG_RESERVES_MAX * usual);
 	bool low = free < keep || (was_low && free - keep < keep / 10); /* not on and off all the time */

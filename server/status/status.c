@@ -59,7 +59,7 @@ static void fill_numbers(const struct server *server, struct status_numbers *n)
 	n->wall_clock_ms = clock_wall_us() / USEC_PER_MSEC;
 	uint64_t ends_s = server->tls ? tls_expires(server->tls) : 0, now_s = n->wall_clock_ms / 1000;
 	n->certificate_left_s = ends_s > now_s ? ends_s - now_s : 0;
-	n->disk_size_bytes = stats_get(&commit->disk_bytes);
+	n->disk_size_bytes = atomic_load(&commit->disk_bytes);
 	n->disk_free_bytes = stats_get(&commit->free_bytes);
 	n->disk_move_reserve_bytes = stats_get(&commit->move_reserve);
 	n->disk_live_bytes = stats_get(&server->upkeep.live_size);
@@ -144,13 +144,13 @@ static bool map_is_old(struct server *server, const struct status *s)
 	bool newer = false;
 	for (uint32_t i = 0; i < s->core.peer_count; i++)
 		newer = newer || s->core.peer_epochs[i] > s->map_epoch;
-	usec_t now_us = clock_mono_us(), never = 0;
+	usec_t now_us = clock_mono_us(), since_us = 0;
 	if (!newer) {
 		atomic_store(&server->map_old_us, 0);
 		return false;
 	}
-	atomic_compare_exchange_strong(&server->map_old_us, &never, now_us);
-	return now_us - atomic_load(&server->map_old_us) > STATUS_MAP_LAG_US;
+	bool is_first = atomic_compare_exchange_strong(&server->map_old_us, &since_us, now_us);
+	return !is_first && now_us > since_us + STATUS_MAP_LAG_US; /* another thread's time may be later */
 }
 
 static void fill_who(const struct server *server, struct status *s)
