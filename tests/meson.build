@@ -17,6 +17,9 @@ subdir('embed')
 subdir('fuzz')
 subdir('lint')
 subdir('model')
+if meson.is_cross_build()
+  subdir('arm64')
+endif
 
 # Tests make and drop whole nodes all the time: the C library keeps their memory instead of giving each back to the system.
 kv_test_env = {'CMOCKA_MESSAGE_OUTPUT': 'TAP', 'MALLOC_TRIM_THRESHOLD_': '268435456'}

@@ -41,12 +41,17 @@ def draw_script(commands):
     return body, '\n'.join(lines), [len(keys), *keys, *[word for command in body for word in command]]
 
 
+def as_on_x86(reply):
+    """No Lua number is 2**63 - 1. Redis on ARM64 returns that for larger ones, and kvd does as Redis on x86-64."""
+    return f':{-2**63}' if reply == f':{2**63 - 1}' else reply
+
+
 def differs(body, ours, theirs, drift_s):
     if not isinstance(ours, list) or not isinstance(theirs, list):
         return ours != theirs
     if [(pair[0], len(pair)) for pair in ours] != [(pair[0], len(pair)) for pair in theirs]:  # nil ends a Lua table
         return True
-    return not all(len(mine) == 1 or agree(body[int(mine[0][1:])], mine[1], other[1], drift_s)
+    return not all(len(mine) == 1 or agree(body[int(mine[0][1:])], mine[1], as_on_x86(other[1]), drift_s)
                    for mine, other in zip(ours, theirs))
 
 

@@ -22,7 +22,7 @@ def version_of(out):
 
 
 def a_put_happens_only_if_its_condition_holds(c):
-    equal(c.run('put', 'c/1', 'v', '--if-present')[0], 4)
+    equal(c.run('put', 'c/1', 'v', '--if-present', '--timeout', '30s')[0], 4)  # the first is slow in an emulator
     first = version_of(c.must('put', 'c/1', 'one', '--if-absent'))
     code, out, talk = c.run('put', 'c/1', 'two', '--if-absent')
     equal((code, out), (4, b''))

@@ -123,6 +123,11 @@ static void scripts_reply_as_in_redis(void **state)
 		line[strcspn(line, "\n")] = '\0';
 		if (!reference && strcmp(line, "-- Only Redis 7.0 from here on.") == 0)
 			break;
+#ifndef __x86_64__
+		/* Redis casts a number that is out of range here. kvd gives the result of x86-64 everywhere. */
+		if (strstr(line, "-- x86-64"))
+			continue;
+#endif
 		for (char *at; (at = strstr(line, "<LF>"));) {
 			*at = '\n';
 			memmove(at + 1, at + 4, strlen(at + 4) + 1);
