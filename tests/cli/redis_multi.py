@@ -8,6 +8,7 @@ import os
 import re
 import select
 import sys
+import time
 import urllib.request
 
 from access import add_user, enable
@@ -16,6 +17,7 @@ from redis_gate import login
 from redis_scripts import CALL, connect, sha
 from resp import encode
 
+METRICS_LAG_SECONDS = 0.5
 SILENCE_SECONDS = 3  # after a failed EXEC, until the node closes a connection that has sent nothing more
 
 
@@ -59,6 +61,17 @@ def transactions(c):
     return sum(map(int, re.findall(r'kvd_requests_total{op="txn".*} (\d+)', page)))
 
 
+def transactions_since(c, before):
+    """Shards publish their counters at intervals, so the count must have risen and come to rest."""
+    first_seen = {}
+
+    def rests():
+        count, now = transactions(c), time.monotonic()
+        return count > before and now - first_seen.setdefault(count, now) >= METRICS_LAG_SECONDS
+    wait_for('the transactions to be counted', rests)
+    return max(first_seen) - before
+
+
 def blocks_share_commits_and_keep_their_order(c):
     for order in 'connection', 'key':
         with connect(c) as r:
@@ -66,7 +79,7 @@ def blocks_share_commits_and_keep_their_order(c):
             before = transactions(c)
             equal(r.pipeline(sum((push(order, i) for i in range(400)), [])),
                   sum((['+OK', '+QUEUED', '+QUEUED', pushed(i + 1)] for i in range(400)), []))
-            used = transactions(c) - before
+            used = transactions_since(c, before)
             equal((used, 0 < used <= 100), (used, True))
             equal(r('LRANGE', order, 0, -1), [b'%d' % i for i in range(400)])
 
