@@ -9,7 +9,6 @@ import glob
 import http.client
 import json
 import os
-import re
 import signal
 import subprocess
 import sys
@@ -139,16 +138,11 @@ def a_certificate_login_is_recorded(_):
 
 def an_act_that_a_stopping_node_refuses_is_recorded(_):
     c = Cluster(*sys.argv[1:3], nodes=1)
-    c.environment['KVD_LIMITS_DRAIN'] = '5m'
+    c.environment.update(KVD_LIMITS_DRAIN='5m', KVD_LIMITS_VALUE_SIZE='16MiB')
     with c, contextlib.closing(Wire(nodes(c)[0])) as admin, contextlib.closing(Wire(nodes(c)[0])) as slow:
-        c.must('put', 'big', '-', stdin=b'x' * 2**20)
-        for _ in range(32):  # replies that are not read keep the node draining
-            slow.send(GET, {4: b'big'})
-        with contextlib.closing(http.client.HTTPConnection(address(c), timeout=60)) as link:
-            def unsent():
-                return float(re.search(r'^kvd_inflight_bytes (.*)', get(link, '/metrics').text, re.M)[1])
-            wait_for('replies that the socket does not take',
-                     lambda: unsent() > 2**19 and c.must('put', 'other', 'x') and unsent() > 2**19)
+        c.must('put', 'big', '-', '--timeout', '60s', stdin=b'x' * 2**24)
+        slow.send(GET, {4: b'big'})
+        slow.link.recv(1)  # the rest is more than the sockets take, and keeps the node draining
         with open(os.path.join(c.dir, 'n1', 'pid'), encoding='ascii') as file:
             os.kill(int(file.read()), signal.SIGTERM)
         equal(admin.receive()[0], GOAWAY)

@@ -7,6 +7,7 @@
  */
 #include "tests/cluster/harness.h"
 
+#include <limits.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -148,6 +149,30 @@ static bool is_scrubbed(void *arg)
 	return cluster_counter_of(s->cluster, 1, "records_scrubbed") >= s->records;
 }
 
+/** Node 2 asks nobody. */
+static uint64_t comparisons(struct cluster *c)
+{
+	return cluster_counter_of(c, 0, "comparisons") + cluster_counter_of(c, 1, "comparisons");
+}
+
+struct mending {
+	struct cluster *cluster;
+	const struct fill *keys;
+	uint64_t first;    /* comparisons before the differences could be found */
+	uint64_t outlived; /* later ones, which had ended when a difference was still there */
+};
+
+/** Counts before it scans, because comparisons go on while a slow scan finds all equal. */
+static bool is_mended(void *arg)
+{
+	struct mending *m = arg;
+	uint64_t compared = comparisons(m->cluster);
+	unsigned differences = fill_differences(m->cluster, m->keys, 3);
+	if (differences != 0 && differences != UINT_MAX)
+		m->outlived = compared - m->first;
+	return differences == 0;
+}
+
 /**
  * Changes the disk of node 1, which does not run, starts it, and waits until nothing of that is left, without asking for anything.
  * That takes two cycles of comparison at most. AT_REST: from when the scrub has gone through the node's trees, which tell till then
@@ -156,25 +181,23 @@ static bool is_scrubbed(void *arg)
 static void plant_and_wait(struct cluster *c, const struct fill *keys, bool at_rest)
 {
 	usec_t began_us = clock_mono_us();
-	uint64_t repaired = repaired_by_others(c), compared = cluster_counter_of(c, 0, "comparisons");
+	uint64_t repaired = repaired_by_others(c);
 	plant_differences(&c->nodes[1], keys, PLANTED);
 	cluster_restart(c, 1);
 	unsigned planted = fill_differences(c, keys, 3);
 	if (at_rest) {
 		struct scrubbed s = {.cluster = c, .records = keys->count - PLANTED};
 		harness_await(is_scrubbed, &s, REPAIRED_MS, "records that are all read again");
-		compared = cluster_counter_of(c, 0, "comparisons") + cluster_counter_of(c, 1, "comparisons");
 	}
-	fill_await_equal(c, keys, 3, REPAIRED_MS);
-	/* Node 2 asks nobody. */
-	compared = cluster_counter_of(c, 0, "comparisons") + cluster_counter_of(c, 1, "comparisons") - compared;
+	struct mending m = {.cluster = c, .keys = keys, .first = comparisons(c)};
+	harness_await(is_mended, &m, REPAIRED_MS, "replicas that are equal");
 	fprintf(stderr, "# %u differences seen, none after %.1f s\n", planted,
 		(double)(clock_mono_us() - began_us) / USEC_PER_SEC);
 	repaired = repaired_by_others(c) - repaired + cluster_counter_of(c, 1, "records_repaired");
 	fprintf(stderr, "# leaves mended %llu, repaired %llu, comparisons %llu\n",
 		(unsigned long long)cluster_counter_of(c, 1, "tree_leaves_mended"), (unsigned long long)repaired,
-		(unsigned long long)compared);
-	assert_in_range(compared, 0, 2 * PAIRS);
+		(unsigned long long)m.outlived);
+	assert_in_range(m.outlived, 0, 2 * PAIRS);
 	assert_true(repaired > 0); /* by comparing, and not by a hint or a read */
 	fill_check(c, keys);
 }
