@@ -6,12 +6,20 @@
 
 #include "base/hash.h"
 
-/* The two formats have the same fields. The second keeps releases without encryption from reading ciphertext as records. */
-enum { FORMAT = 1, FORMAT_ENCRYPTED = 2, FILE_LINE_MIN = sizeof "file a 1 1" };
+/* The formats have the same fields. Each number keeps the releases before it from misreading the store. */
+enum {
+	FORMAT = 1,
+	FORMAT_ENCRYPTED = 2, /* they would take ciphertext for records */
+	FORMAT_LEVEL_6 = 3,   /* they would skip held writes, and the deltas of transactions in flight */
+};
 
-static int format_for(const struct backup_file *files, uint32_t count)
+enum { FILE_LINE_MIN = sizeof "file a 1 1" };
+
+static int format_for(const struct backup_info *info, const struct backup_file *files)
 {
-	for (uint32_t i = 0; i < count; i++) {
+	if (info->feature_level >= 6)
+		return FORMAT_LEVEL_6;
+	for (uint32_t i = 0; i < info->files; i++) {
 		if (strcmp(files[i].name, "KEYRING") == 0)
 			return FORMAT_ENCRYPTED;
 	}
@@ -37,8 +45,8 @@ void backup_list_write(const struct backup_info *info, const struct backup_file 
 	size_t start = out->size;
 	uuid_format(&info->cluster, cluster);
 	uuid_format(&info->node, node);
-	buf_printf(out, "kvd-backup %d\nname %s\nbegan_ms %" PRIu64 "\n", format_for(files, info->files),
-		   info->name, info->began_ms);
+	buf_printf(out, "kvd-backup %d\nname %s\nbegan_ms %" PRIu64 "\n", format_for(info, files), info->name,
+		   info->began_ms);
 	buf_printf(out, "cluster %s\nnode %s\nnode_name %s\n", cluster, node, info->node_name);
 	buf_printf(out, "map_epoch %" PRIu64 "\nkvd %s\n", info->map_epoch, info->version);
 	if (info->held)
@@ -132,7 +140,7 @@ enum kv_status backup_list_read(struct buf *text, struct backup_info *ret, struc
 	char *line = take_sum(text) ? strtok_r((char *)(uintptr_t)buf_cstr(text), "\n", &rest) : NULL;
 	if (!line || strncmp(line, head, sizeof head - 1) != 0 || !read_number(line + sizeof head - 1, 10, &format))
 		return KV_CORRUPT;
-	if (format != FORMAT && format != FORMAT_ENCRYPTED)
+	if (format < FORMAT || format > FORMAT_LEVEL_6)
 		return KV_VERSION;
 	struct backup_file *files = xcalloc(text->size / FILE_LINE_MIN + 1, sizeof *files);
 	bool good = true;

@@ -128,7 +128,8 @@ static enum kv_status describe(const struct salvage *s, struct backup_info *ret,
 				    .node_name = SALVAGE_NAME,
 				    .cluster = map.cluster,
 				    .node = identity.node,
-				    .map_epoch = map.epoch};
+				    .map_epoch = map.epoch,
+				    .feature_level = map.feature_level};
 	snprintf(ret->version, sizeof ret->version, "%s", release.version);
 	return KV_OK;
 }

@@ -220,6 +220,18 @@ def a_backup_verifies_and_restores_with_either_kvctl(old, new):
                 assert_whole(ctl, expected, 'a')
 
 
+def the_release_refuses_a_backup_that_may_have_held_writes(old, new):
+    with new.cluster() as ctl:
+        ctl.must('backup', 'create', 'nightly')
+        ctl.kill('n1')
+        data = f'{ctl.dir}/n1/data'
+        subprocess.run([new.kvd, '--salvage', data, ctl.path('salvaged')], capture_output=True, check=True)
+        for backup in f'{data}/backups/nightly', ctl.path('salvaged'):
+            done = subprocess.run([old.kvd, '--read-backup', backup], capture_output=True, text=True, check=False)
+            contains(done.stderr, 'later version')
+            equal(done.returncode, 1)
+
+
 def export_files_load_in_every_format(old, new):
     exports = {'rows.jsonl': [], 'rows.tsv': ['--format', 'tsv'], 'raw.jsonl': ['--raw']}
     if old.level >= CATALOG_LEVEL:
@@ -373,6 +385,7 @@ if __name__ == '__main__':
                          numbered_buckets_get_a_name_a_size_and_a_policy_in_place,
                          an_old_store_gets_its_key_index_after_the_upgrade_and_keeps_it_when_encrypted,
                          a_backup_verifies_and_restores_with_either_kvctl, export_files_load_in_every_format,
+                         the_release_refuses_a_backup_that_may_have_held_writes,
                          the_release_refuses_encrypted_data_and_opens_it_once_decrypted,
                          a_store_with_collections_and_reused_node_indexes_opens_rolls_back_and_grows,
                          collections_come_back_from_a_backup_and_an_export]))
