@@ -7,7 +7,8 @@ void admission_init(struct admission *a, uint32_t count_max)
 	*a = (struct admission){.count_max = count_max};
 	for (int i = 0; i < ADMISSION_CLASSES; i++) {
 		struct admission_window *w = &a->windows[i];
-		w->limit = ADMISSION_WINDOW_FIRST;
+		w->limit = ADMISSION_WINDOW_MIN;
+		w->starting = true;
 		w->base_us = w->least_us = USEC_NEVER;
 		for (int lane = 0; lane < ADMISSION_LANES; lane++)
 			ilist_init(&w->queues[lane].tickets);
@@ -85,7 +86,8 @@ static void adjust(const struct admission *a, struct admission_window *w)
 		w->base_us +=
 			(w->least_us - w->base_us) / 4; /* so few requests build no queue: the path is slower */
 	uint64_t limit = w->limit * target_us(a, w) / MAX(w->least_us, (usec_t)1);
-	if (limit >= w->limit && !w->limiting)
+	w->starting &= limit >= w->limit && w->limit < ADMISSION_WINDOW_IDLE;
+	if (limit >= w->limit && !w->limiting && !w->starting)
 		return;
 	limit = MIN(MAX(limit, w->limit / 2), w->limit * 3 / 2) + ADMISSION_WINDOW_MIN / 16;
 	w->limit = MIN(MAX(limit, (uint64_t)ADMISSION_WINDOW_MIN), (uint64_t)ADMISSION_WINDOW_MAX);

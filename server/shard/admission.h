@@ -7,7 +7,8 @@
  *
  * The window. Reads and writes each have a limit on the bytes in flight. It follows the queueing delay of admitted
  * requests, measured as in CoDel: the lowest latency of an interval, compared with the latency without load. A hot key
- * or a partition without quorum delays some requests; only a standing queue delays all of them.
+ * or a partition without quorum delays some requests; only a standing queue delays all of them. A new window starts
+ * small, so that a node which starts into a flood does not take its own queue for the latency without load.
  *
  * The queues. Waiting requests start in order of arrival. Once the oldest has gone stale and the backlog is more than
  * a burst, the newest starts first (adaptive LIFO), so that the requests which do start still have their time.
@@ -24,7 +25,7 @@
 /* The window, in bytes. */
 #define ADMISSION_REQUEST_COST 1024u /* the work of a request apart from its bytes */
 #define ADMISSION_WINDOW_MIN   (256u << 10)
-#define ADMISSION_WINDOW_FIRST (2u << 20)
+#define ADMISSION_WINDOW_IDLE  (2u << 20) /* a new window grows to this even if it is never full */
 #define ADMISSION_WINDOW_MAX   (16u << 20)
 #define ADMISSION_TXN_SIZE_MAX (ADMISSION_WINDOW_MIN / 2) /* that a transaction counts with */
 #define ADMISSION_COUNT_MIN    4u                         /* requests that may be in flight whatever their size */
@@ -82,6 +83,7 @@ struct admission_window {
 	uint32_t reply_size; /* smoothed: a read's bytes are in its reply */
 	usec_t base_us;      /* latency without load; USEC_NEVER: not known yet */
 	uint64_t burst;      /* cost that was completed in ADMISSION_BURST_US lately */
+	bool starting;       /* it has neither shrunk nor reached ADMISSION_WINDOW_IDLE yet */
 	/* The present interval. */
 	usec_t since_us, until_us, least_us;
 	uint64_t completed;

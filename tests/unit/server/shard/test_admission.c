@@ -83,6 +83,11 @@ static void small_requests_keep_the_server_busy_with_a_short_queue(void **state)
 	assert_busy_and_quick((struct load){ADMISSION_WRITE, SMALL, 0, 100, 2 * MS}, 3, 80 * MS);
 }
 
+static void a_slow_node_that_starts_into_a_flood_finishes_its_first_requests_in_time(void **state)
+{
+	assert_busy_and_quick((struct load){ADMISSION_WRITE, SMALL, 0, 700, 2 * MS}, 1, 300 * MS);
+}
+
 static void large_requests_are_limited_by_their_bytes(void **state)
 {
 	assert_busy_and_quick((struct load){ADMISSION_WRITE, SMALL, 0, 20, 2 * MS}, 2, 80 * MS);
@@ -121,11 +126,12 @@ static void some_slow_requests_do_not_shrink_the_window(void **state)
 		admission_leave(&a, &quick, /* served= */ true, 0, now_us);
 		admission_leave(&a, &slow, /* served= */ i % 2, 0, now_us);
 	}
-	assert_int_equal(a.windows[ADMISSION_WRITE].limit, ADMISSION_WINDOW_FIRST);
+	assert_in_range(a.windows[ADMISSION_WRITE].limit, ADMISSION_WINDOW_IDLE, 2 * ADMISSION_WINDOW_IDLE);
 }
 
 static void time_outs_shrink_the_window_despite_quick_errors(void **state)
 {
+	a.windows[ADMISSION_WRITE].limit = ADMISSION_WINDOW_IDLE;
 	for (int i = 0; i < 20; i++) {
 		struct admission_pass slow = admission_enter(&a, ADMISSION_WRITE, SMALL, now_us);
 		now_us += USEC_PER_SEC;
@@ -266,6 +272,7 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		TEST(small_requests_keep_the_server_busy_with_a_short_queue),
+		TEST(a_slow_node_that_starts_into_a_flood_finishes_its_first_requests_in_time),
 		TEST(large_requests_are_limited_by_their_bytes),
 		TEST(reads_are_limited_by_the_bytes_of_their_replies),
 		TEST(a_long_path_is_not_taken_for_a_queue),
