@@ -21,13 +21,19 @@ static struct link_try *find_sent(const struct link *link, uint64_t id)
 }
 
 /* A result that is no error but has retry_after_ms reports a backlog. */
+static bool reports_backlog(const struct msg_result *result)
+{
+	return result->status == KV_OVERLOADED ||
+	       (status_class(result->status) == STATUS_DONE && result->retry_after_ms > 0);
+}
+
 static void link_note_load(struct link *link, const struct link_try *t, const struct msg_result *result)
 {
 	bool done = status_class(result->status) == STATUS_DONE;
 	usec_t now_us = clock_mono_us();
 	if (done)
 		latency_add(&link->operation_latency, now_us - t->sent_us);
-	if (result->status == KV_OVERLOADED || (done && result->retry_after_ms > 0))
+	if (reports_backlog(result))
 		congestion_warn(&link->congestion, t->sent_us, now_us);
 	else if (done && link->held_back)
 		congestion_grow(&link->congestion, t->msg->request.value.size, now_us);
@@ -78,6 +84,9 @@ static void link_take_frame(struct link *link, struct reply *reply)
 		/* Given up before; the node is alive after all. */
 		if (link->abandoned > 0 && !opcode_has(m->opcode, IS_POLL))
 			link->abandoned--;
+		/* If all replies are late, only these can stop the load that makes them so. Each one counts. */
+		if (opcode_has(m->opcode, IS_OPERATION) && reports_backlog(&m->result))
+			congestion_warn(&link->congestion, USEC_NEVER, clock_mono_us());
 		link_note_pong(link, m->id);
 		link_mark_dirty(link); /* there is room for another one */
 		reply_unref(reply);

@@ -295,6 +295,7 @@ static bool serve_data(struct fake_server *f, struct fake_conn *c, const struct 
 		fake_store_ledger(f->store, c->node, &m->request, FAKE_PARTITIONS, &reply.result);
 	} else {
 		fake_store_serve(f->store, m, &reply.result);
+		reply.result.retry_after_ms = step.retry_after_ms;
 	}
 	if (step.action == FAKE_APPLY_DROP)
 		return false;

@@ -112,14 +112,14 @@ static void what_a_frozen_node_does_not_take_goes_to_another(void **state)
 	view_free(&v);
 }
 
-static void a_late_answer_makes_room_for_the_next_request(void **state)
+static void a_late_answer_makes_room_and_reports_a_backlog(void **state)
 {
 	struct fake_server *f = fake_start(1);
 	struct view v = view_make(f, fake_endpoints(f), "max_inflight", "1");
 	struct kv_options soon = KV_OPTIONS_INIT;
 	begin_put(&v, "k", kv_slice_str("v"));
 	wait_done(&v, 1);
-	fake_script(f, 0, (struct fake_step){.action = FAKE_HOLD, .count = 1});
+	fake_script(f, 0, (struct fake_step){.action = FAKE_HOLD, .retry_after_ms = 150, .count = 1});
 	soon.timeout_ms = 200;
 	assert_int_equal(kv_get_async(v.client, &soon, kv_slice_str("k"), on_done, &v, NULL), KV_OK);
 	wait_done(&v, 2);
@@ -131,6 +131,7 @@ static void a_late_answer_makes_room_for_the_next_request(void **state)
 	fake_release(f);
 	wait_done(&v, 3);
 	assert_int_equal(v.ok, 2);
+	assert_true(link_to(&v, 0)->congestion.warned_us > 0);
 	view_free(&v);
 }
 
@@ -591,7 +592,7 @@ int main(void)
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(what_was_sent_is_dropped_while_more_is_waiting),
 		cmocka_unit_test(what_a_frozen_node_does_not_take_goes_to_another),
-		cmocka_unit_test(a_late_answer_makes_room_for_the_next_request),
+		cmocka_unit_test(a_late_answer_makes_room_and_reports_a_backlog),
 		cmocka_unit_test(a_request_that_needs_a_new_map_gets_it_while_the_client_closes),
 		cmocka_unit_test(a_name_that_is_looked_up_for_longer_than_an_attempt_is_found),
 		cmocka_unit_test(after_an_address_that_is_silent_the_next_one_is_tried),
