@@ -2,9 +2,10 @@
 """
 Measures a cluster under far more load than it can serve: goodput, writes in doubt, recovery and resident memory.
 
-One cluster gets rising loads and then the flood, several times over, because the machine's speed drifts. The peak
-is the best mean goodput of one load. The nodes have half of the cores and the load generator the others: during a
-flood it spends most of its time on requests that it never sends, and must not take that time from the nodes.
+Two clusters run at the same time on the same cores, because the machine's speed changes within seconds. One gets the
+flood, and the other a load that saturates it without overload. They swap in each round. The peak is whichever of two
+such loads makes the flood look worse. The load generators have the other half of the cores: during a flood, one spends
+most of its time on requests that it never sends, and must not take that time from the nodes.
 Native clients have the library's default timeout of one second, because a long one would hide requests that wait.
 """
 
@@ -13,7 +14,9 @@ import json
 import os
 import statistics
 import subprocess
+import time
 from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import Any
 
@@ -25,6 +28,7 @@ SETTINGS = {'KVD_STORAGE_MEMORY': f'{STORAGE_MIB}MiB', 'KVD_STORAGE_CACHE_SIZE':
             'KVD_LIMITS_MEMORY': f'{BUFFERS_MIB}MiB'}
 RECOVERY_SECONDS = 5
 CONNECT_SECONDS = 2
+GENERATORS = 8
 CORES = sorted(os.sched_getaffinity(0))
 NODE_CORES, LOAD_CORES = CORES[len(CORES) // 2:], CORES[:len(CORES) // 2] or CORES
 
@@ -47,30 +51,45 @@ CASES = {'overload': Case(100, 100000, (16, 64), (256, 256)),
          'overload_redis': Case(100, 100000, (16, 64), (256, 256), redis=True)}
 
 
+def generate(kvd: Any, case: Case, load: tuple[int, int], seconds: int, delay: float) -> list[dict[str, Any]]:
+    """Runs one load generator after DELAY seconds. Returns a line for each second, and then the total."""
+    time.sleep(delay)
+    if case.redis:
+        argv = kvd.load('put', *load, case.keys, case.size, seconds, 1000)
+    else:
+        argv = [kvd.tools.path('cli/kvctl'), 'bench', '-e', kvd.addresses, '--mix', 'put@strong=1', '--clients',
+                load[0], '--inflight', load[1], '--keys', case.keys, '--size', case.size, '--duration',
+                f'{seconds}s', '--interval', '1s', '-o', 'jsonl']
+    argv = ['taskset', '--cpu-list', ','.join(map(str, LOAD_CORES)), *argv]
+    done = subprocess.run(list(map(str, argv)), capture_output=True, env=kvd.environment(),
+                          timeout=seconds + 120, check=False)  # refused requests make the exit code
+    lines = [json.loads(text) for text in done.stdout.splitlines()]
+    if len(lines) < seconds:
+        raise RuntimeError(f'the load ended with {done.returncode}: {done.stderr.decode()[-1000:]}')
+    return lines
+
+
 class Phase:
-    """One load, by seconds. Rates leave out CONNECT_SECONDS, in which the clients connect; counts do not."""
+    """
+    One load. Rates leave out CONNECT_SECONDS, in which the clients connect, and a last second; counts do not.
+
+    Native generators start one after the other within a timeout. In a single one, all requests would expire at the
+    same moment of each second, and it would read no reply for longer than a strong put keeps its fast round.
+    """
 
     def __init__(self, kvd: Any, case: Case, load: tuple[int, int], seconds: int) -> None:
-        if case.redis:
-            argv = kvd.load('put', *load, case.keys, case.size, seconds, 1000)
-        else:
-            argv = [kvd.tools.path('cli/kvctl'), 'bench', '-e', kvd.addresses, '--mix', 'put@strong=1', '--clients',
-                    load[0], '--inflight', load[1], '--keys', case.keys, '--size', case.size, '--duration',
-                    f'{seconds}s', '--interval', '1s', '-o', 'jsonl']
-        argv = ['taskset', '--cpu-list', ','.join(map(str, LOAD_CORES)), *argv]
-        done = subprocess.run(list(map(str, argv)), capture_output=True, env=kvd.environment(),
-                              timeout=seconds + 120, check=False)  # refused requests make the exit code
-        lines = [json.loads(text) for text in done.stdout.splitlines()]
-        if len(lines) < 3:
-            raise RuntimeError(f'the load ended with {done.returncode}: {done.stderr.decode()[-1000:]}')
-        self.seconds = [line for line in lines[:-1] if line['interval'] < seconds]
-        self.statuses: dict[str, int] = lines[-1]['statuses']
-        self.in_doubt: int = lines[-1].get('in_doubt', 0)
+        count = 1 if case.redis else GENERATORS
+        with ThreadPoolExecutor(count) as pool:
+            runs = list(pool.map(lambda i: generate(kvd, case, (load[0] // count, load[1]), seconds + 1, i / count),
+                                 range(count)))
+        self.runs = [[line for line in lines[:-1] if line['interval'] < seconds] for lines in runs]
+        self.statuses = sum((Counter(lines[-1]['statuses']) for lines in runs), Counter[str]())
+        self.in_doubt: int = sum(lines[-1].get('in_doubt', 0) for lines in runs)
 
     def goodput(self, first: int = CONNECT_SECONDS) -> float:
         """Successful requests per second, from second FIRST on."""
-        lines = self.seconds[first:]
-        return float(sum(line['statuses'].get('OK', 0) for line in lines) / sum(line['seconds'] for line in lines))
+        return float(sum(sum(line['statuses'].get('OK', 0) for line in lines[first:]) /
+                         sum(line['seconds'] for line in lines[first:]) for lines in self.runs))
 
 
 def confine(pids: list[int]) -> None:
@@ -80,26 +99,37 @@ def confine(pids: list[int]) -> None:
                 os.sched_setaffinity(int(thread), NODE_CORES)
 
 
+def together(clusters: list[Any], case: Case, loads: list[tuple[int, int]], seconds: int) -> list[Phase]:
+    with ThreadPoolExecutor() as pool:
+        return list(pool.map(lambda kvd, load: Phase(kvd, case, load, seconds), clusters, loads))
+
+
 def measure(bench: Any, row: Any, target: Any, name: str) -> float:
     """Emits the row NAME if it is wanted. Returns the highest resident size of a node with SETTINGS, in MiB."""
-    case, seconds = CASES[name], CONNECT_SECONDS + bench.plan.turn_seconds
+    case, seconds = CASES[name], CONNECT_SECONDS + 2 * bench.plan.turn_seconds
     kind = servers.KvdRedisPort if case.redis else servers.Kvd
-    kvd = bench.start(kind, keys=1) if case.fresh else bench.start(kind, keys=case.keys, size=case.size, **SETTINGS)
-    confine(kvd.pids())
+    options = {'keys': 1} if case.fresh else {'keys': case.keys, 'size': case.size, **SETTINGS}
+    clusters = [bench.start(kind, **options) for _ in range(2)]
+    pids = [pid for kvd in clusters for pid in kvd.pids()]
+    confine(pids)
     clients, depth = case.moderate
-    loads = (clients, max(depth // 16, 1)), case.moderate, (4 * clients, 2 * depth), case.flood
-    Phase(kvd, case, case.moderate, seconds)  # empty memtables would favour the first load
-    rounds = [[Phase(kvd, case, load, seconds) for load in loads] for _ in range(2 * bench.plan.turns)]
-    after = Phase(kvd, case, case.moderate, RECOVERY_SECONDS + 1).goodput(RECOVERY_SECONDS - 2)
-    resident = max(map(machine.peak_resident_mib, kvd.pids()))
-    bench.stop(kvd)
-    means = [statistics.mean(phase.goodput() for phase in phases) for phases in zip(*rounds)]
-    peak, floods = max(means), [phases[-1] for phases in rounds]
-    shares = [phases[-1].goodput() / phases[means.index(peak)].goodput() for phases in rounds]
-    statuses = sum((Counter(flood.statuses) for flood in floods), Counter[str]())
-    ratio, served = means[-1] / peak, statuses['OK']
+    rounds: dict[tuple[int, int], list[list[Phase]]] = {(clients, depth): [], (2 * clients, 2 * depth): []}
+    for load in list(rounds) * bench.plan.turns:
+        for _ in range(2):
+            clusters.reverse()
+            rounds[load].append(together(clusters, case, [case.flood, load], seconds))
+    after, spared = (phase.goodput(RECOVERY_SECONDS - 2)
+                     for phase in together(clusters, case, [case.moderate] * 2, RECOVERY_SECONDS + 1))
+    resident = max(map(machine.peak_resident_mib, pids))
+    bench.stop(*clusters)
+    shares = {load: [flood.goodput() / other.goodput() for flood, other in pairs] for load, pairs in rounds.items()}
+    best = min(shares, key=lambda load: statistics.mean(shares[load]))
+    flooded, peak = (statistics.mean(phase.goodput() for phase in phases) for phases in zip(*rounds[best]))
+    floods = [flood for pairs in rounds.values() for flood, _ in pairs]
+    statuses = sum((flood.statuses for flood in floods), Counter[str]())
+    ratio, served = statistics.mean(shares[best]), statuses['OK']
     targets = [target('share of peak goodput', ratio, 0.9, at_least=True),
-               target('share of the earlier goodput 5 s later', after / means[1], 0.9, at_least=True)]
+               target("share of the other cluster's goodput 5 s later", after / spared, 0.9, at_least=True)]
     if case.redis:
         targets.append(target('errors', statuses.total() - served, 0))
     else:
@@ -107,9 +137,9 @@ def measure(bench: Any, row: Any, target: Any, name: str) -> float:
         targets += [target('in doubt, per write that was served', in_doubt / max(served, 1), 0.01),
                     target('CLOCK responses', statuses['CLOCK'], 0)]
     if bench.wants(name):
-        bench.emit(row(name, 'peak', {'ops': means[-1]}, {'ops': peak}, targets, ratio=ratio, ratio_of='goodput',
-                       statuses=dict(statuses), goodputs=[round(mean) for mean in means],
-                       standard_error=statistics.stdev(shares) / len(shares) ** 0.5))
+        bench.emit(row(name, 'peak', {'ops': flooded}, {'ops': peak}, targets, ratio=ratio, ratio_of='goodput',
+                       statuses=dict(statuses), shares=[round(share, 2) for share in shares[best]],
+                       standard_error=statistics.stdev(shares[best]) / len(shares[best]) ** 0.5))
     return 0 if case.fresh else resident
 
 
