@@ -218,7 +218,8 @@ static enum kv_status pass_over(struct follow *f, json_t *keys, struct row_write
 				    .options = *f->options,
 				    .writer = writer,
 				    .url = f->url,
-				    .witness = &f->witness};
+				    .witness = &f->witness,
+				    .run = f->run};
 	json_object_foreach(f->buckets, name, bucket)
 	{
 		if (status == KV_OK && (!keys || json_object_size(keys) > 0))

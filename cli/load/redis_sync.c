@@ -187,7 +187,7 @@ static enum kv_status confirm_source(struct redis_sync *s, struct error *err)
 			return KV_IO;
 		}
 	}
-	if (now.is_stale || now.run != s->source->info.run)
+	if (now.is_stale || now.run != s->run)
 		return error_set(err, KV_IO, "Redis has lost or changed its primary");
 	return KV_OK;
 }

@@ -4,7 +4,7 @@
  * `load --follow` are all this one pass, over all keys or over some. It writes only what differs, so it can be repeated at any time.
  *
  * A replica can lose all its keys during a pass without closing the connection. So no key is deleted before a second connection has
- * confirmed that the server still has the data that the source's `info` describes. One thread.
+ * confirmed that the server still has the data that it had before the pass. One thread.
  */
 #ifndef KV_CLI_LOAD_REDIS_SYNC_H
 #define KV_CLI_LOAD_REDIS_SYNC_H
@@ -21,7 +21,7 @@ enum {
 	REDIS_SYNC_SHOWN_MAX = 20,      /* keys that a check names */
 };
 
-/** The caller sets the first six fields, which are borrowed, and zeroes the rest. */
+/** The caller sets the first seven fields, which are borrowed, and zeroes the rest. */
 struct redis_sync {
 	struct ctl *ctl;
 	struct redis_source *source;
@@ -29,6 +29,7 @@ struct redis_sync {
 	struct row_writer *writer;   /* NULL: a check, which writes nothing and names the keys that differ */
 	const struct redis_url *url; /* of the source */
 	struct redis_link *witness;  /* the second connection, which is opened when needed */
+	uint64_t run; /* redis_info.run, as last checked. The source's own copy changes during a pass */
 
 	/* Read-only, summed over all passes. */
 	uint64_t keys;      /* that the source has */

@@ -169,6 +169,26 @@ def a_replica_whose_primary_restarts_empty_does_not_wipe_the_copy(c):
         equal(int(c.must('scan', '--count', '--bucket', str(database), '-c', 'strong', *SLOW)), count)
 
 
+def nor_does_it_wipe_the_next_database_of_a_pass(_):
+    port, at_once = free_port(), ('--repl-diskless-sync-delay', '0')
+    with Cluster(*sys.argv[1:3], nodes=1) as c, contextlib.ExitStack() as stack:
+        with redis_server(c, *at_once, port=port) as (primary, _):
+            primary.pipeline([['MSET', *range(10000)], ['SELECT', 1], ['SET', 'k', 'v']])
+            replica, address = stack.enter_context(redis_server(
+                c, '--replicaof', '127.0.0.1', str(port), '--dbfilename', 'replica.rdb'))
+            wait_for('the sync', lambda: b'link_status:up' in replica('INFO', 'replication'))
+            follower = stack.enter_context(follow(c, f'redis://{address}', '--all-databases'))
+            replica('CONFIG', 'RESETSTAT')
+            primary('SWAPDB', 2, 3)
+            wait_for('the scan of database 0', lambda: b'cmdstat_scan' in replica('INFO', 'commandstats'))
+            pause(follower.process.pid)
+        with redis_server(c, *at_once, port=port):
+            wait_for('the sync', lambda: replica('DBSIZE') == ':0' and b'status:up' in replica('INFO'))
+            follower.process.send_signal(signal.SIGCONT)
+            equal(follower.process.wait(PATIENCE), REFUSED)
+        equal(int(c.must('scan', '--count', '--bucket', '1', '-c', 'strong', *SLOW)), 1)
+
+
 def a_server_that_refuses_tracking_is_not_called_old(c):
     with redis_server(c, '--rename-command', 'CLIENT', '') as (_, address):
         code, _, talk = c.run('load', f'redis://{address}/10', '--follow')
@@ -215,6 +235,7 @@ def main(kvctl, kvd):
     with c:
         return run_tests([every_kind_of_change_arrives, large_collections_keep_changing,
                           a_replica_whose_primary_restarts_empty_does_not_wipe_the_copy,
+                          nor_does_it_wipe_the_next_database_of_a_pass,
                           a_server_that_refuses_tracking_is_not_called_old,
                           a_restart_is_followed_unless_it_lost_the_data, the_comparison_finds_each_difference,
                           a_user_who_only_reads_follows_over_tls_through_an_outage_of_kvd], c)
