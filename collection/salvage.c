@@ -7,6 +7,7 @@
 #include "collection/builder.h"
 #include "collection/limits.h"
 #include "collection/node.h"
+#include "collection/stream_mend.h"
 #include "collection/stream_row.h"
 
 enum { NUMBERS_BEYOND = 4096 }; /* tried after the last known page: the root may be older than the pages */
@@ -321,43 +322,6 @@ static bool is_entry(const struct work *w, const struct coll_item *item)
 	return w->parts->type == VALUE_STREAM && item->member.size == STREAM_ID_SIZE;
 }
 
-static void add_row(struct coll_builder *builder, struct stream_row row, enum stream_row_kind kind)
-{
-	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
-	row.kind = kind;
-	row.count = STREAM_COUNT_UNKNOWN;
-	const struct coll_item item = stream_row_encode(&row, &bytes);
-	coll_builder_add(builder, &item);
-}
-
-/**
- * Makes the consumer groups of the plain STREAM agree with their pending entries, and returns its new number of items. The index by
- * consumer is made again. A lost consumer returns, and so does a lost group, which continues after its last pending entry.
- */
-static uint32_t mend_groups(struct buf *stream)
-{
-	CLEANUP(coll_builder_release) struct coll_builder builder = coll_builder_of(VALUE_STREAM);
-	const struct coll_iter all = coll_iter_of(VALUE_STREAM, buf_slice(stream));
-	struct coll_item item;
-	struct stream_row row;
-	for (struct coll_iter it = all; coll_iter_next(&it, &item);) {
-		if (!stream_is_row(item.member) || !stream_row_decode(&item, &row))
-			continue;
-		if (row.kind == STREAM_CONSUMER || row.kind == STREAM_PENDING)
-			add_row(&builder, row, STREAM_GROUP);
-		if (row.kind == STREAM_PENDING) {
-			add_row(&builder, row, STREAM_CONSUMER);
-			add_row(&builder, row, STREAM_OWNED);
-		}
-	}
-	for (struct coll_iter it = all; coll_iter_next(&it, &item);) { /* these replace the stand-ins */
-		if (!stream_is_row(item.member) || (stream_row_decode(&item, &row) && row.kind != STREAM_OWNED))
-			coll_builder_add(&builder, &item);
-	}
-	buf_clear(stream);
-	return coll_builder_finish(&builder, stream);
-}
-
 /** Replaces OUT with a plain value, and returns the number of its items. */
 static uint32_t build(const struct work *w, bool with_uncertain, struct buf *out)
 {
@@ -380,7 +344,7 @@ static uint32_t build(const struct work *w, bool with_uncertain, struct buf *out
 		coll_builder_add(&builder, &last);
 	buf_clear(out);
 	uint32_t count = coll_builder_finish(&builder, out);
-	return builder.type == VALUE_STREAM ? mend_groups(out) : count;
+	return builder.type == VALUE_STREAM ? stream_mend(out) : count;
 }
 
 static void collect(struct work *w)

@@ -194,16 +194,21 @@ static void each_pending_entry_keeps_its_group_and_its_consumer(void **state)
 		uint32_t rows[STREAM_ROW_KINDS] = {0};
 		struct coll_item item;
 		struct stream_row row;
+		struct stream_id last = STREAM_ID_MIN;
 		w.pages[number].size = 0;
 		coll_salvage(&w.parts, &w.result);
 		assert_true(coll_parts_next(&w.parts, SIZE_MAX, &value));
 		assert_null(coll_flaw(VALUE_STREAM, buf_slice(&value)));
 		for (struct coll_iter it = coll_iter_of(VALUE_STREAM, buf_slice(&value));
 		     coll_iter_next(&it, &item);) {
-			if (stream_is_row(item.member) && stream_row_decode(&item, &row))
+			if (!stream_is_row(item.member))
+				last = stream_id_of(item.member);
+			else if (stream_row_decode(&item, &row))
 				rows[row.kind]++;
 		}
-		assert_true(rows[STREAM_GROUP] == 1 && rows[STREAM_CONSUMER] == 1 && rows[STREAM_PENDING] > 0);
+		assert_true(rows[STREAM_GROUP] == 1 && rows[STREAM_CONSUMER] == 1 && rows[STREAM_COUNTERS] == 1);
+		assert_int_equal(rows[STREAM_PENDING], ITEMS / 5);
+		assert_int_equal(last.ms, ITEMS / 5);
 		assert_int_equal(rows[STREAM_OWNED], rows[STREAM_PENDING]);
 		coll_parts_release(&w.parts);
 	}
