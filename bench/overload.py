@@ -2,10 +2,10 @@
 """
 Measures a cluster under far more load than it can serve: goodput, writes in doubt, recovery and resident memory.
 
-Two clusters run at the same time on the same cores, because the machine's speed changes within seconds. One gets the
-flood, and the other a load that saturates it without overload. They swap in each round. The peak is whichever of two
-such loads makes the flood look worse. The load generators have the other half of the cores: during a flood, one spends
-most of its time on requests that it never sends, and must not take that time from the nodes.
+Two clusters run at the same time on the same cores, because the machine's speed changes within seconds. One gets
+the flood, and the other a load that saturates it without overload. They swap in each round. The peak is whichever
+of two such loads makes the flood look worse. The load generators have the other half of the cores: during a flood,
+one spends most of its time on requests that it never sends, and must not take that time from the nodes.
 Native clients have the library's default timeout of one second, because a long one would hide requests that wait.
 """
 
@@ -108,7 +108,7 @@ def measure(bench: Any, row: Any, target: Any, name: str) -> float:
     """Emits the row NAME if it is wanted. Returns the highest resident size of a node with SETTINGS, in MiB."""
     case, seconds = CASES[name], CONNECT_SECONDS + 2 * bench.plan.turn_seconds
     kind = servers.KvdRedisPort if case.redis else servers.Kvd
-    options = {'keys': 1} if case.fresh else {'keys': case.keys, 'size': case.size, **SETTINGS}
+    options: dict[str, Any] = {'keys': 1} if case.fresh else {'keys': case.keys, 'size': case.size, **SETTINGS}
     clusters = [bench.start(kind, **options) for _ in range(2)]
     pids = [pid for kvd in clusters for pid in kvd.pids()]
     confine(pids)
