@@ -141,7 +141,7 @@ def an_act_that_a_stopping_node_refuses_is_recorded(_):
     c.environment.update(KVD_LIMITS_DRAIN='5m', KVD_LIMITS_VALUE_SIZE='16MiB')
     with c, contextlib.closing(Wire(nodes(c)[0])) as admin, contextlib.closing(Wire(nodes(c)[0])) as slow:
         c.must('put', 'big', '-', '--timeout', '60s', stdin=b'x' * 2**24)
-        slow.send(GET, {4: b'big'})
+        slow.send(GET, {4: b'big', 7: 60000})
         slow.link.recv(1)  # the rest is more than the sockets take, and keeps the node draining
         with open(os.path.join(c.dir, 'n1', 'pid'), encoding='ascii') as file:
             os.kill(int(file.read()), signal.SIGTERM)

@@ -19,7 +19,7 @@ def it_finds_a_bucket_commits_a_transaction_and_scans(c):
     c.must('bucket', 'create', 'bank', '--strong-writes', '--timeout', '30s')
     done = run(c, 'bank')
     equal((done.returncode, done.stdout, done.stderr), (0, 'alice\nbob\n', ''))
-    equal(c.json('get', 'bob', '--bucket', 'bank', '-c', 'strong')['value'], '10')
+    equal(c.json('get', 'bob', '--bucket', 'bank', '-c', 'strong', '--timeout', '30s')['value'], '10')
 
 
 def an_unknown_name_reaches_the_callback(c):

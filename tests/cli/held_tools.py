@@ -182,7 +182,7 @@ def verify_passes_through_an_outage_and_a_restart_of_the_holder(c):
     with Cluster(c.kvctl, c.environment['KVD']) as c:
         c.must('bucket', 'create', 'kvctl-verify', '--strong-writes', '--timeout', '30s')
         with Background(c, 'verify', '--duration', '10s', '--clients', '3', '--timeout', '10s') as verify:
-            verify.until('writes', lambda: b'/any/' in c.run('scan', '--bucket', 'kvctl-verify')[1])
+            until('writes', lambda: b'/any/' in c.run('scan', '--bucket', 'kvctl-verify')[1])
             c.kill('n2')
             with paused(c, ['n3']):
                 verify.until('held writes', lambda: metric(c, 'kvd_held_age_seconds') > 1)

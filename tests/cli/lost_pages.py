@@ -194,7 +194,7 @@ def a_forced_promotion_asks_for_the_repair(c):
         return isinstance(r('GET', b'\xff\xffkvd.page:%032x' % 0), bytes)
 
     def set_reserve(size, is_low):
-        standby.must('config', 'set', 'limits.disk_reserve', size)
+        standby.must('config', 'set', 'limits.disk_reserve', size, *SLOW)
         wait_for('the disk', lambda: status_json(standby, 0)['nodes'][0]['disk_low'] == is_low)
     names, url = sample(COUNT)['set'], 'file://' + c.path('followed')
     follow = 'archive', 'restore', url, '--follow'

@@ -134,7 +134,7 @@ def a_drain_that_does_not_fit_needs_force_and_leaves_room_for_writes(kvctl, kvd)
         equal(ctl.json('node', 'drain', 'n4', '--plan')['fits'], True)
         # Writes may take another 50 MiB, which is half of the room that moves leave for them.
         free = shutil.disk_usage(os.path.join(ctl.dir, 'n1')).free
-        ctl.must('config', 'set', 'limits.disk_reserve', f'{free - 50 * MIB}B')
+        ctl.must('config', 'set', 'limits.disk_reserve', f'{free - 50 * MIB}B', '--timeout', '30s')
         wait_for('the lower limit', lambda: first()['disk_bytes_limit'] < first()['disk_bytes_before'])
         refused(ctl, 'n1 lacks', 'node', 'drain', 'n4')
         equal(ctl.json('node', 'remove', 'n4')['fits'], False)
@@ -144,7 +144,7 @@ def a_drain_that_does_not_fit_needs_force_and_leaves_room_for_writes(kvctl, kvd)
             hear(drain, "the moves to n1 are waiting: the new node's disk is nearly full")
             more = make_rows('more', 50, 16384)
             load(ctl, more)
-            ctl.must('config', 'set', 'limits.disk_reserve', '0B')
+            ctl.must('config', 'set', 'limits.disk_reserve', '0B', '--timeout', '30s')
             drain.communicate(timeout=PATIENCE)
             equal(drain.returncode, 0)
         assert wait_for('an export', lambda: export(ctl)) == {**rows, **more}

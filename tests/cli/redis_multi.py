@@ -150,7 +150,8 @@ def a_block_follows_other_keys_even_if_the_order_is_relaxed(c):
 
         def is_done():
             first, second = (0 if n == '$-1' else int(n) for n in observer('MGET', 'first', 'second'))
-            equal((first, second, first - second in (0, 1)), (first, second, True))
+            if first - second not in (0, 1):  # wait_for would take an AssertionError for "not yet"
+                raise RuntimeError(f'first is {first}, but second is {second}')
             return second == 2000
         wait_for('the last block', is_done, 120)
 

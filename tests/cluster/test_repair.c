@@ -158,6 +158,7 @@ static uint64_t comparisons(struct cluster *c)
 struct mending {
 	struct cluster *cluster;
 	const struct fill *keys;
+	uint64_t repaired; /* by the other nodes, before */
 	uint64_t first;    /* comparisons before the differences could be found */
 	uint64_t outlived; /* later ones, which had ended when a difference was still there */
 };
@@ -171,6 +172,13 @@ static bool is_mended(void *arg)
 	if (differences != 0 && differences != UINT_MAX)
 		m->outlived = compared - m->first;
 	return differences == 0;
+}
+
+/** By comparing, and not by a hint or a read. Counters are published a moment late. */
+static bool is_repair_counted(void *arg)
+{
+	const struct mending *m = arg;
+	return repaired_by_others(m->cluster) + cluster_counter_of(m->cluster, 1, "records_repaired") > m->repaired;
 }
 
 /**
@@ -189,16 +197,16 @@ static void plant_and_wait(struct cluster *c, const struct fill *keys, bool at_r
 		struct scrubbed s = {.cluster = c, .records = keys->count - PLANTED};
 		harness_await(is_scrubbed, &s, REPAIRED_MS, "records that are all read again");
 	}
-	struct mending m = {.cluster = c, .keys = keys, .first = comparisons(c)};
+	struct mending m = {.cluster = c, .keys = keys, .repaired = repaired, .first = comparisons(c)};
 	harness_await(is_mended, &m, REPAIRED_MS, "replicas that are equal");
 	fprintf(stderr, "# %u differences seen, none after %.1f s\n", planted,
 		(double)(clock_mono_us() - began_us) / USEC_PER_SEC);
+	harness_await(is_repair_counted, &m, REPAIRED_MS, "a repair that is counted");
 	repaired = repaired_by_others(c) - repaired + cluster_counter_of(c, 1, "records_repaired");
 	fprintf(stderr, "# leaves mended %llu, repaired %llu, comparisons %llu\n",
 		(unsigned long long)cluster_counter_of(c, 1, "tree_leaves_mended"), (unsigned long long)repaired,
 		(unsigned long long)m.outlived);
 	assert_in_range(m.outlived, 0, 2 * PAIRS);
-	assert_true(repaired > 0); /* by comparing, and not by a hint or a read */
 	fill_check(c, keys);
 }
 
