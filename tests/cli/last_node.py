@@ -144,6 +144,21 @@ def strong_commands_come_after_the_writes_that_their_node_holds(c):
             equal(r('KV.WITH', 'strong', 'GET', 'other'), '$-1')
 
 
+def a_session_counts_shared_commits_and_large_deletions(_):
+    """Both sessions write more keys than they can remember, so one copy is no longer enough for their reads."""
+    with Cluster(*sys.argv[1:3]) as c, connect(c) as sharing, connect(c) as deleting, connect(c) as idle:
+        for r in sharing, deleting, idle:
+            equal(r('KV.CONSISTENCY', 'session'), '+OK')
+        for n in range(500):
+            equal(sharing.pipeline([['KV.WITH', 'strong', 'SET', n, 1], ['SET', n, 2]]), ['+OK'] * 2)
+        equal(deleting('EVAL', "for i = 1, 11000 do redis.call('DEL', 'k' .. i) end return 1", 0), ':1')
+        c.kill('n2')
+        c.kill('n3')
+        equal(idle('GET', 'k11000'), '$-1')
+        for r in sharing, deleting:
+            contains(r('GET', 'k11000'), '-TRYAGAIN')
+
+
 def main(kvctl, kvd):
     c = Cluster(kvctl, kvd)
     c.environment['KVD_SHARDS'] = '2'
@@ -153,7 +168,8 @@ def main(kvctl, kvd):
         return run_tests([a_connection_says_what_is_in_force, a_level_that_cannot_apply_is_refused_with_the_reason,
                           with_all_nodes_up_any_gives_the_usual_replies, the_table_of_the_manual_holds,
                           a_client_that_chooses_only_its_database_fills_and_invalidates_a_cache,
-                          strong_commands_come_after_the_writes_that_their_node_holds], c)
+                          strong_commands_come_after_the_writes_that_their_node_holds,
+                          a_session_counts_shared_commits_and_large_deletions], c)
 
 
 if __name__ == '__main__':

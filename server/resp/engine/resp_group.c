@@ -382,10 +382,15 @@ static void succeed(struct group *g)
 {
 	static const struct msg_result changed = {.status = KV_CONDITION_FAILED};
 	const struct resp_pipeline *noted = NULL;
+	enum msg_level noted_level = LEVEL_DEFAULT;
 	for (struct resp_op *op; (op = next_in(&g->members, NULL));) {
-		for (const struct view_key *k = NULL; op->pipeline != noted && (k = resp_view_next(&g->view, k));)
+		bool is_noted = op->pipeline == noted && op->policy.level == noted_level;
+		for (const struct view_key *k = NULL; !is_noted && (k = resp_view_next(&g->view, k));)
 			resp_level_note(&op->pipeline->level, &op->policy, k->bucket, k->key, k->version);
+		if (op == g->deleting)
+			resp_level_note_many(&op->pipeline->level, &op->policy);
 		noted = op->pipeline;
+		noted_level = op->policy.level;
 		finish(op, g->a.verdict == VIEW_WATCH_CHANGED ? &changed : NULL);
 	}
 	g->room = MIN(2 * g->room, RESP_BATCH_STEPS);

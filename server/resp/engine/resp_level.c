@@ -121,6 +121,12 @@ void resp_level_note(struct resp_level *own, const struct bucket_policy *policy,
 		note_seen(own, session_key_hash(bucket, key), version);
 }
 
+void resp_level_note_many(struct resp_level *own, const struct bucket_policy *policy)
+{
+	for (uint64_t i = 0; policy->level == LEVEL_SESSION && i < RESP_SESSION_KEYS; i++)
+		*slot_of(own, i) = (struct resp_seen){.hash = i + 1}; /* no key of this slot has that hash */
+}
+
 void resp_level_learn(struct resp_level *own, uint32_t bucket, struct slice key, struct slice token)
 {
 	if (token.size == 0)
