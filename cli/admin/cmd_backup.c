@@ -210,14 +210,16 @@ static const struct output_column part_columns[] = {{"NODE", "node", COLUMN_RAW}
 
 /* ---- create ------------------------------------------------------------------------------------------------------- */
 
-/** Such a write could land after its replicas' checkpoints, and leave its node before that one's. */
-static bool has_waiting_writes(struct ctl *ctl)
+/** Such a write could land after its replicas' checkpoints, and leave its node before that one's. A silent node may return with some. */
+static bool may_have_waiting_writes(struct ctl *ctl)
 {
 	CLEANUP(survey_release) struct survey s = {0};
 	struct kv_error err;
 	bool any = false, known = survey_take(ctl, &s, &err) == KV_OK;
 	for (size_t i = 0; known && i < s.node_count; i++) {
 		const struct kv_node_status *answer = s.answers[i];
+		any |= !answer && s.nodes[i].state != KV_NODE_REMOVED &&
+		       s.cluster.feature_level >= FEATURE_LEVEL_HELD;
 		any |= answer && survey_has_counter(answer, "held_writes") &&
 		       survey_counter(answer, "held_writes") + survey_counter(answer, "rescues_pending") > 0;
 	}
@@ -239,7 +241,7 @@ static bool needs_hold(const struct asking *a)
 	for (size_t i = 0; status == KV_OK && i < catalog->bucket_count; i++)
 		needs |= catalog->buckets[i].policy->strong_writes != 0;
 	kv_catalog_free(catalog);
-	return needs || has_waiting_writes(a->ctl);
+	return needs || may_have_waiting_writes(a->ctl);
 }
 
 static void open_unless_failed(struct asking *a)
@@ -544,6 +546,8 @@ static int verify_directory(struct ctl *ctl, const char *path)
 static int verify_collections(struct ctl *ctl, const struct backup_parts *parts)
 {
 	int code = backup_check_collections(ctl);
+	if (code == BACKUP_CHECK_KILLED)
+		return 1;
 	struct backup_info info;
 	for (size_t i = 0; code != 0 && code != EXIT_DAMAGED && i < parts->count; i++) {
 		if (backup_dir_read(parts->paths[i], &info, NULL) != KV_OK || !info.unrepaired)

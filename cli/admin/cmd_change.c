@@ -15,7 +15,7 @@
 /** No other node knows what NAME holds, so it is asked, although it rarely responds. */
 static void warn_of_held_writes(struct ctl *ctl, const char *name)
 {
-	enum { FEATURE_LEVEL_HELD = 6, ASK_MS = 500 };
+	enum { ASK_MS = 500 };
 	struct kv_cluster_info cluster;
 	struct kv_node_status *status = NULL;
 	if (kv_cluster_info(ctl->client, &cluster, NULL) == KV_OK && cluster.feature_level < FEATURE_LEVEL_HELD)

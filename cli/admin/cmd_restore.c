@@ -63,6 +63,7 @@ struct reader {
 	int fd; /* its output */
 	struct rows_reader rows;
 	bool rows_open;
+	int signal; /* that ended it; 0: none */
 };
 
 /** Closes the pipe, by which kvd ends if it has more to write, and returns its exit code. */
@@ -73,6 +74,7 @@ static int end_reader(struct reader *r)
 	close(r->fd);
 	while (waitpid(r->pid, &ended, 0) < 0 && errno == EINTR)
 		continue;
+	r->signal = WIFSIGNALED(ended) ? WTERMSIG(ended) : 0;
 	return WIFEXITED(ended) ? WEXITSTATUS(ended) : 1;
 }
 
@@ -121,6 +123,12 @@ int backup_check_collections(struct ctl *ctl)
 	else
 		ctl_say(ctl, "%s", why.message);
 	int code = r.pid < 0 ? 1 : end_reader(&r);
+	if (r.signal != 0) {
+		ctl_say(ctl,
+			"large collections were not checked: signal %d ended kvd, perhaps for lack of memory; run this again",
+			r.signal);
+		return BACKUP_CHECK_KILLED;
+	}
 	if (code != 0 && code != EXIT_DAMAGED)
 		ctl_say(ctl,
 			"large collections were not checked for missing pages; that needs kvd, all parts of one backup, and their keys");

@@ -32,6 +32,9 @@ int cmd_backup_verify(struct ctl *ctl);
 int cmd_backup_rm(struct ctl *ctl);
 int cmd_backup_restore(struct ctl *ctl);
 
+enum { FEATURE_LEVEL_HELD = 6 };   /* from which a node may hold writes */
+enum { BACKUP_CHECK_KILLED = -1 }; /* in place of an exit code */
+
 /** Has kvd look for missing pages in the parts that the operands name. Returns its exit code, and has reported any but 0. */
 int backup_check_collections(struct ctl *ctl);
 int cmd_unsafe_recover(struct ctl *ctl);

@@ -154,7 +154,12 @@ def afterwards_every_check_passes_and_no_page_is_left_over(c):
     equal(c.json('archive', 'verify', url, codes=(DAMAGED,))['restorable'], 1)
     c.must('backup', 'create', 'repaired', *SLOW)
     c.must('backup', 'verify', 'repaired')
-    c.must('backup', 'verify', *glob.glob(os.path.join(c.dir, 'n*/data/backups/repaired')))
+    parts = glob.glob(os.path.join(c.dir, 'n*/data/backups/repaired'))
+    c.must('backup', 'verify', *parts)
+    with open(os.open(c.path('killed'), os.O_WRONLY | os.O_CREAT, 0o700), 'w', encoding='ascii') as file:
+        file.write('#!/bin/sh\nkill -KILL $$\n')
+    code, _, talk = c.run('backup', 'verify', *parts, KVD=c.path('killed'))
+    equal((code, 'signal 9' in talk), (1, True))
     with connect(c) as r:
         equal(r('FLUSHDB'), '+OK')
     wait_for('the sweep', lambda: usage(c, 'data')['bytes'] == 0 and usage(c, 'other')['bytes'] < 100, PATIENCE)
