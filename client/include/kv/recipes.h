@@ -87,7 +87,8 @@ uint64_t kv_lock_remaining_ms(struct kv_lock *lock);
 
 /**
  * Releases and frees a lock, also a lost one. Accepts NULL. Call it before kv_close. No callback runs after it has
- * returned. After an error the lock is freed too, and its key expires by itself.
+ * returned. After an error the lock is freed too, and its key expires by itself. With kv_config_set_event_base, call it
+ * inside kv_work_async: it waits for a renewal in flight, which on the loop's thread would never end.
  */
 enum kv_status kv_lock_release(struct kv_lock *lock, struct kv_error *err);
 
