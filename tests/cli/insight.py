@@ -99,8 +99,8 @@ def a_request_is_counted_where_it_was_answered(cluster):
     def total(name):
         return sum(samples(node).get(name, 0) for node in nodes)
     wait_for('the put shows', lambda: total('kvd_requests_total{op="put",level="strong",result="ok"}') == 1)
-    equal(total('kvd_requests_total{op="get",level="strong",result="not_found"}'), 1)
-    equal(total('kvd_request_duration_seconds_count{op="get",level="strong"}'), 2)
+    wait_for('the miss', lambda: total('kvd_requests_total{op="get",level="strong",result="not_found"}') == 1)
+    wait_for('both gets', lambda: total('kvd_request_duration_seconds_count{op="get",level="strong"}') == 2)
     equal(total('kvd_request_duration_seconds_bucket{op="get",level="strong",le="+Inf"}'), 2)
     told = [total('kvd_request_latency_seconds{op="put",level="strong",stat="%s"}' % stat) for stat in ('p50', 'p99', 'p999', 'max')]
     equal((told[0] > 0, told == sorted(told)), (True, True))

@@ -162,7 +162,9 @@ class Chain:
         least = dict(self.acknowledged)
         replies = r.pipeline([['GET', key] for key in self.keys[::-1]])
         found = [(key, number(reply)) for key, reply in zip(self.keys[::-1], replies) if not is_error(reply)]
-        equal([(key, n) for key, n in found if n < least.get(key, 0)], [])
+        stale = [(key, n) for key, n in found if n < least.get(key, 0)]
+        if stale:  # wait_for would take an AssertionError for "not yet"
+            raise RuntimeError(f'older than acknowledged: {stale}')
         self.seen.append(found)
         return len(found) == len(self.keys)
 

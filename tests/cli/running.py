@@ -63,7 +63,8 @@ def a_node_with_a_stalled_disk_passes_writes_on_and_each_applies_once(c):
 def a_redis_client_without_a_certificate_is_explained_in_the_log(c):
     def refused():
         with contextlib.suppress(OSError), redis(c, certified=False) as link:
-            equal(link('PING'), None)
+            if link('PING') is not None:
+                raise RuntimeError('a client without a certificate got an answer')
         return [line for line in logged(c, 'handshake.failed') if 'door=redis' in line]
     line = wait_for('a line', refused)[0]
     for part in 'from=127.0.0.1:', 'it sent no certificate', 'tls.redis_client_auth':

@@ -96,9 +96,12 @@ def doctor_tells_in_time_that_a_certificate_ends(c):
     renew(c, 5)
     wait_for('a problem', lambda: findings(c) == {'critical'})
     with open(os.path.join(c.dir, 'http'), encoding='ascii') as file:
-        page = urllib.request.urlopen(f'http://{file.readline().strip()}/metrics').read().decode()
-    left = [line.split()[1] for line in page.splitlines() if line.startswith('kvd_certificate_remaining_seconds')]
-    equal([4 * 86400 < float(seconds) <= 5 * 86400 for seconds in left], [True])
+        url = f'http://{file.readline().strip()}/metrics'
+
+    def left():
+        with urllib.request.urlopen(url, timeout=20) as page:
+            return [float(line.split()[1]) for line in page if line.startswith(b'kvd_certificate_remaining_seconds')]
+    wait_for('the metric', lambda: [4 * 86400 < seconds <= 5 * 86400 for seconds in left()] == [True])
     renew(c, 400)
     wait_for('nothing to say', lambda: findings(c) == set())
 

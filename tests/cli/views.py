@@ -38,7 +38,7 @@ def status_counts_keys_and_bytes(ctl):
     wait_for('two keys', lambda: all_have(2, 5000, 6000))
     ctl.must('del', 'large')
     wait_for('a tombstone is not a key', lambda: all_have(1, 0, 1000))
-    equal(status_json(ctl)['counters']['keys'], 1)
+    wait_for('one key on the page', lambda: status_json(ctl)['counters']['keys'] == 1)
 
 
 def a_dead_node_shows_its_downtime_and_one_count_of_hints(ctl):
