@@ -23,6 +23,8 @@ def restart(ctl, node, build):
 def channels_span_the_upgraded_nodes(old, new):
     def publish(node, message):
         with Connection(addresses(ctl)[node]) as r:
+            # Below the level of channels, a node replies only once its own link has shown the other's release.
+            wait_for('links both ways', lambda: r('PUBSUB', 'NUMSUB', 'news') == [b'news', ':1'], PATIENCE)
             equal([r('PUBLISH', 'news', message), listener.read()], [':1', [b'message', b'news', message]])
 
     with old.cluster() as ctl:
