@@ -7,15 +7,20 @@ usage: mutants.py KVSIM [--seeds N] [--first N] [--jobs N] [--table] [--quick] [
   --first N   begins at seed N (1)
   --jobs N    mutants at a time (as many as there are processors)
   --table     prints a Markdown table instead of TAP
-  --quick     leaves out those that take long: scripts/mutants hunts them, and unit tests know most of them
+  --quick     leaves out those that take long: scripts/mutants hunts them, and unit tests know most of them.
+              Tries first the seed that noticed a mutant last time, which is kept in $XDG_CACHE_HOME/kvd/mutants
 """
 
 import argparse
 import concurrent.futures
+import contextlib
 import os
 import re
 import subprocess
 import sys
+from pathlib import Path
+
+LAST_SEEDS = Path(os.environ.get('XDG_CACHE_HOME') or Path.home() / '.cache') / 'kvd/mutants'
 
 # Noticed only after many seeds, or not yet: scripts/mutants hunts them.
 SLOW = {
@@ -107,6 +112,22 @@ def hunt(kvsim, name, first, seeds):
     return found[2], int(found[1]), float(speed[1])
 
 
+def hunt_again(kvsim, name, first, seeds):
+    """As hunt, but begins with the seed that noticed the mutant last time, if that is one of the SEEDS."""
+    with contextlib.suppress(OSError, ValueError):
+        count = int((LAST_SEEDS / name).read_text()) - first + 1
+        if 1 <= count <= seeds:
+            check, _, seconds = hunt(kvsim, name, first + count - 1, 1)
+            if check:
+                return check, count, seconds
+    check, count, seconds = hunt(kvsim, name, first, seeds)
+    if check:
+        with contextlib.suppress(OSError):
+            LAST_SEEDS.mkdir(parents=True, exist_ok=True)
+            (LAST_SEEDS / name).write_text(str(first + count - 1))
+    return check, count, seconds
+
+
 def arguments():
     parser = argparse.ArgumentParser()
     parser.add_argument('kvsim')
@@ -138,7 +159,7 @@ def main():
     if not args.table:
         print(f'1..{len(mutants)}', flush=True)
     with concurrent.futures.ThreadPoolExecutor(args.jobs) as pool:
-        hunts = [pool.submit(hunt, args.kvsim, name, args.first, args.seeds) for name, _ in mutants]
+        hunts = [pool.submit(hunt_again if args.quick else hunt, args.kvsim, name, args.first, args.seeds) for name, _ in mutants]
         for number, ((name, text), future) in enumerate(zip(mutants, hunts), 1):
             check, count, seconds = future.result()
             rows.append((name, text, check, count))
