@@ -7,6 +7,7 @@
 #include "base/klog.h"
 #include "base/rng.h"
 #include "proto/codec.h"
+#include "proto/opcode.h"
 #include "replication/core/setback.h"
 #include "replication/hello.h"
 #include "replication/peers/obstacle.h"
@@ -326,6 +327,7 @@ struct order {
 	struct buf bytes;                      /* map: as stored; request: a whole frame */
 	const struct catalog *catalog;         /* a reference */
 	struct node_origin origin;             /* request */
+	bool awaits_held;                      /* request: the one field that its frame lacks */
 	uint32_t inflight_max, operations_max; /* limits */
 	uint64_t hints_max, transfer_rate;     /* the same */
 	usec_t slow_us;                        /* the same */
@@ -499,6 +501,8 @@ static void run_request(struct loop_item *item, bool live)
 		s->arena.limit = codec_arena_max(header.meta_size);
 		enum kv_status status = codec_decode(&header, meta, value, &s->arena, &msg);
 		KV_ASSERT(status == KV_OK);
+		if (order->awaits_held)
+			msg.request.awaits_held = true;
 		unfold_request(s, &order->origin, &msg, clock_mono_us());
 		arena_reset(&s->arena);
 	}
@@ -509,6 +513,7 @@ void shard_post_request(struct shard *s, const struct node_origin *origin, const
 {
 	struct order *order = order_new(s, run_request);
 	order->origin = *origin;
+	order->awaits_held = opcode_has(msg->opcode, IS_OPERATION) && msg->request.awaits_held;
 	enum kv_status status = codec_encode(msg, &order->bytes);
 	KV_ASSERT(status == KV_OK);
 	loop_post(&s->loop, &order->item);
