@@ -122,7 +122,7 @@ static void make_any(struct run *run, struct client *c)
 		r->value = slice_of(NULL, 0);
 	} else if (pct < 40) {
 		CLEANUP(coll_builder_release) struct coll_builder list = coll_builder_of(VALUE_LIST);
-		for (int i = 0; i < LIST_ITEMS; i++)
+		for (uint32_t i = 0; i < LIST_ITEMS; i++)
 			coll_builder_add(&list, &(struct coll_item){.member = slice_str("an item of the list")});
 		buf_clear(&c->value);
 		coll_builder_finish(&list, &c->value);
