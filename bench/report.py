@@ -132,7 +132,8 @@ def shown_rows(rows):
 def origin(rows):
     rows = sorted(rows, key=lambda row: row['when'])
     builds = list(dict.fromkeys(row['build'] for row in rows))
-    return f'Commit{"s" * (len(builds) > 1)} {" and ".join(builds)}, measured on {rows[-1]["when"].split()[0]}.\n'
+    others = ''.join(dict.fromkeys(f' {row["build"]} ran on {row["other_cpu"]}.' for row in rows if 'other_cpu' in row))
+    return f'Commit{"s" * (len(builds) > 1)} {" and ".join(builds)}, measured on {rows[-1]["when"].split()[0]}.{others}\n'
 
 
 def measured(lines, rows):
@@ -277,6 +278,9 @@ def made():
     with open(RESULTS, encoding='utf-8') as file:
         results = json.load(file)
     about, rows = results['about'], shown_rows(results['rows'])
+    for row in rows.values():
+        if row.get('cpu', about['cpu']) != about['cpu']:
+            row['other_cpu'] = row['cpu']
     return {DOCUMENT: filled(DOCUMENT, text_of(about, rows)), README: filled(README, headlines(about, rows)), PLOT: plot(rows)}
 
 

@@ -43,7 +43,7 @@ class Plan:
     """How large and how long."""
 
     def __init__(self, keys, interval_ms, seconds, turn_seconds, turns, puts, rest_seconds, deadline_seconds):
-        """TURNS: how often A B B A, at least; PUTS: how many a row of them has on kvd's side, at least."""
+        """TURNS: how often A B B A; PUTS: how many a row of them has on kvd's side, at least."""
         self.keys, self.interval_ms, self.seconds, self.turn_seconds = keys, interval_ms, seconds, turn_seconds
         self.turns, self.puts, self.rest_seconds = turns, puts, rest_seconds
         self.deadline = time.monotonic() + deadline_seconds
@@ -52,7 +52,7 @@ class Plan:
 QUICK = {'keys': 100000, 'interval_ms': 500, 'seconds': 3, 'turn_seconds': 3, 'turns': 1, 'puts': 0, 'rest_seconds': 2, 'deadline_seconds': 240}
 # Turns are short, because the machine's speed changes within seconds. A million puts are about as many as kvd compacts at a time.
 FULL = {'keys': 1000000, 'interval_ms': 500, 'seconds': 11, 'turn_seconds': 3, 'turns': 4, 'puts': 1000000, 'rest_seconds': RECLAIM_SECONDS,
-        'deadline_seconds': 3 * 3600}
+        'deadline_seconds': 12 * 3600}
 
 # Rows that have kvd beside its floor (bench/compare/quorum_floor.c): the operation, and what the floor does for it.
 FLOORS = {'get_floor': ('get_strong', 'the floor: ask one other'), 'get_eventual_floor': ('get_eventual', 'the floor: answer'),
@@ -101,13 +101,15 @@ def pair(plan, kvd, peer, operation, depth=1, clients=CLIENTS, size=VALUE_SIZE, 
     sides = Side(kvd), Side(peer)
     least = plan.puts if operation.startswith('put') and clients * depth > 1 else 0  # one at a time is about latency
     ours = sides if isinstance(peer, servers.Kvd) else sides[:1]
-    turns = 0
-    while turns < plan.turns or (any(side.lacks(least) for side in ours) and time.monotonic() < plan.deadline):
-        turns += 1
-        for index in (0, 1, 1, 0):
-            side = sides[index]
-            load = side.server.load(operation, (clients, peer_clients or clients)[index], depth, all_keys[index], size, plan.turn_seconds, plan.interval_ms)
-            side.run(load, sides[1 - index].server.pids())
+
+    def load(index: int) -> list[str]:
+        return sides[index].server.load(operation, (clients, peer_clients or clients)[index], depth, all_keys[index], size, plan.turn_seconds, plan.interval_ms)
+
+    for index in (0, 1, 1, 0) * plan.turns:
+        sides[index].run(load(index), sides[1 - index].server.pids())
+    for index, side in enumerate(ours):
+        while side.lacks(least) and time.monotonic() < plan.deadline:
+            side.run_unpaired(load(index))
     if least:
         let_rest(plan, *(side.server for side in ours))
     return [side.summary() for side in sides]

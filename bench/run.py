@@ -75,10 +75,10 @@ def save(plan, tools, row):
     """Keeps a result for the report, in place of an earlier one of that row, with what it was measured on."""
     with open(report.RESULTS, encoding='utf-8') as file:
         before = json.load(file)
-    kept = before['rows']
+    kept = [{**one, 'cpu': one.get('cpu', before['about']['cpu'])} for one in before['rows']]
     peers = {peer.split()[0]: peer for peer in before['about'].get('peers', []) + tools.versions()}  # other rows may be of those that are not here
     at = next((i for i, one in enumerate(kept) if one['row'] == row['row']), len(kept))
-    kept[at:at + 1] = [row]
+    kept[at:at + 1] = [{**row, 'cpu': machine.settings()['cpu']}]
     about = {**machine.settings(), 'peers': list(peers.values()), 'keys': plan.keys, 'value_size': rows.VALUE_SIZE, 'clients': rows.CLIENTS,
              'seconds_a_turn': plan.turn_seconds, 'when': time.strftime('%Y-%m-%d %H:%M UTC', time.gmtime())}
     with open(report.RESULTS, 'w', encoding='utf-8') as file:

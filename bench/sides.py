@@ -7,14 +7,26 @@ disturbed. So their CPU time and all bytes written are taken over the whole row,
 """
 
 import time
+from typing import Any
 
 import machine
 import slices
+from servers import Kvd
 
 IDLE_US = 50000  # of CPU a second that a process without requests may take
 REST_SECONDS_MAX = 180
 RECLAIM_SECONDS = 35  # after writes, until a node has begun to compact their garbage
+QUIET_SECONDS = 3  # are enough for a server without such garbage
+GARBAGE_BYTES_MIN = 16 << 20  # written by a cluster since its last rest
 COMPACTED_FILES_MIN = 32  # that go at once when a node's data is compacted; its small tables have fewer
+
+written_at_rest: dict[tuple[str, int], int] = {}  # by a server's directory and first process
+
+
+def has_garbage(server: Any) -> bool:
+    """Whether SERVER is a kvd that has taken writes since its last rest."""
+    pids = server.pids()
+    return isinstance(server, Kvd) and machine.written_bytes(pids) - written_at_rest.get((server.dir, pids[0]), 0) >= GARBAGE_BYTES_MIN
 
 
 def let_rest(plan, *servers):
@@ -22,11 +34,14 @@ def let_rest(plan, *servers):
     pids = [pid for server in servers for pid in server.pids()]
     meter, end = machine.CpuMeter(pids), min(time.monotonic() + REST_SECONDS_MAX, plan.deadline)
     last_us, quiet = meter.read_us(), 0
-    while quiet < plan.rest_seconds and time.monotonic() < end:
+    seconds = plan.rest_seconds if any(map(has_garbage, servers)) else min(plan.rest_seconds, QUIET_SECONDS)
+    while quiet < seconds and time.monotonic() < end:
         time.sleep(1)
         now_us = meter.read_us()
         quiet = quiet + 1 if now_us - last_us < IDLE_US * len(pids) else 0
         last_us = now_us
+    if quiet >= RECLAIM_SECONDS:
+        written_at_rest.update({(server.dir, server.pids()[0]): machine.written_bytes(server.pids()) for server in servers})
 
 
 class Side:
@@ -57,6 +72,10 @@ class Side:
         if whole['syncs_per_op'] is not None:
             self.syncs.append(whole['syncs_per_op'])
         self.count_compactions()
+
+    def run_unpaired(self, load: list[str]) -> None:
+        """Counts only for flushes, compactions and bytes written."""
+        self.count += slices.take(self.server, load, ())[1]['count']
 
     def summary(self):
         self.count_compactions()
