@@ -10,6 +10,7 @@ Native clients have the library's default timeout of one second, because a long 
 """
 
 import contextlib
+import copy
 import json
 import os
 import statistics
@@ -22,6 +23,7 @@ from typing import Any
 
 import machine
 import servers
+from sides import let_rest
 
 STORAGE_MIB, BUFFERS_MIB, PROCESS_MIB = 256, 256, 64
 SETTINGS = {'KVD_STORAGE_MEMORY': f'{STORAGE_MIB}MiB', 'KVD_STORAGE_CACHE_SIZE': '64MiB',
@@ -114,8 +116,11 @@ def measure(bench: Any, row: Any, target: Any, name: str) -> float:
     confine(pids)
     clients, depth = case.moderate
     rounds: dict[tuple[int, int], list[list[Phase]]] = {(clients, depth): [], (2 * clients, 2 * depth): []}
-    for load in list(rounds) * bench.plan.turns:
+    briefly = copy.copy(bench.plan)
+    briefly.rest_seconds = 1
+    for load in list(rounds) * 2 * bench.plan.turns:
         for _ in range(2):
+            let_rest(briefly, *clusters)  # the backlog of the last flood would lower the peak
             clusters.reverse()
             rounds[load].append(together(clusters, case, [case.flood, load], seconds))
     after, spared = (phase.goodput(RECOVERY_SECONDS - 2)

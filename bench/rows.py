@@ -51,7 +51,7 @@ class Plan:
 
 QUICK = {'keys': 100000, 'interval_ms': 500, 'seconds': 3, 'turn_seconds': 3, 'turns': 1, 'puts': 0, 'rest_seconds': 2, 'deadline_seconds': 240}
 # Turns are short, because the machine's speed changes within seconds. A million puts are about as many as kvd compacts at a time.
-FULL = {'keys': 1000000, 'interval_ms': 500, 'seconds': 11, 'turn_seconds': 3, 'turns': 4, 'puts': 1000000, 'rest_seconds': RECLAIM_SECONDS,
+FULL = {'keys': 1000000, 'interval_ms': 500, 'seconds': 11, 'turn_seconds': 3, 'turns': 2, 'puts': 1000000, 'rest_seconds': RECLAIM_SECONDS,
         'deadline_seconds': 12 * 3600}
 
 # Rows that have kvd beside its floor (bench/compare/quorum_floor.c): the operation, and what the floor does for it.
