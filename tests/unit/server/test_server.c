@@ -235,12 +235,17 @@ static void requests_in_one_burst_share_syncs_and_all_are_answered(void **state)
 		answered[said.id - 1000] = true;
 	}
 	struct msg ask = {.opcode = OP_STATUS}, said;
-	assert_true(wire_call(&w, &ask, &said));
+	/* The counters agree only while no group is under way. */
+	usec_t until_us = clock_mono_us() + PATIENCE_SEC * USEC_PER_SEC;
+	uint64_t batches;
+	do {
+		assert_true(clock_mono_us() < until_us);
+		assert_true(wire_call(&w, &ask, &said));
+		/* One for the identity, one for each group, and a second if the shards' parts were written in parallel. */
+		batches = 1 + counter(&said.status, "commit_groups") + counter(&said.status, "commit_split_groups");
+	} while (counter(&said.status, "store_syncs") != batches);
 	assert_true(counter(&said.status, "commit_writes") > counter(&said.status, "commit_groups"));
-	/* One sync a group, and one of the identity; a group may be under way while the counters are read. */
-	uint64_t groups = counter(&said.status, "commit_groups");
-	assert_in_range(counter(&said.status, "store_syncs"), groups + 1, groups + 2);
-	assert_true(counter(&said.status, "store_batches") <= groups + 2);
+	assert_true(counter(&said.status, "store_batches") <= batches + 1);
 	assert_true(counter(&said.status, "requests_crossed") > 0);
 	assert_int_equal(said.status.shards, 2);
 	wire_close(&w);
