@@ -94,9 +94,10 @@ FIGURES = [
            'A node misses one write of every key and returns to an idle cluster. Both caches have 8 MiB.'),
     Figure('Copying to a new node, keys/s', 'join', 'kvd_ops', 1, 'A fourth node joins an idle cluster. Both caches have 8 MiB.'),
     Figure('Goodput under overload, % of the peak', 'overload_fresh', 'share of peak goodput', 0.01,
-           '256 clients keep 256 strong puts in flight each, on a new cluster. The peak is the best of all loads from 64 to 65,536 in flight.'),
+           '256 clients keep 256 strong puts in flight each, on a new cluster. The peak is that of a second cluster, which runs at the same time '
+           'on the same core with 1,024 or 4,096 in flight. The load generators have the other core.'),
     Figure('Goodput of the Redis port under overload, % of its peak', 'overload_redis', 'share of peak goodput', 0.01,
-           "The same with SETs. The load generator shares the nodes' cores, so both figures vary by a fifth between runs."),
+           'The same with SETs.'),
 ]
 
 LINES = [line for lines in SECTIONS.values() for line in lines]
@@ -131,9 +132,9 @@ def shown_rows(rows):
 
 def origin(rows):
     rows = sorted(rows, key=lambda row: row['when'])
-    builds = list(dict.fromkeys(row['build'] for row in rows))
-    others = ''.join(dict.fromkeys(f' {row["build"]} ran on {row["other_cpu"]}.' for row in rows if 'other_cpu' in row))
-    return f'Commit{"s" * (len(builds) > 1)} {" and ".join(builds)}, measured on {rows[-1]["when"].split()[0]}.{others}\n'
+    last = {row['build']: row for row in rows}
+    builds = [f'{build} on {row["when"].split()[0]}' + (f' ({row["other_cpu"]})' if 'other_cpu' in row else '') for build, row in last.items()]
+    return f'Measured at commit{"s" * (len(builds) > 1)} {", ".join(builds)}.\n'
 
 
 def measured(lines, rows):
