@@ -97,7 +97,7 @@ FIGURES = [
            '256 clients keep 256 strong puts in flight each, on a new cluster. The peak is that of a second cluster, which runs at the same time '
            'on the same core with 1,024 or 4,096 in flight. The load generators have the other core.'),
     Figure('Goodput of the Redis port under overload, % of its peak', 'overload_redis', 'share of peak goodput', 0.01,
-           'The same with SETs. Its standard error is about 9 points, and that of the native figure about 2.'),
+           'The same with SETs. The saved results have the `standard_error` of both figures; noise can put one above 100.'),
 ]
 
 LINES = [line for lines in SECTIONS.values() for line in lines]
