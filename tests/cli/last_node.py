@@ -136,7 +136,7 @@ def strong_commands_come_after_the_writes_that_their_node_holds(c):
         equal(r.pipeline([[*ANY, 'DEL', 'old'], *([*ANY, 'SET', key, 5] for key in keys)]), [':1'] + ['+OK'] * 8)
         contains(r('EVAL', "return redis.call('GET', 'k3')", 0), '-TRYAGAIN')
     with selected(c, 'cache') as r:  # so many that a flush which does not wait overtakes some
-        equal(set(r.pipeline([['SET', n, 1] for n in range(4000)])), {'+OK'})
+        equal(set(r.pipeline([['SET', n, 1] for n in range(10000)])), {'+OK'})
     together([lambda: c.start('n2'), *(functools.partial(follow, *row) for row in followers)])
     wait_until_serving(c, ['n1', 'n2'])
     for node in 0, 1:
