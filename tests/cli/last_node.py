@@ -158,8 +158,9 @@ def a_session_counts_shared_commits_and_large_deletions(_):
         c.kill('n2')
         c.kill('n3')
         equal(idle('GET', 'k11000'), '$-1')
-        for r in sharing, deleting:
-            contains(r('GET', 'k11000'), '-TRYAGAIN')
+        # Which keys a session forgets depends on the bucket's number, which may be random.
+        for r, keys in (sharing, range(500)), (deleting, ['k11000']):
+            equal(any(str(r('GET', key)).startswith('-TRYAGAIN') for key in keys), True)
 
 
 def main(kvctl, kvd):
