@@ -76,6 +76,7 @@ kv_tests += {'name': 'sim_deletions', 'suite': get_option('mutants') ? 'mutants'
   'deps': [sim_dep], 'timeout': 900}
 kv_tests += {'name': 'sim_stalls', 'suite': 'sim', 'sources': files('port/test_sim_stalls.c', 'run/batch.c'), 'deps': [sim_dep],
   'timeout': 900}
+kv_tests += {'name': 'sim_session', 'suite': 'sim', 'sources': files('port/test_sim_session.c'), 'deps': [sim_dep]}
 kv_tests += {'name': 'sim_pages', 'suite': ['sim', 'seeds'], 'sources': files('pages/test_sim_pages.c', 'run/batch.c'), 'deps': [sim_dep],
   'timeout': 900}
 kv_tests += {'name': 'sim_held', 'suite': ['sim', 'seeds'], 'sources': files('held/test_sim_held.c', 'run/batch.c'), 'deps': [sim_dep],

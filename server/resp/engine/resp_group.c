@@ -31,6 +31,7 @@ struct attempt {
 	enum view_verdict verdict;
 	const struct view_key *conflict;
 	bool in_doubt;
+	bool lacks_versions; /* a retry of its commit has learned the outcome, but not the results */
 };
 
 struct group {
@@ -347,6 +348,7 @@ static void on_committed(struct resp_request *r, const struct msg *reply)
 	struct group *g = r->owner;
 	g->request = NULL;
 	g->a.in_doubt = r->in_doubt;
+	g->a.lacks_versions = reply->opcode == OP_TXN && reply->result.update.lost;
 	g->claimant.attempt_us = resp_engine_now_us(g->engine) - g->a.began_us;
 	if (status_class(reply->result.status) == STATUS_DONE)
 		g->a.verdict = resp_view_committed(&g->view, &g->a.commit, &reply->result, &g->a.conflict);
@@ -387,7 +389,7 @@ static void succeed(struct group *g)
 		bool is_noted = op->pipeline == noted && op->policy.level == noted_level;
 		for (const struct view_key *k = NULL; !is_noted && (k = resp_view_next(&g->view, k));)
 			resp_level_note(&op->pipeline->level, &op->policy, k->bucket, k->key, k->version);
-		if (op == g->deleting)
+		if (op == g->deleting || g->a.lacks_versions)
 			resp_level_note_many(&op->pipeline->level, &op->policy);
 		noted = op->pipeline;
 		noted_level = op->policy.level;

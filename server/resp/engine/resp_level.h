@@ -49,7 +49,7 @@ void resp_level_apply(struct resp_level *own, const struct bucket_policy *policy
 void resp_level_note(struct resp_level *own, const struct bucket_policy *policy, uint32_t bucket, struct slice key,
 		     struct version version);
 
-/** The connection has written keys that it cannot list, so a session trusts none of the versions that it remembers. */
+/** The connection cannot list the keys or versions that it has written, so a session trusts none that it remembers. */
 void resp_level_note_many(struct resp_level *own, const struct bucket_policy *policy);
 
 /** Takes the TOKEN, which may be empty, of a response about KEY. */

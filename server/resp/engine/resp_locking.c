@@ -46,6 +46,8 @@ static bool build(struct resp_request *r, struct msg *m)
 static void deliver(struct resp_op *op, const struct msg_txn *txn, const struct msg_result *all, uint32_t at)
 {
 	bool is_lost = all->update.lost || all->txn.count != txn->count, goes_on = true;
+	if (is_lost)
+		resp_level_note_many(&op->pipeline->level, &op->policy);
 	for (uint32_t i = 0; i < op->step_count && goes_on; i++) {
 		const struct txn_step *step = &txn->steps[at + i];
 		const struct msg_result result = is_lost ? (struct msg_result){.update.lost = true}

@@ -7,10 +7,12 @@
 #include "server/resp/engine/resp_group.h"
 #include "server/resp/engine/resp_request.h"
 #include "tests/sim/node/wire.h"
+#include "tests/sim/txn/request.h"
 
 #define CROSSING_MAX_US  200u
 #define ADMISSION_MAX_US (30 * USEC_PER_MSEC)
 #define MEMORY_SIZE      (1u << 30)
+#define PAGE_BYTES       1024u
 #define SCARCE_PPM       200000u /* of processes: until healing, only small views fit */
 
 /* --- timers --- */
@@ -181,6 +183,14 @@ static void on_answered(struct sim_guest *guest, uint64_t token, const struct ms
 		link = ilist_next(&h->sent, link);
 	KV_ASSERT(link && reply->reply);
 	h->has_lacked_space |= reply->result.status == KV_NO_SPACE;
+	if (h->loses_commit && reply->opcode == OP_TXN && reply->result.status == KV_OK) {
+		static const struct msg doubt = {.opcode = OP_TXN,
+						 .id = 1,
+						 .reply = true,
+						 .result = {.status = KV_IN_DOUBT, .in_doubt = true}};
+		h->loses_commit = false;
+		reply = &doubt;
+	}
 	route(h, container_of(link, struct hosted, link), reply);
 }
 
@@ -211,6 +221,28 @@ static void broadcast(struct resp_engine *e, const struct msg *m)
 }
 
 /* --- life --- */
+
+void sim_host_start_cluster(struct sim *sim, uint64_t seed, uint32_t nodes)
+{
+	struct sim_options o;
+	sim_options_draw(seed, nodes, &o);
+	for (int kind = 0; kind < SIM_CLASS_COUNT; kind++)
+		(void)sim_options_take_out(&o, (enum sim_class)kind);
+	o.mix.txn = true;
+	o.mix.page_size = PAGE_BYTES;
+	o.replicas = 3;
+	o.record_cache_bytes = 1 << 20;
+	o.codec = false;
+	o.tick_us = 0;
+	o.net_base_us = o.net_tail_us = 100;
+	o.disk_min_us = 300;
+	o.disk_max_us = 1000;
+	sim_init(sim, &o);
+	bool is_ready = sim_start(sim) && sim_catalog_create_strong(sim, SIM_TXN_BUCKET);
+	KV_ASSERT(is_ready);
+	sim_until(sim, NULL, 2 * USEC_PER_SEC + rng_below(&sim->rng, PING_INTERVAL_US));
+	sim->healed = true;
+}
 
 static void on_crashed(struct sim_guest *guest) { sim_host_stop(host_at(guest)->node); }
 

@@ -39,9 +39,13 @@ struct sim_host {
 	usec_t claimed_us[SIM_NODES_MAX]; /* when its last claim reaches each node; a link keeps their order */
 	uint32_t delay_ppm;               /* of requests: they wait for admission */
 	uint32_t stall_ppm;               /* of looks at the clock: time has passed */
+	bool loses_commit;                /* the next transaction that commits is answered as in doubt */
 	bool has_lacked_space;
 	void (*close_all)(struct sim_host *host);
 };
+
+/** Starts SIM, which is zeroed, without faults: one data centre, the default time-outs, small pages and SIM_TXN_BUCKET. */
+void sim_host_start_cluster(struct sim *sim, uint64_t seed, uint32_t nodes);
 
 /** The port of N, which is ready; started if need be. When it ends, CLOSE_ALL has to release its pipelines. */
 struct sim_host *sim_host_of(struct sim_node *n, void (*close_all)(struct sim_host *host));

@@ -21,7 +21,7 @@
 #define PAUSED_WAIT_MAX_US (1 * USEC_PER_SEC)
 #define THINK_MAX_US       (1 * USEC_PER_MSEC)
 
-enum { SEEDS_DEFAULT = 2, NODES_MOST = 5, PAGE_BYTES = 1024, BACKLOG = 40, FIELDS = 300 };
+enum { SEEDS_DEFAULT = 2, NODES_MOST = 5, BACKLOG = 40, FIELDS = 300 };
 
 enum load { LOAD_STRING, LOAD_HASH, LOAD_QUEUE, LOAD_STREAM, LOAD_SCRIPT };
 
@@ -114,28 +114,6 @@ static void close_writer(struct sim_host *host)
 	buf_release(&w->operand);
 }
 
-/** One data centre, with the default time-outs. */
-static void start_cluster(struct sim *sim, uint64_t seed, uint32_t nodes)
-{
-	struct sim_options o;
-	sim_options_draw(seed, nodes, &o);
-	for (int kind = 0; kind < SIM_CLASS_COUNT; kind++)
-		(void)sim_options_take_out(&o, (enum sim_class)kind);
-	o.mix.txn = true;
-	o.mix.page_size = PAGE_BYTES;
-	o.replicas = 3;
-	o.record_cache_bytes = 1 << 20;
-	o.codec = false;
-	o.tick_us = 0;
-	o.net_base_us = o.net_tail_us = 100;
-	o.disk_min_us = 300;
-	o.disk_max_us = 1000;
-	sim_init(sim, &o);
-	assert_true(sim_start(sim) && sim_catalog_create_strong(sim, SIM_TXN_BUCKET));
-	sim_until(sim, NULL, 2 * USEC_PER_SEC + rng_below(&sim->rng, PING_INTERVAL_US));
-	sim->healed = true;
-}
-
 /** Runs for US, and returns the longest wait at a node that is not paused. */
 static usec_t measure(struct sim *sim, struct writer *writers, usec_t us)
 {
@@ -154,7 +132,7 @@ static bool waits_are_short(enum load load, uint64_t seed)
 	struct writer writers[NODES_MOST];
 	struct sim *sim = xcalloc(1, sizeof *sim);
 	uint32_t nodes = seed % 4 == 0 ? NODES_MOST : 3;
-	start_cluster(sim, seed, nodes);
+	sim_host_start_cluster(sim, seed, nodes);
 	sim->on_answer_arg = writers;
 	for (uint32_t i = 0; i < nodes; i++) {
 		struct sim_host *host = sim_host_of(&sim->nodes[i], close_writer);
@@ -222,7 +200,7 @@ static void a_slow_script_runs_again_after_one_conflict(void **state)
 		{.step = step, .take = take, .rewind = forget, .done = count_success}};
 	struct writer writers[ARRAY_SIZE(events)];
 	struct sim *sim = xcalloc(1, sizeof *sim);
-	start_cluster(sim, /* seed= */ 1, /* nodes= */ 3);
+	sim_host_start_cluster(sim, /* seed= */ 1, /* nodes= */ 3);
 	sim->on_answer_arg = writers;
 	for (uint32_t i = 0; i < ARRAY_SIZE(writers); i++) {
 		struct sim_host *host = sim_host_of(&sim->nodes[i], close_writer);
