@@ -546,7 +546,7 @@ static int verify_directory(struct ctl *ctl, const char *path)
 static int verify_collections(struct ctl *ctl, const struct backup_parts *parts)
 {
 	int code = backup_check_collections(ctl);
-	if (code == BACKUP_CHECK_KILLED)
+	if (code == BACKUP_CHECK_FAILED)
 		return 1;
 	struct backup_info info;
 	for (size_t i = 0; code != 0 && code != EXIT_DAMAGED && i < parts->count; i++) {

@@ -127,7 +127,11 @@ int backup_check_collections(struct ctl *ctl)
 		ctl_say(ctl,
 			"large collections were not checked: signal %d ended kvd, perhaps for lack of memory; run this again",
 			r.signal);
-		return BACKUP_CHECK_KILLED;
+		return BACKUP_CHECK_FAILED;
+	}
+	if (r.pid >= 0 && code == EXIT_FAILURE) {
+		ctl_say(ctl, "large collections were not checked; fix the error above and run this again");
+		return BACKUP_CHECK_FAILED;
 	}
 	if (code != 0 && code != EXIT_DAMAGED)
 		ctl_say(ctl,

@@ -33,9 +33,12 @@ int cmd_backup_rm(struct ctl *ctl);
 int cmd_backup_restore(struct ctl *ctl);
 
 enum { FEATURE_LEVEL_HELD = 6 };   /* from which a node may hold writes */
-enum { BACKUP_CHECK_KILLED = -1 }; /* in place of an exit code */
+enum { BACKUP_CHECK_FAILED = -1 }; /* in place of an exit code */
 
-/** Has kvd look for missing pages in the parts that the operands name. Returns its exit code, and has reported any but 0. */
+/**
+ * Has kvd look for missing pages in the parts that the operands name. Returns its exit code, or BACKUP_CHECK_FAILED if an error
+ * or a signal ended the check. It has reported any result but 0.
+ */
 int backup_check_collections(struct ctl *ctl);
 int cmd_unsafe_recover(struct ctl *ctl);
 int cmd_bucket_create(struct ctl *ctl);

@@ -156,10 +156,13 @@ def afterwards_every_check_passes_and_no_page_is_left_over(c):
     c.must('backup', 'verify', 'repaired')
     parts = glob.glob(os.path.join(c.dir, 'n*/data/backups/repaired'))
     c.must('backup', 'verify', *parts)
-    with open(os.open(c.path('killed'), os.O_WRONLY | os.O_CREAT, 0o700), 'w', encoding='ascii') as file:
-        file.write('#!/bin/sh\nkill -KILL $$\n')
-    code, _, talk = c.run('backup', 'verify', *parts, KVD=c.path('killed'))
-    equal((code, 'signal 9' in talk), (1, True))
+    for fault, why in ('kill -KILL $$', 'signal 9'), ('ulimit -n 5', 'Too many open files'):
+        with open(c.path('faulty'), 'w', encoding='utf-8') as file:
+            file.write(f'#!/bin/sh\n{fault}\nexec "{c.environment["KVD"]}" "$@"\n')
+        os.chmod(c.path('faulty'), 0o700)
+        code, _, talk = c.run('backup', 'verify', *parts, KVD=c.path('faulty'))
+        contains(talk, why)
+        equal(code, 1)
     with connect(c) as r:
         equal(r('FLUSHDB'), '+OK')
     wait_for('the sweep', lambda: usage(c, 'data')['bytes'] == 0 and usage(c, 'other')['bytes'] < 100, PATIENCE)
