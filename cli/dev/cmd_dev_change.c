@@ -38,6 +38,21 @@ static int write_endpoints(const struct dev *dev)
 	return 0;
 }
 
+static bool is_member(struct ctl *ctl, const char *name, int *ret_code)
+{
+	struct kv_node *nodes;
+	size_t count;
+	struct kv_error err;
+	bool found = false;
+	*ret_code = kv_nodes(ctl->client, &nodes, &count, &err) == KV_OK ? 0 : ctl_fail(ctl, NULL, &err);
+	if (*ret_code != 0)
+		return false;
+	for (size_t i = 0; i < count; i++)
+		found |= strcmp(nodes[i].name, name) == 0 && nodes[i].state != KV_NODE_REMOVED;
+	kv_nodes_free(nodes);
+	return found;
+}
+
 /* ---- dev add ------------------------------------------------------------------------------------------------------ */
 
 /** The node that is to be replaced; REPLACES its index in the map. NULL after a mistake, which it has told. */
@@ -90,6 +105,16 @@ static int start_and_stage(struct dev *dev, uint16_t replaces)
 	return 0;
 }
 
+/** The wait for a change also ends if another operator discards it or removes the node. */
+static int check_joined(struct ctl *ctl, const char *name)
+{
+	int code = 0;
+	if (is_member(ctl, name, &code) || code != 0)
+		return code;
+	ctl_say(ctl, "%s is not in the cluster: its join was cancelled meanwhile; see kvctl node ls", name);
+	return status_exit_code(KV_REFUSED);
+}
+
 static int run_add(struct dev *dev)
 {
 	uint16_t replaces = KV_NODE_NONE;
@@ -120,6 +145,8 @@ static int run_add(struct dev *dev)
 	else
 		buf_printf(&own, "%s joins", name);
 	code = change_commit_own(dev->ctl, buf_cstr(&own));
+	if (code == 0)
+		code = check_joined(dev->ctl, name);
 	if (code != 0)
 		return code;
 	if (replaced && dev_drop_node(dev, replaced, &err) != KV_OK)
@@ -143,21 +170,6 @@ int cmd_dev_add(struct ctl *ctl)
 }
 
 /* ---- dev remove --------------------------------------------------------------------------------------------------- */
-
-static bool is_member(struct ctl *ctl, const char *name, int *ret_code)
-{
-	struct kv_node *nodes;
-	size_t count;
-	struct kv_error err;
-	bool found = false;
-	*ret_code = kv_nodes(ctl->client, &nodes, &count, &err) == KV_OK ? 0 : ctl_fail(ctl, NULL, &err);
-	if (*ret_code != 0)
-		return false;
-	for (size_t i = 0; i < count; i++)
-		found |= strcmp(nodes[i].name, name) == 0 && nodes[i].state != KV_NODE_REMOVED;
-	kv_nodes_free(nodes);
-	return found;
-}
 
 /** The cluster does not know it, or let it go: it is not started with the others any more. */
 static int forget(struct dev *dev, struct dev_node *node)

@@ -79,6 +79,20 @@ def a_commit_does_not_take_what_is_staged_after_it_has_listed_the_changes(kvctl,
         contains(ctl.must('cluster', 'plan').decode(), 'n2 weight 300')
 
 
+def dev_add_fails_if_another_operator_cancels_the_join(kvctl, kvd):
+    with Cluster(kvctl, kvd, nodes=3) as ctl:
+        ctl.must('cluster', 'pause')
+        with running(ctl, 'dev', 'add', '--dir', ctl.dir) as add:
+            hear(add, 'committed')
+            ctl.must('node', 'remove', 'n4')
+            ctl.must('cluster', 'commit')
+            ctl.must('cluster', 'resume')
+            equal(add.wait(PATIENCE), 11)
+            hear(add, 'n4 is not in the cluster')
+        ctl.must('dev', 'add', '--dir', ctl.dir, seconds=PATIENCE)
+        equal(list(states(ctl).values()).count('normal'), 4)
+
+
 def the_large_zone_of_three_can_be_lost_and_that_of_two_cannot(kvctl, kvd):
     def zones():
         return [(zone['voters'], zone['losable']) for zone in ctl.json('status')['zones']]
@@ -165,6 +179,7 @@ def a_new_node_frees_space_on_the_others(kvctl, kvd):
 TESTS = [
     a_plan_changes_nothing_and_a_command_commits_only_its_own_change,
     a_commit_does_not_take_what_is_staged_after_it_has_listed_the_changes,
+    dev_add_fails_if_another_operator_cancels_the_join,
     the_large_zone_of_three_can_be_lost_and_that_of_two_cannot,
     a_drain_that_does_not_fit_needs_force_and_leaves_room_for_writes,
     a_new_node_frees_space_on_the_others,
