@@ -76,7 +76,8 @@ def save(plan, tools, row):
     with open(report.RESULTS, encoding='utf-8') as file:
         before = json.load(file)
     kept = [{**one, 'cpu': one.get('cpu', before['about']['cpu'])} for one in before['rows']]
-    peers = {peer.split()[0]: peer for peer in before['about'].get('peers', []) + tools.versions()}  # other rows may be of those that are not here
+    measured = [peer for peer in tools.versions() if peer.split()[0].lower() in (row['peer'] or '').lower()]
+    peers = {peer.split()[0]: peer for peer in before['about'].get('peers', []) + measured}
     at = next((i for i, one in enumerate(kept) if one['row'] == row['row']), len(kept))
     kept[at:at + 1] = [{**row, 'cpu': machine.settings()['cpu']}]
     about = {**machine.settings(), 'peers': list(peers.values()), 'keys': plan.keys, 'value_size': rows.VALUE_SIZE, 'clients': rows.CLIENTS,
