@@ -7,7 +7,7 @@
 
 enum { SEEDS_DEFAULT = 100, MEMBERSHIP_ONE_IN = 8 };
 
-static void a_reverted_node_is_kept_out_and_no_other_one(void **state)
+static void a_batch_of_seeds_keeps_out_only_reverted_nodes(void **state)
 {
 	uint64_t first = batch_number("KV_SIM_FIRST", 1),
 		 count = batch_length("KV_SIM_REVERT_SEEDS", SEEDS_DEFAULT);
@@ -28,7 +28,7 @@ static void a_reverted_node_is_kept_out_and_no_other_one(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_reverted_node_is_kept_out_and_no_other_one),
+		cmocka_unit_test(a_batch_of_seeds_keeps_out_only_reverted_nodes),
 	};
 	return test_run("sim_revert", tests);
 }

@@ -365,7 +365,7 @@ static bool fails(uint64_t seed)
 	return violated;
 }
 
-static void many_deletions_are_all_or_nothing_under_faults(void **state)
+static void a_batch_of_seeds_deletes_all_keys_or_none(void **state)
 {
 	uint64_t first = batch_number("KV_SIM_FIRST", 1),
 		 count = batch_length("KV_SIM_DELETION_SEEDS", SEEDS_DEFAULT);
@@ -393,7 +393,7 @@ static void seeded_bugs_are_noticed(void **state)
 
 int main(void)
 {
-	static const struct CMUnitTest tests[] = {cmocka_unit_test(many_deletions_are_all_or_nothing_under_faults)};
+	static const struct CMUnitTest tests[] = {cmocka_unit_test(a_batch_of_seeds_deletes_all_keys_or_none)};
 	static const struct CMUnitTest hunts[] = {cmocka_unit_test(seeded_bugs_are_noticed)};
 	if (mutant_is_built() && !getenv("KV_SIM_DELETION_SEEDS"))
 		return test_run("sim_deletions", hunts);

@@ -373,7 +373,7 @@ static void run_seed(uint64_t seed, struct cover *cover)
 	cover_add(cover, &sim->cover);
 }
 
-static void each_group_gets_each_job_once_and_loses_none(void **state)
+static void a_batch_of_seeds_gives_each_group_each_job_once(void **state)
 {
 	uint64_t first = batch_number("KV_SIM_FIRST", 1),
 		 count = batch_length("KV_SIM_GROUPS_SEEDS", SEEDS_DEFAULT);
@@ -390,7 +390,7 @@ static void each_group_gets_each_job_once_and_loses_none(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-		cmocka_unit_test(each_group_gets_each_job_once_and_loses_none),
+		cmocka_unit_test(a_batch_of_seeds_gives_each_group_each_job_once),
 	};
 	return test_run("sim_groups", tests);
 }
