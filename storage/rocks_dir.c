@@ -10,7 +10,24 @@
 
 #include "base/buf.h"
 
-#define MANIFEST_PREFIX "MANIFEST-"
+#define MANIFEST_PREFIX   "MANIFEST-"
+#define UNFINISHED_SUFFIX ".tmp" /* of a checkpoint's directory while RocksDB fills it */
+
+char *rocks_dir_strip(const char *path, char *message)
+{
+	size_t size = strlen(path);
+	for (char *blank = message; (blank = strchr(blank, ' ')); blank++) {
+		if (strncmp(blank + 1, path, size) != 0)
+			continue;
+		const char *rest = blank + 1 + size;
+		bool is_unfinished = strncmp(rest, UNFINISHED_SUFFIX, strlen(UNFINISHED_SUFFIX)) == 0;
+		if (*rest != '/' && !is_unfinished)
+			continue;
+		rest += *rest == '/';
+		memmove(blank + 1, rest, strlen(rest) + 1);
+	}
+	return message;
+}
 
 enum kv_status rocks_dir_damaged(const char *path, const char *what, struct error *err)
 {

@@ -38,6 +38,12 @@ void rocks_files_release(struct rocks_files *files);
 void rocks_file_name(uint64_t number, const char *suffix, char ret[static ROCKS_NAME_SIZE]);
 
 /**
+ * Removes the directory PATH from the file names in MESSAGE, in place, and returns MESSAGE. RocksDB puts the cause of an
+ * error after a file's whole path, where struct error may have no room left.
+ */
+char *rocks_dir_strip(const char *path, char *message);
+
+/**
  * Fills ERR with what to do about a damaged store and returns KV_CORRUPT. Acknowledged writes may be gone, and a node that
  * went on without them would break promises it made to others: it is replaced, not repaired.
  */

@@ -26,6 +26,7 @@ static enum kv_status keyring_lost(const char *path, struct error *err)
 static enum kv_status open_error(const char *path, char *message, struct error *err)
 {
 	enum kv_status status = rocks_status_of(message);
+	rocks_dir_strip(path, message);
 	if (strstr(message, "While lock file") || strstr(message, "lock hold by current process"))
 		status = error_set(err, KV_REFUSED,
 				   "the store in %s is open in another process; stop that process first", path);
@@ -37,7 +38,7 @@ static enum kv_status open_error(const char *path, char *message, struct error *
 	else if (status == KV_CORRUPT || strstr(message, "No such file"))
 		status = rocks_dir_damaged(path, message, err);
 	else
-		status = error_set(err, KV_IO, "cannot open the store in %s: %s", path, message);
+		status = error_set(err, KV_IO, "cannot open the store in %.100s: %s", path, message);
 	rocksdb_free(message);
 	return status;
 }
@@ -219,7 +220,7 @@ enum kv_status store_rocks_open(const struct rocks_config *config, struct store 
 				"this build of RocksDB returns wrong results for cache-only reads; install the packaged "
 				"build");
 		else if (status != KV_OK)
-			error_set(err, status, "cannot use the store in %s: %s", c.path, r->failure.message);
+			error_set(err, status, "cannot use the store in %.100s: %s", c.path, r->failure.message);
 	}
 	if (status == KV_OK && !c.read_only &&
 	    !sync_marker_begin(&r->marker, r->directory, rocksdb_get_latest_sequence_number(r->db)))

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "storage/rocks_view.h"
 
+#include "storage/rocks_dir.h"
+
 enum { OPEN_FILES_MAX = 256 }; /* with a limit, most table files are opened only when they are read */
 
 /** Opens "default" and those of our tables that are among the COUNT names in PRESENT. */
@@ -47,7 +49,7 @@ enum kv_status rocks_view_open(struct rocks_view *view, const char *path, const 
 	if (!message)
 		return KV_OK;
 	bool is_io = strncmp(message, "IO error", strlen("IO error")) == 0 && !strstr(message, "No such file");
-	enum kv_status status = error_set(err, is_io ? KV_IO : KV_CORRUPT, "%s", message);
+	enum kv_status status = error_set(err, is_io ? KV_IO : KV_CORRUPT, "%s", rocks_dir_strip(path, message));
 	rocksdb_free(message);
 	return status;
 }

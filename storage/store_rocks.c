@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "storage/keyspace.h"
+#include "storage/rocks_dir.h"
 #include "storage/rocks_write.h"
 
 /* Table numbers are cipher domains, which makes them part of an encrypted store's format. */
@@ -70,7 +71,7 @@ enum kv_status store_rocks_fail(struct store_rocks *r, const char *what, char *m
 	int error = pthread_mutex_lock(&r->failure_mutex);
 	KV_ASSERT(error == 0);
 	if (r->failure.status == KV_OK) {
-		error_set(&r->failure, status, "%s: %s", what, message);
+		error_set(&r->failure, status, "%s: %s", what, rocks_dir_strip(r->path, message));
 		atomic_store(&r->failed, (int)status);
 	}
 	error = pthread_mutex_unlock(&r->failure_mutex);
@@ -469,6 +470,7 @@ enum kv_status store_rocks_checkpoint(struct store *s, const char *path, struct 
 		rocksdb_checkpoint_object_destroy(checkpoint);
 	if (!message)
 		return r->cipher ? keyring_copy(r->path, path, err) : KV_OK;
+	rocks_dir_strip(r->path, rocks_dir_strip(path, message));
 	enum kv_status status =
 		error_set(err, KV_IO, "cannot create a checkpoint in %.100s: %.100s", path, message);
 	rocksdb_free(message);

@@ -453,6 +453,36 @@ static void an_acknowledged_record_that_looks_torn_is_refused(void **state)
 	remove_root();
 }
 
+static void assert_says(const struct error *err, const char *part)
+{
+	if (!strstr(err->message, part))
+		fail_msg("'%s' is not in '%s'", part, err->message);
+}
+
+static void a_long_path_does_not_crowd_out_the_cause_of_an_error(void **state)
+{
+	CLEANUP(image_release) struct image image = {0};
+	CLEANUP(buf_release) struct buf path = BUF_INIT;
+	struct error err;
+	struct store *s = make_store();
+	buf_printf(&path, "%s/CURRENT/%0150d", root, 0);
+	assert_int_equal(store_rocks_checkpoint(s, buf_cstr(&path), &err), KV_IO);
+	assert_says(&err, "Not a directory");
+	store_close(s);
+
+	image_take(&image);
+	remove_root();
+	snprintf(root + strlen(root), sizeof root - strlen(root), " %0150d", 0);
+	assert_int_equal(mkdir(root, 0700), 0);
+	image_put(&image, image_find(&image, "LOCK"));
+	buf_clear(&path);
+	buf_printf(&path, "%s/LOCK", root);
+	assert_int_equal(mkdir(buf_cstr(&path), 0700), 0);
+	assert_int_equal(open_store(&s, &err), KV_IO);
+	assert_says(&err, "LOCK: Is a directory");
+	remove_root();
+}
+
 int main(int argc, char **argv)
 {
 	static const struct CMUnitTest tests[] = {
@@ -467,6 +497,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(a_torn_last_record_is_dropped_and_reported),
 		cmocka_unit_test(a_garbled_last_record_is_dropped_only_if_the_mark_proves_it_unacknowledged),
 		cmocka_unit_test(an_acknowledged_record_that_looks_torn_is_refused),
+		cmocka_unit_test(a_long_path_does_not_crowd_out_the_cause_of_an_error),
 	};
 	if (argc > 1)
 		seed = strtoull(argv[1], NULL, 10);
