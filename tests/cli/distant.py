@@ -24,23 +24,33 @@ TRIP = 0.4
 
 
 class Relay:
-    """Delays each direction by half a round trip, and a new connection by a whole one, as TCP's handshake would."""
+    """Delays each direction by half a round trip, and a new connection by a whole one, as TCP's handshake would.
+
+    A real link first responds after one round trip, which tells a client that the node is distant and not hung.
+    On loopback that must be TLS's first response, so the handshake's delay comes after it.
+    """
 
     def __init__(self, loop):
         self.loop, self.port, self.tasks = loop, None, []
         server = asyncio.run_coroutine_threadsafe(asyncio.start_server(self.accept, '127.0.0.1', 0), loop).result()
         self.address = f'127.0.0.1:{server.sockets[0].getsockname()[1]}'
 
-    async def carry(self, reader, writer):
+    async def carry(self, reader, writer, *pauses):
+        pauses, due = iter(pauses), 0
+
+        def in_order(action):
+            nonlocal due
+            due = max(due + 1e-6, self.loop.time() + TRIP / 2 + next(pauses, 0))
+            self.loop.call_at(due, action)
         try:
             while data := await reader.read(1 << 16):
-                self.loop.call_later(TRIP / 2, lambda data=data: writer.is_closing() or writer.write(data))
+                in_order(lambda data=data: writer.is_closing() or writer.write(data))
         except OSError:
             pass
-        self.loop.call_later(TRIP / 2, writer.close)
+        in_order(writer.close)
 
     def accept(self, reader, writer):
-        self.loop.call_later(TRIP, lambda: self.tasks.append(self.loop.create_task(self.serve(reader, writer))))
+        self.tasks.append(self.loop.create_task(self.serve(reader, writer)))
 
     async def serve(self, reader, writer):
         try:
@@ -48,7 +58,7 @@ class Relay:
         except OSError:
             writer.close()
             return
-        await asyncio.gather(self.carry(reader, back_writer), self.carry(back_reader, writer))
+        await asyncio.gather(self.carry(reader, back_writer, 0, TRIP), self.carry(back_reader, writer))
 
 
 class Distant(Cluster):
