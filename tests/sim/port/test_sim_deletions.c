@@ -352,7 +352,7 @@ static bool fails(uint64_t seed)
 	sim_options_make_port(&options);
 	options.ops_max = 0;
 	options.mix.page_size = COLL_PAGE_SIZE; /* then the cluster never becomes a standby */
-	options.levels_behind = seed % 3 == 0;
+	options.levels_behind = seed % 3 == 0 ? feature_level_of(SIM_FEATURES) - FEATURE_DELETION_LISTS : 0;
 	sim_init(&w->sim, &options);
 	simulate(w);
 	for (uint32_t i = 0; i < options.node_count; i++)
