@@ -526,13 +526,16 @@ static uint64_t endless_ttl(const struct resp_view *v)
 	return core->map && core->map->desc.feature_level >= FEATURE_TTL_NEVER ? TTL_MS_MAX : 0;
 }
 
-/* All conditions hold at one instant, so it does not matter whether an absent key has had a value in between. */
+/*
+ * All conditions hold at one instant, so it does not matter whether an absent key has had a value in between. A key that was
+ * created and deleted again still gets a tombstone: it aborts a WATCH, and displaces an earlier held write.
+ */
 static struct txn_step step_of(const struct resp_view *v, const struct view_key *k)
 {
 	struct txn_step step = {STEP_CHECK, k->bucket, k->key, .has_expected = k->matters};
 	if (k->matters && k->existed)
 		step.expected = k->version;
-	if (!k->now.written || (k->matters && !k->existed && !k->now.exists))
+	if (!k->now.written)
 		return step;
 	step.kind = STEP_UPDATE;
 	step.update.action = k->now.exists ? UPDATE_SET : UPDATE_DELETE;
