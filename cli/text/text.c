@@ -30,16 +30,7 @@ static bool parse_with_unit(const char *text, const struct unit *units, size_t c
 	return false;
 }
 
-bool text_duration_ms(const char *text, uint64_t *ret_ms)
-{
-	static const struct unit units[] = {
-		{"ms", 1}, {"s", 1000}, {"m", 60 * 1000}, {"h", 3600 * 1000}, {"d", 24 * 3600 * 1000}};
-	uint64_t value;
-	if (!parse_with_unit(text, units, ARRAY_SIZE(units), &value))
-		return false;
-	*ret_ms = value;
-	return true;
-}
+bool text_duration_ms(const char *text, uint64_t *ret_ms) { return duration_parse_ms(slice_str(text), ret_ms); }
 
 static bool parse_between(const char *text, const struct unit *units, size_t count, uint64_t min, uint64_t max,
 			  uint64_t *ret)

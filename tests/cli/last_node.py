@@ -32,6 +32,8 @@ def a_connection_says_what_is_in_force(c):
     for bucket, choice, reads, writes in (
             (0, 'default', 'strong', 'strong'), (0, 'eventual one', 'eventual', 'strong'),
             (0, 'eventual any', 'eventual', 'eventual any'), (1, 'bounded 50', 'bounded 50', 'eventual one'),
+            (1, 'bounded=2s majority', 'bounded 2000', 'eventual majority'), (1, 'quorum', 'strong', 'strong'),
+            ('cache', 'bounded 1m 1', 'bounded 60000', 'strong'),
             ('cache', 'default', 'eventual', 'eventual any'), ('cache', 'strong', 'strong', 'strong'),
             ('allows', 'eventual', 'eventual', 'strong'), ('allows', 'session any', 'session', 'session any')):
         with selected(c, bucket) as r:
@@ -44,6 +46,8 @@ def a_level_that_cannot_apply_is_refused_with_the_reason(c):
     with connect(c) as r:
         for words, why in (('', 'syntax'), ('eventual', 'syntax'), ('eventual any', 'syntax'), ('GET x', 'syntax'),
                            ('strong any SET x 1', 'syntax'), ('bounded GET x', 'syntax'),
+                           ('bounded= GET x', 'syntax'), ('bounded=0s GET x', 'syntax'), ('bounded -1 GET x', 'syntax'),
+                           ('bounded=50d GET x', 'syntax'), ('bounded=2x GET x', 'syntax'),
                            ('eventual GET', "arguments for 'get'"), ('eventual FETCH x', "command 'FETCH'"),
                            ('eventual SELECT 1', 'no key'), ('eventual KV.WITH strong GET x', 'no key'),
                            ('eventual any INCR x', 'always strong'), ('eventual any SET x 1 NX', 'always strong'),
@@ -61,12 +65,19 @@ def a_level_that_cannot_apply_is_refused_with_the_reason(c):
             contains(reply, '--acks any')
 
 
+def expires_at_the_given_time(r):
+    far = 4_000_000_000_123
+    equal(r.pipeline([[*ANY, 'SET', 'at', 1, 'PXAT', far], ['PEXPIRETIME', 'at'], [*ANY, 'SET', 'at', 2, 'EXAT', 1000],
+                      ['EXISTS', 'at']]), ['+OK', f':{far}', '+OK', ':0'])
+
+
 def with_all_nodes_up_any_gives_the_usual_replies(c):
     for bucket in 0, 1, 'allows':
         with selected(c, bucket) as r:
             equal(r.pipeline([[*ANY, 'SET', 'x', 1], [*ANY, 'SETEX', 'y', 900, 1], ['INCR', 'x'], ['PERSIST', 'y'],
                               [*ANY, 'DEL', 'x', 'y', 'x', 'none'], ['EXISTS', 'x', 'y']]),
                   ['+OK', '+OK', ':2', ':1', ':2', ':0'])
+            expires_at_the_given_time(r)
 
 
 def leave_one_node(c):
@@ -113,6 +124,7 @@ def a_client_that_chooses_only_its_database_fills_and_invalidates_a_cache(c):
         equal(800 < int(r('TTL', 'page')[1:]) <= 900, True)
         equal(r.pipeline([['GET', 'page'], ['UNLINK', 'page', 'none'], ['MGET', 'page', 'other']]),
               [b'1', ':1', ['$-1', b'2']])
+        expires_at_the_given_time(r)
 
 
 def until_served(r, *commands):

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* KV.CONSISTENCY chooses the level of a connection, and KV.WITH that of one command. */
+#include "base/duration.h"
 #include "proto/msg_bucket.h"
 #include "server/resp/commands/resp_commands.h"
 
@@ -10,24 +11,56 @@
 static const char *const acks_names[] = {
 	[ACKS_ONE] = "one", [ACKS_MAJORITY] = "majority", [ACKS_ALL] = "all", [ACKS_ANY] = "any"};
 
+/** TEXT is a number of milliseconds, or a duration such as 2s. */
+static bool parse_bound(struct slice text, struct resp_choice *choice)
+{
+	int64_t number;
+	uint64_t bound_ms = 0;
+	if (decimal_parse(text, &number))
+		bound_ms = (uint64_t)number;
+	else if (!duration_parse_ms(text, &bound_ms))
+		return false;
+	choice->level = LEVEL_BOUNDED;
+	choice->staleness_ms = (uint32_t)bound_ms;
+	return bound_ms >= 1 && bound_ms <= UINT32_MAX;
+}
+
+/** Reads LEVEL at argv[1], also as kvctl spells it. Returns the index of the next argument, or 0 if it is not valid. */
+static uint32_t parse_level(const struct resp_call *call, struct resp_choice *choice)
+{
+	const struct slice word = call->argv[1];
+	const size_t at = strlen("bounded=");
+	if (word.size >= at && resp_is(slice_of(word.data, at), "bounded="))
+		return parse_bound(slice_of(word.data + at, word.size - at), choice) ? 2 : 0;
+	if (resp_is(word, "bounded"))
+		return call->argc > 2 && parse_bound(call->argv[2], choice) ? 3 : 0;
+	choice->level = LEVEL_STRONG;
+	if (resp_is(word, "quorum"))
+		return 2;
+	while (choice->level != LEVEL_DEFAULT && !resp_is(word, level_text(choice->level)))
+		choice->level--;
+	return choice->level != LEVEL_DEFAULT || resp_is(word, "default") ? 2 : 0;
+}
+
+/** ACKS_DEFAULT if WORD names none. */
+static enum msg_acks parse_acks(struct slice word)
+{
+	for (enum msg_acks acks = ACKS_ONE; acks <= ACKS_ANY; acks++) {
+		if (resp_is(word, acks_names[acks]))
+			return acks;
+	}
+	return resp_is(word, "1") ? ACKS_ONE : ACKS_DEFAULT;
+}
+
 /** Reads LEVEL [ACKS] from argv[1] on. Returns the index of the next argument, or 0 if there is no valid level. */
 static uint32_t parse_choice(const struct resp_call *call, struct resp_choice *ret)
 {
-	struct resp_choice choice = {.level = LEVEL_STRONG};
-	uint32_t next = 2;
-	int64_t bound_ms = 0;
-	while (choice.level != LEVEL_DEFAULT && !resp_is(call->argv[1], level_text(choice.level)))
-		choice.level--;
-	if (choice.level == LEVEL_DEFAULT && !resp_is(call->argv[1], "default"))
+	struct resp_choice choice = {0};
+	uint32_t next = parse_level(call, &choice);
+	if (next == 0)
 		return 0;
-	if (choice.level == LEVEL_BOUNDED && (next == call->argc || !decimal_parse(call->argv[next++], &bound_ms) ||
-					      bound_ms < 1 || bound_ms > UINT32_MAX))
-		return 0;
-	choice.staleness_ms = (uint32_t)bound_ms;
-	for (enum msg_acks acks = ACKS_ONE; acks <= ACKS_ANY && next < call->argc; acks++) {
-		if (resp_is(call->argv[next], acks_names[acks]))
-			choice.acks = acks;
-	}
+	if (next < call->argc)
+		choice.acks = parse_acks(call->argv[next]);
 	if (choice.acks != ACKS_DEFAULT && (choice.level == LEVEL_DEFAULT || choice.level == LEVEL_STRONG))
 		return 0;
 	*ret = choice;

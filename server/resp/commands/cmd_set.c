@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* SET, its older forms, and GETEX, which shares its options. A write that depends on nothing stored is OP_PUT. */
+/* SET, its older forms, and GETEX, which shares its options. A write that depends on nothing stored exists at every level. */
 #include "server/resp/commands/resp_update.h"
 
 /** Options of one group exclude each other, but each may be repeated. */
@@ -145,7 +145,7 @@ void cmd_set(struct resp_call *call)
 	r->update.want_old = o.given[GROUP_GET] != NULL;
 	if (condition == OPTION_IFEQ)
 		append_match(call, o.argument[GROUP_CONDITION]);
-	if (condition == OPTION_NONE && !r->update.keep_ttl && !r->update.want_old && r->update.expires_ms == 0)
+	if (condition == OPTION_NONE && !r->update.keep_ttl && !r->update.want_old)
 		put(call);
 	else
 		resp_update_ask(call, UPDATE_SET, r->update.want_old ? &resp_plan_previous : &plan_ok);
@@ -208,6 +208,7 @@ void cmd_getex(struct resp_call *call)
 		resp_steps_for_keys(call, STEP_READ, &resp_plan_value);
 	} else {
 		call->step.update.want_old = true;
+		call->step.update.if_ttl = kind_in(&o, GROUP_EXPIRY) == OPTION_PERSIST ? IF_TTL_SOME : 0;
 		resp_update_ask(call, UPDATE_KEEP, &resp_plan_previous);
 	}
 }

@@ -95,6 +95,8 @@ static bool build(struct resp_request *r, struct msg *m)
 				  .request = {.bucket = step.bucket, .key = step.key}};
 	else
 		resp_step_request(&step, m);
+	if (op->weak && m->opcode == OP_UPDATE)
+		m->opcode = OP_PUT; /* resp_request.c converts its time of expiry */
 	m->request.range.keys_only |= op->keys_only || slot->peeks;
 	if (op->is_large && d->operand.size == 0 && resp_op_command(op, &call))
 		coll_operand_encode(&call, &d->operand);

@@ -15,11 +15,13 @@ void resp_op_append_steps(struct resp_op *op, struct buf *steps)
 	}
 }
 
-/** A put that depends on nothing needs one round less, and exists at every level. */
-static bool is_put(const struct txn_step *s)
+static bool sets_blindly(const struct txn_step *s)
 {
-	return txn_step_is_blind(s) && s->update.action == UPDATE_SET && s->update.expires_ms == 0;
+	return txn_step_is_blind(s) && s->update.action == UPDATE_SET;
 }
+
+/** A put needs one round less than an update. Its TTL counts from its version, which at level strong is not known before. */
+static bool is_put(const struct txn_step *s) { return sets_blindly(s) && s->update.expires_ms == 0; }
 
 void resp_step_request(const struct txn_step *step, struct msg *m)
 {
@@ -79,7 +81,7 @@ bool resp_step_is_weak(const struct txn_step *step, const struct bucket_policy *
 	bool only_deletes =
 		step->update.action == UPDATE_DELETE && !step->update.want_old && !step->update.if_match;
 	return resp_level_of_puts(policy) != LEVEL_STRONG &&
-	       (is_put(step) || (only_deletes && policy->acks == ACKS_ANY));
+	       (sets_blindly(step) || (only_deletes && policy->acks == ACKS_ANY));
 }
 
 void resp_op_examine(struct resp_op *op)

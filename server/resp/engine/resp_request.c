@@ -50,6 +50,21 @@ static void name_write(struct resp_request *r, struct msg *m)
 	body->attempt = r->in_doubt ? r->attempts - 1 : 0;
 }
 
+/** A put has only a TTL. Below level strong that counts from t0, so every attempt names the same time of expiry. */
+static void convert_expiry(struct msg *m)
+{
+	struct msg_request *body = &m->request;
+	uint64_t expires_ms = body->update.expires_ms;
+	KV_ASSERT(m->opcode == OP_PUT && body->t0 != 0 && body->ttl_ms == 0);
+	body->update = (struct msg_update){0};
+	if (expires_ms > hlc_ms(body->t0)) {
+		body->ttl_ms = expires_ms - hlc_ms(body->t0);
+	} else {
+		m->opcode = OP_DEL;
+		body->value = slice_of(NULL, 0);
+	}
+}
+
 static void send_attempt(struct resp_request *r)
 {
 	struct resp_engine *e = r->engine;
@@ -69,6 +84,8 @@ static void send_attempt(struct resp_request *r)
 	}
 	if (is_operation && request_writes(&m))
 		name_write(r, &m);
+	if (m.opcode == OP_PUT && m.request.update.expires_ms != 0)
+		convert_expiry(&m);
 	if (opcode_is_client(m.opcode))
 		m.request.typed = true;
 	r->is_weak = is_operation && request_level(&m) != LEVEL_STRONG;
