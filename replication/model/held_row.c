@@ -7,7 +7,8 @@ enum {
 	PARTITION_AT = sizeof HELD_ROW_PREFIX - 1,
 	LEAF_AT = PARTITION_AT + 2,
 	BUCKET_AT = LEAF_AT + 2,
-	KEY_AT = BUCKET_AT + 4
+	KEY_AT = BUCKET_AT + 4,
+	RESULT_DERIVED = 1,
 };
 
 void held_row_name(struct buf *out, const struct held_row *row)
@@ -28,4 +29,42 @@ bool held_row_parse(struct slice name, struct held_row *ret)
 				 .bucket = load_be32(name.data + BUCKET_AT),
 				 .key = slice_of(name.data + KEY_AT, name.size - KEY_AT)};
 	return true;
+}
+
+struct blob *held_row_encode(const struct held_write *w)
+{
+	struct record rec = w->rec;
+	KV_ASSERT(w->derived ? version_less(w->base, rec.org) : version_equal(rec.ver, rec.org));
+	rec.result = w->derived ? RESULT_DERIVED : 0;
+	rec.lin_floor = w->derived ? w->base : VERSION_NONE;
+	return record_encode(&rec);
+}
+
+static void take_base(struct held_write *w)
+{
+	w->derived = w->rec.result == RESULT_DERIVED;
+	w->base = w->rec.lin_floor;
+	w->rec.result = 0;
+	w->rec.lin_floor = VERSION_NONE;
+}
+
+bool held_row_decode(struct slice value, struct held_write *ret)
+{
+	if (record_decode(value, &ret->rec) != KV_OK)
+		return false;
+	take_base(ret);
+	return true;
+}
+
+void held_row_reread(struct slice value, struct held_write *ret)
+{
+	record_reread(value, /* left_out= */ 0, &ret->rec);
+	take_base(ret);
+}
+
+bool held_base_stands(struct version base, struct version origin, struct version found)
+{
+	KV_ASSERT(version_is_of_request(origin));
+	return version_at_most(found, base) || (found.hlc == base.hlc && version_id_is_raised(found, base)) ||
+	       version_id_is_raised(found, origin);
 }

@@ -1,16 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * The name of the META row in which a node stores a held write (replication/held/held.h):
+ * The META row in which a node stores a held write (replication/held/held.h). Its name is:
  *
  *   "held/" | partition u16 | leaf u16 | bucket u32 | key
  *
  * The numbers are big-endian, so these rows have the order of the data. A row's value is the record of an eventual write
  * (record.h), whose version is its origin. Rows are written from FEATURE_HELD on.
+ *
+ * From FEATURE_AVAILABLE on, the record may be that of a derived write: its `result` is 1, its `lin_floor` is the base, and its
+ * version says when it was made. Derived writes that build on each other form a chain, which is one row. They share their base, their
+ * version and their request ID, so their origins differ only in time. A chain that begins with a blind write has that as its base.
  */
 #ifndef KV_REPLICATION_MODEL_HELD_ROW_H
 #define KV_REPLICATION_MODEL_HELD_ROW_H
 
-#include "base/buf.h"
+#include "replication/model/record.h"
 
 #define HELD_ROW_PREFIX "held/"
 #define HELD_ROW_END    "held0" /* the first name after all of them */
@@ -26,5 +30,33 @@ void held_row_name(struct buf *out, const struct held_row *row);
 
 /** False if NAME is not that of a held write. ret->key points into NAME. */
 MUST_USE bool held_row_parse(struct slice name, struct held_row *ret);
+
+/** The value of a row. Zeroed, there is none. */
+struct held_write {
+	struct record rec;
+	bool derived;
+	struct version base; /* if derived: the origin that was read; none if the key had no record */
+};
+
+/** NULL when out of memory. */
+MUST_USE struct blob *held_row_encode(const struct held_write *w);
+
+/** False if VALUE, which must be 8-aligned, is damaged. RET points into it. */
+MUST_USE bool held_row_decode(struct slice value, struct held_write *ret);
+
+/** The same for a VALUE that was made or decoded here before. */
+void held_row_reread(struct slice value, struct held_write *ret);
+
+/** True if W is a blind write, or a chain that begins with one. */
+static inline bool held_write_is_timed(const struct held_write *w)
+{
+	return !w->derived || version_equal(w->base, w->rec.ver);
+}
+
+/**
+ * Bayou's dependency check: true if a key whose origin is FOUND has had no write since BASE, except from the chain of the write with
+ * ORIGIN. A flush or an expiry is no write.
+ */
+bool held_base_stands(struct version base, struct version origin, struct version found);
 
 #endif

@@ -80,6 +80,13 @@ static inline bool version_same_write(struct version a, struct version b)
 	return version_equal(version_of_write(a), version_of_write(b));
 }
 
+/** True if V has the ID of the origin ORG, or what flushes and an expiry make of that. */
+static inline bool version_id_is_raised(struct version v, struct version org)
+{
+	return v.id >= org.id && version_node(v) == version_node(org) &&
+	       (!version_is_of_request(org) || v.id - org.id < VERSION_FLUSH_STEP);
+}
+
 static inline bool request_id_is_none(struct request_id rid) { return rid.client == 0 && rid.seq == 0; }
 
 static inline bool request_id_equal(struct request_id a, struct request_id b)
