@@ -129,6 +129,14 @@ enum msg_large {
 
 enum { LARGE_REF_SIZE = 24, LARGE_REFS_MAX = 128 }; /* of LARGE_PAGES: a tree, a number and a stamp each */
 
+/**
+ * The fields of a request or result that are not on the wire. Inside a node they reach any shard as a whole (server/shard/parcel.h),
+ * so they must not be pointers or slices. They are zero in what a client or another node sent.
+ */
+struct msg_local {
+	bool awaits_held; /* request: wait for this node's held write of the key; without a key, for all */
+};
+
 /** A client's request: every opcode 0x01xx. */
 struct msg_request {
 	uint32_t bucket; /* 0 = default */
@@ -165,8 +173,8 @@ struct msg_request {
 	struct trace_context trace;
 	bool timeline_wanted;
 	bool receipt_wanted;
-	bool forwarded;   /* a node has forwarded it, so it is not forwarded again */
-	bool awaits_held; /* not sent: wait for this node's held write of the key; without a key, for all */
+	bool forwarded; /* a node has forwarded it, so it is not forwarded again */
+	struct msg_local local;
 	/* SCAN: of one partition, on the node asked. RANGE: of all; `partition` only picks the shard that merges. */
 	uint16_t partition;
 	struct slice cursor; /* from the page before; SCAN: opaque; RANGE: a key */
@@ -260,6 +268,7 @@ struct msg_result {
 	struct slice session;
 	const struct msg_receipt *receipt;   /* NULL: none */
 	const struct msg_timeline *timeline; /* NULL: none */
+	struct msg_local local;
 	/* SCAN, LEDGER, RANGE, WATCH */
 	uint32_t item_count;
 	const struct scan_item *items;

@@ -220,7 +220,7 @@ static void on_opened(struct node_core *core, struct held_use *use)
 static bool waits(const struct msg *m)
 {
 	bool strong = request_level(m) == LEVEL_STRONG && !op_is_page(m->opcode) && m->opcode != OP_OUTCOME;
-	return (strong || m->request.awaits_held) && !MUTANT(heldnowait);
+	return (strong || m->request.local.awaits_held) && !MUTANT(heldnowait);
 }
 
 static bool shows(const struct msg *m)

@@ -11,6 +11,7 @@ server_sources += files(
   'node.c',
   'node_disk.c',
   'page_fetch.c',
+  'parcel.c',
   'poll_room.c',
   'progress.c',
   'rehash.c',

@@ -7,12 +7,12 @@
 #include "base/klog.h"
 #include "base/rng.h"
 #include "proto/codec.h"
-#include "proto/opcode.h"
 #include "replication/core/setback.h"
 #include "replication/hello.h"
 #include "replication/peers/obstacle.h"
 #include "server/access/caller.h"
 #include "server/shard/page_fetch.h"
+#include "server/shard/parcel.h"
 #include "server/shard/progress.h"
 #include "server/shard/rehash.h"
 #include "server/shard/shard_memory.h"
@@ -324,10 +324,10 @@ struct order {
 	struct shard *shard;
 	int fd; /* accept */
 	const struct server_door *door;
-	struct buf bytes;                      /* map: as stored; request: a whole frame */
-	const struct catalog *catalog;         /* a reference */
-	struct node_origin origin;             /* request */
-	bool awaits_held;                      /* request: the one field that its frame lacks */
+	struct buf bytes;              /* map: as stored */
+	const struct catalog *catalog; /* a reference */
+	struct node_origin origin;     /* request */
+	struct parcel request;
 	uint32_t inflight_max, operations_max; /* limits */
 	uint64_t hints_max, transfer_rate;     /* the same */
 	usec_t slow_us;                        /* the same */
@@ -345,6 +345,7 @@ static struct order *order_new(struct shard *s, void (*run)(struct loop_item *it
 static void order_free(struct order *order)
 {
 	buf_release(&order->bytes);
+	parcel_release(&order->request);
 	catalog_unref(order->catalog);
 	free(order);
 }
@@ -491,18 +492,8 @@ static void run_request(struct loop_item *item, bool live)
 	struct order *order = container_of(item, struct order, item);
 	struct shard *s = order->shard;
 	if (live) {
-		const struct frame_limits limits = FRAME_LIMITS_OPEN(VALUE_SIZE_MAX);
-		struct frame_header header;
-		enum frame_error error = frame_header_decode(order->bytes.data, &limits, &header);
-		KV_ASSERT(error == FRAME_OK);
-		struct slice meta = slice_of(order->bytes.data + FRAME_HEADER_SIZE, header.meta_size);
-		struct slice value = slice_of(meta.data + meta.size, header.value_size);
-		struct msg msg = {0};
-		s->arena.limit = codec_arena_max(header.meta_size);
-		enum kv_status status = codec_decode(&header, meta, value, &s->arena, &msg);
-		KV_ASSERT(status == KV_OK);
-		if (order->awaits_held)
-			msg.request.awaits_held = true;
+		struct msg msg;
+		parcel_open(&order->request, &s->arena, &msg);
 		unfold_request(s, &order->origin, &msg, clock_mono_us());
 		arena_reset(&s->arena);
 	}
@@ -513,8 +504,7 @@ void shard_post_request(struct shard *s, const struct node_origin *origin, const
 {
 	struct order *order = order_new(s, run_request);
 	order->origin = *origin;
-	order->awaits_held = opcode_has(msg->opcode, IS_OPERATION) && msg->request.awaits_held;
-	enum kv_status status = codec_encode(msg, &order->bytes);
+	enum kv_status status = parcel_pack(&order->request, msg);
 	KV_ASSERT(status == KV_OK);
 	loop_post(&s->loop, &order->item);
 }

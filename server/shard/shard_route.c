@@ -8,6 +8,7 @@
 #include "replication/replica/ahead.h"
 #include "server/disk/map_store.h"
 #include "server/shard/dispatch.h"
+#include "server/shard/parcel.h"
 #include "server/shard/poll_room.h"
 #include "server/shard/shard.h"
 
@@ -20,6 +21,7 @@ struct crossing {
 	struct node_origin origin; /* of a request */
 	node_id from;              /* of a peer's message */
 	usec_t arrived_us;
+	struct msg_local local; /* of a message from another core of this node */
 	struct frame_header header;
 	uint8_t body[];
 };
@@ -52,6 +54,7 @@ static void crossing_run(struct loop_item *item, bool live)
 		s->arena.limit = codec_arena_max(x->header.meta_size);
 		enum kv_status status = codec_decode(&x->header, meta, value, &s->arena, &msg);
 		KV_ASSERT(status == KV_OK); /* it was decoded once already */
+		parcel_give_local(&msg, &x->local);
 		if (x->is_request)
 			unfold_request(s, &x->origin, &msg, x->arrived_us);
 		else
@@ -109,17 +112,10 @@ void shard_route_message(struct shard *s, node_id from, const struct frame_heade
 		      value);
 }
 
-static void deliver_frame(struct shard *s, struct node_waiter *waiter, struct slice frame)
+static void deliver_parcel(struct shard *s, struct node_waiter *waiter, const struct parcel *parcel)
 {
-	struct frame_header header;
-	enum frame_error error = frame_header_decode(frame.data, &FRAME_LIMITS_OPEN(VALUE_SIZE_MAX), &header);
-	KV_ASSERT(error == FRAME_OK); /* this process encoded it */
-	struct slice meta = slice_of(frame.data + FRAME_HEADER_SIZE, header.meta_size);
-	struct msg msg = {0};
-	s->arena.limit = codec_arena_max(meta.size);
-	enum kv_status status =
-		codec_decode(&header, meta, slice_of(meta.data + meta.size, header.value_size), &s->arena, &msg);
-	KV_ASSERT(status == KV_OK);
+	struct msg msg;
+	parcel_open(parcel, &s->arena, &msg);
 	waiter->answered(waiter, &msg);
 	arena_reset(&s->arena);
 }
@@ -141,9 +137,9 @@ static void refuse_poll(struct conn *c, const struct node_origin *origin, size_t
 	conn_send(c, &refusal);
 }
 
-/** The answer is MSG, or FRAME if that is NULL. */
+/** The answer is MSG, or PARCEL if that is NULL. */
 static void deliver_answer(struct shard *s, const struct node_origin *origin, const struct msg *msg,
-			   struct slice frame)
+			   const struct parcel *parcel)
 {
 	struct conn *c = origin->conn != 0 ? conn_find(&s->conns, origin->conn) : NULL;
 	if (!c && (origin->conn != 0 || !origin->waiter))
@@ -152,17 +148,17 @@ static void deliver_answer(struct shard *s, const struct node_origin *origin, co
 		if (msg)
 			origin->waiter->answered(origin->waiter, msg);
 		else
-			deliver_frame(s, origin->waiter, frame);
+			deliver_parcel(s, origin->waiter, parcel);
 		return;
 	}
 	bool is_poll = opcode_has(origin->opcode, IS_POLL);
-	size_t size = is_poll && msg ? poll_reply_size(msg) : frame.size;
+	size_t size = !is_poll ? 0 : msg ? poll_reply_size(msg) : parcel->frame.size;
 	if (is_poll && !poll_room_on(c, size, origin->age))
 		refuse_poll(c, origin, size);
 	else if (msg)
 		conn_send(c, msg);
 	else
-		conn_send_bytes(c, frame);
+		conn_send_bytes(c, buf_slice(&parcel->frame));
 	if (is_poll)
 		c->polls--;
 	else if (c->state != CONN_DEAD)
@@ -176,7 +172,7 @@ struct answer {
 	struct node_origin origin;
 	bool served;
 	size_t transit; /* its part of to->poll_transit */
-	struct buf frame;
+	struct parcel parcel;
 };
 
 static void answer_run(struct loop_item *item, bool live)
@@ -185,20 +181,20 @@ static void answer_run(struct loop_item *item, bool live)
 	if (live) {
 		if (a->transit > 0)
 			poll_transit_leave(&a->to->poll_transit, a->transit);
-		leave_admission(a->to, &a->origin, a->served, a->frame.size);
-		deliver_answer(a->to, &a->origin, NULL, buf_slice(&a->frame));
+		leave_admission(a->to, &a->origin, a->served, a->parcel.frame.size);
+		deliver_answer(a->to, &a->origin, NULL, &a->parcel);
 	}
-	buf_release(&a->frame);
+	parcel_release(&a->parcel);
 	free(a);
 }
 
-static void encode_answer(const struct msg *msg, struct buf *out)
+static void pack_answer(struct parcel *out, const struct msg *msg)
 {
-	enum kv_status status = codec_encode(msg, out);
+	enum kv_status status = parcel_pack(out, msg);
 	if (status == KV_OK)
 		return;
 	const struct msg error = {.opcode = OP_ERROR, .reply = true, .id = msg->id, .result = {.status = status}};
-	status = codec_encode(&error, out);
+	status = parcel_pack(out, &error);
 	KV_ASSERT(status == KV_OK);
 }
 
@@ -236,16 +232,16 @@ static void post_answer(struct shard *to, const struct node_origin *origin, cons
 	a->origin = *origin;
 	a->served = is_served(origin, msg);
 	a->transit = transit;
-	encode_answer(msg, &a->frame);
+	pack_answer(&a->parcel, msg);
 	loop_post(&to->loop, &a->item);
 }
 
 /** What the shard asked its core to tell is kept as the frame a client would get. */
 static void keep_answer(struct shard *s, enum shard_told what, const struct msg *msg)
 {
-	CLEANUP(buf_release) struct buf frame = BUF_INIT;
-	encode_answer(msg, &frame);
-	shard_tell(s, what, buf_slice(&frame));
+	CLEANUP(parcel_release) struct parcel parcel = {0};
+	pack_answer(&parcel, msg);
+	shard_tell(s, what, buf_slice(&parcel.frame));
 }
 
 /** The answer to something that the process asked itself: how things stand, or the outcome of its first request. */
@@ -305,7 +301,7 @@ void shard_reply(struct shard *s, const struct node_origin *origin, const struct
 	} else if (origin->shard == s->index) {
 		bool served = is_served(origin, msg);
 		leave_admission(s, origin, served, served ? msg->result.value.size : 0);
-		deliver_answer(s, origin, msg, slice_of(NULL, 0));
+		deliver_answer(s, origin, msg, NULL);
 	} else {
 		post_answer(s->server->shards[origin->shard], origin, msg);
 	}
@@ -321,13 +317,14 @@ static void send_within(struct shard *s, const struct msg *msg)
 {
 	static const struct frame_limits limits = {
 		.meta_max = META_SIZE_MAX, .meta_admin_max = META_SIZE_ADMIN_MAX, .value_max = VALUE_SIZE_MAX};
-	CLEANUP(buf_release) struct buf frame = BUF_INIT;
+	CLEANUP(parcel_release) struct parcel parcel = {0};
 	struct crossing about = {.from = node_core_index(s->node.core), .arrived_us = clock_mono_us()};
-	if (codec_encode(msg, &frame) != KV_OK ||
-	    frame_header_decode(frame.data, &limits, &about.header) != FRAME_OK)
+	if (parcel_pack(&parcel, msg) != KV_OK ||
+	    frame_header_decode(parcel.frame.data, &limits, &about.header) != FRAME_OK)
 		return;
+	about.local = parcel.local;
 	uint32_t to = dispatch_shard(msg, node_core_partitions(s->node.core), s->server->shard_count);
-	struct slice meta = slice_of(frame.data + FRAME_HEADER_SIZE, about.header.meta_size);
+	struct slice meta = slice_of(parcel.frame.data + FRAME_HEADER_SIZE, about.header.meta_size);
 	KV_ASSERT(to != s->index);
 	cross(s, to, &about, meta, slice_of(meta.data + meta.size, about.header.value_size));
 }

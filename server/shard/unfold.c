@@ -4,20 +4,20 @@
 #include "base/clock.h"
 #include "collection/hidden_key.h"
 #include "collection/operand.h"
-#include "proto/codec.h"
 #include "proto/request_facts.h"
 #include "replication/core/page_loss.h"
 #include "replication/model/page_limits.h"
 #include "replication/txn/command.h"
 #include "replication/txn/page_load.h"
 #include "server/shard/page_fetch.h"
+#include "server/shard/parcel.h"
 #include "server/shard/shard.h"
 #include "server/shard/unfold_work.h"
 
-/** A request that may need pages. Most never do, so it stays a frame until then. */
+/** A request that may need pages. Most never do, so it stays packed until then. */
 struct unfold {
 	struct ilink link;
-	struct buf frame;
+	struct parcel request;
 	usec_t arrived_us;
 	bool computes; /* its result is not the core's, even without a root */
 	bool filters;  /* the core lists hidden keys, which the client does not know */
@@ -32,7 +32,7 @@ struct job {
 	struct loop_timer timer;
 	struct msg request, reply;
 	struct arena request_arena, reply_arena;
-	struct buf reply_frame;
+	struct parcel packed_reply;
 	struct page_set pages;
 	struct page_fetch *fetch;
 	struct unfold_work work;
@@ -48,20 +48,6 @@ struct job {
 	struct buf lost;        /* see unfold_work */
 	bool heavy;
 };
-
-static void decode(const struct buf *frame, struct arena *arena, struct msg *ret)
-{
-	struct frame_header header;
-	enum frame_error error = frame_header_decode(frame->data, &FRAME_LIMITS_OPEN(VALUE_SIZE_MAX), &header);
-	KV_ASSERT(error == FRAME_OK); /* this process encoded it */
-	struct slice meta = slice_of(frame->data + FRAME_HEADER_SIZE, header.meta_size);
-	arena_reset(arena);
-	arena->limit = codec_arena_max(meta.size);
-	*ret = (struct msg){0};
-	enum kv_status status =
-		codec_decode(&header, meta, slice_of(meta.data + meta.size, header.value_size), arena, ret);
-	KV_ASSERT(status == KV_OK);
-}
 
 /* ---- Taking turns ---- */
 
@@ -111,7 +97,7 @@ static void drop_work(struct job *j)
 	unfold_work_release(&j->work);
 	page_set_release(&j->pages);
 	arena_release(&j->reply_arena);
-	buf_release(&j->reply_frame);
+	parcel_release(&j->packed_reply);
 	workspace_release(&j->workspace, &j->shard->server->budget);
 }
 
@@ -129,7 +115,7 @@ static void unfold_free(struct unfold *u)
 		free(j);
 	}
 	ilist_remove(&u->link);
-	buf_release(&u->frame);
+	parcel_release(&u->request);
 	free(u);
 }
 
@@ -262,7 +248,7 @@ static void fetch(struct job *j)
 static bool charge(struct job *j)
 {
 	if (workspace_resize(&j->workspace, &j->shard->server->budget,
-			     j->reply_frame.size + unfold_work_memory(&j->work)))
+			     j->packed_reply.frame.size + unfold_work_memory(&j->work)))
 		return true;
 	drop_work(j);
 	page_set_init(&j->pages, node_core_page_cache(j->shard->node.core));
@@ -335,7 +321,7 @@ static struct job *job_new(struct shard *s, const struct node_origin *origin)
 	struct job *j = xcalloc(1, sizeof *j);
 	j->shard = s;
 	j->origin = *origin;
-	decode(&origin->unfold->frame, &j->request_arena, &j->request);
+	parcel_open(&origin->unfold->request, &j->request_arena, &j->request);
 	usec_t time_ms = j->request.request.deadline_ms ? j->request.request.deadline_ms : DEADLINE_DEFAULT_MS;
 	time_ms += opcode_has(origin->opcode, IS_POLL) ? UNFOLD_POLL_MS : 0;
 	j->deadline_us = origin->unfold->arrived_us + time_ms * USEC_PER_MSEC;
@@ -359,13 +345,13 @@ static bool has_root(const struct msg_result *r)
 static void begin_work(struct job *j, const struct msg *reply)
 {
 	unfold_work_release(&j->work);
-	buf_clear(&j->reply_frame);
-	if (codec_encode(reply, &j->reply_frame) != KV_OK) {
+	if (parcel_pack(&j->packed_reply, reply) != KV_OK) {
 		refuse(j->shard, &j->origin, KV_TOO_LARGE,
 		       "the values exceed the size of a response; read fewer keys");
 		return;
 	}
-	decode(&j->reply_frame, &j->reply_arena, &j->reply);
+	arena_reset(&j->reply_arena);
+	parcel_open(&j->packed_reply, &j->reply_arena, &j->reply);
 	j->work = (struct unfold_work){.request = &j->request,
 				       .result = &j->reply.result,
 				       .lost = &j->lost,
@@ -441,7 +427,7 @@ static void start(struct shard *s, struct node_origin origin, const struct msg *
 			     .filters = request_lists_pages(m->opcode, &m->request)};
 	ilist_push_back(&s->unfolds.all, &u->link);
 	const char *flaw = computes ? command_flaw(m) : NULL;
-	if (flaw || codec_encode(m, &u->frame) != KV_OK)
+	if (flaw || parcel_pack(&u->request, m) != KV_OK)
 		refuse(s, &origin, KV_INVALID, flaw ? flaw : "the request is too large");
 	else
 		ask_core(s, &origin, m, arrived_us);

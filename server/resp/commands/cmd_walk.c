@@ -68,7 +68,7 @@ static void prepare_step(struct resp_call *call, struct scan_pager *pager, struc
 	r->all_buckets = walk->kind == WALK_FLUSH_ALL;
 	if (walk->kind == WALK_FLUSH || walk->kind == WALK_FLUSH_ALL) { /* no acknowledged key may survive */
 		r->level = LEVEL_STRONG;
-		r->awaits_held = pager->partition < RESP_WALKERS && pager->cursor.size == 0;
+		r->local.awaits_held = pager->partition < RESP_WALKERS && pager->cursor.size == 0;
 	}
 }
 

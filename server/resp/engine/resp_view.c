@@ -250,7 +250,7 @@ static bool build_read(struct resp_request *r, struct msg *m)
 	m->request.bucket = key->bucket;
 	m->request.key = key->key;
 	m->request.level = v->strong ? LEVEL_STRONG : LEVEL_EVENTUAL;
-	m->request.awaits_held = true; /* a commit could not check the version of a held write */
+	m->request.local.awaits_held = true; /* a commit could not check the version of a held write */
 	return true;
 }
 

@@ -18,7 +18,7 @@ static void prepare(struct resp_call *command, struct scan_pager *pager, struct 
 	m->request.bucket = command->bucket;
 	command->plan->prepare(command, pager, m);
 	m->request.level = LEVEL_STRONG;
-	m->request.awaits_held = true;
+	m->request.local.awaits_held = true;
 }
 
 static bool build(struct resp_request *r, struct msg *m)

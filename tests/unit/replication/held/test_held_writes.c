@@ -169,7 +169,7 @@ static void strong_requests_wait_for_the_held_write(void **state)
 	drop(c, OUTSIDER, ANY, OP_PUT, FOR_REQUESTS);
 	hold(c, OUTSIDER, "k", "5");
 	assert_int_equal(call(c, OUTSIDER, OP_ADD, "k", NULL, (struct msg_request){.delta = 1}), KV_UNAVAILABLE);
-	assert_int_equal(call(c, OUTSIDER, OP_RANGE, "", NULL, (struct msg_request){.awaits_held = true}),
+	assert_int_equal(call(c, OUTSIDER, OP_RANGE, "", NULL, (struct msg_request){.local.awaits_held = true}),
 			 KV_UNAVAILABLE);
 	assert_reads(c, OUTSIDER, "other", NULL);
 	heal(c);
