@@ -620,12 +620,13 @@ static const struct command table[] = {
 	 "A name has up to 64 letters, digits, '-', '_' or '.', and begins with a letter. The default level,\n"
 	 "acks and TTL apply to requests that do not set their own. --strong-writes and --no-index cannot be\n"
 	 "changed later. With --number 0 it gives the default bucket a name and a policy. Exit code 4 if the\n"
-	 "name is taken.\n",
+	 "name is taken. -c available keeps the bucket working on the last node, and implies --strong-writes.\n",
 	 POLICY | FLAG_BIT(FLAG_STRONG_WRITES) | FLAG_BIT(FLAG_NO_INDEX) | FLAG_BIT(FLAG_NUMBER), 0, OUTPUT_TABLE,
 	 10000, 1, 1, cmd_bucket_create},
 	{BUCKETS, "bucket set", "NAME", "change the policy of a bucket",
-	 "Changes only the parts that you give; none removes one. Existing keys keep their TTL.\n", POLICY, 0,
-	 OUTPUT_TABLE, 10000, 1, 1, cmd_bucket_set},
+	 "Changes only the parts that you give; none removes one. Existing keys keep their TTL. -c available\n"
+	 "needs a bucket with strong writes and sets --acks any; another level or other acks end it.\n",
+	 POLICY, 0, OUTPUT_TABLE, 10000, 1, 1, cmd_bucket_set},
 	{BUCKETS, "bucket ls", "", "list the named buckets with their policy and size",
 	 "SIZE is that of the keys and values, without replication. Expired keys count until they are purged.\n"
 	 "With users enabled, KEYS and SIZE need the role monitor.\n",

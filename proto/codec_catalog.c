@@ -21,6 +21,7 @@ static void set_item(Kv__CatalogItem *pb, const struct catalog_change *c)
 	CODEC_SET(pb, bucket_rate, c->policy.rate);
 	CODEC_SET(pb, strong_writes, c->policy.strong_writes);
 	CODEC_SET(pb, no_index, c->policy.no_index);
+	CODEC_SET(pb, available, c->policy.available);
 	CODEC_SET_BYTES(pb, hash, c->hash);
 	CODEC_SET(pb, user_rate, c->rate);
 	CODEC_SET_BYTES(pb, role, c->role);
@@ -48,7 +49,8 @@ static struct catalog_change get_item(const Kv__CatalogItem *pb)
 			   .retention_bytes = pb->retention_bytes,
 			   .rate = pb->bucket_rate,
 			   .strong_writes = pb->strong_writes,
-			   .no_index = pb->no_index},
+			   .no_index = pb->no_index,
+			   .available = pb->available},
 		.hash = codec_get_bytes(&pb->hash),
 		.rate = pb->user_rate,
 		.role = codec_get_bytes(&pb->role),

@@ -22,12 +22,14 @@ struct bucket_policy {
 	bool strong_writes;                     /* fixed at creation */
 	bool promotes; /* a write at another level runs as a strong one, and is not refused; see catalog_database_name */
 	bool no_index; /* fixed at creation: its keys are not indexed, so it has no ordered scans */
+	/* A node that is cut off evaluates Redis commands on what it has. Needs LEVEL_EVENTUAL, ACKS_ANY and strong_writes. */
+	bool available;
 };
 
 /** The parts of a policy that CATALOG_BUCKET_SET replaces. */
 enum {
-	POLICY_LEVEL = 1, /* with staleness_ms */
-	POLICY_ACKS = 2,
+	POLICY_LEVEL = 1, /* with staleness_ms and available */
+	POLICY_ACKS = 2,  /* a value other than ACKS_ANY also clears available */
 	POLICY_TTL = 4,
 	POLICY_QUOTA = 8,
 	POLICY_RATE = 16,

@@ -114,4 +114,7 @@ enum msg_acks { ACKS_DEFAULT = 0, ACKS_ONE = 1, ACKS_MAJORITY = 2, ACKS_ALL = 3,
 /** The feature level of ACKS_ANY, in requests and in policies. */
 enum { FEATURE_HELD = 6 };
 
+/** The feature level of bucket_policy.available, and of held writes that depend on a read. */
+enum { FEATURE_AVAILABLE = 7 };
+
 #endif

@@ -25,7 +25,7 @@ int cmd_bucket_create(struct ctl *ctl)
 			: kv_bucket_create(ctl->client, name, &args->policy, timeout_ms, &number, &err);
 	if (status != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
-	if (args->policy.strong_writes)
+	if (args->policy.strong_writes || args->policy.level == KV_LEVEL_AVAILABLE)
 		new_bucket_warn_if_waiting(ctl, number);
 	return 0;
 }
@@ -66,19 +66,25 @@ static void set_amount(const struct ctl *ctl, json_t *row, const char *field, ui
 }
 
 /** Parts of the policy that are not set are left out. */
-static void set_policy(const struct ctl *ctl, json_t *row, const struct kv_bucket_policy *policy)
+static void set_policy(const struct ctl *ctl, json_t *row, const struct kv_bucket *bucket)
 {
+	const struct kv_bucket_policy *policy = bucket->policy;
+	bool available = kv_bucket_is_available(bucket);
 	static const char *const acks[] = {
 		[KV_ACKS_ONE] = "1", [KV_ACKS_MAJORITY] = "majority", [KV_ACKS_ALL] = "all", [KV_ACKS_ANY] = "any"};
 	CLEANUP(buf_release) struct buf level = BUF_INIT;
 	if (policy->level != KV_LEVEL_DEFAULT) {
-		buf_append_str(&level, level_name(policy->level));
+		/* Scripts know only the levels that "consistency" has always had. */
+		bool is_table = ctl->args.output == OUTPUT_TABLE;
+		buf_append_str(&level, level_name(available && is_table ? KV_LEVEL_AVAILABLE : policy->level));
 		if (policy->level == KV_LEVEL_BOUNDED)
 			buf_printf(&level, "=%ums", policy->staleness_ms);
 		json_set_text(row, "consistency", buf_cstr(&level));
 	}
 	if (policy->acks != KV_ACKS_DEFAULT && (size_t)policy->acks < ARRAY_SIZE(acks))
 		json_set_text(row, "acks", acks[policy->acks]);
+	if (available)
+		json_set_bool(row, "available", true);
 	if (policy->ttl_ms)
 		set_amount(ctl, row, "ttl_ms", policy->ttl_ms, text_append_ms);
 	if (policy->quota_bytes)
@@ -152,7 +158,7 @@ int cmd_bucket_ls(struct ctl *ctl)
 			json_set_number(row, "keys", used.keys);
 			set_amount(ctl, row, "bytes", used.bytes, text_append_size);
 		}
-		set_policy(ctl, row, bucket->policy);
+		set_policy(ctl, row, bucket);
 		json_set_text(row, "state", kv_bucket_is_unconfirmed(bucket) ? "unconfirmed" : "ready");
 		unconfirmed |= kv_bucket_is_unconfirmed(bucket);
 		output_add(&out, row);

@@ -108,6 +108,8 @@ static struct restore_bucket item_of(const json_t *entry)
 	struct kv_bucket_policy *p = &item.policy;
 	item.to = item.from;
 	p->level = (enum kv_level)restore_entry_number(entry, "level");
+	if (json_is_true(json_object_get(entry, "available")))
+		p->level = KV_LEVEL_AVAILABLE;
 	p->staleness_ms = (uint32_t)restore_entry_number(entry, "staleness_ms");
 	p->acks = (enum kv_acks)restore_entry_number(entry, "acks");
 	p->ttl_ms = restore_entry_number(entry, "ttl_ms");
@@ -373,9 +375,16 @@ int restore_buckets_finish(const struct restore_buckets *b, struct ctl *ctl)
 		return ctl_fail(ctl, NULL, &t.err);
 	for (const struct restore_bucket *item = b->items; item != b->items + b->count; item++) {
 		const struct kv_bucket *here = target_find(&t, NULL, item->to);
-		unsigned fields =
-			here ? (b->mirrors ? differing_fields : missing_fields)(&item->policy, here->policy) : 0;
-		struct kv_bucket_policy policy = item->policy;
+		if (!here)
+			continue;
+		struct kv_bucket_policy policy = item->policy, present = *here->policy;
+		if (kv_bucket_is_available(here))
+			present.level = KV_LEVEL_AVAILABLE;
+		/* A bucket that was here before may lack strong writes, or have acks of its own that must stay. */
+		bool keeps_acks = !b->mirrors && present.acks && present.acks != KV_ACKS_ANY;
+		if (policy.level == KV_LEVEL_AVAILABLE && (!present.strong_writes || keeps_acks))
+			policy.level = KV_LEVEL_EVENTUAL;
+		unsigned fields = (b->mirrors ? differing_fields : missing_fields)(&policy, &present);
 		policy.strong_writes = policy.no_index = 0; /* fixed at creation */
 		if (fields != 0 && kv_bucket_set(ctl->client, item->name, &policy, fields, 0, &t.err) != KV_OK)
 			return fail_bucket(ctl, item, &t.err);

@@ -36,7 +36,7 @@ struct restore_bucket {
 		database; /* of the Redis port, if the source has dropped that number and uses this bucket instead; 0: none */
 	bool named_in_source;
 	bool renamed;                   /* --into gives it another name than it has in the source */
-	struct kv_bucket_policy policy; /* in the source */
+	struct kv_bucket_policy policy; /* in the source, where the level may be available */
 	enum restore_bucket_step step;
 	uint32_t replaced; /* the number that is dropped first; 0: none */
 };

@@ -40,7 +40,8 @@ static struct bench_op *add(struct bench_mix *mix, const struct ctl *ctl, enum b
 		op->options.level = KV_LEVEL_STRONG;
 	else if (kind != BENCH_GET && op->options.level == KV_LEVEL_BOUNDED)
 		op->options.level = KV_LEVEL_EVENTUAL;
-	bool eventual = op->options.level == KV_LEVEL_DEFAULT || op->options.level == KV_LEVEL_EVENTUAL;
+	bool eventual = op->options.level == KV_LEVEL_DEFAULT || op->options.level == KV_LEVEL_EVENTUAL ||
+			op->options.level == KV_LEVEL_AVAILABLE;
 	op->options.no_sync = ctl->args.no_sync && eventual && (kind == BENCH_PUT || kind == BENCH_DEL);
 	mix->unsynced |= op->options.no_sync;
 	mix->total += share;

@@ -59,10 +59,8 @@ static const char *read_output(const char *text, enum output_format *ret)
 static const char *read_level(const char *text, enum kv_level *ret, uint32_t *ret_staleness_ms)
 {
 	static const struct word words[] = {
-		{"strong", KV_LEVEL_STRONG},
-		{"quorum", KV_LEVEL_STRONG},
-		{"session", KV_LEVEL_SESSION},
-		{"eventual", KV_LEVEL_EVENTUAL},
+		{"strong", KV_LEVEL_STRONG},     {"quorum", KV_LEVEL_STRONG},       {"session", KV_LEVEL_SESSION},
+		{"eventual", KV_LEVEL_EVENTUAL}, {"available", KV_LEVEL_AVAILABLE},
 	};
 	int value = KV_LEVEL_BOUNDED;
 	uint64_t bound_ms = 0;
@@ -72,7 +70,7 @@ static const char *read_level(const char *text, enum kv_level *ret, uint32_t *re
 		if (!text_duration_ms(text + 8, &bound_ms) || bound_ms < 1 || bound_ms > 3600000)
 			return "expected a duration from 1ms to 1h, like bounded=2s";
 	} else if (!choose(text, words, ARRAY_SIZE(words), &value)) {
-		return "expected strong (or quorum), session, bounded=TIME or eventual";
+		return "expected strong (or quorum), eventual, available, session or bounded=TIME";
 	}
 	*ret = (enum kv_level)value;
 	*ret_staleness_ms = (uint32_t)bound_ms;
@@ -133,8 +131,11 @@ static const char *read_write(const char *text, enum write_kind *ret)
 
 static const char *read_acks(const char *text, enum kv_acks *ret)
 {
-	static const struct word words[] = {
-		{"any", KV_ACKS_ANY}, {"1", KV_ACKS_ONE}, {"majority", KV_ACKS_MAJORITY}, {"all", KV_ACKS_ALL}};
+	static const struct word words[] = {{"any", KV_ACKS_ANY},
+					    {"1", KV_ACKS_ONE},
+					    {"one", KV_ACKS_ONE},
+					    {"majority", KV_ACKS_MAJORITY},
+					    {"all", KV_ACKS_ALL}};
 	int value;
 	if (!choose(text, words, ARRAY_SIZE(words), &value))
 		return "expected any, 1, majority or all";

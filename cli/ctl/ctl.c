@@ -150,6 +150,9 @@ struct kv_options ctl_options(const struct ctl *ctl)
 	bool pinned = flag_set_has(ctl->command->flags, FLAG_MIX) && !args_given(&ctl->args, FLAG_BUCKET);
 	options.level = pinned || args_given(&ctl->args, FLAG_CONSISTENCY) ? ctl->args.level : KV_LEVEL_DEFAULT;
 	options.acks = ctl->args.acks;
+	/* --acks refines a level that comes from the environment or a context. */
+	if (options.level == KV_LEVEL_AVAILABLE && options.acks && !args_typed(&ctl->args, FLAG_CONSISTENCY))
+		options.level = KV_LEVEL_EVENTUAL;
 	options.timeout_ms = ctl_timeout_ms(ctl);
 	options.receipt = ctl->args.receipt;
 	options.timeline = ctl->args.trace;
@@ -178,6 +181,18 @@ static void set_conditions(const struct args *args, struct kv_options *options)
 		options->expected_hash = &args->if_hash;
 }
 
+bool ctl_allows_strong(const struct ctl *ctl, const char *what)
+{
+	if (!args_typed(&ctl->args, FLAG_CONSISTENCY) || ctl->args.level == KV_LEVEL_STRONG)
+		return true;
+	if (ctl->args.level != KV_LEVEL_AVAILABLE) {
+		ctl_usage(ctl, "%s is always strong; omit -c, or use -c strong", what);
+		return false;
+	}
+	ctl_say(ctl, "warning: -c available has no effect: %s is always strong, and needs a quorum", what);
+	return true;
+}
+
 bool ctl_write_options(struct ctl *ctl, bool strong_only, struct kv_options *ret)
 {
 	const struct args *args = &ctl->args;
@@ -194,12 +209,9 @@ bool ctl_write_options(struct ctl *ctl, bool strong_only, struct kv_options *ret
 		return false;
 	}
 	if (strong_only || conditional) {
-		if (args_typed(args, FLAG_CONSISTENCY) && args->level != KV_LEVEL_STRONG) {
-			ctl_usage(ctl, "%s strong; omit -c, or use -c strong",
-				  conditional ? "a write with a condition or a fencing token is always"
-					      : "this command is always");
+		if (!ctl_allows_strong(ctl, conditional ? "a write with a condition or a fencing token"
+							: "this command"))
 			return false;
-		}
 		options.level = KV_LEVEL_STRONG;
 	} else if (options.level == KV_LEVEL_BOUNDED) {
 		if (args_typed(args, FLAG_CONSISTENCY)) {

@@ -70,6 +70,9 @@ struct kv_options ctl_options(const struct ctl *ctl);
 /** A write by these flags has a condition or a fence. */
 bool ctl_has_condition(const struct ctl *ctl);
 
+/** WHAT, such as "this command", is always strong. False after a usage error if -c contradicts that; warns of -c available. */
+bool ctl_allows_strong(const struct ctl *ctl, const char *what);
+
 /**
  * ctl_options for a write; STRONG_ONLY: of a kind that is strong or nothing, as all with a condition or fence are. They are strong
  * then unless -c asks for something else, which is a mistake. False after a mistake, which it has told.

@@ -28,7 +28,7 @@ static const struct flag_info flags[FLAG_COUNT] = {
 				    "file whose first line is the new password"},
 	[FLAG_KEEP_OLD] = {"keep-old", 0, "TIME", false, "accept the old password too for this long, like 1h"},
 	[FLAG_CONSISTENCY] = {"consistency", 'c', "LEVEL", true,
-			      "strong (or quorum), session, bounded=TIME or eventual (default)"},
+			      "strong (or quorum), eventual (default), available, session or bounded=TIME"},
 	[FLAG_ACKS] = {"acks", 0, "N", true,
 		       "replicas an eventual write waits for: any, 1 (default), majority or all"},
 	[FLAG_NO_SYNC] = {"no-sync", 0, NULL, false, "do not wait for fsync; a crash may lose an eventual write"},
@@ -139,7 +139,7 @@ static const struct flag_info flags[FLAG_COUNT] = {
 	[FLAG_THREADS] = {"threads", 0, "N", false, "number of client threads (default: one per core)"},
 	[FLAG_INTERVAL] = {"interval", 0, "TIME", false, "with -o jsonl, print statistics at this interval"},
 	[FLAG_POLICY_LEVEL] = {"consistency", 'c', "LEVEL", false,
-			       "default level: strong, session, bounded=TIME, eventual or none"},
+			       "default level: strong, eventual, available, session, bounded=TIME or none"},
 	[FLAG_POLICY_ACKS] = {"acks", 0, "N", false,
 			      "default acks of eventual writes: any, 1, majority, all or none"},
 	[FLAG_POLICY_TTL] = {"ttl", 0, "TIME", false, "default time to live, like 30s or 7d, or none"},
@@ -176,9 +176,9 @@ const char *flag_choices(enum flag flag)
 	case FLAG_OUTPUT:
 		return "table json jsonl raw";
 	case FLAG_CONSISTENCY:
-		return "strong session bounded= eventual";
+		return "strong eventual available session bounded=";
 	case FLAG_POLICY_LEVEL:
-		return "strong session bounded= eventual none";
+		return "strong eventual available session bounded= none";
 	case FLAG_POLICY_ACKS:
 		return "any 1 majority all none";
 	case FLAG_ACKS:

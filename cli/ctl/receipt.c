@@ -18,6 +18,8 @@ const char *level_name(enum kv_level level)
 		return "bounded";
 	case KV_LEVEL_STRONG:
 		return "strong";
+	case KV_LEVEL_AVAILABLE:
+		return "available";
 	}
 	return "unknown"; /* of a newer node */
 }

@@ -26,7 +26,8 @@ struct purge {
 static enum kv_status open_scan(const struct ctl *ctl, struct kv_scan **ret, struct kv_error *err)
 {
 	struct kv_scan_options o = KV_SCAN_OPTIONS_INIT;
-	bool eventual = args_typed(&ctl->args, FLAG_CONSISTENCY) && ctl->args.level == KV_LEVEL_EVENTUAL;
+	bool eventual = args_typed(&ctl->args, FLAG_CONSISTENCY) &&
+			(ctl->args.level == KV_LEVEL_EVENTUAL || ctl->args.level == KV_LEVEL_AVAILABLE);
 	o.bucket = ctl->args.bucket;
 	o.timeout_ms = ctl_timeout_ms(ctl);
 	o.prefix = kv_slice_str(ctl->args.prefix);

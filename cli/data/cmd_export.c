@@ -279,8 +279,8 @@ int cmd_export(struct ctl *ctl)
 	if (ctl->args.raw && x.format != ROWS_JSONL && args_typed(&ctl->args, FLAG_FORMAT))
 		return ctl_usage(ctl,
 				 "--raw writes JSON lines only: other formats cannot hold deletions and versions");
-	if (args_typed(&ctl->args, FLAG_CONSISTENCY) && ctl->args.level != KV_LEVEL_STRONG &&
-	    ctl->args.level != KV_LEVEL_EVENTUAL)
+	if (args_typed(&ctl->args, FLAG_CONSISTENCY) &&
+	    (ctl->args.level == KV_LEVEL_SESSION || ctl->args.level == KV_LEVEL_BOUNDED))
 		return ctl_usage(ctl,
 				 "session and bounded do not apply to an export: use -c strong or -c eventual");
 	if (ctl->args.raw || x.format == ROWS_GUESS)

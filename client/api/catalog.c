@@ -75,7 +75,12 @@ static enum kv_status take_policy(const struct kv_bucket_policy *policy, struct 
 				      .rate = policy->rate,
 				      .strong_writes = policy->strong_writes != 0,
 				      .no_index = policy->no_index != 0};
-	return KV_OK;
+	if (policy->level != KV_LEVEL_AVAILABLE)
+		return KV_OK;
+	ret->level = LEVEL_EVENTUAL;
+	ret->acks = ACKS_ANY;
+	ret->available = true;
+	return options_check_available(policy->level, policy->acks, err);
 }
 
 enum kv_status kv_bucket_adopt(struct kv_client *client, const char *name, uint32_t number,
@@ -83,6 +88,7 @@ enum kv_status kv_bucket_adopt(struct kv_client *client, const char *name, uint3
 {
 	struct catalog_change change = {.number = number};
 	enum kv_status status = take_policy(policy, &change.policy, err);
+	change.policy.strong_writes |= change.policy.available;
 	return status == KV_OK ? change_named(client, CATALOG_BUCKET_CREATE, name, change, timeout_ms, err)
 			       : status;
 }
@@ -141,6 +147,8 @@ enum kv_status kv_bucket_set(struct kv_client *client, const char *name, const s
 {
 	struct catalog_change change = {.fields = fields};
 	enum kv_status status = take_policy(policy, &change.policy, err);
+	change.policy.available &= (fields & KV_POLICY_LEVEL) != 0;
+	change.fields |= change.policy.available ? POLICY_ACKS : 0;
 	return status == KV_OK ? change_named(client, CATALOG_BUCKET_SET, name, change, timeout_ms, err) : status;
 }
 

@@ -15,12 +15,17 @@ struct listing {
 /** What struct kv_bucket, which cannot grow, points to. */
 struct bucket_details {
 	struct kv_bucket_policy policy; /* first */
-	bool unconfirmed;
+	bool unconfirmed, available;
 };
 
 bool kv_bucket_is_unconfirmed(const struct kv_bucket *bucket)
 {
 	return ((const struct bucket_details *)(const void *)bucket->policy)->unconfirmed;
+}
+
+bool kv_bucket_is_available(const struct kv_bucket *bucket)
+{
+	return ((const struct bucket_details *)(const void *)bucket->policy)->available;
 }
 
 void kv_catalog_free(struct kv_catalog *catalog)
@@ -54,6 +59,7 @@ static void add_bucket(struct listing *l, const struct catalog_change *item)
 	struct bucket_details *details = allocate(l, sizeof *details);
 	struct kv_bucket_policy *policy = &details->policy;
 	details->unconfirmed = item->unconfirmed;
+	details->available = item->policy.available;
 	*policy = (struct kv_bucket_policy){.size = sizeof *policy,
 					    .level = (enum kv_level)item->policy.level,
 					    .staleness_ms = item->policy.staleness_ms,

@@ -15,7 +15,7 @@ static enum kv_status complete_options(const struct kv_client *client, uint16_t 
 	enum kv_status status = given ? options_copy(given, &o, sizeof o, err) : KV_OK;
 	if (status != KV_OK)
 		return status;
-	if (o.level != KV_LEVEL_DEFAULT && o.level != KV_LEVEL_STRONG)
+	if (!options_allow_strong(o.level))
 		return client_error(err, KV_INVALID, "an update needs the level strong");
 	o.size = sizeof o;
 	o.level = KV_LEVEL_STRONG;

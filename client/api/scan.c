@@ -64,6 +64,8 @@ static enum kv_status settle_level(const struct kv_config *config, struct kv_sca
 	bool one_replica = reads_one_replica(o);
 	if (o->level == KV_LEVEL_DEFAULT && (one_replica || config->level == KV_LEVEL_STRONG))
 		o->level = one_replica ? KV_LEVEL_EVENTUAL : KV_LEVEL_STRONG;
+	if (o->level == KV_LEVEL_AVAILABLE || (o->level == KV_LEVEL_DEFAULT && config->level == KV_LEVEL_AVAILABLE))
+		o->level = KV_LEVEL_EVENTUAL;
 	if (o->level == KV_LEVEL_BOUNDED)
 		o->level = KV_LEVEL_STRONG; /* a quorum read is what a bounded get falls back to */
 	if ((unsigned)o->level > KV_LEVEL_STRONG)

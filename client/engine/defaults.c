@@ -98,7 +98,8 @@ void defaults_follow(const struct kv_config *config, struct request *r, const st
 	}
 	struct defaults_open *open = &m->open;
 	*open = (struct defaults_open){.level = unnamed && !given->session && !config->has_level,
-				       .acks = writes && given->acks == KV_ACKS_DEFAULT && !config->has_acks,
+				       .acks = writes && given->acks == KV_ACKS_DEFAULT && !config->has_acks &&
+					       m->acks != ACKS_ANY,
 				       .strong = writes && unnamed,
 				       .own_no_sync = m->no_sync,
 				       .own_level = (uint8_t)m->level,

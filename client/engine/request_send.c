@@ -99,6 +99,14 @@ bool request_encode(struct link_try *t, uint64_t id, struct buf *out)
 			     TAKE_PTR(r->at)->address);
 		return false;
 	}
+	/* Such a node would ignore the flag, and store a policy that promises less. */
+	if (r->at->feature_level < FEATURE_AVAILABLE && m->opcode == OP_CATALOG_CHANGE &&
+	    m->catalog_change.change.policy.available) {
+		request_fail(r, KV_UNSUPPORTED,
+			     "%s is too old for available; upgrade every node, then run 'kvctl upgrade finalize'",
+			     TAKE_PTR(r->at)->address);
+		return false;
+	}
 	m->id = id;
 	m->epoch = route_epoch(&e->route);
 	if (opcode_body(m->opcode, false) == BODY_REQUEST) {

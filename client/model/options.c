@@ -35,12 +35,18 @@ struct choice {
 };
 
 static const struct choice level_choices[] = {
-	{"eventual", KV_LEVEL_EVENTUAL}, {"session", KV_LEVEL_SESSION}, {"bounded", KV_LEVEL_BOUNDED},
-	{"strong", KV_LEVEL_STRONG},     {"quorum", KV_LEVEL_STRONG},   {NULL, 0},
+	{"eventual", KV_LEVEL_EVENTUAL},
+	{"session", KV_LEVEL_SESSION},
+	{"bounded", KV_LEVEL_BOUNDED},
+	{"strong", KV_LEVEL_STRONG},
+	{"quorum", KV_LEVEL_STRONG},
+	{"available", KV_LEVEL_AVAILABLE},
+	{NULL, 0},
 };
 
 static const struct choice acks_choices[] = {
-	{"any", KV_ACKS_ANY}, {"1", KV_ACKS_ONE}, {"majority", KV_ACKS_MAJORITY}, {"all", KV_ACKS_ALL}, {NULL, 0},
+	{"any", KV_ACKS_ANY},           {"1", KV_ACKS_ONE},   {"one", KV_ACKS_ONE},
+	{"majority", KV_ACKS_MAJORITY}, {"all", KV_ACKS_ALL}, {NULL, 0},
 };
 
 static const struct choice bool_choices[] = {
@@ -254,9 +260,22 @@ bool options_has_condition(const struct kv_options *o)
 	return o->if_absent || o->if_present || o->expected || o->expected_hash;
 }
 
+bool options_allow_strong(enum kv_level level)
+{
+	return level == KV_LEVEL_DEFAULT || level == KV_LEVEL_STRONG || level == KV_LEVEL_AVAILABLE;
+}
+
+enum kv_status options_check_available(enum kv_level level, enum kv_acks acks, struct kv_error *err)
+{
+	if (level == KV_LEVEL_AVAILABLE && acks != KV_ACKS_DEFAULT && acks != KV_ACKS_ANY)
+		return client_error(err, KV_INVALID,
+				    "the level available means acks=any; omit acks, or use the level eventual");
+	return KV_OK;
+}
+
 static enum kv_status check_ranges(const struct kv_options *o, struct kv_error *err)
 {
-	if ((unsigned)o->level > KV_LEVEL_STRONG)
+	if ((unsigned)o->level > KV_LEVEL_AVAILABLE)
 		return client_error(err, KV_INVALID, "%u is not a valid consistency level", (unsigned)o->level);
 	if ((unsigned)o->acks > KV_ACKS_ANY)
 		return client_error(err, KV_INVALID, "%u is not a valid value for acks", (unsigned)o->acks);
@@ -276,7 +295,7 @@ static enum kv_status check_ranges(const struct kv_options *o, struct kv_error *
 				    o->traceparent);
 	if (o->write && !write_id_is_set(o->write))
 		return client_error(err, KV_INVALID, "the request ID is empty: get one from kv_write_id_new");
-	return KV_OK;
+	return options_check_available(o->level, o->acks, err);
 }
 
 static bool is_arithmetic(uint16_t opcode) { return opcode == OP_ADD || opcode == OP_APPEND; }
@@ -302,7 +321,7 @@ static enum kv_status settle_level(const struct kv_config *config, uint16_t opco
 {
 	bool read = opcode == OP_GET;
 	bool strong_only = opcode_has(opcode, IS_STRONG) || options_has_condition(o) || o->fence;
-	if (strong_only && o->level != KV_LEVEL_DEFAULT && o->level != KV_LEVEL_STRONG)
+	if (strong_only && !options_allow_strong(o->level))
 		return client_error(
 			err, KV_INVALID,
 			"conditions, fencing tokens, increments, appends and outcomes need the level strong");
@@ -315,6 +334,10 @@ static enum kv_status settle_level(const struct kv_config *config, uint16_t opco
 			o->level = KV_LEVEL_EVENTUAL;
 	} else if (o->level == KV_LEVEL_BOUNDED && !read) {
 		return client_error(err, KV_INVALID, "the level bounded applies only to reads");
+	}
+	if (o->level == KV_LEVEL_AVAILABLE) {
+		o->level = KV_LEVEL_EVENTUAL;
+		o->acks = o->acks == KV_ACKS_DEFAULT ? KV_ACKS_ANY : o->acks;
 	}
 	if (o->level != KV_LEVEL_BOUNDED)
 		o->staleness_ms = 0;

@@ -60,6 +60,12 @@ enum kv_status client_ok(struct kv_error *err);
 /** A put or delete by these options has a condition. */
 bool options_has_condition(const struct kv_options *o);
 
+/** True if a request that is always strong may be given LEVEL. */
+bool options_allow_strong(enum kv_level level);
+
+/** KV_INVALID if LEVEL is available and ACKS contradicts it. */
+enum kv_status options_check_available(enum kv_level level, enum kv_acks acks, struct kv_error *err);
+
 /**
  * Options of a request with OPCODE (OP_PUT for every put, with conditions or not) as given by a caller whose header may be older
  * or newer than ours, NULL for none, to complete ones: level, acks, no_sync and, with the level bounded, staleness_ms

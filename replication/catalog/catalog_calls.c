@@ -293,6 +293,11 @@ static enum kv_status admit(const struct node_core *core, const struct msg *m, s
 		return error_set(err, KV_UNSUPPORTED,
 				 "recording a restore needs feature level 5; upgrade all nodes, then run "
 				 "'kvctl upgrade finalize'");
+	if (changes && m->catalog_change.change.policy.available &&
+	    core->map->desc.feature_level < FEATURE_AVAILABLE)
+		return error_set(
+			err, KV_UNSUPPORTED,
+			"available needs feature level 7; upgrade all nodes, then run 'kvctl upgrade finalize'");
 	if (changes && m->catalog_change.change.policy.acks == ACKS_ANY &&
 	    core->map->desc.feature_level < FEATURE_HELD)
 		return error_set(

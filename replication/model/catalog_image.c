@@ -42,6 +42,8 @@ const char *catalog_policy_fault(const struct bucket_policy *policy)
 		return "the policy has an unknown level or acks value";
 	if ((policy->level == LEVEL_BOUNDED) != (policy->staleness_ms != 0))
 		return "the level bounded needs a staleness bound, and no other level takes one";
+	if (policy->available && (policy->level != LEVEL_EVENTUAL || policy->acks != ACKS_ANY))
+		return "available needs the level eventual and acks=any";
 	if (policy->retention_ms > TTL_MS_MAX || policy->retention_bytes > INT64_MAX)
 		return "the retention is too long or too large";
 	return policy->ttl_ms > TTL_MS_MAX ? "the default TTL is too long" : NULL;
@@ -70,7 +72,8 @@ static bool get_bool(struct reader *r)
 	return value == 1;
 }
 
-enum { FIXED_STRONG_WRITES = 1, FIXED_NO_INDEX = 2, FIXED_ALL = 3 };
+/* BIT_AVAILABLE is written from FEATURE_AVAILABLE on. */
+enum { BIT_STRONG_WRITES = 1, BIT_NO_INDEX = 2, BIT_AVAILABLE = 4, BITS_ALL = 7 };
 
 static void put_policy(struct buf *out, const struct bucket_policy *p)
 {
@@ -80,7 +83,8 @@ static void put_policy(struct buf *out, const struct bucket_policy *p)
 	buf_append_le64(out, p->ttl_ms);
 	buf_append_le64(out, p->quota_bytes);
 	buf_append_le32(out, p->rate);
-	buf_append_u8(out, (p->strong_writes ? FIXED_STRONG_WRITES : 0) | (p->no_index ? FIXED_NO_INDEX : 0));
+	buf_append_u8(out, (p->strong_writes ? BIT_STRONG_WRITES : 0) | (p->no_index ? BIT_NO_INDEX : 0) |
+				   (p->available ? BIT_AVAILABLE : 0));
 	buf_append_le64(out, p->retention_ms);
 	buf_append_le64(out, p->retention_bytes);
 }
@@ -93,10 +97,11 @@ static void get_policy(struct reader *r, struct bucket_policy *ret)
 	ret->ttl_ms = reader_le64(r);
 	ret->quota_bytes = reader_le64(r);
 	ret->rate = reader_le32(r);
-	uint8_t fixed = reader_u8(r);
-	r->failed |= fixed > FIXED_ALL;
-	ret->strong_writes = fixed & FIXED_STRONG_WRITES;
-	ret->no_index = fixed & FIXED_NO_INDEX;
+	uint8_t bits = reader_u8(r);
+	r->failed |= bits > BITS_ALL;
+	ret->strong_writes = bits & BIT_STRONG_WRITES;
+	ret->no_index = bits & BIT_NO_INDEX;
+	ret->available = bits & BIT_AVAILABLE;
 	ret->retention_ms = reader_le64(r);
 	ret->retention_bytes = reader_le64(r);
 }
@@ -292,6 +297,7 @@ static void get_buckets(struct reader *r, struct catalog *c)
 		b->bound = b->policy.strong_writes ? reader_le64(r) : 0;
 		c->unconfirmed_count += catalog_bucket_is_unconfirmed(b);
 		r->failed |= catalog_bucket_name_fault(b->name) || catalog_policy_fault(&b->policy) ||
+			     (b->policy.available && !b->policy.strong_writes) ||
 			     catalog_is_dropped(c, b->number) || (i > 0 && slice_compare(b[-1].name, b->name) >= 0);
 		c->by_number[i] = b;
 	}

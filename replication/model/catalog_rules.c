@@ -43,12 +43,16 @@ static const char *kind_fault(const struct catalog_change *ch)
 	case CATALOG_BUCKET_CREATE:
 		if (ch->number >= BUCKET_VERIFY_FIRST)
 			return "bucket numbers from 4026531840 (0xF0000000) are reserved for kvctl verify";
+		if (ch->policy.available && !ch->policy.strong_writes)
+			return "an available bucket needs strong writes";
 		return catalog_bucket_name_fault(ch->name);
 	case CATALOG_BUCKET_SET:
 		if (ch->policy.strong_writes)
 			return "strong writes can be required only when a bucket is created";
 		if (ch->policy.no_index)
 			return "a bucket can do without the key index only from its creation";
+		if (ch->policy.available && (~ch->fields & (POLICY_LEVEL | POLICY_ACKS)))
+			return "available replaces both the level and acks";
 		return ch->fields == 0 ? "the change names no part of the policy"
 				       : catalog_bucket_name_fault(ch->name);
 	case CATALOG_BUCKET_DROP:
@@ -141,6 +145,12 @@ static enum kv_status check_bucket(const struct catalog *c, const struct catalog
 	const struct catalog_bucket *bucket = catalog_bucket_named(c, ch->name);
 	if (!bucket)
 		return missing(err, "bucket", ch->name);
+	/* Without strong writes a put goes straight to the data, past the check of what a held write has read. */
+	if (ch->kind == CATALOG_BUCKET_SET && ch->policy.available && !bucket->policy.strong_writes)
+		return error_set(
+			err, KV_REFUSED,
+			"available needs a bucket that was created with strong writes; create another with -c available, "
+			"or use -c eventual --acks any for plain writes");
 	if (ch->kind != CATALOG_BUCKET_DROP)
 		return KV_OK;
 	if (ch->number != 0 && ch->number != bucket->number)
@@ -373,6 +383,7 @@ static void set_policy(struct bucket_policy *p, const struct bucket_policy *from
 	p->level = fields & POLICY_LEVEL ? from->level : p->level;
 	p->staleness_ms = fields & POLICY_LEVEL ? from->staleness_ms : p->staleness_ms;
 	p->acks = fields & POLICY_ACKS ? from->acks : p->acks;
+	p->available = (fields & POLICY_LEVEL ? from->available : p->available) && p->acks == ACKS_ANY;
 	p->ttl_ms = fields & POLICY_TTL ? from->ttl_ms : p->ttl_ms;
 	p->quota_bytes = fields & POLICY_QUOTA ? from->quota_bytes : p->quota_bytes;
 	p->retention_ms = fields & POLICY_RETENTION ? from->retention_ms : p->retention_ms;

@@ -96,6 +96,8 @@ static void put_policy(struct jsonw *w, const struct bucket_policy *p, uint32_t 
 		put_name(w, "level", NAME_IN(level_names, p->level));
 		put_number(w, "staleness_ms", p->staleness_ms);
 	}
+	if (p->available)
+		jsonw_bool(w, "available", true);
 	if (fields & POLICY_ACKS)
 		put_name(w, "acks", NAME_IN(acks_names, p->acks));
 	if (fields & POLICY_TTL)

@@ -42,6 +42,8 @@ static void write_bucket(struct jsonw *w, const struct catalog *c, const struct 
 	jsonw_bool(w, "strong_writes", p->strong_writes);
 	if (p->no_index)
 		jsonw_bool(w, "no_index", true);
+	if (p->available)
+		jsonw_bool(w, "available", true);
 	for (uint32_t database = 1; database <= DATABASES_MAX; database++) {
 		if (database != change->number && catalog_database_bucket(c, database) == change->number)
 			jsonw_u64(w, "database", database);

@@ -388,6 +388,7 @@ static const char *differ_catalog_item(const struct catalog_change *a, const str
 	SAME(policy.rate);
 	SAME(policy.strong_writes);
 	SAME(policy.no_index);
+	SAME(policy.available);
 	SAME_BYTES(hash);
 	SAME(rate);
 	SAME_BYTES(role);

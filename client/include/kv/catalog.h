@@ -27,7 +27,13 @@ extern "C" {
 
 /* ---- Buckets ------------------------------------------------------------------------------------------------- */
 
-/** Defaults and limits of a bucket. 0 means "none" in every field. */
+/**
+ * Defaults and limits of a bucket. 0 means "none" in every field.
+ *
+ * KV_LEVEL_AVAILABLE (feature level 7) also keeps Redis commands that read before they write working on the last node.
+ * It sets acks to any, and strong_writes at creation; kv_bucket_set returns KV_REFUSED for a bucket without them.
+ * Setting another level or other acks ends it. A listing reports it as eventual and any; see kv_bucket_is_available.
+ */
 struct kv_bucket_policy {
 	uint32_t size;         /* sizeof(struct kv_bucket_policy) */
 	enum kv_level level;   /* for requests that name no level */
@@ -198,6 +204,9 @@ struct kv_bucket {
  * in it. Nodes of release 0.2.0 do not report this.
  */
 bool kv_bucket_is_unconfirmed(const struct kv_bucket *bucket);
+
+/** True if BUCKET, from kv_catalog_get, was given the level KV_LEVEL_AVAILABLE. */
+bool kv_bucket_is_available(const struct kv_bucket *bucket);
 
 struct kv_user {
 	const char *name;

@@ -169,9 +169,10 @@ void kv_config_free(struct kv_config *config);
  *   zone                none       The client's zone, up to 64 bytes. Requests go to the nearest replica, as
  *                                  measured. Among those within 10 ms of it, nodes in this zone are tried first,
  *                                  except by strong writes that compare or add, which follow the replica order.
- *   level               eventual   Default consistency level: strong (or quorum), session, bounded or eventual.
- *   acks                1          Replicas that must acknowledge an eventual write: any, 1, majority or all.
- *                                  Unless these two are set, the policy of a named bucket goes first.
+ *   level               eventual   Default consistency level: strong (or quorum), eventual, available, session or
+ *                                  bounded.
+ *   acks                1          Replicas that must acknowledge an eventual write: any, 1 (or one), majority or
+ *                                  all. Unless these two are set, the policy of a named bucket goes first.
  *   no_sync             false      If true, eventual puts and deletes do not wait for fsync. See kv_options.
  *   staleness_ms        1000       Default staleness limit of bounded reads, 1 to 3600000.
  *   timeout_ms          1000       Default timeout of a call, 1 to 60000.
@@ -242,7 +243,10 @@ enum kv_level {
 	KV_LEVEL_EVENTUAL = 1, /* reads the nearest replica; writes wait for `acks` replicas */
 	KV_LEVEL_SESSION = 2,  /* read-your-writes and monotonic reads; writes are eventual */
 	KV_LEVEL_BOUNDED = 3,  /* reads only, at most staleness_ms old; as the default, writes are eventual */
-	KV_LEVEL_STRONG = 4    /* linearizable; writes are durable on a quorum */
+	KV_LEVEL_STRONG = 4,   /* linearizable; writes are durable on a quorum */
+	/* KV_LEVEL_EVENTUAL with KV_ACKS_ANY: gets, puts and deletes work on the last node. Requests that are always
+	 * strong stay strong. Receipts and timelines report eventual. See also kv_bucket_policy. */
+	KV_LEVEL_AVAILABLE = 5
 };
 
 /** How many replicas an eventual write waits for. */
@@ -273,7 +277,7 @@ struct kv_session;
  * the current version and value.
  *
  * kv_cas, kv_add, kv_append, kv_outcome and requests with a condition or a fencing token are always strong. Leave
- * their level at the default or set it to strong; any other level returns KV_INVALID.
+ * their level at the default or set it to strong or available; any other level returns KV_INVALID.
  */
 struct kv_options {
 	uint32_t size; /* sizeof(struct kv_options) */

@@ -139,7 +139,7 @@ static void mistakes_are_explained(void **state)
 		{"kvctl -c bounded", "like bounded=2s"},
 		{"kvctl -c bounded=2", "1ms to 1h"},
 		{"kvctl -c bounded=2h", "1ms to 1h"},
-		{"kvctl -c serial", "expected strong (or quorum), session, bounded=TIME or eventual"},
+		{"kvctl -c serial", "expected strong (or quorum), eventual, available, session or bounded=TIME"},
 		{"kvctl --if-version 7", "expected a version"},
 		{"kvctl --if-hash xyz", "hexadecimal"},
 		{"kvctl --if-hash 00112233445566778", "up to 16"},

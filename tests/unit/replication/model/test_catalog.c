@@ -94,6 +94,27 @@ static void the_last_admin_stays(void **state)
 	MUST(USER_REMOVE, "ann");
 }
 
+static void available_needs_strong_writes_and_ends_with_its_level_or_acks(void **state)
+{
+	const struct bucket_policy wanted = {.level = LEVEL_EVENTUAL, .acks = ACKS_ANY, .available = true};
+	const uint32_t both = POLICY_LEVEL | POLICY_ACKS;
+	become(catalog_empty());
+	assert_int_equal(TRY(BUCKET_CREATE, "plain", .number = 6, .policy = wanted), KV_INVALID);
+	MUST(BUCKET_CREATE, "plain", .number = 6);
+	assert_int_equal(TRY(BUCKET_SET, "plain", .fields = both, .policy = wanted), KV_REFUSED);
+	MUST(BUCKET_CREATE, "a", .number = 7, .policy.strong_writes = true);
+	assert_int_equal(TRY(BUCKET_SET, "a", .fields = POLICY_LEVEL, .policy = wanted), KV_INVALID);
+	assert_int_equal(TRY(BUCKET_SET, "a", .fields = both, .policy.available = true), KV_INVALID);
+	MUST(BUCKET_SET, "a", .fields = both, .policy = wanted);
+	MUST(BUCKET_SET, "a", .fields = POLICY_RATE | POLICY_ACKS, .policy = {.rate = 9, .acks = ACKS_ANY});
+	assert_true(catalog_bucket_numbered(c, 7)->policy.available);
+	MUST(BUCKET_SET, "a", .fields = POLICY_ACKS, .policy.acks = ACKS_ALL);
+	assert_false(catalog_bucket_numbered(c, 7)->policy.available);
+	MUST(BUCKET_SET, "a", .fields = both, .policy = wanted);
+	MUST(BUCKET_SET, "a", .fields = POLICY_LEVEL, .policy.level = LEVEL_EVENTUAL);
+	assert_false(catalog_bucket_numbered(c, 7)->policy.available);
+}
+
 static void a_number_is_never_used_again(void **state)
 {
 	become(catalog_empty());
@@ -141,6 +162,7 @@ int main(void)
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(grants_follow_their_role_and_bucket),
 		cmocka_unit_test(the_last_admin_stays),
+		cmocka_unit_test(available_needs_strong_writes_and_ends_with_its_level_or_acks),
 		cmocka_unit_test(a_number_is_never_used_again),
 		cmocka_unit_test(an_old_password_is_stored_until_the_next_change_and_not_backed_up),
 		cmocka_unit_test(the_limits_are_reached_and_named),
