@@ -28,7 +28,7 @@ static const struct flag_info flags[FLAG_COUNT] = {
 				    "file whose first line is the new password"},
 	[FLAG_KEEP_OLD] = {"keep-old", 0, "TIME", false, "accept the old password too for this long, like 1h"},
 	[FLAG_CONSISTENCY] = {"consistency", 'c', "LEVEL", true,
-			      "strong (or quorum), eventual (default), available, session or bounded=TIME"},
+			      "strong, eventual (default), available, session or bounded=TIME"},
 	[FLAG_ACKS] = {"acks", 0, "N", true,
 		       "replicas an eventual write waits for: any, 1 (default), majority or all"},
 	[FLAG_NO_SYNC] = {"no-sync", 0, NULL, false, "do not wait for fsync; a crash may lose an eventual write"},
