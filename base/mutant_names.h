@@ -165,6 +165,8 @@
 	X(marksettle, "a base settles a key without the replica that has its newest copy")                         \
 	X(markadopt, "a ballot that makes a replica's own value stable leaves no note there")                      \
 	X(markheal, "a mark makes up for missing notes without raising promise floors")                            \
+	X(markrescue, "a mark does not name a node with a pending rescue")                                         \
+	X(markvoid, "a mark trusts a report from before it discarded a note of that node")                         \
 	X(markstuck, "a pause of transactions lasts until it is ended")                                            \
 	X(portorder, "a pipeline runs the commands of different keys concurrently")                                \
 	X(portback, "a command that is repeated goes to the end of its pipeline")                                  \

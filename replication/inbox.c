@@ -20,8 +20,8 @@
 #include "replication/feed/feed.h"
 #include "replication/gc/gc.h"
 #include "replication/handoff/hint_credit.h"
-#include "replication/held/held_store.h"
 #include "replication/held/landing.h"
+#include "replication/held/waiting.h"
 #include "replication/move/leaving.h"
 #include "replication/move/move.h"
 #include "replication/move/move_source.h"
@@ -187,7 +187,7 @@ static void on_mark(struct node_core *core, node_id from, const struct msg *m)
 	pause_set(core, m->mark.pause_ms * USEC_PER_MSEC);
 	pause_report(core, &reply->mark);
 	reply->mark.noted = raise_floors(core, m->mark.floor) ? journal_noted(core, FEED_ALL_BUCKETS) : 0;
-	reply->mark.held = !held_store_is_empty(core);
+	reply->mark.held = waiting_write_exists(core, /* scope= */ NULL);
 	reply->mark.core = core->config.shard;
 	reply->shard = m->mark.core;
 	core_send_shard(core, from, m->mark.core, reply);

@@ -233,6 +233,9 @@ bool watch_mark_advance(struct node_core *core, struct watch *w);
 /** Notes of NODE were deleted before the watch read them. */
 void watch_mark_missed(struct watch *w, node_id node);
 
+/** A note of NODE has made no event, because its version had not taken effect. The node may be rescuing that write. */
+void watch_mark_void(struct watch *w, node_id node);
+
 /* watch_page.c */
 
 /** True if the poll has room for COUNT more events with BYTES of keys and values. */

@@ -31,6 +31,12 @@ struct report {
 	bool locked;           /* also if a core has a newer map, which may have other replica sets */
 };
 
+/**
+ * The read that voids a note may itself start a rescue, which the node's earlier reports do not show. The doubt ends when the node
+ * has reported after that, and another round takes positions: a rescue that had ended by the report is noted before those.
+ */
+enum doubt { DOUBT_NONE, DOUBT_UNASKED, DOUBT_ASKED };
+
 struct mark_node {
 	struct report now, before;
 	hlc_t noted[SHARDS_MAX];
@@ -38,7 +44,8 @@ struct mark_node {
 	bool clean;     /* free of locks since before those positions */
 	bool included; /* drained at some time in this attempt, so the mark has the eventual writes that only it holds */
 	bool heals; /* it has a hole, all of which is older than the attempt */
-	bool holds; /* it had held writes during this attempt, which the mark may lack */
+	bool holds; /* it had held or rescued writes during this attempt, which the mark may lack */
+	enum doubt doubt;
 };
 
 struct node_set {
@@ -206,6 +213,8 @@ static void begin_round(struct node_core *core, struct mark *m)
 		struct mark_node *n = &m->nodes[i];
 		n->before = n->now;
 		n->now = (struct report){0};
+		if (m->phase == MARK_QUIET && n->doubt != DOUBT_NONE)
+			n->doubt = n->doubt == DOUBT_ASKED && has_reported(&n->before) ? DOUBT_NONE : DOUBT_ASKED;
 		for (uint32_t c = 0; followed->heard && detector_is_reachable(core, i) && c < followed->count;
 		     c++) {
 			struct msg *ask = core_msg(core, OP_MARK, m->round.id, /* reply= */ false);
@@ -451,7 +460,8 @@ static struct blob *name_lacking(const struct node_core *core, const struct mark
 	KV_ASSERT(m->node_count <= core->map->desc.node_count);
 	for (uint32_t i = 0; i < m->node_count; i++) {
 		const struct map_node *node = &core->map->desc.nodes[i];
-		if ((m->nodes[i].included && !m->nodes[i].holds) || node->state == NODE_REMOVED)
+		const struct mark_node *n = &m->nodes[i];
+		if ((n->included && !n->holds && n->doubt == DOUBT_NONE) || node->state == NODE_REMOVED)
 			continue;
 		buf_append_str(&names, names.size > 0 ? ", " : "");
 		buf_append_slice(&names, node->name.size > 0 ? node->name : slice_str("unnamed"));
@@ -551,6 +561,13 @@ void watch_mark_missed(struct watch *w, node_id node)
 {
 	if (w->mark && node < w->mark->node_count)
 		w->mark->nodes[node].heals = false;
+}
+
+void watch_mark_void(struct watch *w, node_id node)
+{
+	/* The notes of a node that is included are of writes that the mark does not owe. */
+	if (w->mark && node < w->mark->node_count && !w->mark->nodes[node].included && !MUTANT(markvoid))
+		w->mark->nodes[node].doubt = DOUBT_UNASKED;
 }
 
 void watches_map_changed(struct node_core *core, struct follow *f)

@@ -12,11 +12,10 @@
 #include "replication/core/core.h"
 #include "replication/core/page.h"
 #include "replication/gc/gc.h"
-#include "replication/held/held_store.h"
+#include "replication/held/waiting.h"
 #include "replication/peers/map_spread.h"
 #include "replication/replica/acceptor.h"
 #include "replication/replica/partition.h"
-#include "replication/replica/rescue.h"
 
 struct gc_task {
 	struct ilink link;
@@ -210,8 +209,7 @@ static enum kv_status may_take_part(struct node_core *core, node_id from, const 
 	bool ready = partitions_are_loaded(core) && partition_serves(core, m->gc.partition);
 	/* SYNC removes nothing, and causes rescues itself: each message would hold up the next. */
 	if (m->gc.step != GC_SYNC)
-		ready = ready && !rescue_blocks_purge(core, m->gc.partition, m->gc.floor) &&
-			!held_store_blocks_purge(core, m->gc.partition, m->gc.floor);
+		ready = ready && !waiting_write_exists(core, &(struct waiting_scope){m->gc.partition, m->gc.floor});
 	return ready && core->gc->task_count < GC_TASKS_MAX ? KV_OK : KV_NOT_READY;
 }
 

@@ -4,4 +4,5 @@ replication_sources += files(
   'held_gate.c',
   'held_store.c',
   'landing.c',
+  'waiting.c',
 )

@@ -4,7 +4,7 @@
 #include "base/mutant.h"
 #include "replication/core/actions.h"
 #include "replication/core/page.h"
-#include "replication/held/held_store.h"
+#include "replication/held/waiting.h"
 #include "replication/index/index.h"
 #include "replication/model/quorum.h"
 #include "replication/move/move.h"
@@ -13,7 +13,6 @@
 #include "replication/peers/detector.h"
 #include "replication/repair/repair.h"
 #include "replication/replica/partition.h"
-#include "replication/replica/rescue.h"
 #include "replication/tree/tree.h"
 
 enum { AGAIN_US = 1000 * 1000, PASSES_MAX = 3 };
@@ -650,7 +649,7 @@ bool leaving_is_drained(const struct node_core *core)
 {
 	const struct map_node *self = core->map ? cluster_map_node(core->map, core->self) : NULL;
 	if (!self || self->state != NODE_LEAVING || has_partitions(core) || !leaving_is_done(core) ||
-	    !rescues_are_done(core) || (!held_store_is_empty(core) && !MUTANT(helddrain)))
+	    (waiting_write_exists(core, /* scope= */ NULL) && !MUTANT(helddrain)))
 		return false;
 	for (node_id i = 0; i < core->hints->targets_end; i++) {
 		if (core->hints->targets[i] && !hints_are_delivered(core, i))

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Stories (story.h) of a write whose first copy has no note that the archive reads, and whose second copy is made on a node that
- * fails at once. Node 0 has the first copy and node 1 the second. Node 2 serves the archiver, and is pushed nothing.
+ * Stories (story.h) of acknowledged writes that a mark could miss in silence. Node 2 serves the archiver, and is pushed nothing.
  */
 #include "tests/support/test.h"
 
+#include "replication/core/core.h"
 #include "replication/peers/detector.h"
 #include "tests/sim/stories/story.h"
 #include "tests/sim/workload/catalog.h"
@@ -23,6 +23,7 @@ static struct {
 	bool lacks;             /* the last mark names a node */
 	uint32_t read, lost;    /* rules: a get through node 0, which ends the loss of the writes to node 2 */
 	struct version version; /* of the key in the archive */
+	void (*stepped)(struct story *s); /* runs between the steps of a request; may be NULL */
 } archive = {.turn = FIRST_TURN};
 
 static void on_answer(struct sim *sim, const struct sim_event *event, const struct msg *m)
@@ -56,13 +57,15 @@ static void on_answer(struct sim *sim, const struct sim_event *event, const stru
 static void ask(struct story *s, struct msg m)
 {
 	m.id = ++archive.turn;
-	m.request.all_buckets = true;
+	m.request.all_buckets = m.opcode != OP_OUTCOME;
 	m.request.deadline_ms = ASK_MS;
 	archive.answered = false;
 	sim_send(s->sim, sim_client_end(s->sim, SIM_CLIENTS_MAX - 1), ARCHIVE_NODE, &m, archive.turn);
 	for (story_await(s, "the archiver's response"); !archive.answered; story_step(s)) {
 		if (story_met(s, archive.read))
 			story_let(s, archive.read | archive.lost);
+		if (archive.stepped)
+			archive.stepped(s);
 	}
 }
 
@@ -99,6 +102,8 @@ static void take_mark(struct story *s)
 	for (uint64_t number = archive.marked + 1; archive.marked != number;)
 		poll_for(s, number);
 }
+
+/* --- The first copy, on node 0, has no note that the archive reads. Node 1 gets the second copy, and fails at once. --- */
 
 struct stuck {
 	uint32_t op, held;
@@ -172,6 +177,100 @@ static void tell_healed(struct story *s)
 	end_write(s, w);
 }
 
+/* --- Only node 0 has an eventual write, and rescues it when the watch's own read brings it a ballot of the others. --- */
+
+static struct {
+	struct stamp origin;
+	uint32_t stalled, unread, surveyed; /* rules */
+} lone;
+
+static uint64_t rescues_pending(const struct story *s)
+{
+	struct core_stats stats;
+	node_core_stats(story_core(s, 0), &stats);
+	return stats.rescues_pending;
+}
+
+static void write_alone(struct story *s)
+{
+	begin_archiving(s);
+	story_call(s, 0, STORY_STRONG(PUT));
+	take_base(s);
+	take_mark(s);
+	lone.unread = story_hold(s, 0, ARCHIVE_NODE, STORY_ANSWER(OP_FEED));
+	lone.stalled = story_lose(s, 0, STORY_ANYONE, OP_PUSH) | story_lose(s, 0, STORY_ANYONE, OP_PREPARE) |
+		       story_lose(s, 0, STORY_ANYONE, OP_TREE_ROOTS) |
+		       story_lose(s, STORY_ANYONE, 0, OP_TREE_ROOTS);
+	story_call(s, 0, STORY_EVENTUAL(PUT, .acks = HISTORY_ACKS_ONE));
+	lone.origin = story_copy(s, 0).org;
+	/* The question about a request that nobody sent stores the old value under a version above the write. */
+	char text[16];
+	uint32_t apart = story_lose(s, ARCHIVE_NODE, 0, OP_PREPARE) | story_lose(s, ARCHIVE_NODE, 0, STORY_WRITES);
+	ask(s, (struct msg){.opcode = OP_OUTCOME,
+			    .request = {.key = value_key(0, text),
+					.level = LEVEL_STRONG,
+					.rid = {.client = 99, .seq = 1},
+					.t0 = core_clock(story_core(s, ARCHIVE_NODE))}});
+	story_until(s, stamp_less(lone.origin, story_copy(s, 1).ver));
+	story_let(s, apart);
+}
+
+static void judge_lone_write(struct story *s)
+{
+	story_until(s, rescues_pending(s) == 1 && archive.version.hlc != lone.origin.hi);
+	if (!archive.lacks)
+		verdict_fail(&s->sim->verdict, "mark", UINT32_MAX,
+			     "a mark lacks a rescued write, and names no node");
+	archive.stepped = NULL;
+	story_let(s, UINT32_MAX);
+	story_until(s, rescues_pending(s) == 0);
+	take_mark(s);
+	if (archive.version.hlc != lone.origin.hi || archive.lacks)
+		verdict_fail(&s->sim->verdict, "mark", UINT32_MAX, "a mark lacks a write whose rescue has ended");
+	story_pass(s, 1);
+}
+
+/* The note is gone before the mark begins. */
+static void tell_rescued(struct story *s)
+{
+	write_alone(s);
+	story_let(s, lone.unread);
+	while (rescues_pending(s) == 0)
+		poll_for(s, 0);
+	poll_for(s, 0);
+	take_mark(s);
+	judge_lone_write(s);
+}
+
+static void lose_later_reports(struct story *s)
+{
+	if (!story_met(s, lone.surveyed))
+		return;
+	story_let(s, lone.surveyed | lone.unread);
+	story_lose(s, ARCHIVE_NODE, 0, OP_MARK);
+	archive.stepped = NULL;
+}
+
+/* Node 0 reports to the survey only, when it has nothing to rescue yet. */
+static void tell_rescued_late(struct story *s)
+{
+	write_alone(s);
+	lone.surveyed = story_hold(s, 0, ARCHIVE_NODE, STORY_ANSWER(OP_MARK));
+	archive.stepped = lose_later_reports;
+	take_mark(s);
+	judge_lone_write(s);
+}
+
+static void a_mark_names_a_node_with_a_pending_rescue(void **state)
+{
+	story_needs(MUTANT_markrescue, tell_rescued);
+}
+
+static void a_mark_names_a_node_whose_rescue_began_after_its_report(void **state)
+{
+	story_needs(MUTANT_markvoid, tell_rescued_late);
+}
+
 static void a_base_closes_the_versions_below_it(void **state) { story_needs(MUTANT_markbase, tell_unseen); }
 
 static void a_value_that_a_ballot_makes_stable_is_noted_again(void **state)
@@ -190,6 +289,8 @@ int main(void)
 		cmocka_unit_test(a_value_that_a_ballot_makes_stable_is_noted_again),
 		cmocka_unit_test(a_base_settles_the_copy_that_it_met),
 		cmocka_unit_test(healing_a_hole_closes_the_versions_in_it),
+		cmocka_unit_test(a_mark_names_a_node_with_a_pending_rescue),
+		cmocka_unit_test(a_mark_names_a_node_whose_rescue_began_after_its_report),
 	};
 	return test_run("stories_marks", tests);
 }
