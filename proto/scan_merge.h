@@ -23,6 +23,7 @@
 /** What settles a key. */
 enum scan_rule {
 	SCAN_ANY_COPY,    /* one replica was asked for each key */
+	SCAN_OVERLAID,    /* the same, and page 0 has held writes: the later origin wins */
 	SCAN_SAME_COPIES, /* the replicas agree */
 	SCAN_STRONG,      /* they agree, and the value is not about to expire */
 };
@@ -126,6 +127,25 @@ static inline struct scan_entry scan_merge_combine(const struct scan_merge *m, u
 }
 
 /**
+ * Chooses between the held write of the key at *AT and the replica's copy, and moves *AT past them. The index lists no deleted keys,
+ * so in byte order a held value without a copy needs a get, which finds a later deletion.
+ */
+static inline struct scan_entry scan_merge_overlay(const struct scan_merge *m, uint32_t *at)
+{
+	const struct scan_entry *a = &m->entries[(*at)++], *b = a + 1;
+	bool both = *at < m->count && scan_position_compare(scan_entry_position(a), scan_entry_position(b)) == 0;
+	struct scan_entry e = *a;
+	if (both) {
+		struct version x = a->item.org, y = b->item.org;
+		e = x.hlc > y.hlc || (x.hlc == y.hlc && x.id > y.id) ? *a : *b;
+		++*at;
+	}
+	e.settled = both || e.page != 0 || e.item.tombstone || m->order == SCAN_BY_LEAF;
+	e.item.weak = false;
+	return e;
+}
+
+/**
  * At level strong a value expires by a ballot, which a get runs. So a value is left to a get as soon as any clock in
  * the cluster may have reached its end.
  */
@@ -189,7 +209,9 @@ static inline void scan_merge_run(struct scan_merge *m, const uint8_t *asked, en
 	uint32_t count = 0;
 	for (uint32_t at = 0; at < m->count && scan_merge_covers(m, scan_entry_position(&m->entries[at]));) {
 		struct scan_entry e =
-			scan_merge_combine(m, asked ? asked[m->entries[at].partition] : m->pages, &at);
+			rule == SCAN_OVERLAID
+				? scan_merge_overlay(m, &at)
+				: scan_merge_combine(m, asked ? asked[m->entries[at].partition] : m->pages, &at);
 		e.settled |= rule == SCAN_ANY_COPY;
 		/* A replica's clock may be wrong, so it may cause a get but must not hide a key. */
 		scan_entry_judge_expiry(&e, rule, rule == SCAN_STRONG ? MAX(now, m->clock) : now);
@@ -212,6 +234,13 @@ static inline void scan_merge_settle(struct scan_merge *m, uint32_t index, const
 	item->type = got->type;
 	item->ver = item->org = got->version;
 	item->expires_ms = got->expires_ms;
+}
+
+/** Settles entry INDEX as it is: its get has found nothing later. */
+static inline void scan_merge_keep(struct scan_merge *m, uint32_t index)
+{
+	KV_ASSERT(index < m->count && !m->entries[index].settled);
+	m->entries[index].settled = true;
 }
 
 /** Appends the cursor of the page that follows the first TAKEN entries; nothing at the end of the partition or range. */

@@ -419,7 +419,8 @@ static void start_operation(struct node_core *core, const struct arrival *a, str
 		       "the deadline passed before the request was processed");
 	else if (policy_is_any(m))
 		start_any(core, op, m);
-	else
+	else if (a->holders == 0 ||
+		 !range_start_with_held(core, op, m, core->held_store->sums[op->partition].count))
 		start_or_forward(core, op, m);
 }
 

@@ -2,6 +2,7 @@
 replication_sources += files(
   'listing.c',
   'range.c',
+  'range_held.c',
   'range_plan.c',
   'tidy.c',
 )

@@ -8,6 +8,7 @@
 #include "replication/peers/detector.h"
 #include "replication/peers/map_spread.h"
 #include "replication/peers/nearest.h"
+#include "replication/range/range_held.h"
 #include "replication/range/range_plan.h"
 
 struct range_get {
@@ -26,14 +27,16 @@ struct range {
 	uint8_t failures[NODES_MAX];
 	uint32_t rows;        /* that a round reads: the limit, or more after dead ones */
 	uint32_t dead_rounds; /* that found no live key; each has moved the request's cursor on */
+	bool overlaid;        /* the first page of each round has this node's held writes */
 	bool building;        /* a node has said that its index is not complete */
 
 	/* The present round. The operation's timer ends it, so its calls have no timeouts of their own. */
 	struct range_plan plan;
+	struct range_held held;
 	struct call pages;
 	struct scan_merge merge;
-	node_id page_nodes[NODES_MAX]; /* who has sent each of its pages */
-	size_t counted;                /* of the merge's memory, in core->op_bytes */
+	node_id page_nodes[NODES_MAX + 1]; /* who has sent each of its pages */
+	size_t counted;                    /* of the merge's memory, in core->op_bytes */
 
 	/* Entries before `taken` are on the page. Those before `asked` are settled or wait for a get. */
 	uint32_t taken, asked;
@@ -63,6 +66,7 @@ static void count_memory(struct node_core *core, struct range *r)
 
 static void forget_round(struct node_core *core, struct range *r)
 {
+	range_held_cancel(core, &r->held);
 	call_cancel(core, &r->pages);
 	for (uint32_t i = 0; i < RANGE_GETS_MAX; i++)
 		call_cancel(core, &r->reads[i].call);
@@ -115,7 +119,7 @@ static void give_up(struct node_core *core, struct range *r)
 {
 	if (r->building)
 		fail(core, r, KV_UNSUPPORTED, "the nodes are still building their key index; try again later");
-	else if (!is_ordered(r))
+	else if (!is_ordered(r) && !r->overlaid)
 		fail(core, r, KV_UNAVAILABLE,
 		     "a strong scan needs a quorum of each partition; see 'kvctl status' for the nodes that are down");
 	else
@@ -265,14 +269,19 @@ static void on_value(struct node_core *core, struct call *call, const struct msg
 	}
 	if (r->request.range.keys_only)
 		got.value = slice_of(NULL, 0);
-	scan_merge_settle(&r->merge, get->index, got.status == KV_OK ? &got : NULL);
+	if (r->overlaid && version_less(got.version, r->merge.entries[get->index].item.org))
+		scan_merge_keep(&r->merge, get->index);
+	else
+		scan_merge_settle(&r->merge, get->index, got.status == KV_OK ? &got : NULL);
 	count_memory(core, r);
 	advance(core, r);
 }
 
 static void merge_pages(struct node_core *core, struct range *r)
 {
-	enum scan_rule rule = r->cover == COVER_ONE ? SCAN_ANY_COPY : SCAN_SAME_COPIES;
+	enum scan_rule rule = r->overlaid             ? SCAN_OVERLAID
+			      : r->cover == COVER_ONE ? SCAN_ANY_COPY
+						      : SCAN_SAME_COPIES;
 	call_cancel(core, &r->pages);
 	scan_merge_run(&r->merge, r->plan.copies, r->request.level == LEVEL_STRONG ? SCAN_STRONG : rule,
 		       r->request.level == LEVEL_STRONG ? core_clock(core) : detector_time(core));
@@ -328,10 +337,9 @@ static void await_pages(struct node_core *core, struct range *r)
 
 static call_fn on_page;
 
-static void begin_round(struct node_core *core, struct range *r)
+static void ask_pages(struct node_core *core, struct range *r)
 {
 	uint32_t partitions = core->map->desc.partitions, first = is_ordered(r) ? 0 : r->op->partition;
-	forget_round(core, r);
 	if (!range_plan_make(&r->plan, core, first, is_ordered(r) ? partitions : first + 1, r->cover,
 			     r->failures)) {
 		r->building = false;
@@ -340,10 +348,37 @@ static void begin_round(struct node_core *core, struct range *r)
 	}
 	await_pages(core, r);
 	r->op->rounds++;
-	r->merge = scan_merge_of(&r->request, r->order, partitions);
 	call_open(core, &r->pages, is_ordered(r) ? OP_LIST : OP_SCAN, USEC_NEVER, on_page);
 	for (uint32_t i = 0; i < r->plan.share_count; i++)
 		ask_page(core, r, &r->plan.shares[i]);
+}
+
+static void on_held(struct node_core *core, struct range_held *held, enum kv_status status)
+{
+	struct range *r = container_of(held, struct range, held);
+	if (status == KV_OK)
+		ask_pages(core, r);
+	else
+		fail(core, r, status,
+		     "the key index lacks the many writes with acks=any that this node holds; scan by partition until they land");
+}
+
+static void begin_round(struct node_core *core, struct range *r)
+{
+	forget_round(core, r);
+	r->merge = scan_merge_of(&r->request, r->order, core->map->desc.partitions);
+	if (!r->overlaid) {
+		ask_pages(core, r);
+		return;
+	}
+	r->held = (struct range_held){.request = &r->request,
+				      .merge = &r->merge,
+				      .partition = r->op->partition,
+				      .count = r->held.count,
+				      .rows = r->rows,
+				      .done = on_held};
+	op_pause(core, r->op, PHASE_SCANNING, r->op->deadline_us);
+	range_held_read(core, &r->held);
 }
 
 static void blame(struct range *r, node_id node)
@@ -399,7 +434,7 @@ static void on_page(struct node_core *core, struct call *call, const struct msg 
 	share->answered = true;
 	r->page_nodes[r->merge.pages - 1] = share->node;
 	count_memory(core, r);
-	if (r->merge.pages == r->plan.share_count)
+	if (r->merge.pages == r->plan.share_count + r->overlaid)
 		merge_pages(core, r);
 }
 
@@ -463,11 +498,9 @@ static void start_ordered(struct node_core *core, struct range *r, const struct 
 		begin_round(core, r);
 }
 
-void range_start(struct node_core *core, struct op *op, const struct msg *m)
+static struct range *range_new(struct node_core *core, struct op *op, const struct msg *m)
 {
 	const struct msg_request *q = &m->request;
-	KV_ASSERT(op->class == &range_class);
-	KV_ASSERT(m->opcode == OP_RANGE || (q->level == LEVEL_STRONG && !q->raw));
 	struct range *r = xcalloc(1, sizeof *r);
 	ilist_push_back(&core->ranges->all, &r->link);
 	r->op = op;
@@ -483,11 +516,45 @@ void range_start(struct node_core *core, struct op *op, const struct msg *m)
 	r->rows = r->request.limit;
 	take_level(r, q);
 	op->phase = PHASE_SCANNING;
+	return r;
+}
+
+static void begin(struct node_core *core, struct range *r, const struct msg *m)
+{
+	struct slice cursor = m->request.cursor;
 	struct scan_position start;
 	if (m->opcode == OP_RANGE)
-		start_ordered(core, r, q);
-	else if (q->cursor.size > 0 && !scan_position_parse(q->cursor, &start))
+		start_ordered(core, r, &m->request);
+	else if (cursor.size > 0 && (!scan_position_parse(cursor, &start) || start.leaf >= LEAVES_PER_PARTITION))
 		fail(core, r, KV_INVALID, "the cursor does not come from a scan of this partition");
 	else
 		begin_round(core, r);
+}
+
+void range_start(struct node_core *core, struct op *op, const struct msg *m)
+{
+	KV_ASSERT(op->class == &range_class);
+	KV_ASSERT(m->opcode == OP_RANGE || (m->request.level == LEVEL_STRONG && !m->request.raw));
+	begin(core, range_new(core, op, m), m);
+}
+
+bool range_start_with_held(struct node_core *core, struct op *op, const struct msg *m, uint64_t held)
+{
+	const struct msg_request *q = &m->request;
+	bool reads_one = m->opcode == OP_SCAN
+				 ? held > 0 && !q->fences
+				 : m->opcode == OP_RANGE && q->acks != ACKS_MAJORITY && q->acks != ACKS_ALL;
+	if (!reads_one || (q->level != LEVEL_DEFAULT && q->level != LEVEL_EVENTUAL) || q->raw || q->all_buckets ||
+	    core->catalog->standby.active)
+		return false;
+	op->class = &range_class;
+	struct range *r = range_new(core, op, m);
+	r->overlaid = true;
+	r->cover = COVER_ONE;
+	r->held.count = held;
+	/* A client may have chosen this node for its copy, so a SCAN reads that one even if it is behind. */
+	for (uint32_t i = 0; m->opcode == OP_SCAN && i < op->row.count; i++)
+		r->failures[op->row.nodes[i]] = op->row.nodes[i] != core->self;
+	begin(core, r, m);
+	return true;
 }

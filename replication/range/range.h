@@ -9,6 +9,8 @@
  * and merges the pages (proto/scan_merge.h). A key on which the replicas differ is settled by a get at the same level.
  * If a node refuses or is silent, the round begins again with a new plan that avoids it.
  *
+ * An eventual scan through a node with held writes merges those too (range_held.h), so its SCAN is also coordinated here.
+ *
  * A round that finds only deleted and expired keys is followed by a larger one, up to SCAN_READS_MAX of them.
  *
  * The cursor is the last position examined, and nothing is kept between pages. A page ends early, with a cursor, when a
@@ -34,5 +36,11 @@ void ranges_release(struct node_core *core);
 
 /** Takes over OP, which is of range_class, and answers it. */
 void range_start(struct node_core *core, struct op *op, const struct msg *m);
+
+/**
+ * The same for a client's M, if it reads one replica, and this node's held writes are to be shown. HELD is their number in the
+ * partition of a SCAN. OP may be of any class. Returns false, and leaves OP alone, for any other M.
+ */
+MUST_USE bool range_start_with_held(struct node_core *core, struct op *op, const struct msg *m, uint64_t held);
 
 #endif

@@ -127,6 +127,29 @@ def a_client_that_chooses_only_its_database_fills_and_invalidates_a_cache(c):
         expires_at_the_given_time(r)
 
 
+def scan(r, *options):
+    cursor, keys = b'0', set()
+    while True:
+        cursor, page = r('SCAN', cursor, *options)
+        keys.update(page)
+        if cursor == b'0':
+            return keys
+
+
+def listings_show_what_gets_show(c):
+    """With few held writes they use the key index, and with many they do not."""
+    with selected(c, 'cache') as r:
+        for count in 20, 1000:
+            keys = {b'view/%d' % n for n in range(count)}
+            equal(set(r.pipeline([['SET', key, 1] for key in keys])), {'+OK'})
+            equal((scan(r, 'MATCH', 'view/*'), set(r('KEYS', 'view/*'))), (keys, keys))
+            equal((scan(r), set(r('KEYS', '*')), r('DBSIZE')), (keys | {b'other'}, keys | {b'other'}, f':{count + 1}'))
+            rows = c.json('scan', '--from', 'view/', '--bucket', 'cache')
+            equal([row['key'].encode() for row in rows], sorted(keys))
+            r.pipeline([['DEL', key] for key in keys])
+            equal((scan(r), r('KEYS', 'view/*'), r('DBSIZE')), ({b'other'}, [], ':1'))
+
+
 def until_served(r, *commands):
     return wait_for('a quorum', lambda: not str(got := r.pipeline(commands)[-1]).startswith('-TRYAGAIN') and got,
                     PATIENCE)
@@ -184,6 +207,7 @@ def main(kvctl, kvd):
         return run_tests([a_connection_says_what_is_in_force, a_level_that_cannot_apply_is_refused_with_the_reason,
                           with_all_nodes_up_any_gives_the_usual_replies, the_table_of_the_manual_holds,
                           a_client_that_chooses_only_its_database_fills_and_invalidates_a_cache,
+                          listings_show_what_gets_show,
                           strong_commands_come_after_the_writes_that_their_node_holds,
                           a_session_counts_shared_commits_and_large_deletions], c)
 

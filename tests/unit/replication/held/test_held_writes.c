@@ -7,7 +7,9 @@
 #include "tests/support/test.h"
 
 #include "collection/builder.h"
+#include "proto/scan_position.h"
 #include "replication/core/core.h"
+#include "replication/feed/note.h"
 #include "replication/model/catalog_rules.h"
 #include "replication/model/page_set.h"
 #include "replication/move/leaving.h"
@@ -409,6 +411,140 @@ static void waiting_writes_share_a_ballot(void **state)
 	assert_ends_as(c, "last");
 }
 
+/* ---- scans ---- */
+
+enum { SCANNED_KEYS = 400, KEY_ROOM = 32 };
+
+/** Two thirds share a leaf, where half of them sort before "{t}b", which is a key itself. */
+static const char *scanned_key(int i, char key[KEY_ROOM])
+{
+	static const char *const prefixes[] = {"k", "{t}a", "{t}b"};
+	snprintf(key, KEY_ROOM, i == 2 ? "%s" : "%s%d", prefixes[i % 3], i);
+	return key;
+}
+
+/** Appends " key=value " for each key of all pages. No cursor names a key that the scan does not cover. */
+static void scan_all(struct cluster *c, node_id i, uint16_t opcode, struct msg_request r, struct buf *out)
+{
+	CLEANUP(buf_release) struct buf cursor = BUF_INIT;
+	buf_append_u8(out, ' ');
+	for (r.partition = 0; r.partition < (opcode == OP_SCAN ? PARTITIONS : 1);) {
+		r.cursor = buf_slice(&cursor);
+		assert_int_equal(call(c, i, opcode, "", NULL, r), KV_OK);
+		assert_true(c->result.item_count <= r.limit);
+		buf_append_slice(out, buf_slice(&c->listed));
+		buf_clear(&cursor);
+		buf_append_slice(&cursor, buf_slice(&c->cursor));
+		if (cursor.size == 0)
+			r.partition++;
+		struct scan_position end;
+		if (opcode == OP_SCAN && scan_position_parse(buf_slice(&cursor), &end) && end.bucket != UINT32_MAX)
+			assert_true(end.bucket == r.bucket && key_has_prefix(end.key, r.prefix));
+	}
+}
+
+static void assert_scan_shows_gets(struct cluster *c, node_id i, uint16_t opcode, struct msg_request r)
+{
+	CLEANUP(buf_release) struct buf listed = BUF_INIT, item = BUF_INIT;
+	size_t size = 1;
+	r.level = LEVEL_EVENTUAL;
+	scan_all(c, i, opcode, r, &listed);
+	for (int n = 0; n < SCANNED_KEYS; n++) {
+		char key[KEY_ROOM];
+		if (!key_has_prefix(slice_str(scanned_key(n, key)), r.prefix) ||
+		    call(c, i, OP_GET, key, NULL, eventual) != KV_OK)
+			continue;
+		buf_clear(&item);
+		buf_printf(&item, " %s=%s ", key, buf_cstr(&c->value));
+		assert_non_null(strstr(buf_cstr(&listed), buf_cstr(&item)));
+		size += item.size - 1;
+	}
+	assert_true(size > 1);
+	assert_int_equal(listed.size, size);
+}
+
+/** HOLDER holds writes of the first COUNT keys. It then reaches the others, which have changed some, but can land nothing. */
+static struct cluster *cluster_that_holds(node_id holder, int count)
+{
+	struct cluster *c = cluster_with(transactional);
+	const struct catalog_change other = {.kind = CATALOG_BUCKET_CREATE,
+					     .name = slice_str("other"),
+					     .number = BUCKET_PICKED_FIRST,
+					     .policy = transactional};
+	char key[KEY_ROOM];
+	change_catalog(c, other);
+	for (int n = 0; n < SCANNED_KEYS; n += 4)
+		assert_int_equal(call(c, 0, OP_PUT, scanned_key(n, key), "old", strong), KV_OK);
+	cut_off(c, holder);
+	pass(c, NOTICED_US);
+	for (int n = 0; n < count; n++) {
+		struct msg_request r = any(c);
+		r.bucket = n % 10 == 9 ? other.number : 0;
+		r.ttl_ms = n % 13 == 12;
+		assert_int_equal(
+			call(c, holder, n % 5 ? OP_PUT : OP_DEL, scanned_key(n, key), n % 5 ? "held" : NULL, r),
+			KV_OK);
+	}
+	heal(c);
+	drop(c, holder, ANY, OP_PUT, FOR_REQUESTS);
+	drop(c, holder, ANY, OP_DEL, FOR_REQUESTS);
+	drop(c, holder, ANY, OP_PREPARE, FOR_REQUESTS);
+	pass(c, NOTICED_US);
+	for (int n = 0; n < count; n += 7)
+		assert_int_equal(
+			call(c, 0, n % 2 ? OP_PUT : OP_DEL, scanned_key(n, key), n % 2 ? "later" : NULL, strong),
+			KV_OK);
+	pass(c, USEC_PER_SEC);
+	assert_int_equal(stats_of(c, holder).held_writes, count);
+	return c;
+}
+
+static void eventual_scans_through_a_holder_show_what_its_gets_show(void **state)
+{
+	for (node_id holder = REPLICA; holder <= OUTSIDER; holder++) {
+		struct cluster *c = cluster_that_holds(holder, 100);
+		for (uint32_t i = 0; i < 12; i++) {
+			const struct msg_request r = {.prefix = slice_str(i % 2 ? "{t}b" : ""),
+						      .limit = i / 2 % 2 ? 3 : SCAN_ITEMS_MAX,
+						      .range.reverse = i >= 8};
+			assert_scan_shows_gets(c, holder, i < 4 ? OP_SCAN : OP_RANGE, r);
+		}
+		cluster_free(c);
+	}
+}
+
+static void many_held_writes_are_scanned_without_the_index(void **state)
+{
+	struct cluster *c = cluster_that_holds(OUTSIDER, SCANNED_KEYS);
+	assert_int_equal(call(c, OUTSIDER, OP_RANGE, "", NULL, eventual), KV_UNSUPPORTED);
+	assert_int_equal(call(c, OUTSIDER, OP_RANGE, "", NULL, strong), KV_OK);
+	static const char *const prefixes[] = {"", "k", "{t}a", "{t}b"};
+	for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++)
+		assert_scan_shows_gets(c, OUTSIDER, OP_SCAN,
+				       (struct msg_request){.prefix = slice_str(prefixes[i]), .limit = 5});
+	cluster_free(c);
+}
+
+static void a_write_that_lands_during_a_scan_is_listed(void **state)
+{
+	struct cluster *c = cluster_with(transactional);
+	cut_off(c, OUTSIDER);
+	hold(c, OUTSIDER, "k", "held");
+	heal(c);
+	drop(c, OUTSIDER, ANY, OP_PUT, FOR_REQUESTS);
+	pass(c, NOTICED_US);
+	heal(c);
+	keep(c, ANY, OUTSIDER, OP_SCAN, FOR_REPLIES);
+	ask(c, OUTSIDER, OP_SCAN, "", NULL, (struct msg_request){.partition = data_key("k").partition});
+	assert_int_equal(kept_count(c), 1);
+	heal(c);
+	assert_reads(c, OUTSIDER, "k", "held");
+	assert_int_equal(stats_of(c, OUTSIDER).held_writes, 0);
+	release_kept(c);
+	assert_string_equal(buf_cstr(&c->listed), "k=held ");
+	cluster_free(c);
+}
+
 int main(int argc, char **argv)
 {
 	static const char *const mutants[] = {"heldnowait", "heldahead", "heldflush",  "heldtwice",
@@ -437,6 +573,9 @@ int main(int argc, char **argv)
 		cmocka_unit_test(rows_stay_on_a_standby_and_during_a_backup),
 		cmocka_unit_test(the_writes_of_a_dropped_bucket_are_forgotten),
 		cmocka_unit_test(waiting_writes_share_a_ballot),
+		cmocka_unit_test(eventual_scans_through_a_holder_show_what_its_gets_show),
+		cmocka_unit_test(many_held_writes_are_scanned_without_the_index),
+		cmocka_unit_test(a_write_that_lands_during_a_scan_is_listed),
 	};
 	return test_run("held_writes", tests);
 }
