@@ -73,6 +73,7 @@
 #include "replication/txn/page_load.h"
 #include "replication/txn/search.h"
 #include "replication/txn/txns.h"
+#include "schema/stored.h"
 
 enum { CORE_TEXTS_MAX = 32 * 1024 };
 
@@ -313,7 +314,7 @@ static void reserve_clock(struct node_core *core)
 	if (limit == 0 || core->limit_token != 0 || COVER_IF(clock_is_doubtful(core, limit), clock_doubted))
 		return;
 	char *name = actions_alloc(core->out, 32);
-	int size = snprintf(name, 32, "hlc_limit/%u", core->config.shard);
+	int size = snprintf(name, 32, META_PREFIX(META_HLC_LIMIT) "%u", core->config.shard);
 	KV_ASSERT(size > 0 && size < 32);
 	uint8_t *value = actions_alloc(core->out, 8);
 	store_le64(value, limit);

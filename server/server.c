@@ -16,6 +16,7 @@
 #include "base/rng.h"
 #include "base/secret.h"
 #include "common/backup_dir.h"
+#include "schema/stored.h"
 #include "server/access/audit.h"
 #include "server/access/password.h"
 #include "server/access/peer_gate.h"
@@ -112,8 +113,8 @@ static enum kv_status open_store(struct server *s, struct error *err)
 static enum kv_status load_hlc_limit(struct server *s, hlc_t *ret, struct error *err)
 {
 	struct store_scan *scan;
-	enum kv_status status = store_scan_open(s->store, STORE_META, slice_str(META_HLC_LIMIT "/"),
-						slice_str(META_HLC_LIMIT "0"), &scan);
+	enum kv_status status = store_scan_open(s->store, STORE_META, slice_str(META_PREFIX(META_HLC_LIMIT)),
+						slice_str(META_END(META_HLC_LIMIT)), &scan);
 	*ret = 0;
 	if (status == KV_OK) {
 		struct store_row row;

@@ -7,7 +7,7 @@
  *   hint: target u16 | partition u16 | leaf u16 | bucket u32 | user key
  *   tree: partition u16 | leaf u16
  *   index, in the tree table behind all partitions: 0xFF00 + target u16 | bucket u32 | user key
- *   meta: name bytes
+ *   meta: name bytes (schema/stored.h)
  *   ledger: as data; the user key is followed by a version (replication/replica/ledger_row.h)
  */
 #ifndef KV_STORAGE_KEYSPACE_H
@@ -58,12 +58,5 @@ void keyspace_leaf_range(uint16_t partition, uint16_t leaf, struct buf *ret_firs
 void keyspace_hint_range(uint16_t target, struct buf *ret_first, struct buf *ret_end);
 void keyspace_hint_onward_range(uint16_t target, uint16_t partition, struct buf *ret_first, struct buf *ret_end);
 void keyspace_hint_partition_range(uint16_t target, uint16_t partition, struct buf *ret_first, struct buf *ret_end);
-
-/** Names in the meta table. Shard-numbered ones take the number as decimal text after a slash. */
-#define META_IDENTITY  "identity"
-#define META_MAP       "cluster_map"
-#define META_LIVES     "lives"
-#define META_PROGRESS  "progress"
-#define META_HLC_LIMIT "hlc_limit" /* "hlc_limit/0": u64 little-endian */
 
 #endif

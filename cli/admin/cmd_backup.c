@@ -220,8 +220,7 @@ static bool may_have_waiting_writes(struct ctl *ctl)
 		const struct kv_node_status *answer = s.answers[i];
 		any |= !answer && s.nodes[i].state != KV_NODE_REMOVED &&
 		       s.cluster.feature_level >= FEATURE_LEVEL_HELD;
-		any |= answer && survey_has_counter(answer, "held_writes") &&
-		       survey_counter(answer, "held_writes") + survey_counter(answer, "rescues_pending") > 0;
+		any |= answer && survey_has_counter(answer, "held_writes") && survey_waiting_writes(answer) > 0;
 	}
 	return any;
 }

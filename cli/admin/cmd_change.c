@@ -21,12 +21,16 @@ static void warn_of_held_writes(struct ctl *ctl, const char *name)
 	if (kv_cluster_info(ctl->client, &cluster, NULL) == KV_OK && cluster.feature_level < FEATURE_LEVEL_HELD)
 		return;
 	bool known = kv_status_get(ctl->client, name, ASK_MS, &status, NULL) == KV_OK && status->ready;
-	uint64_t held = survey_counter(status, "held_writes");
+	uint64_t held = survey_counter(status, "held_writes"), waiting = survey_waiting_writes(status);
 	kv_node_status_free(status);
 	if (held > 0)
 		ctl_say(ctl,
 			"%s holds %llu write%s with acks=any, which the commit will lose; to avoid that, let it reach the other nodes and drain it",
 			name, (unsigned long long)held, text_plural(held));
+	else if (waiting > 0)
+		ctl_say(ctl,
+			"%s has %llu acknowledged write%s that no quorum has yet, which the commit may lose; to avoid that, let it reach the other nodes and drain it",
+			name, (unsigned long long)waiting, text_plural(waiting));
 	else if (!known)
 		ctl_say(ctl,
 			"if %s holds writes with acks=any, the commit will lose them; if its disk is intact, start it and drain it instead",

@@ -3,7 +3,7 @@
 
 #include "cli/data/bucket_list.h"
 #include "cli/text/text.h"
-#include "collection/hidden_key.h"
+#include "schema/hidden_key.h"
 
 #define CLAIM_KEY "r" STAGING_KEY_MARK "claim-of-restore"
 _Static_assert(sizeof CLAIM_KEY - 2 == STAGING_KEY_TAIL_SIZE, "the key is hidden");

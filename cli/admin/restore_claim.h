@@ -2,7 +2,7 @@
 /**
  * Keeps two states out of one bucket, as restore_target.h does for a cluster.
  *
- * A restore that finds its bucket empty claims it, by a compare-and-set of a hidden key (collection/hidden_key.h) that names the state.
+ * A restore that finds its bucket empty claims it, by a compare-and-set of a hidden key (schema/hidden_key.h) that names the state.
  * A restore of another state is refused while the first one runs, or the bucket has keys. The claim expires, since a bucket that
  * applications use soon holds neither state. Keys without a claim get a warning only: restoring among them is how a mistake is undone.
  *

@@ -8,7 +8,7 @@
 #include "cli/text/json.h"
 #include "cli/text/text.h"
 #include "cli/text/timestamp.h"
-#include "collection/hidden_key.h"
+#include "schema/stored.h"
 
 struct source {
 	struct ctl *ctl;
@@ -86,7 +86,8 @@ static enum kv_status next_row(struct source *s, struct row *row, struct error *
 		if (status == KV_NOT_FOUND)
 			replay_free(TAKE_PTR(s->replay));
 		else if (status != KV_OK ||
-			 ((!row->tombstone || row->fence != 0) && !hidden_key_is(buf_slice(&row->key))))
+			 ((!row->tombstone || row->fence != 0) &&
+			  stored_rules_of_key(row->bucket, buf_slice(&row->key))->restore == ON_RESTORE_WRITE))
 			return status;
 	}
 	return large_rows_next(s->large, row, why);

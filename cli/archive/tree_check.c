@@ -6,9 +6,9 @@
 #include "cli/text/json.h"
 #include "cli/text/text.h"
 #include "cli/text/timestamp.h"
-#include "collection/hidden_key.h"
 #include "collection/limits.h"
 #include "collection/page.h"
+#include "schema/stored.h"
 
 /** A root or a page. Its key follows its children. */
 struct entry {
@@ -23,7 +23,8 @@ struct entry {
 
 static bool is_root(const struct segment_row *row)
 {
-	return coll_is_root((enum value_type)row->type, row->value) && !hidden_key_is(row->key);
+	return coll_is_root((enum value_type)row->type, row->value) &&
+	       stored_rules_of_key(row->bucket, row->key)->restore == ON_RESTORE_WRITE;
 }
 
 bool tree_check_applies(struct slice segment)

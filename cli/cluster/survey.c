@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "cli/cluster/each_node.h"
+#include "schema/stored.h"
 
 struct asking {
 	struct ctl *ctl;
@@ -125,6 +126,16 @@ uint64_t survey_counter(const struct kv_node_status *answer, const char *name)
 {
 	const struct kv_counter *counter = find_counter(answer, name);
 	return counter ? counter->value : 0;
+}
+
+uint64_t survey_waiting_writes(const struct kv_node_status *answer)
+{
+	uint64_t count = 0;
+	for (enum stored_kind kind = 0; kind < STORED_UNKNOWN; kind++) {
+		if (stored_rules(kind)->backup == ON_BACKUP_HOLD)
+			count += survey_counter(answer, stored_rules(kind)->health);
+	}
+	return count;
 }
 
 bool survey_has_counter(const struct kv_node_status *answer, const char *name)

@@ -36,6 +36,9 @@ uint64_t survey_counter(const struct kv_node_status *answer, const char *name);
 /** Whether ANSWER has that counter; nodes of an older version lack some. */
 bool survey_has_counter(const struct kv_node_status *answer, const char *name);
 
+/** How many acknowledged writes wait on the node of ANSWER, held or rescued (schema/stored.h). */
+uint64_t survey_waiting_writes(const struct kv_node_status *answer);
+
 /** How long node I has been unresponsive: the longest time that another node reports. 0: none does. */
 uint64_t survey_silent_ms(const struct survey *s, size_t i);
 

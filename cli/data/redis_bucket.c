@@ -4,7 +4,7 @@
 #include <kv/catalog.h>
 
 #include "cli/data/setting.h"
-#include "collection/hidden_key.h"
+#include "schema/stored.h"
 
 void redis_bucket_name(struct ctl *ctl, struct buf *ret)
 {
@@ -95,7 +95,7 @@ const char *redis_bucket_key_flaw(struct slice key)
 {
 	if (key.size == 0 || key.size > REDIS_BUCKET_KEY_SIZE_MAX)
 		return "a key must have 1 to 4096 bytes";
-	return hidden_key_is(key) ? "kvd reserves this key" : NULL;
+	return stored_kind_of_key(/* bucket= */ 0, key) != STORED_KEY ? "kvd reserves this key" : NULL;
 }
 
 /* The second is for a database whose first name belongs to another bucket. */

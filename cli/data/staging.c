@@ -8,7 +8,7 @@
 #include "base/rng.h"
 #include "cli/data/redis_bucket.h"
 #include "cli/text/interrupt.h"
-#include "collection/hidden_key.h"
+#include "schema/hidden_key.h"
 
 /** Finds out early what would fail the commit, and waits until a new bucket has transactions. */
 static enum kv_status probe(struct staging *s, bool if_absent)

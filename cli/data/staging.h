@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Stores a collection that is too large for one write. Ordinary commands fill a staging key (collection/hidden_key.h), and one
+ * Stores a collection that is too large for one write. Ordinary commands fill a staging key (schema/hidden_key.h), and one
  * transaction moves it into place. So readers never see a part of it, and grants and quotas apply as to any write. One owner.
  */
 #ifndef KV_CLI_DATA_STAGING_H

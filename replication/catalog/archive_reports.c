@@ -6,6 +6,7 @@
 #include "replication/core/actions.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/reply.h"
+#include "schema/stored.h"
 
 enum {
 	ROW_FORMAT = 1,
@@ -13,7 +14,10 @@ enum {
 	ROW_SIZE = ROW_SUM_AT + 8,
 };
 
-static struct disk_key row_key(void) { return (struct disk_key){.table = DISK_META, .key = slice_str("archive")}; }
+static struct disk_key row_key(void)
+{
+	return (struct disk_key){.table = DISK_META, .key = slice_str(META_ARCHIVE)};
+}
 
 static void save(struct node_core *core)
 {

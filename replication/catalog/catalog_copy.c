@@ -8,6 +8,7 @@
 #include "replication/model/catalog_rules.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/map_spread.h"
+#include "schema/stored.h"
 
 void catalog_copy_release(struct node_core *core)
 {
@@ -60,7 +61,7 @@ static void save(struct node_core *core)
 	struct catalog_copy *s = core->catalog_copy;
 	if (!s->dirty || s->writing)
 		return;
-	struct disk_put puts[] = {{.key = row_key(CATALOG_LOG_ROW)}, {.key = row_key(CATALOG_IMAGE_ROW)}};
+	struct disk_put puts[] = {{.key = row_key(META_CATALOG_LOG)}, {.key = row_key(META_CATALOG)}};
 	bool whole = s->rewrite || s->log_count > CATALOG_LOG_MAX || BUGGIFY(core, catalog_rewritten);
 	if (whole) {
 		buf_clear(&s->log);
@@ -148,7 +149,7 @@ void catalog_copy_map_changed(struct node_core *core)
 	if (s->load == CATALOG_LOADED) {
 		follow(core);
 	} else if (s->load == CATALOG_UNREAD && core->config.shard == 0 && core->map->desc.catalog_version > 0) {
-		struct disk_key key = row_key(CATALOG_IMAGE_ROW);
+		struct disk_key key = row_key(META_CATALOG);
 		s->load = CATALOG_READS_IMAGE;
 		core_read(core, &key, catalog_copy_loaded, NULL);
 	}
@@ -169,7 +170,7 @@ static void catalog_copy_loaded(struct node_core *core, void *owner, const struc
 		return;
 	}
 	if (!s->newest) {
-		struct disk_key key = row_key(CATALOG_LOG_ROW);
+		struct disk_key key = row_key(META_CATALOG_LOG);
 		s->newest = c;
 		s->load = CATALOG_READS_LOG;
 		core_read(core, &key, catalog_copy_loaded, NULL);

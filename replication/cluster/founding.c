@@ -4,10 +4,9 @@
 #include "replication/cluster/form.h"
 #include "replication/cluster/newcomer.h"
 #include "replication/peers/map_spread.h"
+#include "schema/stored.h"
 
-#define HEARD_ROW "heard_cluster"
-
-static struct disk_key row_key(void) { return (struct disk_key){.table = DISK_META, .key = slice_str(HEARD_ROW)}; }
+static struct disk_key row_key(void) { return (struct disk_key){.table = DISK_META, .key = slice_str(META_HEARD)}; }
 
 /** The position of ADDRESS among the initial nodes; their count if it is none of them. */
 static node_id position_of(const struct core_config *config, struct slice address)

@@ -7,10 +7,9 @@
 #include "replication/core/core.h"
 #include "replication/peers/map_spread.h"
 #include "replication/plan/map_image.h"
+#include "schema/stored.h"
 
 enum { VOTE_FORMAT = 1, HELD_MAX = 64, VOTE_ARENA_MAX = 4 << 20 };
-
-#define VOTE_ROW "map_vote"
 
 /** An answer that waits until what it tells is durable. */
 struct held_vote {
@@ -21,7 +20,10 @@ struct held_vote {
 	struct cluster_map *value; /* msg.vote.map, or NULL */
 };
 
-static struct disk_key row_key(void) { return (struct disk_key){.table = DISK_META, .key = slice_str(VOTE_ROW)}; }
+static struct disk_key row_key(void)
+{
+	return (struct disk_key){.table = DISK_META, .key = slice_str(META_MAP_VOTE)};
+}
 
 void map_acceptor_init(struct node_core *core) { ilist_init(&core->map_acceptor->held); }
 

@@ -7,6 +7,7 @@
 #include "replication/core/actions.h"
 #include "replication/core/setback.h"
 #include "replication/model/page_limits.h"
+#include "schema/stored.h"
 
 uint64_t core_next_id(struct node_core *core) { return ++core->id_last; }
 
@@ -150,8 +151,11 @@ uint64_t core_write(struct node_core *core, const struct disk_put *puts, uint32_
 	a->write.count = count;
 	a->write.puts = actions_copy(core->out, puts, count * sizeof *puts);
 	size_t size = 0;
-	for (uint32_t i = 0; i < count; i++)
+	for (uint32_t i = 0; i < count; i++) {
+		KV_VERIFY_ASSERT(puts[i].key.table != DISK_META ||
+				 stored_kind_of_name(puts[i].key.key) != STORED_UNKNOWN);
 		size += puts[i].key.key.size + puts[i].value.size;
+	}
 	KV_ASSERT(size <= UINT32_MAX);
 	note_write_size(core, core->write_issued, (uint32_t)size);
 	core->stats.disk_writes++;

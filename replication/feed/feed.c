@@ -2,9 +2,9 @@
 #include "replication/feed/feed.h"
 
 #include "base/mutant.h"
-#include "collection/hidden_key.h"
 #include "replication/model/deletion_list.h"
 #include "replication/model/intent.h"
+#include "schema/stored.h"
 
 void feed_init(struct node_core *core)
 {
@@ -82,12 +82,13 @@ static void append_to_all(struct node_core *core, struct journal *all, uint32_t 
 
 static uint32_t on_changed(struct node_core *core, const struct stored_change *change, struct disk_put *put)
 {
-	if (key_is_transient(change->key->bucket, change->key->key))
+	const struct stored_rules *rules = stored_rules_of_key(change->key->bucket, change->key->key);
+	if (rules->mark != ON_MARK_COVER)
 		return 0;
 	const struct record old = record_committed(change->before), *before = &old;
 	const struct record new = change->after ? record_committed(change->after) : old;
 	const struct record *after = change->after ? &new : NULL;
-	struct journal *j = hidden_key_is(change->key->key) ? NULL : journal_find(core, change->key->bucket);
+	struct journal *j = rules->show != SHOW_LISTED ? NULL : journal_find(core, change->key->bucket);
 	struct journal *all = journal_find(core, FEED_ALL_BUCKETS);
 	struct note note = {.key = change->key->key, .flags = NOTE_DELETED};
 	bool had_ttl = !before->tombstone && before->expires_ms != 0;

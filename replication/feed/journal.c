@@ -3,10 +3,12 @@
 
 #include "replication/core/actions.h"
 #include "replication/feed/feed.h"
+#include "schema/stored.h"
 
 /* Names: a prefix, bucket (4, big-endian), shards (1), shard (1), and for a note its stamp (8, big-endian). The journal
  * of all buckets has bucket 0, and ID_ALL_BUCKETS added to its shards. */
-static const char note_prefix[] = "feed/", state_prefix[] = "feed-state/", state_end[] = "feed-state0";
+static const char note_prefix[] = META_PREFIX(META_FEED_NOTE), state_prefix[] = META_PREFIX(META_FEED_STATE),
+		  state_end[] = META_END(META_FEED_STATE);
 
 enum {
 	JOURNAL_ID_SIZE = 6,

@@ -6,11 +6,13 @@
 #include "replication/bucket/quota.h"
 #include "replication/core/actions.h"
 #include "replication/model/held_row.h"
+#include "schema/stored.h"
 
-#define SUM_PREFIX "held_sum/"
-#define SUM_END    "held_sum0"
-
-enum { SUM_PARTITION_AT = sizeof SUM_PREFIX - 1, SUM_NAME_SIZE = SUM_PARTITION_AT + 2, SUM_SIZE = 24 };
+enum {
+	SUM_PARTITION_AT = sizeof META_PREFIX(META_HELD_SUM) - 1,
+	SUM_NAME_SIZE = SUM_PARTITION_AT + 2,
+	SUM_SIZE = 24
+};
 
 /* ---- rows ---- */
 
@@ -25,7 +27,7 @@ static struct disk_put sum_put(struct node_core *core, uint16_t partition)
 {
 	const struct held_sum *sum = &core->held_store->sums[partition];
 	uint8_t *name = actions_alloc(core->out, SUM_NAME_SIZE + SUM_SIZE), *value = name + SUM_NAME_SIZE;
-	memcpy(name, SUM_PREFIX, SUM_PARTITION_AT);
+	memcpy(name, META_PREFIX(META_HELD_SUM), SUM_PARTITION_AT);
 	store_be16(name + SUM_PARTITION_AT, partition);
 	store_le64(value, sum->count);
 	store_le64(value + 8, sum->bytes);
@@ -267,7 +269,7 @@ static void load_sums(struct node_core *core, struct slice after)
 	const struct disk_scan scan = {.table = DISK_META,
 				       .has_after = true,
 				       .after = {.table = DISK_META, .key = actions_copy_slice(core->out, after)},
-				       .name_end = slice_str(SUM_END),
+				       .name_end = slice_str(META_END(META_HELD_SUM)),
 				       .rows_max = SCAN_ITEMS_MAX,
 				       .bytes_max = SCAN_SIZE_MAX};
 	core_scan(core, &scan, on_sums, NULL);
@@ -303,7 +305,7 @@ void held_store_set_map(struct node_core *core)
 		return;
 	store->sums = xcalloc(core->map->desc.partitions, sizeof *store->sums);
 	if (store->loading)
-		load_sums(core, slice_str(SUM_PREFIX));
+		load_sums(core, slice_str(META_PREFIX(META_HELD_SUM)));
 }
 
 void held_store_release(struct node_core *core)

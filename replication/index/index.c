@@ -5,6 +5,7 @@
 #include "base/mutant.h"
 #include "replication/core/actions.h"
 #include "replication/model/intent.h"
+#include "schema/stored.h"
 
 enum { ROW_VALUE_SIZE = 4 };
 
@@ -40,7 +41,7 @@ static bool has_row(const struct record *rec)
 void index_put(struct node_core *core, const struct disk_key *key, const struct record *before,
 	       const struct record *after, struct disk_put *puts, uint32_t *count)
 {
-	if (!index_is_kept(core) || txn_record_is(key->bucket, key->key))
+	if (!index_is_kept(core) || stored_rules_of_key(key->bucket, key->key)->show == SHOW_NEVER)
 		return;
 	bool goes = !after || (MUTANT(unlistearly) && after->tombstone);
 	bool appears =

@@ -13,10 +13,6 @@
 #include "base/bytes.h"
 #include "replication/model/catalog.h"
 
-/* Rows of the meta table: an image, and the encoded changes that came after it. Either may be absent. */
-#define CATALOG_IMAGE_ROW "catalog"
-#define CATALOG_LOG_ROW   "catalog_log"
-
 /** Appends the image of C. It reads only the public fields above `image`, so C may be a draft. */
 void catalog_encode(const struct catalog *c, struct buf *out);
 

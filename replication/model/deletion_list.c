@@ -28,7 +28,7 @@ static uint64_t take_digits(struct reader *in, uint32_t count)
 bool deletion_key_parse(uint32_t bucket, struct slice key, struct deletion_name *ret_name, uint32_t *ret_number)
 {
 	uint8_t bytes[DELETION_KEY_SIZE];
-	if (!deletion_key_is(key))
+	if (stored_kind_of_key(bucket, key) != STORED_DELETION_LIST)
 		return false;
 	struct reader in = reader_of(key);
 	reader_take(&in, DELETION_PREFIX_SIZE + 1);

@@ -14,8 +14,8 @@
 #ifndef KV_REPLICATION_MODEL_DELETION_LIST_H
 #define KV_REPLICATION_MODEL_DELETION_LIST_H
 
-#include "collection/hidden_key.h"
 #include "replication/model/intent.h"
+#include "schema/stored.h"
 
 enum {
 	FEATURE_DELETION_LISTS = 5, /* every node stores and hides lists, and raises its floors for them */
@@ -69,12 +69,6 @@ static inline bool deletion_covers(struct version newest, struct version origin)
 	if (version_is_of_request(newest))
 		newest = version_of_flush(version_of_flush(newest));
 	return version_at_most(version_of_write(origin), newest);
-}
-
-/** True for the keys that archives leave out: transaction records and deletion lists. No mark is taken while they matter. */
-static inline bool key_is_transient(uint32_t bucket, struct slice key)
-{
-	return txn_record_is(bucket, key) || deletion_key_is(key);
 }
 
 #endif

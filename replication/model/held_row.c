@@ -2,9 +2,10 @@
 #include "replication/model/held_row.h"
 
 #include "base/bytes.h"
+#include "schema/stored.h"
 
 enum {
-	PARTITION_AT = sizeof HELD_ROW_PREFIX - 1,
+	PARTITION_AT = sizeof META_PREFIX(META_HELD) - 1,
 	LEAF_AT = PARTITION_AT + 2,
 	BUCKET_AT = LEAF_AT + 2,
 	KEY_AT = BUCKET_AT + 4,
@@ -13,7 +14,7 @@ enum {
 
 void held_row_name(struct buf *out, const struct held_row *row)
 {
-	buf_append_str(out, HELD_ROW_PREFIX);
+	buf_append_str(out, META_PREFIX(META_HELD));
 	buf_append_be16(out, row->partition);
 	buf_append_be16(out, row->leaf);
 	buf_append_be32(out, row->bucket);
@@ -22,7 +23,7 @@ void held_row_name(struct buf *out, const struct held_row *row)
 
 bool held_row_parse(struct slice name, struct held_row *ret)
 {
-	if (name.size <= KEY_AT || memcmp(name.data, HELD_ROW_PREFIX, PARTITION_AT) != 0)
+	if (name.size <= KEY_AT || memcmp(name.data, META_PREFIX(META_HELD), PARTITION_AT) != 0)
 		return false;
 	*ret = (struct held_row){.partition = load_be16(name.data + PARTITION_AT),
 				 .leaf = load_be16(name.data + LEAF_AT),

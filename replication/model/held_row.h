@@ -16,9 +16,6 @@
 
 #include "replication/model/record.h"
 
-#define HELD_ROW_PREFIX "held/"
-#define HELD_ROW_END    "held0" /* the first name after all of them */
-
 struct held_row {
 	uint16_t partition, leaf;
 	uint32_t bucket;

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/model/intent.h"
 
-static const uint8_t record_prefix[8] = {0xFF, 'k', 'v', 'd', '.', 't', 'x', 'n'};
-
 void version_append(struct buf *out, struct version v)
 {
 	buf_append_le64(out, v.hlc);
@@ -78,13 +76,8 @@ struct record record_committed(const struct record *rec)
 
 struct slice txn_record_key(struct request_id rid, uint8_t bytes[TXN_RECORD_KEY_SIZE])
 {
-	memcpy(bytes, record_prefix, sizeof record_prefix);
-	store_le64(bytes + sizeof record_prefix, rid.client);
-	store_le64(bytes + sizeof record_prefix + sizeof rid.client, rid.seq);
+	memcpy(bytes, TXN_RECORD_PREFIX, TXN_RECORD_PREFIX_SIZE);
+	store_le64(bytes + TXN_RECORD_PREFIX_SIZE, rid.client);
+	store_le64(bytes + TXN_RECORD_PREFIX_SIZE + sizeof rid.client, rid.seq);
 	return slice_of(bytes, TXN_RECORD_KEY_SIZE);
-}
-
-bool txn_record_key_is(struct slice key)
-{
-	return key.size == TXN_RECORD_KEY_SIZE && memcmp(key.data, record_prefix, sizeof record_prefix) == 0;
 }

@@ -16,11 +16,7 @@
 
 #include "base/bytes.h"
 #include "replication/model/record.h"
-
-enum { TXN_RECORD_KEY_SIZE = 24 };
-
-/** Transaction records are the keys of this bucket that begin with a reserved prefix. */
-#define TXN_BUCKET UINT32_MAX
+#include "schema/hidden_key.h"
 
 /** One attempt of a transaction. */
 struct txn_name {
@@ -87,15 +83,6 @@ static inline bool txn_name_equal(const struct txn_name *a, const struct txn_nam
 
 /** The key of the record of transaction RID, written into BYTES. */
 struct slice txn_record_key(struct request_id rid, uint8_t bytes[TXN_RECORD_KEY_SIZE]);
-
-/** True for the keys of txn_record_key. */
-bool txn_record_key_is(struct slice key);
-
-/** True if the key is a transaction record, which no client may see. */
-static inline bool txn_record_is(uint32_t bucket, struct slice key)
-{
-	return bucket == TXN_BUCKET && txn_record_key_is(key);
-}
 
 /** For the formats that contain these. */
 void version_append(struct buf *out, struct version v);

@@ -3,8 +3,8 @@
 #ifndef KV_REPLICATION_OP_CLAIM_H
 #define KV_REPLICATION_OP_CLAIM_H
 
-#include "collection/hidden_key.h"
 #include "replication/op/op.h"
+#include "schema/stored.h"
 
 #define QUOTA_FULL_TEXT "the bucket has reached its quota; delete keys, or raise it with 'kvctl bucket set'"
 
@@ -23,7 +23,8 @@ static inline int64_t op_put_bytes(const struct op *op)
 /** True if OP may make its bucket grow by BYTES. It replaces an earlier claim of OP. A full bucket takes the head of a deletion list. */
 MUST_USE static inline bool op_claim(struct node_core *core, struct op *op, int64_t bytes)
 {
-	return !core->hooks.claim || deletion_key_is(blob_slice(op->key)) ||
+	return !core->hooks.claim ||
+	       stored_rules_of_key(op->bucket, blob_slice(op->key))->quota == ON_QUOTA_ADMIT ||
 	       core->hooks.claim(core, op->bucket, bytes, &op->claimed);
 }
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One page of one partition as this node has it: no quorum, no order but the disk's. */
 #include "base/mutant.h"
-#include "collection/hidden_key.h"
 #include "proto/scan_position.h"
 #include "replication/core/actions.h"
 #include "replication/core/page.h"
@@ -11,6 +10,7 @@
 #include "replication/peers/detector.h"
 #include "replication/replica/replica.h"
 #include "replication/tree/tree.h"
+#include "schema/stored.h"
 
 /** What the page needs of the request; lives in op->write.value. */
 struct scan_request {
@@ -59,9 +59,14 @@ static uint16_t choose_leaf_end(const struct node_core *core, const struct disk_
 	return end < LEAVES_PER_PARTITION ? (uint16_t)end : 0;
 }
 
-static bool is_internal(uint32_t bucket, struct slice key)
+static bool is_unarchived(uint32_t bucket, struct slice key)
 {
-	return txn_record_is(bucket, key) || hidden_key_is(key);
+	return stored_rules_of_key(bucket, key)->mark != ON_MARK_COVER;
+}
+
+static bool is_unlisted(uint32_t bucket, struct slice key)
+{
+	return stored_rules_of_key(bucket, key)->show != SHOW_LISTED;
 }
 
 /** SCAN says where the rows begin. */
@@ -76,7 +81,7 @@ static void read_rows(struct node_core *core, struct op *op, struct disk_scan sc
 		.all_buckets = want->all_buckets,
 		.bucket = op->bucket,
 		.prefix = actions_copy_slice(core->out, slice_of(want->prefix, want->prefix_size)),
-		.hides = want->lists_pages ? key_is_transient : is_internal,
+		.hides = want->lists_pages ? is_unarchived : is_unlisted,
 		.leaf_end = want->leaf_end};
 	core_scan(core, &scan, op_scan_done, op);
 }
@@ -112,7 +117,7 @@ static bool add_item(struct node_core *core, const struct op *op, const struct d
 	const struct scan_request *want = (const struct scan_request *)(const void *)op->write.value->data;
 	/* Raw pages at level strong are merged into a strong scan, which must not list a dropped bucket. */
 	bool shows_dropped = want->raw && op->level != LEVEL_STRONG;
-	if (key_is_transient(row->key.bucket, row->key.key) ||
+	if (is_unarchived(row->key.bucket, row->key.key) ||
 	    (!shows_dropped && core_is_dropped(core, row->key.bucket)))
 		return true;
 	struct record rec;

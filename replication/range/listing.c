@@ -2,7 +2,6 @@
 #include "replication/range/listing.h"
 
 #include "base/mutant.h"
-#include "collection/hidden_key.h"
 #include "proto/key_range.h"
 #include "replication/core/actions.h"
 #include "replication/index/index.h"
@@ -13,6 +12,7 @@
 #include "replication/range/tidy.h"
 #include "replication/replica/ahead.h"
 #include "replication/replica/replica.h"
+#include "schema/stored.h"
 
 struct listing {
 	struct ilink link;
@@ -191,7 +191,8 @@ static enum kv_status fill_page(struct node_core *core, const struct listing *l,
 		const struct disk_key *key = &rows[i].key;
 		if (l->cached && i % AHEAD_MANY == 0)
 			prefetch(core, rows + i, count - i);
-		if (!partition_set_has(&l->partitions, key->partition) || txn_record_is(key->bucket, key->key))
+		enum stored_show show = stored_rules_of_key(key->bucket, key->key)->show;
+		if (!partition_set_has(&l->partitions, key->partition) || show == SHOW_NEVER)
 			continue;
 		struct record rec;
 		enum kv_status status = record_of(core, l, &rows[i], room, &rec);
@@ -203,7 +204,7 @@ static enum kv_status fill_page(struct node_core *core, const struct listing *l,
 		/* The holder of a lock may have committed, which the get that settles a weak copy finds out. */
 		rec.weak |= rec.intent != INTENT_NONE;
 		rec = record_committed(&rec);
-		if (!version_is_none(rec.ver) && !hidden_key_is(key->key))
+		if (!version_is_none(rec.ver) && show == SHOW_LISTED)
 			items[page->item_count++] = item_of(l, actions_copy_slice(core->out, key->key), &rec);
 	}
 	return KV_OK;

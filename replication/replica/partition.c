@@ -8,6 +8,7 @@
 #include "replication/core/core.h"
 #include "replication/replica/acceptor.h"
 #include "replication/replica/slot.h"
+#include "schema/stored.h"
 
 enum {
 	ROW_FORMAT = 1,
@@ -18,7 +19,7 @@ enum {
 	LOAD_ITEMS = 256,
 };
 
-static const char name_prefix[] = "partition/";
+static const char name_prefix[] = META_PREFIX(META_PARTITION);
 
 _Static_assert(sizeof name_prefix - 1 == NAME_PREFIX_SIZE, "the prefix as counted");
 _Static_assert(CURSOR_SIZE_MAX <= UINT16_MAX, "a cursor's size fits its field");

@@ -19,6 +19,7 @@
 #include "replication/replica/rescue.h"
 #include "replication/replica/slot.h"
 #include "replication/tree/tree.h"
+#include "schema/stored.h"
 
 /** Where the key's record is on disk, for an action: the slot may be gone when that is carried out. */
 static struct disk_key disk_key_of(struct node_core *core, const struct slot *slot)
@@ -449,7 +450,7 @@ static enum replica_answer refuse(struct node_core *core, node_id from, const st
 	if (stores && v.hlc > core->clock.limit)
 		return ANSWER_BUSY;
 	bool held = core->now.mono_us < core->slots->held_until_us;
-	if (stores && held && txn_record_is(r->bucket, r->key))
+	if (stores && held && stored_rules_of_key(r->bucket, r->key)->backup == ON_BACKUP_FREEZE)
 		return ANSWER_BUSY;
 	if (stores && !tree_takes(core, r->partition))
 		return ANSWER_BUSY;

@@ -81,7 +81,7 @@ static struct tree_item item_of(const struct disk_key *key, const struct record 
 		.live_size = record_is_deleted(rec)
 				     ? 0
 				     : (uint32_t)key->key.size + record_committed_size(rec, rec->value_size),
-		.hidden = hidden_key_is(key->key),
+		.hidden = stored_rules_of_key(key->bucket, key->key)->quota != ON_QUOTA_KEY,
 		.tombstone = rec->tombstone,
 		.weak = tree_is_weak(rec),
 		.ending = !rec->tombstone && rec->expires_ms != 0,

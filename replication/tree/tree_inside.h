@@ -3,9 +3,9 @@
 #ifndef KV_REPLICATION_TREE_INSIDE_H
 #define KV_REPLICATION_TREE_INSIDE_H
 
-#include "collection/hidden_key.h"
 #include "replication/core/core.h"
 #include "replication/tree/tree.h"
+#include "schema/stored.h"
 
 /** Leaves that share a row on disk: a branch. */
 #define LEAVES_PER_BRANCH      32u

@@ -250,7 +250,7 @@ static bool add_row(const struct node_core *core, struct tree *t, const struct d
 				     ? 0
 				     : (uint32_t)row->key.key.size +
 					       record_committed_size(&rec, record_value_size(row->value)),
-		.hidden = hidden_key_is(row->key.key),
+		.hidden = stored_rules_of_key(row->key.bucket, row->key.key)->quota != ON_QUOTA_KEY,
 		.tombstone = rec.tombstone,
 		.weak = tree_is_weak(&rec),
 		.ending = !rec.tombstone && rec.expires_ms != 0,

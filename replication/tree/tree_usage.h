@@ -17,7 +17,7 @@
 struct usage_entry {
 	uint32_t bucket;
 	uint32_t records; /* tombstones included; never 0 */
-	uint32_t keys;    /* without them, and without hidden keys (collection/hidden_key.h) */
+	uint32_t keys;    /* without them, and without hidden keys (schema/hidden_key.h) */
 	uint64_t bytes;   /* of all keys that have a value, and of the values */
 };
 

@@ -280,7 +280,7 @@ void deleter_note(struct node_core *core, uint32_t bucket, struct slice key, con
 	uint32_t number;
 	if (rec->tombstone && rec->org.id == 0 && rec->org.hlc != 0)
 		note_progress(core, rec->org.hlc);
-	if (!deletion_key_is(key) || !deletion_key_parse(bucket, key, &name, &number))
+	if (!deletion_key_parse(bucket, key, &name, &number))
 		return;
 	struct deleter *d = next_deleter(core, NULL);
 	while (d && (d->name.id != name.id || d->name.bucket != name.bucket || d->number != number))

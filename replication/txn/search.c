@@ -9,6 +9,7 @@
 #include "replication/tree/tree.h"
 #include "replication/txn/hold.h"
 #include "replication/txn/txns.h"
+#include "schema/stored.h"
 
 static bool may_have_locks(const struct node_core *core, uint32_t number)
 {
@@ -93,7 +94,8 @@ static void look_at(struct node_core *core, const struct disk_row *row)
 	struct record rec;
 	if (!may_have_locks(core, row->key.bucket) || record_peek(row->value, &rec) != KV_OK)
 		return;
-	bool unfinished = key_is_transient(row->key.bucket, row->key.key) && !rec.tombstone && rec.expires_ms == 0;
+	bool unfinished = stored_rules_of_key(row->key.bucket, row->key.key)->mark == ON_MARK_AWAIT &&
+			  !rec.tombstone && rec.expires_ms == 0;
 	if (COVER_IF(rec.intent || unfinished, txn_found_on_disk) &&
 	    record_decode(actions_copy_slice(core->out, row->value), &rec) == KV_OK)
 		hold_note(core, row->key.bucket, row->key.key, &rec);

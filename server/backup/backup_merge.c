@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/backup/backup_merge.h"
 
-#include "collection/hidden_key.h"
 #include "proto/keyhash.h"
 #include "replication/model/cluster_map.h"
 #include "replication/model/txn_record.h"
 #include "replication/replica/partition.h"
+#include "schema/stored.h"
 #include "server/backup/backup_deletions.h"
 #include "server/disk/map_store.h"
 
@@ -37,8 +37,8 @@ static enum kv_status load_map(struct backup_source *s, struct error *err)
 static enum kv_status load_floors(struct backup_source *s, struct error *err)
 {
 	struct store_row row;
-	enum kv_status status =
-		store_scan_open(s->store, STORE_META, slice_str("partition/"), slice_str("partition0"), &s->scan);
+	enum kv_status status = store_scan_open(s->store, STORE_META, slice_str(META_PREFIX(META_PARTITION)),
+						slice_str(META_END(META_PARTITION)), &s->scan);
 	if (status != KV_OK)
 		return unreadable(s, status, err);
 	s->drops = xcalloc(s->map->desc.partitions, sizeof *s->drops);
@@ -318,7 +318,7 @@ static enum kv_status take_key(struct backup_source *sources, size_t count,
 		return error_set(err, KV_CORRUPT, "the key of a held write is damaged; use another backup");
 	const struct copies copies = copies_of(sources, count, row_key, key.partition);
 	struct record record = copies.newest;
-	if (txn_record_is(key.bucket, key.key) || hidden_key_is(key.key))
+	if (stored_rules_of_key(key.bucket, key.key)->restore != ON_RESTORE_WRITE)
 		return KV_OK;
 	CLEANUP(buf_release) struct buf decided = BUF_INIT;
 	enum kv_status status = settle(sources, count, key.bucket, key.key, &decided, &record, err);

@@ -8,7 +8,7 @@
  * has the value.
  *
  * A key that a transaction has locked gets that transaction's write if its record says that it committed, and otherwise keeps its value.
- * The transaction records themselves are left out, and so are hidden keys (collection/hidden_key.h).
+ * The transaction records themselves are left out, and so are hidden keys (schema/hidden_key.h).
  *
  * A rescued or held write of any store (backup_waiting.h) then lands as it would have: if its origin is later than the key's.
  * Last, the committed deletion lists are carried out (backup_deletions.h).

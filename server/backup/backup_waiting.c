@@ -4,13 +4,10 @@
 #include "proto/keyhash.h"
 #include "replication/model/held_row.h"
 #include "replication/replica/rescue.h"
+#include "schema/stored.h"
 #include "storage/keyspace.h"
 
-bool backup_waiting_is_row(struct slice name)
-{
-	struct held_row row;
-	return held_row_parse(name, &row) || rescue_row_parse(name, &row.bucket, &row.key);
-}
+_Static_assert(STORED_WAITING == (STORED_BIT(HELD) | STORED_BIT(RESCUE)), "each kind needs a reader here");
 
 /** Keeps VALUE as the write of KEY, unless a later one is kept. */
 static enum kv_status keep(struct backup_waiting *w, struct slice key, struct slice value)
@@ -29,8 +26,8 @@ static enum kv_status read_rescued(struct backup_waiting *w, uint32_t partitions
 {
 	CLEANUP(buf_release) struct buf encoded = BUF_INIT;
 	struct store_row row;
-	enum kv_status status = store_scan_open(w->store, STORE_META, slice_str(RESCUE_ROW_PREFIX),
-						slice_str(RESCUE_ROW_END), &w->scan);
+	enum kv_status status = store_scan_open(w->store, STORE_META, slice_str(META_PREFIX(META_RESCUE)),
+						slice_str(META_END(META_RESCUE)), &w->scan);
 	while (status == KV_OK && store_scan_next(w->store, w->scan, &row, &status)) {
 		struct keyspace_key key = {0};
 		if (!rescue_row_parse(row.key, &key.bucket, &key.key))
@@ -67,8 +64,8 @@ enum kv_status backup_waiting_open(struct backup_waiting *w, struct store *store
 	omap_init(&w->ahead, /* seed= */ 0);
 	enum kv_status status = read_rescued(w, partitions);
 	if (status == KV_OK)
-		status = store_scan_open(store, STORE_META, slice_str(HELD_ROW_PREFIX), slice_str(HELD_ROW_END),
-					 &w->scan);
+		status = store_scan_open(store, STORE_META, slice_str(META_PREFIX(META_HELD)),
+					 slice_str(META_END(META_HELD)), &w->scan);
 	if (status == KV_OK)
 		status = read_one_held(w);
 	return status == KV_OK ? backup_waiting_next(w) : status;

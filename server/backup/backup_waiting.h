@@ -23,9 +23,6 @@ struct backup_waiting {
 	struct buf value;
 };
 
-/** True if NAME, a key of the META table, is that of such a write. */
-bool backup_waiting_is_row(struct slice name);
-
 /** Goes to the first write. STORE is borrowed. KV_CORRUPT, KV_IO: a row cannot be read, and W must still be released. */
 MUST_USE enum kv_status backup_waiting_open(struct backup_waiting *w, struct store *store, uint32_t partitions);
 

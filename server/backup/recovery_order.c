@@ -5,12 +5,12 @@
 #include "base/secret.h"
 #include "common/backup_dir.h"
 #include "proto/codec.h"
+#include "schema/stored.h"
 #include "server/backup/recovery.h"
 #include "server/disk/catalog_store.h"
 #include "server/disk/identity.h"
 #include "server/disk/map_store.h"
 #include "server/sys/files.h"
-#include "storage/keyspace.h"
 #include "storage/store_rocks.h"
 
 #define RECOVERIES_FILE "recoveries"

@@ -10,7 +10,7 @@
 #include "proto/codec.h"
 #include "replication/model/catalog_image.h"
 #include "replication/model/record.h"
-#include "server/backup/backup_waiting.h"
+#include "schema/stored.h"
 #include "server/backup/salvage_catalog.h"
 #include "server/disk/identity.h"
 #include "server/disk/map_store.h"
@@ -45,10 +45,8 @@ static void put(struct salvage *s, enum store_table table, struct store_row row)
 
 static void take_record(struct salvage *s, enum store_table table, struct store_row row)
 {
-	struct keyspace_key key;
 	struct record found, kept;
-	if ((table == STORE_DATA && !keyspace_data_parse(row.key, &key)) ||
-	    record_peek(row.value, &found) != KV_OK) {
+	if (record_peek(row.value, &found) != KV_OK) {
 		s->bad_records++;
 		return;
 	}
@@ -73,26 +71,41 @@ static void take_map(struct salvage *s, struct store_row row)
 	put(s, STORE_META, row);
 }
 
+/** STORED_UNKNOWN also for a damaged key. */
+static enum stored_kind kind_of(enum store_table table, struct slice name)
+{
+	struct keyspace_key key;
+	if (table == STORE_DATA)
+		return keyspace_data_parse(name, &key) ? stored_kind_of_key(key.bucket, key.key) : STORED_UNKNOWN;
+	KV_ASSERT(table == STORE_META);
+	return stored_kind_of_name(name);
+}
+
 static void take_row(void *arg, enum store_table table, struct store_row row)
 {
 	struct salvage *s = arg;
 	if (s->status != KV_OK)
 		return;
-	bool is_record = table == STORE_DATA || backup_waiting_is_row(row.key);
+	enum stored_kind kind = kind_of(table, row.key);
+	enum stored_salvage how = stored_rules(kind)->salvage;
+	if (how == ON_SALVAGE_DROP) {
+		s->bad_records += table == STORE_DATA && kind == STORED_UNKNOWN;
+		return;
+	}
 	if (s->cipher) {
 		buf_clear(&s->plain);
 		if (!cipher_open(s->cipher, (uint8_t)table, row.key, row.value, &s->plain)) {
-			s->bad_records += is_record;
+			s->bad_records += how == ON_SALVAGE_RECORD;
 			return;
 		}
 		row.value = buf_slice(&s->plain);
 	}
-	if (is_record)
+	if (how == ON_SALVAGE_RECORD)
 		take_record(s, table, row);
-	else if (slice_equal(row.key, slice_str(META_MAP)))
+	else if (how == ON_SALVAGE_MAP)
 		take_map(s, row);
-	else if (slice_equal(row.key, slice_str(META_IDENTITY)))
-		put(s, STORE_META, row);
+	else if (how == ON_SALVAGE_COPY)
+		put(s, table, row);
 	else
 		salvage_catalog_take(&s->catalog, row);
 }
@@ -108,7 +121,7 @@ static void put_catalog(struct salvage *s)
 	const struct catalog *c = salvage_catalog_result(&s->catalog, &map);
 	s->catalog_is_current = c->version >= map.catalog_version;
 	if (c->version > 0)
-		put(s, STORE_META, (struct store_row){.key = slice_str(CATALOG_IMAGE_ROW), .value = c->image});
+		put(s, STORE_META, (struct store_row){.key = slice_str(META_CATALOG), .value = c->image});
 	catalog_unref(c);
 }
 

@@ -3,15 +3,16 @@
 
 #include "replication/model/catalog_image.h"
 #include "replication/model/catalog_rules.h"
+#include "schema/stored.h"
 
 void salvage_catalog_take(struct salvage_catalog *s, struct store_row row)
 {
-	if (slice_equal(row.key, slice_str(CATALOG_IMAGE_ROW))) {
+	if (slice_equal(row.key, slice_str(META_CATALOG))) {
 		const struct catalog *found = catalog_decode(row.value);
 		bool newer = found && (!s->image || found->version > s->image->version);
 		catalog_unref(newer ? s->image : found);
 		s->image = newer ? found : s->image;
-	} else if (slice_equal(row.key, slice_str(CATALOG_LOG_ROW))) {
+	} else if (slice_equal(row.key, slice_str(META_CATALOG_LOG))) {
 		s->logs = xrealloc(s->logs, (s->log_count + 1) * sizeof *s->logs);
 		s->logs[s->log_count] = (struct buf)BUF_INIT;
 		buf_append_slice(&s->logs[s->log_count++], row.value);

@@ -3,6 +3,7 @@
 
 #include "replication/model/catalog_image.h"
 #include "replication/model/catalog_rules.h"
+#include "schema/stored.h"
 
 /** An absent row is empty. */
 static enum kv_status read_row(struct store *store, const char *name, struct buf *ret)
@@ -14,9 +15,9 @@ static enum kv_status read_row(struct store *store, const char *name, struct buf
 enum kv_status catalog_store_load(struct store *store, const struct catalog **ret, struct error *err)
 {
 	CLEANUP(buf_release) struct buf image = BUF_INIT, log = BUF_INIT;
-	enum kv_status status = read_row(store, CATALOG_IMAGE_ROW, &image);
+	enum kv_status status = read_row(store, META_CATALOG, &image);
 	if (status == KV_OK)
-		status = read_row(store, CATALOG_LOG_ROW, &log);
+		status = read_row(store, META_CATALOG_LOG, &log);
 	if (status != KV_OK)
 		return error_set(err, status, "the stored catalog cannot be read: %s", status_text(status));
 	const struct catalog *base = image.size > 0 ? catalog_decode(buf_slice(&image)) : catalog_empty();

@@ -5,8 +5,8 @@
 #include "base/hash.h"
 #include "base/klog.h"
 #include "base/rng.h"
+#include "schema/stored.h"
 #include "server/sys/files.h"
-#include "storage/keyspace.h"
 
 /* Stored: u8 format, uuid, u64 incarnation, u32 low half of XXH3 over all before. Little-endian. */
 enum { FORMAT = 1, STORED_SIZE = 1 + 16 + 8 + 4 };

@@ -3,7 +3,7 @@
 
 #include "base/bytes.h"
 #include "replication/model/tenure.h"
-#include "storage/keyspace.h"
+#include "schema/stored.h"
 
 void lives_init(struct lives *l) { *l = (struct lives){.mutex = PTHREAD_MUTEX_INITIALIZER}; }
 

@@ -2,7 +2,7 @@
 #include "server/disk/map_store.h"
 
 #include "proto/codec.h"
-#include "storage/keyspace.h"
+#include "schema/stored.h"
 
 enum kv_status map_store_load(struct store *store, struct arena *arena, struct map_desc *ret, struct error *err)
 {

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/shard/gate.h"
 
-#include "collection/hidden_key.h"
 #include "collection/page.h"
 #include "replication/model/archive_rules.h"
+#include "schema/stored.h"
 #include "server/access/check.h"
 #include "server/shard/throttle.h"
 
@@ -37,11 +37,11 @@ static enum kv_status check_copies_trees(struct shard *s, struct caller *caller,
 	return access_require(caller, catalog, PERMIT_ADMIN, "copying large collections", err);
 }
 
-static bool names_key(const struct msg *m, bool (*is_reserved)(struct slice key))
+static bool names_key(const struct msg *m, enum stored_kind kind)
 {
 	bool names = false;
 	for (uint32_t i = 0; i < request_key_count(m); i++)
-		names |= is_reserved(request_key_at(m, i).key);
+		names |= stored_kind_of_key(request_key_at(m, i).bucket, request_key_at(m, i).key) == kind;
 	return names;
 }
 
@@ -70,10 +70,10 @@ enum kv_status gate_check(struct shard *s, struct caller *caller, const struct m
 	if (status == KV_OK && catalog && catalog->standby.token != 0 && request_writes(m))
 		status = standby_admit(catalog, m->request.standby_token, err);
 	/* Nodes of release 0.4.0 pass these keys on to an archive, and so to its standby. */
-	if (status == KV_OK && names_key(m, deletion_key_is))
+	if (status == KV_OK && names_key(m, STORED_DELETION_LIST))
 		status = check_copies_trees(s, caller, m,
 					    "the key is reserved for the deletions of large transactions", err);
-	if (status == KV_OK && names_key(m, page_key_is))
+	if (status == KV_OK && names_key(m, STORED_PAGE))
 		status = check_copies_trees(s, caller, m, "the key is reserved for the pages of large collections",
 					    err);
 	if (status == KV_OK && !paid && catalog && catalog->version > 0)

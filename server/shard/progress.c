@@ -3,8 +3,8 @@
 
 #include "base/clock.h"
 #include "replication/peers/witness.h"
+#include "schema/stored.h"
 #include "server/shard/shard.h"
-#include "storage/keyspace.h"
 
 struct progress {
 	pthread_mutex_t mutex;

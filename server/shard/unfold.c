@@ -2,13 +2,13 @@
 #include "server/shard/unfold.h"
 
 #include "base/clock.h"
-#include "collection/hidden_key.h"
 #include "collection/operand.h"
 #include "proto/request_facts.h"
 #include "replication/core/page_loss.h"
 #include "replication/model/page_limits.h"
 #include "replication/txn/command.h"
 #include "replication/txn/page_load.h"
+#include "schema/stored.h"
 #include "server/shard/page_fetch.h"
 #include "server/shard/parcel.h"
 #include "server/shard/shard.h"
@@ -367,7 +367,7 @@ static struct scan_item *drop_hidden(struct msg_result *r)
 	struct scan_item *items = xcalloc(r->item_count + 1, sizeof *items);
 	uint32_t count = 0;
 	for (uint32_t i = 0; i < r->item_count; i++) {
-		if (!hidden_key_is(r->items[i].key))
+		if (stored_rules_of_key(r->items[i].bucket, r->items[i].key)->show == SHOW_LISTED)
 			items[count++] = r->items[i];
 	}
 	r->items = items;

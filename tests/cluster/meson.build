@@ -11,6 +11,9 @@ cluster_dep = declare_dependency(link_with: cluster_lib,
 plant_record = executable('plant_record', 'plant_record.c', include_directories: root_inc,
   dependencies: storage_rocks_dep)
 
+# Sorts the rows of such a node by their kind.
+list_kinds = executable('list_kinds', 'list_kinds.c', include_directories: root_inc, dependencies: storage_rocks_dep)
+
 # Loaded into nodes whose clock or disk is to fail; it goes below any sanitizer, and defines both names of calls with offsets.
 kvd_preload = shared_module('kvd_preload', 'preload.c', include_directories: root_inc, name_prefix: '',
   c_args: '-U_FILE_OFFSET_BITS', override_options: ['b_sanitize=none'])

@@ -16,24 +16,25 @@ PROJECT = {
     'base': ['base/*'],
     'resp': ['base/*', 'resp/*'],
     'collection': ['base/*', 'resp/*', 'collection/*'],
+    'schema': ['base/*', 'collection/page_key.h', 'schema/*'],
     'common': ['base/*', 'common/*'],
     'net': ['base/*', 'net/*'],
     'verify': ['base/*', 'verify/*'],
     'proto': ['base/*', 'collection/type.h', 'proto/*'],
-    'replication': ['base/*', 'resp/*', 'collection/*', 'replication/*', 'proto/msg.h', 'proto/limits.h', 'proto/keyhash.h',
+    'replication': ['base/*', 'schema/*', 'resp/*', 'collection/*', 'replication/*', 'proto/msg.h', 'proto/limits.h', 'proto/keyhash.h',
                     'proto/scan_merge.h', 'proto/scan_pager.h', 'proto/scan_position.h', 'proto/key_range.h',
                     'proto/request_facts.h', 'proto/request_id.h', 'proto/session_token.h'],
     'storage': ['base/*', 'storage/*'],
-    'server': ['base/*', 'resp/*', 'collection/*', 'common/*', 'net/*', 'proto/*', 'replication/*', 'storage/*', 'server/*'],
+    'server': ['base/*', 'schema/*', 'resp/*', 'collection/*', 'common/*', 'net/*', 'proto/*', 'replication/*', 'storage/*', 'server/*'],
     # The simulator runs it.
-    'server/resp/engine': ['base/*', 'resp/*', 'collection/*', 'proto/*', 'replication/*', 'server/resp/*', 'server/sys/budget.h', 'server/sys/workspace.h'],
+    'server/resp/engine': ['base/*', 'schema/*', 'resp/*', 'collection/*', 'proto/*', 'replication/*', 'server/resp/*', 'server/sys/budget.h', 'server/sys/workspace.h'],
     'client': ['base/*', 'resp/*', 'collection/*', 'net/*', 'proto/*', 'client/*', 'kv/*'],
     'client/include': ['kv/*'],
     # The recipes use the library as an application does.
     'client/recipes': ['base/*', 'client/recipes/*', 'kv/*'],
-    'cli': ['base/*', 'collection/*', 'common/*', 'cli/*', 'verify/*', 'kv/*'],
+    'cli': ['base/*', 'schema/*', 'collection/*', 'common/*', 'cli/*', 'verify/*', 'kv/*'],
     # Seals objects with the cipher of encryption at rest, and reads its key files.
-    'cli/archive': ['base/*', 'collection/*', 'cli/*', 'kv/*', 'storage/keyring.h'],
+    'cli/archive': ['base/*', 'schema/*', 'collection/*', 'cli/*', 'kv/*', 'storage/keyring.h'],
     'docs': ['kv/*'],
     'bench': ['base/*', 'bench/*', 'kv/*'],
     'bench/compare/echo_server.c': ['base/*', 'net/transport.h', 'server/sys/listener.h', 'server/sys/loop.h'],
@@ -44,12 +45,12 @@ PROJECT = {
     'tests/support': ['base/*', 'net/*', 'proto/*', 'tests/support/*', 'kv/*'],
     # Runs cores for the simulator and the unit fixtures.
     'tests/support/host.h': ['base/*', 'replication/node_core.h', 'storage/row_read.h'],
-    'tests/support/host.c': ['base/*', 'replication/*', 'server/disk/diskkey.h', 'storage/index_read.h', 'tests/support/*'],
+    'tests/support/host.c': ['base/*', 'schema/*', 'replication/*', 'server/disk/diskkey.h', 'storage/index_read.h', 'tests/support/*'],
     'tests/support/paged.h': ['collection/*'],
-    'tests/unit': ['base/*', 'resp/*', 'net/*', 'proto/*', 'replication/*', 'storage/*', 'server/*', 'client/*', 'cli/*', 'verify/*',
+    'tests/unit': ['base/*', 'schema/*', 'resp/*', 'net/*', 'proto/*', 'replication/*', 'storage/*', 'server/*', 'client/*', 'cli/*', 'verify/*',
                    'collection/*', 'common/*', 'kv/*', 'tests/support/*', 'tests/unit/*'],
     'tests/storage': ['base/*', 'storage/*', 'tests/support/*', 'tests/storage/*'],
-    'tests/sim': ['base/*', 'collection/*', 'proto/*', 'replication/*', 'storage/store.h', 'storage/store_mem.h', 'storage/keyspace.h',
+    'tests/sim': ['base/*', 'schema/*', 'collection/*', 'proto/*', 'replication/*', 'storage/store.h', 'storage/store_mem.h', 'storage/keyspace.h',
                   'storage/index_read.h', 'storage/row_read.h',
                   'server/resp/engine/*', 'cli/archive/redo_log.h',
                   'server/shard/dispatch.h', 'client/engine/cluster_clock.h', 'verify/*', 'tests/support/*', 'tests/sim/*'],
@@ -60,6 +61,7 @@ PROJECT = {
     'tests/cluster/test_transfers.c': ['base/*', 'verify/*', 'kv/*', 'tests/cluster/*', 'cli/verify/verify_transfers.h'],
     # Put or damage records below a node that is down; the tests themselves know what clients know.
     'tests/cluster/plant_record.c': ['base/*', 'storage/keyspace.h', 'storage/store_rocks.h'],
+    'tests/cluster/list_kinds.c': ['base/*', 'schema/*', 'storage/keyspace.h', 'storage/store_rocks.h'],
     'tests/cluster/plant.c': ['base/*', 'replication/model/record.h', 'storage/keyspace.h', 'storage/store_rocks.h',
                               'tests/cluster/*'],
     # What the first and the next release can do, linked in the place of server/sys/release.c.
@@ -68,8 +70,8 @@ PROJECT = {
     'tests/cluster/release_next.c': ['proto/frame.h', 'server/sys/release.h'],
     'tests/cluster/release_before.c': ['proto/opcode.h'],
     'tests/compat': ['kv/*', 'tests/compat/*'],
-    'tests/cli': ['base/*', 'collection/*', 'kv/*', 'tests/support/*', 'tests/cli/*'],
-    'tests/fuzz': ['base/*', 'resp/*', 'common/*', 'proto/*', 'replication/*', 'storage/*', 'server/*', 'client/*', 'cli/*',
+    'tests/cli': ['base/*', 'schema/*', 'collection/*', 'kv/*', 'tests/support/*', 'tests/cli/*'],
+    'tests/fuzz': ['base/*', 'schema/*', 'resp/*', 'common/*', 'proto/*', 'replication/*', 'storage/*', 'server/*', 'client/*', 'cli/*',
                    'collection/*', 'tests/support/*', 'tests/fuzz/*'],
 }
 
@@ -197,7 +199,7 @@ SYSTEM = set('''
 COMPUTING = set('''
     assert.h ctype.h errno.h inttypes.h limits.h stdalign.h stdarg.h stdatomic.h stdbool.h stddef.h stdint.h stdlib.h
     string.h strings.h'''.split())
-SYSTEM_ONLY = {'resp': COMPUTING, 'collection': COMPUTING, 'proto': COMPUTING, 'replication': COMPUTING}
+SYSTEM_ONLY = {'resp': COMPUTING, 'schema': COMPUTING, 'collection': COMPUTING, 'proto': COMPUTING, 'replication': COMPUTING}
 
 # Folder -> the system headers it must not have: base and storage know no network.
 NETWORK = {'arpa/inet.h', 'netdb.h', 'netinet/in.h', 'netinet/ip.h', 'netinet/tcp.h', 'sys/socket.h', 'sys/un.h',

@@ -3,6 +3,7 @@
 
 #include "base/bytes.h"
 #include "replication/model/catalog.h"
+#include "schema/stored.h"
 #include "server/disk/diskkey.h"
 #include "storage/index_read.h"
 #include "tests/support/frames.h"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/resp/program/resp_listing.h"
 
-#include "collection/hidden_key.h"
 #include "proto/scan_position.h"
+#include "schema/stored.h"
 #include "server/resp/engine/resp_request.h"
 #include "server/resp/engine/resp_view.h"
 #include "server/resp/session/resp_gate.h"
@@ -51,7 +51,7 @@ static bool covers(const struct msg *m, const struct msg_result *page, uint32_t 
 	const struct msg_request *r = &m->request;
 	if (k->bucket != r->bucket ||
 	    !slice_equal(slice_of(k->key.data, MIN(k->key.size, r->prefix.size)), r->prefix) ||
-	    hidden_key_is(k->key) ||
+	    stored_rules_of_key(k->bucket, k->key)->show != SHOW_LISTED ||
 	    (m->opcode == OP_SCAN && hash_partition(key_hash(k->key), partitions) != r->partition))
 		return false;
 	const struct scan_position position = position_of(m, partitions, k->key);

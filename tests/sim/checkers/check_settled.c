@@ -3,9 +3,9 @@
 
 #include <inttypes.h>
 
-#include "collection/hidden_key.h"
 #include "replication/model/record.h"
 #include "replication/tree/tree.h"
+#include "schema/stored.h"
 #include "storage/keyspace.h"
 #include "storage/store_mem.h"
 #include "tests/sim/sim.h"
@@ -53,7 +53,8 @@ static bool add_row(void *arg, struct slice name, struct slice value)
 	if (catalog->newest > 0 && catalog_is_dropped(catalog->versions[catalog->newest], at.bucket))
 		held->dropped = at.bucket;
 	if (!rec.tombstone)
-		held->usage += usage_hash(at.bucket, !hidden_key_is(at.key), at.key.size + rec.value_size);
+		held->usage += usage_hash(at.bucket, stored_rules_of_key(at.bucket, at.key)->quota == ON_QUOTA_KEY,
+					  at.key.size + rec.value_size);
 	s->fenced[at.partition] |= rec.fence != 0;
 	if (rec.tombstone) {
 		held->tombstones++;

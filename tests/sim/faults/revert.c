@@ -3,6 +3,7 @@
 
 #include "replication/hello.h"
 #include "replication/peers/witness.h"
+#include "schema/stored.h"
 #include "storage/keyspace.h"
 #include "storage/store_mem.h"
 #include "tests/sim/faults/faults_inside.h"

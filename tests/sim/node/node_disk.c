@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "base/mutant.h"
+#include "schema/stored.h"
 #include "storage/keyspace.h"
 #include "storage/store_mem.h"
 #include "tests/sim/faults/faults.h"

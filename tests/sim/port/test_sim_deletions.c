@@ -292,7 +292,8 @@ static bool count_list_row(void *count, struct slice name, struct slice value)
 	struct keyspace_key at;
 	struct record rec;
 	bool is_sound = keyspace_data_parse(name, &at) && record_peek(value, &rec) == KV_OK;
-	*(uint32_t *)count += !is_sound || (deletion_key_is(at.key) && !rec.tombstone);
+	*(uint32_t *)count +=
+		!is_sound || (stored_kind_of_key(at.bucket, at.key) == STORED_DELETION_LIST && !rec.tombstone);
 	return true;
 }
 

@@ -8,6 +8,7 @@
 #include "replication/model/held_row.h"
 #include "replication/model/txn_record.h"
 #include "replication/model/value_delta.h"
+#include "schema/stored.h"
 #include "server/backup/backup_merge.h"
 #include "storage/store_mem.h"
 

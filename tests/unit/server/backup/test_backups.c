@@ -10,6 +10,7 @@
 
 #include "common/backup_dir.h"
 #include "proto/codec.h"
+#include "schema/stored.h"
 #include "server/backup/backup_hold.h"
 #include "server/backup/backups.h"
 #include "storage/keyspace.h"

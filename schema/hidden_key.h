@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The formats of the keys that no scan, watch or count shows: staging keys, deletion lists (replication/model/deletion_list.h) and
+ * transaction records. Pages are in collection/page_key.h. stored.h tells them apart.
+ *
+ * A collection that is too large for one write is loaded under a staging key, and then renamed, so that it appears whole or not at
+ * all. The name begins like the real one, so the same grants cover it. It has a TTL, so an interrupted load leaves nothing.
+ *
+ *   the start of the key | STAGING_KEY_MARK | 16 characters that are unique to the attempt
+ */
+#ifndef KV_SCHEMA_HIDDEN_KEY_H
+#define KV_SCHEMA_HIDDEN_KEY_H
+
+#include "collection/page_key.h"
+
+#define STAGING_KEY_MARK "\xff\xffkvd.load:"
+
+enum { STAGING_KEY_MARK_SIZE = sizeof STAGING_KEY_MARK - 1, STAGING_KEY_TAIL_SIZE = STAGING_KEY_MARK_SIZE + 16 };
+
+/* These end like staging keys, so release 0.4.0 hides them too, and does not restore them. */
+#define DELETION_HEAD_PREFIX  "\xff\xff{kvd.del}"
+#define DELETION_CHUNK_PREFIX "\xff\xff(kvd.del)"
+
+enum {
+	DELETION_PREFIX_SIZE = sizeof DELETION_HEAD_PREFIX - 1,
+	DELETION_KEY_SIZE = DELETION_PREFIX_SIZE + 18 + STAGING_KEY_TAIL_SIZE
+};
+
+#define TXN_RECORD_PREFIX "\xffkvd.txn"
+
+enum { TXN_RECORD_PREFIX_SIZE = sizeof TXN_RECORD_PREFIX - 1, TXN_RECORD_KEY_SIZE = 24 };
+
+/** Transaction records are the keys of this bucket that begin with a reserved prefix. */
+#define TXN_BUCKET UINT32_MAX
+
+static inline bool txn_record_is(uint32_t bucket, struct slice key)
+{
+	return bucket == TXN_BUCKET && key.size == TXN_RECORD_KEY_SIZE &&
+	       memcmp(key.data, TXN_RECORD_PREFIX, TXN_RECORD_PREFIX_SIZE) == 0;
+}
+
+#endif
