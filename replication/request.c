@@ -35,6 +35,7 @@
 #include "replication/repair/repair.h"
 #include "replication/txn/admit.h"
 #include "replication/txn/txn.h"
+#include "schema/stored.h"
 
 /** To the node FROM, or to CLIENT if that is NODE_NONE. */
 static void answer_error(struct node_core *core, uint64_t client, node_id from, const struct msg *req,
@@ -159,7 +160,8 @@ static enum kv_status check_request(const struct node_core *core, const struct m
 		return KV_INVALID;
 	}
 	if (!core_value_fits(core, r->bucket, r->type, slice_of(r->value.data, r->value.size - compared)) &&
-	    !write_is_unlimited(r->key, r->type, r->value) && !deletion_key_is(r->key)) {
+	    !write_is_unlimited(r->key, r->type, r->value) &&
+	    stored_kind_of_key(r->bucket, r->key) != STORED_DELETION_LIST) {
 		*ret_text = "the value is larger than this node's limit (limits.value_size)";
 		return KV_TOO_LARGE;
 	}
@@ -456,7 +458,7 @@ static bool names_txn_record(const struct msg *m)
 {
 	const struct msg_request *r = &m->request;
 	return opcode_is_client(m->opcode) && m->opcode != OP_MAP &&
-	       txn_record_is(r->bucket, m->opcode == OP_WATCH ? r->prefix : r->key);
+	       stored_rules_of_key(r->bucket, m->opcode == OP_WATCH ? r->prefix : r->key)->show == SHOW_NEVER;
 }
 
 /** Every port's requests pass here. A core without a catalog refuses all writes anyway (check_state). */

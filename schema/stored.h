@@ -176,6 +176,12 @@ STORED_KINDS(STORED_AGREES)
 #define STORED_IF_LANDS(kind, place, name, show, backup, restore, ...)                                             \
 	| (ON_RESTORE_##restore == ON_RESTORE_LAND ? STORED_BIT(kind) : 0)
 
+#define STORED_IF_DRAINS(kind, place, name, show, backup, restore, salvage, mark, drain, ...)                      \
+	| (ON_DRAIN_##drain == ON_DRAIN_AWAIT ? STORED_BIT(kind) : 0)
+
+/** A STORED_BIT for each kind that a drain waits for. */
+#define STORED_DRAINED (0 STORED_KINDS(STORED_IF_DRAINS))
+
 /** A STORED_BIT for each kind that is an acknowledged write and still waiting. */
 #define STORED_WAITING (0 STORED_KINDS(STORED_IF_LANDS))
 
@@ -198,11 +204,6 @@ static inline enum stored_kind stored_kind_of_key(uint32_t bucket, struct slice 
 static inline const struct stored_rules *stored_rules_of_key(uint32_t bucket, struct slice key)
 {
 	return stored_rules(stored_kind_of_key(bucket, key));
-}
-
-static inline bool deletion_key_is(struct slice key)
-{
-	return stored_kind_of_key(/* bucket= */ 0, key) == STORED_DELETION_LIST;
 }
 
 /** The kind of a row of the meta table, or STORED_UNKNOWN. */

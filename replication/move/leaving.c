@@ -14,6 +14,7 @@
 #include "replication/repair/repair.h"
 #include "replication/replica/partition.h"
 #include "replication/tree/tree.h"
+#include "schema/stored.h"
 
 enum { AGAIN_US = 1000 * 1000, PASSES_MAX = 3 };
 
@@ -644,6 +645,8 @@ static bool has_partitions(const struct node_core *core)
 	}
 	return false;
 }
+
+_Static_assert(STORED_DRAINED == (STORED_WAITING | STORED_BIT(HINT)), "each kind needs a check here");
 
 bool leaving_is_drained(const struct node_core *core)
 {

@@ -5,6 +5,7 @@
 #include "replication/core/actions.h"
 #include "replication/core/core.h"
 #include "replication/model/held_row.h"
+#include "schema/stored.h"
 
 enum { ORDERED_ROWS_MAX = 256, ORDERED_BYTES_MAX = 1 << 20 }; /* of all held writes, for a RANGE */
 
@@ -18,7 +19,7 @@ static void read_after(struct node_core *core, struct range_held *h, struct slic
 {
 	CLEANUP(buf_release) struct buf end = BUF_INIT;
 	if (is_ordered(h))
-		buf_append_str(&end, HELD_ROW_END);
+		buf_append_str(&end, META_END(META_HELD));
 	else
 		held_row_name(&end, &(struct held_row){.partition = h->partition, .leaf = (uint16_t)h->leaf_end});
 	const struct disk_scan scan = {.table = DISK_META,
@@ -36,7 +37,7 @@ void range_held_read(struct node_core *core, struct range_held *h)
 	KV_ASSERT(h->token == 0 && h->merge->pages == 0 && h->rows > 0);
 	KV_ASSERT(!h->request->all_buckets);
 	if (is_ordered(h)) {
-		read_after(core, h, slice_str(HELD_ROW_PREFIX));
+		read_after(core, h, slice_str(META_PREFIX(META_HELD)));
 		return;
 	}
 	struct scan_position from = {0};

@@ -6,8 +6,9 @@
 #include "replication/core/actions.h"
 #include "replication/core/core.h"
 #include "replication/replica/slot.h"
+#include "schema/stored.h"
 
-static const char prefix[] = RESCUE_ROW_PREFIX;
+static const char prefix[] = META_PREFIX(META_RESCUE);
 enum { PREFIX_SIZE = sizeof prefix - 1, BUCKET_AT = PREFIX_SIZE + 16, KEY_AT = BUCKET_AT + 4 };
 
 /* ---- what may be lost ---- */

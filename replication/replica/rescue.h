@@ -28,9 +28,6 @@
 struct node_core;
 struct slot;
 
-#define RESCUE_ROW_PREFIX "rescue/"
-#define RESCUE_ROW_END    "rescue0" /* the first name after all of them */
-
 /** False if NAME is not that of a saved write's row. *RET_KEY points into NAME. */
 MUST_USE bool rescue_row_parse(struct slice name, uint32_t *ret_bucket, struct slice *ret_key);
 
