@@ -169,6 +169,8 @@ void coll_ltrim(struct coll_call *call)
 	struct coll_span span;
 	if (!open_range(call, &view, &span))
 		return;
+	if (call->keys->exists)
+		coll_edits_of(call, 0); /* as in Redis, it is a write even if it removes nothing */
 	coll_splice(call, 0, (struct coll_span){0, span.from}, NULL);
 	coll_splice(call, 0, (struct coll_span){span.to, view->count}, NULL);
 	resp_reply_status(call->out, "OK");

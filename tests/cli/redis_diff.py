@@ -29,6 +29,21 @@ FLOATS = ['0.1', '-1.5', '3e3', '1e-17', '5.0', '.5', '0x10', 'inf', '-inf', 'na
 PATTERNS = ['*', 'a*', '?', '*b', '[a-b]*', '[^a]*', '{t}?', 'a\\*', '\\[x\\]', '*\x00*', 'a', '', '[',
             '[b-a]', '**?*']
 NOT_QUEUED = 'DBSIZE', 'KEYS', 'SCAN', 'FLUSHDB', 'FLUSHALL', 'HELLO', 'AUTH', 'EXEC', 'WAIT', 'CLIENT'
+# States of the key k, and commands that may leave it as it is. Each runs in each state. The key o is a set.
+STATES = ['DEL k', 'SET k 1', f'SET k 1 EXAT {FAR}', 'HSET k a 1', 'SADD k a', 'ZADD k 1 a', 'RPUSH k a',
+          'XADD k 1 a 1']
+IDLE_WRITES = f'''SET k 1, SET k 1 NX, SET k 1 XX GET, SET k 1 KEEPTTL, SET k 1 NX PXAT 1, SETNX k 1, MSETNX k 1 o 1,
+    GETSET k 1, GETDEL k, GETEX k, GETEX k PERSIST, GETEX k EXAT {FAR}, PERSIST k, EXPIREAT k {FAR},
+    EXPIREAT k {FAR} NX, EXPIREAT k {FAR} GT, EXPIRE k 0, DEL k, TOUCH k, INCRBY k 0, INCRBYFLOAT k 0, APPEND k _,
+    SETRANGE k 0 _, SETRANGE k 0 1, RENAME k k, RENAMENX k o, RENAMENX o k, SETBIT k 0 0, SETBIT k 9 0,
+    BITFIELD k GET u8 0, BITFIELD k INCRBY u8 0 0, BITOP OR k k, HSET k a 1, HSETNX k a 1, HDEL k b, HINCRBY k a 0,
+    HINCRBYFLOAT k a 0, SADD k a, SREM k b, SPOP k 0, SMOVE k k a, SMOVE k o b, SMOVE o k a, SUNIONSTORE k k,
+    SINTERSTORE k none, ZADD k 1 a, ZADD k XX 1 b, ZADD k GT 0 a, ZINCRBY k 0 a, ZREM k b, ZPOPMIN k 0,
+    ZREMRANGEBYSCORE k 2 3, ZREMRANGEBYRANK k 2 3, ZUNIONSTORE k 1 k, ZRANGESTORE k k 0 -1, ZMPOP 1 k MIN, LPUSHX k a,
+    LPOP k 0, LSET k 0 a, LREM k 0 b, LINSERT k BEFORE b a, LTRIM k 0 -1, LMOVE k k LEFT LEFT, LMPOP 1 k LEFT,
+    XTRIM k MAXLEN 1, XDEL k 2, XADD k NOMKSTREAM 1 a 1, XADD k MAXLEN 0 2 a 1, RPUSH k b; RPOP k, SADD k b; SREM k b,
+    HSET k b 1; DEL k, ZADD k 0 b; ZPOPMIN k, INCR k; DECR k, SET k 1 NX; GETDEL k, INCR k; EXPIRE k 0,
+    SETNX k 1; RENAME k o, SMOVE o k a; SMOVE k o a'''
 SET_IF_EQUAL = "if redis.call('get', KEYS[1]) == ARGV[2] then return redis.call('set', KEYS[1], ARGV[1]) end"
 DELETE_IF_EQUAL = "return redis.call('get', KEYS[1]) == ARGV[1] and redis.call('del', KEYS[1]) or 0"
 
@@ -151,11 +166,6 @@ class CollectionCommands(Commands):
         pops_at_random = command[0] == 'SPOP' and len(command) == 2
         return self.draw() if is_emulated or pops_at_random else command
 
-    def transaction(self):
-        """An LTRIM that removes nothing is a write only in Redis, where it aborts a transaction."""
-        watch, (index, between), body = super().transaction()
-        return [watch, (index, [command for command in between if command[0] != 'LTRIM']), body]
-
 
 def for_redis(command):
     if command == ['DBSIZE']:  # that of Redis includes expired keys until it happens to remove them
@@ -241,6 +251,39 @@ def random_commands_give_the_replies_of_redis(cluster, seeds, kinds=(Commands, C
                 compare(seed, kind, nodes, references)
 
 
+def aborts_watch(watcher, writer, state, commands):
+    writer.pipeline([['DEL', 'k', 'o'], ['SADD', 'o', 'a'], state.split()])
+    equal(watcher('WATCH', 'k'), '+OK')
+    writer.pipeline(commands)
+    return watcher.pipeline([['MULTI'], ['EXEC']])[-1] == '*-1'
+
+
+def a_command_aborts_a_watch_exactly_when_it_does_in_redis(cluster, seeds):
+    """Alone, and by turns in each of the ways in which commands share a commit."""
+    def script(commands):
+        calls = (f"redis.pcall({', '.join(map(repr, command))})" for command in commands)
+        return [['EVAL', ' '.join(calls), 0]]
+
+    ways = [lambda commands: [['EXISTS', 'k'], *commands, ['PERSIST', 'none'], ['TYPE', 'k']],
+            lambda commands: [['DELIFEQ', 'k', 'other'], *commands], script,
+            lambda commands: [['MULTI'], *commands, ['SADD', 'other', 1], ['EXEC']]]
+    wrong, turn = [], seeds[0]
+    with redis_server(cluster) as path, contextlib.ExitStack() as stack:
+        ours, theirs = ([stack.enter_context(Connection(address)) for address in pair]
+                        for pair in (addresses(cluster)[:2], [path] * 2))
+        for text in IDLE_WRITES.split(','):
+            commands = [[word.strip('_') for word in part.split()] for part in text.split(';')]
+            for state in STATES:
+                expected = aborts_watch(*theirs, state, commands)
+                theirs[1].pipeline([['DEL', 'k'], state.split()])
+                if str(theirs[1](*commands[0])).startswith('-WRONGTYPE') and state != STATES[1]:
+                    continue
+                turn += 1
+                wrong += [(state, sent) for sent in (commands, ways[turn % len(ways)](commands))
+                          if aborts_watch(*ours, state, sent) != expected]
+    equal(wrong, [])
+
+
 def so_they_do_with_a_page_for_every_few_items(_, seeds):
     cluster = Cluster(*sys.argv[1:3])
     cluster.environment.update(KVD_REDIS_FLUSHALL_DATABASES='16', KVD_LIMITS_COLLECTION_PAGE_SIZE='32B')
@@ -256,8 +299,8 @@ def main(kvctl, kvd, first='1', count='6'):
     cluster.environment['KVD_REDIS_FLUSHALL_DATABASES'] = '16'
     with cluster:
         seeds = range(int(first), int(first) + int(count))
-        return run_tests([random_commands_give_the_replies_of_redis, so_they_do_with_a_page_for_every_few_items],
-                         cluster, seeds)
+        return run_tests([random_commands_give_the_replies_of_redis, so_they_do_with_a_page_for_every_few_items,
+                          a_command_aborts_a_watch_exactly_when_it_does_in_redis], cluster, seeds)
 
 
 if __name__ == '__main__':

@@ -90,7 +90,7 @@ static void a_command_without_effect_is_no_change(void **state)
 					       {"sadd k a", "spop k 0"},
 					       {"sadd k a", "smove k k a"},
 					       {"sadd k a", "lpush k a"},
-					       {"rpush k a", "ltrim k 0 5"},
+					       {"llen k", "ltrim k 0 5"},
 					       {"rpush k a", "lrem k 0 b"},
 					       {"zadd k 1 a", "zadd k 1 a"},
 					       {"zadd k 1 a", "zremrangebyscore k 2 3"},
