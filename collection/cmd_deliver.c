@@ -103,10 +103,10 @@ static void deliver_new(const struct stream *s, struct delivery *d)
 			continue;
 		if (d->acknowledges)
 			assign(s, was_pending ? &old : NULL, &pending);
+		/* The last entry also corrects a count that was stored wrong, as Redis 7.0 does after a trim. */
+		bool counts_on = stream_count_holds(s, first, group) && !stream_id_equal(pending.id, s->last);
 		group->id = pending.id;
-		group->count = stream_count_holds(s, first, group, group->id)
-				       ? stream_count_up(group->count)
-				       : stream_count_until(s, first, group->id);
+		group->count = counts_on ? stream_count_up(group->count) : stream_count_until(s, first, group->id);
 		coll_reply_item(call, VALUE_STREAM, SHAPE_ENTRY, &entry);
 		d->turn.entries++;
 		stream_advance(call, &d->turn.done);

@@ -242,6 +242,8 @@ void coll_xsetid(struct coll_call *call)
 	counters.id = stream_id_equal(counters.id, STREAM_ID_MIN) ? s.counters.id : counters.id;
 	if (!call->keys->exists)
 		coll_fail(call, "no such key");
+	else if (stream_id_before(last, s.counters.id)) /* or the ID of a deleted entry could be given out again */
+		coll_fail(call, "The ID specified in XSETID is smaller than current max_deleted_entry_id");
 	else if (stream_id_before(last, newest))
 		coll_fail(call, "The ID specified in XSETID is smaller than the target stream top item");
 	else if (counters.count < s.length)

@@ -179,8 +179,7 @@ static void describe_progress(const struct stream *s, const struct stream_row *g
 	struct stream_id first = stream_first_id(s);
 	int64_t read = 0;
 	if (s->counters.count > 0)
-		read = stream_count_holds(s, first, group, group->id) ? group->count
-								      : stream_count_until(s, first, group->id);
+		read = stream_count_holds(s, first, group) ? group->count : stream_count_until(s, first, group->id);
 	stream_reply_id(field(s, "last-delivered-id"), group->id);
 	if (group->count == STREAM_COUNT_UNKNOWN)
 		resp_reply_null(field(s, "entries-read"), s->call->resp3);

@@ -300,10 +300,10 @@ static bool has_gap(const struct stream *s, struct stream_id first)
 	return s->length > 0 && !stream_id_before(s->counters.id, first);
 }
 
-bool stream_count_holds(const struct stream *s, struct stream_id first, const struct stream_row *group,
-			struct stream_id id)
+bool stream_count_holds(const struct stream *s, struct stream_id first, const struct stream_row *group)
 {
-	return group->count != STREAM_COUNT_UNKNOWN && (!has_gap(s, first) || stream_id_before(s->counters.id, id));
+	return group->count != STREAM_COUNT_UNKNOWN && s->length > 0 && !stream_id_before(group->id, first) &&
+	       (!has_gap(s, first) || stream_id_before(s->counters.id, group->id));
 }
 
 int64_t stream_count_until(const struct stream *s, struct stream_id first, struct stream_id id)

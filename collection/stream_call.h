@@ -117,9 +117,8 @@ void stream_put_counters(const struct stream *s);
 
 /* ---- the progress of a group; FIRST is stream_first_id ---- */
 
-/** Whether the count of GROUP is known, and XDEL has left no gap from ID on. */
-bool stream_count_holds(const struct stream *s, struct stream_id first, const struct stream_row *group,
-			struct stream_id id);
+/** Whether the count of GROUP is known, and neither a trim nor XDEL has removed an entry from its position on. */
+bool stream_count_holds(const struct stream *s, struct stream_id first, const struct stream_row *group);
 
 /** How many entries were ever added up to ID. Only known at the ends of the stream; otherwise STREAM_COUNT_UNKNOWN. */
 int64_t stream_count_until(const struct stream *s, struct stream_id first, struct stream_id id);

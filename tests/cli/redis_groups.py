@@ -69,10 +69,18 @@ def random_command(rng, now):
          ['XINFO', 'STREAM', key, *pick([[], ['FULL', *some(['COUNT', number()])]])],
          pick([['XGROUP', pick(['CREATECONSUMER', 'DELCONSUMER']), key, group, consumer],
                ['XGROUP', 'SETID', key, group, near(), *some(['ENTRIESREAD', number()])],
-               ['XSETID', key, now, *some(['ENTRIESADDED', number()], ['MAXDELETEDID', near()])],
+               ['XSETID', key, f'{now}-9', *some(['ENTRIESADDED', number()], ['MAXDELETEDID', near()])],
                ['XREVRANGE', key, '+', '-', 'COUNT', 2]])],
         [['XGROUP', 'DESTROY', key, group], ['XTRIM', key, 'MAXLEN', 0], ['DEL', 'c'],
          ['XREADGROUP', 'GROUP', group, consumer, 'COUNT', 1, 'STREAMS', key, key, pick([0, '>']), '>']])
+
+
+def without_progress(reply):
+    """Redis 7.0 miscounts what a group has read once entries ahead of it are removed."""
+    if not isinstance(reply, (list, tuple)):
+        return reply
+    return [None if name in (b'entries-read', b'lag') else without_progress(each)
+            for name, each in zip([None, *reply], reply)]
 
 
 def the_replies_are_those_of_redis(c):
@@ -90,10 +98,38 @@ def the_replies_are_those_of_redis(c):
                     elif rng.random() < 0.1 and 'BLOCK' not in commands[0]:
                         commands[0] = ['EVAL', 'return redis.pcall(unpack(ARGV))', 0, *commands[0]]
                     for command, ours, theirs in zip(commands, r.pipeline(commands), redis.pipeline(commands)):
-                        equal((command, comparable(ours, began)), (command, comparable(theirs, began)))
+                        equal(*((command, without_progress(comparable(reply, began))) for reply in (ours, theirs)))
                 for text in ('XGROUP x', 'XINFO x a', 'XGROUP CREATE a', 'XINFO GROUPS', 'XINFO HELP a',
                              'XREADGROUP COUNT 1 NOACK STREAMS a >'):
                     equal(r(*text.split()), redis(*text.split()))
+
+
+def the_lag_is_the_number_of_entries_left_to_read(c):
+    """After XDEL it may be unknown, until the group has read the last entry."""
+    rng, last = random.Random(1), 0
+    with connect(c) as r:
+        for n in range(4 * c.rounds):
+            if n % 50 == 0:
+                r.pipeline([['DEL', 'lag'], ['XGROUP', 'CREATE', 'lag', 'g', '$', 'MKSTREAM']])
+                deletes, added = n % 100 == 50, 0
+            burst = [['XADD', 'lag', 'MAXLEN', 8, last + i + 1, 'f', 1] for i in range(rng.choice([0, 1, 3, 12]))]
+            last, added = last + len(burst), added + len(burst)
+            removal = ['XDEL', 'lag', last - rng.randrange(min(last, 5) + 1)] if deletes else \
+                ['XTRIM', 'lag', 'MAXLEN', rng.choice([0, 2, 8, 8])]
+            reading = ['XREADGROUP', 'GROUP', 'g', 'c', 'COUNT', rng.choice([1, 2, 9]), 'STREAMS', 'lag', '>']
+            *_, (fields,) = r.pipeline([*burst, *rng.sample([removal, reading], rng.randrange(3)),
+                                        ['XINFO', 'GROUPS', 'lag']])
+            group = dict(zip(fields[::2], fields[1::2]))
+            left = len(r('XRANGE', 'lag', b'(' + group[b'last-delivered-id'], '+'))
+            if group[b'last-delivered-id'] == b'%d-0' % last:
+                equal((n, group[b'entries-read'], group[b'lag']), (n, f':{added}', ':0'))
+            elif not deletes or group[b'lag'] != '$-1':
+                equal((n, group[b'lag']), (n, f':{left}'))
+        replies = r.pipeline([['XGROUP', 'SETID', 'lag', 'g', '$', 'ENTRIESREAD', 1], ['XADD', 'lag', last + 1, 'f', 1],
+                              ['XINFO', 'GROUPS', 'lag'], reading, ['XINFO', 'GROUPS', 'lag'],
+                              ['XDEL', 'lag', last + 1], ['XSETID', 'lag', last]])
+        equal([replies[2][0][-3], replies[4][0][-1]], [':1', ':0'])
+        contains(replies[-1], 'smaller than current max_deleted_entry_id')
 
 
 def read(group, *keys, consumer='c', block=0):
@@ -228,6 +264,7 @@ def a_follower_sees_the_changes_that_redis_does_not_announce(c):
 
 
 TESTS = [the_replies_are_those_of_redis,
+         the_lag_is_the_number_of_entries_left_to_read,
          an_entry_wakes_one_consumer_of_each_group_and_is_not_idle_yet,
          waiters_learn_that_their_group_is_gone,
          groups_survive_export_backup_archive_and_standby,
