@@ -36,6 +36,8 @@ node:
 #  master_name: kvd
   # With false, the commands of a connection keep their order only on each key.
 #  ordered: true
+  # With true, patterns such as * always get keyspace notifications.
+#  notify_wildcards: false
   # FLUSHALL empties the selected database and those below this number.
 #  flushall_databases: 1
 

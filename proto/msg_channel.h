@@ -8,8 +8,8 @@
 
 #include "proto/msg_types.h"
 
-/** The feature level of a node that knows these messages, and of one that knows REDIS_CLIENTS too. */
-enum { FEATURE_CHANNELS = 4, FEATURE_REDIS_CLIENTS = 6 };
+/** The feature levels for these messages, for REDIS_CLIENTS, for `count` in TOPICS, and for CONFIG in REDIS_CLIENTS. */
+enum { FEATURE_CHANNELS = 4, FEATURE_REDIS_CLIENTS = 6, FEATURE_AUDIENCE = 7, FEATURE_REDIS_CONFIG = 7 };
 
 /** The three name spaces of subscriptions. Numbers never change. */
 enum topic_kind { TOPIC_CHANNEL = 0, TOPIC_PATTERN = 1, TOPIC_SHARD_CHANNEL = 2, TOPIC_KINDS };
@@ -17,7 +17,7 @@ enum topic_kind { TOPIC_CHANNEL = 0, TOPIC_PATTERN = 1, TOPIC_SHARD_CHANNEL = 2,
 /**
  * OP_PUBLISH, OP_LISTEN, OP_TOPICS and their replies.
  *
- * Also OP_REDIS_CLIENTS. Its `value` has a row for each word of a CLIENT LIST or CLIENT KILL, and its `name`, if any, limits that
+ * Also OP_REDIS_CLIENTS. Its `value` has a row for each word of a CLIENT LIST, CLIENT KILL or CONFIG SET. Its `name`, if any, limits that
  * to the connections of one user. The reply has the lines in `value`, unless they are `truncated`, or the `count` of those closed.
  */
 struct msg_channel {
@@ -26,8 +26,9 @@ struct msg_channel {
 	struct slice value; /* PUBLISH: the message. TOPICS and its reply: rows of names and counts */
 	uint64_t run;       /* PUBLISH, reply to LISTEN: identifies the sending process */
 	uint64_t sequence;  /* with `run`: how many messages that process has published */
-	uint64_t count;     /* reply to PUBLISH: the subscriptions that get the message */
-	bool truncated;     /* reply to TOPICS: not all rows fit */
+	uint64_t
+		count; /* reply to PUBLISH: the subscriptions that get the message. TOPICS: not 0 if patterns count too */
+	bool truncated; /* reply to TOPICS: not all rows fit */
 };
 
 #endif

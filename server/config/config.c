@@ -56,6 +56,9 @@ static const struct config_key keys[] = {
 	KEY("redis", "ordered", CONFIG_BOOL, "true", 0, 0, redis_ordered,
 	    "The commands of a connection take effect in the order in which they were sent. With `false`, only those on "
 	    "one key do, unless the connection sends `KV.ORDER connection`."),
+	KEY("redis", "notify_wildcards", CONFIG_BOOL, "false", 0, 0, redis_notify_wildcards,
+	    "Patterns that do not name keyspace notifications, such as `*`, get them even without "
+	    "`CONFIG SET notify-keyspace-events`."),
 	KEY("redis", "flushall_databases", CONFIG_COUNT, "1", 1, 65536, redis_flushall_databases,
 	    "`FLUSHALL` empties the selected database and those below this number. Database N is the bucket with the "
 	    "number N, so raise it only if no other application uses those buckets."),

@@ -40,6 +40,7 @@ struct config {
 	char *redis_bucket;
 	char *redis_master_name;
 	bool redis_ordered;
+	bool redis_notify_wildcards;
 	uint64_t redis_flushall_databases;
 	/* advertise */
 	char *advertise_client, *advertise_peer; /* host:port that others dial; empty: the address listened on */

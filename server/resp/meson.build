@@ -52,6 +52,7 @@ server_sources += files(
   'program/resp_series.c',
   'resp_dispatch.c',
   'resp_port.c',
+  'session/resp_audience.c',
   'session/resp_block.c',
   'session/resp_bucket.c',
   'session/resp_call.c',

@@ -61,6 +61,7 @@ struct resp_port *resp_port_new(struct server *server)
 		port->shards[i].shard = server->shards[i];
 		port->shards[i].stats.commands = xcalloc(resp_command_count, sizeof(struct resp_command_stats));
 		ilist_init(&port->shards[i].asks);
+		ilist_init(&port->shards[i].audiences);
 		ilist_init(&port->shards[i].sessions);
 		resp_host_init(&port->shards[i], port->claims);
 	}

@@ -109,6 +109,7 @@ def any_node_lists_the_redis_clients_of_all_and_closes_the_one_that_is_named(c):
         filters = ['ID', ids['w4']], [place(clients[5].socket)], ['ID', ids['w7'], 'USER', 'x'], ['TYPE', 'pubsub']
         equal([clients[0]('CLIENT', 'KILL', *words) for words in filters], [':1', '+OK', ':0', ':0'])
         equal([clients[4].read(), clients[5].read(), ids.keys() - client_list(r)], [None, None, {'w4', 'w5'}])
+        equal([r('CLIENT', 'KILL', 'USER', 'default'), list(client_list(r))], [':6', ['w2']])
 
 
 def thousands_of_silent_connections_are_listed_once_each(c):

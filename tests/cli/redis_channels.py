@@ -53,7 +53,7 @@ def a_message_follows_the_writes_that_were_sent_before_it(c):
             commands = [['MULTI'], *reversed(commands), ['EXEC']] if i % 2 else commands
             writer.socket.sendall(b''.join(encode(*command) for command in commands))
             equal([listener.read()[2], reader('GET', 'result')], [b'%d' % i] * 2)
-            equal([writer.read() for _ in commands][-1], [':0', '+OK'] if i % 2 else ':1')
+            equal([writer.read() for _ in commands][-1], [':1', '+OK'] if i % 2 else ':1')
         equal([writer('WATCH', 'result'), reader('DEL', 'result')], ['+OK', ':1'])
         equal(writer.pipeline([['MULTI'], ['PUBLISH', 'done', 'aborted'], ['EXEC']])[-1], '*-1')
         equal([writer('PUBLISH', 'done', ''), listener.read()], [':1', [b'message', b'done', b'']])
@@ -74,12 +74,42 @@ def patterns_and_shard_channels_are_counted_over_all_nodes(c):
         wait_for('the subscriptions to end', lambda: r('PUBLISH', 'n.a', '') == ':0')
 
 
-def a_star_gets_messages_and_notifications_which_nobody_can_forge(c):
-    with subscriber(c, 1, 'PSUBSCRIBE', '*') as listener, connect(c) as r:
+def a_script_or_transaction_counts_the_subscriptions_of_all_nodes(c):
+    script = "return {redis.call('PUBLISH', 'n.a', 1), redis.call('SPUBLISH', 'n.a', 1), redis.call('PUBLISH', 'x', 1)}"
+    block = [['MULTI'], ['PUBLISH', 'n.a', 1], ['SPUBLISH', 'n.a', 1], ['PUBLISH', 'x', 1], ['EXEC']]
+
+    def counts(r):
+        """A node that is slow to answer counts as one subscription."""
+        replies = r.pipeline([*[['EVAL', script, 0]] * 3, *block, ['MULTI'], ['EVAL', script, 0], ['EXEC']])
+        return [*replies[:3], replies[7], replies[-1][0]]
+
+    with connect(c) as r, subscriber(c, 1, 'SUBSCRIBE', 'other'):
+        wait_for('no subscriptions', lambda: counts(r) == [[':0'] * 3] * 5)
+        with subscriber(c, 0, 'SUBSCRIBE', 'n.a'), subscriber(c, 1, 'SUBSCRIBE', 'n.a'), \
+                subscriber(c, 2, 'PSUBSCRIBE', 'n.*'), subscriber(c, 2, 'SSUBSCRIBE', 'n.a'):
+            equal([each for each in counts(r) if ':0' in each[:2]], [])
+            wait_for('all subscriptions', lambda: counts(r) == [[':3', ':1', ':0']] * 5)
+        wait_for('their end', lambda: r('PUBLISH', 'n.a', '') == ':0')
+
+
+def a_star_gets_notifications_only_while_they_are_switched_on(c):
+    def hears_a_write(listener, key):
+        """The notification has reached that node before the message that ends the search is sent."""
+        with subscriber(c, 1, 'SUBSCRIBE', f'__keyspace@0__:{key}') as named:
+            equal([r('SET', key, 1), named.read()[2]], ['+OK', b'set'])
+        r('PUBLISH', '', 'end')
+        return f'__keyspace@0__:{key}'.encode() in list(iter(lambda: listener.read()[2], b''))
+
+    with subscriber(c, 1, 'PSUBSCRIBE', '*') as early, connect(c) as r:
         contains(r('PUBLISH', '__keyspace@0__:k', 'del'), '-REFUSED')
-        equal([r('PUBLISH', '', 'x'), listener.read()], [':1', [b'pmessage', b'*', b'', b'x']])
-        equal([r('SET', 'k', 1), listener.read()], ['+OK', [b'pmessage', b'*', b'__keyspace@0__:k', b'set']])
-        listener.socket.sendall(encode('QUIT'))
+        equal(hears_a_write(early, 'before'), False)
+        equal(r('CONFIG', 'SET', 'notify-keyspace-events', 'KA'), '+OK')
+        wait_for('notifications', lambda: hears_a_write(early, 'k'))
+        with subscriber(c, 2, 'PSUBSCRIBE', '*') as late:
+            equal([r('SET', 'late', 1), late.read()], ['+OK', [b'pmessage', b'*', b'__keyspace@0__:late', b'set']])
+        equal(r('CONFIG', 'SET', 'notify-keyspace-events', ''), '+OK')
+        equal(hears_a_write(early, 'after'), False)
+        early.socket.sendall(encode('QUIT'))
         wait_for('its end', lambda: r('PUBSUB', 'NUMPAT') == ':0')
 
 
@@ -192,6 +222,12 @@ def a_channel_needs_the_grant_of_its_key_in_database_0(c):
             contains(f'{denied} {r(*denied.split())}', '-NOPERM')
         replies = writer.pipeline([['MULTI'], ['SET', 'a/k', 1], ['PUBLISH', 'b/x', 1], ['EXEC']])
         equal([reply.split()[0] for reply in replies], ['+OK', '+QUEUED', '-NOPERM', '-EXECABORT'])
+        equal(writer('CONFIG', 'SET', 'notify-keyspace-events', 'KA'), '+OK')
+        with connect(c, 1) as root:
+            equal([root('AUTH', 'root', 'root secret'), root('PSUBSCRIBE', '*')[2]], ['+OK', ':1'])
+            for n in range(5):
+                equal([writer('SET', 'a/k', n), writer('PUBLISH', 'a/x', n), root.read()[2]], ['+OK', ':1', b'a/x'])
+        wait_for('its end', lambda: writer('PUBLISH', 'a/x', 1) == ':0')
         equal(reader('PSUBSCRIBE', 'a/*')[2], ':1')
         equal([writer('PUBLISH', 'a/x', 1), reader.read()[3]], [':1', b'1'])
         c.must('user', 'revoke', 'reader', 'reader')
@@ -204,7 +240,8 @@ def a_channel_needs_the_grant_of_its_key_in_database_0(c):
 TESTS = [a_message_reaches_every_node_and_shard_once_and_in_order,
          a_message_follows_the_writes_that_were_sent_before_it,
          patterns_and_shard_channels_are_counted_over_all_nodes,
-         a_star_gets_messages_and_notifications_which_nobody_can_forge,
+         a_script_or_transaction_counts_the_subscriptions_of_all_nodes,
+         a_star_gets_notifications_only_while_they_are_switched_on,
          a_pattern_for_notifications_also_gets_the_ordinary_channels_that_it_matches,
          names_and_the_patterns_of_a_node_are_limited,
          a_subscriber_that_does_not_read_is_disconnected_and_delays_nobody,

@@ -299,6 +299,7 @@ TESTS = [a_subscriber_whose_node_missed_the_history_is_told_so,
 def main(kvctl, kvd, _):
     cluster = Cluster(kvctl, kvd)
     cluster.environment['KVD_SHARDS'] = '2'  # polls and their replies cross between shards
+    cluster.environment['KVD_REDIS_NOTIFY_WILDCARDS'] = 'true'
     with cluster:
         return run_tests(TESTS, cluster)
 

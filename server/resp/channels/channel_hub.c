@@ -51,6 +51,7 @@ struct channel_hub {
 	struct ilist queued, flying; /* of all but LISTEN, oldest first */
 	struct hmap flying_by_id;
 	size_t flying_size;
+	_Atomic usec_t lease_us; /* the latest of all peers, for any thread */
 
 	/* As a listener. */
 	bool listening;
@@ -96,6 +97,11 @@ static bool will_reply(const struct channel_hub *hub, const struct status_peer *
 {
 	enum peer_link_state link = hub->peers[p->index].link;
 	return link != PEER_LINK_OLD && link != PEER_LINK_FAILED && is_alive(hub, p, now_us);
+}
+
+static void grant_lease(struct channel_hub *hub, struct channel_peer *peer, usec_t now_us)
+{
+	hub->lease_us = peer->lease_us = now_us + RESP_LISTEN_LEASE_US;
 }
 
 static bool is_cut_off(const struct channel_hub *hub, usec_t now_us)
@@ -393,7 +399,7 @@ static void take_message(struct channel_hub *hub, node_id from, const struct msg
 	} else if (m->reply) {
 		take_reply(hub, from, m);
 	} else if (m->opcode == OP_LISTEN) {
-		peer->lease_us = now_us + RESP_LISTEN_LEASE_US;
+		grant_lease(hub, peer, now_us);
 		reply.channel = (struct msg_channel){.run = hub->run, .sequence = hub->sequence};
 	} else if (m->opcode == OP_TOPICS) {
 		reply.channel.truncated = !topics_list(hub->topics, &m->channel, &rows);
@@ -515,7 +521,7 @@ void channel_hub_link_up(struct shard *s, node_id node, uint64_t features)
 	if (!peer)
 		return;
 	peer->link = feature_level_of(features) >= FEATURE_CHANNELS ? PEER_LINK_UP : PEER_LINK_OLD;
-	peer->lease_us = clock_mono_us() + RESP_LISTEN_LEASE_US;
+	grant_lease(s->server->resp->channels, peer, clock_mono_us());
 }
 
 void channel_hub_link_failed(struct shard *s, node_id node)
@@ -535,6 +541,7 @@ struct channel_hub *channel_hub_new(struct server *server, channel_clients_fn *s
 	hub->topics = topics_new(server);
 	hub->serve_clients = serve_clients;
 	hub->due_us = USEC_NEVER;
+	hub->lease_us = clock_mono_us() + RESP_LISTEN_LEASE_US; /* for the links that are untried */
 	hub->run = rng_entropy() | 1;
 	hub->last_id = rng_entropy() >> 1; /* replies to an earlier run may still arrive */
 	ilist_init(&hub->queued);
@@ -567,3 +574,5 @@ bool channel_hub_is_listening(const struct channel_hub *hub, const struct shard 
 {
 	return hub->shard_listens[s->index];
 }
+
+bool channel_hub_has_listeners(const struct channel_hub *hub) { return clock_mono_us() < hub->lease_us; }

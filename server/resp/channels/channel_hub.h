@@ -75,6 +75,9 @@ struct topics *channel_hub_topics(struct channel_hub *hub);
 /** On the thread of S. True if a subscription may be confirmed at once; otherwise ask with OP_LISTEN first. */
 bool channel_hub_is_listening(const struct channel_hub *hub, const struct shard *s);
 
+/** On any thread. False if no other node has a subscriber. */
+bool channel_hub_has_listeners(const struct channel_hub *hub);
+
 /**
  * On the asker's thread: starts OPCODE, one of proto/msg_channel.h, with a copy of BODY. The messages of one shard keep
  * their order. `done` never runs inside this call. False if limits.memory has no room; a message for which nobody

@@ -305,6 +305,10 @@ bool topics_list(struct topics *t, const struct msg_channel *query, struct buf *
 	bool by_pattern = query->value.size == 0 && query->name.size <= RESP_PATTERN_SIZE_MAX;
 	CLEANUP(free_ptr) struct resp_glob *glob = by_pattern ? resp_glob_new(query->name) : NULL;
 	struct reader in = reader_of(query->value);
+	for (struct topic_row row; query->count != 0 && rows->size <= end && topic_row_take(&in, &row);)
+		topic_row_put(
+			rows, row.name,
+			(uint32_t)topics_count(t, &(struct msg_channel){.kind = query->kind, .name = row.name}));
 	pthread_mutex_lock(&t->mutex);
 	for (struct topic_row row; rows->size <= end && topic_row_take(&in, &row);) {
 		const struct topic *topic = find(t, query->kind, row.name);

@@ -63,7 +63,7 @@ void topics_lose(struct topics *t, struct shard *s, const char *why);
 
 /**
  * Appends the rows that answer QUERY: one for each of its rows, or without any, one for each topic that its pattern
- * matches. False if they were cut off at RESP_TOPIC_ROWS_SIZE_MAX.
+ * matches. With `count`, a row has topics_count. False if they were cut off at RESP_TOPIC_ROWS_SIZE_MAX.
  */
 MUST_USE bool topics_list(struct topics *t, const struct msg_channel *query, struct buf *rows);
 

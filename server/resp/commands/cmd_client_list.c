@@ -3,7 +3,8 @@
  * CLIENT INFO, LIST and KILL: the Redis connections among the clients (server/shard/clients.h).
  *
  * An application takes the cluster for one server, and its workers connect to different nodes. So a node first sweeps its own
- * clients, and then has the others run the same words. That holds for LIST, and for a KILL whose ID or address it has not found.
+ * clients, and then has the others run the same words. That holds for LIST, for a KILL of a user, and for one whose ID or address it has
+ * not found.
  */
 #include <inttypes.h>
 
@@ -231,6 +232,11 @@ void resp_client_serve(struct shard *s, node_id from, const struct msg *m)
 	for (struct topic_row row; argc < RESP_KEYLESS_ARGS_MAX && topic_row_take(&in, &row); argc++)
 		buf_append(&words, &row.name, sizeof row.name);
 	const struct slice *argv = (const void *)words.data;
+	if (argc == 4 && resp_is(argv[0], "config")) {
+		resp_notify_configure(s->server, argv[3]);
+		peer_send(&s->peers, from, &(struct msg){.opcode = m->opcode, .reply = true, .id = m->id});
+		return;
+	}
 	CLEANUP(free_ptr) struct selection *l = xcalloc(1, sizeof *l + argc * sizeof *l->ids);
 	struct msg_client_query query = {.user = m->channel.name};
 	bool kills = argc >= OLD_KILL_ARGC && resp_is(argv[1], "kill");
@@ -336,7 +342,7 @@ static void on_killed(struct client_sweep *w, bool live)
 	call->audit = l->audit;
 	call->tally = (int64_t)l->killed;
 	call->session->closing |= l->kills_asker;
-	if (l->killed == 0 && l->names_connections)
+	if (l->names_connections ? l->killed == 0 : l->user[0] != '\0')
 		ask_others(call, /* user= */ slice_str(""));
 	resp_call_resume(call);
 }

@@ -7,17 +7,9 @@ static const struct resp_plan replied_by_done;
 
 /* ---- PUBLISH ---- */
 
-static struct msg_channel message_of(const struct resp_call *call)
-{
-	return (struct msg_channel){.kind = call->command->flags & RESP_SHARDED ? TOPIC_SHARD_CHANNEL
-										: TOPIC_CHANNEL,
-				    .name = call->argv[1],
-				    .value = call->argv[2]};
-}
-
 static bool admit(struct resp_call *call)
 {
-	const struct msg_channel m = message_of(call);
+	const struct msg_channel m = resp_channel_message(call);
 	if (m.kind == TOPIC_CHANNEL && resp_notify_is_reserved(m.name))
 		resp_call_fail(call, RESP_REFUSED " channels that begin with " RESP_KEYSPACE " or " RESP_KEYEVENT
 						  " carry only keyspace notifications; choose another name");
@@ -26,11 +18,12 @@ static bool admit(struct resp_call *call)
 	return !call->failed && resp_channel_admit(call, OP_PUT, m.name);
 }
 
-static void reply_own_count(struct resp_call *call)
+/** In a script or a transaction. numbers[0] counts the subscriptions on other nodes (resp_audience.h). */
+static void reply_count(struct resp_call *call)
 {
-	const struct msg_channel m = message_of(call);
+	const struct msg_channel m = resp_channel_message(call);
 	struct topics *topics = channel_hub_topics(call->session->shard->server->resp->channels);
-	resp_reply_integer(resp_out(call), (int64_t)topics_count(topics, &m));
+	resp_reply_integer(resp_out(call), (int64_t)topics_count(topics, &m) + call->numbers[0]);
 }
 
 static void on_published(struct channel_request *r)
@@ -43,17 +36,17 @@ static void on_published(struct channel_request *r)
 void cmd_publish(struct resp_call *call)
 {
 	struct shard *shard = call->session->shard;
-	const struct msg_channel m = message_of(call);
+	const struct msg_channel m = resp_channel_message(call);
 	call->plan = &replied_by_done;
 	if (call->rehearsal) {
 		if (admit(call))
-			reply_own_count(call);
+			reply_count(call);
 	} else if (!call->queued) {
 		if (admit(call))
 			resp_channel_ask(call, OP_PUBLISH, &m, on_published);
 	} else if (channel_hub_ask(shard->server->resp->channels, &(struct channel_asker){.shard = shard},
 				   OP_PUBLISH, &m)) {
-		reply_own_count(call);
+		reply_count(call);
 	} else {
 		resp_call_fail(call, RESP_MEMORY_ERROR);
 	}

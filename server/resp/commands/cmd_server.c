@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* CONFIG GET and COMMAND: what clients ask before they start. */
+/* CONFIG and COMMAND: what clients ask before they start. */
 #include <inttypes.h>
 
 #include "collection/command.h"
 #include "server/resp/commands/resp_commands.h"
+#include "server/resp/session/resp_channel.h"
 
 static bool is_asked(const struct resp_call *call, const char *name)
 {
@@ -14,13 +15,53 @@ static bool is_asked(const struct resp_call *call, const char *name)
 	return false;
 }
 
+static void reply_ok(struct resp_call *call) { resp_reply_status(resp_out(call), "OK"); }
+
+static void on_others_set(struct channel_request *r)
+{
+	if (r->asker.owner)
+		resp_call_resume(r->asker.owner);
+}
+
+/**
+ * Subscribers send this first, and need no grant for it, because a subscription that names notifications always gets them. It
+ * changes what the wildcards of other users get, so it has that effect only for a user who could publish to them anyway.
+ */
+static void set_notifications(struct resp_call *call)
+{
+	static const struct resp_plan plan = {.finish = reply_ok};
+	struct resp_session *s = call->session;
+	CLEANUP(buf_release) struct buf words = BUF_INIT;
+	if (call->argv[3].size > RESP_CHANNEL_SIZE_MAX) {
+		resp_call_fail(call, "ERR notify-keyspace-events takes a few letters, such as KEA");
+		return;
+	}
+	bool takes_effect = resp_channel_allows_all(s);
+	if (takes_effect)
+		resp_notify_configure(s->shard->server, call->argv[3]);
+	if (takes_effect && s->shard->feature_level >= FEATURE_REDIS_CONFIG) {
+		for (uint32_t i = 0; i < call->argc; i++)
+			topic_row_put(&words, call->argv[i], 0);
+		/* EXEC cannot wait for the other nodes. */
+		const struct channel_asker asker = {s->shard, s->conn->handle, on_others_set,
+						    call->queued ? NULL : call};
+		call->plan = &plan;
+		if (!channel_hub_ask(s->shard->server->resp->channels, &asker, OP_REDIS_CLIENTS,
+				     &(struct msg_channel){.value = buf_slice(&words)}))
+			resp_call_fail(call, RESP_MEMORY_ERROR);
+		else if (!call->queued)
+			resp_call_suspend(call);
+	}
+	if (!call->failed && call->pending == 0)
+		reply_ok(call);
+}
+
 void cmd_config(struct resp_call *call)
 {
 	static const struct resp_subcommand subcommands[] = {{"get", 3, RESP_ARGS_MAX}, {NULL, 0, 0}};
 	struct resp_session *s = call->session;
-	/* Subscribers send this first. Notifications are always on. */
 	if (call->argc == 4 && resp_is(call->argv[1], "set") && resp_is(call->argv[2], "notify-keyspace-events")) {
-		resp_reply_status(resp_out(call), "OK");
+		set_notifications(call);
 		return;
 	}
 	if (!resp_command_check_sub(call, subcommands))

@@ -126,7 +126,8 @@ static bool read_scope(struct resp_call *call, struct slice name, struct resp_sc
 	}
 	snprintf(ret->database, sizeof ret->database, "%u", database);
 	ret->bucket = catalog_database_bucket(node_core_catalog(s->shard->node.core), database);
-	ret->watched = true;
+	ret->is_wildcard = !memmem(name.data, name.size, "__key", strlen("__key"));
+	ret->watched = !ret->is_wildcard || resp_notify_covers_wildcards(s->shard->server);
 	if (!has_head && !(is_pattern && literal.size < name.size))
 		resp_call_fail(call,
 			       "ERR keyspace notifications have channels such as " RESP_KEYSPACE
@@ -218,7 +219,7 @@ static bool check_room(struct resp_call *call, const struct resp_scope *scope)
 	return !call->failed;
 }
 
-/* Patterns such as `*` and `__key*` cover both kinds of channels. Their notifications need no grant for the others. */
+/* Patterns such as `__key*` cover both kinds of channels. Their notifications need no grant for the others. */
 static bool wants_topic(struct resp_call *call, struct slice name, const struct resp_scope *scope)
 {
 	struct slice literal = is_for_patterns(call) ? resp_glob_prefix(name) : name;

@@ -7,6 +7,7 @@
 #include "server/resp/program/resp_asked.h"
 #include "server/resp/program/resp_listing.h"
 #include "server/resp/program/resp_series.h"
+#include "server/resp/session/resp_audience.h"
 #include "server/resp/session/resp_gate.h"
 #include "server/resp/shared/resp_scripts.h"
 #include "server/resp/shared/resp_share.h"
@@ -30,6 +31,7 @@ struct attempt {
 	const struct script_command *asked; /* by the script, and not yet looked at */
 	struct resp_call *command;          /* that is being evaluated, or NULL */
 	bool resp3;                         /* its protocol */
+	bool is_counted;                    /* it publishes, and resp_audience_count has been called for it */
 	struct resp_listing listing;        /* of that command */
 	uint32_t listed;                    /* keys of the longest one */
 	usec_t extra_us;                    /* resp_view_extra_us, as of the last command */
@@ -48,6 +50,7 @@ struct resp_program {
 	uint32_t cached;   /* items that resp_program_cache has passed */
 	struct resp_script_draft draft;
 	struct resp_ask ask;
+	struct resp_audience audience;
 	struct resp_killable killable;
 };
 
@@ -178,6 +181,7 @@ static void swap_settings(struct resp_program *p)
 static void begin_command(struct resp_program *p, struct resp_call *command)
 {
 	p->a.command = command;
+	p->a.is_counted = false;
 	command->begun = true;
 	command->op.now = p->call->op.now;
 	if (command->op.events && resp_gate_admit_steps(command))
@@ -220,6 +224,29 @@ static enum resp_progress list_keys(struct resp_program *p, struct resp_view *vi
 	return command->failed && !resp_call_is_denied(command) ? PROGRESS_ABORTED : PROGRESS_ENDED;
 }
 
+static void on_counted(struct resp_audience *audience)
+{
+	resp_group_resume(&container_of(audience, struct resp_program, audience)->call->op);
+}
+
+/** Rehearses a PUBLISH again, once the subscriptions on other nodes are counted. */
+static enum resp_progress count_audience(struct resp_program *p)
+{
+	struct resp_call *command = p->a.command;
+	bool is_known =
+		p->a.is_counted ? !resp_audience_waits(&p->audience) : resp_audience_count(&p->audience, command);
+	p->a.is_counted = true;
+	if (!is_known) {
+		p->call->op.answers = 0; /* as for a listing */
+		return PROGRESS_WAITS;
+	}
+	if (command->numbers[0] > 0) {
+		buf_clear(&command->reply);
+		command->command->run(command);
+	}
+	return PROGRESS_ENDED;
+}
+
 static void extend_time(struct resp_program *p, const struct resp_view *view)
 {
 	usec_t extra_us = MAX(p->a.extra_us, resp_view_extra_us(view));
@@ -239,6 +266,8 @@ static enum resp_progress evaluate_command(struct resp_program *p, struct resp_v
 		extend_time(p, view);
 	} else if (p->a.script && (p->a.listing.command || command->parts.size > 0)) {
 		progress = list_keys(p, view);
+	} else if (command->rehearsal && !command->failed) {
+		progress = count_audience(p);
 	}
 	if (progress == PROGRESS_ABORTED)
 		resp_call_fail_as(p->call, buf_slice(&command->reply));
@@ -315,6 +344,7 @@ static void end_attempt(struct resp_program *p)
 	if (p->a.script)
 		script_cancel(p->a.script);
 	resp_listing_end(&p->a.listing);
+	resp_audience_cancel(&p->audience);
 	resp_call_free_all(&p->commands);
 	resp_scripts_unlist(scripts_of(p->call), &p->killable);
 	p->a = (struct attempt){0};
@@ -384,6 +414,7 @@ static struct resp_program *program_of(struct resp_call *call)
 	if (!call->program) {
 		call->program = xcalloc(1, sizeof *call->program);
 		call->program->call = call;
+		call->program->audience = (struct resp_audience){.done = on_counted, .since_us = call->arrived_us};
 		ilist_init(&call->program->commands);
 	}
 	return call->program;

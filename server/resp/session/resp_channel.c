@@ -65,3 +65,21 @@ void resp_channel_end(struct channel_request *r)
 		resp_call_fail(call, "TRYAGAIN %s", r->failure);
 	resp_call_resume(call);
 }
+
+struct msg_channel resp_channel_message(const struct resp_call *call)
+{
+	return (struct msg_channel){.kind = call->command->flags & RESP_SHARDED ? TOPIC_SHARD_CHANNEL
+										: TOPIC_CHANNEL,
+				    .name = call->argv[1],
+				    .value = call->argv[2]};
+}
+
+bool resp_channel_allows_all(struct resp_session *s)
+{
+	const struct catalog *catalog = node_core_catalog(s->shard->node.core);
+	if (!catalog || !catalog->auth_enabled)
+		return catalog != NULL;
+	const struct catalog_user *user = caller_user(&s->caller, catalog);
+	const struct msg m = request_for(s, OP_PUT, slice_str(""));
+	return user && catalog_allows(catalog, user, m.request.bucket, m.request.key, ACCESS_WRITE);
+}

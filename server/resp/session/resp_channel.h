@@ -27,4 +27,10 @@ void resp_channel_ask(struct resp_call *call, uint16_t opcode, const struct msg_
 /** The `done` of a call whose plan writes the reply. A request that failed fails the call. */
 void resp_channel_end(struct channel_request *r);
 
+/** What CALL, a PUBLISH or SPUBLISH, sends. It borrows from CALL. */
+struct msg_channel resp_channel_message(const struct resp_call *call);
+
+/** Whether the user may publish to every channel. Nothing is logged. */
+bool resp_channel_allows_all(struct resp_session *s);
+
 #endif

@@ -20,6 +20,7 @@ struct resp_multi *resp_multi_of(struct resp_session *s)
 
 static void drop_queue(struct resp_multi *m)
 {
+	resp_audience_cancel(&m->audience);
 	resp_call_free_all(&m->queue);
 	m->queue_size = m->delete_size = 0;
 }
@@ -179,6 +180,27 @@ static bool count_last(struct resp_multi *m, bool deletes)
 	return m->run < RESP_DELETION_RUN || merge_run(m);
 }
 
+static void reply_queued(struct resp_call *call) { resp_reply_status(resp_out(call), "QUEUED"); }
+
+static void on_counted(struct resp_audience *audience)
+{
+	resp_call_resume(container_of(audience, struct resp_multi, audience)->session->barrier);
+}
+
+/** False if CALL, whose copy is the last of the queue, has been suspended. As the barrier it keeps the queue as it is. */
+static bool count_audience(struct resp_multi *m, struct resp_call *call)
+{
+	static const struct resp_plan plan = {.finish = reply_queued};
+	if (!m->audience.done)
+		m->audience = (struct resp_audience){.done = on_counted, .since_us = call->arrived_us};
+	if (resp_audience_count(&m->audience, resp_call_at(ilist_last(&m->queue))))
+		return true;
+	call->session->barrier = call;
+	call->plan = &plan;
+	resp_call_suspend(call);
+	return false;
+}
+
 void resp_multi_queue(struct resp_call *call)
 {
 	struct resp_multi *m = resp_multi_of(call->session);
@@ -204,6 +226,6 @@ void resp_multi_queue(struct resp_call *call)
 		resp_multi_rehearse(resp_call_at(ilist_last(&m->queue)), NULL);
 	if (!call->failed && !m->spoiled && !count_last(m, deletes))
 		resp_call_fail(call, RESP_MEMORY_ERROR);
-	if (!call->failed)
-		resp_reply_status(resp_out(call), "QUEUED");
+	if (!call->failed && (m->spoiled || !(call->command->flags & RESP_PUBLISHES) || count_audience(m, call)))
+		reply_queued(call);
 }

@@ -9,7 +9,7 @@
 #ifndef KV_SERVER_RESP_MULTI_H
 #define KV_SERVER_RESP_MULTI_H
 
-#include "server/resp/session/resp_call.h"
+#include "server/resp/session/resp_audience.h"
 
 struct watched_key {
 	struct hmap_node node;
@@ -29,6 +29,7 @@ struct resp_multi {
 	size_t delete_size;
 	uint32_t run; /* deletes at the end of the queue that can be merged */
 	bool spoiled;
+	struct resp_audience audience;
 	struct hmap watched;
 	size_t watched_size; /* charged to the session and to limits.memory */
 };
@@ -52,7 +53,7 @@ static inline bool resp_multi_takes(const struct resp_call *call)
 /** Runs QUEUED as a rehearsal, and forgets its reply. An error fails BLAMED, unless that is NULL. */
 void resp_multi_rehearse(struct resp_call *queued, struct resp_call *blamed);
 
-/** Queues a copy of CALL, which came after MULTI, and replies QUEUED or fails it. */
+/** Queues a copy of CALL, which came after MULTI, and replies QUEUED or fails it. A PUBLISH may be suspended first. */
 void resp_multi_queue(struct resp_call *call);
 
 /**

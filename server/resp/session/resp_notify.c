@@ -88,6 +88,8 @@ static bool deliver(const struct resp_subscription *sub, const struct msg_result
 		[WATCH_PUT] = "set", [WATCH_DELETE] = "del", [WATCH_EXPIRE] = "expired"};
 	struct resp_session *s = sub->session;
 	CLEANUP(buf_release) struct buf out = BUF_INIT;
+	if (sub->scope.is_wildcard && !resp_notify_covers_wildcards(s->shard->server))
+		return true;
 	for (const struct scan_item *item = page->items; item && item < page->items + page->item_count; item++) {
 		if (item->event == WATCH_RESYNC)
 			return false;
@@ -229,6 +231,62 @@ static void on_timer(void *data)
 	conn_finish(s->conn);
 }
 
+/* ---- Wildcards ---- */
+
+bool resp_notify_covers_wildcards(const struct server *server)
+{
+	return server->config->redis_notify_wildcards || server->resp->notifies_wildcards;
+}
+
+/** A wildcard whose user lacks the grant, or whose connection has no room, goes on with ordinary messages alone. */
+static void watch_wildcard(struct resp_subscription *sub)
+{
+	struct resp_session *s = sub->session;
+	const struct msg m = {.opcode = OP_WATCH, .request = resp_notify_request(sub)};
+	struct error err;
+	if (!sub->scope.is_wildcard || sub->scope.watched || sub->state != SUBSCRIPTION_ACTIVE ||
+	    !resp_notify_covers_wildcards(s->shard->server) || s->notify.watches >= RESP_NOTIFY_WATCHES_MAX ||
+	    s->notify.held >= CONN_POLLS_MAX ||
+	    access_check(&s->caller, node_core_catalog(s->shard->node.core), &m, &err) != KV_OK)
+		return;
+	sub->scope.watched = true;
+	s->notify.watches++;
+	s->notify.held++;
+	make_due(sub, 0);
+}
+
+struct switched_on {
+	struct loop_item item;
+	struct resp_shard *shared;
+};
+
+static void run_switched_on(struct loop_item *item, bool live)
+{
+	CLEANUP(free_ptr) struct switched_on *on = container_of(item, struct switched_on, item);
+	for (struct ilink *at = live ? ilist_first(&on->shared->sessions) : NULL; at;
+	     at = ilist_next(&on->shared->sessions, at)) {
+		const struct ilist *listed = &container_of(at, struct resp_session, link)->notify.listed;
+		for (struct ilink *link = ilist_first(listed); link; link = ilist_next(listed, link))
+			watch_wildcard(container_of(link, struct resp_subscription, link));
+	}
+}
+
+/* Redis sends nothing unless the flags name both a kind of channel and a class of events. */
+void resp_notify_configure(struct server *server, struct slice flags)
+{
+	size_t channels = 0;
+	for (size_t i = 0; i < flags.size; i++)
+		channels += flags.data[i] == 'K' || flags.data[i] == 'E';
+	bool is_on = channels > 0 && channels < flags.size;
+	if (atomic_exchange(&server->resp->notifies_wildcards, is_on) || !is_on)
+		return;
+	for (uint32_t i = 0; i < server->shard_count; i++) {
+		struct switched_on *on = xmalloc(sizeof *on);
+		*on = (struct switched_on){.item.run = run_switched_on, .shared = &server->resp->shards[i]};
+		loop_post(&server->shards[i]->loop, &on->item);
+	}
+}
+
 /* ---- Channels ---- */
 
 static void on_lost(struct topic_member *m, const char *why)
@@ -345,6 +403,8 @@ void resp_notify_activate(struct resp_subscription *sub)
 	sub->session->notify.sharded += sub->kind == TOPIC_SHARD_CHANNEL;
 	if (sub->scope.watched)
 		make_due(sub, 0);
+	else
+		watch_wildcard(sub); /* they may have been switched on while it was new */
 }
 
 void resp_notify_remove(struct resp_subscription *sub)

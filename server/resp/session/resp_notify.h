@@ -2,7 +2,10 @@
 /**
  * The subscriptions of a connection. One to a channel is a member of a topic (channel_topics.h). One to keyspace
  * notifications is a watch (proto/msg_watch.h) that the connection polls on its own node, and whose events it writes as
- * Redis's messages. A pattern such as `*` is both.
+ * Redis's messages. A pattern such as `__key*` is both.
+ *
+ * A wildcard is a pattern that matches notifications without naming them, such as `*`. Programs use those for ordinary messages, so
+ * as in Redis a wildcard gets notifications only while they are switched on.
  *
  * A slow subscriber costs bounded memory. With too much unsent output its watches are not polled, which loses nothing
  * within the bucket's retention. Channels cannot wait, so at the output limit the connection is closed.
@@ -27,7 +30,8 @@ struct resp_session;
 
 /** What a channel or a pattern needs to be watched. */
 struct resp_scope {
-	bool watched; /* otherwise the rest is zero */
+	bool watched; /* otherwise the rest is zero, except for a wildcard */
+	bool is_wildcard;
 	uint32_t bucket;
 	char database[16];   /* as channels name the bucket */
 	struct slice prefix; /* a part of the subscription's name */
@@ -93,6 +97,11 @@ MUST_USE bool resp_notify_join(struct resp_subscription *sub);
 
 /** True if only keyspace notifications may use CHANNEL. */
 bool resp_notify_is_reserved(struct slice channel);
+
+bool resp_notify_covers_wildcards(const struct server *server);
+
+/** Any thread: what CONFIG SET notify-keyspace-events FLAGS does on this node. Existing wildcards follow a moment later. */
+void resp_notify_configure(struct server *server, struct slice flags);
 
 /** The request that continues from SUB's cursor, or establishes the watch if it has none. It borrows from SUB. */
 struct msg_request resp_notify_request(const struct resp_subscription *sub);

@@ -36,6 +36,15 @@ struct resp_naming {
 	usec_t next_us; /* it is not repeated earlier */
 };
 
+#define RESP_AUDIENCE_ANSWERS 256u
+
+/** The subscriptions that other nodes had for a channel (session/resp_audience.h). */
+struct resp_audience_answer {
+	uint64_t hash;
+	usec_t asked_us;
+	uint64_t count;
+};
+
 /** For that shard's thread. */
 struct resp_shard {
 	struct shard *shard;
@@ -48,7 +57,9 @@ struct resp_shard {
 	usec_t surveyed_us;               /* when its last survey began */
 	struct script_pool *interpreters; /* NULL before the first script */
 	struct ilist asks;                /* of resp_share.h */
-	struct event tick_event;          /* these two are for resp_host.c */
+	struct ilist audiences;           /* of resp_audience.h */
+	struct resp_audience_answer audience_answers[RESP_AUDIENCE_ANSWERS];
+	struct event tick_event; /* these two are for resp_host.c */
 	struct loop_timer tick_timer;
 	struct resp_engine engine;
 };
@@ -63,7 +74,8 @@ struct resp_table {
 struct resp_port {
 	struct conn_stream stream; /* for the door; the owner of its connections is their shard */
 	struct resp_table table;
-	_Atomic uint64_t accepted; /* connections */
+	_Atomic uint64_t accepted;       /* connections */
+	_Atomic bool notifies_wildcards; /* by CONFIG SET: see resp_notify.h */
 	uint32_t shard_count;
 	struct resp_shard *shards;
 	struct resp_cursors *cursors;
