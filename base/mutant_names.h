@@ -87,6 +87,19 @@
 	X(heldlock, "a held write replaces a lock")                                                                \
 	X(heldpurge, "tombstones are purged above a replica's held write")                                         \
 	X(heldearly, "a held write is acknowledged before it is durable")                                          \
+	X(heldclock, "a held write from a clock that was ahead wins by its time")                                  \
+	X(heldabsent, "a DEL of an absent key writes nothing while another node may hold the key")                 \
+	X(derivenocheck, "a derived write is held although its key has changed since the read")                    \
+	X(derivelatch, "blocks on a node that is cut off commit at the same time")                                 \
+	X(derivebase, "a derived write lands whatever has become of its base")                                     \
+	X(derivefresh, "a write that is derived from a value has the time at which it was made")                   \
+	X(deriveexpiry, "the expiry of its base keeps a derived write from landing")                               \
+	X(derivechain, "each derived write of a chain has an ID of its own")                                       \
+	X(derivefloor, "a blind write of a block may lie below the held write that it replaces")                   \
+	X(deriveroot, "a node that is cut off holds a change of a large collection or a queue")                    \
+	X(derivequorum, "a node that has a quorum for other keys evaluates a command by itself")                   \
+	X(derivedoubt, "a command whose try is in doubt is evaluated again by the node itself")                    \
+	X(deriveledger, "a derived write that loses is kept in the ledger only if it is the older one")            \
 	X(helddrain, "a node leaves with held writes")                                                             \
 	X(combinelow, "a waiting write joins a ballot that is too old for it")                                     \
 	X(combineblind, "a waiting write joins a ballot whatever became of its earlier attempts")                  \

@@ -129,12 +129,25 @@ enum msg_large {
 
 enum { LARGE_REF_SIZE = 24, LARGE_REFS_MAX = 128 }; /* of LARGE_PAGES: a tree, a number and a stamp each */
 
+/** What a node that is cut off does with the result of a command that it has evaluated (replication/held/derivation.h). */
+enum msg_hold {
+	HOLD_NONE,
+	HOLD_CHECK, /* answer as HOLD_FIRST would, and hold nothing */
+	HOLD_FIRST, /* hold it, unless the key has changed since the read, or has a quorum again */
+	HOLD_REST,  /* after HOLD_CHECK: the same, whether it has a quorum or not */
+};
+
 /**
  * The fields of a request or result that are not on the wire. Inside a node they reach any shard as a whole (server/shard/parcel.h),
  * so they must not be pointers or slices. They are zero in what a client or another node sent.
  */
 struct msg_local {
 	bool awaits_held; /* request: wait for this node's held write of the key; without a key, for all */
+	bool skips_held;  /* GET: read the replicas, as if this node held nothing */
+	uint8_t hold;     /* PUT, DEL with ACKS_ANY: enum msg_hold. The next three go with it */
+	bool is_blind;    /* the result would be the same without the read */
+	bool read_held; /* the read has returned a held write. In a result: update.existed is about the one that was replaced */
+	uint16_t read_ms; /* it began at most so long ago; UINT16_MAX: at any time */
 };
 
 /** A client's request: every opcode 0x01xx. */
@@ -230,9 +243,10 @@ struct scan_item {
 
 /** Why an eventual value is in the ledger. Numbers never change. */
 enum ledger_cause {
-	LEDGER_LATE = 1,        /* a newer version was here when it came */
-	LEDGER_OVERWRITTEN = 2, /* an eventual write that had not seen it took its place */
-	LEDGER_STRONG = 3,      /* a strong write took its place at about the same time */
+	LEDGER_LATE = 1,         /* a newer version was here when it came */
+	LEDGER_OVERWRITTEN = 2,  /* an eventual write that had not seen it took its place */
+	LEDGER_STRONG = 3,       /* a strong write took its place at about the same time */
+	LEDGER_BASE_CHANGED = 4, /* a held write yielded to one that it had not seen; from FEATURE_AVAILABLE on */
 };
 
 /** What became of a write, as OUTCOME tells. Numbers never change. */
@@ -375,6 +389,7 @@ struct msg_heartbeat {
 	uint32_t disk_free_pct;
 	bool disk_low; /* the sender's disk is nearly full, so it refuses writes that need more space */
 	bool disk_stalled;
+	bool holds_nothing; /* in a reply: no shard of the sender has a held write */
 	bool starting;      /* the sender's core does not count in its quorums yet */
 	hlc_t stored_hlc;   /* the receiver has all that the sender acknowledged before this time; 0: unknown */
 	uint32_t shards;    /* how many shards the sender has */

@@ -20,6 +20,7 @@
 #include "replication/feed/feed.h"
 #include "replication/gc/gc.h"
 #include "replication/handoff/hint_credit.h"
+#include "replication/held/held_store.h"
 #include "replication/held/landing.h"
 #include "replication/held/waiting.h"
 #include "replication/move/leaving.h"
@@ -71,6 +72,7 @@ static void on_heartbeat(struct node_core *core, node_id from, const struct msg 
 	if (!reply)
 		return;
 	reply->heartbeat.drained = leaving_is_drained(core);
+	reply->heartbeat.holds_nothing = core->held_store->holders == 0 && held_store_is_empty(core);
 	reply->heartbeat.stored_hlc = staleness_tell(core, from);
 	core_send(core, from, reply);
 }

@@ -609,6 +609,7 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	hint_replay_tick(core); /* before moves, which get the rest of the budget */
 	ledger_tick(core);
 	op_rescue_tick(core);
+	held_store_watch_clock(core);
 	landings_tick(core);
 	trees_tick(core);
 	exchanges_tick(core);
@@ -699,6 +700,7 @@ void node_core_step(struct node_core *core, const struct node_event *event, stru
 		break;
 	case EV_MESSAGE:
 		health_waited(core, event->message.arrived_us);
+		core->held_store->holders = event->holders;
 		inbox_take(core, event->message.from, event->message.msg, event->message.arrived_us);
 		break;
 	case EV_READ_DONE:

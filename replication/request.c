@@ -58,10 +58,11 @@ static void answer_error(struct node_core *core, uint64_t client, node_id from, 
 }
 
 /** The rules of conditions, fences, sums and retries, which only strong operations know. */
-static enum kv_status check_strong(const struct msg *m, const char **ret_text)
+static enum kv_status check_strong(const struct msg *m, bool is_landing, const char **ret_text)
 {
 	const struct msg_request *r = &m->request;
-	bool conditional = r->has_expected || r->has_expected_hash || r->if_present;
+	bool has_base = is_landing || r->local.hold != HOLD_NONE; /* held/derivation.h */
+	bool conditional = ((r->has_expected || r->if_present) && !has_base) || r->has_expected_hash;
 	bool changes = m->opcode == OP_ADD || m->opcode == OP_APPEND;
 	bool only_strong = conditional || r->fence != 0 || opcode_has(m->opcode, IS_STRONG);
 	if (only_strong && request_level(m) != LEVEL_STRONG)
@@ -125,7 +126,7 @@ static enum kv_status check_landing(const struct node_core *core, const struct m
 	if (core->catalog->standby.active)
 		return KV_REFUSED;
 	enum kv_status status = level_check(&m->request, m->opcode, ret_text);
-	return status == KV_OK ? check_strong(m, ret_text) : status;
+	return status == KV_OK ? check_strong(m, /* is_landing= */ true, ret_text) : status;
 }
 
 /** What is wrong with the request itself: KV_OK if nothing. */
@@ -143,7 +144,7 @@ static enum kv_status check_request(const struct node_core *core, const struct m
 	}
 	enum kv_status status = level_check(r, m->opcode, ret_text);
 	if (status == KV_OK)
-		status = check_strong(m, ret_text);
+		status = check_strong(m, /* is_landing= */ false, ret_text);
 	if (status == KV_OK)
 		status = check_no_sync(m, ret_text);
 	if (status == KV_OK && m->opcode == OP_UPDATE)
@@ -405,7 +406,10 @@ static void start_any(struct node_core *core, struct op *op, const struct msg *m
 	}
 	if (!op->any.was_held)
 		policy_give_ttl(core, op->bucket, &op->write);
-	start_or_forward(core, op, &fixed);
+	if (m->request.local.hold != HOLD_NONE)
+		held_take_derived(core, op, &fixed.request);
+	else
+		start_or_forward(core, op, &fixed);
 }
 
 static void start_operation(struct node_core *core, const struct arrival *a, struct op *op, const struct msg *m)

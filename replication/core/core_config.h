@@ -122,8 +122,10 @@ struct core_config {
 	X(held_taken)       /* acknowledged as held */                                                             \
 	X(held_landed)      /* handed over */                                                                      \
 	X(held_dropped)     /* too old to be handed over */                                                        \
+	X(held_conflicts)   /* yielded to a write that they had not seen */                                        \
 	X(ledger_entries)   /* gauge: lost values that are kept */                                                 \
-	X(ledger_added)     /* the sum of the next three */                                                        \
+	X(ledger_added)     /* the sum of the next four */                                                         \
+	X(ledger_base_changed)                                                                                     \
 	X(ledger_late)                                                                                             \
 	X(ledger_overwritten)                                                                                      \
 	X(ledger_strong)                                                                                           \
@@ -189,8 +191,9 @@ struct core_stats {
 	uint64_t internal_count;  /* of the others, transaction records and hidden keys */
 	struct partition_size {
 		uint64_t partition, records, bytes;
-	} largest;            /* of those partitions, by bytes; all 0 if they are empty */
-	uint64_t held_age_ms; /* no held write is older; 0 if there is none */
+	} largest;             /* of those partitions, by bytes; all 0 if they are empty */
+	uint64_t held_age_ms;  /* no held write is older; 0 if there is none */
+	uint64_t held_lead_ms; /* the most that the clock was found to be ahead of what is held */
 	uint32_t peer_count;
 	bool starting;   /* it does not count in its quorums yet (replication/peers/welcome.h) */
 	node_id awaited; /* then a member that it waits for, or NODE_NONE */

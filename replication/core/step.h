@@ -117,7 +117,7 @@ enum event_kind {
 struct node_event {
 	enum event_kind kind;
 	struct moment now;
-	uint64_t holders; /* EV_REQUEST: a bit for each shard with held writes (node_core_is_holding) */
+	uint64_t holders; /* EV_REQUEST, EV_MESSAGE: a bit for each shard with held writes (node_core_is_holding) */
 	union {
 		struct {
 			uint64_t client;       /* the caller's token for the request, repeated in ACT_REPLY */

@@ -5,13 +5,16 @@
 #include "proto/request_facts.h"
 #include "replication/bucket/quota.h"
 #include "replication/core/actions.h"
+#include "replication/held/derivation.h"
 #include "replication/held/held_gate.h"
 #include "replication/held/held_store.h"
 #include "replication/held/landing.h"
 #include "replication/op/claim.h"
 #include "replication/op/level.h"
 #include "replication/peers/detector.h"
+#include "replication/peers/obstacle.h"
 #include "replication/peers/reply.h"
+#include "replication/replica/ledger.h"
 
 /** A write on its way to the disk, and what the answer to its client needs. */
 struct take {
@@ -25,7 +28,11 @@ struct take {
 	enum msg_level level;
 	struct version seen; /* by its session, with this write; none: it has no session */
 	bool receipt_wanted;
-	bool in_doubt; /* an earlier try may take effect */
+	bool in_doubt;                 /* an earlier try may take effect */
+	bool replaces, replaces_value; /* an earlier held write, and one that has a value */
+	enum msg_hold hold;
+	struct derivation derivation;
+	usec_t read_us; /* its read began no earlier */
 };
 
 /* ---- the first try ---- */
@@ -121,6 +128,8 @@ static void on_durable(struct node_core *core, struct held_use *use)
 	fill_result(core, &result, t->rec.org, t->level, t->receipt_wanted);
 	if (!version_is_none(t->seen))
 		result.session = level_token(core, use->of->bucket, blob_slice(use->of->key), t->seen);
+	result.local.read_held = t->replaces;
+	result.update.existed = t->replaces_value;
 	core->stats.held_taken += !t->answered;
 	take_end(core, t, &result);
 }
@@ -135,7 +144,7 @@ static enum kv_status admit(struct node_core *core, const struct held_key *k, co
 	if (!self || (self->state != NODE_NORMAL && self->state != NODE_JOINING))
 		return KV_UNAVAILABLE;
 	*ret_text = op_sealed_text;
-	if (rec->org.hlc <= core_ago(core, core->config.gc_grace_ms))
+	if (rec->org.hlc <= core_ago(core, core->config.gc_grace_ms) && version_equal(rec->ver, rec->org))
 		return KV_INVALID;
 	*ret_text =
 		"this node cannot reach the replicas of the key, and its disk is too full to hold the write; free disk space";
@@ -146,11 +155,53 @@ static enum kv_status admit(struct node_core *core, const struct held_key *k, co
 	return quota_claim(core, k->bucket, 0, &claimed) && fits ? KV_OK : KV_NO_SPACE;
 }
 
+/** Gives T the record that it derives from ROW. False if it has ended instead. A row that has come and gone leaves no other trace. */
+static bool derive(struct node_core *core, struct take *t, const struct held_write *row)
+{
+	const struct held_key *k = t->use.of;
+	usec_t removed_us = core->held_store->removed_us;
+	bool has_quorum = t->hold != HOLD_REST && obstacle_has_quorum(core, k->partition);
+	bool has_changed = !derivation_is_current(&t->derivation, row);
+	if (has_quorum || has_changed || (t->derivation.has_read && removed_us != 0 && removed_us >= t->read_us)) {
+		take_end(core, t,
+			 &(struct msg_result){.status = KV_CONDITION_FAILED,
+					      .try_other = has_quorum,
+					      .held = has_changed && k->bytes});
+		return false;
+	}
+	const struct held_write w = derivation_make(&t->derivation, row, t->rec);
+	struct blob *bytes = held_row_encode(&w);
+	KV_ASSERT(bytes);
+	blob_unref(t->bytes);
+	t->bytes = bytes;
+	record_reread(blob_slice(bytes), /* left_out= */ 0, &t->rec);
+	return true;
+}
+
+/** ROW is about to be replaced by T, which has read a later write from a replica. So ROW will not get to land. */
+static void count_if_lost(struct node_core *core, const struct take *t, const struct held_write *row)
+{
+	const struct held_key *k = t->use.of;
+	const struct derivation *d = &t->derivation;
+	if (!row->derived || d->is_blind || d->found_held || held_base_stands(row->base, row->rec.org, d->origin))
+		return;
+	const struct disk_key key = {
+		.partition = k->partition, .leaf = k->leaf, .bucket = k->bucket, .key = blob_slice(k->key)};
+	core->stats.held_conflicts++;
+	if (core_holds_whole(core, k->partition))
+		ledger_add_late(core, &key, &row->rec, &(struct record){.org = d->origin}, LEDGER_BASE_CHANGED);
+}
+
 static void on_opened(struct node_core *core, struct held_use *use)
 {
 	struct take *t = container_of(use, struct take, use);
+	const struct held_write row = held_store_write(use->of);
 	const char *text = NULL;
-	bool is_later = version_less(use->of->rec.org, t->rec.org);
+	if (t->hold != HOLD_NONE && !derive(core, t, &row))
+		return;
+	/* A derived write may yet lose, so it stands for no blind write after its base. */
+	bool is_later = (t->hold != HOLD_NONE && !t->derivation.is_blind) ||
+			version_less(row.derived ? row.base : row.rec.org, t->rec.org);
 	enum kv_status status = is_later ? admit(core, use->of, &t->rec, &text) : KV_OK;
 	if (status != KV_OK) {
 		take_end(core, t,
@@ -161,6 +212,14 @@ static void on_opened(struct node_core *core, struct held_use *use)
 					      .message = slice_str(text)});
 		return;
 	}
+	if (t->hold == HOLD_CHECK) {
+		take_end(core, t, &(struct msg_result){.status = KV_OK});
+		return;
+	}
+	if (t->hold != HOLD_NONE)
+		count_if_lost(core, t, &row);
+	t->replaces = use->of->bytes != NULL;
+	t->replaces_value = !record_hidden(&row.rec, detector_time(core));
 	if (is_later)
 		held_store_set(core, use->of, t->bytes);
 	held_store_sync(core, use, on_durable);
@@ -173,12 +232,13 @@ static bool is_out_of_reach(enum kv_status status)
 	       status == KV_CONFLICT || status == KV_STALE || status == KV_NOT_READY || status == KV_CLOCK;
 }
 
-static bool hold(struct node_core *core, const struct op *op, bool in_doubt)
+/** NULL when out of memory. */
+static struct take *take_new(struct node_core *core, const struct op *op, bool in_doubt)
 {
 	const struct record rec = op_put_record(op, op->any.origin);
 	struct blob *bytes = record_encode(&rec);
 	if (!bytes)
-		return false;
+		return NULL;
 	struct take *t = xmalloc(sizeof *t);
 	*t = (struct take){.bytes = bytes,
 			   .client = op->client,
@@ -189,8 +249,37 @@ static bool hold(struct node_core *core, const struct op *op, bool in_doubt)
 	record_reread(blob_slice(bytes), /* left_out= */ 0, &t->rec);
 	ilist_push_back(&core->held_takes->list, &t->link);
 	timer_set(core, &t->deadline, op->any.deadline_us, on_deadline);
-	held_store_open(core, &t->use, op->bucket, blob_slice(op->key), on_opened);
-	return true;
+	return t;
+}
+
+static bool hold(struct node_core *core, const struct op *op, bool in_doubt)
+{
+	struct take *t = take_new(core, op, in_doubt);
+	if (t)
+		held_store_open(core, &t->use, op->bucket, blob_slice(op->key), on_opened);
+	return t != NULL;
+}
+
+void held_take_derived(struct node_core *core, struct op *op, const struct msg_request *r)
+{
+	KV_ASSERT(op->any.may_hold && r->local.hold != HOLD_NONE && !op->sent_before);
+	KV_ASSERT(core->map->desc.feature_level >= FEATURE_AVAILABLE);
+	struct take *t = take_new(core, op, /* in_doubt= */ false);
+	op->any.may_hold = false;
+	if (t) {
+		usec_t ago_us = r->local.read_ms == UINT16_MAX ? USEC_NEVER : r->local.read_ms * USEC_PER_MSEC;
+		t->hold = r->local.hold;
+		t->read_us = op->started_us - MIN(op->started_us, ago_us);
+		t->derivation = (struct derivation){.has_read = r->has_expected,
+						    .found_value = r->if_present,
+						    .found_held = r->local.read_held,
+						    .is_blind = r->local.is_blind,
+						    .origin = r->expected};
+		held_store_open(core, &t->use, op->bucket, blob_slice(op->key), on_opened);
+	} else {
+		op_fail(core, op, KV_OVERLOADED, /* in_doubt= */ false, "out of memory for the request");
+	}
+	op_free(core, op);
 }
 
 /* ---- reading ---- */

@@ -9,6 +9,7 @@
  * that fails, the node stores the write beside the data, answers after the fsync, and hands it over later.
  *
  *   held.h             the first try, holding, and what reads are shown
+ *   derivation.h       writes that depend on a read
  *   held_store.h       the rows on disk
  *   landing.h          handing over; op/paxos/op_land.h is the replica's half
  *   held_gate.h        requests on keys that this node may hold
@@ -34,6 +35,12 @@ void held_release(struct node_core *core);
  */
 MUST_USE enum kv_status held_prepare(struct node_core *core, struct op *op, struct msg_request *r,
 				     const char **ret_text);
+
+/**
+ * Takes over OP, the put or delete R with msg_local.hold, and answers it without a try. KV_CONDITION_FAILED has `try_other` if the key has
+ * a quorum again, and `held` if it has another held write than the one that was read. Such a request must not be repeated in doubt.
+ */
+void held_take_derived(struct node_core *core, struct op *op, const struct msg_request *r);
 
 /** The read OP returns the record in HELD, which is borrowed, unless it soon finds a later write. */
 void held_show(struct node_core *core, struct op *op, struct blob *held);

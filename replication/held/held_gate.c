@@ -190,9 +190,16 @@ static void on_durable(struct node_core *core, struct held_use *use)
 	go_on(core, container_of(use, struct parked, use));
 }
 
-/** A session that has seen something later must not go back to the held write. Nor may one that has forgotten what it saw. */
-static bool session_admits(const struct msg_request *r, struct version origin)
+/**
+ * A session that has seen something later must not go back to the held write. Nor may one that has forgotten what it saw. And a write
+ * that depends on a replica's copy may yield to an earlier one, which would not meet the token.
+ */
+static bool session_admits(const struct msg_request *r, const struct held_key *k)
 {
+	const struct held_write w = held_store_write(k);
+	const struct version origin = w.rec.org;
+	if (!held_write_is_timed(&w))
+		return r->level != LEVEL_SESSION && r->session.size == 0;
 	struct session session;
 	const char *why;
 	if (session_decode(r->session, session_key_hash(r->bucket, r->key), &session, &why) != KV_OK)
@@ -203,7 +210,7 @@ static bool session_admits(const struct msg_request *r, struct version origin)
 static void on_opened(struct node_core *core, struct held_use *use)
 {
 	struct parked *p = container_of(use, struct parked, use);
-	if (!use->of->bytes || (!session_admits(&p->msg.request, use->of->rec.org) && !MUTANT(heldtoken))) {
+	if (!use->of->bytes || (!session_admits(&p->msg.request, use->of) && !MUTANT(heldtoken))) {
 		go_on(core, p);
 		return;
 	}
@@ -227,7 +234,7 @@ static bool shows(const struct msg *m)
 {
 	const struct msg_request *r = &m->request;
 	return m->opcode == OP_GET && request_level(m) <= LEVEL_SESSION && r->acks != ACKS_MAJORITY &&
-	       r->acks != ACKS_ALL;
+	       r->acks != ACKS_ALL && !r->local.skips_held;
 }
 
 bool held_gate_takes(struct node_core *core, const struct arrival *arrival, const struct msg *m,

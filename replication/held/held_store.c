@@ -5,13 +5,15 @@
 #include "base/mutant.h"
 #include "replication/bucket/quota.h"
 #include "replication/core/actions.h"
-#include "replication/model/held_row.h"
+#include "replication/core/setback.h"
+#include "replication/peers/detector.h"
 #include "schema/stored.h"
 
 enum {
 	SUM_PARTITION_AT = sizeof META_PREFIX(META_HELD_SUM) - 1,
 	SUM_NAME_SIZE = SUM_PARTITION_AT + 2,
-	SUM_SIZE = 24
+	SUM_SIZE = 24,
+	SUM_LEAD_SIZE = 48
 };
 
 /* ---- rows ---- */
@@ -26,15 +28,61 @@ static struct disk_key row_key(struct node_core *core, const struct held_key *k)
 static struct disk_put sum_put(struct node_core *core, uint16_t partition)
 {
 	const struct held_sum *sum = &core->held_store->sums[partition];
-	uint8_t *name = actions_alloc(core->out, SUM_NAME_SIZE + SUM_SIZE), *value = name + SUM_NAME_SIZE;
+	uint8_t *name = actions_alloc(core->out, SUM_NAME_SIZE + SUM_LEAD_SIZE), *value = name + SUM_NAME_SIZE;
 	memcpy(name, META_PREFIX(META_HELD_SUM), SUM_PARTITION_AT);
 	store_be16(name + SUM_PARTITION_AT, partition);
 	store_le64(value, sum->count);
 	store_le64(value + 8, sum->bytes);
 	store_le64(value + 16, sum->oldest);
+	store_le64(value + 24, sum->lead.ms);
+	store_le64(value + 32, sum->lead.since);
+	store_le64(value + 40, sum->lead.until);
+	size_t size = sum->lead.ms == 0 ? SUM_SIZE : SUM_LEAD_SIZE;
 	return (struct disk_put){.key = {.table = DISK_META, .key = slice_of(name, SUM_NAME_SIZE)},
 				 .remove = sum->count == 0,
-				 .value = slice_of(value, sum->count == 0 ? 0 : SUM_SIZE)};
+				 .value = slice_of(value, sum->count == 0 ? 0 : size)};
+}
+
+/** The lead that the other nodes or a setback show now. The clock was right until its last step forward, if that explains it. */
+static struct held_lead lead_now(const struct node_core *core)
+{
+	uint64_t wall_ms = core->now.wall_us / USEC_PER_MSEC, true_ms = hlc_ms(detector_time(core));
+	uint64_t ms = MAX(wall_ms - MIN(wall_ms, true_ms), setback_wait_ms(core));
+	if (ms == 0 || core->map->desc.feature_level < FEATURE_AVAILABLE || MUTANT(heldclock))
+		return (struct held_lead){0};
+	const struct detector *d = core->detector;
+	return (struct held_lead){ms, d->jumped_ms + MAX_DRIFT_MS >= ms ? d->jumped_from : 0, core_clock(core)};
+}
+
+static void add_lead(struct held_lead *to, struct held_lead lead)
+{
+	if (to->ms == 0)
+		*to = lead;
+	else if (lead.ms != 0)
+		*to = (struct held_lead){MAX(to->ms, lead.ms), MIN(to->since, lead.since),
+					 MAX(to->until, lead.until)};
+}
+
+void held_store_watch_clock(struct node_core *core)
+{
+	struct held_store *store = core->held_store;
+	const struct held_lead lead = store->count > 0 && !store->loading ? lead_now(core) : (struct held_lead){0};
+	for (uint32_t p = 0; lead.ms != 0 && p < core->map->desc.partitions; p++) {
+		struct held_sum *sum = &store->sums[p];
+		if (sum->count == 0 || lead.ms <= sum->lead.ms + MAX_DRIFT_MS / 2)
+			continue;
+		add_lead(&sum->lead, lead);
+		const struct disk_put put = sum_put(core, (uint16_t)p);
+		core_write(core, &put, 1);
+	}
+}
+
+struct held_write held_store_write(const struct held_key *k)
+{
+	struct held_write w = {0};
+	if (k->bytes)
+		held_row_reread(blob_slice(k->bytes), &w);
+	return w;
 }
 
 static int64_t quota_bytes(const struct held_key *k, const struct record *rec)
@@ -53,7 +101,7 @@ static void account(struct node_core *core, const struct held_key *k, int64_t si
 	struct held_sum *sum = &core->held_store->sums[k->partition];
 	if (!k->bytes || (sign < 0 && sum->count == 0))
 		return;
-	sum->oldest = sum->count == 0 ? k->rec.org.hlc : MIN(sum->oldest, k->rec.org.hlc);
+	sum->oldest = sum->count == 0 ? k->rec.ver.hlc : MIN(sum->oldest, k->rec.ver.hlc);
 	sum->count += sign;
 	sum->bytes += sign * (int64_t)(k->key->size + k->bytes->size);
 	core->held_store->count += sign;
@@ -79,6 +127,13 @@ void held_store_set(struct node_core *core, struct held_key *k, struct blob *byt
 	if (bytes)
 		record_reread(blob_slice(bytes), /* left_out= */ 0, &k->rec);
 	account(core, k, 1);
+	struct held_sum *sum = &core->held_store->sums[k->partition];
+	if (bytes)
+		add_lead(&sum->lead, lead_now(core));
+	else
+		core->held_store->removed_us = core->now.mono_us;
+	if (sum->count == 0)
+		sum->lead = (struct held_lead){0};
 	actions_hold(core->out, bytes);
 	const struct disk_put puts[] = {
 		{.key = row_key(core, k), .remove = !bytes, .value = blob_slice(bytes), .value_in = bytes},
@@ -237,9 +292,10 @@ void held_store_stats(const struct node_core *core, struct core_stats *ret)
 	const struct held_store *store = core->held_store;
 	hlc_t now = core_clock(core), oldest = now;
 	ret->held_writes = store->count;
-	ret->held_bytes = 0;
+	ret->held_bytes = ret->held_lead_ms = 0;
 	for (uint32_t p = 0; store->count > 0 && p < core->map->desc.partitions; p++) {
 		ret->held_bytes += store->sums[p].bytes;
+		ret->held_lead_ms = MAX(ret->held_lead_ms, store->sums[p].lead.ms);
 		oldest = store->sums[p].count > 0 ? MIN(oldest, store->sums[p].oldest) : oldest;
 	}
 	ret->held_age_ms = hlc_ms(now) - hlc_ms(oldest);
@@ -248,14 +304,17 @@ void held_store_stats(const struct node_core *core, struct core_stats *ret)
 /** False if the row is damaged. */
 static bool take_sum(struct node_core *core, const struct disk_row *row)
 {
-	if (row->key.key.size != SUM_NAME_SIZE || row->value.size != SUM_SIZE)
+	if (row->key.key.size != SUM_NAME_SIZE || (row->value.size != SUM_SIZE && row->value.size != SUM_LEAD_SIZE))
 		return false;
 	uint16_t partition = load_be16(row->key.key.data + SUM_PARTITION_AT);
 	if (partition >= core->map->desc.partitions)
 		return false;
 	if (partition % core->config.shard_count == core->config.shard) {
 		const uint8_t *value = row->value.data;
-		const struct held_sum sum = {load_le64(value), load_le64(value + 8), load_le64(value + 16)};
+		struct held_sum sum = {load_le64(value), load_le64(value + 8), .oldest = load_le64(value + 16)};
+		if (row->value.size == SUM_LEAD_SIZE)
+			sum.lead = (struct held_lead){load_le64(value + 24), load_le64(value + 32),
+						      load_le64(value + 40)};
 		core->held_store->sums[partition] = sum;
 		core->held_store->count += sum.count;
 	}

@@ -2,7 +2,7 @@
 /**
  * The held writes of one core on disk (held.h): one row for each key (model/held_row.h), and one summary row for each partition
  * that has any. The summary is "held_sum/" and the partition (u16, big-endian), with the three numbers of struct held_sum (u64,
- * little-endian). Both change in one batch, so a start reads only the summaries, however many writes are held.
+ * little-endian), and then the three of its lead, if it has one. Both change in one batch, so a start reads only the summaries, however many writes are held.
  *
  * A key is in memory only while it is in use. A user that changes it stays until that is durable, because a read of the disk does not
  * see a write in flight. Rows outlive the removal of their partition. A damaged row stops the node.
@@ -11,11 +11,19 @@
 #define KV_REPLICATION_HELD_HELD_STORE_H
 
 #include "replication/core/core.h"
+#include "replication/model/held_row.h"
+
+/** This node's clock was found to be `ms` ahead, so the writes that it made in (since, until] are that much older than they seem. */
+struct held_lead {
+	uint64_t ms; /* 0: it was not */
+	hlc_t since, until;
+};
 
 struct held_sum {
 	uint64_t count;
 	uint64_t bytes; /* of keys and records */
-	hlc_t oldest;   /* no origin is older. It is the least since the count was last 0 */
+	hlc_t oldest;   /* none was made earlier. It is the least since the count was last 0 */
+	struct held_lead lead;
 };
 
 /** A key in use. Read-only outside held_store.c, except for `landings`. */
@@ -50,6 +58,8 @@ struct held_store {
 	bool loading;          /* the summaries are not known yet, and no key may be opened */
 	uint64_t count;        /* of all partitions */
 	struct held_sum *sums; /* by partition */
+	uint64_t holders;      /* node_event.holders, as of the last message; node_core.c sets it */
+	usec_t removed_us;     /* when a row was last removed; 0: never */
 	struct hmap keys;
 	struct ilist syncing; /* of struct held_use, by token */
 	bool scanning;        /* between held_store_begin_scan and held_store_end_scan */
@@ -87,6 +97,12 @@ void held_store_close(struct node_core *core, struct held_use *use);
 
 /** Replaces the key's held write with the record in BYTES, which is borrowed. NULL removes it. */
 void held_store_set(struct node_core *core, struct held_key *k, struct blob *bytes);
+
+/** The key's held write, which points into k->bytes. Zeroed if there is none. */
+struct held_write held_store_write(const struct held_key *k);
+
+/** Stores a lead with the partitions that have rows, if the other nodes or a setback show one. Call it with each tick. */
+void held_store_watch_clock(struct node_core *core);
 
 /** What the bucket would grow by, as its quota counts, if REC replaced the key's held write. */
 int64_t held_store_growth(const struct held_key *k, const struct record *rec);

@@ -89,16 +89,21 @@ static void on_answer(struct node_core *core, struct call *call, const struct ms
 	struct landing *l = container_of(call, struct landing, call);
 	struct held_key *k = l->use.of;
 	bool landed = reply && reply->result.status == KV_OK;
-	bool dropped = reply && reply->result.outcome == OUTCOME_EXPIRED;
+	bool expired = reply && reply->result.outcome == OUTCOME_EXPIRED;
+	bool lost = expired || (reply && reply->result.status == KV_CONDITION_FAILED);
 	k->landings--;
 	if (!reply)
 		detector_request_failed(core, call->from);
-	if ((landed || dropped) && version_equal(k->rec.org, l->origin) && !backup_needs_rows(core)) {
+	if ((landed || lost) && version_equal(k->rec.org, l->origin) && !backup_needs_rows(core)) {
+		/* Below a purge, a derived write has lost its base, which needs no alert. */
+		const struct held_write w = held_store_write(k);
+		bool dropped = expired && held_write_is_timed(&w);
 		core->stats.held_landed += landed;
 		core->stats.held_dropped += dropped;
+		core->stats.held_conflicts += lost && !dropped;
 		held_store_set(core, k, NULL);
 	}
-	landing_end(core, l, landed || dropped ? KV_OK : KV_NOT_READY);
+	landing_end(core, l, landed || lost ? KV_OK : KV_NOT_READY);
 }
 
 /** The replica to ask, or NODE_NONE. This node comes first: only its own seal is certain to be below what it holds. */
@@ -113,23 +118,36 @@ static node_id choose(const struct node_core *core, uint16_t partition)
 	return position < 0 ? NODE_NONE : row.nodes[position];
 }
 
+/** Gives R the base of the write that K holds, if it has one. */
+static void name_base(const struct node_core *core, const struct held_key *k, struct msg_request *r)
+{
+	const struct held_write w = held_store_write(k);
+	const struct held_lead *lead = &core->held_store->sums[k->partition].lead;
+	hlc_t made = w.rec.ver.hlc;
+	bool was_ahead = lead->ms != 0 && held_write_is_timed(&w) && made > lead->since && made <= lead->until;
+	r->has_expected = w.derived || was_ahead;
+	r->expected = was_ahead ? version_floor(made - MIN(made, hlc_from_ms(lead->ms))) : w.base;
+}
+
 static void send_write(struct node_core *core, struct landing *l, node_id to)
 {
 	struct held_key *k = l->use.of;
 	const struct record *rec = &k->rec;
 	struct msg *m = core_msg(core, rec->tombstone ? OP_DEL : OP_PUT, 0, /* reply= */ false);
-	m->request = (struct msg_request){.bucket = k->bucket,
-					  .key = blob_slice(k->key),
-					  .value = rec->value,
-					  .value_hash = rec->value_hash,
-					  .type = rec->type,
-					  .level = LEVEL_EVENTUAL,
-					  .acks = ACKS_ANY,
-					  .rid = rec->rid,
-					  .t0 = rec->org.hlc,
-					  .ttl_ms = rec->expires_ms ? rec->expires_ms - hlc_ms(rec->org.hlc) : 0,
-					  .forwarded = true,
-					  .raw = true};
+	m->request = (struct msg_request){
+		.bucket = k->bucket,
+		.key = blob_slice(k->key),
+		.value = rec->value,
+		.value_hash = rec->value_hash,
+		.type = rec->type,
+		.level = LEVEL_EVENTUAL,
+		.acks = ACKS_ANY,
+		.rid = rec->rid,
+		.t0 = rec->org.hlc,
+		.ttl_ms = rec->expires_ms ? MIN(rec->expires_ms - hlc_ms(rec->org.hlc), (uint64_t)TTL_MS_MAX) : 0,
+		.forwarded = true,
+		.raw = true};
+	name_base(core, k, &m->request);
 	m->request.deadline_ms =
 		(uint32_t)DEADLINE_DEFAULT_AT_MS(distance_span_us(core)) + request_extra_ms(&m->request);
 	actions_hold(core->out, k->key);

@@ -6,6 +6,9 @@
  * (op/paxos/op_land.h). The row is removed once that has succeeded, unless a later write has replaced it. Landings of one key may
  * overlap, since each takes effect at most once.
  *
+ * A derived write names its base. So does a write that this node made while its clock was ahead: the base is its origin less that
+ * lead. Its origin cannot change, because a try with that origin may have taken effect.
+ *
  * In the background, the core walks over the rows of the partitions whose quorum it reaches, with a window of landings in flight. A
  * request that waits for a key (held_gate.h) asks with HELD_WAIT, and that key lands at once. A standby lands nothing.
  */

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 replication_sources += files(
+  'derivation.c',
   'held.c',
   'held_gate.c',
   'held_store.c',

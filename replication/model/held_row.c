@@ -2,6 +2,7 @@
 #include "replication/model/held_row.h"
 
 #include "base/bytes.h"
+#include "base/mutant.h"
 #include "schema/stored.h"
 
 enum {
@@ -43,7 +44,7 @@ struct blob *held_row_encode(const struct held_write *w)
 
 static void take_base(struct held_write *w)
 {
-	w->derived = w->rec.result == RESULT_DERIVED;
+	w->derived = w->rec.result == RESULT_DERIVED && version_is_of_request(w->rec.org);
 	w->base = w->rec.lin_floor;
 	w->rec.result = 0;
 	w->rec.lin_floor = VERSION_NONE;
@@ -66,6 +67,8 @@ void held_row_reread(struct slice value, struct held_write *ret)
 bool held_base_stands(struct version base, struct version origin, struct version found)
 {
 	KV_ASSERT(version_is_of_request(origin));
-	return version_at_most(found, base) || (found.hlc == base.hlc && version_id_is_raised(found, base)) ||
-	       version_id_is_raised(found, origin);
+	bool is_base = found.hlc == base.hlc && version_id_is_raised(found, base) && !MUTANT(deriveexpiry);
+	bool was_never_written = version_at_most(found, version_floor(1)); /* as a ballot leaves an absent key */
+	return version_at_most(found, base) || is_base || was_never_written ||
+	       version_id_is_raised(found, origin) || MUTANT(derivebase);
 }

@@ -99,6 +99,7 @@ struct any_state {
 	bool lands;             /* it runs under a ballot (paxos/op_land.h) */
 	bool was_held;          /* its holder hands it over, and has admitted it long ago */
 	bool too_old;           /* a later deletion may have been purged */
+	bool conflicts;         /* the key has had a write since the base, which is write.condition.expected */
 	bool existed;           /* the first ballot found a value */
 	struct version covered; /* the origin that the key has once the present ballot is accepted */
 	usec_t deadline_us;     /* of the request; op.deadline_us is that of the first try */

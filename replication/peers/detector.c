@@ -289,6 +289,7 @@ bool detector_answer(struct node_core *core, node_id from, const struct msg *m)
 	p->answers++;
 	p->welcome.answers = true;
 	p->starting_answer = h->starting;
+	p->holds_nothing = h->holds_nothing;
 	if (p->state == PEER_DOWN && p->answers < PING_UP_COUNT)
 		return true;
 	if (is_slow(p)) {
@@ -406,6 +407,18 @@ bool detector_link_is_bad(const struct node_core *core, node_id node)
 	return silent && (asks || heard);
 }
 
+bool detector_others_may_hold(const struct node_core *core)
+{
+	const struct map_desc *map = &core->map->desc;
+	for (uint32_t i = 0; i < map->node_count && map->feature_level >= FEATURE_HELD; i++) {
+		const struct peer *p = &core->detector->peers[map->nodes[i].index];
+		bool has_said = p->holds_nothing && core->now.mono_us < p->heard_us + 2 * PING_INTERVAL_US;
+		if (p->known && map->nodes[i].state != NODE_STAGED && !has_said)
+			return true;
+	}
+	return false;
+}
+
 bool detector_disk_is_low(const struct node_core *core, node_id node)
 {
 	if (node == core->self)
@@ -460,6 +473,11 @@ void detector_clock_gained(struct node_core *core, int64_t gained_us)
 	int64_t gained_ms = gained_us / (int64_t)USEC_PER_MSEC;
 	if (gained_ms > -CLOCK_STEP_MS && gained_ms < CLOCK_STEP_MS)
 		return;
+	if (gained_ms > 0) {
+		core->detector->jumped_from =
+			hlc_from_wall_us(core->now.wall_us - MIN((usec_t)gained_us, core->now.wall_us));
+		core->detector->jumped_ms = (uint64_t)gained_ms;
+	}
 	for (node_id i = 0; i < core->detector->peers_end; i++) {
 		struct peer *p = &core->detector->peers[i];
 		if (p->clock_us == 0)

@@ -63,6 +63,7 @@ struct peer {
 	uint32_t shards;
 	struct disk_state disk;
 	uint64_t starting_cores; /* bits: they do not count in their quorums yet */
+	bool holds_nothing;      /* as of its last answer */
 	bool starting_answer;    /* nor does the one that answered last */
 	uint64_t drained_cores;  /* bits */
 	bool drained; /* a node that leaves: every core of it says that it holds nothing for others any more */
@@ -76,6 +77,8 @@ struct detector {
 	usec_t farthest_us;        /* the longest round trip to a peer that is up, as of that tick */
 	usec_t span_us, quorum_us; /* of distance_survey */
 	uint64_t seq;
+	hlc_t jumped_from;             /* this node's clock before its last step forward, */
+	uint64_t jumped_ms;            /* and the size of that step */
 	bool drained;                  /* as of that tick */
 	bool welcomed;                 /* see welcome.h */
 	struct hint_backlog backlog;   /* of this core, for the next heartbeats; replication/node_core.c fills it */
@@ -142,6 +145,9 @@ bool detector_is_stalled(const struct node_core *core, node_id node);
 
 /** True if a quorum should not depend on the peer NODE: it is starting, its disk has stalled, or it was not heard just now. */
 bool detector_is_unsure(const struct node_core *core, node_id node);
+
+/** True unless every other member has just said that it has no held write. A silent node and an older release may have some. */
+bool detector_others_may_hold(const struct node_core *core);
 
 /** True if NODE's disk (of this node too) is so full that it stores no record that grows. */
 bool detector_disk_is_low(const struct node_core *core, node_id node);

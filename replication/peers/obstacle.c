@@ -19,7 +19,7 @@ static bool is_quorum(uint32_t reached, uint32_t members)
 	return 2 * __builtin_popcount(reached & members) > __builtin_popcount(members);
 }
 
-static bool has_quorum(const struct node_core *core, uint16_t partition)
+bool obstacle_has_quorum(const struct node_core *core, uint16_t partition)
 {
 	const struct row row = cluster_map_row(core->map, partition);
 	uint32_t reached = 0;
@@ -40,8 +40,17 @@ static bool is_cut_off(const struct node_core *core)
 	uint32_t needed = 2 * reached < members ? (map->partitions + 1) / 2 : 1;
 	KV_ASSERT(needed <= map->partitions);
 	for (uint32_t p = 0; p < map->partitions && served < needed; p++)
-		served += has_quorum(core, (uint16_t)p);
+		served += obstacle_has_quorum(core, (uint16_t)p);
 	return served < needed;
+}
+
+bool obstacle_is_total(const struct node_core *core)
+{
+	for (uint32_t p = 0; core->map && p < core->map->desc.partitions; p++) {
+		if (obstacle_has_quorum(core, (uint16_t)p))
+			return false;
+	}
+	return core->map != NULL;
 }
 
 const char *obstacle_find(const struct node_core *core)

@@ -10,9 +10,17 @@
 #ifndef KV_REPLICATION_OBSTACLE_H
 #define KV_REPLICATION_OBSTACLE_H
 
+#include "base/types.h"
+
 struct node_core;
 
 /** What keeps CORE from serving strong requests now, as a sentence in static storage. NULL if nothing does, and without a map. */
 const char *obstacle_find(const struct node_core *core);
+
+/** True if CORE, which has a map, reaches a quorum of PARTITION or is about to. */
+bool obstacle_has_quorum(const struct node_core *core, uint16_t partition);
+
+/** True if CORE has a map, and reaches a quorum of no partition. */
+bool obstacle_is_total(const struct node_core *core);
 
 #endif

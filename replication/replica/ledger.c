@@ -191,6 +191,7 @@ static void count_added(struct node_core *core, enum ledger_cause cause)
 	core->stats.ledger_late += cause == LEDGER_LATE;
 	core->stats.ledger_overwritten += cause == LEDGER_OVERWRITTEN;
 	core->stats.ledger_strong += cause == LEDGER_STRONG;
+	core->stats.ledger_base_changed += cause == LEDGER_BASE_CHANGED;
 }
 
 static uint64_t end_of(const struct node_core *core, const struct record *loser)
@@ -265,14 +266,14 @@ void ledger_pushed_late(struct node_core *core, const struct slot *slot, const s
 	if (!cause || memories_have(&k->mem, push->record.ver))
 		return;
 	const struct disk_key key = key_of(slot);
-	ledger_add_late(core, &key, &push->record, &k->rec);
+	ledger_add_late(core, &key, &push->record, &k->rec, LEDGER_LATE);
 }
 
 void ledger_add_late(struct node_core *core, const struct disk_key *key, const struct record *late,
-		     const struct record *winner)
+		     const struct record *winner, enum ledger_cause cause)
 {
 	struct put_list puts = {0};
-	add_entry(core, key, late, winner, LEDGER_LATE, &puts);
+	add_entry(core, key, late, winner, cause, &puts);
 	if (puts.count == 0)
 		return;
 	core_write(core, puts.items, puts.count);

@@ -59,9 +59,9 @@ uint64_t ledger_write_over(struct node_core *core, const struct slot *slot, cons
 /** A PUSH was answered OLD: keeps its value if it is a client's write that is lost by that. */
 void ledger_pushed_late(struct node_core *core, const struct slot *slot, const struct msg_replica *push);
 
-/** Keeps LATE, a write of KEY that came too late to replace WINNER. Nobody waits for the entry. */
+/** Keeps LATE, a write of KEY that did not replace WINNER for CAUSE. Nobody waits for the entry. */
 void ledger_add_late(struct node_core *core, const struct disk_key *key, const struct record *late,
-		     const struct record *winner);
+		     const struct record *winner, enum ledger_cause cause);
 
 /** The partition's rows are being removed: forgets its entries. */
 void ledger_forget(struct node_core *core, uint16_t partition);

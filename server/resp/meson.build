@@ -11,6 +11,7 @@ resp_engine_sources += files(
   'engine/resp_engine.c',
   'engine/resp_group.c',
   'engine/resp_level.c',
+  'engine/resp_local.c',
   'engine/resp_locking.c',
   'engine/resp_op.c',
   'engine/resp_pipeline.c',

@@ -255,6 +255,7 @@ void node_request(struct node *n, const struct node_origin *origin, const struct
 void node_message(struct node *n, node_id from, const struct msg *msg, usec_t arrived_us)
 {
 	struct node_event event = {.kind = EV_MESSAGE,
+				   .holders = atomic_load(n->config.holders),
 				   .message = {.from = from, .msg = msg, .arrived_us = arrived_us}};
 	node_step(n, &event);
 	note_queue(n, OPSTATS_QUEUE_PEER, arrived_us, &event);

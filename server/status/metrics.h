@@ -21,7 +21,7 @@ struct metric_sample {
 	enum metric_unit unit;
 };
 
-#define METRIC_SAMPLES_MAX 4
+#define METRIC_SAMPLES_MAX 5
 
 struct metric;
 

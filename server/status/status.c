@@ -120,6 +120,7 @@ static void merge_core(struct core_stats *into, const struct core_stats *from)
 	into->starting |= from->starting;
 	into->disk_stalled |= from->disk_stalled;
 	into->held_age_ms = MAX(into->held_age_ms, from->held_age_ms);
+	into->held_lead_ms = MAX(into->held_lead_ms, from->held_lead_ms);
 	into->record_count += from->record_count;
 	into->record_bytes += from->record_bytes;
 	into->tombstone_count += from->tombstone_count;
@@ -193,6 +194,7 @@ void status_collect_counts(struct server *server, struct status *ret)
 	ret->numbers.disk_stalled = ret->core.disk_stalled;
 	ret->numbers.keys = ret->core.record_count - ret->core.tombstone_count - ret->core.internal_count;
 	ret->numbers.held_age_ms = ret->core.held_age_ms;
+	ret->numbers.held_lead_ms = ret->core.held_lead_ms;
 	ret->numbers.data_bytes = ret->core.record_bytes;
 	ret->numbers.largest_partition = ret->core.largest.partition;
 	ret->numbers.largest_partition_records = ret->core.largest.records;

@@ -39,6 +39,7 @@ enum { STATUS_PEER_UP = 1, STATUS_PEER_SUSPECT, STATUS_PEER_DOWN, STATUS_PEER_MY
 	X(foreign_cluster)        /* 0 or 1: it has met a node of another cluster within STATUS_FOREIGN_US */      \
 	X(wall_clock_ms)                                                                                           \
 	X(held_age_ms)       /* gauge: no held write is older */                                                   \
+	X(held_lead_ms)      /* gauge: the clock was so far ahead when some were made */                           \
 	X(clock_wait_ms)     /* gauge: until a clock that went back has caught up */                               \
 	X(clock_offset_ms)   /* gauge: clock.offset */                                                             \
 	X(keys)              /* gauge: stored here, without tombstones; too low while trees_building > 0 */        \

@@ -73,6 +73,9 @@ STORIES = {'nofloor', 'shrinkblind', 'shrinknofloor', 'nosession', 'phasemix', '
 ELSEWHERE = {'deadmixed', 'mapearly', 'mapforget', 'mapvoters', 'mapfresh', 'mapnojoint', 'treemarked', 'treeahead', 'exchangeold',
              'noguard', 'goneorigin', 'aheadlow',  # test_rescue.c
              'heldrepair', 'heldsilent', 'heldpurge', 'heldearly', 'helddrain',  # test_held_writes.c
+             'heldclock',  # test_held_writes.c
+             'heldabsent', 'derivenocheck', 'derivelatch', 'derivebase', 'derivefresh', 'deriveexpiry', 'derivechain', 'derivefloor',
+             'deriveroot', 'derivequorum', 'derivedoubt', 'deriveledger',  # port/test_sim_available.c
              'unlistearly', 'indexearly', 'listnoepoch', 'rangeexpired',  # test_range.c
              'feedoverflow', 'feedoldttl', 'feedskipall', 'feednorewind',  # watch/test_watch.c
              'txnblind', 'confirmlow',  # test_txn.c

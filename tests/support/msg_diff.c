@@ -537,6 +537,7 @@ static const char *differ_heartbeat(const struct msg_heartbeat *a, const struct 
 	SAME(disk_free_pct);
 	SAME(quorum_us);
 	SAME(disk_stalled);
+	SAME(holds_nothing);
 	SAME(starting);
 	SAME(disk_low);
 	SAME(stored_hlc);

@@ -2,6 +2,7 @@
 #include "replication/op/paxos/op_land.h"
 
 #include "base/mutant.h"
+#include "replication/model/held_row.h"
 #include "replication/op/paxos/op_delegate.h"
 #include "replication/op/paxos/paxos.h"
 #include "replication/op/paxos/turn.h"
@@ -39,7 +40,10 @@ static bool fits_quota(struct node_core *core, struct op *op, const struct op *l
 
 static void answer(struct node_core *core, struct op *op)
 {
-	struct msg *m = op_result(core, op, op->any.too_old ? KV_INVALID : KV_OK);
+	struct msg *m = op_result(core, op,
+				  op->any.too_old     ? KV_INVALID
+				  : op->any.conflicts ? KV_CONDITION_FAILED
+						      : KV_OK);
 	m->result.version = op->any.origin;
 	m->result.update.existed = op->any.existed;
 	if (op->any.too_old) {
@@ -77,8 +81,9 @@ static void keep_in_ledger(struct node_core *core, const struct op *op)
 	/* A flush or an expiry of the write itself raises only the ID of its origin. */
 	bool displaced =
 		op->any.covered.hlc != lost.org.hlc && ledger_judge_late(&lost, &op->best.rec, op->asked_hlc) != 0;
-	if (op->any.was_held && (op->any.too_old || displaced))
-		ledger_add_late(core, &key, &lost, &op->best.rec);
+	if (op->any.was_held && (op->any.too_old || displaced || (op->any.conflicts && !MUTANT(deriveledger))))
+		ledger_add_late(core, &key, &lost, &op->best.rec,
+				op->any.conflicts ? LEDGER_BASE_CHANGED : LEDGER_LATE);
 }
 
 void op_land_accepted(struct node_core *core, struct op *op)
@@ -131,13 +136,29 @@ void op_land_fill(struct node_core *core, struct op *op, struct msg *accept)
 	op->paxos.unflushed = core_flush_is_due(core, rec.type, rec.value) ? rec.value_size : 0;
 }
 
-/** True if a deletion that is later than OP may have been purged. A new member takes over the seal, but not always the drop floor. */
+/** Deletions of the key up to this version may have been purged. A new member takes over the seal, but not always the drop floor. */
+static struct version purge_floor(struct node_core *core, const struct op *op, const struct record *m)
+{
+	bool has_value = !version_is_none(m->ver) && !m->tombstone;
+	return has_value ? op->drop_max : version_max(op->drop_max, slots_floors(core->slots, op->partition)->seal);
+}
+
+/** True if a deletion that is later than OP may have been purged. None was while the key has the base of OP, or its chain. */
 static bool is_below_purge(struct node_core *core, const struct op *op, const struct record *m)
 {
-	struct version floor = op->drop_max;
-	if (version_is_none(m->ver) || m->tombstone)
-		floor = version_max(floor, slots_floors(core->slots, op->partition)->seal);
-	return version_at_most(version_max(op->any.origin, m->org), floor);
+	const struct write_condition *c = &op->write.condition;
+	if (!version_is_none(c->expected) && m->org.hlc >= c->expected.hlc &&
+	    held_base_stands(c->expected, op->any.origin, m->org))
+		return false;
+	return version_at_most(version_max(op->any.origin, m->org), purge_floor(core, op, m));
+}
+
+/** True if the key has had a write that OP has not seen. A tombstone that may be purged is as good as no record. */
+static bool has_lost_base(struct node_core *core, const struct op *op, const struct record *m)
+{
+	const struct write_condition *c = &op->write.condition;
+	return c->has_expected && !held_base_stands(c->expected, op->any.origin, m->org) &&
+	       !(m->tombstone && m->org.hlc <= purge_floor(core, op, m).hlc);
 }
 
 /** OP does not replace M, which has to be stable before anyone is told so. */
@@ -161,7 +182,8 @@ void op_land_evaluate(struct node_core *core, struct op *op, const struct record
 	bool below_purge = is_below_purge(core, op, m);
 	op->any.too_old = below_purge && !record_hidden(&rec, op->asked_hlc) && !MUTANT(heldsilent);
 	op->any.existed |= op_judge(core, op) != SIGHT_HIDDEN;
-	if (below_purge || version_at_most(rec.org, m->org))
+	op->any.conflicts = has_lost_base(core, op, m);
+	if (below_purge || op->any.conflicts || version_at_most(rec.org, m->org))
 		yield_to(core, op, m);
 	else if (rec.org.hlc >= op->paxos.ballot.hlc)
 		update_again(core, op); /* this node's clock has not reached the write yet */

@@ -81,11 +81,19 @@ void cmd_setrange(struct resp_call *call)
 	}
 }
 
+/* A delete may write a tombstone although its key is absent (resp_step_cover_absent). */
+static void count_deleted(struct resp_call *call, const struct msg_result *result)
+{
+	call->tally += result->status == KV_OK && result->update.existed;
+}
+
+static void reply_deleted(struct resp_call *call) { resp_reply_integer(resp_out(call), call->tally); }
+
 /** For deletes that MULTI has merged. numbers[0] counts the results. */
 static void count_part(struct resp_call *call, const struct msg_result *result)
 {
 	KV_ASSERT((size_t)call->numbers[0] < call->parts.size);
-	call->tally += result->status == KV_OK;
+	count_deleted(call, result);
 	if (call->parts.data[call->numbers[0]++]) {
 		resp_reply_integer(&call->reply, call->tally);
 		call->tally = 0;
@@ -97,8 +105,9 @@ static void rewind_parts(struct resp_call *call) { call->numbers[0] = 0; }
 void cmd_del(struct resp_call *call)
 {
 	static const struct resp_plan merged = {.take = count_part, .rewind = rewind_parts};
+	static const struct resp_plan single = {.take = count_deleted, .finish = reply_deleted};
 	call->step.if_present = true;
-	resp_update_ask(call, UPDATE_DELETE, call->parts.size > 0 ? &merged : &resp_plan_count);
+	resp_update_ask(call, UPDATE_DELETE, call->parts.size > 0 ? &merged : &single);
 }
 
 void cmd_getdel(struct resp_call *call)

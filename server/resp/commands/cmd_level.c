@@ -4,8 +4,8 @@
 #include "proto/msg_bucket.h"
 #include "server/resp/commands/resp_commands.h"
 
-#define CHOICE_ERROR                                                                                               \
-	"ERR syntax error; expected default, strong, or one of session, bounded MILLISECONDS and eventual, "       \
+#define CHOICE_ERROR                                                                                                    \
+	"ERR syntax error; expected default, strong, available, or one of session, bounded MILLISECONDS and eventual, " \
 	"optionally followed by any, one, majority or all"
 
 static const char *const acks_names[] = {
@@ -55,6 +55,10 @@ static enum msg_acks parse_acks(struct slice word)
 /** Reads LEVEL [ACKS] from argv[1] on. Returns the index of the next argument, or 0 if there is no valid level. */
 static uint32_t parse_choice(const struct resp_call *call, struct resp_choice *ret)
 {
+	if (resp_is(call->argv[1], "available")) {
+		*ret = (struct resp_choice){.level = LEVEL_EVENTUAL, .acks = ACKS_ANY, .available = true};
+		return 2;
+	}
 	struct resp_choice choice = {0};
 	uint32_t next = parse_level(call, &choice);
 	if (next == 0)
@@ -67,15 +71,28 @@ static uint32_t parse_choice(const struct resp_call *call, struct resp_choice *r
 	return next + (choice.acks != ACKS_DEFAULT);
 }
 
+/** False, with the call failed, if the cluster is too old for CHOICE. */
+static bool check_level(struct resp_call *call, const struct resp_choice *choice)
+{
+	uint64_t level = call->session->shard->feature_level;
+	unsigned needed = choice->available ? FEATURE_AVAILABLE : FEATURE_HELD;
+	if (choice->acks == ACKS_ANY && level != 0 && level < needed)
+		resp_call_fail(call,
+			       RESP_UNSUPPORTED
+			       " %s needs feature level %u; upgrade every node, then run 'kvctl upgrade finalize'",
+			       choice->available ? "available" : "any", needed);
+	return !call->failed;
+}
+
 /* ---- KV.CONSISTENCY ---- */
 
 static void reply_choice(struct resp_call *call, struct resp_choice choice)
 {
 	CLEANUP(buf_release) struct buf text = BUF_INIT;
-	buf_append_str(&text, level_text(choice.level));
+	buf_append_str(&text, choice.available ? "available" : level_text(choice.level));
 	if (choice.level == LEVEL_BOUNDED)
 		buf_printf(&text, " %u", choice.staleness_ms);
-	if (choice.acks != ACKS_DEFAULT)
+	if (choice.acks != ACKS_DEFAULT && !choice.available)
 		buf_printf(&text, " %s", acks_names[choice.acks]);
 	resp_reply_bulk(resp_out(call), buf_slice(&text));
 }
@@ -86,12 +103,13 @@ static void reply_in_force(struct resp_call *call)
 	if (!resp_bucket_resolve(s)) /* as database 0 will be created */
 		s->bucket.policy = (struct bucket_policy){.strong_writes = true};
 	const struct bucket_policy now = resp_call_policy(call);
-	const struct resp_choice reads = {now.level, now.staleness_ms, ACKS_DEFAULT};
-	struct resp_choice writes = {.level = resp_level_of_puts(&now)};
+	const struct resp_choice reads = {.level = now.level, .staleness_ms = now.staleness_ms};
+	struct resp_choice writes = {.level = resp_level_of_puts(&now), .available = now.available};
 	if (writes.level != LEVEL_STRONG)
 		writes.acks = now.acks == ACKS_DEFAULT && call->argc > 1 ? ACKS_ONE : now.acks;
 	if (call->argc == 1)
-		reply_choice(call, (struct resp_choice){reads.level, reads.staleness_ms, writes.acks});
+		reply_choice(call,
+			     (struct resp_choice){reads.level, reads.staleness_ms, writes.acks, now.available});
 	else if (resp_is(call->argv[1], "reads"))
 		reply_choice(call, reads);
 	else if (writes.acks == ACKS_ANY && s->bucket.selected && !policy_allows_any(&s->bucket.policy))
@@ -105,16 +123,12 @@ static void reply_in_force(struct resp_call *call)
 void cmd_consistency(struct resp_call *call)
 {
 	struct resp_choice choice = {0};
-	uint64_t feature_level = call->session->shard->feature_level;
 	if (call->argc == 1 ||
 	    (call->argc == 2 && (resp_is(call->argv[1], "reads") || resp_is(call->argv[1], "writes")))) {
 		reply_in_force(call);
 	} else if (parse_choice(call, &choice) != call->argc) {
 		resp_call_fail(call, CHOICE_ERROR);
-	} else if (choice.acks == ACKS_ANY && feature_level != 0 && feature_level < FEATURE_HELD) {
-		resp_call_fail(call, RESP_UNSUPPORTED
-			       " any needs feature level 6; upgrade every node, then run 'kvctl upgrade finalize'");
-	} else {
+	} else if (check_level(call, &choice)) {
 		call->session->pipeline.level.choice = choice;
 		resp_reply_status(resp_out(call), "OK");
 	}
@@ -130,7 +144,8 @@ static bool is_below_strong(const struct resp_choice *choice)
 /** A strong command keeps the promises of a session, and the session has to learn what it writes. */
 static bool forbids_strong(const struct resp_choice *choice)
 {
-	return is_below_strong(choice) && (choice->level != LEVEL_SESSION || choice->acks != ACKS_DEFAULT);
+	return is_below_strong(choice) && !choice->available &&
+	       (choice->level != LEVEL_SESSION || choice->acks != ACKS_DEFAULT);
 }
 
 /** Why the command of ROW cannot run with CHOICE, whatever its arguments are; or NULL. */
@@ -142,6 +157,8 @@ static const char *why_unfit(const struct resp_session *s, const struct resp_com
 	if (is_below_strong(choice) && (s->in_multi || s->multi))
 		return "all commands after MULTI or WATCH are strong";
 	bool flushes = (row->flags & RESP_ALL_KEYS) && (row->flags & RESP_WRITE);
+	if (choice->available && (row->flags & RESP_WATCHES))
+		return "it is always strong";
 	return forbids_strong(choice) && (flushes || (row->flags & (RESP_TRANSACTS | RESP_SCRIPT)))
 		       ? "it is always strong"
 		       : NULL;
@@ -154,6 +171,8 @@ void cmd_with(struct resp_call *call)
 		resp_call_fail(call, CHOICE_ERROR ", and then a command");
 		return;
 	}
+	if (call->choice.available && !check_level(call, &call->choice))
+		return;
 	const struct resp_command *row = resp_command_find(call->argv[at]);
 	const char *why = row ? why_unfit(call->session, row, &call->choice) : NULL;
 	if (why) {
@@ -175,7 +194,7 @@ bool resp_command_check_choice(struct resp_call *call)
 	const struct bucket_policy weakest = {.level = LEVEL_EVENTUAL, .acks = ACKS_ANY};
 	const char *why = NULL;
 	if (call->op.strong || !resp_step_is_weak(&step, &weakest))
-		why = "it depends on the stored value, so it is always strong";
+		why = "it depends on the stored value, so it is always strong unless the level is 'available'";
 	else if (call->command->key_step == 2 && (call->op.policy.strong_writes || call->choice.acks == ACKS_ANY))
 		why = "it takes no 'any', and is strong in a bucket with strong writes; send a SET for each key";
 	else if (!resp_step_is_weak(&step, &call->op.policy))

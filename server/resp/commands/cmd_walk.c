@@ -9,6 +9,7 @@
 #include "server/access/audit_event.h"
 #include "server/resp/commands/resp_commands.h"
 #include "server/resp/commands/resp_survey.h"
+#include "server/resp/engine/resp_local.h"
 #include "server/resp/session/resp_gate.h"
 #include "server/resp/session/resp_query.h"
 
@@ -30,6 +31,7 @@ struct walk {
 	uint32_t partitions, next_partition;
 	uint32_t database_0;
 	uint64_t count;
+	bool is_local;   /* FLUSHDB at level available, without a quorum: it deletes what this node has */
 	bool index_only; /* DBSIZE in a large store: without the index it returns `estimate` */
 	uint64_t estimate;
 	struct buf keys;
@@ -57,7 +59,7 @@ static void prepare_step(struct resp_call *call, struct scan_pager *pager, struc
 	if (is_deleting(w)) {
 		const uint8_t *at = w->doomed.data + w->doomed_at;
 		m->opcode = OP_DEL;
-		r->level = LEVEL_STRONG;
+		r->level = walk->is_local ? LEVEL_EVENTUAL : LEVEL_STRONG;
 		r->bucket = load_le32(at);
 		r->key = slice_of(at + DOOMED_HEAD_SIZE, load_le16(at + 4));
 		return;
@@ -66,7 +68,8 @@ static void prepare_step(struct resp_call *call, struct scan_pager *pager, struc
 	r->range.keys_only = true;
 	scan_pager_fill(&w->pager, call->session->shard->index % walk->partitions, m);
 	r->all_buckets = walk->kind == WALK_FLUSH_ALL;
-	if (walk->kind == WALK_FLUSH || walk->kind == WALK_FLUSH_ALL) { /* no acknowledged key may survive */
+	if ((walk->kind == WALK_FLUSH && !walk->is_local) ||
+	    walk->kind == WALK_FLUSH_ALL) { /* no acknowledged key may survive */
 		r->level = LEVEL_STRONG;
 		r->local.awaits_held = pager->partition < RESP_WALKERS && pager->cursor.size == 0;
 	}
@@ -182,6 +185,8 @@ static void start_walk(struct resp_call *call, enum walk_kind kind, struct slice
 		return;
 	struct walk *walk = xcalloc(1, sizeof *walk);
 	walk->kind = kind;
+	walk->is_local = kind == WALK_FLUSH && resp_call_policy(call).available &&
+			 resp_local_is_alone(&call->session->shared->engine);
 	walk->pattern = pattern;
 	walk->partitions = partitions;
 	if (!resp_bucket_of_database_0(call->session, &walk->database_0))

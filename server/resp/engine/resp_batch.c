@@ -4,6 +4,7 @@
 #include "collection/page_key.h"
 #include "replication/core/core.h"
 #include "replication/model/catalog.h"
+#include "server/resp/engine/resp_local.h"
 
 #define LONG_RUN     8u   /* reads, or operations on one key, that are worth a batch of their own */
 #define RUNS_MIN     3u   /* keys in a row from which a transaction is quicker than one request each */
@@ -28,7 +29,7 @@ struct facts {
 
 static unsigned methods_of(const struct resp_op *op)
 {
-	if (op->events->run || (op->refused & METHOD_DIRECT))
+	if (op->events->run || op->local || (op->refused & METHOD_DIRECT))
 		return METHOD_OPTIMISTIC;
 	if (op->weak || op->atomicity == ATOMIC_NEVER)
 		return METHOD_DIRECT;
@@ -49,6 +50,8 @@ static bool view_can_shrink(const struct resp_op *op)
 bool resp_batch_has_fallback(struct resp_op *op, const struct msg_result *failure)
 {
 	unsigned others = methods_of(op) & ~(unsigned)op->method;
+	if (resp_local_takes_over(op, failure))
+		return true;
 	if (failure->in_doubt || failure->txn.failed > 0 || others == 0)
 		return false;
 	if (failure->status == KV_TOO_LARGE)
@@ -72,7 +75,8 @@ void resp_batch_note_contention(struct resp_op *op)
 /** A changed watch would cancel the whole commit, and a weak or stepwise operation has no commit to share. */
 static bool needs_own_commit(const struct facts *f, const struct facts *next)
 {
-	return !(next->methods & METHOD_OPTIMISTIC) || f->first->watches.count > 0 || next->last->watches.count > 0;
+	return !(next->methods & METHOD_OPTIMISTIC) || f->first->watches.count > 0 ||
+	       next->last->watches.count > 0 || f->first->local != next->last->local;
 }
 
 /** A batch fits into one transaction record, and its results into that record or the connection's window. */
@@ -88,7 +92,8 @@ static bool is_full(const struct facts *f, const struct facts *next)
 /** Operations on one key share a ballot in any bucket. Several keys need a transaction. */
 static bool lacks_transactions(const struct facts *f, const struct facts *next)
 {
-	return !next->one_key && !(f->first->policy.strong_writes && next->last->policy.strong_writes);
+	return !next->one_key &&
+	       (f->first->local || !(f->first->policy.strong_writes && next->last->policy.strong_writes));
 }
 
 /** Many short pipelines in one data centre share round trips anyway, and write more cheaply one key at a time. */
@@ -142,6 +147,7 @@ static struct facts extended(struct facts f, struct resp_op *op, uint32_t new_ke
 	f.one_key = f.last ? f.one_key && continues : op->one_key;
 	f.one_line = (!f.last || f.one_line) && !op->one_key && op->step_count > 0 && op->hash == f.first->hash;
 	f.last = op;
+	op->local = resp_local_suits(op);
 	f.count++;
 	f.steps += MAX(op->step_count, 1u);
 	f.keys += new_keys;

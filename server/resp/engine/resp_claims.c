@@ -23,6 +23,7 @@ struct table {
 
 struct resp_claims {
 	struct table writes, turns;
+	_Atomic bool latches[RESP_LATCHES];
 };
 
 struct resp_claims *resp_claims_new(void)
@@ -38,6 +39,17 @@ void resp_claims_free(struct resp_claims *claims)
 	pthread_mutex_destroy(&claims->writes.mutex);
 	pthread_mutex_destroy(&claims->turns.mutex);
 	free(claims);
+}
+
+bool resp_claims_latch(struct resp_claims *all, uint32_t latch)
+{
+	return !atomic_exchange(&all->latches[latch], true);
+}
+
+void resp_claims_unlatch(struct resp_claims *all, uint32_t latch)
+{
+	bool was_taken = atomic_exchange(&all->latches[latch], false);
+	KV_ASSERT(was_taken);
 }
 
 bool resp_claims_exist(const struct resp_claims *claims)

@@ -44,6 +44,12 @@ void resp_claims_announce_turn(struct resp_engine *e, uint64_t owner, uint32_t b
 /** True if an older waiter of another owner has the turn at the key with HASH. */
 bool resp_claims_has_turn(struct resp_engine *e, uint64_t hash, hlc_t since, uint64_t owner);
 
+#define RESP_LATCHES 1024u /* of a node, by the hash of a key */
+
+/** Unlike a claim, a latch excludes the other shards (resp_local.h). False if it is taken. */
+MUST_USE bool resp_claims_latch(struct resp_claims *all, uint32_t latch);
+void resp_claims_unlatch(struct resp_claims *all, uint32_t latch);
+
 /** The claims of one group. */
 struct resp_claimant {
 	hlc_t since;       /* when its oldest operation arrived */

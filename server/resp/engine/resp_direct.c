@@ -5,15 +5,17 @@
 #include "proto/retry.h"
 #include "replication/peers/detector.h"
 #include "server/resp/engine/resp_claims.h"
+#include "server/resp/engine/resp_local.h"
 #include "server/resp/engine/resp_pipeline.h"
 #include "server/resp/engine/resp_request.h"
 
 struct slot {
 	uint32_t index;
 	uint64_t hash;
-	struct msg_result *result; /* a copy, while an earlier step has none */
-	bool peeks;                /* see must_peek */
-	bool was_absent;           /* according to that read */
+	struct msg_result *result;   /* a copy, while an earlier step has none */
+	bool peeks;                  /* see must_peek */
+	bool has_peeked, was_absent; /* according to that read */
+	struct version held;         /* the origin of its delete, if that is held and the read follows it */
 };
 
 struct direct {
@@ -88,7 +90,8 @@ static bool build(struct resp_request *r, struct msg *m)
 		resp_request_postpone(r, RESP_POLL_US);
 		return false;
 	}
-	const struct txn_step step = op->events->step(op, slot->index);
+	struct txn_step step = op->events->step(op, slot->index);
+	resp_step_cover_absent(r->engine, op, &step);
 	if (deletes_blindly(op, &step))
 		*m = (struct msg){.opcode = slot->peeks ? OP_GET : OP_DEL,
 				  .id = m->id,
@@ -98,6 +101,7 @@ static bool build(struct resp_request *r, struct msg *m)
 	if (op->weak && m->opcode == OP_UPDATE)
 		m->opcode = OP_PUT; /* resp_request.c converts its time of expiry */
 	m->request.range.keys_only |= op->keys_only || slot->peeks;
+	m->request.local.skips_held = !version_is_none(slot->held);
 	if (op->is_large && d->operand.size == 0 && resp_op_command(op, &call))
 		coll_operand_encode(&call, &d->operand);
 	op->evaluated = d->operand.size > 0;
@@ -172,7 +176,10 @@ static void advance(struct resp_timer *timer)
 		return;
 	CLEANUP(free_ptr) struct msg_result *failure = TAKE_PTR(d->failure);
 	direct_free(d);
-	resp_pipeline_end(op, failure);
+	if (failure && resp_local_takes_over(op, failure))
+		resp_pipeline_refuse(op, failure);
+	else
+		resp_pipeline_end(op, failure);
 }
 
 static void take(struct direct *d, const struct msg_result *result)
@@ -190,23 +197,42 @@ static bool lacks_reason(const struct txn_step *step, const struct msg_result *r
 	       !update_can_return_old(step->update.action);
 }
 
+/** What RESULT, of a blind delete or its read, means for DEL. NULL if the other of the two has to be sent. */
+static const struct msg_result *count_delete(const struct resp_op *op, struct slot *slot,
+					     const struct msg_result *result)
+{
+	static const struct msg_result absent = {.status = KV_NOT_FOUND}, existed = {.update.existed = true};
+	if (slot->peeks) {
+		slot->peeks = false;
+		slot->has_peeked = true;
+		slot->was_absent = result->status == KV_NOT_FOUND;
+		if (version_is_none(slot->held))
+			return NULL;
+		return slot->was_absent && !version_equal(result->version, slot->held) ? &absent : &existed;
+	}
+	if (result->status != KV_OK)
+		return result;
+	if (result->held ? result->local.read_held && !slot->has_peeked : op->policy.strong_writes)
+		return result->update.existed ? &existed : &absent;
+	if (slot->has_peeked || !result->held)
+		return slot->was_absent ? &absent : &existed;
+	/* The quorum was lost before this node knew it. */
+	slot->held = result->version;
+	slot->peeks = true;
+	return NULL;
+}
+
 static void on_done(struct resp_request *r, const struct msg *reply)
 {
-	static const struct msg_result absent = {.status = KV_NOT_FOUND};
 	struct direct *d = r->owner;
 	struct slot *slot = r->data;
 	const struct msg_result *result = &reply->result;
 	const struct txn_step step = d->op->events->step(d->op, slot->index);
 	resp_level_learn(&d->op->pipeline->level, step.bucket, step.key, result->session);
-	if (slot->peeks) {
-		slot->peeks = false;
-		slot->was_absent = result->status == KV_NOT_FOUND;
+	if (deletes_blindly(d->op, &step) && !(result = count_delete(d->op, slot, result))) {
 		send_step(d, slot);
 		return;
 	}
-	if (deletes_blindly(d->op, &step) && result->status == KV_OK &&
-	    (d->op->policy.strong_writes && !result->held ? !result->update.existed : slot->was_absent))
-		result = &absent;
 	if (d->op->evaluated && result->status == KV_TOO_LARGE) {
 		leave_to_view(d);
 		return;

@@ -6,6 +6,7 @@
 #include "server/resp/engine/resp_batch.h"
 #include "server/resp/engine/resp_claims.h"
 #include "server/resp/engine/resp_deletions.h"
+#include "server/resp/engine/resp_local.h"
 #include "server/resp/engine/resp_request.h"
 #include "server/resp/engine/resp_view.h"
 
@@ -27,6 +28,7 @@ struct attempt {
 	usec_t current_us;  /* since when the current member has had its turn; 0 before */
 	usec_t executed_us; /* when its first member ended, and from its commit on, the last */
 	struct msg commit;
+	struct resp_local_commit local; /* in its place, if the group is local */
 	hlc_t floor;
 	enum view_verdict verdict;
 	const struct view_key *conflict;
@@ -39,6 +41,7 @@ struct group {
 	struct ilink link;
 	struct hmap_node line;
 	bool has_line;
+	bool is_local;                 /* as all its operations are */
 	struct ilist members, waiting; /* of operations, oldest first; the members are older */
 	uint32_t room;                 /* members of the next attempt */
 	struct resp_timer timer, watchdog;
@@ -166,6 +169,7 @@ static void reset(struct group *g)
 	resp_view_release(&g->view);
 	resp_view_init(&g->view, g->engine, &g->timer);
 	g->view.workspace = &g->workspace;
+	g->view.local = g->is_local;
 	if (g->deleting)
 		resp_deletions_begin(g->deletions);
 	else
@@ -189,7 +193,7 @@ static void begin(struct group *g)
 	admit_waiting(g);
 	g->wary -= g->wary > 0;
 	/* One strong read is all that it costs to read one key. */
-	g->view.strong = g->losses > 0 || (first->one_key && !first->writes);
+	g->view.strong = !g->is_local && (g->losses > 0 || (first->one_key && !first->writes));
 	g->view.hurried = first->hurried || g->a.count > 1;
 	g->a.takes_late = !g->view.strong;
 	resp_timer_set(g->engine, &g->watchdog, g->a.began_us + RESP_SLOW_US);
@@ -332,7 +336,7 @@ static bool awaits_pages(struct group *g)
 {
 	struct resp_op *op = next_in(&g->members, NULL);
 	for (const struct view_key *k = NULL;
-	     op && op->pipeline->awaits_bucket && (k = resp_view_next(&g->view, k));) {
+	     op && !op->local && op->pipeline->awaits_bucket && (k = resp_view_next(&g->view, k));) {
 		if (k->now.written && resp_engine_is_large(g->engine, k->hash) &&
 		    op->pipeline->awaits_bucket(op, k->bucket, NEED_PAGES)) {
 			g->a.is_void = true;
@@ -370,14 +374,41 @@ static void commit(struct group *g)
 	resp_timer_set(g->engine, &g->watchdog, USEC_NEVER);
 	if (claimed)
 		resp_claimant_claim(&g->claimant, claimed);
-	if (claimed || !first || !resp_view_commit(&g->view, &g->a.commit))
+	if (claimed || !first || (!g->is_local && !resp_view_commit(&g->view, &g->a.commit)))
 		return;
 	for (const struct resp_op *op = first; op; op = next_in(&g->members, op))
 		g->a.floor = MAX(g->a.floor, op->pipeline->level.floor);
+	if (g->is_local) {
+		g->a.local = (struct resp_local_commit){.view = &g->view,
+							.bucket = first->bucket,
+							.user = first->pipeline->user,
+							.floor = &g->a.floor,
+							.began_us = g->a.began_us};
+		return;
+	}
 	g->request = resp_request_start(g->engine, g->a.commit.opcode, &events, g);
 	g->request->user = first->pipeline->user;
 	g->request->floor = &g->a.floor;
 	g->request->retries = first->hurried || g->a.count > 1 ? RETRIES_IN_DOUBT : RETRIES_USUAL;
+}
+
+/** False while the commit waits. If the quorum is back, all operations leave to run as usual. */
+static bool commit_locally(struct group *g)
+{
+	const struct resp_local_commit *c = &g->a.local;
+	if (!resp_local_commit(&g->a.local))
+		return false;
+	g->claimant.attempt_us = resp_engine_now_us(g->engine) - g->a.began_us;
+	g->a.verdict = c->verdict;
+	g->a.conflict = c->conflict;
+	g->a.in_doubt = c->in_doubt;
+	if (c->has_quorum && g->view.failure.status == KV_OK) {
+		send_back(g, next_in(&g->members, NULL));
+		for (struct resp_op *op = NULL; (op = next_in(&g->waiting, op));)
+			op->met_quorum = true;
+		give_back(g, NULL);
+	}
+	return true;
 }
 
 static void succeed(struct group *g)
@@ -406,7 +437,7 @@ static void isolate(struct group *g);
 static bool defer_deletions(struct group *g, struct resp_op *op, struct msg_result *failure)
 {
 	bool may_delete = g->view.deleted_count > 0 || (op->writes && op->events->run && op->now == 0);
-	if (failure->status != KV_TOO_LARGE || failure->in_doubt || g->deletions || !may_delete)
+	if (failure->status != KV_TOO_LARGE || failure->in_doubt || g->deletions || !may_delete || op->local)
 		return false;
 	g->deletions = resp_deletions_new(&g->view, op->pipeline->user);
 	if (!g->deletions && g->view.deleted_count > 1)
@@ -526,6 +557,7 @@ static void group_free(struct group *g)
 	if (g->has_line)
 		hmap_remove(&g->engine->lines, &g->line);
 	resp_request_cancel(g->request);
+	resp_local_release(&g->a.local);
 	resp_claimant_end(&g->claimant);
 	resp_timer_set(g->engine, &g->timer, USEC_NEVER);
 	resp_timer_set(g->engine, &g->watchdog, USEC_NEVER);
@@ -619,7 +651,7 @@ static bool take_step(struct group *g)
 		end_attempt(g);
 		return true;
 	case PHASE_COMMIT:
-		if (g->request)
+		if (g->request || (g->a.local.view && !commit_locally(g)))
 			return false;
 		if (g->deleting && g->a.verdict == VIEW_COMMITTED && g->view.failure.status == KV_OK) {
 			resp_claimant_end(&g->claimant);
@@ -714,12 +746,14 @@ void resp_group_enter(struct resp_op *first, uint32_t count)
 {
 	struct resp_engine *e = first->pipeline->engine;
 	bool lines_up = first->step_count > 0 && first->watches.count == 0;
-	struct hmap_node *line = lines_up ? hmap_first_same(&e->lines, first->hash) : NULL;
+	uint64_t hash = first->local ? ~first->hash : first->hash;
+	struct hmap_node *line = lines_up ? hmap_first_same(&e->lines, hash) : NULL;
 	struct group *g = line ? container_of(line, struct group, line) : group_new(e);
 	if (lines_up && !line) {
 		g->has_line = true;
-		hmap_add(&e->lines, &g->line, first->hash);
+		hmap_add(&e->lines, &g->line, hash);
 	}
+	g->is_local = first->local;
 	usec_t now_us = resp_engine_now_us(e);
 	hlc_t now = e->host->clock(e);
 	for (struct resp_op *op = first; count > 0; op = resp_queue_next(op->queue, op), count--) {

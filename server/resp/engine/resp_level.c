@@ -45,6 +45,7 @@ struct bucket_policy resp_level_in_force(const struct resp_choice *own, struct b
 	if (own->level != LEVEL_DEFAULT) {
 		policy.level = own->level;
 		policy.staleness_ms = own->staleness_ms;
+		policy.available = own->available;
 	}
 	if (own->acks != ACKS_DEFAULT)
 		policy.acks = own->acks;

@@ -19,6 +19,7 @@ struct resp_choice {
 	enum msg_level level;
 	uint32_t staleness_ms;
 	enum msg_acks acks;
+	bool available; /* with LEVEL_EVENTUAL and ACKS_ANY */
 };
 
 /** Zero-initialised is valid. */

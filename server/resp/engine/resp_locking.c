@@ -124,6 +124,9 @@ void resp_locking_start(struct resp_op *first, uint32_t count)
 	for (struct resp_op *op = first; l->count < count; op = resp_queue_next(op->queue, op), l->count++) {
 		KV_ASSERT(!op->events->run && (count == 1 || op->watches.count == 0));
 		resp_op_append_steps(op, &l->steps);
+		struct txn_step *end = (struct txn_step *)(void *)(l->steps.data + l->steps.size);
+		for (struct txn_step *s = end - op->step_count; s != end; s++)
+			resp_step_cover_absent(op->pipeline->engine, op, s);
 		l->writes |= op->writes;
 		returns |= op->returns;
 	}

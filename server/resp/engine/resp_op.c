@@ -3,6 +3,8 @@
 
 #include "base/mutant.h"
 #include "collection/operand.h"
+#include "replication/core/core.h"
+#include "replication/peers/detector.h"
 #include "server/resp/engine/resp_pipeline.h"
 
 void resp_op_append_steps(struct resp_op *op, struct buf *steps)
@@ -54,6 +56,30 @@ struct msg_result resp_step_result(const struct step_result *result)
 				   .type = result->type,
 				   .expires_ms = result->expires_ms,
 				   .update = {.refusal = result->refusal, .existed = result->existed}};
+}
+
+bool resp_step_is_del(const struct txn_step *step)
+{
+	struct txn_step rest = *step;
+	rest.if_present = false;
+	return step->update.action == UPDATE_DELETE && step->if_present && step->optional && !step->chained &&
+	       txn_step_is_blind(&rest);
+}
+
+/* Without strong writes, a replica stores such a write as data, and keeps hints for the others. */
+static bool may_wait_elsewhere(const struct node_core *core, const struct bucket_policy *policy)
+{
+	bool has_hints = core->detector->reported.count > 0 || core->detector->backlog.count > 0;
+	return policy->acks == ACKS_ANY || (core->map && detector_others_may_hold(core)) ||
+	       (has_hints && !policy->strong_writes);
+}
+
+void resp_step_cover_absent(const struct resp_engine *e, const struct resp_op *op, struct txn_step *step)
+{
+	if (!resp_step_is_del(step) || !may_wait_elsewhere(e->core, &op->policy) || MUTANT(heldabsent))
+		return;
+	step->if_present = false;
+	step->update.keep_ttl = true; /* only so that it is not blind, and learns whether the key existed */
 }
 
 bool resp_step_returns(const struct txn_step *step)

@@ -61,7 +61,9 @@ struct resp_op {
 	uint32_t step_count;
 	struct msg_txn watches;      /* checks that are conditions of the whole */
 	struct bucket_policy policy; /* resp_level_in_force */
+	uint32_t bucket;             /* whose policy that is */
 	enum resp_atomicity atomicity;
+	bool scripted;     /* a script has called it, so it may depend on any read */
 	bool strong;       /* whatever the level of the policy */
 	bool ordered;      /* it keeps its place among all keys, even with resp_pipeline.by_key */
 	bool keys_only;    /* its reads need no value */
@@ -78,6 +80,7 @@ struct resp_op {
 	hlc_t now;               /* on a view: its instant; otherwise 0 */
 	uint32_t taken;          /* results, on a view */
 	bool weak;               /* its level is not strong */
+	bool local;              /* it runs without a quorum (resp_local.h) */
 	bool evaluated;          /* the results of those reads have the replies, in place of the collections */
 
 	/* private to this folder */
@@ -94,8 +97,9 @@ struct resp_op {
 	bool returns;  /* a step replies with what it removed or replaced, which no retry can recover */
 	bool counted;  /* in resp_engine.writers */
 	bool hurried;  /* it has waited behind one that ran out of time, so it is not retried */
-	bool presumed; /* its group takes it to have ended */
-	hlc_t since;   /* its age among claims; 0 until that matters */
+	bool met_quorum, met_outage; /* when it was local, and when it was not */
+	bool presumed;               /* its group takes it to have ended */
+	hlc_t since;                 /* its age among claims; 0 until that matters */
 	usec_t started_us;
 };
 
@@ -124,6 +128,15 @@ struct msg_result resp_step_result(const struct step_result *result);
 
 /** True if STEP, as a command of its own, runs below level strong under the POLICY in force. */
 bool resp_step_is_weak(const struct txn_step *step, const struct bucket_policy *policy);
+
+/** True for a step of DEL or UNLINK. Its result has update.existed if it counts. */
+bool resp_step_is_del(const struct txn_step *step);
+
+/**
+ * Makes STEP of OP, if it is a DEL, write a tombstone even if its key is absent, while an earlier write of that key may wait on another
+ * node. That write would otherwise appear later. In a healthy cluster, a miss costs no fsync and aborts no WATCH.
+ */
+void resp_step_cover_absent(const struct resp_engine *e, const struct resp_op *op, struct txn_step *step);
 
 /** See resp_op.returns. */
 bool resp_step_returns(const struct txn_step *step);

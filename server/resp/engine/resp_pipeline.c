@@ -5,6 +5,7 @@
 #include "server/resp/engine/resp_batch.h"
 #include "server/resp/engine/resp_direct.h"
 #include "server/resp/engine/resp_group.h"
+#include "server/resp/engine/resp_local.h"
 #include "server/resp/engine/resp_locking.h"
 #include "server/resp/engine/resp_request.h"
 
@@ -242,8 +243,13 @@ void resp_pipeline_refuse(struct resp_op *op, const struct msg_result *failure)
 		resp_pipeline_end(op, failure);
 		return;
 	}
-	op->refused |= op->method;
-	op->queue->room = 1;
+	if (resp_local_takes_over(op, failure)) {
+		op->met_outage = true;
+		op->met_quorum = false;
+	} else {
+		op->refused |= op->method;
+		op->queue->room = 1;
+	}
 	resp_pipeline_give_back(op);
 }
 

@@ -62,6 +62,7 @@ static void convert_expiry(struct msg *m)
 	} else {
 		m->opcode = OP_DEL;
 		body->value = slice_of(NULL, 0);
+		body->type = VALUE_STRING;
 	}
 }
 
@@ -88,7 +89,7 @@ static void send_attempt(struct resp_request *r)
 		convert_expiry(&m);
 	if (opcode_is_client(m.opcode))
 		m.request.typed = true;
-	r->is_weak = is_operation && request_level(&m) != LEVEL_STRONG;
+	r->is_weak = is_operation && request_level(&m) != LEVEL_STRONG && !m.request.local.awaits_held;
 	r->state = REQUEST_SENT;
 	e->host->send(r, &m);
 }
@@ -177,6 +178,8 @@ static bool retry(struct resp_request *r, const struct msg_result *result)
 	if (retry_is_decided(result))
 		return false;
 	if (!r->in_doubt && r->retries == RETRIES_IN_DOUBT)
+		return false;
+	if (r->retries == RETRIES_LOCAL && (r->in_doubt || result->status == KV_UNAVAILABLE))
 		return false;
 	if (!r->in_doubt && !r->is_weak && e->host->is_stranded && e->host->is_stranded(e))
 		return false;

@@ -26,6 +26,7 @@ struct resp_request_events {
 enum resp_retries {
 	RETRIES_USUAL,
 	RETRIES_IN_DOUBT, /* only to learn what became of a write */
+	RETRIES_LOCAL,    /* for resp_local.h: never in doubt, and not for a replica that is out of reach */
 	RETRIES_NONE,     /* for the node's own reads, which need no admission and set their own deadlines */
 };
 

@@ -140,11 +140,8 @@ static bool is_delete(const struct txn_step *s)
 /** True if S goes straight to the deletion list: it only asks whether its key existed, and the view has not used that key. */
 static bool is_deferred(const struct resp_view *v, const struct txn_step *s)
 {
-	if (!v->deletions || !is_delete(s) || !s->if_present || !s->optional || s->chained)
-		return false;
-	struct txn_step rest = *s;
-	rest.if_present = false;
-	return txn_step_is_blind(&rest) && !find_key(v, resp_key_hash(s->bucket, s->key), s->bucket, s->key) &&
+	return v->deletions && resp_step_is_del(s) &&
+	       !find_key(v, resp_key_hash(s->bucket, s->key), s->bucket, s->key) &&
 	       resp_deletions_accept(v->deletions, s->bucket);
 }
 
@@ -228,7 +225,7 @@ void resp_view_start_read(struct resp_view *v, const struct resp_request_events 
 {
 	struct resp_request *r = resp_request_start(v->engine, OP_GET, events, v);
 	r->data = data;
-	r->retries = v->hurried ? RETRIES_IN_DOUBT : RETRIES_USUAL;
+	r->retries = v->local ? RETRIES_LOCAL : v->hurried ? RETRIES_IN_DOUBT : RETRIES_USUAL;
 	ilist_push_back(&v->reads, &r->link);
 	v->read_count++;
 }
@@ -250,8 +247,13 @@ static bool build_read(struct resp_request *r, struct msg *m)
 	m->request.bucket = key->bucket;
 	m->request.key = key->key;
 	m->request.level = v->strong ? LEVEL_STRONG : LEVEL_EVENTUAL;
-	m->request.local.awaits_held = true; /* a commit could not check the version of a held write */
+	m->request.local.awaits_held = !v->local; /* a quorum could not check the version of a held write */
 	return true;
+}
+
+bool resp_view_can_hold(enum value_type type, struct slice value)
+{
+	return type == VALUE_STRING || ((type == VALUE_HASH || type == VALUE_SET) && !coll_is_root(type, value));
 }
 
 static void on_read(struct resp_request *r, const struct msg *reply)
@@ -267,7 +269,10 @@ static void on_read(struct resp_request *r, const struct msg *reply)
 	key->loaded = true;
 	key->existed = result->status == KV_OK;
 	key->version = result->version;
-	key->awaits_flush = core_awaits_flush(v->engine->core, key->bucket, result->type, result->value);
+	key->read_held = result->held;
+	key->read_unfit = key->existed && !resp_view_can_hold(result->type, result->value);
+	key->awaits_flush =
+		!v->local && core_awaits_flush(v->engine->core, key->bucket, result->type, result->value);
 	struct blob *value = key->existed ? blob_new(result->value) : NULL;
 	if (value)
 		set_value(v, key,
@@ -323,6 +328,7 @@ void resp_view_will_change(struct resp_view *v, struct view_key *k)
 		return;
 	k->before = k->now;
 	k->was_drafted = k->is_drafted;
+	k->was_blind = k->is_blind;
 	resp_view_resize(v, 0, blob_slice(blob_ref(k->before.value)).size);
 }
 
@@ -446,6 +452,15 @@ static bool run_chain(struct resp_view *v, struct resp_op *op, const struct msg_
 	return true;
 }
 
+/** True if the outcome of CHAIN, the next steps of OP, is a plain put or delete whatever it finds. An expiry in the past is a delete. */
+static bool replaces_key(const struct resp_op *op, const struct msg_txn *chain)
+{
+	const struct txn_step *s = chain->steps;
+	bool expires = s->kind == STEP_UPDATE && s->update.action == UPDATE_KEEP && !s->update.if_ttl &&
+		       s->update.expires_ms != 0 && s->update.expires_ms <= hlc_ms(op->now);
+	return !op->scripted && chain->count == 1 && (txn_step_is_blind(s) || resp_step_is_del(s) || expires);
+}
+
 /** Evaluates the next step of OP, with those that are chained to it. STEPS is scratch space. */
 static enum resp_progress run_next(struct resp_view *v, struct resp_op *op, struct buf *steps)
 {
@@ -464,15 +479,25 @@ static enum resp_progress run_next(struct resp_view *v, struct resp_op *op, stru
 		key_of(v, step.bucket, step.key);
 	}
 	const struct msg_txn chain = resp_steps_of(steps);
+	bool is_blind = v->local && replaces_key(op, &chain), needs_base = v->local && !is_blind;
 	for (uint32_t i = 0; i < chain.count; i++) {
-		if (step_reads(&chain, i))
+		if (needs_base || step_reads(&chain, i))
 			want(v, &chain.steps[i]);
 	}
 	if (resp_view_waits(v))
 		return PROGRESS_WAITS;
+	for (uint32_t i = 0; needs_base && i < chain.count; i++)
+		resp_view_read(v, chain.steps[i].bucket, chain.steps[i].key);
 	if (resp_collection_step(v, op, chain.steps, &progress))
 		return progress;
-	return run_chain(v, op, &chain) ? PROGRESS_ENDED : PROGRESS_ABORTED;
+	if (!v->deletions)
+		resp_step_cover_absent(v->engine, op, (struct txn_step *)(void *)steps->data);
+	bool goes_on = run_chain(v, op, &chain);
+	if (is_blind) {
+		struct view_key *k = key_of(v, chain.steps->bucket, chain.steps->key);
+		k->is_blind |= k->now.written && ilink_is_linked(&k->changed_link);
+	}
+	return goes_on ? PROGRESS_ENDED : PROGRESS_ABORTED;
 }
 
 enum resp_progress resp_view_run(struct resp_view *v, struct resp_op *op)
@@ -512,6 +537,7 @@ bool resp_view_undo(struct resp_view *v)
 		set_value(v, k, k->before);
 		drop_draft(k);
 		is_whole &= !k->was_drafted;
+		k->is_blind = k->was_blind;
 	}
 	resp_view_keep(v);
 	return is_whole;
@@ -530,7 +556,7 @@ static uint64_t endless_ttl(const struct resp_view *v)
  * All conditions hold at one instant, so it does not matter whether an absent key has had a value in between. A key that was
  * created and deleted again still gets a tombstone: it aborts a WATCH, and displaces an earlier held write.
  */
-static struct txn_step step_of(const struct resp_view *v, const struct view_key *k)
+struct txn_step resp_view_step(const struct resp_view *v, const struct view_key *k)
 {
 	struct txn_step step = {STEP_CHECK, k->bucket, k->key, .has_expected = k->matters};
 	if (k->matters && k->existed)
@@ -567,7 +593,7 @@ bool resp_view_commit(struct resp_view *v, struct msg *ret)
 	for (const struct view_key *k = resp_view_next(v, NULL); k; k = resp_view_next(v, k)) {
 		if (!k->matters && !k->now.written)
 			continue;
-		const struct txn_step step = step_of(v, k);
+		const struct txn_step step = resp_view_step(v, k);
 		buf_append(&v->steps, &step, sizeof step);
 		last = k;
 	}

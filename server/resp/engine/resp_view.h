@@ -37,16 +37,20 @@ struct view_key {
 	bool is_drafted;     /* the draft is newer than now.value */
 	bool was_drafted;    /* and so `before` is not */
 	bool asked, loaded;
-	bool existed;       /* when it was read */
-	bool awaits_flush;  /* core_awaits_flush of what was read */
-	bool matters;       /* a step depended on what was read */
-	bool deleted;       /* a step was to delete it */
-	bool is_deferrable; /* its deletion may go to the deletion list */
+	bool existed;             /* when it was read */
+	bool awaits_flush;        /* core_awaits_flush of what was read */
+	bool matters;             /* a step depended on what was read */
+	bool deleted;             /* a step was to delete it */
+	bool read_held;           /* a local view has read a held write, */
+	bool read_unfit;          /* or what resp_view_can_hold refuses */
+	bool is_blind, was_blind; /* a plain put or delete has replaced it there; the second goes with `before` */
+	bool is_deferrable;       /* its deletion may go to the deletion list */
 };
 
 struct resp_view {
 	bool strong;                      /* the level of its reads; the owner sets these two before the first */
 	bool hurried;                     /* they are not retried */
+	bool local;                       /* the same. It reads held writes too, and resp_local.h commits it */
 	struct resp_deletions *deletions; /* the same. NULL, or where its deletions go; then it cannot undo */
 	struct workspace *workspace;      /* of its commands on collections; the owner provides and releases it */
 
@@ -125,6 +129,12 @@ bool resp_view_undo(struct resp_view *v);
 
 /** Encodes the drafts. Without that since the last keep, resp_view_undo may return false, and the view is then useless. */
 void resp_view_settle(struct resp_view *v);
+
+/** The check or the write that commits K. It points into the view. */
+struct txn_step resp_view_step(const struct resp_view *v, const struct view_key *k);
+
+/** True for a string, and for a hash or set without pages. */
+bool resp_view_can_hold(enum value_type type, struct slice value);
 
 /** Builds the request that validates and applies the view. It points into the view. False if none is needed, or it has failed. */
 MUST_USE bool resp_view_commit(struct resp_view *v, struct msg *ret);

@@ -102,6 +102,7 @@ void resp_block_start(struct resp_call *call, uint32_t key_count, enum value_typ
 	if (call->failed || call->queued || !resp_gate_admit_steps(call))
 		return;
 	KV_ASSERT(call == s->barrier && call->op.strong);
+	call->op.policy.available = false;
 	bool is_endless = timeout_ms == 0 || timeout_ms > TTL_MS_MAX;
 	struct resp_block *b = call->block = xmalloc(sizeof *b);
 	*b = (struct resp_block){

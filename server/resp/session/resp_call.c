@@ -191,8 +191,10 @@ struct bucket_policy resp_call_policy(const struct resp_call *call)
 	const struct resp_session *s = call->session;
 	struct bucket_policy policy =
 		call->has_choice ? resp_level_in_force(&call->choice, s->bucket.policy) : resp_session_policy(s);
-	if (s->multi) /* what is read after WATCH must not be older than the versions that EXEC compares */
+	if (s->multi) { /* what is read after WATCH must not be older than the versions that EXEC compares */
 		policy.level = LEVEL_STRONG;
+		policy.available = false;
+	}
 	return policy;
 }
 
@@ -216,7 +218,7 @@ static bool needs_other_node(const struct resp_call *call)
 	    !(call->command->flags & (RESP_READ | RESP_WRITE | RESP_COMMITS)))
 		return false;
 	bool is_weak = call->begun && call->op.events
-			       ? call->op.weak
+			       ? call->op.weak || call->op.local
 			       : (call->command->flags & RESP_READ) && resp_call_policy(call).level != LEVEL_STRONG;
 	return !is_weak;
 }
@@ -226,9 +228,11 @@ void resp_call_fail_result(struct resp_call *call, const struct msg_result *resu
 	struct slice why = result->message.size > 0 ? result->message : slice_str(status_text(result->status));
 	uint32_t flags = call->command->flags;
 	bool in_doubt = result->in_doubt && status_class(result->status) != STATUS_DONE;
-	bool partial = (flags & RESP_WRITE) && call->begun &&
-		       strcmp(error_code(call, result->status), "READONLY") != 0 &&
-		       ((flags & RESP_ALL_KEYS) || (call->op.method == METHOD_DIRECT && call->op.step_count > 1));
+	bool is_held_in_part = in_doubt && call->op.local && !call->op.one_key;
+	bool partial =
+		is_held_in_part ||
+		((flags & RESP_WRITE) && call->begun && strcmp(error_code(call, result->status), "READONLY") != 0 &&
+		 ((flags & RESP_ALL_KEYS) || (call->op.method == METHOD_DIRECT && call->op.step_count > 1)));
 	if (in_doubt || partial)
 		resp_call_fail(call, "%s %s: %.*s", in_doubt ? "INDOUBT" : error_code(call, result->status),
 			       partial ? "some of the keys may have been changed" : status_text(KV_IN_DOUBT),

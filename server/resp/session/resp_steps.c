@@ -210,6 +210,7 @@ void resp_steps_submit(struct resp_call *call)
 	struct resp_session *s = call->session;
 	KV_ASSERT(call->op.events && !call->queued && !call->failed);
 	s->pipeline.user = resp_call_user(call);
+	call->op.bucket = call->bucket;
 	resp_call_suspend(call);
 	resp_pipeline_submit(&s->pipeline, &call->op);
 }

@@ -52,7 +52,7 @@ static bool entry_holds(struct ledger_check *c, uint32_t key, struct stamp loser
 {
 	struct history *h = &c->sim->history;
 	struct stamp winner = {.hi = row->winner.hlc, .lo = row->winner.id};
-	if (row->cause < LEDGER_LATE || row->cause > LEDGER_STRONG)
+	if (row->cause < LEDGER_LATE || row->cause > LEDGER_BASE_CHANGED)
 		return verdict_fail(c->v, "ledger", key, "node %u: an entry with cause %u", c->node, row->cause);
 	if (stamp_is_none(loser) || stamp_equal(loser, winner))
 		return verdict_fail(c->v, "ledger", key, "node %u: a value that lost to itself", c->node);

@@ -189,7 +189,7 @@ void node_step(struct sim_node *n, uint32_t core, struct node_event *event)
 	if (n->dying)
 		return;
 	event->now = sim_node_now(n);
-	for (uint32_t i = 0; event->kind == EV_REQUEST && i < n->sim->options.core_count; i++)
+	for (uint32_t i = 0; i < n->sim->options.core_count; i++)
 		event->holders |= n->cores[i].core && node_core_is_holding(n->cores[i].core) ? UINT64_C(1) << i : 0;
 	node_core_step(n->cores[core].core, event, &n->actions);
 	node_after(n, core);

@@ -97,7 +97,8 @@ struct hosted {
 	struct resp_request *request;
 	struct ilink link;
 	struct sim_timer timer;
-	struct buf frame; /* on its way between shards */
+	struct buf frame;       /* on its way between shards, */
+	struct msg_local local; /* with what that lacks */
 	uint64_t token;
 	uint32_t core;
 };
@@ -143,7 +144,9 @@ static void on_crossed(struct sim_timer *timer)
 	struct hosted *x = container_of(timer, struct hosted, timer);
 	struct sim_event crossed = {.bytes = x->frame};
 	x->frame = BUF_INIT;
-	deliver(x, sim_message(timer->sim, &crossed));
+	struct msg m = *sim_message(timer->sim, &crossed);
+	*(m.reply ? &m.result.local : &m.request.local) = x->local;
+	deliver(x, &m);
 	buf_release(&crossed.bytes);
 }
 
@@ -154,6 +157,7 @@ static void route(struct sim_host *h, struct hosted *x, const struct msg *m)
 		return;
 	}
 	host_encode(m, &x->frame);
+	x->local = m->reply ? m->result.local : m->request.local;
 	x->timer.run = on_crossed;
 	sim_timer_set(&x->timer, h->node, rng_below(rng_of(h), CROSSING_MAX_US));
 }
@@ -222,7 +226,7 @@ static void broadcast(struct resp_engine *e, const struct msg *m)
 
 /* --- life --- */
 
-void sim_host_start_cluster(struct sim *sim, uint64_t seed, uint32_t nodes)
+void sim_host_calm_options(uint64_t seed, uint32_t nodes, struct sim_options *ret)
 {
 	struct sim_options o;
 	sim_options_draw(seed, nodes, &o);
@@ -237,7 +241,19 @@ void sim_host_start_cluster(struct sim *sim, uint64_t seed, uint32_t nodes)
 	o.net_base_us = o.net_tail_us = 100;
 	o.disk_min_us = 300;
 	o.disk_max_us = 1000;
-	sim_init(sim, &o);
+	*ret = o;
+}
+
+void sim_host_start_cluster(struct sim *sim, uint64_t seed, uint32_t nodes)
+{
+	struct sim_options options;
+	sim_host_calm_options(seed, nodes, &options);
+	sim_host_start_with(sim, &options);
+}
+
+void sim_host_start_with(struct sim *sim, const struct sim_options *options)
+{
+	sim_init(sim, options);
 	bool is_ready = sim_start(sim) && sim_catalog_create_strong(sim, SIM_TXN_BUCKET);
 	KV_ASSERT(is_ready);
 	sim_until(sim, NULL, 2 * USEC_PER_SEC + rng_below(&sim->rng, PING_INTERVAL_US));

@@ -47,6 +47,10 @@ struct sim_host {
 /** Starts SIM, which is zeroed, without faults: one data centre, the default time-outs, small pages and SIM_TXN_BUCKET. */
 void sim_host_start_cluster(struct sim *sim, uint64_t seed, uint32_t nodes);
 
+/** The same in two steps, for a test that changes an option. */
+void sim_host_calm_options(uint64_t seed, uint32_t nodes, struct sim_options *ret);
+void sim_host_start_with(struct sim *sim, const struct sim_options *options);
+
 /** The port of N, which is ready; started if need be. When it ends, CLOSE_ALL has to release its pipelines. */
 struct sim_host *sim_host_of(struct sim_node *n, void (*close_all)(struct sim_host *host));
 
