@@ -57,6 +57,7 @@ static enum kv_status load_floors(struct backup_source *s, struct error *err)
 
 enum kv_status backup_source_open(struct backup_source *s, struct error *err)
 {
+	KV_ASSERT(s->store && !s->map);
 	enum kv_status status = load_map(s, err);
 	return status == KV_OK ? load_floors(s, err) : status;
 }
@@ -86,6 +87,7 @@ static bool is_whole(const struct backup_source *s, uint16_t partition)
 
 const struct cluster_map *backup_merge_newest_map(const struct backup_source *sources, size_t count)
 {
+	KV_ASSERT(count > 0);
 	const struct cluster_map *newest = sources[0].map;
 	for (size_t i = 1; i < count; i++)
 		newest = sources[i].map->desc.epoch > newest->desc.epoch ? sources[i].map : newest;
@@ -169,7 +171,7 @@ static struct slice least_key(const struct backup_source *sources, size_t count)
 /** What the sources have of one key. */
 struct copies {
 	struct record newest;  /* a tombstone without a version if they have no record */
-	struct record waiting; /* the latest rescued or held write; it has no origin if there is none */
+	struct record waiting; /* the latest held write, or one that is or would be rescued; it has no origin if there is none */
 	struct version drop;   /* the highest drop floor of the replicas that have everything but this key */
 	uint64_t fence;        /* the highest, which the replica with the newest record need not have seen */
 };
@@ -178,7 +180,10 @@ static struct copies copies_of(const struct backup_source *sources, size_t count
 			       uint16_t partition)
 {
 	struct copies c = {.newest.tombstone = true};
+	struct version purged = VERSION_NONE;
+	KV_ASSERT(key.size > 0); /* an empty one would match the sources that are at their end */
 	for (const struct backup_source *s = sources; s != sources + count; s++) {
+		purged = version_max(purged, s->drops[partition]);
 		if (slice_equal(buf_slice(&s->waiting.key), key) &&
 		    version_less(c.waiting.org, s->waiting.record.org))
 			c.waiting = s->waiting.record;
@@ -189,6 +194,13 @@ static struct copies copies_of(const struct backup_source *sources, size_t count
 		} else if (is_whole(s, partition)) {
 			c.drop = version_max(c.drop, s->drops[partition]);
 		}
+	}
+	/* A replica rescues its eventual write as soon as it hears of the newest record. No rescue stays below a drop floor. */
+	for (const struct backup_source *s = sources; s != sources + count; s++) {
+		const struct record *copy = &s->record;
+		if (slice_equal(buf_slice(&s->key), key) && !copy->strong && version_less(copy->ver, c.newest.ver) &&
+		    version_less(version_max(c.waiting.org, purged), copy->org))
+			c.waiting = *copy;
 	}
 	return c;
 }
@@ -210,6 +222,7 @@ static enum kv_status read_newest(const struct backup_source *sources, size_t co
 {
 	CLEANUP(buf_release) struct buf row_key = BUF_INIT, row = BUF_INIT;
 	uint16_t partition = locate(sources, bucket, key, &row_key);
+	KV_ASSERT(value->size == 0);
 	*ret = (struct record){0};
 	for (const struct backup_source *s = sources; s != sources + count; s++) {
 		struct row replicas = cluster_map_row(s->map, partition);
@@ -249,6 +262,7 @@ static enum kv_status settle(const struct backup_source *sources, size_t count, 
 	if (!record->intent)
 		return KV_OK;
 	CLEANUP(buf_release) struct buf parents = BUF_INIT;
+	KV_ASSERT(own->size == 0);
 	enum kv_status status = read_transaction(sources, count, intent_decode(record->value).holder.rid, own, err);
 	struct txn_record decision = txn_record_decode(buf_slice(own));
 	if (status == KV_OK && decision.state == TXN_LINKED) {
@@ -256,6 +270,7 @@ static enum kv_status settle(const struct backup_source *sources, size_t count, 
 		const struct txn_record parent = txn_record_decode(buf_slice(&parents));
 		decision = txn_record_follow(&decision, &parent);
 	}
+	KV_ASSERT(decision.state != TXN_LINKED || status != KV_OK);
 	/* Only sources that are no quorum can lack the lock that a delta fits. They give the old value, as they would without a lock. */
 	CLEANUP(buf_release) struct buf made = BUF_INIT;
 	if (status == KV_OK && txn_settle(record, bucket, key, &decision, &made) && made.size > 0) {
@@ -324,6 +339,7 @@ static enum kv_status take_key(struct backup_source *sources, size_t count,
 	enum kv_status status = settle(sources, count, key.bucket, key.key, &decided, &record, err);
 	if (status != KV_OK)
 		return status;
+	KV_ASSERT(!record.intent); /* a lock would be restored as part of the value */
 	uint64_t fence = MAX(record.fence, copies.fence);
 	if (version_at_most(copies.newest.ver, copies.drop))
 		record = (struct record){.tombstone = true, .org = copies.drop};
@@ -340,6 +356,7 @@ static enum kv_status take_key(struct backup_source *sources, size_t count,
 	if (record.tombstone)
 		record = (struct record){.tombstone = true, .fence = record.fence};
 	uint64_t ttl_ms = record.tombstone ? 0 : record.expires_ms - at_ms;
+	KV_ASSERT(record.tombstone || (ttl_ms != 0) == expires); /* 0 would keep the value for ever */
 	return take(arg, &key, &record, ttl_ms) ? KV_OK : error_set(err, KV_CLOSED, "interrupted");
 }
 
@@ -367,16 +384,21 @@ enum kv_status backup_merge(struct backup_source *sources, size_t count, backup_
 	enum kv_status status = backup_deletions_load(&deletions, sources, count, err);
 	for (size_t i = 0; i < count && status == KV_OK; i++) {
 		struct backup_source *s = &sources[i];
+		KV_ASSERT(s->map && s->drops);
+		KV_ASSERT(!s->scan);
 		status = store_scan_open(s->store, STORE_DATA, slice_of(NULL, 0), slice_of(NULL, 0), &s->scan);
 		if (status == KV_OK)
 			status = backup_waiting_open(&s->waiting, s->store, s->map->desc.partitions);
 		status = status == KV_OK ? next_row(s, err) : unreadable(s, status, err);
 	}
 	while (status == KV_OK) {
-		buf_clear(&key);
-		buf_append_slice(&key, least_key(sources, count));
-		if (key.size == 0)
+		struct slice next = least_key(sources, count);
+		if (next.size == 0)
 			break;
+		/* Otherwise the copies of one key would be judged apart. */
+		KV_ASSERT(slice_compare(buf_slice(&key), next) < 0);
+		buf_clear(&key);
+		buf_append_slice(&key, next);
 		status = take_key(sources, count, &deletions, buf_slice(&key), now_ms, take, arg, err);
 		if (status == KV_OK)
 			status = pass(sources, count, buf_slice(&key), err);

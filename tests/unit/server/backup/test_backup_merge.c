@@ -431,6 +431,28 @@ static void a_rescued_write_replaces_an_older_value_under_a_newer_version(void *
 	assert_merged(f, "9/{t}a=rescued@0 #7 9/{t}later=kept@0 ");
 }
 
+/** A strong operation on NODE has stored the value with ORIGIN again, under the version 100. */
+static void put_renewed(struct fixture *f, node_id node, const char *key, uint64_t origin, const char *value)
+{
+	put_at(f, node, &(struct keyspace_key){.leaf = 3, .bucket = 9, .key = slice_str(key)},
+	       (struct record){.ver = {100, 1}, .org = {origin, 1}, .strong = true, .value = slice_str(value)});
+}
+
+static void an_eventual_write_that_is_yet_to_be_rescued_lands_too(void **state)
+{
+	struct fixture *f = *state;
+	put_renewed(f, 0, "a", 10, "old");
+	put_record(f, 1, "a", 20, "acknowledged", 0);
+	put_renewed(f, 0, "deleted", 10, "old");
+	put_record(f, 1, "deleted", 20, NULL, 0);
+	put_renewed(f, 0, "later", 30, "kept");
+	put_record(f, 1, "later", 20, "replaced", 0);
+	put_renewed(f, 0, "sealed", 10, "kept");
+	put_record(f, 1, "sealed", 14, "from an outdated part", 0);
+	put_drop_floor(f, 0, 15);
+	assert_merged(f, "9/a=acknowledged@0 9/later=kept@0 9/sealed=kept@0 ");
+}
+
 static void the_latest_held_or_rescued_write_of_any_node_lands(void **state)
 {
 	struct fixture *f = *state;
@@ -458,6 +480,7 @@ int main(void)
 		WITH_STORES(what_a_node_has_of_partitions_that_are_not_its_own_does_not_count),
 		WITH_STORES(the_highest_fencing_token_is_taken_and_outlives_its_value),
 		WITH_STORES(a_rescued_write_replaces_an_older_value_under_a_newer_version),
+		WITH_STORES(an_eventual_write_that_is_yet_to_be_rescued_lands_too),
 		WITH_STORES(the_latest_held_or_rescued_write_of_any_node_lands),
 		WITH_STORES(a_damaged_record_names_its_source),
 		WITH_STORES(a_majority_of_every_partition_is_told_from_less),
