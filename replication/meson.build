@@ -3,6 +3,7 @@ replication_sources = files(
   'explain.c',
   'hello.c',
   'inbox.c',
+  'invariants.c',
   'node_core.c',
   'request.c',
 )

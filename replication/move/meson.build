@@ -3,5 +3,6 @@ replication_sources += files(
   'leaving.c',
   'move.c',
   'move_copy.c',
+  'move_invariants.c',
   'move_source.c',
 )

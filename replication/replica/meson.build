@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 replication_sources += files(
   'acceptor.c',
+  'acceptor_invariants.c',
   'ahead.c',
   'answer.c',
   'ledger.c',

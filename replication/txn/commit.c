@@ -629,3 +629,52 @@ void commit_start_group(struct node_core *core, struct ilist *waiting)
 	line_open(core, &c->line, c->keys, waiting);
 	begin_attempt(core, c);
 }
+
+/* ---- invariants ---- */
+
+static const char *broken_in_members(const struct commit *c)
+{
+	uint32_t count = 0, linking = 0;
+	for (const struct txn *txn = first_member(c); txn; txn = next_member(c, txn)) {
+		if (txn->commit != c || (!c->is_group && c->keys != &txn->steps))
+			return "a transaction is a member of the commit that has its keys";
+		if (txn->deadline_us > c->deadline_us || txn->bound > c->bound)
+			return "a commit has the latest deadline and the highest bound of its members";
+		count++;
+		linking += txn->linking;
+	}
+	if (linking != c->linking || (!c->is_group && (count > 1 || linking > 0)))
+		return "only a group has several members, and it counts those that are being linked";
+	return NULL;
+}
+
+static const char *broken_in_attempt(const struct commit *c)
+{
+	if (c->stage == COMMIT_PAUSED || ilist_is_empty(&c->members))
+		return NULL;
+	if (version_at_most(c->name.attempt, c->dead))
+		return "an attempt is above those that cannot commit";
+	if (c->stage == COMMIT_LOCKING)
+		return NULL;
+	if (c->linking > 0 || (c->stage == COMMIT_PROPOSED && c->pending > 0))
+		return "a decision is proposed only when all keys are locked, and all parts and members linked";
+	if (c->mark.yield)
+		return "an attempt that has all its locks yields to no other";
+	if (c->keys->key_count > 0 && c->keys->keys[c->keys->key_count - 1].now.next.hlc <= c->bound)
+		return "a lock is above the bound of its transaction";
+	return NULL;
+}
+
+const char *commits_broken_invariant(const struct node_core *core)
+{
+	const struct ilist *all = &core->txns->commits;
+	const char *broken = NULL;
+	size_t busy = 0;
+	for (struct ilink *l = ilist_first(all); l && !broken; l = ilist_next(all, l)) {
+		const struct commit *c = container_of(l, struct commit, link);
+		broken = broken_in_members(c);
+		broken = broken ? broken : broken_in_attempt(c);
+		busy += c->line.key_count;
+	}
+	return broken || busy == core->txns->busy.count ? broken : "each busy key has a commit that will free it";
+}

@@ -31,4 +31,7 @@ void commit_start_group(struct node_core *core, struct ilist *waiting);
 /** Leaves their transactions to txn_free_all. */
 void commit_free_all(struct node_core *core);
 
+/** The part of txns_broken_invariant (txn_invariants.h) that is about commits. */
+const char *commits_broken_invariant(const struct node_core *core);
+
 #endif

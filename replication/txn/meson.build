@@ -24,5 +24,6 @@ replication_sources += files(
   'snapshot.c',
   'steps.c',
   'txn.c',
+  'txn_invariants.c',
   'txns.c',
 )

@@ -22,7 +22,8 @@ sim_lib = static_library('sim',
   'txn/archiver.c', 'txn/clients.c', 'txn/request.c', 'txn/run.c', 'txn/token.c', 'txn/watcher.c',
   'watch/repeats.c',
   'watch/watchers.c',
-  'checkers/check_cache.c', 'checkers/check_ledger.c', 'checkers/check_marks.c', 'checkers/check_settled.c', 'checkers/maps.c',
+  'checkers/check_cache.c', 'checkers/check_invariants.c', 'checkers/check_ledger.c', 'checkers/check_marks.c',
+  'checkers/check_settled.c', 'checkers/maps.c',
   '../../client/engine/cluster_clock.c', '../../server/shard/dispatch.c',
   include_directories: root_inc, dependencies: [host_dep, verify_dep, resp_engine_dep])
 sim_dep = declare_dependency(link_with: sim_lib,
@@ -33,6 +34,8 @@ kvsim_sources = files('kvsim_main.c')
 kvsim_deps = [host_dep, verify_dep]
 
 kv_tests += {'name': 'checkers', 'suite': 'sim', 'sources': files('checkers/test_checkers.c'), 'deps': [sim_dep]}
+kv_tests += {'name': 'sim_invariants', 'suite': 'sim', 'sources': files('checkers/test_invariants.c', 'run/batch.c'), 'deps': [sim_dep],
+  'timeout': 180}
 kv_tests += {'name': 'sim_shrink', 'suite': 'sim', 'sources': files('run/test_shrink.c'), 'deps': [sim_dep]}
 kv_tests += {'name': 'sim_costs', 'suite': 'sim', 'sources': files('run/test_costs.c'), 'deps': [sim_dep]}
 # Where rules can be broken the stories show what they are for.
@@ -87,3 +90,5 @@ kv_tests += {'name': 'sim_regions', 'suite': ['sim', 'seeds'], 'deps': [sim_dep]
   'sources': files('regions/test_sim_regions.c', 'regions/stopwatch.c', 'run/batch.c')}
 kv_tests += {'name': 'sim_founding', 'suite': 'sim', 'deps': [sim_dep], 'timeout': 300,
   'sources': files('founding/test_sim_founding.c', 'run/batch.c')}
+kv_tests += {'name': 'sim_backup', 'suite': ['sim', 'seeds'], 'deps': [sim_dep, server_dep], 'timeout': 900,
+  'sources': files('test_sim_backup.c', 'run/batch.c')}

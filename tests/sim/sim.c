@@ -8,6 +8,7 @@
 #include "replication/model/version.h"
 #include "replication/plan/placement.h"
 #include "tests/sim/checkers/check_cache.h"
+#include "tests/sim/checkers/check_invariants.h"
 #include "tests/sim/faults/faults.h"
 #include "tests/sim/node/wire.h"
 #include "tests/sim/regions/regions.h"
@@ -204,9 +205,12 @@ static void sim_dispatch(struct sim *sim, struct sim_event *event)
 	case SIM_FRAME:
 	case SIM_DISK:
 	case SIM_SYNC:
-	case SIM_TICK:
-		sim_node_handle(&sim->nodes[event->node], event);
+	case SIM_TICK: {
+		struct sim_node *n = &sim->nodes[event->node];
+		sim_node_handle(n, event);
+		check_invariants(sim, n);
 		return;
+	}
 	case SIM_ANSWER:
 		if (sim_watchers_own(event->token))
 			sim_watchers_on_answer(sim, event->token, sim_message(sim, event));
@@ -496,6 +500,7 @@ void sim_init(struct sim *sim, const struct sim_options *options)
 
 void sim_release(struct sim *sim)
 {
+	free(sim->checked_cores);
 	revert_release(sim);
 	for (uint32_t i = 0; i < sim->options.node_count; i++)
 		sim_node_release(&sim->nodes[i]);

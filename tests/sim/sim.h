@@ -91,9 +91,10 @@ struct sim {
 	struct cover cover;
 	struct verdict verdict;
 	struct costs costs;
-	bool healed;              /* no more faults begin */
-	uint32_t lost_count;      /* disks that were lost, and their identities with them */
-	bool power_awaits_answer; /* it goes with the next answer to a strong operation */
+	struct checked_core *checked_cores; /* of check_invariants.c; NULL before its first check */
+	bool healed;                        /* no more faults begin */
+	uint32_t lost_count;                /* disks that were lost, and their identities with them */
+	bool power_awaits_answer;           /* it goes with the next answer to a strong operation */
 	usec_t storm_until_us;    /* until then clients wait STORM_PATIENCE_US only before they ask again */
 	usec_t storm_patience_us; /* of the present storm */
 	uint64_t handled;         /* events */

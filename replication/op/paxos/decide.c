@@ -46,6 +46,8 @@ static int64_t update_growth(const struct op *op, const struct record *m, bool v
 bool update_change(struct node_core *core, struct op *op, const struct record *m, bool visible, uint64_t fence,
 		   struct write_effect *ret)
 {
+	KV_ASSERT(!update_is_read(op));
+	KV_ASSERT(!visible || !m->tombstone);
 	bool is_command = op->write.update.action == UPDATE_COLLECTION;
 	const struct write_context context = {.fence = fence,
 					      .now_ms = hlc_ms(core_clock(core)),
@@ -95,6 +97,7 @@ static bool update_fence_is_stable(const struct op *op)
 /** The write happened by an earlier attempt: the replicas that answered are not counted as holders, so hints follow. */
 static void update_finish_found(struct node_core *core, struct op *op, const struct fate_of *f)
 {
+	KV_ASSERT(f->fate == FATE_EFFECTIVE || f->fate == FATE_ANCESTOR);
 	op->holders = 0;
 	combine_found(core, op, f->attempt);
 	op_answer_written(core, op, f->attempt, f->result);
@@ -104,6 +107,7 @@ static void update_finish_found(struct node_core *core, struct op *op, const str
 /** An attempt is in the greatest record: it happens once that record is stable. */
 static void update_adopt(struct node_core *core, struct op *op, const struct record *m, const struct fate_of *f)
 {
+	KV_VERIFY_ASSERT(version_at_most(f->attempt, m->ver));
 	if (update_is_stable(op, m)) {
 		update_finish_found(core, op, f);
 	} else if (update_has_value(core, op, m)) {
@@ -149,6 +153,7 @@ static bool update_past_is_settled(struct node_core *core, struct op *op, const 
 void update_answer_failed(struct node_core *core, struct op *op)
 {
 	const struct record *rec = &op->best.rec;
+	KV_ASSERT(op->paxos.failure.status != KV_OK);
 	bool visible = op_judge(core, op) != SIGHT_HIDDEN;
 	struct msg *m = op_result(core, op, op->paxos.failure.status);
 	m->result.message = slice_str(op->paxos.failure.text);
@@ -172,6 +177,7 @@ void update_answer_failed(struct node_core *core, struct op *op)
 /** The condition does not hold on M. */
 static void update_refuse(struct node_core *core, struct op *op, const struct record *m, struct write_effect *c)
 {
+	KV_ASSERT(!m->intent); /* the holder of a lock may yet make the condition hold */
 	bool sent = op->paxos.attempt_count > 0 || op->paxos.traced;
 	bool stable = update_is_stable(op, m) && update_fence_is_stable(op) && !update_is_expired(op, m);
 	update_note_failure(op, c);
@@ -192,6 +198,7 @@ static void update_refuse(struct node_core *core, struct op *op, const struct re
 static void update_cancel(struct node_core *core, struct op *op, const struct record *m)
 {
 	COVER(update_cancels);
+	KV_ASSERT(!op->paxos.unknowable);
 	struct write_effect c = {.status = KV_CONDITION_FAILED, .result = RESULT_CANCELLED};
 	if (update_has_value(core, op, m))
 		update_accept(core, op, m, ACCEPT_MINE, &c);
@@ -200,6 +207,8 @@ static void update_cancel(struct node_core *core, struct op *op, const struct re
 static void update_write(struct node_core *core, struct op *op, const struct record *m)
 {
 	struct write_effect c;
+	KV_ASSERT(!op->paxos.unknowable); /* an earlier attempt may then take effect as well */
+	KV_ASSERT(!op->answered);
 	if (m->intent) {
 		if (update_has_value(core, op, m))
 			core->hooks.locked(core, op, m);
@@ -234,6 +243,7 @@ static void update_write(struct node_core *core, struct op *op, const struct rec
 
 void update_answer_read(struct node_core *core, struct op *op)
 {
+	KV_ASSERT(update_is_read(op));
 	enum op_sight sight = op_judge(core, op);
 	if (sight == SIGHT_AGAIN) {
 		update_again(core, op);
@@ -266,6 +276,11 @@ static void update_read(struct node_core *core, struct op *op, const struct reco
 
 void update_evaluate(struct node_core *core, struct op *op)
 {
+	KV_ASSERT(op->phase == PHASE_PREPARING);
+	KV_ASSERT(quorum_verdict(&op->quorum) == QUORUM_REACHED);
+	KV_ASSERT(!version_is_none(op->paxos.ballot));
+	/* A replica promises only ballots above its record. */
+	KV_VERIFY_ASSERT(version_less(op->best.rec.ver, op->paxos.ballot) || MUTANT(prepver));
 	if (op_is_for(op, FOR_HAND_OVER) && !op_hands_over_newer(op)) {
 		op_handed_over(core, op);
 		return;
