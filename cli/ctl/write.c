@@ -97,6 +97,10 @@ static void set_id(json_t *row, const struct kv_write_id *id, struct slice key)
 /** What is there, where a condition does not hold. */
 static void set_present(json_t *row, const struct kv_item *item)
 {
+	if (kv_item_refusal(item) == KV_REFUSAL_UNKNOWN) {
+		json_set(row, "present", json_null());
+		return;
+	}
 	json_set_bool(row, "present", !is_absent(item->version));
 	if (is_absent(item->version))
 		return;
@@ -138,6 +142,8 @@ int write_fail(const struct ctl *ctl, const char *key, const struct kv_error *er
 	if (err->status == KV_CONDITION_FAILED && !is_absent(item->version)) {
 		kv_version_format(item->version, version);
 		ctl_say(ctl, "%s: the current version is %s", key, version);
+	} else if (kv_item_refusal(item) == KV_REFUSAL_UNKNOWN && *key) {
+		ctl_say(ctl, "%s: the current version is unknown; kvctl get -c strong shows it", key);
 	}
 	if (ctl->strong_write && err->write.client) {
 		CLEANUP(buf_release) struct buf id = BUF_INIT;

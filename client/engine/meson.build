@@ -7,6 +7,7 @@ client_sources += files(
   'hedge.c',
   'long_poll.c',
   'pick.c',
+  'recheck.c',
   'request.c',
   'request_send.c',
   'roll_call.c',

@@ -8,6 +8,7 @@
 #include "client/engine/engine.h"
 #include "client/engine/hedge.h"
 #include "client/engine/pick.h"
+#include "client/engine/recheck.h"
 #include "client/engine/roll_call.h"
 #include "proto/keyhash.h"
 #include "proto/opcode.h"
@@ -16,6 +17,7 @@
 enum {
 	ATTEMPT_MIN_MS = 20,   /* less than this left: no try after the present one */
 	LOGIN_WAIT_MS = 10000, /* logins may add that much to the default timeout */
+	DETOURS_MAX = 3,       /* nodes that start or stop, and that one request passes by: a minority of seven */
 };
 
 #define WEAK_TRY_TEXT                                                                                              \
@@ -158,7 +160,8 @@ static void request_finish(struct request *r, bool answered_in_doubt)
 	r->at = NULL;
 	timer_clear(&e->links, &r->timer);
 	ilist_remove(&r->active);
-	ilist_push_back(&e->finished, &r->place);
+	if (!recheck_start(r))
+		ilist_push_back(&e->finished, &r->place);
 	hedge_cancel(r);
 }
 
@@ -654,9 +657,30 @@ static uint32_t check_other_regions(struct request *r, const struct link *from, 
 	return (uint32_t)(longest_us / USEC_PER_MSEC);
 }
 
+/*
+ * A node that starts or stops speaks only for itself, also with the time that it asks for. That is no sign of overload, so if
+ * another node is left to ask, R goes there at once, and it counts neither as a try nor against the budget.
+ */
+static bool take_detour(struct request *r, struct link *from, const struct answer *a)
+{
+	if ((a->status != KV_NOT_READY && a->status != KV_CLOSED) || r->tries_max == 1 ||
+	    r->detours == DETOURS_MAX || (a->in_doubt && !retry_unanswered(r->safety)))
+		return false;
+	request_mark_tried(r, from);
+	r->prefer = pick_link(r);
+	if (!r->prefer)
+		return false;
+	r->detours++;
+	r->maybe_applied |= request_is_write(r) && a->in_doubt;
+	make_ready(r);
+	return true;
+}
+
 static void refused(struct request *r, struct link *from, const struct answer *a)
 {
 	struct engine *e = r->engine;
+	if (take_detour(r, from, a))
+		return;
 	if (a->status == KV_CLOCK)
 		cluster_clock_correct(&e->clock, r->reply->msg.hlc, clock_boot_us());
 	if (!may_retry(r, a)) {

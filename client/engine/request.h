@@ -124,6 +124,7 @@ struct request {
 	uint32_t tries;                        /* answered attempts and rounds without a connection */
 	uint32_t refused_count;                /* of sent_count: the tries that a node refused */
 	uint32_t contentions;                  /* answers that others were quicker */
+	uint32_t detours;                      /* answers of nodes that start or stop */
 	uint64_t tried[(LINKS_MAX + 63) / 64]; /* a link's number a bit: not again in this round */
 };
 

@@ -182,7 +182,8 @@ void kv_config_free(struct kv_config *config);
  *   connect_timeout_ms  300        Timeout of one connection attempt, 1 to 60000. Unless it is set, requests
  *                                  go elsewhere by then, and the attempt goes on for 3 s.
  *   max_inflight        256        Requests in flight per connection, 1 to 4096. The node may lower it.
- *   retry_attempts      3          Attempts per request, including the first, 1 to 16.
+ *   retry_attempts      3          Attempts per request, including the first, 1 to 16. Above 1, passing by a
+ *                                  node that starts or stops does not count.
  *   wait_throttled      false      With "true", a request over a rate limit is retried until its timeout, however
  *                                  many attempts that takes. For bulk jobs. Scans always do so.
  *   hedge_ms            20         A get with no response after this time, or after the node's usual latency if
@@ -432,8 +433,9 @@ bool kv_item_number(const struct kv_item *item, int64_t *ret_number);
 
 /** Why a node refused a strong write of one key. Later releases may add reasons. */
 enum kv_refusal {
-	KV_REFUSAL_NONE = 0,      /* it was not refused for a reason below, or the node gave none */
-	KV_REFUSAL_UNKNOWN = 1,   /* an earlier try was refused or cancelled, and the reason was not kept */
+	KV_REFUSAL_NONE = 0, /* it was not refused for a reason below, or the node gave none */
+	KV_REFUSAL_UNKNOWN =
+		1, /* an earlier try was refused or cancelled; the reason and the version are unknown */
 	KV_REFUSAL_CONDITION = 2, /* the item has the present version, which is zero if the key is absent */
 	KV_REFUSAL_FENCE = 3,     /* a higher fencing token was used on the key */
 	KV_REFUSAL_NOT_INTEGER = 4,
@@ -454,7 +456,8 @@ enum kv_refusal kv_item_refusal(const struct kv_item *item);
  * others:
  *  - KV_OK. After a write it holds the version and the request ID.
  *  - KV_CONDITION_FAILED. It holds the current version ({0, 0} if the key is absent) and, if value.data is not
- *    NULL, the current value.
+ *    NULL, the current value. If an earlier try was refused, the library reads them again. Should that read fail,
+ *    or the condition hold by now, kv_item_refusal is KV_REFUSAL_UNKNOWN, and {0, 0} means unknown, not absent.
  *  - KV_NOT_FOUND, if a receipt was requested.
  *  - Any error, if a timeline was requested and a node responded to some attempt. Only kv_item_timeline is
  *    meaningful then.

@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "client/link/congestion.h"
+#include "client/model/options.h"
 #include "tests/support/bed.h"
 
 static struct kv_options level(enum kv_level l)
@@ -190,6 +191,42 @@ static void refusals_are_retried_at_every_level(void **state)
 		assert_true(fake_request(b.f, before).rid.seq == fake_request(b.f, before + 1).rid.seq);
 	}
 	bed_free(&b);
+}
+
+static void a_node_that_starts_or_stops_leaves_the_request_to_another_at_once(void **state)
+{
+	static const enum kv_status refusals[] = {KV_NOT_READY, KV_CLOSED};
+	struct bed b = bed_make(3, "20000");
+	for (size_t i = 0; i < 2 * ARRAY_SIZE(refusals); i++) {
+		/* It asks for more time than there is. */
+		struct fake_step step = {
+			.action = FAKE_STATUS, .status = refusals[i / 2], .retry_after_ms = 30000, .count = 1};
+		uint32_t before = fake_request_count(b.f);
+		fake_script(b.f, fake_owner(b.f, "w"), step);
+		assert_int_equal(put(&b, i % 2 ? KV_LEVEL_STRONG : KV_LEVEL_EVENTUAL, "w", "v"), KV_OK);
+		assert_int_equal(fake_request_count(b.f), before + 2);
+		assert_int_not_equal(fake_request(b.f, before + 1).node, fake_request(b.f, before).node);
+	}
+	bed_free(&b);
+}
+
+static void the_level_available_is_eventual_with_acks_any_and_leaves_conditions_strong(void **state)
+{
+	struct kv_config *config = kv_config_new();
+	struct kv_options given = level(KV_LEVEL_AVAILABLE), o;
+	for (int configured = 0; configured < 2; configured++) {
+		assert_int_equal(options_complete(config, OP_PUT, &given, &o, NULL), KV_OK);
+		assert_true(o.level == KV_LEVEL_EVENTUAL && o.acks == KV_ACKS_ANY);
+		assert_int_equal(options_complete(config, OP_ADD, &given, &o, NULL), KV_OK);
+		assert_int_equal(o.level, KV_LEVEL_STRONG);
+		given.acks = KV_ACKS_ALL;
+		assert_int_equal(options_complete(config, OP_PUT, &given, &o, NULL),
+				 configured ? KV_OK : KV_INVALID);
+		assert_int_equal(kv_config_set(config, "level", "available", NULL), KV_OK);
+		given = level(KV_LEVEL_DEFAULT);
+	}
+	assert_int_equal(o.acks, KV_ACKS_ALL);
+	kv_config_free(config);
 }
 
 static void a_refusal_that_stays_is_told_after_the_last_attempt(void **state)
@@ -765,6 +802,8 @@ int main(void)
 		cmocka_unit_test(a_strong_write_whose_connection_was_lost_is_sent_again_as_the_same),
 		cmocka_unit_test(a_read_whose_connection_was_lost_goes_to_another_replica),
 		cmocka_unit_test(refusals_are_retried_at_every_level),
+		cmocka_unit_test(a_node_that_starts_or_stops_leaves_the_request_to_another_at_once),
+		cmocka_unit_test(the_level_available_is_eventual_with_acks_any_and_leaves_conditions_strong),
 		cmocka_unit_test(a_refusal_that_stays_is_told_after_the_last_attempt),
 		cmocka_unit_test(a_node_that_asks_for_more_time_than_there_is_ends_the_request),
 		cmocka_unit_test(final_answers_and_doubt_of_eventual_writes_are_not_retried),
