@@ -295,6 +295,14 @@ static void note_versions(const struct request *r)
 		const struct txn_step *step = &txn->steps[first + i];
 		session_note(r->session, session_key_hash(step->bucket, step->key), told->results[i].version);
 	}
+	/* The versions of its writes are lost too, and what the session has of those keys is older. */
+	bool lost = r->error.status == KV_OK && r->reply->msg.result.update.lost;
+	hlc_t before = r->reply->msg.hlc + hlc_from_ms(HLC_LIMIT_AHEAD_MS);
+	for (uint32_t i = 0; lost && i < txn->count; i++) {
+		const struct txn_step *step = &txn->steps[i];
+		if (step->kind == STEP_UPDATE)
+			session_forget(r->session, session_key_hash(step->bucket, step->key), before);
+	}
 }
 
 /** The item of a request that has ended. The message of a failed transaction gets its step and key. */

@@ -77,13 +77,18 @@ static bool may_be_outdated(const struct kv_session *s, struct version ver, uint
 	return s->evictions != since && !session_is_newer(ver, s->evicted);
 }
 
-static void evict(struct kv_session *s)
+static void count_eviction(struct kv_session *s, struct version ver)
 {
-	if (session_is_newer(s->entries[0].ver, s->evicted))
-		s->evicted = s->entries[0].ver;
-	remove_at(s, 0);
+	if (session_is_newer(ver, s->evicted))
+		s->evicted = ver;
 	s->evictions++;
 	s->overflowed = true;
+}
+
+static void evict(struct kv_session *s, uint32_t at)
+{
+	count_eviction(s, s->entries[at].ver);
+	remove_at(s, at);
 }
 
 /* Under the lock. */
@@ -97,7 +102,7 @@ static void note(struct kv_session *s, struct session_entry entry, uint64_t sinc
 	} else if (may_be_outdated(s, entry.ver, since)) {
 		return;
 	} else if (s->count == SESSION_ENTRIES_MAX) {
-		evict(s);
+		evict(s, 0);
 	}
 	s->entries[s->count++] = entry;
 	KV_ASSERT(s->count <= SESSION_ENTRIES_MAX);
@@ -114,6 +119,16 @@ void session_note(struct kv_session *session, uint64_t key_hash, struct version 
 		return;
 	pthread_mutex_lock(session->lock);
 	note(session, (struct session_entry){.key_hash = key_hash, .ver = ver}, SESSION_SINCE_EVER);
+	pthread_mutex_unlock(session->lock);
+}
+
+void session_forget(struct kv_session *session, uint64_t key_hash, hlc_t before)
+{
+	pthread_mutex_lock(session->lock);
+	uint32_t at = find(session, key_hash);
+	if (at < session->count)
+		evict(session, at);
+	count_eviction(session, (struct version){.hlc = before, .id = UINT64_MAX});
 	pthread_mutex_unlock(session->lock);
 }
 

@@ -47,6 +47,12 @@ uint64_t session_evictions(struct kv_session *session);
 void session_note(struct kv_session *session, uint64_t key_hash, struct version ver);
 
 /**
+ * The session has written that key, at a version that it does not know but which is not later than BEFORE. The key counts as
+ * evicted.
+ */
+void session_forget(struct kv_session *session, uint64_t key_hash, hlc_t before);
+
+/**
  * Notes all that TOKEN has, but for keys that were evicted since and may have been seen newer: it is no older than what the
  * session had seen when session_evictions gave SINCE. False, and nothing is noted, if it is none; an empty one is nothing.
  */

@@ -2,9 +2,13 @@
 /* kv_update against real nodes. */
 #include "tests/cluster/harness.h"
 
+#include <kv/catalog.h>
+#include <kv/txn.h>
 #include <kv/update.h>
 #include <stdatomic.h>
 
+#include "proto/keyhash.h"
+#include "proto/session_token.h"
 #include "tests/cluster/cluster.h"
 
 static struct kv_item item;
@@ -144,12 +148,98 @@ static void every_refused_write_has_a_reason(void **state)
 	kv_item_release(&item);
 }
 
+static void a_repeated_refusal_reports_what_the_key_has(void **state)
+{
+	struct cluster *c = cluster_new(&(struct cluster_options){.partitions = 16});
+	struct kv_options o = KV_OPTIONS_INIT;
+	struct kv_update set = KV_UPDATE_INIT(KV_UPDATE_SET);
+	struct kv_write_id id;
+	set.value = kv_slice_str("old");
+	assert_int_equal(run(c, NULL, &set), KV_OK);
+	const struct kv_version current = item.version;
+	o.if_absent = true;
+	o.write = &id;
+	for (int as_update = 0; as_update < 2; as_update++) {
+		assert_int_equal(kv_write_id_new(c->client, 0, &id, NULL), KV_OK);
+		for (id.attempt = 0; id.attempt < 3; id.attempt++) {
+			if (as_update)
+				assert_int_equal(run(c, &o, &set), KV_CONDITION_FAILED);
+			else
+				refusal_of_put(c, &o);
+			assert_int_equal(kv_version_compare(item.version, current), 0);
+			assert_int_equal(kv_item_refusal(&item), KV_REFUSAL_CONDITION);
+			assert_int_equal(kv_item_existed(&item), as_update);
+			assert_value("old");
+		}
+	}
+	/* The key that made it fail is gone, so nothing that is there now explains the refusal. */
+	struct kv_options strong = KV_OPTIONS_INIT;
+	strong.level = KV_LEVEL_STRONG;
+	assert_int_equal(kv_del(c->client, &strong, kv_slice_str("k"), NULL, NULL), KV_OK);
+	assert_int_equal(run(c, &o, &set), KV_CONDITION_FAILED);
+	assert_true(kv_item_refusal(&item) == KV_REFUSAL_UNKNOWN && kv_item_is_lost(&item));
+	kv_item_release(&item);
+}
+
+static struct session known_of(struct kv_session *session, uint32_t bucket, const char *key)
+{
+	uint8_t token[KV_SESSION_TOKEN_SIZE_MAX];
+	struct session known;
+	const char *why;
+	struct slice bytes = slice_of(token, kv_session_export(session, token));
+	assert_int_equal(session_decode(bytes, session_key_hash(bucket, slice_str(key)), &known, &why), KV_OK);
+	return known;
+}
+
+static void a_session_forgets_older_versions_when_the_results_of_its_commit_are_lost(void **state)
+{
+	static const char large[100000];
+	struct cluster *c = cluster_new(&(struct cluster_options){.partitions = 16});
+	struct kv_bucket_policy policy = KV_BUCKET_POLICY_INIT;
+	struct kv_options o = KV_OPTIONS_INIT;
+	struct kv_write_id id;
+	policy.strong_writes = 1;
+	assert_int_equal(kv_bucket_create(c->client, "bank", &policy, 0, &o.bucket, NULL), KV_OK);
+	o.level = KV_LEVEL_STRONG;
+	assert_int_equal(kv_put(c->client, &o, kv_slice_str("large"), kv_slice_of(large, sizeof large), NULL, NULL),
+			 KV_OK);
+	struct kv_session *session = o.session = kv_session_new();
+	assert_int_equal(kv_put(c->client, &o, kv_slice_str("k"), kv_slice_str("old"), NULL, NULL), KV_OK);
+
+	/* The first try, whose response the session never gets. */
+	struct kv_txn *txn = kv_txn_new();
+	kv_txn_get(txn, o.bucket, kv_slice_str("large"));
+	kv_txn_put(txn, o.bucket, kv_slice_str("k"), kv_slice_str("new"), 0);
+	assert_int_equal(kv_write_id_new(c->client, 0, &id, NULL), KV_OK);
+	o.write = &id;
+	o.session = NULL;
+	assert_int_equal(kv_txn_commit(c->client, &o, txn, NULL, NULL), KV_OK);
+	id.attempt = 1;
+	o.session = session;
+	assert_int_equal(kv_txn_commit(c->client, &o, txn, &item, NULL), KV_OK);
+	assert_true(kv_item_is_lost(&item));
+	kv_txn_free(txn);
+	kv_item_release(&item);
+
+	/* With such a token a node asks all replicas. */
+	struct session known = known_of(session, o.bucket, "k");
+	assert_true(known.overflowed && known.seen.hlc == 0);
+	o.write = NULL;
+	o.level = KV_LEVEL_SESSION;
+	assert_int_equal(kv_get(c->client, &o, kv_slice_str("k"), &item, NULL), KV_OK);
+	assert_value("new");
+	kv_item_release(&item);
+	kv_session_free(session);
+}
+
 int main(int argc, char **argv)
 {
 	static const struct CMUnitTest tests[] = {
 		harness_test(updates_compare_return_and_report_a_lost_value),
 		harness_test(an_asynchronous_update_copies_its_arguments),
 		harness_test(every_refused_write_has_a_reason),
+		harness_test(a_repeated_refusal_reports_what_the_key_has),
+		harness_test(a_session_forgets_older_versions_when_the_results_of_its_commit_are_lost),
 	};
 	return harness_run(argc, argv, "update", tests);
 }
