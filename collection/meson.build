@@ -34,6 +34,7 @@ collection_sources = files(
   'sieve.c',
   'stream.c',
   'stream_call.c',
+  'stream_check.c',
   'stream_mend.c',
   'stream_row.c',
   'tree.c',

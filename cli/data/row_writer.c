@@ -14,6 +14,7 @@
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
+#include "collection/stream_check.h"
 
 enum { ERRORS_SHOWN = 20, KEY_SHOWN = 64, WAKE_MS = 100, LEVEL_OF_TTL_NEVER = 4 };
 
@@ -51,6 +52,7 @@ struct joined {
 	bool overflowed;       /* no put can take it */
 	struct ticket *ticket; /* then, unless its items are not needed */
 	struct staging staging;
+	struct stream_check check;
 };
 
 struct row_writer {
@@ -377,15 +379,20 @@ static void send_whole(struct ticket *ticket, const struct row *row)
 
 /* ---- Collections in parts ---- */
 
-/** Drops the collection whose parts were arriving, if there is one. */
-static void abandon_parts(struct row_writer *w)
+static void release_parts(struct joined *j)
+{
+	coll_builder_release(&j->builder);
+	stream_check_release(&j->check);
+	row_release(&j->row);
+	*j = (struct joined){0};
+}
+
+/** Drops the collection whose parts were arriving. */
+static void refuse_parts(struct row_writer *w, const char *why)
 {
 	struct joined *j = &w->joined;
 	struct kv_error err = {.status = KV_INVALID};
-	if (!j->row.more)
-		return;
-	snprintf(err.message, sizeof err.message, "part %u of the collection is missing, so none of it was stored",
-		 j->row.part + 1);
+	snprintf(err.message, sizeof err.message, "%.*s", (int)sizeof err.message - 1, why);
 	if (j->ticket)
 		staging_end(&j->staging);
 	pthread_mutex_lock(&w->lock);
@@ -394,9 +401,26 @@ static void abandon_parts(struct row_writer *w)
 	if (j->ticket)
 		give_back(w, j->ticket);
 	pthread_mutex_unlock(&w->lock);
-	coll_builder_release(&j->builder);
-	row_release(&j->row);
-	*j = (struct joined){0};
+	release_parts(j);
+}
+
+static void abandon_parts(struct row_writer *w)
+{
+	struct error why;
+	if (!w->joined.row.more)
+		return;
+	error_set(&why, KV_INVALID, "part %u of the collection is missing, so none of it was stored",
+		  w->joined.row.part + 1);
+	refuse_parts(w, why.message);
+}
+
+/** Adds ROW, from LINE, to CHECK. False if it ends a stream whose groups do not fit together. Only a file can have been edited. */
+static bool is_sound(struct stream_check *check, const struct row *row, uint64_t line, struct error *why)
+{
+	if (line == 0 || row->type != VALUE_STREAM || row->tombstone)
+		return true;
+	stream_check_add(check, buf_slice(&row->value));
+	return row->more || stream_check_finish(check, why) == KV_OK;
 }
 
 static void add_part(struct row_writer *w, const struct row *row)
@@ -437,20 +461,23 @@ static void end_parts(struct row_writer *w)
 		else
 			send_whole(ticket_for(w, &j->row, j->line), &j->row);
 	}
-	coll_builder_release(&j->builder);
-	row_release(&j->row);
-	*j = (struct joined){0};
+	release_parts(j);
 }
 
 void row_writer_send(struct row_writer *w, const struct row *row, uint64_t line)
 {
 	struct joined *j = &w->joined;
+	struct error why;
 	KV_ASSERT(row->part == 0 || (w->mode != ROW_WRITER_MIRROR && !row->tombstone));
 	if (row->part != j->row.part + 1 || row->type != j->row.type || row->bucket != j->row.bucket ||
 	    !slice_equal(buf_slice(&row->key), buf_slice(&j->row.key)))
 		abandon_parts(w);
 	if (row->part == 0) {
-		send_whole(ticket_for(w, row, line), row);
+		CLEANUP(stream_check_release) struct stream_check check = {0};
+		if (is_sound(&check, row, line, &why))
+			send_whole(ticket_for(w, row, line), row);
+		else
+			row_writer_reject(w, line, 1, "not stored", &why);
 		return;
 	}
 	if (row->part == 1) {
@@ -464,6 +491,10 @@ void row_writer_send(struct row_writer *w, const struct row *row, uint64_t line)
 		return;
 	}
 	j->row.part = row->part;
+	if (!is_sound(&j->check, row, line, &why)) {
+		refuse_parts(w, why.message);
+		return;
+	}
 	add_part(w, row);
 	struct coll_item item;
 	for (struct coll_iter it = coll_iter_of(row->type, buf_slice(&row->value)); coll_iter_next(&it, &item);)

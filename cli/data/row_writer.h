@@ -36,7 +36,7 @@ struct row_writer;
 struct row_writer *row_writer_new(struct ctl *ctl, const struct kv_options *options, enum row_writer_mode mode,
 				  enum row_writer_window window);
 
-/** Copies ROW, whose bucket is a number, and waits for room in the window. LINE is for messages; 0: none. */
+/** Copies ROW, whose bucket is a number, and waits for room in the window. LINE is its place in a file, or 0. */
 void row_writer_send(struct row_writer *w, const struct row *row, uint64_t line);
 
 /** PART of WHOLE of the source has been read, in any measure. WHOLE 0: not known. */

@@ -9,6 +9,7 @@ ROUNDS of random commands are compared with Redis on each node.
 import contextlib
 import glob
 import itertools
+import json
 import os
 import random
 import sys
@@ -245,6 +246,29 @@ def groups_survive_export_backup_archive_and_standby(c):
         contains(new.run('load', '-', *WHERE, stdin=rows.replace(b'added":110', b'added":-1'))[2], 'counters must')
 
 
+def a_load_refuses_a_stream_whose_objects_do_not_fit_together(c):
+    whole = [['1-0', ['f', 'v']], {'max_deleted': '0-0', 'entries_added': 1},
+             {'group': 'g', 'last_delivered': '1-0', 'entries_read': 1}, {'group': 'g', 'consumer': 'c', 'seen_ms': 1},
+             {'group': 'g', 'consumer': 'c', 'pending': '1-0', 'delivered_ms': 1, 'deliveries': 1},
+             {'group': 'g', 'consumer': 'c', 'owns': '1-0'}]
+
+    def load(items):
+        """As one row, and in parts."""
+        rows = [{'key': 'edited', 'value': items}, {'key': 'parts', 'value': items[3:], 'part': 1, 'more': True},
+                {'key': 'parts', 'value': items[:3], 'part': 2}]
+        return c.run('load', '-', *WHERE, stdin=''.join(json.dumps({**row, 'type': 'stream'}) + '\n'
+                                                        for row in rows).encode())
+
+    with connect(c) as r:
+        edits = [(whole[:at] + whole[at + 1:], why)
+                 for at, why in enumerate(['entries_added', 'last_delivered', 'seen_ms', 'owns', 'owns'], 1)]
+        for items, why in [*edits, (whole[:-1] + [{**whole[-1], 'owns': '2-0'}], 'owns')]:
+            code, _, talk = load(items)
+            equal((code, talk.count(f'"{why}"'), r('EXISTS', 'edited', 'parts')), (2, 2, ':0'))
+        equal([load(whole)[0], r('XACK', 'edited', 'g', 1), r('XACK', 'parts', 'g', 1), r('DEL', 'edited', 'parts')],
+              [0, ':1', ':1', ':2'])
+
+
 def a_follower_sees_the_changes_that_redis_does_not_announce(c):
     with redis_server(c) as (source, address), another(c) as new, connect(new) as copy:
         fill(source, 7500)  # its groups span two parts
@@ -268,6 +292,7 @@ TESTS = [the_replies_are_those_of_redis,
          an_entry_wakes_one_consumer_of_each_group_and_is_not_idle_yet,
          waiters_learn_that_their_group_is_gone,
          groups_survive_export_backup_archive_and_standby,
+         a_load_refuses_a_stream_whose_objects_do_not_fit_together,
          a_follower_sees_the_changes_that_redis_does_not_announce,
          no_job_is_lost_or_new_twice_while_nodes_die]
 
