@@ -129,6 +129,16 @@ static enum kv_status check_landing(const struct node_core *core, const struct m
 	return status == KV_OK ? check_strong(m, /* is_landing= */ true, ret_text) : status;
 }
 
+/** True if the value of M may be larger than limits.value_size. */
+static bool may_exceed_limit(const struct node_core *core, const struct msg *m)
+{
+	const struct msg_request *r = &m->request;
+	enum stored_kind kind = stored_kind_of_key(r->bucket, r->key);
+	if (kind == STORED_STAGING && write_action(m->opcode, r) == UPDATE_COLLECTION)
+		return r->value.size <= (size_t)core->config.value_size_max + STAGING_SLACK_SIZE;
+	return kind == STORED_DELETION_LIST || write_is_unlimited(r->key, r->type, r->value);
+}
+
 /** What is wrong with the request itself: KV_OK if nothing. */
 static enum kv_status check_request(const struct node_core *core, const struct msg *m, const char **ret_text)
 {
@@ -161,8 +171,7 @@ static enum kv_status check_request(const struct node_core *core, const struct m
 		return KV_INVALID;
 	}
 	if (!core_value_fits(core, r->bucket, r->type, slice_of(r->value.data, r->value.size - compared)) &&
-	    !write_is_unlimited(r->key, r->type, r->value) &&
-	    stored_kind_of_key(r->bucket, r->key) != STORED_DELETION_LIST) {
+	    !may_exceed_limit(core, m)) {
 		*ret_text = "the value is larger than this node's limit (limits.value_size)";
 		return KV_TOO_LARGE;
 	}

@@ -4,6 +4,7 @@
 #include "base/klog.h"
 #include "proto/codec.h"
 #include "proto/opcode.h"
+#include "schema/hidden_key.h"
 #include "server/link/conn.h"
 #include "server/sys/address.h"
 
@@ -19,6 +20,17 @@ static struct frame_limits limits_of(const struct conn *c)
 	if (c->kind == HELLO_PEER)
 		return FRAME_LIMITS_OPEN(PAGE_SIZE_MAX);
 	return FRAME_LIMITS_OPEN(c->set->config.value_size_max);
+}
+
+/** An UPDATE may be for a staging key. The core refuses one of that size for any other. */
+static enum frame_error decode_header(const struct conn *c, const uint8_t *data, struct frame_header *ret)
+{
+	struct frame_limits limits = limits_of(c);
+	enum frame_error error = frame_header_decode(data, &limits, ret);
+	if (error != FRAME_TOO_LARGE || ret->opcode != OP_UPDATE || c->state == CONN_HELLO)
+		return error;
+	limits.value_max = MIN(limits.value_max + STAGING_SLACK_SIZE, VALUE_SIZE_MAX);
+	return frame_header_decode(data, &limits, ret);
 }
 
 /** A header that is no good. Returns how many of the bytes at hand are done with. */
@@ -117,9 +129,8 @@ static size_t take_one(struct conn *c, const uint8_t *data, size_t size)
 	c->need = FRAME_HEADER_SIZE;
 	if (size < FRAME_HEADER_SIZE)
 		return 0;
-	struct frame_limits limits = limits_of(c);
 	struct frame_header header;
-	enum frame_error error = frame_header_decode(data, &limits, &header);
+	enum frame_error error = decode_header(c, data, &header);
 	if (error != FRAME_OK)
 		return take_bad_header(c, error, &header, size);
 	c->need = frame_size(&header);
@@ -166,12 +177,11 @@ static void forget_input(struct conn *c)
 /** No memory for the frame that begins with what is kept and DATA: refuses the request and skips its body. */
 static void refuse_frame(struct conn *c, const uint8_t *data, size_t size)
 {
-	struct frame_limits limits = limits_of(c);
 	struct frame_header header;
 	size_t have = c->in.size + size;
 	const uint8_t *start = c->in.size ? c->in.data : data;
 	bool known = (c->in.size ? c->in.size : size) >= FRAME_HEADER_SIZE &&
-		     frame_header_decode(start, &limits, &header) == FRAME_OK;
+		     decode_header(c, start, &header) == FRAME_OK;
 	if (!known || have > frame_size(&header)) {
 		conn_send_error(c, 0, 0, KV_OVERLOADED, "out of memory for input buffers; reconnect later");
 		conn_finish(c);

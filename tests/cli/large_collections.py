@@ -320,6 +320,19 @@ def a_command_that_changes_no_item_still_sets_its_ttl_and_token(c):
             equal(int(c.must('ttl', key, *where)) > 3_000_000, True)
 
 
+def the_largest_items_that_a_command_can_add_are_loaded_again(c):
+    with another(c) as new, Connection(addresses(new)[0]) as r:
+        equal(r('ZADD', 'zset', 0, 'y' * 40_000), ':1')
+        for words in ('XADD', 'stream', '*', 'f'), ('XADD', 'stream', 'MAXLEN', 1, '*', 'f'), ('ZADD', 'zset', '.1'):
+            wait_for('pages', lambda words=words: any(str(r(*words, 'x' * size))[0] != '-'
+                                                      for size in range(65_536, 65_490, -1)))
+            rows = new.must('export', '--bucket', 'redis', *SLOW)
+            r('DEL', 'stream', 'zset')
+            new.must('load', '-', '--bucket', 'redis', *SLOW, stdin=rows)
+            equal(sorted(new.must('export', '--bucket', 'redis', *SLOW).splitlines()) == sorted(rows.splitlines()), True)
+        fails(new, TOO_LARGE, 'limits.value_size', 'do', 'SADD', 'set', 'x' * 65_536, '--bucket', 'redis', *SLOW)
+
+
 def parts_arrive_together_or_not_at_all(c):
     items = [f'{i:03}' + 'x' * 30_000 for i in range(600)]  # above 16 MiB, so that the load has to stream
     rows = [{'key': 'list', 'type': 'list', 'part': i + 1, 'more': i < 29, 'value': items[20 * i:20 * i + 20],
@@ -405,6 +418,7 @@ def main(kvctl, kvd):
                           kvctl_and_the_library_run_commands, each_item_goes_to_one_waiter,
                           an_export_and_a_backup_hold_one_state_of_a_busy_collection,
                           an_archive_and_a_standby_do_too, parts_arrive_together_or_not_at_all,
+                          the_largest_items_that_a_command_can_add_are_loaded_again,
                           a_standby_that_is_promoted_within_a_mark_has_whole_collections,
                           an_earlier_archiver_gets_the_whole_value_or_a_clear_status,
                           a_command_that_changes_no_item_still_sets_its_ttl_and_token,
