@@ -90,6 +90,20 @@ def a_block_has_a_reply_for_each_of_many_deletes_and_obeys_watch(c):
         equal(r('KEYS', 'b*'), [])
 
 
+def a_script_deletes_many_keys_in_two_databases_without_a_name(c):
+    script = f"""local n = 0
+        for db = 4, 5 do
+            redis.call('SELECT', db)
+            for i = 0, {COUNT} do n = n + redis.call('DEL', 'u' .. i) end
+        end
+        return n"""
+    with connect(c) as r:
+        for database in 4, 5:
+            equal(r.pipeline([['SELECT', database], ['SET', 'u0', 1], ['SET', f'u{COUNT}', 1]]), ['+OK'] * 3)
+        equal(r.pipeline([['SELECT', 4], ['EVAL', script, 0], ['KEYS', '*'], ['SELECT', 5], ['KEYS', '*']])[1:],
+              [':4', [], '+OK', []])
+
+
 def a_script_reads_each_of_many_keys_before_it_deletes_it(c):
     script = DELETE.replace('n = n +', "n = n + redis.call('exists', unpack(keys)) +") + 'return n'
     with connect(c) as r:
@@ -189,6 +203,7 @@ def listing_and_deleting_need_grants_and_lists_cannot_be_forged(c):
 TESTS = [keys_and_scan_see_the_writes_of_their_script,
          a_script_deletes_many_keys_in_a_full_bucket_and_sees_that,
          a_block_has_a_reply_for_each_of_many_deletes_and_obeys_watch,
+         a_script_deletes_many_keys_in_two_databases_without_a_name,
          a_script_reads_each_of_many_keys_before_it_deletes_it,
          single_deletes_get_their_true_replies_although_they_are_answered_ahead,
          a_script_that_empties_an_index_wins_against_its_writers_while_a_node_is_down,

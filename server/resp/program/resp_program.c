@@ -9,6 +9,7 @@
 #include "server/resp/program/resp_series.h"
 #include "server/resp/session/resp_audience.h"
 #include "server/resp/session/resp_gate.h"
+#include "server/resp/session/resp_naming.h"
 #include "server/resp/shared/resp_scripts.h"
 #include "server/resp/shared/resp_share.h"
 
@@ -255,10 +256,23 @@ static void extend_time(struct resp_program *p, const struct resp_view *view)
 	p->a.extra_us = extra_us;
 }
 
+/** A deletion list takes only keys of named buckets, so the naming of a database cannot wait for the commit. */
+static bool awaits_name(struct resp_program *p, struct resp_view *view)
+{
+	const struct resp_call *command = p->a.command;
+	if (!view->deletions || !command->op.events || command->failed || !(command->command->flags & RESP_WRITE) ||
+	    !resp_naming_delays(p->call, command->bucket, NEED_WRITE_LOCKS))
+		return false;
+	view->retry_us = resp_engine_now_us(view->engine) + RESP_FLUSH_PAUSE_US;
+	return true;
+}
+
 static enum resp_progress evaluate_command(struct resp_program *p, struct resp_view *view)
 {
 	struct resp_call *command = p->a.command;
 	enum resp_progress progress = PROGRESS_ENDED;
+	if (awaits_name(p, view))
+		return PROGRESS_VOID;
 	if (command->op.events && !command->failed) {
 		swap_settings(p);
 		progress = resp_steps_run(&command->op, view);
