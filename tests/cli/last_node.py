@@ -127,6 +127,27 @@ def a_client_that_chooses_only_its_database_fills_and_invalidates_a_cache(c):
         expires_at_the_given_time(r)
 
 
+def a_write_over_its_rate_limit_is_told_so_and_keeps_its_connection(c):
+    for choice in 'default', 'strong':
+        with selected(c, 'limited') as r:
+            replies = r.pipeline([['KV.CONSISTENCY', choice], *[[*ANY, 'SET', 'k', 1]] * 100])
+            equal({reply[:24] for reply in replies} - {'+OK'}, {'-TRYAGAIN bucket limited'})
+            equal(r('PING'), '+PONG')
+
+
+def a_handshake_before_select_keeps_its_connection_unless_it_reads_a_strong_key(c):
+    """That of StackExchange.Redis 2.8, without and with its tie-breaker."""
+    handshake = [words.split() for words in ('CLIENT SETNAME app', 'CLIENT ID', 'CONFIG GET databases', 'INFO replication',
+                                             'INFO server', 'CLUSTER NODES', 'ECHO tracer')]
+    with connect(c) as r:
+        replies = r.pipeline([*handshake, ['SELECT', 'cache'], ['SET', 'page', 1], ['GET', 'page']])
+        equal([r('DEL', 'page'), b'role:master' in replies[3], *replies[-4:]],
+              [':1', True, b'tracer', '+OK', '+OK', b'1'])
+    with connect(c) as r:
+        contains(r('GET', '__Booksleeve_TieBreak'), 'reconnect')
+        equal(r.read(), None)
+
+
 def scan(r, *options):
     cursor, keys = b'0', set()
     while True:
@@ -202,11 +223,14 @@ def main(kvctl, kvd):
     c = Cluster(kvctl, kvd)
     c.environment['KVD_SHARDS'] = '2'
     with c:
-        for flags in ['cache', '-c', 'eventual', '--acks', 'any'], ['allows', '--acks', 'any'], ['strict']:
+        for flags in (['cache', '-c', 'eventual', '--acks', 'any'], ['allows', '--acks', 'any'], ['strict'],
+                      ['limited', '-c', 'eventual', '--acks', 'any', '--rate', '1']):
             c.must('bucket', 'create', *flags, '--strong-writes', '--timeout', '30s')
         return run_tests([a_connection_says_what_is_in_force, a_level_that_cannot_apply_is_refused_with_the_reason,
                           with_all_nodes_up_any_gives_the_usual_replies, the_table_of_the_manual_holds,
                           a_client_that_chooses_only_its_database_fills_and_invalidates_a_cache,
+                          a_write_over_its_rate_limit_is_told_so_and_keeps_its_connection,
+                          a_handshake_before_select_keeps_its_connection_unless_it_reads_a_strong_key,
                           listings_show_what_gets_show,
                           strong_commands_come_after_the_writes_that_their_node_holds,
                           a_session_counts_shared_commits_and_large_deletions], c)

@@ -214,7 +214,7 @@ void resp_call_fail_stranded(struct resp_call *call)
 static bool needs_other_node(const struct resp_call *call)
 {
 	const struct resp_session *s = call->session;
-	if (!s->shard->stranded || !call->command ||
+	if (!s->shard->stranded || !call->command || call->throttled ||
 	    !(call->command->flags & (RESP_READ | RESP_WRITE | RESP_COMMITS)))
 		return false;
 	bool is_weak = call->begun && call->op.events
@@ -233,6 +233,7 @@ void resp_call_fail_result(struct resp_call *call, const struct msg_result *resu
 		is_held_in_part ||
 		((flags & RESP_WRITE) && call->begun && strcmp(error_code(call, result->status), "READONLY") != 0 &&
 		 ((flags & RESP_ALL_KEYS) || (call->op.method == METHOD_DIRECT && call->op.step_count > 1)));
+	call->throttled |= result->status == KV_THROTTLED;
 	if (in_doubt || partial)
 		resp_call_fail(call, "%s %s: %.*s", in_doubt ? "INDOUBT" : error_code(call, result->status),
 			       partial ? "some of the keys may have been changed" : status_text(KV_IN_DOUBT),

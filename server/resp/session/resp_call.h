@@ -100,6 +100,7 @@ struct resp_call {
 	usec_t waiting_us; /* see resp_call_has_time */
 	bool rehearsal;   /* it runs before its transaction's commit, and again after it; it may send nothing yet */
 	bool begun;       /* it has passed the rate limits */
+	bool throttled;   /* one of them has refused it, which says nothing about a quorum */
 	bool unnamed;     /* see resp_naming_delays */
 	uint32_t pending; /* see resp_call_suspend */
 	uint32_t hits, misses;
