@@ -31,6 +31,7 @@
 #define SKIP_UNLESS(value, n) BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, value, 0, n)
 #define ALLOW(call)           SKIP_UNLESS(call, 1), RETURN(SECCOMP_RET_ALLOW)
 #define DENY(call)            SKIP_UNLESS(call, 1), RETURN(SECCOMP_RET_ERRNO | EPERM)
+#define KILL(call)            SKIP_UNLESS(call, 1), RETURN(SECCOMP_RET_KILL_PROCESS)
 
 static bool install_filter(void)
 {
@@ -50,11 +51,29 @@ static bool install_filter(void)
 		ALLOW(SYS_restart_syscall),
 		DENY(SYS_openat),
 		DENY(SYS_socket),
+		/* Only an exploit asks for these, so it does not get to try something else. */
+		KILL(SYS_execve),
+		KILL(SYS_execveat),
+		KILL(SYS_clone),
+		KILL(SYS_clone3),
+		KILL(SYS_ptrace),
+		KILL(SYS_kill),
+		KILL(SYS_tgkill),
+		KILL(SYS_socketpair),
+		KILL(SYS_prlimit64),
 		/* Memory for data only. */
-		SKIP_UNLESS(SYS_mmap, 3),
+		SKIP_UNLESS(SYS_mmap, 6),
 		LOAD(args[2]),
 		ALLOW(PROT_READ | PROT_WRITE),
+		BPF_JUMP(BPF_JMP | BPF_JSET | BPF_K, PROT_EXEC, 0, 1),
 		RETURN(SECCOMP_RET_KILL_PROCESS),
+		RETURN(SECCOMP_RET_ERRNO | EPERM),
+		SKIP_UNLESS(SYS_mprotect, 3),
+		LOAD(args[2]),
+		BPF_JUMP(BPF_JMP | BPF_JSET | BPF_K, PROT_EXEC, 0, 1),
+		RETURN(SECCOMP_RET_KILL_PROCESS),
+		/* The C library copes with a kernel that lacks a call, so this suits whatever a later one adds, such as madvise. */
+		RETURN(SECCOMP_RET_ERRNO | ENOSYS),
 	};
 	struct sock_fprog program = {.len = ARRAY_SIZE(filter), .filter = filter};
 	/* Not seccomp(2), which the system call filter of the systemd unit does not allow. */

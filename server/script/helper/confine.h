@@ -2,7 +2,8 @@
 /**
  * Takes from the calling process everything but computing, memory and the descriptors that it already has: resource
  * limits, no_new_privs, and a seccomp filter that lists the allowed system calls. Opening a file or a socket fails with
- * EPERM; any other call that is not listed kills the process. The process also dies with the thread that started it.
+ * EPERM, and other calls that are not listed with ENOSYS. An attempt to run code or to reach another process kills it. It also dies
+ * with the thread that started it.
  */
 #ifndef KV_SERVER_SCRIPT_CONFINE_H
 #define KV_SERVER_SCRIPT_CONFINE_H

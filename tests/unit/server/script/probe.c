@@ -48,6 +48,17 @@ static bool is_refused(const char *attempt, char *self, pid_t pid)
 	if (strcmp(attempt, "memory") == 0)
 		return mmap(NULL, SCRIPT_ADDRESS_SPACE_MAX, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1,
 			    0) == MAP_FAILED;
+	static char page[1];
+	if (strcmp(attempt, "advice") == 0)
+		return madvise(page, sizeof page, MADV_HUGEPAGE) != 0 && errno == ENOSYS;
+	if (strcmp(attempt, "protect") == 0)
+		return mprotect(page, sizeof page, PROT_READ) != 0 && errno == ENOSYS;
+	if (strcmp(attempt, "reserve") == 0)
+		return mmap(NULL, 1, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0) == MAP_FAILED && errno == EPERM;
+	if (strcmp(attempt, "other") == 0)
+		return syscall(SYS_getppid) < 0 && errno == ENOSYS;
+	if (strcmp(attempt, "unprotect") == 0)
+		return mprotect(page, sizeof page, PROT_READ | PROT_EXEC) != 0;
 	if (strcmp(attempt, "code") == 0)
 		return mmap(NULL, 1, PROT_READ | PROT_EXEC, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0) == MAP_FAILED;
 	if (strcmp(attempt, "socketpair") == 0)

@@ -515,8 +515,8 @@ static int run_probe(const char *attempt)
 
 static void a_confined_process_reaches_nothing(void **state)
 {
-	static const char *const refused[] = {"file", "socket", "memory"};
-	static const char *const fatal[] = {"code", "socketpair", "exec", "fork", "signal", "limit"};
+	static const char *const refused[] = {"file", "socket", "memory", "advice", "protect", "reserve", "other"};
+	static const char *const fatal[] = {"code", "unprotect", "socketpair", "exec", "fork", "signal", "limit"};
 	for (size_t i = 0; i < ARRAY_SIZE(refused); i++)
 		assert_int_equal(run_probe(refused[i]), 0);
 	for (size_t i = 0; i < ARRAY_SIZE(fatal); i++)
