@@ -29,6 +29,9 @@ static const char *const format_names[] = {"logfmt", "json"};
 
 static _Atomic enum log_level level_least = LOG_INFO;
 static _Atomic enum log_format line_format = LOG_LOGFMT;
+static void (*line_sink)(enum log_level level, struct slice line);
+
+void log_set_sink(void (*sink)(enum log_level level, struct slice line)) { line_sink = sink; }
 
 void log_configure(enum log_level level, enum log_format format)
 {
@@ -244,7 +247,10 @@ void log_event(enum log_level level, const char *event, const struct log_field *
 		put_field(&line, &L_U64("fields_cut", 1));
 	put_str(&line, line_format == LOG_JSON ? "}\n" : "\n");
 	KV_ASSERT(!line.full);
-	write_line(&line);
+	if (line_sink)
+		line_sink(level, slice_of(line.text, line.size));
+	else
+		write_line(&line);
 }
 
 bool log_limit_pass(struct log_limit *limit, usec_t now_us, usec_t interval_us, uint64_t *ret_suppressed)

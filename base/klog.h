@@ -35,6 +35,9 @@ struct log_field {
 /** Any thread, at any time; the defaults are info and logfmt. */
 void log_configure(enum log_level level, enum log_format format);
 
+/** Hands each LINE, with its newline, to SINK instead of writing it. SINK borrows it, on the thread that logs. Before other threads start. */
+void log_set_sink(void (*sink)(enum log_level level, struct slice line));
+
 bool log_enabled(enum log_level level);
 
 /** Parses "debug", "info", "warn", "error" / "logfmt", "json". */

@@ -3,8 +3,16 @@
 
 #include <unistd.h>
 
+#include "base/panic.h"
+
+static void (*panic_hook)(void);
+
+void panic_set_hook(void (*hook)(void)) { panic_hook = hook; }
+
 NORETURN void kv_panic_at(const char *file, int line, const char *expression)
 {
+	if (panic_hook)
+		panic_hook();
 	/* One write to stderr, without the logger: it may be the logger that is broken. */
 	char text[512];
 	int size = snprintf(text, sizeof text, "level=error event=panic file=%s line=%d expression=\"%s\"\n", file,

@@ -20,6 +20,7 @@
 #include "server/config/config.h"
 #include "server/config/join.h"
 #include "server/server.h"
+#include "server/sys/log_queue.h"
 #include "server/sys/release.h"
 
 /*
@@ -405,13 +406,16 @@ int main(int argc, char **argv)
 		code = encryption_rotate(&config, options.old_key_file);
 	} else {
 		log_configure(config.log_level, config.log_format);
-		warn_of_strays();
 		clock_set_wall_offset_us(config.test_wall_offset_ms * (int64_t)USEC_PER_MSEC);
 		block_signals();
+		if (!options.recover)
+			log_queue_start();
+		warn_of_strays();
 		code = options.recover ? recovery_run(&config, &options.recovery)
 				       : serve(&config, options.config_file, options.dev, options.moved);
 	}
 	if (temporary)
 		nftw(temporary, remove_entry, 16, FTW_DEPTH | FTW_PHYS);
+	(void)log_queue_flush(LOG_QUEUE_EXIT_US);
 	return code;
 }

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/klog.h"
 #include "server/access/audit_file.h"
+#include "server/sys/log_queue.h"
 
 #define LINE_US         (USEC_PER_SEC / AUDIT_LINES_PER_SEC)
 #define LOG_INTERVAL_US (10 * USEC_PER_SEC)
@@ -36,11 +37,11 @@ struct budget_of_kind {
 struct audit {
 	char *directory, *node;
 	struct audit_file files[QUEUES];
-	struct server_stats *stats;
 	pthread_t thread;
-	pthread_mutex_t mutex; /* guards all below; never held during I/O */
+	pthread_mutex_t mutex;      /* guards all below; never held during I/O */
+	struct server_stats *stats; /* NULL once audit_free has given up on the thread */
 	pthread_cond_t more;
-	bool stopping, idle;
+	bool stopping, idle, ended;
 	struct ilist open; /* of struct audit_line */
 	struct buf queues[QUEUES];
 	struct budget_of_kind budgets[AUDIT_ADMIN];
@@ -210,12 +211,15 @@ static uint64_t count_lines(struct slice lines)
 	return count;
 }
 
-static void log_lines(struct slice lines)
+/** With WAITS, no line meets a full queue, which would drop it. */
+static void log_lines(struct slice lines, bool waits)
 {
 	while (lines.size > 0) {
 		size_t size = MIN(lines.size, (size_t)LOG_PART_SIZE);
 		const uint8_t *end = memchr(lines.data, '\n', size);
 		size = end ? (size_t)(end + 1 - lines.data) : size;
+		while (waits && !log_queue_flush(LOG_INTERVAL_US))
+			continue;
 		log_error("audit.unwritten", L_BYTES("text", slice_of(lines.data, size)));
 		lines = slice_of(lines.data + size, lines.size - size);
 	}
@@ -232,10 +236,14 @@ static void write_batch(struct audit *a, size_t queue, struct slice lines)
 			  L_STR("action", "administrative acts are logged here, and logins and denials are lost; "
 					  "make audit.dir writable"));
 	if (queue == QUEUE_ADMIN)
-		log_lines(lines);
+		log_lines(lines, /* waits= */ true);
 	uint64_t failed = count_lines(lines);
-	stats_add(&a->stats->audit_written, count - failed);
-	stats_add(&a->stats->audit_failed, failed);
+	pthread_mutex_lock(&a->mutex);
+	if (a->stats) {
+		stats_add(&a->stats->audit_written, count - failed);
+		stats_add(&a->stats->audit_failed, failed);
+	}
+	pthread_mutex_unlock(&a->mutex);
 }
 
 static void wait_until(struct audit *a, usec_t until_us)
@@ -277,6 +285,8 @@ static void *audit_main(void *data)
 		if (!a->stopping)
 			wait_until(a, clock_mono_us() + AUDIT_PAUSE_US);
 	}
+	a->ended = true;
+	pthread_cond_broadcast(&a->more);
 	pthread_mutex_unlock(&a->mutex);
 	return NULL;
 }
@@ -317,7 +327,24 @@ void audit_free(struct audit *a)
 	pthread_mutex_lock(&a->mutex);
 	a->stopping = true;
 	pthread_cond_signal(&a->more);
+	for (usec_t until_us = clock_mono_us() + AUDIT_EXIT_US; !a->ended && clock_mono_us() < until_us;)
+		wait_until(a, until_us);
+	bool hangs = !a->ended;
+	struct buf left = BUF_INIT;
+	if (hangs) {
+		a->stats = NULL;
+		left = a->queues[QUEUE_ADMIN];
+		a->queues[QUEUE_ADMIN] = (struct buf)BUF_INIT;
+	}
 	pthread_mutex_unlock(&a->mutex);
+	if (hangs) { /* the thread keeps A until the process ends */
+		log_error("audit.abandoned",
+			  L_STR("action", "the audit log may lack its last lines; check the disk of audit.dir"));
+		log_lines(buf_slice(&left), /* waits= */ false);
+		buf_release(&left);
+		pthread_detach(a->thread);
+		return;
+	}
 	pthread_join(a->thread, NULL);
 	pthread_cond_destroy(&a->more);
 	pthread_mutex_destroy(&a->mutex);

@@ -7,8 +7,8 @@
  * out what matters more, the acts of admins have their own queue and their own file, and each other kind has a budget
  * of lines (a token bucket). Events beyond it are counted by user and host, and the counts are written once a second.
  *
- * An administrative line is never dropped. If its file cannot be written it goes to the process's log, and while the
- * writer hangs audit_has_room stops further acts.
+ * A running node never drops an administrative line. If its file cannot be written it goes to the process's log, and while the
+ * writer hangs on either, audit_has_room stops further acts.
  */
 #ifndef KV_SERVER_ACCESS_AUDIT_H
 #define KV_SERVER_ACCESS_AUDIT_H
@@ -23,6 +23,7 @@
 #define AUDIT_TALLIES_MAX     64u    /* pairs of user and host that are counted apart, for each kind */
 #define AUDIT_TALLY_US        (1 * USEC_PER_SEC)
 #define AUDIT_PAUSE_US        (10 * USEC_PER_MSEC) /* between two batches */
+#define AUDIT_EXIT_US         (5 * USEC_PER_SEC)   /* how long a node that stops waits for the writer */
 #define AUDIT_ACCESS_SIZE_MAX (8u << 20)           /* bytes that wait to be written */
 #define AUDIT_ADMIN_SIZE_MAX  (1u << 20)
 #define AUDIT_TEXT_MAX        256u /* bytes of a key or another text from a client */
@@ -52,7 +53,10 @@ struct audit_line {
 /** Starts the thread. Never NULL. */
 struct audit *audit_new(const struct audit_config *config);
 
-/** Ends the open lines as IN_DOUBT, and writes all that is queued. No other thread uses it. NULL is allowed. */
+/**
+ * Ends the open lines as IN_DOUBT, and writes all that is queued. After AUDIT_EXIT_US it leaves a hanging writer behind, and logs the
+ * administrative lines that are still queued. No other thread uses it. NULL is allowed.
+ */
 void audit_free(struct audit *audit);
 
 /** False if too many administrative lines wait to be written, so that no further act may begin. NULL is allowed. */

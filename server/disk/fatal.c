@@ -5,6 +5,7 @@
 
 #include "base/klog.h"
 #include "server/disk/identity.h"
+#include "server/sys/log_queue.h"
 
 enum { LAST_WORDS_S = 5 };
 
@@ -22,6 +23,12 @@ void fatal_set_store(struct store *store, bool (*explain)(struct store *store, s
 void fatal_begin(void) { alarm(LAST_WORDS_S); }
 void fatal_cancel(void) { alarm(0); }
 
+void fatal_end(void)
+{
+	(void)log_queue_flush(LOG_QUEUE_EXIT_US);
+	abort();
+}
+
 void fatal_set_data_dir(const char *data_dir) { marked = data_dir; }
 
 void fatal_store(const char *event, enum kv_status status)
@@ -29,12 +36,16 @@ void fatal_store(const char *event, enum kv_status status)
 	struct error error;
 	fatal_begin();
 	bool known = explained && explain_fn(explained, &error);
+	bool is_damaged = marked && status == KV_CORRUPT;
 	log_error(
 		event, L_STR("status", status_name(status)),
 		L_STR("reason", known ? error.message : status_text(status)),
 		L_STR("action",
-		      "stopping because the state of the disk is unknown; check the disk, then restart the node"));
-	if (marked && status == KV_CORRUPT)
+		      is_damaged
+			      ? "stopping because stored data is corrupt, and this data directory will not start again; "
+				"check the disk, then replace the node with an empty one (kvctl node replace NODE ADDRESS)"
+			      : "stopping because the state of the disk is unknown; check the disk, then restart the node"));
+	if (is_damaged)
 		identity_damage(marked);
-	abort();
+	fatal_end();
 }

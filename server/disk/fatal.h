@@ -22,6 +22,9 @@ void fatal_set_data_dir(const char *data_dir);
 void fatal_begin(void);
 void fatal_cancel(void);
 
+/** Waits briefly for the log, and aborts. Any thread. */
+NORETURN void fatal_end(void);
+
 /** Logs what failed (an event name) and aborts. Any thread. */
 NORETURN void fatal_store(const char *event, enum kv_status status);
 

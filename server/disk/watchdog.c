@@ -37,7 +37,7 @@ static void look(struct watchdog *w, usec_t look_us)
 	}
 	log_error("commit.stuck", L_U64("took_us", clock_mono_us() - since_us),
 		  L_STR("action", "stopping because a disk write is stuck; check the disk, then restart the node"));
-	abort();
+	fatal_end();
 }
 
 static void *watchdog_main(void *data)

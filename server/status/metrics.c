@@ -101,6 +101,8 @@ static const struct metric metrics[] = {
 	      "counted, in a flood)",
 	      PART("result=\"written\"", NUMBER(audit_written)), PART("result=\"failed\"", NUMBER(audit_failed)),
 	      PART("result=\"suppressed\"", NUMBER(audit_suppressed))),
+	COUNTER("kvd_log_lines_dropped_total", NUMBER(log_lines_dropped),
+		"Log lines that standard error did not take"),
 	GAUGE("kvd_inflight_bytes", NUMBER(buffer_bytes), METRIC_ONE, "Memory used by connection buffers"),
 	GAUGE("kvd_inflight_bytes_max", NUMBER(buffer_bytes_max), METRIC_ONE,
 	      "Memory limit for connection buffers (limits.memory)"),

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/status/status.h"
 
+#include "server/sys/log_queue.h"
 #include "server/sys/release.h"
 
 #include "base/clock.h"
@@ -56,6 +57,7 @@ static void fill_numbers(const struct server *server, struct status_numbers *n)
 	n->insecure = server->config->insecure && !config_is_encrypted(server->config);
 	usec_t foreign_us = stats_get(&server->stats.foreign_us);
 	n->foreign_cluster = foreign_us != 0 && clock_mono_us() < foreign_us + STATUS_FOREIGN_US;
+	n->log_lines_dropped = log_queue_dropped();
 	n->wall_clock_ms = clock_wall_us() / USEC_PER_MSEC;
 	uint64_t ends_s = server->tls ? tls_expires(server->tls) : 0, now_s = n->wall_clock_ms / 1000;
 	n->certificate_left_s = ends_s > now_s ? ends_s - now_s : 0;

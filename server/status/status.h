@@ -37,6 +37,7 @@ enum { STATUS_PEER_UP = 1, STATUS_PEER_SUSPECT, STATUS_PEER_DOWN, STATUS_PEER_MY
 	X(encrypted)              /* 0 or 1: it has TLS */                                                         \
 	X(certificate_left_s)     /* until it ends; 0 without one */                                               \
 	X(foreign_cluster)        /* 0 or 1: it has met a node of another cluster within STATUS_FOREIGN_US */      \
+	X(log_lines_dropped)                                                                                       \
 	X(wall_clock_ms)                                                                                           \
 	X(held_age_ms)       /* gauge: no held write is older */                                                   \
 	X(held_lead_ms)      /* gauge: the clock was so far ahead when some were made */                           \

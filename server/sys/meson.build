@@ -3,6 +3,7 @@ server_sources += files(
   'file_watch.c',
   'files.c',
   'listener.c',
+  'log_queue.c',
   'loop.c',
   'mpsc.c',
   'notify.c',

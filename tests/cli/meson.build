@@ -72,6 +72,7 @@ cli_tests = {
   'redis_blocking': [files('redis_blocking.py'), kvctl, kvd],
   'redis_stranded': [files('redis_stranded.py'), kvctl, kvd],
   'stored_kinds': [files('stored_kinds.py'), kvctl, kvd, list_kinds],
+  'stalled_readers': [files('stalled_readers.py'), kvctl, kvd],
   'last_node': [files('last_node.py'), kvctl, kvd],
   'redis_channels': [files('redis_channels.py'), kvctl, kvd],
   'large_collections': [files('large_collections.py'), kvctl, kvd, collection_driver],
@@ -107,7 +108,7 @@ cli_tests = {
 # Those whose stories take other paths through kvctl than each other, for builds with sanitizers.
 cli_sanitized = ['redis_blocking', 'redis_large', 'redis_port', 'redis_scripts', 'redis_collections', 'redis_channels', 'kvctl_shell', 'kvctl_usage']
 # Those that scripts/test leaves to its phase slow.
-cli_slow = ['stored_kinds', 'held_tools', 'kvctl_zones', 'databases', 'recipes', 'kvctl_restore', 'kvctl_restore_state', 'kvctl_backup_txn', 'redis_clients', 'txn', 'disks', 'power', 'idle', 'insight', 'kvctl_export',
+cli_slow = ['stalled_readers', 'stored_kinds', 'held_tools', 'kvctl_zones', 'databases', 'recipes', 'kvctl_restore', 'kvctl_restore_state', 'kvctl_backup_txn', 'redis_clients', 'txn', 'disks', 'power', 'idle', 'insight', 'kvctl_export',
   'kvctl_members', 'kvctl_plans', 'kvctl_trace', 'redis_deletions', 'redis_info', 'distant', 'readiness', 'redis_stranded', 'last_node', 'lost_pages']
 # With a sanitizer and beside other tests, their longest scripts reach the time limit.
 cli_alone = get_option('b_sanitize') == 'none' ? [] : ['redis_large', 'redis_scripts']
