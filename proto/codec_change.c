@@ -277,6 +277,8 @@ enum kv_status codec_encode_repair(struct codec_out *out, const struct msg *m)
 	CODEC_SET(&pb, core, r->shard);
 	CODEC_SET(&pb, run, r->run);
 	CODEC_SET(&pb, scrub, r->scrub);
+	CODEC_SET(&pb, bucket, r->bucket);
+	CODEC_SET_BYTES(&pb, rebuilt, r->rebuilt);
 	set_repair_reply(r, &pb);
 	KV_ASSERT(r->pair_count <= REPAIR_PAIRS_MAX);
 	for (uint32_t i = 0; i < r->pair_count; i++) {
@@ -322,6 +324,8 @@ enum kv_status codec_decode_repair(struct codec_in *in, const ProtobufCMessage *
 	r->shard = pb->core;
 	r->run = pb->run;
 	r->scrub = pb->scrub;
+	r->bucket = pb->bucket;
+	r->rebuilt = codec_get_bytes(&pb->rebuilt);
 	r->status = (enum kv_status)pb->status;
 	r->shards = pb->cores;
 	r->partitions = pb->partitions;

@@ -408,6 +408,8 @@ enum kv_status body_check_move_list(const struct msg *m)
 
 enum kv_status body_check_repair(const struct msg *m)
 {
+	CHECK(at_most(m->repair.rebuilt.size, KEY_SIZE_MAX));
+	CHECK(valid(m->repair.rebuilt.size == 0 || (!m->repair.run && !m->repair.scrub)));
 	CHECK(at_most(m->repair.pair_count, REPAIR_PAIRS_MAX));
 	CHECK(valid(m->repair.pair_count == 0 || m->reply));
 	for (uint32_t i = 0; i < m->repair.pair_count; i++)

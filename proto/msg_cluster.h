@@ -374,6 +374,9 @@ struct msg_repair {
 	uint32_t shard; /* which core; the reply echoes it */
 	bool run;       /* compare everything now */
 	bool scrub;     /* also read every record and verify its checksum */
+	uint32_t bucket;
+	struct slice
+		rebuilt; /* a key of `bucket` whose collection the client has rebuilt, for the audit log; or empty */
 	/* reply */
 	enum kv_status status;
 	uint32_t shards; /* cores of the node */

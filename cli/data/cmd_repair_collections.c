@@ -104,6 +104,9 @@ static enum kv_status try_key(struct repair *r, uint32_t bucket, struct kv_slice
 	if (status != KV_OK)
 		return error_set(why, status, "%s", err.message);
 	report(r, bucket, key, s.parts.type, &salvage);
+	if (!ctl->args.dry_run && kv_repair_record(ctl->client, bucket, key, options.timeout_ms, &err) != KV_OK)
+		r->code = ctl_worse(r->code,
+				    ctl_fail(ctl, "a collection was rebuilt, but the audit log may lack it", &err));
 	return KV_OK;
 }
 

@@ -365,3 +365,21 @@ enum kv_status kv_repair_get(struct kv_client *client, const char *target, uint3
 }
 
 void kv_repair_free(struct kv_repair *repair) { free(repair); }
+
+enum kv_status kv_repair_record(struct kv_client *client, uint32_t bucket, struct kv_slice key, unsigned timeout_ms,
+				struct kv_error *err)
+{
+	if (key.size == 0 || key.size > KEY_SIZE_MAX)
+		return client_error(err, KV_INVALID, "the key has %zu bytes: 1 to %u are allowed", key.size,
+				    KEY_SIZE_MAX);
+	struct call call;
+	enum kv_status status =
+		admin_call_init(client, &call, OP_REPAIR, RETRY_READ, /* target= */ NULL, timeout_ms, err);
+	if (status != KV_OK)
+		return status;
+	call.request.msg.repair = (struct msg_repair){.bucket = bucket, .rebuilt = slice_in(key)};
+	status = call_run(client, &call, err);
+	if (status == KV_OK)
+		reply_unref(call.request.reply);
+	return status;
+}

@@ -210,6 +210,10 @@ static void put_request(struct jsonw *w, const struct catalog *catalog, const st
 	} else if (m->opcode == OP_BACKUP) {
 		put_name(w, "action", NAME_IN(backup_actions, m->backup.work));
 		put_text(w, "name", m->backup.name);
+	} else if (m->opcode == OP_REPAIR && m->repair.rebuilt.size > 0) {
+		jsonw_str(w, "action", "repair.collection");
+		put_bucket(w, catalog, m->repair.bucket);
+		put_text(w, "key", m->repair.rebuilt);
 	} else {
 		put_opcode(w, m->opcode);
 		put_arguments(w, catalog, m);

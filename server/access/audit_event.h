@@ -19,7 +19,7 @@ void audit_login(const struct caller *caller, const char *user, enum caller_proo
 void audit_denial(const struct caller *caller, const struct catalog *catalog, const struct msg *request,
 		  const char *what, const char *why);
 
-/** True if REQUEST needs the role admin or backup and changes something, or reads password hashes. */
+/** True if REQUEST needs the role admin or backup and changes something, reads password hashes, or reports a rebuilt collection. */
 static inline bool audit_is_act(const struct msg *request)
 {
 	if (request->opcode == OP_CATALOG_EXPORT)
@@ -27,7 +27,7 @@ static inline bool audit_is_act(const struct msg *request)
 	if (opcode_permission(request->opcode) != PERMIT_ADMIN)
 		return false;
 	if (request->opcode == OP_REPAIR)
-		return request->repair.run || request->repair.scrub;
+		return request->repair.run || request->repair.scrub || request->repair.rebuilt.size > 0;
 	return request->opcode != OP_BACKUP || request->backup.work != BACKUP_LIST;
 }
 

@@ -17,15 +17,23 @@
 #include "server/shard/throttle.h"
 #include "server/status/overview.h"
 
+/** A user who is no admin may repair collections too. */
+static struct audit_line *begin_act(const struct shard *s, struct conn *c, const struct msg *msg)
+{
+	if (msg->opcode == OP_REPAIR && msg->repair.rebuilt.size > 0)
+		return audit_act_of_user(c->caller, node_core_catalog(s->node.core), msg);
+	return audit_act(c->caller, msg);
+}
+
 static void take_request(struct shard *s, struct conn *c, const struct frame_header *header, struct slice meta,
 			 struct slice value, const struct msg *msg)
 {
 	if (s->draining) {
 		static const char why[] = "the node is shutting down; send the request to another node";
-		audit_end(audit_act(c->caller, msg), KV_CLOSED, slice_str(why));
+		audit_end(begin_act(s, c, msg), KV_CLOSED, slice_str(why));
 		conn_send_error(c, msg->opcode, msg->id, KV_CLOSED, "%s", why);
 	} else if (audit_is_act(msg)) {
-		admin_submit(s, c, msg, audit_act(c->caller, msg));
+		admin_submit(s, c, msg, begin_act(s, c, msg));
 	} else {
 		intake_request(s, c, header, meta, value, msg);
 	}

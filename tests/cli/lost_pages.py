@@ -9,6 +9,7 @@ import contextlib
 import glob
 import json
 import os
+import pathlib
 import sys
 
 from archive import fails
@@ -67,6 +68,12 @@ def lose_partitions(c):
 
 def is_flagged(c):
     return any(f['rule'] == 'collections.unrepaired' for f in c.json('doctor', codes=(0, DAMAGED))['findings'])
+
+
+def audited(c):
+    lines = [json.loads(line) for path in glob.glob(f'{c.dir}/*/data/audit/admin.jsonl')
+             for line in pathlib.Path(path).read_text(encoding='utf-8').rpartition('\n')[0].splitlines()]
+    return {line['key'] for line in lines if (line['action'], line['status']) == ('repair.collection', 'OK')}
 
 
 def repair(c, *flags, codes=(0,)):
@@ -135,6 +142,7 @@ def two_repairs_at_once_keep_the_items_the_expiry_and_the_token(c):
     with concurrent.futures.ThreadPoolExecutor() as pool:
         one, other = pool.map(repair, [c, c])
     equal((first | one | other, set(one) & set(other)), (c.damaged, set()))
+    wait_for('a line for each key', lambda: audited(c) == set(c.damaged))
     values = exported(c, 'data')
     for key, row in c.damaged.items():
         equal(len(values.get(key, [])), row['kept'])

@@ -236,6 +236,8 @@ static const char *differ_repair(const struct msg_repair *a, const struct msg_re
 	SAME(shard);
 	SAME(run);
 	SAME(scrub);
+	SAME(bucket);
+	DIFFER_UNLESS(slice_equal(a->rebuilt, b->rebuilt), "rebuilt");
 	SAME(status);
 	SAME(shards);
 	SAME(partitions);

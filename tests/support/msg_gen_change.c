@@ -281,6 +281,10 @@ static void gen_repair(struct rng *rng, struct arena *arena, bool reply, struct 
 		.purge_blocked_by = node(rng),
 		.pair_count = reply ? length(rng, 0, REPAIR_PAIRS_MAX) : 0,
 	};
+	if (!r->run && !r->scrub && coin(rng)) {
+		r->bucket = number32(rng);
+		r->rebuilt = bytes(rng, arena, 1, KEY_SIZE_MAX);
+	}
 	struct repair_pair *pairs = allocate(arena, r->pair_count * sizeof *pairs);
 	for (uint32_t i = 0; i < r->pair_count; i++)
 		pairs[i] = (struct repair_pair){

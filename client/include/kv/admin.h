@@ -235,6 +235,13 @@ enum kv_status kv_repair_get(struct kv_client *client, const char *target, uint3
 			     unsigned timeout_ms, struct kv_repair **ret_repair, struct kv_error *err);
 void kv_repair_free(struct kv_repair *repair);
 
+/**
+ * Records in a node's audit log that the caller has rebuilt the damaged collection KEY. It needs the role monitor. Nodes up to 0.5.0
+ * record nothing.
+ */
+enum kv_status kv_repair_record(struct kv_client *client, uint32_t bucket, struct kv_slice key, unsigned timeout_ms,
+				struct kv_error *err);
+
 /* ---- One key on one node ----------------------------------------------------------------------------------------- */
 
 /** What a node's disk holds for a key. */
