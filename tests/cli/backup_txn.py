@@ -124,6 +124,18 @@ def parts_that_cannot_promise_it_need_consent(c):
     balances(read_backup(c, '--yes', *salvaged)[1])
 
 
+def a_silent_node_makes_a_backup_take_the_hold(_):
+    """It may return with held writes, and land them between two checkpoints. No bucket here has transactions."""
+    def is_held(name):
+        with open(os.path.join(parts(c, name)[0], 'BACKUP'), encoding='ascii') as file:
+            return 'held 1\n' in file.readlines()
+    with Cluster(*sys.argv[1:3]) as c:
+        c.must('backup', 'create', 'whole')
+        c.kill('n3')
+        c.run('backup', 'create', 'silent')
+        equal((is_held('whole'), is_held('silent')), (False, True))
+
+
 def main():
     with Cluster(*sys.argv[1:3], nodes=len(NODES)) as c:
         c.must('bucket', 'create', 'bank', '--strong-writes', '-c', 'strong')
@@ -131,7 +143,7 @@ def main():
                *(word for account in ACCOUNTS for word in (account, str(BALANCE))))
         return run_tests([every_backup_has_the_same_sum, a_restored_cluster_has_the_sum,
                           a_name_that_is_taken_stops_the_restore_before_it_changes_anything,
-                          parts_that_cannot_promise_it_need_consent], c)
+                          parts_that_cannot_promise_it_need_consent, a_silent_node_makes_a_backup_take_the_hold], c)
 
 
 if __name__ == '__main__':
