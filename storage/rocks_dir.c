@@ -29,12 +29,31 @@ char *rocks_dir_strip(const char *path, char *message)
 	return message;
 }
 
+/** RocksDB names a table file late in a long message. Returns WHAT, or TEXT with that name first. */
+static const char *name_first(const char *what, struct buf *text)
+{
+	const char *end = strstr(what, ".sst");
+	end = end ? end : strstr(what, ".ldb"); /* the name under which it looks last for a missing one */
+	const char *name = end;
+	while (name && name > what && name[-1] >= '0' && name[-1] <= '9')
+		name--;
+	if (name == end || name == what)
+		return what;
+	buf_printf(text, "%.*s.sst", (int)(end - name), name);
+	if (strstr(what, "No such file"))
+		buf_append_str(text, " is missing");
+	else
+		buf_printf(text, ": %s", what);
+	return buf_cstr(text);
+}
+
 enum kv_status rocks_dir_damaged(const char *path, const char *what, struct error *err)
 {
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
 	return error_set(err, KV_CORRUPT,
 			 "the store in %.60s is damaged (%.70s): replace this node with an empty one; if a quorum "
 			 "is damaged, see kvd --salvage",
-			 path, what);
+			 path, name_first(what, &text));
 }
 
 /** Makes the directory, and its name durable in the parent. */
