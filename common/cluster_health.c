@@ -40,21 +40,25 @@ static bool is_sure(const struct node_health *node) { return votes(node) && !nod
 /** How a row stands. */
 struct spare {
 	uint32_t present;
-	int voting;  /* nodes beyond the majority; negative: so many are missing */
-	int reading; /* the same for reads */
-	int sure;    /* the same for a key whose record is damaged wherever one is, and for values that grow */
+	uint32_t roomy; /* of those, with room on their disks */
+	int voting;     /* nodes beyond the majority; negative: so many are missing */
+	int reading;    /* the same for reads */
+	int growing;    /* the same for values that grow */
+	int sure;       /* the same for a key whose record is damaged wherever one is, and for values that grow */
 };
 
 static struct spare spare(const struct cluster_health *h, struct health_row row)
 {
 	int majority = (int)(row.count / 2 + 1);
-	struct spare s = {.voting = -majority, .reading = -majority, .sure = -majority};
+	struct spare s = {.voting = -majority, .reading = -majority, .growing = -majority, .sure = -majority};
 	for (size_t i = 0; i < row.count; i++) {
 		KV_ASSERT(row.nodes[i] < h->node_count);
 		const struct node_health *node = &h->nodes[row.nodes[i]];
 		s.present += serves(node);
 		s.voting += votes(node);
 		s.reading += reads(node);
+		s.roomy += serves(node) && !node->disk_low;
+		s.growing += votes(node) && !node->disk_low;
 		s.sure += is_sure(node);
 	}
 	return s;
@@ -130,6 +134,8 @@ void cluster_health_add_partition(struct cluster_health *h, struct health_row ro
 	h->stop_harms += needs_stopping_node(h, row) || needs_stopping_node(h, next);
 	h->without_quorum += MIN(now.voting, then.voting) < 0;
 	h->without_readers += MIN(now.reading, then.reading) < 0;
+	h->without_room += MIN(now.voting, then.voting) >= 0 && MIN(now.growing, then.growing) < 0;
+	h->full += now.present > 0 && now.roomy == 0;
 	h->unreachable += now.present == 0 && then.present == 0;
 	h->under_replicated += now.present < h->replicas;
 	h->present_min = MIN(h->present_min, now.present);
@@ -338,6 +344,12 @@ void cluster_health_words(const struct cluster_health *h, struct buf *out)
 	append_names(h, is_insecure, "has insecure: true", "have insecure: true", out);
 	append_names(h, is_odd_plain, "is not encrypted at rest, unlike other nodes",
 		     "are not encrypted at rest, unlike other nodes", out);
+}
+
+void cluster_health_room_words(const struct cluster_health *h, uint32_t partitions, struct buf *out)
+{
+	KV_ASSERT(partitions > 0);
+	buf_printf(out, "nearly full disks refuse writes in %u of %u partitions", partitions, h->partitions);
 }
 
 static bool is_unsound(const struct cluster_health *h, const struct node_health *node)

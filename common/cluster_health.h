@@ -42,6 +42,8 @@ struct node_health {
 
 enum { HEALTH_NODES_MAX = 256 };
 
+#define HEALTH_STANDBY_TEXT "the cluster is a standby, which refuses writes"
+
 struct cluster_health {
 	/* In: cluster_health_init, and these four afterwards. */
 	const struct node_health *nodes; /* borrowed */
@@ -57,6 +59,8 @@ struct cluster_health {
 	uint32_t without_quorum; /* their strong requests are refused */
 	uint32_t
 		without_readers; /* of them: no quorum even if nodes that wait for their clock, and serve reads, count */
+	uint32_t without_room;             /* with a quorum, but none whose disks take more data */
+	uint32_t full;                     /* with replicas that serve, but none whose disk takes more data */
 	uint32_t unreachable;              /* without any replica that serves */
 	uint32_t under_replicated;         /* with fewer of them than REPLICAS */
 	uint32_t present_min, present_max; /* replicas that serve, strong requests or only eventual ones */
@@ -101,6 +105,9 @@ MUST_USE bool cluster_health_zone(const struct cluster_health *h, size_t positio
 
 /** Appends the verdict: one line, parts separated by "; ", no full stop, no newline. After cluster_health_judge. */
 void cluster_health_words(const struct cluster_health *h, struct buf *out);
+
+/** Appends, in the same form, in how many PARTITIONS nearly full disks refuse writes. */
+void cluster_health_room_words(const struct cluster_health *h, uint32_t partitions, struct buf *out);
 
 /** Appends whether STOPPING can be stopped, in the same form. With NAMES it says which nodes are missing. */
 void cluster_health_stop_words(const struct cluster_health *h, bool names, struct buf *out);

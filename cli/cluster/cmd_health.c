@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* health, node ok-to-stop: one line and an exit code, for scripts and probes. */
+#include "cli/cluster/archive_health.h"
 #include "cli/cluster/commands.h"
 #include "cli/cluster/survey_health.h"
 #include "cli/ctl/output.h"
@@ -16,6 +17,19 @@ static int show(struct ctl *ctl, const char *state, const char *words, int code)
 	json_set_text(row, "words", words);
 	output_one(ctl->args.output, NULL, 0, row);
 	return code;
+}
+
+static int show_standby(struct ctl *ctl)
+{
+	return show(ctl, "standby", HEALTH_STANDBY_TEXT, status_exit_code(KV_REFUSED));
+}
+
+static bool has_full_disk(const struct kv_node_status *answer)
+{
+	bool full = false;
+	for (size_t i = 0; i < answer->peer_count; i++)
+		full |= answer->peers[i].state == KV_PEER_MYSELF && answer->peers[i].disk_low;
+	return full;
 }
 
 /** Whether that one node answers and serves. */
@@ -36,8 +50,18 @@ static int one_node(struct ctl *ctl)
 		return show(ctl, "down", buf_cstr(&words), unavailable);
 	}
 	bool ready = answer->ready;
-	buf_printf(&words, "%s %s", answer->name, ready ? "is ready" : "is not ready yet");
+	bool asks_writes = ready && ctl->args.writes;
+	bool is_standby = asks_writes && survey_counter(answer, "standby") != 0,
+	     is_full = asks_writes && has_full_disk(answer);
+	buf_printf(&words, "%s %s", answer->name,
+		   is_full ? "has a nearly full disk and refuses writes that need more space"
+		   : ready ? "is ready"
+			   : "is not ready yet");
 	kv_node_status_free(answer);
+	if (is_standby)
+		return show_standby(ctl);
+	if (is_full)
+		return show(ctl, "no_space", buf_cstr(&words), status_exit_code(KV_NO_SPACE));
 	return show(ctl, ready ? "up" : "not_ready", buf_cstr(&words), ready ? 0 : unavailable);
 }
 
@@ -63,7 +87,17 @@ int cmd_health(struct ctl *ctl)
 	CLEANUP(free_ptr) struct node_health *nodes = xcalloc(s.node_count, sizeof *nodes);
 	if (survey_health(ctl, &s, nodes, &h, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
+	bool asks_writes = ctl->args.writes && survey_exit_code(h.state) == 0;
+	if (asks_writes && archive_health_of(&s).standby)
+		return show_standby(ctl);
+	bool is_full = asks_writes && h.without_room > 0;
+	if (is_full) {
+		cluster_health_room_words(&h, h.without_room, &words);
+		buf_append_str(&words, "; ");
+	}
 	cluster_health_words(&h, &words);
+	if (is_full)
+		return show(ctl, "no_space", buf_cstr(&words), status_exit_code(KV_NO_SPACE));
 	return show(ctl, cluster_state_name(h.state), buf_cstr(&words), survey_exit_code(h.state));
 }
 

@@ -542,6 +542,8 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 	case FLAG_INTERVAL:
 	case FLAG_MARK_INTERVAL:
 		return read_ttl(text, &args->interval_ms);
+	case FLAG_WRITES:
+		return read_switch(text, &args->writes);
 	case FLAG_HELP:
 		return read_switch(text, &args->help);
 	case FLAG_VERSION:

@@ -103,6 +103,7 @@ struct args {
 	uint64_t rate;           /* a second; 0: closed loop */
 	uint32_t threads;        /* 0: not given */
 	uint64_t interval_ms;    /* 0: not given */
+	bool writes;
 	bool help, version;
 };
 

@@ -153,6 +153,7 @@ static const struct flag_info flags[FLAG_COUNT] = {
 	[FLAG_NO_INDEX] = {"no-index", 0, NULL, false,
 			   "keep no key index: new keys cost less, scans read all keys"},
 	[FLAG_NUMBER] = {"number", 0, "N", false, "name the numbered bucket N, which keeps its keys"},
+	[FLAG_WRITES] = {"writes", 0, NULL, false, "also fail if writes are refused"},
 	[FLAG_HELP] = {"help", 'h', NULL, false, "show this help"},
 	[FLAG_VERSION] = {"version", 0, NULL, false, "show the version"},
 };

@@ -9,6 +9,7 @@
 #include "server/status/metrics.h"
 #include "server/status/overview.h"
 #include "server/status/page_data.h"
+#include "server/status/readiness.h"
 #include "server/status/status_json.h"
 
 struct insight {
@@ -53,25 +54,15 @@ static void get_health(struct insight *i, struct http_answer *answer)
 
 static void get_readiness(struct insight *i, struct http_answer *answer)
 {
-	const char *why;
-	struct slice level = slice_str("eventual");
-	bool is_strong =
-		http_request_parameter(i->request, "level", &level) && slice_equal(level, slice_str("strong"));
-	if (!is_strong && !slice_equal(level, slice_str("eventual"))) {
+	struct readiness_query query;
+	const char *flaw = readiness_parse(i->request, &query);
+	if (flaw) {
 		answer->code = 400;
-		buf_append_str(&answer->body, "level must be strong or eventual\n");
-		return;
+		buf_append_str(&answer->body, flaw);
+	} else {
+		refresh(i);
+		answer->code = readiness_judge(&i->model, query, &answer->body) ? 200 : 503;
 	}
-	refresh(i);
-	bool fit = status_is_fit(&i->model, &why);
-	if (fit && is_strong && i->model.stranded) {
-		fit = false;
-		why = i->model.stranded;
-	}
-	answer->code = fit ? 200 : 503;
-	buf_append_str(&answer->body, fit ? "ready" : why);
-	if (i->model.core.starting && i->model.core.awaited != NODE_NONE)
-		buf_printf(&answer->body, " (waiting for the node with index %u)", i->model.core.awaited);
 	buf_append_u8(&answer->body, '\n');
 }
 

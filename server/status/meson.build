@@ -10,6 +10,7 @@ server_sources += files(
   'otlp_reply.c',
   'overview.c',
   'overview_json.c',
+  'readiness.c',
   'status.c',
   'status_health.c',
   'status_json.c',

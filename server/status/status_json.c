@@ -3,6 +3,7 @@
 
 #include "base/jsonw.h"
 #include "common/archive_health.h"
+#include "server/status/readiness.h"
 
 static void put_uuid(struct jsonw *w, const char *name, const struct uuid *id)
 {
@@ -52,6 +53,8 @@ static void put_node(struct jsonw *w, const struct status *s)
 	jsonw_text(w, "http_address", s->http_address);
 	jsonw_bool(w, "fit", fit);
 	jsonw_str(w, "unfit_because", why);
+	jsonw_bool(w, "serves_eventual", readiness_serves_eventual(s));
+	jsonw_str(w, "stranded_because", s->stranded ? s->stranded : "");
 	jsonw_bool(w, "joined", s->joined);
 	jsonw_bool(w, "ready", s->ready);
 	jsonw_bool(w, "draining", s->draining);
@@ -83,12 +86,17 @@ static void put_verdict(struct jsonw *w, const struct status *s)
 	jsonw_u64(w, "members", h->members);
 	jsonw_u64(w, "members_up", h->members_up);
 	jsonw_u64(w, "without_quorum", h->without_quorum);
+	jsonw_u64(w, "without_room", h->without_room);
+	jsonw_u64(w, "full", h->full);
 	jsonw_u64(w, "unreachable", h->unreachable);
 	jsonw_u64(w, "under_replicated", h->under_replicated);
 	jsonw_u64(w, "losable", h->losable);
 	jsonw_u64(w, "hints_pending", own_hints(s));
 	jsonw_u64(w, "cluster_hints_pending", h->hints_pending);
 	jsonw_u64(w, "held_writes", s->core.held_writes);
+	jsonw_u64(w, "held_age_ms", s->core.held_age_ms);
+	jsonw_bool(w, "can_hold", s->map && s->map->feature_level >= FEATURE_HELD);
+	jsonw_bool(w, "standby", s->core.standby != 0);
 	jsonw_u64(w, "partitions_dirty", h->partitions_dirty);
 	jsonw_u64(w, "moving", h->moving);
 	jsonw_object_end(w);

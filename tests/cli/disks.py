@@ -16,6 +16,7 @@ import subprocess
 import sys
 
 from cluster import Cluster, contains, equal, run_tests, wait_for
+from redis_stranded import get
 
 PATIENCE = 60
 MIB = 1 << 20
@@ -112,6 +113,26 @@ def after_a_flip_or_a_cut_in_any_file_the_node_refuses_or_has_everything(kvctl, 
                            lambda: os.path.exists(damaged) or export(ctl), PATIENCE)
             ctl.run('dev', 'kill', 'n1', '--dir', ctl.dir)
             assert got is True or got == rows, f'{kind} at {at}: {len(got)} of {len(rows)} keys'
+
+
+def the_errors_about_a_table_file_name_it_and_the_cure(kvctl, kvd):
+    with Cluster(kvctl, kvd, nodes=1) as ctl:
+        fill_tables_and_log(ctl, ['n1'])
+        path = max(store_files(ctl, 'n1', '*.sst'), key=os.path.getsize)
+        os.rename(path, ctl.path('aside'))
+        equal(starts(ctl, 'n1'), False)
+        contains(log_of(ctl, 'n1'), f'({os.path.basename(path)} is missing): replace this node')
+        os.rename(ctl.path('aside'), path)
+        flip(path, os.path.getsize(path) // 2)
+        starts(ctl, 'n1')  # it stops when it reads that block
+
+        def last_words():
+            ctl.run('export', '--timeout', '1s')
+            return [line for line in log_of(ctl, 'n1').splitlines() if '.failed status=CORRUPT' in line]
+        line = wait_for('the node to stop', last_words, PATIENCE)[0]
+        for part in os.path.basename(path), 'kvctl node replace':
+            contains(line, part)
+        equal('restart the node' in line, False)
 
 
 def tear(path):
@@ -228,13 +249,21 @@ def a_full_disk_that_is_emptied_takes_writes_again_without_a_restart(kvctl, kvd)
             # The node may only be waiting for a compaction. With this reserve it stays full.
             ctl.must('config', 'set', 'limits.disk_reserve', '64MiB')
             wait_for('a refused write', lambda: 'space' in ctl.run('put', f'k{random.random()}', 'v')[2].lower())
+            wait_for('the checks of writes to fail', lambda: probes(ctl) == [0, 7, 7, 200, 503, 503])
+            contains(get(ctl, 'n1', '/readyz?writes=1')[1], 'nearly full disks refuse writes in 16 of 16 partitions')
             delete(ctl, list(rows)[::2])
             wait_for('a write that is accepted', lambda: ctl.run('put', 'new', 'v')[0] == 0, PATIENCE)
+            wait_for('the checks to pass', lambda: probes(ctl) == [0, 0, 0, 200, 200, 200], PATIENCE)
             equal(log_of(ctl, 'n1').count('event=server.started'), 1)
             assert {k: v for k, v in export(ctl).items() if k in rows} == {k: rows[k] for k in list(rows)[1::2]}
         finally:
             ctl.run('dev', 'down', '--dir', ctl.dir)
             subprocess.run(['umount', '--lazy', mounted], check=True)
+
+
+def probes(ctl):
+    return [*(ctl.run('health', *flags)[0] for flags in ([], ['--writes'], ['--writes', '--node', 'n1'])),
+            *(get(ctl, 'n1', '/readyz' + query)[0] for query in ('', '?writes=1', '?level=available&writes=1'))]
 
 
 def own_mounts():
@@ -260,6 +289,7 @@ def fill_until_refused(ctl):
 
 TESTS = [
     after_a_flip_or_a_cut_in_any_file_the_node_refuses_or_has_everything,
+    the_errors_about_a_table_file_name_it_and_the_cure,
     all_nodes_start_after_a_shared_power_cut_and_repair,
     a_cut_acknowledged_write_is_refused_or_without_proof_reported_and_repaired,
     what_three_differently_damaged_nodes_hold_is_salvaged_whole,

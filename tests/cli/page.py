@@ -315,6 +315,27 @@ def a_node_that_returns_makes_it_whole_again(ctl, browser):
     wait_for('n3 is up', lambda: 'up' in text(browser, '#nodes tbody tr:nth-child(3) .state'))
 
 
+def the_last_node_shows_its_held_writes_and_what_still_works(ctl, browser):
+    equal(browser.run('document.getElementById("works").checkVisibility()'), False)
+    ctl.must('bucket', 'create', 'carts', '--strong-writes', '-c', 'eventual', '--acks', 'any', '--timeout', '30s')
+    for node in 'n2', 'n3':
+        ctl.kill(node)
+    wait_verdict(browser, 'Quorum lost')
+    ctl.must('mput', 'a', '1', 'b', '2', '--bucket', 'carts', '--timeout', '30s')
+    wait_for('the held writes', lambda: '2, on this disk only' in text(browser, '#works'))
+    states = browser.run('[...document.querySelectorAll("#works dd")].map(e => e.innerText)')
+    equal(states[:-1], ['refused: no quorum'] * 2 + ['work'] * 3)
+    equal(browser.run(CONTRAST), [])
+    shoot(browser, 'page-last-node.png')
+    browser.look(NARROW, 800)
+    wait_for('it fits', lambda: browser.run('document.documentElement.scrollWidth') <= NARROW)
+    shoot(browser, 'page-last-node-narrow.png')
+    browser.look(WIDTH, 900)
+    for node in 'n2', 'n3':
+        ctl.start(node)
+    wait_verdict(browser, 'Healthy')
+
+
 def a_page_whose_node_is_gone_says_so(ctl, browser):
     equal(browser.complaints, [])
     ctl.kill('n1')
@@ -333,7 +354,8 @@ TESTS = [the_verdict_comes_first, every_node_and_partition_is_shown, a_node_lead
          a_timeline_has_a_lane_for_each_node, a_missing_archive_is_shown_until_a_mark_is_stored,
          text_is_legible_in_light_and_dark, a_dead_node_is_said_at_once, no_window_needs_scrolling_sideways,
          a_narrow_window_needs_no_scrolling_sideways,
-         a_node_that_returns_makes_it_whole_again, a_page_whose_node_is_gone_says_so]
+         a_node_that_returns_makes_it_whole_again, the_last_node_shows_its_held_writes_and_what_still_works,
+         a_page_whose_node_is_gone_says_so]
 
 
 def main():

@@ -127,6 +127,17 @@ def a_node_that_is_cut_off_later_stays_ready(c, nodes):
     nodes[1].stop()
     nodes[0].wait_until_alone()
     equal(nodes[0].get('/readyz'), (200, 'ready\n'))
+    equal(nodes[0].get('/readyz?writes=1'), (503, '16 of 16 partitions have no quorum\n'))
+
+
+def a_node_that_restarts_alone_is_ready_for_eventual_requests_only(c, nodes):
+    nodes[0].stop()
+    nodes[0].start()
+    nodes[0].wait('/readyz?level=eventual')
+    c.must('put', 'alone', 'v', '--acks', 'any', '--timeout', '20s')
+    codes = {'level=available': 200, 'level=eventual&writes=1': 200, '': 503, 'level=strong': 503, 'writes=1': 503,
+             'writes=yes': 400}
+    equal({query: nodes[0].get('/readyz?' + query)[0] for query in codes}, codes)
 
 
 def a_cluster_that_restarts_is_ready_with_a_quorum(c, nodes):
@@ -159,7 +170,9 @@ def main(kvctl, kvd):
             node.wait('/readyz')
         return run_tests([a_rolling_restart_that_trusts_readyz_fails_no_strong_put,
                           a_node_is_ok_to_stop_only_while_the_others_are_a_quorum,
-                          a_node_that_is_cut_off_later_stays_ready, a_cluster_that_restarts_is_ready_with_a_quorum,
+                          a_node_that_is_cut_off_later_stays_ready,
+                          a_node_that_restarts_alone_is_ready_for_eventual_requests_only,
+                          a_cluster_that_restarts_is_ready_with_a_quorum,
                           one_node_alone_is_ready_and_never_ok_to_stop], c, nodes)
     finally:
         for node in nodes:

@@ -14,6 +14,7 @@ from archive import CONDITION_FAILED, DENIED, REFUSED, add_user, another, fails,
 from archive_tools import SLOW, Background, export, once
 from cluster import Cluster, contains, equal, run_tests, wait_for
 from guards import ARGUMENTS, CHANNELS, KEYLESS, fields_of, opcodes
+from redis_stranded import get
 from resp import Connection, addresses
 
 CATALOG_CHANGE, STANDBY_BEGIN = 0x510, 20
@@ -53,6 +54,9 @@ def reads_create_no_bucket(source, standby):
             equal(r('EVAL', "redis.call('get', 'l') return redis.call('get', 'k')", 0), value)
             contains(r('SET', 'k', 'w'), '-READONLY')
         equal(policies(standby), {})
+        wait_for('the check of writes to fail', lambda: standby.run('health', '--writes')[0] == REFUSED)
+        equal([c.run('health', *flags)[0] for c, flags in ((standby, []), (source, ['--writes']))], [0, 0])
+        wait_for('the probe too', lambda: 'standby' in get(standby, 'n1', '/readyz?writes=1')[1])
         source.must('bucket', 'create', 'sessions', '--number', '1', '--strong-writes', *SLOW)
         with Connection(addresses(source)[0]) as writer:
             equal(writer('SET', 'k', 'in 0'), '+OK')

@@ -44,7 +44,7 @@ function showVerdict(s) {
 	}
 	const words = s.verdict.words.split('; ');
 	if (!s.node.fit && s.node.unfit_because)
-		words.push('this node is not ready for clients: ' + s.node.unfit_because);
+		words.push(`this node is not ready for ${s.node.serves_eventual ? 'strong requests' : 'clients'}: ${s.node.unfit_because}`);
 	if ($('verdict-list').textContent !== words.join(''))
 		fill($('verdict-list'), ...words.map(word => element('li', {}, word)));
 	document.title = `${verdict.text} · ${s.cluster.name || 'kvd'} at ${s.node.name}`;
@@ -81,6 +81,42 @@ function showBar(s) {
 	$('about').textContent = `kvd ${s.node.version} · up ${long(s.node.uptime_ms / 1000)} · map epoch ${s.cluster.epoch}` +
 		(s.cluster.replicas ? ` · replication factor ${s.cluster.replicas}` : '') + (s.node.insecure ? ' · insecure' : '') + (s.node.tls ? ' · TLS' : '') +
 		(s.node.encrypted_at_rest ? ' · encrypted at rest' : '');
+}
+
+/* ---- What works ---- */
+
+/** CAUSES are pairs of a number of partitions and why they fail. */
+function outcome(partitions, ...causes) {
+	const failing = causes.filter(([n]) => n > 0), lost = failing.reduce((sum, [n]) => sum + n, 0);
+	const why = failing.map(([, text]) => text).join(', or ');
+	if (lost === 0)
+		return ['good', 'work'];
+	return lost >= partitions ? ['bad', `refused: ${why}`] : ['warn', `refused in ${lost} of ${partitions} partitions: ${why}`];
+}
+
+function worksRow(name, [tone, text]) {
+	return element('div', {}, element('dt', {}, name), element('dd', {}, element('span', {className: 'state is-' + tone}, icon(tone), text)));
+}
+
+function showWorks(s) {
+	const v = s.verdict, all = s.rows.length;
+	$('works-panel').hidden = !all || !(v.without_quorum || v.without_room || v.held_writes || s.node.stranded_because);
+	if ($('works-panel').hidden)
+		return;
+	const noQuorum = s.node.stranded_because && !v.without_quorum ? [all, s.node.stranded_because] : [v.without_quorum, 'no quorum'];
+	const noReplica = [v.unreachable, 'no replica in reach'], full = 'disks are nearly full';
+	const writes = (...causes) => v.standby ? ['bad', 'refused: the cluster is a standby'] :
+		s.node.ready ? outcome(all, ...causes) : ['bad', 'refused: the node cannot issue timestamps yet'];
+	const hasRoom = !s.nodes.some(node => node.liveness === 'myself' && node.disk_low);
+	const any = writes([v.full, full], [hasRoom ? 0 : v.unreachable, 'this disk is nearly full']);
+	const held = ['warn', `${count(v.held_writes)}, on this disk only; the oldest for up to ${long(v.held_age_ms / 1000)}`];
+	fill($('works'),
+		worksRow('Strong reads', outcome(all, noQuorum)),
+		worksRow('Strong writes, transactions and queues', writes(noQuorum, [v.without_room, full])),
+		worksRow('Eventual reads', outcome(all, noReplica)),
+		worksRow('Eventual writes, where the bucket allows them', writes(noReplica, [v.full, full])),
+		...(v.can_hold ? [worksRow('Writes with acks=any or level available', any)] : []),
+		...(v.held_writes ? [worksRow('Held writes', held)] : []));
 }
 
 /* ---- Nodes ---- */
@@ -284,6 +320,7 @@ function show(s, c) {
 	showBar(s);
 	showVerdict(s);
 	showArchive(s.archive);
+	showWorks(s);
 	showFigures(s, c);
 	showOverview(s, c);
 	showNodes(s.nodes);
