@@ -322,14 +322,15 @@ def a_command_that_changes_no_item_still_sets_its_ttl_and_token(c):
 
 def the_largest_items_that_a_command_can_add_are_loaded_again(c):
     with another(c) as new, Connection(addresses(new)[0]) as r:
-        equal(r('ZADD', 'zset', 0, 'y' * 40_000), ':1')
-        for words in ('XADD', 'stream', '*', 'f'), ('XADD', 'stream', 'MAXLEN', 1, '*', 'f'), ('ZADD', 'zset', '.1'):
+        equal(r('ZADD', 'z', 0, 'y' * 40_000), ':1')
+        for words in ('XADD', 'stream', '*', 'f'), ('XADD', 'stream', 'MAXLEN', 1, '*', 'f'), ('ZADD', 'z', '.1'):
             wait_for('pages', lambda words=words: any(str(r(*words, 'x' * size))[0] != '-'
                                                       for size in range(65_536, 65_490, -1)))
             rows = new.must('export', '--bucket', 'redis', *SLOW)
-            r('DEL', 'stream', 'zset')
+            r('DEL', 'stream', 'z')
             new.must('load', '-', '--bucket', 'redis', *SLOW, stdin=rows)
-            equal(sorted(new.must('export', '--bucket', 'redis', *SLOW).splitlines()) == sorted(rows.splitlines()), True)
+            again = new.must('export', '--bucket', 'redis', *SLOW)
+            equal(sorted(again.splitlines()) == sorted(rows.splitlines()), True)
         fails(new, TOO_LARGE, 'limits.value_size', 'do', 'SADD', 'set', 'x' * 65_536, '--bucket', 'redis', *SLOW)
 
 

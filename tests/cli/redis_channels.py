@@ -75,7 +75,8 @@ def patterns_and_shard_channels_are_counted_over_all_nodes(c):
 
 
 def a_script_or_transaction_counts_the_subscriptions_of_all_nodes(c):
-    script = "return {redis.call('PUBLISH', 'n.a', 1), redis.call('SPUBLISH', 'n.a', 1), redis.call('PUBLISH', 'x', 1)}"
+    script = """return {redis.call('PUBLISH', 'n.a', 1), redis.call('SPUBLISH', 'n.a', 1),
+                        redis.call('PUBLISH', 'x', 1)}"""
     block = [['MULTI'], ['PUBLISH', 'n.a', 1], ['SPUBLISH', 'n.a', 1], ['PUBLISH', 'x', 1], ['EXEC']]
 
     def counts(r):

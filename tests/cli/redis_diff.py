@@ -32,18 +32,18 @@ NOT_QUEUED = 'DBSIZE', 'KEYS', 'SCAN', 'FLUSHDB', 'FLUSHALL', 'HELLO', 'AUTH', '
 # States of the key k, and commands that may leave it as it is. Each runs in each state. The key o is a set.
 STATES = ['DEL k', 'SET k 1', f'SET k 1 EXAT {FAR}', 'HSET k a 1', 'SADD k a', 'ZADD k 1 a', 'RPUSH k a',
           'XADD k 1 a 1']
-IDLE_WRITES = f'''SET k 1, SET k 1 NX, SET k 1 XX GET, SET k 1 KEEPTTL, SET k 1 NX PXAT 1, SETNX k 1, MSETNX k 1 o 1,
-    GETSET k 1, GETDEL k, GETEX k, GETEX k PERSIST, GETEX k EXAT {FAR}, PERSIST k, EXPIREAT k {FAR},
+IDLE_WRITES = f'''SET k 1, SET k 1 NX, SET k 1 XX GET, SET k 1 KEEPTTL, SET k 1 NX PXAT 1, SETNX k 1,
+    MSETNX k 1 o 1, GETSET k 1, GETDEL k, GETEX k, GETEX k PERSIST, GETEX k EXAT {FAR}, PERSIST k, EXPIREAT k {FAR},
     EXPIREAT k {FAR} NX, EXPIREAT k {FAR} GT, EXPIRE k 0, DEL k, TOUCH k, INCRBY k 0, INCRBYFLOAT k 0, APPEND k _,
     SETRANGE k 0 _, SETRANGE k 0 1, RENAME k k, RENAMENX k o, RENAMENX o k, SETBIT k 0 0, SETBIT k 9 0,
     BITFIELD k GET u8 0, BITFIELD k INCRBY u8 0 0, BITOP OR k k, HSET k a 1, HSETNX k a 1, HDEL k b, HINCRBY k a 0,
     HINCRBYFLOAT k a 0, SADD k a, SREM k b, SPOP k 0, SMOVE k k a, SMOVE k o b, SMOVE o k a, SUNIONSTORE k k,
     SINTERSTORE k none, ZADD k 1 a, ZADD k XX 1 b, ZADD k GT 0 a, ZINCRBY k 0 a, ZREM k b, ZPOPMIN k 0,
-    ZREMRANGEBYSCORE k 2 3, ZREMRANGEBYRANK k 2 3, ZUNIONSTORE k 1 k, ZRANGESTORE k k 0 -1, ZMPOP 1 k MIN, LPUSHX k a,
-    LPOP k 0, LSET k 0 a, LREM k 0 b, LINSERT k BEFORE b a, LTRIM k 0 -1, LMOVE k k LEFT LEFT, LMPOP 1 k LEFT,
-    XTRIM k MAXLEN 1, XDEL k 2, XADD k NOMKSTREAM 1 a 1, XADD k MAXLEN 0 2 a 1, RPUSH k b; RPOP k, SADD k b; SREM k b,
-    HSET k b 1; DEL k, ZADD k 0 b; ZPOPMIN k, INCR k; DECR k, SET k 1 NX; GETDEL k, INCR k; EXPIRE k 0,
-    SETNX k 1; RENAME k o, SMOVE o k a; SMOVE k o a'''
+    ZREMRANGEBYSCORE k 2 3, ZREMRANGEBYRANK k 2 3, ZUNIONSTORE k 1 k, ZRANGESTORE k k 0 -1, ZMPOP 1 k MIN,
+    LPUSHX k a, LPOP k 0, LSET k 0 a, LREM k 0 b, LINSERT k BEFORE b a, LTRIM k 0 -1, LMOVE k k LEFT LEFT,
+    LMPOP 1 k LEFT, XTRIM k MAXLEN 1, XDEL k 2, XADD k NOMKSTREAM 1 a 1, XADD k MAXLEN 0 2 a 1, RPUSH k b; RPOP k,
+    SADD k b; SREM k b, HSET k b 1; DEL k, ZADD k 0 b; ZPOPMIN k, INCR k; DECR k, SET k 1 NX; GETDEL k,
+    INCR k; EXPIRE k 0, SETNX k 1; RENAME k o, SMOVE o k a; SMOVE k o a'''
 SET_IF_EQUAL = "if redis.call('get', KEYS[1]) == ARGV[2] then return redis.call('set', KEYS[1], ARGV[1]) end"
 DELETE_IF_EQUAL = "return redis.call('get', KEYS[1]) == ARGV[1] and redis.call('del', KEYS[1]) or 0"
 

@@ -126,9 +126,9 @@ def the_lag_is_the_number_of_entries_left_to_read(c):
                 equal((n, group[b'entries-read'], group[b'lag']), (n, f':{added}', ':0'))
             elif not deletes or group[b'lag'] != '$-1':
                 equal((n, group[b'lag']), (n, f':{left}'))
-        replies = r.pipeline([['XGROUP', 'SETID', 'lag', 'g', '$', 'ENTRIESREAD', 1], ['XADD', 'lag', last + 1, 'f', 1],
-                              ['XINFO', 'GROUPS', 'lag'], reading, ['XINFO', 'GROUPS', 'lag'],
-                              ['XDEL', 'lag', last + 1], ['XSETID', 'lag', last]])
+        replies = r.pipeline([['XGROUP', 'SETID', 'lag', 'g', '$', 'ENTRIESREAD', 1],
+                              ['XADD', 'lag', last + 1, 'f', 1], ['XINFO', 'GROUPS', 'lag'], reading,
+                              ['XINFO', 'GROUPS', 'lag'], ['XDEL', 'lag', last + 1], ['XSETID', 'lag', last]])
         equal([replies[2][0][-3], replies[4][0][-1]], [':1', ':0'])
         contains(replies[-1], 'smaller than current max_deleted_entry_id')
 
@@ -248,7 +248,8 @@ def groups_survive_export_backup_archive_and_standby(c):
 
 def a_load_refuses_a_stream_whose_objects_do_not_fit_together(c):
     whole = [['1-0', ['f', 'v']], {'max_deleted': '0-0', 'entries_added': 1},
-             {'group': 'g', 'last_delivered': '1-0', 'entries_read': 1}, {'group': 'g', 'consumer': 'c', 'seen_ms': 1},
+             {'group': 'g', 'last_delivered': '1-0', 'entries_read': 1},
+             {'group': 'g', 'consumer': 'c', 'seen_ms': 1},
              {'group': 'g', 'consumer': 'c', 'pending': '1-0', 'delivered_ms': 1, 'deliveries': 1},
              {'group': 'g', 'consumer': 'c', 'owns': '1-0'}]
 
@@ -265,8 +266,8 @@ def a_load_refuses_a_stream_whose_objects_do_not_fit_together(c):
         for items, why in [*edits, (whole[:-1] + [{**whole[-1], 'owns': '2-0'}], 'owns')]:
             code, _, talk = load(items)
             equal((code, talk.count(f'"{why}"'), r('EXISTS', 'edited', 'parts')), (2, 2, ':0'))
-        equal([load(whole)[0], r('XACK', 'edited', 'g', 1), r('XACK', 'parts', 'g', 1), r('DEL', 'edited', 'parts')],
-              [0, ':1', ':1', ':2'])
+        equal([load(whole)[0], r('XACK', 'edited', 'g', 1), r('XACK', 'parts', 'g', 1)], [0, ':1', ':1'])
+        r('DEL', 'edited', 'parts')
 
 
 def a_follower_sees_the_changes_that_redis_does_not_announce(c):
