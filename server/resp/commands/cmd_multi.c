@@ -35,6 +35,7 @@ void cmd_watch(struct resp_call *call)
 		return;
 	call->op.keys_only = call->op.strong = true;
 	resp_steps_for_keys(call, STEP_READ, &plan);
+	call->op.policy.available = false;
 	if (call->argc > 2 && !call->failed)
 		resp_gate_permits(call);
 	for (uint32_t i = 1; i < call->argc && !call->failed; i++)

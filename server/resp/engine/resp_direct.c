@@ -132,6 +132,7 @@ static void send_step(struct direct *d, struct slot *slot)
 		resp_pipeline_request(d->op->pipeline, d->op->writes && !slot->peeks ? OP_PUT : OP_GET, &events, d);
 	r->data = slot;
 	r->insists = d->op->returns;
+	r->available = d->op->policy.available;
 	r->retries = d->op->hurried || slot->peeks ? RETRIES_IN_DOUBT : RETRIES_USUAL;
 	ilist_push_back(&d->requests, &r->link);
 }

@@ -195,6 +195,7 @@ static void begin(struct group *g)
 	/* One strong read is all that it costs to read one key. */
 	g->view.strong = !g->is_local && (g->losses > 0 || (first->one_key && !first->writes));
 	g->view.hurried = first->hurried || g->a.count > 1;
+	g->view.available = first->policy.available;
 	g->a.takes_late = !g->view.strong;
 	resp_timer_set(g->engine, &g->watchdog, g->a.began_us + RESP_SLOW_US);
 }
@@ -389,6 +390,7 @@ static void commit(struct group *g)
 	g->request = resp_request_start(g->engine, g->a.commit.opcode, &events, g);
 	g->request->user = first->pipeline->user;
 	g->request->floor = &g->a.floor;
+	g->request->available = first->policy.available;
 	g->request->retries = first->hurried || g->a.count > 1 ? RETRIES_IN_DOUBT : RETRIES_USUAL;
 }
 

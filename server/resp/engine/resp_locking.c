@@ -133,4 +133,5 @@ void resp_locking_start(struct resp_op *first, uint32_t count)
 	l->request = resp_pipeline_request(first->pipeline, l->writes ? OP_TXN : OP_GET, &events, l);
 	l->request->retries = count > 1 || first->hurried ? RETRIES_IN_DOUBT : RETRIES_USUAL;
 	l->request->insists = returns;
+	l->request->available = first->policy.available;
 }

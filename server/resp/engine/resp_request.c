@@ -3,6 +3,7 @@
 
 #include "proto/request_facts.h"
 #include "proto/retry.h"
+#include "server/resp/engine/resp_local.h"
 #include "server/resp/engine/resp_pipeline.h"
 
 static void request_free(struct resp_request *r)
@@ -178,6 +179,8 @@ static bool retry(struct resp_request *r, const struct msg_result *result)
 	if (retry_is_decided(result))
 		return false;
 	if (!r->in_doubt && r->retries == RETRIES_IN_DOUBT)
+		return false;
+	if (!r->in_doubt && !r->is_weak && r->available && resp_local_is_alone(e))
 		return false;
 	if (r->retries == RETRIES_LOCAL && (r->in_doubt || result->status == KV_UNAVAILABLE))
 		return false;

@@ -38,7 +38,8 @@ struct resp_request {
 	uint64_t user;                  /* request_owner, for a write */
 	hlc_t *floor;                   /* a write is ordered after this time, and raises it */
 	enum resp_retries retries;
-	bool insists;                                      /* a doubt is pursued for RESP_DOUBT_US */
+	bool available; /* its operation can do without a quorum, so it does not wait for one */
+	bool insists;   /* a doubt is pursued for RESP_DOUBT_US */
 	uint8_t scratch[SESSION_KEY_SIZE + PAGE_KEY_SIZE]; /* for `build` to point to */
 
 	/* read-only */

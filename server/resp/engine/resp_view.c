@@ -225,6 +225,7 @@ void resp_view_start_read(struct resp_view *v, const struct resp_request_events 
 {
 	struct resp_request *r = resp_request_start(v->engine, OP_GET, events, v);
 	r->data = data;
+	r->available = v->available;
 	r->retries = v->local ? RETRIES_LOCAL : v->hurried ? RETRIES_IN_DOUBT : RETRIES_USUAL;
 	ilist_push_back(&v->reads, &r->link);
 	v->read_count++;

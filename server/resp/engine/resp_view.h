@@ -50,6 +50,7 @@ struct view_key {
 struct resp_view {
 	bool strong;                      /* the level of its reads; the owner sets these two before the first */
 	bool hurried;                     /* they are not retried */
+	bool available;                   /* the same; see resp_request */
 	bool local;                       /* the same. It reads held writes too, and resp_local.h commits it */
 	struct resp_deletions *deletions; /* the same. NULL, or where its deletions go; then it cannot undo */
 	struct workspace *workspace;      /* of its commands on collections; the owner provides and releases it */
