@@ -16,7 +16,8 @@ static const char *broken_in_key(const struct held_store *store, const struct he
 		return "a held write is an eventual one, with the origin of a request";
 	if (sum->count == 0 || sum->bytes < k->key->size + k->bytes->size)
 		return "the summary of a partition counts each held write";
-	return sum->oldest > k->rec.org.hlc ? "no held write is older than its summary says, on which purges rely" : NULL;
+	return sum->oldest > k->rec.ver.hlc ? "no held write is older than its summary says, on which purges rely"
+					    : NULL;
 }
 
 static const char *broken_in_sums(const struct node_core *core)

@@ -73,6 +73,7 @@ cli_tests = {
   'redis_stranded': [files('redis_stranded.py'), kvctl, kvd],
   'stored_kinds': [files('stored_kinds.py'), kvctl, kvd, list_kinds],
   'stalled_readers': [files('stalled_readers.py'), kvctl, kvd],
+  'available': [files('available.py'), kvctl, kvd],
   'last_node': [files('last_node.py'), kvctl, kvd],
   'redis_channels': [files('redis_channels.py'), kvctl, kvd],
   'large_collections': [files('large_collections.py'), kvctl, kvd, collection_driver],
@@ -109,7 +110,7 @@ cli_tests = {
 cli_sanitized = ['redis_blocking', 'redis_large', 'redis_port', 'redis_scripts', 'redis_collections', 'redis_channels', 'kvctl_shell', 'kvctl_usage']
 # Those that scripts/test leaves to its phase slow.
 cli_slow = ['stalled_readers', 'stored_kinds', 'held_tools', 'kvctl_zones', 'databases', 'recipes', 'kvctl_restore', 'kvctl_restore_state', 'kvctl_backup_txn', 'redis_clients', 'txn', 'disks', 'power', 'idle', 'insight', 'kvctl_export',
-  'kvctl_members', 'kvctl_plans', 'kvctl_trace', 'redis_deletions', 'redis_info', 'distant', 'readiness', 'redis_stranded', 'last_node', 'lost_pages']
+  'kvctl_members', 'kvctl_plans', 'kvctl_trace', 'redis_deletions', 'redis_info', 'distant', 'readiness', 'redis_stranded', 'available', 'last_node', 'lost_pages']
 # With a sanitizer and beside other tests, their longest scripts reach the time limit.
 cli_alone = get_option('b_sanitize') == 'none' ? [] : ['redis_large', 'redis_scripts']
 foreach name, args : cli_tests

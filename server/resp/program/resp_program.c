@@ -185,6 +185,7 @@ static void begin_command(struct resp_program *p, struct resp_call *command)
 	p->a.is_counted = false;
 	command->begun = true;
 	command->op.now = p->call->op.now;
+	command->op.scripted = p->a.script != NULL;
 	if (command->op.events && resp_gate_admit_steps(command))
 		resp_gate_charge(p->call, &p->tab, command->bucket, command->op.step_count);
 	else if (command->op.events && !p->a.script) /* as without scripts, EXEC then runs none of its commands */

@@ -214,11 +214,11 @@ void resp_call_fail_stranded(struct resp_call *call)
 static bool needs_other_node(const struct resp_call *call)
 {
 	const struct resp_session *s = call->session;
-	if (!s->shard->stranded || !call->command || call->throttled ||
+	if (!s->shard->stranded || !call->command || call->op.local || call->throttled ||
 	    !(call->command->flags & (RESP_READ | RESP_WRITE | RESP_COMMITS)))
 		return false;
 	bool is_weak = call->begun && call->op.events
-			       ? call->op.weak || call->op.local
+			       ? call->op.weak
 			       : (call->command->flags & RESP_READ) && resp_call_policy(call).level != LEVEL_STRONG;
 	return !is_weak;
 }

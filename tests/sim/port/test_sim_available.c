@@ -27,7 +27,7 @@
 #define NOTICED_US  (4 * USEC_PER_SEC) /* until the failure detectors know of a change, and the rows have landed */
 #define PATIENCE_US (60 * USEC_PER_SEC)
 
-enum { SEEDS_DEFAULT = 12, CLIENTS = 6, STEPS_MAX = 4, TOKENS_MAX = 300, TOKEN_SIZE = 6, GRACE_MS = 20000 };
+enum { SEEDS_DEFAULT = 12, CLIENTS = 6, STEPS_MAX = 4, UPDATES_MAX = 300, TOKEN_SIZE = 6, GRACE_MS = 20000 };
 enum { COUNTERS = 3, KEYS = COUNTERS + 3 /* the others are sessions */, TURNS = 14 };
 
 static const char *const names[KEYS] = {"a", "b", "c", "session1", "session2", "session3"};
@@ -56,7 +56,7 @@ struct token {
 struct world {
 	struct sim sim;
 	struct client clients[CLIENTS];
-	struct token tokens[TOKENS_MAX];
+	struct token tokens[UPDATES_MAX];
 	uint32_t token_count;
 	uint32_t cut; /* bits: nodes that reach no other */
 };
@@ -150,9 +150,15 @@ static void await(struct world *w) { CHECK(w, sim_until(&w->sim, are_idle, PATIE
 
 #define STEPS(...) ((const struct txn_step[]){__VA_ARGS__, {0}})
 
-/** The outcome of the steps on NODE, at level available or strong. */
-#define ASK(w, node, ...)    (start(w, 0, node, true, STEPS(__VA_ARGS__)), await(w), (w)->clients->outcome)
-#define STRONG(w, node, ...) (start(w, 0, node, false, STEPS(__VA_ARGS__)), await(w), (w)->clients->outcome)
+static enum outcome ask(struct world *w, uint32_t node, bool available, const struct txn_step *steps)
+{
+	start(w, 0, node, available, steps);
+	await(w);
+	return w->clients->outcome;
+}
+
+#define ASK(w, node, ...)    ask(w, node, /* available= */ true, STEPS(__VA_ARGS__))
+#define STRONG(w, node, ...) ask(w, node, /* available= */ false, STEPS(__VA_ARGS__))
 
 static struct txn_step set(const char *key, const char *value, uint64_t ttl_ms)
 {
@@ -467,7 +473,7 @@ static void start_random(struct world *w, uint32_t index, uint32_t node)
 	struct token *t = &w->tokens[w->token_count];
 	uint32_t key = below(w, KEYS), other = (key + 1) % COUNTERS;
 	*t = (struct token){.keys = 1u << key, .began_us = w->sim.now_us};
-	snprintf(t->text, sizeof t->text, "<%04u>", w->token_count++ % TOKENS_MAX);
+	snprintf(t->text, sizeof t->text, "<%04u>", w->token_count++ % UPDATES_MAX);
 	struct txn_step steps[3] = {append(names[key], t->text, /* if_present= */ key >= COUNTERS)};
 	if (key < COUNTERS && below(w, 3) == 0) {
 		steps[1] = append(names[other], t->text, false);
@@ -525,7 +531,7 @@ static void run_at_random(struct world *w)
 		}
 		usec_t pause_us = below(w, 2) ? 300 * USEC_PER_MSEC : 40 * USEC_PER_MSEC;
 		pass(w, below(w, 2) * PING_DOWN_US);
-		for (uint32_t i = 0; i < TOKENS_MAX / TURNS; i++) {
+		for (uint32_t i = 0; i < UPDATES_MAX / TURNS; i++) {
 			uint32_t index = below(w, CLIENTS), node = is_outage ? 0 : index % nodes;
 			bool is_idle = !w->clients[index].host || w->clients[index].outcome != RUNS;
 			if (is_idle && sim_node_is_ready(&w->sim.nodes[node]))

@@ -50,7 +50,7 @@ static struct cluster *cluster_at(uint32_t feature_level, struct bucket_policy p
 {
 	struct cluster *c = cluster_make(4);
 	c->map.feature_level = feature_level;
-	c->features = (1u << FEATURE_HELD) - 1;
+	c->features = (1u << FEATURE_AVAILABLE) - 1;
 	c->gc_grace_ms = GRACE_MS;
 	c->gc_interval_us = USEC_PER_SEC;
 	catalog_unref(catalog);
@@ -278,6 +278,45 @@ static void a_session_never_goes_back(void **state)
 	rejoin(c);
 	assert_int_equal(stats_of(c, REPLICA).ledger_late, 1);
 	assert_ends_as(c, "later");
+}
+
+/* The others notice the clock, or only its correction does. Either way the node restarts before the writes land. */
+static void writes_from_a_clock_that_was_ahead_yield_to_later_ones(void **state)
+{
+	const usec_t lead_us = 15 * USEC_PER_SEC;
+	for (int is_noticed = 0; is_noticed < 2; is_noticed++) {
+		struct cluster *c = cluster_at(FEATURE_AVAILABLE, transactional);
+		assert_int_equal(call(c, 0, OP_PUT, "untouched", "old", strong), KV_OK);
+		cut_off(c, REPLICA);
+		pass(c, NOTICED_US);
+		crash(c, REPLICA);
+		c->nodes[REPLICA].wall_us = lead_us;
+		boot(c, REPLICA);
+		pass(c, NOTICED_US);
+		assert_int_equal(call(c, REPLICA, OP_PUT, "k", "held", (struct msg_request){.acks = ACKS_ANY}),
+				 KV_OK);
+		assert_int_equal(
+			call(c, REPLICA, OP_PUT, "untouched", "held", (struct msg_request){.acks = ACKS_ANY}),
+			KV_OK);
+		pass(c, 2 * USEC_PER_SEC);
+		assert_int_equal(call(c, 0, OP_PUT, "k", "later", strong), KV_OK);
+		if (is_noticed)
+			rejoin(c);
+		else
+			c->nodes[REPLICA].wall_us = 0;
+		pass(c, USEC_PER_SEC);
+		crash(c, REPLICA);
+		c->nodes[REPLICA].wall_us = 0;
+		pass(c, 2 * lead_us);
+		cut_off(c, REPLICA);
+		boot(c, REPLICA);
+		pass(c, USEC_PER_SEC);
+		assert_in_range(stats_of(c, REPLICA).held_lead_ms, 14000, 16000);
+		rejoin(c);
+		assert_int_equal(stats_of(c, REPLICA).held_conflicts, 1);
+		assert_reads(c, 0, "untouched", "held");
+		assert_ends_as(c, "later");
+	}
 }
 
 static void a_write_below_a_purge_is_dropped_and_reported(void **state)
@@ -549,7 +588,7 @@ int main(int argc, char **argv)
 {
 	static const char *const mutants[] = {"heldnowait", "heldahead", "heldflush",  "heldtwice",
 					      "heldrepair", "heldtoken", "heldsilent", "heldlock",
-					      "heldpurge",  "heldearly", "helddrain"};
+					      "heldpurge",  "heldearly", "helddrain",  "heldclock"};
 	if (argc == 2 && strcmp(argv[1], "--mutants") == 0)
 		return mutant_runs(mutants, ARRAY_SIZE(mutants));
 	if (argc == 3 && strcmp(argv[1], "--mutant") == 0 && !mutant_switch(mutant_find(argv[2])))
@@ -565,6 +604,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(neither_a_read_nor_a_landing_replaces_a_lock),
 		cmocka_unit_test(a_replica_that_has_missed_a_lock_waits_for_it_too),
 		cmocka_unit_test(a_session_never_goes_back),
+		cmocka_unit_test(writes_from_a_clock_that_was_ahead_yield_to_later_ones),
 		cmocka_unit_test(a_write_below_a_purge_is_dropped_and_reported),
 		cmocka_unit_test(a_replica_keeps_the_purge_below_its_held_writes),
 		cmocka_unit_test(a_leaving_node_holds_no_more_and_hands_over_first),
