@@ -43,15 +43,16 @@ static struct disk_put sum_put(struct node_core *core, uint16_t partition)
 				 .value = slice_of(value, sum->count == 0 ? 0 : size)};
 }
 
-/** The lead that the other nodes or a setback show now. The clock was right until its last step forward, if that explains it. */
+/** The lead that the other nodes or a step back show now. The clock was right until its last step forward, if that explains it. */
 static struct held_lead lead_now(const struct node_core *core)
 {
 	uint64_t wall_ms = core->now.wall_us / USEC_PER_MSEC, true_ms = hlc_ms(detector_time(core));
-	uint64_t ms = MAX(wall_ms - MIN(wall_ms, true_ms), setback_wait_ms(core));
-	if (ms == 0 || core->map->desc.feature_level < FEATURE_AVAILABLE || MUTANT(heldclock))
-		return (struct held_lead){0};
 	const struct detector *d = core->detector;
-	return (struct held_lead){ms, d->jumped_ms + MAX_DRIFT_MS >= ms ? d->jumped_from : 0, core_clock(core)};
+	uint64_t ms = MAX(MAX(wall_ms - MIN(wall_ms, true_ms), setback_wait_ms(core)), d->set_back_ms);
+	hlc_t until = MAX(core_clock(core), hlc_from_ms(wall_ms + d->set_back_ms));
+	if (ms <= MAX_DRIFT_MS || core->map->desc.feature_level < FEATURE_AVAILABLE || MUTANT(heldclock))
+		return (struct held_lead){0};
+	return (struct held_lead){ms, d->jumped_ms + MAX_DRIFT_MS >= ms ? d->jumped_from : 0, until};
 }
 
 static void add_lead(struct held_lead *to, struct held_lead lead)
@@ -67,6 +68,8 @@ void held_store_watch_clock(struct node_core *core)
 {
 	struct held_store *store = core->held_store;
 	const struct held_lead lead = store->count > 0 && !store->loading ? lead_now(core) : (struct held_lead){0};
+	if (!store->loading)
+		core->detector->set_back_ms = 0;
 	for (uint32_t p = 0; lead.ms != 0 && p < core->map->desc.partitions; p++) {
 		struct held_sum *sum = &store->sums[p];
 		if (sum->count == 0 || lead.ms <= sum->lead.ms + MAX_DRIFT_MS / 2)

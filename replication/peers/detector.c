@@ -477,6 +477,8 @@ void detector_clock_gained(struct node_core *core, int64_t gained_us)
 		core->detector->jumped_from =
 			hlc_from_wall_us(core->now.wall_us - MIN((usec_t)gained_us, core->now.wall_us));
 		core->detector->jumped_ms = (uint64_t)gained_ms;
+	} else {
+		core->detector->set_back_ms += (uint64_t)-gained_ms;
 	}
 	for (node_id i = 0; i < core->detector->peers_end; i++) {
 		struct peer *p = &core->detector->peers[i];

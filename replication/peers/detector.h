@@ -79,6 +79,7 @@ struct detector {
 	uint64_t seq;
 	hlc_t jumped_from;             /* this node's clock before its last step forward, */
 	uint64_t jumped_ms;            /* and the size of that step */
+	uint64_t set_back_ms;          /* the sum of its steps back; whoever has taken note clears it */
 	bool drained;                  /* as of that tick */
 	bool welcomed;                 /* see welcome.h */
 	struct hint_backlog backlog;   /* of this core, for the next heartbeats; replication/node_core.c fills it */

@@ -498,7 +498,8 @@ static void judge_counter(struct world *w, uint32_t key, bool is_outage, bool ha
 		      names[key], t->text);
 		if (!at && (t->keys >> key & 1))
 			CHECK(w, t->outcome == HELD ? is_reported && !is_outage : t->outcome != BY_QUORUM,
-			      "%s lacks %s, whose outcome is %d", names[key], t->text, t->outcome);
+			      "%s lacks %s, whose outcome is %d; outage %d, reported %d", names[key], t->text,
+			      t->outcome, is_outage, is_reported);
 	}
 }
 
@@ -522,6 +523,10 @@ static void run_at_random(struct world *w)
 	for (uint32_t key = COUNTERS; key < KEYS; key++)
 		STRONG(w, 0, set(names[key], "session", key + 1 == KEYS ? 15000 : 0));
 	for (uint32_t turn = 0; turn < TURNS && !w->sim.verdict.violated; turn++) {
+		if (is_outage && w->cut == 0) { /* a write that the node's own copy has missed is one elsewhere */
+			await(w);
+			pass(w, USEC_PER_SEC);
+		}
 		cut(w, below(w, 3) == 0 ? 0 : below(w, 1u << nodes) | is_outage);
 		if (below(w, 8) == 0) {
 			struct sim_node *n = &w->sim.nodes[below(w, nodes)];
