@@ -46,7 +46,8 @@ def a_level_that_cannot_apply_is_refused_with_the_reason(c):
     with connect(c) as r:
         for words, why in (('', 'syntax'), ('eventual', 'syntax'), ('eventual any', 'syntax'), ('GET x', 'syntax'),
                            ('strong any SET x 1', 'syntax'), ('bounded GET x', 'syntax'),
-                           ('bounded= GET x', 'syntax'), ('bounded=0s GET x', 'syntax'), ('bounded -1 GET x', 'syntax'),
+                           ('bounded= GET x', 'syntax'), ('bounded=0s GET x', 'syntax'),
+                           ('bounded -1 GET x', 'syntax'),
                            ('bounded=50d GET x', 'syntax'), ('bounded=2x GET x', 'syntax'),
                            ('eventual GET', "arguments for 'get'"), ('eventual FETCH x', "command 'FETCH'"),
                            ('eventual SELECT 1', 'no key'), ('eventual KV.WITH strong GET x', 'no key'),
@@ -67,8 +68,8 @@ def a_level_that_cannot_apply_is_refused_with_the_reason(c):
 
 def expires_at_the_given_time(r):
     far = 4_000_000_000_123
-    equal(r.pipeline([[*ANY, 'SET', 'at', 1, 'PXAT', far], ['PEXPIRETIME', 'at'], [*ANY, 'SET', 'at', 2, 'EXAT', 1000],
-                      ['EXISTS', 'at']]), ['+OK', f':{far}', '+OK', ':0'])
+    equal(r.pipeline([[*ANY, 'SET', 'at', 1, 'PXAT', far], ['PEXPIRETIME', 'at'],
+                      [*ANY, 'SET', 'at', 2, 'EXAT', 1000], ['EXISTS', 'at']]), ['+OK', f':{far}', '+OK', ':0'])
 
 
 def with_all_nodes_up_any_gives_the_usual_replies(c):
@@ -137,8 +138,8 @@ def a_write_over_its_rate_limit_is_told_so_and_keeps_its_connection(c):
 
 def a_handshake_before_select_keeps_its_connection_unless_it_reads_a_strong_key(c):
     """That of StackExchange.Redis 2.8, without and with its tie-breaker."""
-    handshake = [words.split() for words in ('CLIENT SETNAME app', 'CLIENT ID', 'CONFIG GET databases', 'INFO replication',
-                                             'INFO server', 'CLUSTER NODES', 'ECHO tracer')]
+    handshake = [words.split() for words in ('CLIENT SETNAME app', 'CLIENT ID', 'CONFIG GET databases',
+                                             'INFO replication', 'INFO server', 'CLUSTER NODES', 'ECHO tracer')]
     with connect(c) as r:
         replies = r.pipeline([*handshake, ['SELECT', 'cache'], ['SET', 'page', 1], ['GET', 'page']])
         equal([r('DEL', 'page'), b'role:master' in replies[3], *replies[-4:]],
@@ -164,7 +165,8 @@ def listings_show_what_gets_show(c):
             keys = {b'view/%d' % n for n in range(count)}
             equal(set(r.pipeline([['SET', key, 1] for key in keys])), {'+OK'})
             equal((scan(r, 'MATCH', 'view/*'), set(r('KEYS', 'view/*'))), (keys, keys))
-            equal((scan(r), set(r('KEYS', '*')), r('DBSIZE')), (keys | {b'other'}, keys | {b'other'}, f':{count + 1}'))
+            equal((scan(r), set(r('KEYS', '*')), r('DBSIZE')),
+                  (keys | {b'other'}, keys | {b'other'}, f':{count + 1}'))
             rows = c.json('scan', '--from', 'view/', '--bucket', 'cache')
             equal([row['key'].encode() for row in rows], sorted(keys))
             r.pipeline([['DEL', key] for key in keys])
