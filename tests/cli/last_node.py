@@ -226,7 +226,8 @@ def main(kvctl, kvd):
     c.environment['KVD_SHARDS'] = '2'
     with c:
         for flags in (['cache', '-c', 'eventual', '--acks', 'any'], ['allows', '--acks', 'any'], ['strict'],
-                      ['limited', '-c', 'eventual', '--acks', 'any', '--rate', '1'], ['available', '-c', 'available']):
+                      ['limited', '-c', 'eventual', '--acks', 'any', '--rate', '1'],
+                      ['available', '-c', 'available']):
             c.must('bucket', 'create', *flags, '--strong-writes', '--timeout', '30s')
         return run_tests([a_connection_says_what_is_in_force, a_level_that_cannot_apply_is_refused_with_the_reason,
                           with_all_nodes_up_any_gives_the_usual_replies, the_table_of_the_manual_holds,

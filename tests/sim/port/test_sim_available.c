@@ -27,7 +27,15 @@
 #define NOTICED_US  (4 * USEC_PER_SEC) /* until the failure detectors know of a change, and the rows have landed */
 #define PATIENCE_US (60 * USEC_PER_SEC)
 
-enum { SEEDS_DEFAULT = 12, CLIENTS = 6, STEPS_MAX = 4, UPDATES_MAX = 300, TOKEN_SIZE = 6, GRACE_MS = 20000 };
+enum {
+	SEEDS_DEFAULT = 12,
+	HUNT_SEEDS = 20,
+	CLIENTS = 6,
+	STEPS_MAX = 4,
+	UPDATES_MAX = 300,
+	TOKEN_SIZE = 6,
+	GRACE_MS = 20000
+};
 enum { COUNTERS = 3, KEYS = COUNTERS + 3 /* the others are sessions */, TURNS = 14 };
 
 static const char *const names[KEYS] = {"a", "b", "c", "session1", "session2", "session3"};
@@ -337,38 +345,46 @@ static void a_touch_outlives_an_expiry_elsewhere(struct world *w)
 	expect(w, 1, "session", "alice");
 }
 
-/* A backup keeps the first row after it has landed, as a lost reply would. */
-static void a_chain_lands_on_its_own_first_write(struct world *w)
+static void keep_rows(struct world *w, usec_t until_us)
 {
-	struct sim_node *n = &w->sim.nodes[0];
-	settle(w, 1);
-	ASK(w, 0, append("a", "1", false));
 	for (uint32_t i = 0; i < w->sim.options.core_count; i++)
-		node_core_hold_transactions(n->cores[i].core, USEC_NEVER);
-	settle(w, 0);
-	expect(w, 0, "a", "1");
-	settle(w, 1);
-	ASK(w, 0, append("a", "2", false));
-	for (uint32_t i = 0; i < w->sim.options.core_count; i++)
-		node_core_hold_transactions(n->cores[i].core, 0);
-	settle(w, 0);
-	expect(w, 1, "a", "12");
+		node_core_hold_transactions(w->sim.nodes[0].cores[i].core, until_us);
 }
 
-/* The first put is dated ahead, as by a client whose clock is fast. */
+/* Of five nodes, so that the holder has no copy of some keys. A backup keeps the rows after they have landed, as a lost reply would. */
+static void a_chain_lands_on_its_own_first_write(struct world *w)
+{
+	settle(w, 1);
+	for (uint32_t key = 0; key < KEYS; key++)
+		ASK(w, 0, set(names[key], "0", 0));
+	for (uint32_t key = 0; key < KEYS; key++)
+		ASK(w, 0, append(names[key], "1", false));
+	keep_rows(w, USEC_NEVER);
+	settle(w, 0);
+	for (uint32_t key = 0; key < KEYS; key++)
+		expect(w, 0, names[key], "01");
+	settle(w, 1);
+	for (uint32_t key = 0; key < KEYS; key++)
+		ASK(w, 0, append(names[key], "2", false));
+	keep_rows(w, 0);
+	settle(w, 0);
+	for (uint32_t key = 0; key < KEYS; key++)
+		expect(w, 1, names[key], "012");
+}
+
+/* The first put is dated ahead, as by a client whose clock is fast. Only the shard of its key learns that time. */
 static void a_block_replaces_the_held_write_before_it(struct world *w)
 {
 	settle(w, 1);
-	struct client *c = start(w, 0, 0, true, STEPS(set("a", "first", 0)));
-	c->pipeline.level.floor =
-		c->pipeline.engine->host->clock(c->pipeline.engine) + hlc_from_ms(MAX_DRIFT_MS / 2);
-	await(w);
-	for (uint32_t i = 0; i < 2; i++) {
-		start(w, i, 0, true, STEPS(set("a", i ? "third" : "second", 0), set("b", "v", 0)));
+	for (uint32_t shard = 0; shard < 2; shard++) {
+		pass(w, USEC_PER_SEC);
+		struct resp_pipeline *p = &start(w, 0, 0, true, STEPS(set("a", "put", 0)))->pipeline;
+		p->level.floor = p->engine->host->clock(p->engine) + hlc_from_ms(MAX_DRIFT_MS / 2);
+		await(w);
+		start(w, shard, 0, true, STEPS(set("a", "first", 0), set("a", "block", 0)));
 		await(w);
 		ASK(w, 0, {STEP_READ, .key = slice_str("a")});
-		CHECK(w, strcmp(buf_cstr(&w->clients->value), i ? "third" : "second") == 0,
-		      "a block has no effect");
+		CHECK(w, strcmp(buf_cstr(&w->clients->value), "block") == 0, "a block has no effect");
 	}
 }
 
@@ -435,7 +451,7 @@ static const struct story {
 	{a_stale_update_yields_and_is_kept, 3, MUTANT_deriveledger},
 	{a_touch_loses_to_the_delete_of_another_holder, 3, MUTANT_derivefresh},
 	{a_touch_outlives_an_expiry_elsewhere, 3, MUTANT_deriveexpiry},
-	{a_chain_lands_on_its_own_first_write, 3, MUTANT_derivechain},
+	{a_chain_lands_on_its_own_first_write, 5, MUTANT_derivechain},
 	{a_block_replaces_the_held_write_before_it, 3, MUTANT_derivefloor},
 	{a_queue_is_refused, 3, MUTANT_deriveroot},
 	{a_node_with_other_quorums_evaluates_nothing, 5, MUTANT_derivequorum},
@@ -456,7 +472,7 @@ static void each_story_needs_its_rule(void **state)
 	for (size_t i = 0; i < ARRAY_SIZE(stories); i++) {
 		assert_true(mutant_switch(stories[i].rule));
 		bool is_noticed = false;
-		for (uint64_t seed = 1; seed <= 3 && !is_noticed; seed++)
+		for (uint64_t seed = 1; seed <= HUNT_SEEDS && !is_noticed; seed++)
 			is_noticed = fails(stories[i].tell, seed, stories[i].nodes);
 		assert_true(mutant_switch(MUTANT_NONE));
 		if (!is_noticed)
