@@ -61,6 +61,8 @@ static const struct rule rules[] = {
 	 "a held write is on one disk only, and may be dropped once it is older than deletes.keep", check_held},
 	{"held.dropped", DOCTOR_WARNING, "these writes were acknowledged, and did not take effect",
 	 check_held_dropped},
+	{"txn.write_lost", DOCTOR_WARNING, "transactions that committed have taken effect only in part",
+	 check_writes_lost},
 	{"repair.late", DOCTOR_WARNING, "replicas may differ unnoticed, and tombstones cannot be purged",
 	 check_unverified},
 	{"purge.blocked", DOCTOR_WARNING, "tombstones accumulate and use disk space", check_purge},

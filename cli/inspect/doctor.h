@@ -77,7 +77,8 @@ struct doctor_node {
 	uint64_t hints_overflowed; /* of its own for others, since the first look */
 
 	uint64_t held_writes, held_bytes, held_age_ms;
-	uint64_t held_dropped; /* since it started */
+	uint64_t txn_writes_lost; /* since it started */
+	uint64_t held_dropped;    /* since it started */
 
 	bool repair_known;
 	uint64_t unverified_ms; /* since its least recently compared partition was; DOCTOR_NEVER */

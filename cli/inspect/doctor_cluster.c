@@ -177,6 +177,19 @@ void check_held_dropped(const struct doctor_survey *s, const struct rule *rule, 
 	}
 }
 
+void check_writes_lost(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (n->txn_writes_lost == 0)
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what, "%s could not apply %llu committed write%s after an unsafe recovery", n->name,
+			   (unsigned long long)n->txn_writes_lost, text_plural(n->txn_writes_lost));
+		buf_append_str(&f->next, "check the keys that txn.write_lost names in the node's log");
+	}
+}
+
 void check_hint_overflow(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
 {
 	for (size_t i = 0; i < s->node_count; i++) {

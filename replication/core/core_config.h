@@ -84,6 +84,7 @@ struct core_config {
 	X(txn_started)      /* transactions coordinated here */                                                    \
 	X(txn_in_flight)    /* gauge */                                                                            \
 	X(txn_committed)    /* of them that wrote */                                                               \
+	X(txn_writes_lost)  /* committed, and not applied: see struct lost_write */                                \
 	X(txn_given_up)     /* ended without a decision */                                                         \
 	X(txn_restarts)     /* attempts that were aborted */                                                       \
 	X(txn_grouped)      /* transactions that shared their locks and their decision with others */              \
@@ -181,6 +182,15 @@ struct core_config {
 	X(standby_age_ms) /* of the newest mark that is applied; 0: none is */                                     \
 	X(clock_waits)    /* requests refused because the clock's limit was not durable yet */
 
+enum { LOST_WRITES_KEPT = 8, LOST_KEY_SIZE_MAX = 100 };
+
+/** A committed write whose delta does not fit the locked value, because an unsafe recovery has lost the real lock. */
+struct lost_write {
+	struct version version;
+	uint32_t bucket, key_size;
+	uint8_t key[LOST_KEY_SIZE_MAX]; /* its start */
+};
+
 struct core_stats {
 #define CORE_COUNTER_FIELD_(name) uint64_t name;
 	CORE_COUNTERS(CORE_COUNTER_FIELD_)
@@ -194,6 +204,8 @@ struct core_stats {
 	} largest;             /* of those partitions, by bytes; all 0 if they are empty */
 	uint64_t held_age_ms;  /* no held write is older; 0 if there is none */
 	uint64_t held_lead_ms; /* the most that the clock was found to be ahead of what is held */
+	struct lost_write
+		lost_writes[LOST_WRITES_KEPT]; /* the last of txn_writes_lost, by their number modulo the size */
 	uint32_t peer_count;
 	bool starting;   /* it does not count in its quorums yet (replication/peers/welcome.h) */
 	node_id awaited; /* then a member that it waits for, or NODE_NONE */

@@ -236,3 +236,13 @@ struct blob *rewrite_apply(const struct rewrite *cmd, struct record *r)
 		return delete_value(cmd, r);
 	return cmd->kind == REWRITE_LOCK ? lock(cmd, r) : unlock(cmd, r);
 }
+
+bool rewrite_has_lost(const struct rewrite *cmd, const struct record *before, const struct record *after,
+		      struct txn_write *ret)
+{
+	struct reader in = reader_of(cmd->body);
+	if (cmd->kind != REWRITE_UNLOCK || !before->intent || !txn_write_take(&in, ret) || !ret->is_delta)
+		return false;
+	struct txn_name holder = intent_decode(before->value).holder;
+	return txn_name_equal(&holder, &cmd->name) && version_less(after->org, ret->version);
+}

@@ -62,6 +62,10 @@ enum rewrite_verdict rewrite_judge(const struct rewrite *cmd, const struct recor
  */
 struct blob *rewrite_apply(const struct rewrite *cmd, struct record *r);
 
+/** True if CMD, which has made AFTER of BEFORE, was to store the committed write *RET, whose delta did not fit. */
+MUST_USE bool rewrite_has_lost(const struct rewrite *cmd, const struct record *before, const struct record *after,
+			       struct txn_write *ret);
+
 /** When the record of a transaction that began at T0 expires, and nothing can be decided any more. */
 static inline uint64_t txn_end_ms(hlc_t t0) { return hlc_ms(t0) + TXN_KEEP_MS; }
 

@@ -170,10 +170,11 @@ static struct slice least_key(const struct backup_source *sources, size_t count)
 
 /** What the sources have of one key. */
 struct copies {
-	struct record newest;  /* a tombstone without a version if they have no record */
-	struct record waiting; /* the latest held write, or one that is or would be rescued; it has no origin if there is none */
-	struct version drop;   /* the highest drop floor of the replicas that have everything but this key */
-	uint64_t fence;        /* the highest, which the replica with the newest record need not have seen */
+	struct record newest; /* a tombstone without a version if they have no record */
+	struct record
+		waiting; /* the latest held write, or one that is or would be rescued; it has no origin if there is none */
+	struct version drop; /* the highest drop floor of the replicas that have everything but this key */
+	uint64_t fence;      /* the highest, which the replica with the newest record need not have seen */
 };
 
 static struct copies copies_of(const struct backup_source *sources, size_t count, struct slice key,
@@ -198,7 +199,8 @@ static struct copies copies_of(const struct backup_source *sources, size_t count
 	/* A replica rescues its eventual write as soon as it hears of the newest record. No rescue stays below a drop floor. */
 	for (const struct backup_source *s = sources; s != sources + count; s++) {
 		const struct record *copy = &s->record;
-		if (slice_equal(buf_slice(&s->key), key) && !copy->strong && version_less(copy->ver, c.newest.ver) &&
+		if (slice_equal(buf_slice(&s->key), key) && !copy->strong &&
+		    version_less(copy->ver, c.newest.ver) &&
 		    version_less(version_max(c.waiting.org, purged), copy->org))
 			c.waiting = *copy;
 	}
@@ -255,10 +257,11 @@ static enum kv_status read_transaction(const struct backup_source *sources, size
 	return read_newest(sources, count, TXN_BUCKET, txn_record_key(rid, bytes), ret, &(struct record){0}, err);
 }
 
-/** Resolves the lock of RECORD, if it has one. Its value may then lie in OWN, which is empty. */
+/** Resolves the lock of RECORD, if it has one. Its value may then lie in OWN, which is empty. *RET_LOST: see backup_lose. */
 static enum kv_status settle(const struct backup_source *sources, size_t count, uint32_t bucket, struct slice key,
-			     struct buf *own, struct record *record, struct error *err)
+			     struct buf *own, struct record *record, bool *ret_lost, struct error *err)
 {
+	*ret_lost = false;
 	if (!record->intent)
 		return KV_OK;
 	CLEANUP(buf_release) struct buf parents = BUF_INIT;
@@ -271,9 +274,10 @@ static enum kv_status settle(const struct backup_source *sources, size_t count, 
 		decision = txn_record_follow(&decision, &parent);
 	}
 	KV_ASSERT(decision.state != TXN_LINKED || status != KV_OK);
-	/* Only sources that are no quorum can lack the lock that a delta fits. They give the old value, as they would without a lock. */
+	/* Sources lack the lock that a delta fits if they are no quorum, or after an unsafe recovery. They give the old value. */
 	CLEANUP(buf_release) struct buf made = BUF_INIT;
-	if (status == KV_OK && txn_settle(record, bucket, key, &decision, &made) && made.size > 0) {
+	*ret_lost = status == KV_OK && !txn_settle(record, bucket, key, &decision, &made);
+	if (made.size > 0) {
 		buf_release(own);
 		*own = made;
 		made = BUF_INIT;
@@ -288,7 +292,7 @@ enum kv_status backup_merge_read(const struct backup_source *sources, size_t cou
 	struct record record;
 	enum kv_status status = read_newest(sources, count, bucket, key, &value, &record, err);
 	if (status == KV_OK)
-		status = settle(sources, count, bucket, key, &decided, &record, err);
+		status = settle(sources, count, bucket, key, &decided, &record, &(bool){false}, err);
 	if (status == KV_OK && !record.tombstone)
 		buf_append_slice(out, record.value);
 	return status;
@@ -313,7 +317,7 @@ void backup_merge_read_page(const struct backup_source *sources, size_t count, u
 		struct record record;
 		if (store_get(s->store, STORE_DATA, buf_slice(&row_key), /* cache_only= */ false, &row) == KV_OK &&
 		    record_decode(buf_slice(&row), &record) == KV_OK &&
-		    settle(sources, count, bucket, key, &decided, &record, NULL) == KV_OK &&
+		    settle(sources, count, bucket, key, &decided, &record, &(bool){false}, NULL) == KV_OK &&
 		    (is_page(&record, ref) || version_less(newest, record.ver))) {
 			newest = record.ver;
 			out->size = start;
@@ -326,7 +330,7 @@ void backup_merge_read_page(const struct backup_source *sources, size_t count, u
 
 static enum kv_status take_key(struct backup_source *sources, size_t count,
 			       const struct backup_deletions *deletions, struct slice row_key, backup_clock *now_ms,
-			       backup_take *take, void *arg, struct error *err)
+			       backup_take *take, backup_lose *lose, void *arg, struct error *err)
 {
 	struct keyspace_key key;
 	if (!keyspace_data_parse(row_key, &key) || key.partition >= sources[0].map->desc.partitions)
@@ -336,9 +340,12 @@ static enum kv_status take_key(struct backup_source *sources, size_t count,
 	if (stored_rules_of_key(key.bucket, key.key)->restore != ON_RESTORE_WRITE)
 		return KV_OK;
 	CLEANUP(buf_release) struct buf decided = BUF_INIT;
-	enum kv_status status = settle(sources, count, key.bucket, key.key, &decided, &record, err);
+	bool lost;
+	enum kv_status status = settle(sources, count, key.bucket, key.key, &decided, &record, &lost, err);
 	if (status != KV_OK)
 		return status;
+	if (lost)
+		lose(arg, &key);
 	KV_ASSERT(!record.intent); /* a lock would be restored as part of the value */
 	uint64_t fence = MAX(record.fence, copies.fence);
 	if (version_at_most(copies.newest.ver, copies.drop))
@@ -377,7 +384,7 @@ static enum kv_status pass(struct backup_source *sources, size_t count, struct s
 }
 
 enum kv_status backup_merge(struct backup_source *sources, size_t count, backup_clock *now_ms, backup_take *take,
-			    void *arg, struct error *err)
+			    backup_lose *lose, void *arg, struct error *err)
 {
 	CLEANUP(buf_release) struct buf key = BUF_INIT;
 	CLEANUP(backup_deletions_release) struct backup_deletions deletions = {0};
@@ -399,7 +406,7 @@ enum kv_status backup_merge(struct backup_source *sources, size_t count, backup_
 		KV_ASSERT(slice_compare(buf_slice(&key), next) < 0);
 		buf_clear(&key);
 		buf_append_slice(&key, next);
-		status = take_key(sources, count, &deletions, buf_slice(&key), now_ms, take, arg, err);
+		status = take_key(sources, count, &deletions, buf_slice(&key), now_ms, take, lose, arg, err);
 		if (status == KV_OK)
 			status = pass(sources, count, buf_slice(&key), err);
 	}

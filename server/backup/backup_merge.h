@@ -60,6 +60,9 @@ void backup_merge_read_page(const struct backup_source *sources, size_t count, u
 /** Takes a value that lives for another TTL_MS; 0: for ever. What it is given is borrowed for the call. False ends the merge with KV_CLOSED. */
 typedef bool backup_take(void *arg, const struct keyspace_key *key, const struct record *record, uint64_t ttl_ms);
 
+/** KEY is about to be taken without a committed write, whose delta does not fit the value that the sources have. */
+typedef void backup_lose(void *arg, const struct keyspace_key *key);
+
 /** Milliseconds since 1970, without the cluster's clock.offset. */
 typedef uint64_t backup_clock(void);
 
@@ -69,7 +72,7 @@ typedef uint64_t backup_clock(void);
  * Sources are of one cluster, and each is read once.
  */
 MUST_USE enum kv_status backup_merge(struct backup_source *sources, size_t count, backup_clock *now_ms,
-				     backup_take *take, void *arg, struct error *err);
+				     backup_take *take, backup_lose *lose, void *arg, struct error *err);
 
 /** Appends the committed value of KEY, a hidden one, to OUT; nothing if it is absent. */
 MUST_USE enum kv_status backup_merge_read(const struct backup_source *sources, size_t count, uint32_t bucket,

@@ -267,6 +267,15 @@ static void report_damage(struct reading *r, const struct keyspace_key *key, con
 	buf_append_str(&r->out, "\n");
 }
 
+static void report_lost_write(void *arg, const struct keyspace_key *key)
+{
+	CLEANUP(buf_release) struct buf name = BUF_INIT;
+	jsonw_text(&JSONW_INIT(&name), NULL, key->key);
+	fprintf(stderr,
+		"kvd: %s in bucket %u lacks the write of a committed transaction, because these directories lack the value that it changed; check the key\n",
+		buf_cstr(&name), key->bucket);
+}
+
 static bool write_value(void *arg, const struct keyspace_key *key, const struct record *record, uint64_t ttl_ms)
 {
 	struct reading *r = arg;
@@ -322,7 +331,7 @@ static enum kv_status read_all(struct reading *r, char *const *paths, bool incom
 	if (status == KV_OK && r->all)
 		write_head(r);
 	if (status == KV_OK && !r->only_catalog)
-		status = backup_merge(r->sources, r->count, wall_ms, write_value, r, err);
+		status = backup_merge(r->sources, r->count, wall_ms, write_value, report_lost_write, r, err);
 	if (status == KV_CLOSED || (status == KV_OK && !flush(r)))
 		return error_set(err, KV_IO, "cannot write to standard output: %s", strerror(errno));
 	if (status == KV_OK && r->torn > 0)

@@ -34,6 +34,20 @@ static void check_obstacle(struct shard *s, usec_t now_us)
 	s->stranded = why;
 }
 
+/** Logs those that were lost after the first LOGGED. */
+static void log_lost_writes(const struct core_stats *stats, uint64_t logged)
+{
+	uint64_t count = stats->txn_writes_lost;
+	for (uint64_t i = count - MIN(count - logged, (uint64_t)LOST_WRITES_KEPT); i < count; i++) {
+		const struct lost_write *lost = &stats->lost_writes[i % LOST_WRITES_KEPT];
+		log_error(
+			"txn.write_lost", L_U64("bucket", lost->bucket),
+			L_BYTES("key", slice_of(lost->key, lost->key_size)),
+			L_STR("action",
+			      "an unsafe recovery has lost the value that a committed transaction changed, so the key keeps an older one; check it and the transaction's other keys"));
+	}
+}
+
 static void publish(struct shard *s)
 {
 	struct msg_hello hello = {0};
@@ -43,6 +57,7 @@ static void publish(struct shard *s)
 		log_warn("clock.went_back", L_U64("wait_ms", wait_ms),
 			 L_STR("action", "writes are refused until the clock catches up; see kvctl doctor"));
 	uint64_t dropped = s->status.core.held_dropped;
+	uint64_t lost = s->status.core.txn_writes_lost;
 	pthread_mutex_lock(&s->status_mutex);
 	s->status.clock_wait_ms = wait_ms;
 	s->status.clock_offset_ms = setback_offset_ms(s->node.core);
@@ -57,6 +72,7 @@ static void publish(struct shard *s)
 	s->catalog = catalog_ref(node_core_catalog(s->node.core));
 	catalog_unref(before);
 	pthread_mutex_unlock(&s->status_mutex);
+	log_lost_writes(&s->status.core, lost);
 	if (s->status.core.held_dropped > dropped)
 		log_error("held.dropped", L_U64("writes", s->status.core.held_dropped - dropped),
 			  L_STR("action", "they were held for longer than deletes.keep; see kvctl ledger ls"));

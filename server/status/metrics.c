@@ -122,6 +122,8 @@ static const struct metric metrics[] = {
 	COUNTER("kvd_txn_total", CORE(txn_started), "Transactions coordinated by this node"),
 	COUNTER("kvd_txn_committed_total", CORE(txn_committed), "Transactions that committed writes"),
 	COUNTER("kvd_txn_given_up_total", CORE(txn_given_up), "Transactions that ended in an error or in doubt"),
+	COUNTER("kvd_txn_writes_lost_total", CORE(txn_writes_lost),
+		"Committed writes that could not be applied after an unsafe recovery"),
 	COUNTER("kvd_txn_grouped_total", CORE(txn_grouped),
 		"Transactions that shared their locks and their commit with others"),
 	COUNTER("kvd_txn_restarts_total", CORE(txn_restarts),

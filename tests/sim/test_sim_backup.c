@@ -115,6 +115,12 @@ static bool take(void *arg, const struct keyspace_key *at, const struct record *
 	return true;
 }
 
+static void lose(void *arg, const struct keyspace_key *at)
+{
+	struct world *w = arg;
+	verdict_fail(&w->sim.verdict, "backup", UINT32_MAX, "a quorum lacks the value that a delta fits");
+}
+
 /** False if too few disks are left, or the cluster has not formed. */
 static bool merge(struct world *w)
 {
@@ -133,7 +139,7 @@ static bool merge(struct world *w)
 	}
 	if (w->count < wanted)
 		return false;
-	assert_int_equal(backup_merge(w->sources, w->count, long_ago_ms, take, w, &err), KV_OK);
+	assert_int_equal(backup_merge(w->sources, w->count, long_ago_ms, take, lose, w, &err), KV_OK);
 	return true;
 }
 

@@ -342,7 +342,7 @@ void update_accept(struct node_core *core, struct op *op, const struct record *m
 		update_plan_next(core, op, req);
 	} else if (kind == ACCEPT_REWRITE) {
 		update_fill_same(op, m, r);
-		op_rewrite_fill(op, m, r);
+		op_rewrite_fill(core, op, m, r);
 		splice = op_rewrite_splice(core, m, r);
 		req->replica.no_sync = op->no_sync;
 		core_lend_value(core, req, op->paxos.made);

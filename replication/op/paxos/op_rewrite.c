@@ -115,7 +115,21 @@ bool op_rewrite_changes(const struct op *op, const struct record *base)
 	return judge(op, base) == VERDICT_CHANGES;
 }
 
-void op_rewrite_fill(struct op *op, const struct record *base, struct record *r)
+/** It is noted before the ballot ends, since another ballot may finish this one. A repeated ballot counts once. */
+static void note_lost(struct core_stats *stats, const struct txn_write *write)
+{
+	struct lost_write lost = {.version = write->version,
+				  .bucket = write->bucket,
+				  .key_size = (uint32_t)MIN(write->key.size, (size_t)LOST_KEY_SIZE_MAX)};
+	memcpy(lost.key, write->key.data, lost.key_size);
+	for (const struct lost_write *l = stats->lost_writes; l != stats->lost_writes + LOST_WRITES_KEPT; l++) {
+		if (version_equal(l->version, lost.version) && memcmp(l->key, lost.key, sizeof lost.key) == 0)
+			return;
+	}
+	stats->lost_writes[stats->txn_writes_lost++ % LOST_WRITES_KEPT] = lost;
+}
+
+void op_rewrite_fill(struct node_core *core, struct op *op, const struct record *base, struct record *r)
 {
 	struct rewrite cmd = op_rewrite_command(op);
 	/* A value that has expired still has its index row, which the unlock has to remove. */
@@ -124,6 +138,9 @@ void op_rewrite_fill(struct op *op, const struct record *base, struct record *r)
 	op->paxos.unlisted = record_stays_absent(base);
 	blob_unref(op->paxos.made);
 	op->paxos.made = rewrite_apply(&cmd, r);
+	struct txn_write lost;
+	if (rewrite_has_lost(&cmd, base, r, &lost))
+		note_lost(&core->stats, &lost);
 	r->rid = (struct request_id){.client = REWRITE_LANE, .seq = REQUEST_LANE | r->ver.hlc};
 	/* UNLOCK or FINISH will follow. */
 	op->paxos.followed = (cmd.kind == REWRITE_LOCK || cmd.kind == REWRITE_DECIDE) && r->expires_ms == 0;

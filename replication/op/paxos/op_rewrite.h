@@ -42,7 +42,7 @@ void op_rewrite_evaluate(struct node_core *core, struct op *op, const struct rec
 bool op_rewrite_changes(const struct op *op, const struct record *base);
 
 /** Applies the command to R, which is about to be accepted. Its value then lies in op->paxos.made. */
-void op_rewrite_fill(struct op *op, const struct record *base, struct record *r);
+void op_rewrite_fill(struct node_core *core, struct op *op, const struct record *base, struct record *r);
 
 /**
  * Somebody waits for the turn of OP, which may be any operation. UNLOCK and FINISH let their writes wait for another fsync; a

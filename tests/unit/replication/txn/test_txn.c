@@ -5,6 +5,7 @@
 #include "base/mutant.h"
 #include "proto/retry.h"
 #include "replication/model/rewrite.h"
+#include "replication/model/value_delta.h"
 #include "tests/unit/replication/txn/bank.h"
 
 static void assert_reads_at(struct cluster *c, enum msg_level level, const char *key, const char *value)
@@ -168,6 +169,47 @@ static void a_lock_that_arrives_late_does_not_write_again(void **state)
 	assert_reads(c, 0, "a", "5");
 	assert_int_equal(call(c, 0, OP_ADD, "a", NULL, (struct msg_request){.delta = 1}), KV_OK);
 	assert_reads(c, 0, "a", "6");
+	cluster_free(c);
+}
+
+/** Node 0 is told to end the lock of KEY with a committed delta that appends "!" to BASE. */
+static void unlock_with_delta(struct cluster *c, const char *key, const char *base)
+{
+	CLEANUP(buf_release) struct buf value = BUF_INIT, delta = BUF_INIT, body = BUF_INIT;
+	const struct intent intent = intent_decode(on_disk(c, 0, key).value);
+	buf_printf(&value, "%s!", base);
+	assert_true(value_delta_make(slice_str(base), buf_slice(&value), &delta));
+	txn_write_append(&body, &(struct txn_write){.key = slice_str(key),
+						    .version = intent.version,
+						    .value = buf_slice(&delta),
+						    .is_delta = true});
+	struct blob *command = rewrite_encode(
+		&(struct rewrite){.kind = REWRITE_UNLOCK, .name = intent.holder, .body = buf_slice(&body)});
+	tell(c, 1, 0,
+	     &(struct msg){.opcode = OP_REWRITE,
+			   .id = (uint8_t)key[0],
+			   .request = {.key = slice_str(key), .value = blob_slice(command)}});
+	run(c);
+	blob_unref(command);
+}
+
+#define LONG_VALUE "a value that is worth a delta"
+
+/* After an unsafe recovery, the survivors may have a lock that a failed ballot has put on an older value. */
+static void a_delta_that_does_not_fit_is_reported(void **state)
+{
+	struct cluster *c = bank(FEATURE_VALUE_DELTAS);
+	assert_int_equal(call(c, 0, OP_PUT, "b", LONG_VALUE, strong), KV_OK);
+	pass(c, 2 * PROMISE_AGE_US);
+	die_with_locks(c, request(c, STEPS(put("a", "x"), put("b", "y"))), /* decides= */ false);
+	unlock_with_delta(c, "b", LONG_VALUE);
+	assert_reads(c, 0, "b", LONG_VALUE "!");
+	assert_int_equal(stats_of(c, 0).txn_writes_lost, 0);
+	unlock_with_delta(c, "a", LONG_VALUE);
+	assert_reads(c, 0, "a", "10");
+	const struct core_stats stats = stats_of(c, 0);
+	assert_int_equal(stats.txn_writes_lost, 1);
+	assert_slice_equal(slice_of(stats.lost_writes[0].key, stats.lost_writes[0].key_size), slice_str("a"));
 	cluster_free(c);
 }
 
@@ -441,6 +483,7 @@ int main(void)
 		cmocka_unit_test(only_an_eventual_read_misses_a_decision),
 		cmocka_unit_test(locks_that_nobody_meets_end_even_after_a_restart_of_all_nodes),
 		cmocka_unit_test(a_lock_that_arrives_late_does_not_write_again),
+		cmocka_unit_test(a_delta_that_does_not_fit_is_reported),
 		cmocka_unit_test(an_older_transaction_does_not_wait_for_a_younger_one),
 		cmocka_unit_test(a_put_waits_for_a_lock),
 		cmocka_unit_test(a_lock_lies_above_the_bound_of_its_bucket),

@@ -142,6 +142,12 @@ static bool take(void *arg, const struct keyspace_key *key, const struct record 
 	return true;
 }
 
+static void lose(void *arg, const struct keyspace_key *key)
+{
+	struct fixture *f = arg;
+	buf_append_str(&f->got, "lost:");
+}
+
 static void open_all(struct fixture *f)
 {
 	for (size_t i = 0; i < f->count; i++) {
@@ -153,7 +159,7 @@ static void open_all(struct fixture *f)
 static void assert_merged(struct fixture *f, const char *expected)
 {
 	open_all(f);
-	if (backup_merge(f->sources, f->count, now_ms, take, f, &f->err) != KV_OK)
+	if (backup_merge(f->sources, f->count, now_ms, take, lose, f, &f->err) != KV_OK)
 		fail_msg("%s", f->err.message);
 	assert_string_equal(buf_cstr(&f->got), expected);
 }
@@ -238,7 +244,7 @@ static void a_damaged_record_names_its_source(void **state)
 	keyspace_data_key(&key, &(struct keyspace_key){.key = slice_str("a")});
 	put(f, 1, STORE_DATA, buf_slice(&key), slice_str("no record"));
 	open_all(f);
-	assert_int_equal(backup_merge(f->sources, f->count, now_ms, take, f, &f->err), KV_CORRUPT);
+	assert_int_equal(backup_merge(f->sources, f->count, now_ms, take, lose, f, &f->err), KV_CORRUPT);
 	assert_non_null(strstr(f->err.message, "n1"));
 }
 
@@ -363,6 +369,14 @@ static void locked_keys_get_the_writes_of_a_transaction_that_committed(void **st
 	assert_merged(f, "9/a=new@0 9/c=new@7 9/d=only read@0 9/e=" LONG_VALUE "!@7 ");
 }
 
+static void a_delta_that_does_not_fit_is_reported(void **state)
+{
+	struct fixture *f = *state;
+	put_decision(f, 1, 31, TXN_DECIDED);
+	put_locked(f, "e", "older");
+	assert_merged(f, "lost:9/e=older@0 ");
+}
+
 static void locked_keys_keep_their_values_if_the_newest_record_is_an_abort(void **state)
 {
 	struct fixture *f = *state;
@@ -471,6 +485,7 @@ int main(void)
 	static const struct CMUnitTest tests[] = {
 		WITH_STORES(the_newest_version_of_each_key_is_taken),
 		WITH_STORES(locked_keys_get_the_writes_of_a_transaction_that_committed),
+		WITH_STORES(a_delta_that_does_not_fit_is_reported),
 		WITH_STORES(locked_keys_keep_their_values_if_the_newest_record_is_an_abort),
 		WITH_STORES(locked_keys_keep_their_values_without_a_record),
 		WITH_STORES(a_deletion_newer_than_a_value_wins_and_an_older_one_does_not),
