@@ -52,7 +52,7 @@ enum stored_restore {
 	ON_RESTORE_SKIP,
 	ON_RESTORE_READ,  /* it decides what is written */
 	ON_RESTORE_WRITE, /* it becomes a key of the new cluster */
-	ON_RESTORE_LAND,  /* it replaces its key's record if it is later */
+	ON_RESTORE_LAND,  /* it replaces its key's record as it would have on its node */
 };
 
 enum stored_salvage {
@@ -101,7 +101,7 @@ enum stored_quota {
 	X(TXN_RECORD,    DATA,   "transaction",    NEVER,  FREEZE, READ,   RECORD,  AWAIT, MOVE,  REMOVE, KEY,   NULL) \
 	X(HELD,          FAMILY, META_HELD,        NEVER,  HOLD,   LAND,   RECORD,  NAME,  AWAIT, AWAIT,  BYTES, "held_writes") \
 	X(RESCUE,        FAMILY, META_RESCUE,      NEVER,  HOLD,   LAND,   RECORD,  NAME,  AWAIT, AWAIT,  SKIP,  "rescues_pending") \
-	X(HELD_SUM,      FAMILY, META_HELD_SUM,    NEVER,  COPY,   SKIP,   DROP,    SKIP,  DROP,  SKIP,   SKIP,  NULL) \
+	X(HELD_SUM,      FAMILY, META_HELD_SUM,    NEVER,  COPY,   READ,   COPY,    SKIP,  DROP,  SKIP,   SKIP,  NULL) \
 	X(IDENTITY,      META,   META_IDENTITY,    NEVER,  COPY,   SKIP,   COPY,    SKIP,  DROP,  SKIP,   SKIP,  NULL) \
 	X(MAP,           META,   META_MAP,         NEVER,  COPY,   READ,   MAP,     SKIP,  DROP,  SKIP,   SKIP,  NULL) \
 	X(MAP_VOTE,      META,   META_MAP_VOTE,    NEVER,  COPY,   SKIP,   DROP,    SKIP,  DROP,  SKIP,   SKIP,  NULL) \

@@ -9,13 +9,6 @@
 #include "replication/peers/detector.h"
 #include "schema/stored.h"
 
-enum {
-	SUM_PARTITION_AT = sizeof META_PREFIX(META_HELD_SUM) - 1,
-	SUM_NAME_SIZE = SUM_PARTITION_AT + 2,
-	SUM_SIZE = 24,
-	SUM_LEAD_SIZE = 48
-};
-
 /* ---- rows ---- */
 
 static struct disk_key row_key(struct node_core *core, const struct held_key *k)
@@ -28,19 +21,11 @@ static struct disk_key row_key(struct node_core *core, const struct held_key *k)
 static struct disk_put sum_put(struct node_core *core, uint16_t partition)
 {
 	const struct held_sum *sum = &core->held_store->sums[partition];
-	uint8_t *name = actions_alloc(core->out, SUM_NAME_SIZE + SUM_LEAD_SIZE), *value = name + SUM_NAME_SIZE;
-	memcpy(name, META_PREFIX(META_HELD_SUM), SUM_PARTITION_AT);
-	store_be16(name + SUM_PARTITION_AT, partition);
-	store_le64(value, sum->count);
-	store_le64(value + 8, sum->bytes);
-	store_le64(value + 16, sum->oldest);
-	store_le64(value + 24, sum->lead.ms);
-	store_le64(value + 32, sum->lead.since);
-	store_le64(value + 40, sum->lead.until);
-	size_t size = sum->lead.ms == 0 ? SUM_SIZE : SUM_LEAD_SIZE;
-	return (struct disk_put){.key = {.table = DISK_META, .key = slice_of(name, SUM_NAME_SIZE)},
+	uint8_t *name = actions_alloc(core->out, HELD_SUM_NAME_SIZE + HELD_SUM_SIZE_MAX);
+	const struct slice value = held_sum_encode(sum, name + HELD_SUM_NAME_SIZE);
+	return (struct disk_put){.key = {.table = DISK_META, .key = held_sum_name(partition, name)},
 				 .remove = sum->count == 0,
-				 .value = slice_of(value, sum->count == 0 ? 0 : size)};
+				 .value = slice_of(value.data, sum->count == 0 ? 0 : value.size)};
 }
 
 /** The lead that the other nodes or a step back show now. The clock was right until its last step forward, if that explains it. */
@@ -307,17 +292,13 @@ void held_store_stats(const struct node_core *core, struct core_stats *ret)
 /** False if the row is damaged. */
 static bool take_sum(struct node_core *core, const struct disk_row *row)
 {
-	if (row->key.key.size != SUM_NAME_SIZE || (row->value.size != SUM_SIZE && row->value.size != SUM_LEAD_SIZE))
+	struct held_sum sum;
+	if (row->key.key.size != HELD_SUM_NAME_SIZE || !held_sum_decode(row->value, &sum))
 		return false;
-	uint16_t partition = load_be16(row->key.key.data + SUM_PARTITION_AT);
+	uint16_t partition = load_be16(row->key.key.data + HELD_SUM_NAME_SIZE - 2);
 	if (partition >= core->map->desc.partitions)
 		return false;
 	if (partition % core->config.shard_count == core->config.shard) {
-		const uint8_t *value = row->value.data;
-		struct held_sum sum = {load_le64(value), load_le64(value + 8), .oldest = load_le64(value + 16)};
-		if (row->value.size == SUM_LEAD_SIZE)
-			sum.lead = (struct held_lead){load_le64(value + 24), load_le64(value + 32),
-						      load_le64(value + 40)};
 		core->held_store->sums[partition] = sum;
 		core->held_store->count += sum.count;
 	}

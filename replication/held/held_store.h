@@ -13,19 +13,6 @@
 #include "replication/core/core.h"
 #include "replication/model/held_row.h"
 
-/** This node's clock was found to be `ms` ahead, so the writes that it made in (since, until] are that much older than they seem. */
-struct held_lead {
-	uint64_t ms; /* 0: it was not */
-	hlc_t since, until;
-};
-
-struct held_sum {
-	uint64_t count;
-	uint64_t bytes; /* of keys and records */
-	hlc_t oldest;   /* none was made earlier. It is the least since the count was last 0 */
-	struct held_lead lead;
-};
-
 /** A key in use. Read-only outside held_store.c, except for `landings`. */
 struct held_key {
 	struct hmap_node node;

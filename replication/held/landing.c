@@ -122,11 +122,7 @@ static node_id choose(const struct node_core *core, uint16_t partition)
 static void name_base(const struct node_core *core, const struct held_key *k, struct msg_request *r)
 {
 	const struct held_write w = held_store_write(k);
-	const struct held_lead *lead = &core->held_store->sums[k->partition].lead;
-	hlc_t made = w.rec.ver.hlc;
-	bool was_ahead = lead->ms != 0 && held_write_is_timed(&w) && made > lead->since && made <= lead->until;
-	r->has_expected = w.derived || was_ahead;
-	r->expected = was_ahead ? version_floor(made - MIN(made, hlc_from_ms(lead->ms))) : w.base;
+	r->has_expected = held_write_has_base(&w, &core->held_store->sums[k->partition].lead, &r->expected);
 }
 
 static void send_write(struct node_core *core, struct landing *l, node_id to)

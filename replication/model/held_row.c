@@ -3,7 +3,6 @@
 
 #include "base/bytes.h"
 #include "base/mutant.h"
-#include "schema/stored.h"
 
 enum {
 	PARTITION_AT = sizeof META_PREFIX(META_HELD) - 1,
@@ -71,4 +70,43 @@ bool held_base_stands(struct version base, struct version origin, struct version
 	bool was_never_written = version_at_most(found, version_floor(1)); /* as a ballot leaves an absent key */
 	return version_at_most(found, base) || is_base || was_never_written ||
 	       version_id_is_raised(found, origin) || MUTANT(derivebase);
+}
+
+enum { SUM_SIZE = 24 }; /* without a lead */
+
+struct slice held_sum_name(uint16_t partition, uint8_t bytes[HELD_SUM_NAME_SIZE])
+{
+	memcpy(bytes, META_PREFIX(META_HELD_SUM), HELD_SUM_NAME_SIZE - 2);
+	store_be16(bytes + HELD_SUM_NAME_SIZE - 2, partition);
+	return slice_of(bytes, HELD_SUM_NAME_SIZE);
+}
+
+struct slice held_sum_encode(const struct held_sum *sum, uint8_t bytes[HELD_SUM_SIZE_MAX])
+{
+	store_le64(bytes, sum->count);
+	store_le64(bytes + 8, sum->bytes);
+	store_le64(bytes + 16, sum->oldest);
+	store_le64(bytes + 24, sum->lead.ms);
+	store_le64(bytes + 32, sum->lead.since);
+	store_le64(bytes + 40, sum->lead.until);
+	return slice_of(bytes, sum->lead.ms == 0 ? SUM_SIZE : HELD_SUM_SIZE_MAX);
+}
+
+bool held_sum_decode(struct slice value, struct held_sum *ret)
+{
+	if (value.size != SUM_SIZE && value.size != HELD_SUM_SIZE_MAX)
+		return false;
+	const uint8_t *at = value.data;
+	*ret = (struct held_sum){load_le64(at), load_le64(at + 8), .oldest = load_le64(at + 16)};
+	if (value.size == HELD_SUM_SIZE_MAX)
+		ret->lead = (struct held_lead){load_le64(at + 24), load_le64(at + 32), load_le64(at + 40)};
+	return true;
+}
+
+bool held_write_has_base(const struct held_write *w, const struct held_lead *lead, struct version *ret_base)
+{
+	hlc_t made = w->rec.ver.hlc;
+	bool was_ahead = lead->ms != 0 && held_write_is_timed(w) && made > lead->since && made <= lead->until;
+	*ret_base = was_ahead ? version_floor(made - MIN(made, hlc_from_ms(lead->ms))) : w->base;
+	return w->derived || was_ahead;
 }

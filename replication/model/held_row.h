@@ -15,6 +15,7 @@
 #define KV_REPLICATION_MODEL_HELD_ROW_H
 
 #include "replication/model/record.h"
+#include "schema/stored.h"
 
 struct held_row {
 	uint16_t partition, leaf;
@@ -55,5 +56,30 @@ static inline bool held_write_is_timed(const struct held_write *w)
  * ORIGIN. A flush or an expiry is no write.
  */
 bool held_base_stands(struct version base, struct version origin, struct version found);
+
+/** This node's clock was found to be `ms` ahead, so the writes that it made in (since, until] are that much older than they seem. */
+struct held_lead {
+	uint64_t ms; /* 0: it was not */
+	hlc_t since, until;
+};
+
+struct held_sum {
+	uint64_t count;
+	uint64_t bytes; /* of keys and records */
+	hlc_t oldest;   /* none was made earlier. It is the least since the count was last 0 */
+	struct held_lead lead;
+};
+
+enum { HELD_SUM_NAME_SIZE = sizeof META_PREFIX(META_HELD_SUM) - 1 + 2, HELD_SUM_SIZE_MAX = 48 };
+
+/** The name of the summary of PARTITION, and its value, written into BYTES. */
+struct slice held_sum_name(uint16_t partition, uint8_t bytes[HELD_SUM_NAME_SIZE]);
+struct slice held_sum_encode(const struct held_sum *sum, uint8_t bytes[HELD_SUM_SIZE_MAX]);
+
+/** False if VALUE is damaged. */
+MUST_USE bool held_sum_decode(struct slice value, struct held_sum *ret);
+
+/** True if W, which a node with LEAD holds, lands only while *RET_BASE stands (held_base_stands). That is always written. */
+bool held_write_has_base(const struct held_write *w, const struct held_lead *lead, struct version *ret_base);
 
 #endif

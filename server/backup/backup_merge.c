@@ -3,6 +3,7 @@
 
 #include "proto/keyhash.h"
 #include "replication/model/cluster_map.h"
+#include "replication/model/held_row.h"
 #include "replication/model/txn_record.h"
 #include "replication/replica/partition.h"
 #include "schema/stored.h"
@@ -172,7 +173,7 @@ static struct slice least_key(const struct backup_source *sources, size_t count)
 struct copies {
 	struct record newest; /* a tombstone without a version if they have no record */
 	struct record
-		waiting; /* the latest held write, or one that is or would be rescued; it has no origin if there is none */
+		waiting; /* the latest held write without a base, or one that is or would be rescued; it has no origin if there is none */
 	struct version drop; /* the highest drop floor of the replicas that have everything but this key */
 	uint64_t fence;      /* the highest, which the replica with the newest record need not have seen */
 };
@@ -185,9 +186,12 @@ static struct copies copies_of(const struct backup_source *sources, size_t count
 	KV_ASSERT(key.size > 0); /* an empty one would match the sources that are at their end */
 	for (const struct backup_source *s = sources; s != sources + count; s++) {
 		purged = version_max(purged, s->drops[partition]);
-		if (slice_equal(buf_slice(&s->waiting.key), key) &&
-		    version_less(c.waiting.org, s->waiting.record.org))
-			c.waiting = s->waiting.record;
+		const struct backup_waiting *w = &s->waiting;
+		bool waits = slice_equal(buf_slice(&w->key), key);
+		if (waits && version_less(c.waiting.org, w->rescued.org))
+			c.waiting = w->rescued;
+		if (waits && !w->has_base && version_less(c.waiting.org, w->held.org))
+			c.waiting = w->held;
 		if (slice_equal(buf_slice(&s->key), key)) {
 			c.fence = MAX(c.fence, s->record.fence);
 			if (version_less(c.newest.ver, s->record.ver))
@@ -328,6 +332,21 @@ void backup_merge_read_page(const struct backup_source *sources, size_t count, u
 	}
 }
 
+/** The latest held write of KEY that is later than FOUND and whose base stands, or FOUND. As in op_land.c, a purged key counts as unchanged. */
+static struct record land_on_base(const struct backup_source *sources, size_t count, struct slice key,
+				  struct record found, struct version drop)
+{
+	struct record latest = found;
+	bool is_purged = found.tombstone && found.org.hlc <= drop.hlc;
+	for (const struct backup_source *s = sources; s != sources + count; s++) {
+		const struct backup_waiting *w = &s->waiting;
+		if (w->has_base && slice_equal(buf_slice(&w->key), key) && version_less(latest.org, w->held.org) &&
+		    (is_purged || held_base_stands(w->base, w->held.org, found.org)))
+			latest = w->held;
+	}
+	return latest;
+}
+
 static enum kv_status take_key(struct backup_source *sources, size_t count,
 			       const struct backup_deletions *deletions, struct slice row_key, backup_clock *now_ms,
 			       backup_take *take, backup_lose *lose, void *arg, struct error *err)
@@ -352,6 +371,8 @@ static enum kv_status take_key(struct backup_source *sources, size_t count,
 		record = (struct record){.tombstone = true, .org = copies.drop};
 	if (version_less(record.org, copies.waiting.org))
 		record = copies.waiting;
+	if (record.tombstone || !backup_deletions_cover(deletions, key.bucket, key.key, record.org))
+		record = land_on_base(sources, count, row_key, record, copies.drop);
 	bool expires = record.expires_ms != 0;
 	uint64_t at_ms =
 		expires ? now_ms() + backup_merge_newest_map(sources, count)->desc.settings.clock_offset_ms : 0;

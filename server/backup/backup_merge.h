@@ -10,7 +10,8 @@
  * A key that a transaction has locked gets that transaction's write if its record says that it committed, and otherwise keeps its value.
  * The transaction records themselves are left out, and so are hidden keys (schema/hidden_key.h).
  *
- * A rescued or held write of any store (backup_waiting.h) then lands as it would have: if its origin is later than the key's. So does
+ * A rescued or held write of any store (backup_waiting.h) then lands as it would have: if its origin is later than the key's,
+ * and the key still has its base, if it has one. So does
  * an eventual write that its replica would rescue, because another store has an older value under a newer version.
  * Last, the committed deletion lists are carried out (backup_deletions.h).
  *

@@ -16,9 +16,9 @@ static enum kv_status keep(struct backup_waiting *w, struct slice key, struct sl
 	struct slice before;
 	if (record_peek(value, &found) != KV_OK)
 		return KV_CORRUPT;
-	if (!omap_get(&w->ahead, key, &before) ||
+	if (!omap_get(&w->rescues, key, &before) ||
 	    (record_peek(before, &kept) == KV_OK && version_less(kept.org, found.org)))
-		omap_set(&w->ahead, key, value);
+		omap_set(&w->rescues, key, value);
 	return KV_OK;
 }
 
@@ -47,21 +47,24 @@ static enum kv_status read_one_held(struct backup_waiting *w)
 	struct store_row row;
 	struct held_row held;
 	enum kv_status status = KV_OK;
-	buf_clear(&w->held_key);
+	buf_clear(&w->next_key);
+	buf_clear(&w->next_value);
 	if (!store_scan_next(w->store, w->scan, &row, &status))
 		return status;
 	if (!held_row_parse(row.key, &held))
 		return KV_CORRUPT;
 	const struct keyspace_key key = {
 		.partition = held.partition, .leaf = held.leaf, .bucket = held.bucket, .key = held.key};
-	keyspace_data_key(&w->held_key, &key);
-	return keep(w, buf_slice(&w->held_key), row.value);
+	keyspace_data_key(&w->next_key, &key);
+	buf_append_slice(&w->next_value, row.value);
+	w->next_partition = held.partition;
+	return KV_OK;
 }
 
 enum kv_status backup_waiting_open(struct backup_waiting *w, struct store *store, uint32_t partitions)
 {
 	*w = (struct backup_waiting){.store = store};
-	omap_init(&w->ahead, /* seed= */ 0);
+	omap_init(&w->rescues, /* seed= */ 0);
 	enum kv_status status = read_rescued(w, partitions);
 	if (status == KV_OK)
 		status = store_scan_open(store, STORE_META, slice_str(META_PREFIX(META_HELD)),
@@ -71,29 +74,58 @@ enum kv_status backup_waiting_open(struct backup_waiting *w, struct store *store
 	return status == KV_OK ? backup_waiting_next(w) : status;
 }
 
+/** A partition without an intact summary has no known lead. */
+static enum kv_status take_held(struct backup_waiting *w)
+{
+	CLEANUP(buf_release) struct buf stored = BUF_INIT;
+	uint8_t name[HELD_SUM_NAME_SIZE];
+	struct held_write held;
+	struct held_sum sum;
+	enum kv_status status = store_get(w->store, STORE_META, held_sum_name(w->next_partition, name),
+					  /* cache_only= */ false, &stored);
+	if (status != KV_OK && status != KV_NOT_FOUND)
+		return status;
+	if (!held_sum_decode(buf_slice(&stored), &sum))
+		sum = (struct held_sum){0};
+	buf_clear(&w->held_value);
+	buf_append_slice(&w->held_value, buf_slice(&w->next_value));
+	if (!held_row_decode(buf_slice(&w->held_value), &held))
+		return KV_CORRUPT;
+	w->held = held.rec;
+	w->has_base = held_write_has_base(&held, &sum.lead, &w->base) && version_is_of_request(held.rec.org);
+	return read_one_held(w);
+}
+
 enum kv_status backup_waiting_next(struct backup_waiting *w)
 {
 	struct omap_row first;
+	const struct slice held_key = buf_slice(&w->next_key);
+	bool is_rescued = omap_seek(&w->rescues, slice_str(""), /* after= */ false, &first) &&
+			  (held_key.size == 0 || slice_compare(first.key, held_key) <= 0);
+	w->rescued = w->held = (struct record){0};
+	w->has_base = false;
 	buf_clear(&w->key);
-	buf_clear(&w->value);
-	if (!omap_seek(&w->ahead, slice_str(""), /* after= */ false, &first))
-		return KV_OK;
-	buf_append_slice(&w->key, first.key);
-	buf_append_slice(&w->value, first.value); /* aligned, as a record is read */
-	bool removed = omap_remove(&w->ahead, buf_slice(&w->key));
-	KV_ASSERT(removed);
-	if (record_decode(buf_slice(&w->value), &w->record) != KV_OK)
-		return KV_CORRUPT;
-	return slice_equal(buf_slice(&w->key), buf_slice(&w->held_key)) ? read_one_held(w) : KV_OK;
+	buf_append_slice(&w->key, is_rescued ? first.key : held_key);
+	if (is_rescued) {
+		buf_clear(&w->rescued_value);
+		buf_append_slice(&w->rescued_value, first.value); /* aligned, as a record is read */
+		bool removed = omap_remove(&w->rescues, buf_slice(&w->key));
+		KV_ASSERT(removed);
+		if (record_decode(buf_slice(&w->rescued_value), &w->rescued) != KV_OK)
+			return KV_CORRUPT;
+	}
+	return held_key.size > 0 && slice_equal(buf_slice(&w->key), held_key) ? take_held(w) : KV_OK;
 }
 
 void backup_waiting_release(struct backup_waiting *w)
 {
 	if (w->scan)
 		store_scan_close(w->store, w->scan);
-	omap_release(&w->ahead);
+	omap_release(&w->rescues);
 	buf_release(&w->key);
-	buf_release(&w->held_key);
-	buf_release(&w->value);
+	buf_release(&w->next_key);
+	buf_release(&w->next_value);
+	buf_release(&w->rescued_value);
+	buf_release(&w->held_value);
 	*w = (struct backup_waiting){0};
 }

@@ -13,20 +13,25 @@
 #include "storage/store.h"
 
 struct backup_waiting {
-	struct buf key;       /* read-only: the data key of the present write; empty at the end */
-	struct record record; /* read-only: valid until the next call */
+	/* Read-only, and valid until the next call. A write that the key does not have has no origin. */
+	struct buf key;        /* the present data key; empty at the end */
+	struct record rescued; /* the latest */
+	struct record held;
+	bool has_base; /* the held write lands only while `base` stands (held_base_stands) */
+	struct version base;
 	/* Private. */
 	struct store *store;
 	struct store_scan *scan;
-	struct omap ahead;   /* by data key: the latest of the writes that were read and not yet returned */
-	struct buf held_key; /* of the held write that was read last */
-	struct buf value;
+	struct omap rescues;             /* by data key: those that were not yet returned */
+	struct buf next_key, next_value; /* of the held write that was read last, and not yet returned */
+	uint16_t next_partition;
+	struct buf rescued_value, held_value;
 };
 
-/** Goes to the first write. STORE is borrowed. KV_CORRUPT, KV_IO: a row cannot be read, and W must still be released. */
+/** Goes to the first key. STORE is borrowed. KV_CORRUPT, KV_IO: a row cannot be read, and W must still be released. */
 MUST_USE enum kv_status backup_waiting_open(struct backup_waiting *w, struct store *store, uint32_t partitions);
 
-/** Goes to the latest write of the next key. It fails as backup_waiting_open does. */
+/** Goes to the next key. It fails as backup_waiting_open does. */
 MUST_USE enum kv_status backup_waiting_next(struct backup_waiting *w);
 
 /** Accepts a zeroed or released W. */

@@ -43,6 +43,12 @@ static void put(struct salvage *s, enum store_table table, struct store_row row)
 	s->status = store_write(s->store, &op, 1, /* sync= */ false);
 }
 
+/** The links of a chain of held writes share their version. */
+static bool is_newer(const struct record *a, const struct record *b)
+{
+	return version_equal(a->ver, b->ver) ? version_less(b->org, a->org) : version_less(b->ver, a->ver);
+}
+
 static void take_record(struct salvage *s, enum store_table table, struct store_row row)
 {
 	struct record found, kept;
@@ -55,7 +61,7 @@ static void take_record(struct salvage *s, enum store_table table, struct store_
 	s->records += status == KV_NOT_FOUND;
 	if (status == KV_OK)
 		status = record_peek(buf_slice(&s->stored), &kept);
-	if (status == KV_NOT_FOUND || (status == KV_OK && version_less(kept.ver, found.ver)))
+	if (status == KV_NOT_FOUND || (status == KV_OK && is_newer(&found, &kept)))
 		put(s, table, row);
 	else
 		s->status = status;

@@ -467,6 +467,62 @@ static void an_eventual_write_that_is_yet_to_be_rescued_lands_too(void **state)
 	assert_merged(f, "9/a=acknowledged@0 9/later=kept@0 9/sealed=kept@0 ");
 }
 
+/** NODE holds a write of KEY that depends on having read the origin BASE. UINT64_MAX: it is blind. */
+static void put_derived(struct fixture *f, node_id node, const char *key, uint64_t base, uint64_t origin,
+			const char *value)
+{
+	CLEANUP(buf_release) struct buf name = BUF_INIT;
+	const struct version version = {origin, (uint64_t)VERSION_NODE_CLIENT << 48};
+	const struct slice bytes = slice_str(value);
+	uint64_t hash = key_hash(slice_str(key));
+	held_row_name(&name, &(struct held_row){hash_partition(hash, PARTITIONS), hash_leaf(hash, PARTITIONS), 9,
+						slice_str(key)});
+	struct blob *blob = held_row_encode(&(struct held_write){.rec = {.ver = version,
+									 .org = version,
+									 .has_value = true,
+									 .value_hash = hash64(bytes),
+									 .value_size = (uint32_t)bytes.size,
+									 .value = bytes},
+								 .derived = base != UINT64_MAX,
+								 .base = {base, base != 0}});
+	put(f, node, STORE_META, buf_slice(&name), blob_slice(blob));
+	blob_unref(blob);
+}
+
+static void a_derived_write_lands_only_on_the_value_that_it_read(void **state)
+{
+	struct fixture *f = *state;
+	put_write(f, 0, STORED, "{t}a", 10, "read");
+	put_derived(f, 0, "{t}a", 10, 30, "landed");
+	put_write(f, 0, STORED, "{t}changed", 20, "kept");
+	put_derived(f, 0, "{t}changed", 10, 30, "lost");
+	put_write(f, 0, STORED, "{t}deleted", 20, NULL);
+	put_derived(f, 0, "{t}deleted", 10, 30, "revived");
+	put_derived(f, 0, "{t}new", 0, 30, "landed");
+	put_write(f, 0, STORED, "{t}rescued", 10, "read");
+	put_write(f, 0, RESCUED, "{t}rescued", 20, "kept");
+	put_derived(f, 0, "{t}rescued", 10, 30, "lost");
+	put_write(f, 0, STORED, "{t}two", 15, "read");
+	put_derived(f, 0, "{t}two", 15, 30, "landed");
+	put_derived(f, 1, "{t}two", 10, 40, "lost");
+	assert_merged(
+		f, "9/{t}a=landed@0 9/{t}changed=kept@0 9/{t}new=landed@0 9/{t}rescued=kept@0 9/{t}two=landed@0 ");
+}
+
+static void a_held_write_from_a_clock_that_was_ahead_yields(void **state)
+{
+	struct fixture *f = *state;
+	uint8_t name[HELD_SUM_NAME_SIZE], value[HELD_SUM_SIZE_MAX];
+	const struct held_sum sum = {.count = 2, .lead = {.ms = 30, .until = hlc_from_ms(100)}};
+	put(f, 0, STORE_META, held_sum_name(hash_partition(key_hash(slice_str("{t}")), PARTITIONS), name),
+	    held_sum_encode(&sum, value));
+	put_write(f, 0, STORED, "{t}after", hlc_from_ms(40), "kept");
+	put_derived(f, 0, "{t}after", UINT64_MAX, hlc_from_ms(50), "lost");
+	put_write(f, 0, STORED, "{t}before", hlc_from_ms(10), "old");
+	put_derived(f, 0, "{t}before", UINT64_MAX, hlc_from_ms(50), "landed");
+	assert_merged(f, "9/{t}after=kept@0 9/{t}before=landed@0 ");
+}
+
 static void the_latest_held_or_rescued_write_of_any_node_lands(void **state)
 {
 	struct fixture *f = *state;
@@ -496,6 +552,8 @@ int main(void)
 		WITH_STORES(the_highest_fencing_token_is_taken_and_outlives_its_value),
 		WITH_STORES(a_rescued_write_replaces_an_older_value_under_a_newer_version),
 		WITH_STORES(an_eventual_write_that_is_yet_to_be_rescued_lands_too),
+		WITH_STORES(a_derived_write_lands_only_on_the_value_that_it_read),
+		WITH_STORES(a_held_write_from_a_clock_that_was_ahead_yields),
 		WITH_STORES(the_latest_held_or_rescued_write_of_any_node_lands),
 		WITH_STORES(a_damaged_record_names_its_source),
 		WITH_STORES(a_majority_of_every_partition_is_told_from_less),
