@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""No request waits for a reader of the log, the audit log, traces or metrics, and none of them keeps a node from stopping.
+"""Neither a request nor SIGTERM waits for a reader of the log, the audit log, traces or metrics.
 
 usage: stalled_readers.py KVCTL KVD      (TAP on stdout)
 """
@@ -45,7 +45,8 @@ class Node(contextlib.ExitStack):
         settings = {f'KVD_LISTEN_{door}': '127.0.0.1:0' for door in ('CLIENT', 'PEER', 'HTTP', 'REDIS')}
         settings.update(KVD_NODE_DATA_DIR=self.dir, KVD_TRACE_SLOW='0',
                         KVD_TRACE_COLLECTOR=f'127.0.0.1:{collector.getsockname()[1]}')
-        self.process = subprocess.Popen([self.c.environment['KVD'], '--dev'], env={**os.environ, **settings}, stderr=into)
+        self.process = subprocess.Popen([self.c.environment['KVD'], '--dev'], env={**os.environ, **settings},
+                                        stderr=into)
         os.close(into)
         self.callback(self.process.wait)
         self.callback(self.process.kill)

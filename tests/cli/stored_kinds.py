@@ -16,8 +16,8 @@ from redis_stranded import get
 from resp import PATIENCE
 
 # The simulator writes the others, and a core that verifies its assertions checks each name.
-ALWAYS = {'key', 'page', 'staging key', 'deletion list', 'transaction', 'held', 'held_sum', 'identity', 'cluster_map',
-          'map_vote', 'lives', 'catalog_log', 'hlc_limit', 'feed', 'feed-state', 'hint', 'index'}
+ALWAYS = {'key', 'page', 'staging key', 'deletion list', 'transaction', 'held', 'held_sum', 'identity',
+          'cluster_map', 'map_vote', 'lives', 'catalog_log', 'hlc_limit', 'feed', 'feed-state', 'hint', 'index'}
 
 
 def list_kinds(c, *words):
@@ -36,7 +36,8 @@ def use_everything(c):
         wait_for('a transaction', lambda: r('MSET', 'a', 1, 'b', 2) == '+OK', PATIENCE)
         equal(r('RPUSH', 'large', *[b'%d' % n * 300 for n in range(1000)]), ':1000')
         equal(r('SET', b'large\xff\xffkvd.load:0123456789abcdef', 1), '+OK')
-        equal(r('EVAL', "for i = 1, 11000 do redis.call('DEL', 'k' .. i) end return redis.call('DEL', 'a')", 0), ':1')
+        script = "for i = 1, 11000 do redis.call('DEL', 'k' .. i) end return redis.call('DEL', 'a')"
+        equal(r('EVAL', script, 0), ':1')
     c.kill('n2')
     wait_for('a held write', lambda: c.json('put', 'h', '1', '--bucket', 'cache', '--receipt')['receipt']['held'])
 
@@ -60,4 +61,5 @@ def a_row_that_the_table_lacks_is_found(c):
 
 if __name__ == '__main__':
     with Cluster(*sys.argv[1:3]) as cluster:
-        sys.exit(run_tests([every_row_of_a_store_is_of_a_listed_kind, a_row_that_the_table_lacks_is_found], cluster))
+        sys.exit(run_tests([every_row_of_a_store_is_of_a_listed_kind,
+                            a_row_that_the_table_lacks_is_found], cluster))
