@@ -222,6 +222,7 @@ void node_core_free(struct node_core *core)
 	struct hmap_node *node;
 	while ((node = hmap_first(&core->ops))) {
 		struct op *op = container_of(node, struct op, node);
+		core->op_count -= !op->answered;
 		op->answered = true;
 		turn_leave(core, op);
 		op_free(core, op);

@@ -269,6 +269,7 @@ void held_take_derived(struct node_core *core, struct op *op, const struct msg_r
 	if (t) {
 		usec_t ago_us = r->local.read_ms == UINT16_MAX ? USEC_NEVER : r->local.read_ms * USEC_PER_MSEC;
 		op->answered = true; /* by T */
+		core->op_count--;
 		t->hold = r->local.hold;
 		t->read_us = op->started_us - MIN(op->started_us, ago_us);
 		t->derivation = (struct derivation){.has_read = r->has_expected,

@@ -135,6 +135,7 @@ void op_free(struct node_core *core, struct op *op)
 	op_trace_ended(core, op);
 	op_forget_replies(core, op);
 	hmap_remove(&core->ops, &op->node);
+	KV_ASSERT(core->op_count <= core->ops.count);
 	timer_cancel(core, &op->timer);
 	blob_unref(op->key);
 	blob_unref(op->any.shown);
