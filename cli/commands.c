@@ -176,10 +176,12 @@ static const struct command table[] = {
 		 FLAG_BIT(FLAG_FROM) | FLAG_BIT(FLAG_TO) | FLAG_BIT(FLAG_REVERSE) | FLAG_BIT(FLAG_COUNT_ONLY),
 	 ALL_OUTPUTS, OUTPUT_TABLE, 5000, 0, 1, cmd_scan},
 	{DATA, "ledger ls", "[KEY]", "list the conflict ledger: eventual writes that lost under last-write-wins",
-	 "Queries all replicas. Each entry shows why the value lost:\n"
+	 "Queries all replicas. Without --bucket, a table has all buckets, and other formats have bucket 0.\n"
+	 "Each entry shows why the value lost:\n"
 	 "  late          a newer version was already stored when it arrived\n"
 	 "  overwritten   an eventual write replaced it within a second, possibly without having read it\n"
 	 "  strong        a strong write replaced it\n"
+	 "  base_changed  it was held, and the key had changed elsewhere since the command read it\n"
 	 "The ledger is limited in size, and its entries expire. -o raw prints key TAB value TAB version,\n"
 	 "escaped as in TSV. If some nodes cannot be queried, the exit code is that of the worst failure.\n",
 	 ASK | BUCKET | FLAG_BIT(FLAG_LIMIT), ALL_OUTPUTS, OUTPUT_TABLE, 5000, 0, 1, cmd_ledger_ls},
@@ -350,8 +352,8 @@ static const struct command table[] = {
 	 "guarantees hold, deleted values do not reappear, and all replicas converge. Prints PASS with\n"
 	 "statistics, or the shortest counterexample it found (exit code 10). It deletes its keys afterwards,\n"
 	 "even if interrupted. If a node is down, it judges what it could check, and says what it could not.\n"
-	 "It also checks ordered scans, watches, transactions and writes with acks=any, and says if it had to\n"
-	 "skip one. Transactions run in the bucket kvctl-verify, which it creates once and leaves empty.\n"
+	 "It also checks ordered scans, watches, transactions, writes with acks=any and Redis commands at level\n"
+	 "available, and says if it had to skip one. It creates the bucket kvctl-verify once and leaves it empty.\n"
 	 "Each of --clients clients (default 8) sends one request at a time through different nodes, for\n"
 	 "--duration (default 10s) or --ops operations. They use --keys keys at a time (default 5). Some\n"
 	 "requests are deliberately sent twice or given too short a deadline; the rest use --timeout. --seed\n"

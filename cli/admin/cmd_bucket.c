@@ -4,11 +4,36 @@
 #include <unistd.h>
 
 #include "cli/admin/commands.h"
+#include "cli/admin/listing.h"
 #include "cli/admin/new_bucket.h"
 #include "cli/ctl/output.h"
+#include "cli/ctl/policy.h"
 #include "cli/ctl/receipt.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
+
+/** Says what the policy of bucket NAME now means, and what --acks does not. It never fails the command. */
+static void explain_policy(struct ctl *ctl, const char *name)
+{
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	struct kv_catalog *catalog;
+	if (kv_catalog_get(ctl->client, KV_CATALOG_BUCKETS | KV_CATALOG_LOCAL, name, ctl_timeout_ms(ctl), &catalog,
+			   NULL) != KV_OK)
+		return;
+	for (const struct kv_bucket *b = catalog->buckets; b != catalog->buckets + catalog->bucket_count; b++) {
+		policy_describe(b, &text);
+		ctl_say(ctl, "in %s, without options, %s", name, buf_cstr(&text));
+		if (b->policy->acks == KV_ACKS_DEFAULT || !policy_writes_are_strong(b->policy))
+			continue;
+		if (b->policy->acks != KV_ACKS_ANY && b->policy->strong_writes)
+			ctl_say(ctl, "warning: --acks has no effect, because this bucket has only strong writes");
+		else
+			ctl_say(ctl, "warning: --acks applies only to writes that ask for less than strong; %s",
+				b->policy->strong_writes ? "-c available makes that the default"
+							 : "-c eventual makes that the default");
+	}
+	kv_catalog_free(catalog);
+}
 
 int cmd_bucket_create(struct ctl *ctl)
 {
@@ -25,6 +50,7 @@ int cmd_bucket_create(struct ctl *ctl)
 			: kv_bucket_create(ctl->client, name, &args->policy, timeout_ms, &number, &err);
 	if (status != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
+	explain_policy(ctl, name);
 	if (args->policy.strong_writes || args->policy.level == KV_LEVEL_AVAILABLE)
 		new_bucket_warn_if_waiting(ctl, number);
 	return 0;
@@ -49,6 +75,8 @@ int cmd_bucket_set(struct ctl *ctl)
 		return ctl_not_open();
 	enum kv_status status =
 		kv_bucket_set(ctl->client, ctl->operands[0], &args->policy, fields, ctl_timeout_ms(ctl), &err);
+	if (status == KV_OK && (fields & (KV_POLICY_LEVEL | KV_POLICY_ACKS)))
+		explain_policy(ctl, ctl->operands[0]);
 	return status == KV_OK ? 0 : ctl_fail(ctl, NULL, &err);
 }
 
@@ -97,6 +125,11 @@ static void set_policy(const struct ctl *ctl, json_t *row, const struct kv_bucke
 		set_amount(ctl, row, "retention_bytes", policy->retention_bytes, text_append_size);
 	json_set_bool(row, "strong_writes", policy->strong_writes);
 	json_set_bool(row, "index", !policy->no_index);
+	if (ctl->args.output != OUTPUT_TABLE)
+		return;
+	CLEANUP(buf_release) struct buf meaning = BUF_INIT;
+	policy_describe(bucket, &meaning);
+	json_set_text(row, "meaning", buf_cstr(&meaning));
 }
 
 /** NULL if the sizes cannot be had, which it has told. */
@@ -137,13 +170,12 @@ int cmd_bucket_ls(struct ctl *ctl)
 						       {"INDEX", "index", 0},
 						       {"RETENTION", "retention_ms", COLUMN_RIGHT},
 						       {"RETENTION-SIZE", "retention_bytes", COLUMN_RIGHT},
-						       {"STATE", "state", 0}};
+						       {"STATE", "state", 0},
+						       {"WITHOUT-OPTIONS", "meaning", 0}};
 	struct kv_catalog *catalog;
-	struct kv_error err;
-	if (!ctl_open(ctl, NULL))
-		return ctl_not_open();
-	if (kv_catalog_get(ctl->client, KV_CATALOG_BUCKETS, NULL, ctl_timeout_ms(ctl), &catalog, &err) != KV_OK)
-		return ctl_fail(ctl, NULL, &err);
+	int code = listing_get(ctl, KV_CATALOG_BUCKETS, &catalog);
+	if (code != 0)
+		return code;
 	struct kv_usage *usage = catalog->bucket_count > 0 ? get_usage(ctl) : NULL;
 	struct output out;
 	bool unconfirmed = false;

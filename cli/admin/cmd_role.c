@@ -3,6 +3,7 @@
 #include <kv/catalog.h>
 
 #include "cli/admin/commands.h"
+#include "cli/admin/listing.h"
 #include "cli/ctl/output.h"
 #include "cli/text/json.h"
 
@@ -90,11 +91,9 @@ int cmd_role_ls(struct ctl *ctl)
 						       {"BUCKET", "bucket", COLUMN_RAW},
 						       {"PREFIX", "prefix", COLUMN_RAW}};
 	struct kv_catalog *catalog;
-	struct kv_error err;
-	if (!ctl_open(ctl, NULL))
-		return ctl_not_open();
-	if (kv_catalog_get(ctl->client, KV_CATALOG_ROLES, NULL, ctl_timeout_ms(ctl), &catalog, &err) != KV_OK)
-		return ctl_fail(ctl, NULL, &err);
+	int code = listing_get(ctl, KV_CATALOG_ROLES, &catalog);
+	if (code != 0)
+		return code;
 	struct output out;
 	output_begin(&out, ctl->args.output, columns, ARRAY_SIZE(columns));
 	output_add(&out, row_of("admin", /* built_in= */ true));

@@ -3,6 +3,7 @@
 #include <kv/catalog.h>
 
 #include "cli/admin/commands.h"
+#include "cli/admin/listing.h"
 #include "cli/ctl/output.h"
 #include "cli/ctl/password.h"
 #include "cli/text/json.h"
@@ -101,11 +102,9 @@ int cmd_user_ls(struct ctl *ctl)
 						       {"RATE", "rate", COLUMN_RIGHT},
 						       {"ROLES", "roles", 0}};
 	struct kv_catalog *catalog;
-	struct kv_error err;
-	if (!ctl_open(ctl, NULL))
-		return ctl_not_open();
-	if (kv_catalog_get(ctl->client, KV_CATALOG_USERS, NULL, ctl_timeout_ms(ctl), &catalog, &err) != KV_OK)
-		return ctl_fail(ctl, NULL, &err);
+	int code = listing_get(ctl, KV_CATALOG_USERS, &catalog);
+	if (code != 0)
+		return code;
 	struct output out;
 	output_begin(&out, ctl->args.output, columns, ARRAY_SIZE(columns));
 	for (size_t i = 0; i < catalog->user_count; i++) {

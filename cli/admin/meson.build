@@ -9,6 +9,7 @@ cli_sources += files(
   'cmd_restore.c',
   'cmd_role.c',
   'cmd_user.c',
+  'listing.c',
   'new_bucket.c',
   'restore.c',
   'restore_buckets.c',

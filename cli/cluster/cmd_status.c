@@ -94,6 +94,8 @@ static json_t *node_row(const struct survey *s, const struct node_health *health
 	json_set_number(row, "incarnation", answer->incarnation);
 	json_set_number(row, "map_epoch", answer->map_epoch);
 	json_set_number(row, "held_writes", health->held_writes);
+	json_set_number(row, "held_conflicts", survey_counter(answer, "held_conflicts"));
+	json_set_number(row, "held_dropped", survey_counter(answer, "held_dropped"));
 	set_data(row, answer);
 	return row;
 }
@@ -204,6 +206,19 @@ static void print_encryption(const json_t *nodes)
 	printf("\n%s\n", buf_cstr(&line));
 }
 
+static void print_lost_writes(const struct survey *s)
+{
+	uint64_t lost = 0;
+	for (size_t i = 0; i < s->node_count; i++) {
+		if (s->answers[i])
+			lost += survey_counter(s->answers[i], "held_conflicts") +
+				survey_counter(s->answers[i], "held_dropped");
+	}
+	if (lost > 0)
+		printf("\n%llu held write%s did not land; kvctl ledger ls lists them with their buckets\n",
+		       (unsigned long long)lost, text_plural(lost));
+}
+
 static void show(struct ctl *ctl, const struct survey *s, const struct cluster_health *h)
 {
 	static const struct output_column columns[] = {{"NODE", "name", 0},
@@ -234,6 +249,7 @@ static void show(struct ctl *ctl, const struct survey *s, const struct cluster_h
 	output_end(&out);
 	zones_print(json_object_get(row, "zones"));
 	print_encryption(json_object_get(row, "nodes"));
+	print_lost_writes(s);
 	json_decref(row);
 }
 

@@ -66,8 +66,11 @@ static const char *read_level(const char *text, enum kv_level *ret, uint32_t *re
 	uint64_t bound_ms = 0;
 	if (strcmp(text, "bounded") == 0)
 		return "expected a staleness bound, like bounded=2s";
-	if (strncmp(text, "bounded=", 8) == 0) {
-		if (!text_duration_ms(text + 8, &bound_ms) || bound_ms < 1 || bound_ms > 3600000)
+	if (strncmp(text, "bounded=", 8) == 0 || strncmp(text, "bounded ", 8) == 0) {
+		/* The Redis port's spelling has a space, and counts milliseconds. */
+		bool valid = text_duration_ms(text + 8, &bound_ms) ||
+			     (text[7] == ' ' && text_count(text + 8, 1, UINT32_MAX, &bound_ms));
+		if (!valid || bound_ms < 1 || bound_ms > 3600000)
 			return "expected a duration from 1ms to 1h, like bounded=2s";
 	} else if (!choose(text, words, ARRAY_SIZE(words), &value)) {
 		return "expected strong (or quorum), eventual, available, session or bounded=TIME";
@@ -676,6 +679,12 @@ static int parse_words(struct args *args, int argc, char **argv, flag_set allowe
 		previous = flag;
 		if (optarg && *optarg == MINUS)
 			*optarg = '-';
+		bool is_level = flag == FLAG_CONSISTENCY || flag == FLAG_POLICY_LEVEL;
+		if (is_level && optarg && strcmp(optarg, "bounded") == 0 && optind < argc &&
+		    isdigit((unsigned char)*argv[optind])) {
+			snprintf(args->level_words, sizeof args->level_words, "bounded %s", argv[optind++]);
+			optarg = args->level_words;
+		}
 		const char *mistake = set_flag(args, flag, optarg);
 		if (mistake) {
 			buf_printf(why, "--%s %s: %s", flag_info(flag)->name, optarg ? optarg : "", mistake);

@@ -42,6 +42,7 @@ struct args {
 	struct kv_bucket_policy policy;
 	uint32_t number; /* if given */
 	enum kv_level level;
+	char level_words[32];  /* "bounded 2000", if that was given as two words */
 	uint32_t staleness_ms; /* with KV_LEVEL_BOUNDED */
 	enum kv_acks acks;
 	bool no_sync;

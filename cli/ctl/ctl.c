@@ -6,6 +6,7 @@
 #include <stdarg.h>
 
 #include "cli/ctl/password.h"
+#include "cli/ctl/policy.h"
 
 /** What a client is opened with: keys and values of kv_config_set. Empty values are left out. */
 struct setting {
@@ -220,9 +221,16 @@ bool ctl_write_options(struct ctl *ctl, bool strong_only, struct kv_options *ret
 		}
 		options.level = KV_LEVEL_DEFAULT;
 	}
-	bool prefers = ctl->policy.strong_writes || (ctl->policy.level == KV_LEVEL_STRONG && !options.session);
-	ctl->strong_write = options.level == KV_LEVEL_STRONG ||
-			    (options.level == KV_LEVEL_DEFAULT && !options.no_sync && prefers);
+	if (options.level == KV_LEVEL_STRONG && args_typed(args, FLAG_ACKS))
+		ctl_say(ctl, "warning: --acks %s has no effect: the write is strong, and waits for a quorum",
+			args->texts[FLAG_ACKS]);
+	else if (options.level != KV_LEVEL_STRONG && flag_set_has(ctl->command->flags, FLAG_RECEIPT))
+		options.receipt = true; /* to say whether the write is held, or was made strong */
+	bool by_policy = policy_writes_are_strong(&ctl->policy) || (ctl->policy.strong_writes && options.acks);
+	bool prefers = by_policy && (ctl->policy.strong_writes || !options.session) && options.acks != KV_ACKS_ANY;
+	ctl->always_strong = options.level == KV_LEVEL_STRONG;
+	ctl->strong_write =
+		ctl->always_strong || (options.level == KV_LEVEL_DEFAULT && !options.no_sync && prefers);
 	*ret = options;
 	return true;
 }

@@ -46,6 +46,7 @@ struct ctl {
 	struct ctl_shared *shared;      /* NULL without a shell */
 	struct kv_bucket_policy policy; /* of a bucket that was selected by name; otherwise zeroed */
 	bool strong_write;              /* set by ctl_write_options: what became of it can be asked */
+	bool always_strong;             /* the same: it is strong whatever the bucket's policy */
 };
 
 /** A client's configuration by the flags, the caller's to free; NULL after an error, which was told. */

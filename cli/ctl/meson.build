@@ -7,6 +7,7 @@ cli_sources += files(
   'names.c',
   'output.c',
   'password.c',
+  'policy.c',
   'progress.c',
   'receipt.c',
   'session_file.c',

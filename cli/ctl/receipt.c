@@ -29,7 +29,7 @@ static bool is_silent(const struct kv_receipt_replica *replica) { return replica
 
 void receipt_set(struct ctl *ctl, json_t *row, const struct kv_receipt *receipt)
 {
-	if (!receipt)
+	if (!receipt || !ctl->args.receipt)
 		return;
 	CLEANUP(names_release) struct names names;
 	names_load(ctl, &names);
@@ -76,7 +76,7 @@ static void say_replica(struct ctl *ctl, const char *name, const struct kv_recei
 
 void receipt_say(struct ctl *ctl, const struct kv_receipt *receipt)
 {
-	if (!receipt)
+	if (!receipt || !ctl->args.receipt)
 		return;
 	CLEANUP(names_release) struct names names;
 	names_load(ctl, &names);

@@ -126,6 +126,8 @@ json_t *write_row(struct ctl *ctl, struct slice key, const char *number, const s
 		set_present(row, item);
 	if (err->in_doubt)
 		json_set_bool(row, "in_doubt", true);
+	if (write_is_held(item))
+		json_set_bool(row, "held", true);
 	if (ctl->strong_write && err->write.client)
 		set_id(row, &err->write, key);
 	else if (ctl->strong_write && ctl->args.receipt && item->write.client)
@@ -133,6 +135,28 @@ json_t *write_row(struct ctl *ctl, struct slice key, const char *number, const s
 	receipt_set(ctl, row, item->receipt);
 	trace_set(ctl, row, kv_item_timeline(item));
 	return row;
+}
+
+void write_say_held(const struct ctl *ctl, uint64_t count)
+{
+	if (count > 0)
+		ctl_say(ctl, "%llu write%s held on one node's disk, until that node reaches a quorum",
+			(unsigned long long)count, count == 1 ? " is" : "s are");
+}
+
+void write_warn_of_choices(const struct ctl *ctl, const struct kv_item *item)
+{
+	const struct args *args = &ctl->args;
+	/* ctl_write_options has warned of what is strong in every bucket. */
+	if (!item->receipt || item->receipt->achieved != KV_LEVEL_STRONG || ctl->always_strong)
+		return;
+	static const enum flag choices[] = {FLAG_CONSISTENCY, FLAG_ACKS, FLAG_NO_SYNC};
+	for (size_t i = 0; i < ARRAY_SIZE(choices); i++) {
+		if (args_typed(args, choices[i]))
+			ctl_say(ctl,
+				"warning: --%s had no effect: the bucket made this write strong; see kvctl bucket ls",
+				flag_info(choices[i])->name);
+	}
 }
 
 int write_fail(const struct ctl *ctl, const char *key, const struct kv_error *err, const struct kv_item *item)
@@ -180,6 +204,8 @@ int write_finish(struct ctl *ctl, const char *key, const char *number, const str
 		receipt_say(ctl, item->receipt);
 		trace_say(ctl, kv_item_timeline(item));
 	}
+	write_say_held(ctl, !document && !ctl->args.receipt && write_is_held(item));
+	write_warn_of_choices(ctl, item);
 	return err->status == KV_OK ? 0 : write_fail(ctl, key, err, item);
 }
 

@@ -44,4 +44,12 @@ int write_finish(struct ctl *ctl, const char *key, const char *number, const str
 void write_begin_once(void);
 int write_end_once(const struct ctl *ctl, const struct kv_error *err, int code);
 
+static inline bool write_is_held(const struct kv_item *item) { return item->receipt && item->receipt->held; }
+
+/** Says that COUNT writes are held, unless that is 0. */
+void write_say_held(const struct ctl *ctl, uint64_t count);
+
+/** Warns of flags that the bucket has overruled in the write that returned ITEM. */
+void write_warn_of_choices(const struct ctl *ctl, const struct kv_item *item);
+
 #endif

@@ -146,6 +146,7 @@ static int finish_writes(struct ctl *ctl, const struct kv_outcome *outcomes, siz
 {
 	struct output out;
 	int code = 0;
+	uint64_t held = 0;
 	output_begin(&out, ctl->args.output, write_columns, ARRAY_SIZE(write_columns));
 	for (size_t i = 0; i < count; i++) {
 		const char *key = ctl->operands[i * step];
@@ -154,8 +155,11 @@ static int finish_writes(struct ctl *ctl, const struct kv_outcome *outcomes, siz
 			output_add(&out, write_row(ctl, slice_str(key), NULL, err, &outcomes[i].item));
 		if (err->status != KV_OK)
 			code = ctl_worse(code, write_fail(ctl, key, err, &outcomes[i].item));
+		held += write_is_held(&outcomes[i].item);
 	}
 	output_end(&out);
+	write_say_held(ctl, held);
+	write_warn_of_choices(ctl, &outcomes[0].item);
 	return code;
 }
 

@@ -5,6 +5,7 @@
 
 #include "cli/ctl/output.h"
 #include "cli/ctl/progress.h"
+#include "cli/ctl/write.h"
 #include "cli/data/commands.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"
@@ -17,6 +18,7 @@ struct purge {
 	struct kv_options options;
 	uint64_t matched; /* by the first scan */
 	uint64_t deleted;
+	uint64_t held; /* of the deleted */
 	uint64_t kept; /* because a condition failed */
 	struct buf keys[BATCH_KEYS];
 	size_t key_count;
@@ -94,6 +96,7 @@ static void delete_batch(struct purge *p, struct kv_error *ret_failure)
 			p->keys[p->key_count++] = key;
 		} else if (err->status == KV_OK) {
 			p->deleted++;
+			p->held += write_is_held(&outcomes[i].item);
 		} else if (err->status == KV_CONDITION_FAILED) {
 			p->kept++;
 		} else if (!ret_failure->in_doubt) {
@@ -171,6 +174,7 @@ int cmd_del_prefix(struct ctl *ctl)
 	interrupt_defer();
 	code = p.matched > 0 ? delete_keys(&p) : 0;
 	show_result(&p);
+	write_say_held(ctl, p.held);
 	if (p.kept > 0)
 		ctl_say(ctl, "kept %llu key%s for which the condition failed", (unsigned long long)p.kept,
 			text_plural(p.kept));

@@ -2,12 +2,13 @@
 /* ledger ls, ledger restore. */
 #include "cli/ctl/output.h"
 #include "cli/ctl/write.h"
+#include "cli/data/bucket_list.h"
 #include "cli/data/commands.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
 
 /** The ledger of all keys or of KEY. NULL after an error, which it has told. */
-static struct kv_ledger *open_ledger(struct ctl *ctl, const char *key, int *ret_exit_code)
+static struct kv_ledger *open_ledger(struct ctl *ctl, const char *key, bool all_buckets, int *ret_exit_code)
 {
 	struct kv_ledger_options options = KV_LEDGER_OPTIONS_INIT;
 	struct kv_ledger *ledger;
@@ -16,6 +17,7 @@ static struct kv_ledger *open_ledger(struct ctl *ctl, const char *key, int *ret_
 	if (!ctl_open(ctl, NULL))
 		return NULL;
 	options.bucket = ctl->args.bucket;
+	options.all_buckets = all_buckets;
 	options.timeout_ms = ctl_timeout_ms(ctl);
 	if (key)
 		options.key = kv_slice_str(key);
@@ -40,12 +42,15 @@ static bool is_kept(const struct kv_ledger_entry *entry)
 	return entry->value.size > 0 || entry->value_hash == 0 || entry->value_hash == kv_hash(entry->value);
 }
 
-static json_t *entry_row(const struct kv_ledger_entry *entry, enum kv_type type)
+static json_t *entry_row(const struct kv_ledger_entry *entry, const struct kv_ledger *ledger)
 {
 	json_t *row = json_object();
 	json_set_bytes(row, "key", ctl_bytes(entry->key));
+	json_set_number(row, "bucket", kv_ledger_bucket(ledger));
+	if (kv_ledger_is_delete(ledger))
+		json_set_bool(row, "deleted", true);
 	if (is_kept(entry))
-		json_set_value(row, "value", "type", type, ctl_bytes(entry->value));
+		json_set_value(row, "value", "type", kv_ledger_type(ledger), ctl_bytes(entry->value));
 	json_set_version(row, "version", entry->version);
 	json_set_version(row, "winner", entry->winner);
 	json_set_text(row, "cause", kv_ledger_cause_name(entry->cause));
@@ -54,25 +59,64 @@ static json_t *entry_row(const struct kv_ledger_entry *entry, enum kv_type type)
 	return row;
 }
 
+/** False if the user's grants cover only some buckets. */
+static bool may_read_all(struct ctl *ctl, const char *key)
+{
+	struct kv_ledger_options options = KV_LEDGER_OPTIONS_INIT;
+	struct kv_ledger *ledger;
+	struct kv_ledger_entry entry;
+	struct kv_login *login = NULL;
+	bool has_users = kv_whoami(ctl->client, ctl_timeout_ms(ctl), &login, NULL) == KV_OK && login->auth_enabled;
+	kv_login_free(login);
+	options.all_buckets = true;
+	options.timeout_ms = ctl_timeout_ms(ctl);
+	options.key = kv_slice_str(key ? key : "");
+	if (!has_users || kv_ledger_open(ctl->client, &options, &ledger, NULL) != KV_OK)
+		return true;
+	bool may = kv_ledger_next(ledger, &entry, NULL) != KV_DENIED;
+	kv_ledger_close(ledger);
+	return may;
+}
+
+/** In a table, the bucket has its name and a delete is spelled out. */
+static void reword(struct ctl *ctl, struct bucket_list *buckets, const struct kv_ledger *ledger, json_t *row)
+{
+	const struct kv_bucket *named = bucket_list_find(buckets, ctl, kv_ledger_bucket(ledger));
+	if (named)
+		json_set_text(row, "bucket", named->name);
+	if (kv_ledger_is_delete(ledger))
+		json_set_text(row, "value", "(deleted)");
+}
+
 int cmd_ledger_ls(struct ctl *ctl)
 {
-	static const struct output_column columns[] = {{"KEY", "key", COLUMN_RAW},
-						       {"VALUE", "value", COLUMN_RAW},
-						       {"VERSION", "version", COLUMN_RAW},
-						       {"CAUSE", "cause", 0},
-						       {"WINNER", "winner", 0}};
+	static const struct output_column columns[] = {
+		{"BUCKET", "bucket", 0},        {"KEY", "key", COLUMN_RAW},
+		{"VALUE", "value", COLUMN_RAW}, {"VERSION", "version", COLUMN_RAW},
+		{"CAUSE", "cause", 0},          {"WINNER", "winner", 0}};
+	const char *key = ctl->operand_count ? ctl->operands[0] : NULL;
+	if (!ctl_open(ctl, NULL))
+		return 1;
+	/* Scripts that name no bucket mean bucket 0. */
+	bool is_table = ctl->args.output == OUTPUT_TABLE;
+	bool all_buckets = is_table && !args_given(&ctl->args, FLAG_BUCKET) && may_read_all(ctl, key);
 	int code;
-	struct kv_ledger *ledger = open_ledger(ctl, ctl->operand_count ? ctl->operands[0] : NULL, &code);
+	struct kv_ledger *ledger = open_ledger(ctl, key, all_buckets, &code);
 	if (!ledger)
 		return code;
+	CLEANUP(bucket_list_release) struct bucket_list buckets = {0};
 	uint64_t limit = ctl->args.limit ? ctl->args.limit : UINT64_MAX;
 	struct kv_ledger_entry entry;
 	struct output out;
 	code = 0;
 	output_begin(&out, ctl->args.output, columns, ARRAY_SIZE(columns));
 	uint64_t count = 0;
-	for (; count < limit && next_entry(ctl, ledger, &entry, &code); count++)
-		output_add(&out, entry_row(&entry, kv_ledger_type(ledger)));
+	for (; count < limit && next_entry(ctl, ledger, &entry, &code); count++) {
+		json_t *row = entry_row(&entry, ledger);
+		if (is_table)
+			reword(ctl, &buckets, ledger, row);
+		output_add(&out, row);
+	}
 	output_end(&out);
 	if (code == status_exit_code(KV_UNAVAILABLE) || code == status_exit_code(KV_DEADLINE))
 		ctl_say(ctl,
@@ -94,7 +138,7 @@ int cmd_ledger_restore(struct ctl *ctl)
 	if (!ctl_write_options(ctl, strong_only, &options))
 		return 2;
 	int code;
-	struct kv_ledger *ledger = open_ledger(ctl, key, &code);
+	struct kv_ledger *ledger = open_ledger(ctl, key, /* all_buckets= */ false, &code);
 	if (!ledger)
 		return code;
 	struct kv_ledger_entry entry;
@@ -108,8 +152,11 @@ int cmd_ledger_restore(struct ctl *ctl)
 	} else if (found) {
 		CLEANUP(kv_item_release) struct kv_item item = {0};
 		struct kv_error err;
-		kv_put_typed(ctl->client, &options, kv_slice_str(key), kv_ledger_type(ledger), entry.value, &item,
-			     &err);
+		if (kv_ledger_is_delete(ledger))
+			kv_del(ctl->client, &options, kv_slice_str(key), &item, &err);
+		else
+			kv_put_typed(ctl->client, &options, kv_slice_str(key), kv_ledger_type(ledger), entry.value,
+				     &item, &err);
 		code = write_finish(ctl, key, NULL, &err, &item);
 	} else {
 		ctl_say(ctl, "%s: the conflict ledger has no entry with this version; see kvctl ledger ls", key);

@@ -74,7 +74,8 @@ static void show_previous(struct ctl *ctl, const struct kv_error *err, const str
 int cmd_replace(struct ctl *ctl, const struct slice *value)
 {
 	struct kv_options options;
-	if (args_typed(&ctl->args, FLAG_CONSISTENCY) && ctl->args.level != KV_LEVEL_STRONG)
+	if (args_typed(&ctl->args, FLAG_CONSISTENCY) && ctl->args.level != KV_LEVEL_STRONG &&
+	    ctl->args.level != KV_LEVEL_AVAILABLE)
 		return ctl_usage(ctl,
 				 "a write with --get or --keep-ttl is always strong; omit -c, or use -c strong");
 	if (!ctl_write_options(ctl, /* strong_only= */ true, &options))

@@ -4,6 +4,8 @@
 #include <kv/catalog.h>
 #include <poll.h>
 
+#include "base/clock.h"
+#include "base/hlc.h"
 #include "cli/cluster/change.h"
 #include "cli/cluster/each_node.h"
 #include "cli/text/text.h"
@@ -152,6 +154,7 @@ static void fill_status(const struct checkup *c, size_t i, const struct kv_node_
 	n->held_age_ms = survey_counter(answer, "held_age_ms");
 	n->txn_writes_lost = survey_counter(answer, "txn_writes_lost");
 	n->held_dropped = survey_counter(answer, "held_dropped");
+	n->held_conflicts = survey_counter(answer, "held_conflicts");
 	n->ledger_entries = survey_counter(answer, "ledger_entries");
 	n->ledger_dropped = survey_counter(answer, "ledger_dropped");
 	n->overloaded = growth(before, answer, "ops_overloaded");
@@ -293,6 +296,54 @@ static void fill_survey(struct checkup *c)
 	fill_voters(c);
 }
 
+/** Adds the name of bucket NUMBER, or else the number, to LIST unless it is there. CATALOG may be NULL. */
+static void list_bucket(struct buf *list, const struct kv_catalog *catalog, uint32_t number)
+{
+	CLEANUP(buf_release) struct buf name = BUF_INIT, all = BUF_INIT;
+	for (size_t i = 0; catalog && i < catalog->bucket_count; i++) {
+		if (catalog->buckets[i].number == number)
+			buf_printf(&name, ", %s,", catalog->buckets[i].name);
+	}
+	if (name.size == 0)
+		buf_printf(&name, ", %u,", number);
+	buf_printf(&all, ", %s,", buf_cstr(list));
+	size_t skip = list->size == 0 ? strlen(", ") : 0;
+	if (!strstr(buf_cstr(&all), buf_cstr(&name)))
+		buf_append(list, name.data + skip, name.size - skip - 1);
+}
+
+/** Nodes only count the held writes that did not land, so the conflict ledger has to say where they belong. */
+static void find_lost_buckets(struct ctl *ctl, struct checkup *c)
+{
+	uint64_t lost = 0, keep_ms = UINT64_MAX, now_ms = clock_wall_us() / USEC_PER_MSEC;
+	for (const struct doctor_node *n = c->survey.nodes; n < c->survey.nodes + c->survey.node_count; n++) {
+		lost += n->held_dropped + n->held_conflicts;
+		keep_ms = n->held_dropped > 0 ? MIN(keep_ms, n->deletes_keep_ms) : keep_ms;
+	}
+	struct kv_ledger_options options = KV_LEDGER_OPTIONS_INIT;
+	struct kv_ledger *ledger;
+	struct kv_ledger_entry entry;
+	struct kv_catalog *catalog = NULL;
+	options.all_buckets = true;
+	options.timeout_ms = ctl_timeout_ms(ctl);
+	if (lost == 0 || kv_ledger_open(ctl->client, &options, &ledger, NULL) != KV_OK)
+		return;
+	if (kv_catalog_get(ctl->client, KV_CATALOG_BUCKETS | KV_CATALOG_LOCAL, NULL, options.timeout_ms, &catalog,
+			   NULL) != KV_OK)
+		catalog = NULL;
+	for (enum kv_status status; (status = kv_ledger_next(ledger, &entry, NULL)) != KV_NOT_FOUND;) {
+		if (status == KV_OK && entry.cause == KV_LEDGER_BASE_CHANGED)
+			list_bucket(&c->conflict_buckets, catalog, kv_ledger_bucket(ledger));
+		else if (status == KV_OK && entry.cause == KV_LEDGER_LATE &&
+			 now_ms - MIN(now_ms, hlc_ms(entry.version.hlc)) >= keep_ms)
+			list_bucket(&c->dropped_buckets, catalog, kv_ledger_bucket(ledger));
+	}
+	kv_catalog_free(catalog);
+	kv_ledger_close(ledger);
+	c->survey.dropped_buckets = buf_cstr(&c->dropped_buckets);
+	c->survey.conflict_buckets = buf_cstr(&c->conflict_buckets);
+}
+
 enum kv_status checkup_take(struct ctl *ctl, struct checkup *ret, struct kv_error *err)
 {
 	*ret = (struct checkup){0};
@@ -317,6 +368,7 @@ enum kv_status checkup_take(struct ctl *ctl, struct checkup *ret, struct kv_erro
 		ret->moves = NULL;
 	ret->users_enabled = has_users(ctl);
 	fill_survey(ret);
+	find_lost_buckets(ctl, ret);
 	return KV_OK;
 }
 
@@ -331,6 +383,8 @@ void checkup_release(struct checkup *c)
 	survey_release(&c->second);
 	kv_moves_free(c->moves);
 	staged_release(&c->staged);
+	buf_release(&c->dropped_buckets);
+	buf_release(&c->conflict_buckets);
 	free(c->asked);
 	free(c->health_nodes);
 	free(c->nodes);

@@ -28,6 +28,7 @@ struct checkup {
 	struct doctor_move *doctor_moves;
 	bool users_enabled;
 	struct staged staged;
+	struct buf dropped_buckets, conflict_buckets;
 	struct doctor_survey survey; /* what all this comes to; points into the rest */
 };
 

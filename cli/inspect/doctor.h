@@ -77,8 +77,8 @@ struct doctor_node {
 	uint64_t hints_overflowed; /* of its own for others, since the first look */
 
 	uint64_t held_writes, held_bytes, held_age_ms;
-	uint64_t txn_writes_lost; /* since it started */
-	uint64_t held_dropped;    /* since it started */
+	uint64_t txn_writes_lost;              /* since it started */
+	uint64_t held_conflicts, held_dropped; /* since it started */
 
 	bool repair_known;
 	uint64_t unverified_ms; /* since its least recently compared partition was; DOCTOR_NEVER */
@@ -115,6 +115,8 @@ struct doctor_survey {
 	bool moves_paused;
 	const char *staged; /* nodes that wait for a commit */
 	struct archive_health archive;
+	/* The buckets in which the conflict ledger has such held writes, separated by commas; NULL or empty: not known. */
+	const char *dropped_buckets, *conflict_buckets;
 };
 
 struct doctor_finding {

@@ -164,6 +164,28 @@ void check_held(const struct doctor_survey *s, const struct rule *rule, struct d
 	}
 }
 
+static void advise_ledger(struct doctor_finding *f, const char *buckets)
+{
+	if (buckets && *buckets)
+		buf_printf(&f->what, "; the conflict ledger has such writes in bucket %s", buckets);
+	buf_append_str(&f->next, "find them with kvctl ledger ls, and write those again that still matter");
+}
+
+void check_held_conflicts(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (n->held_conflicts == 0)
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(
+			&f->what,
+			"%s has given up %llu held write%s since it started, because the key had changed elsewhere",
+			n->name, (unsigned long long)n->held_conflicts, text_plural(n->held_conflicts));
+		advise_ledger(f, s->conflict_buckets);
+	}
+}
+
 void check_held_dropped(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
 {
 	EACH_ANSWERING(n, s)
@@ -173,7 +195,7 @@ void check_held_dropped(const struct doctor_survey *s, const struct rule *rule, 
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
 		buf_printf(&f->what, "%s has dropped %llu held write%s older than deletes.keep since it started",
 			   n->name, (unsigned long long)n->held_dropped, text_plural(n->held_dropped));
-		buf_append_str(&f->next, "find them with kvctl ledger ls, and write those again that still matter");
+		advise_ledger(f, s->dropped_buckets);
 	}
 }
 

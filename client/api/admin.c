@@ -124,18 +124,35 @@ static struct kv_node_status *status_from(const struct msg_status *m)
 	return s;
 }
 
+struct status_call {
+	struct call call;
+	char redis_address[ADDRESS_SIZE_MAX + 1];
+};
+
+/* The address is from the node's greeting, and only the I/O thread may read a link. */
+static void status_done(struct request *r)
+{
+	struct status_call *c = container_of(r, struct status_call, call.request);
+	if (r->served_by)
+		memcpy(c->redis_address, r->served_by->redis_address, sizeof c->redis_address);
+	call_done(r);
+}
+
 enum kv_status kv_status_get(struct kv_client *client, const char *target, unsigned timeout_ms,
 			     struct kv_node_status **ret_status, struct kv_error *err)
 {
-	struct call call;
-	enum kv_status status = admin_call_init(client, &call, OP_STATUS, RETRY_READ, target, timeout_ms, err);
+	struct status_call c = {0};
+	enum kv_status status = admin_call_init(client, &c.call, OP_STATUS, RETRY_READ, target, timeout_ms, err);
 	if (status != KV_OK)
 		return status;
-	status = call_run(client, &call, err);
+	c.call.request.done = status_done;
+	status = call_run(client, &c.call, err);
 	if (status != KV_OK)
 		return status;
-	*ret_status = status_from(&call.request.reply->msg.status);
-	reply_unref(call.request.reply);
+	*ret_status = status_from(&c.call.request.reply->msg.status);
+	call_copy_text((*ret_status)->redis_address, sizeof(*ret_status)->redis_address,
+		       slice_str(c.redis_address));
+	reply_unref(c.call.request.reply);
 	return KV_OK;
 }
 

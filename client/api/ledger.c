@@ -9,7 +9,8 @@
 #include "client/api/map_call.h"
 #include "proto/keyhash.h"
 
-_Static_assert(KV_LEDGER_STRONG == (int)LEDGER_STRONG && KV_LEDGER_LATE == (int)LEDGER_LATE,
+_Static_assert(KV_LEDGER_BASE_CHANGED == (int)LEDGER_BASE_CHANGED && KV_LEDGER_STRONG == (int)LEDGER_STRONG &&
+		       KV_LEDGER_LATE == (int)LEDGER_LATE,
 	       "causes are the wire's");
 
 /* An entry of the present partition that was returned. */
@@ -29,8 +30,10 @@ struct kv_ledger {
 		end;           /* where the next page, or the present one, is from; the last one is before `end` */
 	uint32_t replica;      /* place in its row */
 	struct buf page_start; /* cursor that gives the next page */
-	enum kv_type type;     /* of the entry returned last */
-	struct reply *page;    /* NULL: to be fetched */
+	enum kv_type type;     /* of the entry returned last, as are the next two */
+	uint32_t bucket;
+	bool is_delete;
+	struct reply *page; /* NULL: to be fetched */
 	uint32_t next_item;
 	struct hmap told;     /* by hash of key and version */
 	bool lost[NODES_MAX]; /* nodes that could not be asked */
@@ -47,6 +50,8 @@ const char *kv_ledger_cause_name(enum kv_ledger_cause cause)
 		return "overwritten";
 	case KV_LEDGER_STRONG:
 		return "strong";
+	case KV_LEDGER_BASE_CHANGED:
+		return "base_changed";
 	}
 	return "unknown"; /* of a newer node */
 }
@@ -65,7 +70,7 @@ static void forget_told(struct kv_ledger *l)
 /* False if it was there already. */
 static bool tell(struct kv_ledger *l, const struct scan_item *item)
 {
-	uint64_t hash = key_hash(item->key);
+	uint64_t hash = key_hash(item->key) ^ hash_u64(item->bucket);
 	uint64_t place = hash ^ hash_u64(item->ver.hlc) ^ hash_u64(item->ver.id + 1);
 	for (struct hmap_node *n = hmap_first_same(&l->told, place); n; n = hmap_next_same(n)) {
 		const struct told *t = container_of(n, struct told, node);
@@ -162,6 +167,7 @@ static enum kv_status fetch_page(struct kv_ledger *l, node_id node, struct kv_er
 	call.request.node = node;
 	call.request.msg.request = (struct msg_request){
 		.bucket = l->options.bucket,
+		.all_buckets = l->options.all_buckets != 0,
 		.level = LEVEL_EVENTUAL,
 		.partition = (uint16_t)l->partition,
 		.cursor = buf_slice(&l->page_start),
@@ -241,6 +247,9 @@ enum kv_status kv_ledger_next(struct kv_ledger *ledger, struct kv_ledger_entry *
 		if (item) {
 			entry_fill(ledger, item, node, ret_entry);
 			ledger->type = (enum kv_type)item->type;
+			ledger->bucket =
+				ledger->page->msg.result.all_buckets ? item->bucket : ledger->options.bucket;
+			ledger->is_delete = item->tombstone;
 			return client_ok(err);
 		}
 		leave_page(ledger);
@@ -249,6 +258,10 @@ enum kv_status kv_ledger_next(struct kv_ledger *ledger, struct kv_ledger_entry *
 }
 
 enum kv_type kv_ledger_type(const struct kv_ledger *ledger) { return ledger->type; }
+
+uint32_t kv_ledger_bucket(const struct kv_ledger *ledger) { return ledger->bucket; }
+
+bool kv_ledger_is_delete(const struct kv_ledger *ledger) { return ledger->is_delete; }
 
 void kv_ledger_close(struct kv_ledger *ledger)
 {

@@ -242,6 +242,8 @@ static void link_open(struct link *link, const struct msg_hello *hello)
 	timer_clear(set, &link->timer);
 	link->node = hello->node;
 	link->feature_level = feature_level_of(hello->features);
+	snprintf(link->redis_address, sizeof link->redis_address, "%.*s", (int)hello->redis_address.size,
+		 hello->redis_address.size ? (const char *)hello->redis_address.data : "");
 	link->owner = request_owner(set->config->user[0] ? slice_str(set->config->user) : hello->user);
 	link->window = MIN(set->config->max_inflight, hello->window ? hello->window : CONN_INFLIGHT_MAX);
 	link->state = LINK_OPEN;

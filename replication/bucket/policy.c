@@ -119,7 +119,10 @@ enum kv_status policy_admit(struct node_core *core, const struct msg **m, struct
 	    core->map->desc.feature_level >= FEATURE_DATABASES) {
 		*m = promote(*m, copy);
 	} else if (weak && policy->strong_writes && !MUTANT(weakwrites)) {
-		*ret_text = "the bucket was created with --strong-writes; write at level strong, or name no level";
+		*ret_text =
+			accepts_any(core, r)
+				? "the bucket was created with --strong-writes; write at level strong, or at level available (eventual with acks any)"
+				: "the bucket was created with --strong-writes; write at level strong, or allow available with 'kvctl bucket set NAME --acks any'";
 		return KV_REFUSED;
 	}
 	return KV_OK;

@@ -191,6 +191,8 @@ struct lost_write {
 	uint8_t key[LOST_KEY_SIZE_MAX]; /* its start */
 };
 
+enum { DROPPED_BUCKETS_KEPT = 64 };
+
 struct core_stats {
 #define CORE_COUNTER_FIELD_(name) uint64_t name;
 	CORE_COUNTERS(CORE_COUNTER_FIELD_)
@@ -206,6 +208,8 @@ struct core_stats {
 	uint64_t held_lead_ms; /* the most that the clock was found to be ahead of what is held */
 	struct lost_write
 		lost_writes[LOST_WRITES_KEPT]; /* the last of txn_writes_lost, by their number modulo the size */
+	uint32_t dropped_buckets
+		[DROPPED_BUCKETS_KEPT]; /* of the last of held_dropped, by their number modulo the size */
 	uint32_t peer_count;
 	bool starting;   /* it does not count in its quorums yet (replication/peers/welcome.h) */
 	node_id awaited; /* then a member that it waits for, or NODE_NONE */

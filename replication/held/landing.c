@@ -99,7 +99,8 @@ static void on_answer(struct node_core *core, struct call *call, const struct ms
 		const struct held_write w = held_store_write(k);
 		bool dropped = expired && held_write_is_timed(&w);
 		core->stats.held_landed += landed;
-		core->stats.held_dropped += dropped;
+		if (dropped)
+			core->stats.dropped_buckets[core->stats.held_dropped++ % DROPPED_BUCKETS_KEPT] = k->bucket;
 		core->stats.held_conflicts += lost && !dropped;
 		held_store_set(core, k, NULL);
 	}

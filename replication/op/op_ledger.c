@@ -27,7 +27,7 @@ static bool parse_cursor(struct slice cursor, uint16_t partition, struct disk_sc
 	       in.rest.size <= KEY_SIZE_MAX + LEDGER_KEY_SUFFIX_SIZE;
 }
 
-static disk_scan_fn op_ledger_done;
+static disk_scan_fn one_bucket_done, all_buckets_done;
 
 void op_ledger_start(struct node_core *core, struct op *op, const struct msg *m)
 {
@@ -40,6 +40,7 @@ void op_ledger_start(struct node_core *core, struct op *op, const struct msg *m)
 				 .bytes_max = SCAN_SIZE_MAX};
 	/* The access check has covered the key if there is one, and otherwise the prefix. */
 	scan.filter = (struct disk_filter){.on = true,
+					   .all_buckets = r->all_buckets,
 					   .bucket = op->bucket,
 					   .prefix = r->key.size > 0 ? r->key : r->prefix,
 					   .tail_size = LEDGER_KEY_SUFFIX_SIZE};
@@ -53,19 +54,19 @@ void op_ledger_start(struct node_core *core, struct op *op, const struct msg *m)
 		op->write.value = blob_new(r->prefix);
 		KV_ASSERT(op->write.value);
 	}
-	core_scan(core, &scan, op_ledger_done, op);
+	core_scan(core, &scan, r->all_buckets ? all_buckets_done : one_bucket_done, op);
 	/* No timer: the page ends the operation, late or not, because the disk answers in any case. */
 }
 
-static bool is_wanted(const struct op *op, uint32_t bucket, struct slice key)
+static bool is_wanted(const struct op *op, struct slice key)
 {
 	struct slice begin = op->write.value ? blob_slice(op->write.value) : slice_of(NULL, 0);
 	bool begins = begin.size == 0 || (key.size >= begin.size && memcmp(key.data, begin.data, begin.size) == 0);
-	return bucket == op->bucket && begins && (op->key->size == 0 || slice_equal(key, blob_slice(op->key)));
+	return begins && (op->key->size == 0 || slice_equal(key, blob_slice(op->key)));
 }
 
 /** Adds the entry if it is asked for and has not ended; false if its bytes are damaged. */
-static bool add_item(struct node_core *core, const struct op *op, const struct disk_row *in,
+static bool add_item(struct node_core *core, const struct op *op, bool all_buckets, const struct disk_row *in,
 		     struct scan_item *items, uint32_t *count)
 {
 	struct ledger_row row;
@@ -73,7 +74,8 @@ static bool add_item(struct node_core *core, const struct op *op, const struct d
 	struct version loser;
 	if (!ledger_key_decode(in->key.key, &key, &loser) || ledger_row_decode(in->value, &row) != KV_OK)
 		return false;
-	if (!is_wanted(op, in->key.bucket, key) || row.ends_ms <= hlc_ms(detector_time(core)))
+	bool is_listed = all_buckets ? !core_is_dropped(core, in->key.bucket) : in->key.bucket == op->bucket;
+	if (!is_listed || !is_wanted(op, key) || row.ends_ms <= hlc_ms(detector_time(core)))
 		return true;
 	items[(*count)++] = (struct scan_item){
 		.key = actions_copy_slice(core->out, key),
@@ -85,19 +87,20 @@ static bool add_item(struct node_core *core, const struct op *op, const struct d
 		.type = row.type,
 		.tombstone = row.tombstone,
 		.cause = row.cause,
+		.bucket = all_buckets ? in->key.bucket : 0,
 	};
 	return true;
 }
 
-static void op_ledger_done(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,
-			   bool done)
+static void answer_page(struct node_core *core, struct op *op, bool all_buckets, const struct disk_row *rows,
+			uint32_t count, bool done)
 {
-	struct op *op = owner;
 	struct msg *m = op_result(core, op, KV_OK);
+	m->result.all_buckets = all_buckets;
 	struct scan_item *items = actions_alloc(core->out, MAX(count, 1u) * sizeof *items);
 	uint32_t item_count = 0;
 	for (uint32_t i = 0; i < count; i++) {
-		if (add_item(core, op, &rows[i], items, &item_count))
+		if (add_item(core, op, all_buckets, &rows[i], items, &item_count))
 			continue;
 		core_stop(core, KV_CORRUPT, "a stored ledger entry does not match its checksum; replace this node");
 		m->result.status = KV_CORRUPT;
@@ -109,6 +112,18 @@ static void op_ledger_done(struct node_core *core, void *owner, const struct dis
 		m->result.cursor = page_cursor(core->out, &rows[count - 1].key);
 	op_answer(core, op, m);
 	op_free(core, op);
+}
+
+static void one_bucket_done(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,
+			    bool done)
+{
+	answer_page(core, owner, /* all_buckets= */ false, rows, count, done);
+}
+
+static void all_buckets_done(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,
+			     bool done)
+{
+	answer_page(core, owner, /* all_buckets= */ true, rows, count, done);
 }
 
 static void ledger_on_timer(struct node_core *core, struct op *op) { KV_UNREACHABLE("a page sets no timer"); }

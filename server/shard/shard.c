@@ -48,6 +48,31 @@ static void log_lost_writes(const struct core_stats *stats, uint64_t logged)
 	}
 }
 
+/** One line for each bucket of the held writes that were dropped after the first BEFORE. */
+static void log_dropped_writes(const struct shard *s, uint64_t before)
+{
+	const struct core_stats *stats = &s->status.core;
+	uint64_t end = stats->held_dropped, first = MAX(before, end - MIN(end, (uint64_t)DROPPED_BUCKETS_KEPT));
+	for (uint64_t i = first; i < end; i++) {
+		uint32_t bucket = stats->dropped_buckets[i % DROPPED_BUCKETS_KEPT];
+		uint64_t count = 0, earlier = 0;
+		for (uint64_t j = first; j < end; j++) {
+			if (stats->dropped_buckets[j % DROPPED_BUCKETS_KEPT] == bucket)
+				*(j < i ? &earlier : &count) += 1;
+		}
+		if (earlier == 0)
+			log_error(
+				"held.dropped", L_U64("writes", count), L_U64("bucket", bucket),
+				L_STR("action",
+				      "they were held for longer than deletes.keep; see kvctl ledger ls --bucket with this number"));
+	}
+	if (first > before)
+		log_error(
+			"held.dropped", L_U64("writes", first - before),
+			L_STR("action",
+			      "they were held for longer than deletes.keep; kvctl ledger ls shows their buckets"));
+}
+
 static void publish(struct shard *s)
 {
 	struct msg_hello hello = {0};
@@ -73,9 +98,7 @@ static void publish(struct shard *s)
 	catalog_unref(before);
 	pthread_mutex_unlock(&s->status_mutex);
 	log_lost_writes(&s->status.core, lost);
-	if (s->status.core.held_dropped > dropped)
-		log_error("held.dropped", L_U64("writes", s->status.core.held_dropped - dropped),
-			  L_STR("action", "they were held for longer than deletes.keep; see kvctl ledger ls"));
+	log_dropped_writes(s, dropped);
 }
 
 void shard_status_copy(struct shard *s, struct shard_status *ret)

@@ -177,6 +177,10 @@ def the_losers_are_in_the_ledger_and_a_watch_sees_the_rest(c):
     equal(metric(c, 'kvd_held_conflicts_total'), 4)
     lost = {row['key'] for row in c.json('ledger', 'ls', '--bucket', 'sessions') if row['key'].startswith('a/')}
     equal(lost, {'a/ended', 'a/count', 'a/script', 'a/hidden'})
+    table = [line.split() for line in c.must('ledger', 'ls').decode().splitlines()]
+    equal([(row[0], row[-2]) for row in table if row[1] == 'a/count'], [('sessions', 'base_changed')])
+    contains(c.run('doctor')[1].decode(), 'such writes in bucket sessions')
+    contains(c.run('status')[1].decode(), '4 held writes did not land')
 
 
 def main(kvctl, kvd):

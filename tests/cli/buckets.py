@@ -94,6 +94,44 @@ def strong_writes_refuse_eventual_ones_and_reads_stay_tunable(c):
     equal(c.must('get', 'k', '-c', 'strong', *there), b'r')
 
 
+def said(c, words, code=0):
+    got, _, talk = c.run(*words.split())
+    equal((got, talk), (code, talk))
+    return talk
+
+
+def available_is_one_word_and_ends_with_another_choice(c):
+    contains(said(c, 'bucket create sessions -c available'), 'that read first, work on the last node')
+    fields = 'consistency', 'acks', 'strong_writes', 'available'
+    equal([listed(c, 'sessions').get(field) for field in fields], ['eventual', 'any', True, True])
+    contains(c.must('bucket', 'ls').decode(), ' available ')
+    equal(level(c, 'put', 'k', 'v', '--bucket', 'sessions'), 'eventual')
+    equal(level(c, 'put', 'k', 'v', '--if-present', '--bucket', 'sessions', '-c', 'available'), 'strong')
+    contains(said(c, 'bucket set sessions --acks all'), 'writes are strong and need a quorum')
+    equal([listed(c, 'sessions').get(field) for field in fields], ['eventual', 'all', True, None])
+    said(c, 'bucket set sessions -c available')
+    equal(listed(c, 'sessions')['available'], True)
+    contains(said(c, 'bucket set levels -c available', 11), 'create another with -c available')
+    contains(said(c, 'bucket create other -c available --acks all', 2), 'means acks=any')
+
+
+def a_choice_without_effect_gets_a_warning_and_a_refusal_names_the_cure(c):
+    for words in 'put k v --acks one', 'put k v -c available':
+        equal(said(c, words + ' --bucket 77'), '')
+    for words in 'get none -c bounded 2000', 'get -c bounded 2s none', 'get -c bounded=2s none':
+        contains(said(c, words, 3), 'none: NOT_FOUND')
+    for words, warning in [('put k v -c strong --acks any --bucket 77', '--acks any has no effect'),
+                           ('del k --if-absent --acks all --bucket 78', '--acks all has no effect'),
+                           ('incr count -c available --bucket 77', '-c available has no effect'),
+                           ('put k v --acks all --bucket safe', '--acks had no effect'),
+                           ('mput k v --acks 1 --bucket sessions', '--acks had no effect'),
+                           ('bucket set safe --acks all', '--acks has no effect')]:
+        contains(said(c, words), 'warning: ' + warning)
+    contains(said(c, 'put k v -c eventual --bucket safe', 11), 'bucket set NAME --acks any')
+    contains(said(c, 'put k v -c eventual --acks 1 --bucket sessions', 11), 'or at level available')
+    contains(c.must('bucket', 'ls').decode(), 'reads are eventual and may be stale; writes are strong')
+
+
 def the_default_ttl_goes_to_new_values_that_have_none(c):
     there = '--bucket', 'brief'
     c.must('bucket', 'create', 'brief')
@@ -175,5 +213,7 @@ if __name__ == '__main__':
     with Cluster(sys.argv[1], sys.argv[2]) as cluster:
         sys.exit(run_tests([a_name_stands_for_a_number, the_default_level_applies_where_none_is_named,
                             strong_writes_refuse_eventual_ones_and_reads_stay_tunable,
+                            available_is_one_word_and_ends_with_another_choice,
+                            a_choice_without_effect_gets_a_warning_and_a_refusal_names_the_cure,
                             the_default_ttl_goes_to_new_values_that_have_none, a_full_bucket_does_not_grow,
                             a_drop_asks_first, nothing_of_a_dropped_bucket_comes_back], cluster))

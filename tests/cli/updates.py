@@ -234,7 +234,7 @@ def a_value_that_lost_is_listed_and_restored(c):
     first, second, rows = wait_for('a value that lost', lose, seconds=60)
     equal(len(rows), 1)
     row = rows[0]
-    equal(sorted(row), ['cause', 'expires_ms', 'key', 'partition', 'value', 'version', 'winner'])
+    equal(sorted(row), ['bucket', 'cause', 'expires_ms', 'key', 'partition', 'value', 'version', 'winner'])
     equal((row['key'], row['value'], row['version'], row['winner'], row['cause']),
           ('l/1', 'mine', first, second, 'overwritten'))
     contains(c.must('ledger', 'ls', 'l/1', '-o', 'raw').decode(), f'l/1\tmine\t{first}\n')

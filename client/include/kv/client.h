@@ -791,10 +791,11 @@ struct kv_ledger;
 enum kv_ledger_cause {
 	KV_LEDGER_LATE = 1,        /* a newer version already existed when it arrived */
 	KV_LEDGER_OVERWRITTEN = 2, /* replaced by an eventual write that had not seen it */
-	KV_LEDGER_STRONG = 3       /* replaced by a strong write at about the same time */
+	KV_LEDGER_STRONG = 3,      /* replaced by a strong write at about the same time */
+	KV_LEDGER_BASE_CHANGED = 4 /* a held write that yielded to one that it had not seen */
 };
 
-/** Returns a static string: "late", "overwritten", "strong", or "unknown" for a cause from a newer release. */
+/** Returns a static string: "late", "overwritten", "strong", "base_changed", or "unknown" for a newer cause. */
 const char *kv_ledger_cause_name(enum kv_ledger_cause cause);
 
 struct kv_ledger_options {
@@ -802,11 +803,13 @@ struct kv_ledger_options {
 	uint32_t bucket;     /* 0: the default bucket */
 	uint32_t timeout_ms; /* per page; 0: the client's default */
 	struct kv_slice key; /* only entries for this key; absent: all keys */
+	uint32_t
+		all_buckets; /* nonzero: of every bucket, which needs a grant for all; older nodes list only `bucket` */
 };
 
 #define KV_LEDGER_OPTIONS_INIT                                                                                     \
 	{                                                                                                          \
-		sizeof(struct kv_ledger_options), 0, 0, { NULL, 0 }                                                \
+		sizeof(struct kv_ledger_options), 0, 0, {NULL, 0}, 0                                               \
 	}
 
 struct kv_ledger_entry {
@@ -834,6 +837,10 @@ enum kv_status kv_ledger_open(struct kv_client *client, const struct kv_ledger_o
  * It is reported once per node, and later calls skip that node.
  */
 enum kv_status kv_ledger_next(struct kv_ledger *ledger, struct kv_ledger_entry *ret_entry, struct kv_error *err);
+
+/** The bucket of the entry that kv_ledger_next returned last, and whether that entry is a delete, which has no value. */
+uint32_t kv_ledger_bucket(const struct kv_ledger *ledger);
+bool kv_ledger_is_delete(const struct kv_ledger *ledger);
 
 /** Closes the iterator. Accepts NULL. */
 void kv_ledger_close(struct kv_ledger *ledger);
@@ -958,6 +965,7 @@ struct kv_node_status {
 	const struct kv_peer_status *peers;
 	size_t counter_count;
 	const struct kv_counter *counters;
+	char redis_address[257]; /* host:port of its Redis port; empty: none */
 };
 
 /** Gets the status of TARGET, never of another node. Free *ret_status with kv_node_status_free. */

@@ -294,6 +294,10 @@ static void rules_about_copies(void **state)
 	nodes[1].held_dropped = 3;
 	assert_found("held.dropped", DOCTOR_WARNING, "n2",
 		     "n2 has dropped 3 held writes older than deletes.keep since it started", "kvctl ledger ls");
+	nodes[1].held_conflicts = 2;
+	assert_found("held.conflicts", DOCTOR_NOTE, "n2",
+		     "n2 has given up 2 held writes since it started, because the key had changed elsewhere",
+		     "kvctl ledger ls");
 	nodes[1].partitions_dirty = 3;
 	assert_found("hints.overflowed", DOCTOR_NOTE, "n2",
 		     "n2 may have missed writes in 3 partitions that hints do not cover", "kvctl repair status");

@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/ctl/policy.h"
+
+#include "cli/text/text.h"
+
+bool policy_writes_are_strong(const struct kv_bucket_policy *policy)
+{
+	if (policy->level == KV_LEVEL_STRONG)
+		return true;
+	return policy->strong_writes && (policy->acks != KV_ACKS_ANY || policy->level == KV_LEVEL_DEFAULT);
+}
+
+static void describe_reads(const struct kv_bucket_policy *policy, struct buf *out)
+{
+	if (policy->level == KV_LEVEL_STRONG) {
+		buf_append_str(out, "reads are strong and need a quorum");
+	} else if (policy->level == KV_LEVEL_SESSION) {
+		buf_append_str(out, "reads see their session's writes");
+	} else if (policy->level == KV_LEVEL_BOUNDED) {
+		buf_append_str(out, "reads may be stale by up to ");
+		text_append_ms(out, policy->staleness_ms);
+	} else {
+		buf_append_str(out, "reads are eventual and may be stale");
+	}
+}
+
+static const char *describe_writes(const struct kv_bucket *bucket)
+{
+	const struct kv_bucket_policy *policy = bucket->policy;
+	if (kv_bucket_is_available(bucket))
+		return "writes, also Redis commands that read first, work on the last node";
+	if (policy_writes_are_strong(policy))
+		return "writes are strong and need a quorum";
+	if (policy->acks == KV_ACKS_ANY)
+		return "plain writes are eventual and work on the last node";
+	if (policy->acks == KV_ACKS_ALL)
+		return "plain writes are eventual and wait for all replicas";
+	return policy->acks == KV_ACKS_MAJORITY ? "plain writes are eventual and wait for a quorum"
+						: "plain writes are eventual and wait for one replica";
+}
+
+void policy_describe(const struct kv_bucket *bucket, struct buf *out)
+{
+	describe_reads(bucket->policy, out);
+	buf_printf(out, "; %s", describe_writes(bucket));
+}
