@@ -190,6 +190,20 @@ static void a_disk_that_is_nearly_full_is_named(void **state)
 		       "every key has 3 replicas; no further node can be lost");
 }
 
+static void full_disks_refuse_strong_writes_first_and_eventual_ones_last(void **state)
+{
+	static const uint16_t row[] = {0, 1, 2};
+	struct node_health nodes[] = {UP("n1"), UP("n2"), UP("n3")};
+	for (size_t count = 1; count <= 3; count++) {
+		struct cluster_health h;
+		nodes[count - 1].disk_low = true;
+		cluster_health_init(&h, nodes, 3, 3);
+		cluster_health_add_partition(&h, (struct health_row){row, 3}, STAYS);
+		assert_int_equal(h.without_room, count >= 2);
+		assert_int_equal(h.full, count == 3);
+	}
+}
+
 /** Nobody says in which partition the record is: another node lost, and its key may have no majority. */
 static void a_damaged_record_leaves_its_key_one_replica_less(void **state)
 {
@@ -334,6 +348,7 @@ int main(void)
 		cmocka_unit_test(moves_that_wait_are_told),
 		cmocka_unit_test(a_slow_disk_is_named_and_nothing_is_missing),
 		cmocka_unit_test(a_disk_that_is_nearly_full_is_named),
+		cmocka_unit_test(full_disks_refuse_strong_writes_first_and_eventual_ones_last),
 		cmocka_unit_test(a_damaged_record_leaves_its_key_one_replica_less),
 		cmocka_unit_test(one_of_three_down_is_degraded),
 		cmocka_unit_test(two_of_three_down_is_a_lost_quorum),
