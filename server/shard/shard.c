@@ -68,7 +68,7 @@ static void log_dropped_writes(const struct shard *s, uint64_t before)
 	}
 	if (first > before)
 		log_error(
-			"held.dropped", L_U64("writes", first - before),
+			"held.dropped", L_U64("writes", first - before), L_STR("bucket", "unknown"),
 			L_STR("action",
 			      "they were held for longer than deletes.keep; kvctl ledger ls shows their buckets"));
 }
