@@ -7,8 +7,6 @@
 #include <kv/update.h>
 #include <stdatomic.h>
 
-#include "proto/keyhash.h"
-#include "proto/session_token.h"
 #include "tests/cluster/cluster.h"
 
 static struct kv_item item;
@@ -181,16 +179,6 @@ static void a_repeated_refusal_reports_what_the_key_has(void **state)
 	kv_item_release(&item);
 }
 
-static struct session known_of(struct kv_session *session, uint32_t bucket, const char *key)
-{
-	uint8_t token[KV_SESSION_TOKEN_SIZE_MAX];
-	struct session known;
-	const char *why;
-	struct slice bytes = slice_of(token, kv_session_export(session, token));
-	assert_int_equal(session_decode(bytes, session_key_hash(bucket, slice_str(key)), &known, &why), KV_OK);
-	return known;
-}
-
 static void a_session_forgets_older_versions_when_the_results_of_its_commit_are_lost(void **state)
 {
 	static const char large[100000];
@@ -221,9 +209,10 @@ static void a_session_forgets_older_versions_when_the_results_of_its_commit_are_
 	kv_txn_free(txn);
 	kv_item_release(&item);
 
-	/* With such a token a node asks all replicas. */
-	struct session known = known_of(session, o.bucket, "k");
-	assert_true(known.overflowed && known.seen.hlc == 0);
+	/* The token has no entry and says that it has forgotten some, so a node asks all replicas. */
+	uint8_t token[KV_SESSION_TOKEN_SIZE_MAX];
+	assert_int_equal(kv_session_export(session, token), 2);
+	assert_int_equal(token[1], 1);
 	o.write = NULL;
 	o.level = KV_LEVEL_SESSION;
 	assert_int_equal(kv_get(c->client, &o, kv_slice_str("k"), &item, NULL), KV_OK);
