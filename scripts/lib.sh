@@ -18,6 +18,8 @@ LIBRARY_PACKAGES="haproxy prometheus-redis-exporter php-cli php-redis php-larave
 	php-symfony-semaphore python3-django python3-django-redis python3-flask-session python3-flask-caching python3-flask-limiter
 	python3-dogpile.cache python3-tooz python3-celery ruby ruby-redis ruby-activesupport ruby-rack-attack
 	ruby-sidekiq python3-rq python3-channels-redis nftables"
+# From conda-forge, because Debian 12's Django has no Redis backend of its own.
+LIBRARY_CONDA_PACKAGES="django=5.2 redis-py=7.4"
 CLANG_PACKAGES="clang libclang-rt-dev llvm"
 # What release 0.1.0 is built from and the present tree is not, for the phase compat.
 RELEASED_PACKAGES="libcyaml-dev"

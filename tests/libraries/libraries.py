@@ -7,7 +7,7 @@ that is used up. It returns a check that this is still so, which runs after a no
 Each trial is a process of trials.py, .mjs, .php or .rb, which lists its trials if it is given no name. It reads the
 lines "run URL KEY" and "check KEY". It answers each with "ok", "wrong TEXT", "error TEXT" after an exception, or
 "skip TEXT" if the library is not installed. Job queues have their own steps; see queues.py. The trial
-"failover" is that of failover.py.
+"failover" is that of failover.py, and "outage" that of outage.py.
 
 usage: libraries.py KVCTL KVD MODULES [--redis] [TRIAL...]      (TAP on stdout)
 
@@ -33,6 +33,7 @@ sys.path.insert(0, os.path.join(HERE, '..', 'cli'))
 
 from cluster import Cluster, Skipped, equal, own_network, run_tests, wait_for  # noqa: E402
 from failover import by_sentinel, cut_off  # noqa: E402
+from outage import APPS, through_outages  # noqa: E402
 from queues import QUEUES, Queue  # noqa: E402
 from redis_order import during, five_nodes, kill_with_writes_in_flight, revive  # noqa: E402
 from redis_stranded import address_of, wait_until_serving  # noqa: E402
@@ -265,8 +266,8 @@ def listed():
 
 def the_reference_lists_the_trials():
     with open(os.path.join(HERE, '../../docs/reference/redis.md'), encoding='utf-8') as file:
-        table = file.read().split('## Libraries')[1].split('\n## ')[0]
-    equal(sorted(table.split('`')[1::2]), sorted([*listed(), *QUEUES]))
+        tables = file.read().split('## Libraries')[1].split('\n## ')[0].split('\n### ')
+    equal([sorted(table.split('`')[1::2]) for table in tables], [sorted([*listed(), *QUEUES]), sorted(APPS)])
 
 
 def main(kvctl, kvd, modules, *words):
@@ -278,12 +279,14 @@ def main(kvctl, kvd, modules, *words):
     with contextlib.ExitStack() as stack:
         tests = []
         if trials := [stack.enter_context(contextlib.closing(Trial(programs[name], name)))
-                      for name in names if name not in (*QUEUES, 'failover')]:
+                      for name in names if name not in (*QUEUES, 'failover', 'outage')]:
             tests = on_redis(Trials(trials)) if '--redis' in words else on_kvd(Trials(trials), kvctl, kvd)
     if '--redis' not in words and (queues := [name for name in names if name in QUEUES]):
         tests += job_queues(queues, kvctl, kvd)
     if not words or 'failover' in words:
         tests += by_sentinel(kvctl, kvd, Trial, Trials) + by_health_check(kvctl, kvd)
+    if not words or 'outage' in words:
+        tests += through_outages(kvctl, kvd, Trial, Trials)
     if not words:
         tests += on_five_nodes(kvctl, kvd) + cache_tags(kvctl, kvd)
     return run_tests([*tests, the_reference_lists_the_trials])
