@@ -81,7 +81,7 @@ static void publish(struct shard *s)
 	if (s->index == 0 && wait_ms > 0 && s->status.clock_wait_ms == 0)
 		log_warn("clock.went_back", L_U64("wait_ms", wait_ms),
 			 L_STR("action", "writes are refused until the clock catches up; see kvctl doctor"));
-	uint64_t dropped = s->status.core.held_dropped;
+	uint64_t dropped = s->status.core.held_dropped, lead_ms = s->status.core.held_lead_ms;
 	uint64_t lost = s->status.core.txn_writes_lost;
 	pthread_mutex_lock(&s->status_mutex);
 	s->status.clock_wait_ms = wait_ms;
@@ -99,6 +99,10 @@ static void publish(struct shard *s)
 	pthread_mutex_unlock(&s->status_mutex);
 	log_lost_writes(&s->status.core, lost);
 	log_dropped_writes(s, dropped);
+	if (lead_ms == 0 && s->status.core.held_lead_ms > 0)
+		log_warn("held.clock_was_ahead", L_U64("ahead_ms", s->status.core.held_lead_ms),
+			 L_STR("action",
+			       "correct the clock (NTP); its held writes yield to later writes of their keys"));
 }
 
 void shard_status_copy(struct shard *s, struct shard_status *ret)
