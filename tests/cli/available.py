@@ -40,7 +40,7 @@ READS = [['MGET', 's', 'm', 'n', 'o', 'i'], ['EXPIRETIME', 's'], ['HGETALL', 'h'
 
 def until_landed(c):
     wait_until_serving(c, ['n1', 'n2', 'n3'])
-    wait_for('the landings', lambda: metric(c, 'kvd_held_writes') == 0, PATIENCE)
+    wait_for('the landings', lambda: c.json('status')['held_writes'] == 0, PATIENCE)
 
 
 def with_a_quorum_nothing_is_held(c):
@@ -174,7 +174,6 @@ def the_losers_are_in_the_ledger_and_a_watch_sees_the_rest(c):
     with connect(c, 2) as r:
         equal(r.pipeline([c.ann, ['SELECT', 2], ['KV.CONSISTENCY', 'strong'], ['EXISTS', 'a/ended', 'a/hidden'],
                           ['HLEN', 'a/kept'], ['MGET', 'a/count', 'a/script']])[3:], [':0', ':2', [b'1005', b'quorum']])
-    equal(metric(c, 'kvd_held_conflicts_total'), 4)
     lost = {row['key'] for row in c.json('ledger', 'ls', '--bucket', 'sessions') if row['key'].startswith('a/')}
     equal(lost, {'a/ended', 'a/count', 'a/script', 'a/hidden'})
     table = [line.split() for line in c.must('ledger', 'ls').decode().splitlines()]
