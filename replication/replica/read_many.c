@@ -5,6 +5,7 @@
 #include "proto/keyhash.h"
 #include "replication/model/intent.h"
 #include "replication/replica/replica.h"
+#include "replication/replica/slot.h"
 
 void read_many_append_key(struct buf *keys, uint32_t bucket, struct slice key, bool want_value)
 {
@@ -48,7 +49,7 @@ struct record read_many_take_copy(struct reader *in)
 	return rec;
 }
 
-bool read_many_serve(struct node_core *core, node_id from, const struct msg *m, struct buf *copies)
+enum kv_status read_many_serve(struct node_core *core, node_id from, const struct msg *m, struct buf *copies)
 {
 	KV_ASSERT(m->opcode == OP_READ_MANY && !m->reply);
 	struct msg read = {.opcode = OP_READ, .hlc = m->hlc, .epoch = m->epoch};
@@ -57,22 +58,25 @@ bool read_many_serve(struct node_core *core, node_id from, const struct msg *m, 
 	for (uint32_t count = 0; in.rest.size > 0; count++) {
 		struct record rec;
 		if (count == BATCH_READ_KEYS_MAX || !read_many_take_key(&in, r))
-			return false;
+			return KV_NOT_READY;
 		r->want_value &= !m->request.range.keys_only;
 		r->partition = hash_partition(key_hash(r->key), core->map->desc.partitions);
-		if (r->partition % core->config.shard_count != core->config.shard ||
-		    !replica_peek(core, from, &read, &rec))
-			return false;
-		if ((rec.weak && !MUTANT(batchweak)) || (rec.intent && !MUTANT(batchlocked)))
-			return false;
+		if (r->partition % core->config.shard_count != core->config.shard)
+			return KV_NOT_READY;
+		if (!replica_peek(core, from, &read, &rec))
+			return slots_find(core->slots, r->bucket, r->key) ? KV_CONFLICT : KV_NOT_READY;
+		if (rec.weak && !MUTANT(batchweak))
+			return KV_NOT_READY;
+		if (rec.intent && !MUTANT(batchlocked))
+			return KV_CONFLICT;
 		if (MUTANT(batchlocked))
 			rec = record_committed(&rec);
 		struct slice value = r->want_value ? rec.value : slice_of(NULL, 0);
 		if (copies->size + value.size > BATCH_READ_SIZE_MAX)
-			return false;
+			return KV_NOT_READY;
 		read_many_append_copy(copies, &rec, value);
 	}
-	return true;
+	return KV_OK;
 }
 
 void read_many_asked(struct node_core *core, node_id from, const struct msg *m)
@@ -80,9 +84,8 @@ void read_many_asked(struct node_core *core, node_id from, const struct msg *m)
 	CLEANUP(buf_release) struct buf copies = BUF_INIT;
 	struct msg *reply = core_msg(core, OP_READ_MANY, m->id, /* reply= */ true);
 	reply->shard = m->shard;
-	if (read_many_serve(core, from, m, &copies))
+	reply->result.status = read_many_serve(core, from, m, &copies);
+	if (reply->result.status == KV_OK)
 		reply->result.value = actions_copy_slice(core->out, buf_slice(&copies));
-	else
-		reply->result.status = KV_NOT_READY;
 	core_send_shard(core, from, m->shard, reply);
 }

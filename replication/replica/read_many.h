@@ -24,8 +24,12 @@ void read_many_append_copy(struct buf *copies, const struct record *rec, struct 
 /** The next copy in the value of a reply, pointing into it. It has only what a read returns. Check IN->failed. */
 struct record read_many_take_copy(struct reader *in);
 
-/** Appends the value of the reply to M, a request of FROM, to COPIES. After false they are incomplete. */
-MUST_USE bool read_many_serve(struct node_core *core, node_id from, const struct msg *m, struct buf *copies);
+/**
+ * Appends the value of the reply to M, a request of FROM, to COPIES. They are incomplete unless it returns KV_OK.
+ * KV_CONFLICT means that a key is being written, so that another try may soon succeed.
+ */
+MUST_USE enum kv_status read_many_serve(struct node_core *core, node_id from, const struct msg *m,
+					struct buf *copies);
 
 /** Serves M and sends the reply. */
 void read_many_asked(struct node_core *core, node_id from, const struct msg *m);

@@ -6,6 +6,11 @@
 #include "replication/peers/nearest.h"
 #include "replication/replica/read_many.h"
 
+#define INSISTS_KEYS_MIN 64u /* checked keys from which a batch read starts again */
+#define INSISTS_PAUSES   5u
+#define INSISTS_KEY_US   2u  /* of the first pause, for each key; it doubles */
+#define INSISTS_GRACE_US 50u /* that a source has for each key */
+
 struct source {
 	struct call call;
 	struct batch_read *read;
@@ -30,13 +35,16 @@ struct batch_read {
 	uint64_t epoch;
 	bool again; /* in the second round */
 	usec_t asked_us;
+	uint32_t insists; /* the number of its keys if it starts again; otherwise 0 */
+	uint32_t pauses;
+	struct timer pause;
 	uint32_t count, pending; /* of the others */
 	struct source *own;      /* this core, or NULL */
 	struct source *others[BATCH_READ_SOURCES_MAX];
 	struct batch_key keys[];
 };
 
-_Static_assert(BATCH_READ_KEYS_MAX <= UINT16_MAX, "a source keeps indexes of 16 bits");
+_Static_assert(TXN_KEYS_MAX <= UINT16_MAX, "a source keeps indexes of 16 bits");
 
 static void source_free(struct node_core *core, struct source *s)
 {
@@ -47,14 +55,22 @@ static void source_free(struct node_core *core, struct source *s)
 	free(s);
 }
 
+static void drop_sources(struct node_core *core, struct batch_read *b)
+{
+	source_free(core, TAKE_PTR(b->own));
+	while (b->count > 0)
+		source_free(core, b->others[--b->count]);
+}
+
+static bool is_read(const struct txn *txn, const struct step_key *key) { return !txn->writes || key->is_unlocked; }
+
 void batch_read_free(struct node_core *core, struct txn *txn)
 {
 	struct batch_read *b = TAKE_PTR(txn->batch_read);
 	if (!b)
 		return;
-	source_free(core, b->own);
-	for (uint32_t i = 0; i < b->count; i++)
-		source_free(core, b->others[i]);
+	drop_sources(core, b);
+	timer_cancel(core, &b->pause);
 	free(b);
 }
 
@@ -81,8 +97,11 @@ static struct source *source_at(struct node_core *core, struct batch_read *b, co
 	/* Two rounds in vain leave half of the time. */
 	if (b->count == BATCH_READ_SOURCES_MAX || core->now.mono_us + 4 * patience_us > b->txn->deadline_us)
 		return NULL;
+	usec_t most_us = (b->txn->deadline_us - core->now.mono_us) / 4;
 	if (node == core->self) /* a strong read would wait for the same core */
-		patience_us = MIN(core->config.replica_timeout_us, (b->txn->deadline_us - core->now.mono_us) / 4);
+		patience_us = MIN(core->config.replica_timeout_us, most_us);
+	else
+		patience_us = MIN(patience_us + (usec_t)b->insists * INSISTS_GRACE_US, most_us);
 	struct source *s = xmalloc(sizeof *s + b->txn->steps.key_count * sizeof s->indexes[0]);
 	*s = (struct source){.read = b, .node = node, .shard = shard, .patience_us = patience_us};
 	*(own ? &b->own : &b->others[b->count++]) = s;
@@ -128,30 +147,33 @@ static bool take_value(struct node_core *core, struct steps *steps, uint32_t ind
 	return !core_is_ahead(core, rec->ver) && steps_take(core, steps, &steps->keys[index], found, rec->value);
 }
 
-/** False unless the COPIES of S agree with all so far. */
-static bool take_copies(struct node_core *core, const struct source *s, struct slice copies)
+/** KV_CONFLICT unless the COPIES of S agree with all so far. */
+static enum kv_status take_copies(struct node_core *core, const struct source *s, struct slice copies)
 {
 	struct batch_read *b = s->read;
 	struct reader in = reader_of(copies);
 	for (uint32_t i = 0; i < s->count; i++) {
 		struct batch_key *key = &b->keys[s->indexes[i]];
 		const struct record rec = read_many_take_copy(&in);
-		if (in.failed || (key->seen && !version_equal(key->version, rec.ver)))
-			return false;
+		if (in.failed)
+			return KV_CORRUPT;
+		if (key->seen && !version_equal(key->version, rec.ver))
+			return KV_CONFLICT;
 		key->seen = true;
 		key->version = rec.ver;
 		if (key->giver == s && !b->again && !take_value(core, &b->txn->steps, s->indexes[i], &rec))
-			return false;
+			return KV_REFUSED;
 	}
-	return in.rest.size == 0;
+	return in.rest.size == 0 ? KV_OK : KV_CORRUPT;
 }
 
 /** A value expires by a ballot. So it is left to a strong read as soon as any clock may have reached its end. */
-static bool may_have_expired(const struct node_core *core, const struct steps *steps)
+static bool may_have_expired(const struct node_core *core, const struct txn *txn)
 {
+	const struct steps *steps = &txn->steps;
 	uint64_t latest_ms = hlc_ms(core_clock(core)) + 2 * (uint64_t)MAX_DRIFT_MS;
 	for (const struct step_key *k = steps->keys; k != steps->keys + steps->key_count; k++) {
-		if (k->now.expires_ms != 0 && k->now.expires_ms <= latest_ms)
+		if (is_read(txn, k) && k->now.expires_ms != 0 && k->now.expires_ms <= latest_ms)
 			return !MUTANT(batchexpired);
 	}
 	return false;
@@ -159,17 +181,34 @@ static bool may_have_expired(const struct node_core *core, const struct steps *s
 
 /* ---- the rounds ---- */
 
-static void finish(struct node_core *core, struct batch_read *b, bool agreed)
+static void on_pause_end(struct node_core *core, struct timer *timer);
+
+/** True if B will start again. */
+static bool insist(struct node_core *core, struct batch_read *b)
+{
+	usec_t pause_us = (usec_t)b->insists * INSISTS_KEY_US << b->pauses;
+	if (b->insists == 0 || b->pauses == INSISTS_PAUSES ||
+	    core->now.mono_us + 4 * pause_us > b->txn->deadline_us)
+		return false;
+	b->pauses++;
+	drop_sources(core, b);
+	timer_set(core, &b->pause, core->now.mono_us + pause_us, on_pause_end);
+	return true;
+}
+
+/** STATUS is KV_OK if all copies agree, and KV_CONFLICT if a key is being written. */
+static void finish(struct node_core *core, struct batch_read *b, enum kv_status status)
 {
 	struct txn *txn = b->txn;
 	batch_read_fn *done = b->done;
-	bool succeeded = agreed && !may_have_expired(core, &txn->steps);
-	if (succeeded) {
-		core->txns->batch_failures = 0;
-	} else {
-		core->txns->batch_failures += b->asked_us != 0;
-		steps_forget(core, &txn->steps);
+	bool succeeded = status == KV_OK && !may_have_expired(core, txn);
+	for (uint32_t i = 0; !succeeded && i < txn->steps.key_count; i++) {
+		if (is_read(txn, &txn->steps.keys[i]))
+			steps_forget_key(core, &txn->steps, &txn->steps.keys[i]);
 	}
+	if (status == KV_CONFLICT && insist(core, b))
+		return;
+	core->txns->batch_failures = succeeded ? 0 : core->txns->batch_failures + (b->asked_us != 0);
 	batch_read_free(core, txn);
 	done(core, txn, succeeded);
 }
@@ -184,11 +223,13 @@ static struct msg *request_for(struct node_core *core, const struct source *s)
 	return m;
 }
 
-static bool read_own(struct node_core *core, const struct batch_read *b)
+static enum kv_status read_own(struct node_core *core, const struct batch_read *b)
 {
 	CLEANUP(buf_release) struct buf copies = BUF_INIT;
-	return !b->own || (read_many_serve(core, core->self, request_for(core, b->own), &copies) &&
-			   take_copies(core, b->own, buf_slice(&copies)));
+	if (!b->own)
+		return KV_OK;
+	enum kv_status status = read_many_serve(core, core->self, request_for(core, b->own), &copies);
+	return status == KV_OK ? take_copies(core, b->own, buf_slice(&copies)) : status;
 }
 
 static call_fn on_copies;
@@ -196,9 +237,9 @@ static call_fn on_copies;
 static void begin_round(struct node_core *core, struct batch_read *b)
 {
 	KV_ASSERT(b->pending == 0);
-	bool agreed = read_own(core, b);
-	if (!agreed || b->count == 0 || (b->again && (b->count == 1 || MUTANT(batchskip)))) {
-		finish(core, b, agreed);
+	enum kv_status status = read_own(core, b);
+	if (status != KV_OK || b->count == 0 || (b->again && (b->count == 1 || MUTANT(batchskip)))) {
+		finish(core, b, status);
 		return;
 	}
 	b->pending = b->count;
@@ -220,51 +261,68 @@ static void on_copies(struct node_core *core, struct call *call, const struct ms
 		detector_replica_answered(core, s->node, REPLICA_READ, core->now.mono_us - b->asked_us);
 	else
 		detector_read_abandoned(core, s->node, core->now.mono_us - b->asked_us);
-	bool counts = m && m->result.status == KV_OK && core_epoch(core) == b->epoch &&
-		      !core_is_ahead(core, (struct version){.hlc = m->hlc});
-	if (!counts || !take_copies(core, s, m->result.value)) {
-		finish(core, b, /* agreed= */ false);
+	bool counts = m && core_epoch(core) == b->epoch && !core_is_ahead(core, (struct version){.hlc = m->hlc});
+	enum kv_status status = counts ? m->result.status : KV_UNAVAILABLE;
+	if (status == KV_OK)
+		status = take_copies(core, s, m->result.value);
+	if (status != KV_OK) {
+		finish(core, b, status);
 	} else if (--b->pending > 0) {
 		return;
 	} else if (b->again || MUTANT(batchonce)) {
-		finish(core, b, /* agreed= */ true);
+		finish(core, b, KV_OK);
 	} else {
 		b->again = true;
 		begin_round(core, b);
 	}
 }
 
-/** While batch reads keep failing, as with data that exceeds the caches, few are tried. */
-static bool is_promising(struct node_core *core, const struct steps *steps)
+/* While batch reads keep failing, as with data that exceeds the caches, few are tried. */
+bool batch_read_is_promising(struct node_core *core, uint32_t key_count)
 {
-	if (core->map->desc.feature_level < FEATURE_READ_MANY || steps->key_count < 2 ||
-	    steps->key_count > BATCH_READ_KEYS_MAX || BUGGIFY(core, batch_read_off))
+	if (core->map->desc.feature_level < FEATURE_READ_MANY || key_count > BATCH_READ_KEYS_MAX ||
+	    BUGGIFY(core, batch_read_off))
 		return false;
 	return core->txns->batch_failures < BATCH_READ_FAILURES_MAX ||
 	       rng_below(&core->rng, BATCH_READ_RETRY_ONE_IN) == 0;
 }
 
-void batch_read_start(struct node_core *core, struct txn *txn, batch_read_fn *done)
+static void begin(struct node_core *core, struct batch_read *b)
 {
-	const struct steps *steps = &txn->steps;
-	KV_ASSERT(!txn->writes && !txn->batch_read);
-	if (!is_promising(core, steps)) {
-		done(core, txn, /* succeeded= */ false);
-		return;
-	}
-	struct batch_read *b = txn->batch_read = xcalloc(1, sizeof *b + steps->key_count * sizeof b->keys[0]);
-	b->txn = txn;
-	b->done = done;
+	const struct steps *steps = &b->txn->steps;
+	KV_ASSERT(!b->own && b->count == 0);
 	b->epoch = core_epoch(core);
+	b->again = false;
+	b->pending = 0;
+	memset(b->keys, 0, steps->key_count * sizeof b->keys[0]);
 	for (uint32_t i = 0; i < steps->key_count; i++) {
-		if (!plan_key(core, b, (uint16_t)i)) {
-			finish(core, b, /* agreed= */ false);
+		if (is_read(b->txn, &steps->keys[i]) && !plan_key(core, b, (uint16_t)i)) {
+			finish(core, b, KV_UNAVAILABLE);
 			return;
 		}
 	}
 	/* A read of all replicas shows how fast the spared ones are. */
-	if (nearest_explores(core))
+	if (!b->txn->writes && nearest_explores(core))
 		(void)!op_repair(core, steps->keys[0].bucket, blob_slice(steps->keys[0].key), /* done= */ NULL,
 				 /* owner= */ NULL);
 	begin_round(core, b);
+}
+
+static void on_pause_end(struct node_core *core, struct timer *timer)
+{
+	begin(core, container_of(timer, struct batch_read, pause));
+}
+
+void batch_read_start(struct node_core *core, struct txn *txn, batch_read_fn *done)
+{
+	const struct steps *steps = &txn->steps;
+	KV_ASSERT(!txn->batch_read);
+	struct batch_read *b = txn->batch_read = xcalloc(1, sizeof *b + steps->key_count * sizeof b->keys[0]);
+	b->txn = txn;
+	b->done = done;
+	for (uint32_t i = 0; i < steps->key_count; i++)
+		b->insists += steps->keys[i].is_checked;
+	if (b->insists < INSISTS_KEYS_MIN && !BUGGIFY(core, batch_read_insists))
+		b->insists = 0;
+	begin(core, b);
 }

@@ -6,17 +6,24 @@
  * strongly in between, so it was the key's value then. A source reads its keys at one instant. Therefore the only source besides this core
  * needs no second round: this core reads its own copies before it asks and after the reply.
  *
- * Nothing is repaired, retried or waited for. Whatever is unusual ends the batch read, and leaves the keys to strong reads.
+ * Nothing is repaired. Whatever is unusual ends the batch read, and leaves the keys to strong reads or locks. Those cost far more
+ * than a few pauses if many keys are only checked, so such a read starts again when it has met a write in flight.
  */
 #ifndef KV_REPLICATION_TXN_BATCH_READ_H
 #define KV_REPLICATION_TXN_BATCH_READ_H
 
 #include "replication/txn/txn.h"
 
-/** With SUCCEEDED the keys of TXN hold what was found. Otherwise they hold nothing. */
+/** With SUCCEEDED the keys that were read hold what was found. Otherwise they hold nothing. */
 typedef void batch_read_fn(struct node_core *core, struct txn *txn, bool succeeded);
 
-/** TXN only reads. DONE is called once, perhaps within this call, unless batch_read_free comes first. */
+/** False if a batch read of so many keys should not be tried now. */
+bool batch_read_is_promising(struct node_core *core, uint32_t key_count);
+
+/**
+ * Reads all keys of TXN, or if it writes, those that are unlocked. DONE is called once, perhaps within this call, unless
+ * batch_read_free comes first.
+ */
 void batch_read_start(struct node_core *core, struct txn *txn, batch_read_fn *done);
 
 /** Cancels the batch read of TXN, if it has one. */

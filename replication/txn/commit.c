@@ -6,6 +6,7 @@
 #include "replication/model/value_delta.h"
 #include "replication/op/claim.h"
 #include "replication/replica/slot.h"
+#include "replication/txn/batch_read.h"
 #include "replication/txn/claim.h"
 #include "replication/txn/group.h"
 #include "replication/txn/line.h"
@@ -19,11 +20,14 @@
 
 enum { DELTA_PAGE_SHARE = 32 }; /* a collection below this part of a page goes into the record whole */
 
+enum { VALIDATED_KEYS_MIN = 3 }; /* checked keys whose locks would cost more than a round trip */
+
 enum commit_stage {
-	COMMIT_PAUSED,   /* before an attempt */
-	COMMIT_LOCKING,  /* keys are locked, and members linked */
-	COMMIT_LINKING,  /* parts are linked */
-	COMMIT_PROPOSED, /* the attempt may be the decision */
+	COMMIT_PAUSED,     /* before an attempt */
+	COMMIT_LOCKING,    /* keys are locked, and members linked */
+	COMMIT_VALIDATING, /* the unlocked keys are read */
+	COMMIT_LINKING,    /* parts are linked */
+	COMMIT_PROPOSED,   /* the attempt may be the decision */
 };
 
 struct commit_call {
@@ -46,8 +50,10 @@ struct commit {
 	struct txn_name name; /* its attempt is none before the first one */
 	struct version dead;  /* the attempts up to this one cannot commit */
 	uint32_t tries;
-	uint32_t pending; /* keys or parts that have not responded */
-	uint32_t linking; /* members whose records have not */
+	uint32_t unlocked; /* keys that are validated instead */
+	bool is_validated; /* in this attempt */
+	uint32_t pending;  /* keys or parts that have not responded */
+	uint32_t linking;  /* members whose records have not */
 	struct attempt_mark mark;
 
 	struct page_set pages;
@@ -89,6 +95,8 @@ static void cancel_calls(struct node_core *core, struct commit *c)
 		txn_call_cancel(core, &c->calls[i].call);
 	txn_call_cancel(core, &c->record);
 	page_load_cancel(core, &c->load);
+	if (c->stage == COMMIT_VALIDATING)
+		batch_read_free(core, first_member(c));
 }
 
 /** Stops the attempt, and unlocks its keys if it is the decision (WON) or can never be. Otherwise the record decides, later. */
@@ -182,6 +190,7 @@ static void succeed(struct node_core *core, struct commit *c)
 /** Its record has another decision, which is RECORD, or has expired if that is NULL. */
 static void lose(struct node_core *core, struct commit *c, const struct txn_record *record)
 {
+	cancel_calls(core, c);
 	c->stage = COMMIT_PAUSED;
 	if (c->is_group && record) {
 		fail(core, c, KV_CONFLICT, slice_str(TXN_PREEMPTED_TEXT));
@@ -384,6 +393,8 @@ static void run_group(struct node_core *core, struct commit *c)
 		propose(core, c);
 }
 
+static batch_read_fn on_validated;
+
 /** A key is locked, or a member is linked or has left. */
 static void advance(struct node_core *core, struct commit *c)
 {
@@ -394,6 +405,11 @@ static void advance(struct node_core *core, struct commit *c)
 	if (c->stage != COMMIT_LOCKING || c->pending > 0 || page_load_is_running(&c->load))
 		return;
 	c->mark.yield = NULL;
+	if (c->unlocked > 0 && !c->is_validated) {
+		c->stage = COMMIT_VALIDATING;
+		batch_read_start(core, first_member(c), on_validated);
+		return;
+	}
 	page_set_rewind(&c->pages);
 	if (!c->is_group)
 		run_alone(core, c);
@@ -502,28 +518,77 @@ static void on_paused(struct node_core *core, struct txn_call *call, const struc
 }
 
 /** The record has not ruled the attempt out, so the next one cannot take over its locks. */
+static void drop_attempt(struct node_core *core, struct commit *c)
+{
+	core->stats.txn_restarts++;
+	cancel_calls(core, c);
+	release_attempt(core, &c->name, c->dead, c->keys, c->parts, /* won= */ false);
+	attempt_mark_clear(core, &c->mark);
+	c->name.attempt = VERSION_NONE;
+	c->tries++;
+}
+
 static void on_wounded(struct node_core *core, struct attempt_mark *mark)
 {
 	struct commit *c = container_of(mark, struct commit, mark);
 	KV_ASSERT(c->stage == COMMIT_LOCKING && c->pending > 0);
-	core->stats.txn_restarts++;
-	cancel_calls(core, c);
-	release_attempt(core, &c->name, c->dead, c->keys, c->parts, /* won= */ false);
-	attempt_mark_clear(core, mark);
-	c->name.attempt = VERSION_NONE;
-	c->tries++;
+	drop_attempt(core, c);
+	begin_attempt(core, c);
+}
+
+/** Decides which keys of the one transaction get a lock, and which records take their writes. */
+static void choose_locks(struct node_core *core, struct commit *c, bool may_validate)
+{
+	struct steps *keys = c->keys;
+	uint32_t checked = 0;
+	size_t size = 0;
+	for (const struct step_key *k = keys->keys; k != keys->keys + keys->key_count; k++) {
+		checked += k->is_checked;
+		size += k->is_checked ? 0 : k->size;
+	}
+	/* Between regions, the round trip would cost more than the locks. */
+	bool validates =
+		may_validate && checked > 0 && first_member(c)->writes &&
+		core->map->desc.feature_level >= FEATURE_EARLY_LOCKS &&
+		((checked >= VALIDATED_KEYS_MIN && distance_span_us(core) == 0) || BUGGIFY(core, txn_validates)) &&
+		keys->key_count - checked <= TXN_RECORD_KEYS_MAX && size <= TXN_RECORD_SIZE &&
+		batch_read_is_promising(core, checked);
+	for (struct step_key *k = keys->keys; k != keys->keys + keys->key_count; k++) {
+		k->is_unlocked = validates && k->is_checked;
+		k->part = 0;
+	}
+	c->unlocked = validates ? checked : 0;
+	c->parts = validates ? (struct txn_parts){0} : parts_split(core, keys);
+}
+
+static void on_validated(struct node_core *core, struct txn *txn, bool succeeded)
+{
+	struct commit *c = txn->commit;
+	KV_ASSERT(c->stage == COMMIT_VALIDATING && c->pending == 0);
+	c->stage = COMMIT_LOCKING;
+	c->is_validated = succeeded;
+	if (COVER_IF(succeeded, txn_validated)) {
+		advance(core, c);
+		return;
+	}
+	COVER(txn_locks_after_all);
+	drop_attempt(core, c);
+	choose_locks(core, c, /* may_validate= */ false);
 	begin_attempt(core, c);
 }
 
 static void lock_keys(struct node_core *core, struct commit *c)
 {
 	struct rewrite lock = {.kind = REWRITE_LOCK, .dead = c->dead, .after = c->bound};
-	uint32_t tries = c->tries | (c->keys->upkeep ? INTENT_UPKEEP : 0);
+	uint32_t tries = c->tries | (c->keys->upkeep ? INTENT_UPKEEP : 0) | (c->unlocked > 0 ? INTENT_EARLY : 0);
 	uint32_t stays_absent = core->map->desc.feature_level >= FEATURE_STAYS_ABSENT ? INTENT_STAYS_ABSENT : 0;
 	steps_forget(core, c->keys);
-	c->pending = c->keys->key_count;
+	c->pending = c->keys->key_count - c->unlocked;
+	c->is_validated = false;
 	for (uint32_t i = 0; i < c->keys->key_count; i++) {
 		const struct step_key *key = &c->keys->keys[i];
+		if (key->is_unlocked)
+			continue;
 		lock.name = parts_holder(c->parts, &c->name, key);
 		lock.tries = tries | (key->gets_no_value ? stays_absent : 0);
 		lock.want_value = key->wants_value || quota_is_set(core, key->bucket); /* for its size */
@@ -596,7 +661,7 @@ static void start_alone(struct node_core *core, struct txn *txn, struct ilist *w
 	c->keys = &txn->steps;
 	c->name = txn->name;
 	c->dead = txn->dead;
-	c->parts = parts_split(core, c->keys);
+	choose_locks(core, c, /* may_validate= */ true);
 	line_open(core, &c->line, c->keys, waiting);
 	begin_attempt(core, c);
 }
@@ -660,7 +725,10 @@ static const char *broken_in_attempt(const struct commit *c)
 		return "a decision is proposed only when all keys are locked, and all parts and members linked";
 	if (c->mark.yield)
 		return "an attempt that has all its locks yields to no other";
-	if (c->keys->key_count > 0 && c->keys->keys[c->keys->key_count - 1].now.next.hlc <= c->bound)
+	if (c->stage != COMMIT_VALIDATING && c->unlocked > 0 && !c->is_validated)
+		return "a decision is proposed only when the keys without a lock are validated";
+	const struct step_key *last = c->keys->key_count > 0 ? &c->keys->keys[c->keys->key_count - 1] : NULL;
+	if (last && !last->is_unlocked && last->now.next.hlc <= c->bound)
 		return "a lock is above the bound of its transaction";
 	return NULL;
 }

@@ -34,6 +34,16 @@ static bool has_forgotten(const struct node_core *core, const struct txn_record 
 	return record->state == TXN_FINISHED && txn_record_names(record, holder);
 }
 
+static bool awaits_decision(struct op *op, const struct txn_record *record)
+{
+	const struct intent intent = intent_decode(op->best.rec.value);
+	if (op->level != LEVEL_STRONG || !(intent.tries & INTENT_EARLY) || txn_record_is_decided(record))
+		return false;
+	if (version_is_none(op->read.awaited))
+		op->read.awaited = intent.holder.attempt;
+	return version_equal(op->read.awaited, intent.holder.attempt);
+}
+
 static void answer(struct node_core *core, struct op *op, const struct txn_record *record)
 {
 	struct txn_name holder = intent_decode(op->best.rec.value).holder;
@@ -43,7 +53,8 @@ static void answer(struct node_core *core, struct op *op, const struct txn_recor
 		     !has_forgotten(core, record, &holder);
 	hlc_t now = MAX(core_clock(core), detector_time(core));
 	/* Only a ballot may say that a value has expired. */
-	if (COVER_IF(!known || record_expired(&settled, now), look_waits)) {
+	if (COVER_IF(!known || record_expired(&settled, now), look_waits) ||
+	    COVER_IF(awaits_decision(op, record), look_awaits_decision)) {
 		op->level = LEVEL_STRONG; /* one replica might show the same lock again */
 		hold_wait(core, op, &op->best.rec);
 		return;

@@ -7,6 +7,9 @@
  * neither waits nor aborts anybody.
  *
  * Only if the record has dropped its writes, or a value has expired, the read waits for the end of the lock (hold.h).
+ *
+ * A strong read also waits for an undecided holder with INTENT_EARLY, which may have taken effect before the read began. It waits for
+ * one such lock at most: the next was taken during the read, so the value under it was current then.
  */
 #ifndef KV_REPLICATION_TXN_LOOK_H
 #define KV_REPLICATION_TXN_LOOK_H

@@ -122,6 +122,8 @@ void release_attempt(struct node_core *core, const struct txn_name *name, struct
 	struct release *release = release_new(core, name, parts, steps->key_count, /* helps= */ false);
 	attempt_mark_set(core, &release->mark, name->attempt, /* yield= */ NULL);
 	for (const struct step_key *k = steps->keys; k != steps->keys + steps->key_count; k++) {
+		if (k->is_unlocked)
+			continue;
 		struct item *record = &release->items[parts.count > 0 ? 1 + k->part : 0];
 		bool writes = won && k->now.written;
 		struct txn_write write = writes ? step_key_write(k) : (struct txn_write){0};

@@ -48,6 +48,21 @@ void steps_init(struct steps *steps, const struct msg_txn *txn)
 	free(key_of);
 }
 
+void steps_spare_values(struct steps *steps)
+{
+	for (uint32_t i = 0; i < steps->key_count; i++)
+		steps->keys[i].is_checked = steps->keys[i].gets_no_value;
+	for (uint32_t i = 0; i < steps->count; i++) {
+		const struct txn_step *s = &steps->items[i].fields;
+		bool is_copied = i + 1 < steps->count && steps->items[i + 1].fields.copies;
+		steps->items[i].key->is_checked &= s->kind == STEP_CHECK && !s->update.if_match &&
+						   !s->update.want_old && !s->still_absent && s->fence == 0 &&
+						   !is_copied;
+	}
+	for (uint32_t i = 0; i < steps->key_count; i++)
+		steps->keys[i].wants_value &= !steps->keys[i].is_checked;
+}
+
 void steps_release(struct steps *steps)
 {
 	for (uint32_t i = 0; i < steps->count; i++)

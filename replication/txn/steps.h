@@ -29,6 +29,8 @@ struct step_key {
 	uint64_t hash; /* of both */
 	bool wants_value;
 	bool gets_no_value; /* its steps only check, read or delete it */
+	bool is_checked;    /* it has only the checks of steps_spare_values */
+	bool is_unlocked;   /* and its commit validates it instead (commit.h) */
 	uint32_t size;      /* bytes of its steps */
 	uint32_t part;      /* parts.h */
 	struct key_value now;
@@ -67,6 +69,9 @@ struct steps {
 /** Copies TXN, which has passed msg_txn_check. */
 void steps_init(struct steps *steps, const struct msg_txn *txn);
 void steps_release(struct steps *steps);
+
+/** For `keys_only`: a key whose steps only check its version or presence needs no value, not even to report a failure. */
+void steps_spare_values(struct steps *steps);
 
 /** A key that holds nothing. It owns a copy of KEY. */
 struct step_key step_key_of(uint32_t bucket, struct slice key);

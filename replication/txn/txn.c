@@ -207,6 +207,8 @@ static struct txn *txn_new(struct node_core *core, uint64_t client, const struct
 				      .t0 = r->t0 ? r->t0 : core_clock(core)};
 	if (r->txn.count > 0)
 		steps_init(&txn->steps, &r->txn);
+	if (r->range.keys_only)
+		steps_spare_values(&txn->steps);
 	txn->steps.typed = r->typed;
 	txn->steps.whole = r->typed && r->large == LARGE_WHOLE;
 	txn->steps.recallable = r->recallable;

@@ -12,7 +12,10 @@
  *
  * A record stores deltas: whoever settles a lock by it increments the value under that lock. The coordinator sends whole values.
  *
- * usage: kvmodel_txn [-max STATES] [-one] [-retry] [-late] [-expire] [-write] [-read] [-mut NAME]
+ * With -early, an attempt that has its locks validates other keys, and if it commits, it has taken effect at that instant. The model
+ * leaves those keys out (batch.cc has their read), and demands that no read which begins later returns the value before it.
+ *
+ * usage: kvmodel_txn [-max STATES] [-one] [-retry] [-late] [-expire] [-write] [-read] [-early] [-mut NAME]
  * Exit status: 0 no violation, 1 violation, 2 usage, 4 undecided.
  */
 #include "tests/model/explore.hh"
@@ -33,6 +36,9 @@ const std::set<std::string> MUTANTS = {
 	"blind",    /* a put overwrites a lock */
 	"stale",    /* a read returns the locked value without asking the record */
 	"revive",   /* an expired record can be decided again */
+	"glassy",   /* a read does not wait for an early lock */
+	"hasty",    /* it waits only until it is woken, even if the same lock is still there */
+	"unlocked", /* an attempt validates before it has its locks */
 };
 
 struct Key {
@@ -52,7 +58,8 @@ struct Attempt {
 	Phase phase;
 	uint8_t locked, released; /* bits of keys */
 	uint8_t value[KEYS], version[KEYS];
-	uint8_t late; /* bits of keys for which a duplicate of the request has arrived */
+	uint8_t late;                 /* bits of keys for which a duplicate of the request has arrived */
+	uint8_t validated, overtaken; /* the second: a later read has returned the value before it */
 };
 
 /** Whoever found a lock: has the verdict on it, and is about to rewrite the key. */
@@ -64,6 +71,8 @@ struct Helper {
 struct Reader {
 	uint8_t phase, lowest;
 	Key saw;
+	uint8_t after;   /* bits of attempts that had validated when it began, and were undecided */
+	uint8_t awaited; /* an attempt, or 0 */
 };
 
 struct State {
@@ -142,6 +151,7 @@ class Model : public Explorer<State>
 			r.version[k] = at.version[k];
 		}
 		if (open) {
+			require(!at.overtaken, "a read has missed a transaction that had taken effect");
 			r.winner = uint8_t(a);
 			require(++s.commits[txn_of(a)] == 1, "a transaction commits twice");
 		}
@@ -167,8 +177,13 @@ class Model : public Explorer<State>
 		}
 		State n = s;
 		if (at.phase == LOCKING) {
-			if (at.locked == all)
+			if (at.locked == all && (at.validated || !has("-early")))
 				decide(s, a);
+			if ((at.locked == all || mutant == "unlocked") && has("-early")) {
+				State v = s;
+				v.attempts[a].validated = 1;
+				add(v);
+			}
 			n.attempts[a].phase = GIVEN_UP;
 		} else if (at.phase == COMMITTED && (at.released == all || mutant == "forget")) {
 			n.records[txn_of(a)].finished = 1;
@@ -215,18 +230,44 @@ class Model : public Explorer<State>
 		add(s);
 	}
 
+	bool awaits_decision(const State &s) const
+	{
+		const Reader &rd = s.reader;
+		if (!has("-early") || rd.saw.lock == 0 || s.records[txn_of(rd.saw.lock)].winner != 0 ||
+		    mutant == "glassy")
+			return false;
+		return rd.awaited == 0 || (rd.awaited == rd.saw.lock && mutant != "hasty");
+	}
+
 	/** Reads the key, and then the record of its lock. If that has dropped the writes, it begins again. */
 	void read(State s)
 	{
 		Reader &rd = s.reader;
 		if (rd.phase == 0) {
-			rd = Reader{1, s.counters[0], s.keys[0]};
-		} else if (rd.phase == 1) {
+			rd = Reader{1, s.counters[0], s.keys[0], 0, 0};
+			for (int a = 1; a < ATTEMPTS; a++)
+				rd.after |=
+					uint8_t((s.attempts[a].validated && s.attempts[a].phase == LOCKING) << a);
+		} else if (rd.phase == 2) {
+			rd.phase = 1;
+			rd.saw = s.keys[0];
+		} else if (awaits_decision(s)) {
+			rd.phase = 2;
+			rd.awaited = rd.saw.lock;
+		} else {
 			const Record &r = s.records[txn_of(rd.saw.lock)];
 			bool again = rd.saw.lock != 0 && (r.expired || (r.finished && r.winner == rd.saw.lock));
 			uint8_t value = (mutant == "stale" ? rd.saw : settled(s, 0, rd.saw)).value;
 			require(again || (rd.lowest <= value && value <= s.counters[0]),
 				"a read is not linearizable");
+			for (int a = 1; a < ATTEMPTS && !again; a++) {
+				Attempt &at = s.attempts[a];
+				if (!(rd.after & 1 << a) || (at.locked & 1 && value > at.value[0]))
+					continue;
+				require(at.phase == LOCKING || at.phase == GIVEN_UP,
+					"a read has missed a transaction that had taken effect");
+				at.overtaken = 1;
+			}
 			rd = Reader{};
 		}
 		add(s);
@@ -251,5 +292,6 @@ class Model : public Explorer<State>
 
 int main(int argc, char **argv)
 {
-	return Model().run(argc, argv, {"-one", "-retry", "-late", "-expire", "-write", "-read"}, MUTANTS);
+	return Model().run(argc, argv, {"-one", "-retry", "-late", "-expire", "-write", "-read", "-early"},
+			   MUTANTS);
 }

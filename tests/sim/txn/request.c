@@ -5,6 +5,8 @@
 
 #define STALENESS_MS 500u
 
+static bool spares_values(uint32_t txn) { return txn % 2 == 1; }
+
 static void fill_step(struct sim_txn_request *r, const struct serial_history *h, const struct serial_step *s,
 		      uint32_t i)
 {
@@ -67,7 +69,9 @@ void sim_txn_request_init(struct sim_txn_request *r, const struct serial_history
 	else if (t->single)
 		fill_single(&r->m, &r->steps[0], txn, t->weak);
 	else
-		r->m = (struct msg){.opcode = OP_TXN, .request.txn = {.count = t->count, .steps = r->steps}};
+		r->m = (struct msg){.opcode = OP_TXN,
+				    .request = {.txn = {.count = t->count, .steps = r->steps},
+						.range.keys_only = spares_values(txn)}};
 }
 
 void sim_txn_request_release(struct sim_txn_request *r)
@@ -92,7 +96,11 @@ static bool record_failure(struct serial_history *h, uint32_t txn, const struct 
 		return true; /* it was cancelled, or a retry could not recover the reason */
 	if (r->failed > t->count || r->count != 1 || h->steps[t->first + r->failed - 1].kind != SERIAL_EXPECT)
 		return false;
-	record_step(h, &h->steps[t->first + r->failed - 1], r->results[0].value, r->results[0].version);
+	struct serial_step *s = &h->steps[t->first + r->failed - 1];
+	const struct step_result *found = r->results;
+	if (spares_values(txn) && found->value.size == 0)
+		return !stamp_equal(s->expected, (struct stamp){.hi = found->version.hlc, .lo = found->version.id});
+	record_step(h, s, found->value, found->version);
 	return true;
 }
 

@@ -2,6 +2,7 @@
 /* Batch reads on whole cores: what they cost, and what they leave to strong reads. */
 #include "tests/support/test.h"
 
+#include "replication/model/intent.h"
 #include "replication/replica/read_many.h"
 #include "tests/unit/replication/txn/bank.h"
 
@@ -145,7 +146,7 @@ static void a_copy_counts_once_it_is_durable(void **state)
 	struct cluster *c = cached_bank(FEATURE_READ_MANY);
 	c->nodes[0].hold_writes = true;
 	assert_int_equal(call(c, 1, OP_PUT, "a", "11", strong), KV_OK);
-	assert_int_equal(status_of(c, "a"), KV_NOT_READY);
+	assert_int_equal(status_of(c, "a"), KV_CONFLICT);
 	c->nodes[0].hold_writes = false;
 	run(c);
 	assert_int_equal(status_of(c, "a"), KV_OK);
@@ -171,7 +172,7 @@ static void a_locked_copy_does_not_count(void **state)
 	drop(c, ANY, OUTSIDER, OP_REWRITE, FOR_REPLIES);
 	ask(c, OUTSIDER, OP_TXN, "", NULL, request(c, STEPS(add("a", 1), add("b", 1))));
 	assert_int_not_equal(on_disk(c, 0, "a").intent, INTENT_NONE);
-	assert_int_equal(status_of(c, "a"), KV_NOT_READY);
+	assert_int_equal(status_of(c, "a"), KV_CONFLICT);
 	cluster_free(c);
 }
 
@@ -193,6 +194,122 @@ static void a_request_that_is_cut_short_or_too_long_is_refused(void **state)
 	cluster_free(c);
 }
 
+/* ---- Keys that are only checked ---- */
+
+enum { CHECKED = 80 };
+
+static const char *name_of(uint32_t i)
+{
+	static char names[CHECKED][8];
+	snprintf(names[i], sizeof names[i], "q%u", i);
+	return names[i];
+}
+
+/** Every replica knows that the keys of name_of are absent. */
+static struct cluster *bank_with_absent_keys(uint32_t feature_level)
+{
+	struct cluster *c = cached_bank(feature_level);
+	for (uint32_t i = 0; i < CHECKED; i++)
+		assert_int_equal(call(c, 0, OP_GET, name_of(i), NULL, (struct msg_request){.acks = ACKS_ALL}),
+				 KV_NOT_FOUND);
+	return c;
+}
+
+/** Checks that they still are, and if it WRITES, adds 1 to a. */
+static struct msg_request checking(const struct cluster *c, bool writes)
+{
+	static struct txn_step steps[CHECKED + 1];
+	for (uint32_t i = 0; i < CHECKED; i++)
+		steps[i] = (struct txn_step){STEP_CHECK, .key = slice_str(name_of(i)), .has_expected = true};
+	steps[CHECKED] = add("a", 1);
+	struct msg_request r = request(c, (struct msg_txn){CHECKED + writes, steps});
+	r.range.keys_only = true;
+	return r;
+}
+
+static bool is_untouched(const struct cluster *c, const char *key)
+{
+	return version_is_none(on_disk(c, 0, key).ver);
+}
+
+static void checked_keys_get_no_lock_from_level_7_on(void **state)
+{
+	for (uint32_t level = FEATURE_EARLY_LOCKS - 1; level <= FEATURE_EARLY_LOCKS; level++) {
+		struct cluster *c = bank_with_absent_keys(level);
+		assert_int_equal(call(c, 0, OP_TXN, "", NULL, checking(c, /* writes= */ true)), KV_OK);
+		assert_int_equal(is_untouched(c, "q0"), level == FEATURE_EARLY_LOCKS);
+		assert_int_equal(call(c, 1, OP_PUT, "q7", "1", strong), KV_OK);
+		assert_int_equal(call(c, 0, OP_TXN, "", NULL, checking(c, /* writes= */ true)),
+				 KV_CONDITION_FAILED);
+		assert_reads(c, 1, "a", "11");
+		assert_clean(c);
+		cluster_free(c);
+	}
+}
+
+static void a_checked_key_is_validated_only_after_the_locks_are_held(void **state)
+{
+	struct cluster *c = bank_with_absent_keys(FEATURE_EARLY_LOCKS);
+	keep(c, ANY, OUTSIDER, OP_REWRITE, FOR_REPLIES);
+	ask(c, OUTSIDER, OP_TXN, "", NULL, checking(c, /* writes= */ true));
+	heal(c);
+	assert_int_equal(call(c, 1, OP_PUT, "q7", "1", strong), KV_OK);
+	release_kept(c);
+	assert_reads(c, 1, "a", "10");
+	cluster_free(c);
+}
+
+/* The put comes after the transaction, which has found q7 absent. So must the get that follows the put. */
+static void a_read_waits_for_a_transaction_that_has_validated(void **state)
+{
+	struct cluster *c = bank_with_absent_keys(FEATURE_EARLY_LOCKS);
+	keep(c, ANY, OUTSIDER, OP_REWRITE, FOR_REPLIES);
+	ask(c, OUTSIDER, OP_TXN, "", NULL, checking(c, /* writes= */ true));
+	heal(c);
+	keep(c, OUTSIDER, ANY, OP_REWRITE, FOR_REQUESTS);
+	release_kept(c);
+	heal(c);
+	assert_int_equal(kept_count(c), 1); /* the decision */
+	assert_int_equal(call(c, 1, OP_PUT, "q7", "1", strong), KV_OK);
+	uint32_t answers = c->answers;
+	ask(c, 1, OP_GET, "a", NULL, strong);
+	assert_int_equal(c->answers, answers);
+	release_kept(c);
+	assert_int_equal(c->answers, answers + 2);
+	assert_reads(c, 1, "a", "11");
+	cluster_free(c);
+}
+
+static void checked_keys_get_locks_if_the_batch_read_fails(void **state)
+{
+	struct cluster *c = bank_with_absent_keys(FEATURE_EARLY_LOCKS);
+	uint32_t answers = c->answers;
+	drop(c, 0, ANY, OP_READ_MANY, FOR_REQUESTS);
+	ask(c, 0, OP_TXN, "", NULL, checking(c, /* writes= */ true));
+	pass(c, 100 * USEC_PER_MSEC);
+	assert_int_equal(c->answers, answers + 1);
+	assert_false(is_untouched(c, "q0"));
+	assert_reads(c, 1, "a", "11");
+	assert_clean(c);
+	cluster_free(c);
+}
+
+static void many_checks_wait_for_a_write_in_flight(void **state)
+{
+	struct cluster *c = bank_with_absent_keys(FEATURE_READ_MANY);
+	c->nodes[0].hold_writes = true;
+	assert_int_equal(call(c, 1, OP_PUT, "q7", "1", strong), KV_OK);
+	uint64_t operations = strong_operations(c);
+	uint32_t answers = c->answers;
+	ask(c, 0, OP_TXN, "", NULL, checking(c, /* writes= */ false));
+	c->nodes[0].hold_writes = false;
+	run(c);
+	pass(c, USEC_PER_MSEC);
+	assert_int_equal(c->answers, answers + 1);
+	assert_int_equal(strong_operations(c), operations);
+	cluster_free(c);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -207,6 +324,11 @@ int main(void)
 		cmocka_unit_test(a_weak_copy_does_not_count),
 		cmocka_unit_test(a_locked_copy_does_not_count),
 		cmocka_unit_test(a_request_that_is_cut_short_or_too_long_is_refused),
+		cmocka_unit_test(checked_keys_get_no_lock_from_level_7_on),
+		cmocka_unit_test(a_checked_key_is_validated_only_after_the_locks_are_held),
+		cmocka_unit_test(a_read_waits_for_a_transaction_that_has_validated),
+		cmocka_unit_test(checked_keys_get_locks_if_the_batch_read_fails),
+		cmocka_unit_test(many_checks_wait_for_a_write_in_flight),
 	};
 	return test_run("batch_read", tests);
 }
