@@ -14,11 +14,13 @@ void feed_init(struct node_core *core)
 	follows_init(core);
 	watches_init(core);
 	waits_init(core);
+	rechecks_init(core);
 }
 
 void feed_release(struct node_core *core)
 {
 	waits_release(core);
+	rechecks_release(core);
 	watches_release(core);
 	follows_release(core);
 	expiry_release(core);
@@ -201,6 +203,7 @@ void feed_run(struct node_core *core)
 	journal_askers_run(core);
 	watches_run(core);
 	waits_run(core);
+	rechecks_send(core);
 	key_reads_send(core);
 	core->feed_due = false;
 }

@@ -10,6 +10,7 @@
  *   watch.h          and makes events of the notes by strong reads, as the client polls
  *   cursor.h         all that a watch needs to go on at another node
  *   wait.h           WAIT, which needs no journal
+ *   recheck.h        notices the writes that the replica of a WAIT has missed
  *
  * This file is what the rest of the core calls. Nothing here costs a write anything while no bucket has a journal and
  * nobody waits: the hook of the replica is then NULL. The core owns all memory.
@@ -22,6 +23,7 @@
 #include "replication/feed/journal.h"
 #include "replication/feed/journal_serve.h"
 #include "replication/feed/key_read.h"
+#include "replication/feed/recheck.h"
 #include "replication/feed/wait.h"
 #include "replication/feed/watch.h"
 
@@ -33,6 +35,7 @@ struct feed {
 	struct follows follows;
 	struct watches watches;
 	struct waits waits;
+	struct rechecks rechecks;
 };
 
 void feed_init(struct node_core *core);

@@ -7,6 +7,8 @@
 #include "replication/peers/detector.h"
 #include "replication/peers/reply.h"
 
+#define WAIT_GRID_US (WAIT_RECHECK_US / 8) /* rechecks fall on multiples of this, so that they form batches */
+
 /** Who is answered: a client, or the core of another node. */
 struct wait_origin {
 	uint64_t client, id;
@@ -19,6 +21,7 @@ struct wait {
 	struct timer timer;
 	struct ilink due_link;
 	struct key_reader reader;
+	struct recheck recheck;
 	struct call relay;
 	struct wait_origin origin;
 	uint32_t bucket;
@@ -29,6 +32,7 @@ struct wait {
 	usec_t read_us;   /* of the next read */
 	bool changed;     /* the own copy, since the last read began */
 	bool failed;      /* the last read */
+	bool is_routine;  /* nothing but time calls for the next read, so a recheck may replace it */
 	bool keys_only;   /* the value is left out */
 	bool has_result;
 	struct key_result result; /* of the last read that succeeded; owns its value */
@@ -44,6 +48,7 @@ static void wait_free(struct node_core *core, struct wait *w)
 	if (ilink_is_linked(&w->due_link))
 		ilist_remove(&w->due_link);
 	key_read_cancel(&w->reader);
+	recheck_cancel(&w->recheck);
 	call_cancel(core, &w->relay);
 	blob_unref(w->result.value);
 	blob_unref(w->key);
@@ -122,6 +127,20 @@ static bool is_news(const struct wait *w, const struct key_result *r)
 	return (version_less(w->known, r->version) && !flushed) || version_is_none(r->version);
 }
 
+/** The next read is due after PAUSE_US, or when the value expires. */
+static void rest(struct node_core *core, struct wait *w, usec_t pause_us)
+{
+	if (!w->failed && w->result.expires_ms != 0) {
+		uint64_t left_ms = w->result.expires_ms - MIN(w->result.expires_ms, hlc_ms(detector_time(core)));
+		pause_us = MIN(pause_us, (left_ms + 1) * USEC_PER_MSEC);
+	}
+	w->is_routine = pause_us == WAIT_RECHECK_US;
+	w->read_us = core->now.mono_us + pause_us;
+	if (w->is_routine)
+		w->read_us += WAIT_GRID_US - w->read_us % WAIT_GRID_US;
+	make_due(core, w);
+}
+
 static void take_result(struct node_core *core, struct wait *w, const struct key_result *r, usec_t pause_us)
 {
 	w->failed = !key_result_is_known(r);
@@ -133,21 +152,20 @@ static void take_result(struct node_core *core, struct wait *w, const struct key
 		w->result.value = r->value && !w->keys_only ? blob_ref(r->value) : NULL;
 		w->has_result = true;
 	}
-	if (!w->failed && is_news(w, r)) {
+	if (!w->failed && is_news(w, r))
 		finish(core, w);
-		return;
-	}
-	if (!w->failed && r->expires_ms != 0) {
-		uint64_t left_ms = r->expires_ms - MIN(r->expires_ms, hlc_ms(detector_time(core)));
-		pause_us = MIN(pause_us, (left_ms + 1) * USEC_PER_MSEC);
-	}
-	w->read_us = core->now.mono_us + pause_us;
-	make_due(core, w);
+	else
+		rest(core, w, pause_us);
 }
 
 static void on_read(struct node_core *core, struct key_reader *reader, const struct key_result *result)
 {
 	take_result(core, container_of(reader, struct wait, reader), result, WAIT_RECHECK_US);
+}
+
+static void on_rechecked(struct node_core *core, struct recheck *recheck, bool is_unchanged)
+{
+	rest(core, container_of(recheck, struct wait, recheck), is_unchanged ? WAIT_RECHECK_US : 0);
 }
 
 static void on_relayed(struct node_core *core, struct call *call, const struct msg *m)
@@ -183,8 +201,11 @@ static void relay(struct node_core *core, struct wait *w, node_id to)
 static void start_read(struct node_core *core, struct wait *w)
 {
 	bool own = core_holds_whole(core, core_locate(core, blob_slice(w->key)).partition);
+	if (own && w->is_routine && !w->changed &&
+	    recheck_start(core, &w->recheck, w->bucket, blob_slice(w->key), w->result.version, on_rechecked))
+		return;
 	node_id via = own && !w->failed ? core->self : key_read_replica(core, blob_slice(w->key), w->failed);
-	w->changed = false;
+	w->changed = w->is_routine = false;
 	if (!w->failed)
 		w->worked_us = core->now.mono_us;
 	if (via == NODE_NONE || core->feed->reads.count >= FEED_READS_MAX) {
@@ -199,7 +220,10 @@ static void start_read(struct node_core *core, struct wait *w)
 	}
 }
 
-static bool is_busy(const struct wait *w) { return key_read_is_running(&w->reader) || call_is_running(&w->relay); }
+static bool is_busy(const struct wait *w)
+{
+	return key_read_is_running(&w->reader) || recheck_is_running(&w->recheck) || call_is_running(&w->relay);
+}
 
 static void advance(struct node_core *core, struct wait *w)
 {
@@ -212,6 +236,8 @@ static void advance(struct node_core *core, struct wait *w)
 		finish(core, w);
 		return;
 	}
+	if (w->changed)
+		recheck_cancel(&w->recheck);
 	if (!is_busy(w) && ((w->changed && !w->failed) || core->now.mono_us >= w->read_us))
 		start_read(core, w);
 	timer_set(core, &w->timer, is_busy(w) ? end_us : MIN(w->read_us, end_us), on_timer);

@@ -3,8 +3,8 @@
  * WAIT: a strong get that returns once the key's version is above the one that the client knows.
  *
  * A replica reads the key and parks the request. It reads again when its own copy changes, when the value's TTL ends,
- * and every WAIT_RECHECK_US in case it missed a write. Any other node passes the request to a replica, a few seconds
- * at a time. At the deadline the reply is the last result, whatever its version. If reads fail for
+ * and when a recheck (recheck.h), every WAIT_RECHECK_US, suggests that it has missed a write. Any other node passes the request
+ * to a replica, a few seconds at a time. At the deadline the reply is the last result, whatever its version. If reads fail for
  * WATCH_IMPAIRED_US it is KV_UNAVAILABLE, so that the client moves on. A parked request is no operation and
  * needs no journal.
  */

@@ -98,7 +98,7 @@ SUBSYSTEMS = {
         'catalog': 'model core peers cluster',
         'txn': 'model core peers tree replica op bucket',
         'pages': 'model core peers op range txn',
-        'feed': 'model core peers tree op',
+        'feed': 'model core peers tree replica op',
     },
     'server': {
         'sys': '',

@@ -310,6 +310,26 @@ static void many_checks_wait_for_a_write_in_flight(void **state)
 	cluster_free(c);
 }
 
+/* ---- Parked waits ---- */
+
+static void idle_waits_need_no_reads_to_notice_a_missed_write(void **state)
+{
+	struct cluster *c = bank_with_absent_keys(FEATURE_READ_MANY);
+	uint32_t answers = c->answers;
+	for (uint32_t i = 0; i < CHECKED; i++)
+		ask(c, 0, OP_WAIT, name_of(i), NULL, (struct msg_request){.deadline_ms = DEADLINE_MAX_MS});
+	pass(c, 3 * WAIT_RECHECK_US);
+	assert_int_equal(stats_of(c, 0).watch_reads, CHECKED);
+	drop(c, ANY, 0, OP_ACCEPT, FOR_REQUESTS);
+	drop(c, ANY, 0, OP_PUSH, FOR_REQUESTS);
+	assert_int_equal(call(c, 1, OP_PUT, "q7", "1", strong), KV_OK);
+	assert_true(is_untouched(c, "q7"));
+	pass(c, WAIT_RECHECK_US * 5 / 4);
+	assert_int_equal(c->answers, answers + 2);
+	assert_int_equal(stats_of(c, 0).watch_reads, CHECKED + 1);
+	cluster_free(c);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -329,6 +349,7 @@ int main(void)
 		cmocka_unit_test(a_read_waits_for_a_transaction_that_has_validated),
 		cmocka_unit_test(checked_keys_get_locks_if_the_batch_read_fails),
 		cmocka_unit_test(many_checks_wait_for_a_write_in_flight),
+		cmocka_unit_test(idle_waits_need_no_reads_to_notice_a_missed_write),
 	};
 	return test_run("batch_read", tests);
 }
