@@ -121,6 +121,9 @@ bool coll_page_is(const struct coll_child *child, uint64_t stamp, const struct c
 MUST_USE enum coll_status coll_page_load(const struct coll_pages *pages, uint64_t tree,
 					 const struct coll_child *child, struct coll_node *node);
 
+/** The same for PAGE, which the source has returned. */
+enum coll_status coll_page_take(struct slice page, const struct coll_child *child, struct coll_node *node);
+
 void coll_top_release(struct coll_top *top);
 
 /** Computes the count and weight, and the size if that is 0. */

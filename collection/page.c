@@ -41,7 +41,11 @@ enum coll_status coll_page_load(const struct coll_pages *pages, uint64_t tree, c
 				struct coll_node *node)
 {
 	const struct coll_ref ref = {tree, child->number, child->stamp};
-	struct slice page = pages ? pages->get(pages->context, &ref) : slice_of(NULL, 0);
+	return coll_page_take(pages ? pages->get(pages->context, &ref) : slice_of(NULL, 0), child, node);
+}
+
+enum coll_status coll_page_take(struct slice page, const struct coll_child *child, struct coll_node *node)
+{
 	if (page.size == 0)
 		return COLL_MISSING;
 	bool sound = coll_page_decode(page, node) && coll_page_is(child, coll_page_stamp(page), node);

@@ -4,24 +4,67 @@
 enum {
 	INNER_PAGE_MISSES = 8, /* what a missing inner page counts, since more are missing below it */
 	AHEAD_RUNS_PER_PAGE = 32,
+	SHELF_PAGES = 8,
 };
 
 struct coll_level {
 	struct coll_child child; /* that was asked for last */
 	enum coll_status status;
 	struct coll_node node;
+	uintptr_t page;   /* the address of the bytes that `node` points into */
 	uint32_t *starts; /* of its pieces. A page does not change, so it needs no rope */
 };
+
+/** The bytes of these pages may be gone. One is used again only if its source returns it at the same address. */
+struct coll_shelf {
+	uint32_t count;
+	struct coll_level levels[SHELF_PAGES]; /* oldest first */
+};
+
+static void level_release(struct coll_level *level)
+{
+	coll_node_release(&level->node);
+	free(level->starts);
+}
+
+static struct coll_level unshelve(struct coll_shelf *shelf, uint32_t index)
+{
+	struct coll_level level = shelf->levels[index];
+	memmove(&shelf->levels[index], &shelf->levels[index + 1], (--shelf->count - index) * sizeof level);
+	return level;
+}
+
+/** Leaves LEVEL zeroed. */
+static void shelve(struct coll_tree *tree, struct coll_level *level)
+{
+	struct coll_level dropped = *level;
+	if (level->child.number != 0 && level->status == COLL_DONE) {
+		if (!tree->shelf)
+			(tree->shelf = xmalloc(sizeof *tree->shelf))->count = 0;
+		dropped = tree->shelf->count == SHELF_PAGES ? unshelve(tree->shelf, 0) : (struct coll_level){0};
+		tree->shelf->levels[tree->shelf->count++] = *level;
+	}
+	level_release(&dropped);
+	*level = (struct coll_level){0};
+}
+
+void coll_tree_release(struct coll_tree *tree)
+{
+	for (uint32_t i = 0; tree->levels && i <= tree->child.height; i++)
+		level_release(&tree->levels[i]);
+	for (uint32_t i = 0; tree->shelf && i < tree->shelf->count; i++)
+		level_release(&tree->shelf->levels[i]);
+	free(TAKE_PTR(tree->levels));
+	free(TAKE_PTR(tree->shelf));
+}
 
 void coll_tree_forget(struct coll_tree *tree)
 {
 	tree->window = (struct coll_span){0, 0};
 	if (!tree->levels)
 		return;
-	for (uint32_t i = 0; i <= tree->child.height; i++) {
-		coll_node_release(&tree->levels[i].node);
-		free(tree->levels[i].starts);
-	}
+	for (uint32_t i = 0; i <= tree->child.height; i++)
+		shelve(tree, &tree->levels[i]);
 	free(TAKE_PTR(tree->levels));
 }
 
@@ -42,6 +85,25 @@ static const struct coll_piece *piece_at(const struct coll_level *level, uint32_
 	return &level->node.pieces[low];
 }
 
+/** Fills the zeroed LEVEL with the page of CHILD. */
+static void load(struct coll_tree *tree, const struct coll_child *child, struct coll_level *level)
+{
+	const struct coll_ref ref = {tree->id, child->number, child->stamp};
+	struct slice page = tree->pages ? tree->pages->get(tree->pages->context, &ref) : slice_of(NULL, 0);
+	for (uint32_t i = 0; page.size > 0 && tree->shelf && i < tree->shelf->count; i++) {
+		const struct coll_level *kept = &tree->shelf->levels[i];
+		if (kept->page == (uintptr_t)page.data && kept->child.number == child->number &&
+		    coll_page_is(child, kept->child.stamp, &kept->node)) {
+			*level = unshelve(tree->shelf, i);
+			return;
+		}
+	}
+	level->page = (uintptr_t)page.data;
+	level->status = coll_page_take(page, child, &level->node);
+	if (level->status == COLL_DONE)
+		note_starts(level);
+}
+
 /** NULL if the page is missing or malformed. */
 static struct coll_level *enter(struct coll_tree *tree, const struct coll_child *child)
 {
@@ -51,15 +113,13 @@ static struct coll_level *enter(struct coll_tree *tree, const struct coll_child 
 		tree->levels = xcalloc(tree->child.height + 1u, sizeof *tree->levels);
 	struct coll_level *level = &tree->levels[child->height];
 	if (level->child.number != child->number || level->child.count != child->count) {
-		coll_node_release(&level->node);
+		shelve(tree, level);
+		load(tree, child, level);
 		level->child = *child;
-		level->status = coll_page_load(tree->pages, tree->id, child, &level->node);
 		tree->effort->spent += COST_PAGE + level->node.piece_count / 4;
-		if (level->status == COLL_DONE)
-			note_starts(level);
-		else if (level->status == COLL_MISSING)
+		if (level->status == COLL_MISSING)
 			tree->effort->missing += child->height ? INNER_PAGE_MISSES : 1;
-		else
+		else if (level->status != COLL_DONE)
 			tree->effort->malformed = true;
 	}
 	return level->status == COLL_DONE ? level : NULL;

@@ -2,7 +2,8 @@
 /**
  * A cursor on one sequence of items: a plain value, or one tree of a root with its pages (node.h). Private to this folder.
  *
- * It keeps the last page of each level and the last run decoded, so nearby reads are cheap. A read that meets a missing or
+ * It keeps the last page of each level and the last run decoded, so nearby reads are cheap. A few earlier pages stay decoded too,
+ * even between runs, because a command on a consumer group goes back and forth between several leaves. A read that meets a missing or
  * malformed page says so in the effort, and returns a harmless result. Items from pages are borrowed until the run ends.
  */
 #ifndef KV_COLLECTION_TREE_H
@@ -22,13 +23,15 @@ struct coll_tree {
 
 	/* private */
 	struct coll_level *levels; /* by height */
+	struct coll_shelf *shelf;  /* pages that have left those; may be NULL */
 	struct coll_span window;   /* positions in the last run */
 	uint32_t next;             /* one of those, at which `rest` begins */
 	struct slice start, rest;  /* the bytes from the window's first item on, and from that one */
 };
 
-/** Drops all that it has decoded. Due before each run, and when the rope changes. It then owns nothing. */
+/** Gives up its place and its pages. Due before each run, and when the rope changes. */
 void coll_tree_forget(struct coll_tree *tree);
+void coll_tree_release(struct coll_tree *tree);
 
 struct coll_item coll_tree_at(struct coll_tree *tree, uint32_t position);
 

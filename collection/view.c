@@ -56,7 +56,7 @@ void coll_view_free(struct coll_view *view)
 	if (!view)
 		return;
 	for (uint32_t i = 0; i < TREES_MAX; i++) {
-		coll_tree_forget(&view->trees[i]);
+		coll_tree_release(&view->trees[i]);
 		buf_release(&view->owned[i]);
 	}
 	arena_release(&view->arena);
