@@ -17,6 +17,7 @@ from cluster import Cluster, contains, equal, run_tests, wait_for
 from redis_diff import redis_server
 from redis_scripts import CALL, connect, together
 from resp import Connection, encode
+from scan import metric
 
 NODES = 5
 
@@ -96,6 +97,69 @@ def an_item_passes_once_through_a_circle_of_moves(c):
             equal(sorted(r.pipeline([['MULTI'], ['LLEN', 'here'], ['LLEN', 'there'], ['EXEC']])[-1]), [':0', ':1'])
         equal([first.read(), second.read()], [b'x', b'x'])
         equal([r('LRANGE', key, 0, -1) for key in ('here', 'there')], [[b'x'], []])
+
+
+def a_wait_for_many_keys_serves_them_in_their_order(c):
+    keys = [f'rank{i}' for i in range(24)]
+    rng = random.Random(1)
+    with connect(c, 1) as pusher:
+        for _ in range(12):
+            high, low = sorted(rng.sample(range(len(keys)), 2))
+            with waiting(c, 0, 'BLPOP', *keys, 0) as r:
+                for rank in high, low:
+                    pusher('RPUSH', keys[rank], rank)
+                equal([r.read()[1], r('BLPOP', *keys, 0)[1]], [b'%d' % high, b'%d' % low])
+
+
+def random_command_on_streams(rng, keys, step):
+    key, some = rng.choice(keys), rng.choices(keys, k=rng.randint(8, 16))
+    ids = [rng.choice([1000] * 12 + [max(step - 9, 0)] * 3 + ['$', 0]) for _ in some]
+    return rng.choice([['XADD', key, step + 1, 'f', '*1\r\n$1']] * 4
+                      + [['XREAD', 'COUNT', 2, 'BLOCK', 1, 'STREAMS', *some, 'absent', *ids, 0]] * 3
+                      + [['XREAD', 'COUNT', 1, 'BLOCK', 1, 'STREAMS', *keys, *[step // 40 * 40] * len(keys)]] * 3
+                      + [['XREADGROUP', 'GROUP', rng.choice('gh'), 'c', 'COUNT', 2, 'BLOCK', 1, 'STREAMS', *keys,
+                          *'>' * len(keys)]] * 5
+                      + [['XGROUP', 'SETID', key, 'g', 0]])
+
+
+def a_reader_of_many_streams_gets_what_redis_gives(c):
+    rng = random.Random(2)
+    for protocol in 2, 3:
+        keys = [f'room{protocol}:{i}' for i in range(12)]
+        with redis_server(c) as path, Connection(path) as redis, connect(c) as r, connect(c, 1) as writer:
+            redis('CONFIG', 'SET', 'hz', 500)
+            for client in redis, r:
+                client('HELLO', protocol)
+                for key in keys:
+                    for group in 'gh':
+                        client('XGROUP', 'CREATE', key, group, 0, 'MKSTREAM')
+            for step in range(120):
+                command = random_command_on_streams(rng, keys, step)
+                equal((command, (r if 'BLOCK' in command else writer)(*command)), (command, redis(*command)))
+            writer('XGROUP', 'DESTROY', keys[5], 'g')
+            contains(r('XREADGROUP', 'GROUP', 'g', 'c', 'BLOCK', 1, 'STREAMS', *keys, *'>' * len(keys)), '-NOGROUP')
+
+
+def a_wake_up_reads_only_the_keys_that_changed(c):
+    count, jobs = 100, 10
+    lists, streams = ([f'{name}{i}' for i in range(count)] for name in ('list', 'stream'))
+    gets = b'kvd_requests_total{op="get"'
+    with connect(c) as r, connect(c) as writer:
+        for key in streams:
+            writer('XGROUP', 'CREATE', key, 'g', 0, 'MKSTREAM')
+        for keys, add, wait in (
+                (lists, ['RPUSH', 'x'], ['BLPOP', *lists, 0]),
+                (streams, ['XADD', '*', 'f', 'v'],
+                 ['XREADGROUP', 'GROUP', 'g', 'c', 'BLOCK', 0, 'STREAMS', *streams, *'>' * count])):
+            before = 0
+            for job in range(-2, jobs):
+                before = metric(c, gets) if job == 0 else before
+                r.socket.sendall(encode(*wait))
+                wait_for('the client to block', lambda: blocked(writer) > 0)
+                writer(add[0], keys[-1 - job % count], *add[1:])
+                contains(str(r.read()), keys[-1 - job % count])
+            reads = metric(c, gets) - before
+            assert reads < count * jobs / 2, f'{wait[0]} read {reads} keys for {jobs} jobs'
 
 
 def each_item_goes_to_one_client(c):
@@ -206,6 +270,9 @@ TESTS = [the_replies_are_those_of_redis,
          a_script_does_not_wait,
          a_write_through_any_node_wakes_a_waiter_on_any_node,
          an_item_passes_once_through_a_circle_of_moves,
+         a_wait_for_many_keys_serves_them_in_their_order,
+         a_reader_of_many_streams_gets_what_redis_gives,
+         a_wake_up_reads_only_the_keys_that_changed,
          each_item_goes_to_one_client,
          no_waiter_starves_beside_those_that_come_back_at_once,
          a_client_that_is_gone_or_has_timed_out_takes_nothing,

@@ -177,7 +177,7 @@ static void block(struct resp_call *call, enum value_type type)
 	uint64_t timeout_ms = parse_timeout(call, call->argv[is_counted ? 1 : call->argc - 1]);
 	if (!call->failed)
 		describe(call, pop);
-	resp_block_start(call, pop->count, type, /* group= */ 0, timeout_ms);
+	resp_block_start(call, pop->count, type, /* group= */ 0, /* questions= */ NULL, timeout_ms);
 }
 
 void cmd_block_list(struct resp_call *call) { block(call, VALUE_LIST); }

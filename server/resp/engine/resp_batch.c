@@ -253,6 +253,8 @@ struct resp_batch resp_batch_form(struct resp_queue *q)
 	if (resp_queue_next(q, first))
 		f = gather(f);
 	KV_ASSERT(f.methods != 0);
+	if (first->is_crowded && (f.methods & METHOD_OPTIMISTIC))
+		return (struct resp_batch){f.count, METHOD_OPTIMISTIC, 0};
 	if (f.methods == METHOD_DIRECT ||
 	    (f.count == 1 && suits_direct && !first->prefers_view && !joins_line(first)))
 		return direct;

@@ -103,7 +103,8 @@ void resp_collection_abandon(struct resp_view *v)
 	free(c);
 }
 
-static void begin(struct resp_view *v, struct resp_op *op, const struct coll_call *call, uint32_t key_count)
+static void begin(struct resp_view *v, struct resp_op *op, const struct coll_call *call, const uint32_t *indexes,
+		  uint32_t key_count)
 {
 	KV_ASSERT(!v->command && key_count > 0);
 	struct view_command *c = v->command = xcalloc(1, sizeof *c + key_count * sizeof(struct view_key *));
@@ -116,7 +117,7 @@ static void begin(struct resp_view *v, struct resp_op *op, const struct coll_cal
 	c->call.keys = xcalloc(key_count, sizeof(struct coll_key));
 	page_set_init(&c->pages, node_core_page_cache(v->engine->core));
 	for (uint32_t i = 0; i < key_count; i++) {
-		const struct txn_step step = op->events->step(op, op->taken + i);
+		const struct txn_step step = op->events->step(op, indexes ? indexes[i] : op->taken + i);
 		struct view_key *k = c->keys[i] = resp_view_read(v, step.bucket, step.key);
 		if (step.kind == STEP_UPDATE)
 			resp_view_will_change(v, k);
@@ -219,8 +220,14 @@ static enum resp_progress go_on(struct resp_view *v, const struct resp_op *op)
 enum resp_progress resp_collection_run(struct resp_view *v, struct resp_op *op, const struct coll_call *call,
 				       uint32_t key_count, struct buf *out)
 {
+	return resp_collection_run_at(v, op, call, /* indexes= */ NULL, key_count, out);
+}
+
+enum resp_progress resp_collection_run_at(struct resp_view *v, struct resp_op *op, const struct coll_call *call,
+					  const uint32_t *indexes, uint32_t key_count, struct buf *out)
+{
 	if (!v->command)
-		begin(v, op, call, key_count);
+		begin(v, op, call, indexes, key_count);
 	enum resp_progress progress = go_on(v, op);
 	if (progress == PROGRESS_ENDED) {
 		buf_append_slice(out, buf_slice(&v->command->out));
@@ -235,10 +242,10 @@ bool resp_collection_step(struct resp_view *v, struct resp_op *op, const struct 
 	struct coll_call call = {0};
 	if (!v->command && step->kind == STEP_UPDATE && step->update.action == UPDATE_COLLECTION) {
 		struct slice *argv = coll_operand_decode(step->value, &call);
-		begin(v, op, &call, 1);
+		begin(v, op, &call, /* indexes= */ NULL, 1);
 		v->command->argv = argv;
 	} else if (!v->command && step->kind == STEP_READ && resp_op_command(op, &call)) {
-		begin(v, op, &call, 1);
+		begin(v, op, &call, /* indexes= */ NULL, 1);
 	}
 	if (!v->command)
 		return false;

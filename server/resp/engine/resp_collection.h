@@ -22,9 +22,16 @@
 enum resp_progress resp_collection_run(struct resp_view *v, struct resp_op *op, const struct coll_call *call,
 				       uint32_t key_count, struct buf *out);
 
+/** The same on the keys of the steps at INDEXES. */
+enum resp_progress resp_collection_run_at(struct resp_view *v, struct resp_op *op, const struct coll_call *call,
+					  const uint32_t *indexes, uint32_t key_count, struct buf *out);
+
 /** For resp_view_run: the same for STEP, the next of OP. False if that is no command. */
 bool resp_collection_step(struct resp_view *v, struct resp_op *op, const struct txn_step *step,
 			  enum resp_progress *ret);
+
+/** True between the first call of these and the one that ends the command. */
+static inline bool resp_collection_is_running(const struct resp_view *v) { return v->command != NULL; }
 
 /** Whether the command lacks pages that are not being read; starts the read of one. */
 bool resp_collection_lacks_pages(const struct resp_view *v);

@@ -89,12 +89,12 @@ struct resp_engine {
 	bool running;
 	usec_t slice_end_us;
 	struct ilist requests, groups;
-	struct hmap lines; /* of the groups that others may join, by the hash of their key */
-	struct hmap waits; /* the lines of resp_wait.h, likewise */
-	uint32_t busy;     /* how many pipelines have operations */
-	size_t op_count;   /* the operations of all pipelines */
-	hlc_t instant;     /* the cluster's time at the last operation on a view */
-	bool is_alone;     /* resp_local_is_alone, until the next time */
+	struct hmap lines;             /* of the groups that others may join, by the hash of their key */
+	struct hmap waits, wait_lines; /* the keys and the lines of resp_wait.h */
+	uint32_t busy;                 /* how many pipelines have operations */
+	size_t op_count;               /* the operations of all pipelines */
+	hlc_t instant;                 /* the cluster's time at the last operation on a view */
+	bool is_alone;                 /* resp_local_is_alone, until the next time */
 	usec_t alone_until_us;
 	/* Hints by the hash of a key. A collision costs only time. */
 	uint16_t writers[RESP_WRITER_SLOTS];       /* batches in flight that write it */

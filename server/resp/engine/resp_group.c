@@ -9,10 +9,12 @@
 #include "server/resp/engine/resp_local.h"
 #include "server/resp/engine/resp_request.h"
 #include "server/resp/engine/resp_view.h"
+#include "server/resp/engine/resp_wait.h"
 
 #define RESP_FLUSH_WAIT_US (20 * USEC_PER_MSEC) /* the longest that an attempt lets flushes go first */
-#define RESP_GROUP_WARY    8u /* attempts that wait for each script to end, after one has not ended as usual */
-#define RESP_SPARED_MAX    3u /* commits lost to flushes that do not count as contention */
+#define RESP_GROUP_WARY    8u  /* attempts that wait for each script to end, after one has not ended as usual */
+#define RESP_SPARED_MAX    3u  /* commits lost to flushes that do not count as contention */
+#define RESP_GUESS_LOSSES  32u /* lost attempts after which a view presumes no key */
 
 enum phase { PHASE_BEGIN, PHASE_EXECUTE, PHASE_STARVED, PHASE_DELAYED, PHASE_COMMIT, PHASE_DELETE, PHASE_OVER };
 
@@ -170,6 +172,7 @@ static void reset(struct group *g)
 	resp_view_init(&g->view, g->engine, &g->timer);
 	g->view.workspace = &g->workspace;
 	g->view.local = g->is_local;
+	g->view.presumes = !g->is_local && g->losses < RESP_GUESS_LOSSES;
 	if (g->deleting)
 		resp_deletions_begin(g->deletions);
 	else
@@ -496,6 +499,8 @@ static void lose(struct group *g)
 	static const char text[] = "the keys kept changing or were unavailable, so nothing was changed";
 	const struct msg_result late = {.status = KV_CONFLICT, .message = slice_str(text)};
 	usec_t now_us = resp_engine_now_us(g->engine);
+	if (g->a.conflict && g->a.conflict->is_presumed)
+		resp_wait_doubt(g->engine, g->a.conflict);
 	if (lost_to_backlog(g))
 		g->flushed_us = now_us;
 	else

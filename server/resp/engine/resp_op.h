@@ -20,6 +20,7 @@ struct coll_call;
 struct resp_op;
 struct resp_queue;
 struct resp_view;
+struct resp_waiter;
 
 enum resp_progress {
 	PROGRESS_WAITS,   /* for keys that it has asked the view for, or for resp_group_resume */
@@ -70,6 +71,9 @@ struct resp_op {
 	bool prefers_view; /* which can pause, and notes whether a collection is large */
 	bool computes;     /* it has reads for commands on collections */
 	bool writes;       /* to be set for a program that may; otherwise the steps say */
+	bool is_crowded; /* many others on its key run at the same moment, so it shares their commit whatever it loses */
+	struct resp_waiter
+		*waiter; /* NULL, or that of a program whose view may skip keys (resp_wait_spares_read) */
 
 	/* The owner keeps these up to date during an evaluation. */
 	size_t reply_size;

@@ -9,6 +9,7 @@
 #include "server/resp/engine/resp_deletions.h"
 #include "server/resp/engine/resp_level.h"
 #include "server/resp/engine/resp_request.h"
+#include "server/resp/engine/resp_wait.h"
 
 #define RESP_DELETION_KEPT_SHARE 10u /* the commit validates this fraction of TXN_KEYS_MAX even if it is deleted */
 #define HLC_UNITS_PER_US         (HLC_UNITS_PER_MS / USEC_PER_MSEC + 1)
@@ -195,9 +196,32 @@ static void want(struct resp_view *v, const struct txn_step *step)
 	k->asked = true;
 }
 
+bool resp_view_presume(struct resp_view *v, uint32_t bucket, struct slice key, bool exists, struct version version)
+{
+	if (!v->presumes || v->deletions)
+		return false;
+	struct view_key *k = key_of(v, bucket, key);
+	if (k->asked || k->now.written)
+		return false;
+	if (k->is_presumed)
+		return exists && version_equal(k->version, version);
+	k->is_presumed = true;
+	k->existed = exists;
+	k->version = version;
+	k->asked = k->loaded = !exists;
+	return true;
+}
+
+/** True if the commit has to check what K held. */
+static bool is_condition(const struct view_key *k) { return k->matters || (k->is_presumed && k->existed); }
+
 bool resp_view_want_op(struct resp_view *v, struct resp_op *op)
 {
+	if (op->waiter && resp_collection_is_running(v)) /* its keys are settled */
+		return resp_view_waits(v);
 	for (uint32_t i = 0; i < op->step_count && v->failure.status == KV_OK; i++) {
+		if (op->waiter && resp_wait_spares_read(op->waiter, i, v))
+			continue;
 		const struct txn_step step = op->events->step(op, i);
 		if (!txn_step_is_blind(&step) && (op->events->run || !is_deferred(v, &step)))
 			want(v, &step);
@@ -267,6 +291,8 @@ static void on_read(struct resp_request *r, const struct msg *reply)
 	key->is_deferrable &=
 		!coll_is_root(result->type, result->value); /* the commit may have to move its pages */
 	v->largest_count = MAX(v->largest_count, root_of(result->type, result->value).count);
+	if (key->is_presumed && (result->status != KV_OK || !version_equal(result->version, key->version)))
+		v->outdated = key;
 	key->loaded = true;
 	key->existed = result->status == KV_OK;
 	key->version = result->version;
@@ -559,8 +585,8 @@ static uint64_t endless_ttl(const struct resp_view *v)
  */
 struct txn_step resp_view_step(const struct resp_view *v, const struct view_key *k)
 {
-	struct txn_step step = {STEP_CHECK, k->bucket, k->key, .has_expected = k->matters};
-	if (k->matters && k->existed)
+	struct txn_step step = {STEP_CHECK, k->bucket, k->key, .has_expected = is_condition(k)};
+	if (is_condition(k) && k->existed)
 		step.expected = k->version;
 	if (!k->now.written)
 		return step;
@@ -592,14 +618,15 @@ bool resp_view_commit(struct resp_view *v, struct msg *ret)
 	if (v->failure.status != KV_OK)
 		return false;
 	for (const struct view_key *k = resp_view_next(v, NULL); k; k = resp_view_next(v, k)) {
-		if (!k->matters && !k->now.written)
+		if (!is_condition(k) && !k->now.written)
 			continue;
 		const struct txn_step step = resp_view_step(v, k);
 		buf_append(&v->steps, &step, sizeof step);
 		last = k;
 	}
 	const struct msg_txn txn = resp_steps_of(&v->steps);
-	if (txn.count == 0 || (txn.count == 1 && last && v->strong && txn.steps[0].kind == STEP_CHECK))
+	if (txn.count == 0 ||
+	    (txn.count == 1 && last && v->strong && !last->is_presumed && txn.steps[0].kind == STEP_CHECK))
 		return false;
 	*ret = (struct msg){.opcode = OP_TXN, .id = 1, .request.level = LEVEL_STRONG};
 	/* Marks and backups rely on the lock that a transaction takes on the head of a deletion list. */
@@ -612,6 +639,7 @@ bool resp_view_commit(struct resp_view *v, struct msg *ret)
 	if (status != KV_OK)
 		resp_view_fail(v, status, slice_str(why));
 	ret->request.txn = txn;
+	ret->request.range.keys_only = true;
 	return status == KV_OK;
 }
 

@@ -40,6 +40,7 @@ struct view_key {
 	bool existed;             /* when it was read */
 	bool awaits_flush;        /* core_awaits_flush of what was read */
 	bool matters;             /* a step depended on what was read */
+	bool is_presumed;         /* the commit depends on `existed` and `version`, which no read has told */
 	bool deleted;             /* a step was to delete it */
 	bool read_held;           /* a local view has read a held write, */
 	bool read_unfit;          /* or what resp_view_can_hold refuses */
@@ -52,6 +53,7 @@ struct resp_view {
 	bool hurried;                     /* they are not retried */
 	bool available;                   /* the same; see resp_request */
 	bool local;                       /* the same. It reads held writes too, and resp_local.h commits it */
+	bool presumes;                    /* the same. See resp_view_presume */
 	struct resp_deletions *deletions; /* the same. NULL, or where its deletions go; then it cannot undo */
 	struct workspace *workspace;      /* of its commands on collections; the owner provides and releases it */
 
@@ -62,7 +64,8 @@ struct resp_view {
 	uint32_t largest_count; /* of the items of a collection in pages that it has read */
 	bool returns;           /* see resp_op */
 	struct error failure;
-	const struct view_key *outdated; /* it cannot commit, since the pages of this root are gone, */
+	const struct view_key
+		*outdated; /* it cannot commit, since this key was presumed wrongly or its pages are gone, */
 	usec_t retry_us;   /* or since the root is full: then the next view should wait until this time */
 	bool met_flush;    /* the commit of one key was refused only because its root has been flushed */
 	bool lacks_memory; /* it cannot go on, since its workspace was refused */
@@ -111,6 +114,13 @@ void resp_view_fail(struct resp_view *v, enum kv_status status, struct slice mes
 
 /** Asks for the keys on which the steps of OP depend. Returns resp_view_waits. */
 bool resp_view_want_op(struct resp_view *v, struct resp_op *op);
+
+/**
+ * Saves the read of KEY by a guess, which the commit checks. An absent key then counts as read. One that EXISTS, at VERSION, is
+ * still read if somebody wants it. False if the view does not take the guess, as when it has asked for the key.
+ */
+MUST_USE bool resp_view_presume(struct resp_view *v, uint32_t bucket, struct slice key, bool exists,
+				struct version version);
 
 /** True if nothing may be evaluated: keys are yet to be read, or the view has failed. */
 bool resp_view_waits(const struct resp_view *v);

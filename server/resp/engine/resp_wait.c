@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/resp/engine/resp_wait.h"
 
+#include "base/cover.h"
 #include "base/mutant.h"
 #include "proto/retry.h"
 #include "replication/model/version.h"
@@ -13,29 +14,45 @@
 #define RESP_WAIT_LOSSES       2u                 /* lost races after which a waiter claims the next turn */
 #define RESP_HEAD_START_US     (20 * USEC_PER_MSEC) /* others give that waiter this time, plus some round trips */
 #define RESP_HEAD_START_LAPSES 4u                   /* times that an unused head start is doubled */
+#define RESP_WAIT_KEEP_US      (RESP_WAIT_PARK_MS * USEC_PER_MSEC) /* that a line of many stays without waiters */
 
 struct wait_place {
 	struct ilink link;
-	struct wait_line *line;
+	struct wait_line *line; /* NULL until the waiter has joined */
 	struct resp_waiter *waiter;
 	struct version seen; /* an attempt began after the key had this */
+	bool is_skipped;     /* by the present evaluation */
 };
 
-/** It outlives its waiters until its WAIT returns, so that the next one can use that. */
-struct wait_line {
+/** It has at least one line. */
+struct wait_key {
 	struct hmap_node node;
 	struct resp_engine *engine;
 	uint32_t bucket;
-	struct slice key;             /* its bytes follow the struct */
-	uint64_t group;               /* of its waiters */
-	struct ilist takers, readers; /* of places, oldest first */
+	struct slice key; /* its bytes follow the struct */
+	struct ilist lines;
+	uint32_t line_count;
 	struct resp_request *poll;
 	usec_t failing_us; /* since when polls have failed; 0 if the last did not */
-	struct resp_timer timer;
 
-	struct version polled;  /* of the last response, which may be that of a deletion */
-	struct version version; /* of the key's value; none if it is absent, except for a group */
+	struct version polled; /* of the last response, which may be that of a deletion */
+	bool has_response, exists;
+	bool is_current; /* nothing speaks against that response */
 	enum value_type type;
+};
+
+/** It outlives its waiters until the WAIT of its key returns, so that the next one can use that. */
+struct wait_line {
+	struct hmap_node node;
+	struct ilink link;
+	struct wait_key *key;
+	uint64_t group;               /* of its waiters */
+	struct ilist takers, readers; /* of places, oldest first */
+	struct resp_timer timer;
+	usec_t kept_us; /* it stays until then in any case */
+
+	struct version quiet; /* in this version, the key has nothing for `question` */
+	uint64_t question;
 	struct version drained; /* a taker found nothing after the key had this */
 	uint32_t awake, credit; /* takers that it has woken, and how many it may */
 	usec_t yields_us;       /* the end of another shard's head start; 0: none has begun */
@@ -43,6 +60,20 @@ struct wait_line {
 	uint64_t owner;         /* of its claim */
 	const struct resp_waiter *claimer;
 };
+
+/** Of the key's value; none if it is absent, except for a GROUP. */
+static struct version version_for(const struct wait_key *key, uint64_t group)
+{
+	return key && key->has_response && (key->exists || group != 0) ? key->polled : VERSION_NONE;
+}
+
+static struct version version_of(const struct wait_line *line) { return version_for(line->key, line->group); }
+
+static struct wait_line *next_line(const struct wait_key *key, const struct wait_line *after)
+{
+	struct ilink *link = after ? ilist_next(&key->lines, &after->link) : ilist_first(&key->lines);
+	return link ? container_of(link, struct wait_line, link) : NULL;
+}
 
 static struct wait_place *next_place(const struct ilist *list, const struct wait_place *after)
 {
@@ -58,7 +89,6 @@ static void wake(struct wait_place *place)
 	KV_ASSERT(!w->is_awake);
 	w->is_awake = true;
 	w->waker = place;
-	place->seen = place->line->version;
 	place->line->awake += w->takes;
 	resp_timer_set(w->engine, &w->timer, 0);
 }
@@ -67,15 +97,15 @@ static void wake(struct wait_place *place)
 static bool has_news(const struct wait_place *place)
 {
 	const struct resp_waiter *w = place->waiter;
-	return !w->is_awake && version_less(place->seen, place->line->version) &&
-	       (w->type == place->line->type || !w->has_tried || w->group != 0);
+	return !w->is_awake && version_less(place->seen, version_of(place->line)) &&
+	       (w->type == place->line->key->type || !w->has_tried || w->group != 0);
 }
 
 /** True, with the timer set, while an older taker elsewhere has its head start over W. */
 static bool yields(struct wait_line *line, const struct resp_waiter *w)
 {
-	struct resp_engine *e = line->engine;
-	if (!resp_claims_has_turn(e, line->node.hash, w->since, line->owner)) {
+	struct resp_engine *e = line->key->engine;
+	if (!resp_claims_has_turn(e, line->key->node.hash, w->since, line->owner)) {
 		line->lapses = 0;
 		return false;
 	}
@@ -91,8 +121,8 @@ static bool yields(struct wait_line *line, const struct resp_waiter *w)
 static void wake_takers(struct resp_timer *timer)
 {
 	struct wait_line *line = container_of(timer, struct wait_line, timer);
-	if (!version_less(line->drained, line->version)) {
-		if (line->yields_us != 0 && resp_engine_now_us(line->engine) >= line->yields_us)
+	if (!version_less(line->drained, version_of(line))) {
+		if (line->yields_us != 0 && resp_engine_now_us(line->key->engine) >= line->yields_us)
 			line->lapses = MIN(line->lapses + 1, RESP_HEAD_START_LAPSES);
 		line->yields_us = 0;
 		line->credit = 1;
@@ -121,7 +151,8 @@ static void wake_all(struct ilist *places, bool is_forced)
 static void claim_turn(struct wait_line *line, const struct resp_waiter *w)
 {
 	line->claimer = w;
-	resp_claims_announce_turn(line->engine, line->owner, line->bucket, line->key, w ? w->since : 0);
+	resp_claims_announce_turn(line->key->engine, line->owner, line->key->bucket, line->key->key,
+				  w ? w->since : 0);
 }
 
 static void count_loss(struct wait_line *line, struct resp_waiter *w)
@@ -130,141 +161,274 @@ static void count_loss(struct wait_line *line, struct resp_waiter *w)
 		claim_turn(line, w);
 }
 
+static bool has_waiters(const struct wait_line *line)
+{
+	return !ilist_is_empty(&line->takers) || !ilist_is_empty(&line->readers);
+}
+
 static void line_free(struct wait_line *line)
 {
-	KV_ASSERT(ilist_is_empty(&line->takers) && ilist_is_empty(&line->readers) && line->awake == 0);
-	resp_request_cancel(line->poll);
-	resp_timer_set(line->engine, &line->timer, USEC_NEVER);
-	hmap_remove(&line->engine->waits, &line->node);
-	budget_give(line->engine->budget, sizeof *line + sizeof(struct resp_request) + line->key.size);
+	struct resp_engine *e = line->key->engine;
+	KV_ASSERT(!has_waiters(line) && line->awake == 0);
+	resp_timer_set(e, &line->timer, USEC_NEVER);
+	hmap_remove(&e->wait_lines, &line->node);
+	ilist_remove(&line->link);
+	line->key->line_count--;
+	budget_give(e->budget, sizeof *line);
 	free(line);
+}
+
+/* ---- Keys ---- */
+
+static void key_free(struct wait_key *key)
+{
+	for (struct wait_line *line; (line = next_line(key, NULL));)
+		line_free(line);
+	resp_request_cancel(key->poll);
+	hmap_remove(&key->engine->waits, &key->node);
+	budget_give(key->engine->budget, sizeof *key + sizeof(struct resp_request) + key->key.size);
+	free(key);
 }
 
 void resp_wait_free_all(struct resp_engine *e)
 {
 	for (struct hmap_node *node = hmap_first(&e->waits), *next; node; node = next) {
 		next = hmap_next(&e->waits, node);
-		line_free(container_of(node, struct wait_line, node));
+		key_free(container_of(node, struct wait_key, node));
 	}
 	hmap_release(&e->waits);
+	hmap_release(&e->wait_lines);
 }
 
 static bool build_poll(struct resp_request *r, struct msg *m)
 {
-	const struct wait_line *line = r->owner;
-	m->request = (struct msg_request){.bucket = line->bucket,
-					  .key = line->key,
+	const struct wait_key *key = r->owner;
+	m->request = (struct msg_request){.bucket = key->bucket,
+					  .key = key->key,
 					  .has_expected = true,
-					  .expected = line->polled,
+					  .expected = key->polled,
 					  .deadline_ms = RESP_WAIT_PARK_MS,
 					  .range.keys_only = true};
 	return true;
 }
 
-static void start_poll(struct wait_line *line);
+static void start_poll(struct wait_key *key);
 
-static void take_failure(struct wait_line *line, enum kv_status status)
+static void take_failure(struct wait_key *key, enum kv_status status)
 {
-	usec_t now_us = resp_engine_now_us(line->engine);
+	usec_t now_us = resp_engine_now_us(key->engine);
 	bool passes = status == KV_DEADLINE || retry_answer(RETRY_READ, status, /* in_doubt= */ false);
-	line->failing_us = line->failing_us != 0 ? line->failing_us : now_us;
-	resp_request_postpone(line->poll, RESP_WAIT_PAUSE_US);
-	if (passes && now_us - line->failing_us < RESP_WAIT_BLIND_US)
+	key->is_current = false;
+	key->failing_us = key->failing_us != 0 ? key->failing_us : now_us;
+	resp_request_postpone(key->poll, RESP_WAIT_PAUSE_US);
+	if (passes && now_us - key->failing_us < RESP_WAIT_BLIND_US)
 		return;
-	line->failing_us = now_us;
-	wake_all(&line->takers, /* is_forced= */ true);
-	wake_all(&line->readers, /* is_forced= */ true);
+	key->failing_us = now_us;
+	for (struct wait_line *line = NULL; (line = next_line(key, line));) {
+		wake_all(&line->takers, /* is_forced= */ true);
+		wake_all(&line->readers, /* is_forced= */ true);
+	}
+}
+
+static void take_response(struct wait_key *key, const struct msg_result *result)
+{
+	/* An item that came and went unseen wakes nobody, but the oldest taker has lost it. */
+	bool was_missed = result->status == KV_NOT_FOUND && !key->exists && key->polled.hlc != 0 &&
+			  version_less(key->polled, result->version);
+	key->failing_us = 0;
+	key->polled = result->version;
+	key->has_response = key->is_current = true;
+	key->exists = result->status == KV_OK;
+	key->type = result->type;
+	for (struct wait_line *line = NULL; (line = next_line(key, line));) {
+		if (was_missed && !ilist_is_empty(&line->takers))
+			count_loss(line, next_place(&line->takers, NULL)->waiter);
+		if (line->claimer)
+			claim_turn(line, line->claimer);
+		if (line->group != 0 && !key->exists) /* an expiry makes no new version */
+			wake_all(&line->takers, /* is_forced= */ true);
+		wake_all(&line->readers, /* is_forced= */ false);
+		wake_takers(&line->timer);
+	}
 }
 
 static void on_poll(struct resp_request *r, const struct msg *reply)
 {
-	struct wait_line *line = r->owner;
-	const struct msg_result *result = &reply->result;
-	line->poll = NULL;
-	if (ilist_is_empty(&line->takers) && ilist_is_empty(&line->readers)) {
-		line_free(line);
+	struct wait_key *key = r->owner;
+	usec_t now_us = resp_engine_now_us(key->engine);
+	key->poll = NULL;
+	for (struct wait_line *line = next_line(key, NULL), *next; line; line = next) {
+		next = next_line(key, line);
+		if (!has_waiters(line) && now_us >= line->kept_us)
+			line_free(line);
+	}
+	if (key->line_count == 0) {
+		key_free(key);
 		return;
 	}
-	start_poll(line);
-	if (status_class(result->status) != STATUS_DONE) {
-		take_failure(line, result->status);
-		return;
-	}
-	line->failing_us = 0;
-	/* An item that came and went unseen wakes nobody, but the oldest taker has lost it. */
-	if (result->status == KV_NOT_FOUND && version_is_none(line->version) && line->polled.hlc != 0 &&
-	    version_less(line->polled, result->version) && !ilist_is_empty(&line->takers))
-		count_loss(line, next_place(&line->takers, NULL)->waiter);
-	line->polled = result->version;
-	line->version = result->status == KV_OK || line->group != 0 ? result->version : (struct version){0};
-	line->type = result->type;
-	if (line->claimer)
-		claim_turn(line, line->claimer);
-	if (line->group != 0 && result->status == KV_NOT_FOUND) /* an expiry makes no new version */
-		wake_all(&line->takers, /* is_forced= */ true);
-	wake_all(&line->readers, /* is_forced= */ false);
-	wake_takers(&line->timer);
+	start_poll(key);
+	if (status_class(reply->result.status) == STATUS_DONE)
+		take_response(key, &reply->result);
+	else
+		take_failure(key, reply->result.status);
 }
 
-static void start_poll(struct wait_line *line)
+static void start_poll(struct wait_key *key)
 {
 	static const struct resp_request_events events = {.build = build_poll, .done = on_poll};
-	line->poll = resp_request_start(line->engine, OP_WAIT, &events, line);
-	line->poll->retries = RETRIES_NONE;
+	key->poll = resp_request_start(key->engine, OP_WAIT, &events, key);
+	key->poll->retries = RETRIES_NONE;
 }
 
-static struct wait_line *find_line(struct resp_engine *e, const struct txn_step *step, uint64_t group)
+static struct wait_key *find_key(const struct resp_engine *e, uint32_t bucket, struct slice name)
 {
-	for (struct hmap_node *node = hmap_first_same(&e->waits, resp_key_hash(step->bucket, step->key)); node;
+	for (struct hmap_node *node = hmap_first_same(&e->waits, resp_key_hash(bucket, name)); node;
 	     node = hmap_next_same(node)) {
-		struct wait_line *line = container_of(node, struct wait_line, node);
-		if (line->bucket == step->bucket && line->group == group && slice_equal(line->key, step->key))
-			return line;
+		struct wait_key *key = container_of(node, struct wait_key, node);
+		if (key->bucket == bucket && slice_equal(key->key, name))
+			return key;
 	}
 	return NULL;
 }
 
-static struct wait_line *line_of(struct resp_engine *e, const struct txn_step *step, uint64_t group)
+/** NULL if nobody waits for key number INDEX of W. */
+static struct wait_key *key_at(const struct resp_waiter *w, uint32_t index)
 {
-	struct wait_line *line = find_line(e, step, group);
+	if (w->places[index].line)
+		return w->places[index].line->key;
+	const struct txn_step step = w->op->events->step(w->op, index);
+	return find_key(w->engine, step.bucket, step.key);
+}
+
+/** KEY may be NULL. */
+static struct wait_line *find_line(const struct wait_key *key, uint64_t group)
+{
+	struct hmap_node *node = key ? hmap_first_same(&key->engine->wait_lines, key->node.hash ^ group) : NULL;
+	while (node && container_of(node, struct wait_line, node)->key != key)
+		node = hmap_next_same(node);
+	return node ? container_of(node, struct wait_line, node) : NULL;
+}
+
+static struct wait_key *key_new(struct resp_engine *e, const struct txn_step *step)
+{
+	struct wait_key *key = xmalloc(sizeof *key + step->key.size);
+	*key = (struct wait_key){.engine = e,
+				 .bucket = step->bucket,
+				 .key = slice_of(memcpy(key + 1, step->key.data, step->key.size), step->key.size),
+				 .polled.id = 1}; /* with none, a WAIT ignores deletions */
+	budget_take_always(e->budget, sizeof *key + sizeof(struct resp_request) + key->key.size);
+	ilist_init(&key->lines);
+	hmap_add(&e->waits, &key->node, resp_key_hash(step->bucket, step->key));
+	start_poll(key);
+	return key;
+}
+
+/** For key number INDEX of W. */
+static struct wait_line *line_of(struct resp_waiter *w, uint32_t index)
+{
+	struct resp_engine *e = w->engine;
+	const struct txn_step step = w->op->events->step(w->op, index);
+	struct wait_key *key = find_key(e, step.bucket, step.key);
+	struct wait_line *line = find_line(key, w->group);
 	if (line)
 		return line;
-	line = xmalloc(sizeof *line + step->key.size);
-	*line = (struct wait_line){
-		.engine = e,
-		.bucket = step->bucket,
-		.key = slice_of(memcpy(line + 1, step->key.data, step->key.size), step->key.size),
-		.group = group,
-		.timer.run = wake_takers,
-		.polled.id = 1, /* with none, a WAIT ignores deletions */
-		.credit = 1,
-		.owner = rng_next(&e->rng) | 1};
-	budget_take_always(e->budget, sizeof *line + sizeof(struct resp_request) + line->key.size);
+	line = xmalloc(sizeof *line);
+	*line = (struct wait_line){.key = key ? key : key_new(e, &step),
+				   .group = w->group,
+				   .timer.run = wake_takers,
+				   .credit = 1,
+				   .owner = rng_next(&e->rng) | 1};
+	budget_take_always(e->budget, sizeof *line);
 	ilist_init(&line->takers);
 	ilist_init(&line->readers);
-	hmap_add(&e->waits, &line->node, resp_key_hash(step->bucket, step->key));
-	start_poll(line);
+	ilist_push_back(&line->key->lines, &line->link);
+	line->key->line_count++;
+	hmap_add(&e->wait_lines, &line->node, line->key->node.hash ^ w->group);
 	return line;
 }
 
+/* ---- Sparing reads ---- */
+
+bool resp_wait_spares_read(struct resp_waiter *w, uint32_t index, struct resp_view *v)
+{
+	if (index >= w->key_count)
+		return false;
+	const struct wait_key *key = key_at(w, index);
+	w->places[index].is_skipped = false;
+	if (!key || !key->is_current)
+		return false;
+	if (!key->exists)
+		return COVER_IF(resp_view_presume(v, key->bucket, key->key, /* exists= */ false, key->polled),
+				port_presumed_absent);
+	const struct wait_line *line = w->questions && w->questions[index] != 0 ? find_line(key, w->group) : NULL;
+	w->places[index].is_skipped = line && line->question == w->questions[index] &&
+				      !version_less(line->quiet, key->polled) &&
+				      resp_view_presume(v, key->bucket, key->key, /* exists= */ true, line->quiet);
+	return w->places[index].is_skipped;
+}
+
+bool resp_wait_skips(const struct resp_waiter *w, uint32_t index)
+{
+	KV_ASSERT(index < w->key_count);
+	return w->places[index].is_skipped;
+}
+
+void resp_wait_note_quiet(struct resp_waiter *w, const struct view_key *k, uint64_t question)
+{
+	struct wait_line *line = find_line(find_key(w->engine, k->bucket, k->key), w->group);
+	if (!line || !k->now.exists || k->now.written || k->now.type != w->type)
+		return;
+	line->quiet = k->version;
+	line->question = question;
+}
+
+void resp_wait_doubt(struct resp_engine *e, const struct view_key *k)
+{
+	struct wait_key *key = find_key(e, k->bucket, k->key);
+	if (key)
+		key->is_current = false;
+}
+
 /* ---- Waiters ---- */
+
+bool resp_wait_is_crowded(const struct resp_waiter *w)
+{
+	const struct wait_key *key = w->group != 0 ? key_at(w, 0) : NULL;
+	return key && key->line_count >= RESP_WAIT_MANY;
+}
+
+/** An attempt looks at all keys, so none needs to wake W again for the version that it has now. */
+static void begin_attempt(struct resp_waiter *w)
+{
+	for (uint32_t i = 0; i < w->key_count; i++)
+		w->places[i].seen = version_for(key_at(w, i), w->group);
+}
 
 static void on_timer(struct resp_timer *timer)
 {
 	struct resp_waiter *w = container_of(timer, struct resp_waiter, timer);
 	w->is_awake |= !w->has_tried;
+	if (w->is_awake)
+		begin_attempt(w);
 	(w->is_awake ? w->events->attempt : w->events->expired)(w);
+}
+
+/** The next command of its client will want the same lines, even if a WAIT returns in between. */
+static void keep_lines(struct resp_waiter *w)
+{
+	usec_t kept_us = resp_engine_now_us(w->engine) + RESP_WAIT_KEEP_US;
+	for (uint32_t i = 0; i < w->key_count; i++)
+		(w->places[i].line ? w->places[i].line : line_of(w, i))->kept_us = kept_us;
 }
 
 static void join_lines(struct resp_waiter *w)
 {
-	w->places = xcalloc(w->key_count, sizeof *w->places);
-	for (uint32_t i = 0; i < w->key_count; i++) {
-		const struct txn_step step = w->op->events->step(w->op, i);
-		struct wait_line *line = line_of(w->engine, &step, w->group);
-		w->places[i] = (struct wait_place){.line = line, .waiter = w};
+	for (uint32_t i = 0; !w->has_joined && i < w->key_count; i++) {
+		struct wait_line *line = w->places[i].line = line_of(w, i);
+		w->places[i].waiter = w;
 		ilist_push_back(w->takes ? &line->takers : &line->readers, &w->places[i].link);
 	}
+	w->has_joined = true;
 }
 
 /** Its keys may have changed while it was awake. */
@@ -272,14 +436,22 @@ static void fall_asleep(struct resp_waiter *w)
 {
 	w->is_awake = false;
 	resp_timer_set(w->engine, &w->timer, w->deadline_us);
-	if (!w->places)
-		join_lines(w);
 	for (struct wait_place *p = w->places; p != w->places + w->key_count; p++) {
 		if (w->takes)
 			resp_timer_set(w->engine, &p->line->timer, 0);
 		else if (has_news(p) && resp_engine_now_us(w->engine) < w->deadline_us)
 			wake(p);
 	}
+}
+
+/** True if W has to let older takers of key number INDEX go first. */
+static bool must_queue(struct resp_waiter *w, uint32_t index)
+{
+	const struct txn_step step = w->op->events->step(w->op, index);
+	const struct wait_line *line = find_line(find_key(w->engine, step.bucket, step.key), w->group);
+	const struct ilink *last = line ? ilist_last(&line->takers) : NULL;
+	return (last && !container_of(last, const struct wait_place, link)->waiter->is_awake) ||
+	       resp_claims_has_turn(w->engine, resp_key_hash(step.bucket, step.key), w->since, /* owner= */ 0);
 }
 
 bool resp_wait_begin(struct resp_engine *e, struct resp_waiter *w)
@@ -289,17 +461,19 @@ bool resp_wait_begin(struct resp_engine *e, struct resp_waiter *w)
 	w->timer.run = on_timer;
 	w->since = e->host->clock(e);
 	w->is_awake = true;
+	w->places = xcalloc(w->key_count, sizeof *w->places);
+	/* Such a waiter needs its lines even if it never gets to sleep. */
+	if (w->questions || resp_wait_is_crowded(w))
+		keep_lines(w);
 	bool may_queue = w->takes && (w->group == 0 || w->key_count == 1); /* another key may lack the group */
 	for (uint32_t i = 0; may_queue && i < w->key_count; i++) {
-		const struct txn_step step = w->op->events->step(w->op, i);
-		const struct wait_line *line = find_line(e, &step, w->group);
-		const struct ilink *last = line ? ilist_last(&line->takers) : NULL;
-		if ((last && !container_of(last, const struct wait_place, link)->waiter->is_awake) ||
-		    resp_claims_has_turn(e, resp_key_hash(step.bucket, step.key), w->since, /* owner= */ 0)) {
+		if (must_queue(w, i)) {
+			join_lines(w);
 			fall_asleep(w);
 			return false;
 		}
 	}
+	begin_attempt(w);
 	return true;
 }
 
@@ -308,13 +482,16 @@ void resp_wait_again(struct resp_waiter *w)
 	KV_ASSERT(w->is_awake);
 	struct wait_place *waker = TAKE_PTR(w->waker);
 	w->has_tried = true;
+	join_lines(w);
+	for (struct wait_place *p = w->places; w->takes && p != w->places + w->key_count; p++) {
+		if (w->type == p->line->key->type)
+			p->line->drained =
+				version_max(p->line->drained, MUTANT(portwake) ? version_of(p->line) : p->seen);
+	}
 	if (waker && w->takes) {
-		struct wait_line *line = waker->line;
-		line->awake--;
-		line->credit = 1;
-		if (w->type == line->type)
-			line->drained = version_max(line->drained, MUTANT(portwake) ? line->version : waker->seen);
-		count_loss(line, w);
+		waker->line->awake--;
+		waker->line->credit = 1;
+		count_loss(waker->line, w);
 	}
 	fall_asleep(w);
 	if (resp_engine_now_us(w->engine) >= w->deadline_us) { /* before its lines can wake it */
@@ -334,10 +511,13 @@ void resp_wait_end(struct resp_waiter *w)
 		line->credit = MIN(line->credit + 1, RESP_GROUP_PROGRAMS);
 		resp_timer_set(w->engine, &line->timer, 0);
 	}
-	for (uint32_t i = 0; w->places && i < w->key_count; i++) {
+	if (w->has_joined && (w->key_count >= RESP_WAIT_MANY || resp_wait_is_crowded(w)))
+		keep_lines(w);
+	for (uint32_t i = 0; w->has_joined && i < w->key_count; i++) {
 		ilist_remove(&w->places[i].link);
 		if (w->places[i].line->claimer == w)
 			claim_turn(w->places[i].line, NULL);
 	}
+	w->has_joined = false;
 	free(TAKE_PTR(w->places));
 }

@@ -3,8 +3,8 @@
  * Waiting for items: when a blocking command is to try again.
  *
  * A waiter holds nothing in the cluster. It takes its item by an ordinary operation, so no item goes to two clients, and a
- * waiter that is gone takes none. The waiters of a shard on one key form a line, with one WAIT (replication/feed/wait.h) that
- * names the last version seen. Any later write answers it, so no wake-up is missed.
+ * waiter that is gone takes none. The waiters of a shard on one key form a line. The key has one WAIT (replication/feed/wait.h),
+ * which names the last version seen. Any later write answers it, so no wake-up is missed.
  *
  * A version wakes all readers, but only the oldest taker. Each taker that is served wakes two more, and one that finds nothing
  * ends that. So one item wakes at most three takers on a shard.
@@ -13,7 +13,11 @@
  * (resp_claims.h), and younger ones give it a head start. A newcomer does not overtake those that wait.
  *
  * Each consumer group of a stream gets every entry, so it has a line of its own. Its takers claim no turns, because acknowledgements
- * and other groups wake them in vain. The end of the stream wakes them too, since it ends their group.
+ * and other groups wake them in vain. The end of the stream wakes them too, since it ends their group. The lines of a key wake at the
+ * same moment, so their takers share a commit (resp_group.h).
+ *
+ * An attempt on many keys reads only those that have changed. Its view presumes the others to be as their WAITs last saw them: absent,
+ * or at a version in which an earlier attempt found nothing. The commit checks that like any read, so a late WAIT costs only a conflict.
  *
  * The owner provides the memory of a waiter. Events come from timers, and may run a pipeline.
  */
@@ -22,7 +26,10 @@
 
 #include "server/resp/engine/resp_op.h"
 
+#define RESP_WAIT_MANY 8u /* keys of a waiter, or groups on a key, from which they get the treatment above */
+
 struct resp_waiter;
+struct view_key;
 
 struct resp_waiter_events {
 	/* The owner runs its operation, and then calls resp_wait_again or resp_wait_end. No other event comes meanwhile. */
@@ -40,6 +47,8 @@ struct resp_waiter {
 	bool takes;           /* otherwise it only reads */
 	uint64_t group;       /* a hash of its consumer group; 0: none */
 	usec_t deadline_us;   /* or USEC_NEVER */
+	/* NULL, or for each key a hash of what it asks of a value that may have nothing for it. 0: the value is needed. */
+	const uint64_t *questions;
 
 	/* read-only */
 	bool has_tried;
@@ -48,8 +57,9 @@ struct resp_waiter {
 	/* private */
 	struct resp_engine *engine;
 	struct resp_timer timer;
-	struct wait_place *places; /* one for each key; NULL until it has to wait */
+	struct wait_place *places; /* one for each key */
 	struct wait_place *waker;  /* whose line has woken it */
+	bool has_joined;           /* its lines */
 	hlc_t since;
 	uint32_t losses;
 };
@@ -62,6 +72,23 @@ void resp_wait_again(struct resp_waiter *w);
 
 /** At any time. No further event comes. */
 void resp_wait_end(struct resp_waiter *w);
+
+/** True if so many groups wait for its first key that its operation should be `is_crowded`. */
+bool resp_wait_is_crowded(const struct resp_waiter *w);
+
+/* ---- For an operation whose `waiter` is set ---- */
+
+/** For resp_view_want_op: true if the view has presumed key number INDEX, which therefore needs no read. */
+bool resp_wait_spares_read(struct resp_waiter *w, uint32_t index, struct resp_view *v);
+
+/** True if that key exists and has nothing for W. The view then lacks its value, so the evaluation has to leave it out. */
+bool resp_wait_skips(const struct resp_waiter *w, uint32_t index);
+
+/** The evaluation has found nothing for QUESTION in K. Does nothing unless K is as it was read. */
+void resp_wait_note_quiet(struct resp_waiter *w, const struct view_key *k, uint64_t question);
+
+/** A commit has found K changed. It is not presumed again until its WAIT returns. */
+void resp_wait_doubt(struct resp_engine *e, const struct view_key *k);
 
 /** For resp_engine_release. */
 void resp_wait_free_all(struct resp_engine *e);

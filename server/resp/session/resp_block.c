@@ -30,11 +30,15 @@ void resp_block_free(struct resp_block *block)
 
 bool resp_block_has_waited(const struct resp_call *call) { return call->block && call->block->waiter.has_tried; }
 
-/** False, with the call failed, if it must not wait or take anything any more. */
-static bool may_go_on(struct resp_call *call)
+/**
+ * False, with the call failed, if it must not wait or take anything any more. The event loop soon sees the end of a connection that
+ * it reads, so there only a call that ATTEMPTS now has to ask the kernel.
+ */
+static bool may_go_on(struct resp_call *call, bool attempts)
 {
 	struct resp_session *s = call->session;
-	bool is_gone = !resp_session_is_open(s) || conn_has_hung_up(s->conn);
+	bool is_gone = !resp_session_is_open(s) ||
+		       ((attempts || !s->conn->reading || s->conn->input_ended) && conn_has_hung_up(s->conn));
 	if (!is_gone && !s->shard->draining && !s->shard->stranded)
 		return resp_gate_require(call, PERMIT_USER) && resp_gate_permits(call);
 	if (s->shard->stranded)
@@ -60,18 +64,24 @@ static void on_check(void *data)
 	if (b->was_gone && resp_session_is_open(b->call->session))
 		conn_close(c);
 	b->was_gone = b->waiter.is_awake && resp_session_is_open(b->call->session) && conn_has_hung_up(c);
-	if (b->waiter.is_awake || may_go_on(b->call))
+	if (b->waiter.is_awake || may_go_on(b->call, /* attempts= */ false))
 		check_later(b);
 	else
 		resp_call_resume(b->call);
+}
+
+static void submit(struct resp_block *b)
+{
+	b->call->op.is_crowded = resp_wait_is_crowded(&b->waiter);
+	resp_steps_submit(b->call);
 }
 
 static void on_attempt(struct resp_waiter *w)
 {
 	struct resp_call *call = block_of(w)->call;
 	resp_op_rewind(&call->op);
-	if (may_go_on(call)) {
-		resp_steps_submit(call);
+	if (may_go_on(call, /* attempts= */ true)) {
+		submit(block_of(w));
 		resp_pipeline_wake(&call->session->pipeline);
 	}
 	resp_call_resume(call);
@@ -95,7 +105,7 @@ void resp_block_attempted(struct resp_call *call, bool changed)
 }
 
 void resp_block_start(struct resp_call *call, uint32_t key_count, enum value_type type, uint64_t group,
-		      uint64_t timeout_ms)
+		      const uint64_t *questions, uint64_t timeout_ms)
 {
 	static const struct resp_waiter_events events = {.attempt = on_attempt, .expired = on_expired};
 	struct resp_session *s = call->session;
@@ -112,13 +122,15 @@ void resp_block_start(struct resp_call *call, uint32_t key_count, enum value_typ
 			   .key_count = key_count,
 			   .type = type,
 			   .group = group,
+			   .questions = key_count >= RESP_WAIT_MANY ? questions : NULL,
 			   .takes = call->command->flags & RESP_WRITE,
 			   .deadline_us = is_endless ? USEC_NEVER : clock_mono_us() + timeout_ms * USEC_PER_MSEC}};
+	call->op.waiter = key_count >= RESP_WAIT_MANY ? &b->waiter : NULL;
 	loop_timer_init(&b->check, &s->shard->loop, on_check, b);
 	conn_await_end(s->conn, true);
 	check_later(b);
 	if (resp_wait_begin(&s->shared->engine, &b->waiter))
-		resp_steps_submit(call);
+		submit(b);
 	else
 		suspend(b);
 }

@@ -14,10 +14,11 @@
 
 /**
  * Runs CALL, which is described, until it finds a value of TYPE in one of its first KEY_COUNT keys. A TIMEOUT_MS of 0 is for
- * ever. Does nothing if the call has failed or is queued. Its plan's `committed` is resp_block_attempted. GROUP is as in resp_waiter.
+ * ever. Does nothing if the call has failed or is queued. Its plan's `committed` is resp_block_attempted.
+ * GROUP and QUESTIONS are as in resp_waiter. With many keys, the operation gets a `waiter`.
  */
 void resp_block_start(struct resp_call *call, uint32_t key_count, enum value_type type, uint64_t group,
-		      uint64_t timeout_ms);
+		      const uint64_t *questions, uint64_t timeout_ms);
 void resp_block_attempted(struct resp_call *call, bool changed);
 
 /** True if an earlier attempt has found nothing. A key of another type is then no error, but as good as absent. */

@@ -10,6 +10,7 @@
 
 #include "collection/operand.h"
 #include "collection/stream.h"
+#include "server/resp/engine/resp_view.h"
 #include "server/resp/engine/resp_wait.h"
 #include "tests/sim/faults/faults.h"
 #include "tests/sim/port/clients.h"
@@ -45,6 +46,7 @@ struct consumer {
 	struct buf operand, reply;
 	struct resp_op op;
 	struct resp_waiter waiter;
+	uint64_t question; /* 0 unless it waits as if for many streams */
 };
 
 struct run {
@@ -55,7 +57,7 @@ struct run {
 	bool works;
 };
 
-static uint64_t handed_out[DO_CLAIM_ALL + 1], woken;
+static uint64_t handed_out[DO_CLAIM_ALL + 1], woken, skipped;
 
 /* --- replies --- */
 
@@ -149,12 +151,37 @@ static void done(struct resp_op *op, const struct msg_result *failure)
 
 static const struct resp_op_events op_events = {.step = step, .take = take, .rewind = rewind_command, .done = done};
 
+static enum resp_progress read_if_changed(struct resp_op *op, struct resp_view *view)
+{
+	struct consumer *c = container_of(op, struct consumer, op);
+	if (resp_view_want_op(view, op))
+		return PROGRESS_WAITS;
+	if (resp_wait_skips(&c->waiter, 0)) {
+		skipped++;
+		buf_append_str(&c->reply, "*-1\r\n");
+		return PROGRESS_ENDED;
+	}
+	enum resp_progress progress = resp_view_run(view, op);
+	if (progress == PROGRESS_ENDED && c->reply.data[0] != '-')
+		resp_wait_note_quiet(&c->waiter, resp_view_read(view, SIM_TXN_BUCKET, step(op, 0).key),
+				     c->question);
+	return progress;
+}
+
+static const struct resp_op_events skipping_events = {
+	.step = step, .take = take, .rewind = rewind_command, .done = done, .run = read_if_changed};
+
 static void attempt(struct resp_waiter *waiter)
 {
 	struct consumer *c = container_of(waiter, struct consumer, waiter);
 	struct resp_pipeline *p = &c->client->pipeline;
 	buf_clear(&c->reply);
 	c->op = (struct resp_op){.events = &op_events, .step_count = 1, .strong = true};
+	if (c->question != 0) {
+		c->op.events = &skipping_events;
+		c->op.waiter = waiter;
+	}
+	c->op.is_crowded = c->waits && c->number % 3 == 0;
 	resp_level_refresh(&c->op.policy, p->engine->core, SIM_TXN_BUCKET);
 	resp_pipeline_submit(p, &c->op);
 	resp_pipeline_wake(p);
@@ -210,6 +237,8 @@ static void begin(struct consumer *c, enum act act, uint32_t group, usec_t deadl
 	c->op = (struct resp_op){.events = &op_events, .step_count = 1};
 	c->waiter = (struct resp_waiter){
 		&events, &c->op, 1, VALUE_STREAM, .takes = true, .group = 1 + group, .deadline_us = deadline_us};
+	c->question = c->waits && c->number % 2 == 0;
+	c->waiter.questions = c->question != 0 ? &c->question : NULL;
 	if (!c->waits || resp_wait_begin(c->client->pipeline.engine, &c->waiter))
 		attempt(&c->waiter);
 }
@@ -380,10 +409,12 @@ static void a_batch_of_seeds_gives_each_group_each_job_once(void **state)
 	struct cover cover = {0};
 	for (uint64_t seed = first; seed < first + count; seed++)
 		run_seed(seed, &cover);
-	printf("# %" PRIu64 " jobs read, %" PRIu64 " claimed\n", handed_out[DO_READ], handed_out[DO_CLAIM]);
+	printf("# %" PRIu64 " jobs read, %" PRIu64 " claimed, %" PRIu64 " reads spared\n", handed_out[DO_READ],
+	       handed_out[DO_CLAIM], skipped);
 	if (count < SEEDS_DEFAULT)
 		return;
-	assert_true(handed_out[DO_READ] > 20 * count && handed_out[DO_CLAIM] > count && woken > count);
+	assert_true(handed_out[DO_READ] > 20 * count && handed_out[DO_CLAIM] > count && woken > count &&
+		    skipped > 0);
 	assert_true(cover.crashes > 0 && cover.cuts > 0 && cover.pauses > 0);
 }
 

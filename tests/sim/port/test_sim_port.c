@@ -9,11 +9,11 @@ enum { SEEDS_DEFAULT = 40 };
 
 static void a_batch_of_seeds_with_pipelines_is_clean(void **state)
 {
-	static const char *const marks[] = {"port_taker_woken",     "port_reader_woken",     "port_wait_expired",
-					    "port_page_read",       "port_direct",           "port_locking",
-					    "port_optimistic",      "port_watch_held",       "port_claim",
-					    "port_presumed",        "port_presumed_wrongly", "port_large_result",
-					    "port_closed_in_flight"};
+	static const char *const marks[] = {"port_taker_woken",      "port_reader_woken",     "port_wait_expired",
+					    "port_page_read",        "port_direct",           "port_locking",
+					    "port_optimistic",       "port_watch_held",       "port_claim",
+					    "port_presumed",         "port_presumed_wrongly", "port_large_result",
+					    "port_closed_in_flight", "port_presumed_absent"};
 	uint64_t first = batch_number("KV_SIM_FIRST", 1), count = batch_length("KV_SIM_PORT_SEEDS", SEEDS_DEFAULT);
 	struct cover cover = {0};
 	for (uint64_t seed = first; seed < first + count; seed++) {

@@ -97,6 +97,7 @@ static void attempt(struct resp_waiter *waiter)
 	command->is_script = command->stops_at_item = waiter->takes && waiter->key_count > 1;
 	command->ending = PROGRESS_ENDED;
 	command->declared = command->count;
+	command->op.waiter = command->is_script ? waiter : NULL; /* as if two keys were many */
 	w->woken++;
 	sim_port_submit(w->client, command, on_attempted);
 	resp_pipeline_run(&w->client->pipeline);
