@@ -20,6 +20,7 @@ enum {
 };
 
 static const char *const key_names[PLACES_MAX] = {"token-0", "token-1", "token-2"};
+static const char *const idle_names[] = {"idle-0", "idle-1", "idle-2"}; /* never written */
 
 static void on_timer(struct sim *sim, struct sim_event *event);
 
@@ -78,6 +79,17 @@ static uint32_t fill_move(const struct sim_token *t, const struct sim_token_move
 	return (uint32_t)(s + 2 - steps);
 }
 
+/** Appends enough checks for the move to take early locks. With three places, the third has to be empty. */
+static uint32_t fill_checks(const struct sim_token *t, const struct sim_token_mover *c, struct txn_step *steps)
+{
+	for (uint32_t i = 0; i < ARRAY_SIZE(idle_names); i++) {
+		bool is_place = i == 0 && t->key_count == PLACES_MAX;
+		steps[i] = step_on(STEP_CHECK, is_place ? key_names[(c->seen + 2) % PLACES_MAX] : idle_names[i]);
+		steps[i].has_expected = true;
+	}
+	return ARRAY_SIZE(idle_names);
+}
+
 static uint32_t fill_read_all(const struct sim_token *t, struct txn_step *steps)
 {
 	KV_ASSERT(t->key_count <= PLACES_MAX);
@@ -94,7 +106,7 @@ static uint16_t any_node(struct sim_token *t)
 
 static void send_attempt(struct sim_token *t, struct sim_token_mover *c)
 {
-	struct txn_step steps[PLACES_MAX + 2];
+	struct txn_step steps[PLACES_MAX + 2 + ARRAY_SIZE(idle_names)];
 	char numbers[2][NUMBER_SIZE];
 	usec_t distance_us = sim_regions_span_us(&t->sim->options) * 2 * DEADLINE_TRIPS;
 	uint32_t deadline_ms = DEADLINE_MS + (uint32_t)(distance_us / USEC_PER_MSEC);
@@ -110,6 +122,9 @@ static void send_attempt(struct sim_token *t, struct sim_token_mover *c)
 		r->txn.steps = steps;
 		r->txn.count =
 			c->does == SIM_TOKEN_MOVE ? fill_move(t, c, steps, numbers) : fill_read_all(t, steps);
+		r->range.keys_only = c->does == SIM_TOKEN_MOVE && c->seen > 0 && c->seq % 2 == 0;
+		if (r->range.keys_only)
+			r->txn.count += fill_checks(t, c, steps + r->txn.count);
 		r->rid = (struct request_id){.client = RID_CLIENT + index_of(t, c), .seq = c->seq};
 		r->t0 = c->t0;
 		r->attempt = c->doubt ? c->attempts : 0;
