@@ -187,7 +187,7 @@ static enum kv_status start_tls(struct redis_link *link, const struct redis_url 
 
 static enum kv_status log_in(struct redis_link *link, const struct redis_url *url, struct error *err)
 {
-	const char *variable = getenv("REDISCLI_AUTH");
+	const char *variable = url->own_login ? NULL : getenv("REDISCLI_AUTH");
 	struct slice password =
 		url->password.size > 0 || !variable ? buf_slice(&url->password) : slice_str(variable);
 	if (url->is_private || (password.size == 0 && url->user.size == 0))
@@ -203,7 +203,8 @@ static enum kv_status log_in(struct redis_link *link, const struct redis_url *ur
 
 enum kv_status redis_link_open(struct redis_link *link, const struct redis_url *url, struct error *err)
 {
-	const struct timeval timeout = {.tv_sec = REDIS_LINK_TIMEOUT_S};
+	uint32_t ms = url->timeout_ms ? url->timeout_ms : REDIS_LINK_TIMEOUT_S * 1000;
+	const struct timeval timeout = {.tv_sec = ms / 1000, .tv_usec = (suseconds_t)(ms % 1000) * 1000};
 	KV_ASSERT(!link->context);
 	link->context = url->is_private ? redisConnectUnixWithTimeout(url->host, timeout)
 					: redisConnectWithTimeout(url->host, url->port, timeout);

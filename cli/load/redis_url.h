@@ -17,6 +17,8 @@ struct redis_url {
 	bool tls;
 	bool is_private;                      /* `host` is the Unix socket of a server that kvctl has started */
 	char *ca_file, *cert_file, *key_file; /* NULL: none */
+	bool own_login;                       /* REDISCLI_AUTH does not apply */
+	uint32_t timeout_ms;                  /* 0: REDIS_LINK_TIMEOUT_S */
 };
 
 /** True if TEXT is meant as such a URL, whether or not it is valid. */

@@ -209,7 +209,7 @@ static int run_all(struct run *run)
 	if (status != KV_OK)
 		return ctl_fail(run->ctl, NULL, &err);
 	ctl_say(run->ctl, "seed %" PRIu64 ", bucket %" PRIu32, run->result.seed, run->load.bucket);
-	verify_parts_open(&run->parts, &run->load, run->ctl->client, run->result.seed);
+	verify_parts_open(&run->parts, &run->load, run->ctl, run->result.seed);
 	run->result.parts = &run->parts;
 	int code = run_checks(run);
 	if (run->load.refused.status == KV_DENIED && !was_any_done(&run->load.history)) {

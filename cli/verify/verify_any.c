@@ -5,6 +5,7 @@
 #include <poll.h>
 
 #include "base/clock.h"
+#include "cli/verify/verify_nodes.h"
 
 enum {
 	WRITES_MAX = 5,   /* of one key */
@@ -148,29 +149,10 @@ void verify_any_stop(struct verify_any *a)
 
 /* --- the end --- */
 
-static bool holds_nothing(struct kv_client *client, const struct kv_node *node, unsigned timeout_ms)
-{
-	struct kv_node_status *status = NULL;
-	if (kv_status_get(client, node->client_address, timeout_ms, &status, NULL) != KV_OK)
-		return false;
-	bool nothing = status->ready;
-	for (size_t i = 0; i < status->counter_count; i++)
-		nothing &= status->counters[i].value == 0 || strcmp(status->counters[i].name, "held_writes") != 0;
-	kv_node_status_free(status);
-	return nothing;
-}
-
 static bool no_node_holds(struct kv_client *client, unsigned timeout_ms)
 {
-	struct kv_node *nodes = NULL;
-	size_t count = 0;
-	bool none = kv_nodes(client, &nodes, &count, NULL) == KV_OK;
-	for (size_t i = 0; i < count && none; i++) {
-		if (nodes[i].state != KV_NODE_REMOVED && nodes[i].state != KV_NODE_STAGED)
-			none = holds_nothing(client, &nodes[i], timeout_ms);
-	}
-	kv_nodes_free(nodes);
-	return none;
+	const struct verify_nodes nodes = verify_nodes_ask(client, timeout_ms);
+	return !nodes.silent && !nodes.hold;
 }
 
 /** A quorum may miss a write that only one replica has, but the session finds it. ERR is that of the strong read. */
@@ -200,10 +182,7 @@ static enum kv_status check_key(struct verify_any_writer *w, struct verify_any_k
 			     k->acknowledged, k->name, k->bucket);
 		return KV_OK;
 	}
-	*err = (struct kv_error){.status = KV_UNAVAILABLE,
-				 .message =
-					 "a write has not landed, and a node may still hold it; see kvctl status"};
-	return err->status;
+	return verify_nodes_may_hold(err);
 }
 
 enum kv_status verify_any_check(struct verify_any *a, unsigned wait_ms, bool (*stops)(void), struct verdict *v,

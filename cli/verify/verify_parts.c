@@ -8,11 +8,17 @@
 #include "cli/verify/verify_end.h"
 #include "verify/check_serial.h"
 
-enum { FEATURE_LEVEL = 3, FEATURE_LEVEL_ANY = 6, CREATE_MAX_MS = 10000, CATCH_UP_MS = 15000 };
+enum {
+	FEATURE_LEVEL = 3,
+	FEATURE_LEVEL_ANY = 6,
+	FEATURE_LEVEL_AVAILABLE = 7,
+	CREATE_MAX_MS = 10000,
+	CATCH_UP_MS = 15000
+};
 
 static bool runs(const struct verify_parts *p, enum verify_part_kind kind)
 {
-	return p->parts[kind].skipped.size == 0;
+	return p->parts[kind].skipped.size == 0 && (kind != VERIFY_PART_DERIVED || p->derived.writer_count > 0);
 }
 
 static void skip(struct verify_parts *p, enum verify_part_kind kind, const struct kv_error *err)
@@ -103,8 +109,20 @@ static void open_any(struct verify_parts *p)
 		skip(p, VERIFY_PART_ANY, &err);
 }
 
-void verify_parts_open(struct verify_parts *p, struct verify_load *load, struct kv_client *client, uint64_t seed)
+/** It needs the bucket of the transactions with acks=any, whose lack is reported already. */
+static void open_derived(struct verify_parts *p, const struct ctl *ctl)
 {
+	struct error err;
+	p->derived.load = p->load;
+	p->derived.bucket = p->transfers.bucket;
+	if (runs(p, VERIFY_PART_TXNS) && runs(p, VERIFY_PART_ANY) &&
+	    verify_derived_open(&p->derived, ctl, &err) != KV_OK)
+		buf_append_str(&p->parts[VERIFY_PART_DERIVED].skipped, err.message);
+}
+
+void verify_parts_open(struct verify_parts *p, struct verify_load *load, const struct ctl *ctl, uint64_t seed)
+{
+	struct kv_client *client = ctl->client;
 	struct kv_cluster_info info;
 	struct kv_error err;
 	*p = (struct verify_parts){
@@ -113,9 +131,12 @@ void verify_parts_open(struct verify_parts *p, struct verify_load *load, struct 
 		.parts = {{.check = "range", .what = "ordered scans", .field = "scans"},
 			  {.check = "watch", .what = "watches", .field = "watch_events"},
 			  {.check = "serial", .what = "transactions", .field = "transactions"},
-			  {.check = "any", .what = "writes with acks=any", .field = "any_writes"}}};
+			  {.check = "any", .what = "writes with acks=any", .field = "any_writes"},
+			  {.check = "available",
+			   .what = "Redis commands at level available",
+			   .field = "available_writes"}}};
 	uint64_t level = kv_cluster_info(client, &info, NULL) == KV_OK ? info.feature_level : UINT64_MAX;
-	for (uint32_t i = 0; i < VERIFY_PARTS; i++) {
+	for (uint32_t i = 0; i < VERIFY_PART_DERIVED; i++) {
 		unsigned needed = i == VERIFY_PART_ANY ? FEATURE_LEVEL_ANY : FEATURE_LEVEL;
 		if (level < needed)
 			buf_printf(&p->parts[i].skipped,
@@ -129,6 +150,8 @@ void verify_parts_open(struct verify_parts *p, struct verify_load *load, struct 
 		skip(p, VERIFY_PART_WATCHES, &err);
 	open_transfers(p, client);
 	open_any(p);
+	if (level >= FEATURE_LEVEL_AVAILABLE)
+		open_derived(p, ctl);
 }
 
 void verify_parts_start(struct verify_parts *p, uint64_t seed)
@@ -138,6 +161,8 @@ void verify_parts_start(struct verify_parts *p, uint64_t seed)
 		verify_transfers_start(&p->transfers, seed);
 	if (runs(p, VERIFY_PART_ANY))
 		verify_any_start(&p->any, seed);
+	if (runs(p, VERIFY_PART_DERIVED))
+		verify_derived_start(&p->derived, seed);
 }
 
 void verify_parts_step(struct verify_parts *p)
@@ -153,6 +178,10 @@ void verify_parts_stop(struct verify_parts *p)
 	verify_any_stop(&p->any);
 	if (runs(p, VERIFY_PART_ANY) && p->any.done == 0)
 		buf_append_str(&p->parts[VERIFY_PART_ANY].skipped, "none succeeded");
+	verify_derived_stop(&p->derived);
+	if (runs(p, VERIFY_PART_DERIVED) && p->derived.done == 0)
+		buf_printf(&p->parts[VERIFY_PART_DERIVED].skipped, "none succeeded: %s",
+			   p->derived.writers[0].failure.message);
 	if (!p->has_transfers)
 		return;
 	verify_transfers_stop(&p->transfers);
@@ -192,6 +221,9 @@ static enum kv_status check_part(struct verify_parts *p, enum verify_part_kind k
 	} else if (kind == VERIFY_PART_ANY) {
 		status = verify_any_check(&p->any, CATCH_UP_MS, stops, v, err);
 		p->parts[kind].count = p->any.done;
+	} else if (kind == VERIFY_PART_DERIVED) {
+		status = verify_derived_check(&p->derived, CATCH_UP_MS, stops, v, err);
+		p->parts[kind].count = p->derived.done;
 	} else {
 		connect_transfers(p);
 		/* A lock whose holder ran out of time may delay the first try. */
@@ -235,6 +267,8 @@ enum kv_status verify_parts_clean(struct verify_parts *p, struct kv_client *clie
 	enum kv_status status = verify_scan_clean(&p->scan, client, err);
 	if (status == KV_OK)
 		status = verify_any_clean(&p->any, err);
+	if (status == KV_OK)
+		status = verify_derived_clean(&p->derived, err);
 	bool never_wrote =
 		!p->has_transfers || (p->transfers.refused.status == KV_DENIED && p->transfers.committed == 0);
 	return status != KV_OK || never_wrote ? status : verify_transfers_clean(&p->transfers, client, err);
@@ -243,6 +277,7 @@ enum kv_status verify_parts_clean(struct verify_parts *p, struct kv_client *clie
 void verify_parts_release(struct verify_parts *p)
 {
 	verify_any_release(&p->any);
+	verify_derived_release(&p->derived);
 	verify_scan_release(&p->scan);
 	verify_watch_release(&p->watch);
 	if (p->has_transfers)

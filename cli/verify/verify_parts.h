@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * The parts of kvctl verify that run beside its load: ordered scans, watches, transactions and writes with acks=any. A part
- * that the cluster or the user's grants do not allow is skipped, with the reason.
+ * The parts of kvctl verify that run beside its load: ordered scans, watches, transactions, writes with acks=any and Redis
+ * commands at level available. A part that the cluster or the user's grants do not allow is skipped, with the reason. The last
+ * one is left out in silence where no client could use it: without a Redis port, or below its feature level.
  *
  * Transactions need a named bucket with strong writes. A cluster can only ever drop a limited number of buckets, so all runs
  * share one, VERIFY_TXN_BUCKET, each under its own key prefix. The first run creates it.
@@ -12,11 +13,19 @@
 #define KV_CLI_VERIFY_PARTS_H
 
 #include "cli/verify/verify_any.h"
+#include "cli/verify/verify_derived.h"
 #include "cli/verify/verify_scan.h"
 #include "cli/verify/verify_transfers.h"
 #include "cli/verify/verify_watch.h"
 
-enum verify_part_kind { VERIFY_PART_SCANS, VERIFY_PART_WATCHES, VERIFY_PART_TXNS, VERIFY_PART_ANY, VERIFY_PARTS };
+enum verify_part_kind {
+	VERIFY_PART_SCANS,
+	VERIFY_PART_WATCHES,
+	VERIFY_PART_TXNS,
+	VERIFY_PART_ANY,
+	VERIFY_PART_DERIVED,
+	VERIFY_PARTS
+};
 
 struct verify_part {
 	const char *check; /* the checker's name */
@@ -37,10 +46,11 @@ struct verify_parts {
 	struct verify_watch watch;
 	struct verify_transfers transfers;
 	struct verify_any any;
+	struct verify_derived derived;
 };
 
 /** Prepares each part, or notes why it is skipped. LOAD is open and has not started. Both are borrowed until the release. */
-void verify_parts_open(struct verify_parts *p, struct verify_load *load, struct kv_client *client, uint64_t seed);
+void verify_parts_open(struct verify_parts *p, struct verify_load *load, const struct ctl *ctl, uint64_t seed);
 
 /** Start and stop them with the load, and call verify_parts_step every few milliseconds in between. */
 void verify_parts_start(struct verify_parts *p, uint64_t seed);

@@ -76,7 +76,7 @@ def a_bucket_with_strong_writes_needs_the_policy_and_keeps_its_default(c):
 
 
 def the_library_finds_the_last_node_among_silent_ones(c):
-    c.must('bucket', 'create', 'cache', *ANY)
+    c.must('bucket', 'create', 'cache', '-c', 'available')
     key = foreign_key(c)
     with Background(c, 'bench', '--bucket', '7', *ANY, '--mix', 'put=1', '--rate', '20', '--timeout', '6s',
                     '--duration', '10m', '--interval', '200ms') as connected:
@@ -99,7 +99,9 @@ def the_last_node_holds_any_key_and_shows_it(c):
     c.watcher.until('the watch', c.watcher.marks)
     for node in OTHERS:
         c.kill(node)
-    c.must('mput', *BANK, *ANY, *(word for row in ROWS.items() for word in row))
+    code, _, talk = c.run('mput', *BANK, *ANY, *(word for row in ROWS.items() for word in row))
+    equal(code, 0)
+    contains(talk, f'{len(ROWS)} writes are held')
     session = '--session-file', c.path('session')
     equal(is_held(c, 'put', 'changed', 'new', *BANK, *ANY, *session), True)
     equal(is_held(c, 'del', 'deleted', *BANK, *ANY), True)
@@ -125,6 +127,10 @@ def operators_see_them(c):
     equal([(row['node'], row['role'], row['hints']) for row in report['nodes'] if 'held' in row],
           [('n1', 'none', [])])
     contains(' '.join(report['notes']), 'n1 has held a write')
+    for kind, name in ('bucket', 'bank'), ('user', 'ann'), ('role', 'ann'):
+        code, out, talk = c.run(kind, 'ls', '--timeout', '1s')
+        equal((code, name in out.decode()), (0, True))
+        contains(talk, "one node's own catalog")
 
 
 def backups_and_salvage_have_them_and_no_file_shows_a_value(c):
@@ -175,6 +181,7 @@ def a_standby_gets_them_from_the_archive_and_holds_none_itself(c):
             follower.reaches(mark)
             equal(contents(standby, 'bank'), EXPECTED)
             equal([row['acks'] for row in standby.json('bucket', 'ls') if row['name'] == 'bank'], ['any'])
+            equal([row['name'] for row in standby.json('bucket', 'ls') if row.get('available')], ['cache'])
             fails(standby, REFUSED, 'standby', 'put', 'k', 'v', *BANK, *ANY)
 
 
@@ -197,17 +204,19 @@ def verify_passes_through_an_outage_and_a_restart_of_the_holder(c):
             report, = verify.marks()
             equal((report['verdict'], report.get('failure'), verify.talk()), ('pass', None, verify.talk()))
             equal(('any' in report['checks'], report['any_held'] > 0), (True, True))
+            equal(('available' in report['checks'], report['available_writes'] > 0), (True, True))
 
 
 def verify_fails_if_acknowledged_writes_vanish(c):
     with Cluster(c.kvctl, c.environment['KVD'], nodes=1) as c:
         there = '--bucket', 'kvctl-verify', '-c', 'strong', '--timeout', '30s'
-        with Background(c, 'verify', '--duration', '3s', '--clients', '5', '--timeout', '10s') as verify:
-            verify.says('bucket')
-            prefix = verify.talk().split('bucket ')[1].split()[0] + '/any/'
-            while verify.process.poll() is None:
-                c.run('del', '--prefix', prefix, '--yes', *there)
-            equal((verify.process.returncode, verify.marks()[0]['failure']['check']), (CHECK_FAILED, 'any'))
+        for check in 'any', 'available':
+            with Background(c, 'verify', '--duration', '3s', '--clients', '5', '--timeout', '10s') as verify:
+                verify.says('bucket')
+                prefix = verify.talk().split('bucket ')[1].split()[0] + f'/{check}/'
+                while verify.process.poll() is None:
+                    c.run('del', '--prefix', prefix, '--yes', *there)
+                equal((verify.process.returncode, verify.marks()[0]['failure']['check']), (CHECK_FAILED, check))
 
 
 def main(kvctl, kvd):

@@ -143,7 +143,7 @@ SUBSYSTEMS = {
         'archive': 'text ctl cluster data admin',
         'inspect': 'text ctl cluster',
         'bench': 'text ctl',
-        'verify': 'text ctl',
+        'verify': 'text ctl cluster load',
     },
 }
 

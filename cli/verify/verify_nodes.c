@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/verify/verify_nodes.h"
+
+#include "cli/cluster/survey.h"
+
+struct verify_nodes verify_nodes_ask(struct kv_client *client, unsigned timeout_ms)
+{
+	struct kv_node *nodes = NULL;
+	size_t count = 0;
+	struct verify_nodes all = {.silent = kv_nodes(client, &nodes, &count, NULL) != KV_OK,
+				   .uptime_min_ms = UINT32_MAX};
+	for (size_t i = 0; i < count; i++) {
+		struct kv_node_status *status = NULL;
+		if (nodes[i].state == KV_NODE_REMOVED || nodes[i].state == KV_NODE_STAGED)
+			continue;
+		if (kv_status_get(client, nodes[i].client_address, timeout_ms, &status, NULL) != KV_OK) {
+			all.silent = true;
+			continue;
+		}
+		all.silent |= !status->ready;
+		all.hold |= survey_counter(status, "held_writes") > 0;
+		all.evicted |= survey_counter(status, "ledger_dropped") > 0;
+		all.uptime_min_ms = MIN(all.uptime_min_ms, status->uptime_ms);
+		kv_node_status_free(status);
+	}
+	kv_nodes_free(nodes);
+	return all;
+}
+
+enum kv_status verify_nodes_may_hold(struct kv_error *err)
+{
+	*err = (struct kv_error){.status = KV_UNAVAILABLE,
+				 .message =
+					 "a write has not landed, and a node may still hold it; see kvctl status"};
+	return err->status;
+}
