@@ -162,6 +162,24 @@ def a_wake_up_reads_only_the_keys_that_changed(c):
             assert reads < count * jobs / 2, f'{wait[0]} read {reads} keys for {jobs} jobs'
 
 
+def many_groups_share_the_commits_of_an_entry(c):
+    groups, entries = 60, 3
+    commits = b'kvd_requests_total{op="update",level="strong",result="ok"', b'kvd_txn_committed_total'
+    with contextlib.ExitStack() as stack, connect(c) as writer:
+        readers = [stack.enter_context(connect(c, i % 2)) for i in range(groups)]
+        writer.pipeline([['XGROUP', 'CREATE', 'crowd', i, 0, 'MKSTREAM'] for i in range(groups)])
+        before = metric(c, *commits)
+        for entry in range(1, entries + 1):
+            for i, r in enumerate(readers):
+                r.socket.sendall(encode('XREADGROUP', 'GROUP', i, 'c', 'BLOCK', 0, 'STREAMS', 'crowd', '>'))
+            wait_for('the clients to block', lambda: blocked(writer) == groups // 2)
+            writer('XADD', 'crowd', entry, 'f', 'v')
+            for r in readers:
+                equal(r.read(), [[b'crowd', [[b'%d-0' % entry, [b'f', b'v']]]]])
+        count = metric(c, *commits) - before
+        assert entries < count < groups * entries / 2, f'{count} commits for {entries} entries'
+
+
 def each_item_goes_to_one_client(c):
     def work(number):
         with connect(c, number % NODES) as r:
@@ -273,6 +291,7 @@ TESTS = [the_replies_are_those_of_redis,
          a_wait_for_many_keys_serves_them_in_their_order,
          a_reader_of_many_streams_gets_what_redis_gives,
          a_wake_up_reads_only_the_keys_that_changed,
+         many_groups_share_the_commits_of_an_entry,
          each_item_goes_to_one_client,
          no_waiter_starves_beside_those_that_come_back_at_once,
          a_client_that_is_gone_or_has_timed_out_takes_nothing,

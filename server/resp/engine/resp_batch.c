@@ -5,6 +5,7 @@
 #include "replication/core/core.h"
 #include "replication/model/catalog.h"
 #include "server/resp/engine/resp_local.h"
+#include "server/resp/engine/resp_wait.h"
 
 #define LONG_RUN     8u   /* reads, or operations on one key, that are worth a batch of their own */
 #define RUNS_MIN     3u   /* keys in a row from which a transaction is quicker than one request each */
@@ -255,8 +256,10 @@ struct resp_batch resp_batch_form(struct resp_queue *q)
 	KV_ASSERT(f.methods != 0);
 	if (first->is_crowded && (f.methods & METHOD_OPTIMISTIC))
 		return (struct resp_batch){f.count, METHOD_OPTIMISTIC, 0};
-	if (f.methods == METHOD_DIRECT ||
-	    (f.count == 1 && suits_direct && !first->prefers_view && !joins_line(first)))
+	bool is_single = f.count == 1 && suits_direct && !first->prefers_view;
+	first->overtakes =
+		is_single && first->writes && resp_wait_lets_overtake(first->pipeline->engine, first->hash);
+	if (f.methods == METHOD_DIRECT || (is_single && (first->overtakes || !joins_line(first))))
 		return direct;
 	bool can_lock = (f.methods & METHOD_LOCKING) &&
 			(!f.one_key || !(f.methods & METHOD_OPTIMISTIC) || is_confirmed(first));

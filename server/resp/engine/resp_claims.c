@@ -102,6 +102,8 @@ static bool has_older(struct resp_engine *e, struct table *claims, uint64_t key_
 
 bool resp_claims_delay(struct resp_op *op, uint64_t hash)
 {
+	if (op->overtakes)
+		return false;
 	struct resp_engine *e = op->pipeline->engine;
 	if (!resp_claims_exist(e->claims))
 		return false;

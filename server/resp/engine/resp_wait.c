@@ -37,6 +37,7 @@ struct wait_key {
 
 	struct version polled; /* of the last response, which may be that of a deletion */
 	bool has_response, exists;
+	bool may_be_overtaken;
 	bool is_current; /* nothing speaks against that response */
 	enum value_type type;
 };
@@ -397,6 +398,16 @@ bool resp_wait_is_crowded(const struct resp_waiter *w)
 	return key && key->line_count >= RESP_WAIT_MANY;
 }
 
+bool resp_wait_lets_overtake(struct resp_engine *e, uint64_t hash)
+{
+	struct hmap_node *node = e->waits.count > 0 ? hmap_first_same(&e->waits, hash) : NULL;
+	struct wait_key *key = node ? container_of(node, struct wait_key, node) : NULL;
+	if (!key || !key->may_be_overtaken)
+		return false;
+	key->may_be_overtaken = false;
+	return true;
+}
+
 /** An attempt looks at all keys, so none needs to wake W again for the version that it has now. */
 static void begin_attempt(struct resp_waiter *w)
 {
@@ -511,7 +522,10 @@ void resp_wait_end(struct resp_waiter *w)
 		line->credit = MIN(line->credit + 1, RESP_GROUP_PROGRAMS);
 		resp_timer_set(w->engine, &line->timer, 0);
 	}
-	if (w->has_joined && (w->key_count >= RESP_WAIT_MANY || resp_wait_is_crowded(w)))
+	bool is_crowded = w->places && resp_wait_is_crowded(w);
+	if (is_crowded)
+		key_at(w, 0)->may_be_overtaken = true;
+	if (w->has_joined && (w->key_count >= RESP_WAIT_MANY || is_crowded))
 		keep_lines(w);
 	for (uint32_t i = 0; w->has_joined && i < w->key_count; i++) {
 		ilist_remove(&w->places[i].link);

@@ -76,6 +76,12 @@ void resp_wait_end(struct resp_waiter *w);
 /** True if so many groups wait for its first key that its operation should be `is_crowded`. */
 bool resp_wait_is_crowded(const struct resp_waiter *w);
 
+/**
+ * True if a write of the key with HASH need not wait until a crowd has taken its turns, although it may cost them a commit.
+ * One write may do so each time that a waiter has left, so the crowd cannot starve.
+ */
+bool resp_wait_lets_overtake(struct resp_engine *e, uint64_t hash);
+
 /* ---- For an operation whose `waiter` is set ---- */
 
 /** For resp_view_want_op: true if the view has presumed key number INDEX, which therefore needs no read. */
