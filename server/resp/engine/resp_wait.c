@@ -522,7 +522,9 @@ void resp_wait_end(struct resp_waiter *w)
 		line->credit = MIN(line->credit + 1, RESP_GROUP_PROGRAMS);
 		resp_timer_set(w->engine, &line->timer, 0);
 	}
-	bool is_crowded = w->places && resp_wait_is_crowded(w);
+	if (!w->places) /* it has ended before */
+		return;
+	bool is_crowded = resp_wait_is_crowded(w);
 	if (is_crowded)
 		key_at(w, 0)->may_be_overtaken = true;
 	if (w->has_joined && (w->key_count >= RESP_WAIT_MANY || is_crowded))
