@@ -167,7 +167,7 @@ void engine_forget(struct engine *e)
 {
 	KV_ASSERT(e->inherited);
 	init_lists(e);
-	iheap_release(&e->links.timers);
+	link_set_forget(&e->links);
 	for (uint32_t i = 0; i < e->links.count; i++)
 		link_forget(e->links.all[i]);
 	e->submitted_count = e->submitted_bytes = 0;

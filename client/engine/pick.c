@@ -22,9 +22,23 @@ static bool is_eligible(const struct request *r, const struct link *link)
 	return link && !link->draining && !was_tried(r, link) && !may_be_cut_off(r, link);
 }
 
+/** Strong writes that build on what is there meet their rivals at the first of the nearest replicas, whatever its zone. */
+static bool wants_coordinator(const struct request *r)
+{
+	const struct msg_request *m = &r->msg.request;
+	uint16_t opcode = r->msg.opcode;
+	return opcode_has(opcode, KEY_UPDATE) || opcode == OP_TXN ||
+	       (opcode_is_client(opcode) && opcode != OP_MAP && opcode != OP_GET &&
+		(m->has_expected || m->has_expected_hash || m->if_present));
+}
+
+/** A slow node counts as late. Rivals must agree on their coordinator, so they leave it only if all can see that it is slow. */
 static enum link_health health_of(const struct request *r, const struct link *link, usec_t now_us)
 {
-	return roll_call_missed(r, link) ? LINK_FAILING : link_health(link, now_us);
+	enum link_health health = roll_call_missed(r, link) ? LINK_FAILING : link_health(link, now_us);
+	if (health != LINK_HEALTHY || link_grade(link) == SNITCH_FINE)
+		return health;
+	return link_grade(link) == SNITCH_VERY_SLOW || !wants_coordinator(r) ? LINK_LATE : LINK_HEALTHY;
 }
 
 /* A link that is passed by gets a probe in place of the request. */
@@ -84,16 +98,6 @@ static usec_t radius_us(const struct request *r, struct link *const *links, uint
 static bool is_within(const struct link *link, usec_t radius_us)
 {
 	return radius_us == DISTANCE_UNKNOWN || distance_us(link) <= radius_us;
-}
-
-/** Strong writes that build on what is there meet their rivals at the first of the nearest replicas, whatever its zone. */
-static bool wants_coordinator(const struct request *r)
-{
-	const struct msg_request *m = &r->msg.request;
-	uint16_t opcode = r->msg.opcode;
-	return opcode_has(opcode, KEY_UPDATE) || opcode == OP_TXN ||
-	       (opcode_is_client(opcode) && opcode != OP_MAP && opcode != OP_GET &&
-		(m->has_expected || m->has_expected_hash || m->if_present));
 }
 
 static struct link *pick_of_row(const struct request *r, usec_t now_us, enum link_health worst)

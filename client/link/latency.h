@@ -23,6 +23,9 @@ static inline void latency_add(struct latency *l, usec_t sample_us)
 	l->mean_us = (7 * l->mean_us + sample_us) / 8;
 }
 
+/** 0 without samples. */
+static inline usec_t latency_mean_us(const struct latency *l) { return l->mean_us; }
+
 /** A time that few responses exceed; 0 without samples. */
 static inline usec_t latency_high_us(const struct latency *l) { return l->mean_us + 4 * l->deviation_us; }
 

@@ -8,6 +8,13 @@
 
 #include "client/link/credentials.h"
 
+void link_set_forget(struct link_set *set)
+{
+	iheap_release(&set->timers);
+	set->survey = (struct snitch_survey){0};
+	set->survey_timer = (struct timer){0};
+}
+
 enum kv_status link_set_init(struct link_set *set, struct kv_error *err)
 {
 	const struct kv_config *c = set->config;

@@ -40,6 +40,7 @@
 #include "base/rng.h"
 #include "client/link/congestion.h"
 #include "client/link/latency.h"
+#include "client/link/snitch.h"
 #include "client/model/endpoint.h"
 #include "client/model/options.h"
 #include "client/model/reply.h"
@@ -100,6 +101,10 @@ struct link_set {
 	usec_t span_us; /* read-only: the longest round trip between nodes that one has reported; 0: one data centre */
 	bool spread;    /* read-only: some nodes are distant, from each other or from this client */
 	atomic_uint stretch_ms; /* read-only, on any thread: what distance adds to the default timeout */
+
+	/* Private to link_survey.c. */
+	struct snitch_survey survey;
+	struct timer survey_timer;
 };
 
 #define DISTANCE_UNKNOWN USEC_NEVER
@@ -111,8 +116,9 @@ struct link_distance {
 	usec_t span_us;    /* from its HELLO */
 	uint64_t ping_id;  /* of the last PING */
 	usec_t pinged_us;
-	uint32_t pings; /* answered, up to DISTANCE_SAMPLES */
-	bool measuring; /* each response to a PING triggers the next */
+	uint32_t pings;  /* answered, up to DISTANCE_SAMPLES */
+	bool unanswered; /* the last PING */
+	bool measuring;  /* each response to a PING triggers the next */
 };
 
 enum link_state { LINK_IDLE, LINK_RESOLVING, LINK_CONNECTING, LINK_GREETING, LINK_OPEN };
@@ -175,11 +181,16 @@ struct link {
 	struct link_distance distance;
 	struct latency latency;
 	struct latency operation_latency; /* of writes too */
-	char why[160];                    /* why connecting failed last */
+	uint32_t operations;              /* that it is made of, up to a few */
+	struct snitch snitch;
+	char why[160]; /* why connecting failed last */
 };
 
 /** Reads the password and the certificates, and adds the endpoints. KV_IO, KV_REFUSED, KV_INVALID: nothing is left behind. */
 MUST_USE enum kv_status link_set_init(struct link_set *set, struct kv_error *err);
+
+/** In the child of a fork: drops all timers, and the survey that waited for one. */
+void link_set_forget(struct link_set *set);
 
 /** The link to that address, made if need be; NULL if there are LINKS_MAX. */
 struct link *link_to_address(struct link_set *set, const char *address);
@@ -238,6 +249,12 @@ enum link_health {
 };
 
 enum link_health link_health(const struct link *link, usec_t now_us);
+
+/** How the node of an open link compares with the others. */
+static inline enum snitch_grade link_grade(const struct link *link)
+{
+	return link_is_open(link) ? link->snitch.grade : SNITCH_FINE;
+}
 
 /** Not to be preferred at NOW_US. */
 static inline bool link_is_paused(const struct link *link, usec_t now_us)

@@ -46,6 +46,7 @@ void link_note_hello(struct link *link, const struct msg_hello *hello, usec_t to
 {
 	link->distance = (struct link_distance){.fastest_us = MAX(took_us, (usec_t)1),
 						.span_us = MIN((usec_t)hello->span_us, ROUND_TRIP_MAX_US)};
+	link->snitch = (struct snitch){0};
 	survey(link->set);
 }
 
@@ -64,8 +65,12 @@ void link_note_pong(struct link *link, uint64_t id)
 	if (id != d->ping_id)
 		return;
 	d->pings = MIN(d->pings + 1, DISTANCE_SAMPLES);
-	d->fastest_us = MIN(d->fastest_us, MAX(clock_mono_us() - d->pinged_us, (usec_t)1));
+	d->unanswered = false;
+	usec_t took_us = MAX(clock_mono_us() - d->pinged_us, (usec_t)1);
+	d->fastest_us = MIN(d->fastest_us, took_us);
 	survey(link->set);
+	if (snitch_survey_runs(&link->set->survey))
+		snitch_add(&link->snitch, took_us, link_distance_us(link));
 	if (d->measuring)
 		link_measure(link, clock_mono_us());
 }

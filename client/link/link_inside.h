@@ -108,6 +108,11 @@ void link_note_response(struct link *link, usec_t took_us);
 /** A response that no request waits for, which may be that to the last PING. */
 void link_note_pong(struct link *link, uint64_t id);
 
+/* ---- link_survey.c ---- */
+
+/** An operation has completed, and operation_latency includes it. May start a survey, or keep one going. */
+void link_survey_operation(struct link *link, usec_t now_us);
+
 /* link_health.c */
 
 /** The end of a pause with jitter, whose length was doubled DOUBLINGS times. */

@@ -31,8 +31,10 @@ static void link_note_load(struct link *link, const struct link_try *t, const st
 {
 	bool done = status_class(result->status) == STATUS_DONE;
 	usec_t now_us = clock_mono_us();
-	if (done)
+	if (done) {
 		latency_add(&link->operation_latency, now_us - t->sent_us);
+		link_survey_operation(link, now_us);
+	}
 	if (reports_backlog(result))
 		congestion_warn(&link->congestion, t->sent_us, now_us);
 	else if (done && link->held_back)

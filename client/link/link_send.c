@@ -112,6 +112,7 @@ static void link_ping(struct link *link)
 	enum kv_status status = codec_encode(&m, &link->output);
 	KV_ASSERT(status == KV_OK);
 	link->distance.ping_id = m.id;
+	link->distance.unanswered = true;
 	link->distance.pinged_us = link->pinged_us;
 	link->next_id += 2;
 	link->abandoned++;

@@ -8,4 +8,6 @@ client_sources += files(
   'link_health.c',
   'link_receive.c',
   'link_send.c',
+  'link_survey.c',
+  'snitch.c',
 )
