@@ -7,11 +7,13 @@
 #define WINDOW_MAX_US (1 * USEC_PER_SEC)
 #define ACTIVE_US     (1 * USEC_PER_SEC)  /* a shorter pause is part of the transfer */
 #define SLOW_MIN_US   (2 * USEC_PER_MSEC) /* a p99 below it is never too slow */
+#define WARY_US       (6 * USEC_PER_SEC)  /* after a slow window, the rate grows in small steps for so long */
 #define STEP_US       (2 * USEC_PER_MSEC) /* between ticks while a transfer waits: a burst delays clients too */
 
 enum {
 	WINDOW_SAMPLES = 50, /* a window with fewer lasts longer */
 	IDLE_SAMPLES = 10,   /* fewer in the longest window: there are no clients to protect, only probes */
+	STRAY_SAMPLES = 2,   /* the slowest of a window never count: among a few, the p99 is a matter of chance */
 	SLOW_FACTOR = 2,
 	RESTING_WEIGHT = 8,    /* a window moves the baseline by this fraction of the difference */
 	ACTIVE_WEIGHT = 32,    /* the same during a transfer, which may be the cause of the difference */
@@ -41,15 +43,16 @@ static void learn(struct pace *p, usec_t p99_us, usec_t weight)
 	p->baseline_us = (p->baseline_us * (weight - 1) + sample_us + weight - 1) / weight;
 }
 
-/** The rate after a window in which USED bytes a second were transferred. */
-static uint64_t next_rate(struct node_core *core, uint64_t used)
+/** The rate after a window of TOOK_US in which USED bytes a second were transferred. */
+static uint64_t next_rate(struct node_core *core, usec_t took_us, uint64_t used)
 {
 	struct pace *p = &core->pace;
 	if (p->latency_us.count < IDLE_SAMPLES) {
 		p->baseline_us = 0; /* the next clients may be of another kind */
 		return pace_ceiling(core);
 	}
-	usec_t p99_us = MAX(hist_quantile(&p->latency_us, 990), (usec_t)1);
+	uint64_t per_mille = 1000 * (p->latency_us.count - STRAY_SAMPLES) / p->latency_us.count;
+	usec_t p99_us = MAX(hist_quantile(&p->latency_us, (uint32_t)MIN(per_mille, (uint64_t)990)), (usec_t)1);
 	bool active = core->now.mono_us < p->active_until_us;
 	/* A baseline left by a heavier load would let the transfer take all the capacity that has become free. */
 	p->baseline_us = MIN(p->baseline_us, p99_us * SLOW_FACTOR);
@@ -60,9 +63,15 @@ static uint64_t next_rate(struct node_core *core, uint64_t used)
 		return pace_minimum(core);
 	bool slow = p99_us > MAX(p->baseline_us * SLOW_FACTOR, SLOW_MIN_US);
 	/* Both steps consider what was used: a rate far above that has not been tried. */
-	if (COVER_IF(slow || core_yields(core), pace_slows))
+	if (COVER_IF(slow || core_yields(core), pace_slows)) {
+		p->wary_until_us = core->now.mono_us + WARY_US;
 		return MIN(p->rate, MAX(used, p->rate / 8)) / 2;
-	return used >= p->rate / 2 ? p->rate + p->rate / 4 : p->rate;
+	}
+	if (used < p->rate / 2)
+		return p->rate;
+	/* A light load makes long windows, and must not also make the rate grow slowly. */
+	usec_t step_us = core->now.mono_us < p->wary_until_us ? 0 : MIN(took_us, WINDOW_MAX_US);
+	return p->rate + MAX(p->rate / 4, p->rate * step_us / WINDOW_MAX_US);
 }
 
 static void end_window(struct node_core *core)
@@ -72,7 +81,7 @@ static void end_window(struct node_core *core)
 	if (took_us < (p->latency_us.count >= WINDOW_SAMPLES ? WINDOW_MIN_US : WINDOW_MAX_US))
 		return;
 	uint64_t spent = (uint64_t)MAX(MAX(p->spent[PACE_IN], p->spent[PACE_OUT]), (int64_t)0);
-	p->rate = next_rate(core, spent * USEC_PER_SEC / took_us);
+	p->rate = next_rate(core, took_us, spent * USEC_PER_SEC / took_us);
 	p->spent[PACE_IN] = p->spent[PACE_OUT] = 0;
 	p->window_us = core->now.mono_us;
 	hist_init(&p->latency_us);

@@ -8,7 +8,8 @@
  * - Without clients, the rate is the ceiling (limits.transfer_rate).
  * - While nothing is transferred, or only at the minimum rate, the p99 of each window updates the baseline.
  * - During a transfer, a window whose p99 exceeds twice the baseline halves the rate, and any other raises it by a
- *   quarter. The rate never falls below the minimum, so every transfer finishes.
+ *   quarter. The long windows of a light load up to double it, unless one was slow lately. The rate never
+ *   falls below the minimum, so every transfer finishes.
  *
  * A bucket may be overdrawn; the debt is paid before anything else is sent. The state is part of the core, owns no
  * memory, and no call fails.
@@ -30,6 +31,7 @@ struct pace {
 	usec_t filled_us;         /* when the buckets were last filled */
 	usec_t window_us;         /* when the current window began */
 	usec_t active_until_us;   /* a transfer counts as running until then */
+	usec_t wary_until_us;     /* a window was slow shortly before */
 	usec_t baseline_us;       /* smoothed p99 without transfers; 0: not known */
 	struct hist latency_us;   /* of client operations in the current window */
 };

@@ -121,6 +121,35 @@ static void a_rate_that_is_not_used_does_not_grow(void **state)
 	free(core);
 }
 
+/** Twenty operations a second, of which every STRAY_EVERY-th is slow by chance. Returns the bytes a second that moved. */
+static uint64_t light_seconds(struct node_core *core, uint32_t count, uint32_t stray_every, struct machine m)
+{
+	uint64_t total = 0;
+	for (uint32_t i = 0; i < count * TICKS_PER_SEC; i++) {
+		core->now.mono_us += TICK_US;
+		pace_tick(core);
+		uint64_t moved = 0;
+		for (; moved < m.demand / TICKS_PER_SEC && pace_allows(core, PACE_OUT); moved += 1024)
+			pace_spend(core, PACE_OUT, 1024);
+		bool slow = moved * TICKS_PER_SEC > m.spare || i / 5 % stray_every == stray_every - 1;
+		if (i % 5 == 0)
+			pace_observe(&core->pace, m.latency_us * (slow ? 10 : 1));
+		total += moved;
+	}
+	return total / count;
+}
+
+static void a_light_load_leaves_the_spare_capacity_to_the_transfer(void **state)
+{
+	struct node_core *core = core_new();
+	light_seconds(core, 3, UINT32_MAX, at_rest);
+	light_seconds(core, 8, 30, transferring(3000, 20 * MIB));
+	assert_in_range(light_seconds(core, 20, 30, transferring(3000, 20 * MIB)), 10 * MIB, 20 * MIB);
+	light_seconds(core, 4, 30, transferring(3000, 4 * MIB));
+	assert_in_range(light_seconds(core, 20, 30, transferring(3000, 4 * MIB)), 2 * MIB, 4 * MIB);
+	free(core);
+}
+
 static void an_overdraft_is_paid_off(void **state)
 {
 	struct node_core *core = core_new();
@@ -151,6 +180,7 @@ int main(void)
 		cmocka_unit_test(a_load_that_has_become_lighter_is_protected),
 		cmocka_unit_test(clients_that_arrive_during_a_transfer_slow_it_at_once),
 		cmocka_unit_test(a_rate_that_is_not_used_does_not_grow),
+		cmocka_unit_test(a_light_load_leaves_the_spare_capacity_to_the_transfer),
 		cmocka_unit_test(an_overdraft_is_paid_off),
 	};
 	return test_run("pace", tests);
