@@ -106,6 +106,30 @@ bool cluster_health_zone(const struct cluster_health *h, size_t position, struct
 	return ret->members > 0;
 }
 
+enum {
+	STARVED_INTERVALS_MIN = 20,
+	LINK_DELAYS_MIN = 4,
+	BETTER_FACTOR = 4, /* by which most other nodes must be better off than a slow one */
+};
+
+void cluster_health_find_slow(struct node_health *nodes, size_t count)
+{
+	for (struct node_health *n = nodes; n < nodes + count; n++) {
+		uint32_t others = 0, better_cpu = 0, better_link = 0;
+		for (const struct node_health *o = nodes; o < nodes + count; o++) {
+			if (o == n || !o->member || !o->answers)
+				continue;
+			others++;
+			better_cpu += o->starved_intervals * BETTER_FACTOR <= n->starved_intervals;
+			better_link += o->link_delays * BETTER_FACTOR <= n->link_delays;
+		}
+		bool judged = n->member && n->answers;
+		n->cpu_slow = judged && n->starved_intervals >= STARVED_INTERVALS_MIN && 2 * better_cpu > others;
+		n->link_slow =
+			judged && !n->cpu_slow && n->link_delays >= LINK_DELAYS_MIN && 2 * better_link > others;
+	}
+}
+
 /** A quorum may depend on it. */
 static bool is_sound(const struct node_health *node)
 {
@@ -206,7 +230,15 @@ static bool is_cut_off(const struct cluster_health *h, const struct node_health 
 }
 static bool has_slow_disk(const struct cluster_health *h, const struct node_health *node)
 {
-	return serves(node) && node->disk_slow;
+	return serves(node) && node->disk_slow && !node->cpu_slow; /* without CPU, commits take long too */
+}
+static bool lacks_cpu(const struct cluster_health *h, const struct node_health *node)
+{
+	return serves(node) && node->cpu_slow;
+}
+static bool has_slow_link(const struct cluster_health *h, const struct node_health *node)
+{
+	return serves(node) && node->link_slow;
 }
 static bool has_full_disk(const struct cluster_health *h, const struct node_health *node)
 {
@@ -259,6 +291,8 @@ static void append_nodes(const struct cluster_health *h, struct buf *out)
 	append_names(h, is_down, "is down", "are down", out);
 	append_names(h, is_starting, "is not ready yet", "are not ready yet", out);
 	append_names(h, is_cut_off, "is unreachable from some nodes", "are unreachable from some nodes", out);
+	append_names(h, lacks_cpu, "is short of CPU", "are short of CPU", out);
+	append_names(h, has_slow_link, "has a slow link", "have slow links", out);
 	append_names(h, has_slow_disk, "has a slow disk", "have slow disks", out);
 	append_names(h, has_full_disk, "has a nearly full disk and refuses writes that need more space",
 		     "have nearly full disks and refuse writes that need more space", out);

@@ -29,10 +29,13 @@ struct node_health {
 	uint32_t
 		unreached_by; /* nodes that it does not answer although it is alive; no reason to call a cluster degraded */
 	bool cut_off;         /* most others hold it for down: it counts in no majority, whatever it says itself */
-	bool disk_slow;   /* neither is this */
-	bool disk_low;    /* nearly full: it stores no value that takes more room; that is degraded */
-	bool clock_wrong; /* too far from the others': it takes no part in strong requests */
-	bool damaged;     /* it has a record that does not match its checksum: for that key it is no replica, and it
+	bool disk_slow;             /* neither is this */
+	uint32_t starved_intervals; /* of its last 32, as it reports them */
+	uint32_t link_delays;       /* of its last 64 heartbeats: the fewest that another node reports */
+	bool cpu_slow, link_slow;   /* cluster_health_find_slow */
+	bool disk_low;              /* nearly full: it stores no value that takes more room; that is degraded */
+	bool clock_wrong;           /* too far from the others': it takes no part in strong requests */
+	bool damaged; /* it has a record that does not match its checksum: for that key it is no replica, and it
 			     stops when it needs the record */
 	uint64_t clock_wait_ms; /* its clock went back: it is not ready for this long, but serves reads */
 	bool insecure;          /* whoever reaches it may ask for anything */
@@ -114,5 +117,11 @@ void cluster_health_stop_words(const struct cluster_health *h, bool names, struc
 
 /** "healthy", "degraded", "quorum_lost", "no_cluster". Static storage. */
 const char *cluster_state_name(enum cluster_state state);
+
+/**
+ * Sets cpu_slow and link_slow of the members that respond. A node is slow only if that has lasted, and if most others are far better
+ * off: on a machine or a network that is busy as a whole, none is to blame.
+ */
+void cluster_health_find_slow(struct node_health *nodes, size_t count);
 
 #endif

@@ -781,6 +781,7 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 	ret->form_obstacle = founding_obstacle(core);
 	ret->awaited = welcome_awaited(core);
 	ret->disk_stalled = core->disk.state.stalled;
+	ret->starved_intervals = health_starved_count(core->health);
 	for (node_id i = 0; core->map && i < core->map->desc.node_count; i++) {
 		node_id index = core->map->desc.nodes[i].index;
 		ret->hints_pending += hints_pending(core, index);
@@ -788,6 +789,7 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 		ret->peer_epochs[ret->peer_count] = core->detector->peers[index].map_epoch;
 		ret->peer_ahead_ms[ret->peer_count] = core->detector->peers[index].clock_ahead_ms;
 		ret->peer_silent_ms[ret->peer_count] = detector_silent_ms(core, index);
+		ret->peer_link_delays[ret->peer_count] = detector_link_delays(core, index);
 		ret->peer_hints_elsewhere[ret->peer_count] = backlog_pending(&core->detector->reported, index);
 		ret->peer_unsure[ret->peer_count] = index != core->self && detector_is_unsure(core, index);
 		memcpy(ret->peer_took[ret->peer_count], core->detector->peers[index].took,

@@ -25,8 +25,12 @@ static const char *state_word(const struct survey *s, const struct node_health *
 		return "up, wrong clock";
 	if (health->disk_low)
 		return "up, disk nearly full";
+	if (health->cpu_slow)
+		return "up, short of CPU";
 	if (health->unreached_by > 0)
 		return health->disk_slow ? "up, bad link, slow disk" : "up, bad link";
+	if (health->link_slow)
+		return health->disk_slow ? "up, slow link, slow disk" : "up, slow link";
 	return health->disk_slow ? "up, slow disk" : "up";
 }
 

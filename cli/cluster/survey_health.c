@@ -34,6 +34,28 @@ static void find_cut_off(const struct survey *s, struct node_health *nodes)
 		nodes[i].cut_off = nodes[i].answers && 2 * nodes[i].seen_down_by > answering - 1;
 }
 
+/** The fewest delays that another member reports for the node at place I, since any one of them may be at fault itself. */
+static uint32_t link_delays(const struct survey *s, const struct node_health *nodes, size_t i)
+{
+	char name[sizeof "peer_65535_link_delays"];
+	snprintf(name, sizeof name, "peer_%u_link_delays", s->nodes[i].index);
+	uint64_t least = UINT64_MAX;
+	for (size_t k = 0; k < s->node_count; k++) {
+		if (k != i && nodes[k].member && s->answers[k])
+			least = MIN(least, survey_counter(s->answers[k], name));
+	}
+	return least == UINT64_MAX ? 0 : (uint32_t)least;
+}
+
+static void find_slow(const struct survey *s, struct node_health *nodes)
+{
+	for (size_t i = 0; i < s->node_count; i++) {
+		nodes[i].starved_intervals = (uint32_t)survey_counter(s->answers[i], "starved_intervals");
+		nodes[i].link_delays = link_delays(s, nodes, i);
+	}
+	cluster_health_find_slow(nodes, s->node_count);
+}
+
 /** Which clocks are further from those of most nodes than strong requests allow. */
 static void compare_clocks(const struct survey *s, struct node_health *nodes)
 {
@@ -125,6 +147,7 @@ enum kv_status survey_health_stopping(struct ctl *ctl, const struct survey *s, s
 	}
 	add_views(s, nodes);
 	find_cut_off(s, nodes);
+	find_slow(s, nodes);
 	compare_clocks(s, nodes);
 	cluster_health_init(ret, nodes, s->node_count, s->cluster.replicas);
 	ret->moving = s->cluster.move_count;

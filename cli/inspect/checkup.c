@@ -133,6 +133,8 @@ static void fill_status(const struct checkup *c, size_t i, const struct kv_node_
 	n->clock_wait_ms = health->clock_wait_ms;
 	n->clock_offset_ms = survey_counter(answer, "clock_offset_ms");
 	n->disk_free_pct = myself ? myself->disk_free_pct : 0;
+	n->cpu_slow = health->cpu_slow;
+	n->link_slow = health->link_slow;
 	n->disk_slow = health->disk_slow;
 	n->disk_low = health->disk_low;
 	n->disk_p99_us = myself ? myself->disk_p99_us : 0;

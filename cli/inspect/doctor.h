@@ -42,6 +42,8 @@ struct doctor_node {
 	uint64_t clock_wait_ms;   /* its clock went back: it takes no writes for this long */
 	uint64_t clock_offset_ms; /* clock.offset */
 
+	bool cpu_slow, link_slow; /* compared with the other nodes */
+
 	uint32_t disk_free_pct; /* 0: not known */
 	bool disk_slow;
 	bool disk_low; /* it refuses values that grow */

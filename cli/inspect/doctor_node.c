@@ -243,11 +243,40 @@ void check_room(const struct doctor_survey *s, const struct rule *rule, struct d
 	}
 }
 
+void check_cpu(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (!n->cpu_slow)
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what, "%s is short of CPU: unlike the other nodes, it stands still most of the time",
+			   n->name);
+		buf_printf(&f->next,
+			   "check %s's CPU limit (cpu.stat of its cgroup), swapping, and what else runs there",
+			   n->name);
+	}
+}
+
+void check_link_speed(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (!n->link_slow)
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what, "%s's link is slow: it keeps delaying heartbeats from all other nodes",
+			   n->name);
+		buf_printf(&f->next, "check %s's network for packet loss and saturation (ss -ti, ip -s link)",
+			   n->name);
+	}
+}
+
 void check_disk_speed(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
 {
 	EACH_ANSWERING(n, s)
 	{
-		if (!n->disk_slow && !n->write_stopped)
+		if ((!n->disk_slow || n->cpu_slow) && !n->write_stopped)
 			continue;
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
 		buf_printf(&f->what, "%s's disk is slow", n->name);

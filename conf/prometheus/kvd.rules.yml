@@ -72,6 +72,22 @@ groups:
         annotations:
           summary: 'the disk of {{ $labels.peer }} is slow'
           description: Requests prefer other replicas until the disk recovers. Check the disk.
+      - alert: KvdCpuSlow
+        expr: >-
+          kvd_event_loop_starved_intervals >= 20
+          and kvd_event_loop_starved_intervals >= on (job) group_left () 4 * quantile by (job) (0.5, kvd_event_loop_starved_intervals)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} is short of CPU'
+          description: Unlike the other nodes, it stands still most of the time. Check its CPU limit, swapping, and what else runs there.
+      - alert: KvdLinkSlow
+        expr: min by (job, peer) (avg_over_time(kvd_peer_link_delays[5m])) >= 4
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'the link of {{ $labels.peer }} is slow'
+          description: It keeps delaying heartbeats from all other nodes. Check its network for packet loss and saturation.
       - alert: KvdHintsPile
         expr: sum by (job, target) (kvd_hints_pending) > 1000 and deriv(sum by (job, target) (kvd_hints_pending)[15m:1m]) >= 0
         for: 15m

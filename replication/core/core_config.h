@@ -214,12 +214,14 @@ struct core_stats {
 	bool starting;   /* it does not count in its quorums yet (replication/peers/welcome.h) */
 	node_id awaited; /* then a member that it waits for, or NODE_NONE */
 	bool disk_stalled;
-	const char *form_obstacle; /* founding_obstacle */
+	uint32_t starved_intervals; /* health_starved_count */
+	const char *form_obstacle;  /* founding_obstacle */
 	struct status_peer peers[NODES_MAX];
 	/* Of the peer at the same place, as last told; 0 before, and of this node. */
 	uint64_t peer_epochs[NODES_MAX];
 	int64_t peer_ahead_ms[NODES_MAX];         /* its clock minus ours */
 	uint64_t peer_silent_ms[NODES_MAX];       /* detector_silent_ms */
+	uint32_t peer_link_delays[NODES_MAX];     /* detector_link_delays */
 	uint64_t peer_hints_elsewhere[NODES_MAX]; /* pending for it on other nodes */
 	bool peer_unsure[NODES_MAX]; /* it is starting, its disk has stalled, or its last heartbeat is overdue */
 	struct replica_took peer_took[NODES_MAX][REPLICA_WORK_COUNT];

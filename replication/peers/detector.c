@@ -172,6 +172,7 @@ void detector_hear_life(struct peer *p, uint64_t incarnation)
 		return;
 	p->round_trip_us = p->read_us = p->read_off_us = p->refused_us = 0;
 	p->timeouts = 0;
+	p->delayed = 0;
 	p->health = p->queue_us = 0;
 	p->disk = (struct disk_state){0};
 	p->welcome = (struct welcome){0};
@@ -255,6 +256,26 @@ static void note_round_trip(struct peer *p, usec_t took_us)
 	distance_measured(&p->distance, took_us);
 }
 
+#define LINK_DELAY_US                                                                                              \
+	(150 * USEC_PER_MSEC) /* above HEALTH_LAG_US, and below TCP's shortest retransmission timeout */
+#define LINK_QUEUE_US (HEALTH_LAG_US / 2)
+
+/** A delay is the link's if neither end has stalled or has a queue. */
+static void note_delay(struct node_core *core, node_id from, usec_t took_us)
+{
+	struct peer *p = &core->detector->peers[from];
+	const struct health *own = core->health;
+	bool busy = p->health > 0 || own->value > 0 || MAX((usec_t)p->queue_us, own->queue_us) > LINK_QUEUE_US;
+	p->delayed = p->delayed << 1 | (!busy && took_us > distance_us(core, from) + LINK_DELAY_US);
+}
+
+uint32_t detector_link_delays(const struct node_core *core, node_id node)
+{
+	KV_ASSERT(node < NODES_MAX);
+	uint64_t delayed = core->detector->peers[node].delayed;
+	return (uint32_t)__builtin_popcountll(delayed & ~(delayed >> 1));
+}
+
 static bool is_slow(const struct peer *p) { return p->timeouts >= REQUEST_TIMEOUTS_MAX; }
 
 /*
@@ -278,7 +299,9 @@ bool detector_answer(struct node_core *core, node_id from, const struct msg *m)
 	usec_t now = core->now.mono_us;
 	const struct msg_heartbeat *h = &m->heartbeat;
 	take_word(core, from, h);
-	note_round_trip(p, now - MIN(h->sent_us, now));
+	usec_t took_us = now - MIN(h->sent_us, now);
+	note_round_trip(p, took_us);
+	note_delay(core, from, took_us);
 	if (p->distance.was_hung)
 		send_heartbeat(core, from, core->config.shard, core->detector->drained); /* for a true round trip */
 	p->distance.was_hung = false;

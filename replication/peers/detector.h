@@ -39,6 +39,7 @@ struct peer {
 	usec_t asked_us;      /* last heartbeat of its own that came here; 0 before */
 	uint32_t answers;     /* in a row while DOWN */
 	usec_t round_trip_us; /* of heartbeats, smoothed; 0 before the first */
+	uint64_t delayed;     /* a bit for each of the last heartbeats: the link held it up */
 	usec_t read_us;       /* of reads and PREPAREs, smoothed; 0 before the first */
 	usec_t read_off_us;   /* how far reads are from it, smoothed */
 	usec_t refused_us;    /* when it last refused a request; 0: never */
@@ -188,5 +189,8 @@ bool detector_confirms_setback(const struct node_core *core);
 
 /** NODE's index has passed to another node. */
 void detector_forget(struct node_core *core, node_id node);
+
+/** How often the link to NODE has held up its last 64 heartbeats, as a retransmission does. Several in a row count once. */
+uint32_t detector_link_delays(const struct node_core *core, node_id node);
 
 #endif

@@ -3,6 +3,8 @@
 
 #include "replication/core/core.h"
 
+#define STALL_US (30 * USEC_PER_MSEC) /* a shorter delay of a tick is ordinary scheduling */
+
 void health_strain(struct node_core *core)
 {
 	struct health *h = core->health;
@@ -12,6 +14,8 @@ void health_strain(struct node_core *core)
 
 void health_step(struct node_core *core, usec_t gap_us)
 {
+	if (gap_us > core->config.tick_us + STALL_US)
+		core->health->stalled_us += gap_us - core->config.tick_us;
 	if (COVER_IF(gap_us > core->config.tick_us + HEALTH_LAG_US, health_lags))
 		health_strain(core);
 }
@@ -25,6 +29,8 @@ void health_interval(struct node_core *core)
 	h->strained = false;
 	h->queue_us = (h->queue_us * 3 + h->waited_us) / 4;
 	h->waited_us = 0;
+	h->starved = h->starved << 1 | (h->stalled_us >= PING_INTERVAL_US / 2);
+	h->stalled_us = 0;
 }
 
 void health_waited(struct node_core *core, usec_t arrived_us)

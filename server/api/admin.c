@@ -88,6 +88,21 @@ static void add_reverted_peers(struct counters *c, const struct server *server, 
 	}
 }
 
+/** "starved_intervals" and "peer_3_link_delays", where they are not 0 and fit. */
+static void add_slowness(struct counters *c, const struct core_stats *core, struct arena *arena)
+{
+	if (core->starved_intervals > 0 && c->count < COUNTERS_MAX)
+		add(c, "starved_intervals", core->starved_intervals);
+	const size_t size = sizeof "peer_65535_link_delays";
+	for (uint32_t i = 0; i < core->peer_count && c->count < COUNTERS_MAX; i++) {
+		char *name = core->peer_link_delays[i] > 0 ? arena_alloc(arena, size) : NULL;
+		if (!name)
+			continue;
+		snprintf(name, size, "peer_%u_link_delays", core->peers[i].index);
+		add(c, name, core->peer_link_delays[i]);
+	}
+}
+
 enum kv_status admin_status(struct server *server, struct arena *arena, struct msg_status *ret)
 {
 	struct counters counters = {.items = arena_alloc(arena, COUNTERS_MAX * sizeof *counters.items)};
@@ -101,6 +116,7 @@ enum kv_status admin_status(struct server *server, struct arena *arena, struct m
 	if (!add_silent_peers(&counters, s, arena))
 		return KV_OVERLOADED;
 	add_reverted_peers(&counters, server, arena);
+	add_slowness(&counters, &s->core, arena);
 	memcpy(peers, s->core.peers, s->core.peer_count * sizeof *peers);
 	*ret = (struct msg_status){
 		.cluster = s->cluster,

@@ -60,6 +60,8 @@ static const struct metric metrics[] = {
 		"Smoothed round-trip time of heartbeats"),
 	WRITTEN("kvd_peer_link_bad", METRIC_GAUGE, "peer", metric_peer_link_bad,
 		"1 if the peer is alive but unreachable from this node"),
+	WRITTEN("kvd_peer_link_delays", METRIC_GAUGE, "peer", metric_peer_link_delays,
+		"Times that the link delayed one of the peer's last 64 heartbeats by 150 ms or more"),
 	WRITTEN("kvd_peer_disk_slow", METRIC_GAUGE, "peer", metric_peer_disk_slow,
 		"1 if the peer's disk is persistently slow"),
 	WRITTEN("kvd_peer_disk_p99_seconds", METRIC_GAUGE, "peer", metric_peer_disk_p99,
@@ -363,6 +365,8 @@ static const struct metric metrics[] = {
 	GAUGE("kvd_script_processes", NUMBER(script_processes), METRIC_ONE, "Confined processes that run scripts"),
 	COUNTER("kvd_script_process_starts_total", NUMBER(script_process_starts), "Script processes started"),
 	/* Loops and network. */
+	WRITTEN("kvd_event_loop_starved_intervals", METRIC_GAUGE, NULL, metric_starved,
+		"Of the last 32 heartbeat intervals, those in which an event loop stood still for half of the time"),
 	WRITTEN("kvd_event_loop_lag_seconds", METRIC_HISTOGRAM, NULL, metric_lag,
 		"Event loop delay of the shards, sampled ten times per second"),
 	PARTS("kvd_connections", METRIC_GAUGE, "kind", "Open connections from clients and from other nodes",

@@ -188,6 +188,10 @@ static void write_link_bad(const struct core_stats *core, uint32_t at, struct bu
 {
 	put_u64(core->peers[at].link_bad, out);
 }
+static void write_link_delays(const struct core_stats *core, uint32_t at, struct buf *out)
+{
+	put_u64(core->peer_link_delays[at], out);
+}
 static void write_degraded(const struct core_stats *core, uint32_t at, struct buf *out)
 {
 	put_u64(core->peers[at].degraded, out);
@@ -245,6 +249,7 @@ BY_NODE(metric_peer_up, "peer", write_up)
 BY_NODE(metric_peer_epoch, "peer", write_epoch)
 BY_NODE(metric_peer_round_trip, "peer", write_round_trip)
 BY_NODE(metric_peer_link_bad, "peer", write_link_bad)
+BY_NODE(metric_peer_link_delays, "peer", write_link_delays)
 BY_NODE(metric_peer_disk_slow, "peer", write_degraded)
 BY_NODE(metric_peer_disk_p99, "peer", write_disk_p99)
 BY_NODE(metric_peer_clock, "peer", write_clock)
@@ -336,6 +341,11 @@ void metric_request_latency(const struct metric *m, const struct metrics_view *v
 void metric_sync(const struct metric *m, const struct metrics_view *view, struct buf *out)
 {
 	put_histogram(m, "", &view->now->sync_us, out);
+}
+
+void metric_starved(const struct metric *m, const struct metrics_view *view, struct buf *out)
+{
+	buf_printf(out, "%s %u\n", m->name, view->now->core.starved_intervals);
 }
 
 void metric_lag(const struct metric *m, const struct metrics_view *view, struct buf *out)

@@ -100,6 +100,7 @@ static void merge_peer(struct core_stats *into, uint32_t at, const struct core_s
 	to->disk_free_pct = MAX(to->disk_free_pct, other->disk_free_pct);
 	to->disk_low |= other->disk_low;
 	into->peer_silent_ms[at] = MAX(into->peer_silent_ms[at], from->peer_silent_ms[from_at]);
+	into->peer_link_delays[at] = MAX(into->peer_link_delays[at], from->peer_link_delays[from_at]);
 	into->peer_hints_elsewhere[at] += from->peer_hints_elsewhere[from_at];
 	into->peer_unsure[at] |= from->peer_unsure[from_at];
 	into->peer_epochs[at] = MAX(into->peer_epochs[at], from->peer_epochs[from_at]);
@@ -121,6 +122,7 @@ static void merge_core(struct core_stats *into, const struct core_stats *from)
 		into->awaited = from->awaited;
 	into->starting |= from->starting;
 	into->disk_stalled |= from->disk_stalled;
+	into->starved_intervals = MAX(into->starved_intervals, from->starved_intervals);
 	into->held_age_ms = MAX(into->held_age_ms, from->held_age_ms);
 	into->held_lead_ms = MAX(into->held_lead_ms, from->held_lead_ms);
 	into->record_count += from->record_count;

@@ -55,6 +55,8 @@ tests:
       - {eval_time: 50m, alertname: KvdOverloaded, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdDiskFull, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdDiskSlow, exp_alerts: []}
+      - {eval_time: 50m, alertname: KvdCpuSlow, exp_alerts: []}
+      - {eval_time: 50m, alertname: KvdLinkSlow, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdHintsPile, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdWritesHeld, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdHeldWritesDropped, exp_alerts: []}
@@ -70,6 +72,24 @@ tests:
       - {eval_time: 50m, alertname: KvdArchiveMissing, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdArchiveStale, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdStandbyBehind, exp_alerts: []}
+  - name: one node is slow, or a whole cluster is busy
+    interval: 1m
+    input_series:
+      - {series: 'kvd_event_loop_starved_intervals{job="kvd",instance="a"}', values: '0x20'}
+      - {series: 'kvd_event_loop_starved_intervals{job="kvd",instance="b"}', values: '2x20'}
+      - {series: 'kvd_event_loop_starved_intervals{job="kvd",instance="c"}', values: '32x20'}
+      - {series: 'kvd_event_loop_starved_intervals{job="kvd-busy",instance="d"}', values: '25x20'}
+      - {series: 'kvd_event_loop_starved_intervals{job="kvd-busy",instance="e"}', values: '32x20'}
+      - {series: 'kvd_peer_link_delays{job="kvd",instance="a",peer="n2"}', values: '9x20'}
+      - {series: 'kvd_peer_link_delays{job="kvd",instance="c",peer="n2"}', values: '7x20'}
+      - {series: 'kvd_peer_link_delays{job="kvd",instance="b",peer="n1"}', values: '9x20'}
+      - {series: 'kvd_peer_link_delays{job="kvd",instance="c",peer="n1"}', values: '0x20'}
+    promql_expr_test:
+      - expr: count by (alertname, instance, peer) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="KvdCpuSlow",instance="c"}', value: 1}
+          - {labels: '{alertname="KvdLinkSlow",peer="n2"}', value: 1}
   - name: a node is down
     interval: 1m
     input_series:

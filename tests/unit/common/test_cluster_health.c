@@ -335,9 +335,34 @@ static void a_zone_with_most_voters_cannot_be_lost(void **state)
 		"quorum, so nodes, buckets and users cannot be changed; no further node can be lost");
 }
 
+static void a_node_is_slow_only_beside_others_that_are_not(void **state)
+{
+	static const struct {
+		uint32_t starved[3], delays[3];
+		bool cpu, link; /* of the last node */
+	} cases[] = {
+		{{0, 3, 30}, {0, 0, 0}, true, false},    {{0, 0, 10}, {0, 0, 3}, false, false},
+		{{25, 28, 32}, {6, 7, 9}, false, false}, {{0, 12, 32}, {0, 0, 0}, false, false},
+		{{0, 0, 0}, {0, 1, 8}, false, true},     {{0, 0, 32}, {0, 0, 8}, true, false},
+	};
+	for (size_t c = 0; c < ARRAY_SIZE(cases); c++) {
+		struct node_health three[3];
+		for (size_t i = 0; i < 3; i++)
+			three[i] = (struct node_health){.member = true,
+							.answers = true,
+							.starved_intervals = cases[c].starved[i],
+							.link_delays = cases[c].delays[i]};
+		cluster_health_find_slow(three, 3);
+		assert_false(three[0].cpu_slow || three[0].link_slow || three[1].cpu_slow || three[1].link_slow);
+		assert_int_equal(three[2].cpu_slow, cases[c].cpu);
+		assert_int_equal(three[2].link_slow, cases[c].link);
+	}
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_node_is_slow_only_beside_others_that_are_not),
 		cmocka_unit_test(a_zone_with_a_quorum_of_its_own_cannot_be_lost),
 		cmocka_unit_test(a_healthy_cluster_says_what_it_can_lose),
 		cmocka_unit_test(a_wrong_clock_takes_a_node_out_of_strong_requests),

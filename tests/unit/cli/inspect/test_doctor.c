@@ -163,6 +163,12 @@ static void rules_about_disks(void **state)
 	nodes[0].disk_p99_us = 350000;
 	assert_found("disk.slow", DOCTOR_WARNING, "n1",
 		     "n1's disk is slow: the p99 latency of writes with fsync is 350.0 ms", "iostat");
+	nodes[2].cpu_slow = true;
+	assert_found("cpu.slow", DOCTOR_WARNING, "n3",
+		     "n3 is short of CPU: unlike the other nodes, it stands still most of the time", "CPU limit");
+	nodes[1].link_slow = true;
+	assert_found("link.slow", DOCTOR_WARNING, "n2",
+		     "n2's link is slow: it keeps delaying heartbeats from all other nodes", "packet loss");
 	nodes[1].damaged = 1;
 	assert_found("record.damaged", DOCTOR_CRITICAL, "n2",
 		     "n2 has found a record that does not match its checksum", "kvctl node replace n2 ADDRESS");

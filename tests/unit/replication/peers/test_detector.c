@@ -271,6 +271,42 @@ static void a_core_that_is_late_gives_others_more_time(void **state)
 	bed_release(&b);
 }
 
+static void starvation_is_counted_while_it_lasts_and_a_pause_once(void **state)
+{
+	struct bed b;
+	bed_init(&b);
+	tick_late(&b, 1, 10000);
+	pass(&b, 1000, 0x6, 0);
+	assert_int_equal(health_starved_count(b.core->health), 1);
+	tick_late(&b, 250, 90);
+	assert_int_equal(health_starved_count(b.core->health), 32);
+	pass(&b, 17000, 0x6, 0);
+	assert_int_equal(health_starved_count(b.core->health), 0);
+	bed_release(&b);
+}
+
+static void delays_count_against_a_link_unless_a_node_has_stalled(void **state)
+{
+	struct bed b;
+	bed_init(&b);
+	pass(&b, 5000, 0x6, 0);
+	for (uint32_t i = 1; i <= 5; i++) {
+		answer_late(&b, 220, 0, 0);
+		answer_late(&b, 220, 0, 0);
+		pass(&b, 1000, 0x6, 0);
+		assert_int_equal(detector_link_delays(b.core, 1), i);
+	}
+	tick_late(&b, 1, 220);
+	answer_late(&b, 220, 0, 0);
+	pass(&b, 3000, 0x6, 0);
+	b.last.health = 1;
+	answer_late(&b, 220, 0, 0);
+	assert_int_equal(detector_link_delays(b.core, 1), 5);
+	pass(&b, 33000, 0x6, 0);
+	assert_int_equal(detector_link_delays(b.core, 1), 0);
+	bed_release(&b);
+}
+
 static void health_has_an_end(void **state)
 {
 	struct bed b;
@@ -670,6 +706,8 @@ int main(void)
 		cmocka_unit_test(delay_is_no_evidence_about_a_clock),
 		cmocka_unit_test(one_node_with_another_time_does_not_stop_us),
 		cmocka_unit_test(a_core_that_is_late_gives_others_more_time),
+		cmocka_unit_test(starvation_is_counted_while_it_lasts_and_a_pause_once),
+		cmocka_unit_test(delays_count_against_a_link_unless_a_node_has_stalled),
 		cmocka_unit_test(health_has_an_end),
 		cmocka_unit_test(a_node_that_others_hear_is_down_here_all_the_same_and_its_link_is_bad),
 		cmocka_unit_test(a_node_that_nobody_hears_has_no_bad_link),
