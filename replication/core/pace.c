@@ -13,10 +13,12 @@
 enum {
 	WINDOW_SAMPLES = 50, /* a window with fewer lasts longer */
 	IDLE_SAMPLES = 10,   /* fewer in the longest window: there are no clients to protect, only probes */
-	STRAY_SAMPLES = 2,   /* the slowest of a window never count: among a few, the p99 is a matter of chance */
+	SURE_SAMPLES = 2 * WINDOW_SAMPLES,
+	STRAY_SAMPLES = 2, /* the slowest of a window never count: among a few, the p99 is a matter of chance */
 	SLOW_FACTOR = 2,
-	RESTING_WEIGHT = 8,    /* a window moves the baseline by this fraction of the difference */
-	ACTIVE_WEIGHT = 32,    /* the same during a transfer, which may be the cause of the difference */
+	RESTING_WEIGHT = 8, /* a window moves the baseline by this fraction of the difference */
+	ACTIVE_WEIGHT =
+		32, /* the same, of the shortest window, during a transfer, which may be the cause of the difference */
 	CEILING_MIN = 64 << 10 /* of one shard among many */
 };
 
@@ -58,10 +60,15 @@ static uint64_t next_rate(struct node_core *core, usec_t took_us, uint64_t used)
 	p->baseline_us = MIN(p->baseline_us, p99_us * SLOW_FACTOR);
 	/* Latency at the minimum rate is as good as it gets. This follows a load that grows during a transfer. */
 	if (!active || p->rate <= pace_minimum(core))
-		learn(p, p99_us, active ? ACTIVE_WEIGHT : RESTING_WEIGHT);
+		learn(p, p99_us, active ? MAX(ACTIVE_WEIGHT * WINDOW_MIN_US / took_us, (usec_t)2) : RESTING_WEIGHT);
 	if (!active || p->baseline_us == 0)
 		return pace_minimum(core);
 	bool slow = p99_us > MAX(p->baseline_us * SLOW_FACTOR, SLOW_MIN_US);
+	/* A small window that is not far off must be confirmed by the next. */
+	p->doubted = slow && !p->doubted && p->latency_us.count < SURE_SAMPLES &&
+		     p99_us <= p->baseline_us * SLOW_FACTOR * 2;
+	if (p->doubted && !core_yields(core))
+		return p->rate;
 	/* Both steps consider what was used: a rate far above that has not been tried. */
 	if (COVER_IF(slow || core_yields(core), pace_slows)) {
 		p->wary_until_us = core->now.mono_us + WARY_US;

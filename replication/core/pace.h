@@ -32,6 +32,7 @@ struct pace {
 	usec_t window_us;         /* when the current window began */
 	usec_t active_until_us;   /* a transfer counts as running until then */
 	usec_t wary_until_us;     /* a window was slow shortly before */
+	bool doubted;             /* the last window was slow, perhaps by chance */
 	usec_t baseline_us;       /* smoothed p99 without transfers; 0: not known */
 	struct hist latency_us;   /* of client operations in the current window */
 };

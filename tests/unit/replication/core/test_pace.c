@@ -150,6 +150,22 @@ static void a_light_load_leaves_the_spare_capacity_to_the_transfer(void **state)
 	free(core);
 }
 
+static void a_small_window_that_is_a_little_slow_needs_a_second_one(void **state)
+{
+	struct node_core *core = core_new();
+	light_seconds(core, 3, UINT32_MAX, at_rest);
+	light_seconds(core, 5, UINT32_MAX, transferring(3000, UINT64_MAX));
+	light_seconds(core, 1, UINT32_MAX, transferring(9000, UINT64_MAX));
+	uint64_t rate = core->pace.rate;
+	light_seconds(core, 2, UINT32_MAX, transferring(3000, UINT64_MAX));
+	assert_true(core->pace.rate >= rate * 3 / 2);
+	light_seconds(core, 1, UINT32_MAX, transferring(9000, UINT64_MAX));
+	rate = core->pace.rate;
+	light_seconds(core, 2, UINT32_MAX, transferring(9000, UINT64_MAX));
+	assert_true(core->pace.rate <= rate / 2);
+	free(core);
+}
+
 static void an_overdraft_is_paid_off(void **state)
 {
 	struct node_core *core = core_new();
@@ -181,6 +197,7 @@ int main(void)
 		cmocka_unit_test(clients_that_arrive_during_a_transfer_slow_it_at_once),
 		cmocka_unit_test(a_rate_that_is_not_used_does_not_grow),
 		cmocka_unit_test(a_light_load_leaves_the_spare_capacity_to_the_transfer),
+		cmocka_unit_test(a_small_window_that_is_a_little_slow_needs_a_second_one),
 		cmocka_unit_test(an_overdraft_is_paid_off),
 	};
 	return test_run("pace", tests);
