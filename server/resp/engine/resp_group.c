@@ -365,6 +365,15 @@ static void on_committed(struct resp_request *r, const struct msg *reply)
 	resp_timer_set(g->engine, &g->timer, 0);
 }
 
+/** Validating keys in place of locking them (`keys_only`) pays if they are idle and in memory, as those of a waiter are. */
+static bool has_waiter(const struct group *g)
+{
+	const struct resp_op *op = next_in(&g->members, NULL);
+	while (op && !op->waiter)
+		op = next_in(&g->members, op);
+	return op != NULL;
+}
+
 static void commit(struct group *g)
 {
 	static const struct resp_request_events events = {.build = build_commit, .done = on_committed};
@@ -390,6 +399,8 @@ static void commit(struct group *g)
 							.began_us = g->a.began_us};
 		return;
 	}
+	if (g->a.commit.opcode == OP_TXN && !has_waiter(g))
+		g->a.commit.request.range.keys_only = false;
 	g->request = resp_request_start(g->engine, g->a.commit.opcode, &events, g);
 	g->request->user = first->pipeline->user;
 	g->request->floor = &g->a.floor;
