@@ -67,6 +67,7 @@ server_sources += files(
   'session/resp_session.c',
   'session/resp_slowlog.c',
   'session/resp_steps.c',
+  'session/resp_watch.c',
   'shared/resp_cursors.c',
   'shared/resp_host.c',
   'shared/resp_scripts.c',

@@ -186,12 +186,16 @@ def subscriptions_reply_as_in_redis(c):
         equal([r('SUBSCRIBE', key), r.read(), r.read(), r.read()], ['>3', b'subscribe', key, ':1'])
 
 
-def a_subscriber_that_does_not_read_loses_nothing_and_holds_up_no_writer(c):
+def a_subscriber_that_does_not_read_loses_nothing_and_holds_up_nobody(c):
     keys = [b'%04d' % i * 1000 for i in range(4000)]  # 40 MB of messages: more than a connection may buffer
-    with Connection(addresses(c)[0]) as r, Connection(addresses(c)[1]) as writer:
+    with (Connection(addresses(c)[0]) as r, Connection(addresses(c)[1]) as writer,
+          contextlib.ExitStack() as stack):
+        others = [stack.enter_context(Connection(addresses(c)[0])) for _ in range(4)]  # whose watch it shares
+        equal({other('PSUBSCRIBE', '__keyspace@6__:*3999')[0] for other in others}, {b'psubscribe'})
         equal([r('SELECT', 6), r('PSUBSCRIBE', '*' * 1000)[0], writer('SELECT', 6)], ['+OK', b'psubscribe', '+OK'])
         for at in range(0, len(keys), 100):
             equal(set(writer.pipeline([['SET', key, ''] for key in keys[at:at + 100]])), {'+OK'})
+        equal({other.read()[2] for other in others}, {b'__keyspace@6__:' + keys[-1]})
         due = set(keys)
         while due:
             message = r.read()
@@ -199,12 +203,30 @@ def a_subscriber_that_does_not_read_loses_nothing_and_holds_up_no_writer(c):
             due.discard(message[3])
 
 
-def feed_bytes(c, node):
+def metric(c, node, name):
     with open(os.path.join(c.dir, 'http'), encoding='ascii') as file:
         address = file.read().split()[node]
     with contextlib.closing(http.client.HTTPConnection(address, timeout=PATIENCE)) as link:
         link.request('GET', '/metrics')
-        return [float(line.split()[-1]) for line in link.getresponse() if line.startswith(b'kvd_feed_bytes')]
+        return [float(line.split()[-1]) for line in link.getresponse() if line.startswith(name)]
+
+
+def feed_bytes(c, node):
+    return metric(c, node, b'kvd_feed_bytes')
+
+
+def subscribers_share_a_watch_that_outlives_the_first_of_them(c):
+    with contextlib.ExitStack() as stack, Connection(addresses(c)[1]) as writer:
+        watches, events = (metric(c, 2, name)[0] for name in (b'kvd_watches ', b'kvd_watch_events_total'))
+        listeners = [stack.enter_context(Connection(addresses(c)[2])) for _ in range(40)]
+        for i, r in enumerate(listeners):
+            equal(r('PSUBSCRIBE', f'__keyspace@7__:*:{i}')[0], b'psubscribe')
+        equal([r('PUNSUBSCRIBE')[0] for r in listeners[:4]], [b'punsubscribe'] * 4)
+        equal(set(writer.pipeline([['SELECT', 7]] + [['SET', f'k:{i}', 1] for i in range(40)])), {'+OK'})
+        equal([r.read()[2] for r in listeners[4:]], [b'__keyspace@7__:k:%d' % i for i in range(4, 40)])
+        equal([r('PING') for r in listeners[:4]], ['+PONG'] * 4)
+        wait_for('the metrics', lambda: metric(c, 2, b'kvd_watch_events_total')[0] >= events + 36)
+        equal(max(metric(c, 2, b'kvd_watches ')[0] - watches, 2), 2)  # one for each shard
 
 
 def a_subscriber_whose_node_missed_the_history_is_told_so(c):
@@ -272,7 +294,11 @@ def watches_need_a_grant_and_end_when_it_is_revoked(c):
         equal((words, code, misleading in talk), (words, 9, False))
     c.must('role', 'grant', 'ann', 'read', '--bucket', '5', '--prefix', 'a/')
     with (watch(c, 'a/', **ann) as w, Running(c, c.kvctl, 'get', 'a/secret', '--newer-than', 'none', **ann) as get,
-          Connection(addresses(c)[1]) as r):
+          Connection(addresses(c)[1]) as r, contextlib.ExitStack() as stack):
+        others = [stack.enter_context(Connection(addresses(c)[1])) for _ in range(4)]  # that it shares with
+        for other in others:
+            equal(other('AUTH', 'root', 'root secret'), '+OK')
+            equal([other('PSUBSCRIBE', f'__keyspace@5__:{p}')[0] for p in ('*z', 'a/*z')], [b'psubscribe'] * 2)
         equal(r('AUTH', 'ann', 'ann secret'), '+OK')
         contains(r('PSUBSCRIBE', '__keyspace@5__:*'), '-NOPERM')
         equal(r('PSUBSCRIBE', '__keyspace@5__:a/*')[0], b'psubscribe')
@@ -282,6 +308,7 @@ def watches_need_a_grant_and_end_when_it_is_revoked(c):
         equal([w.end()[0], get.end()[0]], [9, 9])
         contains(r.read(), '-NOPERM the subscription has ended')
         equal(r.read(), None)
+        equal([other('PING') for other in others], [[b'pong', b'']] * 4)
     c.must('auth', 'disable')
 
 
@@ -291,7 +318,8 @@ TESTS = [a_subscriber_whose_node_missed_the_history_is_told_so,
          runs_that_stop_at_the_limit_get_through_the_listing,
          a_cursor_beyond_the_retention_gets_a_resync_and_the_present_state,
          get_waits_for_a_newer_version, dropping_the_bucket_ends_the_watch, subscriptions_reply_as_in_redis,
-         a_subscriber_that_does_not_read_loses_nothing_and_holds_up_no_writer, redis_py_follows_a_prefix,
+         a_subscriber_that_does_not_read_loses_nothing_and_holds_up_nobody, redis_py_follows_a_prefix,
+         subscribers_share_a_watch_that_outlives_the_first_of_them,
          watches_need_a_grant_and_end_when_it_is_revoked,
          the_example_follows_its_configuration_while_a_node_is_killed]
 

@@ -6,6 +6,7 @@
  */
 #include "server/resp/commands/resp_commands.h"
 #include "server/resp/session/resp_channel.h"
+#include "server/resp/session/resp_gate.h"
 #include "server/resp/session/resp_query.h"
 
 static struct resp_subscription *next_listed(struct resp_session *s, const struct resp_subscription *after)
@@ -229,6 +230,15 @@ static bool wants_topic(struct resp_call *call, struct slice name, const struct 
 	return !resp_notify_is_reserved(literal) && resp_channel_check(call->session, literal, &err) == KV_OK;
 }
 
+/** SUB needs no watch of its own if it may join one. It passes the same gate. */
+static void take_position(struct resp_call *call, struct resp_subscription *sub)
+{
+	struct slice cursor = resp_watch_position(call->session->shared, &sub->scope);
+	struct msg m = {.opcode = OP_WATCH, .id = 1, .request = resp_notify_request(sub)};
+	if (cursor.size > 0 && resp_gate_continue(call, &m, /* is_retry= */ false) == 0 && !call->failed)
+		buf_append_slice(&sub->cursor, cursor);
+}
+
 static void add(struct resp_call *call, struct slice name)
 {
 	struct resp_scope scope = {0};
@@ -245,6 +255,8 @@ static void add(struct resp_call *call, struct slice name)
 	else if (joins && !resp_notify_join(sub))
 		resp_call_fail(call, RESP_TOO_LARGE " the clients of this node have too many different patterns; "
 						    "subscribe to channels by name, or connect to another node");
+	else if (scope.watched)
+		take_position(call, sub);
 }
 
 void cmd_subscribe(struct resp_call *call)

@@ -1,18 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/resp/session/resp_notify.h"
 
-#include "base/clock.h"
 #include "base/hash.h"
-#include "proto/retry.h"
 #include "server/access/check.h"
-#include "server/resp/engine/resp_request.h"
 #include "server/resp/session/resp_channel.h"
 #include "server/shard/gate.h"
-
-#define RESP_NOTIFY_PAGE_ITEMS 256u /* events of one poll */
-#define RESP_NOTIFY_TRIES      8u   /* failed polls, over at least RESP_DEADLINE_US, that end a connection */
-#define RESP_NOTIFY_PARK_MS    10000u
-#define RESP_NOTIFY_PAUSE_US   (100 * USEC_PER_MSEC) /* after a poll failed or had to wait */
 
 static struct resp_subscription *first_of(const struct ilist *list)
 {
@@ -35,6 +27,7 @@ static size_t memory_for(const struct resp_session *s, struct slice name, const 
 static void free_subscription(struct resp_subscription *sub)
 {
 	struct resp_session *s = sub->session;
+	resp_watch_leave(&sub->watcher);
 	ilist_remove(&sub->link);
 	s->notify.held -= sub->scope.watched;
 	budget_give(&s->shard->server->budget, sub->size);
@@ -69,53 +62,11 @@ bool resp_notify_is_reserved(struct slice channel)
 	return slice_equal(head, slice_str(RESP_KEYSPACE)) || slice_equal(head, slice_str(RESP_KEYEVENT));
 }
 
-/** Appends the message that Redis would publish on KIND's channel for SUBJECT, if SUB listens to it. */
-static void publish(const struct resp_subscription *sub, const char *kind, struct slice subject,
-		    struct slice payload, struct buf *out)
-{
-	CLEANUP(buf_release) struct buf channel = BUF_INIT;
-	buf_printf(&channel, "%s%s__:", kind, sub->scope.database);
-	buf_append_slice(&channel, subject);
-	if (sub->glob ? resp_glob_match(sub->glob, buf_slice(&channel))
-		      : slice_equal(sub->name, buf_slice(&channel)))
-		put_message(sub, buf_slice(&channel), payload, out);
-}
-
-/** False at a gap in the events. */
-static bool deliver(const struct resp_subscription *sub, const struct msg_result *page)
-{
-	static const char *const names[] = {
-		[WATCH_PUT] = "set", [WATCH_DELETE] = "del", [WATCH_EXPIRE] = "expired"};
-	struct resp_session *s = sub->session;
-	CLEANUP(buf_release) struct buf out = BUF_INIT;
-	if (sub->scope.is_wildcard && !resp_notify_covers_wildcards(s->shard->server))
-		return true;
-	for (const struct scan_item *item = page->items; item && item < page->items + page->item_count; item++) {
-		if (item->event == WATCH_RESYNC)
-			return false;
-		if (!watch_event_has_key(item->event))
-			continue;
-		publish(sub, RESP_KEYSPACE, item->key, slice_str(names[item->event]), &out);
-		publish(sub, RESP_KEYEVENT, slice_str(names[item->event]), item->key, &out);
-	}
-	if (s->output) /* the core answered while a command was running */
-		buf_append_slice(s->output, buf_slice(&out));
-	else if (out.size > 0)
-		conn_send_bytes(s->conn, buf_slice(&out));
-	return true;
-}
-
-/* ---- Polls ---- */
+/* ---- Watches ---- */
 
 struct msg_request resp_notify_request(const struct resp_subscription *sub)
 {
-	return (struct msg_request){.bucket = sub->scope.bucket,
-				    .prefix = sub->scope.prefix,
-				    .cursor = buf_slice(&sub->cursor),
-				    .limit = RESP_NOTIFY_PAGE_ITEMS,
-				    .deadline_ms = RESP_NOTIFY_PARK_MS,
-				    .range.keys_only = true,
-				    .watch = {.id = sub->id, .one_key = sub->scope.one_key}};
+	return resp_watch_request(&sub->scope, sub->id, slice_of(NULL, 0));
 }
 
 static void end_connection(struct resp_session *s, const char *code, struct slice why)
@@ -124,13 +75,6 @@ static void end_connection(struct resp_session *s, const char *code, struct slic
 		resp_reply_error(&s->notify.verdict, "%s the subscription has ended: %.*s", code, (int)why.size,
 				 (const char *)why.data);
 	loop_timer_set(&s->notify.timer, 0);
-}
-
-static void make_due(struct resp_subscription *sub, usec_t due_us)
-{
-	ilist_push_back(&sub->session->notify.due, &sub->due_link);
-	if (sub->session->notify.verdict.size == 0)
-		loop_timer_set(&sub->session->notify.timer, due_us);
 }
 
 static bool is_granted(struct resp_subscription *sub)
@@ -144,86 +88,76 @@ static bool is_granted(struct resp_subscription *sub)
 	return false;
 }
 
-/* A node that cannot serve its watches for long sends the subscriber to another one. */
-static void take_failure(struct resp_subscription *sub, const struct msg_result *result)
+static void put_notices(const struct resp_subscription *sub, const struct resp_watch_page *page, struct buf *out)
 {
-	usec_t now_us = clock_mono_us();
-	bool passing = result->status == KV_DEADLINE || retry_answer(RETRY_READ, result->status, false);
-	if (sub->failures++ == 0)
-		sub->failing_us = now_us;
-	/* Time alone does not tell, because a slow subscriber is not polled. */
-	if (passing && (now_us - sub->failing_us < RESP_DEADLINE_US || sub->failures < RESP_NOTIFY_TRIES))
-		make_due(sub, now_us + RESP_NOTIFY_PAUSE_US);
-	else
-		end_connection(sub->session, passing ? "TRYAGAIN" : "ERR",
-			       result->message.size > 0 ? result->message : slice_str(status_text(result->status)));
+	if (sub->scope.is_wildcard && !resp_notify_covers_wildcards(sub->session->shard->server))
+		return;
+	for (uint32_t i = 0; i < page->count; i++) {
+		const struct resp_notice *n = &page->notices[i];
+		if (sub->glob ? resp_glob_match(sub->glob, n->channel) : slice_equal(sub->name, n->channel))
+			put_message(sub, n->channel, n->payload, out);
+	}
 }
 
-static void on_page(struct resp_request *r, const struct msg *reply)
+static bool is_listening(const struct resp_session *s)
 {
-	struct resp_subscription *sub = r->owner;
+	return resp_session_is_open(s) && s->notify.verdict.size == 0;
+}
+
+/* The grant is checked for each message, because the connection may have logged in as another user. */
+static bool on_page(struct resp_watcher *m, const struct resp_watch_page *page)
+{
+	struct resp_subscription *sub = container_of(m, struct resp_subscription, watcher);
 	struct resp_session *s = sub->session;
-	KV_ASSERT(sub->parked);
-	sub->parked = false;
+	CLEANUP(buf_release) struct buf out = BUF_INIT;
 	if (sub->state == SUBSCRIPTION_REMOVED) {
 		free_subscription(sub);
-		return;
+		return false;
 	}
-	/* The connection may have logged in as another user since the poll was sent. */
-	if (!resp_session_is_open(s) || s->notify.verdict.size > 0 || !is_granted(sub))
-		return;
-	if (reply->result.status != KV_OK) {
-		take_failure(sub, &reply->result);
-	} else if (deliver(sub, &reply->result)) {
-		sub->failures = 0;
-		buf_clear(&sub->cursor);
-		buf_append_slice(&sub->cursor, reply->result.cursor);
-		make_due(sub, 0);
-	} else {
-		end_connection(s, "ERR", slice_str("notifications were lost; subscribe again, and read the keys"));
+	if (!page->code)
+		put_notices(sub, page, &out);
+	if (out.size == 0 && !page->checks_grants && !page->code)
+		return false;
+	if (is_listening(s) && is_granted(sub) && page->code)
+		end_connection(s, page->code, page->why);
+	if (!is_listening(s)) {
+		resp_watch_leave(m);
+		return false;
 	}
+	if (s->output) /* the core answered while a command was running */
+		buf_append_slice(s->output, buf_slice(&out));
+	else if (out.size > 0)
+		conn_send_bytes(s->conn, buf_slice(&out));
+	return out.size > 0;
 }
 
-static bool build_poll(struct resp_request *r, struct msg *m)
+static bool may_poll(struct resp_watcher *m)
 {
-	m->request = resp_notify_request(r->owner);
-	return true;
-}
-
-/** False if SUB has to wait, and with it the connection's other subscriptions. */
-static bool send_poll(struct resp_subscription *sub)
-{
-	static const struct resp_request_events events = {.build = build_poll, .done = on_page};
+	struct resp_subscription *sub = container_of(m, struct resp_subscription, watcher);
 	struct resp_session *s = sub->session;
-	const struct msg m = {.opcode = OP_WATCH, .id = 1, .request = resp_notify_request(sub)};
+	const struct msg poll = {.opcode = OP_WATCH, .id = 1, .request = resp_notify_request(sub)};
 	struct error err;
 	uint32_t wait_ms;
-	if (conn_is_backlogged(s->conn))
+	if (!is_listening(s) || conn_is_backlogged(s->conn))
 		return false;
-	enum kv_status status = gate_check(s->shard, &s->caller, &m, /* paid= */ false, &err, &wait_ms);
+	enum kv_status status = gate_check(s->shard, &s->caller, &poll, /* paid= */ false, &err, &wait_ms);
 	if (status != KV_OK && status != KV_THROTTLED)
 		end_connection(s, "NOPERM", slice_str(err.message));
-	if (status != KV_OK)
-		return false;
-	ilist_remove(&sub->due_link);
-	sub->parked = true;
-	struct resp_request *r = resp_request_start(&s->shared->engine, OP_WATCH, &events, sub);
-	r->retries = RETRIES_NONE;
-	ilist_push_back(&s->requests, &r->link);
-	return true;
+	return status == KV_OK;
+}
+
+static void join_watch(struct resp_subscription *sub)
+{
+	static const struct resp_watch_events events = {.may_poll = may_poll, .page = on_page};
+	resp_watch_join(sub->session->shared, &sub->watcher, &sub->scope, sub->id, buf_slice(&sub->cursor),
+			&events);
+	buf_release(&sub->cursor);
 }
 
 static void on_timer(void *data)
 {
 	struct resp_session *s = data;
 	struct resp_notify *n = &s->notify;
-	for (struct ilink *link;
-	     resp_session_is_open(s) && n->verdict.size == 0 && (link = ilist_first(&n->due));) {
-		if (!send_poll(container_of(link, struct resp_subscription, due_link))) {
-			loop_timer_set(&n->timer, clock_mono_us() + RESP_NOTIFY_PAUSE_US);
-			break;
-		}
-	}
 	if (n->verdict.size == 0 || !resp_session_is_open(s))
 		return;
 	if (ilist_is_empty(&s->calls)) /* or the client would take it for a reply */
@@ -252,7 +186,7 @@ static void watch_wildcard(struct resp_subscription *sub)
 	sub->scope.watched = true;
 	s->notify.watches++;
 	s->notify.held++;
-	make_due(sub, 0);
+	join_watch(sub);
 }
 
 struct switched_on {
@@ -303,7 +237,7 @@ static void on_message(struct topic_member *m, struct slice channel, struct slic
 	const struct resp_subscription *sub = container_of(m, struct resp_subscription, member);
 	struct resp_session *s = sub->session;
 	struct error err;
-	if (sub->state != SUBSCRIPTION_ACTIVE || !resp_session_is_open(s) || s->notify.verdict.size > 0)
+	if (sub->state != SUBSCRIPTION_ACTIVE || !is_listening(s))
 		return;
 	if (resp_channel_check(s, channel, &err) != KV_OK)
 		end_connection(s, "NOPERM", slice_str(err.message));
@@ -340,15 +274,22 @@ void resp_notify_init(struct resp_session *s)
 {
 	ilist_init(&s->notify.listed);
 	ilist_init(&s->notify.removed);
-	ilist_init(&s->notify.due);
 	loop_timer_init(&s->notify.timer, &s->shard->loop, on_timer, s);
+}
+
+void resp_notify_stop(struct resp_session *s)
+{
+	const struct ilist *listed = &s->notify.listed;
+	for (struct ilink *link = ilist_first(listed); link; link = ilist_next(listed, link))
+		resp_watch_leave(&container_of(link, struct resp_subscription, link)->watcher);
+	for (struct resp_subscription *sub; (sub = first_of(&s->notify.removed));)
+		free_subscription(sub);
 }
 
 void resp_notify_release(struct resp_session *s)
 {
 	resp_notify_remove_all(s);
-	for (struct resp_subscription *sub; (sub = first_of(&s->notify.removed));)
-		free_subscription(sub);
+	KV_ASSERT(ilist_is_empty(&s->notify.removed));
 	KV_ASSERT(s->notify.held == 0);
 	KV_ASSERT(s->notify.cost == 0);
 	hmap_release(&s->notify.by_name);
@@ -370,7 +311,8 @@ struct resp_subscription *resp_notify_add(struct resp_session *s, enum topic_kin
 					  struct resp_glob *glob, const struct resp_scope *scope)
 {
 	KV_ASSERT((kind == TOPIC_PATTERN) == (glob != NULL));
-	size_t size = memory_for(s, name, glob);
+	size_t size =
+		memory_for(s, name, glob) + (scope->watched || scope->is_wildcard ? resp_watch_size(scope) : 0);
 	if ((scope->watched && s->notify.held >= CONN_POLLS_MAX) ||
 	    !budget_take_client(&s->shard->server->budget, size)) {
 		free(glob);
@@ -402,7 +344,7 @@ void resp_notify_activate(struct resp_subscription *sub)
 	sub->session->notify.active++;
 	sub->session->notify.sharded += sub->kind == TOPIC_SHARD_CHANNEL;
 	if (sub->scope.watched)
-		make_due(sub, 0);
+		join_watch(sub);
 	else
 		watch_wildcard(sub); /* they may have been switched on while it was new */
 }
@@ -419,11 +361,9 @@ void resp_notify_remove(struct resp_subscription *sub)
 	n->cost -= sub->glob ? resp_glob_cost(sub->glob) : 0;
 	hmap_remove(&n->by_name, &sub->node);
 	sub->state = SUBSCRIPTION_REMOVED;
-	if (ilink_is_linked(&sub->due_link))
-		ilist_remove(&sub->due_link);
 	ilist_remove(&sub->link);
 	ilist_push_back(&n->removed, &sub->link);
-	if (!sub->parked)
+	if (resp_watch_try_leave(&sub->watcher))
 		free_subscription(sub);
 }
 

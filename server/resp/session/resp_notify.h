@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * The subscriptions of a connection. One to a channel is a member of a topic (channel_topics.h). One to keyspace
- * notifications is a watch (proto/msg_watch.h) that the connection polls on its own node, and whose events it writes as
- * Redis's messages. A pattern such as `__key*` is both.
+ * notifications is a member of a watch (resp_watch.h), whose events it writes as Redis's messages.
+ * A pattern such as `__key*` is both.
  *
  * A wildcard is a pattern that matches notifications without naming them, such as `*`. Programs use those for ordinary messages, so
  * as in Redis a wildcard gets notifications only while they are switched on.
@@ -11,7 +11,7 @@
  * within the bucket's retention. Channels cannot wait, so at the output limit the connection is closed.
  * Redis has no way to report a gap or a revoked grant, so these close the connection.
  *
- * The session owns its subscriptions. One that is removed while its poll is parked stays until the core has answered.
+ * The session owns its subscriptions. The last member of a watch that is removed while the poll is parked stays until the core has answered.
  * For the shard's thread.
  */
 #ifndef KV_SERVER_RESP_NOTIFY_H
@@ -21,22 +21,10 @@
 #include "base/hmap.h"
 #include "resp/resp_glob.h"
 #include "server/resp/channels/channel_topics.h"
+#include "server/resp/session/resp_watch.h"
 #include "server/shard/node.h"
 
-#define RESP_KEYSPACE "__keyspace@"
-#define RESP_KEYEVENT "__keyevent@"
-
 struct resp_session;
-
-/** What a channel or a pattern needs to be watched. */
-struct resp_scope {
-	bool watched; /* otherwise the rest is zero, except for a wildcard */
-	bool is_wildcard;
-	uint32_t bucket;
-	char database[16];   /* as channels name the bucket */
-	struct slice prefix; /* a part of the subscription's name */
-	bool one_key;
-};
 
 enum resp_subscription_state { SUBSCRIPTION_NEW, SUBSCRIPTION_ACTIVE, SUBSCRIPTION_REMOVED };
 
@@ -47,7 +35,7 @@ struct resp_subscription {
 	struct resp_glob *glob; /* of a pattern */
 	struct slice name;
 	struct resp_scope scope;
-	struct buf cursor;
+	struct buf cursor; /* while it is NEW: a position from before its confirmation */
 	struct resp_session *session;
 	struct ilink sentinel_link; /* for resp_sentinel.h */
 
@@ -56,11 +44,8 @@ struct resp_subscription {
 	struct topic_member member;
 	size_t size; /* taken from limits.memory */
 	uint64_t id;
-	struct ilink due_link;
-	bool parked;
-	uint32_t failures; /* of polls, in a row */
-	usec_t failing_us; /* when the first of them failed */
-	uint8_t bytes[];   /* of the name */
+	struct resp_watcher watcher;
+	uint8_t bytes[]; /* of the name */
 };
 
 /** The subscriptions of one session. */
@@ -74,12 +59,15 @@ struct resp_notify {
 	/* private */
 	uint32_t held; /* watched ones, listed or removed */
 	struct hmap by_name;
-	struct ilist removed, due;
+	struct ilist removed;
 	struct loop_timer timer;
 	struct buf verdict; /* the error with which the timer closes the connection */
 };
 
 void resp_notify_init(struct resp_session *s);
+
+/** S leaves its watches, which must not outlive the shard's engine. */
+void resp_notify_stop(struct resp_session *s);
 void resp_notify_release(struct resp_session *s);
 
 /**
@@ -103,10 +91,10 @@ bool resp_notify_covers_wildcards(const struct server *server);
 /** Any thread: what CONFIG SET notify-keyspace-events FLAGS does on this node. Existing wildcards follow a moment later. */
 void resp_notify_configure(struct server *server, struct slice flags);
 
-/** The request that continues from SUB's cursor, or establishes the watch if it has none. It borrows from SUB. */
+/** The request that establishes a watch for SUB. It borrows from SUB. */
 struct msg_request resp_notify_request(const struct resp_subscription *sub);
 
-/** Starts to deliver the events after SUB's cursor. */
+/** Starts to deliver events: at least those of the writes that begin from now on. */
 void resp_notify_activate(struct resp_subscription *sub);
 
 /** Sends MESSAGE on CHANNEL to SUB, which is active. It checks no grant, and removes no subscription. */

@@ -68,6 +68,7 @@ void resp_session_stop(struct resp_session *s)
 {
 	ilist_remove(&s->link);
 	resp_request_cancel_all(&s->requests);
+	resp_notify_stop(s);
 	resp_pipeline_release(&s->pipeline);
 	resp_call_free_all(&s->calls);
 }

@@ -58,6 +58,7 @@ struct resp_shard {
 	struct script_pool *interpreters; /* NULL before the first script */
 	struct ilist asks;                /* of resp_share.h */
 	struct ilist audiences;           /* of resp_audience.h */
+	struct hmap watches;              /* of resp_watch.h */
 	struct resp_audience_answer audience_answers[RESP_AUDIENCE_ANSWERS];
 	struct event tick_event; /* these two are for resp_host.c */
 	struct loop_timer tick_timer;
