@@ -220,6 +220,14 @@ static void on_read(struct node_core *core, const struct op *op, bool complete)
 		start_due(core);
 }
 
+/** If this replica is behind with its own keys, so is the first one of K, most likely. Reading K too would make their ballots collide. */
+static bool leaves_to_first(const struct node_core *core, const struct expiry_key *k, uint64_t now_ms)
+{
+	node_id first = cluster_map_row(core->map, k->partition).nodes[0];
+	return first != core->self && now_ms < turn_ms(core, k->partition, core->feed->expiry.behind_ms) &&
+	       now_ms < k->expires_ms + EXPIRY_AGAIN_MAX_MS && detector_is_reachable(core, first);
+}
+
 /** Reads K. If that has left no tombstone here, K goes back to its leaf, for longer each time. */
 static void expire(struct node_core *core, struct expiry_key *k, uint64_t now_ms)
 {
@@ -230,6 +238,13 @@ static void expire(struct node_core *core, struct expiry_key *k, uint64_t now_ms
 		forget_key(e, k);
 		return;
 	}
+	if (leaves_to_first(core, k, now_ms)) {
+		iheap_set(&e->keys_due, &k->item, turn_ms(core, k->partition, now_ms));
+		return;
+	}
+	if (position_in(core, k->partition) == 0 && now_ms > k->expires_ms + EXPIRY_TURN_MS / 2)
+		e->behind_ms = now_ms;
+	e->paced_ms = MIN(MAX(e->paced_ms, now_ms - core->config.tick_us / USEC_PER_MSEC), now_ms) + EXPIRY_PACE_MS;
 	k->tried = true;
 	iheap_set(&e->keys_due, &k->item, now_ms + EXPIRY_AGAIN_MS);
 	if (op_stabilize(core, k->bucket, slice_of(k->bytes, k->size), /* every= */ false, on_read, e)) {
@@ -309,19 +324,31 @@ static bool trusts_clock(const struct node_core *core)
 	return core_is_ready(core) && core_clock(core) <= core->clock.limit && !detector_clock_is_off(core);
 }
 
-/** False if keys that are due have to wait. Clients keep most of the core's operations. */
+/** How many reads may be in flight when K is next. Clients keep most of the core's operations. */
+static uint32_t reads_allowed(const struct node_core *core, const struct expiry_key *k, uint64_t now_ms)
+{
+	uint32_t most = MIN(EXPIRY_READS_MAX, core->config.ops_max / 4 + 1), allowed = EXPIRY_READS_MIN;
+	if (core->feed->expiry.paced_ms <= now_ms)
+		return most;
+	for (uint64_t at_ms = k->expires_ms + EXPIRY_HASTE_MS; at_ms <= now_ms && allowed < most;
+	     at_ms += EXPIRY_HASTE_MS)
+		allowed *= 2;
+	return MIN(allowed, most);
+}
+
+/** False if keys that are due have to wait. */
 static bool read_due(struct node_core *core)
 {
 	struct expiry *e = &core->feed->expiry;
 	uint64_t now_ms = hlc_ms(core_clock(core));
-	uint32_t reads_max = MIN(EXPIRY_READS_MAX, core->config.ops_max / 4 + 1);
 	for (uint32_t taken = 0; taken < EXPIRY_READS_MAX; taken++) {
 		struct iheap_item *item = iheap_first(&e->keys_due);
 		if (!item || item->key > now_ms)
 			return true;
-		if (e->reads >= reads_max || e->read_size >= EXPIRY_READ_SIZE_MAX)
+		struct expiry_key *k = container_of(item, struct expiry_key, item);
+		if (e->reads >= reads_allowed(core, k, now_ms) || e->read_size >= EXPIRY_READ_SIZE_MAX)
 			break;
-		expire(core, container_of(item, struct expiry_key, item), now_ms);
+		expire(core, k, now_ms);
 	}
 	return false;
 }

@@ -10,12 +10,17 @@
  * its keys into the heap. Nothing is stored: after a start, the hash trees show which leaves have TTLs.
  *
  * The replicas of a key take turns by their position in the row, so normally only the first one reads. A read that fails is
- * repeated later. The core owns all memory here.
+ * repeated later. Clients queue behind the reads in flight, so these are few at first, and more the later the keys are.
+ * The core owns all memory here.
  */
 #ifndef KV_REPLICATION_FEED_EXPIRY_H
 #define KV_REPLICATION_FEED_EXPIRY_H
 
 #include "replication/core/core.h"
+
+#define EXPIRY_READS_MIN 4u    /* in flight while keys are on time */
+#define EXPIRY_HASTE_MS  1000u /* that doubles each time that they are so much later, up to EXPIRY_READS_MAX */
+#define EXPIRY_PACE_MS   4u    /* one may start so often anyway, for slow disks and distant regions */
 
 struct expiry_scan {
 	bool running;
@@ -32,9 +37,11 @@ struct expiry {
 	uint32_t surveyed;    /* leaves that the survey has found */
 	uint32_t survey_next; /* partition whose tree is looked at next */
 	bool surveys;
-	uint64_t quotas;  /* hash of the buckets that have a quota; 0: there are none */
-	uint32_t reads;   /* in flight */
-	size_t read_size; /* about so much of values is in them */
+	uint64_t quotas;    /* hash of the buckets that have a quota; 0: there are none */
+	uint32_t reads;     /* in flight */
+	size_t read_size;   /* about so much of values is in them */
+	uint64_t behind_ms; /* when it last read a key of its own late */
+	uint64_t paced_ms;  /* when the next read may start by EXPIRY_PACE_MS */
 	struct expiry_scan scans[EXPIRY_SCANS_MAX];
 };
 

@@ -5,6 +5,9 @@
 #include "replication/model/tenure.h"
 #include "replication/peers/detector.h"
 
+#define WATCH_STRAGGLERS_MAX 2u                    /* running reads that a page drops after WATCH_GATHER_US */
+#define WATCH_GATHER_BUSY_US (200 * USEC_PER_MSEC) /* it waits so long for more of them */
+
 static const char impaired_text[] =
 	"this node cannot reach a quorum of every partition; see 'kvctl status', or use another node";
 
@@ -299,7 +302,9 @@ static usec_t end_us(const struct node_core *core, const struct watch *w)
 	bool fetches = watch_nodes_are_fetched(w);
 	if (!fetches && (p->full || p->count >= p->limit || (!w->listing && w->reading_count == 0)))
 		return 0;
-	return MIN(p->deadline_us, p->first_us + (w->mark ? ARCHIVE_GATHER_US : WATCH_GATHER_US));
+	/* The end of a page drops its running reads. On busy nodes they would be dropped again and again. */
+	usec_t gather_us = w->reading_count > WATCH_STRAGGLERS_MAX ? WATCH_GATHER_BUSY_US : WATCH_GATHER_US;
+	return MIN(p->deadline_us, p->first_us + (w->mark ? ARCHIVE_GATHER_US : gather_us));
 }
 
 static void advance(struct node_core *core, struct watch *w)

@@ -223,6 +223,22 @@ static uint32_t feed_rows(const struct bed *b)
 	return count;
 }
 
+struct work_done {
+	uint64_t ballots, reads;
+};
+
+static struct work_done work_done(const struct bed *b)
+{
+	struct work_done sum = {0};
+	for (uint32_t i = 0; i < NODES; i++) {
+		for (uint32_t j = 0; j < b->sim->options.core_count; j++) {
+			sum.ballots += b->sim->nodes[i].cores[j].core->stats.ballots;
+			sum.reads += b->sim->nodes[i].cores[j].core->stats.watch_reads;
+		}
+	}
+	return sum;
+}
+
 /* ---- tests ---- */
 
 static void only_a_watched_bucket_has_a_journal_and_only_for_a_while(void **state)
@@ -297,6 +313,32 @@ static const char *watch_old_ttls(struct bed *b)
 static void a_ttl_from_before_the_watch_ends_with_an_event(void **state)
 {
 	assert_string_equal(watch_old_ttls(*state), "expire w/soon; ");
+}
+
+static void keys_that_expire_faster_than_the_disks_write_cost_a_ballot_and_a_read_each(void **state)
+{
+	enum { KEYS = 3000, TTL_MS = 3000 };
+	struct bed *b = *state;
+	drain(b, 0);
+	for (uint32_t i = 0; i < KEYS; i++) {
+		char key[16];
+		snprintf(key, sizeof key, "w/%u", i);
+		start_write(b, key, "v", TTL_MS);
+		if (i % 300 == 299)
+			await(b, is_written);
+	}
+	for (uint32_t puts = 0; puts < KEYS; puts = b->counts[WATCH_PUT])
+		assert_int_equal(poll_once(b, 0), KV_OK);
+	struct work_done before = work_done(b);
+	b->sim->options.disk_min_us = 20 * USEC_PER_MSEC;
+	b->sim->options.disk_max_us = 150 * USEC_PER_MSEC;
+	for (uint32_t polls = 0; b->counts[WATCH_EXPIRE] + b->counts[WATCH_DELETE] < KEYS; polls++) {
+		assert_in_range(polls, 0, KEYS);
+		assert_int_equal(poll_once(b, 0), KV_OK);
+	}
+	struct work_done after = work_done(b);
+	assert_in_range(after.ballots - before.ballots, KEYS, KEYS * 3 / 2);
+	assert_in_range(after.reads - before.reads, KEYS, KEYS * 3 / 2);
 }
 
 static void retention_by_time_ends_in_a_resync(void **state)
@@ -778,6 +820,7 @@ int main(void)
 		TEST(a_cursor_survives_the_restart_of_every_node),
 		TEST(a_watch_that_changes_nodes_after_each_event_repeats_none),
 		TEST(a_ttl_from_before_the_watch_ends_with_an_event),
+		TEST(keys_that_expire_faster_than_the_disks_write_cost_a_ballot_and_a_read_each),
 		TEST(retention_by_time_ends_in_a_resync),
 		TEST(retention_by_size_ends_in_a_resync),
 		TEST(a_stalled_watcher_catches_up_from_the_journals),

@@ -57,6 +57,33 @@ static void an_expiry_costs_one_ballot_and_no_scan(void **state)
 	cluster_free(c);
 }
 
+static void put_all(struct cluster *c, uint32_t count, uint64_t ttl_ms)
+{
+	const struct msg_request r = {.level = LEVEL_EVENTUAL, .acks = ACKS_ALL, .ttl_ms = ttl_ms};
+	for (uint32_t i = 0; i < count; i++) {
+		char key[16];
+		snprintf(key, sizeof key, "k%u", i);
+		assert_int_equal(call(c, 1, OP_PUT, key, PAGE, r), KV_OK);
+	}
+}
+
+static void keys_that_end_together_are_read_a_few_at_first(void **state)
+{
+	struct cluster *c = cluster_at(FEATURE_RESCUE);
+	put_all(c, 600, 1000);
+	drop(c, ANY, ANY, OP_READ, FOR_REQUESTS);
+	pass(c, 1200 * USEC_PER_MSEC);
+	const struct expiry *first = &c->nodes[0].core->feed->expiry;
+	assert_in_range(first->reads, EXPIRY_READS_MIN, EXPIRY_READS_MAX * 3 / 4);
+	pass(c, 600 * USEC_PER_MSEC);
+	assert_int_equal(first->reads, EXPIRY_READS_MAX);
+	heal(c);
+	pass(c, 10 * USEC_PER_SEC);
+	assert_int_equal(first->keys.count, 0);
+	assert_int_equal(tombstones(c, "k0") + tombstones(c, "k99"), 2 * REPLICAS);
+	cluster_free(c);
+}
+
 static void a_key_that_finds_no_memory_expires_with_its_leaf(void **state)
 {
 	struct cluster *c = cluster_at(FEATURE_RESCUE);
@@ -172,6 +199,7 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(an_expiry_costs_one_ballot_and_no_scan),
+		cmocka_unit_test(keys_that_end_together_are_read_a_few_at_first),
 		cmocka_unit_test(a_key_that_finds_no_memory_expires_with_its_leaf),
 		cmocka_unit_test(any_quorum_expires_a_value_also_after_a_restart_and_an_outage),
 		cmocka_unit_test(an_expiry_displaces_no_eventual_write_that_it_missed),
