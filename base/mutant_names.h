@@ -89,6 +89,9 @@
 	X(heldearly, "a held write is acknowledged before it is durable")                                          \
 	X(heldclock, "a held write from a clock that was ahead wins by its time")                                  \
 	X(heldabsent, "a DEL of an absent key writes nothing while another node may hold the key")                 \
+	X(heldrevive, "a held put of a value with a TTL replaces a delete that it has not seen")                   \
+	X(heldlogout, "a held delete of a value with a TTL keeps the time at which it was made")                   \
+	X(heldrelogin, "such a delete is dated anew after a later write through its own node")                     \
 	X(derivenocheck, "a derived write is held although its key has changed since the read")                    \
 	X(derivelatch, "blocks on a node that is cut off commit at the same time")                                 \
 	X(derivebase, "a derived write lands whatever has become of its base")                                     \

@@ -143,9 +143,10 @@ enum msg_hold {
  */
 struct msg_local {
 	bool awaits_held; /* request: wait for this node's held write of the key; without a key, for all */
-	bool skips_held;  /* GET: read the replicas, as if this node held nothing */
-	uint8_t hold;     /* PUT, DEL with ACKS_ANY: enum msg_hold. The next three go with it */
-	bool is_blind;    /* the result would be the same without the read */
+	bool available; /* PUT, DEL with ACKS_ANY: at that level, a delete wins if the write is held (model/held_row.h) */
+	bool skips_held; /* GET: read the replicas, as if this node held nothing */
+	uint8_t hold;    /* PUT, DEL with ACKS_ANY: enum msg_hold. The next three go with it */
+	bool is_blind;   /* the result would be the same without the read */
 	bool read_held; /* the read has returned a held write. In a result: update.existed is about the one that was replaced */
 	uint16_t read_ms; /* it began at most so long ago; UINT16_MAX: at any time */
 };

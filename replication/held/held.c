@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/held/held.h"
 
+#include "base/decimal.h"
 #include "base/mutant.h"
 #include "proto/request_facts.h"
 #include "replication/bucket/quota.h"
@@ -30,6 +31,8 @@ struct take {
 	bool receipt_wanted;
 	bool in_doubt;                 /* an earlier try may take effect */
 	bool replaces, replaces_value; /* an earlier held write, and one that has a value */
+	bool wants_copy;       /* it is blind and at level available, and has yet to read this node's copy */
+	struct version shared; /* the origin of that copy, if it is a shared value (model/held_row.h) */
 	enum msg_hold hold;
 	struct derivation derivation;
 	usec_t read_us; /* its read began no earlier */
@@ -59,6 +62,7 @@ enum kv_status held_prepare(struct node_core *core, struct op *op, struct msg_re
 	op->any.was_held = op->remote && r->raw;
 	op->any.lands = op->any.was_held || op_may_meet_locks(core, op);
 	op->any.may_hold = !op->remote;
+	op->any.available = r->local.available;
 	r->raw = false;
 	if (op->any.may_hold)
 		hurry(core, op, request_extra_ms(r) * USEC_PER_MSEC);
@@ -155,6 +159,40 @@ static enum kv_status admit(struct node_core *core, const struct held_key *k, co
 	return quota_claim(core, k->bucket, 0, &claimed) && fits ? KV_OK : KV_NO_SPACE;
 }
 
+static void set_write(struct take *t, const struct held_write *w)
+{
+	struct blob *bytes = held_row_encode(w);
+	KV_ASSERT(bytes);
+	blob_unref(t->bytes);
+	t->bytes = bytes;
+	record_reread(blob_slice(bytes), /* left_out= */ 0, &t->rec);
+}
+
+static held_use_fn on_opened;
+
+/** A counter is no shared value, because its delete would erase the increments of the others. */
+static void on_copy(struct node_core *core, void *owner, const struct disk_read *read)
+{
+	struct take *t = owner;
+	struct blob *bytes = read->found ? blob_new(read->value) : NULL;
+	struct record copy;
+	int64_t number;
+	if (bytes && record_decode(blob_slice(bytes), &copy) == KV_OK && copy.expires_ms != 0 &&
+	    (copy.type == VALUE_HASH || (copy.type == VALUE_STRING && !decimal_parse(copy.value, &number))))
+		t->shared = copy.org;
+	blob_unref(bytes);
+	on_opened(core, &t->use);
+}
+
+/** True if T, which replaces ROW, goes on with the shared value. What follows this node's own delete is a new one. */
+static bool shares(const struct take *t, const struct held_write *row)
+{
+	bool goes_on = !version_is_none(row->shared) || !held_write_is_timed(row);
+	bool is_new = !version_is_none(row->rec.org) && (row->rec.tombstone || !goes_on);
+	return !version_is_none(t->shared) && version_less(t->shared, t->rec.org) &&
+	       (!is_new || (t->rec.tombstone && held_write_is_undated(row)));
+}
+
 /** Gives T the record that it derives from ROW. False if it has ended instead. A row that has come and gone leaves no other trace. */
 static bool derive(struct node_core *core, struct take *t, const struct held_write *row)
 {
@@ -170,11 +208,7 @@ static bool derive(struct node_core *core, struct take *t, const struct held_wri
 		return false;
 	}
 	const struct held_write w = derivation_make(&t->derivation, row, t->rec);
-	struct blob *bytes = held_row_encode(&w);
-	KV_ASSERT(bytes);
-	blob_unref(t->bytes);
-	t->bytes = bytes;
-	record_reread(blob_slice(bytes), /* left_out= */ 0, &t->rec);
+	set_write(t, &w);
 	return true;
 }
 
@@ -197,8 +231,22 @@ static void on_opened(struct node_core *core, struct held_use *use)
 	struct take *t = container_of(use, struct take, use);
 	const struct held_write row = held_store_write(use->of);
 	const char *text = NULL;
+	if (t->wants_copy) {
+		const struct held_key *k = use->of;
+		const struct disk_key key = {.table = DISK_DATA,
+					     .partition = k->partition,
+					     .leaf = k->leaf,
+					     .bucket = k->bucket,
+					     .key = blob_slice(k->key)};
+		t->wants_copy = false;
+		actions_hold(core->out, k->key);
+		core_read(core, &key, on_copy, t);
+		return;
+	}
 	if (t->hold != HOLD_NONE && !derive(core, t, &row))
 		return;
+	if (shares(t, &row))
+		set_write(t, &(struct held_write){.rec = t->rec, .shared = t->shared});
 	/* A derived write may yet lose, so it stands for no blind write after its base. */
 	bool is_later = (t->hold != HOLD_NONE && !t->derivation.is_blind) ||
 			version_less(row.derived ? row.base : row.rec.org, t->rec.org);
@@ -245,6 +293,8 @@ static struct take *take_new(struct node_core *core, const struct op *op, bool i
 			   .level = op->level,
 			   .seen = op->session_wanted ? version_max(op->session.seen, rec.org) : VERSION_NONE,
 			   .receipt_wanted = op->receipt_wanted,
+			   .wants_copy = op->any.available && op_may_meet_locks(core, op) &&
+					 core_holds_whole(core, op->partition),
 			   .in_doubt = in_doubt || op->sent_before};
 	record_reread(blob_slice(bytes), /* left_out= */ 0, &t->rec);
 	ilist_push_back(&core->held_takes->list, &t->link);
@@ -271,6 +321,7 @@ void held_take_derived(struct node_core *core, struct op *op, const struct msg_r
 		op->answered = true; /* by T */
 		core->op_count--;
 		t->hold = r->local.hold;
+		t->wants_copy &= r->local.is_blind && t->hold != HOLD_CHECK;
 		t->read_us = op->started_us - MIN(op->started_us, ago_us);
 		t->derivation = (struct derivation){.has_read = r->has_expected,
 						    .found_value = r->if_present,

@@ -8,6 +8,7 @@
 #include "replication/core/call.h"
 #include "replication/held/held_store.h"
 #include "replication/op/op.h"
+#include "replication/peers/obstacle.h"
 #include "replication/peers/reply.h"
 
 enum { QUESTIONS_MAX = 32 }; /* in flight for one request */
@@ -222,6 +223,25 @@ static void on_opened(struct node_core *core, struct held_use *use)
 	held_store_sync(core, use, on_durable);
 }
 
+/* ---- writes with acks=any ---- */
+
+/** This write follows the held one, which must not be dated later any more (model/held_row.h). */
+static void on_opened_to_write(struct node_core *core, struct held_use *use)
+{
+	const struct held_write w = held_store_write(use->of);
+	if (held_write_is_undated(&w) && !MUTANT(heldrelogin))
+		held_store_set_plain(core, use->of, &w.rec);
+	held_store_sync(core, use, on_durable);
+}
+
+/** True if M may take effect before its key's held write lands. */
+static bool overtakes(const struct node_core *core, const struct msg *m)
+{
+	return (m->opcode == OP_PUT || m->opcode == OP_DEL) && m->request.acks == ACKS_ANY &&
+	       m->request.local.hold == HOLD_NONE && core->map->desc.feature_level >= FEATURE_AVAILABLE &&
+	       obstacle_has_quorum(core, core_locate(core, m->request.key).partition);
+}
+
 /* ---- the entrance ---- */
 
 static bool waits(const struct msg *m)
@@ -242,7 +262,7 @@ bool held_gate_takes(struct node_core *core, const struct arrival *arrival, cons
 {
 	KV_ASSERT(arrival->from == NODE_NONE && !arrival->shown);
 	uint32_t count = index_count(core, m);
-	if (core->catalog->standby.active || !(waits(m) || shows(m)) ||
+	if (core->catalog->standby.active || !(waits(m) || shows(m) || overtakes(core, m)) ||
 	    next_index(core, m, arrival->holders, 0) == count)
 		return false;
 	uint32_t question_count = waits(m) ? MIN(count, (uint32_t)QUESTIONS_MAX) : 0;
@@ -259,7 +279,8 @@ bool held_gate_takes(struct node_core *core, const struct arrival *arrival, cons
 		fail(core, p, KV_OVERLOADED,
 		     "too many requests wait for held writes on this node; slow down or use another node");
 	} else if (question_count == 0) {
-		held_store_open(core, &p->use, m->request.bucket, m->request.key, on_opened);
+		held_store_open(core, &p->use, m->request.bucket, m->request.key,
+				shows(m) ? on_opened : on_opened_to_write);
 	} else {
 		for (uint32_t i = 0; i < question_count; i++)
 			ask_next(core, p, &p->questions[i]);

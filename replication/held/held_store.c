@@ -131,6 +131,14 @@ void held_store_set(struct node_core *core, struct held_key *k, struct blob *byt
 		core_write_may_wait(core);
 }
 
+void held_store_set_plain(struct node_core *core, struct held_key *k, const struct record *rec)
+{
+	struct blob *bytes = held_row_encode(&(struct held_write){.rec = *rec});
+	KV_ASSERT(bytes);
+	held_store_set(core, k, bytes);
+	blob_unref(bytes);
+}
+
 /* ---- keys in use ---- */
 
 static struct held_key *find(const struct held_store *store, uint32_t bucket, struct slice key)

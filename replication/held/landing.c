@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/held/landing.h"
 
+#include "base/mutant.h"
 #include "proto/request_facts.h"
 #include "replication/core/actions.h"
 #include "replication/core/call.h"
@@ -124,6 +125,11 @@ static void name_base(const struct node_core *core, const struct held_key *k, st
 {
 	const struct held_write w = held_store_write(k);
 	r->has_expected = held_write_has_base(&w, &core->held_store->sums[k->partition].lead, &r->expected);
+	if (version_is_none(w.shared) || MUTANT(heldrevive))
+		return;
+	r->if_present = !r->has_expected || version_equal(r->expected, w.rec.ver); /* unless the clock was ahead */
+	r->has_expected = true;
+	r->expected = w.shared;
 }
 
 static void send_write(struct node_core *core, struct landing *l, node_id to)
@@ -155,6 +161,33 @@ static void send_write(struct node_core *core, struct landing *l, node_id to)
 		   m->request.deadline_ms * USEC_PER_MSEC + distance_span_us(core), on_answer);
 }
 
+/** Unlike reaches_quorum, this needs fresh responses: a node that starts takes the others to be up. */
+static bool hears_quorum(const struct node_core *core, uint16_t partition)
+{
+	struct row row = cluster_map_row(core->map, partition);
+	uint32_t heard = 0;
+	for (uint32_t i = 0; i < row.count; i++)
+		heard |= row.nodes[i] == core->self || !detector_is_unsure(core, row.nodes[i]) ? 1u << i : 0;
+	return row_majority(&row, heard);
+}
+
+static held_use_fn on_opened;
+
+/** Makes the delete of a shared value an ordinary one of this moment. That is durable before it is sent, so it takes effect once. */
+static void date_delete(struct node_core *core, struct landing *l, struct held_write w)
+{
+	struct version now;
+	if (!hears_quorum(core, l->use.of->partition) || detector_clock_is_off(core) ||
+	    !core_fresh_version(core, &now)) {
+		landing_end(core, l, KV_NOT_READY);
+		return;
+	}
+	if (!MUTANT(heldlogout))
+		w.rec.ver = w.rec.org = version_of_request(MAX(now.hlc, w.rec.org.hlc), w.rec.rid);
+	held_store_set_plain(core, l->use.of, &w.rec);
+	held_store_sync(core, &l->use, on_opened);
+}
+
 static void on_opened(struct node_core *core, struct held_use *use)
 {
 	struct landing *l = container_of(use, struct landing, use);
@@ -166,8 +199,11 @@ static void on_opened(struct node_core *core, struct held_use *use)
 		return;
 	}
 	node_id to = choose(core, k->partition);
+	const struct held_write w = held_store_write(k);
 	if (to == NODE_NONE)
 		landing_end(core, l, KV_UNAVAILABLE);
+	else if (held_write_is_undated(&w))
+		date_delete(core, l, w);
 	else
 		send_write(core, l, to);
 }

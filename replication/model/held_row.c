@@ -10,6 +10,7 @@ enum {
 	BUCKET_AT = LEAF_AT + 2,
 	KEY_AT = BUCKET_AT + 4,
 	RESULT_DERIVED = 1,
+	RESULT_SHARED = 2,
 };
 
 void held_row_name(struct buf *out, const struct held_row *row)
@@ -36,15 +37,19 @@ struct blob *held_row_encode(const struct held_write *w)
 {
 	struct record rec = w->rec;
 	KV_ASSERT(w->derived ? version_less(w->base, rec.org) : version_equal(rec.ver, rec.org));
-	rec.result = w->derived ? RESULT_DERIVED : 0;
-	rec.lin_floor = w->derived ? w->base : VERSION_NONE;
+	bool is_shared = !version_is_none(w->shared);
+	KV_ASSERT(!is_shared || held_write_is_timed(w));
+	rec.result = (w->derived ? RESULT_DERIVED : 0u) | (is_shared ? RESULT_SHARED : 0u);
+	rec.lin_floor = is_shared ? w->shared : w->derived ? w->base : VERSION_NONE;
 	return record_encode(&rec);
 }
 
 static void take_base(struct held_write *w)
 {
-	w->derived = w->rec.result == RESULT_DERIVED && version_is_of_request(w->rec.org);
-	w->base = w->rec.lin_floor;
+	uint64_t kind = version_is_of_request(w->rec.org) ? w->rec.result : 0;
+	w->derived = kind & RESULT_DERIVED;
+	w->shared = kind & RESULT_SHARED ? w->rec.lin_floor : VERSION_NONE;
+	w->base = !w->derived ? VERSION_NONE : kind & RESULT_SHARED ? w->rec.ver : w->rec.lin_floor;
 	w->rec.result = 0;
 	w->rec.lin_floor = VERSION_NONE;
 }

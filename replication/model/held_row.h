@@ -10,6 +10,10 @@
  * From FEATURE_AVAILABLE on, the record may be that of a derived write: its `result` is 1, its `lin_floor` is the base, and its
  * version says when it was made. Derived writes that build on each other form a chain, which is one row. They share their base, their
  * version and their request ID, so their origins differ only in time. A chain that begins with a blind write has that as its base.
+ *
+ * With 2 added to `result` it is, or begins with, a blind write of a *shared* value: one with a TTL, such as a session, that the other side of a partition may
+ * still use. `lin_floor` is that value's origin. A delete then wins on either side. Such a put yields to a delete that it has not seen,
+ * and such a delete takes the time at which its node reaches a quorum again.
  */
 #ifndef KV_REPLICATION_MODEL_HELD_ROW_H
 #define KV_REPLICATION_MODEL_HELD_ROW_H
@@ -33,7 +37,8 @@ MUST_USE bool held_row_parse(struct slice name, struct held_row *ret);
 struct held_write {
 	struct record rec;
 	bool derived;
-	struct version base; /* if derived: the origin that was read; none if the key had no record */
+	struct version base;   /* if derived: the origin that was read; none if the key had no record */
+	struct version shared; /* the origin of the shared value; none if there is none */
 };
 
 /** NULL when out of memory. */
@@ -44,6 +49,12 @@ MUST_USE bool held_row_decode(struct slice value, struct held_write *ret);
 
 /** The same for a VALUE that was made or decoded here before. */
 void held_row_reread(struct slice value, struct held_write *ret);
+
+/** True if W has yet to take the time at which its node reaches a quorum. */
+static inline bool held_write_is_undated(const struct held_write *w)
+{
+	return !version_is_none(w->shared) && w->rec.tombstone && !w->derived;
+}
 
 /** True if W is a blind write, or a chain that begins with one. */
 static inline bool held_write_is_timed(const struct held_write *w)

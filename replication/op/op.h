@@ -96,6 +96,7 @@ struct eventual_state {
 /** Of a write with ACKS_ANY, and of a read of a key with a held write (held/held.h). */
 struct any_state {
 	struct version origin;  /* of the write, in every try */
+	bool available;         /* msg_local.available */
 	bool may_hold;          /* the client asked this node, which holds the write if this try fails */
 	bool lands;             /* it runs under a ballot (paxos/op_land.h) */
 	bool was_held;          /* its holder hands it over, and has admitted it long ago */

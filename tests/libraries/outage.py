@@ -3,9 +3,6 @@
 
 Each library runs in a process of apps.py, .mjs, .php or .rb. To a line "URL VERB WORD..." it replies "ok JSON",
 "error TEXT" or "skip TEXT". It keeps a client for each URL, so a new fragment in the URL opens new connections.
-
-A plain SET or DEL wins or loses by its time. So no step writes a key through the quorum after the node that is cut
-off has deleted it, or replaces it there after the quorum has deleted it.
 """
 
 import contextlib
@@ -111,7 +108,7 @@ class App:
 
 
 class Sessions(App):
-    """Traits: a page view `touches` the session, or `rewrites` it; they are `hashes`; the library `clears` them."""
+    """Traits: a page view `touches` the session, or `rewrites` it; the library `clears` them."""
 
     def login(self, client):
         user = f'user{next(self.numbers)}'
@@ -134,7 +131,7 @@ class Sessions(App):
         equal({cookie: client.view(cookie) for cookie in self.expected}, self.expected)
 
     def prepare(self):
-        self.old = [self.login(self.first) for _ in range(12)]
+        self.old = [self.login(self.first) for _ in range(14)]
         self.cleared = self.client('n1', spare=True).login('early')
         self.settle()
 
@@ -165,13 +162,14 @@ class Sessions(App):
             self.logout(other, ended)
             self.view(one, self.login(one))
 
-        ended = self.old.pop()
-        user = self.expected[ended]
-        self.logout(quorum, ended)
-        if 'rewrites' not in self.traits:
-            equal(alone.view(ended), user)  # that node cannot know, but its touch must not bring the session back
-        if 'hashes' in self.traits:
-            alone.change(ended, 'revived')
+        for (one, other), changes in itertools.product([(alone, quorum), (quorum, alone)], [False, True]):
+            ended = self.old.pop()
+            user = self.expected[ended]
+            self.logout(other, ended)
+            equal(one.view(ended), user)  # that side cannot know, but must not bring the session back
+            if changes:
+                one.change(ended, 'revived')
+                one.view(ended)
 
         changed = self.old.pop()
         self.view(alone, changed)
@@ -283,8 +281,8 @@ APPS = {'phpredis-sessions': (Sessions, PHP, 'touches'),
         'django-builtin-sessions': (Sessions, NEW_DJANGO, ''),
         'flask-session': (Sessions, PYTHON, 'rewrites'),
         'connect-redis': (Sessions, NODE, 'touches clears'),
-        'spring-session': (Sessions, PYTHON, 'touches hashes'),
-        'aspnet-cache': (Sessions, PYTHON, 'touches hashes'),
+        'spring-session': (Sessions, PYTHON, 'touches'),
+        'aspnet-cache': (Sessions, PYTHON, 'touches'),
         'django-redis': (Cache, PYTHON, 'counts touches patterns'),
         'django-builtin': (Cache, NEW_DJANGO, 'counts touches'),
         'rails-cache': (Cache, RUBY, 'counts patterns'),

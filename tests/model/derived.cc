@@ -6,9 +6,11 @@
  * The quorum may flap: a landing is sent at any time, arrives later, and may be repeated. Meanwhile the key may expire. -others adds a
  * quorum that writes, deletes, locks and purges. -second adds another holder, whose blind delete lands at any time.
  *
+ * -ttl gives the first value a TTL. A put or, with -logout, a delete of it then yields to no write that has not seen a delete.
+ *
  * The specification gives each write a bit, and each record the bits of the writes that its value rests on.
  *
- * usage: kvmodel_derived [-max STATES] [-blind] [-others] [-second] [-mut NAME]
+ * usage: kvmodel_derived [-max STATES] [-blind] [-others] [-second] [-ttl] [-logout] [-mut NAME]
  * Exit status: 0 no violation, 1 violation, 2 usage, 4 undecided.
  */
 #include <algorithm>
@@ -36,6 +38,7 @@ struct Row {
 	bool derived;
 	uint8_t base;
 	uint8_t put_time; /* the specification: of the blind write that it begins with, or 0 */
+	uint8_t shared;   /* the origin of the value with a TTL that a blind write has replaced, or 0 */
 	bool from_absent; /* and whether it begins with a key that had no value */
 };
 
@@ -55,6 +58,9 @@ struct State {
 	uint8_t accounted; /* of those that have taken effect, were counted, or were replaced by a later put */
 	uint8_t counted;
 	uint8_t delete_time; /* of the second holder */
+	bool updated_late;   /* the specification: the quorum's update came after the holder had reached it again */
+	bool has_rejoined;
+	bool replaced_session; /* the specification: the blind write has found the first value */
 	bool delete_landed, locked, has_locked, purged;
 };
 
@@ -100,6 +106,7 @@ class Model : public Explorer<State>
 			    true,
 			    chains && s.row.derived ? s.row.base : read.time,
 			    chains ? s.row.put_time : uint8_t{0},
+			    chains && !s.row.rec.deleted ? s.row.shared : uint8_t{0},
 			    chains ? s.row.from_absent : read.deleted || !read.time};
 		if (next.from_absent)
 			next.rec.rests_on |= CREATED;
@@ -116,7 +123,10 @@ class Model : public Explorer<State>
 	{
 		const uint8_t now = tick(s);
 		s.accounted |= s.row.rec.rests_on;
-		s.row = {{now, PUT, false, false, PUT}, false, 0, now, false};
+		const bool shares = has("-ttl") && s.copy.id == FIRST && mutant != "noshare";
+		s.row = {{now, PUT, false, has("-logout"), PUT}, false, 0, now,
+			 shares ? s.copy.time : uint8_t{0},      false};
+		s.replaced_session = has("-ttl") && s.copy.id == FIRST;
 		s.made |= PUT;
 		add(s);
 	}
@@ -143,7 +153,9 @@ class Model : public Explorer<State>
 		const bool has_base = s.key.time && s.key.time == row.base;
 		const bool below_purge = (!s.key.time || s.key.deleted) && !has_base &&
 					 std::max(row.rec.time, s.key.time) <= s.seal && mutant != "noseal";
-		if (below_purge || (row.derived && !stands(row, s.key))) {
+		const bool was_deleted =
+			row.shared && s.key.deleted && s.key.time > row.shared && s.key.time < row.rec.time;
+		if (below_purge || was_deleted || (row.derived && !stands(row, s.key))) {
 			count(s, row);
 		} else if (s.key.time < row.rec.time) {
 			const uint8_t unseen = s.key.rests_on & ~row.rec.rests_on;
@@ -151,6 +163,9 @@ class Model : public Explorer<State>
 			require(!unseen || is_absent || s.key.time < row.put_time,
 				"a derived write replaces a write that it has not seen");
 			require(!s.locked, "a lock is replaced");
+			require(!s.replaced_session || has("-logout") || s.key.id != DELETE ||
+					!(row.rec.rests_on & PUT),
+				"a put revives a session that the quorum has ended");
 			s.key = s.copy = row.rec;
 			s.accounted |= row.rec.rests_on;
 		} else if (!row.derived || s.key.id == row.rec.id) {
@@ -171,6 +186,7 @@ class Model : public Explorer<State>
 		const uint8_t rests_on = write == UPDATE ? s.key.rests_on | write : write;
 		s.key = {tick(s), write, false, write != UPDATE, rests_on};
 		s.made |= write;
+		s.updated_late |= write == UPDATE && s.has_rejoined;
 		add(s);
 	}
 
@@ -238,7 +254,15 @@ class Model : public Explorer<State>
 		}
 		if (has("-blind") && !(s.made & PUT))
 			put(s);
-		if (s.row.rec.time) {
+		if (s.row.shared && s.row.rec.deleted) { /* the quorum is back */
+			next.row.rec.time = next.row.put_time = tick(next);
+			next.row.shared = 0;
+			next.has_rejoined = true;
+			add(next);
+		} else if (s.row.rec.time) {
+			require(!s.replaced_session || !s.row.rec.deleted || s.key.time < s.row.rec.time ||
+					s.key.id != UPDATE || s.updated_late,
+				"an update during the cut keeps a session that the holder has ended");
 			next.sent = s.row;
 			add(next);
 		}
@@ -268,9 +292,10 @@ int main(int argc, char **argv)
 		"nochain",  /* each write of a chain has an ID of its own */
 		"noexpiry", /* an expiry counts as a write */
 		"noseal",   /* a derived write lands on a key whose deletion was purged */
+		"noshare",  /* a put or delete of a value with a TTL wins or loses by its time alone */
 		"silent",   /* a conflict is not counted */
 		"forget",   /* nor is a row that a write on a later copy replaces */
 		"lock",     /* a landing does not wait for a lock */
 	};
-	return Model().run(argc, argv, {"-blind", "-others", "-second"}, mutants);
+	return Model().run(argc, argv, {"-blind", "-others", "-second", "-ttl", "-logout"}, mutants);
 }

@@ -75,7 +75,7 @@ ELSEWHERE = {'deadmixed', 'mapearly', 'mapforget', 'mapvoters', 'mapfresh', 'map
              'heldrepair', 'heldsilent', 'heldpurge', 'heldearly', 'helddrain',  # test_held_writes.c
              'heldclock',  # test_held_writes.c
              'heldabsent', 'derivenocheck', 'derivelatch', 'derivebase', 'derivefresh', 'deriveexpiry', 'derivechain', 'derivefloor',
-             'deriveroot', 'derivequorum', 'derivedoubt', 'deriveledger',  # port/test_sim_available.c
+             'deriveroot', 'derivequorum', 'derivedoubt', 'deriveledger', 'heldrevive', 'heldlogout', 'heldrelogin',  # port/test_sim_available.c
              'unlistearly', 'indexearly', 'listnoepoch', 'rangeexpired',  # test_range.c
              'feedoverflow', 'feedoldttl', 'feedskipall', 'feednorewind',  # watch/test_watch.c
              'txnblind', 'confirmlow',  # test_txn.c

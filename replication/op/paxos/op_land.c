@@ -157,6 +157,8 @@ static bool is_below_purge(struct node_core *core, const struct op *op, const st
 static bool has_lost_base(struct node_core *core, const struct op *op, const struct record *m)
 {
 	const struct write_condition *c = &op->write.condition;
+	if (c->present && !m->tombstone && version_less(m->org, op->any.origin))
+		return false;
 	return c->has_expected && !held_base_stands(c->expected, op->any.origin, m->org) &&
 	       !(m->tombstone && m->org.hlc <= purge_floor(core, op, m).hlc);
 }

@@ -67,6 +67,7 @@ static void apply_to_write(struct resp_level *own, const struct bucket_policy *p
 	r->level = request_level(m) == LEVEL_STRONG ? LEVEL_STRONG : resp_level_of_puts(policy);
 	if (r->level != LEVEL_STRONG)
 		r->acks = policy->acks;
+	r->local.available = policy->available;
 	own->has_sent_any |= r->acks == ACKS_ANY;
 	if (policy->strong_writes && !policy->promotes && !own->has_sent_any)
 		r->after = 1; /* there is no earlier eventual write to order it after */

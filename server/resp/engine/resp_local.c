@@ -126,7 +126,8 @@ static bool build(struct resp_request *r, struct msg *m)
 	body->has_expected = k->matters && !(k->is_blind && hold == HOLD_REST);
 	body->expected = body->has_expected ? k->version : VERSION_NONE;
 	body->if_present = body->has_expected && k->existed;
-	body->local = (struct msg_local){.hold = (uint8_t)hold,
+	body->local = (struct msg_local){.available = true,
+					 .hold = (uint8_t)hold,
 					 .is_blind = k->is_blind,
 					 .read_held = k->read_held,
 					 .read_ms = (uint16_t)MIN(read_ms, (usec_t)UINT16_MAX)};

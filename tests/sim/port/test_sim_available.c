@@ -233,6 +233,13 @@ static void settle(struct world *w, uint32_t bits)
 	pass(w, NOTICED_US);
 }
 
+/** As a backup does on node 0. */
+static void keep_rows(struct world *w, usec_t until_us)
+{
+	for (uint32_t i = 0; i < w->sim.options.core_count; i++)
+		node_core_hold_transactions(w->sim.nodes[0].cores[i].core, until_us);
+}
+
 static struct core_stats counts(const struct world *w)
 {
 	struct core_stats sum = w->sim.cover.cores, one;
@@ -333,6 +340,55 @@ static void a_touch_loses_to_the_delete_of_another_holder(struct world *w)
 	expect(w, 0, "session", NULL);
 }
 
+/* A put of a key without a TTL still wins by its time, and so does one over an update. */
+static void a_put_revives_no_session(struct world *w)
+{
+	STRONG(w, 0, set("ended", "alice", 3600000), set("used", "bob", 3600000), set("plain", "v", 0));
+	settle(w, 1);
+	STRONG(w, 1, del("ended"), touch("used"), del("plain"));
+	for (int twice = 0; twice < 2; twice++) {
+		ASK(w, 0, set("ended", "alice", 3600000));
+		ASK(w, 0, set("used", "later", 3600000), set("plain", "later", 0));
+	}
+	ASK(w, 0, touch("ended"), touch("used"));
+	settle(w, 0);
+	expect(w, 1, "ended", NULL);
+	expect(w, 1, "used", "later");
+	expect(w, 1, "plain", "later");
+	CHECK(w, counts(w).held_conflicts == 1 && is_in_ledger(w, "alice"), "the loss is not reported");
+}
+
+/* The holder restarts in between. Later writes of a counter, or of a key without a TTL, still win. */
+static void the_quorum_revives_no_session(struct world *w)
+{
+	STRONG(w, 0, set("ended", "alice", 3600000), set("counter", "5", 3600000), set("plain", "v", 0));
+	settle(w, 1);
+	ASK(w, 0, del("ended"));
+	ASK(w, 0, del("counter"), del("plain"));
+	sim_node_crash(&w->sim.nodes[0]);
+	sim_node_start(&w->sim.nodes[0]);
+	pass(w, NOTICED_US);
+	STRONG(w, 1, set("ended", "changed", 3600000), append("counter", "0", false), append("plain", "w", false));
+	settle(w, 0);
+	expect(w, 1, "ended", NULL);
+	expect(w, 1, "counter", "50");
+	expect(w, 1, "plain", "vw");
+}
+
+/* The backup delays the landing. */
+static void a_put_through_the_holder_follows_its_delete(struct world *w)
+{
+	STRONG(w, 0, set("session", "alice", 3600000));
+	settle(w, 1);
+	ASK(w, 0, del("session"));
+	keep_rows(w, USEC_NEVER);
+	settle(w, 0);
+	ASK(w, 0, set("session", "bob", 3600000));
+	keep_rows(w, 0);
+	pass(w, NOTICED_US);
+	expect(w, 1, "session", "bob");
+}
+
 static void a_touch_outlives_an_expiry_elsewhere(struct world *w)
 {
 	STRONG(w, 0, set("session", "alice", 2 * NOTICED_US / USEC_PER_MSEC));
@@ -343,12 +399,6 @@ static void a_touch_outlives_an_expiry_elsewhere(struct world *w)
 	expect(w, 1, "session", NULL);
 	settle(w, 0);
 	expect(w, 1, "session", "alice");
-}
-
-static void keep_rows(struct world *w, usec_t until_us)
-{
-	for (uint32_t i = 0; i < w->sim.options.core_count; i++)
-		node_core_hold_transactions(w->sim.nodes[0].cores[i].core, until_us);
 }
 
 /* Of five nodes, so that the holder has no copy of some keys. A backup keeps the rows after they have landed, as a lost reply would. */
@@ -450,6 +500,9 @@ static const struct story {
 	{a_stale_update_yields_and_is_kept, 3, MUTANT_derivebase},
 	{a_stale_update_yields_and_is_kept, 3, MUTANT_deriveledger},
 	{a_touch_loses_to_the_delete_of_another_holder, 3, MUTANT_derivefresh},
+	{a_put_revives_no_session, 3, MUTANT_heldrevive},
+	{the_quorum_revives_no_session, 3, MUTANT_heldlogout},
+	{a_put_through_the_holder_follows_its_delete, 3, MUTANT_heldrelogin},
 	{a_touch_outlives_an_expiry_elsewhere, 3, MUTANT_deriveexpiry},
 	{a_chain_lands_on_its_own_first_write, 5, MUTANT_derivechain},
 	{a_block_replaces_the_held_write_before_it, 3, MUTANT_derivefloor},
