@@ -78,7 +78,7 @@ struct doctor_node {
 	uint32_t partitions_dirty; /* on all others, for it */
 	uint64_t hints_overflowed; /* of its own for others, since the first look */
 
-	uint64_t held_writes, held_bytes, held_age_ms;
+	uint64_t held_writes, held_bytes, held_age_ms, held_lead_ms;
 	uint64_t txn_writes_lost;              /* since it started */
 	uint64_t held_conflicts, held_dropped; /* since it started */
 

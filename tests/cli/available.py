@@ -24,17 +24,19 @@ from resp import PATIENCE
 
 AVAILABLE = 'KV.WITH', 'available'
 RENEW = "redis.call('HSET', KEYS[1], 'data', ARGV[1]) return redis.call('EXPIRE', KEYS[1], 900)"
+GONE = 'a/ended', 'a/hidden', 'a/scripted', 'a/queued'  # deleted by the others, who have only the first
 # Each works on keys of its own, and gives the same replies with and without a quorum.
 COMMANDS = [
     ['SET', 's', 1, 'NX', 'EX', 900], ['SET', 's', 2, 'NX'], ['SET', 's', 3, 'XX', 'KEEPTTL'], ['INCRBY', 's', 4],
     ['APPEND', 's', 0], ['GETSET', 's', 'x'], ['INCR', 's'], ['TTL', 's'], ['EXPIREAT', 's', 4_000_000_000],
     ['EXPIRETIME', 's'], ['PERSIST', 's'], ['GETEX', 's', 'EXAT', 4_000_000_001], ['SETBIT', 'bits', 9, 1],
-    ['HSET', 'h', 'a', 1, 'b', 2], ['HINCRBY', 'h', 'a', 5], ['HDEL', 'h', 'b', 'c'], ['HGETALL', 'h'], ['INCR', 'h'],
-    ['SADD', 't', 'a', 'b'], ['SREM', 't', 'a'], ['SMOVE', 't', 'u', 'b'], ['EXISTS', 't', 'u'], ['RENAME', 'u', 'v'],
-    ['MSET', 'm', 1, 'n', 2], ['MSETNX', 'n', 3, 'o', 3], ['MGET', 'm', 'n', 'o'], ['GETDEL', 'm'],
+    ['HSET', 'h', 'a', 1, 'b', 2], ['HINCRBY', 'h', 'a', 5], ['HDEL', 'h', 'b', 'c'], ['HGETALL', 'h'],
+    ['INCR', 'h'], ['SADD', 't', 'a', 'b'], ['SREM', 't', 'a'], ['SMOVE', 't', 'u', 'b'], ['EXISTS', 't', 'u'],
+    ['RENAME', 'u', 'v'], ['MSET', 'm', 1, 'n', 2], ['MSETNX', 'n', 3, 'o', 3], ['MGET', 'm', 'n', 'o'], ['GETDEL', 'm'],
     ['EXPIRE', 'n', -1], ['EXPIRE', 'none', 5], ['DEL', 'none', 'bits'], ['EVAL', RENEW, 1, 'e', 'x'],
     ['MULTI'], ['DEL', 'h'], ['HSET', 'h', 'c', 3], ['INCR', 'i'], ['EXISTS', 'h', 'n'], ['EXEC']]
-READS = [['MGET', 's', 'm', 'n', 'o', 'i'], ['EXPIRETIME', 's'], ['HGETALL', 'h'], ['HGETALL', 'e'], ['SMEMBERS', 'v'],
+READS = [['MGET', 's', 'm', 'n', 'o', 'i'], ['EXPIRETIME', 's'], ['HGETALL', 'h'], ['HGETALL', 'e'],
+         ['SMEMBERS', 'v'],
          ['EXISTS', 't', 'u', 'bits']]
 
 
@@ -84,7 +86,8 @@ def what_needs_a_quorum_is_refused_with_the_reason(c):
         for command in (['RPUSH', 'jobs', 2], ['LPOP', 'jobs'], ['EXPIRE', 'jobs', 9], ['RENAME', 'jobs', 'x'],
                         ['ZADD', 'z', 1, 'a'], ['XADD', 'log', '*', 'f', 1], ['HSET', 'large', 'f', 1],
                         ['EVAL', "redis.call('SET', 'x', 1) return redis.call('LPUSH', 'q', 1)", 0]):
-            contains(str((command, r(*command))), '-TRYAGAIN the node cannot reach a quorum, which a change of a list')
+            contains(str((command, r(*command))),
+                     '-TRYAGAIN the node cannot reach a quorum, which a change of a list')
         contains(r('EVAL', "redis.call('SELECT', 0) return redis.call('INCR', 'x')", 0), 'another database')
         equal(r.pipeline([['EXISTS', 'x'], ['LLEN', 'jobs'], ['HLEN', 'large']]), [':0', ':1', ':3000'])
         for command in ['BLPOP', 'jobs', 1], ['WATCH', 'x'], ['KV.WITH', 'strong', 'INCR', 'x']:
@@ -140,7 +143,8 @@ def grants_apply_and_denials_are_audited(c):
     with connect(c) as r:
         equal(r.pipeline([c.ann, ['SELECT', 2], ['HSET', 'a/ended', 'seen', 1], ['HSET', 'a/kept', 'seen', 1],
                           ['INCR', 'a/count'], ['EVAL', "return redis.call('SET', 'a/script', 'alone')", 0],
-                          ['INCR', 'a/hidden']]), ['+OK', '+OK', ':1', ':1', ':6', '+OK', ':1'])
+                          ['INCR', 'a/hidden'], ['MSET', 'a/scripted', 1, 'a/queued', 1]]),
+              ['+OK', '+OK', ':1', ':1', ':6', '+OK', ':1', '+OK'])
         contains(r('INCR', 'b/count'), '-NOPERM')
     logged(c, 'access', event='denied', user='ann', key='b/count')
 
@@ -154,6 +158,9 @@ def the_others_win_and_their_backup_agrees(c):
         equal(r.pipeline([c.ann, ['SELECT', 2], ['DEL', 'a/ended'], ['INCRBY', 'a/count', 1000],
                           ['SET', 'a/script', 'quorum'], ['KV.WITH', 'strong', 'DEL', 'a/hidden']])[2:],
               [':1', ':1005', '+OK', ':0'])
+        equal(r.pipeline([['KV.CONSISTENCY', 'strong'], ['EVAL', "return redis.call('DEL', 'a/scripted')", 0],
+                          ['MULTI'], ['UNLINK', 'a/queued'], ['EXISTS', 'a/kept'], ['EXEC']])[1::4],
+              [':0', [':0', ':1']])
     c.kill('n3')
     parts = [c.path(node) for node in ('n1', 'n3')]
     for part, node in zip(parts, ('n1', 'n3')):
@@ -172,10 +179,11 @@ def the_losers_are_in_the_ledger_and_a_watch_sees_the_rest(c):
         until_landed(c)
         watcher.until('the event', lambda: len({row['version'] for row in watcher.marks() if 'version' in row}) > 1)
     with connect(c, 2) as r:
-        equal(r.pipeline([c.ann, ['SELECT', 2], ['KV.CONSISTENCY', 'strong'], ['EXISTS', 'a/ended', 'a/hidden'],
-                          ['HLEN', 'a/kept'], ['MGET', 'a/count', 'a/script']])[3:], [':0', ':2', [b'1005', b'quorum']])
+        equal(r.pipeline([c.ann, ['SELECT', 2], ['KV.CONSISTENCY', 'strong'], ['EXISTS', *GONE],
+                          ['HLEN', 'a/kept'], ['MGET', 'a/count', 'a/script']])[3:],
+              [':0', ':2', [b'1005', b'quorum']])
     lost = {row['key'] for row in c.json('ledger', 'ls', '--bucket', 'sessions') if row['key'].startswith('a/')}
-    equal(lost, {'a/ended', 'a/count', 'a/script', 'a/hidden'})
+    equal(lost, {*GONE, 'a/count', 'a/script'})
     table = [line.split() for line in c.must('ledger', 'ls').decode().splitlines()]
     equal([(row[0], row[-2]) for row in table if row[1] == 'a/count'], [('sessions', 'base_changed')])
     contains(c.run('doctor')[1].decode(), 'such writes in bucket sessions')
@@ -186,13 +194,15 @@ def main(kvctl, kvd):
     c = Cluster(kvctl, kvd)
     c.environment.update(KVD_SHARDS='2', KVCTL_TIMEOUT='30s')
     with c:
-        for flags in ['sessions', '--number', '2'], ['healthy'], ['small', '--quota', '4KiB'], ['slow', '--rate', '5']:
+        for flags in (['sessions', '--number', '2'], ['healthy'], ['small', '--quota', '4KiB'],
+                      ['slow', '--rate', '5']):
             c.must('bucket', 'create', *flags, '-c', 'available')
         with connect(c) as r:
             r('SET', 'created', 1)
         return run_tests([with_a_quorum_nothing_is_held, commands_go_on_as_soon_as_the_node_knows_that_it_is_alone,
                           concurrent_updates_lose_none_and_one_gets_the_lock,
-                          what_needs_a_quorum_is_refused_with_the_reason, a_command_or_a_connection_chooses_the_level,
+                          what_needs_a_quorum_is_refused_with_the_reason,
+                          a_command_or_a_connection_chooses_the_level,
                           a_flush_deletes_what_the_node_has, quotas_and_rate_limits_apply,
                           they_survive_a_restart_and_land_whole, grants_apply_and_denials_are_audited,
                           the_others_win_and_their_backup_agrees,
