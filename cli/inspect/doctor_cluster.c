@@ -152,6 +152,10 @@ void check_held(const struct doctor_survey *s, const struct rule *rule, struct d
 		text_append_size(&f->what, n->held_bytes);
 		buf_append_str(&f->what, "), for up to ");
 		text_append_ms(&f->what, n->held_age_ms);
+		if (n->held_lead_ms > 0) {
+			buf_append_str(&f->what, "; later writes win, because its clock was ahead by ");
+			text_append_ms(&f->what, n->held_lead_ms);
+		}
 		buf_printf(
 			&f->next,
 			"keep the disk of %s, and let it reach the other nodes; the writes then land by themselves",

@@ -289,9 +289,12 @@ static void rules_about_copies(void **state)
 	nodes[1].held_age_ms = 3600 * 1000;
 	assert_found("held.waiting", DOCTOR_WARNING, "n2", "n2 holds 2 writes (300 B), for up to 1h00m",
 		     "keep the disk of n2");
-	nodes[1].held_lead_ms = 3600 * 1000;
-	assert_found("held.waiting", DOCTOR_WARNING, "n2", "its clock was ahead by 1h00m", "keep the disk of n2");
-	nodes[1].held_lead_ms = 0;
+	nodes[1].held_writes = 1;
+	nodes[1].held_age_ms = nodes[1].held_lead_ms = 3600 * 1000;
+	assert_found(
+		"held.waiting", DOCTOR_WARNING, "n2",
+		"n2 holds 1 write (0 B), for up to 1h00m; later writes win, because its clock was ahead by 1h00m",
+		"keep the disk of n2");
 	nodes[1].held_writes = 1;
 	nodes[1].held_age_ms = 2 * 3600 * 1000;
 	nodes[1].deletes_keep_ms = 2 * nodes[1].held_age_ms;
