@@ -399,8 +399,8 @@ static void commit(struct group *g)
 							.began_us = g->a.began_us};
 		return;
 	}
-	if (g->a.commit.opcode == OP_TXN && !has_waiter(g))
-		g->a.commit.request.range.keys_only = false;
+	if (g->a.commit.opcode == OP_TXN)
+		g->a.commit.request.range.keys_only = has_waiter(g);
 	g->request = resp_request_start(g->engine, g->a.commit.opcode, &events, g);
 	g->request->user = first->pipeline->user;
 	g->request->floor = &g->a.floor;

@@ -639,7 +639,6 @@ bool resp_view_commit(struct resp_view *v, struct msg *ret)
 	if (status != KV_OK)
 		resp_view_fail(v, status, slice_str(why));
 	ret->request.txn = txn;
-	ret->request.range.keys_only = true;
 	return status == KV_OK;
 }
 
