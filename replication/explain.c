@@ -215,7 +215,7 @@ static void held_read(struct explain *e, node_id self, bool found, struct slice 
 	struct record rec;
 	struct explain_hint *hint = found && record_peek(bytes, &rec) == KV_OK ? hint_of(e, self) : NULL;
 	if (hint)
-		*hint = (struct explain_hint){.target = self, .key = true, .ver = rec.org, .created = rec.org.hlc};
+		*hint = (struct explain_hint){.target = self, .key = true, .ver = rec.org, .created = rec.ver.hlc};
 }
 
 static void explain_read_done(struct node_core *core, void *owner, const struct disk_read *result)

@@ -29,7 +29,7 @@ struct held_write derivation_make(const struct derivation *d, const struct held_
 		w.rec.ver = w.rec.org;
 	} else if (d->found_held) {
 		w.base = row->derived ? row->base : row->rec.org;
-		w.shared = held_write_is_undated(row) ? VERSION_NONE : row->shared;
+		w.shared = row->rec.tombstone && !row->derived ? VERSION_NONE : row->shared;
 		w.rec.ver = row->rec.ver;
 		w.rec.rid = MUTANT(derivechain) ? rec.rid : row->rec.rid;
 		w.rec.org = version_of_request(w.rec.org.hlc, w.rec.rid);

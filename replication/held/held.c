@@ -178,7 +178,8 @@ static void on_copy(struct node_core *core, void *owner, const struct disk_read 
 	struct record copy;
 	int64_t number;
 	if (bytes && record_decode(blob_slice(bytes), &copy) == KV_OK && copy.expires_ms != 0 &&
-	    (copy.type == VALUE_HASH || (copy.type == VALUE_STRING && !decimal_parse(copy.value, &number))))
+	    (copy.type == VALUE_HASH || copy.type == VALUE_SET ||
+	     (copy.type == VALUE_STRING && !decimal_parse(copy.value, &number))))
 		t->shared = copy.org;
 	blob_unref(bytes);
 	on_opened(core, &t->use);

@@ -230,7 +230,7 @@ static void on_opened_to_write(struct node_core *core, struct held_use *use)
 {
 	const struct held_write w = held_store_write(use->of);
 	if (held_write_is_undated(&w) && !MUTANT(heldrelogin))
-		held_store_set_plain(core, use->of, &w.rec);
+		held_store_set_write(core, use->of, &(struct held_write){.rec = w.rec});
 	held_store_sync(core, use, on_durable);
 }
 

@@ -131,9 +131,9 @@ void held_store_set(struct node_core *core, struct held_key *k, struct blob *byt
 		core_write_may_wait(core);
 }
 
-void held_store_set_plain(struct node_core *core, struct held_key *k, const struct record *rec)
+void held_store_set_write(struct node_core *core, struct held_key *k, const struct held_write *w)
 {
-	struct blob *bytes = held_row_encode(&(struct held_write){.rec = *rec});
+	struct blob *bytes = held_row_encode(w);
 	KV_ASSERT(bytes);
 	held_store_set(core, k, bytes);
 	blob_unref(bytes);

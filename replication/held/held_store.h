@@ -85,8 +85,8 @@ void held_store_close(struct node_core *core, struct held_use *use);
 /** Replaces the key's held write with the record in BYTES, which is borrowed. NULL removes it. */
 void held_store_set(struct node_core *core, struct held_key *k, struct blob *bytes);
 
-/** The same with REC as a blind write. */
-void held_store_set_plain(struct node_core *core, struct held_key *k, const struct record *rec);
+/** The same with W, which may point into the present one. */
+void held_store_set_write(struct node_core *core, struct held_key *k, const struct held_write *w);
 
 /** The key's held write, which points into k->bytes. Zeroed if there is none. */
 struct held_write held_store_write(const struct held_key *k);

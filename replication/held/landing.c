@@ -173,7 +173,7 @@ static bool hears_quorum(const struct node_core *core, uint16_t partition)
 
 static held_use_fn on_opened;
 
-/** Makes the delete of a shared value an ordinary one of this moment. That is durable before it is sent, so it takes effect once. */
+/** Gives the delete of a shared value the time of this moment. That is durable before it is sent, so it takes effect once. */
 static void date_delete(struct node_core *core, struct landing *l, struct held_write w)
 {
 	struct version now;
@@ -184,7 +184,8 @@ static void date_delete(struct node_core *core, struct landing *l, struct held_w
 	}
 	if (!MUTANT(heldlogout))
 		w.rec.ver = w.rec.org = version_of_request(MAX(now.hlc, w.rec.org.hlc), w.rec.rid);
-	held_store_set_plain(core, l->use.of, &w.rec);
+	w.dated = true;
+	held_store_set_write(core, l->use.of, &w);
 	held_store_sync(core, &l->use, on_opened);
 }
 

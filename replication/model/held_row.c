@@ -11,6 +11,7 @@ enum {
 	KEY_AT = BUCKET_AT + 4,
 	RESULT_DERIVED = 1,
 	RESULT_SHARED = 2,
+	RESULT_DATED = 4,
 };
 
 void held_row_name(struct buf *out, const struct held_row *row)
@@ -39,7 +40,8 @@ struct blob *held_row_encode(const struct held_write *w)
 	KV_ASSERT(w->derived ? version_less(w->base, rec.org) : version_equal(rec.ver, rec.org));
 	bool is_shared = !version_is_none(w->shared);
 	KV_ASSERT(!is_shared || held_write_is_timed(w));
-	rec.result = (w->derived ? RESULT_DERIVED : 0u) | (is_shared ? RESULT_SHARED : 0u);
+	rec.result = (w->derived ? RESULT_DERIVED : 0u) | (is_shared ? RESULT_SHARED : 0u) |
+		     (w->dated ? RESULT_DATED : 0u);
 	rec.lin_floor = is_shared ? w->shared : w->derived ? w->base : VERSION_NONE;
 	return record_encode(&rec);
 }
@@ -48,6 +50,7 @@ static void take_base(struct held_write *w)
 {
 	uint64_t kind = version_is_of_request(w->rec.org) ? w->rec.result : 0;
 	w->derived = kind & RESULT_DERIVED;
+	w->dated = kind & RESULT_DATED;
 	w->shared = kind & RESULT_SHARED ? w->rec.lin_floor : VERSION_NONE;
 	w->base = !w->derived ? VERSION_NONE : kind & RESULT_SHARED ? w->rec.ver : w->rec.lin_floor;
 	w->rec.result = 0;

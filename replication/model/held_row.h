@@ -13,7 +13,7 @@
  *
  * With 2 added to `result` it is, or begins with, a blind write of a *shared* value: one with a TTL, such as a session, that the other side of a partition may
  * still use. `lin_floor` is that value's origin. A delete then wins on either side. Such a put yields to a delete that it has not seen,
- * and such a delete takes the time at which its node reaches a quorum again.
+ * and such a delete takes the time at which its node reaches a quorum again. It is then *dated*, which adds 4.
  */
 #ifndef KV_REPLICATION_MODEL_HELD_ROW_H
 #define KV_REPLICATION_MODEL_HELD_ROW_H
@@ -39,6 +39,7 @@ struct held_write {
 	bool derived;
 	struct version base;   /* if derived: the origin that was read; none if the key had no record */
 	struct version shared; /* the origin of the shared value; none if there is none */
+	bool dated;
 };
 
 /** NULL when out of memory. */
@@ -53,7 +54,7 @@ void held_row_reread(struct slice value, struct held_write *ret);
 /** True if W has yet to take the time at which its node reaches a quorum. */
 static inline bool held_write_is_undated(const struct held_write *w)
 {
-	return !version_is_none(w->shared) && w->rec.tombstone && !w->derived;
+	return !version_is_none(w->shared) && w->rec.tombstone && !w->derived && !w->dated;
 }
 
 /** True if W is a blind write, or a chain that begins with one. */

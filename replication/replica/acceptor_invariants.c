@@ -32,12 +32,11 @@ static const char *broken_since(struct node_core *core, const struct slot *slot,
 {
 	const struct key_state *k = &slot->key_state;
 	const struct partition_floors *f = slots_floors(core->slots, slot->partition);
-	const struct key_seen now = {
-		.hash = hash64_seeded(slot_key(slot), slot->bucket),
-		.row_epoch = core->map->desc.config_epochs[slot->partition],
-		.stored = k->rec.ver,
-		.bar = version_max(version_max(acceptor_promise(k, f), k->rec.ver), f->seal),
-		.fence = k->rec.fence};
+	const struct key_seen now = {.hash = hash64_seeded(slot_key(slot), slot->bucket),
+				     .row_epoch = core->map->desc.config_epochs[slot->partition],
+				     .stored = k->rec.ver,
+				     .bar = version_max(version_max(acceptor_promise(k, f), k->rec.ver), f->seal),
+				     .fence = k->rec.fence};
 	struct key_seen *seen = &past->keys[now.hash % ACCEPTOR_KEYS_SEEN], before = *seen;
 	*seen = now;
 	if (before.hash != now.hash || before.row_epoch != now.row_epoch)

@@ -32,8 +32,9 @@ COMMANDS = [
     ['EXPIRETIME', 's'], ['PERSIST', 's'], ['GETEX', 's', 'EXAT', 4_000_000_001], ['SETBIT', 'bits', 9, 1],
     ['HSET', 'h', 'a', 1, 'b', 2], ['HINCRBY', 'h', 'a', 5], ['HDEL', 'h', 'b', 'c'], ['HGETALL', 'h'],
     ['INCR', 'h'], ['SADD', 't', 'a', 'b'], ['SREM', 't', 'a'], ['SMOVE', 't', 'u', 'b'], ['EXISTS', 't', 'u'],
-    ['RENAME', 'u', 'v'], ['MSET', 'm', 1, 'n', 2], ['MSETNX', 'n', 3, 'o', 3], ['MGET', 'm', 'n', 'o'], ['GETDEL', 'm'],
-    ['EXPIRE', 'n', -1], ['EXPIRE', 'none', 5], ['DEL', 'none', 'bits'], ['EVAL', RENEW, 1, 'e', 'x'],
+    ['RENAME', 'u', 'v'], ['MSET', 'm', 1, 'n', 2], ['MSETNX', 'n', 3, 'o', 3], ['MGET', 'm', 'n', 'o'],
+    ['GETDEL', 'm'], ['EXPIRE', 'n', -1], ['EXPIRE', 'none', 5], ['DEL', 'none', 'bits'],
+    ['EVAL', RENEW, 1, 'e', 'x'],
     ['MULTI'], ['DEL', 'h'], ['HSET', 'h', 'c', 3], ['INCR', 'i'], ['EXISTS', 'h', 'n'], ['EXEC']]
 READS = [['MGET', 's', 'm', 'n', 'o', 'i'], ['EXPIRETIME', 's'], ['HGETALL', 'h'], ['HGETALL', 'e'],
          ['SMEMBERS', 'v'],
@@ -100,6 +101,7 @@ def a_command_or_a_connection_chooses_the_level(c):
                           ['KV.CONSISTENCY', 'available'], ['INCR', 'n'], ['KV.CONSISTENCY', 'eventual', 'any']]),
               [':1', ':1', '+OK', ':2', '+OK'])
         contains(r('INCR', 'n'), '-TRYAGAIN')
+        contains(r(*AVAILABLE, 'majority', 'SET', 'n', 1), 'syntax error')
 
 
 def a_flush_deletes_what_the_node_has(c):

@@ -86,13 +86,27 @@ static void keep_in_ledger(struct node_core *core, const struct op *op)
 				op->any.conflicts ? LEDGER_BASE_CHANGED : LEDGER_LATE);
 }
 
+/** A delete that was dated anew has replaced the best record, which may be a later write than the delete really is. */
+static void keep_replaced(struct node_core *core, const struct op *op)
+{
+	const struct write_condition *c = &op->write.condition;
+	const struct record *m = &op->best.rec;
+	const struct disk_key key = {
+		.partition = op->partition, .leaf = op->leaf, .bucket = op->bucket, .key = blob_slice(op->key)};
+	if (c->present && write_deletes(&op->write) && !record_hidden(m, op->asked_hlc) &&
+	    !held_base_stands(c->expected, op->any.origin, m->org))
+		ledger_add_late(core, &key, m, &(struct record){.org = op->any.origin}, LEDGER_OVERWRITTEN);
+}
+
 void op_land_accepted(struct node_core *core, struct op *op)
 {
 	op->version = op->paxos.ballot;
-	if (op->paxos.accept_kind == ACCEPT_LANDING)
+	if (op->paxos.accept_kind == ACCEPT_LANDING) {
+		keep_replaced(core, op);
 		answer_followers(core, op);
-	else
+	} else {
 		keep_in_ledger(core, op);
+	}
 	answer(core, op);
 	if (write_deletes(&op->write) && version_equal(op->any.covered, op->any.origin))
 		op_unlist(core, op, op->any.origin);
@@ -157,7 +171,8 @@ static bool is_below_purge(struct node_core *core, const struct op *op, const st
 static bool has_lost_base(struct node_core *core, const struct op *op, const struct record *m)
 {
 	const struct write_condition *c = &op->write.condition;
-	if (c->present && !m->tombstone && version_less(m->org, op->any.origin))
+	if (c->present && (write_deletes(&op->write) ? m->tombstone || version_less(m->org, op->any.origin)
+						     : !m->tombstone && version_less(m->org, op->any.origin)))
 		return false;
 	return c->has_expected && !held_base_stands(c->expected, op->any.origin, m->org) &&
 	       !(m->tombstone && m->org.hlc <= purge_floor(core, op, m).hlc);
@@ -189,6 +204,8 @@ void op_land_evaluate(struct node_core *core, struct op *op, const struct record
 		yield_to(core, op, m);
 	else if (rec.org.hlc >= op->paxos.ballot.hlc)
 		update_again(core, op); /* this node's clock has not reached the write yet */
+	else if (op->write.condition.present && write_deletes(&op->write) && !update_has_value(core, op, m))
+		return; /* the ledger may need it */
 	else if (fits_quota(core, op, op))
 		update_accept(core, op, m, ACCEPT_LANDING, NULL);
 	else

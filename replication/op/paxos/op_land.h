@@ -12,7 +12,7 @@
  *
  * A put below the seal of a key without a value may be older than a purged deletion. It ends with KV_INVALID and OUTCOME_EXPIRED.
  * A landing with `expected` names a base (held/derivation.h). If the key has had another write since, it ends with KV_CONDITION_FAILED.
- * With `if_present`, an earlier put does not count as such a write.
+ * With `if_present`, an earlier put does not count as such a write, and a delete that replaces one keeps it in the ledger.
  * A held write that does not take effect goes into the coordinator's conflict ledger.
  */
 #ifndef KV_REPLICATION_OP_PAXOS_OP_LAND_H

@@ -57,7 +57,7 @@ static uint32_t parse_choice(const struct resp_call *call, struct resp_choice *r
 {
 	if (resp_is(call->argv[1], "available")) {
 		*ret = (struct resp_choice){.level = LEVEL_EVENTUAL, .acks = ACKS_ANY, .available = true};
-		return 2;
+		return call->argc > 2 && parse_acks(call->argv[2]) != ACKS_DEFAULT ? 0 : 2;
 	}
 	struct resp_choice choice = {0};
 	uint32_t next = parse_level(call, &choice);

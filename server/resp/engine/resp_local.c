@@ -52,8 +52,8 @@ static const char *why_unfit(const struct resp_local_commit *c, const struct vie
 	bool is_unfit = k->now.exists && !resp_view_can_hold(k->now.type, blob_slice(k->now.value));
 	if (!k->now.written || !(builds_on_unfit || is_unfit) || MUTANT(deriveroot))
 		return NULL;
-	return "the node cannot reach a quorum, which a change of a list, stream, sorted set or large collection needs, "
-	       "because one write elsewhere would discard all that it holds of the key";
+	return "the node cannot reach a quorum, which a change of a list, stream, sorted set or large collection needs "
+	       "even at level available; send it again later, or to another node";
 }
 
 static void begin(struct resp_local_commit *c)

@@ -371,6 +371,7 @@ static void the_quorum_revives_no_session(struct world *w)
 	STRONG(w, 1, set("ended", "changed", 3600000), append("counter", "0", false), append("plain", "w", false));
 	settle(w, 0);
 	expect(w, 1, "ended", NULL);
+	CHECK(w, is_in_ledger(w, "changed"), "the ledger lacks what the delete has removed");
 	expect(w, 1, "counter", "50");
 	expect(w, 1, "plain", "vw");
 }
