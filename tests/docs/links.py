@@ -17,6 +17,12 @@ NAMED = re.compile(r'\bdocs/[-\w/]+\.md(?:#[-\w]+)?')
 PATH = re.compile(r'`((?:base|bench|cli|client|collection|common|net|proto|replication|resp|server|storage|tests)'
                   r'/[-\w/.]*)`')
 SOURCES = {'.c', '.h', '.cc', '.proto', '.py', '.md', '.build', '.yaml', '.yml', '.in', '.scd', '.docs'}
+# Comments name these decisions by their number and title.
+DECISIONS = {
+    f'docs/decisions/{number}-{title}.md': f'docs/decisions/{page}.md#{number}' for number, title, page in (
+        ('0161', 'backups-freeze-transaction-records', 'backups'),
+        ('0180', 'peers-witness-progress', 'membership'),
+        ('0188', 'node-indexes-are-reused', 'membership'))}
 # tests/compat names pages of earlier releases.
 SKIPPED = re.compile(r'\.|build|tests/compat')
 
@@ -32,9 +38,9 @@ def prose(page):
 
 
 def anchors(page):
-    """The anchors that GitHub gives to the headings."""
-    headings = re.findall(r'^#+ (.*)', prose(page), re.MULTILINE)
-    return {re.sub(r'[^\w\- ]', '', heading.lower()).replace(' ', '-') for heading in headings}
+    """The anchors that GitHub gives to the headings, and those that headings begin with."""
+    headings = re.findall(r'^#+ (?:<a id="(\w+)"></a>)?(.*)', prose(page), re.MULTILINE)
+    return {anchor or re.sub(r'[^\w\- ]', '', heading.lower()).replace(' ', '-') for anchor, heading in headings}
 
 
 def links(page):
@@ -63,7 +69,7 @@ def main(root):
               if not resolves(page.parent, page, link)]
     tap.point(not broken, 'every link and anchor resolves', '\n'.join(broken))
     missing = [f'{path}: {name}' for path in paths for name in NAMED.findall(path.read_text(encoding='utf-8'))
-               if not resolves(root, path, name)]
+               if not resolves(root, path, DECISIONS.get(name, name))]
     tap.point(not missing, 'every page that the source names exists', '\n'.join(missing))
     gone = [f'{page}: {name}' for page in paths if page.suffix == '.md' for name in PATH.findall(prose(page))
             if not list(root.glob(name.rstrip('/') + '*'))]

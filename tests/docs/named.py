@@ -18,6 +18,7 @@ SPAN = re.compile(r'`(kvctl\s[^`]*|kvd --[^`|]*)`')
 SHOWN = re.compile(r'^(?:\$ )?(kvctl [^#\n]*)', re.MULTILINE)
 # In a message prose may follow at once: the words of the command, then flags, operands and what is filled in.
 NAMED = re.compile(r'\bkvctl(?: [a-z][-a-z]*){1,3}(?: (?:-[-a-z]+|%s|[A-Z]+\b))*')
+DECISION = re.compile(r'<a id="(0\d{3})"></a>\1: ')
 SOURCES = ('cli', 'client', 'collection', 'common', 'replication', 'server', 'storage')
 
 
@@ -74,18 +75,26 @@ def named_in_source(text, nouns):
 
 
 def mistakes_of_decisions(paths, root):
-    """Each number stands for one page, which begins with it, and whoever names a number finds one."""
+    """Each number stands for one section, whose anchor it is, and to which the index leads. Whoever names a number finds one."""
     mistakes, numbers = [], set()
-    for path in sorted(glob.glob(os.path.join(root, 'docs', 'decisions', '[0-9]*.md'))):
-        number = os.path.basename(path)[:4]
-        with open(path, encoding='utf-8') as file:
-            if number in numbers or not file.readline().startswith(f'# {number}: '):
-                mistakes.append(f'{os.path.relpath(path, root)}: the number is taken, or its title has another')
-        numbers.add(number)
+    folder = os.path.join(root, 'docs', 'decisions')
+    with open(os.path.join(folder, 'README.md'), encoding='utf-8') as file:
+        index = file.read()
+    for page in sorted(set(glob.glob('*.md', root_dir=folder)) - {'README.md'}):
+        with open(os.path.join(folder, page), encoding='utf-8') as file:
+            headings = re.findall(r'^## (.*)', file.read(), re.MULTILINE)
+        for heading in headings:
+            found = DECISION.match(heading)
+            if not found or found[1] in numbers:
+                mistakes.append(f'docs/decisions/{page}: {heading}: the number is missing or taken, or its anchor has another')
+                continue
+            numbers.add(found[1])
+            if f'[{found[1]}]({page}#{found[1]})' not in index:
+                mistakes.append(f'docs/decisions/README.md does not lead to {page}#{found[1]}')
     for path in paths:
         with open(path, encoding='utf-8') as file:
             mistakes += [f'{os.path.relpath(path, root)}: there is no decision {number}'
-                         for number in re.findall(r'(?:decisions?[ /]|\()(0\d{3})\b', file.read()) if number not in numbers]
+                         for number in re.findall(r'(?:[Dd]ecisions?[ /]|\()(0\d{3})\b', file.read()) if number not in numbers]
     return mistakes if numbers else ['no decision was found']
 
 
