@@ -20,6 +20,7 @@ client_dep = declare_dependency(link_with: client_lib, include_directories: clie
 # Shared, for everyone else: exports kv_* and nothing more.
 client_map = meson.current_source_dir() / 'libkvclient.map'
 client_shared = shared_library('kvclient', link_whole: client_lib, soversion: '1', version: '1.0.0',
+  include_directories: client_inc, # for kvclient-uninstalled.pc
   dependencies: [collection_dep, net_dep, proto_dep, event_dep, threads_dep],
   link_args: ['-Wl,--version-script=' + client_map, '-Wl,-z,nodelete'],
   link_depends: 'libkvclient.map', install: true)
