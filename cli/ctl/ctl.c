@@ -288,9 +288,10 @@ int ctl_fail(const struct ctl *ctl, const char *what, const struct kv_error *err
 	fprintf(stderr, "kvctl %s: ", ctl->command->name);
 	if (what)
 		fprintf(stderr, "%s: ", what);
-	fprintf(stderr, "%s: %s%s\n", kv_status_name(err->status),
-		*err->message ? err->message : kv_status_text(err->status),
-		err->in_doubt ? " (the write may have been applied, or may still be)" : "");
+	const char *text = *err->message ? err->message : kv_status_text(err->status);
+	bool add_doubt = err->in_doubt && !strstr(text, "may have been applied");
+	fprintf(stderr, "%s: %s%s\n", kv_status_name(err->status), text,
+		add_doubt ? " (the write may have been applied, or may still be)" : "");
 	if (err->status == KV_UNAVAILABLE)
 		tell_default(ctl);
 	return ctl_exit_code(err);
