@@ -3,6 +3,7 @@
 
 import ctypes
 import fcntl
+import fnmatch
 import functools
 import json
 import os
@@ -139,7 +140,15 @@ def contains(text, part):
 
 
 def run_tests(tests, *arguments):
-    """Runs functions whose names are sentences; one that gives a text was skipped, and why. Gives the exit code."""
+    """Runs functions whose names are sentences; one that gives a text was skipped, and why. Gives the exit code.
+
+    KV_TEST_FILTER, a pattern with * and ?, runs only the functions whose names match.
+    """
+    pattern = os.environ.get('KV_TEST_FILTER')
+    if pattern:
+        tests = [test for test in tests if fnmatch.fnmatchcase(test.__name__, pattern)]
+        if not tests:
+            sys.exit(f'no test matches KV_TEST_FILTER={pattern}; names have underscores between their words')
     print(f'1..{len(tests)}')
     failures = 0
     for number, test in enumerate(tests, 1):
