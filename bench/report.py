@@ -166,10 +166,6 @@ def ratio(row):
     return f'{BASELINES[row["peer"]]}: ' + ('about equal' if abs(times - 1) < NOISE else f'{times:#.2g}'.rstrip('.') + '×')
 
 
-def marked(title, rows):
-    return title + (' †' if any(row['disturbed'] for row in rows) else '')
-
-
 def methods(entries):
     return ''.join(f'- **{entry.title}.** {entry.method}\n' for entry in entries if entry.method)
 
@@ -178,7 +174,7 @@ def section(heading, found):
     lines = []
     for line, rows in found:
         first = rows[0]
-        lines.append([marked(line.title, rows) + (' ‡' if first.get('short') else ''), f'{first["keys"] * line.key_factor:,}',
+        lines.append([line.title + (' ‡' if first.get('short') else ''), f'{first["keys"] * line.key_factor:,}',
                       number(first['kvd_cpu_us']), number(first['kvd_ops']), milliseconds(first['kvd_p50_us']),
                       milliseconds(first['kvd_p99_us']), '; '.join(ratio(row) for row in rows if has_baseline(row)) or '-'])
     heads = ['Workload', 'Keys', 'CPU µs', 'Requests/s', 'p50 ms', 'p99 ms', 'CPU compared with']
@@ -189,7 +185,7 @@ def applications(rows: dict[str, Any]) -> list[str]:
     found = measured(APPLICATIONS, rows)
     if not found:
         return []
-    lines = [[marked(line.title, [row]), *(number(row[field]) for field in ('kvd_cpu_us', 'kvd_ops', 'node_rows', 'node_bytes')), ratio(row)]
+    lines = [[line.title, *(number(row[field]) for field in ('kvd_cpu_us', 'kvd_ops', 'node_rows', 'node_bytes')), ratio(row)]
              for line, (row,) in found]
     return ['### Applications, three nodes\n', origin(row for _, (row,) in found),
             'Unmodified Node.js libraries use one node. Unless noted, 32 operations are in flight on one connection. A job or session has 200 bytes.\n'
@@ -214,7 +210,7 @@ def figures(rows):
     lines = []
     for figure, row in found:
         values = {**row, **{target['what']: target['value'] for target in row['targets']}}
-        lines.append([marked(figure.title, [row]), number(values[figure.name] / figure.divisor)])
+        lines.append([figure.title, number(values[figure.name] / figure.divisor)])
     if not found:
         return []
     return ['### Capacity\n', origin(row for _, row in found), table(['Figure', 'Value'], ['---', '---:'], lines), methods(figure for figure, _ in found)]
@@ -232,8 +228,6 @@ def text_of(about, rows):
     parts += applications(rows) + figures(rows)
     if any(row.get('short') for row in rows.values()):
         parts.append('‡ A short run, which does not wait for a compaction. Whether one falls into it changes the cost of writes, for collections by up to half.\n')
-    if any(row['disturbed'] for row in rows.values()):
-        parts.append('† The hypervisor or other processes took CPU time during most of this run. Under many fsyncs, this hypervisor takes 2 to 3%.\n')
     return '\n'.join(part for part in parts if part)
 
 
