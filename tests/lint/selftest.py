@@ -29,6 +29,8 @@ BAD_INCLUDES = [
     ('base/buf.c', '#include <time.h>'),
     # collection is pure, and each library of scripts and archives has one home
     ('collection/encoding.c', '#include "proto/msg.h"'),
+    ('schema/stored.h', '#include "proto/msg.h"'),
+    ('tests/cluster/list_kinds.c', '#include "server/shard/node.h"'),
     ('cli/archive/envelope.c', '#include "storage/store.h"'),
     ('resp/resp_reply.c', '#include "collection/command.h"'),
     ('base/buf.c', '#include "resp/resp_reply.h"'),
