@@ -632,7 +632,8 @@ static const struct command table[] = {
 	 "needs a bucket with strong writes and sets --acks any; another level or other acks end it.\n",
 	 POLICY, 0, OUTPUT_TABLE, 10000, 1, 1, cmd_bucket_set},
 	{BUCKETS, "bucket ls", "", "list the named buckets with their policy and size",
-	 "SIZE is that of the keys and values, without replication. Expired keys count until they are purged.\n"
+	 "SIZE is that of the keys and values, without replication. An expired key stops counting within seconds,\n"
+	 "except that a small one in a bucket without a quota counts until it is purged.\n"
 	 "With users enabled, KEYS and SIZE need the role monitor.\n",
 	 ASK, ALL_OUTPUTS, OUTPUT_TABLE, 10000, 0, 0, cmd_bucket_ls},
 	{BUCKETS, "bucket drop", "NAME", "delete a bucket with all its keys",
