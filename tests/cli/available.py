@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Level available on real nodes. The tests are the steps of two outages, in which n1 is the last of three nodes.
+"""Level available on real nodes. The tests are the steps of outages in which n1 is the last of three nodes.
 
-Nobody else serves during the first. During the second, the others do, while n1 is dead.
+Nobody else serves during the first ones. During the last, the others do, while n1 is dead.
 
 usage: available.py KVCTL KVD      (TAP on stdout)
 """
@@ -10,6 +10,7 @@ import functools
 import json
 import pathlib
 import sys
+import time
 
 from access import add_user, enable, login
 from archive_tools import Background
@@ -133,6 +134,20 @@ def they_survive_a_restart_and_land_whole(c):
     equal(metric(c, 'kvd_held_conflicts_total'), 0)
 
 
+def no_command_fails_while_one_shard_knows_of_the_outage_and_another_does_not(c):
+    def arrive(key, after):
+        time.sleep(after)  # the arrivals cover the time in which a node notices
+        with selected(c, 'healthy') as r:
+            return r('HSET', key, 'field', 1)
+    for outage in range(2):
+        c.kill('n2')
+        c.kill('n3')
+        equal(set(together([functools.partial(arrive, f'late/{outage}/{n}', n / 30) for n in range(60)])), {':1'})
+        c.start('n2')
+        c.start('n3')
+        until_landed(c)
+
+
 def grants_apply_and_denials_are_audited(c):
     with selected(c, 2) as r:
         r.pipeline([['HSET', 'a/ended', 'user', 'ann'], ['HSET', 'a/kept', 'user', 'bob'], ['SET', 'a/count', 5]])
@@ -206,7 +221,9 @@ def main(kvctl, kvd):
                           what_needs_a_quorum_is_refused_with_the_reason,
                           a_command_or_a_connection_chooses_the_level,
                           a_flush_deletes_what_the_node_has, quotas_and_rate_limits_apply,
-                          they_survive_a_restart_and_land_whole, grants_apply_and_denials_are_audited,
+                          they_survive_a_restart_and_land_whole,
+                          no_command_fails_while_one_shard_knows_of_the_outage_and_another_does_not,
+                          grants_apply_and_denials_are_audited,
                           the_others_win_and_their_backup_agrees,
                           the_losers_are_in_the_ledger_and_a_watch_sees_the_rest], c)
 

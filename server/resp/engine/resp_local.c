@@ -35,7 +35,9 @@ bool resp_local_suits(const struct resp_op *op) { return !op->met_quorum && may_
 bool resp_local_takes_over(const struct resp_op *op, const struct msg_result *failure)
 {
 	bool may_have_acted = failure->in_doubt || (op->method == METHOD_DIRECT && op->step_count > 1);
-	return !op->local && !op->met_outage && (!may_have_acted || MUTANT(derivedoubt)) &&
+	bool is_late =
+		op->outage_us != 0 && resp_engine_now_us(op->pipeline->engine) > op->outage_us + RESP_UNDECIDED_US;
+	return !op->local && !is_late && (!may_have_acted || MUTANT(derivedoubt)) &&
 	       resp_failure_is_outage(failure) && may_be_local(op);
 }
 

@@ -16,6 +16,8 @@
 #include "server/resp/engine/resp_claims.h"
 
 #define RESP_ALONE_US (5 * USEC_PER_MSEC) /* for which resp_local_is_alone keeps its answer */
+/** Each shard notices an outage by itself, so the key's shard may still refuse to hold. For this long, an operation goes to and fro. */
+#define RESP_UNDECIDED_US (2 * PING_DOWN_US)
 
 /** True if the node may evaluate operations: it reaches a quorum for no key, and the cluster has the feature. */
 bool resp_local_is_alone(struct resp_engine *e);

@@ -97,14 +97,15 @@ struct resp_op {
 	uint32_t patience; /* lost commits after which its batch leaves its group; 0: never */
 	unsigned refused;  /* methods */
 	bool one_key;
-	bool is_large;  /* see resp_op_meets_large */
-	bool returns;   /* a step replies with what it removed or replaced, which no retry can recover */
-	bool overtakes; /* it waits for no claim: see resp_wait_lets_overtake */
-	bool counted;   /* in resp_engine.writers */
-	bool hurried;   /* it has waited behind one that ran out of time, so it is not retried */
-	bool met_quorum, met_outage; /* when it was local, and when it was not */
-	bool presumed;               /* its group takes it to have ended */
-	hlc_t since;                 /* its age among claims; 0 until that matters */
+	bool is_large;    /* see resp_op_meets_large */
+	bool returns;     /* a step replies with what it removed or replaced, which no retry can recover */
+	bool overtakes;   /* it waits for no claim: see resp_wait_lets_overtake */
+	bool counted;     /* in resp_engine.writers */
+	bool hurried;     /* it has waited behind one that ran out of time, so it is not retried */
+	bool met_quorum;  /* when it was local */
+	usec_t outage_us; /* when resp_local_takes_over first gave it another try, or 0 */
+	bool presumed;    /* its group takes it to have ended */
+	hlc_t since;      /* its age among claims; 0 until that matters */
 	usec_t started_us;
 };
 

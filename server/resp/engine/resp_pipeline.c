@@ -244,7 +244,8 @@ void resp_pipeline_refuse(struct resp_op *op, const struct msg_result *failure)
 		return;
 	}
 	if (resp_local_takes_over(op, failure)) {
-		op->met_outage = true;
+		if (op->outage_us == 0)
+			op->outage_us = resp_engine_now_us(op->pipeline->engine);
 		op->met_quorum = false;
 	} else {
 		op->refused |= op->method;
