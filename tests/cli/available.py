@@ -6,14 +6,14 @@ Nobody else serves during the first ones. During the last, the others do, while 
 usage: available.py KVCTL KVD      (TAP on stdout)
 """
 
+import concurrent.futures
 import functools
 import json
 import pathlib
 import sys
-import time
 
 from access import add_user, enable, login
-from archive_tools import Background
+from archive_tools import Background, pause_briefly
 from audit import logged
 from cluster import Cluster, contains, equal, run_tests, wait_for
 from encryption import data, run_kvd, succeeds
@@ -135,14 +135,23 @@ def they_survive_a_restart_and_land_whole(c):
 
 
 def no_command_fails_while_one_shard_knows_of_the_outage_and_another_does_not(c):
-    def arrive(key, after):
-        time.sleep(after)  # the arrivals cover the time in which a node notices
+    def arrive(key):
         with selected(c, 'healthy') as r:
             return r('HSET', key, 'field', 1)
+
+    def one_more_arrives():
+        """True once nobody waits any more."""
+        pause_briefly()
+        is_over = bool(clients) and all(client.done() for client in clients)
+        clients.append(threads.submit(arrive, f'late/{outage}/{len(clients)}'))
+        return is_over
     for outage in range(2):
         c.kill('n2')
         c.kill('n3')
-        equal(set(together([functools.partial(arrive, f'late/{outage}/{n}', n / 30) for n in range(60)])), {':1'})
+        with concurrent.futures.ThreadPoolExecutor(200) as threads:
+            clients = []
+            wait_for('the node to notice', one_more_arrives, PATIENCE)
+        equal({client.result() for client in clients}, {':1'})
         c.start('n2')
         c.start('n3')
         until_landed(c)
