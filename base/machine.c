@@ -89,3 +89,23 @@ uint64_t machine_cores(void)
 	}
 	return within_groups(cores, "cpu.max", machine_cores_within);
 }
+
+const char *machine_ca_file(void)
+{
+	static const char *const paths[] = {
+		"/etc/ssl/certs/ca-certificates.crt", /* Debian, Ubuntu, Arch */
+		"/etc/pki/tls/certs/ca-bundle.crt",   /* Red Hat, Amazon Linux */
+		"/etc/ssl/ca-bundle.pem",             /* SUSE */
+	};
+	for (size_t i = 0; i < ARRAY_SIZE(paths); i++) {
+		if (access(paths[i], R_OK) == 0)
+			return paths[i];
+	}
+	return NULL;
+}
+
+const char *machine_ca_file_for(const char *built_in)
+{
+	bool is_chosen = getenv("SSL_CERT_FILE") || getenv("SSL_CERT_DIR");
+	return is_chosen || access(built_in, F_OK) == 0 ? NULL : machine_ca_file();
+}

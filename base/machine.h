@@ -22,4 +22,13 @@ uint64_t machine_cores(void);
 /** The smaller of CORES and what LIMIT says, the text of a cpu.max: microseconds, or "max", and the period they are for. */
 uint64_t machine_cores_within(uint64_t cores, const char *limit);
 
+/** The system's file of trusted certificates, at the path that this distribution uses. Static storage; NULL if there is none. */
+const char *machine_ca_file(void);
+
+/**
+ * What to trust besides OpenSSL's defaults, which name the file BUILT_IN: machine_ca_file if that is missing, as in an OpenSSL from
+ * another distribution. NULL otherwise, and if SSL_CERT_FILE or SSL_CERT_DIR says what to trust.
+ */
+const char *machine_ca_file_for(const char *built_in);
+
 #endif

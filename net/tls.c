@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/buf.h"
+#include "base/machine.h"
 #include "base/secret.h"
 
 enum {
@@ -234,10 +235,14 @@ static enum kv_status read_files(SSL_CTX *context, const struct tls_files *files
 	enum kv_status status = KV_OK;
 	if (is_given(files->cert) != is_given(files->key))
 		return error_set(err, KV_INVALID, "cert_file and key_file must be set together");
-	if (is_given(files->ca))
+	if (is_given(files->ca)) {
 		status = read_trusted(context, files->ca, err);
-	else
+	} else {
+		const char *system_file = machine_ca_file_for(X509_get_default_cert_file());
 		SSL_CTX_set_default_verify_paths(context);
+		if (system_file)
+			SSL_CTX_load_verify_file(context, system_file);
+	}
 	if (status == KV_OK && is_given(files->cert))
 		status = read_own(context, files, err);
 	return status;

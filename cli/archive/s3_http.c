@@ -5,6 +5,7 @@
 #include <pthread.h>
 
 #include "base/clock.h"
+#include "base/machine.h"
 #include "cli/archive/s3_http.h"
 #include "cli/archive/s3_sign.h"
 #include "cli/text/interrupt.h"
@@ -190,8 +191,9 @@ static enum kv_status send_once(struct s3_http *h, const struct s3_http_request 
 	buf_clear(reply);
 	set_request(handle, request, &t);
 	curl.easy_setopt(handle, CURLOPT_HTTPHEADER, headers);
-	if (h->options.ca_file)
-		curl.easy_setopt(handle, CURLOPT_CAINFO, h->options.ca_file);
+	const char *ca_file = h->options.ca_file ? h->options.ca_file : machine_ca_file();
+	if (ca_file)
+		curl.easy_setopt(handle, CURLOPT_CAINFO, ca_file);
 	t.moved_us = clock_mono_us();
 	CURLcode result = curl.easy_perform(handle);
 	curl.easy_getinfo(handle, CURLINFO_RESPONSE_CODE, ret_code);

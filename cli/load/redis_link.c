@@ -10,6 +10,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/machine.h"
+
 enum { HEADER_SIZE_MAX = 8192, READ_SIZE = 16 << 10 };
 
 bool redis_reply_is_error(const redisReply *reply, const char *code)
@@ -142,10 +144,14 @@ enum kv_status redis_link_take_header(struct redis_link *link, struct buf *line,
 static const char *load_files(SSL_CTX *context, const struct redis_url *url)
 {
 	const char *key_file = url->key_file ? url->key_file : url->cert_file;
-	if (!url->ca_file)
+	if (!url->ca_file) {
+		const char *system_file = machine_ca_file_for(X509_get_default_cert_file());
 		SSL_CTX_set_default_verify_paths(context);
-	else if (SSL_CTX_load_verify_file(context, url->ca_file) != 1)
+		if (system_file)
+			SSL_CTX_load_verify_file(context, system_file);
+	} else if (SSL_CTX_load_verify_file(context, url->ca_file) != 1) {
 		return url->ca_file;
+	}
 	if (url->cert_file && SSL_CTX_use_certificate_chain_file(context, url->cert_file) != 1)
 		return url->cert_file;
 	return key_file && SSL_CTX_use_PrivateKey_file(context, key_file, SSL_FILETYPE_PEM) != 1 ? key_file : NULL;
