@@ -59,7 +59,10 @@ else
   jemalloc_dep = dependency('jemalloc', version: '>=5.2', required: get_option('jemalloc'))
 endif
 # Next to kvd, which looks there first.
-kvd_script = executable('kvd-script', script_helper_sources, include_directories: root_inc, dependencies: script_helper_deps,
-  c_args: script_unsanitized, link_args: script_unsanitized, install: true, install_dir: script_directory)
+kvd_script = []
+if get_option('scripts')
+  kvd_script = executable('kvd-script', script_helper_sources, include_directories: root_inc, dependencies: script_helper_deps,
+    c_args: script_unsanitized, link_args: script_unsanitized, install: true, install_dir: script_directory)
+endif
 kvd = executable('kvd', 'main.c', include_directories: root_inc, dependencies: [server_part_dep, rocksdb_inside_dep, jemalloc_dep],
   link_depends: kvd_script, install: true)

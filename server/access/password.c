@@ -19,7 +19,7 @@ enum { SCRYPT_R = 8 };
 #define WORK_WRONG ((PASSWORD_PASSES + 1) << PASSWORD_COST)
 _Static_assert(WORK_NEW >= WORK_MIN, "a new hash is not hashed again");
 
-static const char hex_digits[16] = "0123456789abcdef";
+static const char hex_digits[] = "0123456789abcdef";
 
 static bool take_text(struct slice *in, const char *text)
 {

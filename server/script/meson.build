@@ -20,6 +20,24 @@ script_helper_sources = script_confine_sources + script_shared_sources + files(
   'helper/run.c',
   'helper/sandbox.c',
 )
-script_helper_deps = [dependency('lua5.1'), dependency('lua5.1-cjson'), dependency('lua5.1-bitop'), md_dep, math_dep]
+if get_option('scripts')
+  no_lua = 'scripts need @0@; install it, or build without them: -Dscripts=false -Dtests=false'
+  lua_dep = dependency('lua5.1', 'lua-5.1', 'lua51', required: false)
+  assert(lua_dep.found(), no_lua.format('Lua 5.1'))
+  script_helper_deps = [lua_dep, md_dep, math_dep]
+  # Only Debian has the modules as libraries. Elsewhere the module's own file is linked, by its path.
+  foreach name, file : {'cjson': 'cjson.so', 'bitop': 'bit.so'}
+    module_dep = dependency('lua5.1-' + name, required: false)
+    foreach folder : [lua_dep.get_variable(pkgconfig: 'INSTALL_CMOD', default_value: '/'), '/usr/lib64/lua/5.1', '/usr/lib/lua/5.1']
+      if not module_dep.found() and import('fs').exists(folder / file)
+        module_dep = declare_dependency(link_args: folder / file)
+      endif
+    endforeach
+    assert(module_dep.found(), no_lua.format('the module @0@ for Lua 5.1'.format(name)))
+    script_helper_deps += module_dep
+  endforeach
+else
+  assert(not with_tests, 'the tests need scripts; add -Dtests=false')
+endif
 # A sanitizer's runtime needs system calls and address space that a confined process does not get.
 script_unsanitized = ['-fno-sanitize=all']

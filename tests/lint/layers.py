@@ -166,7 +166,6 @@ EXTERNAL = {
     'jemalloc/*': ['server/shard/shard_memory.c'],
     'lua.h': ['server/script/helper/*'],
     'lualib.h': ['server/script/helper/*'],
-    'lua-*': ['server/script/helper/*'],
     'lauxlib.h': ['server/script/helper/*'],
     'sha1.h': ['server/script/script_source.c'],
     'csv.h': ['cli/text/rows*.c'],

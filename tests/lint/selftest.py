@@ -38,7 +38,6 @@ BAD_INCLUDES = [
     ('server/resp/session/resp_call.c', '#include "server/resp/commands/resp_commands.h"'),
     ('server/resp/session/resp_call.c', '#include <lua.h>'),
     ('server/resp/session/resp_call.c', '#include <lualib.h>'),
-    ('server/resp/session/resp_call.c', '#include <lua-cjson.h>'),
     ('server/script/script_pool.c', '#include <lauxlib.h>'),
     ('server/resp/session/resp_call.c', '#include <sha1.h>'),
     ('cli/data/load.c', '#include <zstd.h>'),

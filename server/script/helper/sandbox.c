@@ -7,9 +7,9 @@
 #include "server/script/helper/convert.h"
 #include "server/script/helper/libraries.h"
 
-/* These need lua.h before them. */
-#include <lua-bitop.h>
-#include <lua-cjson.h>
+/* Only Debian has headers for these modules. */
+int luaopen_bit(lua_State *lua);
+int luaopen_cjson(lua_State *lua);
 
 #define READ_ONLY_ERROR "Attempt to modify a readonly table"
 
