@@ -29,6 +29,8 @@ BENCH_PACKAGES="libnghttp2-dev redis-tools python3 iproute2 nftables"
 # What scripts/package needs to build Debian packages, and what the test of them needs besides.
 PACKAGE_PACKAGES="build-essential debhelper dpkg-dev fakeroot scdoc"
 PACKAGE_TEST_PACKAGES="debootstrap iproute2 lintian mount pkg-config python3 systemd util-linux"
+# What scripts/package --portable needs besides.
+PORTABLE_PACKAGES="patchelf python3"
 # What the phase containers needs besides those, from Debian and from conda-forge.
 CONTAINER_TEST_PACKAGES="buildah python3-yaml"
 CONTAINER_CONDA_PACKAGES="kubernetes-helm kubernetes-server docker-compose"

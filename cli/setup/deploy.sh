@@ -272,7 +272,7 @@ role=$1
 shift
 case $role in
 --here)
-	{ command -v kvd && command -v kvctl; } >/dev/null || fail "install the packages kvd and kvctl on this host first"
+	{ command -v kvd && command -v kvctl; } >/dev/null || fail "install the packages kvd and kvctl, or the tarball, on this host first"
 	"here_$1"
 	;;
 node)

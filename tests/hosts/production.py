@@ -3,6 +3,8 @@
 
 usage: production.py DEBS CACHE      (as root; TAP on stdout. machines.py fills CACHE)
 
+If DEBS has the portable tarball, that is installed instead.
+
 The operator, who is not root, sits at the machine `desk` and reaches four hosts by ssh. Only S3 is a stand-in: a
 server in this process. Everything ends with this program's PID namespace.
 """
@@ -10,6 +12,7 @@ server in this process. Everything ends with this program's PID namespace.
 import concurrent.futures
 import contextlib
 import ctypes
+import glob
 import json
 import os
 import shutil
@@ -33,9 +36,12 @@ PAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), '../../docs/guid
 class World:
     def __init__(self, machines, debs):
         self.machines, self.home = machines, machines['desk'].root / 'home' / USER
-        self.blocks = [block for block in read_blocks(PAGE) if block.info == 'sh hosts']
-        for name in 'kvd', 'kvctl':
-            shutil.copy(packages.package(debs, name), self.home)
+        tarballs = glob.glob(os.path.join(debs, 'kvd-*.tar.gz'))
+        self.blocks = [block for block in read_blocks(PAGE)
+                       if block.info == 'sh hosts' and ('.deb' if tarballs else '.tar.gz') not in block.text]
+        self.install = next(block.text for block in self.blocks if 'scp kvd' in block.text).splitlines()[-1]
+        for file in tarballs or [packages.package(debs, name) for name in ('kvd', 'kvctl')]:
+            shutil.copy(file, self.home)
         self.s3 = S3Server()
         with concurrent.futures.ThreadPoolExecutor(1) as thread:
             list(thread.map(self.serve_s3, machines.values()))
@@ -122,7 +128,7 @@ class World:
 
 
 def fewer_than_ten_commands_set_it_up(w):
-    equal(w.play('apt-get', 'kvctl setup', 'deploy prometheus'), 9)
+    equal(w.play('scp kvd', 'kvctl setup', 'deploy prometheus'), 9)
     equal(any('/marks/' in name for name in w.s3.objects.copy()), True)
     equal(json.loads(w.must('kvctl status -o json'))['nodes_up'], 3)
 
@@ -255,7 +261,7 @@ def deploy_fails_unless_the_service_does_its_job(w):
 
 
 def an_added_host_is_like_the_others(w):
-    w.must('scp kvd_*.deb kvctl_*.deb db4: && ssh db4 "sudo apt-get install -y ./kvd_*.deb ./kvctl_*.deb"')
+    w.must(w.install.replace('db1 db2 db3', 'db4'))
     w.play('--add')
     equal(w.blocks, [])
     equal(json.loads(w.must('ssh db4 sudo kvctl status -o json'))['nodes_up'], 4)

@@ -45,7 +45,7 @@ def run(*words, **options):
 def must(*words, **options):
     code, said = run(*words, **options)
     if code != 0:
-        raise AssertionError(f'{" ".join(words)} ended with {code}:\n{said}')
+        raise AssertionError(f'{" ".join(map(str, words))} ended with {code}:\n{said}')
     return said
 
 
