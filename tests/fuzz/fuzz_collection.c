@@ -94,8 +94,11 @@ static void check_command(const struct slice *argv, uint32_t argc, struct coll_k
 		bool stores = key->change != COLL_UNCHANGED && key->made.size > 0;
 		KV_ASSERT(!stores || !is_valid || key->made_type == VALUE_STRING ||
 			  !coll_flaw(key->made_type, buf_slice(&key->made)));
+		/* As in Redis, an LTRIM that removes nothing is a write. It stores the same bytes. */
+		bool rewrites =
+			strcmp(call.command->name, "ltrim") == 0 && slice_equal(buf_slice(&key->made), key->value);
 		KV_ASSERT(!stores || !is_valid || !(call.command->flags & COLL_SHRINKS) ||
-			  key->made.size < key->value.size);
+			  key->made.size < key->value.size || rewrites);
 		buf_release(&key->made);
 	}
 }
@@ -155,6 +158,7 @@ static const char *const commands[] = {"hset k b 1 x 2 b 3",
 				       "rpop k 2",
 				       "lrem k -1 b",
 				       "ltrim k 1 -1",
+				       "ltrim k 0 -1",
 				       "linsert k after b x",
 				       "lset k -1 x",
 				       "lpos k b rank -1 count 0 maxlen 2",
