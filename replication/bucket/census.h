@@ -16,6 +16,7 @@
 #define KV_REPLICATION_BUCKET_CENSUS_H
 
 #include "proto/msg.h"
+#include "replication/bucket/bucket_limits.h"
 
 struct node_core;
 

@@ -2,6 +2,7 @@
 #include "replication/bucket/sweep.h"
 
 #include "base/mutant.h"
+#include "replication/bucket/bucket_limits.h"
 #include "replication/core/core.h"
 #include "replication/core/page.h"
 #include "replication/tree/scrub.h"

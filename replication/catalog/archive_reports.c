@@ -3,6 +3,7 @@
 
 #include "base/bytes.h"
 #include "base/hash.h"
+#include "replication/catalog/catalog_limits.h"
 #include "replication/core/actions.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/reply.h"

@@ -2,6 +2,7 @@
 #include "replication/catalog/catalog_copy.h"
 
 #include "base/mutant.h"
+#include "replication/cluster/cluster_limits.h"
 #include "replication/core/actions.h"
 #include "replication/core/core.h"
 #include "replication/model/catalog_image.h"

@@ -14,6 +14,7 @@
 #define KV_REPLICATION_CATALOG_COPY_H
 
 #include "base/buf.h"
+#include "replication/catalog/catalog_limits.h"
 #include "replication/model/catalog.h"
 
 struct node_core;

@@ -2,6 +2,7 @@
 #include "replication/catalog/catalog_view.h"
 
 #include "base/mutant.h"
+#include "replication/catalog/catalog_limits.h"
 #include "replication/core/core.h"
 #include "replication/model/catalog_rules.h"
 #include "replication/peers/detector.h"

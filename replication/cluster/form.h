@@ -9,6 +9,7 @@
 #ifndef KV_REPLICATION_FORM_H
 #define KV_REPLICATION_FORM_H
 
+#include "replication/cluster/cluster_limits.h"
 #include "replication/core/core.h"
 
 /** OP_CLUSTER_INIT from a client of this node. */

@@ -19,6 +19,7 @@
 #define KV_REPLICATION_FOUNDING_H
 
 #include "proto/msg.h"
+#include "replication/core/core_limits.h"
 #include "replication/core/step.h"
 
 struct node_core;

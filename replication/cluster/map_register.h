@@ -17,6 +17,7 @@
 #define KV_REPLICATION_MAP_REGISTER_H
 
 #include "proto/msg.h"
+#include "replication/cluster/cluster_limits.h"
 #include "replication/model/cluster_map.h"
 
 struct node_core;

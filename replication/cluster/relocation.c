@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/cluster/relocation.h"
 
+#include "replication/cluster/cluster_limits.h"
 #include "replication/core/core.h"
 #include "replication/peers/detector.h"
 

@@ -6,6 +6,7 @@
 #ifndef KV_REPLICATION_CORE_CORE_CONFIG_H
 #define KV_REPLICATION_CORE_CORE_CONFIG_H
 
+#include "replication/core/core_limits.h"
 #include "replication/core/step.h"
 #include "replication/model/replica_took.h"
 

@@ -2,6 +2,7 @@
 #include "replication/core/disk_watch.h"
 
 #include "proto/limits.h"
+#include "replication/core/core_limits.h"
 
 void disk_state_note(struct disk_state *s, uint32_t p99_us, usec_t now_us)
 {

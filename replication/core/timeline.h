@@ -15,6 +15,7 @@
 #define KV_REPLICATION_TIMELINE_H
 
 #include "replication/core/actions.h"
+#include "replication/core/core_limits.h"
 
 enum mark_kind {
 	MARK_PHASE,    /* what: enum span_kind */

@@ -10,6 +10,7 @@
 #include "replication/op/op.h"
 #include "replication/peers/detector.h"
 #include "replication/tree/tree.h"
+#include "replication/tree/tree_limits.h"
 
 #define NOT_DUE UINT64_MAX
 

@@ -17,6 +17,7 @@
 #define KV_REPLICATION_FEED_EXPIRY_H
 
 #include "replication/core/core.h"
+#include "replication/feed/feed_limits.h"
 
 #define EXPIRY_READS_MIN 4u    /* in flight while keys are on time */
 #define EXPIRY_HASTE_MS  1000u /* that doubles each time that they are so much later, up to EXPIRY_READS_MAX */

@@ -4,6 +4,7 @@
 #include "base/mutant.h"
 #include "replication/model/deletion_list.h"
 #include "replication/model/intent.h"
+#include "replication/op/op_limits.h"
 #include "schema/stored.h"
 
 void feed_init(struct node_core *core)

@@ -11,6 +11,7 @@
 
 #include "base/base.h"
 #include "proto/limits.h"
+#include "replication/feed/feed_limits.h"
 
 struct read_window {
 	size_t reply_size; /* private */

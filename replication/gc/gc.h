@@ -24,6 +24,7 @@
 
 #include "base/ilist.h"
 #include "replication/core/step.h"
+#include "replication/gc/gc_limits.h"
 
 struct node_core;
 struct gc_session;

@@ -8,6 +8,7 @@
 #include "base/buf.h"
 #include "replication/core/call.h"
 #include "replication/core/core.h"
+#include "replication/gc/gc_limits.h"
 
 enum gc_phase {
 	GC_LOOKING,

@@ -2,10 +2,12 @@
 #include "replication/handoff/hint_credit.h"
 
 #include "replication/core/core.h"
+#include "replication/handoff/handoff_limits.h"
 #include "replication/op/hints.h"
 #include "replication/op/staleness.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/health.h"
+#include "replication/repair/repair_limits.h"
 
 enum {
 	SLOW_DIVISOR = 8, /* a degraded disk gets this fraction of the minimum rate */

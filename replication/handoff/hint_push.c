@@ -6,6 +6,7 @@
 #include "replication/handoff/hint_replay.h"
 #include "replication/op/op.h"
 #include "replication/peers/detector.h"
+#include "replication/repair/repair_limits.h"
 
 static void push_free(struct node_core *core, struct hint_push *p)
 {

@@ -10,6 +10,7 @@
 #ifndef KV_REPLICATION_HINT_REPLAY_H
 #define KV_REPLICATION_HINT_REPLAY_H
 
+#include "replication/handoff/handoff_limits.h"
 #include "replication/op/hints.h"
 
 /** At start: counts the target's hints on disk. */

@@ -4,6 +4,7 @@
 #include "base/mutant.h"
 #include "replication/core/page.h"
 #include "replication/index/index.h"
+#include "replication/index/index_limits.h"
 
 void index_build_release(struct node_core *core) { blob_unref(TAKE_PTR(core->index_build->cursor)); }
 

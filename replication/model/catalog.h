@@ -11,6 +11,7 @@
 
 #include "base/arena.h"
 #include "proto/msg.h"
+#include "replication/model/model_limits.h"
 
 #define ROLE_ADMIN   "admin"
 #define ROLE_MONITOR "monitor"

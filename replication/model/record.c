@@ -4,6 +4,7 @@
 #include "base/bytes.h"
 #include "base/cover.h"
 #include "base/mutant.h"
+#include "replication/model/model_limits.h"
 
 enum record_flag {
 	FLAG_WEAK = 1,

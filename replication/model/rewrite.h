@@ -10,6 +10,7 @@
 #ifndef KV_REPLICATION_REWRITE_H
 #define KV_REPLICATION_REWRITE_H
 
+#include "replication/model/model_limits.h"
 #include "replication/model/txn_record.h"
 
 /** Numbers never change. */

@@ -6,6 +6,7 @@
 #include "replication/core/page.h"
 #include "replication/held/waiting.h"
 #include "replication/index/index.h"
+#include "replication/index/index_limits.h"
 #include "replication/model/quorum.h"
 #include "replication/move/move.h"
 #include "replication/op/hints.h"

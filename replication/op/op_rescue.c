@@ -2,6 +2,7 @@
 #include "replication/op/op_rescue.h"
 
 #include "replication/op/op.h"
+#include "replication/replica/replica_limits.h"
 #include "replication/replica/rescue.h"
 
 static void finished(struct node_core *core, const struct op *op, bool complete)

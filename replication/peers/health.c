@@ -2,6 +2,7 @@
 #include "replication/peers/health.h"
 
 #include "replication/core/core.h"
+#include "replication/peers/peers_limits.h"
 
 #define STALL_US (30 * USEC_PER_MSEC) /* a shorter delay of a tick is ordinary scheduling */
 

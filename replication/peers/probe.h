@@ -9,6 +9,7 @@
 #define KV_REPLICATION_PROBE_H
 
 #include "proto/msg.h"
+#include "replication/peers/peers_limits.h"
 
 struct node_core;
 struct peer;

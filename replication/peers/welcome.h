@@ -11,6 +11,7 @@
 #define KV_REPLICATION_WELCOME_H
 
 #include "proto/msg.h"
+#include "replication/peers/peers_limits.h"
 
 struct node_core;
 struct peer;

@@ -23,6 +23,7 @@
 #include "base/buf.h"
 #include "base/status.h"
 #include "replication/core/step.h"
+#include "replication/peers/peers_limits.h"
 
 struct node_core;
 

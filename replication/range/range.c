@@ -9,6 +9,7 @@
 #include "replication/peers/map_spread.h"
 #include "replication/peers/nearest.h"
 #include "replication/range/range_held.h"
+#include "replication/range/range_limits.h"
 #include "replication/range/range_plan.h"
 
 struct range_get {

@@ -3,6 +3,7 @@
 
 #include "proto/keyhash.h"
 #include "replication/core/actions.h"
+#include "replication/index/index_limits.h"
 #include "replication/op/op.h"
 
 struct tidy_key {

@@ -12,6 +12,7 @@
 #define KV_REPLICATION_RANGE_TIDY_H
 
 #include "replication/core/timer.h"
+#include "replication/range/range_limits.h"
 
 /** All private. */
 struct tidy {

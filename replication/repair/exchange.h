@@ -18,6 +18,7 @@
 #include "base/hmap.h"
 #include "base/ilist.h"
 #include "replication/core/step.h"
+#include "replication/repair/repair_limits.h"
 
 struct node_core;
 

@@ -9,6 +9,7 @@
 #include "replication/peers/detector.h"
 #include "replication/peers/map_spread.h"
 #include "replication/repair/repair.h"
+#include "replication/repair/repair_limits.h"
 #include "replication/tree/tree.h"
 
 /** A page of keys that is being read for someone. */

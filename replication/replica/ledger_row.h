@@ -22,6 +22,7 @@
 #define KV_REPLICATION_LEDGER_ROW_H
 
 #include "proto/msg.h"
+#include "replication/replica/replica_limits.h"
 
 #define LEDGER_ROW_FORMAT      1u
 #define LEDGER_ROW_HEADER_SIZE 48u

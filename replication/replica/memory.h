@@ -15,6 +15,7 @@
 #define KV_REPLICATION_MEMORY_H
 
 #include "replication/model/version.h"
+#include "replication/replica/replica_limits.h"
 
 struct memory {
 	struct version ver;

@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "replication/core/core.h"
 #include "replication/model/record.h"
+#include "replication/replica/replica_limits.h"
 
 enum { FEATURE_READ_MANY = 5 };
 

@@ -6,6 +6,7 @@
 #include "base/mutant.h"
 #include "proto/limits.h"
 #include "replication/model/record.h"
+#include "replication/replica/replica_limits.h"
 
 enum {
 	OVERHEAD = 32,   /* the place in the map and a blob's head, beside what an allocator adds: an eighth */

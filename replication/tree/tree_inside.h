@@ -5,6 +5,7 @@
 
 #include "replication/core/core.h"
 #include "replication/tree/tree.h"
+#include "replication/tree/tree_limits.h"
 #include "schema/stored.h"
 
 /** Leaves that share a row on disk: a branch. */

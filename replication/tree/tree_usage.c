@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/tree/tree_usage.h"
 
+#include "replication/tree/tree_limits.h"
+
 enum { ENTRY_SIZE = 20 };
 
 void tree_usage_clear(struct tree_usage *u)

@@ -3,6 +3,7 @@
 
 #include "base/mutant.h"
 #include "replication/core/actions.h"
+#include "replication/op/op_limits.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/nearest.h"
 

@@ -11,6 +11,7 @@
 #include "replication/model/page_set.h"
 #include "replication/model/txn_record.h"
 #include "replication/txn/response.h"
+#include "replication/txn/txn_limits.h"
 
 /** What a key holds. The coordinator sets it to what it found, and the steps change it. */
 struct key_value {

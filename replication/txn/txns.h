@@ -27,6 +27,7 @@
 #include "replication/core/core.h"
 #include "replication/core/timer.h"
 #include "replication/peers/detector.h"
+#include "replication/txn/txn_limits.h"
 
 struct txn_search {
 	uint32_t passed; /* how many of this core's partitions have been searched */

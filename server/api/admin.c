@@ -10,6 +10,7 @@
 #include "server/shard/gate.h"
 #include "server/shard/progress.h"
 #include "server/status/status.h"
+#include "server/sys/server_limits.h"
 
 enum {
 	COUNTERS_MAX = STATUS_COUNTERS_MAX, /* fixed ones, one for each silent peer, and some for reverted ones */

@@ -3,6 +3,7 @@
 
 #include "collection/page_key.h"
 #include "replication/model/cluster_map.h"
+#include "server/sys/server_limits.h"
 
 enum { ARENA_MAX = 4 << 20 };
 

@@ -10,7 +10,12 @@
 #include "base/machine.h"
 #include "base/yaml_tree.h"
 #include "proto/limits.h"
+#include "replication/core/core_limits.h"
+#include "replication/gc/gc_limits.h"
+#include "replication/handoff/handoff_limits.h"
+#include "replication/repair/repair_limits.h"
 #include "server/config/config_inside.h"
+#include "server/sys/server_limits.h"
 
 #define KEY_(scope_, section_, name_, kind_, fallback_, min_, max_, field_, help_)                                 \
 	{                                                                                                          \

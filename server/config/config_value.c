@@ -6,6 +6,7 @@
 
 #include "base/yaml_tree.h"
 #include "proto/limits.h"
+#include "replication/core/core_limits.h"
 #include "server/sys/address.h"
 
 struct unit {

@@ -12,6 +12,7 @@
 #include "proto/limits.h"
 #include "server/disk/commit_group.h"
 #include "server/disk/fatal.h"
+#include "server/sys/server_limits.h"
 
 /* Free space is looked at after either: a fast writer could use up a small reserve within a second. */
 #define ROOM_LOOK_US   (1 * USEC_PER_SEC)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "base/clock.h"
 #include "server/link/conn.h"
+#include "server/sys/server_limits.h"
 
 enum { SLOTS_FIRST = 64 };
 

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "proto/codec.h"
 #include "proto/opcode.h"
+#include "replication/op/op_limits.h"
 #include "server/shard/gate.h"
 
 /** A native request that waits. Without its body, for which there was no memory, it only waits to be refused. */

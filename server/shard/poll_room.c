@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/shard/poll_room.h"
 
+#include "server/sys/server_limits.h"
+
 enum { REPLY_OVERHEAD = 96, ITEM_OVERHEAD = 64 };
 
 _Static_assert(POLL_ROOM_FIRST + POLL_AGE_MAX * POLL_ROOM_STEP + VALUE_SIZE_MAX + 2 * SCAN_SIZE_MAX +

@@ -10,6 +10,7 @@
 #include "replication/core/setback.h"
 #include "replication/hello.h"
 #include "replication/peers/obstacle.h"
+#include "replication/peers/peers_limits.h"
 #include "server/access/caller.h"
 #include "server/shard/page_fetch.h"
 #include "server/shard/parcel.h"

@@ -6,6 +6,7 @@
 #include "proto/request_facts.h"
 #include "replication/core/page_loss.h"
 #include "replication/model/page_limits.h"
+#include "replication/op/op_limits.h"
 #include "replication/txn/command.h"
 #include "replication/txn/page_load.h"
 #include "schema/stored.h"

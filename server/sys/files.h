@@ -7,6 +7,7 @@
 
 #include "base/buf.h"
 #include "base/status.h"
+#include "server/sys/server_limits.h"
 
 /** Creates the directory and its parents with mode 0700; one that exists is fine. KV_IO with the reason in ERR. */
 MUST_USE enum kv_status files_make_directory(const char *path, struct error *err);

@@ -5,8 +5,10 @@
 
 #include "base/hash.h"
 #include "proto/codec.h"
+#include "replication/handoff/handoff_limits.h"
 #include "replication/model/version.h"
 #include "replication/plan/placement.h"
+#include "replication/replica/replica_limits.h"
 #include "tests/sim/checkers/check_cache.h"
 #include "tests/sim/checkers/check_invariants.h"
 #include "tests/sim/faults/faults.h"

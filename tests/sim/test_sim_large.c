@@ -8,6 +8,7 @@
 #include <inttypes.h>
 
 #include "proto/codec.h"
+#include "replication/peers/peers_limits.h"
 #include "tests/sim/node/wire.h"
 #include "tests/sim/run/batch.h"
 #include "tests/sim/sim.h"

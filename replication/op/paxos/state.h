@@ -5,6 +5,7 @@
 
 #include "base/ilist.h"
 #include "replication/model/record.h"
+#include "replication/op/op_limits.h"
 
 struct page_set;
 struct recall_note;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/resp/commands/resp_survey.h"
 
+#include "replication/bucket/bucket_limits.h"
 #include "server/resp/engine/resp_request.h"
 #include "server/resp/session/resp_call.h"
 

@@ -13,6 +13,7 @@
 #ifndef KV_SERVER_RESP_LOCAL_H
 #define KV_SERVER_RESP_LOCAL_H
 
+#include "replication/peers/peers_limits.h"
 #include "server/resp/engine/resp_claims.h"
 
 #define RESP_ALONE_US (5 * USEC_PER_MSEC) /* for which resp_local_is_alone keeps its answer */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "base/mutant.h"
 #include "schema/stored.h"
+#include "server/sys/server_limits.h"
 #include "storage/keyspace.h"
 #include "storage/store_mem.h"
 #include "tests/sim/faults/faults.h"

@@ -3,6 +3,7 @@
 
 #include "base/cover.h"
 #include "collection/page_key.h"
+#include "replication/peers/peers_limits.h"
 #include "server/resp/engine/resp_claims.h"
 #include "server/resp/engine/resp_group.h"
 #include "server/resp/engine/resp_request.h"

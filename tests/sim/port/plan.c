@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/port/plan.h"
 
+#include "replication/txn/txn_limits.h"
+
 enum { LARGE_ITEMS = 4, POP_MAX = 3 };
 
 static uint32_t between(struct sim_plan *p, uint32_t low, uint32_t high)

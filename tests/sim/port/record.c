@@ -3,6 +3,7 @@
 
 #include "base/cover.h"
 #include "collection/operand.h"
+#include "replication/txn/txn_limits.h"
 #include "tests/sim/txn/request.h"
 #include "tests/sim/workload/value.h"
 #include "verify/check_serial.h"

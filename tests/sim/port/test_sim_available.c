@@ -14,6 +14,7 @@
 
 #include "base/mutant.h"
 #include "collection/builder.h"
+#include "replication/peers/peers_limits.h"
 #include "server/resp/engine/resp_pipeline.h"
 #include "server/resp/engine/resp_view.h"
 #include "storage/store_mem.h"

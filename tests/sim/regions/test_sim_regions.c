@@ -5,6 +5,7 @@
  */
 #include "tests/support/test.h"
 
+#include "replication/peers/peers_limits.h"
 #include "tests/sim/regions/regions.h"
 #include "tests/sim/regions/stopwatch.h"
 #include "tests/sim/run/batch.h"

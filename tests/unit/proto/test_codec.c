@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "proto/msg_check.h"
 #include "proto/opcode.h"
+#include "server/sys/server_limits.h"
 #include "tests/support/frames.h"
 #include "tests/support/msg_examples.h"
 #include "tests/support/msg_gen.h"

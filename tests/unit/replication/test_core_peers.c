@@ -2,8 +2,10 @@
 /* What whole cores refuse or ignore: requests and answers that are late, damaged, doubled or of peers that do as no node should. */
 #include "tests/support/test.h"
 
+#include "replication/cluster/cluster_limits.h"
 #include "replication/hello.h"
 #include "replication/op/hints.h"
+#include "replication/repair/repair_limits.h"
 #include "tests/unit/replication/core_cluster.h"
 
 /* ---- what a replica refuses ---- */

@@ -2,6 +2,7 @@
 #include "tests/support/test.h"
 
 #include "base/rng.h"
+#include "replication/cluster/cluster_limits.h"
 #include "replication/cluster/driver.h"
 #include "replication/model/cluster_map.h"
 #include "replication/plan/placement.h"

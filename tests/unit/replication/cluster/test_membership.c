@@ -3,7 +3,9 @@
 #include "tests/support/test.h"
 
 #include "base/hash.h"
+#include "replication/cluster/cluster_limits.h"
 #include "replication/node_core.h"
+#include "replication/peers/peers_limits.h"
 #include "replication/plan/membership_rules.h"
 #include "tests/unit/replication/member_bed.h"
 

@@ -2,6 +2,7 @@
 #include "tests/support/test.h"
 
 #include "proto/limits.h"
+#include "replication/core/core_limits.h"
 #include "replication/core/disk_watch.h"
 
 static void the_slowest_hundredth_is_found_to_a_quarter(void **state)

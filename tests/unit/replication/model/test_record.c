@@ -2,6 +2,7 @@
 #include "tests/support/test.h"
 
 #include "base/rng.h"
+#include "replication/model/model_limits.h"
 #include "replication/model/record.h"
 
 static struct version ver(uint64_t n) { return (struct version){.hlc = n, .id = 1}; }

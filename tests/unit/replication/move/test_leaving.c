@@ -3,6 +3,7 @@
 #include "tests/support/test.h"
 
 #include "replication/move/leaving.h"
+#include "replication/repair/repair_limits.h"
 #include "replication/replica/partition.h"
 #include "replication/replica/slot.h"
 #include "tests/unit/replication/move_story.h"

@@ -4,6 +4,7 @@
  */
 #include "tests/support/test.h"
 
+#include "replication/replica/replica_limits.h"
 #include "tests/unit/replication/core_cluster.h"
 
 #define STRONG(...) ((struct msg_request){.level = LEVEL_STRONG, __VA_ARGS__})

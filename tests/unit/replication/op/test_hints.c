@@ -6,6 +6,7 @@
 #include "replication/move/leaving.h"
 #include "replication/op/hints.h"
 #include "replication/peers/detector.h"
+#include "replication/repair/repair_limits.h"
 #include "storage/store_mem.h"
 #include "tests/unit/replication/core_cluster.h"
 

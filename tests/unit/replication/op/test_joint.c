@@ -3,6 +3,7 @@
 
 #include "replication/op/hints.h"
 #include "replication/op/op.h"
+#include "replication/peers/peers_limits.h"
 #include "replication/replica/partition.h"
 #include "tests/unit/replication/core_cluster.h"
 

@@ -4,6 +4,7 @@
  */
 #include "tests/support/test.h"
 
+#include "replication/peers/peers_limits.h"
 #include "tests/unit/replication/core_cluster.h"
 
 enum { READS = 320 };

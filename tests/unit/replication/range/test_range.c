@@ -3,6 +3,8 @@
 
 #include "base/mutant.h"
 #include "replication/core/core.h"
+#include "replication/index/index_limits.h"
+#include "replication/range/range_limits.h"
 #include "tests/unit/replication/core_cluster.h"
 
 static const struct msg_request eventual = {.level = LEVEL_EVENTUAL};

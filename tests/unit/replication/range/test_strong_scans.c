@@ -3,6 +3,7 @@
 
 #include "replication/core/core.h"
 #include "replication/model/catalog_rules.h"
+#include "replication/op/op_limits.h"
 #include "tests/unit/replication/core_cluster.h"
 
 /** Keys with one hash tag share a leaf, so they are listed in the order of their names. */

@@ -6,6 +6,7 @@
 #include "replication/core/core.h"
 #include "replication/repair/exchange.h"
 #include "replication/tree/tree.h"
+#include "replication/tree/tree_limits.h"
 #include "tests/unit/replication/core_cluster.h"
 
 #define CYCLES(n) ((n) * (EXCHANGE_INTERVAL_US + EXCHANGE_INTERVAL_US / 4))

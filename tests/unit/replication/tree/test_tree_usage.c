@@ -2,6 +2,7 @@
 #include "tests/support/test.h"
 
 #include "replication/model/catalog_rules.h"
+#include "replication/tree/tree_limits.h"
 #include "replication/tree/tree_usage.h"
 
 static void a_bucket_is_listed_while_it_has_a_record(void **state)

@@ -2,6 +2,7 @@
 #include "tests/unit/replication/txn/bank.h"
 
 #include "replication/model/catalog_rules.h"
+#include "replication/op/op_limits.h"
 #include "replication/txn/txns.h"
 #include "tests/support/test.h"
 

@@ -2,8 +2,11 @@
 /* Batch reads on whole cores: what they cost, and what they leave to strong reads. */
 #include "tests/support/test.h"
 
+#include "replication/feed/feed_limits.h"
 #include "replication/model/intent.h"
+#include "replication/peers/peers_limits.h"
 #include "replication/replica/read_many.h"
+#include "replication/txn/txn_limits.h"
 #include "tests/unit/replication/txn/bank.h"
 
 enum { OUTSIDER = 3 }; /* a node that is no replica */

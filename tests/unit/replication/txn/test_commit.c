@@ -4,6 +4,8 @@
 
 #include "base/mutant.h"
 #include "replication/model/rewrite.h"
+#include "replication/op/op_limits.h"
+#include "replication/txn/txn_limits.h"
 #include "tests/unit/replication/txn/bank.h"
 
 #define HOP_US (30 * USEC_PER_MSEC)

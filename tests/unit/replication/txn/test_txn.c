@@ -6,6 +6,8 @@
 #include "proto/retry.h"
 #include "replication/model/rewrite.h"
 #include "replication/model/value_delta.h"
+#include "replication/op/op_limits.h"
+#include "replication/txn/txn_limits.h"
 #include "tests/unit/replication/txn/bank.h"
 
 static void assert_reads_at(struct cluster *c, enum msg_level level, const char *key, const char *value)

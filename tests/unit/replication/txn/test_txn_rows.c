@@ -8,6 +8,8 @@
 #include "replication/feed/journal.h"
 #include "replication/model/txn_record.h"
 #include "replication/model/value_delta.h"
+#include "replication/op/op_limits.h"
+#include "replication/txn/txn_limits.h"
 #include "tests/unit/replication/txn/bank.h"
 
 enum { OLD_ITEM_SIZE = 3000 };

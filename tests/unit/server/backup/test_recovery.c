@@ -3,6 +3,7 @@
 
 #include "replication/model/cluster_map.h"
 #include "server/backup/recovery.h"
+#include "server/sys/server_limits.h"
 
 enum { NODES = 5, PARTITIONS = 16, REPLICAS = 3, EPOCH = 7 };
 

@@ -2,6 +2,7 @@
 #include "tests/support/test.h"
 
 #include "server/shard/poll_room.h"
+#include "server/sys/server_limits.h"
 
 enum { PAGE = 1 << 20, MEMORY = 64 << 20 };
 

@@ -5,6 +5,7 @@
 #include "tests/support/test.h"
 
 #include "replication/op/paxos/combine.h"
+#include "replication/peers/peers_limits.h"
 #include "replication/replica/memory.h"
 #include "tests/unit/replication/core_cluster.h"
 

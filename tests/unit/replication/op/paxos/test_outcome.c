@@ -2,6 +2,8 @@
 /* OUTCOME after restarts, when replicas have lost their memory of overwritten copies and only their records are left. */
 #include "tests/support/test.h"
 
+#include "replication/model/model_limits.h"
+#include "replication/op/op_limits.h"
 #include "tests/unit/replication/core_cluster.h"
 
 #define SETTLED (REQUEST_LANE | REQUEST_LANE_SETTLED)

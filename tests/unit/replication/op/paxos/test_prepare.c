@@ -2,6 +2,7 @@
 /* Which replicas get a PREPARE, on whole cores. */
 #include "tests/support/test.h"
 
+#include "replication/peers/peers_limits.h"
 #include "tests/unit/replication/core_cluster.h"
 
 enum { WRITES = 16 };

@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/** Limits and time-outs of transactions and batch reads. */
+#ifndef KV_REPLICATION_TXN_TXN_LIMITS_H
+#define KV_REPLICATION_TXN_TXN_LIMITS_H
+
+#include "proto/limits.h"
+
+/* Running transactions (replication/txn/). */
+#define TXN_RESULTS_KEPT_MAX (64u << 10)    /* bytes of results that a record keeps for retries */
+#define TXN_FOUND_MAX        VALUE_SIZE_MAX /* of the values that one transaction looks at */
+#define TXN_MADE_MAX         (64u << 20)    /* of the values that its steps make, one after the other */
+#define TXN_OPS_SHARE        4u             /* a core runs one for so many operations that it may have */
+#define TXN_BYTES_MAX        (128u << 20)   /* of all that a core runs */
+#define TXN_UNAVAILABLE_MAX  4u             /* times that a key has no quorum, until a request gives up */
+#define TXN_WOUND_US                                                                                               \
+	(5 * USEC_PER_MSEC) /* a lock may keep an older transaction waiting, plus half of TXN_LOCK_TRIPS */
+#define TXN_PATIENCE_US                                                                                            \
+	(200 * USEC_PER_MSEC) /* and anything else, until its coordinator is asked; plus TXN_LOCK_TRIPS */
+#define TXN_PATIENCE_DOUBLINGS                                                                                     \
+	5u /* below FEATURE_TXN_LINKS, where nobody can be asked: once for each abort of the holder */
+#define TXN_LOCK_TRIPS      4u         /* round trips that a request for a free lock may take */
+#define TXN_RECORD_KEYS_MAX 128u       /* keys of one part of a large transaction, and of a group */
+#define TXN_RECORD_SIZE     (1u << 20) /* bytes of their steps; one key may pass it */
+#define TXN_RECORD_SIZE_MAX                                                                                        \
+	(VALUE_SIZE_MAX - 1024u)           /* of a record with all that its steps make, and the command around it */
+#define TXN_GROUP_MAX        64u           /* transactions that commit together */
+#define TXN_LINGER_SHARE     4u            /* a group waits this part of a round trip for more members */
+#define TXN_LINGER_MIN_US    USEC_PER_MSEC /* unless that is less */
+#define TXN_WINDOW_CALLS     128u          /* requests to registers that one transaction has in flight */
+#define TXN_WINDOW_CALLS_MIN 8u            /* when the nodes are slow to respond */
+#define TXN_WINDOW_GROWTH    8u            /* prompt responses that add one request */
+#define TXN_WINDOW_SIZE      (2u << 20)    /* bytes of their commands; one may pass it */
+#define TXN_INQUIRY_KEEP_US  USEC_PER_SEC  /* a core keeps a committed record after it last needed it for a lock */
+#define TXN_INQUIRY_KEEP_MIN 1024u         /* if it has so many bytes of writes */
+#define TXN_CONTENDED_KEYS   4096u         /* hashes of keys that a core remembers other nodes to have locked */
+#define TXN_CONTENDED_US     (10 * USEC_PER_SEC) /* for so long */
+#define TXN_ORPHAN_US        (2 * USEC_PER_SEC)  /* longer still, at least, if nothing waits */
+#define TXN_HELP_US          (2 * USEC_PER_SEC)  /* deadline of each request that cleans up */
+#define TXN_SEARCH_ROWS      128u                /* records a tick, in the search for locks after a start */
+
+/* Batch reads (replication/txn/batch_read.h). Beyond these, each key is read by itself. */
+#define BATCH_READ_SOURCES_MAX  64u
+#define BATCH_READ_GRACE_US     (4 * USEC_PER_MSEC) /* a source has so much longer than for a single read */
+#define BATCH_READ_FAILURES_MAX 8u                  /* in a row */
+#define BATCH_READ_RETRY_ONE_IN 16u                 /* are tried after those */
+
+#define TXN_DELEGATED_STEPS_MAX 64u /* of a transaction that is passed to another region */
+#define TXN_DELEGATED_SIZE_MAX  (32u << 10)
+
+#endif
