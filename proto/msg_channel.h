@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * The messages between nodes that carry the channels of the Redis port. server/resp/channels/channel_hub.h has the protocol. The
+ * The messages between nodes that carry the channels of the Redis port. server/redis/channels/channel_hub.h has the protocol. The
  * server takes them before any core. Included by proto/msg.h.
  */
 #ifndef KV_PROTO_MSG_CHANNEL_H

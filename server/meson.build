@@ -18,7 +18,7 @@ subdir('script')
 subdir('shard')
 subdir('status')
 subdir('api')
-subdir('resp')
+subdir('redis')
 
 # config_dep: the configuration alone, for its fuzzer.
 config_lib = static_library('config', config_sources,

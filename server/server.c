@@ -26,7 +26,7 @@
 #include "server/disk/fatal.h"
 #include "server/disk/map_store.h"
 #include "server/disk/watchdog.h"
-#include "server/resp/resp_port.h"
+#include "server/redis/resp_port.h"
 #include "server/shard/progress.h"
 #include "server/shard/rehash.h"
 #include "server/shard/shard.h"

@@ -19,8 +19,7 @@ from cluster import Cluster, contains, equal, run_tests, wait_for
 from encryption import data, run_kvd, succeeds
 from held_tools import metric
 from last_node import selected
-from redis_scripts import connect, together
-from redis_stranded import get, wait_until_serving
+from resp import connect, get, together, wait_until_serving
 from resp import PATIENCE
 
 AVAILABLE = 'KV.WITH', 'available'

@@ -16,7 +16,7 @@ import subprocess
 import sys
 
 from cluster import Cluster, contains, equal, run_tests, wait_for
-from redis_stranded import get
+from resp import get
 
 PATIENCE = 60
 MIB = 1 << 20

@@ -18,7 +18,7 @@ from archive_tools import Background, once, pause_briefly
 from audit import logged
 from cluster import Cluster, contains, equal, pause, run_tests, wait_for
 from encryption import ROWS, data, encrypted_cluster, rows_of, run_kvd, showing, succeeds
-from redis_stranded import get
+from resp import get
 from restore import contents
 
 PATIENCE = 60

@@ -11,8 +11,7 @@ import shlex
 import sys
 
 from cluster import Cluster, contains, equal, run_tests, wait_for
-from redis_scripts import connect, together
-from redis_stranded import wait_until_serving
+from resp import connect, together, wait_until_serving
 from resp import PATIENCE
 
 ANY, EVENTUAL = ('KV.WITH', 'eventual', 'any'), ('KV.WITH', 'eventual')

@@ -69,35 +69,16 @@ cli_tests = {
   'quota': [files('quota.py'), kvctl, kvd],
   'kvctl_load_redis': [files('load_redis.py'), kvctl, kvd],
   'kvctl_follow_redis': [files('follow_redis.py'), kvctl, kvd],
-  'redis_blocking': [files('redis_blocking.py'), kvctl, kvd],
-  'redis_stranded': [files('redis_stranded.py'), kvctl, kvd],
   'stored_kinds': [files('stored_kinds.py'), kvctl, kvd, list_kinds],
   'stalled_readers': [files('stalled_readers.py'), kvctl, kvd],
   'available': [files('available.py'), kvctl, kvd],
   'last_node': [files('last_node.py'), kvctl, kvd],
-  'redis_channels': [files('redis_channels.py'), kvctl, kvd],
   'large_collections': [files('large_collections.py'), kvctl, kvd, collection_driver],
   'typed': [files('typed.py'), kvctl, kvd],
   'databases': [files('databases.py'), kvctl, kvd],
-  'redis_clients': [files('redis_clients.py'), kvctl, kvd],
-  'redis_collections': [files('redis_collections.py'), kvctl, kvd],
-  'redis_streams': [files('redis_streams.py'), kvctl, kvd],
-  'redis_groups': [files('redis_groups.py'), kvctl, kvd],
-  'redis_bitmaps': [files('redis_bitmaps.py'), kvctl, kvd],
-  'redis_diff': [files('redis_diff.py'), kvctl, kvd],
-  'redis_info': [files('redis_info.py'), kvctl, kvd],
-  'redis_diff_scripts': [files('redis_diff_scripts.py'), kvctl, kvd],
-  'redis_large': [files('redis_large.py'), kvctl, kvd],
   'working_memory': [files('working_memory.py'), kvctl, kvd],
-  'redis_port': [files('redis_port.py'), kvctl, kvd],
-  'redis_scripts': [files('redis_scripts.py'), kvctl, kvd],
-  'redis_deletions': [files('redis_deletions.py'), kvctl, kvd],
-  'redis_gate': [files('redis_gate.py'), kvctl, kvd],
-  'redis_multi': [files('redis_multi.py'), kvctl, kvd],
-  'redis_order': [files('redis_order.py'), kvctl, kvd],
   'page_upkeep': [files('page_upkeep.py'), kvctl, kvd],
   'lost_pages': [files('lost_pages.py'), kvctl, kvd],
-  'redis_sizes': [files('redis_sizes.py'), kvctl, kvd],
   'kvctl_trace': [files('trace.py'), kvctl, kvd],
   'idle': [files('idle.py'), kvctl, kvd],
   'insight': [files('insight.py'), kvctl, kvd, meson.project_source_root()],
@@ -113,6 +94,7 @@ cli_slow = ['stalled_readers', 'stored_kinds', 'held_tools', 'kvctl_zones', 'dat
   'kvctl_members', 'kvctl_plans', 'kvctl_trace', 'redis_deletions', 'redis_info', 'distant', 'readiness', 'redis_stranded', 'available', 'last_node', 'lost_pages']
 # With a sanitizer and beside other tests, their longest scripts reach the time limit.
 cli_alone = get_option('b_sanitize') == 'none' ? [] : ['redis_large', 'redis_scripts']
+cli_tests += redis_tests
 foreach name, args : cli_tests
   suite = ['cli'] + (name in cli_sanitized ? ['sanitized'] : []) + (name in cli_slow ? ['slow'] : [])
   test(name, find_program('/usr/bin/python3'), args: args, suite: suite, protocol: 'tap', timeout: 400,

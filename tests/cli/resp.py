@@ -1,12 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A minimal client of the Redis protocol that keeps the type of every reply, for exact comparisons."""
+"""A minimal client of the Redis protocol that keeps the type of every reply, and what its users share."""
 
+import contextlib
+import http.client
+import importlib
 import os
 import socket
+import threading
+
+from cluster import Skipped, wait_for
 
 PATIENCE = 120  # seconds
 # redis-server is this program of redis-tools under another name. Its own package would start a service.
 REDIS_SERVER = 'redis-check-rdb'
+STRONG = '/readyz?level=strong'
 
 
 def encode(*words):
@@ -63,3 +70,51 @@ class Connection:
 
     def __call__(self, *words):
         return self.pipeline([words])[0]
+
+
+def connect(c, node=0):
+    return Connection(addresses(c)[node])
+
+
+def together(workers):
+    """Runs the functions in threads, and returns their results."""
+    results = [None] * len(workers)
+
+    def work(index):
+        try:
+            results[index] = workers[index]()
+        except Exception as error:
+            results[index] = error
+    threads = [threading.Thread(target=work, args=(i,)) for i in range(len(workers))]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
+    for result in results:
+        if isinstance(result, Exception):
+            raise result
+    return results
+
+
+def address_of(c, node, port):
+    with open(os.path.join(c.dir, node, 'data', 'addresses'), encoding='utf-8') as file:
+        host, number = dict(line.split('=') for line in file.read().split())[port].split(':')
+    return host, int(number)
+
+
+def get(c, node, path=STRONG):
+    with contextlib.closing(http.client.HTTPConnection(*address_of(c, node, 'http'), timeout=PATIENCE)) as link:
+        link.request('GET', path)
+        answer = link.getresponse()
+        return answer.status, answer.read().decode()
+
+
+def wait_until_serving(c, nodes):
+    wait_for('nodes that serve', lambda: all(get(c, node)[0] == 200 for node in nodes), PATIENCE)
+
+
+def module(name):
+    try:
+        return importlib.import_module(name)
+    except ModuleNotFoundError as why:
+        raise Skipped(f'the Python module {name} is not installed') from why

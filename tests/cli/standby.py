@@ -14,7 +14,7 @@ from archive import CONDITION_FAILED, DENIED, REFUSED, add_user, another, fails,
 from archive_tools import SLOW, Background, export, once
 from cluster import Cluster, contains, equal, run_tests, wait_for
 from guards import ARGUMENTS, CHANNELS, KEYLESS, fields_of, opcodes
-from redis_stranded import get
+from resp import get
 from resp import Connection, addresses
 
 CATALOG_CHANGE, STANDBY_BEGIN = 0x510, 20

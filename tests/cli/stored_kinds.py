@@ -11,8 +11,7 @@ import sys
 from archive import url_of
 from archive_tools import once
 from cluster import Cluster, contains, equal, run_tests, wait_for
-from redis_scripts import connect
-from redis_stranded import get
+from resp import connect, get
 from resp import PATIENCE
 
 # The simulator writes the others, and a core that verifies its assertions checks each name.

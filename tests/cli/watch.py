@@ -14,7 +14,7 @@ import sys
 
 from access import add_user, enable, login, nodes
 from cluster import Cluster, contains, equal, pause, run_tests, wait_for
-from redis_clients import module
+from resp import module
 from resp import PATIENCE, Connection, addresses
 
 

@@ -9,7 +9,7 @@ import sys
 import threading
 
 from cluster import Cluster, equal, run_tests
-from redis_scripts import connect, together
+from resp import connect, together
 
 ITEMS = int(os.environ.get('ITEMS', 750))
 CLIENTS = int(os.environ.get('CLIENTS', 32))

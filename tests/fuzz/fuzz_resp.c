@@ -4,8 +4,8 @@
 #include "resp/resp_glob.h"
 #include "resp/resp_reply.h"
 #include "resp/resp_text.h"
-#include "server/resp/syntax/resp_limits.h"
-#include "server/resp/syntax/resp_parse.h"
+#include "server/redis/syntax/resp_limits.h"
+#include "server/redis/syntax/resp_parse.h"
 #include "tests/fuzz/fuzz.h"
 
 static void check_bytewise(struct slice input, bool guest, enum resp_verdict expected,

@@ -17,7 +17,7 @@ from access import add_user, enable
 from cluster import Skipped, equal, pause
 from queues import Queue
 from redis_order import pid_of
-from redis_stranded import address_of, wait_until_serving
+from resp import address_of, wait_until_serving
 from resp import addresses
 from tls import Encrypted
 

@@ -29,14 +29,14 @@ import threading
 import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, '..', 'cli'))
+sys.path[:0] = [os.path.join(HERE, '..', name) for name in ('cli', 'redis')]
 
 from cluster import Cluster, Skipped, equal, own_network, run_tests, wait_for  # noqa: E402
 from failover import by_sentinel, cut_off  # noqa: E402
 from outage import APPS, through_outages  # noqa: E402
 from queues import QUEUES, Queue  # noqa: E402
 from redis_order import during, five_nodes, kill_with_writes_in_flight, revive  # noqa: E402
-from redis_stranded import address_of, wait_until_serving  # noqa: E402
+from resp import address_of, wait_until_serving  # noqa: E402
 from resp import PATIENCE, REDIS_SERVER, Connection, addresses  # noqa: E402
 
 PROGRAMS = [[sys.executable, '-B', 'trials.py'], ['node', 'trials.mjs'],

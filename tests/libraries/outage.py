@@ -15,7 +15,7 @@ import time
 from cluster import Cluster, Skipped, equal, wait_for
 from failover import cut_off
 from held_tools import metric
-from redis_stranded import get, wait_until_serving
+from resp import get, wait_until_serving
 from resp import PATIENCE, Connection, addresses
 
 NODES = 'n1', 'n2', 'n3'

@@ -27,7 +27,7 @@ PROJECT = {
     'storage': ['base/*', 'storage/*'],
     'server': ['base/*', 'schema/*', 'resp/*', 'collection/*', 'common/*', 'net/*', 'proto/*', 'replication/*', 'storage/*', 'server/*'],
     # The simulator runs it.
-    'server/resp/engine': ['base/*', 'schema/*', 'resp/*', 'collection/*', 'proto/*', 'replication/*', 'server/resp/*', 'server/sys/budget.h', 'server/sys/workspace.h'],
+    'server/redis/engine': ['base/*', 'schema/*', 'resp/*', 'collection/*', 'proto/*', 'replication/*', 'server/redis/*', 'server/sys/budget.h', 'server/sys/workspace.h'],
     'client': ['base/*', 'resp/*', 'collection/*', 'net/*', 'proto/*', 'client/*', 'kv/*'],
     'client/include': ['kv/*'],
     # The recipes use the library as an application does.
@@ -52,7 +52,7 @@ PROJECT = {
     'tests/storage': ['base/*', 'storage/*', 'tests/support/*', 'tests/storage/*'],
     'tests/sim': ['base/*', 'schema/*', 'collection/*', 'proto/*', 'replication/*', 'storage/store.h', 'storage/store_mem.h', 'storage/keyspace.h',
                   'storage/index_read.h', 'storage/row_read.h',
-                  'server/resp/engine/*', 'server/backup/backup_merge.h', 'cli/archive/redo_log.h',
+                  'server/redis/engine/*', 'server/backup/backup_merge.h', 'cli/archive/redo_log.h',
                   'server/shard/dispatch.h', 'client/engine/cluster_clock.h', 'verify/*', 'tests/support/*', 'tests/sim/*'],
     'tests/cluster': ['base/*', 'verify/*', 'kv/*', 'tests/support/*', 'tests/cluster/*'],
     # Records responses as kvctl verify does.
@@ -111,10 +111,10 @@ SUBSYSTEMS = {
         'script': 'sys',
         'shard': 'sys config disk meter link access',
         'status': 'sys config disk meter link access script shard',
-        'api': 'sys config disk backup meter link access shard status resp',
-        'resp': 'sys config disk meter link access script shard',
+        'api': 'sys config disk backup meter link access shard status redis',
+        'redis': 'sys config disk meter link access script shard',
     },
-    'server/resp': {
+    'server/redis': {
         'syntax': '',
         'engine': 'syntax',
         'shared': 'syntax engine',

@@ -10,7 +10,7 @@ import sys
 from lint import Tap, c_files, read_lines
 from pure import impure, run_nm
 
-TABLE = 'server/resp/commands/resp_commands.'
+TABLE = 'server/redis/commands/resp_commands.'
 USE = re.compile(r'(?<!^void )\bcmd_[a-z_]+\b(?![.*])')
 
 
@@ -20,7 +20,7 @@ def main(root, nm, engine, *lower):
     # The shards of a node share the table of claims.
     tap.check('the engine gets time and transport from its host',
               [name for name in needed if not name.startswith('pthread_mutex_')])
-    paths = [path for path in c_files(root) if path.startswith('server/resp/') and not path.startswith(TABLE)]
+    paths = [path for path in c_files(root) if path.startswith('server/redis/') and not path.startswith(TABLE)]
     tap.check('only the table names the function of a command',
               [f'{path}: {line.strip()}' for path in paths for line in read_lines(root, path) if USE.search(line)])
     tap.finish()

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * An exhaustive model of a deletion list (server/resp/engine/resp_deletions.c, replication/txn/deleter.c) above atomic registers.
+ * An exhaustive model of a deletion list (server/redis/engine/resp_deletions.c, replication/txn/deleter.c) above atomic registers.
  *
  * A script lists two keys in a chunk each, and may stop for ever after any step. Two deleters work at once, and start again at any
  * time. A client writes the first key twice, with a clock that is ahead or behind. A backup copies the records one by one, while no

@@ -3,8 +3,8 @@
 
 #include "base/cover.h"
 #include "collection/command.h"
-#include "server/resp/engine/resp_group.h"
-#include "server/resp/engine/resp_view.h"
+#include "server/redis/engine/resp_group.h"
+#include "server/redis/engine/resp_view.h"
 #include "tests/sim/txn/request.h"
 
 #define INTERPRETER_MAX_US 500u

@@ -8,7 +8,7 @@
 #ifndef KV_SIM_PORT_COMMAND_H
 #define KV_SIM_PORT_COMMAND_H
 
-#include "server/resp/engine/resp_pipeline.h"
+#include "server/redis/engine/resp_pipeline.h"
 #include "tests/sim/port/host.h"
 #include "tests/sim/port/record.h"
 

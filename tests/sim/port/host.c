@@ -4,9 +4,9 @@
 #include "base/cover.h"
 #include "collection/page_key.h"
 #include "replication/peers/peers_limits.h"
-#include "server/resp/engine/resp_claims.h"
-#include "server/resp/engine/resp_group.h"
-#include "server/resp/engine/resp_request.h"
+#include "server/redis/engine/resp_claims.h"
+#include "server/redis/engine/resp_group.h"
+#include "server/redis/engine/resp_request.h"
 #include "tests/sim/node/wire.h"
 #include "tests/sim/txn/request.h"
 

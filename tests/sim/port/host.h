@@ -8,7 +8,7 @@
 #ifndef KV_SIM_PORT_HOST_H
 #define KV_SIM_PORT_HOST_H
 
-#include "server/resp/engine/resp_engine.h"
+#include "server/redis/engine/resp_engine.h"
 #include "tests/sim/sim.h"
 
 /** Zeroed but for `run`, it is not set. It waits while its node is paused. Its owner cancels it when the node crashes. */

@@ -10,8 +10,8 @@
 
 #include "collection/operand.h"
 #include "collection/stream.h"
-#include "server/resp/engine/resp_view.h"
-#include "server/resp/engine/resp_wait.h"
+#include "server/redis/engine/resp_view.h"
+#include "server/redis/engine/resp_wait.h"
 #include "tests/sim/faults/faults.h"
 #include "tests/sim/port/clients.h"
 #include "tests/sim/port/run.h"

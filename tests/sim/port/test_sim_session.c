@@ -5,7 +5,7 @@
 #include "proto/keyhash.h"
 #include "replication/model/version.h"
 #include "replication/txn/txn_limits.h"
-#include "server/resp/engine/resp_pipeline.h"
+#include "server/redis/engine/resp_pipeline.h"
 #include "tests/sim/port/host.h"
 #include "tests/sim/txn/request.h"
 

@@ -8,8 +8,8 @@
 #include <inttypes.h>
 
 #include "collection/operand.h"
-#include "server/resp/engine/resp_pipeline.h"
-#include "server/resp/engine/resp_view.h"
+#include "server/redis/engine/resp_pipeline.h"
+#include "server/redis/engine/resp_view.h"
 #include "tests/sim/port/host.h"
 #include "tests/sim/run/batch.h"
 #include "tests/sim/txn/request.h"

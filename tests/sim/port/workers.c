@@ -2,8 +2,8 @@
 #include "tests/sim/port/workers.h"
 
 #include "base/cover.h"
-#include "server/resp/engine/resp_claims.h"
-#include "server/resp/engine/resp_wait.h"
+#include "server/redis/engine/resp_claims.h"
+#include "server/redis/engine/resp_wait.h"
 #include "tests/sim/txn/request.h"
 #include "tests/sim/workload/value.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Clients that wait for items (server/resp/engine/resp_wait.h): takers and readers, on one or two queues, with or without a
+ * Clients that wait for items (server/redis/engine/resp_wait.h): takers and readers, on one or two queues, with or without a
  * time-out. Their attempts are commands of the history, so its checkers cover safety. The checker "wait" covers progress.
  */
 #ifndef KV_SIM_PORT_WORKERS_H

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the comparison with redis-server (tests/cli/redis_diff.py) cannot show: chance, limits, and what counts as a change. */
+/* What the comparison with redis-server (tests/redis/redis_diff.py) cannot show: chance, limits, and what counts as a change. */
 #include "tests/support/test.h"
 
 #include "collection/command.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Properties of paged collections. Plain values are the reference; tests/cli/redis_diff.py compares those with redis-server. */
+/* Properties of paged collections. Plain values are the reference; tests/redis/redis_diff.py compares those with redis-server. */
 #include "tests/support/test.h"
 
 #include "base/hash.h"

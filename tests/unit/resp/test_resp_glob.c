@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Compiled patterns against a matcher that backtracks. tests/cli/redis_diff.py compares them with Redis itself. */
+/* Compiled patterns against a matcher that backtracks. tests/redis/redis_diff.py compares them with Redis itself. */
 #include "tests/support/test.h"
 
 #include "base/buf.h"

@@ -1,0 +1,98 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Commands about the connection itself. */
+#include <inttypes.h>
+
+#include "server/redis/commands/resp_commands.h"
+
+static void reply_ok(struct resp_call *call)
+{
+	if (!call->failed)
+		resp_reply_status(resp_out(call), "OK");
+}
+
+static void reply_pong_as_message(struct resp_call *call)
+{
+	struct buf *out = resp_out(call);
+	resp_notify_begin(out, /* resp3= */ false, 2, "pong");
+	resp_reply_bulk(out, call->argc == 2 ? call->argv[1] : slice_str(""));
+}
+
+void cmd_ping(struct resp_call *call)
+{
+	if (call->argc > 2)
+		resp_call_fail_arity(call);
+	else if (resp_session_is_subscriber(call->session))
+		reply_pong_as_message(call);
+	else if (call->argc == 2)
+		resp_reply_bulk(resp_out(call), call->argv[1]);
+	else
+		resp_reply_status(resp_out(call), "PONG");
+}
+
+void cmd_echo(struct resp_call *call) { resp_reply_bulk(resp_out(call), call->argv[1]); }
+
+void cmd_quit(struct resp_call *call)
+{
+	call->session->closing = true;
+	reply_ok(call);
+}
+
+void cmd_reset(struct resp_call *call)
+{
+	resp_session_reset(call->session);
+	call->muted = false;
+	resp_reply_status(resp_out(call), "RESET");
+}
+
+void cmd_time(struct resp_call *call)
+{
+	hlc_t now = resp_session_clock(call->session);
+	uint64_t us = hlc_ms(now) * USEC_PER_MSEC + now % HLC_UNITS_PER_MS * USEC_PER_MSEC / HLC_UNITS_PER_MS;
+	const uint64_t parts[] = {us / USEC_PER_SEC, us % USEC_PER_SEC};
+	struct buf *out = resp_out(call);
+	resp_reply_array(out, ARRAY_SIZE(parts));
+	for (size_t i = 0; i < ARRAY_SIZE(parts); i++) {
+		char text[24];
+		snprintf(text, sizeof text, "%" PRIu64, parts[i]);
+		resp_reply_text(out, text);
+	}
+}
+
+/* A write is on its replicas before it is acknowledged, so there is nothing to wait for. One of them is the primary. */
+void cmd_wait(struct resp_call *call)
+{
+	const struct resp_session *s = call->session;
+	int64_t wanted, timeout_ms;
+	if (!resp_call_integer(call, 1, &wanted))
+		return;
+	if (!decimal_parse(call->argv[2], &timeout_ms)) {
+		resp_call_fail(call, "ERR timeout is not an integer or out of range");
+	} else if (timeout_ms < 0) {
+		resp_call_fail(call, "ERR timeout is negative");
+	} else {
+		uint32_t replicas = MAX(node_core_replicas(s->shard->node.core), 1u);
+		enum msg_acks acks = s->pipeline.level.least_acks;
+		resp_reply_integer(resp_out(call), acks == ACKS_ONE   ? 0
+						   : acks == ACKS_ALL ? replicas - 1
+								      : replicas / 2);
+	}
+}
+
+void cmd_order(struct resp_call *call)
+{
+	bool *by_key = &call->session->pipeline.by_key;
+	if (call->argc == 1) {
+		resp_reply_text(resp_out(call), *by_key ? "key" : "connection");
+	} else if (call->argc == 2 && (resp_is(call->argv[1], "key") || resp_is(call->argv[1], "connection"))) {
+		*by_key = resp_is(call->argv[1], "key");
+		reply_ok(call);
+	} else {
+		resp_call_fail(call, "ERR syntax error; expected connection or key");
+	}
+}
+
+void cmd_select(struct resp_call *call)
+{
+	resp_bucket_select(call, call->argv[1]);
+	reply_ok(call);
+}

@@ -1,0 +1,227 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* INFO. The node describes itself as a standalone server, with the keys of the whole cluster. */
+#include <inttypes.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "server/redis/channels/channel_hub.h"
+#include "server/redis/commands/resp_commands.h"
+#include "server/redis/commands/resp_survey.h"
+#include "server/redis/shared/resp_scripts.h"
+#include "server/sys/release.h"
+
+#define RESP_SURVEY_FRESH_US USEC_PER_SEC /* INFO reuses its figures for so long */
+
+static void put_number(struct buf *text, const char *name, uint64_t number)
+{
+	buf_printf(text, "%s:%" PRIu64 "\r\n", name, number);
+}
+
+static void put_server(struct resp_session *s, struct buf *text)
+{
+	const struct server *server = s->shard->server;
+	uint64_t uptime_s = (clock_mono_us() - server->started_us) / USEC_PER_SEC;
+	/* The port is both. Clients check that it is the kind of server that they use it as. */
+	const char *mode = s->uses_sentinel && !s->uses_server ? "sentinel" : "standalone";
+	buf_printf(text,
+		   "redis_version:%s\r\nredis_mode:%s\r\nserver_name:kvd\r\nkvd_version:%s\r\nkvd_node:%s\r\n"
+		   "tcp_port:%s\r\n",
+		   RESP_REDIS_VERSION, mode, release.version, server->config->node_name,
+		   strrchr(server->redis_door.address, ':') + 1);
+	put_number(text, "arch_bits", 8 * sizeof(void *));
+	put_number(text, "process_id", (uint64_t)getpid());
+	put_number(text, "uptime_in_seconds", uptime_s);
+	put_number(text, "uptime_in_days", uptime_s / 86400);
+}
+
+static void put_clients(struct resp_session *s, struct buf *text)
+{
+	const struct server *server = s->shard->server;
+	put_number(text, "connected_clients", stats_get(&server->stats.connections));
+	put_number(text, "maxclients", stats_get(&server->connections_max));
+	uint64_t blocked = 0;
+	for (uint32_t i = 0; i < server->resp->shard_count; i++)
+		blocked += stats_get(&server->resp->shards[i].stats.blocked);
+	put_number(text, "blocked_clients", blocked);
+}
+
+static void put_size(struct buf *text, const char *name, uint64_t size)
+{
+	put_number(text, name, size);
+	buf_printf(text, "%s_human:%.2fM\r\n", name, (double)size / (1 << 20));
+}
+
+static void put_memory(struct resp_session *s, struct buf *text)
+{
+	struct rusage usage = {0};
+	getrusage(RUSAGE_SELF, &usage);
+	uint64_t size = process_resident_size();
+	put_size(text, "used_memory", size);
+	put_size(text, "used_memory_rss", size);
+	put_size(text, "used_memory_peak", MAX((uint64_t)usage.ru_maxrss << 10, size));
+	size_t scripts_size;
+	put_number(text, "number_of_cached_scripts",
+		   resp_scripts_count(s->shard->server->resp->scripts, &scripts_size));
+	put_size(text, "used_memory_scripts", scripts_size);
+	buf_append_str(text, "maxmemory:0\r\nmaxmemory_policy:noeviction\r\n");
+}
+
+static void put_persistence(struct resp_session *s, struct buf *text) { put_number(text, "loading", 0); }
+
+/** The sums over the shards for row INDEX of the command table. */
+static void sum_command(const struct resp_port *port, size_t index, struct resp_command_stats *sum)
+{
+	for (uint32_t i = 0; i < port->shard_count; i++) {
+		const struct resp_command_stats *c = &port->shards[i].stats.commands[index];
+		resp_stats_add(&sum->calls, stats_get(&c->calls));
+		resp_stats_add(&sum->took_us, stats_get(&c->took_us));
+		resp_stats_add(&sum->failed, stats_get(&c->failed));
+		resp_stats_add(&sum->rejected, stats_get(&c->rejected));
+	}
+}
+
+static void put_stats(struct resp_session *s, struct buf *text)
+{
+	const struct server *server = s->shard->server;
+	const struct resp_port *port = server->resp;
+	struct topics *topics = channel_hub_topics(port->channels);
+	struct resp_command_stats all = {0};
+	uint64_t hits = 0, misses = 0, errors = 0;
+	for (size_t i = 0; i < resp_command_count; i++)
+		sum_command(port, i, &all);
+	for (uint32_t i = 0; i < port->shard_count; i++) {
+		hits += stats_get(&port->shards[i].stats.hits);
+		misses += stats_get(&port->shards[i].stats.misses);
+		errors += stats_get(&port->shards[i].stats.errors);
+	}
+	put_number(text, "total_connections_received", stats_get(&port->accepted));
+	put_number(text, "total_commands_processed", stats_get(&all.calls));
+	put_number(text, "rejected_connections", stats_get(&server->stats.connections_refused));
+	put_number(text, "evicted_keys", 0);
+	put_number(text, "keyspace_hits", hits);
+	put_number(text, "keyspace_misses", misses);
+	put_number(text, "pubsub_channels", topics_of_kind(topics, TOPIC_CHANNEL));
+	put_number(text, "pubsub_patterns", topics_of_kind(topics, TOPIC_PATTERN));
+	put_number(text, "pubsubshard_channels", topics_of_kind(topics, TOPIC_SHARD_CHANNEL));
+	put_number(text, "total_error_replies", errors);
+}
+
+static void put_replication(struct resp_session *s, struct buf *text)
+{
+	buf_append_str(text, "role:master\r\nconnected_slaves:0\r\n");
+}
+
+static void put_cpu(struct resp_session *s, struct buf *text)
+{
+	struct rusage usage = {0};
+	getrusage(RUSAGE_SELF, &usage);
+	buf_printf(text, "used_cpu_sys:%ld.%06ld\r\nused_cpu_user:%ld.%06ld\r\n", (long)usage.ru_stime.tv_sec,
+		   (long)usage.ru_stime.tv_usec, (long)usage.ru_utime.tv_sec, (long)usage.ru_utime.tv_usec);
+}
+
+static void put_commands(struct resp_session *s, struct buf *text)
+{
+	for (size_t i = 0; i < resp_command_count; i++) {
+		struct resp_command_stats sum = {0};
+		sum_command(s->shard->server->resp, i, &sum);
+		uint64_t calls = stats_get(&sum.calls), took_us = stats_get(&sum.took_us);
+		if (calls + stats_get(&sum.rejected) == 0)
+			continue;
+		buf_printf(text,
+			   "cmdstat_%s:calls=%" PRIu64 ",usec=%" PRIu64
+			   ",usec_per_call=%.2f,rejected_calls=%" PRIu64 ",failed_calls=%" PRIu64 "\r\n",
+			   resp_commands[i].name, calls, took_us, calls > 0 ? (double)took_us / (double)calls : 0.0,
+			   stats_get(&sum.rejected), stats_get(&sum.failed));
+	}
+}
+
+static void put_cluster(struct resp_session *s, struct buf *text) { put_number(text, "cluster_enabled", 0); }
+
+/* Clients send INFO when they connect, so a database that the user may not see is left out, and is no denial. */
+static bool may_see(struct resp_session *s, uint32_t bucket)
+{
+	const struct catalog *catalog = node_core_catalog(s->shard->node.core);
+	if (!catalog || !catalog->auth_enabled)
+		return catalog != NULL;
+	const struct catalog_user *user = caller_user(&s->caller, catalog);
+	return user &&
+	       (user->admin || user->monitor || catalog_allows(catalog, user, bucket, slice_str(""), ACCESS_READ));
+}
+
+static void put_keyspace(struct resp_session *s, struct buf *text)
+{
+	const struct resp_figures *f = &s->shared->figures;
+	for (const struct resp_tally *t = f->tallies; t != f->tallies + f->count; t++) {
+		if (t->keys > 0 && may_see(s, t->bucket))
+			buf_printf(text, "db%u:keys=%" PRIu64 ",expires=%" PRIu64 ",avg_ttl=%" PRIu64 "\r\n",
+				   t->database, t->keys, t->expires, t->mean_ttl_ms);
+	}
+}
+
+static const struct section {
+	const char *name, *title;
+	void (*put)(struct resp_session *s, struct buf *text);
+} sections[] = {
+	{"server", "Server", put_server},
+	{"clients", "Clients", put_clients},
+	{"memory", "Memory", put_memory},
+	{"persistence", "Persistence", put_persistence},
+	{"stats", "Stats", put_stats},
+	{"replication", "Replication", put_replication},
+	{"cpu", "CPU", put_cpu},
+	{"commandstats", "Commandstats", put_commands},
+	{"cluster", "Cluster", put_cluster},
+	{"keyspace", "Keyspace", put_keyspace},
+};
+
+static bool is_wanted(const struct resp_call *call, const char *name)
+{
+	bool is_default = strcmp(name, "commandstats") != 0;
+	bool wanted = call->argc == 1 && is_default;
+	for (uint32_t i = 1; i < call->argc; i++) {
+		struct slice asked = call->argv[i];
+		wanted |= resp_is(asked, name) || (is_default && resp_is(asked, "default")) ||
+			  resp_is(asked, "all") || resp_is(asked, "everything");
+	}
+	return wanted;
+}
+
+static void reply(struct resp_call *call)
+{
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	for (const struct section *section = sections; section != sections + ARRAY_SIZE(sections); section++) {
+		if (!is_wanted(call, section->name))
+			continue;
+		buf_printf(&text, "%s# %s\r\n", text.size > 0 ? "\r\n" : "", section->title);
+		section->put(call->session, &text);
+	}
+	resp_reply_verbatim(resp_out(call), call->session->resp3, buf_slice(&text));
+}
+
+static void on_surveyed(struct resp_call *call, const struct resp_figures *figures)
+{
+	if (figures->counted)
+		call->session->shared->figures = *figures;
+	reply(call);
+}
+
+/* While one survey runs, the shard's other connections get the figures of the one before. */
+void cmd_info(struct resp_call *call)
+{
+	struct resp_session *s = call->session;
+	usec_t now_us = clock_mono_us();
+	bool is_fresh = s->shared->figures.counted && now_us < s->shared->surveyed_us + RESP_SURVEY_FRESH_US;
+	if (call->queued || is_fresh || !is_wanted(call, "keyspace") || !node_core_catalog(s->shard->node.core)) {
+		reply(call);
+		return;
+	}
+	struct resp_figures wanted = {0};
+	wanted.count = resp_bucket_of_database_0(s, &wanted.tallies[0].bucket);
+	for (uint32_t database = 1; database < RESP_DATABASES; database++)
+		wanted.tallies[wanted.count++] = (struct resp_tally){
+			.database = database,
+			.bucket = catalog_database_bucket(node_core_catalog(s->shard->node.core), database)};
+	s->shared->surveyed_us = now_us;
+	resp_survey_start(call, &wanted, /* stored_min= */ 0, on_surveyed);
+}

@@ -1,0 +1,171 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* CONFIG and COMMAND: what clients ask before they start. */
+#include <inttypes.h>
+
+#include "collection/command.h"
+#include "server/redis/commands/resp_commands.h"
+#include "server/redis/session/resp_channel.h"
+
+static bool is_asked(const struct resp_call *call, const char *name)
+{
+	for (uint32_t i = 2; i < call->argc; i++) {
+		if (resp_is(call->argv[i], name) || resp_glob_match_once(call->argv[i], slice_str(name)))
+			return true;
+	}
+	return false;
+}
+
+static void reply_ok(struct resp_call *call) { resp_reply_status(resp_out(call), "OK"); }
+
+static void on_others_set(struct channel_request *r)
+{
+	if (r->asker.owner)
+		resp_call_resume(r->asker.owner);
+}
+
+/**
+ * Subscribers send this first, and need no grant for it, because a subscription that names notifications always gets them. It
+ * changes what the wildcards of other users get, so it has that effect only for a user who could publish to them anyway.
+ */
+static void set_notifications(struct resp_call *call)
+{
+	static const struct resp_plan plan = {.finish = reply_ok};
+	struct resp_session *s = call->session;
+	CLEANUP(buf_release) struct buf words = BUF_INIT;
+	if (call->argv[3].size > RESP_CHANNEL_SIZE_MAX) {
+		resp_call_fail(call, "ERR notify-keyspace-events takes a few letters, such as KEA");
+		return;
+	}
+	bool takes_effect = resp_channel_allows_all(s);
+	if (takes_effect)
+		resp_notify_configure(s->shard->server, call->argv[3]);
+	if (takes_effect && s->shard->feature_level >= FEATURE_REDIS_CONFIG) {
+		for (uint32_t i = 0; i < call->argc; i++)
+			topic_row_put(&words, call->argv[i], 0);
+		/* EXEC cannot wait for the other nodes. */
+		const struct channel_asker asker = {s->shard, s->conn->handle, on_others_set,
+						    call->queued ? NULL : call};
+		call->plan = &plan;
+		if (!channel_hub_ask(s->shard->server->resp->channels, &asker, OP_REDIS_CLIENTS,
+				     &(struct msg_channel){.value = buf_slice(&words)}))
+			resp_call_fail(call, RESP_MEMORY_ERROR);
+		else if (!call->queued)
+			resp_call_suspend(call);
+	}
+	if (!call->failed && call->pending == 0)
+		reply_ok(call);
+}
+
+void cmd_config(struct resp_call *call)
+{
+	static const struct resp_subcommand subcommands[] = {{"get", 3, RESP_ARGS_MAX}, {NULL, 0, 0}};
+	struct resp_session *s = call->session;
+	if (call->argc == 4 && resp_is(call->argv[1], "set") && resp_is(call->argv[2], "notify-keyspace-events")) {
+		set_notifications(call);
+		return;
+	}
+	if (!resp_command_check_sub(call, subcommands))
+		return;
+	size_t pattern_size = 0;
+	for (uint32_t i = 2; i < call->argc; i++)
+		pattern_size += MAX(call->argv[i].size, (size_t)1); /* an empty one takes time too */
+	if (pattern_size > RESP_PATTERN_SIZE_MAX) {
+		resp_call_fail(call, "ERR the patterns of CONFIG GET may have at most %u bytes in all",
+			       RESP_PATTERN_SIZE_MAX);
+		return;
+	}
+	char databases[16], value_size[16], clients[24], slow[24], slow_count[16];
+	snprintf(slow, sizeof slow, "%" PRIu64, s->shard->node.slow_us);
+	snprintf(slow_count, sizeof slow_count, "%u", RESP_SLOWLOG_ENTRIES);
+	snprintf(databases, sizeof databases, "%u", RESP_DATABASES);
+	snprintf(value_size, sizeof value_size, "%u", node_core_value_size_max(s->shard->node.core));
+	snprintf(clients, sizeof clients, "%" PRIu64, stats_get(&s->shard->server->connections_max));
+	const char *const settings[][2] = {
+		{"appendfsync", "always"},
+		{"appendonly", "yes"},
+		{"cluster-enabled", "no"},
+		{"databases", databases},
+		{"maxclients", clients},
+		{"maxmemory", "0"},
+		{"maxmemory-policy", "noeviction"},
+		{"notify-keyspace-events", "g$xKE"},
+		{"proto-max-bulk-len", value_size},
+		{"save", ""},
+		{"slowlog-log-slower-than", slow},
+		{"slowlog-max-len", slow_count},
+		{"timeout", "0"},
+	};
+	CLEANUP(buf_release) struct buf pairs = BUF_INIT;
+	size_t count = 0;
+	for (size_t i = 0; i < ARRAY_SIZE(settings); i++) {
+		if (!is_asked(call, settings[i][0]))
+			continue;
+		resp_reply_text(&pairs, settings[i][0]);
+		resp_reply_text(&pairs, settings[i][1]);
+		count++;
+	}
+	resp_reply_map(resp_out(call), s->resp3, count);
+	buf_append_slice(resp_out(call), buf_slice(&pairs));
+}
+
+/** Name, arity, flags and key positions; the ACL categories, tips, key specifications and subcommands are empty. */
+static void describe(struct buf *out, bool resp3, const struct resp_command *command)
+{
+	if (!command) {
+		resp_reply_null(out, resp3);
+		return;
+	}
+	const char *flag = command->flags & RESP_WRITE ? "write" : command->flags & RESP_READ ? "readonly" : NULL;
+	bool pops = (command->flags & RESP_BLOCKING_POP) == RESP_BLOCKING_POP;
+	const struct coll_command *pure = coll_command_find(slice_str(command->name + pops));
+	enum coll_keys keys = pure ? pure->keys : command->flags & RESP_BLOCKS ? COLL_COUNTED : COLL_ALL;
+	bool is_container = (command->flags & RESP_SUBCOMMAND) && command->arity == -2; /* its keys vary */
+	int step = (command->flags & RESP_SCRIPT) || is_container || keys == COLL_COUNTED ? -1
+		   : keys == COLL_INTO                                                    ? 0
+											  : command->key_step;
+	resp_reply_array(out, 10);
+	resp_reply_text(out, command->name);
+	resp_reply_integer(out, command->arity);
+	resp_reply_set(out, resp3, flag != NULL);
+	if (flag)
+		resp_reply_status(out, flag);
+	resp_reply_integer(out, step >= 0 ? resp_command_first_key(command) : 0);
+	resp_reply_integer(out, keys == COLL_TWO   ? 2
+				: pops && step > 0 ? -2
+				: step > 0         ? MAX(command->arity - 1, -1)
+						   : step + 1);
+	resp_reply_integer(out, step > 0 ? step : step + 1);
+	for (int i = 0; i < 4; i++)
+		resp_reply_set(out, resp3, 0);
+}
+
+void cmd_command(struct resp_call *call)
+{
+	static const struct resp_subcommand subcommands[] = {{"count", 2, 2},
+							     {"list", 2, 2},
+							     {"info", 2, RESP_ARGS_MAX},
+							     {"docs", 2, RESP_ARGS_MAX},
+							     {NULL, 0, 0}};
+	if (call->argc > 1 && !resp_command_check_sub(call, subcommands))
+		return;
+	struct slice sub = call->argc > 1 ? call->argv[1] : slice_str("info");
+	struct buf *out = resp_out(call);
+	bool resp3 = call->session->resp3;
+	if (resp_is(sub, "count")) {
+		resp_reply_integer(out, (int64_t)resp_command_count);
+	} else if (resp_is(sub, "docs")) {
+		resp_reply_map(out, resp3, 0);
+	} else if (call->argc > 2) {
+		resp_reply_array(out, call->argc - 2);
+		for (uint32_t i = 2; i < call->argc; i++)
+			describe(out, resp3, resp_command_find(call->argv[i]));
+	} else {
+		resp_reply_array(out, resp_command_count);
+		for (size_t i = 0; i < resp_command_count; i++) {
+			if (resp_is(sub, "list"))
+				resp_reply_text(out, resp_commands[i].name);
+			else
+				describe(out, resp3, &resp_commands[i]);
+		}
+	}
+}

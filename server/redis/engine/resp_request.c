@@ -1,0 +1,212 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/redis/engine/resp_request.h"
+
+#include "proto/request_facts.h"
+#include "proto/retry.h"
+#include "server/redis/engine/resp_local.h"
+#include "server/redis/engine/resp_pipeline.h"
+
+static void request_free(struct resp_request *r)
+{
+	KV_ASSERT(r->state != REQUEST_QUEUED && !ilink_is_linked(&r->link));
+	resp_timer_set(r->engine, &r->timer, USEC_NEVER);
+	lanes_leave(&r->engine->lanes, &r->lane, r->in_doubt);
+	ilist_remove(&r->engine_link);
+	free(r);
+}
+
+void resp_request_free_all(struct resp_engine *e)
+{
+	for (struct ilink *link; (link = ilist_first(&e->requests));)
+		request_free(container_of(link, struct resp_request, engine_link));
+}
+
+static usec_t deadline_of(const struct resp_request *r)
+{
+	return r->deadline_us + (r->in_doubt && r->insists ? RESP_DOUBT_US - RESP_DEADLINE_US : 0);
+}
+
+/** Gives M the request ID and the time that all attempts of a write share. */
+static void name_write(struct resp_request *r, struct msg *m)
+{
+	struct resp_engine *e = r->engine;
+	struct msg_request *body = &m->request;
+	KV_ASSERT(r->floor);
+	/* Only tries of one kind recognize each other, whatever has become of the bucket's policy. */
+	if (r->in_doubt && (r->level == LEVEL_STRONG) != (body->level == LEVEL_STRONG)) {
+		body->level = r->level;
+		body->acks = ACKS_DEFAULT;
+	}
+	if (!lane_is_held(&r->lane))
+		r->lane = lanes_enter(&e->lanes, hash64(body->key), m->opcode == OP_TXN ? e->host->secret(e) : 0);
+	body->rid = r->rid;
+	if (!r->in_doubt)
+		lane_name(&r->lane, r->user, body);
+	/* The node's clock may have been the reason for a refusal. A transaction keeps its age. */
+	if (!r->in_doubt && (m->opcode != OP_TXN || r->t0 == 0))
+		r->t0 = *r->floor = write_time(e->host->clock(e), *r->floor);
+	r->level = body->level;
+	r->rid = body->rid;
+	body->t0 = r->t0;
+	body->attempt = r->in_doubt ? r->attempts - 1 : 0;
+}
+
+/** A put has only a TTL. Below level strong that counts from t0, so every attempt names the same time of expiry. */
+static void convert_expiry(struct msg *m)
+{
+	struct msg_request *body = &m->request;
+	uint64_t expires_ms = body->update.expires_ms;
+	KV_ASSERT(m->opcode == OP_PUT && body->t0 != 0 && body->ttl_ms == 0);
+	body->update = (struct msg_update){0};
+	if (expires_ms > hlc_ms(body->t0)) {
+		body->ttl_ms = expires_ms - hlc_ms(body->t0);
+	} else {
+		m->opcode = OP_DEL;
+		body->value = slice_of(NULL, 0);
+		body->type = VALUE_STRING;
+	}
+}
+
+static void send_attempt(struct resp_request *r)
+{
+	struct resp_engine *e = r->engine;
+	struct msg m = {.opcode = r->opcode, .id = 1};
+	if (!r->events->build(r, &m))
+		return;
+	usec_t now_us = resp_engine_now_us(e);
+	bool is_operation = opcode_has(m.opcode, IS_OPERATION);
+	uint64_t extra_ms = is_operation ? request_extra_ms(&m.request) : 0;
+	if (r->attempts++ == 0)
+		r->deadline_us = now_us + RESP_DEADLINE_US + 2 * USEC_PER_MSEC * extra_ms;
+	if (is_operation && r->retries != RETRIES_NONE) {
+		uint64_t left_ms = (deadline_of(r) - MIN(deadline_of(r), now_us)) / USEC_PER_MSEC;
+		uint64_t wanted_ms = (DEADLINE_DEFAULT_AT_MS(node_core_span_us(e->core)) + extra_ms) * r->attempts;
+		left_ms = MIN(left_ms, (uint64_t)DEADLINE_MAX_MS);
+		m.request.deadline_ms = (uint32_t)MAX(MIN(left_ms, wanted_ms), (uint64_t)1);
+	}
+	if (is_operation && request_writes(&m))
+		name_write(r, &m);
+	if (m.opcode == OP_PUT && m.request.update.expires_ms != 0)
+		convert_expiry(&m);
+	if (opcode_is_client(m.opcode))
+		m.request.typed = true;
+	r->is_weak = is_operation && request_level(&m) != LEVEL_STRONG && !m.request.local.awaits_held;
+	r->state = REQUEST_SENT;
+	e->host->send(r, &m);
+}
+
+static void on_due(struct resp_timer *timer)
+{
+	struct resp_request *r = container_of(timer, struct resp_request, timer);
+	KV_ASSERT(r->state == REQUEST_PAUSED);
+	if (r->retries == RETRIES_NONE || !opcode_has(r->opcode, IS_OPERATION) || r->engine->host->admit(r)) {
+		send_attempt(r);
+		return;
+	}
+	r->state = REQUEST_QUEUED;
+	if (r->pipeline)
+		r->pipeline->unadmitted++;
+}
+
+static void leave_queue(struct resp_request *r)
+{
+	KV_ASSERT(r->state == REQUEST_QUEUED);
+	r->state = REQUEST_PAUSED;
+	if (r->pipeline && --r->pipeline->unadmitted == 0)
+		resp_pipeline_wake(r->pipeline);
+}
+
+void resp_request_admitted(struct resp_request *r)
+{
+	leave_queue(r);
+	send_attempt(r);
+}
+
+struct resp_request *resp_request_start(struct resp_engine *e, uint16_t opcode,
+					const struct resp_request_events *events, void *owner)
+{
+	struct resp_request *r = xcalloc(1, sizeof *r + e->host->request_size);
+	r->owner = owner;
+	r->engine = e;
+	r->opcode = opcode;
+	r->events = events;
+	r->timer.run = on_due;
+	ilist_push_back(&e->requests, &r->engine_link);
+	resp_timer_set(e, &r->timer, 0);
+	return r;
+}
+
+void resp_request_postpone(struct resp_request *r, usec_t delay_us)
+{
+	KV_ASSERT(r->state == REQUEST_PAUSED);
+	resp_timer_set(r->engine, &r->timer, resp_engine_now_us(r->engine) + delay_us);
+}
+
+void resp_request_cancel(struct resp_request *r)
+{
+	if (!r)
+		return;
+	KV_ASSERT(r->events);
+	r->events = NULL;
+	if (ilink_is_linked(&r->link))
+		ilist_remove(&r->link);
+	if (r->state == REQUEST_QUEUED) {
+		r->engine->host->withdraw(r);
+		leave_queue(r);
+	}
+	if (r->state != REQUEST_SENT)
+		request_free(r);
+}
+
+void resp_request_cancel_all(struct ilist *requests)
+{
+	for (struct ilink *link; (link = ilist_pop_front(requests));)
+		resp_request_cancel(container_of(link, struct resp_request, link));
+}
+
+/** Takes note of RESULT. True if another attempt follows. */
+static bool retry(struct resp_request *r, const struct msg_result *result)
+{
+	struct resp_engine *e = r->engine;
+	r->in_doubt = !retry_is_decided(result) && r->rid.client != 0 && (r->in_doubt || result->in_doubt);
+	if (!r->events)
+		return false;
+	/* A floor that came from a wrong clock would have every later write refused. */
+	if (r->floor)
+		*r->floor = result->status == KV_CLOCK ? 0 : MAX(*r->floor, result->version.hlc);
+	if (result->status == KV_CLOCK && !r->in_doubt)
+		r->t0 = 0;
+	if (retry_is_decided(result))
+		return false;
+	if (!r->in_doubt && r->retries == RETRIES_IN_DOUBT)
+		return false;
+	if (!r->in_doubt && !r->is_weak && r->available && resp_local_is_alone(e))
+		return false;
+	if (r->retries == RETRIES_LOCAL && (r->in_doubt || result->status == KV_UNAVAILABLE))
+		return false;
+	if (!r->in_doubt && !r->is_weak && e->host->is_stranded && e->host->is_stranded(e))
+		return false;
+	enum retry_safety safety = r->rid.client == 0 ? RETRY_READ : retry_safety_of_write(r->level);
+	bool may_pass =
+		result->status == KV_DEADLINE || (result->status == KV_NO_SPACE && r->in_doubt && r->insists);
+	if (!may_pass && !retry_answer(safety, result->status, result->in_doubt))
+		return false;
+	usec_t due_us = resp_engine_now_us(e) + retry_pause_us(&e->rng, r->attempts, result->retry_after_ms);
+	if (due_us >= deadline_of(r) || (e->host->is_stopping(e) && !(r->in_doubt && r->insists)))
+		return false;
+	resp_timer_set(e, &r->timer, due_us);
+	return true;
+}
+
+void resp_request_answered(struct resp_request *r, const struct msg *reply)
+{
+	KV_ASSERT(r->state == REQUEST_SENT);
+	r->state = REQUEST_PAUSED;
+	if (r->retries != RETRIES_NONE && retry(r, &reply->result))
+		return;
+	if (ilink_is_linked(&r->link))
+		ilist_remove(&r->link);
+	if (r->events)
+		r->events->done(r, reply);
+	request_free(r);
+}

@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * One request to a core, from admission to its last response.
+ *
+ * It is repeated by the rules of proto/retry.h until RESP_DEADLINE_US. A write keeps its request ID, so it takes effect
+ * at most once. Overload delays a request, and does not refuse it. It passes no access check: its command has.
+ *
+ * The engine owns a request, which therefore can outlive the connection that it was sent for.
+ */
+#ifndef KV_SERVER_REDIS_REQUEST_H
+#define KV_SERVER_REDIS_REQUEST_H
+
+#include "collection/page_key.h"
+#include "proto/session_token.h"
+#include "server/redis/engine/resp_engine.h"
+
+struct resp_pipeline;
+
+struct resp_request_events {
+	/* Fills in M, which has the opcode, before each attempt. False after resp_request_postpone or resp_request_cancel. */
+	bool (*build)(struct resp_request *r, struct msg *m);
+	/* Takes the last response. R is freed afterwards. It may start requests, but may not call a core. */
+	void (*done)(struct resp_request *r, const struct msg *reply);
+};
+
+enum resp_retries {
+	RETRIES_USUAL,
+	RETRIES_IN_DOUBT, /* only to learn what became of a write */
+	RETRIES_LOCAL,    /* for resp_local.h: never in doubt, and not for a replica that is out of reach */
+	RETRIES_NONE,     /* for the node's own reads, which need no admission and set their own deadlines */
+};
+
+struct resp_request {
+	/* Whoever started it may set these before it returns to the engine. */
+	void *owner, *data;
+	struct ilink link;              /* for a list of the owner's, which it leaves when it ends */
+	struct resp_pipeline *pipeline; /* which starts little else while this waits for admission; may be NULL */
+	uint64_t user;                  /* request_owner, for a write */
+	hlc_t *floor;                   /* a write is ordered after this time, and raises it */
+	enum resp_retries retries;
+	bool available; /* its operation can do without a quorum, so it does not wait for one */
+	bool insists;   /* a doubt is pursued for RESP_DOUBT_US */
+	uint8_t scratch[SESSION_KEY_SIZE + PAGE_KEY_SIZE]; /* for `build` to point to */
+
+	/* read-only */
+	struct resp_engine *engine;
+	uint16_t opcode; /* as which it is admitted */
+	uint32_t attempts;
+	bool in_doubt; /* an attempt may have been applied */
+
+	/* private */
+	const struct resp_request_events *events; /* NULL once it is cancelled */
+	enum { REQUEST_PAUSED, REQUEST_QUEUED, REQUEST_SENT } state;
+	struct ilink engine_link;
+	struct resp_timer timer;
+	struct request_id rid; /* zero for a read */
+	struct lane lane;
+	hlc_t t0;
+	usec_t deadline_us;
+	enum msg_level level; /* of the last attempt */
+	bool is_weak;         /* that attempt was below level strong */
+	max_align_t host[];   /* zeroed, for the host */
+};
+
+/** No event comes from inside this call. EVENTS is static. */
+struct resp_request *resp_request_start(struct resp_engine *e, uint16_t opcode,
+					const struct resp_request_events *events, void *owner);
+
+/** After resp_request_start, or from `build`: the next attempt begins after DELAY_US. */
+void resp_request_postpone(struct resp_request *r, usec_t delay_us);
+
+/** No further event comes. An attempt that was sent may still take effect. NULL is allowed. */
+void resp_request_cancel(struct resp_request *r);
+
+/** Cancels those whose `link` is in REQUESTS. */
+void resp_request_cancel_all(struct ilist *requests);
+
+/** For the host. Only the second may come from inside a core's reply. */
+void resp_request_admitted(struct resp_request *r);
+void resp_request_answered(struct resp_request *r, const struct msg *reply);
+
+/** For resp_engine_release. All are cancelled by then. */
+void resp_request_free_all(struct resp_engine *e);
+
+#endif

@@ -1,0 +1,68 @@
+# SPDX-License-Identifier: Apache-2.0
+"""INFO and DBSIZE on a store that is too large to be counted key by key, and INFO under grants.
+
+usage: redis_info.py KVCTL KVD      (TAP on stdout)
+"""
+
+import re
+import sys
+
+import shared_helpers  # noqa: F401
+from access import add_user, enable
+from cluster import Cluster, equal, run_tests, wait_for
+from resp import Connection, addresses
+
+LIVE, EXPIRED = 61000, 40000
+
+
+def keyspace(r):
+    rows = re.findall(rb'db(\d+):keys=(\d+),expires=(\d+)', r('INFO', 'keyspace'))
+    return {int(database): (int(keys), int(expires)) for database, keys, expires in rows}
+
+
+def is_near(got, expected):
+    """A sample has 1,000 keys, so this is about 8 standard deviations."""
+    return abs(got - expected) < (LIVE + EXPIRED) / 8
+
+
+def a_large_database_is_estimated_without_its_expired_keys(c):
+    with Connection(addresses(c)[0]) as r:
+        equal(r.pipeline([['SELECT', 1], ['KV.CONSISTENCY', 'eventual']]), ['+OK'] * 2)
+        for at in range(0, LIVE + EXPIRED, 1000):
+            options = [] if at < LIVE // 2 else ['EX', 5000] if at < LIVE else ['PX', 1]
+            equal(set(r.pipeline([['SET', f'k{i}', '', *options] for i in range(at, at + 1000)])), {'+OK'})
+        size, (keys, expires) = int(r('DBSIZE')[1:]), keyspace(r)[1]
+        print(f'# DBSIZE {size}, INFO {keys} with {expires} that expire')
+        equal([is_near(size, LIVE), is_near(keys, LIVE), is_near(expires, LIVE // 2)], [True] * 3)
+
+
+def a_small_database_beside_it_is_exact(c):
+    c.must('bucket', 'create', 'unindexed', '--no-index')
+    with Connection(addresses(c)[0]) as r:
+        for database in 0, 2, 'unindexed':
+            equal(r.pipeline([['SELECT', database], ['SET', 'a', 1], ['SET', 'b', 1], ['DBSIZE']])[-1], ':2')
+        wait_for('INFO', lambda: [keyspace(r)[database] for database in (0, 2)] == [(2, 0)] * 2)
+
+
+def info_shows_a_user_only_the_databases_that_it_may_read(c):
+    for name in 'part', 'whole', 'watcher':
+        add_user(c, name, 'read', '2')
+    c.must('role', 'grant', 'whole', 'read', '--bucket', '2')
+    c.must('user', 'grant', 'watcher', 'monitor')
+    enable(c)
+    for name, databases in ('part', []), ('whole', [2]), ('watcher', [0, 1, 2]):
+        with Connection(addresses(c)[0]) as r:
+            equal([r('AUTH', name, f'{name} secret'), sorted(keyspace(r))], ['+OK', databases])
+
+
+TESTS = [a_large_database_is_estimated_without_its_expired_keys, a_small_database_beside_it_is_exact,
+         info_shows_a_user_only_the_databases_that_it_may_read]
+
+
+def main(kvctl, kvd):
+    with Cluster(kvctl, kvd, nodes=1) as cluster:
+        return run_tests(TESTS, cluster)
+
+
+if __name__ == '__main__':
+    sys.exit(main(*sys.argv[1:]))
