@@ -65,7 +65,7 @@ def parse(words):
 def build_name():
     """The last commit that changed the server or its client, so that a commit of results or docs starts no new build."""
     def git(*words):
-        paths = ['base', 'client', 'collection', 'common', 'net', 'proto', 'replication', 'resp', 'server', 'storage', 'meson.build']
+        paths = ['base', 'client', 'collection', 'backup', 'health', 'net', 'proto', 'replication', 'resp', 'server', 'storage', 'meson.build']
         return subprocess.run(['git', '-C', report.ROOT, *words, '--', *paths], capture_output=True, text=True).stdout.strip()
     commit = git('log', '-1', '--format=%h', '--abbrev=8') if shutil.which('git') else ''
     return commit + ('-dirty' if git('status', '--porcelain') else '') if commit else 'unknown'

@@ -28,8 +28,8 @@ subdir('verify')
 
 # What can be tested without a cluster is a library; kvctl is that and main.
 cli_lib = static_library('cli', cli_sources,
-  include_directories: root_inc, dependencies: [base_dep, collection_dep, common_dep, client_dep, verify_dep, event_dep, jansson_dep, csv_dep, zlib_dep, smartcols_dep, yaml_tree_dep, edit_dep, hiredis_dep, openssl_dep, threads_dep, math_dep, archive_deps])
+  include_directories: root_inc, dependencies: [base_dep, collection_dep, backup_dep, health_dep, client_dep, verify_dep, event_dep, jansson_dep, csv_dep, zlib_dep, smartcols_dep, yaml_tree_dep, edit_dep, hiredis_dep, openssl_dep, threads_dep, math_dep, archive_deps])
 cli_dep = declare_dependency(link_with: cli_lib,
-  dependencies: [base_dep, collection_dep, common_dep, client_dep, verify_dep, event_dep, jansson_dep, csv_dep, zlib_dep, smartcols_dep, yaml_tree_dep, edit_dep, hiredis_dep, openssl_dep, threads_dep, math_dep, archive_deps])
+  dependencies: [base_dep, collection_dep, backup_dep, health_dep, client_dep, verify_dep, event_dep, jansson_dep, csv_dep, zlib_dep, smartcols_dep, yaml_tree_dep, edit_dep, hiredis_dep, openssl_dep, threads_dep, math_dep, archive_deps])
 
 kvctl = executable('kvctl', 'main.c', dependencies: cli_dep, include_directories: root_inc, install: true)

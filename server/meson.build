@@ -45,7 +45,7 @@ script_lib = static_library('script', script_sources, include_directories: root_
 script_dep = declare_dependency(link_with: script_lib, dependencies: [base_dep, event_dep, md_dep])
 
 # server_dep: everything but main, for the tests. server_part_dep: the same without RocksDB.
-server_deps = [base_dep, common_dep, net_dep, proto_dep, replication_dep, storage_rocks_part_dep, config_dep, http_request_dep, event_dep, event_http_dep,
+server_deps = [base_dep, backup_dep, health_dep, net_dep, proto_dep, replication_dep, storage_rocks_part_dep, config_dep, http_request_dep, event_dep, event_http_dep,
   resp_syntax_dep, resp_engine_dep, script_dep, jansson_dep, openssl_dep, threads_dep]
 server_lib = static_library('server', page_data, server_sources,
   include_directories: root_inc, dependencies: server_deps)

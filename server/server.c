@@ -9,13 +9,13 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
+#include "backup/backup_dir.h"
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "base/klog.h"
 #include "base/machine.h"
 #include "base/rng.h"
 #include "base/secret.h"
-#include "common/backup_dir.h"
 #include "schema/stored.h"
 #include "server/access/audit.h"
 #include "server/access/password.h"

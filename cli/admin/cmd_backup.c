@@ -4,6 +4,8 @@
 #include <kv/catalog.h>
 #include <poll.h>
 
+#include "backup/backup_dir.h"
+#include "backup/backup_parts.h"
 #include "base/clock.h"
 #include "cli/admin/backup_cover.h"
 #include "cli/admin/commands.h"
@@ -14,8 +16,6 @@
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
-#include "common/backup_dir.h"
-#include "common/backup_parts.h"
 
 enum {
 	POLL_MS = 200,

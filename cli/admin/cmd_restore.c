@@ -7,6 +7,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "backup/backup_dir.h"
+#include "backup/backup_parts.h"
 #include "cli/admin/commands.h"
 #include "cli/admin/restore.h"
 #include "cli/admin/restore_catalog.h"
@@ -15,8 +17,6 @@
 #include "cli/text/rows_reader.h"
 #include "cli/text/text.h"
 #include "cli/text/timestamp.h"
-#include "common/backup_dir.h"
-#include "common/backup_parts.h"
 
 enum { EXIT_USAGE = 2, EXIT_DAMAGED = 10, EXIT_REFUSED = 11, COUNT_DIGITS_MAX = 10 };
 

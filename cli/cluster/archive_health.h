@@ -3,7 +3,7 @@
 #ifndef KV_CLI_CLUSTER_ARCHIVE_HEALTH_H
 #define KV_CLI_CLUSTER_ARCHIVE_HEALTH_H
 
-#include "common/archive_health.h"
+#include "health/archive_health.h"
 
 struct survey;
 

@@ -9,7 +9,7 @@
 #include "cli/ctl/output.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
-#include "common/cluster_health.h"
+#include "health/cluster_health.h"
 
 static const char *state_word(const struct survey *s, const struct node_health *health, size_t i)
 {

@@ -12,7 +12,7 @@
 #include <kv/admin.h>
 
 #include "cli/ctl/ctl.h"
-#include "common/cluster_health.h"
+#include "health/cluster_health.h"
 
 /** One node's disk, in bytes. */
 struct disk_report {

@@ -3,7 +3,7 @@
 
 #include <kv/admin.h>
 
-#include "common/skew.h"
+#include "health/skew.h"
 
 /** Whose view counts, and of which member: every peer entry of every answer. */
 static void add_views(const struct survey *s, struct node_health *nodes)

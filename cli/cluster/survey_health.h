@@ -6,7 +6,7 @@
 #define KV_CLI_SURVEY_HEALTH_H
 
 #include "cli/cluster/survey.h"
-#include "common/cluster_health.h"
+#include "health/cluster_health.h"
 
 /** Nodes that left the cluster keep their place in the map and hold nothing. */
 static inline bool survey_is_member(const struct kv_node *node) { return node->state != KV_NODE_REMOVED; }

@@ -5,7 +5,7 @@
 
 #include "cli/cluster/survey.h"
 #include "cli/text/json.h"
-#include "common/cluster_health.h"
+#include "health/cluster_health.h"
 
 /** An array with an object for each zone, which the caller owns. H was made from S. */
 json_t *zones_document(const struct survey *s, const struct cluster_health *h);

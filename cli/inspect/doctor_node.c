@@ -6,7 +6,7 @@
 
 #include "base/types.h"
 #include "cli/text/text.h"
-#include "common/skew.h"
+#include "health/skew.h"
 
 /* What the rules hold for too much. */
 enum {

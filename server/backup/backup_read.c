@@ -4,12 +4,12 @@
 #include <errno.h>
 #include <sys/resource.h>
 
+#include "backup/backup_dir.h"
+#include "backup/backup_parts.h"
 #include "base/clock.h"
 #include "base/jsonw.h"
 #include "collection/json.h"
 #include "collection/salvage.h"
-#include "common/backup_dir.h"
-#include "common/backup_parts.h"
 #include "replication/model/cluster_map.h"
 #include "server/backup/backup_catalog.h"
 #include "server/backup/backup_merge.h"

@@ -8,9 +8,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "backup/backup_dir.h"
 #include "base/clock.h"
 #include "base/klog.h"
-#include "common/backup_dir.h"
 #include "server/backup/backup_hold.h"
 #include "server/disk/map_store.h"
 #include "server/sys/files.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * The backups that a node keeps: DATA_DIR/backups/NAME, each a checkpoint of the store with a list of its files (common/backup_dir.h).
+ * The backups that a node keeps: DATA_DIR/backups/NAME, each a checkpoint of the store with a list of its files (backup/backup_dir.h).
  *
  * Creating and verifying read all files and may take minutes, and removing them takes its time, too. So a thread of their own does it, one after
  * the other, and reading leaves half of the disk's time to the node. A backup has another name until it is whole and durable; what a crash leaves of

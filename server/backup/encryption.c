@@ -9,8 +9,8 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "backup/backup_dir.h"
 #include "base/secret.h"
-#include "common/backup_dir.h"
 #include "server/backup/backups.h"
 #include "server/disk/commit.h"
 #include "server/sys/files.h"

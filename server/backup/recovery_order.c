@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The offline command around server/backup/recovery.c: opens, tells, writes. */
+#include "backup/backup_dir.h"
 #include "base/clock.h"
 #include "base/klog.h"
 #include "base/secret.h"
-#include "common/backup_dir.h"
 #include "proto/codec.h"
 #include "schema/stored.h"
 #include "server/backup/recovery.h"

@@ -6,7 +6,7 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 
-#include "common/backup_dir.h"
+#include "backup/backup_dir.h"
 #include "proto/codec.h"
 #include "replication/model/catalog_image.h"
 #include "replication/model/record.h"

@@ -10,7 +10,7 @@
 #define KV_SERVER_STATUS_H
 
 #include "base/arena.h"
-#include "common/cluster_health.h"
+#include "health/cluster_health.h"
 #include "server/shard/server_state.h"
 #include "server/shard/shard.h"
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What this node hears of the others, as common/cluster_health.h wants to know it. */
+/* What this node hears of the others, as health/cluster_health.h wants to know it. */
 #include "server/status/status.h"
 
-#include "common/skew.h"
+#include "health/skew.h"
 
 _Static_assert(sizeof(node_id) == sizeof(uint16_t), "rows of the map are rows of health");
 _Static_assert(NODES_MAX <= HEALTH_NODES_MAX, "every node can be judged");

@@ -2,7 +2,7 @@
 #include "server/status/status_json.h"
 
 #include "base/jsonw.h"
-#include "common/archive_health.h"
+#include "health/archive_health.h"
 #include "server/status/readiness.h"
 
 static void put_uuid(struct jsonw *w, const char *name, const struct uuid *id)

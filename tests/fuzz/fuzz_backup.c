@@ -3,8 +3,8 @@
  * The list of a backup's files. Bit 0 of byte 0 says whether a right sum is put behind the rest, so that mutations get past it. What is read
  * is written to a text that reads the same.
  */
+#include "backup/backup_list.h"
 #include "base/hash.h"
-#include "common/backup_list.h"
 #include "tests/fuzz/fuzz.h"
 
 static void check_round_trip(const struct backup_info *info, const struct backup_file *files)

@@ -17,7 +17,8 @@ PROJECT = {
     'resp': ['base/*', 'resp/*'],
     'collection': ['base/*', 'resp/*', 'collection/*'],
     'schema': ['base/*', 'collection/page_key.h', 'schema/*'],
-    'common': ['base/*', 'common/*'],
+    'backup': ['base/*', 'backup/*'],
+    'health': ['base/*', 'health/*'],
     'net': ['base/*', 'net/*'],
     'verify': ['base/*', 'verify/*'],
     'proto': ['base/*', 'collection/type.h', 'proto/*'],
@@ -25,14 +26,14 @@ PROJECT = {
                     'proto/scan_merge.h', 'proto/scan_pager.h', 'proto/scan_position.h', 'proto/key_range.h',
                     'proto/request_facts.h', 'proto/request_id.h', 'proto/session_token.h'],
     'storage': ['base/*', 'storage/*'],
-    'server': ['base/*', 'schema/*', 'resp/*', 'collection/*', 'common/*', 'net/*', 'proto/*', 'replication/*', 'storage/*', 'server/*'],
+    'server': ['base/*', 'schema/*', 'resp/*', 'collection/*', 'backup/*', 'health/*', 'net/*', 'proto/*', 'replication/*', 'storage/*', 'server/*'],
     # The simulator runs it.
     'server/redis/engine': ['base/*', 'schema/*', 'resp/*', 'collection/*', 'proto/*', 'replication/*', 'server/redis/*', 'server/sys/budget.h', 'server/sys/workspace.h'],
     'client': ['base/*', 'resp/*', 'collection/*', 'net/*', 'proto/*', 'client/*', 'kv/*'],
     'client/include': ['kv/*'],
     # The recipes use the library as an application does.
     'client/recipes': ['base/*', 'client/recipes/*', 'kv/*'],
-    'cli': ['base/*', 'schema/*', 'collection/*', 'common/*', 'cli/*', 'verify/*', 'kv/*'],
+    'cli': ['base/*', 'schema/*', 'collection/*', 'backup/*', 'health/*', 'cli/*', 'verify/*', 'kv/*'],
     # Seals objects with the cipher of encryption at rest, and reads its key files.
     'cli/archive': ['base/*', 'schema/*', 'collection/*', 'cli/*', 'kv/*', 'storage/keyring.h'],
     'docs': ['kv/*'],
@@ -48,7 +49,7 @@ PROJECT = {
     'tests/support/host.c': ['base/*', 'schema/*', 'replication/*', 'server/disk/diskkey.h', 'storage/index_read.h', 'tests/support/*'],
     'tests/support/paged.h': ['collection/*'],
     'tests/unit': ['base/*', 'schema/*', 'resp/*', 'net/*', 'proto/*', 'replication/*', 'storage/*', 'server/*', 'client/*', 'cli/*', 'verify/*',
-                   'collection/*', 'common/*', 'kv/*', 'tests/support/*', 'tests/unit/*'],
+                   'collection/*', 'backup/*', 'health/*', 'kv/*', 'tests/support/*', 'tests/unit/*'],
     'tests/storage': ['base/*', 'storage/*', 'tests/support/*', 'tests/storage/*'],
     'tests/sim': ['base/*', 'schema/*', 'collection/*', 'proto/*', 'replication/*', 'storage/store.h', 'storage/store_mem.h', 'storage/keyspace.h',
                   'storage/index_read.h', 'storage/row_read.h',
@@ -71,7 +72,7 @@ PROJECT = {
     'tests/cluster/release_before.c': ['proto/opcode.h'],
     'tests/compat': ['kv/*', 'tests/compat/*'],
     'tests/cli': ['base/*', 'schema/*', 'collection/*', 'kv/*', 'tests/support/*', 'tests/cli/*'],
-    'tests/fuzz': ['base/*', 'schema/*', 'resp/*', 'common/*', 'proto/*', 'replication/*', 'storage/*', 'server/*', 'client/*', 'cli/*',
+    'tests/fuzz': ['base/*', 'schema/*', 'resp/*', 'backup/*', 'health/*', 'proto/*', 'replication/*', 'storage/*', 'server/*', 'client/*', 'cli/*',
                    'collection/*', 'tests/support/*', 'tests/fuzz/*'],
 }
 
@@ -203,11 +204,11 @@ SYSTEM_ONLY = {'resp': COMPUTING, 'schema': COMPUTING, 'collection': COMPUTING, 
 # Folder -> the system headers it must not have: base and storage know no network.
 NETWORK = {'arpa/inet.h', 'netdb.h', 'netinet/in.h', 'netinet/ip.h', 'netinet/tcp.h', 'sys/socket.h', 'sys/un.h',
            'sys/epoll.h', 'poll.h'}
-SYSTEM_NOT = {'base': NETWORK, 'common': NETWORK, 'storage': NETWORK}
+SYSTEM_NOT = {'base': NETWORK, 'backup': NETWORK, 'health': NETWORK, 'storage': NETWORK}
 
 # Where clocks are read: one file, and the header that bans the rest.
 CLOCK_HEADERS = {'time.h', 'sys/time.h', 'sys/timerfd.h'}
-CLOCK_FREE = ['collection/*', 'proto/*', 'replication/*', 'storage/*', 'base/*', 'common/*']
+CLOCK_FREE = ['collection/*', 'proto/*', 'replication/*', 'storage/*', 'base/*', 'backup/*', 'health/*']
 CLOCK_FILES = ['base/clock.[ch]', 'base/banned.h']
 
 DIRECTIVE = re.compile(r'^\s*#\s*(include\w*|import)\s*(.*?)\s*$')

@@ -10,7 +10,7 @@ import sys
 
 from lint import Tap, c_files
 
-FOLDERS = ('base/', 'common/', 'proto/', 'replication/', 'storage/', 'server/')
+FOLDERS = ('base/', 'backup/', 'health/', 'proto/', 'replication/', 'storage/', 'server/')
 CALL = re.compile(r'\blog_(debug|info|warn|error)\(')
 EVENT = re.compile(r'"([a-z]+\.[a-z_]+)"')
 FIELD = re.compile(r'\bL_(?:U64|I64|STR|BYTES)\(\s*"([a-z0-9_]+)"')

@@ -76,10 +76,10 @@ BAD_INCLUDES = [
     ('server/shard/node.c', '#include <kv/client.h>'),
     ('server/shard/node.c', '#include "cli/ctl/output.h"'),
     ('server/shard/node.c', '#include "tests/support/test.h"'),
-    # common: base only, and only for the two programs
-    ('common/skew.c', '#include "proto/msg.h"'),
-    ('base/buf.c', '#include "common/skew.h"'),
-    ('client/pool.c', '#include "common/skew.h"'),
+    # health: base only, and only for the two programs
+    ('health/skew.c', '#include "proto/msg.h"'),
+    ('base/buf.c', '#include "health/skew.h"'),
+    ('client/pool.c', '#include "health/skew.h"'),
     # subsystems: not a higher one, not a lower one that the row omits, not the top of the folder
     ('replication/replica/slot.c', '#include "replication/op/op.h"'),
     ('replication/cluster/driver.c', '#include "replication/op/op.h"'),
@@ -190,7 +190,7 @@ GOOD_INCLUDES = [
     ('replication/op/op.c', '#include "replication/op/fate.h"'),
     ('replication/op/op.c', '#include "replication/replica/slot.h"'),
     ('replication/inbox.c', '#include "replication/cluster/driver.h"'),
-    ('cli/cluster/survey.c', '#include "common/skew.h"'),
+    ('cli/cluster/survey.c', '#include "health/skew.h"'),
     ('base/buf.c', '#include "base/bytes.h"'),
     ('base/hash.c', '#include <xxhash.h>'),
     ('base/clock.c', '#include <time.h>'),

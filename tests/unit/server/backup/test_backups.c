@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/backup_dir.h"
+#include "backup/backup_dir.h"
 #include "proto/codec.h"
 #include "schema/stored.h"
 #include "server/backup/backup_hold.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/backup_dir.h"
+#include "backup/backup_dir.h"
 
 #include <dirent.h>
 #include <errno.h>

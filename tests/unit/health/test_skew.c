@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/support/test.h"
 
-#include "common/skew.h"
+#include "health/skew.h"
 
 enum { WINDOW_MS = 500, OURS_MS = 0 };
 

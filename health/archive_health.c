@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/archive_health.h"
+#include "health/archive_health.h"
 
 #include "base/duration.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/cluster_health.h"
+#include "health/cluster_health.h"
 
 #include "base/base.h"
 #include "base/duration.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /** The verdict on a cluster's archive and on a standby, the same in status, doctor and the status page. Stateless; any thread. */
-#ifndef KV_COMMON_ARCHIVE_HEALTH_H
-#define KV_COMMON_ARCHIVE_HEALTH_H
+#ifndef KV_HEALTH_ARCHIVE_HEALTH_H
+#define KV_HEALTH_ARCHIVE_HEALTH_H
 
 #include "base/buf.h"
 

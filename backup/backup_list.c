@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/backup_list.h"
+#include "backup/backup_list.h"
 
 #include <ctype.h>
 #include <inttypes.h>

@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/backup_dir.h"
+#include "backup/backup_dir.h"
 
 static char dir[64];
 static int reads_left = -1; /* of directories, before the disk fails; -1: it does not */

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/backup_parts.h"
+#include "backup/backup_parts.h"
 
 #include <dirent.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/backup_dir.h"
+#include "backup/backup_dir.h"
 
 enum { DEPTH_MAX = 2 }; /* FOLDER/NODE/NAME, as copying each part into a directory of its node leaves it */
 

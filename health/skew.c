@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/skew.h"
+#include "health/skew.h"
 
 static int compare(const void *a, const void *b)
 {

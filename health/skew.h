@@ -2,8 +2,8 @@
 /**
  * Which of several clocks are right: those that agree. A clock is told by its distance from any common point, in milliseconds.
  */
-#ifndef KV_BASE_SKEW_H
-#define KV_BASE_SKEW_H
+#ifndef KV_HEALTH_SKEW_H
+#define KV_HEALTH_SKEW_H
 
 #include "base/types.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/support/test.h"
 
-#include "common/cluster_health.h"
+#include "health/cluster_health.h"
 
 #define UP(name_)                                                                                                  \
 	{                                                                                                          \

@@ -3,8 +3,8 @@
  * The text of BACKUP, the file that makes a directory a backup: whose it is, and its files with their sizes and hashes. Its format is in
  * docs/internals/storage-format.md.
  */
-#ifndef KV_BASE_BACKUP_LIST_H
-#define KV_BASE_BACKUP_LIST_H
+#ifndef KV_BACKUP_BACKUP_LIST_H
+#define KV_BACKUP_BACKUP_LIST_H
 
 #include "base/buf.h"
 #include "base/status.h"

@@ -2,8 +2,8 @@
 /**
  * Finds the parts of a backup in the directories that a user names, each of which is a part or a folder of parts.
  */
-#ifndef KV_COMMON_BACKUP_PARTS_H
-#define KV_COMMON_BACKUP_PARTS_H
+#ifndef KV_BACKUP_BACKUP_PARTS_H
+#define KV_BACKUP_BACKUP_PARTS_H
 
 #include "base/base.h"
 

@@ -5,10 +5,10 @@
  * Nothing but BACKUP tells a backup from a store that a node may run on, so BACKUP stays where the files go. Functions that read
  * files may take minutes.
  */
-#ifndef KV_BASE_BACKUP_DIR_H
-#define KV_BASE_BACKUP_DIR_H
+#ifndef KV_BACKUP_BACKUP_DIR_H
+#define KV_BACKUP_BACKUP_DIR_H
 
-#include "common/backup_list.h"
+#include "backup/backup_list.h"
 
 #define BACKUP_FILE "BACKUP"
 

@@ -4,8 +4,8 @@
  * `kvctl status`, which has asked every node, and a node's page and metrics, for which it tells what it hears of the others, differ
  * in what they know and not in how they judge it. Pure.
  */
-#ifndef KV_BASE_CLUSTER_HEALTH_H
-#define KV_BASE_CLUSTER_HEALTH_H
+#ifndef KV_HEALTH_CLUSTER_HEALTH_H
+#define KV_HEALTH_CLUSTER_HEALTH_H
 
 #include "base/buf.h"
 
