@@ -69,7 +69,7 @@
 #include "replication/request.h"
 #include "replication/tree/scrub.h"
 #include "replication/tree/tree.h"
-#include "replication/txn/hold.h"
+#include "replication/txn/lock_queue.h"
 #include "replication/txn/page_load.h"
 #include "replication/txn/search.h"
 #include "replication/txn/txns.h"
@@ -107,11 +107,11 @@ static void on_stored(struct node_core *core, const struct stored_change *change
 
 static bool is_held(struct node_core *core, struct op *op)
 {
-	return flusher_holds_op(core, op) || hold_wait_if_known(core, op);
+	return flusher_holds_op(core, op) || lock_queue_wait_if_known(core, op);
 }
 
 static const struct core_hooks hooks = {.stored = on_stored,
-					.stored_key = hold_note,
+					.stored_key = lock_queue_note,
 					.locked = txns_locked,
 					.held = is_held,
 					.txn_held = flusher_holds_txn,
@@ -661,7 +661,7 @@ static void run_local(struct node_core *core)
 			inbox_take(core, core->self, local->msg, core->now.mono_us);
 		}
 		if (core->txns->woken.size > 0)
-			holds_resume(core);
+			lock_queues_resume(core);
 		turns_run(core);
 		if (core->feed_due)
 			feed_run(core);
@@ -739,7 +739,7 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 	ret->ops_limit = core->config.ops_max;
 	ret->ops_in_flight = core->op_count;
 	ret->txn_in_flight = core->txns->count;
-	ret->txn_holds = core->txns->holds.count;
+	ret->txn_lock_queues = core->txns->lock_queues.count;
 	ret->slots = core->slots->count;
 	ret->slots_evicted = core->slots->evicted;
 	ret->records_cached = core->slots->cache.map.count - core->slots->count;

@@ -22,12 +22,12 @@
 #include "replication/model/archive_rules.h"
 #include "replication/model/deletion_list.h"
 #include "replication/model/recent.h"
-#include "replication/op/claim.h"
 #include "replication/op/level.h"
 #include "replication/op/op_trace.h"
 #include "replication/op/paxos/op_delegate.h"
 #include "replication/op/paxos/op_land.h"
 #include "replication/op/paxos/op_rewrite.h"
+#include "replication/op/reservation.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/nearest.h"
 #include "replication/peers/reply.h"
@@ -266,7 +266,7 @@ static void start_write(struct node_core *core, struct op *op, const struct msg 
 		op_land_start(core, op, m);
 	} else {
 		op->class = &op_put_class;
-		if (op_claim(core, op, op_put_bytes(op)))
+		if (op_reserve(core, op, op_put_bytes(op)))
 			op_put_start(core, op);
 		else
 			overwrite_start(core, op);

@@ -14,7 +14,7 @@ cli_sources += files(
   'restore.c',
   'restore_buckets.c',
   'restore_catalog.c',
-  'restore_claim.c',
+  'restore_lease.c',
   'restore_login.c',
   'restore_rows.c',
   'restore_settings.c',

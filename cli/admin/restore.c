@@ -3,7 +3,7 @@
 
 #include "cli/admin/archive_intent.h"
 #include "cli/admin/restore_catalog.h"
-#include "cli/admin/restore_claim.h"
+#include "cli/admin/restore_lease.h"
 #include "cli/admin/restore_login.h"
 #include "cli/admin/restore_rows.h"
 #include "cli/admin/restore_target.h"
@@ -16,7 +16,7 @@ struct restore {
 	struct kv_options options; /* of each row */
 	bool partial;
 	struct restore_target target;
-	struct restore_claim claim;
+	struct restore_lease lease;
 	char identity[KV_ARCHIVE_NAME_MAX + 1]; /* of the source's state, in words */
 	json_t *entries;
 	struct restore_login login;
@@ -58,9 +58,9 @@ static int prepare_partial(struct restore *r)
 		code = restore_catalog_grants(ctl, r->entries, r->buckets.items[0].name);
 	if (code != 0 || (ctl->args.dry_run && r->buckets.created > 0))
 		return code;
-	r->claim = (struct restore_claim){
+	r->lease = (struct restore_lease){
 		.bucket = r->buckets.items[0].to, .identity = r->identity, .possible = r->target.records};
-	return restore_claim_take(&r->claim, ctl);
+	return restore_lease_take(&r->lease, ctl);
 }
 
 static int prepare_full(struct restore *r)
@@ -141,7 +141,7 @@ static int restore_opened(struct restore *r)
 		return code;
 	}
 	code = write_rows(r);
-	restore_claim_end(&r->claim, ctl);
+	restore_lease_end(&r->lease, ctl);
 	code = ctl_worse(code, r->source->close(r->source->arg, r->at_end));
 	code = ctl_worse(code, restore_settings_finish(&r->settings, ctl));
 	if (code == 0 && !r->partial)

@@ -17,7 +17,7 @@ struct archive {
 	const char *url; /* borrowed */
 	struct objstore *store;
 	struct envelope_keys *keys;
-	char cluster[UUID_TEXT_SIZE]; /* whose data it holds; empty until archive_identify or claim_take */
+	char cluster[UUID_TEXT_SIZE]; /* whose data it holds; empty until archive_identify or owner_take */
 };
 
 /** Makes no request. KEY_FILES is a comma-separated list, or NULL. KV_INVALID, KV_REFUSED, KV_IO. */

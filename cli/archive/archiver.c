@@ -159,11 +159,11 @@ struct resumption {
 static enum kv_status inspect_archive(struct term *t, struct resumption *r, struct error *err)
 {
 	CLEANUP(segment_list_release) struct segment_list segments = {0};
-	enum kv_status status = claim_check(t->archive, &t->identity, err);
+	enum kv_status status = owner_check(t->archive, &t->identity, err);
 	if (status == KV_OK || archive_is_damage(status))
 		status = archive_list_marks(t->archive, NULL, &r->marks, err);
 	if (status == KV_OK)
-		status = claim_check_marks(t->archive, &r->marks, err);
+		status = owner_check_marks(t->archive, &r->marks, err);
 	if (status != KV_OK || r->marks.count == 0)
 		return status;
 	status = archive_read_mark(t->archive, r->marks.ids[r->marks.count - 1], &r->newest, err);
@@ -218,7 +218,7 @@ static bool open_changes(struct archiver *a, const struct resumption *r)
 static bool store_identity(struct term *t)
 {
 	CLEANUP(buf_release) struct buf object = BUF_INIT;
-	claim_wrap(t->archive, &t->identity, &object);
+	owner_wrap(t->archive, &t->identity, &object);
 	return term_put(t, MANIFEST_IDENTITY, buf_slice(&object));
 }
 

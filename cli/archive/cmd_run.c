@@ -107,7 +107,7 @@ static enum kv_status try_lock(const struct run *r, uint64_t *ret_token, struct 
 static int await_storage(struct run *r)
 {
 	struct error why;
-	for (unsigned failures = 1; claim_take(&r->archive, &r->identity, &why) != KV_OK; failures++) {
+	for (unsigned failures = 1; owner_take(&r->archive, &r->identity, &why) != KV_OK; failures++) {
 		if (r->ctl->args.once || term_is_refusal(why.status))
 			return archive_ctl_fail(r->ctl, &why);
 		if (failures == 1)
@@ -196,7 +196,7 @@ static int prepare(struct run *r)
 	memcpy(r->identity.cluster, cluster.uuid, UUID_TEXT_SIZE);
 	if (code == 0)
 		code = check_plain_text(ctl);
-	if (code == 0 && claim_take(&r->archive, &r->identity, &why) != KV_OK)
+	if (code == 0 && owner_take(&r->archive, &r->identity, &why) != KV_OK)
 		code = archive_ctl_fail(ctl, &why);
 	if (code != 0 && !info.standby)
 		archive_intent_declare(ctl);

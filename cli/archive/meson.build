@@ -5,7 +5,7 @@ cli_sources += files(
   'archiver.c',
   'backoff.c',
   'base_copy.c',
-  'claim.c',
+  'owner.c',
   'cmd_ls.c',
   'cmd_restore.c',
   'cmd_run.c',

@@ -148,11 +148,11 @@ static void run_once(struct retention *r, bool needs_room)
 	struct error why;
 	pthread_mutex_lock(&r->running);
 	uint64_t first = t->first_stored; /* as it was before the marks are listed */
-	enum kv_status status = claim_check(t->archive, &identity, &why);
+	enum kv_status status = owner_check(t->archive, &identity, &why);
 	if (status == KV_OK || archive_is_damage(status))
 		status = archive_list_marks(t->archive, NULL, &marks, &why);
 	if (status == KV_OK)
-		status = claim_check_marks(t->archive, &marks, &why);
+		status = owner_check_marks(t->archive, &marks, &why);
 	if (term_is_refusal(status))
 		term_end(t, &why);
 	if (status == KV_OK && !t->once) /* no later mark would record another choice */

@@ -132,7 +132,7 @@ bool term_check_marks(struct term *t, const struct mark_id *last)
 	CLEANUP(mark_list_release) struct mark_list later = {0};
 	struct error why;
 	for (unsigned failures = 1; archive_list_marks(t->archive, last, &later, &why) != KV_OK ||
-				    claim_check_marks(t->archive, &later, &why) != KV_OK;
+				    owner_check_marks(t->archive, &later, &why) != KV_OK;
 	     failures++) {
 		if (!term_retry(t, failures, &why))
 			return false;
@@ -140,11 +140,11 @@ bool term_check_marks(struct term *t, const struct mark_id *last)
 	return true;
 }
 
-/** Storage that has lost the identity may have lost everything. The next term claims and inspects it again. */
-static enum kv_status check_claim(struct term *t, const char *name, struct error *err)
+/** Storage that has lost the identity may have lost everything. The next term takes and inspects it again. */
+static enum kv_status check_owner(struct term *t, const char *name, struct error *err)
 {
 	struct archive_identity identity;
-	enum kv_status status = claim_check(t->archive, &identity, err);
+	enum kv_status status = owner_check(t->archive, &identity, err);
 	if (!archive_is_damage(status))
 		return status;
 	if (strcmp(name, MANIFEST_IDENTITY) == 0)
@@ -157,7 +157,7 @@ static enum kv_status check_claim(struct term *t, const char *name, struct error
 /** Servers have many ways to say that they are full, so the first failure of any kind makes room. */
 static enum kv_status try_put(struct term *t, const char *name, struct slice object, bool first, struct error *err)
 {
-	enum kv_status status = check_claim(t, name, err);
+	enum kv_status status = check_owner(t, name, err);
 	if (status != KV_OK)
 		return status;
 	status = objstore_put(t->archive->store, name, object, err);

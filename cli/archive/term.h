@@ -13,7 +13,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "cli/archive/claim.h"
+#include "cli/archive/owner.h"
 #include "cli/ctl/ctl.h"
 
 struct term {

@@ -2,7 +2,7 @@
 #include "replication/bucket/overwrite.h"
 
 #include "replication/core/actions.h"
-#include "replication/op/claim.h"
+#include "replication/op/reservation.h"
 #include "replication/peers/detector.h"
 
 static void on_timer(struct node_core *core, struct op *op) { KV_UNREACHABLE("the disk answers in any case"); }
@@ -31,7 +31,7 @@ static void on_read(struct node_core *core, void *owner, const struct disk_read 
 				      read->found ? record_value_size(read->value) : 0);
 	if (cluster_map_row(core->map, op->partition).config_epoch != op->row.config_epoch)
 		refuse(core, op, KV_STALE, "the replicas of the key have changed; refresh the map");
-	else if (op_claim(core, op, op_put_bytes(op) - before))
+	else if (op_reserve(core, op, op_put_bytes(op) - before))
 		op_put_start(core, op);
 	else
 		refuse(core, op, KV_NO_SPACE, QUOTA_FULL_TEXT);

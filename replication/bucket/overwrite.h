@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * An eventual put whose whole size does not fit its bucket's quota. It may replace a value, so this node's copy is read, and the put
- * claims only the difference (quota.h).
+ * reserves only the difference (quota.h).
  */
 #ifndef KV_REPLICATION_BUCKET_OVERWRITE_H
 #define KV_REPLICATION_BUCKET_OVERWRITE_H

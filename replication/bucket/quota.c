@@ -9,7 +9,7 @@ struct quota {
 	uint64_t total;             /* of the cluster, at the last census */
 	int64_t growth;             /* of this core's partitions, which the total does not contain */
 	int64_t counted;            /* the part of it that the next total will contain */
-	uint64_t claimed;           /* by writes in flight */
+	uint64_t reserved;          /* by writes in flight */
 	uint64_t landed;            /* the part of that which is taken to be in `growth` already */
 	uint64_t committed;         /* by transactions, and neither in `growth` nor in the total */
 	uint64_t committed_counted; /* the part of that which the next total will contain */
@@ -69,7 +69,7 @@ void quotas_set_catalog(struct node_core *core)
 		added |= !known;
 	}
 	free(before.items);
-	core->hooks.claim = all->count > 0 ? quota_claim : NULL;
+	core->hooks.reserve = all->count > 0 ? quota_reserve : NULL;
 	if (!added)
 		return;
 	take_own_share(core);
@@ -132,7 +132,7 @@ static void land(struct quota *q, uint64_t bytes)
 {
 	uint64_t unlocked = MIN(q->committed, bytes);
 	q->committed -= unlocked;
-	q->landed = MIN(q->claimed, q->landed + (bytes - unlocked));
+	q->landed = MIN(q->reserved, q->landed + (bytes - unlocked));
 }
 
 void quotas_grown(struct node_core *core, uint16_t partition, uint32_t bucket, int64_t bytes)
@@ -149,27 +149,27 @@ void quotas_grown(struct node_core *core, uint16_t partition, uint32_t bucket, i
 
 bool quota_is_set(const struct node_core *core, uint32_t bucket) { return find(core->quotas, bucket) != NULL; }
 
-bool quota_claim(struct node_core *core, uint32_t bucket, int64_t bytes, uint32_t *held)
+bool quota_reserve(struct node_core *core, uint32_t bucket, int64_t bytes, uint32_t *held)
 {
 	struct quota *q = find(core->quotas, bucket);
 	uint64_t returned = *held;
 	*held = 0;
 	if (!q)
 		return true;
-	/* The quota may have been removed and set again since the claim. */
-	q->claimed -= MIN(q->claimed, returned);
+	/* The quota may have been removed and set again since the reservation. */
+	q->reserved -= MIN(q->reserved, returned);
 	q->landed -= MIN(q->landed, returned);
-	KV_ASSERT(q->landed <= q->claimed && bytes <= UINT32_MAX);
+	KV_ASSERT(q->landed <= q->reserved && bytes <= UINT32_MAX);
 	if (bytes <= 0)
 		return true;
 	uint64_t stored =
 		(uint64_t)MAX((int64_t)q->total + q->growth, (int64_t)0) + q->held * core->config.shard_count;
-	if (stored + q->committed + (q->claimed - q->landed) + (uint64_t)bytes > q->limit) {
+	if (stored + q->committed + (q->reserved - q->landed) + (uint64_t)bytes > q->limit) {
 		core->quotas->urgent = true; /* others may have deleted keys */
 		return false;
 	}
 	*held = (uint32_t)bytes;
-	q->claimed += *held;
+	q->reserved += *held;
 	return true;
 }
 

@@ -2,15 +2,15 @@
 /**
  * Size quotas of named buckets. A write never waits for other nodes, so the limit is soft.
  *
- * A write is judged by how much it makes its bucket grow, so one that does not grow always passes. All writes ask quota_claim: a ballot
- * once it knows the old value and the new one, a transaction for the sum of its keys (txn/claim.h). A put without a ballot does not
- * know the old value, and claims its whole size. If that does not fit, a strong put takes a ballot, and an eventual one reads this
+ * A write is judged by how much it makes its bucket grow, so one that does not grow always passes. All writes ask quota_reserve: a ballot
+ * once it knows the old value and the new one, a transaction for the sum of its keys (txn/reservation.h). A put without a ballot does not
+ * know the old value, and reserves its whole size. If that does not fit, a strong put takes a ballot, and an eventual one reads this
  * node's copy (overwrite.h). Expired keys stop counting when feed/expiry.h has replaced them with tombstones.
  *
  * Each core estimates the size of a bucket as the cluster's total at the last census (census.h), plus the growth of its own
  * partitions since, plus what it has admitted and not seen stored. It refreshes the total every QUOTA_REFRESH_US. It does so at once
- * when a claim has failed, or when its own growth, extrapolated to the cluster, has used half of the room that was left. Until a total
- * arrives, the core's own share stands for it. Cores do not see each other's claims, so a burst through several can overshoot the quota.
+ * when a reservation has failed, or when its own growth, extrapolated to the cluster, has used half of the room that was left. Until a total
+ * arrives, the core's own share stands for it. Cores do not see each other's reservations, so a burst through several can overshoot the quota.
  *
  * The core owns all memory here. Without a quota in the catalog, nothing is kept or sent.
  */
@@ -49,9 +49,9 @@ bool quota_is_set(const struct node_core *core, uint32_t bucket);
 
 /**
  * True if a write may make BUCKET grow by BYTES, which is always so unless they are above 0. They then count until the next call
- * with the same HELD, which is 0 at first. A write that ends must give its claim back, by claiming 0.
+ * with the same HELD, which is 0 at first. A write that ends must give its reservation back, by reserving 0.
  */
-MUST_USE bool quota_claim(struct node_core *core, uint32_t bucket, int64_t bytes, uint32_t *held);
+MUST_USE bool quota_reserve(struct node_core *core, uint32_t bucket, int64_t bytes, uint32_t *held);
 
 /** A transaction has committed a growth of BYTES, which other cores may store. It counts until a census has it. */
 void quota_committed(struct node_core *core, uint32_t bucket, int64_t bytes);

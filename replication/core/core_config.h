@@ -90,7 +90,7 @@ struct core_config {
 	X(txn_restarts)     /* attempts that were aborted */                                                       \
 	X(txn_grouped)      /* transactions that shared their locks and their decision with others */              \
 	X(txn_helped)       /* locks and records that this core set out to end for their coordinator */            \
-	X(txn_holds)        /* gauge: those that it knows of */                                                    \
+	X(txn_lock_queues)  /* gauge: those that it knows of */                                                    \
 	X(direct_puts)      /* accepts of strong puts and deletes without a ballot */                              \
 	X(direct_failed)    /* of them that went on by ballots */                                                  \
 	X(copies)           /* strong reads that wrote back */                                                     \

@@ -47,8 +47,8 @@ struct core_hooks {
 	void (*flush_due)(struct node_core *core, uint32_t bucket, struct blob *key, size_t size);
 	/** The keys and values of BUCKET in PARTITION grow by BYTES on this node. NULL: nobody is notified. */
 	void (*grown)(struct node_core *core, uint16_t partition, uint32_t bucket, int64_t bytes);
-	/** Decides whether a write may make BUCKET grow by BYTES: quota_claim (bucket/quota.h). NULL: there are no quotas. */
-	bool (*claim)(struct node_core *core, uint32_t bucket, int64_t bytes, uint32_t *held);
+	/** Decides whether a write may make BUCKET grow by BYTES: quota_reserve (bucket/quota.h). NULL: there are no quotas. */
+	bool (*reserve)(struct node_core *core, uint32_t bucket, int64_t bytes, uint32_t *held);
 	/** Other replicas of ROW have a write that this node's own did not take in time. */
 	void (*missed)(struct node_core *core, const struct row *row);
 	/** Anti-entropy found that another node holds the same of PARTITION as this one. */

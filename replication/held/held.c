@@ -10,8 +10,8 @@
 #include "replication/held/held_gate.h"
 #include "replication/held/held_store.h"
 #include "replication/held/landing.h"
-#include "replication/op/claim.h"
 #include "replication/op/level.h"
+#include "replication/op/reservation.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/obstacle.h"
 #include "replication/peers/reply.h"
@@ -143,7 +143,7 @@ static enum kv_status admit(struct node_core *core, const struct held_key *k, co
 			    const char **ret_text)
 {
 	const struct map_node *self = cluster_map_node(core->map, core->self);
-	uint32_t claimed = 0;
+	uint32_t reserved = 0;
 	*ret_text = "this node is leaving the cluster, and cannot reach the replicas of the key; use another node";
 	if (!self || (self->state != NODE_NORMAL && self->state != NODE_JOINING))
 		return KV_UNAVAILABLE;
@@ -155,8 +155,8 @@ static enum kv_status admit(struct node_core *core, const struct held_key *k, co
 	if (rec->tombstone ? core->disk.state.exhausted : core->disk.state.low)
 		return KV_NO_SPACE;
 	*ret_text = QUOTA_FULL_TEXT;
-	bool fits = quota_claim(core, k->bucket, held_store_growth(k, rec), &claimed);
-	return quota_claim(core, k->bucket, 0, &claimed) && fits ? KV_OK : KV_NO_SPACE;
+	bool fits = quota_reserve(core, k->bucket, held_store_growth(k, rec), &reserved);
+	return quota_reserve(core, k->bucket, 0, &reserved) && fits ? KV_OK : KV_NO_SPACE;
 }
 
 static void set_write(struct take *t, const struct held_write *w)

@@ -190,7 +190,7 @@ static enum rewrite_verdict judge_record(const struct rewrite *cmd, const struct
 	return decided || aborted ? VERDICT_SAME : VERDICT_CHANGES;
 }
 
-/** No link may expire while its parent can still commit. A part's is ended by its replicas, like a lock (txn/hold.h). */
+/** No link may expire while its parent can still commit. A part's is ended by its replicas, like a lock (txn/lock_queue.h). */
 static uint64_t expiry_of(const struct txn_record *record, uint64_t before_ms)
 {
 	bool linked = record->state == TXN_LINKED;

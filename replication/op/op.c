@@ -6,13 +6,13 @@
 #include "replication/core/actions.h"
 #include "replication/index/index.h"
 #include "replication/model/intent.h"
-#include "replication/op/claim.h"
 #include "replication/op/hints.h"
 #include "replication/op/level.h"
 #include "replication/op/op_trace.h"
 #include "replication/op/paxos/recall.h"
 #include "replication/op/paxos/turn.h"
 #include "replication/op/receipt.h"
+#include "replication/op/reservation.h"
 #include "replication/op/staleness.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/nearest.h"
@@ -430,7 +430,7 @@ void op_answer(struct node_core *core, struct op *op, struct msg *m)
 	op->answered = true;
 	core->op_count--;
 	turn_leave(core, op);
-	op_unclaim(core, op);
+	op_unreserve(core, op);
 	if (op->paxos.unflushed > 0)
 		core->hooks.flush_due(core, op->bucket, op->key, op->paxos.unflushed);
 	if (op_is_internal(op)) {

@@ -156,7 +156,7 @@ struct op {
 	bool session_wanted;    /* the answer carries a token */
 	struct session session; /* what the request's token says of the key */
 	uint32_t bucket;
-	uint32_t claimed; /* bytes of the bucket's quota (claim.h) */
+	uint32_t reserved; /* bytes of the bucket's quota (reservation.h) */
 	struct blob *key;
 	struct write write; /* its value is owned here, and is what any request sent */
 	bool counted;       /* that value is part of core->op_bytes */

@@ -3,7 +3,7 @@
 
 #include "replication/core/page_loss.h"
 #include "replication/op/paxos/turn.h"
-#include "replication/txn/hold.h"
+#include "replication/txn/lock_queue.h"
 #include "replication/txn/page_load.h"
 
 struct fetch {
@@ -67,7 +67,7 @@ static void on_loaded(struct node_core *core, struct page_load *load, enum kv_st
 void fetch_start(struct node_core *core, struct op *op, const struct record *root)
 {
 	KV_ASSERT(op->paxos.pages && page_set_waits(op->paxos.pages));
-	if (hold_turns_away(core, op))
+	if (lock_queue_turns_away(core, op))
 		return;
 	struct fetch *f = xmalloc(sizeof *f);
 	*f = (struct fetch){.pages = TAKE_PTR(op->paxos.pages),

@@ -5,8 +5,8 @@
 #include "collection/flush.h"
 #include "replication/op/paxos/turn.h"
 #include "replication/pages/pages.h"
-#include "replication/txn/hold.h"
 #include "replication/txn/line.h"
+#include "replication/txn/lock_queue.h"
 #include "replication/txn/page_load.h"
 
 /** The work on one key, in rounds of one transaction. */
@@ -81,7 +81,7 @@ bool flusher_holds_op(struct node_core *core, struct op *op)
 	struct flush *f = find(core, op->bucket, blob_slice(op->key));
 	if (!f || !f->full || op_is_hurried(core, op) || op->paxos.attempt_count > 0)
 		return false;
-	if (hold_turns_away(core, op))
+	if (lock_queue_turns_away(core, op))
 		return true;
 	COVER(page_write_waits);
 	turn_leave(core, op);
@@ -144,7 +144,7 @@ static void start_rounds(struct node_core *core)
 static bool has_rival(const struct node_core *core, const struct flush *f)
 {
 	return f->size > (size_t)FLUSH_LARGE_PAGES * core_page_size(core) &&
-	       hold_is_foreign_upkeep(core, f->bucket, blob_slice(f->key));
+	       lock_queue_is_foreign_upkeep(core, f->bucket, blob_slice(f->key));
 }
 
 static void enqueue(struct node_core *core, struct txn_call *call, const struct msg_result *none)

@@ -188,13 +188,13 @@ void record_cache_keep(struct record_cache *c, struct cached *place, struct blob
 	make_room(c);
 }
 
-void record_cache_claim(struct record_cache *c, uint32_t *claimed, size_t bytes)
+void record_cache_borrow(struct record_cache *c, uint32_t *borrowed, size_t bytes)
 {
-	KV_ASSERT(c->lent_bytes >= *claimed);
-	c->lent_bytes -= *claimed;
-	*claimed = c->lent_bytes + bytes <= c->bytes_max / SLOT_VALUES_SHARE ? (uint32_t)bytes : 0;
-	c->lent_bytes += *claimed;
-	if (*claimed > 0)
+	KV_ASSERT(c->lent_bytes >= *borrowed);
+	c->lent_bytes -= *borrowed;
+	*borrowed = c->lent_bytes + bytes <= c->bytes_max / SLOT_VALUES_SHARE ? (uint32_t)bytes : 0;
+	c->lent_bytes += *borrowed;
+	if (*borrowed > 0)
 		make_room(c);
 }
 

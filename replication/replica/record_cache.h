@@ -40,7 +40,7 @@ struct record_cache {
 	struct ilist whole, heads; /* oldest first */
 	size_t bytes, heads_bytes; /* read-only: memory of all, and of heads */
 	size_t bytes_max;          /* read-only */
-	size_t lent_bytes;         /* read-only: see record_cache_claim */
+	size_t lent_bytes;         /* read-only: see record_cache_borrow */
 	const size_t *other_bytes; /* the owner may point it to the size of a smaller cache that shares bytes_max */
 	uint32_t partitions;       /* private */
 	uint32_t *lives;           /* private: one a partition, another after each removal of its range */
@@ -75,7 +75,7 @@ struct loan record_cache_lend(struct record_cache *c, uint16_t partition, uint32
 void record_cache_keep(struct record_cache *c, struct cached *place, struct blob *record, uint32_t left_out);
 
 /** Changes *CLAIMED, the room that a slot takes for its value, to BYTES. If slots have their share, it becomes 0. */
-void record_cache_claim(struct record_cache *c, uint32_t *claimed, size_t bytes);
+void record_cache_borrow(struct record_cache *c, uint32_t *borrowed, size_t bytes);
 
 /** Takes PLACE back from a slot that does not know what the disk has. */
 void record_cache_forget(struct record_cache *c, struct cached *place);

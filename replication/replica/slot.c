@@ -32,10 +32,10 @@ struct parked *slots_unpark(struct slots *s, struct slot *slot)
 	return p;
 }
 
-static void unclaim(struct slots *s, struct slot *slot)
+static void give_back(struct slots *s, struct slot *slot)
 {
-	if (slot->claimed > 0)
-		record_cache_claim(&s->cache, &slot->claimed, 0);
+	if (slot->borrowed > 0)
+		record_cache_borrow(&s->cache, &slot->borrowed, 0);
 }
 
 static void slot_free(struct slots *s, struct slot *slot)
@@ -47,7 +47,7 @@ static void slot_free(struct slots *s, struct slot *slot)
 		ilist_remove(&slot->write_link);
 	ilist_remove(&slot->age_link);
 	ilist_remove(&slot->of_link);
-	unclaim(s, slot);
+	give_back(s, slot);
 	if (slot->place)
 		record_cache_forget(&s->cache, slot->place);
 	s->count--;
@@ -181,7 +181,7 @@ static void leave(struct slots *s, struct slot *slot)
 {
 	KV_ASSERT(slot_is_idle(slot));
 	KV_ASSERT(nothing_volatile(s, slot));
-	unclaim(s, slot);
+	give_back(s, slot);
 	if (slot->state != SLOT_COLD) {
 		uint32_t left_out = slot->state == SLOT_HEAD ? slot->key_state.rec.value_size : 0;
 		record_cache_keep(&s->cache, TAKE_PTR(slot->place), TAKE_PTR(slot->bytes), left_out);
@@ -196,11 +196,11 @@ void slots_settle(struct slots *s, struct slot *slot)
 	if (nothing_volatile(s, slot)) {
 		leave(s, slot);
 	} else if (slot->state == SLOT_READY && slot->key_state.rec.value_size > SLOT_VALUE_KEEP) {
-		record_cache_claim(&s->cache, &slot->claimed, slot->bytes->size);
-		if (slot->claimed == 0)
+		record_cache_borrow(&s->cache, &slot->borrowed, slot->bytes->size);
+		if (slot->borrowed == 0)
 			leave_value_out(slot);
 	} else {
-		unclaim(s, slot);
+		give_back(s, slot);
 	}
 }
 

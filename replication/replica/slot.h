@@ -31,7 +31,7 @@ struct slot {
 	uint16_t partition;
 	uint16_t leaf;
 	uint32_t bucket;
-	uint32_t claimed;     /* see record_cache_claim */
+	uint32_t borrowed;    /* see record_cache_borrow */
 	struct cached *place; /* the key's, lent */
 	enum slot_state state;
 	bool dropped;         /* while LOADING: the key's range was removed meanwhile */

@@ -4,16 +4,16 @@
 #include "replication/bucket/quota.h"
 #include "replication/core/page_loss.h"
 #include "replication/model/value_delta.h"
-#include "replication/op/claim.h"
+#include "replication/op/reservation.h"
 #include "replication/replica/slot.h"
 #include "replication/txn/batch_read.h"
-#include "replication/txn/claim.h"
 #include "replication/txn/group.h"
 #include "replication/txn/line.h"
 #include "replication/txn/page_load.h"
 #include "replication/txn/parts.h"
 #include "replication/txn/probe.h"
 #include "replication/txn/release.h"
+#include "replication/txn/reservation.h"
 #include "replication/txn/roots.h"
 
 #define HOLD_POLL_US (10 * USEC_PER_MSEC) /* a backup's hold usually ends long before its lease */
@@ -82,7 +82,7 @@ static struct txn *leave(struct node_core *core, struct commit *c, struct txn *t
 	ilist_remove(&txn->queue_link);
 	timer_cancel(core, &txn->deadline);
 	txn_call_cancel(core, &txn->record);
-	txn_unclaim(core, &txn->steps, /* committed= */ false);
+	txn_unreserve(core, &txn->steps, /* committed= */ false);
 	c->linking -= txn->linking;
 	txn->linking = false;
 	txn->commit = NULL;
@@ -181,7 +181,7 @@ static void succeed(struct node_core *core, struct commit *c)
 	stop(core, c, /* won= */ true);
 	for (struct txn *txn; (txn = first_member(c));) {
 		core->stats.txn_committed += txn->writes && !txn->done && txn->response.status == KV_OK;
-		txn_unclaim(core, &txn->steps, /* committed= */ true);
+		txn_unreserve(core, &txn->steps, /* committed= */ true);
 		txn_answer(core, leave(core, c, txn), &txn->response);
 	}
 	linger(core, c);
@@ -367,7 +367,7 @@ static void run_alone(struct node_core *core, struct commit *c)
 		stop(core, c, /* won= */ false);
 		add_anchors(core, c, txn);
 		commit_free(core, c, /* proceeds= */ true);
-	} else if (!txn_claim(core, &txn->steps)) {
+	} else if (!txn_reserve(core, &txn->steps)) {
 		fail(core, c, KV_NO_SPACE, slice_str(QUOTA_FULL_TEXT));
 	} else if (c->parts.count > 0) {
 		link_parts(core, c);

@@ -3,7 +3,7 @@
 
 #include "replication/op/paxos/rival.h"
 #include "replication/peers/nearest.h"
-#include "replication/txn/hold.h"
+#include "replication/txn/lock_queue.h"
 
 /** NODE_NONE if no replica responds. */
 static node_id coordinator_of(const struct node_core *core, struct slice key)
@@ -23,7 +23,7 @@ static void take_back(struct node_core *core, struct txn *txn, bool in_doubt)
 	for (uint32_t i = 0; i < txn->steps.key_count; i++) {
 		const struct step_key *key = &txn->steps.keys[i];
 		if (coordinator_of(core, blob_slice(key->key)) == core->self)
-			hold_end_if_overdue(core, key->bucket, blob_slice(key->key));
+			lock_queue_end_if_overdue(core, key->bucket, blob_slice(key->key));
 	}
 	txn_run(core, txn);
 }

@@ -2,7 +2,7 @@
 #include "replication/txn/group.h"
 
 #include "base/mutant.h"
-#include "replication/txn/claim.h"
+#include "replication/txn/reservation.h"
 #include "replication/txn/roots.h"
 
 /* A version's successor is taken by its expiry (version_of_expiry). */
@@ -74,7 +74,7 @@ bool group_run(struct node_core *core, struct steps *shared, struct txn *txn, st
 	roots_run(core, txn, pages);
 	if (page_set_waits(pages) || txn->anchors.size > 0)
 		return true; /* the run is void */
-	if (!txn_claim(core, &txn->steps))
+	if (!txn_reserve(core, &txn->steps))
 		return false;
 	*size += txn->results.size;
 	for (const struct step_key *k = txn->steps.keys; k != end; k++) {

@@ -2,8 +2,8 @@
 #include "replication/txn/look.h"
 
 #include "replication/peers/detector.h"
-#include "replication/txn/hold.h"
 #include "replication/txn/inquiry.h"
+#include "replication/txn/lock_queue.h"
 
 struct look {
 	struct ilink link;
@@ -56,7 +56,7 @@ static void answer(struct node_core *core, struct op *op, const struct txn_recor
 	if (COVER_IF(!known || record_expired(&settled, now), look_waits) ||
 	    COVER_IF(awaits_decision(op, record), look_awaits_decision)) {
 		op->level = LEVEL_STRONG; /* one replica might show the same lock again */
-		hold_wait(core, op, &op->best.rec);
+		lock_queue_wait(core, op, &op->best.rec);
 		return;
 	}
 	if (op_take_best(core, op, &settled, op->best.value))
@@ -94,7 +94,7 @@ void look_start(struct node_core *core, struct op *op)
 		op_get_start(core, op);
 		return;
 	}
-	if (hold_turns_away(core, op))
+	if (lock_queue_turns_away(core, op))
 		return;
 	op_pause(core, op, PHASE_QUEUED, op->deadline_us);
 	struct look *look = xcalloc(1, sizeof *look);

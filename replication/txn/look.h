@@ -6,7 +6,7 @@
  * current at that moment. If it has, the record has the new value, which was current at the later of those two moments. The read
  * neither waits nor aborts anybody.
  *
- * Only if the record has dropped its writes, or a value has expired, the read waits for the end of the lock (hold.h).
+ * Only if the record has dropped its writes, or a value has expired, the read waits for the end of the lock (lock_queue.h).
  *
  * A strong read also waits for an undecided holder with INTENT_EARLY, which may have taken effect before the read began. It waits for
  * one such lock at most: the next was taken during the read, so the value under it was current then.

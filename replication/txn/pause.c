@@ -3,8 +3,8 @@
 
 #include "base/mutant.h"
 #include "replication/txn/deleter.h"
-#include "replication/txn/hold.h"
 #include "replication/txn/line.h"
+#include "replication/txn/lock_queue.h"
 
 static void resume(struct node_core *core, struct txn *txn)
 {
@@ -56,7 +56,7 @@ void pause_report(const struct node_core *core, struct msg_mark *ret)
 		core->config.shard + all->search.passed * core->config.shard_count >= core->map->desc.partitions;
 	ret->committing = !ilist_is_empty(&all->commits);
 	ret->releasing = !ilist_is_empty(&all->releases);
-	ret->locked = !searched || hold_has_lock(core) || deleter_is_pending(core);
+	ret->locked = !searched || lock_queue_has_lock(core) || deleter_is_pending(core);
 	ret->locks = core_span(core, all->pause.locks_stored);
 }
 

@@ -3,7 +3,7 @@
  * Unlocks the keys of an attempt that is over, in the background, and then finishes its records: first the parts, then their parent.
  *
  * A release frees itself. Each of its requests gives up after a while, because the replicas that hold a lock or an unfinished record
- * try again (hold.h).
+ * try again (lock_queue.h).
  */
 #ifndef KV_REPLICATION_TXN_RELEASE_H
 #define KV_REPLICATION_TXN_RELEASE_H

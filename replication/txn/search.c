@@ -7,7 +7,7 @@
 #include "replication/model/deletion_list.h"
 #include "replication/model/intent.h"
 #include "replication/tree/tree.h"
-#include "replication/txn/hold.h"
+#include "replication/txn/lock_queue.h"
 #include "replication/txn/txns.h"
 #include "schema/stored.h"
 
@@ -98,7 +98,7 @@ static void look_at(struct node_core *core, const struct disk_row *row)
 			  !rec.tombstone && rec.expires_ms == 0;
 	if (COVER_IF(rec.intent || unfinished, txn_found_on_disk) &&
 	    record_decode(actions_copy_slice(core->out, row->value), &rec) == KV_OK)
-		hold_note(core, row->key.bucket, row->key.key, &rec);
+		lock_queue_note(core, row->key.bucket, row->key.key, &rec);
 }
 
 static void txn_search_scan_done(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,

@@ -42,8 +42,8 @@ struct step_key {
 	bool drafted; /* now.value lacks those changes */
 	bool shrinks; /* its collection has not grown, whatever its root has (roots.h) */
 	uint32_t
-		found_bytes; /* what it counted in its bucket when it was locked; for buckets with a quota (claim.h) */
-	uint32_t claimed;    /* for its bucket, if it is the first key there */
+		found_bytes; /* what it counted in its bucket when it was locked; for buckets with a quota (reservation.h) */
+	uint32_t reserved; /* for its bucket, if it is the first key there */
 };
 
 struct step {

@@ -3,8 +3,8 @@
 
 #include "replication/txn/commit.h"
 #include "replication/txn/deleter.h"
-#include "replication/txn/hold.h"
 #include "replication/txn/inquiry.h"
+#include "replication/txn/lock_queue.h"
 #include "replication/txn/look.h"
 #include "replication/txn/pause.h"
 #include "replication/txn/release.h"
@@ -32,14 +32,14 @@ void txns_release(struct node_core *core)
 	release_free_all(core);
 	look_free_all(core);
 	deleter_free_all(core);
-	hold_free_all(core);
+	lock_queue_free_all(core);
 	inquiry_free_all(core);
 	txn_window_release(core, all->help);
 	free(all->help);
 	KV_ASSERT(all->bytes == 0 && all->attempts.count == 0 && all->busy.count == 0);
 	hmap_release(&all->attempts);
 	hmap_release(&all->busy);
-	hmap_release(&all->holds);
+	hmap_release(&all->lock_queues);
 	free(all->contended_us);
 	buf_release(&all->woken);
 	blob_unref(all->search.cursor);
@@ -50,5 +50,5 @@ void txns_locked(struct node_core *core, struct op *op, const struct record *rec
 	if (op->opcode == OP_GET)
 		look_start(core, op);
 	else
-		hold_wait(core, op, rec);
+		lock_queue_wait(core, op, rec);
 }

@@ -11,7 +11,7 @@
  *   roots.h     keeps one owner for the pages of a large collection; page_load.h reads them
  *   probe.h     asks the coordinator of a lock whether it is still at work
  *   release.h   unlocks the keys once an attempt is over
- *   hold.h      queues the operations that meet a lock, and ends locks that are in the way or forgotten
+ *   lock_queue.h      queues the operations that meet a lock, and ends locks that are in the way or forgotten
  *   inquiry.h   fetches the record of a lock's holder, once for all its locks
  *   search.h    finds forgotten locks after a restart
  *   deleter.h   deletes the keys that were too many to lock, after the commit
@@ -44,7 +44,7 @@ struct txn_pause {
 };
 
 struct txns {
-	struct hmap holds;     /* of struct hold, by bucket and key */
+	struct hmap lock_queues; /* of struct lock_queue, by bucket and key */
 	struct buf woken;      /* IDs of operations that have stopped waiting for a lock, in the order they go on */
 	struct hmap attempts;  /* of struct attempt_mark: those that this core works on */
 	struct hmap inquiries; /* of struct inquiry, by holder */

@@ -5,7 +5,7 @@
  *   1. the access check (server/access/check.h)       gate_check; also a standby's refusal, ahead of the core's
  *   2. the rate limits (throttle.h)                   gate_check; a denied request costs nothing
  *   3. admission (admission.h)                        the port waits in its own way, then calls gate_enter
- *   4. the quota (replication/bucket/quota.h)         quota_claim in the core, which knows what a write adds
+ *   4. the quota (replication/bucket/quota.h)         quota_reserve in the core, which knows what a write adds
  *
  * A port only words the refusal. For the shard's thread; everything is borrowed for the call.
  */

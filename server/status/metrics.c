@@ -133,7 +133,7 @@ static const struct metric metrics[] = {
 	COUNTER("kvd_txn_helped_total", CORE(txn_helped),
 		"Times this node set out to finish or abort a transaction that was in the way or left behind"),
 	GAUGE("kvd_txn_in_flight", CORE(txn_in_flight), METRIC_ONE, "Transactions that this node is coordinating"),
-	GAUGE("kvd_txn_locks", CORE(txn_holds), METRIC_ONE,
+	GAUGE("kvd_txn_locks", CORE(txn_lock_queues), METRIC_ONE,
 	      "Locked keys and unfinished transactions that this node knows of"),
 	COUNTER("kvd_strong_identity_rounds_total", CORE(identity_rounds), "Strong reads that needed a prepare"),
 	COUNTER("kvd_read_hedges_total", CORE(read_hedges),

@@ -14,7 +14,8 @@ from blocks import FENCE, Tap
 LINK = re.compile(r'\]\(([^)\s]+)\)')
 CODE = re.compile(r'`[^`\n]*`')
 NAMED = re.compile(r'\bdocs/[-\w/]+\.md(?:#[-\w]+)?')
-PATH = re.compile(r'`((?:base|bench|cli|client|collection|backup|health|net|proto|replication|resp|server|storage|tests)'
+PATH = re.compile(r'`((?:base|bench|cli|client|collection|backup|health|'
+                  r'net|proto|replication|resp|server|storage|tests)'
                   r'/[-\w/.]*)`')
 SOURCES = {'.c', '.h', '.cc', '.proto', '.py', '.md', '.build', '.yaml', '.yml', '.in', '.scd', '.docs'}
 # Comments name these decisions by their number and title.

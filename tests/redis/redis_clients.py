@@ -5,7 +5,6 @@ usage: redis_clients.py KVCTL KVD      (TAP on stdout)
 """
 
 import csv
-import importlib
 import shutil
 import subprocess
 import sys

@@ -4,8 +4,6 @@
 usage: redis_stranded.py KVCTL KVD      (TAP on stdout)
 """
 
-import contextlib
-import http.client
 import os
 import signal
 import sys

@@ -69,7 +69,8 @@ bool update_change(struct node_core *core, struct op *op, const struct record *m
 	if (ret->status == KV_OK && write_may_shrink(&op->write) && op_lacks_room(core, op) &&
 	    update_growth(op, m, visible, ret) > 0)
 		*ret = (struct write_effect){.status = KV_NO_SPACE, .text = op_no_room_text};
-	if (core->hooks.claim && ret->status == KV_OK && !op_claim(core, op, update_growth(op, m, visible, ret)))
+	if (core->hooks.reserve && ret->status == KV_OK &&
+	    !op_reserve(core, op, update_growth(op, m, visible, ret)))
 		*ret = (struct write_effect){.status = KV_NO_SPACE, .text = QUOTA_FULL_TEXT};
 	/* A command may be refused because the value is full, so that asks for a flush too. */
 	struct slice left = ret->status == KV_OK ? blob_slice(write_stored(ret)) : m->value;

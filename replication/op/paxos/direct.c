@@ -8,10 +8,10 @@
  * ballots can tell what becomes of it (ballot.c).
  */
 #include "base/mutant.h"
-#include "replication/op/claim.h"
 #include "replication/op/op.h"
 #include "replication/op/paxos/rival.h"
 #include "replication/op/paxos/turn.h"
+#include "replication/op/reservation.h"
 
 static void direct_put(struct node_core *core, struct op *op);
 
@@ -47,7 +47,7 @@ static bool direct_would_preempt(const struct node_core *core, const struct op *
 void op_direct_start(struct node_core *core, struct op *op)
 {
 	if (!direct_is_allowed(core, op) || BUGGIFY(core, never_direct) || !op_expects_majority(core, op) ||
-	    direct_would_preempt(core, op) || !op_claim(core, op, op_put_bytes(op)))
+	    direct_would_preempt(core, op) || !op_reserve(core, op, op_put_bytes(op)))
 		op_update_start(core, op);
 	else
 		direct_put(core, op);

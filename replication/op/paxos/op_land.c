@@ -33,7 +33,7 @@ static bool may_follow(const struct op *op) { return op->any.lands && !op->any.w
 static bool fits_quota(struct node_core *core, struct op *op, const struct op *leader)
 {
 	int64_t found = op_key_bytes(op, op_judge(core, leader) != SIGHT_HIDDEN, leader->best.rec.value_size);
-	return op->any.was_held || op_claim(core, op, op_put_bytes(op) - found);
+	return op->any.was_held || op_reserve(core, op, op_put_bytes(op) - found);
 }
 
 /* ---- the end ---- */

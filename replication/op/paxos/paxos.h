@@ -36,8 +36,8 @@
 #ifndef KV_REPLICATION_OP_PAXOS_PAXOS_H
 #define KV_REPLICATION_OP_PAXOS_PAXOS_H
 
-#include "replication/op/claim.h"
 #include "replication/op/op.h"
+#include "replication/op/reservation.h"
 
 /** A strong read that needs a ballot: it writes no value of its own. */
 static inline bool update_is_read(const struct op *op) { return op->opcode == OP_GET; }

@@ -126,6 +126,6 @@ void assert_clean(const struct cluster *c)
 			continue;
 		assert_int_equal(on_disk(c, i, "a").intent, INTENT_NONE);
 		assert_int_equal(on_disk(c, i, "b").intent, INTENT_NONE);
-		assert_int_equal(stats_of(c, i).txn_holds, 0);
+		assert_int_equal(stats_of(c, i).txn_lock_queues, 0);
 	}
 }

@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/admin/restore_claim.h"
+#include "cli/admin/restore_lease.h"
 
 #include "cli/data/bucket_list.h"
 #include "cli/text/text.h"
 #include "schema/hidden_key.h"
 
-#define CLAIM_KEY "r" STAGING_KEY_MARK "claim-of-restore"
-_Static_assert(sizeof CLAIM_KEY - 2 == STAGING_KEY_TAIL_SIZE, "the key is hidden");
+#define LEASE_KEY "r" STAGING_KEY_MARK "claim-of-restore"
+_Static_assert(sizeof LEASE_KEY - 2 == STAGING_KEY_TAIL_SIZE, "the key is hidden");
 
 /** The first byte of the key's value. The identity follows. */
-enum claim_stage { CLAIM_RUNNING = 'R', CLAIM_ENDED = 'E' };
+enum lease_stage { LEASE_RUNNING = 'R', LEASE_ENDED = 'E' };
 
-static struct kv_options options_of(const struct restore_claim *c, const struct ctl *ctl)
+static struct kv_options options_of(const struct restore_lease *c, const struct ctl *ctl)
 {
 	struct kv_options options = KV_OPTIONS_INIT;
 	options.bucket = c->bucket;
@@ -20,47 +20,47 @@ static struct kv_options options_of(const struct restore_claim *c, const struct 
 	return options;
 }
 
-static enum kv_status store(struct restore_claim *c, struct ctl *ctl, enum claim_stage stage, struct kv_error *err)
+static enum kv_status store(struct restore_lease *c, struct ctl *ctl, enum lease_stage stage, struct kv_error *err)
 {
 	CLEANUP(buf_release) struct buf value = BUF_INIT;
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	struct kv_options options = options_of(c, ctl);
-	options.ttl_ms = RESTORE_CLAIM_TTL_MS;
+	options.ttl_ms = RESTORE_LEASE_TTL_MS;
 	options.expected = &c->version;
 	buf_printf(&value, "%c%s", stage, c->identity);
 	enum kv_status status =
-		kv_put(ctl->client, &options, kv_slice_str(CLAIM_KEY), ctl_slice(buf_slice(&value)), &item, err);
+		kv_put(ctl->client, &options, kv_slice_str(LEASE_KEY), ctl_slice(buf_slice(&value)), &item, err);
 	c->held = status == KV_OK;
 	c->version = item.version;
 	return status;
 }
 
-/** Leaves IDENTITY empty if there is no claim. */
-static enum kv_status load(struct restore_claim *c, struct ctl *ctl, struct buf *identity, bool *running,
+/** Leaves IDENTITY empty if there is no lease. */
+static enum kv_status load(struct restore_lease *c, struct ctl *ctl, struct buf *identity, bool *running,
 			   struct kv_error *err)
 {
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	const struct kv_options options = options_of(c, ctl);
-	enum kv_status status = kv_get(ctl->client, &options, kv_slice_str(CLAIM_KEY), &item, err);
+	enum kv_status status = kv_get(ctl->client, &options, kv_slice_str(LEASE_KEY), &item, err);
 	struct slice value = ctl_bytes(item.value);
 	c->possible = status != KV_DENIED; /* the user's grants may cover only a prefix */
 	c->version = status == KV_OK ? item.version : (struct kv_version){0};
 	if (status == KV_OK && value.size > 0) {
-		*running = value.data[0] == CLAIM_RUNNING;
+		*running = value.data[0] == LEASE_RUNNING;
 		buf_append(identity, value.data + 1, value.size - 1);
 	}
 	return status == KV_NOT_FOUND || status == KV_DENIED ? KV_OK : status;
 }
 
 /** KV_NOT_FOUND if the bucket is empty. One that the user may not list counts as having keys. */
-static enum kv_status find_key(const struct restore_claim *c, struct ctl *ctl, struct kv_error *err)
+static enum kv_status find_key(const struct restore_lease *c, struct ctl *ctl, struct kv_error *err)
 {
 	enum kv_status status = bucket_list_find_key(ctl, c->bucket, err);
 	return status == KV_DENIED ? KV_OK : status;
 }
 
-/** -1: another restore has changed the claim meanwhile. */
-static int try_to_take(struct restore_claim *c, struct ctl *ctl)
+/** -1: another restore has changed the lease meanwhile. */
+static int try_to_take(struct restore_lease *c, struct ctl *ctl)
 {
 	CLEANUP(buf_release) struct buf earlier = BUF_INIT, shown = BUF_INIT;
 	struct kv_error err;
@@ -70,12 +70,12 @@ static int try_to_take(struct restore_claim *c, struct ctl *ctl)
 	bool same = strcmp(buf_cstr(&earlier), c->identity) == 0;
 	enum kv_status status = same ? KV_NOT_FOUND : running ? KV_OK : find_key(c, ctl, &err);
 	if (status == KV_NOT_FOUND) {
-		status = c->possible && !ctl->args.dry_run ? store(c, ctl, CLAIM_RUNNING, &err) : KV_OK;
+		status = c->possible && !ctl->args.dry_run ? store(c, ctl, LEASE_RUNNING, &err) : KV_OK;
 		if (status == KV_CONDITION_FAILED)
 			return -1;
 		return status == KV_OK || status == KV_DENIED ? 0 : ctl_fail(ctl, NULL, &err);
 	}
-	/* The keys may be those of a restore that has begun since the claim was read. */
+	/* The keys may be those of a restore that has begun since the lease was read. */
 	if (status != KV_OK ||
 	    (c->possible && earlier.size == 0 && load(c, ctl, &earlier, &running, &err) != KV_OK))
 		return ctl_fail(ctl, NULL, &err);
@@ -94,12 +94,12 @@ static int try_to_take(struct restore_claim *c, struct ctl *ctl)
 		buf_cstr(&shown));
 	const struct kv_options options = options_of(c, ctl);
 	if (earlier.size > 0 && !ctl->args.dry_run &&
-	    kv_del(ctl->client, &options, kv_slice_str(CLAIM_KEY), NULL, &err) != KV_OK)
+	    kv_del(ctl->client, &options, kv_slice_str(LEASE_KEY), NULL, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
 	return 0;
 }
 
-int restore_claim_take(struct restore_claim *c, struct ctl *ctl)
+int restore_lease_take(struct restore_lease *c, struct ctl *ctl)
 {
 	KV_ASSERT(!c->held && *c->identity);
 	int code;
@@ -109,9 +109,9 @@ int restore_claim_take(struct restore_claim *c, struct ctl *ctl)
 	return code;
 }
 
-/* If this fails, the claim only keeps other states out of an emptied bucket too. */
-void restore_claim_end(struct restore_claim *c, struct ctl *ctl)
+/* If this fails, the lease only keeps other states out of an emptied bucket too. */
+void restore_lease_end(struct restore_lease *c, struct ctl *ctl)
 {
 	if (c->held)
-		store(c, ctl, CLAIM_ENDED, /* err= */ NULL);
+		store(c, ctl, LEASE_ENDED, /* err= */ NULL);
 }

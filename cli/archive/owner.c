@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/archive/claim.h"
+#include "cli/archive/owner.h"
 
 static enum kv_status check_owner(const char *owner, const char *own, struct error *err)
 {
@@ -12,14 +12,14 @@ static enum kv_status check_owner(const char *owner, const char *own, struct err
 			 owner, own);
 }
 
-void claim_wrap(const struct archive *a, const struct archive_identity *identity, struct buf *out)
+void owner_wrap(const struct archive *a, const struct archive_identity *identity, struct buf *out)
 {
 	CLEANUP(buf_release) struct buf text = BUF_INIT;
 	manifest_encode_identity(identity, &text);
 	envelope_wrap(a->keys, MANIFEST_IDENTITY, buf_slice(&text), out);
 }
 
-enum kv_status claim_check(const struct archive *a, struct archive_identity *ret, struct error *err)
+enum kv_status owner_check(const struct archive *a, struct archive_identity *ret, struct error *err)
 {
 	struct archive_identity stored;
 	enum kv_status status = archive_read_identity(a, &stored, err);
@@ -30,7 +30,7 @@ enum kv_status claim_check(const struct archive *a, struct archive_identity *ret
 	return status;
 }
 
-enum kv_status claim_take(struct archive *a, struct archive_identity *identity, struct error *err)
+enum kv_status owner_take(struct archive *a, struct archive_identity *identity, struct error *err)
 {
 	CLEANUP(buf_release) struct buf object = BUF_INIT;
 	enum kv_status status = archive_identify(a, err);
@@ -42,20 +42,20 @@ enum kv_status claim_take(struct archive *a, struct archive_identity *identity, 
 		return status;
 	if (is_new && identity->keep_ms == 0)
 		identity->keep_ms = ARCHIVE_KEEP_MS_DEFAULT;
-	status = claim_check(a, identity, err);
+	status = owner_check(a, identity, err);
 	if (status != KV_OK && !archive_is_damage(status))
 		return status;
-	claim_wrap(a, identity, &object);
+	owner_wrap(a, identity, &object);
 	status = objstore_create(a->store, MANIFEST_IDENTITY, buf_slice(&object), err);
 	/* Only the holder of the lock makes room. Some servers report that they are full as an internal error. */
 	if (!is_new && (status == KV_NO_SPACE || status == KV_UNAVAILABLE))
 		return KV_OK;
 	if (status == KV_OK)
-		status = claim_check(a, identity, err);
+		status = owner_check(a, identity, err);
 	return status == KV_CORRUPT && !is_new ? KV_OK : status; /* the holder writes it again */
 }
 
-enum kv_status claim_check_marks(const struct archive *a, const struct mark_list *marks, struct error *err)
+enum kv_status owner_check_marks(const struct archive *a, const struct mark_list *marks, struct error *err)
 {
 	if (marks->count == 0)
 		return KV_OK;

@@ -2,21 +2,21 @@
 /**
  * Keeps two states out of one bucket, as restore_target.h does for a cluster.
  *
- * A restore that finds its bucket empty claims it, by a compare-and-set of a hidden key (schema/hidden_key.h) that names the state.
- * A restore of another state is refused while the first one runs, or the bucket has keys. The claim expires, since a bucket that
- * applications use soon holds neither state. Keys without a claim get a warning only: restoring among them is how a mistake is undone.
+ * A restore that finds its bucket empty takes a lease on it, by a compare-and-set of a hidden key (schema/hidden_key.h) that names the state.
+ * A restore of another state is refused while the first one runs, or the bucket has keys. The lease expires, since a bucket that
+ * applications use soon holds neither state. Keys without a lease get a warning only: restoring among them is how a mistake is undone.
  *
  * Functions that return an exit code have reported their error. The client is open.
  */
-#ifndef KV_CLI_ADMIN_RESTORE_CLAIM_H
-#define KV_CLI_ADMIN_RESTORE_CLAIM_H
+#ifndef KV_CLI_ADMIN_RESTORE_LEASE_H
+#define KV_CLI_ADMIN_RESTORE_LEASE_H
 
 #include "cli/ctl/ctl.h"
 
-enum { RESTORE_CLAIM_TTL_MS = 7 * 24 * 3600 * 1000 };
+enum { RESTORE_LEASE_TTL_MS = 7 * 24 * 3600 * 1000 };
 
 /** The caller sets the first three fields. It owns nothing. */
-struct restore_claim {
+struct restore_lease {
 	uint32_t bucket;
 	const char *identity;      /* of the state, in words */
 	bool possible;             /* the cluster's feature level has hidden keys */
@@ -25,9 +25,9 @@ struct restore_claim {
 };
 
 /** Before the first key is written. --yes and --dry-run make a refusal a warning. */
-int restore_claim_take(struct restore_claim *c, struct ctl *ctl);
+int restore_lease_take(struct restore_lease *c, struct ctl *ctl);
 
 /** No further key will be written. */
-void restore_claim_end(struct restore_claim *c, struct ctl *ctl);
+void restore_lease_end(struct restore_lease *c, struct ctl *ctl);
 
 #endif

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "replication/txn/claim.h"
+#include "replication/txn/reservation.h"
 
 #include "replication/bucket/quota.h"
 
 /** True if KEY is the first of STEPS in a bucket with a quota. */
-static bool claims(const struct node_core *core, const struct steps *steps, const struct step_key *key)
+static bool reservations(const struct node_core *core, const struct steps *steps, const struct step_key *key)
 {
 	if (!quota_is_set(core, key->bucket))
 		return false;
@@ -27,24 +27,24 @@ static int64_t growth_of(const struct steps *steps, uint32_t bucket)
 	return bytes;
 }
 
-bool txn_claim(struct node_core *core, struct steps *steps)
+bool txn_reserve(struct node_core *core, struct steps *steps)
 {
-	for (uint32_t i = 0; core->hooks.claim && i < steps->key_count; i++) {
+	for (uint32_t i = 0; core->hooks.reserve && i < steps->key_count; i++) {
 		struct step_key *k = &steps->keys[i];
-		if (!steps->upkeep && claims(core, steps, k) &&
-		    !quota_claim(core, k->bucket, growth_of(steps, k->bucket), &k->claimed))
+		if (!steps->upkeep && reservations(core, steps, k) &&
+		    !quota_reserve(core, k->bucket, growth_of(steps, k->bucket), &k->reserved))
 			return false;
 	}
 	return true;
 }
 
-void txn_unclaim(struct node_core *core, struct steps *steps, bool committed)
+void txn_unreserve(struct node_core *core, struct steps *steps, bool committed)
 {
-	for (uint32_t i = 0; core->hooks.claim && i < steps->key_count; i++) {
+	for (uint32_t i = 0; core->hooks.reserve && i < steps->key_count; i++) {
 		struct step_key *k = &steps->keys[i];
-		if (!claims(core, steps, k))
+		if (!reservations(core, steps, k))
 			continue;
-		bool returned = quota_claim(core, k->bucket, 0, &k->claimed);
+		bool returned = quota_reserve(core, k->bucket, 0, &k->reserved);
 		KV_ASSERT(returned);
 		if (committed)
 			quota_committed(core, k->bucket, growth_of(steps, k->bucket));
