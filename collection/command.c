@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "collection/command.h"
 
+#include "base/feature.h"
 #include "collection/call.h"
 
 enum { NAME_SIZE_MAX = sizeof "zremrangebyscore" };
@@ -41,15 +42,13 @@ const struct coll_command *coll_command_find(struct slice name)
 		     : bsearch(lower, own_commands, ARRAY_SIZE(own_commands), sizeof *own_commands, compare_name);
 }
 
-#define LEVEL_ADVICE "; upgrade every node, then run 'kvctl upgrade finalize'"
-
 const char *coll_level_flaw(uint32_t flags, uint64_t level)
 {
 	if ((flags & COLL_GROUPS) && level < FEATURE_CONSUMER_GROUPS)
-		return "consumer groups and XSETID need feature level 6" LEVEL_ADVICE;
+		return FEATURE_REFUSAL("consumer groups and XSETID need", FEATURE_CONSUMER_GROUPS);
 	if ((flags & COLL_BITMAP) && level < FEATURE_BITMAPS)
-		return "bitmaps need feature level 6" LEVEL_ADVICE;
-	return (flags & COLL_STREAM) && level < FEATURE_STREAMS ? "streams need feature level 5" LEVEL_ADVICE
+		return FEATURE_REFUSAL("bitmaps need", FEATURE_BITMAPS);
+	return (flags & COLL_STREAM) && level < FEATURE_STREAMS ? FEATURE_REFUSAL("streams need", FEATURE_STREAMS)
 								: NULL;
 }
 

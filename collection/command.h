@@ -14,8 +14,6 @@
 #include "collection/page.h"
 #include "resp/resp_failure.h"
 
-enum { FEATURE_STREAMS = 5, FEATURE_CONSUMER_GROUPS = 6, FEATURE_BITMAPS = 6 };
-
 /** Which arguments are keys. With COLL_SUBCOMMAND, they are counted from the second. */
 enum coll_keys {
 	COLL_ONE,     /* the first */

@@ -20,12 +20,6 @@
 #define PAGE_LOST_TEXT                                                                                             \
 	"has lost a page; run 'kvctl repair collections' to keep its other items, or restore or delete the key"
 
-/** The feature level from which a collection may have pages. */
-enum { FEATURE_PAGES = 5 };
-
-/** And from which nodes know SWEEP, deletes.keep_pages and reads of pages with COLL_STAMP_ANY. */
-enum { FEATURE_PAGE_REPAIR = 6 };
-
 enum {
 	PAGE_ANCHOR = 0,
 	PAGE_KEY_DIGITS = 16,

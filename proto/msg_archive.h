@@ -8,10 +8,7 @@
 
 #include "proto/msg_types.h"
 
-enum { FEATURE_ARCHIVE = 4 };
-
-#define ARCHIVE_LEVEL_TEXT                                                                                         \
-	"archives, standbys and the role backup need feature level 4; upgrade every node, then run 'kvctl upgrade finalize'"
+#define ARCHIVE_LEVEL_TEXT FEATURE_REFUSAL("archives, standbys and the role backup need", FEATURE_ARCHIVE)
 
 /** Numbers never change. */
 enum archive_work {

@@ -7,9 +7,6 @@
 
 #include "proto/msg_types.h"
 
-enum { FEATURE_FIRST_ADMIN = 4 }; /* a first map may enable users */
-enum { FEATURE_SPARE = 4 };       /* the catalog may have a spare bucket */
-
 /** Defaults and limits of a named bucket. 0 means "none" in every field. */
 struct bucket_policy {
 	enum msg_level level;  /* for requests that name no level */
@@ -81,17 +78,8 @@ static inline bool catalog_kind_is_archival(enum catalog_kind kind)
 	return (kind >= CATALOG_ARCHIVE_LOCK && kind <= CATALOG_STANDBY_END) || kind == CATALOG_RESTORE;
 }
 
-/** The feature level of CATALOG_RESTORE, and of standby_state.exclusive. */
-enum { FEATURE_RESTORE = 5 };
-
 /** In place of a standby's token, on the CATALOG_ADMIN_RESET that a node makes of its file reset-admin. */
 #define STANDBY_TOKEN_RESET UINT32_MAX
-
-/** The feature level of CATALOG_USER_REHASH, and of hashes with several passes (server/access/password.h). */
-enum { FEATURE_REHASH = 4 };
-
-/** The feature level of CATALOG_USER_ROTATE. */
-enum { FEATURE_ROTATE = 4 };
 
 /** One change of the catalog. */
 struct catalog_change {

@@ -8,9 +8,6 @@
 
 #include "proto/msg_types.h"
 
-/** The feature levels for these messages, for REDIS_CLIENTS, for `count` in TOPICS, and for CONFIG in REDIS_CLIENTS. */
-enum { FEATURE_CHANNELS = 4, FEATURE_REDIS_CLIENTS = 6, FEATURE_AUDIENCE = 7, FEATURE_REDIS_CONFIG = 7 };
-
 /** The three name spaces of subscriptions. Numbers never change. */
 enum topic_kind { TOPIC_CHANNEL = 0, TOPIC_PATTERN = 1, TOPIC_SHARD_CHANNEL = 2, TOPIC_KINDS };
 

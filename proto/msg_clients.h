@@ -5,8 +5,6 @@
 
 #include "proto/msg_request.h"
 
-enum { FEATURE_NODE_REPORT = 5 };
-
 /** OP_CLIENT_LIST and OP_CLIENT_KILL. A connection must match every field that is set. */
 struct msg_client_query {
 	uint64_t id;

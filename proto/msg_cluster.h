@@ -75,18 +75,6 @@ struct map_token {
 	uint64_t expires_ms; /* on the cluster's clock */
 };
 
-/** Feature levels that the map itself depends on. */
-enum {
-	FEATURE_SETTINGS = 2,     /* the map has the settings below */
-	FEATURE_CLOCK_OFFSET = 3, /* clock.offset among them */
-	FEATURE_WIDE_MOVES = 3,   /* a node takes over up to MOVES_WIDE_MAX partitions at a time */
-	FEATURE_CATALOG = 3,      /* the map names a version of the catalog */
-	FEATURE_SHAPE = 3,        /* the replication factor, weights and zones change by a commit */
-	FEATURE_TENURE = 4,       /* a new node may get the index of a removed one */
-	FEATURE_BLIND_CUT = 4,    /* replicas remember the ancestors that a blind write cuts off */
-	FEATURE_RESCUE = 3        /* rescued eventual writes are stored */
-};
-
 /** A setting that is on or off. Numbers never change. */
 enum map_switch { SWITCH_UNSET = 0, SWITCH_OFF = 1, SWITCH_ON = 2 };
 
@@ -242,8 +230,6 @@ struct tree_root {
 	uint64_t hash;
 };
 
-enum { FEATURE_LEAF_SPANS = 4 };
-
 /** OP_TREE_ROOTS, OP_TREE_LEAVES, OP_TREE_KEYS and replies: where do two replicas of a partition differ? */
 struct msg_tree {
 	uint32_t root_count; /* ROOTS: the sender's Merkle roots; reply: the receiver's, where they differ */
@@ -298,8 +284,6 @@ enum change_kind {
 	NODE_WEIGHT = 15,     /* stage: `weight` becomes that of `node` */
 	NODE_ZONE = 16,       /* stage: `zone` becomes that of `node` */
 };
-
-enum { FEATURE_DRAIN = 6 }; /* every node knows msg_change.at_once */
 
 /** OP_CLUSTER_CHANGE from kvctl, or from a node about itself; the reply is a msg_result. OP_CHANGE_PLAN only predicts it. */
 struct msg_change {

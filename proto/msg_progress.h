@@ -7,9 +7,6 @@
 
 #include "proto/msg_types.h"
 
-/** The feature level from which nodes store and exchange progress marks. */
-enum { FEATURE_WITNESS = 4 };
-
 /** In its run RUN, NODE has made the values FIRST to COUNT of its counter durable. */
 struct progress_mark {
 	node_id node;

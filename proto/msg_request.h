@@ -107,8 +107,6 @@ struct msg_timeline {
 	struct slice client; /* not sent: describes the client of a slow request */
 };
 
-enum { FEATURE_RANGE = 3 };
-
 /** What RANGE takes besides the prefix, cursor and limit of SCAN. proto/key_range.h combines the bounds. */
 struct msg_range {
 	struct slice from;       /* inclusive; empty: no bound */
@@ -290,8 +288,6 @@ struct msg_result {
 	struct slice cursor; /* where the next page begins; empty after the last page */
 	bool all_buckets;    /* SCAN: the request's all_buckets was honoured; older nodes ignore it */
 };
-
-enum { FEATURE_SPLICE = 4 };
 
 /** The first KEPT bytes of a value are left out of the message, because the record with version BASE begins with them. */
 struct msg_splice {

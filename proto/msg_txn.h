@@ -14,12 +14,6 @@
 #include "base/hash.h"
 #include "proto/msg_update.h"
 
-/** The feature level from which nodes serve TXN and TXN_OUTCOME. */
-enum { FEATURE_TXN = 3 };
-
-/** From this one on, transactions commit in groups and in parts, and the limits for large ones hold. */
-enum { FEATURE_TXN_LINKS = 4 };
-
 /** Numbers never change. */
 enum step_kind {
 	STEP_CHECK = 1,  /* conditions only */
@@ -139,7 +133,7 @@ static inline uint32_t txn_extra_ms(const struct msg_txn *txn)
 	return (txn->count / TXN_STEPS_PER_SEC + (uint32_t)(txn_size(txn) / TXN_BYTES_PER_SEC)) * 1000u;
 }
 
-#define TXN_UNTIL_LEVEL_4 " below feature level 4; upgrade every node, then run 'kvctl upgrade finalize'"
+#define TXN_UNTIL_LEVEL_4 " below feature level 4" FEATURE_ADVICE
 
 /** The limit that TXN exceeds below FEATURE_TXN_LINKS, as a sentence in static storage, or NULL. */
 static inline const char *msg_txn_beyond_level_3(const struct msg_txn *txn)

@@ -5,6 +5,7 @@
 #ifndef KV_PROTO_MSG_TYPES_H
 #define KV_PROTO_MSG_TYPES_H
 
+#include "base/feature.h"
 #include "base/hlc.h"
 #include "base/slice.h"
 #include "base/status.h"
@@ -65,9 +66,6 @@ enum record_intent { INTENT_NONE = 0, INTENT_ON_VALUE = 1, INTENT_ON_ABSENT = 2 
 
 enum { INTENT_SIZE = 84 }; /* bytes at the end of a locked record's value */
 
-/** The feature level from which a value may be a collection. */
-enum { FEATURE_TYPES = 4 };
-
 /**
  * One copy of a key as a replica stores it and messages carry it (docs/internals/consistency.md).
  * ver 0 means absent; then drop_floor tells up to which version tombstones were dropped.
@@ -110,11 +108,5 @@ enum msg_level {
 
 /** ACKS_ANY is the weakest, despite its number: a node that cannot carry the write out holds it (replication/held/held.h). */
 enum msg_acks { ACKS_DEFAULT = 0, ACKS_ONE = 1, ACKS_MAJORITY = 2, ACKS_ALL = 3, ACKS_ANY = 4 };
-
-/** The feature level of ACKS_ANY, in requests and in policies. */
-enum { FEATURE_HELD = 6 };
-
-/** The feature level of bucket_policy.available, and of held writes that depend on a read. */
-enum { FEATURE_AVAILABLE = 7 };
 
 #endif

@@ -11,9 +11,6 @@
 
 #include "proto/msg_types.h"
 
-/** The feature level from which nodes serve UPDATE. */
-enum { FEATURE_UPDATE = 3 };
-
 /** What becomes of the value. Numbers never change. */
 enum update_action {
 	UPDATE_KEEP = 1, /* it stays and only the expiry changes; the key must exist */

@@ -10,7 +10,6 @@
 #include "proto/msg_types.h"
 
 enum {
-	FEATURE_WATCH = 3,
 	WATCH_CURSOR_SIZE_MAX = 8192,
 	CONN_POLLS_MAX = 16384, /* parked on one connection; they do not count towards its window */
 };

@@ -18,9 +18,6 @@
 #include "base/hash.h"
 #include "proto/msg.h"
 
-/** From this level on every node takes each try of a REQUEST_SAVED write for a retry. */
-enum { FEATURE_SAVED_IDS = 4 };
-
 enum request_label {
 	REQUEST_STRONG = 0, /* its tries are strong, unless the caller names another level */
 	REQUEST_WEAK = 1,   /* it was sent at a weaker level, and a strong try may not find that one */

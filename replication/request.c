@@ -99,8 +99,7 @@ static enum kv_status check_no_sync(const struct msg *m, const char **ret_text)
 static enum kv_status check_update(const struct node_core *core, const struct msg *m, const char **ret_text)
 {
 	if (core->map->desc.feature_level < FEATURE_UPDATE) {
-		*ret_text =
-			"this operation needs feature level 3; upgrade every node, then run 'kvctl upgrade finalize'";
+		*ret_text = FEATURE_REFUSAL("this operation needs", FEATURE_UPDATE);
 		return KV_UNSUPPORTED;
 	}
 	*ret_text = write_update_flaw(&m->request);
@@ -115,7 +114,7 @@ static enum kv_status check_any(const struct node_core *core, const struct msg *
 		return KV_INVALID;
 	if (core->map->desc.feature_level >= FEATURE_HELD)
 		return KV_OK;
-	*ret_text = "acks=any needs feature level 6; upgrade every node, then run 'kvctl upgrade finalize'";
+	*ret_text = FEATURE_REFUSAL("acks=any needs", FEATURE_HELD);
 	return KV_UNSUPPORTED;
 }
 

@@ -7,6 +7,7 @@
 #include "backup/backup_dir.h"
 #include "backup/backup_parts.h"
 #include "base/clock.h"
+#include "base/feature.h"
 #include "cli/admin/backup_cover.h"
 #include "cli/admin/commands.h"
 #include "cli/cluster/each_node.h"
@@ -218,8 +219,7 @@ static bool may_have_waiting_writes(struct ctl *ctl)
 	bool any = false, known = survey_take(ctl, &s, &err) == KV_OK;
 	for (size_t i = 0; known && i < s.node_count; i++) {
 		const struct kv_node_status *answer = s.answers[i];
-		any |= !answer && s.nodes[i].state != KV_NODE_REMOVED &&
-		       s.cluster.feature_level >= FEATURE_LEVEL_HELD;
+		any |= !answer && s.nodes[i].state != KV_NODE_REMOVED && s.cluster.feature_level >= FEATURE_HELD;
 		any |= answer && survey_has_counter(answer, "held_writes") && survey_waiting_writes(answer) > 0;
 	}
 	return any;

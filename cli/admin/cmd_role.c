@@ -2,6 +2,7 @@
 /* role add, rm, grant, revoke, ls. */
 #include <kv/catalog.h>
 
+#include "base/feature.h"
 #include "cli/admin/commands.h"
 #include "cli/admin/listing.h"
 #include "cli/ctl/output.h"
@@ -74,13 +75,12 @@ static void add_role(struct output *out, const struct kv_role *role)
 /** A role of that name that somebody has added takes its place. */
 static bool has_built_in_backup(const struct ctl *ctl, const struct kv_catalog *catalog)
 {
-	enum { LEVEL_OF_BACKUP = 4 };
 	struct kv_cluster_info cluster;
 	for (size_t i = 0; i < catalog->role_count; i++) {
 		if (strcmp(catalog->roles[i].name, "backup") == 0)
 			return false;
 	}
-	return kv_cluster_info(ctl->client, &cluster, NULL) == KV_OK && cluster.feature_level >= LEVEL_OF_BACKUP;
+	return kv_cluster_info(ctl->client, &cluster, NULL) == KV_OK && cluster.feature_level >= FEATURE_ARCHIVE;
 }
 
 int cmd_role_ls(struct ctl *ctl)

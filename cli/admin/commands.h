@@ -32,7 +32,6 @@ int cmd_backup_verify(struct ctl *ctl);
 int cmd_backup_rm(struct ctl *ctl);
 int cmd_backup_restore(struct ctl *ctl);
 
-enum { FEATURE_LEVEL_HELD = 6 };   /* from which a node may hold writes */
 enum { BACKUP_CHECK_FAILED = -1 }; /* in place of an exit code */
 
 /**

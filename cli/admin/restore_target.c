@@ -3,9 +3,8 @@
 
 #include <kv/catalog.h>
 
+#include "base/feature.h"
 #include "cli/admin/restore_buckets.h"
-
-enum { LEVEL_OF_STANDBYS = 4, LEVEL_OF_RECORDS = 5 };
 
 int restore_target_open(struct restore_target *t, struct ctl *ctl, enum restore_kind kind, const char *cluster)
 {
@@ -15,9 +14,9 @@ int restore_target_open(struct restore_target *t, struct ctl *ctl, enum restore_
 	if (kv_cluster_info(ctl->client, &here, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
 	t->same_cluster = strcmp(cluster, here.uuid) == 0;
-	t->records = here.feature_level >= LEVEL_OF_RECORDS;
+	t->records = here.feature_level >= FEATURE_RESTORE;
 	/* The user of a partial restore may have nothing but grants. */
-	if (here.feature_level >= LEVEL_OF_STANDBYS && kv_archive_info(ctl->client, &t->info, &err) != KV_OK &&
+	if (here.feature_level >= FEATURE_ARCHIVE && kv_archive_info(ctl->client, &t->info, &err) != KV_OK &&
 	    kind != RESTORE_PARTIAL)
 		return ctl_fail(ctl, NULL, &err);
 	if (t->same_cluster && kind == RESTORE_STANDBY)

@@ -2,6 +2,7 @@
 #include "cli/archive/archiver.h"
 
 #include "base/clock.h"
+#include "base/feature.h"
 #include "cli/archive/recorder.h"
 #include "cli/archive/retention.h"
 #include "cli/archive/segment.h"

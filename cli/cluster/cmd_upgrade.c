@@ -2,6 +2,7 @@
 /* upgrade status, upgrade finalize. */
 #include <kv/admin.h>
 
+#include "base/feature.h"
 #include "cli/cluster/commands.h"
 #include "cli/cluster/survey.h"
 #include "cli/ctl/output.h"
@@ -68,7 +69,7 @@ static void show_table(const struct survey *s, const char *state, json_t *rows)
 {
 	static const struct output_column columns[] = {{"NODE", "name", COLUMN_RAW},
 						       {"VERSION", "version", 0},
-						       {"FEATURE_LEVEL", "feature_level", COLUMN_RIGHT}};
+						       {"FEATURE_TXN", "feature_level", COLUMN_RIGHT}};
 	printf("%s at feature level %llu: %s\n", state, (unsigned long long)s->cluster.feature_level,
 	       next_step(state));
 	struct output out;

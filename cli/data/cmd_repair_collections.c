@@ -9,6 +9,7 @@
 #include <kv/types.h>
 
 #include "base/clock.h"
+#include "base/feature.h"
 #include "cli/cluster/commands.h"
 #include "cli/cluster/survey.h"
 #include "cli/ctl/output.h"
@@ -159,7 +160,7 @@ static int prepare(struct ctl *ctl, bool *ret_keeps_pages)
 	if (kv_cluster_info(ctl->client, &info, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
 	if (info.feature_level < FEATURE_PAGE_REPAIR) {
-		ctl_say(ctl, "this needs feature level 6; upgrade every node, then run kvctl upgrade finalize");
+		ctl_say(ctl, FEATURE_REFUSAL("this needs", FEATURE_PAGE_REPAIR));
 		return status_exit_code(KV_UNSUPPORTED);
 	}
 	if (setting_read(ctl, keep_pages, &value, &err) != KV_OK)

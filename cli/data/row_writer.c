@@ -4,6 +4,7 @@
 #include <pthread.h>
 
 #include "base/clock.h"
+#include "base/feature.h"
 #include "base/hash.h"
 #include "base/hmap.h"
 #include "cli/ctl/output.h"
@@ -16,7 +17,7 @@
 #include "cli/text/text.h"
 #include "collection/stream_check.h"
 
-enum { ERRORS_SHOWN = 20, KEY_SHOWN = 64, WAKE_MS = 100, LEVEL_OF_TTL_NEVER = 4 };
+enum { ERRORS_SHOWN = 20, KEY_SHOWN = 64, WAKE_MS = 100 };
 
 #define INFLIGHT_BYTES_MAX ((size_t)64 << 20)
 
@@ -293,7 +294,7 @@ static uint64_t no_ttl_ms(struct row_writer *w, uint32_t bucket)
 	if (!bucket_list_may_have_ttl(&w->buckets, w->ctl, bucket))
 		return 0;
 	if (!w->level_checked && kv_cluster_info(w->ctl->client, &cluster, NULL) == KV_OK &&
-	    cluster.feature_level < LEVEL_OF_TTL_NEVER)
+	    cluster.feature_level < FEATURE_TTL_NEVER)
 		row_writer_notice(
 			w, "until the upgrade is finalized, a key without expiry gets a TTL of 4,459 years in "
 			   "a bucket with a default TTL");

@@ -4,6 +4,7 @@
 #include <kv/admin.h>
 
 #include "base/decimal.h"
+#include "base/feature.h"
 #include "collection/builder.h"
 
 bool redis_groups_are_stored(struct kv_client *client)

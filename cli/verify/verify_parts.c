@@ -4,17 +4,12 @@
 #include <inttypes.h>
 #include <kv/catalog.h>
 
+#include "base/feature.h"
 #include "cli/ctl/ctl.h"
 #include "cli/verify/verify_end.h"
 #include "verify/check_serial.h"
 
-enum {
-	FEATURE_LEVEL = 3,
-	FEATURE_LEVEL_ANY = 6,
-	FEATURE_LEVEL_AVAILABLE = 7,
-	CREATE_MAX_MS = 10000,
-	CATCH_UP_MS = 15000
-};
+enum { CREATE_MAX_MS = 10000, CATCH_UP_MS = 15000 };
 
 static bool runs(const struct verify_parts *p, enum verify_part_kind kind)
 {
@@ -137,12 +132,12 @@ void verify_parts_open(struct verify_parts *p, struct verify_load *load, const s
 			   .field = "available_writes"}}};
 	uint64_t level = kv_cluster_info(client, &info, NULL) == KV_OK ? info.feature_level : UINT64_MAX;
 	for (uint32_t i = 0; i < VERIFY_PART_DERIVED; i++) {
-		unsigned needed = i == VERIFY_PART_ANY ? FEATURE_LEVEL_ANY : FEATURE_LEVEL;
+		unsigned needed = i == VERIFY_PART_ANY ? FEATURE_HELD : FEATURE_TXN;
 		if (level < needed)
 			buf_printf(&p->parts[i].skipped,
 				   "they need feature level %u, and the cluster is at %" PRIu64, needed, level);
 	}
-	if (level < FEATURE_LEVEL)
+	if (level < FEATURE_TXN)
 		return;
 	if (verify_scan_open(&p->scan, load, seed, &err) != KV_OK)
 		skip(p, VERIFY_PART_SCANS, &err);
@@ -150,7 +145,7 @@ void verify_parts_open(struct verify_parts *p, struct verify_load *load, const s
 		skip(p, VERIFY_PART_WATCHES, &err);
 	open_transfers(p, client);
 	open_any(p);
-	if (level >= FEATURE_LEVEL_AVAILABLE)
+	if (level >= FEATURE_AVAILABLE)
 		open_derived(p, ctl);
 }
 

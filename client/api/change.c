@@ -63,9 +63,8 @@ enum kv_status kv_node_drain(struct kv_client *client, uint16_t node, uint64_t e
 	if (status != KV_OK)
 		return status;
 	if (info.feature_level < FEATURE_DRAIN)
-		return client_error(
-			err, KV_UNSUPPORTED,
-			"an older node would only stage the removal; upgrade every node, then run 'kvctl upgrade finalize'");
+		return client_error(err, KV_UNSUPPORTED,
+				    "an older node would only stage the removal" FEATURE_ADVICE);
 	const struct msg_change what = {.kind = NODE_LEAVE, .node = node, .epoch = epoch, .at_once = true};
 	return change(client, what, timeout_ms, err);
 }
@@ -83,10 +82,8 @@ static enum kv_status change_shape(struct kv_client *client, struct msg_change w
 	enum kv_status status = change(client, what, timeout_ms, err);
 	if (status == KV_INVALID && kv_cluster_info(client, &info, NULL) == KV_OK &&
 	    info.feature_level < FEATURE_SHAPE)
-		return client_error(
-			err, KV_REFUSED,
-			"nodes of an older version cannot follow this change; upgrade them all, then run "
-			"'kvctl upgrade finalize'");
+		return client_error(err, KV_REFUSED,
+				    "nodes of an older version cannot follow this change" FEATURE_ADVICE);
 	return status;
 }
 

@@ -88,22 +88,19 @@ bool request_encode(struct link_try *t, uint64_t id, struct buf *out)
 	/* Such a node would ignore the type, and store a string. It would call a command malformed. */
 	if ((r->at->feature_level < FEATURE_TYPES && writes_collection(m)) ||
 	    (r->at->feature_level < FEATURE_PAGES && has_command(m))) {
-		request_fail(r, KV_UNSUPPORTED,
-			     "%s is too old for collections; upgrade every node, then run 'kvctl upgrade finalize'",
+		request_fail(r, KV_UNSUPPORTED, "%s is too old for collections" FEATURE_ADVICE,
 			     TAKE_PTR(r->at)->address);
 		return false;
 	}
 	if (r->at->feature_level < FEATURE_HELD && request_may_be_held(r)) {
-		request_fail(r, KV_UNSUPPORTED,
-			     "%s is too old for acks=any; upgrade every node, then run 'kvctl upgrade finalize'",
+		request_fail(r, KV_UNSUPPORTED, "%s is too old for acks=any" FEATURE_ADVICE,
 			     TAKE_PTR(r->at)->address);
 		return false;
 	}
 	/* Such a node would ignore the flag, and store a policy that promises less. */
 	if (r->at->feature_level < FEATURE_AVAILABLE && m->opcode == OP_CATALOG_CHANGE &&
 	    m->catalog_change.change.policy.available) {
-		request_fail(r, KV_UNSUPPORTED,
-			     "%s is too old for available; upgrade every node, then run 'kvctl upgrade finalize'",
+		request_fail(r, KV_UNSUPPORTED, "%s is too old for available" FEATURE_ADVICE,
 			     TAKE_PTR(r->at)->address);
 		return false;
 	}

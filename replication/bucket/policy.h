@@ -26,9 +26,6 @@ MUST_USE enum kv_status policy_admit(struct node_core *core, const struct msg **
 /** The packed defaults of BUCKET (proto/msg_bucket.h). */
 uint64_t policy_defaults(const struct node_core *core, uint32_t bucket);
 
-/** From this level on, the longest TTL means that the key never expires (KV_TTL_NEVER). */
-enum { FEATURE_TTL_NEVER = 4 };
-
 /** Gives W, which has not started, the default TTL of BUCKET, or none if it asks for that. */
 void policy_give_ttl(const struct node_core *core, uint32_t bucket, struct write *w);
 

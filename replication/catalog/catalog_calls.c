@@ -161,8 +161,7 @@ static void call_run(struct node_core *core, struct catalog_call *call, const st
 	bool lists = call->opcode == OP_CATALOG_LIST;
 	if (!lists && core->map->desc.feature_level < FEATURE_CATALOG) {
 		error_set(&err, KV_REFUSED,
-			  "named buckets, users and roles need feature level 3; upgrade all nodes, then run "
-			  "'kvctl upgrade finalize'");
+			  FEATURE_REFUSAL("named buckets, users and roles need", FEATURE_CATALOG));
 	} else if (!lists && core->map->desc.feature_level < FEATURE_ARCHIVE &&
 		   catalog_change_is_archival(c, &call->change)) {
 		error_set(&err, KV_REFUSED, "%s", ARCHIVE_LEVEL_TEXT);
@@ -281,28 +280,21 @@ static enum kv_status admit(const struct node_core *core, const struct msg *m, s
 	if (changes && m->catalog_change.change.kind == CATALOG_USER_REHASH &&
 	    core->map->desc.feature_level < FEATURE_REHASH)
 		return error_set(err, KV_UNSUPPORTED,
-				 "hashing a password again needs feature level 4; upgrade all nodes, then run "
-				 "'kvctl upgrade finalize'");
+				 FEATURE_REFUSAL("hashing a password again needs", FEATURE_REHASH));
 	if (changes && m->catalog_change.change.kind == CATALOG_USER_ROTATE &&
 	    core->map->desc.feature_level < FEATURE_ROTATE)
 		return error_set(err, KV_UNSUPPORTED,
-				 "keeping the old password needs feature level 4; upgrade all nodes, then run "
-				 "'kvctl upgrade finalize'");
+				 FEATURE_REFUSAL("keeping the old password needs", FEATURE_ROTATE));
 	if (changes && m->catalog_change.change.kind == CATALOG_RESTORE &&
 	    core->map->desc.feature_level < FEATURE_RESTORE)
 		return error_set(err, KV_UNSUPPORTED,
-				 "recording a restore needs feature level 5; upgrade all nodes, then run "
-				 "'kvctl upgrade finalize'");
+				 FEATURE_REFUSAL("recording a restore needs", FEATURE_RESTORE));
 	if (changes && m->catalog_change.change.policy.available &&
 	    core->map->desc.feature_level < FEATURE_AVAILABLE)
-		return error_set(
-			err, KV_UNSUPPORTED,
-			"available needs feature level 7; upgrade all nodes, then run 'kvctl upgrade finalize'");
+		return error_set(err, KV_UNSUPPORTED, FEATURE_REFUSAL("available needs", FEATURE_AVAILABLE));
 	if (changes && m->catalog_change.change.policy.acks == ACKS_ANY &&
 	    core->map->desc.feature_level < FEATURE_HELD)
-		return error_set(
-			err, KV_UNSUPPORTED,
-			"acks=any needs feature level 6; upgrade all nodes, then run 'kvctl upgrade finalize'");
+		return error_set(err, KV_UNSUPPORTED, FEATURE_REFUSAL("acks=any needs", FEATURE_HELD));
 	if (changes && m->catalog_change.password.size > 0)
 		return error_set(err, KV_UNSUPPORTED, "this node cannot hash passwords");
 	return changes ? catalog_change_check(&m->catalog_change.change, err) : KV_OK;

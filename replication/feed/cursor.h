@@ -47,9 +47,6 @@ struct cursor_ahead {
 
 enum { CURSOR_AHEAD_MAX = 48 };
 
-/** Format 2 needs this feature level, because a client may take its cursor to any node. */
-enum { FEATURE_WATCH_LATE = 4 };
-
 /** Which late notes a watch has skipped, and which it may skip (watch_late.c). */
 struct cursor_late {
 	hlc_t floor; /* no version up to it is skipped; 0: the cursor has format 1, and nothing here is set */

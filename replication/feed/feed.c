@@ -141,9 +141,7 @@ enum kv_status feed_admit(const struct node_core *core, uint32_t bucket, const c
 		return KV_NOT_READY;
 	}
 	if (core->map->desc.feature_level < FEATURE_WATCH) {
-		*ret_text =
-			"watching and waiting need feature level 3; upgrade every node, then run 'kvctl upgrade "
-			"finalize'";
+		*ret_text = FEATURE_REFUSAL("watching and waiting need", FEATURE_WATCH);
 		return KV_UNSUPPORTED;
 	}
 	if (!core->catalog) {

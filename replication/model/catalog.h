@@ -32,11 +32,8 @@ static inline bool catalog_bucket_is_unconfirmed(const struct catalog_bucket *b)
 	return b->policy.strong_writes && b->bound == 0;
 }
 
-/** From this level on, databases 1 to DATABASES_MAX of the Redis port get a name when they need transactions. */
-enum { FEATURE_DATABASES = 4, DATABASES_MAX = 15, DATABASE_NAME_SIZE = sizeof "redis-database15" };
-
-/** From this level on, a transaction that only reads needs no such name, and a database whose name is taken gets its second one. */
-enum { FEATURE_LAZY_NAMES = 6 };
+/** From FEATURE_DATABASES on, databases 1 to DATABASES_MAX of the Redis port get a name when they need transactions. */
+enum { DATABASES_MAX = 15, DATABASE_NAME_SIZE = sizeof "redis-database15" };
 
 /**
  * That name, in TEXT; empty for other numbers. Native clients have always been free to write to these numbers at any level, so a

@@ -17,11 +17,6 @@
 #include "replication/model/intent.h"
 #include "schema/stored.h"
 
-enum {
-	FEATURE_DELETION_LISTS = 5, /* every node stores and hides lists, and raises its floors for them */
-	FEATURE_DELETERS = 6,       /* every node also carries them out, and knows REWRITE_DELETE */
-};
-
 enum { DELETION_HEAD = 0, DELETION_HEAD_SIZE = 12 };
 
 struct deletion_name {

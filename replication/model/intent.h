@@ -30,11 +30,9 @@ struct txn_name {
 
 /** Set in `tries` if the key is absent and no step of the holder can create it. Such a key needs no index row. */
 #define INTENT_STAYS_ABSENT (UINT32_C(1) << 30)
-enum { FEATURE_STAYS_ABSENT = 6 };
 
 /** Set in `tries` if the holder takes effect before its decision, when it validates keys that it has not locked (txn/commit.h). */
 #define INTENT_EARLY (UINT32_C(1) << 29)
-enum { FEATURE_EARLY_LOCKS = 7 };
 
 struct intent {
 	struct txn_name holder;

@@ -15,8 +15,6 @@
 
 #include "base/buf.h"
 
-enum { FEATURE_VALUE_DELTAS = 6 };
-
 /** Encodes VALUE against BASE. False if it finds no delta that is smaller than VALUE. */
 MUST_USE bool value_delta_make(struct slice base, struct slice value, struct buf *out);
 

@@ -31,8 +31,7 @@ struct write {
 	bool basic;
 };
 
-#define WRITE_TYPES_LEVEL_TEXT                                                                                     \
-	"collections need feature level 4; upgrade every node, then run 'kvctl upgrade finalize'"
+#define WRITE_TYPES_LEVEL_TEXT FEATURE_REFUSAL("collections need", FEATURE_TYPES)
 
 #define WRITE_OLD_ROOT_TEXT "the collection has changed since it was read"
 

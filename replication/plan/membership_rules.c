@@ -351,10 +351,7 @@ static bool may_change_shape(const struct map_desc *map, struct error *err)
 {
 	if (map->feature_level >= FEATURE_SHAPE)
 		return true;
-	(void)refuse(
-		err, KV_REFUSED,
-		"nodes of an older version cannot follow this change; upgrade them all, then run 'kvctl upgrade "
-		"finalize'");
+	(void)refuse(err, KV_REFUSED, "nodes of an older version cannot follow this change" FEATURE_ADVICE);
 	return false;
 }
 
@@ -601,8 +598,7 @@ static enum change_effect check_clock_offset(const struct map_draft *d, const st
 	uint64_t now_ms = d->desc.settings.clock_offset_ms, asked_ms = o->settings.clock_offset_ms;
 	if (d->desc.feature_level < FEATURE_CLOCK_OFFSET)
 		return refuse(err, KV_REFUSED,
-			      "nodes of an older version would ignore clock.offset: upgrade them all, then run "
-			      "'kvctl upgrade finalize'");
+			      "nodes of an older version would ignore clock.offset" FEATURE_ADVICE);
 	if (asked_ms > o->clock_offset_max_ms) {
 		(void)!error_set(
 			err, KV_REFUSED,
@@ -634,17 +630,14 @@ static enum change_effect set_settings(struct map_draft *d, const struct change_
 		.keep_pages = o->settings.keep_pages ? o->settings.keep_pages : now->keep_pages,
 	};
 	if (o->settings.keep_pages && d->desc.feature_level < FEATURE_PAGE_REPAIR)
-		return refuse(
-			err, KV_REFUSED,
-			"nodes of an older version would ignore deletes.keep_pages: upgrade them all, then run "
-			"'kvctl upgrade finalize'");
+		return refuse(err, KV_REFUSED,
+			      "nodes of an older version would ignore deletes.keep_pages" FEATURE_ADVICE);
 	if (o->settings.has_clock_offset && check_clock_offset(d, o, err) == CHANGE_REFUSED)
 		return CHANGE_REFUSED;
 	if (d->desc.feature_level < FEATURE_SETTINGS)
-		return refuse(
-			err, KV_REFUSED,
-			"nodes of an older version would lose this setting; upgrade them all, then run 'kvctl "
-			"upgrade finalize'. Until then, each node uses its own configuration file");
+		return refuse(err, KV_REFUSED,
+			      "nodes of an older version would lose this setting" FEATURE_ADVICE
+			      ". Until then, each node uses its own configuration file");
 	if (next.deletes_keep_ms == now->deletes_keep_ms && next.value_size_max == now->value_size_max &&
 	    next.clock_offset_ms == now->clock_offset_ms && next.keep_pages == now->keep_pages)
 		return CHANGE_NOTHING;

@@ -488,8 +488,7 @@ static void start_ordered(struct node_core *core, struct range *r, const struct 
 		fail(core, r, KV_INVALID,
 		     "an ordered scan lists the live keys of one bucket; use SCAN for anything else");
 	else if (!index_is_kept(core))
-		fail(core, r, KV_UNSUPPORTED,
-		     "ordered scans need feature level 3; upgrade every node, then run 'kvctl upgrade finalize'");
+		fail(core, r, KV_UNSUPPORTED, FEATURE_REFUSAL("ordered scans need", FEATURE_RANGE));
 	else if (!index_covers(core, q->bucket))
 		fail(core, r, KV_UNSUPPORTED, no_index_text);
 	else if (core->ranges->ordered > RANGES_MAX)

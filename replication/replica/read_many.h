@@ -12,8 +12,6 @@
 #include "replication/model/record.h"
 #include "replication/replica/replica_limits.h"
 
-enum { FEATURE_READ_MANY = 5 };
-
 /** Adds a key to the value of a request. */
 void read_many_append_key(struct buf *keys, uint32_t bucket, struct slice key, bool want_value);
 

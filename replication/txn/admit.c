@@ -68,9 +68,7 @@ static enum kv_status check_bucket(const struct node_core *core, uint32_t number
 static enum kv_status check_command(const struct node_core *core, const struct msg_txn *txn, struct error *err)
 {
 	if (core->map->desc.feature_level < FEATURE_PAGES)
-		return error_set(
-			err, KV_UNSUPPORTED,
-			"this command needs feature level 5; upgrade every node, then run 'kvctl upgrade finalize'");
+		return error_set(err, KV_UNSUPPORTED, FEATURE_REFUSAL("this command needs", FEATURE_PAGES));
 	const char *flaw = txn_writes(txn) ? txn_command_flaw(txn) : "the core runs only commands that write";
 	if (flaw)
 		return error_set(err, KV_INVALID, "%s", flaw);
@@ -109,9 +107,7 @@ enum kv_status txn_admit(struct node_core *core, const struct msg *m, struct err
 {
 	const struct msg_request *r = &m->request;
 	if (core->map->desc.feature_level < FEATURE_TXN)
-		return error_set(
-			err, KV_UNSUPPORTED,
-			"transactions need feature level 3; upgrade every node, then run 'kvctl upgrade finalize'");
+		return error_set(err, KV_UNSUPPORTED, FEATURE_REFUSAL("transactions need", FEATURE_TXN));
 	if (request_level(m) != LEVEL_STRONG)
 		return error_set(err, KV_INVALID, "transactions exist only at level strong");
 	if (m->opcode == OP_TXN_OUTCOME && (request_id_is_none(r->rid) || r->t0 == 0))

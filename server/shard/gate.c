@@ -31,9 +31,8 @@ static enum kv_status check_copies_trees(struct shard *s, struct caller *caller,
 	if (!catalog || catalog->standby.token == 0 || !request_writes(m))
 		return error_set(err, KV_REFUSED, "%s", why);
 	if (s->feature_level < FEATURE_PAGES)
-		return error_set(
-			err, KV_UNSUPPORTED,
-			"large collections need feature level 5; upgrade every node of the standby, then run 'kvctl upgrade finalize'");
+		return error_set(err, KV_UNSUPPORTED,
+				 FEATURE_REFUSAL("the standby's large collections need", FEATURE_PAGES));
 	return access_require(caller, catalog, PERMIT_ADMIN, "copying large collections", err);
 }
 

@@ -25,8 +25,6 @@
 
 #include "replication/op/op.h"
 
-enum { FEATURE_COMBINE = 3 };
-
 static inline bool combine_is_on(const struct node_core *core)
 {
 	return core->map->desc.feature_level >= FEATURE_COMBINE;

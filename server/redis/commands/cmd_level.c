@@ -77,9 +77,7 @@ static bool check_level(struct resp_call *call, const struct resp_choice *choice
 	uint64_t level = call->session->shard->feature_level;
 	unsigned needed = choice->available ? FEATURE_AVAILABLE : FEATURE_HELD;
 	if (choice->acks == ACKS_ANY && level != 0 && level < needed)
-		resp_call_fail(call,
-			       RESP_UNSUPPORTED
-			       " %s needs feature level %u; upgrade every node, then run 'kvctl upgrade finalize'",
+		resp_call_fail(call, RESP_UNSUPPORTED " %s needs feature level %u" FEATURE_ADVICE,
 			       choice->available ? "available" : "any", needed);
 	return !call->failed;
 }

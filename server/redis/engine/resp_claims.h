@@ -34,9 +34,6 @@ bool resp_claims_exist(const struct resp_claims *claims);
 /** True if OP, which makes no claims, has to wait before it writes the key with HASH. */
 bool resp_claims_delay(struct resp_op *op, uint64_t hash);
 
-/** From this feature level on, a waiter (resp_wait.h) can claim the next turn at a key. That delays no write. */
-enum { FEATURE_TURNS = 5 };
-
 /** Claims it for RESP_TURN_US, for a waiter that arrived at SINCE. With 0 it ends the claim of OWNER. */
 void resp_claims_announce_turn(struct resp_engine *e, uint64_t owner, uint32_t bucket, struct slice key,
 			       hlc_t since);

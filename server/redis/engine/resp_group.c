@@ -458,7 +458,7 @@ static bool defer_deletions(struct group *g, struct resp_op *op, struct msg_resu
 	g->deletions = resp_deletions_new(&g->view, op->pipeline->user);
 	if (!g->deletions && g->view.deleted_count > 1)
 		failure->message = slice_str(
-			"the transaction is too large; to delete more than 10000 keys or 64 MiB, upgrade every node, then run 'kvctl upgrade finalize'");
+			"the transaction is too large; to delete more than 10000 keys or 64 MiB" FEATURE_ADVICE);
 	if (!g->deletions)
 		return false;
 	g->deleting = op;

@@ -13,8 +13,6 @@
 
 #define RESP_SHARE_US USEC_PER_SEC /* the longest wait for other nodes */
 
-enum { FEATURE_SCRIPTS = 4 };
-
 /** A request to all other nodes. Zeroed, it is not in flight. */
 struct resp_ask {
 	void (*done)(struct resp_ask *ask); /* private, and all below */
