@@ -4,7 +4,7 @@
 #include <strings.h>
 #include <yaml.h>
 
-struct parse {
+struct yaml_tree_parse {
 	yaml_parser_t parser;
 	yaml_event_t event; /* the current one */
 	struct slice yaml;
@@ -12,13 +12,13 @@ struct parse {
 	struct buf *why;
 };
 
-static bool refuse(struct parse *p, const char *cause)
+static bool refuse(struct yaml_tree_parse *p, const char *cause)
 {
 	buf_printf(p->why, "%s:%zu: %s\n", p->file, p->event.start_mark.line + 1, cause);
 	return false;
 }
 
-static bool advance(struct parse *p)
+static bool advance(struct yaml_tree_parse *p)
 {
 	yaml_event_delete(&p->event);
 	if (yaml_parser_parse(&p->parser, &p->event))
@@ -37,7 +37,7 @@ static bool advance(struct parse *p)
 	return false;
 }
 
-static bool read_scalar(struct parse *p, struct yaml_tree *tree)
+static bool read_scalar(struct yaml_tree_parse *p, struct yaml_tree *tree)
 {
 	const char *text = (const char *)p->event.data.scalar.value;
 	if (strlen(text) != p->event.data.scalar.length)
@@ -55,7 +55,7 @@ static bool read_scalar(struct parse *p, struct yaml_tree *tree)
 
 /** Reads the node that begins with the current event, and stops at its last event. */
 /* NOLINTNEXTLINE(misc-no-recursion): bounded by YAML_TREE_DEPTH_MAX */
-static bool read_node(struct parse *p, unsigned depth, struct yaml_tree *tree)
+static bool read_node(struct yaml_tree_parse *p, unsigned depth, struct yaml_tree *tree)
 {
 	*tree = (struct yaml_tree){.line = (unsigned)p->event.start_mark.line + 1};
 	if (p->event.type == YAML_SCALAR_EVENT)
@@ -84,7 +84,7 @@ static bool read_node(struct parse *p, unsigned depth, struct yaml_tree *tree)
 }
 
 /** Empty documents, as a stray `---` makes them, do not count. */
-static bool read_stream(struct parse *p, struct yaml_tree *tree)
+static bool read_stream(struct yaml_tree_parse *p, struct yaml_tree *tree)
 {
 	while (advance(p)) {
 		if (p->event.type == YAML_STREAM_END_EVENT)
@@ -114,7 +114,7 @@ enum kv_status yaml_tree_parse(struct slice yaml, const char *file, struct yaml_
 			   YAML_TREE_SIZE_MAX >> 20);
 		return KV_INVALID;
 	}
-	struct parse p = {.yaml = yaml, .file = file, .why = why};
+	struct yaml_tree_parse p = {.yaml = yaml, .file = file, .why = why};
 	int initialized = yaml_parser_initialize(&p.parser);
 	KV_ASSERT(initialized);
 	yaml_parser_set_input_string(&p.parser, yaml.data, yaml.size);

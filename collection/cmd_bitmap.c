@@ -218,7 +218,7 @@ void coll_bitop(struct coll_call *call)
 /* ---- BITFIELD ---- */
 
 /** One subcommand. `overflow` lasts into the following ones. */
-struct field {
+struct bitmap_field {
 	enum { FIELD_OVERFLOW, FIELD_GET, FIELD_SET, FIELD_INCRBY } action;
 	enum { OVERFLOW_WRAP, OVERFLOW_SAT, OVERFLOW_FAIL } overflow;
 	bool is_signed;
@@ -227,7 +227,7 @@ struct field {
 	int64_t operand;
 };
 
-static bool parse_type(struct coll_call *call, struct slice text, struct field *f)
+static bool parse_type(struct coll_call *call, struct slice text, struct bitmap_field *f)
 {
 	int64_t width = 0;
 	f->is_signed = text.size > 0 && text.data[0] == 'i';
@@ -242,7 +242,7 @@ static bool parse_type(struct coll_call *call, struct slice text, struct field *
 }
 
 /** Reads the subcommand at the argument *NEXT, and steps over it. */
-static bool parse_field(struct coll_call *call, uint32_t *next, struct field *f)
+static bool parse_field(struct coll_call *call, uint32_t *next, struct bitmap_field *f)
 {
 	uint32_t at = *next;
 	f->action = coll_arg_is(call, at, "get")      ? FIELD_GET
@@ -263,7 +263,7 @@ static bool parse_field(struct coll_call *call, uint32_t *next, struct field *f)
 	       coll_fail(call, "Invalid OVERFLOW type specified");
 }
 
-static int64_t read_field(struct slice bitmap, const struct field *f)
+static int64_t read_field(struct slice bitmap, const struct bitmap_field *f)
 {
 	uint64_t bits = f->is_signed && bit_at(bitmap, f->offset) ? UINT64_MAX : 0;
 	for (uint32_t i = 0; i < f->width; i++)
@@ -271,7 +271,7 @@ static int64_t read_field(struct slice bitmap, const struct field *f)
 	return (int64_t)bits;
 }
 
-static void write_field(struct coll_call *call, struct buf *bitmap, const struct field *f)
+static void write_field(struct coll_call *call, struct buf *bitmap, const struct bitmap_field *f)
 {
 	KV_ASSERT(f->width > 0);
 	int64_t old = read_field(buf_slice(bitmap), f);
@@ -300,11 +300,11 @@ void coll_bitfield(struct coll_call *call)
 		uint32_t checked, done; /* the next argument of each pass */
 		uint32_t count;         /* of replies */
 		uint64_t end;           /* of the bits that are written */
-		struct field field;
+		struct bitmap_field field;
 	} *s = coll_state(call, sizeof *s);
 	struct slice old;
 	for (s->checked = MAX(s->checked, 2u); s->checked < call->argc;) {
-		struct field f = {0};
+		struct bitmap_field f = {0};
 		if (!coll_step(&p->effort, COST_ITEM) || !parse_field(call, &s->checked, &f))
 			return;
 		s->count += f.action != FIELD_OVERFLOW;

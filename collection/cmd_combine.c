@@ -27,13 +27,13 @@ struct input {
 	double weight;
 };
 
-struct row {
+struct combine_row {
 	struct coll_item item;
 	struct hmap_node link;
 	uint32_t inputs; /* that have the member */
 };
 
-struct job {
+struct combine_job {
 	enum value_type type; /* of the result */
 	enum operation operation;
 	enum outlet outlet;
@@ -52,7 +52,7 @@ struct job {
 /* ---- arguments ---- */
 
 /** Reports why coll_key_count found no keys. */
-static void fail_key_count(struct coll_call *call, const struct job *job)
+static void fail_key_count(struct coll_call *call, const struct combine_job *job)
 {
 	int64_t count;
 	if (job->type == VALUE_SET) {
@@ -65,7 +65,7 @@ static void fail_key_count(struct coll_call *call, const struct job *job)
 	}
 }
 
-static bool check_types(struct coll_call *call, const struct job *job)
+static bool check_types(struct coll_call *call, const struct combine_job *job)
 {
 	for (uint32_t i = 0; i < job->input_count; i++) {
 		const struct coll_key *key = job->inputs[i].key;
@@ -76,7 +76,7 @@ static bool check_types(struct coll_call *call, const struct job *job)
 }
 
 /** Reads the option at AT. Returns the number of its arguments with its name, or 0 if the call has failed. */
-static uint32_t parse_option(struct coll_call *call, uint32_t at, struct job *job)
+static uint32_t parse_option(struct coll_call *call, uint32_t at, struct combine_job *job)
 {
 	static const char *const aggregates[] = {
 		[AGGREGATE_SUM] = "sum", [AGGREGATE_MIN] = "min", [AGGREGATE_MAX] = "max"};
@@ -104,7 +104,7 @@ static uint32_t parse_option(struct coll_call *call, uint32_t at, struct job *jo
 	return coll_fail(call, REASON_SYNTAX);
 }
 
-static bool parse(struct coll_call *call, struct job *job)
+static bool parse(struct coll_call *call, struct combine_job *job)
 {
 	uint32_t key_count = coll_key_count(call->command, call->argc, call->argv), targets = job->outlet == TO_KEY;
 	if (key_count == 0) {
@@ -142,7 +142,7 @@ static bool fail_inputs(struct coll_call *call)
 			    COLL_INPUT_ITEMS_MAX, COLL_INPUT_SIZE_MAX >> 20);
 }
 
-static bool open_inputs(struct coll_call *call, struct job *job)
+static bool open_inputs(struct coll_call *call, struct combine_job *job)
 {
 	KV_ASSERT(job->inputs);
 	while (job->opened < job->input_count) {
@@ -170,7 +170,8 @@ static struct coll_tree *tree_of(const struct input *input)
 }
 
 /** Reads the item at the job's position. With a limit, it reads only as far ahead as it has come. */
-static bool read_input(struct coll_call *call, struct job *job, const struct input *input, struct coll_item *ret)
+static bool read_input(struct coll_call *call, struct combine_job *job, const struct input *input,
+		       struct coll_item *ret)
 {
 	struct coll_span span = {0, job->limit > 0 ? MIN(input->count, 2 * job->position + 1) : input->count};
 	if (call->effort == 0 && ++job->read > COLL_INPUT_ITEMS_MAX)
@@ -182,7 +183,7 @@ static bool read_input(struct coll_call *call, struct job *job, const struct inp
 static double zero_if_nan(double score) { return __builtin_isnan(score) ? 0 : score; }
 
 /** Infinity times a weight of 0 is NaN. Redis takes that as 0, except from the later inputs of an intersection. */
-static void add_score(const struct job *job, struct row *row, const struct input *input,
+static void add_score(const struct combine_job *job, struct combine_row *row, const struct input *input,
 		      const struct coll_item *item)
 {
 	double score = input->weight * (input->view->type == VALUE_SET ? 1 : item->score);
@@ -199,7 +200,7 @@ static void add_score(const struct job *job, struct row *row, const struct input
 }
 
 /** Counts ITEM as a member of the result. */
-static bool admit(struct coll_call *call, struct job *job, const struct coll_item *item)
+static bool admit(struct coll_call *call, struct combine_job *job, const struct coll_item *item)
 {
 	job->found++;
 	call->progress->rows_size += coll_item_size(job->type, item);
@@ -209,7 +210,7 @@ static bool admit(struct coll_call *call, struct job *job, const struct coll_ite
 /* ---- by looking up ---- */
 
 /** Asks for the pages of OTHER that the next members of the first input will need. */
-static void probe_ahead(const struct job *job, const struct input *other)
+static void probe_ahead(const struct combine_job *job, const struct input *other)
 {
 	struct coll_tree *tree = tree_of(job->inputs);
 	uint64_t stride = 1 + (uint64_t)job->inputs->count * ITEMS_PER_PAGE_GUESS / other->count;
@@ -224,7 +225,7 @@ static void probe_ahead(const struct job *job, const struct input *other)
 }
 
 /** Whether ROW's member belongs to the result. Adds its scores. */
-static bool probe(struct coll_call *call, const struct job *job, struct row *row)
+static bool probe(struct coll_call *call, const struct combine_job *job, struct combine_row *row)
 {
 	for (const struct input *other = job->inputs + 1; other != job->inputs + job->input_count; other++) {
 		struct coll_item item;
@@ -240,11 +241,11 @@ static bool probe(struct coll_call *call, const struct job *job, struct row *row
 	return true;
 }
 
-static bool stream(struct coll_call *call, struct job *job)
+static bool stream(struct coll_call *call, struct combine_job *job)
 {
 	const struct input *first = job->inputs;
 	for (; job->position < first->count && (job->limit == 0 || job->found < job->limit); job->position++) {
-		struct row row = {0};
+		struct combine_row row = {0};
 		for (uint32_t i = 1; i < job->input_count; i++) {
 			if (job->inputs[i].view &&
 			    !coll_view_expect(job->inputs[i].view, job->limit > 0 ? 1 : first->count))
@@ -263,14 +264,14 @@ static bool stream(struct coll_call *call, struct job *job)
 
 /* ---- by a table ---- */
 
-static void add_to_table(struct coll_call *call, struct job *job, const struct input *input,
+static void add_to_table(struct coll_call *call, struct combine_job *job, const struct input *input,
 			 const struct coll_item *item)
 {
 	struct hmap *table = &call->progress->table;
 	uint64_t hash = hash64_seeded(item->member, call->seed);
 	call->progress->effort.spent += COST_SEARCH;
 	for (struct hmap_node *node = hmap_first_same(table, hash); node; node = hmap_next_same(node)) {
-		struct row *row = container_of(node, struct row, link);
+		struct combine_row *row = container_of(node, struct combine_row, link);
 		if (slice_equal(row->item.member, item->member)) {
 			add_score(job, row, input, item);
 			return;
@@ -278,12 +279,12 @@ static void add_to_table(struct coll_call *call, struct job *job, const struct i
 	}
 	if (job->operation == UNION ? !admit(call, job, item) : input != job->inputs)
 		return;
-	struct row *row = coll_collect(call, tree_of(input), item, sizeof *row);
+	struct combine_row *row = coll_collect(call, tree_of(input), item, sizeof *row);
 	hmap_add(table, &row->link, hash);
 	add_score(job, row, input, item);
 }
 
-static bool tabulate(struct coll_call *call, struct job *job)
+static bool tabulate(struct coll_call *call, struct combine_job *job)
 {
 	struct coll_sort *rows = &call->progress->rows;
 	hmap_reserve(&call->progress->table, MIN(job->input_items, COLL_HELD_ITEMS_MAX));
@@ -296,7 +297,7 @@ static bool tabulate(struct coll_call *call, struct job *job)
 		}
 	}
 	for (; job->operation == DIFFERENCE && job->sifted < rows->count; job->sifted++) {
-		struct row *row = container_of(rows->rows[job->sifted].item, struct row, item);
+		struct combine_row *row = container_of(rows->rows[job->sifted].item, struct combine_row, item);
 		if (!coll_step(&call->progress->effort, COST_ITEM))
 			return false;
 		if (row->inputs == 1 && admit(call, job, &row->item))
@@ -307,7 +308,7 @@ static bool tabulate(struct coll_call *call, struct job *job)
 	return !call->failed;
 }
 
-static bool needs_table(const struct job *job)
+static bool needs_table(const struct combine_job *job)
 {
 	if (job->operation != DIFFERENCE)
 		return job->operation == UNION;
@@ -318,7 +319,7 @@ static bool needs_table(const struct job *job)
 
 /* ---- the result ---- */
 
-static void reply_rows(struct coll_call *call, const struct job *job)
+static void reply_rows(struct coll_call *call, const struct combine_job *job)
 {
 	struct coll_progress *p = call->progress;
 	enum coll_shape shape = job->with_scores ? coll_pairs(call) : SHAPE_MEMBER;
@@ -333,9 +334,9 @@ static void reply_rows(struct coll_call *call, const struct job *job)
 
 static void combine(struct coll_call *call, enum value_type type, enum operation operation, enum outlet outlet)
 {
-	struct job *job = coll_state(call, sizeof *job);
+	struct combine_job *job = coll_state(call, sizeof *job);
 	if (!job->inputs) {
-		*job = (struct job){.type = type, .operation = operation, .outlet = outlet};
+		*job = (struct combine_job){.type = type, .operation = operation, .outlet = outlet};
 		if (!parse(call, job))
 			return;
 	}

@@ -29,7 +29,7 @@ static struct stream_row consumer_at(const struct coll_call *call, uint32_t grou
 
 /* ---- XREADGROUP ---- */
 
-struct delivery {
+struct group_delivery {
 	struct stream_row consumer;
 	int64_t count; /* for each stream */
 	bool acknowledges;
@@ -45,7 +45,7 @@ struct delivery {
 	} sources[];
 };
 
-static bool check_source(struct coll_call *call, struct delivery *d, uint32_t index)
+static bool check_source(struct coll_call *call, struct group_delivery *d, uint32_t index)
 {
 	struct source *source = &d->sources[index];
 	struct slice name = call->argv[2 + index];
@@ -69,14 +69,14 @@ static bool check_source(struct coll_call *call, struct delivery *d, uint32_t in
 }
 
 /** Whether to take the item number INDEX of the turn. A backlog that is too large for one write comes in several replies. */
-static bool wants_more(struct coll_call *call, const struct delivery *d, uint32_t index)
+static bool wants_more(struct coll_call *call, const struct group_delivery *d, uint32_t index)
 {
 	uint32_t entries = d->turn.entries + index - d->turn.done;
 	bool is_full = stream_reply_size(call) + call->progress->rows_size > COLL_DELIVERY_SIZE;
 	return entries < d->count && !(is_full && entries > 0) && stream_step(call);
 }
 
-static void deliver_new(const struct stream *s, struct delivery *d)
+static void deliver_new(const struct stream *s, struct group_delivery *d)
 {
 	struct coll_call *call = s->call;
 	struct stream_row *group = &d->turn.group;
@@ -113,7 +113,7 @@ static void deliver_new(const struct stream *s, struct delivery *d)
 	}
 }
 
-static void deliver_again(const struct stream *s, struct delivery *d, struct stream_id after)
+static void deliver_again(const struct stream *s, struct group_delivery *d, struct stream_id after)
 {
 	struct coll_call *call = s->call;
 	struct coll_span owned =
@@ -142,7 +142,7 @@ static void deliver_again(const struct stream *s, struct delivery *d, struct str
 }
 
 /** A read that finds no new entry writes nothing, so idle consumers cost no fsync. */
-static bool serve(struct coll_call *call, struct delivery *d, const struct source *source)
+static bool serve(struct coll_call *call, struct group_delivery *d, const struct source *source)
 {
 	struct stream s;
 	bool wants_new = stream_id_equal(source->after, STREAM_ID_MAX);
@@ -171,7 +171,7 @@ static bool serve(struct coll_call *call, struct delivery *d, const struct sourc
 void coll_xdeliver(struct coll_call *call)
 {
 	uint32_t key_count = call->progress->key_count, options = 2 + 2 * key_count;
-	struct delivery *d = coll_state(call, sizeof *d + key_count * sizeof *d->sources);
+	struct group_delivery *d = coll_state(call, sizeof *d + key_count * sizeof *d->sources);
 	if (call->argc != options + 4)
 		coll_fail_arity(call);
 	if (call->failed || !coll_integer(call, options + 2, &d->count))

@@ -4,13 +4,13 @@
 
 enum { ARG_KEY = 2, ARG_GROUP, ARG_ID, ARG_CONSUMER = ARG_ID, ARG_OPTIONS, CREATE_ARGS_MAX = 8 };
 
-struct request {
+struct group_request {
 	struct stream stream;
 	struct stream_row group; /* as it is to be stored */
 	bool exists;             /* the group */
 };
 
-static bool open_request(struct coll_call *call, bool needs_group, struct request *r)
+static bool open_request(struct coll_call *call, bool needs_group, struct group_request *r)
 {
 	bool makes_stream = false;
 	r->group = (struct stream_row){STREAM_GROUP, call->argv[ARG_GROUP], .count = STREAM_COUNT_UNKNOWN};
@@ -37,7 +37,7 @@ static bool open_request(struct coll_call *call, bool needs_group, struct reques
 	return coll_goes_on(call);
 }
 
-static bool parse_position(struct coll_call *call, struct request *r)
+static bool parse_position(struct coll_call *call, struct group_request *r)
 {
 	r->group.id = r->stream.last;
 	return coll_arg_is(call, ARG_ID, "$") || stream_parse_id(call, call->argv[ARG_ID], 0, &r->group.id);
@@ -46,7 +46,7 @@ static bool parse_position(struct coll_call *call, struct request *r)
 /* If the group's own row was lost with a page, its pending entries are still there, and the new group takes them over. */
 static void create(struct coll_call *call)
 {
-	struct request r;
+	struct group_request r;
 	if (!open_request(call, /* needs_group= */ false, &r) || !parse_position(call, &r))
 		return;
 	if (r.exists) {
@@ -62,7 +62,7 @@ static void create(struct coll_call *call)
 
 static void set_id(struct coll_call *call)
 {
-	struct request r;
+	struct group_request r;
 	if (!open_request(call, /* needs_group= */ true, &r))
 		return;
 	if (coll_arg_is(call, ARG_ID, "+"))
@@ -75,7 +75,7 @@ static void set_id(struct coll_call *call)
 
 static void destroy(struct coll_call *call)
 {
-	struct request r;
+	struct group_request r;
 	struct coll_span rows[STREAM_ROW_KINDS];
 	if (!open_request(call, /* needs_group= */ false, &r))
 		return;
@@ -97,7 +97,7 @@ static struct stream_row consumer_of(const struct coll_call *call)
 
 static void create_consumer(struct coll_call *call)
 {
-	struct request r;
+	struct group_request r;
 	struct stream_row consumer = consumer_of(call);
 	if (!open_request(call, /* needs_group= */ true, &r))
 		return;
@@ -109,7 +109,7 @@ static void create_consumer(struct coll_call *call)
 
 static void delete_consumer(struct coll_call *call)
 {
-	struct request r;
+	struct group_request r;
 	struct stream_row consumer = consumer_of(call);
 	uint32_t *done = coll_state(call, sizeof *done);
 	if (!open_request(call, /* needs_group= */ true, &r))

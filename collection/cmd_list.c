@@ -183,7 +183,7 @@ struct lpos {
 	int64_t maxlen; /* 0: all */
 };
 
-struct search {
+struct list_search {
 	uint32_t searched, matches, found;
 	uint32_t removed; /* rows, by LREM */
 };
@@ -209,9 +209,10 @@ static void note_match(struct coll_call *call, uint32_t at)
 }
 
 /** Collects the matches in the call's rows, in the order of the search. NULL if the call does not go on. */
-static struct search *search(struct coll_call *call, struct coll_view *view, struct slice element, struct lpos o)
+static struct list_search *search(struct coll_call *call, struct coll_view *view, struct slice element,
+				  struct lpos o)
 {
-	struct search *s = coll_state(call, sizeof *s);
+	struct list_search *s = coll_state(call, sizeof *s);
 	int64_t end = o.maxlen == 0 ? view->count : MIN(o.maxlen, (int64_t)view->count);
 	bool reverse = o.rank < 0;
 	for (; s->searched < end && (o.count == 0 || s->found < magnitude(o.count)); s->searched++) {
@@ -258,7 +259,7 @@ void coll_lrem(struct coll_call *call)
 	int64_t count;
 	if (!coll_integer(call, 2, &count) || !open_list(call, 0, &view))
 		return;
-	struct search *s =
+	struct list_search *s =
 		search(call, view, call->argv[3], (struct lpos){.rank = count < 0 ? -1 : 1, .count = count});
 	if (!s)
 		return;
@@ -296,7 +297,7 @@ void coll_lpos(struct coll_call *call)
 	}
 	if (!open_list(call, 0, &view))
 		return;
-	const struct search *s = search(call, view, call->argv[2], o);
+	const struct list_search *s = search(call, view, call->argv[2], o);
 	if (!s)
 		return;
 	if (o.count >= 0)

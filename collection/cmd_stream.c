@@ -19,7 +19,7 @@ void coll_xlen(struct coll_call *call)
 
 /* ---- adding and trimming ---- */
 
-struct options {
+struct stream_options {
 	enum { TRIM_NONE, TRIM_MAXLEN, TRIM_MINID } trim;
 	bool approximate, has_limit, must_exist;
 	int64_t maxlen, limit;
@@ -33,7 +33,7 @@ static bool parse_amount(struct coll_call *call, uint32_t at, const char *name, 
 	return coll_integer(call, at, ret) && (*ret >= 0 || coll_fail(call, "The %s argument must be >= 0.", name));
 }
 
-static bool parse_threshold(struct coll_call *call, struct options *o)
+static bool parse_threshold(struct coll_call *call, struct stream_options *o)
 {
 	if (o->trim != TRIM_NONE)
 		return coll_fail(call,
@@ -47,7 +47,7 @@ static bool parse_threshold(struct coll_call *call, struct options *o)
 				      : stream_parse_id(call, call->argv[o->at], 0, &o->minid);
 }
 
-static void parse_new_id(struct coll_call *call, struct options *o)
+static void parse_new_id(struct coll_call *call, struct stream_options *o)
 {
 	struct slice text = call->argv[o->at];
 	bool is_open = text.size > 2 && memchr(text.data, '-', text.size) == text.data + text.size - 2 &&
@@ -57,9 +57,9 @@ static void parse_new_id(struct coll_call *call, struct options *o)
 	o->has_seq = o->has_ms && !is_open;
 }
 
-static bool parse_options(struct coll_call *call, bool adds, struct options *o)
+static bool parse_options(struct coll_call *call, bool adds, struct stream_options *o)
 {
-	for (*o = (struct options){.at = 2}; o->at < call->argc && !call->failed; o->at++) {
+	for (*o = (struct stream_options){.at = 2}; o->at < call->argc && !call->failed; o->at++) {
 		bool has_value = o->at + 1 < call->argc;
 		if (has_value && (coll_arg_is(call, o->at, "maxlen") || coll_arg_is(call, o->at, "minid"))) {
 			parse_threshold(call, o);
@@ -84,7 +84,7 @@ static bool parse_options(struct coll_call *call, bool adds, struct options *o)
 }
 
 /** How many of the oldest entries go. If the command ADDS one, that may be among them. */
-static uint32_t count_trimmed(const struct stream *s, const struct options *o, bool adds)
+static uint32_t count_trimmed(const struct stream *s, const struct stream_options *o, bool adds)
 {
 	int64_t count = 0;
 	if (o->trim == TRIM_MAXLEN)
@@ -96,7 +96,7 @@ static uint32_t count_trimmed(const struct stream *s, const struct options *o, b
 }
 
 /** A clock that is behind the last ID only counts on from it. */
-static bool complete_id(struct coll_call *call, const struct stream *s, struct options *o)
+static bool complete_id(struct coll_call *call, const struct stream *s, struct stream_options *o)
 {
 	if (!stream_id_before(s->last, STREAM_ID_MAX))
 		return coll_fail(call, "The stream has exhausted the last possible ID, unable to add more items");
@@ -125,7 +125,7 @@ static void replace_last(const struct stream *s, bool with_trailer)
 void coll_xadd(struct coll_call *call)
 {
 	char text[STREAM_ID_TEXT_SIZE];
-	struct options o;
+	struct stream_options o;
 	struct stream s;
 	if (parse_options(call, /* adds= */ true, &o) && (o.at + 3 > call->argc || (call->argc - o.at) % 2 == 0))
 		coll_fail_arity(call);
@@ -159,7 +159,7 @@ void coll_xadd(struct coll_call *call)
 
 void coll_xtrim(struct coll_call *call)
 {
-	struct options o;
+	struct stream_options o;
 	struct stream s;
 	if (!parse_options(call, /* adds= */ false, &o) || !stream_open(call, 0, &s))
 		return;
@@ -320,7 +320,7 @@ void coll_xrange(struct coll_call *call) { range(call, /* reverse= */ false); }
 
 void coll_xrevrange(struct coll_call *call) { range(call, /* reverse= */ true); }
 
-struct follow {
+struct stream_follow {
 	uint32_t located, found, listed; /* keys */
 	uint32_t position;               /* in the span of the next to list */
 	struct followed {
@@ -350,7 +350,7 @@ static bool locate(struct coll_call *call, uint32_t index, int64_t count, struct
 }
 
 /** Goes on with the reply of the run before. */
-static void list_found(struct coll_call *call, struct follow *f)
+static void list_found(struct coll_call *call, struct stream_follow *f)
 {
 	struct coll_progress *p = call->progress;
 	if (p->replied == 0 && call->resp3)
@@ -379,7 +379,7 @@ void coll_xfollow(struct coll_call *call)
 {
 	char text[STREAM_ID_TEXT_SIZE];
 	uint32_t key_count = call->progress->key_count;
-	struct follow *f = coll_state(call, sizeof *f + key_count * sizeof *f->keys);
+	struct stream_follow *f = coll_state(call, sizeof *f + key_count * sizeof *f->keys);
 	int64_t count;
 	if (call->argc != 2 * key_count + 4)
 		coll_fail_arity(call);

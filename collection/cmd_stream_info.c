@@ -5,14 +5,14 @@
 enum { ARG_KEY = 2, ARG_GROUP, FULL_COUNT_DEFAULT = 10 };
 
 /** The progress of one array of a reply. */
-struct list {
+struct stream_info_list {
 	uint32_t begun; /* not 0 once all that precedes its elements is written */
 	uint32_t done, listed;
 	size_t start; /* of its elements in the reply */
 	bool ended;
 };
 
-static bool begin_list(struct coll_call *call, struct list *list)
+static bool begin_list(struct coll_call *call, struct stream_info_list *list)
 {
 	if (!stream_step(call) || !coll_goes_on(call))
 		return false;
@@ -21,7 +21,7 @@ static bool begin_list(struct coll_call *call, struct list *list)
 	return true;
 }
 
-static bool end_list(struct coll_call *call, struct list *list)
+static bool end_list(struct coll_call *call, struct stream_info_list *list)
 {
 	if (coll_goes_on(call) && !list->ended) {
 		stream_reply_wrap(call, list->start, list->listed);
@@ -37,14 +37,15 @@ static uint32_t count_rows(const struct stream *s, enum stream_row_kind kind, co
 }
 
 /** Which pending entries a reply lists, and how. */
-struct selection {
+struct stream_info_selection {
 	struct coll_span rows; /* of STREAM_PENDING or STREAM_OWNED */
 	int64_t count, idle_ms_min;
 	bool with_consumer;
 	bool with_idle; /* in place of the time of delivery */
 };
 
-static bool list_pending(const struct stream *s, const struct selection *which, struct list *list)
+static bool list_pending(const struct stream *s, const struct stream_info_selection *which,
+			 struct stream_info_list *list)
 {
 	struct coll_call *call = s->call;
 	for (uint32_t i = list->done;
@@ -69,7 +70,7 @@ static bool list_pending(const struct stream *s, const struct selection *which, 
 }
 
 /** Lists what DESCRIBE writes about each of ROWS. It returns false to leave one out. */
-static void list_rows(const struct stream *s, struct coll_span rows, struct list *list,
+static void list_rows(const struct stream *s, struct coll_span rows, struct stream_info_list *list,
 		      bool (*describe)(const struct stream *s, const struct stream_row *row))
 {
 	for (uint32_t at = rows.from + list->done; at < rows.to && stream_step(s->call); at++) {
@@ -98,7 +99,7 @@ static bool describe_share(const struct stream *s, const struct stream_row *cons
 	return true;
 }
 
-static void summarize_pending(const struct stream *s, const struct stream_row *group, struct list *list)
+static void summarize_pending(const struct stream *s, const struct stream_row *group, struct stream_info_list *list)
 {
 	struct coll_call *call = s->call;
 	if (!list->begun) {
@@ -122,8 +123,8 @@ static void summarize_pending(const struct stream *s, const struct stream_row *g
 /* XPENDING key group [[IDLE ms] start end count [consumer]] */
 void coll_xpending(struct coll_call *call)
 {
-	struct list *list = coll_state(call, sizeof *list);
-	struct selection which = {.with_consumer = true, .with_idle = true};
+	struct stream_info_list *list = coll_state(call, sizeof *list);
+	struct stream_info_selection which = {.with_consumer = true, .with_idle = true};
 	struct stream_row group = {.kind = STREAM_GROUP, .group = call->argv[2]};
 	struct stream_id first = {0}, last = {0};
 	struct stream s;
@@ -204,7 +205,7 @@ static void info_groups(struct coll_call *call)
 {
 	struct stream s;
 	if (open_existing(call, &s))
-		list_rows(&s, all_groups(&s), coll_state(call, sizeof(struct list)), describe_group);
+		list_rows(&s, all_groups(&s), coll_state(call, sizeof(struct stream_info_list)), describe_group);
 }
 
 static bool describe_consumer(const struct stream *s, const struct stream_row *consumer)
@@ -222,8 +223,8 @@ static void info_consumers(struct coll_call *call)
 	if (!open_existing(call, &s))
 		return;
 	if (stream_find(&s, &group))
-		list_rows(&s, stream_rows(&s, STREAM_CONSUMER, &group), coll_state(call, sizeof(struct list)),
-			  describe_consumer);
+		list_rows(&s, stream_rows(&s, STREAM_CONSUMER, &group),
+			  coll_state(call, sizeof(struct stream_info_list)), describe_consumer);
 	else
 		coll_fail_as(call, FAILURE_NO_GROUP, STREAM_NO_GROUP, RESP_QUOTE(group.group),
 			     RESP_QUOTE(call->argv[ARG_KEY]));
@@ -257,15 +258,16 @@ static void describe_end(const struct stream *s, const char *name, uint32_t posi
 /** The nested arrays of XINFO STREAM FULL. Each is reset when the array around it moves on. */
 struct full {
 	int64_t count;
-	struct list entries, groups, pending, consumers, owned;
+	struct stream_info_list entries, groups, pending, consumers, owned;
 };
 
 /** The first fields of ROW, a group or a consumer, up to its pending entries. */
-static bool describe_holder(const struct stream *s, const struct stream_row *row, int64_t count, struct list *list)
+static bool describe_holder(const struct stream *s, const struct stream_row *row, int64_t count,
+			    struct stream_info_list *list)
 {
 	bool is_group = row->kind == STREAM_GROUP;
-	const struct selection which = {stream_rows(s, is_group ? STREAM_PENDING : STREAM_OWNED, row), count,
-					.with_consumer = is_group};
+	const struct stream_info_selection which = {stream_rows(s, is_group ? STREAM_PENDING : STREAM_OWNED, row),
+						    count, .with_consumer = is_group};
 	if (!list->begun) {
 		begin_named(s, is_group ? 7 : 4, is_group ? row->group : row->consumer);
 		if (is_group)
@@ -279,7 +281,7 @@ static bool describe_holder(const struct stream *s, const struct stream_row *row
 }
 
 /** Begins a field whose array is known to have COUNT elements, unless an earlier run has. */
-static bool begin_field(const struct stream *s, const char *name, uint32_t count, struct list *list)
+static bool begin_field(const struct stream *s, const char *name, uint32_t count, struct stream_info_list *list)
 {
 	if (list->begun)
 		return coll_goes_on(s->call);
@@ -297,9 +299,9 @@ static bool describe_group_fully(const struct stream *s, const struct stream_row
 		const struct stream_row consumer = stream_row_at(s, rows.from + f->consumers.done);
 		if (!describe_holder(s, &consumer, f->count, &f->owned))
 			return false;
-		f->owned = (struct list){0};
+		f->owned = (struct stream_info_list){0};
 	}
-	f->pending = f->consumers = (struct list){0};
+	f->pending = f->consumers = (struct stream_info_list){0};
 	return true;
 }
 

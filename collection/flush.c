@@ -21,12 +21,12 @@ enum step_kind {
 
 enum { ROOT_BUFFER_SHARE = 4 };
 
-struct move {
+struct flush_move {
 	uint64_t name;
 	uint32_t count, position;
 };
 
-_Static_assert(sizeof(struct move) == 16, "a step holds moves as they are in memory");
+_Static_assert(sizeof(struct flush_move) == 16, "a step holds moves as they are in memory");
 
 static uint64_t name_of(const struct coll_piece *piece)
 {
@@ -140,7 +140,7 @@ static void take_changes(const struct coll_node *node, enum value_type type, uin
 
 static int by_name(const void *left, const void *right)
 {
-	const struct move *a = left, *b = right;
+	const struct flush_move *a = left, *b = right;
 	return (a->name > b->name) - (a->name < b->name);
 }
 
@@ -149,9 +149,9 @@ static void plan_tree(struct coll_rewrite *r, const struct coll_node *node, uint
 	COLL_NODE(taken);
 	take_changes(node, r->flush->type, room, &taken);
 	uint32_t count = taken.piece_count;
-	CLEANUP(free_ptr) struct move *moves = xmalloc(((size_t)count + 1) * sizeof *moves);
+	CLEANUP(free_ptr) struct flush_move *moves = xmalloc(((size_t)count + 1) * sizeof *moves);
 	for (uint32_t i = 0, position = 0; i < count; position += taken.pieces[i++].count)
-		moves[i] = (struct move){name_of(&taken.pieces[i]), taken.pieces[i].count, position};
+		moves[i] = (struct flush_move){name_of(&taken.pieces[i]), taken.pieces[i].count, position};
 	if (coll_node_weight(&taken) > 0 || (taken.child_count > 0 && taken.children->debt != DEBT_NONE))
 		coll_rewrite(r, &taken);
 	if (coll_halted(&r->effort))
@@ -236,9 +236,9 @@ enum coll_status coll_flush_plan(struct coll_flush *flush)
 /* ---- applying ---- */
 
 /** The first of COUNT MOVES that ends after NAME; one beyond all names if there is none. */
-static struct move find_move(const uint8_t *moves, uint32_t count, uint64_t name)
+static struct flush_move find_move(const uint8_t *moves, uint32_t count, uint64_t name)
 {
-	struct move found = {.name = UINT64_MAX}, move;
+	struct flush_move found = {.name = UINT64_MAX}, move;
 	for (uint32_t low = 0, high = count; low < high;) {
 		uint32_t middle = low + (high - low) / 2;
 		memcpy(&move, moves + middle * sizeof move, sizeof move);
@@ -261,13 +261,13 @@ static bool rebase(struct reader *in, enum value_type type, const struct coll_no
 	if (made.child_count > 0)
 		coll_node_add_child(out, made.children);
 	uint32_t count = reader_le32(in);
-	const uint8_t *moves = reader_take(in, count * sizeof(struct move));
+	const uint8_t *moves = reader_take(in, count * sizeof(struct flush_move));
 	uint64_t end = 0;
 	coll_node_reserve(out, old->piece_count);
 	for (uint32_t i = 0; i < old->piece_count && !in->failed; i++) {
 		for (struct coll_piece rest = old->pieces[i]; rest.count > 0;) {
 			uint64_t name = name_of(&rest);
-			struct move move = find_move(moves, count, name);
+			struct flush_move move = find_move(moves, count, name);
 			bool moved = move.name <= name;
 			uint64_t alike = move.name + (moved ? move.count : 0) - name;
 			struct coll_piece part = coll_piece_take(&rest, type, (uint32_t)MIN(alike, rest.count));

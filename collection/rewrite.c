@@ -4,7 +4,7 @@
 enum { FANOUT_MIN = 4, FANOUT_MAX = 8, BYTES_PER_CHILD = 1024 };
 
 /** An inner node that is being changed. Each slot is a node with one child, and the changes that are buffered for it. */
-struct slots {
+struct rewrite_slots {
 	struct coll_node *at;
 	uint32_t count;
 };
@@ -41,13 +41,13 @@ static bool are_sparse(const struct coll_rewrite *r, const struct coll_node *slo
 	       r->flush->page_size / 4 * 3;
 }
 
-static bool joins_next(const struct coll_rewrite *r, const struct slots *slots, uint32_t at)
+static bool joins_next(const struct coll_rewrite *r, const struct rewrite_slots *slots, uint32_t at)
 {
 	return at + 1 < slots->count && !is_written(r, &slots->at[at]) && !is_written(r, &slots->at[at + 1]) &&
 	       are_sparse(r, &slots->at[at]);
 }
 
-static void slots_release(struct slots *slots)
+static void slots_release(struct rewrite_slots *slots)
 {
 	for (uint32_t i = 0; i < slots->count; i++)
 		coll_node_release(&slots->at[i]);
@@ -55,7 +55,7 @@ static void slots_release(struct slots *slots)
 }
 
 /** Puts a slot without changes for each child of MADE in the place of COUNT slots. */
-static void slots_replace(struct slots *slots, uint32_t from, uint32_t count, const struct coll_node *made)
+static void slots_replace(struct rewrite_slots *slots, uint32_t from, uint32_t count, const struct coll_node *made)
 {
 	KV_ASSERT(from + count <= slots->count);
 	slots->at = xrealloc(slots->at, ((size_t)slots->count + made->child_count + 1) * sizeof *slots->at);
@@ -135,10 +135,10 @@ static struct coll_place place_of(const struct coll_rewrite *r, const struct col
 }
 
 /** An item goes where the separators lead. In a list, it goes with the item before it. */
-static struct slots distribute(const struct coll_rewrite *r, const struct coll_node *node)
+static struct rewrite_slots distribute(const struct coll_rewrite *r, const struct coll_node *node)
 {
 	KV_ASSERT(node->child_count > 0);
-	struct slots slots = {xcalloc(node->child_count, sizeof *slots.at), node->child_count};
+	struct rewrite_slots slots = {xcalloc(node->child_count, sizeof *slots.at), node->child_count};
 	for (uint32_t i = 0; i < slots.count; i++)
 		coll_node_add_child(&slots.at[i], &node->children[i]);
 	uint64_t start = 0; /* of child number `ranged` */
@@ -241,7 +241,7 @@ static enum coll_debt debt_within(const struct coll_rewrite *r, const struct col
 	return buffered > buffer_size(r) ? DEBT_OVERFULL : weight > buffer_size(r) ? DEBT_REMOVALS : DEBT_NONE;
 }
 
-static void write_inner(struct coll_rewrite *r, const struct slots *slots, struct estate *estate,
+static void write_inner(struct coll_rewrite *r, const struct rewrite_slots *slots, struct estate *estate,
 			struct coll_node *made)
 {
 	for (uint32_t pages = (slots->count + fanout(r) - 1) / fanout(r), from = 0; pages > 0; pages--) {
@@ -271,7 +271,7 @@ static void write_inner(struct coll_rewrite *r, const struct slots *slots, struc
 /* ---- choosing ---- */
 
 /** The slot to pass down next: by debt, then by weight. An overfull child is first, so that debts are paid one path at a time. */
-static bool choose(const struct coll_rewrite *r, const struct slots *slots, bool is_top, uint32_t *ret)
+static bool choose(const struct coll_rewrite *r, const struct rewrite_slots *slots, bool is_top, uint32_t *ret)
 {
 	enum coll_debt own = debt_within(r, slots->at, slots->count);
 	if (is_top && slots->count == 1)
@@ -297,7 +297,7 @@ static bool choose(const struct coll_rewrite *r, const struct slots *slots, bool
 static void push(struct coll_rewrite *r, const struct coll_node *slots, uint32_t count, bool is_top,
 		 struct coll_node *made);
 
-static void settle(struct coll_rewrite *r, struct slots *slots, bool is_top)
+static void settle(struct coll_rewrite *r, struct rewrite_slots *slots, bool is_top)
 {
 	for (uint32_t at = 0;
 	     r->effort.spent < r->budget && !r->effort.malformed && choose(r, slots, is_top, &at);) {
@@ -328,7 +328,7 @@ static void push(struct coll_rewrite *r, const struct coll_node *slots, uint32_t
 	if (loaded && node.child_count == 0) {
 		write_leaves(r, &node, &estate, made);
 	} else if (loaded) {
-		CLEANUP(slots_release) struct slots below = distribute(r, &node);
+		CLEANUP(slots_release) struct rewrite_slots below = distribute(r, &node);
 		settle(r, &below, is_top);
 		if (is_top && below.count == 1 && coll_node_weight(below.at) == 0)
 			coll_node_add_child(made, below.at->children);
@@ -351,7 +351,7 @@ void coll_rewrite(struct coll_rewrite *r, struct coll_node *node)
 	struct coll_node made = {0};
 	push(r, node, 1, /* is_top= */ true, &made);
 	while (made.child_count > 1) {
-		CLEANUP(slots_release) struct slots slots = {0};
+		CLEANUP(slots_release) struct rewrite_slots slots = {0};
 		slots_replace(&slots, 0, 0, &made);
 		coll_node_release(&made);
 		write_inner(r, &slots, &(struct estate){0}, &made);

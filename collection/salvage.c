@@ -12,7 +12,7 @@
 
 enum { NUMBERS_BEYOND = 4096 }; /* tried after the last known page: the root may be older than the pages */
 
-struct page {
+struct salvage_page {
 	struct hmap_node by_number;
 	uint64_t number, stamp;
 	struct coll_node node;
@@ -22,7 +22,7 @@ struct page {
 };
 
 /** Consecutive items: a run, or a hole if the piece has no data. */
-struct stretch {
+struct salvage_stretch {
 	struct coll_piece piece;
 	uint64_t number; /* of the page that has them, or should */
 	uint8_t height;  /* of that page; COLL_HEIGHT_MAX for the root */
@@ -30,14 +30,14 @@ struct stretch {
 };
 
 struct stretches {
-	struct stretch *at;
+	struct salvage_stretch *at;
 	size_t count;
 };
 
 /** A stray that no page names. A list that grew at its tail has its leaves in the order of their numbers. */
 struct orphan {
 	uint64_t first_leaf;
-	struct page *page;
+	struct salvage_page *page;
 };
 
 /** The places between which a tree has a hole. */
@@ -46,7 +46,7 @@ struct gap {
 	bool is_first, is_last;
 };
 
-struct work {
+struct salvage_work {
 	struct coll_parts *parts;
 	struct coll_top top;
 	struct arena bytes;
@@ -63,7 +63,7 @@ static void stretches_release(struct stretches *s) { free(s->at); }
 
 #define STRETCHES(name) CLEANUP(stretches_release) struct stretches name = {0}
 
-static void add(struct stretches *s, struct stretch stretch)
+static void add(struct stretches *s, struct salvage_stretch stretch)
 {
 	if ((s->count & (s->count + 1)) == 0)
 		s->at = xrealloc(s->at, 2 * (s->count + 1) * sizeof *s->at);
@@ -84,24 +84,24 @@ static bool has_sound_items(enum value_type type, const struct coll_node *node)
 	return true;
 }
 
-static bool decode(const struct work *w, struct slice bytes, struct coll_node *node)
+static bool decode(const struct salvage_work *w, struct slice bytes, struct coll_node *node)
 {
 	return coll_page_decode(bytes, node) && has_sound_items(w->parts->type, node);
 }
 
-static struct page *find(const struct work *w, uint64_t number)
+static struct salvage_page *find(const struct salvage_work *w, uint64_t number)
 {
 	struct hmap_node *node = hmap_first_same(&w->pages, hash_u64(number));
-	while (node && container_of(node, struct page, by_number)->number != number)
+	while (node && container_of(node, struct salvage_page, by_number)->number != number)
 		node = hmap_next_same(node);
-	return node ? container_of(node, struct page, by_number) : NULL;
+	return node ? container_of(node, struct salvage_page, by_number) : NULL;
 }
 
 /** NULL if the page is absent or malformed. It may have another stamp. */
-static struct page *load(struct work *w, uint64_t number, uint64_t stamp)
+static struct salvage_page *load(struct salvage_work *w, uint64_t number, uint64_t stamp)
 {
 	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
-	struct page *page = find(w, number);
+	struct salvage_page *page = find(w, number);
 	if (!page)
 		w->parts->read(w->parts, &(struct coll_ref){w->top.root.tree, number, stamp}, &bytes);
 	if (bytes.size == 0)
@@ -112,7 +112,7 @@ static struct page *load(struct work *w, uint64_t number, uint64_t stamp)
 		return NULL;
 	}
 	page = xmalloc(sizeof *page);
-	*page = (struct page){.number = number, .stamp = coll_page_stamp(buf_slice(&bytes)), .node = node};
+	*page = (struct salvage_page){.number = number, .stamp = coll_page_stamp(buf_slice(&bytes)), .node = node};
 	page->height = node.child_count > 0 ? (uint8_t)(node.children->height + 1) : 0;
 	hmap_add(&w->pages, &page->by_number, hash_u64(number));
 	return page;
@@ -121,7 +121,7 @@ static struct page *load(struct work *w, uint64_t number, uint64_t stamp)
 /* NOLINTBEGIN(misc-no-recursion): each level is one lower, from at most COLL_HEIGHT_MAX */
 
 /** Whether all pages below NODE are there. It keeps none of them. */
-static bool is_whole(const struct work *w, const struct coll_node *node)
+static bool is_whole(const struct salvage_work *w, const struct coll_node *node)
 {
 	for (uint32_t i = 0; i < node->child_count; i++) {
 		CLEANUP(buf_release) struct buf bytes = BUF_INIT;
@@ -136,31 +136,32 @@ static bool is_whole(const struct work *w, const struct coll_node *node)
 }
 
 /** Appends the items of PAGE, with a hole for each page below it that is not the one that its parent names. */
-static void expand(struct work *w, struct page *page, struct stretches *out)
+static void expand(struct salvage_work *w, struct salvage_page *page, struct stretches *out)
 {
 	STRETCHES(below);
 	page->used = true;
 	for (uint32_t i = 0; i < page->node.child_count; i++) {
 		const struct coll_child *child = &page->node.children[i];
-		struct page *stored = load(w, child->number, child->stamp);
+		struct salvage_page *stored = load(w, child->number, child->stamp);
 		if (stored && !stored->used && coll_page_is(child, stored->stamp, &stored->node)) {
 			expand(w, stored, &below);
 			continue;
 		}
 		w->has_strays |= stored || child->height > 0;
 		w->has_two_ages |= stored != NULL;
-		add(&below, (struct stretch){coll_range(0, child->count), child->number, .height = child->height});
+		add(&below,
+		    (struct salvage_stretch){coll_range(0, child->count), child->number, .height = child->height});
 	}
 	uint64_t at = 0;
 	for (size_t i = 0, next = 0; i < page->node.piece_count; i++) {
 		const struct coll_piece *piece = &page->node.pieces[i];
 		if (piece->data)
-			add(out, (struct stretch){*piece, page->number, .height = page->height});
+			add(out, (struct salvage_stretch){*piece, page->number, .height = page->height});
 		while (!piece->data && at < piece->first + piece->count) {
 			KV_ASSERT(next < below.count);
 			bool keeps = at >= piece->first;
 			uint64_t wanted = piece->first + (keeps ? piece->count : 0) - at;
-			struct stretch part = below.at[next];
+			struct salvage_stretch part = below.at[next];
 			part.piece = coll_piece_take(&below.at[next].piece, w->parts->type,
 						     (uint32_t)MIN(wanted, part.piece.count));
 			if (keeps)
@@ -173,9 +174,9 @@ static void expand(struct work *w, struct page *page, struct stretches *out)
 
 /* ---- strays ---- */
 
-static void fill(struct work *w, const struct stretches *items, uint64_t leaf_limit, uint32_t depth);
+static void fill(struct salvage_work *w, const struct stretches *items, uint64_t leaf_limit, uint32_t depth);
 
-static void adopt(struct work *w, struct page *stray, uint64_t leaf_limit, uint32_t depth)
+static void adopt(struct salvage_work *w, struct salvage_page *stray, uint64_t leaf_limit, uint32_t depth)
 {
 	STRETCHES(items);
 	if (!stray || stray->used || depth > COLL_HEIGHT_MAX)
@@ -184,7 +185,7 @@ static void adopt(struct work *w, struct page *stray, uint64_t leaf_limit, uint3
 	fill(w, &items, leaf_limit, depth + 1);
 }
 
-static void adopt_orphans(struct work *w, uint64_t leaf_limit, uint32_t depth)
+static void adopt_orphans(struct salvage_work *w, uint64_t leaf_limit, uint32_t depth)
 {
 	while (depth < COLL_HEIGHT_MAX / 2 && w->orphans_placed < w->orphan_count &&
 	       w->orphans[w->orphans_placed].first_leaf < leaf_limit)
@@ -192,10 +193,10 @@ static void adopt_orphans(struct work *w, uint64_t leaf_limit, uint32_t depth)
 }
 
 /** Adds ITEMS to those found, with strays in their holes. LEAF_LIMIT is the number of the leaf that follows them. */
-static void fill(struct work *w, const struct stretches *items, uint64_t leaf_limit, uint32_t depth)
+static void fill(struct salvage_work *w, const struct stretches *items, uint64_t leaf_limit, uint32_t depth)
 {
 	for (size_t i = 0, leaf = 0; i < items->count; i++) {
-		struct stretch s = items->at[i];
+		struct salvage_stretch s = items->at[i];
 		s.uncertain = depth > 0;
 		if (s.piece.data) {
 			add(&w->found, s);
@@ -204,7 +205,7 @@ static void fill(struct work *w, const struct stretches *items, uint64_t leaf_li
 		while (leaf < items->count && (leaf <= i || items->at[leaf].height > 0))
 			leaf++;
 		uint64_t limit = leaf < items->count ? items->at[leaf].number : leaf_limit;
-		struct page *stray = find(w, s.number);
+		struct salvage_page *stray = find(w, s.number);
 		adopt(w, stray, limit, depth);
 		if (stray || s.height > 0)
 			adopt_orphans(w, limit, depth);
@@ -213,9 +214,9 @@ static void fill(struct work *w, const struct stretches *items, uint64_t leaf_li
 
 /* NOLINTEND(misc-no-recursion) */
 
-static uint64_t first_leaf(const struct work *w, const struct page *page)
+static uint64_t first_leaf(const struct salvage_work *w, const struct salvage_page *page)
 {
-	for (const struct page *below; page->height > 0; page = below) {
+	for (const struct salvage_page *below; page->height > 0; page = below) {
 		below = NULL;
 		for (uint32_t i = 0; !below && i < page->node.child_count; i++)
 			below = find(w, page->node.children[i].number);
@@ -231,24 +232,24 @@ static int by_first_leaf(const void *left, const void *right)
 	return (a->first_leaf > b->first_leaf) - (a->first_leaf < b->first_leaf);
 }
 
-static void name_children(const struct work *w, const struct coll_node *node)
+static void name_children(const struct salvage_work *w, const struct coll_node *node)
 {
 	for (uint32_t i = 0; i < node->child_count; i++) {
-		struct page *child = find(w, node->children[i].number);
+		struct salvage_page *child = find(w, node->children[i].number);
 		if (child)
 			child->named = true;
 	}
 }
 
-static void find_orphans(struct work *w)
+static void find_orphans(struct salvage_work *w)
 {
 	for (uint64_t number = 1, last = w->top.root.next_page; number < last + NUMBERS_BEYOND; number++)
 		last = load(w, number, COLL_STAMP_ANY) ? MAX(last, number) : last;
 	for (struct hmap_node *node = hmap_first(&w->pages); node; node = hmap_next(&w->pages, node))
-		name_children(w, &container_of(node, struct page, by_number)->node);
+		name_children(w, &container_of(node, struct salvage_page, by_number)->node);
 	w->orphans = xcalloc(w->pages.count + 1, sizeof *w->orphans);
 	for (struct hmap_node *node = hmap_first(&w->pages); node; node = hmap_next(&w->pages, node)) {
-		struct page *page = container_of(node, struct page, by_number);
+		struct salvage_page *page = container_of(node, struct salvage_page, by_number);
 		if (!page->named && !page->used)
 			w->orphans[w->orphan_count++] = (struct orphan){first_leaf(w, page), page};
 	}
@@ -257,13 +258,13 @@ static void find_orphans(struct work *w)
 
 /* ---- items ---- */
 
-static struct coll_place place_in(const struct work *w, uint32_t tree, const struct coll_item *item)
+static struct coll_place place_in(const struct salvage_work *w, uint32_t tree, const struct coll_item *item)
 {
 	return coll_place_of(tree == TREE_INDEX ? ORDER_HASH : coll_order_of(w->parts->type, /* paged= */ true),
 			     item);
 }
 
-static struct coll_place place_at(const struct work *w, uint32_t tree, struct coll_piece run, bool last)
+static struct coll_place place_at(const struct salvage_work *w, uint32_t tree, struct coll_piece run, bool last)
 {
 	coll_piece_take(&run, w->parts->type, last ? run.count - 1 : 0);
 	struct reader in = coll_run_reader(&run);
@@ -271,7 +272,7 @@ static struct coll_place place_at(const struct work *w, uint32_t tree, struct co
 	return place_in(w, tree, &item);
 }
 
-static void note_gaps(struct work *w, uint32_t tree, const struct stretches *items)
+static void note_gaps(struct salvage_work *w, uint32_t tree, const struct stretches *items)
 {
 	for (size_t from = 0, to = 0; from < items->count; from = ++to) {
 		while (to < items->count && !items->at[to].piece.data)
@@ -297,7 +298,7 @@ static int compare_with_gap(const void *key, const void *element)
 }
 
 /** Outside its holes a tree is exact, so an uncertain item there has been removed or overwritten. */
-static bool may_exist(const struct work *w, const struct coll_item *item)
+static bool may_exist(const struct salvage_work *w, const struct coll_item *item)
 {
 	for (uint32_t tree = 0; w->parts->type != VALUE_LIST && !w->has_two_ages && tree < w->top.tree_count;
 	     tree++) {
@@ -313,22 +314,22 @@ static bool may_exist(const struct work *w, const struct coll_item *item)
 /** Changes move down a tree, so the higher of two uncertain items is the newer. The builder keeps the last. */
 static int by_trust(const void *left, const void *right)
 {
-	const struct stretch *a = left, *b = right;
+	const struct salvage_stretch *a = left, *b = right;
 	return a->uncertain != b->uncertain ? b->uncertain - a->uncertain : a->height - b->height;
 }
 
-static bool is_entry(const struct work *w, const struct coll_item *item)
+static bool is_entry(const struct salvage_work *w, const struct coll_item *item)
 {
 	return w->parts->type == VALUE_STREAM && item->member.size == STREAM_ID_SIZE;
 }
 
 /** Replaces OUT with a plain value, and returns the number of its items. */
-static uint32_t build(const struct work *w, bool with_uncertain, struct buf *out)
+static uint32_t build(const struct salvage_work *w, bool with_uncertain, struct buf *out)
 {
 	CLEANUP(coll_builder_release) struct coll_builder builder = coll_builder_of(w->parts->type);
 	struct coll_item last = {0}; /* only the last entry of a stream may be a removed one (stream.h) */
 	for (size_t i = 0; i < w->found.count; i++) {
-		const struct stretch *s = &w->found.at[i];
+		const struct salvage_stretch *s = &w->found.at[i];
 		struct reader in = coll_run_reader(&s->piece);
 		for (uint32_t n = 0; n < s->piece.count && (with_uncertain || !s->uncertain); n++) {
 			const struct coll_item item = coll_read_item(&in, builder.type);
@@ -347,11 +348,12 @@ static uint32_t build(const struct work *w, bool with_uncertain, struct buf *out
 	return builder.type == VALUE_STREAM ? stream_mend(out) : count;
 }
 
-static void collect(struct work *w)
+static void collect(struct salvage_work *w)
 {
 	struct stretches certain[TREES_MAX] = {0};
 	for (uint32_t tree = 0; tree < TREES_MAX; tree++) {
-		expand(w, &(struct page){.node = w->top.nodes[tree], .height = COLL_HEIGHT_MAX}, &certain[tree]);
+		expand(w, &(struct salvage_page){.node = w->top.nodes[tree], .height = COLL_HEIGHT_MAX},
+		       &certain[tree]);
 		note_gaps(w, tree, &certain[tree]);
 	}
 	if (w->has_strays)
@@ -366,10 +368,10 @@ static void collect(struct work *w)
 		qsort(w->found.at, w->found.count, sizeof *w->found.at, by_trust);
 }
 
-static void work_release(struct work *w)
+static void work_release(struct salvage_work *w)
 {
 	for (struct hmap_node *node = hmap_first(&w->pages), *next; node; node = next) {
-		struct page *page = container_of(node, struct page, by_number);
+		struct salvage_page *page = container_of(node, struct salvage_page, by_number);
 		next = hmap_next(&w->pages, node);
 		coll_node_release(&page->node);
 		free(page);
@@ -386,7 +388,7 @@ static void work_release(struct work *w)
 bool coll_salvage(struct coll_parts *parts, struct coll_salvage *ret)
 {
 	KV_ASSERT(parts->number == 0 && parts->salvaged.size == 0);
-	CLEANUP(work_release) struct work w = {.parts = parts, .bytes = ARENA_INIT(SIZE_MAX)};
+	CLEANUP(work_release) struct salvage_work w = {.parts = parts, .bytes = ARENA_INIT(SIZE_MAX)};
 	bool sound = coll_top_decode(parts->type, parts->root, &w.top) &&
 		     has_sound_items(parts->type, &w.top.nodes[TREE_ITEMS]) &&
 		     has_sound_items(parts->type, &w.top.nodes[TREE_INDEX]);

@@ -4,7 +4,7 @@
 #include "base/hash.h"
 
 /** What the command has made of one item, in the call's `table`. A command may name an entry twice. */
-struct change {
+struct stream_call_change {
 	struct hmap_node node;
 	uint32_t key;
 	bool exists;
@@ -173,11 +173,11 @@ struct stream_row stream_row_at(const struct stream *s, uint32_t position)
 
 /* ---- lookups by key ---- */
 
-static struct change *change_of(const struct stream *s, struct slice member)
+static struct stream_call_change *change_of(const struct stream *s, struct slice member)
 {
 	for (struct hmap_node *node = hmap_first_same(&s->call->progress->table, hash64_seeded(member, s->key));
 	     node; node = hmap_next_same(node)) {
-		struct change *c = container_of(node, struct change, node);
+		struct stream_call_change *c = container_of(node, struct stream_call_change, node);
 		if (c->key == s->key && slice_equal(c->item.member, member))
 			return c;
 	}
@@ -186,7 +186,7 @@ static struct change *change_of(const struct stream *s, struct slice member)
 
 static bool find_item(const struct stream *s, struct slice member, struct coll_item *ret)
 {
-	const struct change *c = change_of(s, member);
+	const struct stream_call_change *c = change_of(s, member);
 	if (!c)
 		return coll_tree_find(s->view->trees, place_of(member), &(uint32_t){0}, ret);
 	*ret = c->item;
@@ -224,7 +224,7 @@ bool stream_find_owned(const struct stream *s, struct stream_row *row)
 
 static void change_item(const struct stream *s, struct coll_item item, bool exists)
 {
-	struct change *c = change_of(s, item.member);
+	struct stream_call_change *c = change_of(s, item.member);
 	if (!c) {
 		c = coll_zeroed(s->call, sizeof *c);
 		c->key = s->key;
@@ -281,7 +281,7 @@ struct coll_item stream_copy_item(const struct stream *s, struct coll_item item,
 void stream_put_trailer(const struct stream *s, bool exists)
 {
 	KV_ASSERT(s->first_row > 0);
-	const struct change *c = change_of(s, s->last_item.member);
+	const struct stream_call_change *c = change_of(s, s->last_item.member);
 	if (!c || c->exists)
 		change_item(s, stream_copy_item(s, c ? c->item : s->last_item, exists), /* exists= */ true);
 }

@@ -268,7 +268,7 @@ uint32_t coll_tree_skip(struct coll_tree *tree, struct coll_span span, bool reve
 	return reverse ? position + 1 - around.from : around.to - position;
 }
 
-struct search {
+struct tree_search {
 	const struct coll_tree *tree;
 	struct coll_place place;
 	/* The result among the items of a node's children, and then among its own. */
@@ -287,7 +287,7 @@ static inline __attribute__((always_inline)) struct coll_place read_place(const 
 
 static bool starts_no_later(const void *search, const struct coll_piece *piece)
 {
-	const struct search *s = search;
+	const struct tree_search *s = search;
 	if (!piece->data)
 		return piece->first < (uint64_t)s->rank + s->found;
 	struct reader in = coll_run_reader(piece);
@@ -296,7 +296,7 @@ static bool starts_no_later(const void *search, const struct coll_piece *piece)
 }
 
 /** PIECE, which may be NULL, is the last of its node that starts no later than the place. */
-static void search_piece(struct search *s, const struct coll_piece *piece, uint32_t start)
+static void search_piece(struct tree_search *s, const struct coll_piece *piece, uint32_t start)
 {
 	uint32_t before = 0;
 	if (piece && piece->data) {
@@ -311,7 +311,7 @@ static void search_piece(struct search *s, const struct coll_piece *piece, uint3
 	s->rank = start + before;
 }
 
-static void search_page(struct search *s, const struct coll_level *level)
+static void search_page(struct tree_search *s, const struct coll_level *level)
 {
 	uint32_t low = 0;
 	for (uint32_t high = level->node.piece_count; low < high;) {
@@ -328,7 +328,7 @@ static void search_page(struct search *s, const struct coll_level *level)
 bool coll_tree_find(struct coll_tree *tree, struct coll_place place, uint32_t *rank, struct coll_item *ret)
 {
 	KV_ASSERT(tree->order != ORDER_NONE);
-	struct search s = {.tree = tree, .place = place};
+	struct tree_search s = {.tree = tree, .place = place};
 	*rank = 0;
 	uint32_t skipped[COLL_HEIGHT_MAX], levels = tree->child.number ? tree->child.height + 1u : 0;
 	const struct coll_child *child = &tree->child;

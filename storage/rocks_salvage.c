@@ -25,7 +25,7 @@ enum {
 
 static const enum store_table wanted[] = {STORE_META, STORE_DATA};
 
-struct salvage {
+struct rocks_salvage {
 	int directory;
 	const char *path; /* absolute */
 	const char *scratch;
@@ -48,8 +48,8 @@ static bool has_failed(rocksdb_iterator_t *iterator)
 }
 
 /** An iterator at the first key from PREFIX on. Always a new one, because an iterator keeps its error. */
-static rocksdb_iterator_t *seek(const struct salvage *s, const struct rocks_view *view, enum store_table table,
-				uint64_t prefix)
+static rocksdb_iterator_t *seek(const struct rocks_salvage *s, const struct rocks_view *view,
+				enum store_table table, uint64_t prefix)
 {
 	char key[4];
 	store_be32(key, (uint32_t)prefix);
@@ -58,7 +58,7 @@ static rocksdb_iterator_t *seek(const struct salvage *s, const struct rocks_view
 	return iterator;
 }
 
-static bool is_readable(const struct salvage *s, const struct rocks_view *view, enum store_table table,
+static bool is_readable(const struct rocks_salvage *s, const struct rocks_view *view, enum store_table table,
 			uint64_t prefix)
 {
 	rocksdb_iterator_t *iterator = seek(s, view, table, prefix);
@@ -68,7 +68,7 @@ static bool is_readable(const struct salvage *s, const struct rocks_view *view, 
 }
 
 /** Finds the first readable key prefix behind BAD by exponential search. PREFIX_END if there is none. */
-static uint64_t skip_damage(const struct salvage *s, const struct rocks_view *view, enum store_table table,
+static uint64_t skip_damage(const struct rocks_salvage *s, const struct rocks_view *view, enum store_table table,
 			    uint64_t bad)
 {
 	uint64_t good = bad + 1;
@@ -87,7 +87,7 @@ static uint64_t skip_damage(const struct salvage *s, const struct rocks_view *vi
 }
 
 /** Hands all readable rows of a table of VIEW to TAKE. Returns the number of key ranges that were skipped. */
-static uint64_t read_table(const struct salvage *s, const struct rocks_view *view, enum store_table table,
+static uint64_t read_table(const struct rocks_salvage *s, const struct rocks_view *view, enum store_table table,
 			   rocks_salvage_fn *take, void *arg)
 {
 	uint64_t skipped = 0;
@@ -112,7 +112,7 @@ static uint64_t read_table(const struct salvage *s, const struct rocks_view *vie
 /** For a row of a file that the MANIFEST names: where the whole store can answer, it knows of later writes and removals. */
 static void take_unless_known(void *arg, enum store_table table, struct store_row row)
 {
-	struct salvage *s = arg;
+	struct rocks_salvage *s = arg;
 	char *message = NULL;
 	size_t size = 0;
 	char *value = rocksdb_get_cf(s->whole.db, s->read, s->whole.tables[table], (const char *)row.key.data,
@@ -134,7 +134,7 @@ static int remove_entry(const char *path, const struct stat *about, int kind, st
 static void remove_tree(const char *path) { (void)nftw(path, remove_entry, 4, FTW_DEPTH | FTW_PHYS); }
 
 /** RocksDB's C API reads no single table file. So its repair makes a store out of a link to that file. */
-static enum kv_status read_file(struct salvage *s, const char *name, bool in_manifest, struct error *err)
+static enum kv_status read_file(struct rocks_salvage *s, const char *name, bool in_manifest, struct error *err)
 {
 	CLEANUP(buf_release) struct buf store = BUF_INIT, target = BUF_INIT, link = BUF_INIT;
 	buf_printf(&store, "%s/single", s->scratch);
@@ -181,7 +181,7 @@ static bool manifest_is_truncated(int directory)
 	       report.intact_size < mark.manifest_size;
 }
 
-static enum kv_status read_table_files(struct salvage *s, const struct rocks_files *files, struct error *err)
+static enum kv_status read_table_files(struct rocks_salvage *s, const struct rocks_files *files, struct error *err)
 {
 	s->losses.manifest = rocks_view_open(&s->whole, s->path, s->scratch, NULL) != KV_OK ||
 			     manifest_is_truncated(s->directory);
@@ -227,7 +227,7 @@ static struct slice take_string(struct reader *in)
 
 static void read_batch(void *arg, struct slice record)
 {
-	struct salvage *s = arg;
+	struct rocks_salvage *s = arg;
 	struct reader in = reader_of(record);
 	(void)reader_take(&in, BATCH_HEADER_SIZE);
 	while (!in.failed && in.rest.size > 0) {
@@ -244,7 +244,7 @@ static void read_batch(void *arg, struct slice record)
 	}
 }
 
-static void read_logs(struct salvage *s, const struct rocks_files *logs)
+static void read_logs(struct rocks_salvage *s, const struct rocks_files *logs)
 {
 	for (size_t i = 0; i < logs->count; i++) {
 		char name[ROCKS_NAME_SIZE];
@@ -255,7 +255,7 @@ static void read_logs(struct salvage *s, const struct rocks_files *logs)
 	}
 }
 
-static enum kv_status read_all(struct salvage *s, const char *path, struct error *err)
+static enum kv_status read_all(struct rocks_salvage *s, const char *path, struct error *err)
 {
 	CLEANUP(rocks_files_release) struct rocks_files files = {0}, logs = {0};
 	CLEANUP(free_ptr) char *absolute = realpath(path, NULL);
@@ -279,7 +279,7 @@ static enum kv_status read_all(struct salvage *s, const char *path, struct error
 enum kv_status rocks_salvage(const char *path, const char *scratch, rocks_salvage_fn *take, void *arg,
 			     struct rocks_losses *ret, struct error *err)
 {
-	struct salvage s = {.scratch = scratch, .take = take, .arg = arg};
+	struct rocks_salvage s = {.scratch = scratch, .take = take, .arg = arg};
 	enum kv_status status =
 		rocks_dir_open(path, /* create_if_missing= */ false, /* lock= */ true, &s.directory, err);
 	if (status != KV_OK)

@@ -4,7 +4,7 @@
 #define CHECK "kept"
 
 /* The writes that may have taken effect, by key and then in order of invocation. */
-struct kept {
+struct check_kept {
 	const struct history *h;
 	const struct history_op **writes;
 	uint32_t *first;      /* per key, and one more: position of its first write */
@@ -12,7 +12,7 @@ struct kept {
 };
 
 /* What one observation says about the key. */
-struct sight {
+struct check_kept_sight {
 	const struct history_op *op;     /* NULL: the observation is a copy in the settled cluster */
 	const struct replica_copy *copy; /* that copy */
 	uint32_t key;
@@ -38,12 +38,12 @@ static int by_key(const void *a, const void *b)
 	return (x->invoke > y->invoke) - (x->invoke < y->invoke);
 }
 
-static void kept_init(struct kept *k, const struct history *h)
+static void kept_init(struct check_kept *k, const struct history *h)
 {
-	*k = (struct kept){.h = h,
-			   .writes = xcalloc((size_t)h->count + 1, sizeof(const struct history_op *)),
-			   .first = xcalloc((size_t)h->key_count + 1, sizeof k->first[0]),
-			   .expires_at = xcalloc(h->key_count, sizeof k->expires_at[0])};
+	*k = (struct check_kept){.h = h,
+				 .writes = xcalloc((size_t)h->count + 1, sizeof(const struct history_op *)),
+				 .first = xcalloc((size_t)h->key_count + 1, sizeof k->first[0]),
+				 .expires_at = xcalloc(h->key_count, sizeof k->expires_at[0])};
 	uint32_t count = 0;
 	for (uint32_t key = 0; key < h->key_count; key++)
 		k->expires_at[key] = HISTORY_NEVER;
@@ -62,7 +62,7 @@ static void kept_init(struct kept *k, const struct history *h)
 	qsort(k->writes, count, sizeof(const struct history_op *), by_key);
 }
 
-static void kept_release(struct kept *k)
+static void kept_release(struct check_kept *k)
 {
 	free(k->writes);
 	free(k->first);
@@ -70,7 +70,7 @@ static void kept_release(struct kept *k)
 }
 
 /* The position after the last write of KEY that was invoked before MOMENT. */
-static uint32_t end_before(const struct kept *k, uint32_t key, uint64_t moment)
+static uint32_t end_before(const struct check_kept *k, uint32_t key, uint64_t moment)
 {
 	uint32_t low = k->first[key], high = k->first[key + 1];
 	while (low < high) {
@@ -106,7 +106,7 @@ static bool precedes(const struct history *h, const struct history_op *a, const 
 	return b->invoke_us > a->complete_us && b->invoke_us - a->complete_us > h->clock_bound_us;
 }
 
-static bool must_reflect(const struct sight *s, const struct history_op *write)
+static bool must_reflect(const struct check_kept_sight *s, const struct history_op *write)
 {
 	if (write->outcome != HISTORY_DONE)
 		return false;
@@ -117,7 +117,7 @@ static bool must_reflect(const struct sight *s, const struct history_op *write)
 }
 
 /* The last write that S has to reflect and SOURCE precedes, or NULL. SOURCE NULL: the key before any write. */
-static const struct history_op *find_lost(const struct kept *k, const struct sight *s,
+static const struct history_op *find_lost(const struct check_kept *k, const struct check_kept_sight *s,
 					  const struct history_op *source)
 {
 	for (uint32_t i = end_before(k, s->key, s->op ? s->op->invoke : HISTORY_NEVER); i > k->first[s->key]; i--) {
@@ -132,7 +132,8 @@ static const struct history_op *find_lost(const struct kept *k, const struct sig
 
 /* --- sources --- */
 
-static bool may_leave_absent(const struct kept *k, const struct sight *s, const struct history_op *write)
+static bool may_leave_absent(const struct check_kept *k, const struct check_kept_sight *s,
+			     const struct history_op *write)
 {
 	if (write->kind == HISTORY_DELETE)
 		return true;
@@ -145,7 +146,8 @@ static bool may_leave_absent(const struct kept *k, const struct sight *s, const 
 	return end_us <= s->op->complete_us || end_us - s->op->complete_us <= k->h->clock_bound_us;
 }
 
-static bool may_leave_value(const struct kept *k, const struct sight *s, const struct history_op *write)
+static bool may_leave_value(const struct check_kept *k, const struct check_kept_sight *s,
+			    const struct history_op *write)
 {
 	if (write->kind == HISTORY_DELETE)
 		return false;
@@ -161,7 +163,7 @@ static bool may_leave_value(const struct kept *k, const struct sight *s, const s
 	return write->value == (link ? link->piece : s->content);
 }
 
-static bool report(const struct sight *s, const struct history_op *source, const struct history_op *lost,
+static bool report(const struct check_kept_sight *s, const struct history_op *source, const struct history_op *lost,
 		   struct verdict *v)
 {
 	char who[48], what[96];
@@ -177,7 +179,7 @@ static bool report(const struct sight *s, const struct history_op *source, const
 	return verdict_fail(v, CHECK, s->key, "#%u was acknowledged and is lost: %s %s", lost->index, who, what);
 }
 
-static bool check_sight(const struct kept *k, const struct sight *s, struct verdict *v)
+static bool check_sight(const struct check_kept *k, const struct check_kept_sight *s, struct verdict *v)
 {
 	KV_ASSERT(s->key < k->h->key_count);
 	KV_ASSERT(s->absent || s->present);
@@ -204,14 +206,15 @@ static bool check_sight(const struct kept *k, const struct sight *s, struct verd
 
 /* --- observations --- */
 
-static struct sight sight_of_content(const struct history_op *op, uint32_t key, uint64_t content)
+static struct check_kept_sight sight_of_content(const struct history_op *op, uint32_t key, uint64_t content)
 {
 	bool absent = content == CONTENT_NONE;
-	return (struct sight){.op = op, .key = key, .absent = absent, .present = !absent, .content = content};
+	return (struct check_kept_sight){
+		.op = op, .key = key, .absent = absent, .present = !absent, .content = content};
 }
 
 /* Judges S and, if its content was left by an append, the value that this append extended. */
-static bool check_content(const struct kept *k, const struct sight *s, struct verdict *v)
+static bool check_content(const struct check_kept *k, const struct check_kept_sight *s, struct verdict *v)
 {
 	if (!check_sight(k, s, v))
 		return false;
@@ -226,14 +229,14 @@ static bool check_content(const struct kept *k, const struct sight *s, struct ve
 		const struct history_op *write = k->writes[i - 1];
 		if (write->value != piece)
 			continue;
-		struct sight base = sight_of_content(write, s->key, link ? link->base : CONTENT_NONE);
+		struct check_kept_sight base = sight_of_content(write, s->key, link ? link->base : CONTENT_NONE);
 		return write->kind != HISTORY_APPEND || check_sight(k, &base, v);
 	}
 	return true;
 }
 
 /* What a strong write that was carried out must have found. False if it does not depend on the key. */
-static bool sight_of_write(const struct history_op *op, struct sight *ret)
+static bool sight_of_write(const struct history_op *op, struct check_kept_sight *ret)
 {
 	const struct history_condition *when = &op->when;
 	if (op->has_found) {
@@ -243,7 +246,7 @@ static bool sight_of_write(const struct history_op *op, struct sight *ret)
 	} else if (when->has_version && stamp_is_none(when->version)) {
 		*ret = sight_of_content(op, op->key, CONTENT_NONE);
 	} else if (when->has_version || when->present) {
-		*ret = (struct sight){.op = op, .key = op->key, .present = true};
+		*ret = (struct check_kept_sight){.op = op, .key = op->key, .present = true};
 		ret->version = when->has_version ? when->version : ret->version;
 	} else if (op->kind == HISTORY_ADD && op->has_result) {
 		int64_t before;
@@ -258,7 +261,7 @@ static bool sight_of_write(const struct history_op *op, struct sight *ret)
 }
 
 /* False if OP says nothing about what the key held. */
-static bool sight_of(const struct history_op *op, struct sight *ret)
+static bool sight_of(const struct history_op *op, struct check_kept_sight *ret)
 {
 	if (!history_is_strong(op) || op->kind == HISTORY_ASK)
 		return false;
@@ -273,17 +276,17 @@ static bool sight_of(const struct history_op *op, struct sight *ret)
 	if (op->has_found)
 		*ret = sight_of_content(op, op->key, op->found);
 	else
-		*ret = (struct sight){.op = op, .key = op->key, .present = true, .version = op->version};
+		*ret = (struct check_kept_sight){.op = op, .key = op->key, .present = true, .version = op->version};
 	return op->has_found || !stamp_is_none(op->version);
 }
 
 bool check_kept(const struct history *h, struct verdict *v)
 {
-	struct kept k;
+	struct check_kept k;
 	kept_init(&k, h);
 	bool holds = true;
 	for (uint32_t i = 0; holds && i < h->count; i++) {
-		struct sight s;
+		struct check_kept_sight s;
 		holds = !sight_of(&h->ops[i], &s) || check_content(&k, &s, v);
 	}
 	kept_release(&k);
@@ -292,11 +295,11 @@ bool check_kept(const struct history *h, struct verdict *v)
 
 bool check_kept_replicas(const struct history *h, const struct replicas *r, struct verdict *v)
 {
-	struct kept k;
+	struct check_kept k;
 	kept_init(&k, h);
 	bool holds = true;
 	for (uint32_t i = 0; holds && i < r->count; i++) {
-		struct sight s = sight_of_content(NULL, r->copies[i].key, r->copies[i].value);
+		struct check_kept_sight s = sight_of_content(NULL, r->copies[i].key, r->copies[i].value);
 		s.copy = &r->copies[i];
 		holds = check_content(&k, &s, v);
 	}

@@ -11,7 +11,7 @@
 enum fate { FATE_UNKNOWN, FATE_COMMITTED, FATE_ABORTED };
 
 /* A read or a write at its place in the order of a key's states. */
-struct access {
+struct check_serial_access {
 	struct stamp rank;
 	const struct serial_step *step;
 };
@@ -22,7 +22,7 @@ struct checker {
 	enum fate *fates;  /* by transaction */
 	uint64_t *done_by; /* by transaction: the order number by which it had taken effect, or HISTORY_NEVER */
 	bool *listed;      /* by step: its element is in the longest read of its list */
-	struct access *accesses; /* room for those of one key */
+	struct check_serial_access *accesses; /* room for those of one key */
 	struct precedence graph;
 	struct verdict *v;
 };
@@ -121,7 +121,7 @@ static bool settle_writers(struct checker *c, const struct serial_step *read)
 
 static int by_rank(const void *a, const void *b)
 {
-	const struct access *x = a, *y = b;
+	const struct check_serial_access *x = a, *y = b;
 	int order = stamp_compare(x->rank, y->rank);
 	if (order == 0)
 		order = (int)serial_step_writes(y->step) - (int)serial_step_writes(x->step);
@@ -129,11 +129,11 @@ static int by_rank(const void *a, const void *b)
 }
 
 /* The accesses FROM to TO (exclusive) are of one state, which WRITER made, or somebody unknown. */
-struct state {
+struct check_serial_state {
 	uint32_t from, to, writer;
 };
 
-static void precede(struct checker *c, const struct state *s, uint32_t later, uint32_t key)
+static void precede(struct checker *c, const struct check_serial_state *s, uint32_t later, uint32_t key)
 {
 	precedence_add(&c->graph, s->writer, later, PRECEDENCE_WW, key);
 	for (uint32_t i = s->from; i < s->to; i++)
@@ -142,13 +142,13 @@ static void precede(struct checker *c, const struct state *s, uint32_t later, ui
 }
 
 /* Sorts COUNT accesses by rank, and adds the edges of that order. Returns the last state. */
-static struct state add_order(struct checker *c, uint32_t count, uint32_t key)
+static struct check_serial_state add_order(struct checker *c, uint32_t count, uint32_t key)
 {
-	struct state last = {.writer = precedence_add_nodes(&c->graph, 1)};
+	struct check_serial_state last = {.writer = precedence_add_nodes(&c->graph, 1)};
 	qsort(c->accesses, count, sizeof(c->accesses[0]), by_rank);
 	while (last.to < count) {
-		const struct access *first = &c->accesses[last.to];
-		struct state s = {.from = last.to, .to = last.to};
+		const struct check_serial_access *first = &c->accesses[last.to];
+		struct check_serial_state s = {.from = last.to, .to = last.to};
 		s.writer = serial_step_writes(first->step) ? first->step->txn : precedence_add_nodes(&c->graph, 1);
 		for (; s.to < count && stamp_equal(c->accesses[s.to].rank, first->rank); s.to++) {
 			const struct serial_step *step = c->accesses[s.to].step;
@@ -170,9 +170,9 @@ static void add_version_order(struct checker *c, const struct key_steps *k)
 		bool committed = c->fates[s->txn] == FATE_COMMITTED;
 		if (serial_step_writes(s) ? committed && !stamp_is_none(s->version)
 					  : s->seen && !txn_of(c, s)->weak && !own_writes_before(c, s))
-			c->accesses[count++] = (struct access){s->version, s};
+			c->accesses[count++] = (struct check_serial_access){s->version, s};
 		else if (s->kind == SERIAL_EXPECT && committed)
-			c->accesses[count++] = (struct access){s->expected, s};
+			c->accesses[count++] = (struct check_serial_access){s->expected, s};
 	}
 	add_order(c, count, k->key);
 }
@@ -206,7 +206,7 @@ static uint32_t list_writes(struct checker *c, const struct serial_step *longest
 			FAIL(c, "T%u saw the appends of T%u to key %u apart or out of order", longest->txn,
 			     write->txn, write->key);
 		c->listed[write - c->h->steps] = true;
-		c->accesses[i] = (struct access){{.hi = i + 1}, write};
+		c->accesses[i] = (struct check_serial_access){{.hi = i + 1}, write};
 	}
 	return count;
 }
@@ -222,9 +222,9 @@ static void check_list(struct checker *c, const struct key_steps *k)
 				     length * sizeof(c->h->elements[0])) != 0)
 			FAIL(c, "T%u and T%u saw incompatible orders in key %u", s->txn, longest->txn, k->key);
 		if (s->seen && !txn_of(c, s)->weak)
-			c->accesses[count++] = (struct access){{.hi = length}, s};
+			c->accesses[count++] = (struct check_serial_access){{.hi = length}, s};
 	}
-	struct state last = add_order(c, count, k->key);
+	struct check_serial_state last = add_order(c, count, k->key);
 	for (uint32_t i = 0; i < k->count; i++) {
 		const struct serial_step *s = k->steps[i];
 		/* A committed element that nobody saw follows everything that was seen. */
@@ -274,7 +274,7 @@ static void check_account(struct checker *c, const struct key_steps *k)
 		if (adds && stamp_is_none(s->version))
 			u.steps[u.count++] = s;
 		else if (adds || (s->seen && !own_writes_before(c, s)))
-			c->accesses[count++] = (struct access){s->version, s};
+			c->accesses[count++] = (struct check_serial_access){s->version, s};
 	}
 	qsort(c->accesses, count, sizeof(c->accesses[0]), by_rank);
 	int64_t placed = 0;

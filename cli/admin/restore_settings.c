@@ -23,21 +23,21 @@ static uint64_t parse(const char *name, const char *text)
 	return good ? value : 0;
 }
 
-struct reading {
+struct restore_settings_reading {
 	uint64_t value, fallback; /* 0: the node has no such cluster-wide setting */
 };
 
 static enum kv_status read_setting(struct kv_client *client, const char *target, const char *name,
-				   unsigned timeout_ms, struct reading *ret, struct kv_error *err)
+				   unsigned timeout_ms, struct restore_settings_reading *ret, struct kv_error *err)
 {
 	struct kv_settings *all;
 	enum kv_status status = kv_settings_get(client, target, timeout_ms, &all, err);
 	if (status != KV_OK)
 		return status;
-	*ret = (struct reading){0};
+	*ret = (struct restore_settings_reading){0};
 	for (const struct kv_setting *s = all->settings; s != all->settings + all->count; s++) {
 		if (strcmp(s->name, name) == 0 && s->scope == KV_SETTING_CLUSTER)
-			*ret = (struct reading){parse(name, s->value), parse(name, s->fallback)};
+			*ret = (struct restore_settings_reading){parse(name, s->value), parse(name, s->fallback)};
 	}
 	kv_settings_free(all);
 	return KV_OK;
@@ -55,7 +55,7 @@ struct awaited {
 static void await_node(void *arg, size_t i)
 {
 	const struct awaited *a = arg;
-	struct reading now;
+	struct restore_settings_reading now;
 	while (a->nodes[i].state != KV_NODE_REMOVED &&
 	       read_setting(a->client, a->nodes[i].client_address, a->name, ASK_MS, &now, NULL) == KV_OK &&
 	       now.value != a->value && clock_mono_us() < a->until_us)
@@ -97,7 +97,7 @@ static int apply_entry(struct ctl *ctl, const json_t *entry)
 {
 	const char *name = restore_entry_text(entry, "name");
 	uint64_t wanted = restore_entry_number(entry, "value");
-	struct reading now;
+	struct restore_settings_reading now;
 	struct kv_error err;
 	if (read_setting(ctl->client, NULL, name, ctl_timeout_ms(ctl), &now, &err) != KV_OK)
 		return ctl_fail(ctl, name, &err);
@@ -119,7 +119,7 @@ int restore_settings_apply(struct restore_settings *s, struct ctl *ctl, const js
 	}
 	if (code != 0 || ctl->args.dry_run)
 		return code;
-	struct reading limit;
+	struct restore_settings_reading limit;
 	struct kv_error err;
 	if (read_setting(ctl->client, NULL, value_size_name, ctl_timeout_ms(ctl), &limit, &err) != KV_OK)
 		return ctl_fail(ctl, value_size_name, &err);
@@ -143,7 +143,7 @@ int restore_settings_update(struct ctl *ctl, const json_t *before, const json_t 
 	for (size_t i = 0; i < json_array_size(before) && code == 0; i++) {
 		const json_t *entry = json_array_get(before, i);
 		const char *name = restore_entry_text(entry, "name");
-		struct reading now;
+		struct restore_settings_reading now;
 		struct kv_error err;
 		if (!restore_entry_is(entry, "setting") ||
 		    restore_settings_value(after, name) == restore_entry_number(entry, "value"))

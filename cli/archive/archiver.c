@@ -150,14 +150,14 @@ static void follow_changes(struct archiver *a)
 
 /* ---- Resuming ---- */
 
-struct resumption {
+struct archiver_resumption {
 	struct mark_list marks;
 	struct archive_mark newest;
 	bool readable, whole; /* the newest mark, and all that it needs */
 };
 
 /** New marks would build on what is missing, and none of them could be restored. So this looks before it continues. */
-static enum kv_status inspect_archive(struct term *t, struct resumption *r, struct error *err)
+static enum kv_status inspect_archive(struct term *t, struct archiver_resumption *r, struct error *err)
 {
 	CLEANUP(segment_list_release) struct segment_list segments = {0};
 	enum kv_status status = owner_check(t->archive, &t->identity, err);
@@ -178,7 +178,7 @@ static enum kv_status inspect_archive(struct term *t, struct resumption *r, stru
 	return KV_OK;
 }
 
-static bool resume(struct term *t, struct resumption *r)
+static bool resume(struct term *t, struct archiver_resumption *r)
 {
 	struct error why;
 	for (unsigned failures = 1; inspect_archive(t, r, &why) != KV_OK; failures++) {
@@ -201,7 +201,7 @@ static bool may_lack_pages(struct term *t, const struct archive_mark *mark)
 	       (kv_cluster_info(t->ctl->client, &cluster, NULL) != KV_OK || cluster.feature_level >= FEATURE_PAGES);
 }
 
-static bool open_changes(struct archiver *a, const struct resumption *r)
+static bool open_changes(struct archiver *a, const struct archiver_resumption *r)
 {
 	struct kv_slice cursor = r->whole && !may_lack_pages(a->term, &r->newest)
 					 ? kv_slice_of(r->newest.cursor, r->newest.cursor_size)
@@ -226,7 +226,7 @@ static bool store_identity(struct term *t)
 void archiver_run(struct term *t)
 {
 	struct archiver a = {.term = t};
-	struct resumption r = {0};
+	struct archiver_resumption r = {0};
 	struct retention retention;
 	if (resume(t, &r) && open_changes(&a, &r)) {
 		size_t count = r.marks.count;

@@ -10,7 +10,7 @@
 #include "cli/text/timestamp.h"
 #include "schema/stored.h"
 
-struct source {
+struct archive_restore_source {
 	struct ctl *ctl;
 	struct archive archive;
 	struct mark_id id;
@@ -22,7 +22,7 @@ struct source {
 	bool has_rows; /* some were read */
 };
 
-static int choose_mark(struct source *s, const struct mark_list *marks, uint64_t at_ms)
+static int choose_mark(struct archive_restore_source *s, const struct mark_list *marks, uint64_t at_ms)
 {
 	CLEANUP(buf_release) struct buf early = BUF_INIT;
 	struct ctl *ctl = s->ctl;
@@ -61,7 +61,7 @@ static int choose_mark(struct source *s, const struct mark_list *marks, uint64_t
 static int open_mark(void *arg, json_t *entries)
 {
 	CLEANUP(json_release) json_t *dropped = json_array();
-	struct source *s = arg;
+	struct archive_restore_source *s = arg;
 	struct archive_mark mark;
 	struct error why;
 	if (archive_read_mark(&s->archive, s->id, &mark, &why) != KV_OK ||
@@ -79,7 +79,7 @@ static int open_mark(void *arg, json_t *entries)
 	return 0;
 }
 
-static enum kv_status next_row(struct source *s, struct row *row, struct error *why)
+static enum kv_status next_row(struct archive_restore_source *s, struct row *row, struct error *why)
 {
 	while (s->replay) {
 		enum kv_status status = replay_next(s->replay, row, why);
@@ -95,13 +95,13 @@ static enum kv_status next_row(struct source *s, struct row *row, struct error *
 
 static enum kv_status put_aside(void *arg, const struct row *row, struct error *why)
 {
-	struct source *s = arg;
+	struct archive_restore_source *s = arg;
 	return large_rows_add(s->large, row, why);
 }
 
 static enum kv_status read_row(void *arg, struct row *row, struct error *why)
 {
-	struct source *s = arg;
+	struct archive_restore_source *s = arg;
 	s->status = next_row(s, row, why);
 	s->has_rows |= s->status == KV_OK;
 	if (s->status != KV_OK && s->status != KV_NOT_FOUND)
@@ -111,14 +111,14 @@ static enum kv_status read_row(void *arg, struct row *row, struct error *why)
 
 static void measure(void *arg, uint64_t *ret_part, uint64_t *ret_whole)
 {
-	const struct source *s = arg;
+	const struct archive_restore_source *s = arg;
 	*ret_part = s->replay ? replay_rows_done(s->replay) : s->segments.rows;
 	*ret_whole = s->segments.rows;
 }
 
 static int close_mark(void *arg, bool at_end)
 {
-	struct source *s = arg;
+	struct archive_restore_source *s = arg;
 	replay_free(s->replay);
 	large_rows_free(s->large);
 	if (s->status != KV_CORRUPT)
@@ -128,7 +128,7 @@ static int close_mark(void *arg, bool at_end)
 	return status_exit_code(KV_CHECK_FAILED);
 }
 
-static int restore_mark(struct source *s)
+static int restore_mark(struct archive_restore_source *s)
 {
 	CLEANUP(json_release) json_t *summary = s->summary = json_object();
 	CLEANUP(buf_release) struct buf state = BUF_INIT;
@@ -156,7 +156,7 @@ static int restore_mark(struct source *s)
 int cmd_archive_restore(struct ctl *ctl)
 {
 	CLEANUP(mark_list_release) struct mark_list marks = {0};
-	struct source s = {.ctl = ctl};
+	struct archive_restore_source s = {.ctl = ctl};
 	uint64_t at_ms = TIMESTAMP_MS_MAX;
 	if (ctl->args.follow)
 		return cmd_archive_follow(ctl);

@@ -16,7 +16,7 @@
 
 enum { LOCK_POLL_MS = 500, ASK_MS = 3000, HOST_ROOM = 64 };
 
-struct run {
+struct archive_run {
 	struct ctl *ctl;
 	struct archive archive;
 	struct archive_identity identity; /* as last read */
@@ -26,7 +26,7 @@ struct run {
 
 /* ---- Plain text ---- */
 
-struct inquiry {
+struct run_inquiry {
 	struct kv_client *client;
 	const struct kv_node *nodes;
 	_Atomic bool answered, encrypted, denied;
@@ -34,7 +34,7 @@ struct inquiry {
 
 static void ask_node(void *arg, size_t i)
 {
-	struct inquiry *q = arg;
+	struct run_inquiry *q = arg;
 	struct kv_settings *all;
 	if (q->nodes[i].state == KV_NODE_REMOVED)
 		return;
@@ -60,7 +60,7 @@ static int check_plain_text(struct ctl *ctl)
 		return 0;
 	if (kv_nodes(ctl->client, &nodes, &count, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
-	struct inquiry q = {.client = ctl->client, .nodes = nodes};
+	struct run_inquiry q = {.client = ctl->client, .nodes = nodes};
 	each_node(count, ask_node, &q);
 	kv_nodes_free(nodes);
 	if (q.answered && !q.encrypted)
@@ -78,7 +78,7 @@ static int check_plain_text(struct ctl *ctl)
 /* ---- The lock ---- */
 
 /** deploy waits for these words. The holder of the lock may be writing to another URL, so the archive is the witness. */
-static void confirm_holder(struct run *r, const struct kv_archive_info *info)
+static void confirm_holder(struct archive_run *r, const struct kv_archive_info *info)
 {
 	CLEANUP(mark_list_release) struct mark_list marks = {0};
 	if (r->confirmed || r->ctl->args.once ||
@@ -89,7 +89,7 @@ static void confirm_holder(struct run *r, const struct kv_archive_info *info)
 	ctl_say(r->ctl, "a mark is stored by %s", info->archiver);
 }
 
-static enum kv_status try_lock(const struct run *r, uint64_t *ret_token, struct kv_error *err)
+static enum kv_status try_lock(const struct archive_run *r, uint64_t *ret_token, struct kv_error *err)
 {
 	const struct archive_identity wanted = retention_with_flags(r->identity, &r->ctl->args);
 	struct kv_archive_options options = KV_ARCHIVE_OPTIONS_INIT;
@@ -104,7 +104,7 @@ static enum kv_status try_lock(const struct run *r, uint64_t *ret_token, struct 
 }
 
 /** An archiver that cannot use the storage must leave the lock to one that can. */
-static int await_storage(struct run *r)
+static int await_storage(struct archive_run *r)
 {
 	struct error why;
 	for (unsigned failures = 1; owner_take(&r->archive, &r->identity, &why) != KV_OK; failures++) {
@@ -119,7 +119,7 @@ static int await_storage(struct run *r)
 }
 
 /** Waits as a spare while another archiver holds the lock, and for a cluster that is unavailable. */
-static int take_lock(struct run *r, uint64_t *ret_token)
+static int take_lock(struct archive_run *r, uint64_t *ret_token)
 {
 	struct ctl *ctl = r->ctl;
 	usec_t until_us = ctl->args.once ? clock_mono_us() + 2 * USEC_PER_MSEC * KV_ARCHIVE_LEASE_MS : USEC_NEVER;
@@ -148,7 +148,7 @@ static int take_lock(struct run *r, uint64_t *ret_token)
 }
 
 /** Returns -1 if another term should follow: the lock was lost, or the archive needs a new base. */
-static int serve_term(struct run *r)
+static int serve_term(struct archive_run *r)
 {
 	struct ctl *ctl = r->ctl;
 	struct term term = {
@@ -175,7 +175,7 @@ static int serve_term(struct run *r)
 /* ---- Commands ---- */
 
 /** Finds the mistakes in the set-up. Nobody may be reading the log of a service, so the cluster learns of them too. */
-static int prepare(struct run *r)
+static int prepare(struct archive_run *r)
 {
 	struct ctl *ctl = r->ctl;
 	struct kv_cluster_info cluster;
@@ -206,8 +206,8 @@ static int prepare(struct run *r)
 int cmd_archive_run(struct ctl *ctl)
 {
 	const struct args *args = &ctl->args;
-	struct run r = {.ctl = ctl,
-			.interval_ms = args->interval_ms ? args->interval_ms : ARCHIVE_INTERVAL_MS_DEFAULT};
+	struct archive_run r = {.ctl = ctl,
+				.interval_ms = args->interval_ms ? args->interval_ms : ARCHIVE_INTERVAL_MS_DEFAULT};
 	if (r.interval_ms < ARCHIVE_INTERVAL_MS_MIN || r.interval_ms > ARCHIVE_INTERVAL_MS_MAX)
 		return ctl_usage(ctl, "--interval must be from 100ms to 1d");
 	if (args->strict && !args->once)

@@ -10,7 +10,7 @@
 
 enum { PROBLEMS_SHOWN = 20 };
 
-struct check {
+struct verify_check {
 	struct ctl *ctl;
 	struct archive archive;
 	struct progress progress;
@@ -26,7 +26,7 @@ struct check {
 	struct error failure; /* that ends the check */
 };
 
-static void add_problem(struct check *c, const char *message)
+static void add_problem(struct verify_check *c, const char *message)
 {
 	progress_clear(&c->progress);
 	if (json_array_size(c->problems) < PROBLEMS_SHOWN)
@@ -35,7 +35,7 @@ static void add_problem(struct check *c, const char *message)
 }
 
 /** Learns how far retention has come. A newest mark that cannot be read is reported when its turn comes. */
-static void read_first(struct check *c)
+static void read_first(struct verify_check *c)
 {
 	CLEANUP(mark_list_release) struct mark_list marks = {0};
 	struct archive_mark newest;
@@ -44,13 +44,13 @@ static void read_first(struct check *c)
 		c->first = MAX(c->first, newest.first);
 }
 
-static bool goes_on(const struct check *c)
+static bool goes_on(const struct verify_check *c)
 {
 	return c->failure.status == KV_OK && !interrupt_pending() && c->mark >= c->first;
 }
 
 /** True for KV_OK. An object that vanishes because its mark has expired meanwhile is no problem. */
-static bool judge(struct check *c, enum kv_status status, const struct error *why)
+static bool judge(struct verify_check *c, enum kv_status status, const struct error *why)
 {
 	if (status == KV_NOT_FOUND)
 		read_first(c);
@@ -76,7 +76,7 @@ static struct verdict_key key_of(const struct object_ref *ref)
 	return key;
 }
 
-static void count_object(struct check *c, const struct object_ref *ref)
+static void count_object(struct verify_check *c, const struct object_ref *ref)
 {
 	c->objects++;
 	c->rows += ref->rows;
@@ -84,7 +84,7 @@ static void count_object(struct check *c, const struct object_ref *ref)
 	progress_update(&c->progress, c->objects, c->done, c->total);
 }
 
-static bool check_object(struct check *c, const struct object_ref *ref, bool is_catalog)
+static bool check_object(struct verify_check *c, const struct object_ref *ref, bool is_catalog)
 {
 	CLEANUP(json_release) json_t *entries = json_array();
 	struct verdict_key key = key_of(ref);
@@ -103,7 +103,7 @@ static bool check_object(struct check *c, const struct object_ref *ref, bool is_
 }
 
 /** Follows the lists until one that is known. A list is whole if nothing from it on is damaged. */
-static bool check_chain(struct check *c, struct chain chain)
+static bool check_chain(struct verify_check *c, struct chain chain)
 {
 	CLEANUP(json_release) json_t *lists = json_array();
 	size_t damaged = 0; /* how many of the lists are */
@@ -135,7 +135,7 @@ static bool check_chain(struct check *c, struct chain chain)
 	return whole;
 }
 
-static bool check_collections(struct check *c, const struct archive_mark *mark)
+static bool check_collections(struct verify_check *c, const struct archive_mark *mark)
 {
 	CLEANUP(json_release) json_t *problems = json_array();
 	struct error why;
@@ -148,7 +148,7 @@ static bool check_collections(struct check *c, const struct archive_mark *mark)
 	return judge(c, status, &why) && whole;
 }
 
-static void check_mark(struct check *c, struct mark_id id)
+static void check_mark(struct verify_check *c, struct mark_id id)
 {
 	struct archive_mark mark;
 	struct error why;
@@ -166,7 +166,7 @@ static void check_mark(struct check *c, struct mark_id id)
 	progress_update(&c->progress, c->objects, ++c->done, c->total);
 }
 
-static void check_numbers(struct check *c, const struct mark_list *marks)
+static void check_numbers(struct verify_check *c, const struct mark_list *marks)
 {
 	uint64_t expected = c->first != 0 ? c->first : marks->ids[0].number;
 	for (const struct mark_id *id = marks->ids; id != marks->ids + marks->count; id++) {
@@ -183,7 +183,7 @@ static void check_numbers(struct check *c, const struct mark_list *marks)
 }
 
 /** Readers do without this object, so they would not show that it is damaged. */
-static void check_identity(struct check *c)
+static void check_identity(struct verify_check *c)
 {
 	struct error why;
 	struct archive_identity identity;
@@ -191,7 +191,7 @@ static void check_identity(struct check *c)
 	judge(c, archive_read_identity(&c->archive, &identity, &why), &why);
 }
 
-static int report(struct check *c)
+static int report(struct verify_check *c)
 {
 	static const struct output_column columns[] = {
 		{"MARKS", "marks", COLUMN_RIGHT},     {"RESTORABLE", "restorable", COLUMN_RIGHT},
@@ -217,7 +217,7 @@ static int report(struct check *c)
 int cmd_archive_verify(struct ctl *ctl)
 {
 	CLEANUP(mark_list_release) struct mark_list marks = {0};
-	struct check c = {.ctl = ctl, .verdicts = json_object(), .problems = json_array()};
+	struct verify_check c = {.ctl = ctl, .verdicts = json_object(), .problems = json_array()};
 	int code = archive_ctl_open(&c.archive, ctl, ctl->operands[0], &marks);
 	if (code == 0) {
 		c.total = marks.count;

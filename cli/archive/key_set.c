@@ -3,7 +3,7 @@
 
 #include "base/hash.h"
 
-struct member {
+struct key_set_member {
 	struct hmap_node node;
 	uint32_t bucket, size;
 	uint8_t key[];
@@ -17,7 +17,7 @@ uint64_t key_set_hash(uint64_t seed, uint32_t bucket, struct slice key)
 bool key_set_has(const struct key_set *set, uint64_t hash, uint32_t bucket, struct slice key)
 {
 	for (struct hmap_node *node = hmap_first_same(&set->map, hash); node; node = hmap_next_same(node)) {
-		const struct member *m = container_of(node, struct member, node);
+		const struct key_set_member *m = container_of(node, struct key_set_member, node);
 		if (m->bucket == bucket && slice_equal(slice_of(m->key, m->size), key))
 			return true;
 	}
@@ -30,7 +30,7 @@ bool key_set_add(struct key_set *set, uint64_t hash, uint32_t bucket, struct sli
 	if (key_set_has(set, hash, bucket, key))
 		return false;
 	set->arena.limit = SIZE_MAX / 2;
-	struct member *m = arena_alloc(&set->arena, sizeof *m + key.size);
+	struct key_set_member *m = arena_alloc(&set->arena, sizeof *m + key.size);
 	KV_ASSERT(m);
 	m->bucket = bucket;
 	m->size = (uint32_t)key.size;

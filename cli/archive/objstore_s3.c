@@ -146,7 +146,7 @@ static enum kv_status s3_remove(struct objstore *s, const char *name, struct err
 
 /* ---- Listing ---- */
 
-struct page {
+struct objstore_s3_page {
 	const char *prefix;
 	const struct objstore_range *range;
 	struct objstore_listing *out;
@@ -155,7 +155,7 @@ struct page {
 
 static void on_object(void *arg, const char *key, uint64_t size)
 {
-	struct page *page = arg;
+	struct objstore_s3_page *page = arg;
 	if (strncmp(key, page->prefix, strlen(page->prefix)) != 0)
 		return;
 	const char *name = key + strlen(page->prefix);
@@ -190,7 +190,7 @@ static enum kv_status s3_list(struct objstore *store, const struct objstore_rang
 {
 	CLEANUP(buf_release) struct buf url = BUF_INIT, reply = BUF_INIT, token = BUF_INIT;
 	struct s3_store *s = s3_of(store);
-	struct page page = {.prefix = s->prefix, .range = range, .out = out};
+	struct objstore_s3_page page = {.prefix = s->prefix, .range = range, .out = out};
 	for (;;) {
 		CLEANUP(s3_xml_release) struct s3_xml document = {.on_object = on_object, .arg = &page};
 		const struct s3_http_request request = {.method = "GET",

@@ -10,13 +10,13 @@
 enum { HASH_BITS = 64 };
 
 /** One reading of all segments, for the keys whose hashes are in a range. */
-struct pass {
+struct replay_pass {
 	uint64_t low, high; /* both included */
 	uint64_t returned;  /* an abandoned pass has dealt with this many rows */
 };
 
 /** A segment that a thread is fetching. */
-struct slot {
+struct replay_slot {
 	const struct archive *archive;
 	const struct object_ref *ref; /* NULL: the slot is free */
 	pthread_t thread;
@@ -35,22 +35,22 @@ struct replay {
 	replay_sweep_fn *sweep; /* NULL: none */
 	void *sweep_arg;
 
-	struct pass pass;
-	struct pass waiting[HASH_BITS];
+	struct replay_pass pass;
+	struct replay_pass waiting[HASH_BITS];
 	size_t waiting_count;
 	struct key_set seen;
 	uint64_t position;      /* rows read in this pass */
 	size_t opened, started; /* segments of this pass */
 	struct buf content;     /* of the segment opened last */
 	struct reader reader;
-	struct slot slots[ARCHIVE_READ_AHEAD];
+	struct replay_slot slots[ARCHIVE_READ_AHEAD];
 };
 
 /* ---- Fetching ---- */
 
 static void *fetch_segment(void *arg)
 {
-	struct slot *slot = arg;
+	struct replay_slot *slot = arg;
 	slot->status = archive_read_segment(slot->archive, slot->ref, &slot->content, &slot->error);
 	return NULL;
 }
@@ -58,7 +58,7 @@ static void *fetch_segment(void *arg)
 static void read_ahead(struct replay *r)
 {
 	for (; r->started < MIN(r->segments->count, r->opened + ARCHIVE_READ_AHEAD); r->started++) {
-		struct slot *slot = &r->slots[r->started % ARCHIVE_READ_AHEAD];
+		struct replay_slot *slot = &r->slots[r->started % ARCHIVE_READ_AHEAD];
 		KV_ASSERT(!slot->ref);
 		slot->archive = r->archive;
 		slot->ref = &r->segments->refs[r->started];
@@ -67,7 +67,7 @@ static void read_ahead(struct replay *r)
 	}
 }
 
-static void await_slot(struct slot *slot)
+static void await_slot(struct replay_slot *slot)
 {
 	if (slot->ref)
 		pthread_join(slot->thread, NULL);
@@ -77,7 +77,7 @@ static void await_slot(struct slot *slot)
 static enum kv_status open_segment(struct replay *r, struct error *err)
 {
 	read_ahead(r);
-	struct slot *slot = &r->slots[r->opened++ % ARCHIVE_READ_AHEAD];
+	struct replay_slot *slot = &r->slots[r->opened++ % ARCHIVE_READ_AHEAD];
 	await_slot(slot);
 	if (slot->status != KV_OK)
 		return error_set(err, slot->status == KV_NOT_FOUND ? KV_CORRUPT : slot->status, "%s",
@@ -91,7 +91,7 @@ static enum kv_status open_segment(struct replay *r, struct error *err)
 
 /* ---- Passes ---- */
 
-static void begin_pass(struct replay *r, struct pass pass)
+static void begin_pass(struct replay *r, struct replay_pass pass)
 {
 	for (size_t i = 0; i < ARCHIVE_READ_AHEAD; i++)
 		await_slot(&r->slots[i]);
@@ -106,8 +106,8 @@ static void split_pass(struct replay *r)
 	uint64_t middle = r->pass.low + (r->pass.high - r->pass.low) / 2;
 	uint64_t returned = MAX(r->pass.returned, r->position);
 	KV_ASSERT(r->waiting_count < HASH_BITS);
-	r->waiting[r->waiting_count++] = (struct pass){middle + 1, r->pass.high, returned};
-	begin_pass(r, (struct pass){r->pass.low, middle, returned});
+	r->waiting[r->waiting_count++] = (struct replay_pass){middle + 1, r->pass.high, returned};
+	begin_pass(r, (struct replay_pass){r->pass.low, middle, returned});
 }
 
 /** KV_NOT_FOUND: it was the last. */

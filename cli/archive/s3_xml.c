@@ -5,7 +5,7 @@
 #include "cli/archive/s3_xml.h"
 #include "cli/text/text.h"
 
-struct parse {
+struct s3_xml_parse {
 	XML_Parser parser;
 	struct s3_xml *document;
 	unsigned depth;
@@ -16,7 +16,7 @@ struct parse {
 
 static void on_start(void *arg, const char *name, const char **attributes)
 {
-	struct parse *p = arg;
+	struct s3_xml_parse *p = arg;
 	if (p->depth++ == 0)
 		p->document->is_listing = strcmp(name, "ListBucketResult") == 0;
 	buf_clear(&p->text);
@@ -24,11 +24,11 @@ static void on_start(void *arg, const char *name, const char **attributes)
 
 static void on_text(void *arg, const char *text, int size)
 {
-	struct parse *p = arg;
+	struct s3_xml_parse *p = arg;
 	buf_append(&p->text, text, (size_t)size);
 }
 
-static void keep(const struct parse *p, struct buf *out)
+static void keep(const struct s3_xml_parse *p, struct buf *out)
 {
 	buf_clear(out);
 	buf_append_slice(out, buf_slice(&p->text));
@@ -36,7 +36,7 @@ static void keep(const struct parse *p, struct buf *out)
 
 static void on_end(void *arg, const char *name)
 {
-	struct parse *p = arg;
+	struct s3_xml_parse *p = arg;
 	struct s3_xml *d = p->document;
 	if (strcmp(name, "Key") == 0)
 		keep(p, &p->key);
@@ -66,13 +66,13 @@ static void on_end(void *arg, const char *name)
 /** S3 sends none, and without one there are no entities to expand. */
 static void on_doctype(void *arg, const char *name, const char *system, const char *public, int has_subset)
 {
-	struct parse *p = arg;
+	struct s3_xml_parse *p = arg;
 	XML_StopParser(p->parser, XML_FALSE);
 }
 
 bool s3_xml_parse(struct slice text, struct s3_xml *document)
 {
-	struct parse p = {.parser = XML_ParserCreate(NULL), .document = document};
+	struct s3_xml_parse p = {.parser = XML_ParserCreate(NULL), .document = document};
 	KV_ASSERT(p.parser);
 	XML_SetUserData(p.parser, &p);
 	XML_SetElementHandler(p.parser, on_start, on_end);

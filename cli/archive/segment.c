@@ -67,7 +67,7 @@ bool segment_count(struct slice segment, uint64_t *ret_rows)
 	return !r.failed;
 }
 
-struct place {
+struct segment_place {
 	uint32_t at, size; /* size 0: superseded */
 };
 
@@ -78,10 +78,10 @@ uint64_t segment_compact(struct buf *segment)
 	uint64_t count, seed = rng_entropy();
 	bool well_formed = segment_count(buf_slice(segment), &count);
 	KV_ASSERT(well_formed && segment->size <= UINT32_MAX);
-	CLEANUP(free_ptr) struct place *places = xcalloc(count + 1, sizeof *places);
+	CLEANUP(free_ptr) struct segment_place *places = xcalloc(count + 1, sizeof *places);
 	struct reader r = reader_of(buf_slice(segment));
 	for (size_t i = 0, at = 0; segment_next(&r, &row); at += places[i++].size)
-		places[i] = (struct place){(uint32_t)at, (uint32_t)(segment->size - r.rest.size - at)};
+		places[i] = (struct segment_place){(uint32_t)at, (uint32_t)(segment->size - r.rest.size - at)};
 	for (size_t i = count; i-- > 0;) {
 		r = reader_of(slice_of(segment->data + places[i].at, places[i].size));
 		if (segment_next(&r, &row) &&

@@ -199,7 +199,7 @@ static int apply_catalog(struct standby *s, const struct object_ref *catalog)
 
 /* ---- The keys ---- */
 
-struct sweep {
+struct standby_sweep {
 	struct standby *standby;
 	struct row_writer *writer;
 	struct tree_log *log;
@@ -218,7 +218,7 @@ static uint32_t source_bucket(const struct restore_buckets *buckets, uint32_t nu
 
 static enum kv_status delete_other_keys(void *arg, const struct replay *replay, struct error *why)
 {
-	const struct sweep *sweep = arg;
+	const struct standby_sweep *sweep = arg;
 	CLEANUP(row_release) struct row row = {.tombstone = true, .has_bucket = true};
 	struct kv_base *base = NULL; /* unlike a scan, it has the pages of collections */
 	const struct kv_change *entry;
@@ -242,7 +242,7 @@ static enum kv_status delete_other_keys(void *arg, const struct replay *replay, 
 	return error_set(why, status, "cannot scan the standby: %.200s", err.message);
 }
 
-struct reading {
+struct standby_reading {
 	struct replay *replay;
 	uint64_t rows;
 	struct tree_log *log;
@@ -250,19 +250,19 @@ struct reading {
 
 static bool log_row(void *arg, const struct row *row)
 {
-	const struct reading *r = arg;
+	const struct standby_reading *r = arg;
 	return tree_log_take(r->log, row);
 }
 
 static enum kv_status read_row(void *arg, struct row *row, struct error *why)
 {
-	const struct reading *r = arg;
+	const struct standby_reading *r = arg;
 	return replay_next(r->replay, row, why);
 }
 
 static void measure(void *arg, uint64_t *ret_part, uint64_t *ret_whole)
 {
-	const struct reading *r = arg;
+	const struct standby_reading *r = arg;
 	*ret_part = replay_rows_done(r->replay);
 	*ret_whole = r->rows;
 }
@@ -275,12 +275,12 @@ static int write_rows(struct standby *s, const struct segment_list *segments, bo
 	struct row_writer *writer = row_writer_new(s->ctl, &options, ROW_WRITER_MIRROR, ROW_WRITER_WINDOW_WIDE);
 	struct replay *replay = replay_new(&s->archive, segments, s->dropped, ARCHIVE_REPLAY_MEMORY);
 	CLEANUP(tree_log_release) struct tree_log log = tree_log_of(s->ctl, /* skips_pages= */ s->empty);
-	struct sweep sweep = {.standby = s, .writer = writer, .log = &log};
+	struct standby_sweep sweep = {.standby = s, .writer = writer, .log = &log};
 	if (sweeps)
 		replay_set_sweep(replay, delete_other_keys, &sweep);
 	s->empty = false;
 	struct error why;
-	struct reading reading = {.replay = replay, .rows = segments->rows, .log = &log};
+	struct standby_reading reading = {.replay = replay, .rows = segments->rows, .log = &log};
 	const struct restore_source source = {.arg = &reading, .read = read_row, .measure = measure};
 	struct restore_rows rows = {.entries = s->mirror.entries,
 				    .buckets = &s->mirror.buckets,

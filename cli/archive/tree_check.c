@@ -11,7 +11,7 @@
 #include "schema/stored.h"
 
 /** A root or a page. Its key follows its children. */
-struct entry {
+struct tree_check_entry {
 	struct hmap_node by_key, by_tree, due;
 	uint32_t bucket, child_count;
 	struct slice key;
@@ -39,18 +39,18 @@ bool tree_check_applies(struct slice segment)
 
 /* ---- Replaying ---- */
 
-static struct entry *find(const struct tree_check *t, uint32_t bucket, struct slice key)
+static struct tree_check_entry *find(const struct tree_check *t, uint32_t bucket, struct slice key)
 {
 	for (struct hmap_node *node = hmap_first_same(&t->keys, hash64_seeded(key, bucket)); node;
 	     node = hmap_next_same(node)) {
-		struct entry *e = container_of(node, struct entry, by_key);
+		struct tree_check_entry *e = container_of(node, struct tree_check_entry, by_key);
 		if (e->bucket == bucket && slice_equal(e->key, key))
 			return e;
 	}
 	return NULL;
 }
 
-static void set_due(struct tree_check *t, struct entry *root, bool is_due)
+static void set_due(struct tree_check *t, struct tree_check_entry *root, bool is_due)
 {
 	if (is_due && !root->is_due)
 		hmap_add(&t->due, &root->due, hash_u64(root->tree));
@@ -62,10 +62,10 @@ static void set_due(struct tree_check *t, struct entry *root, bool is_due)
 static void note_change(struct tree_check *t, uint64_t tree)
 {
 	for (struct hmap_node *node = hmap_first_same(&t->trees, hash_u64(tree)); node; node = hmap_next_same(node))
-		set_due(t, container_of(node, struct entry, by_tree), true);
+		set_due(t, container_of(node, struct tree_check_entry, by_tree), true);
 }
 
-static void drop(struct tree_check *t, struct entry *e)
+static void drop(struct tree_check *t, struct tree_check_entry *e)
 {
 	set_due(t, e, false);
 	if (e->stamp == 0)
@@ -78,7 +78,7 @@ static void drop(struct tree_check *t, struct entry *e)
 static void apply(struct tree_check *t, const struct segment_row *row)
 {
 	CLEANUP(buf_release) struct buf refs = BUF_INIT;
-	struct entry *e = find(t, row->bucket, row->key);
+	struct tree_check_entry *e = find(t, row->bucket, row->key);
 	bool is_reported = e && e->is_reported;
 	if (e)
 		drop(t, e);
@@ -92,13 +92,13 @@ static void apply(struct tree_check *t, const struct segment_row *row)
 	uint32_t count = (uint32_t)(refs.size / sizeof *e->children);
 	buf_append_slice(&refs, row->key);
 	e = xmalloc(sizeof *e + refs.size);
-	*e = (struct entry){.bucket = row->bucket,
-			    .child_count = count,
-			    .key = slice_of(e->children + count, row->key.size),
-			    .tree = root.tree,
-			    .stamp = stamp,
-			    .expires_ms = row->expires_ms,
-			    .is_reported = is_reported};
+	*e = (struct tree_check_entry){.bucket = row->bucket,
+				       .child_count = count,
+				       .key = slice_of(e->children + count, row->key.size),
+				       .tree = root.tree,
+				       .stamp = stamp,
+				       .expires_ms = row->expires_ms,
+				       .is_reported = is_reported};
 	memcpy(e->children, refs.data, refs.size);
 	hmap_add(&t->keys, &e->by_key, hash64_seeded(row->key, row->bucket));
 	if (stamp == 0)
@@ -130,11 +130,12 @@ static enum kv_status move_to(struct tree_check *t, const struct archive *a, con
 /* ---- Judging ---- */
 
 /* NOLINTNEXTLINE(misc-no-recursion): at most COLL_HEIGHT_MAX deep */
-static bool is_whole(const struct tree_check *t, const struct entry *e, uint32_t depth)
+static bool is_whole(const struct tree_check *t, const struct tree_check_entry *e, uint32_t depth)
 {
 	uint8_t key[PAGE_KEY_SIZE];
 	for (const struct coll_ref *ref = e->children; ref != e->children + e->child_count; ref++) {
-		const struct entry *page = find(t, e->bucket, page_key_make(ref->tree, ref->number, key));
+		const struct tree_check_entry *page =
+			find(t, e->bucket, page_key_make(ref->tree, ref->number, key));
 		if (!page || page->stamp != ref->stamp || depth > COLL_HEIGHT_MAX || !is_whole(t, page, depth + 1))
 			return false;
 	}
@@ -142,7 +143,7 @@ static bool is_whole(const struct tree_check *t, const struct entry *e, uint32_t
 }
 
 /** The pages of an expired collection or a dropped bucket may be half deleted. */
-static bool is_alive(const struct entry *root, const struct archive_mark *mark, const json_t *dropped)
+static bool is_alive(const struct tree_check_entry *root, const struct archive_mark *mark, const json_t *dropped)
 {
 	for (size_t i = 0; i < json_array_size(dropped); i++) {
 		if (json_integer_value(json_array_get(dropped, i)) == root->bucket)
@@ -151,7 +152,7 @@ static bool is_alive(const struct entry *root, const struct archive_mark *mark, 
 	return root->expires_ms == 0 || root->expires_ms > mark->id.time_ms;
 }
 
-static json_t *describe(const struct entry *root, const struct archive_mark *mark)
+static json_t *describe(const struct tree_check_entry *root, const struct archive_mark *mark)
 {
 	CLEANUP(buf_release) struct buf text = BUF_INIT;
 	buf_append_str(&text, "the collection \"");
@@ -169,7 +170,7 @@ enum kv_status tree_check_mark(struct tree_check *t, const struct archive *a, co
 	CLEANUP(json_release) json_t *entries = json_array(), *dropped = NULL;
 	enum kv_status status = move_to(t, a, mark, err);
 	for (struct hmap_node *node = hmap_first(&t->due), *next; status == KV_OK && node; node = next) {
-		struct entry *root = container_of(node, struct entry, due);
+		struct tree_check_entry *root = container_of(node, struct tree_check_entry, due);
 		next = hmap_next(&t->due, node);
 		bool is_damaged = !is_whole(t, root, /* depth= */ 0);
 		if (is_damaged && !dropped) {
@@ -190,7 +191,7 @@ void tree_check_release(struct tree_check *t)
 {
 	for (struct hmap_node *node = hmap_first(&t->keys), *next; node; node = next) {
 		next = hmap_next(&t->keys, node);
-		free(container_of(node, struct entry, by_key));
+		free(container_of(node, struct tree_check_entry, by_key));
 	}
 	hmap_release(&t->keys);
 	hmap_release(&t->trees);

@@ -6,7 +6,7 @@
 
 enum { ASK_MS = 3000 }; /* every plan that replaces a dead machine waits so long for it */
 
-struct asking {
+struct disk_forecast_asking {
 	struct ctl *ctl;
 	struct kv_node *nodes;
 	struct kv_moves *moves; /* NULL: not known */
@@ -23,7 +23,7 @@ static uint64_t share(uint64_t bytes, uint64_t part, uint64_t whole)
 
 static void ask(void *arg, size_t i)
 {
-	const struct asking *a = arg;
+	const struct disk_forecast_asking *a = arg;
 	const struct kv_node *node = &a->nodes[i];
 	struct kv_node_status *answer;
 	KV_ASSERT(node->index < ARRAY_SIZE(a->disks->of));
@@ -47,7 +47,7 @@ static void ask(void *arg, size_t i)
 
 void disk_reports_take(struct ctl *ctl, struct disk_reports *ret)
 {
-	struct asking asking = {.ctl = ctl, .disks = ret};
+	struct disk_forecast_asking asking = {.ctl = ctl, .disks = ret};
 	size_t count;
 	memset(ret, 0, sizeof *ret);
 	if (kv_nodes(ctl->client, &asking.nodes, &count, NULL) != KV_OK)

@@ -27,7 +27,7 @@ enum { TRIES_MAX = 5 }; /* for a key that is written meanwhile, and for a page o
 
 static const char keep_pages[] = "deletes.keep_pages";
 
-struct repair {
+struct repair_collections_state {
 	struct ctl *ctl;
 	struct output out;
 	struct bucket_list buckets;
@@ -64,7 +64,7 @@ static enum kv_status store(struct ctl *ctl, struct kv_options options, struct k
 	return err->status;
 }
 
-static void report(struct repair *r, uint32_t bucket, struct kv_slice key, enum value_type type,
+static void report(struct repair_collections_state *r, uint32_t bucket, struct kv_slice key, enum value_type type,
 		   const struct coll_salvage *salvage)
 {
 	const struct kv_bucket *named = bucket_list_find(&r->buckets, r->ctl, bucket);
@@ -82,7 +82,8 @@ static void report(struct repair *r, uint32_t bucket, struct kv_slice key, enum 
 	r->damaged++;
 }
 
-static enum kv_status try_key(struct repair *r, uint32_t bucket, struct kv_slice key, struct error *why)
+static enum kv_status try_key(struct repair_collections_state *r, uint32_t bucket, struct kv_slice key,
+			      struct error *why)
 {
 	CLEANUP(snapshot_release) struct snapshot s = {.thorough = true};
 	struct ctl *ctl = r->ctl;
@@ -111,7 +112,7 @@ static enum kv_status try_key(struct repair *r, uint32_t bucket, struct kv_slice
 	return KV_OK;
 }
 
-static void repair_key(struct repair *r, uint32_t bucket, struct kv_slice key)
+static void repair_key(struct repair_collections_state *r, uint32_t bucket, struct kv_slice key)
 {
 	CLEANUP(buf_release) struct buf name = BUF_INIT;
 	struct error why;
@@ -128,7 +129,7 @@ static void repair_key(struct repair *r, uint32_t bucket, struct kv_slice key)
 
 /* ---- All keys ---- */
 
-static void repair_all(struct repair *r)
+static void repair_all(struct repair_collections_state *r)
 {
 	struct kv_scan_options options = KV_SCAN_OPTIONS_INIT;
 	struct kv_scan *scan = NULL;
@@ -193,7 +194,7 @@ int cmd_repair_collections(struct ctl *ctl)
 	bool keeps_pages = false;
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();
-	struct repair r = {.ctl = ctl, .code = prepare(ctl, &keeps_pages)};
+	struct repair_collections_state r = {.ctl = ctl, .code = prepare(ctl, &keeps_pages)};
 	if (r.code != 0)
 		return r.code;
 	interrupt_defer();

@@ -46,7 +46,7 @@ static json_t *saga_row(const struct ctl *ctl, const struct kv_saga *saga)
 	return row;
 }
 
-struct listing {
+struct saga_listing {
 	const struct ctl *ctl;
 	struct output out;
 	uint64_t left;
@@ -54,14 +54,14 @@ struct listing {
 
 static bool list_one(const struct kv_saga *saga, void *arg)
 {
-	struct listing *listing = arg;
+	struct saga_listing *listing = arg;
 	output_add(&listing->out, saga_row(listing->ctl, saga));
 	return --listing->left > 0;
 }
 
 int cmd_saga_ls(struct ctl *ctl)
 {
-	struct listing listing = {.ctl = ctl, .left = ctl->args.limit ? ctl->args.limit : UINT64_MAX};
+	struct saga_listing listing = {.ctl = ctl, .left = ctl->args.limit ? ctl->args.limit : UINT64_MAX};
 	struct kv_error err;
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();

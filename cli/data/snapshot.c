@@ -185,7 +185,7 @@ enum kv_status snapshot_take(struct snapshot *s, struct kv_client *client, const
 
 /* ---- Salvaging ---- */
 
-struct search {
+struct snapshot_search {
 	struct coll_parts parts;
 	struct copy copy;
 	struct kv_item batch; /* the pages from number `first` on */
@@ -196,7 +196,7 @@ struct search {
 /** The search for strays tries one number after the other, so those are read ahead. */
 static void read_any_page(struct coll_parts *parts, const struct coll_ref *ref, struct buf *out)
 {
-	struct search *s = container_of(parts, struct search, parts);
+	struct snapshot_search *s = container_of(parts, struct snapshot_search, parts);
 	struct coll_item page;
 	page_spool_read(s->copy.spool, ref, out);
 	if (out->size > 0 || s->error.status != KV_OK)
@@ -217,7 +217,7 @@ enum kv_status snapshot_salvage(struct snapshot *s, struct kv_client *client, co
 				struct kv_slice key, struct coll_salvage *ret, struct error *err)
 {
 	KV_ASSERT(s->thorough && options->level == KV_LEVEL_STRONG);
-	struct search search = {s->parts, .copy = copy_of(s, client, options, key)};
+	struct snapshot_search search = {s->parts, .copy = copy_of(s, client, options, key)};
 	search.parts.read = read_any_page;
 	coll_salvage(&search.parts, ret);
 	s->parts = search.parts;

@@ -47,13 +47,13 @@ const char *txn_verb_name(enum txn_verb verb)
 }
 
 /** A value, and its text. */
-struct member {
+struct txn_document_member {
 	json_t *json; /* NULL: not given */
 	struct slice text;
 };
 
 struct object {
-	struct member fields[FIELDS];
+	struct txn_document_member fields[FIELDS];
 	unsigned given;
 };
 
@@ -79,7 +79,8 @@ static enum kv_status fail_field(const char *name, const char *const *names, str
 	return error_set(err, KV_INVALID, "unknown field \"%.40s\"; the fields here are %s", name, buf_cstr(&list));
 }
 
-static enum kv_status read_object(struct member m, unsigned allowed, struct object *ret, struct error *err)
+static enum kv_status read_object(struct txn_document_member m, unsigned allowed, struct object *ret,
+				  struct error *err)
 {
 	const char *names[FIELDS];
 	*ret = (struct object){0};
@@ -97,14 +98,14 @@ static enum kv_status read_object(struct member m, unsigned allowed, struct obje
 			return error_set(err, KV_INVALID, "\"%s\" is given twice", names[field]);
 		if (!json_text_next_member(&m.text, &name, &text))
 			return error_set(err, KV_INVALID, "there are stray bytes between the fields");
-		ret->fields[field] = (struct member){json_object_iter_value(at), text};
+		ret->fields[field] = (struct txn_document_member){json_object_iter_value(at), text};
 		ret->given |= BIT(field);
 	}
 	return KV_OK;
 }
 
 /** A string's contents, or any other value as it was written, without white space. */
-static void append_text(struct buf *out, struct member m)
+static void append_text(struct buf *out, struct txn_document_member m)
 {
 	if (json_is_string(m.json))
 		buf_append(out, json_string_value(m.json), json_string_length(m.json));
@@ -113,7 +114,7 @@ static void append_text(struct buf *out, struct member m)
 }
 
 /** The same as a C string in TEXT; empty if it has a NUL. */
-static const char *word_of(struct member m, struct buf *text)
+static const char *word_of(struct txn_document_member m, struct buf *text)
 {
 	buf_clear(text);
 	append_text(text, m);
@@ -121,7 +122,7 @@ static const char *word_of(struct member m, struct buf *text)
 }
 
 /** As word_of, without the ".0" that programs which count in floating point give to whole numbers. */
-static const char *integer_of(struct member m, struct buf *text)
+static const char *integer_of(struct txn_document_member m, struct buf *text)
 {
 	const char *word = word_of(m, text), *point = strchr(word, '.');
 	if (!point || point[1 + strspn(point + 1, "0")] != '\0' || strlen(point) > strlen(".00"))
@@ -134,7 +135,7 @@ static const char *integer_of(struct member m, struct buf *text)
 static enum kv_status read_bytes(const struct object *o, enum field field, struct buf *out, struct error *err)
 {
 	const char *name = field_names[field];
-	struct member plain = o->fields[field], encoded = o->fields[field + 1];
+	struct txn_document_member plain = o->fields[field], encoded = o->fields[field + 1];
 	if (plain.json && encoded.json)
 		return error_set(err, KV_INVALID, "\"%s\" and \"%s_b64\" exclude each other", name, name);
 	if (!plain.json && !encoded.json)
@@ -149,7 +150,7 @@ static enum kv_status read_bytes(const struct object *o, enum field field, struc
 	return KV_OK;
 }
 
-static enum kv_status read_bucket(struct member m, struct buf *out, struct error *err)
+static enum kv_status read_bucket(struct txn_document_member m, struct buf *out, struct error *err)
 {
 	if (m.json && ((!json_is_string(m.json) && !json_is_number(m.json)) || !*word_of(m, out)))
 		return error_set(err, KV_INVALID, "\"bucket\" is not a bucket's name or number");
@@ -167,7 +168,7 @@ static enum kv_status read_key(const struct object *o, struct txn_entry *e, stru
 	return status == KV_OK ? read_bucket(o->fields[FIELD_BUCKET], &e->bucket, err) : status;
 }
 
-static enum kv_status read_condition(struct member m, struct txn_entry *e, struct error *err)
+static enum kv_status read_condition(struct txn_document_member m, struct txn_entry *e, struct error *err)
 {
 	CLEANUP(buf_release) struct buf word = BUF_INIT;
 	struct object o;
@@ -201,7 +202,8 @@ static enum kv_status read_condition(struct member m, struct txn_entry *e, struc
 static enum kv_status read_numbers(const struct object *o, struct txn_entry *e, struct error *err)
 {
 	CLEANUP(buf_release) struct buf word = BUF_INIT;
-	struct member by = o->fields[FIELD_BY], ttl = o->fields[FIELD_TTL], ttl_ms = o->fields[FIELD_TTL_MS];
+	struct txn_document_member by = o->fields[FIELD_BY], ttl = o->fields[FIELD_TTL],
+				   ttl_ms = o->fields[FIELD_TTL_MS];
 	e->by = 1;
 	if (by.json && !text_int64(integer_of(by, &word), &e->by))
 		return error_set(err, KV_INVALID, "\"by\" is %.40s, which is not a 64-bit integer",
@@ -221,7 +223,7 @@ static enum kv_status read_numbers(const struct object *o, struct txn_entry *e, 
 	return KV_OK;
 }
 
-static enum kv_status read_operation(struct member m, struct txn_entry *e, struct error *err)
+static enum kv_status read_operation(struct txn_document_member m, struct txn_entry *e, struct error *err)
 {
 	CLEANUP(buf_release) struct buf word = BUF_INIT;
 	struct object o;
@@ -259,8 +261,8 @@ static struct slice next_element(struct slice *rest)
 }
 
 /** A single entry may stand without brackets. */
-static enum kv_status read_list(struct txn_document *d, enum field field, struct member list, struct slice bucket,
-				struct error *err)
+static enum kv_status read_list(struct txn_document *d, enum field field, struct txn_document_member list,
+				struct slice bucket, struct error *err)
 {
 	bool is_array = json_is_array(list.json);
 	size_t count = is_array ? json_array_size(list.json) : list.json != NULL;
@@ -269,8 +271,9 @@ static enum kv_status read_list(struct txn_document *d, enum field field, struct
 				 KV_TXN_LARGE_STEPS_MAX);
 	d->entries = xrealloc(d->entries, (d->count + count + 1) * sizeof *d->entries);
 	for (size_t i = 0; i < count; i++) {
-		struct member m =
-			is_array ? (struct member){json_array_get(list.json, i), next_element(&list.text)} : list;
+		struct txn_document_member m = is_array ? (struct txn_document_member){json_array_get(list.json, i),
+										       next_element(&list.text)}
+							: list;
 		struct txn_entry *e = &d->entries[d->count++];
 		struct error why;
 		*e = (struct txn_entry){0};
@@ -317,7 +320,7 @@ enum kv_status txn_document_parse(struct slice text, struct txn_document *docume
 			KV_TXN_LARGE_STEPS_MAX, JSON_VALUES_MAX);
 	if (status != KV_OK)
 		return fail_syntax(&why, err);
-	const struct member whole = {root, json_text_trim(text)};
+	const struct txn_document_member whole = {root, json_text_trim(text)};
 	struct object o = {.fields[FIELD_THEN] = whole};
 	if (!json_is_array(root))
 		status = read_object(whole, BIT(FIELD_IF) | BIT(FIELD_THEN) | BIT(FIELD_BUCKET), &o, err);

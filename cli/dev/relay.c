@@ -108,7 +108,7 @@ static unsigned caller_zone(const char *dir, int fd)
 
 /* ---- a connection ---- */
 
-struct parcel {
+struct relay_parcel {
 	struct ilink link;
 	usec_t due_us;
 	size_t size; /* 0: the end of the stream */
@@ -130,7 +130,7 @@ static void close_both(struct way *way)
 	struct way *ways = MIN(way, way->back);
 	for (way = ways; way < ways + 2; way++) {
 		for (struct ilink *link; (link = ilist_pop_front(&way->parcels));)
-			free(container_of(link, struct parcel, link));
+			free(container_of(link, struct relay_parcel, link));
 		event_free(way->timer);
 		evbuffer_free(way->held);
 		bufferevent_free(way->from);
@@ -143,7 +143,7 @@ static void advance(struct way *way)
 	struct evbuffer *out = bufferevent_get_output(way->back->from);
 	usec_t now_us = clock_mono_us();
 	for (struct ilink *link; (link = ilist_first(&way->parcels));) {
-		struct parcel *parcel = container_of(link, struct parcel, link);
+		struct relay_parcel *parcel = container_of(link, struct relay_parcel, link);
 		if (parcel->due_us > now_us) {
 			usec_t us = parcel->due_us - now_us;
 			event_add(way->timer,
@@ -167,8 +167,8 @@ static void post(struct way *way, size_t size)
 {
 	if (way->closed)
 		return;
-	struct parcel *parcel = xmalloc(sizeof *parcel);
-	*parcel = (struct parcel){.due_us = clock_mono_us() + way->delay_us, .size = size};
+	struct relay_parcel *parcel = xmalloc(sizeof *parcel);
+	*parcel = (struct relay_parcel){.due_us = clock_mono_us() + way->delay_us, .size = size};
 	ilist_push_back(&way->parcels, &parcel->link);
 	way->closed = size == 0;
 	advance(way);

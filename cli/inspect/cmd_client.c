@@ -11,7 +11,7 @@
 
 enum { TABLE_ROWS = 50, EXIT_NOT_FOUND = 3 };
 
-struct answer {
+struct client_answer {
 	bool asked;
 	enum kv_status status;
 	struct kv_error error;
@@ -19,17 +19,17 @@ struct answer {
 	uint64_t killed;
 };
 
-struct inquiry {
+struct client_inquiry {
 	struct ctl *ctl;
 	bool kills;
 	struct kv_connection_filter filter;
 	struct kv_node *nodes;
 	size_t node_count;
-	struct answer *answers; /* one for each node */
+	struct client_answer *answers; /* one for each node */
 	size_t answered;
 };
 
-static void inquiry_release(struct inquiry *q)
+static void inquiry_release(struct client_inquiry *q)
 {
 	for (size_t i = 0; q->answers && i < q->node_count; i++)
 		kv_connections_free(q->answers[i].list);
@@ -78,10 +78,10 @@ static int read_filter(const struct ctl *ctl, struct kv_connection_filter *f)
 
 static void ask(void *arg, size_t i)
 {
-	const struct inquiry *q = arg;
+	const struct client_inquiry *q = arg;
 	const struct ctl *ctl = q->ctl;
 	const struct kv_node *node = &q->nodes[i];
-	struct answer *a = &q->answers[i];
+	struct client_answer *a = &q->answers[i];
 	a->asked = node->state != KV_NODE_REMOVED && (!ctl->args.node || strcmp(node->name, ctl->args.node) == 0);
 	if (a->asked && q->kills)
 		a->status = kv_connections_kill(ctl->client, node->client_address, &q->filter, ctl_timeout_ms(ctl),
@@ -92,7 +92,7 @@ static void ask(void *arg, size_t i)
 }
 
 /** Asks the nodes, reports those that failed, and returns the exit code so far. */
-static int inquire(struct inquiry *q)
+static int inquire(struct client_inquiry *q)
 {
 	struct ctl *ctl = q->ctl;
 	struct kv_error err;
@@ -108,7 +108,7 @@ static int inquire(struct inquiry *q)
 	q->answers = xcalloc(q->node_count, sizeof *q->answers);
 	each_node(q->node_count, ask, q);
 	for (size_t i = 0; i < q->node_count; i++) {
-		const struct answer *a = &q->answers[i];
+		const struct client_answer *a = &q->answers[i];
 		if (a->status == KV_INVALID) /* the same at every node */
 			return ctl_fail(ctl, NULL, &a->error);
 		if (a->status != KV_OK)
@@ -118,14 +118,14 @@ static int inquire(struct inquiry *q)
 	return code;
 }
 
-struct entry {
+struct client_entry {
 	const struct kv_node *node;
 	const struct kv_connection *connection;
 };
 
 static int compare_load(const void *left, const void *right)
 {
-	const struct entry *x = left, *y = right;
+	const struct client_entry *x = left, *y = right;
 	const struct kv_connection *a = x->connection, *b = y->connection;
 	if (a->rate != b->rate)
 		return a->rate > b->rate ? -1 : 1;
@@ -142,7 +142,7 @@ static void set_optional(json_t *row, const char *name, const char *text)
 		json_set_text(row, name, text);
 }
 
-static json_t *entry_row(const struct entry *e)
+static json_t *entry_row(const struct client_entry *e)
 {
 	const struct kv_connection *c = e->connection;
 	CLEANUP(buf_release) struct buf age = BUF_INIT, idle = BUF_INIT;
@@ -179,18 +179,18 @@ int cmd_client_ls(struct ctl *ctl)
 						       {"LAST", "command", 0},
 						       {"AGE", "age", COLUMN_RIGHT},
 						       {"IDLE", "idle", COLUMN_RIGHT}};
-	CLEANUP(inquiry_release) struct inquiry q = {.ctl = ctl};
+	CLEANUP(inquiry_release) struct client_inquiry q = {.ctl = ctl};
 	CLEANUP(buf_release) struct buf list = BUF_INIT;
 	int code = inquire(&q);
 	if (q.answered == 0)
 		return code;
 	for (size_t i = 0; i < q.node_count; i++) {
 		for (size_t k = 0; q.answers[i].list && k < q.answers[i].list->count; k++) {
-			const struct entry e = {&q.nodes[i], q.answers[i].list->connections[k]};
+			const struct client_entry e = {&q.nodes[i], q.answers[i].list->connections[k]};
 			buf_append(&list, &e, sizeof e);
 		}
 	}
-	struct entry *entries = (void *)list.data;
+	struct client_entry *entries = (void *)list.data;
 	size_t count = list.size / sizeof *entries;
 	size_t limit = ctl->args.limit ? ctl->args.limit : ctl->args.output == OUTPUT_TABLE ? TABLE_ROWS : count;
 	if (count > 0)
@@ -209,7 +209,7 @@ int cmd_client_kill(struct ctl *ctl)
 {
 	static const struct output_column columns[] = {{"NODE", "node", COLUMN_RAW},
 						       {"CLOSED", "closed", COLUMN_RIGHT | COLUMN_RAW}};
-	CLEANUP(inquiry_release) struct inquiry q = {.ctl = ctl, .kills = true};
+	CLEANUP(inquiry_release) struct client_inquiry q = {.ctl = ctl, .kills = true};
 	int code = inquire(&q);
 	if (q.answered == 0)
 		return code;

@@ -28,7 +28,7 @@ static const char administrative[] =
 	"acl bgrewriteaof bgsave client|kill client|list config|resetstat config|rewrite debug failover lastsave "
 	"latency memory module monitor psync replconf replicaof role save sentinel shutdown slaveof slowlog sync ";
 
-struct check {
+struct redis_check {
 	struct ctl *ctl;
 	struct redis_source *source;
 	uint64_t size_max;
@@ -38,7 +38,7 @@ struct check {
 	uint64_t keys, bytes, refused_keys;
 };
 
-static void add_finding(struct check *c, const char *kind, const char *what, uint64_t count)
+static void add_finding(struct redis_check *c, const char *kind, const char *what, uint64_t count)
 {
 	if (count == 0)
 		return;
@@ -61,7 +61,7 @@ static bool is_listed(const char *list, const char *name, size_t size)
 }
 
 /** Before any key is read, which would add to the counts. */
-static void check_commands(struct check *c)
+static void check_commands(struct redis_check *c)
 {
 	const char *name;
 	json_t *calls;
@@ -78,7 +78,7 @@ static void check_commands(struct check *c)
 	}
 }
 
-static void check_types(struct check *c, const json_t *databases)
+static void check_types(struct redis_check *c, const json_t *databases)
 {
 	const char *name;
 	json_t *count;
@@ -92,7 +92,7 @@ static void check_types(struct check *c, const json_t *databases)
 /* ---- Sizes ---- */
 
 /** True if the bucket of DATABASE has strong writes, or would get them. */
-static bool takes_large_collections(struct check *c, uint32_t database)
+static bool takes_large_collections(struct redis_check *c, uint32_t database)
 {
 	uint32_t number = 0;
 	struct kv_error err;
@@ -103,7 +103,7 @@ static bool takes_large_collections(struct check *c, uint32_t database)
 }
 
 /** NULL if kvd takes ROW. */
-static const char *flaw_of(const struct check *c, const struct row *row)
+static const char *flaw_of(const struct redis_check *c, const struct row *row)
 {
 	struct coll_item item;
 	if (row->value.size > c->size_max) {
@@ -118,7 +118,7 @@ static const char *flaw_of(const struct check *c, const struct row *row)
 	return redis_bucket_key_flaw(buf_slice(&row->key));
 }
 
-static void refuse_key(struct check *c, uint32_t database, const struct error *why)
+static void refuse_key(struct redis_check *c, uint32_t database, const struct error *why)
 {
 	CLEANUP(buf_release) struct buf what = BUF_INIT;
 	buf_printf(&what, "database %u: %s", database, why->message);
@@ -126,7 +126,7 @@ static void refuse_key(struct check *c, uint32_t database, const struct error *w
 		add_finding(c, "key", buf_cstr(&what), 1);
 }
 
-static enum kv_status check_keys(struct check *c, uint32_t database, struct error *err)
+static enum kv_status check_keys(struct redis_check *c, uint32_t database, struct error *err)
 {
 	CLEANUP(row_release) struct row row = {0};
 	bool takes_large = takes_large_collections(c, database);
@@ -154,7 +154,7 @@ static enum kv_status check_keys(struct check *c, uint32_t database, struct erro
 
 /* ---- The report ---- */
 
-static int report(struct check *c, json_t *databases)
+static int report(struct redis_check *c, json_t *databases)
 {
 	static const struct output_column columns[] = {
 		{"KIND", "kind", 0}, {"COUNT", "count", COLUMN_RIGHT}, {"REFUSED", "what", 0}};
@@ -181,7 +181,7 @@ static int report(struct check *c, json_t *databases)
 
 int redis_check(struct ctl *ctl, struct redis_source *source, json_t *databases)
 {
-	struct check c = {.ctl = ctl, .source = source};
+	struct redis_check c = {.ctl = ctl, .source = source};
 	struct kv_error err;
 	struct error why;
 	if (setting_value_size(ctl, &c.size_max, &err) != KV_OK)

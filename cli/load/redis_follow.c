@@ -11,7 +11,7 @@
 #include "cli/load/redis_sync.h"
 #include "cli/text/interrupt.h"
 
-struct follow {
+struct redis_follow {
 	struct ctl *ctl;
 	const struct redis_url *url;
 	const struct kv_options *options;
@@ -42,7 +42,7 @@ static void rest(usec_t us)
 /* ---- The databases ---- */
 
 /** Sets `stuck` if the user has yet to give up the keys of its bucket. */
-static enum kv_status add_database(struct follow *f, uint32_t database, struct error *err)
+static enum kv_status add_database(struct redis_follow *f, uint32_t database, struct error *err)
 {
 	struct kv_error why;
 	uint32_t bucket;
@@ -63,7 +63,7 @@ static enum kv_status add_database(struct follow *f, uint32_t database, struct e
 }
 
 /** Those that are empty in Redis, but have keys here, perhaps from an earlier run. */
-static enum kv_status add_emptied_databases(struct follow *f, struct error *err)
+static enum kv_status add_emptied_databases(struct redis_follow *f, struct error *err)
 {
 	enum kv_status status = KV_OK;
 	for (uint32_t database = 1; database < REDIS_BUCKET_DATABASES && status == KV_OK; database++) {
@@ -77,7 +77,7 @@ static enum kv_status add_emptied_databases(struct follow *f, struct error *err)
 	return status;
 }
 
-static enum kv_status add_databases(struct follow *f, struct error *err)
+static enum kv_status add_databases(struct redis_follow *f, struct error *err)
 {
 	const char *name;
 	json_t *count;
@@ -99,20 +99,20 @@ static enum kv_status add_databases(struct follow *f, struct error *err)
 
 /* ---- What has changed ---- */
 
-static void suspect_all(struct follow *f, const char *why)
+static void suspect_all(struct redis_follow *f, const char *why)
 {
 	if (f->pending)
 		ctl_say(f->ctl, "%s; going over all keys again", why);
 	json_decref(TAKE_PTR(f->pending));
 }
 
-static void lose_changes(struct follow *f)
+static void lose_changes(struct redis_follow *f)
 {
 	redis_changes_free(TAKE_PTR(f->changes));
 	suspect_all(f, "the connection to Redis was lost");
 }
 
-static enum kv_status take_changes(struct follow *f, struct error *err)
+static enum kv_status take_changes(struct redis_follow *f, struct error *err)
 {
 	CLEANUP(json_release) json_t *keys = NULL;
 	if ((!f->changes && redis_changes_open(f->url, &f->changes, err) != KV_OK) ||
@@ -130,7 +130,7 @@ static enum kv_status take_changes(struct follow *f, struct error *err)
 	return KV_OK;
 }
 
-static uint64_t keys_followed(const struct follow *f)
+static uint64_t keys_followed(const struct redis_follow *f)
 {
 	char name[16];
 	snprintf(name, sizeof name, "%u", f->url->database);
@@ -140,7 +140,7 @@ static uint64_t keys_followed(const struct follow *f)
 }
 
 /** Notices what tracking does not report. */
-static enum kv_status check_server(struct follow *f, struct error *err)
+static enum kv_status check_server(struct redis_follow *f, struct error *err)
 {
 	const struct redis_info *info = &f->source.info;
 	if (!info->known || json_object_size(info->calls) == 0)
@@ -172,7 +172,7 @@ static enum kv_status check_server(struct follow *f, struct error *err)
 	return take_changes(f, err);
 }
 
-static const char *lacking_for_tracking(const struct follow *f, const struct error *refusal)
+static const char *lacking_for_tracking(const struct redis_follow *f, const struct error *refusal)
 {
 	if (strstr(refusal->message, "NOPERM"))
 		return "a user who may run CLIENT ID, CLIENT TRACKING, SUBSCRIBE and PING";
@@ -183,7 +183,7 @@ static const char *lacking_for_tracking(const struct follow *f, const struct err
 }
 
 /** Extends `pending` by all that has changed up to this call. */
-static enum kv_status look(struct follow *f, struct error *err)
+static enum kv_status look(struct redis_follow *f, struct error *err)
 {
 	if (!f->connected) {
 		redis_source_release(&f->source);
@@ -207,8 +207,8 @@ static enum kv_status look(struct follow *f, struct error *err)
 
 /* ---- Rounds ---- */
 
-static enum kv_status pass_over(struct follow *f, json_t *keys, struct row_writer *writer, struct redis_sync *sync,
-				struct error *err)
+static enum kv_status pass_over(struct redis_follow *f, json_t *keys, struct row_writer *writer,
+				struct redis_sync *sync, struct error *err)
 {
 	const char *name;
 	json_t *bucket;
@@ -230,7 +230,7 @@ static enum kv_status pass_over(struct follow *f, json_t *keys, struct row_write
 	return status;
 }
 
-static enum kv_status run_round(struct follow *f, struct error *err)
+static enum kv_status run_round(struct redis_follow *f, struct error *err)
 {
 	usec_t began_us = clock_mono_us();
 	struct redis_sync sync;
@@ -255,7 +255,7 @@ static enum kv_status run_round(struct follow *f, struct error *err)
 }
 
 /** Until Ctrl-C, or an error that will not pass. */
-static enum kv_status keep_following(struct follow *f, struct error *err)
+static enum kv_status keep_following(struct redis_follow *f, struct error *err)
 {
 	for (usec_t report_us = 0; !interrupt_pending();) {
 		usec_t before_us = f->current_us;
@@ -287,7 +287,7 @@ static enum kv_status keep_following(struct follow *f, struct error *err)
 
 /* ---- The end ---- */
 
-static int report(struct follow *f, const struct redis_sync *all, const struct redis_sync *late, json_t *row)
+static int report(struct redis_follow *f, const struct redis_sync *all, const struct redis_sync *late, json_t *row)
 {
 	static const struct output_column columns[] = {{"KEYS", "keys", COLUMN_RIGHT},
 						       {"DIFFERENT", "different", COLUMN_RIGHT},
@@ -309,7 +309,7 @@ static int report(struct follow *f, const struct redis_sync *all, const struct r
 	return equal ? 0 : status_exit_code(KV_CHECK_FAILED);
 }
 
-static enum kv_status compare(struct follow *f, struct error *err)
+static enum kv_status compare(struct redis_follow *f, struct error *err)
 {
 	struct redis_sync all, late;
 	enum kv_status status = look(f, err);
@@ -324,7 +324,7 @@ static enum kv_status compare(struct follow *f, struct error *err)
 	return status;
 }
 
-static enum kv_status insist(struct follow *f, enum kv_status (*step)(struct follow *, struct error *),
+static enum kv_status insist(struct redis_follow *f, enum kv_status (*step)(struct redis_follow *, struct error *),
 			     struct error *err)
 {
 	for (int tries = 1;; tries++) {
@@ -336,7 +336,7 @@ static enum kv_status insist(struct follow *f, enum kv_status (*step)(struct fol
 	}
 }
 
-static enum kv_status finish(struct follow *f, struct error *err)
+static enum kv_status finish(struct redis_follow *f, struct error *err)
 {
 	usec_t began_us = clock_mono_us();
 	enum kv_status status = insist(f, run_round, err);
@@ -352,7 +352,7 @@ static enum kv_status finish(struct follow *f, struct error *err)
 
 int redis_follow(struct ctl *ctl, const struct redis_url *url, const struct kv_options *options)
 {
-	struct follow f = {.ctl = ctl, .url = url, .options = options, .buckets = json_object()};
+	struct redis_follow f = {.ctl = ctl, .url = url, .options = options, .buckets = json_object()};
 	struct error why;
 	KV_ASSERT(options->level == KV_LEVEL_STRONG);
 	f.copies_groups = redis_groups_are_stored(ctl->client);

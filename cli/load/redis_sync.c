@@ -11,7 +11,7 @@
 #include "cli/text/interrupt.h"
 
 /** A row of the source, and what the bucket has under its key. */
-struct pair {
+struct redis_sync_pair {
 	struct row row;
 	sem_t *answered;
 	struct kv_error error;
@@ -20,13 +20,13 @@ struct pair {
 	uint64_t expires_ms;
 };
 
-struct pass {
+struct redis_sync_pass {
 	struct redis_sync *sync;
 	struct kv_options options;
 	uint32_t database;
 	int64_t ahead_ms; /* the cluster's clock, compared with this machine's */
 	int64_t tolerance_ms;
-	struct pair pairs[REDIS_SOURCE_BATCH];
+	struct redis_sync_pair pairs[REDIS_SOURCE_BATCH];
 	size_t count, size;
 };
 
@@ -40,7 +40,7 @@ static enum kv_status cluster_failed(const struct kv_error *why, struct error *e
 
 /* ---- Differences ---- */
 
-static bool has_expiry(const struct pass *p, const struct row *row, uint64_t expires_ms)
+static bool has_expiry(const struct redis_sync_pass *p, const struct row *row, uint64_t expires_ms)
 {
 	if (row->expires_ms == 0 || expires_ms == 0)
 		return row->expires_ms == expires_ms;
@@ -48,13 +48,13 @@ static bool has_expiry(const struct pass *p, const struct row *row, uint64_t exp
 }
 
 /** A check accepts that only one side still has such a key. */
-static bool is_expiring(const struct pass *p, uint64_t expires_ms, int64_t ahead_ms)
+static bool is_expiring(const struct redis_sync_pass *p, uint64_t expires_ms, int64_t ahead_ms)
 {
 	return !p->sync->writer && expires_ms != 0 && (int64_t)(expires_ms - now_ms()) - ahead_ms < p->tolerance_ms;
 }
 
 /** True if the difference is to be removed. */
-static bool note_difference(struct pass *p, const struct row *row, const char *what)
+static bool note_difference(struct redis_sync_pass *p, const struct row *row, const char *what)
 {
 	struct redis_sync *s = p->sync;
 	s->extra += row->tombstone;
@@ -73,7 +73,7 @@ static uint64_t ttl_ms(const struct row *row)
 	return row->expires_ms ? (uint64_t)MAX((int64_t)(row->expires_ms - now_ms()), (int64_t)1) : 0;
 }
 
-static void write_row(const struct pass *p, struct row *row)
+static void write_row(const struct redis_sync_pass *p, struct row *row)
 {
 	row->bucket = p->options.bucket;
 	row->has_bucket = row->no_expiry = true;
@@ -83,7 +83,8 @@ static void write_row(const struct pass *p, struct row *row)
 
 /* ---- Large collections ---- */
 
-static enum kv_status patch(const struct pass *p, struct delta *d, const struct row *row, struct error *err)
+static enum kv_status patch(const struct redis_sync_pass *p, struct delta *d, const struct row *row,
+			    struct error *err)
 {
 	enum kv_status status = d->same ? KV_OK : delta_patch(d, err);
 	if (status != KV_OK || has_expiry(p, row, d->expires_ms))
@@ -98,7 +99,7 @@ static enum kv_status patch(const struct pass *p, struct delta *d, const struct 
 }
 
 /** ROW is a whole collection, or the first part of one whose others the source returns next. */
-static enum kv_status settle_large(struct pass *p, struct row *row, struct error *err)
+static enum kv_status settle_large(struct redis_sync_pass *p, struct row *row, struct error *err)
 {
 	struct redis_sync *s = p->sync;
 	CLEANUP(delta_release)
@@ -131,7 +132,7 @@ static enum kv_status settle_large(struct pass *p, struct row *row, struct error
 
 static void on_answer(struct kv_client *client, const struct kv_error *err, const struct kv_item *item, void *arg)
 {
-	struct pair *pair = arg;
+	struct redis_sync_pair *pair = arg;
 	pair->error = *err;
 	if (err->status == KV_OK) {
 		bool same_type = (enum value_type)kv_item_type(item) == pair->row.type;
@@ -143,7 +144,7 @@ static void on_answer(struct kv_client *client, const struct kv_error *err, cons
 }
 
 /** NULL if there is none. */
-static const char *difference(const struct pass *p, const struct pair *pair)
+static const char *difference(const struct redis_sync_pass *p, const struct redis_sync_pair *pair)
 {
 	const struct row *row = &pair->row;
 	if (pair->error.status != KV_OK)
@@ -155,7 +156,7 @@ static const char *difference(const struct pass *p, const struct pair *pair)
 	return has_expiry(p, row, pair->expires_ms) ? NULL : "the expiry differs";
 }
 
-static enum kv_status settle_pair(struct pass *p, struct pair *pair, struct error *err)
+static enum kv_status settle_pair(struct redis_sync_pass *p, struct redis_sync_pair *pair, struct error *err)
 {
 	if (pair->error.status != KV_OK && pair->error.status != KV_NOT_FOUND)
 		return cluster_failed(&pair->error, err);
@@ -167,7 +168,7 @@ static enum kv_status settle_pair(struct pass *p, struct pair *pair, struct erro
 	return KV_OK;
 }
 
-static bool deletes_any(const struct pass *p)
+static bool deletes_any(const struct redis_sync_pass *p)
 {
 	for (size_t i = 0; p->sync->writer && i < p->count; i++) {
 		if (p->pairs[i].row.tombstone && p->pairs[i].error.status == KV_OK)
@@ -192,12 +193,12 @@ static enum kv_status confirm_source(struct redis_sync *s, struct error *err)
 	return KV_OK;
 }
 
-static enum kv_status settle_batch(struct pass *p, struct error *err)
+static enum kv_status settle_batch(struct redis_sync_pass *p, struct error *err)
 {
 	sem_t answered;
 	size_t waiting = 0;
 	sem_init(&answered, 0, 0);
-	for (struct pair *pair = p->pairs; pair < p->pairs + p->count; pair++) {
+	for (struct redis_sync_pair *pair = p->pairs; pair < p->pairs + p->count; pair++) {
 		struct kv_error refusal;
 		pair->answered = &answered;
 		if (kv_get_async(p->sync->ctl->client, &p->options, ctl_slice(buf_slice(&pair->row.key)), on_answer,
@@ -220,7 +221,7 @@ static enum kv_status settle_batch(struct pass *p, struct error *err)
 }
 
 /** Counts a key that kvd cannot store. */
-static void reject(struct pass *p, const struct error *why)
+static void reject(struct redis_sync_pass *p, const struct error *why)
 {
 	struct redis_sync *s = p->sync;
 	if (s->writer)
@@ -229,7 +230,7 @@ static void reject(struct pass *p, const struct error *why)
 		ctl_say(s->ctl, "database %u: %s", p->database, why->message);
 }
 
-static enum kv_status take_row(struct pass *p, struct row *row, struct error *err)
+static enum kv_status take_row(struct redis_sync_pass *p, struct row *row, struct error *err)
 {
 	const char *flaw = redis_bucket_key_flaw(buf_slice(&row->key));
 	p->sync->keys += !row->tombstone && row->part <= 1;
@@ -243,14 +244,14 @@ static enum kv_status take_row(struct pass *p, struct row *row, struct error *er
 		return settle_large(p, row, err);
 	KV_ASSERT(p->count < ARRAY_SIZE(p->pairs));
 	p->size += row->value.size;
-	p->pairs[p->count++] = (struct pair){.row = *row};
+	p->pairs[p->count++] = (struct redis_sync_pair){.row = *row};
 	*row = (struct row){0};
 	return p->count == ARRAY_SIZE(p->pairs) || p->size > REDIS_SYNC_BATCH_SIZE ? settle_batch(p, err) : KV_OK;
 }
 
 /* ---- Passes ---- */
 
-static enum kv_status settle_keys(struct pass *p, json_t *keys, bool only_absent, struct error *err)
+static enum kv_status settle_keys(struct redis_sync_pass *p, json_t *keys, bool only_absent, struct error *err)
 {
 	CLEANUP(row_release) struct row row = {0};
 	struct redis_sync *s = p->sync;
@@ -274,7 +275,7 @@ static enum kv_status settle_keys(struct pass *p, json_t *keys, bool only_absent
 }
 
 /** Asks the source for each key of the bucket. */
-static enum kv_status settle_extra_keys(struct pass *p, struct error *err)
+static enum kv_status settle_extra_keys(struct redis_sync_pass *p, struct error *err)
 {
 	CLEANUP(json_release) json_t *keys = json_object();
 	struct kv_scan *scan = NULL;
@@ -299,7 +300,7 @@ enum kv_status redis_sync_run(struct redis_sync *s, uint32_t database, uint32_t 
 	struct kv_error why;
 	if (kv_write_id_new(s->ctl->client, s->options.timeout_ms, &id, &why) != KV_OK)
 		return cluster_failed(&why, err);
-	CLEANUP(free_ptr) struct pass *p = xcalloc(1, sizeof *p);
+	CLEANUP(free_ptr) struct redis_sync_pass *p = xcalloc(1, sizeof *p);
 	p->sync = s;
 	p->options = s->options;
 	p->options.bucket = bucket;

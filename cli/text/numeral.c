@@ -4,7 +4,7 @@
 enum { GROUP_DIGITS = 3, EXPONENT_MAX = 99 };
 
 /** A number while it is read: its value is `digits` times 10 to the power of `exponent`. */
-struct reader {
+struct numeral_reader {
 	struct slice rest;
 	uint64_t digits;
 	int64_t exponent;
@@ -12,7 +12,7 @@ struct reader {
 };
 
 /** Takes WORD if the text continues with it. */
-static bool take(struct reader *r, const char *word)
+static bool take(struct numeral_reader *r, const char *word)
 {
 	size_t size = strlen(word);
 	if (r->rest.size < size || memcmp(r->rest.data, word, size) != 0)
@@ -21,14 +21,14 @@ static bool take(struct reader *r, const char *word)
 	return true;
 }
 
-static void append_digit(struct reader *r, unsigned digit)
+static void append_digit(struct numeral_reader *r, unsigned digit)
 {
 	r->overflowed |= __builtin_mul_overflow(r->digits, 10u, &r->digits);
 	r->overflowed |= __builtin_add_overflow(r->digits, digit, &r->digits);
 }
 
 /** Takes a run of digits and returns its length. */
-static size_t take_digits(struct reader *r)
+static size_t take_digits(struct numeral_reader *r)
 {
 	size_t count = 0;
 	for (; r->rest.size > 0 && r->rest.data[0] >= '0' && r->rest.data[0] <= '9'; count++) {
@@ -39,13 +39,13 @@ static size_t take_digits(struct reader *r)
 }
 
 /** Takes the groups of three digits that follow the first group, if they cannot be a fraction. */
-static void take_groups(struct reader *r)
+static void take_groups(struct numeral_reader *r)
 {
 	/* After the ASCII ones come the apostrophe and the two no-break spaces of Unicode. */
 	static const char *const separators[] = {",",        ".",           " ", "'", "_", "\xE2\x80\x99",
 						 "\xC2\xA0", "\xE2\x80\xAF"};
 	for (size_t i = 0; i < ARRAY_SIZE(separators); i++) {
-		struct reader taken = *r, next = *r;
+		struct numeral_reader taken = *r, next = *r;
 		size_t groups = 0;
 		for (; take(&next, separators[i]) && take_digits(&next) == GROUP_DIGITS; groups++)
 			taken = next;
@@ -57,9 +57,9 @@ static void take_groups(struct reader *r)
 }
 
 /** Takes the digits after the decimal sign and returns their number. Zeros at the end are left out of the value. */
-static size_t take_fraction(struct reader *r)
+static size_t take_fraction(struct numeral_reader *r)
 {
-	struct reader end = *r;
+	struct numeral_reader end = *r;
 	size_t count = take_digits(&end), significant = count;
 	while (significant > 0 && r->rest.data[significant - 1] == '0')
 		significant--;
@@ -69,10 +69,10 @@ static size_t take_fraction(struct reader *r)
 	return count;
 }
 
-static bool take_exponent(struct reader *r)
+static bool take_exponent(struct numeral_reader *r)
 {
 	bool negative = !take(r, "+") && take(r, "-");
-	struct reader power = {.rest = r->rest};
+	struct numeral_reader power = {.rest = r->rest};
 	if (take_digits(&power) == 0 || power.overflowed || power.digits > EXPONENT_MAX)
 		return false;
 	r->rest = power.rest;
@@ -82,7 +82,7 @@ static bool take_exponent(struct reader *r)
 
 enum numeral_kind numeral_read(struct slice text, uint64_t *ret)
 {
-	struct reader r = {.rest = text};
+	struct numeral_reader r = {.rest = text};
 	(void)take(&r, "+");
 	size_t first = take_digits(&r);
 	if (first == 0)

@@ -14,7 +14,7 @@
 enum origin { FROM_KVD, FROM_ETCD, FROM_CONSUL };
 
 /** A row while its fields are read. */
-struct draft {
+struct rows_json_draft {
 	struct rows_input *input;
 	struct row *row;
 	enum origin origin;
@@ -23,7 +23,7 @@ struct draft {
 	struct slice counters;   /* the text of that field of a stream */
 };
 
-struct field {
+struct rows_json_field {
 	const char *name;
 	const json_t *value;
 	struct slice text; /* of the value */
@@ -63,7 +63,8 @@ static enum kv_status parse(struct slice text, json_t **ret, struct error *err)
 	return error_set(err, KV_INVALID, "not JSON: %.160s", why.text);
 }
 
-static enum kv_status read_bytes(const struct field *field, bool is_base64, struct buf *out, struct error *err)
+static enum kv_status read_bytes(const struct rows_json_field *field, bool is_base64, struct buf *out,
+				 struct error *err)
 {
 	if (json_is_null(field->value))
 		return error_set(
@@ -81,7 +82,8 @@ static enum kv_status read_bytes(const struct field *field, bool is_base64, stru
 	return KV_OK;
 }
 
-static enum kv_status read_key(struct draft *draft, const struct field *field, bool is_base64, struct error *err)
+static enum kv_status read_key(struct rows_json_draft *draft, const struct rows_json_field *field, bool is_base64,
+			       struct error *err)
 {
 	if (draft->has_key)
 		return error_set(err, KV_INVALID, "the key is given twice");
@@ -91,7 +93,8 @@ static enum kv_status read_key(struct draft *draft, const struct field *field, b
 	return read_bytes(field, is_base64 || draft->origin == FROM_ETCD, &draft->row->key, err);
 }
 
-static enum kv_status read_value(struct draft *draft, const struct field *field, bool is_base64, struct error *err)
+static enum kv_status read_value(struct rows_json_draft *draft, const struct rows_json_field *field, bool is_base64,
+				 struct error *err)
 {
 	if (draft->has_value)
 		return error_set(err, KV_INVALID, "the value is given twice");
@@ -106,7 +109,7 @@ static enum kv_status read_value(struct draft *draft, const struct field *field,
 }
 
 /** True for a field that describes the entry in the store it came from. Gives a notice if it held something that matters. */
-static bool skip_field(struct draft *draft, const struct field *field)
+static bool skip_field(struct rows_json_draft *draft, const struct rows_json_field *field)
 {
 	static const char *const bookkeeping[][5] = {[FROM_KVD] = {"version", "copy", "partition", "value_hash"},
 						     [FROM_ETCD] = {"create_revision", "mod_revision", "version"},
@@ -125,7 +128,8 @@ static bool skip_field(struct draft *draft, const struct field *field)
 	return true;
 }
 
-static enum kv_status read_field(struct draft *draft, const struct field *field, struct error *err)
+static enum kv_status read_field(struct rows_json_draft *draft, const struct rows_json_field *field,
+				 struct error *err)
 {
 	static const char *const names[] = {"key",        "key_b64", "value", "value_b64", "ttl_ms",
 					    "expires_ms", "bucket",  "fence", "tombstone", "type"};
@@ -228,11 +232,12 @@ static enum kv_status parse_row(struct rows_input *input, struct slice text, str
 		return status;
 	if (!json_is_object(object))
 		return error_set(err, KV_INVALID, "not a JSON object like {\"key\":\"k\",\"value\":\"v\"}");
-	struct draft draft = {
+	struct rows_json_draft draft = {
 		.input = input, .row = row, .origin = origin_of(input, object), .collection = collection};
 	/* jansson keeps the members in the order of the text. */
 	for (void *at = json_object_iter(object); at; at = json_object_iter_next(object, at)) {
-		struct field field = {.name = json_object_iter_key(at), .value = json_object_iter_value(at)};
+		struct rows_json_field field = {.name = json_object_iter_key(at),
+						.value = json_object_iter_value(at)};
 		struct slice name;
 		if (!json_text_next_member(&text, &name, &field.text))
 			return error_set(err, KV_INVALID, "not JSON: there are stray bytes between the fields");
@@ -342,7 +347,7 @@ static enum kv_status take_name(struct rows_input *input, struct buf *out, struc
 static enum kv_status read_map_member(struct rows_input *input, struct row *row, struct error *err)
 {
 	CLEANUP(json_release) json_t *value = NULL;
-	struct field field = {.name = "the value"};
+	struct rows_json_field field = {.name = "the value"};
 	enum kv_status status = take_name(input, &row->key, err);
 	if (status == KV_OK)
 		status = take_value(input, &field.text, err);

@@ -33,28 +33,28 @@ struct verify_round {
 	uint32_t own_sent, own_acknowledged; /* a bit for each writer */
 };
 
-struct name {
+struct verify_derived_name {
 	char text[TEXT_SIZE];
 };
 
-static struct name key_of(const struct verify_derived *d, uint32_t round, uint32_t key)
+static struct verify_derived_name key_of(const struct verify_derived *d, uint32_t round, uint32_t key)
 {
-	struct name name;
+	struct verify_derived_name name;
 	snprintf(name.text, sizeof name.text, "%" PRIu32 "/available/%" PRIu32 "/%" PRIu32, d->load->bucket, round,
 		 key);
 	return name;
 }
 
-static struct name token_of(size_t index)
+static struct verify_derived_name token_of(size_t index)
 {
-	struct name name;
+	struct verify_derived_name name;
 	snprintf(name.text, sizeof name.text, "<%zu>", index);
 	return name;
 }
 
 static uint32_t count_token(struct kv_slice log, size_t index)
 {
-	const struct name token = token_of(index);
+	const struct verify_derived_name token = token_of(index);
 	size_t size = strlen(token.text);
 	uint32_t count = 0;
 	for (size_t at = 0; log.data && at + size <= log.size; at++)
@@ -188,7 +188,7 @@ static bool connect_port(struct verify_derived_writer *w, struct redis_link *lin
 
 /** Sends "COMMAND KEY ARGUMENT" and OPTION, which may be empty. True if it was acknowledged; otherwise it may still take effect. */
 static bool send_command(struct verify_derived_writer *w, struct redis_link *link, const char *command,
-			 struct name key, const char *argument, const char *option)
+			 struct verify_derived_name key, const char *argument, const char *option)
 {
 	CLEANUP(redis_reply_release) redisReply *reply = NULL;
 	redis_link_ask(link, *option ? "KV.WITH available %s %s %s %s" : "KV.WITH available %s %s %s", command,
@@ -308,7 +308,7 @@ void verify_derived_stop(struct verify_derived *d)
 /* ---- The end ---- */
 
 /** One pass over all keys. */
-struct audit {
+struct verify_derived_audit {
 	struct verify_derived *d;
 	struct kv_client *client;
 	struct verdict *verdict; /* what no landing can put right */
@@ -318,7 +318,7 @@ struct audit {
 };
 
 /** False after an error. An absent key leaves ITEM without a value. */
-static bool read_key(struct audit *a, struct name key, struct kv_item *item)
+static bool read_key(struct verify_derived_audit *a, struct verify_derived_name key, struct kv_item *item)
 {
 	const struct kv_options o = strong_options(a->d, a->d->load->timeout_ms);
 	enum kv_status status = kv_get(a->client, &o, kv_slice_str(key.text), item, a->err);
@@ -326,7 +326,7 @@ static bool read_key(struct audit *a, struct name key, struct kv_item *item)
 }
 
 /** Appends the values that the ledgers have of KEY. A node that does not respond also keeps the nodes from counting as settled. */
-static void read_ledger(const struct audit *a, struct name key, struct buf *out)
+static void read_ledger(const struct verify_derived_audit *a, struct verify_derived_name key, struct buf *out)
 {
 	struct kv_ledger_options o = KV_LEDGER_OPTIONS_INIT;
 	struct kv_ledger *ledger;
@@ -343,10 +343,10 @@ static void read_ledger(const struct audit *a, struct name key, struct buf *out)
 	kv_ledger_close(ledger);
 }
 
-static bool check_log(struct audit *a, uint32_t round)
+static bool check_log(struct verify_derived_audit *a, uint32_t round)
 {
 	const struct buf *tokens = &a->d->rounds[round].tokens;
-	const struct name key = key_of(a->d, round, KEY_LOG);
+	const struct verify_derived_name key = key_of(a->d, round, KEY_LOG);
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	CLEANUP(buf_release) struct buf kept = BUF_INIT;
 	bool has_asked = false;
@@ -374,12 +374,12 @@ static bool check_log(struct audit *a, uint32_t round)
 	return true;
 }
 
-static bool check_round(struct audit *a, uint32_t round)
+static bool check_round(struct verify_derived_audit *a, uint32_t round)
 {
 	const struct verify_round *r = &a->d->rounds[round];
 	for (uint32_t key = KEY_SESSION; key < KEY_OWN + VERIFY_ANY_WRITERS_MAX && !a->verdict->violated; key++) {
 		CLEANUP(kv_item_release) struct kv_item item = {0};
-		const struct name name = key_of(a->d, round, key);
+		const struct verify_derived_name name = key_of(a->d, round, key);
 		if (key == KEY_SESSION ? r->session != SESSION_DELETED
 				       : !(r->own_acknowledged & 1u << (key - KEY_OWN)))
 			continue;
@@ -409,11 +409,11 @@ enum kv_status verify_derived_check(struct verify_derived *d, unsigned wait_ms, 
 			continue;
 		/* An entry is not fsynced, so a crash may lose it. */
 		bool restarted = nodes.uptime_min_ms * USEC_PER_MSEC < clock_mono_us() - d->start_us;
-		struct audit a = {.d = d,
-				  .client = client,
-				  .verdict = v,
-				  .trusts_ledger = !nodes.evicted && !restarted,
-				  .err = err};
+		struct verify_derived_audit a = {.d = d,
+						 .client = client,
+						 .verdict = v,
+						 .trusts_ledger = !nodes.evicted && !restarted,
+						 .err = err};
 		bool read = true;
 		d->conflicts = 0;
 		for (uint32_t round = 0; round < d->round_count && read && !v->violated; round++)

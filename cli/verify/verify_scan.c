@@ -9,7 +9,7 @@
 enum { GENERATION_STEPS = 100, WRITES_PER_STEP = 3, SHORT_PERCENT = 10, ITEMS_MAX = VERIFY_SCAN_KEYS + 1 };
 
 /* What one scan returned. There is room for one entry too many, so that the checker sees it. */
-struct listing {
+struct verify_scan_listing {
 	struct range_item items[ITEMS_MAX];
 	struct buf keys[ITEMS_MAX];
 	uint32_t count;
@@ -96,7 +96,7 @@ static bool write_key(struct verify_scan *s)
 	return err.status == KV_OK || hurried;
 }
 
-static void listing_add(struct verify_scan *s, struct listing *l, const struct kv_entry *entry)
+static void listing_add(struct verify_scan *s, struct verify_scan_listing *l, const struct kv_entry *entry)
 {
 	struct range_item *item = &l->items[l->count];
 	struct buf *key = &l->keys[l->count++];
@@ -111,7 +111,8 @@ static void listing_add(struct verify_scan *s, struct listing *l, const struct k
 }
 
 /* Goes on until L has COUNT entries or is complete. Returns false on an error, which is in s->error. */
-static bool listing_extend(struct verify_scan *s, const struct range_page *page, uint32_t count, struct listing *l)
+static bool listing_extend(struct verify_scan *s, const struct range_page *page, uint32_t count,
+			   struct verify_scan_listing *l)
 {
 	struct kv_scan_options o = KV_SCAN_OPTIONS_INIT;
 	struct kv_scan *scan;
@@ -147,7 +148,7 @@ static bool listing_extend(struct verify_scan *s, const struct range_page *page,
 
 static void scan_range(struct verify_scan *s, struct range_page *page, uint32_t writes)
 {
-	struct listing l = {0};
+	struct verify_scan_listing l = {0};
 	page->prefix = slice_str(s->prefix);
 	page->names = s->names;
 	range_page_begin(page, &s->history, clock_mono_us());

@@ -17,7 +17,7 @@ enum {
 };
 
 /* A transaction as the library takes it. It is built under the lock and sent without it. */
-struct request {
+struct verify_transfers_request {
 	uint32_t index;
 	bool single, weak, writes;
 	struct kv_txn *txn;
@@ -35,7 +35,8 @@ static struct kv_slice key_of(const struct verify_transfers *t, uint32_t key, ch
 	return kv_slice_str(text);
 }
 
-static void request_add_step(struct request *r, const struct verify_transfers *t, const struct serial_step *s)
+static void request_add_step(struct verify_transfers_request *r, const struct verify_transfers *t,
+			     const struct serial_step *s)
 {
 	struct kv_slice key = key_of(t, s->key, r->key);
 	r->step = *s;
@@ -55,19 +56,19 @@ static void request_add_step(struct request *r, const struct verify_transfers *t
 		kv_txn_add(r->txn, t->bucket, key, s->delta);
 }
 
-static void request_init(struct request *r, struct verify_transfers *t, uint32_t index)
+static void request_init(struct verify_transfers_request *r, struct verify_transfers *t, uint32_t index)
 {
 	const struct serial_txn *txn = &t->history.txns[index];
-	*r = (struct request){.index = index,
-			      .single = txn->single,
-			      .weak = txn->weak,
-			      .writes = serial_writes(&t->history, index),
-			      .txn = kv_txn_new()};
+	*r = (struct verify_transfers_request){.index = index,
+					       .single = txn->single,
+					       .weak = txn->weak,
+					       .writes = serial_writes(&t->history, index),
+					       .txn = kv_txn_new()};
 	for (uint32_t i = 0; i < txn->count; i++)
 		request_add_step(r, t, &t->history.steps[txn->first + i]);
 }
 
-static void request_release(struct request *r)
+static void request_release(struct verify_transfers_request *r)
 {
 	kv_txn_free(r->txn);
 	buf_release(&r->value);
@@ -82,8 +83,8 @@ static struct kv_options options_of(const struct verify_transfers *t)
 	return o;
 }
 
-static enum kv_status request_send(const struct request *r, struct kv_client *kv, const struct kv_options *o,
-				   struct kv_item *ret_item, struct kv_error *err)
+static enum kv_status request_send(const struct verify_transfers_request *r, struct kv_client *kv,
+				   const struct kv_options *o, struct kv_item *ret_item, struct kv_error *err)
 {
 	struct kv_slice key = kv_slice_str(r->key);
 	if (!r->single)
@@ -105,8 +106,8 @@ static void record_step(struct serial_history *h, struct serial_step *s, struct 
 		serial_saw(h, s, slice_of(value.data, value.size), stamp);
 }
 
-static void record_results(struct serial_history *h, const struct request *r, const struct kv_item *item,
-			   bool failed)
+static void record_results(struct serial_history *h, const struct verify_transfers_request *r,
+			   const struct kv_item *item, bool failed)
 {
 	const struct serial_txn *txn = &h->txns[r->index];
 	if (r->single && !failed)
@@ -120,8 +121,8 @@ static void record_results(struct serial_history *h, const struct request *r, co
 }
 
 /* DOUBT is the request ID of an attempt that may have taken effect, or NULL. */
-static void record(struct verify_transfers *t, const struct request *r, const struct kv_write_id *doubt,
-		   const struct kv_item *item, const struct kv_error *err)
+static void record(struct verify_transfers *t, const struct verify_transfers_request *r,
+		   const struct kv_write_id *doubt, const struct kv_item *item, const struct kv_error *err)
 {
 	struct serial_history *h = &t->history;
 	bool done = err->status == KV_OK || err->status == KV_NOT_FOUND;
@@ -152,8 +153,9 @@ static void rest(uint64_t ms)
 	nanosleep(&pause, NULL);
 }
 
-static enum kv_status ask_outcome(struct verify_transfers *t, struct kv_client *kv, const struct request *r,
-				  const struct kv_write_id *id, struct kv_error *err)
+static enum kv_status ask_outcome(struct verify_transfers *t, struct kv_client *kv,
+				  const struct verify_transfers_request *r, const struct kv_write_id *id,
+				  struct kv_error *err)
 {
 	struct kv_options o = options_of(t);
 	enum kv_write_outcome outcome;
@@ -167,7 +169,7 @@ static enum kv_status ask_outcome(struct verify_transfers *t, struct kv_client *
 	return KV_OK;
 }
 
-static enum kv_status client_send(struct verify_transfer_client *c, const struct request *r)
+static enum kv_status client_send(struct verify_transfer_client *c, const struct verify_transfers_request *r)
 {
 	struct verify_transfers *t = c->all;
 	struct kv_client *kv = c->kv;
@@ -210,7 +212,7 @@ static void *client_run(void *arg)
 	struct verify_transfers *t = c->all;
 	bool broken = false;
 	for (uint32_t sent = 0; !t->stop || (sent < TXNS_MIN && !broken); sent++) {
-		struct request r;
+		struct verify_transfers_request r;
 		pthread_mutex_lock(&t->lock);
 		bool refused = t->refused.status != KV_OK;
 		if (!refused)
@@ -257,7 +259,7 @@ enum kv_status verify_transfers_close(struct verify_transfers *t, struct kv_erro
 {
 	struct kv_client *kv = t->clients[0].kv;
 	struct kv_options o = options_of(t);
-	struct request r;
+	struct verify_transfers_request r;
 	enum kv_status status = KV_OK;
 	for (uint32_t i = 0; status == KV_OK && i < t->history.txn_count; i++) {
 		if (!serial_is_open(&t->history, i) || !t->ids[i].client)

@@ -6,7 +6,7 @@
 
 enum { LISTING_BYTES_MAX = 256 << 20, NUMBER_TEXT_SIZE = 11 };
 
-struct listing {
+struct catalog_get_listing {
 	struct kv_catalog catalog; /* first: the caller's pointer is the listing's */
 	struct buf buckets, users, roles;
 	struct arena memory; /* all that the entries point to */
@@ -32,7 +32,7 @@ void kv_catalog_free(struct kv_catalog *catalog)
 {
 	if (!catalog)
 		return;
-	struct listing *l = container_of(catalog, struct listing, catalog);
+	struct catalog_get_listing *l = container_of(catalog, struct catalog_get_listing, catalog);
 	buf_release(&l->buckets);
 	buf_release(&l->users);
 	buf_release(&l->roles);
@@ -40,21 +40,21 @@ void kv_catalog_free(struct kv_catalog *catalog)
 	free(l);
 }
 
-static void *allocate(struct listing *l, size_t size)
+static void *allocate(struct catalog_get_listing *l, size_t size)
 {
 	void *at = arena_alloc(&l->memory, size + 1);
 	KV_ASSERT(at); /* the arena has no cap; list_section bounds it */
 	return at;
 }
 
-static const char *keep_text(struct listing *l, struct slice text)
+static const char *keep_text(struct catalog_get_listing *l, struct slice text)
 {
 	char *copy = allocate(l, text.size);
 	call_copy_text(copy, text.size + 1, text);
 	return copy;
 }
 
-static void add_bucket(struct listing *l, const struct catalog_change *item)
+static void add_bucket(struct catalog_get_listing *l, const struct catalog_change *item)
 {
 	struct bucket_details *details = allocate(l, sizeof *details);
 	struct kv_bucket_policy *policy = &details->policy;
@@ -76,7 +76,7 @@ static void add_bucket(struct listing *l, const struct catalog_change *item)
 }
 
 /** ITEM adds the user, and the COUNT items after it grant its roles. */
-static void add_user(struct listing *l, const struct catalog_change *item, uint32_t count)
+static void add_user(struct catalog_get_listing *l, const struct catalog_change *item, uint32_t count)
 {
 	const char **roles = allocate(l, count * sizeof *roles);
 	for (uint32_t i = 0; i < count; i++)
@@ -89,7 +89,7 @@ static void add_user(struct listing *l, const struct catalog_change *item, uint3
 	buf_append(&l->users, &user, sizeof user);
 }
 
-static void add_role(struct listing *l, const struct catalog_change *item, uint32_t count)
+static void add_role(struct catalog_get_listing *l, const struct catalog_change *item, uint32_t count)
 {
 	struct kv_grant *grants = allocate(l, count * sizeof *grants);
 	for (uint32_t i = 0; i < count; i++) {
@@ -107,7 +107,7 @@ static void add_role(struct listing *l, const struct catalog_change *item, uint3
 	buf_append(&l->roles, &role, sizeof role);
 }
 
-static void add_page(struct listing *l, const struct msg_catalog_list *page)
+static void add_page(struct catalog_get_listing *l, const struct msg_catalog_list *page)
 {
 	l->catalog.version = page->version;
 	l->catalog.auth_enabled = page->auth_enabled;
@@ -124,8 +124,8 @@ static void add_page(struct listing *l, const struct msg_catalog_list *page)
 	}
 }
 
-static enum kv_status list_section(struct kv_client *client, struct listing *l, struct msg_catalog_list asked,
-				   unsigned timeout_ms, struct kv_error *err)
+static enum kv_status list_section(struct kv_client *client, struct catalog_get_listing *l,
+				   struct msg_catalog_list asked, unsigned timeout_ms, struct kv_error *err)
 {
 	for (bool more = true; more;) {
 		struct call call;
@@ -159,7 +159,7 @@ enum kv_status kv_catalog_get(struct kv_client *client, unsigned flags, const ch
 		return client_error(err, KV_INVALID, "the flags name no section of the catalog");
 	if (name && (name[0] == '\0' || strlen(name) > NAME_SIZE_MAX))
 		return client_error(err, KV_INVALID, "a name has 1 to %u bytes", NAME_SIZE_MAX);
-	struct listing *l = xcalloc(1, sizeof *l);
+	struct catalog_get_listing *l = xcalloc(1, sizeof *l);
 	l->memory = ARENA_INIT(SIZE_MAX / 2);
 	struct msg_catalog_list asked = {.name = name ? slice_str(name) : slice_of(NULL, 0),
 					 .latest = !(flags & KV_CATALOG_LOCAL)};

@@ -13,20 +13,20 @@
 #include "resp/resp_reply.h"
 #include "resp/resp_text.h"
 
-struct command {
+struct api_command {
 	struct kv_options options;
 	struct buf operand;
 	struct call_what what;
 	struct kv_txn *txn; /* in place of `what` */
 };
 
-static void command_release(struct command *c)
+static void command_release(struct api_command *c)
 {
 	buf_release(&c->operand);
 	kv_txn_free(c->txn);
 }
 
-static void prepare_steps(struct command *c, const struct coll_call *call, uint32_t key_count)
+static void prepare_steps(struct api_command *c, const struct coll_call *call, uint32_t key_count)
 {
 	c->txn = kv_txn_new();
 	for (uint32_t i = 0; i < key_count; i++) {
@@ -40,7 +40,7 @@ static void prepare_steps(struct command *c, const struct coll_call *call, uint3
 		c->options.level = KV_LEVEL_STRONG;
 }
 
-static enum kv_status prepare(struct command *c, const struct kv_options *options, const struct kv_slice *words,
+static enum kv_status prepare(struct api_command *c, const struct kv_options *options, const struct kv_slice *words,
 			      size_t count, struct kv_error *err)
 {
 	enum kv_status status = options ? options_copy(options, &c->options, sizeof c->options, err) : KV_OK;
@@ -136,7 +136,7 @@ static void take_reply(struct kv_item *item, struct kv_error *err)
 enum kv_status kv_command(struct kv_client *client, const struct kv_options *options, const struct kv_slice *words,
 			  size_t count, struct kv_item *ret_item, struct kv_error *err)
 {
-	CLEANUP(command_release) struct command c = {0};
+	CLEANUP(command_release) struct api_command c = {0};
 	struct kv_item item = {0};
 	struct kv_error result = {0};
 	const struct coll_blocking *blocking = count > 0 ? coll_blocking_find(slice_in(words[0])) : NULL;
@@ -162,14 +162,14 @@ enum kv_status kv_command(struct kv_client *client, const struct kv_options *opt
 	return result.status;
 }
 
-struct relay {
+struct command_relay {
 	kv_callback callback;
 	void *arg;
 };
 
 static void relay_reply(struct kv_client *client, const struct kv_error *err, const struct kv_item *item, void *arg)
 {
-	CLEANUP(free_ptr) struct relay *relay = arg;
+	CLEANUP(free_ptr) struct command_relay *relay = arg;
 	struct kv_error result = *err;
 	struct kv_item reply = *item;
 	take_reply(&reply, &result);
@@ -180,14 +180,14 @@ enum kv_status kv_command_async(struct kv_client *client, const struct kv_option
 				const struct kv_slice *words, size_t count, kv_callback callback, void *arg,
 				struct kv_error *err)
 {
-	CLEANUP(command_release) struct command c = {0};
+	CLEANUP(command_release) struct api_command c = {0};
 	if (!callback)
 		return client_error(err, KV_INVALID, "an asynchronous call needs a callback");
 	enum kv_status status = prepare(&c, options, words, count, err);
 	if (status != KV_OK)
 		return status;
-	struct relay *relay = xmalloc(sizeof *relay);
-	*relay = (struct relay){callback, arg};
+	struct command_relay *relay = xmalloc(sizeof *relay);
+	*relay = (struct command_relay){callback, arg};
 	status = c.txn ? kv_txn_commit_async(client, &c.options, c.txn, relay_reply, relay, err)
 		       : call_one_async(client, &c.what, &c.options, relay_reply, relay, err);
 	if (status != KV_OK)

@@ -5,7 +5,7 @@
 #include "client/api/admin.h"
 #include "client/model/options.h"
 
-struct listing {
+struct connections_listing {
 	struct kv_connections out;
 	struct buf pointers;
 	struct arena arena; /* holds what they point to */
@@ -30,7 +30,7 @@ static enum kv_status make_query(const char *target, const struct kv_connection_
 	return KV_OK;
 }
 
-static const char *text_out(struct listing *l, struct slice text)
+static const char *text_out(struct connections_listing *l, struct slice text)
 {
 	char *copy = arena_alloc(&l->arena, text.size + 1);
 	KV_ASSERT(copy);
@@ -38,7 +38,7 @@ static const char *text_out(struct listing *l, struct slice text)
 	return copy;
 }
 
-static void add_row(struct listing *l, const struct client_row *row)
+static void add_row(struct connections_listing *l, const struct client_row *row)
 {
 	struct kv_connection *c = arena_alloc(&l->arena, sizeof *c);
 	KV_ASSERT(c);
@@ -79,7 +79,7 @@ enum kv_status kv_connections_get(struct kv_client *client, const char *target,
 	enum kv_status status = make_query(target, filter, &query, err);
 	if (status != KV_OK)
 		return status;
-	struct listing *l = xcalloc(1, sizeof *l);
+	struct connections_listing *l = xcalloc(1, sizeof *l);
 	l->arena = ARENA_INIT(SIZE_MAX / 4);
 	do {
 		struct call call;
@@ -100,7 +100,7 @@ enum kv_status kv_connections_get(struct kv_client *client, const char *target,
 
 void kv_connections_free(struct kv_connections *connections)
 {
-	struct listing *l = (struct listing *)connections;
+	struct connections_listing *l = (struct connections_listing *)connections;
 	if (!l)
 		return;
 	buf_release(&l->pointers);

@@ -9,7 +9,7 @@
 #include "client/engine/long_poll.h"
 #include "proto/keyhash.h"
 
-struct wait {
+struct get_newer_wait {
 	struct call call; /* with a waiter if it blocks */
 	struct kv_client *client;
 	struct kv_version known;
@@ -23,7 +23,7 @@ struct wait {
 
 static void on_read(struct request *r);
 
-static void prepare_read(struct wait *w, bool after_failure)
+static void prepare_read(struct get_newer_wait *w, bool after_failure)
 {
 	struct request *r = &w->call.request;
 	usec_t now_us = clock_mono_us();
@@ -46,7 +46,7 @@ static void prepare_read(struct wait *w, bool after_failure)
 	r->key_hash = key_hash(r->msg.request.key);
 }
 
-static bool shows_change(const struct wait *w)
+static bool shows_change(const struct get_newer_wait *w)
 {
 	static const struct kv_version none;
 	const struct request *r = &w->call.request;
@@ -61,7 +61,7 @@ static bool shows_change(const struct wait *w)
 }
 
 /** Sends the next read. False if the request holds the outcome of the whole call. */
-static bool goes_on(struct wait *w)
+static bool goes_on(struct get_newer_wait *w)
 {
 	struct request *r = &w->call.request;
 	if (shows_change(w))
@@ -83,7 +83,7 @@ static bool goes_on(struct wait *w)
 
 static void on_read(struct request *r)
 {
-	struct wait *w = container_of(r, struct wait, call.request);
+	struct get_newer_wait *w = container_of(r, struct get_newer_wait, call.request);
 	if (goes_on(w))
 		return;
 	if (!w->callback) {
@@ -97,7 +97,8 @@ static void on_read(struct request *r)
 }
 
 static enum kv_status wait_new(struct kv_client *client, const struct kv_options *options, struct kv_slice key,
-			       struct kv_version known, uint32_t wait_ms, struct wait **ret, struct kv_error *err)
+			       struct kv_version known, uint32_t wait_ms, struct get_newer_wait **ret,
+			       struct kv_error *err)
 {
 	struct kv_options o;
 	enum kv_status status = options_complete(&client->engine.config, OP_GET, options, &o, err);
@@ -105,7 +106,7 @@ static enum kv_status wait_new(struct kv_client *client, const struct kv_options
 		status = call_check_sizes(&(struct call_what){.key = slice_in(key)}, err);
 	if (status != KV_OK)
 		return status;
-	struct wait *w = xcalloc(1, sizeof *w + key.size);
+	struct get_newer_wait *w = xcalloc(1, sizeof *w + key.size);
 	memcpy(w->key, key.data, key.size);
 	w->key_size = key.size;
 	w->client = client;
@@ -123,7 +124,7 @@ enum kv_status kv_get_newer(struct kv_client *client, const struct kv_options *o
 			    struct kv_version known, uint32_t wait_ms, struct kv_item *ret_item,
 			    struct kv_error *err)
 {
-	CLEANUP(free_ptr) struct wait *w = NULL;
+	CLEANUP(free_ptr) struct get_newer_wait *w = NULL;
 	if (ret_item)
 		*ret_item = (struct kv_item){0};
 	enum kv_status status = wait_new(client, options, key, known, wait_ms, &w, err);
@@ -144,7 +145,7 @@ enum kv_status kv_get_newer_async(struct kv_client *client, const struct kv_opti
 {
 	if (!callback)
 		return client_error(err, KV_INVALID, "an asynchronous call needs a callback");
-	CLEANUP(free_ptr) struct wait *w = NULL;
+	CLEANUP(free_ptr) struct get_newer_wait *w = NULL;
 	enum kv_status status = wait_new(client, options, key, known, wait_ms, &w, err);
 	if (status != KV_OK)
 		return status;

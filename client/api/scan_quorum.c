@@ -11,7 +11,7 @@ enum {
 };
 
 /** The attempt to collect a quorum of pages under one replica set. Sets of replicas have a bit for each index of `nodes`. */
-struct poll {
+struct scan_quorum_poll {
 	struct scan_quorum *quorum;
 	const struct msg_request *request;
 	struct scan_page *page; /* collects the replies */
@@ -30,7 +30,7 @@ static const struct map_desc *map_of(const struct scan_quorum *quorum) { return 
 
 /* ---- Choosing replicas ---- */
 
-static uint32_t set_of(const struct poll *poll, const node_id *members, uint32_t count)
+static uint32_t set_of(const struct scan_quorum_poll *poll, const node_id *members, uint32_t count)
 {
 	uint32_t set = 0;
 	for (uint32_t i = 0; i < poll->node_count; i++) {
@@ -41,7 +41,7 @@ static uint32_t set_of(const struct poll *poll, const node_id *members, uint32_t
 }
 
 /** Starts over with the replica set of the present map. */
-static void poll_reset(struct poll *poll)
+static void poll_reset(struct scan_quorum_poll *poll)
 {
 	const struct map_desc *map = map_of(poll->quorum);
 	uint16_t partition = poll->request->partition;
@@ -65,13 +65,13 @@ static bool is_majority(uint32_t replicas, uint32_t set)
 	return 2 * __builtin_popcount(replicas & set) > __builtin_popcount(set);
 }
 
-static bool is_quorum(const struct poll *poll, uint32_t replicas)
+static bool is_quorum(const struct scan_quorum_poll *poll, uint32_t replicas)
 {
 	return is_majority(replicas, poll->old_set) && is_majority(replicas, poll->new_set);
 }
 
 /** Replicas that would complete the quorum, suspects last. 0 if too many have failed. */
-static uint32_t poll_choose(const struct poll *poll)
+static uint32_t poll_choose(const struct scan_quorum_poll *poll)
 {
 	uint32_t chosen = poll->answered;
 	for (int suspects = 0; suspects <= 1; suspects++) {
@@ -87,14 +87,14 @@ static uint32_t poll_choose(const struct poll *poll)
 
 /* ---- Collecting pages ---- */
 
-static uint32_t poll_left_ms(const struct poll *poll)
+static uint32_t poll_left_ms(const struct scan_quorum_poll *poll)
 {
 	usec_t left_us = poll->deadline_us - MIN(poll->deadline_us, clock_mono_us());
 	return (uint32_t)((left_us + USEC_PER_MSEC - 1) / USEC_PER_MSEC);
 }
 
 /** Takes the reply of replica INDEX out of R. False if it has to be asked again, once a new map has spread. */
-static bool poll_note(struct poll *poll, uint32_t index, struct request *r)
+static bool poll_note(struct scan_quorum_poll *poll, uint32_t index, struct request *r)
 {
 	struct reply *reply = TAKE_PTR(r->reply);
 	struct kv_error error = r->error;
@@ -126,7 +126,7 @@ static bool poll_note(struct poll *poll, uint32_t index, struct request *r)
 }
 
 /** Asks the replicas CHOSEN for their pages, all at once. */
-static enum kv_status poll_ask(struct poll *poll, uint32_t chosen, struct kv_error *err)
+static enum kv_status poll_ask(struct scan_quorum_poll *poll, uint32_t chosen, struct kv_error *err)
 {
 	uint32_t spare = (poll->old_set | poll->new_set) & ~(chosen | poll->answered | poll->failed);
 	uint32_t timeout_ms = MAX(poll_left_ms(poll) / (spare ? 2 : 1), 1u); /* leaves time to ask a spare */
@@ -156,7 +156,7 @@ static enum kv_status poll_ask(struct poll *poll, uint32_t chosen, struct kv_err
 }
 
 /** Adopts the map of NODE, or of any node if that is NODE_NONE, if it is newer. */
-static void poll_refresh_map(struct poll *poll, node_id node)
+static void poll_refresh_map(struct scan_quorum_poll *poll, node_id node)
 {
 	struct scan_quorum *quorum = poll->quorum;
 	struct call call;
@@ -174,7 +174,7 @@ static void poll_refresh_map(struct poll *poll, node_id node)
 		quorum->map = call.request.reply;
 }
 
-static bool poll_is_outdated(const struct poll *poll)
+static bool poll_is_outdated(const struct scan_quorum_poll *poll)
 {
 	return map_of(poll->quorum)->config_epochs[poll->request->partition] != poll->config_epoch;
 }
@@ -183,7 +183,7 @@ static bool poll_is_outdated(const struct poll *poll)
  * Leaves the replies of a quorum in the page. A reply names its node's map, which is compared with a map at least as new: if the
  * replica set is the same there, the node was a member from before the request until after it read its disk.
  */
-static enum kv_status poll_run(struct poll *poll, struct kv_error *err)
+static enum kv_status poll_run(struct scan_quorum_poll *poll, struct kv_error *err)
 {
 	poll_reset(poll);
 	while (poll_left_ms(poll) > 0) {
@@ -279,7 +279,7 @@ enum kv_status scan_quorum_read(struct scan_quorum *quorum, const struct msg_req
 	KV_ASSERT(request->partition < map_of(quorum)->partitions);
 	const struct engine *e = &quorum->client->engine;
 	uint32_t stretch_ms = quorum->timeout_ms || e->config.has_timeout ? 0 : e->links.stretch_ms;
-	struct poll poll = {
+	struct scan_quorum_poll poll = {
 		.quorum = quorum,
 		.request = request,
 		.page = page,

@@ -4,7 +4,7 @@
 
 #include "client/api/admin.h"
 
-struct listing {
+struct usage_listing {
 	struct kv_usage usage; /* first: the caller's pointer is the listing's */
 	struct kv_bucket_usage buckets[];
 };
@@ -22,7 +22,7 @@ enum kv_status kv_usage_get(struct kv_client *client, unsigned timeout_ms, struc
 	if (status != KV_OK)
 		return status;
 	const struct msg_usage *told = &call.request.reply->msg.usage;
-	struct listing *l = xmalloc(sizeof *l + told->rows.size / USAGE_ROW_SIZE * sizeof l->buckets[0]);
+	struct usage_listing *l = xmalloc(sizeof *l + told->rows.size / USAGE_ROW_SIZE * sizeof l->buckets[0]);
 	l->usage = (struct kv_usage){.estimated = told->estimated, .buckets = l->buckets};
 	struct reader in = reader_of(told->rows);
 	struct usage_row row;

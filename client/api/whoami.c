@@ -4,7 +4,7 @@
 
 #include "client/api/admin.h"
 
-struct told {
+struct whoami_told {
 	struct kv_login out;
 	char user[NAME_SIZE_MAX + 1];
 	char text[AUTH_ROLES_SIZE_MAX + 1];
@@ -13,7 +13,7 @@ struct told {
 
 static struct kv_login *login_build(const struct msg_auth *a)
 {
-	struct told *told = xcalloc(1, sizeof *told);
+	struct whoami_told *told = xcalloc(1, sizeof *told);
 	call_copy_text(told->user, sizeof told->user, a->user);
 	call_copy_text(told->text, sizeof told->text, a->roles);
 	size_t count = 0;

@@ -5,7 +5,7 @@
 #include "client/engine/engine.h"
 #include "proto/opcode.h"
 
-struct recheck {
+struct engine_recheck {
 	struct request read;
 	struct request *write;
 };
@@ -57,7 +57,7 @@ static void take_reply(struct request *r, struct request *read)
 
 static void read_done(struct request *read)
 {
-	struct recheck *c = container_of(read, struct recheck, read);
+	struct engine_recheck *c = container_of(read, struct engine_recheck, read);
 	struct request *r = c->write;
 	KV_ASSERT(r->phase == REQUEST_DONE);
 	bool answered = read->error.status == KV_OK || read->error.status == KV_NOT_FOUND;
@@ -80,7 +80,7 @@ bool recheck_start(struct request *r)
 	if (left_us < USEC_PER_MSEC)
 		return false;
 	const struct msg_request *m = &r->msg.request;
-	struct recheck *c = xmalloc(sizeof *c);
+	struct engine_recheck *c = xmalloc(sizeof *c);
 	struct request *read = &c->read;
 	c->write = r;
 	request_init(read, OP_GET, TARGET_KEY, RETRY_READ, read_done);

@@ -10,7 +10,7 @@
 #include "client/recipes/saga_record.h"
 
 /** One call on one saga. */
-struct run {
+struct saga_run {
 	struct kv_saga_type type;
 	struct site site;
 	struct buf key;
@@ -19,7 +19,7 @@ struct run {
 	struct kv_version version; /* of the record */
 };
 
-static void run_release(struct run *r)
+static void run_release(struct saga_run *r)
 {
 	kv_saga_free(r->saga);
 	buf_release(&r->key);
@@ -44,7 +44,7 @@ static enum kv_status check_type(const struct kv_saga_type *given, struct kv_sag
 	return status == KV_OK ? recipe_keep(&type->keep_ms, err) : status;
 }
 
-static enum kv_status run_init(struct run *r, struct kv_client *client, const struct kv_saga_type *type,
+static enum kv_status run_init(struct saga_run *r, struct kv_client *client, const struct kv_saga_type *type,
 			       const char *id, struct kv_error *err)
 {
 	enum kv_status status = check_type(type, &r->type, err);
@@ -52,7 +52,7 @@ static enum kv_status run_init(struct run *r, struct kv_client *client, const st
 	return status == KV_OK ? saga_key(&r->key, r->type.name, SAGA_STATE, id, err) : status;
 }
 
-static enum kv_status load(struct run *r, struct kv_error *err)
+static enum kv_status load(struct saga_run *r, struct kv_error *err)
 {
 	kv_saga_free(TAKE_PTR(r->saga));
 	enum kv_status status = saga_read(&r->site, recipe_slice(&r->key), &r->saga, &r->version, err);
@@ -61,7 +61,7 @@ static enum kv_status load(struct run *r, struct kv_error *err)
 }
 
 /** Replaces the record that was read or written last with NEXT, which may point into it. */
-static enum kv_status save(struct run *r, const struct kv_saga *next, struct kv_error *err)
+static enum kv_status save(struct saga_run *r, const struct kv_saga *next, struct kv_error *err)
 {
 	CLEANUP(buf_release) struct buf record = BUF_INIT;
 	CLEANUP(kv_item_release) struct kv_item item = {0};
@@ -84,7 +84,7 @@ static enum kv_status save(struct run *r, const struct kv_saga *next, struct kv_
 enum kv_status kv_saga_start(struct kv_client *client, const struct kv_saga_type *type, const char *id,
 			     struct kv_slice input, struct kv_error *err)
 {
-	CLEANUP(run_release) struct run r = {0};
+	CLEANUP(run_release) struct saga_run r = {0};
 	const char *names[KV_SAGA_STEPS_MAX];
 	const struct kv_slice outputs[KV_SAGA_STEPS_MAX] = {0};
 	struct kv_saga saga = {.state = KV_SAGA_RUNNING,
@@ -117,7 +117,7 @@ enum kv_status kv_saga_start(struct kv_client *client, const struct kv_saga_type
 
 /* ---- Steps --------------------------------------------------------------------------------------------------- */
 
-static enum kv_status check_steps(const struct run *r, struct kv_error *err)
+static enum kv_status check_steps(const struct saga_run *r, struct kv_error *err)
 {
 	bool same = r->saga->step_count == r->type.step_count;
 	for (uint32_t i = 0; same && i < r->type.step_count; i++)
@@ -148,7 +148,7 @@ static void advance(struct kv_saga *saga, enum kv_step_result result)
 }
 
 /** Runs the action or compensation that the record names, and saves what follows from it. */
-static enum kv_status take_step(struct run *r, struct kv_attempt *attempt, struct kv_error *err)
+static enum kv_status take_step(struct saga_run *r, struct kv_attempt *attempt, struct kv_error *err)
 {
 	struct kv_saga next = *r->saga;
 	const struct kv_saga_step *step = &r->type.steps[next.step];
@@ -191,7 +191,7 @@ static size_t output_size_max(const struct kv_saga *saga)
 }
 
 /** With the lease: takes the record over, and runs it to its end. */
-static enum kv_status work(struct run *r, struct kv_error *err)
+static enum kv_status work(struct saga_run *r, struct kv_error *err)
 {
 	enum kv_status status = load(r, err);
 	if (status != KV_OK || saga_is_finished(r->saga))
@@ -213,7 +213,7 @@ static enum kv_status work(struct run *r, struct kv_error *err)
 	return status;
 }
 
-static enum kv_status work_under_lease(struct run *r, const char *id, struct kv_error *err)
+static enum kv_status work_under_lease(struct saga_run *r, const char *id, struct kv_error *err)
 {
 	CLEANUP(buf_release) struct buf key = BUF_INIT;
 	CLEANUP(kv_item_release) struct kv_item present = {0};
@@ -233,7 +233,7 @@ static enum kv_status work_under_lease(struct run *r, const char *id, struct kv_
 enum kv_status kv_saga_run(struct kv_client *client, const struct kv_saga_type *type, const char *id,
 			   enum kv_saga_state *ret_state, struct kv_error *err)
 {
-	CLEANUP(run_release) struct run r = {0};
+	CLEANUP(run_release) struct saga_run r = {0};
 	struct kv_error why;
 	enum kv_status status = run_init(&r, client, type, id, &why);
 	if (status == KV_OK)
@@ -247,7 +247,7 @@ enum kv_status kv_saga_run(struct kv_client *client, const struct kv_saga_type *
 
 /* ---- Resuming ------------------------------------------------------------------------------------------------ */
 
-struct resumption {
+struct saga_resumption {
 	struct kv_client *client;
 	const struct kv_saga_type *type;
 	size_t unfinished;
@@ -256,7 +256,7 @@ struct resumption {
 
 static bool resume_one(const struct kv_saga *saga, void *arg)
 {
-	struct resumption *all = arg;
+	struct saga_resumption *all = arg;
 	struct kv_error why;
 	enum kv_status status =
 		saga->worker[0] ? KV_CONDITION_FAILED : kv_saga_run(all->client, all->type, saga->id, NULL, &why);
@@ -272,7 +272,7 @@ enum kv_status kv_saga_resume(struct kv_client *client, const struct kv_saga_typ
 			      struct kv_error *err)
 {
 	struct kv_saga_type t;
-	struct resumption all = {.client = client, .type = type};
+	struct saga_resumption all = {.client = client, .type = type};
 	enum kv_status status = check_type(type, &t, err);
 	if (status == KV_OK) {
 		struct kv_options options = site_options(&(struct site){client, t.bucket, t.timeout_ms});

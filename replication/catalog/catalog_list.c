@@ -4,7 +4,7 @@
 #include "replication/core/actions.h"
 #include "replication/model/catalog_entry.h"
 
-struct page {
+struct catalog_list_page {
 	struct actions *out;
 	struct catalog_change *items;
 	uint32_t count;
@@ -12,7 +12,7 @@ struct page {
 
 static void add_item(void *data, const struct catalog_change *change)
 {
-	struct page *page = data;
+	struct catalog_list_page *page = data;
 	KV_ASSERT(page->count < CATALOG_ITEMS_MAX);
 	struct catalog_change *item = &page->items[page->count++];
 	*item = *change;
@@ -36,7 +36,8 @@ void catalog_list(const struct catalog *c, const struct msg_catalog_list *asked,
 		end = at + exact;
 	else
 		at += exact;
-	struct page page = {.out = out, .items = actions_alloc(out, CATALOG_ITEMS_MAX * sizeof *page.items)};
+	struct catalog_list_page page = {.out = out,
+					 .items = actions_alloc(out, CATALOG_ITEMS_MAX * sizeof *page.items)};
 	for (; at < end && page.count < CATALOG_PAGE_ITEMS; at++)
 		catalog_entry_changes(c, asked->section, at, add_item, &page);
 	*ret = (struct msg_catalog_list){.section = asked->section,

@@ -4,7 +4,7 @@
 #include "replication/core/actions.h"
 #include "replication/feed/feed.h"
 
-struct asker {
+struct journal_serve_asker {
 	struct ilink link;    /* in one list of journal_askers */
 	struct ilink of_link; /* in journal.askers, while it is parked */
 	node_id from;
@@ -25,9 +25,9 @@ void journal_askers_init(struct node_core *core)
 	ilist_init(&core->feed->askers.scanning);
 }
 
-static struct asker *unpark(struct node_core *core, struct ilink *link)
+static struct journal_serve_asker *unpark(struct node_core *core, struct ilink *link)
 {
-	struct asker *a = container_of(link, struct asker, link);
+	struct journal_serve_asker *a = container_of(link, struct journal_serve_asker, link);
 	ilist_remove(&a->link);
 	ilist_remove(&a->of_link);
 	core->feed->askers.parked_count--;
@@ -41,12 +41,12 @@ void journal_askers_release(struct node_core *core)
 	while ((link = ilist_first(&all->parked)))
 		free(unpark(core, link));
 	while ((link = ilist_pop_front(&all->woken)) || (link = ilist_pop_front(&all->scanning)))
-		free(container_of(link, struct asker, link));
+		free(container_of(link, struct journal_serve_asker, link));
 }
 
 /** Sends the reply and frees A. COMPLETE: the journal has no note above UPTO. */
-static void answer(struct node_core *core, struct asker *a, const struct journal *j, const struct buf *notes,
-		   hlc_t upto, bool complete)
+static void answer(struct node_core *core, struct journal_serve_asker *a, const struct journal *j,
+		   const struct buf *notes, hlc_t upto, bool complete)
 {
 	struct msg *m = core_msg(core, OP_FEED, a->id, /* reply= */ true);
 	m->shard = a->core;
@@ -64,7 +64,7 @@ static void answer(struct node_core *core, struct asker *a, const struct journal
 }
 
 /** Adds the note in BYTES if A wants it. False if the reply is full. */
-static bool add_note(const struct asker *a, struct slice bytes, struct buf *notes)
+static bool add_note(const struct journal_serve_asker *a, struct slice bytes, struct buf *notes)
 {
 	struct slice key = slice_of(bytes.data + NOTE_HEAD_SIZE, bytes.size - NOTE_HEAD_SIZE);
 	if (!key_has_prefix(key, slice_of(a->prefix, a->prefix_size)))
@@ -77,7 +77,7 @@ static bool add_note(const struct asker *a, struct slice bytes, struct buf *note
 
 static void on_rows(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count, bool done)
 {
-	struct asker *a = owner;
+	struct journal_serve_asker *a = owner;
 	ilist_remove(&a->link);
 	core->feed->askers.scanning_count--;
 	const struct journal *j = journal_find(core, a->bucket);
@@ -99,7 +99,7 @@ static void on_rows(struct node_core *core, void *owner, const struct disk_row *
 		       /* complete= */ false);
 }
 
-static void serve_from_disk(struct node_core *core, struct asker *a, const struct journal *j)
+static void serve_from_disk(struct node_core *core, struct journal_serve_asker *a, const struct journal *j)
 {
 	struct journal_askers *all = &core->feed->askers;
 	if (all->scanning_count >= FEED_SCANS_MAX) {
@@ -116,7 +116,7 @@ static void serve_from_disk(struct node_core *core, struct asker *a, const struc
 static hlc_t stamp_at(const struct ilink *link) { return container_of(link, struct tail_note, link)->stamp; }
 
 /** Takes A, which is in no list. */
-static void serve(struct node_core *core, struct asker *a)
+static void serve(struct node_core *core, struct journal_serve_asker *a)
 {
 	const struct journal *j = journal_find(core, a->bucket);
 	KV_ASSERT(j);
@@ -150,14 +150,14 @@ void journal_asked(struct node_core *core, node_id from, const struct msg *m)
 	if (!j)
 		return;
 	j->asked_us = MAX(core->now.mono_us, (usec_t)1);
-	struct asker *a = xmalloc(sizeof *a + f->prefix.size);
-	*a = (struct asker){.from = from,
-			    .id = m->id,
-			    .core = f->core,
-			    .bucket = f->bucket,
-			    .after = f->from_now ? journal_position(core) : f->after,
-			    .until_us = core->now.mono_us + FEED_PARK_US,
-			    .prefix_size = f->prefix.size};
+	struct journal_serve_asker *a = xmalloc(sizeof *a + f->prefix.size);
+	*a = (struct journal_serve_asker){.from = from,
+					  .id = m->id,
+					  .core = f->core,
+					  .bucket = f->bucket,
+					  .after = f->from_now ? journal_position(core) : f->after,
+					  .until_us = core->now.mono_us + FEED_PARK_US,
+					  .prefix_size = f->prefix.size};
 	if (f->prefix.size > 0)
 		memcpy(a->prefix, f->prefix.data, f->prefix.size);
 	if (f->from_now && f->waits) {
@@ -176,7 +176,8 @@ void journal_asked(struct node_core *core, node_id from, const struct msg *m)
 void journal_askers_wake(struct node_core *core, struct journal *j)
 {
 	for (struct ilink *link; (link = ilist_first(&j->askers));) {
-		struct asker *a = unpark(core, &container_of(link, struct asker, of_link)->link);
+		struct journal_serve_asker *a =
+			unpark(core, &container_of(link, struct journal_serve_asker, of_link)->link);
 		ilist_push_back(&core->feed->askers.woken, &a->link);
 		core->feed_due = true;
 	}
@@ -185,14 +186,14 @@ void journal_askers_wake(struct node_core *core, struct journal *j)
 void journal_askers_run(struct node_core *core)
 {
 	for (struct ilink *link; (link = ilist_pop_front(&core->feed->askers.woken));)
-		serve(core, container_of(link, struct asker, link));
+		serve(core, container_of(link, struct journal_serve_asker, link));
 }
 
 static void answer_until(struct node_core *core, usec_t us)
 {
 	struct ilink *link;
 	while ((link = ilist_first(&core->feed->askers.parked)) &&
-	       container_of(link, struct asker, link)->until_us <= us)
+	       container_of(link, struct journal_serve_asker, link)->until_us <= us)
 		serve(core, unpark(core, link));
 }
 

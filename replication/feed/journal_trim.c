@@ -5,18 +5,18 @@
 #include "replication/peers/detector.h"
 
 /** What a journal keeps on this core. */
-struct retention {
+struct journal_trim_retention {
 	bool asked_for;  /* by the bucket's policy, or by the archiver */
 	uint64_t age_ms; /* 0: any */
 	uint64_t bytes;
 };
 
-static struct retention retention_of(struct node_core *core, const struct journal *j)
+static struct journal_trim_retention retention_of(struct node_core *core, const struct journal *j)
 {
 	const struct catalog_bucket *named =
 		j->bucket == FEED_ALL_BUCKETS ? NULL : catalog_bucket_numbered(core->catalog, (uint32_t)j->bucket);
 	const struct archive_state *archive = &core->catalog->archive;
-	struct retention r = {.age_ms = FEED_LINGER_US / USEC_PER_MSEC, .bytes = FEED_LINGER_BYTES};
+	struct journal_trim_retention r = {.age_ms = FEED_LINGER_US / USEC_PER_MSEC, .bytes = FEED_LINGER_BYTES};
 	if (named && (named->policy.retention_ms != 0 || named->policy.retention_bytes != 0)) {
 		r.asked_for = true;
 		r.age_ms = named->policy.retention_ms;
@@ -49,7 +49,7 @@ static bool needs_trim(struct node_core *core, const struct journal *j)
 {
 	if (!j->active || j->oldest == 0)
 		return true;
-	struct retention r = retention_of(core, j);
+	struct journal_trim_retention r = retention_of(core, j);
 	return j->oldest != HLC_NEVER && (j->oldest <= j->floor || j->bytes > r.bytes + r.bytes / 16 ||
 					  is_older(core, j->oldest, r.age_ms + r.age_ms / 16));
 }
@@ -69,7 +69,8 @@ static void on_oldest_rows(struct node_core *core, void *owner, const struct dis
 {
 	struct journal *j = owner;
 	j->trimming = false;
-	struct retention r = core->catalog ? retention_of(core, j) : (struct retention){.bytes = UINT64_MAX};
+	struct journal_trim_retention r =
+		core->catalog ? retention_of(core, j) : (struct journal_trim_retention){.bytes = UINT64_MAX};
 	struct disk_put *puts = actions_alloc(core->out, (count + 1) * sizeof *puts);
 	uint32_t n = 0;
 	for (; n < count; n++) {

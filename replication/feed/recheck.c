@@ -19,7 +19,7 @@ struct sources {
 	} at[ROW_MAX];
 };
 
-struct batch {
+struct recheck_batch {
 	struct ilink link;
 	struct sources sources;
 	uint64_t config_epoch; /* of the newest replica set among its keys */
@@ -28,7 +28,7 @@ struct batch {
 	uint32_t count, pending;
 	struct batch_call {
 		struct call call;
-		struct batch *batch;
+		struct recheck_batch *batch;
 	} calls[ROW_MAX];
 	struct recheck *members[RECHECK_KEYS]; /* NULL once cancelled */
 };
@@ -39,7 +39,7 @@ void rechecks_init(struct node_core *core)
 	ilist_init(&core->feed->rechecks.sent);
 }
 
-static void batch_free(struct node_core *core, struct batch *b)
+static void batch_free(struct node_core *core, struct recheck_batch *b)
 {
 	for (uint32_t i = 0; i < b->sources.count; i++)
 		call_cancel(core, &b->calls[i].call);
@@ -52,7 +52,7 @@ void rechecks_release(struct node_core *core)
 {
 	struct rechecks *all = &core->feed->rechecks;
 	for (struct ilink *link; (link = ilist_first(&all->open)) || (link = ilist_first(&all->sent));)
-		batch_free(core, container_of(link, struct batch, link));
+		batch_free(core, container_of(link, struct recheck_batch, link));
 }
 
 void recheck_cancel(struct recheck *r)
@@ -61,7 +61,7 @@ void recheck_cancel(struct recheck *r)
 		*TAKE_PTR(r->place) = NULL;
 }
 
-static void finish(struct node_core *core, struct batch *b, bool succeeded)
+static void finish(struct node_core *core, struct recheck_batch *b, bool succeeded)
 {
 	for (uint32_t i = 0; i < b->count; i++) {
 		struct recheck *r = b->members[i];
@@ -75,7 +75,7 @@ static void finish(struct node_core *core, struct batch *b, bool succeeded)
 
 static void on_copies(struct node_core *core, struct call *call, const struct msg *m)
 {
-	struct batch *b = container_of(call, struct batch_call, call)->batch;
+	struct recheck_batch *b = container_of(call, struct batch_call, call)->batch;
 	KV_ASSERT(b->pending > 0);
 	if (!m || m->result.status != KV_OK || core_epoch(core) != b->epoch) {
 		finish(core, b, /* succeeded= */ false);
@@ -91,7 +91,7 @@ static void on_copies(struct node_core *core, struct call *call, const struct ms
 		finish(core, b, /* succeeded= */ !in.failed);
 }
 
-static void send_batch(struct node_core *core, struct batch *b)
+static void send_batch(struct node_core *core, struct recheck_batch *b)
 {
 	KV_ASSERT(b->count > 0 && b->pending == 0);
 	ilist_remove(&b->link);
@@ -114,7 +114,7 @@ static void send_batch(struct node_core *core, struct batch *b)
 void rechecks_send(struct node_core *core)
 {
 	for (struct ilink *link; (link = ilist_first(&core->feed->rechecks.open));)
-		send_batch(core, container_of(link, struct batch, link));
+		send_batch(core, container_of(link, struct recheck_batch, link));
 }
 
 static bool find_sources(struct node_core *core, const struct place *place, struct sources *ret)
@@ -144,14 +144,14 @@ static bool are_same(const struct sources *a, const struct sources *b)
 	return same;
 }
 
-static struct batch *batch_for(struct node_core *core, const struct sources *sources)
+static struct recheck_batch *batch_for(struct node_core *core, const struct sources *sources)
 {
 	struct ilist *open = &core->feed->rechecks.open;
 	for (struct ilink *link = ilist_first(open); link; link = ilist_next(open, link)) {
-		if (are_same(&container_of(link, struct batch, link)->sources, sources))
-			return container_of(link, struct batch, link);
+		if (are_same(&container_of(link, struct recheck_batch, link)->sources, sources))
+			return container_of(link, struct recheck_batch, link);
 	}
-	struct batch *b = xcalloc(1, sizeof *b);
+	struct recheck_batch *b = xcalloc(1, sizeof *b);
 	b->sources = *sources;
 	ilist_push_back(open, &b->link);
 	return b;
@@ -165,7 +165,7 @@ bool recheck_start(struct node_core *core, struct recheck *r, uint32_t bucket, s
 	struct sources sources = {0};
 	if (core->map->desc.feature_level < FEATURE_READ_MANY || !find_sources(core, &place, &sources))
 		return false;
-	struct batch *b = batch_for(core, &sources);
+	struct recheck_batch *b = batch_for(core, &sources);
 	*r = (struct recheck){.place = &b->members[b->count++], .version = version, .done = done};
 	*r->place = r;
 	b->config_epoch = MAX(b->config_epoch, place.row.config_epoch);

@@ -16,7 +16,7 @@ struct wait_origin {
 	uint32_t shard;
 };
 
-struct wait {
+struct feed_wait {
 	struct hmap_node node;
 	struct timer timer;
 	struct ilink due_link;
@@ -40,7 +40,7 @@ struct wait {
 
 void waits_init(struct node_core *core) { ilist_init(&core->feed->waits.due); }
 
-static void wait_free(struct node_core *core, struct wait *w)
+static void wait_free(struct node_core *core, struct feed_wait *w)
 {
 	struct waits *all = &core->feed->waits;
 	hmap_remove(&all->by_key, &w->node);
@@ -57,12 +57,12 @@ static void wait_free(struct node_core *core, struct wait *w)
 }
 
 /** Calls END, which frees it, for every wait. */
-static void end_all(struct node_core *core, void (*end)(struct node_core *core, struct wait *w))
+static void end_all(struct node_core *core, void (*end)(struct node_core *core, struct feed_wait *w))
 {
 	struct hmap *by_key = &core->feed->waits.by_key;
 	for (struct hmap_node *node = hmap_first(by_key), *next; node; node = next) {
 		next = hmap_next(by_key, node);
-		end(core, container_of(node, struct wait, node));
+		end(core, container_of(node, struct feed_wait, node));
 	}
 	KV_ASSERT(by_key->count == 0);
 }
@@ -93,7 +93,7 @@ static void reply(struct node_core *core, const struct wait_origin *to, const st
 		core_send_shard(core, to->from, to->shard, m);
 }
 
-static void finish(struct node_core *core, struct wait *w)
+static void finish(struct node_core *core, struct feed_wait *w)
 {
 	const char *text = NULL;
 	enum kv_status status = feed_admit(core, w->bucket, &text);
@@ -106,7 +106,7 @@ static void finish(struct node_core *core, struct wait *w)
 	wait_free(core, w);
 }
 
-static void make_due(struct node_core *core, struct wait *w)
+static void make_due(struct node_core *core, struct feed_wait *w)
 {
 	if (!ilink_is_linked(&w->due_link))
 		ilist_push_back(&core->feed->waits.due, &w->due_link);
@@ -115,11 +115,11 @@ static void make_due(struct node_core *core, struct wait *w)
 
 static void on_timer(struct node_core *core, struct timer *timer)
 {
-	make_due(core, container_of(timer, struct wait, timer));
+	make_due(core, container_of(timer, struct feed_wait, timer));
 }
 
 /** Nobody waits for the deletion of a key that is absent. A deletion may have been purged with its version. */
-static bool is_news(const struct wait *w, const struct key_result *r)
+static bool is_news(const struct feed_wait *w, const struct key_result *r)
 {
 	if (r->status == KV_NOT_FOUND && version_is_none(w->known))
 		return false;
@@ -128,7 +128,7 @@ static bool is_news(const struct wait *w, const struct key_result *r)
 }
 
 /** The next read is due after PAUSE_US, or when the value expires. */
-static void rest(struct node_core *core, struct wait *w, usec_t pause_us)
+static void rest(struct node_core *core, struct feed_wait *w, usec_t pause_us)
 {
 	if (!w->failed && w->result.expires_ms != 0) {
 		uint64_t left_ms = w->result.expires_ms - MIN(w->result.expires_ms, hlc_ms(detector_time(core)));
@@ -141,7 +141,7 @@ static void rest(struct node_core *core, struct wait *w, usec_t pause_us)
 	make_due(core, w);
 }
 
-static void take_result(struct node_core *core, struct wait *w, const struct key_result *r, usec_t pause_us)
+static void take_result(struct node_core *core, struct feed_wait *w, const struct key_result *r, usec_t pause_us)
 {
 	w->failed = !key_result_is_known(r);
 	if (w->failed) {
@@ -160,12 +160,12 @@ static void take_result(struct node_core *core, struct wait *w, const struct key
 
 static void on_read(struct node_core *core, struct key_reader *reader, const struct key_result *result)
 {
-	take_result(core, container_of(reader, struct wait, reader), result, WAIT_RECHECK_US);
+	take_result(core, container_of(reader, struct feed_wait, reader), result, WAIT_RECHECK_US);
 }
 
 static void on_rechecked(struct node_core *core, struct recheck *recheck, bool is_unchanged)
 {
-	rest(core, container_of(recheck, struct wait, recheck), is_unchanged ? WAIT_RECHECK_US : 0);
+	rest(core, container_of(recheck, struct feed_wait, recheck), is_unchanged ? WAIT_RECHECK_US : 0);
 }
 
 static void on_relayed(struct node_core *core, struct call *call, const struct msg *m)
@@ -179,11 +179,11 @@ static void on_relayed(struct node_core *core, struct call *call, const struct m
 		r.value = blob_new(m->result.value);
 		r.status = r.value ? r.status : KV_OVERLOADED;
 	}
-	take_result(core, container_of(call, struct wait, relay), &r, 0);
+	take_result(core, container_of(call, struct feed_wait, relay), &r, 0);
 	blob_unref(r.value);
 }
 
-static void relay(struct node_core *core, struct wait *w, node_id to)
+static void relay(struct node_core *core, struct feed_wait *w, node_id to)
 {
 	usec_t wait_us = MIN(w->deadline_us - core->now.mono_us, WAIT_RECHECK_US);
 	struct msg *m = core_msg(core, OP_WAIT, 0, /* reply= */ false);
@@ -198,7 +198,7 @@ static void relay(struct node_core *core, struct wait *w, node_id to)
 	call_start(core, &w->relay, to, 0, m, distance_allow_us(core, wait_us + FEED_RESEND_US, 2), on_relayed);
 }
 
-static void start_read(struct node_core *core, struct wait *w)
+static void start_read(struct node_core *core, struct feed_wait *w)
 {
 	bool own = core_holds_whole(core, core_locate(core, blob_slice(w->key)).partition);
 	if (own && w->is_routine && !w->changed &&
@@ -220,12 +220,12 @@ static void start_read(struct node_core *core, struct wait *w)
 	}
 }
 
-static bool is_busy(const struct wait *w)
+static bool is_busy(const struct feed_wait *w)
 {
 	return key_read_is_running(&w->reader) || recheck_is_running(&w->recheck) || call_is_running(&w->relay);
 }
 
-static void advance(struct node_core *core, struct wait *w)
+static void advance(struct node_core *core, struct feed_wait *w)
 {
 	usec_t end_us = w->has_result
 				? w->deadline_us
@@ -260,14 +260,14 @@ void wait_asked(struct node_core *core, uint64_t client, node_id from, const str
 		      text);
 		return;
 	}
-	struct wait *w = xmalloc(sizeof *w);
-	*w = (struct wait){.origin = origin,
-			   .bucket = r->bucket,
-			   .key = key,
-			   .known = r->expected,
-			   .keys_only = r->range.keys_only,
-			   .deadline_us = feed_deadline_us(r, arrived_us),
-			   .arrived_us = arrived_us};
+	struct feed_wait *w = xmalloc(sizeof *w);
+	*w = (struct feed_wait){.origin = origin,
+				.bucket = r->bucket,
+				.key = key,
+				.known = r->expected,
+				.keys_only = r->range.keys_only,
+				.deadline_us = feed_deadline_us(r, arrived_us),
+				.arrived_us = arrived_us};
 	hmap_add(&all->by_key, &w->node, hash64_seeded(r->key, r->bucket));
 	feed_update_hook(core);
 	make_due(core, w);
@@ -278,7 +278,7 @@ void waits_stored(struct node_core *core, uint32_t bucket, const struct note *no
 	struct hmap *by_key = &core->feed->waits.by_key;
 	struct hmap_node *node = by_key->count ? hmap_first_same(by_key, hash64_seeded(note->key, bucket)) : NULL;
 	for (; node; node = hmap_next_same(node)) {
-		struct wait *w = container_of(node, struct wait, node);
+		struct feed_wait *w = container_of(node, struct feed_wait, node);
 		if (w->bucket != bucket || !slice_equal(blob_slice(w->key), note->key))
 			continue;
 		w->changed = true;
@@ -289,7 +289,7 @@ void waits_stored(struct node_core *core, uint32_t bucket, const struct note *no
 void waits_run(struct node_core *core)
 {
 	for (struct ilink *link; (link = ilist_pop_front(&core->feed->waits.due));)
-		advance(core, container_of(link, struct wait, due_link));
+		advance(core, container_of(link, struct feed_wait, due_link));
 }
 
 void waits_answer_all(struct node_core *core) { end_all(core, finish); }

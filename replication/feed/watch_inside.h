@@ -107,7 +107,8 @@ struct watch {
 	struct call list_call;
 	struct key_reader list_reader;
 
-	struct mark *mark; /* NULL unless it follows all buckets; its keys then begin with their bucket (note.h) */
+	struct watch_mark
+		*mark; /* NULL unless it follows all buckets; its keys then begin with their bucket (note.h) */
 };
 
 static inline struct slice watch_prefix(const struct watch *w)
@@ -217,7 +218,7 @@ void watch_list_stop(struct node_core *core, struct watch *w);
 
 /* watch_mark.c. All but the first accept a watch of one bucket. */
 
-struct mark *watch_mark_new(struct watch *w);
+struct watch_mark *watch_mark_new(struct watch *w);
 void watch_mark_free(struct node_core *core, struct watch *w);
 
 /** The watch has a new position, and owes nothing from the maps before EPOCH. */

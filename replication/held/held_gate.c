@@ -16,14 +16,14 @@ enum { QUESTIONS_MAX = 32 }; /* in flight for one request */
 #define ASK_AGAIN_US (10 * USEC_PER_MSEC)
 
 /** One HELD_WAIT, repeated until it succeeds. */
-struct question {
-	struct parked *of;
+struct held_gate_question {
+	struct held_gate_parked *of;
 	uint32_t index; /* of the request's key, or of the core if it waits for all keys */
 	struct call call;
 	struct timer pause;
 };
 
-struct parked {
+struct held_gate_parked {
 	struct ilink link;
 	struct arrival arrival; /* owns `shown` */
 	held_gate_fn *resume;
@@ -33,7 +33,7 @@ struct parked {
 	struct held_use use; /* of a get */
 	uint32_t next;       /* the first index that was not asked about */
 	uint32_t open, question_count;
-	struct question questions[];
+	struct held_gate_question questions[];
 };
 
 /* ---- the copy ---- */
@@ -71,7 +71,7 @@ static struct blob *detach(struct msg_request *r)
 
 /* ---- the end ---- */
 
-static void parked_free(struct node_core *core, struct parked *p)
+static void parked_free(struct node_core *core, struct held_gate_parked *p)
 {
 	for (uint32_t i = 0; i < p->question_count; i++) {
 		call_cancel(core, &p->questions[i].call);
@@ -86,7 +86,7 @@ static void parked_free(struct node_core *core, struct parked *p)
 	free(p);
 }
 
-static void go_on(struct node_core *core, struct parked *p)
+static void go_on(struct node_core *core, struct held_gate_parked *p)
 {
 	p->arrival.holders = 0;
 	actions_hold(core->out, p->bytes);
@@ -94,7 +94,7 @@ static void go_on(struct node_core *core, struct parked *p)
 	parked_free(core, p);
 }
 
-static void fail(struct node_core *core, struct parked *p, enum kv_status status, const char *text)
+static void fail(struct node_core *core, struct held_gate_parked *p, enum kv_status status, const char *text)
 {
 	struct msg *m = core_msg(core, p->msg.opcode, p->msg.id, /* reply= */ true);
 	m->result = (struct msg_result){.status = status,
@@ -109,7 +109,7 @@ static void fail(struct node_core *core, struct parked *p, enum kv_status status
 
 static void on_deadline(struct node_core *core, struct timer *timer)
 {
-	fail(core, container_of(timer, struct parked, deadline), KV_UNAVAILABLE,
+	fail(core, container_of(timer, struct held_gate_parked, deadline), KV_UNAVAILABLE,
 	     "this node has yet to hand over earlier writes with acks=any; try again shortly, or see 'kvctl doctor'");
 }
 
@@ -148,7 +148,7 @@ static call_fn on_answer;
 
 static void ask(struct node_core *core, struct timer *pause)
 {
-	struct question *q = container_of(pause, struct question, pause);
+	struct held_gate_question *q = container_of(pause, struct held_gate_question, pause);
 	struct msg *m = core_msg(core, OP_HELD_WAIT, 0, /* reply= */ false);
 	m->request = question_at(core, &q->of->msg, q->index);
 	actions_hold(core->out, q->of->bytes);
@@ -157,7 +157,7 @@ static void ask(struct node_core *core, struct timer *pause)
 }
 
 /** Uses the idle Q for the next key that may be held, if there is one. */
-static void ask_next(struct node_core *core, struct parked *p, struct question *q)
+static void ask_next(struct node_core *core, struct held_gate_parked *p, struct held_gate_question *q)
 {
 	p->next = next_index(core, &p->msg, p->arrival.holders, p->next);
 	if (p->next == index_count(core, &p->msg))
@@ -170,8 +170,8 @@ static void ask_next(struct node_core *core, struct parked *p, struct question *
 
 static void on_answer(struct node_core *core, struct call *call, const struct msg *reply)
 {
-	struct question *q = container_of(call, struct question, call);
-	struct parked *p = q->of;
+	struct held_gate_question *q = container_of(call, struct held_gate_question, call);
+	struct held_gate_parked *p = q->of;
 	if (reply && reply->result.status == KV_UNAVAILABLE) {
 		fail(core, p, KV_UNAVAILABLE,
 		     "not enough replicas of the key responded; see 'kvctl status' for the nodes that are down");
@@ -188,7 +188,7 @@ static void on_answer(struct node_core *core, struct call *call, const struct ms
 
 static void on_durable(struct node_core *core, struct held_use *use)
 {
-	go_on(core, container_of(use, struct parked, use));
+	go_on(core, container_of(use, struct held_gate_parked, use));
 }
 
 /**
@@ -210,7 +210,7 @@ static bool session_admits(const struct msg_request *r, const struct held_key *k
 
 static void on_opened(struct node_core *core, struct held_use *use)
 {
-	struct parked *p = container_of(use, struct parked, use);
+	struct held_gate_parked *p = container_of(use, struct held_gate_parked, use);
 	if (!use->of->bytes || (!session_admits(&p->msg.request, use->of) && !MUTANT(heldtoken))) {
 		go_on(core, p);
 		return;
@@ -266,7 +266,7 @@ bool held_gate_takes(struct node_core *core, const struct arrival *arrival, cons
 	    next_index(core, m, arrival->holders, 0) == count)
 		return false;
 	uint32_t question_count = waits(m) ? MIN(count, (uint32_t)QUESTIONS_MAX) : 0;
-	struct parked *p = xcalloc(1, sizeof *p + question_count * sizeof p->questions[0]);
+	struct held_gate_parked *p = xcalloc(1, sizeof *p + question_count * sizeof p->questions[0]);
 	p->arrival = *arrival;
 	p->resume = resume;
 	p->msg = *m;
@@ -294,5 +294,5 @@ void held_gate_init(struct node_core *core) { ilist_init(&core->held_gate->parke
 void held_gate_release(struct node_core *core)
 {
 	for (struct ilink *link; (link = ilist_first(&core->held_gate->parked));)
-		parked_free(core, container_of(link, struct parked, link));
+		parked_free(core, container_of(link, struct held_gate_parked, link));
 }

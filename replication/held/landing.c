@@ -22,7 +22,7 @@ enum {
 #define REST_US (100 * USEC_PER_MSEC) /* after a failure, and between two walks */
 
 /** A core of this node that waits. */
-struct asker {
+struct landing_asker {
 	uint64_t id; /* of its HELD_WAIT; 0: there is none */
 	uint32_t shard;
 };
@@ -32,7 +32,7 @@ struct landing {
 	struct held_use use;
 	struct call call;
 	struct version origin; /* of the write that was sent */
-	struct asker asker;
+	struct landing_asker asker;
 	size_t size; /* its share of landings.bytes, if it has no asker */
 };
 
@@ -51,7 +51,7 @@ static bool backup_needs_rows(const struct node_core *core)
 	return core->now.mono_us < core->slots->held_until_us;
 }
 
-static void tell(struct node_core *core, struct asker asker, enum kv_status status)
+static void tell(struct node_core *core, struct landing_asker asker, enum kv_status status)
 {
 	struct msg *reply = core_msg(core, OP_HELD_WAIT, asker.id, /* reply= */ true);
 	reply->shard = asker.shard;
@@ -209,7 +209,7 @@ static void on_opened(struct node_core *core, struct held_use *use)
 		send_write(core, l, to);
 }
 
-static void landing_start(struct node_core *core, uint32_t bucket, struct slice key, struct asker asker,
+static void landing_start(struct node_core *core, uint32_t bucket, struct slice key, struct landing_asker asker,
 			  size_t size)
 {
 	struct landing *l = xmalloc(sizeof *l);
@@ -229,7 +229,7 @@ static enum kv_status status_of_all(const struct node_core *core)
 
 void landing_asked(struct node_core *core, node_id from, const struct msg *m)
 {
-	const struct asker asker = {m->id, m->shard};
+	const struct landing_asker asker = {m->id, m->shard};
 	if (from != core->self || m->id == 0)
 		return;
 	if (core->held_store->loading)
@@ -264,7 +264,7 @@ static void on_rows(struct node_core *core, void *owner, const struct disk_row *
 		}
 		all->count++;
 		all->bytes += rows[i].value.size;
-		landing_start(core, k->bucket, blob_slice(k->key), (struct asker){0}, rows[i].value.size);
+		landing_start(core, k->bucket, blob_slice(k->key), (struct landing_asker){0}, rows[i].value.size);
 	}
 	buf_clear(&all->cursor);
 	if (done || count == 0)

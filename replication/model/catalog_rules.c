@@ -346,7 +346,7 @@ enum kv_status catalog_check(const struct catalog *c, const struct catalog_chang
 /* ---- applying it ---- */
 
 /** The next catalog while it is edited. Its arrays are copies with room for one more entry; texts are borrowed. */
-struct draft {
+struct catalog_rules_draft {
 	struct catalog c;
 	struct catalog_bucket *buckets;
 	struct catalog_user *users;
@@ -354,7 +354,7 @@ struct draft {
 	struct arena memory;
 };
 
-static void *copy_array(struct draft *d, const void *entries, uint32_t count, size_t size)
+static void *copy_array(struct catalog_rules_draft *d, const void *entries, uint32_t count, size_t size)
 {
 	void *copy = arena_alloc(&d->memory, (count + 1) * size);
 	KV_ASSERT(copy);
@@ -392,7 +392,7 @@ static void set_policy(struct bucket_policy *p, const struct bucket_policy *from
 }
 
 /** Marks NUMBER as dropped and removes the grants on it. */
-static void retire_number(struct draft *d, uint32_t number)
+static void retire_number(struct catalog_rules_draft *d, uint32_t number)
 {
 	uint32_t *dropped = copy_array(d, d->c.dropped, d->c.dropped_count, sizeof *dropped), at = 0;
 	while (at < d->c.dropped_count && dropped[at] < number)
@@ -409,7 +409,7 @@ static void retire_number(struct draft *d, uint32_t number)
 	}
 }
 
-static void change_bucket(struct draft *d, const struct catalog_change *ch)
+static void change_bucket(struct catalog_rules_draft *d, const struct catalog_change *ch)
 {
 	uint32_t at = catalog_position(d->buckets, d->c.bucket_count, sizeof *d->buckets, ch->name);
 	if (ch->kind == CATALOG_BUCKET_CREATE) {
@@ -427,7 +427,7 @@ static void change_bucket(struct draft *d, const struct catalog_change *ch)
 	}
 }
 
-static void confirm_buckets(struct draft *d, hlc_t bound)
+static void confirm_buckets(struct catalog_rules_draft *d, hlc_t bound)
 {
 	for (struct catalog_bucket *b = d->buckets; b < d->buckets + d->c.bucket_count; b++) {
 		if (catalog_bucket_is_unconfirmed(b))
@@ -451,7 +451,7 @@ static void set_user_role(struct catalog_user *user, uint16_t role, bool has)
 	user->role_count = (uint16_t)count;
 }
 
-static void change_user(struct draft *d, const struct catalog_change *ch)
+static void change_user(struct catalog_rules_draft *d, const struct catalog_change *ch)
 {
 	uint32_t at = catalog_position(d->users, d->c.user_count, sizeof *d->users, ch->name);
 	struct catalog_user *user = &d->users[at];
@@ -483,7 +483,7 @@ static void change_user(struct draft *d, const struct catalog_change *ch)
 	}
 }
 
-static void add_first_admin(struct draft *d, const struct catalog_change *ch)
+static void add_first_admin(struct catalog_rules_draft *d, const struct catalog_change *ch)
 {
 	const struct catalog_change admin = admin_of(ch);
 	change_user(d, &admin);
@@ -492,7 +492,7 @@ static void add_first_admin(struct draft *d, const struct catalog_change *ch)
 }
 
 /** Users refer to roles by index, and a role was inserted or removed at AT. */
-static void renumber_roles(struct draft *d, uint32_t at, bool inserted)
+static void renumber_roles(struct catalog_rules_draft *d, uint32_t at, bool inserted)
 {
 	for (struct catalog_user *user = d->users; user < d->users + d->c.user_count; user++) {
 		if (!inserted)
@@ -504,7 +504,7 @@ static void renumber_roles(struct draft *d, uint32_t at, bool inserted)
 	}
 }
 
-static void change_grants(struct draft *d, struct catalog_role *role, const struct catalog_change *ch)
+static void change_grants(struct catalog_rules_draft *d, struct catalog_role *role, const struct catalog_change *ch)
 {
 	struct catalog_grant grant = grant_of(&d->c, ch);
 	struct catalog_grant *grants = copy_array(d, role->grants, role->grant_count, sizeof *grants);
@@ -520,7 +520,7 @@ static void change_grants(struct draft *d, struct catalog_role *role, const stru
 		remove_at(grants, &role->grant_count, sizeof *grants, at);
 }
 
-static void change_role(struct draft *d, const struct catalog_change *ch)
+static void change_role(struct catalog_rules_draft *d, const struct catalog_change *ch)
 {
 	uint32_t at = catalog_position(d->roles, d->c.role_count, sizeof *d->roles, ch->name);
 	if (ch->kind == CATALOG_ROLE_ADD) {
@@ -535,19 +535,19 @@ static void change_role(struct draft *d, const struct catalog_change *ch)
 	}
 }
 
-static void draft_init(struct draft *d, const struct catalog *c, uint64_t id)
+static void draft_init(struct catalog_rules_draft *d, const struct catalog *c, uint64_t id)
 {
-	*d = (struct draft){.c = {.version = c->version + 1,
-				  .auth_enabled = c->auth_enabled,
-				  .bucket_count = c->bucket_count,
-				  .user_count = c->user_count,
-				  .role_count = c->role_count,
-				  .dropped_count = c->dropped_count,
-				  .dropped = c->dropped,
-				  .spare = c->spare,
-				  .archive = c->archive,
-				  .standby = c->standby},
-			    .memory = ARENA_INIT(SIZE_MAX / 2)};
+	*d = (struct catalog_rules_draft){.c = {.version = c->version + 1,
+						.auth_enabled = c->auth_enabled,
+						.bucket_count = c->bucket_count,
+						.user_count = c->user_count,
+						.role_count = c->role_count,
+						.dropped_count = c->dropped_count,
+						.dropped = c->dropped,
+						.spare = c->spare,
+						.archive = c->archive,
+						.standby = c->standby},
+					  .memory = ARENA_INIT(SIZE_MAX / 2)};
 	memcpy(d->c.recent, c->recent, sizeof c->recent);
 	d->c.recent[d->c.version % CATALOG_RECENT] = id;
 	d->c.buckets = d->buckets = copy_array(d, c->buckets, c->bucket_count, sizeof *c->buckets);
@@ -559,7 +559,7 @@ const struct catalog *catalog_apply(const struct catalog *c, const struct catalo
 {
 	if (catalog_check(c, ch, NULL) != KV_OK)
 		return NULL;
-	struct draft d;
+	struct catalog_rules_draft d;
 	draft_init(&d, c, id);
 	if (ch->kind <= CATALOG_BUCKET_DROP)
 		change_bucket(&d, ch);

@@ -12,16 +12,16 @@ enum {
 };
 
 /** Bytes that both values have. */
-struct stretch {
+struct value_delta_stretch {
 	size_t in_base, in_value, size;
 };
 
 /** Extends S in both directions, by STEP bytes at a time. */
-static inline void extend(struct stretch *s, struct slice base, struct slice value, size_t step)
+static inline void extend(struct value_delta_stretch *s, struct slice base, struct slice value, size_t step)
 {
 	while (MIN(s->in_base, s->in_value) >= step &&
 	       memcmp(base.data + s->in_base - step, value.data + s->in_value - step, step) == 0)
-		*s = (struct stretch){s->in_base - step, s->in_value - step, s->size + step};
+		*s = (struct value_delta_stretch){s->in_base - step, s->in_value - step, s->size + step};
 	size_t most = MIN(base.size - s->in_base, value.size - s->in_value);
 	while (s->size + step <= most &&
 	       memcmp(base.data + s->in_base + s->size, value.data + s->in_value + s->size, step) == 0)
@@ -29,13 +29,13 @@ static inline void extend(struct stretch *s, struct slice base, struct slice val
 }
 
 /** Searches VALUE for a sample of BASE from AT on. */
-static struct stretch find_stretch(struct slice base, struct slice value, size_t at)
+static struct value_delta_stretch find_stretch(struct slice base, struct slice value, size_t at)
 {
-	struct stretch s = {.in_base = at, .size = MIN(base.size / 4, (size_t)SAMPLE_SIZE_MAX)};
+	struct value_delta_stretch s = {.in_base = at, .size = MIN(base.size / 4, (size_t)SAMPLE_SIZE_MAX)};
 	KV_ASSERT(s.size > 0 && at + s.size <= base.size);
 	const uint8_t *found = memmem(value.data, value.size, base.data + at, s.size);
 	if (!found)
-		return (struct stretch){0};
+		return (struct value_delta_stretch){0};
 	s.in_value = (size_t)(found - value.data);
 	extend(&s, base, value, COMPARED_SIZE);
 	extend(&s, base, value, 1);
@@ -46,9 +46,9 @@ bool value_delta_make(struct slice base, struct slice value, struct buf *out)
 {
 	if (MIN(base.size, value.size) <= DELTA_HEADER_SIZE || value.size > DELTA_VALUE_MAX)
 		return false;
-	struct stretch s = find_stretch(base, value, base.size / 8);
+	struct value_delta_stretch s = find_stretch(base, value, base.size / 8);
 	if (s.size < base.size / 2) {
-		struct stretch later = find_stretch(base, value, base.size / 8 * 5);
+		struct value_delta_stretch later = find_stretch(base, value, base.size / 8 * 5);
 		s = later.size > s.size ? later : s;
 	}
 	if (s.size <= DELTA_HEADER_SIZE)

@@ -11,7 +11,7 @@
 #define INSISTS_KEY_US   2u  /* of the first pause, for each key; it doubles */
 #define INSISTS_GRACE_US 50u /* that a source has for each key */
 
-struct source {
+struct batch_read_source {
 	struct call call;
 	struct batch_read *read;
 	node_id node;
@@ -24,7 +24,7 @@ struct source {
 };
 
 struct batch_key {
-	const struct source *giver; /* of the value */
+	const struct batch_read_source *giver; /* of the value */
 	bool seen;
 	struct version version; /* of every copy so far */
 };
@@ -38,15 +38,15 @@ struct batch_read {
 	uint32_t insists; /* the number of its keys if it starts again; otherwise 0 */
 	uint32_t pauses;
 	struct timer pause;
-	uint32_t count, pending; /* of the others */
-	struct source *own;      /* this core, or NULL */
-	struct source *others[BATCH_READ_SOURCES_MAX];
+	uint32_t count, pending;       /* of the others */
+	struct batch_read_source *own; /* this core, or NULL */
+	struct batch_read_source *others[BATCH_READ_SOURCES_MAX];
 	struct batch_key keys[];
 };
 
 _Static_assert(TXN_KEYS_MAX <= UINT16_MAX, "a source keeps indexes of 16 bits");
 
-static void source_free(struct node_core *core, struct source *s)
+static void source_free(struct node_core *core, struct batch_read_source *s)
 {
 	if (!s)
 		return;
@@ -77,8 +77,8 @@ void batch_read_free(struct node_core *core, struct txn *txn)
 /* ---- the sources ---- */
 
 /** The core of the replica at POSITION. NULL if that is unknown, one too many, or too far away for the deadline. */
-static struct source *source_at(struct node_core *core, struct batch_read *b, const struct place *place,
-				uint32_t position)
+static struct batch_read_source *source_at(struct node_core *core, struct batch_read *b, const struct place *place,
+					   uint32_t position)
 {
 	node_id node = place->row.nodes[position];
 	uint32_t shards = node == core->self ? core->config.shard_count : core->detector->peers[node].shards;
@@ -102,8 +102,8 @@ static struct source *source_at(struct node_core *core, struct batch_read *b, co
 		patience_us = MIN(core->config.replica_timeout_us, most_us);
 	else
 		patience_us = MIN(patience_us + (usec_t)b->insists * INSISTS_GRACE_US, most_us);
-	struct source *s = xmalloc(sizeof *s + b->txn->steps.key_count * sizeof s->indexes[0]);
-	*s = (struct source){.read = b, .node = node, .shard = shard, .patience_us = patience_us};
+	struct batch_read_source *s = xmalloc(sizeof *s + b->txn->steps.key_count * sizeof s->indexes[0]);
+	*s = (struct batch_read_source){.read = b, .node = node, .shard = shard, .patience_us = patience_us};
 	*(own ? &b->own : &b->others[b->count++]) = s;
 	return s;
 }
@@ -119,7 +119,7 @@ static bool plan_key(struct node_core *core, struct batch_read *b, uint16_t inde
 	uint32_t left = row->old;
 	for (uint32_t need = MUTANT(batchone) ? 1 : quorum_majority(row->count); need > 0; need--) {
 		int position = nearest_reader(core, row, left);
-		struct source *s = position < 0 ? NULL : source_at(core, b, &place, (uint32_t)position);
+		struct batch_read_source *s = position < 0 ? NULL : source_at(core, b, &place, (uint32_t)position);
 		if (!s || s->keys.size > BATCH_READ_SIZE_MAX)
 			return false;
 		KV_ASSERT(s->count <= index);
@@ -148,7 +148,7 @@ static bool take_value(struct node_core *core, struct steps *steps, uint32_t ind
 }
 
 /** KV_CONFLICT unless the COPIES of S agree with all so far. */
-static enum kv_status take_copies(struct node_core *core, const struct source *s, struct slice copies)
+static enum kv_status take_copies(struct node_core *core, const struct batch_read_source *s, struct slice copies)
 {
 	struct batch_read *b = s->read;
 	struct reader in = reader_of(copies);
@@ -213,7 +213,7 @@ static void finish(struct node_core *core, struct batch_read *b, enum kv_status 
 	done(core, txn, succeeded);
 }
 
-static struct msg *request_for(struct node_core *core, const struct source *s)
+static struct msg *request_for(struct node_core *core, const struct batch_read_source *s)
 {
 	struct msg *m = core_msg(core, OP_READ_MANY, 0, /* reply= */ false);
 	m->epoch = s->epoch;
@@ -245,7 +245,7 @@ static void begin_round(struct node_core *core, struct batch_read *b)
 	b->pending = b->count;
 	b->asked_us = core->now.mono_us;
 	for (uint32_t i = 0; i < b->count; i++) {
-		struct source *s = b->others[i];
+		struct batch_read_source *s = b->others[i];
 		call_start(core, &s->call, s->node, s->shard, request_for(core, s), s->patience_us, on_copies);
 		if (s->node != core->self)
 			distance_asked(core, s->node, s->keys.size);
@@ -254,7 +254,7 @@ static void begin_round(struct node_core *core, struct batch_read *b)
 
 static void on_copies(struct node_core *core, struct call *call, const struct msg *m)
 {
-	const struct source *s = container_of(call, struct source, call);
+	const struct batch_read_source *s = container_of(call, struct batch_read_source, call);
 	struct batch_read *b = s->read;
 	KV_ASSERT(b->pending > 0);
 	if (m)

@@ -32,10 +32,10 @@ enum commit_stage {
 
 struct commit_call {
 	struct txn_call call;
-	struct commit *commit;
+	struct txn_commit *commit;
 };
 
-struct commit {
+struct txn_commit {
 	struct ilink link;
 	struct ilist members; /* of struct txn; one, unless it is a group */
 	bool is_group;
@@ -64,19 +64,19 @@ struct commit {
 	struct commit_call calls[]; /* one for each key; then the parts use the first ones */
 };
 
-static void begin_attempt(struct node_core *core, struct commit *c);
+static void begin_attempt(struct node_core *core, struct txn_commit *c);
 
 /* ---- the end ---- */
 
-static struct txn *first_member(const struct commit *c) { return txn_of_queue(ilist_first(&c->members)); }
+static struct txn *first_member(const struct txn_commit *c) { return txn_of_queue(ilist_first(&c->members)); }
 
-static struct txn *next_member(const struct commit *c, const struct txn *txn)
+static struct txn *next_member(const struct txn_commit *c, const struct txn *txn)
 {
 	return txn_of_queue(ilist_next(&c->members, &txn->queue_link));
 }
 
 /** Returns TXN, which the caller now has to answer or pass on. */
-static struct txn *leave(struct node_core *core, struct commit *c, struct txn *txn)
+static struct txn *leave(struct node_core *core, struct txn_commit *c, struct txn *txn)
 {
 	KV_ASSERT(txn->commit == c && c->linking >= txn->linking);
 	ilist_remove(&txn->queue_link);
@@ -89,7 +89,7 @@ static struct txn *leave(struct node_core *core, struct commit *c, struct txn *t
 	return txn;
 }
 
-static void cancel_calls(struct node_core *core, struct commit *c)
+static void cancel_calls(struct node_core *core, struct txn_commit *c)
 {
 	for (uint32_t i = 0; i < c->keys->key_count; i++)
 		txn_call_cancel(core, &c->calls[i].call);
@@ -100,7 +100,7 @@ static void cancel_calls(struct node_core *core, struct commit *c)
 }
 
 /** Stops the attempt, and unlocks its keys if it is the decision (WON) or can never be. Otherwise the record decides, later. */
-static void stop(struct node_core *core, struct commit *c, bool won)
+static void stop(struct node_core *core, struct txn_commit *c, bool won)
 {
 	cancel_calls(core, c);
 	if (!version_is_none(c->name.attempt) && (won || c->stage != COMMIT_PROPOSED))
@@ -108,7 +108,7 @@ static void stop(struct node_core *core, struct commit *c, bool won)
 	c->keys = &c->shared; /* those of a transaction go with it */
 }
 
-static void commit_free(struct node_core *core, struct commit *c, bool proceeds)
+static void commit_free(struct node_core *core, struct txn_commit *c, bool proceeds)
 {
 	KV_ASSERT(ilist_is_empty(&c->members) && c->linking == 0);
 	txn_window_release(core, &c->window);
@@ -124,7 +124,7 @@ static void commit_free(struct node_core *core, struct commit *c, bool proceeds)
 void commit_free_all(struct node_core *core)
 {
 	for (struct ilink *link; (link = ilist_first(&core->txns->commits));) {
-		struct commit *c = container_of(link, struct commit, link);
+		struct txn_commit *c = container_of(link, struct txn_commit, link);
 		cancel_calls(core, c);
 		for (struct txn *txn; (txn = first_member(c));)
 			leave(core, c, txn);
@@ -132,7 +132,7 @@ void commit_free_all(struct node_core *core)
 	}
 }
 
-static void fail(struct node_core *core, struct commit *c, enum kv_status status, struct slice text)
+static void fail(struct node_core *core, struct txn_commit *c, enum kv_status status, struct slice text)
 {
 	stop(core, c, /* won= */ false);
 	for (struct txn *txn; (txn = first_member(c));) {
@@ -149,14 +149,14 @@ static void fail(struct node_core *core, struct commit *c, enum kv_status status
 
 static void on_lingered(struct node_core *core, struct txn_call *call, const struct msg_result *none)
 {
-	commit_free(core, container_of(call, struct commit, record), /* proceeds= */ true);
+	commit_free(core, container_of(call, struct txn_commit, record), /* proceeds= */ true);
 }
 
 /**
  * Between distant nodes, the clients that were just answered get time to join the line, and so the next group. That costs nothing,
  * because the keys stay locked for a round trip in any case.
  */
-static void linger(struct node_core *core, struct commit *c)
+static void linger(struct node_core *core, struct txn_commit *c)
 {
 	usec_t linger_us = core->detector->farthest_us / TXN_LINGER_SHARE;
 	if (linger_us < TXN_LINGER_MIN_US || !line_has_waiters(&c->line)) {
@@ -175,7 +175,7 @@ static void ask_for_flushes(struct node_core *core, const struct steps *keys)
 	}
 }
 
-static void succeed(struct node_core *core, struct commit *c)
+static void succeed(struct node_core *core, struct txn_commit *c)
 {
 	ask_for_flushes(core, c->keys);
 	stop(core, c, /* won= */ true);
@@ -188,7 +188,7 @@ static void succeed(struct node_core *core, struct commit *c)
 }
 
 /** Its record has another decision, which is RECORD, or has expired if that is NULL. */
-static void lose(struct node_core *core, struct commit *c, const struct txn_record *record)
+static void lose(struct node_core *core, struct txn_commit *c, const struct txn_record *record)
 {
 	cancel_calls(core, c);
 	c->stage = COMMIT_PAUSED;
@@ -224,7 +224,7 @@ static bool store(struct node_core *core, struct txn_call *call, const struct tx
 static const char record_too_large_text[] =
 	"the values that the steps make are too large for the transaction's record; split the transaction";
 
-static void restart(struct node_core *core, struct commit *c)
+static void restart(struct node_core *core, struct txn_commit *c)
 {
 	COVER(txn_aborted);
 	core->stats.txn_restarts++;
@@ -236,7 +236,7 @@ static void restart(struct node_core *core, struct commit *c)
 
 static void on_decided(struct node_core *core, struct txn_call *call, const struct msg_result *result)
 {
-	struct commit *c = container_of(call, struct commit, record);
+	struct txn_commit *c = container_of(call, struct txn_commit, record);
 	struct txn_record record = txn_record_decode(result->value);
 	if (!txn_call_succeeded(result)) {
 		fail(core, c, result->status, result->message);
@@ -250,7 +250,7 @@ static void on_decided(struct node_core *core, struct txn_call *call, const stru
 	}
 }
 
-static void propose(struct node_core *core, struct commit *c)
+static void propose(struct node_core *core, struct txn_commit *c)
 {
 	CLEANUP(buf_release) struct buf response = BUF_INIT;
 	CLEANUP(buf_release) struct buf writes = BUF_INIT;
@@ -275,7 +275,7 @@ static void propose(struct node_core *core, struct commit *c)
 
 static void on_part_linked(struct node_core *core, struct txn_call *call, const struct msg_result *result)
 {
-	struct commit *c = container_of(call, struct commit_call, call)->commit;
+	struct txn_commit *c = container_of(call, struct commit_call, call)->commit;
 	KV_ASSERT(c->stage == COMMIT_LINKING);
 	if (!txn_call_succeeded(result))
 		fail(core, c, result->status, result->message);
@@ -288,7 +288,7 @@ static void on_part_linked(struct node_core *core, struct txn_call *call, const 
 }
 
 /** Parts without writes are linked too: that proves that their locks are still held. */
-static void link_parts(struct node_core *core, struct commit *c)
+static void link_parts(struct node_core *core, struct txn_commit *c)
 {
 	COVER(txn_in_parts);
 	c->stage = COMMIT_LINKING;
@@ -309,10 +309,10 @@ static void link_parts(struct node_core *core, struct commit *c)
 
 /* ---- the steps ---- */
 
-static void advance(struct node_core *core, struct commit *c);
+static void advance(struct node_core *core, struct txn_commit *c);
 
 /** Unless the page is lost, a flush has taken the lock away. */
-static void fail_without_page(struct node_core *core, struct commit *c, const char *text)
+static void fail_without_page(struct node_core *core, struct txn_commit *c, const char *text)
 {
 	struct error err;
 	error_set(&err, KV_CONFLICT, "%s", text);
@@ -326,7 +326,7 @@ static void fail_without_page(struct node_core *core, struct commit *c, const ch
 
 static void on_pages_loaded(struct node_core *core, struct page_load *load, enum kv_status status, const char *text)
 {
-	struct commit *c = container_of(load, struct commit, load);
+	struct txn_commit *c = container_of(load, struct txn_commit, load);
 	KV_ASSERT(c->stage == COMMIT_LOCKING && c->pending == 0);
 	if (status == KV_OK)
 		advance(core, c);
@@ -337,7 +337,7 @@ static void on_pages_loaded(struct node_core *core, struct page_load *load, enum
 }
 
 /** Ends a run that began with SAVED. True if it is void. */
-static bool loads_pages(struct node_core *core, struct commit *c, struct step_key *saved)
+static bool loads_pages(struct node_core *core, struct txn_commit *c, struct step_key *saved)
 {
 	bool lacks = page_set_waits(&c->pages);
 	steps_unsave(c->keys, saved, /* restores= */ lacks && saved);
@@ -349,13 +349,13 @@ static bool loads_pages(struct node_core *core, struct commit *c, struct step_ke
 }
 
 /** TXN renames a large collection, and begins again with more keys. */
-static void add_anchors(struct node_core *core, struct commit *c, struct txn *txn)
+static void add_anchors(struct node_core *core, struct txn_commit *c, struct txn *txn)
 {
 	roots_add_anchors(leave(core, c, txn));
 	line_enter(core, txn);
 }
 
-static void run_alone(struct node_core *core, struct commit *c)
+static void run_alone(struct node_core *core, struct txn_commit *c)
 {
 	struct txn *txn = first_member(c);
 	struct step_key *saved = steps_save(c->keys);
@@ -376,7 +376,7 @@ static void run_alone(struct node_core *core, struct commit *c)
 	}
 }
 
-static void run_group(struct node_core *core, struct commit *c)
+static void run_group(struct node_core *core, struct txn_commit *c)
 {
 	size_t size = 0;
 	struct step_key *saved = steps_save(c->keys);
@@ -396,7 +396,7 @@ static void run_group(struct node_core *core, struct commit *c)
 static batch_read_fn on_validated;
 
 /** A key is locked, or a member is linked or has left. */
-static void advance(struct node_core *core, struct commit *c)
+static void advance(struct node_core *core, struct txn_commit *c)
 {
 	if (c->stage != COMMIT_PROPOSED && ilist_is_empty(&c->members)) {
 		fail(core, c, KV_DEADLINE, slice_str(""));
@@ -422,7 +422,7 @@ static void advance(struct node_core *core, struct commit *c)
 static void on_member_linked(struct node_core *core, struct txn_call *call, const struct msg_result *result)
 {
 	struct txn *txn = container_of(call, struct txn, record);
-	struct commit *c = txn->commit;
+	struct txn_commit *c = txn->commit;
 	struct txn_record record = txn_record_decode(result->value);
 	KV_ASSERT(txn->linking && c->stage <= COMMIT_LOCKING);
 	txn->linking = false;
@@ -441,7 +441,7 @@ static void on_member_linked(struct node_core *core, struct txn_call *call, cons
 	advance(core, c);
 }
 
-static void link_members(struct node_core *core, struct commit *c)
+static void link_members(struct node_core *core, struct txn_commit *c)
 {
 	for (struct txn *txn = first_member(c); txn; txn = next_member(c, txn)) {
 		struct txn_record link = {
@@ -457,7 +457,7 @@ static void link_members(struct node_core *core, struct commit *c)
 static void on_member_deadline(struct node_core *core, struct timer *timer)
 {
 	struct txn *txn = container_of(timer, struct txn, deadline);
-	struct commit *c = txn->commit;
+	struct txn_commit *c = txn->commit;
 	if (c->stage == COMMIT_PROPOSED)
 		txn_give_up_in_doubt(core, leave(core, c, txn), KV_DEADLINE, slice_str(TXN_LATE_TEXT));
 	else
@@ -477,7 +477,7 @@ static bool deserves_delta(const struct node_core *core, const struct key_value 
 static void on_locked(struct node_core *core, struct txn_call *call, const struct msg_result *result)
 {
 	struct commit_call *k = container_of(call, struct commit_call, call);
-	struct commit *c = k->commit;
+	struct txn_commit *c = k->commit;
 	struct step_key *key = &c->keys->keys[k - c->calls];
 	KV_ASSERT(c->stage == COMMIT_LOCKING && c->pending > 0);
 	if (result->status != KV_OK || result->value.size < INTENT_SIZE) {
@@ -506,7 +506,7 @@ static void on_locked(struct node_core *core, struct txn_call *call, const struc
 /** An attempt does not wait for this: a failure only costs it a round. */
 static void on_opened(struct node_core *core, struct txn_call *call, const struct msg_result *result)
 {
-	struct commit *c = container_of(call, struct commit, record);
+	struct txn_commit *c = container_of(call, struct txn_commit, record);
 	struct txn_record record = txn_record_decode(result->value);
 	if (txn_record_is_decided(&record))
 		lose(core, c, &record);
@@ -514,11 +514,11 @@ static void on_opened(struct node_core *core, struct txn_call *call, const struc
 
 static void on_paused(struct node_core *core, struct txn_call *call, const struct msg_result *none)
 {
-	begin_attempt(core, container_of(call, struct commit, record));
+	begin_attempt(core, container_of(call, struct txn_commit, record));
 }
 
 /** The record has not ruled the attempt out, so the next one cannot take over its locks. */
-static void drop_attempt(struct node_core *core, struct commit *c)
+static void drop_attempt(struct node_core *core, struct txn_commit *c)
 {
 	core->stats.txn_restarts++;
 	cancel_calls(core, c);
@@ -530,14 +530,14 @@ static void drop_attempt(struct node_core *core, struct commit *c)
 
 static void on_wounded(struct node_core *core, struct attempt_mark *mark)
 {
-	struct commit *c = container_of(mark, struct commit, mark);
+	struct txn_commit *c = container_of(mark, struct txn_commit, mark);
 	KV_ASSERT(c->stage == COMMIT_LOCKING && c->pending > 0);
 	drop_attempt(core, c);
 	begin_attempt(core, c);
 }
 
 /** Decides which keys of the one transaction get a lock, and which records take their writes. */
-static void choose_locks(struct node_core *core, struct commit *c, bool may_validate)
+static void choose_locks(struct node_core *core, struct txn_commit *c, bool may_validate)
 {
 	struct steps *keys = c->keys;
 	uint32_t checked = 0;
@@ -563,7 +563,7 @@ static void choose_locks(struct node_core *core, struct commit *c, bool may_vali
 
 static void on_validated(struct node_core *core, struct txn *txn, bool succeeded)
 {
-	struct commit *c = txn->commit;
+	struct txn_commit *c = txn->commit;
 	KV_ASSERT(c->stage == COMMIT_VALIDATING && c->pending == 0);
 	c->stage = COMMIT_LOCKING;
 	c->is_validated = succeeded;
@@ -577,7 +577,7 @@ static void on_validated(struct node_core *core, struct txn *txn, bool succeeded
 	begin_attempt(core, c);
 }
 
-static void lock_keys(struct node_core *core, struct commit *c)
+static void lock_keys(struct node_core *core, struct txn_commit *c)
 {
 	struct rewrite lock = {.kind = REWRITE_LOCK, .dead = c->dead, .after = c->bound};
 	uint32_t tries = c->tries | (c->keys->upkeep ? INTENT_UPKEEP : 0) | (c->unlocked > 0 ? INTENT_EARLY : 0);
@@ -596,7 +596,7 @@ static void lock_keys(struct node_core *core, struct commit *c)
 	}
 }
 
-static void begin_attempt(struct node_core *core, struct commit *c)
+static void begin_attempt(struct node_core *core, struct txn_commit *c)
 {
 	struct version attempt;
 	c->stage = COMMIT_PAUSED;
@@ -629,9 +629,9 @@ static void begin_attempt(struct node_core *core, struct commit *c)
 
 /* ---- the start ---- */
 
-static struct commit *commit_new(struct node_core *core, uint32_t key_count)
+static struct txn_commit *commit_new(struct node_core *core, uint32_t key_count)
 {
-	struct commit *c = xcalloc(1, sizeof *c + key_count * sizeof c->calls[0]);
+	struct txn_commit *c = xcalloc(1, sizeof *c + key_count * sizeof c->calls[0]);
 	ilist_init(&c->members);
 	c->misses_before = page_loss_misses(core);
 	txn_window_init(&c->window);
@@ -644,7 +644,7 @@ static struct commit *commit_new(struct node_core *core, uint32_t key_count)
 	return c;
 }
 
-static void join(struct commit *c, struct txn *txn)
+static void join(struct txn_commit *c, struct txn *txn)
 {
 	KV_ASSERT(!txn->commit);
 	txn->commit = c;
@@ -655,7 +655,7 @@ static void join(struct commit *c, struct txn *txn)
 
 static void start_alone(struct node_core *core, struct txn *txn, struct ilist *waiting)
 {
-	struct commit *c = commit_new(core, txn->steps.key_count);
+	struct txn_commit *c = commit_new(core, txn->steps.key_count);
 	timer_cancel(core, &txn->deadline);
 	join(c, txn);
 	c->keys = &txn->steps;
@@ -679,7 +679,7 @@ void commit_start_group(struct node_core *core, struct ilist *waiting)
 	}
 	COVER(txn_in_group);
 	core->stats.txn_grouped += count;
-	struct commit *c = commit_new(core, shared.key_count);
+	struct txn_commit *c = commit_new(core, shared.key_count);
 	c->is_group = true;
 	c->shared = shared;
 	c->keys = &c->shared;
@@ -697,7 +697,7 @@ void commit_start_group(struct node_core *core, struct ilist *waiting)
 
 /* ---- invariants ---- */
 
-static const char *broken_in_members(const struct commit *c)
+static const char *broken_in_members(const struct txn_commit *c)
 {
 	uint32_t count = 0, linking = 0;
 	for (const struct txn *txn = first_member(c); txn; txn = next_member(c, txn)) {
@@ -713,7 +713,7 @@ static const char *broken_in_members(const struct commit *c)
 	return NULL;
 }
 
-static const char *broken_in_attempt(const struct commit *c)
+static const char *broken_in_attempt(const struct txn_commit *c)
 {
 	if (c->stage == COMMIT_PAUSED || ilist_is_empty(&c->members))
 		return NULL;
@@ -739,7 +739,7 @@ const char *commits_broken_invariant(const struct node_core *core)
 	const char *broken = NULL;
 	size_t busy = 0;
 	for (struct ilink *l = ilist_first(all); l && !broken; l = ilist_next(all, l)) {
-		const struct commit *c = container_of(l, struct commit, link);
+		const struct txn_commit *c = container_of(l, struct txn_commit, link);
 		broken = broken_in_members(c);
 		broken = broken ? broken : broken_in_attempt(c);
 		busy += c->line.key_count;

@@ -4,7 +4,7 @@
 #include "base/mutant.h"
 #include "replication/txn/release.h"
 
-struct inquiry {
+struct txn_inquiry {
 	struct hmap_node node;
 	struct txn_name holder;
 	bool aborts;
@@ -20,7 +20,7 @@ static uint64_t hash_of(const struct txn_name *holder)
 	return hash_u64(holder->attempt.hlc ^ hash_u64(holder->rid.seq));
 }
 
-static void inquiry_free(struct node_core *core, struct inquiry *q)
+static void inquiry_free(struct node_core *core, struct txn_inquiry *q)
 {
 	KV_ASSERT(ilist_is_empty(&q->served) && ilist_is_empty(&q->waiting));
 	txn_call_cancel(core, &q->call);
@@ -35,13 +35,13 @@ void inquiry_free_all(struct node_core *core)
 {
 	struct hmap_node *node;
 	while ((node = hmap_first(&core->txns->inquiries)))
-		inquiry_free(core, container_of(node, struct inquiry, node));
+		inquiry_free(core, container_of(node, struct txn_inquiry, node));
 	hmap_release(&core->txns->inquiries);
 }
 
 static txn_call_fn on_due;
 
-static void serve(struct node_core *core, struct inquiry *q, const struct txn_record *record)
+static void serve(struct node_core *core, struct txn_inquiry *q, const struct txn_record *record)
 {
 	for (struct ilink *link; (link = ilist_pop_front(&q->served));) {
 		struct inquirer *inquirer = container_of(link, struct inquirer, link);
@@ -52,7 +52,7 @@ static void serve(struct node_core *core, struct inquiry *q, const struct txn_re
 	txn_call_sleep(core, &q->call, core->now.mono_us + (rests ? TXN_INQUIRY_KEEP_US : 0), on_due);
 }
 
-static void keep(struct node_core *core, struct inquiry *q, const struct txn_record *record)
+static void keep(struct node_core *core, struct txn_inquiry *q, const struct txn_record *record)
 {
 	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
 	txn_record_append(
@@ -64,7 +64,7 @@ static void keep(struct node_core *core, struct inquiry *q, const struct txn_rec
 
 static void on_fetched(struct node_core *core, struct txn_call *call, const struct msg_result *result)
 {
-	struct inquiry *q = container_of(call, struct inquiry, call);
+	struct txn_inquiry *q = container_of(call, struct txn_inquiry, call);
 	struct txn_record record = txn_record_decode(result->value);
 	if (!q->child && txn_record_links(&record, &q->holder) && !MUTANT(txnshallow)) {
 		COVER(look_follows);
@@ -86,7 +86,7 @@ static void on_fetched(struct node_core *core, struct txn_call *call, const stru
 
 static void on_due(struct node_core *core, struct txn_call *call, const struct msg_result *none)
 {
-	struct inquiry *q = container_of(call, struct inquiry, call);
+	struct txn_inquiry *q = container_of(call, struct txn_inquiry, call);
 	const struct rewrite abort = {.kind = MUTANT(txnsteal) ? REWRITE_OPEN : REWRITE_ABORT, .name = q->holder};
 	if (ilist_is_empty(&q->waiting)) {
 		inquiry_free(core, q);
@@ -105,16 +105,16 @@ static void on_due(struct node_core *core, struct txn_call *call, const struct m
 	}
 }
 
-static struct inquiry *inquiry_for(struct node_core *core, const struct txn_name *holder, bool aborts)
+static struct txn_inquiry *inquiry_for(struct node_core *core, const struct txn_name *holder, bool aborts)
 {
 	struct hmap_node *node = hmap_first_same(&core->txns->inquiries, hash_of(holder));
 	for (; node; node = hmap_next_same(node)) {
-		struct inquiry *q = container_of(node, struct inquiry, node);
+		struct txn_inquiry *q = container_of(node, struct txn_inquiry, node);
 		if (q->aborts == aborts && txn_name_equal(&q->holder, holder))
 			return q;
 	}
-	struct inquiry *q = xmalloc(sizeof *q);
-	*q = (struct inquiry){.holder = *holder, .aborts = aborts};
+	struct txn_inquiry *q = xmalloc(sizeof *q);
+	*q = (struct txn_inquiry){.holder = *holder, .aborts = aborts};
 	ilist_init(&q->served);
 	ilist_init(&q->waiting);
 	hmap_add(&core->txns->inquiries, &q->node, hash_of(holder));
@@ -124,7 +124,7 @@ static struct inquiry *inquiry_for(struct node_core *core, const struct txn_name
 void inquire(struct node_core *core, struct inquirer *inquirer, const struct txn_name *holder, bool aborts,
 	     inquiry_fn *done)
 {
-	struct inquiry *q = inquiry_for(core, holder, aborts);
+	struct txn_inquiry *q = inquiry_for(core, holder, aborts);
 	inquiry_cancel(inquirer);
 	inquirer->done = done;
 	ilist_push_back(&q->waiting, &inquirer->link);

@@ -10,7 +10,7 @@
 #include "replication/txn/probe.h"
 #include "replication/txn/release.h"
 
-struct waiter {
+struct lock_queue_waiter {
 	uint64_t op_id;
 	hlc_t t0;
 	struct version attempt; /* of a transaction; its parts share it */
@@ -32,7 +32,7 @@ struct lock_queue {
 	struct timer check; /* of a holder on another node, while somebody waits */
 	struct inquirer inquirer;
 	struct txn_call call;
-	struct waiter *waiters; /* oldest first */
+	struct lock_queue_waiter *waiters; /* oldest first */
 	uint32_t count, capacity;
 };
 
@@ -294,21 +294,21 @@ bool lock_queue_is_foreign_upkeep(const struct node_core *core, uint32_t bucket,
 
 /* ---- waiting ---- */
 
-static bool is_older(const struct waiter *a, const struct waiter *b)
+static bool is_older(const struct lock_queue_waiter *a, const struct lock_queue_waiter *b)
 {
 	if (a->t0 != b->t0)
 		return a->t0 < b->t0;
 	return version_less(a->attempt, b->attempt);
 }
 
-static struct waiter waiter_of(const struct node_core *core, const struct op *op)
+static struct lock_queue_waiter waiter_of(const struct node_core *core, const struct op *op)
 {
 	if (op->opcode == OP_REWRITE) {
 		struct txn_name name = op_rewrite_command(op).name;
-		return (struct waiter){.op_id = op->id, .t0 = name.t0, .attempt = name.attempt};
+		return (struct lock_queue_waiter){.op_id = op->id, .t0 = name.t0, .attempt = name.attempt};
 	}
 	hlc_t started = core_ago(core, (core->now.mono_us - op->started_us) / USEC_PER_MSEC);
-	return (struct waiter){.op_id = op->id, .t0 = op->t0 ? op->t0 : started};
+	return (struct lock_queue_waiter){.op_id = op->id, .t0 = op->t0 ? op->t0 : started};
 }
 
 bool lock_queue_turns_away(struct node_core *core, struct op *op)
@@ -342,7 +342,8 @@ static void enqueue(struct node_core *core, struct lock_queue *queue, struct op 
 		return;
 	}
 	park(core, op);
-	struct waiter w = waiter_of(core, op), holder = {.t0 = queue->holder.t0, .attempt = queue->holder.attempt};
+	struct lock_queue_waiter w = waiter_of(core, op),
+				 holder = {.t0 = queue->holder.t0, .attempt = queue->holder.attempt};
 	/* A plain write holds no lock, so it cannot be part of a deadlock. */
 	w.wounds = op->opcode == OP_GET || (op->opcode == OP_REWRITE && is_older(&w, &holder));
 	w.succeeds = op->opcode == OP_REWRITE && w.attempt.id == holder.attempt.id &&

@@ -5,13 +5,13 @@
 #include "replication/txn/inquiry.h"
 #include "replication/txn/lock_queue.h"
 
-struct look {
+struct txn_look {
 	struct ilink link;
 	struct inquirer inquirer;
 	uint64_t op_id;
 };
 
-static void look_free(struct look *look)
+static void look_free(struct txn_look *look)
 {
 	inquiry_cancel(&look->inquirer);
 	ilist_remove(&look->link);
@@ -22,7 +22,7 @@ void look_free_all(struct node_core *core)
 {
 	struct ilink *link;
 	while ((link = ilist_first(&core->txns->looks)))
-		look_free(container_of(link, struct look, link));
+		look_free(container_of(link, struct txn_look, link));
 }
 
 /** True if RECORD cannot tell whether HOLDER wrote the key. */
@@ -68,7 +68,7 @@ static void answer(struct node_core *core, struct op *op, const struct txn_recor
 
 static void on_record(struct node_core *core, struct inquirer *inquirer, const struct txn_record *record)
 {
-	struct look *look = container_of(inquirer, struct look, inquirer);
+	struct txn_look *look = container_of(inquirer, struct txn_look, inquirer);
 	struct op *op = op_find(core, look->op_id);
 	look_free(look);
 	if (!op)
@@ -97,7 +97,7 @@ void look_start(struct node_core *core, struct op *op)
 	if (lock_queue_turns_away(core, op))
 		return;
 	op_pause(core, op, PHASE_QUEUED, op->deadline_us);
-	struct look *look = xcalloc(1, sizeof *look);
+	struct txn_look *look = xcalloc(1, sizeof *look);
 	look->op_id = op->id;
 	ilist_push_back(&core->txns->looks, &look->link);
 	const struct intent intent = intent_decode(op->best.rec.value);

@@ -6,26 +6,26 @@
 #include "replication/txn/probe.h"
 
 /** A record, or a key. A record is finished by its own call once all that depend on it have succeeded. */
-struct item {
+struct release_item {
 	struct txn_call call;
-	struct release *release;
-	struct item *record; /* that it depends on; NULL for the transaction's own */
-	uint32_t pending;    /* of a record: its keys or parts */
-	bool finishes;       /* of a record: it has committed, and does not expire by itself */
-	bool failed;         /* of a record: one of its keys or parts may still need it */
+	struct txn_release *release;
+	struct release_item *record; /* that it depends on; NULL for the transaction's own */
+	uint32_t pending;            /* of a record: its keys or parts */
+	bool finishes;               /* of a record: it has committed, and does not expire by itself */
+	bool failed;                 /* of a record: one of its keys or parts may still need it */
 };
 
-struct release {
+struct txn_release {
 	struct ilink link;
 	struct txn_name name;
 	struct txn_parts parts;
 	struct attempt_mark mark;
 	struct txn_window own_window, *window;
 	uint32_t count;
-	struct item items[]; /* the transaction's record, its parts, the keys */
+	struct release_item items[]; /* the transaction's record, its parts, the keys */
 };
 
-static void release_free(struct node_core *core, struct release *release)
+static void release_free(struct node_core *core, struct txn_release *release)
 {
 	for (uint32_t i = 0; i < release->count; i++)
 		txn_call_cancel(core, &release->items[i].call);
@@ -39,13 +39,13 @@ void release_free_all(struct node_core *core)
 {
 	struct ilink *link;
 	while ((link = ilist_first(&core->txns->releases)))
-		release_free(core, container_of(link, struct release, link));
+		release_free(core, container_of(link, struct txn_release, link));
 }
 
-static struct item *add_item(struct release *release, struct item *record)
+static struct release_item *add_item(struct txn_release *release, struct release_item *record)
 {
-	struct item *item = &release->items[release->count++];
-	*item = (struct item){
+	struct release_item *item = &release->items[release->count++];
+	*item = (struct release_item){
 		.call = {.window = release->window, .lenient = true}, .release = release, .record = record};
 	if (record)
 		record->pending++;
@@ -53,16 +53,16 @@ static struct item *add_item(struct release *release, struct item *record)
 }
 
 /** With the records, and room for KEY_COUNT keys. HELPS: it stands in for the coordinator. */
-static struct release *release_new(struct node_core *core, const struct txn_name *name, struct txn_parts parts,
-				   uint32_t key_count, bool helps)
+static struct txn_release *release_new(struct node_core *core, const struct txn_name *name, struct txn_parts parts,
+				       uint32_t key_count, bool helps)
 {
 	KV_ASSERT(parts.count + key_count > 0);
-	struct release *release =
+	struct txn_release *release =
 		xmalloc(sizeof *release + (1 + parts.count + key_count) * sizeof release->items[0]);
-	*release = (struct release){.name = *name, .parts = parts};
+	*release = (struct txn_release){.name = *name, .parts = parts};
 	txn_window_init(&release->own_window);
 	release->window = helps ? core->txns->help : &release->own_window;
-	struct item *own = add_item(release, NULL);
+	struct release_item *own = add_item(release, NULL);
 	for (uint32_t i = 0; i < parts.count; i++)
 		add_item(release, own);
 	ilist_push_back(&core->txns->releases, &release->link);
@@ -71,13 +71,13 @@ static struct release *release_new(struct node_core *core, const struct txn_name
 
 static txn_call_fn on_record;
 
-static void item_done(struct node_core *core, struct item *item, bool succeeded)
+static void item_done(struct node_core *core, struct release_item *item, bool succeeded)
 {
-	struct release *release = item->release;
+	struct txn_release *release = item->release;
 	/* The rest of the window may take long then, so waiters had better end their locks themselves. */
 	if (!succeeded)
 		attempt_mark_clear(core, &release->mark);
-	for (struct item *record = item->record; record; record = record->record) {
+	for (struct release_item *record = item->record; record; record = record->record) {
 		KV_ASSERT(record->pending > 0);
 		record->failed |= !succeeded && !MUTANT(txnforget);
 		if (--record->pending > 0)
@@ -97,12 +97,12 @@ static void item_done(struct node_core *core, struct item *item, bool succeeded)
 
 static void on_record(struct node_core *core, struct txn_call *call, const struct msg_result *result)
 {
-	item_done(core, container_of(call, struct item, call), txn_call_succeeded(result));
+	item_done(core, container_of(call, struct release_item, call), txn_call_succeeded(result));
 }
 
 static void on_unlocked(struct node_core *core, struct txn_call *call, const struct msg_result *result)
 {
-	item_done(core, container_of(call, struct item, call), release_succeeded(result));
+	item_done(core, container_of(call, struct release_item, call), release_succeeded(result));
 }
 
 void release_call(struct node_core *core, struct txn_call *call, struct rewrite cmd, uint32_t bucket,
@@ -119,12 +119,12 @@ void release_call(struct node_core *core, struct txn_call *call, struct rewrite 
 void release_attempt(struct node_core *core, const struct txn_name *name, struct version dead,
 		     const struct steps *steps, struct txn_parts parts, bool won)
 {
-	struct release *release = release_new(core, name, parts, steps->key_count, /* helps= */ false);
+	struct txn_release *release = release_new(core, name, parts, steps->key_count, /* helps= */ false);
 	attempt_mark_set(core, &release->mark, name->attempt, /* yield= */ NULL);
 	for (const struct step_key *k = steps->keys; k != steps->keys + steps->key_count; k++) {
 		if (k->is_unlocked)
 			continue;
-		struct item *record = &release->items[parts.count > 0 ? 1 + k->part : 0];
+		struct release_item *record = &release->items[parts.count > 0 ? 1 + k->part : 0];
 		bool writes = won && k->now.written;
 		struct txn_write write = writes ? step_key_write(k) : (struct txn_write){0};
 		record->finishes |= writes || (won && parts.count > 0); /* a part is linked even without writes */
@@ -139,7 +139,7 @@ static bool is_released(const struct node_core *core, const struct txn_name *nam
 {
 	const struct ilist *all = &core->txns->releases;
 	struct ilink *link = ilist_first(all);
-	while (link && !txn_name_equal(&container_of(link, struct release, link)->name, name))
+	while (link && !txn_name_equal(&container_of(link, struct txn_release, link)->name, name))
 		link = ilist_next(all, link);
 	return link != NULL;
 }
@@ -153,7 +153,7 @@ void release_record(struct node_core *core, const struct txn_record *record)
 		count++;
 	if (count + record->parts.count == 0 || is_released(core, &record->name))
 		return;
-	struct release *release = release_new(core, &record->name, record->parts, count, /* helps= */ true);
+	struct txn_release *release = release_new(core, &record->name, record->parts, count, /* helps= */ true);
 	release->items[0].finishes = true;
 	for (uint32_t i = 0; i < record->parts.count; i++) {
 		const struct rewrite open = {.kind = REWRITE_OPEN,

@@ -10,7 +10,7 @@ struct snapshot_read {
 	struct txn *txn;
 };
 
-struct snapshot {
+struct txn_snapshot {
 	struct txn_window window;
 	uint32_t rounds;                                     /* begun */
 	uint32_t pending;                                    /* keys that have not responded */
@@ -38,7 +38,7 @@ void snapshot_free(struct node_core *core, struct txn *txn)
  */
 static void read_keys(struct node_core *core, struct txn *txn)
 {
-	struct snapshot *s = txn->snapshot;
+	struct txn_snapshot *s = txn->snapshot;
 	s->left_out = s->changed == 1 && !s->left_out ? s->changed_last : NULL;
 	s->pending = txn->steps.key_count - (s->left_out != NULL);
 	s->changed = 0;
@@ -58,7 +58,7 @@ static void answer(struct node_core *core, struct txn *txn)
 
 static void end_round(struct node_core *core, struct txn *txn)
 {
-	const struct snapshot *s = txn->snapshot;
+	const struct txn_snapshot *s = txn->snapshot;
 	bool stable = s->rounds > 1 ? s->changed == 0 : txn->steps.key_count == 1 || MUTANT(txnonce);
 	if (stable) {
 		answer(core, txn);
@@ -76,7 +76,7 @@ static void on_read(struct node_core *core, struct txn_call *call, const struct 
 {
 	struct snapshot_read *read = container_of(call, struct snapshot_read, call);
 	struct txn *txn = read->txn;
-	struct snapshot *s = txn->snapshot;
+	struct txn_snapshot *s = txn->snapshot;
 	struct step_key *key = &txn->steps.keys[read - s->reads];
 	if (!txn_call_succeeded(result) && s->rounds > 2 && core->now.mono_us >= txn->deadline_us) {
 		txn_give_up(
@@ -112,7 +112,7 @@ static void on_batch_read(struct node_core *core, struct txn *txn, bool succeede
 		answer(core, txn);
 		return;
 	}
-	struct snapshot *s = txn->snapshot = xcalloc(1, sizeof *s + txn->steps.key_count * sizeof s->reads[0]);
+	struct txn_snapshot *s = txn->snapshot = xcalloc(1, sizeof *s + txn->steps.key_count * sizeof s->reads[0]);
 	txn_window_init(&s->window);
 	for (uint32_t i = 0; i < txn->steps.key_count; i++)
 		s->reads[i] = (struct snapshot_read){.call.window = &s->window, .txn = txn};

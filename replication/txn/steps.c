@@ -310,7 +310,7 @@ static void write_key(struct key_value *v, const struct write_effect *c, struct 
 				.value = value};
 }
 
-struct run {
+struct steps_run {
 	struct steps *steps;
 	struct buf *results;
 	uint64_t now_ms;
@@ -329,7 +329,7 @@ static struct response failure(enum kv_status status, const char *text)
 	return (struct response){.status = status, .message = slice_str(text)};
 }
 
-static void close_draft(struct step_key *key, struct run *run)
+static void close_draft(struct step_key *key, struct steps_run *run)
 {
 	if (key->drafted && key->now.exists) {
 		CLEANUP(buf_release) struct buf root = BUF_INIT;
@@ -363,7 +363,7 @@ static void return_whole(const struct node_core *core, struct steps *steps, cons
 }
 
 /** KV_OK unless STEP fails the transaction. */
-static struct response run_step(const struct node_core *core, struct step *step, struct run *run)
+static struct response run_step(const struct node_core *core, struct step *step, struct steps_run *run)
 {
 	bool drafts = uses_draft(run->steps, step), is_last = step + 1 == run->steps->items + run->steps->count;
 	if (!drafts || (!is_last && step[1].fields.copies))
@@ -420,7 +420,7 @@ static struct response run_step(const struct node_core *core, struct step *step,
 }
 
 /** The limit that the steps so far have passed, or NULL. */
-static const char *excess(const struct node_core *core, const struct run *run)
+static const char *excess(const struct node_core *core, const struct steps_run *run)
 {
 	if (run->steps->upkeep)
 		return NULL; /* a few large items may fill its pages */
@@ -443,7 +443,7 @@ struct response steps_run(const struct node_core *core, struct steps *steps, str
 struct response steps_run_at(const struct node_core *core, struct steps *steps, uint64_t now_ms,
 			     struct buf *results)
 {
-	struct run run = {.steps = steps, .results = results, .now_ms = now_ms, .typed = steps->typed};
+	struct steps_run run = {.steps = steps, .results = results, .now_ms = now_ms, .typed = steps->typed};
 	struct response response = {.status = KV_OK};
 	const char *too_large = NULL;
 	uint32_t done = 0;

@@ -30,7 +30,7 @@ static const struct rate guess_rate = {LOGIN_GUESSES, LOGIN_GUESS_US};
 static const struct rate failure_rate = {LOGIN_FAILURES, LOGIN_FAILURE_US};
 
 /** One call of login_start or login_hash. */
-struct attempt {
+struct login_attempt {
 	struct loop_item item;
 	struct ilink link; /* in job.attempts */
 	struct login_reply_to to;
@@ -43,7 +43,7 @@ struct attempt {
 enum job_state { JOB_HASH, JOB_VERIFY, JOB_RIGHT, JOB_WRONG };
 
 /** One run of scrypt. After a verification it stays as the remembered verdict. */
-struct job {
+struct login_job {
 	enum job_state state;
 	struct ilink link;     /* in logins.queue or logins.verdicts; in neither while it runs */
 	struct hmap_node node; /* in logins.by_digest, unless JOB_HASH */
@@ -87,21 +87,21 @@ static void limit_count(usec_t *limit, struct rate rate, usec_t now_us)
 
 static void attempt_run(struct loop_item *item, bool live)
 {
-	struct attempt *a = container_of(item, struct attempt, item);
+	struct login_attempt *a = container_of(item, struct login_attempt, item);
 	if (live)
 		a->to.done(a->to.owner, a->to.handle, &a->result);
 	free(a);
 }
 
-static struct attempt *attempt_new(const struct caller *caller, const struct login_reply_to *to)
+static struct login_attempt *attempt_new(const struct caller *caller, const struct login_reply_to *to)
 {
-	struct attempt *a = xmalloc(sizeof *a);
-	*a = (struct attempt){.item.run = attempt_run, .to = *to, .caller = *caller};
+	struct login_attempt *a = xmalloc(sizeof *a);
+	*a = (struct login_attempt){.item.run = attempt_run, .to = *to, .caller = *caller};
 	return a;
 }
 
 /** Every attempt ends here. */
-static void conclude(struct attempt *a, enum kv_status status, const char *message)
+static void conclude(struct login_attempt *a, enum kv_status status, const char *message)
 {
 	a->result.status = status;
 	a->result.message = message;
@@ -112,19 +112,19 @@ static void conclude(struct attempt *a, enum kv_status status, const char *messa
 	loop_post(a->to.loop, &a->item);
 }
 
-static void conclude_wrong(struct attempt *a) { conclude(a, KV_DENIED, "wrong user name or password"); }
+static void conclude_wrong(struct login_attempt *a) { conclude(a, KV_DENIED, "wrong user name or password"); }
 
-static void conclude_busy(struct attempt *a)
+static void conclude_busy(struct login_attempt *a)
 {
 	conclude(a, KV_OVERLOADED, "too many passwords are waiting to be checked; try again later");
 }
 
-static void conclude_exposed(struct attempt *a)
+static void conclude_exposed(struct login_attempt *a)
 {
 	conclude(a, KV_DENIED, "passwords are accepted only over TLS or loopback, or with insecure: true");
 }
 
-static void conclude_throttled(struct attempt *a, usec_t wait_us)
+static void conclude_throttled(struct login_attempt *a, usec_t wait_us)
 {
 	a->result.retry_after_ms = (uint32_t)(wait_us / USEC_PER_MSEC + 1);
 	conclude(a, KV_THROTTLED, "too many failed logins; try again in a few seconds");
@@ -139,11 +139,11 @@ static void wipe(struct buf *secret)
 	buf_release(secret);
 }
 
-static struct job *job_queue(struct logins *l, enum job_state state, struct attempt *a, struct slice password,
-			     bool urgent)
+static struct login_job *job_queue(struct logins *l, enum job_state state, struct login_attempt *a,
+				   struct slice password, bool urgent)
 {
 	KV_ASSERT(l->queue_count < LOGIN_QUEUE_MAX || urgent);
-	struct job *job = xcalloc(1, sizeof *job);
+	struct login_job *job = xcalloc(1, sizeof *job);
 	job->state = state;
 	buf_append_slice(&job->password, password);
 	ilist_init(&job->attempts);
@@ -154,16 +154,16 @@ static struct job *job_queue(struct logins *l, enum job_state state, struct atte
 	return job;
 }
 
-static struct attempt *job_pop_attempt(struct job *job)
+static struct login_attempt *job_pop_attempt(struct login_job *job)
 {
 	struct ilink *link = ilist_pop_front(&job->attempts);
-	return link ? container_of(link, struct attempt, link) : NULL;
+	return link ? container_of(link, struct login_attempt, link) : NULL;
 }
 
 /** JOB is in no list. */
-static void job_free(struct logins *l, struct job *job)
+static void job_free(struct logins *l, struct login_job *job)
 {
-	for (struct attempt *a; (a = job_pop_attempt(job));)
+	for (struct login_attempt *a; (a = job_pop_attempt(job));)
 		free(a);
 	if (job->state != JOB_HASH)
 		hmap_remove(&l->by_digest, &job->node);
@@ -173,17 +173,17 @@ static void job_free(struct logins *l, struct job *job)
 	free(job);
 }
 
-static struct job *job_find(const struct logins *l, const uint8_t digest[DIGEST_SIZE])
+static struct login_job *job_find(const struct logins *l, const uint8_t digest[DIGEST_SIZE])
 {
 	for (struct hmap_node *n = hmap_first_same(&l->by_digest, load_le64(digest)); n; n = hmap_next_same(n)) {
-		struct job *job = container_of(n, struct job, node);
+		struct login_job *job = container_of(n, struct login_job, node);
 		if (CRYPTO_memcmp(job->digest, digest, DIGEST_SIZE) == 0)
 			return job;
 	}
 	return NULL;
 }
 
-static void job_remember(struct logins *l, struct job *job, enum job_state verdict)
+static void job_remember(struct logins *l, struct login_job *job, enum job_state verdict)
 {
 	job->state = verdict;
 	wipe(&job->password);
@@ -193,12 +193,12 @@ static void job_remember(struct logins *l, struct job *job, enum job_state verdi
 	if (l->verdict_count < LOGIN_VERDICTS_MAX)
 		l->verdict_count++;
 	else
-		job_free(l, container_of(ilist_pop_front(&l->verdicts), struct job, link));
+		job_free(l, container_of(ilist_pop_front(&l->verdicts), struct login_job, link));
 }
 
 /** JOB has found that PASSWORD fits HASH, which the user of the attempt A has. */
-static void rehash_if_cheap(struct logins *l, struct job *job, const struct attempt *a, struct slice password,
-			    struct slice hash)
+static void rehash_if_cheap(struct logins *l, struct login_job *job, const struct login_attempt *a,
+			    struct slice password, struct slice hash)
 {
 	usec_t now_us = clock_mono_us();
 	if (!l->rehash_to.done || now_us < job->rehash_us || l->queue_count >= LOGIN_QUEUE_MAX ||
@@ -206,13 +206,13 @@ static void rehash_if_cheap(struct logins *l, struct job *job, const struct atte
 		return;
 	KV_ASSERT(hash.size <= PASSWORD_HASH_MAX);
 	job->rehash_us = now_us + LOGIN_REHASH_US;
-	struct attempt *again = attempt_new(&a->caller, &l->rehash_to);
+	struct login_attempt *again = attempt_new(&a->caller, &l->rehash_to);
 	memcpy(again->result.name, a->result.name, sizeof a->result.name);
 	memcpy(again->result.replaced, hash.data, hash.size);
 	job_queue(l, JOB_HASH, again, password, /* urgent= */ false);
 }
 
-static void conclude_right(struct logins *l, struct job *job, struct attempt *a, struct slice password,
+static void conclude_right(struct logins *l, struct login_job *job, struct login_attempt *a, struct slice password,
 			   struct slice hash)
 {
 	if (job->is_old)
@@ -224,9 +224,9 @@ static void conclude_right(struct logins *l, struct job *job, struct attempt *a,
 
 /* ---- The thread; it releases the mutex while scrypt runs ---- */
 
-static void run_hash(struct logins *l, struct job *job)
+static void run_hash(struct logins *l, struct login_job *job)
 {
-	struct attempt *a = job_pop_attempt(job);
+	struct login_attempt *a = job_pop_attempt(job);
 	KV_ASSERT(a);
 	uint32_t passes = l->passes;
 	pthread_mutex_unlock(&l->mutex);
@@ -239,7 +239,7 @@ static void run_hash(struct logins *l, struct job *job)
 	job_free(l, job);
 }
 
-static void run_verify(struct logins *l, struct job *job)
+static void run_verify(struct logins *l, struct login_job *job)
 {
 	usec_t wait_us = limit_wait_us(*job->failures, failure_rate, clock_mono_us());
 	enum password_verdict verdict = PASSWORD_UNCHECKED;
@@ -252,7 +252,7 @@ static void run_verify(struct logins *l, struct job *job)
 		pthread_mutex_lock(&l->mutex);
 		job->is_old = tries_old;
 	}
-	for (struct attempt *a; (a = job_pop_attempt(job));) {
+	for (struct login_attempt *a; (a = job_pop_attempt(job));) {
 		if (verdict == PASSWORD_RIGHT)
 			conclude_right(l, job, a, buf_slice(&job->password), buf_slice(&job->hash));
 		else if (verdict == PASSWORD_WRONG)
@@ -286,7 +286,7 @@ static void *logins_main(void *data)
 			continue;
 		}
 		l->queue_count--;
-		struct job *job = container_of(link, struct job, link);
+		struct login_job *job = container_of(link, struct login_job, link);
 		(job->state == JOB_HASH ? run_hash : run_verify)(l, job);
 	}
 	pthread_mutex_unlock(&l->mutex);
@@ -319,7 +319,7 @@ void logins_free(struct logins *l)
 	pthread_mutex_unlock(&l->mutex);
 	pthread_join(l->thread, NULL);
 	for (struct ilink *link; (link = ilist_pop_front(&l->queue)) || (link = ilist_pop_front(&l->verdicts));)
-		job_free(l, container_of(link, struct job, link));
+		job_free(l, container_of(link, struct login_job, link));
 	hmap_release(&l->by_digest);
 	pthread_cond_destroy(&l->more);
 	pthread_mutex_destroy(&l->mutex);
@@ -385,7 +385,7 @@ static void digest_offer(const struct logins *l, struct slice name, struct offer
 			  offer->digest);
 }
 
-static void judge_repeat(struct job *job, struct attempt *a, usec_t now_us)
+static void judge_repeat(struct login_job *job, struct login_attempt *a, usec_t now_us)
 {
 	usec_t wait_us = limit_wait_us(job->repeats, guess_rate, now_us);
 	if (wait_us > 0) {
@@ -396,7 +396,7 @@ static void judge_repeat(struct job *job, struct attempt *a, usec_t now_us)
 	conclude_wrong(a);
 }
 
-static void judge_new(struct logins *l, struct attempt *a, const struct offer *offer, usec_t now_us)
+static void judge_new(struct logins *l, struct login_attempt *a, const struct offer *offer, usec_t now_us)
 {
 	usec_t wait_us = limit_wait_us(*offer->failures, failure_rate, now_us);
 	bool runs = wait_us == 0 && l->queue_count < LOGIN_QUEUE_MAX;
@@ -408,7 +408,7 @@ static void judge_new(struct logins *l, struct attempt *a, const struct offer *o
 	} else if (!runs) {
 		conclude_busy(a);
 	} else {
-		struct job *job = job_queue(l, JOB_VERIFY, a, offer->password, /* urgent= */ false);
+		struct login_job *job = job_queue(l, JOB_VERIFY, a, offer->password, /* urgent= */ false);
 		buf_append_slice(&job->hash, offer->hash);
 		buf_append_slice(&job->old_hash, offer->old_hash);
 		job->guesses = offer->guesses;
@@ -418,10 +418,10 @@ static void judge_new(struct logins *l, struct attempt *a, const struct offer *o
 	}
 }
 
-static void judge(struct logins *l, struct attempt *a, const struct offer *offer)
+static void judge(struct logins *l, struct login_attempt *a, const struct offer *offer)
 {
 	usec_t now_us = clock_mono_us(), wait_us = limit_wait_us(*offer->guesses, guess_rate, now_us);
-	struct job *job = job_find(l, offer->digest);
+	struct login_job *job = job_find(l, offer->digest);
 	if (job && job->state == JOB_WRONG) {
 		judge_repeat(job, a, now_us);
 	} else if (wait_us > 0) {
@@ -442,7 +442,7 @@ void login_start(const struct caller *caller, const struct catalog *catalog, str
 		 struct slice password, const struct login_reply_to *to)
 {
 	struct logins *l = caller->access->logins;
-	struct attempt *a = attempt_new(caller, to);
+	struct login_attempt *a = attempt_new(caller, to);
 	a->is_login = true;
 	if (name.size > 0)
 		memcpy(a->result.name, name.data, MIN(name.size, (size_t)NAME_SIZE_MAX));
@@ -482,7 +482,7 @@ enum kv_status login_finish(struct caller *caller, const struct login_result *re
 void login_hash(const struct caller *caller, struct slice password, bool urgent, const struct login_reply_to *to)
 {
 	struct logins *l = caller->access->logins;
-	struct attempt *a = attempt_new(caller, to);
+	struct login_attempt *a = attempt_new(caller, to);
 	pthread_mutex_lock(&l->mutex);
 	if (!caller->is_private)
 		conclude_exposed(a);

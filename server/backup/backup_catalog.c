@@ -22,7 +22,7 @@ enum kv_status backup_catalog_load(const struct backup_source *sources, size_t c
 	return newest ? KV_OK : status;
 }
 
-struct listing {
+struct backup_catalog_listing {
 	const struct catalog *catalog;
 	struct buf *out;
 };
@@ -86,7 +86,7 @@ static void write_change(void *arg, const struct catalog_change *change)
 		[CATALOG_BUCKET_CREATE] = "bucket",  [CATALOG_ROLE_ADD] = "role",
 		[CATALOG_ROLE_GRANT] = "role_grant", [CATALOG_USER_ADD] = "user",
 		[CATALOG_USER_GRANT] = "user_grant", [CATALOG_AUTH_ENABLE] = "auth"};
-	const struct listing *l = arg;
+	const struct backup_catalog_listing *l = arg;
 	struct jsonw w = JSONW_INIT(l->out);
 	KV_ASSERT(types[change->kind]);
 	jsonw_object(&w, NULL);
@@ -112,7 +112,7 @@ static void write_change(void *arg, const struct catalog_change *change)
 void backup_catalog_write(const struct catalog *c, struct buf *out)
 {
 	static const enum catalog_section order[] = {CATALOG_BUCKETS, CATALOG_ROLES, CATALOG_USERS};
-	struct listing listing = {.catalog = c, .out = out};
+	struct backup_catalog_listing listing = {.catalog = c, .out = out};
 	for (size_t s = 0; s < ARRAY_SIZE(order); s++) {
 		for (uint32_t i = 0; i < catalog_entry_count(c, order[s]); i++)
 			catalog_entry_changes(c, order[s], i, write_change, &listing);

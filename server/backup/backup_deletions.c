@@ -5,7 +5,7 @@
 #include "replication/model/cluster_map.h"
 #include "replication/model/deletion_list.h"
 
-struct entry {
+struct backup_deletions_entry {
 	struct hmap_node node;
 	struct deletion deletion;
 };
@@ -15,7 +15,7 @@ bool backup_deletions_cover(const struct backup_deletions *d, uint32_t bucket, s
 {
 	struct hmap_node *node = d->keys.count > 0 ? hmap_first_same(&d->keys, hash64_seeded(key, bucket)) : NULL;
 	for (; node; node = hmap_next_same(node)) {
-		const struct deletion *found = &container_of(node, struct entry, node)->deletion;
+		const struct deletion *found = &container_of(node, struct backup_deletions_entry, node)->deletion;
 		if (found->bucket == bucket && slice_equal(found->key, key) &&
 		    deletion_covers(found->newest, origin))
 			return true;
@@ -29,7 +29,7 @@ static void add_chunk(struct backup_deletions *d, struct slice chunk, hlc_t cuto
 	for (struct deletion deletion; deletion_take(&in, cutoff, &deletion);) {
 		if (backup_deletions_cover(d, deletion.bucket, deletion.key, deletion.newest))
 			continue; /* each replica of the head leads here */
-		struct entry *e = arena_alloc(&d->arena, sizeof *e);
+		struct backup_deletions_entry *e = arena_alloc(&d->arena, sizeof *e);
 		deletion.key = arena_copy(&d->arena, deletion.key);
 		KV_ASSERT(e && deletion.key.data);
 		e->deletion = deletion;

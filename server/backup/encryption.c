@@ -18,17 +18,17 @@
 
 enum { EXIT_FAILED = 1, EXIT_REFUSED = 11 };
 
-struct job {
+struct encryption_job {
 	const struct config *config;
 	struct master_keys keys; /* the configured one first */
 	struct buf store_path;
 	int lock; /* the data directory; -1: not open */
 };
 
-static enum kv_status job_begin(struct job *j, const struct config *config, struct error *err)
+static enum kv_status job_begin(struct encryption_job *j, const struct config *config, struct error *err)
 {
 	const char *data_dir = config->node_data_dir;
-	*j = (struct job){.config = config, .lock = -1};
+	*j = (struct encryption_job){.config = config, .lock = -1};
 	buf_printf(&j->store_path, "%s/store", data_dir);
 	enum kv_status status = master_keys_add(&j->keys, config->storage_encryption_key_file, err);
 	if (status != KV_OK)
@@ -47,7 +47,7 @@ static enum kv_status job_begin(struct job *j, const struct config *config, stru
 }
 
 /** Returns the exit code. */
-static int job_end(struct job *j, enum kv_status status, const struct error *err)
+static int job_end(struct encryption_job *j, enum kv_status status, const struct error *err)
 {
 	master_keys_wipe(&j->keys);
 	buf_release(&j->store_path);
@@ -87,7 +87,7 @@ static enum kv_status refuse_unencrypted_backups(const char *data_dir, struct er
 	return status;
 }
 
-static enum kv_status convert(struct job *j, bool encrypt, struct error *err)
+static enum kv_status convert(struct encryption_job *j, bool encrypt, struct error *err)
 {
 	const struct config *c = j->config;
 	struct rlimit limit;
@@ -124,7 +124,7 @@ static enum kv_status convert(struct job *j, bool encrypt, struct error *err)
 
 int encryption_convert(const struct config *config, bool encrypt)
 {
-	struct job j;
+	struct encryption_job j;
 	struct error err;
 	enum kv_status status = job_begin(&j, config, &err);
 	if (status == KV_OK)
@@ -132,7 +132,7 @@ int encryption_convert(const struct config *config, bool encrypt)
 	return job_end(&j, status, &err);
 }
 
-static enum kv_status rotate(struct job *j, const char *old_key_file, struct error *err)
+static enum kv_status rotate(struct encryption_job *j, const char *old_key_file, struct error *err)
 {
 	CLEANUP(keyring_wipe) struct keyring ring = {0};
 	const char *path = buf_cstr(&j->store_path);
@@ -164,7 +164,7 @@ static enum kv_status rotate(struct job *j, const char *old_key_file, struct err
 
 int encryption_rotate(const struct config *config, const char *old_key_file)
 {
-	struct job j;
+	struct encryption_job j;
 	struct error err;
 	enum kv_status status = job_begin(&j, config, &err);
 	if (status == KV_OK)

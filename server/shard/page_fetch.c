@@ -4,7 +4,7 @@
 #include "base/clock.h"
 #include "server/shard/shard.h"
 
-struct page_read {
+struct page_fetch_read {
 	struct node_waiter waiter;
 	struct page_fetch *fetch;
 	struct page_name name;
@@ -24,7 +24,7 @@ struct page_fetch {
 	uint64_t failed_tree;
 	bool awake; /* `item` is posted or running */
 	uint32_t begun, sent, read_count;
-	struct page_read reads[];
+	struct page_fetch_read reads[];
 };
 
 static void wake(struct page_fetch *f)
@@ -36,7 +36,7 @@ static void wake(struct page_fetch *f)
 
 static void on_page(struct node_waiter *waiter, const struct msg *reply)
 {
-	struct page_read *read = container_of(waiter, struct page_read, waiter);
+	struct page_fetch_read *read = container_of(waiter, struct page_fetch_read, waiter);
 	struct page_fetch *f = read->fetch;
 	enum kv_status status = reply->result.status;
 	KV_ASSERT(read->sent && f->sent > 0);
@@ -69,7 +69,7 @@ void page_fetch_get(struct shard *s, struct node_waiter *waiter, uint32_t bucket
 	shard_route_built(s, &origin, &m, now_us);
 }
 
-static void send_read(struct page_fetch *f, struct page_read *read)
+static void send_read(struct page_fetch *f, struct page_fetch_read *read)
 {
 	uint8_t key[PAGE_KEY_SIZE];
 	read->sent = true;
@@ -84,9 +84,9 @@ static void advance(struct loop_item *item, bool live)
 	if (!live)
 		return;
 	bool sends = false;
-	for (struct page_read *read = f->reads; f->set && read != f->reads + f->read_count; read++) {
+	for (struct page_fetch_read *read = f->reads; f->set && read != f->reads + f->read_count; read++) {
 		if (read->level == LEVEL_DEFAULT && f->begun < page_set_missing(f->set)) {
-			*read = (struct page_read){{on_page}, f, .name = page_set_wanted(f->set, f->begun++)};
+			*read = (struct page_fetch_read){{on_page}, f, .name = page_set_wanted(f->set, f->begun++)};
 			read->level = read->name.stamp == COLL_STAMP_ANY ? LEVEL_STRONG : LEVEL_EVENTUAL;
 		}
 		if (read->level != LEVEL_DEFAULT && !read->sent) {

@@ -22,10 +22,10 @@ struct unfold {
 	usec_t arrived_us;
 	bool computes; /* its result is not the core's, even without a root */
 	bool filters;  /* the core lists hidden keys, which the client does not know */
-	struct job *job;
+	struct unfold_job *job;
 };
 
-struct job {
+struct unfold_job {
 	struct ilink link; /* while it waits to become heavy */
 	struct shard *shard;
 	struct node_origin origin;
@@ -53,7 +53,7 @@ struct job {
 /* ---- Taking turns ---- */
 
 /** False if J has to wait. Its timer fires when it is its turn, or at its deadline. */
-static bool become_heavy(struct job *j)
+static bool become_heavy(struct unfold_job *j)
 {
 	struct unfolds *all = &j->shard->unfolds;
 	if (!j->heavy && all->heavy >= UNFOLD_HEAVY_MAX && !j->workspace.leads) {
@@ -66,7 +66,7 @@ static bool become_heavy(struct job *j)
 	return true;
 }
 
-static void end_turn(struct job *j)
+static void end_turn(struct unfold_job *j)
 {
 	struct unfolds *all = &j->shard->unfolds;
 	struct ilink *link = j->heavy && all->heavy <= UNFOLD_HEAVY_MAX ? ilist_pop_front(&all->waiting) : NULL;
@@ -74,7 +74,7 @@ static void end_turn(struct job *j)
 	all->heavy -= j->heavy && !link;
 	j->heavy = false;
 	if (link) {
-		struct job *next = container_of(link, struct job, link);
+		struct unfold_job *next = container_of(link, struct unfold_job, link);
 		next->heavy = true;
 		loop_timer_set(&next->timer, clock_mono_us());
 	}
@@ -92,7 +92,7 @@ void unfolds_charge_writes(struct shard *s)
 
 /* ---- Ending ---- */
 
-static void drop_work(struct job *j)
+static void drop_work(struct unfold_job *j)
 {
 	end_turn(j);
 	unfold_work_release(&j->work);
@@ -104,7 +104,7 @@ static void drop_work(struct job *j)
 
 static void unfold_free(struct unfold *u)
 {
-	struct job *j = u->job;
+	struct unfold_job *j = u->job;
 	if (j) {
 		if (ilink_is_linked(&j->link))
 			ilist_remove(&j->link);
@@ -164,9 +164,9 @@ static void ask_core(struct shard *s, const struct node_origin *origin, const st
 	node_request(&s->node, origin, &plain, arrived_us);
 }
 
-static void run(struct job *j);
+static void run(struct unfold_job *j);
 
-static void start_again(struct job *j)
+static void start_again(struct unfold_job *j)
 {
 	/* The fewer collections a listing has, the sooner all their pages are at hand together. */
 	if (j->failures > 0 && j->reply.result.item_count > 1)
@@ -178,7 +178,7 @@ static void start_again(struct job *j)
 }
 
 /** A native client tries other nodes after KV_UNAVAILABLE. The Redis port would only try this one again. */
-static void refuse_mixed_ages(struct job *j, enum value_type type, struct slice key)
+static void refuse_mixed_ages(struct unfold_job *j, enum value_type type, struct slice key)
 {
 	CLEANUP(buf_release) struct buf text = BUF_INIT;
 	page_loss_name(&text, type, key);
@@ -191,7 +191,7 @@ static void refuse_mixed_ages(struct job *j, enum value_type type, struct slice 
 
 static void on_inquired(struct node_waiter *waiter, const struct msg *reply)
 {
-	struct job *j = container_of(waiter, struct job, inquiry.waiter);
+	struct unfold_job *j = container_of(waiter, struct unfold_job, inquiry.waiter);
 	struct msg_request *q = &j->request.request;
 	const struct coll_key *read = &j->work.keys[j->inquiry.index];
 	const struct slice key = j->work.values[j->inquiry.index].key;
@@ -216,7 +216,7 @@ static void on_inquired(struct node_waiter *waiter, const struct msg *reply)
 }
 
 /** Reads the root of TREE strongly. Only the reply can end the job from now on. */
-static void inquire(struct job *j, enum kv_status fetched, uint64_t tree)
+static void inquire(struct unfold_job *j, enum kv_status fetched, uint64_t tree)
 {
 	j->inquiry.waiter = (struct node_waiter){on_inquired};
 	j->inquiry.fetched = fetched;
@@ -229,7 +229,7 @@ static void inquire(struct job *j, enum kv_status fetched, uint64_t tree)
 
 static void on_fetched(void *owner, enum kv_status status, uint64_t tree)
 {
-	struct job *j = owner;
+	struct unfold_job *j = owner;
 	j->fetch = NULL;
 	page_set_rewind(&j->pages);
 	if (status == KV_OK || (status == KV_STALE && j->request.request.large == LARGE_PAGES))
@@ -240,13 +240,13 @@ static void on_fetched(void *owner, enum kv_status status, uint64_t tree)
 		start_again(j);
 }
 
-static void fetch(struct job *j)
+static void fetch(struct unfold_job *j)
 {
 	j->fetch = page_fetch_start(j->shard, &j->pages, j->deadline_us, on_fetched, j);
 }
 
 /** False if J has to wait for memory. */
-static bool charge(struct job *j)
+static bool charge(struct unfold_job *j)
 {
 	if (workspace_resize(&j->workspace, &j->shard->server->budget,
 			     j->packed_reply.frame.size + unfold_work_memory(&j->work)))
@@ -260,7 +260,7 @@ static bool charge(struct job *j)
 }
 
 /** A reply that does not fit would cost the client its connection. */
-static void deliver(struct job *j)
+static void deliver(struct unfold_job *j)
 {
 	struct budget *budget = &j->shard->server->budget;
 	size_t size = j->work.size + j->work.out.size;
@@ -273,7 +273,7 @@ static void deliver(struct job *j)
 }
 
 /** May be called from inside a reply. */
-static void run(struct job *j)
+static void run(struct unfold_job *j)
 {
 	j->status = unfold_work_run(&j->work);
 	if (j->status == UNFOLD_DONE) {
@@ -292,7 +292,7 @@ static void run(struct job *j)
 
 static void on_timer(void *data)
 {
-	struct job *j = data;
+	struct unfold_job *j = data;
 	struct budget *budget = &j->shard->server->budget;
 	if (j->starves && clock_mono_us() + ANSWER_MARGIN_MAX_US >= j->deadline_us) {
 		refuse(j->shard, &j->origin, KV_OVERLOADED, WORKSPACE_FULL_TEXT);
@@ -317,9 +317,9 @@ static void on_timer(void *data)
 	}
 }
 
-static struct job *job_new(struct shard *s, const struct node_origin *origin)
+static struct unfold_job *job_new(struct shard *s, const struct node_origin *origin)
 {
-	struct job *j = xcalloc(1, sizeof *j);
+	struct unfold_job *j = xcalloc(1, sizeof *j);
 	j->shard = s;
 	j->origin = *origin;
 	parcel_open(&origin->unfold->request, &j->request_arena, &j->request);
@@ -343,7 +343,7 @@ static bool has_root(const struct msg_result *r)
 	return has;
 }
 
-static void begin_work(struct job *j, const struct msg *reply)
+static void begin_work(struct unfold_job *j, const struct msg *reply)
 {
 	unfold_work_release(&j->work);
 	if (parcel_pack(&j->packed_reply, reply) != KV_OK) {

@@ -14,7 +14,7 @@
 enum session_state { SESSION_SETTLED, SESSION_WAITING, SESSION_ANSWERED };
 
 /** Who is at the other end of one connection. */
-struct session {
+struct http_gate_session {
 	struct caller connected; /* by its certificate, or anonymous */
 	struct caller user;      /* by `credentials` */
 	struct buf credentials;
@@ -33,7 +33,7 @@ static void wipe(struct buf *secret)
 void http_gate_forget(void *session)
 {
 	if (session)
-		wipe(&((struct session *)session)->credentials);
+		wipe(&((struct http_gate_session *)session)->credentials);
 	free(session);
 }
 
@@ -56,7 +56,7 @@ static void on_login(void *owner, uint64_t handle, const struct login_result *re
 	struct http_client *client = http_find(owner, handle);
 	if (!client)
 		return;
-	struct session *session = client->session;
+	struct http_gate_session *session = client->session;
 	KV_ASSERT(session->state == SESSION_WAITING);
 	session->state = SESSION_ANSWERED;
 	session->result = *result;
@@ -66,7 +66,7 @@ static void on_login(void *owner, uint64_t handle, const struct login_result *re
 static bool start_login(struct http_client *client, const struct catalog *catalog, struct slice credentials,
 			struct http_answer *answer)
 {
-	struct session *session = client->session;
+	struct http_gate_session *session = client->session;
 	CLEANUP(wipe) struct buf text = BUF_INIT;
 	buf_reserve(&text, credentials.size); /* so that wipe sees the only copy */
 	const uint8_t *colon = base64_decode(&text, credentials) ? memchr(text.data, ':', text.size) : NULL;
@@ -93,7 +93,7 @@ static bool start_login(struct http_client *client, const struct catalog *catalo
 static bool log_in(struct http_client *client, const struct catalog *catalog, struct slice credentials,
 		   struct http_answer *answer)
 {
-	struct session *session = client->session;
+	struct http_gate_session *session = client->session;
 	struct error err;
 	if (session->state == SESSION_WAITING)
 		return postpone(answer);
@@ -113,7 +113,7 @@ static bool log_in(struct http_client *client, const struct catalog *catalog, st
 static bool admit_user(struct http_client *client, const struct catalog *catalog, struct slice credentials,
 		       struct http_answer *answer)
 {
-	struct session *session = client->session;
+	struct http_gate_session *session = client->session;
 	struct caller *caller = credentials.size > 0 ? &session->user : &session->connected;
 	struct error err;
 	if (credentials.size > 0 && !log_in(client, catalog, credentials, answer))
@@ -126,7 +126,7 @@ static bool admit_user(struct http_client *client, const struct catalog *catalog
 static bool admit_without_users(const struct config *config, const struct http_client *client,
 				struct http_answer *answer)
 {
-	const struct session *session = client->session;
+	const struct http_gate_session *session = client->session;
 	const char *why = "this node requires a client certificate with a name, signed by its CA (tls.client_auth)";
 	if (!client->transport.tls || !config->tls_client_auth || session->connected.proof == CALLER_CERTIFICATE)
 		return true;
@@ -138,7 +138,7 @@ bool http_gate_admit(struct server *server, struct http_client *client, const st
 		     struct http_answer *answer)
 {
 	if (!client->session) {
-		struct session *session = client->session = xcalloc(1, sizeof *session);
+		struct http_gate_session *session = client->session = xcalloc(1, sizeof *session);
 		caller_init(&session->connected, server->access, &client->transport);
 		session->connected.port = "http";
 	}
@@ -147,7 +147,7 @@ bool http_gate_admit(struct server *server, struct http_client *client, const st
 		return postpone(answer);
 	if (!catalog)
 		return refuse(answer, 503, CATALOG_UNKNOWN_TEXT);
-	struct session *session = client->session;
+	struct http_gate_session *session = client->session;
 	bool admitted = catalog->auth_enabled || session->state != SESSION_SETTLED
 				? admit_user(client, catalog, request->credentials, answer)
 				: admit_without_users(server->config, client, answer);
@@ -159,5 +159,5 @@ bool http_gate_admit(struct server *server, struct http_client *client, const st
 
 bool http_gate_shows_details(const struct http_client *client)
 {
-	return ((const struct session *)client->session)->sees_details;
+	return ((const struct http_gate_session *)client->session)->sees_details;
 }

@@ -144,7 +144,7 @@ void overview_hear(struct shard *s, node_id from, const struct msg *m)
 
 /* ---- Rounds ---- */
 
-struct order {
+struct overview_order {
 	struct loop_item item;
 	struct shard *shard;
 	uint64_t id;
@@ -166,7 +166,7 @@ static uint32_t ask_nodes(struct shard *s, uint64_t id)
 
 static void run_round(struct loop_item *item, bool live)
 {
-	CLEANUP(free_ptr) struct order *order = container_of(item, struct order, item);
+	CLEANUP(free_ptr) struct overview_order *order = container_of(item, struct overview_order, item);
 	struct shard *s = order->shard;
 	if (!live || s->draining || node_core_index(s->node.core) == NODE_NONE)
 		return;
@@ -190,8 +190,8 @@ static void begin_round(struct overview *o, struct shard *first, usec_t now_us)
 	o->begun_us = now_us;
 	o->ended = false;
 	o->asked = o->reported = 0;
-	struct order *order = xmalloc(sizeof *order);
-	*order = (struct order){.item.run = run_round, .shard = first, .id = now_us};
+	struct overview_order *order = xmalloc(sizeof *order);
+	*order = (struct overview_order){.item.run = run_round, .shard = first, .id = now_us};
 	loop_post(&first->loop, &order->item);
 }
 

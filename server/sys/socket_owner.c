@@ -16,12 +16,12 @@ union endpoint {
 	struct sockaddr_in6 v6;
 };
 
-struct question {
+struct socket_owner_question {
 	struct nlmsghdr header;
 	struct inet_diag_req_v2 body;
 };
 
-struct answer {
+struct socket_owner_answer {
 	struct nlmsghdr header;
 	struct inet_diag_msg body;
 };
@@ -38,7 +38,7 @@ static void copy_endpoint(const union endpoint *from, __be16 *ret_port, __be32 r
 }
 
 /* The kernel has queued its answer when send returns. The attributes behind the body are cut off. */
-static bool ask(const struct question *question, struct answer *ret)
+static bool ask(const struct socket_owner_question *question, struct socket_owner_answer *ret)
 {
 	int fd = socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_SOCK_DIAG);
 	if (fd < 0)
@@ -56,7 +56,7 @@ bool socket_owner(int fd, uid_t *ret)
 	if (getsockname(fd, &ours.any, &our_size) != 0 || getpeername(fd, &theirs.any, &their_size) != 0 ||
 	    (theirs.any.sa_family != AF_INET && theirs.any.sa_family != AF_INET6))
 		return false;
-	struct question question = {
+	struct socket_owner_question question = {
 		.header = {.nlmsg_len = sizeof question,
 			   .nlmsg_type = SOCK_DIAG_BY_FAMILY,
 			   .nlmsg_flags = NLM_F_REQUEST},
@@ -66,7 +66,7 @@ bool socket_owner(int fd, uid_t *ret)
 	};
 	copy_endpoint(&theirs, &question.body.id.idiag_sport, question.body.id.idiag_src);
 	copy_endpoint(&ours, &question.body.id.idiag_dport, question.body.id.idiag_dst);
-	struct answer answer = {0};
+	struct socket_owner_answer answer = {0};
 	/* Without a match the kernel answers with a listener, and it reports a socket that was closed as root's. */
 	if (!ask(&question, &answer) || answer.body.idiag_state != TCP_ESTABLISHED || answer.body.idiag_inode == 0)
 		return false;

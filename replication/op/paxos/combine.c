@@ -10,7 +10,7 @@ _Static_assert(BALLOT_WRITES_MAX <= LIN_MAX / 2, "a ballot leaves room in the li
 _Static_assert(BALLOT_WRITES_MAX <= UINT8_MAX, "op->paxos.below_ballot has bytes");
 
 /** A write of the combination, and what it makes of the value before it. */
-struct member {
+struct combine_member {
 	struct op *op;
 	struct write_effect change;
 };
@@ -18,7 +18,7 @@ struct member {
 struct members {
 	uint32_t count;
 	uint32_t writers; /* of them: their conditions hold */
-	struct member items[BALLOT_WRITES_MAX];
+	struct combine_member items[BALLOT_WRITES_MAX];
 };
 
 bool combine_fresh_ballot(struct node_core *core, struct op *op, struct version *ret)
@@ -118,7 +118,7 @@ static void gather(struct node_core *core, const struct record *base, hlc_t lowe
 	struct op *op = turn_first_waiting(all->items[0].op);
 	for (struct op *next; op && all->count < BALLOT_WRITES_MAX; op = next) {
 		next = turn_next_waiting(op);
-		struct member *member = &all->items[all->count];
+		struct combine_member *member = &all->items[all->count];
 		bytes += made->rec->value.size;
 		/* Whoever finds a value expired first has to make that so, with a ballot of its own. */
 		if (bytes > BALLOT_BYTES_MAX || record_expired(made->rec, core_clock(core)))
@@ -149,7 +149,7 @@ void combine_fetch(struct node_core *core, struct op *leader, const struct recor
 }
 
 /** MEMBER waits for LEADER's ballot from now on. VERSION is its own, or that of the value which fails its condition. */
-static void join(struct node_core *core, const struct op *leader, const struct member *member,
+static void join(struct node_core *core, const struct op *leader, const struct combine_member *member,
 		 struct version version)
 {
 	struct op *op = member->op;
@@ -184,13 +184,14 @@ struct version combine_waiting(struct node_core *core, struct op *leader, const 
 		return ballot;
 	struct members all;
 	all.count = all.writers = 1;
-	all.items[0] = (struct member){.op = leader, .change = {.status = KV_OK, .result = made->rec->result}};
+	all.items[0] =
+		(struct combine_member){.op = leader, .change = {.status = KV_OK, .result = made->rec->result}};
 	gather(core, base, lowest, made, &all);
 
 	uint32_t later = all.writers; /* writers after the one at hand */
 	struct version version = ballot;
 	for (uint32_t i = 0; i < all.count; i++) {
-		const struct member *member = &all.items[i];
+		const struct combine_member *member = &all.items[i];
 		if (member->change.status == KV_OK) {
 			version.hlc = ballot.hlc - --later;
 			if (later > 0)

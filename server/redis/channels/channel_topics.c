@@ -213,12 +213,12 @@ uint64_t topics_count(struct topics *t, const struct msg_channel *m)
 
 struct delivery_leg {
 	struct loop_item item;
-	struct delivery *delivery;
+	struct topic_delivery *delivery;
 	uint32_t shard;
 };
 
 /** A message on its way to the shards. The last of them frees it. */
-struct delivery {
+struct topic_delivery {
 	struct topics *table;
 	struct matches matches;
 	struct slice channel, message;
@@ -230,7 +230,7 @@ struct delivery {
 static void run_leg(struct loop_item *item, bool live)
 {
 	const struct delivery_leg *leg = container_of(item, struct delivery_leg, item);
-	struct delivery *d = leg->delivery;
+	struct topic_delivery *d = leg->delivery;
 	for (size_t i = 0; live && i < d->matches.count; i++) {
 		const struct ilist *list = &d->matches.topics[i]->members[leg->shard];
 		for (struct ilink *link = ilist_first(list); link; link = ilist_next(list, link)) {
@@ -254,14 +254,15 @@ bool topics_deliver(struct topics *t, const struct msg_channel *m, uint64_t *ret
 {
 	struct matches found = match(t, m);
 	uint32_t legs = (uint32_t)__builtin_popcountll(found.shards);
-	size_t size = sizeof(struct delivery) + legs * sizeof(struct delivery_leg) + m->name.size + m->value.size;
+	size_t size =
+		sizeof(struct topic_delivery) + legs * sizeof(struct delivery_leg) + m->name.size + m->value.size;
 	size_t taken = size + found.capacity * sizeof(struct topic *);
 	*ret_count = 0;
 	if (legs == 0 || !budget_take(&t->server->budget, taken)) {
 		release_matches(t, &found);
 		return legs == 0;
 	}
-	struct delivery *d = xmalloc(size);
+	struct topic_delivery *d = xmalloc(size);
 	uint8_t *bytes = (uint8_t *)&d->legs[legs];
 	d->table = t;
 	d->matches = found;

@@ -61,7 +61,7 @@ void resp_client_info(struct resp_call *call)
 enum { TYPE_NORMAL = 1, TYPE_PUBSUB = 2 };
 
 /** It holds nothing of the call, whose connection may close meanwhile. */
-struct selection {
+struct client_list_selection {
 	struct client_sweep sweep;
 	uint64_t conn, asker; /* if a client of this node asks: its handle and its ID */
 	node_id from;         /* if another node does */
@@ -84,7 +84,7 @@ static int compare_ids(const void *a, const void *b)
 	return (*x > *y) - (*x < *y);
 }
 
-static bool is_selected(const struct selection *l, const struct client *c, const struct client_row *row)
+static bool is_selected(const struct client_list_selection *l, const struct client *c, const struct client_row *row)
 {
 	const struct resp_session *s = c->conn->session;
 	int64_t id = (int64_t)c->id;
@@ -98,7 +98,7 @@ static bool is_selected(const struct selection *l, const struct client *c, const
 
 static bool list_one(struct client_sweep *w, struct client *c, const struct client_row *row)
 {
-	struct selection *l = container_of(w, struct selection, sweep);
+	struct client_list_selection *l = container_of(w, struct client_list_selection, sweep);
 	if (is_selected(l, c, row)) {
 		describe(c->conn->session, row, &l->text);
 		buf_printf(&l->text, " tot-cmds=%" PRIu64 "\n", row->requests);
@@ -108,7 +108,7 @@ static bool list_one(struct client_sweep *w, struct client *c, const struct clie
 
 static bool kill_one(struct client_sweep *w, struct client *c, const struct client_row *row)
 {
-	struct selection *l = container_of(w, struct selection, sweep);
+	struct client_list_selection *l = container_of(w, struct client_list_selection, sweep);
 	if (!is_selected(l, c, row) || (c->id == l->asker && l->skips_asker))
 		return true;
 	l->killed++;
@@ -124,7 +124,7 @@ static bool kill_one(struct client_sweep *w, struct client *c, const struct clie
 /** CLIENT KILL host:port has other replies, and does not skip its own connection. */
 enum { OLD_KILL_ARGC = 3 };
 
-static const char *parse_type(struct selection *l, struct slice type)
+static const char *parse_type(struct client_list_selection *l, struct slice type)
 {
 	if (resp_is(type, "normal"))
 		l->excluded = TYPE_PUBSUB;
@@ -138,7 +138,7 @@ static const char *parse_type(struct selection *l, struct slice type)
 }
 
 /** L has room for ARGC IDs. */
-static const char *parse_list(struct selection *l, uint32_t argc, const struct slice *argv)
+static const char *parse_list(struct client_list_selection *l, uint32_t argc, const struct slice *argv)
 {
 	l->sweep.visit = list_one;
 	if (argc == 4 && resp_is(argv[2], "type"))
@@ -161,7 +161,7 @@ static bool has_port(struct slice address)
 	return address_split(address, host, &port);
 }
 
-static const char *parse_filter(struct selection *l, struct msg_client_query *q, struct slice name,
+static const char *parse_filter(struct client_list_selection *l, struct msg_client_query *q, struct slice name,
 				struct slice value)
 {
 	int64_t number = 0;
@@ -190,7 +190,7 @@ static const char *parse_filter(struct selection *l, struct msg_client_query *q,
 	return NULL;
 }
 
-static const char *parse_kill(struct selection *l, struct msg_client_query *q, uint32_t argc,
+static const char *parse_kill(struct client_list_selection *l, struct msg_client_query *q, uint32_t argc,
 			      const struct slice *argv)
 {
 	const char *error = NULL;
@@ -213,7 +213,7 @@ _Static_assert(RESP_LIST_SIZE_MAX <= VALUE_SIZE_MAX, "a node's lines fit in one 
 
 static void on_served(struct client_sweep *w, bool live)
 {
-	struct selection *l = container_of(w, struct selection, sweep);
+	struct client_list_selection *l = container_of(w, struct client_list_selection, sweep);
 	struct msg reply = {.opcode = OP_REDIS_CLIENTS, .reply = true, .id = l->message_id};
 	reply.channel = (struct msg_channel){.count = l->killed, .truncated = l->text.size > RESP_LIST_SIZE_MAX};
 	if (!reply.channel.truncated)
@@ -237,7 +237,7 @@ void resp_client_serve(struct shard *s, node_id from, const struct msg *m)
 		peer_send(&s->peers, from, &(struct msg){.opcode = m->opcode, .reply = true, .id = m->id});
 		return;
 	}
-	CLEANUP(free_ptr) struct selection *l = xcalloc(1, sizeof *l + argc * sizeof *l->ids);
+	CLEANUP(free_ptr) struct client_list_selection *l = xcalloc(1, sizeof *l + argc * sizeof *l->ids);
 	struct msg_client_query query = {.user = m->channel.name};
 	bool kills = argc >= OLD_KILL_ARGC && resp_is(argv[1], "kill");
 	if (kills ? parse_kill(l, &query, argc, argv) : parse_list(l, argc, argv))
@@ -250,7 +250,7 @@ void resp_client_serve(struct shard *s, node_id from, const struct msg *m)
 
 /* ---- For a client ---- */
 
-static void start(struct resp_call *call, struct selection *l, const struct resp_plan *plan,
+static void start(struct resp_call *call, struct client_list_selection *l, const struct resp_plan *plan,
 		  const struct msg_client_query *query)
 {
 	struct resp_session *s = call->session;
@@ -263,7 +263,7 @@ static void start(struct resp_call *call, struct selection *l, const struct resp
 }
 
 /** NULL if its connection has closed. */
-static struct resp_call *call_of(const struct selection *l, bool live)
+static struct resp_call *call_of(const struct client_list_selection *l, bool live)
 {
 	struct conn *c = live ? conn_find(&l->sweep.home->conns, l->conn) : NULL;
 	return c ? ((struct resp_session *)c->session)->barrier : NULL;
@@ -296,7 +296,7 @@ static void ask_others(struct resp_call *call, struct slice user)
 
 static void on_listed(struct client_sweep *w, bool live)
 {
-	struct selection *l = container_of(w, struct selection, sweep);
+	struct client_list_selection *l = container_of(w, struct client_list_selection, sweep);
 	struct resp_call *call = call_of(l, live);
 	if (call) {
 		buf_append_slice(&call->operand, buf_slice(&l->text));
@@ -316,7 +316,7 @@ void resp_client_list(struct resp_call *call)
 {
 	static const struct resp_plan plan = {.finish = reply_list};
 	struct resp_session *s = call->session;
-	CLEANUP(free_ptr) struct selection *l = xcalloc(1, sizeof *l + call->argc * sizeof *l->ids);
+	CLEANUP(free_ptr) struct client_list_selection *l = xcalloc(1, sizeof *l + call->argc * sizeof *l->ids);
 	const char *error = parse_list(l, call->argc, call->argv);
 	if (error || call->queued) {
 		resp_call_fail(call, "%s",
@@ -333,7 +333,7 @@ void resp_client_list(struct resp_call *call)
 
 static void on_killed(struct client_sweep *w, bool live)
 {
-	struct selection *l = container_of(w, struct selection, sweep);
+	struct client_list_selection *l = container_of(w, struct client_list_selection, sweep);
 	struct resp_call *call = call_of(l, live);
 	if (!call) {
 		audit_kill_ended(l->audit, l->killed);
@@ -361,7 +361,7 @@ static void reply_killed(struct resp_call *call)
 void resp_client_kill(struct resp_call *call)
 {
 	static const struct resp_plan plan = {.finish = reply_killed};
-	CLEANUP(free_ptr) struct selection *l = xcalloc(1, sizeof *l);
+	CLEANUP(free_ptr) struct client_list_selection *l = xcalloc(1, sizeof *l);
 	struct msg_client_query query = {0};
 	const char *error = parse_kill(l, &query, call->argc, call->argv);
 	if (error || call->queued)

@@ -7,11 +7,11 @@
 #include "replication/peers/detector.h"
 #include "server/redis/commands/resp_commands.h"
 
-struct field {
+struct sentinel_field {
 	const char *name, *value;
 };
 
-static void write_fields(struct buf *out, bool resp3, const struct field *fields, size_t count)
+static void write_fields(struct buf *out, bool resp3, const struct sentinel_field *fields, size_t count)
 {
 	resp_reply_map(out, resp3, count);
 	for (size_t i = 0; i < count; i++) {
@@ -35,10 +35,10 @@ static uint32_t write_members(const struct resp_session *s, bool as_replicas, st
 		const char *flags = is_down ? "s_down,sentinel" : "sentinel";
 		CLEANUP(buf_release) struct buf name = BUF_INIT;
 		buf_append_slice(&name, node_core_name_of(core, i));
-		const struct field fields[] = {{"name", buf_cstr(&name)},
-					       {"ip", e.host},
-					       {"port", e.port},
-					       {"flags", as_replicas ? "slave" : flags}};
+		const struct sentinel_field fields[] = {{"name", buf_cstr(&name)},
+							{"ip", e.host},
+							{"port", e.port},
+							{"flags", as_replicas ? "slave" : flags}};
 		write_fields(out, s->resp3, fields, ARRAY_SIZE(fields));
 		count++;
 	}
@@ -61,11 +61,11 @@ static void reply_master(struct resp_call *call, struct slice name, const struct
 	buf_append_slice(&text, name);
 	snprintf(others, sizeof others, "%u", write_members(s, /* as_replicas= */ false, &sentinels));
 	snprintf(quorum, sizeof quorum, "%u", node_core_replicas(s->shard->node.core) / 2 + 1);
-	const struct field fields[] = {{"name", buf_cstr(&text)},   {"ip", e->host},
-				       {"port", e->port},           {"flags", "master"},
-				       {"role-reported", "master"}, {"config-epoch", "0"},
-				       {"num-slaves", "0"},         {"num-other-sentinels", others},
-				       {"quorum", quorum}};
+	const struct sentinel_field fields[] = {{"name", buf_cstr(&text)},   {"ip", e->host},
+						{"port", e->port},           {"flags", "master"},
+						{"role-reported", "master"}, {"config-epoch", "0"},
+						{"num-slaves", "0"},         {"num-other-sentinels", others},
+						{"quorum", quorum}};
 	write_fields(resp_out(call), s->resp3, fields, ARRAY_SIZE(fields));
 }
 

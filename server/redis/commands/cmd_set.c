@@ -38,12 +38,12 @@ static const struct option known_options[] = {
 };
 
 /** The option given for each group, and its argument. */
-struct options {
+struct set_options {
 	const struct option *given[GROUPS];
 	struct slice argument[GROUPS];
 };
 
-static enum option_kind kind_in(const struct options *o, enum option_group group)
+static enum option_kind kind_in(const struct set_options *o, enum option_group group)
 {
 	return o->given[group] ? o->given[group]->kind : OPTION_NONE;
 }
@@ -57,7 +57,7 @@ static const struct option *find_option(struct slice name, unsigned command)
 	return NULL;
 }
 
-static bool parse_options(struct resp_call *call, uint32_t first, unsigned command, struct options *o)
+static bool parse_options(struct resp_call *call, uint32_t first, unsigned command, struct set_options *o)
 {
 	for (uint32_t i = first; i < call->argc; i++) {
 		const struct option *option = find_option(call->argv[i], command);
@@ -83,7 +83,7 @@ static enum time_error take_time(struct resp_call *call, struct slice text, unsi
 	return time > 0 && resp_update_expiry(call, time, form) ? TIME_VALID : TIME_OUT_OF_RANGE;
 }
 
-static enum time_error take_time_option(struct resp_call *call, const struct options *o)
+static enum time_error take_time_option(struct resp_call *call, const struct set_options *o)
 {
 	if (kind_in(o, GROUP_EXPIRY) != OPTION_TIME)
 		return TIME_VALID;
@@ -134,7 +134,7 @@ static void append_match(struct resp_call *call, struct slice match)
 void cmd_set(struct resp_call *call)
 {
 	struct txn_step *r = &call->step;
-	struct options o = {0};
+	struct set_options o = {0};
 	if (!parse_options(call, 3, FOR_SET, &o) || !check_time(call, take_time_option(call, &o)))
 		return;
 	enum option_kind condition = kind_in(&o, GROUP_CONDITION);
@@ -198,7 +198,7 @@ static void reply_bad_time(struct resp_call *call, const struct msg_result *resu
 void cmd_getex(struct resp_call *call)
 {
 	static const struct resp_plan plan_bad_time = {.take = reply_bad_time};
-	struct options o = {0};
+	struct set_options o = {0};
 	if (!parse_options(call, 2, FOR_GETEX, &o))
 		return;
 	call->numbers[0] = take_time_option(call, &o);

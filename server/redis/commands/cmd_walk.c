@@ -25,7 +25,7 @@ struct walker {
 	size_t doomed_at;
 };
 
-struct walk {
+struct commands_walk {
 	enum walk_kind kind;
 	struct slice pattern;
 	uint32_t partitions, next_partition;
@@ -40,7 +40,7 @@ struct walk {
 
 static void release_walk(void *work)
 {
-	struct walk *walk = work;
+	struct commands_walk *walk = work;
 	for (uint32_t i = 0; i < RESP_WALKERS; i++) {
 		buf_release(&walk->walkers[i].pager.cursor);
 		buf_release(&walk->walkers[i].doomed);
@@ -53,7 +53,7 @@ static bool is_deleting(const struct walker *w) { return w->doomed_at < w->doome
 
 static void prepare_step(struct resp_call *call, struct scan_pager *pager, struct msg *m)
 {
-	const struct walk *walk = call->work;
+	const struct commands_walk *walk = call->work;
 	const struct walker *w = container_of(pager, struct walker, pager);
 	struct msg_request *r = &m->request;
 	if (is_deleting(w)) {
@@ -83,7 +83,7 @@ static void doom(struct walker *w, uint32_t bucket, struct slice key)
 }
 
 /* Any other bucket, numbered or named, may belong to an application that has nothing to do with Redis. */
-static bool is_database(const struct resp_call *call, const struct walk *walk, uint32_t bucket)
+static bool is_database(const struct resp_call *call, const struct commands_walk *walk, uint32_t bucket)
 {
 	const struct shard *shard = call->session->shard;
 	uint64_t count = shard->server->config->redis_flushall_databases;
@@ -93,7 +93,8 @@ static bool is_database(const struct resp_call *call, const struct walk *walk, u
 	return found;
 }
 
-static void visit(struct resp_call *call, struct walk *walk, struct walker *w, const struct scan_item *item)
+static void visit(struct resp_call *call, struct commands_walk *walk, struct walker *w,
+		  const struct scan_item *item)
 {
 	uint32_t count_max = call->queued ? RESP_DELETIONS_MAX : RESP_KEYS_MAX;
 	uint32_t size_max = call->queued ? RESP_REPLIES_SIZE_MAX : RESP_LIST_SIZE_MAX;
@@ -121,7 +122,7 @@ static void visit(struct resp_call *call, struct walk *walk, struct walker *w, c
 
 static void take_step(struct resp_call *call, struct scan_pager *pager, const struct msg_result *result)
 {
-	struct walk *walk = call->work;
+	struct commands_walk *walk = call->work;
 	struct walker *w = container_of(pager, struct walker, pager);
 	if (is_deleting(w)) {
 		w->doomed_at += DOOMED_HEAD_SIZE + (size_t)load_le16(w->doomed.data + w->doomed_at + 4);
@@ -140,7 +141,7 @@ static void take_step(struct resp_call *call, struct scan_pager *pager, const st
 
 static void finish_walk(struct resp_call *call)
 {
-	const struct walk *walk = call->work;
+	const struct commands_walk *walk = call->work;
 	struct buf *out = resp_out(call);
 	if (walk->kind == WALK_KEYS) {
 		resp_reply_array(out, walk->count);
@@ -153,7 +154,7 @@ static void finish_walk(struct resp_call *call)
 }
 
 /** Starts the walkers up to END, each with the partition of its number. */
-static void start_walkers(struct resp_call *call, struct walk *walk, uint32_t end)
+static void start_walkers(struct resp_call *call, struct commands_walk *walk, uint32_t end)
 {
 	walk->next_partition = MIN(walk->partitions, end);
 	for (uint32_t i = 0; i < MIN(walk->partitions, end); i++) {
@@ -165,7 +166,7 @@ static void start_walkers(struct resp_call *call, struct walk *walk, uint32_t en
 
 static void leave_index(struct resp_call *call)
 {
-	struct walk *walk = call->work;
+	struct commands_walk *walk = call->work;
 	walk->count = walk->estimate;
 	if (walk->index_only)
 		return;
@@ -183,7 +184,7 @@ static void start_walk(struct resp_call *call, enum walk_kind kind, struct slice
 	uint32_t partitions;
 	if (!resp_command_partitions(call, &partitions))
 		return;
-	struct walk *walk = xcalloc(1, sizeof *walk);
+	struct commands_walk *walk = xcalloc(1, sizeof *walk);
 	walk->kind = kind;
 	walk->is_local = kind == WALK_FLUSH && resp_call_policy(call).available &&
 			 resp_local_is_alone(&call->session->shared->engine);
@@ -211,7 +212,7 @@ static void count_if_small(struct resp_call *call, const struct resp_figures *fi
 		return;
 	}
 	start_walk(call, WALK_COUNT, slice_of(NULL, 0));
-	struct walk *walk = call->work;
+	struct commands_walk *walk = call->work;
 	if (walk && tally->stored > 0 && figures->stored > RESP_DBSIZE_EXACT_MAX) {
 		walk->index_only = true;
 		walk->estimate = tally->keys;

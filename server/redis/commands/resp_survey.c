@@ -11,20 +11,20 @@
 _Static_assert(RESP_DATABASES == CENSUS_NUMBERED_END, "the census counts all databases");
 
 /** What one page showed. */
-struct page {
+struct resp_survey_page {
 	uint32_t bucket;
 	bool complete; /* there is no further page */
 	uint64_t live, expired, expiring;
 	uint64_t ttl_sum_ms;
 };
 
-struct survey {
+struct resp_survey {
 	struct resp_call *call;
 	void (*done)(struct resp_call *call, const struct resp_figures *figures);
 	struct resp_figures figures;
 	uint64_t stored_min;
 	uint32_t awaited;
-	struct page listed[RESP_DATABASES], sampled[RESP_DATABASES];
+	struct resp_survey_page listed[RESP_DATABASES], sampled[RESP_DATABASES];
 };
 
 /** A random one that this node holds, if there is any. */
@@ -37,7 +37,8 @@ static uint16_t local_partition(struct resp_session *s)
 	return (uint16_t)partition;
 }
 
-static void conclude(struct resp_tally *t, const struct page *listed, const struct page *sampled)
+static void conclude(struct resp_tally *t, const struct resp_survey_page *listed,
+		     const struct resp_survey_page *sampled)
 {
 	uint64_t seen = sampled->live + sampled->expired;
 	if (listed->complete)
@@ -46,15 +47,15 @@ static void conclude(struct resp_tally *t, const struct page *listed, const stru
 		t->keys = MAX(t->stored, listed->live);
 	else
 		t->keys = MAX(t->stored * sampled->live / seen, listed->live);
-	const struct page *page = listed->complete || sampled->live == 0 ? listed : sampled;
+	const struct resp_survey_page *page = listed->complete || sampled->live == 0 ? listed : sampled;
 	t->expires = page->live > 0 ? t->keys * page->expiring / page->live : 0;
 	t->mean_ttl_ms = page->expiring > 0 ? page->ttl_sum_ms / page->expiring : 0;
 }
 
 static bool build(struct resp_request *r, struct msg *m)
 {
-	const struct survey *v = r->owner;
-	const struct page *page = r->data;
+	const struct resp_survey *v = r->owner;
+	const struct resp_survey_page *page = r->data;
 	if (page)
 		m->request = (struct msg_request){.bucket = page->bucket,
 						  .level = LEVEL_EVENTUAL,
@@ -65,7 +66,8 @@ static bool build(struct resp_request *r, struct msg *m)
 	return true;
 }
 
-static void ask(struct survey *v, uint16_t opcode, const struct resp_request_events *events, struct page *page)
+static void ask(struct resp_survey *v, uint16_t opcode, const struct resp_request_events *events,
+		struct resp_survey_page *page)
 {
 	struct resp_session *s = v->call->session;
 	struct resp_request *r = resp_request_start(&s->shared->engine, opcode, events, v);
@@ -75,7 +77,7 @@ static void ask(struct survey *v, uint16_t opcode, const struct resp_request_eve
 	v->awaited++;
 }
 
-static void note_reply(struct survey *v)
+static void note_reply(struct resp_survey *v)
 {
 	struct resp_call *call = v->call;
 	KV_ASSERT(v->awaited > 0);
@@ -91,8 +93,8 @@ static void note_reply(struct survey *v)
 
 static void on_page(struct resp_request *r, const struct msg *reply)
 {
-	struct page *page = r->data;
-	struct survey *v = r->owner;
+	struct resp_survey_page *page = r->data;
+	struct resp_survey *v = r->owner;
 	const struct msg_result *result = &reply->result;
 	uint64_t now_ms = (uint64_t)resp_session_now_ms(v->call->session);
 	page->complete = result->status == KV_OK && result->cursor.size == 0;
@@ -110,7 +112,7 @@ static void on_page(struct resp_request *r, const struct msg *reply)
 static void on_census(struct resp_request *r, const struct msg *reply)
 {
 	static const struct resp_request_events page_events = {.build = build, .done = on_page};
-	struct survey *v = r->owner;
+	struct resp_survey *v = r->owner;
 	struct resp_figures *f = &v->figures;
 	f->counted = reply->opcode == OP_CENSUS && reply->usage.status == KV_OK;
 	struct reader in = reader_of(f->counted ? reply->usage.rows : slice_of(NULL, 0));
@@ -135,7 +137,7 @@ void resp_survey_start(struct resp_call *call, const struct resp_figures *wanted
 	static const struct resp_plan plan = {.release = free};
 	static const struct resp_request_events events = {.build = build, .done = on_census};
 	KV_ASSERT(!call->work && wanted->count <= RESP_DATABASES);
-	struct survey *v = xcalloc(1, sizeof *v);
+	struct resp_survey *v = xcalloc(1, sizeof *v);
 	v->call = call;
 	v->done = done;
 	v->figures = *wanted;

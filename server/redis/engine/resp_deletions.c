@@ -17,10 +17,10 @@ enum {
 	MISTOLD_MAX = 2, /* attempts with a wrong forecast: one that guessed, and one that knew the keys */
 };
 
-struct entry {
+struct resp_deletions_entry {
 	struct hmap_node node;
-	struct entry *next;     /* in the order of first use */
-	struct version version; /* that was read; VERSION_LEAST if it was absent */
+	struct resp_deletions_entry *next; /* in the order of first use */
+	struct version version;            /* that was read; VERSION_LEAST if it was absent */
 	uint32_t bucket;
 	uint16_t size;
 	bool deleted : 1; /* by this attempt */
@@ -35,17 +35,17 @@ struct entry {
 enum stage { STAGE_EVALUATE, STAGE_READS, STAGE_CHUNKS, STAGE_FLOORS, STAGE_READY, STAGE_COMMITTED };
 
 /** What one attempt has deleted, on its way to the cluster. */
-struct list {
+struct resp_deletions_list {
 	enum stage stage;
 	uint32_t count;
 	bool is_wrong;
 	bool is_mistold;
-	const struct entry *latest; /* that it has deleted */
-	bool is_fresh;              /* its versions were read during this attempt */
+	const struct resp_deletions_entry *latest; /* that it has deleted */
+	bool is_fresh;                             /* its versions were read during this attempt */
 	struct deletion_name name;
 	struct deletion_head head;
 	struct version head_version;
-	const struct entry *unwritten;
+	const struct resp_deletions_entry *unwritten;
 	uint32_t partitions_asked;
 	uint64_t epoch; /* of the map when that began */
 	usec_t deadline_us;
@@ -56,7 +56,7 @@ struct resp_deletions {
 	struct resp_view *view;
 	uint64_t user;
 	struct hmap entries;
-	struct entry *first, *last;
+	struct resp_deletions_entry *first, *last;
 	struct arena arena;
 	size_t size;       /* that is charged */
 	struct buf wanted; /* of pointers to entries; those from `wanted_at` on are to be read */
@@ -71,7 +71,7 @@ struct resp_deletions {
 	hlc_t floor;     /* of its writes */
 	hlc_t newest;    /* of the versions that were read */
 	struct buf body; /* of the requests of the present stage */
-	struct list list;
+	struct resp_deletions_list list;
 };
 
 _Static_assert(DELETION_KEY_SIZE <= sizeof((struct resp_request *)0)->scratch, "a request has room for the key");
@@ -127,8 +127,8 @@ void resp_deletions_begin(struct resp_deletions *d)
 	KV_ASSERT(d->list.stage != STAGE_COMMITTED);
 	d->knows_keys |= d->list.stage != STAGE_EVALUATE;
 	d->mistold_count += d->list.is_mistold && d->list.stage != STAGE_EVALUATE;
-	d->list = (struct list){.is_fresh = !d->first};
-	for (struct entry *e = d->first; e; e = e->next)
+	d->list = (struct resp_deletions_list){.is_fresh = !d->first};
+	for (struct resp_deletions_entry *e = d->first; e; e = e->next)
 		e->deleted = e->matters = e->assumed = false;
 }
 
@@ -172,7 +172,7 @@ static void read_wanted(struct resp_deletions *d);
 
 static bool build_read(struct resp_request *r, struct msg *m)
 {
-	const struct entry *e = r->data;
+	const struct resp_deletions_entry *e = r->data;
 	resp_step_request(&(struct txn_step){STEP_CHECK, e->bucket, .key = slice_of(e->key, e->size)}, m);
 	m->request.level = LEVEL_STRONG;
 	return true;
@@ -181,7 +181,7 @@ static bool build_read(struct resp_request *r, struct msg *m)
 static void on_read(struct resp_request *r, const struct msg *reply)
 {
 	struct resp_deletions *d = r->owner;
-	struct entry *e = r->data;
+	struct resp_deletions_entry *e = r->data;
 	bool exists = reply->result.status == KV_OK;
 	bool has_changed = exists && e->matters && !version_same_write(e->version, reply->result.version);
 	d->list.is_wrong |= e->assumed && (exists != e->exists || has_changed);
@@ -205,7 +205,7 @@ static void read_wanted(struct resp_deletions *d)
 		d->wanted_at = d->wanted.size = 0;
 }
 
-static void want(struct resp_deletions *d, struct entry *e)
+static void want(struct resp_deletions *d, struct resp_deletions_entry *e)
 {
 	if (e->asked || e->loaded)
 		return;
@@ -216,26 +216,26 @@ static void want(struct resp_deletions *d, struct entry *e)
 
 /* ---- The keys ---- */
 
-static struct entry *find(const struct resp_deletions *d, uint32_t bucket, struct slice key)
+static struct resp_deletions_entry *find(const struct resp_deletions *d, uint32_t bucket, struct slice key)
 {
 	struct hmap_node *node = hmap_first_same(&d->entries, resp_key_hash(bucket, key));
 	for (; node; node = hmap_next_same(node)) {
-		struct entry *e = container_of(node, struct entry, node);
+		struct resp_deletions_entry *e = container_of(node, struct resp_deletions_entry, node);
 		if (e->bucket == bucket && slice_equal(slice_of(e->key, e->size), key))
 			return e;
 	}
 	return NULL;
 }
 
-static struct entry *entry_of(struct resp_deletions *d, uint32_t bucket, struct slice key)
+static struct resp_deletions_entry *entry_of(struct resp_deletions *d, uint32_t bucket, struct slice key)
 {
-	struct entry *e = find(d, bucket, key);
+	struct resp_deletions_entry *e = find(d, bucket, key);
 	if (e)
 		return e;
 	size_t size = sizeof *e + key.size + 2 * sizeof(void *); /* with its places in the table and the queue */
 	e = arena_alloc(&d->arena, sizeof *e + key.size);
 	KV_ASSERT(e && key.size <= KEY_SIZE_MAX);
-	*e = (struct entry){.bucket = bucket, .size = (uint16_t)key.size};
+	*e = (struct resp_deletions_entry){.bucket = bucket, .size = (uint16_t)key.size};
 	memcpy(e->key, key.data, key.size);
 	hmap_add(&d->entries, &e->node, resp_key_hash(bucket, key));
 	*(d->last ? &d->last->next : &d->first) = e;
@@ -248,7 +248,7 @@ static struct entry *entry_of(struct resp_deletions *d, uint32_t bucket, struct 
 	return e;
 }
 
-static void mark_deleted(struct resp_deletions *d, struct entry *e)
+static void mark_deleted(struct resp_deletions *d, struct resp_deletions_entry *e)
 {
 	KV_ASSERT(!e->deleted && d->list.stage == STAGE_EVALUATE);
 	e->deleted = true;
@@ -275,7 +275,7 @@ void resp_deletions_foresee(struct resp_deletions *d, uint32_t bucket, struct sl
 
 bool resp_deletions_add(struct resp_deletions *d, uint32_t bucket, struct slice key, bool *ret_existed)
 {
-	struct entry *e = entry_of(d, bucket, key);
+	struct resp_deletions_entry *e = entry_of(d, bucket, key);
 	*ret_existed = false;
 	if (e->deleted)
 		return true;
@@ -295,7 +295,7 @@ bool resp_deletions_add(struct resp_deletions *d, uint32_t bucket, struct slice 
 
 bool resp_deletions_forecast(const struct resp_deletions *d, uint32_t count, bool *ret_existed)
 {
-	const struct entry *e = d->list.latest;
+	const struct resp_deletions_entry *e = d->list.latest;
 	if (d->mistold_count >= MISTOLD_MAX)
 		return false;
 	for (uint32_t i = 0; i < count; i++) {
@@ -309,7 +309,7 @@ void resp_deletions_mistold(struct resp_deletions *d) { d->list.is_wrong = d->li
 
 void resp_deletions_adopt(struct resp_deletions *d, const struct view_key *k)
 {
-	struct entry *e = entry_of(d, k->bucket, k->key);
+	struct resp_deletions_entry *e = entry_of(d, k->bucket, k->key);
 	KV_ASSERT(!k->now.exists);
 	if (k->matters && !e->matters) {
 		e->matters = e->assumed = true;
@@ -323,7 +323,7 @@ void resp_deletions_adopt(struct resp_deletions *d, const struct view_key *k)
 
 bool resp_deletions_return(struct resp_deletions *d, struct view_key *k)
 {
-	struct entry *e = find(d, k->bucket, k->key);
+	struct resp_deletions_entry *e = find(d, k->bucket, k->key);
 	if (!e || !e->deleted)
 		return false;
 	e->deleted = false;
@@ -337,7 +337,7 @@ bool resp_deletions_return(struct resp_deletions *d, struct view_key *k)
 
 bool resp_deletions_have(const struct resp_deletions *d, uint32_t bucket, struct slice key)
 {
-	const struct entry *e = find(d, bucket, key);
+	const struct resp_deletions_entry *e = find(d, bucket, key);
 	return e && e->deleted;
 }
 
@@ -388,7 +388,7 @@ static void put_head(struct resp_deletions *d)
 
 static void put_chunk(struct resp_deletions *d)
 {
-	struct list *l = &d->list;
+	struct resp_deletions_list *l = &d->list;
 	size_t size = RESP_DELETION_CHUNK_SIZE;
 	if (d->engine->core->map->desc.feature_level <
 	    FEATURE_DELETERS) /* older nodes make no exception for a chunk */
@@ -396,7 +396,7 @@ static void put_chunk(struct resp_deletions *d)
 	buf_clear(&d->body);
 	for (uint32_t count = 0; l->unwritten && d->body.size < size && count < d->engine->keys_max;
 	     l->unwritten = l->unwritten->next) {
-		const struct entry *e = l->unwritten;
+		const struct resp_deletions_entry *e = l->unwritten;
 		count += e->deleted;
 		if (e->deleted)
 			deletion_append(&d->body, &(struct deletion){e->bucket, slice_of(e->key, e->size),
@@ -436,7 +436,7 @@ static void on_floor(struct resp_request *r, const struct msg *reply)
 
 static void add_head_to_view(struct resp_deletions *d)
 {
-	struct list *l = &d->list;
+	struct resp_deletions_list *l = &d->list;
 	uint8_t key[DELETION_KEY_SIZE], value[DELETION_HEAD_SIZE];
 	l->stage = STAGE_READY;
 	resp_view_replace(d->view, l->name.bucket, deletion_key_make(l->name, DELETION_HEAD, key), l->head_version,
@@ -459,7 +459,7 @@ static void choose_cutoff(struct resp_deletions *d)
 static void raise_floors(struct resp_deletions *d)
 {
 	static const struct resp_request_events events = {.build = build_floor, .done = on_floor};
-	struct list *l = &d->list;
+	struct resp_deletions_list *l = &d->list;
 	if (COVER_IF(d->lacks_floors, deletion_lacks_floors)) {
 		l->stage = STAGE_CHUNKS; /* again, with the versions */
 		l->head.chunk_count = 0;
@@ -476,7 +476,7 @@ static void raise_floors(struct resp_deletions *d)
 static void refresh_versions(struct resp_deletions *d)
 {
 	d->list.is_fresh = true;
-	for (struct entry *e = d->first; e; e = e->next) {
+	for (struct resp_deletions_entry *e = d->first; e; e = e->next) {
 		if (e->deleted && !e->matters) {
 			e->loaded = false;
 			want(d, e);
@@ -486,7 +486,7 @@ static void refresh_versions(struct resp_deletions *d)
 
 enum deletions_state resp_deletions_prepare(struct resp_deletions *d)
 {
-	struct list *l = &d->list;
+	struct resp_deletions_list *l = &d->list;
 	KV_ASSERT(!d->waits && !has_failed(d));
 	if (l->stage == STAGE_EVALUATE)
 		l->stage = STAGE_READS;

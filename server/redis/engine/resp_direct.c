@@ -9,7 +9,7 @@
 #include "server/redis/engine/resp_pipeline.h"
 #include "server/redis/engine/resp_request.h"
 
-struct slot {
+struct resp_direct_slot {
 	uint32_t index;
 	uint64_t hash;
 	struct msg_result *result;   /* a copy, while an earlier step has none */
@@ -26,7 +26,7 @@ struct direct {
 	bool stopped;
 	struct buf operand;         /* of a read that this node completes with the pages (server/shard/unfold.h) */
 	struct msg_result *failure; /* a copy */
-	struct slot slots[];        /* a ring, with the steps from `taken` up to `sent` */
+	struct resp_direct_slot slots[]; /* a ring, with the steps from `taken` up to `sent` */
 };
 
 static void direct_free(struct direct *d)
@@ -85,7 +85,7 @@ static bool build(struct resp_request *r, struct msg *m)
 	struct direct *d = r->owner;
 	struct resp_op *op = d->op;
 	struct coll_call call;
-	const struct slot *slot = r->data;
+	const struct resp_direct_slot *slot = r->data;
 	if (r->attempts == 0 && op->writes && resp_claims_delay(op, slot->hash)) {
 		resp_request_postpone(r, RESP_POLL_US);
 		return false;
@@ -125,7 +125,7 @@ static bool build(struct resp_request *r, struct msg *m)
 
 static void on_done(struct resp_request *r, const struct msg *reply);
 
-static void send_step(struct direct *d, struct slot *slot)
+static void send_step(struct direct *d, struct resp_direct_slot *slot)
 {
 	static const struct resp_request_events events = {.build = build, .done = on_done};
 	struct resp_request *r =
@@ -160,8 +160,8 @@ static bool send_next(struct direct *d)
 			resp_timer_set(e, &d->timer, resp_engine_now_us(e) + wait_us);
 		return false;
 	}
-	struct slot *slot = &d->slots[d->sent % d->width];
-	*slot = (struct slot){.index = d->sent++, .hash = hash};
+	struct resp_direct_slot *slot = &d->slots[d->sent % d->width];
+	*slot = (struct resp_direct_slot){.index = d->sent++, .hash = hash};
 	slot->peeks = must_peek(op, slot->index);
 	send_step(d, slot);
 	return true;
@@ -199,7 +199,7 @@ static bool lacks_reason(const struct txn_step *step, const struct msg_result *r
 }
 
 /** What RESULT, of a blind delete or its read, means for DEL. NULL if the other of the two has to be sent. */
-static const struct msg_result *count_delete(const struct resp_op *op, struct slot *slot,
+static const struct msg_result *count_delete(const struct resp_op *op, struct resp_direct_slot *slot,
 					     const struct msg_result *result)
 {
 	static const struct msg_result absent = {.status = KV_NOT_FOUND}, existed = {.update.existed = true};
@@ -226,7 +226,7 @@ static const struct msg_result *count_delete(const struct resp_op *op, struct sl
 static void on_done(struct resp_request *r, const struct msg *reply)
 {
 	struct direct *d = r->owner;
-	struct slot *slot = r->data;
+	struct resp_direct_slot *slot = r->data;
 	const struct msg_result *result = &reply->result;
 	const struct txn_step step = d->op->events->step(d->op, slot->index);
 	resp_level_learn(&d->op->pipeline->level, step.bucket, step.key, result->session);

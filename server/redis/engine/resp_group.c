@@ -18,7 +18,7 @@
 
 enum phase { PHASE_BEGIN, PHASE_EXECUTE, PHASE_STARVED, PHASE_DELAYED, PHASE_COMMIT, PHASE_DELETE, PHASE_OVER };
 
-struct attempt {
+struct resp_group_attempt {
 	enum phase phase;
 	struct resp_op *current; /* the member that is being executed; NULL after the last */
 	uint32_t count;          /* of members, with those that have been dropped since */
@@ -61,7 +61,7 @@ struct group {
 	struct resp_request *request; /* the commit */
 	struct resp_deletions *deletions;
 	struct resp_op *deleting; /* the only member while there are deletions; NULL once it has left */
-	struct attempt a;
+	struct resp_group_attempt a;
 };
 
 static struct resp_op *op_at(struct ilink *link)
@@ -184,8 +184,8 @@ static void begin(struct group *g)
 {
 	reset(g);
 	struct resp_op *first = next_in(&g->waiting, NULL);
-	g->a = (struct attempt){.phase = first ? PHASE_EXECUTE : PHASE_OVER,
-				.began_us = resp_engine_now_us(g->engine)};
+	g->a = (struct resp_group_attempt){.phase = first ? PHASE_EXECUTE : PHASE_OVER,
+					   .began_us = resp_engine_now_us(g->engine)};
 	if (!first)
 		return;
 	for (uint32_t i = 0; i < first->watches.count; i++)

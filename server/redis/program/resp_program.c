@@ -15,7 +15,7 @@
 
 #define NO_SCRIPT_ERROR "NOSCRIPT No matching script. Please use EVAL."
 
-struct item {
+struct resp_program_item {
 	struct resp_call *call;
 	struct resp_bucket bucket;  /* that was selected */
 	struct resp_script *script; /* a reference; NULL for another command, or if it is not found */
@@ -23,7 +23,7 @@ struct item {
 	bool is_invalid;            /* the script does not compile */
 };
 
-struct attempt {
+struct resp_program_attempt {
 	uint32_t at;                        /* the item that is being executed */
 	bool has_begun;                     /* that item */
 	struct script_run *script;          /* while the interpreter runs it */
@@ -42,9 +42,9 @@ struct attempt {
 
 struct resp_program {
 	struct resp_call *call;
-	struct buf items;      /* of struct item */
+	struct buf items;      /* of struct resp_program_item */
 	struct ilist commands; /* holds the command of a script */
-	struct attempt a;
+	struct resp_program_attempt a;
 	struct resp_tab tab;
 	usec_t started_us; /* its first script */
 	uint32_t finding;  /* items whose scripts were looked for */
@@ -55,12 +55,15 @@ struct resp_program {
 	struct resp_killable killable;
 };
 
-static uint32_t item_count(const struct resp_program *p) { return (uint32_t)(p->items.size / sizeof(struct item)); }
+static uint32_t item_count(const struct resp_program *p)
+{
+	return (uint32_t)(p->items.size / sizeof(struct resp_program_item));
+}
 
-static struct item *item_at(const struct resp_program *p, uint32_t index)
+static struct resp_program_item *item_at(const struct resp_program *p, uint32_t index)
 {
 	KV_ASSERT(index < item_count(p));
-	return (struct item *)(void *)p->items.data + index;
+	return (struct resp_program_item *)(void *)p->items.data + index;
 }
 
 static struct resp_scripts *scripts_of(const struct resp_call *call)
@@ -103,7 +106,7 @@ static void end_item(struct resp_program *p)
 static void on_done(void *data, enum script_outcome outcome, struct slice reply)
 {
 	struct resp_program *p = data;
-	struct item *item = item_at(p, p->a.at);
+	struct resp_program_item *item = item_at(p, p->a.at);
 	p->a.script = NULL;
 	p->a.earlier_delay_us += p->a.delay_us;
 	p->a.delay_us = 0;
@@ -121,7 +124,7 @@ static void on_done(void *data, enum script_outcome outcome, struct slice reply)
 static void start_script(struct resp_program *p, bool speculative)
 {
 	static const struct script_events events = {.command = on_command, .done = on_done};
-	const struct item *item = item_at(p, p->a.at);
+	const struct resp_program_item *item = item_at(p, p->a.at);
 	const struct resp_call *call = item->call;
 	struct resp_session *s = call->session;
 	const struct slice *keys = call->argv + 3;
@@ -300,7 +303,7 @@ static enum resp_progress evaluate_command(struct resp_program *p, struct resp_v
 
 static void begin_item(struct resp_program *p)
 {
-	const struct item *item = item_at(p, p->a.at);
+	const struct resp_program_item *item = item_at(p, p->a.at);
 	p->a.has_begun = true;
 	p->a.bucket = item->bucket;
 	p->a.resp3 = p->call->session->resp3;
@@ -362,7 +365,7 @@ static void end_attempt(struct resp_program *p)
 	resp_audience_cancel(&p->audience);
 	resp_call_free_all(&p->commands);
 	resp_scripts_unlist(scripts_of(p->call), &p->killable);
-	p->a = (struct attempt){0};
+	p->a = (struct resp_program_attempt){0};
 	p->tab.used = 0;
 	p->started_us = 0;
 }
@@ -372,7 +375,7 @@ static void rewind_program(struct resp_op *op)
 	struct resp_program *p = resp_call_of_op(op)->program;
 	end_attempt(p);
 	for (uint32_t i = 0; i < item_count(p); i++) {
-		const struct item *item = item_at(p, i);
+		const struct resp_program_item *item = item_at(p, i);
 		resp_call_free_all(&item->call->effects);
 		if (item->script)
 			buf_clear(&item->call->reply);
@@ -397,7 +400,7 @@ void resp_program_publish(struct resp_call *item)
 
 /* ---- Making a program ---- */
 
-static void parse_script(struct resp_program *p, struct item *item)
+static void parse_script(struct resp_program *p, struct resp_program_item *item)
 {
 	struct resp_call *call = item->call;
 	bool by_sha = call->command->flags & RESP_BY_SHA;
@@ -438,7 +441,7 @@ static struct resp_program *program_of(struct resp_call *call)
 void resp_program_add(struct resp_call *call, struct resp_call *item)
 {
 	struct resp_program *p = program_of(call);
-	struct item added = {.call = item, .bucket = call->session->bucket};
+	struct resp_program_item added = {.call = item, .bucket = call->session->bucket};
 	if (item->command->flags & RESP_SCRIPT)
 		parse_script(p, &added);
 	buf_append(&p->items, &added, sizeof added);
@@ -448,7 +451,7 @@ struct resp_script_draft *resp_program_draft(struct resp_call *call) { return &p
 
 void resp_program_cache(struct resp_call *call)
 {
-	const struct item *item = item_at(call->program, call->program->cached++);
+	const struct resp_program_item *item = item_at(call->program, call->program->cached++);
 	if (item->script && !(item->call->command->flags & RESP_BY_SHA) && !item->is_invalid)
 		resp_scripts_keep(scripts_of(call), item->script, resp_call_user(call), /* loaded= */ false);
 }
@@ -484,7 +487,7 @@ static void foresee_read(struct resp_call *call, uint32_t bucket, struct slice k
 }
 
 /** The keys that are known are read together and beforehand, so that no interpreter is idle meanwhile. */
-static void foresee_item(struct resp_call *call, const struct item *item)
+static void foresee_item(struct resp_call *call, const struct resp_program_item *item)
 {
 	struct resp_op *op = &item->call->op;
 	call->op.writes |= (item->call->command->flags & RESP_WRITE) != 0;
@@ -515,7 +518,7 @@ static void submit(struct resp_program *p)
 	resp_steps_submit(call);
 }
 
-static bool lacks_script(const struct item *item)
+static bool lacks_script(const struct resp_program_item *item)
 {
 	return (item->call->command->flags & RESP_SCRIPT) && !item->call->failed && !item->script;
 }
@@ -536,7 +539,7 @@ static void find_scripts(struct resp_program *p, bool has_asked)
 {
 	struct resp_call *call = p->call;
 	for (; p->finding < item_count(p); p->finding++, has_asked = false) {
-		struct item *item = item_at(p, p->finding);
+		struct resp_program_item *item = item_at(p, p->finding);
 		if (!lacks_script(item) ||
 		    (item->script = resp_scripts_find(scripts_of(call), item->call->argv[1])))
 			continue;

@@ -16,11 +16,11 @@ struct user {
 };
 
 /** Keeps a script in the cache for one user. */
-struct hold {
+struct script_pin {
 	struct hmap_node node;
 	struct ilink link;
 	struct resp_script *script;
-	uint64_t use_count; /* the script's, when the hold was queued */
+	uint64_t use_count; /* the script's, when the pin was queued */
 	bool loaded;
 };
 
@@ -121,21 +121,21 @@ static uint64_t hold_hash(const struct user *user, const struct resp_script *scr
 	return user->node.hash ^ hash_of(script->sha);
 }
 
-static struct hold *hold_find(struct resp_scripts *scripts, const struct user *user,
-			      const struct resp_script *script)
+static struct script_pin *hold_find(struct resp_scripts *scripts, const struct user *user,
+				    const struct resp_script *script)
 {
 	for (struct hmap_node *node = hmap_first_same(&scripts->holds, hold_hash(user, script)); node;
 	     node = hmap_next_same(node)) {
-		struct hold *hold = container_of(node, struct hold, node);
+		struct script_pin *hold = container_of(node, struct script_pin, node);
 		if (hold->script == script)
 			return hold;
 	}
 	return NULL;
 }
 
-static struct hold *hold_new(struct resp_scripts *scripts, struct user *user, struct resp_script *script)
+static struct script_pin *hold_new(struct resp_scripts *scripts, struct user *user, struct resp_script *script)
 {
-	struct hold *hold = xcalloc(1, sizeof *hold);
+	struct script_pin *hold = xcalloc(1, sizeof *hold);
 	hold->script = script;
 	hmap_add(&scripts->holds, &hold->node, hold_hash(user, script));
 	user->count++;
@@ -150,7 +150,7 @@ static struct hold *hold_new(struct resp_scripts *scripts, struct user *user, st
 	return hold;
 }
 
-static void hold_free(struct resp_scripts *scripts, struct user *user, struct hold *hold)
+static void hold_free(struct resp_scripts *scripts, struct user *user, struct script_pin *hold)
 {
 	struct resp_script *script = hold->script;
 	KV_ASSERT(script->hold_count > 0);
@@ -167,7 +167,7 @@ static void hold_free(struct resp_scripts *scripts, struct user *user, struct ho
 	resp_script_unref(script);
 }
 
-static void hold_enqueue(struct user *user, struct hold *hold)
+static void hold_enqueue(struct user *user, struct script_pin *hold)
 {
 	hold->use_count = hold->script->use_count;
 	ilist_push_back(&user->queues[hold->loaded], &hold->link);
@@ -178,7 +178,7 @@ static bool evict(struct resp_scripts *scripts, struct user *user)
 {
 	struct ilist *queue = &user->queues[ilist_is_empty(&user->queues[0])];
 	for (struct ilink *link; (link = ilist_pop_front(queue));) {
-		struct hold *hold = container_of(link, struct hold, link);
+		struct script_pin *hold = container_of(link, struct script_pin, link);
 		if (hold->use_count == hold->script->use_count) {
 			hold_free(scripts, user, hold);
 			return true;
@@ -223,7 +223,7 @@ bool resp_scripts_keep(struct resp_scripts *scripts, struct resp_script *script,
 	pthread_mutex_lock(&scripts->mutex);
 	struct user *user = user_of(scripts, user_id);
 	struct resp_script *cached = look_up(scripts, slice_of(script->sha, SCRIPT_SHA_SIZE));
-	struct hold *hold = cached ? hold_find(scripts, user, cached) : NULL;
+	struct script_pin *hold = cached ? hold_find(scripts, user, cached) : NULL;
 	if (hold)
 		ilist_remove(&hold->link);
 	else if (make_room(scripts, user, sizeof *hold + size_of(script)))
