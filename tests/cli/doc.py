@@ -1,21 +1,29 @@
 # SPDX-License-Identifier: Apache-2.0
-"""docs/reference/commands.md holds the help of every command as kvctl prints it.
+"""docs/reference/commands.md holds the help of every command as kvctl prints it, with shared flags only once.
 
 usage: doc.py KVCTL DOCUMENT           checks, as TAP
        doc.py KVCTL DOCUMENT --write   writes the document
 """
 
+import collections
 import difflib
 import os
 import re
 import subprocess
 import sys
+import textwrap
 
 HEAD = """<!-- Written from the table in cli/commands.c by: tests/cli/doc.py KVCTL docs/reference/commands.md --write -->
 # Commands
 
 This page has the help of every command. [kvctl](kvctl.md) describes the conventions that they share.
+A flag that several commands have is under [Shared flags](#shared-flags), and they name it after "Also".
 """
+FLAG = re.compile(r'^  (?:-[a-z], |    )(--[-a-z]+) .*\n', re.MULTILINE)
+OUTPUT = re.compile(r'^  -o, --output FORMAT +([a-z, ]+) \(default ([a-z]+)\); KVCTL_OUTPUT\n', re.MULTILINE)
+OUTPUT_LINE = '  -o, --output FORMAT        a format that the command names (default: the first); KVCTL_OUTPUT\n'
+CONNECTS = re.compile(r'^Connection flags: see kvctl help flags\. The default --timeout is (\w+)\.\n', re.MULTILINE)
+SHARED_FROM = 3  # commands with the same line
 
 
 def kvctl_help(kvctl, words):
@@ -24,8 +32,32 @@ def kvctl_help(kvctl, words):
                           encoding='utf-8').stdout
 
 
-def section(kvctl, heading, topic):
-    return f'\n{heading}\n\n```text kvctl help {topic}\n{kvctl_help(kvctl, "help " + topic)}```\n'
+def section(heading, text):
+    return f'\n{heading}\n\n```text\n{text}```\n'
+
+
+def shared_flags(helps, connection):
+    """The most common line of each flag, if enough commands have it. Its other lines stay where they are."""
+    counts = collections.Counter((found[1], found[0]) for found in FLAG.finditer(OUTPUT.sub('', ''.join(helps))))
+    shared = {}
+    for (flag, line), count in counts.most_common():
+        if count >= SHARED_FROM or line in connection:
+            shared.setdefault(flag, line)
+    return shared
+
+
+def without_shared(text, shared):
+    """The help of a command, with the names of its shared flags in place of their lines."""
+    also = ['-o ' + '|'.join(dict.fromkeys([default, *formats.split(', ')]))
+            for formats, default in OUTPUT.findall(text)]
+    also += [found[1] for found in FLAG.finditer(text) if shared.get(found[1]) == found[0]]
+    also += [f'connection flags (--timeout {timeout})' for timeout in CONNECTS.findall(text)]
+    text = FLAG.sub(lambda found: '' if shared.get(found[1]) == found[0] else found[0], OUTPUT.sub('', text))
+    text = CONNECTS.sub('', text).rstrip('\n').removesuffix('\n\nFlags') + '\n'
+    if not also:
+        return text
+    names = textwrap.fill('Also: ' + ', '.join(also), 100, subsequent_indent=' ' * 6, break_on_hyphens=False)
+    return f'{text}\n{names}\n'
 
 
 def document(kvctl):
@@ -36,9 +68,14 @@ def document(kvctl):
     text = HEAD + '\n| Group | Commands |\n| --- | --- |\n'
     for group, names in groups:
         text += f'| {group} | ' + ', '.join(f'[{name}](#{name.replace(" ", "-")})' for name in names) + ' |\n'
-    text += section(kvctl, '## Shared flags', 'flags')
+    helps = {name: kvctl_help(kvctl, 'help ' + name) for _, names in groups for name in names}
+    connection = kvctl_help(kvctl, 'help flags')
+    shared = shared_flags(helps.values(), connection)
+    common = ''.join(line for _, line in sorted(shared.items()) if line not in connection)
+    text += section('## Shared flags', f'{connection}\nFlags of the commands that name them\n{OUTPUT_LINE}{common}')
     for group, names in groups:
-        text += f'\n## {group}\n' + ''.join(section(kvctl, f'### {name}', name) for name in names)
+        text += f'\n## {group}\n'
+        text += ''.join(section(f'### {name}', without_shared(helps[name], shared)) for name in names)
     return text
 
 
