@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * docs/reference/protocol.md says what the code does: every opcode and status has its row, and the hex dumps are what the codec
- * makes.
+ * makes. The rows of the opcodes that only nodes send are in proto/peer.proto.
  *
- * Argument: the document.
+ * Arguments: the document, and peer.proto.
  */
 #include "tests/support/test.h"
 
@@ -11,7 +11,7 @@
 #include "proto/codec.h"
 #include "tests/support/msg_examples.h"
 
-static struct buf document;
+static struct buf document, peer_proto;
 
 /** The text between the line HEADING and the next line that begins with END, or NULL. Caller frees. */
 static char *section(const char *heading, const char *end)
@@ -35,9 +35,14 @@ static void every_opcode_has_its_row(void **state)
 		if (strcmp(opcode_name((uint16_t)opcode), "UNKNOWN") == 0)
 			continue;
 		buf_clear(&row);
-		buf_printf(&row, "\n| 0x%04X | %s | ", opcode, opcode_name((uint16_t)opcode));
-		if (!strstr(buf_cstr(&document), buf_cstr(&row)))
-			fail_msg("the document lacks the row%s", buf_cstr(&row));
+		bool of_nodes = opcode_row((uint16_t)opcode).senders != 0 &&
+				!opcode_accepts((uint16_t)opcode, SENDER_CLIENT);
+		if (of_nodes)
+			buf_printf(&row, "\n//   0x%04X %s ", opcode, opcode_name((uint16_t)opcode));
+		else
+			buf_printf(&row, "\n| 0x%04X | %s | ", opcode, opcode_name((uint16_t)opcode));
+		if (!strstr(buf_cstr(of_nodes ? &peer_proto : &document), buf_cstr(&row)))
+			fail_msg("%s lacks the row%s", of_nodes ? "peer.proto" : "the document", buf_cstr(&row));
 	}
 }
 
@@ -76,6 +81,19 @@ static void the_hex_dumps_are_what_the_codec_makes(void **state)
 	}
 }
 
+static bool read_file(const char *path, struct buf *text)
+{
+	FILE *file = fopen(path, "rb");
+	if (!file)
+		return false;
+	char piece[4096];
+	size_t size;
+	while ((size = fread(piece, 1, sizeof piece, file)) > 0)
+		buf_append(text, piece, size);
+	fclose(file);
+	return true;
+}
+
 int main(int argc, char **argv)
 {
 	static const struct CMUnitTest tests[] = {
@@ -83,17 +101,12 @@ int main(int argc, char **argv)
 		cmocka_unit_test(every_status_has_its_row),
 		cmocka_unit_test(the_hex_dumps_are_what_the_codec_makes),
 	};
-	FILE *file = argc == 2 ? fopen(argv[1], "rb") : NULL;
-	if (!file) {
-		fprintf(stderr, "usage: %s docs/reference/protocol.md\n", argv[0]);
+	if (argc != 3 || !read_file(argv[1], &document) || !read_file(argv[2], &peer_proto)) {
+		fprintf(stderr, "usage: %s docs/reference/protocol.md proto/peer.proto\n", argv[0]);
 		return 2;
 	}
-	char piece[4096];
-	size_t size;
-	while ((size = fread(piece, 1, sizeof piece, file)) > 0)
-		buf_append(&document, piece, size);
-	fclose(file);
 	int failed = test_run("protocol_doc", tests);
 	buf_release(&document);
+	buf_release(&peer_proto);
 	return failed;
 }
