@@ -13,11 +13,13 @@ import subprocess
 import sys
 import textwrap
 
-HEAD = """<!-- Written from the table in cli/commands.c by: tests/cli/doc.py KVCTL docs/reference/commands.md --write -->
+USUAL_TIMEOUT = '10s'
+HEAD = f"""<!-- Written from the table in cli/commands.c by: tests/cli/doc.py KVCTL docs/reference/commands.md --write -->
 # Commands
 
 This page has the help of every command. [kvctl](kvctl.md) describes the conventions that they share.
 A flag that several commands have is under [Shared flags](#shared-flags), and they name it after "Also".
+The default `--timeout` is {USUAL_TIMEOUT}, unless a command names another.
 """
 FLAG = re.compile(r'^  (?:-[a-z], |    )(--[-a-z]+) .*\n', re.MULTILINE)
 OUTPUT = re.compile(r'^  -o, --output FORMAT +([a-z, ]+) \(default ([a-z]+)\); KVCTL_OUTPUT\n', re.MULTILINE)
@@ -51,9 +53,11 @@ def without_shared(text, shared):
     also = ['-o ' + '|'.join(dict.fromkeys([default, *formats.split(', ')]))
             for formats, default in OUTPUT.findall(text)]
     also += [found[1] for found in FLAG.finditer(text) if shared.get(found[1]) == found[0]]
-    also += [f'connection flags (--timeout {timeout})' for timeout in CONNECTS.findall(text)]
+    also += ['connection flags' + ('' if timeout == USUAL_TIMEOUT else f' (--timeout {timeout})')
+             for timeout in CONNECTS.findall(text)]
     text = FLAG.sub(lambda found: '' if shared.get(found[1]) == found[0] else found[0], OUTPUT.sub('', text))
-    text = CONNECTS.sub('', text).rstrip('\n').removesuffix('\n\nFlags') + '\n'
+    text = CONNECTS.sub('', text).replace('\nFlags\n', '\n').rstrip('\n') + '\n'
+    text = text.removeprefix('usage: ').replace(' [FLAGS]', '', 1)
     if not also:
         return text
     names = textwrap.fill('Also: ' + ', '.join(also), 100, subsequent_indent=' ' * 6, break_on_hyphens=False)
