@@ -57,10 +57,11 @@
 #define FEATURE_STAYS_ABSENT    6 /* INTENT_STAYS_ABSENT */
 #define FEATURE_VALUE_DELTAS    6 /* a large value is sent as a difference */
 
-#define FEATURE_AUDIENCE     7 /* `count` in TOPICS */
-#define FEATURE_AVAILABLE    7 /* bucket_policy.available, and held writes that depend on a read */
-#define FEATURE_EARLY_LOCKS  7 /* INTENT_EARLY */
-#define FEATURE_REDIS_CONFIG 7 /* CONFIG in REDIS_CLIENTS */
+#define FEATURE_AUDIENCE       7 /* `count` in TOPICS */
+#define FEATURE_AVAILABLE      7 /* bucket_policy.available, and held writes that depend on a read */
+#define FEATURE_EARLY_LOCKS    7 /* INTENT_EARLY */
+#define FEATURE_REDIS_CONFIG   7 /* CONFIG in REDIS_CLIENTS */
+#define FEATURE_SPLICED_WRITES 7 /* a spliced ACCEPT may also leave out the end of a value */
 
 #define FEATURE_TEXT_(level) #level
 #define FEATURE_ADVICE       "; upgrade every node, then run 'kvctl upgrade finalize'"

@@ -205,6 +205,7 @@ static enum kv_status finish_record(struct codec_in *in, const struct record_rea
 	F(U32, 25, r->splice.kept)                                                                                 \
 	F(U32, 26, r->value_max)                                                                                   \
 	F(BOOL, 27, r->adopts)                                                                                     \
+	F(U32, 28, r->splice.kept_end)                                                                             \
 	F(FIXED64, 40, r->trace.trace_hi)                                                                          \
 	F(FIXED64, 41, r->trace.trace_lo)                                                                          \
 	F(FIXED64, 42, r->trace.span)                                                                              \

@@ -158,8 +158,8 @@ enum kv_status body_check_replica(const struct msg *m)
 	CHECK(at_most(r->attempt_count, ATTEMPTS_MAX));
 	if (m->opcode == OP_PREPARE)
 		CHECK(valid(!version_is_zero(r->ballot)));
-	CHECK(valid(r->splice.kept == 0 || (m->opcode == OP_ACCEPT && r->record.has_value)));
-	CHECK(at_most((size_t)r->splice.kept + r->record.value_size, VALUE_SIZE_MAX));
+	CHECK(valid(msg_splice_size(r->splice) == 0 || (m->opcode == OP_ACCEPT && r->record.has_value)));
+	CHECK(at_most(msg_splice_size(r->splice) + r->record.value_size, VALUE_SIZE_MAX));
 	if (!opcode_has(m->opcode, HAS_RECORD))
 		return KV_OK;
 	CHECK(valid(!version_is_zero(r->record.ver)));

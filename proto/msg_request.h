@@ -289,11 +289,14 @@ struct msg_result {
 	bool all_buckets;    /* SCAN: the request's all_buckets was honoured; older nodes ignore it */
 };
 
-/** The first KEPT bytes of a value are left out of the message, because the record with version BASE begins with them. */
+/** Both ends of a value are left out of the message, because the record with version BASE has the same. */
 struct msg_splice {
 	struct version base;
-	uint32_t kept; /* 0: the value is whole */
+	uint32_t kept, kept_end; /* bytes at the start, and at the end */
 };
+
+/** 0: the value is whole. */
+static inline size_t msg_splice_size(struct msg_splice splice) { return (size_t)splice.kept + splice.kept_end; }
 
 /** Coordinator to replica: READ, PREPARE, ACCEPT, COPY, PUSH. */
 struct msg_replica {

@@ -139,6 +139,7 @@ void op_free(struct node_core *core, struct op *op)
 	timer_cancel(core, &op->timer);
 	blob_unref(op->key);
 	blob_unref(op->any.shown);
+	record_copy_release(&op->paxos.whole);
 	blob_unref(op->paxos.made);
 	blob_unref(op->paxos.reply);
 	page_set_free(op->paxos.pages);

@@ -14,10 +14,12 @@
 #define PROMISE_VALUE_MAX 4096u      /* bytes of a value kept with one, unless a transaction is about to use it */
 #define PROMISES_SIZE_MAX (8u << 20) /* bytes of the records kept with all of them */
 #define SPLICE_SIZE_MIN   1024u      /* a transaction moves a value of this size only to replicas that lack it */
+#define SPLICE_WRITE_MIN  (128u << 10) /* the same for a write that changes a part of it */
 #define PROMISE_AGE_US    (1 * USEC_PER_SEC)
 #define PROMISE_AGE_TRIPS 64u                 /* and so many round trips to the farthest node */
 #define BALLOT_WRITES_MAX 64u                 /* writes that one ballot combines */
-#define BALLOT_BYTES_MAX  (4u << 20)          /* of the values in between them */
+#define BALLOT_BYTES_MAX  (64u << 20)         /* of the strings in between them, each of which is a copy */
+#define BALLOT_ROOTS_MAX  (4u << 20)          /* the same of collections, which take longer to make */
 #define CONTENTION_US     (10 * USEC_PER_SEC) /* a preempted node delegates a busy key's updates for so long */
 
 /* Deadlines and time-outs. */

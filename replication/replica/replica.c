@@ -345,7 +345,7 @@ static bool lacks_value(const struct node_core *core, const struct slot *slot, c
 	if (slot->key_state.rec.type != VALUE_STRING && next->type != slot->key_state.rec.type)
 		return true; /* a root names the pages that are to be swept */
 	/* A slot that writes is whole, also if it only rescues what it refuses. */
-	return req->replica.splice.kept > 0 || meets_strong_record(&slot->key_state.rec, next) ||
+	return msg_splice_size(req->replica.splice) > 0 || meets_strong_record(&slot->key_state.rec, next) ||
 	       ledger_judge_overwrite(&slot->key_state.rec, next) != 0 || rescue_is_needed(core, slot, next);
 }
 
@@ -381,7 +381,7 @@ static void serve_whole(struct node_core *core, struct slot *slot, node_id from,
 static void serve_loaded(struct node_core *core, struct slot *slot, node_id from, const struct msg *req,
 			 usec_t arrived_us, usec_t taken_us)
 {
-	if (req->replica.splice.kept == 0) {
+	if (msg_splice_size(req->replica.splice) == 0) {
 		serve_whole(core, slot, from, req, arrived_us, taken_us);
 		return;
 	}
@@ -454,7 +454,7 @@ static enum replica_answer refuse(struct node_core *core, node_id from, const st
 		return ANSWER_BUSY;
 	if (stores && !tree_takes(core, r->partition))
 		return ANSWER_BUSY;
-	bool damaged = stores && r->splice.kept == 0 && !value_is_whole(&r->record);
+	bool damaged = stores && msg_splice_size(r->splice) == 0 && !value_is_whole(&r->record);
 	if (damaged || (stores && core->write_bytes >= WRITE_BYTES_MAX))
 		return ANSWER_BUSY;
 	/* A fence is this node's clock: nothing stored may be above it, whatever reading the message itself carried. */

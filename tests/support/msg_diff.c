@@ -490,6 +490,7 @@ static const char *differ_replica(const struct msg_replica *a, const struct msg_
 	SAME(direct);
 	SAME(value_max);
 	SAME(splice.kept);
+	SAME(splice.kept_end);
 	SAME(splice.base.hlc);
 	SAME(splice.base.id);
 	SAME_VERSION(next);

@@ -531,7 +531,9 @@ static void gen_replica(struct rng *rng, struct arena *arena, uint16_t opcode, s
 	r->next = version(rng);
 	r->value_max = number32(rng);
 	if (opcode == OP_ACCEPT && r->record.has_value)
-		r->splice = (struct msg_splice){.base = version(rng), .kept = (uint32_t)number(rng, 20)};
+		r->splice = (struct msg_splice){.base = version(rng),
+						.kept = (uint32_t)number(rng, 20),
+						.kept_end = (uint32_t)number(rng, 20)};
 	r->trace = trace(rng);
 }
 

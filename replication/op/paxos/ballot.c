@@ -3,6 +3,7 @@
 #include "base/mutant.h"
 #include "replication/core/actions.h"
 #include "replication/op/paxos/combine.h"
+#include "replication/op/paxos/large_value.h"
 #include "replication/op/paxos/op_land.h"
 #include "replication/op/paxos/op_rewrite.h"
 #include "replication/op/paxos/paxos.h"
@@ -142,10 +143,7 @@ static void update_ask(struct node_core *core, struct op *op, uint32_t to)
 	m->replica.search = combine_is_on(core) && (op->paxos.attempt_count > 0 || op->retry || op->paxos.late);
 	m->replica.want_value = op->paxos.values_wanted || op->paxos.attempt_count > 0 ||
 				write_needs_value(&op->write) || op->retry;
-	if (op->opcode == OP_REWRITE)
-		op_rewrite_ask(core, op, to, m);
-	else
-		op_send_all(core, op, to, m);
+	large_value_ask(core, op, to, m);
 }
 
 /**
@@ -338,12 +336,13 @@ void update_accept(struct node_core *core, struct op *op, const struct record *m
 	if (BUGGIFY(core, lineage_short))
 		record_lineage_shorten(r, (uint32_t)rng_below(&core->rng, 2));
 	if (changes) {
+		splice = large_value_splice(core, op, m, r);
 		core_lend_value(core, req, made.value);
 		update_plan_next(core, op, req);
 	} else if (kind == ACCEPT_REWRITE) {
 		update_fill_same(op, m, r);
 		op_rewrite_fill(core, op, m, r);
-		splice = op_rewrite_splice(core, m, r);
+		splice = large_value_splice(core, op, m, r);
 		req->replica.no_sync = op->no_sync;
 		core_lend_value(core, req, op->paxos.made);
 		update_plan_next(core, op, req);
@@ -365,10 +364,7 @@ void update_accept(struct node_core *core, struct op *op, const struct record *m
 	op->asked_hlc = asked;
 	op->paxos.accept_kind = kind;
 	op->rejected = 0;
-	if (kind == ACCEPT_REWRITE)
-		op_rewrite_send(core, op, update_accept_to(core, op), req, splice);
-	else
-		op_send_all(core, op, update_accept_to(core, op), req);
+	large_value_send(core, op, update_accept_to(core, op), req, splice);
 	if (quorum_verdict(&op->quorum) == QUORUM_IMPOSSIBLE)
 		update_again(core, op);
 }
@@ -546,7 +542,7 @@ static void update_on_answer(struct node_core *core, struct op *op, uint32_t pos
 	if (op->phase == PHASE_PREPARING)
 		update_promised(core, op, position, m);
 	else if (op->phase == PHASE_ACCEPTING && m->answer.no_base)
-		op_rewrite_send_whole(core, op, position);
+		large_value_send_whole(core, op, position);
 	else if (op->phase == PHASE_ACCEPTING)
 		update_accepted(core, op, position, m);
 }

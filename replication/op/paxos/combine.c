@@ -111,17 +111,25 @@ static bool apply(struct node_core *core, struct op *op, struct combination *mad
 	return true;
 }
 
+/** NEXT has replaced the value that WRITER made. That is freed at once, unless a response may point into it. */
+static void drop_replaced(struct op *writer, const struct op *next)
+{
+	if (writer && writer->write.update.action != UPDATE_INCR_FLOAT && !next->write.update.want_old)
+		blob_unref(TAKE_PTR(writer->paxos.made));
+}
+
 static void gather(struct node_core *core, const struct record *base, hlc_t lowest, struct combination *made,
 		   struct members *all)
 {
 	size_t bytes = 0;
-	struct op *op = turn_first_waiting(all->items[0].op);
+	struct op *op = turn_first_waiting(all->items[0].op), *writer = NULL;
 	for (struct op *next; op && all->count < BALLOT_WRITES_MAX; op = next) {
 		next = turn_next_waiting(op);
 		struct combine_member *member = &all->items[all->count];
 		bytes += made->rec->value.size;
 		/* Whoever finds a value expired first has to make that so, with a ballot of its own. */
-		if (bytes > BALLOT_BYTES_MAX || record_expired(made->rec, core_clock(core)))
+		if (bytes > (made->rec->type == VALUE_STRING ? BALLOT_BYTES_MAX : BALLOT_ROOTS_MAX) ||
+		    record_expired(made->rec, core_clock(core)))
 			return;
 		if (!may_join(core, all, op, base, lowest) || !apply(core, op, made, &member->change))
 			return;
@@ -131,14 +139,18 @@ static void gather(struct node_core *core, const struct record *base, hlc_t lowe
 		}
 		member->op = op;
 		all->count++;
-		all->writers += member->change.status == KV_OK;
+		if (member->change.status != KV_OK)
+			continue;
+		all->writers++;
+		drop_replaced(writer, op);
+		writer = op;
 	}
 }
 
 void combine_fetch(struct node_core *core, struct op *leader, const struct record *root)
 {
 	struct op *op = turn_first_waiting(leader);
-	for (size_t bytes = 0; op && bytes <= BALLOT_BYTES_MAX;
+	for (size_t bytes = 0; op && bytes <= BALLOT_ROOTS_MAX;
 	     bytes += root->value.size, op = turn_first_waiting(leader)) {
 		if (!write_lacks_pages(&op->write, root->type, root->value, update_pages(core, op, root),
 				       hlc_ms(core_clock(core))))

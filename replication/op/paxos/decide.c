@@ -10,6 +10,7 @@
 #include "base/mutant.h"
 #include "replication/op/paxos/combine.h"
 #include "replication/op/paxos/fate.h"
+#include "replication/op/paxos/large_value.h"
 #include "replication/op/paxos/op_land.h"
 #include "replication/op/paxos/op_rewrite.h"
 #include "replication/op/paxos/paxos.h"
@@ -301,6 +302,8 @@ void update_evaluate(struct node_core *core, struct op *op)
 	struct record absent = {.lin_floor = version_max(dropped, VERSION_LEAST)};
 	const struct record *m = gone ? &absent : &op->best.rec;
 	op->paxos.promised = true;
+	if (large_value_is_awaited(core, op, m))
+		return;
 	if (update_is_read(op))
 		update_read(core, op, m);
 	else if (op->opcode == OP_REWRITE)

@@ -5,6 +5,7 @@ replication_sources += files(
   'decide.c',
   'direct.c',
   'fate.c',
+  'large_value.c',
   'op_delegate.c',
   'op_land.c',
   'op_rewrite.c',

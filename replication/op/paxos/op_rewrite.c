@@ -3,7 +3,6 @@
 
 #include "base/mutant.h"
 #include "replication/core/actions.h"
-#include "replication/model/splice.h"
 #include "replication/op/paxos/paxos.h"
 #include "replication/op/paxos/turn.h"
 
@@ -39,68 +38,6 @@ void op_rewrite_start(struct node_core *core, struct op *op)
 	}
 	op_update_start(core, op);
 }
-
-/* ---- large values stay where they are ---- */
-
-static uint32_t large_size(struct node_core *core) { return BUGGIFY(core, splice_small) ? 1 : SPLICE_SIZE_MIN; }
-
-void op_rewrite_ask(struct node_core *core, struct op *op, uint32_t to, struct msg *prepare)
-{
-	int own = row_position(&op->row, core->self);
-	op->paxos.values_own = own >= 0 && !op->paxos.values_wanted;
-	uint32_t first = op->paxos.values_own ? 1u << own : 0;
-	prepare->replica.want_value = true;
-	op_send_all(core, op, to & first, prepare);
-	prepare->replica.value_max = first ? large_size(core) : 0;
-	op_send_all(core, op, to & ~first, prepare);
-}
-
-/** The others were faster than the own replica, and have left out the value of M. */
-static bool awaits_value(const struct node_core *core, const struct op *op, const struct record *m)
-{
-	return op->paxos.values_own && !m->has_value && !m->tombstone && m->value_size > 0 &&
-	       !quorum_has(&op->quorum, (uint32_t)row_position(&op->row, core->self));
-}
-
-struct msg_splice op_rewrite_splice(struct node_core *core, const struct record *base, const struct record *next)
-{
-	bool known = core->map->desc.feature_level >= FEATURE_SPLICE;
-	return known ? splice_find(base, next, large_size(core)) : (struct msg_splice){0};
-}
-
-void op_rewrite_send(struct node_core *core, struct op *op, uint32_t to, struct msg *accept,
-		     struct msg_splice splice)
-{
-	op->paxos.spliced = 0;
-	for (uint32_t i = 0; splice.kept > 0 && i < op->row.count; i++) {
-		bool differs = op->noted & 1u << i && !version_equal(op->replies[i].ver, splice.base);
-		op->paxos.spliced |= op->row.nodes[i] == core->self || differs ? 0 : to & 1u << i;
-	}
-	op_send_all(core, op, to & ~op->paxos.spliced, accept);
-	if (op->paxos.spliced) {
-		splice_cut(&accept->replica, splice);
-		op_send_all(core, op, op->paxos.spliced, accept);
-	}
-}
-
-void op_rewrite_send_whole(struct node_core *core, struct op *op, uint32_t position)
-{
-	if (!(op->paxos.spliced & 1u << position))
-		return;
-	COVER(splice_sent_whole);
-	KV_ASSERT(op->paxos.accept_kind == ACCEPT_REWRITE && op->best.rec.has_value);
-	op->paxos.spliced &= ~(1u << position);
-	struct msg *m = op_message(core, op, OP_ACCEPT);
-	struct record *r = &m->replica.record;
-	*r = op->best.rec;
-	r->lin = actions_copy(core->out, r->lin, r->lin_count * sizeof *r->lin);
-	m->replica.next = op->paxos.next;
-	m->replica.no_sync = op->no_sync;
-	core_lend_value(core, m, op->best.value);
-	op_send(core, op, position, m);
-}
-
-/* ---- the command ---- */
 
 static enum rewrite_verdict judge(const struct op *op, const struct record *m)
 {
@@ -205,10 +142,6 @@ static void answer_unchanged(struct node_core *core, struct op *op, const struct
 
 void op_rewrite_evaluate(struct node_core *core, struct op *op, const struct record *m)
 {
-	if (COVER_IF(awaits_value(core, op, m), rewrite_awaits_value)) {
-		op->paxos.values_wanted = true; /* if it does not come */
-		return;
-	}
 	if (!update_has_value(core, op, m))
 		return;
 	enum rewrite_verdict verdict = judge(op, m);

@@ -22,19 +22,6 @@ void op_rewrite_start(struct node_core *core, struct op *op);
 
 /* For the rounds of the ballot (ballot.c). */
 
-/** Sends PREPARE to the replicas in TO. The first ballot takes a large value only from the own replica. */
-void op_rewrite_ask(struct node_core *core, struct op *op, uint32_t to, struct msg *prepare);
-
-/** What an ACCEPT of NEXT on top of BASE may leave out (model/splice.h). */
-struct msg_splice op_rewrite_splice(struct node_core *core, const struct record *base, const struct record *next);
-
-/** Sends ACCEPT to the replicas in TO, spliced for those that may hold its base. Its record is op->best. */
-void op_rewrite_send(struct node_core *core, struct op *op, uint32_t to, struct msg *accept,
-		     struct msg_splice splice);
-
-/** The replica at POSITION could not make a spliced ACCEPT whole. */
-void op_rewrite_send_whole(struct node_core *core, struct op *op, uint32_t position);
-
 /** A majority has promised, and M is the greatest record. */
 void op_rewrite_evaluate(struct node_core *core, struct op *op, const struct record *m);
 

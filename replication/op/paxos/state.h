@@ -34,15 +34,17 @@ struct paxos_state {
 	struct version ballot;
 	enum accept_kind accept_kind;
 	bool defers; /* REWRITE: it ends at the first sign of a rival, to meet it at the preferred coordinator */
-	bool values_wanted; /* the next PREPARE asks for values */
-	bool values_own;    /* the present one has asked only the own replica for a large value */
-	uint32_t spliced;   /* bits: were sent a spliced ACCEPT, and not the whole one yet */
-	bool unlisted;      /* REWRITE: it builds on a lock that has added no index row */
-	bool yielded;       /* it has waited for a distant rival (rival.h) */
-	bool promised;      /* a quorum has promised at least once */
-	struct blob *made;  /* owned: the new value */
-	struct blob *reply; /* owned: of the command on a collection that was evaluated last */
-	uint64_t result;    /* of the attempt in flight, as its record keeps it */
+	bool values_wanted;       /* the next PREPARE asks for values */
+	bool values_own;          /* the present one has asked only the own replica for a large value */
+	uint32_t spliced;         /* bits: were sent a spliced ACCEPT, and not the whole one yet */
+	struct record_copy whole; /* the record of that ACCEPT, */
+	bool adopts;              /* and its flag */
+	bool unlisted;            /* REWRITE: it builds on a lock that has added no index row */
+	bool yielded;             /* it has waited for a distant rival (rival.h) */
+	bool promised;            /* a quorum has promised at least once */
+	struct blob *made;        /* owned: the new value */
+	struct blob *reply;       /* owned: of the command on a collection that was evaluated last */
+	uint64_t result;          /* of the attempt in flight, as its record keeps it */
 	struct paxos_failure failure;
 
 	/* a large collection */
