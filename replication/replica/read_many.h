@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * READ_MANY: one core's copies of several keys at one instant, for txn/batch_read.h. docs/reference/protocol.md has the format.
+ * READ_MANY: one core's copies of several keys at one instant, for txn/batch_read.h. proto/peer.proto has the format.
  *
  * It is served from memory and never waits. It fails as a whole unless each copy is durable, strong and unlocked.
  */

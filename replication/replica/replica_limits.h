@@ -5,8 +5,8 @@
 
 #include "proto/limits.h"
 
-#define BATCH_READ_KEYS_MAX 1024u        /* of a batch read; further keys are read one by one */
-#define BATCH_READ_SIZE_MAX (256u << 10) /* of a request or a reply, roughly */
+#define BATCH_READ_KEYS_MAX TXN_KEYS_MAX /* of a batch read. A node of 0.5.0 refuses more than 1,024 */
+#define BATCH_READ_SIZE_MAX (1u << 20)   /* of a request or a reply, roughly */
 #define MEM_MAX             1024u        /* remembered overwritten copies a key */
 #define MEM_AGE_US          (10 * USEC_PER_SEC)
 

@@ -9,7 +9,8 @@
 #define INSISTS_KEYS_MIN 64u /* checked keys from which a batch read starts again */
 #define INSISTS_PAUSES   5u
 #define INSISTS_KEY_US   2u  /* of the first pause, for each key; it doubles */
-#define INSISTS_GRACE_US 50u /* that a source has for each key */
+#define INSISTS_GRACE_US 50u /* that a source has for each key, */
+#define KEY_GRACE_US     10u /* besides this, which it always has */
 
 struct batch_read_source {
 	struct call call;
@@ -101,7 +102,9 @@ static struct batch_read_source *source_at(struct node_core *core, struct batch_
 	if (node == core->self) /* a strong read would wait for the same core */
 		patience_us = MIN(core->config.replica_timeout_us, most_us);
 	else
-		patience_us = MIN(patience_us + (usec_t)b->insists * INSISTS_GRACE_US, most_us);
+		patience_us = MIN(patience_us + (usec_t)b->insists * INSISTS_GRACE_US +
+					  (usec_t)b->txn->steps.key_count * KEY_GRACE_US,
+				  most_us);
 	struct batch_read_source *s = xmalloc(sizeof *s + b->txn->steps.key_count * sizeof s->indexes[0]);
 	*s = (struct batch_read_source){.read = b, .node = node, .shard = shard, .patience_us = patience_us};
 	*(own ? &b->own : &b->others[b->count++]) = s;
@@ -278,10 +281,9 @@ static void on_copies(struct node_core *core, struct call *call, const struct ms
 }
 
 /* While batch reads keep failing, as with data that exceeds the caches, few are tried. */
-bool batch_read_is_promising(struct node_core *core, uint32_t key_count)
+bool batch_read_is_promising(struct node_core *core)
 {
-	if (core->map->desc.feature_level < FEATURE_READ_MANY || key_count > BATCH_READ_KEYS_MAX ||
-	    BUGGIFY(core, batch_read_off))
+	if (core->map->desc.feature_level < FEATURE_READ_MANY || BUGGIFY(core, batch_read_off))
 		return false;
 	return core->txns->batch_failures < BATCH_READ_FAILURES_MAX ||
 	       rng_below(&core->rng, BATCH_READ_RETRY_ONE_IN) == 0;

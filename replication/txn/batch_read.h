@@ -17,8 +17,8 @@
 /** With SUCCEEDED the keys that were read hold what was found. Otherwise they hold nothing. */
 typedef void batch_read_fn(struct node_core *core, struct txn *txn, bool succeeded);
 
-/** False if a batch read of so many keys should not be tried now. */
-bool batch_read_is_promising(struct node_core *core, uint32_t key_count);
+/** False if a batch read should not be tried now. */
+bool batch_read_is_promising(struct node_core *core);
 
 /**
  * Reads all keys of TXN, or if it writes, those that are unlocked. DONE is called once, perhaps within this call, unless

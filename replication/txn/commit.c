@@ -552,7 +552,7 @@ static void choose_locks(struct node_core *core, struct txn_commit *c, bool may_
 		core->map->desc.feature_level >= FEATURE_EARLY_LOCKS &&
 		((checked >= VALIDATED_KEYS_MIN && distance_span_us(core) == 0) || BUGGIFY(core, txn_validates)) &&
 		keys->key_count - checked <= TXN_RECORD_KEYS_MAX && size <= TXN_RECORD_SIZE &&
-		batch_read_is_promising(core, checked);
+		batch_read_is_promising(core);
 	for (struct step_key *k = keys->keys; k != keys->keys + keys->key_count; k++) {
 		k->is_unlocked = validates && k->is_checked;
 		k->part = 0;
