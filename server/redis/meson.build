@@ -49,6 +49,7 @@ server_sources += files(
   'commands/resp_update.c',
   'program/resp_asked.c',
   'program/resp_listing.c',
+  'program/resp_lookahead.c',
   'program/resp_program.c',
   'program/resp_series.c',
   'resp_dispatch.c',

@@ -109,6 +109,12 @@ void script_answer(struct script_run *run, struct slice reply);
  */
 void script_answer_ahead(struct script_run *run, struct slice reply, const bool *ahead, uint32_t count);
 
+/**
+ * Before the run is answered: should its next command be ARGV, with the flags of the present one, it takes REPLY without asking and without
+ * a report. Further calls name the commands after that, and any other command ends the list. Both are copied.
+ */
+void script_expect(struct script_run *run, const struct slice *argv, uint32_t argc, struct slice reply);
+
 /** About how long the run has had the turn without getting a processor. */
 usec_t script_delay_us(const struct script_run *run);
 

@@ -35,6 +35,7 @@ struct script_run {
 	struct buf request;             /* holds the next three */
 	struct slice user, lists, body; /* lists: KEYS and ARGV, encoded */
 	struct buf journal;             /* the answered commands, as RUN carries them */
+	struct buf expected;            /* the same of script_expect, until the next answer */
 	struct buf asked;               /* the last COMMAND message */
 	struct buf argv;                /* struct slice, pointing into asked */
 	struct script_command command;

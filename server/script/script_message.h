@@ -36,6 +36,7 @@ enum script_kind {
 	 */
 	SCRIPT_MSG_RUN,
 	SCRIPT_MSG_BUNDLE, /* byte: 0; RUN messages */
+	SCRIPT_MSG_ANSWERS, /* in the place of ANSWER. Byte: 0; the answer (a string); what script_expect has named, as in a replay */
 };
 
 enum script_flag {

@@ -46,6 +46,7 @@ void script_run_free(struct script_run *run)
 	ilist_remove(&run->link);
 	buf_release(&run->request);
 	buf_release(&run->journal);
+	buf_release(&run->expected);
 	buf_release(&run->asked);
 	buf_release(&run->argv);
 	buf_release(&run->error);
@@ -185,6 +186,29 @@ struct script_run *script_start(struct script_pool *pool, const struct script_re
 	return run;
 }
 
+void script_expect(struct script_run *run, const struct slice *argv, uint32_t argc, struct slice reply)
+{
+	enum { KIND_AND_FLAGS_SIZE = 2 };
+	KV_ASSERT(run->state == RUN_ASKING);
+	buf_append_le32(&run->expected, (uint32_t)(KIND_AND_FLAGS_SIZE + list_size(argv, argc)));
+	buf_append(&run->expected, run->asked.data, KIND_AND_FLAGS_SIZE);
+	put_list(&run->expected, argv, argc);
+	script_put_string(&run->expected, reply);
+}
+
+static void put_answer(struct buf *out, struct slice reply, const bool *ahead, uint32_t count,
+		       struct slice expected)
+{
+	KV_ASSERT(count == 0 || expected.size == 0);
+	size_t offset = script_message_begin(out, expected.size > 0 ? SCRIPT_MSG_ANSWERS : SCRIPT_MSG_ANSWER,
+					     (uint8_t)count);
+	(expected.size > 0 ? script_put_string : buf_append_slice)(out, reply);
+	buf_append_slice(out, expected);
+	for (uint32_t i = 0; i < count; i++)
+		buf_append_u8(out, ahead[i]);
+	script_message_end(out, offset);
+}
+
 void script_answer(struct script_run *run, struct slice reply) { script_answer_ahead(run, reply, NULL, 0); }
 
 void script_answer_ahead(struct script_run *run, struct slice reply, const bool *ahead, uint32_t count)
@@ -195,19 +219,16 @@ void script_answer_ahead(struct script_run *run, struct slice reply, const bool 
 		reply = slice_str("-ERR the command's reply is too large for a script\r\n");
 	/* A parked run needs this answer for its replay, whatever its size. */
 	bool fits = run->journal.size + run->asked.size + reply.size <= SCRIPT_REPLAY_SIZE_MAX;
-	run->replayable = run->replayable && fits && count == 0;
+	CLEANUP(buf_release) struct buf expected = run->expected;
+	run->expected = BUF_INIT;
+	run->replayable = run->replayable && fits && count == 0 && (expected.size == 0 || !run->worker);
 	run->answer_count++;
 	if (run->replayable || !run->worker) {
 		script_put_string(&run->journal, buf_slice(&run->asked));
 		script_put_string(&run->journal, reply);
 	}
 	if (run->worker) {
-		struct buf *out = &run->worker->process.out;
-		size_t offset = script_message_begin(out, SCRIPT_MSG_ANSWER, (uint8_t)count);
-		buf_append_slice(out, reply);
-		for (uint32_t i = 0; i < count; i++)
-			buf_append_u8(out, ahead[i]);
-		script_message_end(out, offset);
+		put_answer(&run->worker->process.out, reply, ahead, count, buf_slice(&expected));
 		script_run_resume(run);
 		return;
 	}

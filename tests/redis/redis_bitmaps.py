@@ -11,10 +11,10 @@ import sys
 
 import shared_helpers  # noqa: F401
 from archive_tools import SLOW
-from cluster import Cluster, contains, equal, run_tests
+from cluster import Cluster, contains, equal, run_tests, wait_for
 from redis_diff import redis_server
-from resp import connect, together
-from resp import Connection
+from resp import Connection, connect, together
+from scan import metric
 
 
 def random_command(rng):
@@ -92,11 +92,53 @@ def kvctl_runs_the_commands(c):
            for text in ('SETBIT one 7 1', 'BITOP NOT other one', 'BITFIELD_RO other GET u8 0')], [0, 1, [254]])
 
 
+def a_small_change_of_a_large_string_stays_small_between_nodes(c):
+    value = bytearray(random.Random(2).randbytes(1 << 20))
+    with connect(c) as r:
+        r('SET', 'large', bytes(value))
+        before = metric(c, b'kvd_network_bytes_total{direction="in"')
+        for at in 0, 5, 1 << 19, *range(len(value) - 17, len(value)):
+            equal(r.pipeline([['SETRANGE', 'large', at, 'ab']]), [f':{max(len(value), at + 2)}'])
+            value[at:at + 2] = b'ab'
+        sent = metric(c, b'kvd_network_bytes_total{direction="in"') - before
+    assert sent < 20 * len(value), f'20 changes took {sent} bytes'
+    for node in range(3):
+        with connect(c, node) as r:
+            wait_for('the same copy', lambda r=r: r('KV.WITH', 'eventual', 'GET', 'large') == value)
+
+
+def writers_of_a_large_string_share_commits_and_lose_nothing(c):
+    size, clients, stored = 5_000_000, 24, b'kvd_commit_total{what="bytes"'
+
+    def write(number):
+        with connect(c, number % 3) as r:
+            return [r('SETBIT', 'busy', 8 * (number * 100_000 + n), 1) for n in range(2)]
+    with connect(c) as r:
+        r('SETRANGE', 'busy', size - 1, b'\0')
+        before = metric(c, stored)
+        equal(together([lambda n=n: write(n) for n in range(clients)]), [[':0'] * 2] * clients)
+        copies = (metric(c, stored) - before) / size / 3
+        equal(r('BITCOUNT', 'busy'), f':{2 * clients}')
+    assert copies < 2 * clients, f'each node stored it {copies} times'
+
+
+def a_week_of_the_largest_bitmaps_can_be_combined(c):
+    days, bits = [f'day{n}' for n in range(7)], 8 * (8 << 20)
+    with connect(c) as r:
+        for n, day in enumerate(days):
+            equal(r('SETBIT', day, bits - 1 - n, 1), ':0')
+        for operation, count in ('OR', 7), ('AND', 0):
+            equal([r('BITOP', operation, 'week', *days), r('BITCOUNT', 'week')], [f':{bits // 8}', f':{count}'])
+
+
 def main(kvctl, kvd, rounds='150'):
     with Cluster(kvctl, kvd) as cluster:
         cluster.rounds = int(rounds)
         return run_tests([the_replies_are_those_of_redis, writers_on_all_nodes_lose_no_bit_and_no_increment,
-                          a_bitmap_is_limited_like_any_string, kvctl_runs_the_commands], cluster)
+                          a_bitmap_is_limited_like_any_string, kvctl_runs_the_commands,
+                          a_small_change_of_a_large_string_stays_small_between_nodes,
+                          writers_of_a_large_string_share_commits_and_lose_nothing,
+                          a_week_of_the_largest_bitmaps_can_be_combined], cluster)
 
 
 if __name__ == '__main__':

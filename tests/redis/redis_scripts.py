@@ -51,6 +51,24 @@ def writes_before_an_error_stay_and_those_of_a_stopped_script_do_not(c):
         equal(r('GET', 'early'), b'x')
 
 
+def a_loop_over_many_keys_gets_the_replies_that_single_commands_would(c):
+    keys = [f'loop{n}' for n in range(1500)]
+    loop = """local all = {}
+              for i = 2, #KEYS do
+                  all[#all + 1] = redis.pcall('get', KEYS[i])
+                  if i == tonumber(ARGV[1]) then redis.call(unpack(ARGV, 2)) end
+              end
+              return all"""
+    with connect(c) as r:
+        r('MSET', *[word for n, key in enumerate(keys) if n % 7 for word in (key, n)])
+        r.pipeline([['HSET', 'loop70', 'f', 'v'], ['SET', 'loop90', 'x' * 20000]])
+        for at, *command in (0, 'PING'), (50, 'SET', 'loop51', 'new'), (1200, 'DEL', 'loop1201'), (40, 'GET', 'a'):
+            equal(r('EVAL', loop, len(keys), *keys, at, *command), r.pipeline([['GET', key] for key in keys[1:]]))
+        fields = "local n = 0; for i = 1, 99 do n = n + #redis.call('getrange', KEYS[i], 0, i % 2) end; return n"
+        sizes = [len(r('GETRANGE', key, 0, i % 2)) for i, key in enumerate(keys[100:199], 1)]
+        equal(r('EVAL', fields, 99, *keys[100:199]), f':{sum(sizes)}')
+
+
 def time_stands_still(c):
     script = f"""local before = redis.call('time'); redis.call('set', KEYS[1], 1, 'px', 1); {SPIN}
                  local after = redis.call('time')
@@ -369,6 +387,10 @@ def each_command_needs_its_grant_and_counts_towards_the_rate_limit(c):
                           (writer, 'PUBLISH b/c 1'), (reader, 'DEL a/k'), (reader, 'GET b/k')]:
             contains(f'{denied} {r("EVAL", CALL, 1, "a/k", *denied.split())}', '-NOPERM')
         logged(c, 'access', event='denied', user='reader', key='b/k')
+        keys = [f'a/{n}' for n in range(30)] + ['b/k']
+        first = "for i = 1, ARGV[1] do redis.call('get', KEYS[i]) end"
+        equal(reader('EVAL', first, len(keys), *keys, 30), '$-1')
+        contains(reader('EVAL', first, len(keys), *keys, 31), '-NOPERM')
         check = "return {redis.acl_check_cmd('get', 'a/k'), redis.acl_check_cmd('set', 'a/k', 1)}"
         equal(reader('EVAL', check, 0), [':1', '$-1'])
         replies = writer.pipeline([['MULTI'], ['EVAL', CALL, 0, 'SET', 'a/k', 6], ['GET', 'a/k'], ['EXEC']])
@@ -385,6 +407,7 @@ def each_command_needs_its_grant_and_counts_towards_the_rate_limit(c):
 
 TESTS = [a_script_sees_its_writes_and_uses_keys_that_it_did_not_declare,
          writes_before_an_error_stay_and_those_of_a_stopped_script_do_not,
+         a_loop_over_many_keys_gets_the_replies_that_single_commands_would,
          time_stands_still,
          the_longest_ttl_can_be_set_and_kept,
          select_lasts_until_the_script_ends,

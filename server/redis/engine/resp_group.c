@@ -365,13 +365,18 @@ static void on_committed(struct resp_request *r, const struct msg *reply)
 	resp_timer_set(g->engine, &g->timer, 0);
 }
 
-/** Validating keys in place of locking them (`keys_only`) pays if they are idle and in memory, as those of a waiter are. */
-static bool has_waiter(const struct group *g)
+static bool has_large_value(const struct group *g) { return g->view.largest_size > TXN_RECORD_SIZE; }
+
+/**
+ * Validating keys in place of locking them (`keys_only`) pays if they are idle and in memory, as those of a waiter are. It also pays for
+ * large values, because a lock stores its value again.
+ */
+static bool prefers_validation(const struct group *g)
 {
 	const struct resp_op *op = next_in(&g->members, NULL);
 	while (op && !op->waiter)
 		op = next_in(&g->members, op);
-	return op != NULL;
+	return op || has_large_value(g);
 }
 
 static void commit(struct group *g)
@@ -400,10 +405,11 @@ static void commit(struct group *g)
 		return;
 	}
 	if (g->a.commit.opcode == OP_TXN)
-		g->a.commit.request.range.keys_only = has_waiter(g);
+		g->a.commit.request.range.keys_only = prefers_validation(g);
 	g->request = resp_request_start(g->engine, g->a.commit.opcode, &events, g);
 	g->request->user = first->pipeline->user;
 	g->request->floor = &g->a.floor;
+	g->request->locked_size = g->a.commit.opcode == OP_TXN && has_large_value(g) ? g->view.size : 0;
 	g->request->available = first->policy.available;
 	g->request->retries = first->hurried || g->a.count > 1 ? RETRIES_IN_DOUBT : RETRIES_USUAL;
 }

@@ -75,7 +75,8 @@ static void send_attempt(struct resp_request *r)
 		return;
 	usec_t now_us = resp_engine_now_us(e);
 	bool is_operation = opcode_has(m.opcode, IS_OPERATION);
-	uint64_t extra_ms = is_operation ? request_extra_ms(&m.request) : 0;
+	uint64_t extra_ms =
+		is_operation ? request_extra_ms(&m.request) + r->locked_size / TXN_BYTES_PER_SEC * 1000 : 0;
 	if (r->attempts++ == 0)
 		r->deadline_us = now_us + RESP_DEADLINE_US + 2 * USEC_PER_MSEC * extra_ms;
 	if (is_operation && r->retries != RETRIES_NONE) {

@@ -37,6 +37,7 @@ struct resp_request {
 	struct resp_pipeline *pipeline; /* which starts little else while this waits for admission; may be NULL */
 	uint64_t user;                  /* request_owner, for a write */
 	hlc_t *floor;                   /* a write is ordered after this time, and raises it */
+	size_t locked_size; /* of large values that a transaction may lock. They extend its deadline as if they were sent */
 	enum resp_retries retries;
 	bool available; /* its operation can do without a quorum, so it does not wait for one */
 	bool insists;   /* a doubt is pursued for RESP_DOUBT_US */

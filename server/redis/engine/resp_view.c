@@ -33,10 +33,11 @@ void resp_view_resize(struct resp_view *v, size_t from, size_t to)
 	bool fits = budget_take_always(v->engine->budget, to - from) || v->size <= RESP_SMALL_SIZE;
 	if (v->by_hash.count > v->engine->keys_max)
 		error_set(&v->failure, KV_TOO_LARGE, "a transaction may use at most %u keys", v->engine->keys_max);
-	else if (v->size > RESP_VIEW_SIZE_MAX)
-		error_set(&v->failure, KV_TOO_LARGE,
-			  "the values that a transaction reads and writes may have at most %u MiB together",
-			  RESP_VIEW_SIZE_MAX >> 20);
+	else if (v->size > RESP_VIEW_SIZE_MAX && v->by_hash.count > RESP_VIEW_FEW_KEYS)
+		error_set(
+			&v->failure, KV_TOO_LARGE,
+			"the values that a transaction of more than %u keys reads and writes may have at most %u MiB together",
+			RESP_VIEW_FEW_KEYS, RESP_VIEW_SIZE_MAX >> 20);
 	else if (!fits)
 		resp_view_fail(v, KV_OVERLOADED, slice_str(WORKSPACE_FULL_TEXT));
 }
@@ -108,9 +109,14 @@ static struct view_key *key_of(struct resp_view *v, uint32_t bucket, struct slic
 	return k;
 }
 
+const struct view_key *resp_view_find(const struct resp_view *v, uint32_t bucket, struct slice key)
+{
+	return find_key(v, resp_key_hash(bucket, key), bucket, key);
+}
+
 bool resp_view_knows(const struct resp_view *v, uint32_t bucket, struct slice key)
 {
-	const struct view_key *k = find_key(v, resp_key_hash(bucket, key), bucket, key);
+	const struct view_key *k = resp_view_find(v, bucket, key);
 	return k ? k->matters || k->now.written : v->deletions && resp_deletions_have(v->deletions, bucket, key);
 }
 
@@ -141,8 +147,7 @@ static bool is_delete(const struct txn_step *s)
 /** True if S goes straight to the deletion list: it only asks whether its key existed, and the view has not used that key. */
 static bool is_deferred(const struct resp_view *v, const struct txn_step *s)
 {
-	return v->deletions && resp_step_is_del(s) &&
-	       !find_key(v, resp_key_hash(s->bucket, s->key), s->bucket, s->key) &&
+	return v->deletions && resp_step_is_del(s) && !resp_view_find(v, s->bucket, s->key) &&
 	       resp_deletions_accept(v->deletions, s->bucket);
 }
 
@@ -185,7 +190,7 @@ static void defer_key(struct resp_view *v, struct view_key *k)
 
 /* ---- Reading ---- */
 
-static void want(struct resp_view *v, const struct txn_step *step)
+void resp_view_want(struct resp_view *v, const struct txn_step *step)
 {
 	struct view_key *k = key_of(v, step->bucket, step->key);
 	v->deleted_count += is_delete(step) && !k->deleted;
@@ -224,7 +229,7 @@ bool resp_view_want_op(struct resp_view *v, struct resp_op *op)
 			continue;
 		const struct txn_step step = op->events->step(op, i);
 		if (!txn_step_is_blind(&step) && (op->events->run || !is_deferred(v, &step)))
-			want(v, &step);
+			resp_view_want(v, &step);
 	}
 	return resp_view_waits(v);
 }
@@ -509,7 +514,7 @@ static enum resp_progress run_next(struct resp_view *v, struct resp_op *op, stru
 	bool is_blind = v->local && replaces_key(op, &chain), needs_base = v->local && !is_blind;
 	for (uint32_t i = 0; i < chain.count; i++) {
 		if (needs_base || step_reads(&chain, i))
-			want(v, &chain.steps[i]);
+			resp_view_want(v, &chain.steps[i]);
 	}
 	if (resp_view_waits(v))
 		return PROGRESS_WAITS;

@@ -60,6 +60,7 @@ struct resp_view {
 	/* read-only */
 	struct resp_engine *engine;
 	uint64_t expires_ms;    /* no value here expires earlier; 0: none expires */
+	size_t size;            /* of its keys and values */
 	uint32_t deleted_count; /* of its keys */
 	uint32_t largest_count; /* of the items of a collection in pages that it has read */
 	bool returns;           /* see resp_op */
@@ -78,8 +79,7 @@ struct resp_view {
 	size_t largest_size; /* 1 + that of the values that were read; 0 before the first */
 	struct buf steps;    /* of the commit, beginning with the watches */
 	uint32_t watch_count;
-	uint64_t misses_before; /* see page_loss_note */
-	size_t size;
+	uint64_t misses_before;       /* see page_loss_note */
 	struct view_command *command; /* resp_collection.h */
 	size_t draft_memory;          /* of all keys */
 };
@@ -96,6 +96,9 @@ void resp_view_watch(struct resp_view *v, const struct txn_step *step);
 
 static inline size_t resp_view_key_count(const struct resp_view *v) { return v->by_hash.count; }
 
+/** NULL if the view has not used KEY. */
+const struct view_key *resp_view_find(const struct resp_view *v, uint32_t bucket, struct slice key);
+
 /** True if KEY has been written, or the commit depends on it. It then exists only if resp_view_next says so. */
 bool resp_view_knows(const struct resp_view *v, uint32_t bucket, struct slice key);
 
@@ -111,6 +114,9 @@ void resp_view_replace(struct resp_view *v, uint32_t bucket, struct slice key, s
 
 /** Only the first failure counts. */
 void resp_view_fail(struct resp_view *v, enum kv_status status, struct slice message);
+
+/** Asks for the key of STEP, unless the view has it. */
+void resp_view_want(struct resp_view *v, const struct txn_step *step);
 
 /** Asks for the keys on which the steps of OP depend. Returns resp_view_waits. */
 bool resp_view_want_op(struct resp_view *v, struct resp_op *op);

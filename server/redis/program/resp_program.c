@@ -6,6 +6,7 @@
 #include "server/redis/engine/resp_view.h"
 #include "server/redis/program/resp_asked.h"
 #include "server/redis/program/resp_listing.h"
+#include "server/redis/program/resp_lookahead.h"
 #include "server/redis/program/resp_series.h"
 #include "server/redis/session/resp_audience.h"
 #include "server/redis/session/resp_gate.h"
@@ -24,20 +25,22 @@ struct resp_program_item {
 };
 
 struct resp_program_attempt {
-	uint32_t at;                        /* the item that is being executed */
-	bool has_begun;                     /* that item */
-	struct script_run *script;          /* while the interpreter runs it */
-	enum script_outcome outcome;        /* of the last script */
-	struct resp_bucket bucket;          /* selected within the item */
-	const struct script_command *asked; /* by the script, and not yet looked at */
-	struct resp_call *command;          /* that is being evaluated, or NULL */
-	bool resp3;                         /* its protocol */
-	bool is_counted;                    /* it publishes, and resp_audience_count has been called for it */
-	struct resp_listing listing;        /* of that command */
-	uint32_t listed;                    /* keys of the longest one */
-	usec_t extra_us;                    /* resp_view_extra_us, as of the last command */
-	usec_t delay_us, earlier_delay_us;  /* script_delay_us of the present script, and of those before it */
+	uint32_t at;                         /* the item that is being executed */
+	bool has_begun;                      /* that item */
+	struct script_run *script;           /* while the interpreter runs it */
+	enum script_outcome outcome;         /* of the last script */
+	struct resp_bucket bucket;           /* selected within the item */
+	const struct script_command *asked;  /* by the script, and not yet looked at */
+	struct resp_call *command;           /* that is being evaluated, or NULL */
+	bool resp3;                          /* its protocol */
+	bool is_counted;                     /* it publishes, and resp_audience_count has been called for it */
+	struct resp_listing listing;         /* of that command */
+	uint32_t listed;                     /* keys of the longest one */
+	usec_t extra_us;                     /* resp_view_extra_us, as of the last command */
+	usec_t delay_us, earlier_delay_us;   /* script_delay_us of the present script, and of those before it */
+	const struct script_command *called; /* what `asked` was when it came */
 	struct resp_series series;
+	struct resp_lookahead lookahead;
 };
 
 struct resp_program {
@@ -84,7 +87,7 @@ static void on_command(void *data, struct script_run *script, const struct scrip
 {
 	struct resp_program *p = data;
 	KV_ASSERT(script == p->a.script && !p->a.command);
-	p->a.asked = asked;
+	p->a.asked = p->a.called = asked;
 	resp_group_resume(&p->call->op);
 }
 
@@ -195,12 +198,18 @@ static void begin_command(struct resp_program *p, struct resp_call *command)
 		resp_call_fail_as(p->call, buf_slice(&command->reply));
 }
 
-static void answer_script(struct resp_program *p, const struct resp_view *view, struct resp_call *command)
+static void answer_script(struct resp_program *p, struct resp_view *view, struct resp_call *command)
 {
 	struct resp_call *item = item_at(p, p->a.at)->call;
+	const struct lookahead_script script = {p->a.script, p->a.called, item->argv + 3,
+						item_at(p, p->a.at)->key_count};
 	uint32_t bucket = command->bucket;
-	p->a.asked = resp_series_answer(&p->a.series, p->a.script, view->deletions, buf_slice(&command->reply));
-	p->call->op.answers += item == p->call;
+	struct slice reply;
+	p->a.asked = resp_lookahead_take(&p->a.lookahead, &script, view, command, &reply);
+	if (!p->a.asked) {
+		p->a.asked = resp_series_answer(&p->a.series, p->a.script, view->deletions, reply);
+		p->call->op.answers += item == p->call;
+	}
 	if (command->failed || !command->rehearsal) {
 		resp_call_free(command);
 		return;
@@ -305,6 +314,7 @@ static void begin_item(struct resp_program *p)
 {
 	const struct resp_program_item *item = item_at(p, p->a.at);
 	p->a.has_begun = true;
+	p->a.lookahead.streak = p->a.lookahead.fetched = 0;
 	p->a.bucket = item->bucket;
 	p->a.resp3 = p->call->session->resp3;
 	if (!item->script) {
@@ -348,7 +358,7 @@ static enum resp_progress run(struct resp_op *op, struct resp_view *view)
 	watch_time(p);
 	while (progress == PROGRESS_ENDED && !call->failed && p->a.at < item_count(p)) {
 		progress = take_step(p, view);
-		if (progress == PROGRESS_ENDED && !p->a.has_begun &&
+		if (progress == PROGRESS_ENDED && (!p->a.has_begun || p->a.lookahead.is_ahead) &&
 		    resp_engine_must_yield(&call->session->shared->engine))
 			progress = PROGRESS_YIELDS;
 	}
@@ -365,6 +375,7 @@ static void end_attempt(struct resp_program *p)
 	resp_audience_cancel(&p->audience);
 	resp_call_free_all(&p->commands);
 	resp_scripts_unlist(scripts_of(p->call), &p->killable);
+	resp_lookahead_release(&p->a.lookahead);
 	p->a = (struct resp_program_attempt){0};
 	p->tab.used = 0;
 	p->started_us = 0;
@@ -473,14 +484,11 @@ void resp_program_free(struct resp_call *call)
 	free(p);
 }
 
-/** A user who may not read a key could only delay those who may. Nothing is logged. */
+/** A user who may not read a key could only delay those who may. */
 static void foresee_read(struct resp_call *call, uint32_t bucket, struct slice key)
 {
-	const struct catalog *catalog = node_core_catalog(call->session->shard->node.core);
-	const struct catalog_user *user = caller_user(&call->session->caller, catalog);
 	const struct txn_step step = {.kind = STEP_READ, .bucket = bucket, .key = key};
-	if (key.size == 0 || key.size > KEY_SIZE_MAX ||
-	    (catalog->auth_enabled && !(user && catalog_allows(catalog, user, bucket, key, ACCESS_READ))))
+	if (!resp_lookahead_may_read(call, bucket, key))
 		return;
 	buf_append(&call->steps, &step, sizeof step);
 	call->op.step_count++;

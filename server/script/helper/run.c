@@ -22,8 +22,9 @@ static struct {
 	lua_State *thread; /* NULL after a run was abandoned */
 	size_t heap_size, heap_peak;
 	jmp_buf abandon;
-	struct slice next;     /* the RUN that abandoned the last run */
-	struct reader journal; /* in the channel's input, which is not read while entries are left */
+	struct slice next;      /* the RUN that abandoned the last run */
+	struct reader journal;  /* in the channel's input, which is not read while entries are left */
+	struct reader expected; /* likewise: the commands that were answered in advance (script_expect) */
 	char sha[SCRIPT_SHA_SIZE + 1];
 	struct buf place; /* where the run's error was raised */
 } state;
@@ -73,7 +74,7 @@ static NORETURN void diverge(void)
 static struct slice receive_answer(void)
 {
 	struct slice message = channel_receive();
-	if (message.data[0] != SCRIPT_MSG_ANSWER)
+	if (message.data[0] != SCRIPT_MSG_ANSWER && message.data[0] != SCRIPT_MSG_ANSWERS)
 		abandon(message);
 	return message;
 }
@@ -122,11 +123,18 @@ struct slice run_ask(void)
 			diverge();
 		return script_take_string(&state.journal);
 	}
+	if (state.expected.rest.size > 0 && slice_equal(script_take_string(&state.expected), channel_draft()))
+		return script_take_string(&state.expected);
+	state.expected.rest.size = 0;
 	if (join_series(channel_draft()))
 		return slice_str(series.answers.data[series.count - 1] ? ":1\r\n" : ":0\r\n");
 	end_series();
 	channel_send();
 	struct slice message = receive_answer();
+	if (message.data[0] == SCRIPT_MSG_ANSWERS) {
+		state.expected = reader_of(slice_of(message.data + 2, message.size - 2));
+		return script_take_string(&state.expected);
+	}
 	size_t ahead = message.data[1];
 	KV_ASSERT(message.size > 2 + ahead);
 	begin_series(channel_draft(), slice_of(message.data + message.size - ahead, ahead));
@@ -233,6 +241,7 @@ static void execute(struct slice message)
 	struct slice source = script_take_string(&r);
 	KV_ASSERT(!r.failed);
 	state.journal = r;
+	state.expected.rest.size = 0;
 
 	if (!push_script(lua, slot, flags & SCRIPT_FLAG_CACHED, source)) {
 		put_error(lua, "Error compiling script (new function): ", begin_done(/* cached: */ false));

@@ -256,6 +256,26 @@ static void calls_that_were_answered_ahead_are_reported_before_anything_else(voi
 	trial_expect(&t, &f, SCRIPT_REPLIED, "$8\r\n70170770\r\n");
 }
 
+static void expected_commands_need_no_exchange_until_another_one_comes(void **state)
+{
+	struct trial t = {0};
+	open_pool(1);
+	trial_start(&t, &f,
+		    "local all = '' for key in ('abcxd'):gmatch('.') do all = all .. redis.call('get', key) end "
+		    "return all");
+	fixture_until(&f, t.commands == 1);
+	for (const char *key = "bcd"; *key; key++)
+		script_expect(t.run, (struct slice[]){slice_str("get"), slice_of(key, 1)}, 2, slice_str(":2\r\n"));
+	script_answer(t.run, slice_str(":1\r\n"));
+	for (uint32_t i = 0; i < 2; i++) {
+		fixture_until(&f, t.commands == 2 + i || t.done);
+		assert_false(t.done);
+		assert_int_equal(t.command->argv[1].data[0], "xd"[i]);
+		script_answer(t.run, slice_str(":3\r\n"));
+	}
+	trial_expect(&t, &f, SCRIPT_REPLIED, "$5\r\n12233\r\n");
+}
+
 static void endless_allocation_is_stopped(void **state)
 {
 	open_pool(1);
@@ -599,6 +619,7 @@ int main(int argc, char **argv)
 		POOL_TEST(endless_scripts_are_stopped),
 		POOL_TEST(time_without_a_processor_does_not_count),
 		POOL_TEST(calls_that_were_answered_ahead_are_reported_before_anything_else),
+		POOL_TEST(expected_commands_need_no_exchange_until_another_one_comes),
 		POOL_TEST(endless_allocation_is_stopped),
 		POOL_TEST(a_stack_overflow_costs_only_its_process),
 		POOL_TEST(loops_delay_no_other_run),
