@@ -10,7 +10,8 @@ import sys
 import shared_helpers  # noqa: F401
 from access import add_user, enable
 from cluster import Cluster, equal, run_tests, wait_for
-from resp import Connection, addresses
+from resp import Connection, addresses, connect
+from scan import metric
 
 LIVE, EXPIRED = 61000, 40000
 
@@ -55,7 +56,18 @@ def info_shows_a_user_only_the_databases_that_it_may_read(c):
             equal([r('AUTH', name, f'{name} secret'), sorted(keyspace(r))], ['+OK', databases])
 
 
+def a_scan_of_a_small_database_does_not_visit_every_partition(c):
+    pages = b'kvd_requests_total{op="scan"'
+    with connect(c) as r:
+        equal([r('SELECT', 11), r('SET', 'x', 1), r('SET', 'y', 1)], ['+OK'] * 3)
+        before = metric(c, pages)
+        equal([r('SCAN', 0), r('SCAN', 0, 'MATCH', '*y')], [[b'0', [b'x', b'y']], [b'0', [b'y']]])
+        assert metric(c, pages) - before <= 2
+        equal([r('DEL', 'x'), r('DEL', 'y')], [':1'] * 2)
+
+
 TESTS = [a_large_database_is_estimated_without_its_expired_keys, a_small_database_beside_it_is_exact,
+         a_scan_of_a_small_database_does_not_visit_every_partition,
          info_shows_a_user_only_the_databases_that_it_may_read]
 
 

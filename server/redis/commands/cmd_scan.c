@@ -7,6 +7,9 @@
  * A pattern with a literal prefix reads the key index instead, and its cursor stands for a key (resp_cursors.h). If the
  * node does not know the cursor, or has no index, the iteration starts again in storage order. It then repeats keys,
  * which Redis allows, but it misses none, and it ends even if every call goes to another node.
+ *
+ * An iteration in storage order visits every partition, however few keys there are. So any first call asks the index, whose page
+ * is the reply if it has the whole database.
  */
 #include "base/bytes.h"
 #include "base/clock.h"
@@ -144,9 +147,16 @@ static uint64_t scope_of(const struct resp_call *call, const struct scan *scan)
 	return hash64(resp_glob_prefix(scan->pattern)) ^ hash_u64(call->bucket);
 }
 
+static void leave_index(struct resp_call *call);
+
 static void take_range(struct resp_call *call, struct scan_pager *pager, const struct msg_result *page)
 {
 	struct scan *scan = call->work;
+	if (page->cursor.size > 0 && resp_glob_prefix(scan->pattern).size == 0) {
+		scan->pager.indexed = false;
+		leave_index(call);
+		return;
+	}
 	for (uint32_t i = 0; i < page->item_count; i++)
 		examine(scan, call->glob, &page->items[i]);
 	if (scan_pager_advance(&scan->pager, page->cursor, scan->partitions) && has_room(scan))
@@ -181,8 +191,6 @@ static const struct resp_plan index_plan = {.prepare = prepare_page,
 /** True if the scan begins or continues in the index. Sets its position there. */
 static bool seek_index(const struct resp_call *call, struct scan *scan)
 {
-	if (resp_glob_prefix(scan->pattern).size == 0)
-		return false;
 	return scan->given == 0 ||
 	       resp_cursors_find(cursors_of(call), scan->given, scope_of(call, scan), &scan->pager.cursor);
 }
