@@ -63,10 +63,12 @@ def listeners_are_told_of_another_master_when_a_node_hangs(c):
                pattern('PSUBSCRIBE', '+sw*')[2]], [':1'] * 3)
         pause(pid_of(c, 'n1'))
         try:
-            for r, name, new in (plain, 'main', own), (single, 'main-single', second), (pattern, 'main', own):
+            for r, name, new in ((plain, 'main', own), (single, 'main-single', second), (pattern, 'main', own),
+                                 (plain, 'main-single', second)):
                 equal(r.read()[-2:], [b'+switch-master', ' '.join(map(str, [name, *first, *new])).encode()])
         finally:
             os.kill(pid_of(c, 'n1'), signal.SIGCONT)
+        equal(single.read()[-1].split()[-2:], [str(word).encode() for word in first])
     wait_until_serving(c, NODES)
 
 

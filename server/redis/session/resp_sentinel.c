@@ -115,7 +115,8 @@ static bool announce(struct resp_sentinel *sentinel, enum resp_master kind, node
 	for (struct ilink *link = ilist_first(&sentinel->listeners); link;
 	     link = ilist_next(&sentinel->listeners, link)) {
 		const struct resp_subscription *sub = container_of(link, struct resp_subscription, sentinel_link);
-		if (sub->session->master == kind)
+		/* Some clients ask on one connection and listen on another. No stranded node may call those to itself. */
+		if (sub->session->master == kind || (!sub->session->uses_sentinel && kind == MASTER_SINGLE))
 			resp_notify_send(sub, slice_str(RESP_SWITCH_MASTER), buf_slice(&text));
 	}
 	return true;
@@ -128,7 +129,10 @@ static void check(struct resp_sentinel *sentinel, bool is_first)
 		bool lost = is_lost(sentinel->shard->node.core, i);
 		for (enum resp_master kind = 0; kind < MASTER_KINDS; kind++) {
 			bool *announced = &sentinel->announced[kind][i];
-			*announced = lost && (is_first || *announced || announce(sentinel, kind, i));
+			if (lost)
+				*announced = is_first || *announced || announce(sentinel, kind, i);
+			else if (*announced) /* it may be the single master again */
+				*announced = kind == MASTER_SINGLE && !announce(sentinel, kind, i);
 		}
 	}
 	loop_timer_set(&sentinel->timer, clock_mono_us() + CHECK_US);
