@@ -26,7 +26,7 @@ static const struct rule rules[] = {
 	{"disk.full", DOCTOR_WARNING,
 	 "a node refuses values when its disk is nearly full, and stops when it is full", check_room},
 	{"cpu.slow", DOCTOR_WARNING, "requests that it coordinates wait until it runs again", check_cpu},
-	{"link.slow", DOCTOR_WARNING, "requests that cross its link wait for retransmissions", check_link_speed},
+	{"link.slow", DOCTOR_WARNING, "requests that cross its link take longer", check_link_speed},
 	{"disk.slow", DOCTOR_WARNING, "writes wait for fsync before they are acknowledged", check_disk_speed},
 	{"settings.insecure", DOCTOR_WARNING, "anyone who can connect to its ports has full access",
 	 check_insecure},

@@ -267,8 +267,10 @@ void check_link_speed(const struct doctor_survey *s, const struct rule *rule, st
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
 		buf_printf(&f->what, "%s's link is slow: it keeps delaying heartbeats from all other nodes",
 			   n->name);
-		buf_printf(&f->next, "check %s's network for packet loss and saturation (ss -ti, ip -s link)",
-			   n->name);
+		buf_printf(
+			&f->next,
+			"check %s's network for packet loss and saturation (ss -ti, ip -s link); if it is in another region, give it a zone of its own",
+			n->name);
 	}
 }
 

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/peers/detector.h"
 
+#include <limits.h>
+
 #include "replication/core/core.h"
 #include "replication/core/setback.h"
 
@@ -259,6 +261,7 @@ static void note_round_trip(struct peer *p, usec_t took_us)
 #define LINK_DELAY_US                                                                                              \
 	(150 * USEC_PER_MSEC) /* above HEALTH_LAG_US, and below TCP's shortest retransmission timeout */
 #define LINK_QUEUE_US (HEALTH_LAG_US / 2)
+#define LINK_FAR_US   (2 * FAR_US)
 
 /** A delay is the link's if neither end has stalled or has a queue. */
 static void note_delay(struct node_core *core, node_id from, usec_t took_us)
@@ -269,10 +272,27 @@ static void note_delay(struct node_core *core, node_id from, usec_t took_us)
 	p->delayed = p->delayed << 1 | (!busy && took_us > distance_us(core, from) + LINK_DELAY_US);
 }
 
+/** A steady delay looks like distance. It is a fault if NODE is in this node's zone, and some other peer is near. */
+static bool is_too_far(const struct node_core *core, node_id node)
+{
+	const struct map_desc *map = core->map ? &core->map->desc : NULL;
+	if (!map || MAX(node, core->self) >= map->node_count || distance_us(core, node) < LINK_FAR_US ||
+	    !slice_equal(map->nodes[node].zone, map->nodes[core->self].zone))
+		return false;
+	for (node_id other = 0; other < map->node_count; other++) {
+		if (other != core->self && core->detector->peers[other].round_trip_us > 0 &&
+		    distance_us(core, other) == 0)
+			return true;
+	}
+	return false;
+}
+
 uint32_t detector_link_delays(const struct node_core *core, node_id node)
 {
 	KV_ASSERT(node < NODES_MAX);
 	uint64_t delayed = core->detector->peers[node].delayed;
+	if (is_too_far(core, node))
+		return sizeof delayed * CHAR_BIT;
 	return (uint32_t)__builtin_popcountll(delayed & ~(delayed >> 1));
 }
 

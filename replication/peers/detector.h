@@ -190,7 +190,7 @@ bool detector_confirms_setback(const struct node_core *core);
 /** NODE's index has passed to another node. */
 void detector_forget(struct node_core *core, node_id node);
 
-/** How often the link to NODE has held up its last 64 heartbeats, as a retransmission does. Several in a row count once. */
+/** How often the link to NODE has held up its last 64 heartbeats, as a retransmission does. Several in a row count once. A steady delay within a zone counts as all 64. */
 uint32_t detector_link_delays(const struct node_core *core, node_id node);
 
 #endif

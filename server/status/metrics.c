@@ -61,7 +61,7 @@ static const struct metric metrics[] = {
 	WRITTEN("kvd_peer_link_bad", METRIC_GAUGE, "peer", metric_peer_link_bad,
 		"1 if the peer is alive but unreachable from this node"),
 	WRITTEN("kvd_peer_link_delays", METRIC_GAUGE, "peer", metric_peer_link_delays,
-		"Times that the link delayed one of the peer's last 64 heartbeats by 150 ms or more"),
+		"Times that the link delayed one of the peer's last 64 heartbeats by 150 ms or more; 64 for a steady 20 ms within a zone"),
 	WRITTEN("kvd_peer_disk_slow", METRIC_GAUGE, "peer", metric_peer_disk_slow,
 		"1 if the peer's disk is persistently slow"),
 	WRITTEN("kvd_peer_disk_p99_seconds", METRIC_GAUGE, "peer", metric_peer_disk_p99,

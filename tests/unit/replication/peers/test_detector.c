@@ -307,6 +307,26 @@ static void delays_count_against_a_link_unless_a_node_has_stalled(void **state)
 	bed_release(&b);
 }
 
+static void a_steady_delay_is_a_slow_link_only_if_another_peer_is_near(void **state)
+{
+	for (uint32_t near = 0; near <= 1; near++) {
+		struct bed b;
+		bed_init(&b);
+		for (uint32_t i = 0; i < 8; i++) {
+			pass(&b, 500, 0, 0);
+			for (node_id from = 1; from <= 2; from++) {
+				struct msg sent = {.opcode = OP_HEARTBEAT, .id = 1, .heartbeat = b.last};
+				sent.heartbeat.sent_us =
+					b.now.mono_us - (from == 1 && near ? 1 : 40) * USEC_PER_MSEC;
+				answer_heartbeat(&b, from, &sent, 0);
+			}
+		}
+		assert_int_equal(detector_link_delays(b.core, 1), 0);
+		assert_int_equal(detector_link_delays(b.core, 2), near ? 64 : 0);
+		bed_release(&b);
+	}
+}
+
 static void health_has_an_end(void **state)
 {
 	struct bed b;
@@ -708,6 +728,7 @@ int main(void)
 		cmocka_unit_test(a_core_that_is_late_gives_others_more_time),
 		cmocka_unit_test(starvation_is_counted_while_it_lasts_and_a_pause_once),
 		cmocka_unit_test(delays_count_against_a_link_unless_a_node_has_stalled),
+		cmocka_unit_test(a_steady_delay_is_a_slow_link_only_if_another_peer_is_near),
 		cmocka_unit_test(health_has_an_end),
 		cmocka_unit_test(a_node_that_others_hear_is_down_here_all_the_same_and_its_link_is_bad),
 		cmocka_unit_test(a_node_that_nobody_hears_has_no_bad_link),
