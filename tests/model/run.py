@@ -5,12 +5,17 @@ usage: run.py KVMODEL LIST...
 
 A scenario in a list whose name ends in mutants.txt must end in a violation, any other in none.
 One that reaches KV_MODEL_STATES states (default 20 million) is undecided and counts as skipped.
+A search is deterministic, so one that has passed is not run again with the same program and arguments.
 """
 
+import contextlib
+import hashlib
 import os
 import subprocess
 import sys
+from pathlib import Path
 
+PASSED = Path(os.environ.get('XDG_CACHE_HOME') or Path.home() / '.cache') / 'kvd/model'
 OK, VIOLATION, CUT = 0, 1, 4
 
 
@@ -19,15 +24,27 @@ def scenarios(path):
         return [line.strip() for line in lines if line.strip() and not line.startswith('#')]
 
 
+def search(command, digest, expected):
+    verdict = PASSED / hashlib.sha256(repr([digest, command[1:], expected]).encode()).hexdigest()
+    if verdict.exists():
+        return subprocess.CompletedProcess(command, expected, 'passed before, with the same program')
+    run = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    if run.returncode == expected:
+        with contextlib.suppress(OSError):  # a cache that cannot be written only costs time
+            PASSED.mkdir(parents=True, exist_ok=True)
+            verdict.touch()
+    return run
+
+
 def main(program, paths):
+    digest = hashlib.sha256(Path(program).read_bytes()).hexdigest()
     cases = [(line, VIOLATION if path.endswith('mutants.txt') else OK)
              for path in paths for line in scenarios(path)]
     bound = os.environ.get('KV_MODEL_STATES', '20000000')
     print(f'1..{len(cases)}')
     failed = False
     for number, (line, expected) in enumerate(cases, 1):
-        run = subprocess.run([program, '-max', bound, *line.split()], stdout=subprocess.PIPE,
-                             stderr=subprocess.STDOUT, text=True, check=False)
+        run = search([program, '-max', bound, *line.split()], digest, expected)
         passed = run.returncode in (expected, CUT)
         failed |= not passed
         skip = f' # SKIP undecided after {bound} states' if run.returncode == CUT else ''
