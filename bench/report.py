@@ -101,7 +101,7 @@ FIGURES = [
 ]
 
 LINES = [line for lines in SECTIONS.values() for line in lines]
-PAGE_ROWS = [name for line in LINES + APPLICATIONS for name in line.rows] + [figure.row for figure in FIGURES]
+PAGE_ROWS = [name for line in LINES + APPLICATIONS for name in line.rows] + [figure.row for figure in FIGURES] + ['growth_*']
 
 # The baselines that the page compares CPU time with, by their names in the results.
 BASELINES = {
@@ -127,6 +127,7 @@ def rows_of_one_build(rows, names):
 
 def shown_rows(rows):
     lines = [line.rows for line in LINES + APPLICATIONS] + [[figure.row] for figure in FIGURES]
+    lines += [[row['row']] for row in rows if row['row'].startswith('growth_')]
     return {name: row for names in lines for name, row in rows_of_one_build(rows, names).items()}
 
 
@@ -194,6 +195,20 @@ def applications(rows: dict[str, Any]) -> list[str]:
             methods(line for line, _ in found)]
 
 
+def growth(rows: dict[str, Any]) -> list[str]:
+    found = [row for name, row in rows.items() if name.startswith('growth_')]
+    if not found:
+        return []
+    lines = [[f'{row["title"]}: {" / ".join(f"{size:,}" for size in row["sizes"])}' if line is row['lines'][0] else '',
+              line['operation'], *('/'.join(f'{cost:.0f}' for cost in line[field]) for field in ('kvd_us', 'peer_us')),
+              f'{line["ratio"]:.{int(line["ratio"] < 10)}f}'] for row in found for line in row['lines']]
+    return ['### Growth\n', origin(found),
+            'One client sends a few small commands, one at a time, while something else is small, medium and large. The figures are CPU µs for\n'
+            'all of those commands, on three nodes and on Redis with replicas. They come from short turns, which are repeated once if kvd\'s cost has doubled.\n'
+            'The ratio is how many times as much kvd\'s cost grows as that of Redis. [Limits](limits.md#costs-that-grow) explains those above 3.\n',
+            table(['What grows', 'Commands', 'kvd', 'Redis', 'Ratio'], ['---', '---', *['---:'] * 3], lines)]
+
+
 def headlines(about: dict[str, Any], rows: dict[str, Any]) -> str:
     versions = {peer.split()[0]: peer for peer in about['peers']}
     lines, previous = [], None
@@ -225,7 +240,7 @@ def text_of(about, rows):
     for heading, lines in SECTIONS.items():
         if measured(lines, rows):
             parts += section(heading, measured(lines, rows))
-    parts += applications(rows) + figures(rows)
+    parts += applications(rows) + growth(rows) + figures(rows)
     if any(row.get('short') for row in rows.values()):
         parts.append('‡ A short run, which does not wait for a compaction. Whether one falls into it changes the cost of writes, for collections by up to half.\n')
     return '\n'.join(part for part in parts if part)

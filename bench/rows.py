@@ -17,6 +17,7 @@ import archive_cost
 import archives
 import cold
 import commands
+import growth
 import held
 import huge_collection
 import large_collections
@@ -583,6 +584,9 @@ class Bench:
     def through_libraries(self) -> None:
         applications.run(self, row)
 
+    def growing(self) -> None:
+        growth.run(self, row, target)
+
     def across_regions(self):
         regions.run(self, row, target)
 
@@ -604,7 +608,7 @@ class Bench:
         self.quick = quick
         groups = [self.three_nodes, self.one_node]
         if not quick:
-            groups += [self.redis_port, self.port_of_three_nodes, self.pipelines_in_order, self.scripts_and_collections, self.collections_of_any_size, self.job_queues, self.through_libraries, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.overloaded, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.hot_counter, self.ordered_scans, self.transactions, self.across_regions, self.watched, self.archives, self.held_writes, self.moving, self.transfers, self.more_nodes, self.more_keys, self.cold_data, self.beyond_the_caches]
+            groups += [self.redis_port, self.port_of_three_nodes, self.pipelines_in_order, self.scripts_and_collections, self.collections_of_any_size, self.job_queues, self.through_libraries, self.growing, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.overloaded, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.hot_counter, self.ordered_scans, self.transactions, self.across_regions, self.watched, self.archives, self.held_writes, self.moving, self.transfers, self.more_nodes, self.more_keys, self.cold_data, self.beyond_the_caches]
         good = True
         for group in groups:
             try:
