@@ -69,7 +69,7 @@ static void show_table(const struct survey *s, const char *state, json_t *rows)
 {
 	static const struct output_column columns[] = {{"NODE", "name", COLUMN_RAW},
 						       {"VERSION", "version", 0},
-						       {"FEATURE_TXN", "feature_level", COLUMN_RIGHT}};
+						       {"FEATURE_LEVEL", "feature_level", COLUMN_RIGHT}};
 	printf("%s at feature level %llu: %s\n", state, (unsigned long long)s->cluster.feature_level,
 	       next_step(state));
 	struct output out;
