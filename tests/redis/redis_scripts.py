@@ -64,6 +64,10 @@ def a_loop_over_many_keys_gets_the_replies_that_single_commands_would(c):
         r.pipeline([['HSET', 'loop70', 'f', 'v'], ['SET', 'loop90', 'x' * 20000]])
         for at, *command in (0, 'PING'), (50, 'SET', 'loop51', 'new'), (1200, 'DEL', 'loop1201'), (40, 'GET', 'a'):
             equal(r('EVAL', loop, len(keys), *keys, at, *command), r.pipeline([['GET', key] for key in keys[1:]]))
+        for key in keys[1100:1110]:
+            r('SETRANGE', key, 7 << 20, 'x')
+        equal(r('EVAL', "for i = 1, 1050 do redis.pcall('get', KEYS[i]) end", len(keys), *keys), '$-1')
+        r.pipeline([['DEL', key] for key in keys[1100:1110]])
         fields = "local n = 0; for i = 1, 99 do n = n + #redis.call('getrange', KEYS[i], 0, i % 2) end; return n"
         sizes = [len(r('GETRANGE', key, 0, i % 2)) for i, key in enumerate(keys[100:199], 1)]
         equal(r('EVAL', fields, 99, *keys[100:199]), f':{sum(sizes)}')

@@ -12,6 +12,7 @@
 #include "server/redis/engine/resp_wait.h"
 
 #define RESP_DELETION_KEPT_SHARE 10u /* the commit validates this fraction of TXN_KEYS_MAX even if it is deleted */
+#define RESP_OPTIONAL_SHARE      4u /* optional keys fill this part of a view's size, and leave this part of its keys */
 #define HLC_UNITS_PER_US         (HLC_UNITS_PER_MS / USEC_PER_MSEC + 1)
 
 void resp_view_fail(struct resp_view *v, enum kv_status status, struct slice message)
@@ -190,15 +191,25 @@ static void defer_key(struct resp_view *v, struct view_key *k)
 
 /* ---- Reading ---- */
 
-void resp_view_want(struct resp_view *v, const struct txn_step *step)
+static void want(struct resp_view *v, const struct txn_step *step)
 {
 	struct view_key *k = key_of(v, step->bucket, step->key);
 	v->deleted_count += is_delete(step) && !k->deleted;
 	k->deleted |= is_delete(step);
+	k->is_optional = false;
 	if (k->asked || k->now.written)
 		return;
 	ilist_push_back(&v->wanted, &k->wanted_link);
 	k->asked = true;
+}
+
+void resp_view_foresee(struct resp_view *v, uint32_t bucket, struct slice key)
+{
+	uint32_t keys_max = v->engine->keys_max - v->engine->keys_max / RESP_OPTIONAL_SHARE;
+	if (v->declines || v->by_hash.count >= keys_max || resp_view_find(v, bucket, key))
+		return;
+	want(v, &(struct txn_step){STEP_READ, .bucket = bucket, .key = key});
+	key_of(v, bucket, key)->is_optional = true;
 }
 
 bool resp_view_presume(struct resp_view *v, uint32_t bucket, struct slice key, bool exists, struct version version)
@@ -229,7 +240,7 @@ bool resp_view_want_op(struct resp_view *v, struct resp_op *op)
 			continue;
 		const struct txn_step step = op->events->step(op, i);
 		if (!txn_step_is_blind(&step) && (op->events->run || !is_deferred(v, &step)))
-			resp_view_want(v, &step);
+			want(v, &step);
 	}
 	return resp_view_waits(v);
 }
@@ -292,6 +303,14 @@ static void on_read(struct resp_request *r, const struct msg *reply)
 	struct view_key *key = r->data;
 	const struct msg_result *result = &reply->result;
 	KV_ASSERT(key->asked && !key->loaded && !key->now.written);
+	v->declines |=
+		key->is_optional && ((result->status != KV_OK && result->status != KV_NOT_FOUND) ||
+				     v->size + result->value.size > RESP_VIEW_SIZE_MAX / RESP_OPTIONAL_SHARE);
+	if (key->is_optional && v->declines) {
+		key->asked = false;
+		resp_view_end_read(v, &(struct msg_result){.status = KV_NOT_FOUND});
+		return;
+	}
 	resp_view_end_read(v, result);
 	key->is_deferrable &=
 		!coll_is_root(result->type, result->value); /* the commit may have to move its pages */
@@ -316,18 +335,23 @@ static void on_read(struct resp_request *r, const struct msg *reply)
 		resp_view_fail(v, KV_OVERLOADED, slice_str(WORKSPACE_FULL_TEXT));
 }
 
-bool resp_view_load(struct resp_view *v)
+static void read_key(struct resp_view *v, struct view_key *k)
 {
 	static const struct resp_request_events events = {.build = build_read, .done = on_read};
+	k->asked = !(k->is_optional && v->declines);
+	if (k->asked)
+		resp_view_start_read(v, &events, k);
+}
+
+bool resp_view_load(struct resp_view *v)
+{
 	size_t size = v->largest_size > 0 ? v->largest_size : RESP_REPLY_GUESS_FIRST;
 	while (v->failure.status == KV_OK && !v->outdated && !v->lacks_memory &&
 	       v->read_count < RESP_DIRECT_WINDOW && v->read_count * size < RESP_WINDOW_SIZE) {
 		if (resp_collection_lacks_pages(v))
 			resp_collection_read_page(v);
 		else if (!ilist_is_empty(&v->wanted))
-			resp_view_start_read(
-				v, &events,
-				container_of(ilist_pop_front(&v->wanted), struct view_key, wanted_link));
+			read_key(v, container_of(ilist_pop_front(&v->wanted), struct view_key, wanted_link));
 		else
 			break;
 	}
@@ -514,7 +538,7 @@ static enum resp_progress run_next(struct resp_view *v, struct resp_op *op, stru
 	bool is_blind = v->local && replaces_key(op, &chain), needs_base = v->local && !is_blind;
 	for (uint32_t i = 0; i < chain.count; i++) {
 		if (needs_base || step_reads(&chain, i))
-			resp_view_want(v, &chain.steps[i]);
+			want(v, &chain.steps[i]);
 	}
 	if (resp_view_waits(v))
 		return PROGRESS_WAITS;

@@ -37,6 +37,7 @@ struct view_key {
 	bool is_drafted;     /* the draft is newer than now.value */
 	bool was_drafted;    /* and so `before` is not */
 	bool asked, loaded;
+	bool is_optional;         /* only resp_view_foresee has asked for it */
 	bool existed;             /* when it was read */
 	bool awaits_flush;        /* core_awaits_flush of what was read */
 	bool matters;             /* a step depended on what was read */
@@ -76,6 +77,7 @@ struct resp_view {
 	struct hmap by_hash;
 	struct ilist keys, wanted, changed, reads;
 	uint32_t read_count;
+	bool declines;       /* it reads no more optional keys */
 	size_t largest_size; /* 1 + that of the values that were read; 0 before the first */
 	struct buf steps;    /* of the commit, beginning with the watches */
 	uint32_t watch_count;
@@ -115,8 +117,8 @@ void resp_view_replace(struct resp_view *v, uint32_t bucket, struct slice key, s
 /** Only the first failure counts. */
 void resp_view_fail(struct resp_view *v, enum kv_status status, struct slice message);
 
-/** Asks for the key of STEP, unless the view has it. */
-void resp_view_want(struct resp_view *v, const struct txn_step *step);
+/** Asks for KEY, which may never be needed. If it cannot be read, or the view is getting large, it just stays unloaded. */
+void resp_view_foresee(struct resp_view *v, uint32_t bucket, struct slice key);
 
 /** Asks for the keys on which the steps of OP depend. Returns resp_view_waits. */
 bool resp_view_want_op(struct resp_view *v, struct resp_op *op);

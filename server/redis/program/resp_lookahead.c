@@ -7,7 +7,6 @@ enum {
 	STREAK_MIN = 16,
 	FIRST_KEYS = 8,        /* a loop begins at one of so many first keys */
 	VALUE_SIZE = 16 << 10, /* a larger value is not read ahead */
-	FETCH_SHARE = 4, /* further keys are fetched while the view has used less than this part of its size */
 };
 
 bool resp_lookahead_may_read(const struct resp_call *call, uint32_t bucket, struct slice key)
@@ -39,14 +38,12 @@ static void follow(struct resp_lookahead *l, const struct lookahead_script *s, c
 static void fetch(struct resp_lookahead *l, const struct lookahead_script *s, struct resp_view *view,
 		  const struct resp_call *command)
 {
-	size_t room = view->engine->keys_max - MIN(view->engine->keys_max, resp_view_key_count(view));
-	if (l->next < MAX(l->fetched, RESP_PREFETCH_KEYS) || view->size > RESP_VIEW_SIZE_MAX / FETCH_SHARE)
+	if (l->next < MAX(l->fetched, RESP_PREFETCH_KEYS))
 		return;
-	l->fetched = (uint32_t)MIN((size_t)s->key_count, l->next + MIN(room, (size_t)RESP_PREFETCH_KEYS));
+	l->fetched = MIN(s->key_count, l->next + RESP_PREFETCH_KEYS);
 	for (uint32_t i = l->next; i < l->fetched; i++) {
 		if (resp_lookahead_may_read(command, command->bucket, s->keys[i]))
-			resp_view_want(view,
-				       &(struct txn_step){STEP_READ, .bucket = command->bucket, .key = s->keys[i]});
+			resp_view_foresee(view, command->bucket, s->keys[i]);
 	}
 }
 

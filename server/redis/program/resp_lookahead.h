@@ -5,7 +5,7 @@
  * Once the script has run the same reading command on some of its keys in a row, the program evaluates it on the next ones as well, and
  * sends these replies along (script_expect). A read has no effect, so nothing has to be undone if the script does something else.
  * Only small values that the view has already are read ahead, and only with a grant, so no limit or denial meets a command that the
- * script never calls. An attempt embeds a zeroed one, and releases it.
+ * script never calls. Such a command does count towards the rate limit. An attempt embeds a zeroed one, and releases it.
  */
 #ifndef KV_SERVER_REDIS_LOOKAHEAD_H
 #define KV_SERVER_REDIS_LOOKAHEAD_H
