@@ -52,8 +52,10 @@ void large_value_send(struct node_core *core, struct op *op, uint32_t to, struct
 		bool differs = op->noted & 1u << i && !version_equal(op->replies[i].ver, splice.base);
 		p->spliced |= op->row.nodes[i] == core->self || differs ? 0 : to & 1u << i;
 	}
+	core->op_bytes -= p->whole.rec.value.size;
 	if (p->spliced && !record_copy_set(&p->whole, &accept->replica.record, accept->value_in))
 		p->spliced = 0;
+	core->op_bytes += p->whole.rec.value.size;
 	p->adopts = accept->replica.adopts;
 	op_send_all(core, op, to & ~p->spliced, accept);
 	if (p->spliced) {
