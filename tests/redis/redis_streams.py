@@ -110,7 +110,9 @@ def a_new_entry_wakes_every_reader(c):
 def a_reader_gets_each_entry_of_concurrent_writers_once(c):
     def write(node):
         with connect(c, node) as r:
-            return [r(*['EVAL', CALL, 0] * (n % 2), 'XADD', 'log', '*', 'n', n) for n in range(60)]
+            added = [r(*['EVAL', CALL, 0] * (n % 2), 'XADD', 'log', '*', 'n', n) for n in range(60)]
+        equal([reply for reply in added if isinstance(reply, str)], [])
+        return added
 
     def read():
         seen = [b'0']
@@ -118,7 +120,7 @@ def a_reader_gets_each_entry_of_concurrent_writers_once(c):
             while len(seen) <= 180:
                 seen += [entry[0] for entry in r('XREAD', 'BLOCK', 0, 'STREAMS', 'log', seen[-1])[0][1]]
         return seen[1:]
-    seen, *written = together([read] + [lambda node=node: write(node) for node in range(3)])
+    *written, seen = together([lambda node=node: write(node) for node in range(3)] + [read])
     equal(seen, sorted(sum(written, []), key=lambda text: [int(part) for part in text.split(b'-')]))
 
 
