@@ -94,7 +94,9 @@
 #define BUCKETS_MAX         1000u       /* with a name */
 #define BUCKET_PICKED_FIRST 0x80000000u /* new buckets get a random number from here to BUCKET_VERIFY_FIRST */
 #define BUCKET_VERIFY_FIRST 0xF0000000u /* kvctl verify uses the numbers from here on */
-#define USER_ROLES_MAX      16u         /* not counting the built-in ones */
+#define USERS_MAX           10000u
+#define ROLES_MAX           10000u
+#define USER_ROLES_MAX      16u /* not counting the built-in ones */
 #define ROLE_GRANTS_MAX     1000u
 #define GRANT_PREFIX_MAX    512u /* bytes */
 #define PASSWORD_SIZE_MAX   1024u
@@ -132,11 +134,13 @@
 
 /* Lists of clients. */
 #define CLIENT_NAME_SIZE_MAX 256u
-#define CLIENT_TEXT_SIZE_MAX 64u   /* of its address, its user and its last command */
-#define CLIENT_LABEL_SIZE    200u  /* "user@address (name)" with its NUL; a long name is cut */
-#define CLIENT_ROWS_MAX      1000u /* on one page */
-#define CLIENTS_BUSIEST      10u   /* on the status page */
+#define CLIENT_TEXT_SIZE_MAX 64u                /* of its address, its user and its last command */
+#define CLIENT_LABEL_SIZE    200u               /* "user@address (name)" with its NUL; a long name is cut */
+#define CLIENT_ROWS_MAX      1000u              /* on one page */
+#define CLIENT_WINDOW_US     (2 * USEC_PER_SEC) /* over which the rates of clients are measured */
+#define CLIENTS_BUSIEST      10u                /* on the status page */
 
+#define HELLO_TIMEOUT_US  (5 * USEC_PER_SEC)
 #define CONN_INFLIGHT_MAX 256u /* requests a connection may have unanswered */
 
 _Static_assert(KEY_SIZE_MAX < META_SIZE_MAX, "a key travels in the meta part");

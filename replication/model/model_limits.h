@@ -10,8 +10,6 @@
 #define LIN_ANCHOR_MS        5000u               /* gap in a lineage that lanes may leave */
 #define CLOCK_OFFSET_DROP_MS 60000u  /* one change lowers it by this much at most: writes pause as long */
 #define BUCKET_NUMBERS_MAX   100000u /* named and dropped buckets together */
-#define USERS_MAX            10000u
-#define ROLES_MAX            10000u
-#define CATALOG_RECENT       64u /* changes whose IDs a catalog remembers */
+#define CATALOG_RECENT       64u     /* changes whose IDs a catalog remembers */
 
 #endif

@@ -280,7 +280,7 @@ static bool is_too_far(const struct node_core *core, node_id node)
 	    !slice_equal(map->nodes[node].zone, map->nodes[core->self].zone))
 		return false;
 	for (node_id other = 0; other < map->node_count; other++) {
-		if (other != core->self && core->detector->peers[other].round_trip_us > 0 &&
+		if (other != core->self && core->detector->peers[other].distance.samples >= DISTANCE_SAMPLES &&
 		    distance_us(core, other) == 0)
 			return true;
 	}

@@ -9,8 +9,7 @@
 #define INSISTS_KEYS_MIN 64u /* checked keys from which a batch read starts again */
 #define INSISTS_PAUSES   5u
 #define INSISTS_KEY_US   2u  /* of the first pause, for each key; it doubles */
-#define INSISTS_GRACE_US 50u /* that a source has for each key, */
-#define KEY_GRACE_US     10u /* besides this, which it always has */
+#define INSISTS_GRACE_US 50u /* more that a source has for each key */
 
 struct batch_read_source {
 	struct call call;
@@ -103,7 +102,7 @@ static struct batch_read_source *source_at(struct node_core *core, struct batch_
 		patience_us = MIN(core->config.replica_timeout_us, most_us);
 	else
 		patience_us = MIN(patience_us + (usec_t)b->insists * INSISTS_GRACE_US +
-					  (usec_t)b->txn->steps.key_count * KEY_GRACE_US,
+					  (usec_t)b->txn->steps.key_count * BATCH_READ_KEY_GRACE_US,
 				  most_us);
 	struct batch_read_source *s = xmalloc(sizeof *s + b->txn->steps.key_count * sizeof s->indexes[0]);
 	*s = (struct batch_read_source){.read = b, .node = node, .shard = shard, .patience_us = patience_us};

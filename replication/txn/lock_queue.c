@@ -240,7 +240,7 @@ static void arm(struct node_core *core, struct lock_queue *queue)
 
 /* ---- learning of locks ---- */
 
-/** HOLD is the key's, or NULL. REC is locked, or an unfinished transaction record. */
+/** QUEUE is the key's, or NULL. REC is locked, or an unfinished transaction record. */
 static struct lock_queue *take_record(struct node_core *core, struct lock_queue *queue, uint32_t bucket,
 				      struct slice key, const struct record *rec)
 {

@@ -2,7 +2,7 @@
 /**
  * Finds the locks and the unfinished transaction records that were on the disk when this core started.
  *
- * Holds live in memory (lock_queue.h). If all replicas of a key restart, nobody would end its lock until a client meets it. So a core
+ * Lock wait queues live in memory (lock_queue.h). If all replicas of a key restart, nobody would end its lock until a client meets it. So a core
  * reads its partitions once after each start, a short page each tick, and skips those without keys of a bucket that can have
  * transactions.
  */

@@ -41,6 +41,7 @@
 /* Batch reads (replication/txn/batch_read.h). Beyond these, each key is read by itself. */
 #define BATCH_READ_SOURCES_MAX  64u
 #define BATCH_READ_GRACE_US     (4 * USEC_PER_MSEC) /* a source has so much longer than for a single read */
+#define BATCH_READ_KEY_GRACE_US 10u                 /* and so much more for each key */
 #define BATCH_READ_FAILURES_MAX 8u                  /* in a row */
 #define BATCH_READ_RETRY_ONE_IN 16u                 /* are tried after those */
 

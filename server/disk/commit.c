@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/klog.h"
 #include "proto/limits.h"
+#include "replication/core/core_limits.h"
 #include "server/disk/commit_group.h"
 #include "server/disk/fatal.h"
 #include "server/sys/server_limits.h"

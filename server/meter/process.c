@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include "proto/limits.h"
-#include "server/sys/server_limits.h"
 
 uint64_t process_resident_size(void)
 {

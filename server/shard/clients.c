@@ -4,7 +4,6 @@
 #include "base/clock.h"
 #include "server/access/caller.h"
 #include "server/shard/shard.h"
-#include "server/sys/server_limits.h"
 
 /* NOLINTNEXTLINE(misc-redundant-expression): the limits happen to be equal */
 _Static_assert(ADDRESS_TEXT_SIZE <= CLIENT_TEXT_SIZE_MAX && NAME_SIZE_MAX <= CLIENT_TEXT_SIZE_MAX,

@@ -11,11 +11,8 @@
 #define RECOVERY_EPOCHS         1000u      /* that a map by kvd --unsafe-recover is above the one it was made of */
 #define BACKUP_CALLS_MAX        64u        /* requests about backups under way in a node */
 #define TRACES_WHOLE_MAX        32u        /* operations of one trace that a node reports with their spans */
-#define CLIENT_WINDOW_US        (2 * USEC_PER_SEC) /* over which the rates of clients are measured */
-#define UNSYNCED_WAIT_MS        5                  /* a write that nobody waits for gathers others */
 #define CONNECTIONS_DEFAULT_MAX 12000u
 #define CONN_OUTPUT_MAX         (32u << 20) /* unsent bytes before a client that does not read is closed */
-#define HELLO_TIMEOUT_US        (5 * USEC_PER_SEC)
 #define HANDSHAKES_MAX          1024u /* TLS connections without HELLO, up to 145 KiB each: one more ends the oldest */
 
 #endif

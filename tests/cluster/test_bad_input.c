@@ -16,7 +16,6 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/rng.h"
-#include "server/sys/server_limits.h"
 #include "tests/cluster/cluster.h"
 #include "tests/support/wire.h"
 

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The catalog on real nodes: changes reach every node, survive restarts, and follow the cluster's membership. */
-#include "replication/model/model_limits.h"
 #include "tests/cluster/harness.h"
 
 #include <kv/catalog.h>

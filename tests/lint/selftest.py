@@ -76,7 +76,8 @@ BAD_INCLUDES = [
     ('server/shard/node.c', '#include <kv/client.h>'),
     ('server/shard/node.c', '#include "cli/ctl/output.h"'),
     ('server/shard/node.c', '#include "tests/support/test.h"'),
-    # health: base only, and only for the two programs
+    # backup and health: base only, and only for the two programs
+    ('backup/backup_dir.c', '#include "health/skew.h"'),
     ('health/skew.c', '#include "proto/msg.h"'),
     ('base/buf.c', '#include "health/skew.h"'),
     ('client/pool.c', '#include "health/skew.h"'),

@@ -120,7 +120,7 @@ static void a_lost_message_costs_a_short_wait_and_many_end_the_tries(void **stat
 	keep(c, 0, ANY, OP_READ_MANY, FOR_REQUESTS);
 	uint32_t answers = c->answers;
 	ask(c, 0, OP_TXN, "", NULL, request(c, BOTH));
-	pass(c, READ_HEDGE_MIN_US + BATCH_READ_GRACE_US);
+	pass(c, READ_HEDGE_MIN_US + BATCH_READ_GRACE_US + 2 * BATCH_READ_KEY_GRACE_US);
 	assert_int_equal(c->answers, answers + 1);
 	for (int i = 0; i < READS; i++)
 		assert_false(reads_in_a_batch(c, 0, BOTH, "ok:10 ok:10 "));
