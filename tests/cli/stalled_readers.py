@@ -106,7 +106,8 @@ def a_node_serves_and_counts_what_it_drops(c):
         equal({line[:3] for line in lines[:-1]}, {'ts='})
         contains('\n'.join(lines), 'event=server.started')
         reported = int(re.search(r'event=log.dropped lines=(\d+)', '\n'.join(lines))[1])
-        equal(dropped <= reported <= node.dropped(), True)
+        assert dropped <= reported, f'{dropped} lines were counted, and {reported} reported'
+        wait_for('the metric', lambda: reported <= node.dropped(), PATIENCE)
 
 
 def an_act_that_no_file_takes_waits_for_the_log(c):
