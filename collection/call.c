@@ -49,7 +49,7 @@ void *coll_state(struct coll_call *call, size_t size)
 bool coll_may_hold(struct coll_call *call)
 {
 	const struct coll_progress *p = call->progress;
-	return (p->rows.count <= COLL_HELD_ITEMS_MAX && p->arena.used <= COLL_HELD_SIZE_MAX) ||
+	return (p->tuples.count <= COLL_HELD_ITEMS_MAX && p->arena.used <= COLL_HELD_SIZE_MAX) ||
 	       coll_fail_as(call, FAILURE_TOO_LARGE, COLL_HELD_ERROR);
 }
 
@@ -178,7 +178,7 @@ void *coll_collect(struct coll_call *call, const struct coll_tree *tree, const s
 	struct coll_item *kept = coll_zeroed(call, size);
 	*kept = *item;
 	coll_tree_keep(tree, &p->arena, kept);
-	coll_sort_add(&p->rows, kept);
+	coll_sort_add(&p->tuples, kept);
 	p->effort.spent += COST_ITEM;
 	return kept;
 }
@@ -189,7 +189,7 @@ void *coll_collect(struct coll_call *call, const struct coll_tree *tree, const s
 bool coll_may_store(struct coll_call *call)
 {
 	const struct coll_key *key = call->keys;
-	size_t size = call->progress->rows_size, old = coll_is_root(key->type, key->value) ? 0 : key->value.size;
+	size_t size = call->progress->tuples_size, old = coll_is_root(key->type, key->value) ? 0 : key->value.size;
 	return size == 0 || COLL_HEADER_SIZE + size <= MAX(coll_size_max(call, key), old) ||
 	       coll_fail_as(call, FAILURE_TOO_LARGE, "%s", key->room ? STORE_SIZE_ERROR : COLL_SIZE_ERROR);
 }
@@ -202,9 +202,9 @@ static void order_store(struct coll_call *call, enum value_type type, uint32_t c
 	resp_reply_integer(call->out, count);
 }
 
-void coll_store_rows(struct coll_call *call, enum value_type type)
+void coll_store_tuples(struct coll_call *call, enum value_type type)
 {
-	order_store(call, type, call->progress->rows.count);
+	order_store(call, type, call->progress->tuples.count);
 }
 
 void coll_store_span(struct coll_call *call, struct coll_view *view, struct coll_span span)
@@ -215,7 +215,7 @@ void coll_store_span(struct coll_call *call, struct coll_view *view, struct coll
 		struct coll_item item;
 		if (!coll_tree_read(view->trees, span, /* reverse= */ false, *done, &item))
 			return;
-		p->rows_size += coll_item_size(view->type, &item);
+		p->tuples_size += coll_item_size(view->type, &item);
 		if (!coll_may_store(call))
 			return;
 		if (in_order && *done == 0)
@@ -271,11 +271,11 @@ void coll_reply_items(struct coll_call *call, struct coll_view *view, struct col
 		.type = view->type, .shape = shape, .tree = view->trees, .span = span, .reverse = reverse};
 }
 
-void coll_reply_rows(struct coll_call *call, enum value_type type, struct coll_tree *tree, enum coll_shape shape)
+void coll_reply_tuples(struct coll_call *call, enum value_type type, struct coll_tree *tree, enum coll_shape shape)
 {
 	struct coll_progress *p = call->progress;
 	p->listing = (struct coll_listing){
-		.type = type, .shape = shape, .tree = tree, .picked = true, .span = {0, p->rows.count}};
+		.type = type, .shape = shape, .tree = tree, .picked = true, .span = {0, p->tuples.count}};
 }
 
 void coll_reply_span(struct coll_call *call, struct coll_view *view, struct coll_span span, bool reverse,

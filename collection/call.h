@@ -89,14 +89,14 @@ struct coll_edits *coll_edits_of(struct coll_call *call, uint32_t index);
 /** Orders ITEM, which may be NULL, into the place of SPAN. Spans ascend. Replacing nothing by nothing is no change. */
 void coll_splice(struct coll_call *call, uint32_t index, struct coll_span span, const struct coll_item *item);
 
-/** Adds ITEM of TREE to the call's `rows`, at the start of SIZE zeroed bytes, which it returns. */
+/** Adds ITEM of TREE to the call's `tuples`, at the start of SIZE zeroed bytes, which it returns. */
 void *coll_collect(struct coll_call *call, const struct coll_tree *tree, const struct coll_item *item, size_t size);
 
-/** Fails the call if the rows are too large for the value of the first key. */
+/** Fails the call if the tuples are too large for the value of the first key. */
 bool coll_may_store(struct coll_call *call);
 
-/** Orders that the rows replace the first key, and replies with their number. */
-void coll_store_rows(struct coll_call *call, enum value_type type);
+/** Orders that the tuples replace the first key, and replies with their number. */
+void coll_store_tuples(struct coll_call *call, enum value_type type);
 
 /** Likewise for the items of SPAN. Uses coll_state. */
 void coll_store_span(struct coll_call *call, struct coll_view *view, struct coll_span span);
@@ -117,8 +117,8 @@ void coll_reply_head(struct coll_call *call, enum coll_shape shape, uint32_t cou
 void coll_reply_item(struct coll_call *call, enum value_type type, enum coll_shape shape,
 		     const struct coll_item *item);
 
-/** Ends the reply with the call's `rows`, without a header: their items, or with TREE the items at those positions. */
-void coll_reply_rows(struct coll_call *call, enum value_type type, struct coll_tree *tree, enum coll_shape shape);
+/** Ends the reply with the call's `tuples`, without a header: their items, or with TREE the items at those positions. */
+void coll_reply_tuples(struct coll_call *call, enum value_type type, struct coll_tree *tree, enum coll_shape shape);
 
 /** Ends it with the items of SPAN: without a header, and as an array. */
 void coll_reply_items(struct coll_call *call, struct coll_view *view, struct coll_span span, bool reverse,

@@ -27,7 +27,7 @@ struct input {
 	double weight;
 };
 
-struct combine_row {
+struct combine_tuple {
 	struct coll_item item;
 	struct hmap_node link;
 	uint32_t inputs; /* that have the member */
@@ -46,7 +46,7 @@ struct combine_job {
 	/* How far it has come. */
 	uint32_t opened, input, position;
 	uint64_t input_size, input_items, read;
-	uint32_t sifted, found; /* rows of the table; members of the result */
+	uint32_t sifted, found; /* tuples of the table; members of the result */
 };
 
 /* ---- arguments ---- */
@@ -183,27 +183,27 @@ static bool read_input(struct coll_call *call, struct combine_job *job, const st
 static double zero_if_nan(double score) { return __builtin_isnan(score) ? 0 : score; }
 
 /** Infinity times a weight of 0 is NaN. Redis takes that as 0, except from the later inputs of an intersection. */
-static void add_score(const struct combine_job *job, struct combine_row *row, const struct input *input,
+static void add_score(const struct combine_job *job, struct combine_tuple *tuple, const struct input *input,
 		      const struct coll_item *item)
 {
 	double score = input->weight * (input->view->type == VALUE_SET ? 1 : item->score);
-	if (row->inputs == 0 || job->operation == UNION)
+	if (tuple->inputs == 0 || job->operation == UNION)
 		score = zero_if_nan(score);
-	if (row->inputs++ == 0)
-		row->item.score = score;
+	if (tuple->inputs++ == 0)
+		tuple->item.score = score;
 	else if (job->aggregate == AGGREGATE_SUM)
-		row->item.score = zero_if_nan(row->item.score + score);
+		tuple->item.score = zero_if_nan(tuple->item.score + score);
 	else if (job->aggregate == AGGREGATE_MIN)
-		row->item.score = score < row->item.score ? score : row->item.score;
+		tuple->item.score = score < tuple->item.score ? score : tuple->item.score;
 	else
-		row->item.score = score > row->item.score ? score : row->item.score;
+		tuple->item.score = score > tuple->item.score ? score : tuple->item.score;
 }
 
 /** Counts ITEM as a member of the result. */
 static bool admit(struct coll_call *call, struct combine_job *job, const struct coll_item *item)
 {
 	job->found++;
-	call->progress->rows_size += coll_item_size(job->type, item);
+	call->progress->tuples_size += coll_item_size(job->type, item);
 	return job->outlet != TO_KEY || coll_may_store(call);
 }
 
@@ -224,19 +224,19 @@ static void probe_ahead(const struct combine_job *job, const struct input *other
 	}
 }
 
-/** Whether ROW's member belongs to the result. Adds its scores. */
-static bool probe(struct coll_call *call, const struct combine_job *job, struct combine_row *row)
+/** Whether TUPLE's member belongs to the result. Adds its scores. */
+static bool probe(struct coll_call *call, const struct combine_job *job, struct combine_tuple *tuple)
 {
 	for (const struct input *other = job->inputs + 1; other != job->inputs + job->input_count; other++) {
 		struct coll_item item;
 		uint32_t position;
-		bool found = other->count > 0 && coll_view_find(other->view, row->item.member, &position, &item);
+		bool found = other->count > 0 && coll_view_find(other->view, tuple->item.member, &position, &item);
 		if (other->count > 0 && call->progress->effort.missing)
 			probe_ahead(job, other);
 		if (!coll_goes_on(call) || found != (job->operation == INTERSECTION))
 			return false;
 		if (found)
-			add_score(job, row, other, &item);
+			add_score(job, tuple, other, &item);
 	}
 	return true;
 }
@@ -245,17 +245,17 @@ static bool stream(struct coll_call *call, struct combine_job *job)
 {
 	const struct input *first = job->inputs;
 	for (; job->position < first->count && (job->limit == 0 || job->found < job->limit); job->position++) {
-		struct combine_row row = {0};
+		struct combine_tuple tuple = {0};
 		for (uint32_t i = 1; i < job->input_count; i++) {
 			if (job->inputs[i].view &&
 			    !coll_view_expect(job->inputs[i].view, job->limit > 0 ? 1 : first->count))
 				return false;
 		}
-		if (!read_input(call, job, first, &row.item))
+		if (!read_input(call, job, first, &tuple.item))
 			return false;
-		add_score(job, &row, first, &row.item);
-		if (probe(call, job, &row) && admit(call, job, &row.item) && job->outlet != TO_COUNT)
-			coll_collect(call, tree_of(first), &row.item, sizeof row.item);
+		add_score(job, &tuple, first, &tuple.item);
+		if (probe(call, job, &tuple) && admit(call, job, &tuple.item) && job->outlet != TO_COUNT)
+			coll_collect(call, tree_of(first), &tuple.item, sizeof tuple.item);
 		if (!coll_goes_on(call))
 			return false;
 	}
@@ -271,22 +271,22 @@ static void add_to_table(struct coll_call *call, struct combine_job *job, const 
 	uint64_t hash = hash64_seeded(item->member, call->seed);
 	call->progress->effort.spent += COST_SEARCH;
 	for (struct hmap_node *node = hmap_first_same(table, hash); node; node = hmap_next_same(node)) {
-		struct combine_row *row = container_of(node, struct combine_row, link);
-		if (slice_equal(row->item.member, item->member)) {
-			add_score(job, row, input, item);
+		struct combine_tuple *tuple = container_of(node, struct combine_tuple, link);
+		if (slice_equal(tuple->item.member, item->member)) {
+			add_score(job, tuple, input, item);
 			return;
 		}
 	}
 	if (job->operation == UNION ? !admit(call, job, item) : input != job->inputs)
 		return;
-	struct combine_row *row = coll_collect(call, tree_of(input), item, sizeof *row);
-	hmap_add(table, &row->link, hash);
-	add_score(job, row, input, item);
+	struct combine_tuple *tuple = coll_collect(call, tree_of(input), item, sizeof *tuple);
+	hmap_add(table, &tuple->link, hash);
+	add_score(job, tuple, input, item);
 }
 
 static bool tabulate(struct coll_call *call, struct combine_job *job)
 {
-	struct coll_sort *rows = &call->progress->rows;
+	struct coll_sort *tuples = &call->progress->tuples;
 	hmap_reserve(&call->progress->table, MIN(job->input_items, COLL_HELD_ITEMS_MAX));
 	for (; job->input < job->input_count; job->input++, job->position = 0) {
 		const struct input *input = &job->inputs[job->input];
@@ -296,15 +296,16 @@ static bool tabulate(struct coll_call *call, struct combine_job *job)
 			add_to_table(call, job, input, &item);
 		}
 	}
-	for (; job->operation == DIFFERENCE && job->sifted < rows->count; job->sifted++) {
-		struct combine_row *row = container_of(rows->rows[job->sifted].item, struct combine_row, item);
+	for (; job->operation == DIFFERENCE && job->sifted < tuples->count; job->sifted++) {
+		struct combine_tuple *tuple =
+			container_of(tuples->tuples[job->sifted].item, struct combine_tuple, item);
 		if (!coll_step(&call->progress->effort, COST_ITEM))
 			return false;
-		if (row->inputs == 1 && admit(call, job, &row->item))
-			rows->rows[job->found - 1].item = &row->item;
+		if (tuple->inputs == 1 && admit(call, job, &tuple->item))
+			tuples->tuples[job->found - 1].item = &tuple->item;
 	}
 	if (!call->failed)
-		rows->count = job->found;
+		tuples->count = job->found;
 	return !call->failed;
 }
 
@@ -319,17 +320,17 @@ static bool needs_table(const struct combine_job *job)
 
 /* ---- the result ---- */
 
-static void reply_rows(struct coll_call *call, const struct combine_job *job)
+static void reply_tuples(struct coll_call *call, const struct combine_job *job)
 {
 	struct coll_progress *p = call->progress;
 	enum coll_shape shape = job->with_scores ? coll_pairs(call) : SHAPE_MEMBER;
-	if (!coll_sort_run(&p->rows, coll_order_of(job->type, /* paged= */ false), &p->effort))
+	if (!coll_sort_run(&p->tuples, coll_order_of(job->type, /* paged= */ false), &p->effort))
 		return;
 	if (job->type == VALUE_SET)
 		resp_reply_set(call->out, call->resp3, job->found);
 	else
 		coll_reply_head(call, shape, job->found);
-	coll_reply_rows(call, job->type, NULL, shape);
+	coll_reply_tuples(call, job->type, NULL, shape);
 }
 
 static void combine(struct coll_call *call, enum value_type type, enum operation operation, enum outlet outlet)
@@ -345,9 +346,9 @@ static void combine(struct coll_call *call, enum value_type type, enum operation
 	if (!(needs_table(job) ? tabulate(call, job) : stream(call, job)))
 		return;
 	if (outlet == TO_KEY)
-		coll_store_rows(call, type);
+		coll_store_tuples(call, type);
 	else if (outlet == TO_REPLY)
-		reply_rows(call, job);
+		reply_tuples(call, job);
 	else
 		resp_reply_integer(call->out, job->found);
 }

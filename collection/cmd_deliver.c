@@ -6,14 +6,14 @@
 enum { AUTOCLAIM_COUNT = 100, AUTOCLAIM_TRIES_PER_ENTRY = 10 };
 #define AUTOCLAIM_COUNT_MAX (INT64_MAX / STREAM_ID_SIZE)
 
-static void forget(const struct stream *s, const struct stream_row *pending)
+static void forget(const struct stream *s, const struct stream_control *pending)
 {
 	stream_drop(s, STREAM_PENDING, pending);
 	stream_drop(s, STREAM_OWNED, pending);
 }
 
 /** Stores PENDING in the place of OLD, which is NULL if the entry was not pending. */
-static void assign(const struct stream *s, const struct stream_row *old, const struct stream_row *pending)
+static void assign(const struct stream *s, const struct stream_control *old, const struct stream_control *pending)
 {
 	if (old && !slice_equal(old->consumer, pending->consumer))
 		stream_drop(s, STREAM_OWNED, old);
@@ -21,21 +21,21 @@ static void assign(const struct stream *s, const struct stream_row *old, const s
 	stream_put(s, STREAM_OWNED, pending);
 }
 
-static struct stream_row consumer_at(const struct coll_call *call, uint32_t group_at)
+static struct stream_control consumer_at(const struct coll_call *call, uint32_t group_at)
 {
-	return (struct stream_row){STREAM_CONSUMER, call->argv[group_at], call->argv[group_at + 1],
-				   .time_ms = stream_now_ms(call)};
+	return (struct stream_control){STREAM_CONSUMER, call->argv[group_at], call->argv[group_at + 1],
+				       .time_ms = stream_now_ms(call)};
 }
 
 /* ---- XREADGROUP ---- */
 
 struct group_delivery {
-	struct stream_row consumer;
+	struct stream_control consumer;
 	int64_t count; /* for each stream */
 	bool acknowledges;
 	uint32_t checked, served, listed; /* streams */
 	struct turn {                     /* of the stream that is being served */
-		struct stream_row group;
+		struct stream_control group;
 		uint32_t done, entries;
 		size_t reply_start;
 	} turn;
@@ -56,7 +56,7 @@ static bool check_source(struct coll_call *call, struct group_delivery *d, uint3
 		source->key++;
 	if (!coll_step(&call->progress->effort, COST_SEARCH + source->key) || !stream_open(call, source->key, &s))
 		return false;
-	if (!stream_find(&s, &(struct stream_row){.kind = STREAM_GROUP, .group = d->consumer.group}))
+	if (!stream_find(&s, &(struct stream_control){.kind = STREAM_GROUP, .group = d->consumer.group}))
 		return coll_fail_as(call, FAILURE_NO_GROUP,
 				    STREAM_NO_KEY_OR_GROUP " in XREADGROUP with GROUP option", RESP_QUOTE(name),
 				    RESP_QUOTE(d->consumer.group));
@@ -72,16 +72,16 @@ static bool check_source(struct coll_call *call, struct group_delivery *d, uint3
 static bool wants_more(struct coll_call *call, const struct group_delivery *d, uint32_t index)
 {
 	uint32_t entries = d->turn.entries + index - d->turn.done;
-	bool is_full = stream_reply_size(call) + call->progress->rows_size > COLL_DELIVERY_SIZE;
+	bool is_full = stream_reply_size(call) + call->progress->tuples_size > COLL_DELIVERY_SIZE;
 	return entries < d->count && !(is_full && entries > 0) && stream_step(call);
 }
 
 static void deliver_new(const struct stream *s, struct group_delivery *d)
 {
 	struct coll_call *call = s->call;
-	struct stream_row *group = &d->turn.group;
+	struct stream_control *group = &d->turn.group;
 	if (d->turn.done == 0) {
-		*group = (struct stream_row){.kind = STREAM_GROUP, .group = d->consumer.group};
+		*group = (struct stream_control){.kind = STREAM_GROUP, .group = d->consumer.group};
 		stream_find(s, group);
 	}
 	uint32_t at = stream_count_below(s, group->id, /* or_equal= */ true);
@@ -89,15 +89,16 @@ static void deliver_new(const struct stream *s, struct group_delivery *d)
 		return;
 	struct stream_id first = stream_first_id(s);
 	/* Only XGROUP SETID and XCLAIM FORCE leave pending entries ahead of the group. */
-	struct coll_span ahead = stream_rows_between(s, STREAM_PENDING, group, stream_id_next(group->id), s->last);
+	struct coll_span ahead =
+		stream_controls_between(s, STREAM_PENDING, group, stream_id_next(group->id), s->last);
 	if (!coll_goes_on(call))
 		return;
 	for (uint32_t i = d->turn.done; at < s->length && wants_more(call, d, i); i++, at++) {
 		const struct coll_item entry = coll_tree_at(s->view->trees, at);
-		const struct stream_row pending = {STREAM_PENDING,       group->group,
-						   d->consumer.consumer, stream_id_of(entry.member),
-						   d->consumer.time_ms,  1};
-		struct stream_row old = pending;
+		const struct stream_control pending = {STREAM_PENDING,       group->group,
+						       d->consumer.consumer, stream_id_of(entry.member),
+						       d->consumer.time_ms,  1};
+		struct stream_control old = pending;
 		bool was_pending = coll_span_count(ahead) > 0 && stream_find(s, &old);
 		if (!coll_goes_on(call))
 			continue;
@@ -117,23 +118,23 @@ static void deliver_again(const struct stream *s, struct group_delivery *d, stru
 {
 	struct coll_call *call = s->call;
 	struct coll_span owned =
-		stream_rows_between(s, STREAM_OWNED, &d->consumer, stream_id_next(after), STREAM_ID_MAX);
+		stream_controls_between(s, STREAM_OWNED, &d->consumer, stream_id_next(after), STREAM_ID_MAX);
 	for (uint32_t i = d->turn.done; i < coll_span_count(owned) && wants_more(call, d, i); i++) {
-		struct stream_row row = stream_row_at(s, owned.from + i);
+		struct stream_control control = stream_control_at(s, owned.from + i);
 		struct coll_item entry;
-		bool is_pending = stream_find_owned(s, &row), exists = stream_find_entry(s, row.id, &entry);
+		bool is_pending = stream_find_owned(s, &control), exists = stream_find_entry(s, control.id, &entry);
 		if (!coll_goes_on(call))
 			continue;
 		if (!is_pending) {
-			stream_drop(s, STREAM_OWNED, &row);
+			stream_drop(s, STREAM_OWNED, &control);
 		} else if (exists) {
-			row.time_ms = d->consumer.time_ms;
-			row.count = stream_count_up(row.count);
-			stream_put(s, STREAM_PENDING, &row);
+			control.time_ms = d->consumer.time_ms;
+			control.count = stream_count_up(control.count);
+			stream_put(s, STREAM_PENDING, &control);
 			coll_reply_item(call, VALUE_STREAM, SHAPE_ENTRY, &entry);
 		} else {
 			resp_reply_array(call->out, 2);
-			stream_reply_id(call->out, row.id);
+			stream_reply_id(call->out, control.id);
 			resp_reply_null_array(call->out, call->resp3);
 		}
 		d->turn.entries += is_pending;
@@ -209,14 +210,14 @@ void coll_xack(struct coll_call *call)
 	struct stream s;
 	if (!stream_open(call, 0, &s))
 		return;
-	bool has_group = stream_find(&s, &(struct stream_row){.kind = STREAM_GROUP, .group = call->argv[2]});
+	bool has_group = stream_find(&s, &(struct stream_control){.kind = STREAM_GROUP, .group = call->argv[2]});
 	for (uint32_t i = 3 + state->done; has_group && i < call->argc && stream_step(call); i++) {
-		struct stream_row row = {.kind = STREAM_PENDING, .group = call->argv[2]};
-		bool is_pending = stream_parse_id(call, call->argv[i], 0, &row.id) && stream_find(&s, &row);
+		struct stream_control control = {.kind = STREAM_PENDING, .group = call->argv[2]};
+		bool is_pending = stream_parse_id(call, call->argv[i], 0, &control.id) && stream_find(&s, &control);
 		if (!coll_goes_on(call))
 			continue;
 		if (is_pending)
-			forget(&s, &row);
+			forget(&s, &control);
 		state->removed += is_pending;
 		stream_advance(call, &state->done);
 	}
@@ -236,9 +237,9 @@ struct claim {
 	uint32_t id_count, done, claimed;
 };
 
-static bool open_group(struct coll_call *call, struct stream *s, struct stream_row *group)
+static bool open_group(struct coll_call *call, struct stream *s, struct stream_control *group)
 {
-	*group = (struct stream_row){.kind = STREAM_GROUP, .group = call->argv[ARG_GROUP]};
+	*group = (struct stream_control){.kind = STREAM_GROUP, .group = call->argv[ARG_GROUP]};
 	if (!stream_open(call, 0, s))
 		return false;
 	return stream_find(s, group) || coll_fail_as(call, FAILURE_NO_GROUP, STREAM_NO_KEY_OR_GROUP,
@@ -246,7 +247,7 @@ static bool open_group(struct coll_call *call, struct stream *s, struct stream_r
 }
 
 /** Takes one turn, for the entry that OLD names. True if that is no longer pending, because it was removed from the stream. */
-static bool claim_entry(const struct stream *s, struct claim *c, const struct stream_row *old, bool is_pending)
+static bool claim_entry(const struct stream *s, struct claim *c, const struct stream_control *old, bool is_pending)
 {
 	struct coll_call *call = s->call;
 	struct coll_item entry;
@@ -257,10 +258,10 @@ static bool claim_entry(const struct stream *s, struct claim *c, const struct st
 		forget(s, old);
 	if (exists && (is_pending ? stream_idle_ms(call, old) >= c->idle_ms_min : c->forces)) {
 		int64_t counted = c->only_ids ? old->count : stream_count_up(old->count);
-		const struct stream_row pending = {
+		const struct stream_control pending = {
 			STREAM_PENDING, old->group, call->argv[ARG_CONSUMER],
 			old->id,        c->time_ms, c->deliveries >= 0 ? c->deliveries : counted};
-		const struct stream_row consumer = consumer_at(call, ARG_GROUP);
+		const struct stream_control consumer = consumer_at(call, ARG_GROUP);
 		assign(s, is_pending ? old : NULL, &pending);
 		if (c->claimed++ == 0)
 			stream_put(s, STREAM_CONSUMER, &consumer);
@@ -315,11 +316,11 @@ void coll_xclaim(struct coll_call *call)
 {
 	struct claim *c = coll_state(call, sizeof *c);
 	struct stream s;
-	struct stream_row group;
+	struct stream_control group;
 	if (!open_group(call, &s, &group) || (c->done == 0 && !parse_claim(call, c)))
 		return;
 	for (uint32_t i = c->done; i < c->id_count && stream_step(call); i++) {
-		struct stream_row old = {STREAM_PENDING, group.group, .count = 1};
+		struct stream_control old = {STREAM_PENDING, group.group, .count = 1};
 		stream_parse_id(call, call->argv[ARG_IDS + i], 0, &old.id);
 		claim_entry(&s, c, &old, stream_find(&s, &old));
 	}
@@ -350,29 +351,30 @@ static bool parse_autoclaim(struct coll_call *call, struct claim *c, struct stre
 	return !call->failed;
 }
 
-/* The call's `rows` collect the IDs of the removed entries, as text. */
+/* The call's `tuples` collect the IDs of the removed entries, as text. */
 void coll_xautoclaim(struct coll_call *call)
 {
 	char text[STREAM_ID_TEXT_SIZE];
 	struct claim *c = coll_state(call, sizeof *c);
-	const struct coll_sort *removed = &call->progress->rows;
+	const struct coll_sort *removed = &call->progress->tuples;
 	struct stream s;
-	struct stream_row group;
+	struct stream_control group;
 	struct stream_id cursor;
 	int64_t count = AUTOCLAIM_COUNT;
 	if (!parse_autoclaim(call, c, &cursor, &count) || !open_group(call, &s, &group))
 		return;
-	struct coll_span pending = stream_rows_between(&s, STREAM_PENDING, &group, cursor, STREAM_ID_MAX);
+	struct coll_span pending = stream_controls_between(&s, STREAM_PENDING, &group, cursor, STREAM_ID_MAX);
 	int64_t tries = MIN(count * AUTOCLAIM_TRIES_PER_ENTRY, (int64_t)coll_span_count(pending));
 	for (uint32_t i = c->done;
 	     i < tries && c->claimed + removed->count + i - c->done < count && stream_step(call); i++) {
-		const struct stream_row old = stream_row_at(&s, pending.from + i);
+		const struct stream_control old = stream_control_at(&s, pending.from + i);
 		if (claim_entry(&s, c, &old, /* is_pending= */ true)) {
 			const struct coll_item id = {.member = coll_copy(call, stream_id_format(old.id, text))};
 			coll_collect(call, s.view->trees, &id, sizeof id);
 		}
 	}
-	cursor = c->done < coll_span_count(pending) ? stream_row_at(&s, pending.from + c->done).id : STREAM_ID_MIN;
+	cursor = c->done < coll_span_count(pending) ? stream_control_at(&s, pending.from + c->done).id
+						    : STREAM_ID_MIN;
 	if (!coll_goes_on(call))
 		return;
 	size_t end = stream_reply_size(call);
@@ -381,5 +383,5 @@ void coll_xautoclaim(struct coll_call *call)
 	resp_reply_array(call->out, c->claimed);
 	stream_reply_move(call, end, 0);
 	resp_reply_array(call->out, removed->count);
-	coll_reply_rows(call, VALUE_SET, NULL, SHAPE_MEMBER);
+	coll_reply_tuples(call, VALUE_SET, NULL, SHAPE_MEMBER);
 }

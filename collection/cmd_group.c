@@ -6,14 +6,14 @@ enum { ARG_KEY = 2, ARG_GROUP, ARG_ID, ARG_CONSUMER = ARG_ID, ARG_OPTIONS, CREAT
 
 struct group_request {
 	struct stream stream;
-	struct stream_row group; /* as it is to be stored */
-	bool exists;             /* the group */
+	struct stream_control group; /* as it is to be stored */
+	bool exists;                 /* the group */
 };
 
 static bool open_request(struct coll_call *call, bool needs_group, struct group_request *r)
 {
 	bool makes_stream = false;
-	r->group = (struct stream_row){STREAM_GROUP, call->argv[ARG_GROUP], .count = STREAM_COUNT_UNKNOWN};
+	r->group = (struct stream_control){STREAM_GROUP, call->argv[ARG_GROUP], .count = STREAM_COUNT_UNKNOWN};
 	for (uint32_t i = ARG_OPTIONS; i < call->argc && !call->failed; i++) {
 		if (coll_arg_is(call, 1, "create") && coll_arg_is(call, i, "mkstream"))
 			makes_stream = true;
@@ -28,7 +28,8 @@ static bool open_request(struct coll_call *call, bool needs_group, struct group_
 		coll_fail(call,
 			  "The XGROUP subcommand requires the key to exist. Note that for CREATE you may want "
 			  "to use the MKSTREAM option to create an empty stream automatically.");
-	r->exists = stream_find(&r->stream, &(struct stream_row){.kind = STREAM_GROUP, .group = r->group.group});
+	r->exists =
+		stream_find(&r->stream, &(struct stream_control){.kind = STREAM_GROUP, .group = r->group.group});
 	if (needs_group && !r->exists)
 		coll_fail_as(call, FAILURE_NO_GROUP, STREAM_NO_GROUP, RESP_QUOTE(r->group.group),
 			     RESP_QUOTE(call->argv[ARG_KEY]));
@@ -43,7 +44,7 @@ static bool parse_position(struct coll_call *call, struct group_request *r)
 	return coll_arg_is(call, ARG_ID, "$") || stream_parse_id(call, call->argv[ARG_ID], 0, &r->group.id);
 }
 
-/* If the group's own row was lost with a page, its pending entries are still there, and the new group takes them over. */
+/* If the group's own control item was lost with a page, its pending entries are still there, and the new group takes them over. */
 static void create(struct coll_call *call)
 {
 	struct group_request r;
@@ -76,29 +77,29 @@ static void set_id(struct coll_call *call)
 static void destroy(struct coll_call *call)
 {
 	struct group_request r;
-	struct coll_span rows[STREAM_ROW_KINDS];
+	struct coll_span controls[STREAM_CONTROL_KINDS];
 	if (!open_request(call, /* needs_group= */ false, &r))
 		return;
-	for (enum stream_row_kind kind = STREAM_CONSUMER; kind < STREAM_ROW_KINDS; kind++)
-		rows[kind] = stream_rows(&r.stream, kind, &r.group);
+	for (enum stream_control_kind kind = STREAM_CONSUMER; kind < STREAM_CONTROL_KINDS; kind++)
+		controls[kind] = stream_controls(&r.stream, kind, &r.group);
 	if (r.exists && coll_goes_on(call)) {
 		stream_drop(&r.stream, STREAM_GROUP, &r.group);
-		for (enum stream_row_kind kind = STREAM_CONSUMER; kind < STREAM_ROW_KINDS; kind++)
-			stream_drop_rows(&r.stream, kind, &r.group, rows[kind]);
+		for (enum stream_control_kind kind = STREAM_CONSUMER; kind < STREAM_CONTROL_KINDS; kind++)
+			stream_drop_controls(&r.stream, kind, &r.group, controls[kind]);
 	}
 	resp_reply_integer(call->out, r.exists);
 }
 
-static struct stream_row consumer_of(const struct coll_call *call)
+static struct stream_control consumer_of(const struct coll_call *call)
 {
-	return (struct stream_row){STREAM_CONSUMER, call->argv[ARG_GROUP], call->argv[ARG_CONSUMER],
-				   .time_ms = stream_now_ms(call)};
+	return (struct stream_control){STREAM_CONSUMER, call->argv[ARG_GROUP], call->argv[ARG_CONSUMER],
+				       .time_ms = stream_now_ms(call)};
 }
 
 static void create_consumer(struct coll_call *call)
 {
 	struct group_request r;
-	struct stream_row consumer = consumer_of(call);
+	struct stream_control consumer = consumer_of(call);
 	if (!open_request(call, /* needs_group= */ true, &r))
 		return;
 	bool is_new = !stream_find(&r.stream, &consumer);
@@ -110,26 +111,26 @@ static void create_consumer(struct coll_call *call)
 static void delete_consumer(struct coll_call *call)
 {
 	struct group_request r;
-	struct stream_row consumer = consumer_of(call);
+	struct stream_control consumer = consumer_of(call);
 	uint32_t *done = coll_state(call, sizeof *done);
 	if (!open_request(call, /* needs_group= */ true, &r))
 		return;
 	bool exists = stream_find(&r.stream, &consumer);
-	struct coll_span owned = stream_rows(&r.stream, STREAM_OWNED, &consumer);
+	struct coll_span owned = stream_controls(&r.stream, STREAM_OWNED, &consumer);
 	for (uint32_t at = owned.from + *done; at < owned.to && stream_step(call); at++) {
-		struct stream_row row = stream_row_at(&r.stream, at);
-		bool is_pending = stream_find_owned(&r.stream, &row);
+		struct stream_control control = stream_control_at(&r.stream, at);
+		bool is_pending = stream_find_owned(&r.stream, &control);
 		if (!coll_goes_on(call))
 			continue;
 		if (is_pending)
-			stream_drop(&r.stream, STREAM_PENDING, &row);
+			stream_drop(&r.stream, STREAM_PENDING, &control);
 		stream_advance(call, done);
 	}
 	if (!coll_goes_on(call))
 		return;
 	if (exists)
 		stream_drop(&r.stream, STREAM_CONSUMER, &consumer);
-	stream_drop_rows(&r.stream, STREAM_OWNED, &consumer, owned);
+	stream_drop_controls(&r.stream, STREAM_OWNED, &consumer, owned);
 	resp_reply_integer(call->out, coll_span_count(owned));
 }
 

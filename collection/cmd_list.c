@@ -185,30 +185,30 @@ struct lpos {
 
 struct list_search {
 	uint32_t searched, matches, found;
-	uint32_t removed; /* rows, by LREM */
+	uint32_t removed; /* tuples, by LREM */
 };
 
-/** Adjacent matches share a row, whose prefix holds their span. */
-static struct coll_span matches_at(const struct coll_call *call, uint32_t row)
+/** Adjacent matches share a tuple, whose prefix holds their span. */
+static struct coll_span matches_at(const struct coll_call *call, uint32_t tuple)
 {
-	uint64_t prefix = call->progress->rows.rows[row].prefix;
+	uint64_t prefix = call->progress->tuples.tuples[tuple].prefix;
 	return (struct coll_span){(uint32_t)(prefix >> 32), (uint32_t)prefix};
 }
 
 static void note_match(struct coll_call *call, uint32_t at)
 {
-	struct coll_sort *rows = &call->progress->rows;
-	struct coll_span span = {at, at + 1}, last = rows->count > 0 ? matches_at(call, rows->count - 1) : span;
+	struct coll_sort *tuples = &call->progress->tuples;
+	struct coll_span span = {at, at + 1}, last = tuples->count > 0 ? matches_at(call, tuples->count - 1) : span;
 	if (last.to == span.from)
 		span.from = last.from;
 	else if (last.from == span.to)
 		span.to = last.to;
 	else
-		coll_sort_add(rows, NULL);
-	rows->rows[rows->count - 1].prefix = (uint64_t)span.from << 32 | span.to;
+		coll_sort_add(tuples, NULL);
+	tuples->tuples[tuples->count - 1].prefix = (uint64_t)span.from << 32 | span.to;
 }
 
-/** Collects the matches in the call's rows, in the order of the search. NULL if the call does not go on. */
+/** Collects the matches in the call's tuples, in the order of the search. NULL if the call does not go on. */
 static struct list_search *search(struct coll_call *call, struct coll_view *view, struct slice element,
 				  struct lpos o)
 {
@@ -244,7 +244,7 @@ void coll_linsert(struct coll_call *call)
 	if (!coll_either(call, 2, "before", "after", &after) || !open_list(call, 0, &view) ||
 	    !search(call, view, call->argv[3], (struct lpos){.rank = 1, .count = 1}))
 		return;
-	if (call->progress->rows.count == 0) {
+	if (call->progress->tuples.count == 0) {
 		resp_reply_integer(call->out, view->count == 0 ? 0 : -1);
 		return;
 	}
@@ -263,10 +263,10 @@ void coll_lrem(struct coll_call *call)
 		search(call, view, call->argv[3], (struct lpos){.rank = count < 0 ? -1 : 1, .count = count});
 	if (!s)
 		return;
-	for (uint32_t rows = call->progress->rows.count; s->removed < rows; s->removed++) {
+	for (uint32_t tuples = call->progress->tuples.count; s->removed < tuples; s->removed++) {
 		if (!coll_step(&call->progress->effort, COST_ITEM))
 			return;
-		coll_splice(call, 0, matches_at(call, count < 0 ? rows - 1 - s->removed : s->removed), NULL);
+		coll_splice(call, 0, matches_at(call, count < 0 ? tuples - 1 - s->removed : s->removed), NULL);
 	}
 	resp_reply_integer(call->out, s->found);
 }
@@ -304,8 +304,8 @@ void coll_lpos(struct coll_call *call)
 		resp_reply_array(call->out, s->found);
 	else if (s->found == 0)
 		resp_reply_null(call->out, call->resp3);
-	for (uint32_t row = 0; row < call->progress->rows.count; row++) {
-		struct coll_span span = matches_at(call, row);
+	for (uint32_t tuple = 0; tuple < call->progress->tuples.count; tuple++) {
+		struct coll_span span = matches_at(call, tuple);
 		for (uint32_t i = 0; i < coll_span_count(span) && coll_may_reply(call); i++)
 			resp_reply_integer(call->out, o.rank < 0 ? span.to - 1 - i : span.from + i);
 	}

@@ -25,7 +25,7 @@ static uint32_t draw_below(struct draw *d, uint32_t bound)
 	return (uint32_t)(((bits >> 32) * bound + ((bits & UINT32_MAX) * bound >> 32)) >> 32);
 }
 
-/** Collects COUNT random positions of VIEW in the call's rows. DISTINCT ones come from Floyd's algorithm, and are sorted. */
+/** Collects COUNT random positions of VIEW in the call's tuples. DISTINCT ones come from Floyd's algorithm, and are sorted. */
 static bool draw(struct coll_call *call, struct draw *d, const struct coll_view *view, uint32_t count,
 		 bool distinct)
 {
@@ -33,31 +33,32 @@ static bool draw(struct coll_call *call, struct draw *d, const struct coll_view 
 	struct coll_progress *p = call->progress;
 	if (count > COLL_HELD_ITEMS_MAX)
 		return coll_fail_as(call, FAILURE_TOO_LARGE, COLL_HELD_ERROR);
-	if (p->rows.count == 0)
+	if (p->tuples.count == 0)
 		rng_init(&d->rng, call->seed);
-	while (p->rows.count < count) {
+	while (p->tuples.count < count) {
 		if (!coll_step(&p->effort, COST_SEARCH))
 			return false;
-		uint32_t last = view->count - (distinct ? count - p->rows.count : 1), at = draw_below(d, last + 1);
+		uint32_t last = view->count - (distinct ? count - p->tuples.count : 1),
+			 at = draw_below(d, last + 1);
 		if (distinct && count > 1) {
 			at = hmap_first_same(&p->table, hash_u64(at)) ? last : at; /* hash_u64 has no collisions */
 			hmap_add(&p->table, coll_zeroed(call, sizeof(struct hmap_node)), hash_u64(at));
 		}
-		coll_sort_add(&p->rows, NULL)->prefix = at;
+		coll_sort_add(&p->tuples, NULL)->prefix = at;
 	}
-	return !distinct || coll_sort_run(&p->rows, ORDER_NONE, &p->effort);
+	return !distinct || coll_sort_run(&p->tuples, ORDER_NONE, &p->effort);
 }
 
 /** Shuffles them, unless they are so many that pages would be loaded repeatedly. */
 static void reply_drawn(struct coll_call *call, struct draw *d, struct coll_view *view, enum coll_shape shape)
 {
-	const struct coll_sort *drawn = &call->progress->rows;
+	const struct coll_sort *drawn = &call->progress->tuples;
 	for (uint32_t i = 1; i < drawn->count && (!view->paged || drawn->count <= COLL_RESTART_PAGES); i++) {
-		struct coll_row *other = &drawn->rows[draw_below(d, i + 1)], row = *other;
-		*other = drawn->rows[i];
-		drawn->rows[i] = row;
+		struct coll_tuple *other = &drawn->tuples[draw_below(d, i + 1)], tuple = *other;
+		*other = drawn->tuples[i];
+		drawn->tuples[i] = tuple;
 	}
-	coll_reply_rows(call, view->type, view->trees, shape);
+	coll_reply_tuples(call, view->type, view->trees, shape);
 }
 
 /** WITH is the option that asks for pairs; NULL for a set. */
@@ -122,7 +123,7 @@ void coll_spop(struct coll_call *call)
 	if (!draw(call, d, view, count, /* distinct= */ true))
 		return;
 	for (; d->removed < count; d->removed++) {
-		uint32_t at = (uint32_t)call->progress->rows.rows[d->removed].prefix;
+		uint32_t at = (uint32_t)call->progress->tuples.tuples[d->removed].prefix;
 		if (!coll_step(&call->progress->effort, COST_ITEM))
 			return;
 		coll_splice(call, 0, (struct coll_span){at, at + 1}, NULL);
@@ -262,8 +263,8 @@ static void scan(struct coll_call *call, enum value_type type)
 	snprintf(text, sizeof text, "%" PRIu32, view->paged || sifts ? (uint32_t)cursor : 0);
 	resp_reply_array(call->out, 2);
 	resp_reply_text(call->out, text);
-	coll_reply_head(call, shape, call->progress->rows.count);
-	coll_reply_rows(call, type, NULL, shape);
+	coll_reply_head(call, shape, call->progress->tuples.count);
+	coll_reply_tuples(call, type, NULL, shape);
 }
 
 void coll_hscan(struct coll_call *call) { scan(call, VALUE_HASH); }

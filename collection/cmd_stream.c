@@ -119,7 +119,7 @@ static struct slice encode_fields(struct coll_call *call, uint32_t first)
 static void replace_last(const struct stream *s, bool with_trailer)
 {
 	const struct coll_item last = stream_copy_item(s, s->last_item, with_trailer);
-	coll_splice(s->call, 0, (struct coll_span){s->first_row - 1, s->first_row}, &last);
+	coll_splice(s->call, 0, (struct coll_span){s->first_control - 1, s->first_control}, &last);
 }
 
 void coll_xadd(struct coll_call *call)
@@ -144,15 +144,15 @@ void coll_xadd(struct coll_call *call)
 	if (trimmed <= s.length)
 		item.value = encode_fields(call, o.at + 1);
 	coll_splice(call, 0, (struct coll_span){0, MIN(trimmed, s.length)}, NULL);
-	if (s.has_trailer && trimmed < s.length && s.length == s.first_row)
+	if (s.has_trailer && trimmed < s.length && s.length == s.first_control)
 		replace_last(&s, /* with_trailer= */ false);
 	s.counters.count = stream_count_up(s.counters.count);
 	if (stream_needs_trailer(&s, /* removes= */ trimmed > 0))
 		item = stream_copy_item(&s, item, /* with_trailer= */ true);
-	coll_splice(call, 0, (struct coll_span){s.length, s.first_row}, &item);
+	coll_splice(call, 0, (struct coll_span){s.length, s.first_control}, &item);
 	if (s.has_counters) {
-		item = stream_row_encode(&s.counters, &call->progress->stored);
-		coll_splice(call, 0, (struct coll_span){s.first_row, s.first_row + 1}, &item);
+		item = stream_control_encode(&s.counters, &call->progress->stored);
+		coll_splice(call, 0, (struct coll_span){s.first_control, s.first_control + 1}, &item);
 	}
 	resp_reply_bulk(call->out, stream_id_format(o.id, text));
 }
@@ -166,7 +166,7 @@ void coll_xtrim(struct coll_call *call)
 	uint32_t trimmed = count_trimmed(&s, &o, /* adds= */ false);
 	if (coll_goes_on(call) && trimmed > 0) {
 		bool with_trailer = stream_needs_trailer(&s, /* removes= */ true),
-		     trims_last = trimmed == s.first_row;
+		     trims_last = trimmed == s.first_control;
 		coll_splice(call, 0, (struct coll_span){0, trimmed - trims_last}, NULL);
 		if (trims_last)
 			s.last_item.value.size = 0;
@@ -212,7 +212,7 @@ void coll_xdel(struct coll_call *call)
 /* ---- setting what is stored ---- */
 
 /** Reads the options of XSETID into COUNTERS. */
-static bool parse_counters(struct coll_call *call, struct stream_id last, struct stream_row *counters)
+static bool parse_counters(struct coll_call *call, struct stream_id last, struct stream_control *counters)
 {
 	for (uint32_t i = 3; i < call->argc && !call->failed; i += 2) {
 		bool is_count = coll_arg_is(call, i, "entriesadded");
@@ -230,7 +230,7 @@ static bool parse_counters(struct coll_call *call, struct stream_id last, struct
 
 void coll_xsetid(struct coll_call *call)
 {
-	struct stream_row counters = {STREAM_COUNTERS, .count = STREAM_COUNT_UNKNOWN};
+	struct stream_control counters = {STREAM_COUNTERS, .count = STREAM_COUNT_UNKNOWN};
 	struct stream_id last;
 	struct stream s;
 	if (!stream_parse_id(call, call->argv[2], 0, &last) || !parse_counters(call, last, &counters) ||
@@ -250,7 +250,7 @@ void coll_xsetid(struct coll_call *call)
 		coll_fail(call, "The entries_added specified in XSETID is smaller than the target stream length");
 	if (!coll_goes_on(call))
 		return;
-	if (s.length < s.first_row)
+	if (s.length < s.first_control)
 		stream_drop_entry(&s, s.last, /* keeps_id= */ false);
 	if (s.length == 0 || stream_id_before(newest, last))
 		stream_drop_entry(&s, last, /* keeps_id= */ true);
@@ -259,7 +259,7 @@ void coll_xsetid(struct coll_call *call)
 	resp_reply_status(call->out, "OK");
 }
 
-/* Entries are appended. A row replaces the one with its key. */
+/* Entries are appended. A control item replaces the one with its key. */
 void coll_xload(struct coll_call *call)
 {
 	struct stream s;
@@ -268,10 +268,10 @@ void coll_xload(struct coll_call *call)
 		coll_fail_arity(call);
 	if (call->failed || !stream_open(call, 0, &s))
 		return;
-	bool has_entries = !stream_is_row(call->argv[2]);
-	if (has_entries && s.first_row > 0 && !stream_id_before(s.last, stream_id_of(call->argv[2])))
+	bool has_entries = !stream_is_control(call->argv[2]);
+	if (has_entries && s.first_control > 0 && !stream_id_before(s.last, stream_id_of(call->argv[2])))
 		coll_fail(call, ORDER_ERROR);
-	if (has_entries && s.length < s.first_row)
+	if (has_entries && s.length < s.first_control)
 		stream_drop_entry(&s, s.last, /* keeps_id= */ false);
 	for (uint32_t i = 2; i < call->argc && !call->failed; i += 2) {
 		const struct coll_item item = {.member = call->argv[i], .value = call->argv[i + 1]};

@@ -31,14 +31,15 @@ static bool end_list(struct coll_call *call, struct stream_info_list *list)
 	return coll_goes_on(call);
 }
 
-static uint32_t count_rows(const struct stream *s, enum stream_row_kind kind, const struct stream_row *of)
+static uint32_t count_controls(const struct stream *s, enum stream_control_kind kind,
+			       const struct stream_control *of)
 {
-	return coll_span_count(stream_rows(s, kind, of));
+	return coll_span_count(stream_controls(s, kind, of));
 }
 
 /** Which pending entries a reply lists, and how. */
 struct stream_info_selection {
-	struct coll_span rows; /* of STREAM_PENDING or STREAM_OWNED */
+	struct coll_span controls; /* of STREAM_PENDING or STREAM_OWNED */
 	int64_t count, idle_ms_min;
 	bool with_consumer;
 	bool with_idle; /* in place of the time of delivery */
@@ -48,20 +49,21 @@ static bool list_pending(const struct stream *s, const struct stream_info_select
 			 struct stream_info_list *list)
 {
 	struct coll_call *call = s->call;
-	for (uint32_t i = list->done;
-	     i < coll_span_count(which->rows) && list->listed + i - list->done < which->count && stream_step(call);
+	for (uint32_t i = list->done; i < coll_span_count(which->controls) &&
+				      list->listed + i - list->done < which->count && stream_step(call);
 	     i++) {
-		struct stream_row row = stream_row_at(s, which->rows.from + i);
-		bool is_pending = row.kind == STREAM_PENDING || stream_find_owned(s, &row);
+		struct stream_control control = stream_control_at(s, which->controls.from + i);
+		bool is_pending = control.kind == STREAM_PENDING || stream_find_owned(s, &control);
 		if (!coll_goes_on(call))
 			continue;
-		if (is_pending && stream_idle_ms(call, &row) >= which->idle_ms_min) {
+		if (is_pending && stream_idle_ms(call, &control) >= which->idle_ms_min) {
 			resp_reply_array(call->out, which->with_consumer ? 4 : 3);
-			stream_reply_id(call->out, row.id);
+			stream_reply_id(call->out, control.id);
 			if (which->with_consumer)
-				resp_reply_bulk(call->out, row.consumer);
-			resp_reply_integer(call->out, which->with_idle ? stream_idle_ms(call, &row) : row.time_ms);
-			resp_reply_integer(call->out, row.count);
+				resp_reply_bulk(call->out, control.consumer);
+			resp_reply_integer(call->out,
+					   which->with_idle ? stream_idle_ms(call, &control) : control.time_ms);
+			resp_reply_integer(call->out, control.count);
 			list->listed++;
 		}
 		stream_advance(call, &list->done);
@@ -69,13 +71,13 @@ static bool list_pending(const struct stream *s, const struct stream_info_select
 	return end_list(call, list);
 }
 
-/** Lists what DESCRIBE writes about each of ROWS. It returns false to leave one out. */
-static void list_rows(const struct stream *s, struct coll_span rows, struct stream_info_list *list,
-		      bool (*describe)(const struct stream *s, const struct stream_row *row))
+/** Lists what DESCRIBE writes about each of CONTROLS. It returns false to leave one out. */
+static void list_controls(const struct stream *s, struct coll_span controls, struct stream_info_list *list,
+			  bool (*describe)(const struct stream *s, const struct stream_control *control))
 {
-	for (uint32_t at = rows.from + list->done; at < rows.to && stream_step(s->call); at++) {
-		const struct stream_row row = stream_row_at(s, at);
-		bool is_listed = describe(s, &row);
+	for (uint32_t at = controls.from + list->done; at < controls.to && stream_step(s->call); at++) {
+		const struct stream_control control = stream_control_at(s, at);
+		bool is_listed = describe(s, &control);
 		if (!coll_goes_on(s->call))
 			continue;
 		list->listed += is_listed;
@@ -86,10 +88,10 @@ static void list_rows(const struct stream *s, struct coll_span rows, struct stre
 
 /* ---- XPENDING ---- */
 
-static bool describe_share(const struct stream *s, const struct stream_row *consumer)
+static bool describe_share(const struct stream *s, const struct stream_control *consumer)
 {
 	char text[sizeof "4294967295"];
-	uint32_t count = count_rows(s, STREAM_OWNED, consumer);
+	uint32_t count = count_controls(s, STREAM_OWNED, consumer);
 	if (count == 0)
 		return false;
 	snprintf(text, sizeof text, "%u", count);
@@ -99,11 +101,12 @@ static bool describe_share(const struct stream *s, const struct stream_row *cons
 	return true;
 }
 
-static void summarize_pending(const struct stream *s, const struct stream_row *group, struct stream_info_list *list)
+static void summarize_pending(const struct stream *s, const struct stream_control *group,
+			      struct stream_info_list *list)
 {
 	struct coll_call *call = s->call;
 	if (!list->begun) {
-		struct coll_span pending = stream_rows(s, STREAM_PENDING, group);
+		struct coll_span pending = stream_controls(s, STREAM_PENDING, group);
 		resp_reply_array(call->out, 4);
 		resp_reply_integer(call->out, coll_span_count(pending));
 		if (coll_span_count(pending) == 0) {
@@ -112,12 +115,12 @@ static void summarize_pending(const struct stream *s, const struct stream_row *g
 			resp_reply_null_array(call->out, call->resp3);
 			return;
 		}
-		stream_reply_id(call->out, stream_row_at(s, pending.from).id);
-		stream_reply_id(call->out, stream_row_at(s, pending.to - 1).id);
+		stream_reply_id(call->out, stream_control_at(s, pending.from).id);
+		stream_reply_id(call->out, stream_control_at(s, pending.to - 1).id);
 		if (!begin_list(call, list))
 			return;
 	}
-	list_rows(s, stream_rows(s, STREAM_CONSUMER, group), list, describe_share);
+	list_controls(s, stream_controls(s, STREAM_CONSUMER, group), list, describe_share);
 }
 
 /* XPENDING key group [[IDLE ms] start end count [consumer]] */
@@ -125,7 +128,7 @@ void coll_xpending(struct coll_call *call)
 {
 	struct stream_info_list *list = coll_state(call, sizeof *list);
 	struct stream_info_selection which = {.with_consumer = true, .with_idle = true};
-	struct stream_row group = {.kind = STREAM_GROUP, .group = call->argv[2]};
+	struct stream_control group = {.kind = STREAM_GROUP, .group = call->argv[2]};
 	struct stream_id first = {0}, last = {0};
 	struct stream s;
 	bool is_summary = call->argc == 3, has_idle = coll_arg_is(call, 3, "idle");
@@ -147,8 +150,8 @@ void coll_xpending(struct coll_call *call)
 		bool has_consumer = at + 3 < call->argc;
 		if (has_consumer)
 			group.consumer = call->argv[at + 3];
-		which.rows =
-			stream_rows_between(&s, has_consumer ? STREAM_OWNED : STREAM_PENDING, &group, first, last);
+		which.controls = stream_controls_between(&s, has_consumer ? STREAM_OWNED : STREAM_PENDING, &group,
+							 first, last);
 		list_pending(&s, &which, list);
 	}
 }
@@ -173,9 +176,12 @@ static bool open_existing(struct coll_call *call, struct stream *s)
 	return stream_open(call, 0, s) && (call->keys->exists || coll_fail(call, "no such key"));
 }
 
-static struct coll_span all_groups(const struct stream *s) { return stream_rows(s, STREAM_GROUP, &s->counters); }
+static struct coll_span all_groups(const struct stream *s)
+{
+	return stream_controls(s, STREAM_GROUP, &s->counters);
+}
 
-static void describe_progress(const struct stream *s, const struct stream_row *group)
+static void describe_progress(const struct stream *s, const struct stream_control *group)
 {
 	struct stream_id first = stream_first_id(s);
 	int64_t read = 0;
@@ -192,11 +198,11 @@ static void describe_progress(const struct stream *s, const struct stream_row *g
 		resp_reply_integer(field(s, "lag"), s->counters.count - read);
 }
 
-static bool describe_group(const struct stream *s, const struct stream_row *group)
+static bool describe_group(const struct stream *s, const struct stream_control *group)
 {
 	begin_named(s, 6, group->group);
-	resp_reply_integer(field(s, "consumers"), count_rows(s, STREAM_CONSUMER, group));
-	resp_reply_integer(field(s, "pending"), count_rows(s, STREAM_PENDING, group));
+	resp_reply_integer(field(s, "consumers"), count_controls(s, STREAM_CONSUMER, group));
+	resp_reply_integer(field(s, "pending"), count_controls(s, STREAM_PENDING, group));
 	describe_progress(s, group);
 	return true;
 }
@@ -205,26 +211,27 @@ static void info_groups(struct coll_call *call)
 {
 	struct stream s;
 	if (open_existing(call, &s))
-		list_rows(&s, all_groups(&s), coll_state(call, sizeof(struct stream_info_list)), describe_group);
+		list_controls(&s, all_groups(&s), coll_state(call, sizeof(struct stream_info_list)),
+			      describe_group);
 }
 
-static bool describe_consumer(const struct stream *s, const struct stream_row *consumer)
+static bool describe_consumer(const struct stream *s, const struct stream_control *consumer)
 {
 	begin_named(s, 3, consumer->consumer);
-	resp_reply_integer(field(s, "pending"), count_rows(s, STREAM_OWNED, consumer));
+	resp_reply_integer(field(s, "pending"), count_controls(s, STREAM_OWNED, consumer));
 	resp_reply_integer(field(s, "idle"), stream_idle_ms(s->call, consumer));
 	return true;
 }
 
 static void info_consumers(struct coll_call *call)
 {
-	struct stream_row group = {.kind = STREAM_GROUP, .group = call->argv[ARG_GROUP]};
+	struct stream_control group = {.kind = STREAM_GROUP, .group = call->argv[ARG_GROUP]};
 	struct stream s;
 	if (!open_existing(call, &s))
 		return;
 	if (stream_find(&s, &group))
-		list_rows(&s, stream_rows(&s, STREAM_CONSUMER, &group),
-			  coll_state(call, sizeof(struct stream_info_list)), describe_consumer);
+		list_controls(&s, stream_controls(&s, STREAM_CONSUMER, &group),
+			      coll_state(call, sizeof(struct stream_info_list)), describe_consumer);
 	else
 		coll_fail_as(call, FAILURE_NO_GROUP, STREAM_NO_GROUP, RESP_QUOTE(group.group),
 			     RESP_QUOTE(call->argv[ARG_KEY]));
@@ -261,20 +268,21 @@ struct full {
 	struct stream_info_list entries, groups, pending, consumers, owned;
 };
 
-/** The first fields of ROW, a group or a consumer, up to its pending entries. */
-static bool describe_holder(const struct stream *s, const struct stream_row *row, int64_t count,
+/** The first fields of CONTROL, a group or a consumer, up to its pending entries. */
+static bool describe_holder(const struct stream *s, const struct stream_control *control, int64_t count,
 			    struct stream_info_list *list)
 {
-	bool is_group = row->kind == STREAM_GROUP;
-	const struct stream_info_selection which = {stream_rows(s, is_group ? STREAM_PENDING : STREAM_OWNED, row),
-						    count, .with_consumer = is_group};
+	bool is_group = control->kind == STREAM_GROUP;
+	const struct stream_info_selection which = {
+		stream_controls(s, is_group ? STREAM_PENDING : STREAM_OWNED, control), count,
+		.with_consumer = is_group};
 	if (!list->begun) {
-		begin_named(s, is_group ? 7 : 4, is_group ? row->group : row->consumer);
+		begin_named(s, is_group ? 7 : 4, is_group ? control->group : control->consumer);
 		if (is_group)
-			describe_progress(s, row);
+			describe_progress(s, control);
 		else
-			resp_reply_integer(field(s, "seen-time"), row->time_ms);
-		resp_reply_integer(field(s, "pel-count"), coll_span_count(which.rows));
+			resp_reply_integer(field(s, "seen-time"), control->time_ms);
+		resp_reply_integer(field(s, "pel-count"), coll_span_count(which.controls));
 		field(s, "pending");
 	}
 	return (list->begun || begin_list(s->call, list)) && list_pending(s, &which, list);
@@ -289,14 +297,14 @@ static bool begin_field(const struct stream *s, const char *name, uint32_t count
 	return begin_list(s->call, list);
 }
 
-static bool describe_group_fully(const struct stream *s, const struct stream_row *group, struct full *f)
+static bool describe_group_fully(const struct stream *s, const struct stream_control *group, struct full *f)
 {
-	struct coll_span rows = stream_rows(s, STREAM_CONSUMER, group);
+	struct coll_span controls = stream_controls(s, STREAM_CONSUMER, group);
 	if (!describe_holder(s, group, f->count, &f->pending) ||
-	    !begin_field(s, "consumers", coll_span_count(rows), &f->consumers))
+	    !begin_field(s, "consumers", coll_span_count(controls), &f->consumers))
 		return false;
-	for (; f->consumers.done < coll_span_count(rows); f->consumers.done++) {
-		const struct stream_row consumer = stream_row_at(s, rows.from + f->consumers.done);
+	for (; f->consumers.done < coll_span_count(controls); f->consumers.done++) {
+		const struct stream_control consumer = stream_control_at(s, controls.from + f->consumers.done);
 		if (!describe_holder(s, &consumer, f->count, &f->owned))
 			return false;
 		f->owned = (struct stream_info_list){0};
@@ -324,7 +332,7 @@ static void describe_fully(const struct stream *s, int64_t count)
 	if (!begin_field(s, "groups", coll_span_count(groups), &f->groups))
 		return;
 	for (; f->groups.done < coll_span_count(groups); f->groups.done++) {
-		const struct stream_row group = stream_row_at(s, groups.from + f->groups.done);
+		const struct stream_control group = stream_control_at(s, groups.from + f->groups.done);
 		if (!describe_group_fully(s, &group, f))
 			return;
 	}

@@ -206,9 +206,9 @@ struct coll_call {
 	uint32_t argc; /* within the command's arity */
 	const struct slice *argv;
 	bool resp3;
-	bool counts_removals;  /* a stream may get a trailer (stream_row.h). Only with FEATURE_CONSUMER_GROUPS */
-	uint64_t seed;         /* for the commands that pick at random, and see COLL_STREAM */
-	uint32_t size_max;     /* bytes to which a plain value may grow; a root has COLL_ROOT_SIZE_MAX */
+	bool counts_removals; /* a stream may get a trailer (stream_control.h). Only with FEATURE_CONSUMER_GROUPS */
+	uint64_t seed;        /* for the commands that pick at random, and see COLL_STREAM */
+	uint32_t size_max;    /* bytes to which a plain value may grow; a root has COLL_ROOT_SIZE_MAX */
 	struct coll_key *keys; /* as many as coll_key_count says */
 	uint64_t
 		now_ms; /* optional: when it runs. Consumer groups prefer this to the seed, which ages while a command waits */

@@ -11,7 +11,7 @@ struct edit {
 static struct edit *edit_at(const struct coll_edit_list *list, uint32_t index)
 {
 	KV_ASSERT(index < list->sort.count);
-	return container_of(list->sort.rows[index].item, struct edit, item);
+	return container_of(list->sort.tuples[index].item, struct edit, item);
 }
 
 void coll_edits_release(struct coll_edits *edits)
@@ -107,7 +107,7 @@ static bool resolve(struct coll_edits *edits, struct coll_edit_list *list, struc
 		struct edit *edit = edit_at(list, i);
 		bool sound = true;
 		if (edit->search != SPAN_KNOWN) {
-			struct coll_place place = {list->sort.rows[i].prefix, edit->item.member};
+			struct coll_place place = {list->sort.tuples[i].prefix, edit->item.member};
 			struct coll_item there;
 			bool found = coll_tree_find(tree, place, &edit->span.from, &there);
 			sound = found || edit->inserts || edit->search == SPAN_OF_MEMBER;

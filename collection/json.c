@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "collection/json.h"
 
-#include "collection/stream_row.h"
+#include "collection/stream_control.h"
 
 void coll_json_write_bytes(struct jsonw *w, const char *name, struct slice bytes)
 {
@@ -65,18 +65,19 @@ static void write_entry(struct jsonw *w, const struct coll_item *item)
 	jsonw_array_end(w);
 }
 
-static void write_row(struct jsonw *w, const char *row_name, const struct stream_row *row)
+static void write_control(struct jsonw *w, const char *control_name, const struct stream_control *control)
 {
 	char text[STREAM_ID_TEXT_SIZE];
-	jsonw_object(w, row_name);
+	jsonw_object(w, control_name);
 	for (enum stream_field field = 0; field < STREAM_FIELDS; field++) {
-		const char *name = stream_field_names[row->kind][field];
+		const char *name = stream_field_names[control->kind][field];
 		if (name && field <= STREAM_FIELD_CONSUMER)
-			coll_json_write_bytes(w, name, field == STREAM_FIELD_GROUP ? row->group : row->consumer);
+			coll_json_write_bytes(w, name,
+					      field == STREAM_FIELD_GROUP ? control->group : control->consumer);
 		else if (name && field == STREAM_FIELD_ID)
-			jsonw_text(w, name, stream_id_format(row->id, text));
+			jsonw_text(w, name, stream_id_format(control->id, text));
 		else if (name)
-			jsonw_i64(w, name, field == STREAM_FIELD_TIME ? row->time_ms : row->count);
+			jsonw_i64(w, name, field == STREAM_FIELD_TIME ? control->time_ms : control->count);
 	}
 	jsonw_object_end(w);
 }
@@ -95,9 +96,9 @@ void coll_json_write(struct jsonw *w, const char *name, enum value_type type, st
 	struct coll_item item;
 	jsonw_array(w, name);
 	for (struct coll_iter it = coll_iter_of(type, value); coll_iter_next(&it, &item);) {
-		struct stream_row row;
-		if (type == VALUE_STREAM && stream_row_decode(&item, &row))
-			write_row(w, NULL, &row);
+		struct stream_control control;
+		if (type == VALUE_STREAM && stream_control_decode(&item, &control))
+			write_control(w, NULL, &control);
 		else if (type == VALUE_STREAM)
 			write_entry(w, &item);
 		else if (type == VALUE_HASH || type == VALUE_ZSET)
@@ -111,11 +112,11 @@ void coll_json_write(struct jsonw *w, const char *name, enum value_type type, st
 void coll_json_write_counters(struct jsonw *w, const char *name, enum value_type type, struct slice value)
 {
 	struct coll_item last = {0};
-	struct stream_row counters;
+	struct stream_control counters;
 	if (type != VALUE_STREAM)
 		return;
 	for (struct coll_iter it = coll_iter_of(type, value); coll_iter_next(&it, &last);)
 		continue;
 	if (stream_take_trailer(&last, &counters))
-		write_row(w, name, &counters);
+		write_control(w, name, &counters);
 }

@@ -36,7 +36,7 @@ collection_sources = files(
   'stream_call.c',
   'stream_check.c',
   'stream_mend.c',
-  'stream_row.c',
+  'stream_control.c',
   'tree.c',
   'view.c',
   'walk.c',

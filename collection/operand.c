@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "collection/operand.h"
 
-#include "collection/stream_row.h"
+#include "collection/stream_control.h"
 #include "resp/resp_text.h"
 
 enum { FLAG_RESP3 = 1, FLAG_COUNTS = 2 };

@@ -3,7 +3,7 @@
 
 #include "base/hash.h"
 
-enum { MOVES_PER_COST = 8, ROWS_MIN = 8 };
+enum { MOVES_PER_COST = 8, TUPLES_MIN = 8 };
 
 enum coll_order coll_order_of(enum value_type type, bool paged)
 {
@@ -33,25 +33,25 @@ struct coll_place coll_place_of(enum coll_order order, const struct coll_item *i
 
 void coll_sort_release(struct coll_sort *sort)
 {
-	if (!sort->rows)
+	if (!sort->tuples)
 		return;
-	free(sort->rows);
+	free(sort->tuples);
 	free(sort->spare);
 	*sort = (struct coll_sort){0};
 }
 
-struct coll_row *coll_sort_add(struct coll_sort *sort, struct coll_item *item)
+struct coll_tuple *coll_sort_add(struct coll_sort *sort, struct coll_item *item)
 {
 	KV_ASSERT(!sort->spare);
 	if (sort->count == sort->capacity) {
-		sort->capacity = MAX(2 * sort->capacity, (uint32_t)ROWS_MIN);
-		sort->rows = xrealloc(sort->rows, sort->capacity * sizeof *sort->rows);
+		sort->capacity = MAX(2 * sort->capacity, (uint32_t)TUPLES_MIN);
+		sort->tuples = xrealloc(sort->tuples, sort->capacity * sizeof *sort->tuples);
 	}
-	sort->rows[sort->count] = (struct coll_row){.item = item};
-	return &sort->rows[sort->count++];
+	sort->tuples[sort->count] = (struct coll_tuple){.item = item};
+	return &sort->tuples[sort->count++];
 }
 
-static bool row_before(const struct coll_row *a, const struct coll_row *b, struct coll_effort *effort)
+static bool tuple_before(const struct coll_tuple *a, const struct coll_tuple *b, struct coll_effort *effort)
 {
 	if (a->prefix != b->prefix)
 		return a->prefix < b->prefix;
@@ -59,7 +59,7 @@ static bool row_before(const struct coll_row *a, const struct coll_row *b, struc
 	return slice_compare(a->item->member, b->item->member) < 0;
 }
 
-/** Merges the pairs of sorted runs of WIDTH rows into `spare`. */
+/** Merges the pairs of sorted runs of WIDTH tuples into `spare`. */
 static bool merge_pass(struct coll_sort *s, uint32_t width, struct coll_effort *effort)
 {
 	for (; s->merged < s->count; s->merged++) {
@@ -72,8 +72,8 @@ static bool merge_pass(struct coll_sort *s, uint32_t width, struct coll_effort *
 			s->right = middle;
 		}
 		bool right = s->left == middle ||
-			     (s->right < end && row_before(&s->rows[s->right], &s->rows[s->left], effort));
-		s->spare[s->merged] = s->rows[right ? s->right : s->left];
+			     (s->right < end && tuple_before(&s->tuples[s->right], &s->tuples[s->left], effort));
+		s->spare[s->merged] = s->tuples[right ? s->right : s->left];
 		s->right += right;
 		s->left += !right;
 	}
@@ -84,19 +84,19 @@ static bool merge_pass(struct coll_sort *s, uint32_t width, struct coll_effort *
 bool coll_sort_run(struct coll_sort *sort, enum coll_order order, struct coll_effort *effort)
 {
 	for (; order != ORDER_NONE && sort->placed < sort->count; sort->placed++) {
-		struct coll_row *row = &sort->rows[sort->placed];
-		if (!coll_step(effort, COST_ITEM + row->item->member.size / BYTES_PER_COST))
+		struct coll_tuple *tuple = &sort->tuples[sort->placed];
+		if (!coll_step(effort, COST_ITEM + tuple->item->member.size / BYTES_PER_COST))
 			return false;
-		row->prefix = coll_place_of(order, row->item).prefix;
+		tuple->prefix = coll_place_of(order, tuple->item).prefix;
 	}
 	for (; 1u << sort->passes < sort->count; sort->passes++) {
 		if (!sort->spare)
 			sort->spare = xmalloc(sort->count * sizeof *sort->spare);
 		if (!merge_pass(sort, 1u << sort->passes, effort))
 			return false;
-		struct coll_row *sorted = sort->spare;
-		sort->spare = sort->rows;
-		sort->rows = sorted;
+		struct coll_tuple *sorted = sort->spare;
+		sort->spare = sort->tuples;
+		sort->tuples = sorted;
 	}
 	return true;
 }
@@ -107,7 +107,7 @@ bool coll_sort_encode(struct coll_sort *sort, enum value_type type, enum coll_or
 	if (!coll_sort_run(sort, order, effort))
 		return false;
 	for (; sort->encoded < sort->count; sort->encoded++) {
-		const struct coll_item *item = sort->rows[sort->encoded].item;
+		const struct coll_item *item = sort->tuples[sort->encoded].item;
 		if (!coll_step(effort, COST_ITEM + coll_item_size(type, item) / BYTES_PER_COST))
 			return false;
 		if (sort->encoded == 0)
@@ -146,11 +146,11 @@ static void sort_bucket(enum value_type type, struct slice items, uint8_t *to, s
 	buf_clear(scratch);
 	for (struct reader in = reader_of(items); in.rest.size > 0; count++)
 		*(struct hashed *)(void *)buf_extend(scratch, sizeof(struct hashed)) = read_hashed(&in, type);
-	struct hashed *rows = (void *)scratch->data;
+	struct hashed *tuples = (void *)scratch->data;
 	if (count > 1)
-		qsort(rows, count, sizeof *rows, by_hash);
-	for (size_t i = 0; i < count; to += rows[i++].bytes.size)
-		memcpy(to, rows[i].bytes.data, rows[i].bytes.size);
+		qsort(tuples, count, sizeof *tuples, by_hash);
+	for (size_t i = 0; i < count; to += tuples[i++].bytes.size)
+		memcpy(to, tuples[i].bytes.data, tuples[i].bytes.size);
 }
 
 void coll_hash_sort_release(struct coll_hash_sort *sort)

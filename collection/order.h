@@ -29,22 +29,22 @@ static inline bool coll_place_before(struct coll_place a, struct coll_place b)
 	return a.prefix != b.prefix ? a.prefix < b.prefix : slice_compare(a.member, b.member) < 0;
 }
 
-struct coll_row {
+struct coll_tuple {
 	uint64_t prefix;
 	struct coll_item *item; /* borrowed; may be the start of a larger struct */
 };
 
-/** Zero-initialised, it is empty. Rows are added, then sorted, then perhaps encoded. */
+/** Zero-initialised, it is empty. Tuples are added, then sorted, then perhaps encoded. */
 struct coll_sort {
 	uint32_t count;
-	struct coll_row *rows;
+	struct coll_tuple *tuples;
 	/* private */
-	struct coll_row *spare;
+	struct coll_tuple *spare;
 	uint32_t capacity, placed, passes, left, right, merged, encoded;
 };
 
 void coll_sort_release(struct coll_sort *sort);
-struct coll_row *coll_sort_add(struct coll_sort *sort, struct coll_item *item);
+struct coll_tuple *coll_sort_add(struct coll_sort *sort, struct coll_item *item);
 
 /** False if it has paused. With ORDER_NONE the caller has set distinct prefixes, and there need be no items. */
 MUST_USE bool coll_sort_run(struct coll_sort *sort, enum coll_order order, struct coll_effort *effort);

@@ -3,7 +3,7 @@
 
 static struct coll_entry *sorted_at(const struct coll_patch *patch, uint32_t index)
 {
-	return container_of(patch->sort.rows[index].item, struct coll_entry, item);
+	return container_of(patch->sort.tuples[index].item, struct coll_entry, item);
 }
 
 static bool sort_members(struct coll_call *call, struct coll_patch *patch)

@@ -30,8 +30,8 @@ enum coll_shape {
 struct coll_listing {
 	enum value_type type;
 	enum coll_shape shape;
-	struct coll_tree *tree; /* NULL: the items of the call's `rows` */
-	bool picked;            /* the prefixes of those rows are the positions in the tree */
+	struct coll_tree *tree; /* NULL: the items of the call's `tuples` */
+	bool picked;            /* the prefixes of those tuples are the positions in the tree */
 	struct coll_span span;
 	bool reverse;
 	uint32_t done;
@@ -57,8 +57,8 @@ struct coll_progress {
 	void *state;
 	size_t replied; /* bytes of the reply that the next run keeps */
 	struct coll_patch patches[PATCHED_KEYS_MAX];
-	struct coll_sort rows; /* items or positions that it has collected */
-	size_t rows_size;      /* bytes of those items, or of a stream's changes */
+	struct coll_sort tuples; /* items or positions that it has collected */
+	size_t tuples_size;      /* bytes of those items, or of a stream's changes */
 	struct hmap table;
 
 	/* Its orders. */
@@ -69,7 +69,7 @@ struct coll_progress {
 		bool emptied;
 		struct coll_edits edits;
 	} * changed;                 /* NULL, or with room for every key */
-	enum value_type stored_type; /* as which `rows` replace the first key; VALUE_STRING if they do not */
+	enum value_type stored_type; /* as which `tuples` replace the first key; VALUE_STRING if they do not */
 	uint32_t stored_count;
 	struct buf stored; /* the new value. Items that need no sorting go here at once */
 };

@@ -35,7 +35,7 @@ static void end_call(struct coll_call *call)
 	}
 	for (uint32_t i = 0; i < PATCHED_KEYS_MAX; i++)
 		coll_sort_release(&p->patches[i].sort);
-	coll_sort_release(&p->rows);
+	coll_sort_release(&p->tuples);
 	hmap_release(&p->table);
 	buf_release(&p->stored);
 	arena_release(&p->arena);
@@ -43,7 +43,7 @@ static void end_call(struct coll_call *call)
 }
 
 /** Sorting takes a second array. */
-static size_t sort_memory(const struct coll_sort *sort) { return 2 * (size_t)sort->count * sizeof *sort->rows; }
+static size_t sort_memory(const struct coll_sort *sort) { return 2 * (size_t)sort->count * sizeof *sort->tuples; }
 
 size_t coll_call_memory(const struct coll_call *call)
 {
@@ -51,7 +51,7 @@ size_t coll_call_memory(const struct coll_call *call)
 	size_t size = call->out ? call->out->size : 0;
 	if (!p)
 		return size;
-	size += p->arena.used + p->stored.size + sort_memory(&p->rows) + p->table.capacity * sizeof(void *);
+	size += p->arena.used + p->stored.size + sort_memory(&p->tuples) + p->table.capacity * sizeof(void *);
 	for (uint32_t i = 0; i < PATCHED_KEYS_MAX; i++)
 		size += sort_memory(&p->patches[i].sort);
 	for (uint32_t i = 0; i < p->changed_count; i++) {
@@ -88,8 +88,8 @@ static void reply(struct coll_call *call)
 			if (!coll_tree_read(l->tree, l->span, l->reverse, i, &item))
 				return;
 		} else if (coll_step(&p->effort, COST_SEARCH)) {
-			item = l->tree ? coll_tree_at(l->tree, (uint32_t)p->rows.rows[i].prefix)
-				       : *p->rows.rows[i].item;
+			item = l->tree ? coll_tree_at(l->tree, (uint32_t)p->tuples.tuples[i].prefix)
+				       : *p->tuples.tuples[i].item;
 			p->effort.spent += item.member.size / BYTES_PER_COST;
 		} else {
 			return;
@@ -179,9 +179,9 @@ static void store(struct coll_call *call)
 	struct coll_key *key = call->keys;
 	enum coll_order order = coll_order_of(p->stored_type, /* paged= */ false);
 	if (p->stored.size == 0)
-		buf_reserve(&p->stored, COLL_HEADER_SIZE + p->rows_size);
-	if ((p->rows_size == 0 && !key->exists) ||
-	    !coll_sort_encode(&p->rows, p->stored_type, order, &p->effort, &p->stored))
+		buf_reserve(&p->stored, COLL_HEADER_SIZE + p->tuples_size);
+	if ((p->tuples_size == 0 && !key->exists) ||
+	    !coll_sort_encode(&p->tuples, p->stored_type, order, &p->effort, &p->stored))
 		return;
 	buf_release(&key->made);
 	key->change = COLL_REPLACED;

@@ -7,8 +7,8 @@
 #include "collection/builder.h"
 #include "collection/limits.h"
 #include "collection/node.h"
+#include "collection/stream_control.h"
 #include "collection/stream_mend.h"
-#include "collection/stream_row.h"
 
 enum { NUMBERS_BEYOND = 4096 }; /* tried after the last known page: the root may be older than the pages */
 

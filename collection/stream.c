@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "base/decimal.h"
-#include "collection/stream_row.h"
+#include "collection/stream_control.h"
 #include "resp/resp_failure.h"
 #include "resp/resp_reply.h"
 #include "resp/resp_text.h"
@@ -66,9 +66,9 @@ static bool is_entry(const struct coll_item *item)
 
 const char *stream_item_flaw(const struct coll_item *item, const struct coll_item *previous)
 {
-	struct stream_row row;
-	if (stream_is_row(item->member))
-		return stream_row_decode(item, &row) ? NULL : "the state of a consumer group is malformed";
+	struct stream_control control;
+	if (stream_is_control(item->member))
+		return stream_control_decode(item, &control) ? NULL : "the state of a consumer group is malformed";
 	struct coll_item entry = *item;
 	stream_take_trailer(&entry, NULL);
 	return is_entry(&entry) && (!previous || stream_has_fields(*previous))

@@ -4,7 +4,7 @@
  * (encoding.h) of its fields and their values.
  *
  * IDs must rise even after the newest entry was removed, so that entry stays as a last item without fields until another is
- * added. A stream without entries therefore still has one item, and exists. The rows of consumer groups (stream_row.h) follow it.
+ * added. A stream without entries therefore still has one item, and exists. The control items of consumer groups (stream_control.h) follow it.
  * All functions are pure.
  */
 #ifndef KV_COLLECTION_STREAM_H

@@ -16,12 +16,12 @@ static struct coll_place place_of(struct slice member)
 	return coll_place_of(ORDER_MEMBER, &(struct coll_item){.member = member});
 }
 
-static struct stream_row decode(const struct stream *s, const struct coll_item *item)
+static struct stream_control decode(const struct stream *s, const struct coll_item *item)
 {
 	struct coll_effort *effort = &s->call->progress->effort;
-	struct stream_row row = {0};
-	effort->malformed |= !stream_row_decode(item, &row) && !effort->missing;
-	return row;
+	struct stream_control control = {0};
+	effort->malformed |= !stream_control_decode(item, &control) && !effort->missing;
+	return control;
 }
 
 bool stream_open(struct coll_call *call, uint32_t key, struct stream *s)
@@ -32,16 +32,17 @@ bool stream_open(struct coll_call *call, uint32_t key, struct stream *s)
 		return false;
 	struct coll_tree *tree = s->view->trees;
 	struct coll_item item;
-	s->first_row = s->view->count;
-	if (s->first_row > 0 && stream_is_row(coll_tree_at(tree, s->first_row - 1).member) &&
-	    coll_tree_find(tree, place_of(stream_row_encode(&s->counters, &bytes).member), &s->first_row, &item)) {
+	s->first_control = s->view->count;
+	if (s->first_control > 0 && stream_is_control(coll_tree_at(tree, s->first_control - 1).member) &&
+	    coll_tree_find(tree, place_of(stream_control_encode(&s->counters, &bytes).member), &s->first_control,
+			   &item)) {
 		s->has_counters = true;
 		s->counters = decode(s, &item);
 	}
-	if (s->first_row > 0) {
-		s->last_item = coll_tree_at(tree, s->first_row - 1);
+	if (s->first_control > 0) {
+		s->last_item = coll_tree_at(tree, s->first_control - 1);
 		s->has_trailer = stream_take_trailer(&s->last_item, s->has_counters ? NULL : &s->counters);
-		s->length = s->first_row - !stream_has_fields(s->last_item);
+		s->length = s->first_control - !stream_has_fields(s->last_item);
 		s->last = stream_id_of(s->last_item.member);
 	}
 	s->counters.count = MAX(s->counters.count, (int64_t)s->length);
@@ -53,9 +54,9 @@ int64_t stream_now_ms(const struct coll_call *call)
 	return (int64_t)((call->now_ms != 0 ? call->now_ms : call->seed) & INT64_MAX);
 }
 
-int64_t stream_idle_ms(const struct coll_call *call, const struct stream_row *row)
+int64_t stream_idle_ms(const struct coll_call *call, const struct stream_control *control)
 {
-	return MAX(stream_now_ms(call) - row->time_ms, (int64_t)0);
+	return MAX(stream_now_ms(call) - control->time_ms, (int64_t)0);
 }
 
 /* ---- arguments ---- */
@@ -132,9 +133,9 @@ struct stream_id stream_first_id(const struct stream *s)
 	return s->length > 0 ? stream_id_of(coll_tree_at(s->view->trees, 0).member) : STREAM_ID_MIN;
 }
 
-static struct stream_row as_kind(enum stream_row_kind kind, const struct stream_row *row)
+static struct stream_control as_kind(enum stream_control_kind kind, const struct stream_control *control)
 {
-	struct stream_row copy = *row;
+	struct stream_control copy = *control;
 	copy.kind = kind;
 	return copy;
 }
@@ -144,28 +145,30 @@ static struct coll_span span_of(const struct stream *s, uint32_t from, uint32_t 
 	return (struct coll_span){from, s->call->progress->effort.missing ? from : MAX(from, to)};
 }
 
-struct coll_span stream_rows(const struct stream *s, enum stream_row_kind kind, const struct stream_row *of)
+struct coll_span stream_controls(const struct stream *s, enum stream_control_kind kind,
+				 const struct stream_control *of)
 {
 	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
-	uint32_t from = rank_of(s, stream_row_prefix(kind, of, &bytes), /* or_equal= */ false);
+	uint32_t from = rank_of(s, stream_control_prefix(kind, of, &bytes), /* or_equal= */ false);
 	while (++bytes.data[bytes.size - 1] == 0) /* the next prefix; the carry ends at the kind */
 		bytes.size--;
 	return span_of(s, from, rank_of(s, buf_slice(&bytes), /* or_equal= */ false));
 }
 
-struct coll_span stream_rows_between(const struct stream *s, enum stream_row_kind kind, const struct stream_row *of,
-				     struct stream_id first, struct stream_id last)
+struct coll_span stream_controls_between(const struct stream *s, enum stream_control_kind kind,
+					 const struct stream_control *of, struct stream_id first,
+					 struct stream_id last)
 {
 	KV_ASSERT(kind == STREAM_PENDING || kind == STREAM_OWNED);
 	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
-	struct stream_row row = as_kind(kind, of);
-	row.id = first;
-	uint32_t from = rank_of(s, stream_row_encode(&row, &bytes).member, /* or_equal= */ false);
-	row.id = last;
-	return span_of(s, from, rank_of(s, stream_row_encode(&row, &bytes).member, /* or_equal= */ true));
+	struct stream_control control = as_kind(kind, of);
+	control.id = first;
+	uint32_t from = rank_of(s, stream_control_encode(&control, &bytes).member, /* or_equal= */ false);
+	control.id = last;
+	return span_of(s, from, rank_of(s, stream_control_encode(&control, &bytes).member, /* or_equal= */ true));
 }
 
-struct stream_row stream_row_at(const struct stream *s, uint32_t position)
+struct stream_control stream_control_at(const struct stream *s, uint32_t position)
 {
 	const struct coll_item item = coll_tree_at(s->view->trees, position);
 	return decode(s, &item);
@@ -199,24 +202,25 @@ bool stream_find_entry(const struct stream *s, struct stream_id id, struct coll_
 	return find_item(s, stream_id_member(id, bytes), ret) && stream_has_fields(*ret);
 }
 
-bool stream_find(const struct stream *s, struct stream_row *row)
+bool stream_find(const struct stream *s, struct stream_control *control)
 {
 	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
 	struct coll_item item;
-	if (!find_item(s, stream_row_encode(row, &bytes).member, &item))
+	if (!find_item(s, stream_control_encode(control, &bytes).member, &item))
 		return false;
-	struct slice group = row->group; /* which may outlast the page */
-	*row = decode(s, &item);
-	row->group = group;
+	struct slice group = control->group; /* which may outlast the page */
+	*control = decode(s, &item);
+	control->group = group;
 	return true;
 }
 
-bool stream_find_owned(const struct stream *s, struct stream_row *row)
+bool stream_find_owned(const struct stream *s, struct stream_control *control)
 {
-	struct stream_row pending = as_kind(STREAM_PENDING, row);
-	if (row->kind != STREAM_OWNED || !stream_find(s, &pending) || !slice_equal(pending.consumer, row->consumer))
+	struct stream_control pending = as_kind(STREAM_PENDING, control);
+	if (control->kind != STREAM_OWNED || !stream_find(s, &pending) ||
+	    !slice_equal(pending.consumer, control->consumer))
 		return false;
-	*row = pending;
+	*control = pending;
 	return true;
 }
 
@@ -234,30 +238,30 @@ static void change_item(const struct stream *s, struct coll_item item, bool exis
 	c->exists = exists;
 	c->item.value = exists ? coll_copy(s->call, item.value) : slice_of(NULL, 0);
 	coll_edits_set(coll_edits_of(s->call, s->key), &c->item, exists);
-	s->call->progress->rows_size += coll_item_size(VALUE_STREAM, &c->item);
+	s->call->progress->tuples_size += coll_item_size(VALUE_STREAM, &c->item);
 }
 
-void stream_put(const struct stream *s, enum stream_row_kind kind, const struct stream_row *row)
+void stream_put(const struct stream *s, enum stream_control_kind kind, const struct stream_control *control)
 {
 	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
-	const struct stream_row put = as_kind(kind, row);
-	change_item(s, stream_row_encode(&put, &bytes), /* exists= */ true);
+	const struct stream_control put = as_kind(kind, control);
+	change_item(s, stream_control_encode(&put, &bytes), /* exists= */ true);
 }
 
-void stream_drop(const struct stream *s, enum stream_row_kind kind, const struct stream_row *row)
+void stream_drop(const struct stream *s, enum stream_control_kind kind, const struct stream_control *control)
 {
 	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
-	const struct stream_row dropped = as_kind(kind, row);
-	change_item(s, stream_row_encode(&dropped, &bytes), /* exists= */ false);
+	const struct stream_control dropped = as_kind(kind, control);
+	change_item(s, stream_control_encode(&dropped, &bytes), /* exists= */ false);
 }
 
-void stream_drop_rows(const struct stream *s, enum stream_row_kind kind, const struct stream_row *of,
-		      struct coll_span rows)
+void stream_drop_controls(const struct stream *s, enum stream_control_kind kind, const struct stream_control *of,
+			  struct coll_span controls)
 {
 	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
-	if (coll_span_count(rows) > 0)
+	if (coll_span_count(controls) > 0)
 		coll_edits_cut(coll_edits_of(s->call, s->key),
-			       coll_copy(s->call, stream_row_prefix(kind, of, &bytes)), rows);
+			       coll_copy(s->call, stream_control_prefix(kind, of, &bytes)), controls);
 }
 
 void stream_drop_entry(const struct stream *s, struct stream_id id, bool keeps_id)
@@ -280,7 +284,7 @@ struct coll_item stream_copy_item(const struct stream *s, struct coll_item item,
 
 void stream_put_trailer(const struct stream *s, bool exists)
 {
-	KV_ASSERT(s->first_row > 0);
+	KV_ASSERT(s->first_control > 0);
 	const struct stream_call_change *c = change_of(s, s->last_item.member);
 	if (!c || c->exists)
 		change_item(s, stream_copy_item(s, c ? c->item : s->last_item, exists), /* exists= */ true);
@@ -300,7 +304,7 @@ static bool has_gap(const struct stream *s, struct stream_id first)
 	return s->length > 0 && !stream_id_before(s->counters.id, first);
 }
 
-bool stream_count_holds(const struct stream *s, struct stream_id first, const struct stream_row *group)
+bool stream_count_holds(const struct stream *s, struct stream_id first, const struct stream_control *group)
 {
 	return group->count != STREAM_COUNT_UNKNOWN && s->length > 0 && !stream_id_before(group->id, first) &&
 	       (!has_gap(s, first) || stream_id_before(s->counters.id, group->id));

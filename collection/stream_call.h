@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * What the commands on streams share: an opened stream, its entries and rows (stream_row.h), and their arguments.
+ * What the commands on streams share: an opened stream, its entries and control items (stream_control.h), and their arguments.
  *
  * A lookup that lacks a page halts the run (effort.h) and returns a harmless result. So each turn of a loop first does all its
  * lookups, and acts only if coll_goes_on. Otherwise it continues with the next turn, which asks for more pages. stream_advance then
@@ -10,7 +10,7 @@
 #define KV_COLLECTION_STREAM_CALL_H
 
 #include "collection/call.h"
-#include "collection/stream_row.h"
+#include "collection/stream_control.h"
 
 /* For FAILURE_NO_GROUP. The arguments of the first are the key and the group, and those of the second the group and the key. */
 #define STREAM_NO_KEY_OR_GROUP "No such key '%.*s' or consumer group '%.*s'"
@@ -21,21 +21,21 @@ struct stream {
 	struct coll_call *call;
 	uint32_t key; /* its index in the call */
 	struct coll_view *view;
-	uint32_t length;    /* entries */
-	uint32_t first_row; /* a position: `length`, or one more if the ID of a removed entry is kept */
+	uint32_t length;        /* entries */
+	uint32_t first_control; /* a position: `length`, or one more if the ID of a removed entry is kept */
 	struct stream_id last;
-	struct coll_item last_item; /* before the rows, without its trailer */
-	bool has_counters;          /* in a row, at `first_row` */
+	struct coll_item last_item; /* before the control items, without its trailer */
+	bool has_counters;          /* in a control item, at `first_control` */
 	bool has_trailer;
-	struct stream_row counters; /* without either, as if no entry had ever been removed */
+	struct stream_control counters; /* without either, as if no entry had ever been removed */
 };
 
 /** An absent key is an empty stream. */
 MUST_USE bool stream_open(struct coll_call *call, uint32_t key, struct stream *s);
 
-/** The time of the command, in ms since 1970, and how long before it ROW was delivered or seen. */
+/** The time of the command, in ms since 1970, and how long before it CONTROL was delivered or seen. */
 int64_t stream_now_ms(const struct coll_call *call);
-int64_t stream_idle_ms(const struct coll_call *call, const struct stream_row *row);
+int64_t stream_idle_ms(const struct coll_call *call, const struct stream_control *control);
 
 /** A client can set a counter to any number, so it stops at the highest. */
 static inline int64_t stream_count_up(int64_t count) { return count + (count < INT64_MAX); }
@@ -67,35 +67,37 @@ uint32_t stream_count_below(const struct stream *s, struct stream_id id, bool or
 /** 0-0 if there is no entry. */
 struct stream_id stream_first_id(const struct stream *s);
 
-/** The rows of KIND that belong to OF, a group or a consumer. For STREAM_GROUP, all groups. */
-struct coll_span stream_rows(const struct stream *s, enum stream_row_kind kind, const struct stream_row *of);
+/** The control items of KIND that belong to OF, a group or a consumer. For STREAM_GROUP, all groups. */
+struct coll_span stream_controls(const struct stream *s, enum stream_control_kind kind,
+				 const struct stream_control *of);
 
 /** Those of them that have an ID from FIRST to LAST. */
-struct coll_span stream_rows_between(const struct stream *s, enum stream_row_kind kind, const struct stream_row *of,
-				     struct stream_id first, struct stream_id last);
+struct coll_span stream_controls_between(const struct stream *s, enum stream_control_kind kind,
+					 const struct stream_control *of, struct stream_id first,
+					 struct stream_id last);
 
 /** Its names are borrowed until the run ends. */
-struct stream_row stream_row_at(const struct stream *s, uint32_t position);
+struct stream_control stream_control_at(const struct stream *s, uint32_t position);
 
 /* ---- lookups by key, which see them ---- */
 
 bool stream_find_entry(const struct stream *s, struct stream_id id, struct coll_item *ret);
 
-/** Fills in the value of ROW, which has its kind and key. If there is no such row, it returns false and leaves ROW as it is. */
-bool stream_find(const struct stream *s, struct stream_row *row);
+/** Fills in the value of CONTROL, which has its kind and key. If there is none, it returns false and leaves CONTROL as it is. */
+bool stream_find(const struct stream *s, struct stream_control *control);
 
-/** Turns a row of STREAM_OWNED into its row of STREAM_PENDING. False if that was lost, or names another consumer. */
-bool stream_find_owned(const struct stream *s, struct stream_row *row);
+/** Turns a control item of STREAM_OWNED into that of STREAM_PENDING. False if that was lost, or names another consumer. */
+bool stream_find_owned(const struct stream *s, struct stream_control *control);
 
 /* ---- changes, in any order. They copy their arguments, and do not mix with coll_splice ---- */
 
-/** Stores or removes the row of KIND that has the fields of ROW. */
-void stream_put(const struct stream *s, enum stream_row_kind kind, const struct stream_row *row);
-void stream_drop(const struct stream *s, enum stream_row_kind kind, const struct stream_row *row);
+/** Stores or removes the control item of KIND that has the fields of CONTROL. */
+void stream_put(const struct stream *s, enum stream_control_kind kind, const struct stream_control *control);
+void stream_drop(const struct stream *s, enum stream_control_kind kind, const struct stream_control *control);
 
-/** Removes ROWS, which stream_rows has returned for the same arguments, as one change. */
-void stream_drop_rows(const struct stream *s, enum stream_row_kind kind, const struct stream_row *of,
-		      struct coll_span rows);
+/** Removes CONTROLS, which stream_controls has returned for the same arguments, as one change. */
+void stream_drop_controls(const struct stream *s, enum stream_control_kind kind, const struct stream_control *of,
+			  struct coll_span controls);
 
 /** Removes the entry ID, if any. With KEEPS_ID it leaves the item that records the stream's last ID. */
 void stream_drop_entry(const struct stream *s, struct stream_id id, bool keeps_id);
@@ -112,13 +114,13 @@ struct coll_item stream_copy_item(const struct stream *s, struct coll_item item,
 /** Stores the last item again, as the command has left it, with the counters of S or without a trailer. */
 void stream_put_trailer(const struct stream *s, bool exists);
 
-/** Stores the counters of S as a row, in the place of any trailer. */
+/** Stores the counters of S as a control item, in the place of any trailer. */
 void stream_put_counters(const struct stream *s);
 
 /* ---- the progress of a group; FIRST is stream_first_id ---- */
 
 /** Whether the count of GROUP is known, and neither a trim nor XDEL has removed an entry from its position on. */
-bool stream_count_holds(const struct stream *s, struct stream_id first, const struct stream_row *group);
+bool stream_count_holds(const struct stream *s, struct stream_id first, const struct stream_control *group);
 
 /** How many entries were ever added up to ID. Only known at the ends of the stream; otherwise STREAM_COUNT_UNKNOWN. */
 int64_t stream_count_until(const struct stream *s, struct stream_id first, struct stream_id id);

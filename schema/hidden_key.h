@@ -6,16 +6,16 @@
  * A collection that is too large for one write is loaded under a staging key, and then renamed, so that it appears whole or not at
  * all. The name begins like the real one, so the same grants cover it. It has a TTL, so an interrupted load leaves nothing.
  *
- *   the start of the key | STAGING_KEY_MARK | 16 characters that are unique to the attempt
+ *   the start of the key | STAGING_KEY_INFIX | 16 characters that are unique to the attempt
  */
 #ifndef KV_SCHEMA_HIDDEN_KEY_H
 #define KV_SCHEMA_HIDDEN_KEY_H
 
 #include "collection/page_key.h"
 
-#define STAGING_KEY_MARK "\xff\xffkvd.load:"
+#define STAGING_KEY_INFIX "\xff\xffkvd.load:"
 
-enum { STAGING_KEY_MARK_SIZE = sizeof STAGING_KEY_MARK - 1, STAGING_KEY_TAIL_SIZE = STAGING_KEY_MARK_SIZE + 16 };
+enum { STAGING_KEY_INFIX_SIZE = sizeof STAGING_KEY_INFIX - 1, STAGING_KEY_TAIL_SIZE = STAGING_KEY_INFIX_SIZE + 16 };
 
 /* Bytes by which a command on a staging key may exceed limits.value_size: a load spells out the ID or score of an item. */
 #define STAGING_SLACK_SIZE 1024u

@@ -193,7 +193,7 @@ static inline enum stored_kind stored_kind_of_key(uint32_t bucket, struct slice 
 	if (page_key_is(key))
 		return STORED_PAGE;
 	if (key.size <= STAGING_KEY_TAIL_SIZE ||
-	    memcmp(key.data + key.size - STAGING_KEY_TAIL_SIZE, STAGING_KEY_MARK, STAGING_KEY_MARK_SIZE) != 0)
+	    memcmp(key.data + key.size - STAGING_KEY_TAIL_SIZE, STAGING_KEY_INFIX, STAGING_KEY_INFIX_SIZE) != 0)
 		return STORED_KEY;
 	bool is_list = key.size == DELETION_KEY_SIZE &&
 		       (memcmp(key.data, DELETION_HEAD_PREFIX, DELETION_PREFIX_SIZE) == 0 ||

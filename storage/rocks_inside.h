@@ -9,7 +9,7 @@
 #include "storage/rocks_pace.h"
 #include "storage/rocks_starts.h"
 #include "storage/store_rocks.h"
-#include "storage/sync_mark.h"
+#include "storage/sync_point.h"
 
 struct store_rocks {
 	struct store store; /* first: struct store is what callers hold */
@@ -25,8 +25,8 @@ struct store_rocks {
 	struct cipher *cipher;                             /* NULL: the store is not encrypted */
 	char *path;
 	struct rocks_pace pace;
-	int directory;             /* open, and locked unless the store is read-only; -1 before that */
-	struct sync_marker marker; /* inactive if the store is read-only */
+	int directory;              /* open, and locked unless the store is read-only; -1 before that */
+	struct sync_file sync_file; /* inactive if the store is read-only */
 	struct rocks_torn torn;
 	struct rocks_starts starts;
 	uint64_t step_limit;                 /* rocks_step_limit of its configuration */

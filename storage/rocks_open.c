@@ -223,8 +223,8 @@ enum kv_status store_rocks_open(const struct rocks_config *config, struct store 
 			error_set(err, status, "cannot use the store in %.100s: %s", c.path, r->failure.message);
 	}
 	if (status == KV_OK && !c.read_only &&
-	    !sync_marker_begin(&r->marker, r->directory, rocksdb_get_latest_sequence_number(r->db)))
-		status = error_set(err, KV_IO, "cannot write %s/" SYNC_MARK_FILE ": %s", c.path, strerror(errno));
+	    !sync_file_begin(&r->sync_file, r->directory, rocksdb_get_latest_sequence_number(r->db)))
+		status = error_set(err, KV_IO, "cannot write %s/" SYNC_POINT_FILE ": %s", c.path, strerror(errno));
 	if (status != KV_OK) {
 		store_rocks_free(r);
 		return status;

@@ -9,7 +9,7 @@
 #include "base/bytes.h"
 #include "storage/rocks_dir.h"
 #include "storage/rocks_view.h"
-#include "storage/sync_mark.h"
+#include "storage/sync_point.h"
 #include "storage/wal_check.h"
 
 /* A write batch is a header and changes: a tag, the column family's number where the tag says so, and one or two strings. */
@@ -172,13 +172,13 @@ static bool is_listed(const rocksdb_livefiles_t *live, const char *name)
 /** RocksDB opens what is left of such a MANIFEST without a complaint. */
 static bool manifest_is_truncated(int directory)
 {
-	struct sync_mark mark;
+	struct sync_point point;
 	struct wal_report report;
 	char name[ROCKS_NAME_SIZE];
 	uint64_t number;
-	return sync_mark_read(directory, &mark) && rocks_dir_manifest(directory, &number, name) == KV_OK &&
-	       number == mark.manifest && wal_check_file(directory, name, NULL, NULL, &report) == KV_OK &&
-	       report.intact_size < mark.manifest_size;
+	return sync_point_read(directory, &point) && rocks_dir_manifest(directory, &number, name) == KV_OK &&
+	       number == point.manifest && wal_check_file(directory, name, NULL, NULL, &report) == KV_OK &&
+	       report.intact_size < point.manifest_size;
 }
 
 static enum kv_status read_table_files(struct rocks_salvage *s, const struct rocks_files *files, struct error *err)

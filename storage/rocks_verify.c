@@ -9,7 +9,7 @@
 #include "base/bytes.h"
 #include "storage/rocks_dir.h"
 #include "storage/rocks_view.h"
-#include "storage/sync_mark.h"
+#include "storage/sync_point.h"
 #include "storage/wal_check.h"
 
 #define NO_LOGS "no-logs" /* an empty directory in the store's, for the time of a rocks_view */
@@ -18,9 +18,9 @@ struct verify {
 	int directory;
 	const char *path;
 	struct error *err;
-	struct sync_mark mark; /* zeros if there is none */
-	bool mark_is_current;  /* no start of RocksDB, by this release or an older one, has followed it */
-	bool mark_is_exact;
+	struct sync_point point; /* zeros if there is none */
+	bool point_is_current;   /* no start of RocksDB, by this release or an older one, has followed it */
+	bool point_is_exact;
 	char manifest_name[ROCKS_NAME_SIZE];
 	struct wal_report manifest;
 	uint64_t flushed;    /* the highest sequence number in table files */
@@ -68,16 +68,16 @@ static enum kv_status check_manifest(struct verify *v)
 	enum kv_status status = rocks_dir_manifest(v->directory, &number, v->manifest_name);
 	if (status != KV_OK)
 		return file_failed(v, "CURRENT", status);
-	if (number < v->mark.manifest)
+	if (number < v->point.manifest)
 		return damaged(v, "CURRENT", "names an outdated MANIFEST");
-	v->mark_is_current = number == v->mark.manifest;
-	v->mark_is_exact = v->mark_is_current && sync_mark_is_exact(&v->mark);
+	v->point_is_current = number == v->point.manifest;
+	v->point_is_exact = v->point_is_current && sync_point_is_exact(&v->point);
 	status = wal_check_file(v->directory, v->manifest_name, NULL, NULL, &v->manifest);
 	if (status != KV_OK)
 		return file_failed(v, v->manifest_name, status);
 	if (v->manifest.tail != WAL_CLEAN && v->manifest.tail != WAL_TORN)
 		return damaged(v, v->manifest_name, "has a bad record");
-	if (v->mark_is_current && v->manifest.intact_size < v->mark.manifest_size)
+	if (v->point_is_current && v->manifest.intact_size < v->point.manifest_size)
 		return damaged(v, v->manifest_name, "is truncated");
 	return KV_OK;
 }
@@ -120,14 +120,14 @@ static void follow_batch(void *arg, struct slice record)
 }
 
 /**
- * After a start RocksDB records a bound that need not be the number of any log; the mark has the real one. Without a mark the log
+ * After a start RocksDB records a bound that need not be the number of any log; the sync point has the real one. Without that the log
  * is demanded only where the MANIFEST visibly ends early.
  */
 static enum kv_status check_oldest_log(struct verify *v)
 {
 	char name[ROCKS_NAME_SIZE];
-	if (v->mark_is_current)
-		v->oldest_log = MAX(v->oldest_log, v->mark.first_log);
+	if (v->point_is_current)
+		v->oldest_log = MAX(v->oldest_log, v->point.first_log);
 	else if (v->manifest.tail == WAL_CLEAN)
 		return KV_OK;
 	rocks_file_name(v->oldest_log, ".log", name);
@@ -150,15 +150,15 @@ static enum kv_status check_logs(struct verify *v, const struct rocks_files *log
 			return file_failed(v, name, status);
 		if (reports[i].tail == WAL_DAMAGED)
 			return damaged(v, name, "has a bad record before its end");
-		/* Only an exact mark can show that such a record was never acknowledged. */
-		if (reports[i].tail == WAL_GARBLED && !v->mark_is_exact)
+		/* Only an exact sync point can show that such a record was never acknowledged. */
+		if (reports[i].tail == WAL_GARBLED && !v->point_is_exact)
 			return damaged(v, name, "has a bad last record that may have been acknowledged");
 		/* RocksDB starts a new log only when the last one holds something. */
-		if (v->gap || (v->mark_is_current && after_empty && reports[i].intact_size > 0))
+		if (v->gap || (v->point_is_current && after_empty && reports[i].intact_size > 0))
 			return damaged(v, name, "follows a gap in the log");
 		after_empty |= reports[i].intact_size == 0;
 	}
-	if ((v->next ? v->next - 1 : v->flushed) < v->mark.sequence)
+	if ((v->next ? v->next - 1 : v->flushed) < v->point.sequence)
 		return damaged(v, name, "has lost acknowledged writes");
 	return KV_OK;
 }
@@ -202,8 +202,8 @@ enum kv_status rocks_verify(int directory, const char *path, struct rocks_torn *
 	struct verify v = {.directory = directory, .path = path, .err = err};
 	struct rocks_torn torn = {0};
 	CLEANUP(buf_release) struct buf manifest_tail = BUF_INIT;
-	if (!sync_mark_read(directory, &v.mark))
-		v.mark = (struct sync_mark){0};
+	if (!sync_point_read(directory, &v.point))
+		v.point = (struct sync_point){0};
 	enum kv_status status = check_manifest(&v);
 	if (status == KV_OK && v.manifest.tail == WAL_TORN) {
 		status = cut_tail(&v, v.manifest_name, &v.manifest, &manifest_tail); /* RocksDB reads it next */
@@ -217,7 +217,7 @@ enum kv_status rocks_verify(int directory, const char *path, struct rocks_torn *
 		status = recover_logs(&v, &torn);
 	if (status == KV_CORRUPT && manifest_tail.size > 0)
 		put_back(&v, buf_slice(&manifest_tail));
-	torn.unacknowledged = v.mark_is_exact;
+	torn.unacknowledged = v.point_is_exact;
 	if (status == KV_OK)
 		*ret = torn;
 	return status;

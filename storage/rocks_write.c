@@ -30,9 +30,9 @@ static enum kv_status mark_synced(struct store_rocks *r)
 {
 	if (store_rocks_failed(r) != KV_OK)
 		return store_rocks_failed(r);
-	if (sync_marker_advance(&r->marker, rocksdb_get_latest_sequence_number(r->db)))
+	if (sync_file_advance(&r->sync_file, rocksdb_get_latest_sequence_number(r->db)))
 		return KV_OK;
-	return store_rocks_fail(r, "write of " SYNC_MARK_FILE, xstrdup(strerror(errno)));
+	return store_rocks_fail(r, "write of " SYNC_POINT_FILE, xstrdup(strerror(errno)));
 }
 
 static void batch_add(struct rocks_writer *w, const struct store_op *op)

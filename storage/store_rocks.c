@@ -439,7 +439,7 @@ void store_rocks_free(struct store_rocks *r)
 		rocksdb_column_family_handle_destroy(r->guard);
 	if (r->db)
 		rocksdb_close(r->db);
-	sync_marker_end(&r->marker, /* clean= */ store_rocks_failed(r) == KV_OK);
+	sync_file_end(&r->sync_file, /* clean= */ store_rocks_failed(r) == KV_OK);
 	if (r->directory >= 0)
 		close(r->directory);
 	cipher_free(r->cipher);
@@ -482,7 +482,7 @@ static void store_rocks_close(struct store *s)
 	struct store_rocks *r = store_rocks_of(s);
 	KV_ASSERT(atomic_load(&r->scans_open) == 0);
 	/* Nobody was promised the unsynced tail, so an error here takes nothing from anyone. */
-	if (r->marker.active)
+	if (r->sync_file.active)
 		(void)rocks_write(s, NULL, 0, /* sync= */ true);
 	store_rocks_free(r);
 }

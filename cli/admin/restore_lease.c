@@ -5,7 +5,7 @@
 #include "cli/text/text.h"
 #include "schema/hidden_key.h"
 
-#define LEASE_KEY "r" STAGING_KEY_MARK "claim-of-restore"
+#define LEASE_KEY "r" STAGING_KEY_INFIX "claim-of-restore"
 _Static_assert(sizeof LEASE_KEY - 2 == STAGING_KEY_TAIL_SIZE, "the key is hidden");
 
 /** The first byte of the key's value. The identity follows. */

@@ -16,7 +16,7 @@ struct archiver {
 	struct term *term;
 	struct recorder *recorder;
 	struct kv_changes *changes;
-	struct batch batch;
+	struct recorder_batch batch;
 	uint64_t requested;      /* the mark that is awaited; 0: none */
 	uint64_t requested_base; /* the base that had ended before it */
 	usec_t requested_us;

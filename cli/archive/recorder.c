@@ -17,7 +17,7 @@ struct recorder {
 
 	pthread_mutex_t lock;
 	pthread_cond_t changed;
-	struct batch waiting; /* under lock, like the next two */
+	struct recorder_batch waiting; /* under lock, like the next two */
 	bool is_waiting, closing;
 
 	/* Of the recorder's thread. */
@@ -31,12 +31,12 @@ struct recorder {
 	uint64_t rows, bytes; /* of the changes that were stored since the last mark */
 };
 
-void batch_release(struct batch *batch)
+void batch_release(struct recorder_batch *batch)
 {
 	buf_release(&batch->rows);
 	buf_release(&batch->cursor);
 	buf_release(&batch->catalog);
-	*batch = (struct batch){0};
+	*batch = (struct recorder_batch){0};
 }
 
 /* ---- Bases ---- */
@@ -76,7 +76,7 @@ static const char *reason_to_rebase(const struct recorder *r)
 	return NULL;
 }
 
-static void record_resync(struct recorder *r, const struct batch *batch)
+static void record_resync(struct recorder *r, const struct recorder_batch *batch)
 {
 	const char *reason = "the archive has none";
 	if (r->restorable || r->copy.serial != 0)
@@ -115,7 +115,7 @@ static bool record_rows(struct recorder *r, struct buf *rows)
 
 /* ---- Marks ---- */
 
-static bool record_catalog(struct recorder *r, const struct batch *batch)
+static bool record_catalog(struct recorder *r, const struct recorder_batch *batch)
 {
 	if (r->has_catalog && slice_equal(buf_slice(&r->catalog), buf_slice(&batch->catalog)))
 		return true;
@@ -162,7 +162,7 @@ static void report_mark(const struct recorder *r)
 			"before a migration, bring every node back, run kvctl repair run --wait, and repeat this");
 }
 
-static bool store_mark(struct recorder *r, const struct batch *batch)
+static bool store_mark(struct recorder *r, const struct recorder_batch *batch)
 {
 	CLEANUP(buf_release) struct buf text = BUF_INIT, object = BUF_INIT;
 	struct archive_mark *mark = &r->mark;
@@ -179,7 +179,7 @@ static bool store_mark(struct recorder *r, const struct batch *batch)
 	return term_put(r->term, name.text, buf_slice(&object));
 }
 
-static void record_mark(struct recorder *r, const struct batch *batch)
+static void record_mark(struct recorder *r, const struct recorder_batch *batch)
 {
 	struct term *t = r->term;
 	if (batch->base != 0 && batch->base == r->copy.finished)
@@ -209,14 +209,14 @@ static void record_mark(struct recorder *r, const struct batch *batch)
 
 /* ---- The thread ---- */
 
-static bool take_batch(struct recorder *r, struct batch *ret)
+static bool take_batch(struct recorder *r, struct recorder_batch *ret)
 {
 	pthread_mutex_lock(&r->lock);
 	while (!r->is_waiting && !r->closing)
 		pthread_cond_wait(&r->changed, &r->lock);
 	bool taken = r->is_waiting;
 	*ret = r->waiting;
-	r->waiting = (struct batch){0};
+	r->waiting = (struct recorder_batch){0};
 	r->is_waiting = false;
 	pthread_cond_broadcast(&r->changed);
 	pthread_mutex_unlock(&r->lock);
@@ -226,7 +226,7 @@ static bool take_batch(struct recorder *r, struct batch *ret)
 static void *record(void *arg)
 {
 	struct recorder *r = arg;
-	for (struct batch batch; take_batch(r, &batch); batch_release(&batch)) {
+	for (struct recorder_batch batch; take_batch(r, &batch); batch_release(&batch)) {
 		if (term_is_over(r->term) || !record_rows(r, &batch.rows))
 			continue;
 		if (batch.end == BATCH_RESYNC)
@@ -257,7 +257,7 @@ struct recorder *recorder_new(struct term *t, const struct mark_id *newest, cons
 	return r;
 }
 
-void recorder_submit(struct recorder *r, struct batch *batch)
+void recorder_submit(struct recorder *r, struct recorder_batch *batch)
 {
 	if (batch->end == BATCH_MARK)
 		r->marking = true;
@@ -268,7 +268,7 @@ void recorder_submit(struct recorder *r, struct batch *batch)
 	r->is_waiting = true;
 	pthread_cond_broadcast(&r->changed);
 	pthread_mutex_unlock(&r->lock);
-	*batch = (struct batch){0};
+	*batch = (struct recorder_batch){0};
 }
 
 bool recorder_may_mark(struct recorder *r, uint64_t *ret_base)

@@ -19,7 +19,7 @@ enum batch_end {
 };
 
 /** Zero-initialised is empty. */
-struct batch {
+struct recorder_batch {
 	enum batch_end end;
 	struct buf rows; /* a segment, in which a key may repeat */
 	/* Of a mark. A resync has only the time. */
@@ -30,7 +30,7 @@ struct batch {
 };
 
 /** Fits CLEANUP. */
-void batch_release(struct batch *batch);
+void batch_release(struct recorder_batch *batch);
 
 struct recorder;
 
@@ -38,7 +38,7 @@ struct recorder;
 struct recorder *recorder_new(struct term *t, const struct mark_id *newest, const struct archive_mark *resumed);
 
 /** Takes the content of BATCH over, and leaves it empty. */
-void recorder_submit(struct recorder *r, struct batch *batch);
+void recorder_submit(struct recorder *r, struct recorder_batch *batch);
 
 /** True if the last mark is stored, and another could be restored. *RET_BASE is not 0 if a new base waits for it. */
 bool recorder_may_mark(struct recorder *r, uint64_t *ret_base);

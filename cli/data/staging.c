@@ -40,7 +40,7 @@ void staging_begin(struct staging *s, struct kv_client *client, const struct kv_
 	s->options.bucket = options->bucket;
 	s->options.timeout_ms = MAX(options->timeout_ms, (uint32_t)STAGING_TIMEOUT_MS);
 	buf_append(&s->name, key.data, MIN(key.size, (size_t)STAGING_KEY_START_MAX));
-	buf_printf(&s->name, "%s%016llx", STAGING_KEY_MARK, (unsigned long long)rng_entropy());
+	buf_printf(&s->name, "%s%016llx", STAGING_KEY_INFIX, (unsigned long long)rng_entropy());
 	s->sender = (struct item_sender){
 		.client = client, .options = s->options, .key = buf_slice(&s->name), .type = type};
 	s->sender.options.ttl_ms = STAGING_TTL_MS;

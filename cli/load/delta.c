@@ -5,7 +5,7 @@
 
 #include "base/hash.h"
 #include "cli/data/item_sender.h"
-#include "collection/stream_row.h"
+#include "collection/stream_control.h"
 
 static size_t count_of(const struct delta_side *side) { return side->hashes.size / sizeof(uint64_t); }
 

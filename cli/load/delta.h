@@ -35,7 +35,7 @@ struct delta {
 	struct delta_side wanted, present; /* private, and all below */
 	size_t kept;                       /* items */
 	bool has_last_id;                  /* a stream ends with the ID of a removed entry */
-	bool has_state;                    /* a stream has rows or a trailer (collection/stream_row.h) */
+	bool has_state; /* a stream has control items or a trailer (collection/stream_control.h) */
 };
 
 /** Adds the next part of the wanted collection, a plain value. KV_IO. */

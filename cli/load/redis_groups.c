@@ -52,7 +52,7 @@ enum kv_status redis_groups_begin(struct redis_groups *g, struct redis_link *lin
 {
 	KV_ASSERT(g->unread.left == 0);
 	CLEANUP(buf_release) struct buf line = BUF_INIT, next = BUF_INIT;
-	buf_release(&g->rows);
+	buf_release(&g->controls);
 	*g = (struct redis_groups){.counters.kind = STREAM_COUNTERS};
 	redis_link_ask(link, "XINFO STREAM %b FULL COUNT 0", key.data, key.size);
 	if (redis_link_take_header(link, &line, err) != KV_OK)
@@ -85,72 +85,72 @@ static const redisReply *field_of(const redisReply *map, const char *name, int t
 	return NULL;
 }
 
-static void add_row(struct coll_builder *rows, enum stream_row_kind kind, struct stream_row row)
+static void add_control(struct coll_builder *controls, enum stream_control_kind kind, struct stream_control control)
 {
 	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
-	row.kind = kind;
-	const struct coll_item item = stream_row_encode(&row, &bytes);
-	coll_builder_add(rows, &item);
+	control.kind = kind;
+	const struct coll_item item = stream_control_encode(&control, &bytes);
+	coll_builder_add(controls, &item);
 }
 
-static bool add_group(struct coll_builder *rows, const redisReply *group)
+static bool add_group(struct coll_builder *controls, const redisReply *group)
 {
 	const redisReply *name = field_of(group, "name", REDIS_REPLY_STRING);
 	const redisReply *last = field_of(group, "last-delivered-id", REDIS_REPLY_STRING);
 	const redisReply *read = field_of(group, "entries-read", REDIS_REPLY_INTEGER);
 	const redisReply *pending = field_of(group, "pending", REDIS_REPLY_ARRAY);
 	const redisReply *consumers = field_of(group, "consumers", REDIS_REPLY_ARRAY);
-	struct stream_row row = {.count = read ? read->integer : STREAM_COUNT_UNKNOWN};
-	if (!name || !last || !pending || !consumers || !stream_id_parse(redis_reply_bytes(last), 0, &row.id))
+	struct stream_control control = {.count = read ? read->integer : STREAM_COUNT_UNKNOWN};
+	if (!name || !last || !pending || !consumers || !stream_id_parse(redis_reply_bytes(last), 0, &control.id))
 		return false;
-	row.group = redis_reply_bytes(name);
-	add_row(rows, STREAM_GROUP, row);
+	control.group = redis_reply_bytes(name);
+	add_control(controls, STREAM_GROUP, control);
 	for (size_t i = 0; i < consumers->elements; i++) {
 		const redisReply *seen = field_of(consumers->element[i], "seen-time", REDIS_REPLY_INTEGER);
 		name = field_of(consumers->element[i], "name", REDIS_REPLY_STRING);
 		if (!name || !seen)
 			return false;
-		row.consumer = redis_reply_bytes(name);
-		row.time_ms = seen->integer;
-		add_row(rows, STREAM_CONSUMER, row);
+		control.consumer = redis_reply_bytes(name);
+		control.time_ms = seen->integer;
+		add_control(controls, STREAM_CONSUMER, control);
 	}
 	for (size_t i = 0; i < pending->elements; i++) {
 		const redisReply *entry = pending->element[i];
-		if (entry->elements < 4 || !stream_id_parse(redis_reply_bytes(entry->element[0]), 0, &row.id))
+		if (entry->elements < 4 || !stream_id_parse(redis_reply_bytes(entry->element[0]), 0, &control.id))
 			return false;
-		row.consumer = redis_reply_bytes(entry->element[1]);
-		row.time_ms = entry->element[2]->integer;
-		row.count = entry->element[3]->integer;
-		add_row(rows, STREAM_PENDING, row);
-		add_row(rows, STREAM_OWNED, row);
+		control.consumer = redis_reply_bytes(entry->element[1]);
+		control.time_ms = entry->element[2]->integer;
+		control.count = entry->element[3]->integer;
+		add_control(controls, STREAM_PENDING, control);
+		add_control(controls, STREAM_OWNED, control);
 	}
 	return true;
 }
 
 enum kv_status redis_groups_end(struct redis_groups *g, struct redis_link *link, struct error *err)
 {
-	CLEANUP(coll_builder_release) struct coll_builder rows = coll_builder_of(VALUE_STREAM);
+	CLEANUP(coll_builder_release) struct coll_builder controls = coll_builder_of(VALUE_STREAM);
 	for (; g->elements_left > 0; g->elements_left -= 2) {
 		CLEANUP(redis_reply_release) redisReply *name = NULL, *value = NULL;
 		if (redis_link_receive(link, &name, err) != KV_OK || redis_link_receive(link, &value, err) != KV_OK)
 			return KV_IO;
 		for (size_t i = 0; slice_equal(redis_reply_bytes(name), slice_str("groups")) && i < value->elements;
 		     i++) {
-			if (!add_group(&rows, value->element[i]))
+			if (!add_group(&controls, value->element[i]))
 				return malformed(err);
 		}
 	}
-	if (rows.count > 0) {
-		add_row(&rows, STREAM_COUNTERS, g->counters);
-		coll_builder_finish(&rows, &g->rows);
-		g->unread = coll_iter_of(VALUE_STREAM, buf_slice(&g->rows));
+	if (controls.count > 0) {
+		add_control(&controls, STREAM_COUNTERS, g->counters);
+		coll_builder_finish(&controls, &g->controls);
+		g->unread = coll_iter_of(VALUE_STREAM, buf_slice(&g->controls));
 	}
 	return KV_OK;
 }
 
 void redis_groups_complete(const struct redis_groups *g, struct buf *last_part)
 {
-	if (g->rows.size == 0 &&
+	if (g->controls.size == 0 &&
 	    (g->counters.count != g->length || !stream_id_equal(g->counters.id, STREAM_ID_MIN)))
 		stream_set_trailer(last_part, &g->counters);
 }

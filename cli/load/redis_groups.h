@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * The consumer groups of a Redis server's streams: reading them as the rows of collection/stream_row.h, and noticing their changes.
+ * The consumer groups of a Redis server's streams: reading them as the control items of collection/stream_control.h, and noticing their changes.
  *
  * A group that is read later than its stream could be past entries that the copy lacks. So one XINFO STREAM FULL reads both.
  * Its entries are taken one at a time, and its groups are held in memory. One owner.
@@ -11,18 +11,18 @@
 #include "cli/ctl/ctl.h"
 #include "cli/load/redis_link.h"
 #include "cli/text/json.h"
-#include "collection/stream_row.h"
+#include "collection/stream_control.h"
 
 /** False if the cluster is known to be below the feature level of consumer groups. */
 bool redis_groups_are_stored(struct kv_client *client);
 
-/** Zero-initialised at first, and good for many streams. The owner releases `rows`. */
+/** Zero-initialised at first, and good for many streams. The owner releases `controls`. */
 struct redis_groups {
 	struct stream_id last; /* of the stream */
-	struct buf rows;
-	struct coll_iter unread; /* of `rows`; there are none if the stream has no group */
+	struct buf controls;
+	struct coll_iter unread; /* of `controls`; there are none if the stream has no group */
 
-	struct stream_row counters; /* private, and the next */
+	struct stream_control counters; /* private, and the next */
 	int64_t length, elements_left;
 };
 
@@ -36,7 +36,7 @@ MUST_USE enum kv_status redis_groups_begin(struct redis_groups *g, struct redis_
 /** Reads the rest of the reply, once the caller has taken the entries. KV_IO. */
 MUST_USE enum kv_status redis_groups_end(struct redis_groups *g, struct redis_link *link, struct error *err);
 
-/** Gives the LAST_PART of a stream its counters, if it has lost entries and has no rows. */
+/** Gives the LAST_PART of a stream its counters, if it has lost entries and has no control items. */
 void redis_groups_complete(const struct redis_groups *g, struct buf *last_part);
 
 /**

@@ -85,7 +85,7 @@ void redis_source_release(struct redis_source *source)
 	redis_reply_release(&source->scan);
 	redis_link_release(&source->link);
 	redis_info_release(&source->info);
-	buf_release(&source->tail.rows);
+	buf_release(&source->tail.controls);
 	free(source->keys);
 	json_decref(source->skipped);
 	free(source->sizes);

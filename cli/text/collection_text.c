@@ -6,7 +6,7 @@
 #include "cli/text/json.h"
 #include "cli/text/json_text.h"
 #include "collection/json.h"
-#include "collection/stream_row.h"
+#include "collection/stream_control.h"
 
 void collection_text_write(enum value_type type, struct slice value, struct buf *out)
 {
@@ -105,34 +105,34 @@ static void fields_release(struct fields *f)
 	}
 }
 
-static bool read_field(struct stream_row *row, enum stream_field field, struct slice text)
+static bool read_field(struct stream_control *control, enum stream_field field, struct slice text)
 {
 	if (field == STREAM_FIELD_ID)
-		return stream_id_parse(text, 0, &row->id);
+		return stream_id_parse(text, 0, &control->id);
 	if (field > STREAM_FIELD_ID)
-		return decimal_parse(text, field == STREAM_FIELD_TIME ? &row->time_ms : &row->count);
-	*(field == STREAM_FIELD_GROUP ? &row->group : &row->consumer) = text;
+		return decimal_parse(text, field == STREAM_FIELD_TIME ? &control->time_ms : &control->count);
+	*(field == STREAM_FIELD_GROUP ? &control->group : &control->consumer) = text;
 	return true;
 }
 
-/** False unless F has exactly the fields of the kind of ROW, in any order. */
-static bool read_row(const struct fields *f, struct stream_row *row)
+/** False unless F has exactly the fields of the kind of CONTROL, in any order. */
+static bool read_control(const struct fields *f, struct stream_control *control)
 {
 	uint32_t found = 0;
 	for (enum stream_field field = 0; field < STREAM_FIELDS; field++) {
-		const char *name = stream_field_names[row->kind][field];
+		const char *name = stream_field_names[control->kind][field];
 		uint32_t i = 0;
 		while (name && i < f->count && !slice_equal(buf_slice(&f->names[i]), slice_str(name)))
 			i++;
-		if (name && (i == f->count || !read_field(row, field, buf_slice(&f->values[i]))))
+		if (name && (i == f->count || !read_field(control, field, buf_slice(&f->values[i]))))
 			return false;
 		found += name != NULL;
 	}
 	return found == f->count;
 }
 
-/** Takes the rest of an object that is a row of a stream's consumer groups. The item points into BYTES. */
-static bool take_row(struct slice *rest, struct buf *bytes, struct coll_item *ret)
+/** Takes the rest of an object that is a control item of a stream's consumer groups. The item points into BYTES. */
+static bool take_control(struct slice *rest, struct buf *bytes, struct coll_item *ret)
 {
 	CLEANUP(fields_release) struct fields f = {0};
 	do {
@@ -140,9 +140,9 @@ static bool take_row(struct slice *rest, struct buf *bytes, struct coll_item *re
 		    !take_bytes(rest, &f.values[f.count++]))
 			return false;
 	} while (take_mark(rest, ','));
-	for (struct stream_row row = {0}; row.kind < STREAM_ROW_KINDS; row.kind++) {
-		if (read_row(&f, &row)) {
-			*ret = stream_row_encode(&row, bytes);
+	for (struct stream_control control = {0}; control.kind < STREAM_CONTROL_KINDS; control.kind++) {
+		if (read_control(&f, &control)) {
+			*ret = stream_control_encode(&control, bytes);
 			return take_mark(rest, '}') && !stream_item_flaw(ret, NULL);
 		}
 	}
@@ -155,7 +155,7 @@ static bool take_item(struct slice *rest, enum value_type type, bool in_object, 
 {
 	bool taken;
 	if (type == VALUE_STREAM && take_mark(rest, '{'))
-		return take_row(rest, first, ret);
+		return take_control(rest, first, ret);
 	if (type == VALUE_SET || type == VALUE_LIST)
 		taken = take_bytes(rest, first);
 	else if (type == VALUE_STREAM)
@@ -212,9 +212,9 @@ enum kv_status collection_text_read_counters(struct slice text, struct buf *stre
 {
 	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
 	struct coll_item item;
-	struct stream_row row;
-	if (take_mark(&text, '{') && take_row(&text, &bytes, &item) && stream_row_decode(&item, &row) &&
-	    row.kind == STREAM_COUNTERS && stream_set_trailer(stream, &row))
+	struct stream_control control;
+	if (take_mark(&text, '{') && take_control(&text, &bytes, &item) && stream_control_decode(&item, &control) &&
+	    control.kind == STREAM_COUNTERS && stream_set_trailer(stream, &control))
 		return KV_OK;
 	return error_set(
 		err, KV_INVALID,

@@ -23,7 +23,7 @@ static bool contains(struct slice text, uint8_t byte)
 	return text.size > 0 && memchr(text.data, byte, text.size);
 }
 
-struct slice rows_without_mark(struct slice text)
+struct slice rows_without_bom(struct slice text)
 {
 	return begins_with(text, "\xEF\xBB\xBF", 3) ? slice_of(text.data + 3, text.size - 3) : text;
 }
@@ -257,7 +257,7 @@ enum kv_status rows_input_open(struct rows_input *input, int fd, const char *enc
 		return error_set(err, KV_INVALID,
 				 "this is a Redis dump, which can be read only from a plain file; %s it first",
 				 input->gzip ? "unpack" : "save");
-	if (input->is_binary || rows_without_mark(bytes).size < bytes.size)
+	if (input->is_binary || rows_without_bom(bytes).size < bytes.size)
 		encoding = NULL;
 	else if (!encoding)
 		encoding = detect_encoding(bytes);
@@ -270,8 +270,8 @@ enum kv_status rows_input_open(struct rows_input *input, int fd, const char *enc
 	input->at_end = input->bytes_ended;
 	struct slice text = rows_input_text(input);
 	if (!input->is_binary)
-		input->taken = text.size - rows_without_mark(text).size;
-	input->has_mark = input->taken > 0;
+		input->taken = text.size - rows_without_bom(text).size;
+	input->has_bom = input->taken > 0;
 	if (contains(text, '\r') && !contains(text, '\n'))
 		input->newline = '\r';
 	return status;
@@ -285,7 +285,7 @@ void rows_input_sample(const struct rows_input *from, struct rows_input *ret)
 				   .line = from->line,
 				   .newline = from->newline,
 				   .at_end = true,
-				   .has_mark = from->has_mark,
+				   .has_bom = from->has_bom,
 				   .is_binary = from->is_binary};
 	struct slice text = rows_input_text(from);
 	const uint8_t *last = from->at_end || text.size == 0 ? NULL : memrchr(text.data, from->newline, text.size);

@@ -25,7 +25,7 @@
 /** Each kind of notice is given once for a file. */
 enum rows_notice {
 	NOTICE_ENCODING,
-	NOTICE_MARK,
+	NOTICE_BOM,
 	NOTICE_LAYOUT,
 	NOTICE_HEADER,
 	NOTICE_HEADER_AGAIN,
@@ -56,7 +56,7 @@ struct rows_input {
 	bool ends_early;         /* set by the parsers: the text ended inside a row or document */
 	uint8_t newline;         /* '\n', or '\r' if the file has no other line ending */
 	bool at_end;             /* the file has no more text than rows_input_text shows */
-	bool has_mark;           /* it began with a byte order mark */
+	bool has_bom;            /* it began with a byte order mark */
 	bool converts;           /* from another encoding */
 	bool is_binary;          /* the user said that the bytes are not text */
 	struct z_stream_s *gzip; /* NULL: not compressed */
@@ -101,7 +101,7 @@ void rows_input_take(struct rows_input *input, size_t size);
 MUST_USE enum kv_status rows_input_line(struct rows_input *input, struct slice *ret_line, struct error *err);
 
 /** TEXT without a leading UTF-8 byte order mark. */
-struct slice rows_without_mark(struct slice text);
+struct slice rows_without_bom(struct slice text);
 
 void rows_notice(struct rows_input *input, enum rows_notice kind, const char *format, ...) PRINTF_LIKE(3, 4);
 

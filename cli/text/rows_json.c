@@ -263,7 +263,7 @@ static enum kv_status read_line(struct rows_input *input, struct row *row, struc
 		enum kv_status status = rows_input_line(input, &line, err);
 		if (status != KV_OK)
 			return status;
-		line = json_text_trim(rows_without_mark(line)); /* files that were concatenated keep their marks */
+		line = json_text_trim(rows_without_bom(line)); /* files that were concatenated keep their marks */
 	}
 	return parse_row(input, line, row, err);
 }

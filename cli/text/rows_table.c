@@ -146,8 +146,8 @@ static enum kv_status next_record(struct rows_table *table, struct rows_input *i
 		if (status != KV_OK)
 			return status;
 		/* Files that were concatenated keep their marks. In an export, a mark belongs to the key. */
-		if (input->has_mark && !table->places[ROWS_COLUMN_BASE64])
-			line = rows_without_mark(line);
+		if (input->has_bom && !table->places[ROWS_COLUMN_BASE64])
+			line = rows_without_bom(line);
 		split(table, without_return(line));
 		if (record->quoted && table->quotes && (status = parse_quoted(table, input, line, err)) != KV_OK)
 			return status;
@@ -463,10 +463,10 @@ enum kv_status rows_table_init(struct rows_table *table, struct rows_input *inpu
 				     .delimiter = '\t',
 				     .places = {[ROWS_COLUMN_KEY] = 1, [ROWS_COLUMN_VALUE] = 2}};
 	table->foreign = table->is_csv || input->converts || has_returns(input);
-	if (input->has_mark && !table->foreign)
-		rows_notice(input, NOTICE_MARK,
+	if (input->has_bom && !table->foreign)
+		rows_notice(input, NOTICE_BOM,
 			    "the byte order mark is dropped; --encoding binary keeps it in the first key");
-	table->foreign |= input->has_mark;
+	table->foreign |= input->has_bom;
 	struct votes votes = table->is_csv ? count_votes(input) : (struct votes){0};
 	if (table->is_csv)
 		table->delimiter = options->delimiter ? (uint8_t)options->delimiter : choose_delimiter(&votes);

@@ -5,7 +5,7 @@
 #include "client/model/options.h"
 #include "client/model/reply.h"
 #include "collection/builder.h"
-#include "collection/stream_row.h"
+#include "collection/stream_control.h"
 
 _Static_assert(KV_TYPE_HASH == (int)VALUE_HASH && KV_TYPE_SET == (int)VALUE_SET &&
 		       KV_TYPE_ZSET == (int)VALUE_ZSET && KV_TYPE_LIST == (int)VALUE_LIST &&

@@ -84,7 +84,7 @@ void sweep_tick(struct node_core *core)
 	}
 }
 
-static void on_removed(struct node_core *core, struct call *call, const struct msg *m)
+static void on_removed(struct node_core *core, struct core_call *call, const struct msg *m)
 {
 	if (call->from != core->self || --core->sweep->in_flight > 0)
 		return;

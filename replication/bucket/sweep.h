@@ -21,13 +21,13 @@ struct node_core;
 
 /** All private. */
 struct sweep {
-	uint32_t passed;      /* partitions of this core that the present pass is through with */
-	usec_t pass_us;       /* earliest start of the next pass */
-	bool uncounted;       /* the pass has met a tree without counts */
-	bool scanning;        /* a page is being read */
-	bool last;            /* nothing is behind the page */
-	struct blob *cursor;  /* behind the page; NULL: the partition is not begun */
-	struct call removals; /* of the page */
+	uint32_t passed;           /* partitions of this core that the present pass is through with */
+	usec_t pass_us;            /* earliest start of the next pass */
+	bool uncounted;            /* the pass has met a tree without counts */
+	bool scanning;             /* a page is being read */
+	bool last;                 /* nothing is behind the page */
+	struct blob *cursor;       /* behind the page; NULL: the partition is not begun */
+	struct core_call removals; /* of the page */
 	uint32_t in_flight;
 };
 

@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/core/call.h"
 
-static void on_timeout(struct node_core *core, struct timer *timer)
+static void on_timeout(struct node_core *core, struct core_timer *timer)
 {
-	struct call *call = container_of(timer, struct call, timer);
+	struct core_call *call = container_of(timer, struct core_call, timer);
 	call_cancel(core, call);
 	call->done(core, call, NULL);
 }
 
-uint64_t call_open(struct node_core *core, struct call *call, uint16_t opcode, usec_t timeout_us, call_fn *done)
+uint64_t call_open(struct node_core *core, struct core_call *call, uint16_t opcode, usec_t timeout_us,
+		   call_fn *done)
 {
 	KV_ASSERT(!call_is_running(call));
 	call->id = core_next_id(core);
@@ -21,7 +22,7 @@ uint64_t call_open(struct node_core *core, struct call *call, uint16_t opcode, u
 	return call->id;
 }
 
-void call_start(struct node_core *core, struct call *call, node_id to, uint32_t to_core, struct msg *m,
+void call_start(struct node_core *core, struct core_call *call, node_id to, uint32_t to_core, struct msg *m,
 		usec_t timeout_us, call_fn *done)
 {
 	KV_ASSERT(!m->reply);
@@ -31,7 +32,7 @@ void call_start(struct node_core *core, struct call *call, node_id to, uint32_t 
 	core_send_shard(core, to, to_core, m);
 }
 
-void call_cancel(struct node_core *core, struct call *call)
+void call_cancel(struct node_core *core, struct core_call *call)
 {
 	if (!call_is_running(call))
 		return;
@@ -44,7 +45,8 @@ bool calls_answered(struct node_core *core, node_id from, const struct msg *m)
 {
 	KV_ASSERT(m->reply);
 	struct hmap_node *node = hmap_first_same(&core->calls, hash_u64(m->id));
-	struct call *call = node ? container_of(node, struct call, node) : NULL; /* hash_u64 is a permutation */
+	struct core_call *call =
+		node ? container_of(node, struct core_call, node) : NULL; /* hash_u64 is a permutation */
 	if (!call || call->opcode != m->opcode || (!call->shared && call->from != from))
 		return false;
 	call->from = from;

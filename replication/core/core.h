@@ -135,8 +135,8 @@ struct node_core {
 	struct hmap reads;   /* of struct disk_call, by token */
 	uint64_t token_last; /* the last token given to a read or a scan */
 
-	struct hmap calls;   /* of struct call, by message ID */
-	struct iheap timers; /* of struct timer */
+	struct hmap calls;   /* of struct core_call, by message ID */
+	struct iheap timers; /* of struct core_timer */
 
 	struct hmap ops; /* of struct op, by message id */
 	struct pool op_pool;

@@ -26,14 +26,14 @@ struct moment {
 /** Tables of the engine as the core sees them. */
 enum disk_table { DISK_DATA, DISK_HINT, DISK_META, DISK_LEDGER, DISK_TREE, DISK_INDEX };
 
-/** INDEX uses only `bucket` and `key`. With this `target` they name a mark of its build, not the row of a key. */
-#define DISK_INDEX_MARKS 1u
+/** INDEX uses only `bucket` and `key`. With this `target` they name a row about its build, not that of a key. */
+#define DISK_INDEX_BUILD 1u
 
 /** A key in one of them. The adapter turns it into bytes (storage/keyspace.h); META uses only `key`, the name; in
     LEDGER `key` is the user's key with a version behind it (replication/replica/ledger_row.h); TREE uses only partition and leaf. */
 struct disk_key {
 	enum disk_table table;
-	uint16_t target; /* HINT: the node that the hint is for. INDEX: 0 or DISK_INDEX_MARKS */
+	uint16_t target; /* HINT: the node that the hint is for. INDEX: 0 or DISK_INDEX_BUILD */
 	uint16_t partition;
 	uint16_t leaf; /* the key's leaf in the partition's Merkle tree */
 	uint32_t bucket;

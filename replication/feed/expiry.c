@@ -30,7 +30,7 @@ struct expiry_key {
 	uint8_t bytes[];
 };
 
-static void forget_key(struct expiry *e, struct expiry_key *k)
+static void forget_key(struct expiry_schedule *e, struct expiry_key *k)
 {
 	KV_ASSERT(e->keys_size >= sizeof *k + k->size);
 	hmap_remove(&e->keys, &k->node);
@@ -41,7 +41,7 @@ static void forget_key(struct expiry *e, struct expiry_key *k)
 
 static uint64_t hash_of(const struct disk_key *key) { return hash_u64(hash64(key->key) + key->bucket); }
 
-static struct expiry_key *find_key(const struct expiry *e, const struct disk_key *key)
+static struct expiry_key *find_key(const struct expiry_schedule *e, const struct disk_key *key)
 {
 	struct hmap_node *node = e->keys.count > 0 ? hmap_first_same(&e->keys, hash_of(key)) : NULL;
 	for (; node; node = hmap_next_same(node)) {
@@ -52,7 +52,7 @@ static struct expiry_key *find_key(const struct expiry *e, const struct disk_key
 	return NULL;
 }
 
-static void forget(struct expiry *e, struct expiry_partition *p)
+static void forget(struct expiry_schedule *e, struct expiry_partition *p)
 {
 	iheap_remove(&e->due, &p->item);
 	e->of[p->number] = NULL;
@@ -61,7 +61,7 @@ static void forget(struct expiry *e, struct expiry_partition *p)
 
 void expiry_release(struct node_core *core)
 {
-	struct expiry *e = &core->feed->expiry;
+	struct expiry_schedule *e = &core->feed->expiry;
 	for (struct iheap_item *item; (item = iheap_first(&e->due));)
 		forget(e, container_of(item, struct expiry_partition, item));
 	iheap_release(&e->due);
@@ -74,7 +74,7 @@ void expiry_release(struct node_core *core)
 
 static void set_due(struct node_core *core, uint16_t partition, uint16_t leaf, uint64_t due_ms)
 {
-	struct expiry *e = &core->feed->expiry;
+	struct expiry_schedule *e = &core->feed->expiry;
 	struct expiry_partition *p = e->of[partition];
 	if (!p) {
 		p = e->of[partition] = xcalloc(1, sizeof *p);
@@ -127,7 +127,7 @@ static size_t room_for(uint64_t due_ms, uint64_t now_ms)
 
 static void schedule(struct node_core *core, const struct disk_key *key, const struct record *rec)
 {
-	struct expiry *e = &core->feed->expiry;
+	struct expiry_schedule *e = &core->feed->expiry;
 	uint64_t now_ms = hlc_ms(detector_time(core)), due_ms = turn_ms(core, key->partition, rec->expires_ms);
 	if (e->keys_size >= room_for(due_ms, now_ms)) {
 		set_due(core, key->partition, key->leaf, MAX(due_ms, now_ms + EXPIRY_AGAIN_MS));
@@ -148,7 +148,7 @@ static void schedule(struct node_core *core, const struct disk_key *key, const s
 
 void expiry_stored(struct node_core *core, const struct stored_change *change)
 {
-	struct expiry *e = &core->feed->expiry;
+	struct expiry_schedule *e = &core->feed->expiry;
 	struct expiry_key *known = find_key(e, change->key);
 	if (known)
 		forget_key(e, known);
@@ -171,7 +171,7 @@ void expiry_set_catalog(struct node_core *core)
 
 void expiry_survey(struct node_core *core)
 {
-	struct expiry *e = &core->feed->expiry;
+	struct expiry_schedule *e = &core->feed->expiry;
 	if (!e->of)
 		e->of = xcalloc(core->map->desc.partitions, sizeof(struct expiry_partition *));
 	e->surveys = !MUTANT(feedoldttl);
@@ -182,7 +182,7 @@ void expiry_survey(struct node_core *core)
 /** When the next leaf of a survey is read. Unless something waits for that, a node that has just started catches up first. */
 static uint64_t survey_due_ms(struct node_core *core)
 {
-	struct expiry *e = &core->feed->expiry;
+	struct expiry_schedule *e = &core->feed->expiry;
 	uint64_t now_ms = hlc_ms(core_clock(core));
 	if (core->feed->journals.active.count > 0 || e->quotas != 0 || core->disk.state.low)
 		return now_ms; /* not 0: a TTL that has just ended must not wait for all of these */
@@ -191,7 +191,7 @@ static uint64_t survey_due_ms(struct node_core *core)
 
 static void survey_some(struct node_core *core)
 {
-	struct expiry *e = &core->feed->expiry;
+	struct expiry_schedule *e = &core->feed->expiry;
 	for (uint32_t looked = 0; e->surveys && looked < EXPIRY_SURVEY_MAX; looked++) {
 		e->surveys = e->survey_next < core->map->desc.partitions;
 		uint16_t partition = (uint16_t)e->survey_next;
@@ -213,7 +213,7 @@ static void start_due(struct node_core *core);
 /** If it has succeeded, the tombstone takes the key out of the schedule. */
 static void on_read(struct node_core *core, const struct op *op, bool complete)
 {
-	struct expiry *e = &core->feed->expiry;
+	struct expiry_schedule *e = &core->feed->expiry;
 	KV_ASSERT(e->reads > 0);
 	e->read_size -= e->read_size / e->reads;
 	e->reads--;
@@ -232,7 +232,7 @@ static bool leaves_to_first(const struct node_core *core, const struct expiry_ke
 /** Reads K. If that has left no tombstone here, K goes back to its leaf, for longer each time. */
 static void expire(struct node_core *core, struct expiry_key *k, uint64_t now_ms)
 {
-	struct expiry *e = &core->feed->expiry;
+	struct expiry_schedule *e = &core->feed->expiry;
 	if (k->tried || position_in(core, k->partition) < 0) {
 		uint64_t overdue_ms = now_ms - MIN(now_ms, k->expires_ms);
 		set_due(core, k->partition, k->leaf, now_ms + MIN(overdue_ms / 8, (uint64_t)EXPIRY_AGAIN_MAX_MS));
@@ -297,7 +297,7 @@ static void on_leaf(struct node_core *core, void *owner, const struct disk_row *
 /** Takes a leaf that is due into S. False if there is none. */
 static bool take_due(struct node_core *core, struct expiry_scan *s)
 {
-	struct expiry *e = &core->feed->expiry;
+	struct expiry_schedule *e = &core->feed->expiry;
 	uint64_t now_ms = hlc_ms(core_clock(core));
 	struct iheap_item *item;
 	while ((item = iheap_first(&e->due)) && item->key <= now_ms) {
@@ -340,7 +340,7 @@ static uint32_t reads_allowed(const struct node_core *core, const struct expiry_
 /** False if keys that are due have to wait. */
 static bool read_due(struct node_core *core)
 {
-	struct expiry *e = &core->feed->expiry;
+	struct expiry_schedule *e = &core->feed->expiry;
 	uint64_t now_ms = hlc_ms(core_clock(core));
 	for (uint32_t taken = 0; taken < EXPIRY_READS_MAX; taken++) {
 		struct iheap_item *item = iheap_first(&e->keys_due);
@@ -356,7 +356,7 @@ static bool read_due(struct node_core *core)
 
 static void start_due(struct node_core *core)
 {
-	struct expiry *e = &core->feed->expiry;
+	struct expiry_schedule *e = &core->feed->expiry;
 	if (!trusts_clock(core) || !read_due(core))
 		return;
 	for (uint32_t i = 0; i < EXPIRY_SCANS_MAX; i++) {

@@ -29,7 +29,7 @@ struct expiry_scan {
 };
 
 /** All private. */
-struct expiry {
+struct expiry_schedule {
 	struct expiry_partition **of; /* for each partition of the map, or NULL; NULL before the first survey */
 	struct iheap due;             /* of struct expiry_partition, by milliseconds on the cluster's clock */
 	struct hmap keys;             /* of struct expiry_key */

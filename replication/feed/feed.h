@@ -31,7 +31,7 @@ struct feed {
 	struct key_reads reads;
 	struct journals journals;
 	struct journal_askers askers;
-	struct expiry expiry;
+	struct expiry_schedule expiry;
 	struct follows follows;
 	struct watches watches;
 	struct waits waits;

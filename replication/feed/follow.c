@@ -73,7 +73,7 @@ static void take_notes(struct node_core *core, struct source *s, const struct ms
 		s->position = MAX(s->position, reply->upto);
 }
 
-static void on_reply(struct node_core *core, struct call *call, const struct msg *m)
+static void on_reply(struct node_core *core, struct core_call *call, const struct msg *m)
 {
 	struct source *s = container_of(call, struct source, call);
 	struct follow *f = s->follow;
@@ -227,7 +227,7 @@ bool follow_is_settled(const struct node_core *core, const struct follow *f)
 	return all || (f->judged_us != 0 && !f->impaired);
 }
 
-static void on_barrier(struct node_core *core, struct call *call, const struct msg *m)
+static void on_barrier(struct node_core *core, struct core_call *call, const struct msg *m)
 {
 	struct source *s = container_of(call, struct source, barrier);
 	(void)core;

@@ -15,7 +15,7 @@ struct follow;
 
 /** One core of one node. */
 struct source {
-	struct call call, barrier;
+	struct core_call call, barrier;
 	uint64_t barrier_asked, barrier_passed; /* numbers of follow_new_barrier */
 	struct follow *follow;
 	node_id node;

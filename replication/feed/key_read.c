@@ -11,7 +11,7 @@ struct shared_read {
 	struct hmap_node node;    /* in key_reads.newest, unless it has a next one */
 	struct ilink link;        /* not linked while it is the next of another */
 	struct shared_read *next; /* of the same key and replica; queued when this one ends */
-	struct call call;
+	struct core_call call;
 	struct ilist readers;
 	uint32_t bucket;
 	node_id via;
@@ -123,7 +123,7 @@ static struct key_result result_of(const struct msg *reply)
 	return result;
 }
 
-static void on_reply(struct node_core *core, struct call *call, const struct msg *reply)
+static void on_reply(struct node_core *core, struct core_call *call, const struct msg *reply)
 {
 	struct shared_read *read = container_of(call, struct shared_read, call);
 	struct key_result result = result_of(reply);

@@ -16,5 +16,5 @@ replication_sources += files(
   'watch_list.c',
   'watch_mark.c',
   'watch_nodes.c',
-  'watch_page.c',
+  'watch_reply.c',
 )

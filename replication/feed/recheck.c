@@ -27,7 +27,7 @@ struct recheck_batch {
 	struct buf keys;       /* as READ_MANY carries them */
 	uint32_t count, pending;
 	struct batch_call {
-		struct call call;
+		struct core_call call;
 		struct recheck_batch *batch;
 	} calls[ROW_MAX];
 	struct recheck *members[RECHECK_KEYS]; /* NULL once cancelled */
@@ -73,7 +73,7 @@ static void finish(struct node_core *core, struct recheck_batch *b, bool succeed
 	batch_free(core, b);
 }
 
-static void on_copies(struct node_core *core, struct call *call, const struct msg *m)
+static void on_copies(struct node_core *core, struct core_call *call, const struct msg *m)
 {
 	struct recheck_batch *b = container_of(call, struct batch_call, call)->batch;
 	KV_ASSERT(b->pending > 0);

@@ -18,11 +18,11 @@ struct wait_origin {
 
 struct feed_wait {
 	struct hmap_node node;
-	struct timer timer;
+	struct core_timer timer;
 	struct ilink due_link;
 	struct key_reader reader;
 	struct recheck recheck;
-	struct call relay;
+	struct core_call relay;
 	struct wait_origin origin;
 	uint32_t bucket;
 	struct blob *key;
@@ -113,7 +113,7 @@ static void make_due(struct node_core *core, struct feed_wait *w)
 	core->feed_due = true;
 }
 
-static void on_timer(struct node_core *core, struct timer *timer)
+static void on_timer(struct node_core *core, struct core_timer *timer)
 {
 	make_due(core, container_of(timer, struct feed_wait, timer));
 }
@@ -168,7 +168,7 @@ static void on_rechecked(struct node_core *core, struct recheck *recheck, bool i
 	rest(core, container_of(recheck, struct feed_wait, recheck), is_unchanged ? WAIT_RECHECK_US : 0);
 }
 
-static void on_relayed(struct node_core *core, struct call *call, const struct msg *m)
+static void on_relayed(struct node_core *core, struct core_call *call, const struct msg *m)
 {
 	struct key_result r = {.status = m ? m->result.status : KV_UNAVAILABLE};
 	if (key_result_is_known(&r)) {

@@ -136,7 +136,7 @@ static void forget_all(struct node_core *core, struct watch *w)
 	watch_list_stop(core, w);
 	watch_keys_clear(core, w);
 	watch_nodes_clear(core, w);
-	watch_page_clear(w);
+	watch_reply_clear(w);
 	watch_list_forget(w);
 }
 
@@ -194,7 +194,7 @@ void watch_make_due(struct node_core *core, struct watch *w)
 }
 
 /** The open poll has something to do, or the watch has not been polled for WATCH_IDLE_US. */
-static void on_timer(struct node_core *core, struct timer *timer)
+static void on_timer(struct node_core *core, struct core_timer *timer)
 {
 	struct watch *w = container_of(timer, struct watch, timer);
 	if (w->poll.open) {
@@ -219,7 +219,7 @@ static void close_poll(struct node_core *core, struct watch *w)
 {
 	watch_list_stop(core, w);
 	watch_keys_stop(w);
-	watch_page_clear(w);
+	watch_reply_clear(w);
 	w->poll = (struct poll){0};
 	if (ilink_is_linked(&w->due_link))
 		ilist_remove(&w->due_link);
@@ -262,7 +262,7 @@ static void finish(struct node_core *core, struct watch *w)
 	else if (p->count == 0 && stuck)
 		watch_refuse(core, p->client, p->id, KV_UNAVAILABLE, impaired_text);
 	else
-		watch_page_send(core, w);
+		watch_reply_send(core, w);
 	close_poll(core, w);
 }
 
@@ -278,12 +278,12 @@ static bool begin(struct node_core *core, struct watch *w)
 	if (w->initial || !first)
 		watch_list_begin(w);
 	if (first) {
-		watch_page_send(core, w); /* the client has a cursor before it has an event */
+		watch_reply_send(core, w); /* the client has a cursor before it has an event */
 		close_poll(core, w);
 		return false;
 	}
 	core->stats.watch_resyncs++;
-	watch_page_add(core, w, (struct page_event){.type = WATCH_RESYNC});
+	watch_reply_add(core, w, (struct reply_event){.type = WATCH_RESYNC});
 	return true;
 }
 

@@ -8,7 +8,7 @@
  *   watch_late.c   skipping the events that a returning node's notes would repeat
  *   watch_list.c   the present state, for `initial` and after a resync
  *   watch_mark.c   the marks of the watch of all buckets
- *   watch_page.c   the reply
+ *   watch_reply.c   the reply
  */
 #ifndef KV_REPLICATION_FEED_WATCH_INSIDE_H
 #define KV_REPLICATION_FEED_WATCH_INSIDE_H
@@ -43,7 +43,7 @@ struct watch_newest {
 	struct version version;
 };
 
-struct page_event {
+struct reply_event {
 	enum watch_event type;
 	struct version version;
 	struct blob *key, *value;
@@ -61,7 +61,7 @@ struct poll {
 	usec_t arrived_us, deadline_us;
 	usec_t first_us; /* when it got its first event */
 	uint32_t limit;
-	struct page_event *events;
+	struct reply_event *events;
 	uint32_t count, capacity;
 	size_t bytes; /* of their keys and values */
 };
@@ -74,7 +74,7 @@ enum watch_stage {
 
 struct watch {
 	struct hmap_node node;
-	struct timer timer;
+	struct core_timer timer;
 	struct ilink follow_link, group_link, due_link;
 	struct follow *follow;
 	struct watch_group *group;
@@ -104,7 +104,7 @@ struct watch {
 	usec_t list_rest_us;
 	struct ilink list_link; /* in watches.list_line; it keeps its place from one poll to the next */
 	bool list_turn;         /* it may ask for one page */
-	struct call list_call;
+	struct core_call list_call;
 	struct key_reader list_reader;
 
 	struct watch_mark
@@ -237,21 +237,21 @@ void watch_mark_missed(struct watch *w, node_id node);
 /** A note of NODE has made no event, because its version had not taken effect. The node may be rescuing that write. */
 void watch_mark_void(struct watch *w, node_id node);
 
-/* watch_page.c */
+/* watch_reply.c */
 
 /** True if the poll has room for COUNT more events with BYTES of keys and values. */
-bool watch_page_fits(const struct watch *w, uint32_t count, size_t bytes);
+bool watch_reply_fits(const struct watch *w, uint32_t count, size_t bytes);
 
 /** Takes references to the event's blobs. */
-void watch_page_add(struct node_core *core, struct watch *w, struct page_event event);
-void watch_page_clear(struct watch *w);
+void watch_reply_add(struct node_core *core, struct watch *w, struct reply_event event);
+void watch_reply_clear(struct watch *w);
 
 /** What a cursor must have in `scope` and `cluster`. */
 uint32_t watch_scope(uint64_t bucket, struct slice prefix, bool one_key);
 uint32_t watch_cluster(const struct node_core *core);
 
 /** Answers the poll with its events and the cursor. */
-void watch_page_send(struct node_core *core, struct watch *w);
+void watch_reply_send(struct node_core *core, struct watch *w);
 void watch_refuse(struct node_core *core, uint64_t client, uint64_t id, enum kv_status status, const char *text);
 
 #endif

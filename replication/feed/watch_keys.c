@@ -271,7 +271,7 @@ static bool deliver(struct node_core *core, struct dirty *d, const struct key_re
 	    watch_late_skips(core, w, blob_slice(d->key), d->tells[0].node, d->tells[0].stamp, result))
 		return true;
 	struct blob *value = w->poll.keys_only ? NULL : result->value;
-	if (!watch_page_fits(w, 1, d->key->size + blob_slice(value).size)) {
+	if (!watch_reply_fits(w, 1, d->key->size + blob_slice(value).size)) {
 		w->poll.full = true;
 		w->window = MAX(w->poll.count, 1u);
 		return false;
@@ -279,15 +279,15 @@ static bool deliver(struct node_core *core, struct dirty *d, const struct key_re
 	for (uint32_t i = 0; i < d->count; i++)
 		expired |= d->tells[i].flags & NOTE_EXPIRED && version_equal(d->tells[i].version, result->version);
 	enum watch_event gone = expired ? WATCH_EXPIRE : WATCH_DELETE;
-	watch_page_add(core, w,
-		       (struct page_event){.type = deleted ? gone : WATCH_PUT,
-					   .version = result->version,
-					   .key = d->key,
-					   .value = value,
-					   .value_hash = result->value_hash,
-					   .fence = result->fence,
-					   .value_type = result->type,
-					   .expires_ms = result->expires_ms});
+	watch_reply_add(core, w,
+			(struct reply_event){.type = deleted ? gone : WATCH_PUT,
+					     .version = result->version,
+					     .key = d->key,
+					     .value = value,
+					     .value_hash = result->value_hash,
+					     .fence = result->fence,
+					     .value_type = result->type,
+					     .expires_ms = result->expires_ms});
 	if (!w->poll.full && w->poll.count >= w->window)
 		w->window = MIN(w->window * 2, w->mark ? ARCHIVE_WINDOW_MAX : WATCH_WINDOW_MAX);
 	return true;

@@ -74,21 +74,21 @@ void watch_list_stop(struct node_core *core, struct watch *w)
 static void end(struct node_core *core, struct watch *w)
 {
 	watch_list_forget(w);
-	watch_page_add(core, w,
-		       (struct page_event){.type = WATCH_SYNCED, .version.hlc = w->mark ? core_stamp(core) : 0});
+	watch_reply_add(core, w,
+			(struct reply_event){.type = WATCH_SYNCED, .version.hlc = w->mark ? core_stamp(core) : 0});
 }
 
 static void add_item(struct node_core *core, struct watch *w, const struct scan_item *item)
 {
-	struct page_event event = {.type = WATCH_PUT,
-				   .version = item->org,
-				   .key = blob_new(item->key),
-				   .value = w->poll.keys_only ? NULL : blob_new(item->value),
-				   .value_hash = item->value_hash,
-				   .value_type = item->type,
-				   .expires_ms = item->expires_ms};
+	struct reply_event event = {.type = WATCH_PUT,
+				    .version = item->org,
+				    .key = blob_new(item->key),
+				    .value = w->poll.keys_only ? NULL : blob_new(item->value),
+				    .value_hash = item->value_hash,
+				    .value_type = item->type,
+				    .expires_ms = item->expires_ms};
 	KV_ASSERT(event.key && (event.value || w->poll.keys_only));
-	watch_page_add(core, w, event);
+	watch_reply_add(core, w, event);
 	blob_unref(event.key);
 	blob_unref(event.value);
 }
@@ -129,7 +129,7 @@ static void take_page(struct node_core *core, struct watch *w, const struct msg_
 	size_t bytes = 0;
 	for (uint32_t i = 0; i < page->item_count; i++)
 		bytes += page->items[i].key.size + (w->poll.keys_only ? 0 : page->items[i].value.size);
-	if (!watch_page_fits(w, page->item_count, bytes)) {
+	if (!watch_reply_fits(w, page->item_count, bytes)) {
 		w->poll.full = true;
 		return;
 	}
@@ -147,7 +147,7 @@ static size_t size_of_page(const struct msg_result *page)
 	return size;
 }
 
-static void on_page(struct node_core *core, struct call *call, const struct msg *m)
+static void on_page(struct node_core *core, struct core_call *call, const struct msg *m)
 {
 	struct watch *w = container_of(call, struct watch, list_call);
 	enum kv_status status = m ? m->result.status : KV_UNAVAILABLE;

@@ -59,8 +59,8 @@ struct watch_mark {
 	struct mark_node *nodes;
 	uint32_t node_count;
 	struct node_set drained; /* whose notes are all delivered, up to `noted` */
-	struct call round;
-	struct timer timer;
+	struct core_call round;
+	struct core_timer timer;
 	bool committing, releasing; /* some core, in this round */
 	uint64_t epoch;             /* of the map during the pause */
 	bool unpaused;              /* the attempt lets transactions run */
@@ -369,7 +369,7 @@ static void end_round(struct node_core *core, struct watch_mark *m)
 		end_check(core, m);
 }
 
-static void on_report(struct node_core *core, struct call *call, const struct msg *reply)
+static void on_report(struct node_core *core, struct core_call *call, const struct msg *reply)
 {
 	struct watch_mark *m = container_of(call, struct watch_mark, round);
 	const struct msg_mark *told = &reply->mark;
@@ -404,7 +404,7 @@ static void on_report(struct node_core *core, struct call *call, const struct ms
 	}
 }
 
-static void on_timer(struct node_core *core, struct timer *timer)
+static void on_timer(struct node_core *core, struct core_timer *timer)
 {
 	struct watch_mark *m = container_of(timer, struct watch_mark, timer);
 	bool late = core->now.mono_us >= m->limit_us;
@@ -475,12 +475,12 @@ static void give(struct node_core *core, struct watch_mark *m)
 {
 	struct watch *w = m->watch;
 	struct blob *lacking = name_lacking(core, m);
-	watch_page_add(core, w,
-		       (struct page_event){.type = WATCH_MARK,
-					   .version = {.hlc = m->began, .id = m->wanted},
-					   .value = lacking,
-					   .value_hash = hash64(blob_slice(lacking)),
-					   .expires_ms = hlc_ms(m->ended)});
+	watch_reply_add(core, w,
+			(struct reply_event){.type = WATCH_MARK,
+					     .version = {.hlc = m->began, .id = m->wanted},
+					     .value = lacking,
+					     .value_hash = hash64(blob_slice(lacking)),
+					     .expires_ms = hlc_ms(m->ended)});
 	blob_unref(lacking);
 	for (uint32_t i = 0; i < m->node_count; i++) {
 		if (COVER_IF(m->nodes[i].heals && w->nodes[i].state == CURSOR_HOLE, mark_heals_hole))

@@ -15,7 +15,7 @@
 /** A stretch of one journal that the follower has passed and the watch still has to read: above FROM, up to UNTIL. */
 struct lag {
 	struct ilink link;
-	struct call call;
+	struct core_call call;
 	struct watch *watch;
 	node_id node;
 	uint32_t core;
@@ -401,7 +401,7 @@ void watches_node_succeeded(struct node_core *core, struct follow *f, node_id no
 
 /* ---- catching up ---- */
 
-static void on_notes(struct node_core *core, struct call *call, const struct msg *m)
+static void on_notes(struct node_core *core, struct core_call *call, const struct msg *m)
 {
 	struct lag *lag = container_of(call, struct lag, call);
 	struct watch *w = lag->watch;

@@ -22,7 +22,7 @@ struct gc_task {
 	node_id from; /* whom to answer, and as what */
 	uint64_t from_id;
 	uint32_t from_shard;
-	struct call call; /* of the requests to the own replica; their shard is the key's number */
+	struct core_call call; /* of the requests to the own replica; their shard is the key's number */
 	uint16_t partition;
 	enum gc_step step;
 	struct version floor;
@@ -176,7 +176,7 @@ static bool is_in_step(const struct gc_task *t, uint32_t key, const struct msg_r
 		(version_at_most(ver, told->stored) || version_at_most(ver, told->promise)));
 }
 
-static void gc_member_answered(struct node_core *core, struct call *call, const struct msg *m)
+static void gc_member_answered(struct node_core *core, struct core_call *call, const struct msg *m)
 {
 	struct gc_task *t = container_of(call, struct gc_task, call);
 	if (!m)

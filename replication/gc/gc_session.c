@@ -338,7 +338,7 @@ static bool all_have_answered(const struct gc_session *s)
 	return count == s->size || (MUTANT(gcnoall) && count >= s->size / 2 + 1);
 }
 
-static void gc_session_answered(struct node_core *core, struct call *call, const struct msg *m)
+static void gc_session_answered(struct node_core *core, struct core_call *call, const struct msg *m)
 {
 	struct gc_session *s = container_of(call, struct gc_session, call);
 	node_id from = call->from;

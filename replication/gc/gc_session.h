@@ -28,8 +28,8 @@ struct gc_session {
 	struct version floor;
 	hlc_t old; /* what is not younger is worth a session */
 	enum gc_phase phase;
-	struct call call;  /* of the present step's messages */
-	uint32_t answered; /* bits */
+	struct core_call call; /* of the present step's messages */
+	uint32_t answered;     /* bits */
 	usec_t until_us, resend_us;
 	bool dropped; /* everyone's drop floor is at the floor */
 	/* listing, and looking */

@@ -140,7 +140,7 @@ bool hint_hand_tick(struct node_core *core, struct hint_target *t)
 	return false;
 }
 
-static void hint_hand_answered(struct node_core *core, struct call *call, const struct msg *m)
+static void hint_hand_answered(struct node_core *core, struct core_call *call, const struct msg *m)
 {
 	struct hint_target *t = container_of(call, struct hint_target, hand.call);
 	if (!m)

@@ -181,7 +181,7 @@ static void hint_push_probed(struct node_core *core, const struct op *op, bool c
 	hint_replay_continue(core, t);
 }
 
-static void hint_push_answered(struct node_core *core, struct call *call, const struct msg *m)
+static void hint_push_answered(struct node_core *core, struct core_call *call, const struct msg *m)
 {
 	struct hint_push *p = container_of(call, struct hint_push, call);
 	if (COVER_IF(!m, hint_push_expires)) {

@@ -351,7 +351,7 @@ void hint_replay_tick(struct node_core *core)
 	}
 }
 
-static void hint_replay_granted(struct node_core *core, struct call *call, const struct msg *m)
+static void hint_replay_granted(struct node_core *core, struct core_call *call, const struct msg *m)
 {
 	struct hint_target *t = container_of(call, struct hint_target, ask);
 	KV_ASSERT(t->phase == HINT_ASKING);

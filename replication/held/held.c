@@ -21,7 +21,7 @@
 struct take {
 	struct ilink link;
 	struct held_use use;
-	struct timer deadline;
+	struct core_timer deadline;
 	bool answered;
 	struct blob *bytes;
 	struct record rec; /* points into bytes */
@@ -109,7 +109,7 @@ static void take_end(struct node_core *core, struct take *t, const struct msg_re
 }
 
 /** A write that the disk has already been given keeps its key open. */
-static void on_deadline(struct node_core *core, struct timer *timer)
+static void on_deadline(struct node_core *core, struct core_timer *timer)
 {
 	struct take *t = container_of(timer, struct take, deadline);
 	core->stats.ops_deadline++;

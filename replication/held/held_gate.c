@@ -19,8 +19,8 @@ enum { QUESTIONS_MAX = 32 }; /* in flight for one request */
 struct held_gate_question {
 	struct held_gate_parked *of;
 	uint32_t index; /* of the request's key, or of the core if it waits for all keys */
-	struct call call;
-	struct timer pause;
+	struct core_call call;
+	struct core_timer pause;
 };
 
 struct held_gate_parked {
@@ -29,7 +29,7 @@ struct held_gate_parked {
 	held_gate_fn *resume;
 	struct msg msg;
 	struct blob *bytes; /* what msg points to */
-	struct timer deadline;
+	struct core_timer deadline;
 	struct held_use use; /* of a get */
 	uint32_t next;       /* the first index that was not asked about */
 	uint32_t open, question_count;
@@ -107,7 +107,7 @@ static void fail(struct node_core *core, struct held_gate_parked *p, enum kv_sta
 	parked_free(core, p);
 }
 
-static void on_deadline(struct node_core *core, struct timer *timer)
+static void on_deadline(struct node_core *core, struct core_timer *timer)
 {
 	fail(core, container_of(timer, struct held_gate_parked, deadline), KV_UNAVAILABLE,
 	     "this node has yet to hand over earlier writes with acks=any; try again shortly, or see 'kvctl doctor'");
@@ -146,7 +146,7 @@ static uint32_t next_index(const struct node_core *core, const struct msg *m, ui
 
 static call_fn on_answer;
 
-static void ask(struct node_core *core, struct timer *pause)
+static void ask(struct node_core *core, struct core_timer *pause)
 {
 	struct held_gate_question *q = container_of(pause, struct held_gate_question, pause);
 	struct msg *m = core_msg(core, OP_HELD_WAIT, 0, /* reply= */ false);
@@ -168,7 +168,7 @@ static void ask_next(struct node_core *core, struct held_gate_parked *p, struct 
 	ask(core, &q->pause);
 }
 
-static void on_answer(struct node_core *core, struct call *call, const struct msg *reply)
+static void on_answer(struct node_core *core, struct core_call *call, const struct msg *reply)
 {
 	struct held_gate_question *q = container_of(call, struct held_gate_question, call);
 	struct held_gate_parked *p = q->of;

@@ -30,7 +30,7 @@ struct landing_asker {
 struct landing {
 	struct ilink link;
 	struct held_use use;
-	struct call call;
+	struct core_call call;
 	struct version origin; /* of the write that was sent */
 	struct landing_asker asker;
 	size_t size; /* its share of landings.bytes, if it has no asker */
@@ -85,7 +85,7 @@ static void landing_end(struct node_core *core, struct landing *l, enum kv_statu
 	landings_tick(core);
 }
 
-static void on_answer(struct node_core *core, struct call *call, const struct msg *reply)
+static void on_answer(struct node_core *core, struct core_call *call, const struct msg *reply)
 {
 	struct landing *l = container_of(call, struct landing, call);
 	struct held_key *k = l->use.of;

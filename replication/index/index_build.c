@@ -23,17 +23,17 @@ uint32_t index_build_left(const struct node_core *core)
 	       core->config.shard_count;
 }
 
-/* ---- marks ---- */
+/* ---- the state of the build ---- */
 
 static struct disk_key complete_key(void)
 {
-	return (struct disk_key){.table = DISK_INDEX, .target = DISK_INDEX_MARKS, .key = slice_str("complete")};
+	return (struct disk_key){.table = DISK_INDEX, .target = DISK_INDEX_BUILD, .key = slice_str("complete")};
 }
 
 static struct disk_key position_key(const struct node_core *core, uint32_t shard)
 {
 	return (struct disk_key){.table = DISK_INDEX,
-				 .target = DISK_INDEX_MARKS,
+				 .target = DISK_INDEX_BUILD,
 				 .bucket = core->config.shard_count << 16 | shard,
 				 .key = slice_str("position")};
 }
@@ -52,7 +52,7 @@ static struct disk_put position_put(struct node_core *core)
 
 static disk_read_fn index_build_read_done;
 
-static void read_mark(struct node_core *core, struct disk_key key)
+static void read_build_row(struct node_core *core, struct disk_key key)
 {
 	core->index_build->reading = true;
 	core_read(core, &key, index_build_read_done, NULL);
@@ -84,8 +84,8 @@ static void read_page(struct node_core *core)
 	struct disk_scan scan = {.table = DISK_DATA,
 				 .partition = (uint16_t)b->partition,
 				 .onward = true,
-				 .rows_max = BUGGIFY(core, index_page_short) ? 1 : INDEX_PAGE_ROWS,
-				 .bytes_max = INDEX_PAGE_SIZE};
+				 .rows_max = BUGGIFY(core, index_page_short) ? 1 : INDEX_BATCH_ROWS,
+				 .bytes_max = INDEX_BATCH_SIZE};
 	if (!page_seek(blob_slice(b->cursor), &scan))
 		scan.has_after = false; /* a damaged position costs one partition's work */
 	actions_hold(core->out, b->cursor);
@@ -127,11 +127,11 @@ void index_build_tick(struct node_core *core)
 	if (b->stage == INDEX_COMPLETE || b->reading || !index_is_kept(core))
 		return;
 	if (b->stage == INDEX_UNKNOWN)
-		read_mark(core, complete_key());
+		read_build_row(core, complete_key());
 	else if (b->stage == INDEX_RESUMING)
-		read_mark(core, position_key(core, core->config.shard));
+		read_build_row(core, position_key(core, core->config.shard));
 	else if (b->stage == INDEX_AWAITING)
-		read_mark(core, position_key(core, b->finished));
+		read_build_row(core, position_key(core, b->finished));
 	else if (!core->disk.state.low && (!core_yields(core) || core->now.mono_us >= b->page_us + INDEX_YIELD_US))
 		read_page(core);
 }

@@ -7,7 +7,7 @@
  * after a restart. Positions are stored by the number of cores, so a build starts over if that number changes.
  *
  * Any core may read the whole index. It does so once it has found the positions of all cores at the end, and then
- * stores a mark that the index is complete. Marks are in the index's table, and are lost together with it.
+ * records that the index is complete. These rows are in the index's table, and are lost together with it.
  */
 #ifndef KV_REPLICATION_INDEX_INDEX_BUILD_H
 #define KV_REPLICATION_INDEX_INDEX_BUILD_H
@@ -18,7 +18,7 @@
 struct node_core;
 
 enum index_stage {
-	INDEX_UNKNOWN,  /* the mark of a complete index is not read yet */
+	INDEX_UNKNOWN,  /* whether the index is complete is not read yet */
 	INDEX_RESUMING, /* nor is this core's position */
 	INDEX_BUILDING,
 	INDEX_AWAITING, /* the other cores */

@@ -8,7 +8,7 @@ _Static_assert(KEY_SIZE_MAX <= UINT16_MAX, "an entry has two bytes for the size 
 struct slice deletion_key_make(struct deletion_name name, uint32_t number, uint8_t bytes[DELETION_KEY_SIZE])
 {
 	char text[DELETION_KEY_SIZE + 1];
-	snprintf(text, sizeof text, "%s{%016" PRIx64 "}" STAGING_KEY_MARK "%08" PRIx32 "%08" PRIx32,
+	snprintf(text, sizeof text, "%s{%016" PRIx64 "}" STAGING_KEY_INFIX "%08" PRIx32 "%08" PRIx32,
 		 number == DELETION_HEAD ? DELETION_HEAD_PREFIX : DELETION_CHUNK_PREFIX, name.id, name.bucket,
 		 number);
 	return slice_of(memcpy(bytes, text, DELETION_KEY_SIZE), DELETION_KEY_SIZE);
@@ -33,7 +33,7 @@ bool deletion_key_parse(uint32_t bucket, struct slice key, struct deletion_name 
 	struct reader in = reader_of(key);
 	reader_take(&in, DELETION_PREFIX_SIZE + 1);
 	struct deletion_name name = {.id = take_digits(&in, 16)};
-	reader_take(&in, 1 + STAGING_KEY_MARK_SIZE);
+	reader_take(&in, 1 + STAGING_KEY_INFIX_SIZE);
 	name.bucket = (uint32_t)take_digits(&in, 8);
 	uint32_t number = (uint32_t)take_digits(&in, 8);
 	if (bucket != deletion_key_bucket(name, number) ||

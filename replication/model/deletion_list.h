@@ -3,7 +3,7 @@
  * A deletion list: the keys that a transaction deletes after its commit, because they are too many to lock
  * (docs/internals/consistency.md#deletion-lists). It is a redo log in hidden keys. Stored data depends on this format.
  *
- *   key    DELETION_HEAD_PREFIX or DELETION_CHUNK_PREFIX | {the list's ID} | STAGING_KEY_MARK | the head's bucket | number,
+ *   key    DELETION_HEAD_PREFIX or DELETION_CHUNK_PREFIX | {the list's ID} | STAGING_KEY_INFIX | the head's bucket | number,
  *          with 16, 8 and 8 hexadecimal digits
  *   head   number 0, in a bucket of the transaction: cutoff u64 | chunks u32. The commit sets the cutoff, which is 0 before
  *   chunk  numbers from 1, in TXN_BUCKET, which has no quota. For each key: bucket u32 | size u16 | key | 0, or 1 and a version

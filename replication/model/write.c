@@ -6,7 +6,7 @@
 #include "base/decimal.h"
 #include "collection/encoding.h"
 #include "collection/operand.h"
-#include "collection/stream_row.h"
+#include "collection/stream_control.h"
 #include "replication/model/evaluation.h"
 
 /* ---- requests ---- */

@@ -265,7 +265,7 @@ static void remove_range(struct node_core *core)
 		return;
 	}
 	rewind_cursor(core->leaving);
-	read_rows(core, LEAVING_UNLISTING, INDEX_PAGE_ROWS);
+	read_rows(core, LEAVING_UNLISTING, INDEX_BATCH_ROWS);
 }
 
 static void unlist_page(struct node_core *core, const struct disk_row *rows, uint32_t count, bool done)
@@ -279,7 +279,7 @@ static void unlist_page(struct node_core *core, const struct disk_row *rows, uin
 	}
 	l->cursor = blob_new(page_cursor(core->out, &rows[count - 1].key));
 	KV_ASSERT(l->cursor);
-	read_rows(core, LEAVING_UNLISTING, INDEX_PAGE_ROWS);
+	read_rows(core, LEAVING_UNLISTING, INDEX_BATCH_ROWS);
 }
 
 /* ---- comparing ---- */
@@ -341,7 +341,7 @@ static bool note_leaves(struct node_core *core, const struct row *row, uint32_t 
 	return all;
 }
 
-static void leaving_leaves_told(struct node_core *core, struct call *call, const struct msg *m)
+static void leaving_leaves_told(struct node_core *core, struct core_call *call, const struct msg *m)
 {
 	struct leaving *l = core->leaving;
 	KV_ASSERT(l->phase == LEAVING_COMPARING);
@@ -574,7 +574,7 @@ static void push_page(struct node_core *core, const struct disk_row *rows, uint3
 	page_done(core);
 }
 
-static void leaving_push_done(struct node_core *core, struct call *call, const struct msg *m)
+static void leaving_push_done(struct node_core *core, struct core_call *call, const struct msg *m)
 {
 	struct leaving *l = core->leaving;
 	struct leaving_push *p = container_of(call, struct leaving_push, call);

@@ -51,7 +51,7 @@ enum leaving_phase {
 
 /** A row on its way to the members. */
 struct leaving_push {
-	struct call call;
+	struct core_call call;
 	uint32_t waits; /* members, by position, that have not answered */
 };
 
@@ -68,7 +68,7 @@ struct leaving {
 	usec_t lagging_us;  /* since when a node that is up has an older map; 0: none has */
 	/* comparing */
 	bool compared; /* in this pass over the range */
-	struct call compare;
+	struct core_call compare;
 	uint32_t compare_waits;                 /* members, by position, that have not answered */
 	uint16_t holders[LEAVES_PER_PARTITION]; /* of each leaf: members, by position, that have all of it */
 	/* pushing */

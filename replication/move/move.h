@@ -62,16 +62,16 @@ struct move {
 	uint64_t keys, bytes; /* to copy, as the fullest old member has it */
 
 	/* copying */
-	node_id source;    /* NODE_NONE: to be chosen */
-	uint32_t tried;    /* old members that failed as sources since one did not */
-	struct call pull;  /* of the next page */
-	struct blob *page; /* being stored; NULL none */
+	node_id source;        /* NODE_NONE: to be chosen */
+	uint32_t tried;        /* old members that failed as sources since one did not */
+	struct core_call pull; /* of the next page */
+	struct blob *page;     /* being stored; NULL none */
 	struct move_row *rows;
 	uint32_t row_count, row_next, rows_out; /* rows_out: pushed and not answered */
-	struct call pushes;  /* of this pass, to the own replica; their shard is the row's number */
-	bool rows_again;     /* some were refused for now */
-	bool rows_lack_room; /* because this node's disk is nearly full */
-	uint64_t page_epoch; /* it was read in */
+	struct core_call pushes; /* of this pass, to the own replica; their shard is the row's number */
+	bool rows_again;         /* some were refused for now */
+	bool rows_lack_room;     /* because this node's disk is nearly full */
+	uint64_t page_epoch;     /* it was read in */
 	bool page_last;
 	struct blob *page_end; /* cursor behind it */
 	struct blob *cursor;   /* what is asked for next; NULL: the start */

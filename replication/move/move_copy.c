@@ -178,7 +178,7 @@ static void take_page(struct node_core *core, struct move *move, const struct ms
 	moves_copy(core);
 }
 
-static void moves_pulled(struct node_core *core, struct call *call, const struct msg *m)
+static void moves_pulled(struct node_core *core, struct core_call *call, const struct msg *m)
 {
 	struct move *move = container_of(call, struct move, pull);
 	KV_ASSERT(move->step == MOVE_IS_COPYING && !move->page);
@@ -356,7 +356,7 @@ void moves_copy(struct node_core *core)
 	pull_pages(core);
 }
 
-static void moves_push_done(struct node_core *core, struct call *call, const struct msg *m)
+static void moves_push_done(struct node_core *core, struct core_call *call, const struct msg *m)
 {
 	struct move *move = container_of(call, struct move, pushes);
 	if (call->from != core->self)

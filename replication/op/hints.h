@@ -53,7 +53,7 @@ enum hint_phase {
 
 /** A mark that a replica is asked to take over. */
 struct hint_hand {
-	struct call call;
+	struct core_call call;
 	uint16_t partition;
 	uint64_t epoch; /* of the map when it was asked */
 	usec_t next_us; /* not before */
@@ -73,8 +73,8 @@ struct hint_target {
 	uint8_t keyed[PARTITIONS_MAX / 8]; /* there may be hints of keys of it; never wrongly not */
 	uint8_t dirty[PARTITIONS_MAX / 8];
 	enum hint_phase phase;
-	usec_t next_us;  /* not before */
-	struct call ask; /* ASKING */
+	usec_t next_us;       /* not before */
+	struct core_call ask; /* ASKING */
 	uint32_t credit;
 	uint32_t window;                  /* pushes that may be in flight: follows the target's grants */
 	struct ilist pushes;              /* of struct hint_push */
@@ -102,7 +102,7 @@ struct hint_target {
 struct hint_push {
 	struct ilink link; /* in its target's pushes */
 	struct hint_target *target;
-	struct call call;
+	struct core_call call;
 	uint64_t epoch; /* of the partition's row when the record was asked for */
 	uint16_t partition, leaf;
 	uint32_t bucket;

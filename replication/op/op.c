@@ -160,7 +160,7 @@ void op_free(struct node_core *core, struct op *op)
 	pool_give(&core->op_pool, op);
 }
 
-static void on_timer(struct node_core *core, struct timer *timer)
+static void on_timer(struct node_core *core, struct core_timer *timer)
 {
 	struct op *op = container_of(timer, struct op, timer);
 	op_note_silence(core, op);

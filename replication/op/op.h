@@ -124,7 +124,7 @@ struct op_reply {
 
 struct op {
 	struct hmap_node node; /* in core->ops by id */
-	struct timer timer;
+	struct core_timer timer;
 	uint64_t id; /* of the present phase's messages */
 	const struct op_class *class;
 	enum op_phase phase;

@@ -56,7 +56,7 @@ bool flusher_is_at_work(const struct node_core *core, uint32_t bucket, struct sl
 
 /* ---- back-pressure ---- */
 
-static void resume_txn(struct node_core *core, struct timer *timer)
+static void resume_txn(struct node_core *core, struct core_timer *timer)
 {
 	struct txn *txn = container_of(timer, struct txn, deadline);
 	ilist_remove(&txn->queue_link);

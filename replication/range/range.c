@@ -13,7 +13,7 @@
 #include "replication/range/range_plan.h"
 
 struct range_get {
-	struct call call;
+	struct core_call call;
 	struct range *range;
 	uint32_t index; /* of the entry that it settles */
 };
@@ -34,7 +34,7 @@ struct range {
 	/* The present round. The operation's timer ends it, so its calls have no timeouts of their own. */
 	struct range_plan plan;
 	struct range_held held;
-	struct call pages;
+	struct core_call pages;
 	struct scan_merge merge;
 	node_id page_nodes[NODES_MAX + 1]; /* who has sent each of its pages */
 	size_t counted;                    /* of the merge's memory, in core->op_bytes */
@@ -259,7 +259,7 @@ static void advance(struct node_core *core, struct range *r)
 	}
 }
 
-static void on_value(struct node_core *core, struct call *call, const struct msg *m)
+static void on_value(struct node_core *core, struct core_call *call, const struct msg *m)
 {
 	const struct range_get *get = container_of(call, struct range_get, call);
 	struct range *r = get->range;
@@ -417,7 +417,7 @@ static enum kv_status judge_page(const struct node_core *core, const struct rang
 	return m->result.all_buckets == r->request.all_buckets ? KV_OK : KV_UNSUPPORTED;
 }
 
-static void on_page(struct node_core *core, struct call *call, const struct msg *m)
+static void on_page(struct node_core *core, struct core_call *call, const struct msg *m)
 {
 	struct range *r = container_of(call, struct range, pages);
 	struct range_share *share = range_plan_find(&r->plan, call->from);

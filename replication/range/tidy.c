@@ -49,7 +49,7 @@ static void on_read(struct node_core *core, const struct op *op, bool complete)
 	timer_set(core, &core->tidy->timer, core->now.mono_us, start_reads);
 }
 
-static void start_reads(struct node_core *core, struct timer *timer)
+static void start_reads(struct node_core *core, struct core_timer *timer)
 {
 	struct tidy *t = container_of(timer, struct tidy, timer);
 	while (t->reads < TIDY_READS_MAX && t->queued.count > 0) {

@@ -20,7 +20,7 @@ struct tidy {
 	struct hmap queued; /* the same, by the hash of bucket and key */
 	size_t size;        /* of their memory */
 	uint32_t reads;     /* in flight */
-	struct timer timer;
+	struct core_timer timer;
 };
 
 void tidy_init(struct node_core *core);

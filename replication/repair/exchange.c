@@ -246,7 +246,7 @@ static bool is_current(const struct node_core *core, const struct exchange *x)
 	       tree_is_ready(core, x->partition);
 }
 
-static void exchange_answered(struct node_core *core, struct call *call, const struct msg *m)
+static void exchange_answered(struct node_core *core, struct core_call *call, const struct msg *m)
 {
 	struct exchange *x = container_of(call, struct exchange, question);
 	uint32_t member = 0;

@@ -35,7 +35,7 @@ struct exchange {
 	uint64_t ticked; /* number of the last tick that it has seen */
 	enum exchange_phase phase;
 	usec_t until_us; /* of the present phase */
-	struct call question;
+	struct core_call question;
 	uint32_t member_count;
 	node_id members[ROW_MAX];
 	uint32_t waiting; /* bits of members: not yet answered */
@@ -58,7 +58,7 @@ struct exchange {
 struct exchange_key {
 	struct ilink link;
 	struct exchange *x;
-	struct call call; /* reads the record, then pushes it */
+	struct core_call call; /* reads the record, then pushes it */
 	uint32_t bucket;
 	struct blob *key;
 	node_id holder; /* has the newest */

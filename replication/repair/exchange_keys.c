@@ -424,7 +424,7 @@ static void send_record(struct node_core *core, struct exchange_key *k, const st
 	}
 }
 
-static void record_told(struct node_core *core, struct call *call, const struct msg *m)
+static void record_told(struct node_core *core, struct core_call *call, const struct msg *m)
 {
 	struct exchange_key *k = container_of(call, struct exchange_key, call);
 	if (!m || !reply_take_clocks(core, m)) {
@@ -452,7 +452,7 @@ static bool is_moved(const struct exchange_key *k, const struct msg *m)
 	return answered && version_at_most(k->best, m->answer.stored);
 }
 
-static void push_answered(struct node_core *core, struct call *call, const struct msg *m)
+static void push_answered(struct node_core *core, struct core_call *call, const struct msg *m)
 {
 	struct exchange_key *k = container_of(call, struct exchange_key, call);
 	if (!m) {

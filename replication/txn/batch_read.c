@@ -12,7 +12,7 @@
 #define INSISTS_GRACE_US 50u /* more that a source has for each key */
 
 struct batch_read_source {
-	struct call call;
+	struct core_call call;
 	struct batch_read *read;
 	node_id node;
 	uint16_t shard;
@@ -37,7 +37,7 @@ struct batch_read {
 	usec_t asked_us;
 	uint32_t insists; /* the number of its keys if it starts again; otherwise 0 */
 	uint32_t pauses;
-	struct timer pause;
+	struct core_timer pause;
 	uint32_t count, pending;       /* of the others */
 	struct batch_read_source *own; /* this core, or NULL */
 	struct batch_read_source *others[BATCH_READ_SOURCES_MAX];
@@ -183,7 +183,7 @@ static bool may_have_expired(const struct node_core *core, const struct txn *txn
 
 /* ---- the rounds ---- */
 
-static void on_pause_end(struct node_core *core, struct timer *timer);
+static void on_pause_end(struct node_core *core, struct core_timer *timer);
 
 /** True if B will start again. */
 static bool insist(struct node_core *core, struct batch_read *b)
@@ -254,7 +254,7 @@ static void begin_round(struct node_core *core, struct batch_read *b)
 	}
 }
 
-static void on_copies(struct node_core *core, struct call *call, const struct msg *m)
+static void on_copies(struct node_core *core, struct core_call *call, const struct msg *m)
 {
 	const struct batch_read_source *s = container_of(call, struct batch_read_source, call);
 	struct batch_read *b = s->read;
@@ -309,7 +309,7 @@ static void begin(struct node_core *core, struct batch_read *b)
 	begin_round(core, b);
 }
 
-static void on_pause_end(struct node_core *core, struct timer *timer)
+static void on_pause_end(struct node_core *core, struct core_timer *timer)
 {
 	begin(core, container_of(timer, struct batch_read, pause));
 }

@@ -73,7 +73,7 @@ static void window_advance(struct node_core *core, struct txn_window *window)
 	}
 }
 
-static void on_refill(struct node_core *core, struct timer *timer)
+static void on_refill(struct node_core *core, struct core_timer *timer)
 {
 	window_advance(core, container_of(timer, struct txn_window, refill));
 }
@@ -323,7 +323,7 @@ static bool has_fallen_silent(const struct node_core *core, const struct txn_cal
 }
 
 /** A long try ends early if its node has fallen silent. */
-static void on_long_try(struct node_core *core, struct timer *timer)
+static void on_long_try(struct node_core *core, struct core_timer *timer)
 {
 	struct txn_call *call = container_of(timer, struct txn_call, pause);
 	KV_ASSERT(call_is_running(&call->request));
@@ -336,7 +336,7 @@ static void on_long_try(struct node_core *core, struct timer *timer)
 	on_response(core, &call->request, NULL);
 }
 
-static void on_pause_end(struct node_core *core, struct timer *timer)
+static void on_pause_end(struct node_core *core, struct core_timer *timer)
 {
 	struct txn_call *call = container_of(timer, struct txn_call, pause);
 	if (call->key)
@@ -403,7 +403,7 @@ static void continue_detour(struct node_core *core, struct txn_call *call, const
 		       &(struct rewrite){.kind = REWRITE_RESOLVE, .name = child.name, .body = buf_slice(&body)});
 }
 
-static void on_response(struct node_core *core, struct call *request, const struct msg *m)
+static void on_response(struct node_core *core, struct core_call *request, const struct msg *m)
 {
 	struct txn_call *call = container_of(request, struct txn_call, request);
 	timer_cancel(core, &call->pause);

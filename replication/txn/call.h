@@ -37,7 +37,7 @@ typedef void txn_call_fn(struct node_core *core, struct txn_call *call, const st
  */
 struct txn_window {
 	struct ilist waiting; /* private, all */
-	struct timer refill;
+	struct core_timer refill;
 	uint32_t count, limit;
 	uint32_t prompt; /* calls since the limit last changed */
 	usec_t halved_us;
@@ -72,8 +72,8 @@ struct txn_call {
 	struct ilink window_link;
 	size_t window_bytes;       /* what it takes of the window; 0: nothing */
 	struct txn_detour *detour; /* while a link is resolved */
-	struct call request;       /* in flight */
-	struct timer pause;        /* before the next one, or a check during a long one */
+	struct core_call request;  /* in flight */
+	struct core_timer pause;   /* before the next one, or a check during a long one */
 	txn_call_fn *done;
 	uint32_t bucket;
 	struct blob *key;     /* NULL: it only sleeps */

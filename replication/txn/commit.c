@@ -42,7 +42,7 @@ struct txn_commit {
 	struct steps *keys; /* of the one transaction, or `shared` */
 	struct steps shared;
 	struct txn_parts parts;
-	struct line line;
+	struct txn_line line;
 	usec_t deadline_us; /* the latest of the members' */
 	hlc_t bound;        /* the highest of theirs */
 
@@ -54,7 +54,7 @@ struct txn_commit {
 	bool is_validated; /* in this attempt */
 	uint32_t pending;  /* keys or parts that have not responded */
 	uint32_t linking;  /* members whose records have not */
-	struct attempt_mark mark;
+	struct probe_target probe_target;
 
 	struct page_set pages;
 	struct page_load load;
@@ -112,7 +112,7 @@ static void commit_free(struct node_core *core, struct txn_commit *c, bool proce
 {
 	KV_ASSERT(ilist_is_empty(&c->members) && c->linking == 0);
 	txn_window_release(core, &c->window);
-	attempt_mark_clear(core, &c->mark);
+	probe_target_clear(core, &c->probe_target);
 	steps_forget(core, &c->shared);
 	steps_release(&c->shared);
 	page_set_release(&c->pages);
@@ -163,7 +163,7 @@ static void linger(struct node_core *core, struct txn_commit *c)
 		commit_free(core, c, /* proceeds= */ true);
 		return;
 	}
-	attempt_mark_clear(core, &c->mark);
+	probe_target_clear(core, &c->probe_target);
 	txn_call_sleep(core, &c->record, core->now.mono_us + linger_us, on_lingered);
 }
 
@@ -404,7 +404,7 @@ static void advance(struct node_core *core, struct txn_commit *c)
 	}
 	if (c->stage != COMMIT_LOCKING || c->pending > 0 || page_load_is_running(&c->load))
 		return;
-	c->mark.yield = NULL;
+	c->probe_target.yield = NULL;
 	if (c->unlocked > 0 && !c->is_validated) {
 		c->stage = COMMIT_VALIDATING;
 		batch_read_start(core, first_member(c), on_validated);
@@ -454,7 +454,7 @@ static void link_members(struct node_core *core, struct txn_commit *c)
 	}
 }
 
-static void on_member_deadline(struct node_core *core, struct timer *timer)
+static void on_member_deadline(struct node_core *core, struct core_timer *timer)
 {
 	struct txn *txn = container_of(timer, struct txn, deadline);
 	struct txn_commit *c = txn->commit;
@@ -523,14 +523,14 @@ static void drop_attempt(struct node_core *core, struct txn_commit *c)
 	core->stats.txn_restarts++;
 	cancel_calls(core, c);
 	release_attempt(core, &c->name, c->dead, c->keys, c->parts, /* won= */ false);
-	attempt_mark_clear(core, &c->mark);
+	probe_target_clear(core, &c->probe_target);
 	c->name.attempt = VERSION_NONE;
 	c->tries++;
 }
 
-static void on_wounded(struct node_core *core, struct attempt_mark *mark)
+static void on_wounded(struct node_core *core, struct probe_target *probe_target)
 {
-	struct txn_commit *c = container_of(mark, struct txn_commit, mark);
+	struct txn_commit *c = container_of(probe_target, struct txn_commit, probe_target);
 	KV_ASSERT(c->stage == COMMIT_LOCKING && c->pending > 0);
 	drop_attempt(core, c);
 	begin_attempt(core, c);
@@ -618,7 +618,7 @@ static void begin_attempt(struct node_core *core, struct txn_commit *c)
 	}
 	c->stage = COMMIT_LOCKING;
 	c->name.attempt = attempt;
-	attempt_mark_set(core, &c->mark, attempt, on_wounded);
+	probe_target_set(core, &c->probe_target, attempt, on_wounded);
 	lock_keys(core, c);
 	if (c->is_group)
 		link_members(core, c);
@@ -723,7 +723,7 @@ static const char *broken_in_attempt(const struct txn_commit *c)
 		return NULL;
 	if (c->linking > 0 || (c->stage == COMMIT_PROPOSED && c->pending > 0))
 		return "a decision is proposed only when all keys are locked, and all parts and members linked";
-	if (c->mark.yield)
+	if (c->probe_target.yield)
 		return "an attempt that has all its locks yields to no other";
 	if (c->stage != COMMIT_VALIDATING && c->unlocked > 0 && !c->is_validated)
 		return "a decision is proposed only when the keys without a lock are validated";

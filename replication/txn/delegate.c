@@ -28,7 +28,7 @@ static void take_back(struct node_core *core, struct txn *txn, bool in_doubt)
 	txn_run(core, txn);
 }
 
-static void on_response(struct node_core *core, struct call *call, const struct msg *m)
+static void on_response(struct node_core *core, struct core_call *call, const struct msg *m)
 {
 	struct txn *txn = container_of(call, struct txn, delegation);
 	if (m && !m->result.in_doubt &&
@@ -38,7 +38,7 @@ static void on_response(struct node_core *core, struct call *call, const struct 
 		take_back(core, txn, !m || m->result.in_doubt);
 }
 
-static void on_check(struct node_core *core, struct timer *timer)
+static void on_check(struct node_core *core, struct core_timer *timer)
 {
 	struct txn *txn = container_of(timer, struct txn, deadline);
 	node_id node = txn->delegation.from;

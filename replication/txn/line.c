@@ -7,17 +7,17 @@
 
 struct busy_key {
 	struct hmap_node node;
-	struct line *line;
+	struct txn_line *line;
 };
 
-static void on_deadline(struct node_core *core, struct timer *timer)
+static void on_deadline(struct node_core *core, struct core_timer *timer)
 {
 	struct txn *txn = container_of(timer, struct txn, deadline);
 	ilist_remove(&txn->queue_link);
 	txn_give_up(core, txn, KV_CONFLICT, slice_str(TXN_PREEMPTED_TEXT));
 }
 
-static struct line *line_for(const struct node_core *core, const struct txn *txn)
+static struct txn_line *line_for(const struct node_core *core, const struct txn *txn)
 {
 	/* In a group, the members after a flush would need pages that are not stored yet. */
 	if (txn->steps.upkeep || txn->steps.key_count > TXN_RECORD_KEYS_MAX || txn->size > TXN_RECORD_SIZE ||
@@ -36,7 +36,7 @@ void line_enter(struct node_core *core, struct txn *txn)
 	KV_ASSERT(!txn->commit && !txn->unconfirmed);
 	if (pause_holds(core, txn))
 		return;
-	struct line *line = MUTANT(txnhasty) ? NULL : line_for(core, txn);
+	struct txn_line *line = MUTANT(txnhasty) ? NULL : line_for(core, txn);
 	if (!line) {
 		commit_start_alone(core, txn);
 		return;
@@ -46,9 +46,9 @@ void line_enter(struct node_core *core, struct txn *txn)
 	timer_set(core, &txn->deadline, txn->deadline_us, on_deadline);
 }
 
-void line_open(struct node_core *core, struct line *line, const struct steps *keys, struct ilist *waiting)
+void line_open(struct node_core *core, struct txn_line *line, const struct steps *keys, struct ilist *waiting)
 {
-	*line = (struct line){0};
+	*line = (struct txn_line){0};
 	ilist_init(&line->waiting);
 	for (struct ilink *link; waiting && (link = ilist_pop_front(waiting));)
 		ilist_push_back(&line->waiting, link);
@@ -62,7 +62,7 @@ void line_open(struct node_core *core, struct line *line, const struct steps *ke
 	}
 }
 
-void line_close(struct node_core *core, struct line *line, bool proceeds)
+void line_close(struct node_core *core, struct txn_line *line, bool proceeds)
 {
 	for (uint32_t i = 0; i < line->key_count; i++)
 		hmap_remove(&core->txns->busy, &line->keys[i].node);

@@ -17,21 +17,21 @@
 #include "replication/txn/txn.h"
 
 /** Of a commit. All private. */
-struct line {
+struct txn_line {
 	struct ilist waiting; /* of struct txn */
 	struct busy_key *keys;
 	uint32_t key_count;
 };
 
-static inline bool line_has_waiters(const struct line *line) { return !ilist_is_empty(&line->waiting); }
+static inline bool line_has_waiters(const struct txn_line *line) { return !ilist_is_empty(&line->waiting); }
 
 /** Takes over TXN, which needs locks. */
 void line_enter(struct node_core *core, struct txn *txn);
 
 /** From now on, transactions that want one of KEYS wait in LINE, behind those that it takes from WAITING. That may be NULL. */
-void line_open(struct node_core *core, struct line *line, const struct steps *keys, struct ilist *waiting);
+void line_open(struct node_core *core, struct txn_line *line, const struct steps *keys, struct ilist *waiting);
 
 /** Ends LINE. With PROCEEDS those in it go on; otherwise the core is being freed, and they are left to txn_free_all. */
-void line_close(struct node_core *core, struct line *line, bool proceeds);
+void line_close(struct node_core *core, struct txn_line *line, bool proceeds);
 
 #endif

@@ -28,8 +28,8 @@ struct lock_queue {
 	usec_t since_us;
 	bool wounded; /* one of the waiters wounds */
 	bool ending;  /* the call is under way; otherwise it is the timer, or the probe is */
-	struct call probe;
-	struct timer check; /* of a holder on another node, while somebody waits */
+	struct core_call probe;
+	struct core_timer check; /* of a holder on another node, while somebody waits */
 	struct inquirer inquirer;
 	struct txn_call call;
 	struct lock_queue_waiter *waiters; /* oldest first */
@@ -168,7 +168,7 @@ static bool is_abandoned(const struct node_core *core, const struct lock_queue *
 	return false;
 }
 
-static void on_probed(struct node_core *core, struct call *probe, const struct msg *m)
+static void on_probed(struct node_core *core, struct core_call *probe, const struct msg *m)
 {
 	struct lock_queue *queue = container_of(probe, struct lock_queue, probe);
 	if (!txn_probe_found(m)) {
@@ -200,7 +200,7 @@ static bool end_if_overdue(struct node_core *core, struct lock_queue *queue)
 }
 
 /** The waiters do not sit out their patience for a coordinator that hangs, or whose region seems to be cut off. */
-static void on_check(struct node_core *core, struct timer *timer)
+static void on_check(struct node_core *core, struct core_timer *timer)
 {
 	struct lock_queue *queue = container_of(timer, struct lock_queue, check);
 	node_id node = attempt_node(queue->holder.attempt);

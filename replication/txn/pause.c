@@ -13,13 +13,13 @@ static void resume(struct node_core *core, struct txn *txn)
 	line_enter(core, txn);
 }
 
-static void on_impatient(struct node_core *core, struct timer *timer)
+static void on_impatient(struct node_core *core, struct core_timer *timer)
 {
 	COVER(txn_breaks_pause);
 	resume(core, container_of(timer, struct txn, deadline));
 }
 
-static void on_end(struct node_core *core, struct timer *timer)
+static void on_end(struct node_core *core, struct core_timer *timer)
 {
 	struct txn_pause *pause = &core->txns->pause;
 	pause->active = false;

@@ -21,24 +21,24 @@ bool attempt_fresh(struct node_core *core, struct version *ret)
 	return true;
 }
 
-void attempt_mark_set(struct node_core *core, struct attempt_mark *mark, struct version attempt,
+void probe_target_set(struct node_core *core, struct probe_target *target, struct version attempt,
 		      attempt_yield_fn *yield)
 {
 	KV_ASSERT(!version_is_none(attempt));
-	attempt_mark_clear(core, mark);
-	mark->attempt = attempt;
-	mark->yield = yield;
-	hmap_add(&core->txns->attempts, &mark->node, hash_u64(attempt.hlc));
+	probe_target_clear(core, target);
+	target->attempt = attempt;
+	target->yield = yield;
+	hmap_add(&core->txns->attempts, &target->node, hash_u64(attempt.hlc));
 }
 
-void attempt_mark_clear(struct node_core *core, struct attempt_mark *mark)
+void probe_target_clear(struct node_core *core, struct probe_target *target)
 {
-	if (!version_is_none(mark->attempt))
-		hmap_remove(&core->txns->attempts, &mark->node);
-	mark->attempt = VERSION_NONE;
+	if (!version_is_none(target->attempt))
+		hmap_remove(&core->txns->attempts, &target->node);
+	target->attempt = VERSION_NONE;
 }
 
-bool txn_probe(struct node_core *core, struct call *call, struct version attempt, bool wounds, call_fn *done)
+bool txn_probe(struct node_core *core, struct core_call *call, struct version attempt, bool wounds, call_fn *done)
 {
 	node_id node = attempt_node(attempt);
 	uint16_t shard = attempt.id & SHARD_MASK;
@@ -54,21 +54,21 @@ bool txn_probe(struct node_core *core, struct call *call, struct version attempt
 	return true;
 }
 
-static struct attempt_mark *find(const struct node_core *core, struct version attempt)
+static struct probe_target *find(const struct node_core *core, struct version attempt)
 {
 	struct hmap_node *node = hmap_first_same(&core->txns->attempts, hash_u64(attempt.hlc));
-	while (node && !version_equal(container_of(node, struct attempt_mark, node)->attempt, attempt))
+	while (node && !version_equal(container_of(node, struct probe_target, node)->attempt, attempt))
 		node = hmap_next_same(node);
-	return node ? container_of(node, struct attempt_mark, node) : NULL;
+	return node ? container_of(node, struct probe_target, node) : NULL;
 }
 
 void txn_probe_asked(struct node_core *core, node_id from, const struct msg *m)
 {
-	struct attempt_mark *mark = find(core, m->request.expected);
+	struct probe_target *target = find(core, m->request.expected);
 	struct msg *reply = core_msg(core, OP_TXN_PROBE, m->id, /* reply= */ true);
 	reply->shard = m->shard;
-	reply->result.status = mark ? KV_OK : KV_NOT_FOUND;
+	reply->result.status = target ? KV_OK : KV_NOT_FOUND;
 	core_send_shard(core, from, m->shard, reply);
-	if (COVER_IF(mark && mark->yield && m->request.delta != 0, txn_yields))
-		mark->yield(core, mark);
+	if (COVER_IF(target && target->yield && m->request.delta != 0, txn_yields))
+		target->yield(core, target);
 }

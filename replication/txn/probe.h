@@ -14,12 +14,12 @@
 
 #include "replication/core/call.h"
 
-struct attempt_mark;
+struct probe_target;
 
-typedef void attempt_yield_fn(struct node_core *core, struct attempt_mark *mark);
+typedef void attempt_yield_fn(struct node_core *core, struct probe_target *target);
 
 /** Makes an attempt of this core known to probes. Its owner embeds it zeroed, and clears it before freeing it. */
-struct attempt_mark {
+struct probe_target {
 	struct hmap_node node;   /* private */
 	struct version attempt;  /* private; none: not set */
 	attempt_yield_fn *yield; /* takes a wound; the owner clears it once the attempt waits for no lock */
@@ -31,12 +31,12 @@ node_id attempt_node(struct version attempt);
 /** A fresh version for an attempt of this core. False as core_fresh_version. */
 MUST_USE bool attempt_fresh(struct node_core *core, struct version *ret);
 
-void attempt_mark_set(struct node_core *core, struct attempt_mark *mark, struct version attempt,
+void probe_target_set(struct node_core *core, struct probe_target *target, struct version attempt,
 		      attempt_yield_fn *yield);
-void attempt_mark_clear(struct node_core *core, struct attempt_mark *mark);
+void probe_target_clear(struct node_core *core, struct probe_target *target);
 
 /** Starts CALL. False, and nothing happens, if the coordinator is down or cannot be asked at this feature level. */
-MUST_USE bool txn_probe(struct node_core *core, struct call *call, struct version attempt, bool wounds,
+MUST_USE bool txn_probe(struct node_core *core, struct core_call *call, struct version attempt, bool wounds,
 			call_fn *done);
 
 /** True if REPLY, which is NULL after a timeout, says that the coordinator will end the lock by itself. */

@@ -19,7 +19,7 @@ struct txn_release {
 	struct ilink link;
 	struct txn_name name;
 	struct txn_parts parts;
-	struct attempt_mark mark;
+	struct probe_target probe_target;
 	struct txn_window own_window, *window;
 	uint32_t count;
 	struct release_item items[]; /* the transaction's record, its parts, the keys */
@@ -30,7 +30,7 @@ static void release_free(struct node_core *core, struct txn_release *release)
 	for (uint32_t i = 0; i < release->count; i++)
 		txn_call_cancel(core, &release->items[i].call);
 	txn_window_release(core, &release->own_window);
-	attempt_mark_clear(core, &release->mark);
+	probe_target_clear(core, &release->probe_target);
 	ilist_remove(&release->link);
 	free(release);
 }
@@ -76,7 +76,7 @@ static void item_done(struct node_core *core, struct release_item *item, bool su
 	struct txn_release *release = item->release;
 	/* The rest of the window may take long then, so waiters had better end their locks themselves. */
 	if (!succeeded)
-		attempt_mark_clear(core, &release->mark);
+		probe_target_clear(core, &release->probe_target);
 	for (struct release_item *record = item->record; record; record = record->record) {
 		KV_ASSERT(record->pending > 0);
 		record->failed |= !succeeded && !MUTANT(txnforget);
@@ -120,7 +120,7 @@ void release_attempt(struct node_core *core, const struct txn_name *name, struct
 		     const struct steps *steps, struct txn_parts parts, bool won)
 {
 	struct txn_release *release = release_new(core, name, parts, steps->key_count, /* helps= */ false);
-	attempt_mark_set(core, &release->mark, name->attempt, /* yield= */ NULL);
+	probe_target_set(core, &release->probe_target, name->attempt, /* yield= */ NULL);
 	for (const struct step_key *k = steps->keys; k != steps->keys + steps->key_count; k++) {
 		if (k->is_unlocked)
 			continue;

@@ -55,12 +55,12 @@ struct txn {
 	struct buf anchors; /* buckets and keys that its last run found it has to lock too (roots.h) */
 
 	struct txn_call record;
-	struct call delegation;        /* while another node has it */
+	struct core_call delegation;   /* while another node has it */
 	struct txn_snapshot *snapshot; /* while it reads without locks */
 	struct batch_read *batch_read; /* before that */
 	struct ilink queue_link;       /* in a line, or among the members of a commit */
 	struct txn_commit *commit;     /* of which it is a member */
-	struct timer deadline;         /* in a line or a group; while it is delegated, the next check */
+	struct core_timer deadline;    /* in a line or a group; while it is delegated, the next check */
 	bool linking;                  /* its record is being linked to its group */
 	bool paused;                   /* it has waited for a mark */
 };

@@ -38,7 +38,7 @@ struct txn_search {
 
 struct txn_pause {
 	bool active;
-	struct timer end;
+	struct core_timer end;
 	struct ilist waiting;  /* of struct txn */
 	uint64_t locks_stored; /* how many locks this core's replica has stored since it started */
 };
@@ -46,7 +46,7 @@ struct txn_pause {
 struct txns {
 	struct hmap lock_queues; /* of struct lock_queue, by bucket and key */
 	struct buf woken;      /* IDs of operations that have stopped waiting for a lock, in the order they go on */
-	struct hmap attempts;  /* of struct attempt_mark: those that this core works on */
+	struct hmap attempts;  /* of struct probe_target: those that this core works on */
 	struct hmap inquiries; /* of struct inquiry, by holder */
 	struct txn_window *help; /* for ending locks and records that nobody waits for */
 	struct hmap busy;        /* of struct busy_key: the keys of its commits, by their hash */

@@ -6,7 +6,7 @@
 #include "schema/stored.h"
 #include "server/shard/shard.h"
 
-struct progress {
+struct node_progress {
 	pthread_mutex_t mutex;
 	struct witness witness; /* under the mutex */
 	_Atomic bool reverted[NODES_MAX];
@@ -20,14 +20,14 @@ struct progress {
 	struct buf row;
 };
 
-enum kv_status progress_new(struct store *store, uint64_t nonce, struct progress **ret, struct error *err)
+enum kv_status progress_new(struct store *store, uint64_t nonce, struct node_progress **ret, struct error *err)
 {
 	CLEANUP(buf_release) struct buf row = BUF_INIT;
 	enum kv_status status =
 		store_get(store, STORE_META, slice_str(META_PROGRESS), /* cache_only: */ false, &row);
 	if (status != KV_OK && status != KV_NOT_FOUND)
 		return error_set(err, status, "cannot read the stored progress marks: %s", status_text(status));
-	CLEANUP(free_ptr) struct progress *p = xcalloc(1, sizeof *p);
+	CLEANUP(free_ptr) struct node_progress *p = xcalloc(1, sizeof *p);
 	if (!witness_init(&p->witness, buf_slice(&row), nonce))
 		return error_set(err, KV_CORRUPT, "the stored progress marks are corrupt; replace this node");
 	pthread_mutex_init(&p->mutex, NULL);
@@ -35,7 +35,7 @@ enum kv_status progress_new(struct store *store, uint64_t nonce, struct progress
 	return KV_OK;
 }
 
-void progress_free(struct progress *p)
+void progress_free(struct node_progress *p)
 {
 	if (!p)
 		return;
@@ -48,7 +48,7 @@ static void send_to_peer(void *arg, node_id to, const struct msg *m) { peer_send
 
 static void on_written(struct loop_item *item, bool live)
 {
-	struct progress *p = container_of(item, struct progress, write.done);
+	struct node_progress *p = container_of(item, struct node_progress, write.done);
 	if (!live)
 		return;
 	pthread_mutex_lock(&p->mutex);
@@ -59,7 +59,7 @@ static void on_written(struct loop_item *item, bool live)
 
 static void on_tick(void *data)
 {
-	struct progress *p = data;
+	struct node_progress *p = data;
 	struct shard *s = p->shard;
 	struct moment now = {.mono_us = clock_mono_us(), .wall_us = clock_wall_us()};
 	loop_timer_set(&p->timer, now.mono_us + WITNESS_TICK_US);
@@ -82,7 +82,7 @@ static void on_tick(void *data)
 
 void progress_start(struct shard *s)
 {
-	struct progress *p = s->server->progress;
+	struct node_progress *p = s->server->progress;
 	KV_ASSERT(s->index == 0 && !p->shard);
 	p->shard = s;
 	loop_timer_init(&p->timer, &s->loop, on_tick, p);
@@ -91,7 +91,7 @@ void progress_start(struct shard *s)
 
 void progress_stop(struct shard *s)
 {
-	struct progress *p = s->server->progress;
+	struct node_progress *p = s->server->progress;
 	if (p->shard == s)
 		loop_timer_release(&p->timer);
 }
@@ -99,7 +99,7 @@ void progress_stop(struct shard *s)
 struct progress_marks progress_greet(struct shard *s, node_id to, bool reply)
 {
 	static _Thread_local struct progress_mark room[HELLO_MARKS_MAX];
-	struct progress *p = s->server->progress;
+	struct node_progress *p = s->server->progress;
 	pthread_mutex_lock(&p->mutex);
 	struct progress_marks marks = witness_greet(&p->witness, s->node.core, to, reply, room);
 	pthread_mutex_unlock(&p->mutex);
@@ -108,7 +108,7 @@ struct progress_marks progress_greet(struct shard *s, node_id to, bool reply)
 
 enum kv_status progress_judge(struct shard *s, const struct msg_hello *hello, struct error *err)
 {
-	struct progress *p = s->server->progress;
+	struct node_progress *p = s->server->progress;
 	pthread_mutex_lock(&p->mutex);
 	enum witness_verdict verdict = witness_judge(&p->witness, s->node.core, hello, err);
 	pthread_mutex_unlock(&p->mutex);
@@ -126,7 +126,7 @@ enum kv_status progress_judge(struct shard *s, const struct msg_hello *hello, st
 
 void progress_hear(struct shard *s, node_id from, const struct msg_progress *m)
 {
-	struct progress *p = s->server->progress;
+	struct node_progress *p = s->server->progress;
 	struct error err;
 	pthread_mutex_lock(&p->mutex);
 	enum witness_verdict verdict = witness_hear(&p->witness, s->node.core, from, m, &err);
@@ -135,7 +135,7 @@ void progress_hear(struct shard *s, node_id from, const struct msg_progress *m)
 		server_reject(s->server, from, slice_str(err.message));
 }
 
-bool progress_refused(const struct progress *p, node_id node)
+bool progress_refused(const struct node_progress *p, node_id node)
 {
 	return node < NODES_MAX && atomic_load(&p->reverted[node]);
 }

@@ -9,21 +9,22 @@
 #include "proto/msg.h"
 #include "storage/store.h"
 
-struct progress;
+struct node_progress;
 struct shard;
 
 /** Reads what STORE has. NONCE is random at each start. KV_CORRUPT, KV_IO: it cannot be read. */
-MUST_USE enum kv_status progress_new(struct store *store, uint64_t nonce, struct progress **ret, struct error *err);
+MUST_USE enum kv_status progress_new(struct store *store, uint64_t nonce, struct node_progress **ret,
+				     struct error *err);
 
 /** After the shards are freed. NULL is allowed. */
-void progress_free(struct progress *p);
+void progress_free(struct node_progress *p);
 
 /** Begins and ends the periodic work. S is shard 0; stopping without a start is allowed. */
 void progress_start(struct shard *s);
 void progress_stop(struct shard *s);
 
 /** True if the last HELLO of NODE showed that it was reverted. Any thread. */
-bool progress_refused(const struct progress *p, node_id node);
+bool progress_refused(const struct node_progress *p, node_id node);
 
 /* On the thread of S, which is any shard. */
 

@@ -33,7 +33,7 @@ struct exporter;
 struct insight;
 struct overview;
 struct peer_gate;
-struct progress;
+struct node_progress;
 struct resp_port;
 struct shard;
 struct throttle;
@@ -54,7 +54,7 @@ struct server {
 	struct peer_gate *peer_gate;
 	struct audit *audit; /* NULL: there is no audit log */
 	struct throttle *throttle;
-	struct progress *progress;
+	struct node_progress *progress;
 	struct exporter *exporter; /* of traces; NULL: nobody takes them */
 	bool in_cluster; /* when it started; then map is what was stored, which the cores read as they start */
 	struct arena map_arena;

@@ -7,7 +7,7 @@
 #include "base/decimal.h"
 #include "collection/builder.h"
 #include "collection/operand.h"
-#include "collection/stream_row.h"
+#include "collection/stream_control.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { WORDS_MAX = 32, SIZE_LIMIT = 200 };
@@ -225,10 +225,10 @@ bool fuzz_seed(uint32_t index, struct buf *out)
 						  slice_of("\1\2\0\0\0\1f\1v", 9), 0};
 		coll_builder_add(&builder, &item);
 	}
-	struct stream_row row = {STREAM_COUNTERS, slice_str("g"), slice_str("c"), {1, 0}, .count = 3};
-	for (; builder.type == VALUE_STREAM && row.kind < STREAM_ROW_KINDS; row.kind++) {
+	struct stream_control control = {STREAM_COUNTERS, slice_str("g"), slice_str("c"), {1, 0}, .count = 3};
+	for (; builder.type == VALUE_STREAM && control.kind < STREAM_CONTROL_KINDS; control.kind++) {
 		CLEANUP(buf_release) struct buf bytes = BUF_INIT;
-		const struct coll_item item = stream_row_encode(&row, &bytes);
+		const struct coll_item item = stream_control_encode(&control, &bytes);
 		coll_builder_add(&builder, &item);
 	}
 	buf_printf(out, "%s\n%c", commands[index], commands[index][0] == 'b' ? VALUE_STRING : builder.type);

@@ -20,7 +20,7 @@
 #include "storage/rocks_pace.h"
 #include "storage/rocks_space.h"
 #include "storage/store_rocks.h"
-#include "storage/sync_mark.h"
+#include "storage/sync_point.h"
 #include "tests/storage/conformance.h"
 
 extern char **environ;
@@ -348,11 +348,11 @@ static off_t make_log(uint32_t count, char ret_log[static PATH_SIZE])
 	return last_at;
 }
 
-/** A crash cuts only what the sync mark does not cover. */
+/** A crash cuts only what the sync point does not cover. */
 static void forget_what_was_synced(void)
 {
 	char path[PATH_SIZE + 16];
-	snprintf(path, sizeof path, "%s/" SYNC_MARK_FILE, test_path);
+	snprintf(path, sizeof path, "%s/" SYNC_POINT_FILE, test_path);
 	assert_int_equal(unlink(path), 0);
 }
 

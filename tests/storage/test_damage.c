@@ -16,7 +16,7 @@
 #include "base/rng.h"
 #include "storage/rocks_space.h"
 #include "storage/store_rocks.h"
-#include "storage/sync_mark.h"
+#include "storage/sync_point.h"
 #include "storage/wal_check.h"
 #include "tests/storage/conformance.h"
 
@@ -232,7 +232,7 @@ static void without_a_mark_damage_to_the_manifest_is_still_refused(void **state)
 	struct rng rng;
 	rng_init(&rng, seed);
 	make_image(&image);
-	const struct file *mark = image_find(&image, SYNC_MARK_FILE);
+	const struct file *mark = image_find(&image, SYNC_POINT_FILE);
 	struct buf *bytes = &image_find(&image, "MANIFEST")->bytes;
 	assert_false(is_refused(&image, mark));
 	for (size_t size = bytes->size; bytes->size > 0;) {
@@ -425,7 +425,7 @@ static void a_torn_last_record_is_dropped_and_reported(void **state)
 	size_t sector = (log->size - 1) / WAL_SECTOR_SIZE * WAL_SECTOR_SIZE;
 	memset(log->data + sector, 0, log->size - sector);
 	assert_opens_torn(&image, NULL, /* unacknowledged= */ true);
-	assert_opens_torn(&image, image_find(&image, SYNC_MARK_FILE), /* unacknowledged= */ false);
+	assert_opens_torn(&image, image_find(&image, SYNC_POINT_FILE), /* unacknowledged= */ false);
 	memset(buf_extend(&image_find(&image, "MANIFEST")->bytes, 100), 0, 100);
 	assert_opens_torn(&image, NULL, /* unacknowledged= */ true);
 	remove_root();
@@ -437,7 +437,7 @@ static void a_garbled_last_record_is_dropped_only_if_the_mark_proves_it_unacknow
 	struct buf *log = make_crashed_image(&image);
 	memset(log->data + log->size - 3, 0xAA, 3);
 	assert_opens_torn(&image, NULL, /* unacknowledged= */ true);
-	assert_true(is_refused(&image, image_find(&image, SYNC_MARK_FILE)));
+	assert_true(is_refused(&image, image_find(&image, SYNC_POINT_FILE)));
 	remove_root();
 }
 

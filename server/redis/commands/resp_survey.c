@@ -111,7 +111,7 @@ static void on_page(struct resp_request *r, const struct msg *reply)
 
 static void on_census(struct resp_request *r, const struct msg *reply)
 {
-	static const struct resp_request_events page_events = {.build = build, .done = on_page};
+	static const struct resp_request_events reply_events = {.build = build, .done = on_page};
 	struct resp_survey *v = r->owner;
 	struct resp_figures *f = &v->figures;
 	f->counted = reply->opcode == OP_CENSUS && reply->usage.status == KV_OK;
@@ -125,8 +125,8 @@ static void on_census(struct resp_request *r, const struct msg *reply)
 		if (f->tallies[i].stored <= v->stored_min)
 			continue;
 		v->listed[i].bucket = v->sampled[i].bucket = f->tallies[i].bucket;
-		ask(v, OP_RANGE, &page_events, &v->listed[i]);
-		ask(v, OP_SCAN, &page_events, &v->sampled[i]);
+		ask(v, OP_RANGE, &reply_events, &v->listed[i]);
+		ask(v, OP_SCAN, &reply_events, &v->sampled[i]);
 	}
 	note_reply(v);
 }

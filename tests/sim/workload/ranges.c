@@ -158,7 +158,7 @@ static bool is_answered(const struct sim *sim) { return !sim->ranges.waiting; }
 
 static bool are_built(const struct sim *sim)
 {
-	const struct keyspace_key mark = {.target = DISK_INDEX_MARKS, .key = slice_str("complete")};
+	const struct keyspace_key mark = {.target = DISK_INDEX_BUILD, .key = slice_str("complete")};
 	CLEANUP(buf_release) struct buf name = BUF_INIT, value = BUF_INIT;
 	keyspace_index_key(&name, &mark);
 	for (uint32_t i = 0; i < sim->options.node_count; i++) {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What consumer groups cost, and how they cope with lost rows. tests/redis/redis_groups.py compares their replies with Redis's. */
+/* What consumer groups cost, and how they cope with lost control items. tests/redis/redis_groups.py compares their replies with Redis's. */
 #include "tests/support/test.h"
 
 #include "base/rng.h"

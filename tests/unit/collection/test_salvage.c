@@ -5,7 +5,7 @@
 #include "base/rng.h"
 #include "collection/node.h"
 #include "collection/salvage.h"
-#include "collection/stream_row.h"
+#include "collection/stream_control.h"
 #include "tests/support/paged.h"
 
 enum { SMALL_PAGE = 128, ITEMS = 300, PAGES_MAX = 1024, MIXES = 40 };
@@ -191,9 +191,9 @@ static void each_pending_entry_keeps_its_group_and_its_consumer(void **state)
 	}
 	for (uint64_t number = 1; number < p.page_limit; number++) {
 		struct wreck w = wreck_of(&p);
-		uint32_t rows[STREAM_ROW_KINDS] = {0};
+		uint32_t controls[STREAM_CONTROL_KINDS] = {0};
 		struct coll_item item;
-		struct stream_row row;
+		struct stream_control control;
 		struct stream_id last = STREAM_ID_MIN;
 		w.pages[number].size = 0;
 		coll_salvage(&w.parts, &w.result);
@@ -201,15 +201,16 @@ static void each_pending_entry_keeps_its_group_and_its_consumer(void **state)
 		assert_null(coll_flaw(VALUE_STREAM, buf_slice(&value)));
 		for (struct coll_iter it = coll_iter_of(VALUE_STREAM, buf_slice(&value));
 		     coll_iter_next(&it, &item);) {
-			if (!stream_is_row(item.member))
+			if (!stream_is_control(item.member))
 				last = stream_id_of(item.member);
-			else if (stream_row_decode(&item, &row))
-				rows[row.kind]++;
+			else if (stream_control_decode(&item, &control))
+				controls[control.kind]++;
 		}
-		assert_true(rows[STREAM_GROUP] == 1 && rows[STREAM_CONSUMER] == 1 && rows[STREAM_COUNTERS] == 1);
-		assert_int_equal(rows[STREAM_PENDING], ITEMS / 5);
+		assert_true(controls[STREAM_GROUP] == 1 && controls[STREAM_CONSUMER] == 1 &&
+			    controls[STREAM_COUNTERS] == 1);
+		assert_int_equal(controls[STREAM_PENDING], ITEMS / 5);
 		assert_int_equal(last.ms, ITEMS / 5);
-		assert_int_equal(rows[STREAM_OWNED], rows[STREAM_PENDING]);
+		assert_int_equal(controls[STREAM_OWNED], controls[STREAM_PENDING]);
 		coll_parts_release(&w.parts);
 	}
 }

@@ -73,7 +73,7 @@ static void keys_that_end_together_are_read_a_few_at_first(void **state)
 	put_all(c, 600, 1000);
 	drop(c, ANY, ANY, OP_READ, FOR_REQUESTS);
 	pass(c, 1200 * USEC_PER_MSEC);
-	const struct expiry *first = &c->nodes[0].core->feed->expiry;
+	const struct expiry_schedule *first = &c->nodes[0].core->feed->expiry;
 	assert_in_range(first->reads, EXPIRY_READS_MIN, EXPIRY_READS_MAX * 3 / 4);
 	pass(c, 600 * USEC_PER_MSEC);
 	assert_int_equal(first->reads, EXPIRY_READS_MAX);

@@ -332,9 +332,9 @@ static void rows_move_with_their_partitions(void **state)
 
 static bool build_resumes_before_anything_is_listed(void)
 {
-	static char large[INDEX_PAGE_SIZE + 1]; /* a page of the build has one such record */
+	static char large[INDEX_BATCH_SIZE + 1]; /* a page of the build has one such record */
 	const struct msg_request keys = {.level = LEVEL_EVENTUAL, .range.keys_only = true};
-	memset(large, 'x', INDEX_PAGE_SIZE);
+	memset(large, 'x', INDEX_BATCH_SIZE);
 	struct cluster *c = cluster_before_the_index(3);
 	for (char key[] = "a"; key[0] <= 'd'; key[0]++)
 		put(c, key, large);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "collection/stream_row.h"
+#include "collection/stream_control.h"
 
-const char *const stream_field_names[STREAM_ROW_KINDS][STREAM_FIELDS] = {
+const char *const stream_field_names[STREAM_CONTROL_KINDS][STREAM_FIELDS] = {
 	[STREAM_COUNTERS] = {NULL, NULL, "max_deleted", NULL, "entries_added"},
 	[STREAM_GROUP] = {"group", NULL, "last_delivered", NULL, "entries_read"},
 	[STREAM_CONSUMER] = {"group", "consumer", NULL, "seen_ms", NULL},
@@ -12,28 +12,28 @@ const char *const stream_field_names[STREAM_ROW_KINDS][STREAM_FIELDS] = {
 /** Each letter is a field: group, consumer, ID, time or number. A name follows its length, unless it is the last field. */
 static const struct {
 	const char *key, *value;
-} layouts[STREAM_ROW_KINDS] = {
+} layouts[STREAM_CONTROL_KINDS] = {
 	[STREAM_COUNTERS] = {"", "in"},   [STREAM_GROUP] = {"g", "in"}, [STREAM_CONSUMER] = {"gc", "t"},
 	[STREAM_PENDING] = {"gi", "tnc"}, [STREAM_OWNED] = {"gci", ""},
 };
 
-static void append_field(const struct stream_row *row, const char *field, struct buf *out)
+static void append_field(const struct stream_control *control, const char *field, struct buf *out)
 {
 	if (*field == 'i') {
-		stream_id_member(row->id, buf_extend(out, STREAM_ID_SIZE));
+		stream_id_member(control->id, buf_extend(out, STREAM_ID_SIZE));
 	} else if (*field == 't' || *field == 'n') {
-		buf_append_le64(out, (uint64_t)(*field == 't' ? row->time_ms : row->count));
+		buf_append_le64(out, (uint64_t)(*field == 't' ? control->time_ms : control->count));
 	} else {
-		struct slice name = *field == 'g' ? row->group : row->consumer;
+		struct slice name = *field == 'g' ? control->group : control->consumer;
 		if (field[1])
 			coll_append_number(out, name.size);
 		buf_append_slice(out, name);
 	}
 }
 
-struct slice stream_row_prefix(enum stream_row_kind kind, const struct stream_row *of, struct buf *out)
+struct slice stream_control_prefix(enum stream_control_kind kind, const struct stream_control *of, struct buf *out)
 {
-	KV_ASSERT(kind < STREAM_ROW_KINDS);
+	KV_ASSERT(kind < STREAM_CONTROL_KINDS);
 	buf_clear(out);
 	stream_id_member(STREAM_ID_MAX, buf_extend(out, STREAM_ID_SIZE));
 	buf_append_u8(out, (uint8_t)kind);
@@ -44,15 +44,15 @@ struct slice stream_row_prefix(enum stream_row_kind kind, const struct stream_ro
 	return buf_slice(out);
 }
 
-struct coll_item stream_row_encode(const struct stream_row *row, struct buf *out)
+struct coll_item stream_control_encode(const struct stream_control *control, struct buf *out)
 {
-	stream_row_prefix(row->kind, row, out);
-	const char *key = layouts[row->kind].key;
+	stream_control_prefix(control->kind, control, out);
+	const char *key = layouts[control->kind].key;
 	if (*key)
-		append_field(row, key + strlen(key) - 1, out);
+		append_field(control, key + strlen(key) - 1, out);
 	size_t size = out->size;
-	for (const char *field = layouts[row->kind].value; *field; field++)
-		append_field(row, field, out);
+	for (const char *field = layouts[control->kind].value; *field; field++)
+		append_field(control, field, out);
 	return (struct coll_item){.member = slice_of(out->data, size),
 				  .value = slice_of(out->data + size, out->size - size)};
 }
@@ -63,30 +63,31 @@ static struct slice take(struct reader *in, size_t size)
 	return slice_of(data, in->failed ? 0 : size);
 }
 
-static bool read_fields(struct reader in, const char *field, struct stream_row *row)
+static bool read_fields(struct reader in, const char *field, struct stream_control *control)
 {
 	for (; *field; field++) {
 		if (*field == 'i')
-			row->id = stream_id_of(take(&in, STREAM_ID_SIZE));
+			control->id = stream_id_of(take(&in, STREAM_ID_SIZE));
 		else if (*field == 't' || *field == 'n')
-			*(*field == 't' ? &row->time_ms : &row->count) = (int64_t)reader_le64(&in);
+			*(*field == 't' ? &control->time_ms : &control->count) = (int64_t)reader_le64(&in);
 		else
-			*(*field == 'g' ? &row->group : &row->consumer) =
+			*(*field == 'g' ? &control->group : &control->consumer) =
 				field[1] ? coll_read_sized(&in) : take(&in, in.rest.size);
 	}
 	return !in.failed && in.rest.size == 0;
 }
 
-bool stream_row_decode(const struct coll_item *item, struct stream_row *ret)
+bool stream_control_decode(const struct coll_item *item, struct stream_control *ret)
 {
 	struct reader in = reader_of(item->member);
 	bool follows_entries = !stream_id_before(stream_id_of(take(&in, STREAM_ID_SIZE)), STREAM_ID_MAX);
-	struct stream_row row = {.kind = (enum stream_row_kind)reader_u8(&in)};
-	if (!follows_entries || row.kind >= STREAM_ROW_KINDS || !read_fields(in, layouts[row.kind].key, &row) ||
-	    !read_fields(reader_of(item->value), layouts[row.kind].value, &row) || row.time_ms < 0 ||
-	    row.count < (row.kind == STREAM_GROUP ? STREAM_COUNT_UNKNOWN : 0))
+	struct stream_control control = {.kind = (enum stream_control_kind)reader_u8(&in)};
+	if (!follows_entries || control.kind >= STREAM_CONTROL_KINDS ||
+	    !read_fields(in, layouts[control.kind].key, &control) ||
+	    !read_fields(reader_of(item->value), layouts[control.kind].value, &control) || control.time_ms < 0 ||
+	    control.count < (control.kind == STREAM_GROUP ? STREAM_COUNT_UNKNOWN : 0))
 		return false;
-	*ret = row;
+	*ret = control;
 	return true;
 }
 
@@ -95,13 +96,13 @@ bool stream_row_decode(const struct coll_item *item, struct stream_row *ret)
 enum { TRAILER_MARK = INT8_MAX, TRAILER_SIZE = 1 + STREAM_ID_SIZE + sizeof(int64_t) };
 
 /* A field may end with the same bytes, so the list has to be complete without them. */
-bool stream_take_trailer(struct coll_item *item, struct stream_row *ret_counters)
+bool stream_take_trailer(struct coll_item *item, struct stream_control *ret_counters)
 {
-	if (stream_is_row(item->member) || item->value.size < TRAILER_SIZE)
+	if (stream_is_control(item->member) || item->value.size < TRAILER_SIZE)
 		return false;
 	struct reader in = reader_of(item->value);
 	struct slice fields = take(&in, item->value.size - TRAILER_SIZE);
-	struct stream_row counters = {.kind = STREAM_COUNTERS};
+	struct stream_control counters = {.kind = STREAM_COUNTERS};
 	if (reader_u8(&in) != TRAILER_MARK || !read_fields(in, layouts[STREAM_COUNTERS].value, &counters) ||
 	    counters.count < 0 || (fields.size > 0 && coll_flaw(VALUE_LIST, fields)))
 		return false;
@@ -111,14 +112,14 @@ bool stream_take_trailer(struct coll_item *item, struct stream_row *ret_counters
 	return true;
 }
 
-void stream_append_trailer(const struct stream_row *counters, struct buf *out)
+void stream_append_trailer(const struct stream_control *counters, struct buf *out)
 {
 	buf_append_u8(out, TRAILER_MARK);
 	for (const char *field = layouts[STREAM_COUNTERS].value; *field; field++)
 		append_field(counters, field, out);
 }
 
-bool stream_set_trailer(struct buf *stream, const struct stream_row *counters)
+bool stream_set_trailer(struct buf *stream, const struct stream_control *counters)
 {
 	CLEANUP(buf_release) struct buf value = BUF_INIT;
 	struct coll_item last = {0};
@@ -138,7 +139,7 @@ bool stream_has_fields(struct coll_item item) { return item.value.size > 0 && it
 
 bool stream_item_has_state(struct coll_item item)
 {
-	return stream_is_row(item.member) || stream_take_trailer(&item, NULL);
+	return stream_is_control(item.member) || stream_take_trailer(&item, NULL);
 }
 
 bool stream_has_state(struct slice value)

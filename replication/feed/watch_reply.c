@@ -7,13 +7,13 @@
 _Static_assert(CURSOR_SIZE_MAX + NODES_MAX * 9 + CURSOR_AHEAD_MAX * 10 + 76 <= WATCH_CURSOR_SIZE_MAX,
 	       "every cursor can be sent");
 
-bool watch_page_fits(const struct watch *w, uint32_t count, size_t bytes)
+bool watch_reply_fits(const struct watch *w, uint32_t count, size_t bytes)
 {
 	const struct poll *p = &w->poll;
 	return p->count + count <= p->limit && (p->bytes == 0 || p->bytes + bytes <= SCAN_SIZE_MAX);
 }
 
-void watch_page_add(struct node_core *core, struct watch *w, struct page_event event)
+void watch_reply_add(struct node_core *core, struct watch *w, struct reply_event event)
 {
 	struct poll *p = &w->poll;
 	KV_ASSERT(p->open && p->count < SCAN_ITEMS_MAX);
@@ -32,7 +32,7 @@ void watch_page_add(struct node_core *core, struct watch *w, struct page_event e
 	watch_keys_given(core, w, blob_slice(event.key), event.version, event.type != WATCH_PUT);
 }
 
-void watch_page_clear(struct watch *w)
+void watch_reply_clear(struct watch *w)
 {
 	struct poll *p = &w->poll;
 	for (uint32_t i = 0; i < p->count; i++) {
@@ -86,13 +86,13 @@ static struct slice make_cursor(struct node_core *core, struct watch *w)
 	return actions_copy_slice(core->out, buf_slice(&bytes));
 }
 
-void watch_page_send(struct node_core *core, struct watch *w)
+void watch_reply_send(struct node_core *core, struct watch *w)
 {
 	const struct poll *p = &w->poll;
 	KV_ASSERT(p->open && w->stage != WATCH_NEW);
 	struct scan_item *items = actions_alloc(core->out, MAX(p->count, 1u) * sizeof *items);
 	for (uint32_t i = 0; i < p->count; i++) {
-		const struct page_event *e = &p->events[i];
+		const struct reply_event *e = &p->events[i];
 		actions_hold(core->out, e->key);
 		actions_hold(core->out, e->value);
 		items[i] = (struct scan_item){.event = e->type,
