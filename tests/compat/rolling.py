@@ -134,6 +134,34 @@ def runs(pid):
         return False
 
 
+def end_node(ctl, node, how):
+    pid = pid_of(ctl, node)
+    os.kill(pid, how)
+    wait_for(f'{node} to end', lambda: not runs(pid), PATIENCE)
+
+
+def start_node(ctl, node, build):
+    code, _, talk = ctl.run('dev', 'start', node, '--dir', ctl.dir, KVD=build.kvd)
+    equal((code, talk if code else ''), (0, ''))
+    equal(os.path.samefile(f'/proc/{pid_of(ctl, node)}/exe', build.kvd), True)
+
+
+@contextlib.contextmanager
+def writing(writers):
+    """Runs WRITERS during the block, and then checks what was acknowledged to them."""
+    with concurrent.futures.ThreadPoolExecutor(len(writers)) as pool:
+        running = [pool.submit(writer.write) for writer in writers]
+        try:
+            yield
+        finally:
+            for writer in writers:
+                writer.stops = True
+            for thread in running:
+                thread.result()
+    for writer in writers:
+        writer.check()
+
+
 class Roll:
     """The steps of an operator. Writes are acknowledged before, within and after each."""
 
@@ -147,15 +175,11 @@ class Roll:
                  PATIENCE)
 
     def stop(self, node, how):
-        pid = pid_of(self.ctl, node)
-        os.kill(pid, how)
-        wait_for(f'{node} to end', lambda: not runs(pid), PATIENCE)
+        end_node(self.ctl, node, how)
         self.let_them_write()
 
     def start(self, node, build):
-        code, _, talk = self.ctl.run('dev', 'start', node, '--dir', self.ctl.dir, KVD=build.kvd)
-        equal((code, talk if code else ''), (0, ''))
-        equal(os.path.samefile(f'/proc/{pid_of(self.ctl, node)}/exe', build.kvd), True)
+        start_node(self.ctl, node, build)
         wait_for('a healthy cluster', lambda: self.ctl.json('status')['state'] == 'healthy', PATIENCE)
         if self.buckets is not None:
             self.change_the_catalog()
@@ -211,7 +235,7 @@ def a_cluster_rolls_under_load_and_then_raises_its_feature_level(old, new):
     with new.cluster() as fresh:
         level = fresh.json('upgrade', 'status')['feature_level']
     clients = {'released': old.kvctl, 'present': new.kvctl}
-    with old.cluster() as ctl, concurrent.futures.ThreadPoolExecutor() as pool, contextlib.ExitStack() as stack:
+    with old.cluster() as ctl, contextlib.ExitStack() as stack:
         writers, watchers = [Writer(ctl, *client) for client in clients.items()], []
         roll = Roll(ctl, writers)
         if old.level >= CATALOG_LEVEL:
@@ -221,17 +245,9 @@ def a_cluster_rolls_under_load_and_then_raises_its_feature_level(old, new):
             roll.buckets = []
         if old.level >= builds.ARCHIVE_LEVEL:
             writers.append(Collector(ctl))
-        running = [pool.submit(writer.write) for writer in writers]
-        try:
+        with writing(writers):
             roll.upgrade(old, new)
             roll.finalize(old, new, level)
-        finally:
-            for writer in writers:
-                writer.stops = True
-            for thread in running:
-                thread.result()
-        for writer in writers:
-            writer.check()
         for watcher in watchers:
             watcher.wait_until_it_shows(bank.audit(ctl))
         print(f'# feature level {old.level} to {level}, {sum(w.rounds for w in writers)} rounds of writes')

@@ -10,7 +10,8 @@ import sys
 
 from builds import RELEASES, ROOT
 
-PROGRAMS = 'stored', 'rolling', 'programs', 'archives', 'locks', 'encrypted', 'channels', 'typed', 'deletions'
+# The longest come first, so that none is left to run alone at the end.
+PROGRAMS = 'stored held rolling programs archives locks encrypted channels typed deletions'.split()
 AT_ONCE = 4
 
 
@@ -24,5 +25,5 @@ def run(job):
 
 if __name__ == '__main__':
     with concurrent.futures.ThreadPoolExecutor(AT_ONCE) as pool:
-        codes = list(pool.map(run, [(program, release.version) for release in RELEASES for program in PROGRAMS]))
+        codes = list(pool.map(run, [(program, release.version) for program in PROGRAMS for release in RELEASES]))
     sys.exit(any(codes))
