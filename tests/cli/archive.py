@@ -13,7 +13,7 @@ import shutil
 import sys
 import urllib.request
 
-from archive_tools import SLOW, Background, export, once, pause_briefly
+from archive_tools import SLOW, Background, export, once
 from cluster import Cluster, contains, equal, run_tests, wait_for
 from resp import Connection, addresses
 from s3_server import BUCKET, S3Server
@@ -126,7 +126,7 @@ def only_a_bucket_that_the_restore_invents_is_written_without_conditions(c):
     for into, kind in ('copy', 'fast'), ('many', 'full'):
         before = rounds(c)
         c.must(*restore, '--into', into)
-        wait_for(f'{kind} rounds', lambda: pause_briefly() or (rounds(c) - before)[kind] > len(keys) / 2)
+        wait_for(f'{kind} rounds', lambda: (rounds(c) - before)[kind] > len(keys) / 2)
     for into in 'copy', 'many':
         put(c, keys[0], 'new', '--bucket', into)
         c.must(*restore, '--into', into)

@@ -18,7 +18,7 @@ import tempfile
 import urllib.request
 
 from archive_tools import (CALLER, PATIENCE, SLOW, Background, await_commits, balances, export, once, open_bank,
-                           pause_briefly, transfers)
+                           transfers)
 from cluster import Cluster, Skipped, contains, equal, own_network, pause, run_tests, wait_for
 from s3_server import BUCKET, S3Server
 
@@ -127,9 +127,9 @@ def seaweedfs(weed):
         try:
             create = urllib.request.Request(f'http://127.0.0.1:{ports["-filer.port"]}/buckets/{BUCKET}/',
                                             method='POST')
-            wait_for('the filer', lambda: pause_briefly() or urllib.request.urlopen(create).close() or True, 120)
+            wait_for('the filer', lambda: urllib.request.urlopen(create).close() or True, 120)
             s3 = '127.0.0.1', ports['-s3.port']
-            wait_for('S3', lambda: pause_briefly() or socket.create_connection(s3).close() or True, 120)
+            wait_for('S3', lambda: socket.create_connection(s3).close() or True, 120)
             yield {'AWS_ENDPOINT_URL': f'http://127.0.0.1:{s3[1]}', 'AWS_ACCESS_KEY_ID': 'access',
                    'AWS_SECRET_ACCESS_KEY': 'secret'}
         finally:

@@ -65,7 +65,7 @@ class Background:
 
     def until(self, what, condition):
         try:
-            wait_for(what, lambda: pause_briefly() or condition() or self.process.poll() is not None, PATIENCE)
+            wait_for(what, lambda: condition() or self.process.poll() is not None, PATIENCE)
             equal(bool(condition()), True)
         except AssertionError as failed:
             raise AssertionError(f'{what}: kvctl {" ".join(self.words)} said: {self.talk()}') from failed
@@ -128,7 +128,7 @@ def transfers(c):
 
 def await_commits(commits, count=10):
     wanted = len(commits) + count
-    wait_for('transfers', lambda: pause_briefly() or len(commits) >= wanted, PATIENCE)
+    wait_for('transfers', lambda: len(commits) >= wanted, PATIENCE)
 
 
 def export(c, *flags):

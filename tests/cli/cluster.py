@@ -14,6 +14,7 @@ import struct
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import traceback
 
@@ -23,6 +24,7 @@ for variable in [name for name in os.environ if name.startswith(('KVCTL_', 'KVD_
     del os.environ[variable]
 
 CLONE_NEWNET, SIOCSIFFLAGS, IFF_UP = 0x40000000, 0x8914, 1
+POLL_PAUSE_MAX = 0.05  # seconds
 
 
 @functools.cache
@@ -107,7 +109,7 @@ def or_skip(open_terminal):
 
 def wait_for(what, condition, seconds=30):
     """Asks until CONDITION gives something true, which it returns. What cannot be asked yet, or is not told yet, is not true yet."""
-    end = time.monotonic() + seconds
+    began = time.monotonic()
     while True:
         why = None
         try:
@@ -116,8 +118,11 @@ def wait_for(what, condition, seconds=30):
             result, why = None, failed
         if result:
             return result
-        if time.monotonic() > end:
+        waited = time.monotonic() - began
+        if waited > seconds:
             raise AssertionError(f'not within {seconds} s: {what}') from why
+        # Polling without a pause takes a core from the nodes. This one makes a wait at most a tenth longer.
+        threading.Event().wait(min(waited / 10, POLL_PAUSE_MAX))
 
 
 def pause(pid):

@@ -14,7 +14,7 @@ import sys
 
 from access import add_user, enable, login
 from archive import fails, url_of
-from archive_tools import Background, once, pause_briefly
+from archive_tools import Background, once
 from audit import logged
 from cluster import Cluster, contains, equal, pause, run_tests, wait_for
 from encryption import ROWS, data, encrypted_cluster, rows_of, run_kvd, showing, succeeds
@@ -29,7 +29,7 @@ EXPECTED = {**ROWS, 'a/k': 'by ann', 'changed': 'new'}
 
 
 def until(what, condition):
-    return wait_for(what, lambda: pause_briefly() or condition(), PATIENCE)
+    return wait_for(what, condition, PATIENCE)
 
 
 @contextlib.contextmanager
