@@ -6,3 +6,6 @@ foreach name : ['redis_bitmaps', 'redis_blocking', 'redis_channels', 'redis_clie
   'redis_multi', 'redis_order', 'redis_port', 'redis_scripts', 'redis_sizes', 'redis_stranded', 'redis_streams']
   redis_tests += {name: [files(name + '.py'), kvctl, kvd]}
 endforeach
+
+test('redis_bitop', find_program('/usr/bin/python3'), args: ['-B', files('redis_bitop.py'), kvctl, kvd], suite: 'slow',
+  protocol: 'tap', timeout: 400, is_parallel: false, priority: -1, depends: [kvctl, kvd])

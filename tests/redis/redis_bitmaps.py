@@ -122,23 +122,13 @@ def writers_of_a_large_string_share_commits_and_lose_nothing(c):
     assert copies < 2 * clients, f'each node stored it {copies} times'
 
 
-def a_week_of_the_largest_bitmaps_can_be_combined(c):
-    days, bits = [f'day{n}' for n in range(7)], 8 * (8 << 20)
-    with connect(c) as r:
-        for n, day in enumerate(days):
-            equal(r('SETBIT', day, bits - 1 - n, 1), ':0')
-        for operation, count in ('OR', 7), ('AND', 0):
-            equal([r('BITOP', operation, 'week', *days), r('BITCOUNT', 'week')], [f':{bits // 8}', f':{count}'])
-
-
 def main(kvctl, kvd, rounds='150'):
     with Cluster(kvctl, kvd) as cluster:
         cluster.rounds = int(rounds)
         return run_tests([the_replies_are_those_of_redis, writers_on_all_nodes_lose_no_bit_and_no_increment,
                           a_bitmap_is_limited_like_any_string, kvctl_runs_the_commands,
                           a_small_change_of_a_large_string_stays_small_between_nodes,
-                          writers_of_a_large_string_share_commits_and_lose_nothing,
-                          a_week_of_the_largest_bitmaps_can_be_combined], cluster)
+                          writers_of_a_large_string_share_commits_and_lose_nothing], cluster)
 
 
 if __name__ == '__main__':
