@@ -146,8 +146,31 @@ def either_archiver_carries_a_collection_in_pages(old, new):
             equal(copy == ctl.json('get', 'list', *where)['value'], True)
 
 
+@builds.at_levels(6, below=7)
+def an_available_bucket_is_restored_whole_only_at_its_level(old, new):
+    def policy(ctl):
+        return [(row['acks'], bool(row.get('available'))) for row in ctl.json('bucket', 'ls')]
+    with Cluster(new.kvctl, new.kvd, nodes=1) as ctl:
+        url = 'file://' + ctl.path('archive')
+        ctl.must('bucket', 'create', 'sessions', '-c', 'available', *SLOW)
+        ctl.must('put', 'k', 'v', '--bucket', 'sessions', *SLOW)
+        expected = state(ctl)
+        ctl.kvctl = old.kvctl
+        once(ctl, url)
+        with Cluster(new.kvctl, old.kvd, nodes=1) as target:
+            code, _, talk = target.run('archive', 'restore', url, *SLOW)
+            equal(code, 2)
+            contains(talk, 'kvctl upgrade finalize')
+        for kvctl in old.kvctl, new.kvctl:
+            with Cluster(kvctl, new.kvd, nodes=1) as target:
+                target.must('archive', 'restore', url, *SLOW)
+                target.kvctl = new.kvctl
+                equal((state(target), policy(target)), (expected, [('any', kvctl == new.kvctl)]))
+
+
 if __name__ == '__main__':
     sys.exit(builds.run([an_encrypted_archive_is_restored_and_continued_through_an_upgrade,
                          a_standby_follows_through_its_upgrade_and_that_of_its_source_and_is_promoted,
                          either_kvctl_makes_and_promotes_a_standby_of_the_other_build,
-                         either_archiver_carries_a_collection_in_pages]))
+                         either_archiver_carries_a_collection_in_pages,
+                         an_available_bucket_is_restored_whole_only_at_its_level]))
