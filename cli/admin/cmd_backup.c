@@ -87,7 +87,7 @@ static void ask_one(void *arg, size_t i)
 	struct kv_backups *told;
 	if (!part->open)
 		return;
-	enum kv_status status = kv_backup(a->ctl->client, part->node->client_address, a->work, a->name, a->began_ms,
+	enum kv_status status = kv_backup(a->ctl->client, part->node->uuid, a->work, a->name, a->began_ms,
 					  a->timeout_ms, &told, &part->err);
 	part->open = status == KV_OK;
 	if (status == KV_UNSUPPORTED)
@@ -277,8 +277,8 @@ static void abandon_failed(void *arg, size_t i)
 	const struct asking *a = arg;
 	struct kv_backups *told;
 	if (a->parts[i].err.status != KV_OK && a->parts[i].told &&
-	    kv_backup(a->ctl->client, a->parts[i].node->client_address, KV_BACKUP_ABANDON, a->name, a->began_ms,
-		      HOLD_STEP_MS, &told, NULL) == KV_OK)
+	    kv_backup(a->ctl->client, a->parts[i].node->uuid, KV_BACKUP_ABANDON, a->name, a->began_ms, HOLD_STEP_MS,
+		      &told, NULL) == KV_OK)
 		kv_backups_free(told);
 }
 

@@ -37,14 +37,14 @@ static void panel_release(struct panel *p)
 static bool is_asked(const struct panel *p, size_t i)
 {
 	const char *only = p->ctl->args.node;
-	return p->nodes[i].state != KV_NODE_REMOVED && (!only || strcmp(p->nodes[i].name, only) == 0);
+	return p->nodes[i].state != KV_NODE_REMOVED && (!only || ctl_names_node(only, &p->nodes[i]));
 }
 
 static void ask(void *arg, size_t i)
 {
 	struct panel *p = arg;
 	struct kv_client *client = p->ctl->client;
-	const char *target = p->nodes[i].client_address;
+	const char *target = p->nodes[i].uuid;
 	unsigned timeout_ms = ctl_timeout_ms(p->ctl);
 	struct kv_settings *settings = NULL;
 	if (!is_asked(p, i))
@@ -328,7 +328,7 @@ static int change_nodes(struct ctl *ctl, const char *name, const char *value)
 /** A node allows as much clock.offset as it needs itself, so the one that waits longest is asked. NULL: any node. */
 static const char *longest_clock_wait(struct ctl *ctl, struct survey *survey)
 {
-	const char *address = NULL;
+	const char *target = NULL;
 	uint64_t longest_ms = 0;
 	struct kv_error err;
 	if (survey_take(ctl, survey, &err) != KV_OK)
@@ -337,10 +337,10 @@ static const char *longest_clock_wait(struct ctl *ctl, struct survey *survey)
 		uint64_t wait_ms = survey_counter(survey->answers[i], "clock_wait_ms");
 		if (wait_ms > longest_ms) {
 			longest_ms = wait_ms;
-			address = survey->nodes[i].client_address;
+			target = survey->nodes[i].uuid;
 		}
 	}
-	return address;
+	return target;
 }
 
 /** S belongs to the whole cluster: any node takes the change to the map. */

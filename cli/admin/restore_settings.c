@@ -57,7 +57,7 @@ static void await_node(void *arg, size_t i)
 	const struct awaited *a = arg;
 	struct restore_settings_reading now;
 	while (a->nodes[i].state != KV_NODE_REMOVED &&
-	       read_setting(a->client, a->nodes[i].client_address, a->name, ASK_MS, &now, NULL) == KV_OK &&
+	       read_setting(a->client, a->nodes[i].uuid, a->name, ASK_MS, &now, NULL) == KV_OK &&
 	       now.value != a->value && clock_mono_us() < a->until_us)
 		poll(NULL, 0, POLL_MS);
 }

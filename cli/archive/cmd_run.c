@@ -38,7 +38,7 @@ static void ask_node(void *arg, size_t i)
 	struct kv_settings *all;
 	if (q->nodes[i].state == KV_NODE_REMOVED)
 		return;
-	enum kv_status status = kv_settings_get(q->client, q->nodes[i].client_address, ASK_MS, &all, NULL);
+	enum kv_status status = kv_settings_get(q->client, q->nodes[i].uuid, ASK_MS, &all, NULL);
 	if (status_class(status) == STATUS_FINAL)
 		q->denied = true;
 	if (status != KV_OK)

@@ -178,7 +178,7 @@ static int check_left(struct ctl *ctl, uint16_t node, const char *name)
 	struct kv_error err;
 	if (kv_nodes(ctl->client, &nodes, &count, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
-	bool stays = node < count && nodes[node].state != KV_NODE_REMOVED && strcmp(nodes[node].name, name) == 0;
+	bool stays = node < count && nodes[node].state != KV_NODE_REMOVED && ctl_names_node(name, &nodes[node]);
 	kv_nodes_free(nodes);
 	if (stays)
 		ctl_say(ctl, "%s is still in the cluster: its removal was cancelled meanwhile; see kvctl node ls",

@@ -28,7 +28,7 @@ static void ask(void *arg, size_t i)
 	struct kv_node_status *answer;
 	KV_ASSERT(node->index < ARRAY_SIZE(a->disks->of));
 	if (node->state == KV_NODE_REMOVED ||
-	    kv_status_get(a->ctl->client, node->client_address, ASK_MS, &answer, NULL) != KV_OK)
+	    kv_status_get(a->ctl->client, node->uuid, ASK_MS, &answer, NULL) != KV_OK)
 		return;
 	uint64_t copied = 0;
 	for (size_t k = 0; a->moves && k < a->moves->count; k++)

@@ -29,7 +29,7 @@ enum kv_status repair_ask_node(struct ctl *ctl, const struct kv_node *node, enum
 	for (uint32_t core = 0, cores = 1; core < cores; core++) {
 		struct kv_repair *r;
 		enum kv_status status =
-			kv_repair_get(ctl->client, node->client_address, core, what, ctl_timeout_ms(ctl), &r, err);
+			kv_repair_get(ctl->client, node->uuid, core, what, ctl_timeout_ms(ctl), &r, err);
 		if (status != KV_OK)
 			return status;
 		cores = r->cores;

@@ -19,7 +19,7 @@ static void ask(void *arg, size_t i)
 	if (s->nodes[i].state == KV_NODE_REMOVED)
 		return; /* nobody is there any more */
 	s->asked_us[i] = clock_wall_us();
-	if (kv_status_get(asking->ctl->client, s->nodes[i].client_address, ctl_timeout_ms(asking->ctl), &answer,
+	if (kv_status_get(asking->ctl->client, s->nodes[i].uuid, ctl_timeout_ms(asking->ctl), &answer,
 			  &s->errors[i]) == KV_OK)
 		s->answers[i] = answer;
 	s->answered_us[i] = clock_wall_us();

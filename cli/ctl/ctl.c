@@ -308,6 +308,11 @@ int ctl_worse(int a, int b)
 	return MAX(a, b);
 }
 
+bool ctl_names_node(const char *name, const struct kv_node *node)
+{
+	return strcmp(node->name, name) == 0 || strcmp(node->uuid, name) == 0;
+}
+
 uint16_t ctl_find_node(struct ctl *ctl, const char *name, int *ret_exit_code)
 {
 	struct kv_node *nodes;
@@ -319,13 +324,25 @@ uint16_t ctl_find_node(struct ctl *ctl, const char *name, int *ret_exit_code)
 	}
 	uint16_t found = KV_NODE_NONE;
 	bool was_removed = false;
-	for (size_t i = 0; i < count && found == KV_NODE_NONE; i++) {
-		bool named = strcmp(nodes[i].name, name) == 0;
-		if (named && nodes[i].state != KV_NODE_REMOVED)
-			found = nodes[i].index;
-		was_removed = was_removed || (named && nodes[i].state == KV_NODE_REMOVED);
+	unsigned matches = 0;
+	CLEANUP(buf_release) struct buf choices = BUF_INIT;
+	/* A staged node yields its name to the member that it replaces. */
+	for (int staged = 0; staged <= 1 && matches == 0; staged++) {
+		for (const struct kv_node *node = nodes; node < nodes + count; node++) {
+			bool named = ctl_names_node(name, node);
+			was_removed |= named && node->state == KV_NODE_REMOVED;
+			if (!named || node->state == KV_NODE_REMOVED || (node->state == KV_NODE_STAGED) != staged)
+				continue;
+			found = node->index;
+			buf_printf(&choices, "%s%s (at %s)", matches++ ? ", " : "", node->uuid, node->peer_address);
+		}
 	}
 	kv_nodes_free(nodes);
+	if (matches > 1) {
+		*ret_exit_code = ctl_usage(ctl, "%u nodes are named \"%s\"; give the UUID of one instead: %s",
+					   matches, name, buf_cstr(&choices));
+		return KV_NODE_NONE;
+	}
 	if (found == KV_NODE_NONE && was_removed)
 		*ret_exit_code = ctl_usage(ctl, "node \"%s\" was permanently removed from the cluster", name);
 	else if (found == KV_NODE_NONE)

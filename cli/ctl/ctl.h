@@ -101,6 +101,9 @@ void ctl_say(const struct ctl *ctl, const char *format, ...) PRINTF_LIKE(2, 3);
 /** The node's index; KV_NODE_NONE, with the error told, if there is none of that name or the nodes cannot be asked. */
 uint16_t ctl_find_node(struct ctl *ctl, const char *name, int *ret_exit_code);
 
+/** True if NAME is the name or the UUID of NODE. ctl_find_node takes both, and refuses a name that several members have. */
+bool ctl_names_node(const char *name, const struct kv_node *node);
+
 /** Replaces the name in --bucket, if there is one, with its number, and sets ctl->policy. The client is open. KV_NOT_FOUND leaves ERR as it is. */
 MUST_USE enum kv_status ctl_find_bucket(struct ctl *ctl, struct kv_error *err);
 

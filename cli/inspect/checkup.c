@@ -26,7 +26,7 @@ static void ask(void *arg, size_t i)
 	if (!s->answers[i])
 		return;
 	struct kv_settings *settings = NULL;
-	if (kv_settings_get(ctl->client, s->nodes[i].client_address, ctl_timeout_ms(ctl), &settings, NULL) == KV_OK)
+	if (kv_settings_get(ctl->client, s->nodes[i].uuid, ctl_timeout_ms(ctl), &settings, NULL) == KV_OK)
 		n->settings = settings;
 	n->repair_known = repair_ask_node(ctl, &s->nodes[i], KV_REPAIR_ASK, &n->repair, NULL) == KV_OK;
 }

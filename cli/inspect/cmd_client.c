@@ -82,13 +82,13 @@ static void ask(void *arg, size_t i)
 	const struct ctl *ctl = q->ctl;
 	const struct kv_node *node = &q->nodes[i];
 	struct client_answer *a = &q->answers[i];
-	a->asked = node->state != KV_NODE_REMOVED && (!ctl->args.node || strcmp(node->name, ctl->args.node) == 0);
+	a->asked = node->state != KV_NODE_REMOVED && (!ctl->args.node || ctl_names_node(ctl->args.node, node));
 	if (a->asked && q->kills)
-		a->status = kv_connections_kill(ctl->client, node->client_address, &q->filter, ctl_timeout_ms(ctl),
+		a->status = kv_connections_kill(ctl->client, node->uuid, &q->filter, ctl_timeout_ms(ctl),
 						&a->killed, &a->error);
 	else if (a->asked)
-		a->status = kv_connections_get(ctl->client, node->client_address, &q->filter, ctl_timeout_ms(ctl),
-					       &a->list, &a->error);
+		a->status = kv_connections_get(ctl->client, node->uuid, &q->filter, ctl_timeout_ms(ctl), &a->list,
+					       &a->error);
 }
 
 /** Asks the nodes, reports those that failed, and returns the exit code so far. */

@@ -58,7 +58,7 @@ static void ask(void *arg, size_t i)
 	struct explain_node *n = &q->answers[i];
 	if (!n->name)
 		return;
-	n->answers = kv_explain_typed(q->ctl->client, q->nodes[i].client_address, q->ctl->args.bucket, q->key,
+	n->answers = kv_explain_typed(q->ctl->client, q->nodes[i].uuid, q->ctl->args.bucket, q->key,
 				      ctl_timeout_ms(q->ctl), &n->e, &n->type, &q->errors[i]) == KV_OK;
 	if (!n->answers)
 		n->error = kv_status_name(q->errors[i].status);

@@ -38,7 +38,7 @@ static void ask_hot(void *arg, size_t i)
 {
 	const struct asking *a = arg;
 	struct kv_hot_keys *hot = NULL;
-	if (a->look->survey.answers[i] && kv_hot_keys_get(a->ctl->client, a->look->survey.nodes[i].client_address,
+	if (a->look->survey.answers[i] && kv_hot_keys_get(a->ctl->client, a->look->survey.nodes[i].uuid,
 							  ctl_timeout_ms(a->ctl), &hot, NULL) == KV_OK)
 		a->look->hot[i] = hot;
 }

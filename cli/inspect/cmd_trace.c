@@ -38,14 +38,14 @@ static bool is_asked(const struct found *f, size_t i)
 {
 	const struct kv_node *node = &f->names.nodes[i];
 	const char *only = f->ctl->args.node;
-	return node->state != KV_NODE_REMOVED && (!only || strcmp(node->name, only) == 0);
+	return node->state != KV_NODE_REMOVED && (!only || ctl_names_node(only, node));
 }
 
 static void ask(void *arg, size_t i)
 {
 	struct found *f = arg;
 	struct kv_traces *traces = NULL;
-	if (is_asked(f, i) && kv_traces_get(f->ctl->client, f->names.nodes[i].client_address, f->trace_id,
+	if (is_asked(f, i) && kv_traces_get(f->ctl->client, f->names.nodes[i].uuid, f->trace_id,
 					    ctl_timeout_ms(f->ctl), &traces, &f->errors[i]) == KV_OK)
 		f->answers[i] = traces;
 }

@@ -110,8 +110,8 @@ enum kv_status verify_derived_open(struct verify_derived *d, const struct ctl *c
 		struct kv_node_status *answer = NULL;
 		for (size_t n = 0; n < count; n++) {
 			if (nodes[n].index == d->load->clients[i].node &&
-			    kv_status_get(ctl->client, nodes[n].client_address,
-					  MAX(d->load->timeout_ms, (uint32_t)ASK_MS), &answer, NULL) == KV_OK &&
+			    kv_status_get(ctl->client, nodes[n].uuid, MAX(d->load->timeout_ms, (uint32_t)ASK_MS),
+					  &answer, NULL) == KV_OK &&
 			    *answer->redis_address)
 				buf_printf(&text, "redis://%s", answer->redis_address);
 			kv_node_status_free(TAKE_PTR(answer));

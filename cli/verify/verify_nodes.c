@@ -13,7 +13,7 @@ struct verify_nodes verify_nodes_ask(struct kv_client *client, unsigned timeout_
 		struct kv_node_status *status = NULL;
 		if (nodes[i].state == KV_NODE_REMOVED || nodes[i].state == KV_NODE_STAGED)
 			continue;
-		if (kv_status_get(client, nodes[i].client_address, timeout_ms, &status, NULL) != KV_OK) {
+		if (kv_status_get(client, nodes[i].uuid, timeout_ms, &status, NULL) != KV_OK) {
 			all.silent = true;
 			continue;
 		}

@@ -21,9 +21,13 @@ static enum kv_status set_target(struct kv_client *client, struct call *call, co
 	if (status != KV_OK)
 		return status;
 	r->target = TARGET_NODE;
-	r->node = route_find_name(source->msg.map.map, target);
+	uint32_t count = route_find_node(source->msg.map.map, target, &r->node);
 	reply_unref(source);
-	if (r->node == NODE_NONE)
+	if (count > 1)
+		return client_error(err, KV_INVALID,
+				    "%u nodes are named \"%.80s\"; give the UUID of one (kvctl node ls -o json)",
+				    count, target);
+	if (count == 0)
 		return client_error(err, KV_INVALID,
 				    "\"%.80s\" is neither a host:port address nor the name of a node", target);
 	return KV_OK;

@@ -522,7 +522,9 @@ static void map_links(struct engine *e)
 		if (!link)
 			continue;
 		link->aside = false;
-		link->expected = (node_id)i;
+		/* Of several nodes with one address, it is the one that has answered there. */
+		if (link->expected == NODE_NONE || uuid_equal(&link->node, &map->nodes[i].uuid))
+			link->expected = (node_id)i;
 	}
 }
 

@@ -35,7 +35,8 @@ static bool wants_coordinator(const struct request *r)
 /** A slow node counts as late. Rivals must agree on their coordinator, so they leave it only if all can see that it is slow. */
 static enum link_health health_of(const struct request *r, const struct link *link, usec_t now_us)
 {
-	enum link_health health = roll_call_missed(r, link) ? LINK_FAILING : link_health(link, now_us);
+	enum link_health health =
+		roll_call_missed(r, link) || link_has_stranger(link) ? LINK_FAILING : link_health(link, now_us);
 	if (health != LINK_HEALTHY || link_grade(link) == SNITCH_FINE)
 		return health;
 	return link_grade(link) == SNITCH_VERY_SLOW || !wants_coordinator(r) ? LINK_LATE : LINK_HEALTHY;
@@ -170,6 +171,13 @@ struct link *pick_hedge(const struct request *r)
 	return pick_of_row(r, now_us, LINK_HEALTHY);
 }
 
+/** A node answers a raw scan from its own disk, as release 0.1.0 answers every scan. It passes other requests on. */
+static bool any_node_serves(const struct request *r)
+{
+	return r->target != TARGET_ROW ||
+	       (!r->msg.request.raw && r->engine->route.map->feature_level >= FEATURE_RANGE);
+}
+
 struct link *pick_link(struct request *r)
 {
 	struct engine *e = r->engine;
@@ -188,7 +196,7 @@ struct link *pick_link(struct request *r)
 			link = pick_of_endpoints(r, now_us, worst);
 		if (!link && r->target != TARGET_ANY)
 			link = pick_of_row(r, now_us, worst);
-		if (!link && r->target != TARGET_ROW)
+		if (!link && any_node_serves(r))
 			link = pick_of_all(r, now_us, worst);
 		if (link)
 			return link;

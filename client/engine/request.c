@@ -709,6 +709,23 @@ const struct request_policy request_policy_usual = {.budgeted = true,
 						    .node_deadline_ms = all_time_left_ms,
 						    .refused = refused};
 
+/* An empty node, such as one whose disk is not mounted, must not hide the cluster of the other endpoints. */
+static bool pass_empty_node(struct request *r, struct link *from)
+{
+	const struct msg *m = &r->reply->msg;
+	if (m->opcode != OP_MAP || m->map.map || r->engine->route.map || r->detours == DETOURS_MAX)
+		return false;
+	request_mark_tried(r, from);
+	struct link *next = pick_link(r);
+	if (!next || link_is_paused(next, clock_mono_us()))
+		return false;
+	r->prefer = next;
+	r->detours++;
+	r->answered_in_round = true;
+	make_ready(r);
+	return true;
+}
+
 void request_answered(struct link_try *t, struct reply *reply)
 {
 	struct request *r = request_of(t);
@@ -727,6 +744,8 @@ void request_answered(struct link_try *t, struct reply *reply)
 	    reply->msg.epoch < e->heard_epoch)
 		a = (struct answer){.status = KV_NOT_READY,
 				    .message = slice_str("the node has an old cluster map")};
+	if (a.status == KV_OK && pass_empty_node(r, from))
+		return;
 	if (!value_is_whole(&reply->msg))
 		a = (struct answer){.status = KV_CORRUPT,
 				    .message = slice_str("the value does not match its hash")};

@@ -27,7 +27,7 @@ enum { POLL_AT_ONCE_MS = 1 }; /* park_ms of a poll that only learns whether a no
 
 enum request_target {
 	TARGET_KEY,     /* replicas of the partition of `key_hash`, then any node */
-	TARGET_ROW,     /* replicas of `partition` and nobody else */
+	TARGET_ROW,     /* replicas of `partition`, or a node that passes it on to them */
 	TARGET_ANY,     /* any node */
 	TARGET_NODE,    /* node `node` of the map */
 	TARGET_ADDRESS, /* the node at `address` */

@@ -72,6 +72,11 @@ bool request_encode(struct link_try *t, uint64_t id, struct buf *out)
 	usec_t now_us = clock_mono_us();
 	usec_t left_us = r->deadline_us > now_us ? r->deadline_us - now_us : 1;
 	uint32_t left_ms = (uint32_t)((left_us + USEC_PER_MSEC - 1) / USEC_PER_MSEC);
+	if (r->target == TARGET_NODE && !uuid_equal(&r->at->node, &e->route.map->nodes[r->node].uuid)) {
+		enum kv_status status = link_has_stranger(r->at) ? KV_WRONG_CLUSTER : KV_UNAVAILABLE;
+		request_fail(r, status, "its address %s leads to another node from here", TAKE_PTR(r->at)->address);
+		return false;
+	}
 	if (m->opcode == OP_CATALOG_CHANGE && m->catalog_change.password.size > 0 &&
 	    !credentials_may_travel(&e->config, &r->at->transport)) {
 		request_fail(r, KV_REFUSED, PASSWORD_KEPT_BACK, TAKE_PTR(r->at)->address);

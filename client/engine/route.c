@@ -70,12 +70,20 @@ void route_prefer_zone(const struct map_desc *map, const char *zone, node_id *ro
 	memcpy(row, sorted, count * sizeof row[0]);
 }
 
-node_id route_find_name(const struct map_desc *map, const char *name)
+uint32_t route_find_node(const struct map_desc *map, const char *text, node_id *ret)
 {
-	for (uint32_t i = 0; i < map->node_count; i++) {
-		const struct map_node *node = &map->nodes[i];
-		if (node->state != NODE_REMOVED && slice_equal(node->name, slice_str(name)))
-			return node->index;
+	struct uuid identity;
+	bool is_identity = uuid_parse(text, &identity);
+	uint32_t count = 0;
+	for (int staged = 0; staged <= 1 && count == 0; staged++) {
+		for (const struct map_node *node = map->nodes; node < map->nodes + map->node_count; node++) {
+			bool matches = slice_equal(node->name, slice_str(text)) ||
+				       (is_identity && uuid_equal(&node->uuid, &identity));
+			if (!matches || node->state == NODE_REMOVED || (node->state == NODE_STAGED) != staged)
+				continue;
+			*ret = node->index;
+			count++;
+		}
 	}
-	return NODE_NONE;
+	return count;
 }

@@ -32,7 +32,7 @@ uint32_t route_row(const struct map_desc *map, uint16_t partition, node_id ret_r
 /** Moves the nodes of ZONE (NULL or empty: none) to the front of the row; within both parts the order stays. */
 void route_prefer_zone(const struct map_desc *map, const char *zone, node_id *row, uint32_t count);
 
-/** Index of the node with that name, or NODE_NONE. */
-node_id route_find_name(const struct map_desc *map, const char *name);
+/** Counts the nodes whose name or UUID is TEXT, and gives one in RET. A staged node yields its name to the member that it replaces. */
+uint32_t route_find_node(const struct map_desc *map, const char *text, node_id *ret);
 
 #endif

@@ -235,6 +235,13 @@ static inline void timer_clear(struct link_set *set, struct timer *timer)
 /** Takes new requests now. */
 static inline bool link_is_open(const struct link *link) { return link->state == LINK_OPEN && !link->draining; }
 
+/** It was opened before the map came, which lists another node at its address. */
+static inline bool link_has_stranger(const struct link *link)
+{
+	return link_is_open(link) && link->expected != NODE_NONE &&
+	       !uuid_equal(&link->node, &link->set->map->nodes[link->expected].uuid);
+}
+
 /** The node has reported a backlog lately. */
 static inline bool link_is_overloaded(const struct link *link, usec_t now_us)
 {

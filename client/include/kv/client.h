@@ -920,8 +920,9 @@ enum kv_status kv_locate_partition(struct kv_client *client, uint32_t partition,
 				   struct kv_error *err);
 
 /*
- * The following calls go to one node. TARGET is "host:port", a node's name, or NULL for any endpoint. TIMEOUT_MS 0
- * means the client's default.
+ * The following calls go to one node. TARGET is "host:port", a node's name or UUID, or NULL for any endpoint.
+ * An address stands for whichever node is there. A name or UUID stands for that node alone, also if an endpoint leads to it
+ * through a tunnel. KV_INVALID: several nodes have the name. TIMEOUT_MS 0 means the client's default.
  */
 
 /** Pings a node. *ret_us (may be NULL) is the round-trip time in microseconds, not counting connection setup. */
