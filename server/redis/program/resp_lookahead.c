@@ -13,7 +13,7 @@ bool resp_lookahead_may_read(const struct resp_call *call, uint32_t bucket, stru
 {
 	const struct catalog *catalog = node_core_catalog(call->session->shard->node.core);
 	const struct catalog_user *user = caller_user(&call->session->caller, catalog);
-	return key.size > 0 && key.size <= KEY_SIZE_MAX &&
+	return catalog && key.size > 0 && key.size <= KEY_SIZE_MAX &&
 	       (!catalog->auth_enabled || (user && catalog_allows(catalog, user, bucket, key, ACCESS_READ)));
 }
 

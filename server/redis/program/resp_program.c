@@ -571,7 +571,8 @@ void resp_program_start(struct resp_call *call)
 	const struct catalog *catalog = node_core_catalog(call->session->shard->node.core);
 	const struct catalog_user *user = caller_user(&call->session->caller, catalog);
 	uint32_t bucket = item_at(p, 0)->bucket.number;
-	bool may_use = !catalog->auth_enabled || (user && catalog_allows_some(catalog, user, bucket, ACCESS_READ));
+	bool may_use = catalog && (!catalog->auth_enabled ||
+				   (user && catalog_allows_some(catalog, user, bucket, ACCESS_READ)));
 	if (!call->failed && resp_gate_charge(call, &p->tab, may_use ? bucket : UINT32_MAX, 0))
 		find_scripts(p, /* has_asked= */ false);
 }

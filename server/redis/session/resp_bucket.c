@@ -121,7 +121,7 @@ static void prepare_create(struct resp_call *call, struct scan_pager *pager, str
 	struct resp_creation *creation = &s->shared->creation;
 	const struct catalog *catalog = catalog_of(s);
 	int64_t *step = &call->numbers[0];
-	if (resp_bucket_resolve(s) || catalog->standby.active ||
+	if (!catalog || resp_bucket_resolve(s) || catalog->standby.active ||
 	    !claim(s)) { /* since the request began; any cheap one will do */
 		*step = SENT_CREATE;
 		*m = (struct msg){
@@ -200,7 +200,7 @@ static void create_in_turn(struct resp_call *call)
 static void on_created(struct resp_call *call, struct scan_pager *pager, const struct msg_result *result)
 {
 	struct resp_session *s = call->session;
-	bool has_page = call->numbers[0] == SENT_CHECK && s->shared->creation.session == s->id;
+	bool has_page = call->numbers[0] == SENT_CHECK && s->shared->creation.session == s->id && catalog_of(s);
 	if (has_page) {
 		take_page(&s->shared->creation, catalog_of(s), result);
 		call->waiting_us = 0;

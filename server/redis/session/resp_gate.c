@@ -185,6 +185,10 @@ bool resp_gate_charge(struct resp_call *call, struct resp_tab *tab, uint32_t buc
 {
 	struct resp_session *s = call->session;
 	const struct catalog *catalog = node_core_catalog(s->shard->node.core);
+	if (!catalog) {
+		resp_call_fail(call, "TRYAGAIN " CATALOG_UNKNOWN_TEXT);
+		return false;
+	}
 	const struct catalog_bucket *named = catalog_bucket_numbered(catalog, bucket);
 	struct error err;
 	if (tab->paid == 0 || (named && named->policy.rate != 0 && !has_bucket(tab, bucket))) {

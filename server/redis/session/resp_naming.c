@@ -17,7 +17,7 @@ static const struct catalog *catalog_of(const struct resp_session *s)
 static bool lacks_name(const struct resp_session *s, uint32_t number)
 {
 	const struct catalog *catalog = catalog_of(s);
-	return number >= 1 && number <= DATABASES_MAX && !catalog_bucket_numbered(catalog, number) &&
+	return catalog && number >= 1 && number <= DATABASES_MAX && !catalog_bucket_numbered(catalog, number) &&
 	       !catalog_is_dropped(catalog, number);
 }
 
@@ -114,7 +114,8 @@ bool resp_naming_delays(struct resp_call *call, uint32_t number, enum resp_need 
 		return !call->unnamed;
 	}
 	/* A transaction is retried until all nodes have confirmed the name, but a collection would meet its limit meanwhile. */
-	const struct catalog_bucket *named =
-		need == NEED_PAGES && call->waiting_us != 0 ? catalog_bucket_numbered(catalog_of(s), number) : NULL;
+	const struct catalog_bucket *named = need == NEED_PAGES && call->waiting_us != 0 && catalog_of(s)
+						     ? catalog_bucket_numbered(catalog_of(s), number)
+						     : NULL;
 	return named && catalog_bucket_is_unconfirmed(named) && all_are_up(s) && resp_call_has_time(call);
 }
