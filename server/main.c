@@ -20,6 +20,7 @@
 #include "server/config/config.h"
 #include "server/config/join.h"
 #include "server/server.h"
+#include "server/sys/crash.h"
 #include "server/sys/log_queue.h"
 #include "server/sys/release.h"
 
@@ -408,6 +409,7 @@ int main(int argc, char **argv)
 		log_configure(config.log_level, config.log_format);
 		clock_set_wall_offset_us(config.test_wall_offset_ms * (int64_t)USEC_PER_MSEC);
 		block_signals();
+		crash_install();
 		if (!options.recover)
 			log_queue_start();
 		warn_of_strays();

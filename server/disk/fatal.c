@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/disk/fatal.h"
 
+#include <signal.h>
 #include <unistd.h>
 
 #include "base/klog.h"
@@ -26,6 +27,7 @@ void fatal_cancel(void) { alarm(0); }
 void fatal_end(void)
 {
 	(void)log_queue_flush(LOG_QUEUE_EXIT_US);
+	signal(SIGABRT, SIG_DFL); /* this is no crash, and its reason stays the last line */
 	abort();
 }
 

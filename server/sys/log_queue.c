@@ -5,13 +5,18 @@
 #include <poll.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/clock.h"
 #include "base/klog.h"
 #include "base/panic.h"
 
-enum { PANIC_S = 3 };
+enum { PANIC_S = 3, BYPASS_WAIT_MS = 500 };
+
+static bool to_journal;
+static _Atomic bool bypassed;
+static _Thread_local bool bypasses;
 
 static char buffers[2][LOG_QUEUE_SIZE];
 
@@ -24,14 +29,37 @@ static struct {
 	_Atomic uint64_t dropped;
 } queue = {.mutex = PTHREAD_MUTEX_INITIALIZER, .more = PTHREAD_COND_INITIALIZER};
 
+/** A child of a service inherits the variable, although its standard error may lead elsewhere. */
+static bool is_journal(void)
+{
+	const char *stream = getenv("JOURNAL_STREAM");
+	char own[sizeof "18446744073709551615:18446744073709551615"];
+	struct stat about;
+	if (!stream || fstat(STDERR_FILENO, &about) != 0)
+		return false;
+	snprintf(own, sizeof own, "%llu:%llu", (unsigned long long)about.st_dev, (unsigned long long)about.st_ino);
+	return strcmp(own, stream) == 0;
+}
+
+static bool write_line(const char *text, size_t size);
+
 static void take_line(enum log_level level, struct slice line)
 {
+	static const char *const priorities[] = {
+		[LOG_DEBUG] = "<7>", [LOG_INFO] = "<6>", [LOG_WARN] = "<4>", [LOG_ERROR] = "<3>"};
+	struct slice head = slice_str(to_journal ? priorities[level] : "");
+	if (bypassed) {
+		if (bypasses && write_line((const char *)head.data, head.size))
+			write_line((const char *)line.data, line.size);
+		return;
+	}
 	size_t room = LOG_QUEUE_SIZE - (level == LOG_ERROR ? 0 : LOG_QUEUE_ERROR_SIZE);
 	pthread_mutex_lock(&queue.mutex);
-	if (queue.size + line.size <= room) {
-		memcpy(buffers[queue.filling] + queue.size, line.data, line.size);
-		queue.size += line.size;
-		queue.taken += line.size;
+	if (queue.size + head.size + line.size <= room) {
+		memcpy(buffers[queue.filling] + queue.size, head.data, head.size);
+		memcpy(buffers[queue.filling] + queue.size + head.size, line.data, line.size);
+		queue.size += head.size + line.size;
+		queue.taken += head.size + line.size;
 		pthread_cond_signal(&queue.more);
 	} else {
 		atomic_fetch_add_explicit(&queue.dropped, 1, memory_order_relaxed);
@@ -113,6 +141,7 @@ void log_queue_start(void)
 	pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
 	pthread_cond_init(&queue.progress, &monotonic);
 	pthread_condattr_destroy(&monotonic);
+	to_journal = is_journal();
 	log_set_sink(take_line);
 	panic_set_hook(before_panic);
 	int failed = pthread_create(&thread, NULL, writer_main, NULL);
@@ -133,6 +162,19 @@ bool log_queue_flush(usec_t timeout_us)
 	bool flushed = queue.done >= wanted;
 	pthread_mutex_unlock(&queue.mutex);
 	return flushed;
+}
+
+void log_queue_bypass(void)
+{
+	bypassed = bypasses = true;
+	bool flushed = false;
+	for (int ms = 0; !flushed && ms < BYPASS_WAIT_MS; ms++) {
+		poll(NULL, 0, 1);
+		if (pthread_mutex_trylock(&queue.mutex) != 0)
+			continue;
+		flushed = queue.done == queue.taken;
+		pthread_mutex_unlock(&queue.mutex);
+	}
 }
 
 uint64_t log_queue_dropped(void) { return atomic_load_explicit(&queue.dropped, memory_order_relaxed); }
