@@ -54,6 +54,7 @@ if get_option('mutants')
     'move': 'noxfer,nosession,earlysource,onesource,nodrop',
     'combine': 'combinelow,searchgap',
     'rescue': 'norescue,noguard,anyack,goneorigin,aheadlow',
+    'origins': 'oldlock,oldballot,bootlead',
     'tree': 'treehalf,treetwice,treemarked',
     'update': 'ylow',
   }

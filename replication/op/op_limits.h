@@ -6,14 +6,15 @@
 #include "proto/limits.h"
 
 /* The register. Times as in `docs/internals/consistency.md`. */
-#define LIN_BLIND_AGE_MS  1000u      /* LIN_AGE_MS when a blind write replaces a stable record */
-#define DIRECT_WINDOW_MS  300u       /* a put without a ballot has a version at most so far above its client's t0 */
-#define CACHED_WINDOW_MS  50u        /* a ballot promised ahead is used at most so far below the client's t0 */
-#define DIRECT_TRIES_MAX  2u         /* puts without a ballot that one operation may try */
-#define PROMISES_MAX      4096u      /* keys whose next ballot a core holds promised */
-#define PROMISE_VALUE_MAX 4096u      /* bytes of a value kept with one, unless a transaction is about to use it */
-#define PROMISES_SIZE_MAX (8u << 20) /* bytes of the records kept with all of them */
-#define SPLICE_SIZE_MIN   1024u      /* a transaction moves a value of this size only to replicas that lack it */
+#define LIN_BLIND_AGE_MS 1000u /* LIN_AGE_MS when a blind write replaces a stable record */
+#define DIRECT_WINDOW_MS 300u  /* a put without a ballot has a version at most so far above its client's t0 */
+#define CACHED_WINDOW_MS                                                                                           \
+	50u /* a ballot promised ahead is used at most so far below a write's arrival, and its t0 */
+#define DIRECT_TRIES_MAX  2u           /* puts without a ballot that one operation may try */
+#define PROMISES_MAX      4096u        /* keys whose next ballot a core holds promised */
+#define PROMISE_VALUE_MAX 4096u        /* bytes of a value kept with one, unless a transaction is about to use it */
+#define PROMISES_SIZE_MAX (8u << 20)   /* bytes of the records kept with all of them */
+#define SPLICE_SIZE_MIN   1024u        /* a transaction moves a value of this size only to replicas that lack it */
 #define SPLICE_WRITE_MIN  (128u << 10) /* the same for a write that changes a part of it */
 #define PROMISE_AGE_US    (1 * USEC_PER_SEC)
 #define PROMISE_AGE_TRIPS 64u                 /* and so many round trips to the farthest node */

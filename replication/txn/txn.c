@@ -214,6 +214,8 @@ static struct txn *txn_new(struct node_core *core, uint64_t client, const struct
 	txn->steps.recallable = r->recallable;
 	/* Its locks have to lie above the client's held writes, or those would land on top of it. */
 	txn->bound = MUTANT(heldahead) ? 0 : MIN(r->after, core_clock(core));
+	/* A lock's ballot becomes the origin of the write, by which the held writes of other clients are ordered too. */
+	txn->bound = MAX(txn->bound, MUTANT(oldlock) ? 0 : core_ago(core, CACHED_WINDOW_MS));
 	for (uint32_t i = 0; i < txn->steps.key_count; i++) {
 		const struct catalog_bucket *bucket =
 			catalog_bucket_numbered(core->catalog, txn->steps.keys[i].bucket);

@@ -56,7 +56,7 @@ TXN = {'txnsteal', 'txnunfenced', 'txnforget', 'txnstale', 'txnonce', 'txntwice'
        'batchone', 'batchlocked'}
 
 # What only connections of the Redis port show: hunted with --port.
-PORT = {'portorder', 'portback', 'portlost', 'portwake'}
+PORT = {'portorder', 'portback', 'portlost', 'portwake', 'oldlock'}
 
 # What only large collections show: hunted with --pages.
 PAGES = {'pagestale', 'pageoldroot', 'pageanchor', 'pageshared', 'pageversion', 'pageleak', 'pagesweep', 'pageorphan'}
@@ -82,6 +82,7 @@ ELSEWHERE = {'deadmixed', 'mapearly', 'mapforget', 'mapvoters', 'mapfresh', 'map
              'txnpair', 'txnsame', 'txnguess',  # test_commit.c
              'batchonce', 'batchskip', 'batchweak', 'batchdirty', 'batchexpired',  # test_batch_read.c
              'listblind', 'listmark', 'listguess',  # port/test_sim_deletions.c
+             'oldballot', 'bootlead',  # test_origins.c
              'nohedge',  # test_prepare.c
              'pushepoch',  # test_joint.c
              'confirmold',  # test_new_bucket.c

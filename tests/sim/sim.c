@@ -519,5 +519,6 @@ void sim_release(struct sim *sim)
 	sim_watchers_release(sim);
 	sim_catalog_release(sim);
 	maps_release(&sim->maps);
+	origins_release(&sim->origins);
 	replicas_release(&sim->replicas);
 }

@@ -14,6 +14,7 @@
 
 #include "base/iheap.h"
 #include "base/rng.h"
+#include "tests/sim/checkers/check_origins.h"
 #include "tests/sim/checkers/maps.h"
 #include "tests/sim/faults/aim.h"
 #include "tests/sim/faults/revert.h"
@@ -79,6 +80,7 @@ struct sim {
 	struct sim_node nodes[SIM_NODES_MAX];
 	struct workload work;
 	struct maps maps;
+	struct origins origins;
 	struct admin admin;
 	struct sim_catalog catalog;
 	struct sim_ranges ranges;

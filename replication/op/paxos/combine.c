@@ -68,11 +68,11 @@ static bool has_dead_past(const struct node_core *core, const struct op *leader,
 }
 
 /** True if OP may write under the versions from LOWEST on. A ballot decides nothing about an attempt above it. */
-static bool is_new_enough(const struct op *op, hlc_t lowest)
+static bool is_new_enough(const struct node_core *core, const struct op *op, hlc_t lowest)
 {
 	bool above_attempts =
 		op->paxos.attempt_count == 0 || op->paxos.attempts[op->paxos.attempt_count - 1].hlc < lowest;
-	return (above_attempts && turn_is_recent(op, lowest)) || MUTANT(combinelow);
+	return (above_attempts && turn_is_recent(core, op, lowest)) || MUTANT(combinelow);
 }
 
 /** True if ALL has OP's request already, or a later one of its lane. */
@@ -92,7 +92,7 @@ static bool may_join(const struct node_core *core, const struct members *all, st
 {
 	bool keeps_an_attempt = op->paxos.attempt_count + 1 < ATTEMPTS_MAX; /* for a ballot of its own */
 	if (op->retry || op->opcode == OP_REWRITE || op->any.lands || op_is_late(core, op) || !keeps_an_attempt ||
-	    !is_new_enough(op, lowest) || is_superseded(all, op))
+	    !is_new_enough(core, op, lowest) || is_superseded(all, op))
 		return false;
 	return has_dead_past(core, all->items[0].op, op, base);
 }
@@ -192,7 +192,7 @@ struct version combine_waiting(struct node_core *core, struct op *leader, const 
 	KV_ASSERT(leader->paxos.turn && leader->paxos.turn->running == leader && made->lin_count == 0);
 	if (!turn_first_waiting(leader) || !version_equal(leader->paxos.turn->reserving, ballot))
 		return ballot;
-	if (lowest <= MAX(base->ver.hlc, base->lin_floor.hlc) || !is_new_enough(leader, lowest))
+	if (lowest <= MAX(base->ver.hlc, base->lin_floor.hlc) || !is_new_enough(core, leader, lowest))
 		return ballot;
 	struct members all;
 	all.count = all.writers = 1;

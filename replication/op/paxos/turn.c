@@ -166,8 +166,12 @@ void turn_keep(struct op *op, struct version next)
 	turn->config_epoch = op->row.config_epoch;
 }
 
-bool turn_is_recent(const struct op *op, hlc_t hlc)
+bool turn_is_recent(const struct node_core *core, const struct op *op, hlc_t hlc)
 {
+	/* HLC becomes the origin, and t0 may be missing or lag. A transaction sets this limit itself, in `after` of its locks. */
+	hlc_t began = hlc_from_wall_us(core->now.wall_us - (core->now.mono_us - op->started_us));
+	if (op->opcode != OP_REWRITE && hlc + hlc_from_ms(CACHED_WINDOW_MS) <= began && !MUTANT(oldballot))
+		return false;
 	/* A retry elsewhere looks for attempts above t0, and that much below it. */
 	if (hlc + hlc_from_ms(CACHED_WINDOW_MS) <= op->t0)
 		return false;
@@ -187,7 +191,7 @@ bool turn_use(const struct node_core *core, struct op *op, struct version *ret_b
 	if (core->now.mono_us >= turn->used_us + promise_age_us(core))
 		return false;
 	/* Whoever comes late has to look for the attempts of a retry itself. */
-	if (op->retry || op_is_overtaken(core, op) || !turn_is_recent(op, next.hlc))
+	if (op->retry || op_is_overtaken(core, op) || !turn_is_recent(core, op, next.hlc))
 		return false;
 	*ret_ballot = next;
 	*ret_base = &turn->base.rec;

@@ -77,7 +77,7 @@ MUST_USE bool turn_use(const struct node_core *core, struct op *op, struct versi
 		       const struct record **ret_base);
 
 /** True if OP may write at HLC under a ballot that was issued before OP arrived. */
-bool turn_is_recent(const struct op *op, hlc_t hlc);
+bool turn_is_recent(const struct node_core *core, const struct op *op, hlc_t hlc);
 
 /** A ballot of OP, which may have no turn, was preempted. */
 void turn_note_contention(const struct node_core *core, struct op *op);

@@ -86,10 +86,22 @@ static void check_deadline(struct sim_node *n, uint32_t client, uint64_t token)
 			     n->index, token, client, now_us - asked->due_us);
 }
 
+static uint64_t origins_token(const struct sim_node *n, uint64_t client) { return hash_u64(client) + n->index; }
+
+static void note_for_origins(struct sim_node *n, const struct node_event *event)
+{
+	struct origins *o = &n->sim->origins;
+	usec_t exact_us = WALL_AT_START_US + n->sim->now_us;
+	o->lag_us = MAX(o->lag_us, exact_us - MIN(exact_us, event->now.wall_us));
+	if (event->kind == EV_REQUEST)
+		origins_asked(o, origins_token(n, event->request.client), event->request.msg, exact_us);
+}
+
 static void act_reply(struct sim_node *n, const struct action *a)
 {
 	uint32_t client = (uint32_t)(a->reply.client >> 48);
 	uint64_t token = a->reply.client & 0xFFFFFFFFFFFF;
+	origins_answered(&n->sim->origins, origins_token(n, a->reply.client), a->reply.msg, &n->sim->verdict);
 	if (client == GUEST_CLIENT) {
 		if (n->guest)
 			n->guest->answered(n->guest, token, a->reply.msg);
@@ -189,6 +201,7 @@ void node_step(struct sim_node *n, uint32_t core, struct node_event *event)
 	if (n->dying)
 		return;
 	event->now = sim_node_now(n);
+	note_for_origins(n, event);
 	for (uint32_t i = 0; i < n->sim->options.core_count; i++)
 		event->holders |= n->cores[i].core && node_core_is_holding(n->cores[i].core) ? UINT64_C(1) << i : 0;
 	node_core_step(n->cores[core].core, event, &n->actions);

@@ -9,7 +9,7 @@
 #include "tests/sim/sim.h"
 
 /* Longer than any straggler of an operation, and shorter than what would cool a key down. */
-#define PAUSE_US (100 * USEC_PER_MSEC)
+#define PAUSE_US (10 * USEC_PER_MSEC) /* a ballot that was promised ahead lasts for 50 ms */
 
 struct bench {
 	struct sim *sim;

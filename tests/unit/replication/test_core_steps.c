@@ -70,6 +70,8 @@ static void a_restarted_replica_refuses_what_it_promised_before(void **state)
 	pass(c, 50 * USEC_PER_MSEC);
 	struct msg accept = replica_msg(c, OP_ACCEPT, "k");
 	accept.replica.record = whole_record(low, "late");
+	assert_int_equal(answer_to(c, &accept), ANSWER_BUSY);
+	pass(c, 2 * USEC_PER_SEC); /* its clock passes the promise floor */
 	assert_int_equal(answer_to(c, &accept), ANSWER_REJECT);
 	struct msg push = replica_msg(c, OP_PUSH, "k");
 	push.replica.record = whole_record(low, "late");
