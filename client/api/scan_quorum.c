@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "proto/request_flags.h"
 
 enum {
 	READS_AT_ONCE = 128, /* strong gets in flight */
@@ -141,7 +142,7 @@ static enum kv_status poll_ask(struct scan_quorum_poll *poll, uint32_t chosen, s
 		calls[i].request.node = poll->nodes[i];
 		calls[i].request.msg.request = *poll->request;
 		calls[i].request.msg.request.level = LEVEL_STRONG; /* a node whose clock is off refuses it */
-		calls[i].request.msg.request.raw = true;
+		request_set_lists_copies(&calls[i].request.msg, true);
 		sent[count++] = &calls[i];
 	}
 	enum kv_status status = call_run_many(poll->quorum->client, sent, count, err);

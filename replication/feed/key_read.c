@@ -2,6 +2,7 @@
 #include "replication/feed/key_read.h"
 
 #include "base/mutant.h"
+#include "proto/request_flags.h"
 #include "replication/core/actions.h"
 #include "replication/feed/feed.h"
 #include "replication/peers/detector.h"
@@ -162,9 +163,9 @@ void key_reads_send(struct node_core *core)
 			.key = blob_slice(read->key),
 			.level = MUTANT(feedweak) ? LEVEL_EVENTUAL : LEVEL_STRONG,
 			.deadline_ms = (uint32_t)(distance_allow_us(core, FEED_CALL_US, 3) / USEC_PER_MSEC),
-			.raw = true,
 			.all_buckets = !read->urgent,
 			.forwarded = true};
+		request_set_for_feed(m, true);
 		uint32_t to_core = core_locate(core, m->request.key).partition % core->config.shard_count;
 		core->stats.watch_reads++;
 		call_start(core, &read->call, read->via, to_core, m, distance_allow_us(core, FEED_CALL_US, 4),

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/range/range.h"
 
+#include "proto/request_flags.h"
 #include "proto/scan_merge.h"
 #include "replication/core/actions.h"
 #include "replication/core/call.h"
@@ -222,8 +223,8 @@ static void send_get(struct node_core *core, struct range *r, uint32_t index)
 					  .level = r->request.level,
 					  .acks = r->request.acks,
 					  .deadline_ms = ms_left(core, r->op),
-					  .raw = for_base,
 					  .forwarded = true};
+	request_set_for_feed(m, for_base);
 	struct range_get *get = &r->reads[index % RANGE_GETS_MAX];
 	get->range = r;
 	get->index = index;
@@ -317,7 +318,8 @@ static void ask_page(struct node_core *core, const struct range *r, const struct
 		m->request.after = q->after;
 		m->request.fences = q->fences;
 		m->request.deadline_ms = ms_left(core, r->op);
-		m->request.raw = m->request.forwarded = true;
+		m->request.forwarded = true;
+		request_set_lists_copies(m, true);
 	}
 	core_send(core, share->node, m);
 }
@@ -476,15 +478,16 @@ static void take_level(struct range *r, const struct msg_request *q)
 		r->cover = r->request.acks == ACKS_ALL ? COVER_ALL : COVER_ONE;
 }
 
-static void start_ordered(struct node_core *core, struct range *r, const struct msg_request *q)
+static void start_ordered(struct node_core *core, struct range *r, const struct msg *m)
 {
+	const struct msg_request *q = &m->request;
 	core->ranges->ordered++;
 	r->order = q->range.reverse ? SCAN_DESCENDING : SCAN_ASCENDING;
 	r->request.range.from = keep(r, q->range.from);
 	r->request.range.to = keep(r, q->range.to);
 	r->request.range.reverse = q->range.reverse;
 	r->request.range.keys_only = q->range.keys_only;
-	if (q->raw || q->all_buckets)
+	if (request_lists_copies(m) || q->all_buckets)
 		fail(core, r, KV_INVALID,
 		     "an ordered scan lists the live keys of one bucket; use SCAN for anything else");
 	else if (!index_is_kept(core))
@@ -524,7 +527,7 @@ static void begin(struct node_core *core, struct range *r, const struct msg *m)
 	struct slice cursor = m->request.cursor;
 	struct scan_position start;
 	if (m->opcode == OP_RANGE)
-		start_ordered(core, r, &m->request);
+		start_ordered(core, r, m);
 	else if (cursor.size > 0 && (!scan_position_parse(cursor, &start) || start.leaf >= LEAVES_PER_PARTITION))
 		fail(core, r, KV_INVALID, "the cursor does not come from a scan of this partition");
 	else
@@ -534,7 +537,7 @@ static void begin(struct node_core *core, struct range *r, const struct msg *m)
 void range_start(struct node_core *core, struct op *op, const struct msg *m)
 {
 	KV_ASSERT(op->class == &range_class);
-	KV_ASSERT(m->opcode == OP_RANGE || (m->request.level == LEVEL_STRONG && !m->request.raw));
+	KV_ASSERT(m->opcode == OP_RANGE || (m->request.level == LEVEL_STRONG && !request_lists_copies(m)));
 	begin(core, range_new(core, op, m), m);
 }
 
@@ -544,8 +547,8 @@ bool range_start_with_held(struct node_core *core, struct op *op, const struct m
 	bool reads_one = m->opcode == OP_SCAN
 				 ? held > 0 && !q->fences
 				 : m->opcode == OP_RANGE && q->acks != ACKS_MAJORITY && q->acks != ACKS_ALL;
-	if (!reads_one || (q->level != LEVEL_DEFAULT && q->level != LEVEL_EVENTUAL) || q->raw || q->all_buckets ||
-	    core->catalog->standby.active)
+	if (!reads_one || (q->level != LEVEL_DEFAULT && q->level != LEVEL_EVENTUAL) || request_lists_copies(m) ||
+	    q->all_buckets || core->catalog->standby.active)
 		return false;
 	op->class = &range_class;
 	struct range *r = range_new(core, op, m);

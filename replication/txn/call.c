@@ -2,6 +2,7 @@
 #include "replication/txn/call.h"
 
 #include "base/mutant.h"
+#include "proto/request_flags.h"
 #include "replication/core/actions.h"
 #include "replication/op/op_limits.h"
 #include "replication/peers/detector.h"
@@ -207,7 +208,7 @@ static void send_request(struct node_core *core, struct txn_call *call)
 	m->request.has_expected = !version_is_none(call->expected);
 	m->request.expected = call->expected;
 	m->request.forwarded = true;
-	m->request.raw = call->nearby;
+	request_set_defers(m, call->nearby);
 	call_start(core, &call->request, place.row.nodes[position], place.partition % core->config.shard_count, m,
 		   wait_us, on_response);
 }

@@ -9,7 +9,7 @@
  *
  * If the steps lack pages of a large collection, these are loaded under the locks, where no flush can replace them, and the steps run again.
  *
- * Locks cost two ballots a key. So a transaction with `keys_only` that writes a few keys and only checks others locks the former, and then
+ * Locks cost two ballots a key. So a transaction with request_validates that writes a few keys and only checks others locks the former, and then
  * validates the latter by a batch read (batch_read.h), as FaRM and Silo do. It takes effect at the instant of that read, if it is decided.
  * Its locks say so (INTENT_EARLY), and strong reads wait for that decision (look.h). If the batch read fails, the next attempt locks all keys.
  *

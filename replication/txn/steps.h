@@ -71,7 +71,7 @@ struct steps {
 void steps_init(struct steps *steps, const struct msg_txn *txn);
 void steps_release(struct steps *steps);
 
-/** For `keys_only`: a key whose steps only check its version or presence needs no value, not even to report a failure. */
+/** For request_validates: a key whose steps only check its version or presence needs no value, not even to report a failure. */
 void steps_spare_values(struct steps *steps);
 
 /** A key that holds nothing. It owns a copy of KEY. */

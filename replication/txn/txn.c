@@ -2,6 +2,7 @@
 #include "replication/txn/txn.h"
 
 #include "base/mutant.h"
+#include "proto/request_flags.h"
 #include "replication/core/actions.h"
 #include "replication/model/page_limits.h"
 #include "replication/op/op.h"
@@ -207,7 +208,7 @@ static struct txn *txn_new(struct node_core *core, uint64_t client, const struct
 				      .t0 = r->t0 ? r->t0 : core_clock(core)};
 	if (r->txn.count > 0)
 		steps_init(&txn->steps, &r->txn);
-	if (r->range.keys_only)
+	if (request_validates(m))
 		steps_spare_values(&txn->steps);
 	txn->steps.typed = r->typed;
 	txn->steps.whole = r->typed && r->large == LARGE_WHOLE;

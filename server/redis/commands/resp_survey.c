@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/redis/commands/resp_survey.h"
 
+#include "proto/request_flags.h"
 #include "replication/bucket/bucket_limits.h"
 #include "server/redis/engine/resp_request.h"
 #include "server/redis/session/resp_call.h"
@@ -61,8 +62,9 @@ static bool build(struct resp_request *r, struct msg *m)
 						  .level = LEVEL_EVENTUAL,
 						  .deadline_ms = RESP_SURVEY_PAGE_MS,
 						  .partition = local_partition(v->call->session),
-						  .raw = m->opcode == OP_SCAN,
 						  .range.keys_only = true};
+	if (m->opcode == OP_SCAN)
+		request_set_lists_copies(m, true);
 	return true;
 }
 

@@ -2,6 +2,7 @@
 #include "server/redis/engine/resp_group.h"
 
 #include "base/cover.h"
+#include "proto/request_flags.h"
 #include "replication/pages/flusher.h"
 #include "server/redis/engine/resp_batch.h"
 #include "server/redis/engine/resp_claims.h"
@@ -368,7 +369,7 @@ static void on_committed(struct resp_request *r, const struct msg *reply)
 static bool has_large_value(const struct group *g) { return g->view.largest_size > TXN_RECORD_SIZE; }
 
 /**
- * Validating keys in place of locking them (`keys_only`) pays if they are idle and in memory, as those of a waiter are. It also pays for
+ * Validating keys in place of locking them pays if they are idle and in memory, as those of a waiter are. It also pays for
  * large values, because a lock stores its value again.
  */
 static bool prefers_validation(const struct group *g)
@@ -405,7 +406,7 @@ static void commit(struct group *g)
 		return;
 	}
 	if (g->a.commit.opcode == OP_TXN)
-		g->a.commit.request.range.keys_only = prefers_validation(g);
+		request_set_validates(&g->a.commit, prefers_validation(g));
 	g->request = resp_request_start(g->engine, g->a.commit.opcode, &events, g);
 	g->request->user = first->pipeline->user;
 	g->request->floor = &g->a.floor;
