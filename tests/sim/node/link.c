@@ -103,6 +103,9 @@ bool links_admit(struct sim_node *n, const struct sim_event *event, const struct
 			return false;
 	} else if (revert_has_hit(n, n->boot) || revert_has_hit(from, event->from_boot)) {
 		return false; /* no HELLO was judged */
+	} else if (event->said != NODE_NONE &&
+		   n->links.greetings[from->index].tenure != node_core_life_of(n->cores[0].core, event->said, 0)) {
+		return false; /* a server closes the connection of a node whose index has a successor */
 	}
 	return event->said != NODE_NONE || newcomer(m, ret_from);
 }
