@@ -101,6 +101,15 @@ def the_certificate_can_have_shared_names(w):
     equal((spec['dnsNames'][-1], spec['ipAddresses']), ('kv.example', ['10.0.0.9']))
 
 
+def only_the_inner_service_leads_redis_clients_to_a_pod_without_a_quorum(w):
+    def redis_services(values):
+        return {each['metadata']['name']: (each['spec'].get('type'), each['spec'].get('publishNotReadyAddresses'))
+                for each in render({**PLAIN, **values})
+                if each['kind'] == 'Service' and any(port['targetPort'] == 'redis' for port in each['spec']['ports'])}
+    equal(redis_services({'redis.serviceType': 'NodePort'}), {'kvd': (None, True), 'kvd-redis': ('NodePort', None)})
+    equal(redis_services({'redis.enabled': 'false'}), {})
+
+
 def the_archiver_can_have_a_web_identity(w):
     archiver = find(render({**EVERYTHING, 'archiver.serviceAccountName': 'backup'}), 'Deployment')
     equal(archiver['spec']['template']['spec']['serviceAccountName'], 'backup')
@@ -168,6 +177,7 @@ def an_api_server_accepts_an_installation_and_an_upgrade_that_keeps_the_password
 
 
 TESTS = [the_chart_passes_its_lint_and_refuses_what_cannot_work, the_rules_are_those_of_the_packages,
+         only_the_inner_service_leads_redis_clients_to_a_pod_without_a_quorum,
          a_copy_of_the_chart_works_as_a_dependency, the_certificate_can_have_shared_names,
          the_archiver_can_have_a_web_identity,
          an_api_server_accepts_an_installation_and_an_upgrade_that_keeps_the_passwords]

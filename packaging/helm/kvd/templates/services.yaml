@@ -28,6 +28,10 @@ spec:
   ports:
     - {name: client, port: 7001, targetPort: client}
     - {name: http, port: 7201, targetPort: http}
+    {{- if .Values.redis.enabled }}
+    # For databases of level available, which the last node serves.
+    - {name: redis, port: 6379, targetPort: redis}
+    {{- end }}
 {{- if .Values.redis.enabled }}
 ---
 apiVersion: v1
