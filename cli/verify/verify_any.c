@@ -152,7 +152,7 @@ void verify_any_stop(struct verify_any *a)
 static bool no_node_holds(struct kv_client *client, unsigned timeout_ms)
 {
 	const struct verify_nodes nodes = verify_nodes_ask(client, timeout_ms);
-	return !nodes.silent && !nodes.hold;
+	return !nodes.silent && nodes.held == 0;
 }
 
 /** A quorum may miss a write that only one replica has, but the session finds it. ERR is that of the strong read. */

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/verify/verify_nodes.h"
 
+#include <poll.h>
+
 #include "cli/cluster/survey.h"
+
+enum { PROGRESS_MS = 1000 };
 
 struct verify_nodes verify_nodes_ask(struct kv_client *client, unsigned timeout_ms)
 {
@@ -18,13 +22,23 @@ struct verify_nodes verify_nodes_ask(struct kv_client *client, unsigned timeout_
 			continue;
 		}
 		all.silent |= !status->ready;
-		all.hold |= survey_counter(status, "held_writes") > 0;
-		all.evicted |= survey_counter(status, "ledger_dropped") > 0;
+		all.held += survey_counter(status, "held_writes");
+		all.yielded |= survey_counter(status, "held_conflicts") > 0;
 		all.uptime_min_ms = MIN(all.uptime_min_ms, status->uptime_ms);
 		kv_node_status_free(status);
 	}
 	kv_nodes_free(nodes);
 	return all;
+}
+
+void verify_nodes_await_landings(struct kv_client *client, unsigned timeout_ms, bool (*stops)(void))
+{
+	for (uint64_t before = UINT64_MAX; !stops(); poll(NULL, 0, PROGRESS_MS)) {
+		uint64_t held = verify_nodes_ask(client, timeout_ms).held;
+		if (held == 0 || held >= before)
+			return;
+		before = held;
+	}
 }
 
 enum kv_status verify_nodes_may_hold(struct kv_error *err)

@@ -7,13 +7,14 @@
 #include "base/feature.h"
 #include "cli/ctl/ctl.h"
 #include "cli/verify/verify_end.h"
+#include "cli/verify/verify_nodes.h"
 #include "verify/check_serial.h"
 
 enum { CREATE_MAX_MS = 10000, CATCH_UP_MS = 15000 };
 
 static bool runs(const struct verify_parts *p, enum verify_part_kind kind)
 {
-	return p->parts[kind].skipped.size == 0 && (kind != VERIFY_PART_DERIVED || p->derived.writer_count > 0);
+	return p->parts[kind].skipped.size == 0 && (kind != VERIFY_PART_SHOP || p->shop.port_count > 0);
 }
 
 static void skip(struct verify_parts *p, enum verify_part_kind kind, const struct kv_error *err)
@@ -105,14 +106,13 @@ static void open_any(struct verify_parts *p)
 }
 
 /** It needs the bucket of the transactions with acks=any, whose lack is reported already. */
-static void open_derived(struct verify_parts *p, const struct ctl *ctl)
+static void open_shop(struct verify_parts *p, const struct ctl *ctl)
 {
 	struct error err;
-	p->derived.load = p->load;
-	p->derived.bucket = p->transfers.bucket;
-	if (runs(p, VERIFY_PART_TXNS) && runs(p, VERIFY_PART_ANY) &&
-	    verify_derived_open(&p->derived, ctl, &err) != KV_OK)
-		buf_append_str(&p->parts[VERIFY_PART_DERIVED].skipped, err.message);
+	p->shop.load = p->load;
+	p->shop.bucket = p->transfers.bucket;
+	if (runs(p, VERIFY_PART_TXNS) && runs(p, VERIFY_PART_ANY) && verify_shop_open(&p->shop, ctl, &err) != KV_OK)
+		buf_append_str(&p->parts[VERIFY_PART_SHOP].skipped, err.message);
 }
 
 void verify_parts_open(struct verify_parts *p, struct verify_load *load, const struct ctl *ctl, uint64_t seed)
@@ -131,7 +131,7 @@ void verify_parts_open(struct verify_parts *p, struct verify_load *load, const s
 			   .what = "Redis commands at level available",
 			   .field = "available_writes"}}};
 	uint64_t level = kv_cluster_info(client, &info, NULL) == KV_OK ? info.feature_level : UINT64_MAX;
-	for (uint32_t i = 0; i < VERIFY_PART_DERIVED; i++) {
+	for (uint32_t i = 0; i < VERIFY_PART_SHOP; i++) {
 		unsigned needed = i == VERIFY_PART_ANY ? FEATURE_HELD : FEATURE_TXN;
 		if (level < needed)
 			buf_printf(&p->parts[i].skipped,
@@ -145,8 +145,9 @@ void verify_parts_open(struct verify_parts *p, struct verify_load *load, const s
 		skip(p, VERIFY_PART_WATCHES, &err);
 	open_transfers(p, client);
 	open_any(p);
+	p->shop.merges = level >= FEATURE_MERGE;
 	if (level >= FEATURE_AVAILABLE)
-		open_derived(p, ctl);
+		open_shop(p, ctl);
 }
 
 void verify_parts_start(struct verify_parts *p, uint64_t seed)
@@ -156,8 +157,8 @@ void verify_parts_start(struct verify_parts *p, uint64_t seed)
 		verify_transfers_start(&p->transfers, seed);
 	if (runs(p, VERIFY_PART_ANY))
 		verify_any_start(&p->any, seed);
-	if (runs(p, VERIFY_PART_DERIVED))
-		verify_derived_start(&p->derived, seed);
+	if (runs(p, VERIFY_PART_SHOP))
+		verify_shop_start(&p->shop, seed);
 }
 
 void verify_parts_step(struct verify_parts *p)
@@ -173,10 +174,9 @@ void verify_parts_stop(struct verify_parts *p)
 	verify_any_stop(&p->any);
 	if (runs(p, VERIFY_PART_ANY) && p->any.done == 0)
 		buf_append_str(&p->parts[VERIFY_PART_ANY].skipped, "none succeeded");
-	verify_derived_stop(&p->derived);
-	if (runs(p, VERIFY_PART_DERIVED) && p->derived.done == 0)
-		buf_printf(&p->parts[VERIFY_PART_DERIVED].skipped, "none succeeded: %s",
-			   p->derived.writers[0].failure.message);
+	verify_shop_stop(&p->shop);
+	if (runs(p, VERIFY_PART_SHOP) && p->shop.done == 0)
+		buf_printf(&p->parts[VERIFY_PART_SHOP].skipped, "none succeeded: %s", p->shop.failure.message);
 	if (!p->has_transfers)
 		return;
 	verify_transfers_stop(&p->transfers);
@@ -214,11 +214,12 @@ static enum kv_status check_part(struct verify_parts *p, enum verify_part_kind k
 		if (v->violated)
 			explain_watch(p, v);
 	} else if (kind == VERIFY_PART_ANY) {
+		verify_nodes_await_landings(p->client, p->load->timeout_ms, stops);
 		status = verify_any_check(&p->any, CATCH_UP_MS, stops, v, err);
 		p->parts[kind].count = p->any.done;
-	} else if (kind == VERIFY_PART_DERIVED) {
-		status = verify_derived_check(&p->derived, CATCH_UP_MS, stops, v, err);
-		p->parts[kind].count = p->derived.done;
+	} else if (kind == VERIFY_PART_SHOP) {
+		status = verify_shop_check(&p->shop, CATCH_UP_MS, stops, v, err);
+		p->parts[kind].count = p->shop.done;
 	} else {
 		connect_transfers(p);
 		/* A lock whose holder ran out of time may delay the first try. */
@@ -263,7 +264,7 @@ enum kv_status verify_parts_clean(struct verify_parts *p, struct kv_client *clie
 	if (status == KV_OK)
 		status = verify_any_clean(&p->any, err);
 	if (status == KV_OK)
-		status = verify_derived_clean(&p->derived, err);
+		status = verify_shop_clean(&p->shop, err);
 	bool never_wrote =
 		!p->has_transfers || (p->transfers.refused.status == KV_DENIED && p->transfers.committed == 0);
 	return status != KV_OK || never_wrote ? status : verify_transfers_clean(&p->transfers, client, err);
@@ -272,7 +273,7 @@ enum kv_status verify_parts_clean(struct verify_parts *p, struct kv_client *clie
 void verify_parts_release(struct verify_parts *p)
 {
 	verify_any_release(&p->any);
-	verify_derived_release(&p->derived);
+	verify_shop_release(&p->shop);
 	verify_scan_release(&p->scan);
 	verify_watch_release(&p->watch);
 	if (p->has_transfers)

@@ -13,8 +13,8 @@
 #define KV_CLI_VERIFY_PARTS_H
 
 #include "cli/verify/verify_any.h"
-#include "cli/verify/verify_derived.h"
 #include "cli/verify/verify_scan.h"
+#include "cli/verify/verify_shop.h"
 #include "cli/verify/verify_transfers.h"
 #include "cli/verify/verify_watch.h"
 
@@ -23,7 +23,7 @@ enum verify_part_kind {
 	VERIFY_PART_WATCHES,
 	VERIFY_PART_TXNS,
 	VERIFY_PART_ANY,
-	VERIFY_PART_DERIVED,
+	VERIFY_PART_SHOP,
 	VERIFY_PARTS
 };
 
@@ -46,7 +46,7 @@ struct verify_parts {
 	struct verify_watch watch;
 	struct verify_transfers transfers;
 	struct verify_any any;
-	struct verify_derived derived;
+	struct verify_shop shop;
 };
 
 /** Prepares each part, or notes why it is skipped. LOAD is open and has not started. Both are borrowed until the release. */

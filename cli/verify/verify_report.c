@@ -103,7 +103,7 @@ static void set_parts(json_t *row, const struct verify_parts *p)
 	}
 	json_set_number(row, "any_held", p->any.held);
 	json_set_number(row, "any_failed", p->any.failed);
-	json_set_number(row, "available_conflicts", p->derived.conflicts);
+	json_set_number(row, "available_conflicts", p->shop.missing);
 	json_set(row, "skipped", skipped);
 }
 
@@ -259,11 +259,10 @@ static void show(const struct verify_load *l, const struct verify_result *r, con
 			   " more failed\n",
 			   parts[VERIFY_PART_ANY].count, (uint64_t)r->parts->any.held,
 			   (uint64_t)r->parts->any.failed);
-	if (parts[VERIFY_PART_DERIVED].checked)
+	if (parts[VERIFY_PART_SHOP].checked)
 		buf_printf(&text,
-			   "At level available: %" PRIu64 " Redis commands, of which %" PRIu64
-			   " appends yielded to other writes\n",
-			   parts[VERIFY_PART_DERIVED].count, r->parts->derived.conflicts);
+			   "At level available: %" PRIu64 " Redis commands, of which %" PRIu64 " are missing\n",
+			   parts[VERIFY_PART_SHOP].count, r->parts->shop.missing);
 	if (r->judged)
 		show_checks(json_object_get(row, "checks"), &text);
 	output_bytes(buf_slice(&text));

@@ -105,7 +105,7 @@ def only_the_inner_service_leads_redis_clients_to_a_pod_without_a_quorum(w):
     def redis_services(values):
         return {each['metadata']['name']: (each['spec'].get('type'), each['spec'].get('publishNotReadyAddresses'))
                 for each in render({**PLAIN, **values})
-                if each['kind'] == 'Service' and any(port['targetPort'] == 'redis' for port in each['spec']['ports'])}
+                if each['kind'] == 'Service' and any(p['targetPort'] == 'redis' for p in each['spec']['ports'])}
     equal(redis_services({'redis.serviceType': 'NodePort'}), {'kvd': (None, True), 'kvd-redis': ('NodePort', None)})
     equal(redis_services({'redis.enabled': 'false'}), {})
 
