@@ -422,7 +422,13 @@ static const struct command table[] = {
 	 ASK | FLAG_BIT(FLAG_REPLACE), DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_node_add},
 	{CLUSTER, "node replace", "OLD ADDRESS", "stage the replacement of a dead node with an empty one",
 	 "ADDRESS is the peer address (listen.peer) of the empty node. After kvctl cluster commit, it takes\n"
-	 "over the partitions of OLD and copies them from the other replicas. OLD can never rejoin.\n",
+	 "over the partitions of OLD and copies them from the other replicas. OLD can never rejoin.\n"
+	 "\n"
+	 "If OLD refuses to run on its data directory, do not delete that. First check that kvctl health\n"
+	 "passes without OLD; if not, the directory may hold the last copy of some keys. Then move it aside\n"
+	 "and start kvd with an empty one. Until the commit, kvctl cluster discard and moving the directory\n"
+	 "back undo this. If OLD was never reverted, and a stray copy of a node has caused its rejection, stop\n"
+	 "that copy and rename IDENTITY.rejected in the directory to IDENTITY.\n",
 	 ASK, DOCUMENTS, OUTPUT_TABLE, 10000, 2, 2, cmd_node_replace},
 	{CLUSTER, "node remove", "NODE", "stage the removal of a node",
 	 "The node hands over its partitions, leaves the cluster and exits. Use --gone for a dead node: its\n"

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/hello.h"
 
+#include "base/advice.h"
 #include "replication/core/core.h"
 #include "replication/peers/detector.h"
 
@@ -45,8 +46,7 @@ enum kv_status hello_judge(const struct node_core *core, const struct msg_hello 
 	if (!node || node->state == NODE_REMOVED)
 		return error_set(
 			err, KV_IDENTITY,
-			"node identity %s is not part of the cluster and cannot rejoin; start with an empty data "
-			"directory",
+			"node identity %s is not part of the cluster and cannot rejoin; " ADVICE_KEEP_FILES,
 			theirs);
 	if (node->index != hello->index)
 		return error_set(err, KV_DENIED, "node identity %s has index %u in the cluster, not %u", theirs,
@@ -58,8 +58,7 @@ enum kv_status hello_judge(const struct node_core *core, const struct msg_hello 
 		return error_set(
 			err, KV_IDENTITY,
 			"node identity %s was already seen at incarnation %llu, but this is incarnation %llu: "
-			"the data directory is outdated or a copy; unless the original runs, "
-			"start with an empty one and run 'kvctl node replace'",
+			"the data directory is outdated or a copy; unless the original runs, " ADVICE_KEEP_FILES,
 			theirs, (unsigned long long)p->incarnation, (unsigned long long)hello->incarnation);
 	if (hello->incarnation == p->incarnation && p->boot_nonce != 0 && hello->boot_nonce != p->boot_nonce)
 		return error_set(

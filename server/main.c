@@ -317,7 +317,7 @@ static int serve(const struct config *config, const char *file, bool dev, bool m
 	struct error error;
 	enum kv_status status = server_open(&server, config, moved, &error);
 	if (status != KV_OK) {
-		log_error("server.refused", L_STR("status", status_name(status)), L_STR("reason", error.message));
+		server_log_end("server.refused", status, slice_str(error.message));
 		return status == KV_IDENTITY || status == KV_REFUSED ? EXIT_REFUSED : EXIT_FAILED;
 	}
 	server_set_file(&server, file, (const char *const *)environ);

@@ -76,7 +76,7 @@ static enum kv_status check_movable(const char *path, struct error *err)
 		return KV_OK;
 	return error_set(err, KV_REFUSED,
 			 "%.100s is a symbolic link or a mount point and cannot be converted; make it a plain "
-			 "directory, or replace the node with an empty one",
+			 "directory, or see 'kvctl help node replace'",
 			 path);
 }
 
@@ -97,7 +97,7 @@ static enum kv_status check_space(const struct conversion *c, bool encrypt, stru
 		return KV_OK;
 	return error_set(err, KV_REFUSED,
 			 "converting %.80s needs %" PRIu64 " MiB of free disk space and there are %" PRIu64
-			 " MiB; free some, or replace the node with an empty one",
+			 " MiB; free some, or see 'kvctl help node replace'",
 			 c->path, (needed >> 20) + 1, available >> 20);
 }
 
@@ -181,7 +181,7 @@ static enum kv_status convert(struct conversion *c, const struct rocks_config *c
 	if (status == KV_OK && renameat2(AT_FDCWD, c->work, AT_FDCWD, c->path, RENAME_EXCHANGE) != 0)
 		status = error_set(err, KV_IO,
 				   "cannot exchange %.80s with its copy: %s; if the file system lacks "
-				   "RENAME_EXCHANGE, replace the node with an empty one",
+				   "RENAME_EXCHANGE, see 'kvctl help node replace'",
 				   c->path, strerror(errno));
 	if (c->locks[0] < 0)
 		return status;

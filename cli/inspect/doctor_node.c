@@ -4,6 +4,7 @@
 
 #include <kv/admin.h>
 
+#include "base/advice.h"
 #include "base/types.h"
 #include "cli/text/text.h"
 #include "health/skew.h"
@@ -82,7 +83,7 @@ void check_down(const struct doctor_survey *s, const struct rule *rule, struct d
 				   n->name);
 			buf_printf(
 				&f->next,
-				"start kvd there with an empty data directory, then run kvctl node replace %s %s",
+				"start kvd there with an empty data directory, then run kvctl node replace %s %s; " ADVICE_SET_ASIDE,
 				n->name, n->peer_address);
 			continue;
 		}
@@ -93,7 +94,7 @@ void check_down(const struct doctor_survey *s, const struct rule *rule, struct d
 				n->name);
 			buf_printf(
 				&f->next,
-				"restart it with its data directory; if that is lost, run kvctl node replace %s %s",
+				"check that its disk is mounted, and restart it with its data directory; if that is lost, run kvctl node replace %s %s",
 				n->name, n->peer_address);
 			continue;
 		}

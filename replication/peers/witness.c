@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/peers/witness.h"
 
+#include "base/advice.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/mutant.h"
@@ -97,22 +98,20 @@ static bool proves_rollback_of(const struct witness *w, node_id sender, struct p
 
 static enum witness_verdict convict(const struct node_core *core, node_id node, struct error *err)
 {
-	struct slice name = cluster_map_node(core->map, node)->name;
-	error_set(err, KV_IDENTITY,
-		  "the data directory was reverted and may lack acknowledged writes; start kvd with an empty one, "
-		  "then run 'kvctl node replace %.*s ADDRESS' and 'kvctl cluster commit'",
-		  (int)name.size, (const char *)name.data);
+	error_set(
+		err, KV_IDENTITY,
+		"the data directory was reverted or is a copy, and may lack acknowledged writes; " ADVICE_KEEP_FILES);
 	return node == core->self ? WITNESS_SELF_REVERTED : WITNESS_SENDER_REVERTED;
 }
 
-/** This node may have been reverted to before the upgrade, so it takes nothing from a peer that says so. */
-static enum witness_verdict dispute(struct error *err)
+static bool is_accused_by_majority(const struct witness *w, const struct node_core *core)
 {
-	error_set(err, KV_NOT_READY,
-		  "a peer has progress marks of this node, which is below feature level %d; if its data directory "
-		  "was reverted, start kvd with an empty one and run 'kvctl node replace'",
-		  FEATURE_WITNESS);
-	return WITNESS_DISPUTED;
+	uint32_t members = 1, accusers = 0;
+	for (node_id i = 0; i < core->map->desc.node_count; i++) {
+		members += is_peer(core, i);
+		accusers += is_peer(core, i) && w->nodes[i].accuses;
+	}
+	return 2 * accusers > members;
 }
 
 /** Appends what NODE has to check, at most two marks. */
@@ -281,14 +280,34 @@ struct progress_marks witness_greet(const struct witness *w, const struct node_c
 	return (struct progress_marks){room, count};
 }
 
+bool witness_disputes(const struct witness *w, const struct node_core *core, const struct msg_hello *hello,
+		      struct error *err)
+{
+	if (!core->map || !uuid_equal(&hello->cluster, &core->map->desc.cluster) || hello->index == core->self ||
+	    !proves_own_rollback(w, core, hello->marks))
+		return false;
+	error_set(
+		err, KV_NOT_READY,
+		"the two nodes remember different histories, so one of them runs on a snapshot or on a copy that has run elsewhere; stop that one");
+	return true;
+}
+
 enum witness_verdict witness_judge(struct witness *w, const struct node_core *core, const struct msg_hello *hello,
-				   struct error *err)
+				   bool reply, struct error *err)
 {
 	if (!core->map || !uuid_equal(&hello->cluster, &core->map->desc.cluster))
 		return WITNESS_FINE;
 	struct progress_marks marks = is_from_member(core, hello) ? hello->marks : (struct progress_marks){0};
-	if (COVER_IF(proves_own_rollback(w, core, marks), witness_self_reverted))
-		return is_enabled(core) ? convict(core, core->self, err) : dispute(err);
+	bool accuses = COVER_IF(witness_disputes(w, core, hello, err), witness_self_reverted);
+	bool refuses = reply && hello->status != KV_OK;
+	/* Below the feature level this node may have been reverted to before the upgrade, or the mark is false. */
+	if (reply && is_enabled(core) && is_from_member(core, hello)) {
+		w->nodes[hello->index].accuses = accuses;
+		if (accuses && (!refuses || is_accused_by_majority(w, core)))
+			return convict(core, core->self, err);
+	}
+	if (accuses || refuses)
+		return accuses ? WITNESS_DISPUTED : WITNESS_FINE;
 	/* The sender's own mark may not be durable, so it is not kept. */
 	if (is_enabled(core) && marks.count > 0 &&
 	    COVER_IF(proves_rollback_of(w, hello->index, marks), witness_sender_reverted))

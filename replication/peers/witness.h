@@ -13,7 +13,11 @@
  *
  * Witnesses store marks with their own counter, pass them on to each other, and show a node its marks in both HELLOs of every
  * connection. A reverted node thus exchanges no other message with a node that knows better, as a replica or as a coordinator.
- * docs/decisions/0180-peers-witness-progress.md lists what stays undetected.
+ * docs/reference/guarantees.md#reverted-nodes lists what stays undetected.
+ *
+ * A copy of a node that has run elsewhere, with copies of the others, has marks that contradict every healthy node. So one witness
+ * stops a node only if the node has dialled it, at its address in the map, and the witness has found the node's marks of itself true.
+ * Any other contradiction is a *dispute*, which only keeps the two apart. A node that a majority disputes stops.
  *
  * One struct serves all cores of a node. CORE is any of them, and supplies the map. The host serialises the calls, and does the I/O.
  */
@@ -31,6 +35,7 @@ struct node_core;
 struct witnessed {
 	struct progress_mark shown; /* the last run that the node itself reported, or else the first one heard of */
 	struct progress_mark newest; /* the latest mark, from the node or from another witness */
+	bool accuses;                /* its last reply to a HELLO contradicted this node; not stored */
 };
 
 /** All members are private. */
@@ -54,7 +59,7 @@ enum witness_verdict {
 	WITNESS_FINE,
 	WITNESS_SELF_REVERTED,   /* this node must stop, and never start again */
 	WITNESS_SENDER_REVERTED, /* its HELLO must be refused with KV_IDENTITY */
-	WITNESS_DISPUTED, /* below FEATURE_WITNESS a mark stops no node: only the connection must be refused */
+	WITNESS_DISPUTED, /* the connection must be refused, with KV_NOT_READY and this node's marks of the sender */
 };
 
 /** ROW is what was written last, or empty. NONCE is random at each start. False: the row is damaged. */
@@ -75,12 +80,16 @@ void witness_written(struct witness *w, const struct node_core *core,
 struct progress_marks witness_greet(const struct witness *w, const struct node_core *core, node_id to, bool reply,
 				    struct progress_mark room[HELLO_MARKS_MAX]);
 
+/** True, with KV_NOT_READY in ERR, if HELLO contradicts this node's history. Its sender must then not be refused with KV_IDENTITY. */
+bool witness_disputes(const struct witness *w, const struct node_core *core, const struct msg_hello *hello,
+		      struct error *err);
+
 /**
- * Judges a peer's HELLO, or its reply, after the peer has proved who it is. Only the marks of a member of this node's map count.
+ * Judges a peer's HELLO, or its REPLY, which may be a refusal, after the peer has proved who it is. Only a member's marks stop a node.
  * ERR says what to do unless all is fine.
  */
 MUST_USE enum witness_verdict witness_judge(struct witness *w, const struct node_core *core,
-					    const struct msg_hello *hello, struct error *err);
+					    const struct msg_hello *hello, bool reply, struct error *err);
 
 /** Takes a PROGRESS message of node FROM. WITNESS_FINE or WITNESS_SELF_REVERTED: a reverted sender is notified instead. */
 MUST_USE enum witness_verdict witness_hear(struct witness *w, const struct node_core *core, node_id from,

@@ -31,7 +31,9 @@ static enum kv_status judge_peer(struct shard *s, const struct conn *c, const st
 		status =
 			lives_judge(&s->server->lives, hello->index, life, hello->boot_nonce, clock_mono_us(), err);
 	if (status == KV_OK)
-		status = progress_judge(s, hello, err);
+		status = progress_judge(s, hello, /* reply= */ false, err);
+	else if (status == KV_IDENTITY && progress_disputes(s, hello, err))
+		status = KV_NOT_READY;
 	return status == KV_OK ? hello_admit(s->node.core, hello, err) : status;
 }
 
@@ -169,6 +171,8 @@ void greeting_take(struct shard *s, struct conn *c, const struct msg_hello *hell
 	s->hello_error.message[0] = '\0';
 	answer->status = judge_hello(s, c, hello, answer, &s->hello_error);
 	answer->message = slice_str(s->hello_error.message);
+	if (c->kind == HELLO_PEER && (answer->status == KV_OK || answer->status == KV_NOT_READY))
+		answer->marks = progress_greet(s, hello->index, /* reply: */ true);
 	if (answer->status != KV_OK) {
 		log_refusal(s, hello, answer->status);
 		return;
@@ -177,7 +181,6 @@ void greeting_take(struct shard *s, struct conn *c, const struct msg_hello *hell
 	answer->proto_max = answer->proto_min;
 	if (c->kind != HELLO_PEER)
 		return;
-	answer->marks = progress_greet(s, hello->index, /* reply: */ true);
 	if (hello->index != NODE_NONE && hello_lacks_map(s->node.core, hello))
 		keep_claim(c, hello);
 	else

@@ -231,8 +231,8 @@ static void on_link_hello(void *owner, node_id to, struct msg_hello *ret)
 
 static enum kv_status on_link_greeted(void *owner, const struct msg_hello *reply, struct error *err)
 {
-	enum kv_status status = progress_judge(owner, reply, err);
-	if (status == KV_OK)
+	enum kv_status status = progress_judge(owner, reply, /* reply= */ true, err);
+	if (status == KV_OK && reply->status == KV_OK)
 		channel_hub_link_up(owner, reply->index, reply->features);
 	return status;
 }

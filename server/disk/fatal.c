@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include "base/advice.h"
 #include "base/klog.h"
 #include "server/disk/identity.h"
 #include "server/sys/log_queue.h"
@@ -45,7 +46,7 @@ void fatal_store(const char *event, enum kv_status status)
 		L_STR("action",
 		      is_damaged
 			      ? "stopping because stored data is corrupt, and this data directory will not start again; "
-				"check the disk, then replace the node with an empty one (kvctl node replace NODE ADDRESS)"
+				"check the disk; " ADVICE_SET_ASIDE
 			      : "stopping because the state of the disk is unknown; check the disk, then restart the node"));
 	if (is_damaged)
 		identity_damage(marked);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/disk/identity.h"
 
+#include "base/advice.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/klog.h"
@@ -172,8 +173,7 @@ static bool is_spent(const char *data_dir, struct error *err)
 	(void)!error_set(
 		err, KV_IDENTITY,
 		"%.100s/" IDENTITY_SPENT_FILE
-		": the cluster rejected this directory as a copy, a snapshot, a backup, or from a removed node; "
-		"start with an empty one and run 'kvctl node replace'",
+		": the cluster rejected this directory as a copy, a snapshot, a backup, or from a removed node; " ADVICE_KEEP_FILES,
 		data_dir);
 	return true;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/disk/lives.h"
 
+#include "base/advice.h"
 #include "base/bytes.h"
 #include "replication/model/tenure.h"
 #include "schema/stored.h"
@@ -40,15 +41,13 @@ enum kv_status lives_judge(struct lives *l, node_id node, uint64_t start, uint64
 		return error_set(
 			err, KV_IDENTITY,
 			"this node was already seen at incarnation %llu, but this is incarnation %llu: the data "
-			"directory is outdated or a copy; unless the original runs, "
-			"start with an empty one and run 'kvctl node replace'",
+			"directory is outdated or a copy; unless the original runs, " ADVICE_KEEP_FILES,
 			incarnation_of(known), incarnation_of(start));
 	if (other)
 		return error_set(
 			err, KV_IDENTITY,
 			"another process was admitted as incarnation %llu of this node: the data directory is "
-			"outdated or a copy; unless the original runs, "
-			"start with an empty one and run 'kvctl node replace'",
+			"outdated or a copy; unless the original runs, " ADVICE_KEEP_FILES,
 			incarnation_of(start));
 	if (start > known && alive)
 		return error_set(

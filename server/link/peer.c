@@ -211,6 +211,9 @@ static void take_greeting(struct peer_link *link, const struct msg_hello *hello)
 	} else if (hello->status == KV_WRONG_CLUSTER || hello->status == KV_VERSION) {
 		fail(link, why, PEER_REFUSED_RETRY_US);
 	} else if (hello->status != KV_OK) {
+		if (hello->marks.count > 0 && hello->index == link->index &&
+		    check_certificate(link, hello, &error) == KV_OK)
+			(void)link->set->config.events->greeted(link->set->config.owner, hello, &error);
 		fail(link, why, 0);
 	} else if (check_certificate(link, hello, &error) != KV_OK) {
 		fail(link, error.message, PEER_REFUSED_RETRY_US);

@@ -106,22 +106,29 @@ struct progress_marks progress_greet(struct shard *s, node_id to, bool reply)
 	return marks;
 }
 
-enum kv_status progress_judge(struct shard *s, const struct msg_hello *hello, struct error *err)
+bool progress_disputes(struct shard *s, const struct msg_hello *hello, struct error *err)
 {
 	struct node_progress *p = s->server->progress;
 	pthread_mutex_lock(&p->mutex);
-	enum witness_verdict verdict = witness_judge(&p->witness, s->node.core, hello, err);
+	bool disputes = witness_disputes(&p->witness, s->node.core, hello, err);
 	pthread_mutex_unlock(&p->mutex);
-	if (hello->index < NODES_MAX)
+	return disputes;
+}
+
+enum kv_status progress_judge(struct shard *s, const struct msg_hello *hello, bool reply, struct error *err)
+{
+	struct node_progress *p = s->server->progress;
+	pthread_mutex_lock(&p->mutex);
+	enum witness_verdict verdict = witness_judge(&p->witness, s->node.core, hello, reply, err);
+	pthread_mutex_unlock(&p->mutex);
+	if (hello->index < NODES_MAX && hello->status == KV_OK)
 		atomic_store(&p->reverted[hello->index], verdict == WITNESS_SENDER_REVERTED);
 	if (verdict == WITNESS_DISPUTED)
 		return KV_NOT_READY;
 	if (verdict != WITNESS_SELF_REVERTED)
 		return verdict == WITNESS_FINE ? KV_OK : KV_IDENTITY;
 	server_reject(s->server, hello->index, slice_str(err->message));
-	/* KV_IDENTITY would stop the witness. */
-	return error_set(err, KV_CLOSED,
-			 "the node's data directory was reverted to an earlier state; replace the node");
+	return error_set(err, KV_CLOSED, "this node is stopping, because its data directory was reverted");
 }
 
 void progress_hear(struct shard *s, node_id from, const struct msg_progress *m)

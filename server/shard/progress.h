@@ -31,8 +31,12 @@ bool progress_refused(const struct node_progress *p, node_id node);
 /** The marks for a HELLO to node TO, or for a reply. Valid until the next call on this thread. */
 struct progress_marks progress_greet(struct shard *s, node_id to, bool reply);
 
-/** Judges a peer's HELLO, or its reply. KV_IDENTITY: the sender was reverted. KV_CLOSED: this node was, and is stopping. */
-MUST_USE enum kv_status progress_judge(struct shard *s, const struct msg_hello *hello, struct error *err);
+/** Judges a peer's HELLO, or its reply. KV_IDENTITY: the sender was reverted. KV_CLOSED: this node was, and is stopping. KV_NOT_READY: a dispute. */
+MUST_USE enum kv_status progress_judge(struct shard *s, const struct msg_hello *hello, bool reply,
+				       struct error *err);
+
+/** See witness_disputes. */
+bool progress_disputes(struct shard *s, const struct msg_hello *hello, struct error *err);
 
 void progress_hear(struct shard *s, node_id from, const struct msg_progress *m);
 

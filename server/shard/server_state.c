@@ -3,6 +3,7 @@
 
 #include <unistd.h>
 
+#include "base/advice.h"
 #include "base/klog.h"
 
 static void wake(struct server *s)
@@ -12,9 +13,18 @@ static void wake(struct server *s)
 	(void)size; /* the counter cannot be full */
 }
 
+void server_log_end(const char *event, enum kv_status status, struct slice why)
+{
+	if (status == KV_IDENTITY || status == KV_CORRUPT)
+		log_error(event, L_STR("status", status_name(status)), L_BYTES("reason", why),
+			  L_STR("action", ADVICE_SET_ASIDE));
+	else
+		log_error(event, L_STR("status", status_name(status)), L_BYTES("reason", why));
+}
+
 void server_fail(struct server *s, enum kv_status status, struct slice why)
 {
-	log_error("server.failed", L_STR("status", status_name(status)), L_BYTES("reason", why));
+	server_log_end("server.failed", status, why);
 	atomic_store(&s->refused, status == KV_IDENTITY || status == KV_VERSION || status == KV_CORRUPT);
 	if (status == KV_CORRUPT)
 		identity_damage(s->config->node_data_dir);

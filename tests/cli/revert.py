@@ -6,7 +6,6 @@ usage: revert.py KVCTL KVD
 
 import os
 import re
-import shlex
 import shutil
 import signal
 import subprocess
@@ -86,14 +85,15 @@ def a_reverted_node_is_refused_and_replaced_as_its_message_says(kvctl, kvd):
         contains(advice['n3'], 'with an empty data directory')
         equal(strong(ctl, 'get', 'balance'), b'0')
 
-        replace, commit = re.search(r"run 'kvctl ([^']+)' and 'kvctl ([^']+)'", log).groups()
-        shutil.rmtree(path(ctl, 'n3', 'data'))
+        for text in log, advice['n3']:
+            contains(text, "check that 'kvctl health' passes without it; move its data directory aside")
+        wait_for('the check', lambda: ctl.must('health'), PATIENCE)
+        os.rename(path(ctl, 'n3', 'data'), ctl.path('aside'))
         with subprocess.Popen([kvd, '--config', path(ctl, 'n3', 'kvd.yaml')], stderr=subprocess.DEVNULL) as empty:
             try:
                 peer = wait_for('its address', lambda: address(path(ctl, 'n3', 'data'), 'peer'), PATIENCE)
-                words = shlex.split(replace.replace('ADDRESS', peer))
-                wait_for('the replacement', lambda: [ctl.must(*words)], PATIENCE)
-                ctl.must(*shlex.split(commit), '--wait', seconds=PATIENCE)
+                wait_for('the replacement', lambda: [ctl.must('node', 'replace', 'n3', peer)], PATIENCE)
+                ctl.must('cluster', 'commit', '--wait', seconds=PATIENCE)
                 wait_for('three replicas', lambda: b'all 3 replicas agree' in ctl.must('explain', 'balance'),
                          PATIENCE)
                 ctl.kill('n1')
@@ -147,8 +147,43 @@ def copies_of_a_stopped_cluster_start_together(kvctl, kvd):
         equal(strong(ctl, 'get', 'balance'), b'100')
 
 
+def a_copy_from_a_drill_stops_no_healthy_node(kvctl, kvd):
+    """The drill and the real cluster take turns at the same addresses. The drill's nodes have started more often."""
+    def run(ctl):
+        ctl.must('dev', 'up', '--dir', ctl.dir)
+        wait_for('a write to all nodes', lambda: ctl.run('put', 'all', 'here', '--acks', 'all')[0] == 0, PATIENCE)
+        for node in 'n1', 'n2', 'n3':
+            advance(ctl, node)
+
+    with Cluster(kvctl, kvd) as ctl:
+        ctl.must('dev', 'down', '--dir', ctl.dir)
+        shutil.copytree(ctl.dir, ctl.path('real'))
+        for _ in range(2):
+            run(ctl)
+            ctl.must('dev', 'down', '--dir', ctl.dir)
+        os.rename(ctl.dir, ctl.path('drill'))
+        os.rename(ctl.path('real'), ctl.dir)
+        run(ctl)
+        ctl.kill('n3')
+        ctl.kill('n2')  # so the copy lives long enough for n1 to dial it
+        data = path(ctl, 'n3', 'data')
+        os.rename(data, ctl.path('original'))
+        os.rename(ctl.path('drill/n3/data'), data)
+        ctl.start('n3')
+        wait_for('both to refuse', lambda: all(re.search('hello.refused.*different histories', read(path(ctl, n, 'log')))
+                                               for n in ('n1', 'n3')), PATIENCE)
+        ctl.start('n2')
+        wait_for('the copy to stop', lambda: 'server.stopped' in read(path(ctl, 'n3', 'log')).split('rejected')[1:][-1],
+                 PATIENCE)
+        ctl.run('dev', 'kill', 'n3', '--dir', ctl.dir)
+        shutil.rmtree(data)
+        os.rename(ctl.path('original'), data)
+        run(ctl)
+
+
 if __name__ == '__main__':
     sys.exit(run_tests([a_reverted_node_is_refused_and_replaced_as_its_message_says,
                         a_node_that_heard_of_it_second_hand_refuses_it_too,
                         it_is_found_when_the_witness_returns_however_far_it_has_come,
+                        a_copy_from_a_drill_stops_no_healthy_node,
                         copies_of_a_stopped_cluster_start_together], *map(os.path.abspath, sys.argv[1:3])))

@@ -145,7 +145,7 @@ void revert_node_wrote(struct sim_node *n)
 
 static bool passes(struct sim_node *n, struct sim_node *from, enum witness_verdict verdict, const struct error *err)
 {
-	if (verdict != WITNESS_FINE)
+	if (verdict != WITNESS_FINE && verdict != WITNESS_DISPUTED)
 		sim_node_stop(verdict == WITNESS_SENDER_REVERTED ? from : n, KV_IDENTITY, slice_str(err->message));
 	return verdict == WITNESS_FINE;
 }
@@ -156,7 +156,7 @@ static bool passes_hello(struct sim_node *n, struct sim_node *from, struct msg_h
 	struct error err;
 	node_id to = node_core_index(n->cores[0].core);
 	hello.marks = witness_greet(state_of(from)->witness, from->cores[0].core, to, reply, room);
-	return passes(n, from, witness_judge(state_of(n)->witness, n->cores[0].core, &hello, &err), &err);
+	return passes(n, from, witness_judge(state_of(n)->witness, n->cores[0].core, &hello, reply, &err), &err);
 }
 
 bool revert_greet(struct sim_node *n, struct sim_node *from, const struct msg_hello *hello)
@@ -165,7 +165,8 @@ bool revert_greet(struct sim_node *n, struct sim_node *from, const struct msg_he
 		return true;
 	struct msg_hello reply;
 	hello_fill(n->cores[0].core, &reply);
-	return passes_hello(n, from, *hello, /* reply: */ false) && passes_hello(from, n, reply, /* reply: */ true);
+	reply.status = passes_hello(n, from, *hello, /* reply: */ false) ? KV_OK : KV_NOT_READY;
+	return from->up && !from->dying && passes_hello(from, n, reply, /* reply: */ true) && reply.status == KV_OK;
 }
 
 bool revert_takes(struct sim_node *n, const struct sim_node *sender, uint32_t boot, node_id from,

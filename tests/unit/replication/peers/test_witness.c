@@ -7,7 +7,9 @@
 #include "replication/peers/witness.h"
 #include "tests/unit/replication/core_cluster.h"
 
-enum { A, B, X, COUNT };
+enum { A, B, X, COUNT, APART };
+
+enum greeting { HELLO, WELCOME, REFUSAL };
 
 static struct cluster *c;
 static uint64_t nonce;
@@ -26,22 +28,27 @@ static void restart(node_id i)
 	assert_true(witness_init(&machines[i].witness, buf_slice(&machines[i].row), ++nonce));
 }
 
-static enum witness_verdict say_hello(node_id from, node_id to, bool reply, struct error *err)
+static enum witness_verdict say_hello(node_id from, node_id to, enum greeting kind, struct error *err)
 {
+	bool reply = kind != HELLO;
 	struct progress_mark room[HELLO_MARKS_MAX];
 	struct msg_hello hello;
 	hello_fill(core_of(from), &hello);
 	hello.marks = witness_greet(&machines[from].witness, core_of(from), to, reply, room);
-	return witness_judge(&machines[to].witness, core_of(to), &hello, err);
+	hello.status = kind == REFUSAL ? KV_NOT_READY : KV_OK;
+	return witness_judge(&machines[to].witness, core_of(to), &hello, reply, err);
 }
 
-/** FROM dials TO. Returns the node that is found reverted, or NODE_NONE. */
+/** FROM dials TO. Returns the node that is found reverted, APART if only the connection is refused, or NODE_NONE. */
 static node_id dial(node_id from, node_id to)
 {
-	enum witness_verdict verdict = say_hello(from, to, /* reply= */ false, NULL);
-	if (verdict != WITNESS_FINE)
-		return verdict == WITNESS_SELF_REVERTED ? to : from;
-	verdict = say_hello(to, from, /* reply= */ true, NULL);
+	enum witness_verdict verdict = say_hello(from, to, HELLO, NULL);
+	assert_int_not_equal(verdict, WITNESS_SELF_REVERTED);
+	if (verdict == WITNESS_SENDER_REVERTED)
+		return from;
+	if (verdict == WITNESS_DISPUTED)
+		return say_hello(to, from, REFUSAL, NULL) == WITNESS_SELF_REVERTED ? from : APART;
+	verdict = say_hello(to, from, WELCOME, NULL);
 	assert_int_not_equal(verdict, WITNESS_SENDER_REVERTED);
 	return verdict == WITNESS_FINE ? NODE_NONE : from;
 }
@@ -124,11 +131,11 @@ static void one_lost_mark_is_found_whoever_dials(void **state)
 {
 	revert_x(1);
 	assert_int_equal(dial(X, A), X);
-	assert_int_equal(dial(A, X), X);
+	assert_int_equal(dial(A, X), APART);
 	assert_int_equal(dial(X, B), NODE_NONE);
 	struct error err;
-	assert_int_equal(say_hello(X, A, /* reply= */ false, &err), WITNESS_SENDER_REVERTED);
-	assert_non_null(strstr(err.message, "'kvctl node replace n2:1 ADDRESS' and 'kvctl cluster commit'"));
+	assert_int_equal(say_hello(X, A, HELLO, &err), WITNESS_SENDER_REVERTED);
+	assert_non_null(strstr(err.message, "keep its files"));
 }
 
 static void marks_outlive_restarts_and_travel_second_hand(void **state)
@@ -155,7 +162,7 @@ static void catching_up_and_restarting_hide_nothing(void **state)
 	machines[A].alone = false;
 	advance(B, 1); /* A hears of the later run first */
 	assert_int_equal(dial(X, A), X);
-	assert_int_equal(dial(A, X), X);
+	assert_int_equal(dial(A, X), APART);
 }
 
 static void a_node_that_hears_of_both_histories_keeps_the_proof(void **state)
@@ -169,7 +176,42 @@ static void a_node_that_hears_of_both_histories_keeps_the_proof(void **state)
 	advance(A, 1);
 	advance(B, 1);
 	restart(B);
-	assert_int_equal(dial(B, X), X);
+	assert_int_equal(dial(B, X), APART);
+	assert_int_equal(dial(X, B), X);
+}
+
+static void advance_all(uint32_t marks)
+{
+	for (node_id i = A; i < COUNT; i++)
+		advance(i, marks);
+}
+
+static void a_copy_from_a_drill_stops_only_itself(void **state)
+{
+	static struct witness real[COUNT];
+	struct buf snapshots[COUNT] = {0};
+	advance_all(3);
+	for (node_id i = A; i < COUNT; i++)
+		buf_append_slice(&snapshots[i], buf_slice(&machines[i].row));
+	advance_all(2);
+	for (node_id i = A; i < COUNT; i++) {
+		real[i] = machines[i].witness;
+		buf_release(&machines[i].row);
+		machines[i].row = snapshots[i];
+		restart(i);
+	}
+	assert_int_equal(dial(A, X), NODE_NONE);
+	advance_all(10);
+	machines[A].witness = real[A];
+	machines[B].witness = real[B];
+	for (int again = 0; again < 2; again++) {
+		assert_int_equal(dial(A, X), APART);
+		assert_int_equal(dial(B, X), APART);
+		assert_int_equal(dial(X, A), APART);
+	}
+	assert_int_equal(dial(X, B), X);
+	machines[X].witness = real[X];
+	assert_int_equal(dial(A, X), NODE_NONE);
 }
 
 static void a_resumed_memory_snapshot_is_found(void **state)
@@ -183,7 +225,7 @@ static void a_resumed_memory_snapshot_is_found(void **state)
 	machines[X].alone = true; /* its clock is right, and it passes the lost marks before it meets anybody */
 	advance(X, 20);
 	assert_int_equal(dial(X, A), X);
-	assert_int_equal(dial(A, X), X);
+	assert_int_equal(dial(A, X), APART);
 }
 
 static void crashes_pauses_and_forgotten_runs_are_no_rollback(void **state)
@@ -227,7 +269,8 @@ static void nothing_is_stored_or_sent_below_the_feature_level(void **state)
 	advance(X, 1);
 	buf_clear(&machines[X].row); /* a snapshot from before the upgrade */
 	restart(X);
-	assert_int_equal(dial(A, X), X);
+	assert_int_equal(dial(A, X), APART);
+	assert_int_equal(dial(X, A), X);
 }
 
 /** What X makes of HELLO if it has a mark of X that X never announced. */
@@ -235,7 +278,7 @@ static enum witness_verdict judge_false_mark(struct msg_hello hello)
 {
 	const struct progress_mark mark = {.node = X, .run = 7, .first = 1, .count = 1000};
 	hello.marks = (struct progress_marks){&mark, 1};
-	return witness_judge(&machines[X].witness, core_of(X), &hello, NULL);
+	return witness_judge(&machines[X].witness, core_of(X), &hello, /* reply= */ true, NULL);
 }
 
 static void only_a_member_is_believed(void **state)
@@ -248,7 +291,7 @@ static void only_a_member_is_believed(void **state)
 	const node_id claimed[] = {COUNT, NODE_NONE, A, X};
 	for (size_t i = 0; i < ARRAY_SIZE(claimed); i++) {
 		stranger.index = claimed[i];
-		assert_int_equal(judge_false_mark(stranger), WITNESS_FINE);
+		assert_int_equal(judge_false_mark(stranger), claimed[i] == X ? WITNESS_FINE : WITNESS_DISPUTED);
 	}
 	assert_int_equal(judge_false_mark(member), WITNESS_SELF_REVERTED);
 }
@@ -288,6 +331,7 @@ int main(void)
 		cmocka_unit_test_teardown(nothing_is_stored_or_sent_below_the_feature_level, end),
 		cmocka_unit_test_setup_teardown(only_a_member_is_believed, begin, end),
 		cmocka_unit_test_teardown(below_the_feature_level_a_mark_costs_only_its_connection, end),
+		cmocka_unit_test_setup_teardown(a_copy_from_a_drill_stops_only_itself, begin, end),
 		cmocka_unit_test_setup_teardown(a_damaged_row_is_refused, begin, end),
 	};
 	return test_run("witness", tests);
