@@ -325,10 +325,9 @@ static void on_writable(evutil_socket_t fd, short what, void *data)
 static void dial_next(struct peer_link *link)
 {
 	KV_ASSERT(link->dialled < link->addresses.count);
-	if (link->dialled++ > 0) {
+	if (link->dialled++ > 0)
 		link->at = (link->at + 1) % link->addresses.count;
-		loop_timer_set(&link->timer, clock_mono_us() + PEER_CONNECT_TIMEOUT_US);
-	}
+	loop_timer_set(&link->timer, clock_mono_us() + PEER_CONNECT_TIMEOUT_US);
 	const struct address *address = &link->addresses.items[link->at];
 	link->state = LINK_CONNECTING;
 	int fd = socket(address->storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -371,6 +370,17 @@ static void dial_first(struct peer_link *link)
 	dial_next(link);
 }
 
+/** A quorum must not depend on DNS, so the node is sought where it was found last. HELLO shows whether it still is there. */
+static void do_without_resolver(struct peer_link *link, const char *why)
+{
+	if (link->good.size == 0) {
+		fail(link, why, 0);
+		return;
+	}
+	link->addresses = (struct address_list){.items = {link->good}, .count = 1};
+	dial_first(link);
+}
+
 /** Goes on once the name is known, which may be long after the attempt that asked for it has failed. */
 static void poll_lookup(struct peer_link *link)
 {
@@ -381,12 +391,15 @@ static void poll_lookup(struct peer_link *link)
 		return;
 	if (status == KV_OK)
 		link->addresses = *address_lookup_all(link->lookup);
+	bool unknown = address_lookup_is_unknown(link->lookup);
 	address_lookup_free(link->lookup);
 	link->lookup = NULL;
 	if (status == KV_OK)
 		dial_first(link);
-	else
+	else if (unknown)
 		fail(link, error.message, 0);
+	else
+		do_without_resolver(link, error.message);
 }
 
 static void on_lookup(evutil_socket_t fd, short what, void *data)
@@ -404,19 +417,20 @@ static void on_lookup(evutil_socket_t fd, short what, void *data)
 static void look_up(struct peer_link *link)
 {
 	link->state = LINK_RESOLVING;
+	loop_timer_set(&link->timer,
+		       clock_mono_us() + (link->good.size ? PEER_LOOKUP_US : PEER_CONNECT_TIMEOUT_US));
 	if (!link->lookup)
 		link->lookup = address_lookup_start(link->address, link->set->wake_fd);
 	if (link->lookup)
 		poll_lookup(link);
 	else
-		fail(link, "no thread is available to resolve its name", 0);
+		do_without_resolver(link, "no thread is available to resolve its name");
 }
 
 static void start_attempt(struct peer_link *link)
 {
 	link->attempt++;
 	link->started_us = clock_mono_us();
-	loop_timer_set(&link->timer, link->started_us + PEER_CONNECT_TIMEOUT_US);
 	struct address address;
 	struct error error;
 	enum kv_status status =
@@ -442,6 +456,8 @@ static void on_timer(void *data)
 		dial_next(link);
 		return;
 	case LINK_RESOLVING:
+		do_without_resolver(link, "timed out resolving its name; check DNS");
+		return;
 	case LINK_CONNECTING:
 	case LINK_GREETING:
 		fail(link, "timed out waiting for a response", 0);

@@ -346,6 +346,27 @@ static void a_slow_resolver_is_asked_once_however_often_the_link_tries(void **st
 	assert_int_equal(resolver_asked(), asked + 1);
 }
 
+static void a_link_comes_back_while_the_resolver_is_silent(void **state)
+{
+	char by_name[ADDRESS_TEXT_SIZE];
+	struct msg hello;
+	unsigned asked = resolver_asked();
+	snprintf(by_name, sizeof by_name, "node.slow%s", strrchr(address, ':'));
+	peer_point(&peers, THE_NODE, slice_str(by_name));
+	run_until(resolver_asked() == asked + 1);
+	resolver_let_go(/* open= */ false);
+	for (uint64_t connects = 1; connects <= 2; connects++) {
+		take_hello(&hello);
+		answer_hello(hello.id, KV_OK, THE_NODE);
+		run_until(stats_get(&stats.peer_connects) == connects);
+		if (connects == 1)
+			wire_close(&wire);
+	}
+	run_until(resolver_asked() == asked + 2);
+	resolver_let_go(/* open= */ false);
+	run_until(resolver_answered() == resolver_asked());
+}
+
 static void a_link_ends_while_its_name_is_looked_up(void **state)
 {
 	unsigned asked = resolver_asked(), answered = resolver_answered();
@@ -374,6 +395,7 @@ int main(void)
 		link_test(after_a_silent_address_the_next_is_dialled_and_remembered),
 		link_test(after_an_address_of_another_cluster_the_next_is_dialled),
 		link_test(a_slow_resolver_is_asked_once_however_often_the_link_tries),
+		link_test(a_link_comes_back_while_the_resolver_is_silent),
 		link_test(a_link_ends_while_its_name_is_looked_up),
 	};
 	return test_run("peer", tests);
