@@ -26,9 +26,10 @@ static struct s3_store *s3_of(struct objstore *s) { return container_of(s, struc
 
 static bool is_transient(long code, const char *name)
 {
-	return (code >= 500 && code != 501) || code == 408 || code == 429 || strcmp(name, "RequestTimeout") == 0 ||
-	       strcmp(name, "OperationAborted") == 0 || strcmp(name, "XAmzContentSHA256Mismatch") == 0 ||
-	       strcmp(name, "BadDigest") == 0 || strcmp(name, "ConditionalRequestConflict") == 0;
+	return code / 100 == 2 || (code >= 500 && code != 501) || code == 408 || code == 429 ||
+	       strcmp(name, "RequestTimeout") == 0 || strcmp(name, "OperationAborted") == 0 ||
+	       strcmp(name, "XAmzContentSHA256Mismatch") == 0 || strcmp(name, "BadDigest") == 0 ||
+	       strcmp(name, "ConditionalRequestConflict") == 0;
 }
 
 static enum kv_status explain_refusal(const struct s3_http_request *request, long code, struct slice reply,
@@ -68,6 +69,15 @@ static bool is_whole_listing(struct slice reply)
 	return s3_xml_parse(reply, &document) && document.is_listing;
 }
 
+/** S3 sends its status before it has finished a write, so a failure can follow a 200. A body that was cut may have been one. */
+static bool hides_error(const struct s3_http_request *request, struct slice reply)
+{
+	CLEANUP(s3_xml_release) struct s3_xml document = {0};
+	if (strcmp(request->method, "GET") == 0 || reply.size == 0 || !memchr(reply.data, '<', reply.size))
+		return false;
+	return !s3_xml_parse(reply, &document) || document.code.size > 0;
+}
+
 /** KEYS get the credentials that it has sent, if any. */
 static enum kv_status send_signed(struct s3_store *s, const struct s3_http_request *request, struct s3_keys *keys,
 				  struct buf *reply, struct error *err)
@@ -76,7 +86,8 @@ static enum kv_status send_signed(struct s3_store *s, const struct s3_http_reque
 	enum kv_status status = s3_credentials_get(s->credentials, keys, err);
 	if (status == KV_OK)
 		status = s3_http_send(s->http, request, keys, reply, &code, err);
-	if (status != KV_OK || code / 100 == 2 || (code == 412 && request->if_absent))
+	bool succeeded = code / 100 == 2 && !hides_error(request, buf_slice(reply));
+	if (status != KV_OK || succeeded || (code == 412 && request->if_absent))
 		return status;
 	return explain_refusal(request, code, buf_slice(reply), err);
 }

@@ -92,6 +92,22 @@ def a_store_may_refuse_the_condition_in_any_way(c, other):
             contains(other.run(*RUN, '--once')[2], 'belongs to cluster')
 
 
+def a_put_with_an_error_inside_a_200_is_repeated(c, _):
+    whole = error(200, 'InternalError')[1]
+    bodies, failed = [whole, b' \n<?xml version="1.0"?>' + whole, whole[:10]], set()
+
+    def fail_once(request, key, _):
+        if request.command != 'PUT' or key in failed:
+            return None
+        failed.add(key)
+        return 200, bodies[len(failed) % len(bodies)]
+    with s3(c) as server:
+        server.rule = fail_once
+        once(c, URL)
+        equal(len(failed) >= len(bodies), True)
+        c.must('archive', 'verify', URL)
+
+
 def a_foreign_writer_is_noticed_later(c, other):
     with s3(c, other) as server:
         once(other, URL)
@@ -270,7 +286,7 @@ def main():
     with Cluster(*sys.argv[1:3], nodes=1) as c, another(c) as other:
         return run_tests([only_a_flag_changes_the_retention_and_says_what_that_removes,
                           of_two_clusters_that_race_for_a_url_one_wins, a_foreign_writer_is_noticed_later,
-                          a_store_may_refuse_the_condition_in_any_way,
+                          a_store_may_refuse_the_condition_in_any_way, a_put_with_an_error_inside_a_200_is_repeated,
                           full_storage_is_pruned, an_archiver_with_an_expired_token_leaves_the_lock_to_a_spare,
                           redirects_are_signed_again_and_puts_ask_for_encryption,
                           the_shared_files_and_their_process_are_read_again,
