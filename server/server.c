@@ -82,13 +82,15 @@ static enum kv_status open_store(struct server *s, struct error *err)
 		status = files_make_directory(s->config->node_data_dir, err);
 	if (status == KV_OK)
 		status = secret_claim_directory(s->config->node_data_dir, err);
-	if (status == KV_OK)
-		status = files_check_room(s->config->node_data_dir, err);
-	if (status != KV_OK)
-		return status;
 	CLEANUP(buf_release) struct buf path = BUF_INIT;
 	buf_printf(&path, "%s/store", s->config->node_data_dir);
-	uint64_t headroom = MAX(commit_default_reserve(s->config->node_data_dir), s->config->limits_disk_reserve);
+	/* A link or a mount may put the store on another disk. */
+	const char *disk = access(buf_cstr(&path), W_OK | X_OK) == 0 ? buf_cstr(&path) : s->config->node_data_dir;
+	if (status == KV_OK)
+		status = files_check_room(disk, err);
+	if (status != KV_OK)
+		return status;
+	uint64_t headroom = MAX(commit_default_reserve(disk), s->config->limits_disk_reserve);
 	status = store_rocks_open(&(struct rocks_config){.path = buf_cstr(&path),
 							 .memory = config_storage_memory(s->config),
 							 .cache_size = s->config->storage_cache_size,
@@ -331,7 +333,7 @@ static enum kv_status open_steps(struct server *s, bool moved, struct error *err
 	if (status != KV_OK)
 		return status;
 	s->commit = commit_new(s->store);
-	commit_watch_room(s->commit, s->config->node_data_dir);
+	commit_watch_room(s->commit, rocks_space_directory(s->store));
 	commit_watch_backlog(s->commit, rocks_space_backlog);
 	commit_keep_free(s->commit, s->config->limits_disk_reserve);
 	s->watchdog = watchdog_new(s->commit, DISK_STUCK_US);

@@ -84,6 +84,8 @@ void rocks_space_measure(struct store *s, enum store_table table, struct rocks_s
 		ret->flush_size += property(r, (enum store_table)i, "rocksdb.cur-size-all-mem-tables");
 }
 
+const char *rocks_space_directory(struct store *s) { return container_of(s, struct store_rocks, store)->path; }
+
 uint64_t rocks_space_backlog(struct store *s)
 {
 	return property(store_rocks_of(s), STORE_DATA, "rocksdb.estimate-pending-compaction-bytes");

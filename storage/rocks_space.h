@@ -26,6 +26,9 @@ struct rocks_space {
 
 void rocks_space_measure(struct store *s, enum store_table table, struct rocks_space *ret);
 
+/** The path whose file system holds the store. It lives as long as S. */
+const char *rocks_space_directory(struct store *s);
+
 /** Bytes that RocksDB's own compactions have yet to rewrite in STORE_DATA; its estimate, and cheap to ask for. */
 uint64_t rocks_space_backlog(struct store *s);
 

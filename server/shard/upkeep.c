@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/klog.h"
+#include "server/disk/fatal.h"
 #include "server/disk/reclaim.h"
 #include "server/shard/server_state.h"
 #include "server/shard/shard.h"
@@ -54,12 +55,27 @@ static void measure_disk(struct upkeep *u, struct server *s, uint64_t live_size)
 	commit_note_store_size(s->commit, size + index.file_size);
 }
 
+/** Closing the store would write to whatever is at its path now, so the process ends at once. */
+static void check_files(struct upkeep *u, struct server *s)
+{
+	struct error err;
+	if (rocks_presence_check(&u->presence, s->store, &err) == KV_OK)
+		return;
+	fatal_begin();
+	log_error(
+		"store.gone", L_STR("reason", err.message),
+		L_STR("action",
+		      "stopping because writes would not survive a restart; if the files were moved or unmounted, bring them back, and otherwise see 'kvctl help node replace'"));
+	fatal_end();
+}
+
 usec_t upkeep_tick(struct upkeep *u, struct server *s)
 {
 	usec_t now_us = clock_mono_us();
 	if (now_us < u->next_us)
 		return u->next_us;
 	u->next_us = now_us + (u->repair_due ? SHARD_PUBLISH_US : RECLAIM_LOOK_US);
+	check_files(u, s);
 	const struct commit_stats *commit = commit_stats(s->commit);
 	struct reclaim_facts facts = {
 		.written_size = atomic_load_explicit(&commit->bytes, memory_order_relaxed),

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * Periodic care of a node's store: the repair after a torn write, and the facts that server/disk/reclaim.h decides on. Both wait until all
- * Merkle trees are loaded. An empty initial node logs instead why it forms no cluster.
+ * Merkle trees are loaded. An empty initial node logs instead why it forms no cluster. A node whose files are gone is stopped.
  *
  * On the thread of server_run.
  */
@@ -9,6 +9,7 @@
 #define KV_SERVER_UPKEEP_H
 
 #include "base/types.h"
+#include "storage/rocks_presence.h"
 
 struct server;
 
@@ -16,6 +17,7 @@ struct upkeep {
 	/* Estimates of the disk space that records and their index take. Any thread may read these two; the rest is private. */
 	_Atomic uint64_t live_size, garbage_size;
 	struct reclaim *reclaim;
+	struct rocks_presence presence;
 	bool repair_due;
 	const char *obstacle; /* that was logged last */
 	usec_t next_us;
