@@ -264,7 +264,8 @@ static enum kv_status load_first_admin(const struct config *c, struct join *join
 		return KV_OK;
 	enum kv_status status = secret_read_checked(c->auth_initial_password_file, password, sizeof password, err);
 	if (status == KV_OK && !password_hash(slice_str(password), PASSWORD_PASSES, join->admin_hash))
-		status = error_set(err, KV_INTERNAL, "cannot hash the first admin's password; free some memory");
+		status = error_set(err, KV_INTERNAL, "cannot hash the first admin's password: %s",
+				   password_failure());
 	explicit_bzero(password, sizeof password);
 	join->initial.admin = slice_str(c->auth_initial_admin);
 	join->initial.admin_hash = slice_str(join->admin_hash);
@@ -573,7 +574,7 @@ int server_run(struct server *s)
 		usec_t upkeep_us = upkeep_tick(&s->upkeep, s);
 		signalled = wait_for_signal(s, signal_fd, MIN(until_us, upkeep_us));
 	}
-	notify_stopping(&s->notify);
+	notify_stopping(&s->notify, settings_drain_us(&s->settings));
 	if (!atomic_load(&s->failed))
 		drain(s, signal_fd);
 	close(signal_fd);

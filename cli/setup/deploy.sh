@@ -5,7 +5,7 @@
 #   deploy node HOST...            kvd.service. A node that is running only reloads its files
 #   deploy restart HOST...         restarts the nodes in turn, each when the others have their quorums without it
 #   deploy archiver URL HOST...    kvd-archive.service, with the AWS_ variables of this shell
-#   deploy prometheus HOST...      Debian's Prometheus, with kvd's alerts
+#   deploy prometheus HOST...      the distribution's Prometheus, with kvd's alerts
 #
 # It succeeds when the service does its job, and waits WAIT seconds for that (default 300). An archiver keeps the settings and
 # credentials that it is not given.
@@ -227,10 +227,20 @@ scrapes() {
 	promtool query instant "${PROMETHEUS_URL:-http://localhost:9090}" "timestamp(kvd_map_epoch) > $1" 2>/dev/null | grep -q '=>'
 }
 
+install_prometheus() {
+	if command -v apt-get >/dev/null; then
+		DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends prometheus
+	else
+		command -v dnf >/dev/null && dnf install -qy /usr/bin/prometheus
+	fi
+}
+
 here_prometheus() {
 	config=/etc/prometheus/prometheus.yml
 	if [ ! -e $config ]; then
-		DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends prometheus
+		if ! install_prometheus || [ ! -e $config ]; then
+			fail "cannot install Prometheus; install it as prometheus.service, with promtool, the group prometheus and $config"
+		fi
 		cat prometheus.yml >$config
 	fi
 	cp /usr/share/kvd/prometheus/kvd.rules.yml .

@@ -119,6 +119,11 @@ static void conclude_busy(struct login_attempt *a)
 	conclude(a, KV_OVERLOADED, "too many passwords are waiting to be checked; try again later");
 }
 
+static void conclude_unchecked(struct login_attempt *a)
+{
+	conclude(a, password_is_supported() ? KV_OVERLOADED : KV_REFUSED, password_failure());
+}
+
 static void conclude_exposed(struct login_attempt *a)
 {
 	conclude(a, KV_DENIED, "passwords are accepted only over TLS or loopback, or with insecure: true");
@@ -235,7 +240,7 @@ static void run_hash(struct logins *l, struct login_job *job)
 	if (hashed)
 		conclude(a, KV_OK, "");
 	else
-		conclude_busy(a);
+		conclude_unchecked(a);
 	job_free(l, job);
 }
 
@@ -260,7 +265,7 @@ static void run_verify(struct logins *l, struct login_job *job)
 		else if (wait_us > 0)
 			conclude_throttled(a, wait_us);
 		else
-			conclude_busy(a);
+			conclude_unchecked(a);
 	}
 	if (verdict == PASSWORD_UNCHECKED) {
 		job_free(l, job);

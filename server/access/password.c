@@ -2,6 +2,7 @@
 /* OpenSSL comes first: its headers use names that base/banned.h poisons. */
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
+#include <openssl/kdf.h>
 #include <openssl/rand.h>
 
 #include "server/access/password.h"
@@ -97,6 +98,21 @@ static bool derive(struct slice password, const struct password_parts *parts, ui
 	return EVP_PBE_scrypt((const char *)password.data, password.size, parts->salt, sizeof parts->salt,
 			      (uint64_t)1 << parts->cost, SCRYPT_R, parts->passes, SCRYPT_MEMORY_MAX, ret,
 			      PASSWORD_KEY_SIZE) == 1;
+}
+
+bool password_is_supported(void)
+{
+	EVP_KDF *scrypt = EVP_KDF_fetch(NULL, "SCRYPT", NULL);
+	bool found = scrypt != NULL;
+	EVP_KDF_free(scrypt);
+	return found;
+}
+
+const char *password_failure(void)
+{
+	return password_is_supported()
+		       ? "the node lacks the memory to hash a password; try again later"
+		       : "the node's OpenSSL has no scrypt for passwords (FIPS mode?); use client certificates";
 }
 
 bool password_hash(struct slice password, uint32_t passes, char ret[PASSWORD_HASH_MAX + 1])

@@ -34,13 +34,19 @@ MUST_USE bool password_parse(struct slice hash, struct password_parts *ret);
 /** The inverse of password_parse. */
 void password_format(const struct password_parts *parts, char ret[PASSWORD_HASH_MAX + 1]);
 
-/** False if OpenSSL has no memory or no random numbers. */
+/** False if OpenSSL is configured without scrypt, so that hashing and verifying always fail. */
+bool password_is_supported(void);
+
+/** Why hashing or verifying has failed, and what to do. Static storage. */
+const char *password_failure(void);
+
+/** False if OpenSSL has no scrypt, no memory or no random numbers. */
 MUST_USE bool password_hash(struct slice password, uint32_t passes, char ret[PASSWORD_HASH_MAX + 1]);
 
 /** True if HASH is well-formed and costs less than OWASP's minimum. */
 bool password_is_cheap(struct slice hash);
 
-enum password_verdict { PASSWORD_WRONG, PASSWORD_RIGHT, PASSWORD_UNCHECKED /* out of memory */ };
+enum password_verdict { PASSWORD_WRONG, PASSWORD_RIGHT, PASSWORD_UNCHECKED /* see password_failure */ };
 
 /** An empty or malformed HASH matches no password. Being wrong takes as long with those and with a cheap HASH as with a new one, so timing reveals no user names. */
 enum password_verdict password_verify(struct slice password, struct slice hash);

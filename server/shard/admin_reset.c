@@ -56,7 +56,7 @@ static enum kv_status parse(struct slice text, uint32_t passes, struct admin_res
 	memcpy(ret->name, name.data, name.size);
 	ret->name[name.size] = '\0';
 	return password_hash(password, passes, ret->hash) ? KV_OK
-							  : error_set(err, KV_INTERNAL, "cannot hash the password");
+							  : error_set(err, KV_INTERNAL, "%s", password_failure());
 }
 
 /** The file is a command as well as a secret, so it must also come from kvd's own user. */

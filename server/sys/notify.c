@@ -12,6 +12,7 @@
 #include "base/klog.h"
 
 enum { TURNS_PER_DEADLINE = 4, MESSAGE_SIZE = 256 };
+#define CLOSE_US (80 * USEC_PER_SEC) /* after the drain, for what is left to write */
 
 /** A socket connected to the manager's, or -1. A name that begins with @ is in the abstract name space. */
 static int connect_to(const char *name)
@@ -98,7 +99,13 @@ void notify_reloading(struct notify *n)
 
 void notify_reloaded(struct notify *n) { tell(n, "READY=1"); }
 
-void notify_stopping(struct notify *n) { tell(n, "STOPPING=1\nSTATUS=draining"); }
+void notify_stopping(struct notify *n, usec_t drain_us)
+{
+	char text[MESSAGE_SIZE];
+	snprintf(text, sizeof text, "STOPPING=1\nSTATUS=draining\nEXTEND_TIMEOUT_USEC=%" PRIu64,
+		 (uint64_t)(drain_us + CLOSE_US));
+	tell(n, text);
+}
 
 bool notify_watch(struct notify *n, const uint64_t *beats)
 {

@@ -39,8 +39,8 @@ void notify_ready(struct notify *n, const char *status);
 void notify_reloading(struct notify *n);
 void notify_reloaded(struct notify *n);
 
-/** The node drains; the manager waits for its end. */
-void notify_stopping(struct notify *n);
+/** The node drains for up to DRAIN_US. The manager waits for that and for its end, even beyond its own timeout. */
+void notify_stopping(struct notify *n, usec_t drain_us);
 
 /**
  * Looks at the loops if it is time to: BEATS has a number for each, which rises while it turns. True if the manager was told that the

@@ -87,6 +87,7 @@ static void a_node_says_when_it_may_be_used_that_it_lives_and_that_it_ends(void 
 	assert_int_equal(cluster_form(c, 0, 16, &err), KV_OK);
 	process_terminate(&c->nodes[0]);
 	assert_told(&m, "STOPPING=1");
+	assert_non_null(strstr(m.last, "\nEXTEND_TIMEOUT_USEC="));
 	assert_int_equal(process_wait(&c->nodes[0], STOP_MS), 0);
 	cluster_start(c, 0);
 	assert_told(&m, "READY=1\nSTATUS=serving");

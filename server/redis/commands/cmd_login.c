@@ -73,7 +73,7 @@ static void on_login(void *owner, uint64_t handle, const struct login_result *re
 		s->setting_denied = false;
 	if (status == KV_DENIED && s->caller.is_private)
 		resp_call_fail(call, "WRONGPASS invalid username-password pair or user is disabled.");
-	else if (status == KV_DENIED)
+	else if (status == KV_DENIED || status == KV_REFUSED)
 		resp_call_fail(call, "ERR %s", result->message);
 	else if (status != KV_OK)
 		resp_call_fail(call, "%s %s", status == KV_NOT_READY ? "LOADING" : "TRYAGAIN", result->message);

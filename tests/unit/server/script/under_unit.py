@@ -2,7 +2,7 @@
 """Runs a program under the restrictions of the systemd unit that a process can impose on itself, without systemd.
 
 These are the system call filter, MemoryDenyWriteExecute, RestrictAddressFamilies, NoNewPrivileges and LimitCORE.
-Where user namespaces are available, they also include PrivateUsers and the loss of all capabilities.
+Where user namespaces are available, they also include the loss of all capabilities.
 
 usage: under_unit.py UNIT PROGRAM ARGUMENT...
 """
