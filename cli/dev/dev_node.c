@@ -277,7 +277,8 @@ enum kv_status dev_node_start(struct dev_node *node, const char *kvd, struct err
 static void keep_reason(struct buf *line)
 {
 	static const char field[] = " reason=\"";
-	const char *reason = strstr(buf_cstr(line), field), *end = reason ? strrchr(reason, '"') : NULL;
+	const char *reason = strstr(buf_cstr(line), field), *end = reason ? strstr(reason, "\" action=") : NULL;
+	end = reason && !end ? strrchr(reason, '"') : end;
 	if (!reason || end < reason + sizeof field - 1)
 		return;
 	reason += sizeof field - 1;

@@ -87,6 +87,21 @@ static int own_position(const struct node_core *core, const struct msg_cluster_i
 	return -1;
 }
 
+static bool begins(struct slice text, const char *start)
+{
+	return text.size >= strlen(start) && memcmp(text.data, start, strlen(start)) == 0;
+}
+
+bool form_is_loopback(struct slice address)
+{
+	return begins(address, "127.") || begins(address, "localhost:") || begins(address, "[::1]:");
+}
+
+bool form_is_hidden_from(const struct node_core *core, struct slice address)
+{
+	return form_is_loopback(core->config.peer_address) && !form_is_loopback(address);
+}
+
 /** Why the request cannot be carried out, or NULL. TEXT is room for it. */
 static const char *form_refusal(const struct node_core *core, const struct msg_cluster_init *in, char text[240])
 {
@@ -104,9 +119,11 @@ static const char *form_refusal(const struct node_core *core, const struct msg_c
 	if (core->form)
 		return "this node is already forming a cluster; wait for that request to finish";
 	if (own_position(core, in) < 0) {
-		snprintf(text, 240,
-			 "this node's peer address %.*s is not in the list; list every node, including this one",
-			 (int)core->config.peer_address.size, (const char *)core->config.peer_address.data);
+		snprintf(text, 240, "this node's peer address %.*s is not in the list; %s",
+			 (int)core->config.peer_address.size, (const char *)core->config.peer_address.data,
+			 in->address_count > 0 && form_is_hidden_from(core, in->addresses[0])
+				 ? "it is on loopback, so set listen.peer to an address that the others reach"
+				 : "list every node, including this one");
 		return text;
 	}
 	for (uint32_t i = 0; i < in->address_count; i++) {
@@ -341,6 +358,24 @@ static void form_save(struct node_core *core)
 	core_save_map(core, &desc);
 }
 
+/** Machines from one template have one host name, which is the default name. True, with the reason in TEXT, if two nodes do. */
+static bool has_namesakes(const struct form *f, char text[240])
+{
+	for (const struct map_node *a = f->nodes; a < f->nodes + f->count; a++) {
+		for (const struct map_node *b = a + 1; a->name.size > 0 && b < f->nodes + f->count; b++) {
+			if (!slice_equal(a->name, b->name) || uuid_equal(&a->uuid, &b->uuid))
+				continue;
+			snprintf(text, 240,
+				 "each node needs its own node.name, but \"%.*s\" is that of both %.*s and %.*s",
+				 (int)a->name.size, (const char *)a->name.data, (int)a->peer_address.size,
+				 (const char *)a->peer_address.data, (int)b->peer_address.size,
+				 (const char *)b->peer_address.data);
+			return true;
+		}
+	}
+	return false;
+}
+
 static void form_check_complete(struct node_core *core)
 {
 	struct form *f = core->form;
@@ -348,7 +383,11 @@ static void form_check_complete(struct node_core *core)
 		if (uuid_is_zero(&f->nodes[i].uuid))
 			return;
 	}
-	form_save(core);
+	char text[240];
+	if (has_namesakes(f, text))
+		form_fail(core, KV_REFUSED, text);
+	else
+		form_save(core);
 }
 
 void form_reserved(struct node_core *core, const struct msg *m)
@@ -443,7 +482,7 @@ void form_tick(struct node_core *core)
 			form_end(
 				core, KV_UNAVAILABLE, false,
 				"not every node responded in time; check that each is running and that its peer address "
-				"is reachable");
+				"is reachable, and not on loopback");
 		} else {
 			form_end(
 				core, KV_IN_DOUBT, true,

@@ -42,4 +42,10 @@ void form_map_saved(struct node_core *core);
 void form_tick(struct node_core *core);
 void form_release(struct node_core *core);
 
+/** True if ADDRESS is spelled as one that only its own machine reaches. */
+bool form_is_loopback(struct slice address);
+
+/** True if a node at ADDRESS is likely unable to dial this one, which is on loopback. */
+bool form_is_hidden_from(const struct node_core *core, struct slice address);
+
 #endif

@@ -587,6 +587,8 @@ static void end_reserve(struct node_core *core, struct change *c)
 {
 	const struct map_desc *map = &core->map->desc;
 	const char *why = c->why[0] ? c->why : "it did not respond in time; check that it is running";
+	if (!c->why[0] && form_is_hidden_from(core, c->order.address))
+		why = "it cannot reply to this node's loopback address; set listen.peer here, and restart with --moved";
 	bool staged = false;
 	for (uint32_t i = 0; i < map->node_count; i++) {
 		const struct map_node *node = &map->nodes[i];

@@ -141,6 +141,16 @@ static const struct map_node *node_at(const struct map_desc *map, struct slice a
 	return NULL;
 }
 
+/** The node that stays and has NAME, or NULL. EXCEPT does not count. */
+static const struct map_node *namesake_of(const struct map_desc *map, struct slice name, node_id except)
+{
+	for (node_id i = 0; name.size > 0 && i < map->node_count; i++) {
+		if (i != except && state_to_be(map, i) != NODE_REMOVED && slice_equal(map->nodes[i].name, name))
+			return &map->nodes[i];
+	}
+	return NULL;
+}
+
 static bool may_be_given_up(const struct map_desc *map, const struct change_order *o, struct error *err)
 {
 	if (o->node >= map->node_count)
@@ -228,6 +238,11 @@ static enum change_effect add_node(struct map_draft *d, const struct change_orde
 			return refuse_node(
 				&d->desc, err, KV_REFUSED, other->index,
 				"already has that address; if it is dead, replace it with 'kvctl node replace'");
+		other = namesake_of(map, o->self.name, o->node);
+		if (other)
+			return refuse_node(
+				&d->desc, err, KV_REFUSED, other->index,
+				"already has that name; give the new node another node.name, or run 'kvctl node replace'");
 		if (feature_level_of(o->self.features) < map->feature_level) {
 			(void)!error_set(
 				err, KV_REFUSED,

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/klog.h"
+#include "replication/cluster/form.h"
 #include "server/shard/server_state.h"
 #include "server/shard/shard.h"
 #include "server/sys/files.h"
@@ -47,6 +48,17 @@ static enum kv_status open_door(struct server *s, struct server_door *door, cons
 		return status;
 	const char *colon = strrchr(text, ':');
 	snprintf(door->address, sizeof door->address, "%.*s:%u", (int)(colon - text), text, address_port(&bound));
+	const char *advertised = doors_advertised(s, door->kind);
+	if ((door == &s->peer_door || door == &s->client_door) && address_is_loopback(&bound) &&
+	    !form_is_loopback(slice_str(advertised))) {
+		char real[ADDRESS_TEXT_SIZE];
+		address_format(&bound, real);
+		log_warn(
+			"listen.loopback", L_STR("port", name), L_STR("advertised", advertised),
+			L_STR("address", real),
+			L_STR("action",
+			      "other machines cannot connect, except through a proxy; listen on a real address, or correct the name in /etc/hosts"));
+	}
 	return KV_OK;
 }
 
