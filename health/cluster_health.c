@@ -43,6 +43,7 @@ struct spare {
 	uint32_t roomy; /* of those, with room on their disks */
 	int voting;     /* nodes beyond the majority; negative: so many are missing */
 	int reading;    /* the same for reads */
+	int writing;    /* the same for any write */
 	int growing;    /* the same for values that grow */
 	int sure;       /* the same for a key whose record is damaged wherever one is, and for values that grow */
 };
@@ -50,13 +51,18 @@ struct spare {
 static struct spare spare(const struct cluster_health *h, struct health_row row)
 {
 	int majority = (int)(row.count / 2 + 1);
-	struct spare s = {.voting = -majority, .reading = -majority, .growing = -majority, .sure = -majority};
+	struct spare s = {.voting = -majority,
+			  .reading = -majority,
+			  .writing = -majority,
+			  .growing = -majority,
+			  .sure = -majority};
 	for (size_t i = 0; i < row.count; i++) {
 		KV_ASSERT(row.nodes[i] < h->node_count);
 		const struct node_health *node = &h->nodes[row.nodes[i]];
 		s.present += serves(node);
 		s.voting += votes(node);
 		s.reading += reads(node);
+		s.writing += votes(node) && !node->writes_stalled;
 		s.roomy += serves(node) && !node->disk_low;
 		s.growing += votes(node) && !node->disk_low;
 		s.sure += is_sure(node);
@@ -117,7 +123,7 @@ void cluster_health_find_slow(struct node_health *nodes, size_t count)
 	for (struct node_health *n = nodes; n < nodes + count; n++) {
 		uint32_t others = 0, better_cpu = 0, better_link = 0;
 		for (const struct node_health *o = nodes; o < nodes + count; o++) {
-			if (o == n || !o->member || !o->answers)
+			if (o == n || !o->member || !o->answers || o->out_of_reach)
 				continue;
 			others++;
 			better_cpu += o->starved_intervals * BETTER_FACTOR <= n->starved_intervals;
@@ -159,6 +165,7 @@ void cluster_health_add_partition(struct cluster_health *h, struct health_row ro
 	h->without_quorum += MIN(now.voting, then.voting) < 0;
 	h->without_readers += MIN(now.reading, then.reading) < 0;
 	h->without_room += MIN(now.voting, then.voting) >= 0 && MIN(now.growing, then.growing) < 0;
+	h->stalled += MIN(now.voting, then.voting) >= 0 && MIN(now.writing, then.writing) < 0;
 	h->full += now.present > 0 && now.roomy == 0;
 	h->unreachable += now.present == 0 && then.present == 0;
 	h->under_replicated += now.present < h->replicas;
@@ -183,7 +190,8 @@ void cluster_health_judge(struct cluster_health *h)
 		h->held_writes += node->held_writes;
 		h->partitions_dirty += node->partitions_dirty;
 		quiet = quiet && votes(node) && node->seen_down_by == 0 && node->hints_pending == 0 &&
-			node->partitions_dirty == 0 && node->held_writes == 0 && !node->disk_low && !node->damaged;
+			node->partitions_dirty == 0 && node->held_writes == 0 && !node->writes_stalled &&
+			!node->disk_low && !node->damaged;
 	}
 	if (h->partitions == 0) {
 		h->state = CLUSTER_NONE;
@@ -219,6 +227,14 @@ static void append_names(const struct cluster_health *h,
 }
 
 static bool is_down(const struct cluster_health *h, const struct node_health *node) { return !node->answers; }
+static bool is_out_of_reach(const struct cluster_health *h, const struct node_health *node)
+{
+	return node->out_of_reach;
+}
+static bool has_stalled(const struct cluster_health *h, const struct node_health *node)
+{
+	return node->writes_stalled;
+}
 static bool is_starting(const struct cluster_health *h, const struct node_health *node)
 {
 	return node->answers && !serves(node);
@@ -289,11 +305,15 @@ static void append_clock_wait(const struct cluster_health *h, struct buf *out)
 static void append_nodes(const struct cluster_health *h, struct buf *out)
 {
 	append_names(h, is_down, "is down", "are down", out);
+	append_names(h, is_out_of_reach, "is up but cannot be reached from here",
+		     "are up but cannot be reached from here", out);
 	append_names(h, is_starting, "is not ready yet", "are not ready yet", out);
 	append_names(h, is_cut_off, "is unreachable from some nodes", "are unreachable from some nodes", out);
 	append_names(h, lacks_cpu, "is short of CPU", "are short of CPU", out);
 	append_names(h, has_slow_link, "has a slow link", "have slow links", out);
 	append_names(h, has_slow_disk, "has a slow disk", "have slow disks", out);
+	append_names(h, has_stalled, HEALTH_STALLED_TEXT, "have stalled all writes until their disks catch up",
+		     out);
 	append_names(h, has_full_disk, "has a nearly full disk and refuses writes that need more space",
 		     "have nearly full disks and refuse writes that need more space", out);
 	append_names(h, has_wrong_clock, "has a wrong clock and is excluded from quorums",
@@ -388,7 +408,7 @@ void cluster_health_room_words(const struct cluster_health *h, uint32_t partitio
 
 static bool is_unsound(const struct cluster_health *h, const struct node_health *node)
 {
-	return node != h->stopping && !is_sound(node);
+	return node != h->stopping && !is_sound(node) && !node->out_of_reach;
 }
 
 void cluster_health_stop_words(const struct cluster_health *h, bool names, struct buf *out)

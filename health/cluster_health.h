@@ -18,10 +18,12 @@ enum cluster_state {
 
 struct node_health {
 	struct slice name, zone; /* borrowed */
-	bool member;  /* neither removed nor only staged: others are not counted, though rows may name them */
-	bool voter;   /* decides on the cluster map */
-	bool answers; /* is alive */
-	bool ready;   /* and serves requests */
+	bool member;       /* neither removed nor only staged: others are not counted, though rows may name them */
+	bool voter;        /* decides on the cluster map */
+	bool answers;      /* is alive */
+	bool ready;        /* and serves requests */
+	bool out_of_reach; /* both are known only from other nodes */
+	bool writes_stalled;       /* its disk or its storage engine takes no writes for now */
 	uint64_t hints_pending;    /* kept on others, for it */
 	uint64_t held_writes;      /* with acks=any, which it has yet to hand over */
 	uint32_t partitions_dirty; /* on others, for it */
@@ -45,6 +47,7 @@ struct node_health {
 
 enum { HEALTH_NODES_MAX = 256 };
 
+#define HEALTH_STALLED_TEXT "has stalled all writes until its disk catches up"
 #define HEALTH_STANDBY_TEXT "the cluster is a standby, which refuses writes"
 
 struct cluster_health {
@@ -64,6 +67,7 @@ struct cluster_health {
 		without_readers; /* of them: no quorum even if nodes that wait for their clock, and serve reads, count */
 	uint32_t without_room;             /* with a quorum, but none whose disks take more data */
 	uint32_t full;                     /* with replicas that serve, but none whose disk takes more data */
+	uint32_t stalled;                  /* with a quorum, but none whose writes go on */
 	uint32_t unreachable;              /* without any replica that serves */
 	uint32_t under_replicated;         /* with fewer of them than REPLICAS */
 	uint32_t present_min, present_max; /* replicas that serve, strong requests or only eventual ones */

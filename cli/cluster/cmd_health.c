@@ -32,6 +32,20 @@ static bool has_full_disk(const struct kv_node_status *answer)
 	return full;
 }
 
+/** True, with the reason in WORDS, if the node of --node is up although it has not answered. */
+static bool is_out_of_reach(struct ctl *ctl, struct buf *words)
+{
+	CLEANUP(survey_release) struct survey s = {0};
+	bool is_address = strchr(ctl->args.node, ':') != NULL;
+	if (is_address || survey_take(ctl, &s, NULL) != KV_OK)
+		return false;
+	for (size_t i = 0; i < s.node_count; i++) {
+		if (s.out_of_reach[i] && ctl_names_node(ctl->args.node, &s.nodes[i]))
+			survey_reach_words(&s, i, words);
+	}
+	return words->size > 0;
+}
+
 /** Whether that one node answers and serves. */
 static int one_node(struct ctl *ctl)
 {
@@ -46,22 +60,28 @@ static int one_node(struct ctl *ctl)
 			buf_printf(&words, "%s is not ready yet", ctl->args.node);
 			return show(ctl, "not_ready", buf_cstr(&words), unavailable);
 		}
+		if (is_out_of_reach(ctl, &words))
+			return show(ctl, "out_of_reach", buf_cstr(&words), unavailable);
 		buf_printf(&words, "%s is not responding (%s)", ctl->args.node, kv_status_name(err.status));
 		return show(ctl, "down", buf_cstr(&words), unavailable);
 	}
 	bool ready = answer->ready;
 	bool asks_writes = ready && ctl->args.writes;
 	bool is_standby = asks_writes && survey_counter(answer, "standby") != 0,
-	     is_full = asks_writes && has_full_disk(answer);
+	     is_full = asks_writes && has_full_disk(answer),
+	     is_stalled = asks_writes && survey_counter(answer, "writes_stalled") != 0;
 	buf_printf(&words, "%s %s", answer->name,
-		   is_full ? "has a nearly full disk and refuses writes that need more space"
-		   : ready ? "is ready"
-			   : "is not ready yet");
+		   is_full      ? "has a nearly full disk and refuses writes that need more space"
+		   : is_stalled ? HEALTH_STALLED_TEXT
+		   : ready      ? "is ready"
+				: "is not ready yet");
 	kv_node_status_free(answer);
 	if (is_standby)
 		return show_standby(ctl);
 	if (is_full)
 		return show(ctl, "no_space", buf_cstr(&words), status_exit_code(KV_NO_SPACE));
+	if (is_stalled)
+		return show(ctl, "stalled", buf_cstr(&words), unavailable);
 	return show(ctl, ready ? "up" : "not_ready", buf_cstr(&words), ready ? 0 : unavailable);
 }
 
@@ -98,6 +118,8 @@ int cmd_health(struct ctl *ctl)
 	cluster_health_words(&h, &words);
 	if (is_full)
 		return show(ctl, "no_space", buf_cstr(&words), status_exit_code(KV_NO_SPACE));
+	if (asks_writes && h.stalled > 0)
+		return show(ctl, "stalled", buf_cstr(&words), status_exit_code(KV_UNAVAILABLE));
 	return show(ctl, cluster_state_name(h.state), buf_cstr(&words), survey_exit_code(h.state));
 }
 
@@ -110,9 +132,10 @@ int cmd_node_ok_to_stop(struct ctl *ctl)
 	if (survey_take(ctl, &s, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
 	const char *name = ctl->operands[0];
-	size_t at = 0;
-	while (at < s.node_count && !(survey_is_member(&s.nodes[at]) && strcmp(s.nodes[at].name, name) == 0))
-		at++;
+	int code = 0;
+	size_t at = survey_position(&s, ctl_find_node(ctl, name, &code));
+	if (code != 0)
+		return code;
 	if (at == s.node_count)
 		return ctl_usage(ctl, "there is no node \"%.64s\"; kvctl node ls lists them", name);
 	CLEANUP(free_ptr) struct node_health *nodes = xcalloc(s.node_count, sizeof *nodes);
@@ -121,6 +144,12 @@ int cmd_node_ok_to_stop(struct ctl *ctl)
 		return ctl_fail(ctl, NULL, &err);
 	CLEANUP(buf_release) struct buf words = BUF_INIT;
 	cluster_health_stop_words(&h, /* names= */ true, &words);
+	for (size_t i = 0; h.stop_harms > 0 && i < s.node_count; i++) {
+		if (i != at && s.out_of_reach[i]) {
+			buf_append_str(&words, "; ");
+			survey_reach_words(&s, i, &words);
+		}
+	}
 	if (ctl->args.output == OUTPUT_TABLE) {
 		printf("%s is %s\n", name, buf_cstr(&words));
 	} else {

@@ -15,6 +15,8 @@ static const char *state_word(const struct survey *s, const struct node_health *
 {
 	if (s->nodes[i].state == KV_NODE_STAGED)
 		return "staged";
+	if (health->out_of_reach)
+		return "up, out of reach";
 	if (!s->answers[i])
 		return health->answers ? "not ready" : "down";
 	if (!s->answers[i]->ready)
@@ -25,6 +27,8 @@ static const char *state_word(const struct survey *s, const struct node_health *
 		return "up, wrong clock";
 	if (health->disk_low)
 		return "up, disk nearly full";
+	if (health->writes_stalled)
+		return "up, writes stalled";
 	if (health->cpu_slow)
 		return "up, short of CPU";
 	if (health->unreached_by > 0)

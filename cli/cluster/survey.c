@@ -1,9 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/cluster/survey.h"
 
+#include <poll.h>
+
 #include "base/clock.h"
 #include "cli/cluster/each_node.h"
 #include "schema/stored.h"
+
+enum {
+	NOTICE_MS = 2500, /* within which nodes suspect a peer that has failed, and report that */
+	ASK_AGAIN_MS = 200,
+};
 
 struct asking {
 	struct ctl *ctl;
@@ -23,6 +30,59 @@ static void ask(void *arg, size_t i)
 			  &s->errors[i]) == KV_OK)
 		s->answers[i] = answer;
 	s->answered_us[i] = clock_wall_us();
+}
+
+/** A node that has cost a timeout is not asked again. */
+static void ask_again(void *arg, size_t i)
+{
+	struct survey *s = ((const struct asking *)arg)->survey;
+	if (!s->answers[i] && s->answered_us[i] - s->asked_us[i] > ASK_AGAIN_MS * USEC_PER_MSEC)
+		return;
+	kv_node_status_free(TAKE_PTR(s->answers[i]));
+	ask(arg, i);
+}
+
+static bool is_seen_up(const struct survey *s, uint16_t index)
+{
+	for (size_t i = 0; i < s->node_count; i++) {
+		for (size_t j = 0; s->answers[i] && j < s->answers[i]->peer_count; j++) {
+			if (s->answers[i]->peers[j].node == index && s->answers[i]->peers[j].state == KV_PEER_UP)
+				return true;
+		}
+	}
+	return false;
+}
+
+/** Returns whether there are any. */
+static bool find_out_of_reach(struct survey *s)
+{
+	bool any = false;
+	for (size_t i = 0; i < s->node_count; i++) {
+		bool silent = !s->answers[i] && s->errors[i].status != KV_NOT_READY;
+		s->out_of_reach[i] =
+			silent && s->nodes[i].state != KV_NODE_REMOVED && is_seen_up(s, s->nodes[i].index);
+		any |= s->out_of_reach[i];
+	}
+	return any;
+}
+
+static void ask_all(struct ctl *ctl, struct survey *s)
+{
+	struct asking asking = {.ctl = ctl, .survey = s};
+	usec_t asked_us = clock_mono_us(), noticed_us = asked_us + NOTICE_MS * USEC_PER_MSEC;
+	each_node(s->node_count, ask, &asking);
+	while (find_out_of_reach(s) && asked_us < noticed_us) {
+		poll(NULL, 0, ASK_AGAIN_MS);
+		asked_us = clock_mono_us();
+		each_node(s->node_count, ask_again, &asking);
+	}
+}
+
+void survey_reach_words(const struct survey *s, size_t i, struct buf *out)
+{
+	KV_ASSERT(s->out_of_reach[i]);
+	buf_printf(out, "%s is up, as other nodes report, but kvctl cannot reach it at %s", s->nodes[i].name,
+		   s->nodes[i].client_address);
 }
 
 /** The error of a node that denied the request, if none answered. Such a cluster must not be shown as down. */
@@ -79,8 +139,8 @@ enum kv_status survey_take(struct ctl *ctl, struct survey *ret, struct kv_error 
 	s.errors = xcalloc(s.node_count, sizeof *s.errors);
 	s.asked_us = xcalloc(s.node_count, sizeof *s.asked_us);
 	s.answered_us = xcalloc(s.node_count, sizeof *s.answered_us);
-	struct asking asking = {.ctl = ctl, .survey = &s};
-	each_node(s.node_count, ask, &asking);
+	s.out_of_reach = xcalloc(s.node_count, sizeof *s.out_of_reach);
+	ask_all(ctl, &s);
 	struct kv_error replaced;
 	const struct kv_error *refusal = is_replaced(ctl, &s, &replaced) ? &replaced : find_denial(&s);
 	if (refusal) {
@@ -100,6 +160,7 @@ void survey_release(struct survey *s)
 		kv_node_status_free(s->answers[i]);
 	free(s->answers);
 	free(s->errors);
+	free(s->out_of_reach);
 	free(s->asked_us);
 	free(s->answered_us);
 	kv_nodes_free(s->nodes);

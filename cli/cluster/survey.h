@@ -5,6 +5,7 @@
 #ifndef KV_CLI_SURVEY_H
 #define KV_CLI_SURVEY_H
 
+#include "base/buf.h"
 #include "base/types.h"
 #include "cli/ctl/ctl.h"
 
@@ -15,17 +16,23 @@ struct survey {
 	struct kv_node_status **answers; /* one a node; NULL: none came */
 	struct kv_error *errors;         /* one a node: why not */
 	usec_t *asked_us, *answered_us;  /* one a node: when, by this machine's wall clock */
+	bool *out_of_reach;              /* one a node: no answer came, but other nodes still hear it */
 };
 
 /**
  * KV_NOT_READY: a node answers and is part of no cluster. KV_DENIED: the user may not ask.
  * KV_WRONG_CLUSTER: the cluster was replaced since the client was opened. Others: no node could be
  * asked for the map.
+ *
+ * If a node does not answer although others see it as up, this waits until they would have noticed its failure.
  */
 MUST_USE enum kv_status survey_take(struct ctl *ctl, struct survey *ret, struct kv_error *err);
 
 /** Accepts a zeroed struct. Fits CLEANUP. */
 void survey_release(struct survey *s);
+
+/** Appends that node I is out of reach, and which address kvctl needs. */
+void survey_reach_words(const struct survey *s, size_t i, struct buf *out);
 
 /** Position of the node with that index in nodes, or node_count. */
 size_t survey_position(const struct survey *s, uint16_t index);

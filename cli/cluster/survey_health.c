@@ -29,9 +29,10 @@ static void find_cut_off(const struct survey *s, struct node_health *nodes)
 {
 	uint32_t answering = 0;
 	for (size_t i = 0; i < s->node_count; i++)
-		answering += nodes[i].member && nodes[i].answers;
+		answering += nodes[i].member && nodes[i].answers && !nodes[i].out_of_reach;
 	for (size_t i = 0; i < s->node_count; i++)
-		nodes[i].cut_off = nodes[i].answers && 2 * nodes[i].seen_down_by > answering - 1;
+		nodes[i].cut_off =
+			nodes[i].answers && 2 * nodes[i].seen_down_by > answering - !nodes[i].out_of_reach;
 }
 
 /** The fewest delays that another member reports for the node at place I, since any one of them may be at fault itself. */
@@ -133,13 +134,15 @@ enum kv_status survey_health_stopping(struct ctl *ctl, const struct survey *s, s
 		nodes[i].member = survey_is_member(&s->nodes[i]) && s->nodes[i].state != KV_NODE_STAGED;
 		for (uint32_t k = 0; k < s->cluster.voter_count; k++)
 			nodes[i].voter |= s->cluster.voters[k] == s->nodes[i].index;
-		nodes[i].answers = s->answers[i] || s->errors[i].status == KV_NOT_READY;
-		nodes[i].ready = s->answers[i] && s->answers[i]->ready;
+		nodes[i].out_of_reach = s->out_of_reach[i];
+		nodes[i].answers = s->answers[i] || s->out_of_reach[i] || s->errors[i].status == KV_NOT_READY;
+		nodes[i].ready = s->answers[i] ? s->answers[i]->ready : s->out_of_reach[i];
+		nodes[i].writes_stalled = survey_counter(s->answers[i], "writes_stalled") != 0;
 		nodes[i].clock_wait_ms = survey_counter(s->answers[i], "clock_wait_ms");
 		nodes[i].held_writes = survey_counter(s->answers[i], "held_writes");
 		nodes[i].damaged = survey_counter(s->answers[i], "records_corrupt") != 0;
 		nodes[i].insecure = survey_counter(s->answers[i], "insecure") != 0;
-		nodes[i].unsure = survey_counter(s->answers[i], "starting") != 0 ||
+		nodes[i].unsure = s->out_of_reach[i] || survey_counter(s->answers[i], "starting") != 0 ||
 				  survey_counter(s->answers[i], "disk_stalled") != 0;
 		nodes[i].encrypts = survey_counter(s->answers[i], "encrypted_at_rest") != 0;
 		nodes[i].stores_plain = s->answers[i] && survey_has_counter(s->answers[i], "encrypted_at_rest") &&

@@ -138,7 +138,7 @@ static void fill_status(const struct checkup *c, size_t i, const struct kv_node_
 	n->disk_slow = health->disk_slow;
 	n->disk_low = health->disk_low;
 	n->disk_p99_us = myself ? myself->disk_p99_us : 0;
-	n->write_stopped = survey_counter(answer, "store_write_stopped") != 0;
+	n->write_stopped = survey_counter(answer, "store_write_stopped") != 0 || health->writes_stalled;
 	n->config_refused = survey_counter(answer, "config_refused") != 0;
 	n->encrypted = survey_counter(answer, "encrypted") != 0;
 	n->met_foreign = survey_counter(answer, "foreign_cluster") != 0;
@@ -213,7 +213,9 @@ static void fill_node(struct checkup *c, size_t i, struct doctor_node *n)
 				  .staged = node->state == KV_NODE_STAGED,
 				  .replaced = c->second.errors[i].status == KV_WRONG_CLUSTER,
 				  .reverted = is_reverted(&c->second, node->index),
+				  .out_of_reach = c->second.out_of_reach[i],
 				  .peer_address = node->peer_address,
+				  .client_address = node->client_address,
 				  .normal = node->state == KV_NODE_NORMAL,
 				  .weight = node->weight,
 				  .partitions = node->partitions,

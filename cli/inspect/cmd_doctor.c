@@ -34,7 +34,12 @@ static void print_finding(const struct doctor_finding *f)
 static void append_verdict(const struct doctor *d, const struct doctor_survey *s, struct buf *out)
 {
 	size_t mend = doctor_to_mend(d), notes = d->count - mend;
-	if (mend == 0)
+	size_t checked = 0;
+	for (size_t i = 0; i < s->node_count; i++)
+		checked += !s->nodes[i].out_of_reach;
+	if (mend == 0 && checked < s->node_count)
+		buf_printf(out, "no problems found through %zu of %zu nodes", checked, s->node_count);
+	else if (mend == 0)
 		buf_printf(out, "no problems found on %zu node%s", s->node_count, s->node_count == 1 ? "" : "s");
 	else
 		buf_printf(out, "%zu problem%s to fix", mend, mend == 1 ? "" : "s");
@@ -79,6 +84,9 @@ int cmd_doctor(struct ctl *ctl)
 	struct kv_error err;
 	if (checkup_take(ctl, &checkup, &err) != KV_OK) {
 		int code = ctl_fail(ctl, NULL, &err);
+		if (err.status == KV_NOT_READY)
+			ctl_say(ctl,
+				"next: if this node was in a cluster, its data directory is empty; check that its disk is mounted before you form a new one");
 		if (err.status == KV_UNAVAILABLE)
 			ctl_say(ctl,
 				"next: check --endpoints, and on each machine check that kvd runs (systemctl status kvd); if it has exited, the end of its log (journalctl -u kvd) says why");

@@ -133,7 +133,8 @@ static json_t *node_row(const struct look *before, const struct look *after, siz
 	json_t *row = json_object();
 	struct pair pair;
 	json_set_text(row, "node", after->survey.nodes[i].name);
-	json_set_text(row, "state", !answer ? "down" : answer->ready ? "up" : "not ready");
+	const char *silent = after->survey.out_of_reach[i] ? "out of reach" : "down";
+	json_set_text(row, "state", !answer ? silent : answer->ready ? "up" : "not ready");
 	if (!pair_of(before, after, i, &pair))
 		return row;
 	for (size_t r = 0; r < ARRAY_SIZE(rates); r++) {

@@ -10,6 +10,7 @@ static const struct rule rules[] = {
 	{"voters.lost", DOCTOR_CRITICAL, "nodes, buckets and users cannot be changed", check_voters},
 	{"node.down", DOCTOR_WARNING, "its replicas fall behind, and the cluster can tolerate one failure fewer",
 	 check_down},
+	{"node.out_of_reach", DOCTOR_WARNING, "its settings, disk and clock were not checked", check_reach},
 	{"node.not_ready", DOCTOR_WARNING, "its replicas do not count towards any quorum", check_ready},
 	{"link.bad", DOCTOR_WARNING, "nodes that cannot reach it treat it as down", check_links},
 	{"clock.skew", DOCTOR_WARNING,

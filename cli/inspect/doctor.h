@@ -28,7 +28,8 @@ struct doctor_node {
 	bool staged;       /* it is to join, and waits for a commit */
 	bool replaced;     /* whoever is at its address is not part of the cluster */
 	bool reverted;     /* a peer has refused it, because its data directory went back in time */
-	const char *peer_address;
+	bool out_of_reach; /* it does not answer, but other nodes hear it */
+	const char *peer_address, *client_address;
 	/* All below only if it answers. */
 	bool ready;
 	uint64_t uptime_ms;

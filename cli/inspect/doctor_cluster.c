@@ -230,8 +230,9 @@ void check_hint_overflow(const struct doctor_survey *s, const struct rule *rule,
 			buf_printf(&f->what, "%s has no space left for hints", n->name);
 		buf_append_str(
 			&f->next,
-			n->answers ? "wait for anti-entropy repair of these partitions (kvctl repair status)"
-				   : "start the node; anti-entropy repair then brings these partitions up to date");
+			n->answers || n->out_of_reach
+				? "wait for anti-entropy repair of these partitions (kvctl repair status)"
+				: "start the node; anti-entropy repair then brings these partitions up to date");
 	}
 }
 

@@ -74,7 +74,7 @@ void check_down(const struct doctor_survey *s, const struct rule *rule, struct d
 {
 	for (size_t i = 0; i < s->node_count; i++) {
 		const struct doctor_node *n = &s->nodes[i];
-		if (n->answers)
+		if (n->answers || n->out_of_reach)
 			continue;
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
 		if (n->reverted && n->normal) {
@@ -106,6 +106,27 @@ void check_down(const struct doctor_survey *s, const struct rule *rule, struct d
 			buf_printf(&f->next, "kvctl node remove %s --gone, then kvctl cluster commit", n->name);
 		else
 			buf_printf(&f->next, "kvctl node replace %s ADDRESS", n->name);
+	}
+}
+
+/* One node in reach is how a tunnel looks. With more, the path to this one is broken, probably for applications too. */
+void check_reach(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	size_t answering = 0;
+	for (size_t i = 0; i < s->node_count; i++)
+		answering += s->nodes[i].answers;
+	for (const struct doctor_node *n = s->nodes; n < s->nodes + s->node_count; n++) {
+		if (!n->out_of_reach)
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		if (answering == 1)
+			f->severity = DOCTOR_NOTE;
+		buf_printf(&f->what, "%s is up, but kvctl cannot reach it at %s (%s)", n->name, n->client_address,
+			   n->error);
+		buf_printf(
+			&f->next,
+			"run kvctl where that address leads to %s; if it should from here, check the network and advertise.client",
+			n->name);
 	}
 }
 

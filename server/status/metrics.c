@@ -36,7 +36,7 @@ static const struct metric metrics[] = {
 	COUNTER("kvd_starts_total", MODEL(incarnation), "Number of times this node has started"),
 	WRITTEN("kvd_state", METRIC_GAUGE, "state", metric_flags,
 		"1 for each state that applies: ready (as in /readyz), joined, draining, insecure, "
-		"encrypted (TLS), encrypted_at_rest, starting, disk_stalled, map_old, config_refused"),
+		"encrypted (TLS), encrypted_at_rest, starting, disk_stalled, writes_stalled, map_old, config_refused"),
 	WRITTEN("kvd_certificate_remaining_seconds", METRIC_GAUGE, NULL, metric_certificate,
 		"Time until the node's certificate or a CA in its chain expires; absent if connections are not encrypted"),
 	GAUGE("kvd_shards", MODEL(shards), METRIC_ONE, "Number of shards (request threads)"),

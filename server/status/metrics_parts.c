@@ -74,6 +74,7 @@ void metric_flags(const struct metric *m, const struct metrics_view *view, struc
 		     {"encrypted_at_rest", s->numbers.encrypted_at_rest != 0},
 		     {"starting", s->numbers.starting != 0},
 		     {"disk_stalled", s->numbers.disk_stalled != 0},
+		     {"writes_stalled", s->numbers.writes_stalled != 0},
 		     {"map_old", s->map_old},
 		     {"config_refused", s->numbers.config_refused != 0}};
 	for (size_t i = 0; i < ARRAY_SIZE(flags); i++) {

@@ -38,6 +38,8 @@ static bool refuses_writes(const struct status *s, enum msg_level level, struct 
 		is_eventual ? h->full + (s->nodes[s->index].disk_low ? h->unreachable : 0) : h->without_room;
 	if (s->core.standby)
 		buf_append_str(out, HEALTH_STANDBY_TEXT);
+	else if (s->numbers.writes_stalled)
+		buf_append_str(out, "the node " HEALTH_STALLED_TEXT);
 	else if (full > 0)
 		cluster_health_room_words(h, full, out);
 	else if (!is_eventual && h->without_quorum > 0)

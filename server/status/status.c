@@ -81,6 +81,8 @@ static void fill_numbers(const struct server *server, struct status_numbers *n)
 	n->store_reads_again = store.reads_again;
 	n->store_bytes_live = store.bytes_live;
 	n->store_write_stopped = store.write_stopped;
+	usec_t writing_us = stats_get(&commit->writing_since_us);
+	n->writes_stalled = writing_us != 0 && clock_mono_us() >= writing_us + STATUS_STALLED_US;
 }
 
 /** Cores each have their own view of a node; the gloomiest counts, 4 (myself) above all. */

@@ -32,6 +32,7 @@ enum { STATUS_PEER_UP = 1, STATUS_PEER_SUSPECT, STATUS_PEER_DOWN, STATUS_PEER_MY
 	X(config_refused)         /* 0 or 1: the file is no good, and all stays as it was */                       \
 	X(insecure)               /* 0 or 1 */                                                                     \
 	X(starting)               /* 0 or 1: it does not count in its quorums yet */                               \
+	X(writes_stalled)         /* 0 or 1: one commit has taken STATUS_STALLED_US so far */                      \
 	X(disk_stalled)           /* 0 or 1 */                                                                     \
 	X(encrypted_at_rest)      /* 0 or 1 */                                                                     \
 	X(encrypted)              /* 0 or 1: it has TLS */                                                         \
@@ -118,6 +119,7 @@ struct status {
 	struct slow_op slow[STATUS_SLOW_MAX];
 };
 
+#define STATUS_STALLED_US (2 * USEC_PER_SEC)  /* writes with the default timeout have failed by then */
 #define STATUS_FOREIGN_US (60 * USEC_PER_SEC) /* a refused node tries again much sooner */
 #define STATUS_MAP_LAG_US (5 * USEC_PER_SEC)
 

@@ -102,11 +102,14 @@ static void every_number_that_is_counted_is_a_metric(void **state)
 	static const size_t by_node[] = {offsetof(struct status, core.hints_pending),
 					 offsetof(struct status, core.partitions_dirty)};
 	/* And these by kvd_state, and by kvd_certificate_remaining_seconds where there is one. */
-	static const size_t written[] = {
-		offsetof(struct status, numbers.insecure),          offsetof(struct status, numbers.config_refused),
-		offsetof(struct status, numbers.starting),          offsetof(struct status, numbers.disk_stalled),
-		offsetof(struct status, numbers.encrypted_at_rest), offsetof(struct status, numbers.encrypted),
-		offsetof(struct status, numbers.certificate_left_s)};
+	static const size_t written[] = {offsetof(struct status, numbers.insecure),
+					 offsetof(struct status, numbers.config_refused),
+					 offsetof(struct status, numbers.starting),
+					 offsetof(struct status, numbers.disk_stalled),
+					 offsetof(struct status, numbers.encrypted_at_rest),
+					 offsetof(struct status, numbers.encrypted),
+					 offsetof(struct status, numbers.certificate_left_s),
+					 offsetof(struct status, numbers.writes_stalled)};
 #define CHECK_(name)                                                                                               \
 	if (!is_shown(offsetof(struct status, core.name)) && !makes_an_age(offsetof(struct status, core.name)) &&  \
 	    offsetof(struct status, core.name) != by_node[0] && offsetof(struct status, core.name) != by_node[1])  \
