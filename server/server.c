@@ -18,6 +18,7 @@
 #include "base/secret.h"
 #include "schema/stored.h"
 #include "server/access/audit.h"
+#include "server/access/login.h"
 #include "server/access/password.h"
 #include "server/access/peer_gate.h"
 #include "server/api/native.h"
@@ -290,7 +291,9 @@ static enum kv_status open_peer_gate(struct server *s, struct error *err)
 
 static enum kv_status open_steps(struct server *s, bool moved, struct error *err)
 {
-	enum kv_status status = open_tls(s, err);
+	enum kv_status status = logins_check_library(err);
+	if (status == KV_OK)
+		status = open_tls(s, err);
 	if (status == KV_OK)
 		status = open_audit(s, err);
 	if (status == KV_OK)

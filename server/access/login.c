@@ -298,6 +298,16 @@ static void *logins_main(void *data)
 	return NULL;
 }
 
+enum kv_status logins_check_library(struct error *err)
+{
+	uint8_t byte;
+	if (RAND_priv_bytes(&byte, sizeof byte) == 1)
+		return KV_OK;
+	return error_set(
+		err, KV_REFUSED,
+		"OpenSSL has no random generator, as when openssl.cnf asks for FIPS without its provider; install that, or set OPENSSL_CONF to another file");
+}
+
 struct logins *logins_new(void)
 {
 	struct logins *l = xcalloc(1, sizeof *l);

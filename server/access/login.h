@@ -55,6 +55,9 @@ struct login_reply_to {
 /** Starts the thread. Never NULL. */
 struct logins *logins_new(void);
 
+/** KV_REFUSED if OpenSSL is configured so that it cannot work at all, which logins_new would not survive. */
+MUST_USE enum kv_status logins_check_library(struct error *err);
+
 /** Ends the thread without running what is queued. NULL is allowed. */
 void logins_free(struct logins *logins);
 

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What passwords cost, with an scrypt that only counts its work and returns the password. */
+#include <openssl/evp.h>
+
 #include "tests/support/test.h"
 
 #include "server/access/password.h"
@@ -53,12 +55,22 @@ static void a_wrong_password_costs_the_same_with_an_old_hash_a_new_one_or_no_use
 	}
 }
 
+static void fips_mode_is_named_as_the_cause(void **state)
+{
+	assert_true(password_is_supported());
+	assert_int_equal(EVP_default_properties_enable_fips(NULL, 1), 1);
+	assert_false(password_is_supported());
+	assert_non_null(strstr(password_failure(), "FIPS"));
+	assert_int_equal(EVP_default_properties_enable_fips(NULL, 0), 1);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_new_hash_meets_the_minimum_of_owasp_in_32_mib),
 		cmocka_unit_test(a_hash_for_older_nodes_has_their_form),
 		cmocka_unit_test(a_wrong_password_costs_the_same_with_an_old_hash_a_new_one_or_no_user),
+		cmocka_unit_test(fips_mode_is_named_as_the_cause),
 	};
 	return test_run("password", tests);
 }
