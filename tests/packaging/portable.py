@@ -109,7 +109,9 @@ def tls_finds_them_too(roots):
         root.sh(f'kvctl dev up 1 --dir tls --partitions 16 --ca-file /work/ca.pem {own}')
         put = f'kvctl put k v -e {root.read("tls/endpoints")} --timeout 2s {own}'
         root.sh(put)
-        contains(root.sh(f'rm /etc/pki/tls/certs/ca-bundle.crt; ! {put} 2>&1'), 'certificate')
+        fedora = '/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem'
+        root.sh(f'mkdir -p {os.path.dirname(fedora)}; mv /etc/pki/tls/certs/ca-bundle.crt {fedora}; {put}')
+        contains(root.sh(f'rm {fedora}; ! {put} 2>&1'), 'certificate')
         root.sh('kvctl dev down --dir tls')
 
 
