@@ -355,7 +355,7 @@ static int tell_cover(const struct asking *a, uint32_t lacks, uint32_t partition
 	else if (lacks > 0)
 		ctl_say(a->ctl,
 			"the backup may lack acknowledged writes: %u of %u partitions have no quorum in it, or "
-			"moved while it was taken. Create another backup when kvctl status reports healthy",
+			"moved while it was taken. Create another backup when kvctl status reports healthy and reaches every node",
 			lacks, partitions);
 	else if (done < a->count)
 		ctl_say(a->ctl,
@@ -398,6 +398,9 @@ static int create(struct asking *a, struct backup_cover *before, struct backup_c
 	for (size_t i = 0; i < a->count; i++) {
 		if (a->parts[i].err.status == KV_DENIED)
 			return ctl_fail(a->ctl, NULL, &a->parts[i].err);
+		if (a->parts[i].err.status == KV_UNAVAILABLE)
+			ctl_say(a->ctl, "the backup will lack the part of %s, because kvctl cannot reach it at %s",
+				a->parts[i].node->name, a->parts[i].node->client_address);
 	}
 	if (count_holders(a) > 0) {
 		ctl_say(a->ctl,

@@ -59,8 +59,8 @@ static json_t *node_rows(const struct ctl *ctl, const struct survey *s, size_t *
 		json_array_append_new(rows, row);
 		*ret_silent += s->answers[i] == NULL;
 		if (!s->answers[i])
-			ctl_say(ctl, "%s is not responding; showing the feature level it last reported",
-				s->nodes[i].name);
+			ctl_say(ctl, "%s is not responding at %s; showing the feature level it last reported",
+				s->nodes[i].name, s->nodes[i].client_address);
 	}
 	return rows;
 }

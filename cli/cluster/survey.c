@@ -10,6 +10,7 @@
 enum {
 	NOTICE_MS = 2500, /* within which nodes suspect a peer that has failed, and report that */
 	ASK_AGAIN_MS = 200,
+	GLANCE_MS = 500,
 };
 
 struct asking {
@@ -152,6 +153,49 @@ enum kv_status survey_take(struct ctl *ctl, struct survey *ret, struct kv_error 
 	}
 	*ret = s;
 	return KV_OK;
+}
+
+bool survey_tell_reach(struct ctl *ctl)
+{
+	CLEANUP(survey_release) struct survey s = {0};
+	bool any = false, known = survey_take(ctl, &s, NULL) == KV_OK;
+	for (size_t i = 0; known && i < s.node_count; i++) {
+		if (!s.out_of_reach[i])
+			continue;
+		CLEANUP(buf_release) struct buf words = BUF_INIT;
+		survey_reach_words(&s, i, &words);
+		ctl_say(ctl, "%s; this command needs that address", buf_cstr(&words));
+		any = true;
+	}
+	return any;
+}
+
+static void glance(void *arg, size_t i)
+{
+	const struct asking *asking = arg;
+	struct survey *s = asking->survey;
+	if (kv_status_get(asking->ctl->client, s->nodes[i].uuid, GLANCE_MS, &s->answers[i], NULL) != KV_OK)
+		s->answers[i] = NULL;
+}
+
+void survey_warn_of_lone_writes(struct ctl *ctl)
+{
+	CLEANUP(survey_release) struct survey s = {0};
+	if (kv_cluster_info(ctl->client, &s.cluster, NULL) != KV_OK ||
+	    kv_nodes(ctl->client, &s.nodes, &s.node_count, NULL) != KV_OK)
+		return;
+	s.answers = xcalloc(s.node_count, sizeof(struct kv_node_status *));
+	each_node(s.node_count, glance, &(struct asking){.ctl = ctl, .survey = &s});
+	for (size_t i = 0; i < s.node_count; i++) {
+		const struct kv_node_status *answer = s.answers[i];
+		uint32_t owed = 0;
+		for (size_t j = 0; answer && j < answer->peer_count; j++)
+			owed += answer->peers[j].hints_pending > 0 || answer->peers[j].partitions_dirty > 0;
+		if (2 * owed > s.cluster.replicas || survey_waiting_writes(answer) > 0)
+			ctl_say(ctl,
+				"warning: %s is still handing over acknowledged writes, which may be missing; repeat this when kvctl status shows no hints and no held writes",
+				s.nodes[i].name);
+	}
 }
 
 void survey_release(struct survey *s)

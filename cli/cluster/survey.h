@@ -34,6 +34,12 @@ void survey_release(struct survey *s);
 /** Appends that node I is out of reach, and which address kvctl needs. */
 void survey_reach_words(const struct survey *s, size_t i, struct buf *out);
 
+/** Takes a survey, and says which nodes are out of reach. Returns whether any is. */
+bool survey_tell_reach(struct ctl *ctl);
+
+/** Warns of each node that has acknowledged writes which a read of a quorum may miss. It hardly waits for silent nodes. */
+void survey_warn_of_lone_writes(struct ctl *ctl);
+
 /** Position of the node with that index in nodes, or node_count. */
 size_t survey_position(const struct survey *s, uint16_t index);
 

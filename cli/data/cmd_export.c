@@ -293,6 +293,8 @@ int cmd_export(struct ctl *ctl)
 	struct kv_error err;
 	if (kv_scan_open(ctl->client, &x.options, &x.scan, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
+	if (x.options.level == KV_LEVEL_STRONG)
+		survey_warn_of_lone_writes(ctl);
 	interrupt_defer();
 	code = run_export(&x);
 	kv_scan_close(x.scan);

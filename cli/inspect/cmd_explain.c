@@ -3,6 +3,7 @@
 #include "base/types.h"
 #include "cli/cluster/change.h"
 #include "cli/cluster/each_node.h"
+#include "cli/cluster/survey.h"
 #include "cli/ctl/output.h"
 #include "cli/ctl/write.h"
 #include "cli/inspect/commands.h"
@@ -364,6 +365,8 @@ int cmd_explain(struct ctl *ctl)
 		return ctl_fail(ctl, ctl->operands[0], &err);
 	struct explain x;
 	explain_judge(&x, q.answers, q.count, q.moving);
-	show(ctl, &q, &x);
+	bool lacks_quorum = explain_exit_code(x.state) == status_exit_code(KV_UNAVAILABLE);
+	if (!lacks_quorum || !survey_tell_reach(ctl)) /* otherwise the verdict would be wrong */
+		show(ctl, &q, &x);
 	return explain_exit_code(x.state);
 }

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 
 #include "base/clock.h"
+#include "cli/cluster/survey.h"
 #include "cli/ctl/progress.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/text.h"
@@ -232,6 +233,7 @@ int cmd_verify(struct ctl *ctl)
 		return status_exit_code(KV_INVALID);
 	if (kv_nodes(ctl->client, &run.nodes, &run.node_count, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
+	(void)survey_tell_reach(ctl);
 	interrupt_defer();
 	int code = run_all(&run);
 	verify_parts_release(&run.parts);

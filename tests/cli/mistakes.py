@@ -58,6 +58,8 @@ def one_node_in_reach_is_enough_for_data_status_and_doctor(*programs):
         fails(c, UNAVAILABLE, f'cannot reach it at {hidden["n2"]}', 'health', '--node', 'n2')
         fails(c, UNAVAILABLE, f'cannot reach it at {hidden["n2"]}', 'node', 'ok-to-stop', 'n1')
         fails(c, UNAVAILABLE, hidden['n2'], 'config', 'set', 'log.level', 'info')
+        for words in ('backup', 'create', 'b'), ('explain', 'k1'):
+            fails(c, UNAVAILABLE, f'cannot reach it at {hidden["n2"]}', *words)
         c.kill('n4')
         await_states(c, 'up', 'up, out of reach', 'up, out of reach', 'down')
 
