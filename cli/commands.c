@@ -297,7 +297,7 @@ static const struct command table[] = {
 	 "Exit code 0 if every key has a quorum, and 5 if not, like kvctl status. With --node (a name or\n"
 	 "host:port), checks only that this node responds and serves requests.\n"
 	 "With --writes, the exit code is 7 if nearly full disks refuse writes to some keys (with --node: if its\n"
-	 "own disk does), and 11 on a standby. Nothing is written.\n",
+	 "own disk does), 5 if stalled disks hold them up, and 11 on a standby. Nothing is written.\n",
 	 ASK | FLAG_BIT(FLAG_NODE) | FLAG_BIT(FLAG_WRITES), DOCUMENTS, OUTPUT_TABLE, 2000, 0, 0, cmd_health},
 	{CLUSTER, "top", "", "show live request rates, latencies and hot keys",
 	 "Rates cover the last second. Latencies cover each node's last complete five-second window, and are\n"
