@@ -317,7 +317,8 @@ static int serve(const struct config *config, const char *file, bool dev, bool m
 	struct error error;
 	enum kv_status status = server_open(&server, config, moved, &error);
 	if (status != KV_OK) {
-		server_log_end("server.refused", status, slice_str(error.message));
+		log_error("server.refused", L_STR("status", status_name(status)), L_STR("reason", error.message),
+			  L_STR("action", server_advice(status)));
 		return status == KV_IDENTITY || status == KV_REFUSED ? EXIT_REFUSED : EXIT_FAILED;
 	}
 	server_set_file(&server, file, (const char *const *)environ);

@@ -4,7 +4,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fnmatch.h>
-#include <sys/stat.h>
 
 #include "storage/keyring.h"
 #include "storage/rocks_inside.h"

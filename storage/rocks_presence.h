@@ -6,7 +6,7 @@
 #ifndef KV_STORAGE_ROCKS_PRESENCE_H
 #define KV_STORAGE_ROCKS_PRESENCE_H
 
-#include <time.h>
+#include <sys/stat.h>
 
 #include "storage/store.h"
 

@@ -13,18 +13,16 @@ static void wake(struct server *s)
 	(void)size; /* the counter cannot be full */
 }
 
-void server_log_end(const char *event, enum kv_status status, struct slice why)
+const char *server_advice(enum kv_status status)
 {
-	if (status == KV_IDENTITY || status == KV_CORRUPT)
-		log_error(event, L_STR("status", status_name(status)), L_BYTES("reason", why),
-			  L_STR("action", ADVICE_SET_ASIDE));
-	else
-		log_error(event, L_STR("status", status_name(status)), L_BYTES("reason", why));
+	return status == KV_IDENTITY || status == KV_CORRUPT ? ADVICE_SET_ASIDE
+							     : "correct that, and start the node again";
 }
 
 void server_fail(struct server *s, enum kv_status status, struct slice why)
 {
-	server_log_end("server.failed", status, why);
+	log_error("server.failed", L_STR("status", status_name(status)), L_BYTES("reason", why),
+		  L_STR("action", server_advice(status)));
 	atomic_store(&s->refused, status == KV_IDENTITY || status == KV_VERSION || status == KV_CORRUPT);
 	if (status == KV_CORRUPT)
 		identity_damage(s->config->node_data_dir);

@@ -102,8 +102,8 @@ void server_retire(struct server *s);
 /** The node cannot go on: logged here, server_run returns SERVER_FAILED, or SERVER_REFUSED for its identity or version. Any thread. */
 void server_fail(struct server *s, enum kv_status status, struct slice why);
 
-/** Logs why the node does not start or go on. If its data directory is at fault, that includes how to replace it safely. */
-void server_log_end(const char *event, enum kv_status status, struct slice why);
+/** What the operator is to do about a node that does not start or go on, with STATUS. Static storage. */
+const char *server_advice(enum kv_status status);
 
 /** Node WITNESS has shown that this data directory may not be used: it never starts again, and the node fails. Any thread. */
 void server_reject(struct server *s, node_id witness, struct slice why);

@@ -130,7 +130,7 @@ def the_errors_about_a_table_file_name_it_and_the_cure(kvctl, kvd):
             ctl.run('export', '--timeout', '1s')
             return [line for line in log_of(ctl, 'n1').splitlines() if '.failed status=CORRUPT' in line]
         line = wait_for('the node to stop', last_words, PATIENCE)[0]
-        for part in os.path.basename(path), 'kvctl node replace':
+        for part in os.path.basename(path), 'kvctl help node replace':
             contains(line, part)
         equal('restart the node' in line, False)
 

@@ -30,7 +30,7 @@ LINGER = 0.05     # seconds, for which their requests may be in flight
 
 
 class Traffic:
-    """Sends all requests to a node in rounds. Each has its own connection, so that one that waits holds up no other."""
+    """Sends all requests to a node in rounds. Each has its own connection, so none waits for another."""
 
     def __init__(self, c, node):
         self.c, self.node = c, node
@@ -39,7 +39,8 @@ class Traffic:
         with Connection(self.ports['redis']) as redis:
             keyless = [[form.split()] for form in [*KEYLESS, *FORMS]]
             self.commands = [b''.join(encode(*words) for words in [['SELECT', database], *commands])
-                             for database in DATABASES for commands in [*pipelines(redis, database, set()), *keyless]]
+                             for database in DATABASES
+                             for commands in [*pipelines(redis, database, set()), *keyless]]
         self.senders = self.redis, self.patient, self.native, self.http
         self.pool = concurrent.futures.ThreadPoolExecutor(len(self.senders))
 

@@ -31,7 +31,8 @@ def write_script(path, text):
 def prepare_host(c, script):
     """Nodes start in a mount namespace of their own, after SCRIPT."""
     need_mounts()
-    c.environment['KVD'] = write_script(c.path('kvd'), f"exec unshare -m sh -ec '{script}; exec {c.environment['KVD']}'")
+    c.environment['KVD'] = write_script(c.path('kvd'),
+                                        f"exec unshare -m sh -ec '{script}; exec {c.environment['KVD']}'")
 
 
 def the_limit_of_a_control_group_above_the_node_counts(*programs):
@@ -88,6 +89,7 @@ def the_tarball_installs_under_a_strict_umask_and_restores_labels(kvctl, kvd):
 
 
 if __name__ == '__main__':
-    sys.exit(run_tests([the_limit_of_a_control_group_above_the_node_counts, the_disk_that_a_link_leads_to_is_measured,
+    sys.exit(run_tests([the_limit_of_a_control_group_above_the_node_counts,
+                        the_disk_that_a_link_leads_to_is_measured,
                         an_openssl_that_lacks_its_provider_is_named,
                         the_tarball_installs_under_a_strict_umask_and_restores_labels], *sys.argv[1:3]))

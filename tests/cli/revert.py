@@ -148,7 +148,7 @@ def copies_of_a_stopped_cluster_start_together(kvctl, kvd):
 
 
 def a_copy_from_a_drill_stops_no_healthy_node(kvctl, kvd):
-    """The drill and the real cluster take turns at the same addresses. The drill's nodes have started more often."""
+    """The drill and the real cluster take turns at the same addresses. The drill has more restarts."""
     def run(ctl):
         ctl.must('dev', 'up', '--dir', ctl.dir)
         wait_for('a write to all nodes', lambda: ctl.run('put', 'all', 'here', '--acks', 'all')[0] == 0, PATIENCE)
@@ -170,11 +170,11 @@ def a_copy_from_a_drill_stops_no_healthy_node(kvctl, kvd):
         os.rename(data, ctl.path('original'))
         os.rename(ctl.path('drill/n3/data'), data)
         ctl.start('n3')
-        wait_for('both to refuse', lambda: all(re.search('hello.refused.*different histories', read(path(ctl, n, 'log')))
-                                               for n in ('n1', 'n3')), PATIENCE)
-        ctl.start('n2')
-        wait_for('the copy to stop', lambda: 'server.stopped' in read(path(ctl, 'n3', 'log')).split('rejected')[1:][-1],
+        logs = path(ctl, 'n1', 'log'), path(ctl, 'n3', 'log')
+        wait_for('both to refuse', lambda: all(re.search('hello.refused.*histories', read(log)) for log in logs),
                  PATIENCE)
+        ctl.start('n2')
+        wait_for('the copy to stop', lambda: re.search('(?s)rejected.*server.stopped', read(logs[1])), PATIENCE)
         ctl.run('dev', 'kill', 'n3', '--dir', ctl.dir)
         shutil.rmtree(data)
         os.rename(ctl.path('original'), data)

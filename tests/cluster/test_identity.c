@@ -190,7 +190,7 @@ static void whoever_was_replaced_while_it_stood_still_is_heard_no_more(void **st
 	/* It hears either of the later start, or of the progress that it lacks. */
 	assert_true(harness_file_has(c->nodes[2].log, "the data directory is outdated or a copy") ||
 		    harness_file_has(c->nodes[2].log, "the data directory was reverted"));
-	assert_true(harness_file_has(c->nodes[2].log, "kvctl node replace"));
+	assert_true(harness_file_has(c->nodes[2].log, "kvctl help node replace"));
 	assert_true(process_is_alive(&copy));
 	process_kill(&copy);
 }

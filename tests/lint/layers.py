@@ -163,7 +163,7 @@ EXTERNAL = {
     'yaml.h': ['base/yaml_tree.c', 'cli/ctl/context.c'],
     'openssl/*': ['net/tls*.c', 'storage/cipher.c', 'server/access/password.c', 'server/access/login.c',
                   'server/access/peer_gate.c', 'cli/archive/digest.c', 'cli/setup/pki.c', 'cli/load/redis_link.c',
-                  'tests/support/*'],
+                  'tests/support/*', 'tests/unit/server/access/test_password.c'],
     'jemalloc/*': ['server/shard/shard_memory.c'],
     'lua.h': ['server/script/helper/*'],
     'lualib.h': ['server/script/helper/*'],
@@ -187,7 +187,7 @@ EXTERNAL = {
 SYSTEM = set('''
     assert.h ctype.h errno.h float.h inttypes.h limits.h locale.h math.h setjmp.h signal.h stdalign.h stdarg.h stdatomic.h
     stdbool.h stddef.h stdint.h stdio.h stdlib.h stdnoreturn.h string.h threads.h time.h wchar.h
-    arpa/inet.h dirent.h dlfcn.h endian.h fcntl.h fnmatch.h ftw.h getopt.h glob.h grp.h iconv.h langinfo.h libgen.h malloc.h netdb.h
+    arpa/inet.h dirent.h dlfcn.h endian.h execinfo.h fcntl.h fnmatch.h ftw.h getopt.h glob.h grp.h iconv.h langinfo.h libgen.h malloc.h netdb.h
     net/if.h netinet/in.h netinet/ip.h netinet/tcp.h poll.h pthread.h pwd.h regex.h sched.h semaphore.h spawn.h strings.h
     sys/auxv.h sys/epoll.h sys/eventfd.h sys/file.h sys/inotify.h sys/ioctl.h sys/mman.h sys/mount.h sys/pidfd.h sys/prctl.h sys/ptrace.h sys/random.h
     sys/resource.h sys/select.h sys/signalfd.h sys/socket.h sys/stat.h sys/statvfs.h sys/syscall.h sys/time.h
