@@ -14,7 +14,7 @@ from cluster import equal, wait_for
 from resp import Connection, addresses
 from rolling import Roll, Writer, end_node, start_node, writing
 
-HELD_LEVEL = 6
+HELD_LEVEL, DERIVED_LEVEL, MERGE_LEVEL = 6, 7, 8
 NODES = 'n1', 'n2', 'n3'
 BUCKETS = 'ordinary', 'bank', 'redis'
 ANY, SLOW = ('--acks', 'any'), ('--timeout', '30s')
@@ -138,6 +138,100 @@ def the_backup_of_a_last_node_restores_its_held_writes(old, new):
         outage.assert_landed()
 
 
+def available(ctl, node, *commands):
+    """Sends each command once, after the node has begun to serve updates."""
+    def connect():
+        r = Connection(addresses(ctl)[NODES.index(node)])
+        r.socket.settimeout(PATIENCE)
+        return r
+
+    def serves():
+        with connect() as r:
+            return r.pipeline([*start, ['EXPIRE', 'absent', TTL_S]])[-1] == ':0'
+
+    start = ['KV.CONSISTENCY', 'available'], ['SELECT', 'shop']
+    wait_for(f'updates on {node}', serves, PATIENCE)
+    with connect() as r:
+        equal(r.pipeline(start), ['+OK'] * 2)
+        return [r.pipeline([command.split()])[0] for command in commands]
+
+
+def open_shop(ctl):
+    ctl.must('bucket', 'create', 'shop', '-c', 'available', *SLOW)
+    equal(available(ctl, 'n1', 'INCR hits', 'INCR contested', 'HSET cart first 1', f'SET touched v EX {TTL_S}',
+                    f'SET ended v EX {TTL_S}'), [':1'] * 3 + ['+OK'] * 2)
+    ctl.must('repair', 'run', '--wait', *SLOW, seconds=PATIENCE)
+
+
+def derive(ctl, turn):
+    """The writes of each TURN, from 1, build on those that the last node holds."""
+    equal(available(ctl, 'n1', 'INCR hits', 'INCR contested', f'HSET cart item{turn} 1', 'SETNX once v',
+                    f'EXPIRE touched {(turn + 1) * TTL_S}', 'DEL ended'),
+          [f':{turn + 1}', f':{turn + 1}', ':1', f':{int(turn == 1)}', ':1', f':{int(turn == 1)}'])
+
+
+def assert_derived(ctl, turns, contested):
+    *values, ttl = available(ctl, 'n2', *(f'KV.WITH strong {command}' for command in (
+        'GET hits', 'GET contested', 'HLEN cart', 'GET once', 'GET ended', 'TTL touched')))
+    equal(values, [b'%d' % (turns + 1), contested, f':{turns + 1}', b'v', '$-1'])
+    return turns * TTL_S < int(ttl[1:]) <= (turns + 1) * TTL_S
+
+
+@builds.at_levels(DERIVED_LEVEL, below=MERGE_LEVEL)
+def derived_writes_outlive_upgrades_and_rollbacks_and_land_after_the_finalize(old, new):
+    with old.cluster(new.kvctl) as ctl:
+        open_shop(ctl)
+        for node in NODES:
+            builds.restart(ctl, node, new)
+        wait_for('the new levels', lambda: ctl.run('upgrade', 'finalize', '--plan')[0] == 0, PATIENCE)
+        for node in NODES:
+            ctl.kill(node)
+        # The others never hear of these rollbacks, so they can finalize while n1 is down.
+        for turn, build in enumerate([old, new, old], 1):
+            start_node(ctl, 'n1', build)
+            derive(ctl, turn)
+            ctl.kill('n1')
+        for node in NODES[1:]:
+            start_node(ctl, node, new)
+        wait_for('the finalize', lambda: ctl.must('upgrade', 'finalize', *SLOW) is not None, PATIENCE)
+        equal(ctl.json('upgrade', 'status', codes=(UNAVAILABLE,))['feature_level'] >= MERGE_LEVEL, True)
+        equal(available(ctl, 'n2', 'KV.WITH strong INCRBY contested 100', f'KV.WITH strong EXPIRE ended {TTL_S}'),
+              [':101', ':1'])
+        start_node(ctl, 'n1', new)
+        wait_for('the derived writes', lambda: assert_derived(ctl, 3, b'101'), PATIENCE)
+        # Such a row does not say what it has added, so it yields as it did in its release.
+        wait_for('the loser', lambda: b'contested' in ctl.must('ledger', 'ls', '--bucket', 'shop'), PATIENCE)
+        equal(assert_derived(ctl, 3, b'101'), True)
+
+
+@builds.at_levels(DERIVED_LEVEL)
+def the_derived_writes_of_an_upgraded_node_land_on_released_ones(old, new):
+    with old.cluster() as ctl:
+        open_shop(ctl)
+        for node in NODES:
+            ctl.kill(node)
+        start_node(ctl, 'n1', new)
+        derive(ctl, 1)
+        for node in NODES[1:]:
+            start_node(ctl, node, old)
+        wait_for('the derived writes', lambda: assert_derived(ctl, 1, b'2'), PATIENCE)
+
+
+@builds.at_levels(DERIVED_LEVEL)
+def the_backup_of_a_last_node_restores_its_derived_writes(old, new):
+    with old.cluster() as source, new.cluster() as target:
+        open_shop(source)
+        for node in NODES[1:]:
+            source.kill(node)
+        derive(source, 1)
+        equal(source.run('backup', 'create', 'alone')[0], UNAVAILABLE)
+        target.must('backup', 'restore', f'{source.dir}/n1/data/backups/alone', '--yes', seconds=PATIENCE)
+        equal(assert_derived(target, 1, b'2'), True)
+
+
 if __name__ == '__main__':
     sys.exit(builds.run([every_node_changes_its_release_with_held_writes_on_disk,
-                         the_backup_of_a_last_node_restores_its_held_writes]))
+                         the_backup_of_a_last_node_restores_its_held_writes,
+                         derived_writes_outlive_upgrades_and_rollbacks_and_land_after_the_finalize,
+                         the_derived_writes_of_an_upgraded_node_land_on_released_ones,
+                         the_backup_of_a_last_node_restores_its_derived_writes]))
