@@ -81,7 +81,9 @@ def it_writes_at_any_level_to_a_database_with_transactions(old, new):
         equal(r('SELECT', 1), '+OK')
         for n, level in enumerate(['strong', 'eventual', 'session']):
             flags = ['--session-file', os.path.join(ctl.base, 'session')] if level == 'session' else []
-            equal(run(ctl, old, 'put', 'n', str(10 * n), '--bucket', '1', '-c', level, *flags)[::2], (0, ''))
+            code, _, talk = run(ctl, old, 'put', 'n', str(10 * n), '--bucket', '1', '-c', level, *flags)
+            warns = old.level >= 7 and level != 'strong'
+            equal((code, ['made this write strong' in line for line in talk.splitlines()]), (0, [True] * warns))
             equal(r.pipeline([['WATCH', 'n'], ['MULTI'], ['INCR', 'n'], ['EXEC']])[-1], [f':{10 * n + 1}'])
 
 
