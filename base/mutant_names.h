@@ -106,6 +106,24 @@
 	X(derivequorum, "a node that has a quorum for other keys evaluates a command by itself")                   \
 	X(derivedoubt, "a command whose try is in doubt is evaluated again by the node itself")                    \
 	X(deriveledger, "a derived write that loses is kept in the ledger only if it is the older one")            \
+	X(mergeadds, "held increments count as a field that was set")                                              \
+	X(mergemarks, "a held write that is sent again lands again")                                               \
+	X(mergefreeze, "a held write still changes after it was sent")                                             \
+	X(mergeborn, "every write with a quorum is a birth")                                                       \
+	X(mergeseen, "a held delete ends only the value that it has seen")                                         \
+	X(mergeemptied, "removing the last item counts as a delete")                                               \
+	X(mergeolder, "a session that merges into a new hash takes its birth")                                     \
+	X(mergeorigin, "a merge takes the time of its last write as the origin")                                   \
+	X(mergewindow, "the changes of an expired value stay in its held write")                                   \
+	X(mergeforgot, "a held write lands although a purge has passed it")                                        \
+	X(mergepurge, "a purge passes a held write that is later than its floor")                                  \
+	X(mergemanner, "the commit of a view counts as a put")                                                     \
+	X(mergestale, "a get at level available reads one copy although there is a quorum")                        \
+	X(mergeroute, "a node holds a put although it reaches a replica")                                          \
+	X(mergegate, "a request overtakes the write that another node holds")                                      \
+	X(mergetouch, "a delete with a quorum yields to a concurrent touch")                                       \
+	X(mergeloser, "a held write that loses is forgotten")                                                      \
+	X(mergeclock, "a merging write keeps the times of a clock that was ahead")                                 \
 	X(helddrain, "a node leaves with held writes")                                                             \
 	X(combinelow, "a waiting write joins a ballot that is too old for it")                                     \
 	X(combineblind, "a waiting write joins a ballot whatever became of its earlier attempts")                  \

@@ -37,6 +37,7 @@ enum coll_flag {
 		<< 11, /* a write that needs FEATURE_BITMAPS. It makes a string, in `made` even if the key has a draft */
 	COLL_SUBCOMMAND = 1 << 12, /* a word precedes its keys */
 	COLL_NAMES_KEY = 1 << 13,  /* its reply may hold the name of its one key */
+	COLL_INCREMENTS = 1 << 14, /* it adds to the number in a field */
 	COLL_CONSUMES = COLL_STREAM | COLL_GROUPS | COLL_NAMES_KEY,
 	COLL_REMOVES = COLL_WRITES | COLL_SHRINKS,
 	COLL_POPS = COLL_REMOVES | COLL_RETURNS,
@@ -56,8 +57,8 @@ enum coll_flag {
 	X(hexists,           3, COLL_ONE,     COLL_READS) \
 	X(hget,              3, COLL_ONE,     COLL_READS) \
 	X(hgetall,           2, COLL_ONE,     COLL_READS) \
-	X(hincrby,           4, COLL_ONE,     COLL_WRITES) \
-	X(hincrbyfloat,      4, COLL_ONE,     COLL_WRITES | COLL_RETURNS) \
+	X(hincrby,           4, COLL_ONE,     COLL_WRITES | COLL_INCREMENTS) \
+	X(hincrbyfloat,      4, COLL_ONE,     COLL_WRITES | COLL_INCREMENTS | COLL_RETURNS) \
 	X(hkeys,             2, COLL_ONE,     COLL_READS) \
 	X(hlen,              2, COLL_ONE,     COLL_READS) \
 	X(hmget,            -3, COLL_ONE,     COLL_READS) \

@@ -69,7 +69,12 @@
 	F(U32, 61, r->update.match_size)                                                                           \
 	F(U32, 62, r->update.offset)                                                                               \
 	F(BOOL, 63, r->update.want_old)                                                                            \
-	F(ENUM, 64, r->large)
+	F(ENUM, 64, r->large)                                                                                      \
+	F(BOOL, 65, r->available)                                                                                  \
+	F(BOOL, 66, r->may_hold)                                                                                   \
+	F(ENUM, 67, r->hold)                                                                                       \
+	F(BYTES, 68, r->head)                                                                                      \
+	F(U32, 69, r->update.manner)
 
 enum kv_status codec_write_request(struct codec_out *out, const struct msg *m)
 {
@@ -193,7 +198,9 @@ static void get_receipt(struct wire *outer, const struct msg_receipt **ret)
 	F(U32, 13, item->bucket)                                                                                   \
 	F(U64, 14, item->fence)                                                                                    \
 	F(U32, 15, item->event)                                                                                    \
-	F(ENUM, 16, item->type)
+	F(ENUM, 16, item->type)                                                                                    \
+	F(BOOL, 17, item->kept)                                                                                    \
+	F(VERSION, 18, item->read)
 
 /* The origin is told where it is not the version: both its fields, or none. */
 #define WIRE_PUT_ORG(number, field) codec_put_origin(w, number, field, item->ver)
@@ -286,6 +293,7 @@ static enum kv_status cut_values(struct codec_in *codec, const struct msg_result
 	F(U32, 19, r->value_size)                                                                                  \
 	F(ENUM, 20, r->type)                                                                                       \
 	F(BOOL, 21, r->held)                                                                                       \
+	F(BOOL, 22, r->can_hold)                                                                                   \
 	F(U64, 25, r->fence)                                                                                       \
 	F(U64, 33, r->defaults)                                                                                    \
 	F(U32, 38, r->txn.failed)                                                                                  \

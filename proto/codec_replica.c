@@ -103,7 +103,11 @@ struct record_read {
 	F(LINEAGE, 16, *r)                                                                                         \
 	F(VERSION, 17, r->lin_floor)                                                                               \
 	F(ENUM, 19, r->intent)                                                                                     \
-	F(ENUM, 20, r->type)
+	F(ENUM, 20, r->type)                                                                                       \
+	F(FIXED64, 21, r->life.born)                                                                               \
+	F(FIXED64, 22, r->life.set)                                                                                \
+	F(FIXED64, 23, r->life.deleted)                                                                            \
+	F(BYTES, 24, r->life.marks)
 
 /* The origin is told where it is not the version: both its fields, or none. */
 #define WIRE_PUT_ORG(number, field) codec_put_origin(w, number, field, r->ver)
@@ -160,6 +164,8 @@ static enum kv_status finish_record(struct codec_in *in, const struct record_rea
 		r->org = r->ver;
 	size_t size = r->has_value ? in->value.size : r->value_size;
 	if (r->intent && (r->intent > INTENT_ON_ABSENT || size < INTENT_SIZE))
+		return KV_INVALID;
+	if (r->life.marks.size % LIFE_MARK_SIZE != 0 || r->life.marks.size > LIFE_MARKS_SIZE_MAX)
 		return KV_INVALID;
 	if (!r->has_value)
 		return KV_OK;

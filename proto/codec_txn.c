@@ -52,7 +52,8 @@ static bool cut(struct slice *rest, struct slice *part)
 	F(U64, 21, s->fence)                                                                                       \
 	F(BOOL, 22, s->still_absent)                                                                               \
 	F(BOOL, 23, s->copies)                                                                                     \
-	F(ENUM, 24, s->type)
+	F(ENUM, 24, s->type)                                                                                       \
+	F(U32, 25, s->update.manner)
 
 uint8_t *codec_txn_put_steps(uint8_t *w, uint32_t number, const struct msg_txn *txn)
 {

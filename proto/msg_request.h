@@ -127,12 +127,12 @@ enum msg_large {
 
 enum { LARGE_REF_SIZE = 24, LARGE_REFS_MAX = 128 }; /* of LARGE_PAGES: a tree, a number and a stamp each */
 
-/** What a node that is cut off does with the result of a command that it has evaluated (replication/held/derivation.h). */
+/** Asks a node to serve a key without its quorum (replication/held/holder.h). Numbers never change. */
 enum msg_hold {
-	HOLD_NONE,
-	HOLD_CHECK, /* answer as HOLD_FIRST would, and hold nothing */
-	HOLD_FIRST, /* hold it, unless the key has changed since the read, or has a quorum again */
-	HOLD_REST,  /* after HOLD_CHECK: the same, whether it has a quorum or not */
+	HOLD_NONE = 0,
+	HOLD_FIRST = 1, /* unless the key has a quorum again. This is the only one that a client may send */
+	HOLD_CHECK = 2, /* answer whether the write could be held, and hold nothing */
+	HOLD_REST = 3,  /* whether the key has a quorum or not */
 };
 
 /**
@@ -141,10 +141,10 @@ enum msg_hold {
  */
 struct msg_local {
 	bool awaits_held; /* request: wait for this node's held write of the key; without a key, for all */
-	bool available; /* PUT, DEL with ACKS_ANY: at that level, a delete wins if the write is held (model/held_row.h) */
-	bool skips_held; /* GET: read the replicas, as if this node held nothing */
-	uint8_t hold;    /* PUT, DEL with ACKS_ANY: enum msg_hold. The next three go with it */
-	bool is_blind;   /* the result would be the same without the read */
+	bool skips_held;  /* GET: read the replicas, as if this node held nothing */
+	bool derived;     /* PUT, DEL with `hold`: see replication/model/derived.h. The next four go with it */
+	bool read_value;  /* the read of `expected` has found a value */
+	bool is_blind;    /* the result would be the same without the read */
 	bool read_held; /* the read has returned a held write. In a result: update.existed is about the one that was replaced */
 	uint16_t read_ms; /* it began at most so long ago; UINT16_MAX: at any time */
 };
@@ -186,6 +186,10 @@ struct msg_request {
 	bool timeline_wanted;
 	bool receipt_wanted;
 	bool forwarded; /* a node has forwarded it, so it is not forwarded again */
+	bool available; /* it is at that level, whatever `level` says: a GET reads a quorum while there is one */
+	bool may_hold;  /* at level available, it may be served without a quorum, and then merges */
+	enum msg_hold hold;
+	struct slice head; /* HOLD, LAND, LOSER: what the held write or the loser has besides its value */
 	struct msg_local local;
 	/* SCAN: of one partition, on the node asked. RANGE: of all; `partition` only picks the shard that merges. */
 	uint16_t partition;
@@ -234,6 +238,8 @@ struct scan_item {
 	bool tombstone, weak, strong;
 	/* LEDGER: enum ledger_cause; `org` is then the winner, and `expires_ms` the entry's expiry. */
 	uint32_t cause;
+	bool kept; /* LEDGER: a loser, which stays until it is dismissed. `expires_ms` is that of its value */
+	struct version read;  /* LEDGER: the origin that a loser had read; {0,0}: none */
 	uint32_t bucket;      /* SCAN and WATCH with all_buckets */
 	uint32_t event;       /* WATCH: enum watch_event */
 	uint64_t fence;       /* SCAN, WATCH with all_buckets: highest fencing token of the key; 0 = none */
@@ -275,7 +281,8 @@ struct msg_result {
 	uint32_t staleness_ms; /* reads: the value is at most that old, rounded up; 0 = not known */
 	bool try_other;        /* another replica may be better connected */
 	bool held;             /* the write, or the value read, is a held write (ACKS_ANY) */
-	uint16_t row_count;    /* with KV_STALE: the size of `row`, which is the key's replica set */
+	bool can_hold; /* with KV_UNAVAILABLE: nothing was tried, and the request may be sent with HOLD_FIRST */
+	uint16_t row_count; /* with KV_STALE: the size of `row`, which is the key's replica set */
 	node_id row[ROW_MAX];
 	uint64_t defaults; /* with KV_STALE: the bucket's defaults, if the request assumed others */
 	struct slice session;

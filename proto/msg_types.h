@@ -66,6 +66,16 @@ enum record_intent { INTENT_NONE = 0, INTENT_ON_VALUE = 1, INTENT_ON_ABSENT = 2 
 
 enum { INTENT_SIZE = 84 }; /* bytes at the end of a locked record's value */
 
+enum { LIFE_MARK_SIZE = 16, LIFE_MARKS_SIZE_MAX = NODES_MAX * LIFE_MARK_SIZE };
+
+/** What held writes need to know of a key (replication/model/life.h). Zeroed, the record's origin stands for all of it. */
+struct record_life {
+	hlc_t born;         /* when the value began */
+	hlc_t set;          /* when a put last replaced it; 0: never */
+	hlc_t deleted;      /* when the key was last deleted; 0: never, or before the last purge */
+	struct slice marks; /* for each holder, the version of its last write that has landed */
+};
+
 /**
  * One copy of a key as a replica stores it and messages carry it (docs/internals/consistency.md).
  * ver 0 means absent; then drop_floor tells up to which version tombstones were dropped.
@@ -86,6 +96,7 @@ struct record {
 	struct version lin_floor;  /* the highest version that was dropped from `lin` */
 	const struct lineage *lin; /* lineage: the earlier writes that this value builds on, newest first */
 	struct slice value;
+	struct record_life life;
 	uint32_t lin_count;
 	enum record_intent intent;
 	enum value_type type; /* set even without has_value; if locked, the type of the committed value */

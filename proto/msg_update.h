@@ -34,12 +34,22 @@ enum update_if_ttl {
 	IF_TTL_ALL = (1 << 4) - 1,
 };
 
+/** How a write differs from a plain put or delete (replication/model/life.h). Numbers never change. */
+enum write_manner {
+	MANNER_IN_PLACE = 1 << 0,     /* it changes the value, or removes its last item */
+	MANNER_RENEWS = 1 << 1,       /* it is a birth even if it finds and leaves a TTL */
+	MANNER_AFTER_DELETE = 1 << 2, /* the key was deleted first */
+	MANNER_ALL = (1 << 3) - 1,
+	MANNER_GIVEN = 1 << 3, /* only in a request */
+};
+
 struct msg_update {
 	uint64_t expires_ms; /* an absolute alternative to ttl_ms; a past time deletes the key; 0: not given */
 	enum update_action action;
 	uint32_t offset;     /* SPLICE: where in the value the operand goes */
 	uint32_t match_size; /* that many bytes at the end of the value section are for if_match, not the operand */
 	uint32_t if_ttl;     /* enum update_if_ttl, or-ed */
+	uint32_t manner;     /* with MANNER_GIVEN: that of the commands whose result this SET or DELETE stores */
 	bool if_match;       /* the key must hold exactly those bytes */
 	bool keep_ttl;       /* an existing expiry stays; the new one applies only to a key without one */
 	bool ttl_if_new;     /* with keep_ttl: the new expiry applies only to an absent key. Never on the wire */

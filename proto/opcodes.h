@@ -49,6 +49,9 @@
 	X(TXN,            0x0130, REQUEST,      RESULT,      BOTH,     STEPS,   KEY,       TRANSACTION | HAS_STEPS | HAS_LARGE_META) \
 	X(TXN_OUTCOME,    0x0131, REQUEST,      RESULT,      CLIENT,   USER,    KEY,       TRANSACTION) \
 	X(REWRITE,        0x0132, REQUEST,      RESULT,      MEMBER,   PEER,    KEY,       KEY_UPDATE | HAS_VALUE) \
+	X(HOLD,           0x0133, REQUEST,      RESULT,      MEMBER,   PEER,    KEY,       KEY_WRITE | HAS_VALUE) \
+	X(LAND,           0x0134, REQUEST,      RESULT,      MEMBER,   PEER,    KEY,       KEY_WRITE | HAS_VALUE) \
+	X(DISMISS,        0x0135, REQUEST,      RESULT,      CLIENT,   WRITE,   KEY,       KEY_UPDATE) \
 	/* 0x02xx: from a coordinator to a replica */ \
 	X(READ,           0x0201, REPLICA,      ANSWER,      MEMBER,   PEER,    PARTITION, 0) \
 	X(PUSH,           0x0202, REPLICA,      ANSWER,      MEMBER,   PEER,    PARTITION, HAS_RECORD) \
@@ -85,6 +88,7 @@
 	X(TXN_PROBE,      0x0413, REQUEST,      RESULT,      MEMBER,   PEER,    PARTITION, 0) \
 	X(READ_MANY,      0x0414, REQUEST,      RESULT,      MEMBER,   PEER,    PARTITION, HAS_VALUE) \
 	X(HELD_WAIT,      0x0415, REQUEST,      RESULT,      MEMBER,   PEER,    PARTITION, 0) \
+	X(LOSER,          0x0416, REQUEST,      RESULT,      MEMBER,   PEER,    PARTITION, HAS_KEY | HAS_VALUE) \
 	X(SWEEP,          0x0418, REPLICA,      ANSWER,      MEMBER,   PEER,    PARTITION, 0) \
 	X(FEED,           0x0430, FEED,         FEED,        MEMBER,   PEER,    SHARD,     0) \
 	X(MARK,           0x0460, MARK,         MARK,        MEMBER,   PEER,    SHARD,     0) \

@@ -29,6 +29,18 @@ static inline void request_set_for_feed(struct msg *m, bool for_feed)
 	m->request.raw = for_feed;
 }
 
+/** A forwarded PUT or DEL with ACKS_ANY comes from the node that has held it (replication/held/landing.h). */
+static inline bool request_was_held(const struct msg_request *r)
+{
+	return r->forwarded && r->acks == ACKS_ANY && r->raw;
+}
+
+static inline void request_set_was_held(struct msg_request *r, bool was_held)
+{
+	KV_ASSERT(r->acks == ACKS_ANY);
+	r->raw = was_held;
+}
+
 /** A REWRITE ends with KV_CONFLICT at the first sign of a rival. */
 static inline void request_set_defers(struct msg *m, bool defers)
 {

@@ -64,6 +64,7 @@ static struct record without_bytes(const struct record *r)
 	copy.has_value = false;
 	copy.value = slice_of(NULL, 0);
 	copy.lin = NULL;
+	copy.life = (struct record_life){0};
 	copy.lin_count = 0;
 	return copy;
 }
@@ -213,7 +214,7 @@ static void hint_read(struct explain *e, node_id target, bool found, struct slic
 static void held_read(struct explain *e, node_id self, bool found, struct slice bytes)
 {
 	struct record rec;
-	struct explain_hint *hint = found && record_peek(bytes, &rec) == KV_OK ? hint_of(e, self) : NULL;
+	struct explain_hint *hint = found && held_row_peek(bytes, &rec) ? hint_of(e, self) : NULL;
 	if (hint)
 		*hint = (struct explain_hint){.target = self, .key = true, .ver = rec.org, .created = rec.ver.hlc};
 }

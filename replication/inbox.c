@@ -20,6 +20,7 @@
 #include "replication/feed/feed.h"
 #include "replication/gc/gc.h"
 #include "replication/handoff/hint_credit.h"
+#include "replication/held/held_gate.h"
 #include "replication/held/held_store.h"
 #include "replication/held/landing.h"
 #include "replication/held/waiting.h"
@@ -37,6 +38,7 @@
 #include "replication/range/tidy.h"
 #include "replication/repair/repair.h"
 #include "replication/repair/tree_serve.h"
+#include "replication/replica/losers.h"
 #include "replication/replica/read_many.h"
 #include "replication/replica/replica.h"
 #include "replication/request.h"
@@ -66,6 +68,8 @@ static void on_heartbeat(struct node_core *core, node_id from, const struct msg 
 	if (m->reply) {
 		if (detector_answer(core, from, m))
 			staleness_hear(core, from, m);
+		if (!m->heartbeat.holds_nothing)
+			held_gate_note_holder(core, from);
 		return;
 	}
 	struct msg *reply = detector_heartbeat(core, from, m);
@@ -240,6 +244,8 @@ static handler_fn *handler_of(uint16_t opcode, bool reply)
 		return reply ? NULL : txn_probe_asked;
 	case OP_HELD_WAIT:
 		return reply ? NULL : landing_asked;
+	case OP_LOSER:
+		return reply ? NULL : losers_handed;
 	case OP_READ_MANY:
 		return reply ? NULL : read_many_asked;
 	case OP_CENSUS:

@@ -34,6 +34,7 @@
 #include "replication/held/held.h"
 #include "replication/held/held_gate.h"
 #include "replication/held/held_store.h"
+#include "replication/held/holder.h"
 #include "replication/held/landing.h"
 #include "replication/inbox.h"
 #include "replication/index/index_build.h"
@@ -62,6 +63,7 @@
 #include "replication/repair/tree_serve.h"
 #include "replication/replica/answer.h"
 #include "replication/replica/ledger.h"
+#include "replication/replica/losers.h"
 #include "replication/replica/partition.h"
 #include "replication/replica/replica.h"
 #include "replication/replica/rescue.h"
@@ -203,6 +205,7 @@ struct node_core *node_core_new(const struct core_config *config)
 	explains_init(core);
 	rescues_init(core);
 	held_init(core);
+	losers_init(core);
 	feed_init(core);
 	txns_init(core);
 	page_cache_init(core->page_cache, config->record_cache_bytes / PAGE_CACHE_SHARE);
@@ -236,6 +239,8 @@ void node_core_free(struct node_core *core)
 	hints_release(core);
 	staleness_release(core);
 	ledger_release(core);
+	losers_release(core);
+	tally_release(&core->unlanded);
 	rescues_release(core);
 	held_release(core);
 	moves_release(core);
@@ -376,8 +381,10 @@ static void take_catalog(struct node_core *core)
 	sweep_set_catalog(core);
 	feed_set_catalog(core);
 	archive_reports_tick(core); /* the first archiver asks as soon as its lock is in force */
-	if (core->catalog->dropped_count > 0)
+	if (core->catalog->dropped_count > 0) {
 		ledger_end_dropped(core);
+		losers_end_dropped(core);
+	}
 }
 
 const struct catalog *node_core_catalog(const struct node_core *core) { return core->catalog; }
@@ -540,6 +547,7 @@ static void on_write_done(struct node_core *core, const struct node_event *ev)
 	catalog_copy_written(core);
 	gc_member_written(core);
 	held_store_written(core);
+	losers_written(core);
 }
 
 /* ---- time ---- */
@@ -609,6 +617,7 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	pace_tick(core);
 	hint_replay_tick(core); /* before moves, which get the rest of the budget */
 	ledger_tick(core);
+	losers_tick(core);
 	op_rescue_tick(core);
 	held_store_watch_clock(core);
 	landings_tick(core);
@@ -748,6 +757,7 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 	ret->ledger_entries = core->ledger->entries.count;
 	ret->rescues_pending = core->rescues->entries.count;
 	held_store_stats(core, ret);
+	ret->held_losers = core->losers->count;
 	feed_stats(core, ret);
 	archive_reports_stats(core, ret);
 	ret->gc_blocked = core->gc->blocked;

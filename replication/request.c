@@ -2,6 +2,7 @@
 #include "replication/request.h"
 
 #include "proto/request_facts.h"
+#include "proto/request_flags.h"
 #include "replication/bucket/census.h"
 #include "replication/bucket/overwrite.h"
 #include "replication/bucket/policy.h"
@@ -19,6 +20,7 @@
 #include "replication/held/held.h"
 #include "replication/held/held_gate.h"
 #include "replication/held/held_store.h"
+#include "replication/held/holder.h"
 #include "replication/model/archive_rules.h"
 #include "replication/model/deletion_list.h"
 #include "replication/model/recent.h"
@@ -33,6 +35,7 @@
 #include "replication/peers/reply.h"
 #include "replication/range/range.h"
 #include "replication/repair/repair.h"
+#include "replication/replica/losers.h"
 #include "replication/txn/admit.h"
 #include "replication/txn/txn.h"
 #include "schema/stored.h"
@@ -61,7 +64,7 @@ static void answer_error(struct node_core *core, uint64_t client, node_id from, 
 static enum kv_status check_strong(const struct msg *m, bool is_landing, const char **ret_text)
 {
 	const struct msg_request *r = &m->request;
-	bool has_base = is_landing || r->local.hold != HOLD_NONE; /* held/derivation.h */
+	bool has_base = is_landing || r->local.derived; /* model/derived.h */
 	bool conditional = ((r->has_expected || r->if_present) && !has_base) || r->has_expected_hash;
 	bool changes = m->opcode == OP_ADD || m->opcode == OP_APPEND;
 	bool only_strong = conditional || r->fence != 0 || opcode_has(m->opcode, IS_STRONG);
@@ -118,12 +121,15 @@ static enum kv_status check_any(const struct node_core *core, const struct msg *
 	return KV_UNSUPPORTED;
 }
 
-/** A write that its holder hands over has passed the policy and the limits of its time (held/landing.h). */
+/** A write that its holder hands over has passed the policy and the limits of its time (held/landing.h). So has a HOLD, on the Redis port. */
 static enum kv_status check_landing(const struct node_core *core, const struct msg *m, const char **ret_text)
 {
 	*ret_text = "a standby takes no held writes";
 	if (core->catalog->standby.active)
 		return KV_REFUSED;
+	*ret_text = "the node has not heard of the cluster's feature level yet; try again shortly";
+	if (!policy_is_any(m) && core->map->desc.feature_level < FEATURE_MERGE)
+		return KV_NOT_READY;
 	enum kv_status status = level_check(&m->request, m->opcode, ret_text);
 	return status == KV_OK ? check_strong(m, /* is_landing= */ true, ret_text) : status;
 }
@@ -305,6 +311,11 @@ static void start_scan(struct node_core *core, struct op *op, const struct msg *
 
 static held_gate_fn take_from_client;
 
+static bool waits_at_gate(struct node_core *core, const struct arrival *a, const struct msg *m)
+{
+	return (a->holders != 0 || a->asks_others) && held_gate_takes(core, a, m, take_from_client);
+}
+
 static void take_txn(struct node_core *core, const struct arrival *a, const struct msg *m)
 {
 	const char *text = NULL;
@@ -314,13 +325,23 @@ static void take_txn(struct node_core *core, const struct arrival *a, const stru
 		text = actions_copy(core->out, err.message, strlen(err.message) + 1);
 	if (status != KV_OK)
 		answer_error(core, a->client, a->from, m, a->arrived_us, status, text);
-	else if (a->holders == 0 || !held_gate_takes(core, a, m, take_from_client))
+	else if (!waits_at_gate(core, a, m))
 		txn_start(core, a->client, a->from, m, a->arrived_us);
 }
 
 static void handle_wait(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us)
 {
 	wait_asked(core, client, NODE_NONE, m, arrived_us);
+}
+
+static void handle_dismiss(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us)
+{
+	const char *text = "DISMISS needs the version of an entry of the conflict ledger in `expected`";
+	enum kv_status status = m->request.has_expected ? check_state(core, m, &text) : KV_INVALID;
+	if (status == KV_OK)
+		losers_dismiss(core, client, m);
+	else
+		answer_error(core, client, NODE_NONE, m, arrived_us, status, text);
 }
 
 static void handle_map(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us)
@@ -361,6 +382,8 @@ static const struct handler {
 	[PLACE_UPDATE] = {.class = &op_direct_class, .start = start_write},
 	[PLACE_OUTCOME] = {.class = &op_direct_class, .start = start_write},
 	[PLACE_REWRITE] = {.class = &op_direct_class, .start = start_rewrite},
+	[PLACE_LAND] = {.class = &op_direct_class, .start = op_land_start_merging},
+	[PLACE_DISMISS] = {.serve = handle_dismiss},
 	[PLACE_SCAN] = {.class = &op_scan_class, .start = start_scan},
 	[PLACE_RANGE] = {.class = &range_class, .start = range_start},
 	[PLACE_LEDGER] = {.class = &op_ledger_class, .start = op_ledger_start},
@@ -414,7 +437,7 @@ static void start_any(struct node_core *core, struct op *op, const struct msg *m
 	}
 	if (!op->any.was_held)
 		policy_give_ttl(core, op->bucket, &op->write);
-	if (m->request.local.hold != HOLD_NONE)
+	if (m->request.local.derived)
 		held_take_derived(core, op, &fixed.request);
 	else
 		start_or_forward(core, op, &fixed);
@@ -428,6 +451,8 @@ static void start_operation(struct node_core *core, const struct arrival *a, str
 		op_from_node(op, a->from, m);
 	if (a->shown)
 		held_show(core, op, a->shown);
+	else if (m->opcode == OP_GET && held_is_available(core, m))
+		held_prepare_get(core, op);
 	if (op_is_late(core, op))
 		refuse(core, op, KV_DEADLINE, /* in_doubt= */ false,
 		       "the deadline passed before the request was processed");
@@ -442,7 +467,8 @@ static void handle_operation(struct node_core *core, const struct arrival *a, co
 {
 	const char *text = NULL;
 	struct msg completed;
-	bool is_landing = a->from != NODE_NONE && m->request.raw && policy_is_any(m);
+	bool is_landing = a->from != NODE_NONE && request_was_held(&m->request) && policy_is_any(m);
+	is_landing |= m->opcode == OP_LAND || m->opcode == OP_HOLD;
 	bool has_policy = core->catalog && opcode_has(m->opcode, IS_OPERATION) && !is_landing;
 	enum kv_status status = has_policy ? policy_admit(core, &m, &completed, &text) : KV_OK;
 	if (status == KV_OK)
@@ -455,7 +481,7 @@ static void handle_operation(struct node_core *core, const struct arrival *a, co
 		answer_error(core, a->client, a->from, m, a->arrived_us, status, text);
 		return;
 	}
-	if (a->holders != 0 && held_gate_takes(core, a, m, take_from_client))
+	if (holder_takes(core, a, m) || waits_at_gate(core, a, m))
 		return;
 	struct op *op = op_new(core, handlers[opcode_place(m->opcode)].class, m, a->arrived_us);
 	if (op)
@@ -506,7 +532,8 @@ void request_from_client(struct node_core *core, const struct node_event *ev)
 	const struct arrival arrival = {.client = ev->request.client,
 					.from = NODE_NONE,
 					.arrived_us = ev->request.arrived_us,
-					.holders = ev->holders | own};
+					.holders = ev->holders | own,
+					.asks_others = held_gate_knows_holders(core)};
 	take_from_client(core, &arrival, ev->request.msg);
 }
 

@@ -118,6 +118,7 @@ enum stored_quota {
 	X(HINT,          HINT,   "hint",           NEVER,  COPY,   SKIP,   DROP,    SKIP,  AWAIT, SKIP,   SKIP,  "hints_pending") \
 	X(TREE,          TREE,   "tree",           NEVER,  COPY,   SKIP,   DROP,    SKIP,  DROP,  SKIP,   SKIP,  NULL) \
 	X(INDEX,         INDEX,  "index",          NEVER,  COPY,   SKIP,   DROP,    SKIP,  DROP,  SKIP,   SKIP,  NULL) \
+	X(LOSER,         LEDGER, "loser",          NEVER,  COPY,   SKIP,   DROP,    SKIP,  AWAIT, SKIP,   BYTES, "held_losers") \
 	X(LEDGER,        LEDGER, "ledger",         NEVER,  COPY,   SKIP,   DROP,    SKIP,  DROP,  SKIP,   SKIP,  NULL)
 /* clang-format on */
 

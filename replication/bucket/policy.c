@@ -49,9 +49,13 @@ static const struct msg *complete(const struct bucket_policy *policy, const stru
 		level = LEVEL_STRONG;
 	bool takes_acks =
 		writes && level != LEVEL_STRONG && r->acks == ACKS_DEFAULT && policy->acks != ACKS_DEFAULT;
-	if (!takes_level && !takes_acks)
+	/* A read that names its level is not at the bucket's. The client library sends `defaults` with one that does not. */
+	bool takes_available =
+		policy->available && !r->available && !r->forwarded && (writes || takes_level || r->defaults != 0);
+	if (!takes_level && !takes_acks && !takes_available)
 		return m;
 	*copy = *m;
+	copy->request.available |= takes_available;
 	copy->request.level = level;
 	if (takes_level && level == LEVEL_BOUNDED)
 		copy->request.staleness_ms = policy->staleness_ms;

@@ -13,7 +13,6 @@ struct quota {
 	uint64_t landed;            /* the part of that which is taken to be in `growth` already */
 	uint64_t committed;         /* by transactions, and neither in `growth` nor in the total */
 	uint64_t committed_counted; /* the part of that which the next total will contain */
-	uint64_t held;              /* by this core's held writes, which no census counts */
 };
 
 void quotas_release(struct node_core *core)
@@ -162,8 +161,9 @@ bool quota_reserve(struct node_core *core, uint32_t bucket, int64_t bytes, uint3
 	KV_ASSERT(q->landed <= q->reserved && bytes <= UINT32_MAX);
 	if (bytes <= 0)
 		return true;
-	uint64_t stored =
-		(uint64_t)MAX((int64_t)q->total + q->growth, (int64_t)0) + q->held * core->config.shard_count;
+	/* The node's other cores are taken to hold as much. */
+	int64_t unlanded = tally_get(&core->unlanded, bucket) * core->config.shard_count;
+	uint64_t stored = (uint64_t)MAX((int64_t)q->total + q->growth + unlanded, (int64_t)0);
 	if (stored + q->committed + (q->reserved - q->landed) + (uint64_t)bytes > q->limit) {
 		core->quotas->urgent = true; /* others may have deleted keys */
 		return false;
@@ -178,11 +178,4 @@ void quota_committed(struct node_core *core, uint32_t bucket, int64_t bytes)
 	struct quota *q = find(core->quotas, bucket);
 	if (q)
 		q->committed = (uint64_t)MAX((int64_t)q->committed + bytes, (int64_t)0);
-}
-
-void quota_held(struct node_core *core, uint32_t bucket, int64_t bytes)
-{
-	struct quota *q = find(core->quotas, bucket);
-	if (q)
-		q->held = (uint64_t)MAX((int64_t)q->held + bytes, (int64_t)0);
 }

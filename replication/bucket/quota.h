@@ -56,7 +56,4 @@ MUST_USE bool quota_reserve(struct node_core *core, uint32_t bucket, int64_t byt
 /** A transaction has committed a growth of BYTES, which other cores may store. It counts until a census has it. */
 void quota_committed(struct node_core *core, uint32_t bucket, int64_t bytes);
 
-/** This core's held writes have grown by BYTES. The node's other cores are taken to hold as much. A restart forgets the sum. */
-void quota_held(struct node_core *core, uint32_t bucket, int64_t bytes);
-
 #endif

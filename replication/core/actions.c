@@ -106,3 +106,10 @@ struct msg *actions_msg(struct actions *a)
 	*m = (struct msg){0};
 	return m;
 }
+
+void actions_copy_history(struct actions *out, struct record *r)
+{
+	r->lin = actions_copy(out, r->lin, r->lin_count * sizeof *r->lin);
+	if (r->life.marks.size > 0)
+		r->life.marks = actions_copy_slice(out, r->life.marks);
+}

@@ -29,4 +29,7 @@ void actions_add_catalog(struct actions *a, const struct catalog *c);
 /** A zeroed message. */
 struct msg *actions_msg(struct actions *a);
 
+/** Makes the lineage and the landing marks of R live as long as OUT. */
+void actions_copy_history(struct actions *out, struct record *r);
+
 #endif

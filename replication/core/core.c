@@ -286,3 +286,13 @@ struct place core_locate(const struct node_core *core, struct slice key)
 	p.row = cluster_map_row(core->map, p.partition);
 	return p;
 }
+
+bool core_merges(const struct node_core *core, uint32_t bucket)
+{
+	if (!core->catalog || core->catalog->bucket_count == 0 || !core->map ||
+	    core->map->desc.feature_level < FEATURE_MERGE)
+		return false;
+	const struct catalog_bucket *named = catalog_bucket_numbered(core->catalog, bucket);
+	return named && named->policy.strong_writes &&
+	       (policy_allows_any(&named->policy) || slice_equal(named->name, core->config.redis_bucket));
+}

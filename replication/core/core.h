@@ -23,6 +23,7 @@
 #include "replication/core/pace.h"
 #include "replication/model/catalog.h"
 #include "replication/model/cluster_map.h"
+#include "replication/model/tally.h"
 #include "replication/model/version.h"
 
 struct form;
@@ -58,12 +59,14 @@ struct local_msg {
 	X(slots, slots)                                                                                            \
 	X(partitions, partitions)                                                                                  \
 	X(ledger, ledger)                                                                                          \
+	X(losers, losers)                                                                                          \
 	X(rescues, rescues)                                                                                        \
 	X(turns, turns)                                                                                            \
 	X(hints, hints)                                                                                            \
 	X(staleness, staleness)                                                                                    \
 	X(held_store, held_store)                                                                                  \
 	X(held_takes, held_takes)                                                                                  \
+	X(holder, holder)                                                                                          \
 	X(landings, landings)                                                                                      \
 	X(held_gate, held_gate)                                                                                    \
 	X(tree_served, served)                                                                                     \
@@ -145,6 +148,8 @@ struct node_core {
 	uint64_t id_last;  /* the last message ID that was used */
 
 	struct recent *recent[NODES_MAX]; /* forwarded requests taken from each node; NULL until the first */
+
+	struct tally unlanded; /* what held writes and losers add to their buckets, which no census counts */
 
 	bool feed_loading; /* it is not known yet which buckets have a journal, so nothing may be stored */
 	bool feed_due;     /* the step has left work for feed_run */
@@ -293,5 +298,8 @@ struct place {
 	struct row row;
 };
 struct place core_locate(const struct node_core *core, struct slice key);
+
+/** True if held writes of BUCKET merge (model/merge.h): it has strong writes, and accepts ACKS_ANY. */
+bool core_merges(const struct node_core *core, uint32_t bucket);
 
 #endif

@@ -124,6 +124,7 @@ struct core_config {
 	X(held_taken)       /* acknowledged as held */                                                             \
 	X(held_landed)      /* handed over */                                                                      \
 	X(held_dropped)     /* too old to be handed over */                                                        \
+	X(held_losers)      /* gauge: losers that wait for an operator */                                          \
 	X(held_conflicts)   /* yielded to a write that they had not seen */                                        \
 	X(ledger_entries)   /* gauge: lost values that are kept */                                                 \
 	X(ledger_added)     /* the sum of the next four */                                                         \

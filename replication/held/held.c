@@ -4,18 +4,23 @@
 #include "base/decimal.h"
 #include "base/mutant.h"
 #include "proto/request_facts.h"
+#include "proto/request_flags.h"
+#include "replication/bucket/policy.h"
 #include "replication/bucket/quota.h"
 #include "replication/core/actions.h"
-#include "replication/held/derivation.h"
 #include "replication/held/held_gate.h"
 #include "replication/held/held_store.h"
+#include "replication/held/holder.h"
+#include "replication/held/holder_write.h"
 #include "replication/held/landing.h"
+#include "replication/model/derived.h"
 #include "replication/op/level.h"
 #include "replication/op/reservation.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/obstacle.h"
 #include "replication/peers/reply.h"
 #include "replication/replica/ledger.h"
+#include "replication/replica/losers.h"
 
 /** A write on its way to the disk, and what the answer to its client needs. */
 struct take {
@@ -31,8 +36,10 @@ struct take {
 	bool receipt_wanted;
 	bool in_doubt;                 /* an earlier try may take effect */
 	bool replaces, replaces_value; /* an earlier held write, and one that has a value */
-	bool wants_copy;       /* it is blind and at level available, and has yet to read this node's copy */
-	struct version shared; /* the origin of that copy, if it is a shared value (model/held_row.h) */
+	bool wants_copy;               /* it has yet to read this node's copy, for one of the next two */
+	bool may_share;                /* it is blind and at level available (model/derived.h) */
+	uint32_t covered;              /* see held_entry */
+	struct version shared;
 	enum msg_hold hold;
 	struct derivation derivation;
 	usec_t read_us; /* its read began no earlier */
@@ -59,14 +66,47 @@ enum kv_status held_prepare(struct node_core *core, struct op *op, struct msg_re
 	r->t0 = op->t0 = version.hlc;
 	r->rid = op->rid;
 	op->any.origin = version_of_request(op->t0, op->rid);
-	op->any.was_held = op->remote && r->raw;
+	op->any.was_held = request_was_held(r);
 	op->any.lands = op->any.was_held || op_may_meet_locks(core, op);
 	op->any.may_hold = !op->remote;
-	op->any.available = r->local.available;
-	r->raw = false;
+	op->any.available = r->available && r->may_hold;
+	op->any.merges = op->any.available && !op->session_wanted && core_merges(core, op->bucket);
+	request_set_was_held(r, false);
 	if (op->any.may_hold)
 		hurry(core, op, request_extra_ms(r) * USEC_PER_MSEC);
 	return KV_OK;
+}
+
+bool held_is_available(const struct node_core *core, const struct msg *m)
+{
+	const struct msg_request *r = &m->request;
+	if (!r->available || r->level != LEVEL_EVENTUAL || r->session.size > 0 || r->local.derived)
+		return false;
+	if (m->opcode == OP_GET)
+		return r->acks != ACKS_MAJORITY && r->acks != ACKS_ALL && !r->local.skips_held &&
+		       r->large != LARGE_PAGES && !core->catalog->standby.active;
+	return r->may_hold && policy_is_any(m) && core_merges(core, r->bucket) && !core->catalog->standby.active;
+}
+
+void held_prepare_get(struct node_core *core, struct op *op)
+{
+	KV_ASSERT(op->opcode == OP_GET);
+	if (!obstacle_has_quorum(core, op->partition) || MUTANT(mergestale))
+		return;
+	op->acks = ACKS_MAJORITY;
+	op->any.available = true;
+	op->any.may_hold = !op->remote;
+	if (op->any.may_hold)
+		hurry(core, op, /* extra_us= */ 0);
+}
+
+void held_add_receipt(struct node_core *core, struct msg_result *result, enum msg_level level)
+{
+	const struct msg_receipt receipt = {.asked = level,
+					    .achieved = level == LEVEL_DEFAULT ? LEVEL_EVENTUAL : level,
+					    .version = result->version,
+					    .epoch = core_epoch(core)};
+	result->receipt = actions_copy(core->out, &receipt, sizeof receipt);
 }
 
 /** Makes RESULT the answer to a request at LEVEL that wrote or read the held write with ORIGIN. */
@@ -74,12 +114,8 @@ static void fill_result(struct node_core *core, struct msg_result *result, struc
 			enum msg_level level, bool receipt_wanted)
 {
 	*result = (struct msg_result){.status = KV_OK, .held = true, .version = origin};
-	const struct msg_receipt receipt = {.asked = level,
-					    .achieved = level == LEVEL_DEFAULT ? LEVEL_EVENTUAL : level,
-					    .version = origin,
-					    .epoch = core_epoch(core)};
 	if (receipt_wanted)
-		result->receipt = actions_copy(core->out, &receipt, sizeof receipt);
+		held_add_receipt(core, result, level);
 }
 
 /* ---- holding ---- */
@@ -138,27 +174,6 @@ static void on_durable(struct node_core *core, struct held_use *use)
 	take_end(core, t, &result);
 }
 
-/** Whether this node can answer for REC. Nothing of this is checked again when it lands. */
-static enum kv_status admit(struct node_core *core, const struct held_key *k, const struct record *rec,
-			    const char **ret_text)
-{
-	const struct map_node *self = cluster_map_node(core->map, core->self);
-	uint32_t reserved = 0;
-	*ret_text = "this node is leaving the cluster, and cannot reach the replicas of the key; use another node";
-	if (!self || (self->state != NODE_NORMAL && self->state != NODE_JOINING))
-		return KV_UNAVAILABLE;
-	*ret_text = op_sealed_text;
-	if (rec->org.hlc <= core_ago(core, core->config.gc_grace_ms) && version_equal(rec->ver, rec->org))
-		return KV_INVALID;
-	*ret_text =
-		"this node cannot reach the replicas of the key, and its disk is too full to hold the write; free disk space";
-	if (rec->tombstone ? core->disk.state.exhausted : core->disk.state.low)
-		return KV_NO_SPACE;
-	*ret_text = QUOTA_FULL_TEXT;
-	bool fits = quota_reserve(core, k->bucket, held_store_growth(k, rec), &reserved);
-	return quota_reserve(core, k->bucket, 0, &reserved) && fits ? KV_OK : KV_NO_SPACE;
-}
-
 static void set_write(struct take *t, const struct held_write *w)
 {
 	struct blob *bytes = held_row_encode(w);
@@ -170,28 +185,18 @@ static void set_write(struct take *t, const struct held_write *w)
 
 static held_use_fn on_opened;
 
-/** A counter is no shared value, because its delete would erase the increments of the others. */
 static void on_copy(struct node_core *core, void *owner, const struct disk_read *read)
 {
 	struct take *t = owner;
 	struct blob *bytes = read->found ? blob_new(read->value) : NULL;
 	struct record copy;
-	int64_t number;
-	if (bytes && record_decode(blob_slice(bytes), &copy) == KV_OK && copy.expires_ms != 0 &&
-	    (copy.type == VALUE_HASH || copy.type == VALUE_SET ||
-	     (copy.type == VALUE_STRING && !decimal_parse(copy.value, &number))))
-		t->shared = copy.org;
+	if (bytes && record_decode(blob_slice(bytes), &copy) == KV_OK) {
+		t->shared = t->may_share ? derived_shared_origin(&copy) : VERSION_NONE;
+		if (core->map->desc.feature_level >= FEATURE_MERGE && !record_hidden(&copy, detector_time(core)))
+			t->covered = held_store_quota_bytes(t->use.of, &copy);
+	}
 	blob_unref(bytes);
 	on_opened(core, &t->use);
-}
-
-/** True if T, which replaces ROW, goes on with the shared value. What follows this node's own delete is a new one. */
-static bool shares(const struct take *t, const struct held_write *row)
-{
-	bool goes_on = !version_is_none(row->shared) || !held_write_is_timed(row);
-	bool is_new = !version_is_none(row->rec.org) && (row->rec.tombstone || !goes_on);
-	return !version_is_none(t->shared) && version_less(t->shared, t->rec.org) &&
-	       (!is_new || (t->rec.tombstone && held_write_is_undated(row)));
 }
 
 /** Gives T the record that it derives from ROW. False if it has ended instead. A row that has come and gone leaves no other trace. */
@@ -205,7 +210,7 @@ static bool derive(struct node_core *core, struct take *t, const struct held_wri
 		take_end(core, t,
 			 &(struct msg_result){.status = KV_CONDITION_FAILED,
 					      .try_other = has_quorum,
-					      .held = has_changed && k->bytes});
+					      .held = has_changed && k->bytes && !row->merges});
 		return false;
 	}
 	const struct held_write w = derivation_make(&t->derivation, row, t->rec);
@@ -223,14 +228,47 @@ static void count_if_lost(struct node_core *core, const struct take *t, const st
 	const struct disk_key key = {
 		.partition = k->partition, .leaf = k->leaf, .bucket = k->bucket, .key = blob_slice(k->key)};
 	core->stats.held_conflicts++;
-	if (core_holds_whole(core, k->partition))
+	if (core->map->desc.feature_level >= FEATURE_MERGE)
+		losers_keep(core, &key, &row->rec, row->base, d->origin, LEDGER_BASE_CHANGED);
+	else if (core_holds_whole(core, k->partition))
 		ledger_add_late(core, &key, &row->rec, &(struct record){.org = d->origin}, LEDGER_BASE_CHANGED);
+}
+
+/** Stores T unless ROW is later, or T only checks. */
+static enum kv_status store(struct node_core *core, const struct take *t, const struct held_write *row,
+			    const char **ret_text)
+{
+	struct held_key *k = t->use.of;
+	struct held_entry e = {.count = 1, .covered = k->bytes ? k->entry.covered : t->covered};
+	/* A derived write may yet lose, so it stands for no blind write after its base. */
+	bool is_later = (t->hold != HOLD_NONE && !t->derivation.is_blind) ||
+			version_less(row->derived ? row->base : row->rec.org, t->rec.org);
+	if (!is_later)
+		return KV_OK;
+	bool is_whole = held_row_decode(blob_slice(t->bytes), &e.writes[0]);
+	KV_ASSERT(is_whole);
+	enum kv_status status = held_store_admit(core, k, &e, ret_text);
+	if (status != KV_OK || t->hold == HOLD_CHECK)
+		return status;
+	if (t->hold != HOLD_NONE)
+		count_if_lost(core, t, row);
+	held_store_set(core, k, &e);
+	return KV_OK;
+}
+
+/** A plain put or delete must not discard the delete in a merging write, so it becomes a part of that. */
+static enum kv_status join_merging(struct node_core *core, const struct take *t, const char **ret_text)
+{
+	struct holder_answer answer;
+	holder_write_blindly(core, t->use.of, /* copy= */ NULL, &t->rec, &answer);
+	*ret_text = (const char *)answer.result.message.data;
+	return answer.result.status;
 }
 
 static void on_opened(struct node_core *core, struct held_use *use)
 {
 	struct take *t = container_of(use, struct take, use);
-	const struct held_write row = held_store_write(use->of);
+	const struct held_write row = *held_store_write(use->of);
 	const char *text = NULL;
 	if (t->wants_copy) {
 		const struct held_key *k = use->of;
@@ -246,12 +284,11 @@ static void on_opened(struct node_core *core, struct held_use *use)
 	}
 	if (t->hold != HOLD_NONE && !derive(core, t, &row))
 		return;
-	if (shares(t, &row))
+	if (!row.merges && derived_shares(&t->rec, &row, t->shared))
 		set_write(t, &(struct held_write){.rec = t->rec, .shared = t->shared});
-	/* A derived write may yet lose, so it stands for no blind write after its base. */
-	bool is_later = (t->hold != HOLD_NONE && !t->derivation.is_blind) ||
-			version_less(row.derived ? row.base : row.rec.org, t->rec.org);
-	enum kv_status status = is_later ? admit(core, use->of, &t->rec, &text) : KV_OK;
+	t->replaces = use->of->bytes != NULL;
+	t->replaces_value = !record_hidden(&row.rec, detector_time(core));
+	enum kv_status status = row.merges ? join_merging(core, t, &text) : store(core, t, &row, &text);
 	if (status != KV_OK) {
 		take_end(core, t,
 			 &(struct msg_result){.status = status,
@@ -265,17 +302,10 @@ static void on_opened(struct node_core *core, struct held_use *use)
 		take_end(core, t, &(struct msg_result){.status = KV_OK});
 		return;
 	}
-	if (t->hold != HOLD_NONE)
-		count_if_lost(core, t, &row);
-	t->replaces = use->of->bytes != NULL;
-	t->replaces_value = !record_hidden(&row.rec, detector_time(core));
-	if (is_later)
-		held_store_set(core, use->of, t->bytes);
 	held_store_sync(core, use, on_durable);
 }
 
-/** True if STATUS says that the replicas could not do the work now, and not that they refuse it or ask to slow down. */
-static bool is_out_of_reach(enum kv_status status)
+bool held_is_out_of_reach(enum kv_status status)
 {
 	return status == KV_UNAVAILABLE || status == KV_DEADLINE || status == KV_IN_DOUBT ||
 	       status == KV_CONFLICT || status == KV_STALE || status == KV_NOT_READY || status == KV_CLOCK;
@@ -294,10 +324,11 @@ static struct take *take_new(struct node_core *core, const struct op *op, bool i
 			   .level = op->level,
 			   .seen = op->session_wanted ? version_max(op->session.seen, rec.org) : VERSION_NONE,
 			   .receipt_wanted = op->receipt_wanted,
-			   .wants_copy = op->any.available && op_may_meet_locks(core, op) &&
-					 core_holds_whole(core, op->partition),
+			   .may_share = op->any.available && op_may_meet_locks(core, op) &&
+					core->map->desc.feature_level < FEATURE_MERGE,
 			   .in_doubt = in_doubt || op->sent_before};
 	record_reread(blob_slice(bytes), /* left_out= */ 0, &t->rec);
+	t->wants_copy = (t->may_share || quota_is_set(core, op->bucket)) && core_holds_whole(core, op->partition);
 	ilist_push_back(&core->held_takes->list, &t->link);
 	timer_set(core, &t->deadline, op->any.deadline_us, on_deadline);
 	return t;
@@ -313,7 +344,7 @@ static bool hold(struct node_core *core, const struct op *op, bool in_doubt)
 
 void held_take_derived(struct node_core *core, struct op *op, const struct msg_request *r)
 {
-	KV_ASSERT(op->any.may_hold && r->local.hold != HOLD_NONE && !op->sent_before);
+	KV_ASSERT(op->any.may_hold && r->hold != HOLD_NONE && !op->sent_before);
 	KV_ASSERT(core->map->desc.feature_level >= FEATURE_AVAILABLE);
 	struct take *t = take_new(core, op, /* in_doubt= */ false);
 	op->any.may_hold = false;
@@ -321,11 +352,11 @@ void held_take_derived(struct node_core *core, struct op *op, const struct msg_r
 		usec_t ago_us = r->local.read_ms == UINT16_MAX ? USEC_NEVER : r->local.read_ms * USEC_PER_MSEC;
 		op->answered = true; /* by T */
 		core->op_count--;
-		t->hold = r->local.hold;
-		t->wants_copy &= r->local.is_blind && t->hold != HOLD_CHECK;
+		t->hold = r->hold;
+		t->may_share &= r->local.is_blind && t->hold != HOLD_CHECK;
 		t->read_us = op->started_us - MIN(op->started_us, ago_us);
 		t->derivation = (struct derivation){.has_read = r->has_expected,
-						    .found_value = r->if_present,
+						    .found_value = r->local.read_value,
 						    .found_held = r->local.read_held,
 						    .is_blind = r->local.is_blind,
 						    .origin = r->expected};
@@ -359,11 +390,30 @@ static void push_as_repair(struct node_core *core, const struct op *op, const st
 	}
 }
 
+void held_fill_read(const struct node_core *core, const struct record *rec, bool no_value,
+		    struct msg_result *result)
+{
+	result->version = rec->org;
+	result->status = record_hidden(rec, detector_time(core)) ? KV_NOT_FOUND : KV_OK;
+	if (result->status != KV_OK)
+		return;
+	result->type = rec->type;
+	result->expires_ms = rec->expires_ms;
+	if (no_value) {
+		result->value_size = rec->value_size;
+	} else {
+		result->value = rec->value;
+		result->value_hash = rec->value_hash;
+	}
+}
+
 /** Only the answer changes. As the read's best record, the held write would repair replicas, and could replace a lock. */
 static void overlay(struct node_core *core, const struct op *op, struct msg_result *result)
 {
-	struct record rec;
-	record_reread(blob_slice(op->any.shown), /* left_out= */ 0, &rec);
+	struct held_write w;
+	bool is_whole = held_row_decode(blob_slice(op->any.shown), &w);
+	KV_ASSERT(is_whole);
+	const struct record rec = w.rec;
 	if ((result->status == KV_OK || result->status == KV_NOT_FOUND) &&
 	    version_at_most(rec.org, result->version))
 		return;
@@ -375,24 +425,19 @@ static void overlay(struct node_core *core, const struct op *op, struct msg_resu
 	if (op->session_wanted)
 		result->session = level_token(core, op->bucket, blob_slice(op->key),
 					      MUTANT(heldtoken) ? op->session.seen : rec.org);
-	if (record_hidden(&rec, detector_time(core))) {
-		result->status = KV_NOT_FOUND;
-		return;
-	}
-	result->type = rec.type;
-	result->expires_ms = rec.expires_ms;
-	if (op->read.no_value) {
-		result->value_size = rec.value_size;
-	} else {
-		result->value = rec.value;
-		result->value_hash = rec.value_hash;
-	}
+	held_fill_read(core, &rec, op->read.no_value, result);
 }
 
 bool held_answering(struct node_core *core, const struct op *op, struct msg *m)
 {
-	if (op->any.may_hold)
-		return is_out_of_reach(m->result.status) && hold(core, op, m->result.in_doubt);
+	if (op->any.may_hold && !held_is_out_of_reach(m->result.status))
+		return false;
+	if (op->any.may_hold && op->opcode != OP_GET && !op->any.merges)
+		return hold(core, op, m->result.in_doubt);
+	if (op->any.may_hold) {
+		holder_take_over(core, op, m->result.in_doubt);
+		return true;
+	}
 	overlay(core, op, &m->result);
 	if (m->result.held)
 		m->value_in = op->any.shown;
@@ -407,12 +452,14 @@ void held_init(struct node_core *core)
 	held_store_init(core);
 	landings_init(core);
 	held_gate_init(core);
+	holder_init(core);
 }
 
 void held_release(struct node_core *core)
 {
 	for (struct ilink *link; (link = ilist_first(&core->held_takes->list));)
 		take_free(core, container_of(link, struct take, link));
+	holder_release(core);
 	held_gate_release(core);
 	landings_release(core);
 	held_store_release(core);

@@ -9,7 +9,8 @@
  * that fails, the node stores the write beside the data, answers after the fsync, and hands it over later.
  *
  *   held.h             the first try, holding, and what reads are shown
- *   derivation.h       writes that depend on a read
+ *   holder.h           level available: who serves a key without a quorum; holder_write.h evaluates
+ *   model/merge.h      how those writes land; model/derived.h has the rules of feature level 7
  *   held_store.h       the rows on disk
  *   landing.h          handing over; op/paxos/op_land.h is the replica's half
  *   held_gate.h        requests on keys that this node may hold
@@ -37,12 +38,28 @@ MUST_USE enum kv_status held_prepare(struct node_core *core, struct op *op, stru
 				     const char **ret_text);
 
 /**
- * Takes over OP, the put or delete R with msg_local.hold, and answers it without a try. KV_CONDITION_FAILED has `try_other` if the key has
+ * Takes over OP, the put or delete R with msg_local.derived, and answers it without a try. KV_CONDITION_FAILED has `try_other` if the key has
  * a quorum again, and `held` if it has another held write than the one that was read. Such a request must not be repeated in doubt.
  */
 void held_take_derived(struct node_core *core, struct op *op, const struct msg_request *r);
 
-/** The read OP returns the record in HELD, which is borrowed, unless it soon finds a later write. */
+/** True if M is a get, put or delete at level available. It prefers a quorum, and the key's holder serves it otherwise. */
+bool held_is_available(const struct node_core *core, const struct msg *m);
+
+/** OP, such a get, reads a quorum if there is one. */
+void held_prepare_get(struct node_core *core, struct op *op);
+
+/** True if STATUS says that the replicas could not do the work now, and not that they refuse it or ask to slow down. */
+bool held_is_out_of_reach(enum kv_status status);
+
+/** Gives RESULT the status, version and value of a get that has found REC. It points into REC. */
+void held_fill_read(const struct node_core *core, const struct record *rec, bool no_value,
+		    struct msg_result *result);
+
+/** Gives RESULT the receipt of a request at LEVEL that no replica has acknowledged. */
+void held_add_receipt(struct node_core *core, struct msg_result *result, enum msg_level level);
+
+/** The read OP returns the write in the row HELD, which is borrowed, unless it soon finds a later write. */
 void held_show(struct node_core *core, struct op *op, struct blob *held);
 
 /** The hook `answering` (core/hooks.h). */

@@ -6,12 +6,17 @@
 #include "proto/request_facts.h"
 #include "replication/core/actions.h"
 #include "replication/core/call.h"
+#include "replication/held/held.h"
 #include "replication/held/held_store.h"
+#include "replication/model/derived.h"
 #include "replication/op/op.h"
 #include "replication/peers/obstacle.h"
+#include "replication/peers/peers_limits.h"
 #include "replication/peers/reply.h"
 
 enum { QUESTIONS_MAX = 32 }; /* in flight for one request */
+
+enum { PATIENCE_SHARE = 3 }; /* a request that can do without a landing waits for this part of its time */
 
 #define ASK_AGAIN_US (10 * USEC_PER_MSEC)
 
@@ -19,6 +24,8 @@ enum { QUESTIONS_MAX = 32 }; /* in flight for one request */
 struct held_gate_question {
 	struct held_gate_parked *of;
 	uint32_t index; /* of the request's key, or of the core if it waits for all keys */
+	uint32_t
+		nodes; /* bits: who has yet to answer. Bit 0 is this node, and the others are the replicas in order */
 	struct core_call call;
 	struct core_timer pause;
 };
@@ -30,6 +37,8 @@ struct held_gate_parked {
 	struct msg msg;
 	struct blob *bytes; /* what msg points to */
 	struct core_timer deadline;
+	bool is_available;   /* held_is_available */
+	usec_t patience_us;  /* until when it waits for a landing that it can do without */
 	struct held_use use; /* of a get */
 	uint32_t next;       /* the first index that was not asked about */
 	uint32_t open, question_count;
@@ -41,8 +50,8 @@ struct held_gate_parked {
 /** Returns the size of what the slices of R, whose steps are STEPS, point to. Moves that to TO, unless it is NULL. */
 static size_t move_slices(struct msg_request *r, struct txn_step *steps, uint8_t *to)
 {
-	struct slice *own[] = {&r->key,    &r->value,      &r->session,  &r->cursor,
-			       &r->prefix, &r->range.from, &r->range.to, &r->range.partitions};
+	struct slice *own[] = {&r->key,        &r->value,    &r->session,          &r->cursor, &r->prefix,
+			       &r->range.from, &r->range.to, &r->range.partitions, &r->head};
 	size_t size = 0, of_steps = steps ? 2 * (size_t)r->txn.count : 0;
 	for (size_t i = 0; i < of_steps + ARRAY_SIZE(own); i++) {
 		struct slice *s = i >= of_steps ? own[i - of_steps]
@@ -55,9 +64,10 @@ static size_t move_slices(struct msg_request *r, struct txn_step *steps, uint8_t
 	return size;
 }
 
-/** Makes R point into the blob that is returned. */
-static struct blob *detach(struct msg_request *r)
+struct blob *held_gate_copy(struct msg *m)
 {
+	struct msg_request *r = &m->request;
+	m->value_in = NULL;
 	size_t steps_size = r->txn.count * sizeof *r->txn.steps, size = move_slices(r, NULL, NULL);
 	for (uint32_t i = 0; i < r->txn.count; i++)
 		size += r->txn.steps[i].key.size + r->txn.steps[i].value.size;
@@ -89,6 +99,7 @@ static void parked_free(struct node_core *core, struct held_gate_parked *p)
 static void go_on(struct node_core *core, struct held_gate_parked *p)
 {
 	p->arrival.holders = 0;
+	p->arrival.asks_others = false;
 	actions_hold(core->out, p->bytes);
 	p->resume(core, &p->arrival, actions_copy(core->out, &p->msg, sizeof p->msg));
 	parked_free(core, p);
@@ -130,19 +141,39 @@ static struct msg_request question_at(const struct node_core *core, const struct
 		.partition = core_locate(core, key.key).partition, .bucket = key.bucket, .key = key.key};
 }
 
-/** The first index from FROM on whose key may be held, or index_count. */
-static uint32_t next_index(const struct node_core *core, const struct msg *m, uint64_t holders, uint32_t from)
+/** The nodes that may hold the key INDEX of M, as in held_gate_question. */
+static uint32_t nodes_at(const struct node_core *core, const struct msg *m, const struct arrival *a, uint32_t index)
 {
-	for (; from < index_count(core, m); from++) {
-		uint16_t partition = question_at(core, m, from).partition;
-		uint32_t shard = partition % core->config.shard_count;
-		bool known = shard == core->config.shard && !op_is_page(m->opcode);
-		if (known ? core->held_store->sums[partition].count > 0
-			  : holders >> shard & 1 && !MUTANT(heldoneshard))
-			break;
-	}
+	const struct msg_request question = question_at(core, m, index);
+	uint32_t shard = question.partition % core->config.shard_count;
+	bool known = shard == core->config.shard && !op_is_page(m->opcode);
+	uint32_t nodes = known ? core->held_store->sums[question.partition].count > 0
+			       : a->holders >> shard & 1 && !MUTANT(heldoneshard);
+	if (!a->asks_others || !core_merges(core, question.bucket) ||
+	    !obstacle_has_quorum(core, question.partition))
+		return nodes;
+	const struct row row = cluster_map_row(core->map, question.partition);
+	for (uint32_t i = 0; i < row.count; i++)
+		nodes |= core->now.mono_us < core->held_gate->holds_until_us[row.nodes[i]] ? 2u << i : 0;
+	return nodes;
+}
+
+/** The first index from FROM on whose key may be held, or index_count. */
+static uint32_t next_index(const struct node_core *core, const struct msg *m, const struct arrival *a,
+			   uint32_t from)
+{
+	while (from < index_count(core, m) && nodes_at(core, m, a, from) == 0)
+		from++;
 	return from;
 }
+
+static usec_t phase_us(const struct node_core *core)
+{
+	return core->config.replica_timeout_us + DEADLINE_TRIPS * distance_span_us(core);
+}
+
+/** True if the request cannot go on without the answer to Q. */
+static bool insists(const struct held_gate_question *q) { return (q->nodes & 1) && !q->of->is_available; }
 
 static call_fn on_answer;
 
@@ -151,19 +182,24 @@ static void ask(struct node_core *core, struct core_timer *pause)
 	struct held_gate_question *q = container_of(pause, struct held_gate_question, pause);
 	struct msg *m = core_msg(core, OP_HELD_WAIT, 0, /* reply= */ false);
 	m->request = question_at(core, &q->of->msg, q->index);
+	const struct row row = cluster_map_row(core->map, q->nodes & 1 ? 0 : m->request.partition);
+	uint32_t position = (uint32_t)__builtin_ctz(q->nodes) - 1;
+	usec_t left_us = q->of->patience_us - MIN(q->of->patience_us, core->now.mono_us);
 	actions_hold(core->out, q->of->bytes);
-	call_start(core, &q->call, core->self, m->request.partition % core->config.shard_count, m,
-		   core->config.replica_timeout_us + DEADLINE_TRIPS * distance_span_us(core), on_answer);
+	call_start(core, &q->call, position < row.count ? row.nodes[position] : core->self,
+		   m->request.partition % core->config.shard_count, m, insists(q) ? phase_us(core) : left_us + 1,
+		   on_answer);
 }
 
 /** Uses the idle Q for the next key that may be held, if there is one. */
 static void ask_next(struct node_core *core, struct held_gate_parked *p, struct held_gate_question *q)
 {
-	p->next = next_index(core, &p->msg, p->arrival.holders, p->next);
+	p->next = next_index(core, &p->msg, &p->arrival, p->next);
 	if (p->next == index_count(core, &p->msg))
 		return;
 	q->of = p;
 	q->index = p->next++;
+	q->nodes = nodes_at(core, &p->msg, &p->arrival, q->index);
 	p->open++;
 	ask(core, &q->pause);
 }
@@ -172,11 +208,20 @@ static void on_answer(struct node_core *core, struct core_call *call, const stru
 {
 	struct held_gate_question *q = container_of(call, struct held_gate_question, call);
 	struct held_gate_parked *p = q->of;
-	if (reply && reply->result.status == KV_UNAVAILABLE) {
-		fail(core, p, KV_UNAVAILABLE,
-		     "not enough replicas of the key responded; see 'kvctl status' for the nodes that are down");
-	} else if (!reply || reply->result.status != KV_OK) {
+	bool has_landed = reply && reply->result.status == KV_OK;
+	bool lacks_quorum = reply && reply->result.status == KV_UNAVAILABLE;
+	bool is_patient = core->now.mono_us + ASK_AGAIN_US < p->patience_us;
+	p->arrival.asks_others &= is_patient;
+	if (lacks_quorum && insists(q)) {
+		fail(core, p, KV_UNAVAILABLE, op_no_quorum_text);
+	} else if (!has_landed && (insists(q) || (is_patient && !(lacks_quorum && p->is_available)))) {
 		timer_set(core, &q->pause, core->now.mono_us + ASK_AGAIN_US, ask);
+	} else if (!has_landed && p->is_available && (lacks_quorum || call->from == core->self)) {
+		p->arrival.has_holder = true;
+		p->arrival.holder = call->from;
+		go_on(core, p);
+	} else if ((q->nodes &= q->nodes - 1) != 0) {
+		ask(core, &q->pause);
 	} else {
 		ask_next(core, p, q);
 		if (--p->open == 0)
@@ -197,7 +242,7 @@ static void on_durable(struct node_core *core, struct held_use *use)
  */
 static bool session_admits(const struct msg_request *r, const struct held_key *k)
 {
-	const struct held_write w = held_store_write(k);
+	const struct held_write w = *held_store_write(k);
 	const struct version origin = w.rec.org;
 	if (!held_write_is_timed(&w))
 		return r->level != LEVEL_SESSION && r->session.size == 0;
@@ -225,12 +270,12 @@ static void on_opened(struct node_core *core, struct held_use *use)
 
 /* ---- writes with acks=any ---- */
 
-/** This write follows the held one, which must not be dated later any more (model/held_row.h). */
+/** This write follows the held one, which must not be dated later any more (model/derived.h). */
 static void on_opened_to_write(struct node_core *core, struct held_use *use)
 {
-	const struct held_write w = held_store_write(use->of);
+	const struct held_write w = *held_store_write(use->of);
 	if (held_write_is_undated(&w) && !MUTANT(heldrelogin))
-		held_store_set_write(core, use->of, &(struct held_write){.rec = w.rec});
+		held_store_set_first(core, use->of, &(struct held_write){.rec = w.rec});
 	held_store_sync(core, use, on_durable);
 }
 
@@ -238,7 +283,7 @@ static void on_opened_to_write(struct node_core *core, struct held_use *use)
 static bool overtakes(const struct node_core *core, const struct msg *m)
 {
 	return (m->opcode == OP_PUT || m->opcode == OP_DEL) && m->request.acks == ACKS_ANY &&
-	       m->request.local.hold == HOLD_NONE && core->map->desc.feature_level >= FEATURE_AVAILABLE &&
+	       !m->request.local.derived && core->map->desc.feature_level >= FEATURE_AVAILABLE &&
 	       obstacle_has_quorum(core, core_locate(core, m->request.key).partition);
 }
 
@@ -262,22 +307,30 @@ bool held_gate_takes(struct node_core *core, const struct arrival *arrival, cons
 {
 	KV_ASSERT(arrival->from == NODE_NONE && !arrival->shown);
 	uint32_t count = index_count(core, m);
-	if (core->catalog->standby.active || !(waits(m) || shows(m) || overtakes(core, m)) ||
-	    next_index(core, m, arrival->holders, 0) == count)
+	bool is_available = held_is_available(core, m) &&
+			    obstacle_has_quorum(core, core_locate(core, m->request.key).partition);
+	bool asks = is_available || waits(m);
+	struct arrival asked = *arrival;
+	asked.asks_others &= asks && !op_is_page(m->opcode) && !MUTANT(mergegate);
+	if (core->catalog->standby.active || !(asks || shows(m) || overtakes(core, m)) ||
+	    next_index(core, m, &asked, 0) == count)
 		return false;
-	uint32_t question_count = waits(m) ? MIN(count, (uint32_t)QUESTIONS_MAX) : 0;
+	usec_t deadline_us = op_deadline(core, &m->request, arrival->arrived_us);
+	uint32_t question_count = asks ? MIN(count, (uint32_t)QUESTIONS_MAX) : 0;
 	struct held_gate_parked *p = xcalloc(1, sizeof *p + question_count * sizeof p->questions[0]);
 	p->arrival = *arrival;
 	p->resume = resume;
 	p->msg = *m;
-	p->msg.value_in = NULL;
-	p->bytes = detach(&p->msg.request);
+	p->bytes = held_gate_copy(&p->msg);
+	p->arrival.asks_others = asked.asks_others;
+	p->is_available = is_available;
+	p->patience_us = core->now.mono_us +
+			 MIN(phase_us(core), (deadline_us - MIN(deadline_us, core->now.mono_us)) / PATIENCE_SHARE);
 	p->question_count = question_count;
 	ilist_push_back(&core->held_gate->parked, &p->link);
-	timer_set(core, &p->deadline, op_deadline(core, &m->request, arrival->arrived_us), on_deadline);
+	timer_set(core, &p->deadline, deadline_us, on_deadline);
 	if (++core->held_gate->count > core->config.ops_max) {
-		fail(core, p, KV_OVERLOADED,
-		     "too many requests wait for held writes on this node; slow down or use another node");
+		fail(core, p, KV_OVERLOADED, HELD_CROWDED_TEXT);
 	} else if (question_count == 0) {
 		held_store_open(core, &p->use, m->request.bucket, m->request.key,
 				shows(m) ? on_opened : on_opened_to_write);
@@ -287,6 +340,14 @@ bool held_gate_takes(struct node_core *core, const struct arrival *arrival, cons
 		KV_ASSERT(p->open > 0);
 	}
 	return true;
+}
+
+void held_gate_note_holder(struct node_core *core, node_id node)
+{
+	KV_ASSERT(node < NODES_MAX);
+	if (node != core->self)
+		core->held_gate->any_until_us = core->held_gate->holds_until_us[node] =
+			core->now.mono_us + 2 * PING_INTERVAL_US;
 }
 
 void held_gate_init(struct node_core *core) { ilist_init(&core->held_gate->parked); }

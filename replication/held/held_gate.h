@@ -6,7 +6,11 @@
  * So a strong request or a transaction waits until those writes have landed, before it is forwarded anywhere. It asks the cores that own
  * the keys with HELD_WAIT. An eventual or session get only waits for the key's row, and then shows it.
  *
- * The gate keeps a copy of the request. Nothing passes through it while the node holds nothing.
+ * Where held writes merge, the key's holder may be another replica (holder.h), so those that report held writes are asked too. They
+ * get only a part of the request's time, since a quorum must be enough. A get, put or delete at level available waits in the same way, and
+ * goes to the holder if its write does not land.
+ *
+ * The gate keeps a copy of the request. Nothing passes through it while no node holds anything.
  */
 #ifndef KV_REPLICATION_HELD_HELD_GATE_H
 #define KV_REPLICATION_HELD_HELD_GATE_H
@@ -17,7 +21,11 @@
 struct held_gate {
 	struct ilist parked;
 	uint32_t count;
+	usec_t holds_until_us[NODES_MAX]; /* until then, that node is taken to hold writes */
+	usec_t any_until_us;              /* the latest of those */
 };
+
+#define HELD_CROWDED_TEXT "too many requests wait for held writes on this node; slow down or use another node"
 
 /** Where a request comes from, and what the gate has found for it. */
 struct arrival {
@@ -25,6 +33,9 @@ struct arrival {
 	node_id from; /* the node that forwarded it; NODE_NONE: `client` asks */
 	usec_t arrived_us;
 	uint64_t holders;   /* the cores of this node whose held writes it has yet to look at, as bits */
+	bool asks_others;   /* it has yet to ask the other nodes that may hold its keys */
+	bool has_holder;    /* the key has a write that did not land, */
+	node_id holder;     /* on this node */
 	struct blob *shown; /* borrowed: the held record for held_show; or NULL */
 };
 
@@ -32,6 +43,17 @@ typedef void held_gate_fn(struct node_core *core, const struct arrival *arrival,
 
 void held_gate_init(struct node_core *core);
 void held_gate_release(struct node_core *core);
+
+/** NODE has held writes. */
+void held_gate_note_holder(struct node_core *core, node_id node);
+
+static inline bool held_gate_knows_holders(const struct node_core *core)
+{
+	return core->now.mono_us < core->held_gate->any_until_us;
+}
+
+/** Makes the request M point into a new blob, which the caller owns. */
+struct blob *held_gate_copy(struct msg *m);
 
 /**
  * Returns false if the valid request M can go on at once. Otherwise the gate either answers it with an error, or passes it to RESUME

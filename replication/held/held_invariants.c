@@ -12,12 +12,17 @@ static const char *broken_in_key(const struct held_store *store, const struct he
 		return "users wait only for a held row that is being read";
 	if (!k->bytes)
 		return NULL;
-	if (k->rec.strong || k->rec.intent || !version_is_of_request(k->rec.org))
+	const struct held_entry *e = &k->entry;
+	const struct record *rec = &held_store_write(k)->rec;
+	if (e->count > 1 && e->writes[0].merges && (!e->frozen || !version_less(e->writes[0].rec.ver, rec->ver)))
+		return "a second held write follows only a frozen one, and has a later landing mark";
+	if (rec->strong || rec->intent || !version_is_of_request(rec->org))
 		return "a held write is an eventual one, with the origin of a request";
 	if (sum->count == 0 || sum->bytes < k->key->size + k->bytes->size)
 		return "the summary of a partition counts each held write";
-	return sum->oldest > k->rec.ver.hlc ? "no held write is older than its summary says, on which purges rely"
-					    : NULL;
+	return sum->oldest > e->writes[0].rec.ver.hlc
+		       ? "no held write is older than its summary says, on which purges rely"
+		       : NULL;
 }
 
 static const char *broken_in_sums(const struct node_core *core)

@@ -6,6 +6,7 @@
 #include "replication/bucket/quota.h"
 #include "replication/core/actions.h"
 #include "replication/core/setback.h"
+#include "replication/op/reservation.h"
 #include "replication/peers/detector.h"
 #include "schema/stored.h"
 
@@ -21,8 +22,13 @@ static struct disk_key row_key(struct node_core *core, const struct held_key *k)
 static struct disk_put sum_put(struct node_core *core, uint16_t partition)
 {
 	const struct held_sum *sum = &core->held_store->sums[partition];
-	uint8_t *name = actions_alloc(core->out, HELD_SUM_NAME_SIZE + HELD_SUM_SIZE_MAX);
-	const struct slice value = held_sum_encode(sum, name + HELD_SUM_NAME_SIZE);
+	const struct slice charges = buf_slice(&core->held_store->charges[partition].entries);
+	uint8_t *name = actions_alloc(core->out, HELD_SUM_NAME_SIZE + HELD_SUM_SIZE_MAX + charges.size);
+	struct slice value = held_sum_encode(sum, name + HELD_SUM_NAME_SIZE);
+	if (charges.size > 0 && core->map->desc.feature_level >= FEATURE_MERGE) {
+		memcpy(name + HELD_SUM_NAME_SIZE + HELD_SUM_SIZE_MAX, charges.data, charges.size);
+		value.size = HELD_SUM_SIZE_MAX + charges.size;
+	}
 	return (struct disk_put){.key = {.table = DISK_META, .key = held_sum_name(partition, name)},
 				 .remove = sum->count == 0,
 				 .value = slice_of(value.data, sum->count == 0 ? 0 : value.size)};
@@ -65,22 +71,35 @@ void held_store_watch_clock(struct node_core *core)
 	}
 }
 
-struct held_write held_store_write(const struct held_key *k)
+uint32_t held_store_quota_bytes(const struct held_key *k, const struct record *rec)
 {
-	struct held_write w = {0};
-	if (k->bytes)
-		held_row_reread(blob_slice(k->bytes), &w);
-	return w;
+	return rec->has_value ? (uint32_t)k->key->size + rec->value_size : 0;
 }
 
-static int64_t quota_bytes(const struct held_key *k, const struct record *rec)
+static int64_t charge_of(const struct held_key *k, const struct held_entry *e)
 {
-	return rec->has_value ? (int64_t)(k->key->size + rec->value_size) : 0;
+	return (int64_t)held_store_quota_bytes(k, &held_entry_last(e)->rec) - e->covered;
 }
 
-int64_t held_store_growth(const struct held_key *k, const struct record *rec)
+enum kv_status held_store_admit(struct node_core *core, const struct held_key *k, const struct held_entry *e,
+				const char **ret_text)
 {
-	return quota_bytes(k, rec) - quota_bytes(k, &k->rec);
+	const struct record *rec = &held_entry_last(e)->rec;
+	const struct map_node *self = cluster_map_node(core->map, core->self);
+	uint32_t reserved = 0;
+	*ret_text = "this node is leaving the cluster, and cannot reach the replicas of the key; use another node";
+	if (!self || (self->state != NODE_NORMAL && self->state != NODE_JOINING))
+		return KV_UNAVAILABLE;
+	*ret_text = op_sealed_text;
+	if (rec->org.hlc <= core_ago(core, core->config.gc_grace_ms) && version_equal(rec->ver, rec->org))
+		return KV_INVALID;
+	*ret_text =
+		"this node cannot reach the replicas of the key, and its disk is too full to hold the write; free disk space";
+	if (rec->tombstone ? core->disk.state.exhausted : core->disk.state.low)
+		return KV_NO_SPACE;
+	*ret_text = QUOTA_FULL_TEXT;
+	bool fits = quota_reserve(core, k->bucket, charge_of(k, e) - charge_of(k, &k->entry), &reserved);
+	return quota_reserve(core, k->bucket, 0, &reserved) && fits ? KV_OK : KV_NO_SPACE;
 }
 
 /** Adds the key's held write to the sums if SIGN is 1, or takes it out if SIGN is -1. */
@@ -89,11 +108,20 @@ static void account(struct node_core *core, const struct held_key *k, int64_t si
 	struct held_sum *sum = &core->held_store->sums[k->partition];
 	if (!k->bytes || (sign < 0 && sum->count == 0))
 		return;
-	sum->oldest = sum->count == 0 ? k->rec.ver.hlc : MIN(sum->oldest, k->rec.ver.hlc);
+	const struct held_write *w = &k->entry.writes[0];
+	hlc_t made = w->merges ? MIN(w->first, w->rec.ver.hlc) : w->rec.ver.hlc;
+	sum->oldest = sum->count == 0 ? made : MIN(sum->oldest, made);
 	sum->count += sign;
 	sum->bytes += sign * (int64_t)(k->key->size + k->bytes->size);
 	core->held_store->count += sign;
-	quota_held(core, k->bucket, sign * quota_bytes(k, &k->rec));
+	struct tally *charges = &core->held_store->charges[k->partition];
+	if (sum->count == 0) { /* also what is left because the quota was set or removed meanwhile */
+		tally_add_all(&core->unlanded, buf_slice(&charges->entries), -1);
+		tally_release(charges);
+	} else if (quota_is_set(core, k->bucket)) {
+		tally_add(charges, k->bucket, sign * charge_of(k, &k->entry));
+		tally_add(&core->unlanded, k->bucket, sign * charge_of(k, &k->entry));
+	}
 }
 
 static void pin(struct held_store *store, struct held_key *k)
@@ -104,16 +132,17 @@ static void pin(struct held_store *store, struct held_key *k)
 	ilist_push_back(&store->pinned, &k->pin);
 }
 
-void held_store_set(struct node_core *core, struct held_key *k, struct blob *bytes)
+void held_store_set(struct node_core *core, struct held_key *k, const struct held_entry *e)
 {
+	struct blob *bytes = e->count > 0 ? held_entry_encode(e) : NULL;
 	KV_ASSERT(k->loaded && k->users > 0 && core->map->desc.feature_level >= FEATURE_HELD);
 	pin(core->held_store, k);
 	account(core, k, -1);
 	blob_unref(k->bytes);
-	k->bytes = bytes ? blob_ref(bytes) : NULL;
-	k->rec = (struct record){0};
-	if (bytes)
-		record_reread(blob_slice(bytes), /* left_out= */ 0, &k->rec);
+	k->bytes = bytes;
+	k->entry = (struct held_entry){0};
+	bool is_whole = !bytes || held_entry_decode(blob_slice(bytes), &k->entry);
+	KV_ASSERT(is_whole);
 	account(core, k, 1);
 	struct held_sum *sum = &core->held_store->sums[k->partition];
 	if (bytes)
@@ -131,12 +160,16 @@ void held_store_set(struct node_core *core, struct held_key *k, struct blob *byt
 		core_write_may_wait(core);
 }
 
-void held_store_set_write(struct node_core *core, struct held_key *k, const struct held_write *w)
+void held_store_set_first(struct node_core *core, struct held_key *k, const struct held_write *w)
 {
-	struct blob *bytes = held_row_encode(w);
-	KV_ASSERT(bytes);
-	held_store_set(core, k, bytes);
-	blob_unref(bytes);
+	struct held_entry e = k->entry;
+	KV_ASSERT(e.count > 0);
+	if (w)
+		e.writes[0] = *w;
+	else
+		e = (struct held_entry){
+			e.count - 1, {e.writes[1]}, .covered = held_store_quota_bytes(k, &e.writes[0].rec)};
+	held_store_set(core, k, &e);
 }
 
 /* ---- keys in use ---- */
@@ -168,7 +201,7 @@ static bool take_record(struct held_key *k, struct slice value)
 {
 	k->bytes = blob_new(value);
 	KV_ASSERT(k->bytes);
-	return record_decode(blob_slice(k->bytes), &k->rec) == KV_OK;
+	return held_entry_decode(blob_slice(k->bytes), &k->entry);
 }
 
 static void on_read(struct node_core *core, void *owner, const struct disk_read *read)
@@ -280,7 +313,9 @@ void held_store_close(struct node_core *core, struct held_use *use)
 bool held_store_blocks_purge(const struct node_core *core, uint16_t partition, struct version floor)
 {
 	const struct held_sum *sum = &core->held_store->sums[partition];
-	return core->held_store->loading || (sum->count > 0 && sum->oldest <= floor.hlc && !MUTANT(heldpurge));
+	bool may_merge = core->map->desc.feature_level >= FEATURE_MERGE && !MUTANT(mergepurge);
+	return core->held_store->loading ||
+	       (sum->count > 0 && (may_merge || sum->oldest <= floor.hlc) && !MUTANT(heldpurge));
 }
 
 void held_store_stats(const struct node_core *core, struct core_stats *ret)
@@ -309,6 +344,10 @@ static bool take_sum(struct node_core *core, const struct disk_row *row)
 	if (partition % core->config.shard_count == core->config.shard) {
 		core->held_store->sums[partition] = sum;
 		core->held_store->count += sum.count;
+		size_t end = MIN(row->value.size, (size_t)HELD_SUM_SIZE_MAX);
+		const struct slice charges = slice_of(row->value.data + end, row->value.size - end);
+		tally_add_all(&core->held_store->charges[partition], charges, 1);
+		tally_add_all(&core->unlanded, charges, 1);
 	}
 	return true;
 }
@@ -354,7 +393,9 @@ void held_store_set_map(struct node_core *core)
 	struct held_store *store = core->held_store;
 	if (store->sums)
 		return;
-	store->sums = xcalloc(core->map->desc.partitions, sizeof *store->sums);
+	store->partitions = core->map->desc.partitions;
+	store->sums = xcalloc(store->partitions, sizeof *store->sums);
+	store->charges = xcalloc(store->partitions, sizeof *store->charges);
 	if (store->loading)
 		load_sums(core, slice_str(META_PREFIX(META_HELD_SUM)));
 }
@@ -366,5 +407,8 @@ void held_store_release(struct node_core *core)
 	for (struct hmap_node *node; (node = hmap_first(&store->keys));)
 		key_unref(store, container_of(node, struct held_key, node)); /* for its read */
 	hmap_release(&store->keys);
+	for (uint32_t p = 0; p < store->partitions; p++)
+		tally_release(&store->charges[p]);
+	free(store->charges);
 	free(store->sums);
 }

@@ -2,7 +2,8 @@
 /**
  * The held writes of one core on disk (held.h): one row for each key (model/held_row.h), and one summary row for each partition
  * that has any. The summary is "held_sum/" and the partition (u16, big-endian), with the three numbers of struct held_sum (u64,
- * little-endian), and then the three of its lead, if it has one. Both change in one batch, so a start reads only the summaries, however many writes are held.
+ * little-endian), and then the three of its lead, if it has one. From FEATURE_MERGE on, a tally (model/tally.h) of what the
+ * rows add to buckets with a quota may follow those. Both change in one batch, so a start reads only the summaries, however many writes are held.
  *
  * A key is in memory only while it is in use. A user that changes it stays until that is durable, because a read of the disk does not
  * see a write in flight. Rows outlive the removal of their partition. A damaged row stops the node.
@@ -19,8 +20,8 @@ struct held_key {
 	uint16_t partition, leaf;
 	uint32_t bucket;
 	struct blob *key;
-	struct blob *bytes; /* the record of its held write; NULL: there is none */
-	struct record rec;  /* points into bytes */
+	struct blob *bytes;      /* the value of its row; NULL: there is none */
+	struct held_entry entry; /* points into bytes */
 	bool loaded;
 	uint64_t token; /* of its last write */
 	uint32_t users, landings;
@@ -45,8 +46,10 @@ struct held_store {
 	bool loading;          /* the summaries are not known yet, and no key may be opened */
 	uint64_t count;        /* of all partitions */
 	struct held_sum *sums; /* by partition */
-	uint64_t holders;      /* node_event.holders, as of the last message; node_core.c sets it */
-	usec_t removed_us;     /* when a row was last removed; 0: never */
+	struct tally *charges; /* the same: its part of node_core.unlanded */
+	uint32_t partitions;
+	uint64_t holders;  /* node_event.holders, as of the last message; node_core.c sets it */
+	usec_t removed_us; /* when a row was last removed; 0: never */
 	struct hmap keys;
 	struct ilist syncing; /* of struct held_use, by token */
 	bool scanning;        /* between held_store_begin_scan and held_store_end_scan */
@@ -82,20 +85,27 @@ void held_store_sync(struct node_core *core, struct held_use *use, held_use_fn *
 /** No callback will run. Accepts a use that is closed. */
 void held_store_close(struct node_core *core, struct held_use *use);
 
-/** Replaces the key's held write with the record in BYTES, which is borrowed. NULL removes it. */
-void held_store_set(struct node_core *core, struct held_key *k, struct blob *bytes);
+/** Replaces the key's row with E, which may point into it. An empty E removes it. */
+void held_store_set(struct node_core *core, struct held_key *k, const struct held_entry *e);
 
-/** The same with W, which may point into the present one. */
-void held_store_set_write(struct node_core *core, struct held_key *k, const struct held_write *w);
+/** Replaces the first write of the row with W, or removes it if W is NULL. */
+void held_store_set_first(struct node_core *core, struct held_key *k, const struct held_write *w);
 
-/** The key's held write, which points into k->bytes. Zeroed if there is none. */
-struct held_write held_store_write(const struct held_key *k);
+/** The key's last held write, which is valid until the row changes. Zeroed if there is none. */
+static inline const struct held_write *held_store_write(const struct held_key *k)
+{
+	return held_entry_last(&k->entry);
+}
 
 /** Stores a lead with the partitions that have rows, if the other nodes or a setback show one. Call it with each tick. */
 void held_store_watch_clock(struct node_core *core);
 
-/** What the bucket would grow by, as its quota counts, if REC replaced the key's held write. */
-int64_t held_store_growth(const struct held_key *k, const struct record *rec);
+/** The bytes that REC, a record of the key, counts in a quota. */
+uint32_t held_store_quota_bytes(const struct held_key *k, const struct record *rec);
+
+/** Whether this node can answer for E in place of the key's row. Nothing of this is checked again when it lands. */
+MUST_USE enum kv_status held_store_admit(struct node_core *core, const struct held_key *k,
+					 const struct held_entry *e, const char **ret_text);
 
 /** True if nothing is held. */
 static inline bool held_store_is_empty(const struct node_core *core)
@@ -103,7 +113,7 @@ static inline bool held_store_is_empty(const struct node_core *core)
 	return !core->held_store->loading && core->held_store->count == 0;
 }
 
-/** True while a write of PARTITION at or below FLOOR may be held: no tombstone up to FLOOR may be purged. */
+/** True if no tombstone of PARTITION up to FLOOR may be purged. A merging write may need any of them. */
 bool held_store_blocks_purge(const struct node_core *core, uint16_t partition, struct version floor);
 
 /** Fills the gauges. */

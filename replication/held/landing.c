@@ -3,14 +3,16 @@
 
 #include "base/mutant.h"
 #include "proto/request_facts.h"
+#include "proto/request_flags.h"
 #include "replication/core/actions.h"
 #include "replication/core/call.h"
 #include "replication/held/held_store.h"
-#include "replication/model/held_row.h"
+#include "replication/model/derived.h"
 #include "replication/model/quorum.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/distance.h"
 #include "replication/peers/nearest.h"
+#include "replication/replica/losers.h"
 #include "replication/replica/slot.h"
 
 enum {
@@ -21,10 +23,11 @@ enum {
 
 #define REST_US (100 * USEC_PER_MSEC) /* after a failure, and between two walks */
 
-/** A core of this node that waits. */
+/** A core that waits. */
 struct landing_asker {
 	uint64_t id; /* of its HELD_WAIT; 0: there is none */
 	uint32_t shard;
+	node_id node;
 };
 
 struct landing {
@@ -32,6 +35,7 @@ struct landing {
 	struct held_use use;
 	struct core_call call;
 	struct version origin; /* of the write that was sent */
+	bool has_second;       /* another write followed it then */
 	struct landing_asker asker;
 	size_t size; /* its share of landings.bytes, if it has no asker */
 };
@@ -56,7 +60,7 @@ static void tell(struct node_core *core, struct landing_asker asker, enum kv_sta
 	struct msg *reply = core_msg(core, OP_HELD_WAIT, asker.id, /* reply= */ true);
 	reply->shard = asker.shard;
 	reply->result.status = status;
-	core_send_shard(core, core->self, asker.shard, reply);
+	core_send_shard(core, asker.node, asker.shard, reply);
 }
 
 /* ---- one key ---- */
@@ -85,6 +89,27 @@ static void landing_end(struct node_core *core, struct landing *l, enum kv_statu
 	landings_tick(core);
 }
 
+/** Removes the first write of K, to which the replicas have answered RESULT. */
+static void settle(struct node_core *core, struct held_key *k, const struct msg_result *result)
+{
+	const struct held_write *w = &k->entry.writes[0];
+	const struct disk_key key = {
+		.partition = k->partition, .leaf = k->leaf, .bucket = k->bucket, .key = blob_slice(k->key)};
+	bool lost = result->status != KV_OK;
+	/* Below a purge, a derived write has lost its base, which needs no alert. */
+	bool dropped = result->outcome == OUTCOME_EXPIRED && held_write_is_timed(w);
+	core->stats.held_landed += !lost;
+	if (dropped)
+		core->stats.dropped_buckets[core->stats.held_dropped++ % DROPPED_BUCKETS_KEPT] = k->bucket;
+	core->stats.held_conflicts += lost && !dropped;
+	if (lost && core->map->desc.feature_level >= FEATURE_MERGE)
+		losers_keep(core, &key, &w->rec, w->base, result->version,
+			    dropped ? LEDGER_LATE : LEDGER_BASE_CHANGED);
+	held_store_set_first(core, k, NULL);
+}
+
+static held_use_fn on_opened;
+
 static void on_answer(struct node_core *core, struct core_call *call, const struct msg *reply)
 {
 	struct landing *l = container_of(call, struct landing, call);
@@ -95,17 +120,15 @@ static void on_answer(struct node_core *core, struct core_call *call, const stru
 	k->landings--;
 	if (!reply)
 		detector_request_failed(core, call->from);
-	if ((landed || lost) && version_equal(k->rec.org, l->origin) && !backup_needs_rows(core)) {
-		/* Below a purge, a derived write has lost its base, which needs no alert. */
-		const struct held_write w = held_store_write(k);
-		bool dropped = expired && held_write_is_timed(&w);
-		core->stats.held_landed += landed;
-		if (dropped)
-			core->stats.dropped_buckets[core->stats.held_dropped++ % DROPPED_BUCKETS_KEPT] = k->bucket;
-		core->stats.held_conflicts += lost && !dropped;
-		held_store_set(core, k, NULL);
-	}
-	landing_end(core, l, landed || lost ? KV_OK : KV_NOT_READY);
+	bool is_first = version_equal(k->entry.writes[0].rec.org, l->origin);
+	if ((landed || lost) && is_first && !backup_needs_rows(core))
+		settle(core, k, &reply->result);
+	if (!(landed || lost) || (l->has_second && backup_needs_rows(core)))
+		landing_end(core, l, KV_NOT_READY);
+	else if (l->has_second)
+		on_opened(core, &l->use);
+	else
+		landing_end(core, l, KV_OK);
 }
 
 /** The replica to ask, or NODE_NONE. This node comes first: only its own seal is certain to be below what it holds. */
@@ -120,22 +143,28 @@ static node_id choose(const struct node_core *core, uint16_t partition)
 	return position < 0 ? NODE_NONE : row.nodes[position];
 }
 
-/** Gives R the base of the write that K holds, if it has one. */
-static void name_base(const struct node_core *core, const struct held_key *k, struct msg_request *r)
+static struct msg *message_of_merging(struct node_core *core, const struct held_key *k)
 {
-	const struct held_write w = held_store_write(k);
-	r->has_expected = held_write_has_base(&w, &core->held_store->sums[k->partition].lead, &r->expected);
-	if (version_is_none(w.shared) || MUTANT(heldrevive))
-		return;
-	r->if_present = !r->has_expected || version_equal(r->expected, w.rec.ver); /* unless the clock was ahead */
-	r->has_expected = true;
-	r->expected = w.shared;
+	CLEANUP(buf_release) struct buf head = BUF_INIT, body = BUF_INIT;
+	struct held_write w = k->entry.writes[0];
+	struct msg *m = core_msg(core, OP_LAND, 0, /* reply= */ false);
+	KV_ASSERT(k->entry.frozen);
+	held_write_correct(&w, &core->held_store->sums[k->partition].lead);
+	held_write_append(&w, &head, &body);
+	m->request = (struct msg_request){.bucket = k->bucket,
+					  .key = blob_slice(k->key),
+					  .level = LEVEL_EVENTUAL,
+					  .forwarded = true,
+					  .head = actions_copy_slice(core->out, buf_slice(&head)),
+					  .value = actions_copy_slice(core->out, buf_slice(&body))};
+	return m;
 }
 
-static void send_write(struct node_core *core, struct landing *l, node_id to)
+static struct msg *message_of_plain(struct node_core *core, const struct held_key *k)
 {
-	struct held_key *k = l->use.of;
-	const struct record *rec = &k->rec;
+	const struct record *rec = &k->entry.writes[0].rec;
+	const struct derived_condition c =
+		derived_condition_of(&k->entry.writes[0], &core->held_store->sums[k->partition].lead);
 	struct msg *m = core_msg(core, rec->tombstone ? OP_DEL : OP_PUT, 0, /* reply= */ false);
 	m->request = (struct msg_request){
 		.bucket = k->bucket,
@@ -147,15 +176,25 @@ static void send_write(struct node_core *core, struct landing *l, node_id to)
 		.acks = ACKS_ANY,
 		.rid = rec->rid,
 		.t0 = rec->org.hlc,
+		.has_expected = c.has_base,
+		.if_present = c.is_shared,
+		.expected = c.base,
 		.ttl_ms = rec->expires_ms ? MIN(rec->expires_ms - hlc_ms(rec->org.hlc), (uint64_t)TTL_MS_MAX) : 0,
-		.forwarded = true,
-		.raw = true};
-	name_base(core, k, &m->request);
+		.forwarded = true};
+	request_set_was_held(&m->request, true);
+	core_lend_value(core, m, k->bytes);
+	return m;
+}
+
+static void send_write(struct node_core *core, struct landing *l, node_id to)
+{
+	struct held_key *k = l->use.of;
+	struct msg *m = k->entry.writes[0].merges ? message_of_merging(core, k) : message_of_plain(core, k);
 	m->request.deadline_ms =
 		(uint32_t)DEADLINE_DEFAULT_AT_MS(distance_span_us(core)) + request_extra_ms(&m->request);
 	actions_hold(core->out, k->key);
-	core_lend_value(core, m, k->bytes);
-	l->origin = rec->org;
+	l->origin = k->entry.writes[0].rec.org;
+	l->has_second = k->entry.count > 1;
 	k->landings++;
 	call_start(core, &l->call, to, core->config.shard, m,
 		   m->request.deadline_ms * USEC_PER_MSEC + distance_span_us(core), on_answer);
@@ -171,8 +210,6 @@ static bool hears_quorum(const struct node_core *core, uint16_t partition)
 	return row_majority(&row, heard);
 }
 
-static held_use_fn on_opened;
-
 /** Gives the delete of a shared value the time of this moment. That is durable before it is sent, so it takes effect once. */
 static void date_delete(struct node_core *core, struct landing *l, struct held_write w)
 {
@@ -185,7 +222,19 @@ static void date_delete(struct node_core *core, struct landing *l, struct held_w
 	if (!MUTANT(heldlogout))
 		w.rec.ver = w.rec.org = version_of_request(MAX(now.hlc, w.rec.org.hlc), w.rec.rid);
 	w.dated = true;
-	held_store_set_write(core, l->use.of, &w);
+	held_store_set_first(core, l->use.of, &w);
+	held_store_sync(core, &l->use, on_opened);
+}
+
+/** Even where another landing has frozen the write, that may not be durable yet. */
+static void freeze(struct node_core *core, struct landing *l)
+{
+	struct held_key *k = l->use.of;
+	struct held_entry e = k->entry;
+	e.frozen = true;
+	l->origin = e.writes[0].rec.org;
+	if (!k->entry.frozen)
+		held_store_set(core, k, &e);
 	held_store_sync(core, &l->use, on_opened);
 }
 
@@ -194,17 +243,19 @@ static void on_opened(struct node_core *core, struct held_use *use)
 	struct landing *l = container_of(use, struct landing, use);
 	struct held_key *k = use->of;
 	if (k->bytes && core_is_dropped(core, k->bucket))
-		held_store_set(core, k, NULL);
+		held_store_set(core, k, &(struct held_entry){0});
 	if (!k->bytes || (l->asker.id == 0 && k->landings > 0)) {
 		landing_end(core, l, KV_OK);
 		return;
 	}
 	node_id to = choose(core, k->partition);
-	const struct held_write w = held_store_write(k);
+	const struct held_write w = k->entry.writes[0];
 	if (to == NODE_NONE)
 		landing_end(core, l, KV_UNAVAILABLE);
 	else if (held_write_is_undated(&w))
 		date_delete(core, l, w);
+	else if (w.merges && !(k->entry.frozen && version_equal(l->origin, w.rec.org)))
+		freeze(core, l);
 	else
 		send_write(core, l, to);
 }
@@ -229,10 +280,10 @@ static enum kv_status status_of_all(const struct node_core *core)
 
 void landing_asked(struct node_core *core, node_id from, const struct msg *m)
 {
-	const struct landing_asker asker = {m->id, m->shard};
-	if (from != core->self || m->id == 0)
+	const struct landing_asker asker = {m->id, m->shard, from};
+	if (m->id == 0)
 		return;
-	if (core->held_store->loading)
+	if (core->held_store->loading || !core->catalog || core->catalog->standby.active)
 		tell(core, asker, KV_NOT_READY);
 	else if (m->request.key.size == 0)
 		tell(core, asker, status_of_all(core));

@@ -6,6 +6,9 @@
  * (op/paxos/op_land.h). The row is removed once that has succeeded, unless a later write has replaced it. Landings of one key may
  * overlap, since each takes effect at most once.
  *
+ * A merging write is sent as a LAND instead. It is frozen first, durably, so that every try has the same changes. If a second
+ * write follows it, that lands next. A write that loses becomes a loser (replica/losers.h) before its row is removed.
+ *
  * A derived write names its base. So does a write that this node made while its clock was ahead: the base is its origin less that
  * lead. Its origin cannot change, because a try with that origin may have taken effect.
  *
@@ -34,7 +37,7 @@ void landings_release(struct node_core *core);
 void landings_tick(struct node_core *core);
 
 /**
- * HELD_WAIT from a core of this node. The reply is KV_OK once the write that is held for the key has landed, KV_UNAVAILABLE without a
+ * HELD_WAIT from any core. The reply is KV_OK once the write that is held for the key has landed, KV_UNAVAILABLE without a
  * quorum, and anything else to be asked again. Without a key, it tells whether all have landed.
  */
 void landing_asked(struct node_core *core, node_id from, const struct msg *m);

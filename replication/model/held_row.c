@@ -3,6 +3,10 @@
 
 #include "base/bytes.h"
 #include "base/mutant.h"
+#include "replication/model/derived.h"
+#include "replication/model/life.h"
+#include "replication/model/tally.h"
+#include "replication/model/txn_record.h"
 
 enum {
 	PARTITION_AT = sizeof META_PREFIX(META_HELD) - 1,
@@ -12,6 +16,12 @@ enum {
 	RESULT_DERIVED = 1,
 	RESULT_SHARED = 2,
 	RESULT_DATED = 4,
+	ENTRY_FORMAT = 128,
+	ENTRY_SUM_AT = 4,
+	ENTRY_SUM_END = 8,
+	ENTRY_HEADER_SIZE = 16,
+	MERGING_FORMAT = 129,
+	MERGING_HEAD_SIZE = 122,
 };
 
 void held_row_name(struct buf *out, const struct held_row *row)
@@ -57,27 +67,126 @@ static void take_base(struct held_write *w)
 	w->rec.lin_floor = VERSION_NONE;
 }
 
-bool held_row_decode(struct slice value, struct held_write *ret)
+void held_write_append(const struct held_write *w, struct buf *head, struct buf *body)
 {
-	if (record_decode(value, &ret->rec) != KV_OK)
+	const struct record *r = &w->rec;
+	const uint8_t bytes[] = {MERGING_FORMAT,          r->has_value,    (uint8_t)r->type, w->change.flags,
+				 (uint8_t)w->change.type, (uint8_t)w->read};
+	const uint64_t words[] = {r->ver.hlc, r->ver.id,     r->org.hlc,    r->org.id,      w->base.hlc,
+				  w->base.id, r->expires_ms, r->value_hash, w->read_digest, w->born,
+				  w->first,   w->put,        w->deleted,    w->seal};
+	_Static_assert(sizeof bytes + sizeof(uint32_t) + sizeof words == MERGING_HEAD_SIZE, "the head is these");
+	buf_append(head, bytes, sizeof bytes);
+	buf_append_le32(head, (uint32_t)r->value.size);
+	for (size_t i = 0; i < ARRAY_SIZE(words); i++)
+		buf_append_le64(head, words[i]);
+	buf_append_slice(body, r->value);
+	buf_append_slice(body, w->change.notes);
+}
+
+bool held_write_take(struct slice head, struct slice body, struct held_write *ret)
+{
+	struct reader in = reader_of(head);
+	struct record *r = &ret->rec;
+	uint64_t *words[] = {&r->ver.hlc,   &r->ver.id,     &r->org.hlc,    &r->org.id,        &ret->base.hlc,
+			     &ret->base.id, &r->expires_ms, &r->value_hash, &ret->read_digest, &ret->born,
+			     &ret->first,   &ret->put,      &ret->deleted,  &ret->seal};
+	*ret = (struct held_write){.merges = reader_u8(&in) == MERGING_FORMAT};
+	r->has_value = reader_u8(&in) != 0;
+	r->tombstone = !r->has_value;
+	r->type = reader_u8(&in);
+	ret->change.flags = reader_u8(&in);
+	ret->change.type = reader_u8(&in);
+	ret->read = reader_u8(&in);
+	r->value_size = reader_le32(&in);
+	for (size_t i = 0; i < ARRAY_SIZE(words); i++)
+		*words[i] = reader_le64(&in);
+	if (in.failed || !ret->merges || r->value_size > (r->has_value ? body.size : 0))
+		return false;
+	r->value = slice_of(body.data, r->value_size);
+	if (body.size > r->value_size)
+		ret->change.notes = slice_of(body.data + r->value_size, body.size - r->value_size);
+	return value_type_is_known(r->type) && value_type_is_known(ret->change.type) &&
+	       ret->read <= HELD_READ_VALUE && !(r->ver.id & LIFE_MARK_LOST);
+}
+
+static uint32_t entry_sum(struct slice value)
+{
+	return (uint32_t)hash64_two(slice_of(value.data, ENTRY_SUM_AT),
+				    slice_of(value.data + ENTRY_SUM_END, value.size - ENTRY_SUM_END));
+}
+
+struct blob *held_entry_encode(const struct held_entry *e)
+{
+	KV_ASSERT(e->count == 1 || (e->count == HELD_WRITES_MAX && e->writes[1].merges));
+	struct blob *record = e->writes[0].merges ? NULL : held_row_encode(&e->writes[0]);
+	KV_ASSERT(record || e->writes[0].merges);
+	if (record && e->count == 1 && e->covered == 0)
+		return record;
+	CLEANUP(buf_release) struct buf out = BUF_INIT;
+	buf_append(&out, (const uint8_t[ENTRY_HEADER_SIZE]){ENTRY_FORMAT, e->frozen}, ENTRY_HEADER_SIZE);
+	if (record)
+		buf_append_slice(&out, blob_slice(record));
+	else
+		held_write_append(&e->writes[0], &out, &out);
+	blob_unref(record);
+	store_le32(out.data + ENTRY_SUM_END, e->covered);
+	store_le32(out.data + ENTRY_SUM_END + sizeof e->covered, (uint32_t)(out.size - ENTRY_HEADER_SIZE));
+	if (e->count > 1)
+		held_write_append(&e->writes[1], &out, &out);
+	store_le32(out.data + ENTRY_SUM_AT, entry_sum(buf_slice(&out)));
+	struct blob *bytes = blob_new(buf_slice(&out));
+	KV_ASSERT(bytes);
+	return bytes;
+}
+
+static bool take_record(struct slice bytes, struct held_write *ret)
+{
+	if (record_decode(bytes, &ret->rec) != KV_OK)
 		return false;
 	take_base(ret);
 	return true;
 }
 
-void held_row_reread(struct slice value, struct held_write *ret)
+static bool take_merging(struct slice bytes, struct held_write *ret)
 {
-	record_reread(value, /* left_out= */ 0, &ret->rec);
-	take_base(ret);
+	struct reader in = reader_of(bytes);
+	const uint8_t *head = reader_take(&in, MERGING_HEAD_SIZE);
+	return !in.failed && held_write_take(slice_of(head, MERGING_HEAD_SIZE), in.rest, ret);
 }
 
-bool held_base_stands(struct version base, struct version origin, struct version found)
+bool held_entry_decode(struct slice value, struct held_entry *ret)
 {
-	KV_ASSERT(version_is_of_request(origin));
-	bool is_base = found.hlc == base.hlc && version_id_is_raised(found, base) && !MUTANT(deriveexpiry);
-	bool was_never_written = version_at_most(found, version_floor(1)); /* as a ballot leaves an absent key */
-	return version_at_most(found, base) || is_base || was_never_written ||
-	       version_id_is_raised(found, origin) || MUTANT(derivebase);
+	*ret = (struct held_entry){.count = 1};
+	if (value.size <= ENTRY_HEADER_SIZE || value.data[0] != ENTRY_FORMAT)
+		return take_record(value, &ret->writes[0]);
+	struct reader in = reader_of(slice_of(value.data + ENTRY_SUM_END, value.size - ENTRY_SUM_END));
+	ret->frozen = value.data[1] != 0;
+	ret->covered = reader_le32(&in);
+	const struct slice first = sized_take(&in);
+	if (in.failed || first.size == 0 || load_le32(value.data + ENTRY_SUM_AT) != entry_sum(value))
+		return false;
+	ret->count += in.rest.size > 0;
+	return (first.data[0] == MERGING_FORMAT ? take_merging : take_record)(first, &ret->writes[0]) &&
+	       (ret->count == 1 || take_merging(in.rest, &ret->writes[1]));
+}
+
+bool held_row_decode(struct slice value, struct held_write *ret)
+{
+	struct held_entry e;
+	bool is_whole = held_entry_decode(value, &e);
+	*ret = *held_entry_last(&e);
+	return is_whole;
+}
+
+bool held_row_peek(struct slice value, struct record *ret)
+{
+	CLEANUP(buf_release) struct buf aligned = BUF_INIT;
+	struct held_write w;
+	buf_append_slice(&aligned, value);
+	bool is_whole = held_row_decode(buf_slice(&aligned), &w);
+	*ret = (struct record){.ver = w.rec.ver, .org = w.rec.org};
+	return is_whole;
 }
 
 enum { SUM_SIZE = 24 }; /* without a lead */
@@ -102,19 +211,24 @@ struct slice held_sum_encode(const struct held_sum *sum, uint8_t bytes[HELD_SUM_
 
 bool held_sum_decode(struct slice value, struct held_sum *ret)
 {
-	if (value.size != SUM_SIZE && value.size != HELD_SUM_SIZE_MAX)
+	if (value.size != SUM_SIZE &&
+	    (value.size < HELD_SUM_SIZE_MAX || (value.size - HELD_SUM_SIZE_MAX) % TALLY_ENTRY_SIZE != 0))
 		return false;
 	const uint8_t *at = value.data;
 	*ret = (struct held_sum){load_le64(at), load_le64(at + 8), .oldest = load_le64(at + 16)};
-	if (value.size == HELD_SUM_SIZE_MAX)
+	if (value.size >= HELD_SUM_SIZE_MAX)
 		ret->lead = (struct held_lead){load_le64(at + 24), load_le64(at + 32), load_le64(at + 40)};
 	return true;
 }
 
-bool held_write_has_base(const struct held_write *w, const struct held_lead *lead, struct version *ret_base)
+void held_write_correct(struct held_write *w, const struct held_lead *lead)
 {
-	hlc_t made = w->rec.ver.hlc;
-	bool was_ahead = lead->ms != 0 && held_write_is_timed(w) && made > lead->since && made <= lead->until;
-	*ret_base = was_ahead ? version_floor(made - MIN(made, hlc_from_ms(lead->ms))) : w->base;
-	return w->derived || was_ahead;
+	/* A birth that it has taken from its copy comes from another clock. */
+	hlc_t *born = w->born > w->base.hlc || version_is_of_request(w->base) ? &w->born : &(hlc_t){0};
+	hlc_t *times[] = {born, &w->first, &w->put, &w->deleted, &w->rec.org.hlc};
+	KV_ASSERT(w->merges);
+	for (size_t i = 0; i < ARRAY_SIZE(times) && !MUTANT(mergeclock); i++) {
+		if (*times[i] > MAX(lead->since, hlc_from_ms(lead->ms)) && *times[i] <= lead->until)
+			*times[i] -= hlc_from_ms(lead->ms);
+	}
 }

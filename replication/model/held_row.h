@@ -4,20 +4,28 @@
  *
  *   "held/" | partition u16 | leaf u16 | bucket u32 | key
  *
- * The numbers are big-endian, so these rows have the order of the data. A row's value is the record of an eventual write
- * (record.h), whose version is its origin. Rows are written from FEATURE_HELD on.
+ * The numbers are big-endian, so these rows have the order of the data. Rows are written from FEATURE_HELD on.
  *
- * From FEATURE_AVAILABLE on, the record may be that of a derived write: its `result` is 1, its `lin_floor` is the base, and its
- * version says when it was made. Derived writes that build on each other form a chain, which is one row. They share their base, their
- * version and their request ID, so their origins differ only in time. A chain that begins with a blind write has that as its base.
+ * The value of a plain put or delete is the record of an eventual write (record.h), whose version is its origin. A derived write
+ * (derived.h) has a record too. Its `result` is the sum of 1 if it is derived, 2 if its value is shared and 4 if it is dated. Its
+ * `lin_floor` is the shared origin, or else its base.
  *
- * With 2 added to `result` it is, or begins with, a blind write of a *shared* value: one with a TTL, such as a session, that the other side of a partition may
- * still use. `lin_floor` is that value's origin. A delete then wins on either side. Such a put yields to a delete that it has not seen,
- * and such a delete takes the time at which its node reaches a quorum again. It is then *dated*, which adds 4.
+ * From FEATURE_MERGE on, the value may instead be an entry, little-endian:
+ *
+ *    0  u8   format, 128
+ *    1  u8   1 if the first write is frozen; then two zero bytes
+ *    4  u32  low 32 bits of XXH3 over all bytes but these four
+ *    8  u32  covered bytes     12 u32 size of the first write
+ *   16  the first write, which is a record or a merging write; then possibly a merging write
+ *
+ * A merging write is a head, its value and its notes (held_change.h). The head has six bytes: 129, whether there is a value, its type, the
+ * flags and the type of the change, and enum held_read. Then come the size of the value (u32), the version, origin and base
+ * (16 each), and the expiry, value hash, read digest, born, first, put, deleted and seal (8 each).
  */
 #ifndef KV_REPLICATION_MODEL_HELD_ROW_H
 #define KV_REPLICATION_MODEL_HELD_ROW_H
 
+#include "replication/model/held_change.h"
 #include "replication/model/record.h"
 #include "schema/stored.h"
 
@@ -33,41 +41,67 @@ void held_row_name(struct buf *out, const struct held_row *row);
 /** False if NAME is not that of a held write. ret->key points into NAME. */
 MUST_USE bool held_row_parse(struct slice name, struct held_row *ret);
 
-/** The value of a row. Zeroed, there is none. */
+/** What a merging write has found. Numbers never change. */
+enum held_read { HELD_READ_NOTHING = 0, HELD_READ_ABSENT = 1, HELD_READ_VALUE = 2 };
+
+/** One or more acknowledged writes of a key, which land together. Zeroed, there is none. */
 struct held_write {
-	struct record rec;
-	bool derived;
-	struct version base;   /* if derived: the origin that was read; none if the key had no record */
+	struct record
+		rec; /* the result. If it merges, its version has the time of the last change and names the holder */
+	struct version base; /* the origin that was read; none if there was no read, or no record */
+
+	bool merges; /* merge.h; the next fields go with it */
+	struct held_change change;
+	enum held_read read;
+	uint64_t read_digest; /* of the value and its type */
+	hlc_t born;           /* of the result (life.h) */
+	hlc_t first;          /* when the oldest of the notes was made */
+	hlc_t put, deleted;   /* the times of HELD_PUTS and HELD_DELETES; 0: there is none */
+	hlc_t seal;           /* of the holder's replica at the read; 0 if it had none */
+
+	bool derived;          /* derived.h; so do these */
 	struct version shared; /* the origin of the shared value; none if there is none */
 	bool dated;
 };
 
-/** NULL when out of memory. */
-MUST_USE struct blob *held_row_encode(const struct held_write *w);
+enum { HELD_WRITES_MAX = 2 };
+
+/** The value of a row. A write that may have landed must not change, so later changes make a second one. */
+struct held_entry {
+	uint32_t count;
+	struct held_write writes[HELD_WRITES_MAX];
+	bool frozen;      /* the first write merges, and may have been sent */
+	uint32_t covered; /* bytes of the key that its bucket's quota counts already */
+};
+
+/** The write that reads are shown. Zeroed if E is. */
+static inline const struct held_write *held_entry_last(const struct held_entry *e)
+{
+	return &e->writes[e->count > 1];
+}
+
+/** E has a write. The caller owns the result. */
+struct blob *held_entry_encode(const struct held_entry *e);
 
 /** False if VALUE, which must be 8-aligned, is damaged. RET points into it. */
+MUST_USE bool held_entry_decode(struct slice value, struct held_entry *ret);
+
+/** Gives RET the version and origin of the last write in VALUE, which may lie anywhere. False if it is damaged. */
+MUST_USE bool held_row_peek(struct slice value, struct record *ret);
+
+/** Appends the head of the merging write W to HEAD, and its value and notes to BODY, which may be the same. */
+void held_write_append(const struct held_write *w, struct buf *head, struct buf *body);
+
+#define HELD_MALFORMED_TEXT "the held write is malformed"
+
+/** False if they are malformed. RET points into BODY. */
+MUST_USE bool held_write_take(struct slice head, struct slice body, struct held_write *ret);
+
+/** The row of W alone, which does not merge. NULL when out of memory. */
+MUST_USE struct blob *held_row_encode(const struct held_write *w);
+
+/** As held_entry_decode, for the last write. */
 MUST_USE bool held_row_decode(struct slice value, struct held_write *ret);
-
-/** The same for a VALUE that was made or decoded here before. */
-void held_row_reread(struct slice value, struct held_write *ret);
-
-/** True if W has yet to take the time at which its node reaches a quorum. */
-static inline bool held_write_is_undated(const struct held_write *w)
-{
-	return !version_is_none(w->shared) && w->rec.tombstone && !w->derived && !w->dated;
-}
-
-/** True if W is a blind write, or a chain that begins with one. */
-static inline bool held_write_is_timed(const struct held_write *w)
-{
-	return !w->derived || version_equal(w->base, w->rec.ver);
-}
-
-/**
- * Bayou's dependency check: true if a key whose origin is FOUND has had no write since BASE, except from the chain of the write with
- * ORIGIN. A flush or an expiry is no write.
- */
-bool held_base_stands(struct version base, struct version origin, struct version found);
 
 /** This node's clock was found to be `ms` ahead, so the writes that it made in (since, until] are that much older than they seem. */
 struct held_lead {
@@ -88,10 +122,10 @@ enum { HELD_SUM_NAME_SIZE = sizeof META_PREFIX(META_HELD_SUM) - 1 + 2, HELD_SUM_
 struct slice held_sum_name(uint16_t partition, uint8_t bytes[HELD_SUM_NAME_SIZE]);
 struct slice held_sum_encode(const struct held_sum *sum, uint8_t bytes[HELD_SUM_SIZE_MAX]);
 
-/** False if VALUE is damaged. */
+/** False if VALUE is damaged. What it has beyond HELD_SUM_SIZE_MAX is a tally (tally.h). */
 MUST_USE bool held_sum_decode(struct slice value, struct held_sum *ret);
 
-/** True if W, which a node with LEAD holds, lands only while *RET_BASE stands (held_base_stands). That is always written. */
-bool held_write_has_base(const struct held_write *w, const struct held_lead *lead, struct version *ret_base);
+/** Corrects the times of the merging write W, which a node with LEAD holds. Its version stays, for its landing mark. */
+void held_write_correct(struct held_write *w, const struct held_lead *lead);
 
 #endif

@@ -17,7 +17,7 @@ enum record_flag {
 	FLAG_FENCE = 128,
 };
 
-enum { LINEAGE_SIZE = 40, SUM_OFFSET = 4, SUM_END = 8, INTENT_MASK = 15, TYPE_SHIFT = 4 };
+enum { LINEAGE_SIZE = 40, LIFE_TIMES_SIZE = 24, SUM_OFFSET = 4, SUM_END = 8, INTENT_MASK = 15, TYPE_SHIFT = 4 };
 
 _Static_assert(sizeof(struct lineage) == LINEAGE_SIZE, "lineage entries are read in place");
 _Static_assert(RECORD_HEADER_SIZE % 8 == 0, "lineage entries stay aligned behind the header");
@@ -43,6 +43,20 @@ static uint8_t format_of(enum value_type type)
 }
 
 static enum value_type type_in(struct slice bytes) { return bytes.data[3] >> TYPE_SHIFT; }
+
+static uint8_t format_with_life(const struct record *r, enum value_type type)
+{
+	if (r->life.born == 0)
+		return format_of(type);
+	return r->life.marks.size > 0 ? RECORD_FORMAT_MARKS : RECORD_FORMAT_LIFE;
+}
+
+static size_t life_size(uint8_t format, size_t marks_size)
+{
+	if (format < RECORD_FORMAT_LIFE)
+		return 0;
+	return LIFE_TIMES_SIZE + (format == RECORD_FORMAT_MARKS ? sizeof(uint64_t) + marks_size : 0);
+}
 
 static size_t flags_size(uint8_t flags)
 {
@@ -76,7 +90,14 @@ static uint8_t *put_optional(uint8_t *at, uint8_t flags, const struct record *r)
 		at = put_u64(at, r->expires_ms);
 	if (flags & FLAG_FENCE)
 		at = put_u64(at, r->fence);
-	return at;
+	if (r->life.born == 0)
+		return at;
+	at = put_u64(put_u64(put_u64(at, r->life.born), r->life.set), r->life.deleted);
+	if (r->life.marks.size == 0)
+		return at;
+	at = put_u64(at, r->life.marks.size);
+	memcpy(at, r->life.marks.data, r->life.marks.size);
+	return at + r->life.marks.size;
 }
 
 static size_t head_size(uint8_t flags, uint32_t lin_count)
@@ -87,12 +108,15 @@ static size_t head_size(uint8_t flags, uint32_t lin_count)
 size_t record_size(const struct record *r)
 {
 	size_t value_size = r->has_value ? r->value.size : r->value_size;
-	return head_size(record_flags(r), r->lin_count) + (r->tombstone ? 0 : value_size);
+	return head_size(record_flags(r), r->lin_count) +
+	       life_size(format_with_life(r, r->type), r->life.marks.size) + (r->tombstone ? 0 : value_size);
 }
 
 uint32_t record_value_size(struct slice bytes)
 {
-	size_t head = head_size(bytes.data[1], bytes.data[2]);
+	size_t marks_at = head_size(bytes.data[1], /* lin_count= */ 0) + LIFE_TIMES_SIZE;
+	size_t marks_size = bytes.data[0] == RECORD_FORMAT_MARKS ? load_le64(bytes.data + marks_at) : 0;
+	size_t head = head_size(bytes.data[1], bytes.data[2]) + life_size(bytes.data[0], marks_size);
 	KV_ASSERT(bytes.size >= head);
 	return (uint32_t)(bytes.size - head);
 }
@@ -120,7 +144,7 @@ struct blob *record_encode_over(const struct record *r, struct blob *old)
 	if (!bytes)
 		return NULL;
 	uint8_t *at = bytes->data;
-	at[0] = format_of(type);
+	at[0] = format_with_life(r, type);
 	at[1] = flags;
 	at[2] = (uint8_t)r->lin_count;
 	at[3] = (uint8_t)(r->intent | type << TYPE_SHIFT);
@@ -166,10 +190,23 @@ static void read_header(struct reader *in, uint8_t flags, struct record *r)
 	read_optional(in, flags, r);
 }
 
+static void read_life(struct reader *in, uint8_t format, struct record_life *life)
+{
+	life->born = reader_le64(in);
+	life->set = reader_le64(in);
+	life->deleted = reader_le64(in);
+	uint64_t size = format == RECORD_FORMAT_MARKS ? reader_le64(in) : 0;
+	if (size > 0)
+		life->marks = slice_of(reader_take(in, size), size);
+	in->failed |= life->born == 0 || size % LIFE_MARK_SIZE != 0 || size > LIFE_MARKS_SIZE_MAX ||
+		      (size == 0 && format == RECORD_FORMAT_MARKS);
+}
+
 static bool is_whole(struct slice bytes)
 {
 	return bytes.size >= RECORD_HEADER_SIZE && value_type_is_known(type_in(bytes)) &&
-	       bytes.data[0] == format_of(type_in(bytes)) &&
+	       (bytes.data[0] == format_of(type_in(bytes)) || bytes.data[0] == RECORD_FORMAT_LIFE ||
+		bytes.data[0] == RECORD_FORMAT_MARKS) &&
 	       load_le32(bytes.data + SUM_OFFSET) == record_sum(bytes.data, bytes.size);
 }
 
@@ -193,6 +230,8 @@ static bool read_body(struct slice bytes, struct record *ret)
 	uint8_t flags = bytes.data[1];
 	struct reader in = reader_of(slice_of(bytes.data + SUM_END, bytes.size - SUM_END));
 	read_header(&in, flags, &r);
+	if (bytes.data[0] >= RECORD_FORMAT_LIFE)
+		read_life(&in, bytes.data[0], &r.life);
 	r.lin_count = bytes.data[2];
 	r.intent = bytes.data[3] & INTENT_MASK;
 	r.type = type_in(bytes);
@@ -244,14 +283,18 @@ bool record_copy_set(struct record_copy *copy, const struct record *src, struct 
 	bool shares = blob_has(value_in, src->value);
 	if (src->has_value)
 		made.value = shares ? blob_ref(value_in) : blob_new(src->value);
-	made.lin = lin_size ? malloc(lin_size) : NULL;
-	if ((src->has_value && !made.value) || (lin_size && !made.lin)) {
+	size_t own_size = lin_size + src->life.marks.size;
+	made.lin = own_size ? malloc(own_size) : NULL;
+	if ((src->has_value && !made.value) || (own_size && !made.lin)) {
 		record_copy_release(&made);
 		record_copy_release(copy);
 		return false;
 	}
 	if (lin_size)
 		memcpy(made.lin, src->lin, lin_size);
+	if (own_size > lin_size)
+		made.rec.life.marks.data =
+			memcpy(made.lin + src->lin_count, src->life.marks.data, src->life.marks.size);
 	made.rec.lin = made.lin;
 	if (!shares)
 		made.rec.value = blob_slice(made.value);

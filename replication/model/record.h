@@ -4,7 +4,8 @@
  *
  * Layout, little-endian; a field in brackets is there if its flag is set:
  *
- *    0  u8   format: 1 for a string or a deletion, 2 for a collection (feature level 4)
+ *    0  u8   format: 1 for a string or a deletion, 2 for a collection (feature level 4); of any type, 3 with the times
+ *            of its life (life.h), and 4 with landing marks too (feature level 8)
  *    1  u8   flags: 1 weak, 2 tombstone, 4 written by a strong operation, 8 org, 16 result, 32 lin_floor,
  *            64 expires, 128 fence
  *    2  u8   lineage entries, at most LIN_MAX
@@ -14,6 +15,7 @@
  *   24  u64  rid.client  32 u64 rid.seq
  *   40  u64  XXH3 of the value
  *   [16 org: the value's attempt where it is not ver] [8 result] [16 lin_floor] [8 expires_ms] [8 fence]
+ *   formats 3 and 4: 8 born, 8 set, 8 deleted. Format 4: 8 size of the marks, then marks of 16
  *   lineage entries of 40: ver 16, rid 16, result 8
  *   value: the rest
  */
@@ -26,6 +28,8 @@
 
 #define RECORD_FORMAT       1u
 #define RECORD_FORMAT_TYPED 2u
+#define RECORD_FORMAT_LIFE  3u
+#define RECORD_FORMAT_MARKS 4u
 #define RECORD_HEADER_SIZE  48u
 
 /** Encodes R into a new blob; NULL when out of memory. The value must be there unless it is a tombstone. */
@@ -64,7 +68,7 @@ MUST_USE enum kv_status record_peek(struct slice bytes, struct record *ret);
 /** A record that owns its lineage and value. Zero-initialised is "absent". */
 struct record_copy {
 	struct record rec;   /* lin and value point into the members below */
-	struct lineage *lin; /* private; NULL if there is none */
+	struct lineage *lin; /* private: the lineage, then the landing marks; NULL without either */
 	struct blob *value;  /* read-only: what rec.value lies in; NULL if there is none */
 };
 

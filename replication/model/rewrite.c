@@ -4,6 +4,7 @@
 #include "base/cover.h"
 #include "base/mutant.h"
 #include "replication/model/deletion_list.h"
+#include "replication/model/life.h"
 
 static struct blob *blob_of(struct slice first, struct slice second)
 {
@@ -151,6 +152,7 @@ static struct blob *delete_value(const struct rewrite *cmd, struct record *r)
 	r->type = VALUE_STRING;
 	r->value_size = 0;
 	r->value_hash = r->expires_ms = 0;
+	life_note(r, /* had_ttl= */ false, /* manner= */ 0);
 	return NULL;
 }
 

@@ -2,6 +2,7 @@
 #include "replication/model/txn_record.h"
 
 #include "base/cover.h"
+#include "replication/model/life.h"
 #include "replication/model/value_delta.h"
 
 void sized_append(struct buf *out, struct slice bytes)
@@ -95,8 +96,11 @@ struct txn_record txn_record_follow(const struct txn_record *child, const struct
 	return record;
 }
 
-/** One byte holds the type, in its lowest bit whether the write deletes, and in its highest whether the value is a delta. */
-enum { WRITE_TYPE_SHIFT = 4, WRITE_DELTA = 0x80 };
+/**
+ * One byte holds the type, in its lowest bit whether the write deletes, and in its highest whether the value is a delta. The manner lies
+ * in bits that earlier releases ignore.
+ */
+enum { WRITE_MANNER_SHIFT = 1, WRITE_TYPE_SHIFT = 4, WRITE_DELTA = 0x80 };
 
 void txn_write_append(struct buf *out, const struct txn_write *write)
 {
@@ -104,8 +108,8 @@ void txn_write_append(struct buf *out, const struct txn_write *write)
 	buf_append_le32(out, write->bucket);
 	sized_append(out, write->key);
 	version_append(out, write->version);
-	buf_append_u8(out, (uint8_t)(write->tombstone | write->type << WRITE_TYPE_SHIFT |
-				     (write->is_delta ? WRITE_DELTA : 0)));
+	buf_append_u8(out, (uint8_t)(write->tombstone | write->manner << WRITE_MANNER_SHIFT |
+				     write->type << WRITE_TYPE_SHIFT | (write->is_delta ? WRITE_DELTA : 0)));
 	buf_append_le64(out, write->expires_ms);
 	buf_append_le64(out, write->fence);
 	sized_append(out, write->value);
@@ -118,6 +122,7 @@ bool txn_write_take(struct reader *in, struct txn_write *ret)
 	ret->version = version_take(in);
 	uint8_t form = reader_u8(in);
 	ret->tombstone = form & 1;
+	ret->manner = form >> WRITE_MANNER_SHIFT & MANNER_ALL;
 	ret->is_delta = form & WRITE_DELTA;
 	ret->type = (form & ~WRITE_DELTA) >> WRITE_TYPE_SHIFT;
 	ret->expires_ms = reader_le64(in);
@@ -148,6 +153,7 @@ bool record_unlock(struct record *rec, const struct txn_write *write, struct buf
 		return true;
 	if (COVER_IF(write->is_delta, txn_delta_applied) && !value_delta_apply(rec->value, write->value, made))
 		return false;
+	bool had_ttl = rec->expires_ms != 0, is_flush = rec->org.hlc == write->version.hlc;
 	rec->org = write->version;
 	rec->tombstone = write->tombstone;
 	rec->has_value = !write->tombstone;
@@ -157,6 +163,8 @@ bool record_unlock(struct record *rec, const struct txn_write *write, struct buf
 	rec->value_hash = write->tombstone ? 0 : hash64(rec->value);
 	rec->expires_ms = write->expires_ms;
 	rec->fence = MAX(rec->fence, write->fence);
+	if (!is_flush)
+		life_note(rec, had_ttl, write->manner);
 	return true;
 }
 

@@ -60,7 +60,8 @@ struct txn_write {
 	uint64_t expires_ms;
 	uint64_t fence;
 	struct slice value;
-	bool is_delta; /* `value` is encoded against the value under the lock (value_delta.h) */
+	uint8_t manner; /* enum write_manner */
+	bool is_delta;  /* `value` is encoded against the value under the lock (value_delta.h) */
 };
 
 /** Bytes with their size before them. */

@@ -8,6 +8,7 @@
 #include "collection/operand.h"
 #include "collection/stream_control.h"
 #include "replication/model/evaluation.h"
+#include "replication/model/life.h"
 
 /* ---- requests ---- */
 
@@ -121,20 +122,20 @@ static struct slice operand_of(const struct write *w)
 	return slice_of(w->value->data, w->value->size - w->update.match_size);
 }
 
-static uint32_t collection_flags(const struct write *w)
+uint32_t write_command_flags(const struct write *w)
 {
 	return w->update.action == UPDATE_COLLECTION ? coll_operand_flags(operand_of(w)) : 0;
 }
 
 bool write_never_grows(const struct write *w)
 {
-	return write_deletes(w) || w->update.action == UPDATE_KEEP || (collection_flags(w) & COLL_SHRINKS);
+	return write_deletes(w) || w->update.action == UPDATE_KEEP || (write_command_flags(w) & COLL_SHRINKS);
 }
 
 bool write_is_recoverable(const struct write *w)
 {
 	return !w->update.want_old && w->update.action != UPDATE_INCR_FLOAT &&
-	       !(collection_flags(w) & COLL_RETURNS);
+	       !(write_command_flags(w) & COLL_RETURNS);
 }
 
 /* ---- conditions ---- */
@@ -432,6 +433,20 @@ static void act(const struct write *w, const struct record *old, const struct wr
 	KV_UNREACHABLE("write_update_flaw admits no other action");
 }
 
+/** A put that only creates its key replaces nothing. An expiry in the past is a delete. */
+static unsigned manner_of(const struct write *w, bool leaves_nothing)
+{
+	const struct msg_update *u = &w->update;
+	if (u->manner & MANNER_GIVEN)
+		return u->manner & MANNER_ALL;
+	if (u->action == UPDATE_COLLECTION)
+		return MANNER_IN_PLACE;
+	bool creates = w->condition.has_expected && version_is_none(w->condition.expected);
+	if (leaves_nothing || (u->action == UPDATE_SET && !creates))
+		return 0;
+	return MANNER_IN_PLACE | (u->action == UPDATE_INCR || u->action == UPDATE_INCR_FLOAT ? MANNER_RENEWS : 0u);
+}
+
 bool write_apply(const struct write *w, const struct record *old, const struct write_context *context,
 		 struct write_effect *ret)
 {
@@ -474,6 +489,8 @@ bool write_apply(const struct write *w, const struct record *old, const struct w
 	ret->tombstone |= write_deletes(w) || (ret->expires_ms != 0 && ret->expires_ms <= context->now_ms);
 	if (ret->tombstone)
 		ret->expires_ms = 0;
+	ret->had_ttl = old && old->expires_ms != 0;
+	ret->manner = (uint8_t)manner_of(w, ret->tombstone);
 	return true;
 }
 
@@ -496,6 +513,7 @@ void write_fill(const struct write *w, const struct write_effect *e, struct reco
 	r->type = e->tombstone ? VALUE_STRING : e->type;
 	r->value_hash = e->tombstone ? 0 : hash64(r->value);
 	r->expires_ms = e->expires_ms;
+	life_note(r, e->had_ttl, e->manner);
 }
 
 void write_blindly(const struct write *w, uint64_t value_hash, struct version version, struct record *ret)

@@ -44,6 +44,8 @@ struct write_effect {
 	bool lacks_pages;      /* no verdict yet: load the collection's missing pages, and evaluate again */
 	bool is_full;          /* refused because the collection's value or root is too large; a flush may help */
 	bool tombstone;
+	bool had_ttl;         /* the key had a value that expires */
+	uint8_t manner;       /* enum write_manner */
 	struct blob *value;   /* the new value, even if it has already expired; the caller owns the reference */
 	uint64_t result;      /* for record.result, from which a retry gets its response */
 	enum value_type type; /* the new value's type */
@@ -98,6 +100,9 @@ static inline bool write_is_blind(const struct write *w)
 	bool replaces = w->basic && (w->update.action == UPDATE_SET || write_deletes(w));
 	return replaces && !c->has_expected && !c->has_hash && !c->present && w->fence == 0;
 }
+
+/** The flags of its command on a collection; 0 if it has none. */
+uint32_t write_command_flags(const struct write *w);
 
 /** True if W cannot make its key's value larger. */
 bool write_never_grows(const struct write *w);

@@ -13,6 +13,7 @@
 #include "replication/op/op.h"
 #include "replication/peers/detector.h"
 #include "replication/repair/repair.h"
+#include "replication/replica/losers.h"
 #include "replication/replica/partition.h"
 #include "replication/tree/tree.h"
 #include "schema/stored.h"
@@ -647,13 +648,14 @@ static bool has_partitions(const struct node_core *core)
 	return false;
 }
 
-_Static_assert(STORED_DRAINED == (STORED_WAITING | STORED_BIT(HINT)), "each kind needs a check here");
+_Static_assert(STORED_DRAINED == (STORED_WAITING | STORED_BIT(HINT) | STORED_BIT(LOSER)),
+	       "each kind needs a check here");
 
 bool leaving_is_drained(const struct node_core *core)
 {
 	const struct map_node *self = core->map ? cluster_map_node(core->map, core->self) : NULL;
 	if (!self || self->state != NODE_LEAVING || has_partitions(core) || !leaving_is_done(core) ||
-	    (waiting_write_exists(core, /* scope= */ NULL) && !MUTANT(helddrain)))
+	    losers_may_exist(core) || (waiting_write_exists(core, /* scope= */ NULL) && !MUTANT(helddrain)))
 		return false;
 	for (node_id i = 0; i < core->hints->targets_end; i++) {
 		if (core->hints->targets[i] && !hints_are_delivered(core, i))

@@ -10,7 +10,6 @@
 #include "replication/peers/detector.h"
 #include "replication/repair/exchange.h"
 #include "replication/replica/acceptor.h"
-#include "replication/replica/ledger.h"
 #include "replication/replica/partition.h"
 #include "replication/replica/slot.h"
 #include "replication/tree/tree.h"
@@ -83,7 +82,6 @@ uint64_t moves_empty(struct node_core *core, uint16_t partition, const struct uu
 	struct partition_floors *f = slots_floors(core->slots, partition);
 	if (!MUTANT(nodrop) || uuid_is_zero(session)) {
 		slots_drop(core->slots, partition);
-		ledger_forget(core, partition);
 		core_drop(core, partition);
 		tree_clear(core, partition);
 	}

@@ -139,6 +139,7 @@ void op_free(struct node_core *core, struct op *op)
 	timer_cancel(core, &op->timer);
 	blob_unref(op->key);
 	blob_unref(op->any.shown);
+	blob_unref(op->any.head);
 	core->op_bytes -= op->paxos.whole.rec.value.size;
 	record_copy_release(&op->paxos.whole);
 	blob_unref(op->paxos.made);

@@ -95,16 +95,20 @@ struct eventual_state {
 
 /** Of a write with ACKS_ANY, and of a read of a key with a held write (held/held.h). */
 struct any_state {
-	struct version origin;  /* of the write, in every try */
-	bool available;         /* msg_local.available */
-	bool may_hold;          /* the client asked this node, which holds the write if this try fails */
-	bool lands;             /* it runs under a ballot (paxos/op_land.h) */
-	bool was_held;          /* its holder hands it over, and has admitted it long ago */
-	bool too_old;           /* a later deletion may have been purged */
-	bool conflicts;         /* the key has had a write since the base, which is write.condition.expected */
-	bool existed;           /* the first ballot found a value */
-	struct version covered; /* the origin that the key has once the present ballot is accepted */
-	usec_t deadline_us;     /* of the request; op.deadline_us is that of the first try */
+	struct version origin;       /* of the write, in every try */
+	bool available;              /* it is at that level */
+	bool merges;                 /* and its bucket merges held writes (model/merge.h) */
+	bool may_hold;               /* the client asked this node, which holds the write if this try fails */
+	bool lands;                  /* it runs under a ballot (paxos/op_land.h) */
+	bool was_held;               /* its holder hands it over, and has admitted it long ago */
+	bool too_old;                /* a later deletion may have been purged */
+	bool conflicts;              /* the held write has lost */
+	bool existed;                /* the first ballot found a value */
+	struct version covered;      /* the origin that the key has once the present ballot is accepted */
+	usec_t deadline_us;          /* of the request; op.deadline_us is that of the first try */
+	struct blob *head;           /* owned: that of a LAND; otherwise NULL */
+	const struct record *merged; /* LAND: what the ACCEPT that is being made stores */
+	bool unlists;                /* the present ballot leaves no value */
 	struct blob *shown; /* owned: the held record that a read returns unless it finds a later one; or NULL */
 };
 
@@ -379,7 +383,7 @@ MUST_USE enum kv_status op_put_version(struct node_core *core, const struct op *
 /** The record of the eventual write OP under VERSION. It points into OP. */
 struct record op_put_record(const struct op *op, struct version version);
 
-extern const char op_sealed_text[];
+extern const char op_sealed_text[], op_ahead_text[], op_no_clock_text[], op_no_quorum_text[];
 
 /* The kinds. Each takes over OP and answers it. */
 void op_get_start(struct node_core *core, struct op *op);

@@ -18,6 +18,7 @@
 #include "replication/op/level.h"
 #include "replication/op/staleness.h"
 #include "replication/peers/nearest.h"
+#include "replication/peers/obstacle.h"
 #include "replication/replica/partition.h"
 
 static void get_read(struct node_core *core, struct op *op);
@@ -113,6 +114,12 @@ static void get_unavailable(struct node_core *core, struct op *op)
 	op_free(core, op);
 }
 
+/** At level available, a quorum that is about to be reached is worth waiting for: this copy may lack all that it has. */
+static bool awaits_quorum(const struct node_core *core, const struct op *op)
+{
+	return op->any.available && obstacle_has_quorum(core, op->partition);
+}
+
 /** Tries again from the start, unless no quorum can be reached or time is up. */
 static void get_again(struct node_core *core, struct op *op)
 {
@@ -122,9 +129,10 @@ static void get_again(struct node_core *core, struct op *op)
 		get_read(core, op);
 		return;
 	}
-	op->read.wide |= is_strong(op);
+	op->read.wide |= is_strong(op) || op->any.available;
 	/* A session waits for a replica to come back as it waits for the write. */
-	bool hopeless = !is_session(op) && !row_meets(&op->row, op_reachable(core, op), get_need(op));
+	bool hopeless = !is_session(op) && !awaits_quorum(core, op) &&
+			!row_meets(&op->row, op_reachable(core, op), get_need(op));
 	if (hopeless || !op_back_off(core, op))
 		get_unavailable(core, op);
 }
@@ -151,8 +159,9 @@ static bool is_too_old(const struct node_core *core, const struct op *op)
  */
 static bool is_sparing(struct node_core *core, const struct op *op)
 {
-	return is_strong(op) && !op_is_internal(op) && !op->read.urgent && !op->receipt_wanted && !op->read.wide &&
-	       op->row.old == op->row.next && own_position(core, op) >= 0 && !nearest_explores(core);
+	return (is_strong(op) || op->any.available) && !op_is_internal(op) && !op->read.urgent &&
+	       !op->receipt_wanted && !op->read.wide && op->row.old == op->row.next &&
+	       own_position(core, op) >= 0 && !nearest_explores(core);
 }
 
 /** Asks the replicas that were spared, if there are any. Only for their versions: one copy of the value is enough. */
@@ -209,7 +218,8 @@ static void get_read(struct node_core *core, struct op *op)
 			quorum_add(&op->quorum, i, /* yes= */ false);
 	}
 	if (quorum_verdict(&op->quorum) == QUORUM_IMPOSSIBLE) {
-		get_unavailable(core, op);
+		if (!awaits_quorum(core, op) || !op_back_off(core, op))
+			get_unavailable(core, op);
 		return;
 	}
 	if (is_sparing(core, op))
@@ -260,7 +270,7 @@ static void get_repair(struct node_core *core, struct op *op)
 		m->replica.record = *best;
 		m->replica.record.weak = false;
 		m->replica.record.fence = op->fence_max;
-		m->replica.record.lin = actions_copy(core->out, best->lin, best->lin_count * sizeof best->lin[0]);
+		actions_copy_history(core->out, &m->replica.record);
 		m->replica.read_epoch = op->row.config_epoch;
 		m->replica.deadline_ms = 0;
 		m->id = core_next_id(core); /* nobody waits for the answer */
@@ -341,8 +351,7 @@ static void get_copy(struct node_core *core, struct op *op)
 	m->replica.record = op->best.rec;
 	m->replica.record.weak = false;
 	m->replica.record.fence = op->fence_max;
-	m->replica.record.lin =
-		actions_copy(core->out, op->best.rec.lin, op->best.rec.lin_count * sizeof op->best.rec.lin[0]);
+	actions_copy_history(core->out, &m->replica.record);
 	core_lend_value(core, m, op->best.value);
 	op_send_all(core, op, op_everyone(op) & ~holders, m);
 }

@@ -13,6 +13,12 @@
 #include "replication/replica/rescue.h"
 #include "replication/replica/slot.h"
 
+const char op_ahead_text[] =
+	"the write's timestamp is more than 500 ms ahead of this node's clock; check the clocks (NTP)";
+const char op_no_clock_text[] = "the node's clock is not ready; try again shortly";
+const char op_no_quorum_text[] =
+	"not enough replicas of the key responded; see 'kvctl status' for the nodes that are down";
+
 enum kv_status op_put_version(struct node_core *core, const struct op *op, struct version *ret,
 			      const char **ret_text)
 {
@@ -21,8 +27,7 @@ enum kv_status op_put_version(struct node_core *core, const struct op *op, struc
 	if (op->t0 != 0 && !request_id_is_none(op->rid)) {
 		*ret = version_of_request(op->t0, op->rid);
 		/* The clock stays above every version that this core sends: the bound of a bucket relies on that. */
-		*ret_text =
-			"the write's timestamp is more than 500 ms ahead of this node's clock; check the clocks (NTP)";
+		*ret_text = op_ahead_text;
 		if (core_is_ahead(core, *ret))
 			return KV_CLOCK;
 		core_observe(core, op->t0);
@@ -32,7 +37,7 @@ enum kv_status op_put_version(struct node_core *core, const struct op *op, struc
 	}
 	if (op->level == LEVEL_SESSION)
 		core_observe(core, seen.hlc);
-	*ret_text = "the node's clock is not ready; try again shortly";
+	*ret_text = op_no_clock_text;
 	if (!core_fresh_version(core, ret))
 		return KV_NOT_READY;
 	*ret_text = "the session token has a timestamp that is ahead of this node's clock";

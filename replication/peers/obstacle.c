@@ -44,13 +44,14 @@ static bool is_cut_off(const struct node_core *core)
 	return served < needed;
 }
 
-bool obstacle_is_total(const struct node_core *core)
+uint32_t obstacle_count(const struct node_core *core)
 {
-	for (uint32_t p = 0; core->map && p < core->map->desc.partitions; p++) {
-		if (obstacle_has_quorum(core, (uint16_t)p))
-			return false;
-	}
-	return core->map != NULL;
+	uint32_t count = 0;
+	if (detector_first_unreachable(core) == NODE_NONE)
+		return 0;
+	for (uint32_t p = 0; p < core->map->desc.partitions; p++)
+		count += !obstacle_has_quorum(core, (uint16_t)p);
+	return count;
 }
 
 const char *obstacle_find(const struct node_core *core)

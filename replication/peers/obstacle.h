@@ -20,7 +20,7 @@ const char *obstacle_find(const struct node_core *core);
 /** True if CORE, which has a map, reaches a quorum of PARTITION or is about to. */
 bool obstacle_has_quorum(const struct node_core *core, uint16_t partition);
 
-/** True if CORE has a map, and reaches a quorum of no partition. */
-bool obstacle_is_total(const struct node_core *core);
+/** The number of partitions of which CORE, which has a map, reaches no quorum. */
+uint32_t obstacle_count(const struct node_core *core);
 
 #endif

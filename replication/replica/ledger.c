@@ -6,6 +6,7 @@
 #include "replication/peers/detector.h"
 #include "replication/replica/acceptor.h"
 #include "replication/replica/ledger_row.h"
+#include "replication/replica/losers.h"
 #include "replication/replica/memory.h"
 #include "replication/replica/slot.h"
 
@@ -111,16 +112,11 @@ static struct ledger_entry *first_to_end(const struct ledger *l)
 	return item ? container_of(item, struct ledger_entry, end) : NULL;
 }
 
-void ledger_forget(struct node_core *core, uint16_t partition)
+void ledger_forget(struct node_core *core, const struct disk_key *row)
 {
-	struct ledger *l = core->ledger;
-	struct hmap_node *node = hmap_first(&l->entries);
-	while (node) {
-		struct ledger_entry *e = container_of(node, struct ledger_entry, node);
-		node = hmap_next(&l->entries, node);
-		if (e->partition == partition)
-			forget_entry(l, e);
-	}
+	struct ledger_entry *e = find_entry(core->ledger, row);
+	if (e)
+		forget_entry(core->ledger, e);
 }
 
 void ledger_end_dropped(struct node_core *core)
@@ -200,18 +196,21 @@ static uint64_t end_of(const struct node_core *core, const struct record *loser)
 	return loser->expires_ms ? MIN(ends_ms, loser->expires_ms) : ends_ms;
 }
 
+struct disk_key ledger_row_key(struct node_core *core, const struct disk_key *key, struct version loser)
+{
+	struct disk_key row = *key;
+	uint8_t *name = actions_alloc(core->out, key->key.size + LEDGER_KEY_SUFFIX_SIZE);
+	ledger_key_encode(key->key, loser, name);
+	row.table = DISK_LEDGER;
+	row.key = slice_of(name, key->key.size + LEDGER_KEY_SUFFIX_SIZE);
+	return row;
+}
+
 /** Adds the entry of LOSER's value, which is WINNER's loss, to PUTS, with the removals that make room for it. */
 static void add_entry(struct node_core *core, const struct disk_key *of, const struct record *loser,
 		      const struct record *winner, enum ledger_cause cause, struct put_list *puts)
 {
-	size_t name_size = of->key.size + LEDGER_KEY_SUFFIX_SIZE;
-	uint8_t *name = actions_alloc(core->out, name_size);
-	ledger_key_encode(of->key, loser->org, name);
-	struct disk_key key = {.table = DISK_LEDGER,
-			       .partition = of->partition,
-			       .leaf = of->leaf,
-			       .bucket = of->bucket,
-			       .key = slice_of(name, name_size)};
+	const struct disk_key key = ledger_row_key(core, of, loser->org);
 	if (find_entry(core->ledger, &key))
 		return;
 	struct ledger_row row = {
@@ -228,7 +227,7 @@ static void add_entry(struct node_core *core, const struct disk_key *of, const s
 		row.value = loser->value;
 	uint8_t *value = actions_alloc(core->out, ledger_row_size(&row));
 	ledger_row_encode(&row, value);
-	uint32_t size = (uint32_t)(name_size + ledger_row_size(&row));
+	uint32_t size = (uint32_t)(key.key.size + ledger_row_size(&row));
 	make_room(core, size, puts);
 	*add_put(core, puts) = (struct disk_put){.key = key, .value = slice_of(value, ledger_row_size(&row))};
 	remember_entry(core->ledger, &key, row.ends_ms, size);
@@ -330,7 +329,9 @@ static bool load_row(struct node_core *core, const struct disk_row *in)
 		return false;
 	if (core_is_dropped(core, in->key.bucket))
 		row.ends_ms = 0;
-	if (!find_entry(core->ledger, &in->key))
+	if (row.kept)
+		losers_recount(core, in->key.partition);
+	else if (!find_entry(core->ledger, &in->key))
 		remember_entry(core->ledger, &in->key, row.ends_ms, (uint32_t)(in->key.key.size + in->value.size));
 	return true;
 }

@@ -13,7 +13,8 @@
  * entries are added meanwhile as well.
  *
  * Bounded: LEDGER_ENTRIES_MAX entries and LEDGER_BYTES_MAX bytes a core; whatever would end first goes first. Entries
- * end LEDGER_AGE_MS after they were made, or with the value's own time to live, and are removed by the tick.
+ * end LEDGER_AGE_MS after they were made, or with the value's own time to live, and are removed by the tick. The table also
+ * has the losers of held writes (losers.h), to which none of this applies. For their sake, its rows outlive their partition.
  */
 #ifndef KV_REPLICATION_LEDGER_H
 #define KV_REPLICATION_LEDGER_H
@@ -63,8 +64,11 @@ void ledger_pushed_late(struct node_core *core, const struct slot *slot, const s
 void ledger_add_late(struct node_core *core, const struct disk_key *key, const struct record *late,
 		     const struct record *winner, enum ledger_cause cause);
 
-/** The partition's rows are being removed: forgets its entries. */
-void ledger_forget(struct node_core *core, uint16_t partition);
+/** The row of the entry that the write with version LOSER of KEY has or would have. It lives as long as the actions. */
+struct disk_key ledger_row_key(struct node_core *core, const struct disk_key *key, struct version loser);
+
+/** The row ROW is being removed or replaced: forgets its entry, if it has one. */
+void ledger_forget(struct node_core *core, const struct disk_key *row);
 
 /** Ends the entries of dropped buckets. */
 void ledger_end_dropped(struct node_core *core);

@@ -8,7 +8,7 @@
  * The value, little-endian:
  *
  *    0  u8   format, 1
- *    1  u8   flags: 1 the value is here, 2 tombstone
+ *    1  u8   flags: 1 the value is here, 2 tombstone, 4 kept (feature level 8)
  *    2  u8   cause (enum ledger_cause)
  *    3  u8   type of the value (enum value_type); 0 below feature level 4
  *    4  u32  low 32 bits of XXH3 over all bytes but these four
@@ -16,7 +16,7 @@
  *   24  u64  when the entry ends, milliseconds since 1970 on the cluster's clock
  *   32  u64  XXH3 of the value
  *   40  u64  size of the value, which may have been too large to be here
- *   48  value
+ *   48  if it is kept, the origin that it had read, 16 bytes; then the value
  */
 #ifndef KV_REPLICATION_LEDGER_ROW_H
 #define KV_REPLICATION_LEDGER_ROW_H
@@ -33,13 +33,18 @@ struct ledger_row {
 	bool tombstone;
 	bool has_value;        /* false: a tombstone, or larger than LEDGER_VALUE_MAX */
 	struct version winner; /* org of what it lost to */
-	uint64_t ends_ms;
+	bool kept;             /* a loser (losers.h) */
+	struct version read;
+	uint64_t ends_ms; /* UINT64_MAX: never */
 	uint64_t value_hash, value_size;
 	enum value_type type;
 	struct slice value;
 };
 
-static inline size_t ledger_row_size(const struct ledger_row *r) { return LEDGER_ROW_HEADER_SIZE + r->value.size; }
+static inline size_t ledger_row_size(const struct ledger_row *r)
+{
+	return LEDGER_ROW_HEADER_SIZE + (r->kept ? sizeof r->read : 0) + r->value.size;
+}
 
 /** Writes ledger_row_size(R) bytes. */
 void ledger_row_encode(const struct ledger_row *r, uint8_t *ret);

@@ -6,6 +6,7 @@ replication_sources += files(
   'answer.c',
   'ledger.c',
   'ledger_row.c',
+  'losers.c',
   'memory.c',
   'partition.c',
   'read_many.c',

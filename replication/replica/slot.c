@@ -290,7 +290,8 @@ struct parked *parked_new(node_id from, usec_t arrived_us, const struct msg *m)
 	size_t attempts_size = src->attempt_count * sizeof src->attempts[0];
 	size_t lin_size = src->record.lin_count * sizeof src->record.lin[0];
 	size_t value_size = src->record.value.size;
-	size_t size = sizeof(struct parked) + attempts_size + lin_size + src->key.size + value_size;
+	const struct slice marks = src->record.life.marks;
+	size_t size = sizeof(struct parked) + attempts_size + lin_size + marks.size + src->key.size + value_size;
 	bool shares = blob_has(m->value_in, src->record.value);
 	struct parked *p = malloc(size - (shares ? value_size : 0));
 	if (!p)
@@ -305,6 +306,9 @@ struct parked *parked_new(node_id from, usec_t arrived_us, const struct msg *m)
 	if (lin_size > 0)
 		dst->record.lin = memcpy(at, src->record.lin, lin_size);
 	at += lin_size;
+	if (marks.size > 0)
+		dst->record.life.marks.data = memcpy(at, marks.data, marks.size);
+	at += marks.size;
 	dst->key = slice_of(memcpy(at, src->key.data, src->key.size), src->key.size);
 	at += src->key.size;
 	if (shares)

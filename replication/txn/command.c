@@ -36,6 +36,7 @@ static void store(const struct node_core *core, const struct step *step, const s
 	blob_unref(v->value);
 	*v = (struct key_value){.exists = exists,
 				.written = true,
+				.manner = key_value_manner(v, key->change == COLL_REPLACED ? 0 : MANNER_IN_PLACE),
 				.version = v->next,
 				.next = v->next,
 				.type = exists ? key->made_type : VALUE_STRING,

@@ -5,6 +5,7 @@
 #include "collection/operand.h"
 #include "replication/bucket/policy.h"
 #include "replication/model/evaluation.h"
+#include "replication/model/life.h"
 #include "replication/model/page_limits.h"
 #include "replication/txn/txns.h"
 
@@ -296,12 +297,18 @@ static struct step_result result_of(const struct step *step, const struct write_
 	return result;
 }
 
+uint8_t key_value_manner(const struct key_value *v, unsigned next)
+{
+	return (uint8_t)(v->written ? life_manner_of_both(v->manner, v->exists, next) : next);
+}
+
 static void write_key(struct key_value *v, const struct write_effect *c, struct blob *value, uint64_t fence)
 {
 	value = c->tombstone ? NULL : blob_ref(value);
 	blob_unref(v->value);
 	*v = (struct key_value){.exists = !c->tombstone,
 				.written = true,
+				.manner = key_value_manner(v, c->manner),
 				.version = v->next,
 				.next = v->next,
 				.type = c->tombstone ? VALUE_STRING : c->type,
@@ -503,6 +510,7 @@ struct txn_write step_key_write(const struct step_key *key)
 				  .key = blob_slice(key->key),
 				  .version = key->now.version,
 				  .tombstone = !key->now.exists,
+				  .manner = key->now.manner,
 				  .type = key->now.type,
 				  .expires_ms = key->now.expires_ms,
 				  .fence = key->now.fence,

@@ -17,12 +17,16 @@
 struct key_value {
 	bool exists;
 	bool written;
+	uint8_t manner; /* of its writes together: enum write_manner */
 	struct version version;
 	struct version next; /* its version if it is written */
 	uint64_t expires_ms, fence;
 	enum value_type type;
 	struct blob *value; /* owned; NULL if the key is absent or its value is not wanted */
 };
+
+/** The manner of the writes of V, once one in manner NEXT has followed them. */
+uint8_t key_value_manner(const struct key_value *v, unsigned next);
 
 struct step_key {
 	uint32_t bucket;

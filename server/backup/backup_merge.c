@@ -3,7 +3,8 @@
 
 #include "proto/keyhash.h"
 #include "replication/model/cluster_map.h"
-#include "replication/model/held_row.h"
+#include "replication/model/derived.h"
+#include "replication/model/merge.h"
 #include "replication/model/txn_record.h"
 #include "replication/replica/partition.h"
 #include "schema/stored.h"
@@ -171,27 +172,24 @@ static struct slice least_key(const struct backup_source *sources, size_t count)
 
 /** What the sources have of one key. */
 struct copies {
-	struct record newest; /* a tombstone without a version if they have no record */
-	struct record
-		waiting; /* the latest held write without a base, or one that is or would be rescued; it has no origin if there is none */
-	struct version drop; /* the highest drop floor of the replicas that have everything but this key */
-	uint64_t fence;      /* the highest, which the replica with the newest record need not have seen */
+	struct record newest;  /* a tombstone without a version if they have no record */
+	struct record waiting; /* the latest write that is or would be rescued; it has no origin if there is none */
+	struct version drop;   /* the highest drop floor of the replicas that have everything but this key */
+	struct version purged; /* and that of all replicas */
+	uint64_t fence;        /* the highest, which the replica with the newest record need not have seen */
 };
 
 static struct copies copies_of(const struct backup_source *sources, size_t count, struct slice key,
 			       uint16_t partition)
 {
 	struct copies c = {.newest.tombstone = true};
-	struct version purged = VERSION_NONE;
 	KV_ASSERT(key.size > 0); /* an empty one would match the sources that are at their end */
 	for (const struct backup_source *s = sources; s != sources + count; s++) {
-		purged = version_max(purged, s->drops[partition]);
+		c.purged = version_max(c.purged, s->drops[partition]);
 		const struct backup_waiting *w = &s->waiting;
 		bool waits = slice_equal(buf_slice(&w->key), key);
 		if (waits && version_less(c.waiting.org, w->rescued.org))
 			c.waiting = w->rescued;
-		if (waits && !w->has_base && version_less(c.waiting.org, w->held.org))
-			c.waiting = w->held;
 		if (slice_equal(buf_slice(&s->key), key)) {
 			c.fence = MAX(c.fence, s->record.fence);
 			if (version_less(c.newest.ver, s->record.ver))
@@ -205,7 +203,7 @@ static struct copies copies_of(const struct backup_source *sources, size_t count
 		const struct record *copy = &s->record;
 		if (slice_equal(buf_slice(&s->key), key) && !copy->strong &&
 		    version_less(copy->ver, c.newest.ver) &&
-		    version_less(version_max(c.waiting.org, purged), copy->org))
+		    version_less(version_max(c.waiting.org, c.purged), copy->org))
 			c.waiting = *copy;
 	}
 	return c;
@@ -248,6 +246,7 @@ static enum kv_status read_newest(const struct backup_source *sources, size_t co
 			*ret = record;
 			ret->value = buf_slice(value);
 			ret->lin_count = 0;
+			ret->life = (struct record_life){0};
 		}
 	}
 	return KV_OK;
@@ -332,19 +331,68 @@ void backup_merge_read_page(const struct backup_source *sources, size_t count, u
 	}
 }
 
-/** The latest held write of KEY that is later than FOUND and whose base stands, or FOUND. As in op_land.c, a purged key counts as unchanged. */
-static struct record land_on_base(const struct backup_source *sources, size_t count, struct slice key,
-				  struct record found, struct version drop)
+/** A key on which held writes land. */
+struct backup_landing {
+	const struct keyspace_key *key;
+	struct record *record;
+	struct merge merge; /* the last one, which the record may point into */
+	struct buf value;
+	struct merge_context context;
+	backup_lose *lose;
+	void *arg;
+};
+
+static void landing_release(struct backup_landing *l)
 {
-	struct record latest = found;
-	bool is_purged = found.tombstone && found.org.hlc <= drop.hlc;
-	for (const struct backup_source *s = sources; s != sources + count; s++) {
-		const struct backup_waiting *w = &s->waiting;
-		if (w->has_base && slice_equal(buf_slice(&w->key), key) && version_less(latest.org, w->held.org) &&
-		    (is_purged || held_base_stands(w->base, w->held.org, found.org)))
-			latest = w->held;
+	merge_release(&l->merge);
+	buf_release(&l->value);
+}
+
+/** Replaces RECORD with the put or delete REC, if that is later. */
+static void land_by_time(struct record *record, const struct record *rec)
+{
+	const struct record_life life = life_of(record);
+	bool had_ttl = record->expires_ms != 0 && !record_expired(record, rec->org.hlc);
+	if (!version_less(record->org, rec->org))
+		return;
+	*record = *rec;
+	record->life = life;
+	life_note(record, had_ttl, /* manner= */ 0);
+}
+
+static void land(struct backup_landing *l, struct held_write w, const struct held_lead *lead)
+{
+	if (!w.merges) {
+		const struct derived_condition condition = derived_condition_of(&w, lead);
+		if (derived_conflicts(&condition, &w.rec, l->record, l->context.purged))
+			l->lose(l->arg, l->key, &w.rec);
+		else
+			land_by_time(l->record, &w.rec);
+		return;
 	}
-	return latest;
+	struct merge merge = {0};
+	struct buf value = BUF_INIT;
+	held_write_correct(&w, lead);
+	merge_decide(l->record, &w, &l->context, &merge);
+	if (merge.ends_later)
+		l->lose(l->arg, l->key, l->record);
+	if (merge.lost)
+		l->lose(l->arg, l->key, &w.rec);
+	if (merge.repeats) {
+		merge_release(&merge);
+		return;
+	}
+	buf_append_slice(&value, merge.rec.value);
+	landing_release(l);
+	l->merge = merge;
+	l->value = value;
+	*l->record = merge.rec;
+	l->record->value = buf_slice(&l->value);
+}
+
+static uint64_t cluster_ms(const struct backup_source *sources, size_t count, backup_clock *now_ms)
+{
+	return now_ms() + backup_merge_newest_map(sources, count)->desc.settings.clock_offset_ms;
 }
 
 static enum kv_status take_key(struct backup_source *sources, size_t count,
@@ -364,18 +412,25 @@ static enum kv_status take_key(struct backup_source *sources, size_t count,
 	if (status != KV_OK)
 		return status;
 	if (lost)
-		lose(arg, &key);
+		lose(arg, &key, /* held= */ NULL);
 	KV_ASSERT(!record.intent); /* a lock would be restored as part of the value */
 	uint64_t fence = MAX(record.fence, copies.fence);
 	if (version_at_most(copies.newest.ver, copies.drop))
 		record = (struct record){.tombstone = true, .org = copies.drop};
-	if (version_less(record.org, copies.waiting.org))
-		record = copies.waiting;
-	if (record.tombstone || !backup_deletions_cover(deletions, key.bucket, key.key, record.org))
-		record = land_on_base(sources, count, row_key, record, copies.drop);
+	land_by_time(&record, &copies.waiting);
+	if (!record.tombstone && backup_deletions_cover(deletions, key.bucket, key.key, record.org))
+		land_by_time(&record, &(struct record){.tombstone = true, .org.hlc = record.org.hlc + 1});
+	CLEANUP(landing_release) struct backup_landing landing = {&key, &record, .lose = lose, .arg = arg};
+	for (const struct backup_source *s = sources; s != sources + count; s++) {
+		const struct backup_waiting *w = &s->waiting;
+		for (uint32_t i = 0; i < w->held.count && slice_equal(buf_slice(&w->key), row_key); i++) {
+			landing.context = (struct merge_context){hlc_from_ms(cluster_ms(sources, count, now_ms)),
+								 copies.purged.hlc, VALUE_SIZE_MAX};
+			land(&landing, w->held.writes[i], &w->lead);
+		}
+	}
 	bool expires = record.expires_ms != 0;
-	uint64_t at_ms =
-		expires ? now_ms() + backup_merge_newest_map(sources, count)->desc.settings.clock_offset_ms : 0;
+	uint64_t at_ms = expires ? cluster_ms(sources, count, now_ms) : 0;
 	record.fence = fence;
 	record.tombstone |= expires && record.expires_ms <= at_ms;
 	record.tombstone |= backup_deletions_cover(deletions, key.bucket, key.key, record.org);

@@ -10,8 +10,8 @@
  * A key that a transaction has locked gets that transaction's write if its record says that it committed, and otherwise keeps its value.
  * The transaction records themselves are left out, and so are hidden keys (schema/hidden_key.h).
  *
- * A rescued or held write of any store (backup_waiting.h) then lands as it would have: if its origin is later than the key's,
- * and the key still has its base, if it has one. So does
+ * A rescued or held write of any store (backup_waiting.h) then lands as it would have, by the rules of replication/model/merge.h and
+ * derived.h, on the landing marks that the stores have. So does
  * an eventual write that its replica would rescue, because another store has an older value under a newer version.
  * Last, the committed deletion lists are carried out (backup_deletions.h).
  *
@@ -61,8 +61,11 @@ void backup_merge_read_page(const struct backup_source *sources, size_t count, u
 /** Takes a value that lives for another TTL_MS; 0: for ever. What it is given is borrowed for the call. False ends the merge with KV_CLOSED. */
 typedef bool backup_take(void *arg, const struct keyspace_key *key, const struct record *record, uint64_t ttl_ms);
 
-/** KEY is about to be taken without a committed write, whose delta does not fit the value that the sources have. */
-typedef void backup_lose(void *arg, const struct keyspace_key *key);
+/**
+ * KEY is about to be taken without all or a part of HELD, a held write that has lost. If that is NULL, it lacks a committed write, whose
+ * delta does not fit the value that the sources have.
+ */
+typedef void backup_lose(void *arg, const struct keyspace_key *key, const struct record *held);
 
 /** Milliseconds since 1970, without the cluster's clock.offset. */
 typedef uint64_t backup_clock(void);

@@ -267,10 +267,17 @@ static void report_damage(struct reading *r, const struct keyspace_key *key, con
 	buf_append_str(&r->out, "\n");
 }
 
-static void report_lost_write(void *arg, const struct keyspace_key *key)
+static void report_lost_write(void *arg, const struct keyspace_key *key, const struct record *held)
 {
-	CLEANUP(buf_release) struct buf name = BUF_INIT;
+	CLEANUP(buf_release) struct buf name = BUF_INIT, value = BUF_INIT;
 	jsonw_text(&JSONW_INIT(&name), NULL, key->key);
+	if (held) {
+		jsonw_text(&JSONW_INIT(&value), NULL, held->value);
+		fprintf(stderr,
+			"kvd: %s in bucket %u was written on both sides of an outage; the write that lost is %s\n",
+			buf_cstr(&name), key->bucket, held->tombstone ? "a delete" : buf_cstr(&value));
+		return;
+	}
 	fprintf(stderr,
 		"kvd: %s in bucket %u lacks the write of a committed transaction, because these directories lack the value that it changed; check the key\n",
 		buf_cstr(&name), key->bucket);

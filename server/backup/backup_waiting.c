@@ -79,7 +79,6 @@ static enum kv_status take_held(struct backup_waiting *w)
 {
 	CLEANUP(buf_release) struct buf stored = BUF_INIT;
 	uint8_t name[HELD_SUM_NAME_SIZE];
-	struct held_write held;
 	struct held_sum sum;
 	enum kv_status status = store_get(w->store, STORE_META, held_sum_name(w->next_partition, name),
 					  /* cache_only= */ false, &stored);
@@ -89,10 +88,9 @@ static enum kv_status take_held(struct backup_waiting *w)
 		sum = (struct held_sum){0};
 	buf_clear(&w->held_value);
 	buf_append_slice(&w->held_value, buf_slice(&w->next_value));
-	if (!held_row_decode(buf_slice(&w->held_value), &held))
+	if (!held_entry_decode(buf_slice(&w->held_value), &w->held))
 		return KV_CORRUPT;
-	w->held = held.rec;
-	w->has_base = held_write_has_base(&held, &sum.lead, &w->base) && version_is_of_request(held.rec.org);
+	w->lead = sum.lead;
 	return read_one_held(w);
 }
 
@@ -102,8 +100,8 @@ enum kv_status backup_waiting_next(struct backup_waiting *w)
 	const struct slice held_key = buf_slice(&w->next_key);
 	bool is_rescued = omap_seek(&w->rescues, slice_str(""), /* after= */ false, &first) &&
 			  (held_key.size == 0 || slice_compare(first.key, held_key) <= 0);
-	w->rescued = w->held = (struct record){0};
-	w->has_base = false;
+	w->rescued = (struct record){0};
+	w->held.count = 0;
 	buf_clear(&w->key);
 	buf_append_slice(&w->key, is_rescued ? first.key : held_key);
 	if (is_rescued) {

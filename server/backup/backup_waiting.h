@@ -8,7 +8,7 @@
 #ifndef KV_SERVER_BACKUP_WAITING_H
 #define KV_SERVER_BACKUP_WAITING_H
 
-#include "proto/msg.h"
+#include "replication/model/held_row.h"
 #include "storage/omap.h"
 #include "storage/store.h"
 
@@ -16,9 +16,8 @@ struct backup_waiting {
 	/* Read-only, and valid until the next call. A write that the key does not have has no origin. */
 	struct buf key;        /* the present data key; empty at the end */
 	struct record rescued; /* the latest */
-	struct record held;
-	bool has_base; /* the held write lands only while `base` stands (held_base_stands) */
-	struct version base;
+	struct held_entry held;
+	struct held_lead lead; /* of its holder */
 	/* Private. */
 	struct store *store;
 	struct store_scan *scan;

@@ -9,6 +9,7 @@
 #include "backup/backup_dir.h"
 #include "proto/codec.h"
 #include "replication/model/catalog_image.h"
+#include "replication/model/held_row.h"
 #include "replication/model/record.h"
 #include "schema/stored.h"
 #include "server/backup/salvage_catalog.h"
@@ -49,10 +50,17 @@ static bool is_newer(const struct record *a, const struct record *b)
 	return version_equal(a->ver, b->ver) ? version_less(b->org, a->org) : version_less(b->ver, a->ver);
 }
 
+/** The row of a held write may be more than a record. */
+static enum kv_status peek(enum store_table table, struct slice value, struct record *ret)
+{
+	return record_peek(value, ret) == KV_OK || (table == STORE_META && held_row_peek(value, ret)) ? KV_OK
+												      : KV_CORRUPT;
+}
+
 static void take_record(struct salvage *s, enum store_table table, struct store_row row)
 {
 	struct record found, kept;
-	if (record_peek(row.value, &found) != KV_OK) {
+	if (peek(table, row.value, &found) != KV_OK) {
 		s->bad_records++;
 		return;
 	}
@@ -60,7 +68,7 @@ static void take_record(struct salvage *s, enum store_table table, struct store_
 	enum kv_status status = store_get(s->store, table, row.key, /* cache_only= */ false, &s->stored);
 	s->records += status == KV_NOT_FOUND;
 	if (status == KV_OK)
-		status = record_peek(buf_slice(&s->stored), &kept);
+		status = peek(table, buf_slice(&s->stored), &kept);
 	if (status == KV_NOT_FOUND || (status == KV_OK && is_newer(&found, &kept)))
 		put(s, table, row);
 	else

@@ -232,9 +232,9 @@ void node_disk_write(struct node *n, const struct action *write)
 
 void node_disk_drop(struct node *n, uint64_t token, uint16_t partition)
 {
-	static const enum store_table tables[] = {STORE_TREE, STORE_DATA, STORE_LEDGER};
+	static const enum store_table tables[] = {STORE_TREE, STORE_DATA};
 	CLEANUP(buf_release) struct buf first = BUF_INIT, end = BUF_INIT;
-	keyspace_data_range(partition, &first, &end); /* the same for all three: the partition comes first */
+	keyspace_data_range(partition, &first, &end); /* the same for both: the partition comes first */
 	struct buf bytes;
 	struct node_write *w = write_new(n, token, ARRAY_SIZE(tables), first.size + end.size, &bytes);
 	buf_append_slice(&bytes, buf_slice(&first));

@@ -174,7 +174,7 @@ def grants_apply_and_denials_are_audited(c):
     logged(c, 'access', event='denied', user='ann', key='b/count')
 
 
-def the_others_win_and_their_backup_agrees(c):
+def the_others_write_too_and_a_salvage_merges_both_sides(c):
     c.kill('n1')
     c.start('n2')
     c.start('n3')
@@ -192,7 +192,7 @@ def the_others_win_and_their_backup_agrees(c):
         succeeds(run_kvd(c, '--salvage', data(c, node), part))
     rows = map(json.loads, succeeds(run_kvd(c, '--read-backup', *parts, '--yes')).splitlines())
     found = {row['key']: row.get('value') for row in rows if row['key'].startswith('a/')}
-    equal((found.pop('a/count'), found.pop('a/script'), list(found)), ('1005', 'quorum', ['a/kept']))
+    equal((found.pop('a/count'), found.pop('a/script'), list(found)), ('1006', 'quorum', ['a/kept']))
     c.start('n3')
 
 
@@ -206,13 +206,13 @@ def the_losers_are_in_the_ledger_and_a_watch_sees_the_rest(c):
     with connect(c, 2) as r:
         equal(r.pipeline([c.ann, ['SELECT', 2], ['KV.CONSISTENCY', 'strong'], ['EXISTS', *GONE],
                           ['HLEN', 'a/kept'], ['MGET', 'a/count', 'a/script']])[3:],
-              [':0', ':2', [b'1005', b'quorum']])
+              [':0', ':2', [b'1006', b'quorum']])
     lost = {row['key'] for row in c.json('ledger', 'ls', '--bucket', 'sessions') if row['key'].startswith('a/')}
-    equal(lost, {*GONE, 'a/count', 'a/script'})
+    equal(lost, {*GONE, 'a/script'})
     table = [line.split() for line in c.must('ledger', 'ls').decode().splitlines()]
-    equal([(row[0], row[-2]) for row in table if row[1] == 'a/count'], [('sessions', 'base_changed')])
+    equal([(row[0], row[-2]) for row in table if row[1] == 'a/script'], [('sessions', 'base_changed')])
     contains(c.run('doctor')[1].decode(), 'such writes in bucket sessions')
-    contains(c.run('status')[1].decode(), '4 held writes did not land')
+    contains(c.run('status')[1].decode(), '5 held writes did not land')
 
 
 def main(kvctl, kvd):
@@ -232,7 +232,7 @@ def main(kvctl, kvd):
                           they_survive_a_restart_and_land_whole,
                           no_command_fails_while_one_shard_knows_of_the_outage_and_another_does_not,
                           grants_apply_and_denials_are_audited,
-                          the_others_win_and_their_backup_agrees,
+                          the_others_write_too_and_a_salvage_merges_both_sides,
                           the_losers_are_in_the_ledger_and_a_watch_sees_the_rest], c)
 
 

@@ -37,6 +37,7 @@ static enum stored_kind kind_of(enum store_table table, struct slice bytes)
 	case STORE_HINT:
 		return keyspace_hint_parse(bytes, &key) ? STORED_HINT : STORED_UNKNOWN;
 	case STORE_LEDGER:
+		/* Losers have the same names. */
 		return keyspace_data_parse(bytes, &key) ? STORED_LEDGER : STORED_UNKNOWN;
 	default:
 		return STORED_UNKNOWN;

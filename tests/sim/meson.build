@@ -79,6 +79,8 @@ kv_tests += {'name': 'sim_deletions', 'suite': get_option('mutants') ? 'mutants'
   'deps': [sim_dep], 'timeout': 900}
 kv_tests += {'name': 'sim_available', 'suite': get_option('mutants') ? 'mutants' : ['sim', 'seeds'],
   'sources': files('port/test_sim_available.c', 'run/batch.c'), 'deps': [sim_dep], 'timeout': 900}
+kv_tests += {'name': 'sim_merge', 'suite': get_option('mutants') ? 'mutants' : ['sim', 'seeds'],
+  'sources': files('port/test_sim_merge.c', 'run/batch.c'), 'deps': [sim_dep], 'timeout': 900}
 kv_tests += {'name': 'sim_stalls', 'suite': 'sim', 'sources': files('port/test_sim_stalls.c', 'run/batch.c'), 'deps': [sim_dep],
   'timeout': 900}
 kv_tests += {'name': 'sim_session', 'suite': 'sim', 'sources': files('port/test_sim_session.c'), 'deps': [sim_dep]}

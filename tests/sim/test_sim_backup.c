@@ -115,7 +115,7 @@ static bool take(void *arg, const struct keyspace_key *at, const struct record *
 	return true;
 }
 
-static void lose(void *arg, const struct keyspace_key *at)
+static void lose(void *arg, const struct keyspace_key *at, const struct record *held)
 {
 	struct world *w = arg;
 	verdict_fail(&w->sim.verdict, "backup", UINT32_MAX, "a quorum lacks the value that a delta fits");

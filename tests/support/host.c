@@ -167,7 +167,7 @@ static void write_ops(struct store *store, const struct store_op *ops, size_t co
 /** One batch a row: a crash may leave any part of the range behind. */
 static enum kv_status drop_rows(const struct disk_work *work, struct store *store)
 {
-	static const enum store_table tables[] = {STORE_TREE, STORE_DATA, STORE_LEDGER};
+	static const enum store_table tables[] = {STORE_TREE, STORE_DATA};
 	enum kv_status status = KV_OK;
 	for (size_t i = 0; status == KV_OK && i < ARRAY_SIZE(tables); i++) {
 		struct store_scan *scan = NULL;

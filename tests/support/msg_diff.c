@@ -62,6 +62,7 @@ static const char *differ_step(const struct txn_step *a, const struct txn_step *
 	SAME(delta);
 	SAME(ttl_ms);
 	SAME(fence);
+	SAME(update.manner);
 	SAME(has_expected);
 	SAME(if_present);
 	SAME(still_absent);
@@ -133,6 +134,11 @@ static const char *differ_request(const struct msg_request *a, const struct msg_
 	SAME(type);
 	SAME(typed);
 	SAME(large);
+	SAME(available);
+	SAME(may_hold);
+	SAME(hold);
+	SAME(update.manner);
+	SAME_BYTES(head);
 	SAME(recallable);
 	SAME(update.action);
 	SAME(update.expires_ms);
@@ -409,6 +415,7 @@ static const char *differ_result(const struct msg_result *a, const struct msg_re
 	SAME(update.existed);
 	SAME(update.lost);
 	SAME(fence);
+	SAME(can_hold);
 	SAME(value_size);
 	SAME(txn.failed);
 	SAME(txn.count);
@@ -433,6 +440,9 @@ static const char *differ_result(const struct msg_result *a, const struct msg_re
 		SAME(items[i].weak);
 		SAME(items[i].strong);
 		SAME(items[i].cause);
+		SAME(items[i].kept);
+		SAME(items[i].read.hlc);
+		SAME(items[i].read.id);
 		SAME(items[i].bucket);
 		SAME(items[i].fence);
 		SAME(items[i].event);
@@ -456,6 +466,10 @@ static const char *differ_record(const struct record *a, const struct record *b)
 	SAME(expires_ms);
 	SAME(type);
 	SAME(fence);
+	SAME(life.born);
+	SAME(life.set);
+	SAME(life.deleted);
+	SAME_BYTES(life.marks);
 	SAME(value_hash);
 	SAME(value_size);
 	SAME_VERSION(lin_floor);

@@ -179,6 +179,7 @@ static void gen_step(struct rng *rng, struct arena *arena, bool is_first, struct
 	s->delta = (int64_t)number(rng, 64);
 	s->ttl_ms = s->copies ? 0 : number(rng, 47);
 	s->fence = number(rng, 64);
+	s->update.manner = number32(rng);
 	s->update.expires_ms = s->copies ? 0 : number(rng, 47);
 	s->update.offset = number32(rng);
 	s->type = s->copies ? VALUE_STRING : (enum value_type)rng_below(rng, VALUE_TYPE_COUNT);
@@ -273,6 +274,11 @@ static void gen_request(struct rng *rng, struct arena *arena, uint16_t opcode, s
 	r->watch.id = number(rng, 64);
 	r->watch.mark = number(rng, 64);
 	r->fences = coin(rng);
+	r->available = coin(rng);
+	r->may_hold = coin(rng);
+	r->hold = (enum msg_hold)rng_between(rng, opcode == OP_HOLD, HOLD_REST);
+	r->head = r->prefix;
+	r->update.manner = number32(rng);
 	r->standby_token = number32(rng);
 	r->watch.initial = coin(rng);
 	r->watch.one_key = coin(rng);
@@ -418,6 +424,8 @@ static void gen_page(struct rng *rng, struct arena *arena, struct msg_result *r)
 		item->type = (enum value_type)rng_below(rng, VALUE_TYPE_COUNT);
 		item->strong = coin(rng);
 		item->cause = number32(rng);
+		item->kept = coin(rng);
+		item->read = version(rng);
 		item->bucket = number32(rng);
 		item->event = number32(rng);
 		item->fence = number(rng, 64);
@@ -444,6 +452,7 @@ static void gen_result(struct rng *rng, struct arena *arena, uint16_t opcode, st
 	r->defaults = number(rng, 64);
 	r->try_other = coin(rng);
 	r->held = coin(rng);
+	r->can_hold = coin(rng);
 	r->type = (enum value_type)rng_below(rng, VALUE_TYPE_COUNT);
 	r->outcome = (enum msg_outcome)rng_between(rng, OUTCOME_NONE, OUTCOME_EXPIRED);
 	r->staleness_ms = number32(rng);
@@ -490,6 +499,9 @@ static void gen_record(struct rng *rng, struct arena *arena, bool stored, struct
 	r->value_hash = number(rng, 64);
 	r->value_size = (uint32_t)number(rng, 24);
 	r->lin_floor = version(rng);
+	if (coin(rng))
+		r->life = (struct record_life){number(rng, 64), number(rng, 64), number(rng, 64),
+					       slice_str("a mark, 16 bytes")};
 	if (r->has_value) {
 		r->value = bytes(rng, arena, 0, 1u << 16);
 		r->value_size = (uint32_t)r->value.size;

@@ -2,6 +2,7 @@
 /* The two rounds of a ballot (paxos.h), for strong writes and for a strong read that found no stable record. */
 #include "base/mutant.h"
 #include "replication/core/actions.h"
+#include "replication/model/life.h"
 #include "replication/op/paxos/combine.h"
 #include "replication/op/paxos/large_value.h"
 #include "replication/op/paxos/op_land.h"
@@ -11,6 +12,7 @@
 #include "replication/op/paxos/rival.h"
 #include "replication/op/paxos/turn.h"
 #include "replication/peers/nearest.h"
+#include "replication/replica/slot.h"
 
 static void update_prepare(struct node_core *core, struct op *op);
 
@@ -301,6 +303,17 @@ static void update_cut_lineage(const struct node_core *core, const struct op *op
 		record_lineage_shorten(r, kept);
 }
 
+/** Gives R the expanded life of M, if held writes may ever need it. */
+static void update_carry_life(struct node_core *core, const struct op *op, const struct record *m, struct record *r)
+{
+	if (m->life.born == 0 && !core_merges(core, op->bucket))
+		return;
+	r->life = life_of(m);
+	if (r->life.deleted != 0 || r->life.marks.size > 0)
+		life_lapse(&r->life, slots_floors(core->slots, op->partition)->drop.hlc,
+			   actions_alloc(core->out, MAX(r->life.marks.size, (size_t)1)));
+}
+
 void update_accept(struct node_core *core, struct op *op, const struct record *m, enum accept_kind kind,
 		   const struct write_effect *c)
 {
@@ -317,6 +330,7 @@ void update_accept(struct node_core *core, struct op *op, const struct record *m
 	r->ver = op->paxos.ballot;
 	r->strong = true;
 	r->fence = MAX(op->fence_max, m->fence);
+	update_carry_life(core, op, m, r);
 	if (changes) {
 		r->org = op->paxos.ballot;
 		r->rid = op->rid;
@@ -347,14 +361,17 @@ void update_accept(struct node_core *core, struct op *op, const struct record *m
 		core_lend_value(core, req, op->paxos.made);
 		update_plan_next(core, op, req);
 	} else if (kind == ACCEPT_LANDING) {
-		op_land_fill(core, op, req);
+		op_land_fill(core, op, m, req);
 	} else if (kind == ACCEPT_EVENTUAL) {
 		update_fill_same(op, &op->task.record->rec, r);
+		life_note(r, /* had_ttl= */ false, /* manner= */ 0);
 		core_lend_value(core, req, op->task.record->value);
 	} else {
 		update_fill_same(op, m, r);
 		core_lend_value(core, req, op->best.value);
 	}
+	if (r->life.born != 0)
+		life_shorten(r);
 	if (kind == ACCEPT_REWRITE && !op_take_best(core, op, r, op->paxos.made)) {
 		update_again(core, op);
 		return;

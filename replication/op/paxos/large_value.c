@@ -74,7 +74,7 @@ void large_value_send_whole(struct node_core *core, struct op *op, uint32_t posi
 	struct msg *m = op_message(core, op, OP_ACCEPT);
 	struct record *r = &m->replica.record;
 	*r = op->paxos.whole.rec;
-	r->lin = actions_copy(core->out, r->lin, r->lin_count * sizeof *r->lin);
+	actions_copy_history(core->out, r);
 	m->replica.next = op->paxos.next;
 	m->replica.no_sync = op->opcode == OP_REWRITE && op->no_sync;
 	m->replica.adopts = op->paxos.adopts;

@@ -2,11 +2,14 @@
 #include "replication/op/paxos/op_land.h"
 
 #include "base/mutant.h"
-#include "replication/model/held_row.h"
+#include "replication/core/actions.h"
+#include "replication/model/derived.h"
+#include "replication/model/merge.h"
 #include "replication/op/paxos/op_delegate.h"
 #include "replication/op/paxos/paxos.h"
 #include "replication/op/paxos/turn.h"
 #include "replication/replica/ledger.h"
+#include "replication/replica/losers.h"
 #include "replication/replica/slot.h"
 
 static void refuse(struct node_core *core, struct op *op, enum kv_status status, const char *text)
@@ -26,8 +29,38 @@ void op_land_start(struct node_core *core, struct op *op, const struct msg *m)
 		op_update_start(core, op);
 }
 
-/** True if the ballot of another write can stand for OP. The ledger needs a held write's own ballot. */
-static bool may_follow(const struct op *op) { return op->any.lands && !op->any.was_held; }
+void op_land_start_merging(struct node_core *core, struct op *op, const struct msg *m)
+{
+	struct held_write w;
+	if (!held_write_take(m->request.head, m->request.value, &w) || !version_is_of_request(w.rec.org)) {
+		refuse(core, op, KV_INVALID, HELD_MALFORMED_TEXT);
+		return;
+	}
+	op->any = (struct any_state){
+		.origin = w.rec.org, .lands = true, .was_held = true, .head = blob_new(m->request.head)};
+	KV_ASSERT(op->any.head);
+	op->paxos.values_wanted = true;
+	op_land_start(core, op, m);
+}
+
+static struct derived_condition condition_of(const struct op *op)
+{
+	const struct write_condition *c = &op->write.condition;
+	return (struct derived_condition){
+		.has_base = c->has_expected, .is_shared = c->present, .base = c->expected};
+}
+
+static struct disk_key key_of(const struct op *op)
+{
+	return (struct disk_key){
+		.partition = op->partition, .leaf = op->leaf, .bucket = op->bucket, .key = blob_slice(op->key)};
+}
+
+/** True if the ballot of another write can stand for OP. The ledger needs a held write's own ballot, and the key's life that of a delete. */
+static bool may_follow(const struct op *op)
+{
+	return op->any.lands && !op->any.was_held && !(op->any.merges && write_deletes(&op->write));
+}
 
 /** True if the quota has room for OP in place of what LEADER has found. */
 static bool fits_quota(struct node_core *core, struct op *op, const struct op *leader)
@@ -44,7 +77,7 @@ static void answer(struct node_core *core, struct op *op)
 				  op->any.too_old     ? KV_INVALID
 				  : op->any.conflicts ? KV_CONDITION_FAILED
 						      : KV_OK);
-	m->result.version = op->any.origin;
+	m->result.version = op->any.was_held ? op->any.covered : op->any.origin;
 	m->result.update.existed = op->any.existed;
 	if (op->any.too_old) {
 		m->result.outcome = OUTCOME_EXPIRED;
@@ -75,13 +108,15 @@ static void answer_followers(struct node_core *core, struct op *leader)
 
 static void keep_in_ledger(struct node_core *core, const struct op *op)
 {
+	if (!op->any.was_held || op->opcode == OP_LAND ||
+	    ((op->any.too_old || op->any.conflicts) && core->map->desc.feature_level >= FEATURE_MERGE))
+		return;
 	const struct record lost = op_put_record(op, op->any.origin);
-	const struct disk_key key = {
-		.partition = op->partition, .leaf = op->leaf, .bucket = op->bucket, .key = blob_slice(op->key)};
+	const struct disk_key key = key_of(op);
 	/* A flush or an expiry of the write itself raises only the ID of its origin. */
 	bool displaced =
 		op->any.covered.hlc != lost.org.hlc && ledger_judge_late(&lost, &op->best.rec, op->asked_hlc) != 0;
-	if (op->any.was_held && (op->any.too_old || displaced || (op->any.conflicts && !MUTANT(deriveledger))))
+	if (op->any.too_old || displaced || (op->any.conflicts && !MUTANT(deriveledger)))
 		ledger_add_late(core, &key, &lost, &op->best.rec,
 				op->any.conflicts ? LEDGER_BASE_CHANGED : LEDGER_LATE);
 }
@@ -89,27 +124,26 @@ static void keep_in_ledger(struct node_core *core, const struct op *op)
 /** A delete that was dated anew has replaced the best record, which may be a later write than the delete really is. */
 static void keep_replaced(struct node_core *core, const struct op *op)
 {
-	const struct write_condition *c = &op->write.condition;
+	const struct derived_condition c = condition_of(op);
 	const struct record *m = &op->best.rec;
-	const struct disk_key key = {
-		.partition = op->partition, .leaf = op->leaf, .bucket = op->bucket, .key = blob_slice(op->key)};
-	if (c->present && write_deletes(&op->write) && !record_hidden(m, op->asked_hlc) &&
-	    !held_base_stands(c->expected, op->any.origin, m->org))
+	const struct disk_key key = key_of(op);
+	if (c.is_shared && write_deletes(&op->write) && !record_hidden(m, op->asked_hlc) &&
+	    !held_base_stands(c.base, op->any.origin, m->org))
 		ledger_add_late(core, &key, m, &(struct record){.org = op->any.origin}, LEDGER_OVERWRITTEN);
 }
 
 void op_land_accepted(struct node_core *core, struct op *op)
 {
 	op->version = op->paxos.ballot;
-	if (op->paxos.accept_kind == ACCEPT_LANDING) {
+	if (op->paxos.accept_kind == ACCEPT_LANDING && op->opcode != OP_LAND) {
 		keep_replaced(core, op);
 		answer_followers(core, op);
 	} else {
 		keep_in_ledger(core, op);
 	}
 	answer(core, op);
-	if (write_deletes(&op->write) && version_equal(op->any.covered, op->any.origin))
-		op_unlist(core, op, op->any.origin);
+	if (op->any.unlists)
+		op_unlist(core, op, op->any.covered);
 	if (quorum_complete(&op->quorum))
 		op_finish_write(core, op);
 	else
@@ -131,23 +165,55 @@ static void end_unchanged(struct node_core *core, struct op *op, const struct re
 
 /* ---- the ballot ---- */
 
-void op_land_fill(struct node_core *core, struct op *op, struct msg *accept)
+static void fill_merged(struct node_core *core, struct op *op, struct msg *accept)
 {
+	struct record *r = &accept->replica.record;
+	const struct record *merged = TAKE_PTR(op->any.merged);
+	blob_unref(op->paxos.made);
+	op->paxos.made = blob_new(merged->value);
+	KV_ASSERT(op->paxos.made);
+	update_fill_same(op, merged, r);
+	if (r->has_value)
+		r->value = blob_slice(op->paxos.made);
+	r->life = merged->life;
+	r->life.marks = actions_copy_slice(core->out, merged->life.marks);
+	core_lend_value(core, accept, op->paxos.made);
+	op->paxos.attempt_open = true;
+}
+
+static void fill_latest(struct node_core *core, struct op *op, const struct record *m, struct msg *accept)
+{
+	struct record *r = &accept->replica.record;
 	struct op *latest = op, *other = turn_first_waiting(op);
 	for (uint32_t i = 0; other && i < BALLOT_WRITES_MAX; i++, other = turn_next_waiting(other)) {
 		if (may_follow(other) && version_less(latest->any.origin, other->any.origin) &&
 		    other->any.origin.hlc < op->paxos.ballot.hlc)
 			latest = other;
 	}
-	if (latest != op && !fits_quota(core, latest, op))
+	if (latest != op && ((r->life.born != 0 && write_deletes(&op->write)) || !fits_quota(core, latest, op)))
 		latest = op;
 	bool renews = MUTANT(heldtwice) && !latest->any.was_held;
 	const struct record rec = op_put_record(latest, renews ? op->paxos.ballot : latest->any.origin);
-	update_fill_same(op, &rec, &accept->replica.record);
+	update_fill_same(op, &rec, r);
+	life_note(r, m->expires_ms != 0 && !update_is_expired(op, m), /* manner= */ 0);
+	if (version_at_most(r->org, m->org)) /* see replaces_touched */
+		r->org.hlc = m->org.hlc + 1;
 	core_lend_value(core, accept, latest->write.value);
 	latest->paxos.attempt_open = true;
-	op->any.covered = latest->any.origin;
-	op->paxos.unflushed = core_flush_is_due(core, rec.type, rec.value) ? rec.value_size : 0;
+	op->any.covered = version_at_most(rec.org, m->org) ? r->org : latest->any.origin;
+}
+
+void op_land_fill(struct node_core *core, struct op *op, const struct record *m, struct msg *accept)
+{
+	const struct record *r = &accept->replica.record;
+	if (op->opcode == OP_LAND) {
+		fill_merged(core, op, accept);
+		op->any.covered = r->org;
+	} else {
+		fill_latest(core, op, m, accept);
+	}
+	op->any.unlists = r->tombstone;
+	op->paxos.unflushed = core_flush_is_due(core, r->type, r->value) ? r->value_size : 0;
 }
 
 /** Deletions of the key up to this version may have been purged. A new member takes over the seal, but not always the drop floor. */
@@ -167,25 +233,48 @@ static bool is_below_purge(struct node_core *core, const struct op *op, const st
 	return version_at_most(version_max(op->any.origin, m->org), purge_floor(core, op, m));
 }
 
-/** True if the key has had a write that OP has not seen. A tombstone that may be purged is as good as no record. */
-static bool has_lost_base(struct node_core *core, const struct op *op, const struct record *m)
+/** True if OP, a first try, replaces M although a concurrent touch has given that a later origin. Otherwise a busy session could never end. */
+static bool replaces_touched(const struct op *op, const struct record *m)
 {
-	const struct write_condition *c = &op->write.condition;
-	if (c->present && (write_deletes(&op->write) ? m->tombstone || version_less(m->org, op->any.origin)
-						     : !m->tombstone && version_less(m->org, op->any.origin)))
-		return false;
-	return c->has_expected && !held_base_stands(c->expected, op->any.origin, m->org) &&
-	       !(m->tombstone && m->org.hlc <= purge_floor(core, op, m).hlc);
+	return op->any.merges && merge_is_replaced(m, op->any.origin.hlc, write_deletes(&op->write)) &&
+	       !MUTANT(mergetouch);
 }
 
 /** OP does not replace M, which has to be stable before anyone is told so. */
 static void yield_to(struct node_core *core, struct op *op, const struct record *m)
 {
 	op->any.covered = m->org;
+	op->any.unlists = m->tombstone;
 	if (update_is_stable(op, m))
 		end_unchanged(core, op, m);
 	else if (update_has_value(core, op, m))
 		update_accept(core, op, m, ACCEPT_IDENTITY, NULL);
+}
+
+static void evaluate_merging(struct node_core *core, struct op *op, const struct record *m)
+{
+	CLEANUP(merge_release) struct merge merge = {0};
+	struct held_write w;
+	const struct merge_context context = {
+		.now = op->asked_hlc,
+		.purged = MAX(op->drop_max.hlc, slots_floors(core->slots, op->partition)->seal.hlc),
+		.value_size_max = core->config.value_size_max};
+	bool is_whole = held_write_take(blob_slice(op->any.head), blob_slice(op->write.value), &w);
+	KV_ASSERT(is_whole);
+	merge_decide(m, &w, &context, &merge);
+	op->any.conflicts = merge.lost;
+	if (merge.repeats) {
+		yield_to(core, op, m);
+	} else if (MAX(merge.rec.org.hlc, w.deleted) >= op->paxos.ballot.hlc) {
+		update_again(core, op); /* this node's clock has not reached the write yet */
+	} else {
+		/* Another ballot may finish this one, and would not know of the value. */
+		const struct disk_key key = key_of(op);
+		if (merge.ends_later)
+			losers_keep(core, &key, m, VERSION_NONE, merge.rec.org, LEDGER_OVERWRITTEN);
+		op->any.merged = &merge.rec;
+		update_accept(core, op, m, ACCEPT_LANDING, NULL);
+	}
 }
 
 void op_land_evaluate(struct node_core *core, struct op *op, const struct record *m)
@@ -195,16 +284,22 @@ void op_land_evaluate(struct node_core *core, struct op *op, const struct record
 			core->hooks.locked(core, op, m);
 		return;
 	}
+	if (op->opcode == OP_LAND) {
+		if (update_has_value(core, op, m))
+			evaluate_merging(core, op, m);
+		return;
+	}
+	const struct derived_condition c = condition_of(op);
 	const struct record rec = op_put_record(op, op->any.origin);
 	bool below_purge = is_below_purge(core, op, m);
 	op->any.too_old = below_purge && !record_hidden(&rec, op->asked_hlc) && !MUTANT(heldsilent);
 	op->any.existed |= op_judge(core, op) != SIGHT_HIDDEN;
-	op->any.conflicts = has_lost_base(core, op, m);
-	if (below_purge || op->any.conflicts || version_at_most(rec.org, m->org))
+	op->any.conflicts = derived_conflicts(&c, &rec, m, purge_floor(core, op, m).hlc);
+	if (below_purge || op->any.conflicts || (version_at_most(rec.org, m->org) && !replaces_touched(op, m)))
 		yield_to(core, op, m);
-	else if (rec.org.hlc >= op->paxos.ballot.hlc)
+	else if (MAX(rec.org.hlc, m->org.hlc + 1) >= op->paxos.ballot.hlc)
 		update_again(core, op); /* this node's clock has not reached the write yet */
-	else if (op->write.condition.present && write_deletes(&op->write) && !update_has_value(core, op, m))
+	else if (c.is_shared && write_deletes(&op->write) && !update_has_value(core, op, m))
 		return; /* the ledger may need it */
 	else if (fits_quota(core, op, op))
 		update_accept(core, op, m, ACCEPT_LANDING, NULL);

@@ -11,9 +11,9 @@
  * only the latest is stored, and all are answered with it.
  *
  * A put below the seal of a key without a value may be older than a purged deletion. It ends with KV_INVALID and OUTCOME_EXPIRED.
- * A landing with `expected` names a base (held/derivation.h). If the key has had another write since, it ends with KV_CONDITION_FAILED.
- * With `if_present`, an earlier put does not count as such a write, and a delete that replaces one keeps it in the ledger.
- * A held write that does not take effect goes into the coordinator's conflict ledger.
+ * A LAND has a merging write, and its ballot stores what model/merge.h decides. A put or delete may have the condition of
+ * model/derived.h. Either ends with KV_CONDITION_FAILED if it loses, and its holder keeps it. A plain write that a later one has displaced
+ * goes into the coordinator's conflict ledger, as all losers do below FEATURE_MERGE.
  */
 #ifndef KV_REPLICATION_OP_PAXOS_OP_LAND_H
 #define KV_REPLICATION_OP_PAXOS_OP_LAND_H
@@ -23,11 +23,14 @@
 /** Takes over OP, which has its origin, and answers it. M is its request. This node is a replica of the key. */
 void op_land_start(struct node_core *core, struct op *op, const struct msg *m);
 
+/** The same for a LAND. */
+void op_land_start_merging(struct node_core *core, struct op *op, const struct msg *m);
+
 /** A quorum has promised, and M is the greatest record. */
 void op_land_evaluate(struct node_core *core, struct op *op, const struct record *m);
 
-/** Gives the record in ACCEPT the content of OP, or of a later write that waits behind it. */
-void op_land_fill(struct node_core *core, struct op *op, struct msg *accept);
+/** Gives the record in ACCEPT the content of OP, or of a later write that waits behind it, in place of M. */
+void op_land_fill(struct node_core *core, struct op *op, const struct record *m, struct msg *accept);
 
 /** A quorum has accepted the ballot. */
 void op_land_accepted(struct node_core *core, struct op *op);

@@ -93,8 +93,10 @@ static bool is_full(const struct facts *f, const struct facts *next)
 /** Operations on one key share a ballot in any bucket. Several keys need a transaction. */
 static bool lacks_transactions(const struct facts *f, const struct facts *next)
 {
+	const struct resp_op *op = f->first;
 	return !next->one_key &&
-	       (f->first->local || !(f->first->policy.strong_writes && next->last->policy.strong_writes));
+	       (op->local || (op->policy.available && resp_local_is_possible(op->pipeline->engine, op->bucket)) ||
+		!(f->first->policy.strong_writes && next->last->policy.strong_writes));
 }
 
 /** Many short pipelines in one data centre share round trips anyway, and write more cheaply one key at a time. */

@@ -137,7 +137,10 @@ static void store(struct resp_view *v, struct view_key *k, const struct coll_key
 	struct txn_step step = {STEP_UPDATE, k->bucket, k->key, .update.action = UPDATE_DELETE};
 	bool is_string = made->made_type == VALUE_STRING;
 	step.update.keep_ttl = k->now.exists && made->change == COLL_CHANGED && made->made_count > 0;
-	if (step.update.keep_ttl && !is_string) {
+	step.update.manner = MANNER_GIVEN | (made->change == COLL_CHANGED ? MANNER_IN_PLACE : 0u);
+	v->action = held_action_of(UPDATE_COLLECTION, v->command->call.command->flags);
+	if (step.update.keep_ttl && !is_string && !v->merges) {
+		k->now.manner = key_value_manner(&k->now, MANNER_IN_PLACE);
 		k->is_drafted = k->now.written = true;
 		return;
 	}

@@ -17,7 +17,7 @@
  *   optimistic  resp_group.h    evaluated here on a view (resp_view.h), and committed if what it read is unchanged.
  *                               Batches on one key commit as a group, and groups take turns by claims (resp_claims.h)
  *
- * At level `available`, a node without a quorum evaluates on a view too, and holds the results (resp_local.h).
+ * At level `available`, keys without a quorum are evaluated on a view too, and the results are held (resp_local.h).
  * An operation that deletes more keys than a transaction can is evaluated again, with a deletion list (resp_deletions.h).
  * A blocking command repeats its operation whenever resp_wait.h says so.
  *
@@ -94,8 +94,8 @@ struct resp_engine {
 	uint32_t busy;                 /* how many pipelines have operations */
 	size_t op_count;               /* the operations of all pipelines */
 	hlc_t instant;                 /* the cluster's time at the last operation on a view */
-	bool is_alone;                 /* resp_local_is_alone, until the next time */
-	usec_t alone_until_us;
+	uint32_t unserved;             /* partitions without a quorum, as counted for resp_local.h */
+	usec_t unserved_until_us;
 	/* Hints by the hash of a key. A collision costs only time. */
 	uint16_t writers[RESP_WRITER_SLOTS];       /* batches in flight that write it */
 	size_t expected_size;                      /* the sum of its pipelines' */

@@ -200,6 +200,7 @@ static void begin(struct group *g)
 	g->view.strong = !g->is_local && (g->losses > 0 || (first->one_key && !first->writes));
 	g->view.hurried = first->hurried || g->a.count > 1;
 	g->view.available = first->policy.available;
+	g->view.merges = g->is_local && core_merges(g->engine->core, first->bucket);
 	g->a.takes_late = !g->view.strong;
 	resp_timer_set(g->engine, &g->watchdog, g->a.began_us + RESP_SLOW_US);
 }

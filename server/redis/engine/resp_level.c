@@ -67,7 +67,7 @@ static void apply_to_write(struct resp_level *own, const struct bucket_policy *p
 	r->level = request_level(m) == LEVEL_STRONG ? LEVEL_STRONG : resp_level_of_puts(policy);
 	if (r->level != LEVEL_STRONG)
 		r->acks = policy->acks;
-	r->local.available = policy->available;
+	r->available = r->may_hold = policy->available && r->level != LEVEL_STRONG;
 	own->has_sent_any |= r->acks == ACKS_ANY;
 	if (policy->strong_writes && !policy->promotes && !own->has_sent_any)
 		r->after = 1; /* there is no earlier eventual write to order it after */
@@ -102,6 +102,7 @@ void resp_level_apply(struct resp_level *own, const struct bucket_policy *policy
 	} else if (r->level != LEVEL_STRONG) {
 		r->level = policy->level;
 		r->staleness_ms = policy->staleness_ms;
+		r->available = policy->available;
 	}
 }
 

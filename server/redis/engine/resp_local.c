@@ -2,35 +2,57 @@
 #include "server/redis/engine/resp_local.h"
 
 #include "base/mutant.h"
-#include "replication/peers/detector.h"
+#include "replication/model/held_row.h"
 #include "replication/peers/obstacle.h"
 #include "server/redis/engine/resp_pipeline.h"
 #include "server/redis/engine/resp_request.h"
 
 /* ---- Which operations ---- */
 
+static uint32_t count_unserved(struct resp_engine *e)
+{
+	if (!e->core->map || e->core->map->desc.feature_level < FEATURE_AVAILABLE)
+		return 0;
+	usec_t now_us = resp_engine_now_us(e);
+	if (now_us >= e->unserved_until_us) {
+		e->unserved = obstacle_count(e->core);
+		e->unserved_until_us = now_us + RESP_ALONE_US;
+	}
+	return e->unserved;
+}
+
 bool resp_local_is_alone(struct resp_engine *e)
 {
-	const struct node_core *core = e->core;
-	if (!core->map || core->map->desc.feature_level < FEATURE_AVAILABLE)
-		return false;
-	usec_t now_us = resp_engine_now_us(e);
-	if (now_us >= e->alone_until_us) {
-		e->is_alone = MUTANT(derivequorum) ? detector_first_unreachable(core) != NODE_NONE
-						   : obstacle_is_total(core);
-		e->alone_until_us = now_us + RESP_ALONE_US;
-	}
-	return e->is_alone;
+	return count_unserved(e) > 0 && (e->unserved == e->core->map->desc.partitions || MUTANT(derivequorum));
+}
+
+bool resp_local_is_possible(struct resp_engine *e, uint32_t bucket)
+{
+	return count_unserved(e) > 0 && (resp_local_is_alone(e) || core_merges(e->core, bucket));
 }
 
 static bool may_be_local(const struct resp_op *op)
 {
 	bool is_direct = (op->weak || op->atomicity == ATOMIC_NEVER) && !(op->refused & METHOD_DIRECT);
 	return op->policy.available && op->watches.count == 0 && !is_direct &&
-	       resp_local_is_alone(op->pipeline->engine);
+	       resp_local_is_possible(op->pipeline->engine, op->bucket);
 }
 
-bool resp_local_suits(const struct resp_op *op) { return !op->met_quorum && may_be_local(op); }
+static bool lacks_quorum(struct resp_op *op)
+{
+	const struct node_core *core = op->pipeline->engine->core;
+	for (uint32_t i = 0; i < op->step_count; i++) {
+		if (!obstacle_has_quorum(core, core_locate(core, op->events->step(op, i).key).partition))
+			return true;
+	}
+	return resp_local_is_alone(op->pipeline->engine);
+}
+
+/* A try may have failed for a key that a script has not declared, or for the record of its transaction. */
+bool resp_local_suits(struct resp_op *op)
+{
+	return !op->met_quorum && may_be_local(op) && (op->outage_us != 0 || lacks_quorum(op));
+}
 
 bool resp_local_takes_over(const struct resp_op *op, const struct msg_result *failure)
 {
@@ -51,11 +73,11 @@ static const char *why_unfit(const struct resp_local_commit *c, const struct vie
 	if (k->bucket != c->bucket)
 		return "the node cannot reach a quorum, which a command on another database needs";
 	bool builds_on_unfit = k->read_unfit && !k->is_blind;
-	bool is_unfit = k->now.exists && !resp_view_can_hold(k->now.type, blob_slice(k->now.value));
+	bool is_unfit = k->now.exists && !held_value_merges(k->now.type, blob_slice(k->now.value));
+	is_unfit |= blob_slice(k->now.value).size + k->change.held.notes.size > VALUE_SIZE_MAX;
 	if (!k->now.written || !(builds_on_unfit || is_unfit) || MUTANT(deriveroot))
 		return NULL;
-	return "the node cannot reach a quorum, which a change of a list, stream, sorted set or large collection needs "
-	       "even at level available; send it again later, or to another node";
+	return HELD_UNFIT_TEXT;
 }
 
 static void begin(struct resp_local_commit *c)
@@ -76,7 +98,11 @@ static void begin(struct resp_local_commit *c)
 		c->key_count++;
 		writes |= k->now.written;
 	}
-	c->phase = v->failure.status == KV_OK && (writes || c->key_count > 1) ? LOCAL_LATCH : LOCAL_END;
+	c->is_block = (v->merges ? resp_view_key_count(v) : c->key_count) > 1;
+	c->has_quorum = v->merges && c->is_block && count_unserved(v->engine) == 0;
+	c->verdict = c->has_quorum ? VIEW_CONFLICT : VIEW_COMMITTED;
+	c->phase = v->failure.status == KV_OK && !c->has_quorum && (writes || c->key_count > 1) ? LOCAL_LATCH
+												: LOCAL_END;
 }
 
 static bool wants(const struct resp_local_commit *c, uint32_t latch)
@@ -100,39 +126,70 @@ void resp_local_release(struct resp_local_commit *c)
 {
 	if (c->phase != LOCAL_BEGIN)
 		resp_request_cancel_all(&c->requests);
+	buf_release(&c->head);
+	buf_release(&c->body);
 	while (c->latched > 0) {
 		if (wants(c, --c->latched))
 			resp_claims_unlatch(c->view->engine->claims, c->latched);
 	}
 }
 
-static bool build(struct resp_request *r, struct msg *m)
+static void build_merging(struct resp_local_commit *c, const struct view_key *k, bool has_read, struct msg *m)
 {
-	const struct resp_local_commit *c = r->owner;
-	const struct view_key *k = r->data;
+	struct held_write w = {.change = k->change.held, .base = k->version};
+	if (has_read)
+		w.read = k->existed ? HELD_READ_VALUE : HELD_READ_ABSENT;
+	if (k->now.exists)
+		w.rec = (struct record){.has_value = true,
+					.type = k->now.type,
+					.value = blob_slice(k->now.value),
+					.expires_ms = k->now.expires_ms};
+	buf_clear(&c->head);
+	buf_clear(&c->body);
+	held_write_append(&w, &c->head, &c->body);
+	m->opcode = OP_HOLD;
+	m->request.head = buf_slice(&c->head);
+	m->request.value = buf_slice(&c->body);
+}
+
+static void build_derived(const struct resp_local_commit *c, const struct view_key *k, bool has_read, struct msg *m)
+{
 	const struct txn_step step = resp_view_step(c->view, k);
 	struct msg_request *body = &m->request;
-	*body = (struct msg_request){.bucket = k->bucket, .key = k->key, .level = LEVEL_EVENTUAL};
-	if (!k->now.written) {
-		body->range.keys_only = true;
-		return true;
-	}
-	usec_t read_ms = (resp_engine_now_us(r->engine) - c->began_us) / USEC_PER_MSEC + 1;
-	enum msg_hold hold = c->phase == LOCAL_CHECK ? HOLD_CHECK : c->key_count == 1 ? HOLD_FIRST : HOLD_REST;
+	usec_t read_ms = (resp_engine_now_us(c->view->engine) - c->began_us) / USEC_PER_MSEC + 1;
 	m->opcode = k->now.exists ? OP_PUT : OP_DEL;
 	body->acks = ACKS_ANY;
+	body->available = body->may_hold = true;
 	body->value = step.value;
 	body->type = step.type;
 	body->ttl_ms = step.ttl_ms;
 	body->update.expires_ms = step.update.expires_ms;
-	body->has_expected = k->matters && !(k->is_blind && hold == HOLD_REST);
-	body->expected = body->has_expected ? k->version : VERSION_NONE;
-	body->if_present = body->has_expected && k->existed;
-	body->local = (struct msg_local){.available = true,
-					 .hold = (uint8_t)hold,
+	body->has_expected = has_read;
+	body->expected = has_read ? k->version : VERSION_NONE;
+	body->local = (struct msg_local){.derived = true,
+					 .read_value = has_read && k->existed,
 					 .is_blind = k->is_blind,
 					 .read_held = k->read_held,
 					 .read_ms = (uint16_t)MIN(read_ms, (usec_t)UINT16_MAX)};
+}
+
+static bool build(struct resp_request *r, struct msg *m)
+{
+	struct resp_local_commit *c = r->owner;
+	const struct view_key *k = r->data;
+	struct msg_request *body = &m->request;
+	*body = (struct msg_request){
+		.bucket = k->bucket, .key = k->key, .level = LEVEL_EVENTUAL, .available = c->view->merges};
+	if (!k->now.written) {
+		body->range.keys_only = true;
+		return true;
+	}
+	body->hold = c->phase == LOCAL_CHECK ? HOLD_CHECK : c->is_block ? HOLD_REST : HOLD_FIRST;
+	bool has_read = k->matters && !(k->is_blind && body->hold == HOLD_REST);
+	if (c->view->merges)
+		build_merging(c, k, has_read, m);
+	else
+		build_derived(c, k, has_read, m);
 	return true;
 }
 
@@ -141,7 +198,7 @@ static void on_done(struct resp_request *r, const struct msg *reply)
 	struct resp_local_commit *c = r->owner;
 	struct view_key *k = r->data;
 	const struct msg_result *result = &reply->result;
-	bool is_rest = c->phase == LOCAL_HOLD && c->key_count > 1;
+	bool is_rest = c->phase == LOCAL_HOLD && c->is_block;
 	bool has_changed = k->now.written ? result->status == KV_CONDITION_FAILED
 					  : !version_equal(result->version, k->version) ||
 						    (result->status == KV_OK) != k->existed;
@@ -193,7 +250,7 @@ bool resp_local_commit(struct resp_local_commit *c)
 	if (c->phase == LOCAL_LATCH && !take_latches(c))
 		return false;
 	if (c->phase == LOCAL_LATCH)
-		c->phase = c->key_count > 1 ? LOCAL_CHECK : LOCAL_HOLD;
+		c->phase = c->is_block ? LOCAL_CHECK : LOCAL_HOLD;
 	for (; c->phase != LOCAL_END; c->phase++) {
 		if (!send_all(c))
 			return false;

@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Level `available` on a node that reaches no quorum: operations are evaluated on what the node has, and their results are held
- * (replication/held/derivation.h).
+ * Level `available` for keys without a quorum: operations are evaluated on what the keys' holders show, and the results are held there
+ * (replication/held/holder.h). Where held writes do not merge, only a node that has no quorum at all does this, and it holds the results
+ * itself (replication/model/derived.h).
  *
  * Such an operation is *local*. It runs in a group like any other (resp_group.h), but its view reads eventually, and commits here.
  *
  * The problem: no ballot or lock orders the shards, so two connections could both win a SET NX. A core therefore holds a result only if
  * the key still shows what was read. A view of several keys first takes latches that all shards share, in ascending order, then checks
- * every key, and then holds them. So views are serializable among themselves. They are not atomic: a plain get can see a part, a
+ * every key, and then holds them. So the views of one node are serializable among themselves, and those of several merge. They are not atomic: a plain get can see a part, a
  * failure can leave a part, and each key lands by itself.
  */
 #ifndef KV_SERVER_REDIS_LOCAL_H
@@ -16,15 +17,18 @@
 #include "replication/peers/peers_limits.h"
 #include "server/redis/engine/resp_claims.h"
 
-#define RESP_ALONE_US (5 * USEC_PER_MSEC) /* for which resp_local_is_alone keeps its answer */
+#define RESP_ALONE_US (5 * USEC_PER_MSEC) /* for which the count of partitions without a quorum is kept */
 /** Each shard notices an outage by itself, so the key's shard may still refuse to hold. For this long, an operation goes to and fro. */
 #define RESP_UNDECIDED_US (2 * PING_DOWN_US)
 
-/** True if the node may evaluate operations: it reaches a quorum for no key, and the cluster has the feature. */
+/** True if the node reaches a quorum for no key, and the cluster has the level available. */
 bool resp_local_is_alone(struct resp_engine *e);
 
+/** True if operations on BUCKET may have to be local. */
+bool resp_local_is_possible(struct resp_engine *e, uint32_t bucket);
+
 /** True if OP, which is examined, is to be local if it starts now. A plain get, put or delete has no need to be. */
-bool resp_local_suits(const struct resp_op *op);
+bool resp_local_suits(struct resp_op *op);
 
 /** True if OP, which was not local and has met FAILURE, has had no effect and can still be. */
 bool resp_local_takes_over(const struct resp_op *op, const struct msg_result *failure);
@@ -51,6 +55,8 @@ struct resp_local_commit {
 	uint64_t wanted[RESP_LATCHES / 64];
 	struct view_key *last; /* that was sent in this phase */
 	bool has_sent_all;
+	bool is_block;         /* it checks before it holds */
+	struct buf head, body; /* of the HOLD that is being sent */
 	struct ilist requests;
 };
 

@@ -23,7 +23,10 @@ static bool sets_blindly(const struct txn_step *s)
 }
 
 /** A put needs one round less than an update. Its TTL counts from its version, which at level strong is not known before. */
-static bool is_put(const struct txn_step *s) { return sets_blindly(s) && s->update.expires_ms == 0; }
+static bool is_put(const struct txn_step *s)
+{
+	return sets_blindly(s) && s->update.expires_ms == 0 && !(s->update.manner & MANNER_ALL);
+}
 
 void resp_step_request(const struct txn_step *step, struct msg *m)
 {

@@ -92,6 +92,7 @@ static void send_attempt(struct resp_request *r)
 	if (opcode_is_client(m.opcode))
 		m.request.typed = true;
 	r->is_weak = is_operation && request_level(&m) != LEVEL_STRONG && !m.request.local.awaits_held;
+	r->bucket = r->available && request_key_count(&m) > 0 ? request_key_at(&m, 0).bucket : 0;
 	r->state = REQUEST_SENT;
 	e->host->send(r, &m);
 }
@@ -181,9 +182,11 @@ static bool retry(struct resp_request *r, const struct msg_result *result)
 		return false;
 	if (!r->in_doubt && r->retries == RETRIES_IN_DOUBT)
 		return false;
-	if (!r->in_doubt && !r->is_weak && r->available && resp_local_is_alone(e))
+	if (!r->in_doubt && !r->is_weak && r->available && resp_local_is_possible(e, r->bucket) &&
+	    (result->status == KV_UNAVAILABLE || resp_local_is_alone(e)))
 		return false;
-	if (r->retries == RETRIES_LOCAL && (r->in_doubt || result->status == KV_UNAVAILABLE))
+	if (r->retries == RETRIES_LOCAL &&
+	    (r->in_doubt || result->status == KV_UNAVAILABLE || result->status == KV_CONFLICT))
 		return false;
 	if (!r->in_doubt && !r->is_weak && e->host->is_stranded && e->host->is_stranded(e))
 		return false;

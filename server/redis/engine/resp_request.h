@@ -59,6 +59,7 @@ struct resp_request {
 	hlc_t t0;
 	usec_t deadline_us;
 	enum msg_level level; /* of the last attempt */
+	uint32_t bucket;      /* of its first key */
 	bool is_weak;         /* that attempt was below level strong */
 	max_align_t host[];   /* zeroed, for the host */
 };

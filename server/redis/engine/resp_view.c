@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/redis/engine/resp_view.h"
 
+#include "base/mutant.h"
 #include "proto/request_facts.h"
 #include "replication/bucket/policy.h"
 #include "replication/core/page_loss.h"
@@ -58,6 +59,7 @@ static void free_key(struct resp_view *v, struct view_key *k)
 	ilist_remove(&k->link);
 	hmap_remove(&v->by_hash, &k->node);
 	blob_unref(k->now.value);
+	blob_unref(k->change.notes);
 	coll_draft_release(&k->draft);
 	free(k);
 }
@@ -288,13 +290,9 @@ static bool build_read(struct resp_request *r, struct msg *m)
 	m->request.bucket = key->bucket;
 	m->request.key = key->key;
 	m->request.level = v->strong ? LEVEL_STRONG : LEVEL_EVENTUAL;
+	m->request.available = v->merges;
 	m->request.local.awaits_held = !v->local; /* a quorum could not check the version of a held write */
 	return true;
-}
-
-bool resp_view_can_hold(enum value_type type, struct slice value)
-{
-	return type == VALUE_STRING || ((type == VALUE_HASH || type == VALUE_SET) && !coll_is_root(type, value));
 }
 
 static void on_read(struct resp_request *r, const struct msg *reply)
@@ -321,7 +319,7 @@ static void on_read(struct resp_request *r, const struct msg *reply)
 	key->existed = result->status == KV_OK;
 	key->version = result->version;
 	key->read_held = result->held;
-	key->read_unfit = key->existed && !resp_view_can_hold(result->type, result->value);
+	key->read_unfit = key->existed && !held_value_merges(result->type, result->value);
 	key->awaits_flush =
 		!v->local && core_awaits_flush(v->engine->core, key->bucket, result->type, result->value);
 	struct blob *value = key->existed ? blob_new(result->value) : NULL;
@@ -385,6 +383,8 @@ void resp_view_will_change(struct resp_view *v, struct view_key *k)
 	k->before = k->now;
 	k->was_drafted = k->is_drafted;
 	k->was_blind = k->is_blind;
+	k->change_before = k->change;
+	blob_ref(k->change.notes);
 	resp_view_resize(v, 0, blob_slice(blob_ref(k->before.value)).size);
 }
 
@@ -415,9 +415,32 @@ void resp_view_settle(struct resp_view *v)
 		encode_draft(v, k);
 }
 
+static struct held_value held_value_in(const struct key_value *v)
+{
+	return v->exists ? (struct held_value){true, v->type, blob_slice(v->value), v->expires_ms}
+			 : (struct held_value){0};
+}
+
+/** The present step is about to give K the value AFTER. */
+static void note_change(const struct resp_view *v, struct view_key *k, struct held_value after)
+{
+	CLEANUP(buf_release) struct buf own = BUF_INIT, joined = BUF_INIT;
+	const struct held_value before = held_value_in(&k->now);
+	const struct held_change step = held_change_of(v->action, &before, &after, &own);
+	struct view_change change = {.held = held_change_join(&k->change.held, &step, &after, &joined)};
+	change.notes = blob_new(change.held.notes);
+	KV_ASSERT(change.notes && !k->is_drafted);
+	change.held.notes = blob_slice(change.notes);
+	blob_unref(k->change.notes);
+	k->change = change;
+}
+
 static void write_key(struct resp_view *v, struct view_key *k, struct key_value *value, bool keeps_items)
 {
 	resp_view_will_change(v, k);
+	value->manner = key_value_manner(&k->now, value->manner);
+	if (v->merges)
+		note_change(v, k, held_value_in(value));
 	if (!keeps_items || !value->exists)
 		drop_draft(k);
 	set_value(v, k, *value);
@@ -548,6 +571,9 @@ static enum resp_progress run_next(struct resp_view *v, struct resp_op *op, stru
 		return progress;
 	if (!v->deletions)
 		resp_step_cover_absent(v->engine, op, (struct txn_step *)(void *)steps->data);
+	v->action = is_blind          ? HELD_BLIND
+		    : chain.count > 1 ? HELD_OTHER
+				      : held_action_of(chain.steps->update.action, /* command_flags= */ 0);
 	bool goes_on = run_chain(v, op, &chain);
 	if (is_blind) {
 		struct view_key *k = key_of(v, chain.steps->bucket, chain.steps->key);
@@ -576,6 +602,7 @@ void resp_view_keep(struct resp_view *v)
 		struct view_key *k = container_of(link, struct view_key, changed_link);
 		resp_view_resize(v, blob_slice(k->before.value).size, 0);
 		blob_unref(TAKE_PTR(k->before.value));
+		blob_unref(TAKE_PTR(k->change_before.notes));
 		if (v->deletions)
 			defer_key(v, k);
 	}
@@ -594,6 +621,9 @@ bool resp_view_undo(struct resp_view *v)
 		drop_draft(k);
 		is_whole &= !k->was_drafted;
 		k->is_blind = k->was_blind;
+		blob_unref(k->change.notes);
+		k->change = k->change_before;
+		k->change_before.notes = NULL;
 	}
 	resp_view_keep(v);
 	return is_whole;
@@ -621,6 +651,7 @@ struct txn_step resp_view_step(const struct resp_view *v, const struct view_key 
 		return step;
 	step.kind = STEP_UPDATE;
 	step.update.action = k->now.exists ? UPDATE_SET : UPDATE_DELETE;
+	step.update.manner = MUTANT(mergemanner) ? 0 : MANNER_GIVEN | k->now.manner;
 	if (!k->now.exists)
 		return step;
 	step.value = blob_slice(k->now.value);

@@ -13,12 +13,19 @@
 #define KV_SERVER_REDIS_VIEW_H
 
 #include "collection/draft.h"
+#include "replication/model/held_change.h"
 #include "replication/txn/steps.h"
 #include "server/redis/engine/resp_op.h"
 #include "server/sys/workspace.h"
 
 #define RESP_FLUSH_PAUSE_US (80 * USEC_PER_MSEC) /* a commit waits this long for a full root to be flushed */
 #define RESP_PREFETCH_KEYS  1024u                /* declared keys that are read before a script starts */
+
+/** What a view that merges has done to a key. */
+struct view_change {
+	struct held_change held;
+	struct blob *notes; /* owned: where its notes lie */
+};
 
 struct view_key {
 	uint32_t bucket;
@@ -31,6 +38,7 @@ struct view_key {
 	struct hmap_node node;
 	struct ilink link, wanted_link, changed_link;
 	struct key_value before; /* while changed_link is linked: what resp_view_undo restores */
+	struct view_change change, change_before;
 	struct coll_draft draft;
 	size_t draft_size;   /* that is charged for it */
 	size_t draft_memory; /* and what it counts in the workspace */
@@ -44,7 +52,7 @@ struct view_key {
 	bool is_presumed;         /* the commit depends on `existed` and `version`, which no read has told */
 	bool deleted;             /* a step was to delete it */
 	bool read_held;           /* a local view has read a held write, */
-	bool read_unfit;          /* or what resp_view_can_hold refuses */
+	bool read_unfit;          /* or what held_value_merges refuses */
 	bool is_blind, was_blind; /* a plain put or delete has replaced it there; the second goes with `before` */
 	bool is_deferrable;       /* its deletion may go to the deletion list */
 };
@@ -54,6 +62,7 @@ struct resp_view {
 	bool hurried;                     /* they are not retried */
 	bool available;                   /* the same; see resp_request */
 	bool local;                       /* the same. It reads held writes too, and resp_local.h commits it */
+	bool merges;                      /* the same. It is local, and its held writes will merge */
 	bool presumes;                    /* the same. See resp_view_presume */
 	struct resp_deletions *deletions; /* the same. NULL, or where its deletions go; then it cannot undo */
 	struct workspace *workspace;      /* of its commands on collections; the owner provides and releases it */
@@ -81,6 +90,7 @@ struct resp_view {
 	size_t largest_size; /* 1 + that of the values that were read; 0 before the first */
 	struct buf steps;    /* of the commit, beginning with the watches */
 	uint32_t watch_count;
+	enum held_action action;      /* of the step or command that is being evaluated */
 	uint64_t misses_before;       /* see page_loss_note */
 	struct view_command *command; /* resp_collection.h */
 	size_t draft_memory;          /* of all keys */
@@ -151,9 +161,6 @@ void resp_view_settle(struct resp_view *v);
 
 /** The check or the write that commits K. It points into the view. */
 struct txn_step resp_view_step(const struct resp_view *v, const struct view_key *k);
-
-/** True for a string, and for a hash or set without pages. */
-bool resp_view_can_hold(enum value_type type, struct slice value);
 
 /** Builds the request that validates and applies the view. It points into the view. False if none is needed, or it has failed. */
 MUST_USE bool resp_view_commit(struct resp_view *v, struct msg *ret);

@@ -36,7 +36,7 @@ static uint64_t changing_steps(const struct msg_txn *txn)
 void origins_asked(struct origins *o, uint64_t token, const struct msg *m, usec_t now_us)
 {
 	const struct msg_request *r = &m->request;
-	bool is_judged = request_writes(m) && r->local.hold == HOLD_NONE;
+	bool is_judged = request_writes(m) && r->hold == HOLD_NONE;
 	struct hmap_node *earlier = hmap_first_same(&o->by_token, hash_u64(token));
 	if (earlier)
 		hmap_remove(&o->by_token, earlier);

@@ -51,6 +51,7 @@ static void copy_request(struct arena *arena, struct msg_request *r)
 	copy_slice(arena, &r->session);
 	copy_slice(arena, &r->cursor);
 	copy_slice(arena, &r->prefix);
+	copy_slice(arena, &r->head);
 	copy_slice(arena, &r->range.from);
 	copy_slice(arena, &r->range.to);
 	copy_slice(arena, &r->range.partitions);
@@ -88,6 +89,7 @@ static void copy_record(struct arena *arena, struct record *r)
 	if (!r->has_value)
 		r->value = slice_of(NULL, 0);
 	copy_slice(arena, &r->value);
+	copy_slice(arena, &r->life.marks);
 	r->lin = copy_of(arena, r->lin, r->lin_count * sizeof(r->lin[0]));
 }
 

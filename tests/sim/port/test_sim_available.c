@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Level `available`: the engine of the Redis port on nodes that lose their quorum. KV_SIM_FIRST and KV_SIM_AVAILABLE_SEEDS choose other
+ * Level `available` at feature level 7, where held writes do not merge (test_sim_merge.c). KV_SIM_FIRST and KV_SIM_AVAILABLE_SEEDS choose other
  * seeds. Without the latter, a build with seeded bugs checks that the story of each rule fails without it.
  *
  * Every update appends a token of its own, so a value shows all the writes that it rests on. In a random run, nodes are cut off, killed
@@ -10,288 +10,12 @@
  *  - every token that was held is there, or in a conflict ledger. If only one node had clients, it is there
  *  - a session that was deleted is absent, unless a quorum has updated it later
  */
-#include "tests/support/test.h"
+#include "tests/sim/port/outage.h"
 
-#include "base/mutant.h"
-#include "collection/builder.h"
-#include "replication/peers/peers_limits.h"
-#include "server/redis/engine/resp_pipeline.h"
-#include "server/redis/engine/resp_view.h"
-#include "storage/store_mem.h"
-#include "tests/sim/port/host.h"
-#include "tests/sim/run/batch.h"
-#include "tests/sim/txn/request.h"
-
-#define CHECK(w, condition, ...)                                                                                   \
-	((void)((condition) || verdict_fail(&(w)->sim.verdict, "available", UINT32_MAX, __VA_ARGS__)))
-
-#define NOTICED_US  (4 * USEC_PER_SEC) /* until the failure detectors know of a change, and the rows have landed */
-#define PATIENCE_US (60 * USEC_PER_SEC)
-
-enum {
-	SEEDS_DEFAULT = 12,
-	HUNT_SEEDS = 20,
-	CLIENTS = 6,
-	STEPS_MAX = 4,
-	UPDATES_MAX = 300,
-	TOKEN_SIZE = 6,
-	GRACE_MS = 20000
-};
+enum { SEEDS_DEFAULT = 12 };
 enum { COUNTERS = 3, KEYS = COUNTERS + 3 /* the others are sessions */, TURNS = 14 };
 
 static const char *const names[KEYS] = {"a", "b", "c", "session1", "session2", "session3"};
-
-enum outcome { RUNS, BY_QUORUM, HELD, REFUSED, UNKNOWN };
-
-struct client {
-	struct sim_host *host;
-	struct resp_pipeline pipeline;
-	struct resp_op op;
-	struct txn_step steps[STEPS_MAX];
-	enum outcome outcome;
-	uint32_t passed;  /* steps with KV_OK */
-	struct buf value; /* of the last result */
-	struct token *token;
-};
-
-struct token {
-	char text[TOKEN_SIZE + 1];
-	uint32_t keys; /* bits */
-	bool deletes;
-	enum outcome outcome;
-	usec_t began_us, ended_us;
-};
-
-struct world {
-	struct sim sim;
-	struct client clients[CLIENTS];
-	struct token tokens[UPDATES_MAX];
-	uint32_t token_count;
-	uint32_t cut; /* bits: nodes that reach no other */
-};
-
-/* ---- Clients ---- */
-
-static struct client *client_of(struct resp_op *op) { return container_of(op, struct client, op); }
-
-static struct txn_step step_at(struct resp_op *op, uint32_t index) { return client_of(op)->steps[index]; }
-
-static bool take(struct resp_op *op, uint32_t index, const struct msg_result *result)
-{
-	struct client *c = client_of(op);
-	c->passed += result->status == KV_OK;
-	buf_clear(&c->value);
-	buf_append_slice(&c->value, result->value);
-	return true;
-}
-
-static void rewind_op(struct resp_op *op) { client_of(op)->passed = 0; }
-
-static void end(struct client *c, enum outcome outcome)
-{
-	c->outcome = outcome;
-	if (c->token) {
-		c->token->outcome = outcome;
-		c->token->ended_us = outcome == UNKNOWN ? USEC_NEVER : c->host->node->sim->now_us;
-	}
-	c->token = NULL;
-}
-
-static void on_done(struct resp_op *op, const struct msg_result *failure)
-{
-	end(client_of(op), failure ? (failure->in_doubt ? UNKNOWN : REFUSED) : op->local ? HELD : BY_QUORUM);
-}
-
-static bool is_congested(const struct resp_pipeline *p) { return false; }
-
-static void disconnect(struct client *c)
-{
-	if (c->host && c->outcome == RUNS)
-		end(c, UNKNOWN);
-	if (TAKE_PTR(c->host))
-		resp_pipeline_release(&c->pipeline);
-}
-
-static void close_all(struct sim_host *host)
-{
-	struct world *w = container_of(host->node->sim, struct world, sim);
-	for (struct client *c = w->clients; c < w->clients + CLIENTS; c++) {
-		if (c->host == host)
-			disconnect(c);
-	}
-}
-
-/** Client number INDEX sends the STEPS, which end with a zeroed one, to NODE. Clients take the shards in turn. */
-static struct client *start(struct world *w, uint32_t index, uint32_t node, bool available,
-			    const struct txn_step *steps)
-{
-	static const struct resp_op_events events = {step_at, take, rewind_op, .done = on_done};
-	struct client *c = &w->clients[index];
-	disconnect(c);
-	c->host = sim_host_of(&w->sim.nodes[node], close_all);
-	resp_pipeline_init(&c->pipeline, &c->host->shards[index % w->sim.options.core_count].engine, is_congested);
-	c->op = (struct resp_op){.events = &events, .bucket = SIM_TXN_BUCKET, .policy = {.level = LEVEL_STRONG}};
-	if (available)
-		c->op.policy = (struct bucket_policy){.level = LEVEL_EVENTUAL, .acks = ACKS_ANY, .available = true};
-	c->op.policy.strong_writes = true;
-	for (; steps->kind != 0; steps++) {
-		c->steps[c->op.step_count] = *steps;
-		c->steps[c->op.step_count++].bucket = SIM_TXN_BUCKET;
-	}
-	c->outcome = RUNS;
-	c->passed = 0;
-	resp_pipeline_submit(&c->pipeline, &c->op);
-	resp_pipeline_wake(&c->pipeline);
-	return c;
-}
-
-static bool are_idle(const struct sim *sim)
-{
-	const struct world *w = container_of(sim, const struct world, sim);
-	for (const struct client *c = w->clients; c < w->clients + CLIENTS; c++) {
-		if (c->host && c->outcome == RUNS)
-			return false;
-	}
-	return true;
-}
-
-static void await(struct world *w) { CHECK(w, sim_until(&w->sim, are_idle, PATIENCE_US), "a command never ends"); }
-
-#define STEPS(...) ((const struct txn_step[]){__VA_ARGS__, {0}})
-
-static enum outcome ask(struct world *w, uint32_t node, bool available, const struct txn_step *steps)
-{
-	start(w, 0, node, available, steps);
-	await(w);
-	return w->clients->outcome;
-}
-
-#define ASK(w, node, ...)    ask(w, node, /* available= */ true, STEPS(__VA_ARGS__))
-#define STRONG(w, node, ...) ask(w, node, /* available= */ false, STEPS(__VA_ARGS__))
-
-static struct txn_step set(const char *key, const char *value, uint64_t ttl_ms)
-{
-	return (struct txn_step){STEP_UPDATE,      .key = slice_str(key),       .value = slice_str(value),
-				 .ttl_ms = ttl_ms, .update.action = UPDATE_SET, .optional = true};
-}
-
-static struct txn_step append(const char *key, const char *token, bool if_present)
-{
-	return (struct txn_step){STEP_UPDATE,
-				 .key = slice_str(key),
-				 .value = slice_str(token),
-				 .if_present = if_present,
-				 .update = {.action = UPDATE_APPEND, .keep_ttl = true},
-				 .optional = true};
-}
-
-static struct txn_step touch(const char *key)
-{
-	return (struct txn_step){STEP_UPDATE, .key = slice_str(key), .ttl_ms = 3600000,
-				 .update.action = UPDATE_KEEP, .optional = true};
-}
-
-static struct txn_step del(const char *key)
-{
-	return (struct txn_step){STEP_UPDATE, .key = slice_str(key), .if_present = true,
-				 .update.action = UPDATE_DELETE, .optional = true};
-}
-
-/** The value of KEY by a strong read; NULL if it is absent. */
-static const char *value_of(struct world *w, uint32_t node, const char *key)
-{
-	CHECK(w, STRONG(w, node, {STEP_READ, .key = slice_str(key)}) == BY_QUORUM, "%s cannot be read", key);
-	return w->clients->passed > 0 ? buf_cstr(&w->clients->value) : NULL;
-}
-
-static void expect(struct world *w, uint32_t node, const char *key, const char *wanted)
-{
-	const char *found = value_of(w, node, key);
-	CHECK(w, found && wanted ? strcmp(found, wanted) == 0 : found == wanted, "%s is %s, not %s", key,
-	      found ? found : "absent", wanted ? wanted : "absent");
-}
-
-/* ---- The cluster ---- */
-
-static void pass(struct world *w, usec_t us) { sim_until(&w->sim, NULL, us); }
-
-/** Exactly the nodes in BITS reach no other from now on. */
-static void cut(struct world *w, uint32_t bits)
-{
-	for (uint32_t from = 0; from < w->sim.options.node_count; from++) {
-		for (uint32_t to = 0; to < w->sim.options.node_count; to++) {
-			uint32_t ends = 1u << from | 1u << to;
-			if (from != to && !(bits & ends) != !(w->cut & ends))
-				net_cut(&w->sim.net, from, to, bits & ends);
-		}
-	}
-	w->cut = bits;
-}
-
-static void settle(struct world *w, uint32_t bits)
-{
-	cut(w, bits);
-	pass(w, NOTICED_US);
-}
-
-/** As a backup does on node 0. */
-static void keep_rows(struct world *w, usec_t until_us)
-{
-	for (uint32_t i = 0; i < w->sim.options.core_count; i++)
-		node_core_hold_transactions(w->sim.nodes[0].cores[i].core, until_us);
-}
-
-static struct core_stats counts(const struct world *w)
-{
-	struct core_stats sum = w->sim.cover.cores, one;
-	for (const struct sim_node *n = w->sim.nodes; n < w->sim.nodes + w->sim.options.node_count; n++) {
-		for (uint32_t i = 0; i < w->sim.options.core_count && n->cores[i].core; i++) {
-			sim_node_stats(n, i, &one);
-			sum.held_conflicts += one.held_conflicts;
-			sum.held_dropped += one.held_dropped;
-		}
-	}
-	return sum;
-}
-
-static bool lacks_text(void *text, struct slice name, struct slice value)
-{
-	bool has = memmem(value.data, value.size, *(const char **)text, strlen(*(const char **)text));
-	if (has)
-		*(const char **)text = NULL;
-	return !has;
-}
-
-static bool is_in_ledger(struct world *w, const char *text)
-{
-	for (uint32_t i = 0; text && i < w->sim.options.node_count; i++)
-		store_mem_foreach(w->sim.nodes[i].store, STORE_LEDGER, lacks_text, (void *)&text);
-	return !text;
-}
-
-/** True if TELL ends in a violation. */
-static bool fails(void (*tell)(struct world *w), uint64_t seed, uint32_t nodes)
-{
-	struct world *w = xcalloc(1, sizeof *w);
-	struct sim_options options;
-	sim_host_calm_options(seed, nodes, &options);
-	options.mix.held = true;
-	options.core_count = 2;
-	options.gc_grace_ms = GRACE_MS;
-	options.gc_interval_us = USEC_PER_SEC;
-	sim_host_start_with(&w->sim, &options);
-	tell(w);
-	for (uint32_t i = 0; i < nodes; i++)
-		sim_host_stop(&w->sim.nodes[i]);
-	bool violated = w->sim.verdict.violated;
-	if (violated)
-		printf("# seed %llu: %s\n", (unsigned long long)seed, w->sim.verdict.message);
-	for (struct client *c = w->clients; c < w->clients + CLIENTS; c++)
-		buf_release(&c->value);
-	sim_release(&w->sim);
-	free(w);
-	return violated;
-}
 
 /* ---- Stories ---- */
 
@@ -492,11 +216,7 @@ static void a_delete_of_an_absent_key_wins_against_a_held_put(struct world *w)
 	CHECK(w, w->clients->passed == 0, "a healthy cluster writes a tombstone for an absent key");
 }
 
-static const struct story {
-	void (*tell)(struct world *w);
-	uint32_t nodes;
-	enum mutant rule;
-} stories[] = {
+static const struct story stories[] = {
 	{one_connection_wins_a_set_nx, 3, MUTANT_derivenocheck},
 	{blocks_lose_no_update, 3, MUTANT_derivelatch},
 	{a_stale_update_yields_and_is_kept, 3, MUTANT_derivebase},
@@ -516,28 +236,15 @@ static const struct story {
 
 static void the_stories_are_clean(void **state)
 {
-	for (size_t i = 0; i < ARRAY_SIZE(stories); i++) {
-		if (fails(stories[i].tell, /* seed= */ 1, stories[i].nodes))
-			fail_msg("story %zu", i);
-	}
+	tell_stories(stories, ARRAY_SIZE(stories), FEATURE_AVAILABLE, /* hunts= */ false);
 }
 
 static void each_story_needs_its_rule(void **state)
 {
-	for (size_t i = 0; i < ARRAY_SIZE(stories); i++) {
-		assert_true(mutant_switch(stories[i].rule));
-		bool is_noticed = false;
-		for (uint64_t seed = 1; seed <= HUNT_SEEDS && !is_noticed; seed++)
-			is_noticed = fails(stories[i].tell, seed, stories[i].nodes);
-		assert_true(mutant_switch(MUTANT_NONE));
-		if (!is_noticed)
-			fail_msg("story %zu", i);
-	}
+	tell_stories(stories, ARRAY_SIZE(stories), FEATURE_AVAILABLE, /* hunts= */ true);
 }
 
 /* ---- Random runs ---- */
-
-static uint32_t below(struct world *w, uint32_t end) { return (uint32_t)rng_below(&w->sim.rng, end); }
 
 static void start_random(struct world *w, uint32_t index, uint32_t node)
 {
@@ -635,7 +342,7 @@ static void a_batch_of_seeds_erases_no_update_and_revives_no_session(void **stat
 		 count = batch_length("KV_SIM_AVAILABLE_SEEDS", SEEDS_DEFAULT);
 	uint32_t failures = 0;
 	for (uint64_t seed = first; seed < first + count; seed++)
-		failures += fails(run_at_random, seed, seed % 4 == 0 ? 5 : 3);
+		failures += fails(run_at_random, seed, seed % 4 == 0 ? 5 : 3, FEATURE_AVAILABLE);
 	assert_int_equal(failures, 0);
 }
 

@@ -3,3 +3,4 @@ kv_tests += {'name': 'cluster_map', 'suite': 'unit', 'sources': files('test_clus
 kv_tests += {'name': 'quorum', 'suite': 'unit', 'sources': files('test_quorum.c'), 'deps': [replication_dep, cmocka_dep]}
 kv_tests += {'name': 'record', 'suite': 'unit', 'sources': files('test_record.c'), 'deps': [replication_dep, cmocka_dep]}
 kv_tests += {'name': 'catalog', 'suite': 'unit', 'sources': files('test_catalog.c'), 'deps': [replication_dep, cmocka_dep]}
+kv_tests += {'name': 'merge', 'suite': 'unit', 'sources': files('test_merge.c'), 'deps': [replication_dep, cmocka_dep]}

@@ -142,10 +142,13 @@ static bool take(void *arg, const struct keyspace_key *key, const struct record 
 	return true;
 }
 
-static void lose(void *arg, const struct keyspace_key *key)
+static void lose(void *arg, const struct keyspace_key *key, const struct record *held)
 {
 	struct fixture *f = arg;
-	buf_append_str(&f->got, "lost:");
+	if (held)
+		buf_printf(&f->got, "(not %.*s) ", (int)held->value.size, held->value.data);
+	else
+		buf_append_str(&f->got, "lost:");
 }
 
 static void open_all(struct fixture *f)
@@ -472,7 +475,7 @@ static void put_derived(struct fixture *f, node_id node, const char *key, uint64
 			const char *value)
 {
 	CLEANUP(buf_release) struct buf name = BUF_INIT;
-	const struct version version = {origin, (uint64_t)VERSION_NODE_CLIENT << 48};
+	const struct version version = version_of_request(origin, (struct request_id){.client = node});
 	const struct slice bytes = slice_str(value);
 	uint64_t hash = key_hash(slice_str(key));
 	held_row_name(&name, &(struct held_row){hash_partition(hash, PARTITIONS), hash_leaf(hash, PARTITIONS), 9,
@@ -505,8 +508,8 @@ static void a_derived_write_lands_only_on_the_value_that_it_read(void **state)
 	put_write(f, 0, STORED, "{t}two", 15, "read");
 	put_derived(f, 0, "{t}two", 15, 30, "landed");
 	put_derived(f, 1, "{t}two", 10, 40, "lost");
-	assert_merged(
-		f, "9/{t}a=landed@0 9/{t}changed=kept@0 9/{t}new=landed@0 9/{t}rescued=kept@0 9/{t}two=landed@0 ");
+	assert_merged(f, "9/{t}a=landed@0 (not lost) 9/{t}changed=kept@0 (not revived) 9/{t}new=landed@0 "
+			 "(not lost) 9/{t}rescued=kept@0 (not lost) 9/{t}two=landed@0 ");
 }
 
 static void a_held_write_from_a_clock_that_was_ahead_yields(void **state)
@@ -520,7 +523,7 @@ static void a_held_write_from_a_clock_that_was_ahead_yields(void **state)
 	put_derived(f, 0, "{t}after", UINT64_MAX, hlc_from_ms(50), "lost");
 	put_write(f, 0, STORED, "{t}before", hlc_from_ms(10), "old");
 	put_derived(f, 0, "{t}before", UINT64_MAX, hlc_from_ms(50), "landed");
-	assert_merged(f, "9/{t}after=kept@0 9/{t}before=landed@0 ");
+	assert_merged(f, "(not lost) 9/{t}after=kept@0 9/{t}before=landed@0 ");
 }
 
 static void the_latest_held_or_rescued_write_of_any_node_lands(void **state)

@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/model/derived.h"
+
+#include "base/decimal.h"
+#include "base/mutant.h"
+
+bool derivation_is_current(const struct derivation *d, const struct held_write *row)
+{
+	if (row->merges)
+		return false;
+	if (!d->has_read || MUTANT(derivenocheck))
+		return true;
+	return d->found_held ? version_equal(row->rec.org, d->origin) : version_at_most(row->rec.org, d->origin);
+}
+
+/** A landing names its expiry by a TTL, which counts from its origin. */
+static void end_if_expired(struct record *rec)
+{
+	if (rec->expires_ms != 0 && rec->expires_ms <= hlc_ms(rec->org.hlc))
+		*rec = (struct record){.ver = rec->ver, .org = rec->org, .rid = rec->rid, .tombstone = true};
+}
+
+struct held_write derivation_make(const struct derivation *d, const struct held_write *row, struct record rec)
+{
+	KV_ASSERT(d->is_blind || d->has_read);
+	KV_ASSERT(version_is_of_request(rec.org) && version_equal(rec.ver, rec.org));
+	struct held_write w = {.rec = rec, .derived = !d->is_blind};
+	hlc_t next = MAX(row->rec.org.hlc, d->origin.hlc) + 1;
+	bool follows_value = w.derived && (d->found_held || d->found_value) && !MUTANT(derivefresh);
+	w.rec.org.hlc = follows_value ? next : MAX(rec.org.hlc, MUTANT(derivefloor) ? 0 : next);
+	if (!w.derived) {
+		w.rec.ver = w.rec.org;
+	} else if (d->found_held) {
+		w.base = row->derived ? row->base : row->rec.org;
+		w.shared = row->rec.tombstone && !row->derived ? VERSION_NONE : row->shared;
+		w.rec.ver = row->rec.ver;
+		w.rec.rid = MUTANT(derivechain) ? rec.rid : row->rec.rid;
+		w.rec.org = version_of_request(w.rec.org.hlc, w.rec.rid);
+	} else {
+		w.base = d->origin;
+	}
+	end_if_expired(&w.rec);
+	return w;
+}
+
+/* A counter is no shared value, because its delete would erase the increments of the others. */
+struct version derived_shared_origin(const struct record *copy)
+{
+	int64_t number;
+	bool may_be_session = copy->type == VALUE_HASH || copy->type == VALUE_SET ||
+			      (copy->type == VALUE_STRING && !decimal_parse(copy->value, &number));
+	return copy->expires_ms != 0 && may_be_session ? copy->org : VERSION_NONE;
+}
+
+/* What follows this node's own delete is a new value. */
+bool derived_shares(const struct record *rec, const struct held_write *row, struct version shared)
+{
+	bool goes_on = !version_is_none(row->shared) || !held_write_is_timed(row);
+	bool is_new = !version_is_none(row->rec.org) && (row->rec.tombstone || !goes_on);
+	return !version_is_none(shared) && version_less(shared, rec->org) &&
+	       (!is_new || (rec->tombstone && held_write_is_undated(row)));
+}
+
+/* ---- Landing ---- */
+
+bool held_base_stands(struct version base, struct version origin, struct version found)
+{
+	KV_ASSERT(version_is_of_request(origin));
+	bool is_base = found.hlc == base.hlc && version_id_is_raised(found, base) && !MUTANT(deriveexpiry);
+	bool was_never_written = version_at_most(found, version_floor(1)); /* as a ballot leaves an absent key */
+	return version_at_most(found, base) || is_base || was_never_written ||
+	       version_id_is_raised(found, origin) || MUTANT(derivebase);
+}
+
+struct derived_condition derived_condition_of(const struct held_write *w, const struct held_lead *lead)
+{
+	KV_ASSERT(!w->merges);
+	hlc_t made = w->rec.ver.hlc;
+	if (!version_is_of_request(w->rec.org))
+		return (struct derived_condition){0};
+	bool was_ahead = lead->ms != 0 && held_write_is_timed(w) && made > lead->since && made <= lead->until;
+	if (!version_is_none(w->shared) && !MUTANT(heldrevive))
+		return (struct derived_condition){.has_base = true, .is_shared = !was_ahead, .base = w->shared};
+	return (struct derived_condition){.has_base = w->derived || was_ahead,
+					  .base = was_ahead ? version_floor(made - MIN(made, hlc_from_ms(lead->ms)))
+							    : w->base};
+}
+
+bool derived_conflicts(const struct derived_condition *c, const struct record *rec, const struct record *found,
+		       hlc_t purged)
+{
+	bool is_later = version_less(found->org, rec->org);
+	if (c->is_shared && (rec->tombstone ? found->tombstone || is_later : !found->tombstone && is_later))
+		return false;
+	return c->has_base && !held_base_stands(c->base, rec->org, found->org) &&
+	       !(found->tombstone && found->org.hlc <= purged);
+}

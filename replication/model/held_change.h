@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * What writes without a quorum have done to a key, beyond the value that they leave (merge.h).
+ *
+ * The problem: 7 may be the result of SET 7 or of two increments, and only the latter can be added to what others have counted. A log of
+ * the commands would grow with the traffic. So a change has flags, and a *note* for each field that differs: its earlier value, and whether
+ * it was only added to. Replaying the notes on another value is a three-way merge.
+ *
+ * A string is one field without a name. The notes are sorted by field, and each is a sized field, a byte (1: the field existed,
+ * 2: it was only added to) and the sized earlier value. The functions are pure, and accept malformed values and notes.
+ */
+#ifndef KV_REPLICATION_MODEL_HELD_CHANGE_H
+#define KV_REPLICATION_MODEL_HELD_CHANGE_H
+
+#include "collection/encoding.h"
+#include "proto/msg.h"
+
+/** A key's value, borrowed. Zeroed, the key is absent. */
+struct held_value {
+	bool exists;
+	enum value_type type;
+	struct slice bytes;
+	uint64_t expires_ms;
+};
+
+static inline struct held_value held_value_of(const struct record *rec)
+{
+	return rec->has_value ? (struct held_value){true, rec->type, rec->value, rec->expires_ms}
+			      : (struct held_value){0};
+}
+
+#define HELD_UNFIT_TEXT                                                                                            \
+	"the node cannot reach a quorum, which a change of a list, stream, sorted set or large collection needs "  \
+	"even at level available; send it again later, or to another node"
+
+/** True for a string, and for a hash or set without pages. */
+bool held_value_merges(enum value_type type, struct slice bytes);
+
+/** The kinds of single writes. HELD_BLIND is a plain put or delete. */
+enum held_action { HELD_OTHER, HELD_BLIND, HELD_INCREMENT, HELD_FIELDS, HELD_TOUCH };
+
+/** The kind of an update that is no plain put or delete. COMMAND_FLAGS are those of its command on a collection, if it has one. */
+enum held_action held_action_of(enum update_action action, uint32_t command_flags);
+
+/** Numbers never change. */
+enum held_change_flag {
+	HELD_DELETES = 1,  /* it has a plain delete */
+	HELD_PUTS = 2,     /* and after that a plain put */
+	HELD_REPLACES = 4, /* and after that a write which holds only for the value that it has read */
+	HELD_TOUCHES = 8,  /* it has chosen the expiry */
+};
+
+/** Zeroed, nothing has changed. The notes are borrowed, and concern what has followed the writes that the flags name. */
+struct held_change {
+	uint8_t flags;
+	enum value_type type; /* of the value that the notes are about */
+	struct slice notes;
+};
+
+/** The change of one write. Its notes lie in ROOM, which is empty. */
+struct held_change held_change_of(enum held_action action, const struct held_value *before,
+				  const struct held_value *after, struct buf *room);
+
+/** FIRST and then NEXT, which has left AFTER. The notes lie in NEXT, or in ROOM, which is empty. */
+struct held_change held_change_join(const struct held_change *first, const struct held_change *next,
+				    const struct held_value *after, struct buf *room);
+
+/** Zero it before use. */
+struct held_replay {
+	struct held_value value; /* lies in `bytes`, or in what it was replayed on, whose expiry it has */
+	bool lost;               /* a field, or all of them, could not be merged */
+	struct buf bytes;
+	struct buf notes; /* lead from what it was replayed on to `value` */
+};
+
+/** Replays the notes of C, whose result is OURS, on THEIRS. Where both have set a field, theirs stays. */
+void held_change_replay(const struct held_change *c, const struct held_value *ours, const struct held_value *theirs,
+			uint32_t size_max, struct held_replay *ret);
+void held_replay_release(struct held_replay *r);
+
+#endif

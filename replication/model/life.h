@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The life of a key: what a record remembers so that held writes can merge with it (merge.h).
+ *
+ * The problem: an origin says only when a key last changed. A delete that arrives late must know whether the value is the one that it
+ * meant, and an increment whether a SET has replaced the number, or whether it has been added already.
+ *
+ * So a record has three times and one landing mark for each holder (struct record_life). Every write is a *birth*, unless it finds and
+ * leaves a TTL and is no increment of a string. Thus a session ages while it is used, and lasting data does not.
+ *
+ * Most records store none of this. Their times equal their origin, as after a plain put or delete. A ballot expands the life of its base,
+ * notes its writes, and shortens it again. The functions are pure.
+ */
+#ifndef KV_REPLICATION_MODEL_LIFE_H
+#define KV_REPLICATION_MODEL_LIFE_H
+
+#include "replication/model/intent.h"
+
+enum {
+	LIFE_UNBORN = 1,    /* `born` of a key that never had a value, or has lost its last item */
+	LIFE_MARK_LOST = 1, /* in the ID of a mark: that write has lost, at least in part */
+};
+
+/** The life of REC, which may be absent, with all of its times. The marks point into REC. */
+struct record_life life_of(const struct record *rec);
+
+/** Forgets the delete and the marks up to FLOOR, below which no replica holds a write. The other marks move to ROOM. */
+void life_lapse(struct record_life *life, hlc_t floor, uint8_t *room);
+
+/** R has just been written at its origin, in MANNER (enum write_manner). Does nothing unless its life is expanded. */
+void life_note(struct record *r, bool had_ttl, unsigned manner);
+
+/** Drops the life of R if its origin says as much. */
+void life_shorten(struct record *r);
+
+/** The manner of a write in manner FIRST, which left a value if EXISTED, and one in manner NEXT after it. */
+unsigned life_manner_of_both(unsigned first, bool existed, unsigned next);
+
+/** True if the held write with the version VER, or a later one of its holder, has landed. *RET_LOST: its verdict. */
+MUST_USE bool life_has_landed(const struct record_life *life, struct version ver, bool *ret_lost);
+
+/** Marks the held write with VER as landed. The marks move to ROOM, which is empty. */
+void life_mark(struct record_life *life, struct version ver, bool lost, struct buf *room);
+
+#endif
