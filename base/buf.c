@@ -3,6 +3,7 @@
 
 #include <stdarg.h>
 
+#include "base/buf_try.h"
 #include "base/bytes.h"
 
 enum { BUF_CAPACITY_MIN = 64 };
@@ -16,18 +17,26 @@ void buf_release(struct buf *b)
 	*b = BUF_INIT;
 }
 
-void buf_reserve(struct buf *b, size_t extra)
+static inline bool reserve(struct buf *b, size_t extra, void *(*resize)(void *data, size_t size))
 {
 	KV_ASSERT(b->size <= b->capacity);
 	KV_ASSERT(extra <= SIZE_MAX / 2 - b->size);
 	size_t need = b->size + extra;
 	if (need <= b->capacity)
-		return;
+		return true;
 	/* Doubling keeps appending cheap; one large request gets what it asks for and no more. */
 	size_t capacity = MAX(MAX(b->capacity * 2, need), (size_t)BUF_CAPACITY_MIN);
-	b->data = xrealloc(b->data, capacity);
+	uint8_t *data = resize(b->data, capacity);
+	if (!data)
+		return false;
+	b->data = data;
 	b->capacity = capacity;
+	return true;
 }
+
+void buf_reserve(struct buf *b, size_t extra) { reserve(b, extra, xrealloc); }
+
+bool buf_try_reserve(struct buf *b, size_t extra) { return reserve(b, extra, realloc); }
 
 uint8_t *buf_extend(struct buf *b, size_t extra)
 {

@@ -29,6 +29,13 @@ static int by_score(const void *a, const void *b) { return coll_compare(VALUE_ZS
 
 uint32_t coll_builder_finish(const struct coll_builder *b, struct buf *out)
 {
+	CLEANUP(free_ptr)
+	struct coll_item *items = b->type == VALUE_LIST || b->count == 0 ? NULL : xmalloc(b->count * sizeof *items);
+	return coll_builder_finish_in(b, items, out);
+}
+
+uint32_t coll_builder_finish_in(const struct coll_builder *b, struct coll_item *items, struct buf *out)
+{
 	if (b->count == 0)
 		return 0;
 	if (b->type == VALUE_LIST) {
@@ -36,7 +43,6 @@ uint32_t coll_builder_finish(const struct coll_builder *b, struct buf *out)
 		buf_append_slice(out, buf_slice(&b->items));
 		return b->count;
 	}
-	CLEANUP(free_ptr) struct coll_item *items = xmalloc(b->count * sizeof *items);
 	struct reader in = reader_of(buf_slice(&b->items));
 	for (uint32_t i = 0; i < b->count; i++)
 		items[i] = coll_read_item(&in, b->type);

@@ -29,4 +29,7 @@ void coll_builder_add(struct coll_builder *b, const struct coll_item *item);
 /** Appends the value to OUT and returns the number of its items. With no items it appends nothing. */
 uint32_t coll_builder_finish(const struct coll_builder *b, struct buf *out);
 
+/** The same in the caller's memory: ITEMS has room for b->count, unless B is a list. */
+uint32_t coll_builder_finish_in(const struct coll_builder *b, struct coll_item *items, struct buf *out);
+
 #endif

@@ -252,7 +252,8 @@ static enum kv_status context_new(const struct tls_files *files, SSL_CTX **ret, 
 {
 	ERR_clear_error();
 	SSL_CTX *context = SSL_CTX_new(TLS_method());
-	KV_ASSERT(context);
+	if (!context)
+		return error_set(err, KV_IO, "OpenSSL cannot set up TLS; check its configuration");
 	SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION);
 	SSL_CTX_set_mode(context, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
 					  SSL_MODE_RELEASE_BUFFERS);

@@ -5,6 +5,7 @@ enum {
 	PAUSE_FIRST_MS = 20,
 	PAUSE_MAX_MS = 1000,
 	TOKEN_TENTHS = 10,
+	REFILL_MS = 20000,
 };
 
 /* Refusals that say: nothing changed, and it may go better later or elsewhere. */
@@ -50,12 +51,22 @@ void retry_budget_init(struct retry_budget *b, uint32_t window)
 {
 	b->tenths_max = (2 * window + 1) * TOKEN_TENTHS; /* more than half are left after so many failures */
 	b->tenths = b->tenths_max;
+	b->refilled_us = 0;
 }
 
 void retry_budget_succeeded(struct retry_budget *b)
 {
 	if (b->tenths < b->tenths_max)
 		b->tenths++;
+}
+
+void retry_budget_refill(struct retry_budget *b, usec_t now_us)
+{
+	KV_ASSERT(now_us >= b->refilled_us);
+	usec_t tenth_us = REFILL_MS * USEC_PER_MSEC / b->tenths_max;
+	uint64_t earned = (now_us - b->refilled_us) / tenth_us;
+	b->refilled_us += earned * tenth_us;
+	b->tenths = (uint32_t)MIN(b->tenths + earned, (uint64_t)b->tenths_max);
 }
 
 void retry_budget_failed(struct retry_budget *b) { b->tenths -= MIN(b->tenths, (uint32_t)TOKEN_TENTHS); }

@@ -61,17 +61,22 @@ usec_t retry_pause_us(struct rng *rng, uint32_t try, uint32_t at_least_ms);
 /**
  * Keeps retries a small part of the traffic while the cluster is in trouble: failures take a token, successes give a tenth
  * back, and retries stop while half or less are left. The other half covers one full window, so that
- * losing one node does not use it up.
+ * losing one node does not use it up. Time refills it too, or a quiet client would never retry again after an outage.
  */
 struct retry_budget {
 	uint32_t tenths_max; /* read-only */
 	uint32_t tenths;     /* private */
+	usec_t refilled_us;  /* private */
 };
 
 /** WINDOW: failures in a row that may all be retried. */
 void retry_budget_init(struct retry_budget *b, uint32_t window);
 void retry_budget_succeeded(struct retry_budget *b);
 void retry_budget_failed(struct retry_budget *b);
+
+/** Adds what the time up to NOW_US has earned: all of the budget in 20 s. */
+void retry_budget_refill(struct retry_budget *b, usec_t now_us);
+
 static inline bool retry_budget_allows(const struct retry_budget *b) { return b->tenths > b->tenths_max / 2; }
 
 #endif

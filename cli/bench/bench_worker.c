@@ -404,7 +404,8 @@ struct bench_worker **bench_workers_new(const struct bench_config *config)
 	struct bench_worker **workers = xcalloc(config->threads, sizeof *workers);
 	struct kv_config *options = ctl_config(config->ctl);
 	uint64_t seed = rng_entropy();
-	bool opened = options != NULL;
+	/* Each request in flight stands for a caller of its own. */
+	bool opened = options && kv_config_set(options, "ordered", "false", NULL) == KV_OK;
 	for (uint32_t i = 0; i < config->threads; i++) {
 		struct bench_worker *worker = workers[i] = xcalloc(1, sizeof *worker);
 		worker->config = config;

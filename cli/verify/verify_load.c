@@ -175,6 +175,8 @@ static enum kv_status client_open(struct verify_client *c, const struct kv_node 
 	if (status == KV_OK)
 		status = kv_config_set(config, "route", "endpoint", err);
 	if (status == KV_OK)
+		status = kv_config_set(config, "ordered", "false", err); /* the writes are meant to race */
+	if (status == KV_OK)
 		status = kv_open(config, &c->kv, err);
 	return status;
 }

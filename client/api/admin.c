@@ -17,7 +17,7 @@ static enum kv_status set_target(struct kv_client *client, struct call *call, co
 		return KV_OK;
 	}
 	struct reply *source;
-	enum kv_status status = map_get(client, &source, err);
+	enum kv_status status = map_get(client, r->timeout_ms, &source, err);
 	if (status != KV_OK)
 		return status;
 	r->target = TARGET_NODE;
@@ -44,6 +44,15 @@ enum kv_status admin_call_init(struct kv_client *client, struct call *call, uint
 		return status;
 	call_init(client, call, opcode, TARGET_ANY, safety, timeout_ms);
 	return set_target(client, call, target, err);
+}
+
+enum kv_status admin_slow_call_init(struct kv_client *client, struct call *call, uint16_t opcode,
+				    enum retry_safety safety, unsigned timeout_ms, struct kv_error *err)
+{
+	enum kv_status status = admin_call_init(client, call, opcode, safety, /* target= */ NULL,
+						timeout_ms ? timeout_ms : CHANGE_DEADLINE_MS, err);
+	call->request.shares_default = timeout_ms == 0;
+	return status;
 }
 
 enum kv_status kv_ping(struct kv_client *client, const char *target, unsigned timeout_ms, uint64_t *ret_us,
@@ -77,7 +86,9 @@ static struct kv_node_status *status_build(const struct msg_status *m)
 {
 	size_t peers_size = m->peer_count * sizeof(struct kv_peer_status);
 	size_t counters_size = m->counter_count * sizeof(struct kv_counter);
-	struct kv_node_status *s = xcalloc(1, sizeof *s + peers_size + counters_size + counter_names_size(m));
+	struct kv_node_status *s = calloc(1, sizeof *s + peers_size + counters_size + counter_names_size(m));
+	if (!s)
+		return NULL;
 	struct kv_peer_status *peers = (void *)(s + 1);
 	struct kv_counter *counters = (void *)((char *)peers + peers_size);
 	char *names = (char *)counters + counters_size;
@@ -114,6 +125,8 @@ _Static_assert(sizeof(struct kv_peer_status) % _Alignof(struct kv_counter) == 0,
 static struct kv_node_status *status_from(const struct msg_status *m)
 {
 	struct kv_node_status *s = status_build(m);
+	if (!s)
+		return NULL;
 	if (!uuid_is_zero(&m->cluster))
 		uuid_format(&m->cluster, s->cluster);
 	uuid_format(&m->node, s->node);
@@ -153,10 +166,12 @@ enum kv_status kv_status_get(struct kv_client *client, const char *target, unsig
 	status = call_run(client, &c.call, err);
 	if (status != KV_OK)
 		return status;
-	*ret_status = status_from(&c.call.request.reply->msg.status);
-	call_copy_text((*ret_status)->redis_address, sizeof(*ret_status)->redis_address,
-		       slice_str(c.redis_address));
+	struct kv_node_status *s = status_from(&c.call.request.reply->msg.status);
 	reply_unref(c.call.request.reply);
+	if (!s)
+		return client_no_memory(err);
+	call_copy_text(s->redis_address, sizeof s->redis_address, slice_str(c.redis_address));
+	*ret_status = s;
 	return KV_OK;
 }
 

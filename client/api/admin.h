@@ -15,4 +15,8 @@ MUST_USE enum kv_status admin_call_init(struct kv_client *client, struct call *c
 					enum retry_safety safety, const char *target, unsigned timeout_ms,
 					struct kv_error *err);
 
+/** The same, to any node, for a call whose default timeout is CHANGE_DEADLINE_MS. */
+MUST_USE enum kv_status admin_slow_call_init(struct kv_client *client, struct call *call, uint16_t opcode,
+					     enum retry_safety safety, unsigned timeout_ms, struct kv_error *err);
+
 #endif

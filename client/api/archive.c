@@ -15,7 +15,7 @@ static enum kv_status ask(struct kv_client *client, const struct msg *m, struct 
 {
 	struct call call;
 	enum kv_status status =
-		admin_call_init(client, &call, m->opcode, RETRY_READ, /* target= */ NULL, CHANGE_DEADLINE_MS, err);
+		admin_slow_call_init(client, &call, m->opcode, RETRY_READ, /* timeout_ms= */ 0, err);
 	if (status != KV_OK)
 		return status;
 	call.request.msg = *m;
@@ -172,6 +172,10 @@ static enum kv_status read_pages(struct kv_client *client, struct msg_catalog_ex
 			return status;
 		const struct msg_catalog_export *page = &reply->msg.catalog_export;
 		bool same = asked.offset == 0 || page->hash == hash;
+		if (!buf_try_reserve(text, page->text.size + 1)) {
+			reply_unref(reply);
+			return client_no_memory(err);
+		}
 		buf_append_slice(text, page->text);
 		hash = page->hash;
 		more = page->text.size > 0 && text->size < page->size;
@@ -194,9 +198,11 @@ enum kv_status kv_archive_catalog(struct kv_client *client, char **ret_text, str
 	do
 		status = read_pages(client, asked, &text, err);
 	while (status == KV_AGAIN && ++tries < EXPORT_TRIES);
-	if (status == KV_OK)
-		*ret_text = memcpy(xmalloc(text.size + 1), buf_cstr(&text), text.size + 1);
-	return status;
+	if (status != KV_OK)
+		return status;
+	buf_cstr(&text);
+	*ret_text = (char *)TAKE_PTR(text.data);
+	return KV_OK;
 }
 
 enum kv_status kv_user_import_password(struct kv_client *client, const char *name, const char *hash,

@@ -12,13 +12,15 @@ _Static_assert(KV_BACKUP_HOLD_MS == BACKUP_HOLD_US / USEC_PER_MSEC, "the lease i
 struct told {
 	struct kv_backups out;
 	struct arena arena;
+	bool short_of_memory;
 };
 
 static const char *keep_text(struct told *told, struct slice text)
 {
 	char *kept = arena_alloc(&told->arena, text.size + 1);
-	KV_ASSERT(kept);
-	call_copy_text(kept, text.size + 1, text);
+	told->short_of_memory |= !kept;
+	if (kept)
+		call_copy_text(kept, text.size + 1, text);
 	return kept;
 }
 
@@ -27,8 +29,7 @@ static struct kv_backups *backups_build(const struct msg_backups *m)
 	struct told *told = xcalloc(1, sizeof *told);
 	told->arena = ARENA_INIT(SIZE_MAX / 4); /* what arrived is bounded */
 	struct kv_backup_entry *list = arena_alloc(&told->arena, (m->count + 1) * sizeof *list);
-	KV_ASSERT(list);
-	for (uint32_t i = 0; i < m->count; i++) {
+	for (uint32_t i = 0; list && i < m->count; i++) {
 		const struct backup_entry *from = &m->entries[i];
 		list[i] = (struct kv_backup_entry){
 			.name = keep_text(told, from->name),
@@ -50,7 +51,10 @@ static struct kv_backups *backups_build(const struct msg_backups *m)
 		.count = m->count,
 		.entries = list,
 	};
-	return &told->out;
+	if (list && !told->short_of_memory)
+		return &told->out;
+	kv_backups_free(&told->out);
+	return NULL;
 }
 
 enum kv_status kv_backup(struct kv_client *client, const char *target, enum kv_backup_work work, const char *name,
@@ -78,7 +82,7 @@ enum kv_status kv_backup(struct kv_client *client, const char *target, enum kv_b
 		return status;
 	*ret_backups = backups_build(&call.request.reply->msg.backups);
 	reply_unref(call.request.reply);
-	return KV_OK;
+	return *ret_backups ? KV_OK : client_no_memory(err);
 }
 
 void kv_backups_free(struct kv_backups *backups)

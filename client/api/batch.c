@@ -84,7 +84,11 @@ static enum kv_status run_batch(struct kv_client *client, const struct kv_option
 	if (status != KV_OK)
 		return refuse_all(b, &why, err);
 
-	CLEANUP(free_ptr) struct call *calls = xcalloc(b->count + 1, sizeof *calls);
+	CLEANUP(free_ptr) struct call *calls = calloc(b->count + 1, sizeof *calls);
+	if (!calls) {
+		client_no_memory(&why);
+		return refuse_all(b, &why, err);
+	}
 	CLEANUP(free_ptr) struct call **sent = xcalloc(b->count + 1, sizeof(struct call *));
 	size_t sent_count = 0;
 	for (size_t i = 0; i < b->count; i++) {

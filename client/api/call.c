@@ -46,6 +46,7 @@ enum kv_status call_run_many(struct kv_client *client, struct call *const *calls
 			     struct kv_error *err)
 {
 	KV_ASSERT(count > 0 && count <= BATCH_KEYS_MAX);
+	CANCEL_POSTPONED;
 	struct waiter waiter = {
 		.lock = PTHREAD_MUTEX_INITIALIZER,
 		.ended = PTHREAD_COND_INITIALIZER,
@@ -54,6 +55,7 @@ enum kv_status call_run_many(struct kv_client *client, struct call *const *calls
 	CLEANUP(free_ptr) struct request **requests = xcalloc(count, sizeof *requests);
 	for (size_t i = 0; i < count; i++) {
 		calls[i]->waiter = &waiter;
+		calls[i]->request.blocks_caller = count == 1;
 		requests[i] = &calls[i]->request;
 	}
 	enum kv_status status = engine_submit(&client->engine, requests, count, err);
@@ -170,6 +172,7 @@ enum kv_status call_prepare(struct kv_client *client, struct request *r, const s
 	r->timeout_ms = options->timeout_ms;
 	r->tries_max = client->engine.config.retry_attempts;
 	r->key_hash = key_hash(what->key);
+	r->increments = what->increments;
 
 	struct msg_request *m = &r->msg.request;
 	m->key = what->key;

@@ -5,6 +5,7 @@
 #ifndef KV_CLIENT_CALL_H
 #define KV_CLIENT_CALL_H
 
+#include "base/buf_try.h"
 #include "client/engine/engine.h"
 
 struct kv_client {
@@ -57,6 +58,7 @@ struct call_what {
 	enum value_type type;     /* OP_PUT */
 	int64_t delta;            /* OP_ADD, OP_UPDATE */
 	struct msg_update update; /* OP_UPDATE; OP_GET with a command */
+	bool increments;          /* OP_UPDATE: the command adds to an integer */
 	enum msg_large large;     /* OP_GET */
 	struct kv_write_id write; /* OP_OUTCOME */
 };
@@ -72,6 +74,10 @@ struct kv_update;
 
 /** Appends STEP, as the calls of <kv/txn.h> do. */
 size_t call_add_step(struct kv_txn *txn, uint32_t bucket, struct kv_slice key, struct txn_step step);
+
+/** kv_txn_outcome, with the outcome in an item that the caller releases. */
+enum kv_status call_txn_outcome(struct kv_client *client, const struct kv_options *options,
+				const struct kv_write_id *id, struct kv_item *ret_item, struct kv_error *err);
 
 /** The request for GIVEN. Its value may lie in BYTES. The node checks that the fields fit the action. */
 MUST_USE enum kv_status call_update_what(struct kv_slice key, const struct kv_update *given, struct buf *bytes,

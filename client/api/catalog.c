@@ -24,8 +24,7 @@ enum kv_status catalog_send_change(struct kv_client *client, struct catalog_chan
 	if (password && (password[0] == '\0' || strlen(password) > PASSWORD_SIZE_MAX))
 		return client_error(err, KV_INVALID, "a password has 1 to %u bytes", PASSWORD_SIZE_MAX);
 	struct call call;
-	enum kv_status status = admin_call_init(client, &call, OP_CATALOG_CHANGE, RETRY_ONCE, /* target= */ NULL,
-						timeout_ms ? timeout_ms : CHANGE_DEADLINE_MS, err);
+	enum kv_status status = admin_slow_call_init(client, &call, OP_CATALOG_CHANGE, RETRY_ONCE, timeout_ms, err);
 	if (status != KV_OK)
 		return status;
 	call.request.msg.catalog_change =

@@ -116,7 +116,7 @@ _Static_assert(sizeof(struct kv_staged) % _Alignof(struct kv_staged_node) == 0, 
 enum kv_status kv_staged_get(struct kv_client *client, struct kv_staged **ret_staged, struct kv_error *err)
 {
 	struct reply *source;
-	enum kv_status status = map_get(client, &source, err);
+	enum kv_status status = map_get(client, /* timeout_ms= */ 0, &source, err);
 	if (status != KV_OK)
 		return status;
 	const struct map_desc *map = source->msg.map.map;
@@ -184,7 +184,9 @@ static enum kv_status question(struct kv_client *client, struct call *call, uint
 static struct kv_plan *plan_build(const struct msg_plan *m)
 {
 	size_t nodes_size = m->node_count * sizeof(struct kv_plan_node);
-	struct kv_plan *p = xcalloc(1, sizeof *p + nodes_size + m->message.size + 1);
+	struct kv_plan *p = calloc(1, sizeof *p + nodes_size + m->message.size + 1);
+	if (!p)
+		return NULL;
 	struct kv_plan_node *nodes = (void *)(p + 1);
 	char *text = (char *)nodes + nodes_size;
 	for (uint32_t i = 0; i < m->node_count; i++) {
@@ -224,7 +226,7 @@ enum kv_status kv_plan_get(struct kv_client *client, unsigned timeout_ms, struct
 		return status;
 	*ret_plan = plan_build(&call.request.reply->msg.plan);
 	reply_unref(call.request.reply);
-	return KV_OK;
+	return *ret_plan ? KV_OK : client_no_memory(err);
 }
 
 enum kv_status kv_plan_drain(struct kv_client *client, uint16_t node, unsigned timeout_ms,
@@ -245,7 +247,7 @@ enum kv_status kv_plan_drain(struct kv_client *client, uint16_t node, unsigned t
 		return status;
 	*ret_plan = plan_build(&call.request.reply->msg.plan);
 	reply_unref(call.request.reply);
-	return KV_OK;
+	return *ret_plan ? KV_OK : client_no_memory(err);
 }
 
 void kv_plan_free(struct kv_plan *plan) { free(plan); }
@@ -280,7 +282,9 @@ static struct kv_moves *moves_build(const struct msg_move_list *m)
 	size_t moves_size = m->count * sizeof(struct kv_move), texts_size = 0;
 	for (uint32_t i = 0; i < m->count; i++)
 		texts_size += m->moves[i].message.size + 1;
-	struct kv_moves *l = xcalloc(1, sizeof *l + moves_size + texts_size);
+	struct kv_moves *l = calloc(1, sizeof *l + moves_size + texts_size);
+	if (!l)
+		return NULL;
 	struct kv_move *moves = (void *)(l + 1);
 	char *text = (char *)moves + moves_size;
 	for (uint32_t i = 0; i < m->count; i++) {
@@ -304,14 +308,16 @@ enum kv_status kv_moves_get(struct kv_client *client, const char *target, unsign
 		return status;
 	*ret_moves = moves_build(&call.request.reply->msg.move_list);
 	reply_unref(call.request.reply);
-	return KV_OK;
+	return *ret_moves ? KV_OK : client_no_memory(err);
 }
 
 void kv_moves_free(struct kv_moves *moves) { free(moves); }
 
 static struct kv_repair *repair_build(const struct msg_repair *m)
 {
-	struct kv_repair *r = xcalloc(1, sizeof *r + m->pair_count * sizeof(struct kv_repair_pair));
+	struct kv_repair *r = calloc(1, sizeof *r + m->pair_count * sizeof(struct kv_repair_pair));
+	if (!r)
+		return NULL;
 	struct kv_repair_pair *pairs = (void *)(r + 1);
 	for (uint32_t i = 0; i < m->pair_count; i++)
 		pairs[i] = (struct kv_repair_pair){
@@ -358,7 +364,7 @@ enum kv_status kv_repair_get(struct kv_client *client, const char *target, uint3
 		return status;
 	*ret_repair = repair_build(&call.request.reply->msg.repair);
 	reply_unref(call.request.reply);
-	return KV_OK;
+	return *ret_repair ? KV_OK : client_no_memory(err);
 }
 
 void kv_repair_free(struct kv_repair *repair) { free(repair); }

@@ -114,7 +114,7 @@ enum kv_status kv_base_open(struct kv_client *client, struct kv_base **ret_base,
 	struct reply *map = NULL;
 	enum kv_status status = check_level(client, err);
 	if (status == KV_OK)
-		status = map_get(client, &map, err);
+		status = map_get(client, CHANGE_DEADLINE_MS, &map, err);
 	if (status != KV_OK)
 		return status;
 	*ret_base = xcalloc(1, sizeof **ret_base);

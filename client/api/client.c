@@ -66,6 +66,11 @@ enum kv_status kv_work_async(struct kv_client *client, kv_work_fn work, kv_callb
 	return work_start(&client->engine, client, work, callback, arg, err);
 }
 
+size_t kv_counters(const struct kv_client *client, struct kv_counter *ret_counters, size_t room)
+{
+	return report_counters(&client->engine.links.counters, ret_counters, room);
+}
+
 /* ---- Open and close ---- */
 
 struct kv_client *client_ref(struct kv_client *client)
@@ -85,6 +90,7 @@ void client_unref(struct kv_client *client)
 
 enum kv_status kv_open(const struct kv_config *config, struct kv_client **ret_client, struct kv_error *err)
 {
+	CANCEL_POSTPONED;
 	if (config->endpoint_count == 0)
 		return client_error(err, KV_INVALID,
 				    "no endpoints: set \"endpoints\" to the host:port of one or more nodes");
@@ -108,12 +114,13 @@ enum kv_status kv_open(const struct kv_config *config, struct kv_client **ret_cl
 
 void kv_close(struct kv_client *client, unsigned drain_ms)
 {
+	CANCEL_POSTPONED;
 	if (!client)
 		return;
 	struct engine *e = &client->engine;
 	if (!e->inherited) {
 		engine_close(e, drain_ms);
-		if (e->own_base) {
+		if (!e->config.base) {
 			KV_ASSERT(!pthread_equal(pthread_self(), e->thread));
 			pthread_join(e->thread, NULL);
 		}

@@ -3,10 +3,11 @@
 #include "client/api/map_call.h"
 #include "proto/keyhash.h"
 
-enum kv_status map_get(struct kv_client *client, struct reply **ret_source, struct kv_error *err)
+enum kv_status map_get(struct kv_client *client, unsigned timeout_ms, struct reply **ret_source,
+		       struct kv_error *err)
 {
 	struct call call;
-	call_init(client, &call, OP_MAP, TARGET_MAP, RETRY_READ, /* timeout_ms= */ 0);
+	call_init(client, &call, OP_MAP, TARGET_MAP, RETRY_READ, timeout_ms);
 	enum kv_status status = call_run(client, &call, err);
 	if (status == KV_OK)
 		*ret_source = call.request.reply;
@@ -16,7 +17,7 @@ enum kv_status map_get(struct kv_client *client, struct reply **ret_source, stru
 enum kv_status kv_cluster_info(struct kv_client *client, struct kv_cluster_info *ret_info, struct kv_error *err)
 {
 	struct reply *source;
-	enum kv_status status = map_get(client, &source, err);
+	enum kv_status status = map_get(client, /* timeout_ms= */ 0, &source, err);
 	if (status != KV_OK)
 		return status;
 	const struct map_desc *map = source->msg.map.map;
@@ -58,11 +59,15 @@ enum kv_status kv_nodes(struct kv_client *client, struct kv_node **ret_nodes, si
 			struct kv_error *err)
 {
 	struct reply *source;
-	enum kv_status status = map_get(client, &source, err);
+	enum kv_status status = map_get(client, /* timeout_ms= */ 0, &source, err);
 	if (status != KV_OK)
 		return status;
 	const struct map_desc *map = source->msg.map.map;
-	struct kv_node *nodes = xcalloc(map->node_count + 1, sizeof *nodes);
+	struct kv_node *nodes = calloc(map->node_count + 1, sizeof *nodes);
+	if (!nodes) {
+		reply_unref(source);
+		return client_no_memory(err);
+	}
 	for (uint32_t i = 0; i < map->node_count; i++)
 		node_fill(&nodes[i], &map->nodes[i]);
 	for (uint32_t p = 0; p < map->partitions; p++) {
@@ -109,7 +114,7 @@ enum kv_status kv_locate(struct kv_client *client, struct kv_slice key, struct k
 	if (key.size == 0 || key.size > KEY_SIZE_MAX)
 		return client_error(err, key.size ? KV_TOO_LARGE : KV_INVALID,
 				    "a key must have 1 to %u bytes, not %zu", KEY_SIZE_MAX, key.size);
-	enum kv_status status = map_get(client, &source, err);
+	enum kv_status status = map_get(client, /* timeout_ms= */ 0, &source, err);
 	if (status != KV_OK)
 		return status;
 	const struct map_desc *map = source->msg.map.map;
@@ -125,7 +130,7 @@ enum kv_status kv_locate_partition(struct kv_client *client, uint32_t partition,
 				   struct kv_error *err)
 {
 	struct reply *source;
-	enum kv_status status = map_get(client, &source, err);
+	enum kv_status status = map_get(client, /* timeout_ms= */ 0, &source, err);
 	if (status != KV_OK)
 		return status;
 	const struct map_desc *map = source->msg.map.map;

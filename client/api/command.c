@@ -13,6 +13,8 @@
 #include "resp/resp_reply.h"
 #include "resp/resp_text.h"
 
+enum { WORD_FRAMING_SIZE = 16 }; /* in an operand, at most */
+
 struct api_command {
 	struct kv_options options;
 	struct buf operand;
@@ -43,19 +45,25 @@ static void prepare_steps(struct api_command *c, const struct coll_call *call, u
 static enum kv_status prepare(struct api_command *c, const struct kv_options *options, const struct kv_slice *words,
 			      size_t count, struct kv_error *err)
 {
+	CANCEL_POSTPONED;
 	enum kv_status status = options ? options_copy(options, &c->options, sizeof c->options, err) : KV_OK;
 	if (status != KV_OK)
 		return status;
 	c->options.size = sizeof c->options;
 	if (count == 0 || count >= COLL_ARGS_MAX)
 		return client_error(err, KV_INVALID, "a command has 1 to %u words", COLL_ARGS_MAX - 1);
-	CLEANUP(free_ptr) struct slice *argv = xcalloc(count, sizeof *argv);
+	CLEANUP(free_ptr) struct slice *argv = calloc(count, sizeof *argv);
+	if (!argv)
+		return client_no_memory(err);
 	size_t size = 0;
 	for (size_t i = 0; i < count; i++) {
 		argv[i] = slice_in(words[i]);
 		size += argv[i].size;
 	}
 	if (stream_is_read(argv[0])) {
+		if (count > 2 * TXN_STEPS_MAX)
+			return client_error(err, KV_TOO_LARGE, "a command may read at most %u streams",
+					    TXN_KEYS_MAX);
 		struct stream_read read;
 		const char *error = stream_read_parse((uint32_t)count, argv, &read);
 		free(argv);
@@ -93,12 +101,15 @@ static enum kv_status prepare(struct api_command *c, const struct kv_options *op
 	if (size > VALUE_SIZE_MAX)
 		return client_error(err, KV_TOO_LARGE, "a command may have at most %u MiB; split it",
 				    VALUE_SIZE_MAX >> 20);
+	if (!buf_try_reserve(&c->operand, size + (count + 2) * WORD_FRAMING_SIZE))
+		return client_no_memory(err);
 	coll_operand_encode(&call, &c->operand);
 	bool writes = command->flags & COLL_WRITES;
 	c->what = (struct call_what){
 		.opcode = writes ? OP_UPDATE : OP_GET,
 		.key = argv[coll_key_position(command, 0)],
 		.value = buf_slice(&c->operand),
+		.increments = strcasecmp(command->name, "hincrby") == 0,
 		.update = {.action = UPDATE_COLLECTION, .keep_ttl = writes && c->options.ttl_ms == 0}};
 	if (command->keys != COLL_ONE)
 		prepare_steps(c, &call, key_count);

@@ -22,9 +22,11 @@ static void on_polled(struct request *r)
 static bool await_keys(struct kv_client *client, uint32_t bucket, const struct kv_slice *keys, size_t count,
 		       uint32_t park_ms)
 {
-	CLEANUP(free_ptr) struct key_poll *polls = xcalloc(count, sizeof *polls);
+	CLEANUP(free_ptr) struct key_poll *polls = calloc(count, sizeof *polls);
 	CLEANUP(free_ptr) struct call **calls = xcalloc(count, sizeof *calls);
 	atomic_bool over = false;
+	if (!polls)
+		return true;
 	for (size_t i = 0; i < count; i++) {
 		struct request *r = &polls[i].call.request;
 		poll_init(r, OP_WAIT, park_ms, /* after_failure= */ false, on_polled);

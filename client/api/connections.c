@@ -33,15 +33,17 @@ static enum kv_status make_query(const char *target, const struct kv_connection_
 static const char *text_out(struct connections_listing *l, struct slice text)
 {
 	char *copy = arena_alloc(&l->arena, text.size + 1);
-	KV_ASSERT(copy);
-	call_copy_text(copy, text.size + 1, text);
+	if (copy)
+		call_copy_text(copy, text.size + 1, text);
 	return copy;
 }
 
-static void add_row(struct connections_listing *l, const struct client_row *row)
+/** False: out of memory. */
+static bool add_row(struct connections_listing *l, const struct client_row *row)
 {
 	struct kv_connection *c = arena_alloc(&l->arena, sizeof *c);
-	KV_ASSERT(c);
+	if (!c || !buf_try_reserve(&l->pointers, sizeof(struct kv_connection *)))
+		return false;
 	*c = (struct kv_connection){.id = row->id,
 				    .port = row->redis ? "redis" : "native",
 				    .address = text_out(l, row->address),
@@ -55,6 +57,7 @@ static void add_row(struct connections_listing *l, const struct client_row *row)
 	buf_append(&l->pointers, &c, sizeof(struct kv_connection *));
 	l->out.connections = (void *)l->pointers.data;
 	l->out.count++;
+	return c->address && c->name && c->user && c->command;
 }
 
 static enum kv_status ask(struct kv_client *client, struct call *call, uint16_t opcode, const char *target,
@@ -84,18 +87,19 @@ enum kv_status kv_connections_get(struct kv_client *client, const char *target,
 	do {
 		struct call call;
 		status = ask(client, &call, OP_CLIENT_LIST, target, &query, timeout_ms, err);
-		if (status != KV_OK) {
-			kv_connections_free(&l->out);
-			return status;
-		}
+		if (status != KV_OK)
+			break;
 		const struct msg_clients *page = &call.request.reply->msg.clients;
-		for (uint32_t i = 0; i < page->rows.count; i++)
-			add_row(l, &page->rows.items[i]);
+		for (uint32_t i = 0; status == KV_OK && i < page->rows.count; i++)
+			status = add_row(l, &page->rows.items[i]) ? KV_OK : client_no_memory(err);
 		query.cursor = page->cursor;
 		reply_unref(call.request.reply);
-	} while (query.cursor != 0);
-	*ret_connections = &l->out;
-	return KV_OK;
+	} while (status == KV_OK && query.cursor != 0);
+	if (status == KV_OK)
+		*ret_connections = &l->out;
+	else
+		kv_connections_free(&l->out);
+	return status;
 }
 
 void kv_connections_free(struct kv_connections *connections)

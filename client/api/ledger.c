@@ -92,7 +92,7 @@ static enum kv_status ledger_begin(struct kv_ledger *l, struct kv_error *err)
 	if (key.size > KEY_SIZE_MAX)
 		return client_error(err, KV_TOO_LARGE, "the key has %zu bytes: at most %u are allowed", key.size,
 				    KEY_SIZE_MAX);
-	enum kv_status status = map_get(l->client, &l->map, err);
+	enum kv_status status = map_get(l->client, l->timeout_ms, &l->map, err);
 	if (status != KV_OK)
 		return status;
 	l->end = ledger_map(l)->partitions;

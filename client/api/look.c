@@ -126,7 +126,9 @@ static struct kv_settings *settings_build(const struct msg_config *m)
 		const struct config_entry *e = &m->entries[i];
 		texts_size += e->name.size + e->value.size + e->fallback.size + e->waits.size + 4;
 	}
-	struct kv_settings *s = xcalloc(1, sizeof *s + list_size + texts_size);
+	struct kv_settings *s = calloc(1, sizeof *s + list_size + texts_size);
+	if (!s)
+		return NULL;
 	struct kv_setting *list = (void *)(s + 1);
 	char *at = (char *)list + list_size;
 	for (uint32_t i = 0; i < m->count; i++) {
@@ -159,7 +161,7 @@ enum kv_status kv_settings_get(struct kv_client *client, const char *target, uns
 		return status;
 	*ret_settings = settings_build(&call.request.reply->msg.config);
 	reply_unref(call.request.reply);
-	return KV_OK;
+	return *ret_settings ? KV_OK : client_no_memory(err);
 }
 
 void kv_settings_free(struct kv_settings *settings) { free(settings); }
@@ -186,7 +188,9 @@ static struct kv_hot_keys *hot_keys_build(const struct msg_hot_keys *m)
 	size_t list_size = m->count * sizeof(struct kv_hot_key), bytes_size = 0;
 	for (uint32_t i = 0; i < m->count; i++)
 		bytes_size += m->keys[i].key.size;
-	struct kv_hot_keys *h = xcalloc(1, sizeof *h + list_size + bytes_size);
+	struct kv_hot_keys *h = calloc(1, sizeof *h + list_size + bytes_size);
+	if (!h)
+		return NULL;
 	struct kv_hot_key *list = (void *)(h + 1);
 	char *at = (char *)list + list_size;
 	for (uint32_t i = 0; i < m->count; i++) {
@@ -219,7 +223,7 @@ enum kv_status kv_hot_keys_get(struct kv_client *client, const char *target, uns
 		return status;
 	*ret_keys = hot_keys_build(&call.request.reply->msg.hot_keys);
 	reply_unref(call.request.reply);
-	return KV_OK;
+	return *ret_keys ? KV_OK : client_no_memory(err);
 }
 
 void kv_hot_keys_free(struct kv_hot_keys *keys) { free(keys); }
@@ -237,12 +241,14 @@ static struct kv_traces *traces_build(const struct msg_traces *m)
 	struct kept *kept = xcalloc(1, sizeof *kept);
 	kept->arena = ARENA_INIT(SIZE_MAX / 4); /* what arrived is bounded */
 	struct kv_kept_trace *list = arena_alloc(&kept->arena, (m->count + 1) * sizeof *list);
-	KV_ASSERT(list);
-	for (uint32_t i = 0; i < m->count; i++) {
+	for (uint32_t i = 0; list && i < m->count; i++) {
 		const struct kept_timeline *from = &m->traces[i];
 		struct kv_timeline *timeline = timeline_out(from->timeline, 0, &kept->arena);
 		char *client = arena_alloc(&kept->arena, from->client.size + 1);
-		KV_ASSERT(timeline && client);
+		if (!timeline || !client) {
+			list = NULL;
+			break;
+		}
 		timeline->client = from->client.size > 0 ? keep_text(&client, from->client) : NULL;
 		list[i] = (struct kv_kept_trace){
 			.arrived_us = from->wall_us,
@@ -252,7 +258,10 @@ static struct kv_traces *traces_build(const struct msg_traces *m)
 		};
 	}
 	kept->out = (struct kv_traces){.count = m->count, .traces = list};
-	return &kept->out;
+	if (list)
+		return &kept->out;
+	kv_traces_free(&kept->out);
+	return NULL;
 }
 
 enum kv_status kv_traces_get(struct kv_client *client, const char *target, const char *trace_id,
@@ -272,7 +281,7 @@ enum kv_status kv_traces_get(struct kv_client *client, const char *target, const
 		return status;
 	*ret_traces = traces_build(&call.request.reply->msg.traces);
 	reply_unref(call.request.reply);
-	return KV_OK;
+	return *ret_traces ? KV_OK : client_no_memory(err);
 }
 
 void kv_traces_free(struct kv_traces *traces)

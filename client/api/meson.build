@@ -18,6 +18,7 @@ client_sources += files(
   'ledger.c',
   'look.c',
   'one_key.c',
+  'outcome.c',
   'scan.c',
   'scan_page.c',
   'scan_quorum.c',

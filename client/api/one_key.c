@@ -3,7 +3,6 @@
 #include <kv/types.h>
 
 #include "client/api/call.h"
-#include "client/model/write_id.h"
 
 /* An update takes the options of a strong put. */
 static enum kv_status complete_options(const struct kv_client *client, uint16_t opcode,
@@ -145,10 +144,12 @@ static enum kv_status run_number(struct kv_client *client, const struct call_wha
 	struct kv_item item;
 	enum kv_status status = run_one(client, what, options, &item, err);
 	if (status == KV_OK && !kv_item_number(&item, ret_number)) {
-		kv_item_release(&item);
 		status = client_error(err, KV_INTERNAL, "the node applied the write but did not return the number");
-		if (err)
+		if (err) {
 			err->in_doubt = true;
+			err->write = item.write;
+		}
+		kv_item_release(&item);
 	}
 	if (ret_item)
 		*ret_item = item;
@@ -199,6 +200,8 @@ enum kv_status call_update_what(struct kv_slice key, const struct kv_update *giv
 		return client_error(err, KV_TOO_LARGE, "value and if_value may have at most %u bytes together",
 				    VALUE_SIZE_MAX);
 	if (match.size > 0) {
+		if (!buf_try_reserve(bytes, value.size + match.size))
+			return client_no_memory(err);
 		buf_append(bytes, value.data, value.size);
 		buf_append(bytes, match.data, match.size);
 		value = buf_slice(bytes);
@@ -224,51 +227,6 @@ enum kv_status kv_update(struct kv_client *client, const struct kv_options *opti
 		*ret_item = (struct kv_item){0};
 	enum kv_status status = call_update_what(key, update, &bytes, &what, err);
 	return status == KV_OK ? run_one(client, &what, options, ret_item, err) : status;
-}
-
-/* ---- What became of a write ---- */
-
-static enum kv_status check_write(const struct kv_write_id *id, struct kv_error *err)
-{
-	if (!id || !write_id_is_set(id))
-		return client_error(err, KV_INVALID, "the request ID is empty");
-	return KV_OK;
-}
-
-enum kv_status kv_outcome(struct kv_client *client, const struct kv_options *options, struct kv_slice key,
-			  const struct kv_write_id *id, enum kv_write_outcome *ret_outcome,
-			  struct kv_item *ret_item, struct kv_error *err)
-{
-	if (ret_item)
-		*ret_item = (struct kv_item){0};
-	enum kv_status status = check_write(id, err);
-	if (status != KV_OK)
-		return status;
-	struct call_what what = {.opcode = OP_OUTCOME, .key = slice_in(key), .write = *id};
-	struct kv_item item;
-	status = run_one(client, &what, options, &item, err);
-	if (status == KV_OK)
-		*ret_outcome = kv_item_outcome(&item);
-	if (ret_item)
-		*ret_item = item;
-	else
-		kv_item_release(&item);
-	return status;
-}
-
-enum kv_status kv_outcome_text(struct kv_client *client, const struct kv_options *options, const char *text,
-			       enum kv_write_outcome *ret_outcome, struct kv_item *ret_item, struct kv_error *err)
-{
-	struct kv_write_id id;
-	size_t key_size;
-	if (ret_item)
-		*ret_item = (struct kv_item){0};
-	CLEANUP(free_ptr) uint8_t *key = xmalloc(strlen(text) + 1);
-	if (!kv_write_id_parse(text, &id, key, &key_size))
-		return client_error(err, KV_INVALID, "\"%.100s\" is not a valid request ID", text);
-	if (key_size == 0)
-		return kv_txn_outcome(client, options, &id, ret_outcome, err);
-	return kv_outcome(client, options, kv_slice_of(key, key_size), &id, ret_outcome, ret_item, err);
 }
 
 enum kv_status kv_write_id_new(struct kv_client *client, unsigned timeout_ms, struct kv_write_id *ret_id,
@@ -421,14 +379,4 @@ enum kv_status kv_update_async(struct kv_client *client, const struct kv_options
 	struct call_what what = {0};
 	enum kv_status status = call_update_what(key, update, &bytes, &what, err);
 	return status == KV_OK ? start_async(client, &what, options, callback, arg, err) : status;
-}
-
-enum kv_status kv_outcome_async(struct kv_client *client, const struct kv_options *options, struct kv_slice key,
-				const struct kv_write_id *id, kv_callback callback, void *arg, struct kv_error *err)
-{
-	enum kv_status status = check_write(id, err);
-	if (status != KV_OK)
-		return status;
-	struct call_what what = {.opcode = OP_OUTCOME, .key = slice_in(key), .write = *id};
-	return start_async(client, &what, options, callback, arg, err);
 }

@@ -124,6 +124,7 @@ static void continue_in_order(struct kv_scan *scan)
 static enum kv_status scan_begin(struct kv_scan *scan, struct kv_error *err)
 {
 	struct kv_scan_options *o = &scan->options;
+	CANCEL_POSTPONED;
 	struct scan_walk *walk = &scan->walk;
 	buf_append_slice(&scan->prefix, slice_in(o->prefix));
 	buf_append_slice(&scan->from, slice_in(o->from));
@@ -140,7 +141,7 @@ static enum kv_status scan_begin(struct kv_scan *scan, struct kv_error *err)
 						       .keys_only = o->keys_only}};
 	walk->route_hash = rng_entropy();
 	walk->node = o->node;
-	enum kv_status status = map_get(walk->cluster.client, &walk->cluster.map, err);
+	enum kv_status status = map_get(walk->cluster.client, o->timeout_ms, &walk->cluster.map, err);
 	if (status != KV_OK)
 		return status;
 	if (o->node != KV_NODE_NONE && o->node >= scan_walk_map(walk)->node_count)
@@ -206,8 +207,12 @@ static enum kv_status finish_sort(struct kv_scan *scan, struct kv_error *err)
 {
 	struct scan_item item;
 	enum kv_status status;
-	while ((status = walk_next(scan, &item, err)) == KV_OK)
-		scan_sort_add(&scan->sort, &item);
+	while ((status = walk_next(scan, &item, err)) == KV_OK) {
+		if (!scan_sort_add(&scan->sort, &item)) {
+			scan->walk.next_item--; /* the next call offers it again */
+			return client_no_memory(err);
+		}
+	}
 	if (status != KV_NOT_FOUND)
 		return status;
 	scan_sort_finish(&scan->sort);

@@ -26,17 +26,23 @@ void scan_sort_finish(struct scan_sort *sort)
 		qsort(sort->items, sort->count, sizeof *sort->items, sort->reverse ? descending : ascending);
 }
 
-void scan_sort_add(struct scan_sort *sort, const struct scan_item *item)
+bool scan_sort_add(struct scan_sort *sort, const struct scan_item *item)
 {
 	KV_ASSERT(item->key.size > 0);
 	int order = slice_compare(item->key, sort->last);
 	if (sort->last.size > 0 && (sort->reverse ? order < 0 : order > 0))
-		return;
+		return true;
 	if (sort->count == sort->room) {
-		sort->room = MAX(2 * sort->room, (uint32_t)ROOM_FIRST);
-		sort->items = xrealloc(sort->items, sort->room * sizeof *sort->items);
+		uint32_t room = MAX(2 * sort->room, (uint32_t)ROOM_FIRST);
+		struct scan_item *items = realloc(sort->items, room * sizeof *items);
+		if (!items)
+			return false;
+		sort->items = items;
+		sort->room = room;
 	}
-	uint8_t *bytes = xmalloc(item->key.size + item->value.size);
+	uint8_t *bytes = malloc(item->key.size + item->value.size);
+	if (!bytes)
+		return false;
 	struct scan_item *copy = &sort->items[sort->count++];
 	*copy = *item;
 	copy->key.data = memcpy(bytes, item->key.data, item->key.size);
@@ -46,11 +52,12 @@ void scan_sort_add(struct scan_sort *sort, const struct scan_item *item)
 		copy->value.data = NULL;
 	sort->size += size_of(item);
 	if (sort->size <= sort->budget)
-		return;
+		return true;
 	scan_sort_finish(sort);
 	while (sort->count > 1 && sort->size > sort->budget / 2)
 		drop_last(sort);
 	sort->last = sort->items[sort->count - 1].key;
+	return true;
 }
 
 void scan_sort_clear(struct scan_sort *sort)

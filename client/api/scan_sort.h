@@ -5,7 +5,7 @@
  * Items are copied until they exceed the budget. Then they are sorted and the later half is dropped, as is every later
  * item from then on. What remains is a gapless start of the sorted stream; another pass finds what follows it.
  *
- * The sort owns its copies. No call fails.
+ * The sort owns its copies.
  */
 #ifndef KV_CLIENT_SCAN_SORT_H
 #define KV_CLIENT_SCAN_SORT_H
@@ -27,8 +27,8 @@ struct scan_sort {
 	size_t size;   /* private */
 };
 
-/** Offers ITEM, whose key was not offered before. */
-void scan_sort_add(struct scan_sort *sort, const struct scan_item *item);
+/** Offers ITEM, whose key was not offered before. False: out of memory, and it was not taken. */
+bool scan_sort_add(struct scan_sort *sort, const struct scan_item *item);
 
 void scan_sort_finish(struct scan_sort *sort);
 

@@ -52,11 +52,15 @@ static enum kv_status ask_node(struct scan_walk *walk, const struct msg *m, stru
 	}
 	const struct msg_result *result = &call.request.reply->msg.result;
 	walk->page = (struct scan_page){
-		.items = xcalloc(result->item_count + 1, sizeof *result->items),
+		.items = calloc(result->item_count + 1, sizeof *result->items),
 		.item_count = result->item_count,
 		.cursor = result->cursor,
 		.reply = call.request.reply,
 	};
+	if (!walk->page.items) {
+		scan_page_release(&walk->page);
+		return client_no_memory(err);
+	}
 	for (uint32_t i = 0; i < result->item_count; i++)
 		walk->page.items[i] = result->items[i];
 	return KV_OK;

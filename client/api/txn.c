@@ -69,8 +69,8 @@ static enum kv_status keep(struct kv_txn *txn, struct txn_step step, struct kv_e
 				    TXN_SIZE_MAX >> 20);
 	step.key = arena_copy(&txn->bytes, step.key);
 	step.value = arena_copy(&txn->bytes, step.value);
-	if (!step.key.data || !step.value.data)
-		return client_error(err, KV_OVERLOADED, "out of memory");
+	if (!step.key.data || !step.value.data || !buf_try_reserve(&txn->steps, sizeof step))
+		return client_no_memory(err);
 	buf_append(&txn->steps, &step, sizeof step);
 	return KV_OK;
 }
@@ -286,6 +286,17 @@ static enum kv_status prepare_outcome(struct kv_client *client, struct request *
 	return KV_OK;
 }
 
+/** R has its outcome. That no transaction has the ID of another kind of write says nothing about that write. */
+static enum kv_status check_place(struct request *r, struct kv_error *err)
+{
+	const struct kv_write_id id = request_write_id(r);
+	if (write_id_place(&id) != WRITE_IN_BUCKET || r->reply->msg.result.outcome == OUTCOME_COMMITTED)
+		return KV_OK;
+	reply_unref(TAKE_PTR(r->reply));
+	return client_error(err, KV_INVALID,
+			    "the request ID belongs to a write of one key, not to a transaction; give its key");
+}
+
 static void note_versions(const struct request *r)
 {
 	const struct msg_txn *txn = &r->msg.request.txn;
@@ -343,16 +354,25 @@ enum kv_status kv_txn_commit(struct kv_client *client, const struct kv_options *
 	return status;
 }
 
+enum kv_status call_txn_outcome(struct kv_client *client, const struct kv_options *options,
+				const struct kv_write_id *id, struct kv_item *ret_item, struct kv_error *err)
+{
+	struct call call = {0};
+	enum kv_status status = prepare_outcome(client, &call.request, options, id, call_done, err);
+	if (status == KV_OK)
+		status = call_run(client, &call, err);
+	if (status == KV_OK)
+		status = check_place(&call.request, err);
+	*ret_item = call_take_item(&call.request);
+	return status;
+}
+
 enum kv_status kv_txn_outcome(struct kv_client *client, const struct kv_options *options,
 			      const struct kv_write_id *id, enum kv_write_outcome *ret_outcome,
 			      struct kv_error *err)
 {
-	struct call call = {0};
-	enum kv_status status = prepare_outcome(client, &call.request, options, id, call_done, err);
-	if (status != KV_OK)
-		return status;
-	status = call_run(client, &call, err);
-	CLEANUP(kv_item_release) struct kv_item item = call_take_item(&call.request);
+	CLEANUP(kv_item_release) struct kv_item item = {0};
+	enum kv_status status = call_txn_outcome(client, options, id, &item, err);
 	if (status == KV_OK)
 		*ret_outcome = kv_item_outcome(&item);
 	return status;
@@ -371,6 +391,8 @@ struct async_txn {
 static void async_done(struct request *r)
 {
 	struct async_txn *call = container_of(r, struct async_txn, request);
+	if (r->msg.opcode == OP_TXN_OUTCOME && r->error.status == KV_OK)
+		check_place(r, &r->error);
 	struct kv_item item = take_item(r);
 	call->callback(call->client, &r->error, &item, call->arg);
 	kv_item_release(&item);

@@ -2,6 +2,7 @@
 /* The names of types, and the members of collections. */
 #include <kv/types.h>
 
+#include "base/buf_try.h"
 #include "client/model/options.h"
 #include "client/model/reply.h"
 #include "collection/builder.h"
@@ -57,11 +58,16 @@ enum kv_status kv_collection_encode(enum kv_type type, const struct kv_member *m
 		if (COLL_HEADER_SIZE + builder.items.size + coll_item_size(builder.type, &item) > VALUE_SIZE_MAX)
 			return client_error(err, KV_TOO_LARGE, "a collection may have at most %u MiB",
 					    VALUE_SIZE_MAX >> 20);
+		if (!buf_try_reserve(&builder.items, coll_item_size(builder.type, &item)))
+			return client_no_memory(err);
 		coll_builder_add(&builder, &item);
 	}
 	CLEANUP(buf_release) struct buf value = BUF_INIT;
-	if (coll_builder_finish(&builder, &value) < count && type == KV_TYPE_STREAM)
+	CLEANUP(free_ptr) struct coll_item *items = calloc(type == KV_TYPE_LIST ? 1 : count, sizeof *items);
+	if (!items || !buf_try_reserve(&value, COLL_HEADER_SIZE + builder.items.size))
+		return client_no_memory(err);
+	if (coll_builder_finish_in(&builder, items, &value) < count && type == KV_TYPE_STREAM)
 		return client_error(err, KV_INVALID, COLL_REPEATED_ID_TEXT);
-	*ret_value = kv_slice_of(memcpy(xmalloc(value.size), value.data, value.size), value.size);
+	*ret_value = kv_slice_of(TAKE_PTR(value.data), value.size);
 	return client_ok(err);
 }

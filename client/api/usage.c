@@ -15,14 +15,17 @@ enum kv_status kv_usage_get(struct kv_client *client, unsigned timeout_ms, struc
 			    struct kv_error *err)
 {
 	struct call call;
-	enum kv_status status = admin_call_init(client, &call, OP_BUCKET_USAGE, RETRY_READ, /* target= */ NULL,
-						timeout_ms ? timeout_ms : CHANGE_DEADLINE_MS, err);
+	enum kv_status status = admin_slow_call_init(client, &call, OP_BUCKET_USAGE, RETRY_READ, timeout_ms, err);
 	if (status == KV_OK)
 		status = call_run(client, &call, err);
 	if (status != KV_OK)
 		return status;
 	const struct msg_usage *told = &call.request.reply->msg.usage;
-	struct usage_listing *l = xmalloc(sizeof *l + told->rows.size / USAGE_ROW_SIZE * sizeof l->buckets[0]);
+	struct usage_listing *l = malloc(sizeof *l + told->rows.size / USAGE_ROW_SIZE * sizeof l->buckets[0]);
+	if (!l) {
+		reply_unref(call.request.reply);
+		return client_no_memory(err);
+	}
 	l->usage = (struct kv_usage){.estimated = told->estimated, .buckets = l->buckets};
 	struct reader in = reader_of(told->rows);
 	struct usage_row row;

@@ -33,15 +33,16 @@ struct kv_watch {
 
 	/* The consumer's. */
 	struct request request;
-	struct link *home;       /* the node that served the last poll, and has the watch's soft state */
-	struct buf cursor;       /* from before `page` */
-	struct reply *page;      /* NULL: none */
-	uint32_t position;       /* of the next event in it */
-	bool established;        /* a poll has succeeded */
-	bool progress_due;       /* before the page's events */
-	uint64_t mark_given;     /* the number of the last mark */
-	bool over;               /* `trouble` is final */
-	struct kv_error trouble; /* of the last poll */
+	struct link *home;             /* the node that served the last poll, and has the watch's soft state */
+	struct buf cursor;             /* from before `page` */
+	struct reply *page;            /* NULL: none */
+	uint32_t position;             /* of the next event in it */
+	bool established;              /* a poll has succeeded */
+	bool progress_due;             /* before the page's events */
+	enum kv_event_type outage_due; /* before that: an outage has begun or ended; 0: neither */
+	uint64_t mark_given;           /* the number of the last mark */
+	bool over;                     /* `trouble` is final */
+	struct kv_error trouble;       /* of the last poll */
 
 	pthread_mutex_t lock;
 	pthread_cond_t changed;
@@ -57,7 +58,8 @@ struct kv_watch {
 
 const char *kv_event_type_name(enum kv_event_type type)
 {
-	static const char *const names[] = {"unknown", "put", "delete", "expire", "resync", "synced", "progress"};
+	static const char *const names[] = {"unknown", "put",      "delete",      "expire", "resync",
+					    "synced",  "progress", "unavailable", "resumed"};
 	return names[(size_t)type < ARRAY_SIZE(names) ? type : 0];
 }
 
@@ -86,6 +88,7 @@ static enum kv_status complete_options(const struct kv_client *client, const str
 
 static struct kv_watch *watch_new(struct kv_client *client, const struct kv_watch_options *o)
 {
+	CANCEL_POSTPONED;
 	struct kv_watch *w = xcalloc(1, sizeof *w + o->prefix.size);
 	if (o->prefix.size > 0)
 		memcpy(w->prefix, o->prefix.data, o->prefix.size);
@@ -138,7 +141,8 @@ static void send_poll(struct kv_watch *w, void (*done)(struct request *r))
 	bool failed = w->trouble.status != KV_OK;
 	uint64_t mark = w->mark_wanted;
 	mark = mark > w->mark_given ? mark : 0;
-	poll_init(r, OP_WATCH, w->established && !failed ? POLL_PARK_MS : POLL_AT_ONCE_MS, failed, done);
+	uint32_t park_ms = failed ? POLL_JUDGED_MS : POLL_PARK_MS;
+	poll_init(r, OP_WATCH, w->established ? park_ms : POLL_AT_ONCE_MS, failed, done);
 	if (!w->established) {
 		r->timeout_ms = o->timeout_ms;
 		r->limit_us = clock_mono_us() +
@@ -165,8 +169,11 @@ static void send_poll(struct kv_watch *w, void (*done)(struct request *r))
 static void take_poll(struct kv_watch *w, bool final)
 {
 	struct request *r = &w->request;
+	bool failed = r->error.status != KV_OK;
+	if (w->options.outages && w->established && !final && failed != (w->trouble.status != KV_OK))
+		w->outage_due = failed ? KV_EVENT_UNAVAILABLE : KV_EVENT_RESUMED;
 	w->trouble = r->error;
-	if (r->error.status != KV_OK) {
+	if (failed) {
 		reply_unref(TAKE_PTR(r->reply));
 		w->home = NULL;
 		w->over = final || !w->established;
@@ -182,6 +189,12 @@ static void take_poll(struct kv_watch *w, bool final)
 /** False at the end of the page, which is then dropped. */
 static bool next_event(struct kv_watch *w, struct kv_event *ret)
 {
+	if (w->outage_due) {
+		*ret = (struct kv_event){.type = w->outage_due, .cursor = slice_out(buf_slice(&w->cursor))};
+		w->outage_due = 0;
+		w->type = KV_TYPE_STRING;
+		return true;
+	}
 	if (!w->page)
 		return false;
 	const struct msg_result *page = &w->page->msg.result;
@@ -235,9 +248,10 @@ static void on_poll_for_thread(struct request *r)
 	let_go(w);
 }
 
-/** Waits for a page or the end of the watch, with the lock held. False if UNTIL_US comes first. */
+/** Waits for an event or the end of the watch, with the lock held. False if UNTIL_US comes first. */
 static bool await_page(struct kv_watch *w, usec_t until_us)
 {
+	CANCEL_POSTPONED;
 	const struct timespec until = {.tv_sec = (time_t)(until_us / USEC_PER_SEC),
 				       .tv_nsec = (long)(until_us % USEC_PER_SEC * 1000)};
 	for (bool late = false;;) {
@@ -247,8 +261,9 @@ static bool await_page(struct kv_watch *w, usec_t until_us)
 		notice_cancel(w);
 		if (!w->page && !w->over && !w->polling)
 			send_poll(w, on_poll_for_thread);
-		if (w->page || w->over || late)
-			return w->page || w->over;
+		bool news = w->page || w->over || w->outage_due;
+		if (news || late)
+			return news;
 		if (until_us == USEC_NEVER)
 			pthread_cond_wait(&w->changed, &w->lock);
 		else
@@ -408,6 +423,7 @@ void kv_watch_cancel(struct kv_watch *w)
 
 void kv_watch_close(struct kv_watch *w)
 {
+	CANCEL_POSTPONED;
 	/* In a child its lock may be held by a thread that does not exist, and the engine may still list its request. */
 	if (!w || w->generation != fork_generation())
 		return;

@@ -28,6 +28,13 @@ void cluster_clock_observe_late(struct cluster_clock *c, hlc_t reading, usec_t n
 		cluster_clock_observe(c, reading, now_us);
 }
 
+void cluster_clock_observe_aged(struct cluster_clock *c, hlc_t reading, usec_t age_us, usec_t now_us)
+{
+	if (reading != 0 && c->seen != 0 && reading < estimate(c, now_us))
+		reading = MIN(estimate(c, now_us), reading + hlc_from_wall_us(age_us));
+	cluster_clock_observe(c, reading, now_us);
+}
+
 void cluster_clock_correct(struct cluster_clock *c, hlc_t reading, usec_t now_us)
 {
 	if (reading == 0 || reading >= estimate(c, now_us))

@@ -30,6 +30,9 @@ void cluster_clock_observe(struct cluster_clock *c, hlc_t reading, usec_t now_us
 /** The same for a reading that may have waited in a queue: it can only move the estimate forward. */
 void cluster_clock_observe_late(struct cluster_clock *c, hlc_t reading, usec_t now_us);
 
+/** The same for one that has waited for at most AGE_US: it sets the estimate back only by what that cannot explain. */
+void cluster_clock_observe_aged(struct cluster_clock *c, hlc_t reading, usec_t age_us, usec_t now_us);
+
 /**
  * A write was refused because its time was ahead of the replicas' clocks: some reading heard before was wrong, and going on
  * from it would have every later write refused too. Starts over from READING, of the node that says so; 0 keeps all.

@@ -2,7 +2,6 @@
 #include "client/engine/engine.h"
 
 #include <errno.h>
-#include <event2/event.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/eventfd.h>
@@ -20,8 +19,8 @@ enum {
 /* Whose completions this thread runs just now. What they submit is taken in the same turn, so nobody has to be woken for it. */
 static _Thread_local struct engine *completing;
 
-static void on_wake(evutil_socket_t fd, short what, void *arg);
-static void on_timer(evutil_socket_t fd, short what, void *arg);
+static void on_wake(void *arg);
+static void on_timer(void *arg);
 static void map_done(struct request *r);
 static bool enter(struct link_set *links);
 static void leave(struct link_set *links);
@@ -53,55 +52,39 @@ enum kv_status engine_init(struct engine *e, const struct kv_config *config, str
 	return KV_OK;
 }
 
-static enum kv_status attach(struct engine *e, struct event_base *base, struct kv_error *err)
+static enum kv_status attach(struct engine *e, struct kv_error *err)
 {
 	KV_ASSERT(e->links.wake_fd < 0);
 	e->links.wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-	if (e->links.wake_fd < 0)
-		return client_error(err, KV_OVERLOADED, "cannot create an eventfd: %s", strerror(errno));
+	e->wake = (struct loop_source){.on_readable = on_wake, .arg = e};
+	if (e->links.wake_fd < 0 || !client_loop_open(&e->links.loop, e->config.base, on_timer, e) ||
+	    !client_loop_add(&e->links.loop, &e->wake, e->links.wake_fd, EPOLLIN))
+		return client_error(err, KV_OVERLOADED, "cannot create an event loop: %s", strerror(errno));
 	rng_init(&e->links.rng, rng_entropy());
 	uint64_t name;
 	do
 		name = rng_entropy();
 	while (name == 0);
 	lanes_init(&e->lanes, name);
-	e->links.base = base;
 	e->armed_us = USEC_NEVER;
-	e->wake_event = event_new(base, e->links.wake_fd, EV_READ | EV_PERSIST, on_wake, e);
-	e->timer_event = evtimer_new(base, on_timer, e);
-	KV_ASSERT(e->wake_event);
-	KV_ASSERT(e->timer_event);
-	event_add(e->wake_event, NULL);
 	return KV_OK;
 }
 
 static void detach(struct engine *e)
 {
-	if (e->wake_event)
-		event_free(TAKE_PTR(e->wake_event));
-	if (e->timer_event)
-		event_free(TAKE_PTR(e->timer_event));
+	client_loop_remove(&e->links.loop, &e->wake);
+	client_loop_close(&e->links.loop);
+	hmap_release(&e->order_lines);
 	if (e->links.wake_fd >= 0)
 		close(e->links.wake_fd);
 	e->links.wake_fd = -1;
 	lanes_release(&e->lanes);
 }
 
-static struct event_base *new_base(void)
-{
-	struct event_config *config = event_config_new();
-	if (!config)
-		return NULL;
-	event_config_set_flag(config, EVENT_BASE_FLAG_NOLOCK | EVENT_BASE_FLAG_PRECISE_TIMER);
-	struct event_base *base = event_base_new_with_config(config);
-	event_config_free(config);
-	return base;
-}
-
 static void *thread_main(void *arg)
 {
 	struct engine *e = arg;
-	event_base_dispatch(e->own_base);
+	client_loop_run(&e->links.loop);
 	e->thread_ended = true;
 	return NULL;
 }
@@ -118,20 +101,13 @@ enum kv_status engine_start_thread(pthread_t *thread, void *(*run)(void *arg), v
 
 enum kv_status engine_start(struct engine *e, struct kv_error *err)
 {
-	if (e->config.base) {
+	enum kv_status status = attach(e, err);
+	if (e->config.base)
 		e->turn_thread = e->thread = pthread_self();
-		return attach(e, e->config.base, err);
-	}
-	e->own_base = new_base();
-	if (!e->own_base)
-		return client_error(err, KV_OVERLOADED, "cannot create an event loop: out of file descriptors");
-	enum kv_status status = attach(e, e->own_base, err);
-	if (status == KV_OK)
+	else if (status == KV_OK)
 		status = engine_start_thread(&e->thread, thread_main, e, err);
-	if (status != KV_OK) {
+	if (status != KV_OK)
 		detach(e);
-		event_base_free(TAKE_PTR(e->own_base));
-	}
 	return status;
 }
 
@@ -157,8 +133,7 @@ void engine_disown(struct engine *e)
 	e->inherited = true;
 	close(e->links.wake_fd);
 	e->links.wake_fd = e->config.base ? make_stand_in(e->links.wake_fd) : -1;
-	if (!e->config.base)
-		e->wake_event = e->timer_event = NULL; /* they stay behind with the loop of the parent's thread */
+	client_loop_disown(&e->links.loop);
 	for (uint32_t i = 0; i < e->links.count; i++)
 		link_disown(e->links.all[i], e->links.wake_fd);
 }
@@ -172,8 +147,7 @@ void engine_forget(struct engine *e)
 		link_forget(e->links.all[i]);
 	e->submitted_count = e->submitted_bytes = 0;
 	e->work_count = 0;
-	e->own_base =
-		NULL; /* it cannot be freed: the parent's thread was inside it, and shares its epoll instance */
+	e->links.counters.requests_pending = 0;
 	e->wake_sent = e->map_wanted = e->polls_cancelled = false;
 	detach(e);
 }
@@ -186,8 +160,6 @@ void engine_release(struct engine *e)
 		link_free(e->links.all[i]);
 	tls_free(e->links.tls);
 	detach(e);
-	if (e->own_base)
-		event_base_free(e->own_base);
 	session_unref(e->session);
 	defaults_cache_release(&e->defaults);
 	route_release(&e->route);
@@ -208,6 +180,13 @@ static size_t request_bytes(const struct request *r)
 	return opcode_body(r->msg.opcode, false) == BODY_REQUEST ? request_size(&r->msg.request) : 0;
 }
 
+/* The lock is held. */
+static void wake(const struct engine *e)
+{
+	CANCEL_POSTPONED;
+	(void)eventfd_write(e->links.wake_fd, 1);
+}
+
 static enum kv_status submit(struct engine *e, struct request *const *requests, size_t count, struct kv_error *err)
 {
 	enum kv_status status = fork_resume(e, err);
@@ -226,7 +205,7 @@ static enum kv_status submit(struct engine *e, struct request *const *requests, 
 		e->submitted_count += count;
 		e->submitted_bytes += bytes;
 		if (!e->wake_sent && completing != e)
-			(void)eventfd_write(e->links.wake_fd, 1);
+			wake(e);
 		e->wake_sent = true;
 	}
 	pthread_mutex_unlock(&e->lock);
@@ -252,7 +231,7 @@ void engine_close(struct engine *e, unsigned drain_ms)
 	pthread_mutex_lock(&e->lock);
 	e->closing = true;
 	e->drain_ms = drain_ms;
-	(void)eventfd_write(e->links.wake_fd, 1);
+	wake(e);
 	pthread_mutex_unlock(&e->lock);
 }
 
@@ -260,7 +239,7 @@ void engine_cancel_polls(struct engine *e)
 {
 	pthread_mutex_lock(&e->lock);
 	if (!e->polls_cancelled)
-		(void)eventfd_write(e->links.wake_fd, 1);
+		wake(e);
 	e->polls_cancelled = true;
 	pthread_mutex_unlock(&e->lock);
 }
@@ -300,7 +279,7 @@ static void take_submitted(struct engine *e)
 		end_polls(e);
 }
 
-static void on_wake(evutil_socket_t fd, short what, void *arg)
+static void on_wake(void *arg)
 {
 	struct engine *e = arg;
 	if (!enter(&e->links))
@@ -327,7 +306,7 @@ static void fire_due(struct engine *e)
 	}
 }
 
-static void on_timer(evutil_socket_t fd, short what, void *arg)
+static void on_timer(void *arg)
 {
 	struct engine *e = arg;
 	if (!enter(&e->links))
@@ -348,12 +327,7 @@ static void arm_timer(struct engine *e)
 		return;
 	e->armed_us = due_us;
 	usec_t now_us = clock_mono_us();
-	usec_t wait_us = due_us > now_us ? due_us - now_us : 0;
-	struct timeval tv = {
-		.tv_sec = (time_t)(wait_us / USEC_PER_SEC),
-		.tv_usec = (suseconds_t)(wait_us % USEC_PER_SEC),
-	};
-	event_add(e->timer_event, &tv);
+	client_loop_set_timer(&e->links.loop, due_us > now_us ? due_us - now_us : 0);
 }
 
 /* ---- The turn ---- */
@@ -463,7 +437,7 @@ static bool turn(struct engine *e)
 	if (e->draining && !ilist_is_empty(&e->active) && clock_mono_us() >= e->drain_until_us && !fail_all(e))
 		return false;
 	if (e->draining && ilist_is_empty(&e->active))
-		event_base_loopbreak(e->links.base);
+		client_loop_stop(&e->links.loop);
 	else
 		arm_timer(e);
 	return true;
@@ -530,20 +504,33 @@ static void map_links(struct engine *e)
 
 /* ---- What nodes tell on the side ---- */
 
-static void on_received(struct link *from, const struct msg *m)
+/* A message may have waited at the node, or for the program's loop. */
+static void observe_clock(struct engine *e, const struct link *from, hlc_t reading, usec_t asked_us)
+{
+	if (reading != 0 && from->state == LINK_GREETING)
+		reading += hlc_from_wall_us(
+			link_unread_us(from)); /* there may be no better one before the first write */
+	usec_t now_us = clock_mono_us();
+	if (asked_us == 0 || link_is_overloaded(from, now_us))
+		cluster_clock_observe_late(&e->clock, reading, clock_boot_us());
+	else
+		cluster_clock_observe_aged(&e->clock, reading,
+					   now_us - asked_us - MIN(now_us - asked_us, link_distance_us(from)),
+					   clock_boot_us());
+}
+
+static void on_received(struct link *from, const struct msg *m, usec_t asked_us)
 {
 	struct engine *e = engine_of(from->set);
 	bool was_set = cluster_clock_is_set(&e->clock);
-	if (from->congestion.warned_us != 0 && link_is_overloaded(from, clock_mono_us()))
-		cluster_clock_observe_late(&e->clock, m->hlc, clock_boot_us());
-	else
-		cluster_clock_observe(&e->clock, m->hlc, clock_boot_us());
+	observe_clock(e, from, m->hlc, asked_us);
 	if (!was_set && cluster_clock_is_set(&e->clock)) {
 		/* In the order of submission, so that of two writes to one key the later one wins. */
 		for (struct ilink *l = ilist_first(&e->active); l; l = ilist_next(&e->active, l))
 			request_assign_time(container_of(l, struct request, active));
 	}
-	e->heard_epoch = MAX(e->heard_epoch, m->epoch);
+	if (from->state == LINK_OPEN)
+		e->heard_epoch = MAX(e->heard_epoch, m->epoch);
 	if (m->epoch > route_epoch(&e->route) && m->opcode != OP_MAP && link_is_open(from))
 		engine_fetch_map(e, from);
 }
@@ -552,6 +539,7 @@ static void on_opened(struct link *link, const struct msg_hello *hello, bool une
 {
 	struct engine *e = engine_of(link->set);
 	e->owner = link->owner;
+	e->heard_epoch = MAX(e->heard_epoch, hello->map_epoch);
 	bool took_long = e->config.user[0] || e->links.stretch_ms > 0;
 	for (struct ilink *l = ilist_first(&e->active); l && took_long; l = ilist_next(&e->active, l))
 		request_note_opened(container_of(l, struct request, active), link);
@@ -602,7 +590,7 @@ void engine_fetch_map(struct engine *e, struct link *prefer)
 	request_start(r, e);
 }
 
-/* Requests that cannot go on without a map fail with WHY; the others are routed anew. */
+/* Requests that cannot go on without a map fail with WHY, unless only the time for the map is up. The others are routed anew. */
 static void release_parked(struct engine *e, const struct kv_error *why)
 {
 	struct ilist waiting;
@@ -612,7 +600,7 @@ static void release_parked(struct engine *e, const struct kv_error *why)
 		ilist_push_back(&waiting, l);
 	while ((l = ilist_pop_front(&waiting))) {
 		struct request *r = container_of(l, struct request, place);
-		if (request_needs_map(r) && !e->route.map)
+		if (request_needs_map(r) && !e->route.map && clock_mono_us() < e->map_request.deadline_us)
 			request_fail(r, why->status, "%s", why->message);
 		else
 			request_requeue(&r->on_link);
@@ -625,10 +613,18 @@ static void map_done(struct request *r)
 	struct kv_error why = r->error;
 	e->map_wanted = false;
 	const struct map_desc *map = why.status == KV_OK ? r->reply->msg.map.map : NULL;
-	if (map && route_adopt(&e->route, r->reply))
+	if (map && !link_check_map(r->served_by, map)) {
+		client_error(&why, KV_WRONG_CLUSTER, "%s", r->served_by->why);
+		map = NULL;
+	}
+	if (map && route_adopt(&e->route, r->reply)) {
 		map_links(e);
-	else
+		e->links.counters.map_epoch = map->epoch;
+		report_event(&e->config, KV_LOG_INFO, "map.changed", "the cluster map has epoch %llu",
+			     (unsigned long long)map->epoch);
+	} else {
 		e->map_pause_until_us = clock_mono_us() + MAP_PAUSE_MS * USEC_PER_MSEC;
+	}
 	if (why.status == KV_OK && !e->route.map)
 		client_error(&why, KV_NOT_READY,
 			     "the node is not part of a cluster yet: form one with kvctl cluster init");

@@ -13,6 +13,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "base/cancel.h"
 #include "base/clock.h"
 #include "client/engine/cluster_clock.h"
 #include "client/engine/defaults.h"
@@ -27,10 +28,9 @@ struct engine {
 	struct kv_config config;
 	struct kv_session *session; /* used when none is given */
 
-	/* Immutable while started, as are `base` and `wake_fd` of the links. */
-	struct event_base *own_base; /* NULL: the caller's loop */
-	pthread_t thread;            /* of own_base, or the one that opened the client */
-	atomic_bool thread_ended;    /* so its ID may be that of another thread */
+	/* Immutable while started, as is `wake_fd` of the links. */
+	pthread_t thread;         /* the I/O thread, or with the caller's loop the one that opened the client */
+	atomic_bool thread_ended; /* so its ID may be that of another thread */
 
 	_Atomic pthread_t turn_thread;  /* that ran the last turn */
 	_Atomic uint32_t standby_token; /* that its writes carry, from kv_standby_begin to kv_standby_end */
@@ -42,7 +42,8 @@ struct engine {
 		turn_lock; /* held by the I/O thread while it works, but not while the program's callbacks run */
 
 	/* I/O thread only. */
-	struct event *wake_event, *timer_event;
+	struct loop_source wake;
+	struct hmap order_lines; /* order.h */
 	struct defaults_cache defaults;
 	struct cluster_clock clock;
 	struct retry_budget budget, hedge_budget;
@@ -54,7 +55,7 @@ struct engine {
 	struct ilist parked;   /* requests that wait for a map */
 	struct ilist finished; /* requests whose `done` is due */
 	struct ilist active;   /* all, in the order of submission */
-	usec_t armed_us;       /* when timer_event fires: never later than the first timer is due */
+	usec_t armed_us;       /* when the loop's timer fires: never later than the first timer is due */
 	struct lanes lanes;    /* names of writes */
 	uint64_t owner;        /* of the link that opened last: for IDs that are made in advance */
 	struct request map_request;

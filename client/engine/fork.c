@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "client/engine/fork.h"
 
-#include <event2/event.h>
+#include "base/cancel.h"
 
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* of the list; also held while a client restarts */
@@ -40,6 +40,7 @@ static void after_fork(void)
 
 static void after_fork_in_child(void)
 {
+	CANCEL_POSTPONED;
 	generation++;
 	for_each_engine(engine_disown);
 	after_fork();
@@ -74,7 +75,7 @@ static enum kv_status restart(struct engine *e, struct kv_error *err)
 {
 	engine_forget(e);
 	/* Harmless if the program has done it. Without it the new sockets would be added to the parent's epoll instance. */
-	if (e->config.base && event_reinit(e->config.base) != 0)
+	if (e->config.base && !client_loop_reinit(e->config.base))
 		return client_error(err, KV_INVALID,
 				    "the event loop cannot be used after fork(): event_reinit failed; "
 				    "open a new client in a new loop");
@@ -85,6 +86,7 @@ enum kv_status fork_resume(struct engine *e, struct kv_error *err)
 {
 	if (!e->inherited)
 		return KV_OK;
+	CANCEL_POSTPONED;
 	pthread_mutex_lock(&lock);
 	enum kv_status status = e->inherited ? restart(e, err) : KV_OK;
 	if (status == KV_OK)

@@ -62,6 +62,7 @@ void hedge_start(struct request *r)
 		return;
 	}
 	retry_budget_failed(&e->hedge_budget);
+	report_count(&e->links.counters.hedges, 1);
 	h->read = r;
 	r->hedge = copy;
 	r->hedged = true;

@@ -36,12 +36,15 @@ static void attempt_passed(struct request *r)
 static uint32_t park_left_ms(const struct request *r, uint32_t left_ms)
 {
 	uint32_t spent_ms = r->timeout_ms - MIN(left_ms, r->timeout_ms);
-	return MAX(r->park_ms - MIN(spent_ms, r->park_ms), MIN(r->park_ms, (uint32_t)POLL_READ_MS));
+	uint32_t least_ms = r->msg.opcode == OP_WATCH ? POLL_JUDGED_MS : POLL_READ_MS;
+	return MAX(r->park_ms - MIN(spent_ms, r->park_ms), MIN(r->park_ms, least_ms));
 }
 
 /* KV_AGAIN: the node had no room for the reply. That is no failure: the poll returns there in its turn, with all its time. */
 static void refused(struct request *r, struct link *from, const struct answer *a)
 {
+	/* A watch is to hear of an outage as soon as no node is left to ask. */
+	r->last_round = r->msg.opcode == OP_WATCH && r->park_ms > POLL_AT_ONCE_MS && a->status == KV_UNAVAILABLE;
 	if (a->status != KV_AGAIN) {
 		request_policy_usual.refused(r, from, a);
 		return;

@@ -14,8 +14,10 @@
 #include "client/engine/request.h"
 
 enum {
-	POLL_PARK_MS = 10000,    /* how long a node may keep a poll */
-	POLL_READ_MS = 100,      /* the least that is worth sending a WAIT for */
+	POLL_PARK_MS = 10000, /* how long a node may keep a poll */
+	POLL_READ_MS = 100,   /* the least that is worth sending a WAIT for */
+	POLL_JUDGED_MS =
+		1200, /* and a WATCH: a node reports a missing quorum only after it has kept the poll for a second */
 	POLL_GRACE_MS = 5000,    /* further time, for connecting and the reply */
 	POLL_TRIES = 8,          /* until the owner hears of a failure */
 	POLL_CHECK_MS = 250,     /* between two looks at the link of a parked poll */

@@ -6,6 +6,7 @@ client_sources += files(
   'fork.c',
   'hedge.c',
   'long_poll.c',
+  'order.c',
   'pick.c',
   'recheck.c',
   'request.c',

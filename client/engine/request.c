@@ -113,7 +113,13 @@ static void judge_cluster(struct request *r)
 	if (!unreached || r->target == TARGET_NODE || r->target == TARGET_ADDRESS)
 		return;
 	const struct link *other = engine_find_replacement(r->engine);
-	if (other) {
+	if (other && !r->engine->route.map) {
+		/* Another endpoint may be that of the right cluster, and only down. */
+		bool all = true;
+		for (uint32_t i = 0; i < r->engine->links.endpoint_count; i++)
+			all &= r->engine->links.all[i]->foreign;
+		client_error(&r->error, all ? KV_WRONG_CLUSTER : KV_UNAVAILABLE, "%s", other->why);
+	} else if (other) {
 		r->error.status = KV_WRONG_CLUSTER;
 		snprintf(
 			r->error.message, sizeof r->error.message,
@@ -131,6 +137,18 @@ static void blame_earlier_try(struct kv_error *error)
 	const struct kv_error last = *error;
 	snprintf(error->message, sizeof error->message, "an earlier try was not confirmed; the last try: %.190s",
 		 last.message);
+}
+
+/* Polls and the engine's own requests say nothing about what the program has asked for. */
+static bool is_counted(const struct request *r) { return !r->internal && !request_is_poll(r); }
+
+static void count_end(const struct request *r)
+{
+	struct client_counters *c = &r->engine->links.counters;
+	report_count(&c->requests, 1);
+	report_count(&c->requests_pending, -1);
+	report_count(&c->requests_failed, status_class(r->error.status) != STATUS_DONE);
+	report_count(&c->requests_in_doubt, r->error.in_doubt);
 }
 
 /* Every path ends here, once. R is detached, its error filled but for in_doubt. */
@@ -160,6 +178,9 @@ static void request_finish(struct request *r, bool answered_in_doubt)
 	r->at = NULL;
 	timer_clear(&e->links, &r->timer);
 	ilist_remove(&r->active);
+	if (is_counted(r))
+		count_end(r);
+	order_leave(r);
 	if (!recheck_start(r))
 		ilist_push_back(&e->finished, &r->place);
 	hedge_cancel(r);
@@ -258,26 +279,32 @@ static void pause_request(struct request *r, uint32_t at_least_ms)
 		request_pause_until(r, resume_us);
 }
 
+/* R is queued on LINK, or waits for a map that is asked for there. */
+static const struct link *link_awaited(const struct request *r)
+{
+	const struct request *asking = r->phase == REQUEST_PARKED ? &r->engine->map_request : r;
+	return asking->phase == REQUEST_QUEUED ? asking->at : NULL;
+}
+
 static void deadline_passed(struct request *r)
 {
-	char why[128] = "";
-	if (r->phase == REQUEST_QUEUED && r->at->overdue) {
-		request_fail(r, KV_UNAVAILABLE, "no connection to %.80s within %u ms", r->at->address,
-			     r->timeout_ms);
-		return;
-	}
-	if (r->phase == REQUEST_SENT)
+	char why[sizeof r->error.message] = "not sent: ";
+	const struct link *awaited = link_awaited(r);
+	if (awaited && !link_is_open(awaited))
+		link_describe_wait(awaited, why + strlen(why), sizeof why - strlen(why));
+	else if (r->phase == REQUEST_NEW)
+		snprintf(why, sizeof why, "not sent: earlier writes of the key have not finished");
+	else if (r->phase == REQUEST_QUEUED && r->at->verifying)
+		snprintf(why, sizeof why, "not sent: no response from %.80s", r->at->address);
+	else if (r->phase == REQUEST_SENT)
 		snprintf(why, sizeof why, "no response from %.80s", r->at->address);
-	else if (r->phase == REQUEST_QUEUED && link_is_open(r->at))
-		snprintf(why, sizeof why, "not sent: too many requests are in flight to %.80s", r->at->address);
-	else if (r->phase == REQUEST_QUEUED && r->at->hello)
-		snprintf(why, sizeof why, "not sent: %.80s has not checked the password yet", r->at->address);
 	else if (r->phase == REQUEST_QUEUED)
-		snprintf(why, sizeof why, "not sent: no connection to %.80s", r->at->address);
+		snprintf(why, sizeof why, "not sent: too many requests are in flight to %.80s", r->at->address);
 	else
 		snprintf(why, sizeof why, "%.110s", r->error.message[0] ? r->error.message : "not sent");
+	bool unreached = awaited && !link_is_open(awaited) && (awaited->failures > 0 || (r->at && r->at->overdue));
 	request_detach(r, /* gave_up= */ true);
-	request_fail(r, KV_DEADLINE, "timed out after %u ms: %s", r->timeout_ms, why);
+	request_fail(r, unreached ? KV_UNAVAILABLE : KV_DEADLINE, "timed out after %u ms: %s", r->timeout_ms, why);
 }
 
 static void begin_round(struct request *r) { memset(r->tried, 0, sizeof r->tried); }
@@ -294,13 +321,19 @@ static bool is_forsaken(const struct request *r, usec_t now_us)
 	return link_is_silent(r->at, r->timeout_ms * USEC_PER_MSEC / 3, now_us);
 }
 
+static void spend_budget(struct engine *e)
+{
+	retry_budget_refill(&e->budget, clock_mono_us());
+	retry_budget_failed(&e->budget);
+}
+
 /* The node did not answer in its share of the time: another may. */
 static void attempt_passed(struct request *r)
 {
 	struct link *from = r->at;
 	usec_t now_us = clock_mono_us();
 	set_error(r, KV_DEADLINE, "no response from %.80s in time", from->address);
-	retry_budget_failed(&r->engine->budget);
+	spend_budget(r->engine);
 	/* A node that is overloaded and still responds has not lost the request, and a second one would add to the load. */
 	bool busy = link_is_overloaded(from, now_us) && !link_is_paused(from, now_us) && !is_forsaken(r, now_us);
 	bool affordable = retry_budget_allows(&r->engine->budget) || roll_call_missed(r, from);
@@ -370,13 +403,6 @@ static void usual_time_passed(struct request *r)
 	timer_set(&r->engine->links, &r->timer, r->attempt_end_us);
 }
 
-/* R is queued on LINK, or waits for a map that is asked for there. */
-static const struct link *link_awaited(const struct request *r)
-{
-	const struct request *asking = r->phase == REQUEST_PARKED ? &r->engine->map_request : r;
-	return asking->phase == REQUEST_QUEUED ? asking->at : NULL;
-}
-
 void request_stretch_timeout(struct request *r)
 {
 	uint32_t stretch_ms = r->stretches ? r->engine->links.stretch_ms : 0;
@@ -399,10 +425,26 @@ static void restart_timeout(struct request *r, usec_t now_us)
 
 void request_note_opened(struct request *r, const struct link *link)
 {
-	if (link_awaited(r) != link)
+	if (link_awaited(r) != link && r->phase != REQUEST_NEW)
 		return;
 	request_stretch_timeout(r);
 	restart_timeout(r, clock_mono_us());
+}
+
+/* A default timeout starts again whenever an earlier write of the key completes, so it does not limit the length of a line. */
+static void follow_line(struct request *r)
+{
+	usec_t moved_us = r->stretches ? order_moved_us(r) : 0;
+	if (moved_us != 0)
+		r->deadline_us = MAX(r->deadline_us, moved_us + r->timeout_ms * USEC_PER_MSEC);
+}
+
+static bool is_any_login_pending(const struct link_set *links)
+{
+	bool pending = false;
+	for (uint32_t i = 0; i < links->count; i++)
+		pending |= links->all[i]->hello != NULL;
+	return pending;
 }
 
 static void on_timer(struct timer *timer)
@@ -412,7 +454,9 @@ static void on_timer(struct timer *timer)
 	const struct link *awaited = link_awaited(r);
 	if (r->phase != REQUEST_SENT) /* the node goes by the deadline that it was sent */
 		request_stretch_timeout(r);
-	if (awaited && awaited->hello)
+	if (r->phase == REQUEST_NEW)
+		follow_line(r);
+	if (r->phase == REQUEST_NEW ? is_any_login_pending(&r->engine->links) : awaited && awaited->hello)
 		restart_timeout(r, now_us);
 	if (now_us >= r->deadline_us)
 		deadline_passed(r);
@@ -502,6 +546,9 @@ static bool would_outgrow_id(const struct request *r)
 	return r->id_given && m->level == LEVEL_STRONG && request_id_label(m->rid) == REQUEST_WEAK;
 }
 
+static struct answer answer_of(const struct msg *m);
+static void set_error_of(struct request *r, const struct answer *a);
+
 void request_route(struct request *r)
 {
 	KV_ASSERT(r->phase == REQUEST_READY);
@@ -512,6 +559,12 @@ void request_route(struct request *r)
 	if (settle_map_needs(r))
 		return;
 	struct link *link = pick_link(r);
+	if (!link && r->last_round) {
+		const struct answer last = answer_of(&r->reply->msg);
+		set_error_of(r, &last);
+		give_up(r);
+		return;
+	}
 	if (!link && r->answered_in_round) {
 		/* All have been asked, some answered: begin again. */
 		begin_round(r);
@@ -521,8 +574,9 @@ void request_route(struct request *r)
 	if (link) {
 		r->at = link;
 		r->phase = REQUEST_QUEUED;
-		r->on_link = (struct link_try){&r->msg, r->deadline_us, r->timeout_ms,
-					       .parks = r->park_ms > POLL_AT_ONCE_MS};
+		r->on_link =
+			(struct link_try){&r->msg, r->deadline_us, r->timeout_ms,
+					  .parks = r->park_ms > POLL_AT_ONCE_MS, .writes = request_is_write(r)};
 		link_submit(link, &r->on_link);
 		wait_in_queue(r);
 		return;
@@ -530,11 +584,30 @@ void request_route(struct request *r)
 	if (r->error.message[0] == '\0')
 		set_error(r, KV_UNAVAILABLE, "no node can be reached");
 	begin_round(r);
-	r->tries++;
+	/* Silence refuses nothing, so only the timeout ends the wait, unless the caller has limited the attempts. */
+	r->tries += !r->timed_out_in_round || r->tries_max == 1 || r->engine->config.has_connect_timeout;
+	r->timed_out_in_round = false;
 	if (r->tries >= r->tries_max)
 		give_up(r);
 	else
 		pause_request(r, 0);
+}
+
+static void name_write(struct request *r)
+{
+	if (request_is_write(r) && opcode_is_client(r->msg.opcode) && !r->has_time)
+		r->lane = lanes_enter(&r->engine->lanes, r->key_hash,
+				      r->msg.opcode == OP_TXN || r->target == TARGET_CLOCK ? rng_entropy() : 0);
+	defaults_apply(r);
+	request_assign_time(r);
+}
+
+void request_take_turn(struct request *r)
+{
+	KV_ASSERT(r->phase == REQUEST_NEW && r->order.blocked == 0);
+	follow_line(r);
+	name_write(r);
+	make_ready(r);
 }
 
 void request_start(struct request *r, struct engine *engine)
@@ -553,11 +626,16 @@ void request_start(struct request *r, struct engine *engine)
 	r->stretches = waits_for_login;
 	request_stretch_timeout(r);
 	ilist_push_back(&engine->active, &r->active);
-	if (request_is_write(r) && opcode_is_client(r->msg.opcode) && !r->has_time)
-		r->lane = lanes_enter(&engine->lanes, r->key_hash,
-				      r->msg.opcode == OP_TXN || r->target == TARGET_CLOCK ? rng_entropy() : 0);
-	defaults_apply(r);
-	request_assign_time(r);
+	report_count(&engine->links.counters.requests_pending, is_counted(r));
+	if (!order_enter(r)) {
+		request_fail(r, KV_OVERLOADED, "the client is out of memory");
+		return;
+	}
+	if (r->order.blocked > 0) {
+		timer_set(&engine->links, &r->timer, r->deadline_us);
+		return;
+	}
+	name_write(r);
 	if (r->delay_ms == 0)
 		make_ready(r);
 	else
@@ -588,6 +666,15 @@ static struct answer answer_of(const struct msg *m)
 		break;
 	}
 	KV_UNREACHABLE("a decoded reply has a body");
+}
+
+static void set_error_of(struct request *r, const struct answer *a)
+{
+	if (a->status != KV_OK && a->message.size > 0)
+		set_error(r, a->status, "%.*s (from %.80s)", (int)MIN(a->message.size, 150u),
+			  (const char *)a->message.data, r->served_by->address);
+	else
+		set_error(r, a->status, "%s (from %.80s)", status_text(a->status), r->served_by->address);
 }
 
 /* Versions that exist now lie below the next ones of this client. */
@@ -628,7 +715,7 @@ static bool may_retry(struct request *r, const struct answer *a)
 	/* An old map is no sign of overload. */
 	bool budgeted = r->policy->budgeted && a->status != KV_STALE;
 	if (budgeted)
-		retry_budget_failed(&e->budget);
+		spend_budget(e);
 	r->tries++;
 	/* Another node can hold what this one has left in doubt. */
 	enum retry_safety safety = request_may_be_held(r) && r->safety == RETRY_SAME ? RETRY_FOUND : r->safety;
@@ -681,8 +768,9 @@ static void refused(struct request *r, struct link *from, const struct answer *a
 	struct engine *e = r->engine;
 	if (take_detour(r, from, a))
 		return;
-	if (a->status == KV_CLOCK)
-		cluster_clock_correct(&e->clock, r->reply->msg.hlc, clock_boot_us());
+	if (a->status == KV_CLOCK && r->reply->msg.hlc != 0)
+		cluster_clock_correct(&e->clock, r->reply->msg.hlc + hlc_from_wall_us(link_unread_us(from)),
+				      clock_boot_us());
 	if (!may_retry(r, a)) {
 		request_finish(r, a->in_doubt);
 		return;
@@ -749,11 +837,7 @@ void request_answered(struct link_try *t, struct reply *reply)
 	if (!value_is_whole(&reply->msg))
 		a = (struct answer){.status = KV_CORRUPT,
 				    .message = slice_str("the value does not match its hash")};
-	if (a.status != KV_OK && a.message.size > 0)
-		set_error(r, a.status, "%.*s (from %.80s)", (int)MIN(a.message.size, 150u),
-			  (const char *)a.message.data, from->address);
-	else
-		set_error(r, a.status, "%s (from %.80s)", status_text(a.status), from->address);
+	set_error_of(r, &a);
 	if (status_class(a.status) == STATUS_DONE) {
 		observe_versions(&e->clock, &reply->msg);
 		/* Nodes cannot rule out an eventual write. */
@@ -801,6 +885,7 @@ void request_lost(struct link_try *t, bool sent, enum kv_status status, const ch
 	request_mark_tried(r, from);
 	set_error(r, status, "%s", why);
 	if (!sent) {
+		r->timed_out_in_round |= from->timed_out && r->target != TARGET_NODE && r->target != TARGET_ADDRESS;
 		make_ready(r);
 		return;
 	}

@@ -5,6 +5,8 @@
  *   NEW -> READY -> QUEUED (on a link) -> SENT -> DONE
  *             \-> PARKED (until a newer map)   \-> PAUSED (before a retry) -> READY
  *
+ * A write stays NEW while it waits for earlier writes of its keys (order.h).
+ *
  * The submitter owns the memory, fills the public fields after request_init, and does not touch them until `done` runs:
  * exactly once, on the I/O thread, also on time-out and close; from inside `done` on the memory is the submitter's
  * again. In between everything belongs to the I/O thread. Events only record what happened and move the request to a list;
@@ -15,6 +17,7 @@
 
 #include <kv/client.h>
 
+#include "client/engine/order.h"
 #include "client/engine/session.h"
 #include "client/link/link.h"
 #include "proto/lanes.h"
@@ -72,7 +75,9 @@ struct request {
 	enum retry_safety safety;
 	const struct request_policy *policy;
 	uint32_t timeout_ms; /* 0: the client's default; unless that was set, a login does not count against it */
-	bool shares_default; /* timeout_ms is a part of that default */
+	bool shares_default; /* timeout_ms is a part of that default, or the default of its kind of call */
+	bool blocks_caller;  /* it is the only request of a blocking call */
+	bool increments;     /* its command adds to an integer */
 	uint32_t tries_max;
 	uint32_t delay_ms; /* it starts that much later */
 	uint32_t park_ms;  /* a poll (long_poll.h): the part of the time-out for which a node may keep it */
@@ -106,11 +111,12 @@ struct request {
 	struct ilink active;     /* in the engine's list of all */
 	struct link_try on_link; /* while QUEUED or SENT */
 	struct timer timer;      /* end of pause or attempt, or deadline */
-	struct link *at;         /* while QUEUED or SENT */
-	struct request *hedge;   /* the copy of this read that is in flight, see hedge.h */
-	bool hedged;             /* there was one, or this is one */
-	bool internal;           /* the engine's own, not submitted */
-	usec_t attempt_end_us;   /* while QUEUED or SENT; the timer fires earlier if a hedge is due */
+	struct order_places order;
+	struct link *at;       /* while QUEUED or SENT */
+	struct request *hedge; /* the copy of this read that is in flight, see hedge.h */
+	bool hedged;           /* there was one, or this is one */
+	bool internal;         /* the engine's own, not submitted */
+	usec_t attempt_end_us; /* while QUEUED or SENT; the timer fires earlier if a hedge is due */
 	usec_t deadline_us;
 	usec_t login_deadline_us; /* how far logins may move deadline_us */
 	bool stretches;           /* its timeout is the default, which grows with the distance of the nodes */
@@ -121,6 +127,8 @@ struct request {
 	struct lane lane;    /* held while rid is made from it */
 	bool maybe_applied;  /* a write that was sent once without a definite answer */
 	bool answered_in_round;                /* some node answered since `tried` was last cleared */
+	bool timed_out_in_round;               /* some attempt to connect met only silence since then */
+	bool last_round;                       /* it ends with its last answer once every node was tried */
 	uint32_t tries;                        /* answered attempts and rounds without a connection */
 	uint32_t refused_count;                /* of sent_count: the tries that a node refused */
 	uint32_t contentions;                  /* answers that others were quicker */
@@ -159,6 +167,9 @@ struct kv_write_id request_write_id(const struct request *r);
 
 /** Begins: the engine has just taken it over. */
 void request_start(struct request *r, struct engine *engine);
+
+/** R has waited for earlier writes, and may begin now. */
+void request_take_turn(struct request *r);
 
 /** Finds a link for a READY request, or pauses, parks or ends it. */
 void request_route(struct request *r);

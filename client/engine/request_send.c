@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Completes the message of a request for one try, with its time, deadline and attempt, and encodes it. See request.h. */
+#include "base/buf_try.h"
 #include "client/engine/engine.h"
 #include "client/engine/request.h"
 #include "client/link/credentials.h"
+#include "client/model/write_id.h"
 #include "collection/page_key.h"
 #include "proto/codec.h"
 #include "proto/opcode.h"
@@ -13,7 +15,7 @@ enum { TIME_FRESH_MS = 20 }; /* a strong write that was queued for longer gets a
 void request_assign_time(struct request *r)
 {
 	struct engine *e = r->engine;
-	if (r->has_time || !request_is_write(r) || !opcode_is_client(r->msg.opcode))
+	if (r->has_time || r->order.blocked > 0 || !request_is_write(r) || !opcode_is_client(r->msg.opcode))
 		return;
 	if (!cluster_clock_is_set(&e->clock))
 		return;
@@ -61,6 +63,15 @@ static bool has_command(const struct msg *m)
 static usec_t try_end_us(const struct request *r, usec_t now_us)
 {
 	return retry_unanswered(r->safety) ? r->policy->attempt_end_us(r, now_us) : r->deadline_us;
+}
+
+/** Enough for the frame of M, so that the encoder, which would abort, need not allocate. */
+static size_t frame_room(const struct msg *m)
+{
+	enum { FIELDS_SIZE = 1024, STEP_FIELDS_SIZE = 256 };
+	if (opcode_body(m->opcode, false) != BODY_REQUEST)
+		return 0;
+	return FIELDS_SIZE + request_size(&m->request) + (size_t)m->request.txn.count * STEP_FIELDS_SIZE;
 }
 
 bool request_encode(struct link_try *t, uint64_t id, struct buf *out)
@@ -121,8 +132,10 @@ bool request_encode(struct link_try *t, uint64_t id, struct buf *out)
 		 * refused did nothing, and the next one is the first again. */
 		m->request.attempt = r->attempts_before + (r->maybe_applied ? r->sent_count : 0);
 		m->request.attempt = MAX(m->request.attempt, (uint32_t)r->id_given);
-		if (!r->maybe_applied)
+		if (!r->maybe_applied && lane_is_held(&r->lane)) {
 			lane_name(&r->lane, r->at->owner, &m->request);
+			write_id_add_place(m, r->at->owner);
+		}
 		renew_time(r, left_us);
 		request_assign_time(r);
 		if (request_is_write(r) && !r->has_time)
@@ -138,6 +151,11 @@ bool request_encode(struct link_try *t, uint64_t id, struct buf *out)
 	} else if (m->opcode == OP_CATALOG_LIST) {
 		m->catalog_list.deadline_ms = MIN(answer_within_ms(left_ms), DEADLINE_MAX_MS);
 	}
+	if (!buf_try_reserve(out, frame_room(m))) {
+		r->at = NULL;
+		request_fail(r, KV_OVERLOADED, "the client is out of memory");
+		return false;
+	}
 	enum kv_status status = codec_encode(m, out);
 	if (status != KV_OK) {
 		r->at = NULL;
@@ -145,6 +163,11 @@ bool request_encode(struct link_try *t, uint64_t id, struct buf *out)
 		return false;
 	}
 	r->phase = REQUEST_SENT;
+	if (r->sent_count > 0 && !request_is_poll(r)) {
+		report_count(&e->links.counters.retries, 1);
+		report_event(&e->config, KV_LOG_DEBUG, "request.retried", "retrying at %s after: %s",
+			     r->at->address, r->error.message);
+	}
 	r->sent_count++;
 	r->on_link.sent_us = now_us;
 	request_wait_for_node(r, now_us, try_end_us(r, now_us));

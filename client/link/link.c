@@ -2,8 +2,8 @@
 /* The life of a link, and the end of its connection. link_inside.h lists the other parts. */
 #include "client/link/link_inside.h"
 
-#include <event2/event.h>
 #include <fcntl.h>
+#include <stdarg.h>
 #include <unistd.h>
 
 #include "client/link/credentials.h"
@@ -12,7 +12,8 @@ void link_set_forget(struct link_set *set)
 {
 	iheap_release(&set->timers);
 	set->survey = (struct snitch_survey){0};
-	set->survey_timer = (struct timer){0};
+	set->survey_timer = set->vote_timer = (struct timer){0};
+	set->vote_end_us = 0;
 }
 
 enum kv_status link_set_init(struct link_set *set, struct kv_error *err)
@@ -28,6 +29,7 @@ enum kv_status link_set_init(struct link_set *set, struct kv_error *err)
 		return client_error(err, status, "%s", why.message);
 	for (uint32_t i = 0; i < c->endpoint_count; i++)
 		link_to_address(set, c->endpoints[i])->aside = false;
+	set->endpoint_count = set->count;
 	return KV_OK;
 }
 
@@ -42,7 +44,7 @@ struct link *link_to_address(struct link_set *set, const char *address)
 	struct link *link = xmalloc(sizeof *link);
 	*link = (struct link){.set = set, .number = set->count, .aside = true, .expected = NODE_NONE};
 	snprintf(link->address, sizeof link->address, "%s", address);
-	link->timer.fire = link_on_connect_timeout;
+	link->source = (struct loop_source){link_on_readable, link_on_writable, .arg = link};
 	ilist_init(&link->queue);
 	return set->all[set->count++] = link;
 }
@@ -50,11 +52,8 @@ struct link *link_to_address(struct link_set *set, const char *address)
 void link_close(struct link *link)
 {
 	timer_clear(link->set, &link->timer);
-	if (link->readable)
-		event_free(link->readable);
-	if (link->writable)
-		event_free(link->writable);
-	link->readable = link->writable = NULL;
+	report_count(&link->set->counters.connections, link->state == LINK_OPEN ? -1 : 0);
+	client_loop_remove(&link->set->loop, &link->source);
 	transport_close(&link->transport);
 	buf_release(&link->output);
 	link->output_done = 0;
@@ -68,7 +67,7 @@ void link_close(struct link *link)
 	link->abandoned = link->polls = 0;
 	link->congestion = (struct congestion){0};
 	link->pinged_us = link->owed_since_us = 0;
-	link->draining = link->overdue = false;
+	link->draining = link->overdue = link->verifying = false;
 	link->state = LINK_IDLE;
 }
 
@@ -91,8 +90,6 @@ void link_disown(struct link *link, int stand_in)
 		return;
 	close(link->transport.fd);
 	link->transport.fd = -1;
-	if (!link->set->config->base)
-		link->readable = link->writable = NULL;
 }
 
 void link_forget(struct link *link)
@@ -101,7 +98,7 @@ void link_forget(struct link *link)
 	hmap_release(&link->sent);
 	link->dirty = (struct ilink){0};
 	link->timer.item = (struct iheap_item){0};
-	link->dial_next = link->probe_wanted = false;
+	link->dial_next = link->probe_wanted = link->summoned = link->witness = false;
 	link_close(link);
 }
 
@@ -134,7 +131,16 @@ void link_break(struct link *link, enum kv_status status, const char *format, ..
 		link_mark_dirty(link);
 		return;
 	}
-	if (link->state != LINK_OPEN) {
+	if (link->state == LINK_OPEN) {
+		report_event(link->set->config, KV_LOG_WARNING, "connection.closed", "%s", link->why);
+	} else {
+		report_count(&link->set->counters.connections_failed, 1);
+		report_event(link->set->config, link->failures == 0 ? KV_LOG_WARNING : KV_LOG_DEBUG,
+			     "connection.failed", "%s", link->why);
+		if (status != KV_WRONG_CLUSTER)
+			link->cluster = (struct uuid){0};
+		link->witness = false;
+		link_vote_changed(link);
 		link->suspect = true;
 		link->probe_at_us = link_backoff_until_us(link, link->failures);
 		link_note_failure(link);

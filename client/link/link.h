@@ -16,6 +16,10 @@
  * or a new connection, so no user's request is spent on finding out, and an idle client sends nothing
  * unless it has polls parked.
  *
+ * A firewall may forget an idle connection. TCP keep-alive prevents or detects that. A connection that has been silent for
+ * LINK_QUIET_MS is also verified with a PING when it is used again, and replaced if it fails that. Writes wait meanwhile, so they
+ * do not end in doubt.
+ *
  * Operations also wait for the congestion window (congestion.h). While the node is overloaded, one that has too little
  * time left for an answer is not sent, because it would only end in doubt. It times out here, and newer ones pass it.
  *
@@ -24,7 +28,7 @@
  *
  * An attempt to connect dials every address of the name in turn, beginning with the one that worked last. When the default
  * connect_timeout_ms has passed, the link is overdue: its requests may go elsewhere, but the attempt goes on, because the node may
- * only be far away.
+ * only be far away. A name look-up becomes overdue too, and takes as long as the resolver does.
  *
  * Owned by the I/O thread. Frames are written by link_flush. A link knows its owner only through struct link_events.
  */
@@ -40,13 +44,14 @@
 #include "base/rng.h"
 #include "client/link/congestion.h"
 #include "client/link/latency.h"
+#include "client/link/loop.h"
 #include "client/link/snitch.h"
 #include "client/model/endpoint.h"
 #include "client/model/options.h"
 #include "client/model/reply.h"
+#include "client/model/report.h"
 #include "net/tls.h"
 
-struct event;
 struct link;
 struct link_set;
 
@@ -56,12 +61,13 @@ struct timer {
 	void (*fire)(struct timer *timer);
 };
 
-/** One try of a request, as a link sees it. The submitter owns it, and sets the first four fields. */
+/** One try of a request, as a link sees it. The submitter owns it, and sets the first five fields. */
 struct link_try {
 	const struct msg *msg;
 	usec_t deadline_us;
 	uint32_t timeout_ms;
 	bool parks; /* the node may keep it, so its silence means nothing */
+	bool writes;
 	usec_t queued_us, sent_us;
 	struct ilink in_queue;
 	struct hmap_node by_id;
@@ -73,7 +79,8 @@ struct link_events {
 	/* Around each callback of the event loop. If `enter` returns false, the callback does nothing. */
 	bool (*enter)(struct link_set *set);
 	void (*leave)(struct link_set *set);
-	void (*received)(struct link *link, const struct msg *m); /* any message, before it is handled */
+	/* Any message, before it is handled. The node made it after ASKED_US, which is 0 if that is unknown. */
+	void (*received)(struct link *link, const struct msg *m, usec_t asked_us);
 	void (*opened)(struct link *link, const struct msg_hello *hello, bool unexpected_node);
 	/* Appends the frame of T with that id to OUT, and T is back on the link. False: its request has ended. */
 	bool (*encode)(struct link_try *t, uint64_t id, struct buf *out);
@@ -81,14 +88,14 @@ struct link_events {
 	/* No connection, or it ended. SENT: bytes of T may have reached the node. */
 	void (*lost)(struct link_try *t, bool sent, enum kv_status status, const char *why);
 	void (*refused)(struct link_try *t, enum kv_status status, const char *why); /* as every node would */
-	void (*returned)(struct link_try *t); /* unsent, and nothing has failed */
+	void (*returned)(struct link_try *t); /* unsent or a read, and nothing has failed */
 };
 
 /** The links of one client, and what they share with their owner, who sets the first five fields and fires the timers. */
 struct link_set {
 	const struct link_events *events;
 	struct kv_config *config;
-	struct event_base *base;
+	struct client_loop loop;
 	int wake_fd;                /* written to when a name look-up is done */
 	const struct map_desc *map; /* NULL: none yet */
 	struct rng rng;
@@ -96,11 +103,18 @@ struct link_set {
 	struct ilist dirty; /* links to flush */
 	struct link *all[LINKS_MAX];
 	uint32_t count;
+	uint32_t endpoint_count; /* the first of `all` */
+	struct client_counters counters;
 	struct tls *tls;    /* NULL: connections are not encrypted */
 	usec_t tls_read_us; /* when certificates were read again last */
 	usec_t span_us; /* read-only: the longest round trip between nodes that one has reported; 0: one data centre */
 	bool spread;    /* read-only: some nodes are distant, from each other or from this client */
 	atomic_uint stretch_ms; /* read-only, on any thread: what distance adds to the default timeout */
+
+	/* Private to link_cluster.c. */
+	struct uuid cluster; /* read-only; zero: not known yet */
+	struct timer vote_timer;
+	usec_t vote_widen_us, vote_end_us; /* the latter is 0 unless a vote is running */
 
 	/* Private to link_survey.c. */
 	struct snitch_survey survey;
@@ -150,7 +164,9 @@ struct link {
 	bool held_back;  /* the congestion window is what the queue waits for */
 	usec_t moved_us; /* when a request left the queue last */
 	uint64_t next_id;
-	struct timer timer; /* while connecting */
+	struct timer timer; /* while connecting or verifying */
+	bool verifying;     /* it was quiet, and its PING is unanswered */
+	bool timed_out;     /* read-only: its last attempt to connect met only silence */
 	usec_t dialled_us;
 	struct endpoint_lookup *lookup; /* goes on when the time to connect is over */
 	struct endpoint_addresses addresses;
@@ -158,11 +174,16 @@ struct link {
 	uint32_t address_index; /* tried before in this attempt */
 	bool dial_next;         /* IDLE between two addresses of one attempt */
 	enum kv_status refusal; /* of an address of this attempt that had connected; `why` is its reason */
-	struct reply *hello;    /* the node's, while the login is unanswered */
+	struct reply *hello;    /* the node's, until the link opens */
+	uint16_t
+		awaited; /* GREETING: the opcode of the next reply. OP_HELLO with `hello` set: that of other endpoints */
+	struct uuid cluster; /* of the last HELLO; zero: none, or the node is gone */
+	bool summoned;       /* it was dialled for the present vote */
+	bool witness;        /* and for nothing else */
 	enum kv_status login_refusal;
 	usec_t login_at_us; /* until then login_refusal holds; `why` is its reason */
 	struct transport transport;
-	struct event *readable, *writable;
+	struct loop_source source;
 	struct buf output; /* not yet written: from output_done on */
 	size_t output_done;
 	uint64_t written_total; /* bytes of this connection that left */
@@ -183,7 +204,7 @@ struct link {
 	struct latency operation_latency; /* of writes too */
 	uint32_t operations;              /* that it is made of, up to a few */
 	struct snitch snitch;
-	char why[160]; /* why connecting failed last */
+	char why[200]; /* why connecting failed last */
 };
 
 /** Reads the password and the certificates, and adds the endpoints. KV_IO, KV_REFUSED, KV_INVALID: nothing is left behind. */
@@ -198,7 +219,7 @@ struct link *link_to_address(struct link_set *set, const char *address);
 /** Closes and frees it; no request is on it any more. */
 void link_free(struct link *link);
 
-/** In the child of a fork. The socket's number is pointed at STAND_IN; with -1 it is closed and its events are left behind. */
+/** In the child of a fork. The socket's number is pointed at STAND_IN; with -1 it is closed. */
 void link_disown(struct link *link, int stand_in);
 
 /** After link_disown: back to IDLE, without touching its requests. */
@@ -217,6 +238,15 @@ bool link_is_silent(const struct link *link, usec_t least_us, usec_t now_us);
 
 /** Connects if there is need, moves what fits from the queue to the socket. For the links in `dirty`. */
 void link_flush(struct link *link);
+
+/** True if MAP, from the node of LINK, is that of the client's cluster, which it may decide. Otherwise breaks the link. */
+MUST_USE bool link_check_map(struct link *link, const struct map_desc *map);
+
+/** Says what LINK, which is not open, is waiting for. */
+void link_describe_wait(const struct link *link, char *text, size_t room);
+
+/** How long ago the kernel received the last bytes of the connection; 0 if that was only just now. */
+usec_t link_unread_us(const struct link *link);
 
 /** Goes on with a name look-up that may be done. */
 void link_poll_lookup(struct link *link);

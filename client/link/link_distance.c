@@ -85,6 +85,7 @@ void link_check(struct link *link)
 
 void link_reach(struct link *link, usec_t now_us)
 {
+	link->witness = false;
 	link_check(link);
 	if (link->state == LINK_IDLE && now_us >= link->probe_at_us) {
 		link->probe_wanted = true;

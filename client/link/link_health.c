@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A link's failure detector: pauses after failures, suspicion, probes, and the keep-alive of parked polls. */
+/* A link's failure detector: pauses after failures, suspicion, probes, the keep-alive of parked polls, and verifying quiet connections. */
 #include "client/link/link_inside.h"
 
 enum {
@@ -85,6 +85,45 @@ bool link_keep_alive(struct link *link, usec_t now_us)
 		link_mark_dirty(link);
 	}
 	return link_is_open(link) || now_us <= link->heard_us + 2 * silence_us; /* a draining link is not pinged */
+}
+
+static void on_unverified(struct timer *timer)
+{
+	struct link *link = container_of(timer, struct link, timer);
+	KV_ASSERT(link->verifying);
+	for (struct hmap_node *node; (node = hmap_first(&link->sent));) {
+		struct link_try *t = container_of(node, struct link_try, by_id);
+		KV_ASSERT(!t->writes);
+		link_forget_sent(link, t);
+		link->set->events->returned(t);
+	}
+	link_requeue(link);
+	link_break(link, KV_UNAVAILABLE, "the idle connection to %s no longer responds", link->address);
+	link->suspect = link->probe_wanted = true;
+	link_mark_dirty(link);
+}
+
+static bool is_quiet(const struct link *link)
+{
+	return link->sent.count == 0 && link_is_open(link) && !link->verifying && link->abandoned == 0 &&
+	       clock_mono_us() > link->heard_us + LINK_QUIET_MS * USEC_PER_MSEC;
+}
+
+/* A firewall that has forgotten one has probably forgotten all, and trying them in turn would use up the timeout. */
+void link_verify(struct link *link)
+{
+	struct link_set *set = link->set;
+	if (!is_quiet(link))
+		return;
+	for (uint32_t i = 0; i < set->count; i++) {
+		struct link *each = set->all[i];
+		if (!is_quiet(each))
+			continue;
+		each->verifying = true;
+		each->timer.fire = on_unverified;
+		timer_set(set, &each->timer, clock_mono_us() + 2 * link_patience_us(each));
+		link_check(each);
+	}
 }
 
 bool link_is_stuck(const struct link *link, const struct link_try *t)

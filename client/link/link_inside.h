@@ -4,6 +4,7 @@
  *
  *   link.c          the life of a link, and the end of its connection
  *   link_connect.c  connecting, HELLO and the login
+ *   link_cluster.c  which cluster the nodes must belong to
  *   link_send.c     the queue, its windows, and writing
  *   link_receive.c  reading, and matching replies to requests
  *   link_health.c   the failure detector
@@ -14,14 +15,13 @@
 #ifndef KV_CLIENT_LINK_INSIDE_H
 #define KV_CLIENT_LINK_INSIDE_H
 
-#include <event2/util.h>
-
 #include "base/clock.h"
 #include "client/link/link.h"
 #include "proto/opcode.h"
 
 enum {
 	LINK_FAILURES_MAX = 5, /* in a row, until the link is paused */
+	LINK_QUIET_MS = 5000,  /* without a byte from the node, until the connection is verified before use */
 	LINK_INPUT_SIZE = 64 << 10,
 	LINK_DEAD_PEER_MS = 10000, /* unacknowledged bytes until the kernel gives the connection up */
 };
@@ -79,14 +79,32 @@ void link_requeue(struct link *link);
 
 /** Begins an attempt to connect, or dials its next address. The link is IDLE. */
 void link_start(struct link *link);
-void link_on_connect_timeout(struct timer *timer);
+void link_on_writable(void *arg);
 
-/** The replies to HELLO and AUTH, which are borrowed. */
+/** The replies to HELLO, AUTH and MAP, which are borrowed. */
 void link_welcome(struct link *link, struct reply *reply);
 void link_take_login(struct link *link, const struct msg_auth *a);
+void link_take_map(struct link *link, const struct msg *m);
+
+/** Goes on from the node's HELLO, once no vote is awaited. */
+void link_admit(struct link *link);
 
 /** A wrong password is wrong at every node, so its requests end here. Other refusals leave them to other nodes. */
 void link_refuse_queue(struct link *link);
+
+/* link_cluster.c */
+
+#define OTHER_CLUSTER_TEXT "%s belongs to another cluster"
+
+bool link_is_of_other_cluster(const struct link *link, const struct uuid *cluster);
+
+/** link_break for a node of another cluster. */
+void link_reject(struct link *link, const char *format, ...) PRINTF_LIKE(2, 3);
+
+/** LINK begins to connect; has its HELLO, and must wait for link_admit if this is true; has failed. */
+void link_vote_prepare(struct link *link);
+MUST_USE bool link_vote(struct link *link);
+void link_vote_changed(struct link *link);
 
 /* link_send.c */
 
@@ -95,8 +113,8 @@ void link_write(struct link *link);
 
 /* link_receive.c */
 
-/** The callback of link->readable. ARG is the link. */
-void link_on_readable(evutil_socket_t fd, short what, void *arg);
+/** ARG is the link. */
+void link_on_readable(void *arg);
 
 /* link_distance.c */
 
@@ -114,6 +132,9 @@ void link_note_pong(struct link *link, uint64_t id);
 void link_survey_operation(struct link *link, usec_t now_us);
 
 /* link_health.c */
+
+/** A request is about to use LINK. If it has been quiet, starts to verify it and all others that have. */
+void link_verify(struct link *link);
 
 /** The end of a pause with jitter, whose length was doubled DOUBLINGS times. */
 usec_t link_backoff_until_us(struct link *link, uint32_t doublings);

@@ -67,11 +67,15 @@ static void link_take_frame(struct link *link, struct reply *reply)
 		return;
 	}
 	const struct msg *m = &reply->msg;
-	link->set->events->received(link, m);
-	if (link->state == LINK_GREETING && is_reply && m->opcode == (link->hello ? OP_AUTH : OP_HELLO)) {
-		if (link->hello)
+	struct link_try *t = is_reply ? find_sent(link, m->id) : NULL;
+	if (m->opcode != OP_HELLO || !link_is_of_other_cluster(link, &m->hello.cluster))
+		link->set->events->received(link, m, t ? t->sent_us : 0);
+	if (link->state == LINK_GREETING && is_reply && m->opcode == link->awaited) {
+		if (m->opcode == OP_AUTH)
 			link_take_login(link, &m->auth);
-		else
+		else if (m->opcode == OP_MAP)
+			link_take_map(link, m);
+		else if (!link->hello)
 			link_welcome(link, reply);
 		reply_unref(reply);
 		return;
@@ -81,7 +85,6 @@ static void link_take_frame(struct link *link, struct reply *reply)
 		reply_unref(reply);
 		return;
 	}
-	struct link_try *t = find_sent(link, m->id);
 	if (!t) {
 		/* Given up before; the node is alive after all. */
 		if (link->abandoned > 0 && !opcode_has(m->opcode, IS_POLL))
@@ -115,11 +118,11 @@ static void link_take_frame(struct link *link, struct reply *reply)
 static size_t link_take_header(struct link *link, const uint8_t *bytes, size_t size)
 {
 	static const struct frame_limits limits = FRAME_LIMITS_OPEN(VALUE_SIZE_MAX);
-	if (link->state == LINK_GREETING && size >= 5 && memcmp(bytes, "HTTP/", 5) == 0) {
+	if (link->state == LINK_GREETING && size >= 5 && (memcmp(bytes, "HTTP/", 5) == 0 || bytes[0] == '-')) {
 		link_break(link, KV_CORRUPT,
-			   "%s speaks HTTP, not the kvd protocol: "
+			   "%s speaks %s, not the kvd protocol: "
 			   "use the node's client port (listen.client, 7001 by default)",
-			   link->address);
+			   link->address, bytes[0] == '-' ? "the Redis protocol" : "HTTP");
 		return 0;
 	}
 	if (size < FRAME_HEADER_SIZE)
@@ -196,13 +199,19 @@ static void link_read(struct link *link)
 		}
 		if (link->state == LINK_OPEN)
 			link_heard(link);
+		if (link->verifying) {
+			link->verifying = false;
+			timer_clear(link->set, &link->timer);
+			link_mark_dirty(link);
+		}
+		report_count(&link->set->counters.bytes_received, (int64_t)got);
 		link_take_bytes(link, got);
 		if (got < room)
 			return;
 	}
 }
 
-void link_on_readable(evutil_socket_t fd, short what, void *arg)
+void link_on_readable(void *arg)
 {
 	struct link *link = arg;
 	struct link_set *set = link->set;

@@ -2,8 +2,6 @@
 /* A link's queue: which request is sent when, and the writes to the socket. */
 #include "client/link/link_inside.h"
 
-#include <event2/event.h>
-
 #include "base/hash.h"
 #include "proto/codec.h"
 
@@ -32,7 +30,7 @@ void link_write(struct link *link)
 		enum transport_result result = transport_write(&link->transport, &part, 1, &put);
 		if (result == TRANSPORT_AGAIN) {
 			link_drop_written(link);
-			event_add(link->writable, NULL);
+			client_loop_want(&link->set->loop, &link->source, EPOLLOUT);
 			return;
 		}
 		if (result != TRANSPORT_OK) {
@@ -41,6 +39,7 @@ void link_write(struct link *link)
 		}
 		link->output_done += put;
 		link->written_total += put;
+		report_count(&link->set->counters.bytes_sent, (int64_t)put);
 	}
 	link->output_done = 0;
 	buf_clear(&link->output);
@@ -78,6 +77,8 @@ static struct link_try *link_next(struct link *link, usec_t now_us)
 		if (is_too_late(link, t, now_us))
 			return NULL;
 	}
+	if (link->verifying && t->writes)
+		return NULL;
 	ilist_remove(&t->in_queue);
 	return t;
 }
@@ -132,11 +133,11 @@ void link_flush(struct link *link)
 		link_start(link);
 	if (link_is_open(link))
 		link_fill(link);
-	if (link->state >= LINK_GREETING && !event_pending(link->writable, EV_WRITE, NULL))
+	if (link->state >= LINK_GREETING && !(link->source.wanted & EPOLLOUT))
 		link_write(link);
 	if (link->draining && link_owed_count(link) == 0 && link->output.size == 0) {
-		if (link->polls > 0)
-			snprintf(link->why, sizeof link->why, "%.80s is shutting down", link->address);
+		snprintf(link->why, sizeof link->why, "%.80s is shutting down", link->address);
+		report_event(link->set->config, KV_LOG_INFO, "connection.closed", "%s", link->why);
 		link_lose_sent(link, KV_UNAVAILABLE);
 		link_close(link);
 		link_pause(link, 0);
@@ -148,6 +149,8 @@ void link_flush(struct link *link)
 void link_submit(struct link *link, struct link_try *t)
 {
 	KV_ASSERT(!link->draining);
+	link->witness = false;
+	link_verify(link);
 	if (!is_operation(t) && (link->held_back || link_is_overloaded(link, clock_mono_us())))
 		ilist_push_front(&link->queue, &t->in_queue); /* the window is not for it */
 	else

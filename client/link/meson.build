@@ -3,11 +3,13 @@ client_sources += files(
   'congestion.c',
   'credentials.c',
   'link.c',
+  'link_cluster.c',
   'link_connect.c',
   'link_distance.c',
   'link_health.c',
   'link_receive.c',
   'link_send.c',
   'link_survey.c',
+  'loop.c',
   'snitch.c',
 )

@@ -3,6 +3,7 @@ client_sources += files(
   'endpoint.c',
   'options.c',
   'reply.c',
+  'report.c',
   'trace.c',
   'write_id.c',
 )

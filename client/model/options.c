@@ -72,6 +72,7 @@ struct text_row {
 
 static const struct text_row text_rows[] = {
 	{"name", offsetof(struct kv_config, name), 1, NAME_SIZE_MAX},
+	{"cluster", offsetof(struct kv_config, cluster), 0, NAME_SIZE_MAX},
 	{"zone", offsetof(struct kv_config, zone), 0, NAME_SIZE_MAX},
 	{"ca_file", offsetof(struct kv_config, ca_file), 0, CLIENT_PATH_MAX},
 	{"cert_file", offsetof(struct kv_config, cert_file), 0, CLIENT_PATH_MAX},
@@ -101,6 +102,7 @@ static const struct key_row key_rows[] = {
 	{"max_inflight", offsetof(struct kv_config, max_inflight), CONN_INFLIGHT_MAX, 1, MAX_INFLIGHT_MAX, NULL},
 	{"retry_attempts", offsetof(struct kv_config, retry_attempts), 3, 1, RETRY_ATTEMPTS_MAX, NULL},
 	{"wait_throttled", offsetof(struct kv_config, wait_throttled), 0, 0, 0, bool_choices},
+	{"ordered", offsetof(struct kv_config, ordered), 1, 0, 0, bool_choices},
 	{"hedge_ms", offsetof(struct kv_config, hedge_ms), 20, 0, DEADLINE_MAX_MS, NULL},
 	{"route", offsetof(struct kv_config, route), ROUTE_TO_REPLICA, 0, 0, route_choices},
 	{"tls", offsetof(struct kv_config, tls), false, 0, 0, tls_choices},

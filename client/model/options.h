@@ -20,6 +20,9 @@
 
 struct kv_config {
 	struct event_base *base; /* NULL: an own thread */
+	kv_log_callback log;     /* NULL: none */
+	void *log_arg;
+	char cluster[NAME_SIZE_MAX + 1]; /* its name or ID; empty: the one that the endpoints agree on */
 	uint32_t endpoint_count;
 	char endpoints[ENDPOINTS_MAX][ADDRESS_SIZE_MAX];
 	char name[NAME_SIZE_MAX + 1];
@@ -43,6 +46,7 @@ struct kv_config {
 	char server_name[ADDRESS_SIZE_MAX]; /* that certificates are for; empty: the host dialled */
 	char user[NAME_SIZE_MAX + 1];       /* empty: no login by password */
 	char password[PASSWORD_SIZE_MAX + 1], password_file[CLIENT_PATH_MAX + 1];
+	uint32_t ordered;    /* 1: the writes of a key wait for each other */
 	uint32_t insecure;   /* 1: passwords may be sent without encryption */
 	uint32_t types;      /* 1: the program understands typed values */
 	uint32_t omit_large; /* 1: a collection above limits.value_size comes without its value */
@@ -53,6 +57,13 @@ enum route_choice { ROUTE_TO_REPLICA, ROUTE_TO_ENDPOINT };
 
 /** Fills ERR (may be NULL) and returns STATUS. */
 enum kv_status client_error(struct kv_error *err, enum kv_status status, const char *format, ...) PRINTF_LIKE(3, 4);
+
+/** For an allocation that has failed: fills ERR (may be NULL), and returns KV_OVERLOADED. */
+static inline enum kv_status client_no_memory(struct kv_error *err)
+{
+	client_error(err, KV_OVERLOADED, "the client is out of memory");
+	return KV_OVERLOADED;
+}
 
 /** ERR (may be NULL) says that nothing failed. Returns KV_OK. */
 enum kv_status client_ok(struct kv_error *err);

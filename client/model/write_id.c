@@ -4,6 +4,58 @@
 #include <inttypes.h>
 
 #include "base/slice.h"
+#include "proto/request_id.h"
+
+/* ---- The place ---- */
+
+enum {
+	PLACE_SHIFT = LABEL_TAG_SHIFT - 2,
+	PLACE_MASK = 3,
+	CODE_SHIFT = 48,
+	CODES_EXACT = 1024,
+};
+
+static uint64_t code_of(uint32_t bucket)
+{
+	return bucket < CODES_EXACT ? bucket : CODES_EXACT + bucket % (UINT16_MAX - CODES_EXACT);
+}
+
+void write_id_add_place(struct msg *m, uint64_t owner)
+{
+	struct request_id *rid = &m->request.rid;
+	if (request_id_label(*rid) != REQUEST_STRONG)
+		return;
+	uint64_t place = m->opcode == OP_TXN ? WRITE_IN_TXN : WRITE_IN_BUCKET;
+	/* The bits that the count loses choose new lanes, so that seq still rises within each. */
+	rid->client += hash_u64(~(rid->seq >> PLACE_SHIFT & PLACE_MASK));
+	if (place == WRITE_IN_BUCKET)
+		rid->client = code_of(m->request.bucket) << CODE_SHIFT | rid->client % (UINT64_C(1) << CODE_SHIFT);
+	rid->client += rid->client == 0;
+	rid->seq &= ~((UINT64_C(1) << LABEL_MAGIC_SHIFT) - (UINT64_C(1) << PLACE_SHIFT));
+	rid->seq |= label_tag(owner, rid->client) << LABEL_TAG_SHIFT | place << PLACE_SHIFT;
+}
+
+enum write_place write_id_place(const struct kv_write_id *id)
+{
+	uint64_t place = id->seq >> PLACE_SHIFT & PLACE_MASK;
+	bool strong = request_id_label((struct request_id){.client = id->client, .seq = id->seq}) == REQUEST_STRONG;
+	return strong && place >= WRITE_IN_TXN ? (enum write_place)place : WRITE_ANYWHERE;
+}
+
+bool write_id_fits_bucket(const struct kv_write_id *id, uint32_t bucket)
+{
+	return id->client >> CODE_SHIFT == code_of(bucket);
+}
+
+bool write_id_bucket(const struct kv_write_id *id, uint32_t *ret_bucket)
+{
+	if (id->client >> CODE_SHIFT >= CODES_EXACT)
+		return false;
+	*ret_bucket = (uint32_t)(id->client >> CODE_SHIFT);
+	return true;
+}
+
+/* ---- As text ---- */
 
 /* Ends the ID of a transaction, which has no key. A write's ID that was cut short must not look like one. */
 enum { TXN_MARK = 't' };

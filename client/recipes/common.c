@@ -98,6 +98,16 @@ bool recipe_may_pass(enum kv_status status)
 	return status == KV_IN_DOUBT || status == KV_DEADLINE || status_class(status) == STATUS_RETRY;
 }
 
+bool site_is_closed(const struct site *site) { return site_now_ms(site, &(uint64_t){0}, NULL) == KV_CLOSED; }
+
+enum kv_status recipe_check_key(struct kv_slice key, struct kv_error *err)
+{
+	if (key.size > RECIPE_KEY_SIZE_MAX)
+		return recipe_error(err, KV_TOO_LARGE, "the key has %zu bytes: at most %d are allowed", key.size,
+				    RECIPE_KEY_SIZE_MAX);
+	return KV_OK;
+}
+
 struct kv_slice recipe_holder(char text[RECIPE_HOLDER_SIZE])
 {
 	char host[128] = "";

@@ -8,7 +8,8 @@
 
 #include <kv/recipes.h>
 
-#include "base/buf.h"
+#include "base/buf_try.h"
+#include "base/cancel.h"
 #include "base/types.h"
 
 enum {
@@ -24,6 +25,7 @@ enum {
 	QUEUE_EDIT_TRIES = 8,        /* compare-and-swaps for one change of that list */
 	QUEUE_EDIT_BACKOFF_MS = 4,   /* before the second of them; it doubles */
 	RATE_LATE_MS = 5000,         /* a request counts in its window until this long after the window's end */
+	RECIPE_KEY_SIZE_MAX = 4096,  /* as for any key */
 	RECIPE_HOLDER_SIZE = 160,    /* "host:pid" and a NUL */
 };
 
@@ -62,6 +64,19 @@ enum kv_status recipe_keep(uint64_t *keep_ms, struct kv_error *err);
 
 /** True if the same request may succeed later. */
 bool recipe_may_pass(enum kv_status status);
+
+/** True if kv_close was called. KV_CLOSED alone does not tell, because a node that shuts down says it too. */
+bool site_is_closed(const struct site *site);
+
+/** KV_TOO_LARGE if no request would take KEY. Recipes check that before they copy it. */
+enum kv_status recipe_check_key(struct kv_slice key, struct kv_error *err);
+
+/** Fills ERR, which may be NULL, and returns KV_OVERLOADED. */
+static inline enum kv_status recipe_no_memory(struct kv_error *err)
+{
+	recipe_error(err, KV_OVERLOADED, "the client is out of memory");
+	return KV_OVERLOADED;
+}
 
 /** This process as a holder: "host:pid". */
 struct kv_slice recipe_holder(char text[RECIPE_HOLDER_SIZE]);

@@ -12,7 +12,8 @@ void lease_init(struct lease *l, const struct site *site, struct kv_slice key, s
 	KV_ASSERT(ttl_ms >= KV_LEASE_TTL_MS_MIN && ttl_ms <= RECIPE_TTL_MS_MAX);
 	*l = (struct lease){.site = *site, .ttl_ms = ttl_ms, .process = getpid()};
 	buf_append(&l->key, key.data, key.size);
-	buf_append(&l->value, value.data, value.size);
+	if (buf_try_reserve(&l->value, value.size))
+		buf_append(&l->value, value.data, value.size);
 	pthread_condattr_t monotonic;
 	pthread_condattr_init(&monotonic);
 	pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);

@@ -43,7 +43,7 @@ struct lease {
 	bool stopping, handed_over;
 };
 
-/** Copies KEY and VALUE. TTL_MS has passed recipe_ttl. */
+/** Copies KEY and VALUE; without memory for the latter, `value` stays empty. TTL_MS has passed recipe_ttl. */
 void lease_init(struct lease *l, const struct site *site, struct kv_slice key, struct kv_slice value,
 		uint64_t ttl_ms);
 

@@ -85,9 +85,12 @@ enum kv_status kv_elect_campaign(struct kv_client *client, const struct kv_lock_
 				 struct kv_slice key, struct kv_slice name, uint32_t wait_ms,
 				 struct kv_lock **ret_leadership, struct kv_error *err)
 {
+	CANCEL_POSTPONED;
 	struct kv_lock_options o;
 	struct kv_error why;
 	enum kv_status status = recipe_options(options, &o, sizeof o, err);
+	if (status == KV_OK)
+		status = recipe_check_key(key, err);
 	if (status == KV_OK)
 		status = recipe_ttl(&o.ttl_ms, err);
 	if (status != KV_OK)
@@ -97,7 +100,8 @@ enum kv_status kv_elect_campaign(struct kv_client *client, const struct kv_lock_
 	lock->lease.on_retry = o.on_retry;
 	lock->lease.on_lost = o.on_lost;
 	lock->lease.arg = o.arg;
-	status = acquire(&lock->lease, &o, wait_ms, &why);
+	status = lock->lease.value.size == name.size ? acquire(&lock->lease, &o, wait_ms, &why)
+						     : recipe_no_memory(&why);
 	if (status == KV_OK) {
 		*ret_leadership = lock;
 		lease_hand_over(&lock->lease);
@@ -122,6 +126,7 @@ uint64_t kv_lock_remaining_ms(struct kv_lock *lock) { return lease_remaining_ms(
 
 enum kv_status kv_lock_release(struct kv_lock *lock, struct kv_error *err)
 {
+	CANCEL_POSTPONED;
 	struct kv_error why;
 	enum kv_status status = lock ? lease_release(&lock->lease, &why) : KV_OK;
 	free(lock);
@@ -148,6 +153,7 @@ enum kv_status kv_elect_observe(struct kv_client *client, const struct kv_lock_o
 				struct kv_slice key, struct kv_slice known, uint32_t wait_ms,
 				struct kv_item *ret_leader, struct kv_error *err)
 {
+	CANCEL_POSTPONED;
 	CLEANUP(kv_item_release) struct kv_item leader = {0};
 	struct kv_lock_options o;
 	struct wait wait;

@@ -62,7 +62,7 @@ static enum kv_status store(struct once *o, struct lease *lease, struct kv_slice
 		if (status == KV_OK || status == KV_CONDITION_FAILED)
 			return KV_OK;
 		recipe_pause_ms(RECIPE_POLL_MS);
-	} while (recipe_may_pass(status) && wait_left_ms(&wait) > 0);
+	} while (recipe_may_pass(status) && wait_left_ms(&wait) > 0 && !site_is_closed(&o->site));
 	recipe_error(err, KV_IN_DOUBT, "the handler ran, but its result may not be stored: %s", why.message);
 	err->in_doubt = true;
 	return KV_IN_DOUBT;
@@ -114,6 +114,8 @@ static enum kv_status configure(struct once *o, struct kv_client *client, const 
 {
 	enum kv_status status = recipe_options(options, &o->options, sizeof o->options, err);
 	if (status == KV_OK)
+		status = recipe_check_key(o->key, err);
+	if (status == KV_OK)
 		status = recipe_ttl(&o->options.ttl_ms, err);
 	if (status == KV_OK)
 		status = recipe_keep(&o->options.keep_ms, err);
@@ -134,6 +136,7 @@ enum kv_status kv_once(struct kv_client *client, const struct kv_once_options *o
 		       uint32_t wait_ms, kv_once_handler handler, void *arg, struct kv_item *ret_result,
 		       struct kv_error *err)
 {
+	CANCEL_POSTPONED;
 	struct once o = {.key = key, .handler = handler, .arg = arg};
 	struct kv_error why;
 	struct wait wait;

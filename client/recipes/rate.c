@@ -28,7 +28,8 @@ static enum kv_status check(const struct kv_rate_options *o, struct kv_slice key
 	if (o->slices > KV_RATE_SLICES_MAX)
 		return recipe_error(err, KV_INVALID, "slices is %u, but must be at most %d", o->slices,
 				    KV_RATE_SLICES_MAX);
-	return key.size > 0 ? KV_OK : recipe_error(err, KV_INVALID, "the key of a rate limit is empty");
+	return key.size > 0 ? recipe_check_key(key, err)
+			    : recipe_error(err, KV_INVALID, "the key of a rate limit is empty");
 }
 
 static enum kv_status take_fixed(const struct site *site, const struct kv_rate_options *o, struct kv_slice key,
@@ -144,8 +145,10 @@ enum kv_status kv_rate_take(struct kv_client *client, const struct kv_rate_optio
 enum kv_status kv_rate_wait(struct kv_client *client, const struct kv_rate_options *options, struct kv_slice key,
 			    uint32_t cost, uint32_t wait_ms, struct kv_error *err)
 {
+	CANCEL_POSTPONED;
+	const struct site site = {.client = client};
 	struct wait wait;
-	wait_init(&wait, NULL, wait_ms);
+	wait_init(&wait, &site, wait_ms);
 	for (;;) {
 		struct kv_rate_decision decision = {0};
 		enum kv_status status = kv_rate_take(client, options, key, cost, &decision, err);
@@ -160,6 +163,6 @@ enum kv_status kv_rate_wait(struct kv_client *client, const struct kv_rate_optio
 			return recipe_error(err, KV_THROTTLED,
 					    "the rate limit \"%.*s\" is used up for at least %u ms",
 					    RECIPE_SHOW(key), decision.reset_ms);
-		recipe_pause_ms(decision.reset_ms);
+		wait_pause(&wait, decision.reset_ms);
 	}
 }

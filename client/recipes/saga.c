@@ -76,6 +76,8 @@ static enum kv_status save(struct saga_run *r, const struct kv_saga *next, struc
 	r->version = item.version;
 	kv_saga_free(TAKE_PTR(r->saga));
 	status = saga_decode(recipe_slice(&r->key), recipe_slice(&record), &r->saga, err);
+	if (status == KV_OVERLOADED)
+		return status;
 	KV_ASSERT(status == KV_OK && r->saga);
 	saga_set_worker(r->saga, recipe_slice(&r->lease.value));
 	return KV_OK;
@@ -215,6 +217,7 @@ static enum kv_status work(struct saga_run *r, struct kv_error *err)
 
 static enum kv_status work_under_lease(struct saga_run *r, const char *id, struct kv_error *err)
 {
+	CANCEL_POSTPONED;
 	CLEANUP(buf_release) struct buf key = BUF_INIT;
 	CLEANUP(kv_item_release) struct kv_item present = {0};
 	char holder[RECIPE_HOLDER_SIZE];

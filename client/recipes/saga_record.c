@@ -127,7 +127,9 @@ enum kv_status saga_decode(struct kv_slice key, struct kv_slice value, struct kv
 			   struct kv_error *err)
 {
 	KV_ASSERT(key.size > 0);
-	struct decoded *d = xcalloc(1, sizeof *d + key.size + 1 + value.size);
+	struct decoded *d = calloc(1, sizeof *d + key.size + 1 + value.size);
+	if (!d)
+		return recipe_no_memory(err);
 	char *copy = d->bytes + key.size + 1;
 	memcpy(d->bytes, key.data, key.size);
 	if (value.size > 0)

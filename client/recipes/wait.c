@@ -64,7 +64,7 @@ bool wait_again(struct wait *w, enum kv_status status)
 	w->answered |= status == KV_CONDITION_FAILED;
 	if (status != KV_CONDITION_FAILED && !(w->answered && recipe_may_pass(status)))
 		return false;
-	if (!go_on(w) || wait_left_ms(w) == 0)
+	if (!go_on(w) || wait_left_ms(w) == 0 || (status == KV_CLOSED && site_is_closed(w->site)))
 		return false;
 	if (status != KV_CONDITION_FAILED)
 		pause_briefly(w);
@@ -99,6 +99,14 @@ static enum kv_status watch(struct wait *w, struct kv_slice key, struct kv_versi
 		atomic_store(&wakeup->references, 1);
 	wakeup_unref(wakeup);
 	return status;
+}
+
+void wait_pause(const struct wait *w, uint32_t ms)
+{
+	struct wait pause;
+	wait_init(&pause, w->site, ms);
+	while (wait_left_ms(&pause) > 0 && !site_is_closed(w->site))
+		pause_briefly(&pause);
 }
 
 void wait_for_change(struct wait *w, struct kv_slice key, struct kv_version known, uint64_t max_ms)

@@ -31,6 +31,9 @@ uint64_t wait_left_ms(const struct wait *w);
  */
 bool wait_again(struct wait *w, enum kv_status status);
 
+/** Sleeps for MS, or until the client is closed. */
+void wait_pause(const struct wait *w, uint32_t ms);
+
 /** Sleeps until KEY may have a version other than KNOWN, and at most MAX_MS. It may return early. */
 void wait_for_change(struct wait *w, struct kv_slice key, struct kv_version known, uint64_t max_ms);
 

@@ -275,7 +275,7 @@ def a_bucket_is_a_key_space_of_its_own(c):
     equal(c.must('lock', 'l', *there, c.kvctl, 'lock', 'l', 'true'), b'')
     written = c.json('put', 'both', 'again', '-c', 'strong', '--receipt', *there)['id']
     equal(c.must('outcome', written, *there), b'committed\n')
-    equal(c.run('outcome', written)[0], 3)
+    equal(c.must('outcome', written), b'committed\n')
     told = wait_for('all agree on it', lambda: [e for e in [c.json('explain', 'both', *there)] if e['state'] == 'agree'])[0]
     equal((told['bucket'], [n['value_size'] for n in told['nodes']]), (7, [len('again')] * 3))
     equal((c.json('explain', 'both')['bucket'], c.run('explain', 'both', '--bucket', '9')[0]), (0, 3))

@@ -3,13 +3,14 @@
 
 #include "tests/support/test.h"
 
-struct kv_client *bed_open_client(const char *endpoints, const char *timeout_ms)
+static struct kv_client *open_client(const char *endpoints, const char *timeout_ms, const char *ordered)
 {
 	struct kv_config *config = kv_config_new();
 	struct kv_client *client = NULL;
 	assert_int_equal(kv_config_set(config, "endpoints", endpoints, NULL), KV_OK);
 	assert_int_equal(kv_config_set(config, "timeout_ms", timeout_ms, NULL), KV_OK);
 	assert_int_equal(kv_config_set(config, "connect_timeout_ms", "5000", NULL), KV_OK);
+	assert_int_equal(kv_config_set(config, "ordered", ordered, NULL), KV_OK);
 	/* Tests count requests, which a hedge on a busy machine would upset. */
 	assert_int_equal(kv_config_set(config, "hedge_ms", "0", NULL), KV_OK);
 	assert_int_equal(kv_open(config, &client, NULL), KV_OK);
@@ -17,15 +18,24 @@ struct kv_client *bed_open_client(const char *endpoints, const char *timeout_ms)
 	return client;
 }
 
-struct bed bed_make(uint32_t nodes, const char *timeout_ms)
+struct kv_client *bed_open_client(const char *endpoints, const char *timeout_ms)
+{
+	return open_client(endpoints, timeout_ms, "true");
+}
+
+static struct bed make(uint32_t nodes, const char *timeout_ms, const char *ordered)
 {
 	struct bed b = {.f = fake_start(nodes)};
-	b.client = bed_open_client(fake_endpoints(b.f), timeout_ms);
+	b.client = open_client(fake_endpoints(b.f), timeout_ms, ordered);
 	/* From here on the map is known. */
 	struct kv_cluster_info info;
 	assert_int_equal(kv_cluster_info(b.client, &info, NULL), KV_OK);
 	return b;
 }
+
+struct bed bed_make(uint32_t nodes, const char *timeout_ms) { return make(nodes, timeout_ms, "true"); }
+
+struct bed bed_make_unordered(uint32_t nodes, const char *timeout_ms) { return make(nodes, timeout_ms, "false"); }
 
 void bed_free(struct bed *b)
 {

@@ -21,6 +21,9 @@ struct kv_client *bed_open_client(const char *endpoints, const char *timeout_ms)
 /** A cluster of NODES nodes whose map the client knows. */
 struct bed bed_make(uint32_t nodes, const char *timeout_ms);
 
+/** The same with ordered=false, for tests that need several writes of one key in flight. */
+struct bed bed_make_unordered(uint32_t nodes, const char *timeout_ms);
+
 void bed_free(struct bed *b);
 
 /** What happens to the next COUNT requests at the first node of KEY's row. */

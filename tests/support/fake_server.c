@@ -28,6 +28,7 @@ struct fake_conn {
 	int fd; /* -1: free */
 	uint32_t node;
 	struct buf in, out;
+	bool forgotten;
 };
 
 struct fake_node {
@@ -53,6 +54,7 @@ struct fake_server {
 	pthread_t thread;
 	int wake;
 	bool stop;
+	bool other;
 	uint32_t node_count;
 	struct fake_node nodes[FAKE_NODES_MAX];
 	char endpoints[FAKE_NODES_MAX * 32];
@@ -91,8 +93,8 @@ static void append_map(struct fake_server *f, const struct msg *request, struct 
 	uint64_t config_epochs[FAKE_PARTITIONS];
 	char names[FAKE_NODES_MAX][16];
 	struct map_desc map = {
-		.cluster = {{0xc1}},
-		.name = slice_str("fake"),
+		.cluster = {{0xc1, f->other}},
+		.name = slice_str(f->other ? "other" : "fake"),
 		.epoch = f->epoch,
 		.partitions = FAKE_PARTITIONS,
 		.replicas = replicas(f),
@@ -160,7 +162,7 @@ static void append_hello(struct fake_server *f, const struct fake_conn *c, const
 			},
 	};
 	if (f->epoch)
-		reply.hello.cluster = (struct uuid){{0xc1}};
+		reply.hello.cluster = (struct uuid){{0xc1, f->other}};
 	if (f->nodes[c->node].holds_logins)
 		reply.hello.auth_mechanisms = slice_str(AUTH_MECHANISM_PASSWORD);
 	KV_ASSERT(codec_encode(&reply, out) == KV_OK);
@@ -184,7 +186,7 @@ static void append_status(struct fake_server *f, const struct fake_conn *c, cons
 			.index = (node_id)i, .state = i == c->node ? 4 : 1, .hints_pending = i};
 	struct msg reply = {.opcode = OP_STATUS, .reply = true, .id = request->id, .epoch = f->epoch};
 	reply.status = (struct msg_status){
-		.cluster = {{0xc1}},
+		.cluster = {{0xc1, f->other}},
 		.node = {{0x40, (uint8_t)c->node}},
 		.index = (node_id)c->node,
 		.incarnation = 7,
@@ -219,6 +221,7 @@ static void fill_receipt(const struct fake_server *f, const struct msg_result *r
 static void conn_close(struct fake_server *f, struct fake_conn *c)
 {
 	close(c->fd);
+	c->forgotten = false;
 	c->fd = -1;
 	buf_release(&c->in);
 	buf_release(&c->out);
@@ -348,6 +351,7 @@ static bool serve(struct fake_server *f, struct fake_conn *c, const struct msg *
 		append_status(f, c, m, &c->out);
 		return true;
 	case OP_PING:
+	case OP_CATALOG_LIST: /* no bucket has a name */
 		KV_ASSERT(codec_encode(&reply, &c->out) == KV_OK);
 		return true;
 	case OP_BACKUP: /* there are none */
@@ -382,7 +386,7 @@ static bool take_frames(struct fake_server *f, struct fake_conn *c)
 		struct msg m;
 		if (!frame_body_check(&h, meta, value) || codec_decode(&h, meta, value, &arena, &m) != KV_OK)
 			return false;
-		bool go_on = serve(f, c, &m);
+		bool go_on = c->forgotten || serve(f, c, &m);
 		if (!go_on)
 			return false;
 		buf_consume(&c->in, frame_size(&h));
@@ -628,6 +632,21 @@ void fake_refuse(struct fake_server *f, uint32_t node)
 {
 	lock(f);
 	f->nodes[node].full = true;
+	pthread_mutex_unlock(&f->lock);
+}
+
+void fake_forget_connections(struct fake_server *f)
+{
+	pthread_mutex_lock(&f->lock);
+	for (size_t i = 0; i < CONNS_MAX; i++)
+		f->conns[i].forgotten = f->conns[i].fd >= 0;
+	pthread_mutex_unlock(&f->lock);
+}
+
+void fake_become_other(struct fake_server *f)
+{
+	pthread_mutex_lock(&f->lock);
+	f->other = true;
 	pthread_mutex_unlock(&f->lock);
 }
 

@@ -98,6 +98,12 @@ void fake_refuse(struct fake_server *f, uint32_t node);
 /** NODE reads nothing any more, as if its process stood still. */
 void fake_freeze(struct fake_server *f, uint32_t node);
 
+/** The present connections of all nodes lead nowhere from now on, as if a firewall had forgotten them. */
+void fake_forget_connections(struct fake_server *f);
+
+/** Makes the nodes those of another cluster than other servers' are, named "other". Before any client connects. */
+void fake_become_other(struct fake_server *f);
+
 /** New connections to the node are asked for a password, and their logins get no reply. */
 void fake_hold_logins(struct fake_server *f, uint32_t node);
 

@@ -23,7 +23,8 @@
  *  - Arguments need to stay valid only until the call returns. Asynchronous calls copy them.
  *  - Each struct that the caller fills in starts with `size`, which its INIT macro sets. This keeps programs built
  *    with an older header working with a newer library. Other fields can keep their initial values.
- *  - Timeouts are in milliseconds and cover the whole call: name lookup, connecting, queueing and all retries.
+ *  - Timeouts are in milliseconds and cover the whole call: name lookup, connecting, queueing and all retries. A call
+ *    that first needs the cluster map, or reads pages, has that time for each.
  *  - Timestamps count from the Unix epoch. A quorum is a majority of a key's replicas.
  *
  * A write has three possible outcomes:
@@ -37,10 +38,25 @@
  * map, contention) are retried with randomized exponential backoff within the timeout. A retry budget keeps retries
  * from making an overload worse.
  *
+ * Order: a client applies the writes of a key in the order of the calls, also asynchronous ones, batches and
+ * transactions. A write waits until the earlier ones have ended; other keys and reads do not wait.
+ *  - Plain increments run together, so their sums and callbacks may come in any order. So may the callbacks of
+ *    eventual writes.
+ *  - A write that fails does not stop the next. If it is in doubt, it may still take effect after later ones. Where
+ *    that matters, settle it with kv_outcome before you submit them.
+ *
  * Threads: each client has one I/O thread. Any thread may make any call, unless noted, but a callback must not make
  * a blocking call. With kv_config_set_event_base, the client runs in your libevent loop and has no I/O thread.
  * Blocking calls then return KV_INVALID on the loop's thread: use their _async forms, or kv_work_async for any
  * other. On other threads they work, and wait for as long as the loop does not run.
+ *
+ * No call is a cancellation point: pthread_cancel takes effect after the call has returned. To end a long wait, use
+ * kv_watch_cancel or a short wait_ms in a loop.
+ *
+ * Resources: a call returns KV_OVERLOADED if there is no thread, no descriptor for a new client, or no memory for
+ * values, batches, commands, transactions or replies. The library aborts the process only if an allocation for its
+ * own bookkeeping fails, which takes at most about a megabyte, or if the program breaks a rule of these headers or
+ * closes the library's descriptors. It installs no signal handler and raises no SIGPIPE.
  *
  * fork(): a child process may use or close an inherited client. Its first call creates new connections and request
  * IDs, without affecting the parent's connections or TLS sessions.
@@ -116,7 +132,8 @@ struct kv_error {
 	enum kv_status status;
 	bool in_doubt; /* the write may have been applied */
 	char message[240];
-	struct kv_write_id write; /* if in_doubt, the ID for kv_outcome or a retry; otherwise zero */
+	struct kv_write_id
+		write; /* of a write of keys that is in doubt, for kv_outcome or a retry; otherwise zero */
 };
 
 /** Returns a static string such as "NOT_FOUND", or "UNKNOWN" for a status from a newer release. */
@@ -165,6 +182,9 @@ void kv_config_free(struct kv_config *config);
  *   Key                 Default    Meaning
  *   endpoints           required   Client addresses of up to 64 nodes: "host:port,host:port". For IPv6, write
  *                                  "[::1]:7001".
+ *   cluster             none       The name or ID of the cluster. Nodes of any other get no request. Without it,
+ *                                  the client joins the cluster that most of the responding endpoints belong to.
+ *                                  KV_WRONG_CLUSTER: no endpoint belongs to the named one, or there is a tie.
  *   name                kvclient   This client's name in the nodes' logs, up to 64 bytes.
  *   zone                none       The client's zone, up to 64 bytes. Requests go to the nearest replica, as
  *                                  measured. Among those within 10 ms of it, nodes in this zone are tried first,
@@ -178,14 +198,17 @@ void kv_config_free(struct kv_config *config);
  *   timeout_ms          1000       Default timeout of a call, 1 to 60000.
  *                                  Unless it is set, a call without a timeout may wait 10 s more for a login,
  *                                  and a write gets a second more for every 2 MiB of its value. Across regions, a
- *                                  call gets eight of the longest round trips more.
+ *                                  call gets eight of the longest round trips more. It also starts again
+ *                                  whenever an earlier write of the same key completes.
  *   connect_timeout_ms  300        Timeout of one connection attempt, 1 to 60000. Unless it is set, requests
- *                                  go elsewhere by then, and the attempt goes on for 3 s.
+ *                                  go elsewhere by then, and attempts go on until the call's timeout. The name
+ *                                  lookup does not count.
  *   max_inflight        256        Requests in flight per connection, 1 to 4096. The node may lower it.
  *   retry_attempts      3          Attempts per request, including the first, 1 to 16. Above 1, passing by a
  *                                  node that starts or stops does not count.
  *   wait_throttled      false      With "true", a request over a rate limit is retried until its timeout, however
  *                                  many attempts that takes. For bulk jobs. Scans always do so.
+ *   ordered             true       With "false", writes of one key do not wait for each other, and may overtake.
  *   hedge_ms            20         A get with no response after this time, or after the node's usual latency if
  *                                  that is longer, is also sent to another replica. 0 (never) to 60000.
  *   route               replica    Where a request goes first: to a "replica" of its key, or to a configured
@@ -214,6 +237,19 @@ enum kv_status kv_config_set(struct kv_config *config, const char *key, const ch
  * connections open, so the loop does not exit by itself when all requests have completed.
  */
 void kv_config_set_event_base(struct kv_config *config, struct event_base *base);
+
+/** The numbers are those of syslog. */
+enum kv_log_level { KV_LOG_ERROR = 3, KV_LOG_WARNING = 4, KV_LOG_INFO = 6, KV_LOG_DEBUG = 7 };
+
+/**
+ * EVENT is a stable name, such as "connection.opened" or "connection.closed"; docs/reference/client-library.md lists
+ * them. MESSAGE is one line for people, valid during the call. It runs on the client's I/O thread or in your event
+ * loop, in the middle of the client's work. So it must not block, fork, or call this library, except kv_counters.
+ */
+typedef void (*kv_log_callback)(enum kv_log_level level, const char *event, const char *message, void *arg);
+
+/** Has the client report what it does. ARG must stay valid until kv_close returns. The default, NULL, logs nothing. */
+void kv_config_set_log(struct kv_config *config, kv_log_callback callback, void *arg);
 
 /* ---- Open and close --------------------------------------------------------------------------------------------- */
 
@@ -551,8 +587,14 @@ const char *kv_write_outcome_name(enum kv_write_outcome outcome);
  * Repeated calls return the same outcome until it expires. After KV_WRITE_NOT_APPLIED, a retry of the write returns
  * KV_CONDITION_FAILED.
  *
- * For a committed write, RET_ITEM holds the version and kv_item_number. It may be NULL; the caller releases it.
- * Only the options timeout_ms, bucket and receipt apply. KV_INVALID: ID is NULL, or its t0 or client is 0.
+ * The ID records the write's bucket, or that it was a transaction, and the call looks there. KV_INVALID: that bucket
+ * has no name and a number above 1023, so the options must give it. An ID from kv_write_id_new or from a release
+ * before 0.7.0 records neither. The call then looks in the given bucket, in bucket 0, in all named buckets that the
+ * user may access, and among transactions. Always give the bucket of such a write if it has no name.
+ *
+ * For a committed write of one key, RET_ITEM holds the version and kv_item_number.
+ * It may be NULL; the caller releases it. Only the options timeout_ms, bucket and receipt apply. KV_INVALID: they
+ * have a condition, a fencing token or a request ID, or ID is NULL, or its t0 or client is 0.
  */
 enum kv_status kv_outcome(struct kv_client *client, const struct kv_options *options, struct kv_slice key,
 			  const struct kv_write_id *id, enum kv_write_outcome *ret_outcome,
@@ -949,6 +991,12 @@ struct kv_counter {
 	const char *name;
 	uint64_t value;
 };
+
+/**
+ * Gets the client's own counters, such as "requests", "retries" and "connections". Fills in at most ROOM, and returns
+ * how many there are; later releases may append more. The names are static strings. It never blocks.
+ */
+size_t kv_counters(const struct kv_client *client, struct kv_counter *ret_counters, size_t room);
 
 /** A node's view of itself and its peers. */
 struct kv_node_status {

@@ -8,8 +8,9 @@
  * be NULL for the defaults. timeout_ms limits each request, and 0 means the client's default. A wait_ms of 0 does not
  * wait, and KV_WAIT_FOREVER has no limit. A call that has begun to wait rides out node failures.
  *
- * kv_close does not interrupt these calls. Before it, every call on the client must have returned and every lock must
- * be released. To stop a thread that waits, use on_wait where there is one, or a short wait_ms in a loop.
+ * Inside kv_work_async, kv_close ends a wait with KV_CLOSED. On your own threads, every call must have returned before
+ * kv_close: to stop one that waits, use on_wait where there is one, or a short wait_ms in a loop. Release every lock
+ * before kv_close, or in the kv_work_async function that acquired it.
  *
  * Locks, handlers and sagas are held by a lease: a key with a time to live, which a thread of the library renews. A
  * process that is paused or cut off loses its lease and may notice late. Pass the fencing token with your writes

@@ -130,6 +130,8 @@ bool kv_txn_failed(const struct kv_item *item, size_t *ret_step);
 /**
  * Determines the outcome of the transaction with request ID *ID, as kv_outcome does for a write. One that has not
  * committed yet is aborted. For the ID as text, use kv_write_id_format with an empty key, and kv_outcome_text.
+ * KV_INVALID: the ID belongs to a write of one key. An ID from kv_write_id_new does not show that, so if you do not
+ * know what it was used for, call kv_outcome.
  */
 enum kv_status kv_txn_outcome(struct kv_client *client, const struct kv_options *options,
 			      const struct kv_write_id *id, enum kv_write_outcome *ret_outcome,

@@ -57,7 +57,8 @@ struct kv_update {
 /**
  * Atomically checks the conditions, changes the value and sets the expiry. It is a strong write that is applied at most
  * once and gives the key a new version. The options' conditions and fencing token apply. Without ttl_ms, expires_ms or
- * keep_ttl, the key no longer expires. An absent key counts as empty, or as 0.
+ * keep_ttl, a new value gets its bucket's default time to live if there is one. Otherwise, and with KV_UPDATE_KEEP, the
+ * key no longer expires. An absent key counts as empty, or as 0.
  *
  * On KV_OK the item's value is the previous value (return_old; see kv_item_existed), the new size as text (APPEND, SPLICE)
  * or the sum as text (ADD, ADD_FLOAT). kv_item_number reads the integers.

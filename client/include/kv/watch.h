@@ -46,13 +46,15 @@ struct kv_watch;
 enum kv_event_type {
 	KV_EVENT_PUT = 1,
 	KV_EVENT_DELETE = 2,
-	KV_EVENT_EXPIRE = 3,  /* the time to live ended; this may also be reported as KV_EVENT_DELETE */
-	KV_EVENT_RESYNC = 4,  /* history was lost: forget all keys; the present state follows as puts */
-	KV_EVENT_SYNCED = 5,  /* the present state is complete, after `initial` or KV_EVENT_RESYNC */
-	KV_EVENT_PROGRESS = 6 /* no change, only a newer cursor; see kv_watch_options.progress */
+	KV_EVENT_EXPIRE = 3,      /* the time to live ended; this may also be reported as KV_EVENT_DELETE */
+	KV_EVENT_RESYNC = 4,      /* history was lost: forget all keys; the present state follows as puts */
+	KV_EVENT_SYNCED = 5,      /* the present state is complete, after `initial` or KV_EVENT_RESYNC */
+	KV_EVENT_PROGRESS = 6,    /* no change, only a newer cursor; see kv_watch_options.progress */
+	KV_EVENT_UNAVAILABLE = 7, /* keys may change unreported from now on; see kv_watch_options.outages */
+	KV_EVENT_RESUMED = 8      /* the outage is over, and the changes made during it follow */
 };
 
-/** Returns a static string: "put", "delete", "expire", "resync", "synced", "progress" or "unknown". */
+/** Returns a static string: the end of the type's name in lower case, such as "put", or "unknown". */
 const char *kv_event_type_name(enum kv_event_type type);
 
 struct kv_event {
@@ -79,12 +81,18 @@ struct kv_watch_options {
 	/* Deliver KV_EVENT_PROGRESS when the watch is established, and about every 10 seconds while nothing
 	 * changes. A consumer that saves its cursor needs this to keep it within the bucket's retention. */
 	bool progress;
-	uint8_t reserved[4];
+	/* Deliver KV_EVENT_UNAVAILABLE when no node can serve the watch, and KV_EVENT_RESUMED when one does again.
+	 * A cache needs this to know that it may be stale. A lost quorum is noticed after about five seconds. */
+	bool outages;
+	uint8_t reserved[3];
 };
 
 #define KV_WATCH_OPTIONS_INIT                                                                                      \
 	{                                                                                                          \
-		sizeof(struct kv_watch_options), 0, {NULL, 0}, {NULL, 0}, 0, 0, false, false, false, false, { 0 }  \
+		sizeof(struct kv_watch_options), 0, {NULL, 0}, {NULL, 0}, 0, 0, false, false, false, false, false, \
+		{                                                                                                  \
+			0                                                                                          \
+		}                                                                                                  \
 	}
 
 /* ---- Blocking ------------------------------------------------------------------------------------------------ */
@@ -101,7 +109,8 @@ enum kv_status kv_watch_open(struct kv_client *client, const struct kv_watch_opt
  * a time. WAIT_MS 0 does not wait.
  *
  * KV_DEADLINE: no event arrived within WAIT_MS. KV_UNAVAILABLE: the same, and no node can serve the watch at
- * present. After these two the watch goes on. Any other error has ended it, and is returned again by later calls.
+ * present, for example without a quorum. After these two the watch goes on.
+ * Any other error has ended it, and is returned again by later calls.
  */
 enum kv_status kv_watch_next(struct kv_watch *watch, uint32_t wait_ms, struct kv_event *ret_event,
 			     struct kv_error *err);

@@ -19,4 +19,7 @@ kv_tests += {'name': 'write_id', 'suite': 'unit', 'sources': files('test_write_i
 kv_tests += {'name': 'scan_sort', 'suite': 'unit', 'sources': files('test_scan_sort.c'), 'deps': [client_dep, cmocka_dep]}
 kv_tests += {'name': 'client_txn', 'suite': ['unit', 'threads'], 'sources': files('test_txn.c', '../../support/bed.c', '../../support/fake_server.c', '../../support/fake_store.c'), 'deps': [client_dep, cmocka_dep]}
 kv_tests += {'name': 'client_watch', 'suite': ['unit', 'threads'], 'sources': files('test_watch.c', '../../support/bed.c', '../../support/fake_server.c', '../../support/fake_store.c'), 'deps': [client_dep, cmocka_dep]}
+kv_tests += {'name': 'client_order', 'suite': ['unit', 'threads'], 'sources': files('test_order.c', '../../support/bed.c', '../../support/fake_server.c', '../../support/fake_store.c'), 'deps': [client_dep, cmocka_dep]}
+kv_tests += {'name': 'client_guest', 'suite': ['unit', 'threads'], 'sources': files('test_guest.c', '../../support/bed.c', '../../support/fake_server.c', '../../support/fake_store.c'), 'deps': [client_dep, cmocka_dep],
+  'link_args': '-Wl,--wrap=malloc,--wrap=realloc'}
 kv_tests += {'name': 'client_types', 'suite': 'unit', 'sources': files('test_types.c'), 'deps': [client_dep, cmocka_dep]}

@@ -529,7 +529,7 @@ static void answers_may_come_in_any_order_on_one_connection(void **state)
 
 static void a_node_that_says_goaway_gets_nothing_new_but_answers_what_it_has(void **state)
 {
-	struct bed b = bed_make(3, "20000");
+	struct bed b = bed_make_unordered(3, "20000");
 	struct tally t = TALLY_INIT;
 	struct mark mark = {.tally = &t};
 	struct kv_options strong = level(KV_LEVEL_STRONG);
@@ -582,7 +582,7 @@ static void a_callback_may_submit_the_next_request(void **state)
 static void closing_runs_each_callback_exactly_once(void **state)
 {
 	enum { COUNT = 500 };
-	struct bed b = bed_make(1, "20000");
+	struct bed b = bed_make_unordered(1, "20000");
 	struct tally t = TALLY_INIT;
 	static struct mark marks[COUNT];
 	fake_script(b.f, 0, (struct fake_step){.action = FAKE_IGNORE, .count = 4 * COUNT}); /* retries too */

@@ -96,6 +96,16 @@ static void a_reading_that_was_queued_does_not_set_the_clock_back(void **state)
 	assert_true(cluster_clock_issue(&c, USEC_PER_SEC) == noon + hlc_from_ms(1200));
 }
 
+static void a_reading_sets_the_clock_back_only_by_what_its_age_cannot_explain(void **state)
+{
+	struct cluster_clock c = {0};
+	cluster_clock_observe(&c, noon + hlc_from_ms(300), 0);
+	cluster_clock_observe_aged(&c, noon, 400 * USEC_PER_MSEC, 0);
+	assert_true(cluster_clock_issue(&c, 0) == noon + hlc_from_ms(300));
+	cluster_clock_observe_aged(&c, noon, 100 * USEC_PER_MSEC, 0);
+	assert_true(cluster_clock_issue(&c, USEC_PER_SEC) == noon + hlc_from_ms(1100));
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -108,6 +118,7 @@ int main(void)
 		cmocka_unit_test(the_lead_of_a_restarting_node_does_not_last),
 		cmocka_unit_test(values_lie_above_versions_that_were_seen),
 		cmocka_unit_test(a_refusal_sets_a_clock_back_that_a_wrong_node_had_set),
+		cmocka_unit_test(a_reading_sets_the_clock_back_only_by_what_its_age_cannot_explain),
 	};
 	return test_run("cluster_clock", tests);
 }

@@ -18,6 +18,7 @@ struct view {
 	struct kv_client *client;
 	uint32_t done, ok;
 	enum kv_status last;
+	struct kv_error error;
 };
 
 /** OPTION is one more of the configuration, or NULL. */
@@ -47,6 +48,7 @@ static void on_done(struct kv_client *client, const struct kv_error *error, cons
 	struct view *v = arg;
 	v->done++;
 	v->last = error->status;
+	v->error = *error;
 	v->ok += error->status == KV_OK || error->status == KV_NOT_FOUND;
 }
 
@@ -71,6 +73,7 @@ static void what_was_sent_is_dropped_while_more_is_waiting(void **state)
 	enum { VALUE_SIZE = 512 << 10, COUNT = 40 };
 	struct fake_server *f = fake_start(1);
 	struct view v = view_make(f, fake_endpoints(f), NULL, NULL);
+	v.client->engine.config.ordered = false;
 	begin_put(&v, "k", kv_slice_str("v"));
 	wait_done(&v, 1);
 	struct link *link = link_to(&v, 0);
@@ -96,6 +99,7 @@ static void what_a_frozen_node_does_not_take_goes_to_another(void **state)
 	enum { VALUE_SIZE = 512 << 10, COUNT = 16 };
 	struct fake_server *f = fake_start(3);
 	struct view v = view_make(f, fake_endpoints(f), "timeout_ms", "4000");
+	v.client->engine.config.ordered = false;
 	begin_put(&v, "k", kv_slice_str("v"));
 	wait_done(&v, 1);
 	/* By now the map is known: the key's owner comes first. */
@@ -167,11 +171,12 @@ static void a_name_that_is_looked_up_for_longer_than_an_attempt_is_found(void **
 {
 	struct fake_server *f = fake_start(1);
 	struct view v = view_by_name(f, "node.slow");
+	const struct kv_options hasty = {.size = sizeof hasty, .timeout_ms = 1700}; /* more than three attempts */
 	begin_put(&v, "k", kv_slice_str("v"));
+	assert_int_equal(kv_get_async(v.client, &hasty, kv_slice_str("k"), on_done, &v, NULL), KV_OK);
 	wait_done(&v, 1);
-	assert_int_equal(v.ok, 0);
+	assert_non_null(strstr(v.error.message, "name lookup"));
 	resolver_let_go(/* open= */ false);
-	begin_put(&v, "k", kv_slice_str("v"));
 	wait_done(&v, 2);
 	assert_int_equal(v.ok, 1);
 	assert_int_equal(resolver_asked(), 1);
@@ -256,6 +261,7 @@ static void a_paused_node_gets_one_request_and_then_only_a_probe(void **state)
 static void new_requests_avoid_a_node_that_is_silent_before_any_has_timed_out(void **state)
 {
 	struct view v = view_warm("timeout_ms", "60000");
+	v.client->engine.config.ordered = false;
 	struct link *link = link_to(&v, fake_owner(v.f, "k"));
 	fake_freeze(v.f, fake_owner(v.f, "k"));
 	begin_put(&v, "k", kv_slice_str("v"));
@@ -587,6 +593,68 @@ static void a_node_counts_as_overloaded_while_requests_grow_too_old_for_it(void 
 	view_free(&v);
 }
 
+/** A put by a client whose first endpoint is of another cluster than its OWN_COUNT others. */
+static enum kv_status put_beside_other_cluster(uint32_t own_count)
+{
+	CLEANUP(buf_release) struct buf endpoints = BUF_INIT;
+	struct fake_server *own = fake_start(own_count), *other = fake_start(1);
+	fake_become_other(other);
+	buf_printf(&endpoints, "%s,%s", fake_endpoints(other), fake_endpoints(own));
+	struct view v = view_make(own, buf_cstr(&endpoints), NULL, NULL);
+	struct link_set *links = &v.client->engine.links;
+	links->vote_widen_us = links->vote_end_us = clock_mono_us() + 20 * USEC_PER_SEC; /* no vote is late */
+	begin_put(&v, "k", kv_slice_str("v"));
+	wait_done(&v, 1);
+	assert_int_equal(fake_request_count(other), 0);
+	view_free(&v);
+	fake_stop(other);
+	return v.last;
+}
+
+static void most_endpoints_decide_the_cluster_and_a_tie_is_refused(void **state)
+{
+	assert_int_equal(put_beside_other_cluster(2), KV_OK);
+	assert_int_equal(put_beside_other_cluster(1), KV_WRONG_CLUSTER);
+}
+
+static void a_quiet_connection_is_verified_before_a_write(void **state)
+{
+	struct view v = view_warm(NULL, NULL);
+	for (uint32_t i = 0; i < 3; i++) {
+		while (link_to(&v, i)->abandoned + link_to(&v, i)->sent.count > 0)
+			event_base_loop(v.base, EVLOOP_ONCE);
+	}
+	for (uint32_t i = 0; i < 3; i++)
+		link_to(&v, i)->heard_us = 1;
+	fake_forget_connections(v.f);
+	begin_put(&v, "k", kv_slice_str("v"));
+	wait_done(&v, v.done + 1);
+	assert_int_equal(v.last, KV_OK);
+	assert_int_equal(fake_request(v.f, fake_request_count(v.f) - 1).attempt, 0);
+	view_free(&v);
+}
+
+/* The clocks of these nodes stand still, so the time of the next write shows whether the reply was taken for fresh. */
+static void a_reply_that_is_read_late_does_not_set_the_clock_back(void **state)
+{
+	enum { BUSY_MS = 100 };
+	struct view v = view_warm(NULL, NULL);
+	uint32_t before = fake_request_count(v.f);
+	struct link *link = link_to(&v, fake_owner(v.f, "k"));
+	fake_script(v.f, fake_owner(v.f, "k"), (struct fake_step){.action = FAKE_HOLD, .count = 1});
+	begin_put(&v, "k", kv_slice_str("v"));
+	while (fake_request_count(v.f) == before)
+		event_base_loop(v.base, EVLOOP_NONBLOCK);
+	fake_release(v.f);
+	link->distance = (struct link_distance){.fastest_us = 1};
+	usleep(BUSY_MS * USEC_PER_MSEC);
+	wait_done(&v, v.done + 1);
+	begin_put(&v, "k", kv_slice_str("v"));
+	wait_done(&v, v.done + 1);
+	assert_true(fake_request(v.f, before + 1).t0 >= FAKE_HLC + hlc_from_ms(BUSY_MS - 1));
+	view_free(&v);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -614,6 +682,9 @@ int main(void)
 		cmocka_unit_test(requests_wait_for_a_busy_node_that_still_answers),
 		cmocka_unit_test(a_request_between_two_that_are_too_late_is_sent_when_they_end),
 		cmocka_unit_test(a_node_counts_as_overloaded_while_requests_grow_too_old_for_it),
+		cmocka_unit_test(most_endpoints_decide_the_cluster_and_a_tie_is_refused),
+		cmocka_unit_test(a_quiet_connection_is_verified_before_a_write),
+		cmocka_unit_test(a_reply_that_is_read_late_does_not_set_the_clock_back),
 	};
 	return test_run("link", tests);
 }

@@ -95,6 +95,19 @@ static void the_budget_covers_a_window_and_comes_back_with_successes(void **stat
 	assert_true(retry_budget_allows(&b));
 }
 
+static void time_refills_a_spent_budget(void **state)
+{
+	struct retry_budget b;
+	retry_budget_init(&b, 10);
+	for (int i = 0; i < 100; i++)
+		retry_budget_failed(&b);
+	for (usec_t now_us = 0; now_us < 9 * USEC_PER_SEC; now_us += USEC_PER_MSEC)
+		retry_budget_refill(&b, now_us);
+	assert_false(retry_budget_allows(&b));
+	retry_budget_refill(&b, 11 * USEC_PER_SEC);
+	assert_true(retry_budget_allows(&b));
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -107,6 +120,7 @@ int main(void)
 		cmocka_unit_test(only_what_may_have_a_second_effect_is_not_sent_again),
 		cmocka_unit_test(pauses_grow_are_bounded_and_honour_the_node),
 		cmocka_unit_test(the_budget_covers_a_window_and_comes_back_with_successes),
+		cmocka_unit_test(time_refills_a_spent_budget),
 	};
 	return test_run("retry", tests);
 }

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The order of one client's writes of a key. Two that are in flight together can overtake each other: one needs more rounds, learns
+ * its bucket's defaults, or is retried elsewhere. So each key with a write in flight has a line, and a write begins when those before it
+ * have ended. A transaction stands in the lines of all its keys. All lines follow the order of submission, so there is no deadlock.
+ *
+ * Neighbours in a line run together if their order cannot matter, or is fixed by other means:
+ *  - increments without a condition, which commute, and steps that only read;
+ *  - calls that each block a thread, which have no order;
+ *  - eventual writes, which last-write-wins orders by their t0. Only a reply shows that the bucket leaves them eventual, so the
+ *    first of a line runs alone.
+ *
+ * Keys are known by a hash; a collision only makes a write wait. The engine owns the lines. I/O thread only.
+ */
+#ifndef KV_CLIENT_ENGINE_ORDER_H
+#define KV_CLIENT_ENGINE_ORDER_H
+
+#include "base/ilist.h"
+#include "base/types.h"
+
+struct order_line;
+struct request;
+
+/** The place of a write in one line. Private. */
+struct order_ticket {
+	struct ilink waiting;
+	struct order_line *line;
+	struct request *request;
+	unsigned traits;
+};
+
+/** Part of a request. Zeroed, it is in no line. */
+struct order_places {
+	struct order_ticket *tickets, only; /* private */
+	uint32_t count;                     /* private */
+	uint32_t blocked;                   /* read-only: the lines in which it waits */
+};
+
+/** Puts R, if it writes keys, into their lines. If it is blocked, request_take_turn follows later. False: out of memory. */
+MUST_USE bool order_enter(struct request *r);
+
+/** R has ended. */
+void order_leave(struct request *r);
+
+/** When a node last completed a write in one of the lines of R; 0: never. */
+usec_t order_moved_us(const struct request *r);
+
+#endif
