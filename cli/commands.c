@@ -15,6 +15,7 @@
 #define CONNECT FLAGS_CONNECTION
 #define ASK     (CONNECT | FLAG_BIT(FLAG_OUTPUT))
 #define BUCKET  FLAG_BIT(FLAG_BUCKET)
+#define VALUE   (FLAG_BIT(FLAG_FILE) | FLAG_BIT(FLAG_VALUE))
 #define TRACE   (FLAG_BIT(FLAG_TRACE) | FLAG_BIT(FLAG_TRACEPARENT))
 #define READ                                                                                                       \
 	(ASK | BUCKET | TRACE | FLAG_BIT(FLAG_CONSISTENCY) | FLAG_BIT(FLAG_RECEIPT) | FLAG_BIT(FLAG_SESSION_FILE))
@@ -60,13 +61,14 @@ static const struct command table[] = {
 	 READ | FLAG_BIT(FLAG_NEWER_THAN) | FLAG_BIT(FLAG_WITHIN), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 1, cmd_get},
 	{DATA, "put", "KEY [VALUE | -]", "store a value and print its version",
 	 "The value comes from the command line, from standard input (-) or from --file.\n"
+	 "In a script, use --value \"$v\", which stores any text as it is.\n"
 	 "Eventual writes are last-write-wins. A condition or a fencing token makes the write strong; if the\n"
 	 "check fails, nothing changes (exit code 4).\n"
 	 "Exit code 8 means that the write is in doubt: it may or may not have been applied. A strong write\n"
 	 "then prints its request ID, which you can pass to kvctl outcome.\n"
 	 "--get and --keep-ttl make the write strong. --get prints nothing if the key did not exist.\n",
 	 WRITE | IF | FLAG_BIT(FLAG_GET) | FLAG_BIT(FLAG_KEEP_TTL) | FLAG_BIT(FLAG_FENCE) | FLAG_BIT(FLAG_TTL) |
-		 FLAG_BIT(FLAG_FILE),
+		 VALUE,
 	 ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 2, cmd_put},
 	{DATA, "del", "[KEY...]", "delete keys, or all keys with a prefix",
 	 "Deleting a key that does not exist is not an error. Each key is deleted independently. A condition\n"
@@ -82,7 +84,7 @@ static const struct command table[] = {
 	 "must hold. The write is always strong: a quorum of the key's replicas agrees on it with Paxos.\n"
 	 "NEW comes from the command line, from standard input (-) or from --file.\n"
 	 "Exit code 4 if a condition fails; standard error and -o json then show the current version.\n",
-	 UPDATE | IF | FLAG_BIT(FLAG_TTL) | FLAG_BIT(FLAG_FILE), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 2, cmd_cas},
+	 UPDATE | IF | FLAG_BIT(FLAG_TTL) | VALUE, ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 2, cmd_cas},
 	{DATA, "incr", "KEY [N]", "add N (default 1) to an integer and print the result",
 	 "N may be negative. A missing key counts as 0. The increment is always strong and is applied only\n"
 	 "once, even if the request is retried.\n"
@@ -94,7 +96,7 @@ static const struct command table[] = {
 	 "A missing key counts as empty. The append is always strong and is applied only once, even if the\n"
 	 "request is retried.\n"
 	 "VALUE comes from the command line, from standard input (-) or from --file.\n",
-	 UPDATE | FLAG_BIT(FLAG_FILE), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 2, cmd_append},
+	 UPDATE | VALUE, ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 2, cmd_append},
 	{DATA, "ttl", "KEY", "print a key's remaining time to live in milliseconds",
 	 "Prints -1 if the key never expires. The time is computed with this machine's clock. The read is\n"
 	 "strong unless you pass -c.\n"
@@ -132,7 +134,8 @@ static const struct command table[] = {
 	 "  committed     the write was applied exactly once (exit code 0)\n"
 	 "  not_applied   it was not applied, and this query ensures that it never will be (exit code 3)\n"
 	 "  expired       it is too old for its outcome to be known (exit code 8)\n"
-	 "The number is meaningful only for incr and append.\n",
+	 "The number is meaningful only for incr and append.\n"
+	 "--bucket is needed only for a bucket without a name.\n",
 	 ASK | BUCKET, ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 1, cmd_outcome},
 	{DATA, "lock", "KEY [COMMAND]...", "acquire a distributed lock, and hold it while COMMAND runs",
 	 "Waits until the lock is free, runs COMMAND, releases the lock and exits with COMMAND's exit code.\n"
@@ -173,7 +176,8 @@ static const struct command table[] = {
 	 "Without -c, the bucket's default level applies if it has one, and otherwise eventual.\n"
 	 "--replica reads one node's local data. --raw also shows tombstones, expired values and marks.\n",
 	 ASK | PAGES | FLAG_BIT(FLAG_LIMIT) | FLAG_BIT(FLAG_CURSOR) | FLAG_BIT(FLAG_KEYS_ONLY) |
-		 FLAG_BIT(FLAG_FROM) | FLAG_BIT(FLAG_TO) | FLAG_BIT(FLAG_REVERSE) | FLAG_BIT(FLAG_COUNT_ONLY),
+		 FLAG_BIT(FLAG_FROM) | FLAG_BIT(FLAG_TO) | FLAG_BIT(FLAG_REVERSE) | FLAG_BIT(FLAG_COUNT_ONLY) |
+		 FLAG_BIT(FLAG_PREFIX),
 	 ALL_OUTPUTS, OUTPUT_TABLE, 5000, 0, 1, cmd_scan},
 	{DATA, "ledger ls", "[KEY]", "list the conflict ledger: eventual writes that lost under last-write-wins",
 	 "Queries all replicas. Without --bucket, a table has all buckets, and other formats have bucket 0.\n"
@@ -203,10 +207,10 @@ static const struct command table[] = {
 	 "exits with its exit code, and a resumed watch repeats the event.\n"
 	 "--limit counts changes of keys. Exit code 6 if no event arrives for the time given by --within, and 9\n"
 	 "if the grant is revoked.\n",
-	 ASK | BUCKET | FLAG_BIT(FLAG_ONE_KEY) | FLAG_BIT(FLAG_INITIAL) | FLAG_BIT(FLAG_CURSOR) |
-		 FLAG_BIT(FLAG_CURSOR_FILE) | FLAG_BIT(FLAG_KEYS_ONLY) | FLAG_BIT(FLAG_LIMIT) |
-		 FLAG_BIT(FLAG_WITHIN),
-	 OUTPUT_RAW | OUTPUT_JSONL, OUTPUT_RAW, 5000, 1, -1, cmd_watch},
+	 ASK | BUCKET | FLAG_BIT(FLAG_ONE_KEY) | FLAG_BIT(FLAG_PREFIX) | FLAG_BIT(FLAG_INITIAL) |
+		 FLAG_BIT(FLAG_CURSOR) | FLAG_BIT(FLAG_CURSOR_FILE) | FLAG_BIT(FLAG_KEYS_ONLY) |
+		 FLAG_BIT(FLAG_LIMIT) | FLAG_BIT(FLAG_WITHIN),
+	 OUTPUT_RAW | OUTPUT_JSONL, OUTPUT_RAW, 5000, 0, -1, cmd_watch},
 	{DATA, "load", "FILE | - | URL", "import keys and values from a file or from Redis",
 	 "JSON lines:  {\"key\":\"k\",\"value\":\"v\"}\n"
 	 "  key_b64, value_b64   instead, in base64, for bytes that are not UTF-8\n"
@@ -231,16 +235,16 @@ static const struct command table[] = {
 	 "                       code 10 if they differ. It deletes the keys that Redis lacks, so a bucket that has\n"
 	 "                       keys needs --overwrite. Any other load replaces existing keys without that flag\n"
 	 "A header in TSV or CSV names the columns: key, value, ttl_ms, expires_ms, bucket, fence, type.\n"
+	 "For any other table, choose --key-column, and --value-column or --row-as-json.\n"
 	 "The format comes from --format, else from the file's name, else from its content. gzip, UTF-16 and byte order\n"
 	 "marks are recognized. Where a file can be read in two ways, a notice names the flag that decides.\n"
 	 "A file in the wrong format is refused before the first write. Otherwise bad lines are reported with their numbers\n"
 	 "and the rest is loaded. If a key has several rows, the last one wins. The exit code is that of the worst row;\n"
 	 "2 if a line was bad. Each request may take 10s (--timeout).\n",
 	 ASK | BUCKET | FLAG_BIT(FLAG_CONSISTENCY) | FLAG_BIT(FLAG_ACKS) | FLAG_BIT(FLAG_NO_SYNC) |
-		 FLAG_BIT(FLAG_TTL) | FLAG_BIT(FLAG_FORMAT) | FLAG_BIT(FLAG_ENCODING) | FLAG_BIT(FLAG_DELIMITER) |
-		 FLAG_BIT(FLAG_HEADER) | FLAG_BIT(FLAG_QUOTES) | FLAG_BIT(FLAG_ESCAPES) |
-		 FLAG_BIT(FLAG_TTL_COLUMN) | FLAG_BIT(FLAG_INFLIGHT) | FLAG_BIT(FLAG_ALL_DATABASES) |
-		 FLAG_BIT(FLAG_FOLLOW) | FLAG_BIT(FLAG_OVERWRITE) | FLAG_BIT(FLAG_DRY_RUN),
+		 FLAG_BIT(FLAG_TTL) | FLAG_BIT(FLAG_FORMAT) | FLAG_BIT(FLAG_ENCODING) | FLAGS_TABLE |
+		 FLAG_BIT(FLAG_INFLIGHT) | FLAG_BIT(FLAG_ALL_DATABASES) | FLAG_BIT(FLAG_FOLLOW) |
+		 FLAG_BIT(FLAG_OVERWRITE) | FLAG_BIT(FLAG_DRY_RUN),
 	 DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_load},
 	{DATA, "export", "", "export keys and values in a format that kvctl load reads",
 	 "Rows are JSON lines, or TSV or CSV with --format. A value that expires has its remaining time as\n"
@@ -720,16 +724,17 @@ static const struct command table[] = {
 	 "error does not end the shell. Ctrl-C cancels the line; exit, quit or Ctrl-D ends the shell.\n"
 	 "Flags given to kvctl shell are the defaults for every line. History is saved in\n"
 	 "~/.local/state/kvctl/history, except for lines that begin with a space. The exit code is that of the\n"
-	 "last line.\n",
-	 CONNECT | FLAG_BIT(FLAG_CONSISTENCY) | FLAG_BIT(FLAG_ACKS) | FLAG_BIT(FLAG_RECEIPT), 0, OUTPUT_TABLE, 0, 0,
-	 0, cmd_shell},
+	 "last line. For a script, pass --stop-on-error.\n",
+	 CONNECT | FLAG_BIT(FLAG_CONSISTENCY) | FLAG_BIT(FLAG_ACKS) | FLAG_BIT(FLAG_STOP_ON_ERROR) |
+		 FLAG_BIT(FLAG_RECEIPT),
+	 0, OUTPUT_TABLE, 0, 0, 0, cmd_shell},
 	{TOOL, "ctx add", "NAME", "create or update a context, a named set of flags",
-	 "Saves -e, --zone, the TLS and login flags, --bucket, -c, --timeout and -o in\n"
+	 "Saves -e, --cluster, --zone, the TLS and login flags, --bucket, -c, --timeout and -o in\n"
 	 "~/.config/kvctl/config.yaml. They apply when NAME is the current context or is selected with\n"
 	 "--context. Flags and environment variables override them. The first context you add becomes the\n"
 	 "current one; switch with kvctl ctx use.\n",
 	 FLAG_BIT(FLAG_OUTPUT) | FLAG_BIT(FLAG_ENDPOINTS) | FLAG_BIT(FLAG_ZONE) | FLAGS_TLS | FLAGS_LOGIN |
-		 FLAG_BIT(FLAG_TIMEOUT) | FLAG_BIT(FLAG_CONSISTENCY) | BUCKET,
+		 FLAG_BIT(FLAG_TIMEOUT) | FLAG_BIT(FLAG_CONSISTENCY) | BUCKET | FLAG_BIT(FLAG_OWN_CLUSTER),
 	 ALL_OUTPUTS, OUTPUT_TABLE, 0, 1, 1, cmd_ctx_add},
 	{TOOL, "ctx use", "NAME", "switch the current context", "The context \"default\" sets no flags.\n", 0, 0,
 	 OUTPUT_TABLE, 0, 1, 1, cmd_ctx_use},

@@ -138,6 +138,23 @@ static int fill_in(struct ctl *ctl, struct contexts *contexts, flag_set allowed)
 	return named ? 0 : take_context(ctl, contexts, allowed);
 }
 
+/** Most flags have no variable (cli/ctl/args.h), and whoever sets one believes that it counts. */
+static void warn_of_variables(const struct ctl *ctl)
+{
+	for (enum flag flag = 0; flag < FLAG_COUNT; flag++) {
+		if (!flag_set_has(ctl->command->flags, flag) || flag_info(flag)->environment ||
+		    args_typed(&ctl->args, flag))
+			continue;
+		CLEANUP(buf_release) struct buf name = BUF_INIT;
+		flag_variable(flag, &name);
+		const char *text = getenv(buf_cstr(&name));
+		if (text && *text)
+			ctl_say(ctl, "warning: %s has no effect here; pass --%s%s", buf_cstr(&name),
+				flag_info(flag)->name,
+				flag_set_has(CONTEXT_FLAGS, flag) ? ", or save it with kvctl ctx add" : "");
+	}
+}
+
 /** argv[0] is the command's last word. */
 static int run_command(struct ctl *ctl, int argc, char **argv)
 {
@@ -153,6 +170,7 @@ static int run_command(struct ctl *ctl, int argc, char **argv)
 	}
 	ctl->operands = argv + first;
 	ctl->operand_count = argc - first;
+	warn_of_variables(ctl);
 	int code = fill_in(ctl, &contexts, allowed);
 	if (code == 0)
 		code = choose_output(ctl);
@@ -190,11 +208,11 @@ void run_inherit(struct args *args, const struct args *origin)
 
 int run_line(const struct args *base, struct ctl_shared *shared, int argc, char **argv)
 {
-	static const flag_set leading = FLAG_BIT(FLAG_OUTPUT) | FLAG_BIT(FLAG_ENDPOINTS) | FLAG_BIT(FLAG_ZONE) |
-					FLAGS_TLS | FLAGS_LOGIN | FLAG_BIT(FLAG_CONTEXT) | FLAG_BIT(FLAG_TIMEOUT) |
-					FLAG_BIT(FLAG_CONSISTENCY) | FLAG_BIT(FLAG_ACKS) | FLAG_BIT(FLAG_RECEIPT) |
-					FLAG_BIT(FLAG_TRACE) | FLAG_BIT(FLAG_TRACEPARENT) | FLAG_BIT(FLAG_HELP) |
-					FLAG_BIT(FLAG_VERSION);
+	static const flag_set leading =
+		FLAG_BIT(FLAG_OUTPUT) | FLAG_BIT(FLAG_ENDPOINTS) | FLAG_BIT(FLAG_OWN_CLUSTER) |
+		FLAG_BIT(FLAG_ZONE) | FLAGS_TLS | FLAGS_LOGIN | FLAG_BIT(FLAG_CONTEXT) | FLAG_BIT(FLAG_TIMEOUT) |
+		FLAG_BIT(FLAG_CONSISTENCY) | FLAG_BIT(FLAG_ACKS) | FLAG_BIT(FLAG_RECEIPT) | FLAG_BIT(FLAG_TRACE) |
+		FLAG_BIT(FLAG_TRACEPARENT) | FLAG_BIT(FLAG_HELP) | FLAG_BIT(FLAG_VERSION);
 	static char *alone[] = {(char *)"shell", NULL};
 	struct ctl ctl = {.args = *base, .shared = shared};
 	CLEANUP(buf_release) struct buf text = BUF_INIT;

@@ -110,9 +110,12 @@ int cmd_shell(struct ctl *ctl)
 		fprintf(stderr, "kvctl %s; type help to list the commands, or exit to quit\n", KVD_VERSION);
 	}
 	const char *line;
-	do
-		line = next_line(&s);
-	while (line && take_line(&s, line));
+	for (unsigned long number = 1; (line = next_line(&s)) && take_line(&s, line); number++) {
+		if (s.code != 0 && ctl->args.stop_on_error) {
+			ctl_say(ctl, "stopped at line %lu, which failed with exit code %d", number, s.code);
+			break;
+		}
+	}
 	if (s.editor) {
 		if (!line)
 			putchar('\n');

@@ -304,6 +304,8 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 	case FLAG_ENDPOINTS:
 		return *text ? read_text(text, &args->endpoints)
 			     : "expected host:port, or several separated by commas";
+	case FLAG_OWN_CLUSTER:
+		return strlen(text) <= 64 ? read_text(text, &args->own_cluster) : "expected at most 64 bytes";
 	case FLAG_ZONE:
 		return strlen(text) <= 64 ? read_text(text, &args->zone) : "expected at most 64 bytes";
 	case FLAG_TLS:
@@ -376,6 +378,10 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 		return *text ? read_text(text, &args->session_file) : "expected a path";
 	case FLAG_FILE:
 		return read_text(text, &args->file);
+	case FLAG_VALUE:
+		return read_text(text, &args->value);
+	case FLAG_STOP_ON_ERROR:
+		return read_switch(text, &args->stop_on_error);
 	case FLAG_LIMIT:
 		return read_count(text, &args->limit);
 	case FLAG_CURSOR:
@@ -416,6 +422,14 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 		return read_choice(text, &args->rows.quotes);
 	case FLAG_ESCAPES:
 		return read_choice(text, &args->rows.escapes);
+	case FLAG_KEY_COLUMN:
+		return *text ? read_text(text, &args->rows.key_column) : "expected a name or a number";
+	case FLAG_VALUE_COLUMN:
+		return *text ? read_text(text, &args->rows.value_column) : "expected a name or a number";
+	case FLAG_ROW_AS_JSON:
+		return read_switch(text, &args->rows.row_as_json);
+	case FLAG_SKIP_COMMENTS:
+		return read_switch(text, &args->rows.skip_comments);
 	case FLAG_TTL_COLUMN:
 		return read_choice(text, &args->rows.ttl_column);
 	case FLAG_PREFIX:
@@ -639,25 +653,30 @@ static void explain_mistake(char **argv, int code, flag_set allowed, struct buf 
 /* getopt takes "-5" and "-inf" for flags. While it works the minus of such words is another byte. */
 enum { MINUS = '\1' };
 
-static void hide_minus(int argc, char **argv)
+/** Lists the words that it changes in HIDDEN, which ends with NULL. */
+static void hide_minus(int argc, char **argv, char **hidden)
 {
 	for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++) {
 		const char *digits = argv[i] + 1;
 		if (argv[i][0] == '-' && *digits &&
-		    (digits[strspn(digits, "0123456789.")] == '\0' || strcmp(digits, "inf") == 0))
+		    (digits[strspn(digits, "0123456789.")] == '\0' || strcmp(digits, "inf") == 0)) {
 			argv[i][0] = MINUS;
+			*hidden++ = argv[i];
+		}
 	}
 }
 
-static void show_minus(int argc, char **argv)
+/** Restores WORD if it is among HIDDEN, or with NULL all of them. */
+static void show_minus(char **hidden, const char *word)
 {
-	for (int i = 1; i < argc; i++) {
-		if (argv[i][0] == MINUS)
-			argv[i][0] = '-';
+	for (; *hidden; hidden++) {
+		if (!word || *hidden == word)
+			**hidden = '-';
 	}
 }
 
-static int parse_words(struct args *args, int argc, char **argv, flag_set allowed, bool leading, struct buf *why)
+static int parse_words(struct args *args, int argc, char **argv, char **hidden, flag_set allowed, bool leading,
+		       struct buf *why)
 {
 	struct tables t;
 	build_tables(&t, allowed, leading);
@@ -678,7 +697,7 @@ static int parse_words(struct args *args, int argc, char **argv, flag_set allowe
 			flag = FLAG_NEW_PASSWORD_FILE;
 		previous = flag;
 		if (optarg && *optarg == MINUS)
-			*optarg = '-';
+			show_minus(hidden, optarg);
 		bool is_level = flag == FLAG_CONSISTENCY || flag == FLAG_POLICY_LEVEL;
 		if (is_level && optarg && strcmp(optarg, "bounded") == 0 && optind < argc &&
 		    isdigit((unsigned char)*argv[optind])) {
@@ -703,9 +722,19 @@ int args_parse(struct args *args, int argc, char **argv, flag_set allowed, bool 
 	while (dashes < argc && strcmp(argv[dashes], "--") != 0)
 		dashes++;
 	args->after_dashes = MAX(argc - dashes - 1, 0);
-	hide_minus(argc, argv);
-	int first = parse_words(args, argc, argv, allowed, leading, why);
-	show_minus(argc, argv);
+	CLEANUP(free_ptr) char **hidden = xcalloc((size_t)argc + 1, sizeof *hidden);
+	CLEANUP(free_ptr) char **typed = xcalloc((size_t)argc + 1, sizeof *typed);
+	memcpy(typed, argv, (size_t)argc * sizeof *typed);
+	hide_minus(argc, argv, hidden);
+	int first = parse_words(args, argc, argv, hidden, allowed, leading, why);
+	show_minus(hidden, /* word= */ NULL);
+	args->before_last_flag = 0;
+	for (int i = 1, next = first; first > 0 && i < dashes; i++) {
+		if (next < argc && typed[i] == argv[next])
+			next++;
+		else
+			args->before_last_flag = next - first;
+	}
 	return first;
 }
 

@@ -25,11 +25,13 @@ struct args {
 	flag_set typed;                /* on the command line */
 	flag_set repeated;             /* typed more than once; the last one counts */
 	int after_dashes;              /* the number of operands that follow -- */
+	int before_last_flag;          /* and of those that some flag follows */
 	const char *texts[FLAG_COUNT]; /* of the values that were given; NULL: of flags without */
 
 	enum output_format output;
 	const char *endpoints;
-	const char *zone; /* NULL: none */
+	const char *own_cluster; /* NULL: whichever the endpoints belong to */
+	const char *zone;        /* NULL: none */
 	bool tls;
 	const char *ca_file, *cert_file, *key_file; /* "": none */
 	const char *user, *password_file;           /* "": none */
@@ -54,7 +56,8 @@ struct args {
 	uint64_t if_hash;             /* if given, or the hash of if_value */
 	uint64_t fence;               /* 0: none */
 	const char *session_file;     /* NULL: none */
-	const char *file;
+	const char *file, *value;
+	bool stop_on_error;
 	uint64_t limit; /* 0: none */
 	const char *cursor, *cursor_file;
 	bool one_key, initial;

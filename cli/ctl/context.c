@@ -30,7 +30,8 @@ static const struct {
 	      {"user", FLAG_USER},
 	      {"password_file", FLAG_PASSWORD_FILE},
 	      {"insecure", FLAG_INSECURE},
-	      {"bucket", FLAG_BUCKET}};
+	      {"bucket", FLAG_BUCKET},
+	      {"cluster", FLAG_OWN_CLUSTER}};
 
 static enum kv_status io_error(struct error *err, const char *path)
 {
@@ -279,6 +280,8 @@ char **context_text(struct context *context, enum flag flag)
 	switch ((int)flag) {
 	case FLAG_ENDPOINTS:
 		return &context->endpoints;
+	case FLAG_OWN_CLUSTER:
+		return &context->cluster;
 	case FLAG_ZONE:
 		return &context->zone;
 	case FLAG_TLS:
@@ -374,6 +377,9 @@ static bool apply_texts(struct context *context, struct args *args, flag_set all
 			continue;
 		if (flag == FLAG_PASSWORD_FILE && context->user && strcmp(context->user, args->user) != 0)
 			continue; /* it is another user's */
+		if (flag == FLAG_OWN_CLUSTER && context->endpoints &&
+		    strcmp(context->endpoints, args->endpoints) != 0)
+			continue; /* it is that of other endpoints */
 		const char *mistake = args_default(args, (enum flag)flag, text);
 		if (mistake) {
 			buf_printf(why, "context \"%s\", %s %s: %s", context->name,

@@ -19,7 +19,7 @@ enum { CONTEXTS_MAX = 1000 };
 struct context {
 	char *name;
 	char *endpoints, *zone, *tls, *ca_file, *cert_file, *key_file, *consistency, *timeout, *output;
-	char *user, *password_file, *insecure, *bucket;
+	char *user, *password_file, *insecure, *bucket, *cluster;
 };
 
 /** Zeroed, it is what no file has. */
@@ -32,7 +32,7 @@ struct contexts {
 /** The flags a context can set. */
 #define CONTEXT_FLAGS                                                                                              \
 	(FLAG_BIT(FLAG_ENDPOINTS) | FLAG_BIT(FLAG_ZONE) | FLAGS_TLS | FLAGS_LOGIN | FLAG_BIT(FLAG_CONSISTENCY) |   \
-	 FLAG_BIT(FLAG_TIMEOUT) | FLAG_BIT(FLAG_OUTPUT) | FLAG_BIT(FLAG_BUCKET))
+	 FLAG_BIT(FLAG_TIMEOUT) | FLAG_BIT(FLAG_OUTPUT) | FLAG_BIT(FLAG_BUCKET) | FLAG_BIT(FLAG_OWN_CLUSTER))
 
 /** The context's text of a flag of CONTEXT_FLAGS. */
 char **context_text(struct context *context, enum flag flag);

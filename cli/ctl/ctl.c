@@ -13,7 +13,7 @@ struct setting {
 	const char *key, *value;
 };
 
-enum { SETTINGS = 14 };
+enum { SETTINGS = 15 };
 
 /** False after an error, which it has told. */
 static bool collect(const struct ctl *ctl, const char *endpoints, struct setting ret[SETTINGS])
@@ -28,6 +28,7 @@ static bool collect(const struct ctl *ctl, const char *endpoints, struct setting
 		     (strcmp(command, "del") == 0 && args_given(args, FLAG_PREFIX));
 	const struct setting settings[SETTINGS] = {
 		{"endpoints", endpoints ? endpoints : args->endpoints},
+		{"cluster", args->own_cluster ? args->own_cluster : ""},
 		{"name", "kvctl"},
 		{"zone", args->zone ? args->zone : ""},
 		{"tls", args->tls ? "on" : "off"},
@@ -84,10 +85,18 @@ static enum kv_status extend_timeout(const struct ctl *ctl, struct kv_config *co
 	return kv_config_set(config, "timeout_ms", text, err);
 }
 
+static void warn_of_other_cluster(enum kv_log_level level, const char *event, const char *message, void *arg)
+{
+	if (strcmp(event, "cluster.mismatch") == 0)
+		fprintf(stderr, "kvctl: warning: %s\n", message);
+}
+
 static enum kv_status open_client(struct ctl *ctl, const struct setting settings[SETTINGS], struct kv_error *err)
 {
 	struct kv_config *config = configure(settings, err);
 	enum kv_status status = config ? extend_timeout(ctl, config, err) : err->status;
+	if (status == KV_OK && ctl->command)
+		kv_config_set_log(config, warn_of_other_cluster, NULL);
 	if (status == KV_OK)
 		status = kv_open(config, &ctl->client, err);
 	kv_config_free(config);

@@ -11,6 +11,7 @@
 enum flag {
 	FLAG_OUTPUT,
 	FLAG_ENDPOINTS,
+	FLAG_OWN_CLUSTER,
 	FLAG_ZONE,
 	FLAG_TLS,
 	FLAG_CA_FILE,
@@ -41,6 +42,8 @@ enum flag {
 	FLAG_FENCE,
 	FLAG_SESSION_FILE,
 	FLAG_FILE,
+	FLAG_VALUE,
+	FLAG_STOP_ON_ERROR,
 	FLAG_LIMIT,
 	FLAG_CURSOR,
 	FLAG_CURSOR_FILE,
@@ -54,11 +57,15 @@ enum flag {
 	FLAG_COUNT_ONLY,
 	FLAG_FORMAT,
 	FLAG_ENCODING,
-	FLAG_DELIMITER,
+	FLAG_DELIMITER, /* the first of FLAGS_TABLE */
 	FLAG_HEADER,
 	FLAG_QUOTES,
 	FLAG_ESCAPES,
-	FLAG_TTL_COLUMN,
+	FLAG_KEY_COLUMN,
+	FLAG_VALUE_COLUMN,
+	FLAG_ROW_AS_JSON,
+	FLAG_SKIP_COMMENTS,
+	FLAG_TTL_COLUMN, /* the last */
 	FLAG_PREFIX,
 	FLAG_REPLICA,
 	FLAG_RAW,
@@ -139,7 +146,11 @@ enum flag {
 /** A set of flags: FLAG_BIT(a) | FLAG_BIT(b), also in an initialiser. */
 typedef unsigned __int128 flag_set;
 
-#define FLAG_BIT(flag) ((flag_set)1 << (flag))
+/* There are more flags than bits. Those that describe a table are only ever taken together, so they share one. */
+#define FLAG_PAST(flag, mark) (((int)(flag) > (int)(mark)) * ((int)(flag) - (int)(mark)))
+#define FLAG_PLACE(flag)      ((int)(flag)-FLAG_PAST(flag, FLAG_DELIMITER) + FLAG_PAST(flag, FLAG_TTL_COLUMN))
+#define FLAG_BIT(flag)        ((flag_set)1 << FLAG_PLACE(flag))
+#define FLAGS_TABLE           FLAG_BIT(FLAG_DELIMITER)
 
 /** How connections are encrypted. */
 #define FLAGS_TLS_FILES (FLAG_BIT(FLAG_CA_FILE) | FLAG_BIT(FLAG_CERT_FILE) | FLAG_BIT(FLAG_KEY_FILE))
@@ -150,13 +161,13 @@ typedef unsigned __int128 flag_set;
 
 /** How to reach the cluster. Every command that connects takes them all. */
 #define FLAGS_CONNECTION                                                                                           \
-	(FLAG_BIT(FLAG_ENDPOINTS) | FLAG_BIT(FLAG_ZONE) | FLAGS_TLS | FLAGS_LOGIN | FLAG_BIT(FLAG_CONTEXT) |       \
-	 FLAG_BIT(FLAG_TIMEOUT))
+	(FLAG_BIT(FLAG_ENDPOINTS) | FLAG_BIT(FLAG_OWN_CLUSTER) | FLAG_BIT(FLAG_ZONE) | FLAGS_TLS | FLAGS_LOGIN |   \
+	 FLAG_BIT(FLAG_CONTEXT) | FLAG_BIT(FLAG_TIMEOUT))
 
 /** Those of a context that name a file. */
 #define FLAGS_PATHS (FLAGS_TLS_FILES | FLAG_BIT(FLAG_PASSWORD_FILE))
 
-_Static_assert(FLAG_COUNT < 128, "every flag has a bit in a flag_set");
+_Static_assert(FLAG_PLACE(FLAG_COUNT) < 128, "every flag has a bit in a flag_set");
 
 static inline bool flag_set_has(flag_set set, enum flag flag) { return (set & FLAG_BIT(flag)) != 0; }
 

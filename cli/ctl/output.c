@@ -62,23 +62,18 @@ bool output_flush(void)
 }
 
 /** Bytes that are not UTF-8, which rows have as base64: the raw text has them as they are, and the table's library writes \xNN. */
-static void append_base64(const json_t *row, const char *field, enum output_format format, struct buf *out)
+static void append_base64(const json_t *row, const char *field, struct buf *out)
 {
 	char name[64];
 	snprintf(name, sizeof name, "%s_b64", field);
 	const json_t *value = json_object_get(row, name);
 	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
-	size_t before = out->size;
 	if (!value)
 		buf_append_u8(out, '-');
 	else if (!base64_decode(&bytes, slice_str(json_string_value(value))))
 		buf_append_str(out, json_string_value(value));
 	else
 		text_escape(out, buf_slice(&bytes));
-	for (size_t i = before; format == OUTPUT_TABLE && i < out->size; i++) {
-		if (out->data[i] == 0)
-			out->data[i] = '.'; /* would end the cell */
-	}
 }
 
 /** Digits of the reals in VALUE. Scores, which come second in a pair, need all of theirs; the rest are measurements. */
@@ -107,7 +102,7 @@ static void append_collection(const json_t *row, const json_t *value, struct buf
 }
 
 /** The text of one cell. */
-static void append_cell(const json_t *row, const char *field, enum output_format format, struct buf *out)
+static void append_cell(const json_t *row, const char *field, struct buf *out)
 {
 	const json_t *value = json_object_get(row, field);
 	if (json_is_string(value))
@@ -122,7 +117,7 @@ static void append_cell(const json_t *row, const char *field, enum output_format
 		 strcmp(field, "value") == 0)
 		append_collection(row, value, out);
 	else
-		append_base64(row, field, format, out);
+		append_base64(row, field, out);
 }
 
 static void print_json(json_t *value, size_t flags)
@@ -140,7 +135,7 @@ static void print_raw(const struct output *out, const json_t *row)
 			continue;
 		if (line.size > 0)
 			buf_append_u8(&line, '\t');
-		append_cell(row, out->columns[i].field, OUTPUT_RAW, &line);
+		append_cell(row, out->columns[i].field, &line);
 	}
 	buf_append_u8(&line, '\n');
 	output_bytes(buf_slice(&line));
@@ -152,6 +147,19 @@ static int column_flags(const struct output_column *column)
 	if (column->style & COLUMN_RIGHT)
 		return SCOLS_FL_RIGHT;
 	return column->style & COLUMN_RAW ? 0 : SCOLS_FL_TRUNC;
+}
+
+/** A zero byte would end the cell. The table's library would escape the backslash of "\x00", so it is "\0". */
+static void spell_zero_bytes(struct buf *cell)
+{
+	CLEANUP(buf_release) struct buf bytes = *cell;
+	*cell = BUF_INIT;
+	for (size_t i = 0; i < bytes.size; i++) {
+		if (bytes.data[i] == 0)
+			buf_append_str(cell, "\\0");
+		else
+			buf_append_u8(cell, bytes.data[i]);
+	}
 }
 
 static void print_table(const struct output *out)
@@ -169,7 +177,8 @@ static void print_table(const struct output *out)
 		KV_ASSERT(line != NULL);
 		for (size_t i = 0; i < out->column_count; i++) {
 			CLEANUP(buf_release) struct buf cell = BUF_INIT;
-			append_cell(row, out->columns[i].field, OUTPUT_TABLE, &cell);
+			append_cell(row, out->columns[i].field, &cell);
+			spell_zero_bytes(&cell);
 			scols_line_set_data(line, i, buf_cstr(&cell));
 		}
 	}

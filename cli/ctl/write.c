@@ -37,6 +37,14 @@ static bool read_file(struct ctl *ctl, const char *path, struct buf *ret)
 bool write_value(struct ctl *ctl, int index, struct buf *bytes, struct slice *ret_value, int *ret_exit_code)
 {
 	bool has_operand = ctl->operand_count > index;
+	if (ctl->args.value && (has_operand || ctl->args.file)) {
+		*ret_exit_code = ctl_usage(ctl, "the value is given twice; with --value, give no other");
+		return false;
+	}
+	if (ctl->args.value) {
+		*ret_value = slice_str(ctl->args.value);
+		return true;
+	}
 	if (has_operand == (ctl->args.file != NULL)) {
 		*ret_exit_code = ctl_usage(
 			ctl,
@@ -130,11 +138,21 @@ json_t *write_row(struct ctl *ctl, struct slice key, const char *number, const s
 		json_set_bool(row, "held", true);
 	if (ctl->strong_write && err->write.client)
 		set_id(row, &err->write, key);
-	else if (ctl->strong_write && ctl->args.receipt && item->write.client)
+	else if (ctl->args.receipt && item->write.client)
 		set_id(row, &item->write, key);
 	receipt_set(ctl, row, item->receipt);
 	trace_set(ctl, row, kv_item_timeline(item));
 	return row;
+}
+
+void write_say_receipt(struct ctl *ctl, const char *key, const struct kv_item *item)
+{
+	CLEANUP(buf_release) struct buf id = BUF_INIT;
+	receipt_say(ctl, item->receipt);
+	if (!ctl->args.receipt || !item->write.client)
+		return;
+	append_id(&id, &item->write, slice_str(key));
+	ctl_say(ctl, "request ID %s", buf_cstr(&id));
 }
 
 void write_say_held(const struct ctl *ctl, uint64_t count)
@@ -201,7 +219,7 @@ int write_finish(struct ctl *ctl, const char *key, const char *number, const str
 	if (err->status == KV_OK || document)
 		show_row(ctl, number, write_row(ctl, slice_str(key), number, err, item));
 	if (!document) {
-		receipt_say(ctl, item->receipt);
+		write_say_receipt(ctl, key, item);
 		trace_say(ctl, kv_item_timeline(item));
 	}
 	write_say_held(ctl, !document && !ctl->args.receipt && write_is_held(item));

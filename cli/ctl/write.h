@@ -52,4 +52,7 @@ void write_say_held(const struct ctl *ctl, uint64_t count);
 /** Warns of flags that the bucket has overruled in the write that returned ITEM. */
 void write_warn_of_choices(const struct ctl *ctl, const struct kv_item *item);
 
+/** receipt_say, and the request ID if ITEM is that of a write. KEY is empty for a transaction. */
+void write_say_receipt(struct ctl *ctl, const char *key, const struct kv_item *item);
+
 #endif

@@ -81,7 +81,7 @@ static int report(struct ctl *ctl, const char *key, const struct kv_error *err, 
 	} else {
 		if (found)
 			print_reply(item->value, &first);
-		receipt_say(ctl, item->receipt);
+		write_say_receipt(ctl, key, item);
 		trace_say(ctl, kv_item_timeline(item));
 	}
 	if (err->status != KV_OK)

@@ -113,6 +113,8 @@ int cmd_scan(struct ctl *ctl)
 	CLEANUP(buf_release) struct buf cursor = BUF_INIT;
 	if (args->cursor && !base64_decode(&cursor, slice_str(args->cursor)))
 		return ctl_usage(ctl, "--cursor needs a cursor printed by an earlier scan");
+	if (ctl->operand_count > 0 && args_given(args, FLAG_PREFIX))
+		return ctl_usage(ctl, "the prefix is given twice; use either the argument or --prefix");
 	if (args->from && args->to && *args->to && strcmp(args->from, args->to) > 0)
 		return ctl_usage(ctl, "--from is above --to; --from is the lower bound, also with --reverse");
 	struct kv_scan_options options;
@@ -122,7 +124,7 @@ int cmd_scan(struct ctl *ctl)
 	if (options.level == KV_LEVEL_EVENTUAL && !args_given(args, FLAG_CONSISTENCY))
 		options.level = KV_LEVEL_DEFAULT; /* the bucket's */
 	options.cursor = ctl_slice(buf_slice(&cursor));
-	options.prefix = kv_slice_str(ctl->operand_count > 0 ? ctl->operands[0] : "");
+	options.prefix = kv_slice_str(ctl->operand_count > 0 ? ctl->operands[0] : args->prefix);
 	options.from = kv_slice_str(args->from ? args->from : "");
 	options.to = kv_slice_str(args->to ? args->to : "");
 	options.order = order_of(args);

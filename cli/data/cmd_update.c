@@ -5,7 +5,6 @@
 #include "base/clock.h"
 #include "cli/cluster/survey.h"
 #include "cli/ctl/output.h"
-#include "cli/ctl/receipt.h"
 #include "cli/ctl/trace.h"
 #include "cli/ctl/write.h"
 #include "cli/data/commands.h"
@@ -66,7 +65,7 @@ static void show_previous(struct ctl *ctl, const struct kv_error *err, const str
 			putchar('\n');
 	}
 	if (ctl->args.output == OUTPUT_RAW || ctl->args.output == OUTPUT_TABLE) {
-		receipt_say(ctl, item->receipt);
+		write_say_receipt(ctl, ctl->operands[0], item);
 		trace_say(ctl, kv_item_timeline(item));
 	}
 }
@@ -264,7 +263,7 @@ int cmd_outcome(struct ctl *ctl)
 	if (key_size > 0) /* a transaction has no one key or version */
 		json_set_bytes(row, "key", slice_of(key, key_size));
 	json_set_text(row, "outcome", kv_write_outcome_name(outcome));
-	if (outcome == KV_WRITE_COMMITTED && key_size > 0)
+	if (outcome == KV_WRITE_COMMITTED && item.version.hlc != 0)
 		json_set_version(row, "version", item.version);
 	if (outcome == KV_WRITE_COMMITTED && kv_item_number(&item, &number))
 		json_set(row, "number", json_integer(number));

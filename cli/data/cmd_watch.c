@@ -34,6 +34,11 @@ struct follower {
 	bool dropped;      /* the bucket is gone, so no cursor is of use */
 };
 
+/** The index of the operand that would begin COMMAND. */
+static int command_start(const struct ctl *ctl) { return args_given(&ctl->args, FLAG_PREFIX) ? 0 : 1; }
+
+static bool has_command(const struct ctl *ctl) { return ctl->operand_count > command_start(ctl); }
+
 /* ---- One event ---- */
 
 static bool has_value(const struct ctl *ctl, const struct kv_event *event)
@@ -126,8 +131,9 @@ static int run_command(const struct ctl *ctl, const struct kv_event *event, enum
 {
 	CLEANUP(buf_release) struct buf texts = BUF_INIT;
 	CLEANUP(free_ptr) char **environment = make_environment(event, cursor, &texts);
-	CLEANUP(free_ptr) char **argv = xcalloc((size_t)ctl->operand_count, sizeof *argv);
-	memcpy(argv, ctl->operands + 1, ((size_t)ctl->operand_count - 1) * sizeof *argv);
+	CLEANUP(free_ptr) char **argv = xcalloc((size_t)ctl->operand_count + 1, sizeof *argv);
+	memcpy(argv, ctl->operands + command_start(ctl),
+	       (size_t)(ctl->operand_count - command_start(ctl)) * sizeof *argv);
 	pid_t pid = 0;
 	CLEANUP(buf_release) struct buf described = BUF_INIT;
 	if (type != KV_TYPE_STRING && has_value(ctl, event))
@@ -168,8 +174,8 @@ static int take_event(struct follower *f, const struct kv_event *event)
 	if (event->type != KV_EVENT_PROGRESS) {
 		CLEANUP(buf_release) struct buf cursor = BUF_INIT;
 		base64_encode(&cursor, ctl_bytes(event->cursor));
-		code = (ctl->operand_count > 1 ? run_command : print_event)(ctl, event, kv_watch_type(f->watch),
-									    buf_cstr(&cursor));
+		code = (has_command(ctl) ? run_command : print_event)(ctl, event, kv_watch_type(f->watch),
+								      buf_cstr(&cursor));
 		f->event_us = clock_mono_us();
 	}
 	f->changes += event->key.size > 0;
@@ -234,7 +240,7 @@ static int establish(struct follower *f)
 	struct kv_error err;
 	struct kv_watch_options options = KV_WATCH_OPTIONS_INIT;
 	options.bucket = args->bucket;
-	options.prefix = kv_slice_str(ctl->operands[0]);
+	options.prefix = kv_slice_str(command_start(ctl) > 0 ? ctl->operands[0] : args->prefix);
 	options.cursor = ctl_slice(buf_slice(&f->cursor));
 	options.timeout_ms = ctl_timeout_ms(ctl);
 	options.one_key = args->one_key;
@@ -242,7 +248,7 @@ static int establish(struct follower *f)
 	options.keys_only = args->keys_only;
 	options.progress = true;
 	/* Only a whole page moves the cursor, so a run that stops at --limit must get through one. */
-	options.page_items = ctl->operand_count > 1 ? COMMAND_PAGE_ITEMS : PAGE_ITEMS;
+	options.page_items = has_command(ctl) ? COMMAND_PAGE_ITEMS : PAGE_ITEMS;
 	if (args->limit != 0)
 		options.page_items = (uint32_t)MIN(args->limit, (uint64_t)options.page_items);
 	if (!ctl_open(ctl, NULL))
@@ -259,9 +265,13 @@ static int establish(struct follower *f)
 int cmd_watch(struct ctl *ctl)
 {
 	struct follower f = {.ctl = ctl};
-	if (ctl->operand_count - ctl->args.after_dashes > 1)
+	if (ctl->operand_count < command_start(ctl))
+		return ctl_usage(ctl, "missing argument");
+	if (args_given(&ctl->args, FLAG_PREFIX) && ctl->args.one_key)
+		return ctl_usage(ctl, "give either --prefix, or --key with the key as the argument");
+	if (ctl->operand_count - ctl->args.after_dashes > command_start(ctl))
 		return ctl_usage(ctl, "unexpected argument \"%s\": a watch has one prefix; put -- before a command",
-				 ctl->operands[1]);
+				 ctl->operands[command_start(ctl)]);
 	int code = read_cursor(&f);
 	if (code == GO_ON)
 		code = establish(&f);

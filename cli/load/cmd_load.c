@@ -227,7 +227,13 @@ static int load_dump(struct ctl *ctl, int fd, const struct kv_options *options)
 static const char *flags_flaw(const struct args *args, bool is_url)
 {
 	if (args->all_databases && args_given(args, FLAG_BUCKET))
-		return "--all-databases gives each database its own bucket; omit --bucket, also from the context and KVCTL_BUCKET";
+		return "--all-databases gives each database its own bucket; omit --bucket, also from the context";
+	if (args->rows.row_as_json && args->rows.value_column)
+		return "give either --value-column or --row-as-json";
+	if (rows_are_picked(&args->rows) && args->rows.ttl_column == ROWS_YES)
+		return "with chosen columns, no column is a TTL; use --ttl in place of --ttl-column";
+	if (is_url && (rows_are_picked(&args->rows) || args->rows.skip_comments))
+		return ROWS_TABLES_ONLY_TEXT;
 	if (!args->follow)
 		return args->overwrite ? "--overwrite applies only to --follow; any other load overwrites anyway"
 				       : NULL;

@@ -52,6 +52,7 @@ static enum kv_status add_context(struct contexts *contexts, const char *dir, co
 	host_list_join(plan->hosts, PORT_CLIENT, ",", &endpoints);
 	struct context *context = contexts_add(contexts, plan->name);
 	context->endpoints = xstrdup(buf_cstr(&endpoints));
+	context->cluster = xstrdup(plan->name);
 	context->ca_file = admin_file(dir, "ca.pem");
 	context->cert_file = admin_file(dir, "client.pem");
 	context->key_file = admin_file(dir, "client.key");
@@ -72,7 +73,7 @@ static void print_steps(const struct ctl *ctl, const struct site_plan *plan, boo
 		printf("  kvctl ctx use %s\n", plan->name);
 	printf("  kvctl status\n\n"
 	       "Add continuous backup and monitoring:\n"
-	       "  kvctl shell <%s/users.kvctl\n"
+	       "  kvctl shell --stop-on-error <%s/users.kvctl\n"
 	       "  %s/deploy archiver s3://BUCKET/PREFIX HOST...\n"
 	       "  %s/deploy prometheus HOST\n",
 	       dir, dir, dir);

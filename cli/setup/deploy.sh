@@ -84,7 +84,8 @@ root_kvctl() {
 add_context() {
 	(cd admin && put root /etc/kvd/admin client.pem client.key)
 	root_kvctl ctx add kvd-node --endpoints "$(cat admin/endpoints)" --ca-file /etc/kvd/ca.pem \
-		--cert-file /etc/kvd/admin/client.pem --key-file /etc/kvd/admin/client.key
+		--cert-file /etc/kvd/admin/client.pem --key-file /etc/kvd/admin/client.key \
+		--cluster "$(node_setting cluster_name)"
 }
 
 start_node() {

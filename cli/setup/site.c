@@ -20,11 +20,12 @@ static const unsigned char deploy_script[] = {
 #include "cli/setup/deploy_script.inc"
 };
 
-static const char users_script[] = "# The users of the archiver and of Prometheus. Run: kvctl shell <users.kvctl\n"
-				   "user add archiver\n"
-				   "user add prometheus\n"
-				   "user grant archiver backup\n"
-				   "user grant prometheus monitor\n";
+static const char users_script[] =
+	"# The users of the archiver and of Prometheus. Run: kvctl shell --stop-on-error <users.kvctl\n"
+	"user add archiver\n"
+	"user add prometheus\n"
+	"user grant archiver backup\n"
+	"user grant prometheus monitor\n";
 
 static const char archive_env[] =
 	"# The settings of kvd-archive.service. deploy adds the URL and the credentials for S3.\n"

@@ -89,13 +89,25 @@ enum rows_choice { ROWS_AUTO, ROWS_YES, ROWS_NO };
 
 /** What the user has decided about a file. Zeroed, everything is inferred from the file. */
 struct rows_options {
-	const char *encoding;        /* a name that iconv knows, or "binary"; borrowed */
-	char delimiter;              /* of CSV */
-	enum rows_choice header;     /* the first line names the columns */
-	enum rows_choice quotes;     /* cells may be quoted as in RFC 4180 */
-	enum rows_choice escapes;    /* backslash escapes are decoded */
-	enum rows_choice ttl_column; /* the third column is a TTL in milliseconds */
-	bool reports_damage;         /* kvd wrote the file for a restore, so a row may have "damage" */
+	const char *encoding;                  /* a name that iconv knows, or "binary"; borrowed */
+	char delimiter;                        /* of CSV */
+	enum rows_choice header;               /* the first line names the columns */
+	enum rows_choice quotes;               /* cells may be quoted as in RFC 4180 */
+	enum rows_choice escapes;              /* backslash escapes are decoded */
+	enum rows_choice ttl_column;           /* the third column is a TTL in milliseconds */
+	const char *key_column, *value_column; /* a name, or a number from 1; borrowed; NULL: not chosen */
+	bool row_as_json;                      /* the value is an object of all cells */
+	bool skip_comments;                    /* lines that begin with # */
+	bool reports_damage;                   /* kvd wrote the file for a restore, so a row may have "damage" */
 };
+
+#define ROWS_TABLES_ONLY_TEXT                                                                                      \
+	"--key-column, --value-column, --row-as-json and --skip-comments apply only to TSV and CSV"
+
+/** True if the user says what the columns of a table mean. Names such as "type" and "bucket" then mean nothing. */
+static inline bool rows_are_picked(const struct rows_options *o)
+{
+	return o->key_column || o->value_column || o->row_as_json;
+}
 
 #endif

@@ -47,6 +47,7 @@ typedef void rows_notice_fn(void *arg, const char *message);
 struct rows_input {
 	rows_notice_fn *on_notice; /* public; NULL: notices are dropped */
 	void *notice_arg;          /* public */
+	bool skip_comments;        /* public; see struct rows_options */
 	bool reports_damage;       /* public; see struct rows_options */
 
 	/* Read-only. */

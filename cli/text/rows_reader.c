@@ -122,8 +122,11 @@ static const char *advice_for(struct slice text)
 /** Sets the parser up for reader->format and the text of reader->input. */
 static enum kv_status start_parser(struct rows_reader *reader, const struct rows_file *file, struct error *err)
 {
+	reader->input.skip_comments = file->options.skip_comments;
 	if (is_table(reader->format))
 		return rows_table_init(&reader->table, &reader->input, reader->format, &file->options, err);
+	if (rows_are_picked(&file->options) || file->options.skip_comments)
+		return error_set(err, KV_INVALID, ROWS_TABLES_ONLY_TEXT);
 	reader->input.reports_damage = file->options.reports_damage;
 	rows_json_init(&reader->json, &reader->input, reader->format);
 	if (reader->json.layout == LAYOUT_MAP && reader->format != ROWS_MAP)
@@ -219,13 +222,13 @@ static enum kv_status judge(struct rows_reader *reader, const struct rows_file *
 	}
 	if (is_wrong_format(trial, reader->format))
 		return refuse_format(reader, trial, err);
-	bool asked_for =
-		file->format == ROWS_CSV || format_by_name(file->name) == ROWS_CSV || file->options.delimiter;
+	bool asked_for = file->format == ROWS_CSV || format_by_name(file->name) == ROWS_CSV ||
+			 file->options.delimiter || rows_are_picked(&file->options);
 	if (reader->format == ROWS_CSV && table->header_line == 0 && !asked_for) { /* prose has commas too */
 		reader->input.row_line = 0;
 		return error_set(
 			err, KV_INVALID,
-			"there is no tab between key and value, and no header \"key,value\"; if the file is CSV, give --format csv");
+			"there is no tab between key and value, and no header \"key,value\"; if the file is CSV, give --format csv, or choose its columns with --key-column");
 	}
 	return KV_OK;
 }
@@ -266,6 +269,7 @@ enum kv_status rows_reader_open(struct rows_reader *reader, const struct rows_fi
 	enum kv_status status = rows_input_open(&reader->input, file->fd, file->options.encoding, err);
 	if (status != KV_OK)
 		return status;
+	reader->input.skip_comments = file->options.skip_comments;
 	reader->format = choose_format(file, &reader->input);
 	struct trial trial = {.shown = suggested_format(&reader->input),
 			      .advice = advice_for(rows_input_text(&reader->input))};

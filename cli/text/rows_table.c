@@ -7,9 +7,12 @@
 
 #include "base/base64.h"
 #include "cli/text/collection_text.h"
+#include "cli/text/json.h"
 #include "cli/text/text.h"
 
 enum { CELL_GROWTH = 4096 };
+
+#define PICK_ADVICE "choose with --key-column and --value-column, or keep all with --row-as-json"
 
 static size_t count_of(struct slice text, uint8_t byte)
 {
@@ -44,6 +47,8 @@ static bool is_named(struct slice cell, const char *word)
 	cell = trimmed(cell);
 	return cell.size == strlen(word) && strncasecmp((const char *)cell.data, word, cell.size) == 0;
 }
+
+static bool is_comment(struct slice line) { return line.size > 0 && line.data[0] == '#'; }
 
 /* ---- Records ------------------------------------------------------------------------------------------------------ */
 
@@ -148,6 +153,8 @@ static enum kv_status next_record(struct rows_table *table, struct rows_input *i
 		/* Files that were concatenated keep their marks. In an export, a mark belongs to the key. */
 		if (input->has_bom && !table->places[ROWS_COLUMN_BASE64])
 			line = rows_without_bom(line);
+		if (table->options.skip_comments && is_comment(line))
+			line.size = 0;
 		split(table, without_return(line));
 		if (record->quoted && table->quotes && (status = parse_quoted(table, input, line, err)) != KV_OK)
 			return status;
@@ -185,6 +192,8 @@ static struct votes count_votes(const struct rows_input *input)
 	rows_input_sample(input, &sample);
 	for (bool open = false; rows_input_line(&sample, &line, NULL) == KV_OK;) {
 		line = without_return(line);
+		if (!open && input->skip_comments && is_comment(line))
+			continue;
 		bool continues = open;
 		open ^= count_of(line, '"') % 2 != 0;
 		if (votes.lines == 0 && line.size == 5 && memcmp(line.data, "sep=", 4) == 0)
@@ -209,7 +218,8 @@ static bool all_have_tabs(const struct rows_input *input)
 	struct slice line;
 	rows_input_sample(input, &sample);
 	while (rows_input_line(&sample, &line, NULL) == KV_OK) {
-		if (without_return(line).size > 0 && !contains(line, '\t'))
+		if (without_return(line).size > 0 && !contains(line, '\t') &&
+		    !(input->skip_comments && is_comment(line)))
 			return false;
 	}
 	return true;
@@ -307,6 +317,14 @@ static bool is_header(const struct rows_table *table)
 	       (place_of(record, "name") || place_of(record, "id"));
 }
 
+static bool is_name(const char *column) { return column && column[strspn(column, "0123456789")] != '\0'; }
+
+/** True if the user's choices imply a header. */
+static bool needs_header(const struct rows_options *o)
+{
+	return o->header == ROWS_YES || o->row_as_json || is_name(o->key_column) || is_name(o->value_column);
+}
+
 /** Looks for the header, and leaves it in table->record. Returns its line, or 0. */
 static uint64_t find_header(struct rows_table *table, struct rows_input *input, bool *ret_titled)
 {
@@ -324,7 +342,7 @@ static uint64_t find_header(struct rows_table *table, struct rows_input *input, 
 		bool is_title = record->filled == 1;
 		if (table->options.header == ROWS_NO)
 			break;
-		if (is_header(table) || (!is_title && table->options.header == ROWS_YES))
+		if (is_header(table) || (!is_title && needs_header(&table->options)))
 			return sample.row_line;
 		/* A row that groups the columns below it has gaps. */
 		if (!is_title && cell_at(record, 1).size > 0 && cell_at(record, 2).size > 0)
@@ -409,7 +427,50 @@ static enum kv_status follow_header(struct rows_table *table, struct rows_input 
 		}
 	}
 	if (ignored.size > 0)
-		rows_notice(input, NOTICE_COLUMNS, "these columns are not stored: %.200s", buf_cstr(&ignored));
+		rows_notice(input, NOTICE_COLUMNS, "these columns are not stored: %.120s; " PICK_ADVICE,
+			    buf_cstr(&ignored));
+	return KV_OK;
+}
+
+/** Sets *PLACE to that of COLUMN, a name or a number, unless that is NULL. */
+static enum kv_status pick_column(const struct rows_record *header, const char *column, size_t *place,
+				  struct error *err)
+{
+	CLEANUP(buf_release) struct buf names = BUF_INIT;
+	uint64_t number = 0;
+	if (!column)
+		return KV_OK;
+	if (!is_name(column) && !text_count(column, 1, ROWS_COLUMNS_MAX, &number))
+		return error_set(err, KV_INVALID, "there is no column %.20s; they are numbered from 1 to %d",
+				 column, ROWS_COLUMNS_MAX);
+	for (size_t at = 1; is_name(column) && at <= MIN(header->filled, (size_t)ROWS_COLUMNS_MAX); at++) {
+		if (is_named(cell_at(header, at), column) && number != 0)
+			return error_set(err, KV_INVALID, "two columns are named \"%.40s\"; give the number of one",
+					 column);
+		number = is_named(cell_at(header, at), column) ? at : number;
+		buf_append_str(&names, at > 1 ? ", " : "the header has ");
+		text_escape_all(&names, cell_at(header, at));
+	}
+	if (number == 0)
+		return error_set(err, KV_INVALID, "there is no column \"%.40s\"; %.150s", column,
+				 names.size > 0 ? buf_cstr(&names) : "without a header, give its number");
+	*place = number;
+	return KV_OK;
+}
+
+/** Places the columns as the user has chosen. One that was left open is that of its name, or else the first that is free. */
+static enum kv_status follow_picks(struct rows_table *table, struct error *err)
+{
+	size_t key = place_of(&table->header, "key"), value = place_of(&table->header, "value");
+	if (pick_column(&table->header, table->options.key_column, &key, err) != KV_OK ||
+	    pick_column(&table->header, table->options.value_column, &value, err) != KV_OK)
+		return KV_INVALID;
+	if (key == 0)
+		key = value == 1 ? 2 : 1;
+	if (value == 0)
+		value = key == 1 ? 2 : 1;
+	table->places[ROWS_COLUMN_KEY] = key;
+	table->places[ROWS_COLUMN_VALUE] = table->options.row_as_json ? 0 : value;
 	return KV_OK;
 }
 
@@ -432,7 +493,7 @@ static enum kv_status read_header(struct rows_table *table, struct rows_input *i
 	table->foreign = true;
 	struct slice second = cell_at(&table->header, 2);
 	table->padded = second.size > 0 && second.data[0] == ' ';
-	enum kv_status status = follow_header(table, input, err);
+	enum kv_status status = rows_are_picked(&table->options) ? KV_OK : follow_header(table, input, err);
 	if (titled)
 		rows_notice(input, NOTICE_TITLE, "the title above the header in line %llu is skipped",
 			    (unsigned long long)line);
@@ -473,6 +534,8 @@ enum kv_status rows_table_init(struct rows_table *table, struct rows_input *inpu
 	bool quoted = !table->is_csv && options->quotes == ROWS_AUTO && is_quoted_well(table, input);
 	table->quotes = decide(options->quotes, table->is_csv || quoted);
 	enum kv_status status = read_header(table, input, err);
+	if (status == KV_OK && rows_are_picked(options))
+		status = follow_picks(table, err);
 	table->quotes = decide(options->quotes, table->is_csv || (quoted && table->foreign));
 	table->escapes = decide(options->escapes, !table->is_csv && !table->quotes);
 	if (table->header.count == 0 && !options->delimiter && !votes.declared && votes.lines > 0 &&
@@ -613,20 +676,20 @@ static enum kv_status read_third_column(const struct rows_table *table, struct r
 {
 	const struct rows_record *record = &table->record;
 	enum rows_choice choice = table->options.ttl_column;
-	if (record->filled <= 2 || choice == ROWS_NO)
+	if (record->filled <= 2 || choice == ROWS_NO || rows_are_picked(&table->options))
 		return KV_OK;
 	if (table->is_csv && choice == ROWS_AUTO)
-		return error_set(
-			err, KV_INVALID,
-			"there are %zu columns; quote a value that contains '%c', read the third column as a TTL in milliseconds with --ttl-column yes, or ignore further columns with --ttl-column no",
-			record->filled, table->delimiter);
+		return error_set(err, KV_INVALID,
+				 "there are %zu columns; " PICK_ADVICE
+				 "; or quote a value that contains '%c', or read a TTL with --ttl-column yes",
+				 record->filled, table->delimiter);
 	struct slice ttl = trimmed(cell_at(record, 3));
 	bool typed = record->filled == 4 && names_type(cell_at(record, 4), row);
 	if ((record->filled > 3 && !typed) ||
 	    ((ttl.size > 0 || !typed) && row_set_number(row, ROW_TTL_MS, ttl, NULL) != KV_OK))
-		return error_set(
-			err, KV_INVALID,
-			"only a TTL in milliseconds may follow key and value; --ttl-column no ignores further columns");
+		return error_set(err, KV_INVALID,
+				 "only a TTL in milliseconds may follow key and value; " PICK_ADVICE
+				 "; --ttl-column no ignores further columns");
 	if (choice == ROWS_AUTO && row->ttl_ms > 0)
 		rows_notice(
 			input, NOTICE_TTL,
@@ -649,6 +712,39 @@ static enum kv_status read_numbers(const struct rows_table *table, struct row *r
 			status = row_set_number(row, number, cell, err);
 	}
 	return status;
+}
+
+/** Makes the value an object with a string for each cell. A column without a name goes by its number. */
+static enum kv_status read_object(struct rows_table *table, struct rows_input *input, struct row *row,
+				  struct error *err)
+{
+	CLEANUP(json_release) json_t *object = json_object();
+	size_t count = table->header.count > 0 ? table->header.filled : table->record.count;
+	if (count > ROWS_COLUMNS_MAX)
+		return error_set(err, KV_INVALID, "--row-as-json takes at most %d columns", ROWS_COLUMNS_MAX);
+	for (size_t place = 1; place <= count; place++) {
+		CLEANUP(buf_release) struct buf name = BUF_INIT, text = BUF_INIT;
+		struct slice cell = cell_at(&table->record, place);
+		buf_append_slice(&name, trimmed(cell_at(&table->header, place)));
+		if (name.size == 0)
+			buf_printf(&name, "%zu", place);
+		if (!table->escapes || !contains(cell, '\\'))
+			buf_append_slice(&text, cell);
+		else if (unescape(table, input, cell, &text, err) != KV_OK)
+			return KV_INVALID;
+		if (json_object_get(object, buf_cstr(&name)))
+			return error_set(err, KV_INVALID, "two columns are named \"%.40s\"; rename one",
+					 buf_cstr(&name));
+		if (json_object_set_new(object, buf_cstr(&name), json_stringn(buf_cstr(&text), text.size)) != 0)
+			return error_set(
+				err, KV_INVALID,
+				"column %zu is not UTF-8, as JSON must be; convert the file with --encoding",
+				place);
+	}
+	CLEANUP(free_ptr) char *text = json_dumps(object, JSON_COMPACT);
+	KV_ASSERT(text);
+	buf_append_str(&row->value, text);
+	return KV_OK;
 }
 
 static bool repeats_header(const struct rows_table *table, struct rows_input *input)
@@ -674,6 +770,13 @@ enum kv_status rows_table_read(struct rows_table *table, struct rows_input *inpu
 	if (status != KV_OK)
 		return status;
 	if (record->count < MAX(table->places[ROWS_COLUMN_KEY], table->places[ROWS_COLUMN_VALUE])) {
+		if (is_comment(cell_at(record, 1)))
+			return error_set(
+				err, KV_INVALID,
+				"the line looks like a comment; --skip-comments skips those that begin with #");
+		if (rows_are_picked(&table->options) && record->count > 1)
+			return error_set(err, KV_INVALID, "there are only %zu columns, so a chosen one is missing",
+					 record->count);
 		if (table->delimiter == '\t')
 			return error_set(err, KV_INVALID, "there is no tab between key and value");
 		return error_set(err, KV_INVALID, "there is no '%c' between key and value", table->delimiter);
@@ -690,7 +793,8 @@ enum kv_status rows_table_read(struct rows_table *table, struct rows_input *inpu
 	if (status == KV_OK)
 		status = read_bytes(table, input, ROWS_COLUMN_KEY, row, err);
 	if (status == KV_OK)
-		status = read_bytes(table, input, ROWS_COLUMN_VALUE, row, err);
+		status = table->options.row_as_json ? read_object(table, input, row, err)
+						    : read_bytes(table, input, ROWS_COLUMN_VALUE, row, err);
 	if (status == KV_OK)
 		status = read_type(table, input, row, err);
 	if (status != KV_OK || row->type == VALUE_STRING)

@@ -27,6 +27,7 @@ cli_tests = {
   'kvctl_messages': [files('messages.py'), kvctl, kvd],
   'kvctl_environment': [files('environment.py'), kvctl, kvd],
   'kvctl_shell': [files('shell.py'), kvctl, kvd],
+  'kvctl_scripting': [files('scripting.py'), kvctl, kvd],
   'kvctl_terminal': [files('terminal.py'), kvctl, kvd],
   'kvctl_lock': [files('lock.py'), kvctl, kvd],
   'recipes': [files('recipes.py'), kvctl, kvd, recipes_programs],

@@ -209,7 +209,8 @@ static void a_set_of_flags_holds_all_of_them(void **state)
 	(void)state;
 	flag_set set = 0;
 	for (int flag = 0; flag <= FLAG_COUNT; flag++) {
-		assert_false(flag_set_has(set, (enum flag)flag));
+		assert_int_equal(flag_set_has(set, (enum flag)flag),
+				 flag > FLAG_DELIMITER && flag <= FLAG_TTL_COLUMN);
 		set |= FLAG_BIT(flag);
 		assert_true(flag_set_has(set, (enum flag)flag));
 	}

@@ -1,0 +1,129 @@
+# SPDX-License-Identifier: Apache-2.0
+"""kvctl inside a script: no input is misread, and no flag or variable is dropped in silence.
+
+usage: scripting.py KVCTL KVD      (TAP on stdout)
+"""
+
+import json
+import pathlib
+import sys
+
+from cluster import Cluster, contains, equal, run_tests
+
+TOWNS = b'country,code,town,type\nNO,osl,Oslo,list\nUS,was,"Washington, D.C.",capital\n'
+PLACE_BITS = 3 << 26  # of a request ID's third number
+
+
+def refusal(c, *words, code=2, **more):
+    got, _, talk = c.run(*words, **more)
+    equal((got, talk), (code, talk))
+    return talk
+
+
+def any_text_can_be_a_value(c):
+    for value in '-', '--', '--help', '-5', '\x015', '':
+        c.must('put', 'k', '--value', value, stdin=b'other')
+        equal(c.must('get', 'k'), value.encode())
+    equal(c.must('append', 'k', '--value', '-'), b'1\n')
+    contains(refusal(c, 'put', 'k', 'a', '--value', 'b'), 'given twice')
+
+
+def a_lock_warns_of_flags_that_it_takes_from_its_command(c):
+    contains(c.run('lock', 'l', 'true', '-o', 'json')[2], 'put -- before the command')
+    equal(c.run('lock', 'l', '-o', 'json', 'echo', 'a'), (0, b'a\n', ''))
+    equal(c.run('lock', 'l', '--', 'echo', '-o', 'json'), (0, b'-o json\n', ''))
+
+
+def a_shell_stops_at_a_failed_line_if_asked_to(c):
+    script = b'# first\nget absent\nput after 1\n'
+    contains(refusal(c, 'shell', '--stop-on-error', code=3, stdin=script), 'stopped at line 2')
+    equal(c.run('get', 'after')[0], 3)
+    c.must('shell', stdin=script)
+
+
+def a_receipt_has_the_request_id(c):
+    for words in ['put', 'r', '1'], ['incr', 'r'], ['del', 'r', '--get'], ['do', 'SADD', 'r', 'a']:
+        contains(c.run(*words, '--receipt')[2], 'request ID ')
+    contains(c.json('put', 'r', '1', '--receipt')['id'], ':r')
+
+
+def a_variable_without_effect_is_reported(c):
+    contains(c.run('put', 'k', 'v', KVCTL_BUCKET='7')[2], 'KVCTL_BUCKET has no effect')
+    equal(c.run('put', 'k', 'v', '--bucket', '7', KVCTL_BUCKET='7')[2], '')
+
+
+def scan_and_watch_take_a_prefix_as_a_flag(c):
+    c.must('mput', 'p/a', '1', 'q/a', '2', '-c', 'strong')
+    equal(c.must('scan', '--prefix', 'p/', '-o', 'raw'), b'p/a\t1\n')
+    equal(c.must('watch', '--prefix', 'q/', '--initial', '--limit', '1', '--', 'cat'), b'2')
+    for command in 'scan', 'watch':
+        contains(refusal(c, command, 'p/', '--prefix', 'q/'), 'prefix')
+
+
+def the_wrong_port_is_named_as_a_cause(c):
+    redis = pathlib.Path(c.dir, 'redis').read_text().split()[0]
+    contains(c.run('get', 'k', '-e', redis, '--timeout', '1s')[2], 'listen.client')
+
+
+def a_table_shows_zero_bytes(c):
+    c.must('load', '-', stdin=b'{"key":"z\\u0000a","value":"b\\u0000c"}\n')
+    equal(c.must('scan', 'z').split()[3::2], [b'z\\0a', b'b\\0c'])
+
+
+def the_columns_of_a_table_can_be_chosen(c):
+    for table in TOWNS, TOWNS.replace(b',', b'\t'):
+        contains(refusal(c, 'load', '-', stdin=table), '--row-as-json')
+    c.must('load', '-', '--key-column', 'code', '--value-column', 'Town', stdin=TOWNS)
+    equal((c.must('get', 'osl'), c.must('get', 'was'), c.run('get', 'code')[0]), (b'Oslo', b'Washington, D.C.', 3))
+    c.must('load', '-', '--key-column', '3', '--value-column', '1', '--header', 'yes', stdin=TOWNS)
+    equal(c.must('get', 'Oslo'), b'NO')
+    c.must('load', '-', '--key-column', '2', '--row-as-json', stdin=TOWNS)
+    equal(json.loads(c.must('get', 'osl')), {'country': 'NO', 'code': 'osl', 'town': 'Oslo', 'type': 'list'})
+    c.must('load', '-', '--row-as-json', '--header', 'no', stdin=b'a\tb\t\n')
+    equal(json.loads(c.must('get', 'a')), {'1': 'a', '2': 'b', '3': ''})
+    for column, reason in ('city', 'the header has country, code'), ('0', 'from 1'), ('5', 'only 4 columns'):
+        contains(refusal(c, 'load', '-', '--key-column', column, stdin=TOWNS), reason)
+    contains(refusal(c, 'load', '-', '--row-as-json', stdin=b'a,a\n1,2\n'), 'two columns')
+    contains(refusal(c, 'load', '-', '--row-as-json', stdin=b'{"key":"k","value":"v"}\n'), 'only to TSV and CSV')
+
+
+def comments_can_be_skipped(c):
+    table = b'# Codes\n# of, "countries\n#\n#code\tname\nAD\tAndorra\n'
+    contains(refusal(c, 'load', '-', stdin=table), '--skip-comments')
+    c.must('load', '-', '--skip-comments', stdin=table)
+    equal((c.must('get', 'AD'), c.run('get', '#code')[0]), (b'Andorra', 3))
+
+
+def an_id_is_enough_to_find_its_write(c):
+    c.must('bucket', 'create', 'bank', '--strong-writes')
+    named, small, large = (c.json('incr', 'n', '--receipt', '--bucket', b)['id'] for b in ('bank', '9', '70000'))
+    transaction = c.json('txn', '{"then": [{"op": "incr", "key": "n"}]}', '--bucket', 'bank')['id']
+    for written in named, small, transaction[:-1] + ':n':
+        for bucket in '0', '3':
+            equal(c.must('outcome', written, '--bucket', bucket), b'committed\n')
+    contains(refusal(c, 'outcome', large), 'give that bucket')
+    equal(c.must('outcome', large, '--bucket', '70000'), b'committed\n')
+    contains(refusal(c, 'outcome', named.replace(':n', 't')), 'not to a transaction')
+    t0, client, seq = named.removesuffix(':n').split('-')
+    for lane, unsent in (1, int(seq, 16)), (2, int(seq, 16) & ~PLACE_BITS):
+        equal(c.run('outcome', f'{t0}-{int(client, 16) ^ lane:x}-{unsent:x}:m')[:2], (3, b'not_applied\n'))
+
+
+def a_context_names_its_cluster(c):
+    endpoints = c.environment['KVCTL_ENDPOINTS']
+    c.must('ctx', 'add', 'prod', '-e', endpoints, '--cluster', 'prod')
+    contains(c.run('put', 'stray', '1', '--context', 'prod')[2], 'not to "prod"')
+    c.must('ctx', 'add', 'prod', '--cluster', 'dev')
+    equal(c.run('get', 'stray', '--context', 'prod')[0], 3)
+
+
+TESTS = [any_text_can_be_a_value, a_lock_warns_of_flags_that_it_takes_from_its_command,
+         a_shell_stops_at_a_failed_line_if_asked_to, a_receipt_has_the_request_id,
+         a_variable_without_effect_is_reported, scan_and_watch_take_a_prefix_as_a_flag,
+         the_wrong_port_is_named_as_a_cause, a_table_shows_zero_bytes, the_columns_of_a_table_can_be_chosen,
+         comments_can_be_skipped, an_id_is_enough_to_find_its_write, a_context_names_its_cluster]
+
+if __name__ == '__main__':
+    with Cluster(*sys.argv[1:3], nodes=1) as cluster:
+        cluster.environment.update(KVCTL_TIMEOUT='30s', XDG_CONFIG_HOME=cluster.base)
+        sys.exit(run_tests(TESTS, cluster))
