@@ -18,23 +18,43 @@ client_dep = declare_dependency(link_with: client_lib, include_directories: clie
   dependencies: [collection_dep, net_dep, proto_dep, event_dep, threads_dep])
 
 # Shared, for everyone else: exports kv_* and nothing more.
+client_static_only = get_option('default_library') == 'static'
 client_map = meson.current_source_dir() / 'libkvclient.map'
 client_shared = shared_library('kvclient', link_whole: client_lib, soversion: '1', version: '1.0.0',
   include_directories: client_inc, # for kvclient-uninstalled.pc
   dependencies: [collection_dep, net_dep, proto_dep, event_dep, threads_dep],
   link_args: ['-Wl,--version-script=' + client_map, '-Wl,-z,nodelete'],
-  link_depends: 'libkvclient.map', install: true)
+  link_depends: 'libkvclient.map', install: not client_static_only, build_by_default: not client_static_only)
 client_shared_dep = declare_dependency(link_with: client_shared, include_directories: client_inc)
 
-import('pkgconfig').generate(client_shared, filebase: 'kvclient', name: 'kvclient',
-  description: 'Client library of kvd, a replicated key-value store')
+if get_option('default_library') != 'shared'
+  client_lto_args = get_option('b_lto') ? ['-flto', '-fPIC'] : []
+  client_lto_args += get_option('b_lto') and cc.get_id() == 'gcc' ? ['-flinker-output=nolto-rel'] : []
+  client_archive = custom_target('kvclient_archive', output: 'libkvclient.a', install: true, install_dir: get_option('libdir'),
+    command: [find_program('make_static.sh'), '@OUTPUT@', find_program('objcopy'), find_program('ar'), cc.cmd_array(),
+      get_option('c_args'), client_lto_args, '-Wl,--whole-archive', client_lib, '-Wl,--no-whole-archive',
+      collection_lib, resp_lib, net_lib, proto_lib, proto_gen_lib, base_lib])
+endif
 
-meson.override_dependency('kvclient', client_shared_dep)
+client_pc = {'filebase': 'kvclient', 'name': 'kvclient', 'description': 'Client library of kvd, a replicated key-value store'}
+if client_static_only
+  client_needs = [openssl_dep, protobuf_c_dep, event_dep, xxhash_dep, threads_dep]
+  import('pkgconfig').generate(libraries: ['-L${libdir}', '-lkvclient', client_needs], kwargs: client_pc)
+  meson.override_dependency('kvclient',
+    declare_dependency(link_with: client_archive, include_directories: client_inc, dependencies: client_needs))
+else
+  import('pkgconfig').generate(client_shared, libraries_private: ['-lssl', '-lcrypto', '-lprotobuf-c', '-levent_core', '-lxxhash'],
+    kwargs: client_pc)
+  meson.override_dependency('kvclient', client_shared_dep)
+endif
 
 # find_package(kvclient). Written from templates, so that building kvd does not need CMake.
 client_cmake_dir = get_option('libdir') / 'cmake/kvclient'
 client_cmake = {
   'version': meson.project_version(),
+  'kind': client_static_only ? 'STATIC' : 'SHARED',
+  'file': client_static_only ? 'libkvclient.a' : 'libkvclient.so',
+  'needs': client_static_only ? 'ssl;crypto;protobuf-c;event_core;xxhash;pthread' : '',
   'pointer_size': cc.sizeof('void *'),
   'cmakedir': get_option('prefix') / client_cmake_dir,
   'includedir': get_option('prefix') / get_option('includedir'),
@@ -48,5 +68,6 @@ endforeach
 if with_tests
   client_hello = executable('hello', '../docs/examples/hello.c', dependencies: client_shared_dep, install: false)
   event_loop = executable('event_loop', '../docs/examples/event_loop.c', dependencies: [client_shared_dep, event_dep], install: false)
+  example_service = executable('service', '../docs/examples/service.c', dependencies: [client_shared_dep, event_dep, event_http_dep], install: false)
   follow_config = executable('follow_config', '../docs/examples/follow_config.c', dependencies: client_shared_dep, install: false)
 endif

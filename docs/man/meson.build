@@ -11,6 +11,12 @@ if scdoc.found()
   man_derived = {}
   foreach name : ['client', 'update', 'catalog', 'recipes', 'watch', 'txn', 'types', 'archive', 'admin']
     man_derived += {'kv_' + name + '.3': ['header', '../../client/include/kv/' + name + '.h']}
+    functions = run_command(find_program('/usr/bin/python3'), '-B', files('functions.py', '../../client/include/kv/' + name + '.h'), check: true)
+    foreach function : functions.stdout().split()
+      if function != 'kv_' + name
+        install_symlink(function + '.3', pointing_to: 'kv_' + name + '.3', install_dir: get_option('mandir') / 'man3')
+      endif
+    endforeach
   endforeach
   if with_server
     man_sources += {'kvd.8': files('kvd.8.scd')}

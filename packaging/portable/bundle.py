@@ -6,6 +6,9 @@ usage: bundle.py DEBS OUT      (scripts/package --portable runs it)
 The tarball and its checksum are left in OUT. It carries every shared library except glibc, found through a relative
 DT_RPATH, which also covers the libraries of libraries. Each comes from this Debian, except those of FROM_CONDA,
 which Debian builds for a newer glibc than GLIBC_MAX. Any file that still needs a newer one is an error.
+
+libkvclient is the exception, because whatever it loads, the program gets too. It is linked again with its libraries
+hidden inside it.
 """
 
 import hashlib
@@ -22,7 +25,9 @@ GLIBC = re.compile(r'(ld-linux.*|lib(c|m|dl|rt|pthread|resolv|util))\.so')
 PACKAGES = 'kvd', 'kvctl', 'libkvclient1', 'libkvclient-dev'
 FROM_CONDA = 'libstdcxx', 'libgcc', 'libevent=2.1', 'libexpat'
 LOADED_LATER = 'libcurl.so.4'  # by kvctl, for S3
-LINKED_STATICALLY = 'librocksdb-dev', 'libxxhash-dev'
+LINKED_STATICALLY = 'librocksdb-dev', 'libxxhash-dev', 'libssl-dev', 'libprotobuf-c-dev'
+INSIDE_CLIENT = '-l:libssl.a', '-l:libcrypto.a', '-l:libprotobuf-c.a', '-l:libxxhash.a'
+CLIENT_MAP = Path(__file__).resolve().parents[2] / 'client/libkvclient.map'
 PKG_CONFIG_HEAD = 'prefix=${pcfiledir}/../..\nincludedir=${prefix}/include\nlibdir=${prefix}/lib\n'
 
 
@@ -30,20 +35,35 @@ def run(*words: str | Path) -> str:
     return subprocess.run(words, check=True, stdout=subprocess.PIPE, text=True).stdout
 
 
+def link_client(archive: Path, library: Path) -> None:
+    """The library calls libevent only on a loop that the program gives it, and must use the program's copy then."""
+    run('objcopy', '--wildcard', '--weaken-symbol=event_*', archive)
+    run('cc', '-shared', '-s', '-o', library, '-Wl,-soname,libkvclient.so.1', f'-Wl,--version-script={CLIENT_MAP}',
+        '-Wl,-z,defs,-z,nodelete,-z,relro,-z,now', '-Wl,--whole-archive', archive, '-Wl,--no-whole-archive',
+        *INSIDE_CLIENT)
+
+
+def arrange_client(libdir: Path, lib: Path) -> None:
+    """Moves libkvclient, and what finds it, from the packages' LIBDIR to LIB."""
+    for path in [*libdir.glob('libkvclient.so*'), libdir / 'pkgconfig', libdir / 'cmake']:
+        path.rename(lib / path.name)
+    link_client(libdir / 'libkvclient.a', (lib / 'libkvclient.so').resolve())
+    pc = lib / 'pkgconfig/kvclient.pc'
+    fields = re.sub(r'(?m)^\w+\.private:.*\n', '', pc.read_text().split('\n\n', 1)[1])
+    pc.write_text(PKG_CONFIG_HEAD + '\n' + fields.replace('-lkvclient', '-Wl,-rpath,${libdir} -lkvclient'))
+    cmake = lib / 'cmake/kvclient/kvclient-config.cmake'
+    cmake.write_text(cmake.read_text().replace(f'/lib/{libdir.name}/', '/lib/'))
+
+
 def arrange(root: Path, tree: Path) -> None:
     """Moves the packages' files from ROOT to their places in TREE."""
-    libdir = next(root.glob('usr/lib/*/pkgconfig')).parent
     (tree / 'lib').mkdir(parents=True)
     moves = {'usr/bin': 'bin', 'usr/libexec/kvd/kvd-script': 'bin/kvd-script', 'usr/include': 'include',
              'usr/share': 'share', 'etc': 'etc', 'lib/systemd': 'lib/systemd',
              'usr/lib/sysusers.d': 'lib/sysusers.d'}
     for old, new in moves.items():
         (root / old).rename(tree / new)
-    for path in [*libdir.glob('libkvclient.so*'), libdir / 'pkgconfig']:
-        path.rename(tree / 'lib' / path.name)
-    pc = tree / 'lib/pkgconfig/kvclient.pc'
-    fields = pc.read_text().split('\n\n', 1)[1]
-    pc.write_text(PKG_CONFIG_HEAD + '\n' + fields.replace('-lkvclient', '-Wl,-rpath,${libdir} -lkvclient'))
+    arrange_client(next(root.glob('usr/lib/*/pkgconfig')).parent, tree / 'lib')
     shutil.copy(Path(__file__).with_name('install'), tree)
 
 
@@ -119,10 +139,10 @@ def main(debs: Path, out: Path) -> None:
             run('dpkg-deb', '-x', file, root)
         arrange(root, tree)
         programs, client = sorted((tree / 'bin').iterdir()), (tree / 'lib/libkvclient.so').resolve()
-        add_libraries(tree, [*programs, client], conda)
+        add_libraries(tree, programs, conda)
         for file in [*programs, client, *(tree / 'lib/kvd').iterdir()]:
             check_glibc(file)
-        for file in [*programs, client]:
+        for file in programs:
             run('patchelf', '--force-rpath', '--set-rpath', '$ORIGIN/../lib/kvd', file)
         run('tar', '-czf', Path(work, 'new'), '--owner=0', '--group=0', '--sort=name', '-C', work, name)
         tarball = Path(work, 'new').replace(out / f'{name}.tar.gz')

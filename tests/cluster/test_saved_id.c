@@ -4,6 +4,7 @@
 
 #include <kv/catalog.h>
 #include <kv/txn.h>
+#include <semaphore.h>
 
 #include "tests/cluster/cluster.h"
 
@@ -97,6 +98,38 @@ static bool is_paid(void *arg)
 	return pay(p->cluster, &p->id, NULL) == KV_OK;
 }
 
+struct told_outcome {
+	sem_t done;
+	enum kv_write_outcome outcome;
+};
+
+static void on_outcome(struct kv_client *client, const struct kv_error *error, const struct kv_item *item,
+		       void *arg)
+{
+	struct told_outcome *told = arg;
+	told->outcome = kv_item_outcome(item);
+	sem_post(&told->done);
+}
+
+static void assert_committed(struct told_outcome *told)
+{
+	while (sem_wait(&told->done) != 0)
+		continue;
+	assert_int_equal(told->outcome, KV_WRITE_COMMITTED);
+}
+
+/** Asks in the default bucket, in both forms of the call. */
+static void assert_found(struct cluster *c, struct kv_slice key, const struct kv_write_id *id)
+{
+	const struct kv_options o = {.size = sizeof o, .timeout_ms = CALL_MS};
+	struct told_outcome told;
+	assert_int_equal(kv_outcome(c->client, &o, key, id, &told.outcome, NULL, NULL), KV_OK);
+	assert_int_equal(told.outcome, KV_WRITE_COMMITTED);
+	sem_init(&told.done, 0, 0);
+	assert_int_equal(kv_outcome_async(c->client, &o, key, id, on_outcome, &told, NULL), KV_OK);
+	assert_committed(&told);
+}
+
 static void a_committed_transaction_is_never_reported_as_not_applied(void **state)
 {
 	struct cluster *c = cluster_new(NULL);
@@ -107,6 +140,19 @@ static void a_committed_transaction_is_never_reported_as_not_applied(void **stat
 	assert_int_equal(kv_bucket_find(c->client, "bank", CALL_MS, &bank, NULL), KV_OK);
 	struct payment p = {.cluster = c, .id = new_id(c)};
 	harness_await(is_paid, &p, CALL_MS, "the nodes confirm the bucket");
+	const struct kv_write_id added = new_id(c);
+	const struct kv_options in_bank = {
+		.size = sizeof in_bank, .bucket = bank, .write = &added, .timeout_ms = CALL_MS};
+	assert_int_equal(kv_add(c->client, &in_bank, kv_slice_str("fees"), 1, NULL, NULL, NULL), KV_OK);
+	assert_found(c, kv_slice_str("fees"), &added);
+	assert_found(c, kv_slice_str("fees"), &p.id);
+	struct told_outcome told;
+	sem_init(&told.done, 0, 0);
+	assert_int_equal(kv_txn_outcome_async(c->client,
+					      &(struct kv_options){.size = sizeof in_bank, .timeout_ms = CALL_MS},
+					      &p.id, on_outcome, &told, NULL),
+			 KV_OK);
+	assert_committed(&told);
 	process_kill(&c->nodes[1]);
 	process_kill(&c->nodes[2]);
 	assert_int_not_equal(pay(c, &p.id, &err), KV_OK);

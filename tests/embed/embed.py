@@ -142,11 +142,34 @@ class Embedding:
         finally:
             moved.rename(self.prefix)
 
+    def every_function_has_a_manual_page(self):
+        for name in re.findall(r'\b(kv_\w+);', (self.root / 'client/libkvclient.map').read_text()):
+            expect(f'{name}(' in (self.prefix / f'share/man/man3/{name}.3').read_text(), f'man {name} lacks it')
+
+    def static_library_has_only_public_symbols(self):
+        build, prefix = self.work / 'clone/build', self.work / 'static'
+        run('meson', 'configure', build, '--default-library=static', f'--prefix={prefix}')
+        run('meson', 'install', '-C', build)
+        names = run('nm', '-g', '--defined-only', '--format=just-symbols', prefix / 'lib/libkvclient.a').split()
+        public = re.findall(r'\b(kv_\w+);', (self.root / 'client/libkvclient.map').read_text())
+        expect(set(names) == set(public), f'wrong symbols: {set(names) ^ set(public)}')
+        project = self.project('static-app', 'CMakeLists.txt')
+        run('sh', '-c', 'cc app.c $(pkg-config --cflags --libs kvclient) -o app', cwd=project,
+            PKG_CONFIG_PATH=str(prefix / 'lib/pkgconfig'))
+        expect_program_works(project / 'app')
+        run('cmake', '-G', 'Ninja', '-B', 'build', f'-DCMAKE_PREFIX_PATH={prefix}', cwd=project)
+        run('cmake', '--build', 'build', cwd=project)
+        expect_program_works(project / 'build/app')
+
     def meson_subproject(self):
         project = self.project('meson', 'meson.build', 'subprojects/kvd.wrap')
         output = run('meson', 'setup', 'build', '--force-fallback-for=kvd', *UNOPTIMISED, cwd=project)
         run('ninja', '-C', 'build', cwd=project)
         expect_unused(f'{SERVER_LIBRARIES}|{KVCTL_LIBRARIES}', project / 'build', output)
+        expect_program_works(project / 'build/app')
+        run('meson', 'configure', 'build', '-Ddefault_library=static', '-Dkvd:default_library=static', cwd=project)
+        run('ninja', '-C', 'build', cwd=project)
+        expect('libkvclient' not in run('ldd', project / 'build/app'), 'the program loads the shared library')
         expect_program_works(project / 'build/app')
 
 
@@ -163,7 +186,8 @@ def main(root):
         embedding = Embedding(root, Path(work))
         embedding.publish()
         cases = (embedding.client_only_install, embedding.pkg_config_from_c_and_cxx, embedding.cmake_find_package,
-                 embedding.event_loop_example_links_as_printed, embedding.meson_subproject)
+                 embedding.event_loop_example_links_as_printed, embedding.every_function_has_a_manual_page,
+                 embedding.static_library_has_only_public_symbols, embedding.meson_subproject)
         print(f'1..{len(cases)}')
         for number, case in enumerate(cases, 1):
             try:

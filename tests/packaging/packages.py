@@ -392,6 +392,7 @@ def a_program_builds_with_the_development_package_and_runs(w):
     environment = {**os.environ, 'PKG_CONFIG_PATH': library + '/pkgconfig', 'PKG_CONFIG_SYSROOT_DIR': tree}
     flags = must('pkg-config', '--cflags', '--libs', 'kvclient', env=environment).split()
     must('gcc', '-Wall', '-Wextra', '-Werror', os.path.join(w.source, 'docs/examples/hello.c'), '-o', w.scratch + '/hello', *flags)
+    must('gcc', '-Wall', '-Wextra', '-Werror', os.path.join(w.source, 'docs/examples/service.c'), '-o', w.scratch + '/service', *flags, '-levent')
     d.install(package(w.debs, 'libkvclient1'))
     shutil.copy(w.scratch + '/hello', d.path('/tmp/hello'))
     contains(d.must('/tmp/hello', '127.0.0.1:7001'), 'strong read: world')

@@ -81,6 +81,27 @@ def a_c_program_is_built_with_the_moved_pc_file(roots):
         contains(root.sh('./hello $KVCTL_ENDPOINTS'), 'strong read: world')
 
 
+def the_library_brings_only_its_own_symbols_into_a_program(roots):
+    library = roots[0].tree / 'lib/libkvclient.so'
+    names = must('nm', '-D', '--defined-only', '--format=just-symbols', library).split()
+    equal([name for name in names if not name.startswith(('kv_', 'KVCLIENT_'))], [])
+    needed = [line.split()[1] for line in must('objdump', '-p', library).splitlines() if 'NEEDED' in line]
+    equal([name for name in needed if not name.startswith(('libc.so', 'ld-linux'))], [])
+
+
+def cmake_builds_a_program_that_has_its_own_libevent(roots):
+    root = roots[0]
+    pathlib.Path(root.path('CMakeLists.txt')).write_text(
+        'cmake_minimum_required(VERSION 3.13)\nproject(app C)\nfind_package(kvclient REQUIRED)\n'
+        f'add_executable(service {SOURCE}/docs/examples/service.c)\n'
+        'target_link_libraries(service kvclient::kvclient event)\n')
+    must('cmake', '-G', 'Ninja', '-S', root.path(''), '-B', root.path('out'), f'-DCMAKE_PREFIX_PATH={root.tree}')
+    must('cmake', '--build', root.path('out'))
+    done = subprocess.run([root.path('out/service'), root.environment['KVCTL_ENDPOINTS'], 'none', '0'],
+                          capture_output=True, text=True, timeout=60)
+    contains(done.stderr, 'there is no bucket "none"')
+
+
 def a_backup_is_taken_and_verified(roots):
     for root in roots:
         root.sh('kvctl backup create first; kvctl backup verify kv/n*/data/backups/first')
@@ -123,6 +144,7 @@ def each_bundled_library_has_its_version_and_licence(roots):
 
 
 TESTS = [the_first_cluster_of_the_readme_runs, a_script_runs, a_c_program_is_built_with_the_moved_pc_file,
+         the_library_brings_only_its_own_symbols_into_a_program, cmake_builds_a_program_that_has_its_own_libevent,
          a_backup_is_taken_and_verified, s3_finds_the_certificates_of_the_system, tls_finds_them_too,
          each_bundled_library_has_its_version_and_licence]
 

@@ -647,7 +647,8 @@ static void a_reply_that_is_read_late_does_not_set_the_clock_back(void **state)
 		event_base_loop(v.base, EVLOOP_NONBLOCK);
 	fake_release(v.f);
 	link->distance = (struct link_distance){.fastest_us = 1};
-	usleep(BUSY_MS * USEC_PER_MSEC);
+	for (usec_t until_us = clock_mono_us() + BUSY_MS * USEC_PER_MSEC; clock_mono_us() < until_us;)
+		continue; /* a slow handler in the loop */
 	wait_done(&v, v.done + 1);
 	begin_put(&v, "k", kv_slice_str("v"));
 	wait_done(&v, v.done + 1);
