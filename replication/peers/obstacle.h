@@ -10,7 +10,7 @@
 #ifndef KV_REPLICATION_OBSTACLE_H
 #define KV_REPLICATION_OBSTACLE_H
 
-#include "base/types.h"
+#include "proto/msg_types.h"
 
 struct node_core;
 
@@ -19,6 +19,14 @@ const char *obstacle_find(const struct node_core *core);
 
 /** True if CORE, which has a map, reaches a quorum of PARTITION or is about to. */
 bool obstacle_has_quorum(const struct node_core *core, uint16_t partition);
+
+enum { OBSTACLE_DRAWS_MAX = 64 }; /* of IDs for one transaction */
+
+/**
+ * True if the record of a transaction with RID would have no quorum. Its locks could then be neither committed nor aborted until
+ * the outage ends, so whoever chooses the ID draws another.
+ */
+bool obstacle_bars_transaction(const struct node_core *core, struct request_id rid);
 
 /** The number of partitions of which CORE, which has a map, reaches no quorum. */
 uint32_t obstacle_count(const struct node_core *core);

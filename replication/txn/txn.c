@@ -6,6 +6,7 @@
 #include "replication/core/actions.h"
 #include "replication/model/page_limits.h"
 #include "replication/op/op.h"
+#include "replication/peers/obstacle.h"
 #include "replication/peers/reply.h"
 #include "replication/txn/delegate.h"
 #include "replication/txn/line.h"
@@ -188,8 +189,12 @@ struct request_id txn_private_id(struct node_core *core)
 {
 	uint64_t coordinator =
 		hash_u64(core->config.boot_nonce ^ hash_u64(core->self * SHARDS_MAX + core->config.shard));
-	const struct request_id plain = {.client = coordinator | 1, .seq = core_next_id(core)};
-	return request_id_make(plain, OWNER_NODE, REQUEST_STRONG);
+	for (uint32_t draws = 1;; draws++) {
+		const struct request_id plain = {.client = coordinator | 1, .seq = core_next_id(core)};
+		const struct request_id rid = request_id_make(plain, OWNER_NODE, REQUEST_STRONG);
+		if (draws == OBSTACLE_DRAWS_MAX || !obstacle_bars_transaction(core, rid))
+			return rid;
+	}
 }
 
 static struct txn *txn_new(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us)

@@ -273,6 +273,19 @@ static void survivors_agree_also_when_the_others_return(struct world *w)
 	}
 }
 
+/* The record of a transaction lies where its ID says, so it may lack the quorum that its keys have. */
+static void three_of_five_nodes_serve_every_block(struct world *w)
+{
+	char a[NAME_SIZE], b[NAME_SIZE];
+	settle(w, 3);
+	for (uint32_t i = 0; i < 30; i++) {
+		snprintf(a, sizeof a, "a%u", i);
+		snprintf(b, sizeof b, "b%u", i);
+		enum outcome outcome = ASK(w, 2 + i % 3, incr(a), incr(b));
+		CHECK(w, outcome == BY_QUORUM || outcome == HELD, "the block of %s has failed", a);
+	}
+}
+
 static void a_busy_session_ends(struct world *w)
 {
 	for (int round = 0; round < 20; round++) {
@@ -318,6 +331,7 @@ static const struct story stories[] = {
 	{a_get_is_current_while_there_is_a_quorum, 3, MUTANT_mergestale},
 	{survivors_agree_also_when_the_others_return, 5, MUTANT_mergeroute},
 	{survivors_agree_also_when_the_others_return, 5, MUTANT_mergegate},
+	{three_of_five_nodes_serve_every_block, 5, MUTANT_NONE},
 	{a_busy_session_ends, 3, MUTANT_mergetouch},
 	{a_fast_clock_deletes_no_later_value, 3, MUTANT_mergeclock},
 };
