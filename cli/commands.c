@@ -23,7 +23,8 @@
 #define IF                                                                                                         \
 	(FLAG_BIT(FLAG_IF_ABSENT) | FLAG_BIT(FLAG_IF_PRESENT) | FLAG_BIT(FLAG_IF_VERSION) |                        \
 	 FLAG_BIT(FLAG_IF_VALUE) | FLAG_BIT(FLAG_IF_HASH))
-#define UPDATE (READ | FLAG_BIT(FLAG_FENCE))
+#define HOLD   FLAG_BIT(FLAG_MAY_HOLD)
+#define UPDATE (READ | HOLD | FLAG_BIT(FLAG_FENCE))
 #define CHANGE (ASK | FLAG_BIT(FLAG_PLAN))
 #define PAGES  (BUCKET | FLAG_BIT(FLAG_CONSISTENCY) | FLAG_BIT(FLAG_REPLICA) | FLAG_BIT(FLAG_RAW))
 
@@ -67,8 +68,8 @@ static const struct command table[] = {
 	 "Exit code 8 means that the write is in doubt: it may or may not have been applied. A strong write\n"
 	 "then prints its request ID, which you can pass to kvctl outcome.\n"
 	 "--get and --keep-ttl make the write strong. --get prints nothing if the key did not exist.\n",
-	 WRITE | IF | FLAG_BIT(FLAG_GET) | FLAG_BIT(FLAG_KEEP_TTL) | FLAG_BIT(FLAG_FENCE) | FLAG_BIT(FLAG_TTL) |
-		 VALUE,
+	 HOLD | WRITE | IF | FLAG_BIT(FLAG_GET) | FLAG_BIT(FLAG_KEEP_TTL) | FLAG_BIT(FLAG_FENCE) |
+		 FLAG_BIT(FLAG_TTL) | VALUE,
 	 ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 2, cmd_put},
 	{DATA, "del", "[KEY...]", "delete keys, or all keys with a prefix",
 	 "Deleting a key that does not exist is not an error. Each key is deleted independently. A condition\n"
@@ -76,7 +77,7 @@ static const struct command table[] = {
 	 "--get deletes one key strongly and prints its value (exit code 3 if it does not exist).\n"
 	 "--prefix counts the matching keys, asks for confirmation, deletes them and prints how many. Without\n"
 	 "a terminal it needs --yes (exit code 11 otherwise). It is not atomic; if it stops, run it again.\n",
-	 WRITE | IF | FLAG_BIT(FLAG_GET) | FLAG_BIT(FLAG_FENCE) | FLAG_BIT(FLAG_PREFIX) | FLAG_BIT(FLAG_YES),
+	 HOLD | WRITE | IF | FLAG_BIT(FLAG_GET) | FLAG_BIT(FLAG_FENCE) | FLAG_BIT(FLAG_PREFIX) | FLAG_BIT(FLAG_YES),
 	 ALL_OUTPUTS, OUTPUT_RAW, 0, 0, -1, cmd_del},
 	{DATA, "cas", "KEY [NEW | -]",
 	 "compare and swap: store a value if a condition holds, and print its version",
@@ -99,9 +100,9 @@ static const struct command table[] = {
 	 UPDATE | VALUE, ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 2, cmd_append},
 	{DATA, "ttl", "KEY", "print a key's remaining time to live in milliseconds",
 	 "Prints -1 if the key never expires. The time is computed with this machine's clock. The read is\n"
-	 "strong unless you pass -c.\n"
+	 "strong unless you pass -c or --may-hold.\n"
 	 "Exit code 3 if the key does not exist.\n",
-	 READ, ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 1, cmd_ttl},
+	 READ | HOLD, ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 1, cmd_ttl},
 	{DATA, "expire", "KEY TIME | never", "change a key's time to live",
 	 "The change is strong and atomic, and gives the key a new version. never removes the time to live.\n"
 	 "Exit code 3 if the key does not exist.\n",
@@ -186,15 +187,22 @@ static const struct command table[] = {
 	 "  overwritten   an eventual write replaced it within a second, possibly without having read it\n"
 	 "  strong        a strong write replaced it\n"
 	 "  base_changed  it was held, and the key had changed elsewhere since the command read it\n"
-	 "The ledger is limited in size, and its entries expire. -o raw prints key TAB value TAB version,\n"
+	 "A held write that lost stays until its TTL ends, or you restore or dismiss it.\n"
+	 "The other entries are limited in number, and expire. -o raw prints key TAB value TAB version,\n"
 	 "escaped as in TSV. If some nodes cannot be queried, the exit code is that of the worst failure.\n",
 	 ASK | BUCKET | FLAG_BIT(FLAG_LIMIT), ALL_OUTPUTS, OUTPUT_TABLE, 5000, 0, 1, cmd_ledger_ls},
 	{DATA, "ledger restore", "KEY VERSION",
 	 "write back a value from the conflict ledger and print its new version",
 	 "VERSION identifies the entry, as shown by kvctl ledger ls. The write is strong unless you pass -c.\n"
+	 "A held write gets the TTL that it has left, unless you pass --ttl, and its entry is removed.\n"
 	 "Exit code 3 if the entry does not exist.\n",
 	 WRITE | IF | FLAG_BIT(FLAG_FENCE) | FLAG_BIT(FLAG_TTL), ALL_OUTPUTS, OUTPUT_RAW, 5000, 2, 2,
 	 cmd_ledger_restore},
+	{DATA, "ledger dismiss", "[KEY [VERSION]]",
+	 "remove entries from the conflict ledger and print their number",
+	 "Without KEY it removes all entries of the bucket, and needs --yes. Their values are then lost.\n"
+	 "Exit code 3 if KEY has no such entry.\n",
+	 CONNECT | BUCKET | FLAG_BIT(FLAG_YES), OUTPUT_RAW, OUTPUT_RAW, 5000, 0, 2, cmd_ledger_dismiss},
 	{DATA, "watch", "PREFIX [-- COMMAND...]",
 	 "print the changes of keys as they happen, or run COMMAND for each",
 	 "Prints type TAB key TAB value for each event, escaped as in TSV; -o jsonl adds version and cursor.\n"

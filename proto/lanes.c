@@ -52,7 +52,8 @@ void lane_name(const struct lane *lane, uint64_t owner, struct msg_request *m)
 {
 	if (lane_is_held(lane))
 		m->rid = request_id_make(lane->plain, owner,
-					 m->level == LEVEL_STRONG ? REQUEST_STRONG : REQUEST_WEAK);
+					 m->level == LEVEL_STRONG && m->hold == HOLD_NONE ? REQUEST_STRONG
+											  : REQUEST_WEAK);
 }
 
 void lanes_leave(struct lanes *l, struct lane *lane, bool in_doubt)

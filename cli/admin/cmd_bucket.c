@@ -49,7 +49,9 @@ int cmd_bucket_create(struct ctl *ctl)
 			? kv_bucket_adopt(ctl->client, name, number, &args->policy, timeout_ms, &err)
 			: kv_bucket_create(ctl->client, name, &args->policy, timeout_ms, &number, &err);
 	if (status != KV_OK)
-		return ctl_fail(ctl, NULL, &err);
+		return ctl_fail_with_cure(
+			ctl, NULL, &err,
+			"a new bucket needs a quorum; start the nodes that kvctl status shows as down, or use a bucket that exists");
 	explain_policy(ctl, name);
 	if (args->policy.strong_writes || args->policy.level == KV_LEVEL_AVAILABLE)
 		new_bucket_warn_if_waiting(ctl, number);

@@ -354,6 +354,8 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 		return read_small(text, 0, UINT32_MAX, "expected a number up to 4294967295", &args->number);
 	case FLAG_ACKS:
 		return read_acks(text, &args->acks);
+	case FLAG_MAY_HOLD:
+		return read_switch(text, &args->may_hold);
 	case FLAG_NO_SYNC:
 		return read_switch(text, &args->no_sync);
 	case FLAG_RECEIPT:

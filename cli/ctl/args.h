@@ -48,6 +48,7 @@ struct args {
 	uint32_t staleness_ms; /* with KV_LEVEL_BOUNDED */
 	enum kv_acks acks;
 	bool no_sync;
+	bool may_hold;
 	bool receipt;
 	uint64_t ttl_ms; /* 0: none */
 	bool if_absent, if_present;

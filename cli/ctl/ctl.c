@@ -170,7 +170,16 @@ struct kv_options ctl_options(const struct ctl *ctl)
 	options.ttl_ms = ctl->args.ttl_ms;
 	options.staleness_ms = ctl->args.staleness_ms;
 	options.session = ctl->session;
+	options.may_hold = ctl->args.may_hold;
 	return options;
+}
+
+int ctl_fail_with_cure(struct ctl *ctl, const char *what, const struct kv_error *err, const char *cure)
+{
+	int code = ctl_fail(ctl, what, err);
+	if (cure && (err->status == KV_UNAVAILABLE || err->status == KV_DEADLINE))
+		ctl_say(ctl, "%s", cure);
+	return code;
 }
 
 bool ctl_has_condition(const struct ctl *ctl)
@@ -199,7 +208,8 @@ bool ctl_allows_strong(const struct ctl *ctl, const char *what)
 		ctl_usage(ctl, "%s is always strong; omit -c, or use -c strong", what);
 		return false;
 	}
-	ctl_say(ctl, "warning: -c available has no effect: %s is always strong, and needs a quorum", what);
+	ctl_say(ctl, "warning: -c available has no effect: %s is always strong, and needs a quorum%s", what,
+		flag_set_has(ctl->command->flags, FLAG_MAY_HOLD) ? " unless you pass --may-hold" : "");
 	return true;
 }
 
@@ -219,7 +229,8 @@ bool ctl_write_options(struct ctl *ctl, bool strong_only, struct kv_options *ret
 		return false;
 	}
 	if (strong_only || conditional) {
-		if (!ctl_allows_strong(ctl, conditional ? "a write with a condition or a fencing token"
+		if (!(options.may_hold && options.level == KV_LEVEL_AVAILABLE) &&
+		    !ctl_allows_strong(ctl, conditional ? "a write with a condition or a fencing token"
 							: "this command"))
 			return false;
 		options.level = KV_LEVEL_STRONG;
@@ -240,6 +251,13 @@ bool ctl_write_options(struct ctl *ctl, bool strong_only, struct kv_options *ret
 	ctl->always_strong = options.level == KV_LEVEL_STRONG;
 	ctl->strong_write =
 		ctl->always_strong || (options.level == KV_LEVEL_DEFAULT && !options.no_sync && prefers);
+	/* The library makes these commands strong by itself, and holds one only if nobody has asked for that level. */
+	enum kv_level chosen = ctl_options(ctl).level;
+	if (ctl->always_strong && flag_set_has(ctl->command->flags, FLAG_MAY_HOLD) &&
+	    (chosen == KV_LEVEL_DEFAULT || chosen == KV_LEVEL_AVAILABLE)) {
+		options.level = chosen;
+		options.receipt |= args->may_hold;
+	}
 	*ret = options;
 	return true;
 }

@@ -86,6 +86,9 @@ unsigned ctl_timeout_ms(const struct ctl *ctl);
 /** Tells an error and gives its exit code. WHAT names what failed, a key or a node; NULL: nothing to add. */
 int ctl_fail(const struct ctl *ctl, const char *what, const struct kv_error *err);
 
+/** The same. If ERR is a lack of nodes, it also prints CURE, unless that is NULL. */
+int ctl_fail_with_cure(struct ctl *ctl, const char *what, const struct kv_error *err, const char *cure);
+
 /** The exit code alone: in doubt counts more than the reason. */
 int ctl_exit_code(const struct kv_error *err);
 

@@ -34,6 +34,8 @@ static const struct flag_info flags[FLAG_COUNT] = {
 	[FLAG_ACKS] = {"acks", 0, "N", true,
 		       "replicas an eventual write waits for: any, 1 (default), majority or all"},
 	[FLAG_NO_SYNC] = {"no-sync", 0, NULL, false, "do not wait for fsync; a crash may lose an eventual write"},
+	[FLAG_MAY_HOLD] = {"may-hold", 0, NULL, true,
+			   "at level available, update a key without a quorum and merge later"},
 	[FLAG_RECEIPT] = {"receipt", 0, NULL, true, "show how the request was served"},
 	[FLAG_TTL] = {"ttl", 0, "TIME", false, "time to live, like 30s or 7d"},
 	[FLAG_KEEP_TTL] = {"keep-ttl", 0, NULL, false,

@@ -39,6 +39,13 @@ static enum kv_status open_scan(const struct ctl *ctl, struct kv_scan **ret, str
 	return kv_scan_open(ctl->client, &o, ret, err);
 }
 
+static const char *cure_of(const struct ctl *ctl)
+{
+	if (args_typed(&ctl->args, FLAG_CONSISTENCY) && ctl->args.level == KV_LEVEL_AVAILABLE)
+		return NULL;
+	return "without a quorum, -c available deletes the keys that the nodes in reach have; repeat it when all are back";
+}
+
 static int count_keys(struct purge *p)
 {
 	struct kv_scan *scan = NULL;
@@ -53,7 +60,8 @@ static int count_keys(struct purge *p)
 	kv_scan_close(scan);
 	if (interrupt_pending())
 		return INTERRUPT_EXIT_CODE;
-	return status == KV_NOT_FOUND ? 0 : ctl_fail(p->ctl, "nothing was deleted", &err);
+	return status == KV_NOT_FOUND ? 0
+				      : ctl_fail_with_cure(p->ctl, "nothing was deleted", &err, cure_of(p->ctl));
 }
 
 static bool is_confirmed(const struct ctl *ctl)
@@ -133,7 +141,7 @@ static int delete_keys(struct purge *p)
 	if (failure.status != KV_OK)
 		return ctl_fail(p->ctl, NULL, &failure);
 	if (status != KV_OK && status != KV_NOT_FOUND)
-		return ctl_fail(p->ctl, NULL, &err);
+		return ctl_fail_with_cure(p->ctl, NULL, &err, cure_of(p->ctl));
 	return status == KV_OK || p->key_count > 0 ? INTERRUPT_EXIT_CODE : 0;
 }
 

@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ledger ls, ledger restore. */
+/* ledger ls, ledger restore, ledger dismiss. */
+#include "base/clock.h"
+#include "cli/cluster/survey.h"
 #include "cli/ctl/output.h"
 #include "cli/ctl/write.h"
 #include "cli/data/bucket_list.h"
 #include "cli/data/commands.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
+
+#define BAD_VERSION_FORMAT "\"%s\" is not a valid version; copy one from kvctl ledger ls"
 
 /** The ledger of all keys or of KEY. NULL after an error, which it has told. */
 static struct kv_ledger *open_ledger(struct ctl *ctl, const char *key, bool all_buckets, int *ret_exit_code)
@@ -56,6 +60,11 @@ static json_t *entry_row(const struct kv_ledger_entry *entry, const struct kv_le
 	json_set_text(row, "cause", kv_ledger_cause_name(entry->cause));
 	json_set_number(row, "expires_ms", entry->expires_ms);
 	json_set_number(row, "partition", entry->partition);
+	struct kv_version read;
+	if (kv_ledger_is_loser(ledger, &read)) {
+		json_set_bool(row, "loser", true);
+		json_set_version(row, "read", read);
+	}
 	return row;
 }
 
@@ -126,14 +135,49 @@ int cmd_ledger_ls(struct ctl *ctl)
 	return code;
 }
 
+static uint64_t ttl_left_ms(struct ctl *ctl, const struct kv_ledger_entry *entry)
+{
+	uint64_t now_ms = clock_wall_us() / USEC_PER_MSEC + survey_clock_offset_ms(ctl);
+	return entry->expires_ms == 0 ? KV_TTL_NEVER : MAX(entry->expires_ms, now_ms + 1) - now_ms;
+}
+
+int cmd_ledger_dismiss(struct ctl *ctl)
+{
+	const char *key = ctl->operand_count > 0 ? ctl->operands[0] : NULL;
+	struct kv_version version;
+	if (ctl->operand_count > 1 && !kv_version_parse(ctl->operands[1], &version))
+		return ctl_usage(ctl, BAD_VERSION_FORMAT, ctl->operands[1]);
+	if (key ? !*key : !ctl->args.yes)
+		return ctl_usage(ctl, "name a key, or pass only --yes to dismiss all entries of the bucket");
+	int code;
+	struct kv_ledger *ledger = open_ledger(ctl, key, /* all_buckets= */ false, &code);
+	if (!ledger)
+		return code;
+	struct kv_ledger_entry entry;
+	struct kv_error err = {0};
+	uint64_t count = 0;
+	code = 0;
+	while (err.status == KV_OK && next_entry(ctl, ledger, &entry, &code)) {
+		if (ctl->operand_count < 2 || kv_version_compare(entry.version, version) == 0)
+			count += kv_ledger_dismiss(ledger, &err) == KV_OK;
+	}
+	kv_ledger_close(ledger);
+	printf("%llu\n", (unsigned long long)count);
+	if (err.status != KV_OK)
+		return ctl_worse(code, ctl_fail(ctl, key, &err));
+	if (count > 0 || !key)
+		return code;
+	ctl_say(ctl, "%s: the conflict ledger has no such entry in this bucket; see kvctl ledger ls", key);
+	return ctl_worse(code, status_exit_code(KV_NOT_FOUND));
+}
+
 int cmd_ledger_restore(struct ctl *ctl)
 {
 	const char *key = ctl->operands[0];
 	struct kv_version version;
 	struct kv_options options;
 	if (!kv_version_parse(ctl->operands[1], &version))
-		return ctl_usage(ctl, "\"%s\" is not a valid version; copy one from kvctl ledger ls",
-				 ctl->operands[1]);
+		return ctl_usage(ctl, BAD_VERSION_FORMAT, ctl->operands[1]);
 	bool strong_only = !args_given(&ctl->args, FLAG_CONSISTENCY) && !ctl->session;
 	if (!ctl_write_options(ctl, strong_only, &options))
 		return 2;
@@ -152,12 +196,18 @@ int cmd_ledger_restore(struct ctl *ctl)
 	} else if (found) {
 		CLEANUP(kv_item_release) struct kv_item item = {0};
 		struct kv_error err;
+		bool is_loser = kv_ledger_is_loser(ledger, NULL);
+		if (is_loser && !args_given(&ctl->args, FLAG_TTL))
+			options.ttl_ms = ttl_left_ms(ctl, &entry);
 		if (kv_ledger_is_delete(ledger))
 			kv_del(ctl->client, &options, kv_slice_str(key), &item, &err);
 		else
 			kv_put_typed(ctl->client, &options, kv_slice_str(key), kv_ledger_type(ledger), entry.value,
 				     &item, &err);
 		code = write_finish(ctl, key, NULL, &err, &item);
+		if (code == 0 && is_loser && kv_ledger_dismiss(ledger, &err) != KV_OK)
+			code = ctl_fail(
+				ctl, "the value is restored, but its entry remains for kvctl ledger dismiss", &err);
 	} else {
 		ctl_say(ctl, "%s: the conflict ledger has no entry with this version; see kvctl ledger ls", key);
 		code = ctl_worse(code, status_exit_code(KV_NOT_FOUND));

@@ -157,11 +157,14 @@ int cmd_ttl(struct ctl *ctl)
 		return ctl_not_open();
 	struct kv_options options = ctl_options(ctl);
 	if (!args_given(&ctl->args, FLAG_CONSISTENCY) && !ctl->session)
-		options.level = KV_LEVEL_STRONG;
+		options.level = ctl->args.may_hold ? KV_LEVEL_AVAILABLE : KV_LEVEL_STRONG;
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	struct kv_error err;
 	if (kv_get(ctl->client, &options, first_key(ctl), &item, &err) != KV_OK)
-		return ctl_fail(ctl, ctl->operands[0], &err);
+		return ctl_fail_with_cure(ctl, ctl->operands[0], &err,
+					  options.level == KV_LEVEL_STRONG
+						  ? "to read one replica without a quorum, pass --may-hold"
+						  : NULL);
 	json_t *row = json_object();
 	json_set_bytes(row, "key", slice_str(ctl->operands[0]));
 	json_set(row, "ttl_ms", json_integer(ms_left(ctl, &item)));

@@ -24,6 +24,7 @@ int cmd_ttl(struct ctl *ctl);
 int cmd_expire(struct ctl *ctl);
 int cmd_ledger_ls(struct ctl *ctl);
 int cmd_ledger_restore(struct ctl *ctl);
+int cmd_ledger_dismiss(struct ctl *ctl);
 int cmd_lock(struct ctl *ctl);
 int cmd_elect(struct ctl *ctl);
 int cmd_saga_ls(struct ctl *ctl);

@@ -9,6 +9,7 @@
 #include "base/hmap.h"
 #include "cli/ctl/output.h"
 #include "cli/ctl/progress.h"
+#include "cli/ctl/write.h"
 #include "cli/data/bucket_list.h"
 #include "cli/data/staging.h"
 #include "cli/text/collection_text.h"
@@ -69,6 +70,7 @@ struct row_writer {
 	struct ticket *tickets;
 	size_t ticket_count;
 	struct joined joined;
+	_Atomic uint64_t held; /* rows that a node holds */
 
 	pthread_mutex_t lock;
 	pthread_cond_t changed;
@@ -170,6 +172,8 @@ static void on_answer(struct kv_client *client, const struct kv_error *err, cons
 {
 	struct ticket *ticket = arg;
 	struct kv_error refusal;
+	if (err->status == KV_OK && write_is_held(item))
+		ticket->writer->held++;
 	if (err->status == KV_TOO_LARGE && may_stage(ticket)) {
 		struct row_writer *w = ticket->writer;
 		pthread_mutex_lock(&w->lock);
@@ -306,6 +310,9 @@ static struct kv_options options_of(struct row_writer *w, const struct row *row,
 				    uint64_t ttl_ms)
 {
 	struct kv_options options = w->options;
+	/* Only a receipt says whether a row is held. */
+	options.receipt |= options.level == KV_LEVEL_AVAILABLE || options.acks == KV_ACKS_ANY ||
+			   w->ctl->policy.acks == KV_ACKS_ANY;
 	if (row->has_bucket)
 		options.bucket = row->bucket;
 	if (w->mode == ROW_WRITER_DRY_RUN) {
@@ -619,6 +626,7 @@ int row_writer_finish(struct row_writer *w)
 		ctl_say(w->ctl,
 			"keys that would be written: %llu, of which %llu have a value that would be overwritten",
 			(unsigned long long)w->records, (unsigned long long)w->overwritten);
+	write_say_held(w->ctl, w->held);
 	if (w->kept > 0)
 		ctl_say(w->ctl, "keys that have a value already, and keep it: %llu", (unsigned long long)w->kept);
 	if (w->ended > 0)

@@ -263,6 +263,43 @@ uint32_t kv_ledger_bucket(const struct kv_ledger *ledger) { return ledger->bucke
 
 bool kv_ledger_is_delete(const struct kv_ledger *ledger) { return ledger->is_delete; }
 
+static const struct scan_item *last_item(const struct kv_ledger *l)
+{
+	return l->page && l->next_item > 0 ? &l->page->msg.result.items[l->next_item - 1] : NULL;
+}
+
+bool kv_ledger_is_loser(const struct kv_ledger *ledger, struct kv_version *ret_read)
+{
+	const struct scan_item *item = last_item(ledger);
+	if (ret_read)
+		*ret_read = item ? (struct kv_version){item->read.hlc, item->read.id} : (struct kv_version){0};
+	return item && item->kept;
+}
+
+/* The replicas before the present one lack the entry. A loser is on one node, and any other entry may be on all. */
+enum kv_status kv_ledger_dismiss(struct kv_ledger *ledger, struct kv_error *err)
+{
+	const struct scan_item *item = last_item(ledger);
+	node_id row[ROW_MAX];
+	if (!item)
+		return client_error(err, KV_INVALID, "there is no entry to dismiss; call kv_ledger_next first");
+	uint32_t count = route_row(ledger_map(ledger), (uint16_t)ledger->partition, row);
+	enum kv_status status = KV_OK;
+	for (uint32_t i = ledger->replica; i < (item->kept ? ledger->replica + 1 : count) && status == KV_OK; i++) {
+		struct call call;
+		call_init(ledger->client, &call, OP_DISMISS, TARGET_NODE, RETRY_FOUND, ledger->timeout_ms);
+		call.request.node = row[i];
+		call.request.msg.request = (struct msg_request){.bucket = ledger->bucket,
+								.key = item->key,
+								.level = LEVEL_STRONG,
+								.has_expected = true,
+								.expected = item->ver};
+		status = call_run(ledger->client, &call, err);
+		reply_unref(call.request.reply);
+	}
+	return status;
+}
+
 void kv_ledger_close(struct kv_ledger *ledger)
 {
 	if (!ledger)

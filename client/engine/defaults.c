@@ -75,17 +75,30 @@ void defaults_set_session(struct request *r, const struct engine *e, struct kv_s
 	r->msg.request.session = slice_of(r->session_token, session_key_token(session, name, r->session_token));
 }
 
+/** The node knows whether a request that names no level is at the level available. */
+static void follow_availability(const struct kv_config *config, struct request *r, const struct kv_options *given)
+{
+	enum kv_level level =
+		given->level == KV_LEVEL_DEFAULT && config->has_level ? (enum kv_level)config->level : given->level;
+	if (given->session || r->id_given || (level != KV_LEVEL_DEFAULT && level != KV_LEVEL_AVAILABLE))
+		return;
+	r->could_hold = request_is_write(r);
+	r->msg.request.available = level == KV_LEVEL_AVAILABLE;
+	r->msg.request.may_hold = r->could_hold && (given->may_hold || config->may_hold);
+}
+
 void defaults_follow(const struct kv_config *config, struct request *r, const struct kv_options *given)
 {
 	static const struct kv_options none = KV_OPTIONS_INIT;
 	struct msg_request *m = &r->msg.request;
 	struct kv_options copy;
-	if (m->level == LEVEL_STRONG)
-		return;
 	if (given && given->size != sizeof copy)
 		given = options_copy(given, &copy, sizeof copy, NULL) == KV_OK ? &copy : NULL;
 	if (!given)
 		given = &none;
+	follow_availability(config, r, given);
+	if (m->level == LEVEL_STRONG)
+		return;
 	bool writes = request_is_write(r), unnamed = given->level == KV_LEVEL_DEFAULT && !given->no_sync;
 	enum request_label label = request_id_label(m->rid);
 	/* Other tries may have met another policy or configuration, so the ID decides. */

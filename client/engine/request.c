@@ -763,10 +763,41 @@ static bool take_detour(struct request *r, struct link *from, const struct answe
 	return true;
 }
 
+/*
+ * An update whose key has no quorum goes to that node once more, to be held. No record will name that try, so it is never repeated
+ * in doubt. If it is refused, the next try is strong again.
+ */
+static bool ask_to_hold(struct request *r, struct link *from, const struct answer *a)
+{
+	struct msg_request *m = &r->msg.request;
+	if (!r->could_hold || a->in_doubt || r->maybe_applied)
+		return false;
+	if (m->hold != HOLD_NONE) {
+		m->hold = HOLD_NONE;
+		r->safety = RETRY_FOUND;
+		return false;
+	}
+	if (!r->reply->msg.result.can_hold)
+		return false;
+	if (!m->may_hold) {
+		set_error(
+			r, a->status,
+			"the key has no quorum (from %.80s); to let one replica take this update and merge it later, "
+			"set may_hold, or pass --may-hold to kvctl",
+			from->address);
+		return false;
+	}
+	m->hold = HOLD_FIRST;
+	r->safety = RETRY_ONCE;
+	r->prefer = from;
+	make_ready(r);
+	return true;
+}
+
 static void refused(struct request *r, struct link *from, const struct answer *a)
 {
 	struct engine *e = r->engine;
-	if (take_detour(r, from, a))
+	if (ask_to_hold(r, from, a) || take_detour(r, from, a))
 		return;
 	if (a->status == KV_CLOCK && r->reply->msg.hlc != 0)
 		cluster_clock_correct(&e->clock, r->reply->msg.hlc + hlc_from_wall_us(link_unread_us(from)),

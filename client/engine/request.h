@@ -77,6 +77,7 @@ struct request {
 	uint32_t timeout_ms; /* 0: the client's default; unless that was set, a login does not count against it */
 	bool shares_default; /* timeout_ms is a part of that default, or the default of its kind of call */
 	bool blocks_caller;  /* it is the only request of a blocking call */
+	bool could_hold;     /* the option may_hold applies to it, or would */
 	bool increments;     /* its command adds to an integer */
 	uint32_t tries_max;
 	uint32_t delay_ms; /* it starts that much later */

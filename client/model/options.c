@@ -95,6 +95,7 @@ static const struct key_row key_rows[] = {
 	{"level", offsetof(struct kv_config, level), KV_LEVEL_EVENTUAL, 0, 0, level_choices},
 	{"acks", offsetof(struct kv_config, acks), KV_ACKS_ONE, 0, 0, acks_choices},
 	{"no_sync", offsetof(struct kv_config, no_sync), 0, 0, 0, bool_choices},
+	{"may_hold", offsetof(struct kv_config, may_hold), 0, 0, 0, bool_choices},
 	{"staleness_ms", offsetof(struct kv_config, staleness_ms), 1000, 1, STALENESS_MAX_MS, NULL},
 	{"timeout_ms", offsetof(struct kv_config, timeout_ms), DEADLINE_DEFAULT_MS, DEADLINE_MIN_MS,
 	 DEADLINE_MAX_MS, NULL},

@@ -31,6 +31,7 @@ struct kv_config {
 	uint32_t acks;                /* enum kv_acks, never default */
 	bool has_level, has_acks;     /* they were set, and so override the defaults of buckets */
 	uint32_t no_sync;             /* 0 or 1 */
+	uint32_t may_hold;            /* the same */
 	uint32_t staleness_ms;
 	uint32_t timeout_ms;
 	bool has_timeout; /* it was set, and so covers logins and transactions of any size */

@@ -194,6 +194,7 @@ void kv_config_free(struct kv_config *config);
  *   acks                1          Replicas that must acknowledge an eventual write: any, 1 (or one), majority or
  *                                  all. Unless these two are set, the policy of a named bucket goes first.
  *   no_sync             false      If true, eventual puts and deletes do not wait for fsync. See kv_options.
+ *   may_hold            false      If true, updates at the level available work without a quorum. See kv_options.
  *   staleness_ms        1000       Default staleness limit of bounded reads, 1 to 3600000.
  *   timeout_ms          1000       Default timeout of a call, 1 to 60000.
  *                                  Unless it is set, a call without a timeout may wait 10 s more for a login,
@@ -314,7 +315,8 @@ struct kv_session;
  * the current version and value.
  *
  * kv_cas, kv_add, kv_append, kv_outcome and requests with a condition or a fencing token are always strong. Leave
- * their level at the default or set it to strong or available; any other level returns KV_INVALID.
+ * their level at the default or set it to strong or available; any other level returns KV_INVALID. See may_hold
+ * for the one exception.
  */
 struct kv_options {
 	uint32_t size; /* sizeof(struct kv_options) */
@@ -354,12 +356,19 @@ struct kv_options {
 	 * be lost if they all crash before then, so use this for data such as caches and metrics. Returns
 	 * KV_INVALID with another level, a condition, a fencing token or a session. */
 	bool no_sync;
+	/* Nonzero: at KV_LEVEL_AVAILABLE, which may be the bucket's default, a key without a quorum also takes
+	 * if_absent, if_present, kv_add, kv_append, kv_update and commands on one small hash or set. One replica
+	 * evaluates and holds such a write, and it merges later, as puts and deletes then do too. So each side of a
+	 * partition can win the same if_absent. It is sent once: after a lost reply it stays in doubt, and kv_outcome
+	 * cannot tell. Requests with `expected`, `expected_hash`, `fence`, `session` or `write` stay strong, as do
+	 * transactions and recipes. Needs feature level 8 and a bucket with strong writes. */
+	uint64_t may_hold;
 };
 
 #define KV_OPTIONS_INIT                                                                                            \
 	{                                                                                                          \
 		sizeof(struct kv_options), KV_LEVEL_DEFAULT, KV_ACKS_DEFAULT, 0, 0, 0, 0, NULL, false, false,      \
-			false, NULL, 0, NULL, NULL, NULL, false, false                                             \
+			false, NULL, 0, NULL, NULL, NULL, false, false, 0                                          \
 	}
 
 /* ---- Results ------------------------------------------------------------------------------------------------- */
@@ -883,6 +892,18 @@ enum kv_status kv_ledger_next(struct kv_ledger *ledger, struct kv_ledger_entry *
 /** The bucket of the entry that kv_ledger_next returned last, and whether that entry is a delete, which has no value. */
 uint32_t kv_ledger_bucket(const struct kv_ledger *ledger);
 bool kv_ledger_is_delete(const struct kv_ledger *ledger);
+
+/**
+ * True if that entry is a write that lost in an outage. It stays until it is dismissed, and its expires_ms is that of
+ * its value, or 0. *RET_READ, unless that is NULL, gets the version that it had read, or {0, 0}.
+ */
+bool kv_ledger_is_loser(const struct kv_ledger *ledger, struct kv_version *ret_read);
+
+/**
+ * Removes the entry that kv_ledger_next has just returned, which needs a grant to read and write its key. It is safe to
+ * repeat. KV_INVALID: there is no such entry. KV_UNSUPPORTED: a node is older than 0.7.0.
+ */
+enum kv_status kv_ledger_dismiss(struct kv_ledger *ledger, struct kv_error *err);
 
 /** Closes the iterator. Accepts NULL. */
 void kv_ledger_close(struct kv_ledger *ledger);

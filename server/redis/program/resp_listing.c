@@ -100,6 +100,11 @@ static void on_done(struct resp_request *r, const struct msg *reply)
 		return;
 	if (scan_pager_fall_back(r->data, reply->result.status))
 		l->command->plan->no_index(l->command);
+	else if (reply->result.status == KV_UNAVAILABLE && l->view->available)
+		resp_view_fail(
+			l->view, KV_UNAVAILABLE,
+			slice_str("KEYS and SCAN in a script need a quorum even at level available; list the keys "
+				  "with SCAN outside the script, and pass them to it"));
 	else if (status_class(reply->result.status) != STATUS_DONE)
 		resp_view_fail(l->view, reply->result.status, reply->result.message);
 	else

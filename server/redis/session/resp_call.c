@@ -186,6 +186,8 @@ static const char *error_code(const struct resp_call *call, enum kv_status statu
 	return status == KV_TOO_LARGE ? RESP_TOO_LARGE : RESP_REFUSED;
 }
 
+#define AVAILABLE_ADVICE ". Strings, hashes and sets work without a quorum after KV.CONSISTENCY available"
+
 struct bucket_policy resp_call_policy(const struct resp_call *call)
 {
 	const struct resp_session *s = call->session;
@@ -203,11 +205,12 @@ void resp_call_fail_stranded(struct resp_call *call)
 	const struct resp_session *s = call->session;
 	KV_ASSERT(s->shard->stranded);
 	if (resp_session_is_weak(s))
-		resp_call_fail(call,
-			       "TRYAGAIN %s, and this command is strong; send it again later, or to another node",
-			       s->shard->stranded);
+		resp_call_fail(
+			call,
+			"TRYAGAIN %s, and this command is strong; send it again later, or to another node" AVAILABLE_ADVICE,
+			s->shard->stranded);
 	else
-		resp_call_fail(call, RESP_LEAVE_FORMAT, s->shard->stranded);
+		resp_call_fail(call, RESP_LEAVE_FORMAT AVAILABLE_ADVICE, s->shard->stranded);
 }
 
 /** True if CALL is strong, and the node is stranded. */
