@@ -60,6 +60,7 @@ tests:
       - {eval_time: 50m, alertname: KvdHintsPile, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdWritesHeld, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdHeldWritesDropped, exp_alerts: []}
+      - {eval_time: 50m, alertname: KvdHeldWritesLost, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdUnverified, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdDeletesWait, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdCorruption, exp_alerts: []}
@@ -217,6 +218,7 @@ tests:
       - {series: 'kvd_hints_pending{job="kvd",instance="a",target="n2"}', values: '2000+10x200'}
       - {series: 'kvd_held_age_seconds{job="kvd",instance="a"}', values: '0+60x200'}
       - {series: 'kvd_held_dropped_total{job="kvd",instance="a"}', values: '0x100 1x100'}
+      - {series: 'kvd_held_losers{job="kvd",instance="a"}', values: '0x100 3x100'}
       - {series: 'kvd_aae_oldest_equal_seconds{job="kvd",instance="a"}', values: '100000x200'}
       - {series: 'kvd_gc_watermark_age_seconds{job="kvd",instance="a"}', values: '700000x200'}
       - {series: 'kvd_corruption_total{job="kvd",instance="a",where="record"}', values: '0x100 1x100'}
@@ -238,6 +240,7 @@ tests:
           - {labels: '{alertname="KvdHintsPile"}', value: 1}
           - {labels: '{alertname="KvdWritesHeld"}', value: 1}
           - {labels: '{alertname="KvdHeldWritesDropped"}', value: 1}
+          - {labels: '{alertname="KvdHeldWritesLost"}', value: 1}
           - {labels: '{alertname="KvdMoveStuck"}', value: 1}
           - {labels: '{alertname="KvdOverloaded"}', value: 1}
           - {labels: '{alertname="KvdQuorumLost"}', value: 1}

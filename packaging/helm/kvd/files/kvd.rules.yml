@@ -108,6 +108,13 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has dropped acknowledged writes that it held for longer than deletes.keep'
           description: Find them with kvctl ledger ls, and write those again that still matter.
+      - alert: KvdHeldWritesLost
+        expr: kvd_held_losers > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} keeps {{ $value }} acknowledged writes that could not merge after an outage'
+          description: List them with kvctl ledger ls, then use kvctl ledger restore or kvctl ledger dismiss.
       - alert: KvdUnverified
         expr: kvd_aae_oldest_equal_seconds > 86400
         for: 1h
