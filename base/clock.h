@@ -13,6 +13,9 @@ usec_t clock_mono_us(void);
 /** The same on a clock that also counts while the machine is suspended (CLOCK_BOOTTIME). */
 usec_t clock_boot_us(void);
 
+/** Microseconds of CPU time that the calling thread has used. */
+usec_t clock_thread_us(void);
+
 /** Microseconds since 1970 (CLOCK_REALTIME) plus the test offset; may jump. */
 usec_t clock_wall_us(void);
 

@@ -15,7 +15,7 @@ if not with_server
 endif
 
 # storage_rocks_part_dep: the same and the engine on disk, for a program that says itself how it links RocksDB. storage_rocks_dep: for all others.
-storage_rocks_lib = static_library('storage_rocks', 'rocks_convert.c', 'rocks_dir.c', 'rocks_memtable.c', 'rocks_open.c', 'rocks_options.c',
+storage_rocks_lib = static_library('storage_rocks', 'rocks_census.c', 'rocks_convert.c', 'rocks_dir.c', 'rocks_memtable.c', 'rocks_open.c', 'rocks_options.c',
   'rocks_pace.c', 'rocks_presence.c', 'rocks_salvage.c', 'rocks_space.c', 'rocks_starts.c', 'rocks_verify.c', 'rocks_view.c', 'rocks_write.c',
   'store_rocks.c', 'sync_point.c',
   include_directories: root_inc, dependencies: [storage_dep, storage_cipher_dep, rocksdb_dep.partial_dependency(compile_args: true)])

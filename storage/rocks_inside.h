@@ -6,6 +6,7 @@
 #include <pthread.h>
 
 #include "base/striped.h"
+#include "storage/rocks_census.h"
 #include "storage/rocks_pace.h"
 #include "storage/rocks_starts.h"
 #include "storage/store_rocks.h"
@@ -29,6 +30,7 @@ struct store_rocks {
 	struct sync_file sync_file; /* inactive if the store is read-only */
 	struct rocks_torn torn;
 	struct rocks_starts starts;
+	struct rocks_census census[STORE_TABLE_COUNT];
 	uint64_t step_limit;                 /* rocks_step_limit of its configuration */
 	struct rocks_memtables memtables[2]; /* small and large */
 	bool has_large_memtables;
@@ -48,6 +50,9 @@ struct store_rocks *store_rocks_of(struct store *s);
 
 /** RocksDB's C API tells errors apart by their text alone. */
 enum kv_status rocks_status_of(const char *message);
+
+/** True if MESSAGE, the error of a read with `read_cached`, only says that the disk is needed. */
+bool rocks_is_cache_miss(const char *message);
 
 /** Takes MESSAGE, keeps it if it is the first, and returns the status. From here on every call fails. */
 enum kv_status store_rocks_fail(struct store_rocks *r, const char *what, char *message);

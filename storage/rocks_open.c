@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Opening the engine on disk: its tables, what a failure means, and a test of its reads from memory. */
 #include <errno.h>
+#include <sys/stat.h>
 
 #include "storage/rocks_dir.h"
 #include "storage/rocks_inside.h"
@@ -48,11 +49,29 @@ static enum kv_status open_error(const char *path, char *message, struct error *
 	return status;
 }
 
+/** Of the table files in DIRECTORY. What cannot be read counts as empty, and RocksDB reports it. */
+static uint64_t tables_size(int directory)
+{
+	CLEANUP(rocks_files_release) struct rocks_files files = {0};
+	uint64_t size = 0;
+	if (!rocks_dir_list(directory, ".sst", &files))
+		return 0;
+	for (size_t i = 0; i < files.count; i++) {
+		char name[ROCKS_NAME_SIZE];
+		struct stat about;
+		rocks_file_name(files.numbers[i], ".sst", name);
+		if (fstatat(directory, name, &about, 0) == 0)
+			size += (uint64_t)about.st_size;
+	}
+	return size;
+}
+
 static enum kv_status database_open(struct store_rocks *r, const struct rocks_config *config, struct error *err)
 {
 	enum { DEFAULT = STORE_TABLE_COUNT, GUARD, COUNT };
 	struct rocks_options options;
 	rocks_options_init(&options, config, r->pace.filter);
+	rocks_options_cache_metadata(&options, config, tables_size(r->directory));
 	if (r->cipher)
 		rocks_options_skip_compression(&options);
 	char *message = NULL;
@@ -93,7 +112,7 @@ static enum kv_status probe_read(struct store_rocks *r, const rocksdb_readoption
 	char *message = NULL;
 	rocksdb_pinnableslice_t *pinned =
 		rocksdb_get_pinned_cf(r->db, options, r->probe, PROBE_KEY, strlen(PROBE_KEY), &message);
-	if (message && rocks_status_of(message) == KV_AGAIN) {
+	if (message && options == r->read_cached && rocks_is_cache_miss(message)) {
 		rocksdb_free(message);
 		return KV_AGAIN;
 	}

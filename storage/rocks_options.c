@@ -33,6 +33,7 @@ extern __typeof(rocks_crc_extend) rocks_crc_extend __attribute__((weak)); /* NUL
 
 enum {
 	BLOOM_BITS_PER_KEY = 10,
+	STORE_PER_FILTER = 48, /* bytes of table files for each byte of their filters, with the smallest records */
 	LEVELS_BASE_FILES = 4, /* memtables' worth of a table file */
 	WRITE_BUFFERS = 6,     /* memtables of a table: one that is written to, others on their way to the disk */
 	LARGE_WRITE_BUFFERS = 2,
@@ -271,6 +272,29 @@ void rocks_options_init(struct rocks_options *o, const struct rocks_config *conf
 	o->tables[STORE_TREE] = table_options(o->cache, small, 4096, /* bloom= */ false);
 	o->tables[STORE_HINT] = table_options(o->cache, small, 4096, /* bloom= */ false);
 	o->tables[STORE_LEDGER] = table_options(o->cache, small, 4096, /* bloom= */ false);
+}
+
+void rocks_options_cache_metadata(struct rocks_options *o, const struct rocks_config *config, uint64_t store_size)
+{
+	char *message = NULL;
+	/*
+	 * What is not partitioned stays pinned, or a get could have to read hundreds of KB. A partition has room for several of the
+	 * longest keys, since a compaction keeps many copies of each partition's last key.
+	 */
+	for (size_t i = 0; i < STORE_TABLE_COUNT && !message; i++)
+		change_options(
+			&o->tables[i],
+			"block_based_table_factory={cache_index_and_filter_blocks=true;"
+			"index_type=kTwoLevelIndexSearch;index_block_restart_interval=16;metadata_block_size=16384;"
+			"metadata_cache_options={top_level_index_pinning=kAll;unpartitioned_pinning=kAll}}",
+			&message);
+	/* With the block_size_deviation of the data, a filter's partition has a hundredth of metadata_block_size. */
+	if (!message && store_size / STORE_PER_FILTER > config->cache_size / 2)
+		change_options(&o->tables[STORE_DATA],
+			       "block_based_table_factory={partition_filters=true;metadata_block_size=262144;"
+			       "pin_l0_filter_and_index_blocks_in_cache=true}",
+			       &message);
+	KV_ASSERT(!message);
 }
 
 void rocks_options_skip_compression(struct rocks_options *o)

@@ -28,6 +28,13 @@ void rocks_options_init(struct rocks_options *o, const struct rocks_config *conf
 			rocksdb_compactionfilter_t *filter);
 void rocks_options_release(struct rocks_options *o);
 
+/**
+ * Charges the indexes and Bloom filters of the table files to the block cache. Indexes are partitioned, and evicted like any block.
+ * Whole filters are faster, but must be pinned. So they are partitioned too if the store has a STORE_SIZE at which they could fill
+ * half of the cache.
+ */
+void rocks_options_cache_metadata(struct rocks_options *o, const struct rocks_config *config, uint64_t store_size);
+
 /** For an encrypted store: ciphertext does not compress, and trying costs CPU. */
 void rocks_options_skip_compression(struct rocks_options *o);
 

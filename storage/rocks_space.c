@@ -8,7 +8,6 @@
 #include "storage/rocks_inside.h"
 
 enum {
-	KEY_TRAILER_SIZE = 8,        /* sequence number and type, which RocksDB counts as part of each key */
 	DROPPED_SIZE_MIN = 16 << 10, /* the estimate for an empty range can be a block */
 	BOTTOMMOST_SKIP = 0,         /* BottommostLevelCompaction::kSkip; c.h has no name for it */
 	BOTTOMMOST_FORCE = 3,        /* kForceOptimized: rewrite the files that this compaction has not written */
@@ -20,64 +19,25 @@ static uint64_t property(struct store_rocks *r, enum store_table table, const ch
 	return rocksdb_property_int_cf(r->db, r->tables[table], name, &value) == 0 ? value : 0;
 }
 
-/** The number behind LABEL in TEXT, which may be NULL; 0 if there is none. */
-static uint64_t field(const char *text, const char *label)
-{
-	const char *at = text ? strstr(text, label) : NULL;
-	return at ? strtoull(at + strlen(label), NULL, 10) : 0;
-}
-
-/** What table files hold, without compression. */
-struct contents {
-	uint64_t size, entries, deletions, range_deletions;
-};
-
-static struct contents contents_of(struct store_rocks *r, enum store_table table, const char *name)
-{
-	char *text = rocksdb_property_value_cf(r->db, r->tables[table], name);
-	struct contents c = {.size = field(text, "raw key size=") + field(text, "raw value size="),
-			     .entries = field(text, "# entries="),
-			     .deletions = field(text, "# deletions="),
-			     .range_deletions = field(text, "# range deletions=")};
-	c.size -= MIN(c.size, c.entries * KEY_TRAILER_SIZE);
-	rocksdb_free(text);
-	return c;
-}
-
-/** Level 0 is merged with the base level in one step. */
-static void measure_first(struct store_rocks *r, enum store_table table, struct rocks_space *space)
-{
-	uint64_t base = property(r, table, "rocksdb.base-level");
-	rocksdb_column_family_metadata_t *all = rocksdb_get_column_family_metadata_cf(r->db, r->tables[table]);
-	size_t levels = rocksdb_column_family_metadata_get_level_count(all);
-	for (size_t i = 0; i < levels && i <= base; i++) {
-		rocksdb_level_metadata_t *level = rocksdb_column_family_metadata_get_level_metadata(all, i);
-		if (i == 0)
-			space->first_files = rocksdb_level_metadata_get_file_count(level);
-		space->first_size += rocksdb_level_metadata_get_size(level);
-		rocksdb_level_metadata_destroy(level);
-	}
-	rocksdb_column_family_metadata_destroy(all);
-}
-
 void rocks_space_measure(struct store *s, enum store_table table, struct rocks_space *ret)
 {
 	struct store_rocks *r = store_rocks_of(s);
 	KV_ASSERT(table < STORE_TABLE_COUNT);
-	struct contents all = contents_of(r, table, "rocksdb.aggregated-table-properties");
-	struct contents first = contents_of(r, table, "rocksdb.aggregated-table-properties-at-level0");
+	struct rocks_totals totals = rocks_census_take(&r->census[table], r->db, r->tables[table]);
+	const struct rocks_contents all = totals.all, first = totals.first;
 	uint64_t in_memory = property(r, table, "rocksdb.cur-size-all-mem-tables");
 	*ret = (struct rocks_space){
 		.stored_size = all.size + in_memory,
 		.entries = all.entries + property(r, table, "rocksdb.num-entries-active-mem-table"),
 		.deletions = all.deletions + property(r, table, "rocksdb.num-deletes-active-mem-table"),
-		.file_size = property(r, table, "rocksdb.live-sst-files-size"),
+		.file_size = all.file_size,
 		.memory_size = in_memory,
 		.range_deletions = all.range_deletions,
+		.first_files = first.files,
+		.first_size = totals.merge_size,
 		.first_stored_size = first.size,
 		.first_entries = first.entries,
 	};
-	measure_first(r, table, ret);
 	/* Below the base level a step reads about step_limit, and up to twice that. */
 	ret->step_size = MAX(ret->first_size, MIN(ret->file_size, 2 * r->step_limit)) + in_memory;
 	for (size_t i = 0; i < STORE_TABLE_COUNT; i++)
@@ -89,6 +49,14 @@ const char *rocks_space_directory(struct store *s) { return container_of(s, stru
 uint64_t rocks_space_backlog(struct store *s)
 {
 	return property(store_rocks_of(s), STORE_DATA, "rocksdb.estimate-pending-compaction-bytes");
+}
+
+struct rocks_cache_use rocks_space_cache(struct store *s)
+{
+	struct store_rocks *r = store_rocks_of(s);
+	return (struct rocks_cache_use){.limit = property(r, STORE_DATA, "rocksdb.block-cache-capacity"),
+					.used = property(r, STORE_DATA, "rocksdb.block-cache-usage"),
+					.pinned = property(r, STORE_DATA, "rocksdb.block-cache-pinned-usage")};
 }
 
 /** FIRST and LAST have KEY_SIZE bytes, or are NULL for all keys. */

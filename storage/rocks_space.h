@@ -24,6 +24,7 @@ struct rocks_space {
 	uint64_t first_stored_size, first_entries; /* of the files in level 0 alone */
 };
 
+/** Cheap unless a level of many files has changed. It also updates store_stats.bytes_live. */
 void rocks_space_measure(struct store *s, enum store_table table, struct rocks_space *ret);
 
 /** The path whose file system holds the store. It lives as long as S. */
@@ -31,6 +32,14 @@ const char *rocks_space_directory(struct store *s);
 
 /** Bytes that RocksDB's own compactions have yet to rewrite in STORE_DATA; its estimate, and cheap to ask for. */
 uint64_t rocks_space_backlog(struct store *s);
+
+/** Bytes of the block cache, which also holds the indexes and filters of the table files. */
+struct rocks_cache_use {
+	uint64_t limit, used;
+	uint64_t pinned; /* of `used`: cannot be evicted, even above the limit */
+};
+
+struct rocks_cache_use rocks_space_cache(struct store *s);
 
 /** Flushes all memtables. False if it was cancelled, or after an error, which makes the next write fail. */
 bool rocks_space_flush(struct store *s);

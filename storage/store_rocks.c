@@ -64,6 +64,11 @@ enum kv_status rocks_status_of(const char *message)
 	return KV_IO;
 }
 
+bool rocks_is_cache_miss(const char *message)
+{
+	return rocks_status_of(message) == KV_AGAIN || starts_with(message, "Operation timed out");
+}
+
 enum kv_status store_rocks_fail(struct store_rocks *r, const char *what, char *message)
 {
 	KV_ASSERT(message);
@@ -141,7 +146,7 @@ static enum kv_status store_rocks_get(struct store *s, enum store_table table, s
 				      (const char *)key.data, key.size, &message);
 	if (message) {
 		KV_ASSERT(!pinned);
-		if (!cache_only || rocks_status_of(message) != KV_AGAIN)
+		if (!cache_only || !rocks_is_cache_miss(message))
 			return store_rocks_fail(r, "read", message);
 		striped_count(&r->reads_again, 1);
 		rocksdb_free(message);
@@ -408,13 +413,11 @@ static void store_rocks_stats(struct store *s, struct store_stats *ret)
 		.reads_again = striped_sum(&r->reads_again),
 		.markers_passed = atomic_load_explicit(&r->markers_passed, memory_order_relaxed),
 	};
-	static const char *const sizes[] = {"rocksdb.estimate-live-data-size", "rocksdb.cur-size-all-mem-tables"};
 	for (size_t table = 0; table < STORE_TABLE_COUNT; table++) {
-		for (size_t i = 0; i < ARRAY_SIZE(sizes); i++) {
-			uint64_t size;
-			if (rocksdb_property_int_cf(r->db, r->tables[table], sizes[i], &size) == 0)
-				ret->bytes_live += size;
-		}
+		uint64_t size;
+		ret->bytes_live += atomic_load_explicit(&r->census[table].live_size, memory_order_relaxed);
+		if (rocksdb_property_int_cf(r->db, r->tables[table], "rocksdb.cur-size-all-mem-tables", &size) == 0)
+			ret->bytes_live += size;
 	}
 	uint64_t stopped;
 	if (rocksdb_property_int(r->db, "rocksdb.is-write-stopped", &stopped) == 0)
@@ -507,6 +510,8 @@ struct store_rocks *store_rocks_alloc(void)
 	r->store.class = &store_rocks_class;
 	r->directory = -1;
 	r->starts = ROCKS_STARTS_INIT;
+	for (size_t i = 0; i < STORE_TABLE_COUNT; i++)
+		r->census[i] = ROCKS_CENSUS_INIT;
 	int error = pthread_mutex_init(&r->failure_mutex, NULL);
 	KV_ASSERT(error == 0);
 	rocks_pace_init(&r->pace);
@@ -516,5 +521,7 @@ struct store_rocks *store_rocks_alloc(void)
 	r->read_any = rocksdb_readoptions_create();
 	r->read_cached = rocksdb_readoptions_create();
 	rocksdb_readoptions_set_read_tier(r->read_cached, 1); /* kBlockCacheTier */
+	/* That tier still reads the partitions of an index from the disk. A deadline that has passed prevents it. */
+	rocksdb_readoptions_set_deadline(r->read_cached, 1);
 	return r;
 }

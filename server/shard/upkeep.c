@@ -10,6 +10,8 @@
 #include "storage/keyspace.h"
 #include "storage/store_rocks.h"
 
+enum { REST_TIMES = 200 }; /* as long as a look at the files took */
+
 void upkeep_init(struct upkeep *u, struct server *s)
 {
 	struct rocks_torn torn;
@@ -75,7 +77,6 @@ usec_t upkeep_tick(struct upkeep *u, struct server *s)
 	if (now_us < u->next_us)
 		return u->next_us;
 	u->next_us = now_us + (u->repair_due ? SHARD_PUBLISH_US : RECLAIM_LOOK_US);
-	check_files(u, s);
 	const struct commit_stats *commit = commit_stats(s->commit);
 	struct reclaim_facts facts = {
 		.written_size = atomic_load_explicit(&commit->bytes, memory_order_relaxed),
@@ -95,7 +96,12 @@ usec_t upkeep_tick(struct upkeep *u, struct server *s)
 		facts.undercounted |= status.core.ranges_left > 0;
 		facts.disk_low |= tight && status.core.move_bytes_left > 0;
 	}
+	if (now_us < u->rest_until_us && !tight && !facts.disk_low)
+		return u->next_us;
+	usec_t began_us = clock_thread_us();
+	check_files(u, s);
 	measure_disk(u, s, loaded ? facts.live_size : UINT64_MAX);
+	u->rest_until_us = now_us + REST_TIMES * (clock_thread_us() - began_us);
 	if (!loaded)
 		return u->next_us;
 	if (u->repair_due)

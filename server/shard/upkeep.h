@@ -21,6 +21,7 @@ struct upkeep {
 	bool repair_due;
 	const char *obstacle; /* that was logged last */
 	usec_t next_us;
+	usec_t rest_until_us; /* a store of many files is looked at less often, unless space is short */
 };
 
 /** The server's store has just been opened. Logs what was cut off its files. */

@@ -33,10 +33,10 @@ static int remove_entry(const char *path, const struct stat *st, int type, struc
 
 static int tear_down(void **state) { return nftw(root, remove_entry, 16, FTW_DEPTH | FTW_PHYS); }
 
-static struct store *open_store(const char *changes)
+static struct store *open_with_cache(const char *changes, uint64_t cache_size)
 {
 	const struct rocks_config config = {.path = root,
-					    .cache_size = 4 << 20,
+					    .cache_size = cache_size,
 					    .write_buffer_size = 4 << 20,
 					    .create_if_missing = true,
 					    .changes = changes};
@@ -46,6 +46,8 @@ static struct store *open_store(const char *changes)
 		fail_msg("%s", err.message);
 	return s;
 }
+
+static struct store *open_store(const char *changes) { return open_with_cache(changes, 4 << 20); }
 
 static void append_random(struct buf *out, size_t size)
 {
@@ -255,9 +257,95 @@ static void a_scan_passes_deletion_markers_once_however_many_files_hold_them(voi
 	store_close(s);
 }
 
+enum { NUMBERED_ROWS = 20000, NUMBERED_PARTITIONS = 200 };
+
+static struct slice numbered_key(uint32_t i, struct buf *key)
+{
+	buf_clear(key);
+	keyspace_data_key(key, &(struct keyspace_key){.partition = (uint16_t)(i % NUMBERED_PARTITIONS),
+						      .key = slice_of(&i, sizeof i)});
+	return buf_slice(key);
+}
+
+static void write_numbered(struct store *s, struct store *model, uint32_t count)
+{
+	CLEANUP(buf_release) struct buf key = BUF_INIT, value = BUF_INIT;
+	for (uint32_t i = 0; i < count; i++) {
+		buf_clear(&value);
+		append_random(&value, 64);
+		const struct store_op op = {
+			.table = STORE_DATA, .key = numbered_key(i, &key), .value = buf_slice(&value)};
+		assert_int_equal(store_write(s, &op, 1, /* sync= */ false), KV_OK);
+		assert_int_equal(store_write(model, &op, 1, /* sync= */ false), KV_OK);
+	}
+	assert_true(rocks_space_flush(s));
+}
+
+/** Also asks for absent keys. */
+static void assert_same_values(struct store *s, struct store *model, bool cache_only)
+{
+	for (uint32_t i = 0; i < 2 * NUMBERED_ROWS; i += 37) {
+		CLEANUP(buf_release) struct buf key = BUF_INIT, value = BUF_INIT, wanted = BUF_INIT;
+		enum kv_status status = store_get(s, STORE_DATA, numbered_key(i, &key), cache_only, &value);
+		if (cache_only && status == KV_AGAIN)
+			continue;
+		assert_int_equal(status,
+				 store_get(model, STORE_DATA, buf_slice(&key), /* cache_only= */ false, &wanted));
+		assert_slice_equal(buf_slice(&value), buf_slice(&wanted));
+	}
+}
+
+/** The second start finds the store large for its cache, and so writes partitioned filters. */
+static void a_starved_cache_gives_right_answers_and_unpins_the_filters(void **state)
+{
+	enum { CACHE_SIZE = 16 << 10, PROC_FILE_SIZE = 512 };
+	struct store *model = store_mem_new(1);
+	for (int start = 0; start < 2; start++) {
+		struct store *s = open_with_cache(NULL, CACHE_SIZE);
+		write_numbered(s, model, NUMBERED_ROWS);
+		rocks_space_compact(s, STORE_DATA);
+		store_close(s);
+		s = open_with_cache(NULL, CACHE_SIZE);
+		assert_int_equal(rocks_space_cache(s).pinned < CACHE_SIZE, start == 1);
+		assert_same_values(s, model, /* cache_only= */ false);
+		uint64_t before = bytes_read();
+		assert_same_values(s, model, /* cache_only= */ true);
+		assert_in_range(bytes_read() - before, 0, PROC_FILE_SIZE);
+		assert_same_partitions(s, model, NUMBERED_PARTITIONS);
+		store_close(s);
+	}
+	store_close(model);
+}
+
+static void the_sums_of_many_files_follow_flushes_and_compactions(void **state)
+{
+	enum { ROWS = 2000, AGAIN = 100 };
+	struct store *s = open_store("target_file_size_base=1;block_based_table_factory={block_size=512}"),
+		     *model = store_mem_new(1);
+	struct rocks_space space;
+	write_numbered(s, model, ROWS);
+	for (int round = 0; round < 2; round++) {
+		write_numbered(s, model, AGAIN);
+		rocks_space_measure(s, STORE_DATA, &space);
+		assert_int_equal(space.entries, ROWS + AGAIN);
+		assert_int_equal(space.first_files, 2 - round);
+		assert_in_range(space.first_size, space.file_size * 9 / 10, space.file_size);
+		rocks_space_compact(s, STORE_DATA);
+		rocks_space_measure(s, STORE_DATA, &space);
+		assert_int_equal(space.entries, ROWS);
+		assert_int_equal(space.first_files, 0);
+	}
+	store_close(s);
+	store_close(model);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(a_starved_cache_gives_right_answers_and_unpins_the_filters, set_up,
+						tear_down),
+		cmocka_unit_test_setup_teardown(the_sums_of_many_files_follow_flushes_and_compactions, set_up,
+						tear_down),
 		cmocka_unit_test_setup_teardown(a_large_value_is_not_read_for_other_partitions, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(scans_agree_with_the_model_over_old_and_new_files, set_up,
 						tear_down),
