@@ -87,7 +87,7 @@ void resp_port_free(struct resp_port *port)
 		return;
 	for (uint32_t i = 0; i < port->shard_count; i++) {
 		free(port->shards[i].stats.commands);
-		buf_release(&port->shards[i].creation.cursor);
+		buf_release(&port->shards[i].creation.pager.cursor);
 	}
 	resp_cursors_free(port->cursors);
 	resp_slowlog_free(port->slowlog);

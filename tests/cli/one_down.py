@@ -5,10 +5,11 @@ usage: one_down.py KVCTL KVD      (TAP on stdout)
 """
 
 import json
+import re
 import sys
 
 from cluster import Cluster, contains, equal, run_tests, wait_for
-from resp import Connection, addresses
+from resp import Connection, addresses, get
 
 
 def buckets(c):
@@ -30,6 +31,11 @@ def the_first_redis_commands_can_be_transactions(c):
         equal(r.pipeline([['MGET', 'a', 'b'], ['EXISTS', 'a', 'b', 'c'], ['DEL', 'a', 'b']]),
               [[b'1', b'2'], ':2', ':2'])
     equal(buckets(c)['redis']['state'], 'ready')
+
+
+def the_key_index_showed_that_their_bucket_was_unused(c):
+    """Without it, that takes a round trip for each partition."""
+    wait_for('an ordered scan', lambda: re.search(r'^kvd_range_pages_total [1-9]', get(c, 'n2', '/metrics')[1], re.M))
 
 
 def the_ledger_of_the_other_nodes_is_listed(c):
@@ -76,6 +82,7 @@ def main(kvctl, kvd):
         return run_tests([
             the_name_of_the_redis_bucket_is_free_until_the_first_command,
             the_first_redis_commands_can_be_transactions,
+            the_key_index_showed_that_their_bucket_was_unused,
             the_ledger_of_the_other_nodes_is_listed,
             verify_judges_what_it_could_check,
             verify_checks_transactions_once_their_bucket_is_confirmed], c)

@@ -76,7 +76,9 @@ static bool is_ready(const struct resp_call *call)
 
 /* ---- Creating ---- */
 
-enum step { SENT_CHECK, SENT_CREATE }; /* what the call has sent; in call->numbers[0] */
+enum step { SENT_SCAN, SENT_RANGE, SENT_CREATE }; /* what the call has sent; in call->numbers[0] */
+
+static enum step check_of(const struct scan_pager *pager) { return pager->indexed ? SENT_RANGE : SENT_SCAN; }
 
 static struct slice name_of_database_0(const struct resp_session *s)
 {
@@ -99,8 +101,7 @@ static uint32_t candidate(const struct resp_session *s, const struct catalog *ca
 static void check_from_start(struct resp_creation *creation, uint32_t number)
 {
 	creation->number = number;
-	creation->partition = 0;
-	buf_clear(&creation->cursor);
+	scan_pager_seek(&creation->pager, /* indexed= */ true, 0, slice_of(NULL, 0));
 }
 
 /** True if it is this connection's turn to take the next step. */
@@ -131,14 +132,10 @@ static void prepare_create(struct resp_call *call, struct scan_pager *pager, str
 	uint32_t number = candidate(s, catalog);
 	if (number != creation->number)
 		check_from_start(creation, number);
-	if (creation->partition < node_core_partitions(s->shard->node.core)) {
-		*step = SENT_CHECK;
-		*m = (struct msg){.opcode = OP_SCAN,
-				  .id = m->id,
-				  .request = {.bucket = number,
-					      .level = LEVEL_STRONG,
-					      .partition = (uint16_t)creation->partition,
-					      .cursor = buf_slice(&creation->cursor)}};
+	if (pager->partition < node_core_partitions(s->shard->node.core)) {
+		*step = check_of(pager);
+		*m = (struct msg){.id = m->id, .request = {.bucket = number, .level = LEVEL_STRONG}};
+		scan_pager_fill(pager, /* route= */ 0, m);
 		return;
 	}
 	*step = SENT_CREATE;
@@ -151,19 +148,20 @@ static void prepare_create(struct resp_call *call, struct scan_pager *pager, str
 	};
 }
 
-static void take_page(struct resp_creation *creation, const struct catalog *catalog, const struct msg_result *page)
+static void take_page(struct resp_session *s, const struct msg_result *page)
 {
+	struct resp_creation *creation = &s->shared->creation;
+	uint32_t partitions = node_core_partitions(s->shard->node.core);
 	if (page->item_count > 0) {
-		if (catalog_is_spare(catalog, creation->number))
+		if (catalog_is_spare(catalog_of(s), creation->number))
 			creation->used_spare = creation->number;
 		else
 			creation->rejected++;
 		check_from_start(creation, 0);
 		return;
 	}
-	buf_clear(&creation->cursor);
-	buf_append_slice(&creation->cursor, page->cursor);
-	creation->partition += page->cursor.size == 0;
+	if (creation->pager.partition < partitions)
+		scan_pager_advance(&creation->pager, page->cursor, partitions);
 }
 
 /* Another connection may be creating it, or may have done so without this shard having heard of that yet. */
@@ -191,7 +189,7 @@ static void create_in_turn(struct resp_call *call)
 		    !resp_call_pause(call, create_in_turn))
 			resp_call_fail(call, RESP_UNNAMED_ERROR);
 	} else if (catalog_of(s) && claim(s)) {
-		resp_query_start(call, /* opcode= */ 0, NULL);
+		resp_query_start(call, /* opcode= */ 0, &s->shared->creation.pager);
 	} else {
 		wait_for_creation(call);
 	}
@@ -200,9 +198,10 @@ static void create_in_turn(struct resp_call *call)
 static void on_created(struct resp_call *call, struct scan_pager *pager, const struct msg_result *result)
 {
 	struct resp_session *s = call->session;
-	bool has_page = call->numbers[0] == SENT_CHECK && s->shared->creation.session == s->id && catalog_of(s);
+	bool has_page =
+		call->numbers[0] == check_of(pager) && s->shared->creation.session == s->id && catalog_of(s);
 	if (has_page) {
-		take_page(&s->shared->creation, catalog_of(s), result);
+		take_page(s, result);
 		call->waiting_us = 0;
 	}
 	(has_page || is_ready(call) ? create_in_turn : wait_for_creation)(call);
@@ -217,8 +216,11 @@ static void start_again(struct resp_call *call)
 
 void resp_bucket_create(struct resp_call *call)
 {
-	static const struct resp_plan plan = {
-		.prepare = prepare_create, .answered = on_created, .finish = start_again, .for_the_node = true};
+	static const struct resp_plan plan = {.prepare = prepare_create,
+					      .answered = on_created,
+					      .no_index = create_in_turn,
+					      .finish = start_again,
+					      .for_the_node = true};
 	KV_ASSERT(call == call->session->barrier);
 	call->plan = &plan;
 	create_in_turn(call);

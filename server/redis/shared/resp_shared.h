@@ -3,6 +3,7 @@
 #ifndef KV_SERVER_REDIS_SHARED_H
 #define KV_SERVER_REDIS_SHARED_H
 
+#include "proto/scan_pager.h"
 #include "replication/model/catalog.h"
 #include "server/redis/engine/resp_engine.h"
 #include "server/redis/shared/resp_cursors.h"
@@ -17,16 +18,15 @@ struct resp_slowlog;
 struct script_pool;
 
 /**
- * One shard's search for a number for database 0. Any number may hold keys that were written without a name, so the
- * whole store is scanned for them first. One connection at a time does that, and another continues if it goes away.
+ * One shard's search for a number for database 0. Any number may hold keys that were written without a name, so a
+ * strong scan looks for them first. One connection at a time does that, and another continues if it goes away.
  */
 struct resp_creation {
-	uint32_t used_spare; /* a spare bucket that turned out to have keys */
-	uint32_t rejected;   /* other numbers that turned out to be in use */
-	uint32_t number;     /* that is being checked; 0: none */
-	uint32_t partition;  /* it has no keys before this partition and `cursor` */
-	struct buf cursor;
-	uint64_t session; /* the ID of the connection whose turn it is */
+	uint32_t used_spare;     /* a spare bucket that turned out to have keys */
+	uint32_t rejected;       /* other numbers that turned out to be in use */
+	uint32_t number;         /* that is being checked; 0: none */
+	struct scan_pager pager; /* it has no keys before this page */
+	uint64_t session;        /* the ID of the connection whose turn it is */
 	usec_t claimed_until_us;
 };
 
