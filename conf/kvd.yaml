@@ -152,8 +152,8 @@ node:
 #  compression: lz4
   # File with the key that encrypts stored values: 64 hexadecimal digits, closed to other users. See docs/guide/encryption.md.
 #  encryption_key_file: ""
-  # Number of threads for disk reads and scans.
-#  reader_threads: 2
+  # Number of threads for clients' disk reads and scans. 0 means four for each core, from 8 to 64.
+#  reader_threads: 0
 
 # A delete leaves a tombstone, so that a replica that was down learns about it.
 #deletes:

@@ -354,6 +354,8 @@ static enum kv_status open_steps(struct server *s, bool moved, struct error *err
 	s->overview = overview_new();
 	s->backup_reader = reader_new(1);
 	s->reader = reader_new((unsigned)s->config->storage_reader_threads);
+	s->chores = chores_new(MAX((unsigned)s->config->storage_reader_threads / READERS_PER_CHORE_THREAD, 1u),
+			       s->reader);
 	status = build_shards(s, hlc_limit, err);
 	if (status == KV_OK && s->in_cluster)
 		rehash_take_level(s, s->map.feature_level);
@@ -599,6 +601,7 @@ void server_close(struct server *s)
 	access_free(s->access);
 	insight_free(s->insight);
 	throttle_free(s->throttle);
+	chores_free(s->chores);
 	reader_free(s->reader);
 	reader_free(s->backup_reader);
 	backups_free(s->backups);

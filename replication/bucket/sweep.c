@@ -38,6 +38,7 @@ static void read_page(struct node_core *core, uint16_t partition)
 {
 	struct sweep *s = core->sweep;
 	struct disk_scan scan = {.table = DISK_DATA,
+				 .chore = CHORE_SWEEP,
 				 .partition = partition,
 				 .rows_max = BUGGIFY(core, sweep_page_short) ? 1 : SWEEP_ROWS,
 				 .bytes_max = SCAN_SIZE_MAX};

@@ -82,6 +82,19 @@ struct disk_filter {
 	uint16_t leaf_end;                                /* only leaves below it; 0: all */
 };
 
+/** The background work that a scan belongs to. The host may delay such scans for the sake of clients, and serves the kinds in turn. */
+enum chore {
+	CHORE_NONE,  /* a client waits for it, or the node's start */
+	CHORE_BUILD, /* of a tree or an index, and scrubs */
+	CHORE_EXPIRY,
+	CHORE_PURGE,
+	CHORE_REPAIR,
+	CHORE_HINTS,
+	CHORE_MOVE,
+	CHORE_SWEEP, /* for what buckets, collections, transactions and feeds have left behind */
+	CHORE_COUNT,
+};
+
 /**
  * All rows of a HINT target and partition, of a DATA, LEDGER or TREE partition, or of META, from `after` (exclusive; empty
  * key: the start).
@@ -100,6 +113,7 @@ struct disk_scan {
 	struct disk_index_scan index; /* INDEX: replaces the fields between `table` and this one */
 	uint32_t rows_max;
 	uint32_t bytes_max; /* stop after this many bytes of keys and values */
+	enum chore chore;
 };
 
 enum event_kind {

@@ -259,6 +259,7 @@ static disk_scan_fn on_leaf;
 static void scan_leaf(struct node_core *core, struct expiry_scan *s, const struct disk_key *after)
 {
 	struct disk_scan scan = {.table = DISK_DATA,
+				 .chore = CHORE_EXPIRY,
 				 .partition = s->partition,
 				 .one_leaf = true,
 				 .leaf = s->leaf,

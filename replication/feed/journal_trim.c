@@ -59,6 +59,7 @@ static disk_scan_fn on_oldest_rows;
 static void trim(struct node_core *core, struct journal *j)
 {
 	struct disk_scan scan = journal_rows(core, j, j->trimmed, FEED_TRIM_ROWS, SCAN_SIZE_MAX);
+	scan.chore = CHORE_SWEEP;
 	j->oldest = HLC_NEVER; /* the next note sets it, in case the scan finds no row to keep */
 	j->trimming = true;
 	core_scan(core, &scan, on_oldest_rows, j);

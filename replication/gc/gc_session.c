@@ -71,6 +71,7 @@ static void scan(struct node_core *core, struct gc_session *s)
 	if (COVER_IF(s->scan_waits, gc_scan_waits))
 		return;
 	struct disk_scan scan = {.table = DISK_DATA,
+				 .chore = CHORE_PURGE,
 				 .partition = s->partition,
 				 .one_leaf = true,
 				 .leaf = (uint16_t)s->leaf,

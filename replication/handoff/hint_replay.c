@@ -30,6 +30,7 @@ void hint_replay_read(struct node_core *core, struct hint_target *t, enum hint_p
 	t->phase = phase;
 	t->scan_outdated = false;
 	struct disk_scan scan = {.table = t->whole ? DISK_DATA : DISK_HINT,
+				 .chore = phase == HINT_COUNTING ? CHORE_NONE : CHORE_HINTS,
 				 .target = t->node,
 				 .partition = (uint16_t)t->partition,
 				 .onward = phase == HINT_COUNTING,

@@ -82,6 +82,7 @@ static void read_page(struct node_core *core)
 	struct index_build *b = core->index_build;
 	KV_ASSERT(b->partition % core->config.shard_count == core->config.shard);
 	struct disk_scan scan = {.table = DISK_DATA,
+				 .chore = CHORE_BUILD,
 				 .partition = (uint16_t)b->partition,
 				 .onward = true,
 				 .rows_max = BUGGIFY(core, index_page_short) ? 1 : INDEX_BATCH_ROWS,

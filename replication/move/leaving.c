@@ -235,8 +235,11 @@ static disk_scan_fn leaving_scan_done;
 static void read_rows(struct node_core *core, enum leaving_phase phase, uint32_t rows_max)
 {
 	struct leaving *l = core->leaving;
-	struct disk_scan scan = {
-		.table = DISK_DATA, .partition = l->partition, .rows_max = rows_max, .bytes_max = MOVE_PAGE_SIZE};
+	struct disk_scan scan = {.table = DISK_DATA,
+				 .chore = CHORE_MOVE,
+				 .partition = l->partition,
+				 .rows_max = rows_max,
+				 .bytes_max = MOVE_PAGE_SIZE};
 	bool found = page_seek(blob_slice(l->cursor), &scan);
 	KV_ASSERT(found);
 	l->phase = phase;

@@ -120,6 +120,7 @@ static void read_page(struct node_core *core, struct move_page *page)
 		(uint32_t)MIN(MAX(core->pace.rate / PAGES_MAX, (uint64_t)PAGE_SIZE_MIN), (uint64_t)MOVE_PAGE_SIZE);
 	pace_spend(core, PACE_OUT, page->size);
 	struct disk_scan scan = {.table = DISK_DATA,
+				 .chore = CHORE_MOVE,
 				 .partition = page->partition,
 				 .rows_max = BUGGIFY(core, move_page_short) ? 1 : PAGE_ROWS_MAX,
 				 .bytes_max = page->size};

@@ -255,6 +255,7 @@ static void scan(struct node_core *core, struct txn_call *call, const struct msg
 	}
 	const struct disk_scan rows = {
 		.table = DISK_INDEX,
+		.chore = CHORE_SWEEP,
 		.index = {.bucket = s->bucket,
 			  .first = actions_copy_slice(core->out, buf_slice(&s->first)),
 			  .end = s->report ? actions_copy_slice(core->out, page_key_make(s->tree, UINT64_MAX, last))

@@ -63,6 +63,7 @@ static disk_scan_fn exchange_scan_done;
 static void list_own(struct node_core *core, struct exchange *x)
 {
 	struct disk_scan scan = {.table = DISK_DATA,
+				 .chore = CHORE_REPAIR,
 				 .partition = x->partition,
 				 .one_leaf = true,
 				 .leaf = (uint16_t)x->leaf,

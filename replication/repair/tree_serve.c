@@ -162,6 +162,7 @@ static disk_scan_fn tree_served_scan_done;
 static void keys_asked(struct node_core *core, node_id from, const struct msg *m)
 {
 	struct disk_scan scan = {.table = DISK_DATA,
+				 .chore = CHORE_REPAIR,
 				 .partition = m->tree.partition,
 				 .one_leaf = true,
 				 .leaf = m->tree.leaf,

@@ -138,6 +138,7 @@ void tree_build_page(struct node_core *core, struct tree *t, uint32_t rows_max)
 	struct tree_build *b = t->build;
 	drop_durable(core, b);
 	struct disk_scan scan = {.table = DISK_DATA,
+				 .chore = CHORE_BUILD,
 				 .partition = t->partition,
 				 .has_after = b->has_cursor,
 				 .after = b->cursor,

@@ -33,6 +33,7 @@ static void read_rows(struct node_core *core, uint16_t partition)
 {
 	struct txn_search *s = &core->txns->search;
 	struct disk_scan scan = {.table = DISK_DATA,
+				 .chore = CHORE_SWEEP,
 				 .partition = partition,
 				 .rows_max = TXN_SEARCH_ROWS,
 				 .bytes_max = SCAN_SIZE_MAX};

@@ -28,6 +28,8 @@
 #define MIB       ((uint64_t)1 << 20)
 
 /* The largest storage.record_cache_size that the machine's memory leads to. */
+#define READERS_MAX      64
+#define READERS_PER_CORE 4 /* they mostly wait for the disk */
 #define RECORD_CACHE_MAX (16384 * MIB)
 
 /* Keys of one section stand together. */
@@ -161,7 +163,7 @@ static const struct config_key keys[] = {
 	    "configured cache sizes. 0B means the cache sizes plus eight times "
 	    "`storage.write_buffer_size`"),
 	KEY("storage", "cache_size", CONFIG_SIZE, "128MiB", 8 * MIB, MIB << 20, storage_cache_size,
-	    "Size of the block cache, at least 8MiB. "
+	    "Size of the block cache, which also holds the indexes and filters of the table files; at least 8MiB. "
 	    "The default is at most a sixteenth of the machine's or container's memory"),
 	KEY("storage", "record_cache_size", CONFIG_SIZE, "0B", 0, MIB << 20, storage_record_cache_size,
 	    "Size of the cache of recently used records, which bypasses the storage engine. A record "
@@ -179,8 +181,9 @@ static const struct config_key keys[] = {
 	KEY("storage", "encryption_key_file", CONFIG_TEXT, "", 0, 3072, storage_encryption_key_file,
 	    "[Secret file](#secret-files) with the key that encrypts stored values: 64 hexadecimal digits. "
 	    "Convert an existing node with `kvd --encrypt`"),
-	KEY("storage", "reader_threads", CONFIG_COUNT, "2", 1, 64, storage_reader_threads,
-	    "Number of threads for disk reads and scans, 1 to 64"),
+	KEY("storage", "reader_threads", CONFIG_COUNT, "0", 0, READERS_MAX, storage_reader_threads,
+	    "Number of threads for clients' disk reads and scans, up to 64. 0 means four for each core, and at least 8. "
+	    "Background scans have a quarter as many of their own"),
 	WIDE("deletes", "keep", CONFIG_DURATION, "4h", USEC_PER_SEC, 24 * 3600 * USEC_PER_SEC, deletes_keep_us,
 	     "Minimum time to keep tombstones before reclaiming their space, 1s to "
 	     "24h. At 20m or less, a write that only one node acknowledged may be lost if that node leaves "
@@ -364,6 +367,9 @@ static void fill_automatic(struct config *c)
 		uint64_t cores = machine_cores();
 		c->shards = cores <= 4 ? 1 : MIN(cores / 2, (uint64_t)16);
 	}
+	if (c->storage_reader_threads == 0)
+		c->storage_reader_threads =
+			MIN(READERS_PER_CORE * MAX((uint64_t)machine_cores(), (uint64_t)2), (uint64_t)READERS_MAX);
 	if (c->node_name[0] == '\0') {
 		char host[NAME_SIZE_MAX + 1] = "";
 		if (gethostname(host, sizeof host - 1) != 0 || host[0] == '\0' || !config_name_is_valid(host))

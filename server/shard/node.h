@@ -15,6 +15,7 @@
 #include "server/disk/commit.h"
 #include "server/meter/opstats.h"
 #include "server/shard/admission.h"
+#include "server/sys/chores.h"
 #include "server/sys/loop.h"
 #include "server/sys/reader.h"
 #include "server/sys/stats.h"
@@ -60,6 +61,7 @@ struct node_config {
 	struct store *store;
 	struct commit *commit;
 	struct reader *reader;
+	struct chores *chores;
 	struct server_stats *stats;
 	_Atomic uint64_t *holders; /* shared by all shards: the source of node_event.holders */
 	struct opstats *opstats;

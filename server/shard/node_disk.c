@@ -256,6 +256,7 @@ struct node_scan {
 	struct commit_write barrier; /* instead, for the index: it shows the writes of all shards so far */
 	uint64_t token;
 	enum disk_table table;
+	enum chore chore;
 	uint32_t rows_max, bytes_max;
 	struct buf first, end;
 	struct row_filter filter;
@@ -350,6 +351,15 @@ static void scan_done(struct loop_item *item, bool live)
 	scan_free(scan);
 }
 
+static void submit_scan(struct node_scan *scan)
+{
+	_Static_assert((int)CHORE_COUNT <= (int)CHORE_KINDS_MAX, "each kind has a queue");
+	if (scan->chore == CHORE_NONE)
+		reader_submit(scan->node->config.reader, &scan->job);
+	else
+		chores_submit(scan->node->config.chores, scan->chore, &scan->job);
+}
+
 /** Those that have waited long enough. */
 static void submit_scans(struct node *n)
 {
@@ -359,7 +369,7 @@ static void submit_scans(struct node *n)
 		if (scan->after_write > n->write_done)
 			return;
 		ilist_remove(link);
-		reader_submit(n->config.reader, &scan->job);
+		submit_scan(scan);
 	}
 }
 
@@ -367,7 +377,7 @@ static void submit_index_scan(struct loop_item *item, bool live)
 {
 	struct node_scan *scan = container_of(item, struct node_scan, barrier.done);
 	if (live)
-		reader_submit(scan->node->config.reader, &scan->job);
+		submit_scan(scan);
 	else
 		scan_free(scan);
 }
@@ -380,6 +390,7 @@ void node_disk_scan(struct node *n, uint64_t token, const struct disk_scan *aske
 	scan->node = n;
 	scan->token = token;
 	scan->table = asked->table;
+	scan->chore = asked->chore;
 	scan->rows_max = asked->rows_max;
 	scan->bytes_max = asked->bytes_max;
 	scan->sizes = xcalloc(asked->rows_max, sizeof *scan->sizes);
@@ -394,7 +405,7 @@ void node_disk_scan(struct node *n, uint64_t token, const struct disk_scan *aske
 		/* A write without fsync is acknowledged before it reaches the store. */
 		scan->barrier = (struct commit_write){.done.run = submit_index_scan, .owner = n->config.loop};
 		if (!commit_queue_barrier(n->config.commit, &scan->barrier))
-			reader_submit(n->config.reader, &scan->job);
+			submit_scan(scan);
 		return;
 	}
 	scan->after_write = n->write_issued;

@@ -21,6 +21,7 @@
 #include "server/shard/reserve.h"
 #include "server/shard/upkeep.h"
 #include "server/sys/budget.h"
+#include "server/sys/chores.h"
 #include "server/sys/file_watch.h"
 #include "server/sys/notify.h"
 #include "server/sys/reader.h"
@@ -46,6 +47,7 @@ struct server {
 	struct commit *commit;
 	struct watchdog *watchdog;
 	struct reader *reader;
+	struct chores *chores;
 	struct backups *backups;
 	struct reader *backup_reader;  /* one thread that answers about them: reads of data wait for none of it */
 	_Atomic uint32_t backup_calls; /* it has to answer */

@@ -297,6 +297,7 @@ enum kv_status shard_new(struct server *server, uint32_t index, const struct cor
 						  .store = server->store,
 						  .commit = server->commit,
 						  .reader = server->reader,
+						  .chores = server->chores,
 						  .holders = &server->holders,
 						  .stats = &server->stats,
 						  .opstats = s->opstats,

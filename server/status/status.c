@@ -8,6 +8,7 @@
 #include "proto/codec.h"
 #include "server/script/script_process.h"
 #include "server/shard/shard.h"
+#include "storage/rocks_space.h"
 #include "storage/store_rocks.h"
 
 /* ---- Slow operations ---- */
@@ -80,6 +81,13 @@ static void fill_numbers(const struct server *server, struct status_numbers *n)
 	n->store_reads = store.reads;
 	n->store_reads_again = store.reads_again;
 	n->store_bytes_live = store.bytes_live;
+	struct rocks_cache_use cache = rocks_space_cache(server->store);
+	n->block_cache_bytes = cache.used;
+	n->block_cache_bytes_max = cache.limit;
+	n->block_cache_pinned_bytes = cache.pinned;
+	struct chores_stats chores = chores_stats(server->chores);
+	n->background_wait_us = chores.waiting_us;
+	n->background_read_us = chores.busy_us;
 	n->store_write_stopped = store.write_stopped;
 	usec_t writing_us = stats_get(&commit->writing_since_us);
 	n->writes_stalled = writing_us != 0 && clock_mono_us() >= writing_us + STATUS_STALLED_US;

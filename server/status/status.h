@@ -67,7 +67,12 @@ enum { STATUS_PEER_UP = 1, STATUS_PEER_SUSPECT, STATUS_PEER_DOWN, STATUS_PEER_MY
 	X(store_ops)                                                                                               \
 	X(store_reads)                                                                                             \
 	X(store_reads_again)                                                                                       \
-	X(store_bytes_live) /* gauge */                                                                            \
+	X(store_bytes_live)  /* gauge */                                                                           \
+	X(block_cache_bytes) /* gauge, as are the next three */                                                    \
+	X(block_cache_bytes_max)                                                                                   \
+	X(block_cache_pinned_bytes)                                                                                \
+	X(background_wait_us)                                                                                      \
+	X(background_read_us)                                                                                      \
 	X(store_write_stopped)
 
 struct status_numbers {

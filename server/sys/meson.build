@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
+  'chores.c',
   'crash.c',
   'file_watch.c',
   'files.c',

@@ -2,19 +2,29 @@
 #include "server/sys/reader.h"
 
 #include <pthread.h>
+#include <stdatomic.h>
 
 #include "base/clock.h"
+
+#define LOAD_LASTS_US USEC_PER_SEC
 
 enum {
 	SLOW_US = 80,   /* a job that takes this long has waited for the disk */
 	BATCH_MAX = 32, /* results that are posted together */
+	/* A thread that loses its CPU makes a job slow too. So each slow job scores, and each fast one takes a point off. */
+	SLOW_POINTS = 4,
+	ON_DISK_POINTS = 16,
+	POINTS_MAX = 32,
 };
 
 struct reader {
-	pthread_mutex_t mutex; /* of jobs and stopping */
+	pthread_mutex_t mutex; /* of the next five */
 	pthread_cond_t more;
 	struct ilist jobs;
 	bool stopping;
+	unsigned idle_count; /* threads that wait for a job */
+	unsigned points;
+	_Atomic usec_t on_disk_until_us, queueing_until_us;
 	unsigned thread_count;
 	pthread_t threads[];
 };
@@ -47,45 +57,79 @@ static struct reader_job *take_like(struct reader *r, const struct loop *owner)
 	return job;
 }
 
-/** Waits for a job; NULL when stopping and none is left. HELP: the last job was slow. */
-static struct reader_job *take(struct reader *r, bool help)
+/** The jobs that a thread has done in one go. */
+struct batch {
+	unsigned brief_count;
+	bool slow; /* the last one was */
+	usec_t ended_us;
+};
+
+static void note_load(struct reader *r, struct batch b)
+{
+	if (b.brief_count == 0)
+		return;
+	r->points -= MIN(r->points, b.brief_count - b.slow);
+	if (!b.slow)
+		return;
+	r->points = MIN(r->points + SLOW_POINTS, (unsigned)POINTS_MAX);
+	if (r->points < ON_DISK_POINTS)
+		return;
+	atomic_store_explicit(&r->on_disk_until_us, b.ended_us + LOAD_LASTS_US, memory_order_relaxed);
+	if (r->idle_count == 0 && !ilist_is_empty(&r->jobs))
+		atomic_store_explicit(&r->queueing_until_us, b.ended_us + LOAD_LASTS_US, memory_order_relaxed);
+}
+
+enum reader_load reader_load(const struct reader *r)
+{
+	usec_t now_us = clock_mono_us();
+	if (now_us < atomic_load_explicit(&r->queueing_until_us, memory_order_relaxed))
+		return READER_QUEUEING;
+	return now_us < atomic_load_explicit(&r->on_disk_until_us, memory_order_relaxed) ? READER_ON_DISK
+											 : READER_EASY;
+}
+
+/** Waits for a job; NULL when stopping and none is left. */
+static struct reader_job *take(struct reader *r, struct batch last)
 {
 	pthread_mutex_lock(&r->mutex);
+	note_load(r, last);
+	r->idle_count++;
 	while (ilist_is_empty(&r->jobs) && !r->stopping)
 		pthread_cond_wait(&r->more, &r->mutex);
+	r->idle_count--;
 	struct ilink *link = ilist_pop_front(&r->jobs);
 	struct reader_job *job = link ? container_of(link, struct reader_job, link) : NULL;
-	if (job && (help || !job->brief) && !ilist_is_empty(&r->jobs))
+	if (job && (last.slow || !job->brief) && !ilist_is_empty(&r->jobs))
 		pthread_cond_signal(&r->more);
 	pthread_mutex_unlock(&r->mutex);
 	return job;
 }
 
-/** Does JOB and the brief ones that follow it, while they are fast. True if the last one was slow. */
-static bool work_through(struct reader *r, struct reader_job *job)
+/** Does JOB and the brief ones that follow it, while they are fast. */
+static struct batch work_through(struct reader *r, struct reader_job *job)
 {
 	struct ilist done;
 	ilist_init(&done);
-	bool slow = false;
-	usec_t since_us = clock_mono_us();
-	for (unsigned count = 1; job; count++) {
+	struct batch b = {.ended_us = clock_mono_us()};
+	while (job) {
 		job->work(job);
 		ilist_push_back(&done, &job->link);
 		usec_t now_us = clock_mono_us();
-		slow = now_us - since_us >= SLOW_US;
-		since_us = now_us;
-		job = slow || !job->brief || count == BATCH_MAX ? NULL : take_like(r, job->owner);
+		b.slow = now_us - b.ended_us >= SLOW_US;
+		b.ended_us = now_us;
+		b.brief_count += job->brief;
+		job = b.slow || !job->brief || b.brief_count == BATCH_MAX ? NULL : take_like(r, job->owner);
 	}
 	post_all(&done);
-	return slow;
+	return b;
 }
 
 static void *reader_main(void *data)
 {
 	struct reader *r = data;
-	bool slow = false;
-	for (struct reader_job *job; (job = take(r, slow));)
-		slow = work_through(r, job);
+	struct batch last = {0};
+	for (struct reader_job *job; (job = take(r, last));)
+		last = work_through(r, job);
 	return NULL;
 }
 

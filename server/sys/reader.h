@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * A small pool of threads for what a loop must not wait for: reads that memory cannot answer, scans, name look-ups.
+ * A small pool of threads for what a loop must not wait for: reads that memory cannot answer, clients' scans, name look-ups.
  *
  * A job's work function runs on one of the threads, then the job is posted to its owner's loop. Jobs are taken in the
  * order in which they were queued and may finish in any. How many are queued is bounded by who queues them: the core
@@ -20,6 +20,7 @@
 struct reader_job {
 	struct loop_item done;                /* public: run is called on OWNER's loop after the work */
 	struct ilink link;                    /* private */
+	usec_t queued_us;                     /* private to chores.h */
 	struct loop *owner;                   /* public */
 	void (*work)(struct reader_job *job); /* public: may wait; touches nothing but the job and the engine */
 	bool brief;                           /* public: takes microseconds unless it waits for the disk */
@@ -39,5 +40,14 @@ void reader_submit(struct reader *r, struct reader_job *job);
 /** Queues JOB, which is brief, and wakes no thread: call reader_wake after the last one. Any thread. */
 void reader_queue(struct reader *r, struct reader_job *job);
 void reader_wake(struct reader *r);
+
+enum reader_load {
+	READER_EASY,
+	READER_ON_DISK,  /* many brief jobs have waited for the disk */
+	READER_QUEUEING, /* and others for a thread meanwhile */
+};
+
+/** How the pool has fared in the last second. Any thread. */
+enum reader_load reader_load(const struct reader *r);
 
 #endif
