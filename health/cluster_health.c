@@ -150,7 +150,7 @@ static bool needs_stopping_node(const struct cluster_health *h, struct health_ro
 	for (size_t i = 0; i < row.count; i++) {
 		const struct node_health *node = &h->nodes[row.nodes[i]];
 		holds |= node == h->stopping;
-		others += node != h->stopping && is_sound(node);
+		others += node != h->stopping && is_sound(node) && !node->building;
 	}
 	return holds && 2 * others <= row.count;
 }
@@ -411,6 +411,11 @@ static bool is_unsound(const struct cluster_health *h, const struct node_health 
 	return node != h->stopping && !is_sound(node) && !node->out_of_reach;
 }
 
+static bool is_building(const struct cluster_health *h, const struct node_health *node)
+{
+	return node != h->stopping && is_sound(node) && node->building;
+}
+
 void cluster_health_stop_words(const struct cluster_health *h, bool names, struct buf *out)
 {
 	if (h->stop_harms == 0) {
@@ -421,9 +426,11 @@ void cluster_health_stop_words(const struct cluster_health *h, bool names, struc
 		   h->stop_harms, h->partitions);
 	if (h->replicas == 1)
 		buf_append_str(out, "; the replication factor is 1");
-	else if (names)
-		append_names(h, is_unsound, "is down, starting or unhealthy", "are down, starting or unhealthy",
-			     out);
+	if (h->replicas == 1 || !names)
+		return;
+	append_names(h, is_unsound, "is down, starting or unhealthy", "are down, starting or unhealthy", out);
+	append_names(h, is_building, "is still reading its data (see kvctl status)",
+		     "are still reading their data (see kvctl status)", out);
 }
 
 const char *cluster_state_name(enum cluster_state state)

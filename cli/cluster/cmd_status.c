@@ -2,6 +2,7 @@
 /* status, hint ls. */
 #include "base/types.h"
 #include "cli/cluster/archive_health.h"
+#include "cli/cluster/background.h"
 #include "cli/cluster/commands.h"
 #include "cli/cluster/survey.h"
 #include "cli/cluster/survey_health.h"
@@ -105,6 +106,7 @@ static json_t *node_row(const struct survey *s, const struct node_health *health
 	json_set_number(row, "held_conflicts", survey_counter(answer, "held_conflicts"));
 	json_set_number(row, "held_dropped", survey_counter(answer, "held_dropped"));
 	set_data(row, answer);
+	background_describe(answer, row);
 	return row;
 }
 
@@ -227,6 +229,24 @@ static void print_lost_writes(const struct survey *s)
 		       (unsigned long long)lost, text_plural(lost));
 }
 
+static void print_background(const struct survey *s)
+{
+	CLEANUP(buf_release) struct buf lines = BUF_INIT;
+	for (size_t i = 0; i < s->node_count; i++) {
+		CLEANUP(buf_release) struct buf tasks = BUF_INIT;
+		if (!s->answers[i])
+			continue;
+		background_words(s->answers[i], /* before= */ NULL, &tasks);
+		if (tasks.size > 0)
+			buf_printf(&lines, "%s is %s\n", s->nodes[i].name, buf_cstr(&tasks));
+		if (background_wait_ms(s->answers[i]) >= BACKGROUND_BEHIND_MS)
+			buf_printf(&lines, "%s is falling behind with its background work; see kvctl doctor\n",
+				   s->nodes[i].name);
+	}
+	if (lines.size > 0)
+		printf("\n%s", buf_cstr(&lines));
+}
+
 static void show(struct ctl *ctl, const struct survey *s, const struct cluster_health *h)
 {
 	static const struct output_column columns[] = {{"NODE", "name", 0},
@@ -258,6 +278,7 @@ static void show(struct ctl *ctl, const struct survey *s, const struct cluster_h
 	zones_print(json_object_get(row, "zones"));
 	print_encryption(json_object_get(row, "nodes"));
 	print_lost_writes(s);
+	print_background(s);
 	json_decref(row);
 }
 

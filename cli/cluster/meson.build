@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 cli_sources += files(
   'archive_health.c',
+  'background.c',
   'change.c',
   'change_start.c',
   'cmd_cluster.c',

@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/hlc.h"
+#include "cli/cluster/background.h"
 #include "cli/cluster/change.h"
 #include "cli/cluster/each_node.h"
 #include "cli/text/text.h"
@@ -163,6 +164,11 @@ static void fill_status(const struct checkup *c, size_t i, const struct kv_node_
 	n->overloaded = growth(before, answer, "ops_overloaded");
 	n->damaged = survey_counter(answer, "records_corrupt");
 	n->data_bytes = survey_counter(answer, "trees_building") == 0 ? survey_counter(answer, "data_bytes") : 0;
+	background_words(answer, before, &c->asked[i].background);
+	n->background = buf_cstr(&c->asked[i].background);
+	n->background_wait_ms = background_wait_ms(answer);
+	n->cache_bytes_max = survey_counter(answer, "block_cache_bytes_max");
+	n->cache_pinned_bytes = survey_counter(answer, "block_cache_pinned_bytes");
 	n->largest_partition = (uint32_t)survey_counter(answer, "largest_partition");
 	n->largest_records = survey_counter(answer, "largest_partition_records");
 	n->largest_bytes = survey_counter(answer, "largest_partition_bytes");
@@ -383,6 +389,7 @@ void checkup_release(struct checkup *c)
 		kv_settings_free(c->asked[i].settings);
 		buf_release(&c->asked[i].test_settings);
 		buf_release(&c->asked[i].waiting_settings);
+		buf_release(&c->asked[i].background);
 	}
 	survey_release(&c->first);
 	survey_release(&c->second);

@@ -15,7 +15,7 @@ struct checkup_node {
 	struct kv_settings *settings; /* NULL: it did not tell */
 	bool repair_known;
 	struct repair_sum repair;
-	struct buf test_settings, waiting_settings;
+	struct buf test_settings, waiting_settings, background;
 };
 
 struct checkup {

@@ -83,6 +83,10 @@ struct doctor_node {
 	uint64_t txn_writes_lost;              /* since it started */
 	uint64_t held_conflicts, held_dropped; /* since it started */
 
+	const char *background; /* background_words */
+	uint64_t background_wait_ms;
+	uint64_t cache_bytes_max, cache_pinned_bytes; /* of the block cache */
+
 	bool repair_known;
 	uint64_t unverified_ms; /* since its least recently compared partition was; DOCTOR_NEVER */
 	const char *unverified_peer;

@@ -6,6 +6,7 @@
 
 #include "base/advice.h"
 #include "base/types.h"
+#include "cli/cluster/background.h"
 #include "cli/text/text.h"
 #include "health/skew.h"
 
@@ -475,6 +476,49 @@ void check_script_program(const struct doctor_survey *s, const struct rule *rule
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
 		buf_printf(&f->what, "%s cannot find the program kvd-script", n->name);
 		buf_printf(&f->next, "copy kvd-script next to kvd on %s, and restart it", n->name);
+	}
+}
+
+void check_background(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (!n->background || !*n->background)
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what, "%s is %s", n->name, n->background);
+		buf_append_str(&f->next,
+			       "follow it with kvctl status, and ask kvctl node ok-to-stop before you stop a node");
+	}
+}
+
+void check_background_wait(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (n->background_wait_ms < BACKGROUND_BEHIND_MS)
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what, "a background scan on %s has waited ", n->name);
+		text_append_ms(&f->what, n->background_wait_ms);
+		buf_append_str(&f->what, " for the disk");
+		buf_printf(&f->next, "if this lasts, give %s a faster disk or more memory, or add nodes", n->name);
+	}
+}
+
+void check_cache(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (n->cache_pinned_bytes <= n->cache_bytes_max / 4 * 3)
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what, "indexes and filters on %s take ", n->name);
+		text_append_size(&f->what, n->cache_pinned_bytes);
+		buf_append_str(&f->what, " of a block cache of ");
+		text_append_size(&f->what, n->cache_bytes_max);
+		buf_printf(&f->next, "raise storage.cache_size on %s to twice what they take, and restart it",
+			   n->name);
 	}
 }
 

@@ -46,6 +46,25 @@ static void a_zone_with_a_quorum_of_its_own_cannot_be_lost(void **state)
 	assert_false(cluster_health_zone(&h, 2, &zone));
 }
 
+static void only_the_node_that_still_reads_its_data_may_stop(void **state)
+{
+	static const uint16_t row[] = {0, 1, 2};
+	struct node_health nodes[] = {UP("n1"), UP("n2"), UP("n3")};
+	nodes[1].building = true;
+	for (size_t i = 0; i < ARRAY_SIZE(nodes); i++) {
+		CLEANUP(buf_release) struct buf text = BUF_INIT;
+		struct cluster_health h;
+		cluster_health_init(&h, nodes, 3, 3);
+		h.stopping = &nodes[i];
+		cluster_health_add_partition(&h, (struct health_row){row, 3}, STAYS);
+		cluster_health_judge(&h);
+		cluster_health_stop_words(&h, /* names= */ true, &text);
+		assert_int_equal(h.state, CLUSTER_HEALTHY);
+		assert_int_equal(h.stop_harms, i != 1);
+		assert_int_equal(strstr(buf_cstr(&text), "n2 is still reading its data") != NULL, i != 1);
+	}
+}
+
 static void a_healthy_cluster_says_what_it_can_lose(void **state)
 {
 	(void)state;
@@ -365,6 +384,7 @@ int main(void)
 		cmocka_unit_test(a_node_is_slow_only_beside_others_that_are_not),
 		cmocka_unit_test(a_zone_with_a_quorum_of_its_own_cannot_be_lost),
 		cmocka_unit_test(a_healthy_cluster_says_what_it_can_lose),
+		cmocka_unit_test(only_the_node_that_still_reads_its_data_may_stop),
 		cmocka_unit_test(a_wrong_clock_takes_a_node_out_of_strong_requests),
 		cmocka_unit_test(waiting_for_clocks_refuses_writes_only),
 		cmocka_unit_test(nodes_that_anybody_may_use_are_named),

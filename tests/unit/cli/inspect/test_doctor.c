@@ -327,6 +327,17 @@ static void rules_about_copies(void **state)
 	assert_found("purge.blocked", DOCTOR_WARNING, "n1",
 		     "old tombstones in 4 partitions of n1 cannot be purged: waiting for n3",
 		     "start or replace n3");
+	nodes[0].background = "building Merkle trees (3 partitions left)";
+	assert_found("background.running", DOCTOR_NOTE, "n1", "n1 is building Merkle trees (3 partitions left)",
+		     "kvctl status");
+	nodes[0].background_wait_ms = 187000;
+	assert_found("background.behind", DOCTOR_WARNING, "n1",
+		     "a background scan on n1 has waited 3m07s for the disk", "faster disk");
+	nodes[0].cache_bytes_max = 128 << 20;
+	nodes[0].cache_pinned_bytes = 100 << 20;
+	assert_found("cache.small", DOCTOR_WARNING, "n1",
+		     "indexes and filters on n1 take 100.0 MiB of a block cache of 128.0 MiB",
+		     "storage.cache_size");
 	nodes[0].ledger_dropped = 7;
 	nodes[0].ledger_entries = 1024;
 	assert_found("ledger.dropped", DOCTOR_NOTE, "n1",

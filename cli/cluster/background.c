@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/cluster/background.h"
+
+#include "cli/text/json.h"
+#include "cli/text/text.h"
+
+enum { START_MS = 5000 };
+
+static const struct background_task {
+	const char *name;
+	const char *counter; /* of the partitions that are left */
+	const char *words;
+} tasks[] = {
+	{"trees", "trees_building", "building Merkle trees"},
+	{"key_index", "index_building", "building the key index"},
+};
+
+bool background_is_building(const struct kv_node_status *answer)
+{
+	return survey_counter(answer, "trees_building") > 0 || survey_counter(answer, "index_building") > 0;
+}
+
+static bool is_shown(const struct kv_node_status *answer, const struct background_task *t)
+{
+	return survey_counter(answer, t->counter) > 0 && answer->uptime_ms >= START_MS;
+}
+
+void background_describe(const struct kv_node_status *answer, json_t *row)
+{
+	CLEANUP(json_release) json_t *all = json_array();
+	for (const struct background_task *t = tasks; t < tasks + ARRAY_SIZE(tasks); t++) {
+		if (!is_shown(answer, t))
+			continue;
+		json_t *task = json_object();
+		json_set_text(task, "task", t->name);
+		json_set_number(task, "partitions_left", survey_counter(answer, t->counter));
+		json_array_append_new(all, task);
+	}
+	if (json_array_size(all) > 0)
+		json_set(row, "background", json_incref(all));
+	if (background_wait_ms(answer) >= BACKGROUND_BEHIND_MS)
+		json_set_number(row, "background_wait_ms", background_wait_ms(answer));
+}
+
+void background_words(const struct kv_node_status *answer, const struct kv_node_status *before, struct buf *out)
+{
+	size_t start = out->size;
+	for (const struct background_task *t = tasks; t < tasks + ARRAY_SIZE(tasks); t++) {
+		uint64_t left = survey_counter(answer, t->counter);
+		if (is_shown(answer, t) && (!before || survey_counter(before, t->counter) > 0))
+			buf_printf(out, "%s%s (%llu partition%s left)", out->size > start ? " and " : "", t->words,
+				   (unsigned long long)left, text_plural(left));
+	}
+}
+
+uint64_t background_wait_ms(const struct kv_node_status *answer)
+{
+	return survey_counter(answer, "background_wait_us") / USEC_PER_MSEC;
+}
