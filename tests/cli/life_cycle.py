@@ -12,6 +12,7 @@ import socket
 import struct
 import sys
 import threading
+import time
 
 from access import CLIENT, PEER, Wire
 from cluster import equal, run_tests, wait_for
@@ -24,6 +25,7 @@ ROUTES = ['/', '/cluster.json', '/healthz', '/metrics', '/ok-to-stop', '/readyz'
 FORMS = ['client list', 'client info', 'config get *', 'script flush', f'script load {SCRIPT}', 'slowlog get',
          'info all', 'hello 3', 'auth nobody', 'sentinel masters', 'wait 0 1', 'kv.consistency strong']
 FINALIZE = {4: 11}  # a change that disturbs none of the test's own
+RESET_ON_CLOSE = struct.pack('ii', 1, 0)  # so that waiting commands do not pile up
 DATABASES = 0, 1  # the first one is created on demand, and the second one is named on demand
 BATCH = 64        # connections at once
 LINGER = 0.05     # seconds, for which their requests may be in flight
@@ -33,7 +35,7 @@ class Traffic:
     """Sends all requests to a node in rounds. Each has its own connection, so none waits for another."""
 
     def __init__(self, c, node):
-        self.c, self.node = c, node
+        self.c, self.node, self.since = c, node, time.monotonic()
         self.done, self.rounds = threading.Event(), collections.Counter()
         self.ports = {port: address_of(c, node, port) for port in ('client', 'peer', 'redis')}
         with Connection(self.ports['redis']) as redis:
@@ -54,6 +56,10 @@ class Traffic:
         for future in self.futures:
             future.result()
 
+    def linger(self):
+        """The longer a step takes, the thinner the traffic gets, so that it cannot starve a slow node."""
+        self.done.wait(min(LINGER + (time.monotonic() - self.since) / 50, 1))
+
     def repeat(self, send):
         while not self.done.wait(LINGER):
             with contextlib.suppress(OSError, struct.error, http.client.HTTPException):  # the node may be away
@@ -64,8 +70,11 @@ class Traffic:
         for first in range(0, len(self.commands), BATCH):
             with contextlib.ExitStack() as stack:
                 for command in self.commands[first:first + BATCH]:
-                    stack.enter_context(socket.create_connection(self.ports['redis'], PATIENCE)).sendall(command)
-                self.done.wait(LINGER)
+                    link = stack.enter_context(socket.create_connection(self.ports['redis'], PATIENCE))
+                    link.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, RESET_ON_CLOSE)
+                    link.sendall(command)
+                stack.enter_context(Connection(self.ports['redis']))('PING')  # a slow node sets the pace
+                self.linger()
 
     def patient(self):
         """Waits for the replies, so that the node's own retries span the changes of its state."""
@@ -83,7 +92,7 @@ class Traffic:
                 for port, kind in ('client', CLIENT), ('peer', PEER):
                     link = stack.enter_context(contextlib.closing(Wire('%s:%d' % self.ports[port], kind)))
                     link.send(number, FINALIZE if body == 'CHANGE' else fields_of(name, body, 0))
-            self.done.wait(LINGER)
+            self.linger()
 
     def http(self):
         for route in ROUTES:
@@ -92,9 +101,11 @@ class Traffic:
     def survives(self, state):
         """Waits until the node has got every request in its present state."""
         process, before = self.c.processes[self.node], self.rounds.copy()
+        self.since = time.monotonic()
         wait_for(f'all requests while {state}', lambda: process.poll() is not None or all(
             self.rounds[send] >= before[send] + 2 for send in (self.redis, self.native, self.http)), PATIENCE)
         equal((state, process.poll()), (state, None))
+        self.since = time.monotonic()
 
 
 def a_node_founds_a_cluster(c):
