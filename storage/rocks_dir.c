@@ -50,6 +50,12 @@ static const char *name_first(const char *what, struct buf *text)
 enum kv_status rocks_dir_damaged(const char *path, const char *what, struct error *err)
 {
 	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	if (strstr(what,
+		   "VersionEdit: new-file4 entry")) /* a record with the right checksum, and an unknown type of key */
+		return error_set(
+			err, KV_VERSION,
+			"the store in %.80s was written with a newer RocksDB, whose MANIFEST this one cannot read; use the package of kvd that wrote it",
+			path);
 	return error_set(err, KV_CORRUPT,
 			 "the store in %.60s is damaged (%.70s): replace this node with an empty one; if a quorum "
 			 "is damaged, see kvd --salvage",

@@ -7,6 +7,7 @@ usage: platforms.py KVCTL KVD SOURCE      (TAP on stdout)
 import pathlib
 import re
 import shutil
+import struct
 import subprocess
 import sys
 
@@ -64,6 +65,31 @@ def an_openssl_that_lacks_its_provider_is_named(*programs):
         contains(c.log('n1'), 'FIPS')
 
 
+def masked_crc32c(data):
+    crc = 0xFFFFFFFF
+    for byte in data:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ (0x82F63B78 if crc & 1 else 0)
+    crc ^= 0xFFFFFFFF
+    return ((crc >> 15 | crc << 17) + 0xA282EAD8) & 0xFFFFFFFF
+
+
+def a_manifest_of_a_newer_rocksdb_is_not_called_damaged(*programs):
+    """It lists a table whose first key has a type that this RocksDB does not know."""
+    key = b'\x09k\x70' + bytes(7)
+    record = b'\x01' + b'\x67\x01\x63\x01' + key * 2 + b'\x01\x01\x01'  # a whole record with one kNewFile4
+    with Nodes(*programs) as c:
+        c.start('n1')
+        c.kill('n1')
+        store = c.data('n1') / 'store'
+        with open(store / (store / 'CURRENT').read_text().strip(), 'ab') as manifest:
+            manifest.write(struct.pack('<IH', masked_crc32c(record), len(record) - 1) + record)
+        c.start('n1')
+        equal(c.exit_code('n1'), 1)
+        contains(c.log('n1'), 'written with a newer RocksDB')
+
+
 def the_tarball_installs_under_a_strict_umask_and_restores_labels(kvctl, kvd):
     if not shutil.which('systemd-sysusers') or pathlib.Path('/etc/kvd').exists():
         raise Skipped('it needs a host with systemd, and without kvd')
@@ -92,4 +118,5 @@ if __name__ == '__main__':
     sys.exit(run_tests([the_limit_of_a_control_group_above_the_node_counts,
                         the_disk_that_a_link_leads_to_is_measured,
                         an_openssl_that_lacks_its_provider_is_named,
+                        a_manifest_of_a_newer_rocksdb_is_not_called_damaged,
                         the_tarball_installs_under_a_strict_umask_and_restores_labels], *sys.argv[1:3]))
