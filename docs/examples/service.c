@@ -152,6 +152,14 @@ static void log_in(struct evhttp_request *request, struct kv_error *err)
 		     kv_slice_of(evbuffer_pullup(body, -1), evbuffer_get_length(body)), on_result, request, err);
 }
 
+/* Without a quorum, one node holds the increment. The count that it returns may then be low, until the nodes merge. */
+static void count_visit(struct evhttp_request *request, struct kv_error *err)
+{
+	struct kv_options options = service.options;
+	options.may_hold = 1;
+	kv_add_async(service.client, &options, kv_slice_str("visits"), 1, on_result, request, err);
+}
+
 static void show_setting(struct evhttp_request *request, const char *key)
 {
 	for (const struct setting *s = settings; s < settings + SETTING_COUNT; s++) {
@@ -193,7 +201,7 @@ static void on_request(struct evhttp_request *request, void *arg)
 	else if (method == EVHTTP_REQ_DELETE && is_session)
 		kv_del_async(service.client, &service.options, kv_slice_str(key), on_result, request, &err);
 	else if (method == EVHTTP_REQ_POST && strcmp(key, "visits") == 0)
-		kv_add_async(service.client, &service.options, kv_slice_str(key), 1, on_result, request, &err);
+		count_visit(request, &err);
 	else if (method == EVHTTP_REQ_GET && strcmp(key, "metrics") == 0)
 		show_metrics(request);
 	else if (method == EVHTTP_REQ_GET)

@@ -79,8 +79,9 @@ def the_last_node_serves_and_the_cache_knows_that_it_is_stale(c, service):
         service.visit_during(c.kill, node)
     greet(c, 'Sorry')
     service.await_greeting('Welcome', stale=True)
+    wait_for('a counted visit', service.visit)
     for _ in range(5):
-        service.use_a_session()
+        equal(service.visit(), True)
 
 
 def the_cache_and_the_counter_catch_up(c, service):
