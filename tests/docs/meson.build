@@ -23,6 +23,9 @@ test('docs_fences', find_program('/usr/bin/python3'), suite: 'docs', protocol: '
 test('docs_links', find_program('/usr/bin/python3'), suite: 'docs', protocol: 'tap',
   args: ['-B', files('links.py'), meson.project_source_root()])
 
+test('docs_site', find_program('/usr/bin/python3'), suite: 'browser', protocol: 'tap', timeout: 300,
+  args: ['-B', files('../cli/manual.py'), meson.project_source_root()])
+
 test('docs_benchmarks', find_program('/usr/bin/python3'), suite: 'docs', protocol: 'tap',
   args: ['-B', files('benchmarks.py'), meson.project_source_root()])
 
