@@ -8,6 +8,9 @@ The last two are for one node alone. OLD and NEW are build directories with serv
 
 The two take turns of a tenth of a second: one's load generator is stopped while the other's runs. So whatever slows the machine down meets both
 alike, and each has the processors to itself. Compactions go on through the other's turns and count for whom they are.
+
+The cluster that is started and filled first is a few percent faster, even with the same build. So the comparison runs twice, each time for half
+of the seconds and on new clusters, and each build is first once.
 """
 
 import argparse
@@ -25,7 +28,7 @@ import run
 import servers
 
 TURN_SECONDS = 0.1
-COMPARISONS = 6
+COMPARISONS = 6  # half of them in each order
 
 
 def compare(clusters, options):
@@ -51,6 +54,21 @@ def compare(clusters, options):
     return [((meters[i].read_us() - began_us[i]) / counts[i], counts[i] / seconds[i]) for i in (0, 1)]
 
 
+def compare_new_clusters(builds: list[str], options: argparse.Namespace) -> list[list[tuple[float, float]]]:
+    """Half of the comparisons, on clusters that are started, filled and loaded in the order of BUILDS."""
+    folder, clusters = tempfile.mkdtemp(prefix='bench-', dir=options.builds[1]), []
+    try:
+        for build in builds:
+            clusters.append(servers.Kvd(run.Tools(build), folder, nodes=1 if options.operation in ('put', 'get') else 3))
+            clusters[-1].preload(options.keys, options.size)
+        time.sleep(rows.FULL['rest_seconds'])
+        return [compare(clusters, options) for _ in range(COMPARISONS // 2)]
+    finally:
+        for cluster in clusters:
+            cluster.stop()
+        shutil.rmtree(folder, ignore_errors=True)
+
+
 def difference(pairs, unit):
     ratios = [math.log(new / old) for old, new in pairs]
     old, new = map(statistics.mean, zip(*pairs))
@@ -66,17 +84,8 @@ def main():
     parser.add_argument('--keys', type=int, default=1000000)
     parser.add_argument('--size', type=int, default=rows.VALUE_SIZE)
     options = parser.parse_args()
-    folder, clusters = tempfile.mkdtemp(prefix='bench-', dir=options.builds[1]), []
-    try:
-        for build in options.builds:
-            clusters.append(servers.Kvd(run.Tools(build), folder, nodes=1 if options.operation in ('put', 'get') else 3))
-            clusters[-1].preload(options.keys, options.size)
-        time.sleep(rows.FULL['rest_seconds'])
-        found = [compare(clusters, options) for _ in range(COMPARISONS)]
-    finally:
-        for cluster in clusters:
-            cluster.stop()
-        shutil.rmtree(folder, ignore_errors=True)
+    found = compare_new_clusters(options.builds, options)
+    found += [pair[::-1] for pair in compare_new_clusters(options.builds[::-1], options)]
     for at, unit in enumerate(('us of CPU', 'a second')):
         print(f'{options.operation}: {difference([(old[at], new[at]) for old, new in found], unit)}')
 

@@ -70,6 +70,8 @@ APPLICATIONS = [
     Line('Push, 32 connections', ['app_push_pool']),
 ]
 
+SHORT_RUN = '‡ A short run, which does not wait for a compaction. Whether one falls into it changes the cost of writes, for collections by up to half.\n'
+
 # The README's table: the request, the peer, and the rows whose CPU times add up to it.
 HEADLINES = [
     ('Strong put', '{etcd}, three members', ['put_strong']),
@@ -216,9 +218,11 @@ def headlines(about: dict[str, Any], rows: dict[str, Any]) -> str:
     for title, peer, names in HEADLINES:
         if all(name in rows for name in names):
             times = sum(rows[name]['kvd_cpu_us'] for name in names) / sum(rows[name]['peer_cpu_us'] for name in names)
+            title += ' ‡' if any(rows[name].get('short') for name in names) else ''
             lines.append([title, 'The same' if peer == previous else peer.format(**versions), f'{times:.{int(times < 5)}f}'])
             previous = peer
-    return table(['Request', 'Peer', 'Ratio'], ['---', '---', '---:'], lines)
+    note = '\n' + SHORT_RUN if any('‡' in line[0] for line in lines) else ''
+    return table(['Request', 'Peer', 'Ratio'], ['---', '---', '---:'], lines) + note
 
 
 def figures(rows):
@@ -243,7 +247,7 @@ def text_of(about, rows):
             parts += section(heading, measured(lines, rows))
     parts += applications(rows) + growth(rows) + figures(rows)
     if any(row.get('short') for row in rows.values()):
-        parts.append('‡ A short run, which does not wait for a compaction. Whether one falls into it changes the cost of writes, for collections by up to half.\n')
+        parts.append(SHORT_RUN)
     return '\n'.join(part for part in parts if part)
 
 
