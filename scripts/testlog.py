@@ -1,16 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Counts test cases in the logs of `meson test`: prints "PASSED FAILED SKIPPED", and on stderr what failing tests wrote.
+"""Counts test cases in the logs of `meson test`: prints "PASSED FAILED SKIPPED", and on stderr what failing tests wrote
+and why tests were skipped.
 
 usage: testlog.py FILE...    (FILE: meson-logs/<name>.json, one JSON object a line)
 
 A TAP test counts by its test points. A program that died, timed out or said less than it planned counts one failure more.
+If KV_EXPECTED_SKIPS names a file of patterns, one a line, a skip whose reason matches none counts as a failure.
 """
 
+import collections
+import fnmatch
 import json
+import os
 import re
 import sys
 
 SHOWN_LINES_MAX = 200
+NO_REASON = 'no reason given'
 
 POINT = re.compile(r'^(not )?ok\b(?:[^#\\]|\\.)*(?:#\s*(skip|todo))?', re.IGNORECASE)
 PLAN = re.compile(r'^1\.\.(\d+)(\s*#\s*skip)?', re.IGNORECASE)
@@ -61,8 +67,33 @@ def show(entry):
         print('\n'.join(lines[-SHOWN_LINES_MAX:]), file=sys.stderr)
 
 
+def skip_reasons(entry: dict[str, str], count: int) -> list[str]:
+    """The reason for each of the COUNT skips of one test program."""
+    reasons = []
+    for line in (entry.get('stdout') or '').split('\n'):
+        found = PLAN.match(line) or POINT.match(line)
+        if found and (found[2] or '').lower().endswith('skip'):
+            reasons.append(line[found.end():].strip() or NO_REASON)
+    return reasons or [NO_REASON] * count
+
+
+def report_skips(skips: dict[str, list[str]]) -> int:
+    """Prints each reason with the programs that gave it. Returns the number of skips that are not expected."""
+    path, patterns, unexpected = os.environ.get('KV_EXPECTED_SKIPS'), ['*'], 0
+    if path:
+        with open(path, encoding='utf-8') as file:
+            patterns = [line.strip() for line in file if not line.startswith('#')]
+    for reason, names in sorted(skips.items()):
+        print(f'{len(names)} skipped in {", ".join(sorted(set(names)))}: {reason}', file=sys.stderr)
+        if not any(fnmatch.fnmatchcase(reason, pattern) for pattern in patterns):
+            print(f'  FAILED: provide what is missing, or add the reason to {path}', file=sys.stderr)
+            unexpected += len(names)
+    return unexpected
+
+
 def main(paths):
     total = [0, 0, 0]
+    skips = collections.defaultdict(list)
     for path in paths:
         with open(path, encoding='utf-8', errors='replace') as file:
             for line in file:
@@ -71,7 +102,10 @@ def main(paths):
                 total = [a + b for a, b in zip(total, counts)]
                 if counts[1]:
                     show(entry)
-    print(*total)
+                for reason in skip_reasons(entry, counts[2]):
+                    skips[reason].append(entry['name'])
+    unexpected = report_skips(skips)
+    print(total[0], total[1] + unexpected, total[2] - unexpected)
 
 
 if __name__ == '__main__':

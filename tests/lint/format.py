@@ -26,16 +26,16 @@ def problems(root, clang_format, paths):
 
 def main(root, clang_format):
     tap = Tap()
+    if not clang_format:
+        tap.skip('the source is formatted', 'clang-format-14 is not installed')
+        tap.finish()
+        return
     folders = {}
     for path in tracked_files(root):
         if path.endswith(('.c', '.h', '.cc', '.hh')):
             folders.setdefault(os.path.dirname(path), []).append(path)
     for folder, paths in sorted(folders.items()):
-        name = f'{folder} is formatted'
-        if clang_format:
-            tap.check(name, problems(root, clang_format, paths))
-        else:
-            tap.skip(name, 'clang-format-14 is not installed')
+        tap.check(f'{folder} is formatted', problems(root, clang_format, paths))
     tap.finish()
 
 

@@ -10,6 +10,7 @@ lints = {
   'lint_selftest': [files('selftest.py'), root_path, clang_format_path],
   'lint_layers': [files('layers.py'), root_path],
   'lint_logging': [files('logging.py'), root_path],
+  'lint_skips': [files('skips.py'), root_path],
   'lint_style': [files('style.py'), root_path],
   'lint_format': [files('format.py'), root_path, clang_format_path],
 }

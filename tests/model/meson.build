@@ -11,6 +11,11 @@ foreach name : ['short', 'short_mutants', 'short_combine', 'short_combine_mutant
     suite: 'model', protocol: 'tap', timeout: 180)
 endforeach
 
+foreach name : ['faults', 'gc', 'kept', 'members', 'mutants', 'retry', 'walks']
+  test('model_' + name, python, args: ['-B', files('run.py'), kvmodel, files('scenarios' / name + '.txt')],
+    suite: 'model_long', protocol: 'tap', timeout: 7200)
+endforeach
+
 # Transactions, as a layer above an atomic register.
 foreach model : ['txn', 'link', 'mark', 'base', 'pages', 'batch', 'held', 'derived', 'merge', 'deletions']
   exe = executable('kvmodel_' + model, files(model + '.cc'), include_directories: root_inc, install: false,

@@ -4,7 +4,7 @@
 usage: run.py KVMODEL LIST...
 
 A scenario in a list whose name ends in mutants.txt must end in a violation, any other in none.
-One that reaches KV_MODEL_STATES states (default 20 million) is undecided and counts as skipped.
+One that reaches KV_MODEL_STATES states (default 20 million) is undecided: a mutant fails, any other is skipped.
 A search is deterministic, so one that has passed is not run again with the same program and arguments.
 """
 
@@ -45,10 +45,13 @@ def main(program, paths):
     failed = False
     for number, (line, expected) in enumerate(cases, 1):
         run = search([program, '-max', bound, *line.split()], digest, expected)
-        passed = run.returncode in (expected, CUT)
+        undecided = run.returncode == CUT
+        passed = run.returncode == expected or (undecided and expected == OK)
         failed |= not passed
-        skip = f' # SKIP undecided after {bound} states' if run.returncode == CUT else ''
+        skip = f' # SKIP undecided after {bound} states' if undecided and passed else ''
         print(f'{"ok" if passed else "not ok"} {number} - {line}{skip}')
+        if undecided and not passed:
+            print(f'# the bug was not found in {bound} states; shrink the scenario, or raise KV_MODEL_STATES')
         for output in run.stdout.splitlines()[:1 if passed else None]:
             print(f'# {output}', flush=True)
     return int(failed)
