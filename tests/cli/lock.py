@@ -32,7 +32,7 @@ ASK = '''sh -c 'echo "na""me?"; read a; echo "got $a"; read a; echo "got $a"' ''
 
 def start_holder(ctl, key, manner, script='"$@"; echo done', words=('lock',)):
     """kvctl with a worker below a shell."""
-    holder = subprocess.Popen([ctl.kvctl, words[0], key, *words[1:], '--ttl', '3s', '--', 'sh', '-c', script, 'sh',
+    holder = subprocess.Popen([ctl.kvctl, words[0], key, *words[1:], '--ttl', '6s', '--', 'sh', '-c', script, 'sh',
                                sys.executable, '-c', WORKER, ctl.path(key), manner],
                               env=ctl.environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                               start_new_session=True,

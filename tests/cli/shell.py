@@ -225,13 +225,13 @@ def a_lock_that_is_told_to_end_tells_its_command(ctl):
 
 
 def a_later_holder_has_a_greater_fence(ctl):
-    first = start(ctl, 'elect', 'hold/b', 'alice', '--ttl', '2s', '-o', 'raw')
+    first = start(ctl, 'elect', 'hold/b', 'alice', '--ttl', '6s', '-o', 'raw')
     fence = int(first.stdout.readline())
     equal(ctl.must('get', 'hold/b', '-c', 'strong'), b'alice')
     code, _, talk = ctl.run('elect', 'hold/b', 'bob', '--within', '300ms')
     equal(code, 4)
     contains(talk, 'alice holds the lock; waiting')
-    second = start(ctl, 'elect', 'hold/b', 'bob', '--ttl', '2s', '-o', 'json')
+    second = start(ctl, 'elect', 'hold/b', 'bob', '--ttl', '6s', '-o', 'json')
     first.kill()  # it cannot give the key back: its time has to end
     first.communicate()
     document = ''.join(iter(second.stdout.readline, '}\n'))
@@ -249,7 +249,7 @@ def a_later_holder_has_a_greater_fence(ctl):
 
 
 def who_lost_the_key_ends_its_command(ctl):
-    holder = start(ctl, 'lock', 'hold/c', '--ttl', '2s', '--', 'sleep', '600')
+    holder = start(ctl, 'lock', 'hold/c', '--ttl', '6s', '--', 'sleep', '600')
     wait_for('it is held', lambda: ctl.run('get', 'hold/c', '-c', 'strong')[0] == 0)
     ctl.must('put', 'hold/c', 'somebody else', '-c', 'strong')
     _, talk = holder.communicate(timeout=30)

@@ -107,28 +107,12 @@ def a_small_change_of_a_large_string_stays_small_between_nodes(c):
             wait_for('the same copy', lambda r=r: r('KV.WITH', 'eventual', 'GET', 'large') == value)
 
 
-def writers_of_a_large_string_share_commits_and_lose_nothing(c):
-    size, clients, stored = 5_000_000, 24, b'kvd_commit_total{what="bytes"'
-
-    def write(number):
-        with connect(c, number % 3) as r:
-            return [r('SETBIT', 'busy', 8 * (number * 100_000 + n), 1) for n in range(2)]
-    with connect(c) as r:
-        r('SETRANGE', 'busy', size - 1, b'\0')
-        before = metric(c, stored)
-        equal(together([lambda n=n: write(n) for n in range(clients)]), [[':0'] * 2] * clients)
-        copies = (metric(c, stored) - before) / size / 3
-        equal(r('BITCOUNT', 'busy'), f':{2 * clients}')
-    assert copies < 2 * clients, f'each node stored it {copies} times'
-
-
 def main(kvctl, kvd, rounds='150'):
     with Cluster(kvctl, kvd) as cluster:
         cluster.rounds = int(rounds)
         return run_tests([the_replies_are_those_of_redis, writers_on_all_nodes_lose_no_bit_and_no_increment,
                           a_bitmap_is_limited_like_any_string, kvctl_runs_the_commands,
-                          a_small_change_of_a_large_string_stays_small_between_nodes,
-                          writers_of_a_large_string_share_commits_and_lose_nothing], cluster)
+                          a_small_change_of_a_large_string_stays_small_between_nodes], cluster)
 
 
 if __name__ == '__main__':

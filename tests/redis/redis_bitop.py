@@ -1,14 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""BITOP on bitmaps of the largest size. The nodes store hundreds of MiB within one deadline, so this runs alone.
+"""Writes of very large bitmaps. The nodes store hundreds of MiB within one deadline, so this runs alone.
 
 usage: redis_bitop.py KVCTL KVD      (TAP on stdout)
 """
 
+import functools
 import sys
 
 import shared_helpers  # noqa: F401
 from cluster import Cluster, equal, run_tests
-from resp import connect
+from resp import connect, together
+from scan import metric
 
 
 def a_week_of_the_largest_bitmaps_can_be_combined(c):
@@ -20,6 +22,30 @@ def a_week_of_the_largest_bitmaps_can_be_combined(c):
             equal([r('BITOP', operation, 'week', *days), r('BITCOUNT', 'week')], [f':{bits // 8}', f':{count}'])
 
 
+def writers_of_a_large_string_share_commits_and_lose_nothing(c):
+    size, clients, stored = 5_000_000, 24, b'kvd_commit_total{what="bytes"'
+
+    def write(number):
+        with connect(c, number % 3) as r:
+            return [r('SETBIT', 'busy', 8 * (number * 100_000 + n), 1) for n in range(2)]
+    with connect(c) as r:
+        r('SETRANGE', 'busy', size - 1, b'\0')
+        before = metric(c, stored)
+        equal(together([lambda n=n: write(n) for n in range(clients)]), [[':0'] * 2] * clients)
+        copies = (metric(c, stored) - before) / size / 3
+        equal(r('BITCOUNT', 'busy'), f':{2 * clients}')
+    assert copies < 2 * clients, f'each node stored it {copies} times'
+
+
+def on_a_new_cluster(test):
+    """So that no test waits for the compactions of another."""
+    @functools.wraps(test)
+    def run(*programs):
+        with Cluster(*programs) as cluster:
+            test(cluster)
+    return run
+
+
 if __name__ == '__main__':
-    with Cluster(*sys.argv[1:]) as cluster:
-        sys.exit(run_tests([a_week_of_the_largest_bitmaps_can_be_combined], cluster))
+    sys.exit(run_tests([on_a_new_cluster(writers_of_a_large_string_share_commits_and_lose_nothing),
+                        on_a_new_cluster(a_week_of_the_largest_bitmaps_can_be_combined)], *sys.argv[1:]))
