@@ -9,7 +9,7 @@ The last two are for one node alone. OLD and NEW are build directories with serv
 The two take turns of a tenth of a second: one's load generator is stopped while the other's runs. So whatever slows the machine down meets both
 alike, and each has the processors to itself. Compactions go on through the other's turns and count for whom they are.
 
-The cluster that is started and filled first is a few percent faster, even with the same build. So the comparison runs twice, each time for half
+The cluster that comes first is a few percent faster, even with the same build. So the comparison runs twice, each time for half
 of the seconds and on new clusters, and each build is first once.
 """
 
