@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Reuse of node indexes (docs/decisions/0188-node-indexes-are-reused.md).
+ * Reuse of node indexes (docs/decisions/membership.md#0188).
  *
  * The problem: a map has NODES_MAX indexes, and a cluster whose machines are replaced regularly uses them up. But hints, cursors and
  * links know a node only by its index, and must not take one node for another.

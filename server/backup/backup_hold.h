@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * The lease under which a node stores no transaction record, so that no transaction is decided while the nodes take
- * their checkpoints (docs/decisions/0161-backups-freeze-transaction-records.md).
+ * their checkpoints (docs/decisions/backups.md#0161).
  *
  * A node keeps its part of such a backup only if the hold is released in time. The caller releases after every node has
  * its checkpoint, so each part that exists was held across all checkpoints. A restart forgets the hold, and so does not

@@ -17,13 +17,8 @@ NAMED = re.compile(r'\bdocs/[-\w/]+\.md(?:#[-\w]+)?')
 PATH = re.compile(r'`((?:base|bench|cli|client|collection|backup|health|'
                   r'net|proto|replication|resp|server|storage|tests)'
                   r'/[-\w/.]*)`')
-SOURCES = {'.c', '.h', '.cc', '.proto', '.py', '.md', '.build', '.yaml', '.yml', '.in', '.scd', '.docs'}
-# Comments name these decisions by their number and title.
-DECISIONS = {
-    f'docs/decisions/{number}-{title}.md': f'docs/decisions/{page}.md#{number}' for number, title, page in (
-        ('0161', 'backups-freeze-transaction-records', 'backups'),
-        ('0180', 'peers-witness-progress', 'membership'),
-        ('0188', 'node-indexes-are-reused', 'membership'))}
+SOURCES = {'.c', '.h', '.cc', '.hh', '.sh', '.proto', '.py', '.md', '.build', '.yaml', '.yml', '.in', '.scd',
+           '.docs'}
 # tests/compat names pages of earlier releases.
 SKIPPED = re.compile(r'\.|build|tests/compat')
 
@@ -31,7 +26,8 @@ SKIPPED = re.compile(r'\.|build|tests/compat')
 def files(root):
     for folder, folders, names in os.walk(root):
         folders[:] = [name for name in folders if not SKIPPED.match(os.path.relpath(f'{folder}/{name}', root))]
-        yield from (path for name in names if (path := pathlib.Path(folder, name)).suffix in SOURCES)
+        yield from (path for name in names if (path := pathlib.Path(folder, name)).suffix in SOURCES or
+                    path.parent == root / 'scripts')
 
 
 def prose(page):
@@ -70,13 +66,16 @@ def main(root):
               if not resolves(page.parent, page, link)]
     tap.point(not broken, 'every link and anchor resolves', '\n'.join(broken))
     missing = [f'{path}: {name}' for path in paths for name in NAMED.findall(path.read_text(encoding='utf-8'))
-               if not resolves(root, path, DECISIONS.get(name, name))]
+               if not resolves(root, path, name)]
     tap.point(not missing, 'every page that the source names exists', '\n'.join(missing))
     gone = [f'{page}: {name}' for page in paths if page.suffix == '.md' for name in PATH.findall(prose(page))
             if not list(root.glob(name.rstrip('/') + '*'))]
     tap.point(not gone, 'every source file that a page names exists', '\n'.join(gone))
     pages = [page for part in ('.', 'guide', 'reference', 'internals') for page in (docs / part).glob('*.md')]
     absent = unlisted(index, pages) + unlisted(docs / 'decisions/README.md', docs.glob('decisions/*.md'))
+    sidebar = (root / 'mkdocs.yml').read_text(encoding='utf-8').split()
+    absent += [f'mkdocs.yml lacks {page}' for page in docs.rglob('*.md')
+               if str(page.relative_to(docs)) not in sidebar]
     tap.point(not absent, 'the indexes list every page', '\n'.join(absent))
     return 1 if tap.failed else 0
 
