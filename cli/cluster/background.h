@@ -17,7 +17,7 @@ bool background_is_building(const struct kv_node_status *answer);
 void background_describe(const struct kv_node_status *answer, json_t *row);
 
 /**
- * Appends the running tasks, like "building Merkle trees (3 partitions left)". 
+ * Appends the running tasks, like "building Merkle trees (3 partitions left)".
  * With BEFORE, an earlier answer, only those that were running then too.
  */
 void background_words(const struct kv_node_status *answer, const struct kv_node_status *before, struct buf *out);
