@@ -104,6 +104,7 @@ static json_t *node_row(const struct survey *s, const struct node_health *health
 	json_set_number(row, "map_epoch", answer->map_epoch);
 	json_set_number(row, "held_writes", health->held_writes);
 	json_set_number(row, "held_conflicts", survey_counter(answer, "held_conflicts"));
+	json_set_number(row, "held_losers", survey_counter(answer, "held_losers"));
 	json_set_number(row, "held_dropped", survey_counter(answer, "held_dropped"));
 	set_data(row, answer);
 	background_describe(answer, row);
@@ -219,14 +220,17 @@ static void print_encryption(const json_t *nodes)
 static void print_lost_writes(const struct survey *s)
 {
 	uint64_t lost = 0;
+	bool keeps_all = s->cluster.feature_level >= FEATURE_MERGE;
 	for (size_t i = 0; i < s->node_count; i++) {
-		if (s->answers[i])
+		if (s->answers[i] && keeps_all)
+			lost += survey_counter(s->answers[i], "held_losers");
+		else if (s->answers[i])
 			lost += survey_counter(s->answers[i], "held_conflicts") +
 				survey_counter(s->answers[i], "held_dropped");
 	}
 	if (lost > 0)
-		printf("\n%llu held write%s did not land; kvctl ledger ls lists them with their buckets\n",
-		       (unsigned long long)lost, text_plural(lost));
+		printf("\n%llu held write%s did not land; kvctl ledger ls lists %s with their buckets\n",
+		       (unsigned long long)lost, text_plural(lost), keeps_all ? "them" : "the latest");
 }
 
 static void print_background(const struct survey *s)

@@ -159,6 +159,7 @@ static void fill_status(const struct checkup *c, size_t i, const struct kv_node_
 	n->txn_writes_lost = survey_counter(answer, "txn_writes_lost");
 	n->held_dropped = survey_counter(answer, "held_dropped");
 	n->held_conflicts = survey_counter(answer, "held_conflicts");
+	n->held_losers = survey_counter(answer, "held_losers");
 	n->ledger_entries = survey_counter(answer, "ledger_entries");
 	n->ledger_dropped = survey_counter(answer, "ledger_dropped");
 	n->overloaded = growth(before, answer, "ops_overloaded");
@@ -328,7 +329,7 @@ static void find_lost_buckets(struct ctl *ctl, struct checkup *c)
 {
 	uint64_t lost = 0, keep_ms = UINT64_MAX, now_ms = clock_wall_us() / USEC_PER_MSEC;
 	for (const struct doctor_node *n = c->survey.nodes; n < c->survey.nodes + c->survey.node_count; n++) {
-		lost += n->held_dropped + n->held_conflicts;
+		lost += n->held_dropped + n->held_conflicts + n->held_losers;
 		keep_ms = n->held_dropped > 0 ? MIN(keep_ms, n->deletes_keep_ms) : keep_ms;
 	}
 	struct kv_ledger_options options = KV_LEDGER_OPTIONS_INIT;

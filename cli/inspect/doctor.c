@@ -75,6 +75,8 @@ static const struct rule rules[] = {
 	{"repair.late", DOCTOR_WARNING, "replicas may differ unnoticed, and tombstones cannot be purged",
 	 check_unverified},
 	{"purge.blocked", DOCTOR_WARNING, "tombstones accumulate and use disk space", check_purge},
+	{"held.losers", DOCTOR_WARNING,
+	 "these writes were acknowledged during an outage, and could not merge with the others", check_held_losers},
 	{"held.conflicts", DOCTOR_NOTE,
 	 "these writes were acknowledged during a partition, and the other side's writes won",
 	 check_held_conflicts},

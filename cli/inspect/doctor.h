@@ -80,7 +80,8 @@ struct doctor_node {
 	uint64_t hints_overflowed; /* of its own for others, since the first look */
 
 	uint64_t held_writes, held_bytes, held_age_ms, held_lead_ms;
-	uint64_t txn_writes_lost;              /* since it started */
+	uint64_t txn_writes_lost; /* since it started */
+	uint64_t held_losers;
 	uint64_t held_conflicts, held_dropped; /* since it started */
 
 	const char *background; /* background_words */

@@ -175,11 +175,25 @@ static void advise_ledger(struct doctor_finding *f, const char *buckets)
 	buf_append_str(&f->next, "find them with kvctl ledger ls, and write those again that still matter");
 }
 
+void check_held_losers(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (n->held_losers == 0)
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what, "%s keeps %llu write%s that lost", n->name, (unsigned long long)n->held_losers,
+			   text_plural(n->held_losers));
+		advise_ledger(f, s->conflict_buckets);
+		buf_append_str(&f->next, " with kvctl ledger restore; remove the rest with kvctl ledger dismiss");
+	}
+}
+
 void check_held_conflicts(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
 {
 	EACH_ANSWERING(n, s)
 	{
-		if (n->held_conflicts == 0)
+		if (n->held_conflicts == 0 || n->held_losers > 0)
 			continue;
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
 		buf_printf(

@@ -184,6 +184,8 @@ static const struct metric metrics[] = {
 		"Held writes that were dropped because they were older than deletes.keep"),
 	COUNTER("kvd_held_conflicts_total", CORE(held_conflicts),
 		"Held writes that yielded to a write that they had not seen; the conflict ledger has them"),
+	GAUGE("kvd_held_losers", CORE(held_losers), METRIC_ONE,
+	      "Writes that lost in an outage, and wait in the conflict ledger for an operator"),
 	GAUGE("kvd_held_clock_lead_seconds", NUMBER(held_lead_ms), METRIC_MS,
 	      "How far this node's clock was ahead when it took writes that it still holds"),
 	GAUGE("kvd_ledger_entries", CORE(ledger_entries), METRIC_ONE, "Entries in the conflict ledger"),

@@ -75,6 +75,7 @@ cli_tests = {
   'stored_kinds': [files('stored_kinds.py'), kvctl, kvd, list_kinds],
   'stalled_readers': [files('stalled_readers.py'), kvctl, kvd],
   'available': [files('available.py'), kvctl, kvd],
+  'merging': [files('merging.py'), kvctl, kvd],
   'last_node': [files('last_node.py'), kvctl, kvd],
   'large_collections': [files('large_collections.py'), kvctl, kvd, collection_driver],
   'typed': [files('typed.py'), kvctl, kvd],
@@ -94,7 +95,7 @@ cli_tests = {
 cli_sanitized = ['life_cycle', 'redis_blocking', 'redis_large', 'redis_port', 'redis_scripts', 'redis_collections', 'redis_channels', 'kvctl_shell', 'kvctl_usage']
 # Those that scripts/test leaves to its phase slow.
 cli_slow = ['service', 'stalled_readers', 'stored_kinds', 'held_tools', 'kvctl_zones', 'databases', 'recipes', 'kvctl_restore', 'kvctl_restore_state', 'kvctl_backup_txn', 'redis_clients', 'txn', 'disks', 'power', 'idle', 'insight', 'kvctl_export',
-  'kvctl_members', 'kvctl_plans', 'kvctl_trace', 'redis_deletions', 'redis_info', 'distant', 'readiness', 'redis_stranded', 'available', 'last_node', 'lost_pages']
+  'kvctl_members', 'kvctl_plans', 'kvctl_trace', 'redis_deletions', 'redis_info', 'distant', 'readiness', 'redis_stranded', 'available', 'merging', 'last_node', 'lost_pages']
 # With a sanitizer and beside other tests, their longest scripts reach the time limit.
 cli_alone = get_option('b_sanitize') == 'none' ? [] : ['redis_large', 'redis_scripts']
 cli_tests += redis_tests

@@ -218,7 +218,7 @@ static void a_put_without_a_replica_revives_nothing_after_a_purge(struct world *
 	CHECK(w, ASK(w, 0, incr(key)) == REFUSED && w->sim.now_us < began_us + 100 * USEC_PER_MSEC,
 	      "an update waits");
 	ASK(w, 0, del(key));
-ASK(w, 0, set(key, "stale", 0));
+	ASK(w, 0, set(key, "stale", 0));
 	pass(w, USEC_PER_SEC);
 	ASK(w, 1, del(key));
 	pass(w, 2 * GRACE_MS * USEC_PER_MSEC);
