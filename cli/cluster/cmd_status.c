@@ -11,6 +11,7 @@
 #include "cli/text/json.h"
 #include "cli/text/text.h"
 #include "health/cluster_health.h"
+#include "base/feature.h"
 
 static const char *state_word(const struct survey *s, const struct node_health *health, size_t i)
 {

@@ -10,9 +10,12 @@ bool policy_writes_are_strong(const struct kv_bucket_policy *policy)
 	return policy->strong_writes && (policy->acks != KV_ACKS_ANY || policy->level == KV_LEVEL_DEFAULT);
 }
 
-static void describe_reads(const struct kv_bucket_policy *policy, struct buf *out)
+static void describe_reads(const struct kv_bucket *bucket, struct buf *out)
 {
-	if (policy->level == KV_LEVEL_STRONG) {
+const struct kv_bucket_policy *policy = bucket->policy;
+if (kv_bucket_is_available(bucket)) {
+buf_append_str(out, "reads are current while there is a quorum");
+} else if (policy->level == KV_LEVEL_STRONG) {
 		buf_append_str(out, "reads are strong and need a quorum");
 	} else if (policy->level == KV_LEVEL_SESSION) {
 		buf_append_str(out, "reads see their session's writes");
@@ -41,6 +44,6 @@ static const char *describe_writes(const struct kv_bucket *bucket)
 
 void policy_describe(const struct kv_bucket *bucket, struct buf *out)
 {
-	describe_reads(bucket->policy, out);
+	describe_reads(bucket, out);
 	buf_printf(out, "; %s", describe_writes(bucket));
 }

@@ -427,7 +427,7 @@ static void note_held(const struct explain *x, const struct explain_node *n, str
 	kv_version_format(n->held.version, version);
 	buf_printf(out, "%s has held a write with version %s for ", n->name, version);
 	text_append_ms(out, x->now_ms - MIN(x->now_ms, n->held.created_ms));
-	buf_printf(out, "; it lands when %s reaches a quorum, unless another write of the key wins\n", n->name);
+	buf_printf(out, "; it lands when %s reaches a quorum, and the ledger lists it if it loses\n", n->name);
 }
 
 void explain_notes(const struct explain *x, struct buf *out)

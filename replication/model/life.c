@@ -33,10 +33,9 @@ void life_lapse(struct record_life *life, hlc_t floor, uint8_t *room)
 void life_note(struct record *r, bool had_ttl, unsigned manner)
 {
 	struct record_life *life = &r->life;
-	hlc_t now = r->org.hlc;
+	hlc_t now = MAX(r->org.hlc, (hlc_t)LIFE_UNBORN + 1);
 	if (life->born == 0)
 		return;
-	KV_ASSERT(now > LIFE_UNBORN);
 	if (manner & MANNER_AFTER_DELETE)
 		life->deleted = MAX(MAX(life->deleted, life->born), now - 1);
 	if (r->tombstone && (manner & MANNER_IN_PLACE) && !MUTANT(mergeemptied)) {

@@ -59,8 +59,8 @@ def json_field_names_are_stable(c):
     equal(sorted(status), ['cluster', 'held_writes', 'hints_pending', 'nodes', 'nodes_losable', 'nodes_total', 'nodes_up',
                            'partitions_dirty', 'partitions_without_quorum', 'state', 'verdict', 'zones'])
     equal(sorted(status['nodes'][0]), ['client_address', 'clock_wait_ms', 'clock_wrong',
-                                       'damaged', 'data', 'data_bytes', 'degraded', 'disk_low', 'encrypted', 'encrypted_at_rest', 'held_conflicts', 'held_losers',
-                                       'held_dropped', 'held_writes', 'hints_pending', 'incarnation',
+                                       'damaged', 'data', 'data_bytes', 'degraded', 'disk_low', 'encrypted', 'encrypted_at_rest', 'held_conflicts',
+                                       'held_dropped', 'held_losers', 'held_writes', 'hints_pending', 'incarnation',
                                        'index', 'insecure', 'keys', 'map_epoch', 'name', 'partitions_dirty', 'peer_address', 'seen_down_by', 'state',
                                        'state_text', 'tls', 'unreached_by', 'uptime', 'uptime_ms', 'version', 'zone'])
     equal(sorted(c.json('node', 'ls')[0]), ['client_address', 'down', 'index', 'name', 'partitions', 'peer_address', 'state',

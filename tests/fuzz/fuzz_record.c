@@ -2,9 +2,10 @@
 /**
  * A stored record. Bit 0 of byte 0 says whether the checksum is made right first, so that mutations get past it; the
  * rest is the record. What decodes must encode to a record that decodes to the same. Its value is also read as a
- * transaction's record and as a command of one.
+ * transaction's record and as a command of one. The same bytes are also read as the row of a held write, and merged.
  */
 #include "base/bytes.h"
+#include "replication/model/merge.h"
 #include "replication/model/rewrite.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -54,6 +55,34 @@ static void check_transaction(const struct record *r)
 		blob_unref(rewrite_apply(&cmd, &changed));
 }
 
+/** A write that has landed must be recognized when it comes again. */
+static void check_merge(const struct held_write *w)
+{
+const struct record found = {.ver = {9, 1}, .org = {9, 1}, .has_value = true, .value = slice_str("7"), .value_size = 1, .life = {.born = 5}};
+const struct merge_context context = {.now = 20, .value_size_max = 4096};
+struct merge first = {0};
+struct merge second = {0};
+merge_decide(&found, w, &context, &first);
+merge_decide(&first.rec, w, &context, &second);
+KV_ASSERT(second.repeats && second.lost == first.lost);
+merge_release(&second);
+merge_release(&first);
+}
+
+static struct blob *held_increment(void)
+{
+const struct record before = {.ver = {8, 1}, .org = {8, 1}, .has_value = true, .value = slice_str("1"), .life = {.born = 5}};
+const struct record after = {.ver = {12, 1}, .org = version_floor(12), .has_value = true, .value = slice_str("3")};
+const struct held_value from = held_value_of(&before);
+const struct held_value to = held_value_of(&after);
+CLEANUP(buf_release) struct buf notes = BUF_INIT;
+CLEANUP(buf_release) struct buf room = BUF_INIT;
+const struct held_change change = held_change_of(HELD_INCREMENT, &from, &to, &notes);
+struct held_entry entry = {.count = 1, .writes = {merge_begin(&before, 11)}};
+merge_extend(&entry.writes[0], &change, &after, &room);
+return held_entry_encode(&entry);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	if (size < 1)
@@ -69,13 +98,16 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		check_round_trip(&r);
 		check_transaction(&r);
 	}
+struct held_write held;
+if (held_row_decode(blob_slice(bytes), &held) && held.merges)
+check_merge(&held);
 	blob_unref(bytes);
 	return 0;
 }
 
 bool fuzz_seed(uint32_t index, struct buf *out)
 {
-	if (index > 3)
+	if (index > 5)
 		return false;
 	static const struct lineage lin[2] = {{.ver = {3, 1}, .rid = {1, 2}}, {.ver = {2, 1}}};
 	struct record r = {
@@ -90,7 +122,9 @@ bool fuzz_seed(uint32_t index, struct buf *out)
 		r.value = slice_of(locked, sizeof locked);
 		r.intent = INTENT_ON_VALUE;
 	}
-	struct blob *bytes = record_encode(&r);
+	if (index == 4)
+r.life = (struct record_life){.born = 5, .set = 6, .deleted = 4};
+struct blob *bytes = index == 5 ? held_increment() : record_encode(&r);
 	KV_ASSERT(bytes);
 	buf_append_u8(out, 1);
 	buf_append_slice(out, blob_slice(bytes));
