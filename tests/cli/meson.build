@@ -96,8 +96,8 @@ cli_sanitized = ['life_cycle', 'redis_blocking', 'redis_large', 'redis_port', 'r
 # Those that scripts/test leaves to its phase slow.
 cli_slow = ['service', 'stalled_readers', 'stored_kinds', 'held_tools', 'kvctl_zones', 'databases', 'recipes', 'kvctl_restore', 'kvctl_restore_state', 'kvctl_backup_txn', 'redis_clients', 'txn', 'disks', 'power', 'idle', 'insight', 'kvctl_export',
   'kvctl_members', 'kvctl_plans', 'kvctl_trace', 'redis_deletions', 'redis_info', 'distant', 'readiness', 'redis_stranded', 'available', 'merging', 'last_node', 'lost_pages']
-# With a sanitizer and beside other tests, their longest scripts reach the time limit.
-cli_alone = get_option('b_sanitize') == 'none' ? [] : ['redis_large', 'redis_scripts']
+# With a sanitizer and beside other tests, they or their longest scripts reach the time limit.
+cli_alone = get_option('b_sanitize') == 'none' ? [] : ['life_cycle', 'redis_large', 'redis_scripts']
 cli_tests += redis_tests
 foreach name, args : cli_tests
   suite = ['cli'] + (name in cli_sanitized ? ['sanitized'] : []) + (name in cli_slow ? ['slow'] : [])
@@ -111,6 +111,10 @@ test('kvctl_look', find_program('/usr/bin/python3'), priority: 1, args: [files('
   protocol: 'tap', timeout: 300, depends: [kvctl, kvd, plant_record], env: {'PYTHONDONTWRITEBYTECODE': '1'})
 test('running', find_program('/usr/bin/python3'), args: [files('running.py'), kvctl, kvd, kvd_preload], suite: ['insight', 'slow'],
   protocol: 'tap', timeout: 400, depends: [kvctl, kvd, kvd_preload], env: {'PYTHONDONTWRITEBYTECODE': '1'})
+test('mistakes', find_program('/usr/bin/python3'), args: [files('mistakes.py'), kvctl, kvd, kvd_preload], suite: ['insight', 'slow'],
+  protocol: 'tap', timeout: 400, depends: [kvctl, kvd, kvd_preload], env: {'PYTHONDONTWRITEBYTECODE': '1'})
+test('platforms', find_program('/usr/bin/python3'), args: [files('platforms.py'), kvctl, kvd, meson.project_source_root()],
+  suite: 'insight', protocol: 'tap', timeout: 300, depends: [kvctl, kvd], env: {'PYTHONDONTWRITEBYTECODE': '1'})
 test('kvctl_doctor', find_program('/usr/bin/python3'), args: [files('doctor.py'), kvctl, kvd, kvd_preload], suite: 'insight',
   protocol: 'tap', timeout: 300, depends: [kvctl, kvd, kvd_preload], env: {'PYTHONDONTWRITEBYTECODE': '1'})
 # It keeps every core busy, so it runs alone, and in one phase only.
