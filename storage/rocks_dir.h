@@ -46,6 +46,7 @@ char *rocks_dir_strip(const char *path, char *message);
 /**
  * Fills ERR with what to do about a damaged store and returns KV_CORRUPT. Acknowledged writes may be gone, and a node that
  * went on without them would break promises it made to others: it is replaced, not repaired.
+ * KV_VERSION instead if WHAT shows that a newer RocksDB has written the store.
  */
 enum kv_status rocks_dir_damaged(const char *path, const char *what, struct error *err);
 

@@ -36,11 +36,6 @@ static enum kv_status open_error(const char *path, char *message, struct error *
 	else if (strstr(message, "Column families not opened"))
 		status = error_set(err, KV_VERSION, "the store in %s was written by a newer version (%.80s)", path,
 				   message);
-	else if (strstr(message, "VersionEdit: new-file4 entry")) /* its checksum was right */
-		status = error_set(
-			err, KV_VERSION,
-			"the store in %.80s was written with a newer RocksDB, whose MANIFEST this one cannot read; use the package of kvd that ran here before",
-			path);
 	else if (status == KV_CORRUPT || strstr(message, "No such file"))
 		status = rocks_dir_damaged(path, message, err);
 	else
