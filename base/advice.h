@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/**
- * What messages advise about a data directory that cannot be used. The diagnosis may be wrong, or the directory may hold the last
- * copy of some keys, so none advises discarding it without a check and a way back.
- */
+/** Advice that several messages give, so that they agree. */
 #ifndef KV_BASE_ADVICE_H
 #define KV_BASE_ADVICE_H
 
-/** For a struct error, which has no room for more. */
+/** A timeout does not show that a node is down. */
+#define ADVICE_SILENT_REPLICAS "nodes may be busy or unreachable, see 'kvctl doctor'"
+
+/*
+ * For a data directory that cannot be used. The diagnosis may be wrong, or the directory may hold the last copy of some keys, so
+ * discarding it needs a check and a way back. The first is for a struct error, which has no room for more.
+ */
 #define ADVICE_KEEP_FILES "keep its files and see 'kvctl help node replace'"
 
 #define ADVICE_SET_ASIDE                                                                                           \

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/feed/wait.h"
 
+#include "base/advice.h"
 #include "replication/core/actions.h"
 #include "replication/feed/feed.h"
 #include "replication/model/intent.h"
@@ -99,7 +100,7 @@ static void finish(struct node_core *core, struct feed_wait *w)
 	enum kv_status status = feed_admit(core, w->bucket, &text);
 	if (status == KV_OK && (!w->has_result || w->failed)) {
 		status = KV_UNAVAILABLE;
-		text = "not enough replicas of the key responded; see 'kvctl status' for the nodes that are down";
+		text = "not enough replicas of the key responded; " ADVICE_SILENT_REPLICAS;
 	}
 	reply(core, &w->origin, status == KV_OK ? &w->result : &(struct key_result){.status = status},
 	      status == KV_OK ? "" : text);

@@ -13,6 +13,7 @@
  * A node that knows it is behind (staleness.h) asks all replicas for an eventual or session read, and answers with the newest copy of a
  * quorum. If no quorum responds soon, any copy will do, so the read stays as available as it was.
  */
+#include "base/advice.h"
 #include "base/mutant.h"
 #include "replication/core/actions.h"
 #include "replication/op/level.h"
@@ -107,9 +108,8 @@ static void get_unavailable(struct node_core *core, struct op *op)
 	const char *text =
 		is_session(op)
 			? "no replica that responded in time has caught up with this session; try another node, or start a new session if the cluster was restored"
-			: op_unreachable_text(
-				  core, op,
-				  "not enough replicas of the key responded; see 'kvctl status' for the nodes that are down");
+			: op_unreachable_text(core, op,
+					      "not enough replicas of the key responded; " ADVICE_SILENT_REPLICAS);
 	op_fail(core, op, KV_UNAVAILABLE, /* in_doubt= */ false, text);
 	op_free(core, op);
 }

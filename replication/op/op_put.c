@@ -7,6 +7,7 @@
  * later write, strongly. Where the pushes do not show that, op_finish_eventual brings it about. With acks=1 it is enough that one replica,
  * as a rule the coordinator's own, answers for the write until then (rescue.h).
  */
+#include "base/advice.h"
 #include "base/mutant.h"
 #include "replication/op/op.h"
 #include "replication/op/staleness.h"
@@ -16,8 +17,7 @@
 const char op_ahead_text[] =
 	"the write's timestamp is more than 500 ms ahead of this node's clock; check the clocks (NTP)";
 const char op_no_clock_text[] = "the node's clock is not ready; try again shortly";
-const char op_no_quorum_text[] =
-	"not enough replicas of the key responded; see 'kvctl status' for the nodes that are down";
+const char op_no_quorum_text[] = "not enough replicas of the key responded; " ADVICE_SILENT_REPLICAS;
 
 enum kv_status op_put_version(struct node_core *core, const struct op *op, struct version *ret,
 			      const char **ret_text)

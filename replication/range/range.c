@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/range/range.h"
 
+#include "base/advice.h"
 #include "proto/request_flags.h"
 #include "proto/scan_merge.h"
 #include "replication/core/actions.h"
@@ -123,11 +124,10 @@ static void give_up(struct node_core *core, struct range *r)
 		fail(core, r, KV_UNSUPPORTED, "the nodes are still building their key index; try again later");
 	else if (!is_ordered(r) && !r->overlaid)
 		fail(core, r, KV_UNAVAILABLE,
-		     "a strong scan needs a quorum of each partition; see 'kvctl status' for the nodes that are down");
+		     "a strong scan needs a quorum of each partition; " ADVICE_SILENT_REPLICAS);
 	else
 		fail(core, r, KV_UNAVAILABLE,
-		     "too few replicas of a partition responded (a strong scan needs a quorum, a session scan all); "
-		     "see 'kvctl status' for the nodes that are down");
+		     "too few replicas of a partition responded (a strong scan needs a quorum, a session scan all); " ADVICE_SILENT_REPLICAS);
 }
 
 static bool is_listed(const struct range *r, const struct scan_item *item)

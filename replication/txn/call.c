@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/txn/call.h"
 
+#include "base/advice.h"
 #include "base/mutant.h"
 #include "proto/request_flags.h"
 #include "replication/core/actions.h"
@@ -296,7 +297,7 @@ static void give_up(struct node_core *core, struct txn_call *call)
 		text = TXN_PREEMPTED_TEXT;
 	} else if (call->unavailable > 0) {
 		result.status = KV_UNAVAILABLE;
-		text = "not enough replicas of a key responded; see 'kvctl status' for the nodes that are down";
+		text = "not enough replicas of a key responded; " ADVICE_SILENT_REPLICAS;
 	}
 	result.message = slice_str(text);
 	finish(core, call, &result);

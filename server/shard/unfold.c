@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/shard/unfold.h"
 
+#include "base/advice.h"
 #include "base/clock.h"
 #include "collection/operand.h"
 #include "proto/request_facts.h"
@@ -184,8 +185,7 @@ static void refuse_mixed_ages(struct unfold_job *j, enum value_type type, struct
 	page_loss_name(&text, type, key);
 	buf_append_str(
 		&text,
-		" has pages that are missing or of different ages on the replicas in reach, which are no quorum; "
-		"see 'kvctl status' for the nodes that are down");
+		" has pages that are missing or of different ages on the replicas in reach, which are no quorum; " ADVICE_SILENT_REPLICAS);
 	refuse(j->shard, &j->origin, j->origin.waiter ? KV_AGAIN : KV_UNAVAILABLE, buf_cstr(&text));
 }
 

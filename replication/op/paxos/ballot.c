@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The two rounds of a ballot (paxos.h), for strong writes and for a strong read that found no stable record. */
+#include "base/advice.h"
 #include "base/mutant.h"
 #include "replication/core/actions.h"
 #include "replication/model/life.h"
@@ -61,7 +62,7 @@ static enum kv_status update_excuse(const struct node_core *core, const struct o
 		*ret_text = "the deadline passed before a quorum of the replicas confirmed";
 		return KV_DEADLINE;
 	}
-	*ret_text = "not enough replicas of the key responded; see 'kvctl status' for the nodes that are down";
+	*ret_text = "not enough replicas of the key responded; " ADVICE_SILENT_REPLICAS;
 	return KV_UNAVAILABLE;
 }
 
