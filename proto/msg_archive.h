@@ -63,8 +63,8 @@ struct msg_mark {
 	bool committing; /* a transaction of this core is being locked or decided */
 	bool releasing;  /* a transaction of this core is being unlocked */
 	bool locked;     /* the core may hold a locked key */
-	bool held;       /* it has held or rescued writes, which no journal notes */
-	uint64_t locks;  /* changes whenever it stores a lock, or restarts */
+	bool held; /* it has held or rescued writes, or hints for a quorum: the watch may have no note of them */
+	uint64_t locks; /* changes whenever it stores a lock, or restarts */
 	hlc_t noted; /* no note of its journal of all buckets is above this position; 0: it has no such journal */
 };
 

@@ -27,6 +27,7 @@
 #include "replication/move/leaving.h"
 #include "replication/move/move.h"
 #include "replication/move/move_source.h"
+#include "replication/op/hints.h"
 #include "replication/op/op.h"
 #include "replication/op/staleness.h"
 #include "replication/pages/sweeper.h"
@@ -193,7 +194,7 @@ static void on_mark(struct node_core *core, node_id from, const struct msg *m)
 	pause_set(core, m->mark.pause_ms * USEC_PER_MSEC);
 	pause_report(core, &reply->mark);
 	reply->mark.noted = raise_floors(core, m->mark.floor) ? journal_noted(core, FEED_ALL_BUCKETS) : 0;
-	reply->mark.held = waiting_write_exists(core, /* scope= */ NULL);
+	reply->mark.held = waiting_write_exists(core, /* scope= */ NULL) || hints_owe_quorum(core);
 	reply->mark.core = core->config.shard;
 	reply->shard = m->mark.core;
 	core_send_shard(core, from, m->mark.core, reply);

@@ -44,7 +44,7 @@ struct mark_node {
 	bool clean;     /* free of locks since before those positions */
 	bool included; /* drained at some time in this attempt, so the mark has the eventual writes that only it holds */
 	bool heals; /* it has a hole, all of which is older than the attempt */
-	bool holds; /* it had held or rescued writes during this attempt, which the mark may lack */
+	bool holds; /* it had writes that no quorum has during this attempt, which the mark may lack */
 	enum doubt doubt;
 };
 

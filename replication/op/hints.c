@@ -4,6 +4,7 @@
 #include "base/bytes.h"
 #include "replication/core/actions.h"
 #include "replication/core/core.h"
+#include "replication/model/quorum.h"
 #include "replication/peers/detector.h"
 
 enum { HINT_VALUE_SIZE = 33, HINT_FLAG_STRONG = 2, HINT_FLAG_TOMBSTONE = 4 };
@@ -108,6 +109,19 @@ bool hints_owe_node(const struct node_core *core, node_id node, uint32_t partiti
 	bool unknown = t->phase == HINT_COUNTING && t->partition <= partition;
 	return under_way || unknown || t->pushing[partition] > 0 || hints_is_keyed(t, partition) ||
 	       hints_is_dirty(t, partition);
+}
+
+bool hints_owe_quorum(const struct node_core *core)
+{
+	for (uint32_t p = core->config.shard; p < core->map->desc.partitions; p += core->config.shard_count) {
+		const struct row row = cluster_map_row(core->map, (uint16_t)p);
+		uint32_t served = 0;
+		for (uint32_t i = 0; i < row.count; i++)
+			served |= (uint32_t)!hints_owe_node(core, row.nodes[i], p) << i;
+		if (quorum_count(served & row.old) < quorum_majority(quorum_count(row.old)))
+			return !MUTANT(markhints);
+	}
+	return false;
 }
 
 /* ---- rows ---- */

@@ -155,6 +155,9 @@ bool hints_are_delivered(const struct node_core *core, node_id target);
 /** True if this core may owe a record of the partition to NODE. */
 bool hints_owe_node(const struct node_core *core, node_id node, uint32_t partition);
 
+/** True if this core may have a write that no quorum has: the replicas of some partition that it owes nothing are no majority. */
+bool hints_owe_quorum(const struct node_core *core);
+
 /** One target's, for status. */
 uint64_t hints_pending(const struct node_core *core, node_id target);
 uint32_t hints_dirty(const struct node_core *core, node_id target);

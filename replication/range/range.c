@@ -472,6 +472,9 @@ static void take_level(struct range *r, const struct msg_request *q)
 		r->request.acks = q->level == LEVEL_SESSION ? ACKS_ALL : q->acks;
 	if (r->request.after != 0 && q->acks == ACKS_ALL && !q->fences)
 		r->cover = COVER_ALL; /* a deletion list raises the floor of every replica */
+	else if (strong && r->request.after != 0 && q->fences)
+		r->cover =
+			COVER_HEALTHY; /* a base: a replica that has crashed may have writes without even a hint */
 	else if (strong || r->request.acks == ACKS_MAJORITY)
 		r->cover = COVER_QUORUM;
 	else

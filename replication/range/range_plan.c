@@ -41,9 +41,20 @@ static bool choose(const struct row *row, const uint64_t *ranks, uint32_t set, u
 	return true;
 }
 
+static uint32_t healthy_of(const struct node_core *core, const struct row *row, const uint8_t failures[NODES_MAX])
+{
+	uint32_t healthy = 0;
+	for (uint32_t i = 0; i < row->count; i++) {
+		enum peer_state state = detector_state(core, row->nodes[i]);
+		healthy |= (uint32_t)((state == PEER_UP || state == PEER_SELF) && failures[row->nodes[i]] == 0)
+			   << i;
+	}
+	return healthy & row->old;
+}
+
 static struct need need_of(const struct row *row, enum range_cover cover)
 {
-	if (cover == COVER_QUORUM && !MUTANT(rangeone))
+	if ((cover == COVER_QUORUM || cover == COVER_HEALTHY) && !MUTANT(rangeone))
 		return need_majority(row);
 	return need_old(cover == COVER_ALL ? quorum_count(row->old) : 1);
 }
@@ -84,6 +95,7 @@ bool range_plan_make(struct range_plan *plan, const struct node_core *core, uint
 		if (!choose(&row, ranks, row.old, need.old, &chosen) ||
 		    !choose(&row, ranks, row.next, need.next, &chosen))
 			return false;
+		chosen |= cover == COVER_HEALTHY ? healthy_of(core, &row, failures) : 0;
 		plan->copies[p] = (uint8_t)quorum_count(chosen);
 		for (; chosen != 0; chosen &= chosen - 1) {
 			node_id node = row.nodes[__builtin_ctz(chosen)];

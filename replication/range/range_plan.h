@@ -23,9 +23,10 @@ static inline bool partition_set_has(const struct partition_set *s, uint32_t par
 
 /** How many replicas of each partition are asked. */
 enum range_cover {
-	COVER_ONE,    /* of the old set */
-	COVER_QUORUM, /* of both sets */
-	COVER_ALL,    /* of the old set */
+	COVER_ONE,     /* of the old set */
+	COVER_QUORUM,  /* of both sets */
+	COVER_HEALTHY, /* a quorum, and every other replica of the old set that is up and has not failed */
+	COVER_ALL,     /* of the old set */
 };
 
 /** What one node is asked for. */

@@ -173,9 +173,40 @@ def a_mark_names_the_nodes_that_it_lacks(c):
         equal(values(new, '0'), rows)
 
 
+def a_strict_mark_has_the_writes_of_both_sides_of_a_split(c):
+    def write(side):
+        rows.update(written := {f'{side}{i}': 'v' * 20000 for i in range(150)})
+        lines = ''.join(f'{key}\t{value}\n' for key, value in written.items()).encode()
+        wait_for('the writes', lambda: old.must('load', '-', '--format', 'tsv', *SLOW, stdin=lines), PATIENCE)
+
+    old, rows = Cluster(c.kvctl, c.environment['KVD']), {}
+    old.environment['KVD_LIMITS_TRANSFER_RATE'] = '1MiB'  # so that the hints last
+    with old, another(c) as new:
+        url = url_of(old, 'archive')
+        old.kill('n1')
+        old.kill('n2')
+        wait_for('n3 to be alone', lambda: sum(node['down'] for node in old.json('node', 'ls')) == 2, PATIENCE)
+        write('right')
+        wait_for('a warning', lambda: 'n3 is still handing over' in old.run('export')[2], PATIENCE)
+        old.kill('n3')
+        old.start('n1')
+        old.start('n2')
+        write('left')
+        equal(wait_for('a base without n3', lambda: once(old, url), PATIENCE)['lacks'], 'n3')
+        old.start('n3')
+        wait_for('three nodes', lambda: old.json('status')['nodes_up'] == 3, PATIENCE)
+        old.must('backup', 'create', 'split', *SLOW)
+        wait_for('a mark of all nodes', lambda: once(old, url)['lacks'] == '', PATIENCE)
+        parts = [f'{old.dir}/n{n}/data/backups/split' for n in (1, 2, 3)]
+        equal(len(subprocess.check_output([c.environment['KVD'], '--read-backup', *parts]).splitlines()), len(rows))
+        new.must('archive', 'restore', url, '--strict', *SLOW)
+        equal(len(values(new, '0')), len(rows))
+
+
 if __name__ == '__main__':
     with Cluster(*sys.argv[1:3], nodes=1) as shared:
         sys.exit(run_tests([a_cluster_takes_one_state_only, a_bucket_takes_one_state_only,
                             a_time_in_the_future_is_refused,
                             a_dropped_redis_database_comes_back, a_clock_offset_prolongs_no_key,
-                            a_mark_names_the_nodes_that_it_lacks], shared))
+                            a_strict_mark_has_the_writes_of_both_sides_of_a_split,
+                            a_mark_names_the_nodes_that_it_lacks],  shared))

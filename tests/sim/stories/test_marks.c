@@ -5,6 +5,7 @@
 #include "tests/support/test.h"
 
 #include "replication/core/core.h"
+#include "replication/op/hints.h"
 #include "replication/peers/detector.h"
 #include "tests/sim/stories/story.h"
 #include "tests/sim/workload/catalog.h"
@@ -19,6 +20,7 @@ static struct {
 	enum kv_status status;
 	struct buf cursor;
 	hlc_t floor;
+	bool fences; /* the base asks for them, as the library does; it then reads every healthy replica */
 	uint64_t marked;
 	bool lacks;             /* the last mark names a node */
 	uint32_t read, lost;    /* rules: a get through node 0, which ends the loss of the writes to node 2 */
@@ -93,6 +95,7 @@ static void take_base(struct story *s)
 		ask(s, (struct msg){.opcode = OP_SCAN,
 				    .request = {.level = LEVEL_STRONG,
 						.partition = story_partition(s),
+						.fences = archive.fences,
 						.after = archive.floor}});
 	while (archive.status != KV_OK);
 }
@@ -261,6 +264,38 @@ static void tell_rescued_late(struct story *s)
 	judge_lone_write(s);
 }
 
+/* --- Only node 0 has an eventual write from before the watch, so no note leads to it. --- */
+
+static void tell_hinted(struct story *s)
+{
+	begin_archiving(s);
+	s->deadline_ms = ASK_MS;
+	story_lose(s, 0, STORY_ANYONE, OP_PUSH);
+	story_lose(s, STORY_ANYONE, STORY_ANYONE, OP_TREE_ROOTS);
+	story_call(s, 0, STORY_EVENTUAL(PUT, .acks = HISTORY_ACKS_ONE));
+	lone.origin = story_copy(s, 0).org;
+	archive.fences = true;
+
+	story_until(s, hints_pending(story_core(s, 0), 1) > 0 && hints_pending(story_core(s, 0), ARCHIVE_NODE) > 0);
+	story_lose(s, ARCHIVE_NODE, 0, OP_SCAN);
+	take_base(s);
+	take_mark(s);
+	if (archive.version.hlc != lone.origin.hi && !archive.lacks)
+		verdict_fail(&s->sim->verdict, "mark", UINT32_MAX,
+			     "a mark lacks a hinted write, and names no node");
+	story_let(s, UINT32_MAX);
+	while (archive.lacks)
+		take_mark(s);
+	if (archive.version.hlc != lone.origin.hi)
+		verdict_fail(&s->sim->verdict, "mark", UINT32_MAX, "a mark lacks a write that was handed off");
+	story_pass(s, 1);
+}
+
+static void a_mark_names_a_node_that_has_hints_for_a_quorum(void **state)
+{
+	story_needs(MUTANT_markhints, tell_hinted);
+}
+
 static void a_mark_names_a_node_with_a_pending_rescue(void **state)
 {
 	story_needs(MUTANT_markrescue, tell_rescued);
@@ -289,6 +324,7 @@ int main(void)
 		cmocka_unit_test(a_value_that_a_ballot_makes_stable_is_noted_again),
 		cmocka_unit_test(a_base_settles_the_copy_that_it_met),
 		cmocka_unit_test(healing_a_hole_closes_the_versions_in_it),
+		cmocka_unit_test(a_mark_names_a_node_that_has_hints_for_a_quorum),
 		cmocka_unit_test(a_mark_names_a_node_with_a_pending_rescue),
 		cmocka_unit_test(a_mark_names_a_node_whose_rescue_began_after_its_report),
 	};
