@@ -283,7 +283,7 @@ static void *shopper_run(void *arg)
 void verify_shop_start(struct verify_shop *s, uint64_t seed)
 {
 	KV_ASSERT(!s->shoppers && s->port_count > 0);
-	s->shopper_count = MIN(s->load->client_count, (uint32_t)SHOPPERS_MAX);
+	s->shopper_count = MIN(MAX(s->load->client_count, s->load->plan.busy_count), (uint32_t)SHOPPERS_MAX);
 	s->shoppers = xcalloc(s->shopper_count, sizeof *s->shoppers);
 	s->start_us = clock_mono_us();
 	pthread_mutex_init(&s->lock, NULL);

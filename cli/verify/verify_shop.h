@@ -47,7 +47,7 @@ struct verify_shop {
  */
 MUST_USE enum kv_status verify_shop_open(struct verify_shop *s, const struct ctl *ctl, struct error *err);
 
-/** Starts a shopper for each client of the load. S has a port. */
+/** Starts a shopper for each client of the load, or for each of its busy keys if those are more. S has a port. */
 void verify_shop_start(struct verify_shop *s, uint64_t seed);
 
 /** Works like verify_any_check. */

@@ -35,8 +35,8 @@ def await_all(c):
 @contextlib.contextmanager
 def shop(c):
     """Yields a function that waits for held keys. On a slow machine the faults may outlast the traffic."""
-    clients = min(max(c.nodes, c.keys // 100), 64)
-    with Background(c, 'verify', f'--duration={c.seconds}s', f'--clients={clients}', '--timeout=10s') as verify:
+    size = f'--clients={c.nodes}', f'--keys={min(max(c.keys // 50, 5), 64)}'
+    with Background(c, 'verify', f'--duration={c.seconds}s', *size, '--timeout=10s') as verify:
         verify.says('bucket')
         end = time.monotonic() + c.seconds
         wait_for('customers', lambda: c.run('scan', '--bucket', 'kvctl-verify')[1].count(b'/session/') >= 20
