@@ -63,6 +63,7 @@
 #define FEATURE_REDIS_CONFIG   7 /* CONFIG in REDIS_CLIENTS */
 #define FEATURE_SPLICED_WRITES 7 /* a spliced ACCEPT may also leave out the end of a value */
 
+#define FEATURE_DUE   8 /* nodes keep an index of what expires or can be purged */
 #define FEATURE_MERGE 8 /* held writes merge */
 
 #define FEATURE_TEXT_(level) #level

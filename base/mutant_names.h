@@ -58,6 +58,14 @@
 	X(treehalf, "a record that is replaced stays in the hash tree beside its successor")                       \
 	X(treetwice, "a record written while the hash tree is built is counted as written and as read")            \
 	X(treemarked, "rows of a hash tree keep their mark when a record changes")                                 \
+	X(treetrim, "the journal loses deltas that an open tree needs")                                            \
+	X(treestale, "deltas from before a tree was saved are replayed onto it")                                   \
+	X(treegap, "a journal is replayed although a row is missing")                                              \
+	X(treedamaged, "a delta is replayed although its checksum is wrong")                                       \
+	X(dueshorten, "a TTL that is shortened gets no earlier row in the due index")                              \
+	X(duemove, "the row of a TTL that was extended is removed and not moved")                                  \
+	X(duecursor, "a row before the cursor of the due index is never visited")                                  \
+	X(duelost, "a due index that was lost is taken for complete")                                              \
 	X(treeunready, "a hash tree that is still being built is taken for a complete one")                        \
 	X(treeahead, "a hash tree is told to others before the records it tells of are durable")                   \
 	X(exchangeold, "of two versions of a key that replicas hold, an exchange spreads the older one")           \

@@ -37,6 +37,7 @@
 #include "replication/held/holder.h"
 #include "replication/held/landing.h"
 #include "replication/inbox.h"
+#include "replication/index/due_build.h"
 #include "replication/index/index_build.h"
 #include "replication/model/intent.h"
 #include "replication/model/tenure.h"
@@ -122,6 +123,7 @@ static const struct core_hooks hooks = {.stored = on_stored,
 					.flush_due = flusher_note,
 					.grown = quotas_grown,
 					.missed = repair_missed,
+					.scrubbed = due_build_overdue,
 					.equal = leaving_note_equal};
 
 /* ---- life ---- */
@@ -274,6 +276,7 @@ void node_core_free(struct node_core *core)
 	map_acceptor_release(core);
 	driver_release(core);
 	gc_release(core);
+	due_release(core);
 	partitions_release(core);
 	answers_release(core);
 	pool_release(&core->op_pool);
@@ -442,6 +445,7 @@ static void take_map(struct node_core *core, const struct map_desc *desc)
 	rescues_set_map(core);
 	held_store_set_map(core);
 	trees_set_map(core);
+	due_set_map(core);
 	repair_set_map(core);
 	move_status_set_map(core);
 	moves_set_map(core);
@@ -632,6 +636,7 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	txn_search_tick(core);
 	sweeper_tick(core);
 	index_build_tick(core);
+	due_build_tick(core);
 	quotas_tick(core);
 	census_tick(core);
 	feed_tick(core);
@@ -766,7 +771,7 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 	ret->move_rate = core->pace.rate;
 	ret->ranges_left = core->leaving->left_count;
 	ret->trees_building = trees_building(core);
-	ret->index_building = index_build_left(core);
+	ret->index_building = index_build_left(core) + due_build_left(core);
 	ret->record_count = ret->record_bytes = ret->tombstone_count = ret->internal_count = 0;
 	ret->largest = (struct partition_size){0};
 	for (uint32_t p = core->config.shard; p < core->trees->count; p += core->config.shard_count) {

@@ -28,6 +28,7 @@
 #define META_PARTITION  "partition"
 #define META_FEED_NOTE  "feed"
 #define META_FEED_STATE "feed-state"
+#define META_SCRUB      "scrub"
 #define META_RESCUE     "rescue"
 #define META_HELD       "held"
 #define META_HELD_SUM   "held_sum"
@@ -115,8 +116,11 @@ enum stored_quota {
 	X(PARTITION,     FAMILY, META_PARTITION,   NEVER,  COPY,   READ,   DROP,    SKIP,  DROP,  SKIP,   SKIP,  NULL) \
 	X(FEED_NOTE,     FAMILY, META_FEED_NOTE,   NEVER,  COPY,   SKIP,   DROP,    SKIP,  DROP,  SKIP,   SKIP,  NULL) \
 	X(FEED_STATE,    FAMILY, META_FEED_STATE,  NEVER,  COPY,   SKIP,   DROP,    SKIP,  DROP,  SKIP,   SKIP,  NULL) \
+	X(SCRUB,         FAMILY, META_SCRUB,       NEVER,  COPY,   SKIP,   DROP,    SKIP,  DROP,  SKIP,   SKIP,  NULL) \
 	X(HINT,          HINT,   "hint",           NEVER,  COPY,   SKIP,   DROP,    SKIP,  AWAIT, SKIP,   SKIP,  "hints_pending") \
 	X(TREE,          TREE,   "tree",           NEVER,  COPY,   SKIP,   DROP,    SKIP,  DROP,  SKIP,   SKIP,  NULL) \
+	X(TREE_JOURNAL,  TREE,   "tree journal",   NEVER,  COPY,   SKIP,   DROP,    SKIP,  DROP,  SKIP,   SKIP,  NULL) \
+	X(DUE,           INDEX,  "due index",      NEVER,  COPY,   SKIP,   DROP,    SKIP,  DROP,  SKIP,   SKIP,  NULL) \
 	X(INDEX,         INDEX,  "index",          NEVER,  COPY,   SKIP,   DROP,    SKIP,  DROP,  SKIP,   SKIP,  NULL) \
 	X(LOSER,         LEDGER, "loser",          NEVER,  COPY,   SKIP,   DROP,    SKIP,  AWAIT, SKIP,   BYTES, "held_losers") \
 	X(LEDGER,        LEDGER, "ledger",         NEVER,  COPY,   SKIP,   DROP,    SKIP,  DROP,  SKIP,   SKIP,  NULL)

@@ -26,6 +26,7 @@
 #include "server/disk/catalog_store.h"
 #include "server/disk/fatal.h"
 #include "server/disk/map_store.h"
+#include "server/disk/tree_store.h"
 #include "server/disk/watchdog.h"
 #include "server/redis/resp_port.h"
 #include "server/shard/progress.h"
@@ -336,6 +337,9 @@ static enum kv_status open_steps(struct server *s, bool moved, struct error *err
 		status = doors_record(s, err);
 	if (status != KV_OK)
 		return status;
+	status = tree_store_replay(s->store);
+	if (status != KV_OK)
+		fatal_store("scan.failed", status);
 	s->commit = commit_new(s->store);
 	commit_watch_room(s->commit, rocks_space_directory(s->store));
 	commit_watch_backlog(s->commit, rocks_space_backlog);

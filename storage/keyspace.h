@@ -7,6 +7,8 @@
  *   hint: target u16 | partition u16 | leaf u16 | bucket u32 | user key
  *   tree: partition u16 | leaf u16
  *   index, in the tree table behind all partitions: 0xFF00 + target u16 | bucket u32 | user key
+ *   due index, in the tree table: 0xFD | partition u16 | name (replication/index/due.h)
+ *   journal of the trees, in the tree table: 0xFE | journal (8) | position
  *   meta: name bytes (schema/stored.h)
  *   ledger: as data; the user key is followed by a version (replication/replica/ledger_row.h)
  */
@@ -15,11 +17,16 @@
 
 #include "base/buf.h"
 
-#define PARTITION_KEY_SIZE    2u /* the part of a data key that is its partition */
-#define DATA_KEY_PREFIX_SIZE  8u
-#define HINT_KEY_PREFIX_SIZE  10u
-#define TREE_KEY_SIZE         4u
-#define INDEX_KEY_PREFIX_SIZE 6u
+#define PARTITION_KEY_SIZE      2u /* the part of a data key that is its partition */
+#define DATA_KEY_PREFIX_SIZE    8u
+#define HINT_KEY_PREFIX_SIZE    10u
+#define TREE_KEY_SIZE           4u
+#define INDEX_KEY_PREFIX_SIZE   6u
+#define DUE_KEY_PREFIX_SIZE     3u
+#define JOURNAL_KEY_SHARED_SIZE 9u /* the part that all rows of one journal have in common */
+
+/** First bytes in the tree table. */
+enum { KEYSPACE_DUE = 0xFD, KEYSPACE_JOURNAL = 0xFE };
 
 /** The parts of a data, ledger or hint key. `key` borrows from the encoded bytes when decoded. */
 struct keyspace_key {

@@ -24,7 +24,7 @@ MEASURED static void measure_tree_insert(const struct node_core *core, struct tr
 {
 	for (int i = 0; i < MICRO_CALLS; i++) {
 		const struct tree_item in = item_at(i, 1);
-		tree_add(core, t, (uint16_t)i, &in);
+		tree_add(t, (uint16_t)i, &in, core->catalog_stored);
 	}
 }
 
@@ -33,7 +33,7 @@ MEASURED static void measure_tree_overwrite(const struct node_core *core, struct
 	for (int i = 0; i < MICRO_CALLS; i++) {
 		const struct tree_item out = item_at(i, 1), in = item_at(i, 2);
 		tree_take(t, (uint16_t)i, &out);
-		tree_add(core, t, (uint16_t)i, &in);
+		tree_add(t, (uint16_t)i, &in, core->catalog_stored);
 	}
 }
 

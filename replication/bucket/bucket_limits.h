@@ -13,6 +13,8 @@
 #define QUOTA_REFRESH_US         (1 * USEC_PER_SEC)    /* a core asks for the size of buckets with a quota */
 #define SWEEP_INTERVAL_US        (2 * USEC_PER_SEC)    /* between two looks for records of dropped buckets */
 #define SWEEP_LOOKS_MAX          32u                   /* partitions looked at in one step */
-#define SWEEP_ROWS               512u                  /* records a page */
+#define SWEEP_SMALL_PARTS                                                                                          \
+	16u             /* a bucket with at most one in so many records of a partition is found by the indexes */
+#define SWEEP_ROWS 512u /* records a page */
 
 #endif

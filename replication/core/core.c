@@ -176,9 +176,19 @@ uint64_t core_drop(struct node_core *core, uint16_t partition)
 	struct action *a = actions_add(core->out, ACT_DROP);
 	a->drop.token = ++core->write_issued;
 	a->drop.partition = partition;
+	a->drop.first = a->drop.end = slice_of(NULL, 0);
 	note_write_size(core, core->write_issued, 0);
 	core->stats.disk_writes++;
 	return core->write_issued;
+}
+
+void core_trim(struct node_core *core, struct slice first, struct slice end)
+{
+	KV_ASSERT(first.size > 0 && slice_compare(first, end) < 0);
+	core_drop(core, /* partition= */ 0);
+	struct action *a = &core->out->items[core->out->count - 1];
+	a->drop.first = first;
+	a->drop.end = end;
 }
 
 void core_written(struct node_core *core, uint64_t token)

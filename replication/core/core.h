@@ -53,6 +53,7 @@ struct local_msg {
 	X(trees, trees)                                                                                            \
 	X(scrub, scrub)                                                                                            \
 	X(index_build, index_build)                                                                                \
+	X(due, due)                                                                                                \
 	X(listings, listings)                                                                                      \
 	X(ranges, ranges)                                                                                          \
 	X(tidy, tidy)                                                                                              \
@@ -272,6 +273,9 @@ void core_write_may_wait(struct node_core *core);
 
 /** Starts a write that removes all rows of PARTITION but its hints. Returns its token. */
 uint64_t core_drop(struct node_core *core, uint16_t partition);
+
+/** Starts a write that removes the DISK_JOURNAL rows from FIRST up to END. Both live in the actions' memory. */
+void core_trim(struct node_core *core, struct slice first, struct slice end);
 
 /** All writes up to TOKEN are durable. */
 void core_written(struct node_core *core, uint64_t token);

@@ -51,6 +51,8 @@ struct core_hooks {
 	bool (*reserve)(struct node_core *core, uint32_t bucket, int64_t bytes, uint32_t *held);
 	/** Other replicas of ROW have a write that this node's own did not take in time. */
 	void (*missed)(struct node_core *core, const struct row *row);
+	/** The scrub has read COUNT intact records. */
+	void (*scrubbed)(struct node_core *core, const struct disk_row *rows, uint32_t count);
 	/** Anti-entropy found that another node holds the same of PARTITION as this one. */
 	void (*equal)(struct node_core *core, uint16_t partition);
 };

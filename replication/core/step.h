@@ -24,7 +24,12 @@ struct moment {
 };
 
 /** Tables of the engine as the core sees them. */
-enum disk_table { DISK_DATA, DISK_HINT, DISK_META, DISK_LEDGER, DISK_TREE, DISK_INDEX };
+enum disk_table { DISK_DATA, DISK_HINT, DISK_META, DISK_LEDGER, DISK_TREE, DISK_INDEX, DISK_JOURNAL, DISK_DUE };
+
+/*
+ * JOURNAL uses only `key`: 8 bytes that name a journal, then a position. The host may store puts that follow each other in one journal
+ * and in one atomic write as one row, with all their values and the last key. DUE uses only `partition` and `key`.
+ */
 
 /** INDEX uses only `bucket` and `key`. With this `target` they name a row about its build, not that of a key. */
 #define DISK_INDEX_BUILD 1u
@@ -108,7 +113,8 @@ struct disk_scan {
 	uint16_t leaf;
 	bool has_after;
 	struct disk_key after;
-	struct slice name_end; /* META: only names below it; empty: all */
+	struct slice
+		name_end; /* META: only names below it; empty: all. DUE: the same, and required, as is `after` */
 	struct disk_filter filter;
 	struct disk_index_scan index; /* INDEX: replaces the fields between `table` and this one */
 	uint32_t rows_max;
@@ -176,7 +182,7 @@ enum action_kind {
 	ACT_REPLY, /* the one answer to an EV_REQUEST */
 	ACT_READ,  /* ends in EV_READ_DONE with the token */
 	ACT_WRITE, /* atomic, synced; ends in EV_WRITE_DONE. Writes of one core become durable in order */
-	ACT_DROP, /* a write that removes all DATA, TREE and LEDGER rows of a partition; a crash may leave some of them */
+	ACT_DROP, /* a write that removes all DUE, TREE and DATA rows of a partition, in that order; a crash may leave some of them */
 	ACT_HURRY,    /* somebody waits for a write that was handed out as one that may wait */
 	ACT_SCAN,     /* of what all writes of this core before it have left; ends in EV_SCAN_DONE */
 	ACT_SAVE_MAP, /* make the map durable, then EV_MAP_SAVED to every core of the node */
@@ -211,6 +217,7 @@ struct action {
 		struct {
 			uint64_t token; /* from the same sequence as write.token */
 			uint16_t partition;
+			struct slice first, end; /* unless empty, it removes this range of JOURNAL instead */
 		} drop;
 		struct {
 			uint64_t token;

@@ -9,6 +9,8 @@
 #include "replication/model/intent.h"
 #include "replication/op/op.h"
 #include "replication/peers/detector.h"
+#include "replication/replica/due_walk.h"
+#include "replication/replica/replica.h"
 #include "replication/tree/tree.h"
 #include "replication/tree/tree_limits.h"
 
@@ -65,6 +67,8 @@ void expiry_release(struct node_core *core)
 	for (struct iheap_item *item; (item = iheap_first(&e->due));)
 		forget(e, container_of(item, struct expiry_partition, item));
 	iheap_release(&e->due);
+	for (uint32_t i = 0; i < EXPIRY_WALKS_MAX; i++)
+		due_walk_end(core, TAKE_PTR(e->walks[i].walk));
 	for (struct iheap_item *item; (item = iheap_first(&e->keys_due));)
 		forget_key(e, container_of(item, struct expiry_key, item));
 	iheap_release(&e->keys_due);
@@ -76,6 +80,8 @@ static void set_due(struct node_core *core, uint16_t partition, uint16_t leaf, u
 {
 	struct expiry_schedule *e = &core->feed->expiry;
 	struct expiry_partition *p = e->of[partition];
+	if (due_is_complete(core, partition))
+		return;
 	if (!p) {
 		p = e->of[partition] = xcalloc(1, sizeof *p);
 		p->number = partition;
@@ -156,6 +162,18 @@ void expiry_stored(struct node_core *core, const struct stored_change *change)
 		schedule(core, change->key, change->after);
 }
 
+static void begin_survey(struct node_core *core, uint64_t review_ms)
+{
+	struct expiry_schedule *e = &core->feed->expiry;
+	if (!e->of)
+		e->of = xcalloc(core->map->desc.partitions, sizeof(struct expiry_partition *));
+	if (!e->surveys || e->review_ms == 0 || (review_ms != 0 && review_ms < e->review_ms))
+		e->review_ms = review_ms;
+	e->surveys = !MUTANT(feedoldttl);
+	e->survey_next = core->config.shard;
+	e->surveyed = 0;
+}
+
 void expiry_set_catalog(struct node_core *core)
 {
 	const struct catalog *c = core->catalog;
@@ -166,17 +184,98 @@ void expiry_set_catalog(struct node_core *core)
 	}
 	core->feed->expiry.quotas = quotas;
 	if (quotas != 0 && quotas != before)
-		expiry_survey(core);
+		begin_survey(core, /* review_ms= */ core->feed->expiry.has_catalog ? 1 : 0);
+	core->feed->expiry.has_catalog = true;
 }
 
 void expiry_survey(struct node_core *core)
 {
+	begin_survey(core, MAX(hlc_ms(core_ago(core, (uint64_t)2 * MAX_DRIFT_MS + EXPIRY_AGAIN_MS)), UINT64_C(1)));
+}
+
+static void start_due(struct node_core *core);
+
+static uint64_t backoff_ms(uint64_t expires_ms, uint64_t now_ms)
+{
+	uint64_t overdue_ms = now_ms - MIN(now_ms, expires_ms);
+	return MIN(overdue_ms / 8, (uint64_t)EXPIRY_AGAIN_MAX_MS);
+}
+
+static void on_expired(struct node_core *core, void *owner, const struct due_visit *v)
+{
+	bool wanted = is_wanted(core, v->key, v->rec) && !MUTANT(feedoldttl);
+	/* A purge may succeed where writing a tombstone does not. */
+	if (!wanted || v->postponed)
+		due_walk_add(core, v, due_purge_time(v->rec));
+	if (!wanted)
+		return;
+	uint64_t now_ms = MAX(hlc_ms(core_clock(core)), core->due->visited_ms);
+	due_walk_add(
+		core, v,
+		(struct due_time){DUE_EXPIRY, now_ms + EXPIRY_AGAIN_MS + backoff_ms(v->rec->expires_ms, now_ms)});
+	if (!find_key(&core->feed->expiry, v->key))
+		schedule(core, v->key, v->rec);
+}
+
+static void on_reviewed(struct node_core *core, void *owner, const struct due_visit *v)
+{
+	if (is_wanted(core, v->key, v->rec))
+		due_walk_add(core, v, due_time_of(v->key, v->rec));
+}
+
+static void on_paused(struct node_core *core, void *owner, bool more, uint64_t next_ms)
+{
+	struct expiry_walk *w = owner;
+	w->paused = more;
+	if (!more)
+		due_walk_end(core, TAKE_PTR(w->walk));
+	start_due(core);
+}
+
+/** Begins W in the next partition that has rows which are due, if there is one. */
+static void walk_due(struct node_core *core, struct expiry_walk *w)
+{
 	struct expiry_schedule *e = &core->feed->expiry;
-	if (!e->of)
-		e->of = xcalloc(core->map->desc.partitions, sizeof(struct expiry_partition *));
-	e->surveys = !MUTANT(feedoldttl);
-	e->survey_next = core->config.shard;
-	e->surveyed = 0;
+	uint64_t now_ms = hlc_ms(core_clock(core));
+	for (; !w->walk && e->walk_looks > 0 && core->config.shard < core->due->count; e->walk_looks--) {
+		e->walk_last += core->config.shard_count;
+		if (e->walk_last + core->config.shard >= core->due->count)
+			e->walk_last = 0;
+		uint16_t partition = (uint16_t)(e->walk_last + core->config.shard);
+		uint64_t first_ms = core->due->of[partition].first_ms[DUE_EXPIRY];
+		if (first_ms > now_ms || !due_is_complete(core, partition) || !replica_may_inspect(core, partition))
+			continue;
+		uint64_t until_ms = now_ms - MIN(now_ms, turn_ms(core, partition, EXPIRY_LAG_MS));
+		if (first_ms <= until_ms)
+			w->walk = due_walk_start(core, &(struct due_walk_plan){.partition = partition,
+									       .kind = DUE_EXPIRY,
+									       .until_ms = until_ms,
+									       .visit = on_expired,
+									       .paused = on_paused,
+									       .owner = w});
+	}
+}
+
+/** Values that were left to the purge may need a tombstone now. False if that has to wait. Half of the walks stay free for expiry. */
+static bool review(struct node_core *core, uint16_t partition)
+{
+	struct expiry_schedule *e = &core->feed->expiry;
+	if (e->review_ms == 0 || core->due->of[partition].state == DUE_EMPTY)
+		return true;
+	for (uint32_t i = 0; i < EXPIRY_WALKS_MAX / 2; i++) {
+		struct expiry_walk *w = &e->walks[i];
+		if (w->walk)
+			continue;
+		w->walk = due_walk_start(core, &(struct due_walk_plan){.partition = partition,
+								       .kind = DUE_PURGE,
+								       .until_ms = hlc_ms(core_clock(core)),
+								       .review_ms = e->review_ms,
+								       .visit = on_reviewed,
+								       .paused = on_paused,
+								       .owner = w});
+		return true;
+	}
+	return false;
 }
 
 /** When the next leaf of a survey is read. Unless something waits for that, a node that has just started catches up first. */
@@ -195,9 +294,12 @@ static void survey_some(struct node_core *core)
 	for (uint32_t looked = 0; e->surveys && looked < EXPIRY_SURVEY_MAX; looked++) {
 		e->surveys = e->survey_next < core->map->desc.partitions;
 		uint16_t partition = (uint16_t)e->survey_next;
-		if (e->surveys && position_in(core, partition) >= 0) {
+		if (e->surveys && due_is_complete(core, partition)) {
+			if (!review(core, partition))
+				return;
+		} else if (e->surveys && position_in(core, partition) >= 0) {
 			const struct tree_leaf *leaves = tree_leaves(core, partition);
-			if (!leaves)
+			if (!leaves || due_is_loading(core, partition))
 				return; /* it is being loaded */
 			for (uint32_t leaf = 0; leaf < LEAVES_PER_PARTITION; leaf++) {
 				if (leaves[leaf].ending > 0)
@@ -207,8 +309,6 @@ static void survey_some(struct node_core *core)
 		e->survey_next += core->config.shard_count;
 	}
 }
-
-static void start_due(struct node_core *core);
 
 /** If it has succeeded, the tombstone takes the key out of the schedule. */
 static void on_read(struct node_core *core, const struct op *op, bool complete)
@@ -229,13 +329,12 @@ static bool leaves_to_first(const struct node_core *core, const struct expiry_ke
 	       now_ms < k->expires_ms + EXPIRY_AGAIN_MAX_MS && detector_is_reachable(core, first);
 }
 
-/** Reads K. If that has left no tombstone here, K goes back to its leaf, for longer each time. */
+/** Reads K. If that has left no tombstone here, K goes back to its row or leaf, for longer each time. */
 static void expire(struct node_core *core, struct expiry_key *k, uint64_t now_ms)
 {
 	struct expiry_schedule *e = &core->feed->expiry;
 	if (k->tried || position_in(core, k->partition) < 0) {
-		uint64_t overdue_ms = now_ms - MIN(now_ms, k->expires_ms);
-		set_due(core, k->partition, k->leaf, now_ms + MIN(overdue_ms / 8, (uint64_t)EXPIRY_AGAIN_MAX_MS));
+		set_due(core, k->partition, k->leaf, now_ms + backoff_ms(k->expires_ms, now_ms));
 		forget_key(e, k);
 		return;
 	}
@@ -306,7 +405,8 @@ static bool take_due(struct node_core *core, struct expiry_scan *s)
 		uint32_t first = 0;
 		for (uint32_t leaf = 1; leaf < LEAVES_PER_PARTITION; leaf++)
 			first = p->due_ms[leaf] < p->due_ms[first] ? leaf : first;
-		if (p->due_ms[first] == NOT_DUE || position_in(core, p->number) < 0) {
+		if (p->due_ms[first] == NOT_DUE || position_in(core, p->number) < 0 ||
+		    due_is_complete(core, p->number)) {
 			forget(e, p);
 		} else if (p->due_ms[first] > item->key) {
 			iheap_set(&e->due, item, p->due_ms[first]);
@@ -360,6 +460,14 @@ static void start_due(struct node_core *core)
 	struct expiry_schedule *e = &core->feed->expiry;
 	if (!trusts_clock(core) || !read_due(core))
 		return;
+	for (uint32_t i = 0; i < EXPIRY_WALKS_MAX && !core->feed_loading; i++) {
+		struct expiry_walk *w = &e->walks[i];
+		if (w->paused)
+			due_walk_on(core, w->walk);
+		else
+			walk_due(core, w);
+		w->paused = false;
+	}
 	for (uint32_t i = 0; i < EXPIRY_SCANS_MAX; i++) {
 		if (e->scans[i].running)
 			continue;
@@ -375,7 +483,8 @@ void expiry_tick(struct node_core *core)
 	if (core->map->desc.feature_level < FEATURE_RESCUE || !core->catalog || !trusts_clock(core))
 		return;
 	if (!core->feed->expiry.of)
-		expiry_survey(core);
+		begin_survey(core, /* review_ms= */ 0);
+	core->feed->expiry.walk_looks = core->due->count / core->config.shard_count + 1;
 	survey_some(core);
 	start_due(core);
 }

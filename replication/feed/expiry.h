@@ -6,8 +6,9 @@
  * except the roots of large collections.
  *
  * The schedule has two levels, like a hierarchical timing wheel. Keys are kept by name in a heap of bounded size, so that an expiry
- * reads no other key. Of those that do not fit, only the earliest time of each leaf is kept. A leaf that is due is scanned, which moves
- * its keys into the heap. Nothing is stored: after a start, the hash trees show which leaves have TTLs.
+ * reads no other key. The due index (index/due.h) brings the others into the heap when their time has come. Its row is postponed until a
+ * visit finds the tombstone. Where that index is not complete, the earliest time of each leaf stands in for it: a leaf that is due is
+ * scanned, and after a start the hash trees show which leaves have TTLs.
  *
  * The replicas of a key take turns by their position in the row, so normally only the first one reads. A read that fails is
  * repeated later. Clients queue behind the reads in flight, so these are few at first, and more the later the keys are.
@@ -22,6 +23,14 @@
 #define EXPIRY_READS_MIN 4u    /* in flight while keys are on time */
 #define EXPIRY_HASTE_MS  1000u /* that doubles each time that they are so much later, up to EXPIRY_READS_MAX */
 #define EXPIRY_PACE_MS   4u    /* one may start so often anyway, for slow disks and distant regions */
+
+#define EXPIRY_LAG_MS    100u /* until a row is visited: a key that was in the heap has its tombstone by then */
+#define EXPIRY_WALKS_MAX 8u   /* of the due index at a time */
+
+struct expiry_walk {
+	struct due_walk *walk; /* NULL: none */
+	bool paused;
+};
 
 struct expiry_scan {
 	bool running;
@@ -44,11 +53,16 @@ struct expiry_schedule {
 	uint64_t behind_ms; /* when it last read a key of its own late */
 	uint64_t paced_ms;  /* when the next read may start by EXPIRY_PACE_MS */
 	struct expiry_scan scans[EXPIRY_SCANS_MAX];
+	struct expiry_walk walks[EXPIRY_WALKS_MAX];
+	uint32_t walk_last;  /* partition whose cursor was looked at last, less this core's number */
+	uint32_t walk_looks; /* so many more are looked at before the next tick */
+	uint64_t review_ms;  /* the survey looks again at the values left to the purge since then; 0: at none */
+	bool has_catalog;
 };
 
 void expiry_release(struct node_core *core);
 
-/** A journal became active: looks for the TTLs that are already stored. */
+/** A journal became active: looks for the TTLs that are already stored, and those that have just ended. */
 void expiry_survey(struct node_core *core);
 
 /** core->catalog is another snapshot. */

@@ -19,16 +19,11 @@ enum {
 	HANDOFF_STALL_US = 30 * 1000 * 1000,
 };
 
-hlc_t gc_end_of(const struct record *rec)
-{
-	if (rec->fence != 0 || (!rec->tombstone && rec->expires_ms == 0))
-		return GC_NOTHING;
-	return rec->tombstone ? rec->ver.hlc : MAX(rec->ver.hlc, hlc_from_ms(rec->expires_ms));
-}
+_Static_assert(GC_NOTHING == DUE_NEVER, "due_end_of gives the times of a purge");
 
 void gc_stored(struct node_core *core, uint16_t partition, const struct record *rec)
 {
-	hlc_t end = gc_end_of(rec);
+	hlc_t end = due_end_of(rec);
 	if (end == GC_NOTHING) /* most are so, and the partition's memory is not needed */
 		return;
 	struct gc_partition *g = &core->gc->items[partition];
@@ -227,13 +222,18 @@ void gc_session_abort(struct node_core *core, struct gc_session *s, node_id node
 static bool can_be_looked_at(struct node_core *core, uint16_t partition, const struct row *row)
 {
 	return row_position(row, core->self) >= 0 && !row->move && partition_serves(core, partition) &&
-	       tree_is_ready(core, partition) && !session_of(core, partition);
+	       tree_is_ready(core, partition) && !due_is_loading(core, partition) && !session_of(core, partition);
 }
 
 /** True if the partition has, or may have, something that is worth a session. */
 static bool is_due(struct node_core *core, uint16_t partition)
 {
 	struct gc_partition *g = &core->gc->items[partition];
+	struct due_partition *rows = due_is_complete(core, partition) ? &core->due->of[partition] : NULL;
+	if (rows && rows->added_ms != DUE_NEVER) {
+		g->oldest = MIN(g->oldest, hlc_from_ms(rows->added_ms));
+		rows->added_ms = DUE_NEVER;
+	}
 	if (g->oldest == 0 && !has_mortals(core, partition))
 		g->oldest = GC_NOTHING;
 	if (g->oldest > worth_end(core) && !is_unfinished(core, partition)) {

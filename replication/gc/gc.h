@@ -17,7 +17,8 @@
  * begins again, though there be no tombstones.
  *
  * How old a partition's oldest tombstone is, is remembered from its writes and learnt by looking, so that nothing is read or sent
- * where there is nothing to remove.
+ * where there is nothing to remove. Looking and listing walk the due index (index/due.h). Until that is complete, they read every leaf
+ * that has a tombstone or a TTL.
  */
 #ifndef KV_REPLICATION_GC_H
 #define KV_REPLICATION_GC_H

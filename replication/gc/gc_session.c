@@ -5,6 +5,7 @@
 #include "replication/core/actions.h"
 #include "replication/core/page.h"
 #include "replication/gc/gc.h"
+#include "replication/index/index_limits.h"
 #include "replication/op/op.h"
 #include "replication/repair/exchange.h"
 #include "replication/tree/tree.h"
@@ -65,8 +66,14 @@ static void begin_step(struct node_core *core, struct gc_session *s, enum gc_pha
 
 static disk_scan_fn gc_session_scanned;
 
+static void walk(struct node_core *core, struct gc_session *s);
+
 static void scan(struct node_core *core, struct gc_session *s)
 {
+	if (s->indexed) {
+		walk(core, s);
+		return;
+	}
 	s->scan_waits = core->write_done < s->barrier;
 	if (COVER_IF(s->scan_waits, gc_scan_waits))
 		return;
@@ -94,8 +101,18 @@ static bool seek_leaf(struct node_core *core, struct gc_session *s)
 	return false;
 }
 
+static bool has_more(struct node_core *core, struct gc_session *s)
+{
+	return s->indexed ? !s->walked : seek_leaf(core, s);
+}
+
 static void begin_scan(struct node_core *core, struct gc_session *s)
 {
+	due_walk_end(core, TAKE_PTR(s->walk));
+	s->indexed = due_is_complete(core, s->partition);
+	s->walked = false;
+	if (s->indexed)
+		core->due->of[s->partition].added_ms = DUE_NEVER;
 	core->gc->items[s->partition].oldest = GC_NOTHING;
 	s->barrier = core->write_issued;
 	s->leaf = 0;
@@ -120,18 +137,10 @@ static void next_leaf(struct gc_session *s)
 	s->has_after = false;
 }
 
-/** When a row's record became of no use, or will; GC_NOTHING if it never does. */
-static hlc_t row_end(struct node_core *core, const struct disk_row *row, struct record *ret)
-{
-	if (record_decode(actions_copy_slice(core->out, row->value), ret) != KV_OK)
-		return GC_NOTHING; /* whoever reads it next will say so */
-	return gc_end_of(ret);
-}
-
-static void list_row(struct gc_session *s, const struct disk_row *row, const struct record *rec)
+static void list_row(struct gc_session *s, const struct disk_key *key, const struct record *rec)
 {
 	KV_ASSERT(s->count < GC_KEYS_MAX);
-	struct page_key k = {.bucket = row->key.bucket, .key = row->key.key, .ver = rec->ver};
+	struct page_key k = {.bucket = key->bucket, .key = key->key, .ver = rec->ver};
 	k.flags = (uint8_t)((rec->weak ? PAGE_WEAK : 0) | (rec->tombstone ? PAGE_TOMBSTONE : 0) |
 			    (rec->strong ? PAGE_STRONG : 0));
 	page_put_key(buf_extend(&s->page, page_key_size(&k)), &k);
@@ -147,8 +156,8 @@ static void list_on(struct node_core *core, struct gc_session *s)
 		gc_session_abort(core, s, NODE_NONE);
 		return;
 	}
-	s->listed = !seek_leaf(core, s);
-	if (s->listed || s->count == GC_KEYS_MAX || s->page.size >= MOVE_PAGE_SIZE)
+	s->listed = !has_more(core, s);
+	if (s->listed || s->count + DUE_ROWS > GC_KEYS_MAX || s->page.size >= MOVE_PAGE_SIZE)
 		end_list(core, s);
 	else
 		scan(core, s);
@@ -164,7 +173,7 @@ static void list_anew(struct node_core *core, struct gc_session *s)
 static void look_on(struct node_core *core, struct gc_session *s)
 {
 	bool old = s->found <= s->old;
-	if (!old && tree_is_ready(core, s->partition) && seek_leaf(core, s)) {
+	if (!old && tree_is_ready(core, s->partition) && has_more(core, s)) {
 		scan(core, s);
 		return;
 	}
@@ -173,14 +182,57 @@ static void look_on(struct node_core *core, struct gc_session *s)
 	gc_session_looked(core, s);
 }
 
+static void take_record(struct gc_session *s, const struct disk_key *key, const struct record *rec)
+{
+	hlc_t end = due_end_of(rec);
+	if (s->phase == GC_LISTING && end <= s->floor.hlc)
+		list_row(s, key, rec);
+	else
+		s->found = MIN(s->found, end);
+}
+
 static void take_row(struct node_core *core, struct gc_session *s, const struct disk_row *row)
 {
 	struct record rec;
-	hlc_t end = row_end(core, row, &rec);
-	if (s->phase == GC_LISTING && end <= s->floor.hlc)
-		list_row(s, row, &rec);
+	/* If it is damaged, whoever reads it next will say so. */
+	if (record_decode(actions_copy_slice(core->out, row->value), &rec) == KV_OK)
+		take_record(s, &row->key, &rec);
+}
+
+static void read_on(struct node_core *core, struct gc_session *s)
+{
+	if (s->phase == GC_LOOKING)
+		look_on(core, s);
 	else
-		s->found = MIN(s->found, end);
+		list_on(core, s);
+}
+
+static void on_visit(struct node_core *core, void *owner, const struct due_visit *visit)
+{
+	take_record(owner, visit->key, visit->rec);
+}
+
+static void on_paused(struct node_core *core, void *owner, bool more, uint64_t next_ms)
+{
+	struct gc_session *s = owner;
+	s->walked = !more;
+	if (!more && next_ms < hlc_ms(GC_NOTHING))
+		s->found = MIN(s->found, hlc_from_ms(next_ms));
+	read_on(core, s);
+}
+
+static void walk(struct node_core *core, struct gc_session *s)
+{
+	const struct due_walk_plan plan = {.partition = s->partition,
+					   .kind = DUE_PURGE,
+					   .until_ms = hlc_ms(s->phase == GC_LOOKING ? s->old : s->floor.hlc),
+					   .visit = on_visit,
+					   .paused = on_paused,
+					   .owner = s};
+	if (s->walk)
+		due_walk_on(core, s->walk);
+	else
+		s->walk = due_walk_start(core, &plan);
 }
 
 static void gc_session_scanned(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,
@@ -195,10 +247,7 @@ static void gc_session_scanned(struct node_core *core, void *owner, const struct
 		remember_after(s, &rows[count - 1].key);
 	if (done || count == 0)
 		next_leaf(s);
-	if (s->phase == GC_LOOKING)
-		look_on(core, s);
-	else
-		list_on(core, s);
+	read_on(core, s);
 }
 
 /* ---- the steps ---- */
@@ -393,6 +442,7 @@ void gc_session_free(struct node_core *core, struct gc_session *s)
 	if (s->phase == GC_SYNCING)
 		exchange_cancel(core, s);
 	core_scan_cancel(core, s->scan_token);
+	due_walk_end(core, s->walk);
 	call_cancel(core, &s->call);
 	buf_release(&s->page);
 	blob_unref(s->after_key);

@@ -9,6 +9,7 @@
 #include "replication/core/call.h"
 #include "replication/core/core.h"
 #include "replication/gc/gc_limits.h"
+#include "replication/replica/due_walk.h"
 
 enum gc_phase {
 	GC_LOOKING,
@@ -31,8 +32,11 @@ struct gc_session {
 	struct core_call call; /* of the present step's messages */
 	uint32_t answered;     /* bits */
 	usec_t until_us, resend_us;
-	bool dropped; /* everyone's drop floor is at the floor */
-	/* listing, and looking */
+	bool dropped;          /* everyone's drop floor is at the floor */
+			       /* listing, and looking */
+	bool indexed;          /* by the due index, and not by leaves */
+	struct due_walk *walk; /* NULL before its first page */
+	bool walked;           /* it has no further page */
 	uint64_t barrier; /* pages show all writes up to it, and later ones told by themselves how old they are */
 	bool scan_waits;  /* for it */
 	uint64_t scan_token; /* 0: no scan is under way */
@@ -71,9 +75,6 @@ void gc_session_complete(struct node_core *core, struct gc_session *s);
 
 /** It ends because of NODE, or NODE_NONE. */
 void gc_session_abort(struct node_core *core, struct gc_session *s, node_id node);
-
-/** When REC became of no use to anyone, or will; GC_NOTHING: never. A fence is of use for ever. */
-hlc_t gc_end_of(const struct record *rec);
 
 /** True if NODE is this one or takes part in everything. */
 bool gc_is_up(const struct node_core *core, node_id node);

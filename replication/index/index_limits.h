@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/** Limits of building the key index. */
+/** Limits of the key index and the due index. */
 #ifndef KV_REPLICATION_INDEX_INDEX_LIMITS_H
 #define KV_REPLICATION_INDEX_INDEX_LIMITS_H
 
@@ -8,5 +8,11 @@
 #define INDEX_BATCH_ROWS 2048u        /* records that the build, or the removal of a partition, reads at a time */
 #define INDEX_BATCH_SIZE (512u << 10) /* and their bytes, for the build */
 #define INDEX_YIELD_US   (100 * USEC_PER_MSEC) /* between two pages of the build while clients keep a core busy */
+
+#define DUE_ROWS_FIRST   4u     /* of a walk's first page: mostly few are due */
+#define DUE_ROWS         32u    /* of its later pages, whose records are read at the same time */
+#define DUE_READS_MAX    64u    /* marks that are read in one tick after a start */
+#define DUE_RECENT_COUNT 32768u /* keys whose row a core remembers */
+#define DUE_EARLY_PARTS  8u /* the row of a changed TTL is early by up to one part in so many of the time left */
 
 #endif

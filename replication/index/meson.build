@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 replication_sources += files(
+  'due.c',
+  'due_build.c',
   'index.c',
   'index_build.c',
 )

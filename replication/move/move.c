@@ -3,6 +3,7 @@
 
 #include "base/mutant.h"
 #include "replication/core/core.h"
+#include "replication/index/due.h"
 #include "replication/model/quorum.h"
 #include "replication/move/leaving.h"
 #include "replication/move/move_copy.h"
@@ -82,8 +83,9 @@ uint64_t moves_empty(struct node_core *core, uint16_t partition, const struct uu
 	struct partition_floors *f = slots_floors(core->slots, partition);
 	if (!MUTANT(nodrop) || uuid_is_zero(session)) {
 		slots_drop(core->slots, partition);
-		core_drop(core, partition);
 		tree_clear(core, partition);
+		due_clear(core, partition);
+		core_drop(core, partition);
 	}
 	staleness_doubt(core, partition);
 	/* What this node promised as a member of long ago is stood for by the fence that it is told when it joins. */

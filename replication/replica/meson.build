@@ -4,6 +4,7 @@ replication_sources += files(
   'acceptor_invariants.c',
   'ahead.c',
   'answer.c',
+  'due_walk.c',
   'ledger.c',
   'ledger_row.c',
   'losers.c',

@@ -6,6 +6,7 @@
 #include "proto/keyhash.h"
 #include "replication/core/actions.h"
 #include "replication/core/setback.h"
+#include "replication/index/due.h"
 #include "replication/index/index.h"
 #include "replication/model/intent.h"
 #include "replication/model/splice.h"
@@ -74,15 +75,17 @@ static bool store_record(struct node_core *core, struct slot *slot, const struct
 	slot->bytes = bytes;
 	slot->state = SLOT_READY;
 
-	struct disk_put puts[1 + TREE_PUTS_MAX + INDEX_PUTS_MAX + RESCUE_PUTS_MAX + CHANGED_PUTS_MAX] = {{
-		.key = disk_key_of(core, slot),
-		.value = blob_slice(bytes),
-		.value_in = bytes,
-	}};
+	struct disk_put
+		puts[1 + TREE_PUTS_MAX + INDEX_PUTS_MAX + DUE_PUTS_MAX + RESCUE_PUTS_MAX + CHANGED_PUTS_MAX] = {{
+			.key = disk_key_of(core, slot),
+			.value = blob_slice(bytes),
+			.value_in = bytes,
+		}};
 	uint32_t count = 1;
 	actions_hold(core->out, bytes);
 	tree_put(core, &puts[0].key, &before, &stored, puts, &count);
 	index_put(core, &puts[0].key, &before, &stored, puts, &count);
+	due_put(core, &puts[0].key, &before, &stored, puts, &count);
 	const struct stored_change change = {.key = &puts[0].key,
 					     .before = &before,
 					     .after = &stored,
@@ -121,13 +124,14 @@ static void purge_record(struct node_core *core, struct slot *slot, const struct
 	blob_unref(slot->bytes);
 	slot->bytes = NULL;
 	slot->state = SLOT_READY;
-	struct disk_put puts[1 + TREE_PUTS_MAX + INDEX_PUTS_MAX + CHANGED_PUTS_MAX] = {{
+	struct disk_put puts[1 + TREE_PUTS_MAX + INDEX_PUTS_MAX + DUE_PUTS_MAX + CHANGED_PUTS_MAX] = {{
 		.key = disk_key_of(core, slot),
 		.remove = true,
 	}};
 	uint32_t count = 1;
 	tree_put(core, &puts[0].key, &before, NULL, puts, &count);
 	index_put(core, &puts[0].key, &before, NULL, puts, &count);
+	due_put(core, &puts[0].key, &before, NULL, puts, &count);
 	if (core->hooks.changed && !dropped)
 		count += core->hooks.changed(core, &(struct stored_change){.key = &puts[0].key, .before = &before},
 					     puts + count);
@@ -500,6 +504,15 @@ static bool answer_dropped(struct node_core *core, node_id from, const struct ms
 
 static disk_read_fn replica_loaded;
 
+static void load(struct node_core *core, struct slot *slot)
+{
+	if (slot->state == SLOT_LOADING)
+		return;
+	slot->state = SLOT_LOADING;
+	struct disk_key key = disk_key_of(core, slot);
+	core_read(core, &key, replica_loaded, slot);
+}
+
 static void park(struct node_core *core, struct slot *slot, node_id from, const struct msg *req, usec_t arrived_us)
 {
 	bool room = slot->waiting_count < SLOT_QUEUE_MAX && core->slots->parked_bytes < PARKED_BYTES_MAX;
@@ -510,11 +523,46 @@ static void park(struct node_core *core, struct slot *slot, node_id from, const 
 	}
 	p->taken_us = core->now.mono_us;
 	slots_park(core->slots, slot, p);
-	if (slot->state == SLOT_LOADING)
+	load(core, slot);
+}
+
+bool replica_may_inspect(struct node_core *core, uint16_t partition)
+{
+	struct row row = cluster_map_row(core->map, partition);
+	return partitions_are_loaded(core) && row_position(&row, core->self) >= 0 &&
+	       partition_serves(core, partition);
+}
+
+static void show(struct node_core *core, struct slot *slot)
+{
+	for (struct ilink *link; (link = ilist_pop_front(&slot->inspections));) {
+		struct inspection *inspection = container_of(link, struct inspection, link);
+		const struct disk_key key = disk_key_of(core, slot);
+		inspection->done(core, inspection, &key, &slot->key_state.rec);
+	}
+}
+
+void replica_inspect(struct node_core *core, const struct disk_key *key, struct inspection *inspection)
+{
+	KV_VERIFY_ASSERT(replica_may_inspect(core, key->partition));
+	struct slot *slot = slots_find(core->slots, key->bucket, key->key);
+	if (!slot)
+		slot = slots_add(core->slots, key->partition, key->leaf, key->bucket, key->key, core->now.mono_us);
+	if (slot->state == SLOT_HEAD && (slot->key_state.rec.intent || slot->key_state.rec.type != VALUE_STRING))
+		slot_forget_record(slot);
+	ilist_push_back(&slot->inspections, &inspection->link);
+	if (slot->state == SLOT_COLD || slot->state == SLOT_LOADING) {
+		load(core, slot);
 		return;
-	slot->state = SLOT_LOADING;
-	struct disk_key key = disk_key_of(core, slot);
-	core_read(core, &key, replica_loaded, slot);
+	}
+	show(core, slot);
+	slots_settle(core->slots, slot);
+}
+
+void replica_inspect_cancel(struct inspection *inspection)
+{
+	if (ilink_is_linked(&inspection->link))
+		ilist_remove(&inspection->link);
 }
 
 /** True if the message's key and partition belong together: a peer with another idea of placement is refused. */
@@ -659,6 +707,7 @@ static void replica_loaded(struct node_core *core, void *owner, const struct dis
 		serve_parked(core, slot, p);
 		parked_free(p);
 	}
+	show(core, slot);
 	slots_settle(core->slots, slot);
 }
 

@@ -28,4 +28,21 @@ MUST_USE bool replica_raise_floor(struct node_core *core, uint16_t partition, hl
 /** Writes up to core->write_done became durable: lets answers go and settles slots. */
 void replica_written(struct node_core *core);
 
+/** A look at a key's record as the next write would find it, durable or not. The caller owns it. */
+struct inspection {
+	struct ilink link; /* private */
+	/** The arguments are borrowed. A string that is not locked may lack its value. It must not use the replica directly. */
+	void (*done)(struct node_core *core, struct inspection *inspection, const struct disk_key *key,
+		     const struct record *rec);
+};
+
+/** True if this node serves the partition. */
+bool replica_may_inspect(struct node_core *core, uint16_t partition);
+
+/** Calls `done` once, within this call if the record is in memory. */
+void replica_inspect(struct node_core *core, const struct disk_key *key, struct inspection *inspection);
+
+/** `done` will not be called. INSPECTION may also be zeroed, or over. */
+void replica_inspect_cancel(struct inspection *inspection);
+
 #endif

@@ -120,6 +120,7 @@ struct slot *slots_add(struct slots *s, uint16_t partition, uint16_t leaf, uint3
 	KV_ASSERT(slot);
 	*slot = (struct slot){.partition = partition, .leaf = leaf, .bucket = bucket, .used_us = now_us};
 	ilist_init(&slot->waiting);
+	ilist_init(&slot->inspections);
 	ilist_push_back(&s->by_age, &slot->age_link);
 	ilist_push_back(&s->of[partition], &slot->of_link);
 	s->count++;

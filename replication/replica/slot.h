@@ -40,8 +40,9 @@ struct slot {
 	struct key_state key_state;
 	uint32_t memory_bytes; /* of its memories, as counted in slots */
 	uint32_t waiting_count;
-	struct blob *bytes;   /* the record as encoded, or its head; key_state.rec points into it */
-	struct ilist waiting; /* of struct parked, while LOADING */
+	struct blob *bytes;       /* the record as encoded, or its head; key_state.rec points into it */
+	struct ilist inspections; /* of struct inspection, while LOADING */
+	struct ilist waiting;     /* of struct parked, while LOADING */
 	usec_t used_us;
 };
 

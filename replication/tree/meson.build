@@ -2,6 +2,7 @@
 replication_sources += files(
   'scrub.c',
   'tree.c',
+  'tree_journal.c',
   'tree_load.c',
   'tree_rows.c',
   'tree_usage.c',

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/tree/scrub.h"
 
+#include "base/bytes.h"
+#include "replication/core/actions.h"
 #include "replication/tree/tree.h"
 #include "replication/tree/tree_inside.h"
 
@@ -40,6 +42,45 @@ void scrub_soon(struct node_core *core)
 		scrub_all(core);
 }
 
+/* ---- the stored position ---- */
+
+enum { ROW_NAME_SIZE = 32, POSITION_SIZE = 16 };
+
+static struct disk_key position_key(struct node_core *core)
+{
+	char *name = actions_alloc(core->out, ROW_NAME_SIZE);
+	snprintf(name, ROW_NAME_SIZE, META_PREFIX(META_SCRUB) "%u", core->config.shard);
+	return (struct disk_key){.table = DISK_META, .key = slice_str(name)};
+}
+
+static void save_position(struct node_core *core)
+{
+	const struct scrub *s = core->scrub;
+	uint8_t *value = actions_alloc(core->out, POSITION_SIZE);
+	store_le32(value, core->config.shard_count);
+	store_le32(value + 4, s->partition);
+	store_le64(value + 8, core->now.wall_us + s->pass_us - core->now.mono_us);
+	core_write(core, &(struct disk_put){.key = position_key(core), .value = slice_of(value, POSITION_SIZE)}, 1);
+	core_write_may_wait(core);
+}
+
+static void resume(struct node_core *core, void *owner, const struct disk_read *read)
+{
+	struct scrub *s = core->scrub;
+	struct reader in = reader_of(read->found ? read->value : slice_of(NULL, 0));
+	uint32_t shards = reader_le32(&in), partition = reader_le32(&in);
+	usec_t wall_us = reader_le64(&in), ahead_us = wall_us - MIN(wall_us, core->now.wall_us);
+	s->reading = false;
+	if (in.failed || s->hurried || shards != core->config.shard_count ||
+	    partition % shards != core->config.shard)
+		return;
+	s->partition = partition;
+	if (partition == core->config.shard)
+		s->pass_us = core->now.mono_us + MIN(ahead_us, (usec_t)(SCRUB_INTERVAL_MS * USEC_PER_MSEC));
+}
+
+/* ---- passes ---- */
+
 static void end_pass(struct node_core *core)
 {
 	struct scrub *s = core->scrub;
@@ -47,6 +88,7 @@ static void end_pass(struct node_core *core)
 	s->pass_us = s->again ? core->now.mono_us : s->pass_us + SCRUB_INTERVAL_MS * USEC_PER_MSEC;
 	s->hurried = s->again;
 	s->again = false;
+	save_position(core);
 }
 
 /** Begins with the next partition whose tree is ready. */
@@ -80,6 +122,13 @@ void scrub_tick(struct node_core *core)
 		s->partition = core->config.shard;
 	}
 	if (now < s->pass_us || now < s->page_us || core_yields(core))
+		return;
+	if (!s->resumed) {
+		const struct disk_key key = position_key(core);
+		s->resumed = s->reading = true;
+		core_read(core, &key, resume, NULL);
+	}
+	if (s->reading)
 		return;
 	if (s->shadow && s->shadow->state == TREE_AWAY && !s->shadow->scanning)
 		drop_shadow(core);
@@ -118,12 +167,7 @@ static void compare(struct node_core *core, struct tree *main, struct tree *shad
 	main->bytes = shadow->bytes;
 	main->tombstones = shadow->tombstones;
 	core->stats.tree_leaves_mended += count;
-	if (!main->marked)
-		return;
-	struct disk_put put = tree_mark_removal(main->partition);
-	main->marked = false;
-	core->trees->unmarked++;
-	core_write(core, &put, 1);
+	tree_save(core, main);
 }
 
 void scrub_read(struct node_core *core, struct tree *shadow, uint32_t count, bool done)
@@ -139,4 +183,6 @@ void scrub_read(struct node_core *core, struct tree *shadow, uint32_t count, boo
 	KV_ASSERT(main && main->state == TREE_READY && main->shadow == shadow);
 	compare(core, main, shadow);
 	drop_shadow(core);
+	if (main->keys > 0)
+		save_position(core);
 }

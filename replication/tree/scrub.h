@@ -7,7 +7,8 @@
  * if nothing had been (docs/decisions/0021). A tree that does not match the records is put right, and anti-entropy then
  * compares what is really there.
  *
- * A pass begins an interval after the start, and SCRUB_INTERVAL_MS after the one before began.
+ * A pass begins SCRUB_INTERVAL_MS after the one before began. The position is stored after each partition, and taken up an exchange
+ * interval after a start. The pass starts over if the number of cores has changed.
  */
 #ifndef KV_REPLICATION_SCRUB_H
 #define KV_REPLICATION_SCRUB_H
@@ -25,6 +26,8 @@ struct scrub {
 	usec_t page_us;     /* when the next page is read */
 	bool hurried;       /* this pass and, if it is under way, the one after: as fast as the disk reads */
 	bool again;
+	bool resumed; /* the stored position has been asked for */
+	bool reading; /* and has not come yet */
 };
 
 void scrub_release(struct node_core *core);

@@ -27,7 +27,7 @@ void tree_note_change(struct tree *t, uint16_t leaf)
 	t->root_known = false;
 }
 
-void tree_add(const struct node_core *core, struct tree *t, uint16_t leaf, const struct tree_item *item)
+void tree_add(struct tree *t, uint16_t leaf, const struct tree_item *item, const struct catalog *known)
 {
 	KV_ASSERT(leaf < LEAVES_PER_PARTITION);
 	if (item->size == 0)
@@ -43,18 +43,24 @@ void tree_add(const struct node_core *core, struct tree *t, uint16_t leaf, const
 	t->bytes += item->size;
 	t->tombstones += item->tombstone;
 	if (!t->uncounted)
-		tree_usage_add(&t->usage, item->bucket, item->live_size, item->hidden, core->catalog_stored);
+		tree_usage_add(&t->usage, item->bucket, item->live_size, item->hidden, known);
 	tree_note_change(t, leaf);
 }
 
-void tree_take(struct tree *t, uint16_t leaf, const struct tree_item *item)
+static bool can_have(const struct tree_leaf *l, const struct tree_item *item)
+{
+	return l->keys > 0 && l->bytes >= item->size && l->tombstones >= item->tombstone && l->weak >= item->weak &&
+	       l->ending >= item->ending;
+}
+
+bool tree_take(struct tree *t, uint16_t leaf, const struct tree_item *item)
 {
 	KV_ASSERT(leaf < LEAVES_PER_PARTITION);
 	if (item->size == 0 || MUTANT(treehalf))
-		return;
+		return true;
 	struct tree_leaf *l = &t->leaves[leaf];
-	KV_ASSERT(l->keys > 0 && l->bytes >= item->size);
-	KV_ASSERT(l->tombstones >= item->tombstone && l->weak >= item->weak && l->ending >= item->ending);
+	if (!can_have(l, item))
+		return false;
 	l->hash ^= item->hash;
 	l->bytes -= item->size;
 	l->keys--;
@@ -66,6 +72,7 @@ void tree_take(struct tree *t, uint16_t leaf, const struct tree_item *item)
 	t->tombstones -= item->tombstone;
 	tree_usage_take(&t->usage, item->bucket, item->live_size, item->hidden);
 	tree_note_change(t, leaf);
+	return true;
 }
 
 /* ---- changes ---- */
@@ -99,10 +106,17 @@ bool tree_takes(struct node_core *core, uint16_t partition)
 	return is_known(t);
 }
 
+static void forget(struct node_core *core, struct tree *t, enum tree_state state);
+
 void tree_put(struct node_core *core, const struct disk_key *key, const struct record *before,
 	      const struct record *after, struct disk_put *puts, uint32_t *count)
 {
 	struct tree *t = tree_at(core, key->partition);
+	struct tree_item out = item_of(key, before), in = item_of(key, after);
+	if (t && t->state == TREE_READY && out.size > 0 && !can_have(&t->leaves[key->leaf], &out)) {
+		core->stats.tree_leaves_mended++;
+		forget(core, t, TREE_WAITING);
+	}
 	if (!is_known(t)) {
 		/* What is on disk, if anything, is wrong from this write on. */
 		if (t)
@@ -110,23 +124,19 @@ void tree_put(struct node_core *core, const struct disk_key *key, const struct r
 		puts[(*count)++] = tree_mark_removal(key->partition);
 		return;
 	}
-	struct tree_item out = item_of(key, before), in = item_of(key, after);
 	if (t->state == TREE_BUILDING) {
 		tree_build_change(core, t, key, &out, &in);
 		return;
 	}
 	if (t->shadow)
 		tree_build_change(core, t->shadow, key, &out, &in);
+	if (t->marked || tree_is_open(t))
+		tree_journal_put(core, t, key, &out, &in, puts, count);
 	tree_take(t, key->leaf, &out);
-	tree_add(core, t, key->leaf, &in);
+	tree_add(t, key->leaf, &in, core->catalog_stored);
 	if (in.live_size != out.live_size && core->hooks.grown)
 		core->hooks.grown(core, key->partition, key->bucket, (int64_t)in.live_size - out.live_size);
 	t->changed_us = core->now.mono_us;
-	if (!t->marked || MUTANT(treemarked))
-		return;
-	t->marked = false;
-	core->trees->unmarked++;
-	puts[(*count)++] = tree_mark_removal(key->partition);
 }
 
 /* ---- what it says ---- */
@@ -186,6 +196,8 @@ uint32_t trees_building(const struct node_core *core)
 
 void tree_free(struct tree *t)
 {
+	if (tree_is_open(t))
+		ilist_remove(&t->open_link);
 	tree_build_free(t);
 	tree_usage_clear(&t->usage);
 	free(t);
@@ -198,6 +210,8 @@ static void forget(struct node_core *core, struct tree *t, enum tree_state state
 	core->trees->building -= t->state == TREE_BUILDING;
 	core->trees->unmarked -= t->state == TREE_READY && !t->marked;
 	core->trees->waiting += state == TREE_WAITING;
+	if (tree_is_open(t))
+		ilist_remove(&t->open_link);
 	tree_build_free(t);
 	if (t->shadow) {
 		t->shadow->state = TREE_AWAY;
@@ -232,6 +246,9 @@ static bool is_member(const struct node_core *core, uint16_t partition)
 
 void tree_clear(struct node_core *core, uint16_t partition)
 {
+	/* A crash may leave any part of the rows. */
+	const struct disk_put put = tree_mark_removal(partition);
+	core_write(core, &put, 1);
 	struct tree *t = tree_at(core, partition);
 	if (!t)
 		return;
@@ -260,8 +277,12 @@ void trees_set_map(struct node_core *core)
 	KV_ASSERT(!trees->of || trees->count == partitions);
 	if (!trees->of)
 		trees->of = xcalloc(partitions, sizeof trees->of[0]);
-	if (trees->count == 0)
+	if (trees->count == 0) {
 		trees->next = core->config.shard;
+		trees->journal = hash_u64(hash_u64(core->config.boot_nonce) +
+					  core->config.incarnation * SHARDS_MAX + core->config.shard);
+		ilist_init(&trees->open);
+	}
 	trees->count = partitions;
 	for (uint32_t p = core->config.shard; p < partitions; p += core->config.shard_count) {
 		if ((trees->of[p] && trees->of[p]->state != TREE_AWAY) || !is_member(core, (uint16_t)p))

@@ -3,9 +3,9 @@
  * Hash trees: what this node holds of each of its partitions, in 1024 numbers that another replica can compare with.
  *
  * A leaf's hash is the XOR, over its keys, of tree_hash(bucket, key, version, tombstone). Every change of a record changes its
- * leaf by the difference, in memory. On disk are rows of 32 leaves each (DISK_TREE) as they were when the partition was last
- * at rest, and a mark that says they still hold. The first change after that takes the mark away in the record's own write; when
- * no change came for TREE_QUIET_US, the rows in which a leaf changed are written, and the mark. So a tree is read after a
+ * leaf by the difference, in memory. On disk are rows of 32 leaves each (DISK_TREE) as they were when the tree was last
+ * saved, and a mark that says they still hold. Later changes are in a journal (tree_journal.h), which has the tree saved now and then.
+ * It is also saved when no change came for TREE_QUIET_US. So a tree is read after a
  * restart, or, without the mark, built by reading the partition page by page while writes go on. A tree is ready once it is
  * read or built; what is not ready says nothing about what is equal.
  *
@@ -17,6 +17,7 @@
 #ifndef KV_REPLICATION_TREE_H
 #define KV_REPLICATION_TREE_H
 
+#include "base/ilist.h"
 #include "replication/core/step.h"
 #include "replication/tree/tree_usage.h"
 
@@ -26,7 +27,7 @@ struct node_core;
 #define TREE_MARK_LEAF 0xFFFFu
 
 /** Puts that tree_put may add. */
-#define TREE_PUTS_MAX 1u
+#define TREE_PUTS_MAX 2u
 
 struct tree_leaf {
 	uint64_t hash;
@@ -45,9 +46,14 @@ struct trees {
 	uint32_t waiting;  /* trees that are to be loaded */
 	uint32_t building; /* trees that are being built */
 	uint32_t scanning; /* scans under way */
-	uint32_t unmarked; /* trees that are ready and have no mark on disk */
+	uint32_t unmarked; /* trees that are ready and have an open mark on disk, or none */
 	usec_t rest_us;    /* when they are looked at again */
 	uint32_t next;     /* partition that is looked at next */
+	struct ilist open; /* of the trees with an open mark, the oldest first */
+	uint64_t journal;  /* its ID */
+	uint64_t deltas;   /* written so far */
+	uint64_t paid;     /* of them: a tree was saved for them */
+	uint64_t trimmed;  /* of them: removed */
 };
 
 /** What one copy of a key adds to its leaf's hash. The result never changes: it is on disk and on the wire. */
@@ -97,8 +103,8 @@ MUST_USE bool tree_totals(const struct node_core *core, uint16_t partition, uint
 			  uint64_t *ret_tombstones);
 
 /**
- * The partition's rows are being removed: call it in the same event, right after the ACT_DROP, which must remove the TREE
- * rows before the DATA rows, or with them. No slot may remember a record of the partition any more. The tree is then empty and
+ * The partition's rows are about to be removed: call it in the same event, right before the ACT_DROP.
+ * No slot may remember a record of the partition any more. The tree is then empty and
  * ready if the partition is this node's, otherwise gone.
  */
 void tree_clear(struct node_core *core, uint16_t partition);

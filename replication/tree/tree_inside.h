@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/** What tree.c, tree_load.c and tree_rows.c share: a partition's tree while it is read, built and used. */
+/** What the files of this folder share: a partition's tree while it is read, built and used. */
 #ifndef KV_REPLICATION_TREE_INSIDE_H
 #define KV_REPLICATION_TREE_INSIDE_H
 
@@ -12,6 +12,13 @@
 #define LEAVES_PER_BRANCH      32u
 #define BRANCHES_PER_PARTITION (LEAVES_PER_PARTITION / LEAVES_PER_BRANCH)
 _Static_assert(BRANCHES_PER_PARTITION == 32, "tree.changed has a bit a branch");
+
+#define TREE_ROWS_MAX (BRANCHES_PER_PARTITION + 1)
+
+/** Names a delta. */
+struct journal_place {
+	uint64_t journal, number;
+};
 
 enum tree_state {
 	TREE_WAITING, /* for its turn to be loaded */
@@ -64,17 +71,37 @@ struct tree {
 	struct tree_build *build; /* while BUILDING */
 	struct tree *shadow;      /* scrub.c's, or NULL */
 	bool marked;              /* READY: the rows on disk are complete and right */
-	usec_t changed_us;        /* last change */
-	uint32_t changed;         /* a bit for each branch whose row on disk is not what it should be */
+	struct ilink open_link;   /* while they are right together with the deltas from `opened` on */
+	struct journal_place opened;
+	usec_t changed_us; /* last change */
+	uint32_t changed;  /* a bit for each branch whose row on disk is not what it should be */
 	struct tree_leaf leaves[LEAVES_PER_PARTITION];
 };
 
 /** The row of the leaf's branch is not right any more. */
 void tree_note_change(struct tree *t, uint16_t leaf);
 
-/** Adds a copy to its leaf, or takes it away. */
-void tree_add(const struct node_core *core, struct tree *t, uint16_t leaf, const struct tree_item *item);
-void tree_take(struct tree *t, uint16_t leaf, const struct tree_item *item);
+/** Adds a copy to its leaf. KNOWN is the node's catalog, or NULL. */
+void tree_add(struct tree *t, uint16_t leaf, const struct tree_item *item, const struct catalog *known);
+
+/** Takes it away. False, and nothing changes, if the leaf cannot have it: the tree is wrong. */
+bool tree_take(struct tree *t, uint16_t leaf, const struct tree_item *item);
+
+static inline bool tree_is_open(const struct tree *t) { return ilink_is_linked(&t->open_link); }
+
+/** Adds the delta of a change that T, which is marked or open, is about to take. */
+void tree_journal_put(struct node_core *core, struct tree *t, const struct disk_key *key,
+		      const struct tree_item *out, const struct tree_item *in, struct disk_put *puts,
+		      uint32_t *count);
+
+/** Saves the trees whose turn has come, and removes the deltas that none needs. */
+void tree_journal_tick(struct node_core *core);
+
+/** The open mark of T, which still equals its rows. */
+struct disk_put tree_open_mark(struct node_core *core, const struct tree *t);
+
+/** The rows of branches that changed, and the mark, which has the usage if COUNTED. Values live in OUT. Returns their number. */
+uint32_t tree_rows(struct actions *out, const struct tree *t, bool counted, struct disk_put puts[TREE_ROWS_MAX]);
 
 /** The removal of the mark that a partition's rows hold. */
 struct disk_put tree_mark_removal(uint16_t partition);
@@ -82,11 +109,14 @@ struct disk_put tree_mark_removal(uint16_t partition);
 /** All is known: from now on it is READY, with or without its mark. */
 void tree_set_ready(struct node_core *core, struct tree *t, bool marked);
 
-/** Writes the rows of branches that changed, and the mark, all in one write. */
-void tree_write_rows(struct node_core *core, struct tree *t);
+/** Writes those rows of T, which is ready, in one write. It is then marked. */
+void tree_save(struct node_core *core, struct tree *t);
 
-/** Takes all rows of its partition into T, which is empty; false if they do not hold: T then has some of them. */
-MUST_USE bool tree_take_rows(struct tree *t, const struct disk_row *rows, uint32_t count);
+/**
+ * Takes all rows of its partition into T, which is empty. False if they are damaged, or lack the kind of mark that OPEN asks for: T
+ * then has some of them.
+ */
+MUST_USE bool tree_take_rows(struct tree *t, const struct disk_row *rows, uint32_t count, bool open);
 
 /** Removes rows that do not hold: COUNT may be 0. */
 void tree_remove_rows(struct node_core *core, const struct disk_row *rows, uint32_t count);

@@ -11,7 +11,9 @@
 #define TREE_SCANS_MAX     8u                  /* partitions whose trees are loaded or built at a time */
 #define TREE_QUIET_US      (10 * USEC_PER_SEC) /* without a change, until a tree's rows are written */
 #define TREE_RESTS_MAX     4u                  /* trees whose rows are written at a time */
-#define TREE_BUILD_ROWS    256u                /* records a page, while building a tree */
+#define TREE_SAVE_CHANGES  2048u  /* deltas in the journal for each tree that is saved while it changes */
+#define TREE_TRIM_CHANGES  65536u /* deltas that are removed at a time: that takes a sync of its own */
+#define TREE_BUILD_ROWS    256u   /* records a page, while building a tree */
 #define SCRUB_INTERVAL_MS  (14ull * 24 * 3600 * 1000)
 #define SCRUB_ROWS         512u  /* records a page: finding the first costs as much as a hundred */
 #define SCRUB_ROWS_HURRIED 1000u /* the same for a scrub that was asked for */

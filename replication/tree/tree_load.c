@@ -72,8 +72,9 @@ void tree_build_change(struct node_core *core, struct tree *t, const struct disk
 		return;
 	}
 	COVER(tree_changes_before_cursor);
-	tree_take(t, key->leaf, before);
-	tree_add(core, t, key->leaf, after);
+	bool counted = tree_take(t, key->leaf, before);
+	KV_ASSERT(counted);
+	tree_add(t, key->leaf, after, core->catalog_stored);
 }
 
 void tree_build_free(struct tree *t)
@@ -161,23 +162,18 @@ bool tree_may_build(const struct node_core *core, const struct tree *t)
 	return t->state == TREE_BUILDING && !t->scanning && t->build->barrier <= core->write_done;
 }
 
-/** The partition is at rest. */
-static void write_rows(struct node_core *core, struct tree *t)
-{
-	tree_write_rows(core, t);
-	t->marked = true;
-	core->trees->unmarked--;
-}
-
+/** A tree without any mark has no journal either, so it does not wait. */
 static bool is_at_rest(struct node_core *core, const struct tree *t)
 {
-	usec_t quiet_us = BUGGIFY(core, tree_rests_soon) ? 0 : TREE_QUIET_US;
+	bool urgent = !tree_is_open(t) && t->keys > 0;
+	usec_t quiet_us = BUGGIFY(core, tree_rests_soon) || urgent ? 0 : TREE_QUIET_US;
 	return t->state == TREE_READY && !t->marked && core->now.mono_us >= t->changed_us + quiet_us;
 }
 
 void trees_tick(struct node_core *core)
 {
 	struct trees *trees = core->trees;
+	tree_journal_tick(core);
 	uint32_t steps = trees->count / core->config.shard_count + 1;
 	uint32_t rows_left = TREE_RESTS_MAX;
 	bool rests_due = trees->unmarked > 0 && core->now.mono_us >= trees->rest_us;
@@ -190,7 +186,7 @@ void trees_tick(struct node_core *core)
 		if (!t || t->scanning)
 			continue;
 		if (rests_due && is_at_rest(core, t)) {
-			write_rows(core, t);
+			tree_save(core, t);
 			rows_left--;
 		} else if (t->state == TREE_WAITING) {
 			load(core, t);
@@ -216,7 +212,7 @@ static void clear_leaves(struct tree *t)
 
 static void loaded(struct node_core *core, struct tree *t, const struct disk_row *rows, uint32_t count, bool done)
 {
-	bool good = tree_take_rows(t, rows, count) && done;
+	bool good = tree_take_rows(t, rows, count, /* open= */ false) && done;
 	if (good && !COVER_IF(t->spoiled, tree_spoiled)) {
 		tree_set_ready(core, t, /* marked= */ true);
 		return;
@@ -256,7 +252,7 @@ static bool add_row(const struct node_core *core, struct tree *t, const struct d
 		.weak = tree_is_weak(&rec),
 		.ending = !rec.tombstone && rec.expires_ms != 0,
 	};
-	tree_add(core, t, row->key.leaf, &item);
+	tree_add(t, row->key.leaf, &item, core->catalog_stored);
 	return true;
 }
 
@@ -282,7 +278,7 @@ static void count_touched(const struct node_core *core, struct tree *t, const st
 		if (last && key_compare(&key, last) > 0)
 			continue;
 		COVER(tree_counts_touched);
-		tree_add(core, t, k->leaf, &k->item);
+		tree_add(t, k->leaf, &k->item, core->catalog_stored);
 		forget_touched(t->build, k);
 	}
 }
@@ -300,6 +296,8 @@ static void built_page(struct node_core *core, struct tree *t, const struct disk
 			return;
 		}
 	}
+	if (t->is_shadow)
+		core->hooks.scrubbed(core, rows, count);
 	count_touched(core, t, done ? NULL : &rows[count - 1].key);
 	if (!done)
 		move_cursor(t->build, &rows[count - 1].key);

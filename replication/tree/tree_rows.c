@@ -9,8 +9,9 @@
 
 #define MARK_FORMAT         3u
 #define MARK_FORMAT_COUNTED 4u /* followed by the usage of buckets; from FEATURE_CATALOG on */
+#define MARK_FORMAT_OPEN    5u /* followed by a place in the journal, and one of the other marks */
 
-enum { LEAF_SIZE = 32 };
+enum { LEAF_SIZE = 32, OPENING_SIZE = 17 };
 
 static struct disk_key row_key(uint16_t partition, uint32_t leaf)
 {
@@ -24,23 +25,44 @@ struct disk_put tree_mark_removal(uint16_t partition)
 	return (struct disk_put){.key = row_key(partition, TREE_MARK_LEAF), .remove = true};
 }
 
-/** The value lives in the actions' memory. */
-static struct disk_put mark_put(struct node_core *core, const struct tree *t)
+/** The value lives in OUT. */
+static struct disk_put mark_put(struct actions *out, const struct tree *t, bool counted, bool open)
 {
-	bool counted = !t->uncounted && t->keys > 0 && core->map->desc.feature_level >= FEATURE_CATALOG;
-	size_t size = 1 + (counted ? tree_usage_size(&t->usage) : 0);
-	uint8_t *bytes = actions_alloc(core->out, size);
-	bytes[0] = counted ? MARK_FORMAT_COUNTED : MARK_FORMAT;
+	size_t at = open ? OPENING_SIZE : 0, size = at + 1 + (counted ? tree_usage_size(&t->usage) : 0);
+	uint8_t *bytes = actions_alloc(out, size);
+	if (open) {
+		bytes[0] = MARK_FORMAT_OPEN;
+		store_le64(bytes + 1, t->opened.journal);
+		store_le64(bytes + 9, t->opened.number);
+	}
+	bytes[at] = counted ? MARK_FORMAT_COUNTED : MARK_FORMAT;
 	if (counted)
-		tree_usage_encode(&t->usage, bytes + 1);
+		tree_usage_encode(&t->usage, bytes + at + 1);
 	return (struct disk_put){.key = row_key(t->partition, TREE_MARK_LEAF), .value = slice_of(bytes, size)};
 }
 
-/** The mark comes after all branches. False if it is not of a known format. */
-static bool take_mark(struct tree *t, struct slice mark)
+static bool stores_usage(const struct node_core *core, const struct tree *t)
 {
+	return !t->uncounted && core->map->desc.feature_level >= FEATURE_CATALOG;
+}
+
+struct disk_put tree_open_mark(struct node_core *core, const struct tree *t)
+{
+	KV_ASSERT(t->changed == 0);
+	return mark_put(core->out, t, stores_usage(core, t), /* open= */ true);
+}
+
+/** The mark comes after all branches. False if it is not of a known format. */
+static bool take_mark(struct tree *t, struct slice mark, bool open)
+{
+	if (open) {
+		if (mark.size < OPENING_SIZE || mark.data[0] != MARK_FORMAT_OPEN)
+			return false;
+		t->opened = (struct journal_place){load_le64(mark.data + 1), load_le64(mark.data + 9)};
+		mark = slice_of(mark.data + OPENING_SIZE, mark.size - OPENING_SIZE);
+	}
 	if (mark.size == 1 && mark.data[0] == MARK_FORMAT) {
-		t->uncounted = t->keys > 0;
+		t->uncounted = t->keys > 0 || open;
 		return true;
 	}
 	return mark.size > 0 && mark.data[0] == MARK_FORMAT_COUNTED &&
@@ -72,7 +94,7 @@ static struct tree_leaf read_leaf(struct reader *in)
 }
 
 /** The row of a branch as it is now: a removal if it has no keys. The value lives in the actions' memory. */
-static struct disk_put branch_put(struct node_core *core, const struct tree *t, uint32_t branch)
+static struct disk_put branch_put(struct actions *out, const struct tree *t, uint32_t branch)
 {
 	const struct tree_leaf *leaves = &t->leaves[branch * LEAVES_PER_BRANCH];
 	uint32_t present = 0, count = 0;
@@ -84,7 +106,7 @@ static struct disk_put branch_put(struct node_core *core, const struct tree *t, 
 	if (put.remove)
 		return put;
 	size_t size = sizeof present + count * LEAF_SIZE;
-	uint8_t *bytes = actions_alloc(core->out, size), *to = bytes + sizeof present;
+	uint8_t *bytes = actions_alloc(out, size), *to = bytes + sizeof present;
 	store_le32(bytes, present);
 	for (uint32_t i = 0; i < LEAVES_PER_BRANCH; i++) {
 		if (leaves[i].keys == 0)
@@ -120,25 +142,35 @@ static bool take_branch(struct tree *t, const struct disk_row *row)
 
 /* ---- all of a tree ---- */
 
-void tree_write_rows(struct node_core *core, struct tree *t)
+uint32_t tree_rows(struct actions *out, const struct tree *t, bool counted, struct disk_put puts[TREE_ROWS_MAX])
 {
-	struct disk_put *puts = actions_alloc(core->out, (BRANCHES_PER_PARTITION + 1) * sizeof puts[0]);
 	uint32_t count = 0;
 	for (uint32_t branch = 0; branch < BRANCHES_PER_PARTITION; branch++) {
 		if (t->changed & 1u << branch)
-			puts[count++] = branch_put(core, t, branch);
+			puts[count++] = branch_put(out, t, branch);
 	}
-	puts[count++] = mark_put(core, t);
-	core_write(core, puts, count);
+	puts[count++] = mark_put(out, t, counted && t->keys > 0, /* open= */ false);
+	return count;
+}
+
+void tree_save(struct node_core *core, struct tree *t)
+{
+	KV_ASSERT(t->state == TREE_READY);
+	struct disk_put puts[TREE_ROWS_MAX];
+	core_write(core, puts, tree_rows(core->out, t, stores_usage(core, t), puts));
+	if (tree_is_open(t))
+		ilist_remove(&t->open_link);
+	core->trees->unmarked -= !t->marked;
+	t->marked = true;
 	t->changed = 0;
 }
 
-bool tree_take_rows(struct tree *t, const struct disk_row *rows, uint32_t count)
+bool tree_take_rows(struct tree *t, const struct disk_row *rows, uint32_t count, bool open)
 {
 	bool marked = false, good = true;
 	for (uint32_t i = 0; i < count; i++) {
 		if (rows[i].key.leaf == TREE_MARK_LEAF)
-			marked = take_mark(t, rows[i].value);
+			marked = take_mark(t, rows[i].value, open);
 		else
 			good &= take_branch(t, &rows[i]);
 	}

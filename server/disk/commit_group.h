@@ -6,6 +6,8 @@
  * once the rows that other threads would take over need longer than the sync that this adds (store_write_parts). A shard's writes
  * stay in one part and in order. Writes of different shards have no order, unless one has no lane: its group is not split.
  *
+ * The deltas that a shard adds to the journal of its trees become one row, because a row costs far more than its bytes.
+ *
  * Zero-initialised is empty. The commit thread only; nothing fails.
  */
 #ifndef KV_SERVER_COMMIT_GROUP_H
@@ -26,6 +28,7 @@ struct commit_group {
 	struct store_op *ops;
 	size_t count, capacity;
 	size_t writes, bytes;
+	struct buf joined;                        /* the values of those rows */
 	bool has_data;                            /* a record changes */
 	struct store_part parts[STORE_PARTS_MAX]; /* of OPS */
 	size_t part_count;                        /* below 2: not split */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/disk/diskkey.h"
+#include "base/bytes.h"
 
 enum store_table diskkey_table(enum disk_table table)
 {
@@ -13,6 +14,8 @@ enum store_table diskkey_table(enum disk_table table)
 	case DISK_LEDGER:
 		return STORE_LEDGER;
 	case DISK_INDEX:
+	case DISK_JOURNAL:
+	case DISK_DUE:
 	case DISK_TREE:
 		return STORE_TREE;
 	}
@@ -40,6 +43,15 @@ void diskkey_encode(struct buf *out, const struct disk_key *key)
 	case DISK_INDEX:
 		keyspace_index_key(out, &parts);
 		return;
+	case DISK_JOURNAL:
+		buf_append_u8(out, KEYSPACE_JOURNAL);
+		buf_append_slice(out, key->key);
+		return;
+	case DISK_DUE:
+		buf_append_u8(out, KEYSPACE_DUE);
+		buf_append_be16(out, key->partition);
+		buf_append_slice(out, key->key);
+		return;
 	case DISK_META:
 		buf_append_slice(out, key->key);
 		return;
@@ -66,6 +78,17 @@ bool diskkey_decode(enum disk_table table, struct slice bytes, struct disk_key *
 		break;
 	case DISK_INDEX:
 		return false; /* a scan of it returns DATA rows */
+	case DISK_JOURNAL:
+		if (bytes.size == 0 || bytes.data[0] != KEYSPACE_JOURNAL)
+			return false;
+		parts.key = slice_of(bytes.data + 1, bytes.size - 1);
+		break;
+	case DISK_DUE:
+		if (bytes.size < DUE_KEY_PREFIX_SIZE || bytes.data[0] != KEYSPACE_DUE)
+			return false;
+		parts.partition = load_be16(bytes.data + 1);
+		parts.key = slice_of(bytes.data + DUE_KEY_PREFIX_SIZE, bytes.size - DUE_KEY_PREFIX_SIZE);
+		break;
 	case DISK_META:
 		parts.key = bytes;
 		break;
@@ -104,6 +127,16 @@ void diskkey_range(const struct disk_scan *scan, struct buf *ret_first, struct b
 		else
 			keyspace_hint_partition_range(scan->target, scan->partition, ret_first, ret_end);
 		break;
+	case DISK_JOURNAL:
+		buf_append_u8(ret_first, KEYSPACE_JOURNAL);
+		buf_append_u8(ret_end, KEYSPACE_JOURNAL + 1);
+		break;
+	case DISK_DUE:
+		KV_ASSERT(scan->has_after && scan->name_end.size > 0);
+		diskkey_encode(
+			ret_end,
+			&(struct disk_key){.table = DISK_DUE, .partition = scan->partition, .key = scan->name_end});
+		break;
 	case DISK_META:
 		buf_append_u8(ret_first, 0);
 		buf_append_slice(ret_end, scan->name_end);
@@ -115,6 +148,36 @@ void diskkey_range(const struct disk_scan *scan, struct buf *ret_first, struct b
 	buf_clear(ret_first);
 	diskkey_encode(ret_first, &scan->after);
 	buf_append_u8(ret_first, 0); /* the smallest key behind it */
+}
+
+static struct slice append_key(struct buf *bytes, const struct disk_key *key)
+{
+	size_t start = bytes->size;
+	if (key->table == DISK_DATA || key->table == DISK_TREE)
+		buf_append_be16(bytes, key->partition);
+	else
+		diskkey_encode(bytes, key);
+	return slice_of(bytes->data + start, bytes->size - start);
+}
+
+uint32_t diskkey_drop(const struct action *drop, struct buf *bytes, struct store_op ret[DISKKEY_DROPS_MAX])
+{
+	static const enum disk_table tables[DISKKEY_DROPS_MAX] = {DISK_DUE, DISK_TREE, DISK_DATA};
+	KV_ASSERT(drop->kind == ACT_DROP && drop->drop.partition < PARTITIONS_MAX && bytes->size == 0);
+	buf_reserve(bytes, DISKKEY_DROP_SIZE_MAX);
+	bool trims = drop->drop.end.size > 0;
+	uint32_t count = trims ? 1 : DISKKEY_DROPS_MAX;
+	for (uint32_t i = 0; i < count; i++) {
+		struct disk_key key = {.table = trims ? DISK_JOURNAL : tables[i],
+				       .partition = drop->drop.partition,
+				       .key = drop->drop.first};
+		ret[i] = (struct store_op){.table = diskkey_table(key.table), .key = append_key(bytes, &key)};
+		key.partition++;
+		key.key = drop->drop.end;
+		ret[i].value = append_key(bytes, &key);
+	}
+	KV_ASSERT(bytes->size <= DISKKEY_DROP_SIZE_MAX);
+	return count;
 }
 
 struct row_filter diskkey_filter(const struct disk_filter *f)

@@ -26,4 +26,9 @@ void diskkey_range(const struct disk_scan *scan, struct buf *ret_first, struct b
 /** Which rows of that range the scan returns. The caller releases the result's bytes. */
 struct row_filter diskkey_filter(const struct disk_filter *f);
 
+enum { DISKKEY_DROPS_MAX = 3, DISKKEY_DROP_SIZE_MAX = 64 };
+
+/** The ranges that an ACT_DROP removes, each from its key up to its value. They point into BYTES, which was empty. Returns their number. */
+uint32_t diskkey_drop(const struct action *drop, struct buf *bytes, struct store_op ret[DISKKEY_DROPS_MAX]);
+
 #endif

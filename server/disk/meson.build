@@ -9,5 +9,6 @@ server_sources += files(
   'lives.c',
   'map_store.c',
   'reclaim.c',
+  'tree_store.c',
   'watchdog.c',
 )

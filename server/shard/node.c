@@ -108,7 +108,7 @@ static void carry_out(struct node *n, const struct action *action)
 		commit_hurry(n->config.commit);
 		return;
 	case ACT_DROP:
-		node_disk_drop(n, action->drop.token, action->drop.partition);
+		node_disk_drop(n, action);
 		return;
 	case ACT_SCAN:
 		node_disk_scan(n, action->scan.token, &action->scan.scan);

@@ -230,20 +230,12 @@ void node_disk_write(struct node *n, const struct action *write)
 	n->write_awaited |= commit_queue(n->config.commit, &w->write);
 }
 
-void node_disk_drop(struct node *n, uint64_t token, uint16_t partition)
+void node_disk_drop(struct node *n, const struct action *drop)
 {
-	static const enum store_table tables[] = {STORE_TREE, STORE_DATA};
-	CLEANUP(buf_release) struct buf first = BUF_INIT, end = BUF_INIT;
-	keyspace_data_range(partition, &first, &end); /* the same for both: the partition comes first */
 	struct buf bytes;
-	struct node_write *w = write_new(n, token, ARRAY_SIZE(tables), first.size + end.size, &bytes);
-	buf_append_slice(&bytes, buf_slice(&first));
-	buf_append_slice(&bytes, buf_slice(&end));
-	for (size_t i = 0; i < ARRAY_SIZE(tables); i++) {
-		w->ops[i] = (struct store_op){.table = tables[i],
-					      .key = slice_of(bytes.data, first.size),
-					      .value = slice_of(bytes.data + first.size, end.size)};
-	}
+	struct node_write *w = write_new(n, drop->drop.token, DISKKEY_DROPS_MAX, DISKKEY_DROP_SIZE_MAX, &bytes);
+	w->write.count = diskkey_drop(drop, &bytes, w->ops);
+	KV_ASSERT(bytes.data == (uint8_t *)(w->ops + DISKKEY_DROPS_MAX));
 	w->write.drops = true;
 	commit_submit(n->config.commit, &w->write);
 }

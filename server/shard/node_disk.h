@@ -19,7 +19,7 @@ void node_disk_read(struct node *n, uint64_t token, const struct disk_key *key, 
 void node_disk_write(struct node *n, const struct action *write);
 
 /** Removes the partition's rows in every table but the hints', in turn with the writes. */
-void node_disk_drop(struct node *n, uint64_t token, uint16_t partition);
+void node_disk_drop(struct node *n, const struct action *drop);
 
 void node_disk_scan(struct node *n, uint64_t token, const struct disk_scan *scan);
 

@@ -242,7 +242,7 @@ static const struct metric metrics[] = {
 	      PART("where=\"record\"", CORE(records_corrupt)), PART("where=\"frame\"", NUMBER(frames_bad))),
 	/* The key index and ordered scans. */
 	GAUGE("kvd_index_building", CORE(index_building), METRIC_ONE,
-	      "Partitions that the build of the key index has yet to read"),
+	      "Partitions that the builds of the key index and the due index have yet to read"),
 	COUNTER("kvd_index_rows_built_total", CORE(index_built),
 		"Rows that the build of the key index has written"),
 	COUNTER("kvd_index_rows_unlisted_total", CORE(index_unlisted),

@@ -20,7 +20,7 @@ import tempfile
 
 from cluster import Cluster, Skipped, equal, run_tests, wait_for
 from disks import NODES, data, own_mounts
-from resp import Connection, addresses
+from resp import Connection, addresses, assert_trees_match_records
 
 EXT4_IOC_SHUTDOWN, NOLOGFLUSH = 0x8004587d, 2
 IMAGE_SIZE = 1 << 30
@@ -149,6 +149,7 @@ def survives_cuts(kvctl, kvd, shards):
             ctl.start(NODES[second])
             check(addresses(ctl)[first], sent)
             ctl.start(NODES[late])
+        assert_trees_match_records(ctl, NODES)
 
 
 def nodes_with_one_shard_keep_acknowledged_writes(kvctl, kvd):

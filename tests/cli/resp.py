@@ -109,6 +109,19 @@ def get(c, node, path=STRONG):
         return answer.status, answer.read().decode()
 
 
+def assert_trees_match_records(c, nodes):
+    """Has idle nodes scrub their records, which must not find a wrong leaf in a Merkle tree."""
+    def metric(node, name):
+        return sum(float(line.split()[-1]) for line in get(c, node, '/metrics')[1].splitlines()
+                   if line.startswith(f'kvd_{name} '))
+    wait_for('the trees', lambda: all(metric(n, 'keys') and not metric(n, 'aae_trees_building') for n in nodes), PATIENCE)
+    goals = {node: metric(node, 'scrubbed_records_total') + metric(node, 'keys') for node in nodes}
+    c.must('repair', 'run', '--scrub', '--timeout', '30s')
+    for node, goal in goals.items():
+        wait_for(f'the scrub of {node}', lambda: metric(node, 'scrubbed_records_total') >= goal, PATIENCE)
+        assert metric(node, 'tree_leaves_mended_total') == 0, f'{node} had a wrong tree'
+
+
 def wait_until_serving(c, nodes):
     wait_for('nodes that serve', lambda: all(get(c, node)[0] == 200 for node in nodes), PATIENCE)
 

@@ -16,7 +16,8 @@ from resp import PATIENCE
 
 # The simulator writes the others, and a core that verifies its assertions checks each name.
 ALWAYS = {'key', 'page', 'staging key', 'deletion list', 'transaction', 'held', 'held_sum', 'identity',
-          'cluster_map', 'map_vote', 'lives', 'catalog_log', 'hlc_limit', 'feed', 'feed-state', 'hint', 'index'}
+          'cluster_map', 'map_vote', 'lives', 'catalog_log', 'hlc_limit', 'feed', 'feed-state', 'hint', 'index',
+          'due index'}
 
 
 def list_kinds(c, *words):

@@ -31,6 +31,10 @@ static enum stored_kind kind_of(enum store_table table, struct slice bytes)
 	case STORE_META:
 		return stored_kind_of_name(bytes);
 	case STORE_TREE:
+		if (bytes.size > JOURNAL_KEY_SHARED_SIZE && bytes.data[0] == KEYSPACE_JOURNAL)
+			return STORED_TREE_JOURNAL;
+		if (bytes.size > DUE_KEY_PREFIX_SIZE && bytes.data[0] == KEYSPACE_DUE)
+			return STORED_DUE;
 		if (bytes.size > INDEX_KEY_PREFIX_SIZE && bytes.data[0] == 0xff && bytes.data[1] <= 1)
 			return STORED_INDEX;
 		return keyspace_tree_parse(bytes, &key) ? STORED_TREE : STORED_UNKNOWN;

@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "replication/model/record.h"
+#include "schema/stored.h"
 #include "storage/keyspace.h"
 #include "storage/store_rocks.h"
 #include "tests/cluster/harness.h"
@@ -42,6 +43,16 @@ static void make_older(struct store *store, struct slice key, struct slice store
 	blob_unref(blob);
 }
 
+/** Trees that were changing are then built from the records, and the next scrub is due. */
+static void lose_journals_and_scrub(struct store *store)
+{
+	static const uint8_t first = KEYSPACE_JOURNAL, end = KEYSPACE_JOURNAL + 1;
+	assert_int_equal(store_remove_range(store, STORE_TREE, slice_of(&first, 1), slice_of(&end, 1)), KV_OK);
+	assert_int_equal(store_remove_range(store, STORE_META, slice_str(META_PREFIX(META_SCRUB)),
+					    slice_str(META_END(META_SCRUB))),
+			 KV_OK);
+}
+
 void plant_differences(const struct process *p, const struct fill *f, unsigned count)
 {
 	static const struct slice all = {NULL, 0};
@@ -64,6 +75,7 @@ void plant_differences(const struct process *p, const struct fill *f, unsigned c
 			take_away(store, row.key);
 	}
 	store_scan_close(store, scan);
+	lose_journals_and_scrub(store);
 	store_close(store);
 	assert_int_equal(planted, 2 * count);
 }

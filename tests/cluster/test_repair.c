@@ -210,7 +210,7 @@ static void plant_and_wait(struct cluster *c, const struct fill *keys, bool at_r
 	fill_check(c, keys);
 }
 
-/** The partitions had changed until the end: their trees are built from the records at the start. */
+/** The partitions had changed until the end, and the journal is lost: their trees are built from the records at the start. */
 static void differences_on_a_busy_disk_are_found_and_repaired_without_being_told(void **state)
 {
 	const struct fill keys = {.prefix = "busy", .count = 4000, .size = SIZE};

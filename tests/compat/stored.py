@@ -17,7 +17,7 @@ import threading
 import builds
 from builds import CATALOG_LEVEL, PATIENCE, before_catalog
 from cluster import contains, equal, wait_for
-from resp import Connection, addresses
+from resp import Connection, addresses, assert_trees_match_records
 
 NODES = 'n1', 'n2', 'n3'
 BUCKETS = 0, 7
@@ -379,9 +379,25 @@ def collections_come_back_from_a_backup_and_an_export(old, new):
             equal(len(ctl.json('get', 'hash', '--bucket', 'redis', '-c', 'strong')['value']), 2000)
 
 
+@builds.at_levels(7)
+def trees_with_a_journal_survive_a_crash_a_rollback_and_another_upgrade(old, new):
+    with old.cluster() as ctl:
+        expected = {}
+        for turn, build in enumerate((new, old, new, new)):
+            rows = {b'%d' % n: b'%d' % turn for n in range(100 * turn, 100 * turn + 200)}
+            load(ctl, rows, '--acks', 'all', '--timeout', '30s')
+            expected.update(rows)
+            for node in NODES:
+                ctl.kill(node)
+            start_as(ctl, build)
+            wait_until_replicas_hold(ctl, {0: expected})
+            assert_trees_match_records(ctl, NODES)
+
+
 if __name__ == '__main__':
     sys.exit(builds.run([a_data_directory_opens_after_a_clean_stop,
                          a_data_directory_opens_after_a_crash_with_tables_a_log_and_hints,
+                         trees_with_a_journal_survive_a_crash_a_rollback_and_another_upgrade,
                          numbered_buckets_get_a_name_a_size_and_a_policy_in_place,
                          an_old_store_gets_its_key_index_after_the_upgrade_and_keeps_it_when_encrypted,
                          a_backup_verifies_and_restores_with_either_kvctl, export_files_load_in_every_format,

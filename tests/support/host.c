@@ -5,6 +5,7 @@
 #include "replication/model/catalog.h"
 #include "schema/stored.h"
 #include "server/disk/diskkey.h"
+#include "server/disk/tree_store.h"
 #include "storage/index_read.h"
 #include "tests/support/frames.h"
 
@@ -84,7 +85,8 @@ struct disk_work *disk_work_new(const struct action *a)
 		break;
 	case ACT_DROP:
 		work = work_new(a, a->drop.token);
-		keyspace_data_range(a->drop.partition, &work->first, &work->end);
+		work->ops = xcalloc(DISKKEY_DROPS_MAX, sizeof work->ops[0]);
+		work->op_count = diskkey_drop(a, &work->first, work->ops);
 		break;
 	case ACT_SAVE_MAP:
 		work = work_new(a, 0);
@@ -167,15 +169,15 @@ static void write_ops(struct store *store, const struct store_op *ops, size_t co
 /** One batch a row: a crash may leave any part of the range behind. */
 static enum kv_status drop_rows(const struct disk_work *work, struct store *store)
 {
-	static const enum store_table tables[] = {STORE_TREE, STORE_DATA};
 	enum kv_status status = KV_OK;
-	for (size_t i = 0; status == KV_OK && i < ARRAY_SIZE(tables); i++) {
+	for (size_t i = 0; status == KV_OK && i < work->op_count; i++) {
+		const struct store_op *range = &work->ops[i];
 		struct store_scan *scan = NULL;
 		struct store_row row;
-		status = store_scan_open(store, tables[i], buf_slice(&work->first), buf_slice(&work->end), &scan);
+		status = store_scan_open(store, range->table, range->key, range->value, &scan);
 		while (status == KV_OK && store_scan_next(store, scan, &row, &status))
-			write_ops(store, &(struct store_op){.table = tables[i], .remove = true, .key = row.key}, 1,
-				  work->sync);
+			write_ops(store, &(struct store_op){.table = range->table, .remove = true, .key = row.key},
+				  1, work->sync);
 		store_scan_close(store, scan);
 	}
 	return status;
@@ -250,6 +252,8 @@ bool disk_get_map(struct store *store, struct arena *arena, struct map_desc *ret
 	KV_ASSERT(status == KV_OK);
 	return true;
 }
+
+enum kv_status disk_replay(struct store *store) { return tree_store_replay(store); }
 
 hlc_t disk_hlc_limit(struct store *store, uint32_t shard_count)
 {

@@ -78,6 +78,9 @@ bool disk_get_map(struct store *store, struct arena *arena, struct map_desc *ret
 /** The greatest clock limit that any of SHARD_COUNT cores has stored. */
 hlc_t disk_hlc_limit(struct store *store, uint32_t shard_count);
 
+/** Replays the journals of the trees, as kvd does before its cores start. */
+MUST_USE enum kv_status disk_replay(struct store *store);
+
 /* ---- the wire ---- */
 
 void host_encode(const struct msg *m, struct buf *out);

@@ -9,6 +9,7 @@
 #include "storage/keyspace.h"
 #include "storage/store_mem.h"
 #include "tests/sim/sim.h"
+#include "tests/support/upkeep.h"
 
 /** One partition at one node, added up from the rows on its disk. */
 struct held {
@@ -131,7 +132,9 @@ static bool check_node(struct settled *s, const struct sim_node *n, uint64_t *ha
 	for (uint16_t p = 0; p < partitions; p++)
 		if (!check_partition(s, p, self, &hashes[p]))
 			return false;
-	return true;
+	const char *broken = upkeep_broken(n->store, /* replayed= */ false);
+	return !broken ||
+	       verdict_fail(s->v, "upkeep", UINT32_MAX, "node %u breaks the rule that %s", n->index, broken);
 }
 
 bool check_settled(struct sim *sim, struct verdict *v)

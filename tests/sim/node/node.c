@@ -12,6 +12,7 @@
 #include "tests/sim/node/wire.h"
 #include "tests/sim/workload/value.h"
 #include "tests/support/host.h"
+#include "tests/support/upkeep.h"
 
 #define WALL_AT_START_US (UINT64_C(1750000000) * USEC_PER_SEC)
 
@@ -468,6 +469,23 @@ static void node_start_core(struct sim_node *n, uint32_t index, hlc_t limit, con
 	node_after(n, index);
 }
 
+static void replay_journals(struct sim_node *n)
+{
+	struct sim *sim = n->sim;
+	struct rng rng;
+	rng_init(&rng, hash_u64(sim->options.seed) + (uint64_t)n->boot * NODES_MAX + n->index);
+	if (sim->options.buggify && n->boot > 0 && rng_below(&rng, 3) == 0) {
+		upkeep_harm(n->store, &rng);
+		n->upkeep_harmed = true;
+	}
+	enum kv_status status = disk_replay(n->store);
+	KV_ASSERT(status == KV_OK);
+	const char *broken = upkeep_broken(n->store, /* replayed= */ !n->upkeep_harmed);
+	if (broken)
+		verdict_fail(&sim->verdict, "upkeep", UINT32_MAX, "node %u breaks the rule that %s", n->index,
+			     broken);
+}
+
 void sim_node_start(struct sim_node *n)
 {
 	KV_ASSERT(!n->up);
@@ -477,6 +495,7 @@ void sim_node_start(struct sim_node *n)
 	hlc_t limit = disk_hlc_limit(n->store, n->sim->options.core_count);
 	bool has_map = disk_get_map(n->store, &arena, &map);
 	sim_ranges_restart(n);
+	replay_journals(n);
 	n->boot++;
 	n->up = true;
 	n->paused_until_us = 0;

@@ -4,6 +4,7 @@
 #include "replication/cluster/driver.h"
 #include "replication/core/core.h"
 #include "replication/replica/partition.h"
+#include "storage/keyspace.h"
 #include "storage/store_mem.h"
 #include "tests/unit/replication/core_cluster.h"
 
@@ -155,6 +156,11 @@ static bool do_job(struct cluster *c, node_id i, struct disk_work *job)
 	job->sync = true;
 	job->unreadable = job->look && c->nodes[i].unreadable;
 	struct node_event ev = disk_work_finish(job, c->nodes[i].store);
+	if (job->kind == ACT_SCAN && job->scan.table == DISK_DATA)
+		c->nodes[i].records_scanned += job->count;
+	for (size_t k = 0; job->kind == ACT_WRITE && k < job->op_count; k++)
+		c->nodes[i].due_changes +=
+			job->ops[k].table == STORE_TREE && job->ops[k].key.data[0] == KEYSPACE_DUE;
 	step(c, i, &ev);
 	disk_work_free(job);
 	return true;
@@ -247,6 +253,7 @@ void start_node(struct cluster *c, node_id i, const struct map_desc *map)
 	config.slow_us = c->slow_us;
 	config.gc_grace_ms = c->gc_grace_ms;
 	config.gc_interval_us = c->gc_interval_us;
+	assert_int_equal(disk_replay(n->store), KV_OK);
 	n->core = node_core_new(&config);
 	n->core->driver->next_us = USEC_NEVER; /* the test changes the map */
 	node_core_start(n->core, now_of(c, i), &n->actions);

@@ -42,9 +42,10 @@ struct node {
 	bool disk_exhausted;               /* and half of its reserve is used up */
 	struct disk_work *saved, *offered; /* a map on its way to its disk, a catalog on its way to its core */
 	bool stopped;
-	uint32_t hurries;    /* times the disk was told that somebody waits */
-	uint64_t sent_bytes; /* of frames to other nodes */
-	uint32_t sent_trees; /* of them questions about leaves and keys */
+	uint64_t records_scanned, due_changes; /* on its disk */
+	uint32_t hurries;                      /* times the disk was told that somebody waits */
+	uint64_t sent_bytes;                   /* of frames to other nodes */
+	uint32_t sent_trees;                   /* of them questions about leaves and keys */
 };
 
 /** Messages to lose, or to keep back for later. */

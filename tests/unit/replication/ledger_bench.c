@@ -10,11 +10,11 @@ static void add_job(struct bench *b, const struct action *a)
 	struct disk_work *job = disk_work_new(a);
 	ilist_push_back(&b->jobs, &job->link);
 	b->job_count++;
-	if (a->kind != ACT_WRITE)
+	if (!disk_work_writes(job))
 		return;
 	b->last_puts = 0;
-	for (uint32_t i = 0; i < a->write.count; i++)
-		b->last_puts += a->write.puts[i].key.table != DISK_TREE;
+	for (uint32_t i = 0; a->kind == ACT_WRITE && i < job->op_count; i++)
+		b->last_puts += job->ops[i].table != STORE_TREE;
 	job->sync = b->late || !b->lazy;
 	if (!b->late)
 		disk_work_carry_out(job, b->store);
@@ -49,7 +49,7 @@ static void carry_out(struct bench *b)
 {
 	for (size_t i = 0; i < b->actions.count; i++) {
 		const struct action *a = &b->actions.items[i];
-		if (a->kind == ACT_WRITE || a->kind == ACT_READ || a->kind == ACT_SCAN)
+		if (a->kind == ACT_WRITE || a->kind == ACT_DROP || a->kind == ACT_READ || a->kind == ACT_SCAN)
 			add_job(b, a);
 		if (a->kind == ACT_REPLY)
 			note_reply(b, &a->reply.msg->result);
@@ -82,7 +82,7 @@ static void do_job(struct bench *b, struct disk_work *job)
 	ilist_remove(&job->link);
 	b->job_count--;
 	struct node_event ev = disk_work_finish(job, b->store);
-	if (job->kind == ACT_WRITE && b->lazy)
+	if (disk_work_writes(job) && b->lazy)
 		assert_int_equal(store_mem_sync(b->store), KV_OK);
 	bench_step(b, &ev);
 	disk_work_free(job);
@@ -95,7 +95,7 @@ static void settle(struct bench *b, bool but_ledger)
 		struct disk_work *job = disk_work_of(at);
 		bool held = b->hold_scans && job->kind == ACT_SCAN;
 		bool late = but_ledger && job->table == DISK_LEDGER;
-		if (held || (job->kind == ACT_WRITE ? b->hold_writes : late)) {
+		if (held || (disk_work_writes(job) ? b->hold_writes : late)) {
 			at = ilist_next(&b->jobs, at);
 			continue;
 		}
@@ -110,8 +110,8 @@ void bench_one(struct bench *b, struct rng *rng)
 		return;
 	struct ilink *at = ilist_first(&b->jobs), *write = NULL; /* the first one */
 	for (uint64_t skip = rng_below(rng, b->job_count); skip > 0; skip--, at = ilist_next(&b->jobs, at))
-		write = !write && disk_work_of(at)->kind == ACT_WRITE ? at : write;
-	do_job(b, disk_work_of(write && disk_work_of(at)->kind == ACT_WRITE ? write : at));
+		write = !write && disk_work_writes(disk_work_of(at)) ? at : write;
+	do_job(b, disk_work_of(write && disk_work_writes(disk_work_of(at)) ? write : at));
 }
 
 void bench_settle(struct bench *b) { settle(b, /* but_ledger= */ false); }
@@ -139,6 +139,7 @@ void bench_begin(struct bench *b)
 	config.shard = b->shard;
 	config.shard_count = b->shard_count;
 	config.buggify_seed = b->buggify;
+	assert_int_equal(disk_replay(b->store), KV_OK);
 	b->core = node_core_new(&config);
 	node_core_start(b->core, now_of(b), &b->actions);
 	carry_out(b);

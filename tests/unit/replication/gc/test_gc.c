@@ -26,9 +26,15 @@ enum { GRACE_MS = 20000 };
 /** Long enough for what was done before it to be collected. */
 #define LONG_US ((GRACE_MS + 16000) * USEC_PER_MSEC)
 
+static bool has_due_index;
+
 static struct cluster *gc_cluster(void)
 {
 	struct cluster *c = cluster_make(3);
+	if (has_due_index) {
+		c->features = UINT64_MAX;
+		c->map.feature_level = FEATURE_DUE;
+	}
 	c->gc_grace_ms = GRACE_MS;
 	c->gc_interval_us = USEC_PER_SEC;
 	for (node_id i = 0; i < 3; i++)
@@ -561,6 +567,7 @@ int main(int argc, char **argv)
 					    "gcabsent", "gcnovirt", "gctime",   "gclin"};
 	if (argc == 2 && strcmp(argv[1], "--mutants") == 0)
 		return mutant_runs(names, ARRAY_SIZE(names));
+	has_due_index = argc == 2 && strcmp(argv[1], "--due-index") == 0;
 	if (argc == 3 && strcmp(argv[1], "--mutant") == 0 && !mutant_switch(mutant_find(argv[2])))
 		return 2;
 	static const struct CMUnitTest tests[] = {

@@ -12,6 +12,7 @@
 #include "replication/tree/tree_inside.h"
 #include "server/disk/diskkey.h"
 #include "storage/store_rocks.h"
+#include "tests/support/upkeep.h"
 #include "tests/unit/replication/ledger_bench.h"
 
 enum { KEYS = 60, STEPS = 1500, ROCKS_STEPS = 400 };
@@ -51,6 +52,7 @@ static struct made *make_trees(struct bench *b)
 	return made;
 }
 
+/** Without the journal. */
 static size_t count_rows(struct bench *b, enum store_table table)
 {
 	struct store_scan *scan;
@@ -59,7 +61,7 @@ static size_t count_rows(struct bench *b, enum store_table table)
 	enum kv_status status;
 	size_t count = 0;
 	while (store_scan_next(b->store, scan, &row, &status))
-		count++;
+		count += row.key.data[0] != KEYSPACE_JOURNAL;
 	store_scan_close(b->store, scan);
 	return count;
 }
@@ -238,6 +240,86 @@ static void seeded_bugs_of_trees_are_noticed(void **state)
 	}
 }
 
+/** Crashes a busy node a few times. HARMS: its journal suffers as well. */
+static bool replays_are_right(uint64_t seed, bool harms)
+{
+	struct rng rng;
+	rng_init(&rng, seed);
+	struct bench *b = bench_new();
+	bool right = true;
+	b->lazy = true;
+	for (int life = 0; right && life < 3; life++) {
+		for (int i = 0; i < 2 * KEYS; i++) {
+			push_now(b, &rng);
+			b->mono_us += i % 40 == 0 ? TREE_QUIET_US : TICK_US;
+			if (i % 4 == 0)
+				bench_tick(b);
+		}
+		bench_end(b);
+		store_mem_crash(b->store, &rng);
+		if (harms)
+			upkeep_harm(b->store, &rng);
+		assert_int_equal(disk_replay(b->store), KV_OK);
+		right = !upkeep_broken(b->store, /* replayed= */ !harms);
+		b->buggify = rng_next(&rng) | 1;
+		bench_begin(b);
+		wait_ready(b);
+		right &= trees_are_right(b, PARTITIONS);
+	}
+	bench_free(b);
+	return right;
+}
+
+static void a_journal_gives_the_right_tree_or_none(void **state)
+{
+	static const enum mutant mutants[] = {MUTANT_treetrim, MUTANT_treestale, MUTANT_treegap,
+					      MUTANT_treedamaged};
+	for (uint64_t seed = 1; seed <= 40; seed++)
+		assert_true(replays_are_right(seed, seed % 2));
+	for (size_t i = 0; mutant_is_built() && i < ARRAY_SIZE(mutants); i++) {
+		assert_true(mutant_switch(mutants[i]));
+		bool right = true;
+		for (uint64_t seed = 1; right && seed <= 400; seed++)
+			right = replays_are_right(seed, seed % 2);
+		assert_true(mutant_switch(MUTANT_NONE));
+		assert_false(right);
+	}
+}
+
+static void the_journal_of_trees_that_never_rest_stays_short(void **state)
+{
+	enum { CHANGES = TREE_TRIM_CHANGES + 4 * TREE_SAVE_CHANGES };
+	struct bench *b = bench_new();
+	assert_trees_are_right(b);
+	struct record rec = bench_value(1, 0, slice_str("value"));
+	for (uint32_t i = 0; i < CHANGES; i++) {
+		rec.org.hlc = ++rec.ver.hlc;
+		bench_push_record(b, i % 2 ? "a" : "b", &rec);
+		if (i % 100 == 0)
+			bench_tick(b);
+	}
+	assert_in_range(store_mem_count(b->store, STORE_TREE), TREE_SAVE_CHANGES, 5 * TREE_SAVE_CHANGES);
+	assert_int_equal(disk_replay(b->store), KV_OK);
+	assert_null(upkeep_broken(b->store, /* replayed= */ true));
+	bench_free(b);
+}
+
+static void a_change_that_does_not_fit_its_tree_has_it_built_again(void **state)
+{
+	struct bench *b = bench_new();
+	bench_push(b, "k", 1, 0, "value");
+	bench_end(b);
+	remove_trees(b);
+	set_row(b, hash_partition(key_hash(slice_str("k")), PARTITIONS), TREE_MARK_LEAF, slice_str("\3"));
+	bench_begin(b);
+	wait_ready(b);
+	assert_false(trees_are_right(b, PARTITIONS));
+	bench_push(b, "k", 1, 1, "other");
+	assert_trees_are_right(b);
+	assert_int_equal(bench_stats(b).tree_leaves_mended, 1);
+	bench_free(b);
+}
+
 static struct store *open_rocks(const char *path)
 {
 	struct rocks_config config = {.path = path, .create_if_missing = true};
@@ -274,7 +356,7 @@ static void the_same_on_disk(void **state)
 	assert_int_equal(system(command), 0);
 }
 
-static void a_change_takes_the_mark_away_in_the_records_own_write_and_rest_brings_it_back(void **state)
+static void a_change_opens_the_mark_in_the_records_own_write_and_rest_closes_it(void **state)
 {
 	struct bench *b = bench_new();
 	assert_trees_are_right(b);
@@ -282,7 +364,8 @@ static void a_change_takes_the_mark_away_in_the_records_own_write_and_rest_bring
 	uint64_t writes = bench_stats(b).disk_writes;
 	bench_push(b, "k", 1, 0, "value");
 	assert_int_equal(bench_stats(b).disk_writes, writes + 1);
-	assert_int_equal(count_rows(b, STORE_TREE), PARTITIONS - 1);
+	assert_int_equal(store_mem_count(b->store, STORE_TREE), PARTITIONS + 1); /* the delta */
+	assert_non_null(upkeep_broken(b->store, /* replayed= */ true));
 	bench_push(b, "k", 1, 1, "other");
 	assert_int_equal(bench_stats(b).disk_writes, writes + 2);
 	assert_trees_are_right(b);
@@ -351,7 +434,10 @@ int main(void)
 		cmocka_unit_test(a_tree_equals_one_made_from_the_records_whatever_happens),
 		cmocka_unit_test(seeded_bugs_of_trees_are_noticed),
 		cmocka_unit_test(the_same_on_disk),
-		cmocka_unit_test(a_change_takes_the_mark_away_in_the_records_own_write_and_rest_brings_it_back),
+		cmocka_unit_test(a_change_opens_the_mark_in_the_records_own_write_and_rest_closes_it),
+		cmocka_unit_test(a_journal_gives_the_right_tree_or_none),
+		cmocka_unit_test(the_journal_of_trees_that_never_rest_stays_short),
+		cmocka_unit_test(a_change_that_does_not_fit_its_tree_has_it_built_again),
 		cmocka_unit_test(rows_of_an_earlier_release_go_and_the_tree_is_built),
 		cmocka_unit_test(a_tree_that_is_being_built_says_nothing),
 		cmocka_unit_test(the_hash_of_a_copy_never_changes),

@@ -8,6 +8,7 @@
 
 #include "server/disk/commit_group.h"
 #include "server/disk/watchdog.h"
+#include "storage/keyspace.h"
 #include "storage/store_mem.h"
 #include "tests/support/death.h"
 
@@ -357,6 +358,38 @@ static void a_group_stays_whole_for_one_shard_a_shared_row_or_a_slow_disk(void *
 	assert_int_equal(parts_of(&g, MANY, 4, 1), 4);
 }
 
+static void the_deltas_of_each_journal_become_one_row_with_the_last_key(void **state)
+{
+	static struct commit_write writes[MANY];
+	static struct store_op ops[MANY][2];
+	static uint8_t keys[MANY][JOURNAL_KEY_SHARED_SIZE + 1];
+	for (unsigned split = 0; split <= 1; split++) {
+		CLEANUP(commit_group_release) struct commit_group g = {0};
+		for (unsigned i = 0; i < MANY; i++) {
+			keys[i][0] = KEYSPACE_JOURNAL;
+			keys[i][1] = i % 2;
+			keys[i][JOURNAL_KEY_SHARED_SIZE] = (uint8_t)i;
+			ops[i][1] = (struct store_op){.table = STORE_TREE,
+						      .key = slice_of(keys[i], sizeof keys[i]),
+						      .value = slice_of(&keys[i][JOURNAL_KEY_SHARED_SIZE], 1)};
+			writes[i] = (struct commit_write){.link.next = i + 1 < MANY ? &writes[i + 1].link : NULL,
+							  .ops = ops[i],
+							  .count = 2,
+							  .lane = (uint8_t)(split * (1 + i % 2))};
+		}
+		assert_null(commit_group_gather(&g, &writes[0].link));
+		assert_int_equal(g.count, MANY + 2);
+		assert_int_equal(g.part_count, 2 * split);
+		for (unsigned journal = 0; journal < 2; journal++) {
+			const struct store_op *row = split ? &g.parts[journal].ops[1] : &g.ops[1 + 2 * journal];
+			assert_ptr_equal(row->key.data, keys[MANY - 2 + journal]);
+			assert_int_equal(row->value.size, MANY / 2);
+			for (unsigned i = 0; i < MANY / 2; i++)
+				assert_int_equal(row->value.data[i], 2 * i + journal);
+		}
+	}
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -368,6 +401,7 @@ int main(void)
 		cmocka_unit_test(no_write_is_left_behind_and_none_overtakes_another),
 		cmocka_unit_test(a_large_group_is_split_by_shard_and_keeps_the_order_of_each),
 		cmocka_unit_test(a_group_stays_whole_for_one_shard_a_shared_row_or_a_slow_disk),
+		cmocka_unit_test(the_deltas_of_each_journal_become_one_row_with_the_last_key),
 		cmocka_unit_test(a_write_that_hangs_ends_the_process),
 		cmocka_unit_test(the_room_on_the_disk_is_known_after_the_first_write),
 	};

@@ -1,0 +1,217 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Expiry and purges by the due index: they read no other keys, and come about whatever happens to the index. */
+#include "tests/support/test.h"
+
+#include "base/mutant.h"
+#include "replication/index/due.h"
+#include "replication/tree/scrub.h"
+#include "storage/keyspace.h"
+#include "tests/support/upkeep.h"
+#include "tests/unit/replication/core_cluster.h"
+
+enum { GRACE_MS = 8000, TTL_MS = 8000, HOUR_MS = 3600 * 1000, OTHERS = 100 };
+
+#define LARGE "a value that is large enough for a tombstone to be written when it has expired"
+
+static void wait_ms(struct cluster *c, uint64_t ms) { pass(c, ms * USEC_PER_MSEC); }
+
+static void start_all(struct cluster *c)
+{
+	for (node_id i = 0; i < REPLICAS; i++)
+		start_node(c, i, &c->map);
+	wait_ms(c, 2000);
+}
+
+static struct cluster *cluster_at(uint32_t level)
+{
+	struct cluster *c = cluster_make(REPLICAS);
+	c->features = UINT64_MAX;
+	c->save_maps = true;
+	c->map.feature_level = level;
+	c->gc_grace_ms = GRACE_MS;
+	c->gc_interval_us = USEC_PER_SEC;
+	start_all(c);
+	return c;
+}
+
+static void put(struct cluster *c, const char *key, const char *value, uint32_t ttl_ms)
+{
+	assert_int_equal(
+		call(c, 0, OP_PUT, key, value, (struct msg_request){.level = LEVEL_STRONG, .ttl_ms = ttl_ms}),
+		KV_OK);
+}
+
+static void remove_rows(struct node *n, struct slice first, struct slice end)
+{
+	assert_int_equal(store_remove_range(n->store, STORE_TREE, first, end), KV_OK);
+}
+
+enum mishap { NONE, UPGRADE, INDEX_LOST, ROWS_LOST, ROWS_DAMAGED };
+
+static void befall(struct node *n, enum mishap mishap)
+{
+	for (uint8_t p = 0; mishap >= INDEX_LOST && p < PARTITIONS; p++) {
+		const uint8_t first[] = {KEYSPACE_DUE, 0, p, mishap == INDEX_LOST ? DUE_MARK : DUE_EXPIRY},
+			      end[] = {KEYSPACE_DUE, 0, p, DUE_KINDS};
+		remove_rows(n, slice_of(first, sizeof first), slice_of(end, sizeof end));
+		if (mishap == ROWS_DAMAGED)
+			row_put(n, &(struct disk_put){
+					   .key = {.table = DISK_DUE, .partition = p, .key = slice_str("\1\1")}});
+	}
+}
+
+static void put_others(struct cluster *c, uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i++) {
+		char key[32];
+		snprintf(key, sizeof key, "other-%u", i);
+		put(c, key, LARGE, HOUR_MS);
+	}
+}
+
+static void fill(struct cluster *c)
+{
+	put_others(c, OTHERS);
+	put(c, "small", "v", TTL_MS);
+	put(c, "shortened", LARGE, HOUR_MS);
+	put(c, "shortened", LARGE, TTL_MS);
+	put(c, "extended", LARGE, TTL_MS * 3 / 4);
+	put(c, "extended", LARGE, TTL_MS);
+	put(c, "kept", LARGE, TTL_MS);
+	put(c, "kept", LARGE, 0);
+	put(c, "deleted", LARGE, 0);
+	assert_int_equal(call(c, 0, OP_DEL, "deleted", NULL, strong), KV_OK);
+}
+
+/** The restart empties the heap of expiry, so that only the index knows the keys. */
+static bool keys_end_after(enum mishap mishap)
+{
+	struct cluster *c = cluster_at(mishap == UPGRADE ? FEATURE_DUE - 1 : FEATURE_DUE);
+	fill(c);
+	wait_ms(c, 2000);
+	for (node_id i = 0; i < REPLICAS; i++) {
+		assert_int_equal(c->nodes[i].due_changes == 0, mishap == UPGRADE);
+		crash(c, i);
+		befall(&c->nodes[i], mishap);
+	}
+	start_all(c);
+	c->map.epoch = core_epoch(c->nodes[0].core) + 1;
+	c->map.feature_level = FEATURE_DUE;
+	give_map_to_all(c);
+	wait_ms(c, TTL_MS - 4500);
+	assert_false(on_disk(c, 0, "shortened").tombstone || on_disk(c, 0, "extended").tombstone);
+	wait_ms(c, 1500);
+	bool right = mishap == ROWS_LOST ||
+		     (on_disk(c, 0, "shortened").tombstone && on_disk(c, 0, "extended").tombstone);
+	if (mishap == ROWS_LOST) {
+		wait_ms(c, GRACE_MS);
+		scrub_all(c->nodes[0].core);
+	}
+	wait_ms(c, (uint64_t)3 * GRACE_MS);
+	for (node_id i = 0; i < REPLICAS; i++) {
+		right &= stats_of(c, i).record_count == OTHERS + 1 && stats_of(c, i).gc_purged == 4;
+		right &= mishap == ROWS_LOST || !upkeep_broken(c->nodes[i].store, /* replayed= */ false);
+		right &= mishap != NONE || c->nodes[i].records_scanned == 0;
+		assert_reads(c, i, "kept", LARGE);
+	}
+	cluster_free(c);
+	return right;
+}
+
+static void a_restart_expiry_and_purges_scan_no_record(void **state) { assert_true(keys_end_after(NONE)); }
+
+static void an_older_store_gets_the_index(void **state) { assert_true(keys_end_after(UPGRADE)); }
+
+static void a_lost_index_is_built_again(void **state) { assert_true(keys_end_after(INDEX_LOST)); }
+
+static void a_damaged_index_is_built_again(void **state) { assert_true(keys_end_after(ROWS_DAMAGED)); }
+
+static void the_scrub_adds_rows_that_are_missing(void **state) { assert_true(keys_end_after(ROWS_LOST)); }
+
+static void seeded_bugs_of_the_index_are_noticed(void **state)
+{
+	static const enum mutant mutants[] = {MUTANT_dueshorten, MUTANT_duemove, MUTANT_duecursor, MUTANT_duelost};
+	for (size_t i = 0; mutant_is_built() && i < ARRAY_SIZE(mutants); i++) {
+		assert_true(mutant_switch(mutants[i]));
+		bool right = keys_end_after(mutants[i] == MUTANT_duelost ? INDEX_LOST : NONE);
+		assert_true(mutant_switch(MUTANT_NONE));
+		assert_false(right);
+	}
+}
+
+static void touching_a_session_writes_next_to_no_rows(void **state)
+{
+	struct cluster *c = cluster_at(FEATURE_DUE);
+	struct rng rng;
+	rng_init(&rng, 1);
+	put(c, "session", LARGE, HOUR_MS);
+	for (uint32_t jitter_ms = 0; jitter_ms <= HOUR_MS / 10; jitter_ms += HOUR_MS / 10) {
+		c->nodes[0].due_changes = 0;
+		for (uint32_t i = 0; i < 300; i++) {
+			put(c, "session", LARGE, HOUR_MS - (uint32_t)rng_below(&rng, jitter_ms + 1));
+			wait_ms(c, 10);
+		}
+		assert_in_range(c->nodes[0].due_changes, 0, jitter_ms > 0 ? 3 : 0);
+		assert_null(upkeep_broken(c->nodes[0].store, /* replayed= */ false));
+	}
+	cluster_free(c);
+}
+
+static void change_bucket(struct cluster *c, struct catalog_change change)
+{
+	uint32_t answers = c->answers;
+	change.name = slice_str("small");
+	const struct msg m = {.opcode = OP_CATALOG_CHANGE, .id = 1, .catalog_change.change = change};
+	step(c, 0,
+	     &(struct node_event){.kind = EV_REQUEST,
+				  .request = {.client = CLIENT, .msg = &m, .arrived_us = c->mono_us}});
+	wait_ms(c, 2000);
+	assert_int_equal(c->answers, answers + 1);
+	assert_int_equal(c->result.status, KV_OK);
+}
+
+static void dropping_a_small_bucket_scans_no_record(void **state)
+{
+	enum { BUCKET = 9, MANY = 8 * OTHERS };
+	const struct msg_request in_bucket = {.level = LEVEL_STRONG, .bucket = BUCKET};
+	struct cluster *c = cluster_at(FEATURE_DUE);
+	put_others(c, MANY);
+	change_bucket(c, (struct catalog_change){.kind = CATALOG_BUCKET_CREATE, .number = BUCKET});
+	assert_int_equal(call(c, 0, OP_PUT, "value", "v", in_bucket), KV_OK);
+	assert_int_equal(call(c, 0, OP_PUT, "deleted", "v", in_bucket), KV_OK);
+	assert_int_equal(call(c, 0, OP_DEL, "deleted", NULL, in_bucket), KV_OK);
+	assert_int_equal(stats_of(c, 0).record_count, MANY + 2);
+	change_bucket(c, (struct catalog_change){.kind = CATALOG_BUCKET_DROP});
+	for (node_id i = 0; i < REPLICAS; i++) {
+		assert_int_equal(stats_of(c, i).record_count, MANY);
+		assert_int_equal(c->nodes[i].records_scanned, 0);
+	}
+	cluster_free(c);
+}
+
+static void a_new_quota_ends_values_that_were_left_to_the_purge(void **state)
+{
+	struct cluster *c = cluster_at(FEATURE_DUE);
+	put(c, "small", "v", 100);
+	wait_ms(c, 2000);
+	assert_false(on_disk(c, 0, "small").tombstone);
+	change_bucket(c, (struct catalog_change){.kind = CATALOG_BUCKET_CREATE, .policy.quota_bytes = 1 << 20});
+	assert_true(on_disk(c, 0, "small").tombstone);
+	cluster_free(c);
+}
+
+int main(void)
+{
+	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_restart_expiry_and_purges_scan_no_record),
+		cmocka_unit_test(an_older_store_gets_the_index),
+		cmocka_unit_test(a_lost_index_is_built_again),
+		cmocka_unit_test(a_damaged_index_is_built_again),
+		cmocka_unit_test(the_scrub_adds_rows_that_are_missing),
+		cmocka_unit_test(seeded_bugs_of_the_index_are_noticed),
+		cmocka_unit_test(touching_a_session_writes_next_to_no_rows),
+		cmocka_unit_test(dropping_a_small_bucket_scans_no_record),
+		cmocka_unit_test(a_new_quota_ends_values_that_were_left_to_the_purge),
+	};
+	return test_run("due", tests);
+}
