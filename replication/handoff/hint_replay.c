@@ -8,7 +8,6 @@
 #include "replication/op/staleness.h"
 #include "replication/peers/detector.h"
 #include "replication/repair/exchange.h"
-#include "replication/tree/tree.h"
 
 /** Failed exchanges of a partition until all its records are pushed. */
 enum { EXCHANGES_FAILED_MAX = 3 };
@@ -201,8 +200,7 @@ static bool exchange_partition(struct node_core *core, struct hint_target *t)
 static bool must_push_all(const struct node_core *core, const struct hint_target *t)
 {
 	struct row row = cluster_map_row(core->map, (uint16_t)t->partition);
-	return row_position(&row, core->self) < 0 || !tree_is_ready(core, (uint16_t)t->partition) ||
-	       t->exchanges_failed >= EXCHANGES_FAILED_MAX;
+	return row_position(&row, core->self) < 0 || t->exchanges_failed >= EXCHANGES_FAILED_MAX;
 }
 
 static void next_partition(struct node_core *core, struct hint_target *t)
@@ -223,8 +221,8 @@ static void settle_partition(struct node_core *core, struct hint_target *t)
 	}
 	if (exchange_partition(core, t))
 		return;
-	/* Another exchange of it is under way, perhaps: its turn comes with the next pass. */
-	t->exchanges_failed++;
+	/* Its turn comes with the next pass. A tree gets ready and another exchange ends, but a move may be stuck. */
+	t->exchanges_failed += cluster_map_row(core->map, (uint16_t)t->partition).move != NULL;
 	next_partition(core, t);
 }
 
@@ -242,7 +240,10 @@ static void exchanged(struct node_core *core, void *owner, bool complete, hlc_t 
 	struct hint_target *t = owner;
 	if (t->phase != HINT_EXCHANGING)
 		return;
-	end_whole(core, t, complete);
+	if (began == 0)
+		next_partition(core, t);
+	else
+		end_whole(core, t, complete);
 }
 
 /** True if the pass may leave the partition with pushes in flight. Settling a mark and ending a pass need their results. */

@@ -5,7 +5,8 @@
  * A pass asks the target for credit, reads hints in pages and pushes them (replication/handoff/hint_push.h). Pages are
  * pipelined: the next one is read while the target commits those before it, across partitions too. After a partition's
  * hints come, if it is marked dirty, an exchange with the target, or all its records where there can be none: this node is no
- * replica any more, its tree is not ready, or exchanges keep failing. What stays undelivered waits for the next pass.
+ * replica any more, or exchanges keep failing. A tree that is not ready, here or there, is waited for.
+ * What stays undelivered waits for the next pass.
  */
 #ifndef KV_REPLICATION_HINT_REPLAY_H
 #define KV_REPLICATION_HINT_REPLAY_H

@@ -34,7 +34,7 @@ void exchange_finish(struct node_core *core, struct exchange *x, bool complete)
 {
 	exchange_done_fn done = x->done;
 	void *owner = x->owner;
-	hlc_t began = x->began;
+	hlc_t began = x->phase == EXCHANGE_FIRST ? 0 : x->began;
 	bool whole = complete && !x->failed;
 	exchange_free(core, x);
 	core->stats.exchanges_complete += whole;

@@ -37,7 +37,7 @@ struct exchanges {
 	size_t bytes_in_flight;
 };
 
-/** The end; not called within exchange_start. BEGAN: this core's clock before the others were asked. */
+/** The end; not called within exchange_start. BEGAN: this core's clock before the others were asked; 0 if one did not show its tree. */
 typedef void (*exchange_done_fn)(struct node_core *core, void *owner, bool complete, hlc_t began);
 
 /** What repair.c asks of one of its exchanges, and learns from it. It must outlive the exchange. */

@@ -285,6 +285,62 @@ static void what_is_missing_on_disk_is_found_by_scrubbing(void **state)
 	cluster_free(c);
 }
 
+enum { MANY_KEYS = 200 };
+
+static void put_keys(struct cluster *c, uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i++) {
+		char key[16];
+		snprintf(key, sizeof key, "key-%u", i);
+		assert_int_equal(call(c, 0, OP_PUT, key, "value", strong), KV_OK);
+	}
+}
+
+static uint64_t scrubbed_after_a_restart(struct cluster *c)
+{
+	crash(c, 2);
+	start_node(c, 2, &c->map);
+	pass(c, CYCLES(1));
+	return stats_of(c, 2).records_scrubbed;
+}
+
+static void the_scrub_keeps_its_position_across_restarts(void **state)
+{
+	struct cluster *c = cluster_new(REPLICAS, 0);
+	put_keys(c, MANY_KEYS);
+	pass(c, EXCHANGE_INTERVAL_US - 5 * USEC_PER_SEC);
+	for (int i = 0; i < 1000 && stats_of(c, 2).records_scrubbed < MANY_KEYS / 2; i++)
+		pass(c, TICK_US);
+	uint64_t before = stats_of(c, 2).records_scrubbed;
+	assert_in_range(before, MANY_KEYS / 2, MANY_KEYS - 1);
+	assert_int_equal(scrubbed_after_a_restart(c), MANY_KEYS - before);
+	assert_int_equal(scrubbed_after_a_restart(c), 0);
+	c->mono_us += SCRUB_INTERVAL_MS * USEC_PER_MSEC;
+	assert_int_equal(scrubbed_after_a_restart(c), MANY_KEYS);
+	cluster_free(c);
+}
+
+static void a_node_that_is_not_ready_after_its_hints_overflowed_gets_only_what_differs(void **state)
+{
+	enum { MISSED = 20 };
+	struct cluster *c = cluster_new(REPLICAS, /* hints_max= */ 1);
+	put_keys(c, MANY_KEYS);
+	crash(c, 2);
+	put_keys(c, MISSED);
+	pass(c, 5 * USEC_PER_SEC);
+	drop(c, ANY, ANY, OP_TREE_LEAVES, FOR_REPLIES);
+	start_node(c, 2, &c->map);
+	pass(c, 5 * EXCHANGE_TIMEOUT_US);
+	assert_true(stats_of(c, 0).partitions_dirty > 0);
+	assert_int_equal(c->nodes[0].records_scanned, 0);
+	heal(c);
+	pass(c, CYCLES(1));
+	assert_int_equal(SUM(c, partitions_dirty), 0);
+	assert_everywhere(c, "key-19", on_disk(c, 0, "key-19").ver);
+	assert_in_range(stats_of(c, 2).replica_requests, MISSED, 2 * MISSED);
+	cluster_free(c);
+}
+
 static void a_damaged_record_is_found_by_scrubbing_and_stops_the_node(void **state)
 {
 	struct cluster *c = cluster_new(REPLICAS, 0);
@@ -641,6 +697,8 @@ int main(void)
 		cmocka_unit_test(what_a_coordinator_missed_itself_is_brought_soon),
 		cmocka_unit_test(a_slow_disk_does_not_make_its_node_compare_all_the_time),
 		cmocka_unit_test(what_is_missing_on_disk_is_found_by_scrubbing),
+		cmocka_unit_test(the_scrub_keeps_its_position_across_restarts),
+		cmocka_unit_test(a_node_that_is_not_ready_after_its_hints_overflowed_gets_only_what_differs),
 		cmocka_unit_test(a_damaged_record_is_found_by_scrubbing_and_stops_the_node),
 		cmocka_unit_test(scrubbing_finds_nothing_wrong_while_clients_write),
 		cmocka_unit_test(equal_replicas_exchange_one_number),
