@@ -543,7 +543,7 @@ static const struct command table[] = {
 	 "kvctl runs kvd to read the files. It looks for it in $KVD, next to kvctl, then in PATH.\n",
 	 ASK | FLAG_BIT(FLAG_SOURCE_BUCKET) | FLAG_BIT(FLAG_PREFIX) | FLAG_BIT(FLAG_INTO) |
 		 FLAG_BIT(FLAG_OVERWRITE) | FLAG_BIT(FLAG_DRY_RUN) | FLAG_BIT(FLAG_INFLIGHT) | FLAG_BIT(FLAG_YES) |
-		 FLAG_BIT(FLAG_ENCRYPTION_KEY_FILE),
+		 FLAG_BIT(FLAG_ENCRYPTION_KEY_FILE) | FLAG_BIT(FLAG_SHARE),
 	 DOCUMENTS, OUTPUT_TABLE, 10000, 1, -1, cmd_backup_restore},
 	{CLUSTER, "archive run", "URL", "back the cluster up continuously, to a directory or S3",
 	 "URL is file:///dir or s3://bucket/prefix. S3 credentials come from AWS_ACCESS_KEY_ID and\n"
@@ -580,7 +580,7 @@ static const struct command table[] = {
 	 "in the future or the cluster holds another state.\n",
 	 ASK | KEY_FILE | FLAG_BIT(FLAG_AT) | FLAG_BIT(FLAG_STRICT) | FLAG_BIT(FLAG_SOURCE_BUCKET) |
 		 FLAG_BIT(FLAG_PREFIX) | FLAG_BIT(FLAG_INTO) | FLAG_BIT(FLAG_OVERWRITE) | FLAG_BIT(FLAG_DRY_RUN) |
-		 FLAG_BIT(FLAG_INFLIGHT) | FLAG_BIT(FLAG_YES) | FLAG_BIT(FLAG_FOLLOW),
+		 FLAG_BIT(FLAG_INFLIGHT) | FLAG_BIT(FLAG_YES) | FLAG_BIT(FLAG_FOLLOW) | FLAG_BIT(FLAG_SHARE),
 	 DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_archive_restore},
 	{CLUSTER, "archive promote", "[URL]", "bring a standby to the newest mark and let it accept writes",
 	 "It takes over from kvctl archive restore --follow, which need not be running. URL is the one that\n"

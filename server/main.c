@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "backup/backup_pieces.h"
 #include "base/clock.h"
 #include "base/klog.h"
 #include "base/mutant.h"
@@ -45,6 +46,7 @@ struct options {
 	bool read_backup;
 	bool salvage;
 	enum backup_output output;
+	const char *pieces;
 	const char *key_files; /* of --read-backup and --salvage */
 	bool encrypt, decrypt;
 	const char *old_key_file; /* of --rotate-key */
@@ -74,6 +76,7 @@ static const char usage[] =
 	"  --fences            with --read-backup, also print fencing tokens, as tombstones for deleted keys\n"
 	"  --catalog           with --read-backup, print the buckets, roles and users instead of the values\n"
 	"  --all               with --read-backup, print settings, catalog, tokens and values for kvctl backup restore\n"
+	"  --pieces BITS       with --all, divide the keys into one piece for each digit, and print those with a 1\n"
 	"  --collections       with --read-backup, only report the large collections that lack pages\n"
 	"  --salvage           copy the intact data of a stopped node's damaged DATA_DIR to a new backup, BACKUP_DIR\n"
 	"  --encryption-key-file LIST\n"
@@ -122,6 +125,18 @@ static int check_encryption(const struct options *o)
 	return problem ? EXIT_USAGE : -1;
 }
 
+static bool check_pieces(const struct options *o)
+{
+	size_t count = o->pieces ? strlen(o->pieces) : 0;
+	if (!o->pieces || (o->output == BACKUP_ALL && count <= BACKUP_PIECES_MAX &&
+			   __builtin_popcountll(count) == 1 && strspn(o->pieces, "01") == count))
+		return true;
+	fprintf(stderr,
+		"kvd: --pieces needs --all, and digits 0 or 1 whose number is a power of two up to %d\nTry kvd --help.\n",
+		BACKUP_PIECES_MAX);
+	return false;
+}
+
 /** Returns -1 to go on, or the exit code. */
 static int parse_options(int argc, char **argv, struct options *ret)
 {
@@ -143,6 +158,7 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		OPT_DECRYPT,
 		OPT_ROTATE,
 		OPT_ALL,
+		OPT_PIECES,
 		OPT_BACKUP
 	};
 	static const struct option known[] = {
@@ -160,6 +176,7 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		{"catalog", no_argument, NULL, OPT_CATALOG},
 		{"collections", no_argument, NULL, OPT_COLLECTIONS},
 		{"all", no_argument, NULL, OPT_ALL},
+		{"pieces", required_argument, NULL, OPT_PIECES},
 		{"salvage", no_argument, NULL, OPT_SALVAGE},
 		{"encryption-key-file", required_argument, NULL, OPT_KEY_FILES},
 		{"encrypt", no_argument, NULL, OPT_ENCRYPT},
@@ -199,6 +216,9 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		case OPT_COLLECTIONS:
 			ret->output = option == OPT_ALL ? BACKUP_ALL : BACKUP_COLLECTIONS;
 			break;
+		case OPT_PIECES:
+			ret->pieces = optarg;
+			break;
 		case OPT_YES:
 			ret->recovery.confirmed = true;
 			break;
@@ -231,7 +251,7 @@ static int parse_options(int argc, char **argv, struct options *ret)
 			return EXIT_USAGE;
 		}
 	}
-	if (check_encryption(ret) >= 0)
+	if (check_encryption(ret) >= 0 || !check_pieces(ret))
 		return EXIT_USAGE;
 	ret->backups = argv + optind;
 	ret->backup_count = argc - optind;
@@ -388,7 +408,7 @@ int main(int argc, char **argv)
 		return salvage_run(options.backups[0], options.backups[1], key_files);
 	if (options.read_backup)
 		return backup_read_run(options.backups, (size_t)options.backup_count, options.recovery.confirmed,
-				       options.output, key_files);
+				       options.output, key_files, options.pieces);
 	char path[64];
 	const char *temporary = options.dev && !options.check_only ? dev_directory(path) : NULL;
 	CLEANUP(config_release) struct config config = {0};

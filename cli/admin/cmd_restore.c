@@ -9,6 +9,8 @@
 
 #include "backup/backup_dir.h"
 #include "backup/backup_parts.h"
+#include "backup/backup_pieces.h"
+#include "base/hash.h"
 #include "cli/admin/commands.h"
 #include "cli/admin/restore.h"
 #include "cli/admin/restore_catalog.h"
@@ -21,15 +23,19 @@
 enum { EXIT_USAGE = 2, EXIT_DAMAGED = 10, EXIT_REFUSED = 11, COUNT_DIGITS_MAX = 10 };
 
 /** Starts kvd --read-backup with the directories. *ret_fd is what it writes. -1 after an error, which was told. */
-static pid_t start_reader(struct ctl *ctl, const char *kvd, const char *what, int *ret_fd)
+static pid_t start_reader(struct ctl *ctl, const char *kvd, const char *what, const char *pieces, int *ret_fd)
 {
 	int ends[2];
 	pid_t child = -1;
 	size_t count = 0;
-	CLEANUP(free_ptr) const char **arguments = xcalloc((size_t)ctl->operand_count + 8, sizeof *arguments);
+	CLEANUP(free_ptr) const char **arguments = xcalloc((size_t)ctl->operand_count + 10, sizeof *arguments);
 	arguments[count++] = "kvd";
 	arguments[count++] = "--read-backup";
 	arguments[count++] = what;
+	if (pieces) {
+		arguments[count++] = "--pieces";
+		arguments[count++] = pieces;
+	}
 	if (ctl->args.yes)
 		arguments[count++] = "--yes";
 	if (ctl->args.encryption_key_files) {
@@ -63,7 +69,8 @@ struct reader {
 	int fd; /* its output */
 	struct rows_reader rows;
 	bool rows_open;
-	int signal; /* that ended it; 0: none */
+	uint32_t pieces, piece; /* of the backup, and of the last row */
+	int signal;             /* that ended it; 0: none */
 };
 
 /** Closes the pipe, by which kvd ends if it has more to write, and returns its exit code. */
@@ -119,7 +126,7 @@ int backup_check_collections(struct ctl *ctl)
 	char kvd[DEV_PATH_SIZE];
 	struct error why;
 	if (dev_find_kvd(kvd, &why) == KV_OK)
-		r.pid = start_reader(ctl, kvd, "--collections", &r.fd);
+		r.pid = start_reader(ctl, kvd, "--collections", /* pieces= */ NULL, &r.fd);
 	else
 		ctl_say(ctl, "%s", why.message);
 	int code = r.pid < 0 ? 1 : end_reader(&r);
@@ -139,7 +146,7 @@ int backup_check_collections(struct ctl *ctl)
 	return code;
 }
 
-static int open_backup(void *arg, json_t *entries)
+static int open_backup(void *arg, const char *wanted, json_t *entries)
 {
 	struct reader *r = arg;
 	char kvd[DEV_PATH_SIZE];
@@ -148,7 +155,7 @@ static int open_backup(void *arg, json_t *entries)
 		ctl_say(r->ctl, "%s", why.message);
 		return 1;
 	}
-	r->pid = start_reader(r->ctl, kvd, "--all", &r->fd);
+	r->pid = start_reader(r->ctl, kvd, "--all", wanted, &r->fd);
 	if (r->pid < 0)
 		return 1;
 	if (read_entries(r->fd, entries))
@@ -169,7 +176,24 @@ static enum kv_status read_row(void *arg, struct row *row, struct error *why)
 	const struct rows_file file = {.fd = r->fd, .format = ROWS_JSONL, .options.reports_damage = true};
 	enum kv_status status = r->rows_open ? KV_OK : rows_reader_open(&r->rows, &file, why);
 	r->rows_open = true;
-	return status == KV_OK ? rows_read(&r->rows, row, why) : status;
+	if (status == KV_OK)
+		status = rows_read(&r->rows, row, why);
+	if (status != KV_OK)
+		return status;
+	if (row->piece < r->piece || row->piece >= r->pieces)
+		return error_set(why, KV_IO,
+				 "kvd wrote its pieces out of order; use the kvd of the same release as kvctl");
+	r->piece = row->piece;
+	return KV_OK;
+}
+
+static uint32_t pieces_read(void *arg) { return ((const struct reader *)arg)->piece; }
+
+static void measure(void *arg, uint64_t *ret_part, uint64_t *ret_whole)
+{
+	const struct reader *r = arg;
+	*ret_part = r->piece;
+	*ret_whole = r->pieces > 1 ? r->pieces : 0;
 }
 
 static int close_backup(void *arg, bool at_end)
@@ -183,18 +207,30 @@ static int close_backup(void *arg, bool at_end)
 	return at_end || code == EXIT_DAMAGED ? code : 0;
 }
 
-/** INFO is that of the first part. Salvaged parts have no time, so their size tells them from others. kvd reports unreadable ones. */
-static void name_state(const struct backup_parts *parts, struct backup_info info, struct buf *out)
+/** Returns the size of all PARTS. *RET_VARIANT stands for the set of them. kvd reports unreadable ones. */
+static uint64_t sum_parts(const struct backup_parts *parts, uint64_t *ret_variant)
 {
 	uint64_t size = 0;
-	struct error ignored;
+	*ret_variant = 0;
+	for (size_t i = 0; i < parts->count; i++) {
+		struct backup_info info;
+		struct error ignored;
+		if (backup_dir_read(parts->paths[i], &info, &ignored) != KV_OK)
+			continue;
+		size += info.size;
+		*ret_variant += hash64_seeded(slice_of(info.node.bytes, sizeof info.node.bytes), info.size);
+	}
+	return size;
+}
+
+/** INFO is that of the first part. Salvaged parts have no time, so their SIZE tells them from others. */
+static void name_state(struct backup_info info, uint64_t size, struct buf *out)
+{
 	if (info.began_ms != 0) {
 		buf_printf(out, "the backup %s of %s", info.name,
 			   timestamp_of(MIN(info.began_ms, TIMESTAMP_MS_MAX)).text);
 		return;
 	}
-	for (size_t i = 0; i < parts->count; i++)
-		size += backup_dir_read(parts->paths[i], &info, &ignored) == KV_OK ? info.size : 0;
 	buf_printf(out, "%llu salvaged bytes", (unsigned long long)size);
 }
 
@@ -214,14 +250,21 @@ int cmd_backup_restore(struct ctl *ctl)
 		return status_exit_code(status);
 	}
 	uuid_format(&info.cluster, cluster);
-	name_state(&parts, info, &state);
-	struct reader reader = {.ctl = ctl};
+	uint64_t variant, size = sum_parts(&parts, &variant);
+	name_state(info, size, &state);
+	struct reader reader = {.ctl = ctl, .pieces = BACKUP_PIECES_MAX};
+	while (reader.pieces > 1 && size / reader.pieces < BACKUP_PIECE_SIZE_MIN)
+		reader.pieces /= 2;
 	const struct restore_source source = {.cluster = cluster,
 					      .state = buf_cstr(&state),
 					      .tolerates_keys = true,
+					      .pieces = reader.pieces,
+					      .variant = variant,
 					      .arg = &reader,
 					      .open = open_backup,
 					      .read = read_row,
+					      .pieces_read = pieces_read,
+					      .measure = measure,
 					      .close = close_backup};
 	return restore_run(ctl, &source);
 }

@@ -16,6 +16,7 @@ cli_sources += files(
   'restore_catalog.c',
   'restore_lease.c',
   'restore_login.c',
+  'restore_progress.c',
   'restore_rows.c',
   'restore_settings.c',
   'restore_target.c',

@@ -17,6 +17,8 @@ struct restore {
 	bool partial;
 	struct restore_target target;
 	struct restore_lease lease;
+	struct restore_progress progress;
+	bool complete;                          /* no other share has keys left */
 	char identity[KV_ARCHIVE_NAME_MAX + 1]; /* of the source's state, in words */
 	json_t *entries;
 	struct restore_login login;
@@ -33,6 +35,8 @@ static int check_flags(struct restore *r)
 	if (!r->partial && (args->into || args_given(args, FLAG_PREFIX)))
 		return ctl_usage(r->ctl, "--%s needs --bucket; the default bucket is 0",
 				 args->into ? "into" : "prefix");
+	if (args->shares > 0 && (r->partial || args->dry_run))
+		return ctl_usage(r->ctl, "--share is for a full restore, without --bucket and --dry-run");
 	if (!ctl_write_options(r->ctl, /* strong_only= */ true, &r->options))
 		return status_exit_code(KV_INVALID);
 	r->options.if_absent = !args->overwrite;
@@ -74,12 +78,14 @@ static int prepare_full(struct restore *r)
 	if (code == 0)
 		code = restore_settings_apply(&r->settings, ctl, r->entries);
 	if (code == 0)
+		code = restore_progress_check(&r->progress, ctl, &r->buckets);
+	if (code == 0)
 		code = restore_buckets_create(&r->buckets, ctl);
 	if (code == 0)
 		code = restore_catalog_access(ctl, r->entries);
 	if (code == 0 && restore_catalog_has_auth(r->entries))
 		code = restore_login_require(&r->login, ctl);
-	return code;
+	return code == 0 ? restore_progress_begin(&r->progress, ctl) : code;
 }
 
 /* ---- The keys ---- */
@@ -104,8 +110,11 @@ static struct row_writer *new_writer(const struct restore *r)
 static int write_rows(struct restore *r)
 {
 	struct row_writer *writer = new_writer(r);
-	struct restore_rows rows = {
-		.entries = r->entries, .buckets = &r->buckets, .settings = &r->settings, .writer = writer};
+	struct restore_rows rows = {.entries = r->entries,
+				    .buckets = &r->buckets,
+				    .settings = &r->settings,
+				    .writer = writer,
+				    .progress = &r->progress};
 	struct error why;
 	r->at_end = restore_rows_copy(&rows, r->ctl, r->source, &why) == KV_NOT_FOUND;
 	r->selected = rows.values + rows.damaged;
@@ -144,7 +153,9 @@ static int restore_opened(struct restore *r)
 	restore_lease_end(&r->lease, ctl);
 	code = ctl_worse(code, r->source->close(r->source->arg, r->at_end));
 	code = ctl_worse(code, restore_settings_finish(&r->settings, ctl));
-	if (code == 0 && !r->partial)
+	if (code == 0)
+		code = restore_progress_end(&r->progress, ctl, r->selected, &r->complete);
+	if (code == 0 && r->complete && !r->partial)
 		code = restore_buckets_finish(&r->buckets, ctl);
 	if (code != 0 && !ctl->args.dry_run)
 		ctl_say(ctl, "the restore is incomplete%s; %srun it again to restore the rest",
@@ -152,7 +163,7 @@ static int restore_opened(struct restore *r)
 				? ", and its buckets lack their quotas, rate limits and TTLs"
 				: "",
 			code == INTERRUPT_EXIT_CODE ? "" : "fix the cause and ");
-	if (code == 0 && !r->partial && !ctl->args.dry_run &&
+	if (code == 0 && r->complete && !r->partial && !ctl->args.dry_run &&
 	    (r->source->archived || archive_intent_in(r->entries)))
 		code = archive_intent_declare(ctl);
 	return code == 0 && r->partial ? check_selection(r) : code;
@@ -173,10 +184,13 @@ int restore_run(struct ctl *ctl, const struct restore_source *source)
 		code = restore_target_open(&r.target, ctl, r.partial ? RESTORE_PARTIAL : RESTORE_FULL,
 					   source->cluster);
 	if (code == 0)
-		code = source->open(source->arg, entries);
+		code = restore_progress_open(&r.progress, ctl, source,
+					     r.target.records && !r.partial && !ctl->args.dry_run);
+	if (code == 0)
+		code = source->open(source->arg, r.progress.wanted, entries);
 	if (code == 0)
 		code = restore_opened(&r);
-	code = ctl_worse(code, restore_login_end(&r.login, ctl, /* complete= */ code == 0));
+	code = ctl_worse(code, restore_login_end(&r.login, ctl, code == 0 && r.complete));
 	if (code == 0 && ctl->args.dry_run)
 		ctl_say(ctl, "this was a dry run; nothing was changed");
 	if (code == 0 && r.damaged > 0) {

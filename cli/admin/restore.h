@@ -25,16 +25,21 @@ struct restore_source {
 	const char *state;   /* which of that cluster's states it is, in words, like "the mark of TIME" */
 	bool archived;       /* that cluster was, whatever the entries say */
 	bool tolerates_keys; /* that clients wrote to the target: scripts probe a new cluster before they restore a backup */
+	uint32_t pieces;  /* that its rows are divided into (restore_progress.h) */
+	uint64_t variant; /* tells apart sources of one state that may differ in their rows */
 	void *arg;
 	/** NULL, or takes a selected ROW whose value is a root. `read` returns its items later. */
 	enum kv_status (*put_aside)(void *arg, const struct row *row, struct error *why);
 	json_t *summary; /* fields to add to the result; NULL: none */
 
-	/** Checks the source, and appends its settings and catalog to the array ENTRIES (restore_catalog.h). */
-	int (*open)(void *arg, json_t *entries);
+	/** Checks the source, and appends its settings and catalog to the array ENTRIES (restore_catalog.h). It may omit pieces that are not WANTED. */
+	int (*open)(void *arg, const char *wanted, json_t *entries);
 
 	/** The next row, with its bucket as a number. KV_NOT_FOUND: there are no more. Any other error ends the restore. */
 	enum kv_status (*read)(void *arg, struct row *row, struct error *why);
+
+	/** So many pieces, from the first on, had no row left before the last `read`. */
+	uint32_t (*pieces_read)(void *arg);
 
 	/** How much of the source is read, in any measure. May be NULL. */
 	void (*measure)(void *arg, uint64_t *ret_part, uint64_t *ret_whole);

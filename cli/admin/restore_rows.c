@@ -40,6 +40,13 @@ enum kv_status restore_rows_copy(struct restore_rows *r, struct ctl *ctl, const 
 		if (source->measure)
 			source->measure(source->arg, &part, &whole);
 		row_writer_progress(r->writer, part, whole);
+		if (r->progress) {
+			KV_ASSERT(row.piece < source->pieces);
+			restore_progress_reach(r->progress, ctl, r->writer, source->pieces_read(source->arg),
+					       r->values, r->damaged);
+			if (r->progress->wanted[row.piece] != BACKUP_PIECE_WANTED)
+				continue;
+		}
 		const struct row original = row;
 		if (!select_row(r, &ctl->args, &row))
 			continue;

@@ -5,6 +5,7 @@
 
 #include "cli/admin/restore.h"
 #include "cli/admin/restore_buckets.h"
+#include "cli/admin/restore_progress.h"
 #include "cli/admin/restore_settings.h"
 #include "cli/data/row_writer.h"
 
@@ -14,6 +15,7 @@ struct restore_rows {
 	const struct restore_buckets *buckets;
 	struct restore_settings *settings;
 	struct row_writer *writer;
+	struct restore_progress *progress; /* NULL: all pieces, and no record */
 	bool (*divert)(
 		void *source_arg,
 		const struct row *row); /* true if it takes a mapped row in place of the writer; may be NULL */
@@ -23,7 +25,7 @@ struct restore_rows {
 };
 
 /**
- * Sends the rows that --bucket and --prefix select, using only `read`, `measure` and `put_aside` of SOURCE. KV_NOT_FOUND: all were read. KV_OK: it
+ * Sends the rows that --bucket and --prefix select, using only `read`, `measure`, `pieces_read` and `put_aside` of SOURCE. KV_NOT_FOUND: all were read. KV_OK: it
  * stopped for Ctrl-C or a failed write. Any other status is the source's, and WHY explains it.
  */
 MUST_USE enum kv_status restore_rows_copy(struct restore_rows *r, struct ctl *ctl,

@@ -46,8 +46,7 @@ static enum kv_status scan_keys(const struct ctl *ctl, struct kv_scan **ret, str
 	return kv_scan_open(ctl->client, &options, ret, err);
 }
 
-/** KV_NOT_FOUND if there are no keys but those that kvctl verify has left, with which operators try a new cluster. */
-static enum kv_status find_key(struct restore_target *t, const struct ctl *ctl, struct kv_error *err)
+enum kv_status restore_target_find_key(struct restore_target *t, const struct ctl *ctl, struct kv_error *err)
 {
 	struct kv_scan *scan = NULL;
 	struct kv_entry entry;
@@ -72,7 +71,7 @@ int restore_target_check(struct restore_target *t, struct ctl *ctl, const char *
 	KV_ASSERT(t->kind == (identity ? RESTORE_FULL : RESTORE_STANDBY));
 	if (identity && strcmp(earlier, identity) == 0)
 		return 0;
-	enum kv_status status = *earlier ? KV_OK : find_key(t, ctl, &err);
+	enum kv_status status = *earlier ? KV_OK : restore_target_find_key(t, ctl, &err);
 	if (status != KV_OK)
 		return status == KV_NOT_FOUND ? 0 : ctl_fail(ctl, NULL, &err);
 	if (!identity) {

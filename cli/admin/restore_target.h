@@ -35,6 +35,10 @@ int restore_target_open(struct restore_target *t, struct ctl *ctl, enum restore_
  */
 int restore_target_check(struct restore_target *t, struct ctl *ctl, const char *identity, bool tolerates_keys);
 
+/** KV_NOT_FOUND if there are no keys but those that kvctl verify has left, with which operators try a new cluster. Sets t->empty. */
+MUST_USE enum kv_status restore_target_find_key(struct restore_target *t, const struct ctl *ctl,
+						struct kv_error *err);
+
 /** After the check, and before the first change of a full restore; or after a promotion. */
 int restore_target_record(const struct restore_target *t, struct ctl *ctl, const char *identity);
 

@@ -2,13 +2,18 @@
 /* archive restore: one mark is the source of a restore (cli/admin/restore.h). --follow is in cmd_standby.c. */
 #include "base/clock.h"
 #include "cli/admin/restore.h"
+#include "cli/admin/restore_progress.h"
 #include "cli/archive/archive_ctl.h"
 #include "cli/archive/commands.h"
 #include "cli/archive/large_rows.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
 #include "cli/text/timestamp.h"
+#include "collection/page.h"
 #include "schema/stored.h"
+
+/** Large collections are written last, as one piece. The others are equal runs of the rows. */
+enum { LARGE_PIECE = BACKUP_PIECES_MAX - 1 };
 
 struct archive_restore_source {
 	struct ctl *ctl;
@@ -58,7 +63,7 @@ static int choose_mark(struct archive_restore_source *s, const struct mark_list 
 	return 0;
 }
 
-static int open_mark(void *arg, json_t *entries)
+static int open_mark(void *arg, const char *wanted, json_t *entries)
 {
 	CLEANUP(json_release) json_t *dropped = json_array();
 	struct archive_restore_source *s = arg;
@@ -99,11 +104,28 @@ static enum kv_status put_aside(void *arg, const struct row *row, struct error *
 	return large_rows_add(s->large, row, why);
 }
 
+static uint32_t present_piece(const struct archive_restore_source *s)
+{
+	if (!s->replay)
+		return LARGE_PIECE;
+	uint64_t place = replay_place(s->replay);
+	return (uint32_t)(place * LARGE_PIECE / MAX(s->segments.rows, place + 1));
+}
+
+static uint32_t pieces_read(void *arg)
+{
+	const struct archive_restore_source *s = arg;
+	return !s->replay || replay_is_last_pass(s->replay) ? present_piece(s) : 0;
+}
+
 static enum kv_status read_row(void *arg, struct row *row, struct error *why)
 {
 	struct archive_restore_source *s = arg;
 	s->status = next_row(s, row, why);
 	s->has_rows |= s->status == KV_OK;
+	if (s->status == KV_OK)
+		row->piece = s->replay && coll_is_root(row->type, buf_slice(&row->value)) ? LARGE_PIECE
+											  : present_piece(s);
 	if (s->status != KV_OK && s->status != KV_NOT_FOUND)
 		why->status = KV_IO; /* not the user's input; close_mark gives the exit code */
 	return s->status;
@@ -138,10 +160,13 @@ static int restore_mark(struct archive_restore_source *s)
 	const struct restore_source source = {.cluster = s->archive.cluster,
 					      .state = buf_cstr(&state),
 					      .archived = true,
+					      .pieces = BACKUP_PIECES_MAX,
+					      .variant = s->id.token,
 					      .arg = s,
 					      .summary = summary,
 					      .open = open_mark,
 					      .read = read_row,
+					      .pieces_read = pieces_read,
 					      .put_aside = put_aside,
 					      .measure = measure,
 					      .close = close_mark};
@@ -158,6 +183,10 @@ int cmd_archive_restore(struct ctl *ctl)
 	CLEANUP(mark_list_release) struct mark_list marks = {0};
 	struct archive_restore_source s = {.ctl = ctl};
 	uint64_t at_ms = TIMESTAMP_MS_MAX;
+	if (ctl->args.shares > 0 && (ctl->args.follow || !ctl->args.at))
+		return ctl_usage(
+			ctl,
+			"--share needs --at, so that all shares restore one mark, and cannot be used with --follow");
 	if (ctl->args.follow)
 		return cmd_archive_follow(ctl);
 	if (ctl->args.at && !timestamp_parse(ctl->args.at, clock_wall_us() / USEC_PER_MSEC, &at_ms))

@@ -33,6 +33,7 @@ enum {
 	/* The memory in which a restore keeps the changed keys. With more keys it makes several passes. */
 	ARCHIVE_REPLAY_MEMORY = 512 << 20,
 	ARCHIVE_READ_AHEAD = 4, /* segments */
+	ARCHIVE_BASE_LANES = 8, /* segments of a base that are read in turns */
 
 	ARCHIVE_S3_ATTEMPTS = 8,
 	ARCHIVE_S3_LISTING_SIZE_MAX = 16 << 20, /* of one page */

@@ -25,6 +25,12 @@ struct replay_slot {
 	struct error error;
 };
 
+/** A segment that is being read. */
+struct replay_lane {
+	struct buf content;
+	struct reader reader;
+};
+
 struct replay {
 	const struct archive *archive;
 	const struct segment_list *segments;
@@ -41,8 +47,9 @@ struct replay {
 	struct key_set seen;
 	uint64_t position;      /* rows read in this pass */
 	size_t opened, started; /* segments of this pass */
-	struct buf content;     /* of the segment opened last */
-	struct reader reader;
+	size_t *order;          /* in which the segments are opened */
+	struct replay_lane lanes[ARCHIVE_BASE_LANES];
+	size_t lane_count, turn;
 	struct replay_slot slots[ARCHIVE_READ_AHEAD];
 };
 
@@ -61,7 +68,7 @@ static void read_ahead(struct replay *r)
 		struct replay_slot *slot = &r->slots[r->started % ARCHIVE_READ_AHEAD];
 		KV_ASSERT(!slot->ref);
 		slot->archive = r->archive;
-		slot->ref = &r->segments->refs[r->started];
+		slot->ref = &r->segments->refs[r->order[r->started]];
 		int failure = pthread_create(&slot->thread, NULL, fetch_segment, slot);
 		KV_ASSERT(failure == 0);
 	}
@@ -74,7 +81,7 @@ static void await_slot(struct replay_slot *slot)
 	slot->ref = NULL;
 }
 
-static enum kv_status open_segment(struct replay *r, struct error *err)
+static enum kv_status open_segment(struct replay *r, struct replay_lane *lane, struct error *err)
 {
 	read_ahead(r);
 	struct replay_slot *slot = &r->slots[r->opened++ % ARCHIVE_READ_AHEAD];
@@ -82,11 +89,48 @@ static enum kv_status open_segment(struct replay *r, struct error *err)
 	if (slot->status != KV_OK)
 		return error_set(err, slot->status == KV_NOT_FOUND ? KV_CORRUPT : slot->status, "%s",
 				 slot->error.message);
-	struct buf used = r->content;
-	r->content = slot->content;
+	struct buf used = lane->content;
+	lane->content = slot->content;
 	slot->content = used;
-	r->reader = reader_of(buf_slice(&r->content));
+	lane->reader = reader_of(buf_slice(&lane->content));
 	return KV_OK;
+}
+
+/** Changes are read one segment at a time, since their order counts. */
+static enum kv_status open_lanes(struct replay *r, struct error *err)
+{
+	size_t count = r->opened < r->segments->change_count
+			       ? 1
+			       : MIN(r->segments->count - r->opened, (size_t)ARCHIVE_BASE_LANES);
+	enum kv_status status = KV_OK;
+	for (size_t i = 0; i < count && status == KV_OK; i++)
+		status = open_segment(r, &r->lanes[i], err);
+	r->lane_count = status == KV_OK ? count : 0;
+	r->turn = 0;
+	return status;
+}
+
+static bool next_in_turn(struct replay *r, struct segment_row *ret)
+{
+	for (size_t i = 0; i < r->lane_count; i++) {
+		if (segment_next(&r->lanes[r->turn++ % r->lane_count].reader, ret))
+			return true;
+	}
+	return false;
+}
+
+static size_t *order_segments(const struct segment_list *segments)
+{
+	size_t *order = xcalloc(segments->count + 1, sizeof *order), count = 0;
+	size_t stride = (segments->count - segments->change_count + ARCHIVE_BASE_LANES - 1) / ARCHIVE_BASE_LANES;
+	for (; count < segments->change_count; count++)
+		order[count] = count;
+	for (size_t first = 0; first < stride; first++) {
+		for (size_t i = segments->change_count + first; i < segments->count; i += stride)
+			order[count++] = i;
+	}
+	KV_ASSERT(count == segments->count);
+	return order;
 }
 
 /* ---- Passes ---- */
@@ -98,7 +142,7 @@ static void begin_pass(struct replay *r, struct replay_pass pass)
 	key_set_release(&r->seen);
 	r->pass = pass;
 	r->position = r->opened = r->started = 0;
-	r->reader = (struct reader){0};
+	r->lane_count = 0;
 }
 
 static void split_pass(struct replay *r)
@@ -157,14 +201,14 @@ enum kv_status replay_next(struct replay *r, struct row *row, struct error *err)
 		struct segment_row found;
 		if (key_set_memory(&r->seen) > r->memory && r->pass.low < r->pass.high)
 			split_pass(r);
-		if (segment_next(&r->reader, &found)) {
+		if (next_in_turn(r, &found)) {
 			r->position++;
 			if (!is_due(r, &found))
 				continue;
 			replay_copy_row(&found, row);
 			return KV_OK;
 		}
-		enum kv_status status = r->opened < r->segments->count ? open_segment(r, err) : end_pass(r, err);
+		enum kv_status status = r->opened < r->segments->count ? open_lanes(r, err) : end_pass(r, err);
 		if (status != KV_OK)
 			return status;
 	}
@@ -183,6 +227,14 @@ bool replay_lacks(const struct replay *r, uint32_t bucket, struct slice key)
 	return hash >= r->pass.low && hash <= r->pass.high && !key_set_has(&r->seen, hash, bucket, key);
 }
 
+uint64_t replay_place(const struct replay *r)
+{
+	KV_ASSERT(r->position > 0);
+	return r->position - 1;
+}
+
+bool replay_is_last_pass(const struct replay *r) { return r->waiting_count == 0; }
+
 uint64_t replay_rows_done(const struct replay *r)
 {
 	double earlier = (double)r->pass.low / (double)UINT64_MAX;
@@ -198,6 +250,7 @@ struct replay *replay_new(const struct archive *a, const struct segment_list *se
 			     .segments = segments,
 			     .dropped_count = json_array_size(dropped),
 			     .memory = memory,
+			     .order = order_segments(segments),
 			     .seed = rng_entropy(),
 			     .pass = {.high = UINT64_MAX}};
 	r->dropped = xcalloc(r->dropped_count + 1, sizeof *r->dropped);
@@ -216,7 +269,9 @@ void replay_free(struct replay *r)
 		buf_release(&r->slots[i].content);
 	}
 	key_set_release(&r->seen);
-	buf_release(&r->content);
+	for (size_t i = 0; i < ARCHIVE_BASE_LANES; i++)
+		buf_release(&r->lanes[i].content);
+	free(r->order);
 	free(r->dropped);
 	free(r);
 }

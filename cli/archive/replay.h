@@ -5,6 +5,8 @@
  * Replaying from old to new would write a key many times, and show values that the mark does not have. So this reads from new to old,
  * and skips the keys that it has seen. It remembers only changed keys, since the base comes last. If they outgrow the memory limit, it
  * splits the range of their hashes and reads the segments again for each half. Threads fetch and check a few segments ahead.
+ *
+ * A base is in the order of partitions. Its rows are taken in turns from segments that lie far apart, so that many nodes have work.
  */
 #ifndef KV_CLI_ARCHIVE_REPLAY_H
 #define KV_CLI_ARCHIVE_REPLAY_H
@@ -32,6 +34,12 @@ void replay_set_sweep(struct replay *r, replay_sweep_fn *sweep, void *arg);
 bool replay_lacks(const struct replay *r, uint32_t bucket, struct slice key);
 
 void replay_copy_row(const struct segment_row *from, struct row *row);
+
+/** The place of the last row among all rows of the segments, from 0. It is the same in every replay of them. */
+uint64_t replay_place(const struct replay *r);
+
+/** True if no row with an earlier place will follow. */
+bool replay_is_last_pass(const struct replay *r);
 
 /** An estimate of how many of the segments' rows are done. */
 uint64_t replay_rows_done(const struct replay *r);

@@ -202,6 +202,17 @@ static const char *read_small(const char *text, uint64_t min, uint64_t max, cons
 	return NULL;
 }
 
+static const char *read_share(const char *text, struct args *args)
+{
+	static const char expected[] = "expected K/N, like 2/4, with K from 1 to N and N up to 64";
+	CLEANUP(buf_release) struct buf first = BUF_INIT;
+	const char *slash = strchr(text, '/');
+	if (!slash || read_small(slash + 1, 1, 64, expected, &args->shares))
+		return expected;
+	buf_append(&first, text, (size_t)(slash - text));
+	return read_small(buf_cstr(&first), 1, args->shares, expected, &args->share);
+}
+
 static const char *read_count(const char *text, uint64_t *ret)
 {
 	return text_count(text, 1, UINT64_C(1) << 48, ret) ? NULL : "expected a number above 0";
@@ -442,6 +453,8 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 		return read_switch(text, &args->raw);
 	case FLAG_INFLIGHT:
 		return read_small(text, 1, 4096, "expected a number from 1 to 4096", &args->inflight);
+	case FLAG_SHARE:
+		return read_share(text, args);
 	case FLAG_CLIENTS:
 		return read_small(text, 1, 20000, "expected a number from 1 to 20000", &args->clients);
 	case FLAG_OPS:

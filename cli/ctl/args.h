@@ -72,7 +72,8 @@ struct args {
 	const char *replica;
 	bool raw;
 	uint32_t inflight, clients;
-	uint64_t ops; /* 0: not given */
+	uint32_t share, shares; /* from 1; both 0: not given */
+	uint64_t ops;           /* 0: not given */
 	uint32_t ratio_put, ratio_get;
 	enum write_kind write;
 	uint64_t size, keys;

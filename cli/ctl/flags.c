@@ -85,6 +85,8 @@ static const struct flag_info flags[FLAG_COUNT] = {
 	[FLAG_REPLICA] = {"replica", 0, "NODE", false, "read only this node's local data"},
 	[FLAG_RAW] = {"raw", 0, NULL, false, "include versions, tombstones and expired values"},
 	[FLAG_INFLIGHT] = {"inflight", 0, "N", true, "maximum number of requests in flight"},
+	[FLAG_SHARE] = {"share", 0, "K/N", false,
+			"restore only share K of N, while other machines restore the rest"},
 	[FLAG_CLIENTS] = {"clients", 0, "N", true, "number of clients, each with its own connections"},
 	[FLAG_OPS] = {"ops", 0, "N", false, "stop after N requests"},
 	[FLAG_DURATION] = {"duration", 0, "TIME", false, "how long to run, like 30s or 5m (default 10s)"},

@@ -550,6 +550,14 @@ bool row_writer_has_failed(struct row_writer *w)
 	return failed || interrupt_pending();
 }
 
+uint64_t row_writer_failures(struct row_writer *w)
+{
+	pthread_mutex_lock(&w->lock);
+	uint64_t count = w->failed + w->bad_lines;
+	pthread_mutex_unlock(&w->lock);
+	return count;
+}
+
 void row_writer_describe(struct row_writer *w, json_t *fields) { w->fields = fields; }
 
 static void summarise(const struct row_writer *w)

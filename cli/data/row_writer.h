@@ -52,6 +52,9 @@ void row_writer_notice(void *writer, const char *message);
 /** True after Ctrl-C, or once a row was not stored. */
 bool row_writer_has_failed(struct row_writer *w);
 
+/** The rows that were not stored so far. */
+uint64_t row_writer_failures(struct row_writer *w);
+
 /** Waits for all responses, and takes the progress bar away. Returns the status of a failure that was not its row's fault, or KV_OK. */
 enum kv_status row_writer_drain(struct row_writer *w);
 

@@ -47,6 +47,7 @@ struct row {
 	bool no_expiry;      /* the row says, with a TTL of 0, that its value never expires */
 	bool tombstone;
 	bool damage; /* only from the source of a restore: the value is a report on a collection that lacks pages */
+	uint32_t piece;                         /* only from there too: see backup/backup_pieces.h */
 	char bucket_name[ROW_BUCKET_NAME_ROOM]; /* if not empty, it is read and written instead of `bucket` */
 };
 
@@ -98,7 +99,7 @@ struct rows_options {
 	const char *key_column, *value_column; /* a name, or a number from 1; borrowed; NULL: not chosen */
 	bool row_as_json;                      /* the value is an object of all cells */
 	bool skip_comments;                    /* lines that begin with # */
-	bool reports_damage;                   /* kvd wrote the file for a restore, so a row may have "damage" */
+	bool reports_damage; /* kvd wrote the file for a restore, so a row may have "damage" and "piece" */
 };
 
 #define ROWS_TABLES_ONLY_TEXT                                                                                      \

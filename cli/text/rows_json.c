@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "base/base64.h"
+#include "base/decimal.h"
 #include "cli/text/collection_text.h"
 #include "cli/text/json.h"
 #include "cli/text/json_text.h"
@@ -168,6 +169,13 @@ static enum kv_status read_field(struct rows_json_draft *draft, const struct row
 	}
 	if (is_named(name, "counters") && draft->row->type == VALUE_STREAM) {
 		draft->counters = field->text;
+		return KV_OK;
+	}
+	if (is_named(name, "piece") && draft->input->reports_damage) {
+		int64_t piece;
+		if (!decimal_parse(field->text, &piece) || piece < 0 || piece > UINT32_MAX)
+			return error_set(err, KV_INVALID, "piece must be a number");
+		draft->row->piece = (uint32_t)piece;
 		return KV_OK;
 	}
 	if (is_named(name, "damage") && draft->input->reports_damage) {

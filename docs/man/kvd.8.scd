@@ -58,6 +58,9 @@ Every key has an environment variable, such as *KVD_NODE_DATA_DIR*. With that on
 *--all*
 	With *--read-backup*, print the settings, catalog, fencing tokens and values, for *kvctl backup restore*.
 
+*--pieces* _BITS_
+	With *--all*, divide the keys into one piece for each digit, and print those with a 1.
+
 *--collections*
 	With *--read-backup*, print no values, and only report the large collections that lack pages.
 

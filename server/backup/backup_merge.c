@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/backup/backup_merge.h"
 
+#include "backup/backup_pieces.h"
+#include "base/bytes.h"
 #include "proto/keyhash.h"
 #include "replication/model/cluster_map.h"
 #include "replication/model/derived.h"
@@ -64,15 +66,19 @@ enum kv_status backup_source_open(struct backup_source *s, struct error *err)
 	return status == KV_OK ? load_floors(s, err) : status;
 }
 
-void backup_source_release(struct backup_source *s)
+static void stop_reading(struct backup_source *s)
 {
-	store_scan_close(s->store, s->scan);
+	store_scan_close(s->store, TAKE_PTR(s->scan));
 	backup_waiting_release(&s->waiting);
-	cluster_map_free(s->map);
-	free(s->drops);
 	buf_release(&s->key);
 	buf_release(&s->value);
-	s->scan = NULL;
+}
+
+void backup_source_release(struct backup_source *s)
+{
+	stop_reading(s);
+	cluster_map_free(s->map);
+	free(s->drops);
 	s->map = NULL;
 	s->drops = NULL;
 }
@@ -459,32 +465,134 @@ static enum kv_status pass(struct backup_source *sources, size_t count, struct s
 	return status;
 }
 
-enum kv_status backup_merge(struct backup_source *sources, size_t count, backup_clock *now_ms, backup_take *take,
-			    backup_lose *lose, void *arg, struct error *err)
+/** The arguments of a merge. */
+struct backup_merging {
+	size_t count; /* of sources */
+	backup_clock *now_ms;
+	backup_take *take;
+	backup_lose *lose;
+	void *arg;
+	struct backup_deletions deletions;
+	struct buf key; /* that is being taken */
+};
+
+static void merging_release(struct backup_merging *m)
 {
-	CLEANUP(buf_release) struct buf key = BUF_INIT;
-	CLEANUP(backup_deletions_release) struct backup_deletions deletions = {0};
-	enum kv_status status = backup_deletions_load(&deletions, sources, count, err);
+	backup_deletions_release(&m->deletions);
+	buf_release(&m->key);
+}
+
+/** Goes to the first data key from FIRST up to END. Empty ones are no bounds. */
+static enum kv_status start_reading(struct backup_source *sources, size_t count, struct slice first,
+				    struct slice end, struct error *err)
+{
+	enum kv_status status = KV_OK;
 	for (size_t i = 0; i < count && status == KV_OK; i++) {
 		struct backup_source *s = &sources[i];
 		KV_ASSERT(s->map && s->drops);
-		KV_ASSERT(!s->scan);
-		status = store_scan_open(s->store, STORE_DATA, slice_of(NULL, 0), slice_of(NULL, 0), &s->scan);
+		stop_reading(s);
+		status = store_scan_open(s->store, STORE_DATA, first, end, &s->scan);
 		if (status == KV_OK)
-			status = backup_waiting_open(&s->waiting, s->store, s->map->desc.partitions);
+			status = backup_waiting_open(&s->waiting, s->store, s->map->desc.partitions, first, end);
 		status = status == KV_OK ? next_row(s, err) : unreadable(s, status, err);
 	}
-	while (status == KV_OK) {
-		struct slice next = least_key(sources, count);
-		if (next.size == 0)
-			break;
-		/* Otherwise the copies of one key would be judged apart. */
-		KV_ASSERT(slice_compare(buf_slice(&key), next) < 0);
-		buf_clear(&key);
-		buf_append_slice(&key, next);
-		status = take_key(sources, count, &deletions, buf_slice(&key), now_ms, take, lose, arg, err);
-		if (status == KV_OK)
-			status = pass(sources, count, buf_slice(&key), err);
+	return status;
+}
+
+/** Takes the least key, which exists. */
+static enum kv_status take_next(struct backup_merging *m, struct backup_source *sources, struct error *err)
+{
+	buf_clear(&m->key);
+	buf_append_slice(&m->key, least_key(sources, m->count));
+	const struct slice key = buf_slice(&m->key);
+	enum kv_status status =
+		take_key(sources, m->count, &m->deletions, key, m->now_ms, m->take, m->lose, m->arg, err);
+	if (status == KV_OK)
+		status = pass(sources, m->count, key, err);
+	/* Otherwise the copies of one key would be judged apart. */
+	const struct slice next = least_key(sources, m->count);
+	KV_ASSERT(status != KV_OK || next.size == 0 || slice_compare(key, next) < 0);
+	return status;
+}
+
+enum kv_status backup_merge(struct backup_source *sources, size_t count, backup_clock *now_ms, backup_take *take,
+			    backup_lose *lose, void *arg, struct error *err)
+{
+	CLEANUP(merging_release)
+	struct backup_merging m = {.count = count, .now_ms = now_ms, .take = take, .lose = lose, .arg = arg};
+	enum kv_status status = backup_deletions_load(&m.deletions, sources, count, err);
+	if (status == KV_OK)
+		status = start_reading(sources, count, slice_of(NULL, 0), slice_of(NULL, 0), err);
+	while (status == KV_OK && least_key(sources, count).size > 0)
+		status = take_next(&m, sources, err);
+	return status;
+}
+
+/* ---- In pieces ---------------------------------------------------------------------------------------------------- */
+
+enum { LANES = 32 }; /* ranges that are read at a time */
+
+_Static_assert(LANES *BACKUP_PIECES_MAX <= PARTITIONS_MIN * LEAVES_PER_PARTITION,
+	       "no range is smaller than a leaf");
+
+/** Where number I of RANGES equal ranges begins. The outer bounds are empty, so that no row is left out, however damaged. */
+static struct slice range_bound(uint32_t i, uint32_t ranges, uint32_t partitions, uint8_t bytes[static 4])
+{
+	uint32_t leaf = i * (partitions * LEAVES_PER_PARTITION / ranges);
+	store_be16(bytes, (uint16_t)(leaf / LEAVES_PER_PARTITION));
+	store_be16(bytes + PARTITION_KEY_SIZE, (uint16_t)(leaf % LEAVES_PER_PARTITION));
+	if (i == 0 || i == ranges)
+		return slice_of(NULL, 0);
+	return slice_of(bytes, leaf % LEAVES_PER_PARTITION == 0 ? PARTITION_KEY_SIZE : 4);
+}
+
+/** LANES has that many copies of the sources. Of every PIECES ranges in a row, a piece has one; a hash varies which. */
+static enum kv_status merge_piece(struct backup_merging *m, struct backup_source *lanes, uint32_t piece,
+				  uint32_t pieces, struct error *err)
+{
+	uint32_t partitions = lanes->map->desc.partitions, ranges = MAX(partitions, LANES * pieces), begun = 0;
+	enum kv_status status = KV_OK;
+	for (uint32_t turn = 0, idle = 0; status == KV_OK && idle < LANES; turn++) {
+		struct backup_source *sources = lanes + turn % LANES * m->count;
+		bool has_key = least_key(sources, m->count).size > 0;
+		idle = has_key || begun < ranges ? 0 : idle + 1;
+		if (has_key) {
+			status = take_next(m, sources, err);
+		} else if (begun < ranges) {
+			uint8_t first[4], end[4];
+			uint32_t i = begun + (uint32_t)((hash_u64(begun) + piece) % pieces);
+			status = start_reading(sources, m->count, range_bound(i, ranges, partitions, first),
+					       range_bound(i + 1, ranges, partitions, end), err);
+			begun += pieces;
+		}
 	}
+	return status;
+}
+
+enum kv_status backup_merge_pieces(struct backup_source *sources, size_t count, const char *wanted,
+				   backup_begin *begin, backup_clock *now_ms, backup_take *take, backup_lose *lose,
+				   void *arg, struct error *err)
+{
+	uint32_t pieces = (uint32_t)strlen(wanted);
+	KV_ASSERT(pieces <= BACKUP_PIECES_MAX && __builtin_popcount(pieces) == 1);
+	CLEANUP(merging_release)
+	struct backup_merging m = {.count = count, .now_ms = now_ms, .take = take, .lose = lose, .arg = arg};
+	CLEANUP(free_ptr) struct backup_source *lanes = xcalloc(LANES * count, sizeof *lanes);
+	for (size_t i = 0; i < LANES * count; i++) {
+		const struct backup_source *s = &sources[i % count];
+		lanes[i] = (struct backup_source){.name = s->name,
+						  .store = s->store,
+						  .node = s->node,
+						  .map = s->map,
+						  .drops = s->drops,
+						  .index = s->index};
+	}
+	enum kv_status status = backup_deletions_load(&m.deletions, sources, count, err);
+	for (uint32_t piece = 0; status == KV_OK && piece < pieces && begin(arg, piece); piece++) {
+		if (wanted[piece] == BACKUP_PIECE_WANTED)
+			status = merge_piece(&m, lanes, piece, pieces, err);
+	}
+	for (size_t i = 0; i < LANES * count; i++)
+		stop_reading(&lanes[i]);
 	return status;
 }

@@ -78,6 +78,17 @@ typedef uint64_t backup_clock(void);
 MUST_USE enum kv_status backup_merge(struct backup_source *sources, size_t count, backup_clock *now_ms,
 				     backup_take *take, backup_lose *lose, void *arg, struct error *err);
 
+/** The values of PIECE follow, and those of earlier pieces have all been taken. False ends the merge with KV_OK. */
+typedef bool backup_begin(void *arg, uint32_t piece);
+
+/**
+ * The same for the pieces that WANTED selects (backup/backup_pieces.h). A piece is some ranges of leaves that are spread over all
+ * partitions. Their keys come in turns, so that writing them keeps all nodes of a cluster busy.
+ */
+MUST_USE enum kv_status backup_merge_pieces(struct backup_source *sources, size_t count, const char *wanted,
+					    backup_begin *begin, backup_clock *now_ms, backup_take *take,
+					    backup_lose *lose, void *arg, struct error *err);
+
 /** Appends the committed value of KEY, a hidden one, to OUT; nothing if it is absent. */
 MUST_USE enum kv_status backup_merge_read(const struct backup_source *sources, size_t count, uint32_t bucket,
 					  struct slice key, struct buf *out, struct error *err);

@@ -29,6 +29,8 @@ struct reading {
 	bool fences, only_catalog, all, only_checks;
 	const struct catalog *catalog;
 	struct master_keys keys;
+	const char *pieces;
+	uint32_t piece;
 };
 
 /* ---- Opening ------------------------------------------------------------------------------------------------------ */
@@ -212,6 +214,8 @@ static bool write_row(struct reading *r, const struct keyspace_key *key, const s
 {
 	struct jsonw w = JSONW_INIT(&r->out);
 	jsonw_object(&w, NULL);
+	if (r->piece != 0)
+		jsonw_u64(&w, "piece", r->piece);
 	if (key->bucket != 0)
 		jsonw_u64(&w, "bucket", key->bucket);
 	jsonw_bytes(&w, "key", key->key);
@@ -262,6 +266,8 @@ static void report_damage(struct reading *r, const struct keyspace_key *key, con
 	jsonw_object(&w, NULL);
 	jsonw_u64(&w, "bucket", key->bucket);
 	jsonw_bytes(&w, "key", key->key);
+	if (r->piece != 0)
+		jsonw_u64(&w, "piece", r->piece);
 	jsonw_str(&w, "damage", buf_cstr(&text));
 	jsonw_object_end(&w);
 	buf_append_str(&r->out, "\n");
@@ -313,6 +319,14 @@ static bool write_value(void *arg, const struct keyspace_key *key, const struct 
 	return true;
 }
 
+/** A row of a later piece would tell kvctl that the earlier ones are whole. */
+static bool begin_piece(void *arg, uint32_t piece)
+{
+	struct reading *r = arg;
+	r->piece = piece;
+	return r->torn == 0;
+}
+
 static void write_head(struct reading *r)
 {
 	CLEANUP(buf_release) struct buf head = BUF_INIT;
@@ -337,7 +351,10 @@ static enum kv_status read_all(struct reading *r, char *const *paths, bool incom
 		status = check_parts(r, incomplete, err);
 	if (status == KV_OK && r->all)
 		write_head(r);
-	if (status == KV_OK && !r->only_catalog)
+	if (status == KV_OK && r->pieces)
+		status = backup_merge_pieces(r->sources, r->count, r->pieces, begin_piece, wall_ms, write_value,
+					     report_lost_write, r, err);
+	else if (status == KV_OK && !r->only_catalog)
 		status = backup_merge(r->sources, r->count, wall_ms, write_value, report_lost_write, r, err);
 	if (status == KV_CLOSED || (status == KV_OK && !flush(r)))
 		return error_set(err, KV_IO, "cannot write to standard output: %s", strerror(errno));
@@ -350,7 +367,7 @@ static enum kv_status read_all(struct reading *r, char *const *paths, bool incom
 }
 
 int backup_read_run(char *const *paths, size_t count, bool incomplete, enum backup_output output,
-		    const char *key_files)
+		    const char *key_files, const char *pieces)
 {
 	struct error err;
 	CLEANUP(backup_parts_release) struct backup_parts parts = {0};
@@ -359,6 +376,7 @@ int backup_read_run(char *const *paths, size_t count, bool incomplete, enum back
 	paths = parts.paths;
 	count = parts.count;
 	struct reading r = {.count = count,
+			    .pieces = pieces,
 			    .fences = output == BACKUP_FENCES || output == BACKUP_ALL,
 			    .only_catalog = output == BACKUP_CATALOG,
 			    .only_checks = output == BACKUP_COLLECTIONS,

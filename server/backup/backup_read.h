@@ -22,9 +22,10 @@ enum backup_output {
  * Checks all files of the directories, which are parts of one backup or folders of them, then writes every value that they hold together. INCOMPLETE: also where no
  * majority of a partition's replicas is among them, or where transactions may be incomplete. Keys of dropped buckets are left out.
  * KEY_FILES (may be NULL) names the keys of encrypted parts, separated by commas.
+ * PIECES (may be NULL) is a valid selection (backup/backup_pieces.h). Each row then has its "piece", and these ascend.
  * Returns the process's exit code: 10 if a file or a collection is damaged, 11 if it refuses.
  */
 int backup_read_run(char *const *paths, size_t count, bool incomplete, enum backup_output output,
-		    const char *key_files);
+		    const char *key_files, const char *pieces);
 
 #endif

@@ -22,7 +22,8 @@ static enum kv_status keep(struct backup_waiting *w, struct slice key, struct sl
 	return KV_OK;
 }
 
-static enum kv_status read_rescued(struct backup_waiting *w, uint32_t partitions)
+static enum kv_status read_rescued(struct backup_waiting *w, uint32_t partitions, struct slice first,
+				   struct slice end)
 {
 	CLEANUP(buf_release) struct buf encoded = BUF_INIT;
 	struct store_row row;
@@ -36,7 +37,9 @@ static enum kv_status read_rescued(struct backup_waiting *w, uint32_t partitions
 		key.leaf = hash_leaf(key_hash(key.key), partitions);
 		buf_clear(&encoded);
 		keyspace_data_key(&encoded, &key);
-		status = keep(w, buf_slice(&encoded), row.value);
+		if (slice_compare(buf_slice(&encoded), first) >= 0 &&
+		    (end.size == 0 || slice_compare(buf_slice(&encoded), end) < 0))
+			status = keep(w, buf_slice(&encoded), row.value);
 	}
 	store_scan_close(w->store, TAKE_PTR(w->scan));
 	return status;
@@ -61,14 +64,19 @@ static enum kv_status read_one_held(struct backup_waiting *w)
 	return KV_OK;
 }
 
-enum kv_status backup_waiting_open(struct backup_waiting *w, struct store *store, uint32_t partitions)
+enum kv_status backup_waiting_open(struct backup_waiting *w, struct store *store, uint32_t partitions,
+				   struct slice first, struct slice end)
 {
+	CLEANUP(buf_release) struct buf first_name = BUF_INIT, end_name = BUF_INIT;
+	buf_append_str(&first_name, META_PREFIX(META_HELD));
+	buf_append_slice(&first_name, first);
+	buf_append_str(&end_name, end.size > 0 ? META_PREFIX(META_HELD) : META_END(META_HELD));
+	buf_append_slice(&end_name, end);
 	*w = (struct backup_waiting){.store = store};
 	omap_init(&w->rescues, /* seed= */ 0);
-	enum kv_status status = read_rescued(w, partitions);
+	enum kv_status status = read_rescued(w, partitions, first, end);
 	if (status == KV_OK)
-		status = store_scan_open(store, STORE_META, slice_str(META_PREFIX(META_HELD)),
-					 slice_str(META_END(META_HELD)), &w->scan);
+		status = store_scan_open(store, STORE_META, buf_slice(&first_name), buf_slice(&end_name), &w->scan);
 	if (status == KV_OK)
 		status = read_one_held(w);
 	return status == KV_OK ? backup_waiting_next(w) : status;

@@ -95,7 +95,8 @@ static void note_keys(struct world *w, struct store *store)
 		met.locks += rec.intent != 0;
 	}
 	store_scan_close(store, scan);
-	status = backup_waiting_open(&waiting, store, w->sim.options.partitions);
+	status = backup_waiting_open(&waiting, store, w->sim.options.partitions, slice_of(NULL, 0),
+				     slice_of(NULL, 0));
 	for (; status == KV_OK && keyspace_data_parse(buf_slice(&waiting.key), &at); met.waiting++) {
 		key_of(w, &at);
 		status = backup_waiting_next(&waiting);
@@ -121,6 +122,8 @@ static void lose(void *arg, const struct keyspace_key *at, const struct record *
 	verdict_fail(&w->sim.verdict, "backup", UINT32_MAX, "a quorum lacks the value that a delta fits");
 }
 
+static bool begin(void *arg, uint32_t piece) { return true; }
+
 /** False if too few disks are left, or the cluster has not formed. */
 static bool merge(struct world *w)
 {
@@ -139,7 +142,8 @@ static bool merge(struct world *w)
 	}
 	if (w->count < wanted)
 		return false;
-	assert_int_equal(backup_merge(w->sources, w->count, long_ago_ms, take, lose, w, &err), KV_OK);
+	assert_int_equal(backup_merge_pieces(w->sources, w->count, "11", begin, long_ago_ms, take, lose, w, &err),
+			 KV_OK);
 	return true;
 }
 

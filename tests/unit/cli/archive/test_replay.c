@@ -7,12 +7,20 @@
 #include "cli/archive/segment.h"
 #include "cli/text/json.h"
 
-enum { BUCKETS = 3, DROPPED = 2, KEYS = 200, SEGMENTS = 9, ROWS = 60, SMALL_MEMORY = 2000 };
+enum {
+	BUCKETS = 3,
+	DROPPED = 2,
+	KEYS = 200,
+	SEGMENTS = 18,
+	BASE_SEGMENTS = ARCHIVE_BASE_LANES + 2,
+	ROWS = 60,
+	SMALL_MEMORY = 2000
+};
 
 struct history {
 	struct objstore store;
 	struct archive archive;
-	struct buf objects[SEGMENTS]; /* the base is the first */
+	struct buf objects[SEGMENTS]; /* the base comes first */
 	struct object_ref refs[SEGMENTS];
 	struct segment_list list;
 	uint64_t last[BUCKETS][KEYS]; /* each row has a token of its own; 0: the key has no row */
@@ -37,11 +45,14 @@ static struct history *history_new(uint64_t seed)
 	rng_init(&rng, seed);
 	h->store.get = get;
 	h->archive.store = &h->store;
-	h->list = (struct segment_list){.refs = h->refs, .count = SEGMENTS, .change_count = SEGMENTS - 1};
+	h->list =
+		(struct segment_list){.refs = h->refs, .count = SEGMENTS, .change_count = SEGMENTS - BASE_SEGMENTS};
 	for (size_t i = 0; i < SEGMENTS; i++) {
 		CLEANUP(buf_release) struct buf segment = BUF_INIT;
 		for (size_t j = 0; j < ROWS; j++) {
 			uint8_t key = (uint8_t)rng_below(&rng, KEYS);
+			if (i < BASE_SEGMENTS) /* which have no key in common */
+				key = (uint8_t)(key / BASE_SEGMENTS * BASE_SEGMENTS + (int)i);
 			const struct segment_row row = {.key = slice_of(&key, 1),
 							.bucket = (uint32_t)rng_below(&rng, BUCKETS),
 							.fence = ++fence,
@@ -84,7 +95,11 @@ static enum kv_status run(struct history *h, size_t memory, bool sweeps)
 	enum kv_status status;
 	if (sweeps)
 		replay_set_sweep(r, sweep, h);
+	uint64_t passed = 0;
 	while ((status = replay_next(r, &row, &err)) == KV_OK) {
+		assert_true(replay_place(r) >= passed);
+		if (replay_is_last_pass(r))
+			passed = replay_place(r) + 1;
 		assert_int_equal(row.fence, h->last[row.bucket][row.key.data[0]]);
 		h->returned[row.bucket][row.key.data[0]]++;
 	}

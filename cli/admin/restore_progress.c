@@ -1,0 +1,196 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/admin/restore_progress.h"
+
+#include "base/clock.h"
+#include "base/hash.h"
+#include "cli/admin/restore_lease.h"
+#include "cli/admin/restore_target.h"
+#include "cli/text/interrupt.h"
+
+#define RECORD_EACH_US (2 * USEC_PER_SEC)
+
+/** Raise it whenever a source divides its keys in another way. */
+enum { PIECES_LAYOUT = 1 };
+
+/** The record has one of these for each piece. The higher one counts. */
+enum piece_state {
+	PIECE_OPEN = '0',
+	PIECE_EMPTY = '1', /* done, by a run that had not met a value yet */
+	PIECE_STORED = '2',
+};
+
+static struct kv_options options_of(const struct ctl *ctl)
+{
+	struct kv_options options = KV_OPTIONS_INIT;
+	options.level = KV_LEVEL_STRONG;
+	options.timeout_ms = ctl_timeout_ms(ctl);
+	return options;
+}
+
+/** Adds the record, if there is one, to p->done. */
+static enum kv_status load(struct restore_progress *p, struct ctl *ctl, struct kv_version *ret_version,
+			   struct kv_error *err)
+{
+	CLEANUP(kv_item_release) struct kv_item item = {0};
+	const struct kv_options options = options_of(ctl);
+	enum kv_status status = kv_get(ctl->client, &options, kv_slice_str(p->key), &item, err);
+	struct slice value = ctl_bytes(item.value);
+	p->recorded |= status == KV_OK;
+	*ret_version = status == KV_OK ? item.version : (struct kv_version){0};
+	for (uint32_t i = 0; status == KV_OK && value.size == p->pieces && i < p->pieces; i++) {
+		if (value.data[i] > (uint8_t)p->done[i] && value.data[i] <= PIECE_STORED)
+			p->done[i] = (char)value.data[i];
+	}
+	return status == KV_NOT_FOUND ? KV_OK : status;
+}
+
+static enum kv_status store(struct restore_progress *p, struct ctl *ctl, struct kv_error *err)
+{
+	struct kv_version version;
+	struct kv_options options = options_of(ctl);
+	options.ttl_ms = RESTORE_LEASE_TTL_MS;
+	options.expected = &version;
+	p->recorded = true;
+	enum kv_status status;
+	do {
+		status = load(p, ctl, &version, err);
+		if (status == KV_OK)
+			status = kv_put(ctl->client, &options, kv_slice_str(p->key), kv_slice_str(p->done), NULL,
+					err);
+	} while (status == KV_CONDITION_FAILED);
+	return status;
+}
+
+static enum kv_status forget(struct restore_progress *p, struct ctl *ctl, struct kv_error *err)
+{
+	const struct kv_options options = options_of(ctl);
+	memset(p->done, PIECE_OPEN, p->pieces);
+	p->recorded = false;
+	enum kv_status status = kv_del(ctl->client, &options, kv_slice_str(p->key), NULL, err);
+	return status == KV_NOT_FOUND ? KV_OK : status;
+}
+
+static uint32_t count_done(const struct restore_progress *p)
+{
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < p->pieces; i++)
+		count += p->done[i] != PIECE_OPEN;
+	return count;
+}
+
+/** Whoever repeats a complete restore, or has emptied the cluster since, wants all keys written. */
+static enum kv_status load_if_valid(struct restore_progress *p, struct ctl *ctl, struct kv_error *err)
+{
+	enum kv_status status = load(p, ctl, &(struct kv_version){0}, err);
+	if (status == KV_OK && ctl->args.shares == 0 && count_done(p) == p->pieces)
+		return forget(p, ctl, err);
+	if (status == KV_OK && strchr(p->done, PIECE_STORED))
+		status = restore_target_find_key(&(struct restore_target){0}, ctl, err);
+	return status == KV_NOT_FOUND ? forget(p, ctl, err) : status;
+}
+
+int restore_progress_open(struct restore_progress *p, struct ctl *ctl, const struct restore_source *source,
+			  bool enabled)
+{
+	const struct args *args = &ctl->args;
+	CLEANUP(buf_release) struct buf name = BUF_INIT;
+	struct kv_error err;
+	KV_ASSERT(source->pieces > 0 && source->pieces <= BACKUP_PIECES_MAX);
+	*p = (struct restore_progress){.pieces = source->pieces, .enabled = enabled};
+	memset(p->done, PIECE_OPEN, p->pieces);
+	buf_printf(&name, "%d %s %s %d", PIECES_LAYOUT, source->cluster, source->state, args->overwrite);
+	snprintf(p->key, sizeof p->key, "p" STAGING_KEY_INFIX "%016llx",
+		 (unsigned long long)hash64_seeded(buf_slice(&name), source->variant));
+	if (args->shares > 0 && !enabled) {
+		ctl_say(ctl, "--share needs a newer feature level in this cluster; run kvctl upgrade finalize");
+		return status_exit_code(KV_UNSUPPORTED);
+	}
+	if (enabled && load_if_valid(p, ctl, &err) != KV_OK)
+		return ctl_fail(ctl, NULL, &err);
+	if (args->share > 1 && !p->recorded) {
+		ctl_say(ctl,
+			"share 1 has not prepared this cluster for these files and flags; start it first, and wait until it says so");
+		return status_exit_code(KV_REFUSED);
+	}
+	for (uint32_t i = 0; i < p->pieces; i++) {
+		bool is_own = args->shares == 0 || i % args->shares == args->share - 1;
+		p->wanted[i] = is_own && p->done[i] == PIECE_OPEN ? BACKUP_PIECE_WANTED : BACKUP_PIECE_SKIPPED;
+	}
+	return 0;
+}
+
+int restore_progress_check(struct restore_progress *p, struct ctl *ctl, const struct restore_buckets *buckets)
+{
+	struct kv_error err;
+	for (size_t i = 0; i < buckets->count && count_done(p) > 0; i++) {
+		if (buckets->items[i].step == RESTORE_BUCKET_USE)
+			continue;
+		if (forget(p, ctl, &err) != KV_OK)
+			return ctl_fail(ctl, NULL, &err);
+		ctl_say(ctl,
+			"a bucket was dropped since this restore began, so it has to start over; run it again");
+		return status_exit_code(KV_REFUSED);
+	}
+	return 0;
+}
+
+int restore_progress_begin(struct restore_progress *p, struct ctl *ctl)
+{
+	struct kv_error err;
+	p->due_us = clock_mono_us() + RECORD_EACH_US;
+	if (count_done(p) > 0)
+		ctl_say(ctl, "continuing: %u of %u pieces are restored already", count_done(p), p->pieces);
+	if (ctl->args.share != 1)
+		return 0;
+	if (store(p, ctl, &err) != KV_OK)
+		return ctl_fail(ctl, NULL, &err);
+	ctl_say(ctl, "the cluster is prepared; the other shares can start");
+	return 0;
+}
+
+static void note_done(struct restore_progress *p, uint32_t first, uint32_t end, uint64_t values)
+{
+	KV_ASSERT(first <= end && end <= p->pieces);
+	for (uint32_t i = first; i < end; i++) {
+		if (p->wanted[i] == BACKUP_PIECE_WANTED)
+			p->done[i] = values > 0 ? PIECE_STORED : PIECE_EMPTY;
+	}
+}
+
+void restore_progress_reach(struct restore_progress *p, struct ctl *ctl, struct row_writer *writer, uint32_t pieces,
+			    uint64_t values, uint64_t damaged)
+{
+	if (!p->enabled || pieces <= p->seen)
+		return;
+	p->seen = pieces;
+	if (clock_mono_us() < p->due_us)
+		return;
+	row_writer_drain(writer);
+	uint64_t flaws = row_writer_failures(writer) + damaged;
+	if (flaws == p->flaws && !interrupt_pending()) {
+		note_done(p, p->judged, pieces, values);
+		(void)store(p, ctl, /* err= */ NULL); /* the next one makes up for a failure */
+	}
+	p->flaws = flaws;
+	p->judged = pieces;
+	p->due_us = clock_mono_us() + RECORD_EACH_US;
+}
+
+int restore_progress_end(struct restore_progress *p, struct ctl *ctl, uint64_t values, bool *ret_complete)
+{
+	struct kv_error err;
+	enum kv_status status = KV_OK;
+	note_done(p, 0, p->pieces, values);
+	/* The record of a shared restore stays, for the shares that start late. */
+	if (p->recorded)
+		status = ctl->args.shares > 0 ? store(p, ctl, &err) : forget(p, ctl, &err);
+	if (status != KV_OK)
+		return ctl_fail(ctl, "cannot record the progress", &err);
+	*ret_complete = ctl->args.shares == 0 || count_done(p) == p->pieces;
+	if (!*ret_complete)
+		ctl_say(ctl, "this share is done; %u of %u pieces are left to the others",
+			p->pieces - count_done(p), p->pieces);
+	else if (ctl->args.shares > 0)
+		ctl_say(ctl, "all shares are done");
+	return 0;
+}

@@ -1,0 +1,87 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A full restore can be shared and resumed, from a backup and from an archive.
+
+usage: restore_shares.py KVCTL KVD      (TAP on stdout)
+"""
+
+import json
+import random
+import subprocess
+import sys
+
+from archive import REFUSED, another, fails, policies, url_of, values
+from archive_tools import SLOW, once
+from cluster import Cluster, contains, equal, run_tests
+from restore import back_up
+
+USAGE = 2
+ROWS = {f'k{i}': random.Random(i).randbytes(4000).hex() for i in range(600)}
+
+
+def share(target, restore, which):
+    return target.json(*restore, '--share', which)['records']
+
+
+def each_key_is_in_one_share_and_the_last_one_sets_the_quota(c):
+    for restore in c.sources:
+        with another(c) as target:
+            fails(target, REFUSED, 'start it first', *restore, '--share', '2/2')
+            first = share(target, restore, '1/2')
+            assert 0 < first < len(ROWS), first
+            assert policies(target) != policies(c)
+            equal(share(target, restore, '2/2'), len(ROWS) - first)
+            equal((values(target, 'shop') == ROWS, policies(target)), (True, policies(c)))
+            equal(target.json(*restore)['kept'], len(ROWS))
+
+
+def a_restore_continues_with_what_is_not_recorded(c):
+    for restore in c.sources:
+        with another(c) as target:
+            first = share(target, restore, '1/2')
+            rest = target.json(*restore)
+            equal((rest['records'], rest['kept']), (len(ROWS) - first, 0))
+            equal((values(target, 'shop') == ROWS, policies(target)), (True, policies(c)))
+
+
+def it_starts_over_if_the_restored_keys_are_gone(c):
+    restore = c.sources[0]
+    with another(c) as target:
+        first = share(target, restore, '1/2')
+        target.must('del', '--prefix', 'k', '--bucket', 'shop', '--yes', *SLOW)
+        equal(share(target, restore, '1/2'), first)
+        target.must('put', 'other', 'v', *SLOW)
+        target.must('bucket', 'drop', 'shop', '--yes', *SLOW)
+        fails(target, REFUSED, 'has to start over', *restore)
+        equal(target.json(*restore)['records'], len(ROWS))
+
+
+def the_first_keys_of_a_backup_are_in_many_partitions(c):
+    out = subprocess.run([c.environment['KVD'], '--read-backup', '--all', '--pieces', '1', c.path('b')], check=True,
+                         capture_output=True).stdout
+    keys = [json.loads(line)['key'] for line in out.splitlines()[-len(ROWS):]]
+    equal(sorted(keys), sorted(ROWS))
+    assert len({c.json('explain', key, '--bucket', 'shop')['partition'] for key in keys[:8]}) >= 4
+
+
+def a_wrong_share_is_refused(c):
+    for which in '0/2', '3/2', '1', '1/65', '/':
+        fails(c, USAGE, 'expected K/N', *c.sources[0], '--share', which)
+    fails(c, USAGE, 'for a full restore', *c.sources[0], '--share', '1/2', '--bucket', 'shop')
+    contains(c.run('archive', 'restore', url_of(c, 'archive'), '--share', '1/2')[2], 'needs --at')
+
+
+def main():
+    with Cluster(*sys.argv[1:3], nodes=1) as c:
+        c.must('bucket', 'create', 'shop', '--quota', '1GiB', *SLOW)
+        c.must('load', '-', '--format', 'tsv', '--bucket', 'shop', *SLOW,
+               stdin=''.join(f'{key}\t{value}\n' for key, value in ROWS.items()).encode())
+        folder, url = back_up(c), url_of(c, 'archive')
+        c.sources = [('backup', 'restore', folder, *SLOW),
+                     ('archive', 'restore', url, '--at', once(c, url)['time'], *SLOW)]
+        return run_tests([each_key_is_in_one_share_and_the_last_one_sets_the_quota,
+                          a_restore_continues_with_what_is_not_recorded, it_starts_over_if_the_restored_keys_are_gone,
+                          the_first_keys_of_a_backup_are_in_many_partitions, a_wrong_share_is_refused], c)
+
+
+if __name__ == '__main__':
+    sys.exit(main())
