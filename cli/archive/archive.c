@@ -152,6 +152,18 @@ enum kv_status archive_read_mark(const struct archive *a, struct mark_id id, str
 	return KV_OK;
 }
 
+enum kv_status archive_read_draft(const struct archive *a, struct archive_draft *ret, struct error *err)
+{
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	CLEANUP(segment_list_release) struct segment_list segments = {0};
+	enum kv_status status = fetch(a, MANIFEST_DRAFT, NULL, &text, err);
+	if (status != KV_OK)
+		return status;
+	if (!manifest_decode_draft(buf_slice(&text), ret) || strcmp(ret->state.cluster, a->cluster) != 0)
+		return malformed(MANIFEST_DRAFT, err);
+	return archive_list_segments(a, &ret->state, NULL, &segments, err);
+}
+
 /* ---- Marks ---- */
 
 enum kv_status archive_list_marks(const struct archive *a, const struct mark_id *after, struct mark_list *out,

@@ -55,6 +55,9 @@ MUST_USE enum kv_status archive_read_list(const struct archive *a, const struct 
 MUST_USE enum kv_status archive_read_catalog(const struct archive *a, const struct object_ref *ref, json_t *entries,
 					     json_t *dropped, struct error *err);
 
+/** Also checks that the objects of the draft exist. KV_NOT_FOUND: there is none, or it lacks one. */
+MUST_USE enum kv_status archive_read_draft(const struct archive *a, struct archive_draft *ret, struct error *err);
+
 MUST_USE enum kv_status archive_read_mark(const struct archive *a, struct mark_id id, struct archive_mark *ret,
 					  struct error *err);
 

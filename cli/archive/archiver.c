@@ -22,6 +22,8 @@ struct archiver {
 	usec_t requested_us;
 	usec_t due_us;      /* of the next request */
 	struct buf catalog; /* of the last mark */
+	struct buf cursor;  /* after the last change */
+	usec_t draft_us;    /* when the next draft is due */
 	unsigned catalog_failures;
 	usec_t unavailable_us; /* since when no node serves the changes; 0: one does */
 };
@@ -92,8 +94,20 @@ static void take_mark(struct archiver *a, const struct kv_change *mark)
 
 /* ---- Changes ---- */
 
+static void submit_draft_if_due(struct archiver *a)
+{
+	if (a->cursor.size == 0 || !recorder_wants_draft(a->recorder) || clock_mono_us() < a->draft_us)
+		return;
+	a->batch.end = BATCH_DRAFT;
+	buf_append_slice(&a->batch.cursor, buf_slice(&a->cursor));
+	recorder_submit(a->recorder, &a->batch);
+	a->draft_us = clock_mono_us() + MIN(a->term->interval_ms, (uint64_t)ARCHIVE_DRAFT_MS_MAX) * USEC_PER_MSEC;
+}
+
 static void take_change(struct archiver *a, const struct kv_change *change)
 {
+	buf_clear(&a->cursor);
+	buf_append_slice(&a->cursor, ctl_bytes(change->cursor));
 	if (change->kind == KV_CHANGE_PUT || change->kind == KV_CHANGE_DELETE) {
 		segment_append_change(&a->batch.rows, change);
 		if (a->batch.rows.size >= ARCHIVE_SEGMENT_SIZE)
@@ -131,6 +145,7 @@ static void follow_changes(struct archiver *a)
 		const struct kv_change *change;
 		struct kv_error err;
 		request_mark_if_due(a);
+		submit_draft_if_due(a);
 		enum kv_status status = kv_changes_next(a->changes, WAIT_MS, &change, &err);
 		note_availability(a, status, &err);
 		if (status == KV_OK) {
@@ -154,6 +169,8 @@ struct archiver_resumption {
 	struct mark_list marks;
 	struct archive_mark newest;
 	bool readable, whole; /* the newest mark, and all that it needs */
+	struct archive_draft draft;
+	bool has_draft;
 };
 
 /** New marks would build on what is missing, and none of them could be restored. So this looks before it continues. */
@@ -178,18 +195,35 @@ static enum kv_status inspect_archive(struct term *t, struct archiver_resumption
 	return KV_OK;
 }
 
+/** A draft that cannot be used costs only a new base. It fails only if the storage does. */
+static enum kv_status inspect_draft(struct term *t, struct archiver_resumption *r, struct error *err)
+{
+	const struct mark_id newest = r->marks.count > 0 ? r->marks.ids[r->marks.count - 1] : (struct mark_id){0};
+	const struct archive_mark *state = &r->draft.state;
+	enum kv_status status = archive_read_draft(t->archive, &r->draft, err);
+	r->has_draft = status == KV_OK && state->id.token == newest.token && state->id.number == newest.number &&
+		       state->generation.key_id == envelope_keys_id(t->archive->keys) &&
+		       (r->whole || !r->draft.follows_mark);
+	return archive_is_damage(status) || term_is_refusal(status) || status == KV_DENIED ? KV_OK : status;
+}
+
 static bool resume(struct term *t, struct archiver_resumption *r)
 {
 	struct error why;
-	for (unsigned failures = 1; inspect_archive(t, r, &why) != KV_OK; failures++) {
+	for (unsigned failures = 1; inspect_archive(t, r, &why) != KV_OK || inspect_draft(t, r, &why) != KV_OK;
+	     failures++) {
 		if (!term_retry(t, failures, &why))
 			return false;
 	}
 	t->token = MAX(t->lock_token, r->marks.count > 0 ? r->marks.ids[r->marks.count - 1].token + 1 : 1);
-	if (r->whole) {
+	if (r->whole)
 		t->mark_ms = r->newest.id.time_ms;
-		ctl_say(t->ctl, "continuing from the mark of %s", timestamp_of(r->newest.id.time_ms).text);
+	if (r->has_draft) {
+		t->token = MAX(t->token, r->draft.state.last.token + 1);
+		r->whole = r->draft.follows_mark;
 	}
+	if (r->whole)
+		ctl_say(t->ctl, "continuing from the mark of %s", timestamp_of(r->newest.id.time_ms).text);
 	return true;
 }
 
@@ -206,6 +240,9 @@ static bool open_changes(struct archiver *a, const struct archiver_resumption *r
 	struct kv_slice cursor = r->whole && !may_lack_pages(a->term, &r->newest)
 					 ? kv_slice_of(r->newest.cursor, r->newest.cursor_size)
 					 : kv_slice_of(NULL, 0);
+	if (r->has_draft)
+		cursor = kv_slice_of(r->draft.state.cursor, r->draft.state.cursor_size);
+	buf_append_slice(&a->cursor, ctl_bytes(cursor));
 	struct kv_error err;
 	for (unsigned failures = 1; kv_changes_open(a->term->ctl->client, cursor, &a->changes, &err) != KV_OK;
 	     failures++) {
@@ -231,9 +268,10 @@ void archiver_run(struct term *t)
 	if (resume(t, &r) && open_changes(&a, &r)) {
 		size_t count = r.marks.count;
 		/* Without a mark, `last` is zero, and all objects are orphans. */
-		retention_start(&retention, t, &r.marks, r.readable || count == 0 ? &r.newest.last : NULL);
-		a.recorder =
-			recorder_new(t, count > 0 ? &r.marks.ids[count - 1] : NULL, r.whole ? &r.newest : NULL);
+		const struct object_id *last = r.readable || count == 0 ? &r.newest.last : NULL;
+		retention_start(&retention, t, &r.marks, r.has_draft ? &r.draft.state.last : last);
+		a.recorder = recorder_new(t, count > 0 ? &r.marks.ids[count - 1] : NULL, r.whole ? &r.newest : NULL,
+					  r.has_draft ? &r.draft : NULL);
 		mark_list_release(&r.marks);
 		if (store_identity(t))
 			follow_changes(&a);
@@ -244,4 +282,5 @@ void archiver_run(struct term *t)
 	mark_list_release(&r.marks);
 	batch_release(&a.batch);
 	buf_release(&a.catalog);
+	buf_release(&a.cursor);
 }

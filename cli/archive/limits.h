@@ -20,6 +20,8 @@ enum {
 	/* --at may be this far ahead, since it may come from the clock of another machine. */
 	ARCHIVE_FUTURE_MS_MAX = 1000,
 	ARCHIVE_FOLLOW_POLL_MS = 500,
+	/* While there are no marks, the progress of a base is stored each --interval, and at least this often. */
+	ARCHIVE_DRAFT_MS_MAX = 10000,
 
 	/* A segment ends with the row that takes it to this size, before compression. */
 	ARCHIVE_SEGMENT_SIZE = 16 << 20,

@@ -146,15 +146,13 @@ void manifest_encode_identity(const struct archive_identity *identity, struct bu
 
 void manifest_encode_list(const struct chain *chain, struct buf *out) { dump(chain_json(chain), out); }
 
-void manifest_encode_mark(const struct archive_mark *mark, struct buf *out)
+/** The fields that a mark and a draft share. */
+static void set_state(json_t *object, const struct archive_mark *mark)
 {
 	const struct generation *g = &mark->generation;
 	char key_id[sizeof "0123456789abcdef"];
 	snprintf(key_id, sizeof key_id, "%016" PRIx64, g->key_id);
-	json_t *object = json_object();
-	json_set_text(object, "name", mark_id_name(mark->id).text);
 	json_set_text(object, "cluster", mark->cluster);
-	json_set_number(object, "first", mark->first);
 	json_set_text(object, "since", object_id_name(g->since).text);
 	json_set_text(object, "last", object_id_name(mark->last).text);
 	json_set(object, "base", ref_json(&g->base));
@@ -163,9 +161,29 @@ void manifest_encode_mark(const struct archive_mark *mark, struct buf *out)
 	json_set_text(object, "base_key", key_id);
 	json_set(object, "changes", chain_json(&g->changes));
 	json_set_number(object, "changes_bytes", g->changes_bytes);
+	set_base64(object, "cursor", slice_of(mark->cursor, mark->cursor_size));
+}
+
+void manifest_encode_mark(const struct archive_mark *mark, struct buf *out)
+{
+	json_t *object = json_object();
+	json_set_text(object, "name", mark_id_name(mark->id).text);
+	json_set_number(object, "first", mark->first);
+	set_state(object, mark);
 	json_set(object, "catalog", ref_json(&mark->catalog));
 	mark_lacks_describe(&mark->lacks, object);
-	set_base64(object, "cursor", slice_of(mark->cursor, mark->cursor_size));
+	dump(object, out);
+}
+
+void manifest_encode_draft(const struct archive_draft *draft, struct buf *out)
+{
+	json_t *object = json_object();
+	set_state(object, &draft->state);
+	if (draft->state.id.number > 0)
+		json_set_text(object, "mark", mark_id_name(draft->state.id).text);
+	json_set_bool(object, "follows_mark", draft->follows_mark);
+	json_set_number(object, "rows", draft->rows);
+	set_base64(object, "position", slice_of(draft->position, draft->position_size));
 	dump(object, out);
 }
 
@@ -256,21 +274,34 @@ bool manifest_decode_list(struct slice text, struct object_id id, struct chain *
 	return read_chain(object, id, ret) && object_id_compare(ret->earlier.id, id) < 0;
 }
 
-bool manifest_decode_mark(struct slice text, struct archive_mark *ret)
+static bool get_state(const json_t *object, struct archive_mark *ret)
 {
-	CLEANUP(json_release) json_t *object = load(text);
 	struct generation *g = &ret->generation;
-	ret->lacks = mark_lacks_of(json_string_value(json_object_get(object, "lacks")));
 	g->key_id = strtoull(get_text(object, "base_key"), NULL, 16);
-	return mark_id_parse(get_text(object, "name"), &ret->id) && get_cluster(object, ret->cluster) &&
-	       get_number(object, "first", &ret->first) && ret->first <= ret->id.number &&
-	       object_id_parse(get_text(object, "since"), &g->since) &&
+	return get_cluster(object, ret->cluster) && object_id_parse(get_text(object, "since"), &g->since) &&
 	       object_id_parse(get_text(object, "last"), &ret->last) &&
 	       read_ref(json_object_get(object, "base"), &g->base) &&
 	       get_number(object, "base_began_ms", &g->began_ms) &&
 	       get_number(object, "base_bytes", &g->base_bytes) &&
 	       read_chain(json_object_get(object, "changes"), ret->last, &g->changes) &&
 	       get_number(object, "changes_bytes", &g->changes_bytes) &&
-	       read_ref(json_object_get(object, "catalog"), &ret->catalog) &&
 	       get_base64(object, "cursor", ret->cursor, sizeof ret->cursor, &ret->cursor_size);
+}
+
+bool manifest_decode_mark(struct slice text, struct archive_mark *ret)
+{
+	CLEANUP(json_release) json_t *object = load(text);
+	ret->lacks = mark_lacks_of(json_string_value(json_object_get(object, "lacks")));
+	return mark_id_parse(get_text(object, "name"), &ret->id) && get_number(object, "first", &ret->first) &&
+	       ret->first <= ret->id.number && get_state(object, ret) &&
+	       read_ref(json_object_get(object, "catalog"), &ret->catalog);
+}
+
+bool manifest_decode_draft(struct slice text, struct archive_draft *ret)
+{
+	CLEANUP(json_release) json_t *object = load(text);
+	*ret = (struct archive_draft){.follows_mark = json_is_true(json_object_get(object, "follows_mark"))};
+	return (!json_object_get(object, "mark") || mark_id_parse(get_text(object, "mark"), &ret->state.id)) &&
+	       get_state(object, &ret->state) && get_number(object, "rows", &ret->rows) &&
+	       get_base64(object, "position", ret->position, sizeof ret->position, &ret->position_size);
 }

@@ -20,6 +20,7 @@
 #include "cli/archive/objstore.h"
 
 #define MANIFEST_IDENTITY "kvd-archive"
+#define MANIFEST_DRAFT    "draft"
 #define MANIFEST_MARKS    "marks/"
 #define MANIFEST_DATA     "data/"
 
@@ -104,6 +105,19 @@ struct archive_mark {
 	uint8_t cursor[MANIFEST_CURSOR_SIZE_MAX];
 };
 
+/** A base that is not finished, for the next archiver to continue. No restore needs it. */
+struct archive_draft {
+	/*
+ * Its `generation` has the base so far, and all changes from `since` up to `cursor`. Its `id` is that of the
+ * newest mark, or zeros; after a later mark the draft is void. It also has `cluster` and `last`, and nothing else.
+ */
+	struct archive_mark state;
+	bool follows_mark; /* `cursor` is that mark's, so its generation goes on too */
+	uint64_t rows;
+	size_t position_size;
+	uint8_t position[MANIFEST_CURSOR_SIZE_MAX]; /* from kv_base_tell */
+};
+
 /** Whose archive it is, and what it was told to keep. */
 struct archive_identity {
 	char cluster[UUID_TEXT_SIZE];
@@ -120,6 +134,9 @@ void manifest_encode_list(const struct chain *chain, struct buf *out);
 
 /** ID is the list's own. It may name only earlier objects, so following lists always ends. */
 MUST_USE bool manifest_decode_list(struct slice text, struct object_id id, struct chain *ret);
+
+void manifest_encode_draft(const struct archive_draft *draft, struct buf *out);
+MUST_USE bool manifest_decode_draft(struct slice text, struct archive_draft *ret);
 
 void manifest_encode_mark(const struct archive_mark *mark, struct buf *out);
 MUST_USE bool manifest_decode_mark(struct slice text, struct archive_mark *ret);

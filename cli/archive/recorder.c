@@ -28,6 +28,7 @@ struct recorder {
 	bool lost;          /* changes since the last mark */
 	struct buf catalog; /* the text of mark.catalog, if has_catalog */
 	bool has_catalog;
+	bool has_draft;       /* in the storage */
 	uint64_t rows, bytes; /* of the changes that were stored since the last mark */
 };
 
@@ -46,7 +47,7 @@ static void begin_base(struct recorder *r, struct object_id since, uint64_t time
 	ctl_say(r->term->ctl, "taking a base, because %s", reason);
 	r->next = (struct generation){
 		.since = since, .began_ms = time_ms, .key_id = envelope_keys_id(r->term->archive->keys)};
-	base_copy_start(&r->copy, r->term, ++r->copies);
+	base_copy_start(&r->copy, r->term, ++r->copies, /* from= */ NULL);
 }
 
 static void adopt_base(struct recorder *r)
@@ -61,6 +62,34 @@ static void adopt_base(struct recorder *r)
 	text_append_size(&size, r->copy.bytes);
 	ctl_say(r->term->ctl, "the base is complete: %llu key%s, %s", (unsigned long long)r->copy.rows,
 		text_plural(r->copy.rows), buf_cstr(&size));
+}
+
+/** All changes up to CURSOR are recorded. */
+static void record_draft(struct recorder *r, const struct buf *cursor)
+{
+	CLEANUP(buf_release) struct buf text = BUF_INIT, object = BUF_INIT;
+	struct archive_draft draft = {.state = r->mark, .follows_mark = r->restorable};
+	KV_ASSERT(cursor->size > 0 && cursor->size <= sizeof draft.state.cursor);
+	draft.state.generation = r->next;
+	if (!base_copy_draft(&r->copy, &draft))
+		return;
+	draft.state.last = term_last_id(r->term);
+	draft.state.cursor_size = cursor->size;
+	memcpy(draft.state.cursor, cursor->data, cursor->size);
+	manifest_encode_draft(&draft, &text);
+	envelope_wrap(r->term->archive->keys, MANIFEST_DRAFT, buf_slice(&text), &object);
+	r->has_draft |= term_put(r->term, MANIFEST_DRAFT, buf_slice(&object));
+}
+
+static void continue_base(struct recorder *r, const struct archive_draft *draft)
+{
+	KV_ASSERT(r->restorable == draft->follows_mark);
+	ctl_say(r->term->ctl, "continuing the base after %llu key%s", (unsigned long long)draft->rows,
+		text_plural(draft->rows));
+	r->next = draft->state.generation;
+	r->lost = !draft->follows_mark;
+	r->has_draft = true;
+	base_copy_start(&r->copy, r->term, ++r->copies, draft);
 }
 
 /** NULL while the present base will do. */
@@ -195,6 +224,13 @@ static void record_mark(struct recorder *r, const struct recorder_batch *batch)
 		ctl_say(t->ctl, "a mark is stored, of %s", timestamp_of(r->mark.id.time_ms).text);
 	t->first_stored = r->mark.first;
 	term_renew(t);
+	record_draft(r, &batch->cursor);
+	if (r->has_draft && r->copy.serial == 0) { /* the mark has made it void */
+		struct error why;
+		if (objstore_delete(t->archive->store, MANIFEST_DRAFT, &why) != KV_OK)
+			ctl_say(t->ctl, "old objects were not removed: %s", why.message);
+		r->has_draft = false;
+	}
 	/* With --once, a base that is due is taken, but not a second one. */
 	const char *reason = r->copy.serial == 0 && !(t->once && r->copies > 0) ? reason_to_rebase(r) : NULL;
 	if (reason)
@@ -231,6 +267,8 @@ static void *record(void *arg)
 			continue;
 		if (batch.end == BATCH_RESYNC)
 			record_resync(r, &batch);
+		if (batch.end == BATCH_DRAFT && !r->restorable)
+			record_draft(r, &batch.cursor);
 		if (batch.end == BATCH_MARK) {
 			record_mark(r, &batch);
 			r->marking = false;
@@ -240,7 +278,8 @@ static void *record(void *arg)
 	return NULL;
 }
 
-struct recorder *recorder_new(struct term *t, const struct mark_id *newest, const struct archive_mark *resumed)
+struct recorder *recorder_new(struct term *t, const struct mark_id *newest, const struct archive_mark *resumed,
+			      const struct archive_draft *draft)
 {
 	struct recorder *r = xcalloc(1, sizeof *r);
 	r->term = t;
@@ -252,6 +291,8 @@ struct recorder *recorder_new(struct term *t, const struct mark_id *newest, cons
 	memcpy(r->mark.cluster, t->archive->cluster, UUID_TEXT_SIZE);
 	pthread_mutex_init(&r->lock, NULL);
 	pthread_cond_init(&r->changed, NULL);
+	if (draft)
+		continue_base(r, draft);
 	int failure = pthread_create(&r->thread, NULL, record, r);
 	KV_ASSERT(failure == 0);
 	return r;
@@ -278,6 +319,8 @@ bool recorder_may_mark(struct recorder *r, uint64_t *ret_base)
 	*ret_base = r->copy.finished;
 	return r->restorable || *ret_base != 0;
 }
+
+bool recorder_wants_draft(struct recorder *r) { return !r->restorable && r->copy.has_progress; }
 
 void recorder_free(struct recorder *r)
 {

@@ -15,6 +15,8 @@ struct kv_changes {
 
 struct kv_base {
 	struct scan_walk walk;
+	struct buf position; /* the floor (u64), then that of the walk */
+	bool begun;
 	struct kv_change change;
 };
 
@@ -132,6 +134,7 @@ enum kv_status kv_base_open(struct kv_client *client, struct kv_base **ret_base,
 enum kv_status kv_base_next(struct kv_base *base, const struct kv_change **ret_change, struct kv_error *err)
 {
 	const struct scan_item *item;
+	base->begun = true;
 	enum kv_status status = scan_walk_next(&base->walk, &item, err);
 	if (status != KV_OK)
 		return status == KV_NOT_FOUND ? client_error(err, status, "the base is complete") : status;
@@ -140,10 +143,31 @@ enum kv_status kv_base_next(struct kv_base *base, const struct kv_change **ret_c
 	return client_ok(err);
 }
 
+struct kv_slice kv_base_tell(struct kv_base *base)
+{
+	buf_clear(&base->position);
+	buf_append_le64(&base->position, base->walk.request.after);
+	return scan_walk_tell(&base->walk, &base->position) ? slice_out(buf_slice(&base->position))
+							    : kv_slice_of(NULL, 0);
+}
+
+enum kv_status kv_base_seek(struct kv_base *base, struct kv_slice position, struct kv_error *err)
+{
+	struct reader in = reader_of(slice_in(position));
+	hlc_t floor = reader_le64(&in);
+	if (base->begun || in.failed || !scan_walk_seek(&base->walk, in.rest))
+		return client_error(err, KV_INVALID,
+				    "kv_base_seek needs a new base, and a position from kv_base_tell");
+	base->walk.request.after = floor;
+	return client_ok(err);
+}
+
 void kv_base_close(struct kv_base *base)
 {
-	if (base)
-		scan_walk_release(&base->walk);
+	if (!base)
+		return;
+	scan_walk_release(&base->walk);
+	buf_release(&base->position);
 	free(base);
 }
 

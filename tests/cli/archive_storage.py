@@ -9,13 +9,14 @@ import datetime
 import json
 import os
 import pathlib
+import random
 import shutil
 import subprocess
 import sys
 import threading
 from unittest import mock
 
-from archive import DENIED, REFUSED, USAGE, another, fails, files, put, secret_file, url_of
+from archive import DENIED, REFUSED, USAGE, another, fails, files, put, secret_file, url_of, values
 from archive_tools import PATIENCE, SLOW, Background, once
 from cluster import Cluster, Skipped, contains, equal, run_tests, wait_for
 from s3_server import ACCESS_KEY, BUCKET, REGION, SECRET_KEY, SESSION_TOKEN, S3Server, error
@@ -282,11 +283,59 @@ def a_web_identity_is_renewed_without_a_refusal(c, _):
         fails(c, DENIED, 'no web identity token', 'archive', 'ls', URL, AWS_WEB_IDENTITY_TOKEN_FILE=c.path('none'))
 
 
+def a_base_continues_where_the_last_archiver_stopped(c, _):
+    """First without any mark, and then while marks go on."""
+    rows = {f'k{i}': random.Random(i).randbytes(4000).hex() * 25 for i in range(120)}  # two segments
+
+    def interrupt(source, server, *flags):
+        segments, released = [], threading.Event()
+
+        def hold_the_second_segment(request, key, body):
+            if request.command == 'PUT' and len(body) > 50000:
+                segments.append(key)
+                if len(segments) > 1:
+                    released.wait(PATIENCE)
+                    return error(503, 'SlowDown')
+            return None
+
+        server.rule = hold_the_second_segment
+        with Background(source, *RUN, *flags) as archiver:
+            archiver.until('a draft', lambda: 'kvd/draft' in server.objects)
+            change(source, 'during')
+            archiver.process.terminate()
+            released.set()
+            archiver.process.wait(PATIENCE)
+        server.rule = lambda *_: None
+
+    def change(source, value):
+        for key in [key for key in rows if len(rows[key]) > 100][:3]:
+            rows[key] = value
+            put(source, key, value)
+
+    with another(c) as source, s3(source) as server:
+        source.must('load', '-', '--format', 'tsv', *SLOW,
+                    stdin=''.join(f'{key}\t{value}\n' for key, value in rows.items()).encode())
+        keys = [secret_file(source, name, name * 64) for name in 'ab']
+        for files_of_keys in keys[0], f'{keys[1]},{keys[0]}':
+            flags = '--encryption-key-file', files_of_keys
+            interrupt(source, server, *flags)
+            change(source, 'between')
+            code, _, talk = source.run('archive', 'run', URL, '--once', *flags)
+            contains(talk, 'continuing the base after')
+            contains(talk, f'the base is complete: {len(rows)} keys')
+            equal((code, 'taking a base' in talk, 'kvd/draft' in server.objects), (0, False, False))
+            source.must('archive', 'verify', URL, *flags)
+            with another(c) as target, mock.patch.dict(target.environment, server.environment):
+                target.must('archive', 'restore', URL, *flags, *SLOW)
+                equal(values(target, '0') == rows, True)
+
+
 def main():
     with Cluster(*sys.argv[1:3], nodes=1) as c, another(c) as other:
         return run_tests([only_a_flag_changes_the_retention_and_says_what_that_removes,
                           of_two_clusters_that_race_for_a_url_one_wins, a_foreign_writer_is_noticed_later,
                           a_store_may_refuse_the_condition_in_any_way, a_put_with_an_error_inside_a_200_is_repeated,
+                          a_base_continues_where_the_last_archiver_stopped,
                           full_storage_is_pruned, an_archiver_with_an_expired_token_leaves_the_lock_to_a_spare,
                           redirects_are_signed_again_and_puts_ask_for_encryption,
                           the_shared_files_and_their_process_are_read_again,

@@ -49,6 +49,9 @@ static void check_manifests(struct slice bytes)
 	struct archive_mark mark;
 	struct chain chain;
 	struct archive_identity identity;
+	struct archive_draft draft;
+	KV_ASSERT(!manifest_decode_draft(bytes, &draft) ||
+		  (draft.position_size > 0 && draft.state.cursor_size > 0));
 	KV_ASSERT(!manifest_decode_identity(bytes, &identity) || strlen(identity.cluster) == UUID_TEXT_SIZE - 1);
 	KV_ASSERT(!manifest_decode_list(bytes, own, &chain) || object_id_compare(chain.earlier.id, own) < 0);
 	if (!manifest_decode_mark(bytes, &mark))

@@ -138,6 +138,15 @@ enum kv_status kv_base_open(struct kv_client *client, struct kv_base **ret_base,
 /** KV_NOT_FOUND: the base is complete. After another error, a further call tries again from the same place. */
 enum kv_status kv_base_next(struct kv_base *base, const struct kv_change **ret_change, struct kv_error *err);
 
+/** The position after the last key, valid until the next call. Opaque, at most 8192 bytes; absent if no key follows. */
+struct kv_slice kv_base_tell(struct kv_base *base);
+
+/**
+ * Makes a base that was just opened continue at POSITION, which any client of this cluster may have got from kv_base_tell. Together
+ * the two are one base only if no change is lost between them: see kv_change.cursor. KV_INVALID: it is no such position.
+ */
+enum kv_status kv_base_seek(struct kv_base *base, struct kv_slice position, struct kv_error *err);
+
 /** Accepts NULL. */
 void kv_base_close(struct kv_base *base);
 

@@ -18,6 +18,7 @@ enum {
 	DEATH_PCT = 2,
 	MOVE_PCT = 2,
 	REBASE_PCT = 5,
+	DRAFT_PARTITIONS = 3,
 	BREAK_PCT = 20,
 	BREAK_MS = 10000, /* after a calm start, so that marks can succeed in the end */
 	STALL_PCT = 15,
@@ -43,9 +44,11 @@ static void move(struct sim_archiver *a) { a->node = (uint16_t)rng_below(&a->rng
 
 static void restart(struct sim_archiver *a, usec_t in_us)
 {
-	a->now = a->saved;
-	a->based = a->saved.cursor_size > 0;
-	a->listing = false;
+	a->now = a->has_draft ? a->draft : a->saved;
+	a->based = !a->has_draft && a->saved.cursor_size > 0;
+	a->listing = a->has_draft;
+	a->partition = a->draft_partition;
+	buf_clear(&a->scan_cursor);
 	a->wanted = 0;
 	a->watch_id++;
 	move(a);
@@ -137,6 +140,7 @@ static void begin_base(struct sim_archiver *a)
 	memset(a->now.rows, 0, sizeof a->now.rows);
 	memset(a->now.changed, 0, sizeof a->now.changed);
 	a->listing = true;
+	a->has_draft = false;
 	a->partition = 0;
 	a->wanted = 0;
 	buf_clear(&a->scan_cursor);
@@ -152,6 +156,11 @@ static void take_scan(struct sim_archiver *a, const struct msg_result *page)
 		a->partition++;
 	a->listing = a->partition < a->sim->maps.newest->desc.partitions;
 	a->based = a->based || !a->listing;
+	if (a->listing && page->cursor.size == 0 && a->partition % DRAFT_PARTITIONS == 0) {
+		a->has_draft = true;
+		a->draft = a->now;
+		a->draft_partition = a->partition;
+	}
 }
 
 static void take_mark(struct sim_archiver *a)
@@ -166,6 +175,7 @@ static void take_mark(struct sim_archiver *a)
 	*mark = (struct seen_mark){.began = a->began, .ended = ++a->history->order};
 	memcpy(mark->reads, a->now.rows, sizeof mark->reads);
 	a->saved = a->now;
+	a->has_draft = false;
 	a->wanted = 0;
 	a->want_us = a->sim->now_us + rng_below(&a->rng, INTERVAL_MAX_MS * USEC_PER_MSEC);
 	if (a->reckless && percent(a, REBASE_PCT))

@@ -42,6 +42,9 @@ struct sim_archiver {
 	uint16_t partition;
 	struct buf scan_cursor;
 	hlc_t base_floor;
+	bool has_draft; /* of the base that is being read: a restart continues there */
+	struct sim_archive draft;
+	uint16_t draft_partition;
 
 	uint64_t wanted, number; /* of the mark that is asked for, or 0; of the last one that was */
 	uint64_t began;          /* in the history's order */
