@@ -69,6 +69,7 @@ struct reader {
 	int fd; /* its output */
 	struct rows_reader rows;
 	bool rows_open;
+	const char *wanted;
 	uint32_t pieces, piece; /* of the backup, and of the last row */
 	int signal;             /* that ended it; 0: none */
 };
@@ -155,6 +156,7 @@ static int open_backup(void *arg, const char *wanted, json_t *entries)
 		ctl_say(r->ctl, "%s", why.message);
 		return 1;
 	}
+	r->wanted = wanted;
 	r->pid = start_reader(r->ctl, kvd, "--all", wanted, &r->fd);
 	if (r->pid < 0)
 		return 1;
@@ -192,8 +194,11 @@ static uint32_t pieces_read(void *arg) { return ((const struct reader *)arg)->pi
 static void measure(void *arg, uint64_t *ret_part, uint64_t *ret_whole)
 {
 	const struct reader *r = arg;
-	*ret_part = r->piece;
-	*ret_whole = r->pieces > 1 ? r->pieces : 0;
+	*ret_part = *ret_whole = 0;
+	for (uint32_t i = 0; i < r->pieces && r->pieces > 1; i++) {
+		*ret_part += r->wanted[i] == BACKUP_PIECE_WANTED && i < r->piece;
+		*ret_whole += r->wanted[i] == BACKUP_PIECE_WANTED;
+	}
 }
 
 static int close_backup(void *arg, bool at_end)
