@@ -16,6 +16,8 @@
 enum { MOVE_OVERHEAD_MS = 300 };
 enum { SHARD_RATE = 50 << 20 }; /* bytes a second that an idle shard is assumed to store */
 
+enum { KEY_US = 10 }; /* of a shard, to store a key, or to send and remove it; measured */
+
 /** A plan being drawn up. */
 struct draft_plan {
 	struct map_draft draft; /* the map with all that is staged begun */
@@ -23,6 +25,7 @@ struct draft_plan {
 	struct msg_plan *plan;
 	struct plan_node *nodes;
 	uint64_t partition_bytes;    /* average of one replica; 0 not known */
+	uint64_t partition_keys;     /* the same */
 	uint32_t awaited[NODES_MAX]; /* moves that wait for the node */
 	char text[MESSAGE_SIZE_MAX];
 	size_t text_size;
@@ -45,20 +48,22 @@ static void PRINTF_LIKE(2, 3) mind(struct draft_plan *d, const char *format, ...
 }
 
 /** What this core holds of its own partitions, taken for all. */
-static uint64_t average_bytes(const struct node_core *core)
+static void measure_partitions(struct draft_plan *d, const struct node_core *core)
 {
-	uint64_t sum = 0, count = 0;
+	uint64_t key_sum = 0, sum = 0, count = 0;
 	for (uint32_t p = 0; p < core->map->desc.partitions; p++) {
-		uint64_t bytes;
+		uint64_t keys, bytes;
 		struct row row = cluster_map_row(core->map, (uint16_t)p);
 		bool ours =
 			p % core->config.shard_count == core->config.shard && row_position(&row, core->self) >= 0;
-		if (!ours || !tree_totals(core, (uint16_t)p, NULL, &bytes, NULL))
+		if (!ours || !tree_totals(core, (uint16_t)p, &keys, &bytes, NULL))
 			continue;
+		key_sum += keys;
 		sum += bytes;
 		count++;
 	}
-	return count > 0 ? sum / count : 0;
+	d->partition_keys = count > 0 ? key_sum / count : 0;
+	d->partition_bytes = count > 0 ? sum / count : 0;
 }
 
 static void count_move(struct draft_plan *d, uint32_t partition)
@@ -88,14 +93,17 @@ static void count_move(struct draft_plan *d, uint32_t partition)
 	d->plan->bytes += joining * d->partition_bytes;
 }
 
-/** The busiest node decides: so many partitions at a time, RATE bytes a second. */
-static uint64_t estimate_ms(const struct draft_plan *d, uint64_t rate)
+/** The busiest sender or receiver decides: so many partitions at a time, and RATE bytes a second on each of its SHARDS. */
+static uint64_t estimate_ms(const struct draft_plan *d, uint64_t rate, uint32_t shards)
 {
 	uint64_t longest = 0, at_once = driver_moves_max(&d->draft.desc);
 	for (uint32_t i = 0; i < d->draft.desc.node_count; i++) {
 		uint32_t most = MAX(d->awaited[i], d->nodes[i].moves_out);
 		uint64_t turns = (most + at_once - 1) / at_once;
-		longest = MAX(longest, turns * MOVE_OVERHEAD_MS + d->nodes[i].bytes_in * 1000 / rate);
+		uint64_t bytes = MAX(d->nodes[i].bytes_in, d->nodes[i].bytes_out);
+		uint64_t keys = bytes / MAX(d->partition_bytes, (uint64_t)1) * d->partition_keys;
+		longest = MAX(longest, turns * MOVE_OVERHEAD_MS +
+					       (bytes * 1000 / rate + keys * KEY_US / USEC_PER_MSEC) / shards);
 	}
 	return longest;
 }
@@ -266,12 +274,12 @@ static void draw_up(struct node_core *core, const struct change_order *order, st
 		return;
 	}
 	mind_shape(d, &core->map->desc);
-	d->partition_bytes = average_bytes(core);
+	measure_partitions(d, core);
 	for (uint32_t p = 0; p < map->partitions; p++)
 		count_move(d, p);
 	uint64_t idle_rate = MIN(pace_ceiling(core), (uint64_t)SHARD_RATE);
-	d->plan->duration_ms = estimate_ms(d, idle_rate * core->config.shard_count);
-	d->plan->duration_busy_ms = estimate_ms(d, pace_minimum(core) * core->config.shard_count);
+	d->plan->duration_ms = estimate_ms(d, idle_rate, core->config.shard_count);
+	d->plan->duration_busy_ms = estimate_ms(d, pace_minimum(core), core->config.shard_count);
 	count_spare(d, core);
 	mind_zones(d);
 	mind_nodes(d, core);

@@ -18,10 +18,12 @@
 #define LOW_GARBAGE_SIZE_MIN MIB
 #define LOW_GARBAGE_SIZE_MAX (64 * MIB) /* so much is then always enough */
 
-#define QUIET_PART   64 /* writes between two looks above this part of the garbage leave the work to RocksDB */
-#define PAUSE_US     (30 * USEC_PER_SEC) /* after such writes */
-#define SPARE_SIZE   MIB                 /* stays free during a compaction, for the log */
-#define WARN_EACH_US (60 * USEC_PER_SEC)
+#define QUIET_PART     64 /* writes between two looks above this part of the garbage leave the work to RocksDB */
+#define PAUSE_US       (30 * USEC_PER_SEC)   /* after such writes */
+#define SPARE_SIZE     MIB                   /* stays free during a compaction, for the log */
+#define MOVES_QUIET_US (3 * USEC_PER_SEC)    /* without a move, until they count as over */
+#define MOVES_WAIT_US  (5 * USEC_PER_MINUTE) /* for that, at most */
+#define WARN_EACH_US   (60 * USEC_PER_SEC)
 
 enum {
 	PROBES_PER_ROW = 8,   /* so many looks into a file's Bloom filter cost as much as rewriting a row */
@@ -47,6 +49,7 @@ struct reclaim {
 	bool after_move[STORE_TABLE_COUNT];
 	usec_t rest_until_us, warn_us;
 	struct reclaim_reads reads;
+	struct reclaim_moves moves;
 	uint64_t markers_passed; /* when the index was last compacted */
 	uint64_t markers;        /* in the index, at the last look */
 	usec_t index_rest_until_us;
@@ -112,6 +115,16 @@ bool reclaim_compacts_index(uint64_t passed, const struct rocks_space *space, ui
 uint64_t reclaim_markers_at_rest(uint64_t before, uint64_t now)
 {
 	return now >= MARKERS_MANY && now - MIN(now, before) <= now / QUIET_PART ? now : 0;
+}
+
+bool reclaim_awaits_moves(struct reclaim_moves *seen, const struct reclaim_facts *facts, usec_t now_us)
+{
+	if (facts->undercounted || facts->moved_size != seen->moved_size)
+		*seen = (struct reclaim_moves){facts->moved_size, seen->first_us ? seen->first_us : now_us, now_us};
+	if (facts->disk_low || facts->disk_tight || now_us >= seen->last_us + MOVES_QUIET_US ||
+	    now_us >= seen->first_us + MOVES_WAIT_US)
+		seen->first_us = 0;
+	return seen->first_us != 0;
 }
 
 /** Rows of the other tables are removed outright, so each deletion marker stands for one obsolete row of average size. */
@@ -205,8 +218,8 @@ static void look(struct reclaim *r, const struct reclaim_facts *facts)
 	r->written_size = facts->written_size;
 	usec_t now_us = clock_mono_us();
 	/* The index comes first, since scans wait for it and the records may take long. */
-	if (compact_index(r, facts) || now_us < r->rest_until_us || compact_dropped(r, facts) ||
-	    facts->undercounted)
+	if (compact_index(r, facts) || now_us < r->rest_until_us ||
+	    reclaim_awaits_moves(&r->moves, facts, now_us) || compact_dropped(r, facts) || facts->undercounted)
 		return;
 	for (size_t i = 0; i < STORE_TABLE_COUNT; i++) {
 		uint64_t needed_size;

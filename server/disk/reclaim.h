@@ -6,7 +6,8 @@
  * store that was emptied would keep its size. The Merkle trees know the exact size of the live records. What the store holds beyond
  * that is garbage, and a thread compacts the store once there is enough of it. The estimate needs no state on disk.
  *
- * A partition that moved away is one range of keys. That range is compacted at once, however small a part of the store it is.
+ * A partition that moved away is one range of keys. That range is compacted, however small a part of the store it is. Small
+ * partitions share their files, so this waits while more are leaving.
  *
  * The same thread merges level 0 early when reads have spent as much time on its files as the merge takes (the ski rental rule, like
  * LevelDB's seek compaction). Level 0 is large to make writes cheap, and without writes it would stay so.
@@ -30,6 +31,8 @@ struct reclaim_facts {
 	uint64_t written_size; /* of all keys and values written since the start */
 	uint64_t free_size;    /* on the disk */
 	bool disk_low;         /* the node refuses new values, or moves to it wait for space */
+	bool disk_tight;       /* moves to the node would wait for space */
+	uint64_t moved_size;   /* sent to other nodes since the start */
 	bool undercounted;     /* live_size lacks partitions that are about to be dropped */
 };
 
@@ -68,6 +71,15 @@ bool reclaim_compacts_index(uint64_t passed, const struct rocks_space *space, ui
 
 /** The markers of a mass deletion that has ended, which count as passed; else 0. The index had BEFORE at the last look, and has NOW. */
 uint64_t reclaim_markers_at_rest(uint64_t before, uint64_t now);
+
+/** When data last left the node. Starts zeroed. */
+struct reclaim_moves {
+	uint64_t moved_size;
+	usec_t first_us, last_us; /* of the present wait; 0: there is none */
+};
+
+/** The policy during moves; pure, but for updating SEEN. True: compactions wait for the partitions that will follow. */
+bool reclaim_awaits_moves(struct reclaim_moves *seen, const struct reclaim_facts *facts, usec_t now_us);
 
 struct reclaim;
 

@@ -81,10 +81,11 @@ usec_t upkeep_tick(struct upkeep *u, struct server *s)
 	struct reclaim_facts facts = {
 		.written_size = atomic_load_explicit(&commit->bytes, memory_order_relaxed),
 		.free_size = atomic_load_explicit(&commit->free_bytes, memory_order_relaxed),
+		.disk_tight = atomic_load_explicit(&commit->room_tight, memory_order_relaxed),
 		.disk_low = atomic_load_explicit(&commit->room_low, memory_order_relaxed),
 	};
 	uint64_t row_overhead = DATA_KEY_PREFIX_SIZE + (store_rocks_is_encrypted(s->store) ? CIPHER_OVERHEAD : 0);
-	bool tight = atomic_load_explicit(&commit->room_tight, memory_order_relaxed), loaded = true;
+	bool loaded = true;
 	for (uint32_t i = 0; i < s->shard_count; i++) {
 		struct shard_status status;
 		shard_status_copy(s->shards[i], &status);
@@ -94,9 +95,10 @@ usec_t upkeep_tick(struct upkeep *u, struct server *s)
 		facts.live_size += status.core.record_bytes + status.core.record_count * row_overhead;
 		/* A partition that moved away has no tree until it is dropped. */
 		facts.undercounted |= status.core.ranges_left > 0;
-		facts.disk_low |= tight && status.core.move_bytes_left > 0;
+		facts.moved_size += status.core.move_bytes_out;
+		facts.disk_low |= facts.disk_tight && status.core.move_bytes_left > 0;
 	}
-	if (now_us < u->rest_until_us && !tight && !facts.disk_low)
+	if (now_us < u->rest_until_us && !facts.disk_tight && !facts.disk_low)
 		return u->next_us;
 	usec_t began_us = clock_thread_us();
 	check_files(u, s);

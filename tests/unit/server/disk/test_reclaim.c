@@ -115,9 +115,30 @@ static void after_a_move_less_garbage_is_enough(void **state)
 	assert_int_equal(decide(table, roomy), RECLAIM_COMPACT);
 }
 
+static void compactions_wait_for_moves_but_not_for_ever_nor_without_space(void **state)
+{
+	struct reclaim_moves seen = {0};
+	struct reclaim_facts moving = {0};
+	usec_t now_us = USEC_PER_SEC;
+	unsigned chances = 0;
+	assert_false(reclaim_awaits_moves(&seen, &moving, now_us));
+	for (; now_us < 12 * USEC_PER_MINUTE; now_us += RECLAIM_LOOK_US) {
+		moving.moved_size++;
+		chances += !reclaim_awaits_moves(&seen, &moving, now_us);
+	}
+	assert_int_equal(chances, 2);
+	now_us += RECLAIM_LOOK_US;
+	assert_false(reclaim_awaits_moves(&seen, &moving, now_us));
+	moving.undercounted = true;
+	assert_true(reclaim_awaits_moves(&seen, &moving, now_us));
+	moving.disk_tight = true;
+	assert_false(reclaim_awaits_moves(&seen, &moving, now_us));
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(compactions_wait_for_moves_but_not_for_ever_nor_without_space),
 		cmocka_unit_test(garbage_is_compacted_once_it_is_a_quarter_of_the_live_data),
 		cmocka_unit_test(a_busy_store_is_left_to_its_own_compactions),
 		cmocka_unit_test(a_pause_between_bursts_compacts_only_garbage_as_large_as_the_live_data),
