@@ -10,7 +10,7 @@
 #ifndef KV_REPLICATION_OBSTACLE_H
 #define KV_REPLICATION_OBSTACLE_H
 
-#include "proto/msg_types.h"
+#include "proto/msg.h"
 
 struct node_core;
 

@@ -65,7 +65,7 @@ def reads_create_no_bucket(source, standby):
 
 
 def no_opcode_changes_it(source, standby):
-    writes = re.findall(r'X\((\w+),.* BOTH,.*(?:KEY_WRITE|KEY_UPDATE|HAS_STEPS)', header('opcodes.h'))
+    writes = re.findall(r'X\((\w+),.* (?:BOTH|CLIENT),.*(?:KEY_WRITE|KEY_UPDATE|HAS_STEPS)', header('opcodes.h'))
     equal(len(writes) >= 7, True)
     for name, number, body, permission in opcodes():
         if permission == 'ANYONE' or name in ('WAIT', 'WATCH'):

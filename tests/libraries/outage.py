@@ -267,6 +267,7 @@ class Cache(App):
                 equal(alone.increment(key, 1), [count + 1])
                 self.increment(quorum, key, 10)
                 equal(alone.increment(key, 2), [count + 2, count + 3])
+                self.counts[key] += 3
             self.increment(alone, 'steady', 3)
         self.clear('n1')
 
@@ -330,7 +331,7 @@ def one_node_is_cut_off(c, apps):
     tests = apps.verdicts('works on both sides of a partition')
     wait_until_landed(c)
     apps.all('after the partition', lambda app: app.after_the_partition())
-    return tests + apps.verdicts('keeps the deletions of both sides, and the updates of the quorum')
+    return tests + apps.verdicts('keeps the deletions and increments of both sides, and the updates of the quorum')
 
 
 def through_outages(kvctl, kvd, start_process, group):
