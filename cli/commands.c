@@ -184,9 +184,9 @@ static const struct command table[] = {
 	 "Queries all replicas. Without --bucket, a table has all buckets, and other formats have bucket 0.\n"
 	 "Each entry shows why the value lost:\n"
 	 "  late          a newer version was already stored when it arrived\n"
-	 "  overwritten   an eventual write replaced it within a second, possibly without having read it\n"
+	 "  overwritten   an eventual write replaced it within a second, possibly unread, or a held delete ended it\n"
 	 "  strong        a strong write replaced it\n"
-	 "  base_changed  it was held, and the key had changed elsewhere since the command read it\n"
+	 "  base_changed  it was held, and could not be merged with what was written elsewhere\n"
 	 "A held write that lost stays until its TTL ends, or you restore or dismiss it.\n"
 	 "The other entries are limited in number, and expire. -o raw prints key TAB value TAB version,\n"
 	 "escaped as in TSV. If some nodes cannot be queried, the exit code is that of the worst failure.\n",
