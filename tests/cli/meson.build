@@ -65,6 +65,7 @@ cli_tests = {
   'event_loop': [files('event_loop.py'), kvctl, kvd, event_loop],
   'service': [files('service.py'), kvctl, kvd, example_service],
   'held_tools': [files('held_tools.py'), kvctl, kvd],
+  'shop': [files('shop.py'), kvctl, kvd],
   'wire_retry': [files('wire_retry.py'), kvctl, kvd],
   'txn': [files('txn.py'), kvctl, kvd],
   'distant': [files('distant.py'), kvctl, kvd],
@@ -96,7 +97,7 @@ cli_tests = {
 cli_sanitized = ['life_cycle', 'redis_blocking', 'redis_large', 'redis_port', 'redis_scripts', 'redis_collections', 'redis_channels', 'kvctl_shell', 'kvctl_usage']
 # Those that scripts/test leaves to its phase slow.
 cli_slow = ['service', 'stalled_readers', 'stored_kinds', 'held_tools', 'kvctl_zones', 'databases', 'recipes', 'kvctl_restore', 'kvctl_restore_state', 'kvctl_backup_txn', 'redis_clients', 'txn', 'disks', 'power', 'idle', 'insight', 'kvctl_export',
-  'kvctl_members', 'kvctl_plans', 'kvctl_trace', 'redis_deletions', 'redis_info', 'distant', 'readiness', 'redis_stranded', 'available', 'merging', 'last_node', 'lost_pages']
+  'kvctl_members', 'kvctl_plans', 'kvctl_trace', 'redis_deletions', 'redis_info', 'distant', 'readiness', 'redis_stranded', 'available', 'merging', 'last_node', 'shop', 'lost_pages']
 # With a sanitizer and beside other tests, they or their longest scripts reach the time limit.
 cli_alone = get_option('b_sanitize') == 'none' ? [] : ['life_cycle', 'redis_large', 'redis_scripts']
 cli_tests += redis_tests
