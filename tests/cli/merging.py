@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Native updates without a quorum, and the life of losers. The tests are the steps of one outage, in which the sides
-take turns. The cluster then grows to five nodes, of which two fail.
+"""Native updates without a quorum, and the life of losers. The tests are the steps of one outage, in which the
+sides take turns. The cluster then grows to five nodes, of which two fail.
 
 usage: merging.py KVCTL KVD      (TAP on stdout)
 """

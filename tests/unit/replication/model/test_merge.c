@@ -263,6 +263,7 @@ static void a_damaged_row_is_refused_and_a_damaged_message_does_no_harm(void **s
 	CLEANUP(buf_release) struct buf head = BUF_INIT, body = BUF_INIT;
 	const struct record found = record_in(s.record);
 	struct held_write w;
+	KV_ASSERT(s.row);
 	assert_true(held_row_decode(blob_slice(s.row), &w));
 	held_write_append(&w, &head, &body);
 	for (size_t bit = 0; bit < 8 * (size_t)s.row->size; bit++) {
