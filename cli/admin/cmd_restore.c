@@ -147,6 +147,15 @@ int backup_check_collections(struct ctl *ctl)
 	return code;
 }
 
+/** Starts kvd and reads its ENTRIES. -1 if the rows follow, and otherwise its exit code. */
+static int read_head(struct reader *r, const char *kvd, const char *pieces, json_t *entries)
+{
+	r->pid = start_reader(r->ctl, kvd, "--all", pieces, &r->fd);
+	if (r->pid < 0)
+		return 1;
+	return read_entries(r->fd, entries) ? -1 : end_reader(r);
+}
+
 static int open_backup(void *arg, const char *wanted, json_t *entries)
 {
 	struct reader *r = arg;
@@ -157,12 +166,15 @@ static int open_backup(void *arg, const char *wanted, json_t *entries)
 		return 1;
 	}
 	r->wanted = wanted;
-	r->pid = start_reader(r->ctl, kvd, "--all", wanted, &r->fd);
-	if (r->pid < 0)
-		return 1;
-	if (read_entries(r->fd, entries))
+	int code = read_head(r, kvd, wanted, entries);
+	/* The rows of release 0.6.0 all count as the first piece, which is then never recorded. */
+	if (code == EXIT_USAGE && !strchr(wanted, BACKUP_PIECE_SKIPPED)) {
+		ctl_say(r->ctl, "%s knows no pieces; trying without them, which is slower and does not resume",
+			kvd);
+		code = read_head(r, kvd, /* pieces= */ NULL, entries);
+	}
+	if (code < 0)
 		return 0;
-	int code = end_reader(r);
 	if (code == EXIT_DAMAGED)
 		say_damaged(r->ctl);
 	else if (code == EXIT_USAGE || code == 0)
