@@ -771,7 +771,8 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 	ret->move_rate = core->pace.rate;
 	ret->ranges_left = core->leaving->left_count;
 	ret->trees_building = trees_building(core);
-	ret->index_building = index_build_left(core) + due_build_left(core);
+	ret->due_building = due_build_left(core);
+	ret->index_building = index_build_left(core) + ret->due_building;
 	ret->record_count = ret->record_bytes = ret->tombstone_count = ret->internal_count = 0;
 	ret->largest = (struct partition_size){0};
 	for (uint32_t p = core->config.shard; p < core->trees->count; p += core->config.shard_count) {

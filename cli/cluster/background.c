@@ -9,20 +9,32 @@ enum { START_MS = 5000 };
 static const struct background_task {
 	const char *name;
 	const char *counter; /* of the partitions that are left */
+	const char *less;    /* a counter that it includes; NULL: none */
 	const char *words;
+	bool delays_stops;
 } tasks[] = {
-	{"trees", "trees_building", "building Merkle trees"},
-	{"key_index", "index_building", "building the key index"},
+	{"trees", "trees_building", NULL, "building Merkle trees", true},
+	{"key_index", "index_building", "due_building", "building the key index", true},
+	{"due_index", "due_building", NULL, "indexing expiries and tombstones", false},
 };
+
+static uint64_t left_of(const struct kv_node_status *answer, const struct background_task *t)
+{
+	uint64_t count = survey_counter(answer, t->counter);
+	return count - MIN(count, t->less ? survey_counter(answer, t->less) : 0);
+}
 
 bool background_is_building(const struct kv_node_status *answer)
 {
-	return survey_counter(answer, "trees_building") > 0 || survey_counter(answer, "index_building") > 0;
+	bool building = false;
+	for (const struct background_task *t = tasks; t < tasks + ARRAY_SIZE(tasks); t++)
+		building |= t->delays_stops && left_of(answer, t) > 0;
+	return building;
 }
 
 static bool is_shown(const struct kv_node_status *answer, const struct background_task *t)
 {
-	return survey_counter(answer, t->counter) > 0 && answer->uptime_ms >= START_MS;
+	return left_of(answer, t) > 0 && answer->uptime_ms >= START_MS;
 }
 
 void background_describe(const struct kv_node_status *answer, json_t *row)
@@ -33,7 +45,7 @@ void background_describe(const struct kv_node_status *answer, json_t *row)
 			continue;
 		json_t *task = json_object();
 		json_set_text(task, "task", t->name);
-		json_set_number(task, "partitions_left", survey_counter(answer, t->counter));
+		json_set_number(task, "partitions_left", left_of(answer, t));
 		json_array_append_new(all, task);
 	}
 	if (json_array_size(all) > 0)
@@ -46,8 +58,8 @@ void background_words(const struct kv_node_status *answer, const struct kv_node_
 {
 	size_t start = out->size;
 	for (const struct background_task *t = tasks; t < tasks + ARRAY_SIZE(tasks); t++) {
-		uint64_t left = survey_counter(answer, t->counter);
-		if (is_shown(answer, t) && (!before || survey_counter(before, t->counter) > 0))
+		uint64_t left = left_of(answer, t);
+		if (is_shown(answer, t) && (!before || left_of(before, t) > 0))
 			buf_printf(out, "%s%s (%llu partition%s left)", out->size > start ? " and " : "", t->words,
 				   (unsigned long long)left, text_plural(left));
 	}

@@ -135,8 +135,9 @@ struct core_config {
 	X(ledger_dropped) /* before their end: too many or too large */                                            \
 	X(ledger_expired)                                                                                          \
 	X(trees_building)  /* gauge: partitions whose hash tree is not ready */                                    \
-	X(index_building)  /* gauge: partitions that the build of the key index has yet to read */                 \
-	X(index_built)     /* rows that it has written */                                                          \
+	X(index_building)  /* gauge: partitions that the builds of both indexes have yet to read */                \
+	X(due_building)    /* gauge: those of them that are for the due index */                                   \
+	X(index_built)     /* rows that the build of the key index has written */                                  \
 	X(index_unlisted)  /* rows removed after a stable deletion */                                              \
 	X(index_rows_read) /* for ordered scans */                                                                 \
 	X(range_pages)     /* of ordered scans coordinated here */                                                 \

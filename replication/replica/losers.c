@@ -147,6 +147,7 @@ static void read_on(struct node_core *core)
 {
 	const struct disk_key after = last_row(core);
 	const struct disk_scan scan = {.table = DISK_LEDGER,
+				       .chore = CHORE_SWEEP,
 				       .partition = after.partition,
 				       .has_after = after.key.size > 0,
 				       .after = after,

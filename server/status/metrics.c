@@ -241,6 +241,8 @@ static const struct metric metrics[] = {
 	      "Checksum failures, in a record on disk or a frame on the network",
 	      PART("where=\"record\"", CORE(records_corrupt)), PART("where=\"frame\"", NUMBER(frames_bad))),
 	/* The key index and ordered scans. */
+	GAUGE("kvd_due_index_building", CORE(due_building), METRIC_ONE,
+	      "The part of kvd_index_building that is for the index of expiries and purges"),
 	GAUGE("kvd_index_building", CORE(index_building), METRIC_ONE,
 	      "Partitions that the builds of the key index and the due index have yet to read"),
 	COUNTER("kvd_index_rows_built_total", CORE(index_built),
