@@ -86,6 +86,7 @@ nav:
       - internals/storage-format.md
       - internals/collection-tree.md
       - internals/performance.md
+      - internals/loops.md
       - internals/testing.md
   - Design decisions:
       - decisions/README.md
