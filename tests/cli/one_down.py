@@ -35,7 +35,8 @@ def the_first_redis_commands_can_be_transactions(c):
 
 def the_key_index_showed_that_their_bucket_was_unused(c):
     """Without it, that takes a round trip for each partition."""
-    wait_for('an ordered scan', lambda: re.search(r'^kvd_range_pages_total [1-9]', get(c, 'n2', '/metrics')[1], re.M))
+    wait_for('an ordered scan',
+             lambda: re.search(r'^kvd_range_pages_total [1-9]', get(c, 'n2', '/metrics')[1], re.M))
 
 
 def the_ledger_of_the_other_nodes_is_listed(c):

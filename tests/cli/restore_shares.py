@@ -79,7 +79,8 @@ def main():
         c.sources = [('backup', 'restore', folder, *SLOW),
                      ('archive', 'restore', url, '--at', once(c, url)['time'], *SLOW)]
         return run_tests([each_key_is_in_one_share_and_the_last_one_sets_the_quota,
-                          a_restore_continues_with_what_is_not_recorded, it_starts_over_if_the_restored_keys_are_gone,
+                          a_restore_continues_with_what_is_not_recorded,
+                          it_starts_over_if_the_restored_keys_are_gone,
                           the_first_keys_of_a_backup_are_in_many_partitions, a_wrong_share_is_refused], c)
 
 
