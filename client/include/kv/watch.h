@@ -81,15 +81,17 @@ struct kv_watch_options {
 	/* Deliver KV_EVENT_PROGRESS when the watch is established, and about every 10 seconds while nothing
 	 * changes. A consumer that saves its cursor needs this to keep it within the bucket's retention. */
 	bool progress;
+	uint8_t reserved[4];
 	/* Deliver KV_EVENT_UNAVAILABLE when no node can serve the watch, and KV_EVENT_RESUMED when one does again.
 	 * A cache needs this to know that it may be stale. A lost quorum is noticed after about five seconds. */
 	bool outages;
-	uint8_t reserved[3];
+	uint8_t unused[7];
 };
 
 #define KV_WATCH_OPTIONS_INIT                                                                                      \
 	{                                                                                                          \
-		sizeof(struct kv_watch_options), 0, {NULL, 0}, {NULL, 0}, 0, 0, false, false, false, false, false, \
+		sizeof(struct kv_watch_options), 0, {NULL, 0}, {NULL, 0}, 0, 0, false, false, false, false, {0},   \
+			false,                                                                                     \
 		{                                                                                                  \
 			0                                                                                          \
 		}                                                                                                  \
