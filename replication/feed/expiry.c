@@ -256,11 +256,21 @@ static void walk_due(struct node_core *core, struct expiry_walk *w)
 	}
 }
 
+static bool may_have_ttls(const struct node_core *core, uint16_t partition)
+{
+	const struct tree_leaf *leaves = tree_leaves(core, partition);
+	for (uint32_t i = 0; leaves && i < LEAVES_PER_PARTITION; i++) {
+		if (leaves[i].ending > 0)
+			return true;
+	}
+	return !leaves && position_in(core, partition) >= 0;
+}
+
 /** Values that were left to the purge may need a tombstone now. False if that has to wait. Half of the walks stay free for expiry. */
 static bool review(struct node_core *core, uint16_t partition)
 {
 	struct expiry_schedule *e = &core->feed->expiry;
-	if (e->review_ms == 0 || core->due->of[partition].state == DUE_EMPTY)
+	if (e->review_ms == 0 || !may_have_ttls(core, partition))
 		return true;
 	for (uint32_t i = 0; i < EXPIRY_WALKS_MAX / 2; i++) {
 		struct expiry_walk *w = &e->walks[i];

@@ -59,7 +59,7 @@ static void save_position(struct node_core *core)
 	uint8_t *value = actions_alloc(core->out, POSITION_SIZE);
 	store_le32(value, core->config.shard_count);
 	store_le32(value + 4, s->partition);
-	store_le64(value + 8, core->now.wall_us + s->pass_us - core->now.mono_us);
+	store_le64(value + 8, core->now.wall_us + s->pass_us - s->earlier_us - core->now.mono_us);
 	core_write(core, &(struct disk_put){.key = position_key(core), .value = slice_of(value, POSITION_SIZE)}, 1);
 	core_write_may_wait(core);
 }
@@ -75,8 +75,11 @@ static void resume(struct node_core *core, void *owner, const struct disk_read *
 	    partition % shards != core->config.shard)
 		return;
 	s->partition = partition;
+	usec_t interval_us = SCRUB_INTERVAL_MS * USEC_PER_MSEC, ago_us = core->now.wall_us + ahead_us - wall_us;
 	if (partition == core->config.shard)
-		s->pass_us = core->now.mono_us + MIN(ahead_us, (usec_t)(SCRUB_INTERVAL_MS * USEC_PER_MSEC));
+		s->pass_us = core->now.mono_us + MIN(ahead_us, interval_us);
+	else
+		s->earlier_us = MIN(ago_us, interval_us);
 }
 
 /* ---- passes ---- */
@@ -85,7 +88,8 @@ static void end_pass(struct node_core *core)
 {
 	struct scrub *s = core->scrub;
 	s->partition = core->config.shard;
-	s->pass_us = s->again ? core->now.mono_us : s->pass_us + SCRUB_INTERVAL_MS * USEC_PER_MSEC;
+	s->pass_us = s->again ? core->now.mono_us : s->pass_us + SCRUB_INTERVAL_MS * USEC_PER_MSEC - s->earlier_us;
+	s->earlier_us = 0;
 	s->hurried = s->again;
 	s->again = false;
 	save_position(core);

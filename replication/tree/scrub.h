@@ -23,6 +23,7 @@ struct scrub {
 		shadow; /* private: of the partition being read, built beside its tree; NULL: none. And all below */
 	uint32_t partition; /* the next one */
 	usec_t pass_us;     /* when the present or next pass begins; 0: not yet planned */
+	usec_t earlier_us;  /* the present pass began so long before that, in an earlier life */
 	usec_t page_us;     /* when the next page is read */
 	bool hurried;       /* this pass and, if it is under way, the one after: as fast as the disk reads */
 	bool again;

@@ -130,8 +130,8 @@ void tree_journal_tick(struct node_core *core)
 	struct trees *trees = core->trees;
 	if (trees->deltas == trees->trimmed)
 		return;
-	bool eager = BUGGIFY(core, tree_journal_short);
-	uint64_t stride = eager ? 1 : TREE_SAVE_CHANGES;
+	uint64_t stride = BUGGIFY(core, tree_saves_often) ? 1 : TREE_SAVE_CHANGES;
+	uint64_t worth = BUGGIFY(core, tree_trims_often) ? 1 : TREE_TRIM_CHANGES;
 	struct tree *t = longest_open(trees);
 	for (; t && trees->deltas - trees->paid >= stride; t = longest_open(trees)) {
 		trees->paid += stride;
@@ -141,7 +141,7 @@ void tree_journal_tick(struct node_core *core)
 		trees->paid = trees->deltas;
 	uint64_t needed = t && !MUTANT(treetrim) ? t->opened.number : trees->deltas;
 	KV_ASSERT(needed >= trees->trimmed);
-	if (!COVER_IF(needed - trees->trimmed >= (eager ? 1 : TREE_TRIM_CHANGES), tree_journal_trimmed))
+	if (!COVER_IF(needed - trees->trimmed >= worth, tree_journal_trimmed))
 		return;
 	core_trim(core, name_of(core->out, trees->journal, trees->trimmed),
 		  name_of(core->out, trees->journal, needed));

@@ -114,7 +114,8 @@ def assert_trees_match_records(c, nodes):
     def metric(node, name):
         return sum(float(line.split()[-1]) for line in get(c, node, '/metrics')[1].splitlines()
                    if line.startswith(f'kvd_{name} '))
-    wait_for('the trees', lambda: all(metric(n, 'keys') and not metric(n, 'aae_trees_building') for n in nodes), PATIENCE)
+    wait_for('the trees', lambda: all(metric(n, 'keys') and not metric(n, 'aae_trees_building') for n in nodes),
+             PATIENCE)
     goals = {node: metric(node, 'scrubbed_records_total') + metric(node, 'keys') for node in nodes}
     c.must('repair', 'run', '--scrub', '--timeout', '30s')
     for node, goal in goals.items():

@@ -86,8 +86,8 @@ ELSEWHERE = {'deadmixed', 'mapearly', 'mapforget', 'mapvoters', 'mapfresh', 'map
              'batchonce', 'batchskip', 'batchweak', 'batchdirty', 'batchexpired',  # test_batch_read.c
              'listblind', 'listmark', 'listguess',  # port/test_sim_deletions.c
              'oldballot', 'bootlead',  # test_origins.c
-             'treetrim', 'treestale', 'treegap', 'treedamaged',  # test_tree.c
-             'dueshorten', 'duemove', 'duecursor', 'duelost',  # test_due.c
+             'treetrim',  # test_tree.c
+             'duemove', 'duecursor', 'duelost',  # test_due.c
              'nohedge',  # test_prepare.c
              'pushepoch',  # test_joint.c
              'confirmold',  # test_new_bucket.c

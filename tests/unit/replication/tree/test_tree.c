@@ -282,7 +282,8 @@ static void a_journal_gives_the_right_tree_or_none(void **state)
 		for (uint64_t seed = 1; right && seed <= 400; seed++)
 			right = replays_are_right(seed, seed % 2);
 		assert_true(mutant_switch(MUTANT_NONE));
-		assert_false(right);
+		if (right)
+			fail_msg("nothing notices %s", mutant_name(mutants[i]));
 	}
 }
 
