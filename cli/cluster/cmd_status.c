@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* status, hint ls. */
+#include "base/feature.h"
 #include "base/types.h"
 #include "cli/cluster/archive_health.h"
 #include "cli/cluster/background.h"
@@ -11,7 +12,6 @@
 #include "cli/text/json.h"
 #include "cli/text/text.h"
 #include "health/cluster_health.h"
-#include "base/feature.h"
 
 static const char *state_word(const struct survey *s, const struct node_health *health, size_t i)
 {

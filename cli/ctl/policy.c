@@ -12,10 +12,10 @@ bool policy_writes_are_strong(const struct kv_bucket_policy *policy)
 
 static void describe_reads(const struct kv_bucket *bucket, struct buf *out)
 {
-const struct kv_bucket_policy *policy = bucket->policy;
-if (kv_bucket_is_available(bucket)) {
-buf_append_str(out, "reads are current while there is a quorum");
-} else if (policy->level == KV_LEVEL_STRONG) {
+	const struct kv_bucket_policy *policy = bucket->policy;
+	if (kv_bucket_is_available(bucket)) {
+		buf_append_str(out, "reads are current while there is a quorum");
+	} else if (policy->level == KV_LEVEL_STRONG) {
 		buf_append_str(out, "reads are strong and need a quorum");
 	} else if (policy->level == KV_LEVEL_SESSION) {
 		buf_append_str(out, "reads see their session's writes");

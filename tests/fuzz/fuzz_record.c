@@ -58,29 +58,36 @@ static void check_transaction(const struct record *r)
 /** A write that has landed must be recognized when it comes again. */
 static void check_merge(const struct held_write *w)
 {
-const struct record found = {.ver = {9, 1}, .org = {9, 1}, .has_value = true, .value = slice_str("7"), .value_size = 1, .life = {.born = 5}};
-const struct merge_context context = {.now = 20, .value_size_max = 4096};
-struct merge first = {0};
-struct merge second = {0};
-merge_decide(&found, w, &context, &first);
-merge_decide(&first.rec, w, &context, &second);
-KV_ASSERT(second.repeats && second.lost == first.lost);
-merge_release(&second);
-merge_release(&first);
+	const struct record found = {.ver = {9, 1},
+				     .org = {9, 1},
+				     .has_value = true,
+				     .value = slice_str("7"),
+				     .value_size = 1,
+				     .life = {.born = 5}};
+	const struct merge_context context = {.now = 20, .value_size_max = 4096};
+	struct merge first = {0};
+	struct merge second = {0};
+	merge_decide(&found, w, &context, &first);
+	merge_decide(&first.rec, w, &context, &second);
+	KV_ASSERT(second.repeats && second.lost == first.lost);
+	merge_release(&second);
+	merge_release(&first);
 }
 
 static struct blob *held_increment(void)
 {
-const struct record before = {.ver = {8, 1}, .org = {8, 1}, .has_value = true, .value = slice_str("1"), .life = {.born = 5}};
-const struct record after = {.ver = {12, 1}, .org = version_floor(12), .has_value = true, .value = slice_str("3")};
-const struct held_value from = held_value_of(&before);
-const struct held_value to = held_value_of(&after);
-CLEANUP(buf_release) struct buf notes = BUF_INIT;
-CLEANUP(buf_release) struct buf room = BUF_INIT;
-const struct held_change change = held_change_of(HELD_INCREMENT, &from, &to, &notes);
-struct held_entry entry = {.count = 1, .writes = {merge_begin(&before, 11)}};
-merge_extend(&entry.writes[0], &change, &after, &room);
-return held_entry_encode(&entry);
+	const struct record before = {
+		.ver = {8, 1}, .org = {8, 1}, .has_value = true, .value = slice_str("1"), .life = {.born = 5}};
+	const struct record after = {
+		.ver = {12, 1}, .org = version_floor(12), .has_value = true, .value = slice_str("3")};
+	const struct held_value from = held_value_of(&before);
+	const struct held_value to = held_value_of(&after);
+	CLEANUP(buf_release) struct buf notes = BUF_INIT;
+	CLEANUP(buf_release) struct buf room = BUF_INIT;
+	const struct held_change change = held_change_of(HELD_INCREMENT, &from, &to, &notes);
+	struct held_entry entry = {.count = 1, .writes = {merge_begin(&before, 11)}};
+	merge_extend(&entry.writes[0], &change, &after, &room);
+	return held_entry_encode(&entry);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -98,9 +105,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		check_round_trip(&r);
 		check_transaction(&r);
 	}
-struct held_write held;
-if (held_row_decode(blob_slice(bytes), &held) && held.merges)
-check_merge(&held);
+	struct held_write held;
+	if (held_row_decode(blob_slice(bytes), &held) && held.merges)
+		check_merge(&held);
 	blob_unref(bytes);
 	return 0;
 }
@@ -123,8 +130,8 @@ bool fuzz_seed(uint32_t index, struct buf *out)
 		r.intent = INTENT_ON_VALUE;
 	}
 	if (index == 4)
-r.life = (struct record_life){.born = 5, .set = 6, .deleted = 4};
-struct blob *bytes = index == 5 ? held_increment() : record_encode(&r);
+		r.life = (struct record_life){.born = 5, .set = 6, .deleted = 4};
+	struct blob *bytes = index == 5 ? held_increment() : record_encode(&r);
 	KV_ASSERT(bytes);
 	buf_append_u8(out, 1);
 	buf_append_slice(out, blob_slice(bytes));
