@@ -6,6 +6,7 @@
 #include "replication/core/actions.h"
 #include "replication/index/index_limits.h"
 #include "replication/model/intent.h"
+#include "schema/stored.h"
 
 enum { TIME_AT = 1, BUCKET_AT = 9, KEY_AT = 13 };
 
@@ -136,6 +137,12 @@ struct due_time due_time_of(const struct disk_key *key, const struct record *rec
 	return (struct due_time){DUE_EXPIRY, expires_ms != 0 ? expires_ms : DUE_NEVER};
 }
 
+bool due_is_unfinished(const struct disk_key *key, const struct record *rec)
+{
+	return rec->intent || (!version_is_none(rec->ver) && !rec->tombstone && rec->expires_ms == 0 &&
+			       stored_rules_of_key(key->bucket, key->key)->mark == ON_MARK_AWAIT);
+}
+
 /** Each key has a grid of its own, so that their rows are not all due together. */
 static uint64_t round_down(uint64_t ms, uint64_t now_ms, uint64_t hash)
 {
@@ -174,6 +181,9 @@ void due_put(struct node_core *core, const struct disk_key *key, const struct re
 		p->state = DUE_COMPLETE;
 		puts[(*count)++] = (struct disk_put){.key = due_mark(key->partition)};
 	}
+	bool was_unfinished = due_is_unfinished(key, before);
+	if (was_unfinished != (after && due_is_unfinished(key, after)))
+		puts[(*count)++] = due_row(core, key, (struct due_time){DUE_UNFINISHED, 0}, was_unfinished);
 	struct due_time was = after ? due_time_of(key, before) : due_purge_time(before);
 	struct due_time is = after ? due_time_of(key, after) : (struct due_time){DUE_PURGE, DUE_NEVER};
 	if (was.kind == is.kind && is.kind == DUE_PURGE && was.ms == is.ms)

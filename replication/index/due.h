@@ -7,6 +7,8 @@
  * rescheduling). A value that has expired may have a postponed row or a PURGE row instead. TTLs with jitter often get shorter, so
  * the row of a shortened TTL is rounded down and remembered, which covers the following ones.
  *
+ * A lock, and the record of a transaction that has not ended, has an UNFINISHED row at time 0, by which a start finds it (txn/search.h).
+ *
  * Rows only name candidates, and whoever visits one judges the record (replica/due_walk.h). So a wrong row loses nothing, and a missing
  * one only keeps a record longer, until the scrub adds the row. A partition without the mark that its rows are complete gets them
  * from due_build.h.
@@ -22,10 +24,10 @@
 #define DUE_NEVER UINT64_MAX
 
 /** Puts that due_put may add. */
-#define DUE_PUTS_MAX 3u
+#define DUE_PUTS_MAX 4u
 
 /** Numbers are on disk. */
-enum due_kind { DUE_MARK, DUE_EXPIRY, DUE_PURGE, DUE_KINDS };
+enum due_kind { DUE_MARK, DUE_EXPIRY, DUE_PURGE, DUE_UNFINISHED, DUE_KINDS };
 
 enum due_state {
 	DUE_UNKNOWN,
@@ -84,6 +86,9 @@ struct due_time due_purge_time(const struct record *rec);
 
 /** The latest row that will do for REC at KEY. A locked record needs its value for this. */
 struct due_time due_time_of(const struct disk_key *key, const struct record *rec);
+
+/** True if REC at KEY needs an UNFINISHED row. It need not have its value. */
+bool due_is_unfinished(const struct disk_key *key, const struct record *rec);
 
 /** The record at KEY changes from BEFORE to AFTER (NULL: it is purged). Adds what the index needs to the same write, at PUTS[*COUNT]. */
 void due_put(struct node_core *core, const struct disk_key *key, const struct record *before,

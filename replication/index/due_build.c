@@ -6,6 +6,8 @@
 #include "replication/index/index_limits.h"
 #include "replication/tree/tree.h"
 
+enum { ROWS_EACH_MAX = 2 }; /* for one record */
+
 static void stand_at(struct due_partition *p, enum due_state state, struct slice cursor)
 {
 	blob_unref(p->cursor);
@@ -25,6 +27,9 @@ static uint32_t rows_of(struct node_core *core, const struct disk_row *rows, uin
 		struct due_time at = due_time_of(&rows[i].key, &rec);
 		if (at.ms < end_ms)
 			puts[made++] = due_row(core, &rows[i].key, at, /* remove= */ false);
+		if (due_is_unfinished(&rows[i].key, &rec))
+			puts[made++] = due_row(core, &rows[i].key, (struct due_time){DUE_UNFINISHED, 0},
+					       /* remove= */ false);
 	}
 	return made;
 }
@@ -33,7 +38,7 @@ void due_build_overdue(struct node_core *core, const struct disk_row *rows, uint
 {
 	if (count == 0 || !due_is_complete(core, rows[0].key.partition) || core->disk.state.exhausted)
 		return;
-	struct disk_put *puts = actions_alloc(core->out, count * sizeof *puts);
+	struct disk_put *puts = actions_alloc(core->out, sizeof *puts * count * ROWS_EACH_MAX);
 	uint32_t made = rows_of(core, rows, count, hlc_ms(core_ago(core, core->config.gc_grace_ms)), puts);
 	if (made > 0)
 		core_write(core, puts, made);
@@ -47,7 +52,7 @@ static void on_page(struct node_core *core, void *owner, const struct disk_row *
 	d->scan_token = 0;
 	if (p->state != DUE_BUILDING)
 		return;
-	struct disk_put *puts = actions_alloc(core->out, (count + 1) * sizeof *puts);
+	struct disk_put *puts = actions_alloc(core->out, (count * ROWS_EACH_MAX + 1) * sizeof *puts);
 	uint32_t made = rows_of(core, rows, count, DUE_NEVER, puts);
 	struct slice cursor = done ? slice_of(NULL, 0) : page_cursor(core->out, &rows[count - 1].key);
 	puts[made++] = (struct disk_put){.key = due_mark(d->scanned), .value = cursor};

@@ -49,7 +49,8 @@ static void judge(struct node_core *core, const struct walk_row *row, const stru
 	struct due_walk *w = row->walk;
 	const struct due_walk_plan *plan = &w->plan;
 	const struct due_visit visit = {key, rec, row->postponed};
-	if (plan->kind == DUE_PURGE && due_purge_time(rec).ms == row->ms) {
+	if ((plan->kind == DUE_PURGE && due_purge_time(rec).ms == row->ms) ||
+	    (plan->kind == DUE_UNFINISHED && due_is_unfinished(key, rec))) {
 		w->kept_ms = MIN(w->kept_ms, row->ms);
 		plan->visit(core, plan->owner, &visit);
 		return;
@@ -118,7 +119,9 @@ void due_walk_on(struct node_core *core, struct due_walk *w)
 	struct disk_scan scan = due_scan(core, w->plan.partition,
 					 (struct due_time){w->plan.kind, MIN(w->reached_ms, DUE_NEVER - 1)},
 					 buf_slice(&w->after), rows_max);
-	scan.chore = w->plan.kind == DUE_EXPIRY ? CHORE_EXPIRY : CHORE_PURGE;
+	scan.chore = w->plan.kind == DUE_EXPIRY  ? CHORE_EXPIRY
+		     : w->plan.kind == DUE_PURGE ? CHORE_PURGE
+						 : CHORE_SWEEP;
 	w->scan_token = core_scan(core, &scan, on_page, w);
 }
 

@@ -18,7 +18,7 @@ struct due_walk;
 /** Borrowed for the callback. */
 struct due_visit {
 	const struct disk_key *key;
-	const struct record *rec; /* not locked. A string may lack its value */
+	const struct record *rec; /* except for an UNFINISHED row: not locked, and a string may lack its value */
 	bool postponed;           /* an earlier visit has made this row */
 };
 
@@ -27,7 +27,7 @@ struct due_walk_plan {
 	enum due_kind kind;
 	uint64_t until_ms;  /* included */
 	uint64_t review_ms; /* unless 0, the walk begins here and leaves the cursor alone */
-	/** An EXPIRY row is removed after this, and a PURGE row stays. It must not end the walk. */
+	/** An EXPIRY row is removed after this, and any other stays. It must not end the walk. */
 	void (*visit)(struct node_core *core, void *owner, const struct due_visit *visit);
 	/** The page is through. No row behind it is before NEXT_MS. MORE: due_walk_on may follow. */
 	void (*paused)(struct node_core *core, void *owner, bool more, uint64_t next_ms);

@@ -548,7 +548,8 @@ void replica_inspect(struct node_core *core, const struct disk_key *key, struct 
 	struct slot *slot = slots_find(core->slots, key->bucket, key->key);
 	if (!slot)
 		slot = slots_add(core->slots, key->partition, key->leaf, key->bucket, key->key, core->now.mono_us);
-	if (slot->state == SLOT_HEAD && (slot->key_state.rec.intent || slot->key_state.rec.type != VALUE_STRING))
+	if (slot->state == SLOT_HEAD &&
+	    (due_is_unfinished(key, &slot->key_state.rec) || slot->key_state.rec.type != VALUE_STRING))
 		slot_forget_record(slot);
 	ilist_push_back(&slot->inspections, &inspection->link);
 	if (slot->state == SLOT_COLD || slot->state == SLOT_LOADING) {

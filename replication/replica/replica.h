@@ -31,7 +31,7 @@ void replica_written(struct node_core *core);
 /** A look at a key's record as the next write would find it, durable or not. The caller owns it. */
 struct inspection {
 	struct ilink link; /* private */
-	/** The arguments are borrowed. A string that is not locked may lack its value. It must not use the replica directly. */
+	/** The arguments are borrowed. A string that is not unfinished (due.h) may lack its value. It must not use the replica directly. */
 	void (*done)(struct node_core *core, struct inspection *inspection, const struct disk_key *key,
 		     const struct record *rec);
 };

@@ -6,10 +6,11 @@
 #include "replication/core/page.h"
 #include "replication/model/deletion_list.h"
 #include "replication/model/intent.h"
+#include "replication/replica/due_walk.h"
+#include "replication/replica/replica.h"
 #include "replication/tree/tree.h"
 #include "replication/txn/lock_queue.h"
 #include "replication/txn/txns.h"
-#include "schema/stored.h"
 
 static bool may_have_locks(const struct node_core *core, uint32_t number)
 {
@@ -63,10 +64,52 @@ static void search_heads(struct node_core *core)
 	read_rows(core, place.partition);
 }
 
+static void on_unfinished(struct node_core *core, void *owner, const struct due_visit *visit)
+{
+	if (COVER_IF(may_have_locks(core, visit->key->bucket), txn_found_in_index))
+		lock_queue_note(core, visit->key->bucket, visit->key->key, visit->rec);
+}
+
+static uint32_t current_partition(const struct node_core *core)
+{
+	return core->config.shard + core->txns->search.passed * core->config.shard_count;
+}
+
+/** If the walk was cut short or has met a damaged row, the next tick begins again. */
+static void on_walk_paused(struct node_core *core, void *owner, bool more, uint64_t next_ms)
+{
+	struct txn_search *s = &core->txns->search;
+	bool is_complete = due_is_complete(core, (uint16_t)current_partition(core));
+	if (more && is_complete) {
+		due_walk_on(core, s->walk);
+		return;
+	}
+	due_walk_end(core, TAKE_PTR(s->walk));
+	s->scanning = false;
+	s->passed += is_complete && next_ms != 0;
+}
+
+static void search_partition(struct node_core *core, uint16_t partition)
+{
+	struct txn_search *s = &core->txns->search;
+	bool serves = replica_may_inspect(core, partition);
+	if (serves && due_is_complete(core, partition)) {
+		const struct due_walk_plan plan = {.partition = partition,
+						   .kind = DUE_UNFINISHED,
+						   .visit = on_unfinished,
+						   .paused = on_walk_paused};
+		blob_unref(TAKE_PTR(s->cursor));
+		s->scanning = true;
+		s->walk = due_walk_start(core, &plan);
+	} else if (!serves || !due_is_loading(core, partition)) {
+		read_rows(core, partition);
+	}
+}
+
 void txn_search_tick(struct node_core *core)
 {
 	struct txn_search *s = &core->txns->search;
-	uint32_t partition = core->config.shard + s->passed * core->config.shard_count;
+	uint32_t partition = current_partition(core);
 	if (partition >= core->map->desc.partitions || s->scanning || !core->catalog || core_yields(core))
 		return;
 	/* No transaction has run before the first start, or without a named bucket. */
@@ -86,7 +129,7 @@ void txn_search_tick(struct node_core *core)
 		s->passed++;
 		return;
 	}
-	read_rows(core, (uint16_t)partition);
+	search_partition(core, (uint16_t)partition);
 }
 
 /** Damaged records are the scrub's business. */
@@ -95,9 +138,7 @@ static void look_at(struct node_core *core, const struct disk_row *row)
 	struct record rec;
 	if (!may_have_locks(core, row->key.bucket) || record_peek(row->value, &rec) != KV_OK)
 		return;
-	bool unfinished = stored_rules_of_key(row->key.bucket, row->key.key)->mark == ON_MARK_AWAIT &&
-			  !rec.tombstone && rec.expires_ms == 0;
-	if (COVER_IF(rec.intent || unfinished, txn_found_on_disk) &&
+	if (COVER_IF(due_is_unfinished(&row->key, &rec), txn_found_on_disk) &&
 	    record_decode(actions_copy_slice(core->out, row->value), &rec) == KV_OK)
 		lock_queue_note(core, row->key.bucket, row->key.key, &rec);
 }

@@ -3,8 +3,8 @@
  * Finds the locks and the unfinished transaction records that were on the disk when this core started.
  *
  * Lock wait queues live in memory (lock_queue.h). If all replicas of a key restart, nobody would end its lock until a client meets it. So a core
- * reads its partitions once after each start, a short page each tick, and skips those without keys of a bucket that can have
- * transactions.
+ * visits its partitions once after each start, and skips those without keys of a bucket that can have transactions. The due index names
+ * what is unfinished (index/due.h). A partition whose index is not complete is read whole, a short page each tick.
  */
 #ifndef KV_REPLICATION_TXN_SEARCH_H
 #define KV_REPLICATION_TXN_SEARCH_H

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/txn/txns.h"
 
+#include "replication/replica/due_walk.h"
 #include "replication/txn/commit.h"
 #include "replication/txn/deleter.h"
 #include "replication/txn/inquiry.h"
@@ -43,6 +44,7 @@ void txns_release(struct node_core *core)
 	free(all->contended_us);
 	buf_release(&all->woken);
 	blob_unref(all->search.cursor);
+	due_walk_end(core, all->search.walk);
 }
 
 void txns_locked(struct node_core *core, struct op *op, const struct record *rec)

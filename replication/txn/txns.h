@@ -33,7 +33,8 @@ struct txn_search {
 	uint32_t passed; /* how many of this core's partitions have been searched */
 	bool has_heads;  /* the heads of deletion lists, which come first, have been searched */
 	bool scanning;
-	struct blob *cursor; /* where the search continues in the current partition; NULL: at its start */
+	struct due_walk *walk; /* of the current partition; may be NULL */
+	struct blob *cursor;   /* where the search continues in the current partition; NULL: at its start */
 };
 
 struct txn_pause {

@@ -100,7 +100,7 @@ SUBSYSTEMS = {
         'move': 'model core peers tree index replica op held repair',
         'cluster': 'model plan core peers tree',
         'catalog': 'model core peers cluster',
-        'txn': 'model core peers tree replica op bucket',
+        'txn': 'model core peers tree index replica op bucket',
         'pages': 'model core peers op range txn',
         'feed': 'model core peers tree index replica op',
     },

@@ -121,20 +121,24 @@ static const char *broken_in_tree(struct rows saved, struct rows records, bool r
 
 static struct slice from(struct slice s, size_t at) { return slice_of(s.data + at, s.size - at); }
 
-static bool has_due_row(struct rows index, const struct store_row *record)
+/** UNFINISHED selects the kind of row. True also if the record needs none. */
+static bool has_due_row(struct rows index, const struct store_row *record, bool unfinished)
 {
 	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
 	struct disk_key key;
 	struct record rec = record_of(record, &bytes, &key);
-	if (rec.fence != 0 || (!rec.tombstone && rec.expires_ms == 0))
+	if (unfinished ? !due_is_unfinished(&key, &rec) : rec.fence != 0 || (!rec.tombstone && rec.expires_ms == 0))
 		return true;
 	for (size_t i = 0; i < index.count; i++) {
 		struct slice name = index.items[i].key;
 		if (name.size <= DUE_BUCKET_AT ||
+		    unfinished != (name.data[DUE_KEY_PREFIX_SIZE] == DUE_UNFINISHED) ||
 		    !slice_equal(from(name, DUE_BUCKET_AT), from(record->key, DATA_BUCKET_AT)))
 			continue;
 		uint64_t ms = __builtin_bswap64(load_le64(name.data + DUE_TIME_AT));
 		bool postponed = index.items[i].value.size > 0;
+		if (unfinished)
+			return ms == 0;
 		if (name.data[DUE_KEY_PREFIX_SIZE] == DUE_PURGE
 			    ? ms <= MAX(hlc_ms(rec.ver.hlc), rec.expires_ms)
 			    : !rec.tombstone && (ms <= rec.expires_ms || postponed))
@@ -146,7 +150,9 @@ static bool has_due_row(struct rows index, const struct store_row *record)
 static const char *broken_in_index(struct rows index, struct rows records)
 {
 	for (size_t i = 0; i < records.count; i++) {
-		if (!has_due_row(index, &records.items[i]))
+		if (!has_due_row(index, &records.items[i], /* unfinished= */ true))
+			return "a complete due index names each lock and unfinished transaction";
+		if (!has_due_row(index, &records.items[i], /* unfinished= */ false))
 			return "a complete due index has a row at or before the end of each record";
 	}
 	return NULL;

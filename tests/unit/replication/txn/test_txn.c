@@ -139,9 +139,19 @@ static void only_an_eventual_read_misses_a_decision(void **state)
 	cluster_free(c);
 }
 
-static void locks_that_nobody_meets_end_even_after_a_restart_of_all_nodes(void **state)
+enum { OTHER_KEYS = 200 };
+
+/** Returns how many records a node has scanned to find them. */
+static uint64_t end_locks_after_a_restart(uint32_t feature_level)
 {
-	struct cluster *c = bank(FEATURE_TXN);
+	struct cluster *c = bank(feature_level);
+	for (int i = 0; i < OTHER_KEYS; i++) {
+		char key[32];
+		snprintf(key, sizeof key, "other-%d", i);
+		assert_int_equal(call(c, 0, OP_PUT, key, "v", strong), KV_OK);
+	}
+	pass(c, 12 * USEC_PER_SEC);
+	uint64_t scanned = c->nodes[0].records_scanned;
 	die_with_locks(c, request(c, STEPS(add("a", -3), add("b", 3))), /* decides= */ true);
 	crash(c, 0);
 	crash(c, 1);
@@ -151,7 +161,15 @@ static void locks_that_nobody_meets_end_even_after_a_restart_of_all_nodes(void *
 	assert_clean(c);
 	assert_reads_at(c, LEVEL_EVENTUAL, "a", "7");
 	assert_reads_at(c, LEVEL_EVENTUAL, "b", "13");
+	scanned = c->nodes[0].records_scanned - scanned;
 	cluster_free(c);
+	return scanned;
+}
+
+static void locks_that_nobody_meets_end_even_after_a_restart_of_all_nodes(void **state)
+{
+	assert_true(end_locks_after_a_restart(FEATURE_TXN) >= OTHER_KEYS);
+	assert_int_equal(end_locks_after_a_restart(FEATURE_DUE), 0);
 }
 
 static void a_lock_that_arrives_late_does_not_write_again(void **state)
