@@ -138,6 +138,8 @@ BAD_INCLUDES = [
     ('tests/support/paged.h', '#include "server/shard/node.h"'),
     ('tests/support/host.h', '#include "server/shard/node.h"'),
     ('tests/support/host.c', '#include "storage/store_rocks.h"'),
+    ('tests/support/upkeep.h', '#include "replication/node_core.h"'),
+    ('tests/support/upkeep.c', '#include "storage/store_rocks.h"'),
     ('tests/fuzz/fuzz_frame.c', '#include "tests/sim/sim.h"'),
     ('bench/kvbench.c', '#include "server/shard/node.h"'),
     ('bench/micro/micro_ring.c', '#include "server/shard/node.h"'),

@@ -85,7 +85,7 @@ static void a_default_is_told_as_a_value_would_be(void **state)
 	struct settings s;
 	CLEANUP(arena_release) struct arena arena = ARENA_INIT(1 << 20);
 	struct msg_config told = {0};
-	start(&s, "node: {data_dir: /d, name: n}\nshards: 2\n", NULL);
+	start(&s, "node: {data_dir: /d, name: n}\nshards: 2\nstorage: {reader_threads: 2}\n", NULL);
 	assert_true(settings_list(&s, &arena, 0, &told));
 	for (uint32_t i = 0; i < told.count; i++) {
 		if (told.entries[i].source == CONFIG_DEFAULT)
