@@ -202,7 +202,7 @@ static const struct command table[] = {
 	 "remove entries from the conflict ledger and print their number",
 	 "Without KEY it removes all entries of the bucket, and needs --yes. Their values are then lost.\n"
 	 "Exit code 3 if KEY has no such entry.\n",
-	 CONNECT | BUCKET | FLAG_BIT(FLAG_YES), 0, 0, 5000, 0, 2, cmd_ledger_dismiss},
+	 CONNECT | BUCKET | FLAG_BIT(FLAG_YES), 0, OUTPUT_RAW, 5000, 0, 2, cmd_ledger_dismiss},
 	{DATA, "watch", "PREFIX [-- COMMAND...]",
 	 "print the changes of keys as they happen, or run COMMAND for each",
 	 "Prints type TAB key TAB value for each event, escaped as in TSV; -o jsonl adds version and cursor.\n"

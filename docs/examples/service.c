@@ -192,7 +192,7 @@ static void on_request(struct evhttp_request *request, void *arg)
 	const char *path = evhttp_uri_get_path(evhttp_request_get_evhttp_uri(request));
 	const char *key = path && *path == '/' ? path + 1 : "";
 	enum evhttp_cmd_type method = evhttp_request_get_command(request);
-	bool is_session = strncmp(key, SESSIONS, strlen(SESSIONS)) == 0;
+	bool is_session = strstr(key, SESSIONS) == key;
 	struct kv_error err = {.status = KV_OK};
 	if (method == EVHTTP_REQ_POST && strcmp(key, "sessions") == 0)
 		log_in(request, &err);
