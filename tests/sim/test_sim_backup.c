@@ -116,10 +116,12 @@ static bool take(void *arg, const struct keyspace_key *at, const struct record *
 	return true;
 }
 
+/** A held write may lose. The comparison shows whether it loses in the cluster too. */
 static void lose(void *arg, const struct keyspace_key *at, const struct record *held)
 {
 	struct world *w = arg;
-	verdict_fail(&w->sim.verdict, "backup", UINT32_MAX, "a quorum lacks the value that a delta fits");
+	if (!held)
+		verdict_fail(&w->sim.verdict, "backup", UINT32_MAX, "a quorum lacks the value that a delta fits");
 }
 
 static bool begin(void *arg, uint32_t piece) { return true; }

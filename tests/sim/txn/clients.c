@@ -224,13 +224,14 @@ static void on_outcome(struct sim_txn_clients *all, struct sim_txn_client *c, en
 	pause_client(all, c);
 }
 
+/** A read of the cache sees every row here, and leaves a planned fault to the node. */
 static bool is_indexed(const struct sim *sim, uint32_t key)
 {
 	CLEANUP(buf_release) struct buf name = BUF_INIT, value = BUF_INIT;
 	char text[16];
 	keyspace_index_key(&name, &(struct keyspace_key){.bucket = SIM_TXN_BUCKET, .key = value_key(key, text)});
 	for (const struct sim_node *n = sim->nodes; n < sim->nodes + sim->options.node_count; n++) {
-		if (!n->up || store_get(n->store, STORE_TREE, buf_slice(&name), /* cache_only= */ false, &value) !=
+		if (!n->up || store_get(n->store, STORE_TREE, buf_slice(&name), /* cache_only= */ true, &value) !=
 				      KV_NOT_FOUND)
 			return true;
 	}
