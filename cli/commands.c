@@ -184,7 +184,7 @@ static const struct command table[] = {
 	 "Queries all replicas. Without --bucket, a table has all buckets, and other formats have bucket 0.\n"
 	 "Each entry shows why the value lost:\n"
 	 "  late          a newer version was already stored when it arrived\n"
-	 "  overwritten   an eventual write replaced it within a second, possibly unread, or a held delete ended it\n"
+	 "  overwritten   an eventual write replaced it within a second, possibly unread, or a held write ended it\n"
 	 "  strong        a strong write replaced it\n"
 	 "  base_changed  it was held, and could not be merged with what was written elsewhere\n"
 	 "A held write that lost stays until its TTL ends, or you restore or dismiss it.\n"

@@ -57,6 +57,9 @@ static void return_value(const struct holder_key *key, struct slice value)
 static struct held_write *open_write(const struct holder_key *key, struct held_entry *e, hlc_t at)
 {
 	struct held_write *first = &e->writes[0];
+	/* Others may have extended the value that has expired here, so its changes must still land. */
+	e->frozen |= first->merges && first->read == HELD_READ_VALUE && first->change.notes.size > 0 &&
+		     record_expired(&first->rec, at);
 	if (e->count == HELD_WRITES_MAX || (first->merges && (!e->frozen || MUTANT(mergefreeze))))
 		return &e->writes[e->count - 1];
 	struct held_write *w = &e->writes[e->count++];
@@ -134,6 +137,14 @@ static hlc_t replaced_at(const struct held_entry *e)
 	return at;
 }
 
+/** True if the copy that E began with had REC already, or a value that was created after the delete REC. */
+static bool precedes_copy(const struct held_entry *e, const struct record *rec)
+{
+	const struct held_write *first = &e->writes[0];
+	bool is_spared = rec->tombstone && rec->org.hlc < first->born && first->born <= first->base.hlc;
+	return first->merges && (version_equal(rec->org, first->base) || is_spared);
+}
+
 /* ---- The kinds of requests ---- */
 
 void holder_write_blindly(struct node_core *core, struct held_key *k, const struct record *copy,
@@ -148,7 +159,7 @@ void holder_write_blindly(struct node_core *core, struct held_key *k, const stru
 		.held = true, .version = rec->org, .update.existed = key.value.exists || !key.shown};
 	if (rec->org.hlc <= core_ago(core, core->config.gc_grace_ms))
 		refuse(&key, KV_INVALID, op_sealed_text);
-	else if (ends_value || rec->org.hlc > replaced_at(&k->entry))
+	else if ((ends_value || rec->org.hlc > replaced_at(&k->entry)) && !precedes_copy(&k->entry, rec))
 		hold(&key, &change, &v, rec->org, /* only_checks= */ false);
 }
 

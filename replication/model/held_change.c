@@ -110,12 +110,14 @@ struct held_change held_change_of(enum held_action action, const struct held_val
 	if (action == HELD_BLIND)
 		return (struct held_change){.flags = after->exists ? HELD_PUTS | HELD_TOUCHES : HELD_DELETES};
 	struct held_change c = {.type = after->exists ? after->type : before->type};
-	if (after->exists && (action == HELD_TOUCH || !before->exists || before->expires_ms != after->expires_ms))
+	bool has_notes = action == HELD_FIELDS || action == HELD_INCREMENT;
+	if (after->exists &&
+	    (action == HELD_TOUCH || (!before->exists && !has_notes) || before->expires_ms != after->expires_ms))
 		c.flags = HELD_TOUCHES;
 	if (action == HELD_TOUCH ? after->exists : !before->exists && !after->exists)
 		return c;
-	if ((action != HELD_FIELDS && action != HELD_INCREMENT) ||
-	    !held_value_merges(before->type, before->bytes) || !held_value_merges(after->type, after->bytes)) {
+	if (!has_notes || !held_value_merges(before->type, before->bytes) ||
+	    !held_value_merges(after->type, after->bytes)) {
 		c.flags |= HELD_REPLACES;
 		return c;
 	}

@@ -93,6 +93,18 @@ static void raise_origin(struct record *r, const struct held_write *w, hlc_t lea
 	r->org = is_result ? (struct version){at, w->rec.org.id} : version_of_request(at, merged);
 }
 
+/** True if R has a value that W has not seen, with a change from after AT. Only its mark has the time of a change that was merged. */
+static bool has_later_value(const struct record *r, const struct held_write *w, hlc_t at)
+{
+	hlc_t last = r->org.hlc;
+	for (struct reader in = reader_of(r->life.marks); in.rest.size >= LIFE_MARK_SIZE;) {
+		const struct version mark = version_take(&in);
+		if ((mark.id & ~(uint64_t)LIFE_MARK_LOST) != w->rec.ver.id)
+			last = MAX(last, mark.hlc);
+	}
+	return !r->tombstone && last > at && digest_of(r) != w->read_digest;
+}
+
 static void apply_delete(struct merge *m, const struct held_write *w, const struct merge_context *c)
 {
 	struct record *r = &m->rec;
@@ -100,7 +112,7 @@ static void apply_delete(struct merge *m, const struct held_write *w, const stru
 	if (w->deleted == 0 || r->life.born > w->deleted ||
 	    (r->tombstone && w->deleted <= MAX(r->org.hlc, c->purged)))
 		return;
-	m->ends_later = !r->tombstone && r->org.hlc > w->deleted && digest_of(r) != w->read_digest;
+	m->ends_later = has_later_value(r, w, w->deleted);
 	set_value(r, &(struct held_value){0});
 	r->life.born = r->life.deleted;
 	r->life.set = 0;
@@ -167,10 +179,14 @@ static bool merge_write(struct merge *m, const struct held_write *w, const struc
 	if (w->born <= r->life.deleted)
 		return ours.exists && has_content;
 	if (untouched || w->put > r->org.hlc || (w->put > r->life.set && r->life.born <= r->life.deleted)) {
+		m->ends_later |= !untouched && has_later_value(r, w, w->put);
 		store(m, w, &ours, w->born, /* whole= */ true);
 		return false;
 	}
-	bool was_extended = !r->tombstone && r->life.born == w->born && w->change.notes.size > 0;
+	/* An increment or PERSIST gives the same value a later birth. */
+	bool is_same_value =
+		r->life.born == w->born || (w->read == HELD_READ_VALUE && hlc_ms(r->life.born) < w->rec.expires_ms);
+	bool was_extended = !r->tombstone && is_same_value && w->change.notes.size > 0;
 	if (record_expired(&w->rec, c->now) && !was_extended)
 		return false;
 	if (r->life.set > w->first)

@@ -34,7 +34,7 @@ struct merge {
 		rec;  /* the content, origin and life that the key gets; it points into the arguments and below */
 	bool repeats; /* the write has landed before, and `rec` is what was found */
 	bool lost;    /* the write is a loser: all or a part of it has had no effect */
-	bool ends_later; /* its delete has ended a value that was written after it, which is a loser too */
+	bool ends_later; /* it has ended a value that was written after it, which is a loser too */
 	/* Private. */
 	struct held_replay replay;
 	struct buf marks;

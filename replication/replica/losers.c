@@ -2,6 +2,7 @@
 #include "replication/replica/losers.h"
 
 #include "base/mutant.h"
+#include "collection/page.h"
 #include "proto/request_facts.h"
 #include "replication/core/actions.h"
 #include "replication/model/intent.h"
@@ -51,17 +52,19 @@ void losers_keep(struct node_core *core, const struct disk_key *key, const struc
 	KV_ASSERT(core->map->desc.feature_level >= FEATURE_MERGE && (rec->has_value || rec->tombstone));
 	if (record_expired(rec, detector_time(core)) || MUTANT(mergeloser))
 		return;
+	/* The pages of a large collection end with its key. */
+	bool has_value = rec->has_value && !coll_is_root(rec->type, rec->value);
 	const struct ledger_row row = {.cause = cause,
 				       .kept = true,
 				       .read = read,
 				       .winner = winner,
 				       .ends_ms = rec->expires_ms != 0 ? rec->expires_ms : UINT64_MAX,
 				       .tombstone = rec->tombstone,
-				       .has_value = rec->has_value,
+				       .has_value = has_value,
 				       .type = rec->type,
 				       .value_hash = rec->value_hash,
 				       .value_size = rec->value.size,
-				       .value = rec->value};
+				       .value = has_value ? rec->value : slice_of(NULL, 0)};
 	const struct disk_key name = ledger_row_key(core, key, rec->org);
 	uint8_t *value = actions_alloc(core->out, ledger_row_size(&row));
 	ledger_row_encode(&row, value);

@@ -63,6 +63,8 @@ def the_last_node_takes_native_updates_that_ask_for_it(c):
     expected = outputs(c, 'healthy')
     c.read = c.must('put', 'session', 'ada', '--ttl', '1h', *SHOP).decode().strip()
     equal(fill(c, 'old', 30), 30)
+    with selected(c, 'healthy') as r:
+        equal([r('SADD', 'large', *range(10**9, 10**9 + 8000)), r('EXPIRE', 'large', 3600)], [':8000', ':1'])
     c.must('repair', 'run', '--wait')
     c.kill('n2')
     c.kill('n3')
@@ -105,6 +107,7 @@ def a_quota_counts_what_a_write_adds_also_after_a_restart(c):
 
 def both_sides_count_and_every_loser_is_kept(c):
     c.must('put', 'session', 'written back', '--ttl', '2h', *HOLD)
+    c.must('del', 'large', '--bucket', 'healthy', '--may-hold')
     with selected(c, 'shop') as r:
         equal(set(r.pipeline([['HSET', key, 'both', 'held', 'own', 1] for key in CARTS])), {':2'})
     c.kill('n1')
@@ -114,9 +117,12 @@ def both_sides_count_and_every_loser_is_kept(c):
     equal(c.must('incr', 'views', '100', *SHOP), b'100\n')
     equal(b'not_applied' in c.run('outcome', 'paid', c.held_id, *SHOP)[1], False)
     c.must('del', 'session', *SHOP)
+    c.must('do', 'SADD', 'large', 'later', '--bucket', 'healthy')
     with selected(c, 'shop', 1) as r:
         equal(set(r.pipeline([['HSET', key, 'both', 'quorum'] for key in CARTS])), {':1'})
     c.start('n1')
+    until_losers(c, len(CARTS) + 2)
+    equal(c.must('ledger', 'dismiss', 'large', '--bucket', 'healthy'), b'1\n')
     until_losers(c, len(CARTS) + 1)
     equal((c.must('get', 'views', *SHOP).strip(), c.run('get', 'session', *SHOP)[0]), (b'106', NOT_FOUND))
     equal(c.must('do', 'HVALS', CARTS[0], *SHOP), b'quorum\n1\n')

@@ -201,7 +201,8 @@ class Roll:
 
     def verify(self):
         """The released checker of linearizability, sessions and equal replicas."""
-        contains(self.ctl.must('verify', '--ops', '300', '--timeout', '10s', seconds=PATIENCE).decode(), 'PASS')
+        code, out, talk = self.ctl.run('verify', '--ops', '300', '--timeout', '10s', seconds=PATIENCE)
+        assert code == 0 and b'PASS' in out, f'verify ended with {code}: {talk}{out.decode()}'
 
     def levels(self):
         status = self.ctl.json('upgrade', 'status')

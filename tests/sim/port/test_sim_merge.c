@@ -169,6 +169,20 @@ static void an_emptied_cart_is_not_deleted(struct world *w)
 	expect_member(w, "cart", "apple", false);
 }
 
+static void changes_outlive_a_ttl_that_others_have_extended(struct world *w)
+{
+	STRONG(w, 0, change_set("sadd", "cart", "apple"), expire("cart", 3 * NOTICED_US / USEC_PER_MSEC));
+	settle(w, 1);
+	ASK(w, 1, expire("cart", HOUR_MS));
+	ASK(w, 0, change_set("sadd", "cart", "pear"));
+	pass(w, 3 * NOTICED_US);
+	ASK(w, 0, change_set("sadd", "cart", "plum"));
+	settle(w, 0);
+	expect_member(w, "cart", "apple", true);
+	expect_member(w, "cart", "pear", true);
+	expect_member(w, "cart", "plum", true);
+}
+
 static void an_ended_session_stays_out_of_a_new_one(struct world *w)
 {
 	settle(w, 7);
@@ -324,6 +338,7 @@ static const struct story stories[] = {
 	{a_delete_ends_what_was_born_before_it, 3, MUTANT_mergeseen},
 	{a_write_back_revives_no_session_and_is_kept, 3, MUTANT_mergeloser},
 	{an_emptied_cart_is_not_deleted, 3, MUTANT_mergeemptied},
+	{changes_outlive_a_ttl_that_others_have_extended, 3, MUTANT_mergefreeze},
 	{an_ended_session_stays_out_of_a_new_one, 3, MUTANT_mergeolder},
 	{a_merge_displaces_no_put_of_another_holder, 3, MUTANT_mergeorigin},
 	{old_hits_stay_in_their_window, 3, MUTANT_mergewindow},

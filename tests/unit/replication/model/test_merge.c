@@ -76,6 +76,9 @@ static const struct {
 	{"=a/100 | !~/5000", "a/5000", MERGED},
 	{"a:1 ~/100 | b:2 !~/5000", "", LOST},
 	{"a:1 ~/100 | !b:2 ~/5000", "a:1 b:2/5000", MERGED},
+	{"a:1 ~/100 | ~ !b:2", "a:1 b:2", MERGED},
+	{"=10/100 | +1 ~/5000 !+5", "16/5000", MERGED},
+	{"| a:1 ~/5000 !b:2", "a:1 b:2/5000", MERGED},
 	{"=5/100 | !+1 @200 +1", "1", MERGED},
 	{"=5/100 | !+1 @200 !+1 +1", "2", MERGED},
 	/* Anything else */
@@ -248,6 +251,24 @@ static void a_write_that_a_purge_has_passed_lands_only_on_what_it_read(void **st
 	assert_true(version_equal(c.rec.org, version_floor(hlc_from_ms(LANDS_MS / 2))));
 }
 
+static void the_later_change_of_another_holder_is_kept_as_a_loser(void **state)
+{
+	static const char *const histories[] = {"=1 | !=100", "=1 | !-"};
+	for (size_t i = 0; i < ARRAY_SIZE(histories); i++) {
+		CLEANUP(sides_release)
+		struct sides earlier = sides_of(histories[i]), later = sides_of("=1 | @50 !+5");
+		CLEANUP(merge_release) struct merge first = {0}, second = {0};
+		struct held_entry entry;
+		assert_true(held_entry_decode(blob_slice(later.row), &entry));
+		entry.writes[0].rec.ver = version_of_node(entry.writes[0].rec.ver.hlc, 2);
+		replace(&later.row, held_entry_encode(&entry));
+		land(&later, /* purged_ms= */ 0, &first);
+		replace(&earlier.record, record_encode(&first.rec));
+		land(&earlier, /* purged_ms= */ 0, &second);
+		assert_true(!first.lost && !first.ends_later && second.ends_later);
+	}
+}
+
 static void plain_puts_and_deletes_do_not_grow_a_record(void **state)
 {
 	static const char *const histories[] = {"=a", "=a =b", "=a/5000", "=a/5000 ~/6000 -"};
@@ -288,6 +309,7 @@ int main(void)
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(each_history_has_its_result_and_lands_once),
 		cmocka_unit_test(a_write_that_a_purge_has_passed_lands_only_on_what_it_read),
+		cmocka_unit_test(the_later_change_of_another_holder_is_kept_as_a_loser),
 		cmocka_unit_test(plain_puts_and_deletes_do_not_grow_a_record),
 		cmocka_unit_test(a_damaged_row_is_refused_and_a_damaged_message_does_no_harm),
 	};
