@@ -250,6 +250,13 @@ static void on_decided(struct node_core *core, struct txn_call *call, const stru
 	}
 }
 
+/** Release 0.2.0 takes a write with a manner for a delete. */
+static void fit_writes_to_level(const struct node_core *core, struct steps *steps)
+{
+	for (uint32_t i = 0; i < steps->key_count && core->map->desc.feature_level < FEATURE_MERGE; i++)
+		steps->keys[i].now.manner = 0;
+}
+
 static void propose(struct node_core *core, struct txn_commit *c)
 {
 	CLEANUP(buf_release) struct buf response = BUF_INIT;
@@ -260,6 +267,7 @@ static void propose(struct node_core *core, struct txn_commit *c)
 		group_append_responses(core, &c->members, &response);
 	else
 		txn_append_response(core, first_member(c), &response);
+	fit_writes_to_level(core, c->keys);
 	if (c->parts.count == 0)
 		parts_append_writes(&writes, c->keys, &at);
 	for (uint32_t i = 0; i < c->keys->key_count; i++)
@@ -291,6 +299,7 @@ static void on_part_linked(struct node_core *core, struct txn_call *call, const 
 static void link_parts(struct node_core *core, struct txn_commit *c)
 {
 	COVER(txn_in_parts);
+	fit_writes_to_level(core, c->keys);
 	c->stage = COMMIT_LINKING;
 	c->pending = c->parts.count;
 	for (uint32_t i = 0, at = 0; i < c->parts.count; i++) {
