@@ -2,7 +2,8 @@
 /*
  * What became of a write. A node says "not applied" of any write that it does not find where it was asked, and a caller who believed
  * that would write twice. So the caller's bucket is asked first, and that settles it only if the write is found, or its ID names that
- * place (client/model/write_id.h). Otherwise every place that the ID allows is asked too.
+ * place (client/model/write_id.h). Otherwise the place that the ID names is asked, and then all others, because an ID of an earlier
+ * release may only seem to name one.
  */
 #include <kv/catalog.h>
 #include <kv/txn.h>
@@ -15,6 +16,7 @@ struct outcome_search {
 	struct call_what what;
 	usec_t deadline_us;  /* 0: each request has the default timeout */
 	struct kv_item item; /* the answer so far; without an outcome if the caller's bucket has refused */
+	bool anywhere;       /* the search has gone beyond the place that the ID names */
 	kv_callback callback;
 	void *arg;
 	uint8_t key[]; /* with a callback */
@@ -74,21 +76,23 @@ static enum kv_status ask(struct kv_client *client, struct outcome_search *s, co
 		kv_item_release(&s->item);
 		s->item = kv_item_ref(&item);
 	}
+	if (!bucket && status == KV_INVALID && write_id_place(&s->what.write) == WRITE_IN_BUCKET)
+		return KV_OK; /* no transaction has committed with this ID */
 	/* This user cannot have written there. */
 	bool closed = status == KV_DENIED || status == KV_UNSUPPORTED;
-	return closed && write_id_place(&s->what.write) == WRITE_ANYWHERE ? KV_OK : status;
+	return closed && s->anywhere ? KV_OK : status;
 }
 
 static enum kv_status ask_named_buckets(struct kv_client *client, struct outcome_search *s, struct kv_error *err)
 {
 	struct kv_catalog *catalog = NULL;
-	bool anywhere = write_id_place(&s->what.write) == WRITE_ANYWHERE, asked = anywhere;
+	bool asked = s->anywhere;
 	enum kv_status status = kv_catalog_get(client, KV_CATALOG_BUCKETS | KV_CATALOG_LOCAL, NULL,
 					       options_for(s, 0).timeout_ms, &catalog, err);
 	if (status == KV_UNSUPPORTED) /* so no bucket has a name */
 		status = KV_OK;
 	for (size_t i = 0; catalog && status == KV_OK && i < catalog->bucket_count; i++) {
-		if (!anywhere && !write_id_fits_bucket(&s->what.write, catalog->buckets[i].number))
+		if (!s->anywhere && !write_id_fits_bucket(&s->what.write, catalog->buckets[i].number))
 			continue;
 		asked = true;
 		status = ask(client, s, &catalog->buckets[i].number, err);
@@ -101,23 +105,36 @@ static enum kv_status ask_named_buckets(struct kv_client *client, struct outcome
 	return status;
 }
 
+static enum kv_status ask_own_place(struct kv_client *client, struct outcome_search *s, struct kv_error *err)
+{
+	enum write_place place = write_id_place(&s->what.write);
+	uint32_t bucket;
+	if (place == WRITE_IN_BUCKET)
+		return write_id_bucket(&s->what.write, &bucket) ? ask(client, s, &bucket, err)
+								: ask_named_buckets(client, s, err);
+	return place == WRITE_IN_TXN ? ask(client, s, /* bucket= */ NULL, err) : KV_OK;
+}
+
+static enum kv_status ask_anywhere(struct kv_client *client, struct outcome_search *s, struct kv_error *err)
+{
+	s->anywhere = true;
+	enum kv_status status = ask(client, s, /* bucket= */ NULL, err);
+	if (status == KV_OK)
+		status = ask(client, s, &(uint32_t){0}, err);
+	return status == KV_OK && !is_found(s) ? ask_named_buckets(client, s, err) : status;
+}
+
 /** Asks the other places. A kv_work_fn. */
 static enum kv_status search(struct kv_client *client, void *arg, struct kv_error *err)
 {
 	struct outcome_search *s = arg;
-	enum write_place place = write_id_place(&s->what.write);
-	uint32_t bucket = 0;
-	enum kv_status status;
-	if (place == WRITE_IN_BUCKET)
-		status = write_id_bucket(&s->what.write, &bucket) ? ask(client, s, &bucket, err)
-								  : ask_named_buckets(client, s, err);
-	else
-		status = ask(client, s, /* bucket= */ NULL, err);
-	if (place == WRITE_ANYWHERE && status == KV_OK)
-		status = ask(client, s, &bucket, err);
-	if (place == WRITE_ANYWHERE && status == KV_OK && !is_found(s))
-		status = ask_named_buckets(client, s, err);
+	enum kv_status status = ask_own_place(client, s, err);
 	if (status == KV_OK)
+		status = ask_anywhere(client, s, err);
+	else if (status == KV_INVALID || status == KV_DENIED || status == KV_UNSUPPORTED)
+		(void)ask_anywhere(client, s,
+				   &(struct kv_error){0}); /* only finding the write overrules that error */
+	if (status == KV_OK || is_found(s))
 		return client_ok(err);
 	kv_item_release(&s->item);
 	return status;

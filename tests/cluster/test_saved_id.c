@@ -130,6 +130,22 @@ static void assert_found(struct cluster *c, struct kv_slice key, const struct kv
 	assert_committed(&told);
 }
 
+/** Writes with IDs as 0.6.0 makes them at high counts. They seem to name a transaction, a small bucket or a large one. */
+static void assert_old_ids_are_found(struct cluster *c)
+{
+	static const struct {
+		uint64_t client, count;
+	} plain[] = {{1, 2 << 24}, {UINT64_C(9) << 48, 3 << 24}, {UINT64_C(5000) << 48, 3 << 24}};
+	for (size_t i = 0; i < sizeof plain / sizeof *plain; i++) {
+		struct kv_write_id id = new_id(c);
+		id.client = plain[i].client;
+		id.seq = id.seq >> 28 << 28 | plain[i].count << 2; /* the layout of proto/request_id.h */
+		const struct kv_options o = {.size = sizeof o, .bucket = bank, .write = &id, .timeout_ms = CALL_MS};
+		assert_int_equal(kv_add(c->client, &o, kv_slice_str("old"), 1, NULL, NULL, NULL), KV_OK);
+		assert_found(c, kv_slice_str("old"), &id);
+	}
+}
+
 static void a_committed_transaction_is_never_reported_as_not_applied(void **state)
 {
 	struct cluster *c = cluster_new(NULL);
@@ -146,6 +162,7 @@ static void a_committed_transaction_is_never_reported_as_not_applied(void **stat
 	assert_int_equal(kv_add(c->client, &in_bank, kv_slice_str("fees"), 1, NULL, NULL, NULL), KV_OK);
 	assert_found(c, kv_slice_str("fees"), &added);
 	assert_found(c, kv_slice_str("fees"), &p.id);
+	assert_old_ids_are_found(c);
 	struct told_outcome told;
 	sem_init(&told.done, 0, 0);
 	assert_int_equal(kv_txn_outcome_async(c->client,
