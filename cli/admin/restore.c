@@ -154,7 +154,7 @@ static int restore_opened(struct restore *r)
 	code = ctl_worse(code, r->source->close(r->source->arg, r->at_end));
 	code = ctl_worse(code, restore_settings_finish(&r->settings, ctl));
 	if (code == 0)
-		code = restore_progress_end(&r->progress, ctl, r->selected, &r->complete);
+		code = restore_progress_end(&r->progress, ctl, r->selected, r->damaged, &r->complete);
 	if (code == 0 && r->complete && !r->partial)
 		code = restore_buckets_finish(&r->buckets, ctl);
 	if (code != 0 && !ctl->args.dry_run)

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/admin/restore_progress.h"
 
+#include "base/bytes.h"
 #include "base/clock.h"
 #include "base/hash.h"
+#include "base/rng.h"
 #include "cli/admin/restore_lease.h"
 #include "cli/admin/restore_target.h"
 #include "cli/text/interrupt.h"
@@ -12,7 +14,7 @@
 /** Raise it whenever a source divides its keys in another way. */
 enum { PIECES_LAYOUT = 1 };
 
-/** The record has one of these for each piece. The higher one counts. */
+/** The record has its generation, and then one of these for each piece. The higher one counts. */
 enum piece_state {
 	PIECE_OPEN = '0',
 	PIECE_EMPTY = '1', /* done, by a run that had not met a value yet */
@@ -27,45 +29,78 @@ static struct kv_options options_of(const struct ctl *ctl)
 	return options;
 }
 
-/** Adds the record, if there is one, to p->done. */
+/** Adds the record, if there is one, to p->done. KV_REFUSED: the one that this run knew is gone. */
 static enum kv_status load(struct restore_progress *p, struct ctl *ctl, struct kv_version *ret_version,
 			   struct kv_error *err)
 {
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	const struct kv_options options = options_of(ctl);
 	enum kv_status status = kv_get(ctl->client, &options, kv_slice_str(p->key), &item, err);
+	if (status != KV_OK && status != KV_NOT_FOUND)
+		return status;
 	struct slice value = ctl_bytes(item.value);
-	p->recorded |= status == KV_OK;
-	*ret_version = status == KV_OK ? item.version : (struct kv_version){0};
-	for (uint32_t i = 0; status == KV_OK && value.size == p->pieces && i < p->pieces; i++) {
-		if (value.data[i] > (uint8_t)p->done[i] && value.data[i] <= PIECE_STORED)
-			p->done[i] = (char)value.data[i];
+	bool found = status == KV_OK && value.size == sizeof p->generation + p->pieces;
+	uint64_t generation = found ? load_le64(value.data) : 0;
+	if (p->generation != 0 && generation != p->generation) {
+		*err = (struct kv_error){.status = KV_REFUSED,
+					 .message = "another run has ended this restore or started it over"};
+		return KV_REFUSED;
 	}
-	return status == KV_NOT_FOUND ? KV_OK : status;
+	p->generation = generation;
+	p->recorded |= found;
+	*ret_version = status == KV_OK ? item.version : (struct kv_version){0};
+	for (uint32_t i = 0; found && i < p->pieces; i++) {
+		uint8_t state = value.data[sizeof generation + i];
+		if (state > (uint8_t)p->done[i] && state <= PIECE_STORED)
+			p->done[i] = (char)state;
+	}
+	return KV_OK;
+}
+
+/** Replaces the record of that VERSION with p->done. */
+static enum kv_status replace(struct restore_progress *p, struct ctl *ctl, const struct kv_version *version,
+			      struct kv_error *err)
+{
+	CLEANUP(buf_release) struct buf value = BUF_INIT;
+	struct kv_options options = options_of(ctl);
+	options.ttl_ms = RESTORE_LEASE_TTL_MS;
+	options.expected = version;
+	uint64_t generation = p->generation;
+	while (generation == 0)
+		rng_entropy_bytes(&generation, sizeof generation);
+	buf_append_le64(&value, generation);
+	buf_append_str(&value, p->done);
+	p->recorded = true;
+	enum kv_status status =
+		kv_put(ctl->client, &options, kv_slice_str(p->key), ctl_slice(buf_slice(&value)), NULL, err);
+	if (status == KV_OK)
+		p->generation = generation;
+	return status;
 }
 
 static enum kv_status store(struct restore_progress *p, struct ctl *ctl, struct kv_error *err)
 {
 	struct kv_version version;
-	struct kv_options options = options_of(ctl);
-	options.ttl_ms = RESTORE_LEASE_TTL_MS;
-	options.expected = &version;
-	p->recorded = true;
 	enum kv_status status;
 	do {
 		status = load(p, ctl, &version, err);
 		if (status == KV_OK)
-			status = kv_put(ctl->client, &options, kv_slice_str(p->key), kv_slice_str(p->done), NULL,
-					err);
+			status = replace(p, ctl, &version, err);
 	} while (status == KV_CONDITION_FAILED);
 	return status;
+}
+
+static void reset(struct restore_progress *p)
+{
+	memset(p->done, PIECE_OPEN, p->pieces);
+	p->generation = 0;
+	p->recorded = false;
 }
 
 static enum kv_status forget(struct restore_progress *p, struct ctl *ctl, struct kv_error *err)
 {
 	const struct kv_options options = options_of(ctl);
-	memset(p->done, PIECE_OPEN, p->pieces);
-	p->recorded = false;
+	reset(p);
 	enum kv_status status = kv_del(ctl->client, &options, kv_slice_str(p->key), NULL, err);
 	return status == KV_NOT_FOUND ? KV_OK : status;
 }
@@ -81,9 +116,17 @@ static uint32_t count_done(const struct restore_progress *p)
 /** Whoever repeats a complete restore, or has emptied the cluster since, wants all keys written. */
 static enum kv_status load_if_valid(struct restore_progress *p, struct ctl *ctl, struct kv_error *err)
 {
-	enum kv_status status = load(p, ctl, &(struct kv_version){0}, err);
-	if (status == KV_OK && ctl->args.shares == 0 && count_done(p) == p->pieces)
-		return forget(p, ctl, err);
+	struct kv_version version;
+	enum kv_status status;
+	do {
+		status = load(p, ctl, &version, err);
+		/* A share without pieces may just be late, since the others do not wait for it. */
+		if (status == KV_OK && count_done(p) == p->pieces && ctl->args.share <= p->pieces) {
+			p->repeats = true;
+			reset(p);
+			status = replace(p, ctl, &version, err);
+		}
+	} while (status == KV_CONDITION_FAILED);
 	if (status == KV_OK && strchr(p->done, PIECE_STORED))
 		status = restore_target_find_key(&(struct restore_target){0}, ctl, err);
 	return status == KV_NOT_FOUND ? forget(p, ctl, err) : status;
@@ -138,6 +181,8 @@ int restore_progress_begin(struct restore_progress *p, struct ctl *ctl)
 {
 	struct kv_error err;
 	p->due_us = clock_mono_us() + RECORD_EACH_US;
+	if (p->repeats && ctl->args.shares > 0)
+		ctl_say(ctl, "this restore was complete, so it starts over");
 	if (count_done(p) > 0)
 		ctl_say(ctl, "continuing: %u of %u pieces are restored already", count_done(p), p->pieces);
 	if (ctl->args.share != 1)
@@ -148,10 +193,10 @@ int restore_progress_begin(struct restore_progress *p, struct ctl *ctl)
 	return 0;
 }
 
-static void note_done(struct restore_progress *p, uint32_t first, uint32_t end, uint64_t values)
+static void note_done(struct restore_progress *p, uint32_t end, uint64_t values)
 {
-	KV_ASSERT(first <= end && end <= p->pieces);
-	for (uint32_t i = first; i < end; i++) {
+	KV_ASSERT(end <= p->pieces);
+	for (uint32_t i = 0; i < end; i++) {
 		if (p->wanted[i] == BACKUP_PIECE_WANTED)
 			p->done[i] = values > 0 ? PIECE_STORED : PIECE_EMPTY;
 	}
@@ -166,28 +211,41 @@ void restore_progress_reach(struct restore_progress *p, struct ctl *ctl, struct 
 	if (clock_mono_us() < p->due_us)
 		return;
 	row_writer_drain(writer);
-	uint64_t flaws = row_writer_failures(writer) + damaged;
-	if (flaws == p->flaws && !interrupt_pending()) {
-		note_done(p, p->judged, pieces, values);
-		(void)store(p, ctl, /* err= */ NULL); /* the next one makes up for a failure */
+	/* A source that is read in several passes may have had the flaw in any piece. */
+	if (row_writer_failures(writer) + damaged == 0 && !interrupt_pending()) {
+		note_done(p, pieces, values);
+		(void)store(p, ctl, &(struct kv_error){0}); /* the last one makes up for a failure, or reports it */
 	}
-	p->flaws = flaws;
-	p->judged = pieces;
 	p->due_us = clock_mono_us() + RECORD_EACH_US;
 }
 
-int restore_progress_end(struct restore_progress *p, struct ctl *ctl, uint64_t values, bool *ret_complete)
+/** Ends a run without --share. If that has skipped no piece, it does not depend on the record. */
+static enum kv_status end_alone(struct restore_progress *p, struct ctl *ctl, struct kv_error *err)
+{
+	enum kv_status status =
+		strchr(p->wanted, BACKUP_PIECE_SKIPPED) ? load(p, ctl, &(struct kv_version){0}, err) : KV_OK;
+	return status == KV_OK ? forget(p, ctl, err) : status;
+}
+
+int restore_progress_end(struct restore_progress *p, struct ctl *ctl, uint64_t values, uint64_t damaged,
+			 bool *ret_complete)
 {
 	struct kv_error err;
 	enum kv_status status = KV_OK;
-	note_done(p, 0, p->pieces, values);
+	if (damaged == 0)
+		note_done(p, p->pieces, values);
 	/* The record of a shared restore stays, for the shares that start late. */
 	if (p->recorded)
-		status = ctl->args.shares > 0 ? store(p, ctl, &err) : forget(p, ctl, &err);
+		status = ctl->args.shares > 0 ? store(p, ctl, &err) : end_alone(p, ctl, &err);
 	if (status != KV_OK)
 		return ctl_fail(ctl, "cannot record the progress", &err);
-	*ret_complete = ctl->args.shares == 0 || count_done(p) == p->pieces;
-	if (!*ret_complete)
+	bool all_done = ctl->args.shares == 0 || count_done(p) == p->pieces;
+	/* The run that completed the earlier record may have failed in its last steps. */
+	*ret_complete = all_done || p->repeats;
+	if (!all_done && damaged > 0)
+		ctl_say(ctl,
+			"this share has damaged collections, so it does not count as done; after the other shares, finish the restore without --share");
+	else if (!all_done)
 		ctl_say(ctl, "this share is done; %u of %u pieces are left to the others",
 			p->pieces - count_done(p), p->pieces);
 	else if (ctl->args.shares > 0)

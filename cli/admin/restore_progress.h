@@ -4,7 +4,8 @@
  *
  * The record is a hidden key in the target, named after the source, and changed by compare-and-set. A piece is recorded only once all
  * its writes are acknowledged. Writing a piece twice is harmless, so a lost record costs only time. With --share K/N, a run takes every
- * Nth piece, and the run that records the last one finishes the restore.
+ * Nth piece, and the run that records the last one finishes the restore. A run that finds a complete record starts over.
+ * Each new record gets a random generation, so that a run cannot carry pieces over from a discarded one.
  *
  * Functions that return an exit code have reported their error. The client is open.
  */
@@ -25,8 +26,9 @@ struct restore_progress {
 	char key[STAGING_KEY_TAIL_SIZE + 2];
 	uint32_t pieces;
 	bool enabled, recorded;
-	uint32_t seen, judged; /* pieces that the source has ended, and those of them whose outcome is known */
-	uint64_t flaws;        /* when the last was judged */
+	bool repeats;        /* this run found a complete record */
+	uint32_t seen;       /* pieces that the source has ended */
+	uint64_t generation; /* of the record; 0: this run knows none */
 	usec_t due_us;
 };
 
@@ -42,12 +44,16 @@ int restore_progress_begin(struct restore_progress *p, struct ctl *ctl);
 
 /**
  * WRITER has been given all rows of the first PIECES, which had so many VALUES and DAMAGED collections. Every few seconds this waits
- * for the responses, and records the pieces since the last time unless something was wrong with them.
+ * for the responses, and records those pieces. After a failed write or damage, it records nothing more.
  */
 void restore_progress_reach(struct restore_progress *p, struct ctl *ctl, struct row_writer *writer, uint32_t pieces,
 			    uint64_t values, uint64_t damaged);
 
-/** All pieces of this run are stored, with so many VALUES. *RET_COMPLETE: so are those of the other shares. */
-int restore_progress_end(struct restore_progress *p, struct ctl *ctl, uint64_t values, bool *ret_complete);
+/**
+ * All rows of this run are stored: so many VALUES and DAMAGED collections. *RET_COMPLETE: so are those of the other shares.
+ * It fails if the run depends on a record that was discarded.
+ */
+int restore_progress_end(struct restore_progress *p, struct ctl *ctl, uint64_t values, uint64_t damaged,
+			 bool *ret_complete);
 
 #endif

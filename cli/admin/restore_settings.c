@@ -162,6 +162,13 @@ void restore_settings_admit(struct restore_settings *s, struct ctl *ctl, size_t 
 {
 	if (s->value_size == 0 || size <= s->value_size_raised)
 		return;
+	if (ctl->args.shares > 0) {
+		ctl_say(ctl,
+			"a value of %zu bytes exceeds %s, which a share does not raise; raise it with kvctl config set, or finish the restore without --share",
+			size, value_size_name);
+		*s = (struct restore_settings){0}; /* says it once */
+		return;
+	}
 	while (s->value_size_raised < size)
 		s->value_size_raised *= 2;
 	uint64_t limit = MIN(s->value_size_raised, (uint64_t)VALUE_SIZE_HIGHEST);

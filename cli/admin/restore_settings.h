@@ -4,6 +4,7 @@
  *
  * The source's value replaces a default. A value that the operator gave the new cluster stays, unless it is a lower limit on the size of
  * values. A source may also hold values above its own limit, from before that was lowered, so the limit rises for them during the restore.
+ * A share never raises it for them, since it cannot know when the others no longer need that.
  * Functions that return an exit code have reported their error.
  */
 #ifndef KV_CLI_ADMIN_RESTORE_SETTINGS_H

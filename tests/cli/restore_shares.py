@@ -5,14 +5,15 @@ usage: restore_shares.py KVCTL KVD      (TAP on stdout)
 """
 
 import json
+import os
 import random
 import subprocess
 import sys
 
-from archive import REFUSED, another, fails, policies, url_of, values
+from archive import CHECK_FAILED, REFUSED, another, fails, policies, url_of, values
 from archive_tools import SLOW, once
 from cluster import Cluster, contains, equal, run_tests
-from restore import back_up
+from restore import back_up, setting
 
 USAGE = 2
 ROWS = {f'k{i}': random.Random(i).randbytes(4000).hex() for i in range(600)}
@@ -55,6 +56,61 @@ def it_starts_over_if_the_restored_keys_are_gone(c):
         equal(target.json(*restore)['records'], len(ROWS))
 
 
+def a_complete_restore_starts_over_with_any_share(c):
+    restore = (*c.sources[0], '--overwrite')
+    with another(c) as target:
+        for order in ('1/2', '2/2'), ('2/2', '1/2'), ('1/2', '2/2'):
+            equal(sum(share(target, restore, which) for which in order), len(ROWS))
+            assert values(target, 'shop') == ROWS
+            target.must('del', 'k1', '--bucket', 'shop', *SLOW)
+
+
+def reader_that(c, action):
+    """A kvd that runs the Python code ACTION before it prints the `lines` of a backup."""
+    path = c.path('other-kvd')
+    with open(os.open(path, os.O_WRONLY | os.O_CREAT, 0o700), 'w', encoding='utf-8') as file:
+        file.write(f'''#!{sys.executable}
+import json, os, subprocess, sys
+os.environ['KVD'] = {c.environment['KVD']!r}
+lines = subprocess.check_output([os.environ['KVD'], *sys.argv[1:]], text=True).splitlines()
+{action}
+print(*lines, sep='\\n')
+''')
+    return path
+
+
+def a_share_reports_its_damage_each_time(c):
+    with another(c) as target:
+        kvd = reader_that(target, "row = json.loads(lines.pop()); row['damage'] = row.pop('value')[:9]\n"
+                                  'lines.append(json.dumps(row))')
+        for words in ('--share', '1/2'), ('--share', '1/2'), ():
+            fails(target, CHECK_FAILED, 'collections that lack pages: 1', *c.sources[0], *words, KVD=kvd)
+        equal(policies(target), policies(c))
+
+
+def a_share_fails_if_the_restore_starts_over_meanwhile(c):
+    restore = c.sources[0]
+    with another(c) as target:
+        share(target, restore, '1/2')
+        commands = [(c.kvctl, 'del', '--prefix', 'k', '--bucket', 'shop', '--yes', *SLOW),
+                    (c.kvctl, *restore, '--share', '1/2')]
+        kvd = reader_that(target, f'for words in {commands!r}: subprocess.check_output(words)')
+        fails(target, REFUSED, 'started it over', *restore, '--share', '2/2', KVD=kvd)
+        assert target.json(*restore, '--share', '2/2')['kept'] > 0
+        assert values(target, 'shop') == ROWS
+
+
+def a_share_leaves_the_value_size_limit_alone(c):
+    with another(c) as target:
+        limit = setting(target, 'limits.value_size')
+        kvd = reader_that(target, "lines[-1] = json.dumps({**json.loads(lines[-1]), 'value': 'v' * 9_000_000})")
+        code, _, talk = target.run(*c.sources[0], '--share', '1/2', KVD=kvd)
+        contains(talk, 'which a share does not raise')
+        assert code != 0
+        fails(target, 0, 'raised limits.value_size', *c.sources[0], KVD=kvd)
+        equal(setting(target, 'limits.value_size'), limit)
+
+
 def the_first_keys_of_a_backup_are_in_many_partitions(c):
     out = subprocess.run([c.environment['KVD'], '--read-backup', '--all', '--pieces', '1', c.path('b')], check=True,
                          capture_output=True).stdout
@@ -81,6 +137,10 @@ def main():
         return run_tests([each_key_is_in_one_share_and_the_last_one_sets_the_quota,
                           a_restore_continues_with_what_is_not_recorded,
                           it_starts_over_if_the_restored_keys_are_gone,
+                          a_complete_restore_starts_over_with_any_share,
+                          a_share_reports_its_damage_each_time,
+                          a_share_fails_if_the_restore_starts_over_meanwhile,
+                          a_share_leaves_the_value_size_limit_alone,
                           the_first_keys_of_a_backup_are_in_many_partitions, a_wrong_share_is_refused], c)
 
 
