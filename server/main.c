@@ -28,11 +28,13 @@
 /*
  * Read by jemalloc, if that is linked. Few threads allocate, so few arenas do; pages that were freed go back after ten seconds: the
  * next memtable has those of the last one, and the memory of a burst is not kept for long. A thread keeps more freed pieces at hand than
- * by default: keys' memories are freed in sweeps, and the next requests want as many.
+ * by default: keys' memories are freed in sweeps, and the next requests want as many. Without the background thread, an idle
+ * node would keep what its last compaction has freed.
  */
 __attribute__((visibility("default"), used)) const char *malloc_conf;
-const char *malloc_conf = "narenas:4,dirty_decay_ms:10000,muzzy_decay_ms:0,"
-			  "tcache_nslots_small_min:100,tcache_nslots_small_max:1000,lg_tcache_nslots_mul:4";
+const char *malloc_conf =
+	"narenas:4,dirty_decay_ms:10000,muzzy_decay_ms:0,background_thread:true,max_background_threads:1,"
+	"tcache_nslots_small_min:100,tcache_nslots_small_max:1000,lg_tcache_nslots_mul:4";
 
 enum { EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_REFUSED = 11 };
 
