@@ -288,9 +288,13 @@ def a_base_continues_where_the_last_archiver_stopped(c, _):
     rows = {f'k{i}': random.Random(i).randbytes(4000).hex() * 25 for i in range(120)}  # two segments
 
     def interrupt(source, server, *flags):
-        segments, released = [], threading.Event()
+        segments, released, ending, held = [], threading.Event(), threading.Event(), threading.Event()
 
         def hold_the_second_segment(request, key, body):
+            if request.command == 'PUT' and key.startswith('kvd/marks/') and ending.is_set():
+                held.set()
+                released.wait(PATIENCE)
+                return error(503, 'SlowDown')
             if request.command == 'PUT' and len(body) > 50000:
                 segments.append(key)
                 if len(segments) > 1:
@@ -302,6 +306,9 @@ def a_base_continues_where_the_last_archiver_stopped(c, _):
         with Background(source, *RUN, *flags) as archiver:
             archiver.until('a draft', lambda: 'kvd/draft' in server.objects)
             change(source, 'during')
+            ending.set()  # a stop between a mark and its draft costs a new base
+            if any(key.startswith('kvd/marks/') for key in list(server.objects)):
+                archiver.until('the next mark', held.is_set)
             archiver.process.terminate()
             released.set()
             archiver.process.wait(PATIENCE)
