@@ -215,12 +215,16 @@ static void old_hits_stay_in_their_window(struct world *w)
 {
 	STRONG(w, 0, set("hits", "50", 2 * NOTICED_US / USEC_PER_MSEC));
 	settle(w, 1);
+	ASK(w, 0, set("own", "50", NOTICED_US / USEC_PER_MSEC), incr("own"));
 	ASK(w, 0, incr("hits"));
 	pass(w, 2 * NOTICED_US);
+	ASK(w, 0, incr("own"), expire("own", HOUR_MS));
+	ASK(w, 1, incr("own"), expire("own", HOUR_MS));
 	ASK(w, 0, incr("hits"), expire("hits", HOUR_MS));
 	ASK(w, 1, incr("hits"), expire("hits", HOUR_MS));
 	settle(w, 0);
 	expect(w, 1, "hits", "2");
+	expect(w, 1, "own", "2");
 }
 
 static void a_put_without_a_replica_revives_nothing_after_a_purge(struct world *w)
