@@ -7,7 +7,7 @@
 
 #include "tests/cluster/cluster.h"
 
-enum { THREADS = 64, PUTS_EACH = 20, SINGLE_PUTS = 100, PUT_MS = 20000, OTHER_WRITES_MAX = 20 };
+enum { THREADS = 64, PUTS_EACH = 20, SINGLE_PUTS = 100, PUT_MS = 20000, OTHER_WRITES_MAX = SANITIZED ? 80 : 20 };
 
 /* A sync that all have time to come for, however busy the machine is. */
 enum { SYNC_US = 50000 };
@@ -115,7 +115,7 @@ static void check_single_puts(struct cluster *c, bool strong)
 		struct cost cost = cost_since(c, i, &before[i]);
 		fprintf(stderr, "# node %u: %llu syncs for %d puts\n", i, (unsigned long long)cost.syncs,
 			SINGLE_PUTS);
-		assert_true(cost.syncs <= SINGLE_PUTS + harness_ms(OTHER_WRITES_MAX));
+		assert_true(cost.syncs <= SINGLE_PUTS + OTHER_WRITES_MAX);
 		syncs += cost.syncs;
 	}
 	assert_true(syncs >= 2 * SINGLE_PUTS); /* a majority's, before each answer */
