@@ -27,7 +27,8 @@ RELEASES = [Release('0.1.0', 'fe6841b9319cf483b2167f917f9c90746cbe8ce2', level=2
 CATALOG_LEVEL = 3
 # The one that brought collections, channels, archives, standbys and the reuse of node indexes.
 ARCHIVE_LEVEL = 4
-PATIENCE = 120
+KEYS = int(os.environ.get('KV_COMPAT_KEYS', 2000))  # in the store of expiring.py
+PATIENCE = max(120, KEYS // 1000)
 # No optimization and no static RocksDB, to build quickly. abidiff needs the debug information.
 OPTIONS = ['--buildtype=debug', '-Dtests=false', '-Dengine_inside=disabled']
 TARGETS = ['server/kvd', 'cli/kvctl', 'client/libkvclient.so.1.0.0']
