@@ -125,6 +125,8 @@
 	X(mergewindow, "the changes of an expired value stay in its held write")                                   \
 	X(mergeforgot, "a held write lands although a purge has passed it")                                        \
 	X(mergepurge, "a purge passes a held write that is later than its floor")                                  \
+	X(mergebegun, "an increment looks like the beginning of another value")                                    \
+	X(mergenamed, "a field that is set to what the copy has gets no note")                                     \
 	X(mergemanner, "the commit of a view counts as a put")                                                     \
 	X(mergestale, "a get at level available reads one copy although there is a quorum")                        \
 	X(mergeroute, "a node holds a put although it reaches a replica")                                          \

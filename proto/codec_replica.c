@@ -107,7 +107,8 @@ struct record_read {
 	F(FIXED64, 21, r->life.born)                                                                               \
 	F(FIXED64, 22, r->life.set)                                                                                \
 	F(FIXED64, 23, r->life.deleted)                                                                            \
-	F(BYTES, 24, r->life.marks)
+	F(BYTES, 24, r->life.marks)                                                                                \
+	F(FIXED64, 25, r->life.begun)
 
 /* The origin is told where it is not the version: both its fields, or none. */
 #define WIRE_PUT_ORG(number, field) codec_put_origin(w, number, field, r->ver)

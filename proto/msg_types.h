@@ -70,9 +70,10 @@ enum { LIFE_MARK_SIZE = 16, LIFE_MARKS_SIZE_MAX = NODES_MAX * LIFE_MARK_SIZE };
 
 /** What held writes need to know of a key (replication/model/life.h). Zeroed, the record's origin stands for all of it. */
 struct record_life {
-	hlc_t born;         /* when the value began */
+	hlc_t born;         /* its last birth: earlier deletes spare the value */
 	hlc_t set;          /* when a put last replaced it; 0: never */
 	hlc_t deleted;      /* when the key was last deleted; 0: never, or before the last purge */
+	hlc_t begun;        /* when an update made it from nothing; 0: a put or delete has followed */
 	struct slice marks; /* for each holder, the version of its last write that has landed */
 };
 

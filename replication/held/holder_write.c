@@ -2,6 +2,7 @@
 #include "replication/held/holder_write.h"
 
 #include "base/mutant.h"
+#include "collection/operand.h"
 #include "replication/bucket/policy.h"
 #include "replication/held/held.h"
 #include "replication/model/derived.h"
@@ -153,7 +154,7 @@ void holder_write_blindly(struct node_core *core, struct held_key *k, const stru
 	const struct holder_key key = key_of(core, k, copy, ret);
 	const struct held_write *last = held_store_write(k);
 	const struct held_value v = held_value_of(rec);
-	const struct held_change change = held_change_of(HELD_BLIND, &key.value, &v, &BUF_INIT);
+	const struct held_change change = held_change_of(HELD_BLIND, /* call= */ NULL, &key.value, &v, &BUF_INIT);
 	bool ends_value = rec->tombstone && last->merges && last->born < rec->org.hlc;
 	ret->result = (struct msg_result){
 		.held = true, .version = rec->org, .update.existed = key.value.exists || !key.shown};
@@ -244,13 +245,21 @@ static void serve_update(const struct holder_key *key, const struct write *w, co
 		return;
 	}
 	answer_update(key, w, &e);
-	if (e.status != KV_OK)
+	struct coll_call call = {0};
+	CLEANUP(free_ptr)
+	struct slice *argv =
+		w->update.action == UPDATE_COLLECTION ? coll_operand_decode(blob_slice(w->value), &call) : NULL;
+	const struct coll_call *command = argv ? &call : NULL;
+	bool repeats = e.status == KV_CONDITION_FAILED && held_call_sets_field(command, &key->value) &&
+		       resp_failure_decode(write_returned(&e), NULL) == FAILURE_NONE;
+	if (e.status != KV_OK && !repeats)
 		return;
-	const struct held_value v = e.tombstone
+	const struct held_value v = repeats ? key->value
+				    : e.tombstone
 					    ? (struct held_value){0}
 					    : (struct held_value){true, e.type, blob_slice(e.value), e.expires_ms};
-	const struct held_change change =
-		held_change_of(held_action_of(w->update.action, write_command_flags(w)), &key->value, &v, &notes);
+	const struct held_change change = held_change_of(held_action_of(w->update.action, write_command_flags(w)),
+							 command, &key->value, &v, &notes);
 	if (held_value_merges(v.type, v.bytes))
 		hold(key, &change, &v, origin_after(key, r), /* only_checks= */ false);
 	else

@@ -74,6 +74,49 @@ static struct field_content take_field(struct field_walk *f, struct slice name)
 	return found;
 }
 
+/** The fields that a command sets whatever it finds, sorted. */
+struct named_fields {
+	struct slice *names;
+	size_t count;
+};
+
+static void named_fields_release(struct named_fields *f) { free(f->names); }
+
+static int compare_names(const void *a, const void *b)
+{
+	return slice_compare(*(const struct slice *)a, *(const struct slice *)b);
+}
+
+static struct named_fields named_fields_of(const struct coll_call *call, enum value_type type)
+{
+	struct named_fields f = {0};
+	uint32_t flag = type == VALUE_HASH ? COLL_SETS_FIELDS : type == VALUE_SET ? COLL_SETS_MEMBERS : 0;
+	if (!call || !(call->command->flags & flag) || MUTANT(mergenamed))
+		return f;
+	f.names = xmalloc(call->argc * sizeof *f.names);
+	for (uint32_t i = 1 + coll_key_count(call->command, call->argc, call->argv); i < call->argc;
+	     i += type == VALUE_HASH ? 2 : 1)
+		f.names[f.count++] = call->argv[i];
+	qsort(f.names, f.count, sizeof *f.names, compare_names);
+	return f;
+}
+
+static bool is_named(const struct named_fields *f, struct slice name)
+{
+	return f->count > 0 && bsearch(&name, f->names, f->count, sizeof name, compare_names);
+}
+
+bool held_call_sets_field(const struct coll_call *call, const struct held_value *v)
+{
+	CLEANUP(named_fields_release) struct named_fields named = named_fields_of(call, v->type);
+	if (named.count == 0 || !held_value_merges(v->type, v->bytes))
+		return named.count > 0;
+	struct field_walk f = fields_of(v);
+	while (f.has_item && !is_named(&named, f.item.member))
+		next_field(&f);
+	return f.has_item;
+}
+
 /* ---- Notes ---- */
 
 struct field_note {
@@ -91,10 +134,10 @@ static bool take_note(struct reader *in, struct field_note *ret)
 	return !in->failed;
 }
 
-/** A field that is as it was gets no note, so the notes are no larger than the two values. */
+/** A field that was absent and is so again gets no note, so the notes are no larger than the two values. */
 static void add_note(struct buf *out, const struct field_note *n, struct field_content now)
 {
-	if (same_content(n->was, now))
+	if (same_content(n->was, now) && (n->adds || !now.exists))
 		return;
 	coll_append_number(out, n->name.size);
 	buf_append_slice(out, n->name);
@@ -103,8 +146,8 @@ static void add_note(struct buf *out, const struct field_note *n, struct field_c
 	buf_append_slice(out, n->was.bytes);
 }
 
-struct held_change held_change_of(enum held_action action, const struct held_value *before,
-				  const struct held_value *after, struct buf *room)
+struct held_change held_change_of(enum held_action action, const struct coll_call *call,
+				  const struct held_value *before, const struct held_value *after, struct buf *room)
 {
 	KV_ASSERT(room->size == 0);
 	if (action == HELD_BLIND)
@@ -121,11 +164,14 @@ struct held_change held_change_of(enum held_action action, const struct held_val
 		c.flags |= HELD_REPLACES;
 		return c;
 	}
+	CLEANUP(named_fields_release) struct named_fields named = named_fields_of(call, c.type);
 	for (struct field_walk a = fields_of(before), b = fields_of(after); a.has_item || b.has_item;) {
 		struct slice name = !b.has_item || is_before(&a, b.item.member) ? a.item.member : b.item.member;
 		const struct field_note n = {name, take_field(&a, name),
 					     action == HELD_INCREMENT && !MUTANT(mergeadds)};
-		add_note(room, &n, take_field(&b, name));
+		const struct field_content now = take_field(&b, name);
+		if (!same_content(n.was, now) || is_named(&named, name))
+			add_note(room, &n, now);
 	}
 	c.notes = buf_slice(room);
 	return c;

@@ -3,7 +3,7 @@
  * What writes without a quorum have done to a key, beyond the value that they leave (merge.h).
  *
  * The problem: 7 may be the result of SET 7 or of two increments, and only the latter can be added to what others have counted. A log of
- * the commands would grow with the traffic. So a change has flags, and a *note* for each field that differs: its earlier value, and whether
+ * the commands would grow with the traffic. So a change has flags, and a *note* for each field that it wrote: its earlier value, and whether
  * it was only added to. Replaying the notes on another value is a three-way merge.
  *
  * A string is one field without a name. The notes are sorted by field, and each is a sized field, a byte (1: the field existed,
@@ -57,9 +57,15 @@ struct held_change {
 	struct slice notes;
 };
 
-/** The change of one write. Its notes lie in ROOM, which is empty. */
-struct held_change held_change_of(enum held_action action, const struct held_value *before,
-				  const struct held_value *after, struct buf *room);
+struct coll_call;
+
+/** True if CALL, which may be NULL, has set a field of V, even if to what V had: V may be stale. */
+bool held_call_sets_field(const struct coll_call *call, const struct held_value *v);
+
+/** The change of one write, with CALL if it is a command on a collection. Its notes lie in ROOM, which is empty. */
+struct held_change held_change_of(enum held_action action, const struct coll_call *call,
+				  const struct held_value *before, const struct held_value *after,
+				  struct buf *room);
 
 /** FIRST and then NEXT, which has left AFTER. The notes lie in NEXT, or in ROOM, which is empty. */
 struct held_change held_change_join(const struct held_change *first, const struct held_change *next,

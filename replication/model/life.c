@@ -30,7 +30,7 @@ void life_lapse(struct record_life *life, hlc_t floor, uint8_t *room)
 		life->deleted = 0;
 }
 
-void life_note(struct record *r, bool had_ttl, unsigned manner)
+void life_note(struct record *r, enum life_found found, unsigned manner)
 {
 	struct record_life *life = &r->life;
 	hlc_t now = MAX(r->org.hlc, (hlc_t)LIFE_UNBORN + 1);
@@ -38,6 +38,10 @@ void life_note(struct record *r, bool had_ttl, unsigned manner)
 		return;
 	if (manner & MANNER_AFTER_DELETE)
 		life->deleted = MAX(MAX(life->deleted, life->born), now - 1);
+	if (r->tombstone || !(manner & MANNER_IN_PLACE))
+		life->begun = 0;
+	else if (found == LIFE_FOUND_NOTHING || MUTANT(mergebegun))
+		life->begun = now;
 	if (r->tombstone && (manner & MANNER_IN_PLACE) && !MUTANT(mergeemptied)) {
 		life->born = LIFE_UNBORN;
 	} else if (r->tombstone) {
@@ -45,7 +49,7 @@ void life_note(struct record *r, bool had_ttl, unsigned manner)
 		life->set = 0;
 	} else {
 		/* The writes of one ballot share their time. */
-		if (!had_ttl || r->expires_ms == 0 || (manner & MANNER_RENEWS) || MUTANT(mergeborn))
+		if (found != LIFE_FOUND_TTL || r->expires_ms == 0 || (manner & MANNER_RENEWS) || MUTANT(mergeborn))
 			life->born = MAX(now, life->deleted + 1);
 		if (!(manner & MANNER_IN_PLACE))
 			life->set = now;
@@ -57,7 +61,7 @@ void life_shorten(struct record *r)
 	const struct record_life usual = life_by_origin(r), *life = &r->life;
 	/* A restore may have to note the write of a lock's holder. */
 	if (!r->intent && life->marks.size == 0 && life->born == usual.born && life->set == usual.set &&
-	    life->deleted == usual.deleted)
+	    life->deleted == usual.deleted && life->begun == 0)
 		r->life = (struct record_life){0};
 }
 

@@ -5,7 +5,7 @@
  * The problem: an origin says only when a key last changed. A delete that arrives late must know whether the value is the one that it
  * meant, and an increment whether a SET has replaced the number, or whether it has been added already.
  *
- * So a record has three times and one landing mark for each holder (struct record_life). Every write is a *birth*, unless it finds and
+ * So a record has four times and one landing mark for each holder (struct record_life). Every write is a *birth*, unless it finds and
  * leaves a TTL and is no increment of a string. Thus a session ages while it is used, and lasting data does not.
  *
  * Most records store none of this. Their times equal their origin, as after a plain put or delete. A ballot expands the life of its base,
@@ -27,8 +27,19 @@ struct record_life life_of(const struct record *rec);
 /** Forgets the delete and the marks up to FLOOR, below which no replica holds a write. The other marks move to ROOM. */
 void life_lapse(struct record_life *life, hlc_t floor, uint8_t *room);
 
+/** What a write has found. */
+enum life_found { LIFE_FOUND_NOTHING, LIFE_FOUND_LASTING, LIFE_FOUND_TTL };
+
+/** OLD has not expired, and may be NULL. */
+static inline enum life_found life_found_in(const struct record *old)
+{
+	return !old || old->tombstone ? LIFE_FOUND_NOTHING
+	       : old->expires_ms == 0 ? LIFE_FOUND_LASTING
+				      : LIFE_FOUND_TTL;
+}
+
 /** R has just been written at its origin, in MANNER (enum write_manner). Does nothing unless its life is expanded. */
-void life_note(struct record *r, bool had_ttl, unsigned manner);
+void life_note(struct record *r, enum life_found found, unsigned manner);
 
 /** Drops the life of R if its origin says as much. */
 void life_shorten(struct record *r);

@@ -115,7 +115,7 @@ static void apply_delete(struct merge *m, const struct held_write *w, const stru
 	m->ends_later = has_later_value(r, w, w->deleted);
 	set_value(r, &(struct held_value){0});
 	r->life.born = r->life.deleted;
-	r->life.set = 0;
+	r->life.set = r->life.begun = 0;
 	raise_origin(r, w, w->deleted);
 }
 
@@ -133,6 +133,7 @@ static void store(struct merge *m, const struct held_write *w, const struct held
 	set_value(r, v);
 	r->life.born = v->exists ? born : LIFE_UNBORN;
 	r->life.set = puts ? w->put : r->life.set;
+	r->life.begun = puts || !v->exists ? 0 : was.exists ? r->life.begun : born;
 	raise_origin(r, w, MUTANT(mergeorigin) ? w->rec.ver.hlc : MAX(born, puts ? w->rec.org.hlc : 0));
 }
 
@@ -185,7 +186,8 @@ static bool merge_write(struct merge *m, const struct held_write *w, const struc
 	}
 	/* An increment or PERSIST gives the same value a later birth. */
 	bool is_same_value =
-		r->life.born == w->born || (w->read == HELD_READ_VALUE && hlc_ms(r->life.born) < w->rec.expires_ms);
+		r->life.born == w->born ||
+		(w->read == HELD_READ_VALUE && hlc_ms(MAX(r->life.begun, r->life.set)) < w->rec.expires_ms);
 	bool was_extended = !r->tombstone && is_same_value && w->change.notes.size > 0;
 	if (record_expired(&w->rec, c->now) && !was_extended)
 		return false;

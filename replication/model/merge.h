@@ -10,7 +10,7 @@
  *   1. If the record has the write's landing mark, the earlier verdict stands. So the write takes effect exactly once.
  *   2. Its delete ends a value that was born before it. The write itself loses if it was born before any delete.
  *   3. Its result is stored if the key is unchanged, or if it has a put that is the latest write or follows a delete.
- *   4. It ends if it has expired. It loses to a later put, and if the key has changed and then expired.
+ *   4. It ends if it has expired, unless the others have kept its value alive. It loses to a later put, and if the key has changed and then expired.
  *   5. Its result is stored if the value is still what it read. Otherwise its fields and increments merge. The later expiry wins.
  *
  * The origin rises as little as it can, so that a merge does not displace the put of another holder. tests/model/merge.cc has

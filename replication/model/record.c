@@ -17,7 +17,7 @@ enum record_flag {
 	FLAG_FENCE = 128,
 };
 
-enum { LINEAGE_SIZE = 40, LIFE_TIMES_SIZE = 24, SUM_OFFSET = 4, SUM_END = 8, INTENT_MASK = 15, TYPE_SHIFT = 4 };
+enum { LINEAGE_SIZE = 40, LIFE_TIMES_SIZE = 32, SUM_OFFSET = 4, SUM_END = 8, INTENT_MASK = 15, TYPE_SHIFT = 4 };
 
 _Static_assert(sizeof(struct lineage) == LINEAGE_SIZE, "lineage entries are read in place");
 _Static_assert(RECORD_HEADER_SIZE % 8 == 0, "lineage entries stay aligned behind the header");
@@ -92,7 +92,8 @@ static uint8_t *put_optional(uint8_t *at, uint8_t flags, const struct record *r)
 		at = put_u64(at, r->fence);
 	if (r->life.born == 0)
 		return at;
-	at = put_u64(put_u64(put_u64(at, r->life.born), r->life.set), r->life.deleted);
+	at = put_u64(put_u64(at, r->life.born), r->life.set);
+	at = put_u64(put_u64(at, r->life.deleted), r->life.begun);
 	if (r->life.marks.size == 0)
 		return at;
 	at = put_u64(at, r->life.marks.size);
@@ -195,6 +196,7 @@ static void read_life(struct reader *in, uint8_t format, struct record_life *lif
 	life->born = reader_le64(in);
 	life->set = reader_le64(in);
 	life->deleted = reader_le64(in);
+	life->begun = reader_le64(in);
 	uint64_t size = format == RECORD_FORMAT_MARKS ? reader_le64(in) : 0;
 	if (size > 0)
 		life->marks = slice_of(reader_take(in, size), size);

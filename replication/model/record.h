@@ -15,7 +15,7 @@
  *   24  u64  rid.client  32 u64 rid.seq
  *   40  u64  XXH3 of the value
  *   [16 org: the value's attempt where it is not ver] [8 result] [16 lin_floor] [8 expires_ms] [8 fence]
- *   formats 3 and 4: 8 born, 8 set, 8 deleted. Format 4: 8 size of the marks, then marks of 16
+ *   formats 3 and 4: 8 born, 8 set, 8 deleted, 8 begun. Format 4: 8 size of the marks, then marks of 16
  *   lineage entries of 40: ver 16, rid 16, result 8
  *   value: the rest
  */

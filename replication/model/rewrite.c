@@ -152,7 +152,7 @@ static struct blob *delete_value(const struct rewrite *cmd, struct record *r)
 	r->type = VALUE_STRING;
 	r->value_size = 0;
 	r->value_hash = r->expires_ms = 0;
-	life_note(r, /* had_ttl= */ false, /* manner= */ 0);
+	life_note(r, LIFE_FOUND_NOTHING, /* manner= */ 0);
 	return NULL;
 }
 

@@ -153,7 +153,8 @@ bool record_unlock(struct record *rec, const struct txn_write *write, struct buf
 		return true;
 	if (COVER_IF(write->is_delta, txn_delta_applied) && !value_delta_apply(rec->value, write->value, made))
 		return false;
-	bool had_ttl = rec->expires_ms != 0, is_flush = rec->org.hlc == write->version.hlc;
+	enum life_found found = life_found_in(rec);
+	bool is_flush = rec->org.hlc == write->version.hlc;
 	rec->org = write->version;
 	rec->tombstone = write->tombstone;
 	rec->has_value = !write->tombstone;
@@ -164,7 +165,7 @@ bool record_unlock(struct record *rec, const struct txn_write *write, struct buf
 	rec->expires_ms = write->expires_ms;
 	rec->fence = MAX(rec->fence, write->fence);
 	if (!is_flush)
-		life_note(rec, had_ttl, write->manner);
+		life_note(rec, found, write->manner);
 	return true;
 }
 

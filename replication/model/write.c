@@ -489,7 +489,7 @@ bool write_apply(const struct write *w, const struct record *old, const struct w
 	ret->tombstone |= write_deletes(w) || (ret->expires_ms != 0 && ret->expires_ms <= context->now_ms);
 	if (ret->tombstone)
 		ret->expires_ms = 0;
-	ret->had_ttl = old && old->expires_ms != 0;
+	ret->found = (uint8_t)life_found_in(old);
 	ret->manner = (uint8_t)manner_of(w, ret->tombstone);
 	return true;
 }
@@ -513,7 +513,7 @@ void write_fill(const struct write *w, const struct write_effect *e, struct reco
 	r->type = e->tombstone ? VALUE_STRING : e->type;
 	r->value_hash = e->tombstone ? 0 : hash64(r->value);
 	r->expires_ms = e->expires_ms;
-	life_note(r, e->had_ttl, e->manner);
+	life_note(r, e->found, e->manner);
 }
 
 void write_blindly(const struct write *w, uint64_t value_hash, struct version version, struct record *ret)

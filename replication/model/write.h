@@ -44,7 +44,7 @@ struct write_effect {
 	bool lacks_pages;      /* no verdict yet: load the collection's missing pages, and evaluate again */
 	bool is_full;          /* refused because the collection's value or root is too large; a flush may help */
 	bool tombstone;
-	bool had_ttl;         /* the key had a value that expires */
+	uint8_t found;        /* enum life_found */
 	uint8_t manner;       /* enum write_manner */
 	struct blob *value;   /* the new value, even if it has already expired; the caller owns the reference */
 	uint64_t result;      /* for record.result, from which a retry gets its response */

@@ -358,12 +358,12 @@ static void landing_release(struct backup_landing *l)
 static void land_by_time(struct record *record, const struct record *rec)
 {
 	const struct record_life life = life_of(record);
-	bool had_ttl = record->expires_ms != 0 && !record_expired(record, rec->org.hlc);
+	enum life_found found = life_found_in(record_expired(record, rec->org.hlc) ? NULL : record);
 	if (!version_less(record->org, rec->org))
 		return;
 	*record = *rec;
 	record->life = life;
-	life_note(record, had_ttl, /* manner= */ 0);
+	life_note(record, found, /* manner= */ 0);
 }
 
 static void land(struct backup_landing *l, struct held_write w, const struct held_lead *lead)

@@ -19,7 +19,8 @@ CARTS = [f'cart/{n}' for n in range(2200)]  # more than the ledgers of two shard
 UPDATES = ['put login ada --if-absent --ttl 10m', 'put login bob --if-absent', 'put none x --if-present',
            'expire login never', 'ttl login', 'expire none 1h', 'incr views 5', 'incr login', 'incr hits --ttl 1h',
            'append log abc', 'put log d --get', 'del log --get', 'do HINCRBY cart a 2', 'do HSET cart b 1',
-           'do HDEL cart none', 'do HGETALL cart', 'do SADD tags a b', 'do SREM tags a', 'do SADD views a']
+           'do HDEL cart none', 'do HGETALL cart', 'do SADD tags a b', 'do SADD tags b',
+           'do SREM tags a', 'do SADD views a']
 
 
 def outputs(c, bucket):
@@ -64,6 +65,7 @@ def the_last_node_takes_native_updates_that_ask_for_it(c):
     c.read = c.must('put', 'session', 'ada', '--ttl', '1h', *SHOP).decode().strip()
     equal(fill(c, 'old', 30), 30)
     with selected(c, 'healthy') as r:
+        equal([r('SADD', key, 'a', 'b') for key in ('native', 'redis')], [':2', ':2'])
         equal([r('SADD', 'large', *range(10**9, 10**9 + 8000)), r('EXPIRE', 'large', 3600)], [':8000', ':1'])
     c.must('repair', 'run', '--wait')
     c.kill('n2')
@@ -108,6 +110,9 @@ def a_quota_counts_what_a_write_adds_also_after_a_restart(c):
 def both_sides_count_and_every_loser_is_kept(c):
     c.must('put', 'session', 'written back', '--ttl', '2h', *HOLD)
     c.must('del', 'large', '--bucket', 'healthy', '--may-hold')
+    equal(c.must('do', 'SADD', 'native', 'a', '--bucket', 'healthy', '--may-hold'), b'0\n')
+    with selected(c, 'healthy') as r:
+        equal(r('SADD', 'redis', 'a'), ':0')
     with selected(c, 'shop') as r:
         equal(set(r.pipeline([['HSET', key, 'both', 'held', 'own', 1] for key in CARTS])), {':2'})
     c.kill('n1')
@@ -118,11 +123,14 @@ def both_sides_count_and_every_loser_is_kept(c):
     equal(b'not_applied' in c.run('outcome', 'paid', c.held_id, *SHOP)[1], False)
     c.must('del', 'session', *SHOP)
     c.must('do', 'SADD', 'large', 'later', '--bucket', 'healthy')
+    for key in 'native', 'redis':
+        c.must('do', 'SREM', key, 'a', '--bucket', 'healthy')
     with selected(c, 'shop', 1) as r:
         equal(set(r.pipeline([['HSET', key, 'both', 'quorum'] for key in CARTS])), {':1'})
     c.start('n1')
-    until_losers(c, len(CARTS) + 2)
-    equal(c.must('ledger', 'dismiss', 'large', '--bucket', 'healthy'), b'1\n')
+    until_losers(c, len(CARTS) + 4)
+    for key in 'large', 'native', 'redis':
+        equal(c.must('ledger', 'dismiss', key, '--bucket', 'healthy'), b'1\n')
     until_losers(c, len(CARTS) + 1)
     equal((c.must('get', 'views', *SHOP).strip(), c.run('get', 'session', *SHOP)[0]), (b'106', NOT_FOUND))
     equal(c.must('do', 'HVALS', CARTS[0], *SHOP), b'quorum\n1\n')

@@ -84,7 +84,7 @@ static struct blob *held_increment(void)
 	const struct held_value to = held_value_of(&after);
 	CLEANUP(buf_release) struct buf notes = BUF_INIT;
 	CLEANUP(buf_release) struct buf room = BUF_INIT;
-	const struct held_change change = held_change_of(HELD_INCREMENT, &from, &to, &notes);
+	const struct held_change change = held_change_of(HELD_INCREMENT, /* call= */ NULL, &from, &to, &notes);
 	struct held_entry entry = {.count = 1, .writes = {merge_begin(&before, 11)}};
 	merge_extend(&entry.writes[0], &change, &after, &room);
 	return held_entry_encode(&entry);

@@ -468,6 +468,7 @@ static const char *differ_record(const struct record *a, const struct record *b)
 	SAME(fence);
 	SAME(life.born);
 	SAME(life.set);
+	SAME(life.begun);
 	SAME(life.deleted);
 	SAME_BYTES(life.marks);
 	SAME(value_hash);

@@ -500,7 +500,7 @@ static void gen_record(struct rng *rng, struct arena *arena, bool stored, struct
 	r->value_size = (uint32_t)number(rng, 24);
 	r->lin_floor = version(rng);
 	if (coin(rng))
-		r->life = (struct record_life){number(rng, 64), number(rng, 64), number(rng, 64),
+		r->life = (struct record_life){number(rng, 64), number(rng, 64), number(rng, 64), number(rng, 64),
 					       slice_str("a mark, 16 bytes")};
 	if (r->has_value) {
 		r->value = bytes(rng, arena, 0, 1u << 16);

@@ -365,7 +365,7 @@ void update_accept(struct node_core *core, struct op *op, const struct record *m
 		op_land_fill(core, op, m, req);
 	} else if (kind == ACCEPT_EVENTUAL) {
 		update_fill_same(op, &op->task.record->rec, r);
-		life_note(r, /* had_ttl= */ false, /* manner= */ 0);
+		life_note(r, LIFE_FOUND_NOTHING, /* manner= */ 0);
 		core_lend_value(core, req, op->task.record->value);
 	} else {
 		update_fill_same(op, m, r);

@@ -195,7 +195,7 @@ static void fill_latest(struct node_core *core, struct op *op, const struct reco
 	bool renews = MUTANT(heldtwice) && !latest->any.was_held;
 	const struct record rec = op_put_record(latest, renews ? op->paxos.ballot : latest->any.origin);
 	update_fill_same(op, &rec, r);
-	life_note(r, m->expires_ms != 0 && !update_is_expired(op, m), /* manner= */ 0);
+	life_note(r, life_found_in(update_is_expired(op, m) ? NULL : m), /* manner= */ 0);
 	if (version_at_most(r->org, m->org)) /* see replaces_touched */
 		r->org.hlc = m->org.hlc + 1;
 	core_lend_value(core, accept, latest->write.value);

@@ -86,6 +86,11 @@ void resp_collection_read_page(struct resp_view *v)
 
 /* ---- The command ---- */
 
+const struct coll_call *resp_collection_call(const struct resp_view *v)
+{
+	return v->command ? &v->command->call : NULL;
+}
+
 void resp_collection_abandon(struct resp_view *v)
 {
 	struct view_command *c = TAKE_PTR(v->command);
@@ -210,6 +215,8 @@ static enum resp_progress go_on(struct resp_view *v, const struct resp_op *op)
 		if (c->call.keys[i].change != COLL_UNCHANGED) {
 			store(v, k, &c->call.keys[i], op->now);
 			v->returns |= (c->call.command->flags & COLL_RETURNS) != 0;
+		} else if (!c->call.failed && (i == 0 || c->call.keys->change != COLL_UNCHANGED)) {
+			resp_view_rewrite(v, k);
 		}
 		size_t size = k->is_drafted ? coll_draft_size(&k->draft) : 0;
 		resp_view_resize(v, k->draft_size, size);

@@ -37,6 +37,9 @@ static inline bool resp_collection_is_running(const struct resp_view *v) { retur
 bool resp_collection_lacks_pages(const struct resp_view *v);
 void resp_collection_read_page(struct resp_view *v);
 
+/** The command that is running, or NULL. */
+const struct coll_call *resp_collection_call(const struct resp_view *v);
+
 /** Drops the command, if there is one. */
 void resp_collection_abandon(struct resp_view *v);
 

@@ -426,7 +426,7 @@ static void note_change(const struct resp_view *v, struct view_key *k, struct he
 {
 	CLEANUP(buf_release) struct buf own = BUF_INIT, joined = BUF_INIT;
 	const struct held_value before = held_value_in(&k->now);
-	const struct held_change step = held_change_of(v->action, &before, &after, &own);
+	const struct held_change step = held_change_of(v->action, resp_collection_call(v), &before, &after, &own);
 	struct view_change change = {.held = held_change_join(&k->change.held, &step, &after, &joined)};
 	change.notes = blob_new(change.held.notes);
 	KV_ASSERT(change.notes && !k->is_drafted);
@@ -445,6 +445,19 @@ static void write_key(struct resp_view *v, struct view_key *k, struct key_value 
 		drop_draft(k);
 	set_value(v, k, *value);
 	value->value = NULL;
+}
+
+void resp_view_rewrite(struct resp_view *v, struct view_key *k)
+{
+	const struct held_value held = held_value_in(&k->now);
+	if (!v->merges || !held_call_sets_field(resp_collection_call(v), &held))
+		return;
+	struct key_value same = k->now;
+	blob_ref(same.value);
+	same.written = true;
+	same.manner = MANNER_IN_PLACE;
+	v->action = HELD_FIELDS;
+	write_key(v, k, &same, /* keeps_items= */ true);
 }
 
 static bool step_reads(const struct msg_txn *txn, uint32_t index)

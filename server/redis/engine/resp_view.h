@@ -179,6 +179,9 @@ struct view_key *resp_view_read(struct resp_view *v, uint32_t bucket, struct sli
 /** Notes what resp_view_undo has to restore. */
 void resp_view_will_change(struct resp_view *v, struct view_key *k);
 
+/** The running command has left K as it was. In a view that merges, that is a write if it has set a field. */
+void resp_view_rewrite(struct resp_view *v, struct view_key *k);
+
 /** Evaluates STEP, a blind write, at NOW. A refusal fails the view. */
 void resp_view_write(struct resp_view *v, const struct txn_step *step, hlc_t now);
 

@@ -183,6 +183,30 @@ static void changes_outlive_a_ttl_that_others_have_extended(struct world *w)
 	expect_member(w, "cart", "plum", true);
 }
 
+static void increments_outlive_it_while_the_others_count(struct world *w)
+{
+	STRONG(w, 0, incr("n"), expire("n", 3 * NOTICED_US / USEC_PER_MSEC));
+	settle(w, 1);
+	ASK(w, 1, expire("n", HOUR_MS));
+	ASK(w, 0, incr("n"));
+	pass(w, 3 * NOTICED_US);
+	ASK(w, 1, incr("n"));
+	ASK(w, 1, incr("n"), incr("other"));
+	settle(w, 0);
+	expect(w, 1, "n", "4");
+}
+
+static void an_item_that_the_stale_copy_had_is_not_forgotten(struct world *w)
+{
+	STRONG(w, 0, change_set("sadd", "cart", "apple"));
+	STRONG(w, 0, change_set("sadd", "cart", "pear"));
+	settle(w, 1);
+	ASK(w, 1, change_set("srem", "cart", "apple"));
+	ASK(w, 0, change_set("sadd", "cart", "apple"));
+	settle(w, 0);
+	CHECK(w, counts(w).held_losers == 1 && is_in_ledger(w, "apple"), "the ledger lacks the item");
+}
+
 static void an_ended_session_stays_out_of_a_new_one(struct world *w)
 {
 	settle(w, 7);
@@ -335,6 +359,8 @@ static void a_fast_clock_deletes_no_later_value(struct world *w)
 static const struct story stories[] = {
 	{increments_add, 3, MUTANT_mergeadds},
 	{increments_add, 3, MUTANT_mergemanner},
+	{increments_outlive_it_while_the_others_count, 3, MUTANT_mergebegun},
+	{an_item_that_the_stale_copy_had_is_not_forgotten, 3, MUTANT_mergenamed},
 	{a_write_lands_once, 3, MUTANT_mergemarks},
 	{a_write_lands_once, 3, MUTANT_mergefreeze},
 	{one_connection_wins_a_set_nx, 5, MUTANT_derivenocheck},

@@ -65,6 +65,11 @@ static const struct {
 	{"a:1 | !a:2 !b:2 a:3", "a:3 b:2", LOST},
 	{"a:1 | !a:2 !a+1 a+1", "a:2", LOST},
 	{"a:1 | !a:2 a:2", "a:2", MERGED},
+	{"a:1 | b:2 !a:1", "a:1 b:2", MERGED},
+	{"a:1 | a:2 !a:1", "a:2", LOST},
+	{"a:1 b:2 | a- !a:1", "b:2", LOST},
+	{"a:1 b:2 | a- !a- !a:1 !c:3", "b:2 c:3", LOST},
+	{"a:1 | a:5 !a+1 !a+-1", "a:5", MERGED},
 	{"a:1 | !b:1 !b- b:2", "a:1 b:2", MERGED},
 	{"| +1 !a:1", "1", LOST},
 	{"| a:123456789012345678 !b:123456789012345678", "a:123456789012345678", LOST},
@@ -78,6 +83,11 @@ static const struct {
 	{"a:1 ~/100 | !b:2 ~/5000", "a:1 b:2/5000", MERGED},
 	{"a:1 ~/100 | ~ !b:2", "a:1 b:2", MERGED},
 	{"=10/100 | +1 ~/5000 !+5", "16/5000", MERGED},
+	{"=10/100 | !+5 ~/5000 @200 +1", "16/5000", MERGED},
+	{"=10/100 | !+5 @200 +1 ~/5000 +1", "2/5000", MERGED},
+	{"=10/100 | !+5 @200 =1/5000 +1", "2/5000", MERGED},
+	{"a:1 ~/100 | ~ !b:2 @200 c:3", "a:1 b:2 c:3", MERGED},
+	{"a:1 ~/100 | !b:2 @200 c:3", "c:3", MERGED},
 	{"| a:1 ~/5000 !b:2", "a:1 b:2/5000", MERGED},
 	{"=5/100 | !+1 @200 +1", "1", MERGED},
 	{"=5/100 | !+1 @200 !+1 +1", "2", MERGED},
@@ -164,7 +174,11 @@ static void play(struct sides *s, char *word, bool is_held)
 		enum held_action action = *word == '=' || *word == '-'
 						  ? HELD_BLIND
 						  : held_action_of(w.update.action, write_command_flags(&w));
-		const struct held_change change = held_change_of(action, &before, &after, &own);
+		struct coll_call call = {0};
+		CLEANUP(free_ptr)
+		struct slice *argv = action == HELD_FIELDS ? coll_operand_decode(blob_slice(w.value), &call) : NULL;
+		const struct held_change change =
+			held_change_of(action, argv ? &call : NULL, &before, &after, &own);
 		merge_extend(&entry.writes[0], &change, &rec, &joined);
 		replace(&s->row, held_entry_encode(&entry));
 	} else {
