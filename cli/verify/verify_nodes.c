@@ -24,6 +24,7 @@ struct verify_nodes verify_nodes_ask(struct kv_client *client, unsigned timeout_
 		all.silent |= !status->ready;
 		all.held += survey_counter(status, "held_writes");
 		all.yielded |= survey_counter(status, "held_conflicts") > 0;
+		all.evicted |= survey_counter(status, "ledger_dropped") > 0;
 		all.uptime_min_ms = MIN(all.uptime_min_ms, status->uptime_ms);
 		kv_node_status_free(status);
 	}
