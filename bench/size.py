@@ -5,7 +5,7 @@
 usage: size.py BUILD [--keys N,N] [--dir DIRECTORY]
 
 Run it under a memory limit, for example with systemd-run --scope -p MemoryMax=1G, so that the data exceeds the page
-cache. Bytes read are those of system calls. What the sessions read meanwhile is included.
+cache. Bytes read are those of system calls, without compactions.  They include what the sessions read.
 """
 
 import argparse
@@ -57,6 +57,15 @@ class Node:
     def io(self, name: str = 'rchar') -> int:
         return int(re.findall(rf'^{name}: (\d+)', Path(f'/proc/{self.pid()}/io').read_text(), re.M)[0])
 
+    def read(self) -> int:
+        """Bytes read, except by compactions, which come when earlier writes have filled a level."""
+        total = self.io()
+        for task in Path(f'/proc/{self.pid()}/task').iterdir():
+            with contextlib.suppress(OSError):  # the thread has ended
+                if (task / 'comm').read_text().startswith('rocksdb:'):
+                    total -= int((task / 'io').read_text().split()[1])
+        return total
+
     def port(self, kind: str) -> int:
         return int(re.findall(rf'{kind}=.*:(\d+)', (self.data / 'addresses').read_text())[0])
 
@@ -91,9 +100,9 @@ class Node:
 
     @contextlib.contextmanager
     def reading(self, row: str) -> Iterator[None]:
-        before, began = self.io(), time.monotonic()
+        before, began = self.read(), time.monotonic()
         yield
-        self.note(row, f'{(self.io() - before) / MB:,.0f} MB in {time.monotonic() - began:.0f} s')
+        self.note(row, f'{(self.read() - before) / MB:,.0f} MB in {time.monotonic() - began:.0f} s')
 
 
 @contextlib.contextmanager
@@ -146,7 +155,7 @@ def restart(node: Node, how: signal.Signals) -> None:
     seconds = time.monotonic() - began
     time.sleep(AFTER_START_SECONDS)
     node.note(f'A start after {how.name}',
-              f'{seconds:.0f} s; reads {node.io() / MB:,.0f} MB, with {logs / MB:.0f} MB of logs')
+              f'{seconds:.0f} s; reads {node.read() / MB:,.0f} MB, with {logs / MB:.0f} MB of logs')
 
 
 def upkeep(node: Node, name: str) -> None:
