@@ -14,6 +14,7 @@ extern __typeof(rocks_crc_extend) rocks_crc_extend __attribute__((weak)); /* NUL
 /* What the first level of the data holds before it is compacted, and that of another table. Each compaction writes anew what lies below, so
    the more comes at a time the less is written; and each file more is one more for a read to look into. */
 #define LEVEL0_DATA_SIZE (192 * MIB)
+#define LEVEL0_TREE_SIZE (64 * MIB) /* its journal and indexes get a row with most records */
 #define LEVEL0_SIZE      (16 * MIB)
 
 /* What a compaction reads of a file at a time, instead of a block of 8 KiB; it has some twenty files open. */
@@ -41,7 +42,8 @@ enum {
 	CORES_PER_COMPACTION = 4,
 	LEVEL0_FILES_MIN = 4,
 	LEVEL0_FILES_MAX = 48,
-	CHECKSUM_CRC32C = 1, /* ChecksumType of RocksDB's table format; c.h has no names for them */
+	LEVEL0_TREE_FILES = 16, /* without filters, a seek reads each */
+	CHECKSUM_CRC32C = 1,    /* ChecksumType of RocksDB's table format; c.h has no names for them */
 	CHECKSUM_XXH3 = 4,
 	FORMAT_VERSION = 5, /* of table files: full bloom filters that stay accurate when large */
 	/* FATAL. A line that RocksDB cannot write into its own log, because the disk is full, makes its next line fail an
@@ -269,7 +271,11 @@ void rocks_options_init(struct rocks_options *o, const struct rocks_config *conf
 	if (config->compression == ROCKS_ZSTD)
 		rocksdb_options_set_bottommost_compression(o->tables[STORE_DATA], rocksdb_zstd_compression);
 	o->tables[STORE_META] = table_options(o->cache, MIB, 4096, /* bloom= */ false);
-	o->tables[STORE_TREE] = table_options(o->cache, small, 4096, /* bloom= */ false);
+	uint64_t tree_level = MAX(fitted(config, LEVEL0_TREE_SIZE, HEADROOM_FILES), LEVEL0_SIZE);
+	uint64_t tree_buffer = MAX(small, MIN(config->write_buffer_size, tree_level / LEVEL0_TREE_FILES));
+	o->tables[STORE_TREE] = table_options(o->cache, tree_buffer, 4096, /* bloom= */ false);
+	set_first_level(o->tables[STORE_TREE],
+			MIN(first_level_files(tree_level, tree_buffer), (unsigned)LEVEL0_TREE_FILES));
 	o->tables[STORE_HINT] = table_options(o->cache, small, 4096, /* bloom= */ false);
 	o->tables[STORE_LEDGER] = table_options(o->cache, small, 4096, /* bloom= */ false);
 }

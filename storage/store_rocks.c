@@ -217,8 +217,9 @@ static enum kv_status scan_open(struct store *s, enum store_table table, struct 
 	/* The seek then passes over the files whose Bloom filter lacks the partition. */
 	if (kind == SCAN_LONG && table == STORE_DATA && is_in_one_partition(first, end))
 		rocksdb_readoptions_set_total_order_seek(scan->options, 0);
+	/* The tree table is read a few rows a partition at a time, so neighbours need the same blocks. */
+	rocksdb_readoptions_set_fill_cache(scan->options, kind != SCAN_LONG || table == STORE_TREE);
 	if (kind != SCAN_LONG) {
-		rocksdb_readoptions_set_fill_cache(scan->options, 1);
 		rocksdb_set_perf_level(rocksdb_enable_count);
 		scan->counters = rocksdb_perfcontext_create();
 		rocksdb_perfcontext_reset(scan->counters);
