@@ -494,7 +494,8 @@ void expiry_tick(struct node_core *core)
 		return;
 	if (!core->feed->expiry.of)
 		begin_survey(core, /* review_ms= */ 0);
-	core->feed->expiry.walk_looks = core->due->count / core->config.shard_count + 1;
+	if (due_may_expire(core, hlc_ms(core_clock(core))))
+		core->feed->expiry.walk_looks = core->due->count / core->config.shard_count + 1;
 	survey_some(core);
 	start_due(core);
 }

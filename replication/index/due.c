@@ -49,6 +49,27 @@ void due_clear(struct node_core *core, uint16_t partition)
 	free(TAKE_PTR(d->recent));
 }
 
+void due_note_row(struct node_core *core, uint16_t partition, struct due_time at)
+{
+	struct due *d = core->due;
+	d->of[partition].first_ms[at.kind] = MIN(d->of[partition].first_ms[at.kind], at.ms);
+	if (at.kind == DUE_EXPIRY)
+		d->soonest_ms = MIN(d->soonest_ms, at.ms);
+}
+
+bool due_may_expire(struct node_core *core, uint64_t now_ms)
+{
+	struct due *d = core->due;
+	if (!d->of || d->soonest_ms > now_ms)
+		return false;
+	d->soonest_ms = DUE_NEVER;
+	for (uint32_t p = core->config.shard; p < d->count; p += core->config.shard_count) {
+		if (due_is_complete(core, (uint16_t)p))
+			d->soonest_ms = MIN(d->soonest_ms, d->of[p].first_ms[DUE_EXPIRY]);
+	}
+	return d->soonest_ms <= now_ms;
+}
+
 /* ---- names ---- */
 
 static struct slice name_of(struct node_core *core, struct due_time at, const struct disk_key *key)
@@ -75,7 +96,7 @@ struct disk_put due_row(struct node_core *core, const struct disk_key *key, stru
 	KV_ASSERT(at.kind != DUE_MARK && at.ms != DUE_NEVER && key->partition < core->due->count);
 	struct due_partition *p = &core->due->of[key->partition];
 	if (!remove && !MUTANT(duecursor))
-		p->first_ms[at.kind] = MIN(p->first_ms[at.kind], at.ms);
+		due_note_row(core, key->partition, at);
 	if (!remove && at.kind == DUE_PURGE)
 		p->added_ms = MIN(p->added_ms, at.ms);
 	return (struct disk_put){

@@ -53,6 +53,7 @@ struct due_partition {
 struct due {
 	struct due_partition *of; /* for each partition; NULL below FEATURE_DUE */
 	uint32_t count;
+	uint64_t soonest_ms;       /* no complete partition has an earlier first_ms of DUE_EXPIRY */
 	uint64_t visited_ms;       /* no later row has been visited, whatever the clock says now */
 	struct due_recent *recent; /* private: DUE_RECENT_COUNT by hash, or NULL */
 	bool settled;              /* for the build: no partition needs it */
@@ -71,6 +72,12 @@ static inline bool due_is_complete(const struct node_core *core, uint16_t partit
 {
 	return core->due->of && core->due->of[partition].state >= DUE_EMPTY;
 }
+
+/** PARTITION has a row at AT that no walk answers for. */
+void due_note_row(struct node_core *core, uint16_t partition, struct due_time at);
+
+/** False if no EXPIRY row is due at NOW_MS. Looks at the partitions only if one may be. */
+bool due_may_expire(struct node_core *core, uint64_t now_ms);
 
 /** True for a moment after a start, until it is known whether the partition's rows are complete. */
 static inline bool due_is_loading(const struct node_core *core, uint16_t partition)

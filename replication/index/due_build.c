@@ -100,6 +100,7 @@ void due_build_tick(struct node_core *core)
 	if (d->settled)
 		return;
 	d->settled = true;
+	d->soonest_ms = 0; /* more partitions may be complete */
 	uint32_t reads = 0;
 	for (uint32_t i = core->config.shard; i < d->count; i += core->config.shard_count) {
 		uint16_t partition = (uint16_t)i;

@@ -3,6 +3,7 @@
 
 #include "base/fetch.h"
 #include "proto/keyhash.h"
+#include "replication/index/due.h"
 #include "replication/replica/record_cache.h"
 #include "replication/replica/slot.h"
 #include "replication/tree/tree_inside.h"
@@ -28,6 +29,8 @@ static const struct tree *ahead_write(const struct node_core *core, uint32_t buc
 	fetch(&t->leaves[leaf], sizeof t->leaves[0]);
 	fetch(&slots->floors[partition], sizeof slots->floors[0]);
 	fetch(last_slot, 1);
+	if (core->due->of)
+		fetch(&core->due->of[partition].state, sizeof(enum due_state));
 	return t;
 }
 

@@ -145,10 +145,10 @@ void due_walk_end(struct node_core *core, struct due_walk *w)
 {
 	if (!w)
 		return;
-	uint64_t *first_ms = &core->due->of[w->plan.partition].first_ms[w->plan.kind];
+
 	uint64_t left_ms = MIN(w->reached_ms, w->kept_ms);
 	if (w->plan.review_ms == 0)
-		*first_ms = MIN(*first_ms, left_ms);
+		due_note_row(core, w->plan.partition, (struct due_time){w->plan.kind, left_ms});
 	core_scan_cancel(core, w->scan_token);
 	for (uint32_t i = 0; i < DUE_ROWS; i++)
 		replica_inspect_cancel(&w->rows[i].inspection);

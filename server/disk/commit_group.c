@@ -1,11 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/disk/commit_group.h"
 
+#include "base/fetch.h"
 #include "storage/keyspace.h"
 
 enum {
-	SYNC_RISE_PARTS = 64
-}; /* the estimate of a sync falls at once, and a slower small group adds one part in so many */
+	SYNC_RISE_PARTS =
+		64, /* the estimate of a sync falls at once, and a slower small group adds one part in so many */
+	WRITE_FETCHED =
+		448, /* bytes of a write with a small record, its delta and their keys, which lie together */
+	WRITES_AHEAD = 3,
+};
 
 static const struct commit_write *write_of(struct mpsc_node *node)
 {
@@ -92,6 +97,15 @@ static void join_all(struct commit_group *g, size_t delta_bytes)
 	KV_ASSERT(g->joined.size == delta_bytes);
 }
 
+/** Another thread has made the write of NODE, which may be NULL. Returns the next. */
+static struct mpsc_node *fetch_write(struct mpsc_node *node)
+{
+	if (!node)
+		return NULL;
+	fetch(write_of(node), WRITE_FETCHED);
+	return node->next;
+}
+
 struct mpsc_node *commit_group_gather(struct commit_group *g, struct mpsc_node *first)
 {
 	KV_ASSERT(first && !write_of(first)->drops);
@@ -101,9 +115,12 @@ struct mpsc_node *commit_group_gather(struct commit_group *g, struct mpsc_node *
 	size_t rows[STORE_PARTS_MAX] = {0}; /* the same without deltas */
 	bool ordered = false;
 	size_t delta_bytes = 0;
-	struct mpsc_node *end = first;
+	struct mpsc_node *end = first, *ahead = first;
+	for (size_t i = 0; i < WRITES_AHEAD; i++)
+		ahead = fetch_write(ahead);
 	for (; end && !write_of(end)->drops; end = end->next) {
 		const struct commit_write *write = write_of(end);
+		ahead = fetch_write(ahead);
 		if (g->count > 0 && (g->bytes >= GROUP_BYTES_MAX || g->count + write->count > GROUP_OPS_MAX))
 			break;
 		rows[part_of(write)] += write->count;
