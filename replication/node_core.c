@@ -771,6 +771,7 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 	ret->move_rate = core->pace.rate;
 	ret->ranges_left = core->leaving->left_count;
 	ret->trees_building = trees_building(core);
+	ret->scrub_left = scrub_left(core);
 	ret->due_building = due_build_left(core);
 	ret->index_building = index_build_left(core) + ret->due_building;
 	ret->record_count = ret->record_bytes = ret->tombstone_count = ret->internal_count = 0;

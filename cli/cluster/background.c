@@ -4,7 +4,10 @@
 #include "cli/text/json.h"
 #include "cli/text/text.h"
 
-enum { START_MS = 5000 };
+enum {
+	START_MS = 5000,
+	SCRUB_KEYS_MIN = 100000, /* fewer are scrubbed within a minute */
+};
 
 static const struct background_task {
 	const char *name;
@@ -12,10 +15,12 @@ static const struct background_task {
 	const char *less;    /* a counter that it includes; NULL: none */
 	const char *words;
 	bool delays_stops;
+	uint64_t keys_min; /* of a node on which it is shown */
 } tasks[] = {
-	{"trees", "trees_building", NULL, "building Merkle trees", true},
-	{"key_index", "index_building", "due_building", "building the key index", true},
-	{"due_index", "due_building", NULL, "indexing expiries and tombstones", false},
+	{"trees", "trees_building", NULL, "building Merkle trees", true, 0},
+	{"key_index", "index_building", "due_building", "building the key index", true, 0},
+	{"due_index", "due_building", NULL, "indexing expiries and tombstones", false, 0},
+	{"scrub", "scrub_left", NULL, "scrubbing its records", false, SCRUB_KEYS_MIN},
 };
 
 static uint64_t left_of(const struct kv_node_status *answer, const struct background_task *t)
@@ -34,7 +39,8 @@ bool background_is_building(const struct kv_node_status *answer)
 
 static bool is_shown(const struct kv_node_status *answer, const struct background_task *t)
 {
-	return left_of(answer, t) > 0 && answer->uptime_ms >= START_MS;
+	return left_of(answer, t) > 0 && answer->uptime_ms >= START_MS &&
+	       survey_counter(answer, "keys") >= t->keys_min;
 }
 
 void background_describe(const struct kv_node_status *answer, json_t *row)

@@ -160,6 +160,7 @@ struct core_config {
 	X(exchange_leaves)    /* leaves that differed twice and were looked into */                                \
 	X(records_repaired)   /* copies that exchanges brought up to date */                                       \
 	X(records_scrubbed)   /* read again and found whole */                                                     \
+	X(scrub_left)         /* gauge: partitions that the present pass has yet to read */                        \
 	X(tree_leaves_mended) /* that scrubbing found to differ from the records */                                \
 	X(gc_sessions)        /* partitions gone through for tombstones, with all their replicas */                \
 	X(gc_aborted)         /* begun and not finished: a replica was missing, or the map changed */              \

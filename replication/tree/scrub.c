@@ -25,10 +25,26 @@ void scrub_release(struct node_core *core)
 	core->scrub->shadow = NULL;
 }
 
+static bool is_under_way(const struct node_core *core)
+{
+	return core->scrub->shadow || core->scrub->partition != core->config.shard;
+}
+
+uint32_t scrub_left(const struct node_core *core)
+{
+	const struct scrub *s = core->scrub;
+	if (!s->resumed || !is_under_way(core))
+		return 0;
+	uint32_t left = s->shadow != NULL;
+	for (uint32_t p = s->partition; p < core->trees->count; p += core->config.shard_count)
+		left += core->trees->of[p] != NULL;
+	return left;
+}
+
 void scrub_all(struct node_core *core)
 {
 	struct scrub *s = core->scrub;
-	bool under_way = s->shadow || s->partition != core->config.shard;
+	bool under_way = is_under_way(core);
 	s->again = under_way;
 	s->hurried = true;
 	if (!under_way)

@@ -235,6 +235,8 @@ static const struct metric metrics[] = {
 		"one has never been verified"),
 	COUNTER("kvd_scrubbed_records_total", CORE(records_scrubbed),
 		"Records that scrubbing read and found intact"),
+	GAUGE("kvd_scrub_partitions_left", CORE(scrub_left), METRIC_ONE,
+	      "Partitions that the running scrub has yet to read; 0 between scrubs"),
 	COUNTER("kvd_tree_leaves_mended_total", CORE(tree_leaves_mended),
 		"Merkle tree leaves that scrubbing found to differ from the records"),
 	PARTS("kvd_corruption_total", METRIC_COUNTER, "where",

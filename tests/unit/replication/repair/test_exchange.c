@@ -285,6 +285,24 @@ static void what_is_missing_on_disk_is_found_by_scrubbing(void **state)
 	cluster_free(c);
 }
 
+static void a_scrub_counts_its_partitions_down(void **state)
+{
+	struct cluster *c = cluster_new(REPLICAS, 0);
+	pass(c, USEC_PER_SEC);
+	assert_int_equal(stats_of(c, 2).scrub_left, 0);
+	ask_repair(c, 2, /* run= */ false, /* scrub= */ true);
+	for (int i = 0; i < 10 && stats_of(c, 2).scrub_left == 0; i++)
+		pass(c, TICK_US);
+	for (uint32_t left = c->map.partitions - 1; left > 0; left--) {
+		assert_int_equal(stats_of(c, 2).scrub_left, left);
+		for (int i = 0; i < 100 && stats_of(c, 2).scrub_left == left; i++)
+			pass(c, TICK_US);
+	}
+	pass(c, USEC_PER_SEC);
+	assert_int_equal(stats_of(c, 2).scrub_left, 0);
+	cluster_free(c);
+}
+
 enum { MANY_KEYS = 200 };
 
 static void put_keys(struct cluster *c, uint32_t count)
@@ -696,6 +714,7 @@ int main(void)
 		cmocka_unit_test(a_node_that_was_down_is_compared_soon),
 		cmocka_unit_test(what_a_coordinator_missed_itself_is_brought_soon),
 		cmocka_unit_test(a_slow_disk_does_not_make_its_node_compare_all_the_time),
+		cmocka_unit_test(a_scrub_counts_its_partitions_down),
 		cmocka_unit_test(what_is_missing_on_disk_is_found_by_scrubbing),
 		cmocka_unit_test(the_scrub_keeps_its_position_across_restarts),
 		cmocka_unit_test(a_node_that_is_not_ready_after_its_hints_overflowed_gets_only_what_differs),
