@@ -603,6 +603,7 @@ static void take_request(struct node_core *core, node_id from, const struct msg 
 		core->stats.record_cache_hits += slot->state != SLOT_COLD && !lacks_value(core, slot, m);
 	}
 	slots_touch(core->slots, slot, core->now.mono_us);
+	slot->copied = absent;
 	if (COVER_IF(absent && slot->state == SLOT_COLD, transfer_needs_no_read))
 		slot->state = SLOT_READY;
 	if (COVER_IF(lacks_value(core, slot, m), head_is_not_enough))

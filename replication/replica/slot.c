@@ -183,7 +183,7 @@ static void leave(struct slots *s, struct slot *slot)
 	KV_ASSERT(slot_is_idle(slot));
 	KV_ASSERT(nothing_volatile(s, slot));
 	give_back(s, slot);
-	if (slot->state != SLOT_COLD) {
+	if (slot->state != SLOT_COLD && !slot->copied) {
 		uint32_t left_out = slot->state == SLOT_HEAD ? slot->key_state.rec.value_size : 0;
 		record_cache_keep(&s->cache, TAKE_PTR(slot->place), TAKE_PTR(slot->bytes), left_out);
 	}

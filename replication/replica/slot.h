@@ -35,6 +35,7 @@ struct slot {
 	struct cached *place; /* the key's, lent */
 	enum slot_state state;
 	bool dropped;         /* while LOADING: the key's range was removed meanwhile */
+	bool copied;          /* last used by a move into an empty leaf: its record would only crowd the cache */
 	bool write_may_wait;  /* the disk was told so of write_token's, and nobody has waited for it since */
 	uint64_t write_token; /* last write of this key; durable once the core's written token reached it */
 	struct key_state key_state;

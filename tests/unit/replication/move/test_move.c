@@ -251,6 +251,20 @@ static void a_page_is_handed_to_the_disk_at_once_and_without_reads(void **state)
 	story_end(&s);
 }
 
+static void a_page_stays_out_of_the_record_cache(void **state)
+{
+	struct story s = story_before_the_page();
+	s.c->nodes[JOINS].core->slots->cache.bytes_max = 1 << 20;
+	release_kept(s.c);
+	pass(s.c, USEC_PER_SEC);
+	assert_int_equal(rows_at(&s, JOINS), KEYS);
+	assert_int_equal(stats_of(s.c, JOINS).record_cache_bytes, 0);
+	assert_int_equal(call(s.c, STAYS_A, OP_PUT, s.keys[0], "newer", EVENTUAL(.acks = ACKS_ALL)), KV_OK);
+	pass(s.c, 2 * MEM_AGE_US);
+	assert_true(stats_of(s.c, JOINS).record_cache_bytes > 0);
+	story_end(&s);
+}
+
 static void a_page_does_not_replace_a_newer_record_that_is_on_disk_only(void **state)
 {
 	struct story s = story_before_the_page();
@@ -799,6 +813,7 @@ int main(void)
 		cmocka_unit_test(a_late_eventual_write_below_the_fence_is_weak_at_a_new_member),
 		cmocka_unit_test(records_below_the_seal_are_copied),
 		cmocka_unit_test(a_page_is_handed_to_the_disk_at_once_and_without_reads),
+		cmocka_unit_test(a_page_stays_out_of_the_record_cache),
 		cmocka_unit_test(a_page_does_not_replace_a_newer_record_that_is_on_disk_only),
 		cmocka_unit_test(pages_follow_each_other),
 		cmocka_unit_test(copying_goes_on_where_it_was_after_a_restart),
