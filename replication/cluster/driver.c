@@ -147,9 +147,9 @@ static void count_move(struct move_load *load, const struct map_move *move)
 		load->out[move->old_row[i]] += !row_has(move->new_row, move->new_count, move->old_row[i]);
 }
 
-/** Whether a move of PARTITION to row TO can get on now, within the limits. */
+/** Whether a move of PARTITION to row TO can get on now, within the limits, and with no node giving away more than OUT_MAX. */
 static bool may_start(const struct map_draft *d, const struct driver_view *view, const struct move_load *load,
-		      uint32_t partition, const node_id *to)
+		      uint32_t partition, const node_id *to, uint32_t out_max)
 {
 	const node_id *from = map_row(&d->desc, partition);
 	uint32_t from_count = map_row_size(&d->desc, partition), to_count = d->desc.replicas, alive = 0;
@@ -161,8 +161,7 @@ static bool may_start(const struct map_draft *d, const struct driver_view *view,
 	}
 	for (uint32_t i = 0; i < from_count; i++) {
 		/* What a dead node gives away is copied from others. */
-		if (!row_has(to, to_count, from[i]) && view->live[from[i]] &&
-		    load->out[from[i]] >= driver_moves_max(&d->desc))
+		if (!row_has(to, to_count, from[i]) && view->live[from[i]] && load->out[from[i]] >= out_max)
 			return false;
 		alive += view->live[from[i]];
 	}
@@ -178,28 +177,36 @@ static struct uuid make_session(struct rng *rng)
 	return session;
 }
 
-static bool start_moves(struct map_draft *d, const struct driver_view *view)
+static bool start_moves_up_to(struct map_draft *d, const struct driver_view *view, struct rng *rng,
+			      uint32_t out_max)
 {
 	struct move_load load = {{0}, {0}};
-	struct rng rng;
 	bool changed = false;
-	uint32_t replicas = d->desc.replicas;
-	if (d->desc.paused || !view->plan)
-		return false;
-	rng_init(&rng, view->seed);
 	for (uint32_t i = 0; i < d->desc.move_count; i++)
 		count_move(&load, &d->moves[i]);
 	for (uint32_t p = 0; p < d->desc.partitions; p++) {
-		const node_id *to = view->plan + (size_t)p * replicas;
+		const node_id *to = view->plan + (size_t)p * d->desc.replicas;
 		if (map_draft_move_of(d, p) || is_as_planned(&d->desc, view->plan, p) ||
-		    !may_start(d, view, &load, p, to))
+		    !may_start(d, view, &load, p, to, out_max))
 			continue;
-		struct uuid session = make_session(&rng);
+		struct uuid session = make_session(rng);
 		map_draft_move(d, p, to, &session);
 		count_move(&load, map_draft_move_of(d, p));
 		changed = true;
 	}
 	return changed;
+}
+
+/** Each sender gets its share first. Its partitions follow each other, so it would otherwise wait until those before it are done. */
+static bool start_moves(struct map_draft *d, const struct driver_view *view)
+{
+	if (d->desc.paused || !view->plan)
+		return false;
+	struct rng rng;
+	rng_init(&rng, view->seed);
+	uint32_t most = driver_moves_max(&d->desc), senders = MAX(d->desc.node_count - 1, 1u);
+	bool changed = start_moves_up_to(d, view, &rng, MAX(most / senders, 1u));
+	return start_moves_up_to(d, view, &rng, most) || changed;
 }
 
 bool driver_next(struct map_draft *draft, const struct driver_view *view)

@@ -72,6 +72,13 @@ static void share_by_weight(struct plan *p)
 	}
 }
 
+/** Nodes that began at the same partition would take turns, and each would give away a part of every table file. */
+static void spread_starts(struct plan *p)
+{
+	for (uint32_t i = 0; p->in->rows && i < p->usable; i++)
+		p->start[i] = i * p->in->partitions / p->usable;
+}
+
 static node_id *plan_row(const struct plan *p, uint32_t partition)
 {
 	return p->rows + (size_t)partition * p->in->replicas;
@@ -453,6 +460,7 @@ enum kv_status placement_plan(const struct placement_input *in, node_id *ret_row
 	sort_by_index(&p);
 	count_zones(&p);
 	share_by_weight(&p);
+	spread_starts(&p);
 	keep_old_rows(&p);
 	for (uint32_t partition = 0; partition < in->partitions; partition++)
 		fill_row(&p, plan_row(&p, partition));

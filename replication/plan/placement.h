@@ -5,7 +5,7 @@
  *
  * Rows are balanced by weight, spread over zones where that is possible, and moved as little as possible. A node shares
  * its partitions with many others, so its replacement copies from many. The first node of a row is the preferred coordinator;
- * firsts are spread evenly too.
+ * firsts are spread evenly too. The partitions that a node gives away are neighbours on its disk, so removing them rewrites little else.
  */
 #ifndef KV_REPLICATION_PLACEMENT_H
 #define KV_REPLICATION_PLACEMENT_H

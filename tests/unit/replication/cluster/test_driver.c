@@ -534,9 +534,35 @@ static void more_partitions_move_at_a_time_once_all_nodes_can_do_that(void **sta
 		assert_in_range(driver_moves_max(&map), MOVES_NARROW_MAX, MOVE_LIST_MAX / map.node_count);
 }
 
+static void all_nodes_send_at_once_and_each_gives_neighbouring_partitions(void **state)
+{
+	struct bed b;
+	bed_init(&b, REPLICAS + 1, REPLICAS, 1);
+	assert_true(next_map(&b));
+	for (node_id node = 0; node < REPLICAS; node++) {
+		bool sends = false;
+		for (uint32_t i = 0; i < b.map->desc.move_count; i++)
+			sends |= !row_has(b.map->desc.moves[i].new_row, REPLICAS, node);
+		assert_true(sends);
+	}
+	do {
+		for (uint32_t i = 0; i < PARTITIONS; i++)
+			b.moves[i] = MOVE_ARRIVED;
+	} while (next_map(&b));
+	for (node_id node = 0; node < REPLICAS; node++) {
+		uint32_t edges = 0;
+		for (uint32_t p = 0; p < PARTITIONS; p++)
+			edges += row_has(map_row(&b.map->desc, p), REPLICAS, node) !=
+				 row_has(map_row(&b.map->desc, (p + 1) % PARTITIONS), REPLICAS, node);
+		assert_int_equal(edges, 2);
+	}
+	bed_release(&b);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(all_nodes_send_at_once_and_each_gives_neighbouring_partitions),
 		cmocka_unit_test(more_partitions_move_at_a_time_once_all_nodes_can_do_that),
 		cmocka_unit_test(a_cluster_that_is_as_it_should_be_gets_no_map),
 		cmocka_unit_test(nodes_that_join_get_their_share_and_nothing_moves_twice),
