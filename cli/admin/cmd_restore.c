@@ -22,6 +22,8 @@
 
 enum { EXIT_USAGE = 2, EXIT_DAMAGED = 10, EXIT_REFUSED = 11, COUNT_DIGITS_MAX = 10 };
 
+enum { PIPE_SIZE = 1 << 20 }; /* what kvd writes at a time; with less, it and the cluster would work in turns */
+
 /** Starts kvd --read-backup with the directories. *ret_fd is what it writes. -1 after an error, which was told. */
 static pid_t start_reader(struct ctl *ctl, const char *kvd, const char *what, const char *pieces, int *ret_fd)
 {
@@ -47,6 +49,7 @@ static pid_t start_reader(struct ctl *ctl, const char *kvd, const char *what, co
 		arguments[count++] = ctl->operands[i];
 	int failed = pipe2(ends, O_CLOEXEC) == 0 ? 0 : errno;
 	if (!failed) {
+		(void)fcntl(ends[0], F_SETPIPE_SZ, PIPE_SIZE);
 		posix_spawn_file_actions_t actions;
 		posix_spawn_file_actions_init(&actions);
 		posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
