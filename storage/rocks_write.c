@@ -10,6 +10,7 @@
 
 enum {
 	BATCH_KEPT_MAX = 1 << 20, /* bytes of a batch whose memory the next one has */
+	BATCH_FETCHED = 8 << 10,  /* bytes of that memory, which the last sync has let grow cold */
 	VALUE_FETCHED = 256,      /* bytes of a value; the processor finds the rest by itself */
 };
 
@@ -70,12 +71,13 @@ static void write_part(struct rocks_writer *w, bool sync)
 	if (!w->batch)
 		w->batch = rocksdb_writebatch_create();
 	KV_ASSERT(rocksdb_writebatch_count(w->batch) == 0);
+	size_t size;
+	fetch(rocksdb_writebatch_data(w->batch, &size), MIN(w->part.count * VALUE_FETCHED, (size_t)BATCH_FETCHED));
 	for (size_t i = 0; i < w->part.count; i++) /* another thread has made them */
 		fetch(ops[i].value.data, MIN(ops[i].value.size, (size_t)VALUE_FETCHED));
 	for (size_t i = 0; i < w->part.count; i++)
 		batch_add(w, &ops[i]);
 	batch_write(w->r, w->batch, sync);
-	size_t size;
 	rocksdb_writebatch_data(w->batch, &size);
 	if (size > BATCH_KEPT_MAX) {
 		rocksdb_writebatch_destroy(TAKE_PTR(w->batch));

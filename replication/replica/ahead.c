@@ -60,6 +60,8 @@ static void ahead_slot(const struct slot *slot)
 {
 	fetch(slot->bytes, RECORD_FETCHED);
 	fetch(slot->key_state.mem.items, 1);
+	fetch(slot->age_link.prev, 1);
+	fetch(slot->age_link.next, 1);
 }
 
 static bool is_of_this_shard(const struct node_core *core, struct slice key)

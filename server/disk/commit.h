@@ -17,6 +17,9 @@
 #include "server/sys/loop.h"
 #include "storage/store.h"
 
+/** Bytes that suffice for the write of a small record, with its operations, their keys and their values. */
+enum { COMMIT_SMALL_WRITE_SIZE = 512 };
+
 /** One atomic write. Embedded in the caller's struct, which holds the operations' bytes. */
 struct commit_write {
 	struct loop_item done; /* public: run is called on OWNER's loop when the write is durable */

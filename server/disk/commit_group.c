@@ -7,8 +7,7 @@
 enum {
 	SYNC_RISE_PARTS =
 		64, /* the estimate of a sync falls at once, and a slower small group adds one part in so many */
-	WRITE_FETCHED =
-		448, /* bytes of a write with a small record, its delta and their keys, which lie together */
+
 	WRITES_AHEAD = 3,
 };
 
@@ -38,6 +37,7 @@ static void lay_out(struct commit_group *g, struct mpsc_node *first, const struc
 		g->capacity = MAX(g->count, g->capacity * 2);
 		g->ops = xrealloc(g->ops, g->capacity * sizeof *g->ops);
 	}
+	fetch(g->ops, g->count * sizeof *g->ops);
 	size_t next[STORE_PARTS_MAX] = {0};
 	for (size_t i = 0, at = 0; counts && i < STORE_PARTS_MAX; at += counts[i++]) {
 		next[i] = at;
@@ -85,8 +85,6 @@ static size_t join_deltas(struct buf *joined, struct store_op *ops, size_t count
 
 static void join_all(struct commit_group *g, size_t delta_bytes)
 {
-	buf_clear(&g->joined);
-	buf_reserve(&g->joined, delta_bytes); /* rows point into it, so it must not move */
 	g->count = g->part_count > 0 ? 0 : join_deltas(&g->joined, g->ops, g->count);
 	for (size_t i = 0; i < g->part_count; i++) {
 		struct store_part *part = &g->parts[i];
@@ -102,7 +100,7 @@ static struct mpsc_node *fetch_write(struct mpsc_node *node)
 {
 	if (!node)
 		return NULL;
-	fetch(write_of(node), WRITE_FETCHED);
+	fetch(write_of(node), COMMIT_SMALL_WRITE_SIZE);
 	return node->next;
 }
 
@@ -137,6 +135,10 @@ struct mpsc_node *commit_group_gather(struct commit_group *g, struct mpsc_node *
 		g->count += write->count;
 		g->writes++;
 	}
+	buf_clear(&g->joined);
+	if (delta_bytes > 0)
+		buf_reserve(&g->joined, delta_bytes); /* rows point into it, so it must not move */
+	fetch(g->joined.data, delta_bytes);
 	lay_out(g, first, end, !ordered && split_pays(g, rows) ? counts : NULL);
 	if (delta_bytes > 0)
 		join_all(g, delta_bytes);

@@ -84,7 +84,8 @@ struct node {
 	struct ilist ready; /* finished reads that the core has not been given yet */
 	struct ilist spare; /* read structs for reuse */
 	size_t spare_count;
-	struct ilist scans;                /* scans that wait for earlier writes to finish */
+	struct node_write *next_write; /* room for a small write, on its way into the processor's cache; or NULL */
+	struct ilist scans;            /* scans that wait for earlier writes to finish */
 	uint64_t write_issued, write_done; /* the tokens of the last write started and the last one finished */
 	struct node_request *requests;
 	uint32_t request_count, request_free, requests_open;

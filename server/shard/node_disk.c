@@ -2,6 +2,7 @@
 #include "server/shard/node_disk.h"
 
 #include "base/blob.h"
+#include "base/fetch.h"
 #include "server/disk/diskkey.h"
 #include "server/disk/fatal.h"
 #include "storage/index_read.h"
@@ -175,11 +176,22 @@ static void write_done(struct loop_item *item, bool live)
 	free(w);
 }
 
+/** The commit thread has used that memory last, and filling it would stall. So the room for the next write is fetched early. */
+static struct node_write *write_room(struct node *n, size_t size)
+{
+	if (size > COMMIT_SMALL_WRITE_SIZE)
+		return xmalloc(size);
+	struct node_write *w = n->next_write ? n->next_write : xmalloc(size);
+	n->next_write = xmalloc(COMMIT_SMALL_WRITE_SIZE);
+	fetch(n->next_write, COMMIT_SMALL_WRITE_SIZE);
+	return w;
+}
+
 /** One allocation, for OP_COUNT operations and SIZE bytes; RET_BYTES is for them: it never grows, nor is it released. */
 static struct node_write *write_new(struct node *n, uint64_t token, size_t op_count, size_t size,
 				    struct buf *ret_bytes)
 {
-	struct node_write *w = xmalloc(sizeof *w + op_count * sizeof w->ops[0] + size);
+	struct node_write *w = write_room(n, sizeof *w + op_count * sizeof w->ops[0] + size);
 	w->write = (struct commit_write){
 		.done.run = write_done, .owner = n->config.loop, .ops = w->ops, .count = op_count};
 	w->node = n;
@@ -410,6 +422,7 @@ void node_disk_scan(struct node *n, uint64_t token, const struct disk_scan *aske
 void node_disk_release(struct node *n)
 {
 	KV_ASSERT(ilist_is_empty(&n->ready));
+	free(n->next_write);
 	for (struct ilink *link; (link = ilist_pop_front(&n->spare));)
 		read_free(container_of(link, struct node_read, link));
 	for (struct ilink *link; (link = ilist_pop_front(&n->scans));)
