@@ -143,6 +143,7 @@ enum kv_status codec_encode_heartbeat(struct codec_out *out, const struct msg *m
 	CODEC_SET(&pb, disk_low, h->disk_low);
 	CODEC_SET(&pb, disk_stalled, h->disk_stalled);
 	CODEC_SET(&pb, starting, h->starting);
+	CODEC_SET(&pb, building, h->building);
 	CODEC_SET(&pb, holds_nothing, h->holds_nothing);
 	CODEC_SET(&pb, stored_hlc, h->stored_hlc);
 	CODEC_SET(&pb, shards, h->shards);
@@ -179,6 +180,7 @@ enum kv_status codec_decode_heartbeat(struct codec_in *in, const ProtobufCMessag
 		.quorum_us = pb->quorum_us,
 		.disk_stalled = pb->disk_stalled,
 		.starting = pb->starting,
+		.building = pb->building,
 		.holds_nothing = pb->holds_nothing,
 		.core = pb->core,
 	};

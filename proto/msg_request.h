@@ -398,6 +398,7 @@ struct msg_heartbeat {
 	bool disk_stalled;
 	bool holds_nothing; /* in a reply: no shard of the sender has a held write */
 	bool starting;      /* the sender's core does not count in its quorums yet */
+	bool building;      /* the sender's core is building its Merkle trees or its key index */
 	hlc_t stored_hlc;   /* the receiver has all that the sender acknowledged before this time; 0: unknown */
 	uint32_t shards;    /* how many shards the sender has */
 	bool drained;       /* the sender is leaving, and this shard has no partitions or hints left */

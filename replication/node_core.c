@@ -616,6 +616,8 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	archive_reports_tick(core);
 	refill_repairs(core);
 	fill_backlog(core, &core->detector->backlog);
+	if (core->now.mono_us >= core->detector->ping_us) /* counting visits every partition */
+		core->detector->building = trees_building(core) > 0 || index_build_left(core) > 0;
 	if (detector_tick(core, leaving_is_drained(core)))
 		op_note_hung(core);
 	pace_tick(core);
@@ -808,6 +810,7 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 		ret->peer_silent_ms[ret->peer_count] = detector_silent_ms(core, index);
 		ret->peer_link_delays[ret->peer_count] = detector_link_delays(core, index);
 		ret->peer_hints_elsewhere[ret->peer_count] = backlog_pending(&core->detector->reported, index);
+		ret->peer_building[ret->peer_count] = core->detector->peers[index].building_cores != 0;
 		ret->peer_unsure[ret->peer_count] = index != core->self && detector_is_unsure(core, index);
 		memcpy(ret->peer_took[ret->peer_count], core->detector->peers[index].took,
 		       sizeof ret->peer_took[0]);

@@ -227,7 +227,8 @@ struct core_stats {
 	uint64_t peer_silent_ms[NODES_MAX];       /* detector_silent_ms */
 	uint32_t peer_link_delays[NODES_MAX];     /* detector_link_delays */
 	uint64_t peer_hints_elsewhere[NODES_MAX]; /* pending for it on other nodes */
-	bool peer_unsure[NODES_MAX]; /* it is starting, its disk has stalled, or its last heartbeat is overdue */
+	bool peer_unsure[NODES_MAX];   /* it is starting, its disk has stalled, or its last heartbeat is overdue */
+	bool peer_building[NODES_MAX]; /* its Merkle trees or its key index */
 	struct replica_took peer_took[NODES_MAX][REPLICA_WORK_COUNT];
 };
 

@@ -71,6 +71,7 @@ static void fill(struct node_core *core, struct msg_heartbeat *h)
 	h->disk_low = core->disk.state.low;
 	h->disk_stalled = core->disk.state.stalled;
 	h->starting = !core->detector->welcomed || !core_is_ready(core);
+	h->building = core->detector->building;
 	h->quorum_us = (uint32_t)core->detector->quorum_us;
 }
 
@@ -178,7 +179,7 @@ void detector_hear_life(struct peer *p, uint64_t incarnation)
 	p->health = p->queue_us = 0;
 	p->disk = (struct disk_state){0};
 	p->welcome = (struct welcome){0};
-	p->starting_cores = 0;
+	p->starting_cores = p->building_cores = 0;
 	p->drained_cores = 0;
 	p->drained = false;
 }

@@ -63,6 +63,7 @@ struct peer {
 	uint32_t queue_us;
 	uint32_t shards;
 	struct disk_state disk;
+	uint64_t building_cores; /* bits: they are building their Merkle trees or their key index */
 	uint64_t starting_cores; /* bits: they do not count in their quorums yet */
 	bool holds_nothing;      /* as of its last answer */
 	bool starting_answer;    /* nor does the one that answered last */
@@ -84,6 +85,7 @@ struct detector {
 	bool drained;                  /* as of that tick */
 	bool welcomed;                 /* see welcome.h */
 	struct hint_backlog backlog;   /* of this core, for the next heartbeats; replication/node_core.c fills it */
+	bool building;                 /* the same */
 	struct backlog_table reported; /* by the others */
 };
 

@@ -13,6 +13,7 @@ void welcome_asked(struct peer *p, const struct msg *m)
 		return;
 	uint64_t bit = UINT64_C(1) << h->core;
 	p->starting_cores = h->starting ? p->starting_cores | bit : p->starting_cores & ~bit;
+	p->building_cores = h->building ? p->building_cores | bit : p->building_cores & ~bit;
 	if (!p->welcome.answers)
 		return;
 	uint32_t i = 0;

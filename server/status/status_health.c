@@ -44,6 +44,7 @@ static void fill_nodes(struct status *s)
 			.disk_slow = peer->degraded,
 			.disk_low = peer->disk_low,
 			.unsure = s->core.peer_unsure[i],
+			.building = s->core.peer_building[i],
 		};
 	}
 	for (uint32_t i = 0; s->map && i < s->map->node_count; i++) {

@@ -555,6 +555,7 @@ static const char *differ_heartbeat(const struct msg_heartbeat *a, const struct 
 	SAME(disk_stalled);
 	SAME(holds_nothing);
 	SAME(starting);
+	SAME(building);
 	SAME(disk_low);
 	SAME(stored_hlc);
 	SAME(shards);

@@ -755,6 +755,7 @@ void msg_gen(struct rng *rng, struct msg_kind kind, struct arena *arena, struct 
 			.quorum_us = number32(rng),
 			.disk_stalled = rng_below(rng, 2),
 			.starting = rng_below(rng, 2),
+			.building = coin(rng),
 			.holds_nothing = rng_below(rng, 2),
 			.core = number32(rng),
 			.backlog.count = (uint32_t)rng_between(rng, 0, PING_BACKLOG_MAX),

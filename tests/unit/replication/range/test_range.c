@@ -388,6 +388,21 @@ static void the_build_resumes_and_nothing_is_listed_before_its_end(void **state)
 	assert_needs_rule(build_resumes_before_anything_is_listed, MUTANT_indexearly);
 }
 
+static void heartbeats_tell_which_node_is_still_building(void **state)
+{
+	struct cluster *c = cluster_before_the_index(3);
+	put(c, "a", "old");
+	c->nodes[2].disk_low = true; /* which stops the build */
+	finalize(c);
+	pass(c, 3 * USEC_PER_SEC);
+	assert_false(stats_of(c, 0).peer_building[1]);
+	assert_true(stats_of(c, 0).peer_building[2]);
+	c->nodes[2].disk_low = false;
+	pass(c, 3 * USEC_PER_SEC);
+	assert_false(stats_of(c, 0).peer_building[2]);
+	cluster_free(c);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -404,6 +419,7 @@ int main(void)
 		cmocka_unit_test(an_expired_value_is_not_listed),
 		cmocka_unit_test(a_node_with_an_old_map_does_not_list_the_old_replicas),
 		cmocka_unit_test(rows_move_with_their_partitions),
+		cmocka_unit_test(heartbeats_tell_which_node_is_still_building),
 		cmocka_unit_test(the_build_resumes_and_nothing_is_listed_before_its_end),
 	};
 	return test_run("range", tests);
