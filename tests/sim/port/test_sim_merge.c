@@ -108,6 +108,51 @@ static void a_write_lands_once(struct world *w)
 	expect(w, 1, "n", "3");
 }
 
+static bool admin_is_idle(const struct sim *sim) { return !sim->admin.busy; }
+
+static void change_cluster(struct world *w, enum change_kind kind, node_id node)
+{
+	w->sim.net.ends = sim_client_end(&w->sim, sim_admin_client(&w->sim)) + 1u; /* connects the operator */
+	admin_ask(&w->sim, &w->sim.nodes[1], (struct msg_change){.kind = kind, .node = node});
+	CHECK(w, sim_until(&w->sim, admin_is_idle, PATIENCE_US) && w->sim.admin.refusals == 0,
+	      "a change is refused");
+}
+
+static bool node_0_is_no_replica(const struct sim *sim)
+{
+	const struct node_core *core = sim->nodes[1].cores[0].core;
+	for (uint32_t partition = 0; partition < sim->options.partitions; partition++) {
+		const struct row row = cluster_map_row(core->map, (uint16_t)partition);
+		if (row_position(&row, sim->nodes[0].cores[0].core->self) >= 0)
+			return false;
+	}
+	return true;
+}
+
+/* The first increment lands before the move, and its row stays. The second is held throughout the move. */
+static void increments_land_once_after_a_move(struct world *w)
+{
+	char key[NAME_SIZE];
+	key_on(w, 1, 1, key);
+	settle(w, 1);
+	ASK(w, 0, incr(key));
+	keep_rows(w, USEC_NEVER);
+	settle(w, 0);
+	expect(w, 0, key, "1");
+	settle(w, 1);
+	CHECK(w, ASK(w, 0, incr(key)) == HELD, "nothing is held");
+	change_cluster(w, NODE_LEAVE, w->sim.nodes[0].cores[0].core->self);
+	change_cluster(w, CHANGE_COMMIT, NODE_NONE);
+	CHECK(w, sim_until(&w->sim, node_0_is_no_replica, PATIENCE_US), "the partitions stay");
+	STRONG(w, 1, incr(key));
+	expect(w, 1, key, "2");
+	restart(w, 0);
+	settle(w, 0);
+	pass(w, NOTICED_US);
+	expect(w, 1, key, "3");
+	CHECK(w, counts(w).held_writes == 0 && counts(w).held_losers == 0, "a row or a loser is left");
+}
+
 static void one_connection_wins_a_set_nx(struct world *w)
 {
 	char key[NAME_SIZE];
@@ -251,6 +296,17 @@ static void old_hits_stay_in_their_window(struct world *w)
 	expect(w, 1, "own", "2");
 }
 
+static void old_hits_stay_out_of_a_window_that_a_transaction_opens(struct world *w)
+{
+	STRONG(w, 0, set("hits", "50", 2 * NOTICED_US / USEC_PER_MSEC));
+	settle(w, 1);
+	ASK(w, 0, incr("hits"));
+	pass(w, NOTICED_US);
+	ASK(w, 1, incr("hits"), expire("hits", HOUR_MS), incr("other"));
+	settle(w, 0);
+	expect(w, 1, "hits", "1");
+}
+
 static void a_put_without_a_replica_revives_nothing_after_a_purge(struct world *w)
 {
 	char key[NAME_SIZE];
@@ -363,6 +419,7 @@ static const struct story stories[] = {
 	{an_item_that_the_stale_copy_had_is_not_forgotten, 3, MUTANT_mergenamed},
 	{a_write_lands_once, 3, MUTANT_mergemarks},
 	{a_write_lands_once, 3, MUTANT_mergefreeze},
+	{increments_land_once_after_a_move, 4, MUTANT_NONE},
 	{one_connection_wins_a_set_nx, 5, MUTANT_derivenocheck},
 	{a_delete_ends_what_was_born_before_it, 3, MUTANT_mergeborn},
 	{a_delete_ends_what_was_born_before_it, 3, MUTANT_mergeseen},
@@ -372,6 +429,7 @@ static const struct story stories[] = {
 	{an_ended_session_stays_out_of_a_new_one, 3, MUTANT_mergeolder},
 	{a_merge_displaces_no_put_of_another_holder, 3, MUTANT_mergeorigin},
 	{old_hits_stay_in_their_window, 3, MUTANT_mergewindow},
+	{old_hits_stay_out_of_a_window_that_a_transaction_opens, 3, MUTANT_NONE},
 	{a_put_without_a_replica_revives_nothing_after_a_purge, 5, MUTANT_mergeforgot},
 	{increments_survive_a_long_absence, 3, MUTANT_mergepurge},
 	{a_get_is_current_while_there_is_a_quorum, 3, MUTANT_mergestale},

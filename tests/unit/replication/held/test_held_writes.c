@@ -50,7 +50,7 @@ static struct cluster *cluster_at(uint32_t feature_level, struct bucket_policy p
 {
 	struct cluster *c = cluster_make(4);
 	c->map.feature_level = feature_level;
-	c->features = (1u << FEATURE_AVAILABLE) - 1;
+	c->features = (1u << MAX(feature_level, (uint32_t)FEATURE_AVAILABLE)) - 1;
 	c->gc_grace_ms = GRACE_MS;
 	c->gc_interval_us = USEC_PER_SEC;
 	catalog_unref(catalog);
@@ -227,6 +227,39 @@ static void a_late_first_try_does_not_take_effect_again(void **state)
 	first.attempt = 1;
 	assert_int_equal(call(c, 2, OP_PUT, "k", "first", first), KV_OK);
 	assert_ends_as(c, "second");
+}
+
+static struct msg_request merging(struct cluster *c)
+{
+	struct msg_request r = any(c);
+	r.level = LEVEL_EVENTUAL;
+	r.available = r.may_hold = true;
+	return r;
+}
+
+static void a_retry_of_what_the_copy_had_erases_no_held_update(void **state)
+{
+	struct cluster *c = cluster_at(FEATURE_MERGE, transactional);
+	struct msg_request delete = merging(c);
+	assert_int_equal(call(c, 0, OP_DEL, "k", NULL, delete), KV_OK);
+	struct msg_request set = merging(c);
+	assert_int_equal(call(c, 0, OP_PUT, "k", "set", set), KV_OK);
+	pass(c, USEC_PER_SEC);
+	cut_off(c, REPLICA);
+	pass(c, NOTICED_US);
+	struct msg_request append = request(c, (struct msg_txn){0});
+	append.level = LEVEL_STRONG;
+	append.available = append.may_hold = true;
+	append.hold = HOLD_FIRST;
+	append.update = (struct msg_update){.action = UPDATE_APPEND, .keep_ttl = true};
+	assert_int_equal(call(c, REPLICA, OP_UPDATE, "k", ", appended", append), KV_OK);
+	assert_true(c->result.held);
+	delete.attempt = set.attempt = 1;
+	assert_int_equal(call(c, REPLICA, OP_DEL, "k", NULL, delete), KV_OK);
+	assert_shows(c, REPLICA, "set, appended", eventual);
+	assert_int_equal(call(c, REPLICA, OP_PUT, "k", "set", set), KV_OK);
+	assert_shows(c, REPLICA, "set, appended", eventual);
+	assert_ends_as(c, "set, appended");
 }
 
 static void neither_a_read_nor_a_landing_replaces_a_lock(void **state)
@@ -601,6 +634,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(a_later_transaction_elsewhere_stays),
 		cmocka_unit_test(a_flush_displaces_no_held_write),
 		cmocka_unit_test(a_late_first_try_does_not_take_effect_again),
+		cmocka_unit_test(a_retry_of_what_the_copy_had_erases_no_held_update),
 		cmocka_unit_test(neither_a_read_nor_a_landing_replaces_a_lock),
 		cmocka_unit_test(a_replica_that_has_missed_a_lock_waits_for_it_too),
 		cmocka_unit_test(a_session_never_goes_back),

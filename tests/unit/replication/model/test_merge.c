@@ -69,6 +69,7 @@ static const struct {
 	{"a:1 | a:2 !a:1", "a:2", LOST},
 	{"a:1 b:2 | a- !a:1", "b:2", LOST},
 	{"a:1 b:2 | a- !a- !a:1 !c:3", "b:2 c:3", LOST},
+	{"a:1 b:2 | !a- a- a:1", "b:2", MERGED},
 	{"a:1 | a:5 !a+1 !a+-1", "a:5", MERGED},
 	{"a:1 | !b:1 !b- b:2", "a:1 b:2", MERGED},
 	{"| +1 !a:1", "1", LOST},
