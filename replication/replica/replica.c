@@ -76,11 +76,8 @@ static bool store_record(struct node_core *core, struct slot *slot, const struct
 	slot->state = SLOT_READY;
 
 	struct disk_put
-		puts[1 + TREE_PUTS_MAX + INDEX_PUTS_MAX + DUE_PUTS_MAX + RESCUE_PUTS_MAX + CHANGED_PUTS_MAX] = {{
-			.key = disk_key_of(core, slot),
-			.value = blob_slice(bytes),
-			.value_in = bytes,
-		}};
+		puts[1 + TREE_PUTS_MAX + INDEX_PUTS_MAX + DUE_PUTS_MAX + RESCUE_PUTS_MAX + CHANGED_PUTS_MAX];
+	puts[0] = (struct disk_put){.key = disk_key_of(core, slot), .value = blob_slice(bytes), .value_in = bytes};
 	uint32_t count = 1;
 	actions_hold(core->out, bytes);
 	tree_put(core, &puts[0].key, &before, &stored, puts, &count);
