@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Names for what `raw` and `keys_only` mean in each request. Released nodes read those two fields, so the meanings cannot move
+ * Names for what `raw`, `if_present` and `keys_only` mean in each request. Released nodes read those fields, so the meanings cannot move
  * (peer.proto lists them). A new meaning gets a field of its own. Where `keys_only` just leaves out values, it needs no other name.
  *
  * Pure; any thread. M is a request whose opcode is set.
@@ -39,6 +39,13 @@ static inline void request_set_was_held(struct msg_request *r, bool was_held)
 {
 	KV_ASSERT(r->acks == ACKS_ANY);
 	r->raw = was_held;
+}
+
+/** Such a write concerns a shared value, so level 7's rule for logouts applies (replication/model/derived.h). */
+static inline void request_set_is_shared(struct msg_request *r, bool is_shared)
+{
+	KV_ASSERT(request_was_held(r));
+	r->if_present = is_shared;
 }
 
 /** A REWRITE ends with KV_CONFLICT at the first sign of a rival. */

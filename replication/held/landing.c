@@ -177,11 +177,12 @@ static struct msg *message_of_plain(struct node_core *core, const struct held_ke
 		.rid = rec->rid,
 		.t0 = rec->org.hlc,
 		.has_expected = c.has_base,
-		.if_present = c.is_shared,
+
 		.expected = c.base,
 		.ttl_ms = rec->expires_ms ? MIN(rec->expires_ms - hlc_ms(rec->org.hlc), (uint64_t)TTL_MS_MAX) : 0,
 		.forwarded = true};
 	request_set_was_held(&m->request, true);
+	request_set_is_shared(&m->request, c.is_shared);
 	core_lend_value(core, m, k->bytes);
 	return m;
 }
