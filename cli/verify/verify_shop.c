@@ -413,7 +413,6 @@ enum kv_status verify_shop_check(struct verify_shop *s, unsigned wait_ms, bool (
 			continue;
 		struct shop_audit a = {.shop = s, .nodes = &nodes, .excess = v};
 		bool read = audit(&a, port++, stops);
-
 		if (v->violated || (read && nodes.held == 0 && !a.missing.violated))
 			return KV_OK;
 		if (last && !read) {

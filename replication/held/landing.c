@@ -177,7 +177,6 @@ static struct msg *message_of_plain(struct node_core *core, const struct held_ke
 		.rid = rec->rid,
 		.t0 = rec->org.hlc,
 		.has_expected = c.has_base,
-
 		.expected = c.base,
 		.ttl_ms = rec->expires_ms ? MIN(rec->expires_ms - hlc_ms(rec->org.hlc), (uint64_t)TTL_MS_MAX) : 0,
 		.forwarded = true};

@@ -145,7 +145,6 @@ void due_walk_end(struct node_core *core, struct due_walk *w)
 {
 	if (!w)
 		return;
-
 	uint64_t left_ms = MIN(w->reached_ms, w->kept_ms);
 	if (w->plan.review_ms == 0)
 		due_note_row(core, w->plan.partition, (struct due_time){w->plan.kind, left_ms});

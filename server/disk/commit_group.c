@@ -5,10 +5,9 @@
 #include "storage/keyspace.h"
 
 enum {
-	SYNC_RISE_PARTS =
-		64, /* the estimate of a sync falls at once, and a slower small group adds one part in so many */
-
-	WRITES_AHEAD = 3,
+	/* The estimate of a sync falls at once, and a slower small group adds one part in so many. */
+	SYNC_RISE_PARTS = 64,
+	WRITES_AHEAD = 3, /* that are being fetched while one is looked at */
 };
 
 static const struct commit_write *write_of(struct mpsc_node *node)
