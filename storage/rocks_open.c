@@ -6,6 +6,7 @@
 #include "storage/rocks_dir.h"
 #include "storage/rocks_inside.h"
 #include "storage/rocks_options.h"
+#include "storage/rocks_space.h"
 #include "storage/rocks_verify.h"
 
 /* The column family "default" holds this one row, for the test at start-up. */
@@ -88,6 +89,8 @@ static enum kv_status database_open(struct store_rocks *r, const struct rocks_co
 								     /* error_if_wal_file_exists= */ 0, &message)
 			: rocksdb_open_column_families(options.db, config->path, count, names, each, handles,
 						       &message);
+	r->cache = message ? NULL : TAKE_PTR(options.cache);
+	r->cache_size = config->cache_size;
 	rocks_options_release(&options);
 	if (message)
 		return open_error(config->path, message, err);
@@ -98,6 +101,7 @@ static enum kv_status database_open(struct store_rocks *r, const struct rocks_co
 	r->step_limit = rocks_step_limit(config);
 	r->memtables[false] = rocks_small_memtables(config);
 	r->memtables[true] = rocks_large_memtables(config);
+	rocks_space_fit_cache(&r->store);
 	return KV_OK;
 }
 

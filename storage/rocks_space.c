@@ -54,9 +54,16 @@ uint64_t rocks_space_backlog(struct store *s)
 struct rocks_cache_use rocks_space_cache(struct store *s)
 {
 	struct store_rocks *r = store_rocks_of(s);
-	return (struct rocks_cache_use){.limit = property(r, STORE_DATA, "rocksdb.block-cache-capacity"),
+	return (struct rocks_cache_use){.limit = r->cache_size,
 					.used = property(r, STORE_DATA, "rocksdb.block-cache-usage"),
 					.pinned = property(r, STORE_DATA, "rocksdb.block-cache-pinned-usage")};
+}
+
+void rocks_space_fit_cache(struct store *s)
+{
+	struct store_rocks *r = store_rocks_of(s);
+	uint64_t needed = rocksdb_cache_get_pinned_usage(r->cache) + r->cache_size / CACHE_UNPINNED_PARTS;
+	rocksdb_cache_set_capacity(r->cache, MAX(r->cache_size, needed));
 }
 
 /** FIRST and LAST have KEY_SIZE bytes, or are NULL for all keys. */

@@ -41,6 +41,11 @@ struct rocks_cache_use {
 
 struct rocks_cache_use rocks_space_cache(struct store *s);
 
+enum { CACHE_UNPINNED_PARTS = 4 };
+
+/** Keeps one of so many parts of the limit for other blocks, however much is pinned. Without any, each read would go to the files. */
+void rocks_space_fit_cache(struct store *s);
+
 /** Flushes all memtables. False if it was cancelled, or after an error, which makes the next write fail. */
 bool rocks_space_flush(struct store *s);
 

@@ -443,6 +443,8 @@ void store_rocks_free(struct store_rocks *r)
 		rocksdb_column_family_handle_destroy(r->guard);
 	if (r->db)
 		rocksdb_close(r->db);
+	if (r->cache)
+		rocksdb_cache_destroy(r->cache);
 	sync_file_end(&r->sync_file, /* clean= */ store_rocks_failed(r) == KV_OK);
 	if (r->directory >= 0)
 		close(r->directory);

@@ -217,6 +217,7 @@ static void look(struct reclaim *r, const struct reclaim_facts *facts)
 	struct reclaim_table t = {.recent_size = facts->written_size - r->written_size};
 	r->written_size = facts->written_size;
 	usec_t now_us = clock_mono_us();
+	rocks_space_fit_cache(r->store);
 	/* The index comes first, since scans wait for it and the records may take long. */
 	if (compact_index(r, facts) || now_us < r->rest_until_us ||
 	    reclaim_awaits_moves(&r->moves, facts, now_us) || compact_dropped(r, facts) || facts->undercounted)

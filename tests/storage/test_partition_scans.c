@@ -317,6 +317,23 @@ static void a_starved_cache_gives_right_answers_and_unpins_the_filters(void **st
 	store_close(model);
 }
 
+static void pinned_filters_leave_room_for_blocks(void **state)
+{
+	enum { CACHE_SIZE = 96 << 10, FILES = 4 };
+	CLEANUP(buf_release) struct buf key = BUF_INIT, value = BUF_INIT;
+	struct store *model = store_mem_new(1), *s = open_with_cache(NULL, CACHE_SIZE);
+	for (int i = 0; i < FILES; i++)
+		write_numbered(s, model, NUMBERED_ROWS);
+	assert_true(rocks_space_cache(s).pinned > CACHE_SIZE);
+	rocks_space_fit_cache(s);
+	const struct slice name = numbered_key(0, &key);
+	assert_int_equal(store_get(s, STORE_DATA, name, /* cache_only= */ false, &value), KV_OK);
+	assert_int_equal(store_get(s, STORE_DATA, name, /* cache_only= */ true, &value), KV_OK);
+	assert_int_equal(rocks_space_cache(s).limit, CACHE_SIZE);
+	store_close(s);
+	store_close(model);
+}
+
 static void the_sums_of_many_files_follow_flushes_and_compactions(void **state)
 {
 	enum { ROWS = 2000, AGAIN = 100 };
@@ -344,6 +361,7 @@ int main(void)
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(a_starved_cache_gives_right_answers_and_unpins_the_filters, set_up,
 						tear_down),
+		cmocka_unit_test_setup_teardown(pinned_filters_leave_room_for_blocks, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(the_sums_of_many_files_follow_flushes_and_compactions, set_up,
 						tear_down),
 		cmocka_unit_test_setup_teardown(a_large_value_is_not_read_for_other_partitions, set_up, tear_down),
