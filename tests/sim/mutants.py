@@ -78,7 +78,7 @@ ELSEWHERE = {'deadmixed', 'mapearly', 'mapforget', 'mapvoters', 'mapfresh', 'map
              'deriveroot', 'derivequorum', 'derivedoubt', 'deriveledger', 'heldrevive', 'heldlogout', 'heldrelogin',  # port/test_sim_available.c
              'mergeadds', 'mergemarks', 'mergefreeze', 'mergeborn', 'mergeseen', 'mergeemptied', 'mergeolder', 'mergeorigin', 'mergewindow',
              'mergeforgot', 'mergepurge', 'mergemanner', 'mergestale', 'mergeroute', 'mergegate', 'mergetouch', 'mergeloser',
-             'mergeclock',  # port/test_sim_merge.c
+             'mergeclock', 'mergebegun', 'mergenamed',  # port/test_sim_merge.c
              'unlistearly', 'indexearly', 'listnoepoch', 'rangeexpired',  # test_range.c
              'feedoverflow', 'feedoldttl', 'feedskipall', 'feednorewind',  # watch/test_watch.c
              'txnblind', 'confirmlow',  # test_txn.c
