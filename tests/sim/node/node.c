@@ -555,7 +555,7 @@ static uint64_t hints_owed(const struct sim_node *n, const struct core_stats *st
 
 bool sim_node_is_quiet(const struct sim_node *n)
 {
-	if (!sim_node_is_ready(n) || n->queue.count)
+	if (!sim_node_is_ready(n) || n->queue.count || n->sim->now_us < n->slowed_until_us)
 		return false;
 	for (uint32_t i = 0; i < n->sim->options.core_count; i++) {
 		struct core_stats stats;

@@ -92,6 +92,7 @@ struct sim_node {
 	int64_t offset_us; /* of the wall clock */
 	int64_t skew_us;   /* lasting part of it */
 	int32_t drift_ppm;
+	usec_t slowed_until_us; /* the end of the last read that a slow disk has begun, which healing does not hasten */
 	uint32_t disk_slowness; /* delays are multiplied by this; 1 is normal */
 	struct disk_queue queue;
 	struct actions actions;

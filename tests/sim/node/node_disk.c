@@ -277,7 +277,10 @@ void node_read(struct sim_node *n, uint32_t core, const struct action *a)
 		return;
 	}
 	bool cached = rng_chance(&sim->disk_rng, 700000);
-	sim_at(sim, event, sim->now_us + (cached ? rng_between(&sim->disk_rng, 1, 50) : disk_delay_us(n)));
+	usec_t end_us = sim->now_us + (cached ? rng_between(&sim->disk_rng, 1, 50) : disk_delay_us(n));
+	if (n->disk_slowness > 1)
+		n->slowed_until_us = MAX(n->slowed_until_us, end_us);
+	sim_at(sim, event, end_us);
 }
 
 /**
