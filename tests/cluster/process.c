@@ -152,11 +152,27 @@ void process_spawn(struct process *p)
 	assert_true(p->pid > 0);
 }
 
-static bool takes_connections(const char *address)
+static struct sockaddr_in loopback_at(const char *address)
 {
 	struct sockaddr_in to = {.sin_family = AF_INET,
 				 .sin_port = htons((uint16_t)atoi(strchr(address, ':') + 1))};
 	to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+	return to;
+}
+
+int process_reserve_address(const char *address)
+{
+	const struct sockaddr_in at = loopback_at(address);
+	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), on = 1;
+	assert_true(fd >= 0);
+	assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on), 0);
+	assert_int_equal(bind(fd, (const struct sockaddr *)&at, sizeof at), 0);
+	return fd;
+}
+
+static bool takes_connections(const char *address)
+{
+	const struct sockaddr_in to = loopback_at(address);
 	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	assert_true(fd >= 0);
 	bool connected = connect(fd, (const struct sockaddr *)&to, sizeof to) == 0;

@@ -58,6 +58,9 @@ void process_start(struct process *p);
 /** kill -9, and waits for the end. Does nothing without a process. */
 void process_kill(struct process *p);
 
+/** Keeps other tests from being given the port of a dead node, until the caller closes the result. A node may still listen there. */
+int process_reserve_address(const char *address);
+
 /** SIGSTOP, and waits until every thread stands; SIGCONT. */
 void process_pause(struct process *p);
 void process_resume(struct process *p);

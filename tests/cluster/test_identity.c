@@ -253,10 +253,12 @@ static void nodes_of_two_clusters_do_not_talk(void **state)
 	char address[PROCESS_ADDRESS_MAX];
 	memcpy(address, lone->nodes[0].peer, sizeof address);
 	process_kill(&lone->nodes[0]);
+	int reserved = process_reserve_address(address);
 	struct cluster *three = cluster_new(&(struct cluster_options){.listen_peer = address});
 	assert_string_equal(three->nodes[2].peer, address);
 	process_kill(&three->nodes[2]);
 	cluster_restart(lone, 0);
+	close(reserved);
 	assert_string_equal(lone->nodes[0].peer, address);
 	harness_await(says_wrong_cluster, three, LOG_MS, "a log that tells of the wrong cluster");
 	harness_await(refuses_strangers, lone, LOG_MS, "a log that tells of strangers");
