@@ -10,9 +10,9 @@ import os
 import signal
 import sys
 import threading
-import urllib.request
 
 from cluster import Cluster, contains, equal, own_network, pause, run_tests, wait_for
+from look import status_json
 
 ROUND_TRIP = 'replica'
 
@@ -168,11 +168,7 @@ def a_slow_request_is_logged_with_who_did_not_answer(ctl, collector):
         contains(line, part)
     spans = wait_for('its trace', lambda: [s for s in collector.trace(trace_id) if s['name'] == 'kvd ADD'])
     equal((spans[0]['status']['code'], value_of(spans[0], 'kvd.slow')), (2, True))
-    with open(os.path.join(ctl.dir, 'http'), encoding='utf-8') as file:
-        address = file.readline().strip()
-    with urllib.request.urlopen(f'http://{address}/status.json') as answer:
-        slow = json.load(answer)['slow']
-    contains([one['trace'] for one in slow], trace_id)
+    wait_for('it on the status page', lambda: trace_id in [one['trace'] for one in status_json(ctl)['slow']])
     rows = [row for row in ctl.json('trace', 'ls', '--node', 'n1') if row['trace_id'] == trace_id and not row['replica']]
     equal([(row['operation'], row['node'], row['slow'], row['level']) for row in rows], [('ADD', 'n1', True, 'strong')])
 
