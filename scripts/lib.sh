@@ -131,7 +131,7 @@ need_redis_7() {
 configure() {
 	directory=$1
 	shift
-	[ ! -f "$directory/build.ninja" ] || set -- --reconfigure "$@"
+	[ ! -f "$directory/meson-private/coredata.dat" ] || set -- --reconfigure "$@"
 	output=$(CC=${COMPILER:-gcc} meson setup "$directory" "$ROOT" "$@" 2>&1) || {
 		say "$output"
 		return 1
