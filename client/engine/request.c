@@ -670,7 +670,9 @@ static struct answer answer_of(const struct msg *m)
 
 static void set_error_of(struct request *r, const struct answer *a)
 {
-	if (a->status != KV_OK && a->message.size > 0)
+	if (a->status == KV_OK)
+		r->error.status = KV_OK; /* request_finish leaves no message */
+	else if (a->message.size > 0)
 		set_error(r, a->status, "%.*s (from %.80s)", (int)MIN(a->message.size, 150u),
 			  (const char *)a->message.data, r->served_by->address);
 	else
