@@ -27,11 +27,13 @@ static void run_round(struct timer *timer)
 	usec_t now_us = clock_mono_us();
 	struct snitch *nodes[LINKS_MAX];
 	uint32_t count = 0;
+	set->survey.overloaded = 0;
 	for (uint32_t i = 0; i < set->count; i++) {
 		struct link *link = set->all[i];
 		if (link->aside || !link_is_open(link))
 			continue;
 		nodes[count++] = &link->snitch;
+		set->survey.overloaded += link_is_overloaded(link, now_us);
 		if (!link->distance.unanswered)
 			link_check(link);
 	}

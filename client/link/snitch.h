@@ -8,7 +8,8 @@
  * counts, because a throttled node or a lossy link answers most requests quickly.
  *
  * A node is cleared at half the time that made it slow, and not before a hold that doubles with each relapse. A survey lasts while
- * a node is slow, and advances only while operations complete.
+ * a node is slow, and advances only while operations complete. Otherwise it ends at once if most nodes are overloaded. Their
+ * queues make every client suspect one, all those PINGs would add to the load, and no node has room for another's requests.
  *
  * Pure: times are arguments. Zeroed structs are valid and own nothing; no call fails.
  */
@@ -36,6 +37,7 @@ struct snitch {
 
 /** One client. */
 struct snitch_survey {
+	uint32_t overloaded;  /* public: nodes of the last round that have a backlog */
 	uint32_t rounds_left; /* 0: there is no survey */
 	uint32_t credit;      /* rounds that may be run before another operation completes */
 	usec_t due_us;        /* the next round, or the next survey, begins no earlier */

@@ -160,6 +160,26 @@ static void healthy_and_idle_clients_send_nothing(void **state)
 	assert_int_equal(c.pings, 0);
 }
 
+static void an_overloaded_cluster_is_spared_the_pings(void **state)
+{
+	struct client c = client_of(fine, fine, fine);
+	c.survey.overloaded = 2;
+	run_ms(&c, 10000);
+	assert_in_range(c.pings, 3, 9);
+}
+
+static void a_slow_node_is_found_if_overloaded_and_cleared_if_the_others_are(void **state)
+{
+	struct client c = client_of(fine, fine, (struct node){.delay_ms = 50});
+	c.survey.overloaded = 1;
+	run_ms(&c, 2000);
+	assert_int_equal(c.nodes[2].snitch.grade, SNITCH_VERY_SLOW);
+	c.survey.overloaded = 2;
+	c.nodes[2].delay_ms = 0;
+	run_ms(&c, 5000);
+	assert_int_equal(c.nodes[2].snitch.grade, SNITCH_FINE);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -169,6 +189,8 @@ int main(void)
 		cmocka_unit_test(one_pause_is_not_slowness),
 		cmocka_unit_test(a_node_that_is_slow_only_under_load_is_tried_ever_more_rarely),
 		cmocka_unit_test(healthy_and_idle_clients_send_nothing),
+		cmocka_unit_test(an_overloaded_cluster_is_spared_the_pings),
+		cmocka_unit_test(a_slow_node_is_found_if_overloaded_and_cleared_if_the_others_are),
 	};
 	return test_run("snitch", tests);
 }
