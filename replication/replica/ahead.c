@@ -59,7 +59,7 @@ static void ahead_record(const struct cached *place, const struct msg_glance *g)
 static void ahead_slot(const struct slot *slot)
 {
 	fetch(slot->bytes, RECORD_FETCHED);
-	fetch(slot->key_state.mem.items, 1);
+	memories_fetch(&slot->key_state.mem);
 	fetch(slot->age_link.prev, 1);
 	fetch(slot->age_link.next, 1);
 }

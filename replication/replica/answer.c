@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/replica/answer.h"
 
+#include "base/fetch.h"
 #include "base/mutant.h"
 #include "replication/core/actions.h"
 #include "replication/replica/slot.h"
@@ -144,6 +145,7 @@ void answers_let_go(struct node_core *core)
 		struct held_reply *held = container_of(link, struct held_reply, link);
 		if (held->token > core->write_done)
 			break;
+		fetch(link->next, sizeof *held);
 		ilist_remove(link);
 		answer_now(core, held->to, &held->served, &held->msg, held->bytes);
 		held_free(core, held);

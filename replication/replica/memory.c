@@ -2,6 +2,7 @@
 #include "replication/replica/memory.h"
 
 #include "base/cover.h"
+#include "base/fetch.h"
 #include "base/mutant.h"
 #include "replication/model/record.h"
 
@@ -84,6 +85,14 @@ void memories_add(struct memories *m, const struct record *old, const struct rec
 	}
 }
 
+void memories_fetch(const struct memories *m)
+{
+	if (!m->items)
+		return;
+	fetch(memories_at(m, 0), sizeof *m->items);
+	fetch(memories_at(m, m->count - 1), 2 * sizeof *m->items);
+}
+
 struct version memories_forget(struct memories *m)
 {
 	struct memory *oldest = memories_at(m, 0);
@@ -100,6 +109,8 @@ struct version memories_forget(struct memories *m)
 
 bool memories_have(const struct memories *m, struct version ver)
 {
+	if (m->count == 0 || version_less(memories_at(m, m->count - 1)->ver, ver))
+		return false; /* as for every new write */
 	uint32_t low = 0, high = m->count;
 	while (low < high) {
 		uint32_t middle = low + (high - low) / 2;

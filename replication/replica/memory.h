@@ -67,6 +67,9 @@ static inline struct memory *memories_at(const struct memories *m, uint32_t i)
 /** Remembers the strong record OLD, overwritten by NEXT. There must be room: fewer than MEM_MAX. */
 void memories_add(struct memories *m, const struct record *old, const struct record *next, usec_t now_us);
 
+/** Begins to fetch what a write looks at: the oldest, the newest, and the room behind that. */
+void memories_fetch(const struct memories *m);
+
 /** Forgets the oldest and returns its version. */
 struct version memories_forget(struct memories *m);
 

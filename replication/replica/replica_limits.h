@@ -35,7 +35,7 @@
 #define SLOT_VALUES_SHARE  4u          /* larger ones are kept within this part of the record cache's size */
 #define SLOT_QUEUE_MAX     1024u       /* requests waiting for one key's disk read */
 #define SLOT_SPARES_MAX    1024u       /* memory of slots that went, kept for the next */
-#define ANSWER_SPARES_MAX  256u        /* and of answers that waited for the disk */
+#define ANSWER_SPARES_MAX  2048u       /* and of answers that waited for the disk */
 
 _Static_assert(LEDGER_VALUE_MAX + KEY_SIZE_MAX < LEDGER_BYTES_MAX / 2, "one entry does not push out all others");
 

@@ -207,6 +207,14 @@ struct admission_ticket *admission_next(struct admission *a, usec_t now_us)
 	return ticket;
 }
 
+struct admission_ticket *admission_follower(const struct admission *a, const struct admission_ticket *ticket)
+{
+	const struct admission_queue *q = &a->windows[ticket->class].queues[ticket->lane];
+	const struct ilink *at = admission_is_waiting(ticket) ? &ticket->link : &q->tickets.head;
+	struct ilink *next = q->newest_first ? at->prev : at->next;
+	return next == &q->tickets.head ? NULL : ticket_of(next);
+}
+
 struct admission_ticket *admission_expired(struct admission *a, usec_t now_us)
 {
 	struct iheap_item *first = iheap_first(&a->expiries);

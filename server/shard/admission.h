@@ -147,6 +147,12 @@ void admission_cancel(struct admission *a, struct admission_ticket *ticket);
 /** Removes and returns the ticket whose request may start now, or NULL. */
 struct admission_ticket *admission_next(struct admission *a, usec_t now_us);
 
+/**
+ * The ticket that is likely to start after TICKET, of those in its queue; or NULL. TICKET waits, or admission_next has just
+ * returned it.
+ */
+struct admission_ticket *admission_follower(const struct admission *a, const struct admission_ticket *ticket);
+
 /** Removes and returns a ticket that has expired, or NULL. */
 struct admission_ticket *admission_expired(struct admission *a, usec_t now_us);
 

@@ -5,6 +5,7 @@
 #include "proto/codec.h"
 #include "proto/opcode.h"
 #include "replication/op/op_limits.h"
+#include "replication/replica/ahead.h"
 #include "server/shard/gate.h"
 
 /** A native request that waits. Without its body, for which there was no memory, it only waits to be refused. */
@@ -14,6 +15,7 @@ struct waiting {
 	uint64_t conn;
 	enum msg_level level;
 	uint32_t taken; /* from the budget */
+	bool glanced;   /* its key's memory was asked for */
 	struct frame_header header;
 	uint8_t body[];
 };
@@ -62,6 +64,20 @@ static void refuse(struct shard *s, struct conn *c, const struct frame_header *h
 		conn_request_ended(c);
 }
 
+/** Asks for the memory of what TICKET and its followers are about, as is done on arrival for requests that need not wait. */
+static void glance_at_waiting(struct shard *s, struct admission_ticket *ticket)
+{
+	struct msg_glance glances[AHEAD_MANY];
+	size_t count = 0;
+	KV_ASSERT(ticket->lane != ADMISSION_STREAM);
+	for (int i = 0; ticket && i < AHEAD_MANY; i++, ticket = admission_follower(&s->intake.admission, ticket)) {
+		struct waiting *w = container_of(ticket, struct waiting, ticket);
+		w->glanced = true;
+		count += codec_glance(&w->header, slice_of(w->body, w->header.meta_size), &glances[count]);
+	}
+	ahead_many(s->node.core, glances, count);
+}
+
 static void start_waiting(struct shard *s, const struct conn *c, const struct waiting *w)
 {
 	struct slice meta = slice_of(w->body, w->header.meta_size);
@@ -80,6 +96,8 @@ static void on_called(struct admission_ticket *ticket, bool admitted)
 	struct waiting *w = container_of(ticket, struct waiting, ticket);
 	struct shard *s = w->shard;
 	struct conn *c = conn_find(&s->conns, w->conn);
+	if (admitted && !w->glanced)
+		glance_at_waiting(s, ticket);
 	if (c && admitted)
 		start_waiting(s, c, w);
 	else if (c)

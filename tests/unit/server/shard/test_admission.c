@@ -185,6 +185,20 @@ static void a_standing_queue_is_served_newest_first_until_it_is_short(void **sta
 	assert_true(admission_is_open(&a, ADMISSION_WRITE));
 }
 
+static void followers_are_named_in_the_order_of_service(void **state)
+{
+	for (int i = 0; i < 4; i++)
+		queue(i, ADMISSION_PIPELINED, now_us + 500 * MS);
+	assert_ptr_equal(admission_follower(&a, &tickets[next()]), &tickets[1]);
+	assert_ptr_equal(admission_follower(&a, &tickets[1]), &tickets[2]);
+	assert_null(admission_follower(&a, &tickets[3]));
+	now_us += 500 * MS;
+	assert_ptr_equal(admission_follower(&a, &tickets[next()]), &tickets[2]);
+	assert_ptr_equal(admission_follower(&a, &tickets[2]), &tickets[1]);
+	assert_int_equal(next(), 2);
+	assert_null(admission_follower(&a, &tickets[next()]));
+}
+
 static void streams_keep_their_order(void **state)
 {
 	for (int i = 0; i < 8; i++)
@@ -282,6 +296,7 @@ int main(void)
 		TEST(time_outs_shrink_the_window_despite_quick_errors),
 		TEST(stalled_writes_do_not_hold_up_reads),
 		TEST(a_standing_queue_is_served_newest_first_until_it_is_short),
+		TEST(followers_are_named_in_the_order_of_service),
 		TEST(streams_keep_their_order),
 		TEST(a_light_client_waits_one_turn_at_most),
 		TEST(late_requests_yield_to_fresh_ones_in_a_standing_queue),
