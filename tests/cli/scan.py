@@ -15,6 +15,7 @@ import sys
 from cluster import Cluster, contains, equal, or_skip, run_tests, wait_for
 from resp import Connection, addresses
 
+METRICS_LAG_SECONDS = 0.5  # shards publish every 100 ms, and a node reuses its page for as long
 USAGE, CONDITION_FAILED, REFUSED = 2, 4, 11
 BUCKETS = 'indexed', 'plain'
 EDGES = [b'k', b'k/', b'k.', b'k0', b'k/\x00', b'k/\xff', b'k/\xff\xff', b'\xff']
@@ -171,15 +172,21 @@ def del_by_prefix_waits_for_a_rate_limit(c):
     equal(count(c, 'limited'), 0)
 
 
-def metric(c, *names):
-    """The sum over all nodes of the series that begin with one of NAMES."""
-    total = 0
+def node_metrics(c, *names):
+    """For each node, the sum of the series that begin with one of NAMES. It includes all that happened before."""
+    def read(address, starts):
+        with contextlib.closing(http.client.HTTPConnection(address, timeout=60)) as link:
+            link.request('GET', '/metrics')
+            return sum(float(line.split()[-1]) for line in link.getresponse() if line.startswith(starts))
+    uptime = b'kvd_uptime_seconds'
     with open(os.path.join(c.dir, 'http'), encoding='ascii') as file:
-        for address in file.read().split():
-            with contextlib.closing(http.client.HTTPConnection(address, timeout=60)) as link:
-                link.request('GET', '/metrics')
-                total += sum(float(line.split()[-1]) for line in link.getresponse() if line.startswith(names))
-    return total
+        due = {address: read(address, uptime) + METRICS_LAG_SECONDS for address in file.read().split()}
+    wait_for('newer metrics', lambda: all(read(address, uptime) >= seconds for address, seconds in due.items()))
+    return [read(address, names) for address in due]
+
+
+def metric(c, *names):
+    return sum(node_metrics(c, *names))
 
 
 def expired_and_deleted_keys_cost_few_pages(c):

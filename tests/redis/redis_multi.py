@@ -18,8 +18,8 @@ from redis_gate import login
 from redis_scripts import CALL, sha
 from resp import connect
 from resp import encode
+from scan import METRICS_LAG_SECONDS
 
-METRICS_LAG_SECONDS = 0.5
 SILENCE_SECONDS = 3  # after a failed EXEC, until the node closes a connection that has sent nothing more
 
 

@@ -12,7 +12,6 @@ import signal
 import sys
 import threading
 import time
-import urllib.request
 
 import shared_helpers  # noqa: F401
 from cluster import Cluster, contains, equal, pause, run_tests, wait_for
@@ -20,6 +19,7 @@ from look import pid_of
 from redis_scripts import CALL, UNLOCK
 from resp import connect, together
 from resp import PATIENCE, encode
+from scan import node_metrics
 
 NODES = ['n1', 'n2', 'n3', 'n4', 'n5']
 
@@ -92,10 +92,7 @@ def a_lock_is_released_after_the_writes_before_it(c):
 
 def commands_on_one_key_share_their_commits(c):
     def commits():
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        with open(os.path.join(c.dir, 'http'), encoding='utf-8') as file:
-            pages = [opener.open(f'http://{address}/metrics').read().decode() for address in file.read().split()]
-        return [int(page.split('kvd_commit_total{what="batches"} ')[1].split()[0]) for page in pages]
+        return node_metrics(c, b'kvd_commit_total{what="batches"}')
     for order in 'connection', 'key':
         with connect(c) as r:
             equal(r('KV.ORDER', order), '+OK')
