@@ -63,7 +63,7 @@ APPLICATIONS = [
     Line('BullMQ: add a job', ['app_add_32']),
     Line('BullMQ: work off a job, one at a time', ['app_work_1']),
     Line('BullMQ: work off a job', ['app_work_32'], 'One worker drains a backlog. A job does nothing, and is removed when it is complete. '
-         "Redis's cost for a job varies far more between runs than kvd's, from 160 to 430 µs, so this ratio lies between 7 and 16."),
+         "Redis's cost for a job varies far more between runs than kvd's, from 160 to 430 µs, and the ratio from 7 to 23."),
     Line('Rate limiter', ['app_limiter'], 'The script of rate-limiter-flexible, for 1,000 users.'),
     Line('Session', ['app_sessions'], 'A `GET`, and then a `SET` with an expiry, of one of 5,000 keys.'),
     Line('Push', ['app_push'], 'A `MULTI` block with `SADD` and `LPUSH`, always on the same two keys.'),
