@@ -114,7 +114,7 @@ usec_t snitch_survey_feed(struct snitch_survey *v, bool suspected, usec_t now_us
 usec_t snitch_survey_step(struct snitch_survey *v, uint32_t count, bool any_slow, usec_t now_us)
 {
 	KV_ASSERT(v->rounds_left > 0 && v->credit > 0);
-	uint32_t left = v->overloaded > count / 2 ? 0 : v->rounds_left - 1;
+	uint32_t left = count > 1 && v->overloaded > count / 2 ? 0 : v->rounds_left - 1;
 	v->rounds_left = any_slow ? SURVEY_ROUNDS : left;
 	if (v->rounds_left == 0) {
 		v->due_us = now_us + SURVEY_REST_US;

@@ -166,6 +166,9 @@ static void an_overloaded_cluster_is_spared_the_pings(void **state)
 	c.survey.overloaded = 2;
 	run_ms(&c, 10000);
 	assert_in_range(c.pings, 3, 9);
+	struct snitch_survey alone = {.overloaded = 1}; /* its other connections are still being made */
+	snitch_survey_step(&alone, 1, /* any_slow= */ false, snitch_survey_feed(&alone, /* suspected= */ true, MS));
+	assert_true(snitch_survey_runs(&alone));
 }
 
 static void a_slow_node_is_found_if_overloaded_and_cleared_if_the_others_are(void **state)
