@@ -611,7 +611,6 @@ static void map_done(struct request *r)
 {
 	struct engine *e = container_of(r, struct engine, map_request);
 	struct kv_error why = r->error;
-	e->map_wanted = false;
 	const struct map_desc *map = why.status == KV_OK ? r->reply->msg.map.map : NULL;
 	if (map && !link_check_map(r->served_by, map)) {
 		client_error(&why, KV_WRONG_CLUSTER, "%s", r->served_by->why);
@@ -630,5 +629,7 @@ static void map_done(struct request *r)
 			     "the node is not part of a cluster yet: form one with kvctl cluster init");
 	reply_unref(r->reply);
 	r->reply = NULL;
+	e->map_wanted =
+		false; /* not earlier: link_check_map may open links, which would reuse R to fetch the map */
 	release_parked(e, &why);
 }

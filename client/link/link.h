@@ -227,7 +227,10 @@ void link_forget(struct link *link);
 
 void link_submit(struct link *link, struct link_try *t);
 
-/** Takes T, queued or sent here, off the link. GAVE_UP: its turn or its answer did not come in time. */
+/**
+ * Takes T, queued or sent here, off the link. GAVE_UP: its turn or its answer did not come in time.
+ * Calls no link_events, so no request ends under the caller.
+ */
 void link_remove(struct link *link, struct link_try *t, bool gave_up);
 
 /** No request has left the queue of this open link since T began to wait in it. */
@@ -239,7 +242,10 @@ bool link_is_silent(const struct link *link, usec_t least_us, usec_t now_us);
 /** Connects if there is need, moves what fits from the queue to the socket. For the links in `dirty`. */
 void link_flush(struct link *link);
 
-/** True if MAP, from the node of LINK, is that of the client's cluster, which it may decide. Otherwise breaks the link. */
+/**
+ * True if MAP, from the node of LINK, is that of the client's cluster. Otherwise breaks the link.
+ * It may decide which cluster that is, and then opens or breaks each link according to its HELLO, LINK included.
+ */
 MUST_USE bool link_check_map(struct link *link, const struct map_desc *map);
 
 /** Says what LINK, which is not open, is waiting for. */

@@ -363,7 +363,7 @@ static void link_logged_in(struct link *link)
 void link_take_map(struct link *link, const struct msg *m)
 {
 	if (m->map.status == KV_OK && m->map.map) {
-		if (link_check_map(link, m->map.map))
+		if (link_check_map(link, m->map.map) && link->state == LINK_GREETING)
 			link_open(link);
 	} else if (m->map.status == KV_NOT_READY) {
 		link_open(link); /* without a map it serves no keys */

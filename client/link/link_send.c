@@ -119,8 +119,15 @@ static void link_ping(struct link *link)
 	link->abandoned++;
 }
 
+static bool has_failed_too_often(const struct link *link)
+{
+	return link->abandoned > link->window / 2 && link->failures >= LINK_FAILURES_MAX;
+}
+
 void link_flush(struct link *link)
 {
+	if (has_failed_too_often(link))
+		link_break(link, KV_UNAVAILABLE, "%s failed to respond to too many requests", link->address);
 	bool probe = link->probe_wanted;
 	link->probe_wanted = false;
 	if (probe && link_is_open(link) && link->pinged_us == 0)
@@ -178,6 +185,6 @@ void link_remove(struct link *link, struct link_try *t, bool gave_up)
 	link->abandoned++;
 	if (gave_up)
 		link_note_silence(link, t->sent_us);
-	if (link->abandoned > link->window / 2 && link->failures >= LINK_FAILURES_MAX)
-		link_break(link, KV_UNAVAILABLE, "%s failed to respond to too many requests", link->address);
+	if (has_failed_too_often(link))
+		link_mark_dirty(link);
 }

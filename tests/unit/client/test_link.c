@@ -5,10 +5,12 @@
 #include <event2/event.h>
 #include <kv/client.h>
 #include <netinet/in.h>
+#include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "client/api/call.h"
+#include "client/link/link_inside.h"
 #include "tests/support/fake_server.h"
 #include "tests/support/resolver.h"
 
@@ -421,6 +423,37 @@ static void a_hedge_that_fails_or_hangs_leaves_the_read_to_the_first_replica(voi
 	assert_first_answer_counts((struct fake_step){.action = FAKE_STATUS, .status = KV_OVERLOADED, .count = 1});
 }
 
+/** Lets the deadline of R pass. */
+static void expire(struct request *r)
+{
+	r->deadline_us = clock_mono_us();
+	timer_set(&r->engine->links, &r->timer, r->deadline_us);
+	client_loop_set_timer(&r->engine->links.loop, 0);
+}
+
+static void a_hedge_may_time_out_on_the_failing_link_that_has_its_read(void **state)
+{
+	struct view v = view_warm("retry_attempts", "2");
+	uint32_t owner = fake_owner(v.f, "k"), before = fake_request_count(v.f);
+	for (uint32_t node = 0; node < 3; node++)
+		fake_script(v.f, node, (struct fake_step){.action = FAKE_IGNORE, .count = 2});
+	begin_get(&v);
+	while (fake_request_count(v.f) < before + 2)
+		event_base_loop(v.base, EVLOOP_NONBLOCK);
+	struct request *read = container_of(ilist_first(&v.client->engine.active), struct request, active);
+	struct link *shared = read->prefer = read->hedge->at;
+	fake_kill(v.f, owner);
+	while (shared->sent.count < 2)
+		event_base_loop(v.base, EVLOOP_ONCE);
+	shared->window = 1;
+	shared->failures = LINK_FAILURES_MAX;
+	expire(read->hedge);
+	wait_done(&v, 1);
+	assert_non_null(strstr(v.error.message, "failed to respond to too many requests"));
+	view_free(&v);
+	assert_int_equal(v.done, 1);
+}
+
 static void hedges_stop_when_their_budget_is_spent(void **state)
 {
 	struct view v = view_warm("timeout_ms", "2000");
@@ -617,6 +650,42 @@ static void most_endpoints_decide_the_cluster_and_a_tie_is_refused(void **state)
 	assert_int_equal(put_beside_other_cluster(1), KV_WRONG_CLUSTER);
 }
 
+static void a_map_that_arrives_during_the_vote_opens_the_links_that_wait(void **state)
+{
+	CLEANUP(buf_release) struct buf endpoints = BUF_INIT;
+	struct fake_server *f = fake_start(3);
+	fake_freeze(f, 1);
+	buf_printf(&endpoints, "%s,%s", fake_address(f, 0), fake_address(f, 1));
+	struct view v = view_make(f, buf_cstr(&endpoints), "connect_timeout_ms", "20000");
+	struct link_set *links = &v.client->engine.links;
+	links->vote_widen_us = links->vote_end_us = clock_mono_us() + 20 * USEC_PER_SEC;
+	begin_put(&v, "k", kv_slice_str("v"));
+	while (!link_to(&v, 0)->hello)
+		event_base_loop(v.base, EVLOOP_ONCE);
+	link_reach(link_to(&v, 2), clock_mono_us()); /* no endpoint, so it does not wait for the vote */
+	link_flush(link_to(&v, 2));
+	wait_done(&v, 1);
+	assert_int_equal(v.ok, 1);
+	assert_int_equal(fake_map_count(f), 1);
+	view_free(&v);
+}
+
+static void a_node_whose_map_contradicts_its_greeting_is_dialled_again(void **state)
+{
+	struct fake_server *f = fake_start(1);
+	struct view v = view_make(f, fake_endpoints(f), "cluster", "other");
+	struct link *link = link_to(&v, 0);
+	begin_put(&v, "k", kv_slice_str("v"));
+	while (link->state != LINK_GREETING)
+		event_base_loop(v.base, EVLOOP_ONCE);
+	assert_int_equal(poll(&(struct pollfd){.fd = link->transport.fd, .events = POLLIN}, 1, 20000), 1);
+	fake_become_other(f);
+	wait_done(&v, 1);
+	assert_int_equal(v.ok, 1);
+	assert_int_equal(v.client->engine.links.counters.connections_failed, 1);
+	view_free(&v);
+}
+
 static void a_quiet_connection_is_verified_before_a_write(void **state)
 {
 	struct view v = view_warm(NULL, NULL);
@@ -675,6 +744,7 @@ int main(void)
 		cmocka_unit_test(a_node_that_returns_is_avoided_until_it_has_checked_the_password),
 		cmocka_unit_test(a_slow_read_is_answered_by_another_replica),
 		cmocka_unit_test(a_hedge_that_fails_or_hangs_leaves_the_read_to_the_first_replica),
+		cmocka_unit_test(a_hedge_may_time_out_on_the_failing_link_that_has_its_read),
 		cmocka_unit_test(hedges_stop_when_their_budget_is_spent),
 		cmocka_unit_test(a_backlog_keeps_requests_in_the_client_where_none_is_in_doubt),
 		cmocka_unit_test(a_strong_write_gets_its_time_when_it_leaves_the_queue),
@@ -684,6 +754,8 @@ int main(void)
 		cmocka_unit_test(a_request_between_two_that_are_too_late_is_sent_when_they_end),
 		cmocka_unit_test(a_node_counts_as_overloaded_while_requests_grow_too_old_for_it),
 		cmocka_unit_test(most_endpoints_decide_the_cluster_and_a_tie_is_refused),
+		cmocka_unit_test(a_map_that_arrives_during_the_vote_opens_the_links_that_wait),
+		cmocka_unit_test(a_node_whose_map_contradicts_its_greeting_is_dialled_again),
 		cmocka_unit_test(a_quiet_connection_is_verified_before_a_write),
 		cmocka_unit_test(a_reply_that_is_read_late_does_not_set_the_clock_back),
 	};
