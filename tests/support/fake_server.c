@@ -33,6 +33,7 @@ struct fake_conn {
 
 struct fake_node {
 	int listener; /* -1: killed */
+	int reserved; /* bound to the same port, so that no other test gets it once the node is killed */
 	bool kill;    /* to be done by the serving thread */
 	bool full;    /* refuses new connections */
 	bool frozen;
@@ -492,15 +493,23 @@ static void *fake_main(void *arg)
 
 /* ---- For the test ---- */
 
+static int bound_socket(const struct sockaddr_in *address)
+{
+	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	KV_ASSERT(fd >= 0);
+	KV_ASSERT(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) == 0);
+	KV_ASSERT(bind(fd, (const struct sockaddr *)address, sizeof *address) == 0);
+	return fd;
+}
+
 static void start_node(struct fake_node *n)
 {
 	struct sockaddr_in a = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
 	socklen_t size = sizeof a;
-	n->listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-	KV_ASSERT(n->listener >= 0);
-	KV_ASSERT(bind(n->listener, (struct sockaddr *)&a, sizeof a) == 0);
+	n->reserved = bound_socket(&a);
+	KV_ASSERT(getsockname(n->reserved, (struct sockaddr *)&a, &size) == 0);
+	n->listener = bound_socket(&a);
 	KV_ASSERT(listen(n->listener, 64) == 0);
-	KV_ASSERT(getsockname(n->listener, (struct sockaddr *)&a, &size) == 0);
 	snprintf(n->address, sizeof n->address, "127.0.0.1:%u", ntohs(a.sin_port));
 }
 
@@ -562,6 +571,7 @@ void fake_stop(struct fake_server *f)
 	for (uint32_t i = 0; i < f->node_count; i++) {
 		if (f->nodes[i].listener >= 0)
 			close(f->nodes[i].listener);
+		close(f->nodes[i].reserved);
 	}
 	for (uint32_t i = 0; i < CONNS_MAX; i++) {
 		if (f->conns[i].fd >= 0)
@@ -661,6 +671,16 @@ void fake_freeze(struct fake_server *f, uint32_t node)
 {
 	lock(f);
 	f->nodes[node].frozen = true;
+	unlock_and_wake(f);
+}
+
+void fake_heal(struct fake_server *f, uint32_t node)
+{
+	lock(f);
+	struct fake_node *n = &f->nodes[node];
+	n->frozen = n->full = n->holds_logins = false;
+	n->leads_to = node;
+	n->step_count = 0;
 	unlock_and_wake(f);
 }
 

@@ -101,7 +101,7 @@ void fake_freeze(struct fake_server *f, uint32_t node);
 /** The present connections of all nodes lead nowhere from now on, as if a firewall had forgotten them. */
 void fake_forget_connections(struct fake_server *f);
 
-/** Makes the nodes those of another cluster than other servers' are, named "other". Before any client connects. */
+/** Makes the nodes those of another cluster than other servers' are, named "other". */
 void fake_become_other(struct fake_server *f);
 
 /** New connections to the node are asked for a password, and their logins get no reply. */
@@ -109,6 +109,9 @@ void fake_hold_logins(struct fake_server *f, uint32_t node);
 
 /** From now on the address of NODE leads to node TO, as that of a load balancer may. */
 void fake_lead(struct fake_server *f, uint32_t node, uint32_t to);
+
+/** Ends the script of NODE and all its faults, unless it was killed. */
+void fake_heal(struct fake_server *f, uint32_t node);
 
 /** Answers what FAKE_HOLD held back, newest first. */
 void fake_release(struct fake_server *f);

@@ -23,3 +23,5 @@ kv_tests += {'name': 'client_order', 'suite': ['unit', 'threads'], 'sources': fi
 kv_tests += {'name': 'client_guest', 'suite': ['unit', 'threads'], 'sources': files('test_guest.c', '../../support/bed.c', '../../support/fake_server.c', '../../support/fake_store.c'), 'deps': [client_dep, cmocka_dep],
   'link_args': '-Wl,--wrap=malloc,--wrap=realloc'}
 kv_tests += {'name': 'client_types', 'suite': 'unit', 'sources': files('test_types.c'), 'deps': [client_dep, cmocka_dep]}
+kv_tests += {'name': 'client_faults', 'suite': ['unit', 'threads'], 'sources': files('test_faults.c', '../../support/fake_server.c', '../../support/fake_store.c'), 'deps': [client_dep, cmocka_dep],
+  'link_args': '-Wl,--wrap=clock_gettime', 'timeout': 120}
