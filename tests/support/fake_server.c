@@ -70,6 +70,7 @@ struct fake_server {
 	uint32_t shift; /* rows begin so many nodes later */
 	bool moving;    /* partition 0, whose last member becomes the last node */
 	uint32_t map_count;
+	uint64_t rounds;   /* of the serving thread */
 	uint64_t defaults; /* of every bucket; 0: those of requests are ignored */
 };
 
@@ -486,6 +487,8 @@ static void *fake_main(void *arg)
 		poll(polls, ARRAY_SIZE(polls), -1);
 		pthread_mutex_lock(&f->lock);
 		serve_ready(f, polls);
+		f->rounds++;
+		pthread_cond_broadcast(&f->changed);
 	}
 	pthread_mutex_unlock(&f->lock);
 	return NULL;
@@ -740,6 +743,18 @@ static bool wait_change(struct fake_server *f, usec_t since_us)
 	usec_t end_us = since_us + WAIT_SECONDS * USEC_PER_SEC;
 	struct timespec until = {.tv_sec = (time_t)(end_us / USEC_PER_SEC)};
 	return pthread_cond_timedwait(&f->changed, &f->lock, &until) == 0;
+}
+
+bool fake_wait_round(struct fake_server *f)
+{
+	bool in_time = true;
+	usec_t since_us = clock_wall_us();
+	lock(f);
+	(void)eventfd_write(f->wake, 1);
+	for (uint64_t before = f->rounds; f->rounds == before && in_time;)
+		in_time = wait_change(f, since_us);
+	pthread_mutex_unlock(&f->lock);
+	return in_time;
 }
 
 bool fake_wait_requests(struct fake_server *f, uint32_t count)

@@ -125,6 +125,9 @@ void fake_change_map(struct fake_server *f);
 /** A new map, in which partition 0 is on its way from its last member to the last node. */
 void fake_move(struct fake_server *f);
 
+/** Waits until the nodes have served their sockets once more. */
+bool fake_wait_round(struct fake_server *f);
+
 /** Waits until COUNT data requests arrived in all. */
 bool fake_wait_requests(struct fake_server *f, uint32_t count);
 

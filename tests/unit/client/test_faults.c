@@ -19,7 +19,6 @@ enum {
 	STEPS_MAX = 150,
 	SCRIPTS_MAX = 16, /* what a fake node takes */
 	SCRIPT_REQUESTS_MAX = 4,
-	TURN_US = 50,
 	JUMP_BITS = 11, /* a jump is shorter than 2^this ms */
 	ENDING_SECONDS = 60,
 };
@@ -167,7 +166,7 @@ static void take_turn(struct trial *t)
 {
 	if (t->base)
 		event_base_loop(t->base, EVLOOP_NONBLOCK | EVLOOP_ONCE);
-	usleep(TURN_US);
+	assert_true(fake_wait_round(t->own));
 }
 
 static void jump_ahead(struct trial *t)
