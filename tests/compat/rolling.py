@@ -9,10 +9,12 @@ usage: rolling.py CACHE BUILD
 import concurrent.futures
 import contextlib
 import copy
+import errno
 import itertools
 import json
 import os
 import random
+import select
 import signal
 import sys
 
@@ -128,10 +130,17 @@ class Collector:
 
 
 def runs(pid):
+    """True until its last thread has exited. /proc/PID/exe is gone earlier, while the store is still locked."""
     try:
-        return bool(os.readlink(f'/proc/{pid}/exe'))
-    except OSError:
+        process = os.pidfd_open(pid)
+    except OSError as error:
+        if error.errno not in (errno.ESRCH, errno.EINVAL, errno.ENOENT):  # the last two while it is being reaped
+            raise
         return False
+    try:
+        return not select.select([process], [], [], 0)[0]
+    finally:
+        os.close(process)
 
 
 def end_node(ctl, node, how):
