@@ -83,9 +83,13 @@ static void what_was_sent_is_dropped_while_more_is_waiting(void **state)
 	int small = 64 << 10;
 	assert_int_equal(setsockopt(link->transport.fd, SOL_SOCKET, SO_SNDBUF, &small, sizeof small), 0);
 	char *bytes = xcalloc(1, VALUE_SIZE);
+	fake_freeze(f, 0); /* or it might read as fast as the client writes */
 	for (uint32_t i = 0; i < COUNT; i++)
 		begin_put(&v, "k", kv_slice_of(bytes, VALUE_SIZE));
-	size_t most = 0;
+	while (link->output.size == 0)
+		event_base_loop(v.base, EVLOOP_ONCE);
+	fake_heal(f, 0);
+	size_t most = link->output.size;
 	while (v.done < 1 + COUNT) {
 		event_base_loop(v.base, EVLOOP_ONCE);
 		most = MAX(most, link->output.size);
