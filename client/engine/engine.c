@@ -629,7 +629,7 @@ static void map_done(struct request *r)
 			     "the node is not part of a cluster yet: form one with kvctl cluster init");
 	reply_unref(r->reply);
 	r->reply = NULL;
-	e->map_wanted =
-		false; /* not earlier: link_check_map may open links, which would reuse R to fetch the map */
+	/* Not earlier: link_check_map may open links, which would reuse R to fetch the map. */
+	e->map_wanted = false;
 	release_parked(e, &why);
 }
