@@ -24,7 +24,7 @@ static void tell_hidden(const struct ctl *ctl, const struct contexts *contexts)
 {
 	struct context *current = contexts->current ? contexts_find(contexts, contexts->current) : NULL;
 	for (int flag = 0; current && flag < FLAG_COUNT; flag++) {
-		if (!flag_set_has(CONTEXT_FLAGS, (enum flag)flag) || !*context_text(current, (enum flag)flag))
+		if (!flags_have(CONTEXT_FLAGS, (enum flag)flag) || !*context_text(current, (enum flag)flag))
 			continue;
 		CLEANUP(buf_release) struct buf variable = BUF_INIT;
 		flag_variable((enum flag)flag, &variable);
@@ -45,7 +45,7 @@ static int save(const struct ctl *ctl, const struct contexts *contexts)
 /** A context is used from any directory. A flag without value is kept as "true". */
 static char *kept_text(const char *text, enum flag flag)
 {
-	char *path = flag_set_has(FLAGS_PATHS, flag) ? realpath(text, NULL) : NULL;
+	char *path = flags_have(CONTEXT_PATHS, flag) ? realpath(text, NULL) : NULL;
 	return path ? path : xstrdup(text ? text : "true");
 }
 
@@ -71,7 +71,7 @@ int cmd_ctx_add(struct ctl *ctl)
 			contexts.current = xstrdup(name);
 	}
 	for (int flag = 0; flag < FLAG_COUNT; flag++) {
-		if (!flag_set_has(ctl->args.typed & CONTEXT_FLAGS, (enum flag)flag))
+		if (!args_typed(&ctl->args, (enum flag)flag) || !flags_have(CONTEXT_FLAGS, (enum flag)flag))
 			continue;
 		char **text = context_text(context, (enum flag)flag);
 		free(*text);
@@ -140,7 +140,7 @@ int cmd_ctx_ls(struct ctl *ctl)
 		json_set_text(row, "name", context->name);
 		json_set_bool(row, "current", contexts.current && strcmp(contexts.current, context->name) == 0);
 		for (int flag = 0; flag < FLAG_COUNT; flag++) {
-			const char *text = flag_set_has(CONTEXT_FLAGS, (enum flag)flag)
+			const char *text = flags_have(CONTEXT_FLAGS, (enum flag)flag)
 						   ? *context_text(context, (enum flag)flag)
 						   : NULL;
 			if (text)

@@ -5,6 +5,7 @@
 #include "cli/archive/commands.h"
 #include "cli/bench/commands.h"
 #include "cli/cluster/commands.h"
+#include "cli/ctl/context.h"
 #include "cli/data/commands.h"
 #include "cli/dev/commands.h"
 #include "cli/inspect/commands.h"
@@ -12,32 +13,30 @@
 #include "cli/setup/commands.h"
 #include "cli/verify/commands.h"
 
+/* Groups of flags, for use inside FLAGS(). */
 #define CONNECT FLAGS_CONNECTION
-#define ASK     (CONNECT | FLAG_BIT(FLAG_OUTPUT))
-#define BUCKET  FLAG_BIT(FLAG_BUCKET)
-#define VALUE   (FLAG_BIT(FLAG_FILE) | FLAG_BIT(FLAG_VALUE))
-#define TRACE   (FLAG_BIT(FLAG_TRACE) | FLAG_BIT(FLAG_TRACEPARENT))
-#define READ                                                                                                       \
-	(ASK | BUCKET | TRACE | FLAG_BIT(FLAG_CONSISTENCY) | FLAG_BIT(FLAG_RECEIPT) | FLAG_BIT(FLAG_SESSION_FILE))
-#define WRITE (READ | FLAG_BIT(FLAG_ACKS) | FLAG_BIT(FLAG_NO_SYNC))
-#define IF                                                                                                         \
-	(FLAG_BIT(FLAG_IF_ABSENT) | FLAG_BIT(FLAG_IF_PRESENT) | FLAG_BIT(FLAG_IF_VERSION) |                        \
-	 FLAG_BIT(FLAG_IF_VALUE) | FLAG_BIT(FLAG_IF_HASH))
-#define HOLD   FLAG_BIT(FLAG_MAY_HOLD)
-#define UPDATE (READ | HOLD | FLAG_BIT(FLAG_FENCE))
-#define CHANGE (ASK | FLAG_BIT(FLAG_PLAN))
-#define PAGES  (BUCKET | FLAG_BIT(FLAG_CONSISTENCY) | FLAG_BIT(FLAG_REPLICA) | FLAG_BIT(FLAG_RAW))
+#define ASK     CONNECT, FLAG_OUTPUT
+#define VALUE   FLAG_FILE, FLAG_VALUE
+#define TRACE   FLAG_TRACE, FLAG_TRACEPARENT
+#define READ    ASK, FLAG_BUCKET, TRACE, FLAG_CONSISTENCY, FLAG_RECEIPT, FLAG_SESSION_FILE
+#define WRITE   READ, FLAG_ACKS, FLAG_NO_SYNC
+#define IF      FLAG_IF_ABSENT, FLAG_IF_PRESENT, FLAG_IF_VERSION, FLAG_IF_VALUE, FLAG_IF_HASH
+#define UPDATE  READ, FLAG_MAY_HOLD, FLAG_FENCE
+#define CHANGE  ASK, FLAG_PLAN
+#define PAGES   FLAG_BUCKET, FLAG_CONSISTENCY, FLAG_REPLICA, FLAG_RAW
 
-#define GRANT        (CONNECT | FLAG_BIT(FLAG_GRANT_BUCKET) | FLAG_BIT(FLAG_PREFIX))
-#define SET_PASSWORD (CONNECT | FLAG_BIT(FLAG_NEW_PASSWORD_FILE))
+#define GRANT        CONNECT, FLAG_GRANT_BUCKET, FLAG_PREFIX
+#define SET_PASSWORD CONNECT, FLAG_NEW_PASSWORD_FILE
 
 #define POLICY                                                                                                     \
-	(CONNECT | FLAG_BIT(FLAG_POLICY_LEVEL) | FLAG_BIT(FLAG_POLICY_ACKS) | FLAG_BIT(FLAG_POLICY_TTL) |          \
-	 FLAG_BIT(FLAG_QUOTA) | FLAG_BIT(FLAG_POLICY_RATE) | FLAG_BIT(FLAG_RETENTION) |                            \
-	 FLAG_BIT(FLAG_RETENTION_SIZE))
+	CONNECT, FLAG_POLICY_LEVEL, FLAG_POLICY_ACKS, FLAG_POLICY_TTL, FLAG_QUOTA, FLAG_POLICY_RATE,               \
+		FLAG_RETENTION, FLAG_RETENTION_SIZE
 
-#define KEY_FILE     FLAG_BIT(FLAG_ENCRYPTION_KEY_FILE)
-#define READ_ARCHIVE (FLAG_BIT(FLAG_OUTPUT) | FLAG_BIT(FLAG_TIMEOUT) | KEY_FILE)
+#define READ_ARCHIVE FLAG_OUTPUT, FLAG_TIMEOUT, FLAG_ENCRYPTION_KEY_FILE
+
+#define TABLE                                                                                                      \
+	FLAG_DELIMITER, FLAG_HEADER, FLAG_QUOTES, FLAG_ESCAPES, FLAG_KEY_COLUMN, FLAG_VALUE_COLUMN,                \
+		FLAG_ROW_AS_JSON, FLAG_SKIP_COMMENTS, FLAG_TTL_COLUMN
 
 #define WHICH_PASSWORD                                                                                             \
 	"After this command, --password-file means --new-password-file, unless it directly follows --user.\n"
@@ -59,7 +58,7 @@ static const struct command table[] = {
 	 "Exit code 3 if the key does not exist.\n"
 	 "--newer-than waits until the key changes, and reads it strongly. Exit code 3 then means that it was\n"
 	 "deleted or has expired, and 6 that it did not change in the time given by --within.\n",
-	 READ | FLAG_BIT(FLAG_NEWER_THAN) | FLAG_BIT(FLAG_WITHIN), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 1, cmd_get},
+	 FLAGS(READ, FLAG_NEWER_THAN, FLAG_WITHIN), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 1, cmd_get},
 	{DATA, "put", "KEY [VALUE | -]", "store a value and print its version",
 	 "The value comes from the command line, from standard input (-) or from --file.\n"
 	 "In a script, use --value \"$v\", which stores any text as it is.\n"
@@ -68,45 +67,44 @@ static const struct command table[] = {
 	 "Exit code 8 means that the write is in doubt: it may or may not have been applied. A strong write\n"
 	 "then prints its request ID, which you can pass to kvctl outcome.\n"
 	 "--get and --keep-ttl make the write strong. --get prints nothing if the key did not exist.\n",
-	 HOLD | WRITE | IF | FLAG_BIT(FLAG_GET) | FLAG_BIT(FLAG_KEEP_TTL) | FLAG_BIT(FLAG_FENCE) |
-		 FLAG_BIT(FLAG_TTL) | VALUE,
-	 ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 2, cmd_put},
+	 FLAGS(FLAG_MAY_HOLD, WRITE, IF, FLAG_GET, FLAG_KEEP_TTL, FLAG_FENCE, FLAG_TTL, VALUE), ALL_OUTPUTS,
+	 OUTPUT_RAW, 0, 1, 2, cmd_put},
 	{DATA, "del", "[KEY...]", "delete keys, or all keys with a prefix",
 	 "Deleting a key that does not exist is not an error. Each key is deleted independently. A condition\n"
 	 "applies to every key and makes the deletion strong (exit code 4 if a condition fails).\n"
 	 "--get deletes one key strongly and prints its value (exit code 3 if it does not exist).\n"
 	 "--prefix counts the matching keys, asks for confirmation, deletes them and prints how many. Without\n"
 	 "a terminal it needs --yes (exit code 11 otherwise). It is not atomic; if it stops, run it again.\n",
-	 HOLD | WRITE | IF | FLAG_BIT(FLAG_GET) | FLAG_BIT(FLAG_FENCE) | FLAG_BIT(FLAG_PREFIX) | FLAG_BIT(FLAG_YES),
-	 ALL_OUTPUTS, OUTPUT_RAW, 0, 0, -1, cmd_del},
+	 FLAGS(FLAG_MAY_HOLD, WRITE, IF, FLAG_GET, FLAG_FENCE, FLAG_PREFIX, FLAG_YES), ALL_OUTPUTS, OUTPUT_RAW, 0,
+	 0, -1, cmd_del},
 	{DATA, "cas", "KEY [NEW | -]",
 	 "compare and swap: store a value if a condition holds, and print its version",
 	 "Give at least one of --if-version, --if-value, --if-hash, --if-absent and --if-present. All of them\n"
 	 "must hold. The write is always strong: a quorum of the key's replicas agrees on it with Paxos.\n"
 	 "NEW comes from the command line, from standard input (-) or from --file.\n"
 	 "Exit code 4 if a condition fails; standard error and -o json then show the current version.\n",
-	 UPDATE | IF | FLAG_BIT(FLAG_TTL) | VALUE, ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 2, cmd_cas},
+	 FLAGS(UPDATE, IF, FLAG_TTL, VALUE), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 2, cmd_cas},
 	{DATA, "incr", "KEY [N]", "add N (default 1) to an integer and print the result",
 	 "N may be negative. A missing key counts as 0. The increment is always strong and is applied only\n"
 	 "once, even if the request is retried.\n"
 	 "Exit code 4 if the value is not a 64-bit integer or the result would overflow.\n"
 	 "The key keeps its time to live unless you pass --ttl. With --keep-ttl too, --ttl applies only to a key\n"
 	 "that has none, as a rate limiter needs. With --ttl the value must not have leading zeros.\n",
-	 UPDATE | FLAG_BIT(FLAG_TTL) | FLAG_BIT(FLAG_KEEP_TTL), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 2, cmd_incr},
+	 FLAGS(UPDATE, FLAG_TTL, FLAG_KEEP_TTL), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 2, cmd_incr},
 	{DATA, "append", "KEY [VALUE | -]", "append to a value and print its new size",
 	 "A missing key counts as empty. The append is always strong and is applied only once, even if the\n"
 	 "request is retried.\n"
 	 "VALUE comes from the command line, from standard input (-) or from --file.\n",
-	 UPDATE | VALUE, ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 2, cmd_append},
+	 FLAGS(UPDATE, VALUE), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 2, cmd_append},
 	{DATA, "ttl", "KEY", "print a key's remaining time to live in milliseconds",
 	 "Prints -1 if the key never expires. The time is computed with this machine's clock. The read is\n"
 	 "strong unless you pass -c or --may-hold.\n"
 	 "Exit code 3 if the key does not exist.\n",
-	 READ | HOLD, ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 1, cmd_ttl},
+	 FLAGS(READ, FLAG_MAY_HOLD), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 1, cmd_ttl},
 	{DATA, "expire", "KEY TIME | never", "change a key's time to live",
 	 "The change is strong and atomic, and gives the key a new version. never removes the time to live.\n"
 	 "Exit code 3 if the key does not exist.\n",
-	 UPDATE, ALL_OUTPUTS, OUTPUT_RAW, 0, 2, 2, cmd_expire},
+	 FLAGS(UPDATE), ALL_OUTPUTS, OUTPUT_RAW, 0, 2, 2, cmd_expire},
 	{DATA, "do", "COMMAND ARGUMENT...", "run a Redis command on a collection",
 	 "For example: kvctl do HSET user:7 name Ada. Put -- before COMMAND if an argument like -inf follows.\n"
 	 "A read of one key has the level of -c. A write is always strong, and is applied only once, even if\n"
@@ -115,7 +113,7 @@ static const struct command table[] = {
 	 "BLPOP, BLMOVE and the like are such commands, and wait: kvctl do --bucket redis BRPOP jobs 0.\n"
 	 "Prints a string as get does, and an array with one element on each line, escaped as in TSV.\n"
 	 "Exit code 3 if the reply is null, and 11 if a key has another type.\n",
-	 UPDATE | FLAG_BIT(FLAG_TTL), OUTPUT_JSON | OUTPUT_JSONL | OUTPUT_RAW, OUTPUT_RAW, 5000, 2, -1, cmd_do},
+	 FLAGS(UPDATE, FLAG_TTL), OUTPUT_JSON | OUTPUT_JSONL | OUTPUT_RAW, OUTPUT_RAW, 5000, 2, -1, cmd_do},
 	{DATA, "txn", "FILE | - | JSON", "check, read and write several keys in one atomic step",
 	 "The JSON document lists conditions under \"if\" and operations under \"then\":\n"
 	 "  {\"bucket\": \"bank\",\n"
@@ -128,8 +126,8 @@ static const struct command table[] = {
 	 "Exit code 4 if a condition or an increment fails; nothing is written, and the error shows what the\n"
 	 "key holds, or what an earlier operation of the transaction left in it.\n"
 	 "Exit code 8 if the transaction is in doubt; pass the ID that it prints to kvctl outcome.\n",
-	 ASK | BUCKET | FLAG_BIT(FLAG_SESSION_FILE) | FLAG_BIT(FLAG_TRACEPARENT) | FLAG_BIT(FLAG_ENCODING),
-	 DOCUMENTS, OUTPUT_TABLE, 5000, 1, 1, cmd_txn},
+	 FLAGS(ASK, FLAG_BUCKET, FLAG_SESSION_FILE, FLAG_TRACEPARENT, FLAG_ENCODING), DOCUMENTS, OUTPUT_TABLE, 5000,
+	 1, 1, cmd_txn},
 	{DATA, "outcome", "ID", "find out whether a strong write that was in doubt was applied",
 	 "ID is the request ID that the write or transaction printed. The result is one of:\n"
 	 "  committed     the write was applied exactly once (exit code 0)\n"
@@ -137,7 +135,7 @@ static const struct command table[] = {
 	 "  expired       it is too old for its outcome to be known (exit code 8)\n"
 	 "The number is meaningful only for incr and append.\n"
 	 "--bucket is needed only for a bucket without a name.\n",
-	 ASK | BUCKET, ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 1, cmd_outcome},
+	 FLAGS(ASK, FLAG_BUCKET), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 1, cmd_outcome},
 	{DATA, "lock", "KEY [COMMAND]...", "acquire a distributed lock, and hold it while COMMAND runs",
 	 "Waits until the lock is free, runs COMMAND, releases the lock and exits with COMMAND's exit code.\n"
 	 "Without COMMAND, prints the fencing token and holds the lock until Ctrl-C. Put -- before a COMMAND\n"
@@ -153,18 +151,18 @@ static const struct command table[] = {
 	 "because kvctl was killed or stopped, the group gets SIGTERM, and SIGKILL before the lease expires. A\n"
 	 "process that leaves the group, as a daemon does, is not tracked.\n"
 	 "Exit code 4 if the lock is lost, or is not acquired in the time given by --within.\n",
-	 ASK | BUCKET | FLAG_BIT(FLAG_TTL) | FLAG_BIT(FLAG_WITHIN), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, -1, cmd_lock},
+	 FLAGS(ASK, FLAG_BUCKET, FLAG_TTL, FLAG_WITHIN), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, -1, cmd_lock},
 	{DATA, "elect", "KEY NAME [COMMAND]...", "run for leader, and hold leadership while COMMAND runs",
 	 "Works like kvctl lock, and stores NAME as the value of KEY while this process is the leader. To see\n"
 	 "the current leader, run kvctl get KEY -c strong.\n",
-	 ASK | BUCKET | FLAG_BIT(FLAG_TTL) | FLAG_BIT(FLAG_WITHIN), ALL_OUTPUTS, OUTPUT_RAW, 0, 2, -1, cmd_elect},
+	 FLAGS(ASK, FLAG_BUCKET, FLAG_TTL, FLAG_WITHIN), ALL_OUTPUTS, OUTPUT_RAW, 0, 2, -1, cmd_elect},
 	{DATA, "mget", "KEY...", "print the values of several keys",
 	 "Each key is read independently. -o raw prints key TAB value for the keys that exist, escaped as in\n"
 	 "TSV.\n"
 	 "Exit code 3 if any key does not exist.\n",
-	 READ, ALL_OUTPUTS, OUTPUT_TABLE, 0, 1, -1, cmd_mget},
+	 FLAGS(READ), ALL_OUTPUTS, OUTPUT_TABLE, 0, 1, -1, cmd_mget},
 	{DATA, "mput", "KEY VALUE [KEY VALUE]...", "store several values",
-	 "The writes are not atomic as a group: some may succeed while others fail.\n", WRITE | FLAG_BIT(FLAG_TTL),
+	 "The writes are not atomic as a group: some may succeed while others fail.\n", FLAGS(WRITE, FLAG_TTL),
 	 ALL_OUTPUTS, OUTPUT_TABLE, 0, 2, -1, cmd_mput},
 	{DATA, "scan", "[PREFIX]", "list keys and values in byte order",
 	 "--from is the lower bound and --to the upper one, also with --reverse. A scan is not a snapshot.\n"
@@ -176,9 +174,8 @@ static const struct command table[] = {
 	 "it reflects every strong write and deletion acknowledged before the scan began, or fails.\n"
 	 "Without -c, the bucket's default level applies if it has one, and otherwise eventual.\n"
 	 "--replica reads one node's local data. --raw also shows tombstones, expired values and marks.\n",
-	 ASK | PAGES | FLAG_BIT(FLAG_LIMIT) | FLAG_BIT(FLAG_CURSOR) | FLAG_BIT(FLAG_KEYS_ONLY) |
-		 FLAG_BIT(FLAG_FROM) | FLAG_BIT(FLAG_TO) | FLAG_BIT(FLAG_REVERSE) | FLAG_BIT(FLAG_COUNT_ONLY) |
-		 FLAG_BIT(FLAG_PREFIX),
+	 FLAGS(ASK, PAGES, FLAG_LIMIT, FLAG_CURSOR, FLAG_KEYS_ONLY, FLAG_FROM, FLAG_TO, FLAG_REVERSE,
+	       FLAG_COUNT_ONLY, FLAG_PREFIX),
 	 ALL_OUTPUTS, OUTPUT_TABLE, 5000, 0, 1, cmd_scan},
 	{DATA, "ledger ls", "[KEY]", "list the conflict ledger: eventual writes that lost under last-write-wins",
 	 "Queries all replicas. Without --bucket, a table has all buckets, and other formats have bucket 0.\n"
@@ -190,19 +187,18 @@ static const struct command table[] = {
 	 "A held write that lost stays until its TTL ends, or you restore or dismiss it.\n"
 	 "The other entries are limited in number, and expire. -o raw prints key TAB value TAB version,\n"
 	 "escaped as in TSV. If some nodes cannot be queried, the exit code is that of the worst failure.\n",
-	 ASK | BUCKET | FLAG_BIT(FLAG_LIMIT), ALL_OUTPUTS, OUTPUT_TABLE, 5000, 0, 1, cmd_ledger_ls},
+	 FLAGS(ASK, FLAG_BUCKET, FLAG_LIMIT), ALL_OUTPUTS, OUTPUT_TABLE, 5000, 0, 1, cmd_ledger_ls},
 	{DATA, "ledger restore", "KEY VERSION",
 	 "write back a value from the conflict ledger and print its new version",
 	 "VERSION identifies the entry, as shown by kvctl ledger ls. The write is strong unless you pass -c.\n"
 	 "A held write gets the TTL that it has left, unless you pass --ttl, and its entry is removed.\n"
 	 "Exit code 3 if the entry does not exist.\n",
-	 WRITE | IF | FLAG_BIT(FLAG_FENCE) | FLAG_BIT(FLAG_TTL), ALL_OUTPUTS, OUTPUT_RAW, 5000, 2, 2,
-	 cmd_ledger_restore},
+	 FLAGS(WRITE, IF, FLAG_FENCE, FLAG_TTL), ALL_OUTPUTS, OUTPUT_RAW, 5000, 2, 2, cmd_ledger_restore},
 	{DATA, "ledger dismiss", "[KEY [VERSION]]",
 	 "remove entries from the conflict ledger and print their number",
 	 "Without KEY it removes all entries of the bucket, and needs --yes. Their values are then lost.\n"
 	 "Exit code 3 if KEY has no such entry.\n",
-	 CONNECT | BUCKET | FLAG_BIT(FLAG_YES), 0, OUTPUT_RAW, 5000, 0, 2, cmd_ledger_dismiss},
+	 FLAGS(CONNECT, FLAG_BUCKET, FLAG_YES), 0, OUTPUT_RAW, 5000, 0, 2, cmd_ledger_dismiss},
 	{DATA, "watch", "PREFIX [-- COMMAND...]",
 	 "print the changes of keys as they happen, or run COMMAND for each",
 	 "Prints type TAB key TAB value for each event, escaped as in TSV; -o jsonl adds version and cursor.\n"
@@ -215,9 +211,8 @@ static const struct command table[] = {
 	 "exits with its exit code, and a resumed watch repeats the event.\n"
 	 "--limit counts changes of keys. Exit code 6 if no event arrives for the time given by --within, and 9\n"
 	 "if the grant is revoked.\n",
-	 ASK | BUCKET | FLAG_BIT(FLAG_ONE_KEY) | FLAG_BIT(FLAG_PREFIX) | FLAG_BIT(FLAG_INITIAL) |
-		 FLAG_BIT(FLAG_CURSOR) | FLAG_BIT(FLAG_CURSOR_FILE) | FLAG_BIT(FLAG_KEYS_ONLY) |
-		 FLAG_BIT(FLAG_LIMIT) | FLAG_BIT(FLAG_WITHIN),
+	 FLAGS(ASK, FLAG_BUCKET, FLAG_ONE_KEY, FLAG_PREFIX, FLAG_INITIAL, FLAG_CURSOR, FLAG_CURSOR_FILE,
+	       FLAG_KEYS_ONLY, FLAG_LIMIT, FLAG_WITHIN),
 	 OUTPUT_RAW | OUTPUT_JSONL, OUTPUT_RAW, 5000, 0, -1, cmd_watch},
 	{DATA, "load", "FILE | - | URL", "import keys and values from a file or from Redis",
 	 "JSON lines:  {\"key\":\"k\",\"value\":\"v\"}\n"
@@ -249,10 +244,8 @@ static const struct command table[] = {
 	 "A file in the wrong format is refused before the first write. Otherwise bad lines are reported with their numbers\n"
 	 "and the rest is loaded. If a key has several rows, the last one wins. The exit code is that of the worst row;\n"
 	 "2 if a line was bad. Each request may take 10s (--timeout).\n",
-	 ASK | BUCKET | FLAG_BIT(FLAG_CONSISTENCY) | FLAG_BIT(FLAG_ACKS) | FLAG_BIT(FLAG_NO_SYNC) |
-		 FLAG_BIT(FLAG_TTL) | FLAG_BIT(FLAG_FORMAT) | FLAG_BIT(FLAG_ENCODING) | FLAGS_TABLE |
-		 FLAG_BIT(FLAG_INFLIGHT) | FLAG_BIT(FLAG_ALL_DATABASES) | FLAG_BIT(FLAG_FOLLOW) |
-		 FLAG_BIT(FLAG_OVERWRITE) | FLAG_BIT(FLAG_DRY_RUN),
+	 FLAGS(ASK, FLAG_BUCKET, FLAG_CONSISTENCY, FLAG_ACKS, FLAG_NO_SYNC, FLAG_TTL, FLAG_FORMAT, FLAG_ENCODING,
+	       TABLE, FLAG_INFLIGHT, FLAG_ALL_DATABASES, FLAG_FOLLOW, FLAG_OVERWRITE, FLAG_DRY_RUN),
 	 DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_load},
 	{DATA, "export", "", "export keys and values in a format that kvctl load reads",
 	 "Rows are JSON lines, or TSV or CSV with --format. A value that expires has its remaining time as\n"
@@ -266,16 +259,16 @@ static const struct command table[] = {
 	 "nor tokens; kvctl reports what it leaves out.\n"
 	 "--replica exports one node's local data. --raw adds versions and tombstones, as JSON lines only. Two\n"
 	 "replicas that are in sync produce the same lines once sorted.\n",
-	 CONNECT | PAGES | FLAG_BIT(FLAG_PREFIX) | FLAG_BIT(FLAG_FORMAT), 0, OUTPUT_JSONL, 10000, 0, 0, cmd_export},
+	 FLAGS(CONNECT, PAGES, FLAG_PREFIX, FLAG_FORMAT), 0, OUTPUT_JSONL, 10000, 0, 0, cmd_export},
 	{DATA, "saga ls", "[TYPE]", "list unfinished sagas",
 	 "Lists the sagas of kv_saga_start that are running or compensating, and how long each has been at\n"
 	 "its step. A saga is stuck if that time keeps growing: without a WORKER, no process is resuming it\n"
 	 "or its step keeps asking for a retry (see ATTEMPTS and ERROR); with one, its step hangs.\n"
 	 "-o raw prints type TAB id TAB state TAB step.\n",
-	 ASK | BUCKET | FLAG_BIT(FLAG_LIMIT), ALL_OUTPUTS, OUTPUT_TABLE, 5000, 0, 1, cmd_saga_ls},
+	 FLAGS(ASK, FLAG_BUCKET, FLAG_LIMIT), ALL_OUTPUTS, OUTPUT_TABLE, 5000, 0, 1, cmd_saga_ls},
 	{DATA, "saga show", "TYPE ID", "show a saga's progress, input and step outputs",
 	 "Also shows a finished saga, for as long as it is kept. Exit code 3 if the saga does not exist.\n",
-	 ASK | BUCKET, ALL_OUTPUTS, OUTPUT_TABLE, 5000, 2, 2, cmd_saga_show},
+	 FLAGS(ASK, FLAG_BUCKET), ALL_OUTPUTS, OUTPUT_TABLE, 5000, 2, 2, cmd_saga_show},
 	{DATA, "bench", "", "measure throughput and latency",
 	 "By default the benchmark is a closed loop: each of --clients clients (default 1) keeps --inflight\n"
 	 "requests (default 16) in flight, and sends a new one after each response. With --rate it is an open\n"
@@ -291,11 +284,9 @@ static const struct command table[] = {
 	 "exponent 0.99). A cas reads the version first; a closed loop measures only the cas.\n"
 	 "With -o jsonl and --interval, one line is printed per interval. Its histograms are pairs of a\n"
 	 "bucket's lower bound in microseconds and its count.\n",
-	 ASK | FLAG_BIT(FLAG_CONSISTENCY) | FLAG_BIT(FLAG_ACKS) | FLAG_BIT(FLAG_NO_SYNC) | FLAG_BIT(FLAG_CLIENTS) |
-		 FLAG_BIT(FLAG_INFLIGHT) | FLAG_BIT(FLAG_OPS) | FLAG_BIT(FLAG_DURATION) | FLAG_BIT(FLAG_RATIO) |
-		 FLAG_BIT(FLAG_WRITE) | FLAG_BIT(FLAG_MIX) | FLAG_BIT(FLAG_SIZE) | FLAG_BIT(FLAG_KEYS) |
-		 FLAG_BIT(FLAG_KEY_SIZE) | FLAG_BIT(FLAG_DISTRIBUTION) | FLAG_BIT(FLAG_PRELOAD) |
-		 FLAG_BIT(FLAG_RATE) | FLAG_BIT(FLAG_THREADS) | FLAG_BIT(FLAG_INTERVAL) | BUCKET,
+	 FLAGS(ASK, FLAG_CONSISTENCY, FLAG_ACKS, FLAG_NO_SYNC, FLAG_CLIENTS, FLAG_INFLIGHT, FLAG_OPS, FLAG_DURATION,
+	       FLAG_RATIO, FLAG_WRITE, FLAG_MIX, FLAG_SIZE, FLAG_KEYS, FLAG_KEY_SIZE, FLAG_DISTRIBUTION,
+	       FLAG_PRELOAD, FLAG_RATE, FLAG_THREADS, FLAG_INTERVAL, FLAG_BUCKET),
 	 DOCUMENTS, OUTPUT_TABLE, 0, 0, 0, cmd_bench},
 	{CLUSTER, "status", "", "show the cluster's health and fault tolerance",
 	 "Queries every node. Exit code 0 if every key has a quorum (a majority of its replicas), even if some\n"
@@ -304,13 +295,13 @@ static const struct command table[] = {
 	 "KEYS and DATA are what the node stores as a replica. DATA is the uncompressed size of its keys and\n"
 	 "records. HINTS counts the hints that other nodes hold for it, and DIRTY the partitions that they have\n"
 	 "marked for repair because it missed too many writes.\n",
-	 ASK, DOCUMENTS, OUTPUT_TABLE, 0, 0, 0, cmd_status},
+	 FLAGS(ASK), DOCUMENTS, OUTPUT_TABLE, 0, 0, 0, cmd_status},
 	{CLUSTER, "health", "", "report in one line whether the cluster is available, for scripts and probes",
 	 "Exit code 0 if every key has a quorum, and 5 if not, like kvctl status. With --node (a name or\n"
 	 "host:port), checks only that this node responds and serves requests.\n"
 	 "With --writes, the exit code is 7 if nearly full disks refuse writes to some keys (with --node: if its\n"
 	 "own disk does), 5 if stalled disks hold them up, and 11 on a standby. Nothing is written.\n",
-	 ASK | FLAG_BIT(FLAG_NODE) | FLAG_BIT(FLAG_WRITES), DOCUMENTS, OUTPUT_TABLE, 2000, 0, 0, cmd_health},
+	 FLAGS(ASK, FLAG_NODE, FLAG_WRITES), DOCUMENTS, OUTPUT_TABLE, 2000, 0, 0, cmd_health},
 	{CLUSTER, "top", "", "show live request rates, latencies and hot keys",
 	 "Rates cover the last second. Latencies cover each node's last complete five-second window, and are\n"
 	 "measured from the arrival of a request until its response is sent.\n"
@@ -318,7 +309,7 @@ static const struct command table[] = {
 	 "so any key that gets more than 1 in 64 requests appears, and counts are never overestimated.\n"
 	 "On a terminal, the display refreshes every second until you press q or Ctrl-C. Otherwise it is\n"
 	 "printed --count times (default 1).\n",
-	 ASK | FLAG_BIT(FLAG_TIMES), DOCUMENTS, OUTPUT_TABLE, 2000, 0, 0, cmd_top},
+	 FLAGS(ASK, FLAG_TIMES), DOCUMENTS, OUTPUT_TABLE, 2000, 0, 0, cmd_top},
 	{CLUSTER, "client ls", "[FILTER...]", "list the connections of clients, busiest first",
 	 "Covers the native and the Redis port of all nodes. A connection must match every FILTER:\n"
 	 "  HOST[:PORT]  its address, in numbers\n"
@@ -327,23 +318,23 @@ static const struct command table[] = {
 	 "  ID           its ID; needs --node, because each node has its own IDs\n"
 	 "REQ/S covers two seconds, and REQUESTS the whole connection. A table has at most --limit rows\n"
 	 "(default 50). If some nodes cannot be queried, the exit code is that of the worst failure.\n",
-	 ASK | FLAG_BIT(FLAG_NODE) | FLAG_BIT(FLAG_LIMIT), ALL_OUTPUTS, OUTPUT_TABLE, 2000, 0, 4, cmd_client_ls},
+	 FLAGS(ASK, FLAG_NODE, FLAG_LIMIT), ALL_OUTPUTS, OUTPUT_TABLE, 2000, 0, 4, cmd_client_ls},
 	{CLUSTER, "client kill", "FILTER...", "close the connections of clients",
 	 "Closes the connections that kvctl client ls lists for the same filters. Their requests in flight may\n"
 	 "still take effect. Most clients reconnect; to slow one down, use kvctl user set --rate.\n"
 	 "Exit code 3 if no connection matches.\n",
-	 ASK | FLAG_BIT(FLAG_NODE), ALL_OUTPUTS, OUTPUT_TABLE, 2000, 1, 4, cmd_client_kill},
+	 FLAGS(ASK, FLAG_NODE), ALL_OUTPUTS, OUTPUT_TABLE, 2000, 1, 4, cmd_client_kill},
 	{CLUSTER, "trace ls", "", "list recent request traces, newest first",
 	 "Each shard keeps its last 256 traces: of requests that were sampled, were sent with --trace, failed,\n"
 	 "or took at least trace.slow. Requests that a node served as a replica are listed only if they were\n"
 	 "slow. AT uses the clock of NODE. At most --limit traces (default 50) are listed.\n"
 	 "If some nodes cannot be queried, the exit code is that of the worst failure.\n",
-	 ASK | FLAG_BIT(FLAG_NODE) | FLAG_BIT(FLAG_LIMIT), ALL_OUTPUTS, OUTPUT_TABLE, 2000, 0, 0, cmd_trace_ls},
+	 FLAGS(ASK, FLAG_NODE, FLAG_LIMIT), ALL_OUTPUTS, OUTPUT_TABLE, 2000, 0, 0, cmd_trace_ls},
 	{CLUSTER, "trace show", "ID", "show the timeline of a traced request",
 	 "ID is a trace ID from kvctl trace ls, from a request.slow log event, or from your own tracing\n"
 	 "system. Shows each node's part of the trace, starting with the coordinator's.\n"
 	 "Exit code 3 if no node has the trace. See docs/reference/tracing.md.\n",
-	 ASK | FLAG_BIT(FLAG_NODE), DOCUMENTS, OUTPUT_TABLE, 2000, 1, 1, cmd_trace_show},
+	 FLAGS(ASK, FLAG_NODE), DOCUMENTS, OUTPUT_TABLE, 2000, 1, 1, cmd_trace_show},
 	{CLUSTER, "explain", "KEY", "show the state of a key on every replica, and explain differences",
 	 "Prints a verdict, then notes on stale or damaged copies, Paxos promises and partition moves, then\n"
 	 "one line for each node involved. It changes nothing. -o json shows more detail.\n"
@@ -351,13 +342,13 @@ static const struct command table[] = {
 	 "  HINTS_FOR   the nodes for which this node holds a pending hint for the key\n"
 	 "  EQUAL       how long ago repair last found the partition in sync with the other replicas\n"
 	 "Exit code 3 if no replica has the key, 5 if the key has no quorum, 10 if a record is damaged.\n",
-	 ASK | BUCKET, DOCUMENTS, OUTPUT_TABLE, 2000, 1, 1, cmd_explain},
+	 FLAGS(ASK, FLAG_BUCKET), DOCUMENTS, OUTPUT_TABLE, 2000, 1, 1, cmd_explain},
 	{CLUSTER, "doctor", "", "diagnose problems in the cluster and suggest fixes",
 	 "Queries every node twice, one second apart, and checks nodes, network links, clocks, disks,\n"
 	 "settings, hinted handoff, repair, partition sizes and moves, and tombstones. Each finding says what\n"
 	 "is wrong, why it matters and what to do next.\n"
 	 "Exit code 10 if there is a problem to fix, 0 if there are only notes or no findings.\n",
-	 ASK, DOCUMENTS, OUTPUT_TABLE, 5000, 0, 0, cmd_doctor},
+	 FLAGS(ASK), DOCUMENTS, OUTPUT_TABLE, 5000, 0, 0, cmd_doctor},
 	{CLUSTER, "verify", "", "test the cluster's consistency guarantees under load",
 	 "Runs a small mixed workload in a separate bucket and checks the history: strong operations are\n"
 	 "linearizable, each write was applied once or not at all as reported, session and bounded-staleness\n"
@@ -370,9 +361,8 @@ static const struct command table[] = {
 	 "--duration (default 10s) or --ops operations. They use --keys keys at a time (default 5). Some\n"
 	 "requests are deliberately sent twice or given too short a deadline; the rest use --timeout. --seed\n"
 	 "determines the workload, but not the cluster's responses.\n",
-	 ASK | FLAG_BIT(FLAG_CLIENTS) | FLAG_BIT(FLAG_OPS) | FLAG_BIT(FLAG_DURATION) | FLAG_BIT(FLAG_KEYS) |
-		 FLAG_BIT(FLAG_SEED) | FLAG_BIT(FLAG_KEEP),
-	 DOCUMENTS, OUTPUT_TABLE, 2000, 0, 0, cmd_verify},
+	 FLAGS(ASK, FLAG_CLIENTS, FLAG_OPS, FLAG_DURATION, FLAG_KEYS, FLAG_SEED, FLAG_KEEP), DOCUMENTS,
+	 OUTPUT_TABLE, 2000, 0, 0, cmd_verify},
 	{CLUSTER, "setup", "DIR [HOST]...", "write the keys and configuration of a new cluster",
 	 "Writes a CA, an admin's password, and each host's certificate, keys and configuration to the new\n"
 	 "directory DIR, adds a context, and prints the remaining steps. The cluster has TLS, users and\n"
@@ -381,57 +371,57 @@ static const struct command table[] = {
 	 "--add, --client and --renew work on an existing DIR, and never replace a key. --renew applies to the\n"
 	 "given hosts or --client, or else to all certificates; then --shared-name replaces the shared names.\n"
 	 "An added host gets the settings that most other hosts have in DIR.\n",
-	 FLAG_BIT(FLAG_NAME) | FLAG_BIT(FLAG_PARTITIONS) | FLAG_BIT(FLAG_REPLICAS) | FLAG_BIT(FLAG_ADD) |
-		 FLAG_BIT(FLAG_CLIENT) | FLAG_BIT(FLAG_RENEW) | FLAG_BIT(FLAG_REDIS) | FLAG_BIT(FLAG_SHARED_NAME),
+	 FLAGS(FLAG_NAME, FLAG_PARTITIONS, FLAG_REPLICAS, FLAG_ADD, FLAG_CLIENT, FLAG_RENEW, FLAG_REDIS,
+	       FLAG_SHARED_NAME),
 	 0, OUTPUT_TABLE, 0, 1, -1, cmd_setup},
 	{CLUSTER, "cluster init", "ADDRESS...", "form a cluster from empty nodes",
 	 "Give the peer address (listen.peer) of each node, separated by spaces or commas. The first node that\n"
 	 "kvctl reaches forms the cluster.\n"
 	 "--replicas sets the replication factor. The default is 3, or 1 with fewer than three nodes. It\n"
 	 "does not rise by itself when more nodes join; kvctl cluster replicas changes it.\n",
-	 CONNECT | FLAG_BIT(FLAG_NAME) | FLAG_BIT(FLAG_PARTITIONS) | FLAG_BIT(FLAG_REPLICAS), 0, OUTPUT_TABLE,
-	 30000, 1, 256, cmd_cluster_init},
+	 FLAGS(CONNECT, FLAG_NAME, FLAG_PARTITIONS, FLAG_REPLICAS), 0, OUTPUT_TABLE, 30000, 1, 256,
+	 cmd_cluster_init},
 	{CLUSTER, "cluster replicas", "N", "stage a change of the replication factor",
 	 "N is 1, 3, 5 or 7, and at most the number of nodes, staged ones included. The present factor cancels\n"
 	 "a staged one. Prints the rebalancing plan; no data moves until you run kvctl cluster commit.\n"
 	 "The cluster serves throughout. Each partition has the new factor once it has moved.\n",
-	 ASK, DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_cluster_replicas},
+	 FLAGS(ASK), DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_cluster_replicas},
 	{CLUSTER, "cluster plan", "", "show what the staged or running membership change does",
 	 "Shows which partitions move, how much data is copied, the estimated time on an idle and on a busy\n"
 	 "cluster, how full each disk will be, and how many nodes may fail during the change. It changes\n"
 	 "nothing.\n",
-	 ASK, DOCUMENTS, OUTPUT_TABLE, 10000, 0, 0, cmd_cluster_plan},
+	 FLAGS(ASK), DOCUMENTS, OUTPUT_TABLE, 10000, 0, 0, cmd_cluster_plan},
 	{CLUSTER, "cluster commit", "", "start the staged membership change",
 	 "Lists the staged changes, and starts only those. Exit code 11 if the data will not fit on a disk.\n"
 	 "With --epoch, the commit is refused if anything was staged after kvctl cluster plan showed that\n"
 	 "epoch.\n"
 	 "With --wait, shows progress until every node has joined or left. Ctrl-C stops waiting, but the\n"
 	 "change continues.\n",
-	 CHANGE | FLAG_BIT(FLAG_WAIT) | FLAG_BIT(FLAG_EPOCH) | FLAG_BIT(FLAG_FORCE), DOCUMENTS, OUTPUT_TABLE, 10000,
-	 0, 0, cmd_cluster_commit},
+	 FLAGS(CHANGE, FLAG_WAIT, FLAG_EPOCH, FLAG_FORCE), DOCUMENTS, OUTPUT_TABLE, 10000, 0, 0,
+	 cmd_cluster_commit},
 	{CLUSTER, "cluster discard", "", "discard the staged membership change",
 	 "A node that was staged to join cannot reuse its identity. Restart it with an empty data directory\n"
 	 "before you add it again.\n",
-	 CHANGE, DOCUMENTS, OUTPUT_TABLE, 10000, 0, 0, cmd_cluster_discard},
+	 FLAGS(CHANGE), DOCUMENTS, OUTPUT_TABLE, 10000, 0, 0, cmd_cluster_discard},
 	{CLUSTER, "cluster pause", "", "pause rebalancing: abort running partition moves and start no new ones",
-	 "Every key stays on its current replicas. kvctl cluster resume restarts the aborted moves.\n", CHANGE,
-	 DOCUMENTS, OUTPUT_TABLE, 10000, 0, 0, cmd_cluster_pause},
-	{CLUSTER, "cluster resume", "", "resume rebalancing after a pause", "", CHANGE, DOCUMENTS, OUTPUT_TABLE,
-	 10000, 0, 0, cmd_cluster_resume},
+	 "Every key stays on its current replicas. kvctl cluster resume restarts the aborted moves.\n",
+	 FLAGS(CHANGE), DOCUMENTS, OUTPUT_TABLE, 10000, 0, 0, cmd_cluster_pause},
+	{CLUSTER, "cluster resume", "", "resume rebalancing after a pause", "", FLAGS(CHANGE), DOCUMENTS,
+	 OUTPUT_TABLE, 10000, 0, 0, cmd_cluster_resume},
 	{CLUSTER, "cluster token", "", "create a join token for one node",
 	 "The token lets a node request to join by itself (join.seeds and join.token_file in its\n"
 	 "configuration). It admits one node and is valid for --ttl (default 1h, at most 7d). The node is then\n"
 	 "staged, as with kvctl node add.\n",
-	 ASK | FLAG_BIT(FLAG_TTL), ALL_OUTPUTS, OUTPUT_RAW, 10000, 0, 0, cmd_cluster_token},
+	 FLAGS(ASK, FLAG_TTL), ALL_OUTPUTS, OUTPUT_RAW, 10000, 0, 0, cmd_cluster_token},
 	{CLUSTER, "node ls", "", "list the nodes in the cluster map",
 	 "CHANGE shows what kvctl cluster commit will do to a node: it joins, leaves, stays, is gone, replaces\n"
 	 "another node, or gets another weight or zone. STATE shows down if the contacted node considers the\n"
 	 "node down. In JSON, state is the membership state in the map, and down is a separate field.\n",
-	 ASK, ALL_OUTPUTS, OUTPUT_TABLE, 0, 0, 0, cmd_node_ls},
+	 FLAGS(ASK), ALL_OUTPUTS, OUTPUT_TABLE, 0, 0, 0, cmd_node_ls},
 	{CLUSTER, "node add", "ADDRESS", "stage the addition of an empty node",
 	 "ADDRESS is the node's peer address (listen.peer). Prints the rebalancing plan; no data moves until\n"
 	 "you run kvctl cluster commit. For a node that takes the place of a dead one, use kvctl node replace.\n",
-	 ASK | FLAG_BIT(FLAG_REPLACE), DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_node_add},
+	 FLAGS(ASK, FLAG_REPLACE), DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_node_add},
 	{CLUSTER, "node replace", "OLD ADDRESS", "stage the replacement of a dead node with an empty one",
 	 "ADDRESS is the peer address (listen.peer) of the empty node. After kvctl cluster commit, it takes\n"
 	 "over the partitions of OLD and copies them from the other replicas. OLD can never rejoin.\n"
@@ -441,69 +431,69 @@ static const struct command table[] = {
 	 "and start kvd with an empty one. Until the commit, kvctl cluster discard and moving the directory\n"
 	 "back undo this. If OLD was never reverted, and a stray copy of a node has caused its rejection, stop\n"
 	 "that copy and rename IDENTITY.rejected in the directory to IDENTITY.\n",
-	 ASK, DOCUMENTS, OUTPUT_TABLE, 10000, 2, 2, cmd_node_replace},
+	 FLAGS(ASK), DOCUMENTS, OUTPUT_TABLE, 10000, 2, 2, cmd_node_replace},
 	{CLUSTER, "node remove", "NODE", "stage the removal of a node",
 	 "The node hands over its partitions, leaves the cluster and exits. Use --gone for a dead node: its\n"
 	 "data is then copied from the other replicas. A removed node can never rejoin under the same\n"
 	 "identity.\n"
 	 "Prints the rebalancing plan; no data moves until you run kvctl cluster commit.\n",
-	 ASK | FLAG_BIT(FLAG_GONE), DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_node_remove},
+	 FLAGS(ASK, FLAG_GONE), DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_node_remove},
 	{CLUSTER, "node ok-to-stop", "NODE", "check whether a node can be stopped now",
 	 "Exit code 0 if every partition of the node keeps a quorum of healthy replicas without it, and 5 if not.\n"
 	 "The check reserves nothing, so stop one node at a time.\n",
-	 ASK, DOCUMENTS, OUTPUT_TABLE, 2000, 1, 1, cmd_node_ok_to_stop},
+	 FLAGS(ASK), DOCUMENTS, OUTPUT_TABLE, 2000, 1, 1, cmd_node_ok_to_stop},
 	{CLUSTER, "node drain", "NODE", "move all data off a node and remove it from the cluster",
 	 "Combines kvctl node remove and kvctl cluster commit --wait. --plan only shows what would move.\n"
 	 "Exit code 11 if other changes are staged, or if the data will not fit on the other disks.\n"
 	 "Ctrl-C stops waiting, but the moves continue; kvctl node keep reverses them.\n"
 	 "Do not drain a node just to restart it. Stop it with SIGTERM or systemctl stop, and it finishes the\n"
 	 "requests in flight.\n",
-	 CHANGE | FLAG_BIT(FLAG_FORCE), DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_node_drain},
+	 FLAGS(CHANGE, FLAG_FORCE), DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_node_drain},
 	{CLUSTER, "node keep", "NODE", "cancel the removal of a node",
 	 "A removal that is only staged is discarded. If the removal is committed and the node has not left\n"
 	 "yet, this stages its reversal: after kvctl cluster commit, the node keeps its partitions and gets\n"
 	 "back those it has handed over.\n"
 	 "A node that is gone or has left cannot be kept. To cancel a join, use kvctl node remove.\n",
-	 ASK, DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_node_keep},
+	 FLAGS(ASK), DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_node_keep},
 	{CLUSTER, "node weight", "NODE WEIGHT", "stage a change of a node's share of the partitions",
 	 "WEIGHT is 1 to 10000, relative to the other nodes; the default is 100. The present weight cancels a\n"
 	 "staged one. Prints the rebalancing plan; no data moves until you run kvctl cluster commit.\n",
-	 ASK, DOCUMENTS, OUTPUT_TABLE, 10000, 2, 2, cmd_node_weight},
+	 FLAGS(ASK), DOCUMENTS, OUTPUT_TABLE, 10000, 2, 2, cmd_node_weight},
 	{CLUSTER, "node zone", "NODE ZONE", "stage a change of a node's zone",
 	 "ZONE has up to 64 letters, digits, '-', '_' or '.'; an empty one means no zone. The present zone\n"
 	 "cancels a staged one. Prints the rebalancing plan; no data moves until you run kvctl cluster commit.\n",
-	 ASK, DOCUMENTS, OUTPUT_TABLE, 10000, 2, 2, cmd_node_zone},
+	 FLAGS(ASK), DOCUMENTS, OUTPUT_TABLE, 10000, 2, 2, cmd_node_zone},
 	{CLUSTER, "move ls", "", "list the partition moves in progress",
 	 "Prints one line for each new replica, with the old and new replica sets, progress, speed and last\n"
 	 "error.\n",
-	 ASK, ALL_OUTPUTS, OUTPUT_TABLE, 0, 0, 0, cmd_move_ls},
+	 FLAGS(ASK), ALL_OUTPUTS, OUTPUT_TABLE, 0, 0, 0, cmd_move_ls},
 	{CLUSTER, "repair status", "", "show the state of anti-entropy repair",
 	 "PURGED is how long old tombstones have been waiting to be purged, or \"up to date\" if none are.\n"
 	 "OLDEST is the time since the node's least recently verified partition was found in sync with another\n"
 	 "replica. BLOCKED counts partitions whose old tombstones cannot be purged, and BY is the node they\n"
 	 "are waiting for.\n",
-	 ASK, ALL_OUTPUTS, OUTPUT_TABLE, 5000, 0, 0, cmd_repair_status},
+	 FLAGS(ASK), ALL_OUTPUTS, OUTPUT_TABLE, 5000, 0, 0, cmd_repair_status},
 	{CLUSTER, "repair run", "", "start anti-entropy repair of all partitions now",
 	 "Replicas compare Merkle trees and repair any differences, as they also do in the background. With\n"
 	 "--wait, the command returns once every partition on every node has been found in sync with its other\n"
 	 "replicas.\n",
-	 CONNECT | FLAG_BIT(FLAG_SCRUB) | FLAG_BIT(FLAG_WAIT), 0, OUTPUT_TABLE, 5000, 0, 0, cmd_repair_run},
+	 FLAGS(CONNECT, FLAG_SCRUB, FLAG_WAIT), 0, OUTPUT_TABLE, 5000, 0, 0, cmd_repair_run},
 	{CLUSTER, "repair collections", "[KEY...]", "rebuild large collections that have lost pages",
 	 "Run it after an unsafe recovery or a forced promotion. It reads the large collections of all buckets,\n"
 	 "or those that --bucket and KEY select, and replaces each damaged one by the items that are left.\n"
 	 "It lists these keys. UNCERTAIN counts kept items that may be outdated or, in a list, out of place.\n"
 	 "A complete run over all buckets turns deletes.keep_pages off. You can interrupt and repeat it.\n"
 	 "Exit code 0 if no damaged collection is left, and 10 if --dry-run finds one.\n",
-	 ASK | BUCKET | FLAG_BIT(FLAG_DRY_RUN), DOCUMENTS, OUTPUT_TABLE, 10000, 0, -1, cmd_repair_collections},
-	{CLUSTER, "partition ls", "", "list the partitions and their replicas", "", ASK, ALL_OUTPUTS, OUTPUT_TABLE,
-	 0, 0, 0, cmd_partition_ls},
-	{CLUSTER, "partition locate", "KEY", "show the partition and the replicas of a key", "", ASK, ALL_OUTPUTS,
-	 OUTPUT_TABLE, 0, 1, 1, cmd_partition_locate},
+	 FLAGS(ASK, FLAG_BUCKET, FLAG_DRY_RUN), DOCUMENTS, OUTPUT_TABLE, 10000, 0, -1, cmd_repair_collections},
+	{CLUSTER, "partition ls", "", "list the partitions and their replicas", "", FLAGS(ASK), ALL_OUTPUTS,
+	 OUTPUT_TABLE, 0, 0, 0, cmd_partition_ls},
+	{CLUSTER, "partition locate", "KEY", "show the partition and the replicas of a key", "", FLAGS(ASK),
+	 ALL_OUTPUTS, OUTPUT_TABLE, 0, 1, 1, cmd_partition_locate},
 	{CLUSTER, "hint ls", "", "list pending hints by node",
 	 "With hinted handoff, a node records a hint for each key whose write a replica missed, and delivers\n"
 	 "the write when that replica is back. A dirty partition missed more writes than hints could record,\n"
 	 "and is repaired as a whole.\n",
-	 ASK, ALL_OUTPUTS, OUTPUT_TABLE, 0, 0, 0, cmd_hint_ls},
+	 FLAGS(ASK), ALL_OUTPUTS, OUTPUT_TABLE, 0, 0, 0, cmd_hint_ls},
 	{CLUSTER, "backup create", "NAME", "create a backup on every node",
 	 "The nodes keep serving requests. Each saves its data files and their checksums in\n"
 	 "DATA_DIR/backups/NAME. The files are hard links, so they use more disk space as the live data\n"
@@ -513,19 +503,19 @@ static const struct command table[] = {
 	 "writes. Otherwise the exit code is 5. The output says which case applies.\n"
 	 "Transactions pause while the nodes take their checkpoints, so that each is restored whole or not\n"
 	 "at all. A node that takes longer than 8 s fails. Ctrl-C stops waiting, but the backup continues.\n",
-	 ASK, DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_backup_create},
+	 FLAGS(ASK), DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_backup_create},
 	{CLUSTER, "backup ls", "", "list the backups stored on the nodes",
 	 "Prints one line for each node's part of a backup, newest first. If some nodes cannot be queried, the\n"
 	 "exit code is that of the worst failure.\n",
-	 ASK, ALL_OUTPUTS, OUTPUT_TABLE, 10000, 0, 0, cmd_backup_ls},
+	 FLAGS(ASK), ALL_OUTPUTS, OUTPUT_TABLE, 10000, 0, 0, cmd_backup_ls},
 	{CLUSTER, "backup verify", "NAME | DIR...", "check a backup against its checksums",
 	 "With NAME, each node verifies its own part. With DIR, which must contain a slash, kvctl verifies a\n"
 	 "copied part on this machine, or a folder of parts, and needs no cluster. Given all parts, it also\n"
 	 "has kvd check that no large collection lacks a page.\n"
 	 "Exit code 10 if anything is damaged or missing.\n",
-	 ASK | KEY_FILE, ALL_OUTPUTS, OUTPUT_TABLE, 10000, 1, -1, cmd_backup_verify},
-	{CLUSTER, "backup rm", "NAME", "delete a backup from every node", "", CONNECT, 0, OUTPUT_TABLE, 60000, 1, 1,
-	 cmd_backup_rm},
+	 FLAGS(ASK, FLAG_ENCRYPTION_KEY_FILE), ALL_OUTPUTS, OUTPUT_TABLE, 10000, 1, -1, cmd_backup_verify},
+	{CLUSTER, "backup rm", "NAME", "delete a backup from every node", "", FLAGS(CONNECT), 0, OUTPUT_TABLE,
+	 60000, 1, 1, cmd_backup_rm},
 	{CLUSTER, "backup restore", "DIR...", "restore a backup into a new cluster, or one bucket into any",
 	 "Each DIR is one node's part of the same backup, copied to this machine, or a folder of such parts.\n"
 	 "Give all the parts you have. The newest version of each key is restored, unless it is deleted or\n"
@@ -541,9 +531,8 @@ static const struct command table[] = {
 	 "transaction, if the cluster or the bucket holds another restore, or if --bucket would put\n"
 	 "keys that needed a login into a cluster that needs none. --yes accepts all four.\n"
 	 "kvctl runs kvd to read the files. It looks for it in $KVD, next to kvctl, then in PATH.\n",
-	 ASK | FLAG_BIT(FLAG_SOURCE_BUCKET) | FLAG_BIT(FLAG_PREFIX) | FLAG_BIT(FLAG_INTO) |
-		 FLAG_BIT(FLAG_OVERWRITE) | FLAG_BIT(FLAG_DRY_RUN) | FLAG_BIT(FLAG_INFLIGHT) | FLAG_BIT(FLAG_YES) |
-		 FLAG_BIT(FLAG_ENCRYPTION_KEY_FILE) | FLAG_BIT(FLAG_SHARE),
+	 FLAGS(ASK, FLAG_SOURCE_BUCKET, FLAG_PREFIX, FLAG_INTO, FLAG_OVERWRITE, FLAG_DRY_RUN, FLAG_INFLIGHT,
+	       FLAG_YES, FLAG_ENCRYPTION_KEY_FILE, FLAG_SHARE),
 	 DOCUMENTS, OUTPUT_TABLE, 10000, 1, -1, cmd_backup_restore},
 	{CLUSTER, "archive run", "URL", "back the cluster up continuously, to a directory or S3",
 	 "URL is file:///dir or s3://bucket/prefix. S3 credentials come from AWS_ACCESS_KEY_ID and\n"
@@ -557,17 +546,16 @@ static const struct command table[] = {
 	 "With -o jsonl it prints a line for each mark. It needs the role backup.\n"
 	 "Exit code 11 if the archive is another cluster's, or if an encrypted cluster would be archived in\n"
 	 "plain text.\n",
-	 ASK | KEY_FILE | FLAG_BIT(FLAG_MARK_INTERVAL) | FLAG_BIT(FLAG_KEEP_FOR) | FLAG_BIT(FLAG_BACKLOG) |
-		 FLAG_BIT(FLAG_BACKLOG_SIZE) | FLAG_BIT(FLAG_ONCE) | FLAG_BIT(FLAG_STRICT) |
-		 FLAG_BIT(FLAG_UNENCRYPTED),
+	 FLAGS(ASK, FLAG_ENCRYPTION_KEY_FILE, FLAG_MARK_INTERVAL, FLAG_KEEP_FOR, FLAG_BACKLOG, FLAG_BACKLOG_SIZE,
+	       FLAG_ONCE, FLAG_STRICT, FLAG_UNENCRYPTED),
 	 DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_archive_run},
 	{CLUSTER, "archive ls", "URL", "list the times that can be restored, and the gaps",
 	 "It reads only the names of the marks, and needs no cluster. Exit code 3 if there is no mark.\n",
-	 READ_ARCHIVE, ALL_OUTPUTS, OUTPUT_TABLE, 10000, 1, 1, cmd_archive_ls},
+	 FLAGS(READ_ARCHIVE), ALL_OUTPUTS, OUTPUT_TABLE, 10000, 1, 1, cmd_archive_ls},
 	{CLUSTER, "archive verify", "URL", "read an archive back and check every object",
 	 "It needs no cluster, and the archiver may keep running. Exit code 10 if an object is missing or\n"
 	 "was changed, or if a large collection lacks a page in some mark.\n",
-	 READ_ARCHIVE, DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_archive_verify},
+	 FLAGS(READ_ARCHIVE), DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_archive_verify},
 	{CLUSTER, "archive restore", "URL", "restore a cluster or a bucket to a moment, or run a standby",
 	 "It restores the newest mark, or the last one before --at, by the rules of kvctl backup restore.\n"
 	 "Without --bucket, everything is restored into a new cluster of any size. With --bucket, only that\n"
@@ -578,127 +566,124 @@ static const struct command table[] = {
 	 "writers until kvctl archive promote. Run it again to continue after it was stopped.\n"
 	 "Exit code 3 if there is no such mark, bucket or key, 10 if the archive is damaged, and 11 if --at is\n"
 	 "in the future or the cluster holds another state.\n",
-	 ASK | KEY_FILE | FLAG_BIT(FLAG_AT) | FLAG_BIT(FLAG_STRICT) | FLAG_BIT(FLAG_SOURCE_BUCKET) |
-		 FLAG_BIT(FLAG_PREFIX) | FLAG_BIT(FLAG_INTO) | FLAG_BIT(FLAG_OVERWRITE) | FLAG_BIT(FLAG_DRY_RUN) |
-		 FLAG_BIT(FLAG_INFLIGHT) | FLAG_BIT(FLAG_YES) | FLAG_BIT(FLAG_FOLLOW) | FLAG_BIT(FLAG_SHARE),
+	 FLAGS(ASK, FLAG_ENCRYPTION_KEY_FILE, FLAG_AT, FLAG_STRICT, FLAG_SOURCE_BUCKET, FLAG_PREFIX, FLAG_INTO,
+	       FLAG_OVERWRITE, FLAG_DRY_RUN, FLAG_INFLIGHT, FLAG_YES, FLAG_FOLLOW, FLAG_SHARE),
 	 DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_archive_restore},
 	{CLUSTER, "archive promote", "[URL]", "bring a standby to the newest mark and let it accept writes",
 	 "It takes over from kvctl archive restore --follow, which need not be running. URL is the one that\n"
 	 "the standby follows, unless you give another path to the same archive.\n"
 	 "Exit code 4 if the cluster is not a standby.\n",
-	 ASK | KEY_FILE | FLAG_BIT(FLAG_INFLIGHT) | FLAG_BIT(FLAG_WITHOUT_ARCHIVE) | FLAG_BIT(FLAG_STRICT) |
-		 FLAG_BIT(FLAG_YES),
+	 FLAGS(ASK, FLAG_ENCRYPTION_KEY_FILE, FLAG_INFLIGHT, FLAG_WITHOUT_ARCHIVE, FLAG_STRICT, FLAG_YES),
 	 DOCUMENTS, OUTPUT_TABLE, 10000, 0, 1, cmd_archive_promote},
 	{CLUSTER, "archive end", "", "declare that the cluster is no longer archived",
 	 "The nodes stop keeping changes for an archiver, and stop reporting the age of the newest mark. The\n"
 	 "archive itself stays. Exit code 4 if an archiver is running.\n",
-	 CONNECT, 0, OUTPUT_TABLE, 10000, 0, 0, cmd_archive_end},
+	 FLAGS(CONNECT), 0, OUTPUT_TABLE, 10000, 0, 0, cmd_archive_end},
 	{CLUSTER, "upgrade status", "", "show each node's version and the cluster's feature level",
 	 "The state is one of:\n"
 	 "  final     the cluster uses the highest feature level that its nodes support\n"
 	 "  ready     all nodes support a higher level, so the upgrade can be finalized\n"
 	 "  rolling   only some nodes support a higher level\n"
 	 "Exit code 5 if a node does not respond.\n",
-	 ASK, DOCUMENTS, OUTPUT_TABLE, 0, 0, 0, cmd_upgrade_status},
+	 FLAGS(ASK), DOCUMENTS, OUTPUT_TABLE, 0, 0, 0, cmd_upgrade_status},
 	{CLUSTER, "upgrade finalize", "", "raise the cluster's feature level after a rolling upgrade",
 	 "Until you finalize, any node can be rolled back to its previous version. Afterwards, versions that\n"
 	 "do not support the new feature level refuse to start.\n"
 	 "Exit code 11 if some nodes have not been upgraded yet.\n",
-	 CONNECT | FLAG_BIT(FLAG_PLAN), 0, OUTPUT_TABLE, 10000, 0, 0, cmd_upgrade_finalize},
+	 FLAGS(CONNECT, FLAG_PLAN), 0, OUTPUT_TABLE, 10000, 0, 0, cmd_upgrade_finalize},
 	{CLUSTER, "config get", "[SETTING]", "list the settings in effect on the nodes",
 	 "Nodes with the same value share a line. SETTING may also be a section, like limits.\n"
 	 "  CHANGES   how to change it: live, restart, cluster (on all nodes at once) or never\n"
 	 "  SOURCE    default, file, environment, set (by kvctl config set) or cluster\n"
 	 "  WAITS     a value from the reloaded file that takes effect at the next restart\n",
-	 ASK | FLAG_BIT(FLAG_NODE), ALL_OUTPUTS, OUTPUT_TABLE, 2000, 0, 1, cmd_config_get},
+	 FLAGS(ASK, FLAG_NODE), ALL_OUTPUTS, OUTPUT_TABLE, 2000, 0, 1, cmd_config_get},
 	{CLUSTER, "config set", "SETTING VALUE", "change a live setting or a cluster-wide setting",
 	 "Changes a live setting on all nodes, or only on --node. The change lasts until the node restarts or\n"
 	 "reloads its configuration file (SIGHUP); add it to the file to make it permanent.\n"
 	 "deletes.keep and limits.value_size are cluster-wide. They are stored in the cluster map, which\n"
 	 "overrides the files.\n"
 	 "Exit code 11 if the setting requires a restart, 2 if the setting or the value is invalid.\n",
-	 ASK | FLAG_BIT(FLAG_NODE), ALL_OUTPUTS, OUTPUT_TABLE, 2000, 2, 2, cmd_config_set},
+	 FLAGS(ASK, FLAG_NODE), ALL_OUTPUTS, OUTPUT_TABLE, 2000, 2, 2, cmd_config_set},
 	{CLUSTER, "config diff", "", "list settings that differ between nodes or from the defaults",
 	 "Names, addresses and directories are specific to each node and are not compared.\n",
-	 ASK | FLAG_BIT(FLAG_NODE), ALL_OUTPUTS, OUTPUT_TABLE, 2000, 0, 0, cmd_config_diff},
+	 FLAGS(ASK, FLAG_NODE), ALL_OUTPUTS, OUTPUT_TABLE, 2000, 0, 0, cmd_config_diff},
 	{CLUSTER, "config check", "FILE", "validate a kvd configuration file on this machine",
 	 "Same as kvd --check-config. Exit code 0 if the file is valid, or 2 with the line number of each\n"
 	 "error. Problems with certificates, the token or the data directory on this machine are reported, but\n"
 	 "do not make the file invalid.\n"
 	 "kvctl looks for kvd in $KVD, next to kvctl, then in PATH.\n",
-	 0, 0, OUTPUT_TABLE, 0, 1, 1, cmd_config_check},
+	 FLAGS_NONE, 0, OUTPUT_TABLE, 0, 1, 1, cmd_config_check},
 	{CLUSTER, "log level", "[LEVEL]", "show or change the log level of the nodes",
 	 "LEVEL is debug, info, warn or error. Same as kvctl config set log.level: the change lasts until the\n"
 	 "node restarts or reloads its configuration file.\n",
-	 ASK | FLAG_BIT(FLAG_NODE), ALL_OUTPUTS, OUTPUT_TABLE, 2000, 0, 1, cmd_log_level},
+	 FLAGS(ASK, FLAG_NODE), ALL_OUTPUTS, OUTPUT_TABLE, 2000, 0, 1, cmd_log_level},
 	{CLUSTER, "unsafe recover", "", "rebuild the cluster from the surviving nodes, at the risk of losing data",
 	 "Use this only as a last resort, when so many nodes are permanently lost that the rest have no\n"
 	 "quorum. Stop kvd on each survivor and run the command there. It rewrites the cluster map in the data\n"
 	 "directory. Writes that only the lost nodes had are lost, even if they were acknowledged.\n"
 	 "Without --yes, it only shows what would happen (exit code 11). See docs/guide/recovery.md.\n",
-	 FLAG_BIT(FLAG_CONFIG) | FLAG_BIT(FLAG_SURVIVORS) | FLAG_BIT(FLAG_CLUSTER) | FLAG_BIT(FLAG_YES), 0,
-	 OUTPUT_TABLE, 0, 0, 0, cmd_unsafe_recover},
+	 FLAGS(FLAG_CONFIG, FLAG_SURVIVORS, FLAG_CLUSTER, FLAG_YES), 0, OUTPUT_TABLE, 0, 0, 0, cmd_unsafe_recover},
 	{BUCKETS, "bucket create", "NAME", "create a named bucket",
 	 "A name has up to 64 letters, digits, '-', '_' or '.', and begins with a letter. The default level,\n"
 	 "acks and TTL apply to requests that do not set their own. --strong-writes and --no-index cannot be\n"
 	 "changed later. With --number 0 it gives the default bucket a name and a policy. Exit code 4 if the\n"
 	 "name is taken. -c available keeps the bucket working on the last node, and implies --strong-writes.\n",
-	 POLICY | FLAG_BIT(FLAG_STRONG_WRITES) | FLAG_BIT(FLAG_NO_INDEX) | FLAG_BIT(FLAG_NUMBER), 0, OUTPUT_TABLE,
-	 10000, 1, 1, cmd_bucket_create},
+	 FLAGS(POLICY, FLAG_STRONG_WRITES, FLAG_NO_INDEX, FLAG_NUMBER), 0, OUTPUT_TABLE, 10000, 1, 1,
+	 cmd_bucket_create},
 	{BUCKETS, "bucket set", "NAME", "change the policy of a bucket",
 	 "Changes only the parts that you give; none removes one. Existing keys keep their TTL. -c available\n"
 	 "needs a bucket with strong writes and sets --acks any; another level or other acks end it.\n",
-	 POLICY, 0, OUTPUT_TABLE, 10000, 1, 1, cmd_bucket_set},
+	 FLAGS(POLICY), 0, OUTPUT_TABLE, 10000, 1, 1, cmd_bucket_set},
 	{BUCKETS, "bucket ls", "", "list the named buckets with their policy and size",
 	 "SIZE is that of the keys and values, without replication. An expired key stops counting within seconds,\n"
 	 "except that a small one in a bucket without a quota counts until it is purged.\n"
 	 "With users enabled, KEYS and SIZE need the role monitor.\n",
-	 ASK, ALL_OUTPUTS, OUTPUT_TABLE, 10000, 0, 0, cmd_bucket_ls},
+	 FLAGS(ASK), ALL_OUTPUTS, OUTPUT_TABLE, 10000, 0, 0, cmd_bucket_ls},
 	{BUCKETS, "bucket drop", "NAME", "delete a bucket with all its keys",
 	 "On a terminal it asks you to type the name. Elsewhere it needs --yes, and without that only shows\n"
 	 "what would be deleted (exit code 11). The nodes free the disk space in the background.\n",
-	 CONNECT | FLAG_BIT(FLAG_YES), 0, OUTPUT_TABLE, 10000, 1, 1, cmd_bucket_drop},
+	 FLAGS(CONNECT, FLAG_YES), 0, OUTPUT_TABLE, 10000, 1, 1, cmd_bucket_drop},
 	{USERS, "user add", "NAME", "add a user",
 	 "Reads the password from a file, or asks for it on a terminal. A user without a password can log in\n"
 	 "only with a certificate. A new user has no roles.\n" WHICH_PASSWORD,
-	 SET_PASSWORD, 0, OUTPUT_TABLE, 10000, 1, 1, cmd_user_add},
+	 FLAGS(SET_PASSWORD), 0, OUTPUT_TABLE, 10000, 1, 1, cmd_user_add},
 	{USERS, "user passwd", "NAME", "set a user's password",
 	 "Logins with the old password end, at once or after --keep-old. Users may change their own password.\n" WHICH_PASSWORD,
-	 SET_PASSWORD | FLAG_BIT(FLAG_KEEP_OLD), 0, OUTPUT_TABLE, 10000, 1, 1, cmd_user_passwd},
+	 FLAGS(SET_PASSWORD, FLAG_KEEP_OLD), 0, OUTPUT_TABLE, 10000, 1, 1, cmd_user_passwd},
 	{USERS, "user set", "NAME", "set a user's rate limit",
 	 "--rate limits the user's requests for keys, on all nodes and in all buckets together. Requests over\n"
 	 "the limit exit with 7. --rate none removes the limit.\n",
-	 CONNECT | FLAG_BIT(FLAG_POLICY_RATE), 0, OUTPUT_TABLE, 10000, 1, 1, cmd_user_set},
+	 FLAGS(CONNECT, FLAG_POLICY_RATE), 0, OUTPUT_TABLE, 10000, 1, 1, cmd_user_set},
 	{USERS, "user grant", "NAME ROLE", "give a user a role",
 	 "The built-in role admin allows everything. The built-in role monitor allows seeing the state of the\n"
 	 "cluster, including the names of hot keys, but no values. The built-in role backup adds reading all\n"
 	 "keys and password hashes, which is enough for export, backup create and archive run.\n",
-	 CONNECT, 0, OUTPUT_TABLE, 10000, 2, 2, cmd_user_grant},
-	{USERS, "user revoke", "NAME ROLE", "take a role from a user", "", CONNECT, 0, OUTPUT_TABLE, 10000, 2, 2,
-	 cmd_user_revoke},
-	{USERS, "user rm", "NAME", "remove a user", "", CONNECT, 0, OUTPUT_TABLE, 10000, 1, 1, cmd_user_rm},
-	{USERS, "user ls", "", "list the users and their roles", "", ASK, ALL_OUTPUTS, OUTPUT_TABLE, 10000, 0, 0,
-	 cmd_user_ls},
-	{USERS, "role add", "ROLE", "add a role", "", CONNECT, 0, OUTPUT_TABLE, 10000, 1, 1, cmd_role_add},
+	 FLAGS(CONNECT), 0, OUTPUT_TABLE, 10000, 2, 2, cmd_user_grant},
+	{USERS, "user revoke", "NAME ROLE", "take a role from a user", "", FLAGS(CONNECT), 0, OUTPUT_TABLE, 10000,
+	 2, 2, cmd_user_revoke},
+	{USERS, "user rm", "NAME", "remove a user", "", FLAGS(CONNECT), 0, OUTPUT_TABLE, 10000, 1, 1, cmd_user_rm},
+	{USERS, "user ls", "", "list the users and their roles", "", FLAGS(ASK), ALL_OUTPUTS, OUTPUT_TABLE, 10000,
+	 0, 0, cmd_user_ls},
+	{USERS, "role add", "ROLE", "add a role", "", FLAGS(CONNECT), 0, OUTPUT_TABLE, 10000, 1, 1, cmd_role_add},
 	{USERS, "role grant", "ROLE ACCESS", "let a role read or write keys",
 	 "ACCESS is read, write or readwrite, and --bucket is required. Write does not include read.\n"
 	 "Conditional writes, increments, appends and locks need both.\n",
-	 GRANT, 0, OUTPUT_TABLE, 10000, 2, 2, cmd_role_grant},
+	 FLAGS(GRANT), 0, OUTPUT_TABLE, 10000, 2, 2, cmd_role_grant},
 	{USERS, "role revoke", "ROLE ACCESS", "take a grant from a role",
-	 "Give the same --bucket and --prefix as in the grant. Open connections lose the access too.\n", GRANT, 0,
-	 OUTPUT_TABLE, 10000, 2, 2, cmd_role_revoke},
-	{USERS, "role rm", "ROLE", "remove a role and take it from all users", "", CONNECT, 0, OUTPUT_TABLE, 10000,
-	 1, 1, cmd_role_rm},
-	{USERS, "role ls", "", "list the roles, one line for each grant", "", ASK, ALL_OUTPUTS, OUTPUT_TABLE, 10000,
-	 0, 0, cmd_role_ls},
+	 "Give the same --bucket and --prefix as in the grant. Open connections lose the access too.\n",
+	 FLAGS(GRANT), 0, OUTPUT_TABLE, 10000, 2, 2, cmd_role_revoke},
+	{USERS, "role rm", "ROLE", "remove a role and take it from all users", "", FLAGS(CONNECT), 0, OUTPUT_TABLE,
+	 10000, 1, 1, cmd_role_rm},
+	{USERS, "role ls", "", "list the roles, one line for each grant", "", FLAGS(ASK), ALL_OUTPUTS, OUTPUT_TABLE,
+	 10000, 0, 0, cmd_role_ls},
 	{USERS, "auth enable", "", "require every client to be a user",
-	 "Refused while no user has the role admin. Try that user's login with kvctl auth whoami first.\n", CONNECT,
-	 0, OUTPUT_TABLE, 10000, 0, 0, cmd_auth_enable},
-	{USERS, "auth disable", "", "allow every client everything again", "Users and roles are kept.\n", CONNECT,
-	 0, OUTPUT_TABLE, 10000, 0, 0, cmd_auth_disable},
+	 "Refused while no user has the role admin. Try that user's login with kvctl auth whoami first.\n",
+	 FLAGS(CONNECT), 0, OUTPUT_TABLE, 10000, 0, 0, cmd_auth_enable},
+	{USERS, "auth disable", "", "allow every client everything again", "Users and roles are kept.\n",
+	 FLAGS(CONNECT), 0, OUTPUT_TABLE, 10000, 0, 0, cmd_auth_disable},
 	{USERS, "auth whoami", "", "show which user you are, and your roles",
-	 "The exit code is 9 if the login fails, or if users are enabled and you are not one.\n", ASK, ALL_OUTPUTS,
-	 OUTPUT_TABLE, 10000, 0, 0, cmd_auth_whoami},
+	 "The exit code is 9 if the login fails, or if users are enabled and you are not one.\n", FLAGS(ASK),
+	 ALL_OUTPUTS, OUTPUT_TABLE, 10000, 0, 0, cmd_auth_whoami},
 	{DEV, "dev up", "[N]", "start a local cluster of N nodes (default 3)",
 	 "Node n1 keeps its kvd.yaml, data, log and pid in DIR/n1. DIR/endpoints lists the client addresses in\n"
 	 "the format of KVCTL_ENDPOINTS, and DIR/http lists the addresses of the status pages, one per line.\n"
@@ -706,26 +691,24 @@ static const struct command table[] = {
 	 "With --rtt, the nodes are in three distant zones, and clients of DIR/endpoints are in z1.\n"
 	 "New nodes use the certificate given here as their own, so it must name 127.0.0.1 and URI:kvd-node:*.\n"
 	 "kvctl looks for kvd in $KVD, next to kvctl, then in PATH.\n",
-	 FLAG_BIT(FLAG_DIR) | FLAG_BIT(FLAG_PARTITIONS) | FLAG_BIT(FLAG_RTT) | FLAGS_TLS_FILES, 0, OUTPUT_TABLE, 0,
-	 0, 1, cmd_dev_up},
-	{DEV, "dev down", "", "stop all nodes, keeping their data", "", FLAG_BIT(FLAG_DIR), 0, OUTPUT_TABLE, 0, 0,
-	 0, cmd_dev_down},
-	{DEV, "dev kill", "NODE", "kill a node without warning (SIGKILL)", "", FLAG_BIT(FLAG_DIR), 0, OUTPUT_TABLE,
-	 0, 1, 1, cmd_dev_kill},
-	{DEV, "dev start", "NODE", "start a stopped node", "", FLAG_BIT(FLAG_DIR) | FLAGS_TLS_FILES, 0,
-	 OUTPUT_TABLE, 0, 1, 1, cmd_dev_start},
+	 FLAGS(FLAG_DIR, FLAG_PARTITIONS, FLAG_RTT, FLAGS_TLS_FILES), 0, OUTPUT_TABLE, 0, 0, 1, cmd_dev_up},
+	{DEV, "dev down", "", "stop all nodes, keeping their data", "", FLAGS(FLAG_DIR), 0, OUTPUT_TABLE, 0, 0, 0,
+	 cmd_dev_down},
+	{DEV, "dev kill", "NODE", "kill a node without warning (SIGKILL)", "", FLAGS(FLAG_DIR), 0, OUTPUT_TABLE, 0,
+	 1, 1, cmd_dev_kill},
+	{DEV, "dev start", "NODE", "start a stopped node", "", FLAGS(FLAG_DIR, FLAGS_TLS_FILES), 0, OUTPUT_TABLE, 0,
+	 1, 1, cmd_dev_start},
 	{DEV, "dev add", "", "start a new node and add it to the cluster",
 	 "Shows progress until the node has received its partitions. With --replace, it replaces a dead node.\n",
-	 FLAG_BIT(FLAG_DIR) | FLAG_BIT(FLAG_REPLACE) | FLAG_BIT(FLAG_FORCE) | FLAGS_TLS_FILES | FLAGS_LOGIN, 0,
-	 OUTPUT_TABLE, 10000, 0, 0, cmd_dev_add},
+	 FLAGS(FLAG_DIR, FLAG_REPLACE, FLAG_FORCE, FLAGS_TLS_FILES, FLAGS_LOGIN), 0, OUTPUT_TABLE, 10000, 0, 0,
+	 cmd_dev_add},
 	{DEV, "dev remove", "NODE", "remove a node from the cluster",
 	 "Waits until the node has handed over its partitions and exited. A node that is not running is\n"
 	 "removed as gone, and its data is copied from the other replicas. A node that never joined is only\n"
 	 "dropped from the list of local nodes.\n",
-	 FLAG_BIT(FLAG_DIR) | FLAG_BIT(FLAG_FORCE) | FLAGS_TLS_FILES | FLAGS_LOGIN, 0, OUTPUT_TABLE, 10000, 1, 1,
-	 cmd_dev_remove},
-	{DEV, "dev ls", "", "list the nodes", "", FLAG_BIT(FLAG_DIR) | FLAG_BIT(FLAG_OUTPUT), ALL_OUTPUTS,
-	 OUTPUT_TABLE, 0, 0, 0, cmd_dev_ls},
+	 FLAGS(FLAG_DIR, FLAG_FORCE, FLAGS_TLS_FILES, FLAGS_LOGIN), 0, OUTPUT_TABLE, 10000, 1, 1, cmd_dev_remove},
+	{DEV, "dev ls", "", "list the nodes", "", FLAGS(FLAG_DIR, FLAG_OUTPUT), ALL_OUTPUTS, OUTPUT_TABLE, 0, 0, 0,
+	 cmd_dev_ls},
 	{TOOL, "shell", "", "run commands interactively over one connection",
 	 "Running kvctl without a command on a terminal also starts the shell. Quoting works as in a Unix\n"
 	 "shell: \"...\", '...', \\ and # for comments. Tab completes commands, flags, keys and nodes. An\n"
@@ -733,32 +716,29 @@ static const struct command table[] = {
 	 "Flags given to kvctl shell are the defaults for every line. History is saved in\n"
 	 "~/.local/state/kvctl/history, except for lines that begin with a space. The exit code is that of the\n"
 	 "last line. For a script, pass --stop-on-error.\n",
-	 CONNECT | FLAG_BIT(FLAG_CONSISTENCY) | FLAG_BIT(FLAG_ACKS) | FLAG_BIT(FLAG_STOP_ON_ERROR) |
-		 FLAG_BIT(FLAG_RECEIPT),
-	 0, OUTPUT_TABLE, 0, 0, 0, cmd_shell},
+	 FLAGS(CONNECT, FLAG_CONSISTENCY, FLAG_ACKS, FLAG_STOP_ON_ERROR, FLAG_RECEIPT), 0, OUTPUT_TABLE, 0, 0, 0,
+	 cmd_shell},
 	{TOOL, "ctx add", "NAME", "create or update a context, a named set of flags",
 	 "Saves -e, --cluster, --zone, the TLS and login flags, --bucket, -c, --timeout and -o in\n"
 	 "~/.config/kvctl/config.yaml. They apply when NAME is the current context or is selected with\n"
 	 "--context. Flags and environment variables override them. The first context you add becomes the\n"
 	 "current one; switch with kvctl ctx use.\n",
-	 FLAG_BIT(FLAG_OUTPUT) | FLAG_BIT(FLAG_ENDPOINTS) | FLAG_BIT(FLAG_ZONE) | FLAGS_TLS | FLAGS_LOGIN |
-		 FLAG_BIT(FLAG_TIMEOUT) | FLAG_BIT(FLAG_CONSISTENCY) | BUCKET | FLAG_BIT(FLAG_OWN_CLUSTER),
-	 ALL_OUTPUTS, OUTPUT_TABLE, 0, 1, 1, cmd_ctx_add},
-	{TOOL, "ctx use", "NAME", "switch the current context", "The context \"default\" sets no flags.\n", 0, 0,
-	 OUTPUT_TABLE, 0, 1, 1, cmd_ctx_use},
-	{TOOL, "ctx ls", "", "list the contexts", "", FLAG_BIT(FLAG_OUTPUT), ALL_OUTPUTS, OUTPUT_TABLE, 0, 0, 0,
+	 CONTEXT_FLAGS, ALL_OUTPUTS, OUTPUT_TABLE, 0, 1, 1, cmd_ctx_add},
+	{TOOL, "ctx use", "NAME", "switch the current context", "The context \"default\" sets no flags.\n",
+	 FLAGS_NONE, 0, OUTPUT_TABLE, 0, 1, 1, cmd_ctx_use},
+	{TOOL, "ctx ls", "", "list the contexts", "", FLAGS(FLAG_OUTPUT), ALL_OUTPUTS, OUTPUT_TABLE, 0, 0, 0,
 	 cmd_ctx_ls},
-	{TOOL, "ctx rm", "NAME", "remove a context", "", 0, 0, OUTPUT_TABLE, 0, 1, 1, cmd_ctx_rm},
+	{TOOL, "ctx rm", "NAME", "remove a context", "", FLAGS_NONE, 0, OUTPUT_TABLE, 0, 1, 1, cmd_ctx_rm},
 	{TOOL, "completion", "SHELL", "print the completion script for bash, zsh or fish",
 	 "The packages install these scripts. To load one by hand, run . <(kvctl completion bash) or kvctl\n"
 	 "completion fish | source.\n",
-	 0, 0, OUTPUT_TABLE, 0, 1, 1, cmd_completion},
+	 FLAGS_NONE, 0, OUTPUT_TABLE, 0, 1, 1, cmd_completion},
 	{HIDDEN, "complete", "[WORD]...", "list completions for the last word",
 	 "Used by the completion scripts. Prints one candidate per line, followed by a tab and its\n"
 	 "description. The line \":files\" stands for file names.\n",
-	 0, 0, OUTPUT_TABLE, 0, 0, -1, cmd_complete},
-	{HIDDEN, "man", "PAGE", "print a manual page in scdoc format", "Used by the build.\n", 0, 0, OUTPUT_TABLE,
-	 0, 1, 1, cmd_man},
+	 FLAGS_NONE, 0, OUTPUT_TABLE, 0, 0, -1, cmd_complete},
+	{HIDDEN, "man", "PAGE", "print a manual page in scdoc format", "Used by the build.\n", FLAGS_NONE, 0,
+	 OUTPUT_TABLE, 0, 1, 1, cmd_man},
 };
 
 const struct command *commands_all(size_t *ret_count)
@@ -767,8 +747,10 @@ const struct command *commands_all(size_t *ret_count)
 	return table;
 }
 
-flag_set command_documented_flags(const struct command *command)
+bool command_documents(const struct command *command, enum flag flag)
 {
 	/* node add --replace is another spelling of node replace. */
-	return command->run == cmd_node_add ? command->flags & ~FLAG_BIT(FLAG_REPLACE) : command->flags;
+	if (command->run == cmd_node_add && flag == FLAG_REPLACE)
+		return false;
+	return flags_have(command->flags, flag);
 }

@@ -10,8 +10,8 @@
 /** The table, in the order of help. Static storage. */
 const struct command *commands_all(size_t *ret_count);
 
-/** The flags that help, completion and the manual pages offer. The command may accept other spellings too. */
-flag_set command_documented_flags(const struct command *command);
+/** Whether help, completion and the manual pages offer FLAG. The command may accept other spellings too. */
+bool command_documents(const struct command *command, enum flag flag);
 
 /** True if the command's name has two words and WORD is the first. */
 bool command_has_noun(const char *name, const char *word);

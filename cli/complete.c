@@ -97,7 +97,7 @@ void completions_common(const struct completions *completions, struct buf *out)
 static bool open_as_typed(struct completer *c, struct ctl *ctl, struct contexts *contexts)
 {
 	CLEANUP(buf_release) struct buf ignored = BUF_INIT;
-	flag_set allowed = c->command->flags;
+	const enum flag *allowed = c->command->flags;
 	*ctl = (struct ctl){.command = c->command, .args = *c->base, .shared = c->shared};
 	/* The last word is not finished; the program's place is that of the command's name. */
 	CLEANUP(free_ptr) char **words = xcalloc((size_t)c->count + 1, sizeof *words);
@@ -170,7 +170,7 @@ static void ask_cluster(struct completer *c, void (*ask)(struct completer *, con
 {
 	struct ctl ctl;
 	CLEANUP(contexts_release) struct contexts contexts = {0};
-	if (flag_set_has(c->command->flags, FLAG_ENDPOINTS) && open_as_typed(c, &ctl, &contexts)) {
+	if (flags_have(c->command->flags, FLAG_ENDPOINTS) && open_as_typed(c, &ctl, &contexts)) {
 		ask(c, &ctl);
 		ctl_close(&ctl);
 	}
@@ -203,15 +203,20 @@ static void add_commands(struct completer *c, const char *noun)
 	}
 }
 
-static void add_flags(struct completer *c, flag_set flags)
+static void add_flag(struct completer *c, enum flag flag)
 {
-	for (int flag = 0; flag < FLAG_COUNT; flag++) {
-		char name[64];
-		const struct flag_info *info = flag_info((enum flag)flag);
-		snprintf(name, sizeof name, "--%s", info->name);
-		if (flag_set_has(flags, (enum flag)flag))
-			add(c, name, info->help);
+	char name[64];
+	snprintf(name, sizeof name, "--%s", flag_info(flag)->name);
+	add(c, name, flag_info(flag)->help);
+}
+
+static void add_command_flags(struct completer *c)
+{
+	for (enum flag flag = 0; flag < FLAG_COUNT; flag++) {
+		if (command_documents(c->command, flag))
+			add_flag(c, flag);
 	}
+	add_flag(c, FLAG_HELP);
 }
 
 static bool is_word(const char *kind, const char *word) { return kind && strcmp(kind, word) == 0; }
@@ -243,8 +248,8 @@ static void add_value(struct completer *c, enum flag flag)
 			if (c->command->outputs & 1u << i)
 				add(c, formats[i], "");
 		}
-	} else if (flag_choices(flag)) {
-		add_each(c, flag_choices(flag));
+	} else if (flag_info(flag)->choices) {
+		add_each(c, flag_info(flag)->choices);
 	} else if (flag == FLAG_CONTEXT) {
 		list_contexts(c);
 	} else {
@@ -257,7 +262,7 @@ static enum flag find_flag(const struct completer *c, const char *word, size_t s
 {
 	for (int flag = 0; flag < FLAG_COUNT; flag++) {
 		const struct flag_info *info = flag_info((enum flag)flag);
-		if (!flag_set_has(c->command->flags, (enum flag)flag))
+		if (!flags_have(c->command->flags, (enum flag)flag))
 			continue;
 		if (size == 2 && word[0] == '-' && info->letter && word[1] == info->letter)
 			return (enum flag)flag;
@@ -356,7 +361,7 @@ static void complete_behind_command(struct completer *c)
 	if (before != FLAG_COUNT)
 		add_value(c, before);
 	else if (!ended && c->begun[0] == '-' && !complete_joined(c))
-		add_flags(c, command_documented_flags(c->command) | FLAG_BIT(FLAG_HELP));
+		add_command_flags(c);
 	else if ((ended || c->begun[0] != '-') && operand_kind(c->command->operands, operands, kind))
 		add_kind(c, kind);
 }
@@ -408,10 +413,11 @@ void complete_words(struct completions *ret, const struct args *base, struct ctl
 			add(&c, "all", "list all commands");
 			add(&c, "flags", "list the flags that commands share");
 		}
-	} else if (behind == 0 && flag_choices(valued_flag(words[count - 2]))) {
-		add_each(&c, flag_choices(valued_flag(words[count - 2])));
+	} else if (behind == 0 && flag_info(valued_flag(words[count - 2]))->choices) {
+		add_each(&c, flag_info(valued_flag(words[count - 2]))->choices);
 	} else if (behind == 1) {
-		add_flags(&c, FLAG_BIT(FLAG_HELP) | FLAG_BIT(FLAG_VERSION));
+		add_flag(&c, FLAG_HELP);
+		add_flag(&c, FLAG_VERSION);
 	}
 	sort_and_unite(ret);
 }

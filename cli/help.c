@@ -142,13 +142,21 @@ unsigned help_timeout_s(const struct command *command)
 
 bool help_connects(const struct command *command)
 {
-	return (command->flags & FLAGS_CONNECTION) == FLAGS_CONNECTION;
+	for (const enum flag *flag = FLAGS(FLAGS_CONNECTION); *flag != FLAG_COUNT; flag++) {
+		if (!flags_have(command->flags, *flag))
+			return false;
+	}
+	return true;
 }
 
-flag_set help_own_flags(const struct command *command)
+bool help_describes(const struct command *command, enum flag flag)
 {
-	flag_set flags = command_documented_flags(command);
-	return help_connects(command) ? flags & ~FLAGS_CONNECTION : flags;
+	bool is_connection_flag = flags_have(FLAGS(FLAGS_CONNECTION), flag);
+	if (!command)
+		return is_connection_flag;
+	if (is_connection_flag && help_connects(command))
+		return false;
+	return command_documents(command, flag);
 }
 
 void help_flag(const struct command *command, enum flag flag, struct buf *out)
@@ -182,10 +190,10 @@ static void append_flag(const struct command *command, enum flag flag, struct bu
 	buf_append_u8(out, '\n');
 }
 
-static void append_flags(const struct command *command, flag_set flags, struct buf *out)
+static void append_flags(const struct command *command, struct buf *out)
 {
 	for (int flag = 0; flag < FLAG_COUNT; flag++) {
-		if (flag_set_has(flags, (enum flag)flag))
+		if (help_describes(command, (enum flag)flag))
 			append_flag(command, (enum flag)flag, out);
 	}
 }
@@ -193,9 +201,10 @@ static void append_flags(const struct command *command, flag_set flags, struct b
 void flags_help(struct buf *out)
 {
 	buf_append_str(out, "Connection flags, for every command that connects to a cluster\n");
-	append_flags(NULL, FLAGS_CONNECTION, out);
+	append_flags(NULL, out);
 	buf_append_str(out, "\nOther flags\n");
-	append_flags(NULL, FLAG_BIT(FLAG_HELP) | FLAG_BIT(FLAG_VERSION), out);
+	append_flag(NULL, FLAG_HELP, out);
+	append_flag(NULL, FLAG_VERSION, out);
 	buf_append_str(out, "\n"
 			    "A flag overrides its environment variable, which overrides the current context\n"
 			    "(kvctl help ctx).\n");
@@ -208,10 +217,10 @@ void command_help(const struct command *command, struct buf *out)
 	buf_printf(out, "%c%s.\n", command->summary[0] - 'a' + 'A', command->summary + 1);
 	if (*command->details)
 		buf_printf(out, "\n%s", command->details);
-	if (help_own_flags(command)) {
-		buf_append_str(out, "\nFlags\n");
-		append_flags(command, help_own_flags(command), out);
-	}
+	CLEANUP(buf_release) struct buf flags = BUF_INIT;
+	append_flags(command, &flags);
+	if (flags.size > 0)
+		buf_printf(out, "\nFlags\n%s", buf_cstr(&flags));
 	if (help_connects(command))
 		buf_printf(out, "\nConnection flags: see kvctl help flags. The default --timeout is %us.\n",
 			   help_timeout_s(command));

@@ -20,9 +20,11 @@ void command_help(const struct command *command, struct buf *out);
 /** The list of commands that begin with NOUN, as "node"; false if none does. */
 MUST_USE bool noun_help(const char *noun, struct buf *out);
 
-/** Whether the command takes the connection flags, and the flags to describe with it, which exclude those. */
+/** Whether the command takes the connection flags. */
 bool help_connects(const struct command *command);
-flag_set help_own_flags(const struct command *command);
+
+/** Whether FLAG is described with COMMAND. The connection flags are described once, with NULL as the command. */
+bool help_describes(const struct command *command, enum flag flag);
 
 /** The command's default for --timeout, in seconds. */
 unsigned help_timeout_s(const struct command *command);

@@ -77,10 +77,10 @@ static void append_flag(struct buf *out, const struct command *command, enum fla
 	buf_append_str(out, "\n\n");
 }
 
-static void append_flags(struct buf *out, const struct command *command, flag_set flags)
+static void append_flags(struct buf *out, const struct command *command)
 {
 	for (int flag = 0; flag < FLAG_COUNT; flag++) {
-		if (flag_set_has(flags, (enum flag)flag))
+		if (help_describes(command, (enum flag)flag))
 			append_flag(out, command, (enum flag)flag);
 	}
 }
@@ -95,7 +95,7 @@ static void append_command(struct buf *out, const struct command *command)
 	buf_append_str(out, "\\.\n\n");
 	if (*command->details)
 		append_details(out, command->details);
-	append_flags(out, command, help_own_flags(command));
+	append_flags(out, command);
 	if (help_connects(command))
 		buf_printf(out, "Connection flags: see *kvctl*(1). The default *--timeout* is %us.\n\n",
 			   help_timeout_s(command));
@@ -149,7 +149,7 @@ static void main_page(struct buf *out)
 		       "# COMMANDS\n\n");
 	append_list(out);
 	buf_append_str(out, "# CONNECTION FLAGS\n\nEvery command that connects to a cluster takes these.\n\n");
-	append_flags(out, NULL, FLAGS_CONNECTION);
+	append_flags(out, NULL);
 	buf_append_str(out, "# ENVIRONMENT\n\n");
 	for (int flag = 0; flag < FLAG_COUNT; flag++) {
 		CLEANUP(buf_release) struct buf name = BUF_INIT;

@@ -71,7 +71,7 @@ static int run_in_session(struct ctl *ctl)
 {
 	const char *path = ctl->args.session_file;
 	struct error err;
-	bool keeps = flag_set_has(ctl->command->flags, FLAG_SESSION_FILE);
+	bool keeps = flags_have(ctl->command->flags, FLAG_SESSION_FILE);
 	if (!path && keeps && ctl->args.level == KV_LEVEL_SESSION && args_typed(&ctl->args, FLAG_CONSISTENCY))
 		return ctl_usage(ctl, "-c session needs --session-file PATH to store the session between runs");
 	if (!path)
@@ -97,7 +97,7 @@ static int run_in_session(struct ctl *ctl)
 static int find_bucket(struct ctl *ctl)
 {
 	struct kv_error err;
-	if (!ctl->args.bucket_name || !flag_set_has(ctl->command->flags, FLAG_CONTEXT))
+	if (!ctl->args.bucket_name || !flags_have(ctl->command->flags, FLAG_CONTEXT))
 		return 0;
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();
@@ -109,11 +109,11 @@ static int find_bucket(struct ctl *ctl)
 }
 
 /** What ARGS lack comes from the context. Gives the exit code. */
-static int take_context(struct ctl *ctl, struct contexts *contexts, flag_set allowed)
+static int take_context(struct ctl *ctl, struct contexts *contexts, const enum flag *allowed)
 {
 	CLEANUP(buf_release) struct buf why = BUF_INIT;
 	struct error err;
-	if (!flag_set_has(allowed, FLAG_CONTEXT))
+	if (!flags_have(allowed, FLAG_CONTEXT))
 		return 0;
 	if (contexts_load(contexts, &err) != KV_OK) {
 		ctl_say(ctl, "%s", err.message);
@@ -126,7 +126,7 @@ static int take_context(struct ctl *ctl, struct contexts *contexts, flag_set all
  * What the command line does not say comes from variables, then from the context. One that was asked for by --context goes first:
  * whoever names a cluster means that one. Gives the exit code.
  */
-static int fill_in(struct ctl *ctl, struct contexts *contexts, flag_set allowed)
+static int fill_in(struct ctl *ctl, struct contexts *contexts, const enum flag *allowed)
 {
 	CLEANUP(buf_release) struct buf why = BUF_INIT;
 	bool named = args_given(&ctl->args, FLAG_CONTEXT);
@@ -142,7 +142,7 @@ static int fill_in(struct ctl *ctl, struct contexts *contexts, flag_set allowed)
 static void warn_of_variables(const struct ctl *ctl)
 {
 	for (enum flag flag = 0; flag < FLAG_COUNT; flag++) {
-		if (!flag_set_has(ctl->command->flags, flag) || flag_info(flag)->environment ||
+		if (!flags_have(ctl->command->flags, flag) || flag_info(flag)->environment ||
 		    args_typed(&ctl->args, flag))
 			continue;
 		CLEANUP(buf_release) struct buf name = BUF_INIT;
@@ -151,7 +151,7 @@ static void warn_of_variables(const struct ctl *ctl)
 		if (text && *text)
 			ctl_say(ctl, "warning: %s has no effect here; pass --%s%s", buf_cstr(&name),
 				flag_info(flag)->name,
-				flag_set_has(CONTEXT_FLAGS, flag) ? ", or save it with kvctl ctx add" : "");
+				flags_have(CONTEXT_FLAGS, flag) ? ", or save it with kvctl ctx add" : "");
 	}
 }
 
@@ -160,7 +160,7 @@ static int run_command(struct ctl *ctl, int argc, char **argv)
 {
 	CLEANUP(buf_release) struct buf why = BUF_INIT;
 	CLEANUP(contexts_release) struct contexts contexts = {0}; /* lends texts to the args */
-	flag_set allowed = ctl->command->flags | FLAG_BIT(FLAG_HELP);
+	const enum flag *allowed = ctl->command->flags;
 	int first = args_parse(&ctl->args, argc, argv, allowed, /* leading: */ false, &why);
 	if (first == 0)
 		return refuse(ctl->command->name, &why);
@@ -187,9 +187,9 @@ static int run_command(struct ctl *ctl, int argc, char **argv)
 /** Flags before the command that it does not take are mistakes, as behind it. */
 static bool takes_flags(const struct ctl *ctl, struct buf *why)
 {
-	flag_set extra = ctl->args.typed & ~(ctl->command->flags | FLAG_BIT(FLAG_HELP));
 	for (int flag = 0; flag < FLAG_COUNT; flag++) {
-		if (flag_set_has(extra, (enum flag)flag)) {
+		if (args_typed(&ctl->args, (enum flag)flag) &&
+		    !args_accepts(ctl->command->flags, (enum flag)flag)) {
 			buf_printf(why, "this command does not accept --%s", flag_info((enum flag)flag)->name);
 			return false;
 		}
@@ -208,11 +208,8 @@ void run_inherit(struct args *args, const struct args *origin)
 
 int run_line(const struct args *base, struct ctl_shared *shared, int argc, char **argv)
 {
-	static const flag_set leading =
-		FLAG_BIT(FLAG_OUTPUT) | FLAG_BIT(FLAG_ENDPOINTS) | FLAG_BIT(FLAG_OWN_CLUSTER) |
-		FLAG_BIT(FLAG_ZONE) | FLAGS_TLS | FLAGS_LOGIN | FLAG_BIT(FLAG_CONTEXT) | FLAG_BIT(FLAG_TIMEOUT) |
-		FLAG_BIT(FLAG_CONSISTENCY) | FLAG_BIT(FLAG_ACKS) | FLAG_BIT(FLAG_RECEIPT) | FLAG_BIT(FLAG_TRACE) |
-		FLAG_BIT(FLAG_TRACEPARENT) | FLAG_BIT(FLAG_HELP) | FLAG_BIT(FLAG_VERSION);
+	const enum flag *leading = FLAGS(FLAG_OUTPUT, FLAGS_CONNECTION, FLAG_CONSISTENCY, FLAG_ACKS, FLAG_RECEIPT,
+					 FLAG_TRACE, FLAG_TRACEPARENT, FLAG_VERSION);
 	static char *alone[] = {(char *)"shell", NULL};
 	struct ctl ctl = {.args = *base, .shared = shared};
 	CLEANUP(buf_release) struct buf text = BUF_INIT;

@@ -44,16 +44,18 @@ int cmd_bucket_create(struct ctl *ctl)
 		return ctl_not_open();
 	unsigned timeout_ms = ctl_timeout_ms(ctl);
 	uint32_t number = args->number;
-	enum kv_status status =
-		args_given(args, FLAG_NUMBER)
-			? kv_bucket_adopt(ctl->client, name, number, &args->policy, timeout_ms, &err)
-			: kv_bucket_create(ctl->client, name, &args->policy, timeout_ms, &number, &err);
+	struct kv_bucket_policy policy = args->policy;
+	policy.strong_writes = args->strong_writes;
+	policy.no_index = args->no_index;
+	enum kv_status status = args_given(args, FLAG_NUMBER)
+					? kv_bucket_adopt(ctl->client, name, number, &policy, timeout_ms, &err)
+					: kv_bucket_create(ctl->client, name, &policy, timeout_ms, &number, &err);
 	if (status != KV_OK)
 		return ctl_fail_with_cure(
 			ctl, NULL, &err,
 			"a new bucket needs a quorum; start the nodes that kvctl status shows as down, or use a bucket that exists");
 	explain_policy(ctl, name);
-	if (args->policy.strong_writes || args->policy.level == KV_LEVEL_AVAILABLE)
+	if (policy.strong_writes || policy.level == KV_LEVEL_AVAILABLE)
 		new_bucket_warn_if_waiting(ctl, number);
 	return 0;
 }

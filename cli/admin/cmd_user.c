@@ -38,7 +38,7 @@ int cmd_user_passwd(struct ctl *ctl)
 		return ctl_usage(ctl, "give the new password with --password-file, or type it on a terminal");
 	enum kv_status status =
 		args_given(&ctl->args, FLAG_KEEP_OLD)
-			? kv_user_rotate_password(ctl->client, name, password, ctl->args.keep_ms,
+			? kv_user_rotate_password(ctl->client, name, password, ctl->args.keep_old_ms,
 						  ctl_timeout_ms(ctl), &err)
 			: kv_user_set_password(ctl->client, name, password, ctl_timeout_ms(ctl), &err);
 	explicit_bzero(password, sizeof password);

@@ -207,7 +207,8 @@ int cmd_archive_run(struct ctl *ctl)
 {
 	const struct args *args = &ctl->args;
 	struct archive_run r = {.ctl = ctl,
-				.interval_ms = args->interval_ms ? args->interval_ms : ARCHIVE_INTERVAL_MS_DEFAULT};
+				.interval_ms = args->mark_interval_ms ? args->mark_interval_ms
+								      : ARCHIVE_INTERVAL_MS_DEFAULT};
 	if (r.interval_ms < ARCHIVE_INTERVAL_MS_MIN || r.interval_ms > ARCHIVE_INTERVAL_MS_MAX)
 		return ctl_usage(ctl, "--interval must be from 100ms to 1d");
 	if (args->strict && !args->once)

@@ -55,7 +55,8 @@ static bool add_text(struct bench_mix *mix, struct ctl *ctl, struct slice text)
 	const char *equals = memchr(begin, '=', text.size);
 	const char *at = memchr(begin, '@', text.size);
 	enum bench_kind kind;
-	struct args level = {.level = KV_LEVEL_DEFAULT};
+	enum kv_level level = KV_LEVEL_DEFAULT;
+	uint32_t staleness_ms = 0;
 	uint64_t share = 0;
 	char words[2][32] = {{0}};
 	const char *end = begin + text.size;
@@ -69,15 +70,16 @@ static bool add_text(struct bench_mix *mix, struct ctl *ctl, struct slice text)
 	memcpy(words[0], equals + 1, (size_t)(end - equals - 1));
 	if (at)
 		memcpy(words[1], at + 1, (size_t)(equals - at - 1));
-	if (!text_count(words[0], 1, 1000, &share) || (at && args_read_level(words[1], &level) != NULL))
+	if (!text_count(words[0], 1, 1000, &share) ||
+	    (at && flag_read_level(flag_info(FLAG_CONSISTENCY), words[1], &level, &staleness_ms) != NULL))
 		return false;
-	if (at && kind != BENCH_GET && level.level == KV_LEVEL_BOUNDED)
+	if (at && kind != BENCH_GET && level == KV_LEVEL_BOUNDED)
 		return false;
-	if (at && kinds[kind].strong_only && level.level != KV_LEVEL_STRONG)
+	if (at && kinds[kind].strong_only && level != KV_LEVEL_STRONG)
 		return false;
-	struct bench_op *op = add(mix, ctl, kind, (uint32_t)share, level.level);
+	struct bench_op *op = add(mix, ctl, kind, (uint32_t)share, level);
 	if (at)
-		op->options.staleness_ms = level.staleness_ms;
+		op->options.staleness_ms = staleness_ms;
 	return true;
 }
 

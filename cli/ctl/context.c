@@ -87,7 +87,7 @@ static enum kv_status read_text(const struct yaml_tree *key, enum flag flag, con
 	if ((flag == FLAG_TLS || flag == FLAG_INSECURE) && yaml_tree_bool(value->text, &on)) {
 		buf_clear(&joined);
 		buf_append_str(&joined, on ? "true" : "false");
-	} else if (flag_set_has(FLAGS_PATHS, flag) && home && strncmp(value->text, "~/", 2) == 0) {
+	} else if (flags_have(CONTEXT_PATHS, flag) && home && strncmp(value->text, "~/", 2) == 0) {
 		buf_clear(&joined);
 		buf_printf(&joined, "%s%s", home, value->text + 1);
 	}
@@ -315,7 +315,7 @@ static void context_release(struct context *c)
 {
 	free(c->name);
 	for (int flag = 0; flag < FLAG_COUNT; flag++) {
-		if (flag_set_has(CONTEXT_FLAGS, (enum flag)flag))
+		if (flags_have(CONTEXT_FLAGS, (enum flag)flag))
 			free(*context_text(c, (enum flag)flag));
 	}
 	*c = (struct context){0};
@@ -367,10 +367,11 @@ bool context_name_is_good(const char *name)
 	       strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.") == size;
 }
 
-static bool apply_texts(struct context *context, struct args *args, flag_set allowed, struct buf *why)
+static bool apply_texts(struct context *context, struct args *args, const enum flag *allowed, struct buf *why)
 {
 	for (int flag = 0; flag < FLAG_COUNT; flag++) {
-		if (!flag_set_has(allowed & CONTEXT_FLAGS & ~args->given, (enum flag)flag))
+		if (!flags_have(CONTEXT_FLAGS, (enum flag)flag) || !flags_have(allowed, (enum flag)flag) ||
+		    args_given(args, (enum flag)flag))
 			continue;
 		const char *text = *context_text(context, (enum flag)flag);
 		if (!text || !*text)
@@ -390,7 +391,7 @@ static bool apply_texts(struct context *context, struct args *args, flag_set all
 	return true;
 }
 
-bool contexts_apply(struct contexts *contexts, struct args *args, flag_set allowed, struct buf *why)
+bool contexts_apply(struct contexts *contexts, struct args *args, const enum flag *allowed, struct buf *why)
 {
 	const char *name = args->context ? args->context : contexts->current;
 	if (!name || !*name || strcmp(name, CONTEXT_DEFAULT) == 0)

@@ -31,8 +31,11 @@ struct contexts {
 
 /** The flags a context can set. */
 #define CONTEXT_FLAGS                                                                                              \
-	(FLAG_BIT(FLAG_ENDPOINTS) | FLAG_BIT(FLAG_ZONE) | FLAGS_TLS | FLAGS_LOGIN | FLAG_BIT(FLAG_CONSISTENCY) |   \
-	 FLAG_BIT(FLAG_TIMEOUT) | FLAG_BIT(FLAG_OUTPUT) | FLAG_BIT(FLAG_BUCKET) | FLAG_BIT(FLAG_OWN_CLUSTER))
+	FLAGS(FLAG_ENDPOINTS, FLAG_ZONE, FLAGS_TLS, FLAGS_LOGIN, FLAG_CONSISTENCY, FLAG_TIMEOUT, FLAG_OUTPUT,      \
+	      FLAG_BUCKET, FLAG_OWN_CLUSTER)
+
+/** Those of them that name a file. */
+#define CONTEXT_PATHS FLAGS(FLAGS_TLS_FILES, FLAG_PASSWORD_FILE)
 
 /** The context's text of a flag of CONTEXT_FLAGS. */
 char **context_text(struct context *context, enum flag flag);
@@ -61,6 +64,7 @@ bool context_name_is_good(const char *name);
  * Gives ARGS what is in ALLOWED, not given, and in the context of --context or the current one. The texts are borrowed
  * from CONTEXTS. False after a mistake, with a message in WHY.
  */
-MUST_USE bool contexts_apply(struct contexts *contexts, struct args *args, flag_set allowed, struct buf *why);
+MUST_USE bool contexts_apply(struct contexts *contexts, struct args *args, const enum flag *allowed,
+			     struct buf *why);
 
 #endif

@@ -157,7 +157,7 @@ struct kv_options ctl_options(const struct ctl *ctl)
 	struct kv_options options = KV_OPTIONS_INIT;
 	options.bucket = ctl->args.bucket;
 	/* bench reports its level, so it leaves that to a bucket only if it is given one. */
-	bool pinned = flag_set_has(ctl->command->flags, FLAG_MIX) && !args_given(&ctl->args, FLAG_BUCKET);
+	bool pinned = flags_have(ctl->command->flags, FLAG_MIX) && !args_given(&ctl->args, FLAG_BUCKET);
 	options.level = pinned || args_given(&ctl->args, FLAG_CONSISTENCY) ? ctl->args.level : KV_LEVEL_DEFAULT;
 	options.acks = ctl->args.acks;
 	/* --acks refines a level that comes from the environment or a context. */
@@ -209,7 +209,7 @@ bool ctl_allows_strong(const struct ctl *ctl, const char *what)
 		return false;
 	}
 	ctl_say(ctl, "warning: -c available has no effect: %s is always strong, and needs a quorum%s", what,
-		flag_set_has(ctl->command->flags, FLAG_MAY_HOLD) ? " unless you pass --may-hold" : "");
+		flags_have(ctl->command->flags, FLAG_MAY_HOLD) ? " unless you pass --may-hold" : "");
 	return true;
 }
 
@@ -244,7 +244,7 @@ bool ctl_write_options(struct ctl *ctl, bool strong_only, struct kv_options *ret
 	if (options.level == KV_LEVEL_STRONG && args_typed(args, FLAG_ACKS))
 		ctl_say(ctl, "warning: --acks %s has no effect: the write is strong, and waits for a quorum",
 			args->texts[FLAG_ACKS]);
-	else if (options.level != KV_LEVEL_STRONG && flag_set_has(ctl->command->flags, FLAG_RECEIPT))
+	else if (options.level != KV_LEVEL_STRONG && flags_have(ctl->command->flags, FLAG_RECEIPT))
 		options.receipt = true; /* to say whether the write is held, or was made strong */
 	bool by_policy = policy_writes_are_strong(&ctl->policy) || (ctl->policy.strong_writes && options.acks);
 	bool prefers = by_policy && (ctl->policy.strong_writes || !options.session) && options.acks != KV_ACKS_ANY;
@@ -253,7 +253,7 @@ bool ctl_write_options(struct ctl *ctl, bool strong_only, struct kv_options *ret
 		ctl->always_strong || (options.level == KV_LEVEL_DEFAULT && !options.no_sync && prefers);
 	/* The library makes these commands strong by itself, and holds one only if nobody has asked for that level. */
 	enum kv_level chosen = ctl_options(ctl).level;
-	if (ctl->always_strong && flag_set_has(ctl->command->flags, FLAG_MAY_HOLD) &&
+	if (ctl->always_strong && flags_have(ctl->command->flags, FLAG_MAY_HOLD) &&
 	    (chosen == KV_LEVEL_DEFAULT || chosen == KV_LEVEL_AVAILABLE)) {
 		options.level = chosen;
 		options.receipt |= args->may_hold;
@@ -303,7 +303,7 @@ int ctl_exit_code(const struct kv_error *err)
 static void tell_default(const struct ctl *ctl)
 {
 	static bool told;
-	if (told || !flag_set_has(ctl->command->flags, FLAG_ENDPOINTS) || args_given(&ctl->args, FLAG_ENDPOINTS))
+	if (told || !flags_have(ctl->command->flags, FLAG_ENDPOINTS) || args_given(&ctl->args, FLAG_ENDPOINTS))
 		return;
 	told = true;
 	ctl_say(ctl, "no endpoints are configured, so kvctl tried %s; pass -e or set KVCTL_ENDPOINTS",

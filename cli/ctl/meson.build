@@ -3,6 +3,7 @@ cli_sources += files(
   'args.c',
   'context.c',
   'ctl.c',
+  'flag_types.c',
   'flags.c',
   'names.c',
   'output.c',

@@ -162,7 +162,7 @@ int cmd_del_prefix(struct ctl *ctl)
 	struct purge p = {.ctl = ctl};
 	if (ctl->operand_count > 0 || ctl->args.get)
 		return ctl_usage(ctl, "--prefix cannot be combined with keys or with --get");
-	if (flag_set_has(ctl->args.repeated, FLAG_PREFIX))
+	if (args_repeated(&ctl->args, FLAG_PREFIX))
 		return ctl_usage(ctl, "--prefix is given more than once; run one command for each prefix");
 	if (!*ctl->args.prefix)
 		return ctl_usage(ctl, "the prefix is empty; to delete all keys of a bucket, use kvctl bucket drop");

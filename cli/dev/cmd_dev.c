@@ -126,7 +126,7 @@ static int run_up(struct dev *dev, unsigned count)
 /** Notes --rtt for a new cluster. An existing one keeps what it has. Returns an exit code. */
 static int take_trips(struct dev *dev, const struct relay_trips *trips)
 {
-	const char *text = dev->ctl->args.texts[FLAG_RTT];
+	const char *text = dev->ctl->args.rtt;
 	struct relay_trips present;
 	struct error err;
 	if (!text || (relay_load(dev->dir, &present) && memcmp(&present, trips, sizeof present) == 0))
@@ -148,11 +148,11 @@ int cmd_dev_up(struct ctl *ctl)
 	if (ctl->args.partitions & (ctl->args.partitions - 1))
 		return ctl_usage(ctl, "--partitions %u is not a power of two", ctl->args.partitions);
 	struct relay_trips trips = {0};
-	if (ctl->args.texts[FLAG_RTT] && !relay_parse(ctl->args.texts[FLAG_RTT], &trips))
+	if (ctl->args.rtt && !relay_parse(ctl->args.rtt, &trips))
 		return ctl_usage(
 			ctl,
 			"--rtt \"%s\" is not valid; expected one or three numbers of milliseconds up to %d, such as 20,70,90",
-			ctl->args.texts[FLAG_RTT], RELAY_TRIP_MAX_MS);
+			ctl->args.rtt, RELAY_TRIP_MAX_MS);
 	if (mkdir(ctl->args.dir, 0755) != 0 && errno != EEXIST) {
 		ctl_say(ctl, "cannot create %s: %s", ctl->args.dir, strerror(errno));
 		return 1;

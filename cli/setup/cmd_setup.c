@@ -8,8 +8,6 @@
 #include "cli/setup/pki.h"
 #include "cli/setup/site.h"
 
-#define SHAPE (FLAG_BIT(FLAG_NAME) | FLAG_BIT(FLAG_PARTITIONS) | FLAG_BIT(FLAG_REPLICAS))
-
 static int fail(const struct ctl *ctl, const struct error *err)
 {
 	ctl_say(ctl, "%s", err->message);
@@ -239,7 +237,8 @@ int cmd_setup(struct ctl *ctl)
 	const struct args *args = &ctl->args;
 	if (ctl->operands[0][0] == '\0')
 		return ctl_usage(ctl, "the directory's name is empty");
-	if ((args->add || args->renew || args->client) && (args->given & SHAPE))
+	bool gives_shape = args->name || args->partitions || args->replicas;
+	if ((args->add || args->renew || args->client) && gives_shape)
 		return ctl_usage(ctl, "--name, --partitions and --replicas apply only to a new cluster");
 	if ((args->add || args->renew || args->client) && args->redis)
 		return ctl_usage(ctl,
@@ -249,7 +248,7 @@ int cmd_setup(struct ctl *ctl)
 		return ctl_usage(
 			ctl,
 			"--shared-name applies to all hosts; give it to a new cluster, or to --renew without hosts");
-	if (flag_set_has(args->repeated, FLAG_SHARED_NAME))
+	if (args_repeated(args, FLAG_SHARED_NAME))
 		return ctl_usage(ctl, "give --shared-name once, and separate the names with commas");
 	if (args->add && (args->renew || args->client))
 		return ctl_usage(ctl, "--add cannot be combined with --renew or --client");

@@ -6,7 +6,9 @@
 #include "cli/help.h"
 #include "cli/man.h"
 
-#define ALL (FLAG_BIT(FLAG_COUNT) - 1)
+#define LISTED(id, ...) FLAG_##id,
+
+static const enum flag ALL[] = {FLAG_TABLE(LISTED, LISTED) FLAG_COUNT};
 
 /** A command line, cut at its spaces. */
 struct line {
@@ -29,7 +31,7 @@ static void line_cut(struct line *line, const char *text)
 }
 
 /** Parses TEXT, which begins with the program. Gives the index of the first operand, or 0 and the mistake in WHY. */
-static int parse(struct line *line, const char *text, struct args *args, flag_set allowed, bool leading,
+static int parse(struct line *line, const char *text, struct args *args, const enum flag *allowed, bool leading,
 		 struct buf *why)
 {
 	line_cut(line, text);
@@ -171,7 +173,7 @@ static void a_command_takes_only_its_own_flags(void **state)
 	struct line line;
 	struct args args;
 	CLEANUP(buf_release) struct buf why = BUF_INIT;
-	assert_int_equal(parse(&line, "kvctl --ttl 1s", &args, FLAG_BIT(FLAG_TIMEOUT), false, &why), 0);
+	assert_int_equal(parse(&line, "kvctl --ttl 1s", &args, FLAGS(FLAG_TIMEOUT), false, &why), 0);
 	assert_string_equal(buf_cstr(&why), "unknown flag --ttl");
 }
 
@@ -203,20 +205,47 @@ static void the_environment_gives_way_to_the_command_line(void **state)
 	unsetenv("KVCTL_TTL");
 }
 
-/* There are more flags than bits in a word of 64. */
-static void a_set_of_flags_holds_all_of_them(void **state)
+static void every_row_fits_its_type_and_sets_no_other_flag(void **state)
 {
-	(void)state;
-	flag_set set = 0;
-	for (int flag = 0; flag <= FLAG_COUNT; flag++) {
-		assert_int_equal(flag_set_has(set, (enum flag)flag),
-				 flag > FLAG_DELIMITER && flag <= FLAG_TTL_COLUMN);
-		set |= FLAG_BIT(flag);
-		assert_true(flag_set_has(set, (enum flag)flag));
+#define TYPE_NAME(id, type, ...) #type,
+	static const char *const types[] = {FLAG_TABLE(TYPE_NAME, TYPE_NAME)};
+	for (enum flag flag = 0; flag < FLAG_COUNT; flag++) {
+		assert_int_equal(flag_info(flag)->value == NULL, strcmp(types[flag], "switch") == 0);
+
+		struct args args;
+		args_init(&args);
+		bool taken = args_default(&args, flag, "1") == NULL;
+		for (enum flag other = 0; other < FLAG_COUNT; other++)
+			assert_int_equal(args_given(&args, other), taken && other == flag);
 	}
-	assert_true(set == ALL + FLAG_BIT(FLAG_COUNT));
-	assert_true(flag_set_has(FLAG_BIT(100), (enum flag)100));
-	assert_false(flag_set_has(FLAG_BIT(100), (enum flag)36));
+}
+
+static void no_command_has_two_flags_of_one_name(void **state)
+{
+	size_t count;
+	const struct command *commands = commands_all(&count);
+	for (size_t i = 0; i < count; i++) {
+		for (const enum flag *flag = commands[i].flags; *flag != FLAG_COUNT; flag++) {
+			for (const enum flag *other = flag + 1; *other != FLAG_COUNT; other++) {
+				const struct flag_info *a = flag_info(*flag), *b = flag_info(*other);
+				if (strcmp(a->name, b->name) == 0 || (a->letter && a->letter == b->letter))
+					fail_msg("%s: --%s and --%s", commands[i].name, a->name, b->name);
+			}
+		}
+	}
+}
+
+static void every_flag_has_a_command(void **state)
+{
+	size_t count;
+	const struct command *commands = commands_all(&count);
+	for (enum flag flag = 0; flag < FLAG_COUNT; flag++) {
+		bool taken = flag == FLAG_VERSION;
+		for (size_t i = 0; i < count; i++)
+			taken = taken || args_accepts(commands[i].flags, flag);
+		if (!taken)
+			fail_msg("no command takes --%s", flag_info(flag)->name);
+	}
 }
 
 static void commands_have_one_or_two_words(void **state)
@@ -250,7 +279,7 @@ static void every_command_can_write_its_own_format(void **state)
 	size_t count;
 	const struct command *commands = commands_all(&count);
 	for (size_t i = 0; i < count; i++) {
-		bool has_flag = flag_set_has(commands[i].flags, FLAG_OUTPUT);
+		bool has_flag = flags_have(commands[i].flags, FLAG_OUTPUT);
 		assert_true(has_flag == (commands[i].outputs != 0));
 		assert_true(!has_flag || (commands[i].outputs & commands[i].output));
 		CLEANUP(buf_release) struct buf help = BUF_INIT;
@@ -281,7 +310,7 @@ static void the_choices_of_a_flag_are_taken(void **state)
 {
 	(void)state;
 	for (int flag = 0; flag < FLAG_COUNT; flag++) {
-		const char *choices = flag_choices((enum flag)flag);
+		const char *choices = flag_info((enum flag)flag)->choices;
 		for (const char *at = choices ? choices : ""; *at; at += strspn(at, " ")) {
 			struct args args;
 			char choice[32];
@@ -317,7 +346,9 @@ int main(void)
 		cmocka_unit_test(mistakes_are_explained),
 		cmocka_unit_test(a_command_takes_only_its_own_flags),
 		cmocka_unit_test(the_environment_gives_way_to_the_command_line),
-		cmocka_unit_test(a_set_of_flags_holds_all_of_them),
+		cmocka_unit_test(every_row_fits_its_type_and_sets_no_other_flag),
+		cmocka_unit_test(no_command_has_two_flags_of_one_name),
+		cmocka_unit_test(every_flag_has_a_command),
 		cmocka_unit_test(commands_have_one_or_two_words),
 		cmocka_unit_test(every_command_can_write_its_own_format),
 		cmocka_unit_test(every_listed_command_has_a_manual_page),
