@@ -30,39 +30,93 @@ static bool accepts_any(const struct node_core *core, const struct msg_request *
 	       slice_equal(bucket->name, core->config.redis_bucket);
 }
 
-/** M itself, or COPY with the level and acks that M leaves to POLICY. */
-static const struct msg *complete(const struct bucket_policy *policy, const struct msg *m, struct msg *copy)
+/* ---- What a request leaves to its bucket ---- */
+
+static bool inherits_level(const struct msg *m)
+{
+	if (request_level(m) != LEVEL_DEFAULT)
+		return false;
+
+	/* Strong writes have neither no_sync nor acks=any, so these are a choice of level eventual. */
+	if (m->request.no_sync || policy_is_any(m))
+		return false;
+
+	return opcode_has(m->opcode, HAS_KEY) || m->opcode == OP_RANGE;
+}
+
+static enum msg_level inherited_level(const struct bucket_policy *policy, const struct msg *m)
+{
+	KV_ASSERT(!policy_is_any(m));
+	bool writes = opcode_has(m->opcode, IS_WRITE);
+
+	/* Only acks=any makes a write weaker in a bucket with strong writes, and this one has asked for more. */
+	if (writes && policy->strong_writes && m->request.acks != ACKS_DEFAULT)
+		return LEVEL_STRONG;
+
+	/* A session scan fails while any node is down, which only a request that names that level has accepted. */
+	enum msg_level level = defaults_level(policy, writes);
+	if (m->opcode == OP_RANGE && level == LEVEL_SESSION)
+		return LEVEL_STRONG;
+
+	return level;
+}
+
+/** LEVEL is the one at which M will run. */
+static bool inherits_acks(const struct bucket_policy *policy, const struct msg *m, enum msg_level level)
+{
+	/* The bucket's acks are for writes, and a strong write always waits for a quorum. */
+	if (!opcode_has(m->opcode, IS_WRITE) || level == LEVEL_STRONG)
+		return false;
+
+	return m->request.acks == ACKS_DEFAULT && policy->acks != ACKS_DEFAULT;
+}
+
+static bool inherits_available(const struct bucket_policy *policy, const struct msg *m)
 {
 	const struct msg_request *r = &m->request;
-	bool writes = opcode_has(m->opcode, IS_WRITE);
-	enum msg_level level = request_level(m);
-	/* Strong writes have neither no_sync nor acks=any, so these are a choice of level eventual. */
-	bool takes_level = level == LEVEL_DEFAULT && !r->no_sync && !policy_is_any(m) &&
-			   (opcode_has(m->opcode, HAS_KEY) || m->opcode == OP_RANGE);
-	if (takes_level)
-		level = defaults_level(policy, writes);
-	/* Only acks=any makes a write weaker in such a bucket, and this one has asked for more. */
-	if (takes_level && writes && policy->strong_writes && r->acks != ACKS_DEFAULT)
-		level = LEVEL_STRONG;
-	/* A session scan fails while any node is down, which only a request that names that level has accepted. */
-	if (takes_level && level == LEVEL_SESSION && m->opcode == OP_RANGE)
-		level = LEVEL_STRONG;
-	bool takes_acks =
-		writes && level != LEVEL_STRONG && r->acks == ACKS_DEFAULT && policy->acks != ACKS_DEFAULT;
-	/* A read that names its level is not at the bucket's. The client library sends `defaults` with one that does not. */
-	bool takes_available =
-		policy->available && !r->available && !r->forwarded && (writes || takes_level || r->defaults != 0);
+	if (!policy->available || r->available)
+		return false;
+
+	/* The node that forwarded the request has decided this. */
+	if (r->forwarded)
+		return false;
+
+	/* A write keeps its level and acks, so this takes no guarantee from it. */
+	if (opcode_has(m->opcode, IS_WRITE))
+		return true;
+
+	/* The client library fills in the bucket's level itself, and then sends the defaults along. */
+	if (r->defaults != 0)
+		return true;
+
+	/* A read that names its level is not at the bucket's. */
+	return inherits_level(m);
+}
+
+/** M itself, or COPY with what M leaves to POLICY. */
+static const struct msg *complete(const struct bucket_policy *policy, const struct msg *m, struct msg *copy)
+{
+	bool takes_level = inherits_level(m);
+	enum msg_level level = takes_level ? inherited_level(policy, m) : request_level(m);
+	bool takes_acks = inherits_acks(policy, m, level);
+	bool takes_available = inherits_available(policy, m);
+
+	/* Most requests are complete, and are spared the copy. */
 	if (!takes_level && !takes_acks && !takes_available)
 		return m;
+
 	*copy = *m;
-	copy->request.available |= takes_available;
 	copy->request.level = level;
 	if (takes_level && level == LEVEL_BOUNDED)
 		copy->request.staleness_ms = policy->staleness_ms;
 	if (takes_acks)
 		copy->request.acks = policy->acks;
+	if (takes_available)
+		copy->request.available = true;
 	return copy;
 }
+
+/* ---- What a bucket admits ---- */
 
 /** COPY, which may be M, as the strong form of the write M. That keeps every promise of the weaker levels but their availability. */
 static const struct msg *promote(const struct msg *m, struct msg *copy)
@@ -87,49 +141,117 @@ static enum kv_status admit_to_spare(struct node_core *core, const struct msg *m
 	return KV_NOT_READY;
 }
 
-enum kv_status policy_admit(struct node_core *core, const struct msg **m, struct msg *copy, const char **ret_text)
+/** R names a bucket that is not in this node's catalog. */
+static enum kv_status admit_to_unnamed(const struct node_core *core, const struct msg_request *r,
+				       const char **ret_text)
 {
-	const struct msg_request *r = &(*m)->request;
-	KV_ASSERT(opcode_has((*m)->opcode, IS_OPERATION));
-	if ((*m)->opcode == OP_SCAN && r->all_buckets)
-		return KV_OK;
-	const struct bucket_policy *policy = policy_of(core, r->bucket);
-	if (!policy && core_is_dropped(core, r->bucket) && !MUTANT(dropserve)) {
+	if (core_is_dropped(core, r->bucket)) {
 		*ret_text = "the bucket was dropped; a new bucket of the same name has another number";
-		return KV_REFUSED;
+		return MUTANT(dropserve) ? KV_OK : KV_REFUSED;
 	}
+
 	/* A bucket requires strong writes for life, so this node is behind, and would not apply its policy. */
-	if (!policy && (r->defaults & DEFAULTS_STRONG_WRITES) && !core_is_dropped(core, r->bucket)) {
+	if (r->defaults & DEFAULTS_STRONG_WRITES) {
 		*ret_text = "the node has not heard of the bucket yet; try again shortly, or use another node";
 		return KV_NOT_READY;
 	}
+
+	return KV_OK;
+}
+
+/** True if the client has completed R with other defaults than those of POLICY, which may be NULL. */
+static bool has_stale_defaults(const struct bucket_policy *policy, const struct msg_request *r)
+{
+	if (r->defaults == 0)
+		return false;
+
 	/* The node that forwarded the request has compared them. */
-	if (r->defaults != 0 && !r->forwarded && r->defaults != pack(policy)) {
-		*ret_text = "the defaults of the bucket have changed; send the request again";
-		return KV_STALE;
-	}
-	if (catalog_is_spare(core->catalog, r->bucket) && opcode_has((*m)->opcode, IS_WRITE))
-		return admit_to_spare(core, *m, ret_text);
-	if (!policy)
-		return KV_OK;
-	*m = complete(policy, *m, copy);
+	if (r->forwarded)
+		return false;
+
+	return r->defaults != pack(policy);
+}
+
+static bool is_promoted(const struct node_core *core, const struct bucket_policy *policy, const struct msg *m)
+{
+	if (!policy->promotes)
+		return false;
+
+	/* No write may be bounded, and a promotion would hide that mistake. */
+	if (request_level(m) == LEVEL_BOUNDED)
+		return false;
+
+	return core->map && core->map->desc.feature_level >= FEATURE_DATABASES;
+}
+
+/** *M is a completed write below level strong. */
+static enum kv_status admit_weak_write(const struct node_core *core, const struct bucket_policy *policy,
+				       const struct msg **m, struct msg *copy, const char **ret_text)
+{
+	const struct msg_request *r = &(*m)->request;
+	KV_ASSERT(request_level(*m) != LEVEL_STRONG);
+
+	/* Such a write lands under a ballot, so it is safe beside strong ones. But it may be late, which the bucket must allow. */
 	if (policy_is_any(*m)) {
 		*ret_text =
 			"the bucket was created with --strong-writes; allow acks=any with 'kvctl bucket set NAME --acks any'";
 		return accepts_any(core, r) ? KV_OK : KV_REFUSED;
 	}
-	bool weak = opcode_has((*m)->opcode, IS_WRITE) && request_level(*m) != LEVEL_STRONG;
-	if (weak && policy->promotes && request_level(*m) != LEVEL_BOUNDED && core->map &&
-	    core->map->desc.feature_level >= FEATURE_DATABASES) {
+
+	/* Programs that wrote to the bucket before it required strong writes go on working. */
+	if (is_promoted(core, policy, *m)) {
 		*m = promote(*m, copy);
-	} else if (weak && policy->strong_writes && !MUTANT(weakwrites)) {
-		*ret_text =
-			accepts_any(core, r)
-				? "the bucket was created with --strong-writes; write at level strong, or at level available (eventual with acks any)"
-				: "the bucket was created with --strong-writes; write at level strong, or allow available with 'kvctl bucket set NAME --acks any'";
-		return KV_REFUSED;
+		return KV_OK;
 	}
-	return KV_OK;
+
+	if (!policy->strong_writes || MUTANT(weakwrites))
+		return KV_OK;
+
+	/* Without a ballot, the write could replace a transaction's lock. */
+	if (accepts_any(core, r))
+		*ret_text =
+			"the bucket was created with --strong-writes; write at level strong, or at level available (eventual with acks any)";
+	else
+		*ret_text =
+			"the bucket was created with --strong-writes; write at level strong, or allow available with 'kvctl bucket set NAME --acks any'";
+	return KV_REFUSED;
+}
+
+enum kv_status policy_admit(struct node_core *core, const struct msg **m, struct msg *copy, const char **ret_text)
+{
+	const struct msg_request *r = &(*m)->request;
+	KV_ASSERT(opcode_has((*m)->opcode, IS_OPERATION));
+	bool writes = opcode_has((*m)->opcode, IS_WRITE);
+
+	/* A scan of all buckets is subject to the policy of none. */
+	if ((*m)->opcode == OP_SCAN && r->all_buckets)
+		return KV_OK;
+
+	const struct bucket_policy *policy = policy_of(core, r->bucket);
+	if (!policy) {
+		enum kv_status status = admit_to_unnamed(core, r, ret_text);
+		if (status != KV_OK)
+			return status;
+	}
+
+	if (has_stale_defaults(policy, r)) {
+		*ret_text = "the defaults of the bucket have changed; send the request again";
+		return KV_STALE;
+	}
+
+	if (writes && catalog_is_spare(core->catalog, r->bucket))
+		return admit_to_spare(core, *m, ret_text);
+
+	/* A bucket without a name has no defaults and no rules. */
+	if (!policy)
+		return KV_OK;
+
+	/* Every bucket admits reads and strong writes. */
+	*m = complete(policy, *m, copy);
+	if (!writes || request_level(*m) == LEVEL_STRONG)
+		return KV_OK;
+
+	return admit_weak_write(core, policy, m, copy, ret_text);
 }
 
 void policy_give_ttl(const struct node_core *core, uint32_t bucket, struct write *w)
