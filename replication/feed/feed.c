@@ -83,48 +83,100 @@ static void append_to_all(struct node_core *core, struct journal *all, uint32_t 
 	append(core, all, note, put);
 }
 
+/** What a stored change means to those who follow its key. */
+enum news {
+	NEWS_NONE,
+	NEWS_FOR_ARCHIVE, /* readers see the same value as before */
+	NEWS_FOR_ALL,     /* also for watches and waiting gets */
+};
+
+static bool has_ttl(const struct record *rec) { return !rec->tombstone && rec->expires_ms != 0; }
+
+/** WATCHED is the journal of the key's bucket, or NULL. */
+static enum news news_of_purge(const struct journal *watched, const struct record *before)
+{
+	/* A tombstone was noted when it was stored. */
+	if (!watched || !has_ttl(before))
+		return NEWS_NONE;
+
+	/* The value had expired before the journal's history begins. */
+	if (!journal_covers_expiry(watched, before->expires_ms))
+		return NEWS_NONE;
+
+	/* No tombstone has replaced the expired value, so its purge stands for the deletion. */
+	return NEWS_FOR_ALL;
+}
+
+static enum news news_of_write(const struct stored_change *change, const struct record *before,
+			       const struct record *after)
+{
+	if (COVER_IF(is_adoption(change, before, after), feed_notes_adoption))
+		return NEWS_FOR_ARCHIVE;
+
+	if (!is_change(before, after))
+		return NEWS_NONE;
+
+	/* A flush moves a collection's items into pages, and changes none of them. */
+	if (version_same_write(before->org, after->org))
+		return NEWS_FOR_ARCHIVE;
+
+	return NEWS_FOR_ALL;
+}
+
+static struct note note_of_expiry(struct slice key, const struct record *before)
+{
+	KV_ASSERT(has_ttl(before));
+	return (struct note){
+		.key = key, .version = version_of_expiry(before->org), .flags = NOTE_DELETED | NOTE_EXPIRED};
+}
+
+static struct note note_of_write(struct slice key, const struct record *before, const struct record *after)
+{
+	if (!after->tombstone)
+		return (struct note){.key = key, .version = after->org};
+
+	if (has_ttl(before) && version_equal(after->org, version_of_expiry(before->org)))
+		return note_of_expiry(key, before);
+
+	return (struct note){.key = key, .version = after->org, .flags = NOTE_DELETED};
+}
+
 static uint32_t on_changed(struct node_core *core, const struct stored_change *change, struct disk_put *put)
 {
-	const struct stored_rules *rules = stored_rules_of_key(change->key->bucket, change->key->key);
+	const struct disk_key *key = change->key;
+	const struct stored_rules *rules = stored_rules_of_key(key->bucket, key->key);
 	if (rules->mark != ON_MARK_COVER)
 		return 0;
-	const struct record old = record_committed(change->before), *before = &old;
-	const struct record new = change->after ? record_committed(change->after) : old;
-	const struct record *after = change->after ? &new : NULL;
-	struct journal *j = rules->show != SHOW_LISTED ? NULL : journal_find(core, change->key->bucket);
-	struct journal *all = journal_find(core, FEED_ALL_BUCKETS);
-	struct note note = {.key = change->key->key, .flags = NOTE_DELETED};
-	bool had_ttl = !before->tombstone && before->expires_ms != 0;
-	if (!after) {
-		/* A purge removes an expired value as if it were a deletion. */
-		if (!j || !had_ttl || !journal_covers_expiry(j, before->expires_ms))
-			return 0;
-		note.version = version_of_expiry(before->org);
-	} else if (!is_change(before, after)) {
-		if (!all || !is_noted(core, change) ||
-		    !COVER_IF(is_adoption(change, before, after), feed_notes_adoption))
-			return 0;
-		note.version = after->org;
-		note.flags = after->tombstone ? NOTE_DELETED : 0;
-		append_to_all(core, all, change->key->bucket, note, put);
-		return 1;
-	} else {
-		note.version = after->org;
-		note.flags = after->tombstone ? NOTE_DELETED : 0;
-	}
-	if (note.flags && had_ttl && version_equal(note.version, version_of_expiry(before->org)))
-		note.flags |= NOTE_EXPIRED;
-	if (after && version_same_write(before->org, after->org))
-		j = NULL; /* a flush, which only the archive has to see */
-	else
-		waits_stored(core, change->key->bucket, &note);
-	if ((!j && !all) || !is_noted(core, change))
+
+	/* The archive also follows hidden keys, such as pages. */
+	struct journal *watched = rules->show == SHOW_LISTED ? journal_find(core, key->bucket) : NULL;
+	struct journal *archived = journal_find(core, FEED_ALL_BUCKETS);
+
+	/* A lock changes nothing until its transaction commits. */
+	bool is_purge = change->after == NULL;
+	const struct record before = record_committed(change->before);
+	const struct record after = is_purge ? before : record_committed(change->after);
+
+	enum news news = is_purge ? news_of_purge(watched, &before) : news_of_write(change, &before, &after);
+	if (news == NEWS_NONE)
 		return 0;
+
+	/* A waiting get needs no journal. */
+	const struct note note =
+		is_purge ? note_of_expiry(key->key, &before) : note_of_write(key->key, &before, &after);
+	if (news == NEWS_FOR_ALL)
+		waits_stored(core, key->bucket, &note);
+
+	if (!is_noted(core, change))
+		return 0;
+
 	uint32_t count = 0;
-	if (j)
-		append(core, j, note, &put[count++]);
-	if (all)
-		append_to_all(core, all, change->key->bucket, note, &put[count++]);
+	if (watched && news == NEWS_FOR_ALL)
+		append(core, watched, note, &put[count++]);
+	if (archived)
+		append_to_all(core, archived, key->bucket, note, &put[count++]);
+
+	KV_ASSERT(count <= CHANGED_PUTS_MAX);
 	return MUTANT(feedvolatile) ? 0 : count;
 }
 
