@@ -173,38 +173,115 @@ void resp_request_cancel_all(struct ilist *requests)
 		resp_request_cancel(container_of(link, struct resp_request, link));
 }
 
+/* ---- After an attempt ---- */
+
+/** A doubt about a write lasts until some attempt learns its outcome. */
+static void note_doubt(struct resp_request *r, const struct msg_result *result)
+{
+	bool is_write = r->rid.client != 0;
+
+	if (!is_write || retry_is_decided(result))
+		r->in_doubt = false;
+	else if (result->in_doubt)
+		r->in_doubt = true;
+}
+
+static void note_time(struct resp_request *r, const struct msg_result *result)
+{
+	if (result->status != KV_CLOCK) {
+		if (r->floor)
+			*r->floor = MAX(*r->floor, result->version.hlc);
+		return;
+	}
+
+	/* A floor that came from a wrong clock would have every later write refused. */
+	if (r->floor)
+		*r->floor = 0;
+
+	/* An attempt in doubt can be found only by the time that it had. */
+	if (!r->in_doubt)
+		r->t0 = 0;
+}
+
+/** True if R may have removed an item that only its reply can deliver. */
+static bool owes_reply(const struct resp_request *r) { return r->in_doubt && r->insists; }
+
+/** True if the owner of R has something better to do about the failure STATUS than to wait for another attempt. */
+static bool owner_takes_over(const struct resp_request *r, enum kv_status status)
+{
+	struct resp_engine *e = r->engine;
+
+	/* Only a retry can end a doubt. But a held write must not be sent twice. */
+	if (r->in_doubt)
+		return r->retries == RETRIES_LOCAL;
+
+	/* The owner splits its batch, or has waited out a deadline before. */
+	if (r->retries == RETRIES_IN_DOUBT)
+		return true;
+
+	/* A local view waits neither for a replica that is out of reach, nor for a rival. */
+	if (r->retries == RETRIES_LOCAL && (status == KV_UNAVAILABLE || status == KV_CONFLICT))
+		return true;
+
+	/* The remaining reasons are about a quorum, which a weak request does not need. */
+	if (r->is_weak)
+		return false;
+
+	/* At level `available` the operation goes on without one. */
+	if (r->available && resp_local_is_possible(e, r->bucket)) {
+		if (status == KV_UNAVAILABLE || resp_local_is_alone(e))
+			return true;
+	}
+
+	/* The client of a stranded node is better served by another node. */
+	return e->host->is_stranded && e->host->is_stranded(e);
+}
+
+/** True if another attempt is safe, and may end otherwise than with RESULT. */
+static bool failure_may_pass(const struct resp_request *r, const struct msg_result *result)
+{
+	/* That was the deadline of one attempt, and the next has a longer one. */
+	if (result->status == KV_DEADLINE)
+		return true;
+
+	/* The item is worth waiting until the disk has space again. */
+	if (result->status == KV_NO_SPACE && owes_reply(r))
+		return true;
+
+	enum retry_safety safety = r->rid.client == 0 ? RETRY_READ : retry_safety_of_write(r->level);
+	return retry_answer(safety, result->status, result->in_doubt);
+}
+
 /** Takes note of RESULT. True if another attempt follows. */
 static bool retry(struct resp_request *r, const struct msg_result *result)
 {
 	struct resp_engine *e = r->engine;
-	r->in_doubt = !retry_is_decided(result) && r->rid.client != 0 && (r->in_doubt || result->in_doubt);
+	KV_ASSERT(r->attempts > 0);
+	KV_ASSERT(r->retries != RETRIES_NONE);
+
+	/* Its lane has to learn of a doubt even if it is cancelled. The owner's floor may be gone then. */
+	note_doubt(r, result);
 	if (!r->events)
 		return false;
-	/* A floor that came from a wrong clock would have every later write refused. */
-	if (r->floor)
-		*r->floor = result->status == KV_CLOCK ? 0 : MAX(*r->floor, result->version.hlc);
-	if (result->status == KV_CLOCK && !r->in_doubt)
-		r->t0 = 0;
+	note_time(r, result);
+
 	if (retry_is_decided(result))
 		return false;
-	if (!r->in_doubt && r->retries == RETRIES_IN_DOUBT)
+
+	if (owner_takes_over(r, result->status))
 		return false;
-	if (!r->in_doubt && !r->is_weak && r->available && resp_local_is_possible(e, r->bucket) &&
-	    (result->status == KV_UNAVAILABLE || resp_local_is_alone(e)))
+
+	if (!failure_may_pass(r, result))
 		return false;
-	if (r->retries == RETRIES_LOCAL &&
-	    (r->in_doubt || result->status == KV_UNAVAILABLE || result->status == KV_CONFLICT))
-		return false;
-	if (!r->in_doubt && !r->is_weak && e->host->is_stranded && e->host->is_stranded(e))
-		return false;
-	enum retry_safety safety = r->rid.client == 0 ? RETRY_READ : retry_safety_of_write(r->level);
-	bool may_pass =
-		result->status == KV_DEADLINE || (result->status == KV_NO_SPACE && r->in_doubt && r->insists);
-	if (!may_pass && !retry_answer(safety, result->status, result->in_doubt))
-		return false;
+
 	usec_t due_us = resp_engine_now_us(e) + retry_pause_us(&e->rng, r->attempts, result->retry_after_ms);
-	if (due_us >= deadline_of(r) || (e->host->is_stopping(e) && !(r->in_doubt && r->insists)))
+	if (due_us >= deadline_of(r))
 		return false;
+
+	/* A node that shuts down stays only to deliver what it has popped. */
+	if (e->host->is_stopping(e) && !owes_reply(r))
+		return false;
+
 	resp_timer_set(e, &r->timer, due_us);
 	return true;
 }
