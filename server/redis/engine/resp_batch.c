@@ -245,30 +245,99 @@ static bool joins_line(struct resp_op *op)
 	       op->events->step(op, 0).update.action == UPDATE_COLLECTION;
 }
 
+/** True if the operation that ALONE describes is better off with single requests than with a commit of its own. */
+static bool suits_direct(const struct facts *alone)
+{
+	KV_ASSERT(alone->count == 1);
+
+	if (!(alone->methods & METHOD_DIRECT))
+		return false;
+
+	/* A failover could lose the item that it has removed. */
+	if (alone->first->returns)
+		return false;
+
+	/* Several steps give up their atomicity only after a transaction has been refused. */
+	return alone->steps == 1 || alone->first->refused != 0;
+}
+
+static bool can_lock(const struct facts *f)
+{
+	if (!(f->methods & METHOD_LOCKING))
+		return false;
+
+	/* A view of one key commits without a transaction, so it need not wait for the confirmation of its bucket. */
+	if (f->one_key && (f->methods & METHOD_OPTIMISTIC))
+		return is_confirmed(f->first);
+
+	return true;
+}
+
+/** For a batch that can lock. */
+static bool prefers_locks(const struct facts *f)
+{
+	if (!(f->methods & METHOD_OPTIMISTIC) || !suits_view(f))
+		return true;
+
+	/* Reads of one key have no commit that they could lose. */
+	if (f->one_key && !f->writes)
+		return false;
+
+	return is_contended(f->first);
+}
+
+/** FIRST_SUITS_DIRECT is suits_direct for the first operation of F. Sets `overtakes` in that operation. */
+static struct resp_batch choose_method(const struct facts *f, bool first_suits_direct)
+{
+	const struct resp_batch direct = {.count = 1, .method = METHOD_DIRECT};
+	const struct resp_batch locking = {.count = f->count, .method = METHOD_LOCKING};
+	const struct resp_batch optimistic = {.count = f->count, .method = METHOD_OPTIMISTIC};
+	const struct resp_batch impatient = {
+		.count = f->count, .method = METHOD_OPTIMISTIC, .patience = RESP_PATIENCE};
+	struct resp_op *first = f->first;
+	KV_ASSERT(f->methods != 0);
+
+	/* Waiters that wake together share one commit, however often it loses. */
+	if (first->is_crowded && (f->methods & METHOD_OPTIMISTIC))
+		return optimistic;
+
+	bool is_single = f->count == 1 && first_suits_direct && !first->prefers_view;
+	first->overtakes = false;
+	if (is_single && first->writes)
+		first->overtakes = resp_wait_lets_overtake(first->pipeline->engine, first->hash);
+
+	/* It is weak or stepwise, or the other methods have refused it. */
+	if (f->methods == METHOD_DIRECT)
+		return direct;
+
+	/* One request is the cheapest way, unless it would spoil the commit of the line on its key. */
+	if (is_single && (first->overtakes || !joins_line(first)))
+		return direct;
+
+	/* A view that keeps losing leaves for locks, */
+	if (can_lock(f))
+		return prefers_locks(f) ? locking : impatient;
+
+	/* or else for single requests. */
+	if (first_suits_direct)
+		return is_contended(first) ? direct : impatient;
+
+	/* It has no other method, so it stays and claims its key. */
+	return optimistic;
+}
+
 struct resp_batch resp_batch_form(struct resp_queue *q)
 {
-	static const struct resp_batch direct = {1, METHOD_DIRECT, 0};
 	struct resp_op *first = resp_queue_next(q, NULL);
-	struct facts f = extended((struct facts){.first = first, .methods = ~0u}, first,
-				  first->one_key ? 1 : first->step_count);
-	bool suits_direct = (f.methods & METHOD_DIRECT) && !first->returns && (f.steps == 1 || first->refused);
+	KV_ASSERT(first && q->running == 0);
+
+	uint32_t key_count = first->one_key ? 1 : first->step_count;
+	struct facts f = extended((struct facts){.first = first, .methods = ~0u}, first, key_count);
+	bool first_suits_direct = suits_direct(&f);
 	first->counted = first->writes && first->step_count > 0;
+
 	if (resp_queue_next(q, first))
 		f = gather(f);
-	KV_ASSERT(f.methods != 0);
-	if (first->is_crowded && (f.methods & METHOD_OPTIMISTIC))
-		return (struct resp_batch){f.count, METHOD_OPTIMISTIC, 0};
-	bool is_single = f.count == 1 && suits_direct && !first->prefers_view;
-	first->overtakes =
-		is_single && first->writes && resp_wait_lets_overtake(first->pipeline->engine, first->hash);
-	if (f.methods == METHOD_DIRECT || (is_single && (first->overtakes || !joins_line(first))))
-		return direct;
-	bool can_lock = (f.methods & METHOD_LOCKING) &&
-			(!f.one_key || !(f.methods & METHOD_OPTIMISTIC) || is_confirmed(first));
-	if (can_lock && (!(f.methods & METHOD_OPTIMISTIC) || !suits_view(&f) ||
-			 ((f.writes || !f.one_key) && is_contended(first))))
-		return (struct resp_batch){f.count, METHOD_LOCKING, 0};
-	if (!can_lock && suits_direct && is_contended(first))
-		return direct;
-	return (struct resp_batch){f.count, METHOD_OPTIMISTIC, can_lock || suits_direct ? RESP_PATIENCE : 0};
+
+	return choose_method(&f, first_suits_direct);
 }
