@@ -369,58 +369,142 @@ static void return_whole(const struct node_core *core, struct steps *steps, cons
 	result->value = buf_slice(plain);
 }
 
+/** One step while it is evaluated. */
+struct step_outcome {
+	bool drafts;                   /* it changes the draft of its key, and makes no value */
+	const struct key_value *found; /* what its key held before */
+	struct write_effect effect;
+	struct step_result result; /* borrows from the effect, the key or `plain` */
+	struct buf plain;          /* the items of a root that it returns */
+	bool is_unreadable;        /* the client could not tell its result from a string */
+};
+
+/** A client that knows no pages gets a plain value, and one that knows no types gets a refusal. */
+static void fit_to_client(const struct node_core *core, const struct step *step, const struct steps_run *run,
+			  struct step_outcome *o)
+{
+	if (run->steps->whole && coll_is_root(o->result.type, o->result.value))
+		return_whole(core, run->steps, step, &o->effect, &o->result, &o->plain);
+
+	if (run->typed || o->result.type == VALUE_STRING)
+		return;
+
+	/* It may still test, replace or delete a collection. */
+	if (o->result.value.size == 0 && o->effect.status != KV_WRONG_TYPE)
+		return;
+
+	write_effect_release(&o->effect);
+	o->effect = refusal_of(REFUSAL_WRONG_TYPE, "the key holds a collection, which the client cannot read");
+	o->result = result_of(step, &o->effect);
+	o->is_unreadable = true;
+}
+
+static bool fails_transaction(const struct step *step, const struct steps_run *run, const struct step_outcome *o)
+{
+	/* If the pages can be loaded, the run is void. It goes on, to find what else it lacks. */
+	if (o->effect.lacks_pages)
+		return run->steps->pages == NULL;
+
+	if (o->effect.status == KV_OK)
+		return false;
+
+	/* The client has not foreseen this refusal, even if its step is optional. */
+	if (o->is_unreadable)
+		return true;
+
+	return !step->fields.optional;
+}
+
+static void count_towards_limits(const struct node_core *core, const struct step *step, struct steps_run *run,
+				 const struct step_outcome *o)
+{
+	if (resp_failure_decode(blob_slice(o->effect.reply), NULL) == FAILURE_TOO_LARGE)
+		run->met_limit |= core_collection_room(core, step->fields.bucket) > 0;
+
+	run->returned += o->result.value.size;
+	if (step->fields.kind == STEP_READ)
+		run->returns_root |= coll_is_root(o->result.type, o->result.value);
+
+	/* A command on a plain collection goes through all of it, even if it makes nothing. */
+	size_t made = blob_slice(o->effect.value).size;
+	if (step->fields.update.action == UPDATE_COLLECTION && !o->drafts)
+		made = MAX(made, blob_slice(o->found->value).size);
+	run->made += made;
+}
+
+static void apply_update(struct step *step, struct steps_run *run, const struct step_outcome *o)
+{
+	KV_ASSERT(o->effect.status == KV_OK);
+
+	struct blob *value = o->effect.value;
+	if (step->fields.copies)
+		value = run->before.value;
+	else if (o->drafts)
+		value = o->found->value; /* until close_draft */
+
+	step->key->drafted = o->drafts;
+	write_key(&step->key->now, &o->effect, value, step->fields.fence);
+
+	/* Only the last value of a key is stored. */
+	run->written += blob_slice(step->key->now.value).size;
+	if (o->found->written)
+		run->written -= blob_slice(o->found->value).size;
+}
+
+/** As run_step, for a step that is not skipped. */
+static struct response evaluate_step(const struct node_core *core, struct step *step, struct steps_run *run,
+				     bool drafts, const struct key_value *found)
+{
+	struct response response = {.status = KV_OK};
+	struct step_outcome o = {.drafts = drafts,
+				 .found = found,
+				 .effect = judge(core, run->steps, step, drafts, run->now_ms, &run->before)};
+
+	o.result = result_of(step, &o.effect);
+	fit_to_client(core, step, run, &o);
+	count_towards_limits(core, step, run, &o);
+	run->refused = o.effect.status != KV_OK;
+
+	/* A transaction that fails reports only the step at fault. */
+	if (fails_transaction(step, run, &o)) {
+		response = failure(o.effect.status, o.effect.text);
+		buf_clear(run->results);
+		if (found->written) /* by an earlier step, so that version will never exist */
+			o.result.version = VERSION_NONE;
+	}
+	response_add_result(run->results, &o.result);
+
+	if (!run->refused && step->fields.kind == STEP_UPDATE)
+		apply_update(step, run, &o);
+
+	write_effect_release(&o.effect);
+	buf_release(&o.plain);
+	return response;
+}
+
 /** KV_OK unless STEP fails the transaction. */
 static struct response run_step(const struct node_core *core, struct step *step, struct steps_run *run)
 {
-	bool drafts = uses_draft(run->steps, step), is_last = step + 1 == run->steps->items + run->steps->count;
-	if (!drafts || (!is_last && step[1].fields.copies))
+	const struct step *end = run->steps->items + run->steps->count;
+	KV_ASSERT(step < end);
+
+	/* Only a command on a root can use its draft. Other steps, and a copy, need the encoded value. */
+	bool drafts = uses_draft(run->steps, step);
+	bool is_copied = step + 1 < end && step[1].fields.copies;
+	if (!drafts || is_copied)
 		close_draft(step->key, run);
+
 	struct key_value found = step->key->now;
-	struct response response = {.status = KV_OK};
 	blob_ref(found.value);
-	if (step->fields.chained && run->refused) {
+
+	/* A chain ends at its first refusal. */
+	struct response response = {.status = KV_OK};
+	if (step->fields.chained && run->refused)
 		response_add_result(run->results,
 				    &(struct step_result){.status = KV_CONDITION_FAILED, .skipped = true});
-	} else {
-		struct write_effect c = judge(core, run->steps, step, drafts, run->now_ms, &run->before);
-		struct step_result result = result_of(step, &c);
-		CLEANUP(buf_release) struct buf plain = BUF_INIT;
-		if (run->steps->whole && coll_is_root(result.type, result.value))
-			return_whole(core, run->steps, step, &c, &result, &plain);
-		bool unreadable = !run->typed && result.type != VALUE_STRING &&
-				  (result.value.size > 0 || c.status == KV_WRONG_TYPE);
-		if (unreadable) {
-			write_effect_release(&c);
-			c = refusal_of(REFUSAL_WRONG_TYPE,
-				       "the key holds a collection, which the client cannot read");
-			result = result_of(step, &c);
-		}
-		run->refused = c.status != KV_OK;
-		run->met_limit |= resp_failure_decode(blob_slice(c.reply), NULL) == FAILURE_TOO_LARGE &&
-				  core_collection_room(core, step->fields.bucket) > 0;
-		run->returned += result.value.size;
-		run->returns_root |= step->fields.kind == STEP_READ && coll_is_root(result.type, result.value);
-		/* A void run goes on, to find what else it lacks. */
-		if (c.lacks_pages ? !run->steps->pages : run->refused && (!step->fields.optional || unreadable)) {
-			response = failure(c.status, c.text);
-			buf_clear(run->results);
-			if (found.written) /* by an earlier step, so that version will never exist */
-				result.version = (struct version){0};
-		}
-		response_add_result(run->results, &result);
-		if (!run->refused && step->fields.kind == STEP_UPDATE) {
-			struct blob *made = drafts ? found.value : c.value;
-			step->key->drafted = drafts;
-			write_key(&step->key->now, &c, step->fields.copies ? run->before.value : made,
-				  step->fields.fence);
-			run->written += blob_slice(step->key->now.value).size -
-					(found.written ? blob_slice(found.value).size : 0);
-		}
-		/* A command on a plain collection goes through all of it, even if it makes nothing. */
-		bool walks = step->fields.update.action == UPDATE_COLLECTION && !drafts;
-		run->made += MAX(blob_slice(c.value).size, walks ? blob_slice(found.value).size : 0);
-		write_effect_release(&c);
-	}
+	else
+		response = evaluate_step(core, step, run, drafts, &found);
+
 	blob_unref(run->before.value);
 	run->before = found;
 	return response;
