@@ -66,6 +66,11 @@
 #define FEATURE_DUE   8 /* nodes keep an index of what expires or can be purged */
 #define FEATURE_MERGE 8 /* held writes merge */
 
+#define FEATURE_COLD_CHECKS                                                                                        \
+	9                    /* READ_MANY may wait for the disk, so scripts validate the keys that they only read */
+#define FEATURE_LOCK_SIZES 9 /* a LOCK may decline a large value, and report its size */
+#define FEATURE_OWN_HINTS  9 /* a coordinator stores hints for its own replica */
+
 #define FEATURE_TEXT_(level) #level
 #define FEATURE_ADVICE       "; upgrade every node, then run 'kvctl upgrade finalize'"
 

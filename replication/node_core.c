@@ -559,7 +559,7 @@ static void on_write_done(struct node_core *core, const struct node_event *ev)
 static void fill_backlog(const struct node_core *core, struct hint_backlog *ret)
 {
 	ret->count = 0;
-	for (node_id i = 0; i < core->detector->peers_end && ret->count < PING_BACKLOG_MAX; i++) {
+	for (node_id i = 0; i < core->hints->targets_end && ret->count < PING_BACKLOG_MAX; i++) {
 		uint64_t pending = hints_pending(core, i);
 		if (pending == 0)
 			continue;

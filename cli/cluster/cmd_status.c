@@ -375,8 +375,9 @@ int cmd_hint_ls(struct ctl *ctl)
 			const struct kv_peer_status *peer = &s.answers[i]->peers[j];
 			size_t position = survey_position(&s, peer->node);
 			bool owes = peer->hints_pending > 0 || peer->partitions_dirty > 0;
-			if (peer->state != KV_PEER_MYSELF && position < s.node_count &&
-			    (owes || s.nodes[position].state != KV_NODE_REMOVED))
+			if (position == s.node_count)
+				continue;
+			if (owes || (peer->state != KV_PEER_MYSELF && s.nodes[position].state != KV_NODE_REMOVED))
 				output_add(&out, hint_row(&s, i, peer, s.nodes[position].name));
 		}
 	}

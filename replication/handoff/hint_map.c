@@ -11,7 +11,7 @@ void hints_set_map(struct node_core *core)
 	const struct map_desc *d = &core->map->desc;
 	for (uint32_t i = 0; i < d->node_count; i++) {
 		node_id node = d->nodes[i].index;
-		if (node == core->self || core->hints->targets[node])
+		if (core->hints->targets[node])
 			continue;
 		hint_replay_count(core, hints_target(core, node));
 	}

@@ -111,7 +111,6 @@ static void send_push(struct node_core *core, struct hint_push *p, const struct 
 	KV_ASSERT(version_is_none(p->sent) && !version_is_none(rec->ver));
 	p->sent = rec->ver;
 	p->target->unsent--;
-	p->target->last_size = (uint32_t)(p->key->size + record_size(rec));
 	set_size(core, p, p->target->last_size);
 	m->replica.record = *rec;
 	m->replica.partition = p->partition;
@@ -144,7 +143,11 @@ static void hint_push_read_done(struct node_core *core, void *owner, const struc
 		return;
 	}
 	if (!version_less(rec.ver, p->ver) && !version_is_none(rec.ver)) {
-		send_push(core, p, &rec);
+		t->last_size = (uint32_t)(p->key->size + record_size(&rec));
+		if (t->node == core->self)
+			end_push(core, p, /* delivered= */ true);
+		else
+			send_push(core, p, &rec);
 		hint_replay_continue(core, t);
 		return;
 	}
@@ -176,8 +179,15 @@ static void hint_push_probed(struct node_core *core, const struct op *op, bool c
 	bool nowhere = complete && version_is_none(op->best.rec.ver);
 	/* Who has left the row may not push what a strong operation wrote: the members that have it bring the target in step. */
 	bool theirs = complete && row_position(&op->row, core->self) < 0;
-	end_push(core, p,
-		 /* delivered= */ nowhere || theirs || COVER_IF(target_has(p, op, complete), hint_was_repaired));
+	bool delivered = nowhere || theirs || COVER_IF(target_has(p, op, complete), hint_was_repaired);
+
+	/* A repair needs every replica. An exchange brings this node up to date without those that are down. */
+	if (!delivered && !complete && t->node == core->self) {
+		hints_set_dirty(core, t, p->partition, true);
+		delivered = true;
+	}
+
+	end_push(core, p, delivered);
 	hint_replay_continue(core, t);
 }
 

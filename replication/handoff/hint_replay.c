@@ -5,6 +5,7 @@
 #include "replication/core/core.h"
 #include "replication/handoff/hint_hand.h"
 #include "replication/handoff/hint_push.h"
+#include "replication/model/quorum.h"
 #include "replication/op/staleness.h"
 #include "replication/peers/detector.h"
 #include "replication/repair/exchange.h"
@@ -122,6 +123,23 @@ static void counted_page(struct node_core *core, struct hint_target *t, const st
 
 /* ---- passes ---- */
 
+/**
+ * The positions in ROW from which this node fetches what it missed, or 0 if it must wait. They form a quorum with this node, so one of them
+ * has each write that a quorum of the others stored. An exchange with a full disk would not complete.
+ */
+static uint32_t own_sources(const struct node_core *core, const struct row *row)
+{
+	int own = row_position(row, core->self);
+	KV_ASSERT(own >= 0);
+
+	uint32_t sources = 0;
+	for (uint32_t i = 0; i < row->count; i++) {
+		if (detector_state(core, row->nodes[i]) == PEER_UP && !detector_disk_is_low(core, row->nodes[i]))
+			sources |= 1u << i;
+	}
+	return row_old_majority(row, sources | 1u << own) ? sources : 0;
+}
+
 /** True if it is time to settle the target's mark of the partition: not while the target copies it in any case. */
 static bool may_settle(const struct node_core *core, const struct hint_target *t, uint32_t partition)
 {
@@ -145,6 +163,14 @@ static call_fn hint_replay_granted;
 
 static void ask_credit(struct node_core *core, struct hint_target *t)
 {
+	/* Credit shares a receiver among its senders. This node's own pass is bounded by its window, and starts with the next tick. */
+	if (t->node == core->self) {
+		t->credit = UINT32_MAX;
+		t->window = HINT_READS_MAX;
+		t->phase = HINT_PUSHING;
+		return;
+	}
+
 	t->phase = HINT_ASKING;
 	struct msg *m = core_msg(core, OP_HINT_OPEN, 0, /* reply= */ false);
 	m->hint.pending = MAX(t->pending, t->left) + t->dirty_count;
@@ -189,7 +215,8 @@ static bool exchange_partition(struct node_core *core, struct hint_target *t)
 	int at = row_position(&row, t->node);
 	if (at < 0 || row_position(&row, core->self) < 0)
 		return false;
-	if (!exchange_start(core, (uint16_t)t->partition, 1u << at, EXCHANGE_PUSH, exchanged, t))
+	uint32_t peers = t->node == core->self ? own_sources(core, &row) : 1u << at;
+	if (peers == 0 || !exchange_start(core, (uint16_t)t->partition, peers, EXCHANGE_PUSH, exchanged, t))
 		return false;
 	COVER(hint_exchange);
 	t->phase = HINT_EXCHANGING;
@@ -199,6 +226,9 @@ static bool exchange_partition(struct node_core *core, struct hint_target *t)
 /** True if the partition's records can only be brought in step by pushing them all. */
 static bool must_push_all(const struct node_core *core, const struct hint_target *t)
 {
+	if (t->node == core->self)
+		return false;
+
 	struct row row = cluster_map_row(core->map, (uint16_t)t->partition);
 	return row_position(&row, core->self) < 0 || t->exchanges_failed >= EXCHANGES_FAILED_MAX;
 }
@@ -215,6 +245,14 @@ static void next_partition(struct node_core *core, struct hint_target *t)
 static void settle_partition(struct node_core *core, struct hint_target *t)
 {
 	hint_replay_at(t, t->partition, /* whole= */ true);
+
+	/* The only replica has nobody to catch up with: what it did not store has failed. */
+	if (t->node == core->self && cluster_map_row(core->map, (uint16_t)t->partition).count == 1) {
+		hints_set_dirty(core, t, t->partition, false);
+		next_partition(core, t);
+		return;
+	}
+
 	if (COVER_IF(must_push_all(core, t), hint_whole_partition)) {
 		hint_replay_read(core, t, HINT_SCANNING);
 		return;
@@ -312,10 +350,17 @@ static bool is_settled(const struct node_core *core, const struct hint_target *t
 	return core->now.mono_us >= since_us + HINT_REPLAY_DELAY_US;
 }
 
+static bool can_receive(const struct node_core *core, const struct hint_target *t)
+{
+	if (t->node == core->self)
+		return !hints_disk_is_unfit(core);
+	return detector_state(core, t->node) == PEER_UP;
+}
+
 static void tick_target(struct node_core *core, struct hint_target *t)
 {
 	usec_t now = core->now.mono_us;
-	bool up = detector_state(core, t->node) == PEER_UP;
+	bool up = can_receive(core, t);
 	switch (t->phase) {
 	case HINT_IDLE:
 		if (hint_hand_tick(core, t))

@@ -7,6 +7,8 @@
  * hints come, if it is marked dirty, an exchange with the target, or all its records where there can be none: this node is no
  * replica any more, or exchanges keep failing. A tree that is not ready, here or there, is waited for.
  * What stays undelivered waits for the next pass.
+ *
+ * A pass for this node itself pushes nothing: it repairs the hinted keys, and exchanges marked partitions with the other replicas.
  */
 #ifndef KV_REPLICATION_HINT_REPLAY_H
 #define KV_REPLICATION_HINT_REPLAY_H

@@ -11,7 +11,7 @@ enum { HINT_VALUE_SIZE = 33, HINT_FLAG_STRONG = 2, HINT_FLAG_TOMBSTONE = 4 };
 
 struct hint_target *hints_target(struct node_core *core, node_id node)
 {
-	KV_ASSERT(node < NODES_MAX && node != core->self);
+	KV_ASSERT(node < NODES_MAX);
 	struct hint_target **at = &core->hints->targets[node];
 	if (!*at) {
 		*at = xcalloc(1, sizeof **at);
@@ -173,13 +173,18 @@ static void renew_replay(struct node_core *core, struct hint_target *t, uint16_t
 		renew_pushes(t, bucket, key);
 }
 
+bool hints_disk_is_unfit(const struct node_core *core) { return core->disk.state.low || core->disk.state.stalled; }
+
 void hints_add(struct node_core *core, node_id target, uint16_t partition, uint16_t leaf, uint32_t bucket,
 	       struct slice key, struct version ver, bool strong, bool tombstone)
 {
-	KV_ASSERT(target != core->self);
 	if (is_removed(core, target))
 		return; /* rows may still name it; it never comes back */
 	struct hint_target *t = hints_target(core, target);
+	if (target == core->self && hints_disk_is_unfit(core)) {
+		hints_set_dirty(core, t, partition, true);
+		return;
+	}
 	if (t->pending >= core->config.hints_max) {
 		core->stats.hints_overflowed++;
 		hints_set_dirty(core, t, partition, true);

@@ -11,6 +11,9 @@
  * Bounded: beyond hints_max pending hints of a target, or HINT_AGE_MS of age, the whole partition is marked dirty for that target
  * instead, durably. The receiver grants how many keys may come (replication/handoff/hint_credit.h).
  *
+ * A coordinator is a target too, for the writes that its own replica refused or did not store in time. It fetches those from the other
+ * replicas. While its disk is full or stalled it only marks partitions, which adds no row for each write.
+ *
  * When replicas change: a new member gets a mark from every old one that still owes another member something; what is owed
  * to a node that is no member any more, or no node of the cluster, is dropped; a node that is no replica itself any more
  * still delivers, or hands a mark on to a replica where the target is down (replication/handoff/hint_hand.h).
@@ -124,7 +127,10 @@ struct hints {
 	uint64_t mark_tokens[NODES_MAX]; /* of the last mark taken over for each node: the write that keeps it */
 };
 
-/** Notes that TARGET may lack VER of a key. */
+/** True while this node's disk should get neither the writes that it missed nor a hint for each. */
+bool hints_disk_is_unfit(const struct node_core *core);
+
+/** Notes that TARGET, which may be this node, may lack VER of a key. */
 void hints_add(struct node_core *core, node_id target, uint16_t partition, uint16_t leaf, uint32_t bucket,
 	       struct slice key, struct version ver, bool strong, bool tombstone);
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/op/op.h"
 
+#include "base/feature.h"
 #include "base/mutant.h"
 #include "proto/keyhash.h"
 #include "replication/core/actions.h"
@@ -472,13 +473,27 @@ void op_fail(struct node_core *core, struct op *op, enum kv_status status, bool 
 	op_answer(core, op, m);
 }
 
+/** This node's replica, at POSITION, has not confirmed the write. */
+static bool own_copy_needs_hint(const struct node_core *core, const struct op *op, uint32_t position)
+{
+	if (core->map->desc.feature_level < FEATURE_OWN_HINTS)
+		return false;
+
+	/* It may have shown the write in another round, as is common on a contended key. */
+	const struct op_reply *shown = &op->replies[position];
+	return !shown->valid || version_less(shown->ver, op->version);
+}
+
 void op_hint(struct node_core *core, struct op *op, uint32_t position)
 {
 	KV_ASSERT(!version_is_none(op->version));
 	struct row now = cluster_map_row(core->map, op->partition);
 	bool gone = row_position(&now, op->row.nodes[position]) < 0;
-	if (op->hinted & 1u << position || op->row.nodes[position] == core->self || gone)
+	if (op->hinted & 1u << position || gone)
 		return;
+	if (op->row.nodes[position] == core->self && !own_copy_needs_hint(core, op, position))
+		return;
+
 	op->hinted |= 1u << position;
 	staleness_hinted(core, op->row.nodes[position], op->started_us);
 	hints_add(core, op->row.nodes[position], op->partition, op->leaf, op->bucket, blob_slice(op->key),
@@ -494,8 +509,8 @@ void op_finish_write(struct node_core *core, struct op *op)
 		if (!(op->holders & 1u << i))
 			op_hint(core, op, i);
 	}
-	/* Others have what this node's own replica missed; no hint tells the one that would keep it. */
-	if (missed && core->repair_tokens > 0) {
+	/* Others have what this node's own replica missed. A repair now is sooner than the replay of its hint. */
+	if (missed && core->repair_tokens > 0 && !core->disk.state.low) {
 		core->repair_tokens--;
 		(void)!op_repair(core, op->bucket, blob_slice(op->key), /* done= */ NULL, /* owner= */ NULL);
 	}

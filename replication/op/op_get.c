@@ -205,7 +205,7 @@ static void get_read(struct node_core *core, struct op *op)
 	op->holders = 0;
 	op->read.read_us = core->now.mono_us;
 	op->read.known_us = is_strong(op) || own_position(core, op) < 0 ? 0 : staleness_known_us(core, op);
-	op->read.behind = is_narrow(op) && op->level != LEVEL_BOUNDED && staleness_lags_in(core, &op->row);
+	op->read.behind = is_narrow(op) && op->level != LEVEL_BOUNDED && staleness_lags_in(core, op);
 	op->read.wide |= COVER_IF(op->read.behind, read_while_behind) || is_too_old(core, op);
 	op_begin(core, op, PHASE_READING, get_need(op));
 	int position = row_position(&op->row, core->self);

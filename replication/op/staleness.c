@@ -119,10 +119,15 @@ static bool is_ahead(const struct node_core *core, node_id node)
 	return core->staleness->peers[node].ahead && detector_state(core, node) == PEER_UP;
 }
 
-bool staleness_lags_in(const struct node_core *core, const struct row *row)
+bool staleness_lags_in(const struct node_core *core, const struct op *op)
 {
-	for (uint32_t i = 0; i < row->count; i++) {
-		if (is_ahead(core, row->nodes[i]))
+	const struct hint_target *own = core->hints->targets[core->self];
+	bool has_own_hints = own && (own->pending > 0 || own->dirty_count > 0);
+	if (has_own_hints && hints_owe_node(core, core->self, op->partition))
+		return true;
+
+	for (uint32_t i = 0; i < op->row.count; i++) {
+		if (is_ahead(core, op->row.nodes[i]))
 			return true;
 	}
 	return false;
@@ -130,9 +135,11 @@ bool staleness_lags_in(const struct node_core *core, const struct row *row)
 
 bool staleness_is_behind(const struct node_core *core, node_id node)
 {
+	if (hints_pending(core, node) > 0 || hints_dirty(core, node) > 0)
+		return true;
 	if (node != core->self)
-		return hints_pending(core, node) > 0 || hints_dirty(core, node) > 0 ||
-		       backlog_pending(&core->detector->reported, node) > 0;
+		return backlog_pending(&core->detector->reported, node) > 0;
+
 	for (node_id i = 0; i < core->detector->peers_end; i++) {
 		if (is_ahead(core, i))
 			return true;

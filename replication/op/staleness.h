@@ -24,7 +24,6 @@
 struct cluster_map;
 struct node_core;
 struct op;
-struct row;
 
 #define STALENESS_KEYS_MAX 65536u /* keys known to be checked; others are checked again */
 #define STALENESS_OWN_MAX  64u    /* keys known to be missed here; more cast doubt on all */
@@ -74,8 +73,8 @@ hlc_t staleness_tell(struct node_core *core, node_id peer);
 /** FROM answered a heartbeat of ours. */
 void staleness_hear(struct node_core *core, node_id from, const struct msg *m);
 
-/** True if a replica in ROW is up, and has said that this node lacks some of its writes. */
-bool staleness_lags_in(const struct node_core *core, const struct row *row);
+/** True if this node may lack writes in OP's partition: by its own hints, or by the word of a replica that is up. */
+bool staleness_lags_in(const struct node_core *core, const struct op *op);
 
 /** True if NODE, which may be this one, is known to lack writes. It serves only to choose among replicas. */
 bool staleness_is_behind(const struct node_core *core, node_id node);

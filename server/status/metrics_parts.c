@@ -254,8 +254,34 @@ BY_NODE(metric_peer_link_delays, "peer", write_link_delays)
 BY_NODE(metric_peer_disk_slow, "peer", write_degraded)
 BY_NODE(metric_peer_disk_p99, "peer", write_disk_p99)
 BY_NODE(metric_peer_clock, "peer", write_clock)
-BY_NODE(metric_hints_pending, "target", write_hints)
-BY_NODE(metric_partitions_dirty, "target", write_dirty)
+
+/** Calls WRITE for each target of hints: the other members, and this node while it has hints for itself. */
+static void for_targets(const struct metric *m, const struct metrics_view *view, struct buf *out,
+			void (*write)(const struct core_stats *core, uint32_t at, struct buf *out))
+{
+	for_peers(m, "target", view, out, write);
+
+	const struct core_stats *core = &view->now->core;
+	for (uint32_t i = 0; i < core->peer_count; i++) {
+		const struct status_peer *peer = &core->peers[i];
+		const struct map_node *node = status_node(view->now, peer->index);
+		bool is_behind = peer->hints_pending > 0 || peer->partitions_dirty > 0;
+		if (node && peer->state == STATUS_PEER_MYSELF && is_behind) {
+			put_head(m, "target", node->name, out);
+			write(core, i, out);
+		}
+	}
+}
+
+void metric_hints_pending(const struct metric *m, const struct metrics_view *view, struct buf *out)
+{
+	for_targets(m, view, out, write_hints);
+}
+
+void metric_partitions_dirty(const struct metric *m, const struct metrics_view *view, struct buf *out)
+{
+	for_targets(m, view, out, write_dirty);
+}
 
 /* ---- By operation ---- */
 

@@ -2,6 +2,7 @@
 /* Disks that are nearly full: nothing grows on them, and everything else goes on. */
 #include "tests/support/test.h"
 
+#include "base/feature.h"
 #include "tests/unit/replication/core_cluster.h"
 
 static const struct msg_request eventual_one = {.level = LEVEL_EVENTUAL, .acks = ACKS_ONE};
@@ -128,6 +129,81 @@ static void expired_values_are_purged_although_a_full_replica_missed_writes(void
 	cluster_free(c);
 }
 
+static void assert_eventual_read(struct cluster *c, node_id i, const char *key, const char *value)
+{
+	assert_int_equal(call(c, i, OP_GET, key, NULL, eventual_one), KV_OK);
+	assert_slice_equal(buf_slice(&c->value), slice_str(value));
+}
+
+static uint64_t owed_to_itself(const struct cluster *c, node_id i)
+{
+	const struct core_stats stats = stats_of(c, i);
+	return stats.peers[i].hints_pending + stats.peers[i].partitions_dirty;
+}
+
+static struct cluster *cluster_at_level(uint32_t level)
+{
+	struct cluster *c = cluster_make(3);
+	c->features = UINT64_MAX;
+	c->map.feature_level = level;
+	for (node_id i = 0; i < 3; i++)
+		start_node(c, i, &c->map);
+	pass(c, 3 * USEC_PER_SEC);
+	return c;
+}
+
+static void a_full_coordinator_knows_what_it_lacks_even_after_a_restart(void **state)
+{
+	struct cluster *c = cluster_at_level(FEATURE_OWN_HINTS);
+	c->nodes[2].disk_low = true;
+	pass(c, 3 * USEC_PER_SEC);
+	assert_int_equal(call(c, 2, OP_PUT, "strong", "v", strong), KV_OK);
+	assert_int_equal(call(c, 2, OP_PUT, "one", "v", eventual_one), KV_OK);
+	pass(c, 3 * USEC_PER_SEC);
+	assert_eventual_read(c, 2, "strong", "v");
+	assert_eventual_read(c, 2, "one", "v");
+	assert_int_equal(stats_of(c, 2).hints_written, 0); /* a row for each write would use up the reserve */
+
+	crash(c, 2);
+	start_node(c, 2, &c->map);
+	pass(c, 10 * USEC_PER_SEC);
+	assert_true(owed_to_itself(c, 2) > 0);
+	assert_eventual_read(c, 2, "strong", "v");
+
+	crash(c, 0); /* a quorum is enough to catch up */
+	there_is_room(c);
+	assert_int_equal(owed_to_itself(c, 2), 0);
+	assert_slice_equal(on_disk(c, 2, "strong").value, slice_str("v"));
+	assert_slice_equal(on_disk(c, 2, "one").value, slice_str("v"));
+	cluster_free(c);
+}
+
+static void a_coordinator_whose_replica_was_too_late_hints_itself(void **state)
+{
+	struct cluster *c = cluster_at_level(FEATURE_OWN_HINTS);
+	c->nodes[2].hold_reads = true;
+	assert_int_equal(call(c, 2, OP_PUT, "k", "v", eventual_majority), KV_OK);
+	pass(c, 10 * USEC_PER_SEC);
+	assert_true(owed_to_itself(c, 2) > 0);
+
+	c->nodes[2].hold_reads = false;
+	pass(c, 5 * USEC_PER_SEC);
+	assert_slice_equal(on_disk(c, 2, "k").value, slice_str("v"));
+	assert_int_equal(owed_to_itself(c, 2), 0);
+	cluster_free(c);
+}
+
+static void no_own_hint_is_stored_while_a_rollback_is_possible(void **state)
+{
+	struct cluster *c = cluster_at_level(FEATURE_OWN_HINTS - 1);
+	c->nodes[2].disk_low = true;
+	pass(c, 3 * USEC_PER_SEC);
+	assert_int_equal(call(c, 2, OP_PUT, "k", "v", strong), KV_OK);
+	pass(c, 3 * USEC_PER_SEC);
+	assert_int_equal(owed_to_itself(c, 2), 0);
+	cluster_free(c);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -137,6 +213,9 @@ int main(void)
 		cmocka_unit_test(a_value_that_does_not_grow_is_stored),
 		cmocka_unit_test(disks_that_have_just_become_full_are_found_out),
 		cmocka_unit_test(expired_values_are_purged_although_a_full_replica_missed_writes),
+		cmocka_unit_test(a_full_coordinator_knows_what_it_lacks_even_after_a_restart),
+		cmocka_unit_test(a_coordinator_whose_replica_was_too_late_hints_itself),
+		cmocka_unit_test(no_own_hint_is_stored_while_a_rollback_is_possible),
 	};
 	return test_run("full_disks", tests);
 }
