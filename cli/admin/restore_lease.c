@@ -11,6 +11,9 @@ _Static_assert(sizeof LEASE_KEY - 2 == STAGING_KEY_TAIL_SIZE, "the key is hidden
 /** The first byte of the key's value. The identity follows. */
 enum lease_stage { LEASE_RUNNING = 'R', LEASE_ENDED = 'E' };
 
+/** In place of an exit code: another restore has changed the lease meanwhile. */
+enum { TRY_AGAIN = -1 };
+
 static struct kv_options options_of(const struct restore_lease *c, const struct ctl *ctl)
 {
 	struct kv_options options = KV_OPTIONS_INIT;
@@ -59,44 +62,84 @@ static enum kv_status find_key(const struct restore_lease *c, struct ctl *ctl, s
 	return status == KV_DENIED ? KV_OK : status;
 }
 
-/** -1: another restore has changed the lease meanwhile. */
-static int try_to_take(struct restore_lease *c, struct ctl *ctl)
+/** The bucket holds the state EARLIER or, if that is empty, keys without a lease. Refuses to add another state, or warns. */
+static int admit_mix(const struct restore_lease *c, struct ctl *ctl, struct slice earlier)
 {
-	CLEANUP(buf_release) struct buf earlier = BUF_INIT, shown = BUF_INIT;
-	struct kv_error err;
-	bool running = false;
-	if (c->possible && load(c, ctl, &earlier, &running, &err) != KV_OK)
-		return ctl_fail(ctl, NULL, &err);
-	bool same = strcmp(buf_cstr(&earlier), c->identity) == 0;
-	enum kv_status status = same ? KV_NOT_FOUND : running ? KV_OK : find_key(c, ctl, &err);
-	if (status == KV_NOT_FOUND) {
-		status = c->possible && !ctl->args.dry_run ? store(c, ctl, LEASE_RUNNING, &err) : KV_OK;
-		if (status == KV_CONDITION_FAILED)
-			return -1;
-		return status == KV_OK || status == KV_DENIED ? 0 : ctl_fail(ctl, NULL, &err);
-	}
-	/* The keys may be those of a restore that has begun since the lease was read. */
-	if (status != KV_OK ||
-	    (c->possible && earlier.size == 0 && load(c, ctl, &earlier, &running, &err) != KV_OK))
-		return ctl_fail(ctl, NULL, &err);
-	if (strcmp(buf_cstr(&earlier), c->identity) == 0)
-		return -1;
-	text_escape_all(&shown, earlier.size > 0 ? buf_slice(&earlier) : slice_str("keys"));
-	if (earlier.size > 0 && !ctl->args.yes) {
+	CLEANUP(buf_release) struct buf shown = BUF_INIT;
+	bool is_leased = earlier.size > 0;
+	text_escape_all(&shown, is_leased ? earlier : slice_str("keys"));
+
+	if (is_leased && !ctl->args.yes) {
 		ctl_say(ctl,
 			"the bucket holds %s, which would be mixed with %s. Restore --into a new bucket, or pass --yes to "
 			"accept parts of transactions",
 			buf_cstr(&shown), c->identity);
 		return ctl->args.dry_run ? 0 : status_exit_code(KV_REFUSED);
 	}
+
 	ctl_say(ctl,
 		"warning: the bucket holds %s, so the result is a mix of two states, and may have parts of transactions",
 		buf_cstr(&shown));
+	if (!is_leased || ctl->args.dry_run)
+		return 0;
+
+	/* The bucket will hold neither state. */
+	struct kv_error err;
 	const struct kv_options options = options_of(c, ctl);
-	if (earlier.size > 0 && !ctl->args.dry_run &&
-	    kv_del(ctl->client, &options, kv_slice_str(LEASE_KEY), NULL, &err) != KV_OK)
+	if (kv_del(ctl->client, &options, kv_slice_str(LEASE_KEY), NULL, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
 	return 0;
+}
+
+/** The bucket is empty, or holds the same state. May return TRY_AGAIN. */
+static int claim(struct restore_lease *c, struct ctl *ctl)
+{
+	if (!c->possible || ctl->args.dry_run)
+		return 0;
+
+	struct kv_error err;
+	enum kv_status status = store(c, ctl, LEASE_RUNNING, &err);
+	if (status == KV_CONDITION_FAILED)
+		return TRY_AGAIN;
+
+	/* A user who may write only a prefix restores without a lease. */
+	if (status == KV_OK || status == KV_DENIED)
+		return 0;
+	return ctl_fail(ctl, NULL, &err);
+}
+
+/** May return TRY_AGAIN. */
+static int try_to_take(struct restore_lease *c, struct ctl *ctl)
+{
+	CLEANUP(buf_release) struct buf earlier = BUF_INIT;
+	struct kv_error err;
+	bool running = false;
+	if (c->possible && load(c, ctl, &earlier, &running, &err) != KV_OK)
+		return ctl_fail(ctl, NULL, &err);
+
+	/* This run completes an earlier one. */
+	if (strcmp(buf_cstr(&earlier), c->identity) == 0)
+		return claim(c, ctl);
+
+	/* A restore that has not ended counts even before its first key. */
+	if (running)
+		return admit_mix(c, ctl, buf_slice(&earlier));
+
+	/* An empty bucket holds no state, whatever was restored into it before. */
+	enum kv_status status = find_key(c, ctl, &err);
+	if (status == KV_NOT_FOUND)
+		return claim(c, ctl);
+	if (status != KV_OK)
+		return ctl_fail(ctl, NULL, &err);
+
+	/* The keys may be those of a restore that has begun since the lease was read. */
+	if (c->possible && earlier.size == 0) {
+		if (load(c, ctl, &earlier, &running, &err) != KV_OK)
+			return ctl_fail(ctl, NULL, &err);
+		if (strcmp(buf_cstr(&earlier), c->identity) == 0)
+			return TRY_AGAIN;
+	}
+	return admit_mix(c, ctl, buf_slice(&earlier));
 }
 
 int restore_lease_take(struct restore_lease *c, struct ctl *ctl)
@@ -105,7 +148,7 @@ int restore_lease_take(struct restore_lease *c, struct ctl *ctl)
 	int code;
 	do
 		code = try_to_take(c, ctl);
-	while (code < 0);
+	while (code == TRY_AGAIN);
 	return code;
 }
 
