@@ -532,8 +532,13 @@ static const struct command table[] = {
 	 "keys that needed a login into a cluster that needs none. --yes accepts all four.\n"
 	 "kvctl runs kvd to read the files. It looks for it in $KVD, next to kvctl, then in PATH.\n",
 	 FLAGS(ASK, FLAG_SOURCE_BUCKET, FLAG_PREFIX, FLAG_INTO, FLAG_OVERWRITE, FLAG_DRY_RUN, FLAG_INFLIGHT,
-	       FLAG_YES, FLAG_ENCRYPTION_KEY_FILE, FLAG_SHARE),
+	       FLAG_YES, FLAG_ENCRYPTION_KEY_FILE, FLAG_SHARE, FLAG_NO_EXPIRY),
 	 DOCUMENTS, OUTPUT_TABLE, 10000, 1, -1, cmd_backup_restore},
+	{CLUSTER, "backup abandon", "", "accept an incomplete restore as it is",
+	 "A cluster is degraded from the start of a full restore, of a backup or an archive, until all keys\n"
+	 "are stored. If the restore cannot or need not be completed, this ends the warning. It changes no key,\n"
+	 "and the buckets stay without the quotas, rate limits and default TTLs of the source.\n",
+	 FLAGS(CONNECT), 0, OUTPUT_TABLE, 10000, 0, 0, cmd_backup_abandon},
 	{CLUSTER, "archive run", "URL", "back the cluster up continuously, to a directory or S3",
 	 "URL is file:///dir or s3://bucket/prefix. S3 credentials come from AWS_ACCESS_KEY_ID and\n"
 	 "AWS_SECRET_ACCESS_KEY, from AWS_WEB_IDENTITY_TOKEN_FILE, or from AWS_PROFILE. It also reads\n"
@@ -567,7 +572,7 @@ static const struct command table[] = {
 	 "Exit code 3 if there is no such mark, bucket or key, 10 if the archive is damaged, and 11 if --at is\n"
 	 "in the future or the cluster holds another state.\n",
 	 FLAGS(ASK, FLAG_ENCRYPTION_KEY_FILE, FLAG_AT, FLAG_STRICT, FLAG_SOURCE_BUCKET, FLAG_PREFIX, FLAG_INTO,
-	       FLAG_OVERWRITE, FLAG_DRY_RUN, FLAG_INFLIGHT, FLAG_YES, FLAG_FOLLOW, FLAG_SHARE),
+	       FLAG_OVERWRITE, FLAG_DRY_RUN, FLAG_INFLIGHT, FLAG_YES, FLAG_FOLLOW, FLAG_SHARE, FLAG_NO_EXPIRY),
 	 DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_archive_restore},
 	{CLUSTER, "archive promote", "[URL]", "bring a standby to the newest mark and let it accept writes",
 	 "It takes over from kvctl archive restore --follow, which need not be running. URL is the one that\n"

@@ -6,7 +6,7 @@
 #include "base/buf.h"
 
 struct archive_health {
-	bool archived, standby;
+	bool archived, standby, restore_incomplete;
 	uint64_t interval_ms;
 	uint64_t age_ms;         /* of the newest mark; without one, of the archive */
 	bool marked;             /* there is a mark */

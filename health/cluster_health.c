@@ -176,7 +176,7 @@ void cluster_health_add_partition(struct cluster_health *h, struct health_row ro
 
 void cluster_health_judge(struct cluster_health *h)
 {
-	bool quiet = true;
+	bool quiet = !h->restore_incomplete;
 	for (size_t i = 0; i < h->node_count; i++) {
 		const struct node_health *node = &h->nodes[i];
 		h->voters += node->voter;
@@ -385,6 +385,8 @@ void cluster_health_words(const struct cluster_health *h, struct buf *out)
 		return;
 	}
 	buf_printf(out, "%u of %u node%s up", h->members_up, h->members, plural(h->members));
+	if (h->restore_incomplete)
+		buf_append_str(out, "; a restore is incomplete, so keys may be missing");
 	append_nodes(h, out);
 	append_copies(h, out);
 	if (h->without_quorum == 0 && cluster_health_lacks_voters(h))

@@ -52,13 +52,14 @@ enum { HEALTH_NODES_MAX = 256 };
 #define HEALTH_STANDBY_TEXT "the cluster is a standby, which refuses writes"
 
 struct cluster_health {
-	/* In: cluster_health_init, and these four afterwards. */
+	/* In: cluster_health_init, and these five afterwards. */
 	const struct node_health *nodes; /* borrowed */
 	size_t node_count;
 	uint32_t replicas;                  /* of each key, as the map wants it */
 	uint32_t moving;                    /* partitions on their way to other nodes */
 	uint32_t waiting;                   /* partitions that have to move and have not begun */
 	bool paused;                        /* and do not begin */
+	bool restore_incomplete;            /* that is degraded */
 	const struct node_health *stopping; /* one of NODES that is to be stopped, or NULL */
 
 	/* Per partition: cluster_health_add_partition. */

@@ -49,6 +49,7 @@ struct options {
 	bool salvage;
 	enum backup_output output;
 	const char *pieces;
+	bool no_expiry;
 	const char *key_files; /* of --read-backup and --salvage */
 	bool encrypt, decrypt;
 	const char *old_key_file; /* of --rotate-key */
@@ -79,6 +80,7 @@ static const char usage[] =
 	"  --catalog           with --read-backup, print the buckets, roles and users instead of the values\n"
 	"  --all               with --read-backup, print settings, catalog, tokens and values for kvctl backup restore\n"
 	"  --pieces BITS       with --all, divide the keys into one piece for each digit, and print those with a 1\n"
+	"  --no-expiry         with --read-backup, print the values that lived when it was made, without their TTLs\n"
 	"  --collections       with --read-backup, only report the large collections that lack pages\n"
 	"  --salvage           copy the intact data of a stopped node's damaged DATA_DIR to a new backup, BACKUP_DIR\n"
 	"  --encryption-key-file LIST\n"
@@ -161,6 +163,7 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		OPT_ROTATE,
 		OPT_ALL,
 		OPT_PIECES,
+		OPT_NO_EXPIRY,
 		OPT_BACKUP
 	};
 	static const struct option known[] = {
@@ -179,6 +182,7 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		{"collections", no_argument, NULL, OPT_COLLECTIONS},
 		{"all", no_argument, NULL, OPT_ALL},
 		{"pieces", required_argument, NULL, OPT_PIECES},
+		{"no-expiry", no_argument, NULL, OPT_NO_EXPIRY},
 		{"salvage", no_argument, NULL, OPT_SALVAGE},
 		{"encryption-key-file", required_argument, NULL, OPT_KEY_FILES},
 		{"encrypt", no_argument, NULL, OPT_ENCRYPT},
@@ -221,6 +225,9 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		case OPT_PIECES:
 			ret->pieces = optarg;
 			break;
+		case OPT_NO_EXPIRY:
+			ret->no_expiry = true;
+			break;
 		case OPT_YES:
 			ret->recovery.confirmed = true;
 			break;
@@ -255,6 +262,10 @@ static int parse_options(int argc, char **argv, struct options *ret)
 	}
 	if (check_encryption(ret) >= 0 || !check_pieces(ret))
 		return EXIT_USAGE;
+	if (ret->no_expiry && !ret->read_backup) {
+		fputs("kvd: --no-expiry needs --read-backup\nTry kvd --help.\n", stderr);
+		return EXIT_USAGE;
+	}
 	ret->backups = argv + optind;
 	ret->backup_count = argc - optind;
 	if (ret->salvage && ret->backup_count == 2 && !ret->read_backup && !ret->recover)
@@ -410,7 +421,7 @@ int main(int argc, char **argv)
 		return salvage_run(options.backups[0], options.backups[1], key_files);
 	if (options.read_backup)
 		return backup_read_run(options.backups, (size_t)options.backup_count, options.recovery.confirmed,
-				       options.output, key_files, options.pieces);
+				       options.output, key_files, options.pieces, options.no_expiry);
 	char path[64];
 	const char *temporary = options.dev && !options.check_only ? dev_directory(path) : NULL;
 	CLEANUP(config_release) struct config config = {0};

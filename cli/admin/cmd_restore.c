@@ -14,6 +14,7 @@
 #include "cli/admin/commands.h"
 #include "cli/admin/restore.h"
 #include "cli/admin/restore_catalog.h"
+#include "cli/admin/restore_target.h"
 #include "cli/dev/dev_node.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/rows_reader.h"
@@ -30,7 +31,7 @@ static pid_t start_reader(struct ctl *ctl, const char *kvd, const char *what, co
 	int ends[2];
 	pid_t child = -1;
 	size_t count = 0;
-	CLEANUP(free_ptr) const char **arguments = xcalloc((size_t)ctl->operand_count + 10, sizeof *arguments);
+	CLEANUP(free_ptr) const char **arguments = xcalloc((size_t)ctl->operand_count + 11, sizeof *arguments);
 	arguments[count++] = "kvd";
 	arguments[count++] = "--read-backup";
 	arguments[count++] = what;
@@ -38,6 +39,8 @@ static pid_t start_reader(struct ctl *ctl, const char *kvd, const char *what, co
 		arguments[count++] = "--pieces";
 		arguments[count++] = pieces;
 	}
+	if (ctl->args.no_expiry)
+		arguments[count++] = "--no-expiry";
 	if (ctl->args.yes)
 		arguments[count++] = "--yes";
 	if (ctl->args.encryption_key_files) {
@@ -171,7 +174,7 @@ static int open_backup(void *arg, const char *wanted, json_t *entries)
 	r->wanted = wanted;
 	int code = read_head(r, kvd, wanted, entries);
 	/* The rows of release 0.6.0 all count as the first piece, which is then never recorded. */
-	if (code == EXIT_USAGE && !strchr(wanted, BACKUP_PIECE_SKIPPED)) {
+	if (code == EXIT_USAGE && !r->ctl->args.no_expiry && !strchr(wanted, BACKUP_PIECE_SKIPPED)) {
 		ctl_say(r->ctl, "%s knows no pieces; trying without them, which is slower and does not resume",
 			kvd);
 		code = read_head(r, kvd, /* pieces= */ NULL, entries);
@@ -287,4 +290,9 @@ int cmd_backup_restore(struct ctl *ctl)
 					      .measure = measure,
 					      .close = close_backup};
 	return restore_run(ctl, &source);
+}
+
+int cmd_backup_abandon(struct ctl *ctl)
+{
+	return ctl_open(ctl, NULL) ? restore_target_abandon(ctl) : ctl_not_open();
 }

@@ -31,6 +31,7 @@ int cmd_backup_ls(struct ctl *ctl);
 int cmd_backup_verify(struct ctl *ctl);
 int cmd_backup_rm(struct ctl *ctl);
 int cmd_backup_restore(struct ctl *ctl);
+int cmd_backup_abandon(struct ctl *ctl);
 
 enum { BACKUP_CHECK_FAILED = -1 }; /* in place of an exit code */
 

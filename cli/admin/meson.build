@@ -18,6 +18,7 @@ cli_sources += files(
   'restore_login.c',
   'restore_progress.c',
   'restore_rows.c',
+  'restore_sample.c',
   'restore_settings.c',
   'restore_target.c',
 )

@@ -18,7 +18,7 @@ struct restore {
 	struct restore_target target;
 	struct restore_lease lease;
 	struct restore_progress progress;
-	bool complete;                          /* no other share has keys left */
+	uint32_t pieces_left;                   /* to other shares, after this run */
 	char identity[KV_ARCHIVE_NAME_MAX + 1]; /* of the source's state, in words */
 	json_t *entries;
 	struct restore_login login;
@@ -74,7 +74,7 @@ static int prepare_full(struct restore *r)
 	if (code == 0)
 		code = restore_target_check(&r->target, ctl, r->identity, r->source->tolerates_keys);
 	if (code == 0)
-		code = restore_target_record(&r->target, ctl, r->identity);
+		code = restore_target_begin(&r->target, ctl, r->identity);
 	if (code == 0)
 		code = restore_settings_apply(&r->settings, ctl, r->entries);
 	if (code == 0)
@@ -107,9 +107,8 @@ static struct row_writer *new_writer(const struct restore *r)
 			      is_wide ? ROW_WRITER_WINDOW_WIDE : ROW_WRITER_WINDOW_NORMAL);
 }
 
-static int write_rows(struct restore *r)
+static int write_rows(struct restore *r, struct row_writer *writer)
 {
-	struct row_writer *writer = new_writer(r);
 	struct restore_rows rows = {.entries = r->entries,
 				    .buckets = &r->buckets,
 				    .settings = &r->settings,
@@ -121,8 +120,45 @@ static int write_rows(struct restore *r)
 	r->damaged = rows.damaged;
 	if (!r->at_end && !interrupt_pending())
 		row_writer_reject(writer, /* line= */ 0, 1, "the restore stops here", &why);
-	row_writer_describe(writer, r->source->summary);
-	return row_writer_finish(writer);
+	row_writer_drain(writer);
+	return row_writer_exit_code(writer);
+}
+
+/* ---- After the keys ---- */
+
+/** The last share takes them. So does a run that repeats a restore, because that share may have failed in them. */
+static bool takes_last_steps(const struct restore *r) { return r->pieces_left == 0 || r->progress.repeats; }
+
+/** All rows of this run are stored. */
+static int finish_full(struct restore *r)
+{
+	int code = restore_progress_end(&r->progress, r->ctl, r->damaged, &r->pieces_left);
+	if (code == 0 && takes_last_steps(r))
+		code = restore_buckets_finish(&r->buckets, r->ctl);
+	if (code == 0 && r->pieces_left == 0)
+		code = restore_target_record(&r->target, r->ctl, r->identity);
+	return code;
+}
+
+/** Prints the summary of a run that has come to the exit code CODE, and frees WRITER. */
+static void report(const struct restore *r, struct row_writer *writer, int code)
+{
+	const struct args *args = &r->ctl->args;
+	CLEANUP(json_release) json_t *fields = r->source->summary ? json_copy(r->source->summary) : json_object();
+	if (!args->dry_run)
+		json_set_bool(fields, "complete", code == 0 && r->pieces_left == 0);
+	if (args->shares > 0 && code == 0)
+		json_set_number(fields, "pieces_left", r->pieces_left);
+
+	bool has_expired = row_writer_expired(writer) > 0;
+	row_writer_describe(writer, fields);
+	row_writer_finish(writer);
+
+	if (has_expired && args->no_expiry)
+		ctl_say(r->ctl, "they had expired before %s; an earlier one may have them", r->source->state);
+	else if (has_expired)
+		ctl_say(r->ctl, "if their TTL was a mistake, --no-expiry restores the keys that were alive in %s",
+			r->source->state);
 }
 
 /** A mistyped prefix or number must not look like a success. A named bucket may well be empty. */
@@ -149,21 +185,23 @@ static int restore_opened(struct restore *r)
 		ctl_say(ctl, "no key was restored");
 		return code;
 	}
-	code = write_rows(r);
+
+	struct row_writer *writer = new_writer(r);
+	code = write_rows(r, writer);
 	restore_lease_end(&r->lease, ctl);
 	code = ctl_worse(code, r->source->close(r->source->arg, r->at_end));
 	code = ctl_worse(code, restore_settings_finish(&r->settings, ctl));
-	if (code == 0)
-		code = restore_progress_end(&r->progress, ctl, r->selected, r->damaged, &r->complete);
-	if (code == 0 && r->complete && !r->partial)
-		code = restore_buckets_finish(&r->buckets, ctl);
+	if (code == 0 && !r->partial)
+		code = finish_full(r);
+	report(r, writer, code);
+
 	if (code != 0 && !ctl->args.dry_run)
 		ctl_say(ctl, "the restore is incomplete%s; %srun it again to restore the rest",
 			!r->partial && r->buckets.count > 0
 				? ", and its buckets lack their quotas, rate limits and TTLs"
 				: "",
 			code == INTERRUPT_EXIT_CODE ? "" : "fix the cause and ");
-	if (code == 0 && r->complete && !r->partial && !ctl->args.dry_run &&
+	if (code == 0 && takes_last_steps(r) && !r->partial && !ctl->args.dry_run &&
 	    (r->source->archived || archive_intent_in(r->entries)))
 		code = archive_intent_declare(ctl);
 	return code == 0 && r->partial ? check_selection(r) : code;
@@ -190,7 +228,7 @@ int restore_run(struct ctl *ctl, const struct restore_source *source)
 		code = source->open(source->arg, r.progress.wanted, entries);
 	if (code == 0)
 		code = restore_opened(&r);
-	code = ctl_worse(code, restore_login_end(&r.login, ctl, code == 0 && r.complete));
+	code = ctl_worse(code, restore_login_end(&r.login, ctl, code == 0 && takes_last_steps(&r)));
 	if (code == 0 && ctl->args.dry_run)
 		ctl_say(ctl, "this was a dry run; nothing was changed");
 	if (code == 0 && r.damaged > 0) {
@@ -199,6 +237,7 @@ int restore_run(struct ctl *ctl, const struct restore_source *source)
 			(unsigned long long)r.damaged);
 		code = status_exit_code(KV_CHECK_FAILED);
 	}
+	restore_progress_release(&r.progress);
 	restore_buckets_release(&r.buckets);
 	return code;
 }

@@ -27,6 +27,8 @@ struct restore_source {
 	bool tolerates_keys; /* that clients wrote to the target: scripts probe a new cluster before they restore a backup */
 	uint32_t pieces;  /* that its rows are divided into (restore_progress.h) */
 	uint64_t variant; /* tells apart sources of one state that may differ in their rows */
+	uint64_t
+		time_ms; /* of the state, by its cluster's clock; 0: values that had expired by then come as tombstones */
 	void *arg;
 	/** NULL, or takes a selected ROW whose value is a root. `read` returns its items later. */
 	enum kv_status (*put_aside)(void *arg, const struct row *row, struct error *why);

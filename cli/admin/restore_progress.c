@@ -6,24 +6,23 @@
 #include "base/hash.h"
 #include "base/rng.h"
 #include "cli/admin/restore_lease.h"
-#include "cli/admin/restore_target.h"
 #include "cli/text/interrupt.h"
 
 #define RECORD_EACH_US (2 * USEC_PER_SEC)
 
-/** Raise it whenever a source divides its keys in another way. */
-enum { PIECES_LAYOUT = 1 };
+/** The record names keys of all buckets, so it is in one that only a grant on all buckets covers in practice. */
+#define RECORD_BUCKET RESTORE_VERIFY_FIRST
 
-/** The record has its generation, and then one of these for each piece. The higher one counts. */
-enum piece_state {
-	PIECE_OPEN = '0',
-	PIECE_EMPTY = '1', /* done, by a run that had not met a value yet */
-	PIECE_STORED = '2',
-};
+/** Raise it whenever the record changes, or a source divides its keys in another way. */
+enum { PIECES_LAYOUT = 2 };
+
+/** The record has its generation, one of these for each piece, and the sample. */
+enum piece_state { PIECE_OPEN = '0', PIECE_DONE = '1' };
 
 static struct kv_options options_of(const struct ctl *ctl)
 {
 	struct kv_options options = KV_OPTIONS_INIT;
+	options.bucket = RECORD_BUCKET;
 	options.level = KV_LEVEL_STRONG;
 	options.timeout_ms = ctl_timeout_ms(ctl);
 	return options;
@@ -39,7 +38,8 @@ static enum kv_status load(struct restore_progress *p, struct ctl *ctl, struct k
 	if (status != KV_OK && status != KV_NOT_FOUND)
 		return status;
 	struct slice value = ctl_bytes(item.value);
-	bool found = status == KV_OK && value.size == sizeof p->generation + p->pieces;
+	size_t head_size = sizeof p->generation + p->pieces;
+	bool found = status == KV_OK && value.size >= head_size;
 	uint64_t generation = found ? load_le64(value.data) : 0;
 	if (p->generation != 0 && generation != p->generation) {
 		*err = (struct kv_error){.status = KV_REFUSED,
@@ -49,11 +49,14 @@ static enum kv_status load(struct restore_progress *p, struct ctl *ctl, struct k
 	p->generation = generation;
 	p->recorded |= found;
 	*ret_version = status == KV_OK ? item.version : (struct kv_version){0};
-	for (uint32_t i = 0; found && i < p->pieces; i++) {
-		uint8_t state = value.data[sizeof generation + i];
-		if (state > (uint8_t)p->done[i] && state <= PIECE_STORED)
-			p->done[i] = (char)state;
+	if (!found)
+		return KV_OK;
+
+	for (uint32_t i = 0; i < p->pieces; i++) {
+		if (value.data[sizeof generation + i] == PIECE_DONE)
+			p->done[i] = PIECE_DONE;
 	}
+	restore_sample_merge(&p->sample, slice_of(value.data + head_size, value.size - head_size));
 	return KV_OK;
 }
 
@@ -70,6 +73,7 @@ static enum kv_status replace(struct restore_progress *p, struct ctl *ctl, const
 		rng_entropy_bytes(&generation, sizeof generation);
 	buf_append_le64(&value, generation);
 	buf_append_str(&value, p->done);
+	restore_sample_encode(&p->sample, p->sample_room, &value);
 	p->recorded = true;
 	enum kv_status status =
 		kv_put(ctl->client, &options, kv_slice_str(p->key), ctl_slice(buf_slice(&value)), NULL, err);
@@ -82,17 +86,23 @@ static enum kv_status store(struct restore_progress *p, struct ctl *ctl, struct 
 {
 	struct kv_version version;
 	enum kv_status status;
-	do {
+	for (;;) {
 		status = load(p, ctl, &version, err);
 		if (status == KV_OK)
 			status = replace(p, ctl, &version, err);
-	} while (status == KV_CONDITION_FAILED);
-	return status;
+
+		/* limits.value_size may be as low as 1 KiB. */
+		if (status == KV_TOO_LARGE && p->sample_room > 0)
+			p->sample_room /= 2;
+		else if (status != KV_CONDITION_FAILED)
+			return status;
+	}
 }
 
 static void reset(struct restore_progress *p)
 {
 	memset(p->done, PIECE_OPEN, p->pieces);
+	restore_sample_release(&p->sample);
 	p->generation = 0;
 	p->recorded = false;
 }
@@ -113,7 +123,7 @@ static uint32_t count_done(const struct restore_progress *p)
 	return count;
 }
 
-/** Whoever repeats a complete restore, or has emptied the cluster since, wants all keys written. */
+/** Whoever repeats a complete restore, or has emptied a bucket since, wants all keys written. */
 static enum kv_status load_if_valid(struct restore_progress *p, struct ctl *ctl, struct kv_error *err)
 {
 	struct kv_version version;
@@ -127,9 +137,15 @@ static enum kv_status load_if_valid(struct restore_progress *p, struct ctl *ctl,
 			status = replace(p, ctl, &version, err);
 		}
 	} while (status == KV_CONDITION_FAILED);
-	if (status == KV_OK && strchr(p->done, PIECE_STORED))
-		status = restore_target_find_key(&(struct restore_target){0}, ctl, err);
-	return status == KV_NOT_FOUND ? forget(p, ctl, err) : status;
+	if (status != KV_OK)
+		return status;
+
+	uint32_t bucket = 0;
+	status = restore_sample_check(&p->sample, ctl, &bucket, err);
+	if (status != KV_NOT_FOUND)
+		return status;
+	ctl_say(ctl, "restored keys of bucket %u have been deleted, so the restore starts over", bucket);
+	return forget(p, ctl, err);
 }
 
 int restore_progress_open(struct restore_progress *p, struct ctl *ctl, const struct restore_source *source,
@@ -139,10 +155,12 @@ int restore_progress_open(struct restore_progress *p, struct ctl *ctl, const str
 	CLEANUP(buf_release) struct buf name = BUF_INIT;
 	struct kv_error err;
 	KV_ASSERT(source->pieces > 0 && source->pieces <= BACKUP_PIECES_MAX);
-	*p = (struct restore_progress){.pieces = source->pieces, .enabled = enabled};
+	*p = (struct restore_progress){
+		.pieces = source->pieces, .enabled = enabled, .sample_room = RESTORE_SAMPLE_SIZE_MAX};
 	memset(p->done, PIECE_OPEN, p->pieces);
-	buf_printf(&name, "%d %s %s %d", PIECES_LAYOUT, source->cluster, source->state, args->overwrite);
-	snprintf(p->key, sizeof p->key, "p" STAGING_KEY_INFIX "%016llx",
+	buf_printf(&name, "%d %s %s %d %d", PIECES_LAYOUT, source->cluster, source->state, args->overwrite,
+		   args->no_expiry);
+	snprintf(p->key, sizeof p->key, "\xff" STAGING_KEY_INFIX "%016llx",
 		 (unsigned long long)hash64_seeded(buf_slice(&name), source->variant));
 	if (args->shares > 0 && !enabled) {
 		ctl_say(ctl, "--share needs a newer feature level in this cluster; run kvctl upgrade finalize");
@@ -161,6 +179,8 @@ int restore_progress_open(struct restore_progress *p, struct ctl *ctl, const str
 	}
 	return 0;
 }
+
+void restore_progress_release(struct restore_progress *p) { restore_sample_release(&p->sample); }
 
 int restore_progress_check(struct restore_progress *p, struct ctl *ctl, const struct restore_buckets *buckets)
 {
@@ -193,17 +213,17 @@ int restore_progress_begin(struct restore_progress *p, struct ctl *ctl)
 	return 0;
 }
 
-static void note_done(struct restore_progress *p, uint32_t end, uint64_t values)
+static void note_done(struct restore_progress *p, uint32_t end)
 {
 	KV_ASSERT(end <= p->pieces);
 	for (uint32_t i = 0; i < end; i++) {
 		if (p->wanted[i] == BACKUP_PIECE_WANTED)
-			p->done[i] = values > 0 ? PIECE_STORED : PIECE_EMPTY;
+			p->done[i] = PIECE_DONE;
 	}
 }
 
 void restore_progress_reach(struct restore_progress *p, struct ctl *ctl, struct row_writer *writer, uint32_t pieces,
-			    uint64_t values, uint64_t damaged)
+			    uint64_t damaged)
 {
 	if (!p->enabled || pieces <= p->seen)
 		return;
@@ -213,7 +233,7 @@ void restore_progress_reach(struct restore_progress *p, struct ctl *ctl, struct 
 	row_writer_drain(writer);
 	/* A source that is read in several passes may have had the flaw in any piece. */
 	if (row_writer_failures(writer) + damaged == 0 && !interrupt_pending()) {
-		note_done(p, pieces, values);
+		note_done(p, pieces);
 		(void)store(p, ctl, &(struct kv_error){0}); /* the last one makes up for a failure, or reports it */
 	}
 	p->due_us = clock_mono_us() + RECORD_EACH_US;
@@ -227,27 +247,23 @@ static enum kv_status end_alone(struct restore_progress *p, struct ctl *ctl, str
 	return status == KV_OK ? forget(p, ctl, err) : status;
 }
 
-int restore_progress_end(struct restore_progress *p, struct ctl *ctl, uint64_t values, uint64_t damaged,
-			 bool *ret_complete)
+int restore_progress_end(struct restore_progress *p, struct ctl *ctl, uint64_t damaged, uint32_t *ret_left)
 {
 	struct kv_error err;
 	enum kv_status status = KV_OK;
 	if (damaged == 0)
-		note_done(p, p->pieces, values);
+		note_done(p, p->pieces);
 	/* The record of a shared restore stays, for the shares that start late. */
 	if (p->recorded)
 		status = ctl->args.shares > 0 ? store(p, ctl, &err) : end_alone(p, ctl, &err);
 	if (status != KV_OK)
 		return ctl_fail(ctl, "cannot record the progress", &err);
-	bool all_done = ctl->args.shares == 0 || count_done(p) == p->pieces;
-	/* The run that completed the earlier record may have failed in its last steps. */
-	*ret_complete = all_done || p->repeats;
-	if (!all_done && damaged > 0)
+	*ret_left = ctl->args.shares > 0 ? p->pieces - count_done(p) : 0;
+	if (*ret_left > 0 && damaged > 0)
 		ctl_say(ctl,
 			"this share has damaged collections, so it does not count as done; after the other shares, finish the restore without --share");
-	else if (!all_done)
-		ctl_say(ctl, "this share is done; %u of %u pieces are left to the others",
-			p->pieces - count_done(p), p->pieces);
+	else if (*ret_left > 0)
+		ctl_say(ctl, "this share is done; %u of %u pieces are left to the others", *ret_left, p->pieces);
 	else if (ctl->args.shares > 0)
 		ctl_say(ctl, "all shares are done");
 	return 0;

@@ -43,7 +43,7 @@ enum kv_status restore_rows_copy(struct restore_rows *r, struct ctl *ctl, const 
 		if (r->progress) {
 			KV_ASSERT(row.piece < source->pieces);
 			restore_progress_reach(r->progress, ctl, r->writer, source->pieces_read(source->arg),
-					       r->values, r->damaged);
+					       r->damaged);
 			if (r->progress->wanted[row.piece] != BACKUP_PIECE_WANTED)
 				continue;
 		}
@@ -60,8 +60,12 @@ enum kv_status restore_rows_copy(struct restore_rows *r, struct ctl *ctl, const 
 				break;
 			continue;
 		}
+		if (ctl->args.no_expiry && !row.tombstone && row.expires_ms > source->time_ms)
+			row.expires_ms = 0;
 		if (row.expires_ms > ahead_ms)
 			row.expires_ms -= ahead_ms;
+		if (r->progress && !row.tombstone)
+			restore_sample_add(&r->progress->sample, row.bucket, buf_slice(&row.key), row.expires_ms);
 		r->count++;
 		r->values += !row.tombstone;
 		if (r->divert && r->divert(source->arg, &row))

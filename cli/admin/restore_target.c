@@ -5,6 +5,7 @@
 
 #include "base/feature.h"
 #include "cli/admin/restore_buckets.h"
+#include "schema/restore_record.h"
 
 int restore_target_open(struct restore_target *t, struct ctl *ctl, enum restore_kind kind, const char *cluster)
 {
@@ -15,6 +16,7 @@ int restore_target_open(struct restore_target *t, struct ctl *ctl, enum restore_
 		return ctl_fail(ctl, NULL, &err);
 	t->same_cluster = strcmp(cluster, here.uuid) == 0;
 	t->records = here.feature_level >= FEATURE_RESTORE;
+	t->records_end = here.feature_level >= FEATURE_RESTORE_END;
 	/* The user of a partial restore may have nothing but grants. */
 	if (here.feature_level >= FEATURE_ARCHIVE && kv_archive_info(ctl->client, &t->info, &err) != KV_OK &&
 	    kind != RESTORE_PARTIAL)
@@ -46,7 +48,8 @@ static enum kv_status scan_keys(const struct ctl *ctl, struct kv_scan **ret, str
 	return kv_scan_open(ctl->client, &options, ret, err);
 }
 
-enum kv_status restore_target_find_key(struct restore_target *t, const struct ctl *ctl, struct kv_error *err)
+/** KV_NOT_FOUND if there are no keys but those that kvctl verify has left, with which operators try a new cluster. Sets t->empty. */
+static enum kv_status find_key(struct restore_target *t, const struct ctl *ctl, struct kv_error *err)
 {
 	struct kv_scan *scan = NULL;
 	struct kv_entry entry;
@@ -64,14 +67,20 @@ enum kv_status restore_target_find_key(struct restore_target *t, const struct ct
 	return status;
 }
 
+/** The state that RECORD names, whether or not its restore is complete. */
+static const char *identity_in(const char *record)
+{
+	return restore_record_is_incomplete(slice_str(record)) ? record + RESTORE_RECORD_INCOMPLETE_SIZE : record;
+}
+
 int restore_target_check(struct restore_target *t, struct ctl *ctl, const char *identity, bool tolerates_keys)
 {
 	const char *earlier = t->info.source, *holds = *earlier ? earlier : "keys";
 	struct kv_error err;
 	KV_ASSERT(t->kind == (identity ? RESTORE_FULL : RESTORE_STANDBY));
-	if (identity && strcmp(earlier, identity) == 0)
+	if (identity && strcmp(identity_in(earlier), identity) == 0)
 		return 0;
-	enum kv_status status = *earlier ? KV_OK : restore_target_find_key(t, ctl, &err);
+	enum kv_status status = *earlier ? KV_OK : find_key(t, ctl, &err);
 	if (status != KV_OK)
 		return status == KV_NOT_FOUND ? 0 : ctl_fail(ctl, NULL, &err);
 	if (!identity) {
@@ -91,12 +100,49 @@ int restore_target_check(struct restore_target *t, struct ctl *ctl, const char *
 	return ctl->args.dry_run ? 0 : status_exit_code(KV_REFUSED);
 }
 
-int restore_target_record(const struct restore_target *t, struct ctl *ctl, const char *identity)
+static bool is_recorded(struct ctl *ctl, const char *record)
 {
-	struct kv_error err;
+	struct kv_archive_info info = {.size = sizeof info};
+	return kv_archive_info(ctl->client, &info, NULL) == KV_OK && !info.standby &&
+	       strcmp(info.source, record) == 0;
+}
+
+int restore_target_record(struct restore_target *t, struct ctl *ctl, const char *identity)
+{
 	KV_ASSERT(t->kind == RESTORE_FULL && *identity);
-	if (!t->records || ctl->args.dry_run ||
-	    kv_restore_begin(ctl->client, t->info.source, identity, &err) == KV_OK)
+	if (!t->records || ctl->args.dry_run || strcmp(t->info.source, identity) == 0)
 		return 0;
-	return ctl_fail(ctl, NULL, &err);
+
+	/* Another share may have made the same change first. */
+	struct kv_error err;
+	if (kv_restore_begin(ctl->client, t->info.source, identity, &err) != KV_OK && !is_recorded(ctl, identity))
+		return ctl_fail(ctl, NULL, &err);
+
+	snprintf(t->info.source, sizeof t->info.source, "%s", identity);
+	return 0;
+}
+
+int restore_target_begin(struct restore_target *t, struct ctl *ctl, const char *identity)
+{
+	CLEANUP(buf_release) struct buf record = BUF_INIT;
+	buf_printf(&record, "%s%s", t->records_end ? RESTORE_RECORD_INCOMPLETE : "", identity);
+	return restore_target_record(t, ctl, buf_cstr(&record));
+}
+
+int restore_target_abandon(struct ctl *ctl)
+{
+	struct kv_archive_info info = {.size = sizeof info};
+	struct kv_error err;
+	if (kv_archive_info(ctl->client, &info, &err) != KV_OK)
+		return ctl_fail(ctl, NULL, &err);
+
+	if (info.standby || !restore_record_is_incomplete(slice_str(info.source))) {
+		ctl_say(ctl, "this cluster has no incomplete restore");
+		return 0;
+	}
+
+	if (kv_restore_begin(ctl->client, info.source, identity_in(info.source), &err) != KV_OK)
+		return ctl_fail(ctl, NULL, &err);
+	ctl_say(ctl, "this cluster keeps %s, and no longer warns of it", info.source);
+	return 0;
 }

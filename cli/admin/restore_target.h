@@ -22,6 +22,7 @@ struct restore_target {
 	enum restore_kind kind;
 	bool same_cluster;           /* as the source's */
 	bool records;                /* its feature level has kv_restore_begin */
+	bool records_end;            /* and schema/restore_record.h */
 	bool empty;                  /* restore_target_check found no key at all */
 	struct kv_archive_info info; /* zero below feature level 4 */
 };
@@ -35,11 +36,13 @@ int restore_target_open(struct restore_target *t, struct ctl *ctl, enum restore_
  */
 int restore_target_check(struct restore_target *t, struct ctl *ctl, const char *identity, bool tolerates_keys);
 
-/** KV_NOT_FOUND if there are no keys but those that kvctl verify has left, with which operators try a new cluster. Sets t->empty. */
-MUST_USE enum kv_status restore_target_find_key(struct restore_target *t, const struct ctl *ctl,
-						struct kv_error *err);
+/** After the check, and before the first change of a full restore. The cluster then reports that restore as incomplete. */
+int restore_target_begin(struct restore_target *t, struct ctl *ctl, const char *identity);
 
-/** After the check, and before the first change of a full restore; or after a promotion. */
-int restore_target_record(const struct restore_target *t, struct ctl *ctl, const char *identity);
+/** Records that the cluster holds IDENTITY: after the last step of a full restore, or after a promotion. */
+int restore_target_record(struct restore_target *t, struct ctl *ctl, const char *identity);
+
+/** Ends the report of an incomplete restore. It is no error if there is none. */
+int restore_target_abandon(struct ctl *ctl);
 
 #endif

@@ -162,6 +162,7 @@ static int restore_mark(struct archive_restore_source *s)
 					      .archived = true,
 					      .pieces = BACKUP_PIECES_MAX,
 					      .variant = s->id.token,
+					      .time_ms = s->id.time_ms,
 					      .arg = s,
 					      .summary = summary,
 					      .open = open_mark,

@@ -72,7 +72,7 @@ static int keep_following(struct standby *s)
 static int check_follow_flags(const struct ctl *ctl)
 {
 	static const enum flag excluded[] = {FLAG_AT,        FLAG_SOURCE_BUCKET, FLAG_PREFIX, FLAG_INTO,
-					     FLAG_OVERWRITE, FLAG_DRY_RUN,       FLAG_STRICT};
+					     FLAG_OVERWRITE, FLAG_DRY_RUN,       FLAG_STRICT, FLAG_NO_EXPIRY};
 	for (size_t i = 0; i < ARRAY_SIZE(excluded); i++) {
 		if (args_given(&ctl->args, excluded[i]))
 			return ctl_usage(ctl, "--follow copies the whole cluster, and cannot be combined with --%s",

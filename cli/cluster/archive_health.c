@@ -23,6 +23,7 @@ struct archive_health archive_health_of(const struct survey *s)
 			h.marked = survey_counter(answer, "archive_marked") != 0;
 			h.interval_ms = survey_counter(answer, "archive_interval_ms");
 		}
+		h.restore_incomplete |= survey_counter(answer, "restore_incomplete") != 0;
 		h.standby |= survey_counter(answer, "standby") != 0;
 		if (standby_age_ms != 0 && (h.standby_age_ms == 0 || standby_age_ms < h.standby_age_ms))
 			h.standby_age_ms = standby_age_ms;

@@ -142,6 +142,8 @@ static json_t *document(const struct survey *s, const struct cluster_health *h, 
 	json_set_number(row, "hints_pending", h->hints_pending);
 	json_set_number(row, "held_writes", h->held_writes);
 	json_set_number(row, "partitions_dirty", h->partitions_dirty);
+	if (h->restore_incomplete)
+		json_set_bool(row, "restore_incomplete", true);
 	json_set_text(cluster, "name", s->cluster.name);
 	json_set_text(cluster, "uuid", s->cluster.uuid);
 	json_set_number(cluster, "map_epoch", s->cluster.epoch);

@@ -3,6 +3,7 @@
 
 #include <kv/admin.h>
 
+#include "cli/cluster/archive_health.h"
 #include "cli/cluster/background.h"
 #include "health/skew.h"
 
@@ -156,6 +157,7 @@ enum kv_status survey_health_stopping(struct ctl *ctl, const struct survey *s, s
 	compare_clocks(s, nodes);
 	cluster_health_init(ret, nodes, s->node_count, s->cluster.replicas);
 	ret->moving = s->cluster.move_count;
+	ret->restore_incomplete = archive_health_of(s).restore_incomplete;
 	ret->stopping = stopping;
 	add_moves(ctl, ret);
 	enum kv_status status = add_partitions(ctl, s, ret, err);

@@ -204,6 +204,8 @@
 	FLAG(INTO, bucket_text, into, "into", "restore into this bucket; a new name is created", \
 	     .value = "BUCKET") \
 	FLAG(OVERWRITE, switch, overwrite, "overwrite", "also replace the values of keys that exist") \
+	FLAG(NO_EXPIRY, switch, no_expiry, "no-expiry", \
+	     "restore keys without their TTLs, including those that have expired since") \
 	FLAG(DRY_RUN, switch, dry_run, "dry-run", "show what would happen without changing anything") \
 	FLAG(MARK_INTERVAL, duration, mark_interval_ms, "interval", \
 	     "time between marks, from 100ms to 1d (default 10s)", .value = "TIME") \

@@ -352,6 +352,8 @@ static struct ticket *ticket_for(struct row_writer *w, const struct row *row, ui
 	enum ticket_kind kind = w->mode == ROW_WRITER_LOAD ? TICKET_DELETE : TICKET_TOKEN;
 	if (!row->tombstone)
 		kind = time_left(row, &ttl_ms) ? TICKET_VALUE : TICKET_EXPIRED;
+	else if (kind == TICKET_TOKEN && row->expires_ms != 0)
+		kind = TICKET_EXPIRED;
 	if (w->mode == ROW_WRITER_MIRROR && kind != TICKET_VALUE)
 		kind = TICKET_DELETE;
 	if (kind == TICKET_EXPIRED && !row->fence) {
@@ -558,6 +560,10 @@ uint64_t row_writer_failures(struct row_writer *w)
 	return count;
 }
 
+uint64_t row_writer_expired(const struct row_writer *w) { return w->ended; }
+
+int row_writer_exit_code(const struct row_writer *w) { return interrupt_pending() ? INTERRUPT_EXIT_CODE : w->code; }
+
 void row_writer_describe(struct row_writer *w, json_t *fields) { w->fields = fields; }
 
 static void summarise(const struct row_writer *w)
@@ -569,8 +575,10 @@ static void summarise(const struct row_writer *w)
 	double seconds = (double)progress_elapsed_us(&w->progress) / (double)USEC_PER_SEC;
 	json_t *row = json_object();
 	json_set_number(row, "records", w->records);
-	if (w->mode != ROW_WRITER_LOAD)
+	if (w->mode != ROW_WRITER_LOAD) {
 		json_set_number(row, "kept", w->kept);
+		json_set_number(row, "expired", w->ended);
+	}
 	if (w->mode == ROW_WRITER_DRY_RUN) {
 		json_set_bool(row, "dry_run", true);
 		json_set_number(row, "overwritten", w->overwritten);
@@ -647,7 +655,7 @@ int row_writer_finish(struct row_writer *w)
 	hmap_release(&w->keys);
 	pthread_cond_destroy(&w->changed);
 	pthread_mutex_destroy(&w->lock);
-	int code = interrupt_pending() ? INTERRUPT_EXIT_CODE : w->code;
+	int code = row_writer_exit_code(w);
 	free(w);
 	return code;
 }

@@ -17,7 +17,8 @@
 enum row_writer_mode {
 	ROW_WRITER_LOAD,
 	ROW_WRITER_FOLLOW, /* the same without a summary */
-	/* A tombstone only sets its fencing token, and a key that has seen a higher token than its row still gets the value. */
+	/* A tombstone only sets its fencing token, and a key that has seen a higher token than its row still gets the value.
+	 * A tombstone with an expiry time stands for an expired value. */
 	ROW_WRITER_RESTORE,
 	ROW_WRITER_DRY_RUN, /* counts what ROW_WRITER_RESTORE would do, with a read in place of each write */
 	/* For a standby. A tombstone or an expired row deletes, a higher token stops no row, and no summary is printed. */
@@ -57,6 +58,10 @@ uint64_t row_writer_failures(struct row_writer *w);
 
 /** Waits for all responses, and takes the progress bar away. Returns the status of a failure that was not its row's fault, or KV_OK. */
 enum kv_status row_writer_drain(struct row_writer *w);
+
+/** After row_writer_drain: the rows that were left out because they have expired, and the exit code. */
+uint64_t row_writer_expired(const struct row_writer *w);
+int row_writer_exit_code(const struct row_writer *w);
 
 /** Adds the fields of the object FIELDS (borrowed; may be NULL) to the summary. */
 void row_writer_describe(struct row_writer *w, json_t *fields);

@@ -88,6 +88,8 @@ static const struct rule rules[] = {
 	{"load.refused", DOCTOR_WARNING, "clients get OVERLOADED and must retry", check_load},
 	{"archive.stale", DOCTOR_WARNING, "writes that no mark holds cannot be restored from the archive",
 	 check_archive},
+	{"restore.incomplete", DOCTOR_WARNING,
+	 "keys may be missing, and buckets may lack their quotas, rate limits and default TTLs", check_restore},
 	{"cluster.standby", DOCTOR_NOTE, "it refuses writes, and a failover loses what came after its newest mark",
 	 check_standby},
 	{"versions.mixed", DOCTOR_NOTE, "new features are available only when every node supports them",

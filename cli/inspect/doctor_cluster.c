@@ -386,6 +386,17 @@ void check_archive(const struct doctor_survey *s, const struct rule *rule, struc
 		"check that kvctl archive run is running, and read its log; if the cluster is not to be archived any more, run kvctl archive end");
 }
 
+void check_restore(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	if (!s->archive.restore_incomplete)
+		return;
+	struct doctor_finding *f = doctor_find(d, rule, "cluster");
+	buf_append_str(&f->what, "a restore is incomplete");
+	buf_append_str(&f->next,
+		       "unless it is still running, run it again without --share, which restores what is left; "
+		       "to keep the cluster as it is, run kvctl backup abandon");
+}
+
 void check_standby(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
 {
 	if (!s->archive.standby)

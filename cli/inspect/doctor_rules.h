@@ -34,7 +34,7 @@ doctor_check check_majority, check_down, check_reach, check_ready, check_links, 
 doctor_check check_copies, check_voters, check_voters_zone, check_balance, check_partition_size, check_hints,
 	check_hint_overflow, check_held, check_held_dropped, check_held_conflicts, check_held_losers,
 	check_writes_lost, check_unverified, check_purge, check_ledger, check_moves, check_paused, check_staged,
-	check_load, check_archive, check_standby, check_collections;
+	check_load, check_archive, check_restore, check_standby, check_collections;
 
 /* cli/inspect/doctor_drift.c */
 doctor_check check_drift;

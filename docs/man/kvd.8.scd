@@ -61,6 +61,9 @@ Every key has an environment variable, such as *KVD_NODE_DATA_DIR*. With that on
 *--pieces* _BITS_
 	With *--all*, divide the keys into one piece for each digit, and print those with a 1.
 
+*--no-expiry*
+	With *--read-backup*, print the values that were alive when the backup was made, without their TTLs.
+
 *--collections*
 	With *--read-backup*, print no values, and only report the large collections that lack pages.
 

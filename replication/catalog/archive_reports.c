@@ -7,6 +7,7 @@
 #include "replication/core/actions.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/reply.h"
+#include "schema/restore_record.h"
 #include "schema/stored.h"
 
 enum {
@@ -142,7 +143,11 @@ static uint64_t age_ms(const struct node_core *core, uint64_t then_ms)
 void archive_reports_stats(const struct node_core *core, struct core_stats *ret)
 {
 	const struct catalog *c = core->catalog;
-	if (!c || !core->archive_reports->loaded)
+	if (!c || core->config.shard != 0)
+		return;
+	ret->restore_incomplete = !c->standby.active && restore_record_is_incomplete(c->standby.source);
+
+	if (!core->archive_reports->loaded)
 		return;
 	ret->archived = c->archive.active;
 	ret->archive_marked = mark_ms(core) != 0;

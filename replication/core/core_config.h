@@ -181,10 +181,11 @@ struct core_config {
 	X(archive_marked)  /* 1 if it has a mark */                                                                \
 	X(archive_missing) /* 1 if it has none, and no archiver holds the lock */                                  \
 	X(archive_interval_ms)                                                                                     \
-	X(archive_age_ms) /* of the newest mark; without one, since archiving began */                             \
-	X(standby)        /* 1 or 0 */                                                                             \
-	X(standby_age_ms) /* of the newest mark that is applied; 0: none is */                                     \
-	X(clock_waits)    /* requests refused because the clock's limit was not durable yet */
+	X(archive_age_ms)     /* of the newest mark; without one, since archiving began */                         \
+	X(restore_incomplete) /* 1 or 0 */                                                                         \
+	X(standby)            /* 1 or 0 */                                                                         \
+	X(standby_age_ms)     /* of the newest mark that is applied; 0: none is */                                 \
+	X(clock_waits)        /* requests refused because the clock's limit was not durable yet */
 
 enum { LOST_WRITES_KEPT = 8, LOST_KEY_SIZE_MAX = 100 };
 

@@ -396,9 +396,9 @@ static void land(struct backup_landing *l, struct held_write w, const struct hel
 	l->record->value = buf_slice(&l->value);
 }
 
-static uint64_t cluster_ms(const struct backup_source *sources, size_t count, backup_clock *now_ms)
+static uint64_t cluster_ms(const struct backup_source *sources, size_t count, uint64_t now_ms)
 {
-	return now_ms() + backup_merge_newest_map(sources, count)->desc.settings.clock_offset_ms;
+	return now_ms + backup_merge_newest_map(sources, count)->desc.settings.clock_offset_ms;
 }
 
 static enum kv_status take_key(struct backup_source *sources, size_t count,
@@ -430,20 +430,22 @@ static enum kv_status take_key(struct backup_source *sources, size_t count,
 	for (const struct backup_source *s = sources; s != sources + count; s++) {
 		const struct backup_waiting *w = &s->waiting;
 		for (uint32_t i = 0; i < w->held.count && slice_equal(buf_slice(&w->key), row_key); i++) {
-			landing.context = (struct merge_context){hlc_from_ms(cluster_ms(sources, count, now_ms)),
-								 copies.purged.hlc, VALUE_SIZE_MAX};
+			landing.context =
+				(struct merge_context){hlc_from_ms(cluster_ms(sources, count, now_ms(arg))),
+						       copies.purged.hlc, VALUE_SIZE_MAX};
 			land(&landing, w->held.writes[i], &w->lead);
 		}
 	}
 	bool expires = record.expires_ms != 0;
-	uint64_t at_ms = expires ? cluster_ms(sources, count, now_ms) : 0;
+	uint64_t at_ms = expires ? cluster_ms(sources, count, now_ms(arg)) : 0;
 	record.fence = fence;
-	record.tombstone |= expires && record.expires_ms <= at_ms;
 	record.tombstone |= backup_deletions_cover(deletions, key.bucket, key.key, record.org);
-	if (record.tombstone && record.fence == 0)
+	if (record.tombstone && fence == 0)
 		return KV_OK;
 	if (record.tombstone)
-		record = (struct record){.tombstone = true, .fence = record.fence};
+		record = (struct record){.tombstone = true, .fence = fence};
+	else if (expires && record.expires_ms <= at_ms)
+		record = (struct record){.tombstone = true, .fence = fence, .expires_ms = record.expires_ms};
 	uint64_t ttl_ms = record.tombstone ? 0 : record.expires_ms - at_ms;
 	KV_ASSERT(record.tombstone || (ttl_ms != 0) == expires); /* 0 would keep the value for ever */
 	return take(arg, &key, &record, ttl_ms) ? KV_OK : error_set(err, KV_CLOSED, "interrupted");

@@ -68,11 +68,11 @@ typedef bool backup_take(void *arg, const struct keyspace_key *key, const struct
 typedef void backup_lose(void *arg, const struct keyspace_key *key, const struct record *held);
 
 /** Milliseconds since 1970, without the cluster's clock.offset. */
-typedef uint64_t backup_clock(void);
+typedef uint64_t backup_clock(void *arg);
 
 /**
  * Calls TAKE for every value that still lives when its turn comes, by the clock NOW_MS: there may be hours between the first and the last.
- * A fencing token outlives its value: a deleted or expired key that has one is taken as a tombstone with only the token.
+ * An expired value is taken as a tombstone with only its expiry time and fencing token. A deleted key is taken as one if it has a token.
  * Sources are of one cluster, and each is read once.
  */
 MUST_USE enum kv_status backup_merge(struct backup_source *sources, size_t count, backup_clock *now_ms,

@@ -22,11 +22,11 @@ struct reading {
 	struct backup_source *sources;
 	struct backup_info *infos;
 	struct buf out;
-	uint64_t values;
+	uint64_t values, expired;
 	uint64_t torn; /* collections that lack a page */
 	struct coll_parts parts;
 	uint32_t parts_bucket;
-	bool fences, only_catalog, all, only_checks;
+	bool fences, only_catalog, all, only_checks, no_expiry;
 	const struct catalog *catalog;
 	struct master_keys keys;
 	const char *pieces;
@@ -192,6 +192,13 @@ static bool flush(struct reading *r)
 
 static uint64_t wall_ms(void) { return clock_wall_us() / USEC_PER_MSEC; }
 
+/** The time at which a value must live to be written. */
+static uint64_t judged_at_ms(void *arg)
+{
+	const struct reading *r = arg;
+	return r->no_expiry ? r->infos[0].began_ms : wall_ms();
+}
+
 /** As `kvctl load` reads it: a string if it is above 2^63 - 1, where JSON readers commonly stop. */
 static void write_fence(struct jsonw *w, uint64_t fence)
 {
@@ -221,6 +228,8 @@ static bool write_row(struct reading *r, const struct keyspace_key *key, const s
 	jsonw_bytes(&w, "key", key->key);
 	if (record->tombstone) {
 		jsonw_bool(&w, "tombstone", true);
+		if (r->all && record->expires_ms != 0)
+			jsonw_u64(&w, "expires_ms", record->expires_ms);
 	} else if (record->type == VALUE_STRING) {
 		jsonw_bytes(&w, "value", record->value);
 	} else {
@@ -292,8 +301,19 @@ static void report_lost_write(void *arg, const struct keyspace_key *key, const s
 static bool write_value(void *arg, const struct keyspace_key *key, const struct record *record, uint64_t ttl_ms)
 {
 	struct reading *r = arg;
-	if ((record->tombstone && !r->fences) || catalog_is_dropped(r->catalog, key->bucket))
+	if (catalog_is_dropped(r->catalog, key->bucket))
 		return true;
+
+	/* kvctl gets every tombstone, and counts the expired values among the keys that it selects. */
+	if (record->tombstone && !r->all) {
+		if (record->expires_ms != 0)
+			r->expired++;
+		if (!r->fences || record->fence == 0)
+			return true;
+	}
+
+	if (r->no_expiry)
+		ttl_ms = 0;
 	coll_parts_release(&r->parts);
 	r->parts = (struct coll_parts){record->type, record->value, .read = read_page};
 	r->parts_bucket = key->bucket;
@@ -352,10 +372,10 @@ static enum kv_status read_all(struct reading *r, char *const *paths, bool incom
 	if (status == KV_OK && r->all)
 		write_head(r);
 	if (status == KV_OK && r->pieces)
-		status = backup_merge_pieces(r->sources, r->count, r->pieces, begin_piece, wall_ms, write_value,
-					     report_lost_write, r, err);
+		status = backup_merge_pieces(r->sources, r->count, r->pieces, begin_piece, judged_at_ms,
+					     write_value, report_lost_write, r, err);
 	else if (status == KV_OK && !r->only_catalog)
-		status = backup_merge(r->sources, r->count, wall_ms, write_value, report_lost_write, r, err);
+		status = backup_merge(r->sources, r->count, judged_at_ms, write_value, report_lost_write, r, err);
 	if (status == KV_CLOSED || (status == KV_OK && !flush(r)))
 		return error_set(err, KV_IO, "cannot write to standard output: %s", strerror(errno));
 	if (status == KV_OK && r->torn > 0)
@@ -367,7 +387,7 @@ static enum kv_status read_all(struct reading *r, char *const *paths, bool incom
 }
 
 int backup_read_run(char *const *paths, size_t count, bool incomplete, enum backup_output output,
-		    const char *key_files, const char *pieces)
+		    const char *key_files, const char *pieces, bool no_expiry)
 {
 	struct error err;
 	CLEANUP(backup_parts_release) struct backup_parts parts = {0};
@@ -377,6 +397,7 @@ int backup_read_run(char *const *paths, size_t count, bool incomplete, enum back
 	count = parts.count;
 	struct reading r = {.count = count,
 			    .pieces = pieces,
+			    .no_expiry = no_expiry,
 			    .fences = output == BACKUP_FENCES || output == BACKUP_ALL,
 			    .only_catalog = output == BACKUP_CATALOG,
 			    .only_checks = output == BACKUP_COLLECTIONS,
@@ -393,6 +414,9 @@ int backup_read_run(char *const *paths, size_t count, bool incomplete, enum back
 		store_close(r.sources[i].store);
 	}
 	catalog_unref(r.catalog);
+	if (status == KV_OK && r.expired > 0 && !r.only_checks)
+		fprintf(stderr, "kvd: values left out because their time to live is over: %llu\n",
+			(unsigned long long)r.expired);
 	if (status == KV_OK && !r.only_catalog && !r.only_checks)
 		fprintf(stderr, "kvd: read %llu values of backup \"%s\" (nodes: %zu)\n",
 			(unsigned long long)r.values, r.infos[0].name, count);

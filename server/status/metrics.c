@@ -292,6 +292,8 @@ static const struct metric metrics[] = {
 	 .type = METRIC_COUNTER,
 	 .help = "Time for which those attempts paused transactions",
 	 PLAIN(CORE(mark_pause_us), METRIC_US)},
+	GAUGE("kvd_restore_incomplete", CORE(restore_incomplete), METRIC_ONE,
+	      "1 from the start of a full restore until all its keys are stored"),
 	GAUGE("kvd_standby", CORE(standby), METRIC_ONE, "1 if the cluster is a standby, which refuses writes"),
 	WRITTEN("kvd_standby_mark_age_seconds", METRIC_GAUGE, NULL, metric_standby_age,
 		"Age of the newest mark that a standby has applied; absent before the first, and on other clusters"),

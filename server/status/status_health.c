@@ -95,6 +95,7 @@ void status_judge(struct status *s)
 		h->moving = map->move_count;
 		h->waiting = s->moves.waiting;
 		h->paused = s->moves.paused;
+		h->restore_incomplete = s->core.restore_incomplete != 0;
 		for (uint32_t i = 0; i < map->partitions; i++)
 			add_partition(h, map, i);
 	}

@@ -194,6 +194,7 @@ tests:
       - {series: 'kvd_archive_mark_age_seconds{job="kvd",instance="a"}', values: '5+60x30'}
       - {series: 'kvd_archive_interval_seconds{job="kvd",instance="a"}', values: '10x30'}
       - {series: 'kvd_archive_missing{job="restored",instance="c"}', values: '1x30'}
+      - {series: 'kvd_restore_incomplete{job="restored",instance="c"}', values: '1x30'}
       - {series: 'kvd_standby_mark_age_seconds{job="standby",instance="b"}', values: '5+60x30'}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
@@ -201,6 +202,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="KvdArchiveMissing"}', value: 1}
           - {labels: '{alertname="KvdArchiveStale"}', value: 1}
+          - {labels: '{alertname="KvdRestoreIncomplete"}', value: 1}
           - {labels: '{alertname="KvdStandbyBehind"}', value: 1}
   - name: what fires by itself
     interval: 1m

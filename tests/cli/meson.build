@@ -38,6 +38,7 @@ cli_tests = {
   'kvctl_backup_txn': [files('backup_txn.py'), kvctl, kvd],
   'kvctl_restore_state': [files('restore_state.py'), kvctl, kvd],
   'kvctl_restore_shares': [files('restore_shares.py'), kvctl, kvd],
+  'kvctl_restore_expired': [files('restore_expired.py'), kvctl, kvd],
   'standby': [files('standby.py'), kvctl, kvd, files('../../proto/opcodes.h')],
   'kvctl_restore': [files('restore.py'), kvctl, kvd],
   'kvctl_archive': [files('archive.py'), kvctl, kvd],

@@ -12,7 +12,7 @@ import sys
 
 from archive import CHECK_FAILED, REFUSED, another, fails, policies, url_of, values
 from archive_tools import SLOW, once
-from cluster import Cluster, contains, equal, run_tests
+from cluster import Cluster, contains, equal, run_tests, wait_for
 from restore import back_up, setting
 
 USAGE = 2
@@ -49,11 +49,45 @@ def it_starts_over_if_the_restored_keys_are_gone(c):
     with another(c) as target:
         first = share(target, restore, '1/2')
         target.must('del', '--prefix', 'k', '--bucket', 'shop', '--yes', *SLOW)
+        target.must('put', 'probe', 'v', '--bucket', 'shop', *SLOW)
         equal(share(target, restore, '1/2'), first)
-        target.must('put', 'other', 'v', *SLOW)
-        target.must('bucket', 'drop', 'shop', '--yes', *SLOW)
+        target.must('bucket', 'drop', 'unused', '--yes', *SLOW)
         fails(target, REFUSED, 'has to start over', *restore)
+        share(target, restore, '1/2')
+        target.must('bucket', 'drop', 'shop', '--yes', *SLOW)
         equal(target.json(*restore)['records'], len(ROWS))
+
+
+def assert_incomplete(target, expected):
+    wait_for('the status', lambda: target.json('status').get('restore_incomplete', False) == expected)
+    equal(target.json('health')['state'], 'degraded' if expected else 'healthy')
+    equal(b'restore is incomplete' in target.run('doctor', *SLOW)[1], expected)
+
+
+def a_missing_share_is_reported_until_it_has_run_or_is_abandoned(c):
+    restore = c.sources[1]
+    with another(c) as target:
+        for which, complete in ('1/2', False), ('1/2', False), ('2/2', True), ('1/2', False):
+            summary = target.json(*restore, '--share', which)
+            equal((summary['complete'], summary['pieces_left'] == 0), (complete, complete))
+            assert_incomplete(target, not complete)
+        fails(target, 0, 'no longer warns', 'backup', 'abandon')
+        fails(target, 0, 'no incomplete restore', 'backup', 'abandon')
+        assert_incomplete(target, False)
+        fails(target, REFUSED, 'would be mixed', *c.sources[0])
+
+
+def one_emptied_bucket_is_noticed_even_with_the_lowest_value_size(c):
+    with another(c) as source, another(c) as target:
+        source.must('config', 'set', 'limits.value_size', '1KiB', *SLOW)
+        rows = [{'bucket': bucket, 'key': f'{i:040}', 'value': 'v'} for bucket in (1, 2, 3) for i in range(50)]
+        source.must('load', '-', *SLOW, stdin='\n'.join(map(json.dumps, rows)).encode())
+        url = url_of(source, 'archive')
+        restore = ('archive', 'restore', url, '--at', once(source, url)['time'], *SLOW)
+        share(target, restore, '1/2')
+        target.must('del', '--prefix', '0', '--bucket', '3', '--yes', *SLOW)
+        fails(target, 0, 'keys of bucket 3 have been deleted', *restore)
+        equal(values(target, '3'), values(source, '3'))
 
 
 def a_complete_restore_starts_over_with_any_share(c):
@@ -129,6 +163,7 @@ def a_wrong_share_is_refused(c):
 def main():
     with Cluster(*sys.argv[1:3], nodes=1) as c:
         c.must('bucket', 'create', 'shop', '--quota', '1GiB', *SLOW)
+        c.must('bucket', 'create', 'unused', *SLOW)
         c.must('load', '-', '--format', 'tsv', '--bucket', 'shop', *SLOW,
                stdin=''.join(f'{key}\t{value}\n' for key, value in ROWS.items()).encode())
         folder, url = back_up(c), url_of(c, 'archive')
@@ -137,6 +172,8 @@ def main():
         return run_tests([each_key_is_in_one_share_and_the_last_one_sets_the_quota,
                           a_restore_continues_with_what_is_not_recorded,
                           it_starts_over_if_the_restored_keys_are_gone,
+                          a_missing_share_is_reported_until_it_has_run_or_is_abandoned,
+                          one_emptied_bucket_is_noticed_even_with_the_lowest_value_size,
                           a_complete_restore_starts_over_with_any_share,
                           a_share_reports_its_damage_each_time,
                           a_share_fails_if_the_restore_starts_over_meanwhile,

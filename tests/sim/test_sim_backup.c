@@ -105,7 +105,7 @@ static void note_keys(struct world *w, struct store *store)
 }
 
 /** Nothing has expired by this clock. The comparison allows for expiry. */
-static uint64_t long_ago_ms(void) { return 0; }
+static uint64_t long_ago_ms(void *arg) { return 0; }
 
 static bool take(void *arg, const struct keyspace_key *at, const struct record *rec, uint64_t ttl_ms)
 {

@@ -193,6 +193,13 @@ groups:
         annotations:
           summary: '{{ $labels.job }} is meant to be archived, but has no mark and no working archiver'
           description: Check the log of kvctl archive run. A restored or promoted cluster needs a new URL. If the cluster needs no archive, run kvctl archive end.
+      - alert: KvdRestoreIncomplete
+        expr: min by (job) (kvd_restore_incomplete) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'the restore of {{ $labels.job }} is incomplete'
+          description: Keys may be missing. Unless the restore is still running, run it again without --share. To keep the cluster as it is, run kvctl backup abandon.
       - alert: KvdStandbyBehind
         expr: min by (job) (kvd_standby_mark_age_seconds) > 600
         for: 5m

@@ -128,11 +128,15 @@ static void put_drop_floor(struct fixture *f, node_id node, uint64_t version)
 	put(f, node, STORE_META, slice_str("partition/0000"), slice_of(row, sizeof row));
 }
 
-static uint64_t now_ms(void) { return clock_ms; }
+static uint64_t now_ms(void *arg) { return clock_ms; }
 
 static bool take(void *arg, const struct keyspace_key *key, const struct record *record, uint64_t ttl_ms)
 {
 	struct fixture *f = arg;
+	if (record->tombstone && record->fence == 0) {
+		assert_int_not_equal(record->expires_ms, 0);
+		return true;
+	}
 	buf_printf(&f->got, "%u/%.*s=%.*s@%llu ", key->bucket, (int)key->key.size, (const char *)key->key.data,
 		   (int)record->value.size, (const char *)record->value.data, (unsigned long long)ttl_ms);
 	if (record->fence != 0)
