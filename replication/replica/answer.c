@@ -63,7 +63,9 @@ void answer_no_base(struct node_core *core, node_id to, const struct msg *req)
 /** BYTES, if M's record points into them. An acknowledgement does not, and its record is not looked for in memory again. */
 static struct blob *told_of(const struct msg *m, struct blob *bytes)
 {
-	return m->answer.record.value.size > 0 || m->answer.record.lin_count > 0 ? bytes : NULL;
+	const struct record *rec = &m->answer.record;
+	bool points_into_them = rec->value.size > 0 || rec->lin_count > 0 || rec->life.marks.size > 0;
+	return points_into_them ? bytes : NULL;
 }
 
 void answer_now(struct node_core *core, node_id to, const struct served *served, const struct msg *m,

@@ -249,6 +249,32 @@ static void a_record_in_memory_is_what_was_written_last(void **state)
 	cluster_free(c);
 }
 
+static void an_answer_that_waits_for_the_disk_keeps_the_landing_marks_of_its_record(void **state)
+{
+	static const char *const marks[] = {"the first marks.", "the second marks", "the third marks."};
+	struct cluster *c = new_cluster();
+	c->nodes[0].hold_writes = true;
+	keep(c, 0, 2, OP_READ, FOR_REPLIES);
+
+	/* The third record is written over the first, unless the answer holds that. */
+	for (uint64_t i = 0; i < ARRAY_SIZE(marks); i++) {
+		struct msg accept = replica_msg(c, OP_ACCEPT, "k"), read = replica_msg(c, OP_READ, "k");
+		accept.replica.record = whole_record((struct version){clock_of(c, 2), i + 1}, "value");
+		accept.replica.record.life = (struct record_life){.born = 1, .marks = slice_str(marks[i])};
+		tell(c, 2, 0, &accept);
+		if (i == 0)
+			tell(c, 2, 0, &read);
+		run(c);
+	}
+	c->nodes[0].hold_writes = false;
+	run(c);
+
+	struct arena arena;
+	assert_true(slice_equal(kept_msg(c, &arena).answer.record.life.marks, slice_str(marks[0])));
+	arena_release(&arena);
+	cluster_free(c);
+}
+
 static void records_make_room_for_a_cache_that_shares_the_limit(void **state)
 {
 	enum { LIMIT = 1 << 16 };
@@ -280,6 +306,7 @@ int main(void)
 		cmocka_unit_test(a_large_value_does_not_stay_beside_a_promise),
 		cmocka_unit_test(large_values_stay_beside_promises_within_a_share_of_the_cache),
 		cmocka_unit_test(a_record_is_asked_of_the_disk_once),
+		cmocka_unit_test(an_answer_that_waits_for_the_disk_keeps_the_landing_marks_of_its_record),
 		cmocka_unit_test(a_record_in_memory_is_what_was_written_last),
 	};
 	return test_run("record_cache", tests);
