@@ -68,6 +68,20 @@
 	X(duelost, "a due index that was lost is taken for complete")                                              \
 	X(treeunready, "a hash tree that is still being built is taken for a complete one")                        \
 	X(treeahead, "a hash tree is told to others before the records it tells of are durable")                   \
+	X(digestbuild, "a build of digests misses the writes beside it")                                           \
+	X(digestdrop, "digests outlive the removal of their partition")                                            \
+	X(digestpurge, "a purged record stays in its digest")                                                      \
+	X(digestweak, "a digest leaves out whether a copy is weak")                                                \
+	X(digestfence, "a digest leaves out the fencing token")                                                    \
+	X(digeststored, "the leaf of the stored Merkle tree serves as the digest")                                 \
+	X(digestunkeyed, "a digest does not depend on the secret")                                                 \
+	X(offerblind, "an offer is taken whatever its digest")                                                     \
+	X(offerlate, "an offer is made after the coordinator's own write")                                         \
+	X(offerdirty, "an offer confirms a record that is not durable")                                            \
+	X(offerraw, "an offered head is not validated")                                                            \
+	X(offerunchecked, "no offer is checked against the disk")                                                  \
+	X(offerwaits, "requests wait for the coordinator's disk however slow it is")                               \
+	X(offerclock, "the wait for the coordinator's disk counts as a replica's time")                            \
 	X(exchangeold, "of two versions of a key that replicas hold, an exchange spreads the older one")           \
 	X(ingest, "what a move copies replaces a newer record that came meanwhile")                                \
 	X(noxfer, "a partition's new member says that all is there without copying anything")                      \

@@ -145,6 +145,8 @@ node:
   # eighth of the machine's memory, from 64MiB to 16GiB, and at most half of what storage.memory leaves. 1B disables
   # the cache.
 #  record_cache_size: 0B
+  # Lets a quorum request read one disk if the replicas agree. With false, each replica reads its own copy.
+#  one_read: true
   # Size at which a write buffer (memtable) is flushed to a file, or sooner if storage.memory requires. Every write
   # and many reads search these buffers, so small ones that fit the CPU caches are faster.
 #  write_buffer_size: 4MiB

@@ -149,6 +149,11 @@ enum kv_status codec_encode_heartbeat(struct codec_out *out, const struct msg *m
 	CODEC_SET(&pb, shards, h->shards);
 	CODEC_SET(&pb, drained, h->drained);
 	CODEC_SET(&pb, quorum_us, h->quorum_us);
+	CODEC_SET(&pb, secret_low, h->secret.key.low);
+	CODEC_SET(&pb, secret_high, h->secret.key.high);
+	CODEC_SET(&pb, secret_us, h->secret.drawn_us);
+	CODEC_SET(&pb, disk_read_us, h->disk_read_us);
+	CODEC_SET(&pb, offer_was_wrong, h->offer_was_wrong);
 	CODEC_SET(&pb, core, h->core);
 	uint32_t backlog[2 * PING_BACKLOG_MAX];
 	KV_ASSERT(h->backlog.count <= PING_BACKLOG_MAX);
@@ -178,6 +183,11 @@ enum kv_status codec_decode_heartbeat(struct codec_in *in, const ProtobufCMessag
 		.shards = pb->shards,
 		.drained = pb->drained,
 		.quorum_us = pb->quorum_us,
+		.secret.key.low = pb->secret_low,
+		.secret.key.high = pb->secret_high,
+		.secret.drawn_us = pb->secret_us,
+		.disk_read_us = pb->disk_read_us,
+		.offer_was_wrong = pb->offer_was_wrong,
 		.disk_stalled = pb->disk_stalled,
 		.starting = pb->starting,
 		.building = pb->building,

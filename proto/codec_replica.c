@@ -213,6 +213,9 @@ static enum kv_status finish_record(struct codec_in *in, const struct record_rea
 	F(U32, 26, r->value_max)                                                                                   \
 	F(BOOL, 27, r->adopts)                                                                                     \
 	F(U32, 28, r->splice.kept_end)                                                                             \
+	F(FIXED64, 29, r->offer.digest)                                                                            \
+	F(BYTES, 30, r->offer.head)                                                                                \
+	F(U32, 31, r->offer.value_size)                                                                            \
 	F(FIXED64, 40, r->trace.trace_hi)                                                                          \
 	F(FIXED64, 41, r->trace.trace_lo)                                                                          \
 	F(FIXED64, 42, r->trace.span)                                                                              \
@@ -304,6 +307,7 @@ enum kv_status codec_read_replica(struct codec_in *codec, struct slice meta)
 	F(BOOL, 22, r->out)                                                                                        \
 	F(BOOL, 23, r->no_room)                                                                                    \
 	F(BOOL, 24, r->no_base)                                                                                    \
+	F(BOOL, 25, r->offer_missed)                                                                               \
 	F(VERSION, 30, r->memory_floor)                                                                            \
 	F(CARRIERS, 32, *r)                                                                                        \
 	F(VERSION, 33, r->searched)                                                                                \

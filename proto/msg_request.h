@@ -5,6 +5,7 @@
 #ifndef KV_PROTO_MSG_REQUEST_H
 #define KV_PROTO_MSG_REQUEST_H
 
+#include "base/siphash.h"
 #include "proto/msg_bucket.h"
 #include "proto/msg_progress.h"
 #include "proto/msg_txn.h"
@@ -305,6 +306,14 @@ struct msg_splice {
 /** 0: the value is whole. */
 static inline size_t msg_splice_size(struct msg_splice splice) { return (size_t)splice.kept + splice.kept_end; }
 
+/** The coordinator's own record, which spares a replica with the same digest its read (replication/replica/offer.h). */
+struct msg_offer {
+	uint64_t digest;     /* of the key's leaf; 0: there is no offer */
+	struct slice head;   /* the record as stored, without its value; empty: the key is absent */
+	uint32_t value_size; /* of that value */
+	bool missed;         /* never sent: there was an offer, but the request has waited for the disk */
+};
+
 /** Coordinator to replica: READ, PREPARE, ACCEPT, COPY, PUSH. */
 struct msg_replica {
 	uint16_t partition;
@@ -329,6 +338,7 @@ struct msg_replica {
 	struct version next;      /* ACCEPT: also promise this ballot, to save the next PREPARE; {0,0}: none */
 	struct msg_splice splice; /* ACCEPT */
 	uint32_t value_max;       /* PREPARE: a larger value may be left out of the reply; 0: no limit */
+	struct msg_offer offer;
 	struct trace_context trace;
 };
 
@@ -366,6 +376,7 @@ struct msg_replica_reply {
 	bool out;        /* REJECT: no strong copy here descends from the attempt. STORED, OLD: the copy is weak */
 	bool no_room;    /* BUSY: the disk is nearly full, and the record would take more of it */
 	bool no_base;    /* BUSY: the replica lacks the base of the splice, so send the whole value */
+	bool offer_missed;           /* the replica has read its disk in spite of an offer */
 	struct version memory_floor; /* PROMISE: overwritten copies up to this version may be forgotten */
 	struct version searched;     /* PROMISE: no ancestor above this version matches; {0,0}: unknown */
 	uint32_t carrier_count;
@@ -382,6 +393,12 @@ struct hint_backlog {
 	struct {
 		uint32_t target, pending;
 	} items[PING_BACKLOG_MAX];
+};
+
+/** The key of the digests (replication/peers/one_read.h). Zeroed, there is none. */
+struct digest_secret {
+	struct siphash_key key;
+	usec_t drawn_us; /* wall clock */
 };
 
 /** OP_HEARTBEAT and reply: every PING_INTERVAL_US between cores. */
@@ -405,6 +422,9 @@ struct msg_heartbeat {
 	uint32_t quorum_us; /* round trip to the sender's nearest quorum; 0 within one data centre */
 	uint32_t core;      /* the sending shard */
 	struct hint_backlog backlog; /* empty in replies, and from older versions */
+	struct digest_secret secret; /* none: the sender takes no offers */
+	uint32_t disk_read_us;       /* how long the sender's store takes for a record; 0: unknown */
+	bool offer_was_wrong;        /* the sender has found an offer that its disk contradicts */
 };
 
 /** OP_HINT_OPEN: how much a sender wants to replay; the reply grants. */

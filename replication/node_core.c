@@ -47,6 +47,7 @@
 #include "replication/move/move_source.h"
 #include "replication/op/hints.h"
 #include "replication/op/op.h"
+#include "replication/op/op_offer.h"
 #include "replication/op/op_rescue.h"
 #include "replication/op/paxos/turn.h"
 #include "replication/op/staleness.h"
@@ -56,6 +57,7 @@
 #include "replication/peers/detector.h"
 #include "replication/peers/health.h"
 #include "replication/peers/map_spread.h"
+#include "replication/peers/one_read.h"
 #include "replication/range/listing.h"
 #include "replication/range/range.h"
 #include "replication/range/tidy.h"
@@ -65,6 +67,7 @@
 #include "replication/replica/answer.h"
 #include "replication/replica/ledger.h"
 #include "replication/replica/losers.h"
+#include "replication/replica/offer.h"
 #include "replication/replica/partition.h"
 #include "replication/replica/replica.h"
 #include "replication/replica/rescue.h"
@@ -192,6 +195,7 @@ struct node_core *node_core_new(const struct core_config *config)
 	ilist_init(&core->local);
 	ilist_init(&core->held);
 	answers_init(core);
+	one_read_init(core);
 	ops_init(core);
 	slots_init(core->slots, config->record_cache_bytes);
 	turns_init(core->turns);
@@ -627,6 +631,7 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	op_rescue_tick(core);
 	held_store_watch_clock(core);
 	landings_tick(core);
+	offers_tick(core);
 	trees_tick(core);
 	exchanges_tick(core);
 	repair_tick(core);
@@ -655,6 +660,10 @@ void node_core_calm(struct node_core *core)
 usec_t node_core_span_us(const struct node_core *core) { return distance_span_us(core); }
 
 void node_core_set_slow(struct node_core *core, usec_t slow_us) { core->config.slow_us = slow_us; }
+
+void node_core_set_one_read(struct node_core *core, bool on) { core->config.one_read = on; }
+
+void node_core_distrust_offers(struct node_core *core) { one_read_distrust(core); }
 
 void node_core_hold_transactions(struct node_core *core, usec_t until_us) { core->slots->held_until_us = until_us; }
 

@@ -35,6 +35,12 @@ void node_core_calm(struct node_core *core);
 /** From now on operations that take at least SLOW_US are told of. */
 void node_core_set_slow(struct node_core *core, usec_t slow_us);
 
+/** Changes core_config.one_read, from the next tick on. */
+void node_core_set_one_read(struct node_core *core, bool on);
+
+/** Another core of this node has found a wrong offer, so this one stops as if it had (peers/one_read.h). */
+void node_core_distrust_offers(struct node_core *core);
+
 /** The round trip to the farthest node; 0 within one data centre. */
 usec_t node_core_span_us(const struct node_core *core);
 

@@ -166,6 +166,8 @@ static enum kv_status build_shards(struct server *s, hlc_t hlc_limit, struct err
 		.hints_max = config->limits_hints,
 		.transfer_rate = config->limits_transfer_rate,
 		.record_cache_bytes = config_record_cache(config) / config->shards,
+		.one_read = config->storage_one_read,
+		.digest_secret = {.key = {rng_entropy(), rng_entropy()}, .drawn_us = clock_wall_us()},
 		.exchange_interval_us = config->test_compare_interval_us,
 		.slow_us = MAX(config->trace_slow_us, (usec_t)1),
 		.gc_grace_ms = (uint32_t)(config->deletes_keep_us / USEC_PER_MSEC),

@@ -56,6 +56,7 @@ if get_option('mutants')
     'combine': 'combinelow,searchgap',
     'rescue': 'norescue,noguard,anyack,goneorigin,aheadlow',
     'origins': 'oldlock,oldballot,bootlead',
+    'offer': 'digestbuild,digestweak,digestfence,digeststored,digestunkeyed,offerlate,offerdirty,offerraw,offerunchecked,offerwaits,offerclock',
     'tree': 'treehalf,treetwice,treemarked',
     'update': 'ylow',
   }

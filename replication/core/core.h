@@ -49,6 +49,7 @@ struct local_msg {
 #define CORE_PARTS(X)                                                                                              \
 	X(detector, detector)                                                                                      \
 	X(health, health)                                                                                          \
+	X(one_read, one_read)                                                                                      \
 	X(map_spread, map_spread)                                                                                  \
 	X(trees, trees)                                                                                            \
 	X(scrub, scrub)                                                                                            \
@@ -63,6 +64,7 @@ struct local_msg {
 	X(losers, losers)                                                                                          \
 	X(rescues, rescues)                                                                                        \
 	X(turns, turns)                                                                                            \
+	X(op_offers, op_offers)                                                                                    \
 	X(hints, hints)                                                                                            \
 	X(staleness, staleness)                                                                                    \
 	X(held_store, held_store)                                                                                  \

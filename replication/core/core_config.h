@@ -64,6 +64,9 @@ struct core_config {
 	uint64_t buggify_seed;  /* simulations only: unlikely paths are taken now and then; 0 = never */
 	uint64_t restless;      /* simulations only: partitions below 64, by bit, whose rows change without need */
 	uint32_t fresh_indexes; /* simulations only: node indexes are reused from so many on; 0: NODES_MAX */
+
+	bool one_read;                      /* makes and takes offers (replica/offer.h) */
+	struct digest_secret digest_secret; /* for that: random at each start, and the same for all cores */
 };
 
 /** Counters since start and gauges of now. One table, so that names in status, metrics and docs agree. */
@@ -110,6 +113,10 @@ struct core_config {
 	X(record_cache_bytes)     /* gauge: memory they take */                                                    \
 	X(record_cache_bytes_max) /* gauge: how much they may */                                                   \
 	X(record_cache_hits)      /* requests that found their record there */                                     \
+	X(offers_taken)           /* disk reads that the coordinator's record has replaced */                      \
+	X(offers_missed)          /* requests that waited for the disk in spite of an offer */                     \
+	X(offers_wrong)           /* offers with an equal digest that the disk contradicted */                     \
+	X(digests_ready)          /* gauge: partitions that have digests */                                        \
 	X(hints_written)                                                                                           \
 	X(hints_pending) /* gauge, all targets */                                                                  \
 	X(hints_replayed)                                                                                          \

@@ -55,7 +55,8 @@ struct disk_put {
 struct disk_read {
 	uint64_t token;
 	bool found;
-	bool unreadable; /* the read failed; only if ACT_READ had `look` */
+	bool unreadable;  /* the read failed; only if ACT_READ had `look` */
+	uint32_t took_us; /* in the store, without the wait for a thread; 0: not measured */
 	struct slice value;
 };
 

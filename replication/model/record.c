@@ -204,12 +204,16 @@ static void read_life(struct reader *in, uint8_t format, struct record_life *lif
 		      (size == 0 && format == RECORD_FORMAT_MARKS);
 }
 
-static bool is_whole(struct slice bytes)
+static bool has_known_format(struct slice bytes)
 {
 	return bytes.size >= RECORD_HEADER_SIZE && value_type_is_known(type_in(bytes)) &&
 	       (bytes.data[0] == format_of(type_in(bytes)) || bytes.data[0] == RECORD_FORMAT_LIFE ||
-		bytes.data[0] == RECORD_FORMAT_MARKS) &&
-	       load_le32(bytes.data + SUM_OFFSET) == record_sum(bytes.data, bytes.size);
+		bytes.data[0] == RECORD_FORMAT_MARKS);
+}
+
+static bool is_whole(struct slice bytes)
+{
+	return has_known_format(bytes) && load_le32(bytes.data + SUM_OFFSET) == record_sum(bytes.data, bytes.size);
 }
 
 enum kv_status record_peek(struct slice bytes, struct record *ret)
@@ -255,6 +259,19 @@ enum kv_status record_decode(struct slice bytes, struct record *ret)
 	KV_ASSERT((uintptr_t)bytes.data % 8 == 0);
 	bool sound = is_whole(bytes) && read_body(bytes, ret);
 	return sound && (!ret->intent || ret->value_size >= INTENT_SIZE) ? KV_OK : KV_CORRUPT;
+}
+
+bool record_is_head(struct slice head, uint32_t value_size)
+{
+	KV_ASSERT((uintptr_t)head.data % 8 == 0);
+	struct record r;
+	if (!has_known_format(head) || !read_body(head, &r) || r.value_size != 0)
+		return false;
+
+	if (r.intent && value_size < INTENT_SIZE)
+		return false;
+
+	return r.tombstone ? value_size == 0 : value_size <= VALUE_SIZE_MAX;
 }
 
 void record_reread(struct slice bytes, uint32_t left_out, struct record *ret)

@@ -62,6 +62,9 @@ struct blob *record_head(const struct blob *record, uint32_t value_size);
  */
 void record_reread(struct slice bytes, uint32_t left_out, struct record *ret);
 
+/** True if record_reread can read HEAD, which is untrusted and 8-aligned, as a record that lacks its whole value of VALUE_SIZE. */
+bool record_is_head(struct slice head, uint32_t value_size);
+
 /** As record_decode, for bytes at any address; lineage and value of RET are left out. */
 MUST_USE enum kv_status record_peek(struct slice bytes, struct record *ret);
 

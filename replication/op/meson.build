@@ -8,6 +8,7 @@ replication_sources += files(
   'op_heard.c',
   'op_internal.c',
   'op_ledger.c',
+  'op_offer.c',
   'op_put.c',
   'op_rescue.c',
   'op_row.c',

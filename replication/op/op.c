@@ -9,6 +9,7 @@
 #include "replication/model/intent.h"
 #include "replication/op/hints.h"
 #include "replication/op/level.h"
+#include "replication/op/op_offer.h"
 #include "replication/op/op_trace.h"
 #include "replication/op/paxos/recall.h"
 #include "replication/op/paxos/turn.h"
@@ -18,6 +19,7 @@
 #include "replication/peers/detector.h"
 #include "replication/peers/nearest.h"
 #include "replication/peers/reply.h"
+#include "replication/replica/offer.h"
 #include "replication/replica/rescue.h"
 
 usec_t op_deadline(const struct node_core *core, const struct msg_request *r, usec_t arrived_us)
@@ -40,6 +42,10 @@ static void drop_value(struct node_core *core, struct op *op)
 
 static void op_rekey(struct node_core *core, struct op *op)
 {
+	if (op->offer.wait)
+		op_offer_cancel(core, op);
+	op->offer = (struct offer_state){0};
+
 	if (op->id)
 		hmap_remove(&core->ops, &op->node);
 	op->id = core_next_id(core);
@@ -133,6 +139,8 @@ void op_free(struct node_core *core, struct op *op)
 {
 	KV_ASSERT(op->answered);
 	KV_ASSERT(!op->paxos.turn);
+	if (op->offer.wait)
+		op_offer_cancel(core, op);
 	op_trace_ended(core, op);
 	op_forget_replies(core, op);
 	hmap_remove(&core->ops, &op->node);
@@ -216,7 +224,16 @@ void op_plan_hedge(struct node_core *core, struct op *op, usec_t extra_us)
 	uint32_t spared = op_spared(op);
 	if (spared == 0)
 		return;
-	usec_t soon_us = core->now.mono_us + nearest_patience_us(core, &op->row, op->asked, spared) + extra_us;
+
+	if (op->offer.wait && !MUTANT(offerclock)) {
+		op->offer.hedges = true;
+		return;
+	}
+
+	usec_t patience_us = nearest_patience_us(core, &op->row, op->asked, spared);
+	if (op->offer.possible)
+		patience_us = MAX(patience_us, op_offer_patience_us(core, op));
+	usec_t soon_us = core->now.mono_us + patience_us + extra_us;
 	op_set_timer(core, op, MIN(timer_due_us(&op->timer), soon_us));
 }
 
@@ -286,6 +303,9 @@ void op_send(struct node_core *core, struct op *op, uint32_t position, struct ms
 
 void op_send_all(struct node_core *core, struct op *op, uint32_t bits, const struct msg *m)
 {
+	if (bits != 0 && offers_are_useful(core) && !m->replica.want_value) /* an offer has no value */
+		bits &= ~op_offer_send(core, op, bits, m);
+
 	for (uint32_t i = 0; i < op->row.count; i++) {
 		if ((bits & 1u << i) && !(op->quorum.no & 1u << i))
 			op_send(core, op, i, actions_copy(core->out, m, sizeof *m));

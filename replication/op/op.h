@@ -112,6 +112,14 @@ struct any_state {
 	struct blob *shown; /* owned: the held record that a read returns unless it finds a later one; or NULL */
 };
 
+/** Of the present phase's offer (op_offer.h). */
+struct offer_state {
+	struct offer_wait *wait; /* owned: the request that waits for this node's record, or NULL */
+	bool possible;           /* one was made, or lacked only that record */
+	bool hedges;             /* op_plan_hedge is due when the wait ends */
+	bool awaited;            /* the wait has ended with an offer */
+};
+
 /** What is known of one replica of the key. */
 struct op_reply {
 	bool valid;  /* it told its record in this phase */
@@ -185,6 +193,7 @@ struct op {
 	uint32_t hedged;         /* bits: of them, those that were asked only when others did not do */
 	usec_t hedged_us;        /* when */
 	uint32_t rejected;       /* bits: answered REJECT, or refused by clock */
+	struct offer_state offer;
 
 	/* of the whole operation */
 	struct version version; /* of the value written */
@@ -271,7 +280,7 @@ struct msg *op_message(struct node_core *core, struct op *op, uint16_t opcode);
 /** Sends M to the replica at POSITION. */
 void op_send(struct node_core *core, struct op *op, uint32_t position, struct msg *m);
 
-/** Sends M to each replica in BITS that is not already counted as no. */
+/** Sends M to each replica in BITS that is not already counted as no. It may wait for an offer (op_offer.h). */
 void op_send_all(struct node_core *core, struct op *op, uint32_t bits, const struct msg *m);
 
 void op_set_timer(struct node_core *core, struct op *op, usec_t at_us);

@@ -5,6 +5,7 @@
  */
 #include "replication/core/setback.h"
 #include "replication/op/op.h"
+#include "replication/op/op_offer.h"
 #include "replication/op/op_trace.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/map_spread.h"
@@ -122,6 +123,8 @@ void op_replica_answer(struct node_core *core, node_id from, const struct msg *m
 		map_spread_pull(core, from);
 		return;
 	}
+	if (op->offer.awaited && from != core->self && !is_refusal(m->answer.answer))
+		op_offer_answered(core, op, &m->answer);
 	op->no_room |= m->answer.no_room;
 	op->class->answer(core, op, (uint32_t)position, m);
 }

@@ -73,6 +73,7 @@ static void fill(struct node_core *core, struct msg_heartbeat *h)
 	h->starting = !core->detector->welcomed || !core_is_ready(core);
 	h->building = core->detector->building;
 	h->quorum_us = (uint32_t)core->detector->quorum_us;
+	one_read_report(core, h);
 }
 
 static void send_heartbeat(struct node_core *core, node_id to, uint32_t shard, bool drained)
@@ -179,6 +180,7 @@ void detector_hear_life(struct peer *p, uint64_t incarnation)
 	p->health = p->queue_us = 0;
 	p->disk = (struct disk_state){0};
 	p->welcome = (struct welcome){0};
+	p->one_read = (struct one_read_peer){0};
 	p->starting_cores = p->building_cores = 0;
 	p->drained_cores = 0;
 	p->drained = false;
@@ -216,6 +218,7 @@ static void take_word(struct node_core *core, node_id from, const struct msg_hea
 	p->disk.low = h->disk_low;
 	p->disk.stalled = h->disk_stalled;
 	disk_state_note(&p->disk, h->disk_p99_us, core->now.mono_us);
+	one_read_hear(core, &p->one_read, h);
 	take_drained(core, from, h);
 }
 

@@ -25,6 +25,7 @@
 #include "replication/peers/backlog.h"
 #include "replication/peers/distance.h"
 #include "replication/peers/health.h"
+#include "replication/peers/one_read.h"
 #include "replication/peers/probe.h"
 #include "replication/peers/welcome.h"
 
@@ -57,6 +58,7 @@ struct peer {
 	struct probe probe;
 	struct distance distance;
 	struct welcome welcome;
+	struct one_read_peer one_read;
 
 	/* As it tells itself. */
 	uint32_t health; /* 0 best to HEALTH_MAX */

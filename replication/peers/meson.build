@@ -7,6 +7,7 @@ replication_sources += files(
   'map_spread.c',
   'nearest.c',
   'obstacle.c',
+  'one_read.c',
   'probe.c',
   'reply.c',
   'welcome.c',

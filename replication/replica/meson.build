@@ -9,6 +9,7 @@ replication_sources += files(
   'ledger_row.c',
   'losers.c',
   'memory.c',
+  'offer.c',
   'partition.c',
   'read_many.c',
   'record_cache.c',

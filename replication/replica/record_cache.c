@@ -26,7 +26,7 @@ size_t cached_bytes(const struct cached *e)
 
 void record_cache_init(struct record_cache *c, size_t bytes_max)
 {
-	*c = (struct record_cache){.bytes_max = bytes_max};
+	*c = (struct record_cache){.bytes_max = bytes_max, .overflowed = bytes_max == 0};
 	ilist_init(&c->whole);
 	ilist_init(&c->heads);
 }
@@ -95,6 +95,7 @@ static void make_room(struct record_cache *c)
 	size_t others = c->lent_bytes + (c->other_bytes ? *c->other_bytes : 0), room = c->bytes_max - others;
 	KV_ASSERT(others <= c->bytes_max);
 	while (c->bytes > room) {
+		c->overflowed = true;
 		bool heads = c->heads_bytes > room / 2 || ilist_is_empty(&c->whole);
 		struct ilink *oldest = ilist_first(heads ? &c->heads : &c->whole);
 		KV_ASSERT(oldest);

@@ -42,6 +42,7 @@ struct record_cache {
 	size_t bytes_max;          /* read-only */
 	size_t lent_bytes;         /* read-only: see record_cache_borrow */
 	const size_t *other_bytes; /* the owner may point it to the size of a smaller cache that shares bytes_max */
+	bool overflowed;           /* read-only: something has not fitted */
 	uint32_t partitions;       /* private */
 	uint32_t *lives;           /* private: one a partition, another after each removal of its range */
 };

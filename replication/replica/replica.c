@@ -15,6 +15,7 @@
 #include "replication/replica/acceptor.h"
 #include "replication/replica/answer.h"
 #include "replication/replica/ledger.h"
+#include "replication/replica/offer.h"
 #include "replication/replica/partition.h"
 #include "replication/replica/record_cache.h"
 #include "replication/replica/rescue.h"
@@ -374,6 +375,7 @@ static void serve_whole(struct node_core *core, struct slot *slot, node_id from,
 	if (req->opcode == OP_PUSH && m.answer.answer == ANSWER_OLD)
 		ledger_pushed_late(core, slot, &req->replica);
 	trim_value(&req->replica, &m.answer);
+	m.answer.offer_missed = req->replica.offer.missed;
 	core->stats.replica_rejects += m.answer.answer == ANSWER_REJECT;
 	struct served times = served_now(core, req, arrived_us, taken_us);
 	answer_durable(core, from, &times, req, &m, slot);
@@ -506,6 +508,7 @@ static void load(struct node_core *core, struct slot *slot)
 	if (slot->state == SLOT_LOADING)
 		return;
 	slot->state = SLOT_LOADING;
+	slot->load_us = core->now.mono_us;
 	struct disk_key key = disk_key_of(core, slot);
 	core_read(core, &key, replica_loaded, slot);
 }
@@ -515,9 +518,12 @@ static void park(struct node_core *core, struct slot *slot, node_id from, const 
 	bool room = slot->waiting_count < SLOT_QUEUE_MAX && core->slots->parked_bytes < PARKED_BYTES_MAX;
 	struct parked *p = room ? parked_new(from, arrived_us, req) : NULL;
 	if (!p) {
+		slot->offered = 0;
 		answer_plain(core, from, req, ANSWER_BUSY);
 		return;
 	}
+	if (p->msg.replica.offer.missed)
+		core->stats.offers_missed++;
 	p->taken_us = core->now.mono_us;
 	slots_park(core->slots, slot, p);
 	load(core, slot);
@@ -530,10 +536,14 @@ bool replica_may_inspect(struct node_core *core, uint16_t partition)
 	       partition_serves(core, partition);
 }
 
-static void show(struct node_core *core, struct slot *slot)
+static void show(struct node_core *core, struct slot *slot, bool only_early)
 {
-	for (struct ilink *link; (link = ilist_pop_front(&slot->inspections));) {
+	for (struct ilink *link; (link = ilist_first(&slot->inspections));) {
 		struct inspection *inspection = container_of(link, struct inspection, link);
+		if (only_early && !inspection->early)
+			return;
+
+		ilist_remove(link);
 		const struct disk_key key = disk_key_of(core, slot);
 		inspection->done(core, inspection, &key, &slot->key_state.rec);
 	}
@@ -548,13 +558,31 @@ void replica_inspect(struct node_core *core, const struct disk_key *key, struct 
 	if (slot->state == SLOT_HEAD &&
 	    (due_is_unfinished(key, &slot->key_state.rec) || slot->key_state.rec.type != VALUE_STRING))
 		slot_forget_record(slot);
+	inspection->early = false;
 	ilist_push_back(&slot->inspections, &inspection->link);
 	if (slot->state == SLOT_COLD || slot->state == SLOT_LOADING) {
 		load(core, slot);
 		return;
 	}
-	show(core, slot);
+	show(core, slot, /* only_early= */ false);
 	slots_settle(core->slots, slot);
+}
+
+void replica_inspect_early(struct node_core *core, const struct disk_key *key, struct inspection *inspection)
+{
+	KV_VERIFY_ASSERT(replica_may_inspect(core, key->partition));
+	struct slot *slot = slots_find(core->slots, key->bucket, key->key);
+	if (!slot)
+		slot = slots_add(core->slots, key->partition, key->leaf, key->bucket, key->key, core->now.mono_us);
+	KV_ASSERT(slot->state == SLOT_COLD || slot->state == SLOT_LOADING);
+
+	/* The early ones come first, in the order of their arrival. */
+	struct ilink *before = slot->inspections.head.prev;
+	while (before != &slot->inspections.head && !container_of(before, struct inspection, link)->early)
+		before = before->prev;
+	inspection->early = true;
+	ilist_insert_after(before, &inspection->link);
+	load(core, slot);
 }
 
 void replica_inspect_cancel(struct inspection *inspection)
@@ -603,6 +631,11 @@ static void take_request(struct node_core *core, node_id from, const struct msg 
 	slot->copied = absent;
 	if (COVER_IF(absent && slot->state == SLOT_COLD, transfer_needs_no_read))
 		slot->state = SLOT_READY;
+	if (slot->state == SLOT_COLD && from != core->self && offer_take(core, slot, &r->offer) &&
+	    !lacks_value(core, slot, m))
+		core->stats.offers_taken++;
+	if (MUTANT(offerdirty) && offer_matches(core, slot->partition, slot->leaf, &r->offer))
+		slot->write_token = 0;
 	if (COVER_IF(lacks_value(core, slot, m), head_is_not_enough))
 		slot_forget_record(slot);
 	if (slot->state == SLOT_COLD || slot->state == SLOT_LOADING) {
@@ -701,12 +734,19 @@ static void replica_loaded(struct node_core *core, void *owner, const struct dis
 		}
 	}
 	slot->state = SLOT_READY;
+
+	usec_t took_us = core->now.mono_us - slot->load_us;
+	one_read_note_read(core, took_us, read->took_us ? read->took_us : took_us);
+	offer_check(core, slot);
+	if (!MUTANT(offerlate))
+		show(core, slot, /* only_early= */ true);
+
 	struct parked *p;
 	while ((p = slots_unpark(core->slots, slot))) {
 		serve_parked(core, slot, p);
 		parked_free(p);
 	}
-	show(core, slot);
+	show(core, slot, /* only_early= */ false);
 	slots_settle(core->slots, slot);
 }
 

@@ -31,6 +31,7 @@ void replica_written(struct node_core *core);
 /** A look at a key's record as the next write would find it, durable or not. The caller owns it. */
 struct inspection {
 	struct ilink link; /* private */
+	bool early;        /* private */
 	/** The arguments are borrowed. A string that is not unfinished (due.h) may lack its value. It must not use the replica directly. */
 	void (*done)(struct node_core *core, struct inspection *inspection, const struct disk_key *key,
 		     const struct record *rec);
@@ -41,6 +42,9 @@ bool replica_may_inspect(struct node_core *core, uint16_t partition);
 
 /** Calls `done` once, within this call if the record is in memory. */
 void replica_inspect(struct node_core *core, const struct disk_key *key, struct inspection *inspection);
+
+/** For a key whose record is not in memory. Calls `done` in a later step, before the requests that wait for the record can change it. */
+void replica_inspect_early(struct node_core *core, const struct disk_key *key, struct inspection *inspection);
 
 /** `done` will not be called. INSPECTION may also be zeroed, or over. */
 void replica_inspect_cancel(struct inspection *inspection);

@@ -149,6 +149,18 @@ void slot_forget_record(struct slot *slot)
 	slot->state = SLOT_COLD;
 }
 
+void slots_forget_records(struct slots *s)
+{
+	for (uint32_t p = 0; p < s->partitions; p++)
+		record_cache_drop(&s->cache, (uint16_t)p);
+
+	for (struct ilink *l = ilist_first(&s->by_age); l; l = ilist_next(&s->by_age, l)) {
+		struct slot *slot = container_of(l, struct slot, age_link);
+		if (slot_is_idle(slot))
+			slot_forget_record(slot);
+	}
+}
+
 /** The value is on disk; what it takes is worth more than a read that may never come. */
 static void leave_value_out(struct slot *slot)
 {
@@ -266,6 +278,7 @@ void slots_sweep(struct slots *s, usec_t now_us, size_t count_max)
 static void drop_later(struct slots *s, struct slot *slot)
 {
 	slot->dropped = true;
+	slot->offered = 0;
 	key_state_release(&slot->key_state);
 	s->memory_bytes -= slot->memory_bytes;
 	slot->memory_bytes = 0;
@@ -300,6 +313,7 @@ struct parked *parked_new(node_id from, usec_t arrived_us, const struct msg *m)
 	*p = (struct parked){.from = from, .arrived_us = arrived_us, .size = size, .msg = *m};
 	p->msg.value_in = shares ? blob_ref(m->value_in) : NULL;
 	struct msg_replica *dst = &p->msg.replica;
+	dst->offer = (struct msg_offer){.missed = src->offer.digest != 0};
 	uint8_t *at = (uint8_t *)(p + 1);
 	if (attempts_size > 0)
 		dst->attempts = memcpy(at, src->attempts, attempts_size);

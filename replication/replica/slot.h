@@ -45,6 +45,8 @@ struct slot {
 	struct ilist inspections; /* of struct inspection, while LOADING */
 	struct ilist waiting;     /* of struct parked, while LOADING */
 	usec_t used_us;
+	usec_t load_us;   /* while LOADING: since when */
+	uint64_t offered; /* while LOADING: the fingerprint of a sampled offer (offer.h), or 0 */
 };
 
 /** A request that waits for its key's record. One allocation holds everything it points to, but for a value that lies in msg.value_in. */
@@ -106,6 +108,9 @@ void slots_count_memory(struct slots *s, struct slot *slot);
 /** Forgets the record of an idle slot, which is cold then. */
 void slot_forget_record(struct slot *slot);
 
+/** Forgets the records of all idle slots, and those in the cache. */
+void slots_forget_records(struct slots *s);
+
 /**
  * Called when a slot became idle: it goes if nothing volatile is left, and its record to the cache. Until then a large value
  * stays with it only if the cache has room.
@@ -124,7 +129,7 @@ void slots_sweep(struct slots *s, usec_t now_us, size_t count_max);
  */
 void slots_drop(struct slots *s, uint16_t partition);
 
-/** Deep copy of a replica message; NULL when out of memory. Free with parked_free. */
+/** Deep copy of a replica message, without its offer; NULL when out of memory. Free with parked_free. */
 struct parked *parked_new(node_id from, usec_t arrived_us, const struct msg *m);
 void parked_free(struct parked *p);
 

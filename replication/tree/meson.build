@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 replication_sources += files(
+  'digest.c',
   'scrub.c',
   'tree.c',
   'tree_journal.c',

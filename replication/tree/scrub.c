@@ -180,6 +180,8 @@ static void compare(struct node_core *core, struct tree *main, struct tree *shad
 		tree_note_change(main, i);
 		count++;
 	}
+	if (count > 0)
+		digests_forget(core, main);
 	bool recounted = take_usage(main, shadow);
 	if (!COVER_IF(count > 0, scrub_mends_tree) && !recounted)
 		return;

@@ -33,6 +33,8 @@ void tree_add(struct tree *t, uint16_t leaf, const struct tree_item *item, const
 	if (item->size == 0)
 		return;
 	struct tree_leaf *l = &t->leaves[leaf];
+	if (item->digest != 0)
+		t->digests[leaf] ^= item->digest;
 	l->hash ^= item->hash;
 	l->bytes += item->size;
 	l->keys++;
@@ -61,6 +63,8 @@ bool tree_take(struct tree *t, uint16_t leaf, const struct tree_item *item)
 	struct tree_leaf *l = &t->leaves[leaf];
 	if (!can_have(l, item))
 		return false;
+	if (item->digest != 0)
+		t->digests[leaf] ^= item->digest;
 	l->hash ^= item->hash;
 	l->bytes -= item->size;
 	l->keys--;
@@ -127,6 +131,14 @@ void tree_put(struct node_core *core, const struct disk_key *key, const struct r
 	if (t->state == TREE_BUILDING) {
 		tree_build_change(core, t, key, &out, &in);
 		return;
+	}
+	if (t->digests && (after || !MUTANT(digestpurge)))
+		digests_put(core, t, key, before, after, in.size);
+	if (t->digester && !MUTANT(digestbuild)) {
+		struct tree_item was = out, is = in;
+		was.digest = digest_of_record(core, key, before, out.size);
+		is.digest = digest_of_record(core, key, after, in.size);
+		tree_build_change(core, t->digester, key, &was, &is);
 	}
 	if (t->shadow)
 		tree_build_change(core, t->shadow, key, &out, &in);
@@ -200,6 +212,7 @@ void tree_free(struct tree *t)
 		ilist_remove(&t->open_link);
 	tree_build_free(t);
 	tree_usage_clear(&t->usage);
+	free(t->digests);
 	free(t);
 }
 
@@ -217,6 +230,8 @@ static void forget(struct node_core *core, struct tree *t, enum tree_state state
 		t->shadow->state = TREE_AWAY;
 		t->shadow = NULL;
 	}
+	if (!MUTANT(digestdrop))
+		digests_forget(core, t);
 	memset(t->leaves, 0, sizeof t->leaves);
 	tree_usage_clear(&t->usage);
 	t->uncounted = false;
@@ -303,6 +318,9 @@ void trees_release(struct node_core *core)
 		if (t)
 			tree_free(t);
 	}
+	if (core->trees->digester)
+		tree_free(core->trees->digester);
+	free(core->trees->recent);
 	free(core->trees->of);
 	*core->trees = (struct trees){0};
 }

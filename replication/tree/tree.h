@@ -54,6 +54,10 @@ struct trees {
 	uint64_t deltas;   /* written so far */
 	uint64_t paid;     /* of them: a tree was saved for them */
 	uint64_t trimmed;  /* of them: removed */
+
+	struct siphash_key digest_key; /* see digest.h */
+	struct digest_recent *recent;  /* owned; NULL before the first digests */
+	struct tree *digester;         /* owned: a second tree of one partition, built for its digests; or NULL */
 };
 
 /** What one copy of a key adds to its leaf's hash. The result never changes: it is on disk and on the wire. */

@@ -31,6 +31,7 @@ enum tree_state {
 /** What one copy of a key adds to its leaf. size 0: there is none. */
 struct tree_item {
 	uint64_t hash;
+	uint64_t digest; /* for a digester; otherwise 0 */
 	uint64_t size;
 	uint32_t bucket;
 	uint32_t live_size; /* of key and value; 0 for a tombstone */
@@ -73,8 +74,11 @@ struct tree {
 	bool marked;              /* READY: the rows on disk are complete and right */
 	struct ilink open_link;   /* while they are right together with the deltas from `opened` on */
 	struct journal_place opened;
-	usec_t changed_us; /* last change */
-	uint32_t changed;  /* a bit for each branch whose row on disk is not what it should be */
+	usec_t changed_us;     /* last change */
+	uint32_t changed;      /* a bit for each branch whose row on disk is not what it should be */
+	uint64_t *digests;     /* owned: one for each leaf (digest.h), or NULL */
+	struct tree *digester; /* trees.digester while that builds them, or NULL */
+	uint64_t quorum_reads; /* since it has been without them */
 	struct tree_leaf leaves[LEAVES_PER_PARTITION];
 };
 
@@ -134,6 +138,21 @@ bool tree_may_build(const struct node_core *core, const struct tree *t);
 void tree_build_page(struct node_core *core, struct tree *t, uint32_t rows_max);
 
 void tree_build_free(struct tree *t);
+
+/** What REC adds to its leaf's digest. SIZE is that of its tree_item. */
+uint64_t digest_of_record(const struct node_core *core, const struct disk_key *key, const struct record *rec,
+			  uint64_t size);
+
+/** The part of tree_put for T, which has digests. */
+void digests_put(struct node_core *core, struct tree *t, const struct disk_key *key, const struct record *before,
+		 const struct record *after, uint64_t after_size);
+
+/** Lets the digester read its next page; it has read the last one. */
+void digests_advance(struct node_core *core);
+void digests_built(struct node_core *core);
+
+/** T loses its digests, or their build. */
+void digests_forget(struct node_core *core, struct tree *t);
 
 /** Frees T with all that it owns. */
 void tree_free(struct tree *t);

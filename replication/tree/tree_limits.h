@@ -19,4 +19,9 @@
 #define SCRUB_ROWS_HURRIED 1000u /* the same for a scrub that was asked for */
 #define SCRUB_ROWS_PER_SEC 2000u
 
+/* Digests. A build goes through so many records, or bytes, for the cost of reading one record by its key. */
+#define DIGEST_KEYS_PER_READ  16u
+#define DIGEST_BYTES_PER_READ (32u << 10)
+#define DIGEST_BUILD_ROWS     512u /* records a page */
+
 #endif

@@ -174,6 +174,7 @@ void trees_tick(struct node_core *core)
 {
 	struct trees *trees = core->trees;
 	tree_journal_tick(core);
+	digests_advance(core);
 	uint32_t steps = trees->count / core->config.shard_count + 1;
 	uint32_t rows_left = TREE_RESTS_MAX;
 	bool rests_due = trees->unmarked > 0 && core->now.mono_us >= trees->rest_us;
@@ -252,6 +253,8 @@ static bool add_row(const struct node_core *core, struct tree *t, const struct d
 		.weak = tree_is_weak(&rec),
 		.ending = !rec.tombstone && rec.expires_ms != 0,
 	};
+	if (t->digests)
+		item.digest = digest_of_record(core, &row->key, &rec, item.size);
 	tree_add(t, row->key.leaf, &item, core->catalog_stored);
 	return true;
 }
@@ -303,6 +306,8 @@ static void built_page(struct node_core *core, struct tree *t, const struct disk
 		move_cursor(t->build, &rows[count - 1].key);
 	if (t->is_shadow)
 		scrub_read(core, t, count, done);
+	else if (done && t == core->trees->digester)
+		digests_built(core);
 	else if (done)
 		finish_build(core, t);
 }
@@ -314,7 +319,7 @@ static void tree_scan_done(struct node_core *core, void *owner, const struct dis
 	KV_ASSERT(t->scanning && core->trees->scanning > 0);
 	t->scanning = false;
 	core->trees->scanning--;
-	if (t->state == TREE_AWAY && t->is_shadow) {
+	if (t->state == TREE_AWAY && (t->is_shadow || t == core->trees->digester)) {
 		COVER(scrub_given_up);
 	} else if (t->state == TREE_AWAY) {
 		core->trees->of[t->partition] = NULL;

@@ -80,6 +80,7 @@ struct config {
 	/* storage */
 	uint64_t storage_memory; /* bytes; both caches and unwritten writes together; 0: as they need */
 	uint64_t storage_cache_size, storage_record_cache_size, storage_write_buffer_size; /* bytes */
+	bool storage_one_read;
 	enum rocks_compression storage_compression;
 	char *storage_encryption_key_file; /* empty: values are stored in the clear */
 	uint64_t storage_reader_threads;

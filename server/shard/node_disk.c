@@ -2,6 +2,7 @@
 #include "server/shard/node_disk.h"
 
 #include "base/blob.h"
+#include "base/clock.h"
 #include "base/fetch.h"
 #include "server/disk/diskkey.h"
 #include "server/disk/fatal.h"
@@ -25,6 +26,7 @@ struct node_read {
 	enum store_table table;
 	struct buf key, value;
 	bool look, found, unreadable;
+	uint32_t took_us;
 };
 
 static bool is_answer(enum kv_status status) { return status == KV_OK || status == KV_NOT_FOUND; }
@@ -34,9 +36,11 @@ static void read_work(struct reader_job *job)
 	struct node_read *read = container_of(job, struct node_read, job);
 	struct store *store = read->node->config.store;
 	struct slice key = buf_slice(&read->key);
+	usec_t began_us = clock_mono_us();
 	enum kv_status status = read->look
 					? store_look(store, read->table, key, &read->value)
 					: store_get(store, read->table, key, /* cache_only: */ false, &read->value);
+	read->took_us = (uint32_t)MIN(clock_mono_us() - began_us + 1, (usec_t)UINT32_MAX);
 	read->unreadable = !is_answer(status);
 	if (read->unreadable && !read->look)
 		fatal_store("read.failed", status);
@@ -57,6 +61,7 @@ static struct node_event read_event(const struct node_read *read)
 		.read = {.token = read->token,
 			 .found = read->found,
 			 .unreadable = read->unreadable,
+			 .took_us = read->took_us,
 			 .value = buf_slice(&read->value)},
 	};
 }
@@ -112,6 +117,7 @@ void node_disk_read(struct node *n, uint64_t token, const struct disk_key *key, 
 	diskkey_encode(&read->key, key);
 	read->look = look;
 	read->unreadable = false;
+	read->took_us = 0;
 	if (look) {
 		reader_submit(n->config.reader, &read->job);
 		return;

@@ -94,6 +94,7 @@ struct server {
 	_Atomic bool failed, refused; /* refused: failed because of its identity or version */
 	_Atomic bool retired;         /* left the cluster, as it was told to */
 	_Atomic bool draining;        /* on its way down */
+	_Atomic bool offer_was_wrong; /* see replication/peers/one_read.h */
 	_Atomic usec_t map_old_us;    /* since when a peer has had a newer map; 0: none has */
 	bool running;
 };

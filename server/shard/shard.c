@@ -35,6 +35,20 @@ static void check_obstacle(struct shard *s, usec_t now_us)
 	s->stranded = why;
 }
 
+/** All shards read one store, so a wrong offer that one has found concerns them all. */
+static void share_wrong_offer(struct shard *s)
+{
+	if (s->status.core.offers_wrong > 0 && !atomic_exchange(&s->server->offer_was_wrong, true))
+		log_error(
+			"offer.mismatch", L_U64("shard", s->index),
+			L_STR("action",
+			      "a store has returned another record than was written to it, so all replicas read their "
+			      "disks until this node restarts; run kvctl repair run --scrub"));
+
+	if (atomic_load(&s->server->offer_was_wrong))
+		node_core_distrust_offers(s->node.core);
+}
+
 /** Logs those that were lost after the first LOGGED. */
 static void log_lost_writes(const struct core_stats *stats, uint64_t logged)
 {
@@ -99,6 +113,7 @@ static void publish(struct shard *s)
 	catalog_unref(before);
 	pthread_mutex_unlock(&s->status_mutex);
 	log_lost_writes(&s->status.core, lost);
+	share_wrong_offer(s);
 	log_dropped_writes(s, dropped);
 	if (lead_ms == 0 && s->status.core.held_lead_ms > 0)
 		log_warn("held.clock_was_ahead", L_U64("ahead_ms", s->status.core.held_lead_ms),
@@ -375,6 +390,7 @@ struct order {
 	struct parcel request;
 	uint32_t inflight_max, operations_max; /* limits */
 	uint64_t hints_max, transfer_rate;     /* the same */
+	bool one_read;                         /* the same */
 	usec_t slow_us;                        /* the same */
 };
 
@@ -453,6 +469,7 @@ static void run_limits(struct loop_item *item, bool live)
 		node_core_set_ops_max(s->node.core, order->operations_max);
 		node_core_set_hints_max(s->node.core, order->hints_max);
 		node_core_set_transfer_rate(s->node.core, order->transfer_rate);
+		node_core_set_one_read(s->node.core, order->one_read);
 		node_core_set_slow(s->node.core, order->slow_us);
 		s->node.slow_us = order->slow_us;
 	}
@@ -466,6 +483,7 @@ void shard_post_limits(struct shard *s, const struct config *now)
 	order->operations_max = (uint32_t)now->limits_operations;
 	order->hints_max = now->limits_hints;
 	order->transfer_rate = now->limits_transfer_rate;
+	order->one_read = now->storage_one_read;
 	order->slow_us = MAX(now->trace_slow_us, (usec_t)1);
 	loop_post(&s->loop, &order->item);
 }

@@ -59,6 +59,7 @@ cli_tests = {
   'encryption': [files('encryption.py'), kvctl, kvd],
   'disks': [files('disks.py'), kvctl, kvd],
   'power': [files('power.py'), kvctl, kvd],
+  'one_read': [files('one_read.py'), kvctl, kvd],
   'revert': [files('revert.py'), kvctl, kvd],
   'kvctl_tls': [files('tls.py'), kvctl, kvd],
   'kvctl_updates': [files('updates.py'), kvctl, kvd],
@@ -97,7 +98,7 @@ cli_tests = {
 # Those whose stories take other paths through kvctl than each other, for builds with sanitizers.
 cli_sanitized = ['life_cycle', 'redis_blocking', 'redis_large', 'redis_port', 'redis_scripts', 'redis_collections', 'redis_channels', 'kvctl_shell', 'kvctl_usage']
 # Those that scripts/test leaves to its phase slow.
-cli_slow = ['service', 'stalled_readers', 'stored_kinds', 'held_tools', 'kvctl_zones', 'databases', 'recipes', 'kvctl_restore', 'kvctl_restore_state', 'kvctl_backup_txn', 'redis_clients', 'txn', 'disks', 'power', 'idle', 'insight', 'kvctl_export',
+cli_slow = ['service', 'stalled_readers', 'stored_kinds', 'held_tools', 'kvctl_zones', 'databases', 'recipes', 'kvctl_restore', 'kvctl_restore_state', 'kvctl_backup_txn', 'redis_clients', 'txn', 'disks', 'power', 'one_read', 'idle', 'insight', 'kvctl_export',
   'kvctl_members', 'kvctl_plans', 'kvctl_trace', 'redis_deletions', 'redis_info', 'distant', 'readiness', 'redis_stranded', 'available', 'merging', 'last_node', 'shop', 'lost_pages']
 # With a sanitizer and beside other tests, they or their longest scripts reach the time limit.
 cli_alone = get_option('b_sanitize') == 'none' ? [] : ['life_cycle', 'redis_large', 'redis_scripts']

@@ -20,6 +20,7 @@ import tempfile
 
 from cluster import Cluster, Skipped, equal, run_tests, wait_for
 from disks import NODES, data, own_mounts
+from one_read import Data, uncached
 from resp import Connection, addresses, assert_trees_match_records
 
 EXT4_IOC_SHUTDOWN, NOLOGFLUSH = 0x8004587d, 2
@@ -128,8 +129,8 @@ def check(address, sent):
         assert found == {VALUE.encode()} or (not acknowledged and found == {'$-1'}), f'{name} is lost or partial'
 
 
-def survives_cuts(kvctl, kvd, shards):
-    cluster = Cluster(kvctl, kvd)
+def survives_cuts(kvctl, kvd, shards, cached):
+    cluster = Cluster(kvctl, kvd) if cached else uncached(Cluster(kvctl, kvd))
     cluster.environment.update(KVD_SHARDS=str(shards), KVD_STORAGE_WRITE_BUFFER_SIZE='1MiB')
     with cluster as ctl, contextlib.ExitStack() as mounted:
         disks = []
@@ -141,23 +142,28 @@ def survives_cuts(kvctl, kvd, shards):
             shutil.copytree(ctl.path(node), data(ctl, node), dirs_exist_ok=True)
             disks[-1].power_on()
             ctl.start(node)
+        others = None if cached else Data(ctl)
         for cut in range(CUTS):
+            if others:
+                others.change('n1')
             sent = cut_under_load(ctl, disks, cut)
             # Any two nodes must hold every acknowledged write.
             first, second, late = ((cut + i) % len(NODES) for i in range(3))
             ctl.start(NODES[first])
             ctl.start(NODES[second])
+            if others:
+                others.check([NODES[first], NODES[second]])
             check(addresses(ctl)[first], sent)
             ctl.start(NODES[late])
         assert_trees_match_records(ctl, NODES)
 
 
 def nodes_with_one_shard_keep_acknowledged_writes(kvctl, kvd):
-    survives_cuts(kvctl, kvd, 1)
+    survives_cuts(kvctl, kvd, 1, cached=False)
 
 
 def nodes_with_four_shards_keep_acknowledged_writes(kvctl, kvd):
-    survives_cuts(kvctl, kvd, 4)
+    survives_cuts(kvctl, kvd, 4, cached=True)
 
 
 TESTS = [

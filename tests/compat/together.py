@@ -11,7 +11,7 @@ import sys
 from builds import RELEASES, ROOT
 
 # The longest come first, so that none is left to run alone at the end.
-PROGRAMS = 'stored expiring held rolling programs archives locks encrypted channels typed deletions'.split()
+PROGRAMS = 'stored expiring held rolling programs archives locks encrypted channels typed deletions offers'.split()
 AT_ONCE = 4
 
 

@@ -29,7 +29,7 @@ SLOW = {
 }
 # What only a cluster that changes can show: hunted with --membership.
 MEMBERSHIP = {
-    'tenureblind',
+    'tenureblind', 'digestdrop', 'digestpurge',
     'noepoch', 'nojoint', 'noxfer', 'ingest', 'nofloor', 'phasemix', 'pushepoch', 'nosession', 'earlysource', 'onesource', 'nodrop',
     'restdrop', 'dropearly', 'gcnoall', 'gcnoseal', 'gcnosync', 'gctime', 'gcweak', 'gcabsent', 'gcnovirt', 'gclin', 'losedisk2',
     'shrinkblind', 'shrinknofloor', 'treehalf', 'treetwice', 'treeunready',
@@ -87,6 +87,8 @@ ELSEWHERE = {'deadmixed', 'mapearly', 'mapforget', 'mapvoters', 'mapfresh', 'map
              'listblind', 'listmark', 'listguess',  # port/test_sim_deletions.c
              'oldballot', 'bootlead',  # test_origins.c
              'treetrim',  # test_tree.c
+             'digestbuild', 'digestweak', 'digestfence', 'digeststored', 'digestunkeyed', 'offerlate',
+             'offerdirty', 'offerraw', 'offerunchecked', 'offerwaits', 'offerclock',  # test_offer.c
              'duemove', 'duecursor', 'duelost',  # test_due.c
              'nohedge',  # test_prepare.c
              'pushepoch',  # test_joint.c

@@ -34,6 +34,7 @@ static void check_reached(const struct cover *c)
 		c->updates_on_hashes,
 		c->updates_lost,
 		c->told_never,
+		c->cores.offers_taken,
 		c->told_expired,
 		c->told_committed,
 		c->slow_links,

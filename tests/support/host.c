@@ -208,9 +208,11 @@ struct node_event disk_work_finish(struct disk_work *work, struct store *store)
 	KV_ASSERT(work->status == KV_OK);
 	switch (work->kind) {
 	case ACT_READ:
-		return (struct node_event){
-			.kind = EV_READ_DONE,
-			.read = {work->token, work->found, work->unreadable, buf_slice(&work->value)}};
+		return (struct node_event){.kind = EV_READ_DONE,
+					   .read = {.token = work->token,
+						    .found = work->found,
+						    .unreadable = work->unreadable,
+						    .value = buf_slice(&work->value)}};
 	case ACT_SCAN:
 		return (struct node_event){.kind = EV_SCAN_DONE,
 					   .scan = {work->token, work->count, work->rows, work->complete}};

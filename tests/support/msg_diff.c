@@ -504,6 +504,9 @@ static const char *differ_replica(const struct msg_replica *a, const struct msg_
 	SAME(read_epoch);
 	SAME(direct);
 	SAME(value_max);
+	SAME(offer.digest);
+	SAME_BYTES(offer.head);
+	SAME(offer.value_size);
 	SAME(splice.kept);
 	SAME(splice.kept_end);
 	SAME(splice.base.hlc);
@@ -524,6 +527,7 @@ static const char *differ_answer(const struct msg_replica_reply *a, const struct
 	SAME(no_promise);
 	SAME(no_room);
 	SAME(no_base);
+	SAME(offer_missed);
 	SAME(out);
 	SAME_VERSION(memory_floor);
 	SAME_VERSION(searched);
@@ -552,6 +556,11 @@ static const char *differ_heartbeat(const struct msg_heartbeat *a, const struct 
 	SAME(disk_p99_us);
 	SAME(disk_free_pct);
 	SAME(quorum_us);
+	SAME(secret.key.low);
+	SAME(secret.key.high);
+	SAME(secret.drawn_us);
+	SAME(disk_read_us);
+	SAME(offer_was_wrong);
 	SAME(disk_stalled);
 	SAME(holds_nothing);
 	SAME(starting);

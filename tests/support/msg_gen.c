@@ -542,6 +542,9 @@ static void gen_replica(struct rng *rng, struct arena *arena, uint16_t opcode, s
 	r->direct = coin(rng);
 	r->next = version(rng);
 	r->value_max = number32(rng);
+	r->offer.digest = number(rng, 64);
+	r->offer.head = bytes(rng, arena, 0, 100);
+	r->offer.value_size = number32(rng);
 	if (opcode == OP_ACCEPT && r->record.has_value)
 		r->splice = (struct msg_splice){.base = version(rng),
 						.kept = (uint32_t)number(rng, 20),
@@ -562,6 +565,7 @@ static void gen_answer(struct rng *rng, struct arena *arena, struct msg_replica_
 	r->no_promise = coin(rng);
 	r->no_room = coin(rng);
 	r->no_base = coin(rng);
+	r->offer_missed = coin(rng);
 	r->out = coin(rng);
 	r->memory_floor = version(rng);
 	r->searched = version(rng);
@@ -753,6 +757,9 @@ void msg_gen(struct rng *rng, struct msg_kind kind, struct arena *arena, struct 
 			.shards = number32(rng),
 			.drained = coin(rng),
 			.quorum_us = number32(rng),
+			.secret = {{number(rng, 64), number(rng, 64)}, number(rng, 64)},
+			.disk_read_us = number32(rng),
+			.offer_was_wrong = coin(rng),
 			.disk_stalled = rng_below(rng, 2),
 			.starting = rng_below(rng, 2),
 			.building = coin(rng),

@@ -7,6 +7,7 @@
 #include "base/mutant.h"
 #include "replication/model/page_set.h"
 #include "storage/store_mem.h"
+#include "tests/sim/checkers/check_offers.h"
 #include "tests/sim/faults/faults.h"
 #include "tests/sim/node/node_inside.h"
 #include "tests/sim/node/wire.h"
@@ -203,6 +204,7 @@ void node_step(struct sim_node *n, uint32_t core, struct node_event *event)
 		return;
 	event->now = sim_node_now(n);
 	note_for_origins(n, event);
+	check_offers(n, core, event);
 	for (uint32_t i = 0; i < n->sim->options.core_count; i++)
 		event->holders |= n->cores[i].core && node_core_is_holding(n->cores[i].core) ? UINT64_C(1) << i : 0;
 	node_core_step(n->cores[core].core, event, &n->actions);
@@ -418,6 +420,17 @@ static struct initial_cluster node_initial(const struct sim *sim)
 	return initial;
 }
 
+/** Some starts are without offers, as after a rollback. Some bring a secret that seems older, which outdates all digests. */
+static void draw_offers(const struct sim_node *n, struct core_config *config)
+{
+	struct rng rng;
+	rng_init(&rng, hash_u64(~n->sim->options.seed) + (uint64_t)n->boot * NODES_MAX + n->index);
+	config->one_read = n->sim->options.offers && rng_below(&rng, 16) != 0;
+	config->digest_secret.key.low = rng_next(&rng);
+	config->digest_secret.key.high = rng_next(&rng);
+	config->digest_secret.drawn_us = n->boot + rng_below(&rng, 4);
+}
+
 static void node_start_core(struct sim_node *n, uint32_t index, hlc_t limit, const struct map_desc *map)
 {
 	const struct sim_options *o = &n->sim->options;
@@ -461,6 +474,7 @@ static void node_start_core(struct sim_node *n, uint32_t index, hlc_t limit, con
 		.restless = o->rows_move && !n->sim->healed ? value_partitions(o->key_count, o->partitions) : 0,
 		.buggify_seed = o->buggify && !n->sim->healed ? hash_u64(o->seed) | 1 : 0,
 	};
+	draw_offers(n, &config);
 	config.seed_count = n->token[0] || n->seeded ? node_seeds(n, config.seeds) : 0;
 	n->cores[index].core = node_core_new(&config);
 	if (o->seed % 3 != 0) /* so that commands on a few tiny pages pause too */

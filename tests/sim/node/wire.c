@@ -171,6 +171,7 @@ struct msg *wire_copy(const struct msg *m, struct arena *arena)
 		break;
 	case BODY_REPLICA:
 		copy_slice(arena, &copy->replica.key);
+		copy_slice(arena, &copy->replica.offer.head);
 		copy->replica.attempts = copy_of(arena, m->replica.attempts,
 						 m->replica.attempt_count * sizeof(m->replica.attempts[0]));
 		copy_record(arena, &copy->replica.record);

@@ -292,6 +292,7 @@ void sim_options_draw(uint64_t seed, uint32_t nodes, struct sim_options *ret)
 	*ret = (struct sim_options){.seed = seed,
 				    .nodes = nodes,
 				    .record_cache_bytes = draw_cache(seed),
+				    .offers = hash_u64(hash_u64(seed)) % 2 == 0,
 				    .no_sync_pct = draw_no_sync(seed),
 				    .swap_pct = draw_swaps(seed),
 				    .receipt_ppm = 100000};
@@ -460,6 +461,9 @@ static bool take_out_of_rest(struct sim_options *o, enum sim_class class)
 	case SIM_CLASS_cache:
 		CLEAR(o->record_cache_bytes, 0u);
 		break;
+	case SIM_CLASS_offers:
+		CLEAR(o->offers, false);
+		break;
 	case SIM_CLASS_buggify:
 		CLEAR(o->buggify, false);
 		break;
@@ -539,7 +543,7 @@ void sim_options_print(const struct sim_options *o, struct buf *out)
 		   o->core_count, o->form ? " form" : "", o->codec ? " codec" : "", o->buggify ? " buggify" : "");
 	buf_printf(out, " ops_max=%u slots_max=%u hints_max=%" PRIu64 " tick_us=%" PRIu64, o->ops_max, o->slots_max,
 		   o->hints_max, o->tick_us);
-	buf_printf(out, " cache=%u swap=%u%%", o->record_cache_bytes, o->swap_pct);
+	buf_printf(out, " cache=%u offers=%d swap=%u%%", o->record_cache_bytes, o->offers, o->swap_pct);
 	buf_printf(out, " lag_ms=%u clients=%u keys=%u ops=%u think_us=%" PRIu64, o->lag_max_ms, o->client_count,
 		   o->key_count, o->op_count, o->think_us);
 	buf_printf(out, " strong=%u%% get=%u%% delete=%u%% ttl=%u%% retry=%u%% deadline_ms=%u..%u", o->strong_pct,

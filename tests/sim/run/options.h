@@ -54,6 +54,7 @@
 	X(limits, "small limits")                                                                                  \
 	X(swap, "two machines get each other's address")                                                           \
 	X(cache, "records stay in memory after use")                                                               \
+	X(offers, "replicas that use the coordinator's record")                                                    \
 	X(buggify, "unlikely paths of the core are taken")                                                         \
 	X(form, "the cluster is formed in the run")                                                                \
 	X(change, "nodes are added, removed and replaced")                                                         \
@@ -109,6 +110,7 @@ struct sim_options {
 	uint32_t slots_max;
 	uint64_t hints_max;
 	uint32_t record_cache_bytes; /* 0: none */
+	bool offers;                 /* core_config.one_read */
 	uint32_t swap_pct;           /* of changes of a machine's address: two swap theirs */
 	usec_t tick_us;              /* of the cores; 0 = default */
 	bool buggify;

@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "base/rng.h"
+#include "base/siphash.h"
 
 /* Of bytes[i] = i * 131 + 7, made by the reference library: placement and stored checksums depend on these numbers. */
 static const struct golden {
@@ -92,6 +93,16 @@ static void numbers_hash_to_pinned_values(void **state)
 	assert_true(hash_u64(UINT64_MAX) == 0x64b5720b4b825f21);
 }
 
+/* Key and message are the bytes 0 to 15. The result is that of `openssl mac SIPHASH` with 1 and 3 rounds. */
+static void siphash_agrees_with_openssl(void **state)
+{
+	const struct siphash_key key = {0x0706050403020100, 0x0f0e0d0c0b0a0908};
+	struct siphash s = siphash_begin(key);
+	siphash_add(&s, key.low);
+	siphash_add(&s, key.high);
+	assert_true(siphash_end(s) == 0xcc4fdd1a7d908b66);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -101,6 +112,7 @@ int main(void)
 		cmocka_unit_test_setup(pieces_hash_as_the_whole, fill_bytes),
 		cmocka_unit_test_setup(results_do_not_depend_on_alignment, fill_bytes),
 		cmocka_unit_test(numbers_hash_to_pinned_values),
+		cmocka_unit_test(siphash_agrees_with_openssl),
 	};
 	return test_run("hash", tests);
 }

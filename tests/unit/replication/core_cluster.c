@@ -250,6 +250,8 @@ void start_node(struct cluster *c, node_id i, const struct map_desc *map)
 	config.hlc_limit = disk_hlc_limit(n->store, 1);
 	config.hints_max = c->hints_max;
 	config.record_cache_bytes = c->record_cache_bytes;
+	config.one_read = c->digest_key != 0;
+	config.digest_secret = (struct digest_secret){{c->digest_key + i, n->incarnation}, now_of(c, i).wall_us};
 	config.slow_us = c->slow_us;
 	config.gc_grace_ms = c->gc_grace_ms;
 	config.gc_interval_us = c->gc_interval_us;

@@ -75,6 +75,7 @@ struct cluster {
 	uint64_t features;         /* of nodes that start */
 	bool keeps_spare;          /* the same */
 	size_t record_cache_bytes; /* 0: none */
+	uint64_t digest_key;       /* 0: nodes that start make no offers */
 	uint32_t gc_grace_ms;      /* 0: the default */
 	usec_t gc_interval_us;     /* the same */
 	node_id rows[PARTITIONS * REPLICAS];
