@@ -12,13 +12,16 @@
 #include "cli/load/redis_check.h"
 #include "cli/load/redis_dump.h"
 #include "cli/load/redis_follow.h"
+#include "cli/load/repeats.h"
 #include "cli/text/interrupt.h"
+#include "cli/text/json.h"
 #include "cli/text/rows_reader.h"
 
 struct load {
 	struct ctl *ctl;
 	struct row_writer *writer;
 	struct rows_reader reader;
+	struct repeats repeats;     /* among its rows */
 	struct redis_source *redis; /* read instead of `reader`; NULL: none */
 	uint32_t redis_bucket;
 	json_t *buckets;    /* by name: the number, or flags_to_create if it is missing */
@@ -104,6 +107,8 @@ static bool read_rows(struct load *load)
 		uint64_t line = load->reader.input.row_line;
 		if (status == KV_OK)
 			status = find_bucket(load, &row, &why);
+		if (status == KV_OK && !load->redis)
+			repeats_note(&load->repeats, &row, load->ctl->args.bucket, line);
 		if (status == KV_OK)
 			row_writer_send(load->writer, &row, line);
 		else if (status != KV_NOT_FOUND && !interrupt_pending())
@@ -125,8 +130,22 @@ static int finish(struct load *load)
 {
 	int code = row_writer_finish(load->writer);
 	rows_reader_release(&load->reader);
+	repeats_release(&load->repeats);
 	json_decref(load->buckets);
 	return code;
+}
+
+static void report_repeats(struct load *load, json_t *summary)
+{
+	if (load->repeats.count == 0)
+		return;
+	json_set_number(summary, "repeated", load->repeats.count);
+
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	repeats_describe(&load->repeats, &text);
+	if (load->reader.format == ROWS_CSV || load->reader.format == ROWS_TSV)
+		buf_append_str(&text, "; to keep all rows, choose a unique column with --key-column");
+	row_writer_notice(load->writer, buf_cstr(&text));
 }
 
 static int load_file(struct ctl *ctl, int fd, const char *name, const struct kv_options *options)
@@ -138,6 +157,10 @@ static int load_file(struct ctl *ctl, int fd, const char *name, const struct kv_
 		load.file_size = (uint64_t)info.st_size;
 	if (open_rows(&load, fd, name))
 		read_rows(&load);
+
+	CLEANUP(json_release) json_t *summary = json_object();
+	report_repeats(&load, summary);
+	row_writer_describe(load.writer, summary);
 	return finish(&load);
 }
 

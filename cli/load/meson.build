@@ -12,4 +12,5 @@ cli_sources += files(
   'redis_source.c',
   'redis_sync.c',
   'redis_url.c',
+  'repeats.c',
 )

@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 cli_sources += files(
+  'cells.c',
   'collection_text.c',
   'interrupt.c',
   'json.c',
   'json_text.c',
   'numeral.c',
   'rows.c',
+  'rows_dialect.c',
+  'rows_header.c',
   'rows_input.c',
   'rows_json.c',
   'rows_reader.c',

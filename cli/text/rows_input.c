@@ -346,6 +346,7 @@ enum kv_status rows_input_line(struct rows_input *input, struct slice *ret_line,
 		if (newline || (input->at_end && text.size > 0)) {
 			*ret_line = slice_of(text.data, newline ? (size_t)(newline - text.data) : text.size);
 			input->taken += ret_line->size + (newline != NULL);
+			input->lacks_newline = !newline;
 			input->line++;
 			return KV_OK;
 		}

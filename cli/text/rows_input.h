@@ -19,6 +19,9 @@
 /** So much of a file's beginning is examined to infer its layout. */
 #define ROWS_SAMPLE_SIZE (1u << 20)
 
+/** So many rows decide whether a file is in the wrong format, and how wide a table is. */
+#define ROWS_JUDGED 1000
+
 /** How long a pipe is given to fill the sample once its first line has arrived. */
 #define ROWS_SAMPLE_WAIT_MS 200
 
@@ -39,6 +42,10 @@ enum rows_notice {
 	NOTICE_GUARD,
 	NOTICE_DROPPED,
 	NOTICE_INCOMPLETE,
+	NOTICE_NUMBER,
+	NOTICE_COMMENT,
+	NOTICE_WIDTH,
+	NOTICE_WIDTHS,
 };
 
 /** MESSAGE is borrowed for the call. */
@@ -55,6 +62,7 @@ struct rows_input {
 	uint64_t line;           /* in which the text that is not yet taken begins, from 1 */
 	uint64_t row_line;       /* set by the parsers: in which the latest row begins */
 	bool ends_early;         /* set by the parsers: the text ended inside a row or document */
+	bool lacks_newline;      /* the latest line ended with the file */
 	uint8_t newline;         /* '\n', or '\r' if the file has no other line ending */
 	bool at_end;             /* the file has no more text than rows_input_text shows */
 	bool has_bom;            /* it began with a byte order mark */

@@ -12,9 +12,6 @@
 #include "cli/text/rows_json.h"
 #include "cli/text/rows_table.h"
 
-/** So many rows decide whether a file is in the wrong format. */
-#define ROWS_JUDGED 1000
-
 /** What is to be read. All pointers are borrowed for the life of the reader. */
 struct rows_file {
 	int fd;

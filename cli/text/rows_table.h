@@ -17,6 +17,9 @@
 /** A header is looked for among so many rows; a title may precede it. */
 #define ROWS_TITLE_ROWS_MAX 10
 
+/** With chosen columns, so many rows of notes may precede it, and any number of comments. */
+#define ROWS_NOTES_MAX 100
+
 /** The numeric columns come first, as in enum row_number. */
 enum rows_column {
 	ROWS_COLUMN_KEY = ROW_NUMBER_COUNT,
@@ -31,8 +34,15 @@ struct rows_record {
 	struct buf bytes;
 	size_t ends[ROWS_COLUMNS_MAX]; /* of each cell in bytes */
 	size_t count;
-	size_t filled; /* the count without empty cells at the end; may exceed ROWS_COLUMNS_MAX */
-	bool quoted;   /* some cell begins with a quote */
+	size_t filled;   /* the count without empty cells at the end; may exceed ROWS_COLUMNS_MAX */
+	bool quoted;     /* some cell begins with a quote */
+	bool is_comment; /* its line begins with # */
+};
+
+/** How many cells the first rows have. It is measured only if columns are chosen. */
+struct rows_width {
+	size_t usual;    /* 0: not known */
+	bool is_regular; /* wider rows are exceptions */
 };
 
 struct rows_table {
@@ -49,6 +59,10 @@ struct rows_table {
 	bool foreign;                     /* `export` cannot have written it as TSV */
 	size_t places[ROWS_COLUMN_COUNT]; /* of each column, from 1; 0: there is none */
 	struct rows_record header, record;
+	bool reads_comments; /* as records, while the header is looked for */
+	struct rows_width width;
+	bool has_short_rows;  /* so far */
+	uint64_t uneven_rows; /* that were returned with a notice */
 };
 
 /** ROWS_TSV or ROWS_CSV, whichever the sample looks like. */

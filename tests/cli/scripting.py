@@ -87,6 +87,14 @@ def the_columns_of_a_table_can_be_chosen(c):
     contains(refusal(c, 'load', '-', '--row-as-json', stdin=b'{"key":"k","value":"v"}\n'), 'only to TSV and CSV')
 
 
+def rows_that_share_a_key_are_counted(c):
+    code, out, talk = c.run('load', '-', '--row-as-json', '-o', 'json', stdin=b'land,town\nNO,a\nSE,b\nNO,c\nNO,d\n')
+    equal((code, json.loads(out)['repeated']), (0, 2))
+    contains(talk, 'the same key: 2, first "NO" in line 4')
+    rows = b'{"key":"r","value":"1"}\n{"key":"r","value":"1","bucket":1}\n{"key":"r","tombstone":true}\n'
+    equal(c.run('load', '-', stdin=rows)[::2], (0, ''))
+
+
 def comments_can_be_skipped(c):
     table = b'# Codes\n# of, "countries\n#\n#code\tname\nAD\tAndorra\n'
     contains(refusal(c, 'load', '-', stdin=table), '--skip-comments')
@@ -121,6 +129,7 @@ TESTS = [any_text_can_be_a_value, a_lock_warns_of_flags_that_it_takes_from_its_c
          a_shell_stops_at_a_failed_line_if_asked_to, a_receipt_has_the_request_id,
          a_variable_without_effect_is_reported, scan_and_watch_take_a_prefix_as_a_flag,
          the_wrong_port_is_named_as_a_cause, a_table_shows_zero_bytes, the_columns_of_a_table_can_be_chosen,
+         rows_that_share_a_key_are_counted,
          comments_can_be_skipped, an_id_is_enough_to_find_its_write, a_context_names_its_cluster]
 
 if __name__ == '__main__':

@@ -172,7 +172,7 @@ EXTERNAL = {
     'lualib.h': ['server/script/helper/*'],
     'lauxlib.h': ['server/script/helper/*'],
     'sha1.h': ['server/script/script_source.c'],
-    'csv.h': ['cli/text/rows*.c'],
+    'csv.h': ['cli/text/cells.c', 'cli/text/rows*.c'],
     'zlib.h': ['cli/text/rows_input.c'],
     'zstd.h': ['cli/archive/envelope.c'],
     'expat.h': ['cli/archive/s3_xml.c'],
