@@ -427,8 +427,8 @@ int main(int argc, char **argv)
 	CLEANUP(config_release) struct config config = {0};
 	CLEANUP(buf_release) struct buf why = BUF_INIT;
 	enum kv_status status = config_load(options.config_file, (const char *const *)environ, &config, &why);
+	fputs(buf_cstr(&why), stderr); /* errors or warnings */
 	if (status != KV_OK) {
-		fprintf(stderr, "%s", buf_cstr(&why));
 		code = EXIT_USAGE;
 	} else if (options.check_only) {
 		warn_of_strays();

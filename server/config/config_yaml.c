@@ -1,9 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/config/config_yaml.h"
 
+#include <ctype.h>
+
 #include "base/yaml_tree.h"
 
 enum { MISTAKES_MAX = 20 };
+
+/** A key that was uncommented without the line of its section. YAML gives it to the section before. */
+struct orphan {
+	const struct config_key *key;
+	size_t line, section_line;
+};
 
 struct walk {
 	const char *file;
@@ -11,6 +19,8 @@ struct walk {
 	size_t count;
 	struct config_text *texts;
 	struct buf *why;
+	struct orphan orphans[MISTAKES_MAX];
+	size_t orphan_count;
 	unsigned mistakes; /* told so far; the reading goes on to find the others */
 	size_t section_lines
 		[CONFIG_KEYS_MAX]; /* where the section of each key began, at the place of its first key; 0: not yet */
@@ -55,8 +65,91 @@ static const char *word_at(const struct walk *w, const char *section, size_t i)
 	return i > 0 && strcmp(w->keys[i - 1].section, key->section) == 0 ? NULL : key->section;
 }
 
+/** The key whose word begins LINE, after any spaces and before a colon. NULL if there is none in SECTION. */
+static const struct config_key *key_in_line(const struct walk *w, const char *section, struct slice line)
+{
+	while (line.size > 0 && line.data[0] == ' ')
+		line = slice_of(line.data + 1, line.size - 1);
+	const uint8_t *colon = line.size > 0 ? memchr(line.data, ':', line.size) : NULL;
+	if (!colon)
+		return NULL;
+
+	const struct slice word = slice_of(line.data, (size_t)(colon - line.data));
+	for (size_t i = 0; i < w->count; i++) {
+		const char *allowed = word_at(w, section, i);
+		if (allowed && slice_equal(word, slice_str(allowed)))
+			return &w->keys[i];
+	}
+	return NULL;
+}
+
+/** The section that LINE, like "#limits:", would begin without its #. NULL for any other comment. */
+static const char *commented_section(const struct walk *w, struct slice line)
+{
+	KV_ASSERT(line.size > 0 && line.data[0] == '#');
+	while (isspace(line.data[line.size - 1]))
+		line.size--;
+	if (line.data[line.size - 1] != ':')
+		return NULL;
+
+	const struct config_key *first = key_in_line(w, NULL, slice_of(line.data + 1, line.size - 1));
+	return first && *first->section ? first->section : NULL;
+}
+
+/** Reads the text itself, since the parser drops comments and may fail on the very line. */
+static void find_orphans(struct walk *w, struct slice yaml)
+{
+	const char *section = NULL; /* the latest, if it is commented out */
+	size_t section_line = 0;
+	for (size_t at = 0, number = 1; at < yaml.size && w->orphan_count < MISTAKES_MAX; number++) {
+		const uint8_t *start = yaml.data + at, *end = memchr(start, '\n', yaml.size - at);
+		const struct slice line = slice_of(start, end ? (size_t)(end - start) : yaml.size - at);
+		at += line.size + 1;
+
+		if (*start == '#' && commented_section(w, line)) {
+			section = commented_section(w, line);
+			section_line = number;
+		} else if (*start != ' ' && key_in_line(w, NULL, line)) {
+			section = NULL;
+		} else if (section && key_in_line(w, section, line)) {
+			w->orphans[w->orphan_count++] =
+				(struct orphan){key_in_line(w, section, line), number, section_line};
+		}
+	}
+}
+
+static bool is_orphan(const struct walk *w, size_t line)
+{
+	for (size_t i = 0; i < w->orphan_count; i++) {
+		if (w->orphans[i].line == line)
+			return true;
+	}
+	return false;
+}
+
+/** A file is valid in spite of them if the section before has keys of the same names. */
+static void report_orphans(const struct walk *w, bool is_valid)
+{
+	for (size_t i = 0; i < w->orphan_count; i++) {
+		const struct orphan *o = &w->orphans[i];
+		buf_printf(w->why, "%s:%zu: ", w->file, o->line);
+		if (is_valid)
+			buf_printf(w->why, "warning: this does not set %s.%s, because that section is",
+				   o->key->section, o->key->name);
+		else
+			buf_printf(w->why, "%s is in section %s, which is", o->key->name, o->key->section);
+		buf_printf(w->why, " still commented out; remove the # in line %zu, and keep the key indented\n",
+			   o->section_line);
+	}
+}
+
 static void note_word(struct walk *w, const char *section, const char *word, size_t line)
 {
+	if (is_orphan(w, line)) {
+		w->mistakes++; /* report_orphans explains it */
+		return;
+	}
+
 	note(w, line);
 	buf_printf(w->why, "unknown key \"%.40s\"%s%s; ", word, section ? " in section " : "",
 		   section ? section : "");
@@ -148,8 +241,11 @@ enum kv_status config_yaml_parse(struct slice yaml, const char *file, const stru
 	KV_ASSERT(count <= CONFIG_KEYS_MAX);
 	CLEANUP(yaml_tree_release) struct yaml_tree top = {0};
 	struct walk w = {.file = file, .keys = keys, .count = count, .texts = ret, .why = why};
-	if (yaml_tree_parse(yaml, file, &top, why) != KV_OK)
+	find_orphans(&w, yaml);
+	if (yaml_tree_parse(yaml, file, &top, why) != KV_OK) {
+		report_orphans(&w, /* is_valid= */ false);
 		return KV_INVALID;
+	}
 	if (top.kind != YAML_TREE_MAP && !yaml_tree_is_unset(&top)) {
 		note(&w, top.line);
 		buf_append_str(why,
@@ -163,6 +259,7 @@ enum kv_status config_yaml_parse(struct slice yaml, const char *file, const stru
 		else if (index < count)
 			walk_value(&w, index, top.items[i].line, &top.items[i + 1]);
 	}
+	report_orphans(&w, w.mistakes == 0);
 	return w.mistakes > 0 ? KV_INVALID : KV_OK;
 }
 

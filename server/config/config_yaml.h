@@ -15,7 +15,7 @@ struct config_text {
 
 /**
  * Fills ret[i] for keys[i]; RET is zeroed by the caller and released with config_yaml_release also after an error.
- * KV_INVALID: WHY says `file:line: what is wrong and what is allowed`.
+ * KV_INVALID: WHY says `file:line: what is wrong and what is allowed`. After KV_OK it may have warnings.
  */
 MUST_USE enum kv_status config_yaml_parse(struct slice yaml, const char *file, const struct config_key *keys,
 					  size_t count, struct config_text *ret, struct buf *why);

@@ -24,7 +24,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	CLEANUP(buf_release) struct buf why = BUF_INIT;
 	enum kv_status status = config_parse(slice_of(data, size), "kvd.yaml", NULL, &config, &why);
 	if (status == KV_OK) {
-		KV_ASSERT(why.size == 0);
+		KV_ASSERT(why.size == 0 || strstr(buf_cstr(&why), ": warning: "));
 		KV_ASSERT(config.node_data_dir[0] != '\0');
 		KV_ASSERT(config.node_name[0] != '\0');
 		KV_ASSERT(config.shards >= 1);

@@ -376,9 +376,27 @@ static void a_file_that_is_not_there_is_said(void **state)
 	assert_non_null(strstr(buf_cstr(&why), "/nowhere/kvd.yaml: cannot read the file"));
 }
 
+static void a_key_under_a_commented_section_is_explained(void **state)
+{
+	static const char says[] =
+		"kvd.yaml:5: client is in section listen, which is still commented out; remove the # in line 3";
+	assert_refused("node:\n  data_dir: /d\n#listen:\n#  redis: off\n  client: a:1\n", says);
+	assert_refused("node:\r\n  data_dir: /d\r\n# listen:\r\n\r\nclient: a:1\r\n", says);
+	assert_refused("node: {data_dir: /d}\nshards: 1\n#listen:\n\n  client: a:1\n", says);
+	assert_refused("#listen:\nnode:\n  client: a:1\n", "unknown key \"client\" in section node");
+
+	CLEANUP(config_release) struct config config = {0};
+	CLEANUP(buf_release) struct buf why = BUF_INIT;
+	assert_int_equal(
+		parse("node: {data_dir: /d}\nlisten:\n#advertise:\n  client: 127.0.0.1:1\n", NULL, &config, &why),
+		KV_OK);
+	assert_non_null(strstr(buf_cstr(&why), "kvd.yaml:4: warning: this does not set advertise.client"));
+}
+
 static void the_files_that_come_with_it_are_good(void **state)
 {
-	static const char *const files[] = {"conf/kvd.yaml", "conf/kvd-dev.yaml"};
+	static const char *const files[] = {"conf/kvd.yaml", "conf/kvd-dev.yaml", "conf/n1.yaml", "conf/n2.yaml",
+					    "conf/n3.yaml"};
 	for (size_t i = 0; i < ARRAY_SIZE(files); i++) {
 		CLEANUP(buf_release) struct buf path = BUF_INIT;
 		buf_printf(&path, "%s/%s", SOURCE_ROOT, files[i]);
@@ -631,6 +649,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(a_copy_owns_all_its_texts),
 		cmocka_unit_test(the_http_port_may_be_off),
 		cmocka_unit_test(a_file_that_is_not_there_is_said),
+		cmocka_unit_test(a_key_under_a_commented_section_is_explained),
 		cmocka_unit_test(the_files_that_come_with_it_are_good),
 		cmocka_unit_test(the_annotated_file_explains_every_key_and_shows_its_default),
 		cmocka_unit_test(every_key_may_be_overridden),
