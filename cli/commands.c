@@ -338,7 +338,7 @@ static const struct command table[] = {
 	{CLUSTER, "explain", "KEY", "show the state of a key on every replica, and explain differences",
 	 "Prints a verdict, then notes on stale or damaged copies, Paxos promises and partition moves, then\n"
 	 "one line for each node involved. It changes nothing. -o json shows more detail.\n"
-	 "  MARK        a weak copy was stored under a newer Paxos promise and does not count towards a quorum\n"
+	 "  MARK        weak is normal after hinted handoff: a strong read confirms such a copy before using it\n"
 	 "  HINTS_FOR   the nodes for which this node holds a pending hint for the key\n"
 	 "  EQUAL       how long ago repair last found the partition in sync with the other replicas\n"
 	 "Exit code 3 if no replica has the key, 5 if the key has no quorum, 10 if a record is damaged.\n",

@@ -85,6 +85,23 @@ static void explain_verb(const char *noun, const char *verb, struct buf *why)
 	list_verbs(noun, why);
 }
 
+/** False unless WORD is the second word of some commands, like "init". */
+static bool explain_missing_noun(const char *word, struct buf *why)
+{
+	CLEANUP(buf_release) struct buf names = BUF_INIT;
+	size_t count;
+	const struct command *table = commands_all(&count);
+	for (size_t i = 0; i < count; i++) {
+		const char *space = strchr(table[i].name, ' ');
+		if (space && strcmp(space + 1, word) == 0)
+			buf_printf(&names, "%s\"%s\"", names.size > 0 ? " or " : "", table[i].name);
+	}
+
+	if (names.size > 0)
+		buf_printf(why, "unknown command \"%s\"; did you mean %s?", word, buf_cstr(&names));
+	return names.size > 0;
+}
+
 static void explain_word(const char *word, struct buf *why)
 {
 	size_t count;
@@ -97,7 +114,7 @@ static void explain_word(const char *word, struct buf *why)
 		words[i] = nouns[i];
 	}
 	words[count] = "help";
-	if (explain_elsewhere(word, why))
+	if (explain_elsewhere(word, why) || explain_missing_noun(word, why))
 		return;
 	const char *nearest = text_nearest(word, words, count + 1);
 	buf_printf(why, "unknown command \"%s\"", word);

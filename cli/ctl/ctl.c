@@ -299,6 +299,21 @@ int ctl_exit_code(const struct kv_error *err)
 	return status_exit_code(err->in_doubt ? KV_IN_DOUBT : err->status);
 }
 
+static bool has_reached_a_node(const struct ctl *ctl)
+{
+	if (!ctl->client)
+		return false;
+
+	size_t count = kv_counters(ctl->client, NULL, 0);
+	CLEANUP(free_ptr) struct kv_counter *counters = xcalloc(count, sizeof *counters);
+	kv_counters(ctl->client, counters, count);
+	for (size_t i = 0; i < count; i++) {
+		if (strcmp(counters[i].name, "connections_opened") == 0)
+			return counters[i].value > 0;
+	}
+	return false;
+}
+
 /** Who has not said where the nodes are may not know who was asked. Told once, however many keys fail. */
 static void tell_default(const struct ctl *ctl)
 {
@@ -319,7 +334,7 @@ int ctl_fail(const struct ctl *ctl, const char *what, const struct kv_error *err
 	bool add_doubt = err->in_doubt && !strstr(text, "may have been applied");
 	fprintf(stderr, "%s: %s%s\n", kv_status_name(err->status), text,
 		add_doubt ? " (the write may have been applied, or may still be)" : "");
-	if (err->status == KV_UNAVAILABLE)
+	if (err->status == KV_UNAVAILABLE && !has_reached_a_node(ctl))
 		tell_default(ctl);
 	return ctl_exit_code(err);
 }

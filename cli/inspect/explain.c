@@ -367,7 +367,7 @@ static void note_copy(const struct explain *x, const struct explain_node *n, str
 	if (has_copy(n) && e->weak)
 		buf_printf(
 			out,
-			"%s's copy is weak: it was stored under a newer Paxos promise, and does not count towards a quorum until a strong read or write settles the key\n",
+			"%s's copy is weak, which is normal after hinted handoff or repair and needs no action: it is stored, and a strong read that needs it confirms it first\n",
 			n->name);
 	if (has_copy(n) && kv_version_compare(e->copy, e->promised) < 0)
 		buf_printf(

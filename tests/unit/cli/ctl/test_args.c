@@ -263,6 +263,15 @@ static void commands_have_one_or_two_words(void **state)
 	assert_null(find("laod", &words, &why));
 	assert_string_equal(buf_cstr(&why), "unknown command \"laod\"; did you mean \"load\"?");
 	buf_clear(&why);
+	assert_null(find("init a:1", &words, &why));
+	assert_non_null(strstr(buf_cstr(&why), "did you mean \"cluster init\"?"));
+	buf_clear(&why);
+	assert_null(find("locate k", &words, &why));
+	assert_non_null(strstr(buf_cstr(&why), "did you mean \"partition locate\"?"));
+	buf_clear(&why);
+	assert_null(find("grant", &words, &why));
+	assert_non_null(strstr(buf_cstr(&why), "did you mean \"user grant\" or \"role grant\"?"));
+	buf_clear(&why);
 	assert_null(find("node decommission n1", &words, &why));
 	assert_non_null(strstr(buf_cstr(&why), "kvctl node drain"));
 	buf_clear(&why);
