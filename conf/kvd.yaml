@@ -1,5 +1,6 @@
 # Configuration of one kvd node. Every key is listed with its default, commented out. To change a key, uncomment
 # its line and the line of its section (such as #limits:). Only node.data_dir is required.
+# For three nodes on one machine, without root, use n1.yaml to n3.yaml in conf/ or /usr/share/kvd/conf.
 #
 # After a change, run kvd --config FILE --check-config and restart the node. For limits, log and trace.slow, a
 # reload (SIGHUP) is enough. An environment variable KVD_<SECTION>_<KEY>, such as KVD_NODE_DATA_DIR, overrides

@@ -11,5 +11,6 @@ if get_option('systemd')
   install_data('sysusers/kvd.conf', install_dir: '/usr/lib/sysusers.d')
   install_data('../conf/grafana/kvd.json', install_dir: get_option('datadir') / 'kvd/grafana')
   install_data('../conf/prometheus/kvd.rules.yml', install_dir: get_option('datadir') / 'kvd/prometheus')
+  install_data('../conf/n1.yaml', '../conf/n2.yaml', '../conf/n3.yaml', install_dir: get_option('datadir') / 'kvd/conf')
   install_data('../conf/kvd.yaml', install_dir: get_option('sysconfdir') / 'kvd')
 endif

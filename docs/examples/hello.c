@@ -4,6 +4,8 @@
  *
  *     cc hello.c $(pkg-config --cflags --libs kvclient) -o hello
  *     ./hello 127.0.0.1:7001,127.0.0.1:7002
+ *
+ * If the library is not installed, see docs/guide/client-api.md#from-the-build-tree.
  */
 #include <inttypes.h>
 #include <stdio.h>

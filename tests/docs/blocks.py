@@ -27,6 +27,7 @@ for variable in [name for name in os.environ if name.startswith(('KVCTL_', 'KVD_
 
 FENCE = re.compile(r'^```([^\n]*)\n(.*?)^```\n', re.DOTALL | re.MULTILINE)
 TIMEOUT_SECONDS = 240
+CONF = os.path.abspath(os.path.join(os.path.dirname(__file__), '../../conf'))
 ALONE = ['--net', '--pid', '--fork', '--kill-child', '--mount-proc']
 
 
@@ -123,7 +124,7 @@ def main(kvd, kvctl, page):
                 tap.number += 1
             return 1 if tap.failed else 0
         environment = dict(os.environ)
-        environment.update(LC_ALL='C.UTF-8', HOME=directory, KVD=kvd, PATH=':'.join(
+        environment.update(LC_ALL='C.UTF-8', HOME=directory, KVD=kvd, CONF=CONF, PATH=':'.join(
             [os.path.dirname(kvd), os.path.dirname(kvctl), environment.get('PATH', '/usr/bin:/bin')]))
         done, said = run_script(script(commands, 'ip link set lo up\n'), directory, [*(alone or []), 'sh'], environment)
         for number, block in enumerate(commands):

@@ -37,3 +37,9 @@ test('docs_demo', find_program('/usr/bin/python3'), suite: 'docs', protocol: 'ta
 
 test('docs_snippets', find_program('/usr/bin/python3'), suite: 'docs', protocol: 'tap',
   args: ['-B', files('snippets.py'), meson.project_source_root(), meson.project_build_root(), cc.cmd_array()])
+
+# The page's command line has no flags for a sanitizer's runtime.
+if get_option('b_sanitize') == 'none'
+  test('docs_first_steps', find_program('/usr/bin/python3'), suite: 'docs', protocol: 'tap', timeout: 300,
+    depends: [kvctl, kvd, client_shared], args: ['-B', files('first_steps.py'), meson.project_source_root(), meson.project_build_root()])
+endif
