@@ -102,6 +102,7 @@ if not with_tests
   subdir_done()
 endif
 subdir('bench/compare')
+subdir('bench/cost')
 subdir('tests')
 subdir('bench/micro')
 

@@ -79,7 +79,14 @@ def missing_history(commit):
     sys.exit(f'the git history lacks the released commit {commit}; if it was rewritten, update RELEASES')
 
 
-def build_release(cache, release):
+def compile_tree(tree, options, targets):
+    if not os.path.exists(os.path.join(tree.build, 'build.ninja')):
+        shutil.rmtree(tree.build, ignore_errors=True)
+        subprocess.run(['meson', 'setup', tree.build, tree.source, *options], check=True)
+    subprocess.run(['ninja', '-C', tree.build, *targets], check=True)
+
+
+def build_release(cache, release, options=OPTIONS, targets=TARGETS):
     old = release_in(cache, release)
     if not os.path.exists(old.source):
         partial = old.source + '.partial'
@@ -88,10 +95,7 @@ def build_release(cache, release):
         archive = subprocess.check_output([*GIT, 'archive', release.commit])
         subprocess.run(['tar', '-x', '-C', partial], input=archive, check=True)
         os.rename(partial, old.source)
-    if not os.path.exists(os.path.join(old.build, 'build.ninja')):
-        shutil.rmtree(old.build, ignore_errors=True)
-        subprocess.run(['meson', 'setup', old.build, old.source, *OPTIONS], check=True)
-    subprocess.run(['ninja', '-C', old.build, *TARGETS], check=True)
+    compile_tree(old, options, targets)
 
 
 def at_levels(first=0, below=sys.maxsize):

@@ -161,7 +161,7 @@ EXTERNAL = {
     'protobuf-c/*': ['proto/codec*.[ch]', 'tests/unit/proto/test_codec_wire.c'],
     'rocksdb/*': ['storage/store_rocks.c', 'storage/rocks_options.[ch]', 'storage/rocks_pace.[ch]', 'tests/cluster/plant_record.c'],
     'event2/*': ['server/*', 'client/*', 'cli/bench/bench_worker.c', 'cli/dev/relay.c',
-                 'bench/compare/txns.c', 'docs/*',
+                 'bench/compare/txns.c', 'bench/cost/caller.c', 'docs/*',
                  'tests/unit/*', 'tests/cluster/*'],
     'yaml.h': ['base/yaml_tree.c', 'cli/ctl/context.c'],
     'openssl/*': ['net/tls*.c', 'storage/cipher.c', 'server/access/password.c', 'server/access/login.c',
@@ -183,6 +183,8 @@ EXTERNAL = {
     'hiredis/*': ['cli/load/redis_link.h', 'tests/cluster/test_redis.c',
                   'tests/cluster/scripts/*'],
     'histedit.h': ['cli/editor.c'],
+    'lz4.h': ['tests/unit/base/test_sample_value.c'],
+    'valgrind/*': ['bench/cost/turns.c'],
     'cmocka.h': ['tests/*'],
 }
 
@@ -196,7 +198,7 @@ SYSTEM = set('''
     sys/resource.h sys/select.h sys/signalfd.h sys/socket.h sys/stat.h sys/statvfs.h sys/syscall.h sys/time.h
     sys/timerfd.h sys/types.h sys/uio.h sys/un.h sys/utsname.h sys/vfs.h sys/wait.h sysexits.h syslog.h termios.h
     unistd.h linux/audit.h linux/filter.h linux/inet_diag.h linux/limits.h linux/netlink.h linux/seccomp.h
-    sys/platform/x86.h linux/sock_diag.h'''.split())
+    sys/platform/x86.h linux/sock_diag.h linux/futex.h err.h'''.split())
 
 # Folder -> the system headers it is limited to: these layers compute and have no way to reach the machine.
 COMPUTING = set('''

@@ -142,7 +142,7 @@ BAD_INCLUDES = [
     ('tests/support/upkeep.c', '#include "storage/store_rocks.h"'),
     ('tests/fuzz/fuzz_frame.c', '#include "tests/sim/sim.h"'),
     ('bench/kvbench.c', '#include "server/shard/node.h"'),
-    ('bench/micro/micro_ring.c', '#include "server/shard/node.h"'),
+    ('bench/micro/core_alone.c', '#include "server/shard/node.h"'),
     ('docs/example.c', '#include "base/buf.h"'),
     ('tests/compat/program.c', '#include "base/buf.h"'),
     # one library, its own files

@@ -1,0 +1,143 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""The cost gate: counts what whole requests cost on three nodes, and fails if a build has made them dearer.
+
+Prints a table for each build, and TAP for the last two. docs/internals/performance.md has the method.
+"""
+
+import argparse
+import concurrent.futures
+import contextlib
+import json
+import os
+import sys
+import tempfile
+from itertools import cycle
+from pathlib import Path
+
+from cost_cluster import Cluster, Figures
+from cost_requests import KINDS
+from lockstep import Conductor
+
+# By how much a figure may exceed its limit: a part of it, and an amount. The amounts cover a heartbeat or a row of
+# bookkeeping that falls into one build's count only. The shape of RocksDB's skip lists depends on addresses.
+TOLERANCES = {
+    'kvd': (0.01, 0),
+    'rocksdb': (0.01, 100),
+    'skiplist': (0.15, 200),
+    'library': (0.01, 0),
+    'rows': (0, 0.03),
+    'bytes': (0.001, 0.7),
+    'reads': (0, 0.03),
+    'messages': (0, 0.03),
+}
+FUNCTIONS_SHOWN = 8
+
+Table = dict[str, Figures]  # by kind of request
+Result = dict[str, Table]  # 'figures' and 'functions'
+Limits = dict[tuple[str, str], float]
+
+
+def measure(build: Path, cpu: int, arguments: argparse.Namespace) -> Result:
+    if build.is_file():
+        saved: Result = json.loads(build.read_text())
+        return saved
+
+    # Nodes size themselves by their cores, and loopback delivers in order on one.
+    os.sched_setaffinity(0, {cpu})
+    tools = arguments.tools.resolve()
+    conductor = Conductor(tools / 'bench/cost/lockstep.so', arguments.seed)
+    with tempfile.TemporaryDirectory(prefix='kvd-cost-') as home, contextlib.closing(conductor):
+        cluster = Cluster(conductor, Path(home), build.resolve(), tools, profiled=not arguments.no_instructions)
+        return {'figures': {kind.name: cluster.measure(kind) for kind in KINDS}, 'functions': cluster.functions}
+
+
+def read_limits(path: Path) -> Limits:
+    limits = {}
+    for number, line in enumerate(path.read_text().splitlines(), 1):
+        if not line or line.startswith('#'):
+            continue
+
+        try:
+            kind, figure, ratio, _reason = line.split(maxsplit=3)
+            limits[kind, figure] = float(ratio)
+        except ValueError:
+            sys.exit(f'{path}:{number}: a line needs a request, a figure, a ratio and a reason')
+        if figure not in TOLERANCES or kind not in (known.name for known in KINDS):
+            sys.exit(f'{path}:{number}: the gate does not count "{kind} {figure}"; use the names in its table')
+    return limits
+
+
+def shown(number: float) -> str:
+    return f'{number:,.0f}' if number >= 1000 else f'{number:.2f}'
+
+
+def print_table(name: Path, table: Table) -> None:
+    print(f'# {name}\n# {"":24}', *(f'{figure:>10}' for figure in next(iter(table.values()))))
+    for kind, figures in table.items():
+        print(f'# {kind:24}', *(f'{shown(number):>10}' for number in figures.values()))
+
+
+def excesses(kind: str, old: Figures, new: Figures, limits: Limits) -> list[str]:
+    found = []
+    for figure, now in new.items():
+        part, amount = TOLERANCES[figure]
+        limit = old[figure] * limits.get((kind, figure), 1)
+        if now > limit * (1 + part) + amount:
+            ratio = f', a ratio of {now / old[figure]:.3f}' if old[figure] else ''
+            found.append(f'{figure}: {shown(now)} after {shown(old[figure])}{ratio}; the limit is {shown(limit)}')
+    return found
+
+
+def dearer_functions(old: Figures, new: Figures) -> list[str]:
+    growth = sorted(((count - old.get(name, 0), name) for name, count in new.items()), reverse=True)
+    return [f'{more:+8.0f} {name[:100]}' for more, name in growth[:FUNCTIONS_SHOWN]]
+
+
+def judge(old: Result, new: Result, limits: Limits) -> bool:
+    passed = True
+    print(f'1..{len(new["figures"])}')
+    for number, (kind, figures) in enumerate(new['figures'].items(), 1):
+        problems = excesses(kind, old['figures'][kind], figures, limits)
+        if not problems:
+            print(f'ok {number} - {kind}')
+            continue
+
+        passed = False
+        functions = dearer_functions(old['functions'].get(kind, {}), new['functions'].get(kind, {}))
+        print(f'not ok {number} - {kind}', *problems, *functions, sep='\n# ')
+
+    if not passed:
+        print('# make these requests cheaper, or give the reason in bench/cost/limits.txt')
+    return passed
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument('tools', type=Path, help='a build directory with kvctl and the programs of bench/cost')
+    parser.add_argument('builds', type=Path, nargs='+', help='build directories or saved results, the oldest first')
+    parser.add_argument('--limits', type=Path, help='a file like bench/cost/limits.txt')
+    parser.add_argument('--no-instructions', action='store_true', help='without callgrind, which is much faster')
+    parser.add_argument('--save', type=Path, metavar='FILE', help='keep the result of the last build')
+    parser.add_argument('--seed', type=int, default=1, help="of the programs' entropy")
+    arguments = parser.parse_args()
+    for build in arguments.builds:
+        is_built = (build / 'server/kvd').exists() and (build / 'client/libkvclient.so.1').exists()
+        if not is_built and not build.is_file():
+            parser.error(f'{build} lacks server/kvd or client/libkvclient.so.1; build both first')
+    limits = read_limits(arguments.limits) if arguments.limits else {}
+
+    cpus = sorted(os.sched_getaffinity(0))
+    with concurrent.futures.ProcessPoolExecutor(len(cpus), max_tasks_per_child=1) as pool:
+        runs = [pool.submit(measure, build, cpu, arguments) for build, cpu in zip(arguments.builds, cycle(cpus))]
+        results = [run.result() for run in runs]
+
+    for build, result in zip(arguments.builds, results):
+        print_table(build, result['figures'])
+    if arguments.save:
+        arguments.save.write_text(json.dumps(results[-1]))
+    return 0 if len(results) == 1 or judge(results[-2], results[-1], limits) else 1
+
+
+if __name__ == '__main__':
+    sys.exit(main())

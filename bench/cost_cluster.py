@@ -1,0 +1,186 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Three nodes and a client of one build in lockstep, and what their requests cost."""
+
+import collections
+import json
+import math
+import re
+import socket
+from pathlib import Path
+
+from cost_requests import STORED_KEYS, TXN_BUCKET, Kind, Request, put_stored
+from lockstep import SECOND, START_TIME, Conductor, Order, Process
+
+NODES = 3
+WAVE = 32  # requests that are sent together
+WAVE_TIME = 10_000  # from one to the next
+TAIL_TIME = SECOND // 4  # in which the work after the last reply is counted too
+REST_TIME = SECOND
+UPKEEP_PERIOD = 2 * SECOND
+SETUP_TIME = 30 * SECOND
+LOAD_FLUSHES = 4  # enough for a compaction
+
+CONFIG = {
+    'listen': dict.fromkeys(('client', 'peer', 'http', 'redis'), '127.0.0.1:0'),
+    'shards': 1,
+    'limits': {'memory': '256MiB', 'disk_reserve': '1MiB'},
+    # The write buffer never fills, because a flush would be charged to whichever kind of request it meets.
+    'storage': {'cache_size': '8MiB', 'record_cache_size': '2MiB', 'write_buffer_size': '128MiB'},
+    'test': {'compare_interval': '60m'},
+}
+
+# For each figure, its metric and what the sum of all nodes is divided by.
+COUNTERS = {
+    'rows': ('kvd_commit_total{what="rows"}', NODES),
+    'bytes': ('kvd_commit_total{what="bytes"}', NODES),
+    'reads': ('kvd_engine_total{what="reads"}', 1),
+    'messages': ('kvd_peer_messages_total{result="sent"}', 1),
+}
+# A node's function belongs to the first figure that matches it. Most calls of memcmp come from the skip lists.
+CODE = {
+    'skiplist': re.compile('SkipList|MemTable::KeyComparator|BytewiseComparatorImpl::Compare|memcmp'),
+    'rocksdb': re.compile(r'rocksdb|liblz4|libzstd|libisal|libstdc\+\+|std::'),
+    'kvd': re.compile(''),
+}
+
+Figures = dict[str, float]
+
+
+def connect(address: str) -> socket.socket:
+    host, port = address.rsplit(':', 1)
+    link = socket.create_connection((host, int(port)))
+    link.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    return link
+
+
+def instructions(profile: Path) -> collections.Counter[str]:
+    """What each function of a callgrind profile has spent itself, by "object function"."""
+    spent: collections.Counter[str] = collections.Counter()
+    library = function = ''
+    lines = iter(profile.read_text(errors='replace').splitlines())
+    for line in lines:
+        if line.startswith('ob='):
+            library = line.rsplit('/', 1)[-1]
+        elif line.startswith('fn='):
+            function = line[3:].split("'")[0]
+        elif line.startswith('calls='):
+            next(lines)  # the callee's share
+        elif re.match(r'[-+*\d]\S* \d', line):
+            spent[f'{library} {function}'] += int(line.split()[1])
+    return spent
+
+
+class Cluster:
+    """BUILD supplies kvd and libkvclient, and TOOLS the rest. Methods raise RuntimeError if a request fails."""
+
+    def __init__(self, conductor: Conductor, home: Path, build: Path, tools: Path, profiled: bool) -> None:
+        self.conductor, self.home, self.tools, self.profiled = conductor, home, tools, profiled
+        self.functions: dict[str, Figures] = {}  # the instructions of each, by kind of request
+
+        self.nodes = [self.start_node(build, f'n{i + 1}') for i in range(NODES)]
+        conductor.run_until('nodes', lambda: all((node.home / 'data/addresses').exists() for node in self.nodes))
+        self.kvctl('cluster', 'init', *self.addresses('peer'))
+        self.rest()
+        self.kvctl('bucket', 'create', 'txns', '--strong-writes', '--number', str(TXN_BUCKET))
+
+        command = [str(tools / 'bench/cost/cost_caller'), ','.join(self.addresses('client'))]
+        self.caller = conductor.start(home / 'caller', command, profiled, LD_LIBRARY_PATH=str(build / 'client'))
+        self.redis_links: list[socket.socket] = []
+        self.load()
+
+    def start_node(self, build: Path, name: str) -> Process:
+        config = self.home / f'{name}.yaml'
+        config.write_text(json.dumps(dict(CONFIG, node={'name': name, 'data_dir': f'{self.home}/{name}/data'})))
+        command = [str(build / 'server/kvd'), '--config', str(config)]
+        return self.conductor.start(self.home / name, command, self.profiled)
+
+    def addresses(self, port: str) -> list[str]:
+        texts = [(node.home / 'data/addresses').read_text() for node in self.nodes]
+        return [dict(line.split('=') for line in text.split())[port] for text in texts]
+
+    def kvctl(self, *words: str) -> None:
+        command = [str(self.tools / 'cli/kvctl'), '--endpoints', self.addresses('client')[0], *words]
+        self.conductor.run_until(f'kvctl {words[0]}', self.conductor.start(self.home / 'kvctl', command).has_ended)
+
+    def rest(self) -> None:
+        """Ends on a multiple of UPKEEP_PERIOD, so that periodic work falls alike in all builds."""
+        self.conductor.run_to(math.ceil((self.conductor.now + REST_TIME) / UPKEEP_PERIOD) * UPKEEP_PERIOD)
+
+    def load(self) -> None:
+        part = STORED_KEYS // LOAD_FLUSHES
+        for i in range(LOAD_FLUSHES):
+            self.send(put_stored('strong', i * part), part, reply_lines=0)
+            self.kvctl('backup', 'create', f'flush{i}')
+        self.conductor.run_to(START_TIME + SETUP_TIME)
+
+    def call_library(self, requests: list[bytes]) -> None:
+        self.caller.io.sendall(b''.join(requests))
+        self.conductor.receive(self.caller.io, lambda dots: len(dots) == len(requests))
+
+    def call_redis(self, requests: list[bytes], reply_lines: int) -> None:
+        if not self.redis_links:
+            self.redis_links = [connect(self.addresses('redis')[0]) for _ in range(WAVE)]
+
+        def is_complete(reply: bytes) -> bool:
+            if re.search(b'^-', reply, re.MULTILINE):
+                raise RuntimeError(f'the Redis port replied {reply!r}')
+            return reply.count(b'\n') == reply_lines
+
+        for link, request in zip(self.redis_links, requests):
+            link.sendall(request)
+        for link in self.redis_links:
+            self.conductor.receive(link, is_complete)
+
+    def send(self, request: Request, count: int, reply_lines: int) -> None:
+        assert count % WAVE == 0
+        for first in range(0, count, WAVE):
+            began = self.conductor.now
+            requests = [request(first + i) for i in range(WAVE)]
+            if reply_lines:
+                self.call_redis(requests, reply_lines)
+            else:
+                self.call_library(requests)
+            self.conductor.run_to(began + WAVE_TIME)
+
+    def counters(self) -> Figures:
+        sums = dict.fromkeys(COUNTERS, 0.0)
+        for address in self.addresses('http'):
+            with connect(address) as link:
+                link.sendall(f'GET /metrics HTTP/1.0\r\nHost: {address}\r\n\r\n'.encode())
+                page = self.conductor.receive_all(link).decode()
+
+            metrics = dict(line.rsplit(' ', 1) for line in page.splitlines() if line.startswith('kvd_'))
+            for figure, (metric, divisor) in COUNTERS.items():
+                sums[figure] += float(metrics[metric]) / divisor
+        return sums
+
+    def profile(self, kind: Kind) -> Figures:
+        nodes: collections.Counter[str] = collections.Counter()
+        for node in self.nodes:
+            nodes += instructions(node.last_profile())
+        caller = instructions(self.caller.last_profile())
+        self.functions[kind.name] = {name: count / kind.count for name, count in (nodes + caller).items()}
+
+        totals = dict.fromkeys(reversed(CODE), 0.0)
+        for name, count in nodes.items():
+            totals[next(figure for figure, pattern in CODE.items() if pattern.search(name))] += count
+        assert totals['kvd'] > 0
+
+        totals['library'] = 0 if kind.reply_lines else caller.total()
+        return totals
+
+    def measure(self, kind: Kind) -> Figures:
+        """The figures for one request."""
+        if kind.preparation:
+            self.send(kind.preparation, min(kind.count, kind.key_count), kind.reply_lines)
+        self.rest()
+        before = self.counters()
+
+        self.conductor.order(Order.COUNT)
+        self.send(kind.request, kind.count, kind.reply_lines)
+        self.conductor.run_to(self.conductor.now + TAIL_TIME)
+        self.conductor.order(Order.DUMP)
+
+        totals = self.profile(kind) if self.profiled else {}
+        totals |= {figure: after - before[figure] for figure, after in self.counters().items()}
+        return {figure: total / kind.count for figure, total in totals.items()}

@@ -1,0 +1,99 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The kinds of request that the cost gate counts. To add one, append it to KINDS."""
+
+import dataclasses
+import random
+from collections.abc import Callable
+
+from redis_link import encode
+from sample_value import sample_value
+
+PLAIN_BUCKET = 0
+TXN_BUCKET = 100
+
+# The stored keys exceed the caches. Each uncached request takes one that nobody has used since.
+STORED_KEYS = 16384
+STORED_SIZE = 1000
+STRIDE = 7919  # a prime, so that neighbours in time are none on disk
+
+CACHED_KEYS = 256  # of one kind
+CACHED_SIZE = 100
+TTL_SECONDS = 3600
+
+SWAP = "local old = redis.call('GET', KEYS[1]) redis.call('SET', KEYS[1], ARGV[1]) return old and 1 or 0"
+
+Request = Callable[[int], bytes]  # from its number
+
+
+@dataclasses.dataclass(frozen=True)
+class Kind:
+    name: str
+    request: Request
+    count: int = 1024
+    preparation: Request | None = None  # creates a key beforehand, without being counted
+    reply_lines: int = 0  # on the Redis port; 0 for a line of cost/caller.c
+    key_count: int = CACHED_KEYS
+
+
+values = random.Random(1)
+
+
+def value(size: int = CACHED_SIZE) -> str:
+    return sample_value(size, values)
+
+
+def call(verb: str, *words: str, level: str = 'strong', bucket: int = PLAIN_BUCKET, ttl_ms: int = 0) -> bytes:
+    return f'{verb} {level} {bucket} {ttl_ms} {" ".join(words)}\n'.encode()
+
+
+def stored_key(number: int) -> str:
+    return f'stored/{number * STRIDE % STORED_KEYS:09}'
+
+
+def cached_key(family: str, number: int) -> str:
+    return f'{family}/{number % CACHED_KEYS:09}'
+
+
+def pairs(family: str, number: int, count: int) -> list[str]:
+    return [word for i in range(count) for word in (cached_key(f'{family}{i}', number), value())]
+
+
+def get_stored(level: str, first: int) -> Request:
+    return lambda n: call('get', stored_key(first + n), level=level)
+
+
+def put_stored(level: str, first: int) -> Request:
+    return lambda n: call('put', stored_key(first + n), value(STORED_SIZE), level=level)
+
+
+def get_cached(level: str) -> Request:
+    return lambda n: call('get', cached_key(level, n), level=level)
+
+
+def put_cached(level: str) -> Request:
+    return lambda n: call('put', cached_key(level, n), value(), level=level)
+
+
+def repeated(name: str, request: Request, count: int = Kind.count, reply_lines: int = 0) -> Kind:
+    """A kind that creates its own keys."""
+    return Kind(name, request, count, request, reply_lines)
+
+
+KINDS = [
+    Kind('get_strong_uncached', get_stored('strong', 0)),
+    Kind('get_eventual_uncached', get_stored('eventual', Kind.count)),
+    Kind('put_strong_uncached', put_stored('strong', 2 * Kind.count)),
+    Kind('put_eventual_uncached', put_stored('eventual', 3 * Kind.count)),
+    repeated('put_strong', put_cached('strong')),
+    Kind('get_strong', get_cached('strong'), 2048),
+    repeated('put_eventual', put_cached('eventual')),
+    Kind('get_eventual', get_cached('eventual'), 2048),
+    Kind('delete', lambda n: call('del', f'gone/{n:09}'), key_count=Kind.count,
+         preparation=lambda n: call('put', f'gone/{n:09}', value())),
+    repeated('put_ttl', lambda n: call('put', cached_key('ttl', n), value(), ttl_ms=TTL_SECONDS * 1000)),
+    repeated('increment', lambda n: call('add', cached_key('count', n))),
+    repeated('txn_2', lambda n: call('txn', *pairs('txn', n, 2), bucket=TXN_BUCKET), 256),
+    repeated('redis_set', lambda n: encode('SET', cached_key('set', n), value()), reply_lines=1),
+    repeated('redis_mset_10', lambda n: encode('MSET', *pairs('mset', n, 10)), 128, reply_lines=1),
+    repeated('redis_script', lambda n: encode('EVAL', SWAP, 1, cached_key('swap', n), value()), 512, reply_lines=1),
+]
