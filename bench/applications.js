@@ -12,10 +12,21 @@ const [width, count] = process.argv.slice(4).map(Number);
 const [host, port] = address.split(':');
 const connection = {host, port: Number(port)};
 const name = `${kind}${process.pid}`;
-const BODY = '.'.repeat(200), USERS = 1000, SESSIONS = 5000, TTL_SECONDS = 3600, BULK = 100;
+const BODY_SIZE = 200, USERS = 1000, SESSIONS = 5000, TTL_SECONDS = 3600, BULK = 100;
 
 const range = (length) => [...Array(length).keys()];
-const job = (n) => ({name: 'job', data: {n, body: BODY}, opts: {removeOnComplete: true}});
+const NAMES = ['customer_id', 'session_key', 'item_number', 'description'];
+
+// A value as base/sample_value.h describes it.
+function body() {
+	const digits = require('crypto').randomBytes(BODY_SIZE).toString('base64');
+	let text = '';
+	for (let i = 0; text.length < BODY_SIZE; i++)
+		text += `${digits.slice(10 * i, 10 * i + 10)}","${NAMES[i % NAMES.length]}":"`;
+	return text.slice(0, BODY_SIZE);
+}
+
+const job = (n) => ({name: 'job', data: {n, body: body()}, opts: {removeOnComplete: true}});
 
 // The lanes share one iterator, so each number is used once.
 function repeat(operation) {
@@ -35,7 +46,7 @@ async function connect() {
 async function pushes(linkCount) {
 	const links = await Promise.all(range(linkCount).map(connect));
 	return async () => {
-		await repeat((n, lane) => links[lane % linkCount].multi().sadd('queues', name).lpush(name, n + BODY).exec());
+		await repeat((n, lane) => links[lane % linkCount].multi().sadd('queues', name).lpush(name, body()).exec());
 		assert.equal(await links[0].llen(name), count);
 	};
 }
@@ -72,7 +83,7 @@ const KINDS = {
 		return () => repeat(async (n) => {
 			const key = `session:${n % SESSIONS}`;
 			await link.get(key);
-			await link.set(key, n + BODY, 'EX', TTL_SECONDS);
+			await link.set(key, body(), 'EX', TTL_SECONDS);
 		});
 	},
 	push: () => pushes(1),

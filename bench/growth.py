@@ -7,6 +7,7 @@ commands, and a row's ratio is how much faster than Redis's the cost of kvd grow
 """
 
 import contextlib
+import functools
 import itertools
 import random
 import resource
@@ -21,6 +22,7 @@ import port_cluster
 import servers
 from applications import processes
 from redis_link import Link, encode
+from sample_value import sample_value
 
 SIZES = 10, 1000, 100000
 CONNECTIONS = 10, 1000, 9000  # of both servers together, they fit into a limit of 20,000 files
@@ -28,7 +30,7 @@ TURN_SECONDS, SETTLE_SECONDS_MAX = 0.2, 8
 QUIET_US = 60000.0  # of CPU in two turns without requests
 BATCH = 500  # commands in a pipeline, or items in a command
 RATIO_MAX = 3
-VALUE = 'v' * 100
+value = functools.partial(sample_value, 100)
 
 
 class Site:
@@ -59,13 +61,13 @@ Grow = Callable[[Site, range], None]
 
 
 def each(*lines: str) -> Grow:
-    return lambda site, items: site.send([line.format(i=i, v=VALUE) for line in lines for i in items])
+    return lambda site, items: site.send([line.format(i=i, v=value()) for line in lines for i in items])
 
 
 def packed(*commands: tuple[str, str]) -> Grow:
     """Each command is its first words, and the words of one item."""
     return lambda site, items: site.send(
-        [' '.join([head, *(item.format(i=i, v=VALUE) for i in items[at:at + BATCH])])
+        [' '.join([head, *(item.format(i=i, v=value()) for i in items[at:at + BATCH])])
          for head, item in commands for at in range(0, len(items), BATCH)])
 
 
@@ -164,7 +166,7 @@ def turn(site: Site, operation: str, size: int) -> tuple[float, int]:
     meter, count = machine.CpuMeter(processes(site.server)), 0
     before_us, end = meter.read_us(), time.monotonic() + TURN_SECONDS
     while time.monotonic() < end:
-        for line in operation.format(i=random.randrange(size), z=size - 1, n=next(numbers), v=VALUE).split(';'):
+        for line in operation.format(i=random.randrange(size), z=size - 1, n=next(numbers), v=value()).split(';'):
             site.send([line])
         count += 1
     return meter.read_us() - before_us, count

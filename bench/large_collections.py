@@ -14,6 +14,7 @@ import commands
 import servers
 from redis_link import Link, encode, latencies
 from sides import RECLAIM_SECONDS, Side, let_rest
+from sample_value import sample_value
 
 SMALL = 20
 FILL_ITEMS = 1000  # in one command
@@ -30,7 +31,7 @@ class Row(NamedTuple):
 
 MEMBER = PADDING + '{key}'
 ROWS = {'hget': Row('HSET', 'HGET @ {key}', 5),
-        'hset': Row('HSET', 'HSET @ {key} {noise}', 4),
+        'hset': Row('HSET', 'HSET @ {key} {field}', 4),
         'sismember': Row('SADD', f'SISMEMBER @ {MEMBER}', 5),
         'sadd': Row('SADD', f'SADD @ {MEMBER};SREM @ {MEMBER}', 4),
         'zscore': Row('ZADD', f'ZSCORE @ {MEMBER}', 5),
@@ -53,7 +54,7 @@ def must(link: Link, *words: Any) -> Any:
 def item(fill: str, number: int) -> list[Any]:
     key = f'bench/{number:010}'
     if fill == 'HSET':
-        return [key, random.randbytes(len(PADDING))]
+        return [key, sample_value(len(PADDING))]
     return [random.randrange(10 ** 10), PADDING + key] if fill == 'ZADD' else [PADDING + key]
 
 

@@ -18,6 +18,7 @@ import machine
 import servers
 from large_collections import SMALL, filled, must
 from redis_link import Link, encode, latencies
+from sample_value import sample_value
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 MODULES = os.environ.get('NODE_PATH', os.path.join(HERE, '../build-test/npm/node_modules'))
@@ -66,11 +67,12 @@ class Queues:
         for _ in range(ROUNDS):
             waiter.socket.sendall(encode('BLPOP', 'wake', 0))
             await_blocked(observer, 1)
+            value = sample_value(100).encode()
             began = time.monotonic()
-            must(pusher, 'SET', 'plain', 'x' * 100)
+            must(pusher, 'SET', 'plain', value)
             pushed = time.monotonic()
-            must(pusher, 'RPUSH', 'wake', 'x' * 100)
-            if waiter.read() != [b'wake', b'x' * 100]:
+            must(pusher, 'RPUSH', 'wake', value)
+            if waiter.read() != [b'wake', value]:
                 raise RuntimeError('the waiter did not get the item')
             wakes.append(1e6 * (time.monotonic() - pushed))
             sets.append(1e6 * (pushed - began))

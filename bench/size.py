@@ -29,6 +29,7 @@ import machine
 import run
 import servers
 from redis_link import Link, encode
+from sample_value import sample_value
 
 VALUE_SIZE, BATCH, FEW = 100, 10000, 1000
 SESSIONS, SESSION_PAUSE_SECONDS = 5000, 0.02
@@ -116,7 +117,8 @@ def sessions(node: Node) -> Iterator[list[object]]:
             key = f'login:{random.randrange(SESSIONS)}'
             with (contextlib.suppress(OSError, RuntimeError, IndexError),  # while the node is down
                   contextlib.closing(Link(f'127.0.0.1:{node.port("redis")}')) as link):
-                for words in ('SET', key, 'v' * VALUE_SIZE, 'EX', '86400'), ('GET', key), ('EXPIRE', key, '86400'):
+                value = sample_value(VALUE_SIZE)
+                for words in ('SET', key, value, 'EX', '86400'), ('GET', key), ('EXPIRE', key, '86400'):
                     link.socket.sendall(encode(*words))
                     reply = link.read()
                     if isinstance(reply, bytes) and reply.startswith(b'-'):

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures bulk transfers between nodes: catch-up after an outage, and a node that joins."""
 
-import base64
 import json
 import os
 import random
@@ -15,6 +14,7 @@ from typing import Any
 
 import servers
 import slices
+from sample_value import sample_value
 
 # Small caches stand in for a data set that is much larger than memory.
 SMALL_CACHES = {'KVD_STORAGE_CACHE_SIZE': '8MiB', 'KVD_STORAGE_RECORD_CACHE_SIZE': '8MiB'}
@@ -37,7 +37,7 @@ class Cluster:
         draw = random.Random(1)
         with open(self.file, 'wb') as file:
             for i in range(keys):
-                file.write(b'bench/%010d\t%s\n' % (i, base64.b64encode(draw.randbytes(size))[:size]))
+                file.write(b'bench/%010d\t%s\n' % (i, sample_value(size, draw).encode()))
 
     def dev(self, *words: str) -> str:
         return str(self.kvd.run([self.kvctl, 'dev', *words, '--dir', self.kvd.dir]))

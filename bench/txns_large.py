@@ -3,13 +3,13 @@
 
 import concurrent.futures
 import contextlib
-import os
 import time
 from typing import Any, Callable
 
 import machine
 import redis_link
 import servers
+from sample_value import sample_value
 
 LARGE, SMALL = 10000, 1000  # keys
 VALUE_SIZE = 1600  # so that the large one has nearly 16 MiB
@@ -17,7 +17,7 @@ VALUE_SIZE = 1600  # so that the large one has nearly 16 MiB
 
 def mset(prefix: str, first: int, count: int, size: int) -> bytes:
     keys = (f'{prefix}/{number:010}' for number in range(first, first + count))
-    return redis_link.encode('MSET', *(word for key in keys for word in (key, os.urandom(size))))
+    return redis_link.encode('MSET', *(word for key in keys for word in (key, sample_value(size))))
 
 
 def commit(link: redis_link.Link, request: bytes) -> float:

@@ -278,6 +278,7 @@ static const struct command table[] = {
 	 "cas, incr, append) with an optional consistency level and a share, like\n"
 	 "get@strong=70,get@bounded=2s=20,put=10. Operations without a level use -c. cas, incr and append are\n"
 	 "always strong, and so are the reads when --write selects one of them.\n"
+	 "Each write has its own value, which looks like JSON and compresses about 2 to 1.\n"
 	 "Keys are numbered from bench/00000000 (--keys, default 10000) and are not deleted afterwards. Writes\n"
 	 "other than put use separate keys. A read of a key that has not been written counts as not found;\n"
 	 "--preload writes all keys first. With --distribution zipf, key 0 is the most popular (default\n"

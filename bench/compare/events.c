@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/sample_value.h"
 
 enum { PAUSE_US = 1000 }; /* lets the slowest replica finish, so that a put does not queue behind the one before */
 
@@ -26,9 +27,12 @@ void events_die(const char *why)
 static void measure(struct arrival (*put)(const char *key, struct slice value), unsigned long ms, size_t size)
 {
 	CLEANUP(free_ptr) uint8_t *value = xcalloc(1, size + 1);
+	struct rng rng;
+	rng_init(&rng, rng_entropy());
 	for (usec_t end_us = clock_mono_us() + ms * USEC_PER_MSEC; clock_mono_us() < end_us; usleep(PAUSE_US)) {
 		char key[64];
 		snprintf(key, sizeof key, EVENTS_PREFIX "%" PRIu64, clock_mono_us());
+		sample_value(&rng, size, value);
 		usec_t began_us = clock_mono_us();
 		struct arrival at = put(key, slice_of(value, size));
 		printf("%" PRIu64 " %" PRIu64 "\n", at.ack_us - began_us, at.event_us - began_us);

@@ -11,7 +11,7 @@
 
 #include "base/clock.h"
 #include "base/hist.h"
-#include "base/rng.h"
+#include "base/sample_value.h"
 #include "bench/compare/dial.h"
 
 enum { INPUT_SIZE = 1 << 18, EVENTS = 256, PRELOAD_TRIES = 20 };
@@ -49,7 +49,7 @@ size_t load_key(const struct load_options *options, uint64_t number, char key[LO
 
 const uint8_t *load_value(const struct load_options *options)
 {
-	(void)options;
+	sample_value(&load.rng, options->value_size, load.value);
 	return load.value;
 }
 
@@ -274,8 +274,6 @@ static int run(void)
 	hist_init(&load.recent);
 	hist_init(&load.all);
 	load.value = xmalloc(options->value_size + 1);
-	for (uint32_t i = 0; i < options->value_size; i++)
-		load.value[i] = (uint8_t)rng_next(&load.rng);
 	open_all();
 	load.start_us = load.last_us = clock_mono_us();
 	load.until_us = load.start_us + options->seconds * USEC_PER_SEC;

@@ -77,7 +77,7 @@ extern const struct load_driver load_redis, load_etcd, load_echo;
 /** "bench/0000000017" into KEY. */
 size_t load_key(const struct load_options *options, uint64_t number, char key[LOAD_KEY_SIZE_MAX + 1]);
 
-/** The bytes of every value. */
+/** A new value, valid until the next call. */
 const uint8_t *load_value(const struct load_options *options);
 
 /** The answer to LANE's request, or to the oldest one of the connection. May send the next one. */

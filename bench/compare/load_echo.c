@@ -17,8 +17,9 @@ static void echo_close(struct load_conn *conn) { free(conn->state); }
 static void echo_request(struct load_conn *conn, struct load_lane *lane, enum load_kind kind)
 {
 	(void)lane, (void)kind;
-	size_t size = frame_size(conn->options);
+	size_t size = frame_size(conn->options) - conn->options->value_size;
 	memset(buf_extend(&conn->out, size), 'e', size);
+	buf_append(&conn->out, load_value(conn->options), conn->options->value_size);
 }
 
 static bool echo_input(struct load_conn *conn, const uint8_t *data, size_t size)

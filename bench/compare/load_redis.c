@@ -2,7 +2,7 @@
 /* Redis: pipelined RESP. A put with --wait is SET and WAIT, sent together, and good if WAIT counts enough replicas. */
 #include <stdio.h>
 
-#include "base/rng.h"
+#include "base/sample_value.h"
 #include "bench/compare/load.h"
 
 struct redis {
@@ -56,7 +56,7 @@ static void append_mget(struct load_conn *conn, const struct load_lane *lane)
 	}
 }
 
-enum { NOISE_SIZE = 84 }; /* with a key, an item of 100 bytes */
+enum { FIELD_SIZE = 84 }; /* with a key, an item of 100 bytes */
 
 static bool cut_ending(struct slice *word, const char *ending)
 {
@@ -67,7 +67,7 @@ static bool cut_ending(struct slice *word, const char *ending)
 }
 
 /**
- * A word may be {value}, or {noise}, which is NOISE_SIZE new random bytes. It may end with {key} or with {random}, which is ten
+ * A word may be {value}, or {field}, a value of FIELD_SIZE bytes. It may end with {key} or with {random}, which is ten
  * digits. Commands between semicolons take turns.
  */
 static void append_command(struct load_conn *conn, struct slice key)
@@ -82,15 +82,14 @@ static void append_command(struct load_conn *conn, struct slice key)
 	buf_printf(&conn->out, "*%zu\r\n", count);
 	for (const char *at = command; count > 0; count--) {
 		char digits[24];
-		uint64_t noise[NOISE_SIZE / sizeof(uint64_t) + 1];
+		uint8_t field[FIELD_SIZE];
 		struct slice word = slice_of(at, strcspn(at, " ;")), rest = slice_str("");
 		at += word.size + 1;
 		if (slice_equal(word, slice_str("{value}"))) {
 			word = slice_of(load_value(options), options->value_size);
-		} else if (slice_equal(word, slice_str("{noise}"))) {
-			for (size_t i = 0; i < ARRAY_SIZE(noise); i++)
-				noise[i] = rng_next(&redis->rng);
-			word = slice_of(noise, NOISE_SIZE);
+		} else if (slice_equal(word, slice_str("{field}"))) {
+			sample_value(&redis->rng, FIELD_SIZE, field);
+			word = slice_of(field, FIELD_SIZE);
 		} else if (cut_ending(&word, "{key}")) {
 			rest = key;
 		} else if (cut_ending(&word, "{random}")) {

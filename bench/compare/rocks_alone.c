@@ -7,7 +7,7 @@
  *     rocks_alone DIRECTORY KEYS VALUE_SIZE BATCH TIMES OPTIONS
  *
  * OPTIONS are RocksDB's, in its own words, in place of those of kvd; they may be none: "". With them the work is the same each time, however
- * long it takes: all keys are put once, then TIMES as many at random, and then some are read. Their values can be compressed to about half.
+ * long it takes: all keys are put once, then TIMES as many at random, and then some are read.
  * bench/engine.py compares.
  */
 #include <stdio.h>
@@ -15,19 +15,18 @@
 
 #include "base/clock.h"
 #include "base/hist.h"
-#include "base/rng.h"
+#include "base/sample_value.h"
 #include "storage/store_rocks.h"
 
-enum { KEY_SIZE = 16, BATCH_MAX = 1024, READS = 200000, WORDS = 64, TEXT_SIZE = 4 << 20 };
+enum { KEY_SIZE = 16, BATCH_MAX = 1024, READS = 200000 };
 
 struct load {
 	struct store *store;
 	struct rng rng;
 	uint64_t keys;
 	size_t value_size, batch;
-	uint8_t *values;    /* each put takes VALUE_SIZE bytes of them */
-	size_t value_count; /* places where it may begin */
-	struct hist hist;   /* of batches */
+	uint8_t *values;  /* of one batch */
+	struct hist hist; /* of batches */
 };
 
 static void die(const char *what)
@@ -59,7 +58,8 @@ static void put_batch(struct load *load, const uint64_t *from)
 	char keys[BATCH_MAX][KEY_SIZE + 8];
 	for (size_t i = 0; i < load->batch; i++) {
 		uint64_t number = from ? (*from + i) % load->keys : rng_below(&load->rng, load->keys);
-		const uint8_t *value = load->values + rng_below(&load->rng, load->value_count);
+		uint8_t *value = load->values + i * load->value_size;
+		sample_value(&load->rng, load->value_size, value);
 		ops[i] = (struct store_op){.table = STORE_DATA,
 					   .key = key_of(keys[i], number),
 					   .value = slice_of(value, load->value_size)};
@@ -88,21 +88,6 @@ static double read_cost_us(struct load *load, char suffix)
 	return (double)(cpu_us(RUSAGE_THREAD) - begin_us) / READS;
 }
 
-/** One random value, or a text of random words of eight bytes. */
-static void fill_values(struct load *load, bool text)
-{
-	uint64_t words[WORDS];
-	for (size_t i = 0; i < WORDS; i++)
-		words[i] = rng_next(&load->rng);
-	load->value_count = text ? TEXT_SIZE : 1;
-	size_t size = load->value_count + load->value_size + sizeof words[0];
-	load->values = xmalloc(size);
-	for (size_t at = 0; at + sizeof words[0] <= size; at += sizeof words[0]) {
-		uint64_t word = text ? words[rng_below(&load->rng, WORDS)] : rng_next(&load->rng);
-		memcpy(load->values + at, &word, sizeof word);
-	}
-}
-
 static struct load load_open(char **argv, const char *changes)
 {
 	struct load load = {.keys = strtoull(argv[2], NULL, 10),
@@ -120,7 +105,7 @@ static struct load load_open(char **argv, const char *changes)
 		die(err.message);
 	rng_init(&load.rng, rng_entropy());
 	hist_init(&load.hist);
-	fill_values(&load, /* text= */ changes != NULL);
+	load.values = xmalloc(load.batch * load.value_size + 1);
 	return load;
 }
 

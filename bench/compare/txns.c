@@ -13,7 +13,7 @@
 
 #include "base/clock.h"
 #include "base/hist.h"
-#include "base/rng.h"
+#include "base/sample_value.h"
 
 enum { ARG_ADDRESSES = 1, ARG_BUCKET, ARG_CLIENTS, ARG_KEYS, ARG_SIZE, ARG_SECONDS, ARG_INTERVAL_MS, ARG_COUNT };
 enum { TIMEOUT_MS = 10000 };
@@ -68,9 +68,7 @@ static void add_write(uint64_t number, int64_t delta)
 	char key[32];
 	uint32_t bucket = (uint32_t)load.args[ARG_BUCKET];
 	snprintf(key, sizeof key, "bench/%010llu", (unsigned long long)number);
-	/* A value that equals the old one need not be sent to the replicas. */
-	uint64_t unique = rng_next(&load.rng);
-	memcpy(load.value, &unique, MIN(sizeof unique, (size_t)load.args[ARG_SIZE]));
+	sample_value(&load.rng, load.args[ARG_SIZE], load.value);
 	if (load.args[ARG_SIZE] == 0)
 		kv_txn_add(load.txn, bucket, kv_slice_str(key), delta);
 	else
@@ -141,8 +139,6 @@ int main(int argc, char **argv)
 	load.txn = kv_txn_new();
 	load.value = xmalloc(load.args[ARG_SIZE] + 1);
 	rng_init(&load.rng, rng_entropy());
-	for (size_t i = 0; i < load.args[ARG_SIZE]; i++)
-		load.value[i] = (uint8_t)rng_next(&load.rng);
 	hist_init(&load.recent);
 	hist_init(&load.all);
 	struct kv_error err;

@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/ilist.h"
+#include "base/sample_value.h"
 
 enum { PRELOAD_LANES = 256, PRELOAD_TRIES = 20, BURST = 64 };
 
@@ -31,6 +32,7 @@ struct bench_worker {
 	struct event *timer; /* of timer_fd: the next request is due */
 	int timer_fd;
 	struct rng rng;
+	uint8_t *value; /* of its latest write; the library copies it */
 	struct kv_client **clients;
 	uint32_t client_count;
 	struct lane *lanes;
@@ -103,17 +105,23 @@ static void set_key(struct lane *lane, const char *prefix, uint64_t number)
 	snprintf(lane->key, sizeof lane->key, "%s/%0*llu", prefix, digits, (unsigned long long)number);
 }
 
+static struct kv_slice next_value(struct bench_worker *worker)
+{
+	sample_value(&worker->rng, worker->config->size, worker->value);
+	return kv_slice_of(worker->value, worker->config->size);
+}
+
 static enum kv_status send_request(struct lane *lane, struct kv_error *err)
 {
 	const struct bench_config *config = lane->worker->config;
 	const struct bench_op *op = &config->mix.ops[lane->op];
 	struct kv_client *client = lane->client;
-	struct kv_slice key = kv_slice_str(lane->key), value = kv_slice_of(config->value, config->size);
+	struct kv_slice key = kv_slice_str(lane->key);
 	switch (op->kind) {
 	case BENCH_GET:
 		return kv_get_async(client, &op->options, key, on_answer, lane, err);
 	case BENCH_PUT:
-		return kv_put_async(client, &op->options, key, value, on_answer, lane, err);
+		return kv_put_async(client, &op->options, key, next_value(lane->worker), on_answer, lane, err);
 	case BENCH_DEL:
 		return kv_del_async(client, &op->options, key, on_answer, lane, err);
 	case BENCH_CAS:
@@ -121,7 +129,7 @@ static enum kv_status send_request(struct lane *lane, struct kv_error *err)
 	case BENCH_INCR:
 		return kv_add_async(client, &op->options, key, 1, on_answer, lane, err);
 	case BENCH_APPEND:
-		return kv_append_async(client, &op->options, key, value, on_answer, lane, err);
+		return kv_append_async(client, &op->options, key, next_value(lane->worker), on_answer, lane, err);
 	}
 	KV_UNREACHABLE("no such kind");
 }
@@ -129,7 +137,7 @@ static enum kv_status send_request(struct lane *lane, struct kv_error *err)
 static enum kv_status send_preload(struct lane *lane, struct kv_error *err)
 {
 	const struct bench_config *config = lane->worker->config;
-	struct kv_slice value = kv_slice_of(config->value, config->size);
+	struct kv_slice value = next_value(lane->worker);
 	lane->op = config->mix.stored[lane->number / config->keys];
 	const struct bench_op *op = &config->mix.ops[lane->op];
 	bool is_sum = strcmp(op->prefix, "bench/incr") == 0;
@@ -255,8 +263,8 @@ static void on_version(struct kv_client *client, const struct kv_error *err, con
 		lane->start_us = clock_mono_us();
 	struct kv_error why;
 	enum kv_status status = kv_cas_async(client, &config->mix.ops[lane->op].options, kv_slice_str(lane->key),
-					     err->status == KV_OK ? &item->version : NULL,
-					     kv_slice_of(config->value, config->size), on_answer, lane, &why);
+					     err->status == KV_OK ? &item->version : NULL, next_value(lane->worker),
+					     on_answer, lane, &why);
 	if (status != KV_OK)
 		on_answer(client, &why, item, arg);
 }
@@ -418,6 +426,7 @@ struct bench_worker **bench_workers_new(const struct bench_config *config)
 			worker->lane_count +=
 				(PRELOAD_LANES - worker->lane_count) / worker->client_count * worker->client_count;
 		worker->lanes = xcalloc(worker->lane_count, sizeof *worker->lanes);
+		worker->value = xmalloc(config->size + 1);
 		rng_init(&worker->rng, seed + i);
 		pthread_mutex_init(&worker->lock, NULL);
 		bench_tally_init(&worker->tally, &config->mix);
@@ -446,6 +455,7 @@ void bench_workers_free(struct bench_worker **workers, const struct bench_config
 		bench_tally_release(&worker->tally);
 		free(worker->clients);
 		free(worker->lanes);
+		free(worker->value);
 		free(worker);
 	}
 	free(workers);

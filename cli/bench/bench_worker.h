@@ -25,7 +25,6 @@ struct bench_config {
 	uint64_t keys;
 	uint32_t key_size; /* 0: the prefix and eight digits */
 	struct zipf zipf;  /* count 0: all keys alike */
-	uint8_t *value;    /* the bytes of every value */
 	size_t size;
 	uint32_t threads, clients, inflight; /* inflight: of a client */
 	uint64_t rate;                       /* a second; 0: closed loop */

@@ -65,11 +65,6 @@ static bool config_init(struct bench_config *config, struct ctl *ctl)
 		config->inflight = config->rate ? INFLIGHT_OPEN : INFLIGHT_CLOSED;
 	config->threads = args->threads ? args->threads : (uint32_t)machine_cores();
 	config->threads = MIN(config->threads, config->clients);
-	config->value = xmalloc(config->size ? config->size : 1);
-	struct rng rng;
-	rng_init(&rng, rng_entropy());
-	for (size_t i = 0; i < config->size; i++)
-		config->value[i] = (uint8_t)rng_next(&rng);
 	return true;
 }
 
@@ -259,6 +254,5 @@ int cmd_bench(struct ctl *ctl)
 		if (interrupt_pending())
 			code = INTERRUPT_EXIT_CODE;
 	}
-	free(config.value);
 	return code;
 }

@@ -24,3 +24,7 @@ kv_tests += {'name': 'rng', 'suite': 'unit', 'sources': files('test_rng.c'), 'de
 kv_tests += {'name': 'status', 'suite': 'unit', 'sources': files('test_status.c'), 'deps': [base_dep, cmocka_dep]}
 kv_tests += {'name': 'uuid', 'suite': 'unit', 'sources': files('test_uuid.c'), 'deps': [base_dep, cmocka_dep]}
 kv_tests += {'name': 'striped', 'suite': ['unit', 'threads'], 'sources': files('test_striped.c'), 'deps': [base_dep, cmocka_dep, threads_dep]}
+lz4_dep = dependency('liblz4', required: false) # comes with RocksDB on Debian
+if lz4_dep.found()
+  kv_tests += {'name': 'sample_value', 'suite': 'unit', 'sources': files('test_sample_value.c'), 'deps': [base_dep, lz4_dep, cmocka_dep]}
+endif
