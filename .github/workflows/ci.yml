@@ -16,7 +16,7 @@ jobs:
       options: --privileged --init --shm-size 8g
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           fetch-depth: 0 # the phase compat builds the released commits
       - run: git config --global --add safe.directory "$PWD"
