@@ -49,6 +49,10 @@ def from_github(markdown: str) -> str:
 def on_config(config: Any) -> None:
     config['mdx_configs']['toc']['slugify'] = github_anchor
 
+    # Unlike meson.build, the packages' changelog tells a release from the work after it.
+    version = (ROOT / 'packaging/debian/changelog').read_text(encoding='utf-8').split()[1].strip('()')
+    config['site_name'] += ' ' + version.replace('~', '-')
+
 
 def on_files(files: Any, config: Any) -> None:
     for file in list(files):

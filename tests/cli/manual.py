@@ -52,6 +52,19 @@ def the_search_finds_commands_functions_errors_and_flags(site, browser):
     equal(search(site, browser, 'XADD no(such[word'), [])
 
 
+def a_question_finds_its_guide_first(site, browser):
+    for query, page in ('how to backup', 'guide/backups'), ('How do I add a node?', 'guide/membership'):
+        first = search(site, browser, query)[:3]
+        contains(first, page + '.html')
+        equal([found for found in first if not found.startswith('guide/')], [])
+
+
+def the_home_page_names_the_product_and_its_version(site, browser):
+    browser.open((site / 'index.html').as_uri())
+    contains(browser.run('document.querySelector("main p").textContent'), 'key-value store')
+    equal(bool(re.match(r'kvd \d+\.\d+\.\d+', browser.run('document.querySelector("header a").textContent'))), True)
+
+
 def a_page_has_its_sidebar_and_fits_a_phone(site, browser):
     browser.look(390, 800)
     browser.open((site / 'reference/limits.html').as_uri())
@@ -72,6 +85,7 @@ def main(root):
         with Browser() as browser:
             return run_tests([every_link_and_anchor_resolves, no_list_table_or_fence_is_left_as_text,
                               the_search_finds_commands_functions_errors_and_flags,
+                              a_question_finds_its_guide_first, the_home_page_names_the_product_and_its_version,
                               a_page_has_its_sidebar_and_fits_a_phone, nothing_came_from_the_network_or_failed],
                              Path(site).resolve(), browser)
 

@@ -5,7 +5,10 @@
 
 const RESULTS_MAX = 50;
 const CONTEXT_CHARS = 110;
-const FOR_USERS = /^(guide|reference|source\/client)\/(?!upgrade-notes|benchmarks)/;
+// The first pattern that matches a section's address gives its weight.
+const WEIGHTS = [[/^guide\//, 8], [/^(reference|source\/client)\/(?!upgrade-notes|benchmarks)/, 4], [/^/, 1]];
+// These only make a query a question.
+const FILLER = /^(a|an|the|how|what|why|to|do|does|can|is|i|my|of)$/i;
 
 const pageTitles = new Map(INDEX.docs.map(entry => [entry.location, entry.title]));
 const sections = INDEX.docs.filter(entry => entry.location.includes('#')).map(entry => ({
@@ -20,12 +23,12 @@ function element(tag, ...children) {
   return made;
 }
 
-// 0 if a word is missing. Headings, whole words and the pages for users count more.
+// The geometric mean over the words, so 0 if one is missing. Headings, whole words and the guides count more.
 function score(section, words) {
-  let total = FOR_USERS.test(section.location) ? 4 : 1;
+  let [, total] = WEIGHTS.find(([pattern]) => pattern.test(section.location));
   for (const word of words) {
     const count = text => [word, `(?<!\\w)${word}(?!\\w)`].flatMap(form => text.match(RegExp(form, 'gi')) ?? []).length;
-    total *= Math.log1p(20 * count(section.title) + count(section.text));
+    total *= Math.log1p(20 * count(section.title) + count(section.text)) ** (1 / words.length);
   }
   return total;
 }
@@ -41,7 +44,9 @@ function result(section, words) {
 }
 
 function search(query) {
-  const words = query.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&').match(/\S+/g) ?? [];
+  const typed = query.replace(/\?\s*$/, '').replace(/[\\^$.*+?()[\]{}|]/g, '\\$&').match(/\S+/g) ?? [];
+  const meaningful = typed.filter(word => !FILLER.test(word));
+  const words = meaningful.length ? meaningful : typed;
   const found = (words.length ? sections : []).map(section => ({section, score: score(section, words)}))
     .filter(hit => hit.score).sort((a, b) => b.score - a.score);
   const shown = found.slice(0, RESULTS_MAX);
