@@ -23,6 +23,11 @@ import traceback
 for variable in [name for name in os.environ if name.startswith(('KVCTL_', 'KVD_'))]:
     del os.environ[variable]
 
+# The phase shards sets the number for every node whose test needs no particular one.
+SEVERAL_SHARDS = os.environ.get('KV_TEST_SHARDS', '2')
+if 'KV_TEST_SHARDS' in os.environ:
+    os.environ['KVD_SHARDS'] = SEVERAL_SHARDS
+
 CLONE_NEWNET, SIOCSIFFLAGS, IFF_UP = 0x40000000, 0x8914, 1
 POLL_PAUSE_MAX = 0.05  # seconds
 

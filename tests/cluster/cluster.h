@@ -20,7 +20,7 @@ struct cluster_options {
 	unsigned nodes;          /* 0: 3 */
 	unsigned spares;         /* proxied: how many nodes may come later */
 	unsigned partitions;     /* 0: 64 */
-	unsigned shards;         /* of each node; 0: 1 */
+	unsigned shards;         /* of each node, at least; see harness_shards */
 	const char *settings;    /* further lines of every node's configuration */
 	const char *listen_peer; /* host:port where the last node listens for the others; NULL: any port */
 	bool proxied;            /* every connection through a proxy, but for the test's own client */

@@ -149,6 +149,8 @@ static unsigned number_from(const char *variable, unsigned otherwise)
 	return number ? number : otherwise;
 }
 
+unsigned harness_shards(void) { return number_from("KV_TEST_SHARDS", 1); }
+
 unsigned harness_ms(unsigned ms) { return ms * number_from("KV_TEST_TIME_SCALE", SANITIZED ? 4 : 1); }
 
 unsigned harness_call_ms(unsigned ms) { return MIN(harness_ms(ms), (unsigned)CALL_MS_MAX); }
