@@ -156,6 +156,9 @@
 	X(combineearly, "a write that joined a ballot reports a failed condition before the quorum accepts")       \
 	X(combineforget, "a write that joined a ballot gives up as if it had sent nothing")                        \
 	X(combinefound, "a waiting write counts as applied because a record at a minority descends from it")       \
+	X(chaingap, "a chained write runs although its predecessor never came")                                    \
+	X(chainearly, "a chained write does not wait for its predecessor's decision")                              \
+	X(chainforget, "the failed condition of a chained write is not recorded")                                  \
 	X(searchgap, "a search of the ancestors goes on across copies that were not built on each other")          \
 	X(delegatetwice, "a delegated write that may have been applied is taken back as a first try")              \
 	X(txnsteal, "a lock is removed without aborting its holder")                                               \

@@ -74,7 +74,9 @@
 	F(BOOL, 66, r->may_hold)                                                                                   \
 	F(ENUM, 67, r->hold)                                                                                       \
 	F(BYTES, 68, r->head)                                                                                      \
-	F(U32, 69, r->update.manner)
+	F(U32, 69, r->update.manner)                                                                               \
+	F(FIXED64, 70, r->chain.id)                                                                                \
+	F(U32, 71, r->chain.index)
 
 enum kv_status codec_write_request(struct codec_out *out, const struct msg *m)
 {

@@ -150,6 +150,12 @@ struct msg_local {
 	uint16_t read_ms; /* it began at most so long ago; UINT16_MAX: at any time */
 };
 
+/** The place of a strong write among those that its client pipelines (replication/op/chain.h). */
+struct msg_chain {
+	uint64_t id;    /* random; 0: it is in no chain */
+	uint32_t index; /* counts from 1 */
+};
+
 /** A client's request: every opcode 0x01xx. */
 struct msg_request {
 	uint32_t bucket; /* 0 = default */
@@ -190,6 +196,7 @@ struct msg_request {
 	bool available; /* it is at that level, whatever `level` says: a GET reads a quorum while there is one */
 	bool may_hold;  /* at level available, it may be served without a quorum, and then merges */
 	enum msg_hold hold;
+	struct msg_chain chain;
 	struct slice head; /* HOLD, LAND, LOSER: what the held write or the loser has besides its value */
 	struct msg_local local;
 	/* SCAN: of one partition, on the node asked. RANGE: of all; `partition` only picks the shard that merges. */

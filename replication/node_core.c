@@ -199,6 +199,7 @@ struct node_core *node_core_new(const struct core_config *config)
 	ops_init(core);
 	slots_init(core->slots, config->record_cache_bytes);
 	turns_init(core->turns);
+	chains_init(core->chains);
 	exchanges_init(core);
 	tree_served_init(core);
 	pace_init(core);
@@ -234,6 +235,7 @@ void node_core_free(struct node_core *core)
 		core->op_count -= !op->answered;
 		op->answered = true;
 		turn_leave(core, op);
+		chain_leave(core, &op->chain);
 		op_free(core, op);
 	}
 	hmap_release(&core->ops);
@@ -265,6 +267,7 @@ void node_core_free(struct node_core *core)
 	flusher_release(core);
 	fetches_release(core);
 	txns_release(core);
+	chains_release(core->chains);
 	page_cache_release(core->page_cache);
 	census_release(core);
 	quotas_release(core);

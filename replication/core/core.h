@@ -65,6 +65,7 @@ struct local_msg {
 	X(rescues, rescues)                                                                                        \
 	X(turns, turns)                                                                                            \
 	X(op_offers, op_offers)                                                                                    \
+	X(chains, chains)                                                                                          \
 	X(hints, hints)                                                                                            \
 	X(staleness, staleness)                                                                                    \
 	X(held_store, held_store)                                                                                  \

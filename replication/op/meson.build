@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 replication_sources += files(
+  'chain.c',
   'hints.c',
   'level.c',
   'op.c',

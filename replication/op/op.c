@@ -90,6 +90,8 @@ struct op *op_new(struct node_core *core, const struct op_class *class, const st
 	if (has_value) /* a checksum that came with a value has been checked */
 		op->value_hash = r->value.size > 0 && r->value_hash != 0 ? r->value_hash : hash64(r->value);
 	level_take(op, r);
+	if (r->chain.id != 0 && op->level == LEVEL_STRONG && opcode_has(m->opcode, IS_WRITE))
+		op->chain = (struct chain_member){.place = r->chain, .op = op};
 	op->started_us = core->now.mono_us;
 	op->deadline_us = op_deadline(core, r, arrived_us);
 
@@ -454,6 +456,11 @@ void op_answer(struct node_core *core, struct op *op, struct msg *m)
 	op->answered = true;
 	core->op_count--;
 	turn_leave(core, op);
+	if (chain_has(&op->chain)) {
+		if (chain_is_decision(m->result.status, m->result.update.refusal))
+			chain_note_decided(&op->chain);
+		chain_leave(core, &op->chain);
+	}
 	op_unreserve(core, op);
 	if (op->paxos.unflushed > 0)
 		core->hooks.flush_due(core, op->bucket, op->key, op->paxos.unflushed);

@@ -15,6 +15,7 @@
 #include "replication/core/timer.h"
 #include "replication/model/quorum.h"
 #include "replication/model/write.h"
+#include "replication/op/chain.h"
 #include "replication/op/paxos/state.h"
 #include "replication/peers/distance.h"
 
@@ -173,6 +174,7 @@ struct op {
 	struct write write; /* its value is owned here, and is what any request sent */
 	bool counted;       /* that value is part of core->op_bytes */
 	uint64_t value_hash;
+	struct chain_member chain;
 
 	/* where */
 	uint16_t partition, leaf;

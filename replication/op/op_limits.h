@@ -21,6 +21,7 @@
 #define BALLOT_WRITES_MAX 64u                 /* writes that one ballot combines */
 #define BALLOT_BYTES_MAX  (64u << 20)         /* of the strings in between them, each of which is a copy */
 #define BALLOT_ROOTS_MAX  (4u << 20)          /* the same of collections, which take longer to make */
+#define CHAINS_IDLE_MAX   1024u               /* chains without an open write that a core remembers */
 #define CONTENTION_US     (10 * USEC_PER_SEC) /* a preempted node delegates a busy key's updates for so long */
 
 /* Deadlines and time-outs. */

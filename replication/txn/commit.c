@@ -364,9 +364,27 @@ static void add_anchors(struct node_core *core, struct txn_commit *c, struct txn
 	line_enter(core, txn);
 }
 
+/** True if TXN waits for no transaction of its chain but one that has run before it in C (op/chain.h). */
+static bool is_in_order(const struct txn_commit *c, const struct txn *txn)
+{
+	if (chain_is_due(&txn->chain))
+		return true;
+
+	const struct chain_member *before = chain_predecessor(&txn->chain);
+	while ((txn = txn_of_queue(ilist_prev(&c->members, &txn->queue_link)))) {
+		if (COVER_IF(&txn->chain == before, chain_in_group))
+			return true;
+	}
+	return false;
+}
+
 static void run_alone(struct node_core *core, struct txn_commit *c)
 {
 	struct txn *txn = first_member(c);
+	if (!is_in_order(c, txn)) {
+		fail(core, c, KV_CONFLICT, slice_str(CHAIN_BROKEN_TEXT));
+		return;
+	}
 	struct step_key *saved = steps_save(c->keys);
 	roots_run(core, txn, &c->pages);
 	if (loads_pages(core, c, saved))
@@ -393,6 +411,8 @@ static void run_group(struct node_core *core, struct txn_commit *c)
 		next = next_member(c, txn);
 		if (size > TXN_RECORD_SIZE || (size > 0 && BUGGIFY(core, txn_group_full)))
 			line_enter(core, leave(core, c, txn));
+		else if (!is_in_order(c, txn))
+			txn_give_up(core, leave(core, c, txn), KV_CONFLICT, slice_str(CHAIN_BROKEN_TEXT));
 		else if (!group_run(core, &c->shared, txn, &c->pages, &size))
 			txn_give_up(core, leave(core, c, txn), KV_NO_SPACE, slice_str(QUOTA_FULL_TEXT));
 		else if (txn->anchors.size > 0)

@@ -17,6 +17,7 @@
 static void txn_free(struct node_core *core, struct txn *txn)
 {
 	KV_ASSERT(!txn->commit && !ilink_is_linked(&txn->queue_link));
+	chain_leave(core, &txn->chain);
 	snapshot_free(core, txn);
 	txn_call_cancel(core, &txn->record);
 	call_cancel(core, &txn->delegation);
@@ -67,6 +68,7 @@ void txn_answer(struct node_core *core, struct txn *txn, const struct response *
 		response_fill(core, response, &m->result);
 	else
 		m->result.outcome = response->status == KV_OK ? OUTCOME_COMMITTED : OUTCOME_NOT_APPLIED;
+	chain_note_decided(&txn->chain);
 	finish(core, txn, m);
 }
 
@@ -206,6 +208,8 @@ static struct txn *txn_new(struct node_core *core, uint64_t client, const struct
 	txn->deadline_us =
 		op_deadline(core, r, arrived_us) + (r->deadline_ms ? 0 : txn_extra_ms(&r->txn) * USEC_PER_MSEC);
 	txn->writes = txn_writes(&r->txn);
+	if (txn->writes)
+		txn->chain.place = r->chain;
 	/* Each try of a read stands for itself. */
 	txn->anonymous = m->opcode == OP_TXN && (!txn->writes || request_id_is_none(r->rid));
 	txn->retry = !txn->anonymous && request_is_retry(r);
@@ -241,7 +245,10 @@ void txn_run(struct node_core *core, struct txn *txn)
 {
 	const struct rewrite open = {.kind = REWRITE_OPEN, .name = txn->name};
 	KV_ASSERT(txn->writes);
-	if (txn->retry && !MUTANT(txntwice))
+	chain_enter(core, &txn->chain);
+	if (!chain_is_due(&txn->chain) && !chain_predecessor(&txn->chain))
+		txn_give_up(core, txn, KV_CONFLICT, slice_str(CHAIN_BROKEN_TEXT));
+	else if (txn->retry && !MUTANT(txntwice))
 		txn_call_record(core, &txn->record, &open, txn->deadline_us, on_opened);
 	else if (!core->hooks.txn_held(core, txn))
 		line_enter(core, txn);

@@ -10,6 +10,7 @@
 #ifndef KV_REPLICATION_TXN_TXN_H
 #define KV_REPLICATION_TXN_TXN_H
 
+#include "replication/op/chain.h"
 #include "replication/txn/call.h"
 #include "replication/txn/steps.h"
 
@@ -43,6 +44,7 @@ struct txn {
 	bool writes;
 	bool retry;     /* another coordinator may have it too */
 	bool anonymous; /* its request ID was made here, so nobody can ask for it again */
+	struct chain_member chain;
 	struct steps steps;
 	size_t size; /* of the request; it counts in txns->bytes */
 

@@ -54,6 +54,8 @@ kv_tests += {'name': 'sim_large', 'suite': ['sim', 'slow'], 'sources': files('te
 kv_tests += {'name': 'sim_tenure', 'suite': 'slow', 'sources': files('test_sim_tenure.c', 'run/batch.c'), 'deps': [sim_dep],
   'timeout': 300}
 kv_tests += {'name': 'sim_hot', 'suite': ['sim', 'seeds'], 'sources': files('test_sim_hot.c', 'run/batch.c'), 'deps': [sim_dep], 'timeout': 900}
+kv_tests += {'name': 'sim_chains', 'suite': get_option('mutants') ? 'mutants' : ['sim', 'seeds'],
+  'sources': files('test_sim_chains.c', 'run/batch.c'), 'deps': [sim_dep], 'timeout': 900}
 kv_tests += {'name': 'sim_revert', 'suite': ['sim', 'seeds'], 'sources': files('test_sim_revert.c', 'run/batch.c'), 'deps': [sim_dep],
   'timeout': 900}
 foreach name : ['linear', 'version', 'once', 'reads', 'honest', 'kept']

@@ -91,6 +91,7 @@ ELSEWHERE = {'deadmixed', 'mapearly', 'mapforget', 'mapvoters', 'mapfresh', 'map
              'offerdirty', 'offerraw', 'offerunchecked', 'offerwaits', 'offerclock',  # test_offer.c
              'duemove', 'duecursor', 'duelost',  # test_due.c
              'nohedge',  # test_prepare.c
+             'chaingap', 'chainearly', 'chainforget',  # test_sim_chains.c
              'pushepoch',  # test_joint.c
              'confirmold',  # test_new_bucket.c
              'combinelow', 'searchgap'}  # test_combine.c

@@ -136,6 +136,8 @@ static const char *differ_request(const struct msg_request *a, const struct msg_
 	SAME(large);
 	SAME(available);
 	SAME(may_hold);
+	SAME(chain.id);
+	SAME(chain.index);
 	SAME(hold);
 	SAME(update.manner);
 	SAME_BYTES(head);

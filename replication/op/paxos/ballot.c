@@ -260,15 +260,35 @@ void update_note_attempt(struct node_core *core, struct op *op, const struct wri
 		recall_note(core, op, c);
 }
 
+/** True if it pays to keep R, the record of OP's ballot, with a promise for the next one. */
+static bool update_wants_next(const struct node_core *core, const struct op *op, const struct record *r)
+{
+	if (op->paxos.followed)
+		return true;
+	if (!turn_wants_promise(op))
+		return false;
+
+	/* More puts are likely to follow, which would each take one round outside a chain. */
+	if (chain_has(&op->chain) && write_is_blind(&op->write))
+		return true;
+
+	/* No other write could build on it without a PREPARE. */
+	if (r->expires_ms != 0)
+		return false;
+	if (r->value.size <= PROMISE_VALUE_MAX)
+		return true;
+
+	/* The next command on a collection needs its value in any case, and a PREPARE would only fetch it. */
+	return r->type != VALUE_STRING && !core_root_is_full(core, r->value.size);
+}
+
 /** Asks for the promise of the ballot after this one, where that pays. */
 static void update_plan_next(struct node_core *core, struct op *op, struct msg *req)
 {
 	struct version next;
 	const struct record *r = &req->replica.record;
 	bool small = r->value.size <= PROMISE_VALUE_MAX;
-	/* The next command on a collection needs its value in any case, and a PREPARE would only fetch it. */
-	bool worth_keeping = small || (r->type != VALUE_STRING && !core_root_is_full(core, r->value.size));
-	if (!op->paxos.followed && !(turn_wants_promise(op) && worth_keeping && r->expires_ms == 0))
+	if (!update_wants_next(core, op, r))
 		return;
 	if (combine_fresh_ballot(core, op, &next) && turn_plan(core, op, r, small ? NULL : req->value_in))
 		op->paxos.next = req->replica.next = next;
@@ -315,6 +335,29 @@ static void update_carry_life(struct node_core *core, const struct op *op, const
 			   actions_alloc(core->out, MAX(r->life.marks.size, (size_t)1)));
 }
 
+/** Puts C, the effect of OP on M, into MADE, and then those of the writes that can share the ballot. */
+static void update_fill_attempts(struct node_core *core, struct op *op, const struct record *m,
+				 const struct write_effect *c, struct combination *made)
+{
+	struct record *r = made->rec;
+	r->rid = op->rid;
+	r->result = c->result;
+
+	made->changes = c->status == KV_OK;
+	if (made->changes) {
+		r->org = op->paxos.ballot;
+		write_fill(&op->write, c, r);
+		made->value = write_stored(c);
+	} else if (chain_has(&op->chain)) {
+		update_fill_same(op, m, r);
+		made->value = op->best.value;
+	} else {
+		update_note_attempt(core, op, c, op->paxos.ballot);
+		return;
+	}
+	update_note_attempt(core, op, c, combine_waiting(core, op, m, made));
+}
+
 void update_accept(struct node_core *core, struct op *op, const struct record *m, enum accept_kind kind,
 		   const struct write_effect *c)
 {
@@ -323,7 +366,6 @@ void update_accept(struct node_core *core, struct op *op, const struct record *m
 	struct msg *req = op_message(core, op, OP_ACCEPT);
 	struct record *r = &req->replica.record;
 	struct combination made = {.rec = r, .lin = actions_alloc(core->out, LIN_MAX * sizeof *made.lin)};
-	bool changes = c && c->status == KV_OK;
 	struct msg_splice splice = {0};
 	op->holders = 0;
 	op->paxos.next = VERSION_NONE;
@@ -332,17 +374,9 @@ void update_accept(struct node_core *core, struct op *op, const struct record *m
 	r->strong = true;
 	r->fence = MAX(op->fence_max, m->fence);
 	update_carry_life(core, op, m, r);
-	if (changes) {
-		r->org = op->paxos.ballot;
-		r->rid = op->rid;
-		write_fill(&op->write, c, r);
-		made.value = write_stored(c);
-		update_note_attempt(core, op, c, combine_waiting(core, op, m, &made));
-	} else if (c) {
-		r->rid = op->rid;
-		r->result = c->result;
-		update_note_attempt(core, op, c, op->paxos.ballot);
-	}
+	if (c)
+		update_fill_attempts(core, op, m, c, &made);
+	bool changes = made.changes;
 	record_lineage_after(m, op->paxos.ballot.hlc, made.lin, made.lin_count, r);
 	if (changes || kind == ACCEPT_LANDING)
 		update_cut_lineage(core, op, m, r);
@@ -495,6 +529,10 @@ static bool update_by_promise(struct node_core *core, struct op *op)
 	/* A ballot that was promised ahead lies below the origin of a write that lands. */
 	if (!op_expects_majority(core, op) || op->any.lands)
 		return false;
+	/* Only a quorum's clocks can say whether a value has expired. A blind write replaces it either way. */
+	bool is_blind = op->opcode != OP_REWRITE && write_is_blind(&op->write);
+	if (base->expires_ms != 0 && (!is_blind || record_expired(base, core_clock(core))))
+		return false;
 	/* A failed condition may not be answered from here: someone else may have taken the promise back. */
 	bool rewrites = op->opcode == OP_REWRITE;
 	if (rewrites ? !op_rewrite_changes(op, base)
@@ -508,11 +546,46 @@ static bool update_by_promise(struct node_core *core, struct op *op)
 	return true;
 }
 
+void update_step_back(struct node_core *core, struct op *op)
+{
+	COVER(chain_steps_back);
+	turn_leave(core, op);
+	op_pause(core, op, PHASE_QUEUED, core->now.mono_us);
+}
+
+/** True if the chained write OP may not queue for its turn. It then sleeps, or has ended. */
+static bool update_awaits_chain(struct node_core *core, struct op *op)
+{
+	op->chain.sleeps = false;
+	chain_enter(core, &op->chain);
+	if (chain_is_due(&op->chain))
+		return false;
+
+	const struct chain_member *before = chain_predecessor(&op->chain);
+	if (COVER_IF(!before, chain_broken)) {
+		op_fail(core, op, KV_CONFLICT, /* in_doubt= */ op->retry || op->paxos.attempt_open,
+			CHAIN_BROKEN_TEXT);
+		op_free(core, op);
+		return true;
+	}
+
+	/* Behind its predecessor, it can share that one's ballot. */
+	if (before->op && turn_is_shared(before->op, op))
+		return false;
+
+	COVER(chain_sleeps);
+	op->chain.sleeps = true;
+	op_pause(core, op, PHASE_QUEUED, op->deadline_us);
+	return true;
+}
+
 void op_update_run(struct node_core *core, struct op *op)
 {
 	KV_ASSERT(op->paxos.turn);
 	if (op_is_late(core, op))
 		update_give_up(core, op);
+	else if (chain_has(&op->chain) && !chain_is_due(&op->chain))
+		update_step_back(core, op);
 	else if (!core->hooks.held(core, op) && !update_by_promise(core, op))
 		update_prepare(core, op);
 }
@@ -520,6 +593,8 @@ void op_update_run(struct node_core *core, struct op *op)
 /** Takes its turn, but not before it may use it: a retry that waits for its time keeps nobody waiting. */
 static void update_queue(struct node_core *core, struct op *op)
 {
+	if (chain_has(&op->chain) && update_awaits_chain(core, op))
+		return;
 	usec_t wait_us = update_wait_us(core, op);
 	if (COVER_IF(wait_us > 0, retry_waits)) {
 		if (!op_wait(core, op, wait_us))
@@ -528,6 +603,8 @@ static void update_queue(struct node_core *core, struct op *op)
 	}
 	if (core->hooks.held(core, op))
 		return;
+	if (chain_has(&op->chain))
+		chain_wake_successor(core, &op->chain);
 	if (turn_take(core, op)) {
 		op_update_run(core, op);
 		return;

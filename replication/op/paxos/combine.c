@@ -13,11 +13,11 @@ _Static_assert(BALLOT_WRITES_MAX <= UINT8_MAX, "op->paxos.below_ballot has bytes
 struct combine_member {
 	struct op *op;
 	struct write_effect change;
+	bool attempts; /* it gets a version, and the record names it */
 };
 
 struct members {
 	uint32_t count;
-	uint32_t writers; /* of them: their conditions hold */
 	struct combine_member items[BALLOT_WRITES_MAX];
 };
 
@@ -105,7 +105,8 @@ static bool apply(struct node_core *core, struct op *op, struct combination *mad
 		return false;
 	if (ret->status != KV_OK)
 		return ret->lacks_pages || op_take_best(core, op, r, made->value);
-	r->rid = op->rid;
+	r->org = r->ver;
+	made->changes = true;
 	write_fill(&op->write, ret, r);
 	made->value = write_stored(ret);
 	return true;
@@ -116,6 +117,30 @@ static void drop_replaced(struct op *writer, const struct op *next)
 {
 	if (writer && writer->write.update.action != UPDATE_INCR_FLOAT && !next->write.update.want_old)
 		blob_unref(TAKE_PTR(writer->paxos.made));
+}
+
+/** True if OP waits for no write of its chain but those in ALL. */
+static bool is_in_order(const struct members *all, const struct op *op)
+{
+	if (chain_is_due(&op->chain))
+		return true;
+
+	const struct chain_member *before = chain_predecessor(&op->chain);
+	for (uint32_t i = all->count; i-- > 0;) {
+		if (&all->items[i].op->chain == before)
+			return all->items[i].attempts || MUTANT(chainforget);
+	}
+	return false;
+}
+
+/** OP cannot follow its predecessor into this ballot. That one may be loading pages of ROOT, so OP loads its own meanwhile. */
+static void set_aside(struct node_core *core, struct op *op, const struct record *root)
+{
+	const struct coll_pages *pages = update_pages(core, op, root);
+	if (pages && write_lacks_pages(&op->write, root->type, root->value, pages, hlc_ms(core_clock(core))))
+		core->hooks.lacks_pages(core, op, root);
+	else
+		update_step_back(core, op);
 }
 
 static void gather(struct node_core *core, const struct record *base, hlc_t lowest, struct combination *made,
@@ -131,6 +156,10 @@ static void gather(struct node_core *core, const struct record *base, hlc_t lowe
 		if (bytes > (made->rec->type == VALUE_STRING ? BALLOT_BYTES_MAX : BALLOT_ROOTS_MAX) ||
 		    record_expired(made->rec, core_clock(core)))
 			return;
+		if (!is_in_order(all, op)) {
+			set_aside(core, op, made->rec);
+			continue;
+		}
 		if (!may_join(core, all, op, base, lowest) || !apply(core, op, made, &member->change))
 			return;
 		if (member->change.lacks_pages) {
@@ -139,9 +168,12 @@ static void gather(struct node_core *core, const struct record *base, hlc_t lowe
 		}
 		member->op = op;
 		all->count++;
-		if (member->change.status != KV_OK)
+		if (member->change.status != KV_OK) {
+			member->change.result = RESULT_FAILED;
+			member->attempts = update_records_refusal(op, &member->change);
 			continue;
-		all->writers++;
+		}
+		member->attempts = true;
 		drop_replaced(writer, op);
 		writer = op;
 	}
@@ -160,9 +192,9 @@ void combine_fetch(struct node_core *core, struct op *leader, const struct recor
 	core->hooks.lacks_pages(core, leader, root);
 }
 
-/** MEMBER waits for LEADER's ballot from now on. VERSION is its own, or that of the value which fails its condition. */
+/** MEMBER waits for LEADER's ballot from now on. VERSION is that of its attempt, and FOUND that of the value before it. */
 static void join(struct node_core *core, const struct op *leader, const struct combine_member *member,
-		 struct version version)
+		 struct version version, struct version found)
 {
 	struct op *op = member->op;
 	op->paxos.ballot = leader->paxos.ballot;
@@ -173,7 +205,9 @@ static void join(struct node_core *core, const struct op *leader, const struct c
 	if (COVER_IF(member->change.status != KV_OK, combine_refuses)) {
 		op->paxos.accept_kind = ACCEPT_FAILED;
 		update_note_failure(op, &member->change);
-		op->best.rec.org = version;
+		op->best.rec.org = found;
+		if (COVER_IF(member->attempts, combine_records_refusal))
+			update_note_attempt(core, op, &member->change, version);
 		return;
 	}
 	if (op->paxos.attempt_count > 0)
@@ -182,6 +216,39 @@ static void join(struct node_core *core, const struct op *leader, const struct c
 	update_note_attempt(core, op, &member->change, version);
 	if (MUTANT(combineforget))
 		op->paxos.attempt_open = false;
+}
+
+/** A new value has the ballot as its version, so its write has to be the last attempt. Later ones wait for the next ballot. */
+static void end_with_last_change(struct members *all)
+{
+	for (uint32_t i = all->count - 1; all->items[i].change.status != KV_OK; i--) {
+		KV_ASSERT(i > 0);
+		if (all->items[i].attempts)
+			all->count = i;
+	}
+}
+
+static uint32_t count_attempts(const struct members *all)
+{
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < all->count; i++) {
+		if (all->items[i].attempts)
+			count++;
+	}
+	return count;
+}
+
+/** Names MEMBER in the record. LATER attempts follow it. */
+static void record_attempt(struct combination *made, const struct combine_member *member, struct version version,
+			   uint32_t later)
+{
+	if (later > 0) {
+		made->lin[later - 1] =
+			(struct lineage){.ver = version, .rid = member->op->rid, .result = member->change.result};
+		return;
+	}
+	made->rec->rid = member->op->rid;
+	made->rec->result = member->change.result;
 }
 
 struct version combine_waiting(struct node_core *core, struct op *leader, const struct record *base,
@@ -194,30 +261,38 @@ struct version combine_waiting(struct node_core *core, struct op *leader, const 
 		return ballot;
 	if (lowest <= MAX(base->ver.hlc, base->lin_floor.hlc) || !is_new_enough(core, leader, lowest))
 		return ballot;
-	struct members all;
-	all.count = all.writers = 1;
-	all.items[0] =
-		(struct combine_member){.op = leader, .change = {.status = KV_OK, .result = made->rec->result}};
-	gather(core, base, lowest, made, &all);
 
-	uint32_t later = all.writers; /* writers after the one at hand */
+	struct version found = made->rec->org;
+	struct members all;
+	all.count = 1;
+	all.items[0] = (struct combine_member){
+		.op = leader,
+		.change = {.status = made->changes ? KV_OK : KV_CONDITION_FAILED, .result = made->rec->result},
+		.attempts = true};
+	gather(core, base, lowest, made, &all);
+	if (made->changes)
+		end_with_last_change(&all);
+
+	uint32_t attempts = count_attempts(&all);
+	uint32_t later = attempts; /* after the one at hand */
 	struct version version = ballot;
 	for (uint32_t i = 0; i < all.count; i++) {
 		const struct combine_member *member = &all.items[i];
-		if (member->change.status == KV_OK) {
+		if (member->attempts) {
 			version.hlc = ballot.hlc - --later;
-			if (later > 0)
-				made->lin[later - 1] = (struct lineage){
-					.ver = version, .rid = member->op->rid, .result = member->change.result};
+			record_attempt(made, member, version, later);
 		}
 		if (i > 0)
-			join(core, leader, member, MUTANT(combinesame) ? ballot : version);
+			join(core, leader, member, MUTANT(combinesame) ? ballot : version, found);
+		if (member->change.status == KV_OK)
+			found = version;
 	}
 	KV_ASSERT(later == 0 && version_equal(version, ballot));
-	made->lin_count = MUTANT(combinenolin) ? 0 : all.writers - 1;
+
+	made->lin_count = MUTANT(combinenolin) ? 0 : attempts - 1;
 	if (MUTANT(combineearly))
 		combine_accepted(core, leader);
-	return (struct version){.hlc = ballot.hlc - (all.writers - 1), .id = ballot.id};
+	return (struct version){.hlc = ballot.hlc - (attempts - 1), .id = ballot.id};
 }
 
 /** The receipt of a failed condition names the replicas that hold what it was judged on. */

@@ -15,6 +15,7 @@
  *     are dead (fate.h): by the lineage alone, or because they were combined with the leader's. The first write that cannot join ends the
  *     combination and leads the next ballot.
  *   - A write whose condition fails makes no attempt. It has read a value in between, and says so only once the quorum has accepted.
+ *     In a chain (op/chain.h) it does make one, whose result is the failure, and it may also lead.
  *   - A write keeps its place in the queue meanwhile. If the ballot fails, it has an open attempt like any other write.
  *
  * tests/model/combine.cc has the same rules. Nothing here allocates memory that outlives an operation, and nothing fails: a write
@@ -39,10 +40,11 @@ struct combination {
 	struct blob *value;  /* borrowed from an operation: what rec->value lies in */
 	struct lineage *lin; /* room for LIN_MAX */
 	uint32_t lin_count;  /* the writes before the last one, newest first */
+	bool changes;        /* one of its writes has changed the key */
 };
 
 /**
- * Adds waiting writes to MADE, which holds the change that LEADER makes on top of BASE. Returns the version of the leader's own attempt:
+ * Adds waiting writes to MADE, which holds what LEADER makes of BASE. Returns the version of the leader's own attempt:
  * its ballot if no other write follows it.
  */
 MUST_USE struct version combine_waiting(struct node_core *core, struct op *leader, const struct record *base,

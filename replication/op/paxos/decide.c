@@ -176,6 +176,12 @@ void update_answer_failed(struct node_core *core, struct op *op)
 	op_answer(core, op, m);
 }
 
+bool update_records_refusal(const struct op *op, const struct write_effect *e)
+{
+	KV_ASSERT(e->status != KV_OK);
+	return chain_has(&op->chain) && chain_is_decision(e->status, e->update.refusal) && !MUTANT(chainforget);
+}
+
 /** The condition does not hold on M. */
 static void update_refuse(struct node_core *core, struct op *op, const struct record *m, struct write_effect *c)
 {
@@ -184,7 +190,7 @@ static void update_refuse(struct node_core *core, struct op *op, const struct re
 	bool stable = update_is_stable(op, m) && update_fence_is_stable(op) && !update_is_expired(op, m);
 	update_note_failure(op, c);
 	c->result = RESULT_FAILED;
-	if (op->retry && !MUTANT(yfail)) {
+	if ((op->retry && !MUTANT(yfail)) || update_records_refusal(op, c)) {
 		if (update_has_value(core, op, m))
 			update_accept(core, op, m, ACCEPT_MINE, c);
 	} else if ((stable && (!sent || MUTANT(failshort))) || MUTANT(casfail)) {
@@ -211,6 +217,7 @@ static void update_write(struct node_core *core, struct op *op, const struct rec
 	struct write_effect c;
 	KV_ASSERT(!op->paxos.unknowable); /* an earlier attempt may then take effect as well */
 	KV_ASSERT(!op->answered);
+	KV_VERIFY_ASSERT(chain_is_due(&op->chain));
 	if (m->intent) {
 		if (update_has_value(core, op, m))
 			core->hooks.locked(core, op, m);

@@ -25,6 +25,9 @@ static bool direct_compares(const struct op *op)
 /** Whether the operation may go without a ballot. */
 static bool direct_is_allowed(const struct node_core *core, const struct op *op)
 {
+	/* Its successors can share a ballot with it, but would have to wait for a direct write. */
+	if (chain_has(&op->chain))
+		return false;
 	if ((!write_is_blind(&op->write) && !direct_compares(op)) || op->retry)
 		return false;
 	return op->paxos.direct_tries < DIRECT_TRIES_MAX && !op->paxos.fenced &&

@@ -50,7 +50,7 @@ static const struct op_class delegate_class = {.answer = delegate_on_answer,
 /** An unconditional put or delete needs no ballot, so it waits in no turn. It collides only with other regions. */
 static bool is_blind(const struct node_core *core, const struct op *op)
 {
-	return write_is_blind(&op->write) && !op_may_meet_locks(core, op);
+	return write_is_blind(&op->write) && !op_may_meet_locks(core, op) && !chain_has(&op->chain);
 }
 
 /** True if a retry could take OP back, and find its whole result in the record (recall.h). */

@@ -58,6 +58,12 @@ static inline void update_note_failure(struct op *op, const struct write_effect 
 	op->paxos.failure = (struct paxos_failure){.status = e->status, .text = e->text, .update = e->update};
 }
 
+/** True if the refusal E of OP is stored as its result, because later writes of its chain may follow before the client knows it. */
+bool update_records_refusal(const struct op *op, const struct write_effect *e);
+
+/** OP has come up in its turn before its predecessor in a chain. It queues again later in this step. */
+void update_step_back(struct node_core *core, struct op *op);
+
 /** Next ballot after a while, unless no majority can be reached or time is up. */
 void update_again(struct node_core *core, struct op *op);
 

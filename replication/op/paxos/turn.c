@@ -210,6 +210,12 @@ bool turn_is_taken(const struct node_core *core, const struct op *op)
 	return turn && turn->running;
 }
 
+bool turn_is_shared(const struct op *other, const struct op *op)
+{
+	const struct turn *turn = other->paxos.turn;
+	return turn && turn->bucket == op->bucket && slice_equal(blob_slice(turn->key), blob_slice(op->key));
+}
+
 static struct turn *turn_find_or_add(struct node_core *core, const struct op *op)
 {
 	struct turns *t = core->turns;

@@ -85,6 +85,9 @@ void turn_note_contention(const struct node_core *core, struct op *op);
 /** True if a write of this core holds the turn on OP's key. */
 bool turn_is_taken(const struct node_core *core, const struct op *op);
 
+/** True if OTHER holds or awaits the turn on OP's key. */
+bool turn_is_shared(const struct op *other, const struct op *op);
+
 /** A direct write of OP, which has no turn, was refused. */
 void turn_note_collision(struct node_core *core, const struct op *op);
 
