@@ -147,6 +147,7 @@ void engine_forget(struct engine *e)
 		link_forget(e->links.all[i]);
 	e->submitted_count = e->submitted_bytes = 0;
 	e->work_count = 0;
+	memset(&e->crowd, 0, sizeof e->crowd);
 	e->links.counters.requests_pending = 0;
 	e->wake_sent = e->map_wanted = e->polls_cancelled = false;
 	detach(e);
@@ -187,19 +188,44 @@ static void wake(const struct engine *e)
 	(void)eventfd_write(e->links.wake_fd, 1);
 }
 
+enum intake { INTAKE_OPEN, INTAKE_CLOSED, INTAKE_FULL, INTAKE_CROWDED };
+
+/* Whether the queue takes COUNT requests of BYTES in all. The lock is held. */
+static enum intake intake_for(const struct engine *e, struct request *const *requests, size_t count, size_t bytes)
+{
+	if (e->closing)
+		return INTAKE_CLOSED;
+
+	/* A refusal would end its watch. */
+	if (request_is_poll(requests[0]))
+		return INTAKE_OPEN;
+
+	size_t total_count = e->submitted_count + count, total_bytes = e->submitted_bytes + bytes;
+	if (total_count > SUBMITTED_MAX || total_bytes > SUBMITTED_BYTES_MAX)
+		return INTAKE_FULL;
+
+	bool needs_reserve = total_count > SUBMITTED_MAX - SUBMITTED_MAX / CROWD_RESERVE_SHARE ||
+			     total_bytes > SUBMITTED_BYTES_MAX - SUBMITTED_BYTES_MAX / CROWD_RESERVE_SHARE;
+	for (size_t i = 0; needs_reserve && i < count; i++) {
+		if (order_is_crowded(&e->crowd, requests[i]))
+			return INTAKE_CROWDED;
+	}
+	return INTAKE_OPEN;
+}
+
 static enum kv_status submit(struct engine *e, struct request *const *requests, size_t count, struct kv_error *err)
 {
 	enum kv_status status = fork_resume(e, err);
 	if (status != KV_OK)
 		return status;
+
 	size_t bytes = 0;
 	for (size_t i = 0; i < count; i++)
 		bytes += request_bytes(requests[i]);
+
 	pthread_mutex_lock(&e->lock);
-	bool closing = e->closing;
-	bool full = e->submitted_count + count > SUBMITTED_MAX || e->submitted_bytes + bytes > SUBMITTED_BYTES_MAX;
-	full = full && !request_is_poll(requests[0]);
-	if (!closing && !full) {
+	enum intake intake = intake_for(e, requests, count, bytes);
+	if (intake == INTAKE_OPEN) {
 		for (size_t i = 0; i < count; i++)
 			ilist_push_back(&e->submitted, &requests[i]->place);
 		e->submitted_count += count;
@@ -209,12 +235,17 @@ static enum kv_status submit(struct engine *e, struct request *const *requests, 
 		e->wake_sent = true;
 	}
 	pthread_mutex_unlock(&e->lock);
-	if (closing)
+
+	if (intake == INTAKE_CLOSED)
 		return client_error(err, KV_CLOSED, "the client is closed");
-	if (full)
+	if (intake == INTAKE_FULL)
 		return client_error(err, KV_OVERLOADED,
 				    "the client's queue is full (%u requests or %u MiB): wait for some to finish",
 				    SUBMITTED_MAX, SUBMITTED_BYTES_MAX >> 20);
+	if (intake == INTAKE_CROWDED)
+		return client_error(
+			err, KV_OVERLOADED,
+			"the client's queue is full for this key, which is written faster than it is stored: wait for some of its writes to finish");
 	return KV_OK;
 }
 

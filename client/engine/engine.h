@@ -16,6 +16,7 @@
 #include "base/cancel.h"
 #include "base/clock.h"
 #include "client/engine/cluster_clock.h"
+#include "client/engine/crowd.h"
 #include "client/engine/defaults.h"
 #include "client/engine/request.h"
 #include "client/engine/route.h"
@@ -34,6 +35,7 @@ struct engine {
 
 	_Atomic pthread_t turn_thread;  /* that ran the last turn */
 	_Atomic uint32_t standby_token; /* that its writes carry, from kv_standby_begin to kv_standby_end */
+	struct crowd crowd;
 
 	/* For fork.h. */
 	struct ilink watched;

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 client_sources += files(
+  'chain.c',
   'cluster_clock.c',
+  'crowd.c',
   'defaults.c',
   'engine.c',
   'fork.c',

@@ -3,6 +3,7 @@
 
 #include "client/engine/engine.h"
 #include "proto/keyhash.h"
+#include "proto/request_facts.h"
 
 /* Writes run together if they all share one of these. */
 enum {
@@ -10,12 +11,17 @@ enum {
 	ORDER_READS = 2,
 	ORDER_BLOCKS = 4,
 	ORDER_TIMED = 8,
+	ORDER_TIMED_DELETES = 16,
 };
 
 struct order_line {
 	struct hmap_node node;
 	struct ilist waiting;
 	struct order_ticket *last; /* to have entered; NULL once it has left */
+	struct request *leader;    /* runs alone, or last in a chain with all others that run; NULL: none does */
+	uint32_t count;            /* of all its writes, */
+	size_t size;               /* and their bytes */
+	bool crowded;
 	uint32_t running;
 	unsigned shared;     /* the traits of all that run */
 	bool timed;          /* a write was stored at its t0 */
@@ -41,12 +47,34 @@ static unsigned traits_of_step(const struct txn_step *s)
 	return adds && !s->has_expected && !s->if_present && !s->fence ? ORDER_ADDS : 0;
 }
 
-/** True if this client's clock gives R its version. A write that may be held is tried as a strong one first. */
+/** True if this client's clock gives R its version. */
 static bool is_timed(const struct request *r)
 {
 	const struct msg_request *m = &r->msg.request;
-	return m->level != LEVEL_STRONG && !request_may_be_held(r) && !r->id_given &&
-	       session_token_hlc(m->session) <= r->engine->clock.floor;
+	return m->level != LEVEL_STRONG && !r->id_given && session_token_hlc(m->session) <= r->engine->clock.floor;
+}
+
+static unsigned traits_of_timed(const struct request *r)
+{
+	if (r->msg.opcode != OP_DEL)
+		return ORDER_TIMED;
+
+	/* Where held writes merge, a delete that arrives late also ends a later put. */
+	if (request_may_be_held(r) && r->msg.request.may_hold)
+		return ORDER_TIMED_DELETES;
+	return ORDER_TIMED | ORDER_TIMED_DELETES;
+}
+
+static void start_running(struct order_ticket *t, unsigned traits)
+{
+	struct order_line *line = t->line;
+	KV_ASSERT(ilist_first(&line->waiting) == &t->waiting);
+	KV_ASSERT(t->request->order.blocked > 0);
+
+	line->shared = line->running > 0 ? line->shared & traits : traits;
+	line->running++;
+	ilist_remove(&t->waiting);
+	t->request->order.blocked--;
 }
 
 /** Lets T run, if those that do allow it. */
@@ -57,14 +85,55 @@ static bool admit(struct order_ticket *t)
 	unsigned traits = t->traits;
 	if (line->timed && (line->defaults_known || r->msg.request.defaults == 0)) {
 		defaults_apply(r);
-		traits |= is_timed(r) ? ORDER_TIMED : 0;
+		traits |= is_timed(r) ? traits_of_timed(r) : 0;
 	}
 	if (line->running > 0 && !(line->shared & traits))
 		return false;
-	line->shared = line->running++ > 0 ? line->shared & traits : traits;
-	ilist_remove(&t->waiting);
-	KV_ASSERT(r->order.blocked > 0);
-	r->order.blocked--;
+
+	line->leader = line->running == 0 ? r : NULL;
+	start_running(t, traits);
+	return true;
+}
+
+static bool travel_together(const struct request *a, const struct request *b)
+{
+	return a == b || (a->seat.chain && a->seat.chain == b->seat.chain);
+}
+
+/** A write whose chain has, or would have, all that R waits for. NULL if there is none. */
+static struct request *leader_for(const struct request *r)
+{
+	struct request *leader = NULL;
+	for (uint32_t i = 0; i < r->order.count; i++) {
+		const struct order_ticket *t = &r->order.tickets[i];
+		if (!ilink_is_linked(&t->waiting))
+			continue;
+
+		if (ilist_first(&t->line->waiting) != &t->waiting || !t->line->leader)
+			return NULL;
+		if (leader && !travel_together(leader, t->line->leader))
+			return NULL;
+		leader = t->line->leader;
+	}
+	return leader;
+}
+
+/** Lets the blocked write R run in all its lines, if a chain can keep it behind the others. */
+static bool join_chain(struct request *r)
+{
+	defaults_apply(r);
+	struct request *leader = write_chain_suits(r) ? leader_for(r) : NULL;
+	if (!leader || !write_chain_takes(leader, r))
+		return false;
+
+	for (uint32_t i = 0; i < r->order.count; i++) {
+		struct order_ticket *t = &r->order.tickets[i];
+		if (!ilink_is_linked(&t->waiting))
+			continue;
+		t->line->leader = r;
+		start_running(t, t->traits);
+	}
+	write_chain_join(leader, r);
 	return true;
 }
 
@@ -82,9 +151,40 @@ static struct order_line *line_of(struct hmap *lines, uint64_t hash)
 	return line;
 }
 
+static uint64_t line_hash(uint32_t bucket, uint64_t hash) { return hash + hash_u64(bucket); }
+
+static void update_crowd(struct crowd *crowd, struct order_line *line)
+{
+	bool is_large = line->count > 1 && line->size > SUBMITTED_BYTES_MAX / CROWD_SHARE;
+	bool crowded = is_large || line->count > SUBMITTED_MAX / CROWD_SHARE;
+	if (crowded == line->crowded)
+		return;
+
+	line->crowded = crowded;
+	if (crowded)
+		crowd_add(crowd, line->node.hash);
+	else
+		crowd_remove(crowd, line->node.hash);
+}
+
+bool order_is_crowded(const struct crowd *crowd, const struct request *r)
+{
+	const struct msg_request *m = &r->msg.request;
+	if (!request_is_write(r) || r->target != TARGET_KEY)
+		return false;
+	if (m->txn.count == 0)
+		return crowd_has(crowd, line_hash(m->bucket, r->key_hash));
+
+	for (uint32_t i = 0; i < m->txn.count; i++) {
+		if (crowd_has(crowd, line_hash(m->txn.steps[i].bucket, key_hash(m->txn.steps[i].key))))
+			return true;
+	}
+	return false;
+}
+
 static bool line_up(struct request *r, uint32_t bucket, uint64_t hash, unsigned traits)
 {
-	struct order_line *line = line_of(&r->engine->order_lines, hash + hash_u64(bucket));
+	struct order_line *line = line_of(&r->engine->order_lines, line_hash(bucket, hash));
 	if (!line)
 		return false;
 	traits |= r->blocks_caller ? ORDER_BLOCKS : 0;
@@ -96,6 +196,10 @@ static bool line_up(struct request *r, uint32_t bucket, uint64_t hash, unsigned 
 	*line->last = (struct order_ticket){.line = line, .request = r, .traits = traits};
 	ilist_push_back(&line->waiting, &line->last->waiting);
 	r->order.blocked++;
+
+	line->count++;
+	line->size += r->order.size;
+	update_crowd(&r->engine->crowd, line);
 	return true;
 }
 
@@ -106,6 +210,7 @@ bool order_enter(struct request *r)
 	KV_ASSERT(places->count == 0);
 	if (!request_is_write(r) || r->target != TARGET_KEY || !r->engine->config.ordered)
 		return true;
+	places->size = request_size(m);
 	places->tickets = m->txn.count > 1 ? malloc(m->txn.count * sizeof *places->tickets) : &places->only;
 	bool good = places->tickets && (m->txn.count > 0 || line_up(r, m->bucket, r->key_hash, traits_of_write(r)));
 	for (uint32_t i = 0; good && i < m->txn.count; i++) {
@@ -117,6 +222,8 @@ bool order_enter(struct request *r)
 		if (ilist_first(&t->line->waiting) == &t->waiting)
 			admit(t);
 	}
+	if (good && places->blocked > 0)
+		join_chain(r);
 	return good;
 }
 
@@ -133,16 +240,18 @@ static void advance(struct order_line *line)
 {
 	for (struct ilink *first; (first = ilist_first(&line->waiting));) {
 		struct order_ticket *t = container_of(first, struct order_ticket, waiting);
-		if (!admit(t))
-			return;
+		bool admitted = admit(t);
 		if (t->request->order.blocked == 0)
 			request_take_turn(t->request);
+		else if (!join_chain(t->request) && !admitted)
+			return;
 	}
 }
 
 void order_leave(struct request *r)
 {
 	struct order_places *places = &r->order;
+	KV_ASSERT(!r->seat.chain);
 	for (uint32_t i = 0; i < places->count; i++) {
 		struct order_ticket *t = &places->tickets[i];
 		struct order_line *line = t->line;
@@ -151,6 +260,13 @@ void order_leave(struct request *r)
 		else
 			line->running--;
 		line->last = line->last == t ? NULL : line->last;
+		if (line->leader == r)
+			line->leader = NULL;
+
+		line->count--;
+		line->size -= places->size;
+		update_crowd(&r->engine->crowd, line);
+
 		note_result(line, r);
 		advance(line);
 		if (line->running > 0)

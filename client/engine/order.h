@@ -8,7 +8,8 @@
  *  - increments without a condition, which commute, and steps that only read;
  *  - calls that each block a thread, which have no order;
  *  - eventual writes, which last-write-wins orders by their t0. Only a reply shows that the bucket leaves them eventual, so the
- *    first of a line runs alone.
+ *    first of a line runs alone;
+ *  - strong writes that join a chain (chain.h), whose order the nodes keep.
  *
  * Keys are known by a hash; a collision only makes a write wait. The engine owns the lines. I/O thread only.
  */
@@ -18,6 +19,7 @@
 #include "base/ilist.h"
 #include "base/types.h"
 
+struct crowd;
 struct order_line;
 struct request;
 
@@ -32,15 +34,19 @@ struct order_ticket {
 /** Part of a request. Zeroed, it is in no line. */
 struct order_places {
 	struct order_ticket *tickets, only; /* private */
+	size_t size;                        /* private: of the request */
 	uint32_t count;                     /* private */
 	uint32_t blocked;                   /* read-only: the lines in which it waits */
 };
 
-/** Puts R, if it writes keys, into their lines. If it is blocked, request_take_turn follows later. False: out of memory. */
+/** Puts R, if it writes keys, into their lines. If it is blocked or has joined a chain, it gets request_take_turn. False: out of memory. */
 MUST_USE bool order_enter(struct request *r);
 
 /** R has ended. */
 void order_leave(struct request *r);
+
+/** True if R, which is not submitted yet, writes a key of CROWD. Any thread. */
+bool order_is_crowded(const struct crowd *crowd, const struct request *r);
 
 /** When a node last completed a write in one of the lines of R; 0: never. */
 usec_t order_moved_us(const struct request *r);

@@ -27,7 +27,7 @@ static bool wants_coordinator(const struct request *r)
 {
 	const struct msg_request *m = &r->msg.request;
 	uint16_t opcode = r->msg.opcode;
-	return opcode_has(opcode, KEY_UPDATE) || opcode == OP_TXN ||
+	return r->seat.chain || opcode_has(opcode, KEY_UPDATE) || opcode == OP_TXN ||
 	       (opcode_is_client(opcode) && opcode != OP_MAP && opcode != OP_GET &&
 		(m->has_expected || m->has_expected_hash || m->if_present));
 }

@@ -17,6 +17,7 @@
 enum {
 	ATTEMPT_MIN_MS = 20,   /* less than this left: no try after the present one */
 	LOGIN_WAIT_MS = 10000, /* logins may add that much to the default timeout */
+	LINE_WAIT_MS = 7000,   /* and earlier writes of the key that much */
 	DETOURS_MAX = 3,       /* nodes that start or stop, and that one request passes by: a minority of seven */
 };
 
@@ -24,6 +25,7 @@ enum {
 	"the write must be strong, but a try at a weaker level may have been applied; read the key, or write it again with a new request ID"
 
 static void on_timer(struct timer *timer);
+static void take_answer(struct request *r);
 
 void request_init(struct request *r, uint16_t opcode, enum request_target target, enum retry_safety safety,
 		  void (*done)(struct request *r))
@@ -180,6 +182,7 @@ static void request_finish(struct request *r, bool answered_in_doubt)
 	ilist_remove(&r->active);
 	if (is_counted(r))
 		count_end(r);
+	write_chain_leave(r);
 	order_leave(r);
 	if (!recheck_start(r))
 		ilist_push_back(&e->finished, &r->place);
@@ -213,6 +216,14 @@ static void drop_reply(struct request *r)
 
 void request_fail(struct request *r, enum kv_status status, const char *format, ...)
 {
+	/* Neither its deadline nor the end of the client changes an outcome that has come already. */
+	if (r->keeps_answer) {
+		request_detach(r, /* gave_up= */ false);
+		take_answer(r);
+		if (r->phase == REQUEST_DONE)
+			return;
+	}
+
 	if (r->phase == REQUEST_SENT && request_is_write(r))
 		r->maybe_applied = true;
 	request_detach(r, /* gave_up= */ false);
@@ -255,6 +266,13 @@ static void park(struct request *r)
 	ilist_push_back(&r->engine->parked, &r->place);
 }
 
+static void stay_behind(struct request *r)
+{
+	KV_ASSERT(write_chain_is_follower(r));
+	r->phase = REQUEST_BEHIND;
+	timer_set(&r->engine->links, &r->timer, r->deadline_us);
+}
+
 /* Ends R with the error it has, at the end of its tries. */
 static void give_up(struct request *r)
 {
@@ -294,6 +312,8 @@ static void deadline_passed(struct request *r)
 		link_describe_wait(awaited, why + strlen(why), sizeof why - strlen(why));
 	else if (r->phase == REQUEST_NEW)
 		snprintf(why, sizeof why, "not sent: earlier writes of the key have not finished");
+	else if (r->phase == REQUEST_BEHIND)
+		snprintf(why, sizeof why, "earlier writes of the key have not finished");
 	else if (r->phase == REQUEST_QUEUED && r->at->verifying)
 		snprintf(why, sizeof why, "not sent: no response from %.80s", r->at->address);
 	else if (r->phase == REQUEST_SENT)
@@ -425,16 +445,16 @@ static void restart_timeout(struct request *r, usec_t now_us)
 
 void request_note_opened(struct request *r, const struct link *link)
 {
-	if (link_awaited(r) != link && r->phase != REQUEST_NEW)
+	if (link_awaited(r) != link && !request_is_in_line(r))
 		return;
 	request_stretch_timeout(r);
 	restart_timeout(r, clock_mono_us());
 }
 
-/* A default timeout starts again whenever an earlier write of the key completes, so it does not limit the length of a line. */
+/* A default timeout starts again whenever an earlier write of the key completes, up to line_limit_us. */
 static void follow_line(struct request *r)
 {
-	usec_t moved_us = r->stretches ? order_moved_us(r) : 0;
+	usec_t moved_us = r->stretches ? MIN(order_moved_us(r), r->line_limit_us) : 0;
 	if (moved_us != 0)
 		r->deadline_us = MAX(r->deadline_us, moved_us + r->timeout_ms * USEC_PER_MSEC);
 }
@@ -454,9 +474,9 @@ static void on_timer(struct timer *timer)
 	const struct link *awaited = link_awaited(r);
 	if (r->phase != REQUEST_SENT) /* the node goes by the deadline that it was sent */
 		request_stretch_timeout(r);
-	if (r->phase == REQUEST_NEW)
+	if (request_is_in_line(r))
 		follow_line(r);
-	if (r->phase == REQUEST_NEW ? is_any_login_pending(&r->engine->links) : awaited && awaited->hello)
+	if (request_is_in_line(r) ? is_any_login_pending(&r->engine->links) : awaited && awaited->hello)
 		restart_timeout(r, now_us);
 	if (now_us >= r->deadline_us)
 		deadline_passed(r);
@@ -549,11 +569,39 @@ static bool would_outgrow_id(const struct request *r)
 static struct answer answer_of(const struct msg *m);
 static void set_error_of(struct request *r, const struct answer *a);
 
+static void queue_on(struct request *r, struct link *link)
+{
+	r->at = link;
+	r->phase = REQUEST_QUEUED;
+	r->on_link = (struct link_try){&r->msg, r->deadline_us, r->timeout_ms,
+				       .parks = r->park_ms > POLL_AT_ONCE_MS, .writes = request_is_write(r)};
+	link_submit(link, &r->on_link);
+	wait_in_queue(r);
+	write_chain_note_queued(r);
+}
+
+static void route_follower(struct request *r)
+{
+	struct link *link = write_chain_link(r);
+	if (link)
+		queue_on(r, link);
+	else
+		stay_behind(r);
+}
+
 void request_route(struct request *r)
 {
 	KV_ASSERT(r->phase == REQUEST_READY);
+	if (r->keeps_answer) {
+		take_answer(r);
+		return;
+	}
 	if (would_outgrow_id(r)) {
 		request_fail(r, KV_IN_DOUBT, WEAK_TRY_TEXT);
+		return;
+	}
+	if (write_chain_is_follower(r)) {
+		route_follower(r);
 		return;
 	}
 	if (settle_map_needs(r))
@@ -572,13 +620,7 @@ void request_route(struct request *r)
 		link = pick_link(r);
 	}
 	if (link) {
-		r->at = link;
-		r->phase = REQUEST_QUEUED;
-		r->on_link =
-			(struct link_try){&r->msg, r->deadline_us, r->timeout_ms,
-					  .parks = r->park_ms > POLL_AT_ONCE_MS, .writes = request_is_write(r)};
-		link_submit(link, &r->on_link);
-		wait_in_queue(r);
+		queue_on(r, link);
 		return;
 	}
 	if (r->error.message[0] == '\0')
@@ -604,10 +646,17 @@ static void name_write(struct request *r)
 
 void request_take_turn(struct request *r)
 {
-	KV_ASSERT(r->phase == REQUEST_NEW && r->order.blocked == 0);
+	KV_ASSERT(request_is_in_line(r) && r->order.blocked == 0);
+	bool begins = r->phase == REQUEST_NEW;
+
+	/* However long it has waited, it is not sent with so little time that it could only end in doubt. */
+	if (begins)
+		r->line_limit_us = clock_mono_us() + LINE_WAIT_MS * USEC_PER_MSEC;
 	follow_line(r);
-	name_write(r);
+
 	make_ready(r);
+	if (begins)
+		name_write(r);
 }
 
 void request_start(struct request *r, struct engine *engine)
@@ -623,6 +672,7 @@ void request_start(struct request *r, struct engine *engine)
 		r->timeout_ms += request_extra_ms(&r->msg.request);
 	r->deadline_us = start_us + r->timeout_ms * USEC_PER_MSEC;
 	r->login_deadline_us = r->deadline_us + (waits_for_login ? LOGIN_WAIT_MS * USEC_PER_MSEC : 0);
+	r->line_limit_us = start_us + LINE_WAIT_MS * USEC_PER_MSEC;
 	r->stretches = waits_for_login;
 	request_stretch_timeout(r);
 	ilist_push_back(&engine->active, &r->active);
@@ -631,15 +681,15 @@ void request_start(struct request *r, struct engine *engine)
 		request_fail(r, KV_OVERLOADED, "the client is out of memory");
 		return;
 	}
-	if (r->order.blocked > 0) {
+	if (r->order.blocked > 0 || r->seat.chain) {
 		timer_set(&engine->links, &r->timer, r->deadline_us);
 		return;
 	}
-	name_write(r);
 	if (r->delay_ms == 0)
 		make_ready(r);
 	else
 		request_pause_until(r, start_us);
+	name_write(r);
 }
 
 void request_requeue(struct link_try *t) { make_ready(request_of(t)); }
@@ -796,10 +846,24 @@ static bool ask_to_hold(struct request *r, struct link *from, const struct answe
 	return true;
 }
 
+/* The node has refused R for what became of an earlier write of its run. That is no failure of R, and needs no pause. */
+static bool rejoin_chain(struct request *r, const struct answer *a)
+{
+	if (!r->seat.chain || r->msg.request.chain.index <= 1 || a->status != KV_CONFLICT)
+		return false;
+	if (a->in_doubt && (r->tries_max == 1 || !retry_unanswered(r->safety)))
+		return false;
+
+	r->maybe_applied |= a->in_doubt;
+	follow_line(r);
+	make_ready(r);
+	return true;
+}
+
 static void refused(struct request *r, struct link *from, const struct answer *a)
 {
 	struct engine *e = r->engine;
-	if (ask_to_hold(r, from, a) || take_detour(r, from, a))
+	if (rejoin_chain(r, a) || ask_to_hold(r, from, a) || take_detour(r, from, a))
 		return;
 	if (a->status == KV_CLOCK && r->reply->msg.hlc != 0)
 		cluster_clock_correct(&e->clock, r->reply->msg.hlc + hlc_from_wall_us(link_unread_us(from)),
@@ -851,12 +915,28 @@ void request_answered(struct link_try *t, struct reply *reply)
 {
 	struct request *r = request_of(t);
 	KV_ASSERT(r->phase == REQUEST_SENT);
-	struct link *from = TAKE_PTR(r->at);
-	struct engine *e = r->engine;
 	drop_reply(r);
 	r->reply = reply;
-	r->served_by = from;
+	r->served_by = TAKE_PTR(r->at);
 	r->took_us = clock_mono_us() - r->on_link.sent_us;
+
+	/* A node answers the writes of a ballot in any order, and the program hears of them in that of its calls. */
+	r->keeps_answer = write_chain_is_follower(r) && reply->msg.opcode == r->msg.opcode &&
+			  retry_is_decided(&reply->msg.result);
+	if (r->keeps_answer)
+		stay_behind(r);
+	else
+		take_answer(r);
+}
+
+/* Ends or retries R, which is in no list, as its reply says. */
+static void take_answer(struct request *r)
+{
+	struct engine *e = r->engine;
+	struct link *from = r->served_by;
+	struct reply *reply = r->reply;
+	r->keeps_answer = false;
+
 	struct answer a = answer_of(&reply->msg);
 	if (reply->msg.opcode == OP_ERROR && a.status == KV_OK)
 		a.status = KV_INTERNAL;

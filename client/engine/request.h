@@ -5,7 +5,8 @@
  *   NEW -> READY -> QUEUED (on a link) -> SENT -> DONE
  *             \-> PARKED (until a newer map)   \-> PAUSED (before a retry) -> READY
  *
- * A write stays NEW while it waits for earlier writes of its keys (order.h).
+ * A write stays NEW while it waits for earlier writes of its keys (order.h). One that was sent behind others (chain.h) is BEHIND while its
+ * next try, or its completion, waits for them.
  *
  * The submitter owns the memory, fills the public fields after request_init, and does not touch them until `done` runs:
  * exactly once, on the I/O thread, also on time-out and close; from inside `done` on the memory is the submitter's
@@ -17,6 +18,7 @@
 
 #include <kv/client.h>
 
+#include "client/engine/chain.h"
 #include "client/engine/order.h"
 #include "client/engine/session.h"
 #include "client/link/link.h"
@@ -45,6 +47,7 @@ enum request_phase {
 	REQUEST_SENT,
 	REQUEST_PAUSED,
 	REQUEST_PARKED,
+	REQUEST_BEHIND,
 	REQUEST_DONE,
 };
 
@@ -113,6 +116,8 @@ struct request {
 	struct link_try on_link; /* while QUEUED or SENT */
 	struct timer timer;      /* end of pause or attempt, or deadline */
 	struct order_places order;
+	struct chain_seat seat;
+	bool keeps_answer;     /* `reply` is its outcome, which is reported after those of earlier members */
 	struct link *at;       /* while QUEUED or SENT */
 	struct request *hedge; /* the copy of this read that is in flight, see hedge.h */
 	bool hedged;           /* there was one, or this is one */
@@ -120,6 +125,7 @@ struct request {
 	usec_t attempt_end_us; /* while QUEUED or SENT; the timer fires earlier if a hedge is due */
 	usec_t deadline_us;
 	usec_t login_deadline_us; /* how far logins may move deadline_us */
+	usec_t line_limit_us;     /* earlier writes that complete after this no longer move deadline_us */
 	bool stretches;           /* its timeout is the default, which grows with the distance of the nodes */
 	uint32_t stretch_ms;      /* by so much so far */
 	usec_t no_quorum_us; /* when a node refused this write for lack of a quorum across regions; 0: none did */
@@ -145,6 +151,12 @@ static inline bool request_is_write(const struct request *r) { return r->safety 
 
 static inline bool request_is_poll(const struct request *r) { return r->park_ms > 0; }
 
+/** It waits for earlier writes. */
+static inline bool request_is_in_line(const struct request *r)
+{
+	return r->phase == REQUEST_NEW || r->phase == REQUEST_BEHIND;
+}
+
 static inline bool request_may_be_held(const struct request *r)
 {
 	return (r->msg.opcode == OP_PUT || r->msg.opcode == OP_DEL) && r->msg.request.acks == ACKS_ANY;
@@ -169,7 +181,7 @@ struct kv_write_id request_write_id(const struct request *r);
 /** Begins: the engine has just taken it over. */
 void request_start(struct request *r, struct engine *engine);
 
-/** R has waited for earlier writes, and may begin now. */
+/** R has waited for earlier writes, and may go on now. */
 void request_take_turn(struct request *r);
 
 /** Finds a link for a READY request, or pauses, parks or ends it. */

@@ -15,7 +15,7 @@ enum { TIME_FRESH_MS = 20 }; /* a strong write that was queued for longer gets a
 void request_assign_time(struct request *r)
 {
 	struct engine *e = r->engine;
-	if (r->has_time || r->order.blocked > 0 || !request_is_write(r) || !opcode_is_client(r->msg.opcode))
+	if (r->has_time || request_is_in_line(r) || !request_is_write(r) || !opcode_is_client(r->msg.opcode))
 		return;
 	if (!cluster_clock_is_set(&e->clock))
 		return;

@@ -60,6 +60,7 @@ cluster_tests = {
   'overload': [],
   'partition': [],
   'pause': [],
+  'pipeline': [],
   'redis': [],
   'repair': [],
   'saved_id': [],

@@ -56,6 +56,7 @@ struct fake_server {
 	int wake;
 	bool stop;
 	bool other;
+	uint32_t feature_level;
 	uint32_t node_count;
 	struct fake_node nodes[FAKE_NODES_MAX];
 	char endpoints[FAKE_NODES_MAX * 32];
@@ -105,6 +106,7 @@ static void append_map(struct fake_server *f, const struct msg *request, struct 
 		.rows = rows,
 		.config_epochs = config_epochs,
 		.voter_count = 1,
+		.feature_level = f->feature_level,
 	};
 	for (uint32_t i = 0; i < f->node_count; i++) {
 		snprintf(names[i], sizeof names[i], "n%u", i + 1);
@@ -660,6 +662,13 @@ void fake_become_other(struct fake_server *f)
 {
 	pthread_mutex_lock(&f->lock);
 	f->other = true;
+	pthread_mutex_unlock(&f->lock);
+}
+
+void fake_set_feature_level(struct fake_server *f, uint32_t level)
+{
+	pthread_mutex_lock(&f->lock);
+	f->feature_level = level;
 	pthread_mutex_unlock(&f->lock);
 }
 

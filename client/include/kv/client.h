@@ -39,7 +39,8 @@
  * from making an overload worse.
  *
  * Order: a client applies the writes of a key in the order of the calls, also asynchronous ones, batches and
- * transactions. A write waits until the earlier ones have ended; other keys and reads do not wait.
+ * transactions. Other keys and reads do not wait for them.
+ *  - From feature level 9, strong writes are pipelined. Below it, each waits until the earlier ones have ended.
  *  - Plain increments run together, so their sums and callbacks may come in any order. So may the callbacks of
  *    eventual writes.
  *  - A write that fails does not stop the next. If it is in doubt, it may still take effect after later ones. Where

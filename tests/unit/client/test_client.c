@@ -773,12 +773,13 @@ static void too_much_at_once_is_refused_until_some_is_done(void **state)
 	struct tally t = TALLY_INIT;
 	static struct mark marks[COUNT + 1];
 	char *bytes = xcalloc(1, VALUE_SIZE);
-	struct kv_slice value = kv_slice_of(bytes, VALUE_SIZE), key = kv_slice_str("k");
+	struct kv_slice value = kv_slice_of(bytes, VALUE_SIZE);
 	fake_script(b.f, 0, (struct fake_step){.action = FAKE_IGNORE, .count = 4 * COUNT}); /* retries too */
 	uint32_t taken = 0;
 	enum kv_status status = KV_OK;
 	while (status == KV_OK && taken <= COUNT) {
 		marks[taken] = (struct mark){.tally = &t, .number = taken};
+		const struct kv_slice key = kv_slice_of(&taken, sizeof taken);
 		status = kv_put_async(b.client, NULL, key, value, on_done, &marks[taken], &b.err);
 		taken += status == KV_OK;
 	}

@@ -11,12 +11,14 @@
 #include <kv/watch.h>
 #include <time.h>
 
+#include "base/feature.h"
 #include "client/api/call.h"
 #include "tests/support/fake_server.h"
 
 enum {
 	SEEDS = 300,
 	STEPS_MAX = 150,
+	BURST_MAX = 8,
 	SCRIPTS_MAX = 16, /* what a fake node takes */
 	SCRIPT_REQUESTS_MAX = 4,
 	JUMP_BITS = 11, /* a jump is shorter than 2^this ms */
@@ -50,7 +52,7 @@ struct trial {
 	struct fake_server *own, *other;
 	struct event_base *base; /* NULL: the client has its own thread */
 	struct kv_client *client;
-	struct trial_call calls[STEPS_MAX];
+	struct trial_call calls[STEPS_MAX * BURST_MAX];
 	uint32_t call_count;
 };
 
@@ -129,6 +131,16 @@ static enum kv_status begin_call(struct trial *t, struct trial_call *call)
 	}
 }
 
+static void begin_appends(struct trial *t, uint32_t count)
+{
+	while (count-- > 0) {
+		struct trial_call *call = &t->calls[t->call_count++];
+		assert_int_equal(
+			kv_append_async(t->client, NULL, kv_slice_str("a"), kv_slice_str(""), on_done, call, NULL),
+			KV_OK);
+	}
+}
+
 static void add_script(struct trial *t, uint32_t node)
 {
 	static const enum kv_status refusals[] = {KV_OVERLOADED, KV_UNAVAILABLE, KV_NOT_READY,
@@ -183,7 +195,9 @@ static void take_steps(struct trial *t)
 		uint32_t kind = below(t, 10);
 		if (step == formed_at)
 			fake_change_map(t->own);
-		if (kind < 4)
+		if (kind == 0 && below(t, 2))
+			begin_appends(t, 1 + below(t, BURST_MAX));
+		else if (kind < 4)
 			assert_int_equal(begin_call(t, &t->calls[t->call_count++]), KV_OK);
 		else if (kind < 5)
 			inject_fault(t);
@@ -209,6 +223,8 @@ static bool run_trial(uint64_t seed)
 	fake_become_other(t.other);
 	t.nodes = FAKE_NODES_MAX - below(&t, 3);
 	t.own = fake_start_empty(t.nodes);
+	if (below(&t, 4) > 0)
+		fake_set_feature_level(t.own, FEATURE_CHAINS);
 	open_client(&t);
 	take_steps(&t);
 	bool closes_early = below(&t, 4) == 0;
@@ -240,10 +256,39 @@ static void every_request_completes_once_under_random_faults(void **state)
 	assert_true(count < SEEDS || (succeeded > 0 && failed > 0));
 }
 
+static void a_line_that_keeps_moving_does_not_put_timeouts_off_for_ever(void **state)
+{
+	enum { COUNT = 100, WRITE_MS = 200 };
+	struct trial t = {.own = fake_start(1), .base = event_base_new()};
+	struct kv_config *config = kv_config_new();
+	assert_int_equal(kv_config_set(config, "endpoints", fake_endpoints(t.own), NULL), KV_OK);
+	kv_config_set_event_base(config, t.base);
+	assert_int_equal(kv_open(config, &t.client, NULL), KV_OK);
+	kv_config_free(config);
+
+	succeeded = 0;
+	fake_script(t.own, 0, (struct fake_step){.action = FAKE_HOLD, .count = COUNT});
+	begin_appends(&t, COUNT);
+	for (uint32_t released = 0; !all_completed_once(&t); take_turn(&t)) {
+		if (fake_request_count(t.own) == released)
+			continue;
+		released++;
+		skipped_ms += WRITE_MS;
+		client_loop_set_timer(&t.client->engine.links.loop, 0);
+		fake_release(t.own);
+	}
+	assert_true(succeeded < COUNT / 2);
+
+	kv_close(t.client, 0);
+	event_base_free(t.base);
+	fake_stop(t.own);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(every_request_completes_once_under_random_faults),
+		cmocka_unit_test(a_line_that_keeps_moving_does_not_put_timeouts_off_for_ever),
 	};
 	return test_run("client_faults", tests);
 }

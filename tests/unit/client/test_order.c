@@ -120,6 +120,20 @@ static void a_write_that_ends_in_line_is_not_in_doubt(void **state)
 	assert_int_equal(last.status, KV_CLOSED);
 }
 
+static void a_hot_key_leaves_room_in_the_queue_for_others(void **state)
+{
+	static const char value[1 << 20];
+	const struct kv_slice large = kv_slice_of(value, sizeof value);
+	struct bed b = bed_holding(1);
+	while (kv_append_async(b.client, NULL, S("k"), large, on_done, NULL, &b.err) == KV_OK)
+		assert_int_equal(sent(&b), 1);
+
+	assert_int_equal(b.err.status, KV_OVERLOADED);
+	assert_non_null(strstr(b.err.message, "for this key"));
+	assert_int_equal(kv_put(b.client, NULL, S("other"), large, NULL, NULL), KV_OK);
+	bed_free(&b);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -128,6 +142,7 @@ int main(void)
 		cmocka_unit_test(eventual_puts_run_together_once_one_has_stayed_eventual),
 		cmocka_unit_test(a_transaction_stands_in_the_lines_of_all_its_keys),
 		cmocka_unit_test(a_write_that_ends_in_line_is_not_in_doubt),
+		cmocka_unit_test(a_hot_key_leaves_room_in_the_queue_for_others),
 	};
 	return test_run("client_order", tests);
 }
