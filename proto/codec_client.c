@@ -76,7 +76,8 @@
 	F(BYTES, 68, r->head)                                                                                      \
 	F(U32, 69, r->update.manner)                                                                               \
 	F(FIXED64, 70, r->chain.id)                                                                                \
-	F(U32, 71, r->chain.index)
+	F(U32, 71, r->chain.index)                                                                                 \
+	F(BOOL, 72, r->searching)
 
 enum kv_status codec_write_request(struct codec_out *out, const struct msg *m)
 {

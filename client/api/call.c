@@ -179,6 +179,7 @@ enum kv_status call_prepare(struct kv_client *client, struct request *r, const s
 	m->value = what->value;
 	m->update = what->update;
 	m->large = what->large;
+	m->searching = what->searching;
 	m->bucket = options->bucket;
 	m->level = (enum msg_level)options->level;
 	m->receipt_wanted = options->receipt;

@@ -61,6 +61,7 @@ struct call_what {
 	bool increments;          /* OP_UPDATE: the command adds to an integer */
 	enum msg_large large;     /* OP_GET */
 	struct kv_write_id write; /* OP_OUTCOME */
+	bool searching;           /* OP_OUTCOME: in a bucket that the caller has not named */
 };
 
 /** What kv_get and kv_get_async do, for any request on one key. The second changes WHAT. */
@@ -74,10 +75,6 @@ struct kv_update;
 
 /** Appends STEP, as the calls of <kv/txn.h> do. */
 size_t call_add_step(struct kv_txn *txn, uint32_t bucket, struct kv_slice key, struct txn_step step);
-
-/** kv_txn_outcome, with the outcome in an item that the caller releases. */
-enum kv_status call_txn_outcome(struct kv_client *client, const struct kv_options *options,
-				const struct kv_write_id *id, struct kv_item *ret_item, struct kv_error *err);
 
 /** The request for GIVEN. Its value may lie in BYTES. The node checks that the fields fit the action. */
 MUST_USE enum kv_status call_update_what(struct kv_slice key, const struct kv_update *given, struct buf *bytes,

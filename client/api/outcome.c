@@ -3,13 +3,16 @@
  * What became of a write. A node says "not applied" of any write that it does not find where it was asked, and a caller who believed
  * that would write twice. So the caller's bucket is asked first, and that settles it only if the write is found, or its ID names that
  * place (client/model/write_id.h). Otherwise the place that the ID names is asked, and then all others, because an ID of an earlier
- * release may only seem to name one.
+ * release may only seem to name one. Those are asked together, so that their number adds no round trips.
  */
 #include <kv/catalog.h>
 #include <kv/txn.h>
+#include <semaphore.h>
 
 #include "client/api/call.h"
 #include "client/model/write_id.h"
+
+enum { QUESTIONS_MAX = 128 }; /* in flight for one search */
 
 struct outcome_search {
 	struct kv_options options; /* without pointers */
@@ -62,66 +65,189 @@ static struct kv_options options_for(const struct outcome_search *s, uint32_t bu
 
 static bool is_found(const struct outcome_search *s) { return kv_item_outcome(&s->item) == KV_WRITE_COMMITTED; }
 
-/** Asks one more place: *BUCKET, or with NULL the records of transactions. "Not applied" needs the word of all. */
-static enum kv_status ask(struct kv_client *client, struct outcome_search *s, const uint32_t *bucket,
-			  struct kv_error *err)
+/* ---- Rounds of questions ---- */
+
+/** To one place: a bucket, or the records of transactions. */
+struct outcome_question {
+	sem_t *answered;
+	bool is_of_txn;
+	struct kv_error error;
+	struct kv_item item;
+};
+
+/** Questions that are in flight together. */
+struct outcome_round {
+	struct kv_client *client;
+	struct outcome_search *search;
+	struct kv_error error; /* the first */
+	sem_t answered;
+	uint32_t count;
+	struct outcome_question questions[QUESTIONS_MAX];
+};
+
+static struct outcome_round *round_new(struct kv_client *client, struct outcome_search *s)
 {
-	CLEANUP(kv_item_release) struct kv_item item = {0};
-	if (is_found(s) || (bucket && *bucket == s->options.bucket))
-		return KV_OK;
-	const struct kv_options o = options_for(s, bucket ? *bucket : 0);
-	enum kv_status status = bucket ? call_one(client, &s->what, &o, &item, err)
-				       : call_txn_outcome(client, &o, &s->what.write, &item, err);
-	if (status == KV_OK && (kv_item_outcome(&item) != KV_WRITE_NOT_APPLIED || !kv_item_outcome(&s->item))) {
-		kv_item_release(&s->item);
-		s->item = kv_item_ref(&item);
-	}
-	if (!bucket && status == KV_INVALID && write_id_place(&s->what.write) == WRITE_IN_BUCKET)
-		return KV_OK; /* no transaction has committed with this ID */
-	/* This user cannot have written there. */
-	bool closed = status == KV_DENIED || status == KV_UNSUPPORTED;
-	return closed && s->anywhere ? KV_OK : status;
+	struct outcome_round *round = xcalloc(1, sizeof *round);
+	round->client = client;
+	round->search = s;
+	sem_init(&round->answered, /* pshared= */ 0, 0);
+	return round;
 }
 
-static enum kv_status ask_named_buckets(struct kv_client *client, struct outcome_search *s, struct kv_error *err)
+static void on_answer(struct kv_client *client, const struct kv_error *error, const struct kv_item *item, void *arg)
 {
-	struct kv_catalog *catalog = NULL;
-	bool asked = s->anywhere;
-	enum kv_status status = kv_catalog_get(client, KV_CATALOG_BUCKETS | KV_CATALOG_LOCAL, NULL,
-					       options_for(s, 0).timeout_ms, &catalog, err);
-	if (status == KV_UNSUPPORTED) /* so no bucket has a name */
-		status = KV_OK;
-	for (size_t i = 0; catalog && status == KV_OK && i < catalog->bucket_count; i++) {
-		if (!s->anywhere && !write_id_fits_bucket(&s->what.write, catalog->buckets[i].number))
-			continue;
-		asked = true;
-		status = ask(client, s, &catalog->buckets[i].number, err);
+	struct outcome_question *q = arg;
+	q->error = *error;
+	q->item = kv_item_ref(item);
+	sem_post(q->answered);
+}
+
+/** True if the error of Q shows that the write is not in that place. */
+static bool is_ruled_out(const struct outcome_search *s, const struct outcome_question *q)
+{
+	/* No transaction has committed with this ID. */
+	if (q->is_of_txn && q->error.status == KV_INVALID)
+		return write_id_place(&s->what.write) == WRITE_IN_BUCKET;
+
+	/* This user cannot have written there. */
+	return s->anywhere && (q->error.status == KV_DENIED || q->error.status == KV_UNSUPPORTED);
+}
+
+/** One place that has the write decides. "Not applied" needs the word of all. */
+static void take_outcome(struct outcome_search *s, const struct kv_item *item)
+{
+	if (is_found(s))
+		return;
+	if (kv_item_outcome(item) == KV_WRITE_NOT_APPLIED && kv_item_outcome(&s->item))
+		return;
+
+	kv_item_release(&s->item);
+	s->item = kv_item_ref(item);
+}
+
+static void round_note_error(struct outcome_round *round, const struct kv_error *error)
+{
+	if (round->error.status == KV_OK)
+		round->error = *error;
+}
+
+static void round_await(struct outcome_round *round)
+{
+	CANCEL_POSTPONED;
+	for (uint32_t i = 0; i < round->count; i++) {
+		while (sem_wait(&round->answered) != 0)
+			continue; /* a signal */
 	}
-	kv_catalog_free(catalog);
-	if (status == KV_OK && !asked)
-		return client_error(err, KV_INVALID,
-				    "the request ID belongs to a write in another bucket than %u; give that bucket",
-				    s->options.bucket);
+
+	for (uint32_t i = 0; i < round->count; i++) {
+		struct outcome_question *q = &round->questions[i];
+		if (q->error.status == KV_OK)
+			take_outcome(round->search, &q->item);
+		else if (!is_ruled_out(round->search, q))
+			round_note_error(round, &q->error);
+		kv_item_release(&q->item);
+	}
+	round->count = 0;
+}
+
+/** Waits for the answers, and frees ROUND. */
+static enum kv_status round_end(struct outcome_round *round, struct kv_error *err)
+{
+	round_await(round);
+	enum kv_status status = round->error.status;
+	if (err)
+		*err = round->error;
+
+	sem_destroy(&round->answered);
+	free(round);
 	return status;
 }
+
+/** Begins to ask *BUCKET, or with NULL the records of transactions. */
+static void round_ask(struct outcome_round *round, const uint32_t *bucket)
+{
+	const struct outcome_search *s = round->search;
+	if (round->count == QUESTIONS_MAX)
+		round_await(round);
+	if (is_found(s) || round->error.status != KV_OK)
+		return;
+
+	/* The caller's bucket was the first to be asked. */
+	if (bucket && *bucket == s->options.bucket)
+		return;
+
+	struct outcome_question *q = &round->questions[round->count++];
+	*q = (struct outcome_question){.answered = &round->answered, .is_of_txn = !bucket};
+	const struct kv_options o = options_for(s, bucket ? *bucket : 0);
+	struct call_what what = s->what;
+	what.searching = s->anywhere;
+
+	struct kv_error refusal;
+	enum kv_status status =
+		bucket ? call_one_async(round->client, &what, &o, on_answer, q, &refusal)
+		       : kv_txn_outcome_async(round->client, &o, &what.write, on_answer, q, &refusal);
+	if (status != KV_OK)
+		on_answer(round->client, &refusal, &(struct kv_item){0}, q);
+}
+
+/** Returns false if no named bucket can have the write. */
+static bool round_ask_named_buckets(struct outcome_round *round)
+{
+	const struct outcome_search *s = round->search;
+	struct kv_catalog *catalog = NULL;
+	struct kv_error error;
+	enum kv_status status = kv_catalog_get(round->client, KV_CATALOG_BUCKETS | KV_CATALOG_LOCAL, NULL,
+					       options_for(s, 0).timeout_ms, &catalog, &error);
+	if (status == KV_UNSUPPORTED) /* so no bucket has a name */
+		return false;
+	if (status != KV_OK) {
+		round_note_error(round, &error);
+		return true;
+	}
+
+	bool some_fit = false;
+	for (size_t i = 0; i < catalog->bucket_count; i++) {
+		if (s->anywhere || write_id_fits_bucket(&s->what.write, catalog->buckets[i].number)) {
+			some_fit = true;
+			round_ask(round, &catalog->buckets[i].number);
+		}
+	}
+	kv_catalog_free(catalog);
+	return some_fit;
+}
+
+/* ---- The search ---- */
 
 static enum kv_status ask_own_place(struct kv_client *client, struct outcome_search *s, struct kv_error *err)
 {
 	enum write_place place = write_id_place(&s->what.write);
+	if (place == WRITE_ANYWHERE)
+		return KV_OK;
+
+	struct outcome_round *round = round_new(client, s);
 	uint32_t bucket;
-	if (place == WRITE_IN_BUCKET)
-		return write_id_bucket(&s->what.write, &bucket) ? ask(client, s, &bucket, err)
-								: ask_named_buckets(client, s, err);
-	return place == WRITE_IN_TXN ? ask(client, s, /* bucket= */ NULL, err) : KV_OK;
+	if (place == WRITE_IN_TXN)
+		round_ask(round, /* bucket= */ NULL);
+	else if (write_id_bucket(&s->what.write, &bucket))
+		round_ask(round, &bucket);
+	else if (!round_ask_named_buckets(round))
+		client_error(&round->error, KV_INVALID,
+			     "the request ID belongs to a write in another bucket than %u; give that bucket",
+			     s->options.bucket);
+	return round_end(round, err);
 }
 
 static enum kv_status ask_anywhere(struct kv_client *client, struct outcome_search *s, struct kv_error *err)
 {
+	if (is_found(s))
+		return KV_OK;
+
 	s->anywhere = true;
-	enum kv_status status = ask(client, s, /* bucket= */ NULL, err);
-	if (status == KV_OK)
-		status = ask(client, s, &(uint32_t){0}, err);
-	return status == KV_OK && !is_found(s) ? ask_named_buckets(client, s, err) : status;
+	struct outcome_round *round = round_new(client, s);
+	round_ask(round, /* bucket= */ NULL);
+	round_ask(round, &(uint32_t){0});
+	round_ask_named_buckets(round);
+	return round_end(round, err);
 }
 
 /** Asks the other places. A kv_work_fn. */

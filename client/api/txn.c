@@ -354,8 +354,9 @@ enum kv_status kv_txn_commit(struct kv_client *client, const struct kv_options *
 	return status;
 }
 
-enum kv_status call_txn_outcome(struct kv_client *client, const struct kv_options *options,
-				const struct kv_write_id *id, struct kv_item *ret_item, struct kv_error *err)
+enum kv_status kv_txn_outcome(struct kv_client *client, const struct kv_options *options,
+			      const struct kv_write_id *id, enum kv_write_outcome *ret_outcome,
+			      struct kv_error *err)
 {
 	struct call call = {0};
 	enum kv_status status = prepare_outcome(client, &call.request, options, id, call_done, err);
@@ -363,16 +364,8 @@ enum kv_status call_txn_outcome(struct kv_client *client, const struct kv_option
 		status = call_run(client, &call, err);
 	if (status == KV_OK)
 		status = check_place(&call.request, err);
-	*ret_item = call_take_item(&call.request);
-	return status;
-}
 
-enum kv_status kv_txn_outcome(struct kv_client *client, const struct kv_options *options,
-			      const struct kv_write_id *id, enum kv_write_outcome *ret_outcome,
-			      struct kv_error *err)
-{
-	CLEANUP(kv_item_release) struct kv_item item = {0};
-	enum kv_status status = call_txn_outcome(client, options, id, &item, err);
+	CLEANUP(kv_item_release) struct kv_item item = call_take_item(&call.request);
 	if (status == KV_OK)
 		*ret_outcome = kv_item_outcome(&item);
 	return status;

@@ -745,12 +745,15 @@ static bool value_is_whole(const struct msg *m)
 	       m->result.value_hash == 0 || hash64(m->result.value) == m->result.value_hash;
 }
 
-/* A refusal that is no failure. A scan sends its pages as fast as it can, so a rate limit sets its pace. */
+/* A refusal that is no failure. */
 static bool must_only_wait(const struct request *r, const struct answer *a)
 {
-	return retry_is_contention(a->status, a->in_doubt) ||
-	       (a->status == KV_THROTTLED &&
-		(r->engine->config.wait_throttled || opcode_has(r->msg.opcode, HAS_PAGE)));
+	if (a->status != KV_THROTTLED)
+		return retry_is_contention(a->status, a->in_doubt);
+
+	/* A scan and the search for an outcome send as fast as they can, so a rate limit sets their pace. */
+	bool searches = r->msg.opcode == OP_OUTCOME && r->msg.request.searching;
+	return searches || opcode_has(r->msg.opcode, HAS_PAGE) || r->engine->config.wait_throttled;
 }
 
 /* Counts the refusal. False if there is to be no further try. */

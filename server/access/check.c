@@ -207,7 +207,7 @@ static const char *purpose_of(const struct msg *request)
 	}
 }
 
-/** Every denial ends here. KEY and REQUEST may be NULL. */
+/** Explains and audits a denial. KEY and REQUEST may be NULL. */
 static enum kv_status deny(struct caller *caller, const struct catalog *catalog, enum opcode_permission permission,
 			   const struct request_key *key, const struct msg *request, const char *what,
 			   struct error *err)
@@ -273,8 +273,15 @@ enum kv_status access_check(struct caller *caller, const struct catalog *catalog
 	uint32_t count = by_grant ? request_key_count(request) : 0;
 	for (uint32_t i = 0; i < count; i++) {
 		const struct request_key key = request_key_at(request, i);
-		if (!has_grant(catalog, user, &key))
-			return deny(caller, catalog, permission, &key, request, opcode_name(request->opcode), err);
+		if (has_grant(catalog, user, &key))
+			continue;
+
+		/* A library cannot know its user's grants. This reveals no more than those, and the user has attempted nothing. */
+		if (user && request->opcode == OP_OUTCOME && request->request.searching)
+			return error_set(err, KV_DENIED, "user %s cannot write this key in bucket %u", caller->name,
+					 key.bucket);
+
+		return deny(caller, catalog, permission, &key, request, opcode_name(request->opcode), err);
 	}
 	if (count > 0 || has_role(user, permission))
 		return KV_OK;

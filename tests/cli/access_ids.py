@@ -6,6 +6,7 @@ usage: access_ids.py KVCTL KVD      (TAP on stdout)
 
 import contextlib
 import json
+import pathlib
 import sys
 
 from access import DENIED, OK, OUTCOME, Wire, add_user, certify_user, enable, login, nodes
@@ -94,6 +95,25 @@ def an_id_without_an_owner_resolves_for_any_user(c):
     equal(outcome(c, f'{t0:x}-{client:x}-{seq:x}:a/old', login(c, 'bob'))[0], 0)
 
 
+def a_search_of_all_buckets_finds_the_write_and_audits_no_denial(c):
+    def denied_buckets():
+        texts = [path.read_text().rpartition('\n')[0] for path in pathlib.Path(c.dir).glob('n*/data/audit/access.jsonl')]
+        events = [json.loads(line) for text in texts for line in text.splitlines()]
+        return [event['bucket_number'] for event in events if event.get('key') == 'a/sought']
+
+    for number in '101', '102', '103':
+        c.must('bucket', 'create', f'tenant{number}', '--number', number)
+    with connect(c, 'ann') as ann:
+        t0 = last_id(ann, b'a/sought')[2]
+        equal(ann.status(ADD, {**strong(b'a/sought'), **as_fields(1, 1, t0)}), OK)
+    applied, unsent = (f'{t0:x}-{client}-1:a/sought' for client in (1, 2))
+
+    equal(c.run('outcome', applied, '--bucket', '101', **login(c, 'root'))[:2], (0, b'committed\n'))
+    equal(outcome(c, unsent, login(c, 'ann'))[0], 3)
+    equal(c.run('outcome', unsent, '--bucket', '102', **login(c, 'ann'))[0], 9)
+    equal(wait_for('the denial of the bucket that ann has named', denied_buckets), [102])
+
+
 def a_certificate_makes_its_user_the_owner(_):
     with Encrypted(*sys.argv[1:3], nodes=1) as c:
         set_up(c)
@@ -109,4 +129,5 @@ if __name__ == '__main__':
             only_its_user_and_admins_learn_an_outcome,
             no_node_lets_a_user_cancel_or_replay_the_writes_of_a_redis_client,
             the_id_that_a_node_makes_for_a_write_is_nobodys_to_use, an_id_without_an_owner_resolves_for_any_user,
+            a_search_of_all_buckets_finds_the_write_and_audits_no_denial,
             a_certificate_makes_its_user_the_owner], cluster))

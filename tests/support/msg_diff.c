@@ -136,6 +136,7 @@ static const char *differ_request(const struct msg_request *a, const struct msg_
 	SAME(large);
 	SAME(available);
 	SAME(may_hold);
+	SAME(searching);
 	SAME(chain.id);
 	SAME(chain.index);
 	SAME(hold);

@@ -276,6 +276,7 @@ static void gen_request(struct rng *rng, struct arena *arena, uint16_t opcode, s
 	r->fences = coin(rng);
 	r->available = coin(rng);
 	r->may_hold = coin(rng);
+	r->searching = coin(rng);
 	r->chain.id = number(rng, 64);
 	r->chain.index = number32(rng);
 	r->hold = (enum msg_hold)rng_between(rng, opcode == OP_HOLD, HOLD_REST);

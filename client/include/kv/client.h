@@ -600,7 +600,8 @@ const char *kv_write_outcome_name(enum kv_write_outcome outcome);
  * The ID records the write's bucket, or that it was a transaction, and the call looks there. KV_INVALID: that bucket
  * has no name and a number above 1023, so the options must give it. An ID from kv_write_id_new or from a release
  * before 0.7.0 records neither. The call then looks in the given bucket, in bucket 0, in all named buckets that the
- * user may access, and among transactions. Always give the bucket of such a write if it has no name.
+ * user may access, and among transactions. Unless the given bucket has the write, that costs a strong write in each.
+ * Always give the bucket of such a write if it has no name.
  *
  * For a committed write of one key, RET_ITEM holds the version and kv_item_number.
  * It may be NULL; the caller releases it. Only the options timeout_ms, bucket and receipt apply. KV_INVALID: they
