@@ -2,7 +2,7 @@
 /*
  * Which cluster a client belongs to. An address may have passed to a node of another cluster, so the first to respond must not decide.
  *
- * If the configuration names the cluster, the first link reads its node's map before it opens.
+ * If the configuration gives the cluster's ID, a node's HELLO decides. If it gives the name, the first link reads its node's map before it opens.
  * Otherwise the endpoints vote with their HELLO, and a link waits before its login. One further endpoint is greeted at once as a
  * witness, and that is enough if it agrees. If it does not, or is late, all are greeted. The cluster with the most votes wins when
  * all have responded, or after VOTE_MS. A tie is refused. A node that is in no cluster has no vote, and does not wait.
@@ -58,6 +58,34 @@ static void link_set_join(struct link_set *set, struct uuid cluster)
 		else if (awaits_vote(link))
 			link_admit(link);
 	}
+}
+
+bool link_check_hello(struct link *link)
+{
+	struct link_set *set = link->set;
+	if (link_is_of_other_cluster(link, &link->cluster)) {
+		link_reject(link, OTHER_CLUSTER_TEXT, link->address);
+		return false;
+	}
+
+	struct uuid wanted;
+	if (uuid_is_zero(&link->cluster) || !uuid_parse(set->config->cluster, &wanted))
+		return true;
+
+	if (uuid_equal(&wanted, &link->cluster)) {
+		link_set_join(set, wanted);
+		return true;
+	}
+
+	/* A name may look like an ID. Only the map would show that, which is not worth a password. */
+	if (!set->config->user[0])
+		return true;
+
+	char id[KV_UUID_TEXT_SIZE];
+	uuid_format(&link->cluster, id);
+	link_reject(link, "%s belongs to the cluster %s, not to %s; correct the endpoints", link->address, id,
+		    set->config->cluster);
+	return false;
 }
 
 bool link_check_map(struct link *link, const struct map_desc *map)

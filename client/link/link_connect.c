@@ -419,10 +419,8 @@ void link_welcome(struct link *link, struct reply *reply)
 	const struct msg_hello *hello = &reply->msg.hello;
 	const struct map_desc *map = set->map;
 	link->cluster = hello->cluster;
-	if (link_is_of_other_cluster(link, &hello->cluster)) {
-		link_reject(link, OTHER_CLUSTER_TEXT, link->address);
+	if (!link_check_hello(link))
 		return;
-	}
 	link->foreign &= uuid_is_zero(&set->cluster); /* until that is decided, the last verdict stands */
 	if (hello->status != KV_OK) {
 		link_break(link, hello->status, "%s refused: %.*s", link->address,

@@ -98,6 +98,9 @@ void link_refuse_queue(struct link *link);
 
 bool link_is_of_other_cluster(const struct link *link, const struct uuid *cluster);
 
+/** False if the HELLO of LINK shows a node of another cluster. The link is then broken, before any login. */
+MUST_USE bool link_check_hello(struct link *link);
+
 /** link_break for a node of another cluster. */
 void link_reject(struct link *link, const char *format, ...) PRINTF_LIKE(2, 3);
 

@@ -186,6 +186,7 @@ void kv_config_free(struct kv_config *config);
  *   cluster             none       The name or ID of the cluster. Nodes of any other get no request. Without it,
  *                                  the client joins the cluster that most of the responding endpoints belong to.
  *                                  KV_WRONG_CLUSTER: no endpoint belongs to the named one, or there is a tie.
+ *                                  Only the ID is checked before a password is sent.
  *   name                kvclient   This client's name in the nodes' logs, up to 64 bytes.
  *   zone                none       The client's zone, up to 64 bytes. Requests go to the nearest replica, as
  *                                  measured. Among those within 10 ms of it, nodes in this zone are tried first,

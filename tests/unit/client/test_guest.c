@@ -183,6 +183,29 @@ static void a_client_that_names_its_cluster_sends_nothing_to_another(void **stat
 	fake_stop(other);
 }
 
+static void a_client_that_gives_the_id_of_its_cluster_does_not_log_in_at_another(void **state)
+{
+	struct fake_server *other = fake_start(1);
+	fake_become_other(other);
+	fake_hold_logins(other, 0); /* so a login would time out */
+
+	const char *const settings[][2] = {{"endpoints", fake_endpoints(other)},
+					   {"cluster", "c1000000-0000-0000-0000-000000000000"},
+					   {"user", "app"},
+					   {"password", "secret"},
+					   {"timeout_ms", "20000"}};
+	struct kv_config *config = kv_config_new();
+	struct kv_client *client;
+	for (size_t i = 0; i < ARRAY_SIZE(settings); i++)
+		assert_int_equal(kv_config_set(config, settings[i][0], settings[i][1], NULL), KV_OK);
+	assert_int_equal(kv_open(config, &client, NULL), KV_OK);
+	kv_config_free(config);
+
+	assert_int_equal(kv_put(client, NULL, S("k"), S("v"), NULL, NULL), KV_WRONG_CLUSTER);
+	kv_close(client, 0);
+	fake_stop(other);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -192,6 +215,7 @@ int main(void)
 		cmocka_unit_test(closing_ends_work_that_awaits_a_lock),
 		cmocka_unit_test(the_log_and_the_counters_show_a_lost_connection),
 		cmocka_unit_test(a_client_that_names_its_cluster_sends_nothing_to_another),
+		cmocka_unit_test(a_client_that_gives_the_id_of_its_cluster_does_not_log_in_at_another),
 	};
 	return test_run("client_guest", tests);
 }
