@@ -74,102 +74,207 @@ static size_t frame_room(const struct msg *m)
 	return FIELDS_SIZE + request_size(&m->request) + (size_t)m->request.txn.count * STEP_FIELDS_SIZE;
 }
 
-bool request_encode(struct link_try *t, uint64_t id, struct buf *out)
+/** What M needs and a node of feature level LEVEL lacks; NULL if nothing. */
+static const char *missing_feature(const struct msg *m, bool may_be_held, uint32_t level)
 {
-	struct request *r = request_of(t);
-	struct engine *e = r->engine;
+	/* It would ignore the type, and store a string. */
+	if (level < FEATURE_TYPES && writes_collection(m))
+		return "collections";
+
+	/* It would call the command malformed. */
+	if (level < FEATURE_PAGES && has_command(m))
+		return "collections";
+
+	if (level < FEATURE_HELD && may_be_held)
+		return "acks=any";
+
+	/* It would ignore the flag, and store a policy that promises less. */
+	if (level < FEATURE_AVAILABLE && m->opcode == OP_CATALOG_CHANGE &&
+	    m->catalog_change.change.policy.available)
+		return "available";
+
+	return NULL;
+}
+
+/** KV_OK if R may go to the node that has answered on LINK. */
+static enum kv_status check_node(const struct request *r, const struct link *link, struct kv_error *err)
+{
+	const struct engine *e = r->engine;
+	const struct msg *m = &r->msg;
+
+	/* A tunnel or a load balancer may lead anywhere, and the request is about one node. */
+	if (r->target == TARGET_NODE && !uuid_equal(&link->node, &e->route.map->nodes[r->node].uuid))
+		return client_error(err, link_has_stranger(link) ? KV_WRONG_CLUSTER : KV_UNAVAILABLE,
+				    "its address %s leads to another node from here", link->address);
+
+	/* A new password needs the same protection as that of a login. */
+	bool sets_password = m->opcode == OP_CATALOG_CHANGE && m->catalog_change.password.size > 0;
+	if (sets_password && !credentials_may_travel(&e->config, &link->transport))
+		return client_error(err, KV_REFUSED, PASSWORD_KEPT_BACK, link->address);
+
+	/* The first nodes with transactions could not name a limit that is exceeded, and may close the connection. */
+	if (m->opcode == OP_TXN && link->feature_level == FEATURE_TXN) {
+		const char *limit = msg_txn_beyond_level_3(&m->request.txn);
+		if (limit)
+			return client_error(err, KV_TOO_LARGE, "%s", limit);
+	}
+
+	const char *feature = missing_feature(m, request_may_be_held(r), link->feature_level);
+	if (feature)
+		return client_error(err, KV_UNSUPPORTED, "%s is too old for %s" FEATURE_ADVICE, link->address,
+				    feature);
+
+	return KV_OK;
+}
+
+/** Above 0, a node looks for earlier tries. It cannot always rule them out, and then doubts where it could have refused. */
+static uint32_t attempt_number(const struct request *r)
+{
+	/* A try that was refused did nothing, so the next one is the first again. */
+	uint32_t attempt = r->attempts_before;
+	if (r->maybe_applied)
+		attempt += r->sent_count;
+
+	/* Whoever had the ID before may have sent the write. */
+	if (attempt == 0 && r->id_given)
+		return 1;
+
+	return attempt;
+}
+
+/** Sets the fields by which nodes recognize the tries of one write. */
+static void fill_identity(struct request *r, usec_t left_us)
+{
+	r->msg.request.attempt = attempt_number(r);
+
+	/* An ID records its user and level, so it may change only while no try can have had an effect. */
+	if (!r->maybe_applied && lane_is_held(&r->lane)) {
+		lane_name(&r->lane, r->at->owner, &r->msg.request);
+		write_id_add_place(&r->msg, r->at->owner);
+	}
+
+	renew_time(r, left_us);
+	request_assign_time(r);
+
+	/* Without the cluster's time the node names the write, differently each time. */
+	if (request_is_write(r) && !r->has_time)
+		r->safety = RETRY_ONCE;
+}
+
+/** Sets the fields that follow from the client rather than from the call. */
+static void fill_from_client(struct request *r)
+{
+	const struct engine *e = r->engine;
+	struct msg_request *m = &r->msg.request;
+
+	/* Whoever asks about a collection understands types. */
+	if (e->config.types || has_command(&r->msg) || m->large == LARGE_PAGES)
+		m->typed = true;
+
+	if (e->config.omit_large && m->large == LARGE_REFUSE)
+		m->large = LARGE_OMIT;
+
+	m->standby_token = request_is_write(r) ? e->standby_token : 0;
+}
+
+static void fill_admin_deadline(struct request *r, usec_t now_us, uint32_t left_ms)
+{
 	struct msg *m = &r->msg;
-	request_stretch_timeout(r);
-	usec_t now_us = clock_mono_us();
-	usec_t left_us = r->deadline_us > now_us ? r->deadline_us - now_us : 1;
-	uint32_t left_ms = (uint32_t)((left_us + USEC_PER_MSEC - 1) / USEC_PER_MSEC);
-	if (r->target == TARGET_NODE && !uuid_equal(&r->at->node, &e->route.map->nodes[r->node].uuid)) {
-		enum kv_status status = link_has_stranger(r->at) ? KV_WRONG_CLUSTER : KV_UNAVAILABLE;
-		request_fail(r, status, "its address %s leads to another node from here", TAKE_PTR(r->at)->address);
-		return false;
-	}
-	if (m->opcode == OP_CATALOG_CHANGE && m->catalog_change.password.size > 0 &&
-	    !credentials_may_travel(&e->config, &r->at->transport)) {
-		request_fail(r, KV_REFUSED, PASSWORD_KEPT_BACK, TAKE_PTR(r->at)->address);
-		return false;
-	}
-	/* Such a node could not say what is wrong, and may close the connection. */
-	bool is_old = m->opcode == OP_TXN && r->at->feature_level == FEATURE_TXN;
-	const char *limit = is_old ? msg_txn_beyond_level_3(&m->request.txn) : NULL;
-	if (limit) {
-		r->at = NULL;
-		request_fail(r, KV_TOO_LARGE, "%s", limit);
-		return false;
-	}
-	/* Such a node would ignore the type, and store a string. It would call a command malformed. */
-	if ((r->at->feature_level < FEATURE_TYPES && writes_collection(m)) ||
-	    (r->at->feature_level < FEATURE_PAGES && has_command(m))) {
-		request_fail(r, KV_UNSUPPORTED, "%s is too old for collections" FEATURE_ADVICE,
-			     TAKE_PTR(r->at)->address);
-		return false;
-	}
-	if (r->at->feature_level < FEATURE_HELD && request_may_be_held(r)) {
-		request_fail(r, KV_UNSUPPORTED, "%s is too old for acks=any" FEATURE_ADVICE,
-			     TAKE_PTR(r->at)->address);
-		return false;
-	}
-	/* Such a node would ignore the flag, and store a policy that promises less. */
-	if (r->at->feature_level < FEATURE_AVAILABLE && m->opcode == OP_CATALOG_CHANGE &&
-	    m->catalog_change.change.policy.available) {
-		request_fail(r, KV_UNSUPPORTED, "%s is too old for available" FEATURE_ADVICE,
-			     TAKE_PTR(r->at)->address);
-		return false;
-	}
-	m->id = id;
-	m->epoch = route_epoch(&e->route);
-	if (opcode_body(m->opcode, false) == BODY_REQUEST) {
-		m->request.typed |= e->config.types || has_command(m) || m->request.large == LARGE_PAGES;
-		if (e->config.omit_large && m->request.large == LARGE_REFUSE)
-			m->request.large = LARGE_OMIT;
-		m->request.deadline_ms = r->policy->node_deadline_ms(r, left_ms);
-		m->request.standby_token = request_is_write(r) ? e->standby_token : 0;
-		/* A node cannot rule out what a retry's first try did, so it doubts where it could refuse. A try that was
-		 * refused did nothing, and the next one is the first again. */
-		m->request.attempt = r->attempts_before + (r->maybe_applied ? r->sent_count : 0);
-		m->request.attempt = MAX(m->request.attempt, (uint32_t)r->id_given);
-		if (!r->maybe_applied && lane_is_held(&r->lane)) {
-			lane_name(&r->lane, r->at->owner, &m->request);
-			write_id_add_place(m, r->at->owner);
-		}
-		renew_time(r, left_us);
-		request_assign_time(r);
-		if (request_is_write(r) && !r->has_time)
-			r->safety = RETRY_ONCE; /* the node makes a name for it, another one each time */
-	} else if (m->opcode == OP_CLUSTER_INIT) {
+	switch (m->opcode) {
+	case OP_CLUSTER_INIT:
 		m->cluster_init.deadline_ms = answer_within_ms(left_ms);
-	} else if (m->opcode == OP_CLUSTER_CHANGE) {
+		break;
+	case OP_CLUSTER_CHANGE: {
 		/* A refusal that comes after this try was given up would leave the change in doubt. */
 		usec_t try_us = MAX(try_end_us(r, now_us), now_us) - now_us;
 		m->change.deadline_ms = MIN(answer_within_ms((uint32_t)(try_us / USEC_PER_MSEC)), DEADLINE_MAX_MS);
-	} else if (m->opcode == OP_CATALOG_CHANGE) {
+		break;
+	}
+	case OP_CATALOG_CHANGE:
 		m->catalog_change.deadline_ms = MIN(answer_within_ms(left_ms), DEADLINE_MAX_MS);
-	} else if (m->opcode == OP_CATALOG_LIST) {
+		break;
+	case OP_CATALOG_LIST:
 		m->catalog_list.deadline_ms = MIN(answer_within_ms(left_ms), DEADLINE_MAX_MS);
+		break;
+	default:
+		break;
 	}
-	if (!buf_try_reserve(out, frame_room(m))) {
-		r->at = NULL;
-		request_fail(r, KV_OVERLOADED, "the client is out of memory");
-		return false;
+}
+
+static void fill_message(struct request *r, uint64_t id, usec_t now_us)
+{
+	/* It is never 0, which a node would take for its default. */
+	usec_t left_us = r->deadline_us > now_us ? r->deadline_us - now_us : 1;
+	uint32_t left_ms = (uint32_t)((left_us + USEC_PER_MSEC - 1) / USEC_PER_MSEC);
+
+	r->msg.id = id;
+	r->msg.epoch = route_epoch(&r->engine->route);
+	if (opcode_body(r->msg.opcode, /* reply= */ false) != BODY_REQUEST) {
+		fill_admin_deadline(r, now_us, left_ms);
+		return;
 	}
+
+	r->msg.request.deadline_ms = r->policy->node_deadline_ms(r, left_ms);
+	fill_from_client(r);
+	fill_identity(r, left_us);
+}
+
+static enum kv_status append_frame(const struct msg *m, struct buf *out, struct kv_error *err)
+{
+	if (!buf_try_reserve(out, frame_room(m)))
+		return client_error(err, KV_OVERLOADED, "the client is out of memory");
+
 	enum kv_status status = codec_encode(m, out);
-	if (status != KV_OK) {
-		r->at = NULL;
-		request_fail(r, status, "the request cannot be sent: %s", status_text(status));
-		return false;
-	}
+	if (status != KV_OK)
+		return client_error(err, status, "the request cannot be sent: %s", status_text(status));
+
+	return KV_OK;
+}
+
+static void note_sent(struct request *r, usec_t now_us)
+{
+	struct engine *e = r->engine;
 	r->phase = REQUEST_SENT;
+
+	/* A poll is sent again without having failed. */
 	if (r->sent_count > 0 && !request_is_poll(r)) {
 		report_count(&e->links.counters.retries, 1);
 		report_event(&e->config, KV_LOG_DEBUG, "request.retried", "retrying at %s after: %s",
 			     r->at->address, r->error.message);
 	}
+
 	r->sent_count++;
 	r->on_link.sent_us = now_us;
 	request_wait_for_node(r, now_us, try_end_us(r, now_us));
+}
+
+/** Ends R, which its link has let go already. */
+static void fail_unsent(struct request *r, const struct kv_error *why)
+{
+	r->at = NULL;
+	request_fail(r, why->status, "%s", why->message);
+}
+
+bool request_encode(struct link_try *t, uint64_t id, struct buf *out)
+{
+	struct request *r = request_of(t);
+	KV_ASSERT(r->phase == REQUEST_QUEUED);
+
+	request_stretch_timeout(r);
+	usec_t now_us = clock_mono_us();
+
+	struct kv_error why;
+	if (check_node(r, r->at, &why) != KV_OK) {
+		fail_unsent(r, &why);
+		return false;
+	}
+
+	fill_message(r, id, now_us);
+	if (append_frame(&r->msg, out, &why) != KV_OK) {
+		fail_unsent(r, &why);
+		return false;
+	}
+
+	note_sent(r, now_us);
 	return true;
 }
