@@ -10,6 +10,7 @@ enum {
 	WINDOW_MAX = CONN_INFLIGHT_MAX / 8 * 7, /* the rest of the connection is for other keys */
 	WINDOW_SIZE = 4 << 20,                  /* bytes in flight */
 	WINDOW_CUT = 4,                         /* a failed run divides the window by this */
+	WINDOW_RETRIES = 3,                     /* a write that may have been applied needs a ballot of its own */
 	RUN_WRITES_MAX = 16384,                 /* then the best node is chosen again */
 	STEPS_MAX = 100,                        /* of a transaction; nodes would not group larger ones */
 
@@ -79,7 +80,7 @@ bool write_chain_takes(const struct request *leader, const struct request *r)
 
 bool write_chain_is_follower(const struct request *r) { return r->seat.chain && first_member(r->seat.chain) != r; }
 
-static bool has_room(const struct write_chain *chain)
+static bool has_room(const struct write_chain *chain, const struct request *next)
 {
 	const struct request *first = first_member(chain);
 	KV_ASSERT(first->msg.request.chain.id == chain->last_place.id);
@@ -87,13 +88,15 @@ static bool has_room(const struct write_chain *chain)
 	uint32_t in_flight = chain->last_place.index - first->msg.request.chain.index + 1;
 	if (in_flight >= chain->window || chain->size - first->seat.offset >= WINDOW_SIZE)
 		return false;
+	if (next->maybe_applied && in_flight >= WINDOW_RETRIES)
+		return false;
 	return chain->last_place.index < RUN_WRITES_MAX;
 }
 
 struct link *write_chain_link(const struct request *r)
 {
 	const struct write_chain *chain = r->seat.chain;
-	if (after_tail(chain) != r || !write_chain_suits(r) || !has_room(chain))
+	if (after_tail(chain) != r || !write_chain_suits(r) || !has_room(chain, r))
 		return NULL;
 
 	struct link *link = chain->tail->at;

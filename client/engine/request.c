@@ -451,12 +451,18 @@ void request_note_opened(struct request *r, const struct link *link)
 	restart_timeout(r, clock_mono_us());
 }
 
-/* A default timeout starts again whenever an earlier write of the key completes, up to line_limit_us. */
+/* A default timeout starts again whenever an earlier write of the key completes. */
 static void follow_line(struct request *r)
 {
-	usec_t moved_us = r->stretches ? MIN(order_moved_us(r), r->line_limit_us) : 0;
-	if (moved_us != 0)
-		r->deadline_us = MAX(r->deadline_us, moved_us + r->timeout_ms * USEC_PER_MSEC);
+	usec_t moved_us = r->stretches ? order_moved_us(r) : 0;
+	if (moved_us == 0)
+		return;
+
+	/* A line may have any length, whereas a write that has begun has only a window of others before it. */
+	if (r->phase == REQUEST_NEW)
+		moved_us = MIN(moved_us, r->line_limit_us);
+
+	r->deadline_us = MAX(r->deadline_us, moved_us + r->timeout_ms * USEC_PER_MSEC);
 }
 
 static bool is_any_login_pending(const struct link_set *links)
@@ -649,12 +655,10 @@ void request_take_turn(struct request *r)
 	KV_ASSERT(request_is_in_line(r) && r->order.blocked == 0);
 	bool begins = r->phase == REQUEST_NEW;
 
-	/* However long it has waited, it is not sent with so little time that it could only end in doubt. */
-	if (begins)
-		r->line_limit_us = clock_mono_us() + LINE_WAIT_MS * USEC_PER_MSEC;
-	follow_line(r);
-
 	make_ready(r);
+
+	/* However long it has waited, it is not sent with so little time that it could only end in doubt. */
+	follow_line(r);
 	if (begins)
 		name_write(r);
 }
@@ -751,9 +755,9 @@ static bool must_only_wait(const struct request *r, const struct answer *a)
 	if (a->status != KV_THROTTLED)
 		return retry_is_contention(a->status, a->in_doubt);
 
-	/* A scan and the search for an outcome send as fast as they can, so a rate limit sets their pace. */
+	/* A scan, a chain and the search for an outcome send as fast as they can, so a rate limit sets their pace. */
 	bool searches = r->msg.opcode == OP_OUTCOME && r->msg.request.searching;
-	return searches || opcode_has(r->msg.opcode, HAS_PAGE) || r->engine->config.wait_throttled;
+	return searches || r->seat.chain || opcode_has(r->msg.opcode, HAS_PAGE) || r->engine->config.wait_throttled;
 }
 
 /* Counts the refusal. False if there is to be no further try. */
@@ -849,10 +853,12 @@ static bool ask_to_hold(struct request *r, struct link *from, const struct answe
 	return true;
 }
 
-/* The node has refused R for what became of an earlier write of its run. That is no failure of R, and needs no pause. */
+/* The node has refused R because of the earlier writes of its run. That is no failure of R, and the next run is shorter. */
 static bool rejoin_chain(struct request *r, const struct answer *a)
 {
-	if (!r->seat.chain || r->msg.request.chain.index <= 1 || a->status != KV_CONFLICT)
+	if (!r->seat.chain || r->msg.request.chain.index <= 1)
+		return false;
+	if (a->status != KV_CONFLICT && a->status != KV_THROTTLED && a->status != KV_OVERLOADED)
 		return false;
 	if (a->in_doubt && (r->tries_max == 1 || !retry_unanswered(r->safety)))
 		return false;

@@ -125,7 +125,7 @@ struct request {
 	usec_t attempt_end_us; /* while QUEUED or SENT; the timer fires earlier if a hedge is due */
 	usec_t deadline_us;
 	usec_t login_deadline_us; /* how far logins may move deadline_us */
-	usec_t line_limit_us;     /* earlier writes that complete after this no longer move deadline_us */
+	usec_t line_limit_us;     /* while it is NEW, writes that complete after this do not move deadline_us */
 	bool stretches;           /* its timeout is the default, which grows with the distance of the nodes */
 	uint32_t stretch_ms;      /* by so much so far */
 	usec_t no_quorum_us; /* when a node refused this write for lack of a quorum across regions; 0: none did */
