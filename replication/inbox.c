@@ -21,7 +21,6 @@
 #include "replication/gc/gc.h"
 #include "replication/handoff/hint_credit.h"
 #include "replication/held/held_gate.h"
-#include "replication/held/held_store.h"
 #include "replication/held/landing.h"
 #include "replication/held/waiting.h"
 #include "replication/move/leaving.h"
@@ -67,17 +66,16 @@ static void on_replica_request(struct node_core *core, node_id from, const struc
 static void on_heartbeat(struct node_core *core, node_id from, const struct msg *m)
 {
 	if (m->reply) {
+		held_gate_note_report(core, from, m->heartbeat.holds_nothing);
 		if (detector_answer(core, from, m))
 			staleness_hear(core, from, m);
-		if (!m->heartbeat.holds_nothing)
-			held_gate_note_holder(core, from);
 		return;
 	}
 	struct msg *reply = detector_heartbeat(core, from, m);
 	if (!reply)
 		return;
 	reply->heartbeat.drained = leaving_is_drained(core);
-	reply->heartbeat.holds_nothing = core->held_store->holders == 0 && held_store_is_empty(core);
+	reply->heartbeat.holds_nothing = held_gate_holds_nothing(core, from);
 	reply->heartbeat.stored_hlc = staleness_tell(core, from);
 	core_send(core, from, reply);
 }

@@ -705,8 +705,10 @@ void node_core_start(struct node_core *core, struct moment now, struct actions *
 	core->repair_refill_us = now.mono_us;
 	core->limit_us = now.mono_us;
 	map_acceptor_start(core);
-	if (core->boot_map)
+	if (core->boot_map) {
 		take_map(core, &core->boot_map->desc);
+		held_gate_note_absence(core);
+	}
 	cluster_map_free(core->boot_map);
 	core->boot_map = NULL;
 	reserve_clock(core);
@@ -716,11 +718,14 @@ void node_core_start(struct node_core *core, struct moment now, struct actions *
 void node_core_step(struct node_core *core, const struct node_event *event, struct actions *out)
 {
 	KV_ASSERT(event->now.mono_us >= core->now.mono_us);
-	health_step(core, event->now.mono_us - core->now.mono_us);
-	usec_t even_us = core->now.wall_us + (event->now.mono_us - core->now.mono_us);
+	usec_t gap_us = event->now.mono_us - core->now.mono_us;
+	health_step(core, gap_us);
+	usec_t even_us = core->now.wall_us + gap_us;
 	core->now = event->now;
 	core->now.wall_us = with_offset(core, event->now.wall_us);
 	detector_clock_gained(core, (int64_t)(core->now.wall_us - even_us));
+	if (gap_us >= PING_SUSPECT_US)
+		held_gate_note_absence(core);
 	core->out = out;
 	switch (event->kind) {
 	case EV_REQUEST:
@@ -750,6 +755,7 @@ void node_core_step(struct node_core *core, const struct node_event *event, stru
 		take_catalog(core);
 		break;
 	case EV_UNREACHED:
+		held_gate_note_unreached(core, event->unreached.node);
 		membership_unreached(core, event->unreached.node, event->unreached.why);
 		break;
 	case EV_TICK:

@@ -10,8 +10,8 @@
 #include "replication/held/held_store.h"
 #include "replication/model/derived.h"
 #include "replication/op/op.h"
+#include "replication/peers/detector.h"
 #include "replication/peers/obstacle.h"
-#include "replication/peers/peers_limits.h"
 #include "replication/peers/reply.h"
 
 enum { QUESTIONS_MAX = 32 }; /* in flight for one request */
@@ -26,6 +26,7 @@ struct held_gate_question {
 	uint32_t index; /* of the request's key, or of the core if it waits for all keys */
 	uint32_t
 		nodes; /* bits: who has yet to answer. Bit 0 is this node, and the others are the replicas in order */
+	bool is_held; /* the node that is being asked has said that its write cannot land yet */
 	struct core_call call;
 	struct core_timer pause;
 };
@@ -141,6 +142,23 @@ static struct msg_request question_at(const struct node_core *core, const struct
 		.partition = core_locate(core, key.key).partition, .bucket = key.bucket, .key = key.key};
 }
 
+static bool is_returning(const struct node_core *core)
+{
+	return core->now.mono_us < core->held_gate->returns_until_us;
+}
+
+/** True if the request M is to ask the other node NODE. */
+static bool may_hold(const struct node_core *core, const struct msg *m, node_id node)
+{
+	KV_ASSERT(node < NODES_MAX);
+	const struct held_gate_peer *peer = &core->held_gate->peers[node];
+	if (core->now.mono_us < peer->holds_until_us)
+		return true;
+
+	/* Only those who use the level available pay for the doubt. */
+	return m->request.available && peer->is_unheard && is_returning(core);
+}
+
 /** The nodes that may hold the key INDEX of M, as in held_gate_question. */
 static uint32_t nodes_at(const struct node_core *core, const struct msg *m, const struct arrival *a, uint32_t index)
 {
@@ -154,7 +172,7 @@ static uint32_t nodes_at(const struct node_core *core, const struct msg *m, cons
 		return nodes;
 	const struct row row = cluster_map_row(core->map, question.partition);
 	for (uint32_t i = 0; i < row.count; i++)
-		nodes |= core->now.mono_us < core->held_gate->holds_until_us[row.nodes[i]] ? 2u << i : 0;
+		nodes |= may_hold(core, m, row.nodes[i]) ? 2u << i : 0;
 	return nodes;
 }
 
@@ -204,28 +222,98 @@ static void ask_next(struct node_core *core, struct held_gate_parked *p, struct 
 	ask(core, &q->pause);
 }
 
+/** True if the outage has only just ended, so that the node which Q asks is about to land its write. */
+static bool awaits_return(const struct node_core *core, const struct held_gate_question *q)
+{
+	node_id node = q->call.from;
+	if (node == core->self || !q->of->msg.request.available)
+		return false;
+
+	/* Its link to this node may not be up yet, so silence means nothing. */
+	if (is_returning(core))
+		return may_hold(core, &q->of->msg, node);
+
+	return q->is_held && core->now.mono_us < core->held_gate->peers[node].returns_until_us;
+}
+
+enum gate_step { GATE_PASS, GATE_ASK_AGAIN, GATE_TO_HOLDER, GATE_NO_QUORUM, GATE_NOT_READY };
+
+/** What follows the answer STATUS to Q. */
+static enum gate_step step_after(const struct node_core *core, const struct held_gate_question *q,
+				 enum kv_status status, bool is_patient)
+{
+	if (status == KV_OK)
+		return GATE_PASS;
+
+	/* A strong request never overtakes a write that its own node holds. */
+	bool lacks_quorum = status == KV_UNAVAILABLE;
+	if (insists(q))
+		return lacks_quorum ? GATE_NO_QUORUM : GATE_ASK_AGAIN;
+
+	/* For the holder the outage goes on, so it still serves the key. */
+	if (lacks_quorum && q->of->is_available)
+		return GATE_TO_HOLDER;
+
+	if (is_patient)
+		return GATE_ASK_AGAIN;
+
+	/* The landing is slow, and this node can show the write itself. */
+	if (q->of->is_available && q->call.from == core->self)
+		return GATE_TO_HOLDER;
+
+	if (awaits_return(core, q))
+		return GATE_NOT_READY;
+
+	/* A quorum must be enough, so the held write will have to merge with this request. */
+	return GATE_PASS;
+}
+
+/** Turns to the next node, or the next key. */
+static void pass_node(struct node_core *core, struct held_gate_question *q)
+{
+	struct held_gate_parked *p = q->of;
+	KV_ASSERT(q->nodes != 0);
+	q->nodes &= q->nodes - 1;
+	q->is_held = false;
+	if (q->nodes != 0) {
+		ask(core, &q->pause);
+		return;
+	}
+
+	ask_next(core, p, q);
+	if (--p->open == 0)
+		go_on(core, p);
+}
+
 static void on_answer(struct node_core *core, struct core_call *call, const struct msg *reply)
 {
 	struct held_gate_question *q = container_of(call, struct held_gate_question, call);
 	struct held_gate_parked *p = q->of;
-	bool has_landed = reply && reply->result.status == KV_OK;
-	bool lacks_quorum = reply && reply->result.status == KV_UNAVAILABLE;
+	enum kv_status status = reply ? reply->result.status : KV_DEADLINE;
 	bool is_patient = core->now.mono_us + ASK_AGAIN_US < p->patience_us;
 	p->arrival.asks_others &= is_patient;
-	if (lacks_quorum && insists(q)) {
-		fail(core, p, KV_UNAVAILABLE, op_no_quorum_text);
-	} else if (!has_landed && (insists(q) || (is_patient && !(lacks_quorum && p->is_available)))) {
+	if (reply)
+		q->is_held = status != KV_OK;
+
+	switch (step_after(core, q, status, is_patient)) {
+	case GATE_PASS:
+		pass_node(core, q);
+		break;
+	case GATE_ASK_AGAIN:
 		timer_set(core, &q->pause, core->now.mono_us + ASK_AGAIN_US, ask);
-	} else if (!has_landed && p->is_available && (lacks_quorum || call->from == core->self)) {
+		break;
+	case GATE_TO_HOLDER:
 		p->arrival.has_holder = true;
 		p->arrival.holder = call->from;
 		go_on(core, p);
-	} else if ((q->nodes &= q->nodes - 1) != 0) {
-		ask(core, &q->pause);
-	} else {
-		ask_next(core, p, q);
-		if (--p->open == 0)
-			go_on(core, p);
+		break;
+	case GATE_NO_QUORUM:
+		fail(core, p, KV_UNAVAILABLE, op_no_quorum_text);
+		break;
+	case GATE_NOT_READY:
+		fail(core, p, KV_NOT_READY,
+		     "a node has just returned, and another may still hold writes of the key; try again shortly");
+		break;
 	}
 }
 
@@ -342,13 +430,56 @@ bool held_gate_takes(struct node_core *core, const struct arrival *arrival, cons
 	return true;
 }
 
+/* ---- who holds writes ---- */
+
 void held_gate_note_holder(struct node_core *core, node_id node)
 {
+	struct held_gate *gate = core->held_gate;
 	KV_ASSERT(node < NODES_MAX);
-	if (node != core->self)
-		core->held_gate->any_until_us = core->held_gate->holds_until_us[node] =
-			core->now.mono_us + 2 * PING_INTERVAL_US;
+	if (node == core->self)
+		return;
+
+	gate->peers[node].holds_until_us = core->now.mono_us + 2 * PING_INTERVAL_US;
+	gate->any_until_us = MAX(gate->any_until_us, gate->peers[node].holds_until_us);
 }
+
+void held_gate_note_report(struct node_core *core, node_id node, bool holds_nothing)
+{
+	KV_ASSERT(node < NODES_MAX);
+	struct held_gate_peer *peer = &core->held_gate->peers[node];
+	if (peer->is_unheard || !detector_is_reachable(core, node))
+		peer->returns_until_us = core->now.mono_us + HELD_RETURN_US;
+	peer->is_unheard = false;
+
+	if (!holds_nothing)
+		held_gate_note_holder(core, node);
+}
+
+bool held_gate_holds_nothing(const struct node_core *core, node_id asker)
+{
+	if (core->held_store->holders != 0 || !held_store_is_empty(core))
+		return false;
+
+	/* Until this node has the asker up again, it may begin to hold writes at any moment. */
+	return detector_is_reachable(core, asker) || !core->map || obstacle_count(core) == 0;
+}
+
+void held_gate_note_unreached(struct node_core *core, node_id node)
+{
+	if (node < NODES_MAX)
+		core->held_gate->peers[node].is_unheard = false;
+}
+
+void held_gate_note_absence(struct node_core *core)
+{
+	struct held_gate *gate = core->held_gate;
+	gate->returns_until_us = core->now.mono_us + HELD_RETURN_US;
+	gate->any_until_us = MAX(gate->any_until_us, gate->returns_until_us);
+	for (node_id node = 0; node < NODES_MAX; node++)
+		gate->peers[node].is_unheard = node != core->self && detector_is_reachable(core, node);
+}
+
+/* ---- life ---- */
 
 void held_gate_init(struct node_core *core) { ilist_init(&core->held_gate->parked); }
 

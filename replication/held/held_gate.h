@@ -10,19 +10,34 @@
  * get only a part of the request's time, since a quorum must be enough. A get, put or delete at level available waits in the same way, and
  * goes to the holder if its write does not land.
  *
+ * That is not enough just after an outage. A node that was away does not know who holds writes, and the holder needs some heartbeats to
+ * see its quorum. So for HELD_RETURN_US, a request at level available also asks the replicas that have not reported yet, and gets
+ * KV_NOT_READY rather than overtake a held write. A node that refuses connections is not waited for.
+ *
  * The gate keeps a copy of the request. Nothing passes through it while no node holds anything.
  */
 #ifndef KV_REPLICATION_HELD_HELD_GATE_H
 #define KV_REPLICATION_HELD_HELD_GATE_H
 
 #include "replication/core/core.h"
+#include "replication/peers/peers_limits.h"
+
+#define HELD_RETURN_US PING_DOWN_US /* nodes that reach each other again know that by then */
+
+/** What the gate knows of another node. */
+struct held_gate_peer {
+	usec_t holds_until_us;   /* until then, it is taken to hold writes */
+	usec_t returns_until_us; /* until then, it may not have noticed that an outage is over */
+	bool is_unheard;         /* it has not reported since this core was away */
+};
 
 /** All private. */
 struct held_gate {
 	struct ilist parked;
 	uint32_t count;
-	usec_t holds_until_us[NODES_MAX]; /* until then, that node is taken to hold writes */
-	usec_t any_until_us;              /* the latest of those */
+	usec_t returns_until_us; /* the same for this core */
+	usec_t any_until_us;     /* after that, no other node is asked */
+	struct held_gate_peer peers[NODES_MAX];
 };
 
 #define HELD_CROWDED_TEXT "too many requests wait for held writes on this node; slow down or use another node"
@@ -46,6 +61,18 @@ void held_gate_release(struct node_core *core);
 
 /** NODE has held writes. */
 void held_gate_note_holder(struct node_core *core, node_id node);
+
+/** NODE has answered a heartbeat, which the failure detector has yet to see. */
+void held_gate_note_report(struct node_core *core, node_id node, bool holds_nothing);
+
+/** What this node reports to ASKER. */
+bool held_gate_holds_nothing(const struct node_core *core, node_id asker);
+
+/** The link to NODE has failed. NODE may be no member. */
+void held_gate_note_unreached(struct node_core *core, node_id node);
+
+/** This core has just started, or has stood still for so long that others may have served without it. */
+void held_gate_note_absence(struct node_core *core);
 
 static inline bool held_gate_knows_holders(const struct node_core *core)
 {

@@ -100,6 +100,8 @@ static void send_attempt(struct resp_request *r)
 		m.request.typed = true;
 	r->is_weak = is_operation && request_level(&m) != LEVEL_STRONG && !m.request.local.awaits_held;
 	r->bucket = r->available && request_key_count(&m) > 0 ? request_key_at(&m, 0).bucket : 0;
+	if (r->available && is_operation && request_level(&m) == LEVEL_STRONG)
+		m.request.available = true; /* so it overtakes no held write when an outage ends (held_gate.h) */
 	r->state = REQUEST_SENT;
 	e->host->send(r, &m);
 }
