@@ -29,6 +29,16 @@ bool obstacle_has_quorum(const struct node_core *core, uint16_t partition)
 	return is_quorum(reached, row.old) && is_quorum(reached, row.next);
 }
 
+bool obstacle_has_replica(const struct node_core *core, uint16_t partition)
+{
+	const struct row row = cluster_map_row(core->map, partition);
+	for (uint32_t i = 0; i < row.count; i++) {
+		if ((row.old & 1u << i) && is_reached(core, row.nodes[i]))
+			return true;
+	}
+	return false;
+}
+
 static bool is_cut_off(const struct node_core *core)
 {
 	const struct map_desc *map = &core->map->desc;

@@ -20,6 +20,9 @@ const char *obstacle_find(const struct node_core *core);
 /** True if CORE, which has a map, reaches a quorum of PARTITION or is about to. */
 bool obstacle_has_quorum(const struct node_core *core, uint16_t partition);
 
+/** True if the core reaches any replica that has all of PARTITION. */
+bool obstacle_has_replica(const struct node_core *core, uint16_t partition);
+
 enum { OBSTACLE_DRAWS_MAX = 64 }; /* of IDs for one transaction */
 
 /**

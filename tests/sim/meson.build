@@ -86,6 +86,7 @@ kv_tests += {'name': 'sim_merge', 'suite': get_option('mutants') ? 'mutants' : [
   'sources': files('port/test_sim_merge.c', 'run/batch.c'), 'deps': [sim_dep], 'timeout': 900}
 kv_tests += {'name': 'sim_stalls', 'suite': 'sim', 'sources': files('port/test_sim_stalls.c', 'run/batch.c'), 'deps': [sim_dep],
   'timeout': 900}
+kv_tests += {'name': 'sim_return', 'suite': 'sim', 'sources': files('port/test_sim_return.c'), 'deps': [sim_dep]}
 kv_tests += {'name': 'sim_session', 'suite': 'sim', 'sources': files('port/test_sim_session.c'), 'deps': [sim_dep]}
 kv_tests += {'name': 'sim_pages', 'suite': ['sim', 'seeds'], 'sources': files('pages/test_sim_pages.c', 'run/batch.c'), 'deps': [sim_dep],
   'timeout': 900}

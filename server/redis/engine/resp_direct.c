@@ -120,6 +120,10 @@ static bool build(struct resp_request *r, struct msg *m)
 	if (op->strong)
 		m->request.level = LEVEL_STRONG;
 	resp_level_apply(&op->pipeline->level, &op->policy, m, r->scratch);
+
+	/* The connection's later replies must not wait for a replica to return. */
+	if (m->opcode == OP_GET && m->request.available && resp_local_lacks_replica(r->engine, step.key))
+		r->retries = RETRIES_IN_DOUBT;
 	return true;
 }
 

@@ -31,6 +31,11 @@ bool resp_local_is_possible(struct resp_engine *e, uint32_t bucket)
 	return count_unserved(e) > 0 && (resp_local_is_alone(e) || core_merges(e->core, bucket));
 }
 
+bool resp_local_lacks_replica(struct resp_engine *e, struct slice key)
+{
+	return count_unserved(e) > 0 && !obstacle_has_replica(e->core, core_locate(e->core, key).partition);
+}
+
 static bool may_be_local(const struct resp_op *op)
 {
 	bool is_direct = (op->weak || op->atomicity == ATOMIC_NEVER) && !(op->refused & METHOD_DIRECT);

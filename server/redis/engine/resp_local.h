@@ -27,6 +27,9 @@ bool resp_local_is_alone(struct resp_engine *e);
 /** True if operations on BUCKET may have to be local. */
 bool resp_local_is_possible(struct resp_engine *e, uint32_t bucket);
 
+/** True if the node reaches no replica of KEY. */
+bool resp_local_lacks_replica(struct resp_engine *e, struct slice key);
+
 /** True if OP, which is examined, is to be local if it starts now. A plain get, put or delete has no need to be. */
 bool resp_local_suits(struct resp_op *op);
 
