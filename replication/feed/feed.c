@@ -49,11 +49,12 @@ static bool is_made_up(const struct record *rec)
 	return rec->tombstone && version_equal(rec->org, version_floor(rec->org.hlc));
 }
 
+static bool is_absent(const struct record *rec) { return version_is_none(rec->ver) || rec->tombstone; }
+
 /** A ballot may store the same value again, or a tombstone that only says that there is no record. */
 static bool is_change(const struct record *before, const struct record *after)
 {
-	bool was_absent = version_is_none(before->ver) || before->tombstone;
-	return !version_equal(before->org, after->org) && !(was_absent && is_made_up(after));
+	return !version_equal(before->org, after->org) && !(is_absent(before) && is_made_up(after));
 }
 
 /**
@@ -137,6 +138,9 @@ static struct note note_of_write(struct slice key, const struct record *before, 
 
 	if (has_ttl(before) && version_equal(after->org, version_of_expiry(before->org)))
 		return note_of_expiry(key, before);
+
+	if (is_absent(before))
+		return (struct note){.key = key, .version = after->org, .flags = NOTE_DELETED | NOTE_WAS_ABSENT};
 
 	return (struct note){.key = key, .version = after->org, .flags = NOTE_DELETED};
 }

@@ -42,10 +42,11 @@
 #define EXPIRY_SURVEY_PER_MS 4u                    /* leaves read for their TTLs after a start */
 #define EXPIRY_SURVEY_MAX    64u                   /* trees searched for TTLs in one tick */
 #define WATCHES_MAX          65536u
-#define WATCH_IDLE_US        (30 * USEC_PER_SEC)  /* without a poll, until a node forgets a watch */
-#define WATCH_GATHER_US      (20 * USEC_PER_MSEC) /* a page with an event waits so long for slower reads */
-#define WATCH_IMPAIRED_US    (1 * USEC_PER_SEC)   /* a poll is parked so long while no quorum is followed */
-#define WATCH_LIST_US        (5 * USEC_PER_SEC)   /* for a page of the present state */
+#define WATCH_IDLE_US        (30 * USEC_PER_SEC)   /* without a poll, until a node forgets a watch */
+#define WATCH_GATHER_US      (20 * USEC_PER_MSEC)  /* a page with an event waits so long for slower reads */
+#define WATCH_IMPAIRED_US    (1 * USEC_PER_SEC)    /* a poll is parked so long while no quorum is followed */
+#define WATCH_LIST_US        (5 * USEC_PER_SEC)    /* for a page of the present state */
+#define WATCH_DOUBT_US       (500 * USEC_PER_MSEC) /* for a quorum to note that a deleted key had no value */
 #define WATCH_LATE_MS        250u /* a note that is so far behind those of other replicas makes no event */
 #define WATCH_WINDOW_FIRST   16u  /* keys that a watch reads at a time, until it knows their size */
 #define WATCH_WINDOW_MAX     256u

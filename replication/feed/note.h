@@ -14,7 +14,11 @@
 #include "replication/model/version.h"
 
 enum { NOTE_HEAD_SIZE = 27, NOTE_BUCKET_SIZE = 4 };
-enum { NOTE_DELETED = 1, NOTE_EXPIRED = 2 };
+enum {
+	NOTE_DELETED = 1,
+	NOTE_EXPIRED = 2,
+	NOTE_WAS_ABSENT = 4, /* with NOTE_DELETED: this replica had no value. It may have missed one */
+};
 
 struct note {
 	hlc_t stamp; /* its position in the journal */

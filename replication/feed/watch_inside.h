@@ -164,6 +164,9 @@ void watch_nodes_resume(struct node_core *core, struct watch *w, const struct cu
 /** The watch is to fetch the note with STAMP again. */
 void watch_nodes_defer(struct node_core *core, struct watch *w, node_id node, uint32_t from_core, hlc_t stamp,
 		       usec_t rest_us);
+
+/** True unless notes of NODE were lost, skipped or put off. */
+bool watch_nodes_has_all_notes(const struct watch *w, node_id node);
 void watch_nodes_catch_up(struct node_core *core, struct watch *w);
 
 /** True while old notes are on their way. */

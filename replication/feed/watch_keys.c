@@ -2,9 +2,13 @@
 /*
  * The dirty keys of a watch. A note is dealt with once a read returns its version or a later one, or once a read that
  * began after the note has included the replica that sent it. Any other read may have run ahead of the write.
+ *
+ * The delete of an absent key may leave a tombstone, which must make no event. One replica cannot tell, because it may have missed the
+ * value. So the watch is silent only if its client knows that the key is absent, or if a quorum has found no value to delete.
  */
 #include "base/mutant.h"
 #include "replication/feed/watch_inside.h"
+#include "replication/model/quorum.h"
 #include "replication/peers/detector.h"
 
 enum { GIVEN_WAYS = 4 };
@@ -13,6 +17,7 @@ enum { GIVEN_WAYS = 4 };
 struct tell {
 	hlc_t stamp;            /* of its first note that is not dealt with */
 	hlc_t next_stamp;       /* of its first note since the read began; 0: none */
+	struct version first;   /* the version of its first note */
 	struct version version; /* of its last note */
 	node_id node;
 	uint8_t core, flags;
@@ -27,7 +32,9 @@ struct dirty {
 	struct blob *key;  /* as it was noted */
 	struct blob *read; /* without its bucket */
 	uint32_t bucket;
-	usec_t rest_us; /* after a read that failed: the next begins then; 0: none has failed */
+	usec_t rest_us;  /* after a read that failed or left a doubt: the next begins then; otherwise 0 */
+	usec_t doubt_us; /* until then it waits for notes that show whether there was a value; 0: it has not */
+	struct version valued; /* the newest note that has stored or deleted a value, until a read has shown it */
 	struct tell *tells;
 	uint16_t count;
 	node_id via;
@@ -49,25 +56,51 @@ static uint64_t *given_ways(const struct node_core *core, uint64_t print)
 	return core->feed->watches.given + (print >> 32) % (WATCH_GIVEN_MAX / GIVEN_WAYS) * GIVEN_WAYS;
 }
 
+/** NULL if the set lacks PRINT. */
+static uint64_t *find_print(const struct node_core *core, uint64_t print)
+{
+	uint64_t *ways = given_ways(core, print);
+	for (uint32_t i = 0; i < GIVEN_WAYS; i++) {
+		if (ways[i] == print)
+			return &ways[i];
+	}
+	return NULL;
+}
+
+static void add_print(struct node_core *core, uint64_t print)
+{
+	uint64_t *ways = given_ways(core, print);
+	memmove(ways + 1, ways, (GIVEN_WAYS - 1) * sizeof *ways);
+	ways[0] = print;
+}
+
 static bool was_given(const struct node_core *core, const struct watch *w, uint64_t key_hash,
 		      struct version version, bool deleted)
 {
-	uint64_t print = fingerprint(w, key_hash, version, deleted);
-	const uint64_t *ways = given_ways(core, print);
-	for (uint32_t i = 0; i < GIVEN_WAYS; i++) {
-		if (ways[i] == print)
-			return !version_is_none(version); /* "no record" may be true again later */
-	}
-	return false;
+	/* "No record" may be true again later. */
+	return !version_is_none(version) && find_print(core, fingerprint(w, key_hash, version, deleted));
+}
+
+/** Stands for "the client knows that the key is absent". */
+static uint64_t print_of_absence(uint64_t key_hash) { return hash_u64(key_hash) | 1; }
+
+static void set_known_absent(struct node_core *core, uint64_t key_hash, bool is_absent)
+{
+	uint64_t *found = find_print(core, print_of_absence(key_hash));
+	if (found && !is_absent)
+		*found = 0;
+	if (!found && is_absent)
+		add_print(core, print_of_absence(key_hash));
 }
 
 void watch_keys_given(struct node_core *core, const struct watch *w, struct slice key, struct version version,
 		      bool deleted)
 {
-	uint64_t print = fingerprint(w, hash64_seeded(key, w->serial), version, deleted);
-	uint64_t *ways = given_ways(core, print);
-	memmove(ways + 1, ways, (GIVEN_WAYS - 1) * sizeof *ways);
-	ways[0] = print;
+	uint64_t key_hash = hash64_seeded(key, w->serial);
+	if (!version_is_none(version))
+		add_print(core, fingerprint(w, key_hash, version, deleted));
+	if (!w->mark)
+		set_known_absent(core, key_hash, deleted);
 }
 
 /** A watch that is behind meets many notes of a key that one read has dealt with. Without this it would fall further behind. */
@@ -131,7 +164,8 @@ static void add_tell(struct dirty *d, node_id node, uint32_t from_core, const st
 		at++;
 	if (at == d->count) {
 		d->tells = xrealloc(d->tells, ++d->count * sizeof *d->tells);
-		d->tells[at] = (struct tell){.stamp = note->stamp, .node = node, .core = (uint8_t)from_core};
+		d->tells[at] = (struct tell){
+			.stamp = note->stamp, .first = note->version, .node = node, .core = (uint8_t)from_core};
 	}
 	struct tell *t = &d->tells[at];
 	t->stamp = MIN(t->stamp, note->stamp);
@@ -174,6 +208,12 @@ bool watch_keys_add(struct node_core *core, struct watch *w, node_id node, uint3
 		watch_make_due(core, w);
 	}
 	add_tell(d, node, from_core, note);
+	if (!(note->flags & NOTE_WAS_ABSENT))
+		d->valued = version_max(d->valued, note->version);
+	if (d->doubt_us != 0) {
+		d->rest_us = 0; /* this note may end the doubt */
+		watch_make_due(core, w);
+	}
 	return true;
 }
 
@@ -260,16 +300,78 @@ static bool has_one_teller(const struct dirty *d)
 	return true;
 }
 
-/** False if the page has no room. */
+/**
+ * True if a quorum has had no value from the key's first note up to VERSION. A value that the client has seen was on a quorum too, so one of
+ * these replicas has noted its end before, and that note has made its event.
+ */
+static bool quorum_had_no_value(const struct node_core *core, const struct dirty *d, struct version version)
+{
+	KV_ASSERT(version_is_none(d->valued) && d->count > 0);
+	const struct row row = core_locate(core, blob_slice(d->read)).row;
+
+	/* A new replica does not note what it copies, so it cannot speak for the time before its first note. */
+	struct version first = d->tells[0].first;
+	for (const struct tell *t = d->tells; t != d->tells + d->count; t++) {
+		if (version_less(t->first, first))
+			first = t->first;
+	}
+
+	uint32_t witnesses = 0;
+	for (const struct tell *t = d->tells; t != d->tells + d->count; t++) {
+		int position = row_position(&row, t->node);
+		bool covers_all = version_equal(t->first, first) && version_at_most(version, t->version);
+		if (position >= 0 && covers_all && watch_nodes_has_all_notes(d->watch, t->node))
+			witnesses |= 1u << position;
+	}
+	return row_majority(&row, witnesses);
+}
+
+enum key_news { KEY_CHANGED, KEY_STAYED_ABSENT, KEY_IN_DOUBT };
+
+static enum key_news news_of(const struct node_core *core, const struct dirty *d, const struct key_result *result)
+{
+	/* The archive keeps every tombstone. */
+	if (d->watch->mark)
+		return KEY_CHANGED;
+
+	if (!version_is_none(d->valued) || result->status != KV_NOT_FOUND || result->expired)
+		return KEY_CHANGED;
+
+	if (find_print(core, print_of_absence(d->node.hash)) || quorum_had_no_value(core, d, result->version))
+		return KEY_STAYED_ABSENT;
+
+	/* A needless event is better than a missing one. */
+	if (d->doubt_us != 0 && core->now.mono_us >= d->doubt_us)
+		return KEY_CHANGED;
+
+	return KEY_IN_DOUBT;
+}
+
+/** False if the key has to be read again: the page has no room, or other notes are awaited. */
 static bool deliver(struct node_core *core, struct dirty *d, const struct key_result *result)
 {
 	struct watch *w = d->watch;
 	bool deleted = result->status == KV_NOT_FOUND, expired = result->expired;
 	if (was_given(core, w, d->node.hash, result->version, deleted))
 		return true;
+
+	enum key_news news = news_of(core, d, result);
+	if (COVER_IF(news == KEY_STAYED_ABSENT, watch_stays_absent)) {
+		set_known_absent(core, d->node.hash, true);
+		return true;
+	}
+
 	if (has_one_teller(d) &&
 	    watch_late_skips(core, w, blob_slice(d->key), d->tells[0].node, d->tells[0].stamp, result))
 		return true;
+
+	if (news == KEY_IN_DOUBT) {
+		if (d->doubt_us == 0)
+			d->doubt_us = core->now.mono_us + distance_allow_us(core, WATCH_DOUBT_US, 2);
+		d->rest_us = d->doubt_us;
+		return false;
+	}
+
 	struct blob *value = w->poll.keys_only ? NULL : result->value;
 	if (!watch_reply_fits(w, 1, d->key->size + blob_slice(value).size)) {
 		w->poll.full = true;
@@ -320,6 +422,9 @@ static void on_read(struct node_core *core, struct key_reader *reader, const str
 			d->tells[kept++] = d->tells[i];
 	}
 	d->count = kept;
+	d->doubt_us = 0;
+	if (version_at_most(d->valued, result->version))
+		d->valued = VERSION_NONE;
 	if (kept == 0)
 		dirty_free(core, d);
 }

@@ -115,6 +115,20 @@ void watch_nodes_defer(struct node_core *core, struct watch *w, node_id node, ui
 	lag->rest_us = MAX(lag->rest_us, core->now.mono_us + rest_us);
 }
 
+bool watch_nodes_has_all_notes(const struct watch *w, node_id node)
+{
+	KV_ASSERT(node < w->node_count);
+	bool has_skipped = w->late.until != 0 && w->late.node == node;
+	if (w->nodes[node].state != CURSOR_READING || has_skipped)
+		return false;
+
+	for (const struct ilink *link = ilist_first(&w->lags); link; link = ilist_next(&w->lags, link)) {
+		if (container_of(link, const struct lag, link)->node == node)
+			return false;
+	}
+	return true;
+}
+
 /* ---- holes ---- */
 
 /** Has the watch resync if it lacks too much. Returns false then. */

@@ -811,6 +811,36 @@ static void those_two_stories_notice_their_seeded_bugs(void **state)
 	assert_true(mutant_switch(MUTANT_NONE));
 }
 
+static void the_delete_of_an_absent_key_makes_no_event(void **state)
+{
+	struct bed *b = *state;
+	char key[16], event[32];
+	drain(b, 1);
+	for (uint32_t i = 0; i < 8; i++) {
+		if (i == 4) {
+			sim_node_crash(&b->sim->nodes[3]);
+			pass(b, 3 * USEC_PER_SEC);
+		}
+		snprintf(key, sizeof key, "w/%u", i);
+		start_poll(b, 1);
+		put(b, key, NULL);
+		await(b, is_polled);
+		assert_int_equal(b->result.item_count, 0);
+
+		put(b, key, "v");
+		put(b, key, NULL);
+		snprintf(event, sizeof event, "delete %s; ", key);
+		assert_string_equal(drain(b, 1), event);
+
+		put(b, key, NULL);
+		put(b, key, NULL);
+		assert_string_equal(drain(b, 1), "");
+	}
+	sim_node_start(&b->sim->nodes[3]);
+	pass(b, 6 * USEC_PER_SEC);
+	assert_string_equal(drain(b, 1), "");
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -834,6 +864,7 @@ int main(void)
 						setup_purging, teardown),
 		TEST(a_node_without_a_quorum_sends_the_watcher_away),
 		TEST(a_wait_ends_soon_after_its_node_has_lost_the_quorum),
+		TEST(the_delete_of_an_absent_key_makes_no_event),
 		TEST(few_large_values_are_read_at_a_time),
 		TEST(a_bucket_without_an_index_is_listed_by_partition),
 		TEST(a_listing_waits_for_writes_that_were_noted_before_it),
