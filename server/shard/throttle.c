@@ -14,12 +14,24 @@
 
 enum { LIMIT_USER, LIMIT_BUCKET };
 
+enum {
+	PAID_SLOTS = 4096, /* a key that loses its slot to another pays again */
+	PAID_COUNT_MAX = 1024,
+};
+
+/** Updates of one key that have paid, and may come again to be held. */
+struct paid_tries {
+	uint64_t print; /* of the user's limit, the bucket and the key */
+	uint32_t count;
+};
+
 /* NOLINTNEXTLINE(misc-redundant-expression): they must stay equal */
 _Static_assert(SHARD_PUBLISH_US == RATE_REPORT_US, "shard 0 reports whenever it publishes its status");
 
 struct throttle {
 	pthread_mutex_t mutex; /* the clock is read under it, so that the table's time never goes back */
 	struct rates rates;
+	struct paid_tries paid[PAID_SLOTS];
 };
 
 struct throttle *throttle_new(void)
@@ -122,11 +134,59 @@ static enum kv_status admit(struct shard *s, const struct limits *l, struct erro
 	return refuse(s, which, l->names[which], l->limits[which].rate, *ret_wait_ms, err);
 }
 
+static void add_paid_try(struct throttle *t, uint64_t print)
+{
+	struct paid_tries *paid = &t->paid[print % PAID_SLOTS];
+	pthread_mutex_lock(&t->mutex);
+	if (paid->print != print)
+		*paid = (struct paid_tries){.print = print};
+	paid->count = MIN(paid->count + 1, (uint32_t)PAID_COUNT_MAX);
+	pthread_mutex_unlock(&t->mutex);
+}
+
+static bool take_paid_try(struct throttle *t, uint64_t print)
+{
+	struct paid_tries *paid = &t->paid[print % PAID_SLOTS];
+	pthread_mutex_lock(&t->mutex);
+	bool has_paid = paid->print == print && paid->count > 0;
+	if (has_paid)
+		paid->count--;
+	pthread_mutex_unlock(&t->mutex);
+	return has_paid;
+}
+
+static bool may_come_twice(const struct msg *m)
+{
+	return opcode_has(m->opcode, IS_WRITE) && m->request.may_hold && request_level(m) == LEVEL_STRONG;
+}
+
+/**
+ * A client sends such an update strongly and, if its key has no quorum, once more to be held. The first try pays for both. The second is
+ * refused while the key has a quorum, so only one of them does any work.
+ */
+static enum kv_status admit_once(struct shard *s, const struct limits *l, const struct msg_request *r,
+				 struct error *err, uint32_t *ret_wait_ms)
+{
+	/* The two have different request IDs. */
+	uint64_t print = hash64_seeded(r->key, l->limits[LIMIT_USER].id ^ r->bucket);
+	if (r->hold == HOLD_FIRST && take_paid_try(s->server->throttle, print))
+		return KV_OK;
+
+	enum kv_status status = admit(s, l, err, ret_wait_ms);
+	if (status == KV_OK && r->hold == HOLD_NONE)
+		add_paid_try(s->server->throttle, print);
+	return status;
+}
+
 enum kv_status throttle_admit(struct shard *s, struct caller *caller, const struct catalog *catalog,
 			      const struct msg *request, struct error *err, uint32_t *ret_wait_ms)
 {
 	struct limits l;
-	return find_limits(caller, catalog, request, &l) ? admit(s, &l, err, ret_wait_ms) : KV_OK;
+	if (!find_limits(caller, catalog, request, &l))
+		return KV_OK;
+	if (may_come_twice(request))
+		return admit_once(s, &l, &request->request, err, ret_wait_ms);
+	return admit(s, &l, err, ret_wait_ms);
 }
 
 enum kv_status throttle_admit_user(struct shard *s, struct caller *caller, const struct catalog *catalog,
