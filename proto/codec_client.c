@@ -122,7 +122,8 @@ enum kv_status codec_read_request(struct codec_in *codec, struct slice meta)
 	F(U32, 9, r->staleness_ms)                                                                                 \
 	F(BOOL, 10, r->repaired)                                                                                   \
 	F(RECEIPT_REPLICAS, 11, *r)                                                                                \
-	F(BOOL, 12, r->no_sync)
+	F(BOOL, 12, r->no_sync)                                                                                    \
+	F(BOOL, 13, r->available)
 
 enum { RECEIPT_REPLICA_MAX = WIRE_FIELD_MAX + (0 RECEIPT_REPLICA_FIELDS(WIRE_SIZE)) };
 

@@ -12,7 +12,8 @@
 	F(BYTES, 8, u->message)                                                                                    \
 	F(U32, 9, u->partitions)                                                                                   \
 	F(BOOL, 10, u->estimated)                                                                                  \
-	F(BYTES, 11, u->rows)
+	F(BYTES, 11, u->rows)                                                                                      \
+	F(BYTES, 12, u->unlanded)
 
 enum kv_status codec_write_usage(struct codec_out *out, const struct msg *m)
 {
@@ -38,5 +39,7 @@ enum kv_status body_check_usage(const struct msg *m)
 	const struct msg_usage *u = &m->usage;
 	CHECK(valid(u->core < SHARDS_MAX && u->partitions <= PARTITIONS_MAX && u->rows.size % USAGE_ROW_SIZE == 0));
 	CHECK(at_most(u->message.size, MESSAGE_SIZE_MAX));
+	CHECK(valid(u->unlanded.size % USAGE_ROW_SIZE == 0));
+	CHECK(at_most(u->unlanded.size / USAGE_ROW_SIZE, BUCKETS_MAX));
 	return at_most(u->rows.size / USAGE_ROW_SIZE, BUCKETS_MAX);
 }

@@ -103,6 +103,8 @@ struct msg_usage {
 	uint32_t partitions; /* CENSUS: how many the rows cover */
 	bool estimated;      /* BUCKET_USAGE: some replicas were not counted */
 	struct slice rows;   /* of named buckets that are not empty, in order of number */
+	struct slice
+		unlanded; /* CENSUS: rows of what held writes and losers add to buckets with a quota; `bytes` is signed */
 };
 
 #endif

@@ -233,7 +233,8 @@ struct msg_receipt {
 	uint32_t rounds; /* round trips to the replicas */
 	uint32_t staleness_ms;
 	bool repaired;
-	bool no_sync; /* the replicas in `acks` acknowledged the write before their fsync */
+	bool no_sync;   /* the replicas in `acks` acknowledged the write before their fsync */
+	bool available; /* the levels say eventual, and stand for available */
 	uint32_t replica_count;
 	struct receipt_replica replicas[ROW_MAX];
 };

@@ -23,6 +23,7 @@ void census_release(struct node_core *core)
 {
 	sums_release(&core->census->own);
 	sums_release(&core->census->sums);
+	sums_release(&core->census->unlanded);
 }
 
 /** Replaces S with a zeroed row for each bucket that is to be counted. */
@@ -50,6 +51,14 @@ static void sums_add(struct usage_sums *s, uint32_t *at, const struct usage_row 
 		return;
 	s->rows[*at].keys += row->keys;
 	s->rows[*at].bytes += row->bytes;
+}
+
+static void sums_add_encoded(struct usage_sums *s, struct slice rows)
+{
+	struct reader in = reader_of(rows);
+	struct usage_row row;
+	for (uint32_t at = 0; usage_row_take(&in, &row);)
+		sums_add(s, &at, &row);
 }
 
 static struct slice sums_encode(struct node_core *core, const struct usage_sums *s, bool named_only)
@@ -97,6 +106,18 @@ const struct usage_sums *census_own(struct node_core *core)
 	return &c->own;
 }
 
+static struct slice encode_own_unlanded(struct node_core *core)
+{
+	if (!core->catalog || core->unlanded.entries.size == 0)
+		return slice_of(NULL, 0);
+
+	CLEANUP(sums_release) struct usage_sums s = {0};
+	sums_begin(&s, core->catalog, /* quotas_only= */ true);
+	for (uint32_t i = 0; i < s.count; i++)
+		s.rows[i].bytes = (uint64_t)tally_get(&core->unlanded, s.rows[i].bucket);
+	return sums_encode(core, &s, /* named_only= */ false);
+}
+
 /* ---- messages ---- */
 
 static struct msg *message(struct node_core *core, uint64_t id, bool reply, uint32_t to_core)
@@ -129,6 +150,7 @@ static void answer_sums(struct node_core *core, node_id from, const struct msg *
 		count_own(core, /* quotas_only= */ false, &all);
 	m->usage.partitions = sums->partitions;
 	m->usage.rows = sums_encode(core, sums, /* named_only= */ false);
+	m->usage.unlanded = encode_own_unlanded(core);
 	send_to(core, from, m);
 }
 
@@ -160,6 +182,7 @@ static void begin_round(struct node_core *core)
 	c->missing_count = 0;
 	memset(c->missing, 0, sizeof c->missing);
 	sums_begin(&c->sums, core->catalog, quotas_only);
+	sums_begin(&c->unlanded, core->catalog, /* quotas_only= */ true);
 	for (node_id node = 0; node < core->map->desc.node_count; node++) {
 		for (uint32_t i = 0; i < cores_to_ask(core, node); i++) {
 			struct msg *m = message(core, c->id, /* reply= */ false, i);
@@ -200,12 +223,14 @@ static void end_round(struct node_core *core)
 		s->rows[i].bytes = scale(s->rows[i].bytes, s->partitions, core->map->desc.partitions);
 	}
 	struct slice rows = sums_encode(core, s, /* named_only= */ true);
+	struct slice unlanded = sums_encode(core, &c->unlanded, /* named_only= */ true);
 	for (uint32_t i = 0; i < core->config.shard_count; i++) {
 		if (!(c->served.cores & UINT64_C(1) << i))
 			continue;
 		struct msg *m = message(core, c->id, /* reply= */ true, i);
 		m->usage.total = true;
 		m->usage.rows = rows;
+		m->usage.unlanded = unlanded;
 		send_to(core, core->self, m);
 	}
 	bool estimated = c->served.client_count > 0 && s->partitions != copies_in_map(core);
@@ -239,10 +264,8 @@ static void take_sums(struct node_core *core, node_id from, const struct msg *m)
 	c->missing[from] &= ~bit;
 	c->missing_count--;
 	c->sums.partitions += m->usage.partitions;
-	struct reader in = reader_of(m->usage.rows);
-	struct usage_row row;
-	for (uint32_t at = 0; usage_row_take(&in, &row);)
-		sums_add(&c->sums, &at, &row);
+	sums_add_encoded(&c->sums, m->usage.rows);
+	sums_add_encoded(&c->unlanded, m->usage.unlanded);
 }
 
 void census_message(struct node_core *core, node_id from, const struct msg *m)

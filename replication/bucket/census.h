@@ -8,6 +8,7 @@
  * (tree_usage.h). The total is the mean over all copies of partitions that were counted, times the number of
  * partitions. It is exact when all replicas answer and agree, and an estimate when some are missing. A round that
  * covers fewer copies than there are partitions is not scaled up, so a node that is cut off never overestimates.
+ * Held writes and losers have one copy, so their bytes are added up apart, and not scaled.
  *
  * Whoever asks gets the result of a round that began afterwards. Messages may be lost: a round ends after
  * CENSUS_TIMEOUT_US with what it has. Nothing is sent while nobody asks. The core owns all memory here.
@@ -48,6 +49,7 @@ struct census {
 	uint64_t missing[NODES_MAX]; /* a bit for each core that has not answered */
 	uint32_t missing_count;
 	struct usage_sums sums;
+	struct usage_sums unlanded;
 };
 
 void census_release(struct node_core *core);

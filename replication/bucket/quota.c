@@ -13,6 +13,8 @@ struct quota {
 	uint64_t landed;            /* the part of that which is taken to be in `growth` already */
 	uint64_t committed;         /* by transactions, and neither in `growth` nor in the total */
 	uint64_t committed_counted; /* the part of that which the next total will contain */
+	int64_t unlanded;           /* this core's held writes and losers, as the total contains them, */
+	int64_t unlanded_counted;   /* and as the next one will */
 };
 
 void quotas_release(struct node_core *core)
@@ -76,9 +78,27 @@ void quotas_set_catalog(struct node_core *core)
 	quotas_tick(core);
 }
 
+/** What this core has stored or holds, and the total does not contain. */
+static int64_t uncounted(const struct node_core *core, const struct quota *q)
+{
+	return q->growth + tally_get(&core->unlanded, q->bucket) - q->unlanded;
+}
+
+/** Asks for a total soon if this core's growth, extrapolated to the cluster, has used half of the room. */
+static void check_growth(struct node_core *core, const struct quota *q)
+{
+	uint64_t room = q->limit - MIN(q->limit, q->total);
+	int64_t growth = uncounted(core, q);
+	if (growth > 0 && (uint64_t)growth * core->quotas->spread > room / 2)
+		core->quotas->urgent = true;
+}
+
 void quotas_tick(struct node_core *core)
 {
 	struct quotas *all = core->quotas;
+	for (uint32_t i = 0; i < all->count && core->unlanded.entries.size > 0; i++)
+		check_growth(core, &all->items[i]);
+
 	bool due = core->now.mono_us >= all->asked_us + QUOTA_REFRESH_US;
 	if (all->count == 0 || !(due || (all->urgent && !all->asking)))
 		return;
@@ -88,7 +108,7 @@ void quotas_tick(struct node_core *core)
 	census_ask_total(core);
 }
 
-static void take_totals(struct node_core *core, struct slice rows)
+static void take_totals(struct node_core *core, const struct msg_usage *usage)
 {
 	struct quotas *all = core->quotas;
 	all->asking = false;
@@ -98,14 +118,23 @@ static void take_totals(struct node_core *core, struct slice rows)
 		q->committed -= MIN(q->committed, q->committed_counted);
 		q->committed_counted = 0;
 		q->counted = 0;
+		q->unlanded = q->unlanded_counted;
 		q->total = 0;
 	}
-	struct reader in = reader_of(rows);
+	struct reader in = reader_of(usage->rows);
 	struct usage_row row;
 	while (usage_row_take(&in, &row)) {
 		struct quota *q = find(all, row.bucket);
 		if (q)
 			q->total = MIN(row.bytes, (uint64_t)INT64_MAX / 2);
+	}
+
+	/* Held deletes make a bucket smaller. */
+	for (in = reader_of(usage->unlanded); usage_row_take(&in, &row);) {
+		struct quota *q = find(all, row.bucket);
+		int64_t bytes = MIN((int64_t)row.bytes, INT64_MAX / 4);
+		if (q)
+			q->total = (uint64_t)MAX((int64_t)q->total + bytes, (int64_t)0);
 	}
 }
 
@@ -116,13 +145,14 @@ void quotas_hear(struct node_core *core, const struct msg *m)
 	if (all->count == 0 || m->reply != m->usage.total)
 		return;
 	if (m->reply) {
-		take_totals(core, m->usage.rows);
+		take_totals(core, &m->usage);
 		return;
 	}
 	all->spread = core->map->desc.partitions / MAX(census_own(core)->partitions, 1u);
 	for (uint32_t i = 0; i < all->count; i++) {
 		all->items[i].counted = all->items[i].growth;
 		all->items[i].committed_counted = all->items[i].committed;
+		all->items[i].unlanded_counted = tally_get(&core->unlanded, all->items[i].bucket);
 	}
 }
 
@@ -142,8 +172,7 @@ void quotas_grown(struct node_core *core, uint16_t partition, uint32_t bucket, i
 		return;
 	q->growth += bytes;
 	land(q, (uint64_t)MAX(bytes, (int64_t)0));
-	uint64_t room = q->limit - MIN(q->limit, q->total);
-	all->urgent |= q->growth > 0 && (uint64_t)q->growth * all->spread > room / 2;
+	check_growth(core, q);
 }
 
 bool quota_is_set(const struct node_core *core, uint32_t bucket) { return find(core->quotas, bucket) != NULL; }
@@ -161,9 +190,7 @@ bool quota_reserve(struct node_core *core, uint32_t bucket, int64_t bytes, uint3
 	KV_ASSERT(q->landed <= q->reserved && bytes <= UINT32_MAX);
 	if (bytes <= 0)
 		return true;
-	/* The node's other cores are taken to hold as much. */
-	int64_t unlanded = tally_get(&core->unlanded, bucket) * core->config.shard_count;
-	uint64_t stored = (uint64_t)MAX((int64_t)q->total + q->growth + unlanded, (int64_t)0);
+	uint64_t stored = (uint64_t)MAX((int64_t)q->total + uncounted(core, q), (int64_t)0);
 	if (stored + q->committed + (q->reserved - q->landed) + (uint64_t)bytes > q->limit) {
 		core->quotas->urgent = true; /* others may have deleted keys */
 		return false;

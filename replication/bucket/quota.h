@@ -8,7 +8,7 @@
  * node's copy (overwrite.h). Expired keys stop counting when feed/expiry.h has replaced them with tombstones.
  *
  * Each core estimates the size of a bucket as the cluster's total at the last census (census.h), plus the growth of its own
- * partitions since, plus what it has admitted and not seen stored. It refreshes the total every QUOTA_REFRESH_US. It does so at once
+ * partitions, held writes and losers since, plus what it has admitted and not seen stored. It refreshes the total every QUOTA_REFRESH_US. It does so at once
  * when a reservation has failed, or when its own growth, extrapolated to the cluster, has used half of the room that was left. Until a total
  * arrives, the core's own share stands for it. Cores do not see each other's reservations, so a burst through several can overshoot the quota.
  *

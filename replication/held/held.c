@@ -33,7 +33,7 @@ struct take {
 	uint64_t client;
 	enum msg_level level;
 	struct version seen; /* by its session, with this write; none: it has no session */
-	bool receipt_wanted;
+	bool receipt_wanted, asked_available;
 	bool in_doubt;                 /* an earlier try may take effect */
 	bool replaces, replaces_value; /* an earlier held write, and one that has a value */
 	bool wants_copy;               /* it has yet to read this node's copy, for one of the next two */
@@ -100,22 +100,20 @@ void held_prepare_get(struct node_core *core, struct op *op)
 		hurry(core, op, /* extra_us= */ 0);
 }
 
-void held_add_receipt(struct node_core *core, struct msg_result *result, enum msg_level level)
+void held_add_receipt(struct node_core *core, struct msg_result *result, enum msg_level level, bool available)
 {
 	const struct msg_receipt receipt = {.asked = level,
+					    .available = available,
 					    .achieved = level == LEVEL_DEFAULT ? LEVEL_EVENTUAL : level,
 					    .version = result->version,
 					    .epoch = core_epoch(core)};
 	result->receipt = actions_copy(core->out, &receipt, sizeof receipt);
 }
 
-/** Makes RESULT the answer to a request at LEVEL that wrote or read the held write with ORIGIN. */
-static void fill_result(struct node_core *core, struct msg_result *result, struct version origin,
-			enum msg_level level, bool receipt_wanted)
+/** The answer to a request that wrote or read the held write with ORIGIN. */
+static struct msg_result result_of(struct version origin)
 {
-	*result = (struct msg_result){.status = KV_OK, .held = true, .version = origin};
-	if (receipt_wanted)
-		held_add_receipt(core, result, level);
+	return (struct msg_result){.status = KV_OK, .held = true, .version = origin};
 }
 
 /* ---- holding ---- */
@@ -164,8 +162,9 @@ static void on_deadline(struct node_core *core, struct core_timer *timer)
 static void on_durable(struct node_core *core, struct held_use *use)
 {
 	struct take *t = container_of(use, struct take, use);
-	struct msg_result result;
-	fill_result(core, &result, t->rec.org, t->level, t->receipt_wanted);
+	struct msg_result result = result_of(t->rec.org);
+	if (t->receipt_wanted)
+		held_add_receipt(core, &result, t->level, t->asked_available);
 	if (!version_is_none(t->seen))
 		result.session = level_token(core, use->of->bucket, blob_slice(use->of->key), t->seen);
 	result.local.read_held = t->replaces;
@@ -324,6 +323,7 @@ static struct take *take_new(struct node_core *core, const struct op *op, bool i
 			   .level = op->level,
 			   .seen = op->session_wanted ? version_max(op->session.seen, rec.org) : VERSION_NONE,
 			   .receipt_wanted = op->receipt_wanted,
+			   .asked_available = op->asked_available,
 			   .may_share = op->any.available && op_may_meet_locks(core, op) &&
 					core->map->desc.feature_level < FEATURE_MERGE,
 			   .in_doubt = in_doubt || op->sent_before};
@@ -420,7 +420,9 @@ static void overlay(struct node_core *core, const struct op *op, struct msg_resu
 	actions_hold(core->out, op->any.shown);
 	if (MUTANT(heldrepair))
 		push_as_repair(core, op, &rec);
-	fill_result(core, result, rec.org, op->session_wanted ? LEVEL_SESSION : op->level, op->receipt_wanted);
+	*result = result_of(rec.org);
+	if (op->receipt_wanted)
+		held_add_receipt(core, result, op->session_wanted ? LEVEL_SESSION : op->level, op->asked_available);
 	/* Replicas compare the origin of a request with their origin, so none meets this token with an older value. */
 	if (op->session_wanted)
 		result->session = level_token(core, op->bucket, blob_slice(op->key),

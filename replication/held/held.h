@@ -57,7 +57,7 @@ void held_fill_read(const struct node_core *core, const struct record *rec, bool
 		    struct msg_result *result);
 
 /** Gives RESULT the receipt of a request at LEVEL that no replica has acknowledged. */
-void held_add_receipt(struct node_core *core, struct msg_result *result, enum msg_level level);
+void held_add_receipt(struct node_core *core, struct msg_result *result, enum msg_level level, bool available);
 
 /** The read OP returns the write in the row HELD, which is borrowed, unless it soon finds a later write. */
 void held_show(struct node_core *core, struct op *op, struct blob *held);

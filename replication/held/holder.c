@@ -64,7 +64,7 @@ static void answer(struct node_core *core, struct holder_visit *v, struct msg_re
 	result.try_other |= result.status == KV_UNAVAILABLE;
 	result.local.read_held = result.held;
 	if (v->msg.request.receipt_wanted && status_class(result.status) == STATUS_DONE)
-		held_add_receipt(core, &result, LEVEL_EVENTUAL);
+		held_add_receipt(core, &result, LEVEL_EVENTUAL, /* available= */ true);
 	if (!v->answered)
 		send_result(core, &v->arrival, &v->msg, &result);
 	v->answered = true;

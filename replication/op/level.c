@@ -29,6 +29,7 @@ void level_take(struct op *op, const struct msg_request *r)
 	const char *why;
 	op->read.staleness_max_us = r->staleness_ms * USEC_PER_MSEC;
 	op->sent_before = request_is_retry(r);
+	op->asked_available = r->available && r->level == LEVEL_EVENTUAL;
 	op->session_wanted = r->level == LEVEL_SESSION || r->session.size > 0;
 	enum kv_status status = session_decode(r->session, session_key_hash(r->bucket, r->key), &op->session, &why);
 	KV_ASSERT(status == KV_OK);

@@ -161,6 +161,7 @@ struct op {
 	enum msg_acks acks;
 	bool no_sync; /* an eventual write that is acknowledged before it is durable */
 	bool receipt_wanted;
+	bool asked_available; /* for the receipt */
 	struct request_id rid;
 	hlc_t t0;
 	hlc_t after;            /* no earlier eventual write of the client has a later time */

@@ -179,6 +179,7 @@ static const char *differ_receipt(const struct msg_receipt *a, const struct msg_
 	SAME(rounds);
 	SAME(staleness_ms);
 	SAME(repaired);
+	SAME(available);
 	SAME(no_sync);
 	SAME(replica_count);
 	for (uint32_t i = 0; i < a->replica_count; i++) {
@@ -228,6 +229,7 @@ static const char *differ_usage(const struct msg_usage *a, const struct msg_usag
 	SAME(partitions);
 	SAME(estimated);
 	SAME_BYTES(rows);
+	SAME_BYTES(unlanded);
 	return NULL;
 }
 

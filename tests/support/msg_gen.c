@@ -62,6 +62,8 @@ static void gen_usage(struct rng *rng, struct arena *arena, struct msg_usage *u)
 	u->estimated = coin(rng);
 	u->rows = bytes(rng, arena, 0, (size_t)BUCKETS_MAX * USAGE_ROW_SIZE);
 	u->rows.size -= u->rows.size % USAGE_ROW_SIZE;
+	u->unlanded = bytes(rng, arena, 0, (size_t)BUCKETS_MAX * USAGE_ROW_SIZE);
+	u->unlanded.size -= u->unlanded.size % USAGE_ROW_SIZE;
 }
 
 static void gen_feed(struct rng *rng, struct arena *arena, struct msg_feed *f)
@@ -298,6 +300,7 @@ static void gen_receipt(struct rng *rng, struct msg_receipt *r)
 	r->rounds = number32(rng);
 	r->staleness_ms = number32(rng);
 	r->repaired = coin(rng);
+	r->available = coin(rng);
 	r->no_sync = coin(rng);
 	r->replica_count = (uint32_t)rng_between(rng, 0, ROW_MAX);
 	for (uint32_t i = 0; i < r->replica_count; i++) {
