@@ -214,6 +214,10 @@ static void put_request(struct jsonw *w, const struct catalog *catalog, const st
 		jsonw_str(w, "action", "repair.collection");
 		put_bucket(w, catalog, m->repair.bucket);
 		put_text(w, "key", m->repair.rebuilt);
+	} else if (m->opcode == OP_DISMISS) {
+		jsonw_str(w, "action", "ledger.dismiss");
+		put_bucket(w, catalog, m->request.bucket);
+		put_text(w, "key", m->request.key);
 	} else {
 		put_opcode(w, m->opcode);
 		put_arguments(w, catalog, m);
@@ -257,23 +261,24 @@ bool audit_admits_act(struct caller *caller, const struct catalog *catalog)
 	return kind_of_acts(caller, catalog) != AUDIT_ADMIN || audit_has_room(caller->access->audit);
 }
 
-static struct audit_line *begin_act(enum audit_kind kind, const struct caller *caller, const struct msg *request)
+static struct audit_line *begin_act(enum audit_kind kind, const struct caller *caller,
+				    const struct catalog *catalog, const struct msg *request)
 {
 	struct audit_line *line = audit_is_act(request) ? audit_begin(kind, caller, caller->name) : NULL;
 	if (line)
-		put_request(&line->json, NULL, request);
+		put_request(&line->json, catalog, request);
 	return line;
 }
 
 struct audit_line *audit_act(const struct caller *caller, const struct msg *request)
 {
-	return begin_act(AUDIT_ADMIN, caller, request);
+	return begin_act(AUDIT_ADMIN, caller, /* catalog= */ NULL, request);
 }
 
 struct audit_line *audit_act_of_user(struct caller *caller, const struct catalog *catalog,
 				     const struct msg *request)
 {
-	return begin_act(kind_of_acts(caller, catalog), caller, request);
+	return begin_act(kind_of_acts(caller, catalog), caller, catalog, request);
 }
 
 struct audit_line *audit_act_on_bucket(struct caller *caller, const struct catalog *catalog, const char *action,

@@ -19,10 +19,10 @@ void audit_login(const struct caller *caller, const char *user, enum caller_proo
 void audit_denial(const struct caller *caller, const struct catalog *catalog, const struct msg *request,
 		  const char *what, const char *why);
 
-/** True if REQUEST needs the role admin or backup and changes something, reads password hashes, or reports a rebuilt collection. */
+/** True if REQUEST needs the role admin or backup and changes something, reads password hashes, reports a rebuilt collection, or dismisses a lost write. */
 static inline bool audit_is_act(const struct msg *request)
 {
-	if (request->opcode == OP_CATALOG_EXPORT)
+	if (request->opcode == OP_CATALOG_EXPORT || request->opcode == OP_DISMISS)
 		return true;
 	if (opcode_permission(request->opcode) != PERMIT_ADMIN)
 		return false;

@@ -196,7 +196,8 @@ static bool admin_change_config(struct server *server, struct conn *c, const str
 
 void admin_submit(struct shard *shard, struct conn *c, const struct msg *request, struct audit_line *audit)
 {
-	struct node_origin origin = gate_enter(shard, c, request, request->opcode, clock_mono_us());
+	/* An act does not wait for admission, so it takes no place in a window, even if it is an operation on a key. */
+	struct node_origin origin = gate_enter(shard, c, request, /* admitted_as= */ OP_STATUS, clock_mono_us());
 	origin.audit = audit;
 	conn_request_began(c);
 	shard_route_built(shard, &origin, request, clock_mono_us());

@@ -17,10 +17,10 @@
 #include "server/shard/throttle.h"
 #include "server/status/overview.h"
 
-/** A user who is no admin may repair collections too. */
+/** A user who is no admin may dismiss lost writes and repair collections too. */
 static struct audit_line *begin_act(const struct shard *s, struct conn *c, const struct msg *msg)
 {
-	if (msg->opcode == OP_REPAIR && msg->repair.rebuilt.size > 0)
+	if (msg->opcode == OP_DISMISS || (msg->opcode == OP_REPAIR && msg->repair.rebuilt.size > 0))
 		return audit_act_of_user(c->caller, node_core_catalog(s->node.core), msg);
 	return audit_act(c->caller, msg);
 }

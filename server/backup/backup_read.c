@@ -282,15 +282,17 @@ static void report_damage(struct reading *r, const struct keyspace_key *key, con
 	buf_append_str(&r->out, "\n");
 }
 
+/** Standard error ends in logs and mail, so it gets no value. */
 static void report_lost_write(void *arg, const struct keyspace_key *key, const struct record *held)
 {
-	CLEANUP(buf_release) struct buf name = BUF_INIT, value = BUF_INIT;
+	CLEANUP(buf_release) struct buf name = BUF_INIT;
 	jsonw_text(&JSONW_INIT(&name), NULL, key->key);
 	if (held) {
-		jsonw_text(&JSONW_INIT(&value), NULL, held->value);
 		fprintf(stderr,
 			"kvd: %s in bucket %u was written on both sides of an outage; the write that lost is %s\n",
-			buf_cstr(&name), key->bucket, held->tombstone ? "a delete" : buf_cstr(&value));
+			buf_cstr(&name), key->bucket,
+			held->tombstone ? "a delete"
+					: "in one node's directory, which kvd --read-backup DIR --yes prints");
 		return;
 	}
 	fprintf(stderr,

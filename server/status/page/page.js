@@ -100,7 +100,7 @@ function worksRow(name, [tone, text]) {
 
 function showWorks(s) {
 	const v = s.verdict, all = s.rows.length;
-	$('works-panel').hidden = !all || !(v.without_quorum || v.without_room || v.held_writes || s.node.stranded_because);
+	$('works-panel').hidden = !all || !(v.without_quorum || v.without_room || v.held_writes || v.held_losers || s.node.stranded_because);
 	if ($('works-panel').hidden)
 		return;
 	const noQuorum = s.node.stranded_because && !v.without_quorum ? [all, s.node.stranded_because] : [v.without_quorum, 'no quorum'];
@@ -110,13 +110,15 @@ function showWorks(s) {
 	const hasRoom = !s.nodes.some(node => node.liveness === 'myself' && node.disk_low);
 	const any = writes([v.full, full], [hasRoom ? 0 : v.unreachable, 'this disk is nearly full']);
 	const held = ['warn', `${count(v.held_writes)}, on this disk only; the oldest for up to ${long(v.held_age_ms / 1000)}`];
+	const losers = ['warn', `${count(v.held_losers)} on this node; list them with kvctl ledger ls, then restore or dismiss them`];
 	fill($('works'),
 		worksRow('Strong reads', outcome(all, noQuorum)),
 		worksRow('Strong writes, transactions and queues', writes(noQuorum, [v.without_room, full])),
 		worksRow('Eventual reads', outcome(all, noReplica)),
 		worksRow('Eventual writes, where the bucket allows them', writes(noReplica, [v.full, full])),
 		...(v.can_hold ? [worksRow('Writes with acks=any or level available', any)] : []),
-		...(v.held_writes ? [worksRow('Held writes', held)] : []));
+		...(v.held_writes ? [worksRow('Held writes', held)] : []),
+		...(v.held_losers ? [worksRow('Writes that lost in an outage', losers)] : []));
 }
 
 /* ---- Nodes ---- */
