@@ -40,6 +40,7 @@ struct peer_link {
 	struct address good;           /* where the node was found last: dialled first */
 	char refusal[240];             /* why an address of this attempt failed after it had connected */
 	usec_t refusal_wait_us;
+	char unresolved[160]; /* why this attempt does without the resolver; empty: it does not */
 	struct transport transport;
 	struct event read_event, write_event;
 	bool has_events, writing;
@@ -105,6 +106,15 @@ static void fail(struct peer_link *link, const char *why, usec_t wait_us)
 		why = link->refusal; /* says more than "Connection refused" at an address where nobody listens */
 		wait_us = link->refusal_wait_us;
 	}
+
+	/* The node may have left its last address, so the resolver is asked again soon. */
+	char both[2 * sizeof link->refusal];
+	if (dialling && link->unresolved[0]) {
+		snprintf(both, sizeof both, "%s; at its last address: %.240s", link->unresolved, why);
+		why = both;
+		wait_us = 0;
+	}
+
 	uint64_t suppressed;
 	if (log_limit_pass(&link->warn_limit, clock_mono_us(), WARN_INTERVAL_US, &suppressed))
 		log_warn("peer.disconnected", L_U64("node", link->index), L_STR("address", link->address),
@@ -317,6 +327,8 @@ static void on_writable(evutil_socket_t fd, short what, void *data)
 		fail(link, strerror(failed), 0);
 		return;
 	}
+	if (link->unresolved[0])
+		loop_timer_set(&link->timer, clock_mono_us() + PEER_CONNECT_TIMEOUT_US);
 	event_add(&link->read_event, NULL);
 	set_writing(link, false);
 	greet(link);
@@ -327,7 +339,8 @@ static void dial_next(struct peer_link *link)
 	KV_ASSERT(link->dialled < link->addresses.count);
 	if (link->dialled++ > 0)
 		link->at = (link->at + 1) % link->addresses.count;
-	loop_timer_set(&link->timer, clock_mono_us() + PEER_CONNECT_TIMEOUT_US);
+	loop_timer_set(&link->timer,
+		       clock_mono_us() + (link->unresolved[0] ? PEER_LAST_ADDRESS_US : PEER_CONNECT_TIMEOUT_US));
 	const struct address *address = &link->addresses.items[link->at];
 	link->state = LINK_CONNECTING;
 	int fd = socket(address->storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -370,13 +383,17 @@ static void dial_first(struct peer_link *link)
 	dial_next(link);
 }
 
-/** A quorum must not depend on DNS, so the node is sought where it was found last. HELLO shows whether it still is there. */
+/**
+ * A quorum must not depend on DNS, so the node is sought where it was found last. HELLO shows whether it still is there. That holds for
+ * every error, because a resolver in trouble may also say that the name does not exist.
+ */
 static void do_without_resolver(struct peer_link *link, const char *why)
 {
 	if (link->good.size == 0) {
 		fail(link, why, 0);
 		return;
 	}
+	snprintf(link->unresolved, sizeof link->unresolved, "%.150s", why);
 	link->addresses = (struct address_list){.items = {link->good}, .count = 1};
 	dial_first(link);
 }
@@ -391,13 +408,10 @@ static void poll_lookup(struct peer_link *link)
 		return;
 	if (status == KV_OK)
 		link->addresses = *address_lookup_all(link->lookup);
-	bool unknown = address_lookup_is_unknown(link->lookup);
 	address_lookup_free(link->lookup);
 	link->lookup = NULL;
 	if (status == KV_OK)
 		dial_first(link);
-	else if (unknown)
-		fail(link, error.message, 0);
 	else
 		do_without_resolver(link, error.message);
 }
@@ -430,6 +444,7 @@ static void look_up(struct peer_link *link)
 static void start_attempt(struct peer_link *link)
 {
 	link->attempt++;
+	link->unresolved[0] = '\0';
 	link->started_us = clock_mono_us();
 	struct address address;
 	struct error error;

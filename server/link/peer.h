@@ -28,6 +28,7 @@
 #define PEER_BACKOFF_MAX_US     (1 * USEC_PER_SEC)
 #define PEER_REFUSED_RETRY_US   (5 * USEC_PER_SEC) /* after an answer that a quick retry cannot change */
 #define PEER_LOOKUP_US          (1 * USEC_PER_SEC) /* until the address that worked last is dialled instead */
+#define PEER_LAST_ADDRESS_US    (1 * USEC_PER_SEC) /* for that address to accept the connection */
 #define PEER_CONNECT_TIMEOUT_US (3 * USEC_PER_SEC) /* until HELLO is answered, for each address */
 #define PEER_WAITING_MAX        ((size_t)1 << 20)  /* unsent bytes before the link is up */
 #define PEER_KERNEL_UNSENT_MAX  (512 << 10)        /* bytes in the socket, where nothing can overtake them */

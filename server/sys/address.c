@@ -11,7 +11,6 @@ struct address_lookup {
 	struct aside aside;
 	enum kv_status status;
 	struct address_list found;
-	bool unknown;
 	struct error error;
 	char text[ADDRESS_SIZE_MAX + 1];
 };
@@ -52,8 +51,7 @@ bool address_split(struct slice text, char ret_host[ADDRESS_SIZE_MAX], uint16_t 
 	return true;
 }
 
-static enum kv_status resolve_all(struct slice text, bool numeric_only, struct address_list *ret, bool *ret_unknown,
-				  struct error *err)
+static enum kv_status resolve_all(struct slice text, bool numeric_only, struct address_list *ret, struct error *err)
 {
 	char host[ADDRESS_SIZE_MAX];
 	uint16_t port;
@@ -70,7 +68,6 @@ static enum kv_status resolve_all(struct slice text, bool numeric_only, struct a
 	int failed = getaddrinfo(host, port_text, &hints, &found);
 	if (failed == EAI_NONAME && numeric_only)
 		return KV_AGAIN;
-	*ret_unknown = failed == EAI_NONAME;
 	if (failed != 0)
 		return error_set(err, KV_UNAVAILABLE, "cannot resolve host \"%.80s\": %s", host,
 				 gai_strerror(failed));
@@ -89,8 +86,7 @@ static enum kv_status resolve_all(struct slice text, bool numeric_only, struct a
 enum kv_status address_resolve(struct slice text, bool numeric_only, struct address *ret, struct error *err)
 {
 	struct address_list all = {0};
-	bool unknown;
-	enum kv_status status = resolve_all(text, numeric_only, &all, &unknown, err);
+	enum kv_status status = resolve_all(text, numeric_only, &all, err);
 	if (status == KV_OK)
 		*ret = all.items[0];
 	return status;
@@ -99,7 +95,7 @@ enum kv_status address_resolve(struct slice text, bool numeric_only, struct addr
 static void look_up(struct aside *aside)
 {
 	struct address_lookup *l = container_of(aside, struct address_lookup, aside);
-	l->status = resolve_all(slice_str(l->text), /* numeric_only: */ false, &l->found, &l->unknown, &l->error);
+	l->status = resolve_all(slice_str(l->text), /* numeric_only: */ false, &l->found, &l->error);
 }
 
 static void release(struct aside *aside) { free(container_of(aside, struct address_lookup, aside)); }
@@ -131,8 +127,6 @@ const struct address_list *address_lookup_all(const struct address_lookup *looku
 	KV_ASSERT(lookup->status == KV_OK && lookup->found.count > 0);
 	return &lookup->found;
 }
-
-bool address_lookup_is_unknown(const struct address_lookup *lookup) { return lookup->unknown; }
 
 void address_lookup_free(struct address_lookup *lookup)
 {

@@ -48,9 +48,6 @@ MUST_USE enum kv_status address_lookup_poll(struct address_lookup *lookup, struc
 /** Every address of the name, at least one, once address_lookup_poll has returned KV_OK. Valid until the lookup is freed. */
 const struct address_list *address_lookup_all(const struct address_lookup *lookup);
 
-/** Once the lookup has ended: true if the resolver works, and says that the name does not exist. */
-bool address_lookup_is_unknown(const struct address_lookup *lookup);
-
 /** Ends or abandons it; WAKE_FD is not touched any more when this returns. NULL is allowed. */
 void address_lookup_free(struct address_lookup *lookup);
 

@@ -11,6 +11,7 @@ static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t changed = PTHREAD_COND_INITIALIZER;
 static unsigned asked, answered, allowed;
 static bool is_open;
+static _Atomic int failure;
 
 static bool ends_in(const char *host, const char *end)
 {
@@ -39,6 +40,8 @@ int getaddrinfo(const char *host, const char *service, const struct addrinfo *hi
 	getaddrinfo_fn real = (getaddrinfo_fn)dlsym(RTLD_NEXT, "getaddrinfo");
 	KV_ASSERT(real);
 	bool numeric_only = hints && hints->ai_flags & AI_NUMERICHOST;
+	if (ends_in(host, ".flaky") && !numeric_only)
+		return failure != 0 ? failure : real("127.0.0.1", service, hints, ret);
 	if (ends_in(host, ".two") && !numeric_only)
 		return find_two(real, service, hints, ret);
 	if (!ends_in(host, ".slow") || numeric_only)
@@ -58,6 +61,8 @@ static unsigned look(const unsigned *number)
 unsigned resolver_asked(void) { return look(&asked); }
 
 unsigned resolver_answered(void) { return look(&answered); }
+
+void resolver_fail_with(int error) { failure = error; }
 
 void resolver_let_go(bool open)
 {

@@ -15,6 +15,9 @@ unsigned resolver_asked(void);
 /** Answers given. */
 unsigned resolver_answered(void);
 
+/** Names that end in ".flaky" get this error of getaddrinfo from now on. With 0 they are at 127.0.0.1. */
+void resolver_fail_with(int error);
+
 /** Lets the questions so far go, and those to come if OPEN. */
 void resolver_let_go(bool open);
 

@@ -3,6 +3,7 @@
 #include "tests/support/test.h"
 
 #include <fcntl.h>
+#include <netdb.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -346,6 +347,23 @@ static void a_slow_resolver_is_asked_once_however_often_the_link_tries(void **st
 	assert_int_equal(resolver_asked(), asked + 1);
 }
 
+static void a_link_comes_back_whatever_error_the_resolver_has(void **state)
+{
+	static const int errors[] = {0, EAI_NONAME, EAI_NODATA, EAI_AGAIN, EAI_FAIL};
+	char by_name[ADDRESS_TEXT_SIZE];
+	struct msg hello;
+	snprintf(by_name, sizeof by_name, "node.flaky%s", strrchr(address, ':'));
+	peer_point(&peers, THE_NODE, slice_str(by_name));
+	for (size_t i = 0; i < ARRAY_SIZE(errors); i++) {
+		resolver_fail_with(errors[i]);
+		if (i > 0)
+			wire_close(&wire);
+		take_hello(&hello);
+		answer_hello(hello.id, KV_OK, THE_NODE);
+		run_until(stats_get(&stats.peer_connects) == i + 1);
+	}
+}
+
 static void a_link_comes_back_while_the_resolver_is_silent(void **state)
 {
 	char by_name[ADDRESS_TEXT_SIZE];
@@ -395,6 +413,7 @@ int main(void)
 		link_test(after_a_silent_address_the_next_is_dialled_and_remembered),
 		link_test(after_an_address_of_another_cluster_the_next_is_dialled),
 		link_test(a_slow_resolver_is_asked_once_however_often_the_link_tries),
+		link_test(a_link_comes_back_whatever_error_the_resolver_has),
 		link_test(a_link_comes_back_while_the_resolver_is_silent),
 		link_test(a_link_ends_while_its_name_is_looked_up),
 	};
