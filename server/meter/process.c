@@ -7,10 +7,14 @@
 
 #include "proto/limits.h"
 
-uint64_t process_resident_size(void)
+uint64_t process_resident_size(void) { return process_resident_size_of(0); }
+
+uint64_t process_resident_size_of(pid_t pid)
 {
-	char line[128] = "";
-	FILE *file = fopen("/proc/self/statm", "re");
+	char line[128] = "", path[32] = "/proc/self/statm";
+	if (pid != 0)
+		snprintf(path, sizeof path, "/proc/%d/statm", (int)pid);
+	FILE *file = fopen(path, "re");
 	const char *second = file && fgets(line, sizeof line, file) ? strchr(line, ' ') : NULL;
 	if (file)
 		fclose(file);

@@ -5,10 +5,15 @@
 
 #include <stdatomic.h>
 
+#include <sys/types.h>
+
 #include "base/types.h"
 
 /** In bytes; 0 without /proc. */
 uint64_t process_resident_size(void);
+
+/** The same for the process PID, which is this one if it is 0. 0 if it has ended. */
+uint64_t process_resident_size_of(pid_t pid);
 
 /** Zeroed at first. One thread turns it. */
 struct cpu_meter {

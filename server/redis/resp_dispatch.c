@@ -127,6 +127,7 @@ static void end_with_error(struct resp_session *s, const char *code, const char 
 {
 	struct resp_call *call = resp_call_new(s, slice_of(NULL, 0), 0);
 	resp_reply_error(&call->reply, "%s%s", code, why);
+	resp_session_count_error(s, &call->reply);
 	call->state = CALL_DONE;
 	s->closing = true;
 }

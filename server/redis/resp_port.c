@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/redis/resp_port.h"
 
+#include <inttypes.h>
+
 #include "replication/model/catalog_image.h"
 #include "server/redis/channels/channel_hub.h"
 #include "server/redis/commands/resp_commands.h"
@@ -50,6 +52,9 @@ struct resp_port *resp_port_new(struct server *server)
 					    .free = on_free,
 					    .full = "-ERR max number of clients reached\r\n"};
 	port->table = (struct resp_table){resp_commands, resp_command_find, resp_command_why_missing};
+	snprintf(port->run_id, sizeof port->run_id, "%016" PRIx64 "%016" PRIx64 "%08" PRIx32, rng_entropy(),
+		 rng_entropy(), (uint32_t)rng_entropy());
+	pthread_mutex_init(&port->sample_mutex, NULL);
 	port->cursors = resp_cursors_new();
 	port->slowlog = resp_slowlog_new(shard_count);
 	port->channels = channel_hub_new(server, resp_client_serve);
@@ -94,6 +99,7 @@ void resp_port_free(struct resp_port *port)
 	channel_hub_free(port->channels);
 	resp_scripts_free(port->scripts);
 	resp_claims_free(port->claims);
+	pthread_mutex_destroy(&port->sample_mutex);
 	free(port->shards);
 	free(port);
 }

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <limits.h>
+#include <pthread.h>
 #include <signal.h>
 #include <spawn.h>
 #include <sys/resource.h>
@@ -13,6 +14,9 @@
 #define PROGRAM_NAME "kvd-script"
 
 enum { READ_SIZE = 64 << 10 };
+
+static pthread_mutex_t running_mutex = PTHREAD_MUTEX_INITIALIZER;
+static struct ilist running = {{&running.head, &running.head}};
 
 char *script_process_find_program(void)
 {
@@ -131,7 +135,19 @@ enum kv_status script_process_start(struct script_process *p, struct loop *loop,
 	event_assign(&p->read_event, loop->base, p->fd, EV_READ | EV_PERSIST, on_readable, p);
 	event_assign(&p->write_event, loop->base, p->fd, EV_WRITE, on_writable, p);
 	event_add(&p->read_event, NULL);
+
+	pthread_mutex_lock(&running_mutex);
+	ilist_push_back(&running, &p->link);
+	pthread_mutex_unlock(&running_mutex);
 	return KV_OK;
+}
+
+void script_process_list(struct buf *out)
+{
+	pthread_mutex_lock(&running_mutex);
+	for (struct ilink *link = ilist_first(&running); link; link = ilist_next(&running, link))
+		buf_append(out, &container_of(link, struct script_process, link)->pid, sizeof(pid_t));
+	pthread_mutex_unlock(&running_mutex);
 }
 
 usec_t script_process_cpu_us(const struct script_process *p)
@@ -152,6 +168,10 @@ void script_process_kill(struct script_process *p)
 {
 	KV_ASSERT(p->fd >= 0);
 	KV_ASSERT(p->pid > 0);
+	pthread_mutex_lock(&running_mutex);
+	ilist_remove(&p->link);
+	pthread_mutex_unlock(&running_mutex);
+
 	kill(p->pid, SIGKILL);
 	event_del(&p->read_event);
 	event_del(&p->write_event);

@@ -8,6 +8,7 @@
 
 #include <sys/types.h>
 
+#include "base/ilist.h"
 #include "server/script/script_message.h"
 #include "server/sys/loop.h"
 
@@ -26,7 +27,8 @@ struct script_process {
 	struct buf out; /* public: append messages, then call script_process_flush */
 	int fd;         /* private, and below; -1 once killed */
 	struct buf in;
-	size_t sent; /* bytes of out */
+	struct ilink link; /* among all that run */
+	size_t sent;       /* bytes of out */
 	struct event read_event, write_event;
 	const struct script_process_events *events;
 };
@@ -46,6 +48,9 @@ void script_process_flush(struct script_process *p);
 
 /** The CPU time that the process has used; 0 if that is unknown. */
 usec_t script_process_cpu_us(const struct script_process *p);
+
+/** Appends a pid_t for each process that runs, whichever loop it belongs to. Any thread. */
+void script_process_list(struct buf *out);
 
 /** Lowers the process's priority permanently, where the system allows it. */
 void script_process_demote(struct script_process *p);

@@ -146,12 +146,14 @@ static void on_accepted(void *owner, int fd)
 	}
 	if (full) {
 		stats_add(&s->stats.connections_refused, 1);
-		if (s->tls)
+		if (s->tls) {
 			close(fd); /* a reason would cost a handshake */
-		else if (door->stream)
+		} else if (door->stream) {
+			redis_errors_count(&s->stats.redis_errors, slice_str(door->stream->full));
 			listener_refuse_with(fd, slice_str(door->stream->full));
-		else
+		} else {
 			listener_refuse(fd, KV_OVERLOADED, DOORS_FULL_TEXT);
+		}
 		return;
 	}
 	uint32_t to = s->next_shard++ % s->shard_count;

@@ -95,6 +95,8 @@ static const struct metric metrics[] = {
 	      PART("reason=\"connections\"", NUMBER(connections_refused)),
 	      PART("reason=\"slow_reader\"", NUMBER(connections_overrun)),
 	      PART("reason=\"clock\"", CORE(clock_waits))),
+	WRITTEN("kvd_redis_errors_total", METRIC_COUNTER, "code", metric_redis_errors,
+		"Error replies of the Redis port by their first word, also within the reply to EXEC; OTHER is a script's own code"),
 	PARTS("kvd_throttled_total", METRIC_COUNTER, "limit",
 	      "Requests refused or delayed by the rate limit of a user or of a bucket",
 	      PART("limit=\"user\"", NUMBER(throttled_user)), PART("limit=\"bucket\"", NUMBER(throttled_bucket))),

@@ -57,8 +57,8 @@ const char *metric_type_name(enum metric_type type);
 
 /** Of metrics_parts.c: what needs more than a number of the model. */
 typedef void metric_write_fn(const struct metric *metric, const struct metrics_view *view, struct buf *out);
-metric_write_fn metric_build_info, metric_node_info, metric_flags, metric_certificate, metric_nodes,
-	metric_partitions, metric_losable, metric_without_quorum, metric_peer_up, metric_peer_epoch,
+metric_write_fn metric_build_info, metric_redis_errors, metric_node_info, metric_flags, metric_certificate,
+	metric_nodes, metric_partitions, metric_losable, metric_without_quorum, metric_peer_up, metric_peer_epoch,
 	metric_peer_round_trip, metric_peer_link_bad, metric_peer_link_delays, metric_starved,
 	metric_peer_disk_slow, metric_peer_disk_p99, metric_peer_clock, metric_requests, metric_request_duration,
 	metric_request_latency, metric_hints_pending, metric_partitions_dirty, metric_moves_waiting,

@@ -112,6 +112,14 @@ void metric_nodes(const struct metric *m, const struct metrics_view *view, struc
 	}
 }
 
+void metric_redis_errors(const struct metric *m, const struct metrics_view *view, struct buf *out)
+{
+	for (size_t i = 0; i < REDIS_ERROR_CODES; i++) {
+		put_head(m, "code", slice_str(redis_error_codes[i]), out);
+		put_u64(view->now->redis_errors[i], out);
+	}
+}
+
 void metric_partitions(const struct metric *m, const struct metrics_view *view, struct buf *out)
 {
 	const struct map_desc *map = view->now->map;

@@ -205,6 +205,8 @@ void status_collect_counts(struct server *server, struct status *ret)
 		ret->numbers.clock_offset_ms = one.clock_offset_ms;
 	}
 	fill_numbers(server, &ret->numbers);
+	for (size_t i = 0; i < REDIS_ERROR_CODES; i++)
+		ret->redis_errors[i] = stats_get(&server->stats.redis_errors.counts[i]);
 	ret->numbers.starting = ret->core.starting;
 	ret->numbers.disk_stalled = ret->core.disk_stalled;
 	ret->numbers.keys = ret->core.record_count - ret->core.tombstone_count - ret->core.internal_count;

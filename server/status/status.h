@@ -99,6 +99,7 @@ struct status {
 	/* Counters. */
 	struct core_stats core; /* summed over the shards; for each peer, the worst state that a shard sees */
 	struct status_numbers numbers;
+	uint64_t redis_errors[REDIS_ERROR_CODES];
 	uint64_t disk_free_pct; /* 0: not known */
 
 	/* Measured since the start, by status_collect only. */

@@ -10,6 +10,7 @@ server_sources += files(
   'mpsc.c',
   'notify.c',
   'reader.c',
+  'redis_errors.c',
   'release.c',
   'socket_owner.c',
 )

@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 
 #include "base/striped.h"
+#include "server/sys/redis_errors.h"
 
 #define SERVER_COUNTERS(X) SERVER_COUNTERS_BY_KIND(X, X)
 
@@ -61,6 +62,7 @@ struct server_stats {
 #undef SERVER_HOT_FIELD_
 #undef SERVER_COUNTER_FIELD_
 	_Atomic uint64_t foreign_us; /* monotonic: the last HELLO with a node of another cluster; 0: none */
+	struct redis_errors redis_errors;
 };
 
 static inline void stats_add(_Atomic uint64_t *counter, uint64_t count)

@@ -10,7 +10,7 @@ import sys
 import shared_helpers  # noqa: F401
 from access import add_user, enable
 from cluster import Cluster, equal, run_tests, wait_for
-from resp import Connection, addresses, connect
+from resp import Connection, addresses, connect, get
 
 LIVE, EXPIRED = 61000, 40000
 
@@ -66,7 +66,35 @@ def a_scan_of_a_small_database_comes_from_the_index(c):
         equal((len(pages) > 1, sorted(key for _, page in pages for key in page)), (True, keys))
 
 
-TESTS = [a_large_database_is_estimated_without_its_expired_keys, a_small_database_beside_it_is_exact,
+def fields(r):
+    return dict(line.split(':', 1) for line in r('INFO').decode().splitlines() if ':' in line)
+
+
+def info_identifies_the_run_and_measures_lua(c):
+    with connect(c) as r:
+        run_id = fields(r)['run_id']
+        equal((len(bytes.fromhex(run_id)), fields(r)['run_id'], fields(r)['used_memory_lua']), (20, run_id, '0'))
+        wait_for('the memory', lambda: r('EVAL', 'return 1', 0) == ':1' and int(fields(r)['used_memory_lua']) > 0)
+    c.kill('n1')
+    c.start('n1')
+    with connect(c) as r:
+        equal(fields(r)['run_id'] == run_id, False)
+
+
+def info_and_a_metric_count_every_error_reply(c):
+    with connect(c) as r:
+        r.pipeline([['SET', 'text', 'v'], ['NONSENSE'], ['LLEN', 'text'], ['MULTI'], ['LLEN', 'text'], ['EXEC'],
+                    ['EVAL', "return redis.call('LLEN', 'text')", 0], ['EVAL', "return {err='MINE no'}", 0],
+                    ['EVALSHA', '0' * 40, 0], ['DEL', 'text']])
+        equal([fields(r)[name] for name in ('total_error_replies', 'errorstat_WRONGTYPE')], ['6', 'count=3'])
+        r.socket.sendall(b'*x\r\n')
+        r.read()
+    counts = re.findall(r'kvd_redis_errors_total{code="(\w+)"} ([1-9]\d*)', get(c, 'n1', '/metrics')[1])
+    equal(dict(counts), {'ERR': '2', 'WRONGTYPE': '3', 'NOSCRIPT': '1', 'OTHER': '1'})
+
+
+TESTS = [info_identifies_the_run_and_measures_lua, info_and_a_metric_count_every_error_reply,
+         a_large_database_is_estimated_without_its_expired_keys, a_small_database_beside_it_is_exact,
          a_scan_of_a_small_database_comes_from_the_index,
          info_shows_a_user_only_the_databases_that_it_may_read]
 

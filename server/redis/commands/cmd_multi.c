@@ -90,6 +90,12 @@ static void release_exec(void *work)
 	free(x);
 }
 
+static void append_reply(struct resp_call *call, const struct resp_call *queued)
+{
+	resp_session_count_error(call->session, &queued->reply);
+	buf_append_slice(&call->reply, buf_slice(&queued->reply));
+}
+
 /** The commands with keys have their replies. The others run now, so that they have no effect if the transaction aborts. */
 static void reply_rest(struct resp_call *call)
 {
@@ -110,9 +116,9 @@ static void reply_rest(struct resp_call *call)
 		resp_program_publish(queued);
 		for (size_t i = 1; queued->failed && i < queued->parts.size; i++) {
 			if (queued->parts.data[i - 1]) /* each of the merged commands has that error */
-				buf_append_slice(&call->reply, buf_slice(&queued->reply));
+				append_reply(call, queued);
 		}
-		buf_append_slice(&call->reply, buf_slice(&queued->reply));
+		append_reply(call, queued);
 		buf_release(&queued->reply);
 		resp_call_charge_reply(queued);
 		resp_call_charge_reply(call);

@@ -302,7 +302,8 @@ static bool is_unexpected_abort(const struct resp_call *call)
 static void count(const struct resp_call *call)
 {
 	struct resp_stats *stats = &call->session->shared->stats;
-	resp_stats_add(&stats->errors, call->failed);
+	bool is_error =
+		resp_session_count_error(call->session, &call->reply); /* a script may return one, and not fail */
 	if (!call->command)
 		return;
 	struct resp_command_stats *own =
@@ -312,7 +313,7 @@ static void count(const struct resp_call *call)
 		return;
 	}
 	resp_stats_add(&own->calls, 1);
-	resp_stats_add(&own->failed, call->failed);
+	resp_stats_add(&own->failed, is_error);
 	usec_t took_us = clock_mono_us() - call->arrived_us;
 	resp_stats_add(&own->took_us, took_us);
 	if (MAX(took_us, (usec_t)1) >= call->session->shard->node.slow_us) /* a trace.slow of 0 is kept as 1 */

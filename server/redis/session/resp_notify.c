@@ -160,6 +160,7 @@ static void on_timer(void *data)
 	struct resp_notify *n = &s->notify;
 	if (n->verdict.size == 0 || !resp_session_is_open(s))
 		return;
+	resp_session_count_error(s, &n->verdict);
 	if (ilist_is_empty(&s->calls)) /* or the client would take it for a reply */
 		conn_send_bytes(s->conn, buf_slice(&n->verdict));
 	conn_finish(s->conn);

@@ -117,8 +117,10 @@ void resp_session_refuse(struct resp_session *s, const char *why)
 {
 	if (!ilist_is_empty(&s->calls))
 		return;
-	resp_reply_error(conn_output_open(s->conn), "ERR %s", why);
-	conn_output_close(s->conn);
+	CLEANUP(buf_release) struct buf reply = BUF_INIT;
+	resp_reply_error(&reply, "ERR %s", why);
+	resp_session_count_error(s, &reply);
+	conn_send_bytes(s->conn, buf_slice(&reply));
 }
 
 static void send_replies(struct resp_session *s)

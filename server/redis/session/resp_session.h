@@ -110,4 +110,13 @@ static inline bool resp_session_is_subscriber(const struct resp_session *s)
 hlc_t resp_session_clock(const struct resp_session *s);
 int64_t resp_session_now_ms(const struct resp_session *s);
 
+/** Counts REPLY if it is an error, and then returns true. */
+static inline bool resp_session_count_error(const struct resp_session *s, const struct buf *reply)
+{
+	if (!redis_reply_fails(buf_slice(reply)))
+		return false;
+	redis_errors_count(&s->shard->server->stats.redis_errors, buf_slice(reply));
+	return true;
+}
+
 #endif

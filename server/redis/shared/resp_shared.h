@@ -72,9 +72,14 @@ struct resp_table {
 	const char *(*why_missing)(struct slice name);         /* static storage; NULL if Redis lacks it too */
 };
 
+enum { RESP_RUN_ID_DIGITS = 40 };
+
 struct resp_port {
 	struct conn_stream stream; /* for the door; the owner of its connections is their shard */
 	struct resp_table table;
+	char run_id[RESP_RUN_ID_DIGITS + 1];
+	pthread_mutex_t sample_mutex;
+	struct resp_sample sample;
 	_Atomic uint64_t accepted;       /* connections */
 	_Atomic bool notifies_wildcards; /* by CONFIG SET: see resp_notify.h */
 	uint32_t shard_count;

@@ -15,7 +15,6 @@ struct resp_command_stats {
 
 struct resp_stats {
 	struct resp_command_stats *commands; /* one for each row of resp_commands */
-	_Atomic uint64_t errors;             /* also for unknown commands */
 	_Atomic uint64_t blocked;            /* clients, now */
 	_Atomic uint64_t hits, misses;       /* of the reads of one key */
 };
@@ -33,6 +32,20 @@ struct resp_figures {
 	uint64_t stored; /* in all buckets that it counts */
 	uint32_t count;
 	struct resp_tally tallies[RESP_DATABASES];
+};
+
+/** A counter of the node, and how fast it rose between the last two samples. */
+struct resp_rate {
+	uint64_t total;
+	double per_second;
+};
+
+/** What INFO measures once a second at most. */
+struct resp_sample {
+	usec_t taken_us; /* 0: never */
+	struct resp_rate commands, input, output;
+	bool runs_scripts;
+	uint64_t lua_size;
 };
 
 /** With one writer, no atomic addition is needed. */
