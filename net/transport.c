@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <netinet/in.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -78,4 +79,10 @@ bool transport_is_loopback(const struct transport *t)
 	const struct in6_addr *v6 = &peer.v6.sin6_addr;
 	return peer.any.sa_family == AF_INET6 &&
 	       (IN6_IS_ADDR_LOOPBACK(v6) || (IN6_IS_ADDR_V4MAPPED(v6) && v6->s6_addr[12] == IN_LOOPBACKNET));
+}
+
+size_t transport_unacked_size(const struct transport *t)
+{
+	int size = 0;
+	return ioctl(t->fd, TIOCOUTQ, &size) == 0 ? (size_t)size : 0;
 }

@@ -75,4 +75,7 @@ static inline void transport_close(struct transport *t)
 	t->class = NULL;
 }
 
+/** The bytes in the socket that the other side has not acknowledged; 0 if that is unknown. Asks the kernel. */
+size_t transport_unacked_size(const struct transport *t);
+
 #endif

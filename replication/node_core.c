@@ -58,6 +58,7 @@
 #include "replication/peers/health.h"
 #include "replication/peers/map_spread.h"
 #include "replication/peers/one_read.h"
+#include "replication/peers/transfer.h"
 #include "replication/range/listing.h"
 #include "replication/range/range.h"
 #include "replication/range/tidy.h"
@@ -599,6 +600,8 @@ static void watch_disk(struct node_core *core, uint32_t free_pct)
 static void on_tick(struct node_core *core, const struct node_event *ev)
 {
 	core->ticked_us = core->now.mono_us;
+	if (ev->tick.transfer_us)
+		transfer_note(core, ev->tick.transfer_us);
 	reserve_clock(core);
 	watch_disk(core, ev->tick.disk_free_pct);
 	core->disk.state.low = ev->tick.disk_low || BUGGIFY(core, disk_low);

@@ -1,9 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/core/call.h"
 
+#define DELAY_CHECK_US (250 * USEC_PER_MSEC)
+
 static void on_timeout(struct node_core *core, struct core_timer *timer)
 {
 	struct core_call *call = container_of(timer, struct core_call, timer);
+	if (call->is_delayed && call->is_delayed(core, call)) {
+		timer_set(core, timer, core->now.mono_us + DELAY_CHECK_US, on_timeout);
+		return;
+	}
+
 	call_cancel(core, call);
 	call->done(core, call, NULL);
 }
@@ -16,6 +23,7 @@ uint64_t call_open(struct node_core *core, struct core_call *call, uint16_t opco
 	call->opcode = opcode;
 	call->shared = true;
 	call->done = done;
+	call->is_delayed = NULL;
 	hmap_add(&core->calls, &call->node, hash_u64(call->id));
 	if (timeout_us != USEC_NEVER)
 		timer_set(core, &call->timer, core->now.mono_us + timeout_us, on_timeout);
@@ -30,6 +38,13 @@ void call_start(struct node_core *core, struct core_call *call, node_id to, uint
 	call->shared = false;
 	call->from = to;
 	core_send_shard(core, to, to_core, m);
+}
+
+void call_wait_while(struct core_call *call, call_delay_fn *is_delayed)
+{
+	KV_ASSERT(call_is_running(call));
+	call->is_delayed = is_delayed;
+	call->due_us = timer_due_us(&call->timer);
 }
 
 void call_cancel(struct node_core *core, struct core_call *call)

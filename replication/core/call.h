@@ -16,13 +16,18 @@ struct core_call;
 /** REPLY is borrowed. It is NULL after the timeout, which ends the call. */
 typedef void call_fn(struct node_core *core, struct core_call *call, const struct msg *reply);
 
+/** True if the response to CALL, whose timeout has passed, may still be on its way. */
+typedef bool call_delay_fn(const struct node_core *core, const struct core_call *call);
+
 struct core_call {
-	struct hmap_node node;   /* private */
-	struct core_timer timer; /* private */
-	call_fn *done;           /* private */
-	uint64_t id;             /* read-only: the ID of its request and response; 0: not running */
-	uint16_t opcode;         /* private */
-	bool shared;             /* private: started by call_open */
+	struct hmap_node node;     /* private */
+	struct core_timer timer;   /* private */
+	call_fn *done;             /* private */
+	call_delay_fn *is_delayed; /* private */
+	usec_t due_us;             /* read-only, after call_wait_while: the end of its timeout */
+	uint64_t id;               /* read-only: the ID of its request and response; 0: not running */
+	uint16_t opcode;           /* private */
+	bool shared;               /* private: started by call_open */
 	node_id from; /* read-only: the node that must respond; in a shared call, the one that just did */
 };
 
@@ -39,6 +44,9 @@ void call_start(struct node_core *core, struct core_call *call, node_id to, uint
  */
 uint64_t call_open(struct node_core *core, struct core_call *call, uint16_t opcode, usec_t timeout_us,
 		   call_fn *done);
+
+/** CALL, which has just started with a timeout, does not time out while IS_DELAYED says so. */
+void call_wait_while(struct core_call *call, call_delay_fn *is_delayed);
 
 static inline bool call_is_running(const struct core_call *call) { return call->id != 0; }
 

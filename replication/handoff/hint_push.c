@@ -6,6 +6,7 @@
 #include "replication/handoff/hint_replay.h"
 #include "replication/op/op.h"
 #include "replication/peers/detector.h"
+#include "replication/peers/transfer.h"
 #include "replication/repair/repair_limits.h"
 
 static void push_free(struct node_core *core, struct hint_push *p)
@@ -123,6 +124,7 @@ static void send_push(struct node_core *core, struct hint_push *p, const struct 
 	actions_hold(core->out, p->key);
 	call_start(core, &p->call, p->target->node, core->config.shard, m, detector_timeout_us(core),
 		   hint_push_answered);
+	call_wait_while(&p->call, transfer_delays_call);
 }
 
 static void hint_push_read_done(struct node_core *core, void *owner, const struct disk_read *read)

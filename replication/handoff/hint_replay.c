@@ -8,6 +8,7 @@
 #include "replication/model/quorum.h"
 #include "replication/op/staleness.h"
 #include "replication/peers/detector.h"
+#include "replication/peers/transfer.h"
 #include "replication/repair/exchange.h"
 
 /** Failed exchanges of a partition until all its records are pushed. */
@@ -175,6 +176,7 @@ static void ask_credit(struct node_core *core, struct hint_target *t)
 	struct msg *m = core_msg(core, OP_HINT_OPEN, 0, /* reply= */ false);
 	m->hint.pending = MAX(t->pending, t->left) + t->dirty_count;
 	call_start(core, &t->ask, t->node, core->config.shard, m, detector_timeout_us(core), hint_replay_granted);
+	call_wait_while(&t->ask, transfer_delays_call);
 }
 
 /** Reads the hints of the partition at which the pass stands; those added from now on make it keyed again. */

@@ -12,6 +12,7 @@
 #include "replication/op/hints.h"
 #include "replication/op/op.h"
 #include "replication/peers/detector.h"
+#include "replication/peers/transfer.h"
 #include "replication/repair/repair.h"
 #include "replication/replica/losers.h"
 #include "replication/replica/partition.h"
@@ -629,10 +630,17 @@ static void look_for_one(struct node_core *core)
 	}
 }
 
+static bool pushes_are_late(const struct node_core *core)
+{
+	const struct leaving *l = core->leaving;
+	const struct row row = cluster_map_row(core->map, l->partition);
+	return core->now.mono_us >= l->push_us && !transfer_delays(core, row.nodes, row.count, l->push_us);
+}
+
 void leaving_tick(struct node_core *core)
 {
 	struct leaving *l = core->leaving;
-	if (l->phase == LEAVING_PUSHING && core->now.mono_us >= l->push_us)
+	if (l->phase == LEAVING_PUSHING && pushes_are_late(core))
 		give_up_page(core);
 	else if (l->phase == LEAVING_WAITING)
 		found_rows(core);

@@ -6,6 +6,7 @@
 #include "replication/core/core.h"
 #include "replication/core/page.h"
 #include "replication/peers/detector.h"
+#include "replication/peers/transfer.h"
 #include "replication/replica/partition.h"
 #include "replication/replica/replica.h"
 #include "replication/tree/tree.h"
@@ -84,6 +85,7 @@ static void pull(struct node_core *core, struct move *move)
 	m->move.cursor = blob_slice(move->cursor);
 	actions_hold(core->out, move->cursor);
 	call_start(core, &move->pull, move->source, core->config.shard, m, PULL_TIMEOUT_US, moves_pulled);
+	call_wait_while(&move->pull, transfer_delays_call);
 }
 
 static void page_free(struct node_core *core, struct move *move)

@@ -20,6 +20,7 @@
 #include "replication/op/staleness.h"
 #include "replication/peers/nearest.h"
 #include "replication/peers/obstacle.h"
+#include "replication/peers/transfer.h"
 #include "replication/replica/partition.h"
 
 static void get_read(struct node_core *core, struct op *op);
@@ -509,10 +510,32 @@ static void get_accept_any_copy(struct node_core *core, struct op *op)
 	get_advance(core, op);
 }
 
+/** True if OP works for a move or a purge, and a slow link holds up a replica's answer. A new try would only send the value again. */
+static bool get_is_delayed(const struct node_core *core, const struct op *op)
+{
+	if (!op_stabilizes(op) || op_spared(op) != 0 || (op->phase != PHASE_READING && op->phase != PHASE_COPYING))
+		return false;
+
+	for (uint32_t i = 0; i < op->row.count; i++) {
+		bool is_silent = (op->asked & 1u << i) && !quorum_has(&op->quorum, i);
+		if (is_silent && transfer_delays(core, &op->row.nodes[i], 1, op->started_us))
+			return true;
+	}
+	return false;
+}
+
+static void get_wait_longer(struct node_core *core, struct op *op)
+{
+	op->deadline_us = op_deadline(core, &(struct msg_request){0}, core->now.mono_us);
+	op_await(core, op);
+}
+
 static void get_on_timer(struct node_core *core, struct op *op)
 {
 	if (op->answered)
 		get_finish(core, op);
+	else if (get_is_delayed(core, op))
+		get_wait_longer(core, op);
 	else if (op->read.behind && op->phase == PHASE_READING && !op_is_late(core, op))
 		get_accept_any_copy(core, op);
 	else if (op_is_late(core, op))

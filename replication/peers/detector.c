@@ -114,11 +114,13 @@ static void send_heartbeats(struct node_core *core, bool drained)
 	}
 }
 
-/** SILENT: for how long no heartbeat of ours was answered. */
+/** Since then P has answered no heartbeat, and no transfer has explained that. */
+static usec_t silent_since_us(const struct peer *p) { return MAX(p->heard_us, p->transfer_us); }
+
 static void judge_silence(struct node_core *core, node_id node)
 {
 	struct peer *p = &core->detector->peers[node];
-	usec_t silent_us = core->now.mono_us - MIN(p->heard_us, core->now.mono_us);
+	usec_t silent_us = core->now.mono_us - MIN(silent_since_us(p), core->now.mono_us);
 	bool silent = silent_us >= health_patience_us(core, PING_SUSPECT_US);
 	if (p->state == PEER_UP && silent)
 		p->state = PEER_SUSPECT;
@@ -447,7 +449,7 @@ bool detector_link_is_bad(const struct node_core *core, node_id node)
 		return false;
 	const struct peer *p = &core->detector->peers[node];
 	usec_t now = core->now.mono_us;
-	bool silent = now >= p->heard_us + PING_SUSPECT_US;
+	bool silent = now >= silent_since_us(p) + PING_SUSPECT_US;
 	bool asks = p->asked_us != 0 && now < p->asked_us + PING_SUSPECT_US;
 	usec_t believed_us = distance_allow_us(core, PROBE_AGAIN_US + PROBE_TIMEOUT_US, 1);
 	bool heard = p->probe.reached_us != 0 && now < p->probe.reached_us + believed_us;

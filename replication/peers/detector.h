@@ -38,6 +38,7 @@ struct peer {
 	enum peer_state state;
 	usec_t heard_us;      /* last answer; start of the core before the first */
 	usec_t asked_us;      /* last heartbeat of its own that came here; 0 before */
+	usec_t transfer_us;   /* see transfer.h; 0: never */
 	uint32_t answers;     /* in a row while DOWN */
 	usec_t round_trip_us; /* of heartbeats, smoothed; 0 before the first */
 	uint64_t delayed;     /* a bit for each of the last heartbeats: the link held it up */

@@ -10,6 +10,7 @@ replication_sources += files(
   'one_read.c',
   'probe.c',
   'reply.c',
+  'transfer.c',
   'welcome.c',
   'witness.c',
 )

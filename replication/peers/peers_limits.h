@@ -12,6 +12,10 @@
 #define STRANDED_US      (1500 * USEC_PER_MSEC) /* a node cannot serve strong requests, until it sends clients away */
 #define PING_UP_COUNT    2u                     /* answers in a row until UP again */
 
+/* Slow links (replication/peers/transfer.h). */
+#define TRANSFER_QUIET_US     PING_DOWN_US          /* without progress, until a transfer is over */
+#define TRANSFER_DELAY_MAX_US (5 * USEC_PER_MINUTE) /* that transfers may add to one timeout */
+
 /* Distance between regions (replication/peers/distance.h, client/link/link_distance.c). */
 #define DISTANCE_WINDOW    60u                   /* heartbeats; the fastest of one to two such windows counts */
 #define OVERDUE_US         (100 * USEC_PER_MSEC) /* a distant peer may take this and two round trips to respond */

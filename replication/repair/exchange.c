@@ -3,6 +3,7 @@
 
 #include "base/bytes.h"
 #include "base/mutant.h"
+#include "replication/peers/transfer.h"
 #include "replication/repair/exchange_inside.h"
 #include "replication/repair/tree_serve.h"
 #include "replication/tree/tree.h"
@@ -286,7 +287,8 @@ static void tick(struct node_core *core, struct exchange *x)
 			ask_leaves(core, x, EXCHANGE_SECOND);
 	} else if (x->phase == EXCHANGE_MOVING) {
 		exchange_move_keys(core, x);
-	} else if (COVER_IF(late, exchange_late)) {
+	} else if (COVER_IF(late, exchange_late) &&
+		   !transfer_delays(core, x->members, x->member_count, x->until_us)) {
 		exchange_finish(core, x, /* complete= */ false);
 	}
 }

@@ -13,6 +13,7 @@
 #include "replication/peers/detector.h"
 #include "replication/peers/health.h"
 #include "replication/peers/reply.h"
+#include "replication/peers/transfer.h"
 #include "replication/repair/exchange.h"
 #include "replication/repair/exchange_inside.h"
 #include "replication/repair/tree_serve.h"
@@ -343,6 +344,7 @@ static bool begin_key(struct node_core *core, struct exchange_key *k)
 	struct msg *m = key_message(core, k, OP_READ);
 	m->replica.want_value = true;
 	call_start(core, &k->call, k->holder, core->config.shard, m, EXCHANGE_TIMEOUT_US, record_told);
+	call_wait_while(&k->call, transfer_delays_call);
 	return true;
 }
 
@@ -400,6 +402,12 @@ static struct slice sync_page(struct node_core *core, const struct exchange_key 
 	return slice_of(page, size);
 }
 
+static bool push_is_delayed(const struct node_core *core, const struct core_call *call)
+{
+	const struct exchange_key *k = container_of(call, const struct exchange_key, call);
+	return transfer_delays(core, k->lack, k->lack_count, call->due_us);
+}
+
 static void send_record(struct node_core *core, struct exchange_key *k, const struct record *rec)
 {
 	bool sync = k->x->way == EXCHANGE_SYNC;
@@ -407,6 +415,7 @@ static void send_record(struct node_core *core, struct exchange_key *k, const st
 	k->best = rec->ver;
 	k->waiting = (1u << k->lack_count) - 1;
 	call_open(core, &k->call, sync ? OP_GC : OP_PUSH, EXCHANGE_TIMEOUT_US, push_answered);
+	call_wait_while(&k->call, push_is_delayed);
 	for (uint32_t i = 0; i < k->lack_count; i++) {
 		struct msg *m;
 		if (sync) {

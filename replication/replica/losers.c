@@ -10,6 +10,7 @@
 #include "replication/peers/distance.h"
 #include "replication/peers/nearest.h"
 #include "replication/peers/reply.h"
+#include "replication/peers/transfer.h"
 #include "replication/replica/ledger.h"
 #include "replication/replica/ledger_row.h"
 
@@ -192,6 +193,7 @@ static void hand_over(struct node_core *core, node_id heir, const struct disk_ro
 	m->request.value = actions_copy_slice(core->out, row->value);
 	usec_t ms = DEADLINE_DEFAULT_AT_MS(distance_span_us(core)) + request_extra_ms(&m->request);
 	call_start(core, &core->losers->hand_over, heir, core->config.shard, m, ms * USEC_PER_MSEC, on_handed);
+	call_wait_while(&core->losers->hand_over, transfer_delays_call);
 }
 
 static void end_walk(struct node_core *core)

@@ -25,20 +25,21 @@
 #include "net/tls.h"
 #include "proto/frame.h"
 #include "proto/msg.h"
+#include "server/link/flow.h"
 #include "server/link/outq.h"
 #include "server/sys/address.h"
 #include "server/sys/budget.h"
 #include "server/sys/loop.h"
 #include "server/sys/stats.h"
 
-#define CONN_SCRATCH_SIZE ((size_t)256 << 10) /* read at once */
-#define CONN_ARRIVALS_MAX 64u                 /* reads that wait to be served */
-#define CONN_STALL_US     (30 * USEC_PER_SEC) /* unsent output without progress */
-#define CONN_INPUT_US                                                                                              \
-	(60 * USEC_PER_SEC) /* for a large frame to arrive: what it will take is set aside from the start */
-#define CONN_LINGER_US (1 * USEC_PER_SEC)   /* for the other side to read the last answer */
-#define CONN_AHEAD_US  (50 * USEC_PER_MSEC) /* a stream's output stands still, until it is read ahead */
-#define CONN_FULL_US   (5 * USEC_PER_SEC)   /* the same without memory for that, until its pipeline is cut */
+#define CONN_SCRATCH_SIZE   ((size_t)256 << 10)  /* read at once */
+#define CONN_ARRIVALS_MAX   64u                  /* reads that wait to be served */
+#define CONN_STALL_US       (30 * USEC_PER_SEC)  /* unsent output without progress */
+#define CONN_INPUT_US       (60 * USEC_PER_SEC)  /* for a large frame to arrive, since its memory is set aside, */
+#define CONN_INPUT_SIZE_MIN ((size_t)1 << 20)    /* or for so much more of it */
+#define CONN_LINGER_US      (1 * USEC_PER_SEC)   /* for the other side to read the last answer */
+#define CONN_AHEAD_US       (50 * USEC_PER_MSEC) /* a stream's output stands still, until it is read ahead */
+#define CONN_FULL_US        (5 * USEC_PER_SEC)   /* the same without memory for that, until its pipeline is cut */
 
 struct conn;
 struct conn_set;
@@ -105,6 +106,8 @@ struct conn {
 	usec_t watched_us;
 	struct ilink input_link; /* while in_taken is not 0 */
 	usec_t input_us;
+	size_t input_size;   /* of `in` at that time */
+	struct flow_in flow; /* of a peer */
 };
 
 /** What the set's owner does with what arrives. Called on the loop; messages are borrowed for the call. */

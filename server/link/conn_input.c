@@ -160,6 +160,7 @@ static bool keep(struct conn *c, const uint8_t *data, size_t size)
 		c->in_taken = want;
 		if (!ilink_is_linked(&c->input_link)) {
 			c->input_us = clock_mono_us();
+			c->input_size = 0;
 			ilist_push_back(&c->set->input_watch, &c->input_link);
 		}
 	}
@@ -378,6 +379,18 @@ static void show_streams_coming(struct conn_set *set, uint32_t first, const uint
 		set->config.events->streams_coming(set->config.owner, glances, count);
 }
 
+static void note_flow(struct conn *c)
+{
+	if (c->in.size == 0 || c->kind != HELLO_PEER) {
+		c->flow.partial_us = 0;
+		return;
+	}
+
+	usec_t now_us = clock_mono_us();
+	if (flow_in_partial(&c->flow, now_us))
+		flow_publish(c->set->config.stats, c->peer, now_us);
+}
+
 void conn_set_serve(struct conn_set *set)
 {
 	const uint8_t *data = set->scratch;
@@ -387,6 +400,7 @@ void conn_set_serve(struct conn_set *set)
 		const struct conn_arrival *arrival = &set->arrivals[i];
 		arrival->conn->arrived = false;
 		process(arrival->conn, data, arrival->size);
+		note_flow(arrival->conn);
 		conn_update_reading(arrival->conn);
 		data += arrival->size;
 	}

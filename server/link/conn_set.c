@@ -225,13 +225,15 @@ static void check_input(struct conn_set *set, usec_t now_us)
 		struct conn *c = container_of(link, struct conn, input_link);
 		if (now_us < c->input_us + CONN_INPUT_US)
 			return;
-		if (!conn_is_paused(c)) {
+		bool has_advanced = c->in.size >= c->input_size + CONN_INPUT_SIZE_MIN;
+		if (!has_advanced && !conn_is_paused(c)) {
 			stats_add(&set->config.stats->connections_timed_out, 1);
 			conn_close(c);
 			continue;
 		}
 		ilist_remove(link);
 		c->input_us = now_us;
+		c->input_size = c->in.size;
 		ilist_push_back(&set->input_watch, link);
 	}
 }

@@ -4,6 +4,7 @@ server_sources += files(
   'conn_ahead.c',
   'conn_input.c',
   'conn_set.c',
+  'flow.c',
   'outq.c',
   'pages.c',
   'peer.c',

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/klog.h"
 #include "proto/codec.h"
+#include "server/link/flow.h"
 #include "server/link/peerq.h"
 #include "server/sys/address.h"
 
@@ -49,6 +50,7 @@ struct peer_link {
 	struct peerq waiting;              /* for the next one */
 	uint64_t out_count, waiting_count; /* messages in them */
 	struct buf in;
+	struct flow_out flow;
 	struct uuid said_cluster; /* in the HELLO of this connection */
 	node_id said_index;
 	usec_t started_us;
@@ -74,6 +76,7 @@ static void disconnect(struct peer_link *link)
 	}
 	link->has_events = false;
 	link->writing = false;
+	link->flow = (struct flow_out){0};
 	transport_close(&link->transport);
 	drop(link, &link->out, &link->out_count);
 	buf_release(&link->in);
@@ -149,6 +152,13 @@ static void flush(struct peer_link *link)
 		fail(link, transport_why(&link->transport), 0);
 		return;
 	}
+
+	link->flow.written += sent;
+	if (flow_out_has_burst(&link->flow, link->out.size) && link->state == LINK_UP) {
+		flow_out_mark(&link->flow, link->out.size, clock_mono_us());
+		loop_timer_set(&link->timer, link->flow.marked_us + FLOW_SAMPLE_US);
+	}
+
 	set_writing(link, result == TRANSPORT_AGAIN);
 	if (result != TRANSPORT_OK)
 		return;
@@ -460,6 +470,15 @@ static void start_attempt(struct peer_link *link)
 	}
 }
 
+static void sample_flow(struct peer_link *link)
+{
+	usec_t now_us = clock_mono_us();
+	if (flow_out_sample(&link->flow, transport_unacked_size(&link->transport), link->out.size, now_us))
+		flow_publish(link->set->config.stats, link->index, now_us);
+	if (link->flow.marked_us != 0)
+		loop_timer_set(&link->timer, now_us + FLOW_SAMPLE_US);
+}
+
 static void on_timer(void *data)
 {
 	struct peer_link *link = data;
@@ -481,6 +500,7 @@ static void on_timer(void *data)
 		fail(link, "timed out sending the remaining data", 0);
 		return;
 	case LINK_UP:
+		sample_flow(link);
 		return;
 	}
 	KV_UNREACHABLE("link state");

@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "server/access/audit_event.h"
+#include "server/link/flow.h"
 #include "server/shard/node_disk.h"
 
 enum { REQUESTS_FIRST = 256 };
@@ -190,6 +191,9 @@ static void on_tick(void *data)
 			 .disk_low = atomic_load_explicit(&stats->room_low, memory_order_relaxed),
 			 .disk_exhausted = atomic_load_explicit(&stats->room_exhausted, memory_order_relaxed)},
 	};
+	usec_t transfer_us[NODES_MAX];
+	if (flow_collect(n->config.stats, &n->transfers_known, transfer_us))
+		event.tick.transfer_us = transfer_us;
 	node_step(n, &event);
 }
 

@@ -91,11 +91,12 @@ struct node {
 	uint32_t request_count, request_free, requests_open;
 	bool busy; /* in a step or carrying out its actions */
 	bool delivering;
-	bool holding;         /* the core has held writes, so its bit in config.holders is set */
-	bool reads_queued;    /* node_flush must wake the reader threads */
-	unsigned read_misses; /* recent reads that memory could not answer, less those that it could */
-	unsigned read_skips;  /* reads since memory was last tried */
-	bool write_awaited;   /* node_flush must wake the commit thread */
+	uint64_t transfers_known; /* for flow_collect */
+	bool holding;             /* the core has held writes, so its bit in config.holders is set */
+	bool reads_queued;        /* node_flush must wake the reader threads */
+	unsigned read_misses;     /* recent reads that memory could not answer, less those that it could */
+	unsigned read_skips;      /* reads since memory was last tried */
+	bool write_awaited;       /* node_flush must wake the commit thread */
 	/* A ring. An operation is traced when its last replica has responded, which may be long after the reply. */
 	struct slow_reply {
 		uint64_t token, client;

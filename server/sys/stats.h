@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 
 #include "base/striped.h"
+#include "proto/limits.h"
 #include "server/sys/redis_errors.h"
 
 #define SERVER_COUNTERS(X) SERVER_COUNTERS_BY_KIND(X, X)
@@ -63,6 +64,7 @@ struct server_stats {
 #undef SERVER_COUNTER_FIELD_
 	_Atomic uint64_t foreign_us; /* monotonic: the last HELLO with a node of another cluster; 0: none */
 	struct redis_errors redis_errors;
+	_Atomic uint64_t transfer_changes, transfer_us[NODES_MAX]; /* for server/link/flow.h */
 };
 
 static inline void stats_add(_Atomic uint64_t *counter, uint64_t count)
