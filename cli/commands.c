@@ -187,7 +187,7 @@ static const struct command table[] = {
 	 "A held write that lost stays until its TTL ends, or you restore or dismiss it.\n"
 	 "The other entries are limited in number, and expire. -o raw prints key TAB value TAB version,\n"
 	 "escaped as in TSV. If some nodes cannot be queried, the exit code is that of the worst failure.\n",
-	 FLAGS(ASK, FLAG_BUCKET, FLAG_LIMIT), ALL_OUTPUTS, OUTPUT_TABLE, 5000, 0, 1, cmd_ledger_ls},
+	 FLAGS(ASK, FLAG_BUCKET, FLAG_PREFIX, FLAG_LIMIT), ALL_OUTPUTS, OUTPUT_TABLE, 5000, 0, 1, cmd_ledger_ls},
 	{DATA, "ledger restore", "KEY VERSION",
 	 "write back a value from the conflict ledger and print its new version",
 	 "VERSION identifies the entry, as shown by kvctl ledger ls. The write is strong unless you pass -c.\n"
@@ -196,9 +196,9 @@ static const struct command table[] = {
 	 FLAGS(WRITE, IF, FLAG_FENCE, FLAG_TTL), ALL_OUTPUTS, OUTPUT_RAW, 5000, 2, 2, cmd_ledger_restore},
 	{DATA, "ledger dismiss", "[KEY [VERSION]]",
 	 "remove entries from the conflict ledger and print their number",
-	 "Without KEY it removes all entries of the bucket, and needs --yes. Their values are then lost.\n"
+	 "Without KEY it removes all entries of the bucket or prefix, and needs --yes. Their values are lost.\n"
 	 "Exit code 3 if KEY has no such entry.\n",
-	 FLAGS(CONNECT, FLAG_BUCKET, FLAG_YES), 0, OUTPUT_RAW, 5000, 0, 2, cmd_ledger_dismiss},
+	 FLAGS(CONNECT, FLAG_BUCKET, FLAG_PREFIX, FLAG_YES), 0, OUTPUT_RAW, 5000, 0, 2, cmd_ledger_dismiss},
 	{DATA, "watch", "PREFIX [-- COMMAND...]",
 	 "print the changes of keys as they happen, or run COMMAND for each",
 	 "Prints type TAB key TAB value for each event, escaped as in TSV; -o jsonl adds version and cursor.\n"

@@ -178,8 +178,30 @@ static void glance(void *arg, size_t i)
 		s->answers[i] = NULL;
 }
 
+/** Asking the nodes would tell as well, but each would audit a denial. */
+static bool may_see_status(struct ctl *ctl)
+{
+	struct kv_login *login = NULL;
+	if (kv_whoami(ctl->client, ctl_timeout_ms(ctl), &login, NULL) != KV_OK)
+		return true;
+
+	bool may = !login->auth_enabled;
+	for (size_t i = 0; i < login->role_count; i++) {
+		const char *role = login->roles[i];
+		may |= strcmp(role, "admin") == 0 || strcmp(role, "backup") == 0 || strcmp(role, "monitor") == 0;
+	}
+	kv_login_free(login);
+	return may;
+}
+
 void survey_warn_of_lone_writes(struct ctl *ctl)
 {
+	if (!may_see_status(ctl)) {
+		ctl_say(ctl,
+			"warning: during or just after an outage, acknowledged writes that one node holds may be missing; kvctl can check that only with the role monitor");
+		return;
+	}
+
 	CLEANUP(survey_release) struct survey s = {0};
 	if (kv_cluster_info(ctl->client, &s.cluster, NULL) != KV_OK ||
 	    kv_nodes(ctl->client, &s.nodes, &s.node_count, NULL) != KV_OK)

@@ -48,6 +48,8 @@ void receipt_set(struct ctl *ctl, json_t *row, const struct kv_receipt *receipt)
 	json_set_bool(object, "repaired", receipt->repaired);
 	json_set_bool(object, "no_sync", receipt->no_sync);
 	json_set_bool(object, "held", receipt->held);
+	if (receipt->available)
+		json_set_bool(object, "available", true);
 	for (uint32_t i = 0; i < receipt->replica_count; i++) {
 		const struct kv_receipt_replica *replica = &receipt->replicas[i];
 		char name[NODE_NAME_ROOM];
@@ -74,6 +76,11 @@ static void say_replica(struct ctl *ctl, const char *name, const struct kv_recei
 	ctl_say(ctl, "  %s: %s, version %s", name, kv_status_name(replica->status), version);
 }
 
+static const char *level_in_words(const struct kv_receipt *receipt, enum kv_level level)
+{
+	return level_name(receipt->available && level == KV_LEVEL_EVENTUAL ? KV_LEVEL_AVAILABLE : level);
+}
+
 void receipt_say(struct ctl *ctl, const struct kv_receipt *receipt)
 {
 	if (!receipt || !ctl->args.receipt)
@@ -82,8 +89,9 @@ void receipt_say(struct ctl *ctl, const struct kv_receipt *receipt)
 	names_load(ctl, &names);
 	char text[KV_VERSION_TEXT_SIZE];
 	kv_version_format(receipt->version, text);
-	ctl_say(ctl, "requested %s, achieved %s, version %s, map epoch %llu", level_name(receipt->asked),
-		level_name(receipt->achieved), text, (unsigned long long)receipt->epoch);
+	ctl_say(ctl, "requested %s, achieved %s, version %s, map epoch %llu",
+		level_in_words(receipt, receipt->asked), level_in_words(receipt, receipt->achieved), text,
+		(unsigned long long)receipt->epoch);
 	if (receipt->held) {
 		ctl_say(ctl, "held on one node's disk, until that node reaches a quorum of the key's replicas");
 		return;

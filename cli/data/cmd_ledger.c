@@ -23,6 +23,7 @@ static struct kv_ledger *open_ledger(struct ctl *ctl, const char *key, bool all_
 	options.bucket = ctl->args.bucket;
 	options.all_buckets = all_buckets;
 	options.timeout_ms = ctl_timeout_ms(ctl);
+	options.prefix = kv_slice_str(ctl->args.prefix);
 	if (key)
 		options.key = kv_slice_str(key);
 	if (kv_ledger_open(ctl->client, &options, &ledger, &err) == KV_OK)
@@ -36,8 +37,15 @@ static bool next_entry(struct ctl *ctl, struct kv_ledger *ledger, struct kv_ledg
 {
 	struct kv_error err;
 	enum kv_status status;
-	while ((status = kv_ledger_next(ledger, entry, &err)) != KV_OK && status != KV_NOT_FOUND)
+	while ((status = kv_ledger_next(ledger, entry, &err)) != KV_OK && status != KV_NOT_FOUND) {
 		*code = ctl_worse(*code, ctl_fail(ctl, NULL, &err));
+		if (status == KV_DENIED) { /* every node would say so */
+			if (ctl->operand_count == 0)
+				ctl_say(ctl,
+					"if your grant covers only some keys, name them with --bucket and --prefix");
+			break;
+		}
+	}
 	return status == KV_OK;
 }
 
@@ -79,6 +87,7 @@ static bool may_read_all(struct ctl *ctl, const char *key)
 	kv_login_free(login);
 	options.all_buckets = true;
 	options.timeout_ms = ctl_timeout_ms(ctl);
+	options.prefix = kv_slice_str(ctl->args.prefix);
 	options.key = kv_slice_str(key ? key : "");
 	if (!has_users || kv_ledger_open(ctl->client, &options, &ledger, NULL) != KV_OK)
 		return true;

@@ -26,6 +26,7 @@ struct kv_ledger {
 	uint32_t timeout_ms;
 	struct reply *map; /* the rows as they were at the start */
 	struct buf key;    /* empty: of all keys */
+	struct buf prefix; /* that nodes are asked for */
 	uint32_t partition,
 		end;           /* where the next page, or the present one, is from; the last one is before `end` */
 	uint32_t replica;      /* place in its row */
@@ -89,9 +90,15 @@ static bool tell(struct kv_ledger *l, const struct scan_item *item)
 static enum kv_status ledger_begin(struct kv_ledger *l, struct kv_error *err)
 {
 	struct slice key = slice_in(l->options.key);
-	if (key.size > KEY_SIZE_MAX)
-		return client_error(err, KV_TOO_LARGE, "the key has %zu bytes: at most %u are allowed", key.size,
-				    KEY_SIZE_MAX);
+	if (key.size > 0 && l->options.prefix.size > 0)
+		return client_error(err, KV_INVALID, "give either a key or a prefix, not both");
+
+	struct slice prefix = key.size > 0 ? key : slice_in(l->options.prefix);
+	if (prefix.size > KEY_SIZE_MAX)
+		return client_error(err, KV_TOO_LARGE, "the %s has %zu bytes: at most %u are allowed",
+				    key.size > 0 ? "key" : "prefix", prefix.size, KEY_SIZE_MAX);
+	buf_append_slice(&l->prefix, prefix);
+
 	enum kv_status status = map_get(l->client, l->timeout_ms, &l->map, err);
 	if (status != KV_OK)
 		return status;
@@ -171,7 +178,7 @@ static enum kv_status fetch_page(struct kv_ledger *l, node_id node, struct kv_er
 		.level = LEVEL_EVENTUAL,
 		.partition = (uint16_t)l->partition,
 		.cursor = buf_slice(&l->page_start),
-		.prefix = buf_slice(&l->key),
+		.prefix = buf_slice(&l->prefix),
 	};
 	enum kv_status status = call_run(l->client, &call, err);
 	if (status == KV_OK) {
@@ -309,6 +316,7 @@ void kv_ledger_close(struct kv_ledger *ledger)
 	forget_told(ledger);
 	hmap_release(&ledger->told);
 	buf_release(&ledger->key);
+	buf_release(&ledger->prefix);
 	buf_release(&ledger->page_start);
 	free(ledger);
 }

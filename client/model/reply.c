@@ -64,6 +64,7 @@ static void receipt_fill(struct kv_receipt *to, const struct msg_receipt *from, 
 		.staleness_ms = from->staleness_ms,
 		.repaired = from->repaired,
 		.no_sync = from->no_sync,
+		.available = from->available,
 		.attempts = attempts,
 		.replica_count = from->replica_count,
 	};

@@ -80,6 +80,7 @@ cli_tests = {
   'stalled_readers': [files('stalled_readers.py'), kvctl, kvd],
   'available': [files('available.py'), kvctl, kvd],
   'merging': [files('merging.py'), kvctl, kvd],
+  'held_guards': [files('held_guards.py'), kvctl, kvd],
   'last_node': [files('last_node.py'), kvctl, kvd],
   'large_collections': [files('large_collections.py'), kvctl, kvd, collection_driver],
   'typed': [files('typed.py'), kvctl, kvd],

@@ -285,7 +285,7 @@ enum kv_level {
 	KV_LEVEL_BOUNDED = 3,  /* reads only, at most staleness_ms old; as the default, writes are eventual */
 	KV_LEVEL_STRONG = 4,   /* linearizable; writes are durable on a quorum */
 	/* KV_LEVEL_EVENTUAL with KV_ACKS_ANY: gets, puts and deletes work on the last node. Requests that are always
-	 * strong stay strong. Receipts and timelines report eventual. See also kv_bucket_policy. */
+	 * strong stay strong. Timelines report eventual. See also kv_receipt and kv_bucket_policy. */
 	KV_LEVEL_AVAILABLE = 5
 };
 
@@ -402,7 +402,8 @@ struct kv_receipt {
 	uint32_t attempts; /* how many times the library sent the request */
 	uint32_t replica_count;
 	struct kv_receipt_replica replicas[KV_ROW_MAX];
-	bool held; /* one node holds the write, and no replica need have it yet; see KV_ACKS_ANY */
+	bool held;      /* one node holds the write, and no replica need have it yet; see KV_ACKS_ANY */
+	bool available; /* it ran at KV_LEVEL_AVAILABLE, for which `asked` and `achieved` say eventual */
 };
 
 /** The node index that means "no node" in a span. */
@@ -859,11 +860,12 @@ struct kv_ledger_options {
 	struct kv_slice key; /* only entries for this key; absent: all keys */
 	uint32_t
 		all_buckets; /* nonzero: of every bucket, which needs a grant for all; older nodes list only `bucket` */
+	struct kv_slice prefix; /* only keys that begin with it, which a grant may require; not with `key` */
 };
 
 #define KV_LEDGER_OPTIONS_INIT                                                                                     \
 	{                                                                                                          \
-		sizeof(struct kv_ledger_options), 0, 0, {NULL, 0}, 0                                               \
+		sizeof(struct kv_ledger_options), 0, 0, {NULL, 0}, 0, { NULL, 0 }                                  \
 	}
 
 struct kv_ledger_entry {
