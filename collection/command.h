@@ -35,12 +35,11 @@ enum coll_flag {
 	COLL_BITMAP =
 		1
 		<< 11, /* a write that needs FEATURE_BITMAPS. It makes a string, in `made` even if the key has a draft */
-	COLL_SUBCOMMAND = 1 << 12, /* a word precedes its keys */
-	COLL_NAMES_KEY = 1 << 13,  /* its reply may hold the name of its one key */
-	COLL_INCREMENTS = 1 << 14, /* it adds to the number in a field */
-	COLL_SETS_FIELDS =
-		1 << 15, /* its keys are followed by fields and values, which it stores whatever it finds */
-	COLL_SETS_MEMBERS = 1 << 16, /* the same with members of a set */
+	COLL_SUBCOMMAND = 1 << 12,    /* a word precedes its keys */
+	COLL_NAMES_KEY = 1 << 13,     /* its reply may hold the name of its one key */
+	COLL_INCREMENTS = 1 << 14,    /* it adds to the number in a field */
+	COLL_NAMES_FIELDS = 1 << 15,  /* it stores or removes the fields that it names, whatever it finds */
+	COLL_NAMES_MEMBERS = 1 << 16, /* the same with members of a set */
 	COLL_CONSUMES = COLL_STREAM | COLL_GROUPS | COLL_NAMES_KEY,
 	COLL_REMOVES = COLL_WRITES | COLL_SHRINKS,
 	COLL_POPS = COLL_REMOVES | COLL_RETURNS,
@@ -56,7 +55,7 @@ enum coll_flag {
 	X(bitop,            -4, COLL_ALL,     COLL_WRITES | COLL_BITMAP | COLL_STORES | COLL_SUBCOMMAND) \
 	X(bitpos,           -3, COLL_ONE,     COLL_READS) \
 	X(getbit,            3, COLL_ONE,     COLL_READS) \
-	X(hdel,             -3, COLL_ONE,     COLL_REMOVES) \
+	X(hdel,             -3, COLL_ONE,     COLL_REMOVES | COLL_NAMES_FIELDS) \
 	X(hexists,           3, COLL_ONE,     COLL_READS) \
 	X(hget,              3, COLL_ONE,     COLL_READS) \
 	X(hgetall,           2, COLL_ONE,     COLL_READS) \
@@ -65,10 +64,10 @@ enum coll_flag {
 	X(hkeys,             2, COLL_ONE,     COLL_READS) \
 	X(hlen,              2, COLL_ONE,     COLL_READS) \
 	X(hmget,            -3, COLL_ONE,     COLL_READS) \
-	X(hmset,            -4, COLL_ONE,     COLL_WRITES | COLL_SETS_FIELDS) \
+	X(hmset,            -4, COLL_ONE,     COLL_WRITES | COLL_NAMES_FIELDS) \
 	X(hrandfield,       -2, COLL_ONE,     COLL_READS) \
 	X(hscan,            -3, COLL_ONE,     COLL_READS) \
-	X(hset,             -4, COLL_ONE,     COLL_WRITES | COLL_SETS_FIELDS) \
+	X(hset,             -4, COLL_ONE,     COLL_WRITES | COLL_NAMES_FIELDS) \
 	X(hsetnx,            4, COLL_ONE,     COLL_WRITES) \
 	X(hstrlen,           3, COLL_ONE,     COLL_READS) \
 	X(hvals,             2, COLL_ONE,     COLL_READS) \
@@ -89,7 +88,7 @@ enum coll_flag {
 	X(rpoplpush,         3, COLL_TWO,     COLL_WRITES | COLL_RETURNS) \
 	X(rpush,            -3, COLL_ONE,     COLL_WRITES) \
 	X(rpushx,           -3, COLL_ONE,     COLL_WRITES) \
-	X(sadd,             -3, COLL_ONE,     COLL_WRITES | COLL_SETS_MEMBERS) \
+	X(sadd,             -3, COLL_ONE,     COLL_WRITES | COLL_NAMES_MEMBERS) \
 	X(scard,             2, COLL_ONE,     COLL_READS) \
 	X(sdiff,            -2, COLL_ALL,     COLL_READS) \
 	X(sdiffstore,       -3, COLL_ALL,     COLL_WRITES | COLL_STORES) \
@@ -100,10 +99,10 @@ enum coll_flag {
 	X(sismember,         3, COLL_ONE,     COLL_READS) \
 	X(smembers,          2, COLL_ONE,     COLL_READS) \
 	X(smismember,       -3, COLL_ONE,     COLL_READS) \
-	X(smove,             4, COLL_TWO,     COLL_WRITES | COLL_SETS_MEMBERS) \
+	X(smove,             4, COLL_TWO,     COLL_WRITES | COLL_NAMES_MEMBERS) \
 	X(spop,             -2, COLL_ONE,     COLL_POPS) \
 	X(srandmember,      -2, COLL_ONE,     COLL_READS) \
-	X(srem,             -3, COLL_ONE,     COLL_REMOVES) \
+	X(srem,             -3, COLL_ONE,     COLL_REMOVES | COLL_NAMES_MEMBERS) \
 	X(sscan,            -3, COLL_ONE,     COLL_READS) \
 	X(sunion,           -2, COLL_ALL,     COLL_READS) \
 	X(sunionstore,      -3, COLL_ALL,     COLL_WRITES | COLL_STORES) \

@@ -5,8 +5,8 @@
 #include "collection/operand.h"
 #include "replication/bucket/policy.h"
 #include "replication/held/held.h"
-#include "replication/model/derived.h"
-#include "replication/model/merge.h"
+#include "replication/model/holding.h"
+#include "replication/model/life.h"
 #include "replication/peers/detector.h"
 #include "replication/replica/slot.h"
 
@@ -54,29 +54,14 @@ static void return_value(const struct holder_key *key, struct slice value)
 
 /* ---- Holding ---- */
 
-/** The write of E that takes a change at time AT. */
-static struct held_write *open_write(const struct holder_key *key, struct held_entry *e, hlc_t at)
+static struct holding_context context_of(const struct holder_key *key)
 {
-	struct held_write *first = &e->writes[0];
-	/* Others may have extended the value that has expired here, so its changes must still land. */
-	e->frozen |= first->merges && first->read == HELD_READ_VALUE && first->change.notes.size > 0 &&
-		     record_expired(&first->rec, at);
-	if (e->count == HELD_WRITES_MAX || (first->merges && (!e->frozen || MUTANT(mergefreeze))))
-		return &e->writes[e->count - 1];
-	struct held_write *w = &e->writes[e->count++];
-	bool follows_merging = first->merges;
-	if (held_write_is_undated(first))
-		*first = (struct held_write){.rec = first->rec};
-	*w = merge_begin(key->shown, at);
-	if (follows_merging) {
-		w->born = first->born;
-		w->seal = first->seal;
-	} else if (core_holds_whole(key->core, key->k->partition)) {
-		w->seal = slots_floors(key->core->slots, key->k->partition)->seal.hlc;
-	}
-	if (key->copy)
-		e->covered = key->value.exists ? held_store_quota_bytes(key->k, key->copy) : 0;
-	return w;
+	struct node_core *core = key->core;
+	struct holding_context context = {.copy = key->copy,
+					  .detailed = core->map->desc.feature_level >= FEATURE_MERGE_DETAILS};
+	if (core_holds_whole(core, key->k->partition))
+		context.seal = slots_floors(core->slots, key->k->partition)->seal.hlc;
+	return context;
 }
 
 /** Holds CHANGE, which leaves V at the time of ORIGIN. ONLY_CHECKS: it holds nothing. */
@@ -84,7 +69,7 @@ static void hold(const struct holder_key *key, const struct held_change *change,
 		 struct version origin, bool only_checks)
 {
 	struct node_core *core = key->core;
-	CLEANUP(buf_release) struct buf notes = BUF_INIT;
+	CLEANUP(holding_room_release) struct holding_room room = {0};
 	struct held_entry e = key->k->entry;
 	struct record rec = {.org = origin,
 			     .tombstone = !v->exists,
@@ -100,17 +85,16 @@ static void hold(const struct holder_key *key, const struct held_change *change,
 	}
 	rec.ver.hlc = MAX(rec.ver.hlc, held_store_write(key->k)->rec.ver.hlc + 1);
 	rec.ver.id = hash64(slice_of(&core->config.node, sizeof core->config.node)) & ~(uint64_t)LIFE_MARK_LOST;
-	struct held_write *w = open_write(key, &e, origin.hlc);
-	/* The copy has a later write, or an earlier try of this one. So only the times can decide. */
-	if (key->copy && (change->flags & (HELD_PUTS | HELD_DELETES)) &&
-	    !merge_is_replaced(key->copy, origin.hlc, !v->exists)) {
-		w->base = VERSION_NONE;
-		w->read = HELD_READ_NOTHING;
-	}
-	merge_extend(w, change, &rec, &notes);
+
+	const struct holding_context context = context_of(key);
+	holding_add(&e, &context, change, &rec, &room);
+	if (key->copy && key->value.exists)
+		e.covered = held_store_quota_bytes(key->k, key->copy);
+
+	const struct held_write *w = held_entry_last(&e);
 	const char *text =
 		"the key has no quorum, and its value is too large to be held with its changes; try again later";
-	enum kv_status status = v->bytes.size + w->change.notes.size > VALUE_SIZE_MAX
+	enum kv_status status = held_write_body_size(w) > VALUE_SIZE_MAX
 					? KV_UNAVAILABLE
 					: held_store_admit(core, key->k, &e, &text);
 	if (status != KV_OK) {
@@ -129,38 +113,20 @@ static struct version origin_after(const struct holder_key *key, const struct ms
 	return version_of_request(MAX(MAX(r->t0, detector_time(key->core)), shown + 2), r->rid);
 }
 
-/** When the key last got a held put or delete; 0: it has none. */
-static hlc_t replaced_at(const struct held_entry *e)
-{
-	hlc_t at = 0;
-	for (const struct held_write *w = e->writes; w != e->writes + e->count; w++)
-		at = MAX(at, w->merges ? MAX(w->put, w->deleted) : held_write_is_timed(w) ? w->rec.ver.hlc : 0);
-	return at;
-}
-
-/** True if the copy that E began with had REC already, or a value that was created after the delete REC. */
-static bool precedes_copy(const struct held_entry *e, const struct record *rec)
-{
-	const struct held_write *first = &e->writes[0];
-	bool is_spared = rec->tombstone && rec->org.hlc < first->born && first->born <= first->base.hlc;
-	return first->merges && (version_equal(rec->org, first->base) || is_spared);
-}
-
 /* ---- The kinds of requests ---- */
 
 void holder_write_blindly(struct node_core *core, struct held_key *k, const struct record *copy,
 			  const struct record *rec, struct holder_answer *ret)
 {
 	const struct holder_key key = key_of(core, k, copy, ret);
-	const struct held_write *last = held_store_write(k);
 	const struct held_value v = held_value_of(rec);
 	const struct held_change change = held_change_of(HELD_BLIND, /* call= */ NULL, &key.value, &v, &BUF_INIT);
-	bool ends_value = rec->tombstone && last->merges && last->born < rec->org.hlc;
+
 	ret->result = (struct msg_result){
 		.held = true, .version = rec->org, .update.existed = key.value.exists || !key.shown};
 	if (rec->org.hlc <= core_ago(core, core->config.gc_grace_ms))
 		refuse(&key, KV_INVALID, op_sealed_text);
-	else if ((ends_value || rec->org.hlc > replaced_at(&k->entry)) && !precedes_copy(&k->entry, rec))
+	else if (!holding_is_obsolete(&k->entry, rec))
 		hold(&key, &change, &v, rec->org, /* only_checks= */ false);
 }
 
@@ -173,14 +139,21 @@ static void hold_on_changed(const struct holder_key *key, const struct held_writ
 	CLEANUP(held_replay_release) struct held_replay replay = {0};
 	const struct held_value ours = held_value_of(&w->rec);
 	struct held_change change = w->change;
-	if (replaced_at(&key->k->entry) > w->base.hlc) {
+
+	if (holding_replaced_at(&key->k->entry) > w->base.hlc) {
 		key->answer->result = (struct msg_result){.held = true, .version = key->shown->org};
 		return;
 	}
-	held_change_replay(&change, &ours, &key->value, key->core->config.value_size_max, &replay);
+
+	held_change_replay(&change, &ours, &key->value, HELD_AFTER_THEIRS, key->core->config.value_size_max,
+			   &replay);
 	change.notes = buf_slice(&replay.notes);
-	if (replay.value.exists && ours.exists && (!key->value.exists || (change.flags & HELD_TOUCHES)))
+
+	/* The block is the later write, so an expiry that it has chosen applies. */
+	bool takes_our_expiry = !key->value.exists || (change.flags & HELD_TOUCHES);
+	if (takes_our_expiry && ours.exists && replay.value.exists)
 		replay.value.expires_ms = ours.expires_ms;
+
 	if (replay.lost || (change.flags & ~HELD_TOUCHES))
 		refuse(key, KV_CONFLICT,
 		       "the keys have no quorum, and one of them changed while the others were being held");
@@ -250,14 +223,18 @@ static void serve_update(const struct holder_key *key, const struct write *w, co
 	struct slice *argv =
 		w->update.action == UPDATE_COLLECTION ? coll_operand_decode(blob_slice(w->value), &call) : NULL;
 	const struct coll_call *command = argv ? &call : NULL;
+
+	/* A command that has changed nothing here may still change what the others have. */
 	bool repeats = e.status == KV_CONDITION_FAILED && held_call_sets_field(command, &key->value) &&
 		       resp_failure_decode(write_returned(&e), NULL) == FAILURE_NONE;
 	if (e.status != KV_OK && !repeats)
 		return;
-	const struct held_value v = repeats ? key->value
-				    : e.tombstone
-					    ? (struct held_value){0}
-					    : (struct held_value){true, e.type, blob_slice(e.value), e.expires_ms};
+
+	struct held_value v = {0};
+	if (repeats)
+		v = key->value;
+	else if (!e.tombstone)
+		v = (struct held_value){true, e.type, blob_slice(e.value), e.expires_ms};
 	const struct held_change change = held_change_of(held_action_of(w->update.action, write_command_flags(w)),
 							 command, &key->value, &v, &notes);
 	if (held_value_merges(v.type, v.bytes))

@@ -8,6 +8,7 @@
 #include "replication/core/call.h"
 #include "replication/held/held_store.h"
 #include "replication/model/derived.h"
+#include "replication/model/merge.h"
 #include "replication/model/quorum.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/distance.h"
@@ -102,8 +103,9 @@ static void settle(struct node_core *core, struct held_key *k, const struct msg_
 	if (dropped)
 		core->stats.dropped_buckets[core->stats.held_dropped++ % DROPPED_BUCKETS_KEPT] = k->bucket;
 	core->stats.held_conflicts += lost && !dropped;
+	const struct record loser = merge_loser(w, detector_time(core));
 	if (lost && core->map->desc.feature_level >= FEATURE_MERGE)
-		losers_keep(core, &key, &w->rec, w->base, result->version,
+		losers_keep(core, &key, &loser, w->base, result->version,
 			    dropped ? LEDGER_LATE : LEDGER_BASE_CHANGED);
 	held_store_set_first(core, k, NULL);
 }

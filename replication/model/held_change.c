@@ -8,6 +8,13 @@
 
 enum { NOTE_EXISTED = 1, NOTE_ADDS = 2 };
 
+bool held_value_equal(const struct held_value *a, const struct held_value *b)
+{
+	if (!a->exists || !b->exists)
+		return a->exists == b->exists;
+	return a->type == b->type && a->expires_ms == b->expires_ms && slice_equal(a->bytes, b->bytes);
+}
+
 bool held_value_merges(enum value_type type, struct slice bytes)
 {
 	return type == VALUE_STRING || ((type == VALUE_HASH || type == VALUE_SET) && !coll_is_root(type, bytes));
@@ -74,8 +81,10 @@ static struct field_content take_field(struct field_walk *f, struct slice name)
 	return found;
 }
 
-/** The fields that a command sets whatever it finds, sorted. */
+/** The fields that a command sets or removes whatever it finds, sorted. */
 struct named_fields {
+	enum value_type type;
+	bool removes;
 	struct slice *names;
 	size_t count;
 };
@@ -87,15 +96,18 @@ static int compare_names(const void *a, const void *b)
 	return slice_compare(*(const struct slice *)a, *(const struct slice *)b);
 }
 
-static struct named_fields named_fields_of(const struct coll_call *call, enum value_type type)
+static struct named_fields named_fields_of(const struct coll_call *call)
 {
-	struct named_fields f = {0};
-	uint32_t flag = type == VALUE_HASH ? COLL_SETS_FIELDS : type == VALUE_SET ? COLL_SETS_MEMBERS : 0;
-	if (!call || !(call->command->flags & flag) || MUTANT(mergenamed))
-		return f;
-	f.names = xmalloc(call->argc * sizeof *f.names);
-	for (uint32_t i = 1 + coll_key_count(call->command, call->argc, call->argv); i < call->argc;
-	     i += type == VALUE_HASH ? 2 : 1)
+	uint32_t flags = call ? call->command->flags : 0;
+	if (!(flags & (COLL_NAMES_FIELDS | COLL_NAMES_MEMBERS)) || MUTANT(mergenamed))
+		return (struct named_fields){0};
+
+	struct named_fields f = {.type = flags & COLL_NAMES_FIELDS ? VALUE_HASH : VALUE_SET,
+				 .removes = flags & COLL_SHRINKS,
+				 .names = xmalloc(call->argc * sizeof *f.names)};
+	uint32_t first = 1 + coll_key_count(call->command, call->argc, call->argv);
+	bool has_values = f.type == VALUE_HASH && !f.removes;
+	for (uint32_t i = first; i < call->argc; i += has_values ? 2 : 1)
 		f.names[f.count++] = call->argv[i];
 	qsort(f.names, f.count, sizeof *f.names, compare_names);
 	return f;
@@ -108,9 +120,14 @@ static bool is_named(const struct named_fields *f, struct slice name)
 
 bool held_call_sets_field(const struct coll_call *call, const struct held_value *v)
 {
-	CLEANUP(named_fields_release) struct named_fields named = named_fields_of(call, v->type);
-	if (named.count == 0 || !held_value_merges(v->type, v->bytes))
-		return named.count > 0;
+	CLEANUP(named_fields_release) struct named_fields named = named_fields_of(call);
+	if (named.count == 0 || (v->exists && v->type != named.type))
+		return false;
+
+	if (named.removes || !held_value_merges(v->type, v->bytes))
+		return true;
+
+	/* SMOVE sets its member only if the source has it. */
 	struct field_walk f = fields_of(v);
 	while (f.has_item && !is_named(&named, f.item.member))
 		next_field(&f);
@@ -134,16 +151,59 @@ static bool take_note(struct reader *in, struct field_note *ret)
 	return !in->failed;
 }
 
-/** A field that was absent and is so again gets no note, so the notes are no larger than the two values. */
+/** Appends N, the note of a field that has the content NOW. */
 static void add_note(struct buf *out, const struct field_note *n, struct field_content now)
 {
-	if (same_content(n->was, now) && (n->adds || !now.exists))
+	/* Its increments have cancelled out. */
+	if (n->adds && same_content(n->was, now))
 		return;
+
+	/* The other notes are no larger than the two values, but these would grow with the traffic. */
+	if (!n->was.exists && !now.exists && out->size >= HELD_UNSEEN_NOTES_SIZE_MAX)
+		return;
+
 	coll_append_number(out, n->name.size);
 	buf_append_slice(out, n->name);
 	buf_append_u8(out, (uint8_t)((n->was.exists ? NOTE_EXISTED : 0) | (n->adds ? NOTE_ADDS : 0)));
 	coll_append_number(out, n->was.bytes.size);
 	buf_append_slice(out, n->was.bytes);
+}
+
+/** Notes the fields that differ in BEFORE and AFTER, and those of either that are NAMED. */
+static void note_differences(struct field_walk before, struct field_walk after, const struct named_fields *named,
+			     bool adds, struct buf *out)
+{
+	while (before.has_item || after.has_item) {
+		bool is_gone = !after.has_item || is_before(&before, after.item.member);
+		struct slice name = is_gone ? before.item.member : after.item.member;
+		const struct field_note n = {name, take_field(&before, name), adds};
+		const struct field_content now = take_field(&after, name);
+		if (!same_content(n.was, now) || is_named(named, name))
+			add_note(out, &n, now);
+	}
+}
+
+/** Notes the removal of each NAMED field, even if BEFORE lacks it. */
+static void note_removals(struct field_walk before, const struct named_fields *named, struct buf *out)
+{
+	for (size_t i = 0; i < named->count; i++) {
+		struct slice name = named->names[i];
+		if (i == 0 || !slice_equal(name, named->names[i - 1]))
+			add_note(out, &(struct field_note){.name = name, .was = take_field(&before, name)},
+				 (struct field_content){0});
+	}
+}
+
+static bool chooses_expiry(enum held_action action, const struct held_value *before, const struct held_value *after)
+{
+	if (!after->exists)
+		return false;
+
+	/* SET NX gives its key the expiry that it names, or none. An increment that creates its key says nothing about that. */
+	if (action == HELD_OTHER && !before->exists)
+		return true;
+
+	return action == HELD_TOUCH || before->expires_ms != after->expires_ms;
 }
 
 struct held_change held_change_of(enum held_action action, const struct coll_call *call,
@@ -152,29 +212,78 @@ struct held_change held_change_of(enum held_action action, const struct coll_cal
 	KV_ASSERT(room->size == 0);
 	if (action == HELD_BLIND)
 		return (struct held_change){.flags = after->exists ? HELD_PUTS | HELD_TOUCHES : HELD_DELETES};
+
 	struct held_change c = {.type = after->exists ? after->type : before->type};
-	bool has_notes = action == HELD_FIELDS || action == HELD_INCREMENT;
-	if (after->exists &&
-	    (action == HELD_TOUCH || (!before->exists && !has_notes) || before->expires_ms != after->expires_ms))
+	if (chooses_expiry(action, before, after))
 		c.flags = HELD_TOUCHES;
-	if (action == HELD_TOUCH ? after->exists : !before->exists && !after->exists)
+
+	/* These have left the value alone. */
+	if (action == HELD_TOUCH && after->exists)
 		return c;
-	if (!has_notes || !held_value_merges(before->type, before->bytes) ||
-	    !held_value_merges(after->type, after->bytes)) {
+	if (action == HELD_OTHER && !before->exists && !after->exists)
+		return c;
+
+	bool has_notes = action == HELD_FIELDS || action == HELD_INCREMENT;
+	bool has_fields =
+		held_value_merges(before->type, before->bytes) && held_value_merges(after->type, after->bytes);
+	if (!has_notes || !has_fields) {
 		c.flags |= HELD_REPLACES;
 		return c;
 	}
-	CLEANUP(named_fields_release) struct named_fields named = named_fields_of(call, c.type);
-	for (struct field_walk a = fields_of(before), b = fields_of(after); a.has_item || b.has_item;) {
-		struct slice name = !b.has_item || is_before(&a, b.item.member) ? a.item.member : b.item.member;
-		const struct field_note n = {name, take_field(&a, name),
-					     action == HELD_INCREMENT && !MUTANT(mergeadds)};
-		const struct field_content now = take_field(&b, name);
-		if (!same_content(n.was, now) || is_named(&named, name))
-			add_note(room, &n, now);
+
+	CLEANUP(named_fields_release) struct named_fields named = named_fields_of(call);
+	if (named.removes) {
+		c.type = named.type;
+		note_removals(fields_of(before), &named, room);
+	} else {
+		bool adds = action == HELD_INCREMENT && !MUTANT(mergeadds);
+		note_differences(fields_of(before), fields_of(after), &named, adds, room);
 	}
 	c.notes = buf_slice(room);
 	return c;
+}
+
+/** Walks notes in order. */
+struct note_walk {
+	bool has_note;
+	struct field_note note;
+	struct reader rest;
+};
+
+static void next_note(struct note_walk *w) { w->has_note = take_note(&w->rest, &w->note); }
+
+static struct note_walk notes_of(const struct held_change *c)
+{
+	struct note_walk w = {.rest = reader_of(c->notes)};
+	next_note(&w);
+	return w;
+}
+
+static bool has_note_before(const struct note_walk *w, struct slice name)
+{
+	return w->has_note && slice_compare(w->note.name, name) < 0;
+}
+
+static bool has_note_of(const struct note_walk *w, struct slice name)
+{
+	return w->has_note && slice_equal(w->note.name, name);
+}
+
+/** A field with two notes keeps the earlier value of the first, and counts as added to only if both say so. */
+static void join_notes(struct note_walk first, struct note_walk next, struct field_walk now, struct buf *out)
+{
+	for (; first.has_note; next_note(&first)) {
+		for (; has_note_before(&next, first.note.name); next_note(&next))
+			add_note(out, &next.note, take_field(&now, next.note.name));
+
+		if (has_note_of(&next, first.note.name)) {
+			first.note.adds = first.note.adds && next.note.adds;
+			next_note(&next);
+		}
+		add_note(out, &first.note, take_field(&now, first.note.name));
+	}
+	for (; next.has_note; next_note(&next))
+		add_note(out, &next.note, take_field(&now, next.note.name));
 }
 
 struct held_change held_change_join(const struct held_change *first, const struct held_change *next,
@@ -182,28 +291,52 @@ struct held_change held_change_join(const struct held_change *first, const struc
 {
 	KV_ASSERT(room->size == 0);
 	struct held_change c = *next;
-	bool is_blind = next->flags & (HELD_DELETES | HELD_PUTS);
-	c.flags |= is_blind ? first->flags & HELD_DELETES : first->flags;
-	if (first->notes.size > 0 && next->notes.size > 0 && first->type != next->type && !is_blind) {
+
+	/* Only a delete still matters after a put or delete. */
+	if (next->flags & (HELD_DELETES | HELD_PUTS)) {
+		c.flags |= first->flags & HELD_DELETES;
+		return c;
+	}
+
+	/* An expiry ends with its value. */
+	c.flags |= first->flags;
+	if (!after->exists)
+		c.flags &= (uint8_t)~HELD_TOUCHES;
+
+	if ((next->flags & HELD_REPLACES) || first->notes.size == 0)
+		return c;
+
+	/* The key was emptied, and created again with another type. */
+	if (next->notes.size > 0 && first->type != next->type) {
 		c.flags |= HELD_REPLACES;
 		return c;
 	}
-	if (is_blind || (next->flags & HELD_REPLACES) || first->notes.size == 0)
-		return c;
-	struct reader in_a = reader_of(first->notes), in_b = reader_of(next->notes);
-	struct field_note a, b;
-	struct field_walk now = fields_of(after);
-	for (bool has_a = take_note(&in_a, &a), has_b = take_note(&in_b, &b); has_a || has_b;) {
-		int order = has_a && has_b ? slice_compare(a.name, b.name) : (int)has_b - (int)has_a;
-		a.adds &= order != 0 || b.adds;
-		const struct field_note *n = order <= 0 ? &a : &b;
-		add_note(room, n, take_field(&now, n->name));
-		has_a = order <= 0 ? take_note(&in_a, &a) : has_a;
-		has_b = order >= 0 ? take_note(&in_b, &b) : has_b;
-	}
+
+	join_notes(notes_of(first), notes_of(next), fields_of(after), room);
 	c.type = first->type;
 	c.notes = buf_slice(room);
 	return c;
+}
+
+struct held_change held_change_repeat(const struct held_change *c, const struct held_change *unsure,
+				      const struct held_value *after, struct buf *room)
+{
+	KV_ASSERT(room->size == 0);
+	if (c->type != unsure->type || (c->flags & ~HELD_TOUCHES))
+		return *c;
+
+	struct note_walk earlier = notes_of(unsure);
+	struct field_walk fields = fields_of(after);
+	for (struct note_walk own = notes_of(c); own.has_note; next_note(&own)) {
+		const struct field_content now = take_field(&fields, own.note.name);
+		while (has_note_before(&earlier, own.note.name))
+			next_note(&earlier);
+
+		if (has_note_of(&earlier, own.note.name) && same_content(own.note.was, now))
+			own.note.was = earlier.note.was;
+		add_note(room, &own.note, now);
+	}
+	return (struct held_change){c->flags, c->type, buf_slice(room)};
 }
 
 /* ---- Replaying ---- */
@@ -238,9 +371,37 @@ static void append_field(struct buf *out, enum value_type type, struct slice nam
 		coll_append_item(out, type, &(struct coll_item){.member = name, .value = bytes});
 }
 
+enum field_fate { FIELD_OURS, FIELD_THEIRS, FIELD_ADDS, FIELD_LOSES };
+
+static enum field_fate fate_of_field(const struct field_note *n, struct field_content ours,
+				     struct field_content theirs, enum held_order order)
+{
+	/* They have added it after our removal. */
+	if (!ours.exists && order == HELD_BEFORE_THEIRS)
+		return FIELD_THEIRS;
+
+	/* It is as the holder found it. */
+	if (same_content(theirs, n->was))
+		return FIELD_OURS;
+
+	if (n->adds)
+		return FIELD_ADDS;
+
+	/* Both sides have done the same. */
+	if (same_content(theirs, ours))
+		return FIELD_THEIRS;
+
+	/* They had added it before our removal, although the holder has not seen that. */
+	if (!ours.exists && !n->was.exists && order == HELD_AFTER_THEIRS)
+		return FIELD_OURS;
+
+	/* Their change may be the later one, or ours may have been computed from the old content. */
+	return FIELD_LOSES;
+}
+
 /** Appends the merged fields to OUT, and returns their number. */
 static uint32_t replay_fields(const struct held_change *c, struct field_walk ours, struct field_walk theirs,
-			      struct buf *out, struct held_replay *r)
+			      enum held_order order, struct buf *out, struct held_replay *r)
 {
 	uint32_t count = 0;
 	struct field_note n;
@@ -248,15 +409,31 @@ static uint32_t replay_fields(const struct held_change *c, struct field_walk our
 	for (struct reader in = reader_of(c->notes); take_note(&in, &n);) {
 		for (; is_before(&theirs, n.name); next_field(&theirs), count++)
 			append_field(out, c->type, theirs.item.member, theirs.item.value);
-		const struct field_content own = take_field(&ours, n.name), found = take_field(&theirs, n.name);
+
+		const struct field_content own = take_field(&ours, n.name);
+		const struct field_content found = take_field(&theirs, n.name);
 		struct field_content merged = found;
-		if (same_content(found, n.was))
+		switch (fate_of_field(&n, own, found, order)) {
+		case FIELD_OURS:
 			merged = own;
-		else
-			r->lost |= n.adds ? !add_difference(n.was, own, &merged, text) : !same_content(found, own);
-		if (merged.exists)
+			break;
+		case FIELD_THEIRS:
+			break;
+		case FIELD_ADDS:
+			if (!add_difference(n.was, own, &merged, text))
+				r->lost = true;
+			break;
+		case FIELD_LOSES:
+			r->lost = true;
+			break;
+		}
+
+		if (merged.exists) {
 			append_field(out, c->type, n.name, merged.bytes);
-		count += merged.exists;
+			count++;
+		} else if (found.exists) {
+			r->removes = true;
+		}
 		n.was = found;
 		add_note(&r->notes, &n, merged);
 	}
@@ -271,7 +448,7 @@ static bool has_fields_of(const struct held_value *v, enum value_type type)
 }
 
 void held_change_replay(const struct held_change *c, const struct held_value *ours, const struct held_value *theirs,
-			uint32_t size_max, struct held_replay *ret)
+			enum held_order order, uint32_t size_max, struct held_replay *ret)
 {
 	CLEANUP(buf_release) struct buf items = BUF_INIT;
 	KV_ASSERT(ret->bytes.size == 0 && ret->notes.size == 0);
@@ -279,7 +456,7 @@ void held_change_replay(const struct held_change *c, const struct held_value *ou
 	ret->lost = c->notes.size > 0 && !(has_fields_of(ours, c->type) && has_fields_of(theirs, c->type));
 	if (c->notes.size == 0 || ret->lost)
 		return;
-	uint32_t count = replay_fields(c, fields_of(ours), fields_of(theirs), &items, ret);
+	uint32_t count = replay_fields(c, fields_of(ours), fields_of(theirs), order, &items, ret);
 	if (c->type != VALUE_STRING)
 		coll_append_header(&ret->bytes, count);
 	buf_append_slice(&ret->bytes, buf_slice(&items));

@@ -29,6 +29,8 @@ static inline struct held_value held_value_of(const struct record *rec)
 			      : (struct held_value){0};
 }
 
+bool held_value_equal(const struct held_value *a, const struct held_value *b);
+
 #define HELD_UNFIT_TEXT                                                                                            \
 	"the node cannot reach a quorum, which a change of a list, stream, sorted set or large collection needs "  \
 	"even at level available; send it again later, or to another node"
@@ -57,9 +59,24 @@ struct held_change {
 	struct slice notes;
 };
 
+/** Once the notes have this size, the removal of a field that the holder's copy lacks gets none. Each command rewrites them all. */
+enum { HELD_UNSEEN_NOTES_SIZE_MAX = 64 << 10 };
+
+/** True if C has a write whose result depends on the value before it. */
+static inline bool held_change_has_updates(const struct held_change *c)
+{
+	return (c->flags & HELD_REPLACES) || c->notes.size > 0;
+}
+
+/** True if C has more than a delete and touches. */
+static inline bool held_change_has_content(const struct held_change *c)
+{
+	return (c->flags & HELD_PUTS) || held_change_has_updates(c);
+}
+
 struct coll_call;
 
-/** True if CALL, which may be NULL, has set a field of V, even if to what V had: V may be stale. */
+/** True if CALL, which may be NULL, has set or removed a field, even if that has left V as it was: V may be stale. */
 bool held_call_sets_field(const struct coll_call *call, const struct held_value *v);
 
 /** The change of one write, with CALL if it is a command on a collection. Its notes lie in ROOM, which is empty. */
@@ -71,17 +88,32 @@ struct held_change held_change_of(enum held_action action, const struct coll_cal
 struct held_change held_change_join(const struct held_change *first, const struct held_change *next,
 				    const struct held_value *after, struct buf *room);
 
+/**
+ * C, which has left AFTER, was made on a value that UNSURE may or may not have led to. Where C has only repeated what UNSURE did to a
+ * field, the result has that as a change of its own. Its notes lie in ROOM, which is empty.
+ */
+struct held_change held_change_repeat(const struct held_change *c, const struct held_change *unsure,
+				      const struct held_value *after, struct buf *room);
+
 /** Zero it before use. */
 struct held_replay {
 	struct held_value value; /* lies in `bytes`, or in what it was replayed on, whose expiry it has */
 	bool lost;               /* a field, or all of them, could not be merged */
+	bool removes;            /* a field of theirs is gone */
 	struct buf bytes;
 	struct buf notes; /* lead from what it was replayed on to `value` */
 };
 
+/** What is known of the times of a change and of another value. */
+enum held_order {
+	HELD_UNORDERED,
+	HELD_AFTER_THEIRS,  /* all of the change is later than their last write */
+	HELD_BEFORE_THEIRS, /* all of it is earlier than each of their fields */
+};
+
 /** Replays the notes of C, whose result is OURS, on THEIRS. Where both have set a field, theirs stays. */
 void held_change_replay(const struct held_change *c, const struct held_value *ours, const struct held_value *theirs,
-			uint32_t size_max, struct held_replay *ret);
+			enum held_order order, uint32_t size_max, struct held_replay *ret);
 void held_replay_release(struct held_replay *r);
 
 #endif

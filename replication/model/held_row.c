@@ -22,6 +22,8 @@ enum {
 	ENTRY_HEADER_SIZE = 16,
 	MERGING_FORMAT = 129,
 	MERGING_HEAD_SIZE = 122,
+	DETAILED_FORMAT = 130,
+	DETAILED_HEAD_SIZE = MERGING_HEAD_SIZE + 29,
 };
 
 void held_row_name(struct buf *out, const struct held_row *row)
@@ -67,11 +69,43 @@ static void take_base(struct held_write *w)
 	w->rec.lin_floor = VERSION_NONE;
 }
 
+static bool is_merging_format(uint8_t format) { return format == MERGING_FORMAT || format == DETAILED_FORMAT; }
+
+static void append_details(const struct held_write *w, struct buf *head)
+{
+	buf_append_le64(head, w->read_expires_ms);
+	buf_append_le64(head, w->touched);
+	buf_append_le64(head, w->chosen_expires_ms);
+	buf_append_le32(head, (uint32_t)w->cleared.notes.size);
+	buf_append_u8(head, (uint8_t)w->cleared.type);
+}
+
+/** Takes the cleared notes from the front of w->change.notes. False if the details are malformed. */
+static bool take_details(struct reader *head, struct held_write *w)
+{
+	const struct slice notes = w->change.notes;
+	w->read_expires_ms = reader_le64(head);
+	w->touched = reader_le64(head);
+	w->chosen_expires_ms = reader_le64(head);
+	uint32_t size = reader_le32(head);
+	w->cleared.type = reader_u8(head);
+	if (head->failed || size > notes.size || !value_type_is_known(w->cleared.type))
+		return false;
+
+	if (size > 0) {
+		w->cleared.notes = slice_of(notes.data, size);
+		w->change.notes = slice_of(notes.data + size, notes.size - size);
+	}
+	return true;
+}
+
 void held_write_append(const struct held_write *w, struct buf *head, struct buf *body)
 {
 	const struct record *r = &w->rec;
-	const uint8_t bytes[] = {MERGING_FORMAT,          r->has_value,    (uint8_t)r->type, w->change.flags,
-				 (uint8_t)w->change.type, (uint8_t)w->read};
+	uint8_t format = w->detailed ? DETAILED_FORMAT : MERGING_FORMAT;
+	KV_ASSERT(w->detailed || w->cleared.notes.size == 0);
+	const uint8_t bytes[] = {
+		format, r->has_value, (uint8_t)r->type, w->change.flags, (uint8_t)w->change.type, (uint8_t)w->read};
 	const uint64_t words[] = {r->ver.hlc, r->ver.id,     r->org.hlc,    r->org.id,      w->base.hlc,
 				  w->base.id, r->expires_ms, r->value_hash, w->read_digest, w->born,
 				  w->first,   w->put,        w->deleted,    w->seal};
@@ -80,7 +114,11 @@ void held_write_append(const struct held_write *w, struct buf *head, struct buf 
 	buf_append_le32(head, (uint32_t)r->value.size);
 	for (size_t i = 0; i < ARRAY_SIZE(words); i++)
 		buf_append_le64(head, words[i]);
+	if (w->detailed)
+		append_details(w, head);
+
 	buf_append_slice(body, r->value);
+	buf_append_slice(body, w->cleared.notes);
 	buf_append_slice(body, w->change.notes);
 }
 
@@ -91,7 +129,8 @@ bool held_write_take(struct slice head, struct slice body, struct held_write *re
 	uint64_t *words[] = {&r->ver.hlc,   &r->ver.id,     &r->org.hlc,    &r->org.id,        &ret->base.hlc,
 			     &ret->base.id, &r->expires_ms, &r->value_hash, &ret->read_digest, &ret->born,
 			     &ret->first,   &ret->put,      &ret->deleted,  &ret->seal};
-	*ret = (struct held_write){.merges = reader_u8(&in) == MERGING_FORMAT};
+	uint8_t format = reader_u8(&in);
+	*ret = (struct held_write){.merges = is_merging_format(format), .detailed = format == DETAILED_FORMAT};
 	r->has_value = reader_u8(&in) != 0;
 	r->tombstone = !r->has_value;
 	r->type = reader_u8(&in);
@@ -106,6 +145,8 @@ bool held_write_take(struct slice head, struct slice body, struct held_write *re
 	r->value = slice_of(body.data, r->value_size);
 	if (body.size > r->value_size)
 		ret->change.notes = slice_of(body.data + r->value_size, body.size - r->value_size);
+	if (ret->detailed && !take_details(&in, ret))
+		return false;
 	return value_type_is_known(r->type) && value_type_is_known(ret->change.type) &&
 	       ret->read <= HELD_READ_VALUE && !(r->ver.id & LIFE_MARK_LOST);
 }
@@ -151,8 +192,9 @@ static bool take_record(struct slice bytes, struct held_write *ret)
 static bool take_merging(struct slice bytes, struct held_write *ret)
 {
 	struct reader in = reader_of(bytes);
-	const uint8_t *head = reader_take(&in, MERGING_HEAD_SIZE);
-	return !in.failed && held_write_take(slice_of(head, MERGING_HEAD_SIZE), in.rest, ret);
+	size_t head_size = bytes.data[0] == DETAILED_FORMAT ? DETAILED_HEAD_SIZE : MERGING_HEAD_SIZE;
+	const uint8_t *head = reader_take(&in, head_size);
+	return !in.failed && held_write_take(slice_of(head, head_size), in.rest, ret);
 }
 
 bool held_entry_decode(struct slice value, struct held_entry *ret)
@@ -167,7 +209,7 @@ bool held_entry_decode(struct slice value, struct held_entry *ret)
 	if (in.failed || first.size == 0 || load_le32(value.data + ENTRY_SUM_AT) != entry_sum(value))
 		return false;
 	ret->count += in.rest.size > 0;
-	return (first.data[0] == MERGING_FORMAT ? take_merging : take_record)(first, &ret->writes[0]) &&
+	return (is_merging_format(first.data[0]) ? take_merging : take_record)(first, &ret->writes[0]) &&
 	       (ret->count == 1 || take_merging(in.rest, &ret->writes[1]));
 }
 
@@ -225,7 +267,7 @@ void held_write_correct(struct held_write *w, const struct held_lead *lead)
 {
 	/* A birth that it has taken from its copy comes from another clock. */
 	hlc_t *born = w->born > w->base.hlc || version_is_of_request(w->base) ? &w->born : &(hlc_t){0};
-	hlc_t *times[] = {born, &w->first, &w->put, &w->deleted, &w->rec.org.hlc};
+	hlc_t *times[] = {born, &w->first, &w->put, &w->deleted, &w->touched, &w->rec.org.hlc};
 	KV_ASSERT(w->merges);
 	for (size_t i = 0; i < ARRAY_SIZE(times) && !MUTANT(mergeclock); i++) {
 		if (*times[i] > MAX(lead->since, hlc_from_ms(lead->ms)) && *times[i] <= lead->until)

@@ -21,6 +21,9 @@
  * A merging write is a head, its value and its notes (held_change.h). The head has six bytes: 129, whether there is a value, its type, the
  * flags and the type of the change, and enum held_read. Then come the size of the value (u32), the version, origin and base
  * (16 each), and the expiry, value hash, read digest, born, first, put, deleted and seal (8 each).
+ *
+ * From FEATURE_MERGE_DETAILS on, the head may begin with 130 instead. It then goes on with the expiry that was read, the time of the touch
+ * and its expiry (8 each), and the size (u32) and type (u8) of the cleared notes, which lie between the value and the other notes.
  */
 #ifndef KV_REPLICATION_MODEL_HELD_ROW_H
 #define KV_REPLICATION_MODEL_HELD_ROW_H
@@ -59,10 +62,32 @@ struct held_write {
 	hlc_t put, deleted;   /* the times of HELD_PUTS and HELD_DELETES; 0: there is none */
 	hlc_t seal;           /* of the holder's replica at the read; 0 if it had none */
 
+	bool detailed; /* it was begun with FEATURE_MERGE_DETAILS; otherwise the next fields are not stored */
+	uint64_t read_expires_ms;   /* of the value that was read; 0: it had no TTL */
+	hlc_t touched;              /* when it last chose an expiry; 0: never, or a delete has followed */
+	uint64_t chosen_expires_ms; /* that expiry, which the result lacks if its last item was removed since */
+	struct held_change
+		cleared; /* removes the items that HELD_DELETES has seen in a hash or set without a TTL */
+
 	bool derived;          /* derived.h; so do these */
 	struct version shared; /* the origin of the shared value; none if there is none */
 	bool dated;
 };
+
+/** For read_digest. */
+static inline uint64_t held_digest_of(const struct record *rec) { return rec->value_hash + rec->type; }
+
+/** The value that a reader of REC sees at NOW. */
+static inline struct held_value held_value_at(const struct record *rec, hlc_t now)
+{
+	return record_expired(rec, now) ? (struct held_value){0} : held_value_of(rec);
+}
+
+/** The bytes that held_write_append adds to the body. */
+static inline size_t held_write_body_size(const struct held_write *w)
+{
+	return w->rec.value.size + w->cleared.notes.size + w->change.notes.size;
+}
 
 enum { HELD_WRITES_MAX = 2 };
 

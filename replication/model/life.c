@@ -15,6 +15,32 @@ static struct record_life life_by_origin(const struct record *rec)
 
 struct record_life life_of(const struct record *rec) { return rec->life.born ? rec->life : life_by_origin(rec); }
 
+bool life_is_intact(const struct record *rec)
+{
+	hlc_t set = life_of(rec).set;
+	return set != 0 && (set == rec->org.hlc || (set & LIFE_SET_INTACT));
+}
+
+void life_keep_intact(struct record *r)
+{
+	/* Where the put is the last write, the bit would only keep the life from being shortened. */
+	if (r->life.set != 0 && r->life.set != r->org.hlc)
+		r->life.set |= LIFE_SET_INTACT;
+}
+
+void life_note_touch(struct record *r, const struct record *old)
+{
+	KV_ASSERT(r->life.born != 0);
+	if (r->life.set == 0 || r->life.set == r->org.hlc || r->life.begun != 0)
+		return;
+	if (r->tombstone || r->intent || !life_is_intact(old))
+		return;
+
+	uint64_t old_hash = old->intent ? record_committed(old).value_hash : old->value_hash;
+	if (r->value_hash == old_hash)
+		life_keep_intact(r);
+}
+
 void life_lapse(struct record_life *life, hlc_t floor, uint8_t *room)
 {
 	size_t size = 0;
@@ -36,23 +62,35 @@ void life_note(struct record *r, enum life_found found, unsigned manner)
 	hlc_t now = MAX(r->org.hlc, (hlc_t)LIFE_UNBORN + 1);
 	if (life->born == 0)
 		return;
+
+	bool in_place = manner & MANNER_IN_PLACE;
+	life->set = life_set_at(life);
 	if (manner & MANNER_AFTER_DELETE)
 		life->deleted = MAX(MAX(life->deleted, life->born), now - 1);
-	if (r->tombstone || !(manner & MANNER_IN_PLACE))
-		life->begun = 0;
-	else if (found == LIFE_FOUND_NOTHING || MUTANT(mergebegun))
-		life->begun = now;
-	if (r->tombstone && (manner & MANNER_IN_PLACE) && !MUTANT(mergeemptied)) {
+
+	/* Removing the last item is no delete: the items that a holder has added still merge. */
+	if (r->tombstone && in_place && !MUTANT(mergeemptied)) {
 		life->born = LIFE_UNBORN;
-	} else if (r->tombstone) {
+		life->begun = 0;
+		return;
+	}
+
+	if (r->tombstone) {
 		life->born = life->deleted = MAX(MAX(life->deleted, life->born), now);
-		life->set = 0;
-	} else {
-		/* The writes of one ballot share their time. */
-		if (found != LIFE_FOUND_TTL || r->expires_ms == 0 || (manner & MANNER_RENEWS) || MUTANT(mergeborn))
-			life->born = MAX(now, life->deleted + 1);
-		if (!(manner & MANNER_IN_PLACE))
-			life->set = now;
+		life->set = life->begun = 0;
+		return;
+	}
+
+	/* The writes of one ballot share their time, so a birth may have to step over a delete. */
+	bool keeps_ttl = found == LIFE_FOUND_TTL && r->expires_ms != 0;
+	if (!keeps_ttl || (manner & MANNER_RENEWS) || MUTANT(mergeborn))
+		life->born = MAX(now, life->deleted + 1);
+
+	if (!in_place) {
+		life->set = now;
+		life->begun = 0;
+	} else if (found == LIFE_FOUND_NOTHING || MUTANT(mergebegun)) {
+		life->begun = now;
 	}
 }
 
@@ -89,6 +127,17 @@ bool life_has_landed(const struct record_life *life, struct version ver, bool *r
 		}
 	}
 	return false;
+}
+
+hlc_t life_last_landing(const struct record_life *life, struct version except)
+{
+	hlc_t last = 0;
+	for (struct reader in = reader_of(life->marks); in.rest.size >= LIFE_MARK_SIZE;) {
+		const struct version mark = version_take(&in);
+		if (!is_of_holder(mark, except))
+			last = MAX(last, mark.hlc);
+	}
+	return last;
 }
 
 void life_mark(struct record_life *life, struct version ver, bool lost, struct buf *room)

@@ -24,6 +24,27 @@ enum {
 /** The life of REC, which may be absent, with all of its times. The marks point into REC. */
 struct record_life life_of(const struct record *rec);
 
+/**
+ * A bit of `set`: the writes since that put have only touched the value. Without it, a held put or delete could not tell a later EXPIRE,
+ * which it overrides, from a later APPEND, which it must not erase. It is stored from FEATURE_MERGE_DETAILS on.
+ */
+#define LIFE_SET_INTACT (UINT64_C(1) << 63)
+
+/** When a put last replaced the value; 0: never. */
+static inline hlc_t life_set_at(const struct record_life *life) { return life->set & ~LIFE_SET_INTACT; }
+
+/** When the value was last made from nothing or replaced. It has nothing from before that. */
+static inline hlc_t life_made_at(const struct record_life *life) { return MAX(life_set_at(life), life->begun); }
+
+/** True if REC is known to have had no change of its value after the time of its last put. */
+bool life_is_intact(const struct record *rec);
+
+/** Records that R, whose life is expanded, is intact. */
+void life_keep_intact(struct record *r);
+
+/** R, whose life is expanded, follows OLD, which may be locked. If it has only touched an intact value, it stays intact. */
+void life_note_touch(struct record *r, const struct record *old);
+
 /** Forgets the delete and the marks up to FLOOR, below which no replica holds a write. The other marks move to ROOM. */
 void life_lapse(struct record_life *life, hlc_t floor, uint8_t *room);
 
@@ -33,9 +54,9 @@ enum life_found { LIFE_FOUND_NOTHING, LIFE_FOUND_LASTING, LIFE_FOUND_TTL };
 /** OLD has not expired, and may be NULL. */
 static inline enum life_found life_found_in(const struct record *old)
 {
-	return !old || old->tombstone ? LIFE_FOUND_NOTHING
-	       : old->expires_ms == 0 ? LIFE_FOUND_LASTING
-				      : LIFE_FOUND_TTL;
+	if (!old || old->tombstone)
+		return LIFE_FOUND_NOTHING;
+	return old->expires_ms == 0 ? LIFE_FOUND_LASTING : LIFE_FOUND_TTL;
 }
 
 /** R has just been written at its origin, in MANNER (enum write_manner). Does nothing unless its life is expanded. */
@@ -49,6 +70,9 @@ unsigned life_manner_of_both(unsigned first, bool existed, unsigned next);
 
 /** True if the held write with the version VER, or a later one of its holder, has landed. *RET_LOST: its verdict. */
 MUST_USE bool life_has_landed(const struct record_life *life, struct version ver, bool *ret_lost);
+
+/** The time of the latest write that has landed from another holder than that of the version EXCEPT; 0: there is none. */
+hlc_t life_last_landing(const struct record_life *life, struct version except);
 
 /** Marks the held write with VER as landed. The marks move to ROOM, which is empty. */
 void life_mark(struct record_life *life, struct version ver, bool lost, struct buf *room);

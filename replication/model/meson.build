@@ -11,6 +11,7 @@ replication_sources += files(
   'evaluation.c',
   'held_change.c',
   'held_row.c',
+  'holding.c',
   'intent.c',
   'life.c',
   'merge.c',

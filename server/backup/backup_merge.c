@@ -382,8 +382,10 @@ static void land(struct backup_landing *l, struct held_write w, const struct hel
 	merge_decide(l->record, &w, &l->context, &merge);
 	if (merge.ends_later)
 		l->lose(l->arg, l->key, l->record);
-	if (merge.lost)
-		l->lose(l->arg, l->key, &w.rec);
+	if (merge.lost) {
+		const struct record loser = merge_loser(&w, l->context.now);
+		l->lose(l->arg, l->key, &loser);
+	}
 	if (merge.repeats) {
 		merge_release(&merge);
 		return;

@@ -208,11 +208,11 @@ def the_losers_are_in_the_ledger_and_a_watch_sees_the_rest(c):
                           ['HLEN', 'a/kept'], ['MGET', 'a/count', 'a/script']])[3:],
               [':0', ':2', [b'1006', b'quorum']])
     lost = {row['key'] for row in c.json('ledger', 'ls', '--bucket', 'sessions') if row['key'].startswith('a/')}
-    equal(lost, {*GONE, 'a/script'})
+    equal(lost, {'a/ended', 'a/hidden', 'a/script'})  # a later DEL has simply replaced the keys of the MSET
     table = [line.split() for line in c.must('ledger', 'ls').decode().splitlines()]
     equal([(row[0], row[-2]) for row in table if row[1] == 'a/script'], [('sessions', 'base_changed')])
     contains(c.run('doctor')[1].decode(), 'such writes in bucket sessions')
-    contains(c.run('status')[1].decode(), '5 held writes did not land')
+    contains(c.run('status')[1].decode(), '3 held writes did not land')
 
 
 def main(kvctl, kvd):

@@ -109,6 +109,7 @@ def a_quota_counts_what_a_write_adds_also_after_a_restart(c):
 
 def both_sides_count_and_every_loser_is_kept(c):
     c.must('put', 'session', 'written back', '--ttl', '2h', *HOLD)
+    c.must('append', 'session', ' and changed', *HOLD)
     c.must('del', 'large', '--bucket', 'healthy', '--may-hold')
     equal(c.must('do', 'SADD', 'native', 'a', '--bucket', 'healthy', '--may-hold'), b'0\n')
     with selected(c, 'healthy') as r:

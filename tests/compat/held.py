@@ -14,7 +14,7 @@ from cluster import equal, wait_for
 from resp import Connection, addresses
 from rolling import Roll, Writer, end_node, start_node, writing
 
-HELD_LEVEL, DERIVED_LEVEL, MERGE_LEVEL = 6, 7, 8
+HELD_LEVEL, DERIVED_LEVEL, MERGE_LEVEL, DETAILS_LEVEL = 6, 7, 8, 9
 NODES = 'n1', 'n2', 'n3'
 BUCKETS = 'ordinary', 'bank', 'redis'
 ANY, SLOW = ('--acks', 'any'), ('--timeout', '30s')
@@ -204,6 +204,30 @@ def derived_writes_outlive_upgrades_and_rollbacks_and_land_after_the_finalize(ol
         equal(assert_derived(ctl, 3, b'101'), True)
 
 
+@builds.at_levels(MERGE_LEVEL, below=DETAILS_LEVEL)
+def merging_writes_outlive_upgrades_and_rollbacks_and_land_after_the_finalize(old, new):
+    with old.cluster(new.kvctl) as ctl:
+        open_shop(ctl)
+        for node in NODES:
+            builds.restart(ctl, node, new)
+        wait_for('the new levels', lambda: ctl.run('upgrade', 'finalize', '--plan')[0] == 0, PATIENCE)
+        for node in NODES:
+            ctl.kill(node)
+        for turn, build in enumerate([old, new, old], 1):
+            start_node(ctl, 'n1', build)
+            derive(ctl, turn)
+            equal(available(ctl, 'n1', 'HDEL cart unseen', 'SREM nothing unseen'), [':0'] * 2)
+            ctl.kill('n1')
+        for node in NODES[1:]:
+            start_node(ctl, node, new)
+        wait_for('the finalize', lambda: ctl.must('upgrade', 'finalize', *SLOW) is not None, PATIENCE)
+        equal(available(ctl, 'n2', 'KV.WITH strong INCRBY contested 100', f'KV.WITH strong EXPIRE ended {TTL_S}'),
+              [':101', ':1'])
+        start_node(ctl, 'n1', new)
+        wait_for('the merging writes', lambda: assert_derived(ctl, 3, b'104'), PATIENCE)
+        equal(ctl.json('ledger', 'ls', '--bucket', 'shop'), [])
+
+
 @builds.at_levels(DERIVED_LEVEL)
 def the_derived_writes_of_an_upgraded_node_land_on_released_ones(old, new):
     with old.cluster() as ctl:
@@ -233,5 +257,6 @@ if __name__ == '__main__':
     sys.exit(builds.run([every_node_changes_its_release_with_held_writes_on_disk,
                          the_backup_of_a_last_node_restores_its_held_writes,
                          derived_writes_outlive_upgrades_and_rollbacks_and_land_after_the_finalize,
+                         merging_writes_outlive_upgrades_and_rollbacks_and_land_after_the_finalize,
                          the_derived_writes_of_an_upgraded_node_land_on_released_ones,
                          the_backup_of_a_last_node_restores_its_derived_writes]))

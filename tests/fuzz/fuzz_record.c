@@ -5,6 +5,7 @@
  * transaction's record and as a command of one. The same bytes are also read as the row of a held write, and merged.
  */
 #include "base/bytes.h"
+#include "replication/model/holding.h"
 #include "replication/model/merge.h"
 #include "replication/model/rewrite.h"
 #include "tests/fuzz/fuzz.h"
@@ -83,10 +84,10 @@ static struct blob *held_increment(void)
 	const struct held_value from = held_value_of(&before);
 	const struct held_value to = held_value_of(&after);
 	CLEANUP(buf_release) struct buf notes = BUF_INIT;
-	CLEANUP(buf_release) struct buf room = BUF_INIT;
+	CLEANUP(holding_room_release) struct holding_room room = {0};
 	const struct held_change change = held_change_of(HELD_INCREMENT, /* call= */ NULL, &from, &to, &notes);
-	struct held_entry entry = {.count = 1, .writes = {merge_begin(&before, 11)}};
-	merge_extend(&entry.writes[0], &change, &after, &room);
+	struct held_entry entry = {0};
+	holding_add(&entry, &(struct holding_context){.copy = &before, .detailed = true}, &change, &after, &room);
 	return held_entry_encode(&entry);
 }
 

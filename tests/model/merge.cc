@@ -54,6 +54,7 @@ struct Row {
 	Origin base;
 	uint8_t read, value, born, set, deleted;
 	uint8_t floor; /* the drop floor when the copy was read */
+	uint8_t last;  /* the time of its last write */
 	bool born_here, frozen;
 	uint8_t writes; /* the specification: a bit for each */
 };
@@ -198,7 +199,11 @@ class Model : public Explorer<State>
 			return mark.lost ? LOST : LANDED;
 		const bool untouched = r.origin == w.base;
 		apply_delete(r, w, floor);
-		if (w.floor < floor && !(untouched && w.base.time) && mutant != "nofloor")
+		/* A purge takes no mark of a later write. It has taken no delete of a value that is still there, and counters have none. */
+		const bool keeps_mark = w.last > floor || mutant == "oldmark";
+		const bool lives_on = r.value && (!has("-sessions") || r.born == w.born);
+		if (w.floor < floor && !(untouched && w.base.time) && !(keeps_mark && lives_on) &&
+		    mutant != "nofloor")
 			return mutant == "surelost" ? LOST : FORGOTTEN;
 		const Verdict verdict = merge(r, w, untouched);
 		mark = {w.number, verdict == LOST};
@@ -321,6 +326,7 @@ class Model : public Explorer<State>
 		const uint8_t now =
 			mutant == "walltime" ? wall : std::max(wall, byte(std::max(w.born, deleted) + 1));
 		w.id = s.count;
+		w.last = now;
 		w.number = mutant == "wallnumber" ? wall : ++s.numbers[holder];
 		if (was_absent || mutant == "heldreborn") {
 			w.born = now;
@@ -386,6 +392,7 @@ int main(int argc, char **argv)
 		"rowid",       /* a merged value gets the origin that the row's own result would have */
 		"noblock",     /* a replica's row does not block the purge */
 		"nofloor",     /* a row from before a purge lands as usual */
+		"oldmark",     /* it does so if its value lives on, although its mark may be gone */
 		"surelost",    /* such a row is listed as one that has certainly not landed */
 		"bytime",      /* a delete spares a value that was written after it */
 		"always",      /* a delete also ends a value that was born after it */

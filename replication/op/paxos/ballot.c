@@ -324,6 +324,13 @@ static void update_cut_lineage(const struct node_core *core, const struct op *op
 		record_lineage_shorten(r, kept);
 }
 
+/** R, which follows M, remembers if it has only touched the value of a put. */
+static void update_note_touch(const struct node_core *core, const struct record *m, struct record *r)
+{
+	if (r->life.born != 0 && core->map->desc.feature_level >= FEATURE_MERGE_DETAILS)
+		life_note_touch(r, m);
+}
+
 /** Gives R the expanded life of M, if held writes may ever need it. */
 static void update_carry_life(struct node_core *core, const struct op *op, const struct record *m, struct record *r)
 {
@@ -385,12 +392,14 @@ void update_accept(struct node_core *core, struct op *op, const struct record *m
 	if (BUGGIFY(core, lineage_short))
 		record_lineage_shorten(r, (uint32_t)rng_below(&core->rng, 2));
 	if (changes) {
+		update_note_touch(core, m, r);
 		splice = large_value_splice(core, op, m, r);
 		core_lend_value(core, req, made.value);
 		update_plan_next(core, op, req);
 	} else if (kind == ACCEPT_REWRITE) {
 		update_fill_same(op, m, r);
 		op_rewrite_fill(core, op, m, r);
+		update_note_touch(core, m, r);
 		splice = large_value_splice(core, op, m, r);
 		req->replica.no_sync = op->no_sync;
 		core_lend_value(core, req, op->paxos.made);

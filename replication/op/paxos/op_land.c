@@ -73,10 +73,13 @@ static bool fits_quota(struct node_core *core, struct op *op, const struct op *l
 
 static void answer(struct node_core *core, struct op *op)
 {
-	struct msg *m = op_result(core, op,
-				  op->any.too_old     ? KV_INVALID
-				  : op->any.conflicts ? KV_CONDITION_FAILED
-						      : KV_OK);
+	enum kv_status status = KV_OK;
+	if (op->any.too_old)
+		status = KV_INVALID;
+	else if (op->any.conflicts)
+		status = KV_CONDITION_FAILED;
+
+	struct msg *m = op_result(core, op, status);
 	m->result.version = op->any.was_held ? op->any.covered : op->any.origin;
 	m->result.update.existed = op->any.existed;
 	if (op->any.too_old) {
@@ -108,9 +111,14 @@ static void answer_followers(struct node_core *core, struct op *leader)
 
 static void keep_in_ledger(struct node_core *core, const struct op *op)
 {
-	if (!op->any.was_held || op->opcode == OP_LAND ||
-	    ((op->any.too_old || op->any.conflicts) && core->map->desc.feature_level >= FEATURE_MERGE))
+	if (!op->any.was_held || op->opcode == OP_LAND)
 		return;
+
+	/* Its holder keeps it as a loser. */
+	bool is_refused = op->any.too_old || op->any.conflicts;
+	if (is_refused && core->map->desc.feature_level >= FEATURE_MERGE)
+		return;
+
 	const struct record lost = op_put_record(op, op->any.origin);
 	const struct disk_key key = key_of(op);
 	/* A flush or an expiry of the write itself raises only the ID of its origin. */
@@ -181,23 +189,41 @@ static void fill_merged(struct node_core *core, struct op *op, struct msg *accep
 	op->paxos.attempt_open = true;
 }
 
+/** Of OP and the writes that wait behind it, the one that its ballot stores. HAS_LIFE: the record keeps the time of a delete. */
+static struct op *latest_of_turn(struct node_core *core, struct op *op, bool has_life)
+{
+	/* A later put would hide that delete from the holders. */
+	if (has_life && write_deletes(&op->write))
+		return op;
+
+	struct op *latest = op, *other = turn_first_waiting(op);
+	for (uint32_t i = 0; other && i < BALLOT_WRITES_MAX; i++, other = turn_next_waiting(other)) {
+		bool fits_ballot = may_follow(other) && other->any.origin.hlc < op->paxos.ballot.hlc;
+		if (fits_ballot && version_less(latest->any.origin, other->any.origin))
+			latest = other;
+	}
+
+	if (latest != op && !fits_quota(core, latest, op))
+		return op;
+	return latest;
+}
+
 static void fill_latest(struct node_core *core, struct op *op, const struct record *m, struct msg *accept)
 {
 	struct record *r = &accept->replica.record;
-	struct op *latest = op, *other = turn_first_waiting(op);
-	for (uint32_t i = 0; other && i < BALLOT_WRITES_MAX; i++, other = turn_next_waiting(other)) {
-		if (may_follow(other) && version_less(latest->any.origin, other->any.origin) &&
-		    other->any.origin.hlc < op->paxos.ballot.hlc)
-			latest = other;
-	}
-	if (latest != op && ((r->life.born != 0 && write_deletes(&op->write)) || !fits_quota(core, latest, op)))
-		latest = op;
+	struct op *latest = latest_of_turn(core, op, /* has_life= */ r->life.born != 0);
 	bool renews = MUTANT(heldtwice) && !latest->any.was_held;
 	const struct record rec = op_put_record(latest, renews ? op->paxos.ballot : latest->any.origin);
 	update_fill_same(op, &rec, r);
 	life_note(r, life_found_in(update_is_expired(op, m) ? NULL : m), /* manner= */ 0);
-	if (version_at_most(r->org, m->org)) /* see replaces_touched */
+
+	/* It replaces a value that was touched after it, and origins only rise. */
+	if (version_at_most(r->org, m->org)) {
 		r->org.hlc = m->org.hlc + 1;
+		if (core->map->desc.feature_level >= FEATURE_MERGE_DETAILS)
+			life_keep_intact(r);
+	}
+
 	core_lend_value(core, accept, latest->write.value);
 	latest->paxos.attempt_open = true;
 	op->any.covered = version_at_most(rec.org, m->org) ? r->org : latest->any.origin;
@@ -233,11 +259,17 @@ static bool is_below_purge(struct node_core *core, const struct op *op, const st
 	return version_at_most(version_max(op->any.origin, m->org), purge_floor(core, op, m));
 }
 
-/** True if OP, a first try, replaces M although a concurrent touch has given that a later origin. Otherwise a busy session could never end. */
-static bool replaces_touched(const struct op *op, const struct record *m)
+/** True if the plain put or delete OP is later than what M has. */
+static bool is_latest(const struct op *op, const struct record *m)
 {
-	return op->any.merges && merge_is_replaced(m, op->any.origin.hlc, write_deletes(&op->write)) &&
-	       !MUTANT(mergetouch);
+	if (version_less(m->org, op->any.origin))
+		return true;
+
+	/* At level available, a concurrent touch does not count. Otherwise a busy session could never end. */
+	if (op->any.merges && !MUTANT(mergetouch))
+		return merge_is_replaced(m, op->any.origin.hlc, write_deletes(&op->write));
+
+	return false;
 }
 
 /** OP does not replace M, which has to be stable before anyone is told so. */
@@ -249,6 +281,17 @@ static void yield_to(struct node_core *core, struct op *op, const struct record 
 		end_unchanged(core, op, m);
 	else if (update_has_value(core, op, m))
 		update_accept(core, op, m, ACCEPT_IDENTITY, NULL);
+}
+
+/** Gives the ledger M if MERGE takes something from it. That cannot wait: another ballot may finish this one, and would not know M. */
+static void keep_found(struct node_core *core, const struct op *op, const struct record *m,
+		       const struct merge *merge)
+{
+	const struct disk_key key = key_of(op);
+	if (merge->ends_later)
+		losers_keep(core, &key, m, VERSION_NONE, merge->rec.org, LEDGER_OVERWRITTEN);
+	else if (merge->may_undo_later && !coll_is_root(m->type, m->value))
+		ledger_add_late(core, &key, m, &merge->rec, LEDGER_OVERWRITTEN);
 }
 
 static void evaluate_merging(struct node_core *core, struct op *op, const struct record *m)
@@ -268,41 +311,60 @@ static void evaluate_merging(struct node_core *core, struct op *op, const struct
 	} else if (MAX(merge.rec.org.hlc, w.deleted) >= op->paxos.ballot.hlc) {
 		update_again(core, op); /* this node's clock has not reached the write yet */
 	} else {
-		/* Another ballot may finish this one, and would not know of the value. */
-		const struct disk_key key = key_of(op);
-		if (merge.ends_later)
-			losers_keep(core, &key, m, VERSION_NONE, merge.rec.org, LEDGER_OVERWRITTEN);
+		keep_found(core, op, m, &merge);
 		op->any.merged = &merge.rec;
 		update_accept(core, op, m, ACCEPT_LANDING, NULL);
 	}
 }
 
+static void evaluate_plain(struct node_core *core, struct op *op, const struct record *m)
+{
+	const struct derived_condition c = condition_of(op);
+	const struct record rec = op_put_record(op, op->any.origin);
+	op->any.existed |= op_judge(core, op) != SIGHT_HIDDEN;
+	op->any.conflicts = derived_conflicts(&c, &rec, m, purge_floor(core, op, m).hlc);
+	op->any.too_old = false;
+
+	/* It might revive a key whose deletion is forgotten. A delete or an expired put loses nothing by that. */
+	if (is_below_purge(core, op, m)) {
+		op->any.too_old = !record_hidden(&rec, op->asked_hlc) && !MUTANT(heldsilent);
+		yield_to(core, op, m);
+		return;
+	}
+
+	if (op->any.conflicts || !is_latest(op, m)) {
+		yield_to(core, op, m);
+		return;
+	}
+
+	/* This node's clock has not reached the write yet. */
+	if (MAX(rec.org.hlc, m->org.hlc + 1) >= op->paxos.ballot.hlc) {
+		update_again(core, op);
+		return;
+	}
+
+	/* keep_replaced may need the value. */
+	if (c.is_shared && write_deletes(&op->write) && !update_has_value(core, op, m))
+		return;
+
+	if (fits_quota(core, op, op))
+		update_accept(core, op, m, ACCEPT_LANDING, NULL);
+	else
+		refuse(core, op, KV_NO_SPACE, QUOTA_FULL_TEXT);
+}
+
 void op_land_evaluate(struct node_core *core, struct op *op, const struct record *m)
 {
+	KV_ASSERT(op->any.lands);
+
 	if (m->intent && !MUTANT(heldlock)) {
 		if (update_has_value(core, op, m))
 			core->hooks.locked(core, op, m);
 		return;
 	}
-	if (op->opcode == OP_LAND) {
-		if (update_has_value(core, op, m))
-			evaluate_merging(core, op, m);
-		return;
-	}
-	const struct derived_condition c = condition_of(op);
-	const struct record rec = op_put_record(op, op->any.origin);
-	bool below_purge = is_below_purge(core, op, m);
-	op->any.too_old = below_purge && !record_hidden(&rec, op->asked_hlc) && !MUTANT(heldsilent);
-	op->any.existed |= op_judge(core, op) != SIGHT_HIDDEN;
-	op->any.conflicts = derived_conflicts(&c, &rec, m, purge_floor(core, op, m).hlc);
-	if (below_purge || op->any.conflicts || (version_at_most(rec.org, m->org) && !replaces_touched(op, m)))
-		yield_to(core, op, m);
-	else if (MAX(rec.org.hlc, m->org.hlc + 1) >= op->paxos.ballot.hlc)
-		update_again(core, op); /* this node's clock has not reached the write yet */
-	else if (c.is_shared && write_deletes(&op->write) && !update_has_value(core, op, m))
-		return; /* the ledger may need it */
-	else if (fits_quota(core, op, op))
-		update_accept(core, op, m, ACCEPT_LANDING, NULL);
-	else
-		refuse(core, op, KV_NO_SPACE, QUOTA_FULL_TEXT);
+
+	if (op->opcode != OP_LAND)
+		evaluate_plain(core, op, m);
+	else if (update_has_value(core, op, m))
+		evaluate_merging(core, op, m);
 }

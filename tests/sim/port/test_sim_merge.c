@@ -252,6 +252,80 @@ static void an_item_that_the_stale_copy_had_is_not_forgotten(struct world *w)
 	CHECK(w, counts(w).held_losers == 1 && is_in_ledger(w, "apple"), "the ledger lacks the item");
 }
 
+static void a_removal_reaches_a_member_that_the_holder_has_not_seen(struct world *w)
+{
+	STRONG(w, 0, change_set("sadd", "online", "ada"));
+	settle(w, 1);
+	ASK(w, 1, change_set("sadd", "online", "bob"));
+	ASK(w, 1, change_set("sadd", "unseen", "bob"));
+	pass(w, USEC_PER_SEC);
+	ASK(w, 0, change_set("srem", "online", "bob"));
+	ASK(w, 0, change_set("srem", "unseen", "bob"));
+	settle(w, 0);
+	expect_member(w, "online", "bob", false);
+	expect(w, 1, "unseen", NULL);
+	CHECK(w, !is_in_ledger(w, "bob"), "the ledger has an entry");
+}
+
+static void the_ledger_has_a_member_that_may_have_been_added_again(struct world *w)
+{
+	STRONG(w, 0, change_set("sadd", "online", "ada"));
+	STRONG(w, 0, change_set("sadd", "online", "bob"));
+	settle(w, 1);
+	ASK(w, 0, change_set("srem", "online", "bob"));
+	pass(w, USEC_PER_SEC);
+	ASK(w, 1, change_set("srem", "online", "bob"));
+	ASK(w, 1, change_set("sadd", "online", "bob"));
+	settle(w, 0);
+	CHECK(w, is_in_ledger(w, "bob") && counts(w).held_losers == 0, "the conflict is not listed as such");
+}
+
+static void a_checked_out_cart_keeps_only_new_items(struct world *w)
+{
+	STRONG(w, 0, change_set("sadd", "cart", "apple"));
+	settle(w, 1);
+	ASK(w, 0, del("cart"));
+	restart(w, 0);
+	pass(w, NOTICED_US);
+	ASK(w, 1, change_set("sadd", "cart", "pear"));
+	settle(w, 0);
+	expect_member(w, "cart", "apple", false);
+	expect_member(w, "cart", "pear", true);
+}
+
+static void a_ttl_that_has_lost_and_ended_stays_in_the_ledger(struct world *w)
+{
+	STRONG(w, 0, incr("n"));
+	settle(w, 1);
+	ASK(w, 0, expire("n", NOTICED_US / USEC_PER_MSEC / 2));
+	pass(w, NOTICED_US);
+	ASK(w, 1, incr("n"));
+	settle(w, 0);
+	expect(w, 1, "n", "2");
+	CHECK(w, counts(w).held_losers == 1, "there is no loser");
+}
+
+/* The others touch by a ballot, and by a transaction. */
+static void the_later_set_wins_against_touches_only(struct world *w)
+{
+	settle(w, 1);
+	ASK(w, 1, set("alone", "earlier", HOUR_MS));
+	ASK(w, 1, set("locked", "earlier", HOUR_MS), set("appended", "earlier", HOUR_MS));
+	pass(w, USEC_PER_SEC);
+	ASK(w, 0, set("alone", "later", HOUR_MS), set("locked", "later", HOUR_MS),
+	    set("appended", "later", HOUR_MS));
+	pass(w, USEC_PER_SEC);
+	ASK(w, 1, touch("alone"));
+	ASK(w, 1, touch("alone"));
+	ASK(w, 1, touch("locked"), append("appended", "!", /* if_present= */ true));
+	ASK(w, 1, touch("locked"), touch("appended"));
+	settle(w, 0);
+	expect(w, 1, "alone", "later");
+	expect(w, 1, "locked", "later");
+	expect(w, 1, "appended", "earlier!");
+	CHECK(w, counts(w).held_losers == 1, "not just the SET before the APPEND has lost");
+}
+
 static void an_ended_session_stays_out_of_a_new_one(struct world *w)
 {
 	settle(w, 7);
@@ -284,6 +358,9 @@ static void old_hits_stay_in_their_window(struct world *w)
 {
 	STRONG(w, 0, set("hits", "50", 2 * NOTICED_US / USEC_PER_MSEC));
 	settle(w, 1);
+	/* The second write of a row has to forget its window by itself. */
+	ASK(w, 0, set("own", "9", 100));
+	pass(w, USEC_PER_SEC);
 	ASK(w, 0, set("own", "50", NOTICED_US / USEC_PER_MSEC), incr("own"));
 	ASK(w, 0, incr("hits"));
 	pass(w, 2 * NOTICED_US);
@@ -330,7 +407,7 @@ static void increments_survive_a_long_absence(struct world *w)
 {
 	STRONG(w, 0, incr("{a}n"), set("{a}old", "v", 0));
 	settle(w, 1);
-	ASK(w, 1, incr("{a}n"), del("{a}old"));
+	ASK(w, 1, set("{a}n", "2", 0), del("{a}old"));
 	pass(w, 2 * GRACE_MS * USEC_PER_MSEC);
 	ASK(w, 0, incr("{a}n"));
 	keep_rows(w, USEC_NEVER);
@@ -417,6 +494,11 @@ static const struct story stories[] = {
 	{increments_add, 3, MUTANT_mergemanner},
 	{increments_outlive_it_while_the_others_count, 3, MUTANT_mergebegun},
 	{an_item_that_the_stale_copy_had_is_not_forgotten, 3, MUTANT_mergenamed},
+	{a_removal_reaches_a_member_that_the_holder_has_not_seen, 3, MUTANT_mergenamed},
+	{the_ledger_has_a_member_that_may_have_been_added_again, 3, MUTANT_NONE},
+	{a_checked_out_cart_keeps_only_new_items, 3, MUTANT_NONE},
+	{a_ttl_that_has_lost_and_ended_stays_in_the_ledger, 3, MUTANT_mergeloser},
+	{the_later_set_wins_against_touches_only, 3, MUTANT_NONE},
 	{a_write_lands_once, 3, MUTANT_mergemarks},
 	{a_write_lands_once, 3, MUTANT_mergefreeze},
 	{increments_land_once_after_a_move, 4, MUTANT_NONE},
@@ -442,12 +524,12 @@ static const struct story stories[] = {
 
 static void the_stories_are_clean(void **state)
 {
-	tell_stories(stories, ARRAY_SIZE(stories), FEATURE_MERGE, /* hunts= */ false);
+	tell_stories(stories, ARRAY_SIZE(stories), FEATURE_MERGE_DETAILS, /* hunts= */ false);
 }
 
 static void each_story_needs_its_rule(void **state)
 {
-	tell_stories(stories, ARRAY_SIZE(stories), FEATURE_MERGE, /* hunts= */ true);
+	tell_stories(stories, ARRAY_SIZE(stories), FEATURE_MERGE_DETAILS, /* hunts= */ true);
 }
 
 /* ---- The shop ---- */
@@ -598,7 +680,8 @@ static void a_batch_of_seeds_loses_no_order_and_revives_no_session(void **state)
 	uint64_t first = batch_number("KV_SIM_FIRST", 1), count = batch_length("KV_SIM_MERGE_SEEDS", SEEDS_DEFAULT);
 	uint32_t failures = 0;
 	for (uint64_t seed = first; seed < first + count; seed++)
-		failures += fails(run_shop, seed, sizes[seed % ARRAY_SIZE(sizes)], FEATURE_MERGE);
+		failures += fails(run_shop, seed, sizes[seed % ARRAY_SIZE(sizes)],
+				  seed % 2 ? FEATURE_MERGE_DETAILS : FEATURE_MERGE);
 	assert_int_equal(failures, 0);
 }
 

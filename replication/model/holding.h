@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * How a holder adds a command to the row of its key (held_row.h). merge.h is the other half: how that row lands.
+ *
+ * The problem: a log of commands would grow with the traffic. So the commands are summed up in one held write, which has their result,
+ * what they read, what they changed (held_change.h) and when. A second write begins only once the first is frozen.
+ *
+ * The functions are pure, and nothing fails.
+ */
+#ifndef KV_REPLICATION_MODEL_HOLDING_H
+#define KV_REPLICATION_MODEL_HOLDING_H
+
+#include "replication/model/held_row.h"
+
+/** The holder at the time of a command. */
+struct holding_context {
+	const struct record *copy; /* its replica's, without a lock. NULL if it has none, or the key has a row */
+	hlc_t seal;                /* of its replica; 0 if it has none */
+	bool detailed;             /* the cluster has FEATURE_MERGE_DETAILS */
+};
+
+/** Memory for one holding_add. Zero it before use. */
+struct holding_room {
+	struct buf notes, removal, cleared;
+};
+
+void holding_room_release(struct holding_room *room);
+
+/**
+ * Adds CHANGE to E, which is zeroed if the key has no row. RESULT is what it leaves: its origin has the time of the command, and its
+ * version names the holder. E then points into CHANGE, RESULT and ROOM.
+ */
+void holding_add(struct held_entry *e, const struct holding_context *context, const struct held_change *change,
+		 const struct record *result, struct holding_room *room);
+
+/** When the key last got a held put or delete; 0: it has none. */
+hlc_t holding_replaced_at(const struct held_entry *e);
+
+/** True if the put or delete REC must not be added to E, because it is a repeat or a later write has replaced it. */
+bool holding_is_obsolete(const struct held_entry *e, const struct record *rec);
+
+#endif
