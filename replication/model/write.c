@@ -52,27 +52,54 @@ void write_init(struct write *w, uint16_t opcode, const struct msg_request *r, s
 	w->fence = r->fence;
 }
 
+static bool takes_operand(enum update_action action)
+{
+	return action != UPDATE_KEEP && action != UPDATE_DELETE && action != UPDATE_INCR;
+}
+
 const char *write_update_flaw(const struct msg_request *r)
 {
+	static const char unsupported[] =
+		"this version does not support the update's action or its condition on the expiry";
+	static const char unused[] = "the update has a value, delta or offset that its action does not use";
 	const struct msg_update *u = &r->update;
-	size_t operand_size = r->value.size - u->match_size;
-	bool has_operand = u->action != UPDATE_KEEP && u->action != UPDATE_DELETE && u->action != UPDATE_INCR;
-	if (u->action < UPDATE_KEEP || u->action > UPDATE_COLLECTION || (u->if_ttl & ~(uint32_t)IF_TTL_ALL))
-		return "this version does not support the update's action or its condition on the expiry";
-	if (r->ttl_ms != 0 && u->expires_ms != 0)
+	const struct slice operand = slice_of(r->value.data, r->value.size - u->match_size);
+
+	/* A later release may know more. To ignore that would carry out another update than the client means. */
+	if (u->action < UPDATE_KEEP || u->action > UPDATE_COLLECTION)
+		return unsupported;
+	if (u->if_ttl & ~(uint32_t)IF_TTL_ALL)
+		return unsupported;
+
+	/* A value has one expiry, and a deletion none. */
+	bool has_ttl = r->ttl_ms != 0;
+	bool has_time = u->expires_ms != 0;
+	if (has_ttl && has_time)
 		return "an update takes a time to live or a time of expiry, not both";
-	if (u->action == UPDATE_DELETE && (r->ttl_ms != 0 || u->expires_ms != 0))
+	if (u->action == UPDATE_DELETE && (has_ttl || has_time))
 		return "a delete takes no expiry";
+
+	/* A response has room for one value, and the other actions return their own result there. */
 	if (u->want_old && !update_can_return_old(u->action))
 		return "only an update that keeps, sets or deletes the value can return the previous one";
+
+	/* An argument that would have no effect shows a mistake of the caller. */
 	if (u->match_size > 0 && !u->if_match)
 		return "match_size needs if_match";
-	if ((operand_size > 0 && !has_operand) || (r->delta != 0 && u->action != UPDATE_INCR) ||
-	    (u->offset != 0 && u->action != UPDATE_SPLICE))
-		return "the update has a value, delta or offset that its action does not use";
-	if (u->action == UPDATE_SPLICE && operand_size == 0)
+	if (operand.size > 0 && !takes_operand(u->action))
+		return unused;
+	if (r->delta != 0 && u->action != UPDATE_INCR)
+		return unused;
+	if (u->offset != 0 && u->action != UPDATE_SPLICE)
+		return unused;
+
+	/* Two actions have rules for their operand. */
+	if (u->action == UPDATE_SPLICE && operand.size == 0)
 		return "a splice needs at least one byte to write";
-	return u->action == UPDATE_COLLECTION ? coll_operand_flaw(slice_of(r->value.data, operand_size)) : NULL;
+	if (u->action == UPDATE_COLLECTION)
+		return coll_operand_flaw(operand);
+
+	return NULL;
 }
 
 /** As coll_level_flaw. It reads the operand only if the cluster lacks a feature. */
