@@ -474,50 +474,135 @@ static unsigned manner_of(const struct write *w, bool leaves_nothing)
 	return MANNER_IN_PLACE | (u->action == UPDATE_INCR || u->action == UPDATE_INCR_FLOAT ? MANNER_RENEWS : 0u);
 }
 
+/* ---- the whole write ---- */
+
+/** The expiry that W asks for; 0: none. */
+static uint64_t wanted_expiry(const struct write *w, const struct write_context *context)
+{
+	return w->ttl_ms != 0 ? context->now_ms + w->ttl_ms : w->update.expires_ms;
+}
+
+/** Gives *RET the hash that the condition of W is compared with. False if pages are lacking. */
+static bool hash_for_condition(const struct write *w, const struct record *old, const struct coll_pages *pages,
+			       uint64_t *ret)
+{
+	if (!old || !w->condition.has_hash)
+		*ret = 0;
+	else if (coll_is_root(old->type, old->value))
+		return hash_of_root(old->type, old->value, pages, ret);
+	else
+		*ret = old->value_hash;
+	return true;
+}
+
+static bool names_pages_of(const struct write *w, const struct record *old)
+{
+	return old && root_same_pages(root_of(old->type, old->value), root_of(w->type, operand_of(w)));
+}
+
+/** Why a write may not act. Zeroed, it may. */
+struct objection {
+	enum update_refusal refusal;
+	const char *text;
+};
+
+static struct objection objection_to(const struct write *w, const struct record *old, uint64_t hash,
+				     const struct write_context *context)
+{
+	/* A client that has lost its lock must learn that first, whatever else is wrong. */
+	if (w->fence != 0 && w->fence < context->fence)
+		return (struct objection){REFUSAL_FENCE, "a higher fencing token was used on the key"};
+
+	/* The bytes of a collection mean nothing to a client, so no condition on them is judged. */
+	if (old && old->type != VALUE_STRING && needs_string(w))
+		return (struct objection){REFUSAL_WRONG_TYPE,
+					  "the key holds a collection, and the operation needs a string"};
+
+	const char *broken = old ? broken_on_value(w, old, hash, wanted_expiry(w, context)) : broken_on_absent(w);
+	if (broken)
+		return (struct objection){REFUSAL_CONDITION, broken};
+
+	/* The pages of a root that was read before a flush may be gone. */
+	if (sets_root(w) && !context->takes_any_root && !names_pages_of(w, old))
+		return (struct objection){REFUSAL_CONDITION, WRITE_OLD_ROOT_TEXT};
+
+	return (struct objection){REFUSAL_NONE, NULL};
+}
+
+/** When the value that W makes of OLD expires; 0: never. */
+static uint64_t expiry_after(const struct write *w, const struct record *old, const struct write_context *context)
+{
+	/* There is no expiry to keep, or W replaces it. */
+	if (!old || !w->update.keep_ttl)
+		return wanted_expiry(w, context);
+
+	if (old->expires_ms != 0)
+		return old->expires_ms;
+
+	/* A bucket's TTL is only for the keys that a write creates. */
+	if (w->update.ttl_if_new)
+		return 0;
+
+	return wanted_expiry(w, context);
+}
+
+/** Gives E, in which W has acted on OLD, what the record keeps besides the value. */
+static void complete_effect(const struct write *w, const struct record *old, const struct write_context *context,
+			    struct write_effect *e)
+{
+	KV_ASSERT(e->status == KV_OK);
+
+	/* A retry gets its response from the record's result. Where that is a sum or a size, it cannot say whether the key existed. */
+	if (!update_can_return_old(w->update.action))
+		e->update.existed = false;
+	else if (!w->basic)
+		e->result = pack_value(/* exists= */ old != NULL, w->update.want_old ? &e->returned : NULL);
+
+	/* An expiry in the past deletes the key. */
+	uint64_t expires_ms = expiry_after(w, old, context);
+	bool has_expired = expires_ms != 0 && expires_ms <= context->now_ms;
+	if (write_deletes(w) || has_expired)
+		e->tombstone = true;
+	e->expires_ms = e->tombstone ? 0 : expires_ms;
+
+	e->found = (uint8_t)life_found_in(old);
+	e->manner = (uint8_t)manner_of(w, /* leaves_nothing= */ e->tombstone);
+}
+
 bool write_apply(const struct write *w, const struct record *old, const struct write_context *context,
 		 struct write_effect *ret)
 {
-	const struct msg_update *u = &w->update;
-	uint64_t expires_ms = w->ttl_ms ? context->now_ms + w->ttl_ms : u->expires_ms;
 	KV_ASSERT(!old || old->has_value || !write_needs_value(w));
-	*ret = (struct write_effect){.status = KV_OK, .update.existed = old != NULL};
-	bool wrong_type = old && old->type != VALUE_STRING && needs_string(w);
-	if (old && u->want_old && !wrong_type)
-		ret->returned = old->value;
-	uint64_t hash = old ? old->value_hash : 0;
-	if (old && w->condition.has_hash && coll_is_root(old->type, old->value) &&
-	    !hash_of_root(old->type, old->value, context->pages, &hash)) {
+
+	uint64_t hash;
+	if (!hash_for_condition(w, old, context->pages, &hash)) {
 		*ret = without_pages;
 		return true;
 	}
-	const char *broken = old ? broken_on_value(w, old, hash, expires_ms) : broken_on_absent(w);
-	if (!broken && sets_root(w) && !context->takes_any_root &&
-	    !(old && root_same_pages(root_of(old->type, old->value), root_of(w->type, operand_of(w)))))
-		broken = WRITE_OLD_ROOT_TEXT;
-	if (w->fence != 0 && w->fence < context->fence)
-		refuse(ret, REFUSAL_FENCE, "a higher fencing token was used on the key");
-	else if (wrong_type)
-		refuse(ret, REFUSAL_WRONG_TYPE, "the key holds a collection, and the operation needs a string");
-	else if (broken)
-		refuse(ret, REFUSAL_CONDITION, broken);
-	else
-		act(w, old, context, ret);
+
+	/* Even a refusal returns the previous string. */
+	*ret = (struct write_effect){.status = KV_OK, .update.existed = old != NULL};
+	if (w->update.want_old && old && old->type == VALUE_STRING)
+		ret->returned = old->value;
+
+	const struct objection objection = objection_to(w, old, hash, context);
+	if (objection.refusal != REFUSAL_NONE) {
+		refuse(ret, objection.refusal, objection.text);
+		return true;
+	}
+
+	/* The action may refuse too, as an increment of a text does. */
+	act(w, old, context, ret);
 	if (ret->status != KV_OK)
 		return true;
+
+	/* Every action but a delete makes a value, unless memory is short. */
 	if (!ret->value && !write_deletes(w)) {
 		write_effect_release(ret);
 		return false;
 	}
-	if (!update_can_return_old(u->action))
-		ret->update.existed = false; /* a retry could not recover it */
-	else if (!w->basic)
-		ret->result = pack_value(old != NULL, u->want_old ? &ret->returned : NULL);
-	ret->expires_ms = u->keep_ttl && old && (old->expires_ms || u->ttl_if_new) ? old->expires_ms : expires_ms;
-	ret->tombstone |= write_deletes(w) || (ret->expires_ms != 0 && ret->expires_ms <= context->now_ms);
-	if (ret->tombstone)
-		ret->expires_ms = 0;
-	ret->found = (uint8_t)life_found_in(old);
-	ret->manner = (uint8_t)manner_of(w, ret->tombstone);
+
+	complete_effect(w, old, context, ret);
 	return true;
 }
 
