@@ -7,6 +7,7 @@
 #include "replication/held/held.h"
 #include "replication/model/holding.h"
 #include "replication/model/life.h"
+#include "replication/op/paxos/doubt.h"
 #include "replication/peers/detector.h"
 #include "replication/replica/slot.h"
 
@@ -64,12 +65,27 @@ static struct holding_context context_of(const struct holder_key *key)
 	return context;
 }
 
+/** The doubt about the copy on which the key's held writes build, or NULL. */
+static const struct doubt *doubt_about(const struct holder_key *key)
+{
+	const struct held_entry *e = &key->k->entry;
+	if (key->copy)
+		return doubt_find(key->core, key->copy->org);
+
+	/* Nothing of that copy is left. */
+	if (holding_replaced_at(e) != 0)
+		return NULL;
+
+	return doubt_find(key->core, e->writes[0].base);
+}
+
 /** Holds CHANGE, which leaves V at the time of ORIGIN. ONLY_CHECKS: it holds nothing. */
 static void hold(const struct holder_key *key, const struct held_change *change, const struct held_value *v,
 		 struct version origin, bool only_checks)
 {
 	struct node_core *core = key->core;
 	CLEANUP(holding_room_release) struct holding_room room = {0};
+	CLEANUP(buf_release) struct buf repeated = BUF_INIT;
 	struct held_entry e = key->k->entry;
 	struct record rec = {.org = origin,
 			     .tombstone = !v->exists,
@@ -86,8 +102,15 @@ static void hold(const struct holder_key *key, const struct held_change *change,
 	rec.ver.hlc = MAX(rec.ver.hlc, held_store_write(key->k)->rec.ver.hlc + 1);
 	rec.ver.id = hash64(slice_of(&core->config.node, sizeof core->config.node)) & ~(uint64_t)LIFE_MARK_LOST;
 
-	const struct holding_context context = context_of(key);
-	holding_add(&e, &context, change, &rec, &room);
+	struct holding_context context = context_of(key);
+	struct held_change own = *change;
+	const struct doubt *doubt = doubt_about(key);
+	if (doubt) {
+		own = held_change_repeat(change, &doubt->change, v, &repeated);
+		context.has_unsure_ttl = doubt->adds_ttl;
+	}
+
+	holding_add(&e, &context, &own, &rec, &room);
 	if (key->copy && key->value.exists)
 		e.covered = held_store_quota_bytes(key->k, key->copy);
 

@@ -46,6 +46,11 @@ static struct held_write *open_write(struct held_entry *e, const struct holding_
 	struct held_write w = begin_write(e->count > 0 ? &first->rec : c->copy, now);
 	w.detailed = c->detailed;
 	w.seal = c->seal;
+
+	/* If the others lack that TTL, they have not sent PERSIST. */
+	if (c->has_unsure_ttl && c->copy)
+		w.read_expires_ms = 0;
+
 	if (first->merges) {
 		w.born = first->born;
 		w.seal = first->seal;

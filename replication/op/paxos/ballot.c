@@ -19,6 +19,7 @@ static void update_prepare(struct node_core *core, struct op *op);
 
 static void update_doubt(struct node_core *core, struct op *op, const char *text)
 {
+	doubt_keep(core, op);
 	op_fail(core, op, KV_IN_DOUBT, /* in_doubt= */ true, text);
 	/* A retry may end before it has made an attempt of its own: there is nothing to hint. */
 	if (version_is_none(op->version))
@@ -393,6 +394,8 @@ void update_accept(struct node_core *core, struct op *op, const struct record *m
 		record_lineage_shorten(r, (uint32_t)rng_below(&core->rng, 2));
 	if (changes) {
 		update_note_touch(core, m, r);
+		if (r->life.born != 0)
+			doubt_draft(core, op, m, r, made.value);
 		splice = large_value_splice(core, op, m, r);
 		core_lend_value(core, req, made.value);
 		update_plan_next(core, op, req);

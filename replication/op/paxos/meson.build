@@ -4,6 +4,7 @@ replication_sources += files(
   'combine.c',
   'decide.c',
   'direct.c',
+  'doubt.c',
   'fate.c',
   'large_value.c',
   'op_delegate.c',

@@ -17,6 +17,7 @@ void turns_init(struct turns *t)
 	*t = (struct turns){0};
 	ilist_init(&t->idle);
 	ilist_init(&t->ready);
+	doubts_init(&t->doubts);
 }
 
 static struct turn *turn_find(const struct turns *t, uint32_t bucket, struct slice key)
@@ -71,6 +72,7 @@ void turns_release(struct turns *t)
 	while ((link = ilist_first(&t->idle)))
 		turn_free(t, container_of(link, struct turn, idle_link));
 	hmap_release(&t->map);
+	doubts_release(&t->doubts);
 }
 
 bool turn_take(struct node_core *core, struct op *op)
@@ -105,6 +107,7 @@ void turn_leave(struct node_core *core, struct op *op)
 		ilist_remove(&op->paxos.turn_link);
 	if (turn->running != op)
 		return;
+	doubt_draft_release(&turn->draft);
 	turn->running = NULL;
 	turn->used_us = core->now.mono_us;
 	struct ilink *link = ilist_pop_front(&turn->waiting);
@@ -278,4 +281,5 @@ void turns_sweep(struct node_core *core)
 			break;
 		turn_free(t, turn);
 	}
+	doubts_sweep(&t->doubts, core->now.mono_us);
 }

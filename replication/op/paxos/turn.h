@@ -15,6 +15,7 @@
 #include "base/hmap.h"
 #include "base/ilist.h"
 #include "replication/model/record.h"
+#include "replication/op/paxos/doubt.h"
 
 struct node_core;
 struct op;
@@ -35,6 +36,8 @@ struct turn {
 	struct version reserving; /* the last ballot that has versions reserved below it (combine.h) */
 	usec_t contended_us;      /* until then other nodes are taken to run ballots on the key too */
 	usec_t reads_wait_us;     /* until then no further read of this core starts a ballot on the key (rival.h) */
+
+	struct doubt_draft draft;
 };
 
 struct turns {
@@ -43,6 +46,7 @@ struct turns {
 	uint32_t idle_count;
 	size_t bytes;       /* of the bases of all turns */
 	struct ilist ready; /* of struct op: their turn has come */
+	struct doubts doubts;
 };
 
 void turns_init(struct turns *t);

@@ -10,6 +10,7 @@
 
 #include "collection/operand.h"
 #include "replication/core/core.h"
+#include "replication/op/op.h"
 
 enum { SEEDS_DEFAULT = 9, HELD_KEYS_DEFAULT = 60, HOUR_MS = 3600000, NAME_SIZE = 24 };
 
@@ -326,6 +327,58 @@ static void the_later_set_wins_against_touches_only(struct world *w)
 	CHECK(w, counts(w).held_losers == 1, "not just the SET before the APPEND has lost");
 }
 
+static bool node_0_awaits_accepts(const struct sim *sim)
+{
+	for (uint32_t i = 0; i < sim->options.core_count; i++) {
+		const struct hmap *ops = &sim->nodes[0].cores[i].core->ops;
+		for (struct hmap_node *node = hmap_first(ops); node; node = hmap_next(ops, node)) {
+			const struct op *op = container_of(node, struct op, node);
+			if (op->phase == PHASE_ACCEPTING && op->bucket == SIM_TXN_BUCKET && !op->answered)
+				return true;
+		}
+	}
+	return false;
+}
+
+/** Only node 0 accepts the STEPS, and their client sends them again. The others then add MEMBER to the cart. */
+static void repeat_after_doubt(struct world *w, const struct txn_step *steps, const char *member)
+{
+	pass(w, NOTICED_US);
+	start(w, 0, 0, /* available= */ true, steps);
+	usec_t end_us = w->sim.now_us + NOTICED_US;
+	while (!node_0_awaits_accepts(&w->sim))
+		assert_true(sim_step(&w->sim, end_us));
+
+	sim_node_crash(&w->sim.nodes[1]);
+	sim_node_crash(&w->sim.nodes[2]);
+	settle(w, 1);
+	sim_node_start(&w->sim.nodes[1]);
+	sim_node_start(&w->sim.nodes[2]);
+	await(w);
+	CHECK(w, w->clients->outcome == UNKNOWN, "the first try is not in doubt");
+	CHECK(w, ask(w, 0, /* available= */ true, steps) == HELD, "the repeat is not held");
+	pass(w, NOTICED_US);
+	CHECK(w, ASK(w, 1, change_set("sadd", "cart", member)) == BY_QUORUM, "the others have no quorum");
+	settle(w, 0);
+}
+
+static void a_repeat_survives_its_try_in_doubt(struct world *w)
+{
+	STRONG(w, 0, change_set("sadd", "cart", "apple"));
+	repeat_after_doubt(w, STEPS(change_set("sadd", "cart", "pear")), "fig");
+	expect_member(w, "cart", "pear", true);
+	repeat_after_doubt(w, STEPS(change_set("srem", "cart", "apple")), "kiwi");
+	expect_member(w, "cart", "apple", false);
+
+	repeat_after_doubt(
+		w, STEPS(change_set("sadd", "cart", "plum"), expire("cart", 5 * NOTICED_US / USEC_PER_MSEC)),
+		"lime");
+	expect_member(w, "cart", "plum", true);
+	CHECK(w, counts(w).held_losers == 0, "there is a loser");
+	pass(w, 5 * NOTICED_US);
+	expect(w, 1, "cart", NULL);
+}
+
 static void an_ended_session_stays_out_of_a_new_one(struct world *w)
 {
 	settle(w, 7);
@@ -499,6 +552,7 @@ static const struct story stories[] = {
 	{a_checked_out_cart_keeps_only_new_items, 3, MUTANT_NONE},
 	{a_ttl_that_has_lost_and_ended_stays_in_the_ledger, 3, MUTANT_mergeloser},
 	{the_later_set_wins_against_touches_only, 3, MUTANT_NONE},
+	{a_repeat_survives_its_try_in_doubt, 3, MUTANT_NONE},
 	{a_write_lands_once, 3, MUTANT_mergemarks},
 	{a_write_lands_once, 3, MUTANT_mergefreeze},
 	{increments_land_once_after_a_move, 4, MUTANT_NONE},
