@@ -21,7 +21,13 @@ static enum trouble trouble_of(const struct node_core *core, node_id node)
 		return TROUBLE_DOWN;
 	if (detector_is_degraded(core, node))
 		return TROUBLE_DEGRADED;
-	bool poor = state != PEER_SELF && core->detector->peers[node].health >= HEALTH_POOR;
+
+	/* A transfer keeps the node up, but holds a request up as it does the heartbeats (transfer.h). */
+	const struct peer *p = &core->detector->peers[node];
+	if (p->transfer_us > p->heard_us + PROBE_FRESH_US)
+		return TROUBLE_SUSPECT;
+
+	bool poor = state != PEER_SELF && p->health >= HEALTH_POOR;
 	bool late = distance_is_overdue(core, node) || distance_is_hung(core, node);
 	return state == PEER_SUSPECT || poor || late ? TROUBLE_SUSPECT : TROUBLE_NONE;
 }
