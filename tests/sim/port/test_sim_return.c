@@ -52,6 +52,17 @@ static void restart_the_others(struct world *w)
 	expect_no_overtaking(w);
 }
 
+static void pause_the_others(struct world *w)
+{
+	STRONG(w, 0, set("session", "ada", HOUR_MS));
+	usec_t until_us = w->sim.now_us + 2 * NOTICED_US;
+	w->sim.nodes[1].paused_until_us = w->sim.nodes[2].paused_until_us = until_us;
+	serve_alone(w);
+
+	pass(w, until_us - w->sim.now_us);
+	expect_no_overtaking(w);
+}
+
 static void restart_beside_a_silent_node(struct world *w)
 {
 	settle(w, 1);
@@ -86,6 +97,8 @@ static void check(void (*tell)(struct world *w), uint32_t nodes)
 
 static void a_restarted_node_overtakes_no_held_write(void **state) { check(restart_the_others, 3); }
 
+static void a_node_that_was_paused_overtakes_no_held_write(void **state) { check(pause_the_others, 3); }
+
 static void a_silent_node_delays_only_the_level_available_and_not_for_long(void **state)
 {
 	check(restart_beside_a_silent_node, 3);
@@ -97,6 +110,7 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_restarted_node_overtakes_no_held_write),
+		cmocka_unit_test(a_node_that_was_paused_overtakes_no_held_write),
 		cmocka_unit_test(a_silent_node_delays_only_the_level_available_and_not_for_long),
 		cmocka_unit_test(a_get_without_a_replica_is_refused_at_once),
 	};
