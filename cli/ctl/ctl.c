@@ -73,14 +73,16 @@ struct kv_config *ctl_config(struct ctl *ctl)
 
 /**
  * Calls that take no timeout, such as kv_nodes, use the client's. A longer --timeout applies to them too, and any
- * --timeout keeps them from waiting longer for a login.
+ * --timeout keeps them from waiting longer for a login or a slow connection.
  */
 static enum kv_status extend_timeout(const struct ctl *ctl, struct kv_config *config, struct kv_error *err)
 {
 	enum { LIBRARY_DEFAULT_MS = 1000 };
 	char text[16];
-	if (ctl->shared || ctl->args.timeout_ms == 0)
+	if (ctl->shared)
 		return KV_OK;
+	if (ctl->args.timeout_ms == 0)
+		return kv_config_set(config, "wait_transfers", "true", err);
 	snprintf(text, sizeof text, "%u", MAX(ctl->args.timeout_ms, (uint32_t)LIBRARY_DEFAULT_MS));
 	return kv_config_set(config, "timeout_ms", text, err);
 }

@@ -383,6 +383,7 @@ static usec_t attempt_deadline_us(const struct request *r, usec_t now_us)
 void request_wait_for_node(struct request *r, usec_t now_us, usec_t end_us)
 {
 	r->attempt_end_us = end_us;
+	r->awaits_transfer = false;
 	usec_t late_us = roll_call_applies(r) ? roll_call_due_us(r, now_us) : hedge_due_us(r, now_us);
 	timer_set(&r->engine->links, &r->timer, MIN(end_us, late_us));
 }
@@ -473,6 +474,45 @@ static bool is_any_login_pending(const struct link_set *links)
 	return pending;
 }
 
+#define TRANSFER_CHECK_US    (100 * USEC_PER_MSEC)
+#define TRANSFER_WAIT_MAX_US (5 * USEC_PER_MINUTE) /* of one try */
+
+static bool is_behind_transfer(const struct request *r, usec_t now_us)
+{
+	/* Requests for an overloaded node have to time out, so that its queue gets shorter. */
+	if (link_is_overloaded(r->at, now_us) || now_us >= r->on_link.queued_us + TRANSFER_WAIT_MAX_US)
+		return false;
+
+	return link_is_transferring(r->at, now_us);
+}
+
+/* A link that makes progress is alive, and another try would send the same bytes over the same wire. True if R waits on. */
+static bool wait_for_transfer(struct request *r, usec_t now_us)
+{
+	if ((r->phase != REQUEST_QUEUED && r->phase != REQUEST_SENT) || r->policy != &request_policy_usual)
+		return false;
+
+	bool is_behind = is_behind_transfer(r, now_us);
+	if (is_behind && (r->stretches || r->engine->config.wait_transfers))
+		r->on_link.deadline_us = r->deadline_us =
+			MAX(r->deadline_us, now_us + r->timeout_ms * USEC_PER_MSEC);
+	if (now_us >= r->deadline_us)
+		return false;
+
+	if (is_behind) {
+		r->awaits_transfer = true;
+		timer_set(&r->engine->links, &r->timer, MIN(now_us + TRANSFER_CHECK_US, r->deadline_us));
+		return true;
+	}
+
+	if (!r->awaits_transfer)
+		return false;
+
+	/* The transfer is over, so the node's share of the time begins. */
+	request_wait_for_node(r, now_us, request_try_end_us(r, now_us));
+	return true;
+}
+
 static void on_timer(struct timer *timer)
 {
 	struct request *r = container_of(timer, struct request, timer);
@@ -484,6 +524,8 @@ static void on_timer(struct timer *timer)
 		follow_line(r);
 	if (request_is_in_line(r) ? is_any_login_pending(&r->engine->links) : awaited && awaited->hello)
 		restart_timeout(r, now_us);
+	if (wait_for_transfer(r, now_us))
+		return;
 	if (now_us >= r->deadline_us)
 		deadline_passed(r);
 	else if (r->at && now_us < r->attempt_end_us)

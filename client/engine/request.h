@@ -77,11 +77,12 @@ struct request {
 	bool mapless; /* it has waited for a map, to find a near node, and goes on without */
 	enum retry_safety safety;
 	const struct request_policy *policy;
-	uint32_t timeout_ms; /* 0: the client's default; unless that was set, a login does not count against it */
-	bool shares_default; /* timeout_ms is a part of that default, or the default of its kind of call */
-	bool blocks_caller;  /* it is the only request of a blocking call */
-	bool could_hold;     /* the option may_hold applies to it, or would */
-	bool increments;     /* its command adds to an integer */
+	uint32_t timeout_ms;  /* 0: the client's default; unless that was set, a login does not count against it */
+	bool shares_default;  /* timeout_ms is a part of that default, or the default of its kind of call */
+	bool blocks_caller;   /* it is the only request of a blocking call */
+	bool awaits_transfer; /* its timer watches a transfer on its link */
+	bool could_hold;      /* the option may_hold applies to it, or would */
+	bool increments;      /* its command adds to an integer */
 	uint32_t tries_max;
 	uint32_t delay_ms; /* it starts that much later */
 	uint32_t park_ms;  /* a poll (long_poll.h): the part of the time-out for which a node may keep it */
@@ -210,6 +211,9 @@ void request_pause_until(struct request *r, usec_t resume_us);
 
 /** For policies: R waits on its link until END_US, or until a hedge or a roll call is due. */
 void request_wait_for_node(struct request *r, usec_t now_us, usec_t end_us);
+
+/** When a try that is sent at NOW_US is given up. */
+usec_t request_try_end_us(const struct request *r, usec_t now_us);
 
 /** R does not go to LINK (may be NULL) again in this round. */
 void request_mark_tried(struct request *r, const struct link *link);

@@ -60,7 +60,7 @@ static bool has_command(const struct msg *m)
 	       (m->request.update.action == UPDATE_COLLECTION || txn_is_command(&m->request.txn));
 }
 
-static usec_t try_end_us(const struct request *r, usec_t now_us)
+usec_t request_try_end_us(const struct request *r, usec_t now_us)
 {
 	return retry_unanswered(r->safety) ? r->policy->attempt_end_us(r, now_us) : r->deadline_us;
 }
@@ -186,7 +186,7 @@ static void fill_admin_deadline(struct request *r, usec_t now_us, uint32_t left_
 		break;
 	case OP_CLUSTER_CHANGE: {
 		/* A refusal that comes after this try was given up would leave the change in doubt. */
-		usec_t try_us = MAX(try_end_us(r, now_us), now_us) - now_us;
+		usec_t try_us = MAX(request_try_end_us(r, now_us), now_us) - now_us;
 		m->change.deadline_ms = MIN(answer_within_ms((uint32_t)(try_us / USEC_PER_MSEC)), DEADLINE_MAX_MS);
 		break;
 	}
@@ -245,7 +245,7 @@ static void note_sent(struct request *r, usec_t now_us)
 
 	r->sent_count++;
 	r->on_link.sent_us = now_us;
-	request_wait_for_node(r, now_us, try_end_us(r, now_us));
+	request_wait_for_node(r, now_us, request_try_end_us(r, now_us));
 }
 
 /** Ends R, which its link has let go already. */

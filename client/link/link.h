@@ -191,6 +191,8 @@ struct link {
 	size_t input_size;
 	struct reply *incoming; /* frame whose body is being read */
 	size_t incoming_size;
+	usec_t upload_checked_us;
+	bool is_uploading; /* as of then */
 	uint32_t failures;
 	usec_t paused_until_us;
 	bool suspect;
@@ -238,6 +240,9 @@ bool link_is_stuck(const struct link *link, const struct link_try *t);
 
 /** The node of this open link owes an answer, and has sent no byte for LEAST_US and for longer than is usual. */
 bool link_is_silent(const struct link *link, usec_t least_us, usec_t now_us);
+
+/** True if large values are crossing the connection right now, in either direction. Responses wait behind them. */
+bool link_is_transferring(struct link *link, usec_t now_us);
 
 /** Connects if there is need, moves what fits from the queue to the socket. For the links in `dirty`. */
 void link_flush(struct link *link);

@@ -2,12 +2,18 @@
 /* A link's failure detector: pauses after failures, suspicion, probes, the keep-alive of parked polls, and verifying quiet connections. */
 #include "client/link/link_inside.h"
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+
 enum {
 	PAUSE_FIRST_MS = 100,
 	PAUSE_MAX_MS = 2000,
 	GIVE_UP_COUNTS_MS = 100, /* who waits less learns nothing about the node */
 	POLL_SILENCE_MS = 1000,  /* of a node until it is pinged, and again until its polls move on */
 	PATIENCE_MIN_MS = 100,   /* silence of a node that owes an answer, until it is suspect */
+	TRANSFER_SIZE_MIN = 16 << 10,
+	TRANSFER_STILL_MS = 500, /* without progress, until a transfer has stalled */
+	UPLOAD_FRESH_MS = 20,    /* the kernel is not asked again sooner */
 };
 
 usec_t link_backoff_until_us(struct link *link, uint32_t doublings)
@@ -137,4 +143,33 @@ bool link_is_silent(const struct link *link, usec_t least_us, usec_t now_us)
 	usec_t since_us = MAX(link->heard_us, link->owed_since_us);
 	return link_is_open(link) && link_owed_count(link) + link->abandoned > 0 &&
 	       now_us > since_us + MAX(least_us, usual_us);
+}
+
+static bool is_uploading(const struct link *link)
+{
+	struct tcp_info info;
+	socklen_t size = sizeof info;
+	if (transport_unacked_size(&link->transport) < TRANSFER_SIZE_MIN)
+		return false;
+	if (getsockopt(link->transport.fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0)
+		return false;
+
+	/* A frozen node closes its window, and then no segment is in flight. */
+	return info.tcpi_unacked > 0 && info.tcpi_last_ack_recv < TRANSFER_STILL_MS;
+}
+
+bool link_is_transferring(struct link *link, usec_t now_us)
+{
+	if (link->state != LINK_OPEN)
+		return false;
+
+	bool awaits_rest = link->incoming && reply_body_size(link->incoming) >= TRANSFER_SIZE_MIN;
+	if (awaits_rest && now_us < link->heard_us + TRANSFER_STILL_MS * USEC_PER_MSEC)
+		return true;
+
+	if (now_us >= link->upload_checked_us + UPLOAD_FRESH_MS * USEC_PER_MSEC) {
+		link->upload_checked_us = now_us;
+		link->is_uploading = is_uploading(link);
+	}
+	return link->is_uploading;
 }

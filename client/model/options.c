@@ -103,6 +103,7 @@ static const struct key_row key_rows[] = {
 	{"max_inflight", offsetof(struct kv_config, max_inflight), CONN_INFLIGHT_MAX, 1, MAX_INFLIGHT_MAX, NULL},
 	{"retry_attempts", offsetof(struct kv_config, retry_attempts), 3, 1, RETRY_ATTEMPTS_MAX, NULL},
 	{"wait_throttled", offsetof(struct kv_config, wait_throttled), 0, 0, 0, bool_choices},
+	{"wait_transfers", offsetof(struct kv_config, wait_transfers), 0, 0, 0, bool_choices},
 	{"ordered", offsetof(struct kv_config, ordered), 1, 0, 0, bool_choices},
 	{"hedge_ms", offsetof(struct kv_config, hedge_ms), 20, 0, DEADLINE_MAX_MS, NULL},
 	{"route", offsetof(struct kv_config, route), ROUTE_TO_REPLICA, 0, 0, route_choices},

@@ -35,6 +35,7 @@ struct kv_config {
 	uint32_t staleness_ms;
 	uint32_t timeout_ms;
 	bool has_timeout; /* it was set, and so covers logins and transactions of any size */
+	uint32_t wait_transfers;
 	uint32_t connect_timeout_ms;
 	bool has_connect_timeout; /* it was set, and so ends the attempt however distant the node is */
 	uint32_t max_inflight;

@@ -81,6 +81,7 @@ cli_tests = {
   'available': [files('available.py'), kvctl, kvd],
   'merging': [files('merging.py'), kvctl, kvd],
   'held_guards': [files('held_guards.py'), kvctl, kvd],
+  'slow_link': [files('slow_link.py'), kvctl, kvd],
   'last_node': [files('last_node.py'), kvctl, kvd],
   'large_collections': [files('large_collections.py'), kvctl, kvd, collection_driver],
   'typed': [files('typed.py'), kvctl, kvd],
@@ -99,7 +100,7 @@ cli_tests = {
 # Those whose stories take other paths through kvctl than each other, for builds with sanitizers.
 cli_sanitized = ['life_cycle', 'redis_blocking', 'redis_large', 'redis_port', 'redis_scripts', 'redis_collections', 'redis_channels', 'kvctl_shell', 'kvctl_usage']
 # Those that scripts/test leaves to its phase slow.
-cli_slow = ['service', 'stalled_readers', 'stored_kinds', 'held_tools', 'kvctl_zones', 'databases', 'recipes', 'kvctl_restore', 'kvctl_restore_state', 'kvctl_backup_txn', 'redis_clients', 'txn', 'disks', 'power', 'one_read', 'idle', 'insight', 'kvctl_export',
+cli_slow = ['slow_link', 'service', 'stalled_readers', 'stored_kinds', 'held_tools', 'kvctl_zones', 'databases', 'recipes', 'kvctl_restore', 'kvctl_restore_state', 'kvctl_backup_txn', 'redis_clients', 'txn', 'disks', 'power', 'one_read', 'idle', 'insight', 'kvctl_export',
   'kvctl_members', 'kvctl_plans', 'kvctl_trace', 'redis_deletions', 'redis_info', 'distant', 'readiness', 'redis_stranded', 'available', 'merging', 'last_node', 'shop', 'lost_pages']
 # With a sanitizer and beside other tests, they or their longest scripts reach the time limit.
 cli_alone = get_option('b_sanitize') == 'none' ? [] : ['life_cycle', 'redis_large', 'redis_scripts']
