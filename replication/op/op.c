@@ -305,7 +305,10 @@ void op_send(struct node_core *core, struct op *op, uint32_t position, struct ms
 
 void op_send_all(struct node_core *core, struct op *op, uint32_t bits, const struct msg *m)
 {
-	if (bits != 0 && offers_are_useful(core) && !m->replica.want_value) /* an offer has no value */
+	if (bits == 0)
+		return;
+
+	if (offers_are_useful(core) && !m->replica.want_value) /* an offer has no value */
 		bits &= ~op_offer_send(core, op, bits, m);
 
 	for (uint32_t i = 0; i < op->row.count; i++) {

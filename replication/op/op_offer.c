@@ -147,7 +147,10 @@ static bool could_use_offer(const struct op *op, const struct msg_replica *r)
 
 uint32_t op_offer_send(struct node_core *core, struct op *op, uint32_t bits, const struct msg *m)
 {
-	if (!could_use_offer(op, &m->replica))
+	KV_ASSERT(bits != 0 && !m->replica.want_value);
+	uint32_t first = (uint32_t)__builtin_ctz(bits);
+	bool only_own = bits == 1u << first && op->row.nodes[first] == core->self;
+	if (only_own || !could_use_offer(op, &m->replica))
 		return 0;
 
 	if (offer_is_needless(core, m) && !BUGGIFY(core, offer_needless))

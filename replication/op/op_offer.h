@@ -16,7 +16,7 @@ struct op_offers {
 	uint8_t misses[PARTITIONS_MAX]; /* offers in a row that were waited for in vain */
 };
 
-/** Sends M, which is borrowed, to those replicas in BITS that get an offer, now or later. Returns them. */
+/** Sends M, which is borrowed and wants no value, to those of the one or more replicas in BITS that get an offer, now or later. Returns them. */
 uint32_t op_offer_send(struct node_core *core, struct op *op, uint32_t bits, const struct msg *m);
 
 /** Drops the requests that wait; op->offer.wait must be set. */

@@ -72,8 +72,10 @@ void answer_now(struct node_core *core, node_id to, const struct served *served,
 		struct blob *bytes)
 {
 	struct msg *copy = actions_copy(core->out, m, sizeof *m);
-	copy->answer.carriers =
-		actions_copy(core->out, m->answer.carriers, m->answer.carrier_count * sizeof m->answer.carriers[0]);
+	copy->answer.carriers = NULL;
+	if (m->answer.carrier_count > 0)
+		copy->answer.carriers = actions_copy(core->out, m->answer.carriers,
+						     m->answer.carrier_count * sizeof m->answer.carriers[0]);
 	core_lend_value(core, copy, told_of(m, bytes));
 	served_answer(core, served, to, copy);
 	core_send(core, to, copy);

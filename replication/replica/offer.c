@@ -36,12 +36,12 @@ bool offer_is_needless(const struct node_core *core, const struct msg *m)
 	if (!place)
 		return false;
 
-	/* All replicas keep a key in memory for a while after they have overwritten it. */
-	if (place->slot)
-		return place->slot->state == SLOT_READY && place->slot->key_state.mem.count > 0;
+	/* The other replicas stored it at the same time, and caches keep a head longer than a value. */
+	if (place->written)
+		return true;
 
 	/* Those that are asked for a key again and again have it in their caches. */
-	return m->opcode == OP_READ && place->used && place->left_out == 0;
+	return m->opcode == OP_READ && !place->slot && place->used && place->left_out == 0;
 }
 
 enum offer_outcome offer_make(struct node_core *core, uint16_t leaf, struct msg_replica *r)

@@ -85,6 +85,7 @@ static void shorten(struct record_cache *c, struct cached *e)
 	blob_unref(e->record);
 	e->record = head;
 	e->left_out = value_size;
+	e->written = false;
 	add(c, e);
 }
 
@@ -166,6 +167,7 @@ struct loan record_cache_lend(struct record_cache *c, uint16_t partition, uint32
 	if (!loan.known) {
 		blob_unref(loan.record);
 		loan.record = NULL;
+		e->written = false;
 	}
 	return loan;
 }
@@ -214,7 +216,11 @@ const struct cached *record_cache_peek(const struct record_cache *c, uint32_t bu
 
 const struct cached *record_cache_use(struct record_cache *c, uint32_t bucket, struct slice key, bool value)
 {
-	struct cached *e = record_cache_find(c, bucket, key);
+	return record_cache_use_place(c, record_cache_find(c, bucket, key), value);
+}
+
+const struct cached *record_cache_use_place(const struct record_cache *c, struct cached *e, bool value)
+{
 	if (!e || e->slot || !(cached_holds(c, e) || MUTANT(restdrop)) || (value && e->left_out > 0))
 		return NULL;
 	e->used = true;

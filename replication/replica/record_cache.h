@@ -31,7 +31,8 @@ struct cached {
 	uint32_t bucket;
 	uint16_t partition;
 	uint16_t key_size;
-	bool used; /* since it came here, or since others went in its place */
+	bool used;    /* since it came here, or since others went in its place */
+	bool written; /* public: this node has stored the record, and has not been short of room for it since */
 	uint8_t key[];
 };
 
@@ -90,6 +91,9 @@ const struct cached *record_cache_peek(const struct record_cache *c, uint32_t bu
 
 /** The same for a request, which is a reason to keep it. With VALUE only if no value is left out. */
 const struct cached *record_cache_use(struct record_cache *c, uint32_t bucket, struct slice key, bool value);
+
+/** The same for E, which record_cache_find has returned. */
+const struct cached *record_cache_use_place(const struct record_cache *c, struct cached *e, bool value);
 
 /** Forgets all keys of PARTITION, whose range is being removed from the disk. */
 void record_cache_drop(struct record_cache *c, uint16_t partition);

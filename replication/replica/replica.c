@@ -75,6 +75,7 @@ static bool store_record(struct node_core *core, struct slot *slot, const struct
 		blob_unref(slot->bytes);
 	slot->bytes = bytes;
 	slot->state = SLOT_READY;
+	slot->place->written = true;
 
 	struct disk_put
 		puts[1 + TREE_PUTS_MAX + INDEX_PUTS_MAX + DUE_PUTS_MAX + RESCUE_PUTS_MAX + CHANGED_PUTS_MAX];
@@ -317,10 +318,11 @@ static struct served served_now(const struct node_core *core, const struct msg *
 }
 
 /** A read of a key without a slot, if the record cache has what it asks for. Nothing about such a key is on its way to the disk. */
-static bool serve_cached(struct node_core *core, node_id from, const struct msg *req, usec_t arrived_us)
+static bool serve_cached(struct node_core *core, struct cached *place, node_id from, const struct msg *req,
+			 usec_t arrived_us)
 {
 	const struct msg_replica *r = &req->replica;
-	const struct cached *cached = record_cache_use(&core->slots->cache, r->bucket, r->key, r->want_value);
+	const struct cached *cached = record_cache_use_place(&core->slots->cache, place, r->want_value);
 	if (!COVER_IF(cached, read_from_cache))
 		return false;
 	struct key_state k = {0};
@@ -619,8 +621,9 @@ static void take_request(struct node_core *core, node_id from, const struct msg 
 	}
 	if (answer_dropped(core, from, m))
 		return;
-	struct slot *slot = slots_find(core->slots, r->bucket, r->key);
-	if (!slot && m->opcode == OP_READ && serve_cached(core, from, m, arrived_us))
+	struct cached *place = record_cache_find(&core->slots->cache, r->bucket, r->key);
+	struct slot *slot = place ? place->slot : NULL;
+	if (!slot && m->opcode == OP_READ && serve_cached(core, place, from, m, arrived_us))
 		return;
 	if (!slot) {
 		uint16_t leaf = hash_leaf(key_hash(r->key), core->map->desc.partitions);

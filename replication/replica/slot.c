@@ -147,6 +147,7 @@ void slot_forget_record(struct slot *slot)
 	blob_unref(slot->bytes);
 	slot->bytes = NULL;
 	slot->state = SLOT_COLD;
+	slot->place->written = false;
 }
 
 void slots_forget_records(struct slots *s)

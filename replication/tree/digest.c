@@ -153,30 +153,40 @@ void digests_note_read(struct node_core *core, uint16_t partition)
 	if (!t || t->state != TREE_READY || t->digests || siphash_key_is_zero(trees->digest_key))
 		return;
 
-	t->quorum_reads++;
-	uint64_t cost_in_reads = t->keys / DIGEST_KEYS_PER_READ + t->bytes / DIGEST_BYTES_PER_READ;
-	if (t->quorum_reads <= cost_in_reads || trees->digester)
+	if (t->digester || ilink_is_linked(&t->digest_link))
 		return;
 
+	t->quorum_reads++;
+	uint64_t cost_in_reads = t->keys / DIGEST_KEYS_PER_READ + t->bytes / DIGEST_BYTES_PER_READ;
+	if (t->quorum_reads <= cost_in_reads)
+		return;
+
+	ilist_push_back(&trees->digests_due, &t->digest_link);
+	digests_advance(core);
+}
+
+static void begin_build(struct node_core *core, struct tree *t)
+{
+	KV_ASSERT(t->state == TREE_READY && !t->digests && !t->digester);
 	struct tree *digester = xcalloc(1, sizeof *digester);
-	digester->partition = partition;
+	digester->partition = t->partition;
 	digester->uncounted = true;
 	digester->digests = xcalloc(LEAVES_PER_PARTITION, sizeof digester->digests[0]);
 	tree_build_begin(core, digester);
-	trees->digester = t->digester = digester;
-	digests_advance(core);
+	core->trees->digester = t->digester = digester;
 }
 
 void digests_advance(struct node_core *core)
 {
-	struct tree *digester = core->trees->digester;
-	if (!digester || digester->scanning)
-		return;
+	struct trees *trees = core->trees;
+	if (trees->digester && trees->digester->state == TREE_AWAY && !trees->digester->scanning)
+		tree_free(TAKE_PTR(trees->digester));
 
-	if (digester->state == TREE_AWAY)
-		tree_free(TAKE_PTR(core->trees->digester));
-	else if (tree_may_build(core, digester) && !core_yields(core))
-		tree_build_page(core, digester, DIGEST_BUILD_ROWS);
+	if (!trees->digester && !ilist_is_empty(&trees->digests_due))
+		begin_build(core, container_of(ilist_pop_front(&trees->digests_due), struct tree, digest_link));
+
+	if (trees->digester && tree_may_build(core, trees->digester) && !core_yields(core))
+		tree_build_page(core, trees->digester, DIGEST_BUILD_ROWS);
 }
 
 static void end_build(struct tree *t)
@@ -202,6 +212,8 @@ void digests_built(struct node_core *core)
 
 void digests_forget(struct node_core *core, struct tree *t)
 {
+	if (ilink_is_linked(&t->digest_link))
+		ilist_remove(&t->digest_link);
 	if (t->digester)
 		end_build(t);
 

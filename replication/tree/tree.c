@@ -33,8 +33,6 @@ void tree_add(struct tree *t, uint16_t leaf, const struct tree_item *item, const
 	if (item->size == 0)
 		return;
 	struct tree_leaf *l = &t->leaves[leaf];
-	if (item->digest != 0)
-		t->digests[leaf] ^= item->digest;
 	l->hash ^= item->hash;
 	l->bytes += item->size;
 	l->keys++;
@@ -63,8 +61,6 @@ bool tree_take(struct tree *t, uint16_t leaf, const struct tree_item *item)
 	struct tree_leaf *l = &t->leaves[leaf];
 	if (!can_have(l, item))
 		return false;
-	if (item->digest != 0)
-		t->digests[leaf] ^= item->digest;
 	l->hash ^= item->hash;
 	l->bytes -= item->size;
 	l->keys--;
@@ -297,6 +293,7 @@ void trees_set_map(struct node_core *core)
 		trees->journal = hash_u64(hash_u64(core->config.boot_nonce) +
 					  core->config.incarnation * SHARDS_MAX + core->config.shard);
 		ilist_init(&trees->open);
+		ilist_init(&trees->digests_due);
 	}
 	trees->count = partitions;
 	for (uint32_t p = core->config.shard; p < partitions; p += core->config.shard_count) {

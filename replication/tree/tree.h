@@ -56,6 +56,7 @@ struct trees {
 	uint64_t trimmed;  /* of them: removed */
 
 	struct siphash_key digest_key; /* see digest.h */
+	struct ilist digests_due;      /* of the trees that wait for the digester */
 	struct digest_recent *recent;  /* owned; NULL before the first digests */
 	struct tree *digester;         /* owned: a second tree of one partition, built for its digests; or NULL */
 };

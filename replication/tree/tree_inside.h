@@ -74,11 +74,12 @@ struct tree {
 	bool marked;              /* READY: the rows on disk are complete and right */
 	struct ilink open_link;   /* while they are right together with the deltas from `opened` on */
 	struct journal_place opened;
-	usec_t changed_us;     /* last change */
-	uint32_t changed;      /* a bit for each branch whose row on disk is not what it should be */
-	uint64_t *digests;     /* owned: one for each leaf (digest.h), or NULL */
-	struct tree *digester; /* trees.digester while that builds them, or NULL */
-	uint64_t quorum_reads; /* since it has been without them */
+	usec_t changed_us;        /* last change */
+	uint32_t changed;         /* a bit for each branch whose row on disk is not what it should be */
+	uint64_t *digests;        /* owned: one for each leaf (digest.h), or NULL */
+	struct tree *digester;    /* trees.digester while that builds them, or NULL */
+	uint64_t quorum_reads;    /* since it has been without them */
+	struct ilink digest_link; /* in trees.digests_due */
 	struct tree_leaf leaves[LEAVES_PER_PARTITION];
 };
 
@@ -147,7 +148,7 @@ uint64_t digest_of_record(const struct node_core *core, const struct disk_key *k
 void digests_put(struct node_core *core, struct tree *t, const struct disk_key *key, const struct record *before,
 		 const struct record *after, uint64_t after_size);
 
-/** Lets the digester read its next page; it has read the last one. */
+/** Lets the digester go on; it has read the last one. */
 void digests_advance(struct node_core *core);
 void digests_built(struct node_core *core);
 

@@ -15,6 +15,13 @@
 #include "replication/tree/tree.h"
 #include "replication/tree/tree_inside.h"
 
+/** Adds ITEM to the digest of its leaf, or takes it away, if T is a digester. */
+static void toggle_digest(struct tree *t, uint16_t leaf, const struct tree_item *item)
+{
+	if (t->digests)
+		t->digests[leaf] ^= item->digest;
+}
+
 /* ---- order of keys ---- */
 
 static int key_compare(const struct disk_key *a, const struct disk_key *b)
@@ -75,6 +82,8 @@ void tree_build_change(struct node_core *core, struct tree *t, const struct disk
 	bool counted = tree_take(t, key->leaf, before);
 	KV_ASSERT(counted);
 	tree_add(t, key->leaf, after, core->catalog_stored);
+	toggle_digest(t, key->leaf, before);
+	toggle_digest(t, key->leaf, after);
 }
 
 void tree_build_free(struct tree *t)
@@ -254,7 +263,7 @@ static bool add_row(const struct node_core *core, struct tree *t, const struct d
 		.ending = !rec.tombstone && rec.expires_ms != 0,
 	};
 	if (t->digests)
-		item.digest = digest_of_record(core, &row->key, &rec, item.size);
+		t->digests[row->key.leaf] ^= digest_of_record(core, &row->key, &rec, item.size);
 	tree_add(t, row->key.leaf, &item, core->catalog_stored);
 	return true;
 }
@@ -282,6 +291,7 @@ static void count_touched(const struct node_core *core, struct tree *t, const st
 			continue;
 		COVER(tree_counts_touched);
 		tree_add(t, k->leaf, &k->item, core->catalog_stored);
+		toggle_digest(t, k->leaf, &k->item);
 		forget_touched(t->build, k);
 	}
 }
