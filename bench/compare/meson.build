@@ -10,6 +10,7 @@ rocks_alone = executable('rocks_alone', 'rocks_alone.c', include_directories: ro
 probe = executable('probe', 'dial.c', 'probe.c', include_directories: root_inc, dependencies: base_dep, build_by_default: false)
 standstill = executable('standstill', 'standstill.c', include_directories: root_inc, dependencies: [base_dep, threads_dep],
   build_by_default: false)
+shared_module('slow_reads', 'slow_reads.c', name_prefix: '', build_by_default: false)
 counters = executable('counters', 'counters.c', include_directories: root_inc, dependencies: client_dep, build_by_default: false)
 executable('pages', 'pages.c', include_directories: root_inc, dependencies: [client_dep, base_dep], build_by_default: false)
 events_kvd = static_library('events_kvd', 'events_kvd.c', include_directories: root_inc, dependencies: [client_dep, base_dep],
