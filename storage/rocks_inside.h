@@ -21,6 +21,8 @@ struct store_rocks {
 	rocksdb_writeoptions_t *write_synced;
 	rocksdb_writeoptions_t *write_unsynced;
 	rocksdb_readoptions_t *read_any;
+	rocksdb_readoptions_t *read_passing; /* as read_any, but adds nothing to the block cache */
+	uint64_t cache_blocks;               /* of STORE_DATA that fit there */
 	rocksdb_readoptions_t *read_cached;
 	struct rocks_writer *writers[1 + STORE_PARTS_MAX]; /* NULL before their first use */
 	struct cipher *cipher;                             /* NULL: the store is not encrypted */
@@ -45,7 +47,8 @@ struct store_rocks {
 
 	_Atomic int failed; /* enum kv_status of failure, KV_OK before */
 	pthread_mutex_t failure_mutex;
-	struct error failure; /* guarded by failure_mutex */
+	struct error failure;        /* guarded by failure_mutex */
+	_Atomic uint64_t data_reads; /* gets of STORE_DATA that may use the disk */
 };
 
 struct store_rocks *store_rocks_of(struct store *s);

@@ -68,6 +68,7 @@ static enum kv_status database_open(struct store_rocks *r, const struct rocks_co
 	struct rocks_options options;
 	rocks_options_init(&options, config, r->pace.filter);
 	rocks_options_cache_metadata(&options, config, tables_size(r->directory));
+	r->cache_blocks = config->cache_size / ROCKS_DATA_BLOCK_SIZE;
 	if (r->cipher)
 		rocks_options_skip_compression(&options);
 	char *message = NULL;

@@ -261,7 +261,8 @@ void rocks_options_init(struct rocks_options *o, const struct rocks_config *conf
 	rocksdb_options_set_create_missing_column_families(o->db, 1);
 
 	/* Most reads of data are for one key, and many for keys that do not exist yet. */
-	o->tables[STORE_DATA] = table_options(o->cache, config->write_buffer_size, 8192, /* bloom= */ true);
+	o->tables[STORE_DATA] =
+		table_options(o->cache, config->write_buffer_size, ROCKS_DATA_BLOCK_SIZE, /* bloom= */ true);
 	set_data_sizes(o->tables[STORE_DATA], config);
 	/* Searching a memtable takes as long as asking twenty files' filters, and it seldom has a key that is not cached. */
 	rocksdb_options_set_memtable_prefix_bloom_size_ratio(o->tables[STORE_DATA], MEMTABLE_BLOOM_RATIO);
@@ -291,7 +292,7 @@ void rocks_options_cache_metadata(struct rocks_options *o, const struct rocks_co
 		change_options(
 			&o->tables[i],
 			"block_based_table_factory={cache_index_and_filter_blocks=true;"
-			"index_type=kTwoLevelIndexSearch;index_block_restart_interval=16;metadata_block_size=16384;"
+			"index_type=kTwoLevelIndexSearch;index_block_restart_interval=4;metadata_block_size=16384;"
 			"metadata_cache_options={top_level_index_pinning=kAll;unpartitioned_pinning=kAll}}",
 			&message);
 	/* With the block_size_deviation of the data, a filter's partition has a hundredth of metadata_block_size. */

@@ -11,6 +11,8 @@
 
 #include "storage/store_rocks.h"
 
+#define ROCKS_DATA_BLOCK_SIZE 8192u
+
 /* So many times the files of the first level that are compacted together slow writes down, and stop them. */
 enum { LEVEL0_SLOW_TIMES = 3, LEVEL0_STOP_TIMES = 4 };
 

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/bytes.h"
+#include "base/hash.h"
 #include "storage/keyspace.h"
 #include "storage/rocks_dir.h"
 #include "storage/rocks_write.h"
@@ -13,6 +14,8 @@
 /* Table numbers are cipher domains, which makes them part of an encrypted store's format. */
 _Static_assert(STORE_DATA == 0 && STORE_META == 1 && STORE_TREE == 2 && STORE_HINT == 3 && STORE_LEDGER == 4,
 	       "tables keep their numbers");
+
+enum { CACHE_ADMITS_ONE_IN = 8 };
 
 #define NOT_AUTHENTIC "Corruption: an encrypted value failed authentication"
 
@@ -130,6 +133,22 @@ static enum kv_status take_pinned(struct store_rocks *r, enum store_table table,
 	return authentic ? KV_OK : KV_CORRUPT;
 }
 
+/**
+ * Putting a block into a full cache takes an eighth of a read, and most blocks leave it unused. So only a random part of the reads do that
+ * (q-LRU). A block that is read often, such as a part of an index, still enters soon, and then stays longer.
+ */
+static const rocksdb_readoptions_t *disk_read_options(struct store_rocks *r, enum store_table table)
+{
+	if (table != STORE_DATA)
+		return r->read_any;
+
+	uint64_t number = atomic_fetch_add_explicit(&r->data_reads, 1, memory_order_relaxed);
+	if (number < r->cache_blocks)
+		return r->read_any; /* the cache may still have room */
+
+	return hash_u64(number) % CACHE_ADMITS_ONE_IN == 0 ? r->read_any : r->read_passing;
+}
+
 static enum kv_status store_rocks_get(struct store *s, enum store_table table, struct slice key, bool cache_only,
 				      struct buf *ret)
 {
@@ -142,8 +161,8 @@ static enum kv_status store_rocks_get(struct store *s, enum store_table table, s
 	striped_count(&r->reads, 1);
 	char *message = NULL;
 	rocksdb_pinnableslice_t *pinned =
-		rocksdb_get_pinned_cf(r->db, cache_only ? r->read_cached : r->read_any, r->tables[table],
-				      (const char *)key.data, key.size, &message);
+		rocksdb_get_pinned_cf(r->db, cache_only ? r->read_cached : disk_read_options(r, table),
+				      r->tables[table], (const char *)key.data, key.size, &message);
 	if (message) {
 		KV_ASSERT(!pinned);
 		if (!cache_only || !rocks_is_cache_miss(message))
@@ -455,6 +474,7 @@ void store_rocks_free(struct store_rocks *r)
 	rocksdb_writeoptions_destroy(r->write_synced);
 	rocksdb_writeoptions_destroy(r->write_unsynced);
 	rocksdb_readoptions_destroy(r->read_any);
+	rocksdb_readoptions_destroy(r->read_passing);
 	rocksdb_readoptions_destroy(r->read_cached);
 	int error = pthread_mutex_destroy(&r->failure_mutex);
 	KV_ASSERT(error == 0);
@@ -522,6 +542,8 @@ struct store_rocks *store_rocks_alloc(void)
 	rocksdb_writeoptions_set_sync(r->write_synced, 1);
 	r->write_unsynced = rocksdb_writeoptions_create();
 	r->read_any = rocksdb_readoptions_create();
+	r->read_passing = rocksdb_readoptions_create();
+	rocksdb_readoptions_set_fill_cache(r->read_passing, 0);
 	r->read_cached = rocksdb_readoptions_create();
 	rocksdb_readoptions_set_read_tier(r->read_cached, 1); /* kBlockCacheTier */
 	/* That tier still reads the partitions of an index from the disk. A deadline that has passed prevents it. */
