@@ -4,8 +4,9 @@
 
 usage: uncached.py OLD NEW [ROW]... [--seconds N] [--keys N] [--size BYTES]
 
-OLD and NEW are build directories with server/kvd. NEW also has cli/kvctl, and in bench/compare/ counters, slow_reads.so
-and, for the Redis rows, peerload. A cluster of each serves the same load in turns. CPU leaves out flushes and compactions.
+OLD and NEW are build directories with server/kvd. NEW also has cli/kvctl, and in bench/compare/ counters,
+slow_reads.so and, for the Redis rows, peerload. A cluster of each serves the same load in turns.
+CPU leaves out flushes and compactions.
 """
 
 import argparse
@@ -67,7 +68,8 @@ def fill(cluster: Any, rows: list[Row], options: argparse.Namespace) -> None:
 
     ready = None
     for _ in range(WARM_UPS_MAX):
-        cluster.run(cluster.bench('get@strong=1', '--ops', options.keys // 4, '--inflight', 16, '--keys', options.keys))
+        cluster.run(cluster.bench('get@strong=1', '--ops', options.keys // 4, '--inflight', 16,
+                                  '--keys', options.keys))
         before, ready = ready, cluster.counters().get('digests_ready', 0)
         if ready == before:
             return
@@ -80,7 +82,7 @@ def set_disks(cluster: Any, read_us: tuple[int, int, int]) -> None:
 
 
 def turn(cluster: Any, row: Row, options: argparse.Namespace) -> dict[str, float]:
-    load = servers.KvdRedisPort.load if row.redis else servers.Kvd.load
+    load: Any = servers.KvdRedisPort.load if row.redis else servers.Kvd.load
     argv = load(cluster, row.operation, row.clients, 1, HOT_KEYS if row.hot else options.keys, options.size,
                 options.seconds, INTERVAL_MS)
     pids, reads = cluster.pids(), cluster.counters()['disk_reads']

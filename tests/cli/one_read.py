@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Nodes without a record cache use the coordinator's record instead of their disks, and reads stay right through faults.
+"""Nodes without a record cache read one disk for a quorum, and reads stay right through faults.
 
 usage: one_read.py KVCTL KVD
 """
@@ -92,6 +92,14 @@ def writes_over_offered_records_keep_the_trees_right(ctl, data):
     assert_trees_match_records(ctl, NODES)
 
 
+def reads_are_right_after_a_purge(ctl, data):
+    ctl.must('config', 'set', 'deletes.keep', '1s')
+    deleted = list(data.values.values()).count('$-1')
+    wait_for('the purge', lambda: all(total(ctl, [node], 'gc_purged_total') >= deleted for node in NODES), PATIENCE)
+    ctl.must('config', 'set', 'deletes.keep', '4h')
+    data.check(NODES)
+
+
 def reads_are_right_after_partitions_have_moved(ctl, data):
     ctl.must('dev', 'add', '--dir', ctl.dir, seconds=PATIENCE)
     data.change('n4')
@@ -127,6 +135,7 @@ def reads_are_right_after_a_salvage(ctl, data):
 TESTS = [
     a_node_that_missed_writes_reads_them_while_their_hints_are_away,
     writes_over_offered_records_keep_the_trees_right,
+    reads_are_right_after_a_purge,
     reads_are_right_after_partitions_have_moved,
     a_reload_turns_it_off,
     reads_are_right_after_a_salvage,

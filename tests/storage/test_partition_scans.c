@@ -334,6 +334,29 @@ static void pinned_filters_leave_room_for_blocks(void **state)
 	store_close(model);
 }
 
+static void a_full_cache_admits_a_block_after_a_few_reads(void **state)
+{
+	enum { CACHE_SIZE = 256 << 10, KEYS = 100, READS_MAX = 200 };
+	CLEANUP(buf_release) struct buf key = BUF_INIT, value = BUF_INIT;
+	struct store *model = store_mem_new(1), *s = open_with_cache(NULL, CACHE_SIZE);
+	write_numbered(s, model, NUMBERED_ROWS);
+	assert_same_values(s, model, /* cache_only= */ false);
+
+	uint32_t total = 0;
+	for (int i = 0; i < KEYS; i++) {
+		const struct slice name = numbered_key((uint32_t)rng_below(&rng, NUMBERED_ROWS), &key);
+		for (int reads = 0; store_get(s, STORE_DATA, name, /* cache_only= */ true, &value) == KV_AGAIN;
+		     reads++) {
+			assert_true(reads < READS_MAX);
+			assert_int_equal(store_get(s, STORE_DATA, name, /* cache_only= */ false, &value), KV_OK);
+			total++;
+		}
+	}
+	assert_in_range(total, 4 * KEYS, 12 * KEYS);
+	store_close(s);
+	store_close(model);
+}
+
 static void the_sums_of_many_files_follow_flushes_and_compactions(void **state)
 {
 	enum { ROWS = 2000, AGAIN = 100 };
@@ -362,6 +385,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_starved_cache_gives_right_answers_and_unpins_the_filters, set_up,
 						tear_down),
 		cmocka_unit_test_setup_teardown(pinned_filters_leave_room_for_blocks, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(a_full_cache_admits_a_block_after_a_few_reads, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(the_sums_of_many_files_follow_flushes_and_compactions, set_up,
 						tear_down),
 		cmocka_unit_test_setup_teardown(a_large_value_is_not_read_for_other_partitions, set_up, tear_down),
