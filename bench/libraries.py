@@ -4,11 +4,11 @@
 
 usage: libraries.py OLD... NEW [--kinds A,B] [--keys N,N] [--buckets N,N] [--rtt MS,MS] [--nodes BUILD]
 
-OLD and NEW are build directories with the same optimization, oldest first, each inside its source tree. libraries.c
-is compiled once, for the oldest. The libraries take turns on three nodes of NEW, forwards and then backwards.
+OLD and NEW are build directories with the same optimization, oldest first, each inside its source tree. The program,
+compare/libraries.c, is compiled for the oldest. The libraries take two turns each on three nodes of NEW.
 
-A line has each library's calls a second, its own CPU time for a call, and its failures. The exit code is 1 if NEW has
-less than 80 % of an old library's rate, or fails where an old one does not.
+A line has each library's calls a second, its own CPU time for a call, and its failures. The exit code is 1 if NEW
+has less than 80 % of an old library's rate, or fails where an old one does not.
 """
 
 import argparse
@@ -22,8 +22,8 @@ import sys
 import tempfile
 from collections.abc import Iterator
 
-KINDS = ('get,put,put_ballot,put_ttl,put_eventual,put_session,put_any,put_absent,del,add,append,rpush,hset,sadd,xadd,'
-         'txn,outcome,open')
+KINDS = ('get,put,put_ballot,put_ttl,put_eventual,put_session,put_any,put_absent,del,add,append,rpush,hset,sadd,'
+         'xadd,txn,outcome,open')
 ONE_AT_A_TIME = ('outcome', 'open')
 RATE_SHARE_MIN = 0.8
 
@@ -58,7 +58,7 @@ class Tally:
 
 def compile_program(build: str, folder: str) -> str:
     program = os.path.join(folder, 'libraries')
-    source = os.path.join(os.path.dirname(__file__), 'libraries.c')
+    source = os.path.join(os.path.dirname(__file__), 'compare', 'libraries.c')
     subprocess.run(['cc', '-O2', source, f'-I{build}/../client/include', f'-I{build}/client/include',
                     f'{build}/client/libkvclient.so.1', '-pthread', '-o', program], check=True)
     return program
@@ -98,8 +98,13 @@ def compare(title: str, argv: list[str], builds: list[str]) -> bool:
     *olds, new = tallies
     share = new.rate() / max(1, *(old.rate() for old in olds))
     keeps_up = share >= RATE_SHARE_MIN and (new.failed == 0 or all(old.failed > 0 for old in olds))
-    print(title, *tallies, f'{share:5.0%} {"" if keeps_up else "WORSE"} {new.reason}'.rstrip(), sep=' | ', flush=True)
+    verdict = f'{share:5.0%} {"" if keeps_up else "WORSE"} {new.reason}'
+    print(title, *tallies, verdict.rstrip(), sep=' | ', flush=True)
     return keeps_up
+
+
+def absolute(path: str) -> str:
+    return os.path.abspath(path)
 
 
 def numbers(text: str) -> list[int]:
@@ -108,9 +113,9 @@ def numbers(text: str) -> list[int]:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.split('\n', 1)[0])
-    parser.add_argument('olds', nargs='+', metavar='OLD', type=os.path.abspath)
-    parser.add_argument('new', metavar='NEW', type=os.path.abspath)
-    parser.add_argument('--nodes', type=os.path.abspath, help='the build of the nodes, in place of NEW')
+    parser.add_argument('olds', nargs='+', metavar='OLD', type=absolute)
+    parser.add_argument('new', metavar='NEW', type=absolute)
+    parser.add_argument('--nodes', type=absolute, help='the build of the nodes, in place of NEW')
     parser.add_argument('--kinds', default=KINDS, help='%(default)s')
     parser.add_argument('--keys', type=numbers, default='1,10000', help='in each bucket')
     parser.add_argument('--buckets', type=numbers, default='1,100')

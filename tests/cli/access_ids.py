@@ -97,7 +97,8 @@ def an_id_without_an_owner_resolves_for_any_user(c):
 
 def a_search_of_all_buckets_finds_the_write_and_audits_no_denial(c):
     def denied_buckets():
-        texts = [path.read_text().rpartition('\n')[0] for path in pathlib.Path(c.dir).glob('n*/data/audit/access.jsonl')]
+        paths = pathlib.Path(c.dir).glob('n*/data/audit/access.jsonl')
+        texts = [path.read_text().rpartition('\n')[0] for path in paths]
         events = [json.loads(line) for text in texts for line in text.splitlines()]
         return [event['bucket_number'] for event in events if event.get('key') == 'a/sought']
 
