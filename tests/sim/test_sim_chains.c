@@ -20,6 +20,7 @@ enum {
 	SCRIPTS = 16,
 	WRITES = 24,
 	RUNS_MAX = 12, /* of one script */
+	CALM_RUNS_MAX = 200,
 	DEADLINE_MS = 1000,
 	LOST_PCT = 3, /* of requests, as if a guard had refused them, and of responses */
 	RIVAL_PCT = 6,
@@ -180,21 +181,25 @@ static bool send_run(struct script *s)
 	return place.index > 0;
 }
 
-static void run_scripts(struct sim *sim)
+/** Sends a new script in at most RUNS chains. True if all its writes were decided. */
+static bool run_script(struct script *s, uint32_t runs)
 {
-	struct script s = {.sim = sim};
-	cluster_clock_observe(&s.clock, hlc_from_wall_us(sim_node_now(&sim->nodes[0]).wall_us), sim->now_us);
+	struct sim *sim = s->sim;
+	s->clock = (struct cluster_clock){0};
+	cluster_clock_observe(&s->clock, hlc_from_wall_us(sim_node_now(&sim->nodes[any_node(sim)]).wall_us),
+			      sim->now_us);
 	sim->on_answer = on_answer;
-	sim->on_answer_arg = &s;
+	sim->on_answer_arg = s;
 
-	while (s.number < SCRIPTS && !sim->verdict.violated) {
-		draw_script(&s);
-		for (uint32_t run = 0; run < RUNS_MAX && send_run(&s); run++)
+	draw_script(s);
+	for (; runs > 0 && send_run(s); runs--) {
+		if (!sim->healed)
 			faults_answered(sim);
 	}
 
 	sim->on_answer = NULL;
 	sim->on_answer_arg = NULL;
+	return runs > 0;
 }
 
 static bool is_clean(uint64_t seed)
@@ -207,9 +212,18 @@ static bool is_clean(uint64_t seed)
 	sim_init(sim, &options);
 	assert_true(sim_start(sim) && sim_catalog_create_strong(sim, SIM_TXN_BUCKET));
 	faults_start(sim);
-	run_scripts(sim);
+	struct script s = {.sim = sim};
+	while (s.number < SCRIPTS && !sim->verdict.violated)
+		run_script(&s, RUNS_MAX);
 
-	bool clean = !sim->verdict.violated && sim_finish(sim);
+	if (!sim->verdict.violated && sim_finish(sim)) {
+		sim_txn_lift_limit(sim);
+		if (!run_script(&s, CALM_RUNS_MAX))
+			verdict_fail(&sim->verdict, "liveness", UINT32_MAX,
+				     "a script does not end after the faults");
+	}
+
+	bool clean = !sim->verdict.violated;
 	if (!clean)
 		printf("# seed %u: %s\n", (unsigned)seed, sim->verdict.message);
 	sim_release(sim);
@@ -228,7 +242,7 @@ static void pipelined_writes_keep_their_order(void **state)
 		return;
 	for (size_t i = 0; i < ARRAY_SIZE(marks); i++)
 		assert_true(batch_hit(marks[i]));
-	assert_in_range(decided_total, count * SCRIPTS * WRITES / 2, count * SCRIPTS * WRITES);
+	assert_true(decided_total > count * SCRIPTS * WRITES / 4); /* outages end about half of the scripts early */
 }
 
 #ifdef KV_MUTANTS
