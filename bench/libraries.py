@@ -4,8 +4,8 @@
 
 usage: libraries.py OLD... NEW [--kinds A,B] [--keys N,N] [--buckets N,N] [--rtt MS,MS] [--nodes BUILD]
 
-OLD and NEW are build directories with the same optimization, oldest first, each inside its source tree. The program,
-compare/libraries.c, is compiled for the oldest. The libraries take two turns each on three nodes of NEW.
+OLD and NEW are build directories with the same optimization, oldest first, each inside its source tree.
+compare/libraries.c is compiled for the oldest. The libraries take two turns each on three nodes of NEW.
 
 A line has each library's calls a second, its own CPU time for a call, and its failures. The exit code is 1 if NEW
 has less than 80 % of an old library's rate, or fails where an old one does not.
