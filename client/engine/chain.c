@@ -7,22 +7,19 @@
 
 enum {
 	WINDOW_FIRST = CONN_INFLIGHT_MAX / 2,
+	WINDOW_FIRST_TXN = 16,                  /* between distant nodes, a large group could outlast its timeout */
 	WINDOW_MAX = CONN_INFLIGHT_MAX / 8 * 7, /* the rest of the connection is for other keys */
 	WINDOW_SIZE = 4 << 20,                  /* bytes in flight */
 	WINDOW_CUT = 4,                         /* a failed run divides the window by this */
 	WINDOW_RETRIES = 3,                     /* a write that may have been applied needs a ballot of its own */
 	RUN_WRITES_MAX = 16384,                 /* then the best node is chosen again */
 	STEPS_MAX = 100,                        /* of a transaction; nodes would not group larger ones */
-
-	/* A write has waited too long at its node if it took both of these. Soon it would be too old to share a ballot. */
-	SLOW_MS = 150,
-	SLOW_TIMES_FASTEST = 3,
+	SLOW_SHARE = 2, /* a write that takes more than this part of its timeout shrinks the window */
 };
 
 struct write_chain {
 	struct ilist members; /* in the order of the calls */
 	uint32_t window;
-	usec_t fastest_us;
 
 	/* The present run. It has all members up to `tail`; NULL: none. */
 	struct request *tail;
@@ -122,7 +119,7 @@ void write_chain_join(struct request *leader, struct request *r)
 	struct write_chain *chain = leader->seat.chain;
 	if (!chain) {
 		chain = xmalloc(sizeof *chain);
-		*chain = (struct write_chain){.window = WINDOW_FIRST, .fastest_us = USEC_NEVER};
+		*chain = (struct write_chain){.window = r->msg.opcode == OP_TXN ? WINDOW_FIRST_TXN : WINDOW_FIRST};
 		ilist_init(&chain->members);
 		add_member(chain, leader);
 	}
@@ -179,10 +176,7 @@ void write_chain_note_queued(struct request *r)
 /** Writes had better wait here than at the node, where their timeouts run and a failure leaves them in doubt. */
 static void adjust_window(struct write_chain *chain, const struct request *answered)
 {
-	chain->fastest_us = MIN(chain->fastest_us, answered->took_us);
-	usec_t slow_us = MAX(SLOW_MS * USEC_PER_MSEC, SLOW_TIMES_FASTEST * chain->fastest_us);
-
-	if (answered->took_us > slow_us)
+	if (answered->took_us > answered->timeout_ms * USEC_PER_MSEC / SLOW_SHARE)
 		chain->window = MAX(chain->window - 1, 1u);
 	else
 		chain->window = MIN(chain->window + 1, (uint32_t)WINDOW_MAX);

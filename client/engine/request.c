@@ -466,6 +466,25 @@ static void follow_line(struct request *r)
 	r->deadline_us = MAX(r->deadline_us, moved_us + r->timeout_ms * USEC_PER_MSEC);
 }
 
+/* True if R waits on, because its node is working through the writes before it. A retry could share no ballot. */
+static bool waits_for_its_run(struct request *r, usec_t now_us)
+{
+	if (!r->seat.chain || r->phase != REQUEST_SENT)
+		return false;
+
+	follow_line(r);
+	usec_t moved_us = order_moved_us(r);
+	if (moved_us <= r->on_link.sent_us || link_heard_us(r->at) <= r->on_link.sent_us)
+		return false;
+
+	usec_t end_us = attempt_deadline_us(r, MIN(moved_us, link_heard_us(r->at)));
+	if (end_us <= now_us)
+		return false;
+
+	request_wait_for_node(r, now_us, end_us);
+	return true;
+}
+
 static bool is_any_login_pending(const struct link_set *links)
 {
 	bool pending = false;
@@ -517,6 +536,9 @@ static void on_timer(struct timer *timer)
 {
 	struct request *r = container_of(timer, struct request, timer);
 	usec_t now_us = clock_mono_us();
+	if (waits_for_its_run(r, now_us))
+		return;
+
 	const struct link *awaited = link_awaited(r);
 	if (r->phase != REQUEST_SENT) /* the node goes by the deadline that it was sent */
 		request_stretch_timeout(r);
