@@ -41,6 +41,11 @@ void link_write(struct link *link)
 		link->written_total += put;
 		report_count(&link->set->counters.bytes_sent, (int64_t)put);
 	}
+
+	/* Requests that found the output full must not wait for a response. */
+	if (link->output.size >= OUTPUT_HIGH && !ilist_is_empty(&link->queue))
+		link_mark_dirty(link);
+
 	link->output_done = 0;
 	buf_clear(&link->output);
 }
