@@ -74,6 +74,9 @@
 #define FEATURE_OWN_HINTS     9 /* a coordinator stores hints for its own replica */
 #define FEATURE_RESTORE_END   9 /* the record of a restore says whether it is complete */
 
+#define FEATURE_DUE_TALLY          9 /* the due index stores how many rows a partition may have */
+#define FEATURE_UNFINISHED_JOURNAL 9 /* a lock gets an entry in a journal instead of a due row */
+
 #define FEATURE_TEXT_(level) #level
 #define FEATURE_ADVICE       "; upgrade every node, then run 'kvctl upgrade finalize'"
 

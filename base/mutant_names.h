@@ -66,6 +66,17 @@
 	X(duemove, "the row of a TTL that was extended is removed and not moved")                                  \
 	X(duecursor, "a row before the cursor of the due index is never visited")                                  \
 	X(duelost, "a due index that was lost is taken for complete")                                              \
+	X(duestale, "stale rows of the due index are never pruned")                                                \
+	X(dueuncounted, "the tally of the due index misses the rows that are added")                               \
+	X(dueprune, "pruning removes an early row instead of moving it")                                           \
+	X(duerecent, "a shortened TTL relies on a row that was removed")                                           \
+	X(duedropped, "the stale due rows of a dropped bucket stay")                                               \
+	X(lockoldest, "an entry of the journal says that all earlier locks have ended")                            \
+	X(locktrim, "a lock gets no row when its journal is closed")                                               \
+	X(lockshards, "a start replays only the first journal of the first shard")                                 \
+	X(locklost, "a lost journal of locks is taken for an empty one")                                           \
+	X(lockgap, "a gap in the journal of locks goes unnoticed")                                                 \
+	X(lockdamaged, "the due index counts as complete after a damaged journal of locks")                        \
 	X(treeunready, "a hash tree that is still being built is taken for a complete one")                        \
 	X(treeahead, "a hash tree is told to others before the records it tells of are durable")                   \
 	X(digestbuild, "a build of digests misses the writes beside it")                                           \

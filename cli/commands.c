@@ -642,7 +642,7 @@ static const struct command table[] = {
 	 FLAGS(POLICY), 0, OUTPUT_TABLE, 10000, 1, 1, cmd_bucket_set},
 	{BUCKETS, "bucket ls", "", "list the named buckets with their policy and size",
 	 "SIZE is that of the keys and values, without replication. An expired key stops counting within seconds,\n"
-	 "except that a small one in a bucket without a quota counts until it is purged.\n"
+	 "but many small ones in a bucket without a quota can take longer.\n"
 	 "With users enabled, KEYS and SIZE need the role monitor.\n",
 	 FLAGS(ASK), ALL_OUTPUTS, OUTPUT_TABLE, 10000, 0, 0, cmd_bucket_ls},
 	{BUCKETS, "bucket drop", "NAME", "delete a bucket with all its keys",

@@ -3,7 +3,8 @@
  * Everything that a node stores, and what each tool does with it. docs/internals/storage-format.md has the layouts.
  *
  * To store something new, add a row to STORED_KINDS. The tools ask this table, or assert at compile time which of its rows they
- * handle. tests/cli/stored_kinds.py fails on a row in a real store that is of no kind here.
+ * handle. tests/cli/stored_kinds.py fails on a row in a real store that is of no kind here, and tests/support/live_rows.c needs a
+ * bound for each kind.
  *
  * Pure, and for any thread. Names never change, because stored data depends on them.
  */
@@ -121,6 +122,7 @@ enum stored_quota {
 	X(TREE,          TREE,   "tree",           NEVER,  COPY,   SKIP,   DROP,    SKIP,  DROP,  SKIP,   SKIP,  NULL) \
 	X(TREE_JOURNAL,  TREE,   "tree journal",   NEVER,  COPY,   SKIP,   DROP,    SKIP,  DROP,  SKIP,   SKIP,  NULL) \
 	X(DUE,           INDEX,  "due index",      NEVER,  COPY,   SKIP,   DROP,    SKIP,  DROP,  SKIP,   SKIP,  NULL) \
+	X(UNFINISHED,    INDEX,  "unfinished keys", NEVER, COPY,   SKIP,   DROP,    SKIP,  DROP,  SKIP,   SKIP,  NULL) \
 	X(INDEX,         INDEX,  "index",          NEVER,  COPY,   SKIP,   DROP,    SKIP,  DROP,  SKIP,   SKIP,  NULL) \
 	X(LOSER,         LEDGER, "loser",          NEVER,  COPY,   SKIP,   DROP,    SKIP,  AWAIT, SKIP,   BYTES, "held_losers") \
 	X(LEDGER,        LEDGER, "ledger",         NEVER,  COPY,   SKIP,   DROP,    SKIP,  DROP,  SKIP,   SKIP,  NULL)

@@ -8,7 +8,7 @@
  *   tree: partition u16 | leaf u16
  *   index, in the tree table behind all partitions: 0xFF00 + target u16 | bucket u32 | user key
  *   due index, in the tree table: 0xFD | partition u16 | name (replication/index/due.h)
- *   journal of the trees, in the tree table: 0xFE | journal (8) | position
+ *   journals of the trees and of unfinished keys, in the tree table: 0xFE | journal (8) | position
  *   meta: name bytes (schema/stored.h)
  *   ledger: as data; the user key is followed by a version (replication/replica/ledger_row.h)
  */

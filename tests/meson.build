@@ -4,7 +4,8 @@ kv_tests = []
 # With -Dfuzz=true (clang) each fuzz target appends {name, exe}: the libFuzzer program beside the test of the same name.
 kv_fuzzers = []
 kv_test_exes = {}
-host_lib = static_library('host', 'support/host.c', 'support/upkeep.c', '../server/disk/diskkey.c', '../server/disk/tree_store.c',
+host_lib = static_library('host', 'support/host.c', 'support/live_rows.c', 'support/upkeep.c',
+  '../server/disk/diskkey.c', '../server/disk/tree_store.c', '../server/disk/unfinished_replay.c',
   include_directories: root_inc,
   dependencies: [proto_dep, replication_dep, storage_dep])
 host_dep = declare_dependency(link_with: host_lib, dependencies: [proto_dep, replication_dep, storage_dep])

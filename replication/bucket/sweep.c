@@ -28,11 +28,7 @@ static bool holds_dropped(struct node_core *core, uint16_t partition)
 {
 	const struct tree_usage *u = tree_usage_of(core, partition);
 	core->sweep->uncounted |= !u && tree_is_ready(core, partition);
-	for (uint32_t i = 0; u && core->catalog->dropped_count > 0 && i < u->count; i++) {
-		if (core_is_dropped(core, u->entries[i].bucket))
-			return true;
-	}
-	return false;
+	return tree_usage_has_dropped(u, core->catalog_stored);
 }
 
 static disk_scan_fn sweep_scan_done;
@@ -90,7 +86,8 @@ static void read_page(struct node_core *core, uint16_t partition)
 			.keys_only = true,
 			.partitions = own_partitions(core)};
 	} else if (s->source == SWEEP_DUE_INDEX) {
-		scan = due_scan(core, partition, (struct due_time){DUE_PURGE, 0}, cursor, scan.rows_max);
+		scan = due_scan(core, partition, (struct due_time){DUE_PURGE, 0},
+				(struct due_time){DUE_PURGE, DUE_NEVER}, cursor, scan.rows_max);
 	} else {
 		bool found = page_seek(cursor, &scan);
 		KV_ASSERT(found);
@@ -173,8 +170,8 @@ static void sweep_scan_done(struct node_core *core, void *owner, const struct di
 	s->scanning = false;
 	for (uint32_t i = 0; i < count; i++) {
 		struct disk_key key = rows[i].key;
-		uint64_t ms;
-		if (s->source == SWEEP_DUE_INDEX && !due_parse(core, &rows[i].key, &ms, &key))
+		struct due_time at;
+		if (s->source == SWEEP_DUE_INDEX && !due_parse(core, &rows[i].key, &at, &key))
 			continue;
 		if (core_is_dropped(core, key.bucket) &&
 		    key.partition % core->config.shard_count == core->config.shard)

@@ -6,6 +6,8 @@
 #include "collection/page.h"
 #include "replication/core/actions.h"
 #include "replication/feed/feed.h"
+#include "replication/feed/lapsed.h"
+#include "replication/index/index_limits.h"
 #include "replication/model/intent.h"
 #include "replication/op/op.h"
 #include "replication/peers/detector.h"
@@ -74,6 +76,7 @@ void expiry_release(struct node_core *core)
 	iheap_release(&e->keys_due);
 	hmap_release(&e->keys);
 	free(TAKE_PTR(e->of));
+	lapsed_free(TAKE_PTR(e->lapsed));
 }
 
 static void set_due(struct node_core *core, uint16_t partition, uint16_t leaf, uint64_t due_ms)
@@ -207,8 +210,10 @@ static void on_expired(struct node_core *core, void *owner, const struct due_vis
 	/* A purge may succeed where writing a tombstone does not. */
 	if (!wanted || v->postponed)
 		due_walk_add(core, v, due_purge_time(v->rec));
-	if (!wanted)
+	if (!wanted) {
+		lapsed_note(core->feed->expiry.lapsed, v->key->partition, due_purge_time(v->rec).ms);
 		return;
+	}
 	uint64_t now_ms = MAX(hlc_ms(core_clock(core)), core->due->visited_ms);
 	due_walk_add(
 		core, v,
@@ -258,12 +263,9 @@ static void walk_due(struct node_core *core, struct expiry_walk *w)
 
 static bool may_have_ttls(const struct node_core *core, uint16_t partition)
 {
-	const struct tree_leaf *leaves = tree_leaves(core, partition);
-	for (uint32_t i = 0; leaves && i < LEAVES_PER_PARTITION; i++) {
-		if (leaves[i].ending > 0)
-			return true;
-	}
-	return !leaves && position_in(core, partition) >= 0;
+	if (!tree_leaves(core, partition))
+		return position_in(core, partition) >= 0;
+	return due_mortals_of(core, partition).ttls > 0;
 }
 
 /** Values that were left to the purge may need a tombstone now. False if that has to wait. Half of the walks stay free for expiry. */
@@ -279,6 +281,7 @@ static bool review(struct node_core *core, uint16_t partition)
 		w->walk = due_walk_start(core, &(struct due_walk_plan){.partition = partition,
 								       .kind = DUE_PURGE,
 								       .until_ms = hlc_ms(core_clock(core)),
+								       .reviews = true,
 								       .review_ms = e->review_ms,
 								       .visit = on_reviewed,
 								       .paused = on_paused,
@@ -494,8 +497,12 @@ void expiry_tick(struct node_core *core)
 		return;
 	if (!core->feed->expiry.of)
 		begin_survey(core, /* review_ms= */ 0);
+	if (core->due->of && !core->feed->expiry.lapsed)
+		core->feed->expiry.lapsed = lapsed_new(core);
 	if (due_may_expire(core, hlc_ms(core_clock(core))))
 		core->feed->expiry.walk_looks = core->due->count / core->config.shard_count + 1;
 	survey_some(core);
 	start_due(core);
+	if (core->feed->expiry.lapsed)
+		lapsed_tick(core, core->feed->expiry.lapsed);
 }

@@ -36,7 +36,6 @@
 #define EXPIRY_AGAIN_MAX_MS  60000u                /* between two attempts at a key whose quorum is missing */
 #define EXPIRY_READS_MAX     128u                  /* tombstones being written at a time */
 #define EXPIRY_READ_SIZE_MAX (8u << 20)            /* of the values that they replace */
-#define EXPIRY_VALUE_MIN     64u                   /* a tombstone frees next to nothing of a smaller value */
 #define EXPIRY_KEYS_SIZE_MAX (16u << 20)           /* memory of a core for the keys that will expire */
 #define EXPIRY_NEAR_MS       60000u                /* keys that expire later get only half of it */
 #define EXPIRY_SURVEY_PER_MS 4u                    /* leaves read for their TTLs after a start */

@@ -8,6 +8,7 @@ replication_sources += files(
   'journal_serve.c',
   'journal_trim.c',
   'key_read.c',
+  'lapsed.c',
   'recheck.c',
   'wait.c',
   'watch.c',

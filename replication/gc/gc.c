@@ -6,6 +6,7 @@
 
 #include "base/mutant.h"
 #include "replication/gc/gc_session.h"
+#include "replication/gc/prune.h"
 #include "replication/op/staleness.h"
 #include "replication/peers/detector.h"
 #include "replication/replica/partition.h"
@@ -61,13 +62,8 @@ static hlc_t worth_end(const struct node_core *core)
 
 static bool has_mortals(const struct node_core *core, uint16_t partition)
 {
-	const struct tree_leaf *leaves = tree_leaves(core, partition);
-	KV_ASSERT(leaves);
-	for (uint32_t i = 0; i < LEAVES_PER_PARTITION; i++) {
-		if (leaves[i].tombstones > 0 || leaves[i].ending > 0)
-			return true;
-	}
-	return false;
+	struct due_mortals mortals = due_mortals_of(core, partition);
+	return mortals.ttls > 0 || mortals.tombstones > 0;
 }
 
 /** A seal that no drop floor has followed: some record may be missing somewhere, and pushes of it are refused. */
@@ -297,6 +293,8 @@ void gc_tick(struct node_core *core)
 		if (gc->sessions[i])
 			gc_session_tick(core, gc->sessions[i]);
 	}
+	unfinished_tick(core);
+	prune_tick(core, look_interval_us(core));
 	bool able = partitions_are_loaded(core) && core_is_ready(core) && !detector_clock_is_off(core);
 	if (!able || core_yields(core))
 		return;
@@ -339,6 +337,7 @@ void gc_release(struct node_core *core)
 			end_session(core, core->gc->sessions[i]);
 	}
 	gc_member_release(core);
+	prune_release(core);
 	free(core->gc->items);
 	core->gc->items = NULL;
 }

@@ -63,6 +63,7 @@ struct gc {
 	struct gc_session *sessions[GC_SESSIONS_MAX];
 	struct ilist tasks; /* of struct gc_task (gc_member.c) */
 	uint32_t task_count;
+	struct pruner *pruner; /* prune.h; NULL before its first tick */
 };
 
 void gc_release(struct node_core *core);

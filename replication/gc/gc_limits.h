@@ -15,6 +15,15 @@
 #define GC_STEP_US      (10 * USEC_PER_SEC)  /* and the session ends without it */
 #define GC_REST_MAX_US  (900 * USEC_PER_SEC) /* at most, between two sessions that left nothing to do */
 
+/* Pruning the due index. The ratios are rows for each record that needs one. */
+#define PRUNE_COUNT_RATIO     3u
+#define PRUNE_WALK_RATIO      2u
+#define PRUNE_COUNT_ROWS      1024u /* names that are counted in a tick */
+#define PRUNE_WALK_PAGES      4u    /* of a walk in a tick */
+#define PRUNE_LOOKS_MAX       16u   /* partitions that are looked at in a tick */
+#define PRUNE_STORED_ROWS_MIN 256u  /* a smaller tally is not stored */
+#define PRUNE_MARGIN_PARTS    8u    /* a stored tally is too high by one part in so many */
+
 _Static_assert(GC_GRACE_MS > HINT_AGE_MS, "a hint is delivered or given up before what it names is sealed off");
 
 #endif

@@ -4,4 +4,5 @@ replication_sources += files(
   'gc_invariants.c',
   'gc_member.c',
   'gc_session.c',
+  'prune.c',
 )

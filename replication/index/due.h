@@ -7,7 +7,11 @@
  * rescheduling). A value that has expired may have a postponed row or a PURGE row instead. TTLs with jitter often get shorter, so
  * the row of a shortened TTL is rounded down and remembered, which covers the following ones.
  *
+ * A write that ends a TTL removes the row where it most likely is. The record does not tell the row of a TTL that has changed, so that
+ * one may stay behind, and gc/prune.h keeps such rows few.
+ *
  * A lock, and the record of a transaction that has not ended, has an UNFINISHED row at time 0, by which a start finds it (txn/search.h).
+ * While it is young, an entry in a journal stands for that row (unfinished.h).
  *
  * Rows only name candidates, and whoever visits one judges the record (replica/due_walk.h). So a wrong row loses nothing, and a missing
  * one only keeps a record longer, until the scrub adds the row. A partition without the mark that its rows are complete gets them
@@ -20,14 +24,18 @@
 
 #include "base/blob.h"
 #include "replication/core/core.h"
+#include "replication/index/unfinished.h"
 
 #define DUE_NEVER UINT64_MAX
 
 /** Puts that due_put may add. */
-#define DUE_PUTS_MAX 4u
+#define DUE_PUTS_MAX (3u + UNFINISHED_PUTS_MAX)
 
 /** Numbers are on disk. */
 enum due_kind { DUE_MARK, DUE_EXPIRY, DUE_PURGE, DUE_UNFINISHED, DUE_KINDS };
+
+/** The first bytes of the other names, which are not those of keys. See gc/prune.h and unfinished.h. */
+enum { DUE_TALLY = 0x80, DUE_ANCHOR = 0x81 };
 
 enum due_state {
 	DUE_UNKNOWN,
@@ -47,6 +55,8 @@ struct due_partition {
 	enum due_state state;
 	uint64_t first_ms[DUE_KINDS]; /* no row is earlier, except those that a running walk answers for */
 	uint64_t added_ms;   /* the earliest PURGE row added since the purge last reset this to DUE_NEVER */
+	uint64_t rows_added; /* since the pruner last reset this to 0 */
+	uint64_t met_ms;     /* when a walk last met an EXPIRY row that was due; 0: never */
 	struct blob *cursor; /* BUILDING: behind the last record that has its row; NULL: the start */
 };
 
@@ -60,6 +70,7 @@ struct due {
 	uint64_t scan_token;       /* its page that is being read; 0: none */
 	uint16_t scanned;          /* of this partition */
 	usec_t page_us;            /* since then */
+	struct unfinished_journal journal;
 };
 
 void due_set_map(struct node_core *core);
@@ -85,6 +96,14 @@ static inline bool due_is_loading(const struct node_core *core, uint16_t partiti
 	return core->due->of && core->due->of[partition].state < DUE_BUILDING;
 }
 
+/** A partition's records that can end. */
+struct due_mortals {
+	uint64_t ttls, tombstones;
+};
+
+/** Adds up the leaves of the partition's tree, which must be ready. */
+struct due_mortals due_mortals_of(const struct node_core *core, uint16_t partition);
+
 /** When REC became of no use to anyone, or will; DUE_NEVER: never. A fence is of use for ever. */
 hlc_t due_end_of(const struct record *rec);
 
@@ -104,15 +123,18 @@ void due_put(struct node_core *core, const struct disk_key *key, const struct re
 /** The change that adds, or removes, a row of the record at KEY. The caller writes it within this step. */
 struct disk_put due_row(struct node_core *core, const struct disk_key *key, struct due_time at, bool remove);
 
+/** The name of that row, in MEMORY. For use without a core. */
+struct disk_key due_row_key(struct actions *memory, const struct disk_key *key, struct due_time at);
+
 /** The partition's mark. Without a value it says that the rows are complete, and otherwise where their build stands. */
 struct disk_key due_mark(uint16_t partition);
 
-/** A scan of one kind of rows: behind the name AFTER, which is copied, or from FROM's time if that is empty. */
-struct disk_scan due_scan(struct node_core *core, uint16_t partition, struct due_time from, struct slice after,
-			  uint32_t rows_max);
+/** A scan of the rows before END: behind the name AFTER, which is copied, or from FROM on if that is empty. */
+struct disk_scan due_scan(struct node_core *core, uint16_t partition, struct due_time from, struct due_time end,
+			  struct slice after, uint32_t rows_max);
 
 /** Takes the key of a row apart; RET_KEY borrows from it. False if it is damaged. */
-MUST_USE bool due_parse(const struct node_core *core, const struct disk_key *row, uint64_t *ret_ms,
+MUST_USE bool due_parse(const struct node_core *core, const struct disk_key *row, struct due_time *ret_at,
 			struct disk_key *ret_key);
 
 #endif

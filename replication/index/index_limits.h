@@ -15,4 +15,11 @@
 #define DUE_RECENT_COUNT 32768u /* keys whose row a core remembers */
 #define DUE_EARLY_PARTS  8u /* the row of a changed TTL is early by up to one part in so many of the time left */
 
+#define DUE_HORIZON_MS     4000u /* an expiry walk looks at least so far ahead for the next row, */
+#define DUE_HORIZON_FACTOR 16u   /* or so many times as far as the last due row lies back */
+
+#define EXPIRY_VALUE_MIN 64u /* a tombstone frees next to nothing of a smaller value */
+
+#define UNFINISHED_JOURNAL_SIZE (1u << 20) /* at which a journal is closed: that takes a sync of its own */
+
 #endif

@@ -4,4 +4,6 @@ replication_sources += files(
   'due_build.c',
   'index.c',
   'index_build.c',
+  'unfinished.c',
+  'unfinished_row.c',
 )

@@ -5,6 +5,7 @@
 #include "replication/core/actions.h"
 #include "replication/core/page.h"
 #include "replication/held/waiting.h"
+#include "replication/index/due.h"
 #include "replication/index/index.h"
 #include "replication/index/index_limits.h"
 #include "replication/model/quorum.h"
@@ -595,6 +596,63 @@ static void leaving_push_done(struct node_core *core, struct core_call *call, co
 	row_done(core);
 }
 
+/* ---- what a range without records may still have ---- */
+
+static uint16_t partition_of_item(const struct node_core *core, const struct leaving_partition *item)
+{
+	return (uint16_t)(item - core->leaving->items);
+}
+
+static void drop_remains(struct node_core *core, const struct leaving_partition *item)
+{
+	uint16_t partition = partition_of_item(core, item);
+	struct row row = cluster_map_row(core->map, partition);
+
+	/* This node has been a member again since the range was found empty. */
+	if (row_position(&row, core->self) >= 0 || item->left)
+		return;
+
+	tree_clear(core, partition);
+	due_clear(core, partition);
+	core_drop(core, partition);
+}
+
+/** A tree's mark alone is not worth a drop. It is the last of its rows. */
+static void on_tree_remains(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,
+			    bool done)
+{
+	if (count > 0 && rows[0].key.leaf != TREE_MARK_LEAF)
+		drop_remains(core, owner);
+}
+
+static void on_due_remains(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,
+			   bool done)
+{
+	if (count > 0) {
+		drop_remains(core, owner);
+		return;
+	}
+
+	const struct disk_scan scan = {.table = DISK_TREE,
+				       .chore = CHORE_MOVE,
+				       .partition = partition_of_item(core, owner),
+				       .rows_max = 1,
+				       .bytes_max = SCAN_SIZE_MAX};
+	core_scan(core, &scan, on_tree_remains, owner);
+}
+
+/** Stale due rows, and the rows of a tree that was not saved again, outlive the last record. Nothing waits for their removal. */
+static void look_for_remains(struct node_core *core, uint16_t partition)
+{
+	struct disk_scan scan =
+		due_scan(core, partition, (struct due_time){DUE_EXPIRY, 0},
+			 (struct due_time){DUE_UNFINISHED, DUE_NEVER}, slice_of(NULL, 0), /* rows_max= */ 1);
+	scan.chore = CHORE_MOVE;
+	core_scan(core, &scan, on_due_remains, &core->leaving->items[partition]);
+}
+
+/* ---- going through the ranges ---- */
+
 static void leaving_scan_done(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,
 			      bool done)
 {
@@ -613,6 +671,7 @@ static void leaving_scan_done(struct node_core *core, void *owner, const struct 
 	} else {
 		set_left(core, &l->items[l->partition], false);
 		l->phase = LEAVING_NOTHING;
+		look_for_remains(core, l->partition);
 		leaving_tick(core); /* after a start, moves wait until every other range was found empty */
 	}
 }

@@ -26,8 +26,12 @@ struct due_walk_plan {
 	uint16_t partition;
 	enum due_kind kind;
 	uint64_t until_ms;  /* included */
-	uint64_t review_ms; /* unless 0, the walk begins here and leaves the cursor alone */
-	/** An EXPIRY row is removed after this, and any other stays. It must not end the walk. */
+	bool reviews;       /* the walk leaves the cursor alone, */
+	uint64_t review_ms; /* and begins here */
+	/**
+	 * An EXPIRY row is removed after this, and any other stays. It must not end the walk. NULL in a review that only prunes: it takes
+	 * no record for due, so `until_ms` may lie ahead.
+	 */
 	void (*visit)(struct node_core *core, void *owner, const struct due_visit *visit);
 	/** The page is through. No row behind it is before NEXT_MS. MORE: due_walk_on may follow. */
 	void (*paused)(struct node_core *core, void *owner, bool more, uint64_t next_ms);
@@ -41,7 +45,7 @@ void due_walk_on(struct node_core *core, struct due_walk *w);
 /** Ends and frees W at any point. NULL is allowed. */
 void due_walk_end(struct node_core *core, struct due_walk *w);
 
-/** Gives the visited record another row. An EXPIRY row counts as postponed. Does nothing for DUE_NEVER. */
+/** Gives the visited record another row, which counts as postponed: it has a value. Does nothing for DUE_NEVER. */
 void due_walk_add(struct node_core *core, const struct due_visit *visit, struct due_time at);
 
 #endif

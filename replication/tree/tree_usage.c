@@ -80,6 +80,18 @@ uint64_t tree_usage_hidden(const struct tree_usage *u, uint64_t live)
 	return u->count < USAGE_BUCKETS_MAX ? live : 0;
 }
 
+bool tree_usage_has_dropped(const struct tree_usage *u, const struct catalog *known)
+{
+	if (!u || !known || known->dropped_count == 0)
+		return false;
+
+	for (uint32_t i = 0; i < u->count; i++) {
+		if (catalog_is_dropped(known, u->entries[i].bucket))
+			return true;
+	}
+	return false;
+}
+
 bool tree_usage_equal(const struct tree_usage *a, const struct tree_usage *b)
 {
 	bool equal = a->count == b->count;

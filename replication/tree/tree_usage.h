@@ -37,6 +37,9 @@ void tree_usage_take(struct tree_usage *u, uint32_t bucket, uint32_t bytes, bool
 /** How many of the partition's LIVE records U does not count as keys. 0 if it may have left buckets out. */
 uint64_t tree_usage_hidden(const struct tree_usage *u, uint64_t live);
 
+/** True if U counts a record of a bucket that KNOWN has dropped. False if either is NULL. */
+bool tree_usage_has_dropped(const struct tree_usage *u, const struct catalog *known);
+
 bool tree_usage_equal(const struct tree_usage *a, const struct tree_usage *b);
 
 /** The stored form: tree_usage_size bytes at AT. Decoding fills an empty U; false if BYTES are malformed. */

@@ -10,5 +10,6 @@ server_sources += files(
   'map_store.c',
   'reclaim.c',
   'tree_store.c',
+  'unfinished_replay.c',
   'watchdog.c',
 )

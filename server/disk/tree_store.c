@@ -2,8 +2,10 @@
 #include "server/disk/tree_store.h"
 
 #include "replication/core/actions.h"
+#include "replication/index/unfinished_row.h"
 #include "replication/tree/tree_journal.h"
 #include "server/disk/diskkey.h"
+#include "server/disk/unfinished_replay.h"
 
 struct tree_store {
 	struct store *store;
@@ -64,6 +66,10 @@ static void write_tree(void *owner, const struct disk_put *puts, uint32_t count)
 
 enum kv_status tree_store_replay(struct store *store)
 {
+	enum kv_status status = unfinished_replay(store);
+	if (status != KV_OK)
+		return status;
+
 	CLEANUP(buf_release) struct buf first = BUF_INIT, end = BUF_INIT;
 	diskkey_range(&(struct disk_scan){.table = DISK_JOURNAL}, &first, &end);
 	struct tree_store s = {.store = store};
@@ -77,7 +83,8 @@ enum kv_status tree_store_replay(struct store *store)
 	while (s.status == KV_OK && store_scan_next(store, scan, &row, &s.status)) {
 		any = diskkey_decode(DISK_JOURNAL, row.key, &key);
 		KV_ASSERT(any); /* every key of the range is one */
-		tree_replay_take(replay, key.key, row.value);
+		if (!unfinished_row_is(&key))
+			tree_replay_take(replay, key.key, row.value);
 	}
 	store_scan_close(store, scan);
 	tree_replay_end(replay, /* complete= */ s.status == KV_OK);

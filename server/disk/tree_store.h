@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/** Brings the stored hash trees up to date from their journals (replication/tree/tree_journal.h), and removes those. */
+/**
+ * Brings the tree table up to date from its journals, and removes them: those of the hash trees (replication/tree/tree_journal.h), and
+ * those of unfinished keys (unfinished_replay.h).
+ */
 #ifndef KV_SERVER_DISK_TREE_STORE_H
 #define KV_SERVER_DISK_TREE_STORE_H
 

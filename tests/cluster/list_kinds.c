@@ -2,53 +2,20 @@
 /*
  * Sorts the rows of a stopped node's store by the table of schema/stored.h.
  *
- * usage: list_kinds DATA_DIR [NAME]      first stores a row NAME in the meta table
+ * usage: list_kinds DATA_DIR [NAME]                         first stores a row NAME in the meta table
+ *        list_kinds DATA_DIR ENDED_MS SHARDS [DROPPED...]   see tests/support/live_rows.h
  *
- * Prints each kind with its number of rows and its health counter, separated by tabs. A row of no kind is printed to standard error, and
- * makes the exit code 1. So does an ordinary key that begins with the byte ff, as hidden keys do.
+ * Prints each kind with its number of rows, how many of them a store at rest must not have, and its health counter, separated by tabs.
+ * A row of no kind is printed to standard error, and makes the exit code 1.
  */
 #include <stdio.h>
 
-#include "schema/stored.h"
-#include "storage/keyspace.h"
 #include "storage/store_rocks.h"
+#include "tests/support/live_rows.h"
 
-static enum stored_kind kind_of_record(struct slice bytes)
-{
-	struct keyspace_key key;
-	if (!keyspace_data_parse(bytes, &key))
-		return STORED_UNKNOWN;
-	enum stored_kind kind = stored_kind_of_key(key.bucket, key.key);
-	return kind == STORED_KEY && (key.bucket == TXN_BUCKET || key.key.data[0] == 0xff) ? STORED_UNKNOWN : kind;
-}
+enum { DROPPED_AT = 4, DROPPED_MAX = 16 };
 
-static enum stored_kind kind_of(enum store_table table, struct slice bytes)
-{
-	struct keyspace_key key;
-	switch (table) {
-	case STORE_DATA:
-		return kind_of_record(bytes);
-	case STORE_META:
-		return stored_kind_of_name(bytes);
-	case STORE_TREE:
-		if (bytes.size > JOURNAL_KEY_SHARED_SIZE && bytes.data[0] == KEYSPACE_JOURNAL)
-			return STORED_TREE_JOURNAL;
-		if (bytes.size > DUE_KEY_PREFIX_SIZE && bytes.data[0] == KEYSPACE_DUE)
-			return STORED_DUE;
-		if (bytes.size > INDEX_KEY_PREFIX_SIZE && bytes.data[0] == 0xff && bytes.data[1] <= 1)
-			return STORED_INDEX;
-		return keyspace_tree_parse(bytes, &key) ? STORED_TREE : STORED_UNKNOWN;
-	case STORE_HINT:
-		return keyspace_hint_parse(bytes, &key) ? STORED_HINT : STORED_UNKNOWN;
-	case STORE_LEDGER:
-		/* Losers have the same names. */
-		return keyspace_data_parse(bytes, &key) ? STORED_LEDGER : STORED_UNKNOWN;
-	default:
-		return STORED_UNKNOWN;
-	}
-}
-
-static enum kv_status count_rows(struct store *store, enum store_table table, size_t *counts)
+static enum kv_status count_rows(struct store *store, enum store_table table, struct live_rows *counts)
 {
 	struct store_scan *scan;
 	struct store_row row;
@@ -56,9 +23,7 @@ static enum kv_status count_rows(struct store *store, enum store_table table, si
 	if (status != KV_OK)
 		return status;
 	while (store_scan_next(store, scan, &row, &status)) {
-		enum stored_kind kind = kind_of(table, row.key);
-		counts[kind]++;
-		if (kind != STORED_UNKNOWN)
+		if (live_rows_add(counts, table, row) != STORED_UNKNOWN)
 			continue;
 		fprintf(stderr, "schema/stored.h lacks this row of table %d: ", (int)table);
 		fwrite(row.key.data, 1, row.key.size, stderr);
@@ -70,7 +35,7 @@ static enum kv_status count_rows(struct store *store, enum store_table table, si
 
 int main(int argc, char **argv)
 {
-	if (argc < 2 || argc > 3)
+	if (argc < 2 || argc > DROPPED_AT + DROPPED_MAX)
 		return 2;
 	CLEANUP(buf_release) struct buf path = BUF_INIT;
 	struct store *store;
@@ -86,13 +51,23 @@ int main(int argc, char **argv)
 			.table = STORE_META, .key = slice_str(argv[2]), .value = slice_str("1")};
 		status = store_write(store, &op, 1, /* sync= */ false);
 	}
-	size_t counts[STORED_UNKNOWN + 1] = {0};
+
+	uint32_t dropped[DROPPED_MAX];
+	struct live_rows counts = {.dropped = dropped};
+	if (argc >= DROPPED_AT) {
+		counts.ended_ms = strtoull(argv[2], NULL, 10);
+		counts.shards = (uint32_t)strtoul(argv[3], NULL, 10);
+	}
+	for (int i = DROPPED_AT; i < argc; i++)
+		dropped[counts.dropped_count++] = (uint32_t)strtoul(argv[i], NULL, 10);
+
 	for (enum store_table table = 0; table < STORE_TABLE_COUNT && status == KV_OK; table++)
-		status = count_rows(store, table, counts);
+		status = count_rows(store, table, &counts);
 	store_close(store);
 	for (enum stored_kind kind = 0; kind < STORED_UNKNOWN; kind++) {
 		const struct stored_rules *rules = stored_rules(kind);
-		printf("%s\t%zu\t%s\n", rules->name, counts[kind], rules->health ? rules->health : "");
+		printf("%s\t%zu\t%zu\t%s\n", rules->name, (size_t)counts.rows[kind],
+		       (size_t)live_rows_excess(&counts, kind), rules->health ? rules->health : "");
 	}
-	return status != KV_OK ? 2 : counts[STORED_UNKNOWN] > 0;
+	return status != KV_OK ? 2 : counts.rows[STORED_UNKNOWN] > 0;
 }

@@ -12,7 +12,8 @@ plant_record = executable('plant_record', 'plant_record.c', include_directories:
   dependencies: storage_rocks_dep)
 
 # Sorts the rows of such a node by their kind.
-list_kinds = executable('list_kinds', 'list_kinds.c', include_directories: root_inc, dependencies: storage_rocks_dep)
+list_kinds = executable('list_kinds', 'list_kinds.c', include_directories: root_inc,
+  dependencies: [host_dep, storage_rocks_dep])
 
 # Loaded into nodes whose clock or disk is to fail; it goes below any sanitizer, and defines both names of calls with offsets.
 kvd_preload = shared_module('kvd_preload', 'preload.c', include_directories: root_inc, name_prefix: '',

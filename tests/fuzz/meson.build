@@ -14,6 +14,7 @@ fuzz_targets = [
   {'name': 'pages', 'sources': files('../support/paged.c'), 'deps': [collection_dep]},
   {'name': 'cursor', 'sources': [], 'deps': [replication_dep]},
   {'name': 'tree_journal', 'sources': [], 'deps': [replication_dep]},
+  {'name': 'unfinished_row', 'sources': [], 'deps': [replication_dep]},
   {'name': 'backup', 'sources': [], 'deps': [backup_dep]},
   {'name': 'keyring', 'sources': [], 'deps': [storage_cipher_dep]},
   {'name': 'config', 'sources': [], 'deps': [config_dep]},

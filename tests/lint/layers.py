@@ -50,6 +50,8 @@ PROJECT = {
                              'storage/index_read.h', 'tests/support/*'],
     'tests/support/upkeep.h': ['base/*', 'storage/store.h'],
     'tests/support/upkeep.c': ['replication/*', 'server/disk/diskkey.h', 'storage/store_mem.h', 'tests/support/*'],
+    'tests/support/live_rows.h': ['schema/*', 'storage/store.h'],
+    'tests/support/live_rows.c': ['replication/*', 'server/disk/diskkey.h', 'tests/support/*'],
     'tests/support/paged.h': ['collection/*'],
     'tests/unit': ['base/*', 'schema/*', 'resp/*', 'net/*', 'proto/*', 'replication/*', 'storage/*', 'server/*', 'client/*', 'cli/*', 'verify/*',
                    'collection/*', 'backup/*', 'health/*', 'kv/*', 'tests/support/*', 'tests/unit/*'],
@@ -65,7 +67,7 @@ PROJECT = {
     'tests/cluster/test_transfers.c': ['base/*', 'verify/*', 'kv/*', 'tests/cluster/*', 'cli/verify/verify_transfers.h'],
     # Put or damage records below a node that is down; the tests themselves know what clients know.
     'tests/cluster/plant_record.c': ['base/*', 'storage/keyspace.h', 'storage/store_rocks.h'],
-    'tests/cluster/list_kinds.c': ['base/*', 'schema/*', 'storage/keyspace.h', 'storage/store_rocks.h'],
+    'tests/cluster/list_kinds.c': ['base/*', 'storage/store_rocks.h', 'tests/support/live_rows.h'],
     'tests/cluster/plant.c': ['base/*', 'schema/*', 'replication/model/record.h', 'storage/keyspace.h', 'storage/store_rocks.h',
                               'tests/cluster/*'],
     # What the first and the next release can do, linked in the place of server/sys/release.c.

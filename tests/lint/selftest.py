@@ -139,6 +139,8 @@ BAD_INCLUDES = [
     ('tests/support/host.h', '#include "server/shard/node.h"'),
     ('tests/support/host.c', '#include "storage/store_rocks.h"'),
     ('tests/support/upkeep.h', '#include "replication/node_core.h"'),
+    ('tests/support/live_rows.h', '#include "storage/store_rocks.h"'),
+    ('tests/support/live_rows.c', '#include "storage/store_rocks.h"'),
     ('tests/support/upkeep.c', '#include "storage/store_rocks.h"'),
     ('tests/fuzz/fuzz_frame.c', '#include "tests/sim/sim.h"'),
     ('bench/kvbench.c', '#include "server/shard/node.h"'),

@@ -23,7 +23,7 @@ sim_lib = static_library('sim',
   'watch/repeats.c',
   'watch/watchers.c',
   'checkers/check_cache.c', 'checkers/check_invariants.c', 'checkers/check_ledger.c', 'checkers/check_marks.c',
-  'checkers/check_offers.c',
+  'checkers/check_live.c', 'checkers/check_offers.c',
   'checkers/check_origins.c', 'checkers/check_settled.c', 'checkers/maps.c',
   '../../client/engine/cluster_clock.c', '../../server/shard/dispatch.c',
   include_directories: root_inc, dependencies: [host_dep, verify_dep, resp_engine_dep])

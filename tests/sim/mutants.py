@@ -53,6 +53,7 @@ REVERTS = {'revertblind', 'revertforget', 'revertmute'}
 # What only transactions show: hunted with --txn.
 TXN = {'txnsteal', 'txnunfenced', 'txnforget', 'txnstale', 'txnonce', 'txntwice', 'txnorphan', 'txnrelink',
        'txnshallow', 'txnhasty', 'marknocheck', 'marklocked', 'marknodrain', 'markminority', 'markstuck',
+       'lockoldest', 'locktrim', 'lockshards', 'locklost', 'lockdamaged',
        'batchone', 'batchlocked'}
 
 # What only connections of the Redis port show: hunted with --port.
@@ -89,7 +90,8 @@ ELSEWHERE = {'deadmixed', 'mapearly', 'mapforget', 'mapvoters', 'mapfresh', 'map
              'treetrim',  # test_tree.c
              'digestbuild', 'digestweak', 'digestfence', 'digeststored', 'digestunkeyed', 'offerlate',
              'offerdirty', 'offerraw', 'offerunchecked', 'offerwaits', 'offerclock',  # test_offer.c
-             'duemove', 'duecursor', 'duelost',  # test_due.c
+             'duemove', 'duecursor', 'duelost', 'dueuncounted', 'dueprune', 'duerecent', 'duedropped',  # test_due.c
+             'lockgap',  # test_unfinished.c
              'nohedge',  # test_prepare.c
              'chaingap', 'chainearly', 'chainforget',  # test_sim_chains.c
              'pushepoch',  # test_joint.c

@@ -2,6 +2,7 @@
 #include "tests/support/upkeep.h"
 
 #include "replication/index/due.h"
+#include "replication/index/unfinished_row.h"
 #include "replication/model/intent.h"
 #include "replication/tree/tree_inside.h"
 #include "server/disk/diskkey.h"
@@ -147,10 +148,25 @@ static bool has_due_row(struct rows index, const struct store_row *record, bool 
 	return false;
 }
 
-static const char *broken_in_index(struct rows index, struct rows records)
+/** A running node may have an entry in place of a row. After a replay there are none. */
+static bool is_in_journal(struct rows all, const struct store_row *record)
+{
+	const struct slice name = from(record->key, DATA_KEY_PREFIX_SIZE);
+	for (size_t i = 0; i < all.count; i++) {
+		const struct store_row *row = &all.items[i];
+		struct disk_key key;
+		if (diskkey_decode(DISK_JOURNAL, row->key, &key) && unfinished_row_is(&key) &&
+		    memmem(row->value.data, row->value.size, name.data, name.size))
+			return true;
+	}
+	return false;
+}
+
+static const char *broken_in_index(struct rows all, struct rows index, struct rows records)
 {
 	for (size_t i = 0; i < records.count; i++) {
-		if (!has_due_row(index, &records.items[i], /* unfinished= */ true))
+		if (!has_due_row(index, &records.items[i], /* unfinished= */ true) &&
+		    !is_in_journal(all, &records.items[i]))
 			return "a complete due index names each lock and unfinished transaction";
 		if (!has_due_row(index, &records.items[i], /* unfinished= */ false))
 			return "a complete due index has a row at or before the end of each record";
@@ -166,7 +182,7 @@ const char *upkeep_broken(struct store *store, bool replayed)
 		const uint8_t *name = all.items[i].key.data;
 		size_t size = all.items[i].key.size;
 		if (name[0] == KEYSPACE_DUE && size == DUE_TIME_AT && all.items[i].value.size == 0)
-			broken = broken_in_index(part_of(all, name, DUE_KEY_PREFIX_SIZE),
+			broken = broken_in_index(all, part_of(all, name, DUE_KEY_PREFIX_SIZE),
 						 part_of(data, name + 1, PARTITION_KEY_SIZE));
 		else if (name[0] < KEYSPACE_DUE && load_be16(name + PARTITION_KEY_SIZE) == TREE_MARK_LEAF)
 			broken = broken_in_tree(part_of(all, name, PARTITION_KEY_SIZE),

@@ -5,6 +5,7 @@
 #include <malloc.h>
 #include <signal.h>
 
+#include "tests/sim/checkers/check_live.h"
 #include "tests/sim/held/run.h"
 #include "tests/sim/pages/run.h"
 #include "tests/sim/port/run.h"
@@ -57,6 +58,7 @@ void runner_run(const struct sim_options *options, enum runner_talk talk, struct
 		     : options->mix.page_size ? sim_pages_run(sim)
 		     : options->mix.txn       ? sim_txn_run(sim, &ret->text)
 					      : sim_run(sim);
+	ret->clean = ret->clean && check_live(sim);
 	if (!ret->clean) {
 		sim_explain(sim, &ret->text);
 		snprintf(ret->check, sizeof ret->check, "%s", sim->verdict.check);

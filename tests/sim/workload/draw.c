@@ -10,6 +10,16 @@
 
 static bool percent(struct sim *sim, uint32_t pct) { return rng_below(&sim->rng, 100) < pct; }
 
+/** In some runs, half of the TTLs outlast the run. What they leave on disk then does not go by itself. */
+static uint64_t draw_ttl_ms(struct sim *sim, uint64_t least_ms, uint64_t most_ms)
+{
+	enum { LASTING_RUNS_ONE_IN = 4, MINUTE_MS = 60 * 1000, DAY_MS = 24 * 60 * MINUTE_MS };
+	uint64_t ttl_ms = rng_between(&sim->rng, least_ms, most_ms);
+
+	bool lasts = hash_u64(sim->options.seed) % LASTING_RUNS_ONE_IN == 0 && ttl_ms % 2 == 0;
+	return lasts ? DAY_MS + ttl_ms * MINUTE_MS : ttl_ms;
+}
+
 /* --- kinds --- */
 
 static void draw_write(struct sim *sim, struct history_op *op, enum history_kind kind)
@@ -22,7 +32,7 @@ static void draw_write(struct sim *sim, struct history_op *op, enum history_kind
 		op->value = ++sim->work.values;
 	if (kind == HISTORY_PUT) {
 		op->size = value_size(op->value, o->value_size_max);
-		op->ttl_ms = percent(sim, o->ttl_pct) ? rng_between(&sim->rng, 100, 5000) : 0;
+		op->ttl_ms = percent(sim, o->ttl_pct) ? draw_ttl_ms(sim, 100, 5000) : 0;
 	} else if (kind == HISTORY_APPEND) {
 		op->size = value_size(op->value, PIECE_SIZE_MAX);
 	}
@@ -138,7 +148,7 @@ static void draw_cas(struct sim *sim, const struct sim_client *c, struct history
 /* Short lives, so that many end while they are being changed. */
 static void draw_expiring(struct sim *sim, struct history_op *op)
 {
-	uint64_t at = rng_below(&sim->rng, 100), ttl_ms = rng_between(&sim->rng, 20, 2000);
+	uint64_t at = rng_below(&sim->rng, 100), ttl_ms = draw_ttl_ms(sim, 20, 2000);
 	if (at < 30) {
 		op->kind = HISTORY_GET;
 		op->judge_ttl = true;

@@ -158,6 +158,8 @@ static bool do_job(struct cluster *c, node_id i, struct disk_work *job)
 	struct node_event ev = disk_work_finish(job, c->nodes[i].store);
 	if (job->kind == ACT_SCAN && job->scan.table == DISK_DATA)
 		c->nodes[i].records_scanned += job->count;
+	if (job->kind == ACT_SCAN && job->scan.table == DISK_DUE)
+		c->nodes[i].due_scanned += job->count;
 	for (size_t k = 0; job->kind == ACT_WRITE && k < job->op_count; k++)
 		c->nodes[i].due_changes +=
 			job->ops[k].table == STORE_TREE && job->ops[k].key.data[0] == KEYSPACE_DUE;

@@ -43,6 +43,7 @@ struct node {
 	struct disk_work *saved, *offered; /* a map on its way to its disk, a catalog on its way to its core */
 	bool stopped;
 	uint64_t records_scanned, due_changes; /* on its disk */
+	uint64_t due_scanned;                  /* the same */
 	uint32_t hurries;                      /* times the disk was told that somebody waits */
 	uint64_t sent_bytes;                   /* of frames to other nodes */
 	uint32_t sent_trees;                   /* of them questions about leaves and keys */

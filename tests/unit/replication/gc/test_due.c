@@ -3,6 +3,8 @@
 #include "tests/support/test.h"
 
 #include "base/mutant.h"
+#include "replication/feed/lapsed.h"
+#include "replication/gc/gc_limits.h"
 #include "replication/index/due.h"
 #include "replication/tree/scrub.h"
 #include "storage/keyspace.h"
@@ -22,17 +24,19 @@ static void start_all(struct cluster *c)
 	wait_ms(c, 2000);
 }
 
-static struct cluster *cluster_at(uint32_t level)
+static struct cluster *cluster_with(uint32_t level, uint32_t grace_ms)
 {
 	struct cluster *c = cluster_make(REPLICAS);
 	c->features = UINT64_MAX;
 	c->save_maps = true;
 	c->map.feature_level = level;
-	c->gc_grace_ms = GRACE_MS;
+	c->gc_grace_ms = grace_ms;
 	c->gc_interval_us = USEC_PER_SEC;
 	start_all(c);
 	return c;
 }
+
+static struct cluster *cluster_at(uint32_t level) { return cluster_with(level, GRACE_MS); }
 
 static void put(struct cluster *c, const char *key, const char *value, uint32_t ttl_ms)
 {
@@ -200,6 +204,214 @@ static void a_new_quota_ends_values_that_were_left_to_the_purge(void **state)
 	cluster_free(c);
 }
 
+/* ---- stale rows ---- */
+
+/** Of the first node, in all partitions. */
+static uint32_t rows_of_kind(const struct cluster *c, uint8_t kind)
+{
+	const uint8_t after[] = {kind - 1, UINT8_MAX}, end[] = {kind + 1};
+	uint32_t count = 0;
+	for (uint16_t p = 0; p < PARTITIONS; p++) {
+		const struct disk_scan scan = {
+			.table = DISK_DUE,
+			.partition = p,
+			.has_after = true,
+			.after = {.table = DISK_DUE, .partition = p, .key = slice_of(after, sizeof after)},
+			.name_end = slice_of(end, sizeof end)};
+		count += rows_on_disk(c, 0, scan)->count;
+	}
+	return count;
+}
+
+static void restart_all(struct cluster *c)
+{
+	for (node_id i = 0; i < REPLICAS; i++)
+		crash(c, i);
+	start_all(c);
+}
+
+static void a_ttl_that_ends_early_takes_its_row_along(void **state)
+{
+	struct cluster *c = cluster_at(FEATURE_DUE);
+	for (uint32_t i = 0; i < 20; i++) {
+		put(c, "overwritten", "v", HOUR_MS + i);
+		put(c, "overwritten", "v", 0);
+		put(c, "deleted", "v", HOUR_MS + i);
+		assert_int_equal(call(c, 0, OP_DEL, "deleted", NULL, strong), KV_OK);
+		assert_int_equal(rows_of_kind(c, DUE_EXPIRY), 0);
+	}
+	cluster_free(c);
+}
+
+static void a_counter_that_expires_again_and_again_has_one_row(void **state)
+{
+	struct cluster *c = cluster_at(FEATURE_DUE);
+	for (uint32_t i = 0; i < 5; i++) {
+		put(c, "rate", "1", 100);
+		wait_ms(c, 1000);
+		assert_int_equal(rows_of_kind(c, DUE_EXPIRY), 0);
+		assert_int_equal(rows_of_kind(c, DUE_PURGE), 1);
+	}
+	cluster_free(c);
+}
+
+/** The TTLs are extended before they end, so no write knows their rows. */
+static void leave_stale_rows(struct cluster *c, const char *key, uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i++) {
+		put(c, key, LARGE, HOUR_MS + 1 + i);
+		put(c, key, LARGE, 2 * HOUR_MS);
+		put(c, key, LARGE, 0);
+	}
+}
+
+static bool stale_rows_are_pruned(void)
+{
+	struct cluster *c = cluster_at(FEATURE_DUE_TALLY);
+	leave_stale_rows(c, "session", 100);
+	put(c, "session", LARGE, 3 * HOUR_MS);
+	put(c, "session", LARGE, HOUR_MS);
+	assert_int_equal(rows_of_kind(c, DUE_EXPIRY), 102);
+
+	wait_ms(c, 3000);
+	bool right = rows_of_kind(c, DUE_EXPIRY) == 1 && c->nodes[0].records_scanned == 0;
+
+	/* The row that was rounded down has moved, so a shorter TTL needs another. */
+	put(c, "session", LARGE, HOUR_MS - 3100);
+	right &= !upkeep_broken(c->nodes[0].store, /* replayed= */ false);
+	cluster_free(c);
+	return right;
+}
+
+static bool a_drop_leaves_no_row(void)
+{
+	enum { BUCKET = 9 };
+	struct cluster *c = cluster_at(FEATURE_DUE_TALLY);
+	put_others(c, OTHERS);
+	change_bucket(c, (struct catalog_change){.kind = CATALOG_BUCKET_CREATE, .number = BUCKET});
+	for (uint32_t ttl_ms = HOUR_MS; ttl_ms <= 2 * HOUR_MS; ttl_ms += HOUR_MS) {
+		const struct msg_request in_bucket = {.level = LEVEL_STRONG, .bucket = BUCKET, .ttl_ms = ttl_ms};
+		assert_int_equal(call(c, 0, OP_PUT, "other-0", "v", in_bucket), KV_OK);
+	}
+
+	change_bucket(c, (struct catalog_change){.kind = CATALOG_BUCKET_DROP});
+	wait_ms(c, 2000);
+	bool right = rows_of_kind(c, DUE_EXPIRY) == OTHERS;
+	cluster_free(c);
+	return right;
+}
+
+static void a_key_with_many_stale_rows_is_left_with_one(void **state) { assert_true(stale_rows_are_pruned()); }
+
+static void a_dropped_bucket_leaves_no_row_among_many_others(void **state) { assert_true(a_drop_leaves_no_row()); }
+
+static void seeded_bugs_of_pruning_are_noticed(void **state)
+{
+	static const enum mutant mutants[] = {MUTANT_duestale, MUTANT_dueuncounted, MUTANT_dueprune,
+					      MUTANT_duerecent, MUTANT_duedropped};
+	for (size_t i = 0; mutant_is_built() && i < ARRAY_SIZE(mutants); i++) {
+		assert_true(mutant_switch(mutants[i]));
+		bool right = mutants[i] == MUTANT_duedropped ? a_drop_leaves_no_row() : stale_rows_are_pruned();
+		assert_true(mutant_switch(MUTANT_NONE));
+		if (right)
+			fail_msg("%s goes unnoticed", mutant_name(mutants[i]));
+	}
+}
+
+static void a_stored_tally_spares_a_start_the_count_and_keeps_the_bound(void **state)
+{
+	enum { LIVE = PRUNE_STORED_ROWS_MIN };
+	for (uint32_t level = FEATURE_DUE; level <= FEATURE_DUE_TALLY; level++) {
+		struct cluster *c = cluster_at(level);
+		for (uint32_t i = 0; i < LIVE; i++) {
+			char key[32];
+			snprintf(key, sizeof key, "{tag}%u", i);
+			put(c, key, "v", HOUR_MS);
+		}
+		leave_stale_rows(c, "{tag}a", LIVE * 3 / 4);
+		wait_ms(c, 2000);
+		assert_int_equal(rows_of_kind(c, DUE_TALLY), level == FEATURE_DUE_TALLY);
+
+		c->nodes[0].due_scanned = 0;
+		restart_all(c);
+		wait_ms(c, 1000);
+		assert_int_equal(c->nodes[0].due_scanned < LIVE, level == FEATURE_DUE_TALLY);
+
+		/* Only the rows of both lives together are too many. */
+		leave_stale_rows(c, "{tag}b", LIVE * 3 / 2);
+		wait_ms(c, 3000);
+		assert_int_equal(rows_of_kind(c, DUE_EXPIRY), LIVE);
+		cluster_free(c);
+	}
+}
+
+static void a_partition_that_leaves_without_records_takes_its_stale_rows_along(void **state)
+{
+	struct cluster *c = cluster_new(REPLICAS + 1, /* hints_max= */ 0);
+	const struct disk_key key = data_key("gone");
+	const struct due_time at = {DUE_EXPIRY, hlc_ms(clock_of(c, 0)) + HOUR_MS};
+	row_put(&c->nodes[0], &(struct disk_put){.key = due_row_key(&c->nodes[0].actions, &key, at)});
+	assert_int_equal(rows_of_kind(c, DUE_EXPIRY), 1);
+
+	begin_move(c, (const node_id[]){1, 2, 3});
+	give_map_to_all(c);
+	wait_ms(c, 1000);
+	end_move(c);
+	give_map_to_all(c);
+	wait_ms(c, 20000);
+	assert_int_equal(rows_of_kind(c, DUE_EXPIRY), 0);
+	cluster_free(c);
+}
+
+/* ---- small values that have expired ---- */
+
+static void small_expired_values_get_tombstones_at_a_limited_rate(void **state)
+{
+	enum {
+		COUNT = 600,
+		STEP_MS = 100,
+		STEP_KEYS_MAX = STEP_MS * USEC_PER_MSEC / TICK_US * REPLICAS * LAPSED_READS_MAX
+	};
+	struct cluster *c = cluster_with(FEATURE_DUE, HOUR_MS);
+	char keys[COUNT][16];
+	for (uint32_t i = 0; i < COUNT; i++) {
+		snprintf(keys[i], sizeof keys[i], "rate:%u", i);
+		put(c, keys[i], "1", 100);
+	}
+	wait_ms(c, LAPSED_AGE_MS);
+	assert_int_equal(stats_of(c, 0).tombstone_count, 0);
+	put(c, keys[0], "again", HOUR_MS);
+
+	for (uint32_t ms = 0; ms < 4000; ms += STEP_MS) {
+		uint64_t before = stats_of(c, 0).tombstone_count;
+		wait_ms(c, STEP_MS);
+		assert_in_range(stats_of(c, 0).tombstone_count - before, 0, STEP_KEYS_MAX);
+	}
+	for (node_id i = 0; i < REPLICAS; i++)
+		assert_int_equal(stats_of(c, i).tombstone_count, COUNT - 1);
+	assert_int_equal(rows_of_kind(c, DUE_PURGE), COUNT - 1);
+	assert_reads(c, 0, keys[0], "again");
+	cluster_free(c);
+}
+
+static void a_small_expired_value_gets_its_tombstone_after_a_restart_and_failed_reads(void **state)
+{
+	struct cluster *c = cluster_with(FEATURE_DUE, HOUR_MS);
+	put(c, "rate", "1", 100);
+	wait_ms(c, 2000);
+	restart_all(c);
+
+	drop(c, ANY, ANY, OP_READ, FOR_BOTH);
+	drop(c, ANY, ANY, OP_PREPARE, FOR_BOTH);
+	wait_ms(c, (uint64_t)3 * LAPSED_AGE_MS);
+	assert_false(on_disk(c, 0, "rate").tombstone);
+
+	heal(c);
+	wait_ms(c, LAPSED_AGE_MS);
+	assert_true(on_disk(c, 0, "rate").tombstone);
+	cluster_free(c);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -212,6 +424,15 @@ int main(void)
 		cmocka_unit_test(touching_a_session_writes_next_to_no_rows),
 		cmocka_unit_test(dropping_a_small_bucket_scans_no_record),
 		cmocka_unit_test(a_new_quota_ends_values_that_were_left_to_the_purge),
+		cmocka_unit_test(a_ttl_that_ends_early_takes_its_row_along),
+		cmocka_unit_test(a_counter_that_expires_again_and_again_has_one_row),
+		cmocka_unit_test(a_key_with_many_stale_rows_is_left_with_one),
+		cmocka_unit_test(a_dropped_bucket_leaves_no_row_among_many_others),
+		cmocka_unit_test(seeded_bugs_of_pruning_are_noticed),
+		cmocka_unit_test(a_stored_tally_spares_a_start_the_count_and_keeps_the_bound),
+		cmocka_unit_test(a_partition_that_leaves_without_records_takes_its_stale_rows_along),
+		cmocka_unit_test(small_expired_values_get_tombstones_at_a_limited_rate),
+		cmocka_unit_test(a_small_expired_value_gets_its_tombstone_after_a_restart_and_failed_reads),
 	};
 	return test_run("due", tests);
 }
