@@ -11,7 +11,8 @@ import sys
 from builds import RELEASES, ROOT
 
 # The longest come first, so that none is left to run alone at the end.
-PROGRAMS = 'stored expiring held rolling programs archives locks encrypted channels typed deletions offers'.split()
+PROGRAMS = ('stored expiring held rolling leftovers programs archives locks encrypted channels typed deletions '
+            'offers').split()
 AT_ONCE = 4
 
 
