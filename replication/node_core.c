@@ -606,6 +606,7 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	watch_disk(core, ev->tick.disk_free_pct);
 	core->disk.state.low = ev->tick.disk_low || BUGGIFY(core, disk_low);
 	core->disk.state.tight = ev->tick.disk_tight;
+	core->disk.state.frozen = ev->tick.disk_frozen;
 	core->disk.state.exhausted = ev->tick.disk_exhausted;
 	core->disk.state.stalled |= BUGGIFY(core, disk_stalled);
 	form_tick(core);

@@ -44,6 +44,7 @@ struct store_rocks {
 	_Atomic uint64_t
 		dropped[(UINT16_MAX + 1) / 64]; /* a bit for each partition whose removal is not compacted yet */
 	_Atomic uint64_t scans_open;
+	_Atomic uint64_t interruptions; /* calls of rocks_space_interrupt */
 
 	_Atomic int failed; /* enum kv_status of failure, KV_OK before */
 	pthread_mutex_t failure_mutex;

@@ -26,11 +26,16 @@ extern __typeof(rocks_crc_extend) rocks_crc_extend __attribute__((weak)); /* NUL
 
 #define MEMTABLE_BLOOM_RATIO 0.01 /* of a memtable's size: 14 bits for a record of 100 bytes */
 
-/* Parts of the headroom. A compaction of the first level takes that level and the next, a step each. */
-#define HEADROOM_STEPS        3
-#define HEADROOM_FILES        16
-#define STEP_SIZE_MAX         (25 * FILE_SIZE_MIN) /* RocksDB's default */
-#define WRITE_BUFFER_SIZE_MIN (MIB / 4)
+/*
+ * Parts of the headroom. A compaction of the first level takes that level and the next, a step each. Both should fit into half of the
+ * headroom, because deletions and purges on a full disk use the other half.
+ */
+#define HEADROOM_STEPS          5
+#define HEADROOM_LOGS           3
+#define HEADROOM_PER_COMPACTION (3 * STEP_SIZE_MAX)
+#define HEADROOM_FILES          16
+#define STEP_SIZE_MAX           (25 * FILE_SIZE_MIN) /* RocksDB's default */
+#define WRITE_BUFFER_SIZE_MIN   (MIB / 4)
 
 enum {
 	BLOOM_BITS_PER_KEY = 10,
@@ -95,7 +100,7 @@ static void set_resources(rocksdb_options_t *o, const struct rocks_config *confi
 	rocksdb_options_compaction_readahead_size(o, COMPACTION_READ);
 	/* A table that is hardly written would else keep old logs, and make the next start replay them. */
 	rocksdb_options_set_max_total_wal_size(o, 2 * config->write_buffer_size +
-							  fitted(config, LOGS_SIZE, HEADROOM_STEPS));
+							  fitted(config, LOGS_SIZE, HEADROOM_LOGS));
 	rocksdb_options_set_max_manifest_file_size(o, 16 * MIB);
 	rocksdb_options_set_keep_log_file_num(o, 4);
 	rocksdb_options_set_max_log_file_size(o, 8 * MIB);
@@ -229,7 +234,7 @@ static void set_filter(rocksdb_options_t **o, rocksdb_compactionfilter_t *filter
 static void set_threads(rocksdb_options_t **o, const struct rocks_config *config)
 {
 	uint64_t threads = MAX(config->cores / CORES_PER_COMPACTION, 1u);
-	uint64_t fit = config->headroom ? config->headroom / (HEADROOM_STEPS * STEP_SIZE_MAX) : threads;
+	uint64_t fit = config->headroom ? config->headroom / HEADROOM_PER_COMPACTION : threads;
 	uint64_t compactions = MAX(MIN(fit, threads / 2), (uint64_t)1);
 	rocksdb_options_set_max_background_compactions(*o, (int)compactions);
 	rocksdb_options_set_max_subcompactions(*o, (uint32_t)(threads / compactions));
@@ -277,6 +282,8 @@ void rocks_options_init(struct rocks_options *o, const struct rocks_config *conf
 	o->tables[STORE_TREE] = table_options(o->cache, tree_buffer, 4096, /* bloom= */ false);
 	set_first_level(o->tables[STORE_TREE],
 			MIN(first_level_files(tree_level, tree_buffer), (unsigned)LEVEL0_TREE_FILES));
+	rocksdb_options_set_disable_auto_compactions(o->tables[STORE_DATA], config->paused);
+	rocksdb_options_set_disable_auto_compactions(o->tables[STORE_TREE], config->paused);
 	o->tables[STORE_HINT] = table_options(o->cache, small, 4096, /* bloom= */ false);
 	o->tables[STORE_LEDGER] = table_options(o->cache, small, 4096, /* bloom= */ false);
 }

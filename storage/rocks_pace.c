@@ -55,7 +55,7 @@ static unsigned char keep(void *state, int level, const char *key, size_t key_si
 	if (!db)
 		return 0; /* still opening: the other fields are not set, and no request needs room yet */
 	usec_t rest_us = rocks_pace_rest_us(clock_mono_us() - since_us, files_in_first_level(p, db), p->compacted);
-	if (rest_us > 0)
+	if (rest_us > 0 && !atomic_load(&p->hurried))
 		usleep((useconds_t)rest_us);
 	since_us = clock_mono_us();
 	return 0;

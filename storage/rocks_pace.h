@@ -17,6 +17,7 @@ struct rocks_pace {
 	rocksdb_compactionfilter_t *filter; /* keeps every record; called on the thread that compacts */
 	rocksdb_column_family_handle_t *table;
 	unsigned compacted;      /* files of its first level at a time */
+	_Atomic bool hurried;    /* public: compactions do not rest */
 	_Atomic(rocksdb_t *) db; /* NULL until it is open */
 };
 

@@ -95,11 +95,16 @@ bool rocks_space_flush(struct store *s)
 	return flushed;
 }
 
-void rocks_space_compact(struct store *s, enum store_table table)
+bool rocks_space_compact(struct store *s, enum store_table table)
 {
 	KV_ASSERT(table < STORE_TABLE_COUNT);
-	if (rocks_space_flush(s))
-		compact_range(store_rocks_of(s), table, NULL, NULL, 0);
+	struct store_rocks *r = store_rocks_of(s);
+	uint64_t interruptions = atomic_load(&r->interruptions);
+	if (!rocks_space_flush(s))
+		return false;
+
+	compact_range(r, table, NULL, NULL, 0);
+	return atomic_load(&r->interruptions) == interruptions;
 }
 
 /*
@@ -147,13 +152,46 @@ bool rocks_space_compact_dropped(struct store *s)
 		dropped[i] = atomic_exchange(&r->dropped[i], 0);
 		any |= dropped[i];
 	}
+	uint64_t interruptions = atomic_load(&r->interruptions);
 	if (!any || !rocks_space_flush(s))
 		return false;
+
+	bool interrupted = false;
 	for (uint32_t partition = 0; partition <= UINT16_MAX; partition++) {
-		if (dropped[partition / 64] >> partition % 64 & 1)
+		uint64_t bit = UINT64_C(1) << partition % 64;
+		if (!(dropped[partition / 64] & bit))
+			continue;
+
+		if (!interrupted)
 			compact_partition(r, (uint16_t)partition);
+		interrupted = atomic_load(&r->interruptions) != interruptions;
+		if (interrupted)
+			atomic_fetch_or(&r->dropped[partition / 64], bit); /* for the next call */
 	}
-	return true;
+	return !interrupted;
+}
+
+void rocks_space_hurry(struct store *s, bool hurried) { atomic_store(&store_rocks_of(s)->pace.hurried, hurried); }
+
+void rocks_space_interrupt(struct store *s)
+{
+	struct store_rocks *r = store_rocks_of(s);
+	atomic_fetch_add(&r->interruptions, 1);
+	rocksdb_disable_manual_compaction(r->db); /* returns once none is running */
+	rocksdb_enable_manual_compaction(r->db);
+}
+
+bool rocks_space_pause(struct store *s, bool paused)
+{
+	struct store_rocks *r = store_rocks_of(s);
+	const char *name = "disable_auto_compactions", *value = paused ? "true" : "false";
+	char *message = NULL;
+	rocksdb_set_options_cf(r->db, r->tables[STORE_DATA], 1, &name, &value, &message);
+	rocksdb_set_options_cf(r->db, r->tables[STORE_TREE], 1, &name, &value, &message);
+
+	bool stored = !message;
+	rocksdb_free(message);
+	return stored;
 }
 
 void rocks_space_cancel(struct store *s)

@@ -51,20 +51,33 @@ bool rocks_space_flush(struct store *s);
 
 /**
  * Flushes all memtables, which frees the logs, and compacts TABLE into its last level, which drops obsolete versions. May take
- * hours. A disk error, ENOSPC included, makes the next write to the store fail.
+ * hours. A disk error, ENOSPC included, makes the next write to the store fail. False if it did not run to its end.
  */
-void rocks_space_compact(struct store *s, enum store_table table);
+bool rocks_space_compact(struct store *s, enum store_table table);
 
 /** Merges level 0 of STORE_DATA into the level below. Errors as for rocks_space_compact; no step is larger than one of that. */
 void rocks_space_merge_first(struct store *s);
 
 /**
  * Compacts the key ranges of the partitions that were removed from STORE_DATA since the last call, or since the store was opened. It
- * rewrites level 0 and the files that hold such a range. False if there were none. Errors and steps as for rocks_space_compact.
+ * rewrites level 0 and the files that hold such a range. False if there were none, or if it was interrupted.
+ * Errors and steps as for rocks_space_compact.
  */
 bool rocks_space_compact_dropped(struct store *s);
 
-/** Makes all three return soon, now and in the future. No write to the store may follow. */
+/** While HURRIED, compactions do not rest for the sake of requests (storage/rocks_pace.h). */
+void rocks_space_hurry(struct store *s, bool hurried);
+
+/** Stops the manual compaction that is running. Its finished steps stay done, and the output of the present step is deleted. */
+void rocks_space_interrupt(struct store *s);
+
+/**
+ * While PAUSED, RocksDB starts no compaction of the records or the index by itself, and stalls no write for the lack of one. False if the
+ * setting could not be stored, and may not be in force.
+ */
+MUST_USE bool rocks_space_pause(struct store *s, bool paused);
+
+/** Makes manual compactions return soon, now and in the future. No write to the store may follow. */
 void rocks_space_cancel(struct store *s);
 
 #endif

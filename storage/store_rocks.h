@@ -38,6 +38,7 @@ struct rocks_config {
 	unsigned cores;    /* of the machine, for the number of background threads; 0: few */
 	enum rocks_compression compression;
 	const char *changes; /* RocksDB's options in its own words, in place of ours: to measure them; NULL: none */
+	bool paused;         /* it opens as after rocks_space_pause */
 	bool read_only;      /* of a checkpoint: changes nothing there, and nothing can be written */
 	bool create_if_missing; /* make the directory (its parent must exist) and an empty store in it */
 	/* Borrowed; NULL or empty: no encryption. A new store is encrypted under the first key. */

@@ -23,6 +23,7 @@ struct disk_state {
 	uint32_t free_pct; /* 0: not known */
 	bool low;          /* nearly full: values that take more room than what was there are refused */
 	bool tight;        /* own disk only: the free space is left to clients' writes, so moves copy nothing */
+	bool frozen;       /* own disk only: it is low, and overwrites must wait for a compaction */
 	bool exhausted;    /* own disk only: half of the reserve is used up as well */
 	usec_t since_us;   /* the disk has been in the other state than `degraded` says since then; 0: it is not */
 	bool degraded;

@@ -170,10 +170,11 @@ struct node_event {
 			struct slice why;
 		} unreached;
 		struct {
-			uint32_t disk_free_pct;    /* free disk space, 1 to 100; 0: unknown */
-			bool disk_tight;           /* partition moves wait, to leave the space to clients */
-			bool disk_low;             /* writes that need more space are refused */
-			bool disk_exhausted;       /* even the writes of a tombstone purge are refused */
+			uint32_t disk_free_pct; /* free disk space, 1 to 100; 0: unknown */
+			bool disk_tight;        /* partition moves wait, to leave the space to clients */
+			bool disk_low;          /* writes that need more space are refused */
+			bool disk_frozen;       /* overwrites are refused too, until a compaction has made room */
+			bool disk_exhausted;    /* even the writes of a tombstone purge are refused */
 			const usec_t *transfer_us; /* for transfer_note (peers/transfer.h); NULL: as before */
 		} tick;
 	};

@@ -353,7 +353,7 @@ uint32_t op_reachable(const struct node_core *core, const struct op *op)
 
 const char op_no_room_text[] =
 	"too many replicas have nearly full disks and refuse writes that need more space; free "
-	"disk space or add nodes";
+	"disk space or add nodes (see 'kvctl doctor')";
 
 bool op_lacks_room(const struct node_core *core, const struct op *op)
 {

@@ -274,6 +274,25 @@ static void trim_value(const struct msg_replica *req, struct msg_replica_reply *
 	ret->record.value = slice_of(NULL, 0);
 }
 
+/** A value of this size, such as that of a lock or a counter, takes about as much space as a tombstone. */
+enum { SLIGHT_VALUE_SIZE = 128 };
+
+static bool takes_space(const struct node_core *core, const struct record *here, const struct record *next)
+{
+	if (next->value_size > here->value_size)
+		return true;
+
+	/* A compaction will give back the space of the old value. */
+	if (!core->disk.state.frozen)
+		return false;
+
+	/* A strong read may have to store the same write under a new ballot. */
+	if (version_equal(next->org, here->org) && !core->disk.state.exhausted)
+		return false;
+
+	return next->value_size > SLIGHT_VALUE_SIZE;
+}
+
 /**
  * On a disk that is nearly full nothing may grow. What a read writes back is stored all the same, deletions are, and whatever takes no
  * more than what it replaces.
@@ -287,7 +306,7 @@ static bool lacks_room(const struct node_core *core, const struct slot *slot, co
 {
 	bool stores = req->opcode == OP_ACCEPT || (req->opcode == OP_PUSH && !req->replica.purge);
 	const struct record *next = &req->replica.record, *here = &slot->key_state.rec;
-	if (!core->disk.state.low || !stores || next->value_size <= here->value_size)
+	if (!core->disk.state.low || !stores || !takes_space(core, here, next))
 		return false;
 	bool for_purge = req->replica.transfer && !cluster_map_row(core->map, slot->partition).move;
 	bool for_txn = (here->intent && !next->intent) || txn_record_is(slot->bucket, slot_key(slot));

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <pthread.h>
 #include <semaphore.h>
-#include <sys/statvfs.h>
 #include <time.h>
 
 #include "base/clock.h"
@@ -19,6 +18,7 @@
 #define ROOM_LOOK_US   (1 * USEC_PER_SEC)
 #define ROOM_LOOK_SIZE (256 << 10)
 
+enum { OVERWRITE_PARTS = 8 };      /* overwrites may borrow this part of the reserve */
 enum { BACKLOG_RESERVES_MAX = 3 }; /* default reserves that a backlog of compactions may add */
 enum { CLIENT_ROOM_PART = 20 }; /* moves leave room for the store to grow by this part, or by a default reserve */
 
@@ -43,6 +43,7 @@ struct commit {
 	usec_t room_us;            /* when to look again */
 	size_t room_bytes;         /* written since the last look */
 	_Atomic uint64_t keep_free;
+	_Atomic uint64_t settled_size;            /* commit_note_settled */
 	uint64_t (*backlog)(struct store *store); /* may be NULL */
 	usec_t gather_us;                         /* how long to wait before the next group */
 	struct commit_stats stats;
@@ -117,53 +118,72 @@ static void log_room(bool low, uint64_t free)
 {
 	if (low)
 		log_warn("disk.low", L_U64("free_bytes", free),
-			 L_STR("action", "free disk space; until then, writes that need more space are refused"));
+			 L_STR("action",
+			       "writes that need more space are refused; kvctl doctor shows what holds the space"));
 	else
 		log_info("disk.enough", L_U64("free_bytes", free));
 }
 
-static uint64_t default_reserve(const struct statvfs *room)
-{
-	return MIN((uint64_t)room->f_blocks * room->f_frsize / 20, (uint64_t)DISK_RESERVE_MAX);
-}
-
 uint64_t commit_default_reserve(const char *directory)
 {
-	struct statvfs room;
-	return statvfs(directory, &room) == 0 ? default_reserve(&room) : 0;
+	struct disk_room room;
+	return disk_room_measure(directory, /* configured_reserve= */ 0, &room) ? room.default_reserve : 0;
+}
+
+bool commit_measure_room(const struct commit *c, struct disk_room *ret)
+{
+	return c->directory && disk_room_measure(c->directory, atomic_load(&c->keep_free), ret);
+}
+
+/** An overwrite takes space until a compaction removes the old value, and that compaction needs the reserve too. */
+static bool outruns_compaction(const struct commit *c, uint64_t free, uint64_t reserve)
+{
+	if (free >= reserve - reserve / OVERWRITE_PARTS)
+		return false;
+
+	uint64_t settled = atomic_load(&c->settled_size), written = atomic_load(&c->stats.bytes);
+	KV_ASSERT(settled <= written);
+	return written - settled > free / OVERWRITE_PARTS;
+}
+
+static void judge_room(struct commit *c, const struct disk_room *room)
+{
+	struct commit_stats *stats = &c->stats;
+	uint64_t for_clients = MAX(room->default_reserve, atomic_load(&c->store_size) / CLIENT_ROOM_PART);
+	atomic_store(&stats->free_pct, MAX((uint32_t)(100.0 * (double)room->free / (double)room->size), 1u));
+	atomic_store(&stats->free_bytes, room->free);
+	atomic_store(&stats->reserve, MIN(room->reserve, room->size));
+	atomic_store(&stats->move_reserve, MIN(room->reserve, room->size) + for_clients);
+	atomic_store(&stats->disk_bytes, room->size); /* says that the numbers above are known */
+
+	uint64_t last_reserve = MIN(room->reserve, room->default_reserve);
+	atomic_store(&stats->room_exhausted, room->free < last_reserve / 2);
+	atomic_store(&stats->room_frozen, outruns_compaction(c, room->free, last_reserve));
+
+	uint64_t keep = room->reserve;
+	if (c->backlog && room->free > keep)
+		keep += MIN(c->backlog(c->store), BACKLOG_RESERVES_MAX * room->default_reserve);
+
+	bool was_low = atomic_load(&stats->room_low);
+	bool low =
+		room->free < keep || (was_low && room->free - keep < keep / 10); /* not on and off all the time */
+	if (low != was_low)
+		log_room(low, room->free);
+	atomic_store(&stats->room_low, low);
+	atomic_store(&stats->room_tight, low || room->free - keep < for_clients);
 }
 
 static void look_at_room(struct commit *c, usec_t now_us, size_t written)
 {
-	struct statvfs room;
 	c->room_bytes += written;
-	if (!c->directory || (now_us < c->room_us && c->room_bytes < ROOM_LOOK_SIZE))
+	if (now_us < c->room_us && c->room_bytes < ROOM_LOOK_SIZE)
 		return;
 	c->room_bytes = 0;
 	c->room_us = now_us + ROOM_LOOK_US;
-	if (statvfs(c->directory, &room) != 0 || room.f_blocks == 0)
-		return;
-	uint32_t pct = (uint32_t)(room.f_bavail * 100 / room.f_blocks);
-	atomic_store_explicit(&c->stats.free_pct, MAX(pct, 1u), memory_order_relaxed);
-	uint64_t free = (uint64_t)room.f_bavail * room.f_frsize;
-	atomic_store_explicit(&c->stats.free_bytes, free, memory_order_relaxed);
-	uint64_t keep = atomic_load_explicit(&c->keep_free, memory_order_relaxed);
-	bool was_low = atomic_load_explicit(&c->stats.room_low, memory_order_relaxed);
-	uint64_t usual = default_reserve(&room);
-	keep = keep ? keep : usual;
-	atomic_store_explicit(&c->stats.room_exhausted, free < MIN(keep, usual) / 2, memory_order_relaxed);
-	uint64_t for_clients =
-		MAX(usual, atomic_load_explicit(&c->store_size, memory_order_relaxed) / CLIENT_ROOM_PART);
-	uint64_t size = (uint64_t)room.f_blocks * room.f_frsize;
-	atomic_store_explicit(&c->stats.move_reserve, MIN(keep, size) + for_clients, memory_order_relaxed);
-	atomic_store(&c->stats.disk_bytes, size); /* says that the numbers above are known */
-	if (c->backlog && free > keep)
-		keep += MIN(c->backlog(c->store), BACKLOG_RESERVES_MAX * usual);
-	bool low = free < keep || (was_low && free - keep < keep / 10); /* not on and off all the time */
-	if (low != was_low)
-		log_room(low, free);
-	atomic_store_explicit(&c->stats.room_low, low, memory_order_relaxed);
-	atomic_store_explicit(&c->stats.room_tight, low || free - keep < for_clients, memory_order_relaxed);
+
+	struct disk_room room;
+	if (commit_measure_room(c, &room))
+		judge_room(c, &room);
 }
 
 static usec_t gather_time(uint64_t writes, usec_t took_us)
@@ -278,6 +298,8 @@ void commit_note_store_size(struct commit *c, uint64_t bytes)
 {
 	atomic_store_explicit(&c->store_size, bytes, memory_order_relaxed);
 }
+
+void commit_note_settled(struct commit *c, uint64_t bytes) { atomic_store(&c->settled_size, bytes); }
 
 void commit_watch_backlog(struct commit *c, uint64_t (*backlog)(struct store *store)) { c->backlog = backlog; }
 

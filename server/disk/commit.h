@@ -14,6 +14,7 @@
 #define KV_SERVER_COMMIT_H
 
 #include "base/hist.h"
+#include "server/disk/disk_room.h"
 #include "server/sys/loop.h"
 #include "storage/store.h"
 
@@ -48,10 +49,12 @@ struct commit_stats {
 	_Atomic uint32_t free_pct;       /* room on the disk, 1 to 100; 0: not known */
 	_Atomic uint64_t free_bytes;     /* the same in bytes */
 	_Atomic uint64_t disk_bytes;     /* size of the disk; 0: not known */
+	_Atomic uint64_t reserve;        /* bytes that are to stay free */
 	_Atomic uint64_t move_reserve; /* bytes that moves leave free: the reserve, and room for clients' writes */
 	_Atomic bool room_tight;       /* less than that is free */
 	_Atomic bool room_low;         /* less than is to stay free */
 	_Atomic bool room_exhausted;   /* less than half of that, and of the default reserve */
+	_Atomic bool room_frozen; /* writes have used their part of the reserve, and must wait for a compaction */
 };
 
 struct commit;
@@ -73,6 +76,12 @@ void commit_keep_free(struct commit *c, uint64_t bytes);
 
 /** The store takes BYTES on the disk. The room that moves leave for clients' writes grows with it. Any thread, any time. */
 void commit_note_store_size(struct commit *c, uint64_t bytes);
+
+/** The first BYTES of commit_stats.bytes have left no garbage that waits for a compaction. Any thread, any time. */
+void commit_note_settled(struct commit *c, uint64_t bytes);
+
+/** Measures the watched disk now. False if there is none, or its size is not known. Any thread. */
+MUST_USE bool commit_measure_room(const struct commit *c, struct disk_room *ret);
 
 /** What commit_keep_free with 0 keeps free on the disk of DIRECTORY; 0 if that is not known. */
 uint64_t commit_default_reserve(const char *directory);

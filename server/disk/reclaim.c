@@ -2,6 +2,7 @@
 #include "server/disk/reclaim.h"
 
 #include <pthread.h>
+#include <stdatomic.h>
 
 #include "base/clock.h"
 #include "base/klog.h"
@@ -15,6 +16,7 @@
 #define MOVED_GARBAGE_PART   32 /* once, after partitions have moved away */
 #define GARBAGE_SIZE_MIN     (8 * MIB)
 #define LOW_GARBAGE_PART     64 /* while the disk is low */
+#define LOW_RESERVE_PART     8  /* more would leave too little of the reserve for the compaction */
 #define LOW_GARBAGE_SIZE_MIN MIB
 #define LOW_GARBAGE_SIZE_MAX (64 * MIB) /* so much is then always enough */
 
@@ -23,6 +25,7 @@
 #define SPARE_SIZE     MIB                   /* stays free during a compaction, for the log */
 #define MOVES_QUIET_US (3 * USEC_PER_SEC)    /* without a move, until they count as over */
 #define MOVES_WAIT_US  (5 * USEC_PER_MINUTE) /* for that, at most */
+#define FLUSH_EACH_US  (10 * USEC_PER_SEC)   /* while a compaction does not fit */
 #define WARN_EACH_US   (60 * USEC_PER_SEC)
 
 enum {
@@ -31,6 +34,7 @@ enum {
 	MARKERS_FEW = 4096,   /* scans step over so many in about a millisecond */
 	MARKERS_MANY = 32768, /* even the first scan should not have to step over so many */
 	ROWS_PER_MARKER = 4,  /* rewriting so many rows of the index is worth one marker that scans step over */
+	MERGE_STEPS = 4,      /* a merge of level 0 also takes one file of each level below */
 	FIRST_FILES_FEW = 4,  /* are not worth a merge */
 };
 
@@ -42,12 +46,13 @@ struct reclaim {
 	struct reclaim_facts facts;
 	bool busy; /* FACTS are new, or the thread is still working on them */
 	bool stopping;
+	_Atomic uint64_t missing_size, settled_size;
 	/* The thread's own. */
 	uint64_t written_size; /* at the last look */
 	uint64_t left_size[STORE_TABLE_COUNT];
 	usec_t pause_until_us[STORE_TABLE_COUNT];
 	bool after_move[STORE_TABLE_COUNT];
-	usec_t rest_until_us, warn_us;
+	usec_t rest_until_us, warn_us, flush_us;
 	struct reclaim_reads reads;
 	struct reclaim_moves moves;
 	uint64_t markers_passed; /* when the index was last compacted */
@@ -67,28 +72,85 @@ static uint64_t removable_size(const struct reclaim_table *t)
 
 static bool is_busy(const struct reclaim_table *t) { return t->recent_size > removable_size(t) / QUIET_PART; }
 
-static bool step_fits(const struct rocks_space *space, uint64_t free_size)
+/** What a compaction does to the disk, in bytes of files. */
+struct rewrite {
+	uint64_t step_size;    /* the most output that exists beside its input */
+	uint64_t output_size;  /* of all steps */
+	uint64_t garbage_size; /* by which the input is larger */
+};
+
+/** The free space that W needs, apart from backups. An eighth more than its rows is for indexes and filters. */
+static uint64_t working_size(const struct rocks_space *space, struct rewrite w)
 {
-	return space->flush_size + space->step_size + space->step_size / 8 + SPARE_SIZE <= free_size;
+	return space->flush_size + w.step_size + w.step_size / 8 + SPARE_SIZE;
+}
+
+/** The free space that W needs besides, because of backups. Any of its input may be among the shared files. */
+static uint64_t pinned_size(struct rewrite w, const struct reclaim_facts *facts)
+{
+	uint64_t shared_input = MIN(facts->shared_size, w.output_size + w.garbage_size);
+	uint64_t lost_size = MIN(shared_input, w.output_size);
+
+	/* It frees more than it takes, so it may borrow the reserve. */
+	if (shared_input <= w.garbage_size)
+		return lost_size;
+
+	return lost_size + facts->keep_size;
+}
+
+static bool fits(const struct rocks_space *space, struct rewrite w, const struct reclaim_facts *facts)
+{
+	return working_size(space, w) + pinned_size(w, facts) <= facts->free_size;
+}
+
+/** A rewrite of up to the whole table, of which nothing is known to be garbage. */
+static struct rewrite whole_rewrite(const struct rocks_space *space)
+{
+	return (struct rewrite){.step_size = space->step_size, .output_size = space->file_size};
+}
+
+/** Garbage is assumed to compress as well as the rest. */
+static struct rewrite live_rewrite(const struct reclaim_table *t)
+{
+	KV_ASSERT(t->space.stored_size > 0);
+	double garbage_share = (double)garbage_size(t) / (double)t->space.stored_size;
+	uint64_t garbage = MIN((uint64_t)(garbage_share * (double)t->space.file_size), t->space.file_size);
+	return (struct rewrite){.step_size = MIN(t->space.step_size, t->live_size),
+				.output_size = t->space.file_size - garbage,
+				.garbage_size = garbage};
+}
+
+static uint64_t worthwhile_size(const struct reclaim_table *t, const struct reclaim_facts *facts)
+{
+	if (facts->disk_low) {
+		uint64_t tolerable = MIN(facts->reserve_size / LOW_RESERVE_PART, LOW_GARBAGE_SIZE_MAX);
+		return MAX(MIN(t->live_size / LOW_GARBAGE_PART, tolerable), LOW_GARBAGE_SIZE_MIN);
+	}
+	if (t->pausing)
+		return MAX(t->live_size / PAUSE_GARBAGE_PART, GARBAGE_SIZE_MIN);
+	if (t->after_move)
+		return MAX(t->live_size / MOVED_GARBAGE_PART, GARBAGE_SIZE_MIN);
+	return MAX(t->live_size / GARBAGE_PART, GARBAGE_SIZE_MIN);
 }
 
 enum reclaim_verdict reclaim_decide(const struct reclaim_table *t, const struct reclaim_facts *facts,
 				    uint64_t *ret_needed_size)
 {
-	uint64_t part = t->pausing ? PAUSE_GARBAGE_PART : t->after_move ? MOVED_GARBAGE_PART : GARBAGE_PART;
-	uint64_t enough = facts->disk_low ? MAX(MIN(t->live_size / LOW_GARBAGE_PART, LOW_GARBAGE_SIZE_MAX),
-						LOW_GARBAGE_SIZE_MIN)
-					  : MAX(t->live_size / part, GARBAGE_SIZE_MIN);
-	if (removable_size(t) < enough || (!facts->disk_low && is_busy(t)))
+	if (removable_size(t) < worthwhile_size(t, facts))
 		return RECLAIM_WAIT;
-	/* Output holds live rows only; an eighth more is for indexes and filters. */
-	uint64_t output = MIN(t->space.step_size, t->live_size);
-	*ret_needed_size = t->space.flush_size + output + output / 8 + SPARE_SIZE;
-	return *ret_needed_size <= facts->free_size ? RECLAIM_COMPACT : RECLAIM_BLOCKED;
+	if (is_busy(t) && !facts->disk_low)
+		return RECLAIM_WAIT;
+
+	const struct rewrite w = live_rewrite(t);
+	*ret_needed_size = working_size(&t->space, w) + pinned_size(w, facts);
+	if (*ret_needed_size <= facts->free_size)
+		return RECLAIM_COMPACT;
+
+	return working_size(&t->space, w) <= facts->free_size ? RECLAIM_PINNED : RECLAIM_BLOCKED;
 }
 
 bool reclaim_merges_first(struct reclaim_reads *seen, const struct store_stats *stats,
-			  const struct rocks_space *space, uint64_t free_size)
+			  const struct rocks_space *space, const struct reclaim_facts *facts)
 {
 	KV_ASSERT(stats->reads >= seen->reads && stats->ops >= seen->ops);
 	uint64_t reads = stats->reads - seen->reads, ops = stats->ops - seen->ops;
@@ -100,16 +162,18 @@ bool reclaim_merges_first(struct reclaim_reads *seen, const struct store_stats *
 	if (space->first_files <= FIRST_FILES_FEW || space->file_size == 0)
 		return false;
 	double rows = (double)space->entries * (double)space->first_size / (double)space->file_size;
-	if ((double)probes < PROBES_PER_ROW * rows || !step_fits(space, free_size))
+	const struct rewrite merge = {.step_size = space->step_size,
+				      .output_size = MIN(space->file_size, MERGE_STEPS * space->step_size)};
+	if ((double)probes < PROBES_PER_ROW * rows || !fits(space, merge, facts))
 		return false;
 	seen->probes = 0;
 	return true;
 }
 
-bool reclaim_compacts_index(uint64_t passed, const struct rocks_space *space, uint64_t free_size)
+bool reclaim_compacts_index(uint64_t passed, const struct rocks_space *space, const struct reclaim_facts *facts)
 {
 	return passed >= MAX(space->entries / ROWS_PER_MARKER, (uint64_t)MARKERS_FEW) &&
-	       step_fits(space, free_size);
+	       fits(space, whole_rewrite(space), facts);
 }
 
 uint64_t reclaim_markers_at_rest(uint64_t before, uint64_t now)
@@ -152,10 +216,13 @@ static void compact(struct reclaim *r, enum store_table table, const struct recl
 		    const struct reclaim_table *before)
 {
 	usec_t began_us = clock_mono_us();
-	rocks_space_compact(r->store, table);
+	if (!rocks_space_compact(r->store, table))
+		return;
 	usec_t took_us = clock_mono_us() - began_us;
 	r->rest_until_us = began_us + 2 * took_us;
 	r->after_move[table] = false;
+	if (table == STORE_DATA)
+		atomic_store(&r->settled_size, facts->written_size);
 	struct reclaim_table after;
 	measure(r, table, facts, &after);
 	/* What was written meanwhile is no error of the estimate: the next look finds that garbage, if it is any. */
@@ -169,7 +236,7 @@ static bool merge_first(struct reclaim *r, const struct rocks_space *space, cons
 {
 	struct store_stats stats;
 	store_stats(r->store, &stats);
-	if (!reclaim_merges_first(&r->reads, &stats, space, facts->free_size))
+	if (!reclaim_merges_first(&r->reads, &stats, space, facts))
 		return false;
 	rocks_space_merge_first(r->store);
 	return true;
@@ -186,7 +253,7 @@ static bool compact_index(struct reclaim *r, const struct reclaim_facts *facts)
 	uint64_t passed =
 		stats.markers_passed - r->markers_passed + reclaim_markers_at_rest(r->markers, space.deletions);
 	r->markers = space.deletions;
-	if (began_us < r->index_rest_until_us || !reclaim_compacts_index(passed, &space, facts->free_size))
+	if (began_us < r->index_rest_until_us || !reclaim_compacts_index(passed, &space, facts))
 		return false;
 	rocks_space_compact(r->store, STORE_TREE);
 	r->index_rest_until_us = began_us + 2 * (clock_mono_us() - began_us) + 2 * RECLAIM_LOOK_US;
@@ -201,7 +268,7 @@ static bool compact_dropped(struct reclaim *r, const struct reclaim_facts *facts
 	struct rocks_space before, after;
 	usec_t began_us = clock_mono_us();
 	rocks_space_measure(r->store, STORE_DATA, &before);
-	if (!step_fits(&before, facts->free_size) || !rocks_space_compact_dropped(r->store))
+	if (!fits(&before, whole_rewrite(&before), facts) || !rocks_space_compact_dropped(r->store))
 		return false;
 	usec_t took_us = clock_mono_us() - began_us;
 	r->rest_until_us = began_us + 2 * took_us;
@@ -209,6 +276,31 @@ static bool compact_dropped(struct reclaim *r, const struct reclaim_facts *facts
 	rocks_space_measure(r->store, STORE_DATA, &after);
 	log_reclaimed(&before, &after, took_us);
 	return true;
+}
+
+static void warn_blocked(struct reclaim *r, enum reclaim_verdict verdict, const struct reclaim_table *t,
+			 const struct reclaim_facts *facts, uint64_t needed_size)
+{
+	usec_t now_us = clock_mono_us();
+	if (now_us < r->warn_us)
+		return;
+	r->warn_us = now_us + WARN_EACH_US;
+
+	const char *action =
+		"compaction needs more free space; remove local backups or other files, or grow the disk";
+	if (verdict == RECLAIM_PINNED)
+		action = RECLAIM_BACKUP_ADVICE;
+	log_warn("disk.reclaim_blocked", L_U64("garbage_bytes", garbage_size(t)),
+		 L_U64("needed_bytes", needed_size), L_U64("free_bytes", facts->free_size),
+		 L_U64("shared_bytes", facts->shared_size), L_STR("action", action));
+}
+
+/** Unflushed rows count as output, and their logs take space until the flush. So a flush alone may let a compaction fit. */
+static bool flush_makes_room(const struct rocks_space *space, const struct reclaim_facts *facts,
+			     uint64_t missing_size)
+{
+	bool flush_fits = space->flush_size + SPARE_SIZE <= facts->free_size;
+	return flush_fits && missing_size <= space->flush_size + space->memory_size;
 }
 
 /** Compacts one table at most, because FACTS are outdated after that. */
@@ -222,8 +314,10 @@ static void look(struct reclaim *r, const struct reclaim_facts *facts)
 	if (compact_index(r, facts) || now_us < r->rest_until_us ||
 	    reclaim_awaits_moves(&r->moves, facts, now_us) || compact_dropped(r, facts) || facts->undercounted)
 		return;
+
+	uint64_t missing_size = 0;
 	for (size_t i = 0; i < STORE_TABLE_COUNT; i++) {
-		uint64_t needed_size;
+		uint64_t needed_size = 0;
 		measure(r, (enum store_table)i, facts, &t);
 		if (i == STORE_DATA && !facts->disk_low)
 			rocks_memtable_fit(r->store, &t.space);
@@ -232,20 +326,27 @@ static void look(struct reclaim *r, const struct reclaim_facts *facts)
 			r->pause_until_us[i] = now_us + PAUSE_US;
 		t.pausing = now_us < r->pause_until_us[i];
 		enum reclaim_verdict verdict = reclaim_decide(&t, facts, &needed_size);
+		if (i == STORE_DATA && verdict == RECLAIM_WAIT)
+			atomic_store(&r->settled_size, facts->written_size);
+		if (verdict == RECLAIM_BLOCKED && now_us >= r->flush_us &&
+		    flush_makes_room(&t.space, facts, needed_size - facts->free_size)) {
+			r->flush_us = now_us + FLUSH_EACH_US;
+			rocks_space_flush(r->store);
+			return;
+		}
 		if (verdict == RECLAIM_COMPACT) {
+			atomic_store(&r->missing_size, missing_size);
 			compact(r, (enum store_table)i, facts, &t);
 			return;
 		}
 		if (i == STORE_DATA && merge_first(r, &t.space, facts))
 			return;
-		if (verdict == RECLAIM_BLOCKED && now_us >= r->warn_us) {
-			r->warn_us = now_us + WARN_EACH_US;
-			log_warn("disk.reclaim_blocked", L_U64("garbage_bytes", garbage_size(&t)),
-				 L_U64("needed_bytes", needed_size), L_U64("free_bytes", facts->free_size),
-				 L_STR("action",
-				       "compaction needs more free disk space; delete more keys or other files"));
+		if (verdict != RECLAIM_WAIT) {
+			missing_size = MAX(missing_size, needed_size - facts->free_size);
+			warn_blocked(r, verdict, &t, facts, needed_size);
 		}
 	}
+	atomic_store(&r->missing_size, missing_size);
 }
 
 static void *reclaim_main(void *data)
@@ -292,6 +393,35 @@ void reclaim_look(struct reclaim *r, const struct reclaim_facts *facts)
 	}
 	pthread_mutex_unlock(&r->mutex);
 }
+
+bool reclaim_is_compacting(struct reclaim *r)
+{
+	pthread_mutex_lock(&r->mutex);
+	bool busy = r->busy;
+	pthread_mutex_unlock(&r->mutex);
+	return busy;
+}
+
+bool reclaim_is_outdated(struct reclaim *r, uint64_t shared_size)
+{
+	pthread_mutex_lock(&r->mutex);
+	bool busy = r->busy;
+	const struct reclaim_facts planned = r->facts;
+	pthread_mutex_unlock(&r->mutex);
+	if (!busy)
+		return false;
+
+	/* A backup was created meanwhile. */
+	if (shared_size > planned.shared_size)
+		return true;
+
+	/* With less free space than this, only a compaction that frees space can have started. Any other is planned again. */
+	return planned.free_size > planned.keep_size;
+}
+
+uint64_t reclaim_settled_size(const struct reclaim *r) { return atomic_load(&r->settled_size); }
+
+uint64_t reclaim_missing_size(const struct reclaim *r) { return atomic_load(&r->missing_size); }
 
 void reclaim_free(struct reclaim *r)
 {

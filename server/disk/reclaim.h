@@ -16,6 +16,8 @@
  * measures of level 0 also sizes the memtables (storage/rocks_memtable.h).
  *
  * A compaction writes its output before it deletes its input, and ENOSPC stops the node. So none starts unless its largest step fits.
+ * Input that a local backup shares is never freed, so its output must fit as well. A compaction that leaves the disk fuller than before must
+ * also leave the reserve, and room for clients' writes.
  */
 #ifndef KV_SERVER_RECLAIM_H
 #define KV_SERVER_RECLAIM_H
@@ -25,11 +27,17 @@
 
 #define RECLAIM_LOOK_US (2 * USEC_PER_SEC) /* between two calls of reclaim_look */
 
+#define RECLAIM_BACKUP_ADVICE                                                                                      \
+	"local backups keep the store's files, so deleting keys frees nothing; copy them away and run kvctl backup rm, or grow the disk"
+
 /** The node's state at one moment. */
 struct reclaim_facts {
 	uint64_t live_size;    /* of the keys and values in STORE_DATA that are in use */
 	uint64_t written_size; /* of all keys and values written since the start */
 	uint64_t free_size;    /* on the disk */
+	uint64_t reserve_size; /* that is to stay free */
+	uint64_t keep_size;    /* the reserve, and room for clients' writes */
+	uint64_t shared_size;  /* of the table files that a backup links to */
 	bool disk_low;         /* the node refuses new values, or moves to it wait for space */
 	bool disk_tight;       /* moves to the node would wait for space */
 	uint64_t moved_size;   /* sent to other nodes since the start */
@@ -50,6 +58,7 @@ enum reclaim_verdict {
 	RECLAIM_WAIT, /* too little garbage, or writes bring compactions by themselves */
 	RECLAIM_COMPACT,
 	RECLAIM_BLOCKED, /* worthwhile, but the disk lacks the space for it */
+	RECLAIM_PINNED,  /* the same, but only because a backup shares the files */
 };
 
 /** The policy; a pure function. Unless it returns RECLAIM_WAIT, *RET_NEEDED_SIZE is the free space that the compaction needs. */
@@ -64,10 +73,10 @@ struct reclaim_reads {
 
 /** The policy for level 0; pure, but for updating SEEN from STATS. True: merge it now. */
 bool reclaim_merges_first(struct reclaim_reads *seen, const struct store_stats *stats,
-			  const struct rocks_space *space, uint64_t free_size);
+			  const struct rocks_space *space, const struct reclaim_facts *facts);
 
 /** The policy for the key index; pure. True: scans have PASSED so many deletion markers that it is to be compacted. */
-bool reclaim_compacts_index(uint64_t passed, const struct rocks_space *space, uint64_t free_size);
+bool reclaim_compacts_index(uint64_t passed, const struct rocks_space *space, const struct reclaim_facts *facts);
 
 /** The markers of a mass deletion that has ended, which count as passed; else 0. The index had BEFORE at the last look, and has NOW. */
 uint64_t reclaim_markers_at_rest(uint64_t before, uint64_t now);
@@ -88,6 +97,18 @@ struct reclaim *reclaim_new(struct store *store);
 
 /** Has the thread look at the store, unless it is busy. Copies FACTS and does not block. */
 void reclaim_look(struct reclaim *r, const struct reclaim_facts *facts);
+
+/** True from reclaim_look until that look, and any compaction that it has started, is over. Any thread. */
+bool reclaim_is_compacting(struct reclaim *r);
+
+/** True if a compaction is running that must not go on into the reserve, now that backups share SHARED_SIZE bytes. Any thread. */
+bool reclaim_is_outdated(struct reclaim *r, uint64_t shared_size);
+
+/** The last reclaim_facts.written_size whose garbage among the records was compacted, or was too little for that. Any thread. */
+uint64_t reclaim_settled_size(const struct reclaim *r);
+
+/** The free space that a worthwhile compaction lacked at the last look; 0 if none did. Any thread. */
+uint64_t reclaim_missing_size(const struct reclaim *r);
 
 /** Cancels a running compaction and ends the thread. No write to the store may follow. NULL is allowed. */
 void reclaim_free(struct reclaim *r);

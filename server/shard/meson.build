@@ -7,6 +7,7 @@ server_sources += files(
   'dispatch.c',
   'doors.c',
   'gate.c',
+  'handoff_log.c',
   'intake.c',
   'node.c',
   'node_disk.c',

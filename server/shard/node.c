@@ -189,6 +189,7 @@ static void on_tick(void *data)
 		.tick = {.disk_free_pct = atomic_load_explicit(&stats->free_pct, memory_order_relaxed),
 			 .disk_tight = atomic_load_explicit(&stats->room_tight, memory_order_relaxed),
 			 .disk_low = atomic_load_explicit(&stats->room_low, memory_order_relaxed),
+			 .disk_frozen = atomic_load_explicit(&stats->room_frozen, memory_order_relaxed),
 			 .disk_exhausted = atomic_load_explicit(&stats->room_exhausted, memory_order_relaxed)},
 	};
 	usec_t transfer_us[NODES_MAX];

@@ -15,7 +15,8 @@ enum { REST_TIMES = 200 }; /* as long as a look at the files took */
 void upkeep_init(struct upkeep *u, struct server *s)
 {
 	struct rocks_torn torn;
-	*u = (struct upkeep){.reclaim = reclaim_new(s->store), .repair_due = store_rocks_torn(s->store, &torn)};
+	u->reclaim = reclaim_new(s->store);
+	u->repair_due = store_rocks_torn(s->store, &torn);
 	if (u->repair_due)
 		log_warn(
 			"store.torn_write", L_STR("file", torn.file), L_U64("dropped_bytes", torn.size),
@@ -71,19 +72,19 @@ static void check_files(struct upkeep *u, struct server *s)
 	fatal_end();
 }
 
-usec_t upkeep_tick(struct upkeep *u, struct server *s)
+static void look(struct upkeep *u, struct server *s, usec_t now_us)
 {
-	usec_t now_us = clock_mono_us();
-	if (now_us < u->next_us)
-		return u->next_us;
 	u->next_us = now_us + (u->repair_due ? SHARD_PUBLISH_US : RECLAIM_LOOK_US);
 	const struct commit_stats *commit = commit_stats(s->commit);
 	struct reclaim_facts facts = {
 		.written_size = atomic_load_explicit(&commit->bytes, memory_order_relaxed),
 		.free_size = atomic_load_explicit(&commit->free_bytes, memory_order_relaxed),
+		.reserve_size = atomic_load_explicit(&commit->reserve, memory_order_relaxed),
+		.keep_size = atomic_load_explicit(&commit->move_reserve, memory_order_relaxed),
 		.disk_tight = atomic_load_explicit(&commit->room_tight, memory_order_relaxed),
 		.disk_low = atomic_load_explicit(&commit->room_low, memory_order_relaxed),
 	};
+	rocks_space_hurry(s->store, facts.disk_low); /* writes wait for the space that compactions free */
 	uint64_t row_overhead = DATA_KEY_PREFIX_SIZE + (store_rocks_is_encrypted(s->store) ? CIPHER_OVERHEAD : 0);
 	bool loaded = true;
 	for (uint32_t i = 0; i < s->shard_count; i++) {
@@ -91,6 +92,7 @@ usec_t upkeep_tick(struct upkeep *u, struct server *s)
 		shard_status_copy(s->shards[i], &status);
 		if (i == 0)
 			log_obstacle(u, status.core.form_obstacle);
+		handoff_log_count(&u->handoffs, &status.core);
 		loaded &= status.ready && status.core.trees_building == 0;
 		facts.live_size += status.core.record_bytes + status.core.record_count * row_overhead;
 		/* A partition that moved away has no tree until it is dropped. */
@@ -98,23 +100,38 @@ usec_t upkeep_tick(struct upkeep *u, struct server *s)
 		facts.moved_size += status.core.move_bytes_out;
 		facts.disk_low |= facts.disk_tight && status.core.move_bytes_left > 0;
 	}
+	handoff_log_write(&u->handoffs, s, now_us);
 	if (now_us < u->rest_until_us && !facts.disk_tight && !facts.disk_low)
-		return u->next_us;
+		return;
+	backup_space_follow_backups(&u->brake.backups);
 	usec_t began_us = clock_thread_us();
 	check_files(u, s);
+	backup_space_follow_store(&u->brake.backups);
+	facts.shared_size = atomic_load(&u->brake.backups.shared_size);
 	measure_disk(u, s, loaded ? facts.live_size : UINT64_MAX);
 	u->rest_until_us = now_us + REST_TIMES * (clock_thread_us() - began_us);
 	if (!loaded)
-		return u->next_us;
+		return;
 	if (u->repair_due)
 		start_repair(s);
 	u->repair_due = false;
 	reclaim_look(u->reclaim, &facts);
-	return u->next_us;
+}
+
+usec_t upkeep_tick(struct upkeep *u, struct server *s)
+{
+	usec_t now_us = clock_mono_us();
+	if (now_us >= u->next_us)
+		look(u, s, now_us);
+
+	commit_note_settled(s->commit, reclaim_settled_size(u->reclaim));
+	usec_t brake_us = now_us + brake_look(&u->brake, s->store, s->commit, u->reclaim);
+	return MIN(u->next_us, brake_us);
 }
 
 void upkeep_release(struct upkeep *u)
 {
 	reclaim_free(u->reclaim);
+	brake_release(&u->brake);
 	*u = (struct upkeep){0};
 }

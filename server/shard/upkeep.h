@@ -9,14 +9,20 @@
 #define KV_SERVER_UPKEEP_H
 
 #include "base/types.h"
+#include "server/disk/brake.h"
+#include "server/shard/handoff_log.h"
 #include "storage/rocks_presence.h"
 
 struct server;
 
 struct upkeep {
-	/* Estimates of the disk space that records and their index take. Any thread may read these two; the rest is private. */
+	/* Estimates of the disk space that records and their index take. Any thread may read them. */
 	_Atomic uint64_t live_size, garbage_size;
-	struct reclaim *reclaim;
+	struct reclaim *reclaim; /* read-only */
+	struct brake brake;      /* public: initialized before the store opens */
+
+	/* private */
+	struct handoff_log handoffs;
 	struct rocks_presence presence;
 	bool repair_due;
 	const char *obstacle; /* that was logged last */

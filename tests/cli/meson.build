@@ -123,6 +123,11 @@ test('platforms', find_program('/usr/bin/python3'), args: [files('platforms.py')
   suite: 'insight', protocol: 'tap', timeout: 300, depends: [kvctl, kvd], env: {'PYTHONDONTWRITEBYTECODE': '1'})
 test('kvctl_doctor', find_program('/usr/bin/python3'), args: [files('doctor.py'), kvctl, kvd, kvd_preload], suite: 'insight',
   protocol: 'tap', timeout: 300, depends: [kvctl, kvd, kvd_preload], env: {'PYTHONDONTWRITEBYTECODE': '1'})
+# Filling the disks six times takes minutes, so the quick tests follow one way out.
+foreach run : [['full_disks_backup', 'cli', 'removing_*'], ['full_disks_ways_out', 'slow', '*']]
+  test(run[0], find_program('/usr/bin/python3'), args: [files('full_disks.py'), kvctl, kvd], suite: run[1], protocol: 'tap',
+    timeout: 900, depends: [kvctl, kvd], env: {'PYTHONDONTWRITEBYTECODE': '1', 'KV_TEST_FILTER': run[2]})
+endforeach
 # It keeps every core busy, so it runs alone, and in one phase only.
 test('txn_large', find_program('/usr/bin/python3'), args: [files('txn_large.py'), kvctl, kvd, kvd_third],
   suite: 'slow', protocol: 'tap', timeout: 400, is_parallel: false, priority: -1, depends: [kvctl, kvd, kvd_third],

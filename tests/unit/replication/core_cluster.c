@@ -211,6 +211,7 @@ void pass(struct cluster *c, usec_t us)
 		for (node_id i = 0; i < c->node_count; i++) {
 			struct node_event ev = {.kind = EV_TICK,
 						.tick = {.disk_low = c->nodes[i].disk_low,
+							 .disk_frozen = c->nodes[i].disk_frozen,
 							 .disk_exhausted = c->nodes[i].disk_exhausted}};
 			if (c->nodes[i].core)
 				step(c, i, &ev);

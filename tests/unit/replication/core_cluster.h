@@ -39,6 +39,7 @@ struct node {
 	bool hold_writes, hold_reads;
 	bool unreadable;                   /* looks find the disk so */
 	bool disk_low;                     /* nearly full */
+	bool disk_frozen;                  /* and overwrites must wait for a compaction */
 	bool disk_exhausted;               /* and half of its reserve is used up */
 	struct disk_work *saved, *offered; /* a map on its way to its disk, a catalog on its way to its core */
 	bool stopped;

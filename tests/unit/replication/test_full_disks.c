@@ -88,6 +88,26 @@ static void a_value_that_does_not_grow_is_stored(void **state)
 	cluster_free(c);
 }
 
+static void without_compactions_an_overwrite_needs_space_too(void **state)
+{
+	char old[1000] = {0}, next[1000] = {0};
+	memset(old, 'o', sizeof old - 1);
+	memset(next, 'n', sizeof next - 1);
+	struct cluster *c = cluster_new(3, 0);
+	assert_int_equal(call(c, 0, OP_PUT, "k", old, strong), KV_OK);
+	c->nodes[2].disk_low = c->nodes[2].disk_frozen = true;
+	pass(c, 3 * USEC_PER_SEC);
+
+	assert_int_equal(call(c, 0, OP_PUT, "k", next, strong), KV_OK);
+	pass(c, 3 * USEC_PER_SEC);
+	assert_slice_equal(on_disk(c, 2, "k").value, slice_str(old));
+
+	assert_int_equal(call(c, 0, OP_DEL, "k", NULL, strong), KV_OK);
+	pass(c, 50 * USEC_PER_MSEC);
+	assert_true(on_disk(c, 2, "k").tombstone);
+	cluster_free(c);
+}
+
 /** Nobody has heard of it yet: the replicas themselves refuse. What the coordinator stored may stay, so it is in doubt. */
 static void disks_that_have_just_become_full_are_found_out(void **state)
 {
@@ -211,6 +231,7 @@ int main(void)
 		cmocka_unit_test(without_room_on_a_majority_values_are_refused_at_once),
 		cmocka_unit_test(reads_and_deletions_go_on),
 		cmocka_unit_test(a_value_that_does_not_grow_is_stored),
+		cmocka_unit_test(without_compactions_an_overwrite_needs_space_too),
 		cmocka_unit_test(disks_that_have_just_become_full_are_found_out),
 		cmocka_unit_test(expired_values_are_purged_although_a_full_replica_missed_writes),
 		cmocka_unit_test(a_full_coordinator_knows_what_it_lacks_even_after_a_restart),

@@ -9,9 +9,10 @@ static const struct reclaim_facts roomy = {.free_size = 10000 * MIB};
 
 static struct reclaim_table table_of(uint64_t live_mib, uint64_t garbage_mib)
 {
-	return (struct reclaim_table){
-		.space = {.stored_size = (live_mib + garbage_mib) * MIB, .step_size = 300 * MIB},
-		.live_size = live_mib * MIB};
+	return (struct reclaim_table){.space = {.stored_size = (live_mib + garbage_mib) * MIB,
+						.file_size = (live_mib + garbage_mib) * MIB,
+						.step_size = 300 * MIB},
+				      .live_size = live_mib * MIB};
 }
 
 static enum reclaim_verdict decide(struct reclaim_table table, struct reclaim_facts facts)
@@ -66,6 +67,25 @@ static void no_compaction_starts_that_could_fill_the_disk(void **state)
 	assert_int_equal(decide(table_of(10, 990), tight), RECLAIM_COMPACT);
 }
 
+static struct reclaim_facts beside_backup(uint64_t shared_mib, uint64_t free_mib)
+{
+	return (struct reclaim_facts){
+		.shared_size = shared_mib * MIB, .free_size = free_mib * MIB, .keep_size = 2000 * MIB};
+}
+
+static void a_compaction_of_shared_files_leaves_the_reserve_unless_it_frees_space(void **state)
+{
+	assert_int_equal(decide(table_of(6000, 2000), beside_backup(8000, 8000)), RECLAIM_PINNED);
+	assert_int_equal(decide(table_of(6000, 2000), beside_backup(8000, 8500)), RECLAIM_COMPACT);
+	assert_int_equal(decide(table_of(6000, 2000), beside_backup(100, 500)), RECLAIM_COMPACT);
+	assert_int_equal(decide(table_of(6000, 2000), beside_backup(1000, 500)), RECLAIM_PINNED);
+
+	const struct rocks_space index = {.entries = 1000000, .file_size = 900 * MIB, .step_size = 20 * MIB};
+	const struct reclaim_facts tight = beside_backup(8000, 2500), wide = beside_backup(8000, 3000);
+	assert_false(reclaim_compacts_index(300000, &index, &tight));
+	assert_true(reclaim_compacts_index(300000, &index, &wide));
+}
+
 /** A million rows, all of which a merge would rewrite. */
 static bool merges(struct reclaim_reads *seen, uint64_t reads, uint64_t ops, uint64_t files, uint64_t free_size)
 {
@@ -75,7 +95,7 @@ static bool merges(struct reclaim_reads *seen, uint64_t reads, uint64_t ops, uin
 					  .first_size = 100 * MIB,
 					  .first_files = files};
 	const struct store_stats stats = {.reads = seen->reads + reads, .ops = seen->ops + ops};
-	return reclaim_merges_first(seen, &stats, &space, free_size);
+	return reclaim_merges_first(seen, &stats, &space, &(struct reclaim_facts){.free_size = free_size});
 }
 
 static void level_0_is_merged_once_reads_have_paid_for_it(void **state)
@@ -98,10 +118,10 @@ static void level_0_stays_under_writes_with_few_files_and_on_a_full_disk(void **
 static void the_index_is_compacted_once_scans_have_paid_for_its_markers(void **state)
 {
 	const struct rocks_space large = {.entries = 1000000, .step_size = 20 * MIB}, small = {.entries = 100};
-	assert_false(reclaim_compacts_index(200000, &large, roomy.free_size));
-	assert_true(reclaim_compacts_index(300000, &large, roomy.free_size));
-	assert_false(reclaim_compacts_index(300000, &large, 10 * MIB));
-	assert_false(reclaim_compacts_index(100, &small, roomy.free_size));
+	assert_false(reclaim_compacts_index(200000, &large, &roomy));
+	assert_true(reclaim_compacts_index(300000, &large, &roomy));
+	assert_false(reclaim_compacts_index(300000, &large, &(struct reclaim_facts){.free_size = 10 * MIB}));
+	assert_false(reclaim_compacts_index(100, &small, &roomy));
 	assert_int_equal(reclaim_markers_at_rest(299000, 300000), 300000);
 	assert_int_equal(reclaim_markers_at_rest(250000, 300000), 0);
 	assert_int_equal(reclaim_markers_at_rest(5000, 5000), 0);
@@ -145,6 +165,7 @@ int main(void)
 		cmocka_unit_test(garbage_that_a_compaction_left_starts_no_other),
 		cmocka_unit_test(on_a_low_disk_little_garbage_is_enough),
 		cmocka_unit_test(no_compaction_starts_that_could_fill_the_disk),
+		cmocka_unit_test(a_compaction_of_shared_files_leaves_the_reserve_unless_it_frees_space),
 		cmocka_unit_test(level_0_is_merged_once_reads_have_paid_for_it),
 		cmocka_unit_test(level_0_stays_under_writes_with_few_files_and_on_a_full_disk),
 		cmocka_unit_test(the_index_is_compacted_once_scans_have_paid_for_its_markers),

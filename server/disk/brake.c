@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/disk/brake.h"
+
+#include <stdatomic.h>
+
+#include "base/klog.h"
+
+#define LOOK_MIN_US (20 * USEC_PER_MSEC)
+
+enum {
+	WRITTEN_PER_US_MAX = 1000, /* bytes, by compactions */
+	HARMLESS_PARTS = 16,       /* shared files below this part of the default reserve are not worth a pause */
+};
+
+/** The free space below which compactions pause, or 0. It leaves room for the step that is running then. */
+static uint64_t pause_size(const struct brake *b, const struct disk_room *room)
+{
+	uint64_t shared_size = atomic_load(&b->backups.shared_size);
+	if (shared_size <= room->default_reserve / HARMLESS_PARTS)
+		return 0;
+	return MIN(room->reserve, room->size) + MIN(shared_size, room->default_reserve / 2);
+}
+
+static void log_state(const struct brake *b, const struct disk_room *room)
+{
+	if (b->paused)
+		log_warn("compaction.paused", L_U64("free_bytes", room->free),
+			 L_U64("shared_bytes", atomic_load(&b->backups.shared_size)),
+			 L_STR("action", RECLAIM_BACKUP_ADVICE));
+	else
+		log_info("compaction.resumed", L_U64("free_bytes", room->free));
+}
+
+void brake_init(struct brake *b, const char *data_dir, uint64_t configured_reserve)
+{
+	struct disk_room room;
+	backup_space_init(&b->backups, data_dir);
+	b->paused = disk_room_measure(data_dir, configured_reserve, &room) && room.free < pause_size(b, &room);
+	if (b->paused)
+		log_state(b, &room);
+}
+
+void brake_release(struct brake *b) { backup_space_release(&b->backups); }
+
+usec_t brake_look(struct brake *b, struct store *store, const struct commit *commit, struct reclaim *reclaim)
+{
+	struct disk_room room;
+	backup_space_follow_backups(&b->backups);
+	if (!commit_measure_room(commit, &room))
+		return RECLAIM_LOOK_US;
+
+	uint64_t limit = pause_size(b, &room);
+	bool pauses = room.free < limit;
+	if (pauses && reclaim_is_outdated(reclaim, atomic_load(&b->backups.shared_size)))
+		rocks_space_interrupt(store);
+	if (pauses != b->paused && rocks_space_pause(store, pauses)) {
+		b->paused = pauses;
+		log_state(b, &room);
+	}
+
+	bool may_lose_space = reclaim_is_compacting(reclaim) || (limit > 0 && !b->paused);
+	if (!may_lose_space)
+		return RECLAIM_LOOK_US;
+
+	uint64_t margin = room.free - MIN(room.free, MAX(limit, room.reserve));
+	return MIN(MAX(margin / WRITTEN_PER_US_MAX, LOOK_MIN_US), RECLAIM_LOOK_US);
+}

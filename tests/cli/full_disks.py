@@ -1,0 +1,227 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Each way out of three full disks that the manual offers, under traffic, until writes work again.
+
+usage: full_disks.py KVCTL KVD
+
+KV_TEST_DISK_MIB is the size of each of the four disks. They are in memory, and only this program and its children see them.
+Without it, another file takes most of each disk, which keeps the test short.
+"""
+
+import contextlib
+import itertools
+import os
+import random
+import subprocess
+import sys
+import threading
+import time
+
+from cluster import contains, equal, run_tests, wait_for
+from disks import MIB, own_mounts
+from nodes import Nodes
+from resp import Connection, address_of, get
+
+DISK_SIZE = int(os.environ.get('KV_TEST_DISK_MIB', '320')) * MIB
+OTHER_FILES = 0 if 'KV_TEST_DISK_MIB' in os.environ else 216 * MIB
+RESERVE = min(DISK_SIZE // 20, 1024 * MIB)
+VALUE_SIZE = min(DISK_SIZE // 4096, MIB // 4)
+SHARE = RESERVE // VALUE_SIZE  # the number of values that each way out frees
+PATIENCE = 120 + DISK_SIZE // (4 * MIB)
+QUIET_SECONDS = 3  # a node looks for garbage more often
+NODES = ['n1', 'n2', 'n3']
+NOISE = random.Random(1).randbytes(VALUE_SIZE)
+
+
+def value_of(key):
+    """It is larger than a block of the store, so nothing compresses."""
+    return key.encode() + NOISE
+
+
+def connect(c, node='n1'):
+    return Connection(address_of(c, node, 'redis'))
+
+
+def free(c, node):
+    disk = os.statvfs(c.data(node))
+    return disk.f_bavail * disk.f_frsize
+
+
+def mount(c, node, options):
+    os.makedirs(c.data(node), exist_ok=True)
+    return subprocess.run(['mount', '-t', 'tmpfs', '-o', options, 'kvd-test', c.data(node)], capture_output=True).returncode == 0
+
+
+def store(link, keys, *options):
+    """Returns the keys that were acknowledged."""
+    replies = link.pipeline([('SET', key, value_of(key), *options) for key in keys])
+    return [key for key, reply in zip(keys, replies) if reply == '+OK']
+
+
+def store_share(c, prefix, database=0):
+    with connect(c) as link:
+        equal(link('SELECT', database), '+OK')
+        for first in range(0, SHARE, 4):
+            keys = [f'{prefix}{i}' for i in range(first, first + 4)]
+            wait_for('a write', lambda: store(link, keys) == keys, PATIENCE)
+
+
+def fill(c):
+    """Writes until values are refused and the nodes have stopped compacting, which could end the refusal by itself."""
+    files, since = None, None
+
+    def stays_full():
+        nonlocal files, since
+        while stored := store(link, [f'fill/{next(c.numbers)}' for _ in range(4)]):
+            c.kept += stored
+            files = None
+        now = [sorted(c.data(node).glob('store/*.sst')) for node in NODES]
+        if now != files:
+            files, since = now, time.monotonic()
+        return time.monotonic() > since + QUIET_SECONDS and link('SET', 'refused', NOISE).startswith('-OOM')
+
+    with connect(c) as link:
+        wait_for('the disks to stay full', stays_full, PATIENCE)
+
+
+@contextlib.contextmanager
+def way_out(c):
+    """Reads and writes through all nodes while the body runs, and until every node takes writes again."""
+    done, wrong, least = threading.Event(), [], [DISK_SIZE]
+
+    def traffic():
+        rng = random.Random(2)
+        try:
+            while not done.wait(0.1):
+                with connect(c, rng.choice(NODES)) as link:
+                    key = rng.choice(c.kept)
+                    reply = link('GET', key)
+                    assert reply == value_of(key) or str(reply).startswith('-TRYAGAIN'), f'{key}: {reply!s:.200}'
+                    key = f'small/{next(c.numbers)}'
+                    if link('SET', key, key) == '+OK':
+                        c.small.append(key)
+                least[0] = min(least[0], *(free(c, node) for node in NODES))
+        except Exception as error:
+            wrong.append(error)
+
+    def has_recovered():
+        has_room = all(free(c, node) > 1.25 * RESERVE for node in NODES)
+        return has_room and c.run('put', f'probe/{next(c.numbers)}', 'v', '--acks', 'all')[0] == 0
+
+    thread, began = threading.Thread(target=traffic), time.monotonic()
+    thread.start()
+    try:
+        yield
+        wait_for('writes to all replicas', lambda: wrong or has_recovered(), PATIENCE)
+    finally:
+        done.set()
+        thread.join()
+        print(f'# {time.monotonic() - began:.0f} s; at least {least[0] / RESERVE:.0%} of the reserve stayed free')
+    equal(wrong, [])
+    equal([process.poll() for process in c.processes.values()], [None] * len(c.processes))
+
+
+def delete(c, prefix):
+    c.retry('del', '--prefix', prefix, '--bucket', 'redis', '--yes')
+
+
+def store_shares(c):
+    for prefix in 'deleted/', 'expired/', 'pinned/':
+        store_share(c, prefix)
+    c.must('bucket', 'create', 'doomed', '--number', '5')
+    store_share(c, 'dropped/', database=5)
+
+
+def deleting_keys(c):
+    fill(c)
+    with way_out(c):
+        delete(c, 'deleted/')
+
+
+def letting_keys_expire(c):
+    fill(c)
+    with way_out(c), connect(c) as link:
+        for i in range(SHARE):
+            wait_for('a time to live', lambda: link('EXPIRE', f'expired/{i}', 1) in (':0', ':1'), PATIENCE)
+
+
+def dropping_a_bucket(c):
+    fill(c)
+    with way_out(c):
+        c.must('bucket', 'drop', 'doomed', '--yes')
+
+
+def removing_the_backup_that_keeps_deleted_keys(c):
+    c.must('backup', 'create', 'nightly', seconds=PATIENCE)
+    fill(c)
+    delete(c, 'pinned/')
+    wait_for('advice in the log', lambda: all('kvctl backup rm' in c.log(node) for node in NODES), PATIENCE)
+    c.kill('n1')
+    c.start('n1')
+    wait_for('n1 to decline the compaction', lambda: 'disk.reclaim_blocked' in c.log('n1'), PATIENCE)
+    wait_for('n1 to serve', lambda: get(c, 'n1')[0] == 200, PATIENCE)
+    assert min(free(c, node) for node in NODES) > RESERVE * 2 // 3
+    contains(c.run('doctor')[1].decode(), 'kvctl backup')
+    with way_out(c):
+        c.must('backup', 'rm', 'nightly')
+
+
+def growing_the_disks(c):
+    fill(c)
+    with way_out(c):
+        for node in NODES:
+            assert mount(c, node, f'remount,size={DISK_SIZE + RESERVE}')
+
+
+def adding_a_node(c):
+    fill(c)
+    with way_out(c):
+        assert mount(c, 'n4', f'size={DISK_SIZE},mode=700')
+        c.start('n4')
+        c.retry('node', 'add', c.address('n4', 'peer'))
+        c.must('cluster', 'commit', '--wait', seconds=PATIENCE)
+
+
+def every_node_catches_up_and_no_acknowledged_write_is_lost(c):
+    wait_for('a healthy cluster', lambda: c.json('status')['state'] == 'healthy', PATIENCE)
+    with connect(c) as link:
+        for key in c.kept:
+            wait_for(key, lambda: link('GET', key) == value_of(key))
+        for key in c.small:
+            wait_for(key, lambda: link('GET', key) == key.encode())
+
+
+TESTS = [
+    deleting_keys,
+    letting_keys_expire,
+    dropping_a_bucket,
+    removing_the_backup_that_keeps_deleted_keys,
+    growing_the_disks,
+    adding_a_node,
+    every_node_catches_up_and_no_acknowledged_write_is_lost,
+]
+
+
+def main():
+    may_mount = own_mounts()
+    with Nodes(*sys.argv[1:3]) as c:
+        try:
+            if not may_mount or not all(mount(c, node, f'size={DISK_SIZE},mode=700') for node in NODES):
+                print('1..0 # SKIP no right to mount a file system')
+                return 0
+            for node in NODES if OTHER_FILES else []:
+                subprocess.run(['fallocate', '-l', str(OTHER_FILES), c.data(node) / 'other'], check=True)
+            c.kept, c.small, c.numbers = [], [], itertools.count()
+            c.form(*NODES)
+            store_shares(c)
+            failed = run_tests(TESTS, c)
+            for node in c.processes if failed else []:
+                lines = [line for line in c.log(node).splitlines() if 'event=disk.' in line or 'level=error' in line]
+                print(node, *lines[-12:], sep='\n', file=sys.stderr)
+            return failed
+        finally:
+            for node in *NODES, 'n4':
+                subprocess.run(['umount', '--lazy', c.data(node)], capture_output=True)
+
+
+if __name__ == '__main__':
+    sys.exit(main())
