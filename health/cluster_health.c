@@ -3,6 +3,7 @@
 
 #include "base/base.h"
 #include "base/duration.h"
+#include "health/restart.h"
 
 static bool serves(const struct node_health *node)
 {
@@ -418,14 +419,29 @@ static bool is_building(const struct cluster_health *h, const struct node_health
 	return node != h->stopping && is_sound(node) && node->building;
 }
 
+bool cluster_health_may_stop(const struct cluster_health *h)
+{
+	return h->stop_harms == 0 && (!h->stopping || h->stopping->restart_obstacle == RESTART_POSSIBLE);
+}
+
 void cluster_health_stop_words(const struct cluster_health *h, bool names, struct buf *out)
 {
-	if (h->stop_harms == 0) {
+	if (cluster_health_may_stop(h)) {
 		buf_append_str(out, "ok to stop");
 		return;
 	}
-	buf_printf(out, "not ok to stop: %u of %u partitions would have no quorum of healthy replicas",
-		   h->stop_harms, h->partitions);
+
+	buf_append_str(out, "not ok to stop: ");
+	if (h->stopping && h->stopping->restart_obstacle != RESTART_POSSIBLE) {
+		buf_printf(out, "it could not start again, because %s (see restart.blocked in its log)",
+			   restart_obstacle_text(h->stopping->restart_obstacle));
+		if (h->stop_harms == 0)
+			return;
+		buf_append_str(out, "; ");
+	}
+
+	buf_printf(out, "%u of %u partitions would have no quorum of healthy replicas", h->stop_harms,
+		   h->partitions);
 	if (h->replicas == 1)
 		buf_append_str(out, "; the replication factor is 1");
 	if (h->replicas == 1 || !names)

@@ -43,6 +43,7 @@ struct node_health {
 	bool insecure;          /* whoever reaches it may ask for anything */
 	bool unsure;   /* it is starting or has stalled, so no other node should be stopped on its account */
 	bool building; /* its Merkle trees or its key index; the same holds then */
+	uint64_t restart_obstacle;   /* health/restart.h */
 	bool encrypts, stores_plain; /* its data at rest; neither: not known */
 };
 
@@ -117,6 +118,9 @@ void cluster_health_words(const struct cluster_health *h, struct buf *out);
 
 /** Appends, in the same form, in how many PARTITIONS nearly full disks refuse writes. */
 void cluster_health_room_words(const struct cluster_health *h, uint32_t partitions, struct buf *out);
+
+/** True if every partition keeps a quorum without STOPPING, and that node could start again. */
+bool cluster_health_may_stop(const struct cluster_health *h);
 
 /** Appends whether STOPPING can be stopped, in the same form. With NAMES it says which nodes are missing. */
 void cluster_health_stop_words(const struct cluster_health *h, bool names, struct buf *out);

@@ -629,6 +629,21 @@ static bool copy_common_name(const X509 *cert, char *ret, size_t room)
 	       copy_name(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)), 0, ret, room);
 }
 
+uint64_t tls_peer_expires(const struct transport *t)
+{
+	const X509 *cert = t->tls ? SSL_get0_peer_certificate(t->tls->ssl) : NULL;
+	if (!cert || SSL_get_verify_result(t->tls->ssl) != X509_V_OK)
+		return 0;
+
+	uint64_t first_s = not_after_s(cert);
+	const STACK_OF(X509) *chain = SSL_get0_verified_chain(t->tls->ssl);
+	for (int i = 1; i < sk_X509_num(chain); i++) {
+		uint64_t at_s = not_after_s(sk_X509_value(chain, i));
+		first_s = MIN(first_s, at_s);
+	}
+	return first_s;
+}
+
 bool tls_user_name(const struct transport *t, char *ret, size_t room)
 {
 	static const char prefix[] = "kvd-user:";

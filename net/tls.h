@@ -70,6 +70,11 @@ MUST_USE enum kv_status tls_check_node(const struct transport *t, struct slice n
 MUST_USE bool tls_user_name(const struct transport *t, char *ret, size_t room);
 
 /**
+ * When the other side's certificate or a CA in its chain expires, in seconds since 1970. 0 if it has shown none that the CA signed.
+ */
+uint64_t tls_peer_expires(const struct transport *t);
+
+/**
  * After a handshake that failed: the transport goes on as plain TCP, so that what is under way can be taken in before it closes.
  * True if the other side does not speak TLS, and can be told.
  */

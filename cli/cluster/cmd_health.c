@@ -155,10 +155,10 @@ int cmd_node_ok_to_stop(struct ctl *ctl)
 	} else {
 		json_t *row = json_object();
 		json_set_text(row, "node", name);
-		json_set_bool(row, "ok_to_stop", h.stop_harms == 0);
+		json_set_bool(row, "ok_to_stop", cluster_health_may_stop(&h));
 		json_set_number(row, "partitions_at_risk", h.stop_harms);
 		json_set_text(row, "words", buf_cstr(&words));
 		output_one(ctl->args.output, NULL, 0, row);
 	}
-	return h.stop_harms == 0 ? 0 : status_exit_code(KV_UNAVAILABLE);
+	return cluster_health_may_stop(&h) ? 0 : status_exit_code(KV_UNAVAILABLE);
 }

@@ -146,6 +146,7 @@ enum kv_status survey_health_stopping(struct ctl *ctl, const struct survey *s, s
 		nodes[i].insecure = survey_counter(s->answers[i], "insecure") != 0;
 		nodes[i].unsure = s->out_of_reach[i] || survey_counter(s->answers[i], "starting") != 0 ||
 				  survey_counter(s->answers[i], "disk_stalled") != 0;
+		nodes[i].restart_obstacle = survey_counter(s->answers[i], "restart_obstacle");
 		nodes[i].building = background_is_building(s->answers[i]);
 		nodes[i].encrypts = survey_counter(s->answers[i], "encrypted_at_rest") != 0;
 		nodes[i].stores_plain = s->answers[i] && survey_has_counter(s->answers[i], "encrypted_at_rest") &&

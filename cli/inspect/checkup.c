@@ -175,6 +175,35 @@ static void fill_status(const struct checkup *c, size_t i, const struct kv_node_
 	n->largest_bytes = survey_counter(answer, "largest_partition_bytes");
 }
 
+static void fill_limits(const struct kv_node_status *before, const struct kv_node_status *answer,
+			struct doctor_node *n)
+{
+	if (survey_has_counter(answer, "disk_reserve_bytes"))
+		n->disk = (struct doctor_disk){.size = survey_counter(answer, "disk_size_bytes"),
+					       .free = survey_counter(answer, "disk_free_bytes"),
+					       .reserve = survey_counter(answer, "disk_reserve_bytes"),
+					       .live = survey_counter(answer, "disk_live_bytes"),
+					       .garbage = survey_counter(answer, "disk_garbage_bytes"),
+					       .backups = survey_counter(answer, "disk_backup_bytes"),
+					       .shared = survey_counter(answer, "disk_shared_bytes"),
+					       .missing = survey_counter(answer, "disk_missing_bytes")};
+
+	for (enum capacity_kind kind = 0; kind < CAPACITY_COUNT; kind++) {
+		n->capacities[kind].used = survey_counter(answer, capacity_about(kind)->used_counter);
+		n->capacities[kind].max = survey_counter(answer, capacity_about(kind)->max_counter);
+	}
+
+	n->client_certificate.client = survey_counter(answer, "client_certificate_id");
+	n->client_certificate.left_s = survey_counter(answer, "client_certificate_left_s");
+	n->old_password.client = survey_counter(answer, "client_password_id");
+	n->old_password.left_s = survey_counter(answer, "client_password_left_s");
+
+	n->restart_obstacle = survey_counter(answer, "restart_obstacle");
+	n->throttled = growth(before, answer, "throttled_user") + growth(before, answer, "throttled_bucket");
+	n->audit_failed = survey_counter(answer, "audit_failed");
+	n->watch_resyncs = survey_counter(answer, "watch_resyncs");
+}
+
 static void fill_repair(const struct checkup *c, const struct checkup_node *asked, struct doctor_node *n)
 {
 	const struct repair_sum *r = &asked->repair;
@@ -232,6 +261,7 @@ static void fill_node(struct checkup *c, size_t i, struct doctor_node *n)
 	if (!n->answers)
 		return;
 	fill_status(c, i, before, n);
+	fill_limits(before, c->second.answers[i], n);
 	if (position == c->first.node_count)
 		return;
 	fill_settings(&c->asked[position], c->users_enabled, n);
@@ -335,14 +365,11 @@ static void find_lost_buckets(struct ctl *ctl, struct checkup *c)
 	struct kv_ledger_options options = KV_LEDGER_OPTIONS_INIT;
 	struct kv_ledger *ledger;
 	struct kv_ledger_entry entry;
-	struct kv_catalog *catalog = NULL;
+	const struct kv_catalog *catalog = c->buckets;
 	options.all_buckets = true;
 	options.timeout_ms = ctl_timeout_ms(ctl);
 	if (lost == 0 || kv_ledger_open(ctl->client, &options, &ledger, NULL) != KV_OK)
 		return;
-	if (kv_catalog_get(ctl->client, KV_CATALOG_BUCKETS | KV_CATALOG_LOCAL, NULL, options.timeout_ms, &catalog,
-			   NULL) != KV_OK)
-		catalog = NULL;
 	for (enum kv_status status; (status = kv_ledger_next(ledger, &entry, NULL)) != KV_NOT_FOUND;) {
 		if (status == KV_OK && entry.cause == KV_LEDGER_BASE_CHANGED)
 			list_bucket(&c->conflict_buckets, catalog, kv_ledger_bucket(ledger));
@@ -350,10 +377,44 @@ static void find_lost_buckets(struct ctl *ctl, struct checkup *c)
 			 now_ms - MIN(now_ms, hlc_ms(entry.version.hlc)) >= keep_ms)
 			list_bucket(&c->dropped_buckets, catalog, kv_ledger_bucket(ledger));
 	}
-	kv_catalog_free(catalog);
 	kv_ledger_close(ledger);
 	c->survey.dropped_buckets = buf_cstr(&c->dropped_buckets);
 	c->survey.conflict_buckets = buf_cstr(&c->conflict_buckets);
+}
+
+static uint64_t size_of_bucket(const struct kv_usage *usage, uint32_t number)
+{
+	for (size_t i = 0; i < usage->count; i++) {
+		if (usage->buckets[i].number == number)
+			return usage->buckets[i].bytes;
+	}
+	return 0;
+}
+
+static void find_quotas(struct ctl *ctl, struct checkup *c)
+{
+	if (!c->buckets)
+		return;
+
+	struct kv_usage *usage = NULL;
+	c->quotas = xcalloc(c->buckets->bucket_count + 1, sizeof *c->quotas);
+	c->survey.quotas = c->quotas;
+	for (size_t i = 0; i < c->buckets->bucket_count; i++) {
+		const struct kv_bucket *bucket = &c->buckets->buckets[i];
+		if (bucket->policy->quota_bytes == 0)
+			continue;
+
+		struct kv_error err;
+		if (!usage && kv_usage_get(ctl->client, ctl_timeout_ms(ctl), &usage, &err) != KV_OK) {
+			ctl_say(ctl, "warning: quotas were not checked: %s", err.message);
+			return;
+		}
+		c->quotas[c->survey.quota_count++] =
+			(struct doctor_quota){.bucket = bucket->name,
+					      .bytes = {.used = size_of_bucket(usage, bucket->number),
+							.max = bucket->policy->quota_bytes}};
+	}
+	kv_usage_free(usage);
 }
 
 enum kv_status checkup_take(struct ctl *ctl, struct checkup *ret, struct kv_error *err)
@@ -379,7 +440,11 @@ enum kv_status checkup_take(struct ctl *ctl, struct checkup *ret, struct kv_erro
 	if (kv_moves_get(ctl->client, NULL, ctl_timeout_ms(ctl), &ret->moves, NULL) != KV_OK)
 		ret->moves = NULL;
 	ret->users_enabled = has_users(ctl);
+	if (kv_catalog_get(ctl->client, KV_CATALOG_BUCKETS | KV_CATALOG_LOCAL, NULL, ctl_timeout_ms(ctl),
+			   &ret->buckets, NULL) != KV_OK)
+		ret->buckets = NULL;
 	fill_survey(ret);
+	find_quotas(ctl, ret);
 	find_lost_buckets(ctl, ret);
 	return KV_OK;
 }
@@ -398,6 +463,8 @@ void checkup_release(struct checkup *c)
 	staged_release(&c->staged);
 	buf_release(&c->dropped_buckets);
 	buf_release(&c->conflict_buckets);
+	kv_catalog_free(c->buckets);
+	free(c->quotas);
 	free(c->asked);
 	free(c->health_nodes);
 	free(c->nodes);

@@ -26,6 +26,8 @@ struct checkup {
 	struct node_health *health_nodes;
 	struct doctor_node *nodes;
 	struct doctor_move *doctor_moves;
+	struct kv_catalog *buckets; /* NULL: not known */
+	struct doctor_quota *quotas;
 	bool users_enabled;
 	struct staged staged;
 	struct buf dropped_buckets, conflict_buckets;

@@ -8,6 +8,7 @@
 
 #include "base/buf.h"
 #include "cli/cluster/archive_health.h"
+#include "health/capacity.h"
 
 enum doctor_severity {
 	DOCTOR_NOTE,     /* worth knowing; nothing to mend */
@@ -18,6 +19,26 @@ enum doctor_severity {
 struct kv_settings;
 
 #define DOCTOR_NEVER UINT64_MAX
+
+/** In bytes. All 0 if the node does not report its reserve. */
+struct doctor_disk {
+	uint64_t size, free, reserve;
+	uint64_t live, garbage;
+	uint64_t backups; /* that only local backups hold */
+	uint64_t shared;  /* of the store's files, which they hold too */
+	uint64_t missing; /* for a compaction */
+};
+
+/** The credential of a connected client that expires first. */
+struct doctor_credential {
+	uint64_t client; /* 0: there is none */
+	uint64_t left_s;
+};
+
+struct doctor_quota {
+	const char *bucket;
+	struct capacity bytes;
+};
 
 /** What is known of a node. Texts are borrowed; absent ones are NULL. */
 struct doctor_node {
@@ -46,6 +67,7 @@ struct doctor_node {
 	bool cpu_slow, link_slow; /* compared with the other nodes */
 
 	uint32_t disk_free_pct; /* 0: not known */
+	struct doctor_disk disk;
 	bool disk_slow;
 	bool disk_low; /* it refuses values that grow */
 	uint32_t disk_p99_us;
@@ -68,6 +90,12 @@ struct doctor_node {
 	bool encrypts, stores_plain; /* its data at rest; neither: not known */
 	bool encrypted;              /* it has TLS */
 	uint64_t certificate_left_s; /* with encrypted */
+
+	struct doctor_credential client_certificate, old_password;
+	struct capacity capacities[CAPACITY_COUNT]; /* those near their limit */
+	uint64_t restart_obstacle;                  /* health/restart.h */
+	uint64_t throttled;                         /* requests since the first look */
+	uint64_t audit_failed, watch_resyncs;       /* since it started */
 
 	bool lacks_script_program;
 	bool met_foreign; /* a node of another cluster, lately */
@@ -123,6 +151,8 @@ struct doctor_survey {
 	bool moves_paused;
 	const char *staged; /* nodes that wait for a commit */
 	struct archive_health archive;
+	const struct doctor_quota *quotas;
+	size_t quota_count;
 	/* The buckets in which the conflict ledger has such held writes, separated by commas; NULL or empty: not known. */
 	const char *dropped_buckets, *conflict_buckets;
 };

@@ -15,8 +15,6 @@ enum {
 	SKEW_WARNING_MS = 100,
 	SKEW_CRITICAL_MS = 400, /* requests are refused from 500 ms on */
 	STARTING_MS = 30 * 1000,
-	DISK_WARNING_PCT = 15,
-	DISK_CRITICAL_PCT = 5,
 	KEEP_LEAST_MS = 3 * 3600 * 1000, /* as long as hints are kept */
 	CERTIFICATE_WARNING_S = 30 * 86400,
 	CERTIFICATE_CRITICAL_S = 7 * 86400,
@@ -247,24 +245,6 @@ void check_clocks(const struct doctor_survey *s, const struct rule *rule, struct
 }
 
 /* ---- Disks ---- */
-
-void check_room(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
-{
-	EACH_ANSWERING(n, s)
-	{
-		if (!n->disk_low && (n->disk_free_pct == 0 || n->disk_free_pct >= DISK_WARNING_PCT))
-			continue;
-		struct doctor_finding *f = doctor_find(d, rule, n->name);
-		buf_printf(&f->what, "%u%% of %s's disk is free%s", n->disk_free_pct, n->name,
-			   n->disk_low ? ", and it refuses writes that need more space" : "");
-		if (n->disk_low || n->disk_free_pct < DISK_CRITICAL_PCT)
-			f->severity = DOCTOR_CRITICAL;
-		buf_printf(
-			&f->next,
-			"free disk space on %s (kvctl backup ls lists its backups), or add a node (kvctl node add ADDRESS)",
-			n->name);
-	}
-}
 
 void check_cpu(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
 {

@@ -26,15 +26,19 @@ struct doctor_finding *doctor_find(struct doctor *d, const struct rule *rule, co
 
 /* cli/inspect/doctor_node.c */
 doctor_check check_majority, check_down, check_reach, check_ready, check_links, check_foreign, check_versions,
-	check_clocks, check_room, check_cpu, check_link_speed, check_disk_speed, check_damage, check_insecure,
-	check_encryption, check_certificate, check_keep, check_test_settings, check_waiting_settings, check_config,
-	check_files, check_script_program, check_connections, check_background, check_background_wait, check_cache;
+	check_clocks, check_cpu, check_link_speed, check_disk_speed, check_damage, check_insecure, check_encryption,
+	check_certificate, check_keep, check_test_settings, check_waiting_settings, check_config, check_files,
+	check_script_program, check_connections, check_background, check_background_wait, check_cache;
 
 /* cli/inspect/doctor_cluster.c */
 doctor_check check_copies, check_voters, check_voters_zone, check_balance, check_partition_size, check_hints,
 	check_hint_overflow, check_held, check_held_dropped, check_held_conflicts, check_held_losers,
 	check_writes_lost, check_unverified, check_purge, check_ledger, check_moves, check_paused, check_staged,
 	check_load, check_archive, check_restore, check_standby, check_collections;
+
+/* cli/inspect/doctor_limits.c */
+doctor_check check_room, check_compaction, check_quotas, check_capacities, check_client_certificate,
+	check_old_password, check_restart, check_audit, check_rates, check_watch_history;
 
 /* cli/inspect/doctor_drift.c */
 doctor_check check_drift;

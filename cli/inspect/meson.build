@@ -9,6 +9,7 @@ cli_sources += files(
   'doctor.c',
   'doctor_cluster.c',
   'doctor_drift.c',
+  'doctor_limits.c',
   'doctor_node.c',
   'explain.c',
   'screen.c',

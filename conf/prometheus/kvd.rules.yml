@@ -207,3 +207,83 @@ groups:
         annotations:
           summary: 'the standby {{ $labels.job }} is {{ $value | humanizeDuration }} behind'
           description: A failover would lose the writes since then. Check kvctl archive restore --follow, and the archiver of the primary.
+      - alert: KvdDiskFills
+        expr: >-
+          kvd_disk_free_bytes < kvd_disk_reserve_bytes + 0.05 * kvd_disk_size_bytes
+          or (predict_linear(kvd_disk_free_bytes[6h], 86400) < kvd_disk_reserve_bytes and kvd_disk_free_ratio < 0.4)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'the disk of {{ $labels.instance }} is near its reserve, or will reach it within a day'
+          description: At the reserve, writes that need more space are refused. kvctl doctor shows what holds the space.
+      - alert: KvdCompactionBlocked
+        expr: kvd_disk_missing_bytes > 0 and kvd_disk_free_ratio < 0.25
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} lacks the disk space to compact deleted data'
+          description: Deleting keys frees nothing. Copy local backups away and remove them, remove other files, or grow the disk.
+      - alert: KvdQuotaFills
+        expr: >-
+          max by (job, bucket) (kvd_bucket_used_bytes / kvd_bucket_quota_bytes) >= 0.9
+          or (max by (job, bucket) (kvd_bucket_used_bytes / kvd_bucket_quota_bytes) > 0.5
+          and on (job, bucket) predict_linear(kvd_bucket_used_bytes[1h], 4 * 3600) > kvd_bucket_quota_bytes)
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: 'bucket {{ $labels.bucket }} of {{ $labels.job }} has used {{ $value | humanizePercentage }} of its quota'
+          description: At the quota, writes that make it grow are refused. Delete keys, or raise it with kvctl bucket set --quota.
+      - alert: KvdNearLimit
+        expr: kvd_capacity_used / kvd_capacity_max >= 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has used {{ $value | humanizePercentage }} of its limit on {{ $labels.resource }}'
+          description: Whatever needs more than the limit fails. kvctl doctor says what to do.
+      - alert: KvdConnectionsNearLimit
+        expr: kvd_connections{kind="client"} / ignoring (kind) kvd_connections_max > 0.9
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has used {{ $value | humanizePercentage }} of its client connections'
+          description: Find their owner with kvctl client ls, or raise limits.connections.
+      - alert: KvdRateLimited
+        expr: sum by (job, limit) (rate(kvd_throttled_total[5m])) > 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'a {{ $labels.limit }} of {{ $labels.job }} keeps exceeding its rate limit'
+          description: The log event rate.exceeded names it. Slow it down, or raise its rate.
+      - alert: KvdReplicaBehind
+        expr: sum by (job, target) (kvd_partitions_dirty) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.target }} has missed writes that hints do not cover'
+          description: It needs anti-entropy repair. Check that it is up and has disk space, and see kvctl repair status.
+      - alert: KvdAuditFails
+        expr: increase(kvd_audit_events_total{result="failed"}[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} cannot write its audit log'
+          description: Check the free space and the permissions of audit.dir.
+      - alert: KvdClientCertificateEnds
+        expr: min_over_time(kvd_client_certificate_remaining_seconds[15m]) < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: 'the certificate of a client of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
+          description: It cannot connect again after that. kvctl doctor and the log event client.certificate_ends name it.
+      - alert: KvdClientPasswordEnds
+        expr: kvd_client_password_remaining_seconds < 86400
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: 'a client of {{ $labels.instance }} uses a replaced password that expires in {{ $value | humanizeDuration }}'
+          description: kvctl doctor names it. Give it the new password.
+      - alert: KvdCannotRestart
+        expr: kvd_state{state="restart_blocked"} == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} could not start again'
+          description: Fix what the log event restart.blocked names, and do not stop the node before that.

@@ -175,6 +175,12 @@ void quotas_grown(struct node_core *core, uint16_t partition, uint32_t bucket, i
 	check_growth(core, q);
 }
 
+uint64_t quota_used(const struct node_core *core, uint32_t bucket)
+{
+	const struct quota *q = find(core->quotas, bucket);
+	return q ? q->total : 0;
+}
+
 bool quota_is_set(const struct node_core *core, uint32_t bucket) { return find(core->quotas, bucket) != NULL; }
 
 bool quota_reserve(struct node_core *core, uint32_t bucket, int64_t bytes, uint32_t *held)

@@ -47,6 +47,9 @@ void quotas_grown(struct node_core *core, uint16_t partition, uint32_t bucket, i
 
 bool quota_is_set(const struct node_core *core, uint32_t bucket);
 
+/** The size of BUCKET in the cluster at the last census; 0 if it has no quota. */
+uint64_t quota_used(const struct node_core *core, uint32_t bucket);
+
 /**
  * True if a write may make BUCKET grow by BYTES, which is always so unless they are above 0. They then count until the next call
  * with the same HELD, which is 0 at first. A write that ends must give its reservation back, by reserving 0.

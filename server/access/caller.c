@@ -4,6 +4,8 @@
 #include <netinet/in.h>
 
 #include "base/clock.h"
+#include "base/klog.h"
+#include "health/capacity.h"
 #include "net/tls.h"
 #include "server/access/audit_event.h"
 
@@ -17,6 +19,19 @@ static void take_origin(struct caller *caller, const struct address *peer)
 	}
 	const struct in6_addr *v6 = &((const struct sockaddr_in6 *)(const void *)&peer->storage)->sin6_addr;
 	memcpy(caller->origin, v6, IN6_IS_ADDR_V4MAPPED(v6) ? sizeof *v6 : sizeof *v6 / 2);
+}
+
+/** Metrics show only clients that stay connected. This also names those that come and go. */
+static void warn_of_certificate(const struct caller *caller)
+{
+	static struct log_limit limit;
+	uint64_t suppressed, now_s = clock_wall_us() / USEC_PER_SEC;
+	uint64_t left_s = caller->certificate_ends_s - MIN(caller->certificate_ends_s, now_s);
+	if (left_s < CLIENT_CREDENTIAL_WARNING_S &&
+	    log_limit_pass(&limit, clock_mono_us(), USEC_PER_MINUTE, &suppressed))
+		log_warn("client.certificate_ends", L_STR("name", caller->name), L_STR("from", caller->address),
+			 L_U64("left_s", left_s), L_STR("action", "renew the client's certificate"),
+			 L_U64("suppressed", suppressed));
 }
 
 void caller_init(struct caller *caller, struct access *access, const struct transport *t)
@@ -35,6 +50,10 @@ void caller_init(struct caller *caller, struct access *access, const struct tran
 	}
 	if (tls_user_name(t, caller->name, sizeof caller->name))
 		caller->proof = CALLER_CERTIFICATE;
+
+	caller->certificate_ends_s = tls_peer_expires(t);
+	if (caller->certificate_ends_s != 0)
+		warn_of_certificate(caller);
 }
 
 void caller_log_in(struct caller *caller, const char *name, uint64_t since)
@@ -48,11 +67,27 @@ void caller_log_in(struct caller *caller, const char *name, uint64_t since)
 	caller->until_ms = 0;
 }
 
+/** USER may be NULL. */
+static bool uses_old_password(const struct caller *caller, const struct catalog_user *user)
+{
+	return user && caller->proof == CALLER_PASSWORD && user->old.hash.size > 0 &&
+	       user->old.since == caller->since;
+}
+
+uint64_t caller_password_ends_s(const struct caller *caller, const struct catalog *catalog)
+{
+	if (caller->version == catalog->version)
+		return caller->until_ms / 1000;
+
+	const struct catalog_user *user = catalog_user_named(catalog, slice_str(caller->name));
+	return uses_old_password(caller, user) ? user->old.until_ms / 1000 : 0;
+}
+
 static void look_up(struct caller *caller, const struct catalog *catalog)
 {
 	const struct catalog_user *user = catalog_user_named(catalog, slice_str(caller->name));
 	bool by_password = user && caller->proof == CALLER_PASSWORD;
-	bool old = by_password && user->old.hash.size > 0 && user->old.since == caller->since;
+	bool old = uses_old_password(caller, user);
 	bool valid = (user && caller->proof == CALLER_CERTIFICATE) ||
 		     (by_password && user->since == caller->since) || old;
 	caller->until_ms = old ? user->old.until_ms : 0;

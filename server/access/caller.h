@@ -23,6 +23,7 @@ struct caller {
 	enum caller_proof proof;
 	char name[NAME_SIZE_MAX + 1];    /* empty if anonymous; a certificate's name need not be a user */
 	bool is_private;                 /* TLS, loopback or a trusted network: passwords may be sent */
+	uint64_t certificate_ends_s;     /* tls_peer_expires */
 	char address[ADDRESS_TEXT_SIZE]; /* host:port */
 	const char
 		*port; /* public, for the audit log: "native", unless another port changes it after caller_init */
@@ -45,6 +46,9 @@ void caller_log_in(struct caller *caller, const char *name, uint64_t since);
 
 /** The caller's entry in CATALOG (may be NULL). NULL if it is anonymous or unknown, or its login has ended. */
 const struct catalog_user *caller_user(struct caller *caller, const struct catalog *catalog);
+
+/** When the replaced password with which the caller has logged in stops being accepted, in seconds since 1970; otherwise 0. */
+uint64_t caller_password_ends_s(const struct caller *caller, const struct catalog *catalog);
 
 /** True if users are enabled and the caller's login failed or has ended, so that only a new one can help. */
 bool caller_must_log_in_again(struct caller *caller, const struct catalog *catalog);

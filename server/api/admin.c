@@ -41,6 +41,17 @@ static void add_all(struct counters *c, const struct status *s)
 #undef ADD_
 }
 
+/** Only those near their limit, which leaves the room to the counters of peers. */
+static void add_capacities(struct counters *c, const struct status *s)
+{
+	for (enum capacity_kind kind = 0; kind < CAPACITY_COUNT; kind++) {
+		if (!capacity_is_near_limit(s->capacities[kind]))
+			continue;
+		add(c, capacity_about(kind)->used_counter, s->capacities[kind].used);
+		add(c, capacity_about(kind)->max_counter, s->capacities[kind].max);
+	}
+}
+
 /** Of the last whole window. */
 static void add_latencies(struct counters *c, struct server *server)
 {
@@ -113,6 +124,7 @@ enum kv_status admin_status(struct server *server, struct arena *arena, struct m
 	CLEANUP(free_ptr) struct status *s = xcalloc(1, sizeof *s);
 	status_collect_counts(server, s);
 	add_all(&counters, s);
+	add_capacities(&counters, s);
 	add_latencies(&counters, server);
 	if (!add_silent_peers(&counters, s, arena))
 		return KV_OVERLOADED;

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/meter/process.h"
 
+#include <dirent.h>
+#include <errno.h>
 #include <stdio.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -19,6 +21,21 @@ uint64_t process_resident_size_of(pid_t pid)
 	if (file)
 		fclose(file);
 	return second ? strtoull(second, NULL, 10) * (uint64_t)sysconf(_SC_PAGESIZE) : 0;
+}
+
+uint64_t process_open_files(void)
+{
+	DIR *directory = opendir("/proc/self/fd");
+	if (!directory)
+		return errno == EMFILE ? UINT64_MAX : 0;
+
+	uint64_t count = 0;
+	for (const struct dirent *entry; (entry = readdir(directory));) {
+		if (entry->d_name[0] != '.')
+			count++;
+	}
+	closedir(directory);
+	return count;
 }
 
 void cpu_meter_turn(struct cpu_meter *m, usec_t now_us)

@@ -71,6 +71,7 @@ void clients_enter(struct shard *s, struct conn *c, const struct caller *caller)
 				  .active_us = now_us};
 	conn_format_remote(c, client->address);
 	ilist_push_back(&s->clients.open, &client->link);
+	s->clients.ends_outdated = true;
 	hmap_add(&s->clients.by_id, &client->node, hash_of(client->id));
 }
 
@@ -95,6 +96,35 @@ void clients_leave(struct shard *s, struct conn *c)
 	ilist_remove(&client->link);
 	ilist_push_back(&s->clients.departed, &client->link);
 	s->clients.departed_count++;
+	s->clients.ends_outdated = true;
+}
+
+void client_end_keep_first(struct client_end *first, struct client_end other)
+{
+	if (other.at_s != 0 && (first->at_s == 0 || other.at_s < first->at_s))
+		*first = other;
+}
+
+void clients_find_ends(struct shard *s)
+{
+	struct clients *all = &s->clients;
+	const struct catalog *catalog = node_core_catalog(s->node.core);
+	if (!catalog || (!all->ends_outdated && all->ends_version == catalog->version))
+		return;
+
+	all->ends = (struct client_ends){0};
+	all->ends_outdated = false;
+	all->ends_version = catalog->version;
+	if (!s->server->tls && !catalog->auth_enabled)
+		return;
+
+	for (struct ilink *link = ilist_first(&all->open); link; link = ilist_next(&all->open, link)) {
+		const struct client *c = container_of(link, struct client, link);
+		client_end_keep_first(&all->ends.certificate,
+				      (struct client_end){c->caller->certificate_ends_s, c->id});
+		client_end_keep_first(&all->ends.password,
+				      (struct client_end){caller_password_ends_s(c->caller, catalog), c->id});
+	}
 }
 
 /** Rounded up, so that only an idle client has the rate 0. */
@@ -120,6 +150,7 @@ void clients_turn(struct clients *all, usec_t now_us)
 			ilist_remove(link);
 	}
 	all->rate = per_second(all->requests, span_us);
+	all->ends_outdated |= all->requests > 0; /* one may have been a login */
 	all->requests = 0;
 	all->window_us = now_us;
 }

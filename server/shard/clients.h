@@ -39,9 +39,26 @@ struct client {
 	struct hmap_node node;
 };
 
+/** The first of some credentials to expire. A connection outlives its certificate, so nobody would notice before the next one. */
+struct client_end {
+	uint64_t at_s; /* since 1970; 0: there is none */
+	uint64_t client;
+};
+
+struct client_ends {
+	struct client_end certificate;
+	struct client_end password; /* one that was replaced, and is accepted for a while */
+};
+
+/** Replaces *FIRST if OTHER comes before it. */
+void client_end_keep_first(struct client_end *first, struct client_end other);
+
 struct clients {
-	struct ilist open; /* in the order of their IDs */
-	struct ilist busy; /* those with a request in this window or the last */
+	struct client_ends ends; /* of the open ones, at the last clients_find_ends */
+	bool ends_outdated;      /* a client has come, gone or sent a request since */
+	uint64_t ends_version;   /* of the catalog then */
+	struct ilist open;       /* in the order of their IDs */
+	struct ilist busy;       /* those with a request in this window or the last */
 	struct ilist departed;
 	uint32_t departed_count;
 	struct hmap by_id;
@@ -65,6 +82,9 @@ void clients_trim(struct clients *all);
 
 /** Computes the rates if CLIENT_WINDOW_US have passed. It does not touch idle clients. */
 void clients_turn(struct clients *all, usec_t now_us);
+
+/** Updates `ends` of the shard's clients. It visits them only if they can have credentials, and something has changed. */
+void clients_find_ends(struct shard *s);
 
 static inline void clients_count(struct clients *all, struct client *c, const char *command)
 {

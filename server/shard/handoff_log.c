@@ -2,7 +2,6 @@
 #include "server/shard/handoff_log.h"
 
 #include "base/klog.h"
-#include "proto/codec.h"
 #include "replication/peers/detector.h"
 #include "server/shard/shard.h"
 
@@ -24,14 +23,12 @@ static bool is_owed(const struct handoff_target *t) { return t->hints > 0 || t->
 
 static void log_target(const struct handoff_target *t, struct server *server, node_id index, usec_t now_us)
 {
-	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
 	CLEANUP(arena_release) struct arena arena = ARENA_INIT(SIZE_MAX / 2);
-	struct map_desc map;
-	shard_told_copy(server->shards[0], SHARD_MAP, &bytes);
-	if (codec_map_decode(buf_slice(&bytes), &arena, &map) != KV_OK || index >= map.node_count)
+	const struct map_desc *map = shard_map_copy(server->shards[0], &arena);
+	if (!map || index >= map->node_count)
 		return;
 
-	const struct map_node *node = &map.nodes[index];
+	const struct map_node *node = &map->nodes[index];
 	if (is_owed(t))
 		log_info("hints.kept", L_BYTES("target", node->name), L_U64("hints", t->hints),
 			 L_U64("partitions", t->partitions));

@@ -7,6 +7,7 @@
 #include "base/klog.h"
 #include "base/rng.h"
 #include "proto/codec.h"
+#include "replication/bucket/quota.h"
 #include "replication/core/setback.h"
 #include "replication/hello.h"
 #include "replication/peers/obstacle.h"
@@ -108,6 +109,7 @@ static void publish(struct shard *s)
 	s->status.epoch = node_core_epoch(s->node.core);
 	s->status.ready = node_core_is_ready(s->node.core);
 	s->status.stranded = s->stranded;
+	s->status.client_ends = s->clients.ends;
 	const struct catalog *before = s->catalog;
 	s->catalog = catalog_ref(node_core_catalog(s->node.core));
 	catalog_unref(before);
@@ -142,6 +144,20 @@ void shard_told_copy(struct shard *s, enum shard_told what, struct buf *ret)
 	pthread_mutex_lock(&s->status_mutex);
 	buf_append_slice(ret, buf_slice(&s->told[what]));
 	pthread_mutex_unlock(&s->status_mutex);
+}
+
+const struct map_desc *shard_map_copy(struct shard *s, struct arena *arena)
+{
+	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
+	shard_told_copy(s, SHARD_MAP, &bytes);
+	if (bytes.size == 0)
+		return NULL;
+
+	struct map_desc *map = arena_alloc(arena, sizeof *map);
+	KV_ASSERT(map);
+	enum kv_status status = codec_map_decode(buf_slice(&bytes), arena, map);
+	KV_ASSERT(status == KV_OK); /* this process encoded it */
+	return map;
 }
 
 void shard_tell(struct shard *s, enum shard_told what, struct slice bytes)
@@ -204,6 +220,24 @@ static void tell_if_quiet(struct shard *s)
 	(void)size; /* the counter cannot be full */
 }
 
+static void publish_quotas(struct shard *s)
+{
+	CLEANUP(buf_release) struct buf quotas = BUF_INIT;
+	const struct catalog *catalog = node_core_catalog(s->node.core);
+	for (uint32_t i = 0; catalog && i < catalog->bucket_count; i++) {
+		const struct catalog_bucket *bucket = &catalog->buckets[i];
+		if (bucket->policy.quota_bytes == 0)
+			continue;
+
+		struct shard_quota quota = {.used = quota_used(s->node.core, bucket->number),
+					    .limit = bucket->policy.quota_bytes};
+		KV_ASSERT(bucket->name.size < sizeof quota.bucket);
+		memcpy(quota.bucket, bucket->name.data, bucket->name.size);
+		buf_append(&quotas, &quota, sizeof quota);
+	}
+	shard_tell(s, SHARD_QUOTAS, buf_slice(&quotas));
+}
+
 static void on_house(void *data)
 {
 	struct shard *s = data;
@@ -219,6 +253,9 @@ static void on_house(void *data)
 	if (now_us >= s->ask_us) {
 		s->ask_us = now_us + SHARD_ASK_US;
 		ask_core(s);
+		clients_find_ends(s);
+		if (s->index == 0)
+			publish_quotas(s);
 	}
 	check_obstacle(s, now_us);
 	publish(s);

@@ -35,16 +35,24 @@ struct shard_status {
 	bool ready;
 	const char *stranded;                    /* as in struct shard */
 	uint64_t clock_wait_ms, clock_offset_ms; /* see replication/core/setback.h */
+	struct client_ends client_ends;
 };
 
 #define SHARD_PUBLISH_US (100 * USEC_PER_MSEC)
 #define SHARD_ASK_US     (2 * USEC_PER_SEC)
+
+/** A bucket with a quota. */
+struct shard_quota {
+	uint64_t used, limit; /* bytes in the whole cluster */
+	char bucket[NAME_SIZE_MAX + 1];
+};
 
 /** What is too large to be told so often: bytes, of the last time that it changed or was asked. */
 enum shard_told {
 	SHARD_MAP,    /* the node's map as it is stored; empty before the first. Of shard 0 only */
 	SHARD_MOVES,  /* the frame of the answer to MOVE_LIST. Of shard 0 only */
 	SHARD_REPAIR, /* the frame of the answer to REPAIR */
+	SHARD_QUOTAS, /* an array of struct shard_quota. Of shard 0 only */
 	SHARD_TOLD_COUNT,
 };
 
@@ -171,5 +179,8 @@ extern const struct node_events shard_node_events;
 
 /** Keeps a trace of the core of SHARD, a struct shard, and logs it with its client if it was slow. */
 void shard_trace(void *shard, const struct msg_timeline *timeline);
+
+/** SHARD_MAP, decoded into ARENA, which has room; NULL before the first. Any thread. */
+const struct map_desc *shard_map_copy(struct shard *s, struct arena *arena);
 
 #endif

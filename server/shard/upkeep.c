@@ -55,6 +55,7 @@ static void measure_disk(struct upkeep *u, struct server *s, uint64_t live_size)
 		live = (uint64_t)((double)size * (double)live_size / (double)data.stored_size);
 	atomic_store_explicit(&u->live_size, live + index.file_size, memory_order_relaxed);
 	atomic_store_explicit(&u->garbage_size, size - MIN(size, live), memory_order_relaxed);
+	u->replay_size = data.flush_size;
 	commit_note_store_size(s->commit, size + index.file_size);
 }
 
@@ -101,6 +102,8 @@ static void look(struct upkeep *u, struct server *s, usec_t now_us)
 		facts.disk_low |= facts.disk_tight && status.core.move_bytes_left > 0;
 	}
 	handoff_log_write(&u->handoffs, s, now_us);
+	outlook_look(&u->outlook, s, now_us);
+	restart_check_look(&u->restart, s, u->replay_size, now_us);
 	if (now_us < u->rest_until_us && !facts.disk_tight && !facts.disk_low)
 		return;
 	backup_space_follow_backups(&u->brake.backups);

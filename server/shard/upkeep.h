@@ -2,6 +2,7 @@
 /**
  * Periodic care of a node's store: the repair after a torn write, and the facts that server/disk/reclaim.h decides on. Both wait until all
  * Merkle trees are loaded. An empty initial node logs instead why it forms no cluster. A node whose files are gone is stopped.
+ * It also drives the other periodic looks that it embeds.
  *
  * On the thread of server_run.
  */
@@ -11,6 +12,8 @@
 #include "base/types.h"
 #include "server/disk/brake.h"
 #include "server/shard/handoff_log.h"
+#include "server/shard/outlook.h"
+#include "server/shard/restart_check.h"
 #include "storage/rocks_presence.h"
 
 struct server;
@@ -18,10 +21,13 @@ struct server;
 struct upkeep {
 	/* Estimates of the disk space that records and their index take. Any thread may read them. */
 	_Atomic uint64_t live_size, garbage_size;
-	struct reclaim *reclaim; /* read-only */
-	struct brake brake;      /* public: initialized before the store opens */
+	struct reclaim *reclaim;      /* read-only */
+	struct brake brake;           /* public: initialized before the store opens */
+	struct outlook outlook;       /* read-only */
+	struct restart_check restart; /* read-only */
 
 	/* private */
+	uint64_t replay_size; /* of the memtables, which a start writes to table files */
 	struct handoff_log handoffs;
 	struct rocks_presence presence;
 	bool repair_due;

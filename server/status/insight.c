@@ -69,7 +69,7 @@ static void get_readiness(struct insight *i, struct http_answer *answer)
 static void get_stop_check(struct insight *i, struct http_answer *answer)
 {
 	refresh(i);
-	answer->code = i->model.health.stop_harms == 0 ? 200 : 503;
+	answer->code = cluster_health_may_stop(&i->model.health) ? 200 : 503;
 	/* Without names: the page needs no login. */
 	cluster_health_stop_words(&i->model.health, /* names= */ false, &answer->body);
 	buf_append_u8(&answer->body, '\n');

@@ -57,6 +57,8 @@ const char *metric_type_name(enum metric_type type);
 
 /** Of metrics_parts.c: what needs more than a number of the model. */
 typedef void metric_write_fn(const struct metric *metric, const struct metrics_view *view, struct buf *out);
+metric_write_fn metric_client_certificate, metric_client_password, metric_capacity_used, metric_capacity_max,
+	metric_bucket_used, metric_bucket_quota;
 metric_write_fn metric_build_info, metric_redis_errors, metric_node_info, metric_flags, metric_certificate,
 	metric_nodes, metric_partitions, metric_losable, metric_without_quorum, metric_peer_up, metric_peer_epoch,
 	metric_peer_round_trip, metric_peer_link_bad, metric_peer_link_delays, metric_starved,

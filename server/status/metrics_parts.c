@@ -76,6 +76,7 @@ void metric_flags(const struct metric *m, const struct metrics_view *view, struc
 		     {"disk_stalled", s->numbers.disk_stalled != 0},
 		     {"writes_stalled", s->numbers.writes_stalled != 0},
 		     {"map_old", s->map_old},
+		     {"restart_blocked", s->numbers.restart_obstacle != 0},
 		     {"config_refused", s->numbers.config_refused != 0}};
 	for (size_t i = 0; i < ARRAY_SIZE(flags); i++) {
 		put_head(m, "state", slice_str(flags[i].name), out);
@@ -153,6 +154,56 @@ void metric_under_replicated(const struct metric *m, const struct metrics_view *
 void metric_losable(const struct metric *m, const struct metrics_view *view, struct buf *out)
 {
 	put_one(m, view->now->health.losable, out);
+}
+
+/* ---- What runs out or expires ---- */
+
+void metric_client_certificate(const struct metric *m, const struct metrics_view *view, struct buf *out)
+{
+	if (view->now->numbers.client_certificate_id != 0)
+		put_one(m, view->now->numbers.client_certificate_left_s, out);
+}
+
+void metric_client_password(const struct metric *m, const struct metrics_view *view, struct buf *out)
+{
+	if (view->now->numbers.client_password_id != 0)
+		put_one(m, view->now->numbers.client_password_left_s, out);
+}
+
+void metric_capacity_used(const struct metric *m, const struct metrics_view *view, struct buf *out)
+{
+	for (enum capacity_kind kind = 0; kind < CAPACITY_COUNT; kind++) {
+		if (view->now->capacities[kind].max == 0)
+			continue;
+		put_head(m, "resource", slice_str(capacity_about(kind)->name), out);
+		put_u64(view->now->capacities[kind].used, out);
+	}
+}
+
+void metric_capacity_max(const struct metric *m, const struct metrics_view *view, struct buf *out)
+{
+	for (enum capacity_kind kind = 0; kind < CAPACITY_COUNT; kind++) {
+		if (view->now->capacities[kind].max == 0)
+			continue;
+		put_head(m, "resource", slice_str(capacity_about(kind)->name), out);
+		put_u64(view->now->capacities[kind].max, out);
+	}
+}
+
+void metric_bucket_used(const struct metric *m, const struct metrics_view *view, struct buf *out)
+{
+	for (size_t i = 0; i < view->now->quota_count; i++) {
+		put_head(m, "bucket", slice_str(view->now->quotas[i].bucket), out);
+		put_u64(view->now->quotas[i].used, out);
+	}
+}
+
+void metric_bucket_quota(const struct metric *m, const struct metrics_view *view, struct buf *out)
+{
+	for (size_t i = 0; i < view->now->quota_count; i++) {
+		put_head(m, "bucket", slice_str(view->now->quotas[i].bucket), out);
+		put_u64(view->now->quotas[i].limit, out);
+	}
 }
 
 /* ---- By node ---- */

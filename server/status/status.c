@@ -183,9 +183,31 @@ static void fill_who(const struct server *server, struct status *s)
 	s->http_address = slice_str(server->http_door.address);
 }
 
+/** What runs out or expires. */
+static void fill_limits(const struct server *server, const struct client_ends *ends, struct status *s)
+{
+	const struct upkeep *upkeep = &server->upkeep;
+	for (enum capacity_kind kind = 0; kind < CAPACITY_COUNT; kind++)
+		s->capacities[kind] = outlook_get(&upkeep->outlook, kind);
+
+	struct status_numbers *n = &s->numbers;
+	n->restart_obstacle = atomic_load(&upkeep->restart.obstacle);
+	n->disk_reserve_bytes = stats_get(&commit_stats(server->commit)->reserve);
+	n->disk_backup_bytes = stats_get(&upkeep->brake.backups.own_size);
+	n->disk_shared_bytes = stats_get(&upkeep->brake.backups.shared_size);
+	n->disk_missing_bytes = reclaim_missing_size(upkeep->reclaim);
+
+	uint64_t now_s = clock_wall_us() / USEC_PER_SEC;
+	n->client_certificate_id = ends->certificate.client;
+	n->client_certificate_left_s = ends->certificate.at_s - MIN(ends->certificate.at_s, now_s);
+	n->client_password_id = ends->password.client;
+	n->client_password_left_s = ends->password.at_s - MIN(ends->password.at_s, now_s);
+}
+
 void status_collect_counts(struct server *server, struct status *ret)
 {
 	struct shard_status one;
+	struct client_ends ends = {0};
 	memset(&ret->core, 0, sizeof ret->core);
 	fill_who(server, ret);
 	ret->ready = true;
@@ -194,6 +216,8 @@ void status_collect_counts(struct server *server, struct status *ret)
 	for (uint32_t i = 0; i < server->shard_count; i++) {
 		shard_status_copy(server->shards[i], &one);
 		merge_core(&ret->core, &one.core);
+		client_end_keep_first(&ends.certificate, one.client_ends.certificate);
+		client_end_keep_first(&ends.password, one.client_ends.password);
 		ret->ready = ret->ready && one.ready;
 		ret->stranded = ret->stranded ? ret->stranded : one.stranded;
 		ret->numbers.clock_wait_ms = MAX(ret->numbers.clock_wait_ms, one.clock_wait_ms);
@@ -207,6 +231,7 @@ void status_collect_counts(struct server *server, struct status *ret)
 	fill_numbers(server, &ret->numbers);
 	for (size_t i = 0; i < REDIS_ERROR_CODES; i++)
 		ret->redis_errors[i] = stats_get(&server->stats.redis_errors.counts[i]);
+	fill_limits(server, &ends, ret);
 	ret->numbers.starting = ret->core.starting;
 	ret->numbers.disk_stalled = ret->core.disk_stalled;
 	ret->numbers.keys = ret->core.record_count - ret->core.tombstone_count - ret->core.internal_count;
@@ -256,17 +281,17 @@ static void fill_measured(const struct server *server, struct status *s)
 
 /* ---- The cluster ---- */
 
-static void fill_map(struct server *server, struct buf *bytes, struct arena *arena, struct status *s)
+static void fill_quotas(struct server *server, struct buf *bytes, struct arena *arena, struct status *s)
 {
-	shard_told_copy(server->shards[0], SHARD_MAP, bytes);
-	s->map = NULL;
-	if (bytes->size == 0)
+	shard_told_copy(server->shards[0], SHARD_QUOTAS, bytes);
+	s->quotas = NULL;
+	s->quota_count = bytes->size / sizeof *s->quotas;
+	if (s->quota_count == 0)
 		return;
-	struct map_desc *map = arena_alloc(arena, sizeof *map);
-	KV_ASSERT(map);
-	enum kv_status status = codec_map_decode(buf_slice(bytes), arena, map);
-	KV_ASSERT(status == KV_OK); /* this process encoded it */
-	s->map = map;
+
+	struct shard_quota *quotas = arena_alloc(arena, bytes->size);
+	KV_ASSERT(quotas);
+	s->quotas = memcpy(quotas, bytes->data, bytes->size);
 }
 
 /** The answer that a shard keeps of what it asked its core; false if there is none yet. */
@@ -343,7 +368,8 @@ void status_collect(struct server *server, struct arena *arena, struct status *r
 	arena->limit = SIZE_MAX / 2;
 	status_collect_counts(server, ret);
 	fill_measured(server, ret);
-	fill_map(server, &bytes, arena, ret);
+	ret->map = shard_map_copy(server->shards[0], arena);
+	fill_quotas(server, &bytes, arena, ret);
 	fill_work(server, &bytes, arena, ret);
 	pages_copy(&server->pages, arena, ret->pages);
 	if (ret->index != NODE_NONE)

@@ -37,7 +37,12 @@ enum { STATUS_PEER_UP = 1, STATUS_PEER_SUSPECT, STATUS_PEER_DOWN, STATUS_PEER_MY
 	X(encrypted_at_rest)      /* 0 or 1 */                                                                     \
 	X(encrypted)              /* 0 or 1: it has TLS */                                                         \
 	X(certificate_left_s)     /* until it ends; 0 without one */                                               \
-	X(foreign_cluster)        /* 0 or 1: it has met a node of another cluster within STATUS_FOREIGN_US */      \
+	X(client_certificate_id)  /* of the client whose certificate ends first; 0: none has one */                \
+	X(client_certificate_left_s)                                                                               \
+	X(client_password_id) /* the same for a replaced password */                                               \
+	X(client_password_left_s)                                                                                  \
+	X(restart_obstacle) /* health/restart.h */                                                                 \
+	X(foreign_cluster)  /* 0 or 1: it has met a node of another cluster within STATUS_FOREIGN_US */            \
 	X(log_lines_dropped)                                                                                       \
 	X(wall_clock_ms)                                                                                           \
 	X(held_age_ms)       /* gauge: no held write is older */                                                   \
@@ -54,6 +59,10 @@ enum { STATUS_PEER_UP = 1, STATUS_PEER_SUSPECT, STATUS_PEER_DOWN, STATUS_PEER_MY
 	X(disk_move_reserve_bytes)   /* gauge: what moves leave free */                                            \
 	X(disk_live_bytes)           /* gauge: what data_bytes and their index take on the disk */                 \
 	X(disk_garbage_bytes)        /* gauge: what a compaction would free */                                     \
+	X(disk_reserve_bytes)        /* gauge: what writes leave free */                                           \
+	X(disk_backup_bytes)         /* gauge: what only local backups hold */                                     \
+	X(disk_shared_bytes)         /* gauge: what they share with the store */                                   \
+	X(disk_missing_bytes)        /* gauge: what a compaction lacks */                                          \
 	X(commit_groups)                                                                                           \
 	X(commit_split_groups)                                                                                     \
 	X(commit_writes)                                                                                           \
@@ -100,6 +109,7 @@ struct status {
 	struct core_stats core; /* summed over the shards; for each peer, the worst state that a shard sees */
 	struct status_numbers numbers;
 	uint64_t redis_errors[REDIS_ERROR_CODES];
+	struct capacity capacities[CAPACITY_COUNT];
 	uint64_t disk_free_pct; /* 0: not known */
 
 	/* Measured since the start, by status_collect only. */
@@ -116,6 +126,8 @@ struct status {
 	uint32_t pair_count;
 	struct node_health nodes[NODES_MAX]; /* by node index: the facts from which `health` is derived */
 	struct cluster_health health;
+	const struct shard_quota *quotas;
+	size_t quota_count;
 
 	/* Where the nodes' pages are, by index: host:port as others reach them; empty: not known. By status_collect only. */
 	struct slice pages[NODES_MAX];

@@ -60,6 +60,7 @@ static void fill_nodes(struct status *s)
 		s->nodes[s->index].clock_wait_ms = s->numbers.clock_wait_ms;
 		s->nodes[s->index].held_writes = s->core.held_writes;
 		s->nodes[s->index].writes_stalled = s->numbers.writes_stalled != 0;
+		s->nodes[s->index].restart_obstacle = s->numbers.restart_obstacle;
 		s->nodes[s->index].damaged = s->core.records_corrupt != 0;
 	}
 	compare_clocks(s);

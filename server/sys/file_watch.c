@@ -30,6 +30,8 @@ void file_watch_init(struct file_watch *w, const char *const *paths, size_t coun
 	w->seen = w->taken = fingerprint(w);
 }
 
+bool file_watch_differs(const struct file_watch *w) { return fingerprint(w) != w->taken; }
+
 bool file_watch_look(struct file_watch *w)
 {
 	uint64_t before = w->seen;

@@ -21,4 +21,7 @@ void file_watch_init(struct file_watch *w, const char *const *paths, size_t coun
 /** True, once, if the files have changed and were the same at the call before. So files that are replaced in a row count as one change. */
 bool file_watch_look(struct file_watch *w);
 
+/** True if the files differ from those that were last read, even if they may still be changing. */
+bool file_watch_differs(const struct file_watch *w);
+
 #endif

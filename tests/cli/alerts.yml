@@ -249,3 +249,72 @@ tests:
           - {labels: '{alertname="KvdRequestsFail"}', value: 1}
           - {labels: '{alertname="KvdSlow"}', value: 1}
           - {labels: '{alertname="KvdUnverified"}', value: 1}
+  - name: much is used, but nothing runs out
+    interval: 1m
+    input_series:
+      - {series: 'kvd_disk_size_bytes{job="kvd",instance="a"}', values: '1000x90'}
+      - {series: 'kvd_disk_reserve_bytes{job="kvd",instance="a"}', values: '50x90'}
+      - {series: 'kvd_disk_free_bytes{job="kvd",instance="a"}', values: '240x90'}
+      - {series: 'kvd_disk_free_ratio{job="kvd",instance="a"}', values: '0.2x90'}
+      - {series: 'kvd_disk_missing_bytes{job="kvd",instance="a"}', values: '0x90'}
+      - {series: 'kvd_bucket_quota_bytes{job="kvd",instance="a",bucket="b"}', values: '1000x90'}
+      - {series: 'kvd_bucket_used_bytes{job="kvd",instance="a",bucket="b"}', values: '850x90'}
+      - {series: 'kvd_capacity_max{job="kvd",instance="a",resource="backups"}', values: '64x90'}
+      - {series: 'kvd_capacity_used{job="kvd",instance="a",resource="backups"}', values: '57x90'}
+      - {series: 'kvd_connections_max{job="kvd",instance="a"}', values: '100x90'}
+      - {series: 'kvd_connections{job="kvd",instance="a",kind="client"}', values: '90x90'}
+      - {series: 'kvd_throttled_total{job="kvd",instance="a",limit="user"}', values: '0+10x90'}
+      - {series: 'kvd_partitions_dirty{job="kvd",instance="a",target="n2"}', values: '0x50 3x40'}
+      - {series: 'kvd_audit_events_total{job="kvd",instance="a",result="failed"}', values: '4x90'}
+      - {series: 'kvd_client_certificate_remaining_seconds{job="kvd",instance="a"}', values: '2000000x90'}
+      - {series: 'kvd_client_password_remaining_seconds{job="kvd",instance="a"}', values: '90000x90'}
+      - {series: 'kvd_state{job="kvd",instance="a",state="restart_blocked"}', values: '0x90'}
+      - {series: 'kvd_restore_incomplete{job="kvd",instance="a"}', values: '0x70 1x20'}
+    alert_rule_test:
+      - {eval_time: 80m, alertname: KvdDiskFills, exp_alerts: []}
+      - {eval_time: 80m, alertname: KvdCompactionBlocked, exp_alerts: []}
+      - {eval_time: 80m, alertname: KvdQuotaFills, exp_alerts: []}
+      - {eval_time: 80m, alertname: KvdNearLimit, exp_alerts: []}
+      - {eval_time: 80m, alertname: KvdConnectionsNearLimit, exp_alerts: []}
+      - {eval_time: 80m, alertname: KvdRateLimited, exp_alerts: []}
+      - {eval_time: 80m, alertname: KvdReplicaBehind, exp_alerts: []}
+      - {eval_time: 80m, alertname: KvdAuditFails, exp_alerts: []}
+      - {eval_time: 80m, alertname: KvdClientCertificateEnds, exp_alerts: []}
+      - {eval_time: 80m, alertname: KvdClientPasswordEnds, exp_alerts: []}
+      - {eval_time: 80m, alertname: KvdCannotRestart, exp_alerts: []}
+      - {eval_time: 80m, alertname: KvdRestoreIncomplete, exp_alerts: []}
+  - name: everything is about to run out
+    interval: 1m
+    input_series:
+      - {series: 'kvd_disk_size_bytes{job="kvd",instance="a"}', values: '1000x90'}
+      - {series: 'kvd_disk_reserve_bytes{job="kvd",instance="a"}', values: '50x90'}
+      - {series: 'kvd_disk_free_bytes{job="kvd",instance="a"}', values: '240-1x90'}
+      - {series: 'kvd_disk_free_ratio{job="kvd",instance="a"}', values: '0.2x90'}
+      - {series: 'kvd_disk_missing_bytes{job="kvd",instance="a"}', values: '9x90'}
+      - {series: 'kvd_bucket_quota_bytes{job="kvd",instance="a",bucket="b"}', values: '1000x90'}
+      - {series: 'kvd_bucket_used_bytes{job="kvd",instance="a",bucket="b"}', values: '500+2x90'}
+      - {series: 'kvd_capacity_max{job="kvd",instance="a",resource="backups"}', values: '64x90'}
+      - {series: 'kvd_capacity_used{job="kvd",instance="a",resource="backups"}', values: '58x90'}
+      - {series: 'kvd_connections_max{job="kvd",instance="a"}', values: '100x90'}
+      - {series: 'kvd_connections{job="kvd",instance="a",kind="client"}', values: '91x90'}
+      - {series: 'kvd_throttled_total{job="kvd",instance="a",limit="user"}', values: '0+100x90'}
+      - {series: 'kvd_partitions_dirty{job="kvd",instance="a",target="n2"}', values: '3x90'}
+      - {series: 'kvd_audit_events_total{job="kvd",instance="a",result="failed"}', values: '0+1x90'}
+      - {series: 'kvd_client_certificate_remaining_seconds{job="kvd",instance="a"}', values: '1000000x90'}
+      - {series: 'kvd_client_password_remaining_seconds{job="kvd",instance="a"}', values: '80000x90'}
+      - {series: 'kvd_state{job="kvd",instance="a",state="restart_blocked"}', values: '1x90'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="KvdDiskFills"}', value: 1}
+          - {labels: '{alertname="KvdCompactionBlocked"}', value: 1}
+          - {labels: '{alertname="KvdQuotaFills"}', value: 1}
+          - {labels: '{alertname="KvdNearLimit"}', value: 1}
+          - {labels: '{alertname="KvdConnectionsNearLimit"}', value: 1}
+          - {labels: '{alertname="KvdRateLimited"}', value: 1}
+          - {labels: '{alertname="KvdReplicaBehind"}', value: 1}
+          - {labels: '{alertname="KvdAuditFails"}', value: 1}
+          - {labels: '{alertname="KvdClientCertificateEnds"}', value: 1}
+          - {labels: '{alertname="KvdClientPasswordEnds"}', value: 1}
+          - {labels: '{alertname="KvdCannotRestart"}', value: 1}

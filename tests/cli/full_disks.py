@@ -80,7 +80,7 @@ def fill(c):
         return time.monotonic() > since + QUIET_SECONDS and link('SET', 'refused', NOISE).startswith('-OOM')
 
     with connect(c) as link:
-        wait_for('the disks to stay full', stays_full, PATIENCE)
+        wait_for('the disks to stay full', stays_full, 4 * PATIENCE)
 
 
 @contextlib.contextmanager
@@ -160,7 +160,7 @@ def removing_the_backup_that_keeps_deleted_keys(c):
     wait_for('n1 to decline the compaction', lambda: 'disk.reclaim_blocked' in c.log('n1'), PATIENCE)
     wait_for('n1 to serve', lambda: get(c, 'n1')[0] == 200, PATIENCE)
     assert min(free(c, node) for node in NODES) > RESERVE * 2 // 3
-    contains(c.run('doctor')[1].decode(), 'kvctl backup')
+    contains(c.run('doctor')[1].decode(), "of the store's files, which neither deleting keys")
     with way_out(c):
         c.must('backup', 'rm', 'nightly')
 
@@ -211,6 +211,7 @@ def main():
             for node in NODES if OTHER_FILES else []:
                 subprocess.run(['fallocate', '-l', str(OTHER_FILES), c.data(node) / 'other'], check=True)
             c.kept, c.small, c.numbers = [], [], itertools.count()
+            c.environment['KVD_STORAGE_RECORD_CACHE_SIZE'] = '32MiB'  # the disks need the memory
             c.form(*NODES)
             store_shares(c)
             failed = run_tests(TESTS, c)

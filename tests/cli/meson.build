@@ -55,6 +55,7 @@ cli_tests = {
   'clients': [files('clients.py'), kvctl, kvd],
   'guards': [files('guards.py'), kvctl, kvd, files('../../proto/opcodes.h')],
   'life_cycle': [files('life_cycle.py'), kvctl, kvd, files('../../proto/opcodes.h')],
+  'running_out': [files('running_out.py'), kvctl, kvd],
   'rates': [files('rates.py'), kvctl, kvd],
   'encryption': [files('encryption.py'), kvctl, kvd],
   'disks': [files('disks.py'), kvctl, kvd],

@@ -38,13 +38,13 @@ class Nodes(Cluster):
     def address(self, node, port='client'):
         return '%s:%d' % address_of(self, node, port)
 
-    def start(self, node, **variables):
+    def start(self, node, *flags, **variables):
         """A node that starts again has its earlier ports, and a new log."""
         os.makedirs(self.data(node).parent, exist_ok=True)
         own = {f'KVD_LISTEN_{port}': '127.0.0.1:0' for port in ('CLIENT', 'PEER', 'HTTP', 'REDIS')}
         own.update(KVD_NODE_NAME=node, KVD_NODE_DATA_DIR=str(self.data(node)), KVD_SHARDS='2')
         with open(self.data(node).parent / 'log', 'wb') as log:
-            process = subprocess.Popen([self.environment['KVD']], env={**self.environment, **own, **variables},
+            process = subprocess.Popen([self.environment['KVD'], *flags], env={**self.environment, **own, **variables},
                                        stderr=log, cwd=self.base)
         self.processes[node] = process
         wait_for(f'{node} to start', lambda: 'server.started' in self.log(node) or process.poll() is not None,

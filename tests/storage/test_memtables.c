@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Memtables grow while large rows are overwritten in them, and shrink again. */
+/* Memtables grow while large rows are overwritten in them, and shrink again. Their files are compacted unless that is stopped. */
 #include "tests/support/test.h"
 
 #include <ftw.h>
+#include <pthread.h>
 #include <sched.h>
+#include <stdatomic.h>
 
 #include "base/clock.h"
 #include "base/rng.h"
@@ -127,12 +129,53 @@ static void a_compaction_or_a_load_between_the_thresholds_changes_nothing(void *
 	}
 }
 
+struct compaction {
+	struct store *store;
+	atomic_bool interrupted;
+};
+
+static void *compact_until_interrupted(void *arg)
+{
+	struct compaction *c = arg;
+	while (rocks_space_compact(c->store, STORE_DATA))
+		sched_yield();
+	atomic_store(&c->interrupted, true);
+	return NULL;
+}
+
+static void compactions_can_be_paused_and_interrupted_without_harm(void **state)
+{
+	struct store *s = open_store(4 * MIB);
+	assert_true(rocks_space_pause(s, true));
+	write_rows(s, 10 * MIB, PAGE_SIZE, 1); /* enough files to stall writes otherwise */
+	assert_true(rocks_space_flush(s));
+	assert_int_equal(measure(s).first_entries, 10 * MIB / PAGE_SIZE);
+
+	struct compaction c = {.store = s};
+	pthread_t thread;
+	assert_int_equal(pthread_create(&thread, NULL, compact_until_interrupted, &c), 0);
+	while (!atomic_load(&c.interrupted)) {
+		rocks_space_interrupt(s);
+		sched_yield();
+	}
+	pthread_join(thread, NULL);
+
+	assert_true(rocks_space_pause(s, false));
+	write_rows(s, MIB, PAGE_SIZE, 1);
+	assert_true(rocks_space_compact(s, STORE_DATA));
+	assert_int_equal(measure(s).first_files, 0);
+	assert_int_equal(measure(s).entries, 11 * MIB / PAGE_SIZE);
+	store_close(s);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(overwritten_pages_stay_in_memory_for_longer_until_small_rows_follow,
 						set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_small_disk_keeps_small_memtables, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(compactions_can_be_paused_and_interrupted_without_harm, set_up,
+						tear_down),
 		cmocka_unit_test(only_a_lasting_load_of_large_overwritten_rows_makes_them_grow),
 		cmocka_unit_test(a_compaction_or_a_load_between_the_thresholds_changes_nothing),
 	};

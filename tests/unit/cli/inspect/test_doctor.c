@@ -69,6 +69,45 @@ static void a_healthy_cluster_gives_nothing(void **state)
 	assert_int_equal(d.count, 0);
 }
 
+static void rules_about_what_runs_out(void **state)
+{
+	make_healthy();
+	nodes[0].disk = (struct doctor_disk){
+		.size = 1000, .free = 600, .reserve = 560, .live = 100, .garbage = 50, .backups = 200};
+	assert_found(
+		"disk.full", DOCTOR_WARNING, "n1",
+		"60% of n1's disk is free; live data takes 100 B, obsolete data 50 B, local backups 200 B and everything else 50 B",
+		"kvctl backup rm");
+	nodes[0].disk = (struct doctor_disk){.size = 1000, .free = 600, .garbage = 50, .shared = 400, .missing = 9};
+	assert_found("disk.reclaim_blocked", DOCTOR_NOTE, "n1",
+		     "n1 needs 9 B more free space to compact 50 B of obsolete data", "keep 400 B");
+
+	const struct doctor_quota quotas[] = {{"roomy", {899, 1000}}, {"full", {995, 1000}}};
+	survey.quotas = quotas;
+	survey.quota_count = ARRAY_SIZE(quotas);
+	assert_found("bucket.quota", DOCTOR_CRITICAL, "cluster", "bucket full holds 995 B, and its quota is 1000 B",
+		     "bucket set full");
+	nodes[0].capacities[CAPACITY_USERS] = nodes[1].capacities[CAPACITY_USERS] = (struct capacity){9000, 10000};
+	assert_found("limit.near", DOCTOR_WARNING, "cluster", "the cluster uses 9000 of 10000 users", "user ls");
+
+	nodes[1].client_certificate = (struct doctor_credential){.client = 7};
+	assert_found("client.certificate_ends", DOCTOR_WARNING, "n2",
+		     "the certificate of client 7 at n2 has expired", "client ls");
+	nodes[1].restart_obstacle = 1000; /* of a later release */
+	assert_found("restart.blocked", DOCTOR_CRITICAL, "n2",
+		     "n2 could not start again, because it lacks something that it needs", "log");
+
+	nodes[0].throttled = 2;
+	assert_found("rate.exceeded", DOCTOR_NOTE, "n1", "n1 has throttled 2 requests in the last second",
+		     "--rate");
+	nodes[0].audit_failed = 1;
+	assert_found("audit.failed", DOCTOR_NOTE, "n1", "n1 has failed to write 1 audit event since it started",
+		     "audit.dir");
+	nodes[0].watch_resyncs = 3;
+	assert_found("watches.resynced", DOCTOR_NOTE, "n1",
+		     "watches at n1 have lost their history 3 times since it started", "--retention");
+}
+
 static void rules_about_nodes(void **state)
 {
 	make_healthy();
@@ -445,6 +484,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_healthy_cluster_gives_nothing),
 		cmocka_unit_test(rules_about_nodes),
+		cmocka_unit_test(rules_about_what_runs_out),
 		cmocka_unit_test(rules_about_clocks),
 		cmocka_unit_test(a_clock_that_went_back_gets_an_offset_only_if_most_did),
 		cmocka_unit_test(rules_about_disks),

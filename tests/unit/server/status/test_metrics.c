@@ -101,7 +101,7 @@ static void every_number_that_is_counted_is_a_metric(void **state)
 	/* These are told by node instead. */
 	static const size_t by_node[] = {offsetof(struct status, core.hints_pending),
 					 offsetof(struct status, core.partitions_dirty)};
-	/* And these by kvd_state, and by kvd_certificate_remaining_seconds where there is one. */
+	/* And these by kvd_state, and by the remaining seconds of certificates and passwords where there are any. */
 	static const size_t written[] = {offsetof(struct status, numbers.insecure),
 					 offsetof(struct status, numbers.config_refused),
 					 offsetof(struct status, numbers.starting),
@@ -109,6 +109,11 @@ static void every_number_that_is_counted_is_a_metric(void **state)
 					 offsetof(struct status, numbers.encrypted_at_rest),
 					 offsetof(struct status, numbers.encrypted),
 					 offsetof(struct status, numbers.certificate_left_s),
+					 offsetof(struct status, numbers.client_certificate_id),
+					 offsetof(struct status, numbers.client_certificate_left_s),
+					 offsetof(struct status, numbers.client_password_id),
+					 offsetof(struct status, numbers.client_password_left_s),
+					 offsetof(struct status, numbers.restart_obstacle),
 					 offsetof(struct status, numbers.writes_stalled)};
 #define CHECK_(name)                                                                                               \
 	if (!is_shown(offsetof(struct status, core.name)) && !makes_an_age(offsetof(struct status, core.name)) &&  \

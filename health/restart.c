@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "health/restart.h"
+
+const char *restart_obstacle_text(uint64_t obstacle)
+{
+	static const char *const texts[] = {
+		[RESTART_CONFIG] = "its configuration file is missing or invalid",
+		[RESTART_TLS] = "its TLS files are missing, invalid or expired",
+		[RESTART_ENCRYPTION_KEY] = "its encryption key is missing or does not fit its data",
+		[RESTART_PEER_SECRET] = "its peer secret is missing or invalid",
+		[RESTART_DIRECTORY] = "it cannot write to its data or audit directory",
+		[RESTART_DISK] = "its disk is too full",
+	};
+	KV_ASSERT(obstacle != RESTART_POSSIBLE);
+	return obstacle < ARRAY_SIZE(texts) ? texts[obstacle] : "it lacks something that it needs";
+}
