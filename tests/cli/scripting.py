@@ -88,7 +88,8 @@ def the_columns_of_a_table_can_be_chosen(c):
 
 
 def rows_that_share_a_key_are_counted(c):
-    code, out, talk = c.run('load', '-', '--row-as-json', '-o', 'json', stdin=b'land,town\nNO,a\nSE,b\nNO,c\nNO,d\n')
+    code, out, talk = c.run('load', '-', '--row-as-json', '-o', 'json',
+                            stdin=b'land,town\nNO,a\nSE,b\nNO,c\nNO,d\n')
     equal((code, json.loads(out)['repeated']), (0, 2))
     contains(talk, 'the same key: 2, first "NO" in line 4')
     rows = b'{"key":"r","value":"1"}\n{"key":"r","value":"1","bucket":1}\n{"key":"r","tombstone":true}\n'
