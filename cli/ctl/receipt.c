@@ -69,7 +69,7 @@ static void say_replica(struct ctl *ctl, const char *name, const struct kv_recei
 {
 	char version[KV_VERSION_TEXT_SIZE];
 	if (is_silent(replica)) {
-		ctl_say(ctl, "  %s: not contacted, or did not respond in time", name);
+		ctl_say(ctl, "  %s: not needed for this response", name);
 		return;
 	}
 	kv_version_format(replica->version, version);
