@@ -246,7 +246,7 @@ static struct slice on_link_name(void *owner, node_id index)
 
 static void on_rejected(void *owner, node_id index, struct slice why)
 {
-	server_reject(((struct shard *)owner)->server, index, why);
+	server_reject(((struct shard *)owner)->server, index, on_link_name(owner, index), why);
 }
 
 /** A failed link, on its way to the core. */

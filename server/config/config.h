@@ -142,6 +142,7 @@ void config_key_path(const struct config_key *key, struct buf *out);
 /**
  * Reads the file's text. FILE is only its name for messages. ENVIRONMENT is as in environ; NULL for none. RET is
  * released by config_release. Otherwise KV_INVALID, with one line a mistake in WHY; ret is untouched.
+ * After KV_OK, WHY may have warnings.
  */
 MUST_USE enum kv_status config_parse(struct slice yaml, const char *file, const char *const *environment,
 				     struct config *ret, struct buf *why);

@@ -58,6 +58,12 @@ struct peer_link {
 	struct log_limit warn_limit;
 };
 
+/** Empty while the node is not in the map. */
+static struct slice name_of(const struct peer_link *link)
+{
+	return link->set->config.events->name(link->set->config.owner, link->index);
+}
+
 static void start_attempt(struct peer_link *link);
 
 static void drop(struct peer_link *link, struct peerq *queue, uint64_t *count)
@@ -122,7 +128,7 @@ static void fail(struct peer_link *link, const char *why, usec_t wait_us)
 	if (log_limit_pass(&link->warn_limit, clock_mono_us(), WARN_INTERVAL_US, &suppressed))
 		log_warn("peer.disconnected", L_U64("node", link->index), L_STR("address", link->address),
 			 L_STR("reason", why), L_U64("failures", link->failures + 1),
-			 L_U64("suppressed", suppressed));
+			 L_U64("suppressed", suppressed), L_BYTES("name", name_of(link)));
 	stats_add(&link->set->config.stats->peer_failures, 1);
 	link->set->config.events->failed(link->set->config.owner, link->index, why);
 	disconnect(link);
@@ -190,15 +196,16 @@ static void greet(struct peer_link *link)
 	flush(link);
 }
 
-static void came_up(struct peer_link *link)
+static void came_up(struct peer_link *link, const struct msg_hello *hello)
 {
+	const struct slice name = name_of(link).size > 0 ? name_of(link) : hello->name;
 	link->state = LINK_UP;
 	link->failures = 0;
 	link->good = link->addresses.items[link->at];
 	loop_timer_set(&link->timer, USEC_NEVER);
 	stats_add(&link->set->config.stats->peer_connects, 1);
 	log_info("peer.connected", L_U64("node", link->index), L_STR("address", link->address),
-		 L_U64("took_us", clock_mono_us() - link->started_us));
+		 L_U64("took_us", clock_mono_us() - link->started_us), L_BYTES("name", name));
 	peerq_move(&link->out, &link->waiting);
 	link->out_count += link->waiting_count;
 	link->waiting_count = 0;
@@ -209,7 +216,7 @@ static void came_up(struct peer_link *link)
 static enum kv_status check_certificate(const struct peer_link *link, const struct msg_hello *hello,
 					struct error *err)
 {
-	struct slice name = link->set->config.events->name(link->set->config.owner, link->index);
+	struct slice name = name_of(link);
 	return tls_check_node(&link->transport, name.size > 0 ? name : hello->name, err);
 }
 
@@ -245,7 +252,7 @@ static void take_greeting(struct peer_link *link, const struct msg_hello *hello)
 	} else if (link->set->config.events->greeted(link->set->config.owner, hello, &error) != KV_OK) {
 		fail(link, error.message, PEER_REFUSED_RETRY_US);
 	} else {
-		came_up(link);
+		came_up(link, hello);
 	}
 }
 
@@ -268,7 +275,7 @@ static void take_message(struct peer_link *link, const struct msg *msg)
 	uint64_t suppressed;
 	if (log_limit_pass(&link->warn_limit, clock_mono_us(), WARN_INTERVAL_US, &suppressed))
 		log_warn("peer.message_refused", L_U64("node", link->index), L_STR("reason", why),
-			 L_U64("suppressed", suppressed));
+			 L_U64("suppressed", suppressed), L_BYTES("name", name_of(link)));
 }
 
 /** Takes the frame at the beginning of the input; false if there is none in full, or the link is gone. */
@@ -581,7 +588,7 @@ void peer_send(struct peer_set *set, node_id index, const struct msg *msg)
 		if (log_limit_pass(&limit, clock_mono_us(), WARN_INTERVAL_US, &suppressed))
 			log_error("message.unencodable", L_STR("opcode", opcode_name(msg->opcode)),
 				  L_STR("status", status_name(status)), L_U64("node", index),
-				  L_U64("suppressed", suppressed));
+				  L_U64("suppressed", suppressed), L_BYTES("name", name_of(link)));
 		return;
 	}
 	striped_count(&set->config.stats->frames_sent, 1);

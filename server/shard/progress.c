@@ -127,7 +127,7 @@ enum kv_status progress_judge(struct shard *s, const struct msg_hello *hello, bo
 		return KV_NOT_READY;
 	if (verdict != WITNESS_SELF_REVERTED)
 		return verdict == WITNESS_FINE ? KV_OK : KV_IDENTITY;
-	server_reject(s->server, hello->index, slice_str(err->message));
+	server_reject(s->server, hello->index, hello->name, slice_str(err->message));
 	return error_set(err, KV_CLOSED, "this node is stopping, because its data directory was reverted");
 }
 
@@ -139,7 +139,7 @@ void progress_hear(struct shard *s, node_id from, const struct msg_progress *m)
 	enum witness_verdict verdict = witness_hear(&p->witness, s->node.core, from, m, &err);
 	pthread_mutex_unlock(&p->mutex);
 	if (verdict == WITNESS_SELF_REVERTED)
-		server_reject(s->server, from, slice_str(err.message));
+		server_reject(s->server, from, node_core_name_of(s->node.core, from), slice_str(err.message));
 }
 
 bool progress_refused(const struct node_progress *p, node_id node)

@@ -30,9 +30,10 @@ void server_fail(struct server *s, enum kv_status status, struct slice why)
 	wake(s);
 }
 
-void server_reject(struct server *s, node_id witness, struct slice why)
+void server_reject(struct server *s, node_id witness, struct slice witness_name, struct slice why)
 {
-	log_error("identity.rejected", L_U64("node", witness), L_BYTES("reason", why));
+	log_error("identity.rejected", L_U64("node", witness), L_BYTES("reason", why),
+		  L_BYTES("name", witness_name));
 	identity_spend(s->config->node_data_dir);
 	server_fail(s, KV_IDENTITY, why);
 }

@@ -109,6 +109,6 @@ void server_fail(struct server *s, enum kv_status status, struct slice why);
 const char *server_advice(enum kv_status status);
 
 /** Node WITNESS has shown that this data directory may not be used: it never starts again, and the node fails. Any thread. */
-void server_reject(struct server *s, node_id witness, struct slice why);
+void server_reject(struct server *s, node_id witness, struct slice witness_name, struct slice why);
 
 #endif

@@ -28,11 +28,14 @@ def steps_of(source):
         'hello.c compiles against the build tree and runs':
             'ninja() { test -f "$2/$3"; }\nKVCTL_ENDPOINTS=127.0.0.1:7001\n'
             + hello.replace('./hello', 'until ./hello') + 'do test $? = 1; done\n',
+        'a receipt does not blame the replicas that a read did not need':
+            "kvctl get k --receipt --timeout 30s 2>&1 | grep ': not needed'\n",
         'a default node that responds is not blamed for another': f'''
             kill -9 $!
             until kvctl hint ls --timeout 10s 2>&1 | tee said | grep 'n3: UNAVAILABLE'; do :; done
             if {ADVICE} said; then exit 1; fi
         ''',
+        'the log names the lost node': "until grep 'peer.disconnected .* name=n3$' n1.log; do kvctl health || :; done\n",
     }
 
 
