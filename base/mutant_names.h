@@ -186,6 +186,8 @@
 	X(batchskip, "the second round of a batch read leaves out several sources")                                \
 	X(batchweak, "a batch read counts weak copies")                                                            \
 	X(batchlocked, "a batch read returns the value under a lock")                                              \
+	X(lockskipped, "a key that has declined its lock counts as locked")                                        \
+	X(lockdeclined, "a large value declines a lock that it already has")                                       \
 	X(batchdirty, "a batch read counts copies that are not durable")                                           \
 	X(batchexpired, "a batch read returns an expired value")                                                   \
 	X(nohedge, "a ballot never asks the replicas that its PREPARE has spared")                                 \

@@ -136,6 +136,12 @@ enum msg_hold {
 	HOLD_REST = 3,  /* whether the key has a quorum or not */
 };
 
+/** What the Redis port knows of its transaction, for replication/txn/lock_plan.h. */
+enum txn_hint {
+	TXN_PATIENT = 1,   /* it waits beyond the deadline for the time that large values take */
+	TXN_DIVISIBLE = 2, /* after KV_REFUSED it sends the steps one by one */
+};
+
 /**
  * The fields of a request or result that are not on the wire. Inside a node they reach any shard as a whole (server/shard/parcel.h),
  * so they must not be pointers or slices. They are zero in what a client or another node sent.
@@ -147,7 +153,8 @@ struct msg_local {
 	bool read_value;  /* the read of `expected` has found a value */
 	bool is_blind;    /* the result would be the same without the read */
 	bool read_held; /* the read has returned a held write. In a result: update.existed is about the one that was replaced */
-	uint16_t read_ms; /* it began at most so long ago; UINT16_MAX: at any time */
+	uint16_t read_ms;   /* it began at most so long ago; UINT16_MAX: at any time */
+	uint16_t txn_hints; /* TXN: bits of enum txn_hint */
 };
 
 /** The place of a strong write among those that its client pipelines (replication/op/chain.h). */

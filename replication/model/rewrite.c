@@ -26,6 +26,8 @@ struct blob *rewrite_encode(const struct rewrite *cmd)
 	buf_append_le64(&head, cmd->after);
 	buf_append_le32(&head, cmd->tries);
 	buf_append_u8(&head, cmd->want_value);
+	if (cmd->value_max != 0)
+		buf_append_le32(&head, cmd->value_max);
 	return blob_of(buf_slice(&head), cmd->body);
 }
 
@@ -39,6 +41,9 @@ bool rewrite_decode(struct slice bytes, struct rewrite *ret)
 	ret->after = reader_le64(&in);
 	ret->tries = reader_le32(&in);
 	ret->want_value = reader_u8(&in) != 0;
+	ret->value_max = 0;
+	if (ret->kind == REWRITE_LOCK && in.rest.size > 0)
+		ret->value_max = reader_le32(&in);
 	ret->body = in.rest;
 	if (in.failed || ret->kind < REWRITE_LOCK || ret->kind > REWRITE_DELETE)
 		return false;

@@ -36,6 +36,8 @@ struct rewrite {
 	hlc_t after;         /* LOCK: its ballot has to be above this */
 	uint32_t tries;      /* LOCK: for the intent */
 	bool want_value;     /* LOCK */
+	/* LOCK, unless 0: a larger value may stay unlocked. The result is then KV_CONDITION_FAILED, with its size as a u32. */
+	uint32_t value_max;
 	struct slice body;
 };
 

@@ -56,7 +56,8 @@ void txn_call_cancel(struct node_core *core, struct txn_call *call)
 	}
 	aim(core, call, NULL, NULL);
 	detour_free(call->detour);
-	*call = (struct txn_call){.window = call->window, .lenient = call->lenient};
+	*call = (struct txn_call){
+		.window = call->window, .lenient = call->lenient, .stored_size = call->stored_size};
 }
 
 /** Sends the waiting calls that fit. */
@@ -67,6 +68,7 @@ static void window_advance(struct node_core *core, struct txn_window *window)
 	       (link = ilist_pop_front(&window->waiting))) {
 		struct txn_call *call = container_of(link, struct txn_call, window_link);
 		call->window_bytes = call->key->size + blob_slice(call->command).size;
+		call->window_bytes += call->stored_size / (TXN_LOCKED_SIZE / TXN_WINDOW_SIZE);
 		window->count++;
 		window->bytes += call->window_bytes;
 		call->deadline_us += call->lenient ? core->now.mono_us - call->started_us : 0;
@@ -171,7 +173,7 @@ static void back_off(struct node_core *core, struct txn_call *call)
 static usec_t patience_us(const struct node_core *core, const struct txn_call *call)
 {
 	usec_t left_us = call->deadline_us - MIN(call->deadline_us, core->now.mono_us);
-	size_t size = blob_slice(call->command).size;
+	size_t size = blob_slice(call->command).size + call->stored_size;
 	usec_t value_us = size < OVERDUE_LARGE_SIZE ? 0 : size * USEC_PER_SEC / TXN_BYTES_PER_SEC;
 	usec_t wait_us = MIN(MAX(core->config.replica_timeout_us + value_us, core->now.mono_us - call->started_us),
 			     left_us / 2);

@@ -9,6 +9,7 @@
 #include "replication/txn/batch_read.h"
 #include "replication/txn/group.h"
 #include "replication/txn/line.h"
+#include "replication/txn/lock_plan.h"
 #include "replication/txn/page_load.h"
 #include "replication/txn/parts.h"
 #include "replication/txn/probe.h"
@@ -50,10 +51,12 @@ struct txn_commit {
 	struct txn_name name; /* its attempt is none before the first one */
 	struct version dead;  /* the attempts up to this one cannot commit */
 	uint32_t tries;
-	uint32_t unlocked; /* keys that are validated instead */
-	bool is_validated; /* in this attempt */
-	uint32_t pending;  /* keys or parts that have not responded */
-	uint32_t linking;  /* members whose records have not */
+	uint32_t unlocked;  /* keys that are validated instead */
+	bool is_validated;  /* in this attempt */
+	uint32_t value_max; /* of its locks (lock_plan.h); 0 once it is known to need the large values */
+	uint32_t declined;  /* keys that have a larger one */
+	uint32_t pending;   /* keys or parts that have not responded */
+	uint32_t linking;   /* members whose records have not */
 	struct probe_target probe_target;
 
 	struct page_set pages;
@@ -69,6 +72,8 @@ static void begin_attempt(struct node_core *core, struct txn_commit *c);
 /* ---- the end ---- */
 
 static struct txn *first_member(const struct txn_commit *c) { return txn_of_queue(ilist_first(&c->members)); }
+
+static struct txn *lone_member(const struct txn_commit *c) { return c->is_group ? NULL : first_member(c); }
 
 static struct txn *next_member(const struct txn_commit *c, const struct txn *txn)
 {
@@ -423,6 +428,7 @@ static void run_group(struct node_core *core, struct txn_commit *c)
 }
 
 static batch_read_fn on_validated;
+static void meet_large_values(struct node_core *core, struct txn_commit *c);
 
 /** A key is locked, or a member is linked or has left. */
 static void advance(struct node_core *core, struct txn_commit *c)
@@ -433,6 +439,10 @@ static void advance(struct node_core *core, struct txn_commit *c)
 	}
 	if (c->stage != COMMIT_LOCKING || c->pending > 0 || page_load_is_running(&c->load))
 		return;
+	if (c->declined > 0 && !MUTANT(lockskipped)) {
+		meet_large_values(core, c);
+		return;
+	}
 	c->probe_target.yield = NULL;
 	if (c->unlocked > 0 && !c->is_validated) {
 		c->stage = COMMIT_VALIDATING;
@@ -509,6 +519,16 @@ static void on_locked(struct node_core *core, struct txn_call *call, const struc
 	struct txn_commit *c = k->commit;
 	struct step_key *key = &c->keys->keys[k - c->calls];
 	KV_ASSERT(c->stage == COMMIT_LOCKING && c->pending > 0);
+
+	if (result->status == KV_CONDITION_FAILED && c->value_max != 0 && result->value.size == sizeof(uint32_t)) {
+		key->has_declined = true;
+		key->large_size = load_le32(result->value.data);
+		c->declined++;
+		c->pending--;
+		advance(core, c);
+		return;
+	}
+
 	if (result->status != KV_OK || result->value.size < INTENT_SIZE) {
 		fail(core, c, txn_call_succeeded(result) ? KV_CORRUPT : result->status, result->message);
 		return;
@@ -530,6 +550,66 @@ static void on_locked(struct node_core *core, struct txn_call *call, const struc
 	KV_ASSERT(!key->base);
 	key->base = deserves_delta(core, &key->now) ? blob_ref(key->now.value) : NULL;
 	advance(core, c);
+}
+
+static void lock_key(struct node_core *core, struct txn_commit *c, uint32_t index)
+{
+	struct step_key *key = &c->keys->keys[index];
+	struct txn_call *call = &c->calls[index].call;
+	struct rewrite lock = {.kind = REWRITE_LOCK,
+			       .name = parts_holder(c->parts, &c->name, key),
+			       .dead = c->dead,
+			       .after = c->bound,
+			       .tries = c->tries,
+			       .value_max = c->value_max};
+	KV_ASSERT(c->stage == COMMIT_LOCKING && !key->is_unlocked);
+
+	if (c->keys->upkeep)
+		lock.tries |= INTENT_UPKEEP;
+	if (c->unlocked > 0)
+		lock.tries |= INTENT_EARLY;
+	if (key->gets_no_value && core->map->desc.feature_level >= FEATURE_STAYS_ABSENT)
+		lock.tries |= INTENT_STAYS_ABSENT;
+	lock.want_value = key->wants_value || quota_is_set(core, key->bucket); /* for its size */
+
+	key->has_declined = false;
+	call->stored_size = key->large_size;
+	c->pending++;
+	txn_call_key(core, call, key->bucket, key->key, &lock, c->deadline_us, on_locked);
+}
+
+static void lock_large_values(struct node_core *core, struct txn_commit *c)
+{
+	struct txn *lone = lone_member(c);
+
+	c->deadline_us += lock_plan_extra_us(c->keys, lone);
+	if (lone)
+		lone->deadline_us = c->deadline_us;
+
+	c->value_max = c->declined = 0;
+	for (uint32_t i = 0; i < c->keys->key_count; i++) {
+		if (c->keys->keys[i].has_declined)
+			lock_key(core, c, i);
+	}
+	KV_ASSERT(c->pending > 0);
+}
+
+static void meet_large_values(struct node_core *core, struct txn_commit *c)
+{
+	KV_ASSERT(c->pending == 0 && c->declined > 0);
+
+	switch (lock_plan_large_fate(core, c->keys, lone_member(c), c->value_max)) {
+	case LARGE_LOCKED:
+		lock_large_values(core, c);
+		break;
+	case LARGE_BEYOND_LIMIT:
+		fail(core, c, KV_TOO_LARGE, slice_str(steps_found_too_large_text));
+		break;
+	case LARGE_DIVIDED:
+		COVER(txn_divided);
+		fail(core, c, KV_REFUSED, slice_str("the values are large, so the steps cost less one by one"));
+		break;
+	}
 }
 
 /** An attempt does not wait for this: a failure only costs it a round. */
@@ -608,20 +688,13 @@ static void on_validated(struct node_core *core, struct txn *txn, bool succeeded
 
 static void lock_keys(struct node_core *core, struct txn_commit *c)
 {
-	struct rewrite lock = {.kind = REWRITE_LOCK, .dead = c->dead, .after = c->bound};
-	uint32_t tries = c->tries | (c->keys->upkeep ? INTENT_UPKEEP : 0) | (c->unlocked > 0 ? INTENT_EARLY : 0);
-	uint32_t stays_absent = core->map->desc.feature_level >= FEATURE_STAYS_ABSENT ? INTENT_STAYS_ABSENT : 0;
 	steps_forget(core, c->keys);
-	c->pending = c->keys->key_count - c->unlocked;
+	c->pending = c->declined = 0;
 	c->is_validated = false;
+
 	for (uint32_t i = 0; i < c->keys->key_count; i++) {
-		const struct step_key *key = &c->keys->keys[i];
-		if (key->is_unlocked)
-			continue;
-		lock.name = parts_holder(c->parts, &c->name, key);
-		lock.tries = tries | (key->gets_no_value ? stays_absent : 0);
-		lock.want_value = key->wants_value || quota_is_set(core, key->bucket); /* for its size */
-		txn_call_key(core, &c->calls[i].call, key->bucket, key->key, &lock, c->deadline_us, on_locked);
+		if (!c->keys->keys[i].is_unlocked)
+			lock_key(core, c, i);
 	}
 }
 
@@ -691,6 +764,7 @@ static void start_alone(struct node_core *core, struct txn *txn, struct ilist *w
 	c->name = txn->name;
 	c->dead = txn->dead;
 	choose_locks(core, c, /* may_validate= */ true);
+	c->value_max = lock_plan_value_max(core, c->keys, txn);
 	line_open(core, &c->line, c->keys, waiting);
 	begin_attempt(core, c);
 }
@@ -712,6 +786,7 @@ void commit_start_group(struct node_core *core, struct ilist *waiting)
 	c->is_group = true;
 	c->shared = shared;
 	c->keys = &c->shared;
+	c->value_max = lock_plan_value_max(core, c->keys, /* lone= */ NULL);
 	c->name = (struct txn_name){.rid = txn_private_id(core), .t0 = core_clock(core)};
 	while (count-- > 0) {
 		struct txn *txn = txn_of_queue(ilist_pop_front(waiting));
@@ -750,7 +825,7 @@ static const char *broken_in_attempt(const struct txn_commit *c)
 		return "an attempt is above those that cannot commit";
 	if (c->stage == COMMIT_LOCKING)
 		return NULL;
-	if (c->linking > 0 || (c->stage == COMMIT_PROPOSED && c->pending > 0))
+	if (c->linking > 0 || c->declined > 0 || (c->stage == COMMIT_PROPOSED && c->pending > 0))
 		return "a decision is proposed only when all keys are locked, and all parts and members linked";
 	if (c->probe_target.yield)
 		return "an attempt that has all its locks yields to no other";

@@ -9,6 +9,7 @@ replication_sources += files(
   'delegate.c',
   'deleter.c',
   'group.c',
+  'lock_plan.c',
   'lock_queue.c',
   'inquiry.c',
   'line.c',

@@ -122,17 +122,27 @@ void release_attempt(struct node_core *core, const struct txn_name *name, struct
 	struct txn_release *release = release_new(core, name, parts, steps->key_count, /* helps= */ false);
 	probe_target_set(core, &release->probe_target, name->attempt, /* yield= */ NULL);
 	for (const struct step_key *k = steps->keys; k != steps->keys + steps->key_count; k++) {
-		if (k->is_unlocked)
+		if (k->is_unlocked || k->has_declined)
 			continue;
 		struct release_item *record = &release->items[parts.count > 0 ? 1 + k->part : 0];
 		bool writes = won && k->now.written;
 		struct txn_write write = writes ? step_key_write(k) : (struct txn_write){0};
 		record->finishes |= writes || (won && parts.count > 0); /* a part is linked even without writes */
 		release->items[0].finishes |= writes;
-		release_call(core, &add_item(release, record)->call,
-			     (struct rewrite){.name = parts_holder(parts, name, k), .dead = dead}, k->bucket,
-			     k->key, writes ? &write : NULL, on_unlocked);
+		struct txn_call *call = &add_item(release, record)->call;
+		call->stored_size = k->large_size;
+		release_call(core, call, (struct rewrite){.name = parts_holder(parts, name, k), .dead = dead},
+			     k->bucket, k->key, writes ? &write : NULL, on_unlocked);
 	}
+
+	/* No response will come for a record whose keys have all declined their locks. */
+	for (uint32_t i = 0; i < parts.count; i++) {
+		KV_ASSERT(release->items[1 + i].pending > 0 || !won);
+		if (release->items[1 + i].pending == 0)
+			release->items[0].pending--;
+	}
+	if (release->items[0].pending == 0)
+		release_free(core, release);
 }
 
 static bool is_released(const struct node_core *core, const struct txn_name *name)

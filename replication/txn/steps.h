@@ -33,11 +33,13 @@ struct step_key {
 	struct blob *key;
 	uint64_t hash; /* of both */
 	bool wants_value;
-	bool gets_no_value; /* its steps only check, read or delete it */
-	bool is_checked;    /* it has only the checks of steps_spare_values */
-	bool is_unlocked;   /* and its commit validates it instead (commit.h) */
-	uint32_t size;      /* bytes of its steps */
-	uint32_t part;      /* parts.h */
+	bool gets_no_value;  /* its steps only check, read or delete it */
+	bool is_checked;     /* it has only the checks of steps_spare_values */
+	bool is_unlocked;    /* and its commit validates it instead (commit.h) */
+	bool has_declined;   /* its lock in this attempt, and has not been asked again (lock_plan.h) */
+	uint32_t large_size; /* of its value when it did; 0: it never has */
+	uint32_t size;       /* bytes of its steps */
+	uint32_t part;       /* parts.h */
 	struct key_value now;
 	struct blob
 		*base; /* owned: the value under its lock, if the record may store a delta against it; or NULL */

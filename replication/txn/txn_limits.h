@@ -38,6 +38,10 @@
 #define TXN_HELP_US          (2 * USEC_PER_SEC)  /* deadline of each request that cleans up */
 #define TXN_SEARCH_ROWS      128u                /* records a tick, in the search for locks after a start */
 
+/* Locks on large values (replication/txn/lock_plan.h). */
+#define TXN_LOCKED_SIZE  TXN_FOUND_MAX /* of the values that an attempt locks unseen, or has in flight */
+#define TXN_DIVIDED_SIZE (128u << 10)  /* storing so many bytes again costs as much as a request of its own */
+
 /* Batch reads (replication/txn/batch_read.h). Beyond these, each key is read by itself. */
 #define BATCH_READ_SOURCES_MAX  64u
 #define BATCH_READ_GRACE_US     (4 * USEC_PER_MSEC) /* a source has so much longer than for a single read */

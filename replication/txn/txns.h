@@ -8,6 +8,7 @@
  *   snapshot.h  reads its keys without locks, if it only reads; batch_read.h is its fast path
  *   line.h      makes groups of the requests that wait for the same keys on this core
  *   commit.h    locks the keys of a request or a group, and decides it; group.h runs a group, parts.h splits a large one
+ *   lock_plan.h spares it the locks that are not worth their cost
  *   roots.h     keeps one owner for the pages of a large collection; page_load.h reads them
  *   probe.h     asks the coordinator of a lock whether it is still at work
  *   release.h   unlocks the keys once an attempt is over

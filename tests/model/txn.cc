@@ -36,6 +36,7 @@ const std::set<std::string> MUTANTS = {
 	"blind",    /* a put overwrites a lock */
 	"stale",    /* a read returns the locked value without asking the record */
 	"revive",   /* an expired record can be decided again */
+	"declined", /* a key that declines its lock counts as locked */
 	"glassy",   /* a read does not wait for an early lock */
 	"hasty",    /* it waits only until it is woken, even if the same lock is still there */
 	"unlocked", /* an attempt validates before it has its locks */
@@ -158,6 +159,14 @@ class Model : public Explorer<State>
 		add(s);
 	}
 
+	/** A large value only reports its size. That changes nothing, so the attempt asks again or gives up. */
+	void decline(State s, int a, int k)
+	{
+		if (mutant == "declined")
+			s.attempts[a].locked |= uint8_t(1 << k);
+		add(s);
+	}
+
 	void coordinate(const State &s, int a)
 	{
 		const Attempt &at = s.attempts[a];
@@ -165,6 +174,8 @@ class Model : public Explorer<State>
 		for (int k = 0; k < KEYS; k++) {
 			if (at.phase == LOCKING && !(at.locked & 1 << k))
 				lock(s, a, k);
+			if (at.phase == LOCKING && !(at.locked & 1 << k))
+				decline(s, a, k);
 			if (has("-late") && at.locked & 1 << k)
 				lock_late(s, a, k);
 			if ((at.phase == COMMITTED || at.phase == GIVEN_UP) && !(at.released & 1 << k)) {

@@ -2,7 +2,7 @@
 # The Redis port of real nodes. tests/cli/meson.build registers these with its own, in the suite cli.
 redis_tests = {}
 foreach name : ['redis_bitmaps', 'redis_blocking', 'redis_channels', 'redis_clients', 'redis_collections',
-  'redis_deletions', 'redis_diff', 'redis_diff_scripts', 'redis_gate', 'redis_groups', 'redis_info', 'redis_large',
+  'redis_costs', 'redis_deletions', 'redis_diff', 'redis_diff_scripts', 'redis_gate', 'redis_groups', 'redis_info', 'redis_large',
   'redis_multi', 'redis_order', 'redis_port', 'redis_scripts', 'redis_sizes', 'redis_stranded', 'redis_streams']
   redis_tests += {name: [files(name + '.py'), kvctl, kvd]}
 endforeach

@@ -54,7 +54,7 @@ REVERTS = {'revertblind', 'revertforget', 'revertmute'}
 TXN = {'txnsteal', 'txnunfenced', 'txnforget', 'txnstale', 'txnonce', 'txntwice', 'txnorphan', 'txnrelink',
        'txnshallow', 'txnhasty', 'marknocheck', 'marklocked', 'marknodrain', 'markminority', 'markstuck',
        'lockoldest', 'locktrim', 'lockshards', 'locklost', 'lockdamaged',
-       'batchone', 'batchlocked'}
+       'batchone', 'batchlocked', 'lockskipped'}
 
 # What only connections of the Redis port show: hunted with --port.
 PORT = {'portorder', 'portback', 'portlost', 'portwake', 'oldlock'}
@@ -85,6 +85,7 @@ ELSEWHERE = {'deadmixed', 'mapearly', 'mapforget', 'mapvoters', 'mapfresh', 'map
              'txnblind', 'confirmlow',  # test_txn.c
              'txnpair', 'txnsame', 'txnguess',  # test_commit.c
              'batchonce', 'batchskip', 'batchweak', 'batchdirty', 'batchexpired',  # test_batch_read.c
+             'lockdeclined',  # test_lock_plan.c
              'listblind', 'listmark', 'listguess',  # port/test_sim_deletions.c
              'oldballot', 'bootlead',  # test_origins.c
              'treetrim',  # test_tree.c

@@ -3,6 +3,7 @@
 
 #include "replication/core/actions.h"
 #include "replication/model/splice.h"
+#include "replication/op/paxos/op_rewrite.h"
 
 /** The size from which a value of OP is large, or 0. A write pays a ballot for an outdated own replica more often than a lock does. */
 static uint32_t large_size(struct node_core *core, const struct op *op)
@@ -21,8 +22,14 @@ void large_value_ask(struct node_core *core, struct op *op, uint32_t to, struct 
 	op->paxos.values_own = size > 0;
 	uint32_t first = op->paxos.values_own ? 1u << own : 0;
 	prepare->replica.want_value |= op->opcode == OP_REWRITE;
+
+	/* Not even the own replica reads a value that a lock is going to decline. */
+	if (op->opcode == OP_REWRITE && !op->paxos.values_wanted)
+		prepare->replica.value_max = op_rewrite_command(op).value_max;
 	op_send_all(core, op, to & first, prepare);
-	prepare->replica.value_max = size;
+
+	if (size > 0)
+		prepare->replica.value_max = size;
 	op_send_all(core, op, to & ~first, prepare);
 }
 

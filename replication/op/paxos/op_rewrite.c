@@ -140,8 +140,37 @@ static void answer_unchanged(struct node_core *core, struct op *op, const struct
 		op_free(core, op);
 }
 
+static bool declines(const struct op *op, const struct record *m)
+{
+	if (m->value_size == 0 || update_is_expired(op, m))
+		return false;
+
+	/* The lock may be that of this transaction, which sends no UNLOCK to a key that has declined. */
+	if (m->intent && !MUTANT(lockdeclined))
+		return false;
+
+	uint32_t value_max = op_rewrite_command(op).value_max;
+	return value_max != 0 && m->value_size > value_max;
+}
+
+static void answer_declined(struct node_core *core, struct op *op, uint32_t value_size)
+{
+	struct msg *m = op_result(core, op, KV_CONDITION_FAILED);
+	uint8_t *size = actions_alloc(core->out, sizeof value_size);
+
+	store_le32(size, value_size);
+	m->result.value = slice_of(size, sizeof value_size);
+	op_answer(core, op, m);
+	op_free(core, op);
+}
+
 void op_rewrite_evaluate(struct node_core *core, struct op *op, const struct record *m)
 {
+	if (COVER_IF(declines(op, m), txn_lock_declined)) {
+		answer_declined(core, op, m->value_size);
+		return;
+	}
+
 	if (!update_has_value(core, op, m))
 		return;
 	enum rewrite_verdict verdict = judge(op, m);

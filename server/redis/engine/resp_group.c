@@ -406,8 +406,10 @@ static void commit(struct group *g)
 							.began_us = g->a.began_us};
 		return;
 	}
-	if (g->a.commit.opcode == OP_TXN)
+	if (g->a.commit.opcode == OP_TXN) {
 		request_set_validates(&g->a.commit, prefers_validation(g));
+		g->a.commit.request.local.txn_hints = TXN_PATIENT;
+	}
 	g->request = resp_request_start(g->engine, g->a.commit.opcode, &events, g);
 	g->request->user = first->pipeline->user;
 	g->request->floor = &g->a.floor;

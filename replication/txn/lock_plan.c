@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/txn/lock_plan.h"
+
+static bool is_divisible(const struct node_core *core, const struct txn *lone)
+{
+	if (!lone || !(lone->hints & TXN_DIVISIBLE))
+		return false;
+
+	/* An earlier try may still commit, so a refusal would leave the sender in doubt. */
+	if (lone->retry)
+		return false;
+
+	/* Between regions, a round trip for each step takes longer than storing its value. */
+	return distance_span_us(core) == 0;
+}
+
+uint32_t lock_plan_value_max(struct node_core *core, const struct steps *keys, const struct txn *lone)
+{
+	KV_ASSERT(keys->key_count > 0);
+
+	/* A flush or a sweep has chosen its keys by their size. */
+	if (core->map->desc.feature_level < FEATURE_LOCK_SIZES || keys->upkeep)
+		return 0;
+
+	if (BUGGIFY(core, txn_values_large))
+		return 1;
+
+	uint32_t share = TXN_LOCKED_SIZE / keys->key_count;
+	if (is_divisible(core, lone))
+		share = BUGGIFY(core, txn_divides) ? 1 : MIN(share, TXN_DIVIDED_SIZE);
+
+	return share < core->config.value_size_max ? share : 0;
+}
+
+static uint64_t declined_size(const struct steps *keys, bool only_wanted)
+{
+	uint64_t size = 0;
+
+	for (const struct step_key *k = keys->keys; k != keys->keys + keys->key_count; k++) {
+		if (k->has_declined && (k->wants_value || !only_wanted))
+			size += k->large_size;
+	}
+	return size;
+}
+
+enum large_fate lock_plan_large_fate(const struct node_core *core, const struct steps *keys, const struct txn *lone,
+				     uint32_t value_max)
+{
+	/* Many steps on a few large values are cheaper together, so it is the size for each step that counts. */
+	if (is_divisible(core, lone)) {
+		uint64_t size_per_step = declined_size(keys, /* only_wanted= */ false) / keys->count;
+		if (size_per_step > value_max)
+			return LARGE_DIVIDED;
+	}
+
+	if (keys->found_size + declined_size(keys, /* only_wanted= */ true) > TXN_FOUND_MAX)
+		return LARGE_BEYOND_LIMIT;
+
+	return LARGE_LOCKED;
+}
+
+usec_t lock_plan_extra_us(const struct steps *keys, const struct txn *lone)
+{
+	if (!lone || !(lone->hints & TXN_PATIENT))
+		return 0;
+
+	usec_t extra_us = declined_size(keys, /* only_wanted= */ false) * USEC_PER_SEC / TXN_BYTES_PER_SEC;
+	return MIN(extra_us, DEADLINE_MAX_MS * USEC_PER_MSEC);
+}
