@@ -5,10 +5,13 @@ usage: redis_costs.py KVCTL KVD      (TAP on stdout)
 """
 
 import sys
+import threading
+import time
 
 import shared_helpers  # noqa: F401
 from cluster import Cluster, equal, run_tests, wait_for
-from resp import connect
+from redis_scripts import SPIN
+from resp import connect, together
 from scan import metric
 
 SIZE = 256 << 10
@@ -36,7 +39,32 @@ def a_pipeline_of_deletes_does_not_store_large_values_again(c):
     assert stored < len(keys) / 2, f'each node stored {stored} values'
 
 
-TESTS = [a_pipeline_of_deletes_does_not_store_large_values_again]
+def a_long_operation_on_large_inputs_completes_beside_a_writer(c):
+    """A loop stands in for the time that a union of millions of members takes."""
+    script = f"local count = redis.call('ZUNIONSTORE', KEYS[1], 2, KEYS[2], KEYS[3]); {SPIN}; return count"
+    done = threading.Event()
+
+    def write():
+        with connect(c, 1) as w:
+            while not done.wait(0.1):
+                equal(type(w('ZINCRBY', 'today', 1, 'member0')), bytes)
+
+    def unite():
+        try:
+            began = time.monotonic()
+            r('EVAL', SPIN, 0, 20_000_000)
+            rounds = int(20_000_000 * 1.5 / (time.monotonic() - began))
+            equal(r('EVAL', script, 3, 'total', 'today', 'yesterday', rounds), ':2000')
+        finally:
+            done.set()
+    with connect(c) as r:
+        equal(r('ZADD', 'today', *(word for n in range(2000) for word in (n, f'member{n}'))), ':2000')
+        r('EVAL', SPIN, 0, 1)
+        together([write, unite])
+
+
+TESTS = [a_pipeline_of_deletes_does_not_store_large_values_again,
+         a_long_operation_on_large_inputs_completes_beside_a_writer]
 
 
 def main(kvctl, kvd):

@@ -16,6 +16,7 @@
 #define RESP_GROUP_WARY    8u  /* attempts that wait for each script to end, after one has not ended as usual */
 #define RESP_SPARED_MAX    3u  /* commits lost to flushes that do not count as contention */
 #define RESP_GUESS_LOSSES  32u /* lost attempts after which a view presumes no key */
+#define RESP_LONG_US       (RESP_CLAIM_MAX_US / 2) /* an attempt that executes for so long has to renew its claims */
 
 enum phase { PHASE_BEGIN, PHASE_EXECUTE, PHASE_STARVED, PHASE_DELAYED, PHASE_COMMIT, PHASE_DELETE, PHASE_OVER };
 
@@ -53,6 +54,7 @@ struct group {
 	uint32_t losses;         /* attempts in a row that met a conflict or an older claim */
 	uint32_t spared;         /* those of them that met a flush, which is no sign of contention */
 	uint32_t conflicts;      /* those of them that were not lost_to_backlog */
+	uint32_t long_losses;    /* those of them that took RESP_LONG_US to read large inputs */
 	struct version outdated; /* of the last root that an attempt could not use */
 	usec_t flushed_us;       /* when one was last seen to be working off a backlog of flushes */
 	struct resp_claimant claimant;
@@ -514,32 +516,101 @@ static bool lost_to_backlog(struct group *g)
 	       (version_same_write(before, root->version) && version_less(before, root->version));
 }
 
+/** True if the time of the attempt goes into its data, and not just into a loop of a script. */
+static bool has_large_inputs(const struct group *g)
+{
+	return g->view.largest_count > 0 || g->view.size > TXN_RECORD_SIZE;
+}
+
+static bool was_long(const struct group *g) { return g->a.executed_us >= g->a.began_us + RESP_LONG_US; }
+
+static void count_loss(struct group *g, usec_t now_us)
+{
+	g->losses++;
+
+	if (lost_to_backlog(g))
+		g->flushed_us = now_us;
+	else
+		g->conflicts++;
+
+	bool met_flush = COVER_IF(g->view.met_flush, port_met_flush) || g->view.outdated;
+	if (met_flush && g->spared < RESP_SPARED_MAX)
+		g->spared++;
+}
+
+static bool is_out_of_time(const struct group *g, const struct resp_op *op, usec_t now_us)
+{
+	/* However long it took, a first attempt may have met only a stale copy or a flush. */
+	if (g->losses == 1)
+		return false;
+
+	/* It has another method left. */
+	if (op->patience != 0)
+		return false;
+
+	if (g->deletions && g->conflicts < RESP_DELETION_LOSSES)
+		return false;
+
+	usec_t since_us = MAX(op->started_us, op->pipeline->progress_us);
+	usec_t flushed_us = MIN(g->flushed_us, since_us + RESP_EXTRA_MAX_US);
+	return now_us >= MAX(since_us, flushed_us) + RESP_DEADLINE_US;
+}
+
+static bool claim_pays(const struct group *g)
+{
+	/* It keeps its place among the claims, or its attempts are too costly to lose. */
+	if (g->a.phase == PHASE_DELAYED || g->deleting)
+		return true;
+
+	/* A script that is slow by itself delays nobody. */
+	if (was_long(g))
+		return has_large_inputs(g);
+
+	/* A first loss may be due to a stale copy. */
+	return g->losses > 1;
+}
+
+/** A conflict names one key, and finding each further busy input would take another long attempt. */
+static void claim_inputs(struct group *g)
+{
+	resp_claimant_claim(&g->claimant, g->a.conflict);
+	if (resp_view_key_count(&g->view) > RESP_CLAIM_KEYS)
+		return;
+
+	for (const struct view_key *k = NULL; (k = resp_view_next(&g->view, k));) {
+		if (k->matters)
+			resp_claimant_claim(&g->claimant, k);
+	}
+}
+
 /** After a conflict. Whole batches leave for locks, and operations that are out of time fail. */
 static void lose(struct group *g)
 {
 	static const char text[] = "the keys kept changing or were unavailable, so nothing was changed";
 	const struct msg_result late = {.status = KV_CONFLICT, .message = slice_str(text)};
 	usec_t now_us = resp_engine_now_us(g->engine);
+
 	if (g->a.conflict && g->a.conflict->is_presumed)
 		resp_wait_doubt(g->engine, g->a.conflict);
-	if (lost_to_backlog(g))
-		g->flushed_us = now_us;
-	else
-		g->conflicts++;
-	g->spared +=
-		(COVER_IF(g->view.met_flush, port_met_flush) || g->view.outdated) && g->spared < RESP_SPARED_MAX;
-	if (++g->losses > RESP_CLAIM_KEYS &&
-	    resp_view_key_count(&g->view) > RESP_CLAIM_KEYS) /* claims have not helped */
+	count_loss(g, now_us);
+
+	/* Beside a steady writer, a long attempt can succeed only under claims. It gets that chance whatever the time. */
+	if (was_long(g) && has_large_inputs(g) && ++g->long_losses < RESP_LONG_LOSSES) {
+		send_back(g, next_in(&g->members, NULL));
+		claim_inputs(g);
+		return;
+	}
+
+	/* Claims have not helped, so the next attempt uses fewer keys. */
+	if (g->losses > RESP_CLAIM_KEYS && resp_view_key_count(&g->view) > RESP_CLAIM_KEYS)
 		g->room = MAX(g->a.count / 2, 1u);
-	/* However long it took, a first attempt may have met only a stale copy or a flush. */
-	for (struct resp_op *op = next_in(&g->members, NULL), *next; op && g->losses > 1; op = next) {
+
+	for (struct resp_op *op = next_in(&g->members, NULL), *next; op; op = next) {
 		next = next_in(&g->members, op);
-		usec_t since_us = MAX(op->started_us, op->pipeline->progress_us);
-		usec_t flushed_us = MIN(g->flushed_us, since_us + RESP_EXTRA_MAX_US);
-		bool is_late = now_us >= MAX(since_us, flushed_us) + RESP_DEADLINE_US;
-		if (op->patience == 0 && is_late && (!g->deletions || g->conflicts >= RESP_DELETION_LOSSES))
+		if (is_out_of_time(g, op, now_us))
 			resp_pipeline_end(detach(op), &late);
 	}
+
 	send_back(g, next_in(&g->members, NULL));
 	for (struct resp_op *op = next_in(&g->waiting, NULL), *next; op; op = next) {
 		next = next_in(&g->waiting, op);
@@ -548,9 +619,8 @@ static void lose(struct group *g)
 		resp_batch_note_contention(op);
 		resp_pipeline_give_back(detach(op));
 	}
-	/* A first loss may be due to a stale copy. A claim of a slow script would delay the others for long. */
-	bool pays = g->losses > 1 && g->a.executed_us - g->a.began_us < RESP_CLAIM_MAX_US / 2;
-	if (!ilist_is_empty(&g->waiting) && (pays || g->deleting || g->a.phase == PHASE_DELAYED))
+
+	if (!ilist_is_empty(&g->waiting) && claim_pays(g))
 		resp_claimant_claim(&g->claimant, g->a.conflict);
 }
 
@@ -569,7 +639,7 @@ static void end_attempt(struct group *g)
 	if (!has_failed && (g->a.verdict == VIEW_CONFLICT || g->a.phase == PHASE_DELAYED)) {
 		lose(g);
 	} else {
-		g->losses = g->spared = g->conflicts = 0;
+		g->losses = g->spared = g->conflicts = g->long_losses = 0;
 		g->outdated = VERSION_NONE;
 		resp_claimant_end(&g->claimant);
 		(has_failed ? fail : succeed)(g);
@@ -741,7 +811,7 @@ static void on_watchdog(struct resp_timer *timer)
 	if (g->a.phase != PHASE_EXECUTE)
 		return;
 	resp_timer_set(g->engine, timer, slow_us > now_us ? slow_us : now_us + RESP_SLOW_US);
-	if (g->deleting)
+	if (g->deleting || has_large_inputs(g))
 		resp_claimant_claim(&g->claimant, NULL);
 	usec_t limit_us = RESP_EVALUATION_US + resp_view_extra_us(&g->view);
 	if (now_us >= slow_us + limit_us && g->view.failure.status == KV_OK)

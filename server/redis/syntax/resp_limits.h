@@ -40,6 +40,7 @@
 #define RESP_SCRIPT_US        RESP_DEADLINE_US      /* then a script that still runs is stopped */
 #define RESP_EVALUATION_US    (60 * USEC_PER_SEC)   /* of any operation on a view */
 #define RESP_SLOW_US          (100 * USEC_PER_MSEC) /* then a script leaves its line, and SCRIPT KILL can end it */
+#define RESP_LONG_LOSSES      4u /* conflicts that an operation on large inputs may meet, however long it takes */
 #define RESP_REPLIES_SIZE_MAX (48u << 20) /* of a script or an EXEC, with the messages that it publishes */
 #define RESP_VIEW_SIZE_MAX    (64u << 20) /* of the keys and values that a view holds, */
 #define RESP_VIEW_FEW_KEYS    10u         /* unless it has no more keys than this, which limits.value_size bounds */
