@@ -30,6 +30,15 @@ def values_stored(c):
     return metric(c, b'kvd_commit_total{what="bytes"') / c.nodes / SIZE
 
 
+def rounds_for(r, seconds):
+    """With which SPIN takes about that long."""
+    sample = 10_000_000
+    r('EVAL', SPIN, 0, 1)
+    began = time.monotonic()
+    r('EVAL', SPIN, 0, sample)
+    return int(sample * seconds / (time.monotonic() - began))
+
+
 def a_pipeline_of_deletes_does_not_store_large_values_again(c):
     with connect(c) as r:
         keys = large_values(r, 'page', 24)
@@ -51,20 +60,31 @@ def a_long_operation_on_large_inputs_completes_beside_a_writer(c):
 
     def unite():
         try:
-            began = time.monotonic()
-            r('EVAL', SPIN, 0, 20_000_000)
-            rounds = int(20_000_000 * 1.5 / (time.monotonic() - began))
-            equal(r('EVAL', script, 3, 'total', 'today', 'yesterday', rounds), ':2000')
+            equal(r('EVAL', script, 3, 'total', 'today', 'yesterday', rounds_for(r, 1.5)), ':2000')
         finally:
             done.set()
     with connect(c) as r:
         equal(r('ZADD', 'today', *(word for n in range(2000) for word in (n, f'member{n}'))), ':2000')
-        r('EVAL', SPIN, 0, 1)
         together([write, unite])
 
 
+def scripts_that_take_longer_still_share_their_commits(c):
+    """Each takes 10 ms, as a short one does on a busy machine."""
+    script = f"redis.call('GET', KEYS[1]); {SPIN}; redis.call('INCR', KEYS[2]); return redis.call('INCR', KEYS[1])"
+
+    def commits():
+        before = metric(c, b'kvd_txn_total{event="committed"')
+        replies = r.pipeline([['EVAL', script, 2, 'jobs', 'events', rounds_for(r, 0.01)]] * 32)
+        equal(len(set(replies)), 32)
+        return metric(c, b'kvd_txn_total{event="committed"') - before
+    with connect(c) as r:
+        r.pipeline([['GET', 'jobs']] * 100)  # the port learns that replies are small
+        wait_for('large groups', lambda: 0 < commits() <= 5)
+
+
 TESTS = [a_pipeline_of_deletes_does_not_store_large_values_again,
-         a_long_operation_on_large_inputs_completes_beside_a_writer]
+         a_long_operation_on_large_inputs_completes_beside_a_writer,
+         scripts_that_take_longer_still_share_their_commits]
 
 
 def main(kvctl, kvd):

@@ -25,6 +25,7 @@ struct resp_group_attempt {
 	struct resp_op *current; /* the member that is being executed; NULL after the last */
 	uint32_t count;          /* of members, with those that have been dropped since */
 	uint32_t ended;          /* members that were executed */
+	uint32_t commands;       /* that those have run */
 	size_t reply_size;       /* of those */
 	bool is_void;            /* a member that was presumed to have ended has not */
 	bool takes_late; /* operations that have arrived since it began may join; its commit validates all reads */
@@ -226,12 +227,20 @@ static bool awaits_flush(struct group *g)
 	return false;
 }
 
-/** A view ends before one of its values expires, before its first members have waited for long, and before replies pile up. */
+/** True if another member may start. */
 static bool may_go_on(struct group *g)
 {
-	return resp_engine_now_us(g->engine) - g->a.executed_us < RESP_GROUP_US &&
-	       g->a.reply_size < RESP_WINDOW_SIZE &&
-	       (g->view.expires_ms == 0 || g->view.expires_ms > hlc_ms(g->engine->host->clock(g->engine)));
+	/* Replies must not pile up. */
+	if (g->a.reply_size >= RESP_WINDOW_SIZE)
+		return false;
+
+	/* The next member would see a value that has expired. */
+	if (g->view.expires_ms != 0 && g->view.expires_ms <= hlc_ms(g->engine->host->clock(g->engine)))
+		return false;
+
+	/* The first members wait meanwhile. But by time alone, a busy machine would form small groups, and get busier from their commits. */
+	usec_t waited_us = resp_engine_now_us(g->engine) - g->a.executed_us;
+	return waited_us < (g->a.commands < RESP_GROUP_COMMANDS ? RESP_GROUP_MAX_US : RESP_GROUP_US);
 }
 
 static void go_to_next_member(struct group *g)
@@ -239,6 +248,7 @@ static void go_to_next_member(struct group *g)
 	resp_view_keep(&g->view);
 	if (g->a.ended++ == 0)
 		g->a.executed_us = resp_engine_now_us(g->engine);
+	g->a.commands += MAX(g->a.current->answers, g->a.current->step_count);
 	g->a.reply_size += g->a.current->reply_size;
 	pass_turn(g, next_in(&g->members, g->a.current));
 	if (g->a.current && !may_go_on(g))

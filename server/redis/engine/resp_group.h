@@ -29,7 +29,10 @@
 #include "server/redis/engine/resp_op.h"
 
 #define RESP_GROUP_PROGRAMS 128u                 /* programs that share a commit */
-#define RESP_GROUP_US       (20 * USEC_PER_MSEC) /* members start for this long after the first has ended */
+#define RESP_GROUP_US       (20 * USEC_PER_MSEC) /* members start for this long after the first has ended, */
+#define RESP_GROUP_COMMANDS                                                                                        \
+	1024u /* or until they have run as many commands as an idle machine does in that time, */
+#define RESP_GROUP_MAX_US (400 * USEC_PER_MSEC) /* but not for longer than this */
 
 /** Takes COUNT operations from FIRST on. No event comes from inside this call. */
 void resp_group_enter(struct resp_op *first, uint32_t count);
