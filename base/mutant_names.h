@@ -246,6 +246,7 @@
 	X(markhints, "a mark ignores the hints that a node has for a quorum")                                      \
 	X(markvoid, "a mark trusts a report from before it discarded a note of that node")                         \
 	X(markstuck, "a pause of transactions lasts until it is ended")                                            \
+	X(portscript, "a script with one key leaves its place without being asked to")                             \
 	X(portorder, "a pipeline runs the commands of different keys concurrently")                                \
 	X(portback, "a command that is repeated goes to the end of its pipeline")                                  \
 	X(portwake, "an empty pop also counts for the pushes that came after it began")                            \

@@ -67,7 +67,8 @@ static bool must_follow_message(const struct resp_call *call)
 {
 	struct resp_session *s = call->session;
 	s->has_published = publishes(call) || (s->has_published && !resp_call_is_first(call));
-	return s->has_published && (!s->pipeline.by_key || s->in_multi) && resp_command_has_keys(call->command);
+	return s->has_published && (s->pipeline.order == RESP_ORDER_CONNECTION || s->in_multi) &&
+	       resp_command_has_keys(call->command);
 }
 
 static bool runs_alone(const struct resp_call *call)
@@ -208,7 +209,7 @@ size_t resp_dispatch(struct resp_session *s, struct slice input)
 		}
 		look_ahead(s, count - starved);
 		resp_session_settle(s);
-		if (starved || s->pipeline.by_key || !may_take(s))
+		if (starved || s->pipeline.order != RESP_ORDER_CONNECTION || !may_take(s))
 			run_due_work(s);
 	} while (!starved && may_take(s));
 	s->taking = false;

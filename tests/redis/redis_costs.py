@@ -10,7 +10,7 @@ import time
 
 import shared_helpers  # noqa: F401
 from cluster import Cluster, equal, run_tests, wait_for
-from redis_scripts import SPIN
+from redis_scripts import COUNT, SPIN
 from resp import connect, together
 from scan import metric
 
@@ -82,9 +82,21 @@ def scripts_that_take_longer_still_share_their_commits(c):
         wait_for('large groups', lambda: 0 < commits() <= 5)
 
 
+def scripts_need_no_transaction_once_they_are_ordered_by_key(c):
+    for order in 'key', 'script-key':
+        keys = [f'{order}{n}' for n in range(50)]
+        with connect(c) as r:
+            equal(r.pipeline([['KV.ORDER', order], ['KV.ORDER']]), ['+OK', order.encode()])
+            before = metric(c, b'kvd_txn_total{event="committed"')
+            replies = r.pipeline([['EVAL', COUNT, 1, key] for key in keys * 3] + [['MGET', *keys]])
+            equal(replies, [f':{count}' for count in (1, 2, 3) for _ in keys] + [[b'3'] * len(keys)])
+            equal(metric(c, b'kvd_txn_total{event="committed"') > before, order == 'key')
+
+
 TESTS = [a_pipeline_of_deletes_does_not_store_large_values_again,
          a_long_operation_on_large_inputs_completes_beside_a_writer,
-         scripts_that_take_longer_still_share_their_commits]
+         scripts_that_take_longer_still_share_their_commits,
+         scripts_need_no_transaction_once_they_are_ordered_by_key]
 
 
 def main(kvctl, kvd):

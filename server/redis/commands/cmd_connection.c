@@ -80,15 +80,24 @@ void cmd_wait(struct resp_call *call)
 
 void cmd_order(struct resp_call *call)
 {
-	bool *by_key = &call->session->pipeline.by_key;
+	static const char *const names[] = {[RESP_ORDER_CONNECTION] = "connection",
+					    [RESP_ORDER_KEY] = "key",
+					    [RESP_ORDER_SCRIPT_KEY] = "script-key"};
+	struct resp_pipeline *pipeline = &call->session->pipeline;
+
 	if (call->argc == 1) {
-		resp_reply_text(resp_out(call), *by_key ? "key" : "connection");
-	} else if (call->argc == 2 && (resp_is(call->argv[1], "key") || resp_is(call->argv[1], "connection"))) {
-		*by_key = resp_is(call->argv[1], "key");
-		reply_ok(call);
-	} else {
-		resp_call_fail(call, "ERR syntax error; expected connection or key");
+		resp_reply_text(resp_out(call), names[pipeline->order]);
+		return;
 	}
+
+	for (size_t i = 0; call->argc == 2 && i < ARRAY_SIZE(names); i++) {
+		if (resp_is(call->argv[1], names[i])) {
+			pipeline->order = (enum resp_order)i;
+			reply_ok(call);
+			return;
+		}
+	}
+	resp_call_fail(call, "ERR syntax error; expected connection, key or script-key");
 }
 
 void cmd_select(struct resp_call *call)

@@ -64,13 +64,14 @@ struct resp_op {
 	struct bucket_policy policy; /* resp_level_in_force */
 	uint32_t bucket;             /* whose policy that is */
 	enum resp_atomicity atomicity;
-	bool scripted;     /* a script has called it, so it may depend on any read */
-	bool strong;       /* whatever the level of the policy */
-	bool ordered;      /* it keeps its place among all keys, even with resp_pipeline.by_key */
-	bool keys_only;    /* its reads need no value */
-	bool prefers_view; /* which can pause, and notes whether a collection is large */
-	bool computes;     /* it has reads for commands on collections */
-	bool writes;       /* to be set for a program that may; otherwise the steps say */
+	bool scripted;         /* a script has called it, so it may depend on any read */
+	bool strong;           /* whatever the level of the policy */
+	bool ordered;          /* it keeps its place among all keys, whatever resp_pipeline.order says */
+	bool declares_one_key; /* it is a lone script that does */
+	bool keys_only;        /* its reads need no value */
+	bool prefers_view;     /* which can pause, and notes whether a collection is large */
+	bool computes;         /* it has reads for commands on collections */
+	bool writes;           /* to be set for a program that may; otherwise the steps say */
 	bool is_crowded; /* many others on its key run at the same moment, so it shares their commit whatever it loses */
 	struct resp_waiter
 		*waiter; /* NULL, or that of a program whose view may skip keys (resp_wait_spares_read) */

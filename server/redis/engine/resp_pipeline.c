@@ -28,8 +28,14 @@ static struct resp_queue *queue_at(struct hmap_node *node)
 
 static bool is_ordered_by_key(const struct resp_op *op)
 {
-	return op->one_key && !op->events->run && !op->ordered &&
-	       (op->weak || op->pipeline->by_key || MUTANT(portorder));
+	if (!op->one_key || op->ordered)
+		return false;
+
+	/* A program may use other keys than it has named, so its client has to vouch for it. */
+	if (op->events->run)
+		return op->declares_one_key && (op->pipeline->order == RESP_ORDER_SCRIPT_KEY || MUTANT(portscript));
+
+	return op->weak || op->pipeline->order != RESP_ORDER_CONNECTION || MUTANT(portorder);
 }
 
 /* Keys with the same hash share a queue, which only costs concurrency. */

@@ -34,12 +34,19 @@ enum resp_need {
 	NEED_PAGES,       /* it writes to a large collection */
 };
 
+/** Which operations keep their order only on their key. Each value gives up more than the one before. */
+enum resp_order {
+	RESP_ORDER_CONNECTION, /* only weak ones */
+	RESP_ORDER_KEY,        /* commands on one key */
+	RESP_ORDER_SCRIPT_KEY, /* also scripts that declare one key */
+};
+
 struct resp_pipeline {
 	/* The owner may change these while the pipeline is empty. */
 	struct resp_level level;
 	uint64_t user;   /* request_owner */
 	uint64_t client; /* by which the host names the sender of a slow request */
-	bool by_key;     /* only the operations of one key are ordered */
+	enum resp_order order;
 	/* True while OP has to wait until the owner has made BUCKET fit for NEED. May be NULL. */
 	bool (*awaits_bucket)(struct resp_op *op, uint32_t bucket, enum resp_need need);
 

@@ -521,6 +521,7 @@ static void submit(struct resp_program *p)
 	if (call->failed || !resp_call_charge(call, call->steps.size))
 		return;
 	call->op.events = &events;
+	call->op.declares_one_key = item_at(p, 0)->call == call && item_at(p, 0)->key_count == 1;
 	call->op.watches.steps = resp_steps_of(&call->steps).steps;
 	call->op.policy = resp_call_policy(call);
 	resp_steps_submit(call);

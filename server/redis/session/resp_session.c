@@ -97,7 +97,7 @@ void resp_session_reset(struct resp_session *s)
 	resp_notify_remove_all(s);
 	client_set_name(s->conn->client, slice_of(NULL, 0));
 	resp_level_release(&s->pipeline.level);
-	s->pipeline.by_key = !s->shard->server->config->redis_ordered;
+	s->pipeline.order = s->shard->server->config->redis_ordered ? RESP_ORDER_CONNECTION : RESP_ORDER_KEY;
 }
 
 struct bucket_policy resp_session_policy(const struct resp_session *s)

@@ -55,7 +55,8 @@ bool sim_port_connect(struct sim_port_client *c)
 	c->host = sim_host_of(n, close_all);
 	c->connection = r->connections++;
 	resp_pipeline_init(&c->pipeline, &c->host->shards[shard].engine, is_congested);
-	c->pipeline.by_key = sim_plan_percent(&r->plan, r->plan.by_key_pct);
+	if (sim_plan_percent(&r->plan, r->plan.by_key_pct))
+		c->pipeline.order = c->connection % 2 == 0 ? RESP_ORDER_KEY : RESP_ORDER_SCRIPT_KEY;
 	return true;
 }
 

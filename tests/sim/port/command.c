@@ -259,14 +259,19 @@ void sim_command_submit(struct sim_command *c, struct resp_pipeline *p, uint32_t
 	c->is_doomed = c->is_script && (c->ending == PROGRESS_UNDONE || c->ending == PROGRESS_ABORTED);
 	op->watches = (struct msg_txn){.count = c->actions[0].verb == VERB_WATCH, .steps = &c->actions[0].step};
 	h->txns[c->txn].pipelined = true;
-	h->txns[c->txn].by_key = p->by_key && !c->is_script && op->watches.count == 0;
+	bool has_one_key = op->watches.count == 0;
 	for (struct sim_action *a = c->actions; a < c->actions + c->count; a++) {
 		sim_record_add(c->record, a);
-		h->txns[c->txn].by_key &= a->key == c->actions[0].key;
+		has_one_key &= a->key == c->actions[0].key;
 		c->is_doomed |= a->verb == VERB_FAIL || a->verb == VERB_STRAY;
 		op->computes |= !c->is_script && a->verb == VERB_PEEK;
 		op->writes |= c->is_script && a->step.kind == STEP_UPDATE;
 	}
+	op->declares_one_key = c->is_script && has_one_key && c->declared > 0;
+	if (c->is_script)
+		h->txns[c->txn].by_key = op->declares_one_key && p->order == RESP_ORDER_SCRIPT_KEY;
+	else
+		h->txns[c->txn].by_key = has_one_key && p->order != RESP_ORDER_CONNECTION;
 	if (c->is_doomed)
 		serial_tell(h, c->txn, /* committed= */ false);
 	op->events = c->is_script ? &script : &fixed;
