@@ -188,6 +188,9 @@
 	X(batchlocked, "a batch read returns the value under a lock")                                              \
 	X(lockskipped, "a key that has declined its lock counts as locked")                                        \
 	X(lockdeclined, "a large value declines a lock that it already has")                                       \
+	X(earlyfailed, "keys whose validation has failed get no locks")                                            \
+	X(earlyparts, "the locks of a transaction in parts are not marked as early")                               \
+	X(batchcold, "a batch read takes a key that is not in memory for absent")                                  \
 	X(batchdirty, "a batch read counts copies that are not durable")                                           \
 	X(batchexpired, "a batch read returns an expired value")                                                   \
 	X(nohedge, "a ballot never asks the replicas that its PREPARE has spared")                                 \

@@ -138,8 +138,9 @@ enum msg_hold {
 
 /** What the Redis port knows of its transaction, for replication/txn/lock_plan.h. */
 enum txn_hint {
-	TXN_PATIENT = 1,   /* it waits beyond the deadline for the time that large values take */
-	TXN_DIVISIBLE = 2, /* after KV_REFUSED it sends the steps one by one */
+	TXN_PATIENT = 1,      /* it waits beyond the deadline for the time that large values take */
+	TXN_DIVISIBLE = 2,    /* after KV_REFUSED it sends the steps one by one */
+	TXN_CHECKS_LARGE = 4, /* a key that it only checks has TXN_CHECKED_LARGE_SIZE or more */
 };
 
 /**

@@ -39,9 +39,9 @@
 #include "replication/repair/repair.h"
 #include "replication/repair/tree_serve.h"
 #include "replication/replica/losers.h"
-#include "replication/replica/read_many.h"
 #include "replication/replica/replica.h"
 #include "replication/request.h"
+#include "replication/txn/batch_serve.h"
 #include "replication/txn/pause.h"
 #include "replication/txn/probe.h"
 
@@ -246,7 +246,7 @@ static handler_fn *handler_of(uint16_t opcode, bool reply)
 	case OP_LOSER:
 		return reply ? NULL : losers_handed;
 	case OP_READ_MANY:
-		return reply ? NULL : read_many_asked;
+		return reply ? NULL : batch_serve_asked;
 	case OP_CENSUS:
 		return on_census;
 	case OP_LIST:

@@ -45,8 +45,8 @@ endif
 if get_option('mutants')
   unit_mutants = {
     'acceptor': 'pushstrong,prepver,wbsuper',
-    'batch_read': 'batchone,batchonce,batchskip,batchweak,batchlocked,batchdirty,batchexpired',
-    'lock_plan': 'lockskipped,lockdeclined',
+    'batch_read': 'batchone,batchonce,batchskip,batchweak,batchlocked,batchdirty,batchexpired,batchcold,earlyfailed,earlyparts',
+    'lock_plan': 'lockdeclined',
     'prepare': 'nohedge',
     'core_steps': 'readahead',
     'core_strong': 'noprom,nover,super,nohist,nolin,casfail,failshort,yblind,yfail,deadmixed',

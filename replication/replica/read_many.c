@@ -63,7 +63,10 @@ enum kv_status read_many_serve(struct node_core *core, node_id from, const struc
 		r->partition = hash_partition(key_hash(r->key), core->map->desc.partitions);
 		if (r->partition % core->config.shard_count != core->config.shard)
 			return KV_NOT_READY;
-		if (!replica_peek(core, from, &read, &rec))
+		bool is_known = replica_peek(core, from, &read, &rec);
+		if (!is_known && MUTANT(batchcold))
+			rec = (struct record){0};
+		else if (!is_known)
 			return slots_find(core->slots, r->bucket, r->key) ? KV_CONFLICT : KV_NOT_READY;
 		if (rec.weak && !MUTANT(batchweak))
 			return KV_NOT_READY;
@@ -77,15 +80,4 @@ enum kv_status read_many_serve(struct node_core *core, node_id from, const struc
 		read_many_append_copy(copies, &rec, value);
 	}
 	return KV_OK;
-}
-
-void read_many_asked(struct node_core *core, node_id from, const struct msg *m)
-{
-	CLEANUP(buf_release) struct buf copies = BUF_INIT;
-	struct msg *reply = core_msg(core, OP_READ_MANY, m->id, /* reply= */ true);
-	reply->shard = m->shard;
-	reply->result.status = read_many_serve(core, from, m, &copies);
-	if (reply->result.status == KV_OK)
-		reply->result.value = actions_copy_slice(core->out, buf_slice(&copies));
-	core_send_shard(core, from, m->shard, reply);
 }

@@ -30,7 +30,4 @@ struct record read_many_take_copy(struct reader *in);
 MUST_USE enum kv_status read_many_serve(struct node_core *core, node_id from, const struct msg *m,
 					struct buf *copies);
 
-/** Serves M and sends the reply. */
-void read_many_asked(struct node_core *core, node_id from, const struct msg *m);
-
 #endif

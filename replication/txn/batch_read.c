@@ -33,7 +33,9 @@ struct batch_read {
 	struct txn *txn;
 	batch_read_fn *done;
 	uint64_t epoch;
-	bool again; /* in the second round */
+	bool again;       /* in the second round */
+	uint32_t load_ms; /* for which a source may wait for its disk */
+	bool has_loaded_own;
 	usec_t asked_us;
 	uint32_t insists; /* the number of its keys if it starts again; otherwise 0 */
 	uint32_t pauses;
@@ -101,7 +103,7 @@ static struct batch_read_source *source_at(struct node_core *core, struct batch_
 	if (node == core->self) /* a strong read would wait for the same core */
 		patience_us = MIN(core->config.replica_timeout_us, most_us);
 	else
-		patience_us = MIN(patience_us + (usec_t)b->insists * INSISTS_GRACE_US +
+		patience_us = MIN(patience_us + b->load_ms * USEC_PER_MSEC + (usec_t)b->insists * INSISTS_GRACE_US +
 					  (usec_t)b->txn->steps.key_count * BATCH_READ_KEY_GRACE_US,
 				  most_us);
 	struct batch_read_source *s = xmalloc(sizeof *s + b->txn->steps.key_count * sizeof s->indexes[0]);
@@ -185,6 +187,12 @@ static bool may_have_expired(const struct node_core *core, const struct txn *txn
 
 static void on_pause_end(struct node_core *core, struct core_timer *timer);
 
+/** Reads of uncached keys say nothing about validations, and contended validations nothing about reads. */
+static uint64_t *failures_of(struct node_core *core, const struct txn *txn)
+{
+	return txn->writes ? &core->txns->validation_failures : &core->txns->batch_failures;
+}
+
 /** True if B will start again. */
 static bool insist(struct node_core *core, struct batch_read *b)
 {
@@ -210,7 +218,10 @@ static void finish(struct node_core *core, struct batch_read *b, enum kv_status 
 	}
 	if (status == KV_CONFLICT && insist(core, b))
 		return;
-	core->txns->batch_failures = succeeded ? 0 : core->txns->batch_failures + (b->asked_us != 0);
+	if (succeeded)
+		*failures_of(core, txn) = 0;
+	else if (b->asked_us != 0)
+		++*failures_of(core, txn);
 	batch_read_free(core, txn);
 	done(core, txn, succeeded);
 }
@@ -222,6 +233,7 @@ static struct msg *request_for(struct node_core *core, const struct batch_read_s
 	m->request.partition = s->shard; /* a node routes by the partition modulo its number of shards */
 	m->request.value = actions_copy_slice(core->out, buf_slice(&s->keys));
 	m->request.range.keys_only = s->read->again;
+	m->request.deadline_ms = s->read->load_ms;
 	return m;
 }
 
@@ -234,12 +246,26 @@ static enum kv_status read_own(struct node_core *core, const struct batch_read *
 	return status == KV_OK ? take_copies(core, b->own, buf_slice(&copies)) : status;
 }
 
-static call_fn on_copies;
+static call_fn on_copies, on_own_loaded;
+
+/** True if this core first loads its own keys. It sends itself the request for that, and ignores the copies in the reply. */
+static bool loads_own(struct node_core *core, struct batch_read *b)
+{
+	struct batch_read_source *s = b->own;
+	if (b->load_ms == 0 || b->again || b->has_loaded_own)
+		return false;
+
+	b->has_loaded_own = true;
+	call_start(core, &s->call, s->node, s->shard, request_for(core, s), s->patience_us, on_own_loaded);
+	return true;
+}
 
 static void begin_round(struct node_core *core, struct batch_read *b)
 {
 	KV_ASSERT(b->pending == 0);
 	enum kv_status status = read_own(core, b);
+	if (status != KV_OK && loads_own(core, b))
+		return;
 	if (status != KV_OK || b->count == 0 || (b->again && (b->count == 1 || MUTANT(batchskip)))) {
 		finish(core, b, status);
 		return;
@@ -252,6 +278,16 @@ static void begin_round(struct node_core *core, struct batch_read *b)
 		if (s->node != core->self)
 			distance_asked(core, s->node, s->keys.size);
 	}
+}
+
+static void on_own_loaded(struct node_core *core, struct core_call *call, const struct msg *m)
+{
+	struct batch_read *b = container_of(call, struct batch_read_source, call)->read;
+
+	if (core_epoch(core) == b->epoch)
+		begin_round(core, b);
+	else
+		finish(core, b, KV_UNAVAILABLE);
 }
 
 static void on_copies(struct node_core *core, struct core_call *call, const struct msg *m)
@@ -280,11 +316,11 @@ static void on_copies(struct node_core *core, struct core_call *call, const stru
 }
 
 /* While batch reads keep failing, as with data that exceeds the caches, few are tried. */
-bool batch_read_is_promising(struct node_core *core)
+bool batch_read_is_promising(struct node_core *core, const struct txn *txn)
 {
 	if (core->map->desc.feature_level < FEATURE_READ_MANY || BUGGIFY(core, batch_read_off))
 		return false;
-	return core->txns->batch_failures < BATCH_READ_FAILURES_MAX ||
+	return *failures_of(core, txn) < BATCH_READ_FAILURES_MAX ||
 	       rng_below(&core->rng, BATCH_READ_RETRY_ONE_IN) == 0;
 }
 
@@ -321,9 +357,14 @@ void batch_read_start(struct node_core *core, struct txn *txn, batch_read_fn *do
 	struct batch_read *b = txn->batch_read = xcalloc(1, sizeof *b + steps->key_count * sizeof b->keys[0]);
 	b->txn = txn;
 	b->done = done;
-	for (uint32_t i = 0; i < steps->key_count; i++)
-		b->insists += steps->keys[i].is_checked;
-	if (b->insists < INSISTS_KEYS_MIN && !BUGGIFY(core, batch_read_insists))
-		b->insists = 0;
+
+	uint32_t checked = steps_checked_count(steps);
+	if (checked >= INSISTS_KEYS_MIN || BUGGIFY(core, batch_read_insists))
+		b->insists = checked;
+
+	bool only_checks = txn->writes || checked == steps->key_count;
+	if (only_checks && core->map->desc.feature_level >= FEATURE_COLD_CHECKS)
+		b->load_ms = BATCH_READ_LOAD_MS;
+
 	begin(core, b);
 }

@@ -8,6 +8,7 @@
  *
  * Nothing is repaired. Whatever is unusual ends the batch read, and leaves the keys to strong reads or locks. Those cost far more
  * than a few pauses if many keys are only checked, so such a read starts again when it has met a write in flight.
+ * For the same reason, sources read checked keys from their disks if they have to (batch_serve.h).
  */
 #ifndef KV_REPLICATION_TXN_BATCH_READ_H
 #define KV_REPLICATION_TXN_BATCH_READ_H
@@ -17,8 +18,8 @@
 /** With SUCCEEDED the keys that were read hold what was found. Otherwise they hold nothing. */
 typedef void batch_read_fn(struct node_core *core, struct txn *txn, bool succeeded);
 
-/** False if a batch read should not be tried now. */
-bool batch_read_is_promising(struct node_core *core);
+/** False if a batch read for TXN should not be tried now. */
+bool batch_read_is_promising(struct node_core *core, const struct txn *txn);
 
 /**
  * Reads all keys of TXN, or if it writes, those that are unlocked. DONE is called once, perhaps within this call, unless

@@ -21,8 +21,6 @@
 
 enum { DELTA_PAGE_SHARE = 32 }; /* a collection below this part of a page goes into the record whole */
 
-enum { VALIDATED_KEYS_MIN = 3 }; /* checked keys whose locks would cost more than a round trip */
-
 enum commit_stage {
 	COMMIT_PAUSED,     /* before an attempt */
 	COMMIT_LOCKING,    /* keys are locked, and members linked */
@@ -443,12 +441,12 @@ static void advance(struct node_core *core, struct txn_commit *c)
 		meet_large_values(core, c);
 		return;
 	}
-	c->probe_target.yield = NULL;
 	if (c->unlocked > 0 && !c->is_validated) {
 		c->stage = COMMIT_VALIDATING;
 		batch_read_start(core, first_member(c), on_validated);
 		return;
 	}
+	c->probe_target.yield = NULL;
 	page_set_rewind(&c->pages);
 	if (!c->is_group)
 		run_alone(core, c);
@@ -566,7 +564,7 @@ static void lock_key(struct node_core *core, struct txn_commit *c, uint32_t inde
 
 	if (c->keys->upkeep)
 		lock.tries |= INTENT_UPKEEP;
-	if (c->unlocked > 0)
+	if (c->unlocked > 0 && !(MUTANT(earlyparts) && c->parts.count > 0))
 		lock.tries |= INTENT_EARLY;
 	if (key->gets_no_value && core->map->desc.feature_level >= FEATURE_STAYS_ABSENT)
 		lock.tries |= INTENT_STAYS_ABSENT;
@@ -640,50 +638,49 @@ static void drop_attempt(struct node_core *core, struct txn_commit *c)
 static void on_wounded(struct node_core *core, struct probe_target *probe_target)
 {
 	struct txn_commit *c = container_of(probe_target, struct txn_commit, probe_target);
-	KV_ASSERT(c->stage == COMMIT_LOCKING && c->pending > 0);
+	KV_ASSERT(c->stage == COMMIT_VALIDATING || (c->stage == COMMIT_LOCKING && c->pending > 0));
 	drop_attempt(core, c);
 	begin_attempt(core, c);
 }
 
 /** Decides which keys of the one transaction get a lock, and which records take their writes. */
-static void choose_locks(struct node_core *core, struct txn_commit *c, bool may_validate)
+static void choose_locks(struct node_core *core, struct txn_commit *c)
 {
 	struct steps *keys = c->keys;
-	uint32_t checked = 0;
-	size_t size = 0;
-	for (const struct step_key *k = keys->keys; k != keys->keys + keys->key_count; k++) {
-		checked += k->is_checked;
-		size += k->is_checked ? 0 : k->size;
-	}
-	/* Between regions, the round trip would cost more than the locks. */
-	bool validates =
-		may_validate && checked > 0 && first_member(c)->writes &&
-		core->map->desc.feature_level >= FEATURE_EARLY_LOCKS &&
-		((checked >= VALIDATED_KEYS_MIN && distance_span_us(core) == 0) || BUGGIFY(core, txn_validates)) &&
-		keys->key_count - checked <= TXN_RECORD_KEYS_MAX && size <= TXN_RECORD_SIZE &&
-		batch_read_is_promising(core);
+	bool validates = lock_plan_validates(core, first_member(c));
+
 	for (struct step_key *k = keys->keys; k != keys->keys + keys->key_count; k++) {
 		k->is_unlocked = validates && k->is_checked;
+		k->has_declined = false;
 		k->part = 0;
 	}
-	c->unlocked = validates ? checked : 0;
-	c->parts = validates ? (struct txn_parts){0} : parts_split(core, keys);
+
+	c->unlocked = validates ? steps_checked_count(keys) : 0;
+	c->parts = parts_split(core, keys);
+	c->value_max = lock_plan_value_max(core, keys, first_member(c));
 }
 
 static void on_validated(struct node_core *core, struct txn *txn, bool succeeded)
 {
 	struct txn_commit *c = txn->commit;
 	KV_ASSERT(c->stage == COMMIT_VALIDATING && c->pending == 0);
+
 	c->stage = COMMIT_LOCKING;
-	c->is_validated = succeeded;
-	if (COVER_IF(succeeded, txn_validated)) {
+	c->is_validated = succeeded || MUTANT(earlyfailed);
+	if (COVER_IF(c->is_validated, txn_validated)) {
 		advance(core, c);
 		return;
 	}
+
+	/* The attempt keeps its locks, and goes on as two-phase locking. That they are early only makes some reads wait. */
 	COVER(txn_locks_after_all);
-	drop_attempt(core, c);
-	choose_locks(core, c, /* may_validate= */ false);
-	begin_attempt(core, c);
+	c->unlocked = 0;
+	for (uint32_t i = 0; i < c->keys->key_count; i++) {
+		if (c->keys->keys[i].is_unlocked) {
+			c->keys->keys[i].is_unlocked = false;
+			lock_key(core, c, i);
+		}
+	}
 }
 
 static void lock_keys(struct node_core *core, struct txn_commit *c)
@@ -763,8 +760,7 @@ static void start_alone(struct node_core *core, struct txn *txn, struct ilist *w
 	c->keys = &txn->steps;
 	c->name = txn->name;
 	c->dead = txn->dead;
-	choose_locks(core, c, /* may_validate= */ true);
-	c->value_max = lock_plan_value_max(core, c->keys, txn);
+	choose_locks(core, c);
 	line_open(core, &c->line, c->keys, waiting);
 	begin_attempt(core, c);
 }
@@ -827,7 +823,7 @@ static const char *broken_in_attempt(const struct txn_commit *c)
 		return NULL;
 	if (c->linking > 0 || c->declined > 0 || (c->stage == COMMIT_PROPOSED && c->pending > 0))
 		return "a decision is proposed only when all keys are locked, and all parts and members linked";
-	if (c->probe_target.yield)
+	if (c->probe_target.yield && c->stage != COMMIT_VALIDATING)
 		return "an attempt that has all its locks yields to no other";
 	if (c->stage != COMMIT_VALIDATING && c->unlocked > 0 && !c->is_validated)
 		return "a decision is proposed only when the keys without a lock are validated";

@@ -9,9 +9,9 @@
  *
  * If the steps lack pages of a large collection, these are loaded under the locks, where no flush can replace them, and the steps run again.
  *
- * Locks cost two ballots a key. So a transaction with request_validates that writes a few keys and only checks others locks the former, and then
+ * Locks cost two ballots a key. So a transaction with request_validates that writes some keys and only checks others locks the former, and then
  * validates the latter by a batch read (batch_read.h), as FaRM and Silo do. It takes effect at the instant of that read, if it is decided.
- * Its locks say so (INTENT_EARLY), and strong reads wait for that decision (look.h). If the batch read fails, the next attempt locks all keys.
+ * Its locks say so (INTENT_EARLY), and strong reads wait for that decision (look.h). If the batch read fails, the attempt locks those keys too.
  *
  * Two kinds of records leave the decision to that one (model/txn_record.h), and it is proposed only when all of them are linked:
  *

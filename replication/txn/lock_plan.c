@@ -1,6 +1,33 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/txn/lock_plan.h"
 
+#include "replication/txn/batch_read.h"
+
+static bool validation_pays(const struct node_core *core, const struct txn *txn, uint32_t checked)
+{
+	/* Between regions, the round trip would cost more than the locks. */
+	if (distance_span_us(core) > 0)
+		return false;
+
+	return checked >= TXN_CHECKED_KEYS_MIN || (txn->hints & TXN_CHECKS_LARGE);
+}
+
+bool lock_plan_validates(struct node_core *core, const struct txn *txn)
+{
+	/* One that only reads takes locks because its keys kept changing. */
+	if (!txn->writes || core->map->desc.feature_level < FEATURE_EARLY_LOCKS)
+		return false;
+
+	uint32_t checked = steps_checked_count(&txn->steps);
+	if (checked == 0)
+		return false;
+
+	if (!validation_pays(core, txn, checked) && !BUGGIFY(core, txn_validates))
+		return false;
+
+	return batch_read_is_promising(core, txn);
+}
+
 static bool is_divisible(const struct node_core *core, const struct txn *lone)
 {
 	if (!lone || !(lone->hints & TXN_DIVISIBLE))

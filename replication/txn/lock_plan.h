@@ -8,12 +8,17 @@
  * So an attempt first locks only values within an equal share of TXN_LOCKED_SIZE. A larger one declines, and reports its size. With all
  * sizes known, the attempt either ends, or locks those keys too, a few at a time. A key that declines is unchanged, as if its LOCK were lost.
  *
+ * Keys that a transaction only checks may need no lock at all, if it validates them (commit.h).
+ *
  * These functions only decide, and commit.h acts. Nothing here fails or owns memory.
  */
 #ifndef KV_REPLICATION_TXN_LOCK_PLAN_H
 #define KV_REPLICATION_TXN_LOCK_PLAN_H
 
 #include "replication/txn/txn.h"
+
+/** True if TXN, which commits alone, is to validate its keys with `is_checked`. */
+bool lock_plan_validates(struct node_core *core, const struct txn *txn);
 
 /** rewrite.value_max for the first locks of KEYS. LONE is their transaction, or NULL for a group. */
 uint32_t lock_plan_value_max(struct node_core *core, const struct steps *keys, const struct txn *lone);

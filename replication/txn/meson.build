@@ -2,6 +2,7 @@
 replication_sources += files(
   'admit.c',
   'batch_read.c',
+  'batch_serve.c',
   'call.c',
   'reservation.c',
   'command.c',

@@ -12,6 +12,12 @@ struct txn_parts parts_split(struct node_core *core, struct steps *steps)
 	uint32_t part = 0, keys = 0;
 	size_t size = 0;
 	for (struct step_key *k = steps->keys; k != steps->keys + steps->key_count; k++) {
+		/* It adds nothing to a record, and needs a part only in case it is locked after all. */
+		if (k->is_unlocked) {
+			k->part = part;
+			continue;
+		}
+
 		if (keys == keys_max || (keys > 0 && size + k->size > TXN_RECORD_SIZE)) {
 			part++;
 			keys = 0;

@@ -122,7 +122,7 @@ static void on_batch_read(struct node_core *core, struct txn *txn, bool succeede
 void snapshot_start(struct node_core *core, struct txn *txn)
 {
 	KV_ASSERT(!txn->writes && !txn->snapshot && txn->steps.key_count > 0);
-	if (txn->steps.key_count > 1 && batch_read_is_promising(core))
+	if (txn->steps.key_count > 1 && batch_read_is_promising(core, txn))
 		batch_read_start(core, txn, on_batch_read);
 	else
 		on_batch_read(core, txn, /* succeeded= */ false);

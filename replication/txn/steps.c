@@ -64,6 +64,17 @@ void steps_spare_values(struct steps *steps)
 		steps->keys[i].wants_value &= !steps->keys[i].is_checked;
 }
 
+uint32_t steps_checked_count(const struct steps *steps)
+{
+	uint32_t count = 0;
+
+	for (uint32_t i = 0; i < steps->key_count; i++) {
+		if (steps->keys[i].is_checked)
+			count++;
+	}
+	return count;
+}
+
 void steps_release(struct steps *steps)
 {
 	for (uint32_t i = 0; i < steps->count; i++)

@@ -80,6 +80,9 @@ void steps_release(struct steps *steps);
 /** For request_validates: a key whose steps only check its version or presence needs no value, not even to report a failure. */
 void steps_spare_values(struct steps *steps);
 
+/** The number of keys that it has found to be such. */
+uint32_t steps_checked_count(const struct steps *steps);
+
 /** A key that holds nothing. It owns a copy of KEY. */
 struct step_key step_key_of(uint32_t bucket, struct slice key);
 

@@ -38,14 +38,18 @@
 #define TXN_HELP_US          (2 * USEC_PER_SEC)  /* deadline of each request that cleans up */
 #define TXN_SEARCH_ROWS      128u                /* records a tick, in the search for locks after a start */
 
-/* Locks on large values (replication/txn/lock_plan.h). */
-#define TXN_LOCKED_SIZE  TXN_FOUND_MAX /* of the values that an attempt locks unseen, or has in flight */
-#define TXN_DIVIDED_SIZE (128u << 10)  /* storing so many bytes again costs as much as a request of its own */
+/* Locks that are not worth their cost (replication/txn/lock_plan.h). */
+#define TXN_LOCKED_SIZE        TXN_FOUND_MAX /* of the values that an attempt locks unseen, or has in flight */
+#define TXN_DIVIDED_SIZE       (128u << 10)  /* storing so many bytes again costs as much as a request of its own */
+#define TXN_CHECKED_KEYS_MIN   3u            /* checked keys whose locks cost more than a round trip, */
+#define TXN_CHECKED_LARGE_SIZE (16u << 10)   /* as that of one such value does */
 
 /* Batch reads (replication/txn/batch_read.h). Beyond these, each key is read by itself. */
 #define BATCH_READ_SOURCES_MAX  64u
 #define BATCH_READ_GRACE_US     (4 * USEC_PER_MSEC) /* a source has so much longer than for a single read */
 #define BATCH_READ_KEY_GRACE_US 10u                 /* and so much more for each key */
+#define BATCH_READ_LOAD_MS      40u                 /* and so much more if it may read checked keys from its disk */
+#define BATCH_READ_LOADS_MAX    TXN_KEYS_MAX        /* keys that a core reads from its disk for them at a time */
 #define BATCH_READ_FAILURES_MAX 8u                  /* in a row */
 #define BATCH_READ_RETRY_ONE_IN 16u                 /* are tried after those */
 

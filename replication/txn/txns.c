@@ -2,6 +2,7 @@
 #include "replication/txn/txns.h"
 
 #include "replication/replica/due_walk.h"
+#include "replication/txn/batch_serve.h"
 #include "replication/txn/commit.h"
 #include "replication/txn/deleter.h"
 #include "replication/txn/inquiry.h"
@@ -19,6 +20,7 @@ void txns_init(struct node_core *core)
 	ilist_init(&core->txns->looks);
 	ilist_init(&core->txns->deleters);
 	ilist_init(&core->txns->sliced);
+	ilist_init(&core->txns->batch_loads);
 	ilist_init(&core->txns->pause.waiting);
 	core->txns->help = xmalloc(sizeof *core->txns->help);
 	txn_window_init(core->txns->help);
@@ -32,6 +34,7 @@ void txns_release(struct node_core *core)
 	txn_free_all(core);
 	release_free_all(core);
 	look_free_all(core);
+	batch_serve_free_all(core);
 	deleter_free_all(core);
 	lock_queue_free_all(core);
 	inquiry_free_all(core);

@@ -7,7 +7,9 @@
  *
  * The reader is on replica 0. It asks replica 1 for both keys or, with -apart, replica 2 for the second one.
  *
- * usage: kvmodel_batch [-max STATES] [-apart] [-weak] [-crash] [-mut NAME]
+ * With -cold, the copies of replica 1 enter and leave its memory at any time, and it replies only while it has them all.
+ *
+ * usage: kvmodel_batch [-max STATES] [-apart] [-weak] [-crash] [-cold] [-mut NAME]
  * Exit status: 0 no violation, 1 violation, 2 usage, 4 undecided.
  */
 #include "tests/model/explore.hh"
@@ -18,11 +20,13 @@ namespace
 constexpr int KEYS = 2, REPLICAS = 3, VERSIONS = 3;
 
 const std::set<std::string> MUTANTS = {
-	"one",   /* only the own copies are read */
-	"once",  /* there is no second round */
-	"skip",  /* the second round leaves out several sources */
-	"weak",  /* weak copies count */
-	"dirty", /* copies that are not durable count */
+	"one",       /* only the own copies are read */
+	"once",      /* there is no second round */
+	"skip",      /* the second round leaves out several sources */
+	"weak",      /* weak copies count */
+	"dirty",     /* copies that are not durable count */
+	"absent",    /* a key that is not in memory counts as absent */
+	"piecemeal", /* a key is reported as it was when it was loaded */
 };
 
 struct Copy {
@@ -35,6 +39,8 @@ struct State {
 	uint8_t holders[KEYS][VERSIONS]; /* bits of replicas, for the versions above the value */
 	uint8_t values[KEYS];
 	uint8_t round, pending; /* pending: bits of replicas */
+	uint8_t cold;           /* bits of keys that replica 1 has only on its disk */
+	uint8_t reported;       /* "piecemeal": bits of keys that it has put into its reply */
 	uint8_t seen[KEYS];
 	uint8_t was_true; /* the keys have had the values in `seen` since the reader began */
 };
@@ -89,6 +95,13 @@ class Model : public Explorer<State>
 			uint8_t version = copy.unsynced ? copy.unsynced : copy.version;
 			if (r != 0 && r != other_of(k))
 				continue;
+			if (r == 1 && s.reported & 1 << k)
+				continue;
+			if (r == 1 && s.cold & 1 << k) {
+				if (mutant != "absent")
+					return false;
+				version = 0;
+			}
 			if (s.round == 0)
 				s.seen[k] = version;
 			if (version != s.seen[k] || (copy.weak && mutant != "weak") ||
@@ -96,6 +109,15 @@ class Model : public Explorer<State>
 				return false;
 		}
 		return true;
+	}
+
+	void load_or_evict(State s, int k)
+	{
+		bool loads_for_reader = s.cold & 1 << k && s.pending & 1 << 1;
+		if (mutant == "piecemeal" && loads_for_reader && s.copies[k][1].version == s.seen[k])
+			s.reported |= uint8_t(1 << k);
+		s.cold ^= uint8_t(1 << k);
+		add(s);
 	}
 
 	void next_round(State s)
@@ -115,6 +137,8 @@ class Model : public Explorer<State>
 			return;
 		if (s.pending == 0)
 			next_round(s);
+		for (int k = 0; k < KEYS && has("-cold"); k++)
+			load_or_evict(s, k);
 		for (int r = 0; r < REPLICAS; r++) {
 			for (int k = 0; k < KEYS; k++)
 				write(s, k, r);
@@ -128,4 +152,4 @@ class Model : public Explorer<State>
 
 } // namespace
 
-int main(int argc, char **argv) { return Model().run(argc, argv, {"-apart", "-weak", "-crash"}, MUTANTS); }
+int main(int argc, char **argv) { return Model().run(argc, argv, {"-apart", "-weak", "-crash", "-cold"}, MUTANTS); }

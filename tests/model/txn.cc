@@ -162,8 +162,9 @@ class Model : public Explorer<State>
 	/** A large value only reports its size. That changes nothing, so the attempt asks again or gives up. */
 	void decline(State s, int a, int k)
 	{
-		if (mutant == "declined")
-			s.attempts[a].locked |= uint8_t(1 << k);
+		if (mutant != "declined")
+			return;
+		s.attempts[a].locked |= uint8_t(1 << k);
 		add(s);
 	}
 
@@ -188,6 +189,7 @@ class Model : public Explorer<State>
 		}
 		State n = s;
 		if (at.phase == LOCKING) {
+			/* An attempt that locks the other keys after all is one that validates just before its decision. */
 			if (at.locked == all && (at.validated || !has("-early")))
 				decide(s, a);
 			if ((at.locked == all || mutant == "unlocked") && has("-early")) {

@@ -73,10 +73,10 @@ def scripts_that_take_longer_still_share_their_commits(c):
     script = f"redis.call('GET', KEYS[1]); {SPIN}; redis.call('INCR', KEYS[2]); return redis.call('INCR', KEYS[1])"
 
     def commits():
-        before = metric(c, b'kvd_txn_total{event="committed"')
+        before = metric(c, b'kvd_txn_committed_total')
         replies = r.pipeline([['EVAL', script, 2, 'jobs', 'events', rounds_for(r, 0.01)]] * 32)
         equal(len(set(replies)), 32)
-        return metric(c, b'kvd_txn_total{event="committed"') - before
+        return metric(c, b'kvd_txn_committed_total') - before
     with connect(c) as r:
         r.pipeline([['GET', 'jobs']] * 100)  # the port learns that replies are small
         wait_for('large groups', lambda: 0 < commits() <= 5)
@@ -87,16 +87,30 @@ def scripts_need_no_transaction_once_they_are_ordered_by_key(c):
         keys = [f'{order}{n}' for n in range(50)]
         with connect(c) as r:
             equal(r.pipeline([['KV.ORDER', order], ['KV.ORDER']]), ['+OK', order.encode()])
-            before = metric(c, b'kvd_txn_total{event="committed"')
+            before = metric(c, b'kvd_txn_committed_total')
             replies = r.pipeline([['EVAL', COUNT, 1, key] for key in keys * 3] + [['MGET', *keys]])
             equal(replies, [f':{count}' for count in (1, 2, 3) for _ in keys] + [[b'3'] * len(keys)])
-            equal(metric(c, b'kvd_txn_total{event="committed"') > before, order == 'key')
+            equal(metric(c, b'kvd_txn_committed_total') > before, order == 'key')
+
+
+def a_script_does_not_store_a_large_value_that_it_only_reads(c):
+    """On a busy machine a validation can run out of time, and then takes locks."""
+    script = "return redis.call('SET', KEYS[1], redis.call('STRLEN', KEYS[2]))"
+
+    def stored():
+        before = values_stored(c)
+        equal(r('EVAL', script, 2, 'length', key), '+OK')
+        return values_stored(c) - before
+    with connect(c) as r:
+        key, = large_values(r, 'rules', 1)
+        wait_for('a commit without that value', lambda: stored() < 0.25)
 
 
 TESTS = [a_pipeline_of_deletes_does_not_store_large_values_again,
          a_long_operation_on_large_inputs_completes_beside_a_writer,
          scripts_that_take_longer_still_share_their_commits,
-         scripts_need_no_transaction_once_they_are_ordered_by_key]
+         scripts_need_no_transaction_once_they_are_ordered_by_key,
+         a_script_does_not_store_a_large_value_that_it_only_reads]
 
 
 def main(kvctl, kvd):

@@ -381,16 +381,27 @@ static void on_committed(struct resp_request *r, const struct msg *reply)
 
 static bool has_large_value(const struct group *g) { return g->view.largest_size > TXN_RECORD_SIZE; }
 
-/**
- * Validating keys in place of locking them pays if they are idle and in memory, as those of a waiter are. It also pays for
- * large values, because a lock stores its value again.
- */
+/** True if the core may validate the keys that were only read, in place of locking them. */
 static bool prefers_validation(const struct group *g)
 {
+	const struct cluster_map *map = g->engine->core->map;
+	if (map && map->desc.feature_level >= FEATURE_COLD_CHECKS)
+		return true;
+
+	/* Earlier releases can validate only keys in memory, as those of a waiter are. For large values it is worth a try. */
 	const struct resp_op *op = next_in(&g->members, NULL);
 	while (op && !op->waiter)
 		op = next_in(&g->members, op);
 	return op || has_large_value(g);
+}
+
+static bool checks_large_value(const struct resp_view *view)
+{
+	for (const struct view_key *k = NULL; (k = resp_view_next(view, k));) {
+		if (k->matters && !k->now.written && blob_slice(k->now.value).size >= TXN_CHECKED_LARGE_SIZE)
+			return true;
+	}
+	return false;
 }
 
 static void commit(struct group *g)
@@ -420,7 +431,8 @@ static void commit(struct group *g)
 	}
 	if (g->a.commit.opcode == OP_TXN) {
 		request_set_validates(&g->a.commit, prefers_validation(g));
-		g->a.commit.request.local.txn_hints = TXN_PATIENT;
+		g->a.commit.request.local.txn_hints =
+			TXN_PATIENT | (checks_large_value(&g->view) ? TXN_CHECKS_LARGE : 0);
 	}
 	g->request = resp_request_start(g->engine, g->a.commit.opcode, &events, g);
 	g->request->user = first->pipeline->user;

@@ -292,6 +292,7 @@ static void checked_keys_get_locks_if_the_batch_read_fails(void **state)
 	pass(c, 100 * USEC_PER_MSEC);
 	assert_int_equal(c->answers, answers + 1);
 	assert_false(is_untouched(c, "q0"));
+	assert_int_equal(stats_of(c, 0).txn_restarts, 0);
 	assert_reads(c, 1, "a", "11");
 	assert_clean(c);
 	cluster_free(c);
@@ -310,6 +311,68 @@ static void many_checks_wait_for_a_write_in_flight(void **state)
 	pass(c, USEC_PER_MSEC);
 	assert_int_equal(c->answers, answers + 1);
 	assert_int_equal(strong_operations(c), operations);
+	cluster_free(c);
+}
+
+static void checked_keys_are_read_from_the_disks_from_level_9_on(void **state)
+{
+	for (uint32_t level = FEATURE_COLD_CHECKS - 1; level <= FEATURE_COLD_CHECKS; level++) {
+		for (node_id i = 0; i <= OUTSIDER; i += OUTSIDER) {
+			struct cluster *c = cached_bank(level);
+			assert_int_equal(call(c, i, OP_TXN, "", NULL, checking(c, /* writes= */ true)), KV_OK);
+			assert_int_equal(is_untouched(c, "q0"), level == FEATURE_COLD_CHECKS);
+			assert_reads(c, 1, "a", "11");
+			cluster_free(c);
+		}
+	}
+}
+
+static void a_checked_key_that_only_the_disks_have_is_found(void **state)
+{
+	struct cluster *c = cached_bank(FEATURE_COLD_CHECKS);
+	assert_int_equal(call(c, 1, OP_PUT, "q7", "1", strong), KV_OK);
+	for (node_id i = 0; i < OUTSIDER; i++) {
+		crash(c, i);
+		start(c, i);
+	}
+	pass(c, 5 * USEC_PER_SEC);
+
+	assert_int_equal(call(c, 0, OP_TXN, "", NULL, checking(c, /* writes= */ true)), KV_CONDITION_FAILED);
+	assert_true(is_untouched(c, "q0"));
+	assert_reads(c, 1, "a", "10");
+	cluster_free(c);
+}
+
+static void a_transaction_in_parts_validates_too_and_reads_wait_for_it(void **state)
+{
+	static char written[TXN_RECORD_KEYS_MAX][8];
+	static struct txn_step steps[CHECKED + 1 + TXN_RECORD_KEYS_MAX];
+	struct cluster *c = bank_with_absent_keys(FEATURE_COLD_CHECKS);
+	struct msg_request r = checking(c, /* writes= */ true);
+
+	memcpy(steps, r.txn.steps, r.txn.count * sizeof steps[0]);
+	for (uint32_t i = 0; i < TXN_RECORD_KEYS_MAX; i++) {
+		snprintf(written[i], sizeof written[i], "w%u", i);
+		steps[r.txn.count++] = put(written[i], "1");
+	}
+	r.txn.steps = steps;
+
+	keep(c, ANY, OUTSIDER, OP_READ_MANY, FOR_REPLIES);
+	ask(c, OUTSIDER, OP_TXN, "", NULL, r);
+	pass(c, USEC_PER_MSEC);
+	heal(c);
+	keep(c, OUTSIDER, ANY, OP_REWRITE, FOR_REQUESTS);
+	release_kept(c);
+	heal(c);
+	assert_int_equal(kept_count(c), 2); /* the links of its parts */
+
+	uint32_t answers = c->answers;
+	ask(c, 1, OP_GET, "a", NULL, strong);
+	assert_int_equal(c->answers, answers);
+	release_kept(c);
+	assert_int_equal(c->answers, answers + 2);
+	assert_reads(c, 1, "a", "11");
+	assert_true(is_untouched(c, "q0"));
 	cluster_free(c);
 }
 
@@ -352,6 +415,9 @@ int main(void)
 		cmocka_unit_test(a_read_waits_for_a_transaction_that_has_validated),
 		cmocka_unit_test(checked_keys_get_locks_if_the_batch_read_fails),
 		cmocka_unit_test(many_checks_wait_for_a_write_in_flight),
+		cmocka_unit_test(checked_keys_are_read_from_the_disks_from_level_9_on),
+		cmocka_unit_test(a_checked_key_that_only_the_disks_have_is_found),
+		cmocka_unit_test(a_transaction_in_parts_validates_too_and_reads_wait_for_it),
 		cmocka_unit_test(idle_waits_need_no_reads_to_notice_a_missed_write),
 	};
 	return test_run("batch_read", tests);
