@@ -136,11 +136,11 @@ enum msg_hold {
 	HOLD_REST = 3,  /* whether the key has a quorum or not */
 };
 
-/** What the Redis port knows of its transaction, for replication/txn/lock_plan.h. */
-enum txn_hint {
-	TXN_PATIENT = 1,      /* it waits beyond the deadline for the time that large values take */
-	TXN_DIVISIBLE = 2,    /* after KV_REFUSED it sends the steps one by one */
-	TXN_CHECKS_LARGE = 4, /* a key that it only checks has TXN_CHECKED_LARGE_SIZE or more */
+/** How the Redis port wants a write to treat large values, which its request does not show. */
+enum request_wish {
+	WISH_PATIENT = 1,   /* it waits beyond the deadline for the time that they take */
+	WISH_DIVIDED = 2,   /* TXN: KV_REFUSED instead of locks on them. It then sends the steps one by one */
+	WISH_VALIDATED = 4, /* TXN: it only checks one, so even a few checked keys should get no locks */
 };
 
 /**
@@ -154,8 +154,8 @@ struct msg_local {
 	bool read_value;  /* the read of `expected` has found a value */
 	bool is_blind;    /* the result would be the same without the read */
 	bool read_held; /* the read has returned a held write. In a result: update.existed is about the one that was replaced */
-	uint16_t read_ms;   /* it began at most so long ago; UINT16_MAX: at any time */
-	uint16_t txn_hints; /* TXN: bits of enum txn_hint */
+	uint16_t read_ms; /* it began at most so long ago; UINT16_MAX: at any time */
+	uint16_t wishes;  /* strong writes: bits of enum request_wish */
 };
 
 /** The place of a strong write among those that its client pipelines (replication/op/chain.h). */

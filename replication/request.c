@@ -26,6 +26,7 @@
 #include "replication/model/recent.h"
 #include "replication/op/level.h"
 #include "replication/op/op_trace.h"
+#include "replication/op/paxos/large_value.h"
 #include "replication/op/paxos/op_delegate.h"
 #include "replication/op/paxos/op_land.h"
 #include "replication/op/paxos/op_rewrite.h"
@@ -247,6 +248,9 @@ static void make_request_id(struct node_core *core, struct op *op)
 /** A strong write is ordered above its client's t0, by which a retry tells how far back to look. */
 static void start_strong(struct node_core *core, struct op *op, const struct msg *m)
 {
+	if (m->request.local.wishes & WISH_PATIENT)
+		op->deadline_us += large_value_extra_us(core, op);
+
 	core_observe(core, op->t0);
 	if (op->t0 > core_clock(core))
 		refuse(core, op, KV_CLOCK, /* in_doubt= */ op->retry,

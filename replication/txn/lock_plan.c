@@ -9,7 +9,7 @@ static bool validation_pays(const struct node_core *core, const struct txn *txn,
 	if (distance_span_us(core) > 0)
 		return false;
 
-	return checked >= TXN_CHECKED_KEYS_MIN || (txn->hints & TXN_CHECKS_LARGE);
+	return checked >= TXN_CHECKED_KEYS_MIN || (txn->wishes & WISH_VALIDATED);
 }
 
 bool lock_plan_validates(struct node_core *core, const struct txn *txn)
@@ -30,7 +30,7 @@ bool lock_plan_validates(struct node_core *core, const struct txn *txn)
 
 static bool is_divisible(const struct node_core *core, const struct txn *lone)
 {
-	if (!lone || !(lone->hints & TXN_DIVISIBLE))
+	if (!lone || !(lone->wishes & WISH_DIVIDED))
 		return false;
 
 	/* An earlier try may still commit, so a refusal would leave the sender in doubt. */
@@ -88,7 +88,7 @@ enum large_fate lock_plan_large_fate(const struct node_core *core, const struct 
 
 usec_t lock_plan_extra_us(const struct steps *keys, const struct txn *lone)
 {
-	if (!lone || !(lone->hints & TXN_PATIENT))
+	if (!lone || !(lone->wishes & WISH_PATIENT))
 		return 0;
 
 	usec_t extra_us = declined_size(keys, /* only_wanted= */ false) * USEC_PER_SEC / TXN_BYTES_PER_SEC;

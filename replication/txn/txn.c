@@ -219,7 +219,7 @@ static struct txn *txn_new(struct node_core *core, uint64_t client, const struct
 		steps_init(&txn->steps, &r->txn);
 	if (request_validates(m))
 		steps_spare_values(&txn->steps);
-	txn->hints = r->local.txn_hints;
+	txn->wishes = r->local.wishes;
 	txn->steps.typed = r->typed;
 	txn->steps.whole = r->typed && r->large == LARGE_WHOLE;
 	txn->steps.recallable = r->recallable;

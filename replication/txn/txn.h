@@ -45,7 +45,7 @@ struct txn {
 	bool retry;     /* another coordinator may have it too */
 	bool anonymous; /* its request ID was made here, so nobody can ask for it again */
 	struct chain_member chain;
-	unsigned hints; /* enum txn_hint */
+	unsigned wishes; /* enum request_wish */
 	struct steps steps;
 	size_t size; /* of the request; it counts in txns->bytes */
 

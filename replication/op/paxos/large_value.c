@@ -4,6 +4,35 @@
 #include "replication/core/actions.h"
 #include "replication/model/splice.h"
 #include "replication/op/paxos/op_rewrite.h"
+#include "replication/replica/replica.h"
+
+#define SLOW_VALUE_SIZE    (1u << 20)         /* a ballot on a smaller value fits well into the usual time-outs */
+#define SLOW_VALUE_BALLOTS 2u                 /* that a write waits for: the running one and its own */
+#define SLOW_VALUE_MAX_US  (5 * USEC_PER_SEC) /* leaves its sender time for a retry */
+
+/** 0 if it is not in memory. A value that is not durable yet counts too. */
+static uint32_t own_value_size(struct node_core *core, const struct op *op)
+{
+	const struct slot *slot = slots_find(core->slots, op->bucket, blob_slice(op->key));
+	if (slot)
+		return slot->key_state.rec.value_size;
+
+	struct record rec;
+	return replica_recall(core, op->bucket, blob_slice(op->key), /* want_value= */ false, &rec) ? rec.value_size
+												    : 0;
+}
+
+usec_t large_value_extra_us(struct node_core *core, const struct op *op)
+{
+	if (!write_needs_value(&op->write))
+		return 0;
+
+	uint32_t size = own_value_size(core, op);
+	if (size < SLOW_VALUE_SIZE)
+		return 0;
+
+	return MIN(USEC_PER_SEC * SLOW_VALUE_BALLOTS * size / TXN_BYTES_PER_SEC, SLOW_VALUE_MAX_US);
+}
 
 /** The size from which a value of OP is large, or 0. A write pays a ballot for an outdated own replica more often than a lock does. */
 static uint32_t large_size(struct node_core *core, const struct op *op)

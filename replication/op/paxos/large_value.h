@@ -14,6 +14,12 @@
 
 #include "replication/op/op.h"
 
+/**
+ * How much longer than usual the write OP may take, because it changes a part of a very large value. Its request does not show that, so
+ * this asks the memory of the own replica. A write that is given up too early comes back as a retry, which shares no ballot (combine.h).
+ */
+usec_t large_value_extra_us(struct node_core *core, const struct op *op);
+
 /** Sends PREPARE to the replicas in TO. */
 void large_value_ask(struct node_core *core, struct op *op, uint32_t to, struct msg *prepare);
 

@@ -3,8 +3,10 @@
 
 #include "base/mutant.h"
 #include "replication/op/paxos/combine.h"
+#include "replication/op/paxos/large_value.h"
 #include "replication/op/paxos/rival.h"
 #include "replication/op/paxos/turn.h"
+#include "replication/peers/detector.h"
 #include "replication/peers/distance.h"
 #include "replication/peers/nearest.h"
 
@@ -32,7 +34,27 @@ static void delegate_on_answer(struct node_core *core, struct op *op, uint32_t p
 		op_forward_class.answer(core, op, position, m);
 }
 
-static void delegate_on_timer(struct node_core *core, struct op *op) { take_back(core, op, /* in_doubt= */ true); }
+/** True if the other node probably still works on a very large value. Taking OP back would preempt its ballot. */
+static bool deserves_more_time(struct node_core *core, const struct op *op)
+{
+	/* Such work makes a busy node look hung, so only the failure detector counts. */
+	if (detector_state(core, op->forward_to) != PEER_UP)
+		return false;
+
+	/* After one more wait, there has to be time for a try of its own. */
+	if (core->now.mono_us + 2 * core->config.replica_timeout_us > op->deadline_us)
+		return false;
+
+	return core->now.mono_us < op->phase_us + large_value_extra_us(core, op);
+}
+
+static void delegate_on_timer(struct node_core *core, struct op *op)
+{
+	if (deserves_more_time(core, op))
+		op_set_timer(core, op, core->now.mono_us + core->config.replica_timeout_us);
+	else
+		take_back(core, op, /* in_doubt= */ true);
+}
 
 /** The other node goes on with the new replicas, or says that it is none of them. */
 static void delegate_restart(struct node_core *core, struct op *op) { KV_ASSERT(op->phase == PHASE_FORWARDING); }

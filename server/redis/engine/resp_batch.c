@@ -116,7 +116,7 @@ static bool meets_hot_key(const struct facts *f, const struct facts *next)
 	       (next->writes ? HOT_WRITERS : 1u);
 }
 
-/** A lock stores the value of its key again, so the core refuses a batch on large values (TXN_DIVISIBLE). */
+/** A lock stores the value of its key again, so the core refuses a batch on large values (WISH_DIVIDED). */
 static bool was_divided(const struct facts *f, const struct facts *next)
 {
 	return f->first->apart || next->last->apart;

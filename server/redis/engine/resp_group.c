@@ -431,8 +431,8 @@ static void commit(struct group *g)
 	}
 	if (g->a.commit.opcode == OP_TXN) {
 		request_set_validates(&g->a.commit, prefers_validation(g));
-		g->a.commit.request.local.txn_hints =
-			TXN_PATIENT | (checks_large_value(&g->view) ? TXN_CHECKS_LARGE : 0);
+		g->a.commit.request.local.wishes =
+			WISH_PATIENT | (checks_large_value(&g->view) ? WISH_VALIDATED : 0);
 	}
 	g->request = resp_request_start(g->engine, g->a.commit.opcode, &events, g);
 	g->request->user = first->pipeline->user;

@@ -40,7 +40,7 @@ static bool build(struct resp_request *r, struct msg *m)
 	m->request.level = LEVEL_STRONG;
 	m->request.txn = txn;
 	m->request.recallable = l->writes;
-	m->request.local.txn_hints = TXN_PATIENT | (l->is_divisible ? TXN_DIVISIBLE : 0);
+	m->request.local.wishes = WISH_PATIENT | (l->is_divisible ? WISH_DIVIDED : 0);
 	return l->count > 1 || !resp_pipeline_awaits_bucket(l->first, r, &txn);
 }
 

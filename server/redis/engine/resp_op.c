@@ -44,6 +44,7 @@ void resp_step_request(const struct txn_step *step, struct msg *m)
 		r->update = step->update;
 	r->value = step->value;
 	r->type = step->type;
+	r->local.wishes = WISH_PATIENT;
 	r->delta = step->delta;
 	r->ttl_ms = step->ttl_ms;
 	r->has_expected = step->has_expected;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Transactions on large values, on whole cores: which of those are stored again. */
+/* Writes on large values, on whole cores: which of those are stored again, and what time they get. */
 #include "tests/support/test.h"
 
 #include "replication/model/rewrite.h"
@@ -112,12 +112,39 @@ static void a_lock_that_is_sent_again_is_not_declined(void **state)
 	cluster_free(c);
 }
 
+static void a_patient_sender_gets_the_time_that_a_large_value_takes(void **state)
+{
+	static char value[TXN_BYTES_PER_SEC / 2 + 1];
+	memset(value, 'x', sizeof value - 1);
+
+	for (uint16_t wishes = 0; wishes <= WISH_PATIENT; wishes += WISH_PATIENT) {
+		struct cluster *c = bank(FEATURE_LOCK_SIZES);
+		const struct msg_request splice = {.level = LEVEL_STRONG,
+						   .deadline_ms = 200,
+						   .update.action = UPDATE_SPLICE,
+						   .local.wishes = wishes};
+		assert_int_equal(call(c, 0, OP_PUT, "a", value, strong), KV_OK);
+
+		uint32_t answers = c->answers;
+		keep(c, 0, ANY, OP_ACCEPT, FOR_REQUESTS);
+		ask(c, 0, OP_UPDATE, "a", "y", splice);
+		pass(c, 300 * USEC_PER_MSEC);
+		heal(c);
+		release_kept(c);
+
+		assert_int_equal(c->answers, answers + 1);
+		assert_int_equal(c->result.status, wishes == WISH_PATIENT ? KV_OK : KV_IN_DOUBT);
+		cluster_free(c);
+	}
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(values_beyond_the_limit_are_not_stored_again_and_can_be_deleted_blindly),
 		cmocka_unit_test(a_large_value_within_the_limit_is_part_of_the_transaction),
 		cmocka_unit_test(a_lock_that_is_sent_again_is_not_declined),
+		cmocka_unit_test(a_patient_sender_gets_the_time_that_a_large_value_takes),
 	};
 	return test_run("lock_plan", tests);
 }
