@@ -65,9 +65,9 @@ def scripts_and_renames_name_it_too(c):
         equal(r.pipeline([['SELECT', 10], ['EVAL', script, 0]]), ['+OK', ':1'])
 
 
-def namings(c):
+def namings(c, event='redis.naming'):
     with open(os.path.join(c.dir, 'n1', 'log'), encoding='utf-8') as file:
-        return ''.join(line for line in file if 'redis.naming' in line)
+        return ''.join(line for line in file if event in line)
 
 
 def what_needs_no_transaction_leaves_its_database_as_it_is(c):
@@ -83,6 +83,13 @@ def what_needs_no_transaction_leaves_its_database_as_it_is(c):
         equal(r.pipeline([['EVAL', "return redis.call('RENAME', 'a', 'c')", 0], ['GET', 'c']]), ['+OK', b'1'])
     equal(named(c)[11], 'redis-db11')
     wait_for('the log', lambda: 'redis-db11' in namings(c))
+
+
+def a_long_pipeline_gets_advice_and_keeps_the_eventual_writes(c):
+    with Connection(addresses(c)[0]) as r:
+        equal(r.pipeline([['SELECT', 15], *(['SET', n, 1] for n in range(100))]), ['+OK'] * 101)
+    wait_for('the advice', lambda: '--strong-writes' in namings(c, 'redis.pipeline_slow'))
+    equal(15 in named(c), False)
 
 
 def a_select_in_a_block_or_a_script_names_the_database_that_it_selects(c):
@@ -137,6 +144,7 @@ def main(kvctl, kvd):
     with Cluster(kvctl, kvd) as c:
         return run_tests([the_first_transaction_names_the_bucket_and_the_keys_stay,
                           native_clients_write_at_any_level,
+                          a_long_pipeline_gets_advice_and_keeps_the_eventual_writes,
                           another_name_keeps_its_refusal, clients_on_all_nodes_may_begin_at_once,
                           scripts_and_renames_name_it_too, what_needs_no_transaction_leaves_its_database_as_it_is,
                           a_select_in_a_block_or_a_script_names_the_database_that_it_selects,

@@ -23,4 +23,10 @@ bool resp_naming_is_due(struct resp_session *s, uint32_t number, enum resp_need 
 /** Has it named if that is due. True while CALL should wait and ask again; call->unnamed is set if it has waited in vain. */
 bool resp_naming_delays(struct resp_call *call, uint32_t number, enum resp_need need);
 
+/**
+ * CALL has been submitted in a bucket without transactions. A long pipeline is slow there, but works, so it is no reason to take the
+ * eventual writes away from other programs. This logs once that a name would help.
+ */
+void resp_naming_advise(struct resp_call *call);
+
 #endif
