@@ -31,8 +31,11 @@ static void compare(struct sim_node *n, struct node_core *core, const struct msg
 								.key = r->key});
 		enum kv_status status =
 			store_get(n->store, STORE_DATA, buf_slice(&name), /* cache_only= */ false, &row);
-		if (status != KV_OK && status != KV_NOT_FOUND)
-			return; /* the disk has failed */
+		if (status != KV_OK && status != KV_NOT_FOUND) {
+			n->dying =
+				true; /* this read has met a planned fault, after which the store takes nothing */
+			return;
+		}
 	}
 
 	const struct slice head = r->offer.head;
