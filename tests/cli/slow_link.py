@@ -49,7 +49,7 @@ def ports_of(c, kind, *nodes):
 
 
 def metric(c, node, name):
-    return sum(float(value) for value in re.findall(rf'^{name}(?:{{.*}})? (\S+)', get(c, node, '/metrics')[1], re.M))
+    return sum(map(float, re.findall(rf'^{name}(?:{{.*}})? (\S+)', get(c, node, '/metrics')[1], re.M)))
 
 
 def fill(c, prefix):
@@ -126,7 +126,8 @@ def main(kvctl, kvd):
     c = Cluster(kvctl, kvd)
     c.environment.update(KVD_SHARDS='2')
     with c:
-        return run_tests([a_client_puts_and_gets_with_its_default_timeout, a_timeout_that_the_user_sets_does_not_grow,
+        return run_tests([a_client_puts_and_gets_with_its_default_timeout,
+                          a_timeout_that_the_user_sets_does_not_grow,
                           a_backup_is_restored, hints_are_delivered, anti_entropy_does_without_hints,
                           a_node_joins_and_leaves], c)
 
