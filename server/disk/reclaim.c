@@ -120,17 +120,29 @@ static struct rewrite live_rewrite(const struct reclaim_table *t)
 				.garbage_size = garbage};
 }
 
-static uint64_t worthwhile_size(const struct reclaim_table *t, const struct reclaim_facts *facts)
+static uint64_t usual_worthwhile_size(const struct reclaim_table *t)
 {
-	if (facts->disk_low) {
-		uint64_t tolerable = MIN(facts->reserve_size / LOW_RESERVE_PART, LOW_GARBAGE_SIZE_MAX);
-		return MAX(MIN(t->live_size / LOW_GARBAGE_PART, tolerable), LOW_GARBAGE_SIZE_MIN);
-	}
 	if (t->pausing)
 		return MAX(t->live_size / PAUSE_GARBAGE_PART, GARBAGE_SIZE_MIN);
 	if (t->after_move)
 		return MAX(t->live_size / MOVED_GARBAGE_PART, GARBAGE_SIZE_MIN);
 	return MAX(t->live_size / GARBAGE_PART, GARBAGE_SIZE_MIN);
+}
+
+static uint64_t worthwhile_size(const struct reclaim_table *t, const struct reclaim_facts *facts)
+{
+	uint64_t tolerable = MIN(facts->reserve_size / LOW_RESERVE_PART, LOW_GARBAGE_SIZE_MAX);
+	uint64_t least = MAX(MIN(t->live_size / LOW_GARBAGE_PART, tolerable), LOW_GARBAGE_SIZE_MIN);
+	if (facts->disk_low)
+		return least;
+
+	/* Near the reserve, a compaction that doubles the room for writes should not wait until they are refused. */
+	if (facts->disk_tight) {
+		uint64_t room = facts->free_size - MIN(facts->free_size, facts->reserve_size);
+		return MIN(MAX(room, least), usual_worthwhile_size(t));
+	}
+
+	return usual_worthwhile_size(t);
 }
 
 enum reclaim_verdict reclaim_decide(const struct reclaim_table *t, const struct reclaim_facts *facts,

@@ -3,7 +3,7 @@
 
 usage: full_disks.py KVCTL KVD
 
-KV_TEST_DISK_MIB is the size of each of the four disks. They are in memory, and only this program and its children see them.
+KV_TEST_DISK_MIB is the size of each of the four disks. They are in memory, and no other program sees them.
 Without it, another file takes most of each disk, which keeps the test short.
 """
 
@@ -11,6 +11,7 @@ import contextlib
 import itertools
 import os
 import random
+import re
 import subprocess
 import sys
 import threading
@@ -48,7 +49,8 @@ def free(c, node):
 
 def mount(c, node, options):
     os.makedirs(c.data(node), exist_ok=True)
-    return subprocess.run(['mount', '-t', 'tmpfs', '-o', options, 'kvd-test', c.data(node)], capture_output=True).returncode == 0
+    command = ['mount', '-t', 'tmpfs', '-o', options, 'kvd-test', c.data(node)]
+    return subprocess.run(command, capture_output=True).returncode == 0
 
 
 def store(link, keys, *options):
@@ -66,7 +68,7 @@ def store_share(c, prefix, database=0):
 
 
 def fill(c):
-    """Writes until values are refused and the nodes have stopped compacting, which could end the refusal by itself."""
+    """Writes until values are refused and the nodes have stopped compacting, which could end the refusal."""
     files, since = None, None
 
     def stays_full():
@@ -216,7 +218,7 @@ def main():
             store_shares(c)
             failed = run_tests(TESTS, c)
             for node in c.processes if failed else []:
-                lines = [line for line in c.log(node).splitlines() if 'event=disk.' in line or 'level=error' in line]
+                lines = re.findall('.*(?:event=disk|level=error).*', c.log(node))
                 print(node, *lines[-12:], sep='\n', file=sys.stderr)
             return failed
         finally:

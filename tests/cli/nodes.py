@@ -44,8 +44,8 @@ class Nodes(Cluster):
         own = {f'KVD_LISTEN_{port}': '127.0.0.1:0' for port in ('CLIENT', 'PEER', 'HTTP', 'REDIS')}
         own.update(KVD_NODE_NAME=node, KVD_NODE_DATA_DIR=str(self.data(node)), KVD_SHARDS='2')
         with open(self.data(node).parent / 'log', 'wb') as log:
-            process = subprocess.Popen([self.environment['KVD'], *flags], env={**self.environment, **own, **variables},
-                                       stderr=log, cwd=self.base)
+            process = subprocess.Popen([self.environment['KVD'], *flags], stderr=log, cwd=self.base,
+                                       env={**self.environment, **own, **variables})
         self.processes[node] = process
         wait_for(f'{node} to start', lambda: 'server.started' in self.log(node) or process.poll() is not None,
                  PATIENCE)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What runs out or expires shows in the metrics, in kvctl doctor and in the log, and the warning ends with its cause.
+"""What runs out or expires shows in the metrics, in kvctl doctor and in the log, until its cause is gone.
 
 usage: running_out.py KVCTL KVD
 """
@@ -61,15 +61,17 @@ def the_limit_on_backups_is_reported_before_it_is_reached(c):
     wait_for('the metric', lambda: metric(c, 'kvd_capacity_used{resource="backups"}') == 60, PATIENCE)
     equal(found(c, 'limit.near'), 'n1 uses 60 of 64 local backups')
     size = sum(file.stat().st_size for file in (backups / 'first').iterdir())
-    wait_for('each file to count once', lambda: metric(c, 'kvd_disk_backup_bytes') + metric(c, 'kvd_disk_shared_bytes') == size)
+    wait_for('each file to count once',
+             lambda: metric(c, 'kvd_disk_backup_bytes') + metric(c, 'kvd_disk_shared_bytes') == size)
 
 
 def the_certificate_of_an_idle_client_is_reported_until_it_leaves(c):
     def left():
         return metric(c, 'kvd_client_certificate_remaining_seconds') or 400 * DAY
 
-    openssl('req', '-x509', '-CA', c.path('ca.pem'), '-CAkey', c.path('ca.key'), *KEY, '-days', '1', '-subj', '/CN=shop',
-            '-addext', 'basicConstraints=critical,CA:FALSE', '-keyout', c.path('shop.key'), '-out', c.path('shop.pem'))
+    openssl('req', '-x509', '-CA', c.path('ca.pem'), '-CAkey', c.path('ca.key'), *KEY, '-days', '1',
+            '-subj', '/CN=shop', '-addext', 'basicConstraints=critical,CA:FALSE',
+            '-keyout', c.path('shop.key'), '-out', c.path('shop.pem'))
     with connect(c, 'shop') as link:
         number = link('CLIENT', 'ID')[1:]
         wait_for('the metric', lambda: DAY / 2 < left() <= DAY, PATIENCE)

@@ -60,6 +60,13 @@ static void on_a_low_disk_little_garbage_is_enough(void **state)
 	assert_int_equal(decide(table_of(10, 0), low), RECLAIM_WAIT);
 }
 
+static void near_the_reserve_garbage_as_large_as_the_room_is_enough(void **state)
+{
+	const struct reclaim_facts near = {.free_size = 1200 * MIB, .reserve_size = 1000 * MIB, .disk_tight = true};
+	assert_int_equal(decide(table_of(20000, 199), near), RECLAIM_WAIT);
+	assert_int_equal(decide(table_of(20000, 200), near), RECLAIM_COMPACT);
+}
+
 static void no_compaction_starts_that_could_fill_the_disk(void **state)
 {
 	const struct reclaim_facts tight = {.free_size = 50 * MIB, .disk_low = true};
@@ -164,6 +171,7 @@ int main(void)
 		cmocka_unit_test(a_pause_between_bursts_compacts_only_garbage_as_large_as_the_live_data),
 		cmocka_unit_test(garbage_that_a_compaction_left_starts_no_other),
 		cmocka_unit_test(on_a_low_disk_little_garbage_is_enough),
+		cmocka_unit_test(near_the_reserve_garbage_as_large_as_the_room_is_enough),
 		cmocka_unit_test(no_compaction_starts_that_could_fill_the_disk),
 		cmocka_unit_test(a_compaction_of_shared_files_leaves_the_reserve_unless_it_frees_space),
 		cmocka_unit_test(level_0_is_merged_once_reads_have_paid_for_it),
