@@ -294,6 +294,13 @@ static enum kv_status open_peer_gate(struct server *s, struct error *err)
 	return peer_gate_new(&config, &s->peer_gate, err);
 }
 
+/** From now on compactions lose space, so the brake must look at once. */
+static void on_backup_linked(void *owner)
+{
+	const struct server *s = owner;
+	(void)eventfd_write(s->wake_fd, 1); /* the counter cannot be full */
+}
+
 static enum kv_status open_steps(struct server *s, bool moved, struct error *err)
 {
 	enum kv_status status = logins_check_library(err);
@@ -355,7 +362,9 @@ static enum kv_status open_steps(struct server *s, bool moved, struct error *err
 							  .node = s->identity.node,
 							  .store = s->store,
 							  .commit = s->commit,
-							  .room = commit_stats(s->commit)});
+							  .room = commit_stats(s->commit),
+							  .linked = on_backup_linked,
+							  .owner = s});
 	s->access = access_new(s->config->insecure);
 	s->access->audit = s->audit;
 	s->throttle = throttle_new();

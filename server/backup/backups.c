@@ -193,6 +193,8 @@ static enum kv_status create(struct backups *b, struct error *err)
 		commit_wait(b->config.commit);
 	if (status == KV_OK)
 		status = store_rocks_checkpoint(b->config.store, buf_cstr(&path), err);
+	if (status == KV_OK && b->config.linked)
+		b->config.linked(b->config.owner);
 	if (status == KV_OK) /* again, so that the checkpoint's map is not newer than the epoch that it reports */
 		status = describe(b, &info, err);
 	if (status == KV_OK)

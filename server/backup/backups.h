@@ -22,6 +22,9 @@ struct backups_config {
 	struct store *store;   /* of store_rocks_open */
 	struct commit *commit; /* what was acknowledged may still be on its way through it; NULL: nothing is */
 	const struct commit_stats *room; /* no backup begins while it is low */
+	void (*linked)(
+		void *owner); /* a new backup shares the store's files; called on another thread; may be NULL */
+	void *owner;
 };
 
 struct backups;

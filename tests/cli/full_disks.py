@@ -23,7 +23,7 @@ from nodes import Nodes
 from resp import Connection, address_of, get
 
 DISK_SIZE = int(os.environ.get('KV_TEST_DISK_MIB', '320')) * MIB
-OTHER_FILES = 0 if 'KV_TEST_DISK_MIB' in os.environ else 216 * MIB
+USABLE_SIZE = DISK_SIZE if 'KV_TEST_DISK_MIB' in os.environ else 104 * MIB
 RESERVE = min(DISK_SIZE // 20, 1024 * MIB)
 VALUE_SIZE = min(DISK_SIZE // 4096, MIB // 4)
 SHARE = RESERVE // VALUE_SIZE  # the number of values that each way out frees
@@ -53,6 +53,12 @@ def mount(c, node, options):
     return subprocess.run(command, capture_output=True).returncode == 0
 
 
+def grow(c, size):
+    c.disk_size += size
+    for node in NODES:
+        assert mount(c, node, f'remount,size={c.disk_size}')
+
+
 def store(link, keys, *options):
     """Returns the keys that were acknowledged."""
     replies = link.pipeline([('SET', key, value_of(key), *options) for key in keys])
@@ -67,22 +73,36 @@ def store_share(c, prefix, database=0):
             wait_for('a write', lambda: store(link, keys) == keys, PATIENCE)
 
 
-def fill(c):
-    """Writes until values are refused and the nodes have stopped compacting, which could end the refusal."""
+def until_quiet(c, work):
+    """Repeats WORK until it returns True and the nodes have stopped compacting."""
     files, since = None, None
 
-    def stays_full():
+    def is_quiet():
         nonlocal files, since
+        is_done = work()
+        now = [sorted(name for name in os.listdir(c.data(node) / 'store') if '.sst' in name) for node in NODES]
+        if now != files or not is_done:
+            files, since = now, time.monotonic()
+        return time.monotonic() > since + QUIET_SECONDS
+
+    wait_for('quiet disks', is_quiet, 4 * PATIENCE)
+
+
+def fill(c):
+    """Writes until values stay refused. A running compaction could end a refusal by itself."""
+    def is_refused():
+        before = len(c.kept)
         while stored := store(link, [f'fill/{next(c.numbers)}' for _ in range(4)]):
             c.kept += stored
-            files = None
-        now = [sorted(c.data(node).glob('store/*.sst')) for node in NODES]
-        if now != files:
-            files, since = now, time.monotonic()
-        return time.monotonic() > since + QUIET_SECONDS and link('SET', 'refused', NOISE).startswith('-OOM')
+        return len(c.kept) == before and link('SET', f'refused/{next(c.numbers)}', NOISE).startswith('-OOM')
 
     with connect(c) as link:
-        wait_for('the disks to stay full', stays_full, 4 * PATIENCE)
+        until_quiet(c, is_refused)
+
+
+def take_space(c, node, name, left):
+    if (size := free(c, node) - left) > 0:
+        subprocess.run(['fallocate', '-l', str(size), c.data(node) / name], check=True)
 
 
 @contextlib.contextmanager
@@ -127,6 +147,8 @@ def delete(c, prefix):
 
 
 def store_shares(c):
+    with connect(c) as link:
+        c.kept += wait_for('a write', lambda: store(link, [f'kept/{i}' for i in range(8)]), PATIENCE)
     for prefix in 'deleted/', 'expired/', 'pinned/':
         store_share(c, prefix)
     c.must('bucket', 'create', 'doomed', '--number', '5')
@@ -153,8 +175,13 @@ def dropping_a_bucket(c):
 
 
 def removing_the_backup_that_keeps_deleted_keys(c):
+    grow(c, 4 * RESERVE)  # a node that is short of space takes no part in a backup
+    until_quiet(c, lambda: True)
     c.must('backup', 'create', 'nightly', seconds=PATIENCE)
-    fill(c)
+    until_quiet(c, lambda: True)
+    for node in NODES:
+        take_space(c, node, 'more', left=RESERVE * 19 // 20)  # writes could replace all shared files
+    wait_for('full disks', lambda: b'n1, n2 and n3 have nearly full' in c.run('status')[1], PATIENCE)
     delete(c, 'pinned/')
     wait_for('advice in the log', lambda: all('kvctl backup rm' in c.log(node) for node in NODES), PATIENCE)
     c.kill('n1')
@@ -170,8 +197,7 @@ def removing_the_backup_that_keeps_deleted_keys(c):
 def growing_the_disks(c):
     fill(c)
     with way_out(c):
-        for node in NODES:
-            assert mount(c, node, f'remount,size={DISK_SIZE + RESERVE}')
+        grow(c, RESERVE)
 
 
 def adding_a_node(c):
@@ -210,15 +236,17 @@ def main():
             if not may_mount or not all(mount(c, node, f'size={DISK_SIZE},mode=700') for node in NODES):
                 print('1..0 # SKIP no right to mount a file system')
                 return 0
-            for node in NODES if OTHER_FILES else []:
-                subprocess.run(['fallocate', '-l', str(OTHER_FILES), c.data(node) / 'other'], check=True)
+            for node in NODES:
+                take_space(c, node, 'other', left=USABLE_SIZE)
+            c.disk_size = DISK_SIZE
+            c.environment['KVD_LIMITS_DISK_RESERVE'] = f'{RESERVE}B'  # the default at this size
             c.kept, c.small, c.numbers = [], [], itertools.count()
             c.environment['KVD_STORAGE_RECORD_CACHE_SIZE'] = '32MiB'  # the disks need the memory
             c.form(*NODES)
             store_shares(c)
             failed = run_tests(TESTS, c)
             for node in c.processes if failed else []:
-                lines = re.findall('.*(?:event=disk|level=error).*', c.log(node))
+                lines = re.findall('.*(?:event=disk|event=compaction|level=error).*', c.log(node))
                 print(node, *lines[-12:], sep='\n', file=sys.stderr)
             return failed
         finally:
