@@ -473,11 +473,14 @@ static bool waits_for_its_run(struct request *r, usec_t now_us)
 		return false;
 
 	follow_line(r);
-	usec_t moved_us = order_moved_us(r);
-	if (moved_us <= r->on_link.sent_us || link_heard_us(r->at) <= r->on_link.sent_us)
+	usec_t moved_us = MIN(order_moved_us(r), link_heard_us(r->at));
+
+	/* The deadline may just have moved, and a try that must not be repeated lasts until then. */
+	bool is_last_try = !retry_unanswered(r->safety) || r->tries + 1 >= r->tries_max;
+	if (moved_us <= r->on_link.sent_us && !(is_last_try && now_us >= r->attempt_end_us))
 		return false;
 
-	usec_t end_us = attempt_deadline_us(r, MIN(moved_us, link_heard_us(r->at)));
+	usec_t end_us = request_try_end_us(r, moved_us);
 	if (end_us <= now_us)
 		return false;
 

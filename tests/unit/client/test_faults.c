@@ -284,11 +284,64 @@ static void a_line_that_keeps_moving_does_not_put_timeouts_off_for_ever(void **s
 	fake_stop(t.own);
 }
 
+static void skip_time(struct trial *t, int64_t ms)
+{
+	skipped_ms += ms;
+	client_loop_set_timer(&t->client->engine.links.loop, 0);
+	take_turn(t);
+}
+
+static void await_requests(struct trial *t, uint32_t count)
+{
+	while (fake_request_count(t->own) < count && !all_completed_once(t))
+		take_turn(t);
+}
+
+static void a_chained_write_gets_no_further_try_from_a_later_deadline(void **state)
+{
+	enum { COUNT = 2, FIRST_WRITE_MS = 500, STEP_MS = 10 };
+	struct trial t = {.own = fake_start(3), .base = event_base_new()};
+	fake_set_feature_level(t.own, FEATURE_CHAINS);
+	struct kv_config *config = kv_config_new();
+	assert_int_equal(kv_config_set(config, "endpoints", fake_endpoints(t.own), NULL), KV_OK);
+	assert_int_equal(kv_config_set(config, "retry_attempts", "1", NULL), KV_OK);
+	assert_int_equal(kv_config_set(config, "max_inflight", "1", NULL), KV_OK);
+	kv_config_set_event_base(config, t.base);
+	assert_int_equal(kv_open(config, &t.client, NULL), KV_OK);
+	kv_config_free(config);
+
+	/* Chains need the map. */
+	while (!t.client->engine.route.map) {
+		t.call_count = t.calls[0].completions = 0;
+		begin_appends(&t, 1);
+		await_requests(&t, UINT32_MAX);
+	}
+
+	uint32_t before = fake_request_count(t.own);
+	for (uint32_t node = 0; node < 3; node++)
+		fake_script(t.own, node, (struct fake_step){.action = FAKE_HOLD, .count = COUNT});
+	begin_appends(&t, COUNT);
+	await_requests(&t, before + 1);
+	skip_time(&t, FIRST_WRITE_MS);
+	fake_release(t.own);
+	await_requests(&t, before + COUNT);
+
+	while (!all_completed_once(&t))
+		skip_time(&t, STEP_MS);
+	for (uint32_t i = before; i < fake_request_count(t.own); i++)
+		assert_int_equal(fake_request(t.own, i).attempt, 0);
+
+	kv_close(t.client, 0);
+	event_base_free(t.base);
+	fake_stop(t.own);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(every_request_completes_once_under_random_faults),
 		cmocka_unit_test(a_line_that_keeps_moving_does_not_put_timeouts_off_for_ever),
+		cmocka_unit_test(a_chained_write_gets_no_further_try_from_a_later_deadline),
 	};
 	return test_run("client_faults", tests);
 }
