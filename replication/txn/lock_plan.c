@@ -70,15 +70,44 @@ static uint64_t declined_size(const struct steps *keys, bool only_wanted)
 	return size;
 }
 
+/** What the steps would store of the declined values if they ran one by one. Steps in a row on one key would still share a write. */
+static uint64_t size_stored_apart(const struct steps *steps)
+{
+	uint64_t size = 0;
+	const struct step_key *counted = NULL;
+
+	for (const struct step *s = steps->items; s != steps->items + steps->count; s++) {
+		if (s->key == counted)
+			continue;
+		counted = NULL;
+
+		enum update_action action = s->fields.update.action;
+		bool keeps_value = action != UPDATE_SET && action != UPDATE_DELETE;
+		if (s->key->has_declined && s->fields.kind == STEP_UPDATE && keeps_value) {
+			size += s->key->large_size;
+			counted = s->key;
+		}
+	}
+	return size;
+}
+
+static bool division_pays(const struct steps *steps, uint32_t value_max)
+{
+	uint64_t size = declined_size(steps, /* only_wanted= */ false);
+
+	/* A transaction stores a value for its lock and for its unlock, however often the steps return to it. */
+	if (size_stored_apart(steps) > 2 * size)
+		return false;
+
+	/* Each step would cost a request of its own. */
+	return size / steps->count > value_max;
+}
+
 enum large_fate lock_plan_large_fate(const struct node_core *core, const struct steps *keys, const struct txn *lone,
 				     uint32_t value_max)
 {
-	/* Many steps on a few large values are cheaper together, so it is the size for each step that counts. */
-	if (is_divisible(core, lone)) {
-		uint64_t size_per_step = declined_size(keys, /* only_wanted= */ false) / keys->count;
-		if (size_per_step > value_max)
-			return LARGE_DIVIDED;
-	}
+	if (is_divisible(core, lone) && division_pays(keys, value_max))
+		return LARGE_DIVIDED;
 
 	if (keys->found_size + declined_size(keys, /* only_wanted= */ true) > TXN_FOUND_MAX)
 		return LARGE_BEYOND_LIMIT;

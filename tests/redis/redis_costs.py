@@ -48,6 +48,18 @@ def a_pipeline_of_deletes_does_not_store_large_values_again(c):
     assert stored < len(keys) / 2, f'each node stored {stored} values'
 
 
+def a_pipeline_that_returns_to_a_large_value_does_not_store_it_each_time(c):
+    size, rounds = 16 * SIZE, 12
+    commands = [command for n in range(rounds) for command in (['SETRANGE', 'active', n, 1], ['INCR', f'seen{n}'])]
+    with connect(c) as r:
+        equal(r('SET', 'active', bytes(size)), '+OK')
+        r.pipeline([['GET', 'seen0']] * 100)  # the port learns that replies are small
+        before = values_stored(c)
+        equal(r.pipeline(commands), [f':{size}', ':1'] * rounds)
+        times = (values_stored(c) - before) * SIZE / size
+    assert times < 0.75 * rounds, f'each node stored it {times} times'
+
+
 def a_long_operation_on_large_inputs_completes_beside_a_writer(c):
     """A loop stands in for the time that a union of millions of members takes."""
     script = f"local count = redis.call('ZUNIONSTORE', KEYS[1], 2, KEYS[2], KEYS[3]); {SPIN}; return count"
@@ -107,6 +119,7 @@ def a_script_does_not_store_a_large_value_that_it_only_reads(c):
 
 
 TESTS = [a_pipeline_of_deletes_does_not_store_large_values_again,
+         a_pipeline_that_returns_to_a_large_value_does_not_store_it_each_time,
          a_long_operation_on_large_inputs_completes_beside_a_writer,
          scripts_that_take_longer_still_share_their_commits,
          scripts_need_no_transaction_once_they_are_ordered_by_key,
