@@ -14,12 +14,12 @@ struct linked_file {
 	uint64_t inode, size;
 };
 
-/** Appends a struct linked_file to OUT for each regular file in PATH that has at least LINKS_MIN links. */
-static void list_files(const char *path, nlink_t links_min, struct buf *out)
+/** Appends a struct linked_file to OUT for each regular file in PATH that has at least LINKS_MIN links. False if PATH cannot be opened. */
+static bool list_files(const char *path, nlink_t links_min, struct buf *out)
 {
 	DIR *directory = opendir(path);
 	if (!directory)
-		return;
+		return false;
 
 	for (const struct dirent *entry; (entry = readdir(directory));) {
 		struct stat about;
@@ -30,6 +30,7 @@ static void list_files(const char *path, nlink_t links_min, struct buf *out)
 			buf_append(out, &file, sizeof file);
 	}
 	closedir(directory);
+	return true;
 }
 
 static int by_inode(const void *left, const void *right)
@@ -61,7 +62,8 @@ static uint64_t distinct_size(struct buf *list)
 static void measure_store(struct backup_space *b)
 {
 	CLEANUP(buf_release) struct buf list = BUF_INIT;
-	list_files(buf_cstr(&b->store_path), /* links_min= */ 2, &list);
+	if (!list_files(buf_cstr(&b->store_path), /* links_min= */ 2, &list))
+		return; /* a size of 0 would not be measured again */
 
 	uint64_t shared_size = distinct_size(&list);
 	atomic_store(&b->shared_size, shared_size);

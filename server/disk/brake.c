@@ -53,9 +53,13 @@ usec_t brake_look(struct brake *b, struct store *store, const struct commit *com
 	bool pauses = room.free < limit;
 	if (pauses && reclaim_is_outdated(reclaim, atomic_load(&b->backups.shared_size)))
 		rocks_space_interrupt(store);
-	if (pauses != b->paused && rocks_space_pause(store, pauses)) {
-		b->paused = pauses;
-		log_state(b, &room);
+	if (pauses != b->paused) {
+		/* RocksDB applies a setting before it stores it. So a pause that has failed must be ended too. */
+		bool stored = rocks_space_pause(store, pauses);
+		if (stored || pauses) {
+			b->paused = pauses;
+			log_state(b, &room);
+		}
 	}
 
 	bool may_lose_space = reclaim_is_compacting(reclaim) || (limit > 0 && !b->paused);

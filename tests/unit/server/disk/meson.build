@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
+kv_tests += {'name': 'brake', 'suite': 'server', 'sources': files('test_brake.c'), 'deps': [server_dep, cmocka_dep]}
 kv_tests += {'name': 'commit', 'suite': 'server', 'sources': files('test_commit.c'), 'deps': [server_dep, cmocka_dep]}
 kv_tests += {'name': 'diskkey', 'suite': 'unit', 'sources': files('test_diskkey.c'), 'deps': [server_dep, cmocka_dep]}
 kv_tests += {'name': 'identity', 'suite': 'unit', 'sources': files('test_identity.c'), 'deps': [server_dep, cmocka_dep]}
