@@ -135,6 +135,12 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has a damaged record'
           description: An inspection (kvctl explain) found the record. The node will stop when a request needs it, because its Paxos promises may be lost. Replace the node with an empty one.
+      - alert: KvdOneReadMismatch
+        expr: kvd_one_read_mismatches_total > 0
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} found that its own store or that of a peer returned a wrong record'
+          description: Reads may have been outdated. Run kvctl repair run --scrub, and replace the node whose kvd_tree_leaves_mended_total grows. One read stays suspended until the reporting node restarts, so restart it last.
       - alert: KvdClock
         expr: abs(kvd_peer_clock_ahead_seconds) > 0.5
         for: 2m

@@ -25,6 +25,7 @@ tests:
       - {series: 'kvd_aae_oldest_equal_seconds{job="kvd",instance="a"}', values: '60x60'}
       - {series: 'kvd_gc_watermark_age_seconds{job="kvd",instance="a"}', values: '60x60'}
       - {series: 'kvd_corruption_total{job="kvd",instance="a",where="record"}', values: '0x60'}
+      - {series: 'kvd_one_read_mismatches_total{job="kvd",instance="a"}', values: '0x60'}
       - {series: 'kvd_peer_clock_ahead_seconds{job="kvd",instance="a",peer="n2"}', values: '0.01x60'}
       - {series: 'kvd_certificate_remaining_seconds{job="kvd",instance="a"}', values: '9000000-60x60'}
       - {series: 'kvd_moves_running{job="kvd",instance="a"}', values: '8x60'}
@@ -64,6 +65,7 @@ tests:
       - {eval_time: 50m, alertname: KvdUnverified, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdDeletesWait, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdCorruption, exp_alerts: []}
+      - {eval_time: 50m, alertname: KvdOneReadMismatch, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdClock, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdCertificateEnds, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdMoveStuck, exp_alerts: []}
@@ -224,6 +226,7 @@ tests:
       - {series: 'kvd_aae_oldest_equal_seconds{job="kvd",instance="a"}', values: '100000x200'}
       - {series: 'kvd_gc_watermark_age_seconds{job="kvd",instance="a"}', values: '700000x200'}
       - {series: 'kvd_corruption_total{job="kvd",instance="a",where="record"}', values: '0x100 1x100'}
+      - {series: 'kvd_one_read_mismatches_total{job="kvd",instance="a"}', values: '0x5 1x195'}
       - {series: 'kvd_peer_clock_ahead_seconds{job="kvd",instance="a",peer="n2"}', values: '-2x200'}
       - {series: 'kvd_certificate_remaining_seconds{job="kvd",instance="a"}', values: '1000000-60x200'}
       - {series: 'kvd_moves_running{job="kvd",instance="a"}', values: '0x200'}
@@ -236,6 +239,7 @@ tests:
           - {labels: '{alertname="KvdCertificateEnds"}', value: 1}
           - {labels: '{alertname="KvdClock"}', value: 1}
           - {labels: '{alertname="KvdCorruption"}', value: 1}
+          - {labels: '{alertname="KvdOneReadMismatch"}', value: 1}
           - {labels: '{alertname="KvdDeletesWait"}', value: 1}
           - {labels: '{alertname="KvdDiskFull"}', value: 1}
           - {labels: '{alertname="KvdDiskSlow"}', value: 1}
