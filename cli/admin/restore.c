@@ -26,6 +26,7 @@ struct restore {
 	struct restore_buckets buckets;
 	uint64_t selected; /* values */
 	uint64_t damaged;  /* collections */
+	uint64_t expired;  /* selected rows that were left out */
 	bool at_end;       /* of the source */
 };
 
@@ -121,6 +122,7 @@ static int write_rows(struct restore *r, struct row_writer *writer)
 	if (!r->at_end && !interrupt_pending())
 		row_writer_reject(writer, /* line= */ 0, 1, "the restore stops here", &why);
 	row_writer_drain(writer);
+	r->expired = row_writer_expired(writer);
 	return row_writer_exit_code(writer);
 }
 
@@ -150,7 +152,7 @@ static void report(const struct restore *r, struct row_writer *writer, int code)
 	if (args->shares > 0 && code == 0)
 		json_set_number(fields, "pieces_left", r->pieces_left);
 
-	bool has_expired = row_writer_expired(writer) > 0;
+	bool has_expired = r->expired > 0;
 	row_writer_describe(writer, fields);
 	row_writer_finish(writer);
 
@@ -168,8 +170,8 @@ static int check_selection(const struct restore *r)
 	bool has_prefix = args->prefix && *args->prefix;
 	if (r->selected > 0 || (!has_prefix && r->buckets.items[0].named_in_source))
 		return 0;
-	ctl_say(r->ctl, "the %s has no keys%s in bucket %s", restore_noun(r->ctl),
-		has_prefix ? " with that prefix" : "", args->source_bucket);
+	ctl_say(r->ctl, "the %s has %s keys%s in bucket %s", restore_noun(r->ctl),
+		r->expired > 0 ? "only expired" : "no", has_prefix ? " with that prefix" : "", args->source_bucket);
 	return status_exit_code(KV_NOT_FOUND);
 }
 

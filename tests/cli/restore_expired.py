@@ -50,6 +50,9 @@ def the_selected_keys_that_have_expired_are_counted(c):
         fails(c, 0, '--no-expiry restores', *words)
         equal(values(c, words[-1]), LASTING)
 
+    fails(c, NOT_FOUND, 'has only expired keys with that prefix',
+          *c.sources[0], *IN_SHOP, '--prefix', 'order/plain', '--dry-run')
+
 
 def no_expiry_restores_what_was_alive_without_any_ttl(c):
     for restore in c.sources:
