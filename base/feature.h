@@ -66,15 +66,13 @@
 #define FEATURE_DUE   8 /* nodes keep an index of what expires or can be purged */
 #define FEATURE_MERGE 8 /* held writes merge */
 
-#define FEATURE_COLD_CHECKS                                                                                        \
-	9 /* READ_MANY may wait for the disk, so scripts validate the keys that they only read */
-#define FEATURE_CHAINS        9 /* every node keeps the order of pipelined writes */
-#define FEATURE_LOCK_SIZES    9 /* a LOCK may decline a large value, and report its size */
-#define FEATURE_MERGE_DETAILS 9 /* held_write.detailed, and LIFE_SET_INTACT */
-#define FEATURE_OWN_HINTS     9 /* a coordinator stores hints for its own replica */
-#define FEATURE_RESTORE_END   9 /* the record of a restore says whether it is complete */
-
+#define FEATURE_CHAINS             9 /* every node keeps the order of pipelined writes */
+#define FEATURE_COLD_CHECKS        9 /* READ_MANY may wait for the disk, so scripts validate what they read */
 #define FEATURE_DUE_TALLY          9 /* the due index stores how many rows a partition may have */
+#define FEATURE_LOCK_SIZES         9 /* a LOCK may decline a large value, and report its size */
+#define FEATURE_MERGE_DETAILS      9 /* held_write.detailed, and LIFE_SET_INTACT */
+#define FEATURE_OWN_HINTS          9 /* a coordinator stores hints for its own replica */
+#define FEATURE_RESTORE_END        9 /* the record of a restore says whether it is complete */
 #define FEATURE_UNFINISHED_JOURNAL 9 /* a lock gets an entry in a journal instead of a due row */
 
 #define FEATURE_TEXT_(level) #level
