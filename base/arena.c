@@ -10,7 +10,16 @@ struct arena_block {
 	_Alignas(ARENA_ALIGN) uint8_t bytes[];
 };
 
-static struct arena_block *arena_grow(struct arena *a, size_t size)
+static void *take_from_newest(struct arena *a, size_t size)
+{
+	void *at = a->blocks->bytes + a->blocks->used;
+	a->blocks->used += size;
+	a->used += size;
+	return at;
+}
+
+/* Out of line, so that the usual allocation saves no registers. */
+static __attribute__((noinline)) void *take_from_new_block(struct arena *a, size_t size)
 {
 	size_t want = MAX(size, a->blocks ? a->blocks->size * 2 : (size_t)ARENA_BLOCK_MIN);
 	want = MAX(size, MIN(want, a->limit));
@@ -21,7 +30,7 @@ static struct arena_block *arena_grow(struct arena *a, size_t size)
 	block->used = 0;
 	block->next = a->blocks;
 	a->blocks = block;
-	return block;
+	return take_from_newest(a, size);
 }
 
 void *arena_alloc(struct arena *a, size_t size)
@@ -35,13 +44,8 @@ void *arena_alloc(struct arena *a, size_t size)
 		return NULL;
 	struct arena_block *block = a->blocks;
 	if (!block || block->size - block->used < rounded)
-		block = arena_grow(a, rounded);
-	if (!block)
-		return NULL;
-	void *at = block->bytes + block->used;
-	block->used += rounded;
-	a->used += rounded;
-	return at;
+		return take_from_new_block(a, rounded);
+	return take_from_newest(a, rounded);
 }
 
 struct slice arena_copy(struct arena *a, struct slice s)

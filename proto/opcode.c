@@ -3,14 +3,16 @@
 
 enum msg_body opcode_body(uint16_t opcode, bool reply)
 {
-#define BODIES_CASE(name, number, request_body, reply_body, ...)                                                   \
-	case OP_##name:                                                                                            \
-		return reply ? BODY_##reply_body : BODY_##request_body;
-	switch (opcode) {
-		OPCODES(BODIES_CASE) /* NOLINT(bugprone-branch-clone): opcodes share bodies */
-	default:
+#define BODIES_ROW(name, number, request_body, reply_body, ...)                                                    \
+	[OP_##name] = {BODY_##request_body, BODY_##reply_body},
+	static const struct {
+		uint8_t request, reply;
+	} bodies[] = {OPCODES(BODIES_ROW)};
+	_Static_assert(BODY_UNKNOWN == 0, "the gaps of the table");
+
+	if (opcode >= ARRAY_SIZE(bodies))
 		return BODY_UNKNOWN;
-	}
+	return reply ? bodies[opcode].reply : bodies[opcode].request;
 }
 
 const char *opcode_name(uint16_t opcode)

@@ -66,6 +66,7 @@ static enum kv_status attach(struct engine *e, struct kv_error *err)
 		name = rng_entropy();
 	while (name == 0);
 	lanes_init(&e->lanes, name);
+	e->spare_lines = order_line_pool();
 	e->armed_us = USEC_NEVER;
 	return KV_OK;
 }
@@ -75,6 +76,7 @@ static void detach(struct engine *e)
 	client_loop_remove(&e->links.loop, &e->wake);
 	client_loop_close(&e->links.loop);
 	hmap_release(&e->order_lines);
+	pool_release(&e->spare_lines);
 	if (e->links.wake_fd >= 0)
 		close(e->links.wake_fd);
 	e->links.wake_fd = -1;

@@ -15,6 +15,7 @@
 
 #include "base/cancel.h"
 #include "base/clock.h"
+#include "base/pool.h"
 #include "client/engine/cluster_clock.h"
 #include "client/engine/crowd.h"
 #include "client/engine/defaults.h"
@@ -46,6 +47,7 @@ struct engine {
 	/* I/O thread only. */
 	struct loop_source wake;
 	struct hmap order_lines; /* order.h */
+	struct pool spare_lines;
 	struct defaults_cache defaults;
 	struct cluster_clock clock;
 	struct retry_budget budget, hedge_budget;

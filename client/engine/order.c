@@ -5,6 +5,8 @@
 #include "proto/keyhash.h"
 #include "proto/request_facts.h"
 
+enum { SPARE_LINES_MAX = 64 };
+
 /* Writes run together if they all share one of these. */
 enum {
 	ORDER_ADDS = 1,
@@ -137,12 +139,15 @@ static bool join_chain(struct request *r)
 	return true;
 }
 
-static struct order_line *line_of(struct hmap *lines, uint64_t hash)
+struct pool order_line_pool(void) { return POOL_INIT(sizeof(struct order_line), SPARE_LINES_MAX); }
+
+static struct order_line *line_of(struct engine *e, uint64_t hash)
 {
+	struct hmap *lines = &e->order_lines;
 	struct hmap_node *node = hmap_first_same(lines, hash);
 	if (node)
 		return container_of(node, struct order_line, node);
-	struct order_line *line = malloc(sizeof *line);
+	struct order_line *line = pool_take(&e->spare_lines);
 	if (!line)
 		return NULL;
 	*line = (struct order_line){0};
@@ -184,7 +189,7 @@ bool order_is_crowded(const struct crowd *crowd, const struct request *r)
 
 static bool line_up(struct request *r, uint32_t bucket, uint64_t hash, unsigned traits)
 {
-	struct order_line *line = line_of(&r->engine->order_lines, line_hash(bucket, hash));
+	struct order_line *line = line_of(r->engine, line_hash(bucket, hash));
 	if (!line)
 		return false;
 	traits |= r->blocks_caller ? ORDER_BLOCKS : 0;
@@ -273,7 +278,7 @@ void order_leave(struct request *r)
 			continue;
 		KV_ASSERT(ilist_is_empty(&line->waiting));
 		hmap_remove(&r->engine->order_lines, &line->node);
-		free(line);
+		pool_give(&r->engine->spare_lines, line);
 	}
 	if (places->tickets != &places->only)
 		free(places->tickets);

@@ -17,6 +17,7 @@
 #define KV_CLIENT_ENGINE_ORDER_H
 
 #include "base/ilist.h"
+#include "base/pool.h"
 #include "base/types.h"
 
 struct crowd;
@@ -38,6 +39,9 @@ struct order_places {
 	uint32_t count;                     /* private */
 	uint32_t blocked;                   /* read-only: the lines in which it waits */
 };
+
+/** An empty pool for an engine's lines, most of which last for one write. The engine releases it. */
+struct pool order_line_pool(void);
 
 /** Puts R, if it writes keys, into their lines. If it is blocked or has joined a chain, it gets request_take_turn. False: out of memory. */
 MUST_USE bool order_enter(struct request *r);

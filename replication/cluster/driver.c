@@ -18,7 +18,7 @@
 static bool same_set(const node_id *a, const node_id *b, uint32_t count)
 {
 	for (uint32_t i = 0; i < count; i++) {
-		if (!row_has(b, count, a[i]))
+		if (a[i] != b[i] && !row_has(b, count, a[i]))
 			return false;
 	}
 	return true;

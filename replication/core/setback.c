@@ -14,7 +14,13 @@ static uint64_t ms_until(const struct node_core *core, hlc_t time)
 uint64_t setback_wait_ms(const struct node_core *core)
 {
 	/* Nothing was issued or stored with a reading above the limit, and hlc_correct forgets it. */
-	uint64_t wait_ms = ms_until(core, MIN(core->clock.last, core->clock.limit));
+	hlc_t issued = MIN(core->clock.last, core->clock.limit);
+
+	/* Every request asks several times, and nearly always the clock is right. This shows it with no division. */
+	if (hlc_ms(issued) * USEC_PER_MSEC <= core->now.wall_us + CLOCK_SETBACK_MS * USEC_PER_MSEC / 2)
+		return 0;
+
+	uint64_t wait_ms = ms_until(core, issued);
 	return wait_ms > CLOCK_SETBACK_MS ? wait_ms : 0;
 }
 

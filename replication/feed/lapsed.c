@@ -179,11 +179,11 @@ static void read_rows(struct node_core *core, struct lapsed *l)
 static bool take_span(struct node_core *core, struct lapsed *l, uint16_t partition)
 {
 	struct lapsed_span *span = &l->spans[partition];
-	if (span->first_ms == DUE_NEVER)
+	if (span->first_ms == DUE_NEVER || !is_my_turn(core, partition))
 		return false;
 
 	uint64_t until_ms = hlc_ms(core_ago(core, LAPSED_AGE_MS));
-	if (span->first_ms > until_ms || !is_my_turn(core, partition) || !tree_is_ready(core, partition))
+	if (span->first_ms > until_ms || !tree_is_ready(core, partition))
 		return false;
 
 	l->partition = partition;

@@ -31,6 +31,12 @@ static void measure_node(struct outlook *o, struct server *s)
 
 static void measure_map(struct outlook *o, struct server *s)
 {
+	struct shard_status status;
+	shard_status_copy(s->shards[0], &status);
+	if (status.epoch != 0 && status.epoch == o->map_epoch)
+		return;
+	o->map_epoch = status.epoch;
+
 	CLEANUP(arena_release) struct arena arena = ARENA_INIT(SIZE_MAX / 2);
 	const struct map_desc *map = shard_map_copy(s->shards[0], &arena);
 	uint64_t nodes = 0;

@@ -17,6 +17,7 @@ struct server;
 struct outlook {
 	_Atomic uint64_t used[CAPACITY_COUNT], max[CAPACITY_COUNT];
 	usec_t next_us;
+	uint64_t map_epoch; /* whose nodes are counted */
 };
 
 /** Measures again if that is due. The shards run. */
