@@ -508,10 +508,24 @@ static bool is_behind_transfer(const struct request *r, usec_t now_us)
 	return link_is_transferring(r->at, now_us);
 }
 
+/** True if the timer of R stands for a hedge, which can overtake the values of other requests. */
+static bool hedge_may_overtake(const struct request *r, usec_t now_us)
+{
+	if (r->awaits_transfer || now_us >= r->attempt_end_us || hedge_due_us(r, now_us) == USEC_NEVER)
+		return false;
+
+	const struct reply *incoming = r->at->incoming;
+	bool own_value_arrives = r->phase == REQUEST_SENT && incoming && incoming->header.request_id == r->msg.id;
+	return !own_value_arrives;
+}
+
 /* A link that makes progress is alive, and another try would send the same bytes over the same wire. True if R waits on. */
 static bool wait_for_transfer(struct request *r, usec_t now_us)
 {
 	if ((r->phase != REQUEST_QUEUED && r->phase != REQUEST_SENT) || r->policy != &request_policy_usual)
+		return false;
+
+	if (hedge_may_overtake(r, now_us))
 		return false;
 
 	bool is_behind = is_behind_transfer(r, now_us);

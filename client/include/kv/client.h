@@ -204,7 +204,8 @@ void kv_config_free(struct kv_config *config);
  *                                  call gets eight of the longest round trips more. It also starts again
  *                                  whenever an earlier write of the same key completes.
  *   wait_transfers      false      The default timeout does not run while large values are crossing a slow
- *                                  connection, for up to 5 minutes an attempt. If true, nor do those that you set.
+ *                                  connection, for up to 5 minutes an attempt. If true, nor do those that you set,
+ *                                  so a lock's on_lost may come late: do not combine the two.
  *   connect_timeout_ms  300        Timeout of one connection attempt, 1 to 60000. Unless it is set, requests
  *                                  go elsewhere by then, and attempts go on until the call's timeout. The name
  *                                  lookup does not count.

@@ -458,6 +458,20 @@ static void a_hedge_may_time_out_on_the_failing_link_that_has_its_read(void **st
 	assert_int_equal(v.done, 1);
 }
 
+static void a_read_behind_a_transfer_is_hedged(void **state)
+{
+	struct view v = view_warm("timeout_ms", "10000");
+	uint32_t owner = fake_owner(v.f, "k");
+	fake_script(v.f, owner, (struct fake_step){.action = FAKE_IGNORE, .count = 1});
+	link_to(&v, owner)->is_uploading = true;
+	link_to(&v, owner)->upload_checked_us = clock_mono_us() + USEC_PER_MINUTE;
+
+	begin_get(&v);
+	wait_done(&v, 1);
+	assert_int_equal(v.ok, 1);
+	view_free(&v);
+}
+
 static void hedges_stop_when_their_budget_is_spent(void **state)
 {
 	struct view v = view_warm("timeout_ms", "2000");
@@ -749,6 +763,7 @@ int main(void)
 		cmocka_unit_test(a_slow_read_is_answered_by_another_replica),
 		cmocka_unit_test(a_hedge_that_fails_or_hangs_leaves_the_read_to_the_first_replica),
 		cmocka_unit_test(a_hedge_may_time_out_on_the_failing_link_that_has_its_read),
+		cmocka_unit_test(a_read_behind_a_transfer_is_hedged),
 		cmocka_unit_test(hedges_stop_when_their_budget_is_spent),
 		cmocka_unit_test(a_backlog_keeps_requests_in_the_client_where_none_is_in_doubt),
 		cmocka_unit_test(a_strong_write_gets_its_time_when_it_leaves_the_queue),
