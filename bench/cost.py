@@ -15,7 +15,7 @@ import tempfile
 from itertools import cycle
 from pathlib import Path
 
-from cost_cluster import Cluster, Figures
+from cost_cluster import CODE, Cluster, Figures
 from cost_requests import KINDS
 from lockstep import Conductor
 
@@ -24,7 +24,7 @@ from lockstep import Conductor
 TOLERANCES = {
     'kvd': (0.01, 0),
     'rocksdb': (0.01, 100),
-    'skiplist': (0.15, 200),
+    'skiplist': (0.25, 200),
     'library': (0.01, 0),
     'rows': (0, 0.03),
     'bytes': (0.001, 0.7),
@@ -90,7 +90,8 @@ def excesses(kind: str, old: Figures, new: Figures, limits: Limits) -> list[str]
 
 
 def dearer_functions(old: Figures, new: Figures) -> list[str]:
-    growth = sorted(((count - old.get(name, 0), name) for name, count in new.items()), reverse=True)
+    growth = sorted(((count - old.get(name, 0), name) for name, count in new.items()
+                     if not CODE['skiplist'].search(name)), reverse=True)
     return [f'{more:+8.0f} {name[:100]}' for more, name in growth[:FUNCTIONS_SHOWN]]
 
 

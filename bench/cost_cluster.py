@@ -16,7 +16,8 @@ WAVE = 32  # requests that are sent together
 WAVE_TIME = 10_000  # from one to the next
 TAIL_TIME = SECOND // 4  # in which the work after the last reply is counted too
 REST_TIME = SECOND
-UPKEEP_PERIOD = 2 * SECOND
+# From one count to the next. A Merkle tree is saved 10 s after its last write, which then falls between two.
+COUNT_PERIOD = 3 * SECOND
 SETUP_TIME = 30 * SECOND
 LOAD_FLUSHES = 4  # enough for a compaction
 
@@ -103,8 +104,8 @@ class Cluster:
         self.conductor.run_until(f'kvctl {words[0]}', self.conductor.start(self.home / 'kvctl', command).has_ended)
 
     def rest(self) -> None:
-        """Ends on a multiple of UPKEEP_PERIOD, so that periodic work falls alike in all builds."""
-        self.conductor.run_to(math.ceil((self.conductor.now + REST_TIME) / UPKEEP_PERIOD) * UPKEEP_PERIOD)
+        """Ends on a multiple of COUNT_PERIOD, so that periodic work falls alike in all builds."""
+        self.conductor.run_to(math.ceil((self.conductor.now + REST_TIME) / COUNT_PERIOD) * COUNT_PERIOD)
 
     def load(self) -> None:
         part = STORED_KEYS // LOAD_FLUSHES

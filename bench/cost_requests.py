@@ -21,6 +21,8 @@ CACHED_SIZE = 100
 TTL_SECONDS = 3600
 
 SWAP = "local old = redis.call('GET', KEYS[1]) redis.call('SET', KEYS[1], ARGV[1]) return old and 1 or 0"
+CHECK_AND_SET = """for i = 3, #KEYS do if redis.call('EXISTS', KEYS[i]) == 1 then return 0 end end
+redis.call('SET', KEYS[1], ARGV[1]) redis.call('INCR', KEYS[2]) return 1"""
 
 Request = Callable[[int], bytes]  # from its number
 
@@ -74,6 +76,17 @@ def put_cached(level: str) -> Request:
     return lambda n: call('put', cached_key(level, n), value(), level=level)
 
 
+def refill(number: int) -> bytes:
+    key = cached_key('refill', number)
+    return encode('SET', key, value()) + encode('EXPIRE', key, TTL_SECONDS)
+
+
+def check_and_set(number: int) -> bytes:
+    """Writes two keys and only reads four others, as the script of a job queue does."""
+    keys = [cached_key(f'job{i}', number) for i in range(6)]
+    return encode('EVAL', CHECK_AND_SET, len(keys), *keys, value())
+
+
 def repeated(name: str, request: Request, count: int = Kind.count, reply_lines: int = 0) -> Kind:
     """A kind that creates its own keys."""
     return Kind(name, request, count, request, reply_lines)
@@ -96,4 +109,7 @@ KINDS = [
     repeated('redis_set', lambda n: encode('SET', cached_key('set', n), value()), reply_lines=1),
     repeated('redis_mset_10', lambda n: encode('MSET', *pairs('mset', n, 10)), 128, reply_lines=1),
     repeated('redis_script', lambda n: encode('EVAL', SWAP, 1, cached_key('swap', n), value()), 512, reply_lines=1),
+    repeated('redis_hset', lambda n: encode('HSET', cached_key('hash', n), 'field', value()), 512, reply_lines=1),
+    repeated('redis_set_expire', refill, 512, reply_lines=2),
+    Kind('redis_script_checks', check_and_set, 64, check_and_set, reply_lines=1, key_count=64),
 ]
