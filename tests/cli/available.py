@@ -15,7 +15,7 @@ import sys
 from access import add_user, enable, login
 from archive_tools import Background, pause_briefly
 from audit import logged
-from cluster import Cluster, contains, equal, run_tests, wait_for
+from cluster import SEVERAL_SHARDS, Cluster, contains, equal, run_tests, wait_for
 from encryption import data, run_kvd, succeeds
 from held_tools import metric
 from last_node import selected
@@ -217,7 +217,7 @@ def the_losers_are_in_the_ledger_and_a_watch_sees_the_rest(c):
 
 def main(kvctl, kvd):
     c = Cluster(kvctl, kvd)
-    c.environment.update(KVD_SHARDS='2', KVCTL_TIMEOUT='30s')
+    c.environment.update(KVD_SHARDS=SEVERAL_SHARDS, KVCTL_TIMEOUT='30s')
     with c:
         for flags in (['sessions', '--number', '2'], ['healthy'], ['small', '--quota', '4KiB'],
                       ['slow', '--rate', '5']):

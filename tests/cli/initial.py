@@ -14,7 +14,7 @@ import subprocess
 import sys
 import tempfile
 
-from cluster import Cluster, Skipped, contains, equal, run_tests, wait_for
+from cluster import SEVERAL_SHARDS, Cluster, Skipped, contains, equal, run_tests, wait_for
 
 POD_USER, POD_GROUP, PATIENCE = 1000680000, 1000680001, 120
 
@@ -37,7 +37,7 @@ class Pods(Cluster):
             addresses = [f'127.0.0.1:{door.getsockname()[1]}' for door in doors]
         self.clients, self.peers = addresses[:5], sorted(addresses[5:])
         self.shared = {'KVD_JOIN_INITIAL_NODES': ','.join(self.peers[2::-1]), 'KVD_JOIN_INITIAL_PARTITIONS': '16',
-                       'KVD_JOIN_AUTOMATIC': 'true', 'KVD_LISTEN_HTTP': 'off', 'KVD_SHARDS': '2',
+                       'KVD_JOIN_AUTOMATIC': 'true', 'KVD_LISTEN_HTTP': 'off', 'KVD_SHARDS': SEVERAL_SHARDS,
                        'KVD_PEER_SECRET_FILE': write(self.path('secret'), 's' * 32),
                        'KVD_AUTH_INITIAL_PASSWORD_FILE': write(self.path('password'), 'first words')}
         self.environment.update(KVCTL_ENDPOINTS=','.join(self.clients[:3]), KVCTL_USER='admin',

@@ -10,7 +10,7 @@ import os
 import shlex
 import sys
 
-from cluster import Cluster, contains, equal, run_tests, wait_for
+from cluster import SEVERAL_SHARDS, Cluster, contains, equal, run_tests, wait_for
 from resp import connect, together, wait_until_serving
 from resp import PATIENCE
 
@@ -222,7 +222,7 @@ def a_session_counts_shared_commits_and_large_deletions(_):
 
 def main(kvctl, kvd):
     c = Cluster(kvctl, kvd)
-    c.environment['KVD_SHARDS'] = '2'
+    c.environment['KVD_SHARDS'] = SEVERAL_SHARDS
     with c:
         for flags in (['cache', '-c', 'eventual', '--acks', 'any'], ['allows', '--acks', 'any'], ['strict'],
                       ['limited', '-c', 'eventual', '--acks', 'any', '--rate', '1'],

@@ -7,7 +7,7 @@ usage: merging.py KVCTL KVD      (TAP on stdout)
 
 import sys
 
-from cluster import Cluster, contains, equal, run_tests, wait_for
+from cluster import SEVERAL_SHARDS, Cluster, contains, equal, run_tests, wait_for
 from last_node import selected
 from resp import PATIENCE, connect, get, wait_until_serving
 
@@ -184,7 +184,7 @@ def three_survivors_of_five_agree_on_blocks_scripts_and_native_updates(c):
 
 def main(kvctl, kvd):
     c = Cluster(kvctl, kvd)
-    c.environment.update(KVD_SHARDS='2', KVCTL_TIMEOUT='30s')
+    c.environment.update(KVD_SHARDS=SEVERAL_SHARDS, KVCTL_TIMEOUT='30s')
     with c:
         for flags in ['shop'], ['healthy'], ['small', '--quota', '40KiB']:
             c.must('bucket', 'create', *flags, '-c', 'available')

@@ -10,7 +10,7 @@ import socket
 import subprocess
 import sys
 
-from cluster import Cluster, wait_for
+from cluster import SEVERAL_SHARDS, Cluster, wait_for
 from resp import PATIENCE, address_of
 
 
@@ -42,7 +42,7 @@ class Nodes(Cluster):
         """A node that starts again has its earlier ports, and a new log."""
         os.makedirs(self.data(node).parent, exist_ok=True)
         own = {f'KVD_LISTEN_{port}': '127.0.0.1:0' for port in ('CLIENT', 'PEER', 'HTTP', 'REDIS')}
-        own.update(KVD_NODE_NAME=node, KVD_NODE_DATA_DIR=str(self.data(node)), KVD_SHARDS='2')
+        own.update(KVD_NODE_NAME=node, KVD_NODE_DATA_DIR=str(self.data(node)), KVD_SHARDS=SEVERAL_SHARDS)
         with open(self.data(node).parent / 'log', 'wb') as log:
             process = subprocess.Popen([self.environment['KVD'], *flags], stderr=log, cwd=self.base,
                                        env={**self.environment, **own, **variables})

@@ -13,7 +13,7 @@ import shutil
 import subprocess
 import sys
 
-from cluster import Cluster, equal, own_network, run_tests, wait_for
+from cluster import SEVERAL_SHARDS, Cluster, equal, own_network, run_tests, wait_for
 from resp import address_of, get, wait_until_serving
 
 MBIT, SIZE = int(os.environ.get('KV_LINK_MBIT', 8)), 1000 * int(os.environ.get('KV_LINK_VALUE_KB', 3000))
@@ -124,7 +124,7 @@ def main(kvctl, kvd):
     # The loopback's own packets are too large for the queue of a slow link.
     subprocess.run(['ip', 'link', 'set', 'lo', 'mtu', '1500', 'gso_max_segs', '1'], check=True)
     c = Cluster(kvctl, kvd)
-    c.environment.update(KVD_SHARDS='2')
+    c.environment.update(KVD_SHARDS=SEVERAL_SHARDS)
     with c:
         return run_tests([a_client_puts_and_gets_with_its_default_timeout,
                           a_timeout_that_the_user_sets_does_not_grow,

@@ -15,7 +15,7 @@ import threading
 import urllib.request
 
 from backup_txn import parts, read_backup
-from cluster import Cluster, contains, equal, pause, run_tests, wait_for
+from cluster import SEVERAL_SHARDS, Cluster, contains, equal, pause, run_tests, wait_for
 from resp import Connection, addresses
 from watch import watch
 
@@ -315,7 +315,7 @@ def the_old_limits_hold_until_the_upgrade_is_finalized(c):
 
 def main():
     cluster = Cluster(*sys.argv[1:3])
-    cluster.environment['KVD_SHARDS'] = '2'
+    cluster.environment['KVD_SHARDS'] = SEVERAL_SHARDS
     with cluster as c:
         c.must('bucket', 'create', 'bank', '--strong-writes', '-c', 'strong')
         return run_tests([

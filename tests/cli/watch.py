@@ -13,7 +13,7 @@ import subprocess
 import sys
 
 from access import add_user, enable, login, nodes
-from cluster import Cluster, contains, equal, pause, run_tests, wait_for
+from cluster import SEVERAL_SHARDS, Cluster, contains, equal, pause, run_tests, wait_for
 from resp import module
 from resp import PATIENCE, Connection, addresses
 
@@ -326,7 +326,7 @@ TESTS = [a_subscriber_whose_node_missed_the_history_is_told_so,
 
 def main(kvctl, kvd, _):
     cluster = Cluster(kvctl, kvd)
-    cluster.environment['KVD_SHARDS'] = '2'  # polls and their replies cross between shards
+    cluster.environment['KVD_SHARDS'] = SEVERAL_SHARDS  # polls and their replies cross between shards
     cluster.environment['KVD_REDIS_NOTIFY_WILDCARDS'] = 'true'
     with cluster:
         return run_tests(TESTS, cluster)

@@ -8,7 +8,7 @@ import os
 import sys
 import threading
 
-from cluster import Cluster, equal, run_tests
+from cluster import SEVERAL_SHARDS, Cluster, equal, run_tests
 from resp import connect, together
 
 ITEMS = int(os.environ.get('ITEMS', 750))
@@ -119,7 +119,8 @@ TESTS = [unions_take_turns, so_do_reads_of_one_key, so_do_scripts_and_each_write
 
 def main(kvctl, kvd):
     cluster = Cluster(kvctl, kvd, nodes=1)
-    cluster.environment.update(KVD_SHARDS='2', KVD_LIMITS_MEMORY=f'{LIMIT >> 20}MiB', KVD_STORAGE_CACHE_SIZE='8MiB',
+    cluster.environment.update(KVD_SHARDS=SEVERAL_SHARDS, KVD_LIMITS_MEMORY=f'{LIMIT >> 20}MiB',
+                               KVD_STORAGE_CACHE_SIZE='8MiB',
                                KVD_STORAGE_RECORD_CACHE_SIZE='8MiB')
     with cluster:
         fill(cluster)

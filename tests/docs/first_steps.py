@@ -35,7 +35,8 @@ def steps_of(source):
             until kvctl hint ls --timeout 10s 2>&1 | tee said | grep 'n3: UNAVAILABLE'; do :; done
             if {ADVICE} said; then exit 1; fi
         ''',
-        'the log names the lost node': "until grep 'peer.disconnected .* name=n3$' n1.log; do kvctl health || :; done\n",
+        'the log names the lost node':
+            "until grep 'peer.disconnected .* name=n3$' n1.log; do kvctl health || :; done\n",
     }
 
 

@@ -177,6 +177,8 @@ BAD_INCLUDES = [
     ('server/shard/node.c', '#include <jansson.h>'),
     ('server/shard/node.c', '#include <libsmartcols/libsmartcols.h>'),
     ('base/buf.c', '#include <cmocka.h>'),
+    ('base/buf.c', '#include <lz4.h>'),
+    ('base/buf.c', '#include <valgrind/callgrind.h>'),
     ('server/shard/node.c', '#include <cmocka.h>'),
     ('base/buf.c', '#include <glib.h>'),
     # forms that would hide an include

@@ -14,7 +14,7 @@ import sys
 
 import shared_helpers  # noqa: F401
 from access import add_user, enable
-from cluster import Cluster, contains, equal, run_tests, wait_for
+from cluster import SEVERAL_SHARDS, Cluster, contains, equal, run_tests, wait_for
 from redis_diff import redis_server
 from redis_scripts import CALL
 from resp import connect, together
@@ -305,7 +305,7 @@ TESTS = [the_replies_are_those_of_redis,
 
 def main(kvctl, kvd):
     cluster = Cluster(kvctl, kvd, nodes=NODES)
-    cluster.environment['KVD_SHARDS'] = '2'
+    cluster.environment['KVD_SHARDS'] = SEVERAL_SHARDS
     with cluster:
         return run_tests(TESTS, cluster)
 

@@ -11,7 +11,7 @@ import sys
 
 import shared_helpers  # noqa: F401
 from access import add_user, enable
-from cluster import Cluster, contains, equal, pause, run_tests, wait_for
+from cluster import SEVERAL_SHARDS, Cluster, contains, equal, pause, run_tests, wait_for
 from look import pid_of
 from resp import Connection, addresses, encode
 
@@ -256,7 +256,7 @@ TESTS = [a_message_reaches_every_node_and_shard_once_and_in_order,
 
 def main(kvctl, kvd):
     cluster = Cluster(kvctl, kvd)
-    cluster.environment['KVD_SHARDS'] = '2'
+    cluster.environment['KVD_SHARDS'] = SEVERAL_SHARDS
     with cluster:
         return run_tests(TESTS, cluster)
 

@@ -8,7 +8,7 @@ import contextlib
 import sys
 
 import shared_helpers  # noqa: F401
-from cluster import Cluster, contains, equal, run_tests, wait_for
+from cluster import SEVERAL_SHARDS, Cluster, contains, equal, run_tests, wait_for
 from redis_diff import redis_server
 from resp import Connection, addresses, encode
 
@@ -121,7 +121,7 @@ TESTS = [a_scan_honours_count_where_redis_does,
 
 def main(kvctl, kvd):
     cluster = Cluster(kvctl, kvd)
-    cluster.environment.update(KVD_SHARDS='2', KVD_LIMITS_VALUE_SIZE=f'{VALUE_SIZE // 1024}KiB')
+    cluster.environment.update(KVD_SHARDS=SEVERAL_SHARDS, KVD_LIMITS_VALUE_SIZE=f'{VALUE_SIZE // 1024}KiB')
     cluster.environment['KVD_LIMITS_COLLECTION_PAGE_SIZE'] = '0B'  # redis_large.py has pages
     with cluster:
         return run_tests(TESTS, cluster)

@@ -9,7 +9,7 @@ import threading
 import time
 
 import shared_helpers  # noqa: F401
-from cluster import Cluster, equal, run_tests, wait_for
+from cluster import SEVERAL_SHARDS, Cluster, equal, run_tests, wait_for
 from redis_scripts import COUNT, SPIN
 from resp import connect, together
 from scan import metric
@@ -128,7 +128,7 @@ TESTS = [a_pipeline_of_deletes_does_not_store_large_values_again,
 
 def main(kvctl, kvd):
     cluster = Cluster(kvctl, kvd)
-    cluster.environment.update(KVD_SHARDS='2', KVD_LIMITS_COLLECTION_PAGE_SIZE='4KiB')
+    cluster.environment.update(KVD_SHARDS=SEVERAL_SHARDS, KVD_LIMITS_COLLECTION_PAGE_SIZE='4KiB')
     with cluster:
         with connect(cluster) as r:
             wait_for('transactions', lambda: r('MSET', 'a', 1, 'b', 2) == '+OK')

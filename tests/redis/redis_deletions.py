@@ -14,7 +14,7 @@ from access import add_user, enable
 from archive import another
 from archive_tools import PATIENCE, SLOW, Background, export
 from backup_txn import parts, read_backup
-from cluster import Cluster, contains, equal, run_tests, wait_for
+from cluster import SEVERAL_SHARDS, Cluster, contains, equal, run_tests, wait_for
 from redis_scripts import CALL
 from resp import connect, together
 from resp import encode
@@ -215,7 +215,7 @@ TESTS = [keys_and_scan_see_the_writes_of_their_script,
 
 def main(kvctl, kvd, *_):
     cluster = Cluster(kvctl, kvd)
-    cluster.environment.update(KVD_SHARDS='2', KVCTL_TIMEOUT='30s')
+    cluster.environment.update(KVD_SHARDS=SEVERAL_SHARDS, KVCTL_TIMEOUT='30s')
     with cluster:
         return run_tests(TESTS, cluster)
 

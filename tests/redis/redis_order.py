@@ -14,7 +14,7 @@ import threading
 import time
 
 import shared_helpers  # noqa: F401
-from cluster import Cluster, contains, equal, pause, run_tests, wait_for
+from cluster import SEVERAL_SHARDS, Cluster, contains, equal, pause, run_tests, wait_for
 from look import pid_of
 from redis_scripts import CALL, UNLOCK
 from resp import connect, together
@@ -281,7 +281,7 @@ TESTS = [the_order_can_be_relaxed_by_a_connection_or_the_configuration,
 @contextlib.contextmanager
 def five_nodes(kvctl, kvd):
     c = Cluster(kvctl, kvd, nodes=len(NODES))
-    c.environment['KVD_SHARDS'] = '2'
+    c.environment['KVD_SHARDS'] = SEVERAL_SHARDS
     with c:
         for node in range(len(NODES)):
             with connect(c, node) as r:

@@ -11,7 +11,7 @@ import ssl
 import sys
 
 import shared_helpers  # noqa: F401
-from cluster import Cluster, contains, equal, run_tests, wait_for
+from cluster import SEVERAL_SHARDS, Cluster, contains, equal, run_tests, wait_for
 from resp import Connection, addresses, encode
 from tls import Encrypted
 
@@ -334,7 +334,7 @@ TESTS = [the_first_commands_create_the_bucket_of_database_0,
 
 def main(kvctl, kvd):
     cluster = Cluster(kvctl, kvd)
-    cluster.environment['KVD_SHARDS'] = '2'  # requests and replies cross between shards
+    cluster.environment['KVD_SHARDS'] = SEVERAL_SHARDS  # requests and replies cross between shards
     with cluster:
         return run_tests(TESTS, cluster)
 

@@ -15,7 +15,7 @@ import threading
 import shared_helpers  # noqa: F401
 from access import add_user, enable
 from audit import logged
-from cluster import Cluster, contains, equal, run_tests, wait_for
+from cluster import SEVERAL_SHARDS, Cluster, contains, equal, run_tests, wait_for
 from resp import Connection, addresses, connect, encode, together
 
 COUNT = "local n = (redis.call('get', KEYS[1]) or 0) + 1; redis.call('set', KEYS[1], n); return n"
@@ -437,7 +437,7 @@ TESTS = [a_script_sees_its_writes_and_uses_keys_that_it_did_not_declare,
 
 def main(kvctl, kvd):
     cluster = Cluster(kvctl, kvd)
-    cluster.environment['KVD_SHARDS'] = '2'
+    cluster.environment['KVD_SHARDS'] = SEVERAL_SHARDS
     with cluster:
         return run_tests(TESTS, cluster)
 

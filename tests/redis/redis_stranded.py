@@ -9,7 +9,7 @@ import signal
 import sys
 
 import shared_helpers  # noqa: F401
-from cluster import Cluster, contains, equal, pause, run_tests, wait_for
+from cluster import SEVERAL_SHARDS, Cluster, contains, equal, pause, run_tests, wait_for
 from redis_blocking import waiting
 from redis_order import pid_of
 from resp import connect, get, wait_until_serving
@@ -143,7 +143,7 @@ def so_does_a_node_whose_clock_is_wrong(c):
 
 def main(kvctl, kvd):
     c = Cluster(kvctl, kvd, nodes=len(NODES))
-    c.environment.update(KVD_SHARDS='2', KVD_REDIS_MASTER_NAME='main')
+    c.environment.update(KVD_SHARDS=SEVERAL_SHARDS, KVD_REDIS_MASTER_NAME='main')
     with c:
         wait_until_serving(c, NODES)
         c.local = next(key for key in map(str, range(99)) if 'n1' in c.json('partition', 'locate', key)['nodes'])

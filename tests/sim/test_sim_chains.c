@@ -208,7 +208,7 @@ static bool is_clean(uint64_t seed)
 	batch_options(seed, /* membership= */ seed % MEMBERSHIP_ONE_IN == 0, &options);
 	sim_options_make_txn(&options);
 
-	CLEANUP(free_ptr) struct sim *sim = xmalloc(sizeof *sim);
+	CLEANUP(free_ptr) struct sim *sim = xcalloc(1, sizeof *sim);
 	sim_init(sim, &options);
 	assert_true(sim_start(sim) && sim_catalog_create_strong(sim, SIM_TXN_BUCKET));
 	faults_start(sim);
