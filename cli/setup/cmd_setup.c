@@ -111,6 +111,8 @@ static int create(const struct ctl *ctl, struct host_list *hosts)
 				       .replicas = ctl->args.replicas,
 				       .redis = ctl->args.redis,
 				       .shared_names = ctl->args.shared_name ? ctl->args.shared_name : ""};
+	KV_ASSERT(plan.name);
+
 	struct error err;
 	if (add_operands(ctl, hosts, &err) != KV_OK || contexts_load(&contexts, &err) != KV_OK)
 		return fail(ctl, &err);
