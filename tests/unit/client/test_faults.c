@@ -312,7 +312,8 @@ static void a_chained_write_gets_no_further_try_from_a_later_deadline(void **sta
 
 	/* Chains need the map. */
 	while (!t.client->engine.route.map) {
-		t.call_count = t.calls[0].completions = 0;
+		t.call_count = 0;
+		t.calls[0].completions = 0;
 		begin_appends(&t, 1);
 		await_requests(&t, UINT32_MAX);
 	}
