@@ -17,6 +17,9 @@ enum {
 	SLOW_SHARE = 2, /* a write that takes more than this part of its timeout shrinks the window */
 };
 
+/* So does one that takes this long. Replicas tell the outcome of a retry only for about ten seconds, whatever its timeout. */
+#define SLOW_US_MAX (2 * USEC_PER_SEC)
+
 struct write_chain {
 	struct ilist members; /* in the order of the calls */
 	uint32_t window;
@@ -176,7 +179,7 @@ void write_chain_note_queued(struct request *r)
 /** Writes had better wait here than at the node, where their timeouts run and a failure leaves them in doubt. */
 static void adjust_window(struct write_chain *chain, const struct request *answered)
 {
-	if (answered->took_us > answered->timeout_ms * USEC_PER_MSEC / SLOW_SHARE)
+	if (answered->took_us > MIN(answered->timeout_ms * USEC_PER_MSEC / SLOW_SHARE, SLOW_US_MAX))
 		chain->window = MAX(chain->window - 1, 1u);
 	else
 		chain->window = MIN(chain->window + 1, (uint32_t)WINDOW_MAX);
