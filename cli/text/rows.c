@@ -54,6 +54,10 @@ const char *row_number_name(enum row_number field)
 /** True if TEXT is read as the name of a bucket. Whether that bucket exists is for the cluster to say. */
 static bool is_bucket_name(const char *text)
 {
+	/* No bucket has these, and a name is written without quotes or escapes. */
+	if (strpbrk(text, "\\\","))
+		return false;
+
 	return isalpha((unsigned char)text[0]) && strlen(text) < ROW_BUCKET_NAME_ROOM &&
 	       strcasecmp(text, "null") != 0;
 }

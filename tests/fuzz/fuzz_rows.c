@@ -63,6 +63,7 @@ bool fuzz_seed(uint32_t index, struct buf *out)
 		SEED("\0" ROWS_CSV_HEADER "\n'=a,\"b\nc\",1,2,3,\nAP8=,,,,,key\n"),
 		SEED("\0{\"key\":\"z\",\"type\":\"zset\",\"value\":[[\"a\",0.1],[{\"b64\":\"/w==\"},\"inf\"]]}\n"),
 		SEED("\0h\t{\"a\":1,\"b\":\"\"}\t\thash\nl\t[\"a\",true]\t5\tlist\n"),
+		SEED("\0" ROWS_CSV_HEADER "\na,b,1,x\1y,,\nc,d,1,\"x,y\",,\n"),
 		SEED("\3sep=;\na;1,5\n"),
 		SEED("\0{\"key\":\"a\",\"value\":[1,{}],\"ttl_ms\":null}\n{\"key_b64\":\"AA==\",\"tombstone\":true}\n"),
 		SEED("\0[{\"key\":\"a\",\"flags\":1,\"value\":\"YQ==\"},\n{\"key\":7,\"value\":true}]"),
