@@ -604,7 +604,7 @@ void op_answer_written(struct node_core *core, struct op *op, struct version ver
 		m->result.value = actions_copy_slice(core->out, number);
 		m->result.value_hash = hash64(m->result.value);
 	}
-	if (op->opcode == OP_UPDATE)
+	if (recall_covers(op, result))
 		recall_fill(core, op, version, result, m);
 	op_answer(core, op, m);
 }

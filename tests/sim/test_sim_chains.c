@@ -116,6 +116,15 @@ static void send_write(struct script *s, uint16_t node, uint32_t i, struct msg_c
 	w->token = send_step(s, node, step, s->as_txns, r);
 }
 
+/** True if the key exists when TRAP has its turn, and no earlier try can have been refused instead of this one. */
+static bool knows_version(const struct script *s, const struct chained_write *trap)
+{
+	bool exists = false;
+	for (const struct chained_write *w = s->writes; w != trap; w++)
+		exists |= !w->is_trap;
+	return exists && !s->as_txns && !trap->doubted;
+}
+
 static void on_answer(struct sim *sim, const struct sim_event *event, const struct msg *m)
 {
 	struct script *s = sim->on_answer_arg;
@@ -130,6 +139,10 @@ static void on_answer(struct sim *sim, const struct sim_event *event, const stru
 		if (decided && (r->status == KV_OK) == w->is_trap)
 			verdict_fail(&sim->verdict, "order", UINT32_MAX, "write %td of %s ended with %s",
 				     w - s->writes, s->key, status_name(r->status));
+
+		if (decided && w->is_trap && knows_version(s, w) && r->version.hlc == 0)
+			verdict_fail(&sim->verdict, "refusal", UINT32_MAX, "write %td of %s found no key",
+				     w - s->writes, s->key);
 
 		bool lost = percent(s, LOST_PCT);
 		w->token = 0;

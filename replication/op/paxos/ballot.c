@@ -257,7 +257,7 @@ void update_note_attempt(struct node_core *core, struct op *op, const struct wri
 	op->paxos.attempts[op->paxos.attempt_count++] = version;
 	op->paxos.attempt_open = true;
 	op->version = version;
-	if (op->opcode == OP_UPDATE)
+	if (recall_covers(op, c->result))
 		recall_note(core, op, c);
 }
 

@@ -13,12 +13,30 @@ struct recall_note {
 	const char *text;
 	struct msg_update_result update;
 	struct blob *value;
+
+	/* What a refusal was judged on. */
+	struct version found; /* none: the key was absent */
+	uint64_t value_hash, expires_ms;
+	uint8_t type;
 };
+
+/** The record that the response to C describes, or NULL. */
+static const struct record *found_by(const struct node_core *core, const struct op *op,
+				     const struct write_effect *c)
+{
+	if (c->status == KV_OK || op_judge(core, op) == SIGHT_HIDDEN)
+		return NULL;
+	return &op->best.rec;
+}
+
+static bool returns_found_value(const struct op *op) { return op->write.update.action != UPDATE_COLLECTION; }
 
 void recall_note(struct node_core *core, struct op *op, const struct write_effect *c)
 {
-	KV_ASSERT(op->opcode == OP_UPDATE);
-	struct blob *value = blob_new(write_returned(c));
+	KV_ASSERT(recall_covers(op, c->result));
+	const struct record *found = found_by(core, op, c);
+	bool has_value = found && found->has_value && returns_found_value(op);
+	struct blob *value = blob_new(has_value ? found->value : write_returned(c));
 	if (!value)
 		return; /* as if another coordinator had made the attempt */
 	struct recall_note *note = xmalloc(sizeof *note);
@@ -28,6 +46,13 @@ void recall_note(struct node_core *core, struct op *op, const struct write_effec
 				     .text = c->text,
 				     .update = c->update,
 				     .value = value};
+	if (found) {
+		note->found = found->org;
+		note->value_hash = found->value_hash;
+		note->expires_ms = found->expires_ms;
+		note->type = found->type;
+	}
+
 	op->paxos.notes = note;
 	core->op_bytes += value->size;
 }
@@ -63,6 +88,15 @@ static bool from_notes(struct node_core *core, const struct op *op, struct versi
 	if (note->value->size > 0 || (op->write.update.want_old && note->update.existed)) {
 		core_lend_value(core, m, note->value);
 		set_value(m, blob_slice(note->value));
+	}
+	if (note->status == KV_OK)
+		return true;
+
+	m->result.version = note->found;
+	if (returns_found_value(op)) {
+		m->result.value_hash = note->value_hash;
+		m->result.expires_ms = note->expires_ms;
+		m->result.type = note->type;
 	}
 	return true;
 }
@@ -110,9 +144,9 @@ static void from_packed(struct node_core *core, const struct op *op, struct vers
 void recall_fill(struct node_core *core, const struct op *op, struct version attempt, uint64_t result,
 		 struct msg *m)
 {
-	KV_ASSERT(op->opcode == OP_UPDATE);
+	KV_ASSERT(recall_covers(op, result));
 	enum update_action action = op->write.update.action;
-	if (from_notes(core, op, attempt, m))
+	if (from_notes(core, op, attempt, m) || op->opcode != OP_UPDATE)
 		return;
 	if (result == RESULT_FAILED || result == RESULT_CANCELLED) {
 		bool only_reason = result == RESULT_FAILED && update_can_return_old(action) && op->write.fence == 0;
