@@ -10,6 +10,7 @@ const char *restart_obstacle_text(uint64_t obstacle)
 		[RESTART_PEER_SECRET] = "its peer secret is missing or invalid",
 		[RESTART_DIRECTORY] = "it cannot write to its data or audit directory",
 		[RESTART_DISK] = "its disk is too full",
+		[RESTART_HUNG] = "reading its files hangs",
 	};
 	KV_ASSERT(obstacle != RESTART_POSSIBLE);
 	return obstacle < ARRAY_SIZE(texts) ? texts[obstacle] : "it lacks something that it needs";

@@ -14,6 +14,7 @@ enum restart_obstacle {
 	RESTART_PEER_SECRET = 4,
 	RESTART_DIRECTORY = 5,
 	RESTART_DISK = 6,
+	RESTART_HUNG = 7,
 };
 
 /** A clause such as "its disk is too full", which names no path. OBSTACLE is not 0, and may be one of a later release. Static storage. */

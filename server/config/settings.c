@@ -225,16 +225,13 @@ static void take_live(struct settings *s, const struct config *read)
 
 const char *settings_file(const struct settings *s) { return s->file; }
 
-enum kv_status settings_preview(const struct settings *s, struct config *ret, struct buf *why)
-{
-	return config_load(s->file, s->environment, ret, why);
-}
+const char *const *settings_environment(const struct settings *s) { return s->environment; }
 
 void settings_reload(struct settings *s)
 {
 	struct config read = {0};
 	CLEANUP(buf_release) struct buf why = BUF_INIT;
-	bool refused = settings_preview(s, &read, &why) != KV_OK;
+	bool refused = config_load(s->file, s->environment, &read, &why) != KV_OK;
 	atomic_store(&s->refused, refused);
 	if (refused) {
 		log_error("config.refused", L_BYTES("reason", buf_slice(&why)),

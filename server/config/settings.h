@@ -55,11 +55,9 @@ void settings_take_map(struct settings *s, const struct map_settings *map);
 /** limits.value_size in a cluster whose map has none. Unless CONFIG sets it, that keeps the default that it was formed with. */
 uint32_t settings_unmapped_value_size(const struct config *config);
 
-/** The configuration file, or NULL. */
+/** What settings_set_file was given, or NULL. */
 const char *settings_file(const struct settings *s);
-
-/** What a node would start with now, as config_load returns it. Nothing changes. */
-MUST_USE enum kv_status settings_preview(const struct settings *s, struct config *ret, struct buf *why);
+const char *const *settings_environment(const struct settings *s);
 
 /** Reads the file again and logs what changed, or why nothing did: then all stays as it is. */
 void settings_reload(struct settings *s);

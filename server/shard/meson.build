@@ -28,5 +28,6 @@ server_sources += files(
   'throttle.c',
   'unfold.c',
   'unfold_work.c',
+  'start_files.c',
   'upkeep.c',
 )

@@ -2,133 +2,110 @@
 #include "server/shard/restart_check.h"
 
 #include <errno.h>
-#include <unistd.h>
+#include <semaphore.h>
 
 #include "base/clock.h"
 #include "base/klog.h"
-#include "base/secret.h"
 #include "net/tls.h"
-#include "server/access/peer_gate.h"
 #include "server/shard/server_state.h"
+#include "server/shard/start_files.h"
 #include "server/sys/files.h"
-#include "storage/store_rocks.h"
 
-/* For what the watch misses: directories, and files that only a changed configuration names. */
-#define READ_AGAIN_US USEC_PER_MINUTE
+#define ANSWER_WAIT_US (50 * USEC_PER_MSEC) /* a later answer is taken by the next look */
+#define STOP_WAIT_US   USEC_PER_SEC
+#define HUNG_US        (10 * USEC_PER_SEC)
 
-/** Reading it could block, and whoever starts the node fills it again. */
-static bool is_pipe(const char *path) { return access(path, F_OK) == 0 && !secret_is_rereadable(path); }
+/** The thread that reads the files. It frees this when it ends. */
+struct restart_reader {
+	sem_t asked, answered;
+	atomic_bool is_reading;
 
-static bool has_tls_files(const struct config *c, struct error *err)
+	/* The thread's while it is reading. */
+	struct start_files files;
+	bool has_expired;
+	enum restart_obstacle found;
+	struct error err;
+};
+
+static void free_reader(struct restart_reader *reader)
 {
-	const struct tls_files files = {.ca = c->tls_ca_file, .cert = c->tls_cert_file, .key = c->tls_key_file};
-	if (!config_has_certificate(c) || is_pipe(files.ca) || is_pipe(files.cert) || is_pipe(files.key))
-		return true;
-
-	struct tls *tls = NULL;
-	enum kv_status status = tls_new(&files, &tls, err);
-	tls_free(tls);
-	return status == KV_OK;
+	start_files_release(&reader->files);
+	sem_destroy(&reader->asked);
+	sem_destroy(&reader->answered);
+	free(reader);
 }
 
-static bool has_encryption_key(const struct config *c, struct store *store, struct error *err)
+static void *reader_main(void *data)
 {
-	if (is_pipe(c->storage_encryption_key_file))
+	struct restart_reader *reader = data;
+	pthread_setname_np(pthread_self(), "kvd-restart");
+	for (;;) {
+		while (sem_wait(&reader->asked) != 0)
+			KV_ASSERT(errno == EINTR);
+
+		/* Only the last wake-up comes without a question. */
+		if (!atomic_load(&reader->is_reading))
+			break;
+
+		reader->found = start_files_judge(&reader->files, reader->has_expired, &reader->err);
+		atomic_store(&reader->is_reading, false);
+		sem_post(&reader->answered);
+	}
+	free_reader(reader);
+	return NULL;
+}
+
+static bool start_reader(struct restart_check *r, const struct server *s)
+{
+	r->reader = xcalloc(1, sizeof *r->reader);
+	sem_init(&r->reader->asked, 0, 0);
+	sem_init(&r->reader->answered, 0, 0);
+	start_files_init(&r->reader->files, s);
+	if (pthread_create(&r->thread, NULL, reader_main, r->reader) == 0)
 		return true;
 
-	CLEANUP(master_keys_wipe) struct master_keys keys = {0};
-	if (master_keys_add(&keys, c->storage_encryption_key_file, err) != KV_OK)
+	free_reader(TAKE_PTR(r->reader));
+	return false;
+}
+
+static bool await_answer(struct restart_check *r, usec_t patience_us)
+{
+	usec_t until_us = clock_mono_us() + patience_us;
+	const struct timespec until = {(time_t)(until_us / USEC_PER_SEC), (long)(until_us % USEC_PER_SEC) * 1000};
+	if (sem_clockwait(&r->reader->answered, CLOCK_MONOTONIC, &until) != 0)
 		return false;
 
-	CLEANUP(keyring_wipe) struct keyring ring = {0};
-	if (store_rocks_is_encrypted(store))
-		return keyring_load(rocks_space_directory(store), &keys, &ring, err) == KV_OK;
-
-	if (keys.count == 0)
-		return true;
-	(void)!error_set(err, KV_REFUSED, "a key is configured, but the store is not encrypted; see kvd --encrypt");
-	return false;
+	KV_ASSERT(!atomic_load(&r->reader->is_reading));
+	r->asked_us = 0;
+	return true;
 }
 
-static bool has_peer_secret(const struct config *c, struct error *err)
+/** False if there is no verdict yet. */
+static bool judge_files(struct restart_check *r, const struct server *s, usec_t now_us, enum restart_obstacle *ret,
+			struct error *err)
 {
-	if (is_pipe(c->peer_secret_file))
-		return true;
+	if (!r->reader && !start_reader(r, s))
+		return false;
 
-	struct peer_gate *gate = NULL;
-	enum kv_status status =
-		peer_gate_new(&(struct peer_gate_config){.secret_file = c->peer_secret_file}, &gate, err);
-	peer_gate_free(gate);
-	return status == KV_OK;
-}
-
-/** A start creates a directory that is missing. */
-static bool is_writable(const char *directory, struct error *err)
-{
-	if (access(directory, W_OK | X_OK) == 0 || errno == ENOENT)
-		return true;
-	(void)!error_set(err, KV_IO, "cannot write to %.150s: %s", directory, strerror(errno));
-	return false;
-}
-
-static enum restart_obstacle judge_config(const struct config *c, struct store *store, struct error *err)
-{
-	if (!has_tls_files(c, err))
-		return RESTART_TLS;
-	if (!has_encryption_key(c, store, err))
-		return RESTART_ENCRYPTION_KEY;
-	if (!has_peer_secret(c, err))
-		return RESTART_PEER_SECRET;
-	if (!is_writable(c->node_data_dir, err))
-		return RESTART_DIRECTORY;
-	if (c->audit_dir[0] == '/' && !is_writable(c->audit_dir, err))
-		return RESTART_DIRECTORY;
-	return RESTART_POSSIBLE;
-}
-
-static enum restart_obstacle read_files(struct server *s, struct error *err)
-{
-	const char *file = settings_file(&s->settings);
-	if (!file || is_pipe(file))
-		return judge_config(s->config, s->store, err);
-
-	CLEANUP(config_release) struct config next = {0};
-	CLEANUP(buf_release) struct buf why = BUF_INIT;
-	if (settings_preview(&s->settings, &next, &why) != KV_OK) {
-		(void)!error_set(err, KV_INVALID, "%.230s", buf_cstr(&why));
-		return RESTART_CONFIG;
+	if (r->asked_us == 0) {
+		r->asked_us = now_us;
+		r->reader->has_expired = s->tls && tls_expires(s->tls) <= clock_wall_us() / USEC_PER_SEC;
+		atomic_store(&r->reader->is_reading, true);
+		sem_post(&r->reader->asked);
 	}
-	return judge_config(&next, s->store, err);
-}
 
-static void watch_files(struct restart_check *r, const struct server *s)
-{
-	const struct config *c = s->config;
-	const char *file = settings_file(&s->settings);
-	const char *const paths[] = {file ? file : "",
-				     c->tls_ca_file,
-				     c->tls_cert_file,
-				     c->tls_key_file,
-				     c->storage_encryption_key_file,
-				     c->peer_secret_file};
-	_Static_assert(sizeof paths == sizeof r->paths, "all are watched");
-	memcpy(r->paths, paths, sizeof paths);
-	file_watch_init(&r->watch, r->paths, ARRAY_SIZE(r->paths));
-}
-
-static bool must_read_files(struct restart_check *r, struct server *s, usec_t now_us)
-{
-	if (r->read_us == 0 || now_us >= r->read_us + READ_AGAIN_US)
+	if (await_answer(r, ANSWER_WAIT_US)) {
+		*ret = r->reader->found;
+		*err = r->reader->err;
 		return true;
+	}
 
-	/* The cure may be in a file that is not watched. */
-	if (atomic_load(&r->obstacle) != RESTART_POSSIBLE)
-		return true;
+	if (now_us < r->asked_us + HUNG_US)
+		return false;
 
-	if (s->tls && tls_expires(s->tls) <= clock_wall_us() / USEC_PER_SEC)
-		return true;
-
-	return file_watch_differs(&r->watch);
+	*ret = RESTART_HUNG;
+	(void)!error_set(err, KV_IO, "reading its configuration, secrets or directories hangs; check their mounts");
+	return true;
 }
 
 static bool has_room(const struct server *s, uint64_t replay_size, struct error *err)
@@ -145,14 +122,9 @@ static bool has_room(const struct server *s, uint64_t replay_size, struct error 
 void restart_check_look(struct restart_check *r, struct server *s, uint64_t replay_size, usec_t now_us)
 {
 	struct error err = {0};
-	enum restart_obstacle found = RESTART_POSSIBLE;
-	if (!has_room(s, replay_size, &err)) {
-		found = RESTART_DISK;
-	} else if (must_read_files(r, s, now_us)) {
-		r->read_us = now_us;
-		watch_files(r, s);
-		found = read_files(s, &err);
-	}
+	enum restart_obstacle found = RESTART_DISK;
+	if (has_room(s, replay_size, &err) && !judge_files(r, s, now_us, &found, &err))
+		return;
 
 	if (found == atomic_load(&r->obstacle))
 		return;
@@ -163,4 +135,17 @@ void restart_check_look(struct restart_check *r, struct server *s, uint64_t repl
 			 L_STR("action",
 			       "the node runs on, but could not start again; fix this before you stop it"));
 	atomic_store(&r->obstacle, found);
+}
+
+void restart_check_release(struct restart_check *r)
+{
+	if (!r->reader)
+		return;
+
+	bool hangs = r->asked_us != 0 && !await_answer(r, STOP_WAIT_US);
+	sem_post(&TAKE_PTR(r->reader)->asked);
+	if (hangs)
+		pthread_detach(r->thread);
+	else
+		pthread_join(r->thread, NULL);
 }

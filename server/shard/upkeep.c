@@ -134,6 +134,7 @@ usec_t upkeep_tick(struct upkeep *u, struct server *s)
 
 void upkeep_release(struct upkeep *u)
 {
+	restart_check_release(&u->restart);
 	reclaim_free(u->reclaim);
 	brake_release(&u->brake);
 	*u = (struct upkeep){0};

@@ -18,10 +18,10 @@ import sys
 from cluster import contains, equal, run_tests, wait_for
 from disks import probes
 from nodes import Nodes, closed_port
-from resp import PATIENCE
+from resp import PATIENCE, get
 
 USAGE, UNAVAILABLE, CHECK_FAILED, REFUSED = 2, 5, 10, 11
-SYNC_HANGS_AT, CONTROL_SIZE = 20, 8192  # of struct preload_control in tests/cluster/preload.h
+SYNC_HANGS_AT, ACCESS_HANGS_AT, CONTROL_SIZE = 20, 36, 8192  # of struct preload_control in tests/cluster/preload.h
 SLOW = '--timeout', '30s'
 
 
@@ -150,6 +150,22 @@ def the_checks_of_writes_fail_while_writes_stall(*programs):
         wait_for('the checks to pass', lambda: probes(c) == [0, 0, 0, 200, 200, 200], PATIENCE)
 
 
+def a_node_with_a_mount_that_hangs_says_so_and_can_be_stopped(*programs):
+    with Nodes(*programs) as c, open(c.path('control'), 'w+b') as file:
+        file.truncate(CONTROL_SIZE)
+        secret = pathlib.Path(c.path('secret'))
+        secret.touch(0o600)
+        secret.write_text('s' * 64)
+        c.form('n1', LD_PRELOAD=os.path.abspath(sys.argv[3]), KVD_PRELOAD_CONTROL=file.name,
+               KVD_PEER_SECRET_FILE=str(secret))
+        with mmap.mmap(file.fileno(), CONTROL_SIZE) as control:
+            control[ACCESS_HANGS_AT] = 1
+            secret.touch()  # the node then checks all its files
+            wait_for('the reason', lambda: 'reading its files hangs' in get(c, 'n1', '/ok-to-stop')[1], PATIENCE)
+            c.processes['n1'].terminate()
+            equal(c.exit_code('n1'), 0)
+
+
 def a_fatal_signal_leaves_a_last_line_with_its_priority_for_the_journal(*programs):
     with Nodes(*programs) as c:
         log = pathlib.Path(c.dir, 'n1', 'log')
@@ -171,4 +187,5 @@ if __name__ == '__main__':
                         an_unmounted_disk_is_named_whichever_node_is_asked_first, a_name_stands_for_one_node,
                         a_peer_address_on_loopback_is_named, a_node_stops_when_its_files_are_gone,
                         the_checks_of_writes_fail_while_writes_stall,
+                        a_node_with_a_mount_that_hangs_says_so_and_can_be_stopped,
                         a_fatal_signal_leaves_a_last_line_with_its_priority_for_the_journal], *sys.argv[1:3]))

@@ -128,6 +128,15 @@ EXPORT int fsync(int fd) { return sync_with(SYS_fsync, fd); }
 
 EXPORT int fdatasync(int fd) { return sync_with(SYS_fdatasync, fd); }
 
+/* ---- mounts ---- */
+
+EXPORT int access(const char *path, int mode)
+{
+	while (control->access_hangs && mode == (W_OK | X_OK))
+		pass(HANG_LOOK_NS);
+	return (int)syscall(SYS_faccessat, AT_FDCWD, path, mode);
+}
+
 /* ---- room ---- */
 
 /** The log on standard error and sockets are not the disk. */

@@ -29,6 +29,7 @@ struct preload_control {
 	_Atomic uint32_t sync_delay_us; /* they take as much longer */
 	_Atomic uint32_t disk_full;     /* whatever makes a file longer gives ENOSPC */
 	_Atomic uint32_t log_delay_us;  /* of each write to standard error */
+	_Atomic uint32_t access_hangs;  /* checking a directory's rights waits until this is 0 again */
 	/* Told by the node. */
 	_Atomic uint32_t failures; /* faults that struck */
 	struct preload_file files[PRELOAD_FILES_MAX];

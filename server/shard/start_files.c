@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/shard/start_files.h"
+
+#include <errno.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/secret.h"
+#include "net/tls.h"
+#include "server/access/peer_gate.h"
+#include "server/shard/server_state.h"
+#include "storage/store_rocks.h"
+
+/* For what the watch misses: directories, and files that only a changed configuration names. */
+#define READ_AGAIN_US USEC_PER_MINUTE
+
+/** Reading it could block, and whoever starts the node fills it again. */
+static bool is_pipe(const char *path) { return access(path, F_OK) == 0 && !secret_is_rereadable(path); }
+
+static bool has_tls_files(const struct config *c, struct error *err)
+{
+	const struct tls_files files = {.ca = c->tls_ca_file, .cert = c->tls_cert_file, .key = c->tls_key_file};
+	if (!config_has_certificate(c) || is_pipe(files.ca) || is_pipe(files.cert) || is_pipe(files.key))
+		return true;
+
+	struct tls *tls = NULL;
+	enum kv_status status = tls_new(&files, &tls, err);
+	tls_free(tls);
+	return status == KV_OK;
+}
+
+static bool has_encryption_key(const struct start_files *f, const struct config *c, struct error *err)
+{
+	if (is_pipe(c->storage_encryption_key_file))
+		return true;
+
+	CLEANUP(master_keys_wipe) struct master_keys keys = {0};
+	if (master_keys_add(&keys, c->storage_encryption_key_file, err) != KV_OK)
+		return false;
+
+	CLEANUP(keyring_wipe) struct keyring ring = {0};
+	if (f->encrypted_store)
+		return keyring_load(f->encrypted_store, &keys, &ring, err) == KV_OK;
+
+	if (keys.count == 0)
+		return true;
+	(void)!error_set(err, KV_REFUSED, "a key is configured, but the store is not encrypted; see kvd --encrypt");
+	return false;
+}
+
+static bool has_peer_secret(const struct config *c, struct error *err)
+{
+	if (is_pipe(c->peer_secret_file))
+		return true;
+
+	struct peer_gate *gate = NULL;
+	enum kv_status status =
+		peer_gate_new(&(struct peer_gate_config){.secret_file = c->peer_secret_file}, &gate, err);
+	peer_gate_free(gate);
+	return status == KV_OK;
+}
+
+/** A start creates a directory that is missing. */
+static bool is_writable(const char *directory, struct error *err)
+{
+	if (access(directory, W_OK | X_OK) == 0 || errno == ENOENT)
+		return true;
+	(void)!error_set(err, KV_IO, "cannot write to %.150s: %s", directory, strerror(errno));
+	return false;
+}
+
+static enum restart_obstacle judge_config(const struct start_files *f, const struct config *c, struct error *err)
+{
+	if (!has_tls_files(c, err))
+		return RESTART_TLS;
+	if (!has_encryption_key(f, c, err))
+		return RESTART_ENCRYPTION_KEY;
+	if (!has_peer_secret(c, err))
+		return RESTART_PEER_SECRET;
+	if (!is_writable(c->node_data_dir, err))
+		return RESTART_DIRECTORY;
+	if (c->audit_dir[0] == '/' && !is_writable(c->audit_dir, err))
+		return RESTART_DIRECTORY;
+	return RESTART_POSSIBLE;
+}
+
+static enum restart_obstacle read_files(const struct start_files *f, struct error *err)
+{
+	if (!f->config_file || is_pipe(f->config_file))
+		return judge_config(f, &f->config, err);
+
+	CLEANUP(config_release) struct config next = {0};
+	CLEANUP(buf_release) struct buf why = BUF_INIT;
+	if (config_load(f->config_file, f->environment, &next, &why) != KV_OK) {
+		(void)!error_set(err, KV_INVALID, "%.230s", buf_cstr(&why));
+		return RESTART_CONFIG;
+	}
+	return judge_config(f, &next, err);
+}
+
+enum restart_obstacle start_files_judge(struct start_files *f, bool has_expired, struct error *err)
+{
+	usec_t now_us = clock_mono_us();
+	if (now_us < f->good_until_us && !has_expired && !file_watch_differs(&f->watch))
+		return RESTART_POSSIBLE;
+
+	file_watch_init(&f->watch, f->paths, ARRAY_SIZE(f->paths));
+	enum restart_obstacle found = read_files(f, err);
+
+	/* The cure for an obstacle may be in a file that is not watched. */
+	f->good_until_us = found == RESTART_POSSIBLE ? now_us + READ_AGAIN_US : 0;
+	return found;
+}
+
+void start_files_init(struct start_files *f, const struct server *s)
+{
+	const char *file = settings_file(&s->settings);
+	*f = (struct start_files){.environment = settings_environment(&s->settings)};
+	config_copy(s->config, &f->config);
+	if (file)
+		f->config_file = xstrdup(file);
+	if (store_rocks_is_encrypted(s->store))
+		f->encrypted_store = xstrdup(rocks_space_directory(s->store));
+
+	const struct config *c = &f->config;
+	const char *const paths[] = {
+		file ? f->config_file : "",     c->tls_ca_file,     c->tls_cert_file, c->tls_key_file,
+		c->storage_encryption_key_file, c->peer_secret_file};
+	_Static_assert(sizeof paths == sizeof f->paths, "all are watched");
+	memcpy(f->paths, paths, sizeof paths);
+}
+
+void start_files_release(struct start_files *f)
+{
+	config_release(&f->config);
+	free(f->config_file);
+	free(f->encrypted_store);
+}
