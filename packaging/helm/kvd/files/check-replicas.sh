@@ -41,6 +41,13 @@ done
 down=$(echo "$members" | grep '"down":true' | pods | tail -n 1)
 echo "$members" | grep -v '"down":true' | pods | while read -r ordinal member; do
 	[ -z "$down" ] || [ "$ordinal" -ge "${down% *}" ] || continue
-	answer=$(kvctl node ok-to-stop "$member" --timeout 10s 2>&1) ||
-		refuse "$answer; repair that first, or upgrade with updateStrategy=OnDelete and delete only the pods that are down"
+	answer=$(kvctl node ok-to-stop "$member" --timeout 10s 2>&1) && continue
+	case $answer in
+	*"no quorum"*) ;;
+	*"could not start again"*) # with the old pod's files, which this upgrade may be replacing
+		echo "warning: $answer" >&2
+		continue
+		;;
+	esac
+	refuse "$answer; repair that first, or upgrade with updateStrategy=OnDelete and delete only the pods that are down"
 done

@@ -9,7 +9,12 @@ sleep 13
 end=$(($(date +%s) + $2))
 while [ "$(date +%s)" -lt "$end" ]; do
 	# The certificate does not name the loopback address. Only a node that answers "not yet" is worth waiting for.
-	code=$(curl --silent --insecure --noproxy '*' --max-time 5 --output /dev/null --write-out '%{http_code}' "$1") || exit 0
-	[ "$code" = 503 ] || exit 0
+	answer=$(curl --silent --insecure --noproxy '*' --max-time 5 --write-out '%{http_code}' "$1") || exit 0
+	case $answer in
+	*"no quorum"*503) ;;
+	*"could not start again"*) exit 0 ;; # waiting does not change the files
+	*503) ;;
+	*) exit 0 ;;
+	esac
 	sleep 1
 done
