@@ -10,6 +10,7 @@ from pathlib import Path
 
 from cost_requests import STORED_KEYS, TXN_BUCKET, Kind, Request, put_stored
 from lockstep import SECOND, START_TIME, Conductor, Order, Process
+from redis_link import encode
 
 NODES = 3
 WAVE = 32  # requests that are sent together
@@ -128,16 +129,22 @@ class Cluster:
             return reply.count(b'\n') == reply_lines
 
         for link, request in zip(self.redis_links, requests):
-            link.sendall(request)
-        for link in self.redis_links:
+            self.conductor.send(link, request)
+        for link in self.redis_links[:len(requests)]:
             self.conductor.receive(link, is_complete)
 
-    def send(self, request: Request, count: int, reply_lines: int) -> None:
+    def set_order(self, order: str) -> None:
+        self.conductor.send(self.redis_links[0], encode('KV.ORDER', order))
+        self.conductor.receive(self.redis_links[0], lambda reply: reply.endswith(b'\n'))
+
+    def send(self, request: Request, count: int, reply_lines: int, pipelined: bool = False) -> None:
         assert count % WAVE == 0
         for first in range(0, count, WAVE):
             began = self.conductor.now
             requests = [request(first + i) for i in range(WAVE)]
-            if reply_lines:
+            if pipelined:
+                self.call_redis([b''.join(requests)], WAVE * reply_lines)
+            elif reply_lines:
                 self.call_redis(requests, reply_lines)
             else:
                 self.call_library(requests)
@@ -173,12 +180,15 @@ class Cluster:
     def measure(self, kind: Kind) -> Figures:
         """The figures for one request."""
         if kind.preparation:
-            self.send(kind.preparation, min(kind.count, kind.key_count), kind.reply_lines)
-        self.rest()
+            self.send(kind.preparation, kind.key_count, kind.reply_lines)
+        if kind.pipelined:
+            self.set_order(kind.order)
+        for _ in range(kind.rests):
+            self.rest()
         before = self.counters()
 
         self.conductor.order(Order.COUNT)
-        self.send(kind.request, kind.count, kind.reply_lines)
+        self.send(kind.request, kind.count, kind.reply_lines, kind.pipelined)
         self.conductor.run_to(self.conductor.now + TAIL_TIME)
         self.conductor.order(Order.DUMP)
 

@@ -19,8 +19,10 @@ STRIDE = 7919  # a prime, so that neighbours in time are none on disk
 CACHED_KEYS = 256  # of one kind
 CACHED_SIZE = 100
 TTL_SECONDS = 3600
+LARGE_SIZE = 256 << 10
 
 SWAP = "local old = redis.call('GET', KEYS[1]) redis.call('SET', KEYS[1], ARGV[1]) return old and 1 or 0"
+LIMIT = "redis.call('SET', KEYS[1], 0, 'EX', ARGV[1], 'NX') return redis.call('INCR', KEYS[1])"
 CHECK_AND_SET = """for i = 3, #KEYS do if redis.call('EXISTS', KEYS[i]) == 1 then return 0 end end
 redis.call('SET', KEYS[1], ARGV[1]) redis.call('INCR', KEYS[2]) return 1"""
 
@@ -35,6 +37,9 @@ class Kind:
     preparation: Request | None = None  # creates a key beforehand, without being counted
     reply_lines: int = 0  # on the Redis port; 0 for a line of cost/caller.c
     key_count: int = CACHED_KEYS
+    pipelined: bool = False  # the counted requests share one connection
+    order: str = 'connection'  # of that one; a release that refuses it keeps the connection's order
+    rests: int = 1  # after the preparation
 
 
 values = random.Random(1)
@@ -87,9 +92,17 @@ def check_and_set(number: int) -> bytes:
     return encode('EVAL', CHECK_AND_SET, len(keys), *keys, value())
 
 
+def limit(number: int) -> bytes:
+    return encode('EVAL', LIMIT, 1, cached_key('limit', number), TTL_SECONDS)
+
+
+def set_large(number: int) -> bytes:
+    return encode('SET', f'large/{number}', value(LARGE_SIZE))
+
+
 def repeated(name: str, request: Request, count: int = Kind.count, reply_lines: int = 0) -> Kind:
     """A kind that creates its own keys."""
-    return Kind(name, request, count, request, reply_lines)
+    return Kind(name, request, count, request, reply_lines, min(count, CACHED_KEYS))
 
 
 KINDS = [
@@ -112,4 +125,9 @@ KINDS = [
     repeated('redis_hset', lambda n: encode('HSET', cached_key('hash', n), 'field', value()), 512, reply_lines=1),
     repeated('redis_set_expire', refill, 512, reply_lines=2),
     Kind('redis_script_checks', check_and_set, 64, check_and_set, reply_lines=1, key_count=64),
+    Kind('redis_limiter', limit, 256, limit, reply_lines=1, pipelined=True, order='script-key'),
+    Kind('redis_keys_expired', lambda n: encode('KEYS', f'expired/{n % 32}/*'), 32, reply_lines=1, key_count=512,
+         preparation=lambda n: encode('SET', f'expired/{n % 32}/{n}', 1, 'EX', 1), rests=5),
+    Kind('redis_del_large', lambda n: encode('DEL', f'large/{n}'), 32, set_large, reply_lines=1, key_count=32,
+         pipelined=True),
 ]

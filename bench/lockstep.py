@@ -121,6 +121,11 @@ class Conductor:
                 raise RuntimeError(f'waited in vain for {what}')
             self.round(limit)
 
+    def send(self, link: socket.socket, data: bytes) -> None:
+        while data:
+            self.run_until('room to send', lambda: bool(select.select([], [link], [], 0)[1]))
+            data = data[link.send(data, socket.MSG_DONTWAIT):]
+
     def receive_some(self, link: socket.socket) -> bytes:
         self.run_until('a reply', lambda: bool(select.select([link], [], [], 0)[0]))
         return link.recv(1 << 16)
