@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Compares two builds on data beyond the caches: store reads, CPU, rates and latency, also on slow disks.
 
-usage: uncached.py OLD NEW [ROW]... [--seconds N] [--keys N] [--size BYTES]
+usage: uncached.py OLD NEW [ROW]... [--seconds N] [--rounds N] [--keys N] [--size BYTES]
 
 OLD and NEW are build directories with server/kvd. NEW also has cli/kvctl, and in bench/compare/ counters,
 slow_reads.so and, for the Redis rows, peerload. A cluster of each serves the same load in turns.
@@ -23,7 +23,7 @@ import run
 import servers
 import slices
 
-TURNS = 0, 1, 1, 0
+ROUND = 0, 1, 1, 0
 HOT_KEYS = 1000
 INTERVAL_MS = 250
 WARM_UPS_MAX = 30
@@ -103,7 +103,7 @@ def turn(cluster: Any, row: Row, options: argparse.Namespace) -> dict[str, float
 
 def compare(clusters: list[Any], row: Row, options: argparse.Namespace) -> str:
     turns: list[list[dict[str, float]]] = [[], []]
-    for index in TURNS:
+    for index in ROUND * options.rounds:
         turns[index].append(turn(clusters[index], row, options))
 
     cells = []
@@ -111,7 +111,10 @@ def compare(clusters: list[Any], row: Row, options: argparse.Namespace) -> str:
         old, new = (statistics.mean(one[unit] for one in side) for side in turns)
         cells.append(f'{unit} {old:.2f} to {new:.2f}' if unit == 'reads' else
                      f'{unit} {old:.0f} to {new:.0f} ({new / max(old, 1):.2f})')
-    return '; '.join(cells)
+
+    ratios = [after['CPU us'] / before['CPU us'] for before, after in zip(*turns)]
+    error = statistics.stdev(ratios) / len(ratios) ** 0.5
+    return '; '.join([*cells, f'standard error of the CPU ratio {error:.2f}'])
 
 
 def main() -> None:
@@ -119,8 +122,9 @@ def main() -> None:
     parser.add_argument('old')
     parser.add_argument('new')
     parser.add_argument('rows', nargs='*', metavar='ROW', default=list(ROWS), help=', '.join(ROWS))
-    parser.add_argument('--seconds', type=int, default=3, help='of each turn')
-    parser.add_argument('--keys', type=int, default=400000)
+    parser.add_argument('--seconds', type=int, default=1, help='of each turn')
+    parser.add_argument('--rounds', type=int, default=5, help='of four turns')
+    parser.add_argument('--keys', type=int, default=200000)
     parser.add_argument('--size', type=int, default=1000)
     options = parser.parse_args()
     if not set(options.rows) <= set(ROWS):
