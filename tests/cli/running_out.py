@@ -9,6 +9,7 @@ import os
 import pathlib
 import shutil
 import ssl
+import subprocess
 import sys
 
 from cluster import contains, equal, run_tests, wait_for
@@ -17,6 +18,7 @@ from resp import PATIENCE, Connection, address_of, get
 from tls import CA, KEY, certify, openssl
 
 DAY = 86400
+CHART_HOOK = pathlib.Path(__file__).resolve().parents[2] / 'packaging/helm/kvd/files/check-replicas.sh'
 
 
 def metric(c, name):
@@ -104,6 +106,16 @@ def a_node_that_could_not_start_again_is_not_ok_to_stop(c):
     c.retry('node', 'ok-to-stop', 'n1')
 
 
+def the_chart_allows_an_upgrade_that_may_replace_bad_files(c):
+    def warns():
+        hook = subprocess.run(['sh', CHART_HOOK, 'kvd', '3', 'localhost'], capture_output=True, text=True,
+                              env={**c.environment, 'PATH': f'{os.path.dirname(c.kvctl)}:{os.environ["PATH"]}'})
+        return hook.returncode == 0 and 'warning: n1 is not ok to stop' in hook.stderr
+
+    with replaced(c.path('n1.pem'), ''):
+        wait_for('a warning', warns, PATIENCE)
+
+
 def a_hinted_handoff_is_logged(c):
     c.kill('n3')
     with connect(c) as link:
@@ -132,6 +144,7 @@ TESTS = [
     the_limit_on_backups_is_reported_before_it_is_reached,
     the_certificate_of_an_idle_client_is_reported_until_it_leaves,
     a_node_that_could_not_start_again_is_not_ok_to_stop,
+    the_chart_allows_an_upgrade_that_may_replace_bad_files,
     a_hinted_handoff_is_logged,
     a_login_with_a_replaced_password_is_reported,
 ]
