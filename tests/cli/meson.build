@@ -127,7 +127,7 @@ test('kvctl_doctor', find_program('/usr/bin/python3'), args: [files('doctor.py')
 # Filling the disks six times takes minutes, so the quick tests follow one way out.
 foreach run : [['full_disks_backup', 'cli', 'removing_*'], ['full_disks_ways_out', 'slow', '*']]
   test(run[0], find_program('/usr/bin/python3'), args: [files('full_disks.py'), kvctl, kvd], suite: run[1], protocol: 'tap',
-    timeout: 900, depends: [kvctl, kvd], env: {'PYTHONDONTWRITEBYTECODE': '1', 'KV_TEST_FILTER': run[2]})
+    timeout: 900, priority: 2, depends: [kvctl, kvd], env: {'PYTHONDONTWRITEBYTECODE': '1', 'KV_TEST_FILTER': run[2]})
 endforeach
 # It keeps every core busy, so it runs alone, and in one phase only.
 test('txn_large', find_program('/usr/bin/python3'), args: [files('txn_large.py'), kvctl, kvd, kvd_third],

@@ -89,7 +89,7 @@ kv_tests += {'name': 'sim_stalls', 'suite': 'sim', 'sources': files('port/test_s
 kv_tests += {'name': 'sim_return', 'suite': 'sim', 'sources': files('port/test_sim_return.c'), 'deps': [sim_dep]}
 kv_tests += {'name': 'sim_session', 'suite': 'sim', 'sources': files('port/test_sim_session.c'), 'deps': [sim_dep]}
 kv_tests += {'name': 'sim_pages', 'suite': ['sim', 'seeds'], 'sources': files('pages/test_sim_pages.c', 'run/batch.c'), 'deps': [sim_dep],
-  'timeout': 900}
+  'timeout': 900, 'priority': 3}
 kv_tests += {'name': 'sim_held', 'suite': ['sim', 'seeds'], 'sources': files('held/test_sim_held.c', 'run/batch.c'), 'deps': [sim_dep],
   'timeout': 900}
 kv_tests += {'name': 'sim_redo_log', 'suite': 'sim', 'deps': [sim_dep], 'timeout': 300,
