@@ -2,9 +2,12 @@
 """Runs the compatibility tests side by side, in one process for each program and release, since they mostly wait.
 
 usage: together.py LOG CACHE BUILD      adds the results to LOG, as scripts/taplog.py does
+
+With KV_COMPAT_SHORT=1, as in CI, the programs of SHORTENED run only with the first release and the last.
 """
 
 import concurrent.futures
+import os
 import subprocess
 import sys
 
@@ -13,7 +16,15 @@ from builds import RELEASES, ROOT
 # The longest come first, so that none is left to run alone at the end.
 PROGRAMS = ('stored expiring held rolling leftovers programs archives locks encrypted channels typed deletions '
             'offers').split()
+# None of these opens a format that the others leave out.
+SHORTENED = 'rolling programs locks channels'.split()
 AT_ONCE = 4
+
+
+def releases_of(program):
+    if os.environ.get('KV_COMPAT_SHORT') == '1' and program in SHORTENED:
+        return RELEASES[0], RELEASES[-1]
+    return RELEASES
 
 
 def run(job):
@@ -25,6 +36,7 @@ def run(job):
 
 
 if __name__ == '__main__':
+    jobs = [(program, release.version) for program in PROGRAMS for release in releases_of(program)]
     with concurrent.futures.ThreadPoolExecutor(AT_ONCE) as pool:
-        codes = list(pool.map(run, [(program, release.version) for program in PROGRAMS for release in RELEASES]))
+        codes = list(pool.map(run, jobs))
     sys.exit(any(codes))
