@@ -114,7 +114,10 @@ def compare(clusters: list[Any], row: Row, options: argparse.Namespace) -> str:
 
     ratios = [after['CPU us'] / before['CPU us'] for before, after in zip(*turns)]
     error = statistics.stdev(ratios) / len(ratios) ** 0.5
-    return '; '.join([*cells, f'standard error of the CPU ratio {error:.2f}'])
+
+    # A read asks each file of level 0, so stores that have compacted at different times do not compare well.
+    files = ' to '.join(str(sum(map(len, cluster.tables()))) for cluster in clusters)
+    return '; '.join([*cells, f'standard error of the CPU ratio {error:.2f}', f'table files {files}'])
 
 
 def main() -> None:
