@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// usage: applications.js ADDRESS KIND WIDTH COUNT
+// usage: applications.js ADDRESS KIND WIDTH COUNT [ORDER]
 // Prepares a workload and prints "ready". After a line of input it runs COUNT operations, WIDTH at a time, and prints the seconds.
 const assert = require('node:assert/strict');
 const {once} = require('node:events');
@@ -9,6 +9,7 @@ const {RateLimiterRedis} = require('rate-limiter-flexible');
 
 const [address, kind] = process.argv.slice(2);
 const [width, count] = process.argv.slice(4).map(Number);
+const order = process.argv[6];
 const [host, port] = address.split(':');
 const connection = {host, port: Number(port)};
 const name = `${kind}${process.pid}`;
@@ -40,6 +41,8 @@ function repeat(operation) {
 async function connect() {
 	const link = new Redis(connection);
 	await link.ping();
+	if (order)
+		await link.call('KV.ORDER', order);
 	return link;
 }
 

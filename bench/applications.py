@@ -23,12 +23,15 @@ class Workload(NamedTuple):
     kind: str  # in applications.js
     width: int  # operations in flight
     rate: int  # operations for each second that a turn is meant to take
+    order: str = ''  # for KV.ORDER
 
 
 # Each also exists with the ending _old.
 ROWS = {'app_add_1': Workload('add', 1, 300), 'app_add_32': Workload('add', 32, 1000),
         'app_work_1': Workload('work', 1, 200), 'app_work_32': Workload('work', 32, 500),
         'app_limiter': Workload('limiter', 32, 3000), 'app_sessions': Workload('sessions', 32, 3000),
+        'app_limiter_by_key': Workload('limiter', 32, 3000, 'script-key'),
+        'app_sessions_by_key': Workload('sessions', 32, 3000, 'key'),
         'app_push': Workload('push', 32, 2000), 'app_push_pool': Workload('pool', 32, 2000)}
 
 
@@ -47,10 +50,16 @@ def processes(*those: Any) -> list[int]:
     return [pid for server in those for parent in server.pids() for pid in machine.children(parent)]
 
 
+def takes_order(server: Any) -> bool:
+    """A baseline keeps the connection's order, also if it is an earlier kvd."""
+    return isinstance(server, servers.Kvd) and 'KVD' not in server.variables
+
+
 def turn(server: Any, bystander: Any, workload: Workload, count: int) -> dict[str, float]:
     """What COUNT operations take in all."""
     argv = ['node', os.path.join(HERE, 'applications.js'), server.address, workload.kind, str(workload.width)]
-    with subprocess.Popen([*argv, str(count)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+    order = workload.order if takes_order(server) else ''
+    with subprocess.Popen([*argv, str(count), order], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
                           env={**os.environ, 'NODE_PATH': MODULES}) as load:
         try:
             if not load.stdout or load.stdout.readline() != 'ready\n':

@@ -33,6 +33,7 @@ class Redis(servers.Redis):
 
     def __init__(self, tools: Any, folder: str) -> None:
         super().__init__(tools, folder, replicas=2)
+        self.waits = False
 
 
 class Valkey(Redis):
@@ -42,16 +43,6 @@ class Valkey(Redis):
 
     def program(self) -> str:
         return 'valkey-server'
-
-
-class DurableValkey(Valkey):
-    """Each SET is followed by WAITAOF 1 1."""
-
-    promise = 'a put is synced by the primary and one replica; a failover to the other may lose it'
-
-    def load(self, *arguments: Any) -> list[str]:
-        *argv, address = super().load(*arguments)
-        return [*argv, '--wait-aof', '1', address]
 
 
 class KvdStrongWrites(txns.KvdTxns):
@@ -93,10 +84,5 @@ def run(bench: Any, pair: Any, row: Any, target: Any) -> None:
         for kind in kinds:
             against(bench, pair, row, target, kvd, kind, keys)
         bench.stop(kvd)
-    for name, ours in ('put_strong_waitaof', servers.Kvd), ('cluster_set_waitaof', servers.KvdRedisPort):
-        if Valkey in installed and bench.wants(name):
-            both = bench.start(ours, keys=keys), bench.start(DurableValkey, keys=keys)
-            bench.emit(row(name, 'valkey 1+2 WAITAOF 1 1', *pair(bench.plan, *both, 'put', keys=keys), keys=keys))
-            bench.stop(*both)
     if bench.wants('put_strong_writes'):
         strong_writes(bench, pair, row, target, keys)

@@ -29,6 +29,7 @@ import queues
 import regions
 import scans
 import servers
+import sizing
 import slices
 import transfer
 import tenants
@@ -191,7 +192,7 @@ class Bench:
     # ---- Points 1 and 2: three nodes ----
 
     def three_nodes(self):
-        against_etcd = ('put_strong', 'get_strong', 'get_eventual', 'put_shared', 'get_shared')
+        against_etcd = ('put_strong', 'get_strong', 'get_eventual')
         names = (*against_etcd, 'put_eventual', 'put_strong_redis', *FLOORS, 'unpipelined_floor', 'unpipelined')
         if not self.wants(*names):
             return
@@ -219,9 +220,6 @@ class Bench:
             target('times etcd per CPU', theirs['cpu_us'] / ours['cpu_us'], 7, at_least=True)])
         self.compare('get_eventual', kvd, etcd, 'etcd serializable', 'get_eventual',
                      lambda ours, theirs: [target('CPU us a get', ours['cpu_us'], 17)])
-        if not self.quick:
-            self.compare('put_shared', kvd, etcd, 'etcd', 'put_strong', clients=1, depth=CLIENTS)
-            self.compare('get_shared', kvd, etcd, 'etcd', 'get_strong', clients=1, depth=CLIENTS)
         self.stop(etcd)
 
     def against_floor(self, kvd, name):
@@ -340,7 +338,7 @@ class Bench:
         more, less = pair(self.plan, kvd, peer, operation, **load)
         ratio = more['cpu_us'] / less['cpu_us']
         targets = [target('times the CPU of the smaller', ratio, limit)] if limit else []
-        self.emit(row(name, peer_name, more, less, targets, ratio=ratio, ratio_of='cost'))
+        self.emit(row(name, peer_name, more, less, targets, ratio=ratio, ratio_of='cost', keys=load.get('keys', self.plan.keys)))
 
     def more_keys(self):
         if not self.wants('ten_times_the_keys_put', 'ten_times_the_keys_get'):
@@ -351,8 +349,10 @@ class Bench:
             self.growth(name, f'kvd with {few} keys', operation, more, less, 1.25, keys=many, peer_keys=few)
         self.stop(less, more)
 
+    def sizing_a_cluster(self) -> None:
+        sizing.run(self, row)
+
     def cold_data(self):
-        cold.three_nodes(self)
         cold.one_node(self)
 
     def more_nodes(self):
@@ -362,11 +362,13 @@ class Bench:
             less, more = (self.start(servers.QuorumFloor, operation=operation, records=self.plan.keys, nodes=nodes) for nodes in (3, 9))
             self.growth(name, 'the floor with 3 processes', operation, more, less, None)
             self.stop(less, more)
-        if not self.wants('nine_nodes_put', 'nine_nodes_get'):
+        operations = {'nine_nodes_mixed': 'mixed', 'nine_nodes_put': 'put_strong', 'nine_nodes_get': 'get_strong'}
+        if not self.wants(*operations):
             return
-        less, more = self.start(servers.Kvd), self.start(servers.Kvd, nodes=9)
-        for name, operation in (('nine_nodes_put', 'put_strong'), ('nine_nodes_get', 'get_strong')):
-            self.growth(name, 'kvd with 3 nodes', operation, more, less, 1.1, clients=3 * CLIENTS, peer_clients=CLIENTS)
+        keys = self.plan.keys // 10
+        less, more = self.start(servers.Kvd, keys=keys), self.start(servers.Kvd, keys=keys, nodes=9)
+        for name, operation in operations.items():
+            self.growth(name, 'kvd with 3 nodes', operation, more, less, 1.1, clients=3 * CLIENTS, peer_clients=CLIENTS, keys=keys)
         self.stop(less, more)
 
     def anti_entropy(self):
@@ -608,7 +610,7 @@ class Bench:
         self.quick = quick
         groups = [self.three_nodes, self.one_node]
         if not quick:
-            groups += [self.redis_port, self.port_of_three_nodes, self.pipelines_in_order, self.scripts_and_collections, self.collections_of_any_size, self.job_queues, self.through_libraries, self.growing, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.overloaded, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.hot_counter, self.ordered_scans, self.transactions, self.across_regions, self.watched, self.archives, self.held_writes, self.moving, self.transfers, self.more_nodes, self.more_keys, self.cold_data, self.beyond_the_caches]
+            groups += [self.sizing_a_cluster, self.redis_port, self.port_of_three_nodes, self.pipelines_in_order, self.scripts_and_collections, self.collections_of_any_size, self.job_queues, self.through_libraries, self.growing, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.overloaded, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.hot_counter, self.ordered_scans, self.transactions, self.across_regions, self.watched, self.archives, self.held_writes, self.moving, self.transfers, self.more_nodes, self.more_keys, self.cold_data, self.beyond_the_caches]
         good = True
         for group in groups:
             try:

@@ -3,7 +3,7 @@
 Measures kvd and its peers.
 
 usage: run.py BUILD [--quick] [--json] [--page | --only ROW,ROW] [--keys N] [--seconds N] [--turns N] [--dir DIR]
-       run.py BUILD --report FILE
+       run.py BUILD --report
 
 BUILD is a build directory with -Dbench=true. Run through scripts/bench, which makes it.
 """
@@ -18,10 +18,12 @@ import subprocess
 import sys
 import tempfile
 import time
+from pathlib import Path
 
 import machine
 import report
 import rows
+from draft import Draft
 
 
 class Tools:
@@ -41,7 +43,7 @@ class Tools:
         return self.path('peers/redis-server')
 
     def versions(self) -> list[str]:
-        programs = {'etcd': self.etcd(), 'Redis': self.redis(), 'Valkey': 'valkey-server', 'Kvrocks': 'kvrocks'}
+        programs = {'etcd': self.etcd(), 'Redis': self.redis(), 'Valkey': 'valkey-server'}
         told = {name: subprocess.run([path, '--version'], capture_output=True, text=True).stdout for name, path in programs.items() if shutil.which(path)}
         return [' '.join([name, *re.findall(r'\d+\.\d+\.\d+', text)[:1]]) for name, text in told.items()]
 
@@ -51,15 +53,22 @@ def parse(words):
     parser.add_argument('build', help=argparse.SUPPRESS)
     parser.add_argument('--quick', action='store_true', help='the main rows only, briefly: under five minutes')
     parser.add_argument('--json', action='store_true', help='one JSON object a row, as soon as it is known')
-    parser.add_argument('--page', action='store_true', help='the rows of docs/reference/benchmarks.md only')
-    parser.add_argument('--only', metavar='ROW,...', help='these rows only, with * for any text; without --quick they take the place of earlier ones in docs/reference/benchmarks.md')
+    parser.add_argument('--page', action='store_true', help='the rows of docs/reference/benchmarks.md, which it rewrites; resumes an interrupted run')
+    parser.add_argument('--only', metavar='ROW,...', help='these rows only, with * for any text')
     parser.add_argument('--keys', type=int, metavar='N', help='different keys')
     parser.add_argument('--seconds', type=int, metavar='N', help='of each run')
     parser.add_argument('--turns', type=int, metavar='N', help='a short row: A B B A so many times, without waiting for a compaction')
     parser.add_argument('--dir', metavar='DIR', help='where data goes: the disk to measure')
     parser.add_argument('--old-kvd', metavar='PROGRAM', help='the kvd of an earlier release, for the rows that compare with it')
     parser.add_argument('--report', action='store_true', help='measure nothing: write docs/reference/benchmarks.md from docs/reference/benchmarks.json')
-    return parser.parse_args(words)
+    options = parser.parse_args(words)
+    if options.page and (options.quick or options.only or options.keys or options.seconds or options.turns):
+        parser.error('--page has fixed rows and sizes, which its text describes; choose others with --only')
+    if options.page and not shutil.which('valkey-server'):
+        parser.error('--page compares with Valkey; put valkey-server into PATH, or install micromamba, which then fetches it')
+    if options.page and os.geteuid() != 0:
+        parser.error('--page cuts off a server in a network namespace; run it as root')
+    return options
 
 
 def build_name():
@@ -69,22 +78,6 @@ def build_name():
         return subprocess.run(['git', '-C', report.ROOT, *words, '--', *paths], capture_output=True, text=True).stdout.strip()
     commit = git('log', '-1', '--format=%h', '--abbrev=8') if shutil.which('git') else ''
     return commit + ('-dirty' if git('status', '--porcelain') else '') if commit else 'unknown'
-
-
-def save(plan, tools, row):
-    """Keeps a result for the report, in place of an earlier one of that row, with what it was measured on."""
-    with open(report.RESULTS, encoding='utf-8') as file:
-        before = json.load(file)
-    kept = [{**one, 'cpu': one.get('cpu', before['about']['cpu'])} for one in before['rows']]
-    measured = [peer for peer in tools.versions() if peer.split()[0].lower() in (row['peer'] or '').lower()]
-    peers = {peer.split()[0]: peer for peer in before['about'].get('peers', []) + measured}
-    at = next((i for i, one in enumerate(kept) if one['row'] == row['row']), len(kept))
-    kept[at:at + 1] = [{**row, 'cpu': machine.settings()['cpu']}]
-    about = {**machine.settings(), 'peers': list(peers.values()), 'keys': plan.keys, 'value_size': rows.VALUE_SIZE, 'clients': rows.CLIENTS,
-             'seconds_a_turn': plan.turn_seconds, 'when': time.strftime('%Y-%m-%d %H:%M UTC', time.gmtime())}
-    with open(report.RESULTS, 'w', encoding='utf-8') as file:
-        json.dump({'about': about, 'rows': kept}, file, indent=1)
-        file.write('\n')
 
 
 def show(row):
@@ -107,8 +100,10 @@ def main(words):
         report.write()
         return 0
     tools = Tools(options.build, options.old_kvd)
-    only = report.PAGE_ROWS if options.page else options.only.split(',') if options.only else None
     build = build_name()
+    about = {'build': build, **machine.settings(), 'peers': tools.versions()}
+    draft = Draft(Path(options.dir or tools.build, 'page.json'), about) if options.page else None
+    only = draft.missing() if draft else options.only.split(',') if options.only else None
     folder = tempfile.mkdtemp(prefix='bench-', dir=options.dir or tools.build)
     results = []
 
@@ -122,8 +117,8 @@ def main(words):
             print(json.dumps(row), flush=True)
         else:
             show(row)
-        if not options.quick:
-            save(plan, tools, row)
+        if draft:
+            draft.add(row)
 
     def end(*_):
         raise KeyboardInterrupt
@@ -140,8 +135,12 @@ def main(words):
         bench.stop()
         shutil.rmtree(folder, ignore_errors=True)
     rows.say(f'{len(results)} rows in {time.monotonic() - began:.0f} s')
-    if results and not options.quick:
-        report.write()
+    if draft and draft.missing():
+        rows.say(f'the page is unchanged, because {", ".join(draft.missing())} failed; run --page again for those')
+        return 1
+    if draft:
+        draft.publish()
+        return 0
     return 0 if good and results else 1
 
 

@@ -142,8 +142,11 @@ class Kvd(Server):
 
     def load(self, operation, clients, depth, keys, size, seconds, interval_ms):
         relaxed = ['--no-sync'] if operation == 'put_eventual' else []
-        return self.bench(self.MIXES[operation], '--clients', clients, '--threads', 1, '--inflight', depth, '--keys', keys,
-                          '--size', size, '--duration', f'{seconds}s', '--interval', f'{interval_ms}ms', '-o', 'jsonl', *relaxed)
+        return self.mixed_load(self.MIXES[operation], clients, depth, keys, size, seconds, interval_ms) + relaxed
+
+    def mixed_load(self, mix: str, clients: int, depth: int, keys: int, size: int, seconds: int, interval_ms: int) -> list[str]:
+        return self.bench(mix, '--clients', clients, '--threads', 1, '--inflight', depth, '--keys', keys,
+                          '--size', size, '--duration', f'{seconds}s', '--interval', f'{interval_ms}ms', '-o', 'jsonl')
 
     def preload(self, keys, size):
         self.run(self.bench('get@strong=1', '--preload', '--ops', 1, '--clients', 4, '--inflight', 64, '--keys', keys,
@@ -264,7 +267,7 @@ class Redis(Server):
 
     def __init__(self, tools, folder, replicas=0, relaxed=False):
         super().__init__(tools, folder)
-        self.replicas, self.relaxed = replicas, relaxed
+        self.replicas, self.waits = replicas, replicas > 0 and not relaxed
         ports = free_ports(1 + replicas)
         self.address = f'127.0.0.1:{ports[0]}'
         self.port = ports[0]
@@ -297,8 +300,8 @@ class Redis(Server):
 
     def load(self, operation, clients, depth, keys, size, seconds, interval_ms):
         return self.peerload('redis', operation.split('_')[0], [self.address], '--clients', clients, '--depth', depth, '--keys',
-                             keys, '--size', size, '--seconds', seconds, '--interval-ms', interval_ms, '--wait',
-                             0 if self.relaxed else min(1, self.replicas))
+                             keys, '--size', size, '--seconds', seconds, '--interval-ms', interval_ms,
+                             *(['--wait', 1] if self.waits else []))
 
     def preload(self, keys, size):
         self.run(self.peerload('redis', 'preload', [self.address], '--clients', 4, '--depth', 64, '--keys', keys, '--size', size))
@@ -308,7 +311,7 @@ class KvdRedisPort(Kvd):
     """kvd, asked through its Redis port by the load that Redis gets."""
 
     name = 'kvd-redis'
-    replicas, relaxed = 0, False
+    waits = False
     load, preload = Redis.load, Redis.preload
 
     def __init__(self, tools, folder, **options):
@@ -322,7 +325,7 @@ class Kvrocks(Server):
 
     name = 'kvrocks'
     promise = 'a put is synced'
-    replicas, relaxed = 0, False
+    waits = False
     load, preload = Redis.load, Redis.preload
 
     def __init__(self, tools, folder):

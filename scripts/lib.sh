@@ -137,3 +137,10 @@ configure() {
 		return 1
 	}
 }
+
+# install_node_libraries DIRECTORY: the Redis libraries that the tests and benchmarks use.
+install_node_libraries() {
+	mkdir -p "$1"
+	cp "$ROOT/tests/libraries/package.json" "$ROOT/tests/libraries/package-lock.json" "$1"
+	(cd "$1" && npm ci --ignore-scripts --no-audit --no-fund)
+}

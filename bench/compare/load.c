@@ -62,7 +62,7 @@ static void print_figures(const struct hist *h, usec_t took_us)
 	printf("{\"seconds\":%.6f,\"per_second\":%.3f,\"statuses\":{\"OK\":%llu,\"BAD\":%llu},\"operations\":["
 	       "{\"operation\":\"%s\",\"count\":%llu,\"p50_us\":%llu,\"p99_us\":%llu,\"p999_us\":%llu,\"max_us\":%llu",
 	       seconds, rate, (unsigned long long)h->count, (unsigned long long)load.bad,
-	       load.options.kind == LOAD_GET ? "get" : "put", (unsigned long long)h->count,
+	       load.options.writes == 0 ? "get" : "put", (unsigned long long)h->count,
 	       (unsigned long long)hist_quantile(h, 500), (unsigned long long)hist_quantile(h, 990),
 	       (unsigned long long)hist_quantile(h, 999), (unsigned long long)(h->count ? h->max : 0));
 }
@@ -92,6 +92,7 @@ static void end_interval(usec_t now_us)
 static bool draw(struct load_lane *lane)
 {
 	const struct load_options *options = &load.options;
+	lane->kind = rng_below(&load.rng, 100) < options->writes ? LOAD_PUT : LOAD_GET;
 	if (!options->preload) {
 		lane->number = rng_below(&load.rng, options->keys);
 		lane->count = MAX(options->txn, 1u);
@@ -115,7 +116,7 @@ static void send_lane(struct load_lane *lane)
 		conn->first = lane;
 	conn->last = lane;
 	conn->dirty = true;
-	conn->options->driver->request(conn, lane, conn->options->kind);
+	conn->options->driver->request(conn, lane, lane->kind);
 }
 
 static void next(struct load_lane *lane)
@@ -333,6 +334,8 @@ static void set_option(struct load_options *o, const char *name, const char *val
 		o->seconds = number(value, 1, 3600);
 	else if (strcmp(name, "--interval-ms") == 0)
 		o->interval_ms = number(value, 1, 60000);
+	else if (strcmp(name, "--writes") == 0)
+		o->writes = (uint32_t)number(value, 0, 100);
 	else if (strcmp(name, "--wait-aof") == 0)
 		o->wait_aof = number(value, 0, 1);
 	else if (strcmp(name, "--wait") == 0)
@@ -361,7 +364,7 @@ int main(int argc, char **argv)
 					     .value_size = 100,
 					     .seconds = 10};
 	load.options.preload = strcmp(argv[2], "preload") == 0;
-	load.options.kind = strcmp(argv[2], "get") == 0 ? LOAD_GET : LOAD_PUT;
+	load.options.writes = strcmp(argv[2], "get") == 0 ? 0 : 100;
 	int at = 3;
 	for (; at + 1 < argc && strncmp(argv[at], "--", 2) == 0; at += 2)
 		set_option(&load.options, argv[at], argv[at + 1]);

@@ -21,7 +21,7 @@ struct load_options {
 	const struct load_driver *driver;
 	char **addresses; /* host:port; connections take turns */
 	size_t address_count;
-	enum load_kind kind;
+	uint32_t writes;         /* percent of the requests */
 	uint32_t clients, depth; /* connections, and requests on each */
 	uint64_t keys;
 	uint32_t key_size, value_size;
@@ -40,6 +40,7 @@ struct load_conn;
 /** One request that may be under way. */
 struct load_lane {
 	struct load_conn *conn;
+	enum load_kind kind;
 	usec_t start_us;
 	uint64_t number; /* of its key, the first one of a batch */
 	uint32_t count;  /* keys: more than 1 in a batch only */

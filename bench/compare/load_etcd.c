@@ -130,7 +130,7 @@ static int on_close(nghttp2_session *session, int32_t id, uint32_t error, void *
 	if (!stream)
 		return 0;
 	bool good = error == 0 && stream->status_good;
-	if (conn->options->kind == LOAD_GET) /* the value must be in it */
+	if (stream->lane->kind == LOAD_GET) /* the value must be in it */
 		good = good &&
 		       stream->answer_size > (size_t)conn->options->value_size * MAX(conn->options->page, 1u);
 	struct load_lane *lane = stream->lane;

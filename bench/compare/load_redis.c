@@ -28,9 +28,10 @@ static void redis_close(struct load_conn *conn)
 	free(redis);
 }
 
-static bool waits(const struct load_options *options)
+static bool waits(const struct load_lane *lane)
 {
-	return options->kind == LOAD_PUT && options->wait > 0 && !options->preload;
+	const struct load_options *options = lane->conn->options;
+	return lane->kind == LOAD_PUT && options->wait > 0 && !options->preload;
 }
 
 static void append_mset(struct load_conn *conn, const struct load_lane *lane)
@@ -128,10 +129,10 @@ static void redis_request(struct load_conn *conn, struct load_lane *lane, enum l
 	buf_printf(&conn->out, "*3\r\n$3\r\nSET\r\n$%zu\r\n%s\r\n$%u\r\n", size, key, options->value_size);
 	buf_append(&conn->out, load_value(options), options->value_size);
 	buf_append_str(&conn->out, "\r\n");
-	if (waits(options) && options->wait_aof)
+	if (waits(lane) && options->wait_aof)
 		buf_printf(&conn->out, "*4\r\n$7\r\nWAITAOF\r\n$1\r\n1\r\n$1\r\n%u\r\n$4\r\n5000\r\n",
 			   options->wait);
-	else if (waits(options))
+	else if (waits(lane))
 		buf_printf(&conn->out, "*3\r\n$4\r\nWAIT\r\n$1\r\n%u\r\n$4\r\n5000\r\n", options->wait);
 }
 
@@ -156,7 +157,7 @@ static bool take_line(struct load_conn *conn, const char *line)
 	}
 	if (line[0] != '+' && line[0] != ':' && line[0] != '-')
 		return false;
-	if (waits(conn->options) && !redis->second) {
+	if (conn->first && waits(conn->first) && !redis->second) {
 		redis->second = true;
 		redis->set_good = line[0] == '+';
 		return true;

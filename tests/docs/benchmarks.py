@@ -1,11 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Checks that the tables and the plot of docs/reference/benchmarks.md match the results in docs/reference/benchmarks.json.
+"""Checks that the tables of docs/reference/benchmarks.md match the results in docs/reference/benchmarks.json.
 
 usage: benchmarks.py ROOT      (TAP on stdout)
 """
 
 import os
 import sys
+import tempfile
+from pathlib import Path
+
+
+def only_the_same_commit_and_machine_resume():
+    from draft import Draft
+    about = {'build': 'a', 'cpu': 'x'}
+    with tempfile.TemporaryDirectory() as folder:
+        path = Path(folder, 'page.json')
+        Draft(path, about).add({'row': 'join'})
+        return ['join' in Draft(path, about | change).missing() for change in ({}, {'build': 'b'}, {'cpu': 'y'})] == [False, True, True]
 
 
 def main(root):
@@ -21,11 +32,8 @@ def main(root):
         print(f'{"ok" if same else "not ok"} {number} - {os.path.relpath(path, root)}')
         if not same:
             print('# run scripts/bench --report')
-    rows = [{'row': name, 'build': build, 'when': when} for name, build, when in (
-        ('put_strong', 'a', '1'), ('put_strong_redis', 'a', '1'), ('put_strong_waitaof', 'b', '2'), ('get_eventual', 'b', '2'),
-        ('echo', 'b', '2'), ('join', None, '3'))]
-    one = set(report.shown_rows(rows)) == {'put_strong', 'put_strong_redis', 'get_eventual'}
-    print(f'{"ok" if one else "not ok"} {len(made) + 1} - results of different builds are not mixed in a line')
+    one = only_the_same_commit_and_machine_resume()
+    print(f'{"ok" if one else "not ok"} {len(made) + 1} - the page mixes neither commits nor machines')
     return 1 if failed or not one else 0
 
 
