@@ -32,6 +32,7 @@ def a_test_cluster_starts_and_serves(kvctl, kvd):
 
 
 def programs_started_by_a_test_inherit_no_settings(kvctl, kvd):
+    os.environ.pop('KV_TEST_SHARDS', None)  # which sets KVD_SHARDS on purpose
     for folder, module in ('cli', 'cluster'), ('docs', 'blocks'):
         inherited = python(folder, f'import {module}, os; os.system("env")')
         names = {line.partition('=')[0] for line in inherited.splitlines()}

@@ -156,4 +156,5 @@ def main(kvctl, kvd, path, write):
 
 
 if __name__ == '__main__':
+    os.environ.pop('KVD_SHARDS', None)  # the transcript lists the settings
     sys.exit(main(*sys.argv[1:4], '--write' in sys.argv[4:]))

@@ -226,7 +226,7 @@ def subscribers_share_a_watch_that_outlives_the_first_of_them(c):
         equal([r.read()[2] for r in listeners[4:]], [b'__keyspace@7__:k:%d' % i for i in range(4, 40)])
         equal([r('PING') for r in listeners[:4]], ['+PONG'] * 4)
         wait_for('the metrics', lambda: metric(c, 2, b'kvd_watch_events_total')[0] >= events + 36)
-        equal(max(metric(c, 2, b'kvd_watches ')[0] - watches, 2), 2)  # one for each shard
+        assert metric(c, 2, b'kvd_watches ')[0] - watches <= int(SEVERAL_SHARDS)  # one for each shard
 
 
 def a_subscriber_whose_node_missed_the_history_is_told_so(c):
