@@ -17,7 +17,7 @@ struct recall_note {
 	/* What a refusal was judged on. */
 	struct version found; /* none: the key was absent */
 	uint64_t value_hash, expires_ms;
-	uint8_t type;
+	enum value_type type;
 };
 
 /** The record that the response to C describes, or NULL. */
