@@ -29,6 +29,7 @@ struct watch_node {
 	hlc_t position; /* as of the last cursor */
 	uint8_t state;  /* enum cursor_state */
 	bool joined;    /* later notes come from the follower, or are covered by a lag */
+	bool resharded; /* dirty keys may have notes from journals that the node no longer has */
 };
 
 /** A core whose last note for the watch is above its node's position. */
@@ -54,6 +55,7 @@ struct reply_event {
 struct poll {
 	bool open;
 	bool keys_only;
+	bool unfolds;       /* the server replaces the roots of large collections with whole values */
 	bool may_want_mark; /* it wants none, but its client may soon */
 	bool failing;       /* the last request of a listing has failed */
 	bool full;          /* something did not fit */
@@ -63,7 +65,8 @@ struct poll {
 	uint32_t limit;
 	struct reply_event *events;
 	uint32_t count, capacity;
-	size_t bytes; /* of their keys and values */
+	size_t bytes;            /* of their keys and values */
+	uint64_t unfolded_bytes; /* of those whole values, as their roots estimate them */
 };
 
 enum watch_stage {
@@ -126,6 +129,16 @@ static inline struct watch *watch_of_follow(const struct ilink *link)
 	return container_of(link, struct watch, follow_link);
 }
 
+/** NULL unless the watch keeps a position for that core. */
+static inline struct watch_core *watch_find_core(const struct watch *w, node_id node, uint32_t from_core)
+{
+	for (uint32_t i = 0; i < w->core_count; i++) {
+		if (w->cores[i].at.node == node && w->cores[i].at.core == from_core)
+			return &w->cores[i];
+	}
+	return NULL;
+}
+
 /** Has the watch looked at within this step, if it is being polled. */
 void watch_make_due(struct node_core *core, struct watch *w);
 
@@ -147,6 +160,9 @@ void watch_keys_clear(struct node_core *core, struct watch *w);
 
 /** Lowers POSITIONS, by node, below every note that is not dealt with. */
 void watch_keys_hold_back(const struct watch *w, hlc_t *positions);
+
+/** The same by core, in the order of w->cores. */
+void watch_keys_hold_back_cores(const struct watch *w, hlc_t *positions);
 
 /** Remembers that the watch has delivered this state of KEY, so that the notes of the other replicas cause nothing. */
 void watch_keys_given(struct node_core *core, const struct watch *w, struct slice key, struct version version,

@@ -255,6 +255,25 @@ void watch_keys_hold_back(const struct watch *w, hlc_t *positions)
 	hold_back(&w->reading, positions);
 }
 
+static void hold_back_cores(const struct watch *w, const struct ilist *keys, hlc_t *positions)
+{
+	for (struct ilink *link = ilist_first(keys); link; link = ilist_next(keys, link)) {
+		const struct dirty *d = container_of(link, struct dirty, link);
+		for (const struct tell *t = d->tells; t != d->tells + d->count; t++) {
+			const struct watch_core *c = watch_find_core(w, t->node, t->core);
+			if (c)
+				positions[c - w->cores] = MIN(positions[c - w->cores], t->stamp - 1);
+		}
+	}
+}
+
+void watch_keys_hold_back_cores(const struct watch *w, hlc_t *positions)
+{
+	KV_ASSERT(w->core_count <= CURSOR_AHEAD_MAX);
+	hold_back_cores(w, &w->waiting, positions);
+	hold_back_cores(w, &w->reading, positions);
+}
+
 /* ---- reading ---- */
 
 /** A node that has left the key's replicas has handed its record over, and they have noted it. */

@@ -60,18 +60,9 @@ static struct lag *add_lag(struct node_core *core, struct watch *w, node_id node
 	return lag;
 }
 
-static struct watch_core *find_core(const struct watch *w, node_id node, uint32_t from_core)
-{
-	for (uint32_t i = 0; i < w->core_count; i++) {
-		if (w->cores[i].at.node == node && w->cores[i].at.core == from_core)
-			return &w->cores[i];
-	}
-	return NULL;
-}
-
 void watch_nodes_noted(struct watch *w, node_id node, uint32_t from_core, hlc_t stamp)
 {
-	struct watch_core *c = find_core(w, node, from_core);
+	struct watch_core *c = watch_find_core(w, node, from_core);
 	if (c) {
 		c->noted = MAX(c->noted, stamp);
 	} else if (w->core_count < CURSOR_AHEAD_MAX) {
@@ -174,7 +165,7 @@ static void join(struct node_core *core, struct watch *w, node_id node)
 		return;
 	}
 	for (uint32_t i = 0; i < n->count; i++) {
-		const struct watch_core *ahead = find_core(w, node, i);
+		const struct watch_core *ahead = watch_find_core(w, node, i);
 		hlc_t from = MAX(own->position, ahead ? ahead->at.position : 0);
 		if (from < n->sources[i]->position)
 			add_lag(core, w, node, i, from, n->sources[i]->position);
@@ -204,7 +195,7 @@ hlc_t watch_nodes_reach(const struct watch *w, node_id node, uint16_t partition)
 {
 	if (node >= w->node_count || is_removed(w->nodes[node].state) || w->follow->nodes[node].count == 0)
 		return 0;
-	const struct watch_core *ahead = find_core(w, node, partition % w->follow->nodes[node].count);
+	const struct watch_core *ahead = watch_find_core(w, node, partition % w->follow->nodes[node].count);
 	return MAX(w->nodes[node].position, ahead ? ahead->at.position : 0);
 }
 
@@ -289,16 +280,27 @@ bool watch_nodes_have_given(const struct watch *w, node_id node, uint32_t from_c
 	       core_position(w, node, from_core) >= position;
 }
 
-/** HELD is, for each node, below the notes that are not dealt with. */
+/**
+ * A core is held back only by its own notes. Keys are read journal by journal, so the node's oldest note may wait for many pages.
+ * If it held back all cores, a client that resumes after each page would get the same page forever.
+ * HELD is, for each node, below the notes that are not dealt with.
+ */
 static void advance_cores(struct watch *w, const hlc_t *held)
 {
+	hlc_t held_cores[CURSOR_AHEAD_MAX];
+	memset(held_cores, 0xFF, sizeof held_cores);
+	watch_keys_hold_back_cores(w, held_cores);
+
+	/* Backwards, so that a removal moves only a core that is done. */
 	for (uint32_t i = w->core_count; i-- > 0;) {
 		struct cursor_ahead *at = &w->cores[i].at;
 		const struct watch_node *n = &w->nodes[at->node];
+		hlc_t bound = n->resharded ? held[at->node] : held_cores[i];
+
 		if (n->position >= w->cores[i].noted || is_removed(n->state))
 			w->cores[i] = w->cores[--w->core_count];
 		else if (n->joined && at->core < w->follow->nodes[at->node].count)
-			at->position = MAX(at->position, MIN(held[at->node], core_position(w, at->node, at->core)));
+			at->position = MAX(at->position, MIN(bound, core_position(w, at->node, at->core)));
 	}
 }
 
@@ -371,6 +373,7 @@ void watches_node_reset(struct node_core *core, struct follow *f, node_id node)
 		watch_nodes_advance(w);
 		drop_lags(core, w, node);
 		w->nodes[node].joined = false;
+		w->nodes[node].resharded = true;
 	}
 }
 

@@ -2,6 +2,8 @@
 /* The events that a poll has gathered, and its reply. */
 #include "replication/core/actions.h"
 #include "replication/feed/watch_inside.h"
+#include "replication/model/page_limits.h"
+#include "replication/model/page_set.h"
 #include "replication/peers/reply.h"
 
 _Static_assert(CURSOR_SIZE_MAX + NODES_MAX * 9 + CURSOR_AHEAD_MAX * 10 + 76 <= WATCH_CURSOR_SIZE_MAX,
@@ -10,7 +12,21 @@ _Static_assert(CURSOR_SIZE_MAX + NODES_MAX * 9 + CURSOR_AHEAD_MAX * 10 + 76 <= W
 bool watch_reply_fits(const struct watch *w, uint32_t count, size_t bytes)
 {
 	const struct poll *p = &w->poll;
+
+	/* The server would ask for a shorter page, and the watch would be built anew for it. */
+	if (p->unfolded_bytes > PAGE_LISTING_SIZE)
+		return false;
+
 	return p->count + count <= p->limit && (p->bytes == 0 || p->bytes + bytes <= SCAN_SIZE_MAX);
+}
+
+/** 0 if the event's value is sent as it is, or is left out for its size. */
+static uint64_t unfolded_size(const struct node_core *core, const struct poll *p, const struct reply_event *event)
+{
+	if (!p->unfolds)
+		return 0;
+	const struct coll_root root = root_of(event->value_type, blob_slice(event->value));
+	return root_is_omitted(root, core->config.value_size_max) ? 0 : root.size;
 }
 
 void watch_reply_add(struct node_core *core, struct watch *w, struct reply_event event)
@@ -25,6 +41,7 @@ void watch_reply_add(struct node_core *core, struct watch *w, struct reply_event
 		p->first_us = core->now.mono_us;
 	p->events[p->count++] = event;
 	p->bytes += event.value ? blob_ref(event.value)->size : 0;
+	p->unfolded_bytes += unfolded_size(core, p, &event);
 	if (!event.key)
 		return;
 	p->bytes += blob_ref(event.key)->size;
@@ -42,6 +59,7 @@ void watch_reply_clear(struct watch *w)
 	free(TAKE_PTR(p->events));
 	p->count = p->capacity = 0;
 	p->bytes = 0;
+	p->unfolded_bytes = 0;
 	p->full = false;
 }
 

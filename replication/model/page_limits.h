@@ -8,6 +8,7 @@
 #define PAGE_PINNED_MAX      (256u << 20) /* bytes of pages that one write or transaction may read */
 #define PAGE_LOADING_MAX     (512u << 20) /* and that all hold which wait for more on one core */
 #define PAGE_LOAD_SMALL_SIZE (1u << 20)   /* a write that holds no more goes on when memory is short */
+#define PAGE_LISTING_SIZE    (4u << 20)   /* bytes of collections after which a page of a scan or watch ends */
 
 #define EVALUATION_STARTS_MAX 3u /* of a command whose pages keep changing, until it runs without a pause */
 #define EVALUATION_STEPS_MAX  8u /* the first steps of a transaction, which may pause. The others share a draft */

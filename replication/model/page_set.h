@@ -110,6 +110,9 @@ void page_set_rewind(struct page_set *set);
 /** The size in a root is an estimate. Only one that is this many times a limit counts as above it without a look at the pages. */
 enum { PAGE_ESTIMATE_LEEWAY = 4 };
 
+/** True if a client that lets values above LIMIT be omitted gets none for ROOT. It does not fail, so it gets less leeway. */
+static inline bool root_is_omitted(struct coll_root root, uint64_t limit) { return root.size > limit + limit / 4; }
+
 /** The header of VALUE; all zero unless it is a root. */
 static inline struct coll_root root_of(enum value_type type, struct slice value)
 {

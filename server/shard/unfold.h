@@ -21,9 +21,7 @@
 
 enum {
 	UNFOLD_HEAVY_MAX = 4,
-	UNFOLD_LIGHT_PAGES = 8, /* a request that lacks more at once is heavy */
-	UNFOLD_LISTING_SIZE =
-		4 << 20, /* bytes of the collections on one page of a scan or watch; the first may exceed it */
+	UNFOLD_LIGHT_PAGES = 8,        /* a request that lacks more at once is heavy */
 	UNFOLD_GATHER_SIZE = 64 << 20, /* bytes of pages that a request may hold in order to outrun the flushes */
 	UNFOLD_POLL_MS = 10000,        /* what a poll gets beyond its deadline */
 	UNFOLD_PAUSE_MS_MAX = 50,      /* before the core is asked again */

@@ -3,6 +3,7 @@
 
 #include "collection/operand.h"
 #include "replication/core/page_loss.h"
+#include "replication/model/page_limits.h"
 #include "server/shard/unfold.h"
 
 static void add_value(struct unfold_work *w, struct unfold_value value, enum value_type type, bool exists)
@@ -66,8 +67,9 @@ uint32_t unfold_work_owner(const struct unfold_work *w, uint64_t tree)
 /** The size in a root is an estimate, which errs most after large items were removed. A client that would fail gets more leeway. */
 static bool is_far_above(const struct unfold_work *w, struct coll_root root, uint64_t size)
 {
-	return root.size >
-	       (w->request->request.large == LARGE_OMIT ? size + size / 4 : PAGE_ESTIMATE_LEEWAY * size);
+	if (w->request->request.large == LARGE_OMIT)
+		return root_is_omitted(root, size);
+	return root.size > PAGE_ESTIMATE_LEEWAY * size;
 }
 
 /** True if the pages of ROOT are not worth reading for a value of at most SIZE. */
@@ -122,7 +124,7 @@ static bool shorten_ahead(struct unfold_work *w)
 {
 	uint64_t size = 0;
 	for (uint32_t i = 0; i < w->count && !w->request->request.range.keys_only; i++) {
-		if (size > UNFOLD_LISTING_SIZE && root_at(w, i).tree != 0)
+		if (size > PAGE_LISTING_SIZE && root_at(w, i).tree != 0)
 			return shorten(w, i);
 		size += is_far_above(w, root_at(w, i), w->size_max) ? 0 : root_at(w, i).size;
 	}
@@ -231,7 +233,7 @@ static enum unfold_status list_pages(struct unfold_work *w, bool loaded)
 			q->level = LEVEL_STRONG; /* this replica may lag */
 			return UNFOLD_AGAIN;
 		}
-		if (count > 0 && w->out.size + page.member.size > UNFOLD_LISTING_SIZE)
+		if (count > 0 && w->out.size + page.member.size > PAGE_LISTING_SIZE)
 			break;
 		coll_append_item(&w->out, VALUE_LIST, &page);
 	}

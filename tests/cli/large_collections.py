@@ -363,7 +363,9 @@ def parts_arrive_together_or_not_at_all(c):
 
 def a_listing_of_many_whole_values_is_cut_into_pages(c):
     values = {f'{i:02}/list': [f'{i}' + 'x' * 10_000] * 40 for i in range(45)}  # more than one response holds
-    with Cluster(c.kvctl, c.environment['KVD'], nodes=1) as new:
+    new = Cluster(c.kvctl, c.environment['KVD'], nodes=1)
+    new.environment['KVD_SHARDS'] = '8'  # so that a watch which has fallen behind reads many journals
+    with new:
         create(new, 'data')
         with Background(new, 'watch', '', '--bucket', 'data', '--initial') as live:
             live.until('the start', live.marks)

@@ -103,6 +103,19 @@ def runs_that_stop_at_the_limit_get_through_the_listing(c):
     wait_for('the next change', lambda: c.must(*words) == b'put\tz/4\td\n')
 
 
+def runs_that_stop_at_the_limit_get_through_the_changes_of_all_shards(c):
+    words = 'watch', 'many/', '--limit', '4', '--keys-only', '--cursor-file', c.path('cm'), '--within', '1s'
+    c.run(*words)
+    keys = [f'many/{n}' for n in range(100)]
+    c.must('load', '-', '--format', 'tsv', '-c', 'strong', stdin=''.join(f'{key}\tv\n' for key in keys).encode())
+    missing = set(keys)
+    for _ in range(3 * len(keys)):  # each run passes at least one note of one replica
+        missing -= set(c.run(*words)[1].decode().split())
+        if not missing:
+            break
+    equal(len(missing), 0)
+
+
 def a_cursor_beyond_the_retention_gets_a_resync_and_the_present_state(c):
     c.must('bucket', 'create', 'brief', '--retention-size', '1')
     brief = '--bucket', 'brief'
@@ -316,6 +329,7 @@ TESTS = [a_subscriber_whose_node_missed_the_history_is_told_so,
          events_show_the_present_state_and_then_every_kind_of_change,
          a_consumer_resumes_at_the_event_whose_command_failed, bad_input_is_refused_with_the_reason,
          runs_that_stop_at_the_limit_get_through_the_listing,
+         runs_that_stop_at_the_limit_get_through_the_changes_of_all_shards,
          a_cursor_beyond_the_retention_gets_a_resync_and_the_present_state,
          get_waits_for_a_newer_version, dropping_the_bucket_ends_the_watch, subscriptions_reply_as_in_redis,
          a_subscriber_that_does_not_read_loses_nothing_and_holds_up_nobody, redis_py_follows_a_prefix,
