@@ -9,9 +9,9 @@ import re
 import sys
 import urllib.request
 
-from cluster import Cluster, equal, run_tests, wait_for
+from cluster import SEVERAL_SHARDS, Cluster, equal, run_tests, wait_for
 
-BYTES_A_SECOND_MAX = 2000
+BYTES_A_SECOND_MAX = 1000 * int(SEVERAL_SHARDS)  # every shard has its own heartbeats; two are the default here
 KEYS, WINDOW_S, WINDOWS_MAX = 2000, 15, 4
 
 # Six comparisons where a node makes one by default: the window holds some.

@@ -88,7 +88,9 @@ def nothing_staged_is_said_and_no_error(ctl):
 
 def a_plan_is_told_before_anything_moves_and_can_be_discarded(ctl):
     node = Node(ctl, 'spare')
-    ctl.must('put', 'large', 'x' * 100000, '--acks', 'all')
+    # Many keys, because a plan extrapolates from the partitions of one shard.
+    ctl.must('load', '-', '--format', 'tsv', '--acks', 'all',
+             stdin=b''.join(b'large%d\t%s\n' % (n, b'x' * 250) for n in range(400)))
     try:
         plan = ctl.json('node', 'add', node.peer())
         equal(plan['staged'], True)

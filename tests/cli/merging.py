@@ -99,7 +99,8 @@ def versions_fences_and_strong_levels_still_need_a_quorum(c):
 
 def a_quota_counts_what_a_write_adds_also_after_a_restart(c):
     equal(fill(c, 'old', 30), 30)
-    equal(0 < fill(c, 'new', 60) < 30, True)
+    burst_max = 15 * int(SEVERAL_SHARDS)  # until the next census, each shard may fill the room that is left
+    equal(0 < fill(c, 'new', 2 * burst_max) < burst_max, True)
     c.must('put', 'old0', 'y' * 1000, '--bucket', 'small')
     c.kill('n1')
     c.start('n1')

@@ -40,7 +40,7 @@ static void *write_all(void *arg)
 
 /** What one node's disk did. */
 struct cost {
-	uint64_t syncs, groups, writes, records;
+	uint64_t syncs, groups, split_groups, writes, records;
 };
 
 static struct cost cost_of(struct cluster *c, unsigned node)
@@ -49,6 +49,7 @@ static struct cost cost_of(struct cluster *c, unsigned node)
 	assert_non_null(status);
 	return (struct cost){.syncs = cluster_counter(status, "store_syncs"),
 			     .groups = cluster_counter(status, "commit_groups"),
+			     .split_groups = cluster_counter(status, "commit_split_groups"),
 			     .writes = cluster_counter(status, "commit_writes"),
 			     .records = cluster_counter(status, "commit_records")};
 }
@@ -58,6 +59,7 @@ static struct cost cost_since(struct cluster *c, unsigned node, const struct cos
 	struct cost now = cost_of(c, node);
 	return (struct cost){.syncs = now.syncs - before->syncs,
 			     .groups = now.groups - before->groups,
+			     .split_groups = now.split_groups - before->split_groups,
 			     .writes = now.writes - before->writes,
 			     .records = now.records - before->records};
 }
@@ -92,7 +94,8 @@ static void sixty_four_clients_share_syncs(void **state)
 		/* Two replicas make a put; the third may still be storing the last one of each thread. */
 		assert_true(cost.records + THREADS >= THREADS * PUTS_EACH);
 		assert_true(cost.records > 4 * cost.syncs);
-		assert_true(cost.syncs > 0 && cost.syncs <= cost.groups + 1); /* one may be under way */
+		/* A group that several shards split takes a second sync. One group may be under way. */
+		assert_in_range(cost.syncs, 1, cost.groups + cost.split_groups + MIN(harness_shards(), 2u));
 	}
 }
 

@@ -23,7 +23,7 @@ enum {
 	PROGRESS = 20,
 	COMPARE_MS = 1000,
 	CYCLE_MS = 5000, /* the same where cycles are counted: far more than it takes to mend what was planted */
-	PAIRS = 3,       /* comparisons of a cycle */
+	PAIRS = 3,       /* comparisons of a cycle, for each shard */
 	REPAIRED_MS = 30000,
 	END_MS = 20000,
 	PLANTED = 6
@@ -206,7 +206,7 @@ static void plant_and_wait(struct cluster *c, const struct fill *keys, bool at_r
 	fprintf(stderr, "# leaves mended %llu, repaired %llu, comparisons %llu\n",
 		(unsigned long long)cluster_counter_of(c, 1, "tree_leaves_mended"), (unsigned long long)repaired,
 		(unsigned long long)m.outlived);
-	assert_in_range(m.outlived, 0, 2 * PAIRS);
+	assert_in_range(m.outlived, 0, 2 * PAIRS * harness_shards());
 	fill_check(c, keys);
 }
 

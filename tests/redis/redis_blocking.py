@@ -165,7 +165,7 @@ def a_wake_up_reads_only_the_keys_that_changed(c):
 
 
 def many_groups_share_the_commits_of_an_entry(c):
-    groups, entries = 60, 3
+    groups, entries = 30 * int(SEVERAL_SHARDS), 3  # only the groups of one shard share
     commits = b'kvd_requests_total{op="update",level="strong",result="ok"', b'kvd_txn_committed_total'
     with contextlib.ExitStack() as stack, connect(c) as writer:
         readers = [stack.enter_context(connect(c, i % 2)) for i in range(groups)]
