@@ -432,7 +432,7 @@ void watch_asked(struct node_core *core, uint64_t client, const struct msg *m, u
 	w->poll = (struct poll){
 		.open = true,
 		.keys_only = r->range.keys_only,
-		.unfolds = r->typed && r->large == LARGE_REFUSE,
+		.unfolds = r->typed && r->large == LARGE_REFUSE, /* as unfold.c sets it for every such poll */
 		.may_want_mark = r->all_buckets && r->watch.mark == 0,
 		.client = client,
 		.id = m->id,
