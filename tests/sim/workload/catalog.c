@@ -79,8 +79,9 @@ static void asks(struct sim *sim, struct sim_event *event)
 	*ask = (struct catalog_ask){.change = draw_change(&s->rng, s->ask_count), .since = s->newest};
 	if (sim->options.mix.txn && ask->change.kind == CATALOG_ARCHIVE_END)
 		ask->change.kind = CATALOG_ARCHIVE_LOCK; /* the run may have an archiver */
-	if (sim->options.mix.page_size && ask->change.kind == CATALOG_STANDBY_BEGIN)
-		ask->change.kind = CATALOG_ARCHIVE_LOCK; /* a standby neither flushes nor sweeps */
+	/* A standby neither flushes nor sweeps, and its Redis port takes no writes. */
+	if ((sim->options.mix.page_size || sim->options.mix.port) && ask->change.kind == CATALOG_STANDBY_BEGIN)
+		ask->change.kind = CATALOG_ARCHIVE_LOCK;
 	uint32_t spare = version_of(s, s->newest)->spare.number;
 	if (spare != 0 && ask->change.kind == CATALOG_BUCKET_CREATE && rng_chance(&s->rng, 500000))
 		ask->change.number = spare;
