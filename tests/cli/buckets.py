@@ -4,6 +4,7 @@
 usage: buckets.py KVCTL KVD
 """
 
+import itertools
 import json
 import os
 import subprocess
@@ -157,10 +158,11 @@ def a_full_bucket_does_not_grow(c):
     equal(c.run('put', 'large', 'x' * 11000, *there)[0], 7)
     equal(load(c, 'small', 10, '--acks', 'all', value='x' * 996)[0], 0)
     equal(size(c, 'small'), (10, 10000))
-    wait_for('a refusal', lambda: c.run('put', 'k000', 'x' * 1990, *there)[0] == 7)
+    sizes = itertools.count(1990)  # a try may pass before the census, and the next has to grow again
+    wait_for('a refusal', lambda: c.run('put', 'k000', 'x' * next(sizes), *there)[0] == 7)
     with Connection(addresses(c)[2]) as r:
         r('SELECT', 'small')
-        wait_for('a refusal', lambda: r('SET', 'k001', 'x' * 1990).startswith('-OOM the bucket has reached'))
+        wait_for('a refusal', lambda: r('SET', 'k001', 'x' * next(sizes)).startswith('-OOM the bucket has reached'))
     c.must('del', 'k000', 'k001', *there)
     wait_for('room', lambda: c.run('put', 'k000', 'x' * 996, *there)[0] == 0)
     c.must('bucket', 'set', 'small', '--quota', 'none')
