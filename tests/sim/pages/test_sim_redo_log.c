@@ -184,12 +184,17 @@ static void run_seed(uint64_t seed)
 	struct follower f = {.log = {.get = get, .set = set, .apply = apply}, .sim = sim, .troubled = true};
 	printf("# seed %llu\n", (unsigned long long)seed);
 	sim_init(sim, &options);
+	sim->watchers.own_keys = 1 + CHUNKS_MAX; /* with the anchor */
 	assert_true(sim_start(sim));
 	faults_start(sim);
 	for (int i = 0; i < STEPS; i++)
 		settle_and_log_a_step(&f);
 	f.troubled = false;
-	assert_true(sim_finish(sim));
+	if (!sim_finish(sim)) {
+		CLEANUP(buf_release) struct buf why = BUF_INIT;
+		sim_explain(sim, &why);
+		fail_msg("%s", buf_cstr(&why));
+	}
 	for (int i = 0; !settle_and_log_a_step(&f); i++)
 		assert_true(i < STEPS);
 	assert_int_equal(f.applied, f.step);
