@@ -149,7 +149,7 @@ def tls_checks_both_certificates(c, *_):
     with tls_server(c) as (source, port, files):
         source('RPUSH', 'list', *['x' * 1000] * 500)
         for url, words in [(f'rediss://127.0.0.1:{port}', 'not trusted'),
-                           (f'rediss://localhost:{port}{files}', 'mismatch'),
+                           (f'rediss://127.1:{port}{files}', 'mismatch'),  # a bare root cannot resolve localhost
                            (f'rediss://127.0.0.1:{port}{files.split("&")[0]}', 'client certificate'),
                            (f'rediss://127.0.0.1:{port}{files}.none', 'No such file'),
                            (f'redis://127.0.0.1:{port}', 'use rediss://')]:

@@ -78,15 +78,32 @@ static void assert_result(unsigned i, int64_t number)
 	assert_int_equal(results[i].position, i);
 }
 
-/** The node with the highest COUNTER, which is not 0. */
+struct count {
+	struct cluster *cluster;
+	const char *counter;
+};
+
+static bool is_counted(void *arg)
+{
+	const struct count *count = arg;
+	for (unsigned i = 0; i < NODES; i++) {
+		if (cluster_counter_of(count->cluster, i, count->counter) > 0)
+			return true;
+	}
+	return false;
+}
+
+/** The node with the highest COUNTER, which is not 0. Counters are published a moment late. */
 static unsigned busiest(struct cluster *c, const char *counter)
 {
+	struct count count = {c, counter};
+	harness_await(is_counted, &count, CALL_MS, counter);
+
 	unsigned node = 0;
 	for (unsigned i = 1; i < NODES; i++) {
 		if (cluster_counter_of(c, i, counter) > cluster_counter_of(c, node, counter))
 			node = i;
 	}
-	assert_true(cluster_counter_of(c, node, counter) > 0);
 	return node;
 }
 
