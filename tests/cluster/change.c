@@ -89,6 +89,14 @@ static enum kv_status give_commit(const struct order *o, struct kv_error *err)
 	return kv_changes_commit(o->cluster->client, /* any epoch */ 0, harness_ms(ASK_MS), err);
 }
 
+/** The cluster decides, because the client's map may be older than the last commit. */
+static enum kv_status give_commit_if_staged(const struct order *o, struct kv_error *err)
+{
+	enum kv_status status = give_commit(o, err);
+	bool is_nothing_staged = status == KV_INVALID && strstr(err->message, "nothing is staged");
+	return is_nothing_staged ? KV_OK : status;
+}
+
 static enum kv_status give_discard(const struct order *o, struct kv_error *err)
 {
 	return kv_changes_discard(o->cluster->client, harness_ms(ASK_MS), err);
@@ -155,16 +163,8 @@ void change_commit(struct cluster *c)
 
 void change_commit_if_staged(struct cluster *c)
 {
-	struct kv_node *nodes;
-	size_t count;
-	bool staged = false;
-	kv_ping(c->client, NULL, harness_ms(ASK_MS), NULL, NULL);
-	assert_int_equal(kv_nodes(c->client, &nodes, &count, NULL), KV_OK);
-	for (size_t i = 0; i < count; i++)
-		staged |= nodes[i].state == KV_NODE_STAGED || nodes[i].leave_staged;
-	kv_nodes_free(nodes);
-	if (staged)
-		change_commit(c);
+	note_leavers(c);
+	carry_out(c, (struct order){.give = give_commit_if_staged});
 }
 
 void change_discard(struct cluster *c)
