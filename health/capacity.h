@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * The resources with a fixed maximum that fill up over time. A row here is a label of kvd_capacity_used and kvd_capacity_max, is covered
- * by the alert KvdNearLimit, and is a finding of kvctl doctor. server/shard/outlook.c measures it. Pure.
+ * by the alert KvdNearLimit, and is a finding of kvctl doctor. server/shard/capacity_usage.c measures it. Pure.
  */
 #ifndef KV_HEALTH_CAPACITY_H
 #define KV_HEALTH_CAPACITY_H

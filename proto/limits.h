@@ -78,7 +78,7 @@
 #define DEADLINE_TRIPS                  8u /* a default deadline grows by so many of the longest round trips */
 #define DEADLINE_DEFAULT_AT_MS(trip_us) (DEADLINE_DEFAULT_MS + DEADLINE_TRIPS * (trip_us) / USEC_PER_MSEC)
 
-/* Rollback detection (replication/peers/witness.h). */
+/* Rollback detection (replication/peers/revert_detector.h). */
 #define WITNESS_GOSSIP_MAX 16u /* marks of other nodes in one PROGRESS */
 #define HELLO_MARKS_MAX    3u  /* the sender's own, and two of the receiver */
 #define PROGRESS_MARKS_MAX (HELLO_MARKS_MAX + WITNESS_GOSSIP_MAX)

@@ -54,7 +54,7 @@ struct msg_catalog_export {
 	struct slice text;
 };
 
-/** OP_MARK and its reply, between two cores (replication/feed/watch_mark.c). */
+/** OP_MARK and its reply, between two cores (replication/feed/archive_mark.c). */
 struct msg_mark {
 	uint32_t core;     /* the sending shard */
 	uint32_t pause_ms; /* start no transaction for so long; 0 ends a pause */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * How far the nodes' disks have come, for rollback detection (replication/peers/witness.h). Included by proto/msg.h.
+ * How far the nodes' disks have come, for rollback detection (replication/peers/revert_detector.h). Included by proto/msg.h.
  */
 #ifndef KV_PROTO_MSG_PROGRESS_H
 #define KV_PROTO_MSG_PROGRESS_H

@@ -22,7 +22,7 @@
 #include "replication/handoff/hint_credit.h"
 #include "replication/held/held_gate.h"
 #include "replication/held/landing.h"
-#include "replication/held/waiting.h"
+#include "replication/held/waiting_writes.h"
 #include "replication/move/leaving.h"
 #include "replication/move/move.h"
 #include "replication/move/move_source.h"
@@ -34,8 +34,8 @@
 #include "replication/peers/map_spread.h"
 #include "replication/peers/probe.h"
 #include "replication/peers/reply.h"
+#include "replication/range/index_cleanup.h"
 #include "replication/range/listing.h"
-#include "replication/range/tidy.h"
 #include "replication/repair/repair.h"
 #include "replication/repair/tree_serve.h"
 #include "replication/replica/losers.h"
@@ -252,7 +252,7 @@ static handler_fn *handler_of(uint16_t opcode, bool reply)
 	case OP_LIST:
 		return listing_asked;
 	case OP_TIDY:
-		return tidy_asked;
+		return index_cleanup_asked;
 	case OP_SWEEP:
 		return reply ? NULL : sweeper_asked;
 	case OP_PROBE:

@@ -59,9 +59,9 @@
 #include "replication/peers/map_spread.h"
 #include "replication/peers/one_read.h"
 #include "replication/peers/transfer.h"
+#include "replication/range/index_cleanup.h"
 #include "replication/range/listing.h"
 #include "replication/range/range.h"
-#include "replication/range/tidy.h"
 #include "replication/repair/exchange.h"
 #include "replication/repair/repair.h"
 #include "replication/repair/tree_serve.h"
@@ -77,8 +77,8 @@
 #include "replication/tree/scrub.h"
 #include "replication/tree/tree.h"
 #include "replication/txn/lock_queue.h"
+#include "replication/txn/lock_recovery.h"
 #include "replication/txn/page_load.h"
-#include "replication/txn/search.h"
 #include "replication/txn/txns.h"
 #include "schema/stored.h"
 
@@ -222,7 +222,7 @@ struct node_core *node_core_new(const struct core_config *config)
 	flusher_init(core);
 	listings_init(core);
 	ranges_init(core);
-	tidy_init(core);
+	index_cleanup_init(core);
 	return core;
 }
 
@@ -273,7 +273,7 @@ void node_core_free(struct node_core *core)
 	census_release(core);
 	quotas_release(core);
 	sweep_release(core);
-	tidy_release(core);
+	index_cleanup_release(core);
 	ranges_release(core);
 	listings_release(core);
 	index_build_release(core);
@@ -647,7 +647,7 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	move_source_tick(core); /* behind what is handed over, which has the same budget */
 	gc_tick(core);
 	sweep_tick(core);
-	txn_search_tick(core);
+	lock_recovery_tick(core);
 	sweeper_tick(core);
 	index_build_tick(core);
 	due_build_tick(core);
@@ -820,7 +820,7 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 	ret->peer_count = 0;
 	ret->starting = !core->detector->welcomed;
 	ret->form_obstacle = founding_obstacle(core);
-	ret->awaited = welcome_awaited(core);
+	ret->awaited = rejoin_awaited(core);
 	ret->disk_stalled = core->disk.state.stalled;
 	ret->starved_intervals = health_starved_count(core->health);
 	for (node_id i = 0; core->map && i < core->map->desc.node_count; i++) {

@@ -223,7 +223,7 @@ struct core_stats {
 	uint32_t dropped_buckets
 		[DROPPED_BUCKETS_KEPT]; /* of the last of held_dropped, by their number modulo the size */
 	uint32_t peer_count;
-	bool starting;   /* it does not count in its quorums yet (replication/peers/welcome.h) */
+	bool starting;   /* it does not count in its quorums yet (replication/peers/rejoin.h) */
 	node_id awaited; /* then a member that it waits for, or NODE_NONE */
 	bool disk_stalled;
 	uint32_t starved_intervals; /* health_starved_count */

@@ -6,7 +6,7 @@
 #include "collection/page.h"
 #include "replication/core/actions.h"
 #include "replication/feed/feed.h"
-#include "replication/feed/lapsed.h"
+#include "replication/feed/lazy_tombstones.h"
 #include "replication/index/index_limits.h"
 #include "replication/model/intent.h"
 #include "replication/op/op.h"
@@ -76,7 +76,7 @@ void expiry_release(struct node_core *core)
 	iheap_release(&e->keys_due);
 	hmap_release(&e->keys);
 	free(TAKE_PTR(e->of));
-	lapsed_free(TAKE_PTR(e->lapsed));
+	lazy_tombstones_free(TAKE_PTR(e->lapsed));
 }
 
 static void set_due(struct node_core *core, uint16_t partition, uint16_t leaf, uint64_t due_ms)
@@ -211,7 +211,7 @@ static void on_expired(struct node_core *core, void *owner, const struct due_vis
 	if (!wanted || v->postponed)
 		due_walk_add(core, v, due_purge_time(v->rec));
 	if (!wanted) {
-		lapsed_note(core->feed->expiry.lapsed, v->key->partition, due_purge_time(v->rec).ms);
+		lazy_tombstones_note(core->feed->expiry.lapsed, v->key->partition, due_purge_time(v->rec).ms);
 		return;
 	}
 	uint64_t now_ms = MAX(hlc_ms(core_clock(core)), core->due->visited_ms);
@@ -498,11 +498,11 @@ void expiry_tick(struct node_core *core)
 	if (!core->feed->expiry.of)
 		begin_survey(core, /* review_ms= */ 0);
 	if (core->due->of && !core->feed->expiry.lapsed)
-		core->feed->expiry.lapsed = lapsed_new(core);
+		core->feed->expiry.lapsed = lazy_tombstones_new(core);
 	if (due_may_expire(core, hlc_ms(core_clock(core))))
 		core->feed->expiry.walk_looks = core->due->count / core->config.shard_count + 1;
 	survey_some(core);
 	start_due(core);
 	if (core->feed->expiry.lapsed)
-		lapsed_tick(core, core->feed->expiry.lapsed);
+		lazy_tombstones_tick(core, core->feed->expiry.lapsed);
 }

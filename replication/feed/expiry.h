@@ -3,7 +3,7 @@
  * Active expiry. A value whose TTL ends stays on disk until something reads it strongly, which writes a tombstone. This module
  * does that read on time, so that the space is freed, a quota stops counting it, and a journal notes it. That needs a quorum, whereas
  * a purge needs all replicas and waits for deletes.keep. Without a journal or a quota, values below EXPIRY_VALUE_MIN are left to the purge,
- * except the roots of large collections. They get their tombstones later if there is time (lapsed.h).
+ * except the roots of large collections. They get their tombstones later if there is time (lazy_tombstones.h).
  *
  * The schedule has two levels, like a hierarchical timing wheel. Keys are kept by name in a heap of bounded size, so that an expiry
  * reads no other key. The due index (index/due.h) brings the others into the heap when their time has come. Its row is postponed until a
@@ -58,7 +58,7 @@ struct expiry_schedule {
 	uint32_t walk_looks; /* so many more are looked at before the next tick */
 	uint64_t review_ms;  /* the survey looks again at the values left to the purge since then; 0: at none */
 	bool has_catalog;
-	struct lapsed *lapsed; /* NULL until the first tick with a due index */
+	struct lazy_tombstones *lapsed; /* NULL until the first tick with a due index */
 };
 
 void expiry_release(struct node_core *core);

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 replication_sources += files(
+  'archive_mark.c',
   'cursor.c',
   'expiry.c',
   'feed.c',
@@ -8,14 +9,13 @@ replication_sources += files(
   'journal_serve.c',
   'journal_trim.c',
   'key_read.c',
-  'lapsed.c',
+  'lazy_tombstones.c',
   'recheck.c',
   'wait.c',
   'watch.c',
   'watch_keys.c',
   'watch_late.c',
   'watch_list.c',
-  'watch_mark.c',
   'watch_nodes.c',
   'watch_reply.c',
 )

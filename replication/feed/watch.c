@@ -115,7 +115,7 @@ static struct watch *watch_new(struct node_core *core, struct follow *f, const s
 			    .node_count = f->node_count,
 			    .window = WATCH_WINDOW_FIRST};
 	w->ticket = w->serial;
-	w->mark = r->all_buckets ? watch_mark_new(w) : NULL;
+	w->mark = r->all_buckets ? archive_mark_new(w) : NULL;
 	ilist_init(&w->lags);
 	ilist_init(&w->waiting);
 	ilist_init(&w->reading);
@@ -144,7 +144,7 @@ static void watch_free(struct node_core *core, struct watch *w)
 {
 	struct watches *all = &core->feed->watches;
 	forget_all(core, w);
-	watch_mark_free(core, w);
+	archive_mark_free(core, w);
 	leave_group(core, w);
 	ilist_remove(&w->follow_link);
 	if (ilink_is_linked(&w->due_link))
@@ -177,7 +177,7 @@ void watch_lose(struct node_core *core, struct watch *w)
 	for (uint32_t i = 0; i < w->node_count; i++)
 		w->nodes[i] = (struct watch_node){.state = CURSOR_HOLE};
 	w->late = (struct cursor_late){0};
-	watch_mark_reset(core, w, core_epoch(core));
+	archive_mark_reset(core, w, core_epoch(core));
 	w->stage = WATCH_LOST;
 	w->serial = core_span(core, core_next_id(core));
 	watch_make_due(core, w);
@@ -274,7 +274,7 @@ static bool begin(struct node_core *core, struct watch *w)
 	w->unreplicated = false;
 	watch_nodes_begin(w);
 	watch_late_begin(core, w);
-	watch_mark_reset(core, w, core_epoch(core));
+	archive_mark_reset(core, w, core_epoch(core));
 	if (w->initial || !first)
 		watch_list_begin(w);
 	if (first) {
@@ -326,7 +326,7 @@ static void advance(struct node_core *core, struct watch *w)
 		watch_wake_at(w, core->now.mono_us + TICK_US);
 	} else if (w->listing) {
 		watch_list_next(core, w);
-	} else if (watch_mark_advance(core, w) && w->poll.count == 0) {
+	} else if (archive_mark_advance(core, w) && w->poll.count == 0) {
 		watch_keys_read(core, w);
 		watch_nodes_catch_up(core, w);
 	}
@@ -390,7 +390,7 @@ static void resume(struct node_core *core, struct watch *w, const struct cursor 
 	w->listing = c->listing != LISTING_NONE;
 	w->list_barrier = follow_new_barrier(w->follow);
 	scan_pager_seek(&w->list, c->listing == LISTING_BY_KEY, c->partition, c->after);
-	watch_mark_reset(core, w, MAX(c->marked_epoch, (uint64_t)1));
+	archive_mark_reset(core, w, MAX(c->marked_epoch, (uint64_t)1));
 	watch_nodes_resume(core, w, c);
 }
 
@@ -439,7 +439,7 @@ void watch_asked(struct node_core *core, uint64_t client, const struct msg *m, u
 		.arrived_us = arrived_us,
 		.deadline_us = feed_deadline_us(r, arrived_us),
 		.limit = MIN(r->limit ? r->limit : SCAN_ITEMS_MAX, SCAN_ITEMS_MAX - 1)}; /* and SYNCED or MARK */
-	watch_mark_want(core, w, r->watch.mark);
+	archive_mark_want(core, w, r->watch.mark);
 	watch_make_due(core, w);
 }
 

@@ -2,12 +2,12 @@
 /**
  * What the files of watch.h share:
  *
- *   watch.c        the life of a watch, and what a poll does next
- *   watch_keys.c   dirty keys, and the reads that make events of them
- *   watch_nodes.c  the position in each node's journals: catching up, holes, removed nodes
- *   watch_late.c   skipping the events that a returning node's notes would repeat
- *   watch_list.c   the present state, for `initial` and after a resync
- *   watch_mark.c   the marks of the watch of all buckets
+ *   watch.c         the life of a watch, and what a poll does next
+ *   watch_keys.c    dirty keys, and the reads that make events of them
+ *   watch_nodes.c   the position in each node's journals: catching up, holes, removed nodes
+ *   watch_late.c    skipping the events that a returning node's notes would repeat
+ *   watch_list.c    the present state, for `initial` and after a resync
+ *   archive_mark.c  the marks of the watch of all buckets
  *   watch_reply.c   the reply
  */
 #ifndef KV_REPLICATION_FEED_WATCH_INSIDE_H
@@ -110,7 +110,7 @@ struct watch {
 	struct core_call list_call;
 	struct key_reader list_reader;
 
-	struct watch_mark
+	struct archive_marking
 		*mark; /* NULL unless it follows all buckets; its keys then begin with their bucket (note.h) */
 };
 
@@ -235,26 +235,26 @@ void watch_list_next(struct node_core *core, struct watch *w);
 bool watch_list_is_running(const struct watch *w);
 void watch_list_stop(struct node_core *core, struct watch *w);
 
-/* watch_mark.c. All but the first accept a watch of one bucket. */
+/* archive_mark.c. All but the first accept a watch of one bucket. */
 
-struct watch_mark *watch_mark_new(struct watch *w);
-void watch_mark_free(struct node_core *core, struct watch *w);
+struct archive_marking *archive_mark_new(struct watch *w);
+void archive_mark_free(struct node_core *core, struct watch *w);
 
 /** The watch has a new position, and owes nothing from the maps before EPOCH. */
-void watch_mark_reset(struct node_core *core, struct watch *w, uint64_t epoch);
-uint64_t watch_mark_epoch(const struct watch *w);
+void archive_mark_reset(struct node_core *core, struct watch *w, uint64_t epoch);
+uint64_t archive_mark_epoch(const struct watch *w);
 
 /** A poll wants the mark NUMBER, or none. */
-void watch_mark_want(struct node_core *core, struct watch *w, uint64_t number);
+void archive_mark_want(struct node_core *core, struct watch *w, uint64_t number);
 
 /** While the running watch is looked at. May add the mark to the page, or lose the watch. False: no key may be read now. */
-bool watch_mark_advance(struct node_core *core, struct watch *w);
+bool archive_mark_advance(struct node_core *core, struct watch *w);
 
 /** Notes of NODE were deleted before the watch read them. */
-void watch_mark_missed(struct watch *w, node_id node);
+void archive_mark_missed(struct watch *w, node_id node);
 
 /** A note of NODE has made no event, because its version had not taken effect. The node may be rescuing that write. */
-void watch_mark_void(struct watch *w, node_id node);
+void archive_mark_void(struct watch *w, node_id node);
 
 /* watch_reply.c */
 

@@ -295,7 +295,7 @@ static bool settle(struct node_core *core, struct dirty *d, struct tell *t, cons
 		return true;
 	if (t->node == d->via) {
 		t->stamp = t->next_stamp;
-		watch_mark_void(d->watch, t->node);
+		archive_mark_void(d->watch, t->node);
 		if (t->stamp == 0)
 			watch_late_void(d->watch, t->node, t->version);
 		return t->stamp == 0;

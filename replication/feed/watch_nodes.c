@@ -140,7 +140,7 @@ static bool miss(struct node_core *core, struct watch *w, node_id node)
 {
 	COVER(watch_hole);
 	w->nodes[node].state = CURSOR_HOLE;
-	watch_mark_missed(w, node);
+	archive_mark_missed(w, node);
 	return judge(core, w);
 }
 

@@ -96,7 +96,7 @@ static struct slice make_cursor(struct node_core *core, struct watch *w)
 			c.ahead[c.ahead_count++] = w->cores[i].at;
 	}
 	if (w->mark)
-		c.marked_epoch = watch_mark_epoch(w);
+		c.marked_epoch = archive_mark_epoch(w);
 	else if (core->map->desc.feature_level >= FEATURE_WATCH_LATE || w->late.until != 0)
 		c.late = w->late;
 	CLEANUP(buf_release) struct buf bytes = BUF_INIT;

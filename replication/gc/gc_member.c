@@ -12,7 +12,7 @@
 #include "replication/core/core.h"
 #include "replication/core/page.h"
 #include "replication/gc/gc.h"
-#include "replication/held/waiting.h"
+#include "replication/held/waiting_writes.h"
 #include "replication/peers/map_spread.h"
 #include "replication/replica/acceptor.h"
 #include "replication/replica/partition.h"

@@ -17,7 +17,7 @@
 #include "replication/op/level.h"
 #include "replication/op/reservation.h"
 #include "replication/peers/detector.h"
-#include "replication/peers/obstacle.h"
+#include "replication/peers/isolation.h"
 #include "replication/peers/reply.h"
 #include "replication/replica/ledger.h"
 #include "replication/replica/losers.h"
@@ -91,7 +91,7 @@ bool held_is_available(const struct node_core *core, const struct msg *m)
 void held_prepare_get(struct node_core *core, struct op *op)
 {
 	KV_ASSERT(op->opcode == OP_GET);
-	if (!obstacle_has_quorum(core, op->partition) || MUTANT(mergestale))
+	if (!isolation_has_quorum(core, op->partition) || MUTANT(mergestale))
 		return;
 	op->acks = ACKS_MAJORITY;
 	op->any.available = true;
@@ -203,7 +203,7 @@ static bool derive(struct node_core *core, struct take *t, const struct held_wri
 {
 	const struct held_key *k = t->use.of;
 	usec_t removed_us = core->held_store->removed_us;
-	bool has_quorum = t->hold != HOLD_REST && obstacle_has_quorum(core, k->partition);
+	bool has_quorum = t->hold != HOLD_REST && isolation_has_quorum(core, k->partition);
 	bool has_changed = !derivation_is_current(&t->derivation, row);
 	if (has_quorum || has_changed || (t->derivation.has_read && removed_us != 0 && removed_us >= t->read_us)) {
 		take_end(core, t,

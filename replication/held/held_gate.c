@@ -11,7 +11,7 @@
 #include "replication/model/derived.h"
 #include "replication/op/op.h"
 #include "replication/peers/detector.h"
-#include "replication/peers/obstacle.h"
+#include "replication/peers/isolation.h"
 #include "replication/peers/reply.h"
 
 enum { QUESTIONS_MAX = 32 }; /* in flight for one request */
@@ -168,7 +168,7 @@ static uint32_t nodes_at(const struct node_core *core, const struct msg *m, cons
 	uint32_t nodes = known ? core->held_store->sums[question.partition].count > 0
 			       : a->holders >> shard & 1 && !MUTANT(heldoneshard);
 	if (!a->asks_others || !core_merges(core, question.bucket) ||
-	    !obstacle_has_quorum(core, question.partition))
+	    !isolation_has_quorum(core, question.partition))
 		return nodes;
 	const struct row row = cluster_map_row(core->map, question.partition);
 	for (uint32_t i = 0; i < row.count; i++)
@@ -372,7 +372,7 @@ static bool overtakes(const struct node_core *core, const struct msg *m)
 {
 	return (m->opcode == OP_PUT || m->opcode == OP_DEL) && m->request.acks == ACKS_ANY &&
 	       !m->request.local.derived && core->map->desc.feature_level >= FEATURE_AVAILABLE &&
-	       obstacle_has_quorum(core, core_locate(core, m->request.key).partition);
+	       isolation_has_quorum(core, core_locate(core, m->request.key).partition);
 }
 
 /* ---- the entrance ---- */
@@ -396,7 +396,7 @@ bool held_gate_takes(struct node_core *core, const struct arrival *arrival, cons
 	KV_ASSERT(arrival->from == NODE_NONE && !arrival->shown);
 	uint32_t count = index_count(core, m);
 	bool is_available = held_is_available(core, m) &&
-			    obstacle_has_quorum(core, core_locate(core, m->request.key).partition);
+			    isolation_has_quorum(core, core_locate(core, m->request.key).partition);
 	bool asks = is_available || waits(m);
 	struct arrival asked = *arrival;
 	asked.asks_others &= asks && !op_is_page(m->opcode) && !MUTANT(mergegate);
@@ -461,7 +461,7 @@ bool held_gate_holds_nothing(const struct node_core *core, node_id asker)
 		return false;
 
 	/* Until this node has the asker up again, it may begin to hold writes at any moment. */
-	return detector_is_reachable(core, asker) || !core->map || obstacle_count(core) == 0;
+	return detector_is_reachable(core, asker) || !core->map || isolation_count(core) == 0;
 }
 
 void held_gate_note_unreached(struct node_core *core, node_id node)

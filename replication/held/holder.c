@@ -10,7 +10,7 @@
 #include "replication/held/holder_write.h"
 #include "replication/model/intent.h"
 #include "replication/peers/detector.h"
-#include "replication/peers/obstacle.h"
+#include "replication/peers/isolation.h"
 #include "replication/peers/reply.h"
 
 /** One request, until it is answered. */
@@ -191,7 +191,7 @@ static void route(struct node_core *core, struct held_use *use)
 {
 	struct holder_visit *v = container_of(use, struct holder_visit, use);
 	const struct msg *m = &v->msg;
-	bool has_quorum = m->request.hold == HOLD_FIRST && obstacle_has_quorum(core, use->of->partition);
+	bool has_quorum = m->request.hold == HOLD_FIRST && isolation_has_quorum(core, use->of->partition);
 	node_id to = use->of->bytes || has_quorum ? NODE_NONE : next_replica(core, v);
 	if (has_quorum && m->opcode != OP_GET) {
 		answer(core, v,
@@ -313,7 +313,7 @@ bool holder_takes(struct node_core *core, const struct arrival *a, const struct 
 	if (r->local.derived || (r->hold == HOLD_NONE && !r->available) || !opcode_has(m->opcode, HAS_KEY))
 		return false;
 	const struct place place = core_locate(core, r->key);
-	if (r->hold == HOLD_NONE && !a->has_holder && obstacle_has_quorum(core, place.partition))
+	if (r->hold == HOLD_NONE && !a->has_holder && isolation_has_quorum(core, place.partition))
 		return false;
 	bool merges = core_merges(core, r->bucket) && !core->catalog->standby.active;
 	bool is_weak = held_is_available(core, m);

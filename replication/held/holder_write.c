@@ -7,7 +7,7 @@
 #include "replication/held/held.h"
 #include "replication/model/holding.h"
 #include "replication/model/life.h"
-#include "replication/op/paxos/doubt.h"
+#include "replication/op/paxos/in_doubt_changes.h"
 #include "replication/peers/detector.h"
 #include "replication/replica/slot.h"
 

@@ -7,5 +7,5 @@ replication_sources += files(
   'holder.c',
   'holder_write.c',
   'landing.c',
-  'waiting.c',
+  'waiting_writes.c',
 )

@@ -10,7 +10,7 @@
  * A write that ends a TTL removes the row where it most likely is. The record does not tell the row of a TTL that has changed, so that
  * one may stay behind, and gc/prune.h keeps such rows few.
  *
- * A lock, and the record of a transaction that has not ended, has an UNFINISHED row at time 0, by which a start finds it (txn/search.h).
+ * A lock, and the record of a transaction that has not ended, has an UNFINISHED row at time 0, by which a start finds it (txn/lock_recovery.h).
  * While it is young, an entry in a journal stands for that row (unfinished.h).
  *
  * Rows only name candidates, and whoever visits one judges the record (replica/due_walk.h). So a wrong row loses nothing, and a missing

@@ -4,7 +4,7 @@
 #include "base/mutant.h"
 #include "replication/core/actions.h"
 #include "replication/core/page.h"
-#include "replication/held/waiting.h"
+#include "replication/held/waiting_writes.h"
 #include "replication/index/due.h"
 #include "replication/index/index.h"
 #include "replication/index/index_limits.h"

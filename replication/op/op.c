@@ -11,7 +11,7 @@
 #include "replication/op/level.h"
 #include "replication/op/op_offer.h"
 #include "replication/op/op_trace.h"
-#include "replication/op/paxos/recall.h"
+#include "replication/op/paxos/retry_response.h"
 #include "replication/op/paxos/turn.h"
 #include "replication/op/receipt.h"
 #include "replication/op/reservation.h"
@@ -157,7 +157,7 @@ void op_free(struct node_core *core, struct op *op)
 	blob_unref(op->paxos.reply);
 	page_set_free(op->paxos.pages);
 	free(op->forward_again);
-	recall_release(core, op);
+	retry_response_release(core, op);
 	drop_value(core, op);
 	if (op->task.record) {
 		record_copy_release(op->task.record);
@@ -604,8 +604,8 @@ void op_answer_written(struct node_core *core, struct op *op, struct version ver
 		m->result.value = actions_copy_slice(core->out, number);
 		m->result.value_hash = hash64(m->result.value);
 	}
-	if (recall_covers(op, result))
-		recall_fill(core, op, version, result, m);
+	if (retry_response_covers(op, result))
+		retry_response_fill(core, op, version, result, m);
 	op_answer(core, op, m);
 }
 

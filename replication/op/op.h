@@ -82,7 +82,7 @@ struct read_state {
 	usec_t staleness_max_us; /* LEVEL_BOUNDED */
 	usec_t read_us;          /* when the replicas were asked for what is returned */
 	usec_t known_us;         /* at read_us: staleness_known_us */
-	struct version awaited;  /* the attempt whose early lock it has met first (txn/look.h) */
+	struct version awaited;  /* the attempt whose early lock it has met first (txn/locked_read.h) */
 };
 
 /** Of an eventual write (op_put.c). */

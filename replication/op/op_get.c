@@ -18,8 +18,8 @@
 #include "replication/core/actions.h"
 #include "replication/op/level.h"
 #include "replication/op/staleness.h"
+#include "replication/peers/isolation.h"
 #include "replication/peers/nearest.h"
-#include "replication/peers/obstacle.h"
 #include "replication/peers/transfer.h"
 #include "replication/replica/partition.h"
 
@@ -118,7 +118,7 @@ static void get_unavailable(struct node_core *core, struct op *op)
 /** At level available, a quorum that is about to be reached is worth waiting for: this copy may lack all that it has. */
 static bool awaits_quorum(const struct node_core *core, const struct op *op)
 {
-	return op->any.available && obstacle_has_quorum(core, op->partition);
+	return op->any.available && isolation_has_quorum(core, op->partition);
 }
 
 /** Tries again from the start, unless no quorum can be reached or time is up. */

@@ -5,7 +5,7 @@
 #include "collection/flush.h"
 #include "replication/op/paxos/turn.h"
 #include "replication/pages/pages.h"
-#include "replication/txn/line.h"
+#include "replication/txn/commit_queue.h"
 #include "replication/txn/lock_queue.h"
 #include "replication/txn/page_load.h"
 
@@ -61,7 +61,7 @@ static void resume_txn(struct node_core *core, struct core_timer *timer)
 	struct txn *txn = container_of(timer, struct txn, deadline);
 	ilist_remove(&txn->queue_link);
 	timer_cancel(core, timer);
-	line_enter(core, txn);
+	commit_queue_enter(core, txn);
 }
 
 static void resume_writers(struct node_core *core, struct flush *f)

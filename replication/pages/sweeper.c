@@ -5,8 +5,8 @@
 #include "replication/core/actions.h"
 #include "replication/pages/flusher.h"
 #include "replication/pages/pages.h"
+#include "replication/range/index_cleanup.h"
 #include "replication/range/range_plan.h"
-#include "replication/range/tidy.h"
 
 static txn_call_fn scan;
 static void visit_reported(struct node_core *core);
@@ -203,7 +203,7 @@ static bool has_value(struct node_core *core, const struct disk_row *row)
 	if (row->value.size == 0 || record_peek(row->value, &rec) != KV_OK)
 		return false;
 	if (rec.tombstone && rec.ver.hlc <= core_ago(core, INDEX_TIDY_AGE_MS))
-		tidy_report(core, &row->key);
+		index_cleanup_report(core, &row->key);
 	return !record_is_deleted(&rec);
 }
 

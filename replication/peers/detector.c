@@ -157,7 +157,7 @@ bool detector_tick(struct node_core *core, bool drained)
 		if (d->peers[i].state == PEER_UP)
 			d->farthest_us = MAX(d->farthest_us, MIN(d->peers[i].round_trip_us, ROUND_TRIP_MAX_US));
 	}
-	welcome_tick(core);
+	rejoin_tick(core);
 	if (now >= d->ping_us) {
 		health_interval(core);
 		distance_survey(core);
@@ -181,7 +181,7 @@ void detector_hear_life(struct peer *p, uint64_t incarnation)
 	p->delayed = 0;
 	p->health = p->queue_us = 0;
 	p->disk = (struct disk_state){0};
-	p->welcome = (struct welcome){0};
+	p->welcome = (struct rejoin){0};
 	p->one_read = (struct one_read_peer){0};
 	p->starting_cores = p->building_cores = 0;
 	p->drained_cores = 0;
@@ -233,7 +233,7 @@ struct msg *detector_heartbeat(struct node_core *core, node_id from, const struc
 		if (p->clock_us == 0 && core->clock.limit == 0)
 			core->detector->ping_us = core->now.mono_us;
 		take_word(core, from, &m->heartbeat);
-		welcome_asked(p, m);
+		rejoin_asked(p, m);
 		if (m->heartbeat.core == m->shard && p->state != PEER_DOWN)
 			backlog_hear(&core->detector->reported, from, &m->heartbeat);
 	}

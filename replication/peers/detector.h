@@ -27,7 +27,7 @@
 #include "replication/peers/health.h"
 #include "replication/peers/one_read.h"
 #include "replication/peers/probe.h"
-#include "replication/peers/welcome.h"
+#include "replication/peers/rejoin.h"
 
 struct node_core;
 
@@ -58,7 +58,7 @@ struct peer {
 	bool same_zone;
 	struct probe probe;
 	struct distance distance;
-	struct welcome welcome;
+	struct rejoin welcome;
 	struct one_read_peer one_read;
 
 	/* As it tells itself. */
@@ -86,7 +86,7 @@ struct detector {
 	uint64_t jumped_ms;            /* and the size of that step */
 	uint64_t set_back_ms;          /* the sum of its steps back; whoever has taken note clears it */
 	bool drained;                  /* as of that tick */
-	bool welcomed;                 /* see welcome.h */
+	bool welcomed;                 /* see rejoin.h */
 	struct hint_backlog backlog;   /* of this core, for the next heartbeats; replication/node_core.c fills it */
 	bool building;                 /* the same */
 	struct backlog_table reported; /* by the others */

@@ -22,7 +22,7 @@
 #define OVERDUE_LARGE_SIZE (64u << 10)           /* from this size, a value adds the time that it may travel */
 #define OVERDUE_CHECK_US   (50 * USEC_PER_MSEC)  /* between two checks by what waits for one */
 
-/* Rollback detection (replication/peers/witness.h). */
+/* Rollback detection (replication/peers/revert_detector.h). */
 #define WITNESS_TICK_US     (20 * USEC_PER_MSEC)
 #define WITNESS_BUSY_US     (50 * USEC_PER_MSEC) /* least time between two marks, */
 #define WITNESS_PER_PEER_US (5 * USEC_PER_MSEC)  /* or so much for each peer if that is more */

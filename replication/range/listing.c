@@ -8,8 +8,8 @@
 #include "replication/index/index_build.h"
 #include "replication/model/intent.h"
 #include "replication/peers/map_spread.h"
+#include "replication/range/index_cleanup.h"
 #include "replication/range/range_plan.h"
-#include "replication/range/tidy.h"
 #include "replication/replica/ahead.h"
 #include "replication/replica/replica.h"
 #include "schema/stored.h"
@@ -200,7 +200,7 @@ static enum kv_status fill_page(struct node_core *core, const struct listing *l,
 			return status;
 		room -= MIN(room, key->key.size + rec.value.size);
 		if (is_litter(core, l, &rec))
-			tidy_report(core, key);
+			index_cleanup_report(core, key);
 		/* The holder of a lock may have committed, which the get that settles a weak copy finds out. */
 		rec.weak |= rec.intent != INTENT_NONE;
 		rec = record_committed(&rec);

@@ -8,7 +8,7 @@
  * partitions. Other refusals are KV_NOT_READY (the index is not complete), KV_UNSUPPORTED (the bucket has none),
  * KV_REFUSED (the bucket is dropped) and KV_OVERLOADED.
  *
- * The rows of dead keys that it passes are reported for removal (tidy.h).
+ * The rows of dead keys that it passes are reported for removal (index_cleanup.h).
  */
 #ifndef KV_REPLICATION_RANGE_LISTING_H
 #define KV_REPLICATION_RANGE_LISTING_H

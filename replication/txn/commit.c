@@ -7,8 +7,8 @@
 #include "replication/op/reservation.h"
 #include "replication/replica/slot.h"
 #include "replication/txn/batch_read.h"
+#include "replication/txn/commit_queue.h"
 #include "replication/txn/group.h"
-#include "replication/txn/line.h"
 #include "replication/txn/lock_plan.h"
 #include "replication/txn/page_load.h"
 #include "replication/txn/parts.h"
@@ -41,7 +41,7 @@ struct txn_commit {
 	struct steps *keys; /* of the one transaction, or `shared` */
 	struct steps shared;
 	struct txn_parts parts;
-	struct txn_line line;
+	struct commit_queue line;
 	usec_t deadline_us; /* the latest of the members' */
 	hlc_t bound;        /* the highest of theirs */
 
@@ -120,7 +120,7 @@ static void commit_free(struct node_core *core, struct txn_commit *c, bool proce
 	steps_release(&c->shared);
 	page_set_release(&c->pages);
 	ilist_remove(&c->link);
-	line_close(core, &c->line, proceeds);
+	commit_queue_close(core, &c->line, proceeds);
 	free(c);
 }
 
@@ -162,7 +162,7 @@ static void on_lingered(struct node_core *core, struct txn_call *call, const str
 static void linger(struct node_core *core, struct txn_commit *c)
 {
 	usec_t linger_us = core->detector->farthest_us / TXN_LINGER_SHARE;
-	if (linger_us < TXN_LINGER_MIN_US || !line_has_waiters(&c->line)) {
+	if (linger_us < TXN_LINGER_MIN_US || !commit_queue_has_waiters(&c->line)) {
 		commit_free(core, c, /* proceeds= */ true);
 		return;
 	}
@@ -364,7 +364,7 @@ static bool loads_pages(struct node_core *core, struct txn_commit *c, struct ste
 static void add_anchors(struct node_core *core, struct txn_commit *c, struct txn *txn)
 {
 	roots_add_anchors(leave(core, c, txn));
-	line_enter(core, txn);
+	commit_queue_enter(core, txn);
 }
 
 /** True if TXN waits for no transaction of its chain but one that has run before it in C (op/chain.h). */
@@ -413,7 +413,7 @@ static void run_group(struct node_core *core, struct txn_commit *c)
 	for (struct txn *txn = first_member(c), *next; txn; txn = next) {
 		next = next_member(c, txn);
 		if (size > TXN_RECORD_SIZE || (size > 0 && BUGGIFY(core, txn_group_full)))
-			line_enter(core, leave(core, c, txn));
+			commit_queue_enter(core, leave(core, c, txn));
 		else if (!is_in_order(c, txn))
 			txn_give_up(core, leave(core, c, txn), KV_CONFLICT, slice_str(CHAIN_BROKEN_TEXT));
 		else if (!group_run(core, &c->shared, txn, &c->pages, &size))
@@ -473,7 +473,7 @@ static void on_member_linked(struct node_core *core, struct txn_call *call, cons
 	} else if (result->value.size > 0) {
 		txn->dead = version_max(txn->dead, record.name.attempt);
 		core_observe(core, txn->dead.hlc);
-		line_enter(core, leave(core, c, txn));
+		commit_queue_enter(core, leave(core, c, txn));
 	}
 	advance(core, c);
 }
@@ -761,7 +761,7 @@ static void start_alone(struct node_core *core, struct txn *txn, struct ilist *w
 	c->name = txn->name;
 	c->dead = txn->dead;
 	choose_locks(core, c);
-	line_open(core, &c->line, c->keys, waiting);
+	commit_queue_open(core, &c->line, c->keys, waiting);
 	begin_attempt(core, c);
 }
 
@@ -791,7 +791,7 @@ void commit_start_group(struct node_core *core, struct ilist *waiting)
 		c->name.t0 = MAX(c->name.t0, txn->name.t0);
 		timer_set(core, &txn->deadline, txn->deadline_us, on_member_deadline);
 	}
-	line_open(core, &c->line, c->keys, waiting);
+	commit_queue_open(core, &c->line, c->keys, waiting);
 	begin_attempt(core, c);
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Two-phase locking for one transaction, or for a group of them (line.h).
+ * Two-phase locking for one transaction, or for a group of them (commit_queue.h).
  *
  * An attempt locks all keys at once, which also returns their values. It runs the steps on these, and proposes the response and
  * the writes to its record. That succeeds only if nobody has aborted the attempt, which proves that it still holds every lock. The
@@ -11,7 +11,7 @@
  *
  * Locks cost two ballots a key. So a transaction with request_validates that writes some keys and only checks others locks the former, and then
  * validates the latter by a batch read (batch_read.h), as FaRM and Silo do. It takes effect at the instant of that read, if it is decided.
- * Its locks say so (INTENT_EARLY), and strong reads wait for that decision (look.h). If the batch read fails, the attempt locks those keys too.
+ * Its locks say so (INTENT_EARLY), and strong reads wait for that decision (locked_read.h). If the batch read fails, the attempt locks those keys too.
  *
  * Two kinds of records leave the decision to that one (model/txn_record.h), and it is proposed only when all of them are linked:
  *

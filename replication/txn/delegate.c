@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/txn/delegate.h"
 
-#include "replication/op/paxos/rival.h"
+#include "replication/op/paxos/fairness.h"
 #include "replication/peers/nearest.h"
 #include "replication/txn/lock_queue.h"
 
@@ -79,7 +79,7 @@ static node_id choose(const struct node_core *core, const struct txn *txn, const
 	if (distance_us(core, node) == 0)
 		return NODE_NONE;
 	bool pays = is_contended(core, &txn->steps) ||
-		    rival_is_better(core, first->bucket, first->key, node, /* rounds= */ 3);
+		    fairness_rival_is_better(core, first->bucket, first->key, node, /* rounds= */ 3);
 	return pays ? node : NODE_NONE;
 }
 

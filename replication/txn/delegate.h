@@ -3,7 +3,7 @@
  * Delegation of a contended transaction to another region.
  *
  * The problem: a distant coordinator holds its locks for several long round trips, and only transactions that wait on one core commit
- * as a group (line.h). Regions that want the same keys would take turns, at the pace of the farthest.
+ * as a group (commit_queue.h). Regions that want the same keys would take turns, at the pace of the farthest.
  *
  * The algorithm: once a key is contended (call.h), the whole request goes to the preferred coordinator of its first key, if that is in
  * another region. If that node cannot serve it or becomes overdue, this core takes it back as a client's retry would. So only a

@@ -55,7 +55,7 @@ uint32_t group_choose(const struct ilist *waiting, struct steps *ret)
 		add_keys(ret, txn);
 		count++;
 	}
-	KV_ASSERT(count > 0); /* line_enter lets only small ones wait */
+	KV_ASSERT(count > 0); /* commit_queue_enter lets only small ones wait */
 	return count;
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * The keys that the members of a group share, and what each member makes of them (line.h). Nothing here sends or stores anything.
+ * The keys that the members of a group share, and what each member makes of them (commit_queue.h). Nothing here sends or stores anything.
  *
  * Each member sees what those before it wrote, and gets a version of its own for each key that it writes. These versions count up from
  * the ballot of the key's lock, in the low bits of the ID, and so stay below any later ballot. Only the last one is stored.

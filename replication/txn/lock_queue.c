@@ -6,8 +6,8 @@
 #include "replication/op/paxos/turn.h"
 #include "replication/replica/slot.h"
 #include "replication/txn/deleter.h"
-#include "replication/txn/inquiry.h"
 #include "replication/txn/probe.h"
+#include "replication/txn/record_lookup.h"
 #include "replication/txn/release.h"
 
 struct lock_queue_waiter {
@@ -64,7 +64,7 @@ static void lock_queue_free(struct node_core *core, struct lock_queue *queue)
 	txn_call_cancel(core, &queue->call);
 	call_cancel(core, &queue->probe);
 	timer_cancel(core, &queue->check);
-	inquiry_cancel(&queue->inquirer);
+	record_lookup_cancel(&queue->inquirer);
 	hmap_remove(&core->txns->lock_queues, &queue->node);
 	blob_unref(queue->key);
 	free(queue->waiters);
@@ -85,7 +85,7 @@ static void restart(struct node_core *core, struct lock_queue *queue)
 	queue->since_us = core->now.mono_us;
 	queue->wounded = queue->ending = false;
 	call_cancel(core, &queue->probe);
-	inquiry_cancel(&queue->inquirer);
+	record_lookup_cancel(&queue->inquirer);
 	arm(core, queue);
 }
 
@@ -145,7 +145,7 @@ static void end_lock(struct node_core *core, struct lock_queue *queue)
 	if (txn_record_is(queue->bucket, blob_slice(queue->key)))
 		txn_call_record(core, call, &open, release_deadline_us(core), on_record_read);
 	else
-		inquire(core, &queue->inquirer, &queue->holder, /* aborts= */ true, on_aborted);
+		record_lookup_start(core, &queue->inquirer, &queue->holder, /* aborts= */ true, on_aborted);
 }
 
 /** A waiter whose deadline has passed wounds nobody. */

@@ -2,15 +2,15 @@
 #include "replication/txn/pause.h"
 
 #include "base/mutant.h"
+#include "replication/txn/commit_queue.h"
 #include "replication/txn/deleter.h"
-#include "replication/txn/line.h"
 #include "replication/txn/lock_queue.h"
 
 static void resume(struct node_core *core, struct txn *txn)
 {
 	ilist_remove(&txn->queue_link);
 	timer_cancel(core, &txn->deadline);
-	line_enter(core, txn);
+	commit_queue_enter(core, txn);
 }
 
 static void on_impatient(struct node_core *core, struct core_timer *timer)

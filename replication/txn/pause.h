@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * What transactions do for a mark of the archive (feed/watch_mark.c): a core starts none for a moment, and tells whether its replica
+ * What transactions do for a mark of the archive (feed/archive_mark.c): a core starts none for a moment, and tells whether its replica
  * is free of locks.
  *
  * The pause only makes a mark likely to succeed. It ends by itself, and a transaction waits at most once, for at most half the time
@@ -15,7 +15,7 @@
 /** Replaces the present pause by one of TIME_US, which may be 0. */
 void pause_set(struct node_core *core, usec_t time_us);
 
-/** True if TXN, which is about to lock its keys, has to wait. It is given to line_enter again afterwards. */
+/** True if TXN, which is about to lock its keys, has to wait. It is given to commit_queue_enter again afterwards. */
 bool pause_holds(struct node_core *core, struct txn *txn);
 
 /** Fills all of RET that is about transactions. */

@@ -3,7 +3,7 @@
 
 #include "base/mutant.h"
 #include "replication/txn/batch_read.h"
-#include "replication/txn/line.h"
+#include "replication/txn/commit_queue.h"
 
 struct snapshot_read {
 	struct txn_call call;
@@ -68,7 +68,7 @@ static void end_round(struct node_core *core, struct txn *txn)
 		COVER(txn_reads_lock);
 		snapshot_free(core, txn);
 		steps_forget(core, &txn->steps);
-		line_enter(core, txn);
+		commit_queue_enter(core, txn);
 	}
 }
 

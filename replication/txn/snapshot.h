@@ -3,7 +3,7 @@
  * Reads the keys of a transaction that only reads, without locks, by a double collect.
  *
  * All keys are read strongly, and then again. If nothing has changed, they all held these values in between, and nothing is locked or
- * stored. Otherwise the transaction locks them (line.h), or, where a bucket is not confirmed yet, reads on until two rounds agree.
+ * stored. Otherwise the transaction locks them (commit_queue.h), or, where a bucket is not confirmed yet, reads on until two rounds agree.
  *
  * A batch read (batch_read.h) is tried first, and usually makes all that unnecessary.
  */

@@ -6,10 +6,10 @@
 #include "replication/core/actions.h"
 #include "replication/model/page_limits.h"
 #include "replication/op/op.h"
-#include "replication/peers/obstacle.h"
+#include "replication/peers/isolation.h"
 #include "replication/peers/reply.h"
+#include "replication/txn/commit_queue.h"
 #include "replication/txn/delegate.h"
-#include "replication/txn/line.h"
 #include "replication/txn/snapshot.h"
 
 /* ---- the end ---- */
@@ -150,7 +150,7 @@ static void on_opened(struct node_core *core, struct txn_call *call, const struc
 		txn_answer_as_decided(core, txn, &record);
 	} else {
 		txn->dead = record.name.attempt;
-		line_enter(core, txn);
+		commit_queue_enter(core, txn);
 	}
 }
 
@@ -194,7 +194,7 @@ struct request_id txn_private_id(struct node_core *core)
 	for (uint32_t draws = 1;; draws++) {
 		const struct request_id plain = {.client = coordinator | 1, .seq = core_next_id(core)};
 		const struct request_id rid = request_id_make(plain, OWNER_NODE, REQUEST_STRONG);
-		if (draws == OBSTACLE_DRAWS_MAX || !obstacle_bars_transaction(core, rid))
+		if (draws == ISOLATION_DRAWS_MAX || !isolation_bars_transaction(core, rid))
 			return rid;
 	}
 }
@@ -252,7 +252,7 @@ void txn_run(struct node_core *core, struct txn *txn)
 	else if (txn->retry && !MUTANT(txntwice))
 		txn_call_record(core, &txn->record, &open, txn->deadline_us, on_opened);
 	else if (!core->hooks.txn_held(core, txn))
-		line_enter(core, txn);
+		commit_queue_enter(core, txn);
 }
 
 void txn_start_upkeep(struct node_core *core, const struct msg_txn *steps, upkeep_fn *upkeep, upkeep_done_fn *done,
@@ -269,7 +269,7 @@ void txn_start_upkeep(struct node_core *core, const struct msg_txn *steps, upkee
 	txn->owner = owner;
 	txn->steps.upkeep = upkeep;
 	txn->steps.keys[0].wants_value = true;
-	line_enter(core, txn);
+	commit_queue_enter(core, txn);
 }
 
 void txn_start(struct node_core *core, uint64_t client, node_id from, const struct msg *m, usec_t arrived_us)

@@ -3,7 +3,7 @@
  * A client's transaction at its coordinator. Any core can be one, and a retry may run on another at the same time.
  *
  * One that only reads begins without locks (snapshot.h). Any other waits until this core has committed the ones before it on its keys
- * (line.h), and is then locked and decided, alone or in a group (commit.h). A retry first looks for a decision in its record.
+ * (commit_queue.h), and is then locked and decided, alone or in a group (commit.h). A retry first looks for a decision in its record.
  *
  * TXN_OUTCOME proposes a cancellation to the record, and reports whichever decision stands.
  */

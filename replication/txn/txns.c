@@ -5,10 +5,10 @@
 #include "replication/txn/batch_serve.h"
 #include "replication/txn/commit.h"
 #include "replication/txn/deleter.h"
-#include "replication/txn/inquiry.h"
 #include "replication/txn/lock_queue.h"
-#include "replication/txn/look.h"
+#include "replication/txn/locked_read.h"
 #include "replication/txn/pause.h"
+#include "replication/txn/record_lookup.h"
 #include "replication/txn/release.h"
 #include "replication/txn/txn.h"
 
@@ -33,11 +33,11 @@ void txns_release(struct node_core *core)
 	pause_release(core);
 	txn_free_all(core);
 	release_free_all(core);
-	look_free_all(core);
+	locked_read_free_all(core);
 	batch_serve_free_all(core);
 	deleter_free_all(core);
 	lock_queue_free_all(core);
-	inquiry_free_all(core);
+	record_lookup_free_all(core);
 	txn_window_release(core, all->help);
 	free(all->help);
 	KV_ASSERT(all->bytes == 0 && all->attempts.count == 0 && all->busy.count == 0);
@@ -53,7 +53,7 @@ void txns_release(struct node_core *core)
 void txns_locked(struct node_core *core, struct op *op, const struct record *rec)
 {
 	if (op->opcode == OP_GET)
-		look_start(core, op);
+		locked_read_start(core, op);
 	else
 		lock_queue_wait(core, op, rec);
 }

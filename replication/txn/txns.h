@@ -3,22 +3,22 @@
  * Transactions: two-phase locking with one decisive write, as a layer above the register
  * (docs/internals/consistency.md).
  *
- *   txn.h       a client's request; admit.h checks it, steps.h computes it, response.h stores its result
- *   delegate.h  passes it to another region, if its keys are contended
- *   snapshot.h  reads its keys without locks, if it only reads; batch_read.h is its fast path, and batch_serve.h answers that
- *   line.h      makes groups of the requests that wait for the same keys on this core
- *   commit.h    locks the keys of a request or a group, and decides it; group.h runs a group, parts.h splits a large one
- *   lock_plan.h spares it the locks that are not worth their cost
- *   roots.h     keeps one owner for the pages of a large collection; page_load.h reads them
- *   probe.h     asks the coordinator of a lock whether it is still at work
- *   release.h   unlocks the keys once an attempt is over
- *   lock_queue.h      queues the operations that meet a lock, and ends locks that are in the way or forgotten
- *   inquiry.h   fetches the record of a lock's holder, once for all its locks
- *   search.h    finds forgotten locks after a restart
- *   deleter.h   deletes the keys that were too many to lock, after the commit
- *   look.h      reads through a lock
- *   pause.h     holds transactions back for a mark of the archive
- *   call.h      the requests to registers that all of them make
+ *   txn.h            a client's request; admit.h checks it, steps.h computes it, response.h stores its result
+ *   delegate.h       passes it to another region, if its keys are contended
+ *   snapshot.h       reads its keys without locks, if it only reads; batch_read.h is its fast path, and batch_serve.h answers that
+ *   commit_queue.h   makes groups of the requests that wait for the same keys on this core
+ *   commit.h         locks the keys of a request or a group, and decides it; group.h runs a group, parts.h splits a large one
+ *   lock_plan.h      spares it the locks that are not worth their cost
+ *   roots.h          keeps one owner for the pages of a large collection; page_load.h reads them
+ *   probe.h          asks the coordinator of a lock whether it is still at work
+ *   release.h        unlocks the keys once an attempt is over
+ *   lock_queue.h     queues the operations that meet a lock, and ends locks that are in the way or forgotten
+ *   record_lookup.h  fetches the record of a lock's holder, once for all its locks
+ *   lock_recovery.h  finds forgotten locks after a restart
+ *   deleter.h        deletes the keys that were too many to lock, after the commit
+ *   locked_read.h    reads through a lock
+ *   pause.h          holds transactions back for a mark of the archive
+ *   call.h           the requests to registers that all of them make
  *
  * This header has a core's state for all of them.
  */
@@ -30,7 +30,7 @@
 #include "replication/peers/detector.h"
 #include "replication/txn/txn_limits.h"
 
-struct txn_search {
+struct lock_recovery {
 	uint32_t passed; /* how many of this core's partitions have been searched */
 	bool has_heads;  /* the heads of deletion lists, which come first, have been searched */
 	bool scanning;
@@ -49,7 +49,7 @@ struct txns {
 	struct hmap lock_queues; /* of struct lock_queue, by bucket and key */
 	struct buf woken;      /* IDs of operations that have stopped waiting for a lock, in the order they go on */
 	struct hmap attempts;  /* of struct probe_target: those that this core works on */
-	struct hmap inquiries; /* of struct inquiry, by holder */
+	struct hmap inquiries; /* of struct record_lookup, by holder */
 	struct txn_window *help; /* for ending locks and records that nobody waits for */
 	struct hmap busy;        /* of struct busy_key: the keys of its commits, by their hash */
 	struct ilist running, commits, releases, looks, deleters;
@@ -62,7 +62,7 @@ struct txns {
 	uint64_t validation_failures; /* the same for those of commits */
 	struct ilist batch_loads;     /* of the READ_MANY requests that wait for the disk */
 	uint32_t batch_load_keys;     /* that they have asked it for */
-	struct txn_search search;
+	struct lock_recovery search;
 	struct txn_pause pause;
 	usec_t *contended_us; /* by key hash: until when a key counts as contended (call.h); may be NULL */
 };

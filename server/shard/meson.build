@@ -2,6 +2,7 @@
 server_sources += files(
   'admin_reset.c',
   'admission.c',
+  'capacity_usage.c',
   'client_sweep.c',
   'clients.c',
   'dispatch.c',
@@ -11,7 +12,6 @@ server_sources += files(
   'intake.c',
   'node.c',
   'node_disk.c',
-  'outlook.c',
   'page_fetch.c',
   'parcel.c',
   'poll_room.c',
@@ -25,9 +25,9 @@ server_sources += files(
   'shard_route.c',
   'shard_sched.c',
   'shard_trace.c',
+  'start_files.c',
   'throttle.c',
   'unfold.c',
   'unfold_work.c',
-  'start_files.c',
   'upkeep.c',
 )

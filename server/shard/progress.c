@@ -2,13 +2,13 @@
 #include "server/shard/progress.h"
 
 #include "base/clock.h"
-#include "replication/peers/witness.h"
+#include "replication/peers/revert_detector.h"
 #include "schema/stored.h"
 #include "server/shard/shard.h"
 
 struct node_progress {
 	pthread_mutex_t mutex;
-	struct witness witness; /* under the mutex */
+	struct revert_detector witness; /* under the mutex */
 	_Atomic bool reverted[NODES_MAX];
 
 	/* Private to shard 0. */
@@ -28,7 +28,7 @@ enum kv_status progress_new(struct store *store, uint64_t nonce, struct node_pro
 	if (status != KV_OK && status != KV_NOT_FOUND)
 		return error_set(err, status, "cannot read the stored progress marks: %s", status_text(status));
 	CLEANUP(free_ptr) struct node_progress *p = xcalloc(1, sizeof *p);
-	if (!witness_init(&p->witness, buf_slice(&row), nonce))
+	if (!revert_detector_init(&p->witness, buf_slice(&row), nonce))
 		return error_set(err, KV_CORRUPT, "the stored progress marks are corrupt; replace this node");
 	pthread_mutex_init(&p->mutex, NULL);
 	*ret = TAKE_PTR(p);
@@ -52,7 +52,7 @@ static void on_written(struct loop_item *item, bool live)
 	if (!live)
 		return;
 	pthread_mutex_lock(&p->mutex);
-	witness_written(&p->witness, p->shard->node.core, send_to_peer, &p->shard->peers);
+	revert_detector_written(&p->witness, p->shard->node.core, send_to_peer, &p->shard->peers);
 	pthread_mutex_unlock(&p->mutex);
 	stats_add(&p->shard->server->stats.progress_marks, 1);
 }
@@ -67,7 +67,8 @@ static void on_tick(void *data)
 	p->data_groups = atomic_load_explicit(&commit_stats(s->server->commit)->data_groups, memory_order_relaxed);
 	struct buf row = BUF_INIT;
 	pthread_mutex_lock(&p->mutex);
-	bool due = witness_tick(&p->witness, s->node.core, now, /* stored: */ p->data_groups != before, &row);
+	bool due =
+		revert_detector_tick(&p->witness, s->node.core, now, /* stored: */ p->data_groups != before, &row);
 	pthread_mutex_unlock(&p->mutex);
 	if (!due)
 		return;
@@ -101,7 +102,7 @@ struct progress_marks progress_greet(struct shard *s, node_id to, bool reply)
 	static _Thread_local struct progress_mark room[HELLO_MARKS_MAX];
 	struct node_progress *p = s->server->progress;
 	pthread_mutex_lock(&p->mutex);
-	struct progress_marks marks = witness_greet(&p->witness, s->node.core, to, reply, room);
+	struct progress_marks marks = revert_detector_greet(&p->witness, s->node.core, to, reply, room);
 	pthread_mutex_unlock(&p->mutex);
 	return marks;
 }
@@ -110,7 +111,7 @@ bool progress_disputes(struct shard *s, const struct msg_hello *hello, struct er
 {
 	struct node_progress *p = s->server->progress;
 	pthread_mutex_lock(&p->mutex);
-	bool disputes = witness_disputes(&p->witness, s->node.core, hello, err);
+	bool disputes = revert_detector_disputes(&p->witness, s->node.core, hello, err);
 	pthread_mutex_unlock(&p->mutex);
 	return disputes;
 }
@@ -119,7 +120,7 @@ enum kv_status progress_judge(struct shard *s, const struct msg_hello *hello, bo
 {
 	struct node_progress *p = s->server->progress;
 	pthread_mutex_lock(&p->mutex);
-	enum witness_verdict verdict = witness_judge(&p->witness, s->node.core, hello, reply, err);
+	enum revert_verdict verdict = revert_detector_judge(&p->witness, s->node.core, hello, reply, err);
 	pthread_mutex_unlock(&p->mutex);
 	if (hello->index < NODES_MAX && hello->status == KV_OK)
 		atomic_store(&p->reverted[hello->index], verdict == WITNESS_SENDER_REVERTED);
@@ -136,7 +137,7 @@ void progress_hear(struct shard *s, node_id from, const struct msg_progress *m)
 	struct node_progress *p = s->server->progress;
 	struct error err;
 	pthread_mutex_lock(&p->mutex);
-	enum witness_verdict verdict = witness_hear(&p->witness, s->node.core, from, m, &err);
+	enum revert_verdict verdict = revert_detector_hear(&p->witness, s->node.core, from, m, &err);
 	pthread_mutex_unlock(&p->mutex);
 	if (verdict == WITNESS_SELF_REVERTED)
 		server_reject(s->server, from, node_core_name_of(s->node.core, from), slice_str(err.message));

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Runs rollback detection (replication/peers/witness.h) for a node: keeps its state behind a mutex, writes its row and sends its
+ * Runs rollback detection (replication/peers/revert_detector.h) for a node: keeps its state behind a mutex, writes its row and sends its
  * messages from shard 0, and stops the node if it was reverted.
  */
 #ifndef KV_SERVER_SHARD_PROGRESS_H
@@ -35,7 +35,7 @@ struct progress_marks progress_greet(struct shard *s, node_id to, bool reply);
 MUST_USE enum kv_status progress_judge(struct shard *s, const struct msg_hello *hello, bool reply,
 				       struct error *err);
 
-/** See witness_disputes. */
+/** See revert_detector_disputes. */
 bool progress_disputes(struct shard *s, const struct msg_hello *hello, struct error *err);
 
 void progress_hear(struct shard *s, node_id from, const struct msg_progress *m);

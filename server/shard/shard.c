@@ -10,7 +10,7 @@
 #include "replication/bucket/quota.h"
 #include "replication/core/setback.h"
 #include "replication/hello.h"
-#include "replication/peers/obstacle.h"
+#include "replication/peers/isolation.h"
 #include "replication/peers/peers_limits.h"
 #include "server/access/caller.h"
 #include "server/shard/page_fetch.h"
@@ -23,7 +23,7 @@
 /* Retries bridge a short outage, which costs less than moving all clients. */
 static void check_obstacle(struct shard *s, usec_t now_us)
 {
-	const char *why = obstacle_find(s->node.core);
+	const char *why = isolation_find(s->node.core);
 	if (!why || s->obstacle_us == 0)
 		s->obstacle_us = why ? now_us : 0;
 	if (now_us < s->obstacle_us + STRANDED_US + node_core_span_us(s->node.core) && !s->stranded)

@@ -60,7 +60,7 @@ struct shard {
 	struct server *server;  /* read-only */
 	uint32_t index;         /* read-only */
 	uint64_t feature_level; /* read-only: of the cluster, as this shard knows it; 0 without one */
-	usec_t obstacle_us; /* read-only: since when it has had one (replication/peers/obstacle.h); 0: it has none */
+	usec_t obstacle_us; /* read-only: since when it has had one (replication/peers/isolation.h); 0: it has none */
 	const char *stranded; /* read-only: that obstacle, once it has lasted STRANDED_US; otherwise NULL */
 	struct loop loop;     /* private, and all below */
 	pthread_t thread;

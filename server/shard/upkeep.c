@@ -102,7 +102,7 @@ static void look(struct upkeep *u, struct server *s, usec_t now_us)
 		facts.disk_low |= facts.disk_tight && status.core.move_bytes_left > 0;
 	}
 	handoff_log_write(&u->handoffs, s, now_us);
-	outlook_look(&u->outlook, s, now_us);
+	capacity_usage_measure(&u->outlook, s, now_us);
 	restart_check_look(&u->restart, s, u->replay_size, now_us);
 	if (now_us < u->rest_until_us && !facts.disk_tight && !facts.disk_low)
 		return;

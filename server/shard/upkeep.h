@@ -11,8 +11,8 @@
 
 #include "base/types.h"
 #include "server/disk/brake.h"
+#include "server/shard/capacity_usage.h"
 #include "server/shard/handoff_log.h"
-#include "server/shard/outlook.h"
 #include "server/shard/restart_check.h"
 #include "storage/rocks_presence.h"
 
@@ -21,10 +21,10 @@ struct server;
 struct upkeep {
 	/* Estimates of the disk space that records and their index take. Any thread may read them. */
 	_Atomic uint64_t live_size, garbage_size;
-	struct reclaim *reclaim;      /* read-only */
-	struct brake brake;           /* public: initialized before the store opens */
-	struct outlook outlook;       /* read-only */
-	struct restart_check restart; /* read-only */
+	struct reclaim *reclaim;       /* read-only */
+	struct brake brake;            /* public: initialized before the store opens */
+	struct capacity_usage outlook; /* read-only */
+	struct restart_check restart;  /* read-only */
 
 	/* private */
 	uint64_t replay_size; /* of the memtables, which a start writes to table files */

@@ -188,7 +188,7 @@ static void fill_limits(const struct server *server, const struct client_ends *e
 {
 	const struct upkeep *upkeep = &server->upkeep;
 	for (enum capacity_kind kind = 0; kind < CAPACITY_COUNT; kind++)
-		s->capacities[kind] = outlook_get(&upkeep->outlook, kind);
+		s->capacities[kind] = capacity_usage_get(&upkeep->outlook, kind);
 
 	struct status_numbers *n = &s->numbers;
 	n->restart_obstacle = atomic_load(&upkeep->restart.obstacle);

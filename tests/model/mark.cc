@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * An exhaustive model of the archive's mark (replication/feed/watch_mark.c). Unlike txn.cc it shows the replicas, because a mark
+ * An exhaustive model of the archive's mark (replication/feed/archive_mark.c). Unlike txn.cc it shows the replicas, because a mark
  * counts them. There is no pause, since safety must not depend on it.
  *
  * One transaction changes two keys. Each replica stores a lock, and later the new value with its note, at any time or never. The

@@ -11,7 +11,7 @@
 
 #include <inttypes.h>
 
-#include "replication/held/waiting.h"
+#include "replication/held/waiting_writes.h"
 #include "replication/model/record.h"
 #include "schema/stored.h"
 #include "server/backup/backup_merge.h"

@@ -5,12 +5,12 @@
 #include "replication/core/actions.h"
 #include "replication/model/life.h"
 #include "replication/op/paxos/combine.h"
+#include "replication/op/paxos/fairness.h"
 #include "replication/op/paxos/large_value.h"
 #include "replication/op/paxos/op_land.h"
 #include "replication/op/paxos/op_rewrite.h"
 #include "replication/op/paxos/paxos.h"
-#include "replication/op/paxos/recall.h"
-#include "replication/op/paxos/rival.h"
+#include "replication/op/paxos/retry_response.h"
 #include "replication/op/paxos/turn.h"
 #include "replication/peers/nearest.h"
 #include "replication/replica/slot.h"
@@ -152,7 +152,7 @@ static void update_ask(struct node_core *core, struct op *op, uint32_t to)
 
 /**
  * A write's first PREPARE goes to the nearest quorum only, as a strong read does. All replicas are asked if earlier attempts may have to be
- * traced, and between regions, where a promise also announces a rival (rival.h).
+ * traced, and between regions, where a promise also announces a rival (fairness.h).
  */
 static uint32_t update_prepare_to(struct node_core *core, const struct op *op)
 {
@@ -178,20 +178,20 @@ static void update_prepare(struct node_core *core, struct op *op)
 {
 	struct version ballot;
 	usec_t wait_us = update_wait_us(core, op);
-	if (wait_us == 0 && (wait_us = rival_yield_us(core, op)) > 0)
+	if (wait_us == 0 && (wait_us = fairness_yield_us(core, op)) > 0)
 		turn_note_contention(core, op);
 	if (wait_us > 0) {
 		if (!op_wait(core, op, wait_us))
 			update_give_up(core, op);
 		return;
 	}
-	if (update_is_read(op) && rival_read_yields(core, op)) {
+	if (update_is_read(op) && fairness_read_yields(core, op)) {
 		op->class = &op_get_class;
 		if (!op_back_off(core, op))
 			update_give_up(core, op);
 		return;
 	}
-	rival_lead(core, op);
+	fairness_lead(core, op);
 	if (!combine_fresh_ballot(core, op, &ballot)) {
 		update_again(core, op);
 		return;
@@ -257,8 +257,8 @@ void update_note_attempt(struct node_core *core, struct op *op, const struct wri
 	op->paxos.attempts[op->paxos.attempt_count++] = version;
 	op->paxos.attempt_open = true;
 	op->version = version;
-	if (recall_covers(op, c->result))
-		recall_note(core, op, c);
+	if (retry_response_covers(op, c->result))
+		retry_response_note(core, op, c);
 }
 
 /** True if it pays to keep R, the record of OP's ballot, with a promise for the next one. */

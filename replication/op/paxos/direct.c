@@ -9,7 +9,7 @@
  */
 #include "base/mutant.h"
 #include "replication/op/op.h"
-#include "replication/op/paxos/rival.h"
+#include "replication/op/paxos/fairness.h"
 #include "replication/op/paxos/turn.h"
 #include "replication/op/reservation.h"
 
@@ -44,7 +44,7 @@ static void direct_to_ballots(struct node_core *core, struct op *op)
 /** A ballot between regions takes so long that a stream of direct writes would preempt it every time. */
 static bool direct_would_preempt(const struct node_core *core, const struct op *op)
 {
-	return distance_span_us(core) > 0 && (turn_is_taken(core, op) || rival_wait_us(core, op) > 0);
+	return distance_span_us(core) > 0 && (turn_is_taken(core, op) || fairness_wait_us(core, op) > 0);
 }
 
 void op_direct_start(struct node_core *core, struct op *op)
@@ -59,7 +59,7 @@ void op_direct_start(struct node_core *core, struct op *op)
 static void direct_put(struct node_core *core, struct op *op)
 {
 	struct version v;
-	rival_lead(core, op);
+	fairness_lead(core, op);
 	bool fresh = core_fresh_version(core, &v);
 	/* A retry through another node counts on direct attempts to lie within a window above the client's t0. */
 	if (!fresh || COVER_IF(op_is_overtaken(core, op), direct_window_over)) {

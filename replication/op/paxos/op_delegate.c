@@ -3,8 +3,8 @@
 
 #include "base/mutant.h"
 #include "replication/op/paxos/combine.h"
+#include "replication/op/paxos/fairness.h"
 #include "replication/op/paxos/large_value.h"
-#include "replication/op/paxos/rival.h"
 #include "replication/op/paxos/turn.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/distance.h"
@@ -75,7 +75,7 @@ static bool is_blind(const struct node_core *core, const struct op *op)
 	return write_is_blind(&op->write) && !op_may_meet_locks(core, op) && !chain_has(&op->chain);
 }
 
-/** True if a retry could take OP back, and find its whole result in the record (recall.h). */
+/** True if a retry could take OP back, and find its whole result in the record (retry_response.h). */
 static bool is_recoverable(const struct op *op) { return op->t0 != 0 && write_is_recoverable(&op->write); }
 
 bool op_delegate(struct node_core *core, struct op *op, const struct msg *m)
@@ -90,7 +90,7 @@ bool op_delegate(struct node_core *core, struct op *op, const struct msg *m)
 	if (node == core->self || (blind && distance_us(core, node) == 0))
 		return false;
 	if (!turn_is_contended(core, op) &&
-	    !rival_is_better(core, op->bucket, blob_slice(op->key), node, blind ? 1 : 2))
+	    !fairness_rival_is_better(core, op->bucket, blob_slice(op->key), node, blind ? 1 : 2))
 		return false;
 	COVER(delegate_forwards);
 	op->class = &delegate_class;

@@ -6,7 +6,7 @@
  * (combine.h). Clients that do not know the cluster map, such as Redis clients behind a load balancer, reach every node.
  *
  * The algorithm: once a ballot of this core was preempted (turn.h), it forwards the key's updates to the preferred coordinator
- * (peers/nearest.h). A node that is far from a quorum does so as soon as it sees a rival (rival.h). That is only routing; any node may still coordinate. If the other node cannot serve a write or does not
+ * (peers/nearest.h). A node that is far from a quorum does so as soon as it sees a rival (fairness.h). That is only routing; any node may still coordinate. If the other node cannot serve a write or does not
  * respond, this one takes it back. It does so as a retry if the write may have been applied, so a write is delegated only if it
  * has a request ID and t0, and if a record keeps its whole result.
  */

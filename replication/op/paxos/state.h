@@ -8,7 +8,7 @@
 #include "replication/op/op_limits.h"
 
 struct page_set;
-struct recall_note;
+struct retry_response_note;
 struct turn;
 
 /** What an accept round writes. */
@@ -40,7 +40,7 @@ struct paxos_state {
 	struct record_copy whole; /* the record of that ACCEPT, */
 	bool adopts;              /* and its flag */
 	bool unlisted;            /* REWRITE: it builds on a lock that has added no index row */
-	bool yielded;             /* it has waited for a distant rival (rival.h) */
+	bool yielded;             /* it has waited for a distant rival (fairness.h) */
 	bool promised;            /* a quorum has promised at least once */
 	struct blob *made;        /* owned: the new value */
 	struct blob *reply;       /* owned: of the command on a collection that was evaluated last */
@@ -69,12 +69,12 @@ struct paxos_state {
 	struct version forgotten[DIRECT_TRIES_MAX]; /* attempts that the responses to them proved dead */
 
 	/* attempts */
-	bool attempt_open;         /* one was sent and not proven dead */
-	bool traced;               /* one was made, here or elsewhere */
-	bool late;                 /* so long after t0 that the client may have tried again elsewhere */
-	bool unknowable;           /* the fate of the request cannot be determined any more */
-	hlc_t collected;           /* deletions up to it may have been purged without a trace */
-	struct recall_note *notes; /* UPDATE: the responses to them (recall.h) */
+	bool attempt_open;                 /* one was sent and not proven dead */
+	bool traced;                       /* one was made, here or elsewhere */
+	bool late;                         /* so long after t0 that the client may have tried again elsewhere */
+	bool unknowable;                   /* the fate of the request cannot be determined any more */
+	hlc_t collected;                   /* deletions up to it may have been purged without a trace */
+	struct retry_response_note *notes; /* UPDATE: the responses to them (retry_response.h) */
 	uint32_t attempt_count;
 	uint8_t below_ballot[ATTEMPTS_MAX];    /* clock units from each attempt up to the ballot that combined it */
 	struct version attempts[ATTEMPTS_MAX]; /* not initialised beyond attempt_count */

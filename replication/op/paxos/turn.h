@@ -15,7 +15,7 @@
 #include "base/hmap.h"
 #include "base/ilist.h"
 #include "replication/model/record.h"
-#include "replication/op/paxos/doubt.h"
+#include "replication/op/paxos/in_doubt_changes.h"
 
 struct node_core;
 struct op;
@@ -35,7 +35,7 @@ struct turn {
 
 	struct version reserving; /* the last ballot that has versions reserved below it (combine.h) */
 	usec_t contended_us;      /* until then other nodes are taken to run ballots on the key too */
-	usec_t reads_wait_us;     /* until then no further read of this core starts a ballot on the key (rival.h) */
+	usec_t reads_wait_us; /* until then no further read of this core starts a ballot on the key (fairness.h) */
 
 	struct doubt_draft draft;
 };

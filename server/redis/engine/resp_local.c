@@ -3,7 +3,7 @@
 
 #include "base/mutant.h"
 #include "replication/model/held_row.h"
-#include "replication/peers/obstacle.h"
+#include "replication/peers/isolation.h"
 #include "server/redis/engine/resp_pipeline.h"
 #include "server/redis/engine/resp_request.h"
 
@@ -15,7 +15,7 @@ static uint32_t count_unserved(struct resp_engine *e)
 		return 0;
 	usec_t now_us = resp_engine_now_us(e);
 	if (now_us >= e->unserved_until_us) {
-		e->unserved = obstacle_count(e->core);
+		e->unserved = isolation_count(e->core);
 		e->unserved_until_us = now_us + RESP_ALONE_US;
 	}
 	return e->unserved;
@@ -33,7 +33,7 @@ bool resp_local_is_possible(struct resp_engine *e, uint32_t bucket)
 
 bool resp_local_lacks_replica(struct resp_engine *e, struct slice key)
 {
-	return count_unserved(e) > 0 && !obstacle_has_replica(e->core, core_locate(e->core, key).partition);
+	return count_unserved(e) > 0 && !isolation_has_replica(e->core, core_locate(e->core, key).partition);
 }
 
 static bool may_be_local(const struct resp_op *op)
@@ -47,7 +47,7 @@ static bool lacks_quorum(struct resp_op *op)
 {
 	const struct node_core *core = op->pipeline->engine->core;
 	for (uint32_t i = 0; i < op->step_count; i++) {
-		if (!obstacle_has_quorum(core, core_locate(core, op->events->step(op, i).key).partition))
+		if (!isolation_has_quorum(core, core_locate(core, op->events->step(op, i).key).partition))
 			return true;
 	}
 	return resp_local_is_alone(op->pipeline->engine);

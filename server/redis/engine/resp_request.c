@@ -3,7 +3,7 @@
 
 #include "proto/request_facts.h"
 #include "proto/retry.h"
-#include "replication/peers/obstacle.h"
+#include "replication/peers/isolation.h"
 #include "server/redis/engine/resp_local.h"
 #include "server/redis/engine/resp_pipeline.h"
 
@@ -43,8 +43,8 @@ static void name_write(struct resp_request *r, struct msg *m)
 	body->rid = r->rid;
 	if (!r->in_doubt)
 		lane_name(&r->lane, r->user, body);
-	for (uint32_t draws = 1; m->opcode == OP_TXN && r->attempts == 1 && draws < OBSTACLE_DRAWS_MAX &&
-				 obstacle_bars_transaction(e->core, body->rid);
+	for (uint32_t draws = 1; m->opcode == OP_TXN && r->attempts == 1 && draws < ISOLATION_DRAWS_MAX &&
+				 isolation_bars_transaction(e->core, body->rid);
 	     draws++) {
 		r->lane = lanes_enter(&e->lanes, /* key_hash= */ 0, r->lane.plain.client);
 		lane_name(&r->lane, r->user, body);

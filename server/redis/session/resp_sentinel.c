@@ -3,7 +3,7 @@
 
 #include "base/clock.h"
 #include "replication/peers/detector.h"
-#include "replication/peers/obstacle.h"
+#include "replication/peers/isolation.h"
 #include "server/redis/session/resp_session.h"
 
 #define CHECK_US (200 * USEC_PER_MSEC) /* between looks at the failure detector */
@@ -96,7 +96,7 @@ static bool is_in_doubt(const struct shard *shard)
 		    detector_silent_ms(core, i) * USEC_PER_MSEC >= PING_SUSPECT_US)
 			return true;
 	}
-	return obstacle_find(core) != NULL;
+	return isolation_find(core) != NULL;
 }
 
 /** False if it cannot name a master now. */

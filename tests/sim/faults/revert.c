@@ -2,7 +2,7 @@
 #include "tests/sim/faults/revert.h"
 
 #include "replication/hello.h"
-#include "replication/peers/witness.h"
+#include "replication/peers/revert_detector.h"
 #include "schema/stored.h"
 #include "storage/keyspace.h"
 #include "storage/store_mem.h"
@@ -110,7 +110,7 @@ void revert_node_starts(struct sim_node *n)
 	KV_ASSERT(status == KV_OK || status == KV_NOT_FOUND);
 	if (!s->witness)
 		s->witness = xmalloc(sizeof *s->witness);
-	bool intact = witness_init(s->witness, buf_slice(&row), rng_next(&n->sim->disk_rng));
+	bool intact = revert_detector_init(s->witness, buf_slice(&row), rng_next(&n->sim->disk_rng));
 	KV_ASSERT(intact);
 	s->knows = s->saving = s->saved;
 }
@@ -121,7 +121,7 @@ void revert_node_ticks(struct sim_node *n)
 	if (!s->witness || n->dying)
 		return;
 	CLEANUP(buf_release) struct buf row = BUF_INIT;
-	if (witness_tick(s->witness, n->cores[0].core, sim_node_now(n), s->stored, &row)) {
+	if (revert_detector_tick(s->witness, n->cores[0].core, sim_node_now(n), s->stored, &row)) {
 		s->saving = s->knows || n == n->sim->revert.victim;
 		node_write_progress(n, buf_slice(&row));
 	}
@@ -140,10 +140,10 @@ static void send_progress(void *arg, node_id to, const struct msg *m)
 void revert_node_wrote(struct sim_node *n)
 {
 	if (!n->dying)
-		witness_written(state_of(n)->witness, n->cores[0].core, send_progress, n);
+		revert_detector_written(state_of(n)->witness, n->cores[0].core, send_progress, n);
 }
 
-static bool passes(struct sim_node *n, struct sim_node *from, enum witness_verdict verdict, const struct error *err)
+static bool passes(struct sim_node *n, struct sim_node *from, enum revert_verdict verdict, const struct error *err)
 {
 	if (verdict != WITNESS_FINE && verdict != WITNESS_DISPUTED)
 		sim_node_stop(verdict == WITNESS_SENDER_REVERTED ? from : n, KV_IDENTITY, slice_str(err->message));
@@ -155,8 +155,9 @@ static bool passes_hello(struct sim_node *n, struct sim_node *from, struct msg_h
 	struct progress_mark room[HELLO_MARKS_MAX];
 	struct error err;
 	node_id to = node_core_index(n->cores[0].core);
-	hello.marks = witness_greet(state_of(from)->witness, from->cores[0].core, to, reply, room);
-	return passes(n, from, witness_judge(state_of(n)->witness, n->cores[0].core, &hello, reply, &err), &err);
+	hello.marks = revert_detector_greet(state_of(from)->witness, from->cores[0].core, to, reply, room);
+	return passes(n, from, revert_detector_judge(state_of(n)->witness, n->cores[0].core, &hello, reply, &err),
+		      &err);
 }
 
 bool revert_greet(struct sim_node *n, struct sim_node *from, const struct msg_hello *hello)
@@ -183,7 +184,8 @@ bool revert_takes(struct sim_node *n, const struct sim_node *sender, uint32_t bo
 		return true;
 	struct error err;
 	const struct revert_node *theirs = state_of(sender);
-	if (passes(n, NULL, witness_hear(state_of(n)->witness, n->cores[0].core, from, &m->progress, &err), &err))
+	if (passes(n, NULL, revert_detector_hear(state_of(n)->witness, n->cores[0].core, from, &m->progress, &err),
+		   &err))
 		state_of(n)->knows |= theirs->saved && m->progress.marks.items[0].count >= theirs->tells_from;
 	return true;
 }

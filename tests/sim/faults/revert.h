@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Runs with rollback detection (replication/peers/witness.h), which every node hosts as a server does. No node may be accused
+ * Runs with rollback detection (replication/peers/revert_detector.h), which every node hosts as a server does. No node may be accused
  * under the usual faults. In a cluster that does not change, one node's disk is also copied, and later reverted to that copy.
  * From then on it may exchange no message with another node. Once it has stopped, it counts as lost.
  *
@@ -16,11 +16,11 @@
 struct sim;
 struct sim_node;
 struct store;
-struct witness;
+struct revert_detector;
 
 struct revert_node {
-	struct witness *witness; /* of its present or last process; NULL before the first */
-	bool stored;             /* records, since the last tick */
+	struct revert_detector *witness; /* of its present or last process; NULL before the first */
+	bool stored;                     /* records, since the last tick */
 	/* News of the victim's progress beyond the snapshot: it has got them, is writing them, has them on its disk. */
 	bool knows, saving, saved;
 	uint64_t tells_from; /* its own count from which its messages pass them on */

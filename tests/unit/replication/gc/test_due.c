@@ -3,7 +3,7 @@
 #include "tests/support/test.h"
 
 #include "base/mutant.h"
-#include "replication/feed/lapsed.h"
+#include "replication/feed/lazy_tombstones.h"
 #include "replication/gc/gc_limits.h"
 #include "replication/index/due.h"
 #include "replication/tree/scrub.h"

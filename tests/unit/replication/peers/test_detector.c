@@ -704,7 +704,7 @@ static void a_starting_node_waits_for_a_peer_that_others_hear_but_not_for_a_dead
 	b.helper = HELPER_HEARS;
 	exchange(&b, 6, 0, 0);
 	exchange(&b, 40, 0x2, 0x1);
-	assert_int_equal(welcome_awaited(b.core), 2);
+	assert_int_equal(rejoin_awaited(b.core), 2);
 	b.helper = HELPER_HEARS_NOTHING;
 	exchange(&b, 20, 0x2, 0x1);
 	assert_true(b.core->detector->welcomed);

@@ -225,7 +225,7 @@ static void a_scan_has_the_rows_of_dead_keys_removed(void **state)
 	cluster_free(c);
 }
 
-enum { DEAD_KEYS = 3 * TIDY_READS_MAX };
+enum { DEAD_KEYS = 3 * INDEX_CLEANUP_READS_MAX };
 
 /** The one live key "m" has DEAD_KEYS expired ones on each side. */
 static struct cluster *live_key_among_expired_ones(void)

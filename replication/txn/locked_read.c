@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "replication/txn/look.h"
+#include "replication/txn/locked_read.h"
 
 #include "replication/peers/detector.h"
-#include "replication/txn/inquiry.h"
 #include "replication/txn/lock_queue.h"
+#include "replication/txn/record_lookup.h"
 
 struct txn_look {
 	struct ilink link;
@@ -13,12 +13,12 @@ struct txn_look {
 
 static void look_free(struct txn_look *look)
 {
-	inquiry_cancel(&look->inquirer);
+	record_lookup_cancel(&look->inquirer);
 	ilist_remove(&look->link);
 	free(look);
 }
 
-void look_free_all(struct node_core *core)
+void locked_read_free_all(struct node_core *core)
 {
 	struct ilink *link;
 	while ((link = ilist_first(&core->txns->looks)))
@@ -85,7 +85,7 @@ static void on_record(struct node_core *core, struct inquirer *inquirer, const s
 	}
 }
 
-void look_start(struct node_core *core, struct op *op)
+void locked_read_start(struct node_core *core, struct op *op)
 {
 	KV_ASSERT(op->opcode == OP_GET && op->best.rec.intent);
 	/* The age of this node's copy is known only as of now. */
@@ -101,5 +101,5 @@ void look_start(struct node_core *core, struct op *op)
 	look->op_id = op->id;
 	ilist_push_back(&core->txns->looks, &look->link);
 	const struct intent intent = intent_decode(op->best.rec.value);
-	inquire(core, &look->inquirer, &intent.holder, /* aborts= */ false, on_record);
+	record_lookup_start(core, &look->inquirer, &intent.holder, /* aborts= */ false, on_record);
 }

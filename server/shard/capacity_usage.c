@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "server/shard/outlook.h"
+#include "server/shard/capacity_usage.h"
 
 #include <sys/statvfs.h>
 
@@ -9,13 +9,13 @@
 
 #define LOOK_US (10 * USEC_PER_SEC)
 
-static void set(struct outlook *o, enum capacity_kind kind, uint64_t used, uint64_t max)
+static void set(struct capacity_usage *o, enum capacity_kind kind, uint64_t used, uint64_t max)
 {
 	atomic_store(&o->used[kind], used);
 	atomic_store(&o->max[kind], max);
 }
 
-static void measure_node(struct outlook *o, struct server *s)
+static void measure_node(struct capacity_usage *o, struct server *s)
 {
 	uint64_t files_max = atomic_load(&s->open_files_max);
 	uint64_t files = process_open_files();
@@ -29,7 +29,7 @@ static void measure_node(struct outlook *o, struct server *s)
 		set(o, CAPACITY_INODES, disk.f_files - MIN(disk.f_files, disk.f_favail), disk.f_files);
 }
 
-static void measure_map(struct outlook *o, struct server *s)
+static void measure_map(struct capacity_usage *o, struct server *s)
 {
 	struct shard_status status;
 	shard_status_copy(s->shards[0], &status);
@@ -47,7 +47,7 @@ static void measure_map(struct outlook *o, struct server *s)
 	set(o, CAPACITY_NODES, nodes, NODES_MAX);
 }
 
-static void measure_catalog(struct outlook *o, struct server *s)
+static void measure_catalog(struct capacity_usage *o, struct server *s)
 {
 	const struct catalog *c = shard_catalog(s->shards[0]);
 	if (!c)
@@ -66,7 +66,7 @@ static void measure_catalog(struct outlook *o, struct server *s)
 	catalog_unref(c);
 }
 
-void outlook_look(struct outlook *o, struct server *s, usec_t now_us)
+void capacity_usage_measure(struct capacity_usage *o, struct server *s, usec_t now_us)
 {
 	if (now_us < o->next_us)
 		return;
@@ -77,7 +77,7 @@ void outlook_look(struct outlook *o, struct server *s, usec_t now_us)
 	measure_catalog(o, s);
 }
 
-struct capacity outlook_get(const struct outlook *o, enum capacity_kind kind)
+struct capacity capacity_usage_get(const struct capacity_usage *o, enum capacity_kind kind)
 {
 	KV_ASSERT(kind < CAPACITY_COUNT);
 	return (struct capacity){.used = atomic_load(&o->used[kind]), .max = atomic_load(&o->max[kind])};

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "replication/feed/lapsed.h"
+#include "replication/feed/lazy_tombstones.h"
 
 #include "replication/feed/journal.h"
 #include "replication/index/due.h"
@@ -15,13 +15,13 @@ struct lapsed_span {
 /** A key of the page. It is the owner of its read. */
 struct lapsed_key {
 	struct ilink link;
-	struct lapsed *lapsed;
+	struct lazy_tombstones *lapsed;
 	uint64_t ms;
 	struct disk_key key; /* points to `bytes` */
 	uint8_t bytes[];
 };
 
-struct lapsed {
+struct lazy_tombstones {
 	struct lapsed_span *spans; /* for each partition */
 	uint32_t next;             /* partition that the pass looks at next */
 	usec_t pass_us;            /* when the pass began */
@@ -36,11 +36,11 @@ struct lapsed {
 	uint32_t reads;
 };
 
-struct lapsed *lapsed_new(const struct node_core *core)
+struct lazy_tombstones *lazy_tombstones_new(const struct node_core *core)
 {
 	KV_ASSERT(core->due->of);
 
-	struct lapsed *l = xcalloc(1, sizeof *l);
+	struct lazy_tombstones *l = xcalloc(1, sizeof *l);
 	l->next = core->due->count;
 	l->pass_us = core->now.mono_us;
 	ilist_init(&l->waiting);
@@ -59,7 +59,7 @@ static void free_keys(struct ilist *keys)
 		free(container_of(link, struct lapsed_key, link));
 }
 
-void lapsed_free(struct lapsed *l)
+void lazy_tombstones_free(struct lazy_tombstones *l)
 {
 	if (!l)
 		return;
@@ -71,7 +71,7 @@ void lapsed_free(struct lapsed *l)
 	free(l);
 }
 
-void lapsed_note(struct lapsed *l, uint16_t partition, uint64_t ms)
+void lazy_tombstones_note(struct lazy_tombstones *l, uint16_t partition, uint64_t ms)
 {
 	if (ms == DUE_NEVER)
 		return;
@@ -104,12 +104,12 @@ static void on_lapsed_read(struct node_core *core, const struct op *op, bool com
 	k->lapsed->reads--;
 
 	if (!complete)
-		lapsed_note(k->lapsed, k->key.partition, k->ms);
+		lazy_tombstones_note(k->lapsed, k->key.partition, k->ms);
 	ilist_remove(&k->link);
 	free(k);
 }
 
-static void start_reads(struct node_core *core, struct lapsed *l)
+static void start_reads(struct node_core *core, struct lazy_tombstones *l)
 {
 	for (uint32_t i = 0; i < LAPSED_READS_MAX && l->reads < LAPSED_WINDOW && !ilist_is_empty(&l->waiting);
 	     i++) {
@@ -133,7 +133,7 @@ static void start_reads(struct node_core *core, struct lapsed *l)
 
 /* ---- the rows ---- */
 
-static void take_row(const struct node_core *core, struct lapsed *l, const struct disk_row *row)
+static void take_row(const struct node_core *core, struct lazy_tombstones *l, const struct disk_row *row)
 {
 	struct due_time at;
 	struct disk_key key;
@@ -150,7 +150,7 @@ static void take_row(const struct node_core *core, struct lapsed *l, const struc
 
 static void on_rows(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count, bool done)
 {
-	struct lapsed *l = owner;
+	struct lazy_tombstones *l = owner;
 	KV_ASSERT(l->is_scanning && (done || count > 0));
 	l->is_scanning = false;
 	l->has_more = !done;
@@ -163,7 +163,7 @@ static void on_rows(struct node_core *core, void *owner, const struct disk_row *
 		buf_append_slice(&l->after, rows[count - 1].key.key);
 }
 
-static void read_rows(struct node_core *core, struct lapsed *l)
+static void read_rows(struct node_core *core, struct lazy_tombstones *l)
 {
 	struct disk_scan scan =
 		due_scan(core, l->partition, (struct due_time){DUE_PURGE, l->taken.first_ms},
@@ -176,7 +176,7 @@ static void read_rows(struct node_core *core, struct lapsed *l)
 /* ---- the pass ---- */
 
 /** Takes those times out of the partition's span that are old enough. False if they need no reading. */
-static bool take_span(struct node_core *core, struct lapsed *l, uint16_t partition)
+static bool take_span(struct node_core *core, struct lazy_tombstones *l, uint16_t partition)
 {
 	struct lapsed_span *span = &l->spans[partition];
 	if (span->first_ms == DUE_NEVER || !is_my_turn(core, partition))
@@ -194,15 +194,15 @@ static bool take_span(struct node_core *core, struct lapsed *l, uint16_t partiti
 	return l->taken.first_ms <= l->taken.last_ms && due_mortals_of(core, partition).ttls > 0;
 }
 
-static void give_span_back(struct lapsed *l)
+static void give_span_back(struct lazy_tombstones *l)
 {
-	lapsed_note(l, l->partition, l->taken.first_ms);
+	lazy_tombstones_note(l, l->partition, l->taken.first_ms);
 	free_keys(&l->waiting);
 	buf_clear(&l->after);
 	l->has_more = false;
 }
 
-static void find_partition(struct node_core *core, struct lapsed *l)
+static void find_partition(struct node_core *core, struct lazy_tombstones *l)
 {
 	if (l->next >= core->due->count) {
 		if (core->now.mono_us < l->pass_us + LAPSED_PASS_US)
@@ -217,7 +217,7 @@ static void find_partition(struct node_core *core, struct lapsed *l)
 	}
 }
 
-void lapsed_tick(struct node_core *core, struct lapsed *l)
+void lazy_tombstones_tick(struct node_core *core, struct lazy_tombstones *l)
 {
 	if (l->is_scanning || core_yields(core) || core->disk.state.low)
 		return;

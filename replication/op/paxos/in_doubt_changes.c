@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "replication/op/paxos/doubt.h"
+#include "replication/op/paxos/in_doubt_changes.h"
 
 #include "replication/op/op.h"
 #include "replication/op/paxos/turn.h"

@@ -5,6 +5,9 @@
  * The problem: ballots are clock readings. One from far away is old when it arrives, and its ACCEPT comes a long round trip later.
  * A busy proposer near the quorum would refuse the first and preempt the second, every time.
  *
+ * For example, n1 writes k every 2 ms, and n3 is 40 ms away. A ballot that n3 dates 0 ms arrives at 40 ms, when n1 has already
+ * used 38 ms. So n3 dates its next one more than 40 ms ahead, and n1 waits for its ACCEPT.
+ *
  * The algorithm has one rule for each:
  *
  *   - A proposer that was refused dates its next ballot ahead, by a little more than the time that the ballot travels.
@@ -16,28 +19,28 @@
  * Reads that need a ballot take no turns, so many of them could preempt each other for ever. Once one has been preempted several
  * times, a core starts only one such ballot in a few round trips. The other reads read again, and find what that ballot settled.
  */
-#ifndef KV_REPLICATION_OP_PAXOS_RIVAL_H
-#define KV_REPLICATION_OP_PAXOS_RIVAL_H
+#ifndef KV_REPLICATION_OP_PAXOS_FAIRNESS_H
+#define KV_REPLICATION_OP_PAXOS_FAIRNESS_H
 
 #include "replication/op/op.h"
 
 /** Before OP draws a ballot or a version: advances the clock if the last one was refused. */
-void rival_lead(struct node_core *core, const struct op *op);
+void fairness_lead(struct node_core *core, const struct op *op);
 
 /** How long the ACCEPT of a distant ballot on the key of OP may still take; 0 if none is expected. */
-usec_t rival_wait_us(const struct node_core *core, const struct op *op);
+usec_t fairness_wait_us(const struct node_core *core, const struct op *op);
 
 /** How long OP waits for that before it prepares. After a wait, the next call returns 0. */
-usec_t rival_yield_us(const struct node_core *core, struct op *op);
+usec_t fairness_yield_us(const struct node_core *core, struct op *op);
 
 /** Before the read OP prepares: true if it is to read again instead. */
-MUST_USE bool rival_read_yields(struct node_core *core, const struct op *op);
+MUST_USE bool fairness_read_yields(struct node_core *core, const struct op *op);
 
 /**
  * True if this replica has just seen another node write KEY, and COORDINATOR would finish a request of ROUNDS rounds as soon as
  * this node, including the way there and back. Then there is nothing to gain by meeting the rival first.
  */
-bool rival_is_better(const struct node_core *core, uint32_t bucket, struct slice key, node_id coordinator,
-		     uint32_t rounds);
+bool fairness_rival_is_better(const struct node_core *core, uint32_t bucket, struct slice key, node_id coordinator,
+			      uint32_t rounds);
 
 #endif

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "replication/peers/welcome.h"
+#include "replication/peers/rejoin.h"
 
 #include "replication/core/core.h"
 #include "replication/peers/detector.h"
 
 _Static_assert(SHARDS_MAX <= 64, "a bit for each core");
 
-void welcome_asked(struct peer *p, const struct msg *m)
+void rejoin_asked(struct peer *p, const struct msg *m)
 {
 	const struct msg_heartbeat *h = &m->heartbeat;
 	if (h->core != m->shard || h->core >= SHARDS_MAX || h->incarnation != p->incarnation)
@@ -69,7 +69,7 @@ static struct lack find_lack(const struct node_core *core)
 			     .majority = lacks_majority};
 }
 
-void welcome_tick(struct node_core *core)
+void rejoin_tick(struct node_core *core)
 {
 	KV_ASSERT(core->map);
 	if (core->detector->welcomed)
@@ -84,7 +84,7 @@ void welcome_tick(struct node_core *core)
 		probe->next_us = 0;
 }
 
-node_id welcome_awaited(const struct node_core *core)
+node_id rejoin_awaited(const struct node_core *core)
 {
 	return core->map && !core->detector->welcomed ? find_lack(core).node : NODE_NONE;
 }

@@ -10,8 +10,8 @@
  *
  * This is in memory, and bounded. A repeat of a field that finds no doubt can become a loser. The core owns all memory here.
  */
-#ifndef KV_REPLICATION_OP_PAXOS_DOUBT_H
-#define KV_REPLICATION_OP_PAXOS_DOUBT_H
+#ifndef KV_REPLICATION_OP_PAXOS_IN_DOUBT_CHANGES_H
+#define KV_REPLICATION_OP_PAXOS_IN_DOUBT_CHANGES_H
 
 #include "base/blob.h"
 #include "base/hmap.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "replication/txn/search.h"
+#include "replication/txn/lock_recovery.h"
 
 #include "proto/scan_position.h"
 #include "replication/core/actions.h"
@@ -32,7 +32,7 @@ static disk_scan_fn txn_search_scan_done;
 
 static void read_rows(struct node_core *core, uint16_t partition)
 {
-	struct txn_search *s = &core->txns->search;
+	struct lock_recovery *s = &core->txns->search;
 	struct disk_scan scan = {.table = DISK_DATA,
 				 .chore = CHORE_SWEEP,
 				 .partition = partition,
@@ -49,7 +49,7 @@ static void read_rows(struct node_core *core, uint16_t partition)
 static void search_heads(struct node_core *core)
 {
 	CLEANUP(buf_release) struct buf cursor = BUF_INIT;
-	struct txn_search *s = &core->txns->search;
+	struct lock_recovery *s = &core->txns->search;
 	const struct slice prefix = slice_str(DELETION_HEAD_PREFIX);
 	const struct place place = core_locate(core, prefix);
 	s->has_heads = place.partition % core->config.shard_count != core->config.shard;
@@ -78,7 +78,7 @@ static uint32_t current_partition(const struct node_core *core)
 /** If the walk was cut short or has met a damaged row, the next tick begins again. */
 static void on_walk_paused(struct node_core *core, void *owner, bool more, uint64_t next_ms)
 {
-	struct txn_search *s = &core->txns->search;
+	struct lock_recovery *s = &core->txns->search;
 	bool is_complete = due_is_complete(core, (uint16_t)current_partition(core));
 	if (more && is_complete) {
 		due_walk_on(core, s->walk);
@@ -91,7 +91,7 @@ static void on_walk_paused(struct node_core *core, void *owner, bool more, uint6
 
 static void search_partition(struct node_core *core, uint16_t partition)
 {
-	struct txn_search *s = &core->txns->search;
+	struct lock_recovery *s = &core->txns->search;
 	bool serves = replica_may_inspect(core, partition);
 	if (serves && due_is_complete(core, partition)) {
 		const struct due_walk_plan plan = {.partition = partition,
@@ -106,9 +106,9 @@ static void search_partition(struct node_core *core, uint16_t partition)
 	}
 }
 
-void txn_search_tick(struct node_core *core)
+void lock_recovery_tick(struct node_core *core)
 {
-	struct txn_search *s = &core->txns->search;
+	struct lock_recovery *s = &core->txns->search;
 	uint32_t partition = current_partition(core);
 	if (partition >= core->map->desc.partitions || s->scanning || !core->catalog || core_yields(core))
 		return;
@@ -146,7 +146,7 @@ static void look_at(struct node_core *core, const struct disk_row *row)
 static void txn_search_scan_done(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,
 				 bool done)
 {
-	struct txn_search *s = &core->txns->search;
+	struct lock_recovery *s = &core->txns->search;
 	KV_ASSERT(s->scanning && (done || count > 0));
 	for (uint32_t i = 0; i < count; i++)
 		look_at(core, &rows[i]);

@@ -3,6 +3,9 @@
  * Should clients take their strong requests to another node? A node that is cut off, or whose clock is wrong, looks alive to a load
  * balancer and fails them.
  *
+ * For example, n3 of three nodes loses its links to n1 and n2. It still accepts connections, but reports that it is cut off, so a
+ * load balancer sends its clients to the others.
+ *
  * A node is cut off if it reaches a quorum of no partition, or a minority of the members and quorums of fewer than half of the
  * partitions. So the three survivors of five nodes are not, although some keys fail: they fail everywhere. The failure detector
  * says who is reached. The verdict is a hint for routing, and no guarantee depends on it.
@@ -15,23 +18,23 @@
 struct node_core;
 
 /** What keeps CORE from serving strong requests now, as a sentence in static storage. NULL if nothing does, and without a map. */
-const char *obstacle_find(const struct node_core *core);
+const char *isolation_find(const struct node_core *core);
 
 /** True if CORE, which has a map, reaches a quorum of PARTITION or is about to. */
-bool obstacle_has_quorum(const struct node_core *core, uint16_t partition);
+bool isolation_has_quorum(const struct node_core *core, uint16_t partition);
 
 /** True if the core reaches any replica that has all of PARTITION. */
-bool obstacle_has_replica(const struct node_core *core, uint16_t partition);
+bool isolation_has_replica(const struct node_core *core, uint16_t partition);
 
-enum { OBSTACLE_DRAWS_MAX = 64 }; /* of IDs for one transaction */
+enum { ISOLATION_DRAWS_MAX = 64 }; /* of IDs for one transaction */
 
 /**
  * True if the record of a transaction with RID would have no quorum. Its locks could then be neither committed nor aborted until
  * the outage ends, so whoever chooses the ID draws another.
  */
-bool obstacle_bars_transaction(const struct node_core *core, struct request_id rid);
+bool isolation_bars_transaction(const struct node_core *core, struct request_id rid);
 
 /** The number of partitions of which CORE, which has a map, reaches no quorum. */
-uint32_t obstacle_count(const struct node_core *core);
+uint32_t isolation_count(const struct node_core *core);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "replication/peers/witness.h"
+#include "replication/peers/revert_detector.h"
 
 #include "base/advice.h"
 #include "base/bytes.h"
@@ -45,10 +45,13 @@ static void merge(struct progress_mark *into, const struct progress_mark *mark)
 	into->forked = forked;
 }
 
-static uint64_t own_count(const struct witness *w) { return w->run_count ? w->runs[w->run_count - 1].count : 0; }
+static uint64_t own_count(const struct revert_detector *w)
+{
+	return w->run_count ? w->runs[w->run_count - 1].count : 0;
+}
 
 /** The run that is in progress, with the next value if it has yet to begin. */
-static struct progress_mark own_mark(const struct witness *w, const struct node_core *core)
+static struct progress_mark own_mark(const struct revert_detector *w, const struct node_core *core)
 {
 	KV_ASSERT(w->next_run != 0 || w->run_count > 0);
 	uint64_t next = tenure_raise(cluster_map_node(core->map, core->self), own_count(w) + 1);
@@ -59,7 +62,7 @@ static struct progress_mark own_mark(const struct witness *w, const struct node_
 	return mark;
 }
 
-static bool is_own_history(const struct witness *w, const struct progress_mark *mark)
+static bool is_own_history(const struct revert_detector *w, const struct progress_mark *mark)
 {
 	if (mark->forked)
 		return false;
@@ -72,7 +75,8 @@ static bool is_own_history(const struct witness *w, const struct progress_mark *
 	return false;
 }
 
-static bool proves_own_rollback(const struct witness *w, const struct node_core *core, struct progress_marks marks)
+static bool proves_own_rollback(const struct revert_detector *w, const struct node_core *core,
+				struct progress_marks marks)
 {
 	for (uint32_t i = 0; i < marks.count; i++) {
 		const struct progress_mark *mark = &marks.items[i];
@@ -85,7 +89,7 @@ static bool proves_own_rollback(const struct witness *w, const struct node_core 
 	return false;
 }
 
-static bool proves_rollback_of(const struct witness *w, node_id sender, struct progress_marks marks)
+static bool proves_rollback_of(const struct revert_detector *w, node_id sender, struct progress_marks marks)
 {
 	const struct witnessed *known = &w->nodes[sender];
 	for (uint32_t i = 0; i < marks.count; i++) {
@@ -96,7 +100,7 @@ static bool proves_rollback_of(const struct witness *w, node_id sender, struct p
 	return false;
 }
 
-static enum witness_verdict convict(const struct node_core *core, node_id node, struct error *err)
+static enum revert_verdict convict(const struct node_core *core, node_id node, struct error *err)
 {
 	error_set(
 		err, KV_IDENTITY,
@@ -104,7 +108,7 @@ static enum witness_verdict convict(const struct node_core *core, node_id node, 
 	return node == core->self ? WITNESS_SELF_REVERTED : WITNESS_SENDER_REVERTED;
 }
 
-static bool is_accused_by_majority(const struct witness *w, const struct node_core *core)
+static bool is_accused_by_majority(const struct revert_detector *w, const struct node_core *core)
 {
 	uint32_t members = 1, accusers = 0;
 	for (node_id i = 0; i < core->map->desc.node_count; i++) {
@@ -115,7 +119,8 @@ static bool is_accused_by_majority(const struct witness *w, const struct node_co
 }
 
 /** Appends what NODE has to check, at most two marks. */
-static uint32_t add_marks_of(const struct witness *w, node_id node, struct progress_mark *marks, uint32_t count)
+static uint32_t add_marks_of(const struct revert_detector *w, node_id node, struct progress_mark *marks,
+			     uint32_t count)
 {
 	const struct witnessed *known = &w->nodes[node];
 	if (known->newest.count == 0)
@@ -148,7 +153,7 @@ static struct progress_mark read_mark(struct reader *r, node_id node)
 	return mark;
 }
 
-static void encode_row(const struct witness *w, const struct node_core *core, struct buf *out)
+static void encode_row(const struct revert_detector *w, const struct node_core *core, struct buf *out)
 {
 	buf_append_u8(out, ROW_FORMAT);
 	buf_append_le16(out, (uint16_t)w->run_count);
@@ -163,9 +168,9 @@ static void encode_row(const struct witness *w, const struct node_core *core, st
 	}
 }
 
-bool witness_init(struct witness *w, struct slice row, uint64_t nonce)
+bool revert_detector_init(struct revert_detector *w, struct slice row, uint64_t nonce)
 {
-	*w = (struct witness){.nonce = nonce, .next_run = hash_u64(nonce) | 1};
+	*w = (struct revert_detector){.nonce = nonce, .next_run = hash_u64(nonce) | 1};
 	if (row.size == 0)
 		return true;
 	struct reader r = reader_of(row);
@@ -187,7 +192,7 @@ bool witness_init(struct witness *w, struct slice row, uint64_t nonce)
 
 /* ---- this node's progress ---- */
 
-static void watch_clock(struct witness *w, struct moment now)
+static void watch_clock(struct revert_detector *w, struct moment now)
 {
 	usec_t before_us = w->ticked.wall_us;
 	usec_t moved_us = MAX(now.wall_us, before_us) - MIN(now.wall_us, before_us);
@@ -196,7 +201,7 @@ static void watch_clock(struct witness *w, struct moment now)
 	w->ticked = now;
 }
 
-static void advance(struct witness *w, const struct node_core *core)
+static void advance(struct revert_detector *w, const struct node_core *core)
 {
 	if (w->next_run == 0) {
 		w->runs[w->run_count - 1].count++;
@@ -210,7 +215,7 @@ static void advance(struct witness *w, const struct node_core *core)
 }
 
 /** Every write costs a message to each peer, so large clusters write less often. */
-static usec_t pause_us(const struct witness *w, const struct node_core *core)
+static usec_t pause_us(const struct revert_detector *w, const struct node_core *core)
 {
 	if (!w->stored && !w->hurried)
 		return WITNESS_IDLE_US;
@@ -220,8 +225,8 @@ static usec_t pause_us(const struct witness *w, const struct node_core *core)
 	return MIN(MAX(peers * WITNESS_PER_PEER_US, WITNESS_BUSY_US), WITNESS_IDLE_US);
 }
 
-bool witness_tick(struct witness *w, const struct node_core *core, struct moment now, bool stored,
-		  struct buf *ret_row)
+bool revert_detector_tick(struct revert_detector *w, const struct node_core *core, struct moment now, bool stored,
+			  struct buf *ret_row)
 {
 	KV_ASSERT(now.mono_us >= w->wrote_us);
 	watch_clock(w, now);
@@ -238,7 +243,7 @@ bool witness_tick(struct witness *w, const struct node_core *core, struct moment
 }
 
 /** Appends the marks of up to WITNESS_GOSSIP_MAX peers, which take turns. */
-static uint32_t add_gossip(struct witness *w, const struct node_core *core, struct progress_mark *marks,
+static uint32_t add_gossip(struct revert_detector *w, const struct node_core *core, struct progress_mark *marks,
 			   uint32_t count)
 {
 	uint32_t node_count = core->map->desc.node_count, end = count + WITNESS_GOSSIP_MAX;
@@ -250,8 +255,8 @@ static uint32_t add_gossip(struct witness *w, const struct node_core *core, stru
 	return count;
 }
 
-void witness_written(struct witness *w, const struct node_core *core,
-		     void (*send)(void *arg, node_id to, const struct msg *m), void *arg)
+void revert_detector_written(struct revert_detector *w, const struct node_core *core,
+			     void (*send)(void *arg, node_id to, const struct msg *m), void *arg)
 {
 	KV_ASSERT(w->writing && w->run_count > 0);
 	w->writing = false;
@@ -270,8 +275,8 @@ void witness_written(struct witness *w, const struct node_core *core,
 
 /* ---- what peers say ---- */
 
-struct progress_marks witness_greet(const struct witness *w, const struct node_core *core, node_id to, bool reply,
-				    struct progress_mark room[HELLO_MARKS_MAX])
+struct progress_marks revert_detector_greet(const struct revert_detector *w, const struct node_core *core,
+					    node_id to, bool reply, struct progress_mark room[HELLO_MARKS_MAX])
 {
 	uint32_t count = is_peer(core, to) ? add_marks_of(w, to, room, 0) : 0;
 	if (!reply && is_enabled(core))
@@ -280,8 +285,8 @@ struct progress_marks witness_greet(const struct witness *w, const struct node_c
 	return (struct progress_marks){room, count};
 }
 
-bool witness_disputes(const struct witness *w, const struct node_core *core, const struct msg_hello *hello,
-		      struct error *err)
+bool revert_detector_disputes(const struct revert_detector *w, const struct node_core *core,
+			      const struct msg_hello *hello, struct error *err)
 {
 	if (!core->map || !uuid_equal(&hello->cluster, &core->map->desc.cluster) || hello->index == core->self ||
 	    !proves_own_rollback(w, core, hello->marks))
@@ -292,13 +297,13 @@ bool witness_disputes(const struct witness *w, const struct node_core *core, con
 	return true;
 }
 
-enum witness_verdict witness_judge(struct witness *w, const struct node_core *core, const struct msg_hello *hello,
-				   bool reply, struct error *err)
+enum revert_verdict revert_detector_judge(struct revert_detector *w, const struct node_core *core,
+					  const struct msg_hello *hello, bool reply, struct error *err)
 {
 	if (!core->map || !uuid_equal(&hello->cluster, &core->map->desc.cluster))
 		return WITNESS_FINE;
 	struct progress_marks marks = is_from_member(core, hello) ? hello->marks : (struct progress_marks){0};
-	bool accuses = COVER_IF(witness_disputes(w, core, hello, err), witness_self_reverted);
+	bool accuses = COVER_IF(revert_detector_disputes(w, core, hello, err), witness_self_reverted);
 	bool refuses = reply && hello->status != KV_OK;
 	/* Below the feature level this node may have been reverted to before the upgrade, or the mark is false. */
 	if (reply && is_enabled(core) && is_from_member(core, hello)) {
@@ -316,8 +321,8 @@ enum witness_verdict witness_judge(struct witness *w, const struct node_core *co
 	return WITNESS_FINE;
 }
 
-enum witness_verdict witness_hear(struct witness *w, const struct node_core *core, node_id from,
-				  const struct msg_progress *m, struct error *err)
+enum revert_verdict revert_detector_hear(struct revert_detector *w, const struct node_core *core, node_id from,
+					 const struct msg_progress *m, struct error *err)
 {
 	if (!is_enabled(core) || !is_peer(core, from))
 		return WITNESS_FINE;

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "replication/op/paxos/recall.h"
+#include "replication/op/paxos/retry_response.h"
 
 #include "base/bytes.h"
 #include "replication/core/actions.h"
 #include "replication/model/intent.h"
 #include "resp/resp_reply.h"
 
-struct recall_note {
-	struct recall_note *next;
+struct retry_response_note {
+	struct retry_response_note *next;
 	struct version attempt;
 	enum kv_status status;
 	const char *text;
@@ -31,21 +31,21 @@ static const struct record *found_by(const struct node_core *core, const struct 
 
 static bool returns_found_value(const struct op *op) { return op->write.update.action != UPDATE_COLLECTION; }
 
-void recall_note(struct node_core *core, struct op *op, const struct write_effect *c)
+void retry_response_note(struct node_core *core, struct op *op, const struct write_effect *c)
 {
-	KV_ASSERT(recall_covers(op, c->result));
+	KV_ASSERT(retry_response_covers(op, c->result));
 	const struct record *found = found_by(core, op, c);
 	bool has_value = found && found->has_value && returns_found_value(op);
 	struct blob *value = blob_new(has_value ? found->value : write_returned(c));
 	if (!value)
 		return; /* as if another coordinator had made the attempt */
-	struct recall_note *note = xmalloc(sizeof *note);
-	*note = (struct recall_note){.next = op->paxos.notes,
-				     .attempt = op->version,
-				     .status = c->status,
-				     .text = c->text,
-				     .update = c->update,
-				     .value = value};
+	struct retry_response_note *note = xmalloc(sizeof *note);
+	*note = (struct retry_response_note){.next = op->paxos.notes,
+					     .attempt = op->version,
+					     .status = c->status,
+					     .text = c->text,
+					     .update = c->update,
+					     .value = value};
 	if (found) {
 		note->found = found->org;
 		note->value_hash = found->value_hash;
@@ -57,10 +57,10 @@ void recall_note(struct node_core *core, struct op *op, const struct write_effec
 	core->op_bytes += value->size;
 }
 
-void recall_release(struct node_core *core, struct op *op)
+void retry_response_release(struct node_core *core, struct op *op)
 {
 	while (op->paxos.notes) {
-		struct recall_note *note = op->paxos.notes;
+		struct retry_response_note *note = op->paxos.notes;
 		op->paxos.notes = note->next;
 		core->op_bytes -= note->value->size;
 		blob_unref(note->value);
@@ -76,7 +76,7 @@ static void set_value(struct msg *m, struct slice value)
 
 static bool from_notes(struct node_core *core, const struct op *op, struct version attempt, struct msg *m)
 {
-	const struct recall_note *note = op->paxos.notes;
+	const struct retry_response_note *note = op->paxos.notes;
 	while (note && !version_equal(note->attempt, attempt))
 		note = note->next;
 	if (!note)
@@ -141,10 +141,10 @@ static void from_packed(struct node_core *core, const struct op *op, struct vers
 	}
 }
 
-void recall_fill(struct node_core *core, const struct op *op, struct version attempt, uint64_t result,
-		 struct msg *m)
+void retry_response_fill(struct node_core *core, const struct op *op, struct version attempt, uint64_t result,
+			 struct msg *m)
 {
-	KV_ASSERT(recall_covers(op, result));
+	KV_ASSERT(retry_response_covers(op, result));
 	enum update_action action = op->write.update.action;
 	if (from_notes(core, op, attempt, m) || op->opcode != OP_UPDATE)
 		return;

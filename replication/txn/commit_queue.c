@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "replication/txn/line.h"
+#include "replication/txn/commit_queue.h"
 
 #include "base/mutant.h"
 #include "replication/txn/commit.h"
@@ -7,7 +7,7 @@
 
 struct busy_key {
 	struct hmap_node node;
-	struct txn_line *line;
+	struct commit_queue *line;
 };
 
 static void on_deadline(struct node_core *core, struct core_timer *timer)
@@ -17,7 +17,7 @@ static void on_deadline(struct node_core *core, struct core_timer *timer)
 	txn_give_up(core, txn, KV_CONFLICT, slice_str(TXN_PREEMPTED_TEXT));
 }
 
-static struct txn_line *line_for(const struct node_core *core, const struct txn *txn)
+static struct commit_queue *line_for(const struct node_core *core, const struct txn *txn)
 {
 	/* In a group, the members after a flush would need pages that are not stored yet. */
 	if (txn->steps.upkeep || txn->steps.key_count > TXN_RECORD_KEYS_MAX || txn->size > TXN_RECORD_SIZE ||
@@ -31,12 +31,12 @@ static struct txn_line *line_for(const struct node_core *core, const struct txn 
 	return NULL;
 }
 
-void line_enter(struct node_core *core, struct txn *txn)
+void commit_queue_enter(struct node_core *core, struct txn *txn)
 {
 	KV_ASSERT(!txn->commit && !txn->unconfirmed);
 	if (pause_holds(core, txn))
 		return;
-	struct txn_line *line = MUTANT(txnhasty) ? NULL : line_for(core, txn);
+	struct commit_queue *line = MUTANT(txnhasty) ? NULL : line_for(core, txn);
 	if (!line) {
 		commit_start_alone(core, txn);
 		return;
@@ -46,9 +46,10 @@ void line_enter(struct node_core *core, struct txn *txn)
 	timer_set(core, &txn->deadline, txn->deadline_us, on_deadline);
 }
 
-void line_open(struct node_core *core, struct txn_line *line, const struct steps *keys, struct ilist *waiting)
+void commit_queue_open(struct node_core *core, struct commit_queue *line, const struct steps *keys,
+		       struct ilist *waiting)
 {
-	*line = (struct txn_line){0};
+	*line = (struct commit_queue){0};
 	ilist_init(&line->waiting);
 	for (struct ilink *link; waiting && (link = ilist_pop_front(waiting));)
 		ilist_push_back(&line->waiting, link);
@@ -62,7 +63,7 @@ void line_open(struct node_core *core, struct txn_line *line, const struct steps
 	}
 }
 
-void line_close(struct node_core *core, struct txn_line *line, bool proceeds)
+void commit_queue_close(struct node_core *core, struct commit_queue *line, bool proceeds)
 {
 	for (uint32_t i = 0; i < line->key_count; i++)
 		hmap_remove(&core->txns->busy, &line->keys[i].node);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "replication/held/waiting.h"
+#include "replication/held/waiting_writes.h"
 
 #include "base/mutant.h"
 #include "replication/held/held_store.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "replication/op/paxos/rival.h"
+#include "replication/op/paxos/fairness.h"
 
 #include "replication/op/paxos/turn.h"
 #include "replication/peers/distance.h"
@@ -7,7 +7,7 @@
 
 enum { READ_RETRIES_FREE = 4, READ_HOLD_SPANS = 4 };
 
-void rival_lead(struct node_core *core, const struct op *op)
+void fairness_lead(struct node_core *core, const struct op *op)
 {
 	if (!op->rejected || op->clock_refused)
 		return;
@@ -32,7 +32,7 @@ static struct version pending_ballot(const struct node_core *core, const struct 
 	return pending ? k->promised : VERSION_NONE;
 }
 
-usec_t rival_wait_us(const struct node_core *core, const struct op *op)
+usec_t fairness_wait_us(const struct node_core *core, const struct op *op)
 {
 	struct version ballot = distance_span_us(core) > 0 ? pending_ballot(core, op) : VERSION_NONE;
 	usec_t trip_us = version_is_none(ballot) ? 0 : distance_us(core, version_node(ballot));
@@ -43,14 +43,14 @@ usec_t rival_wait_us(const struct node_core *core, const struct op *op)
 	return MIN(due_us - MIN(core->now.wall_us, due_us), distance_span_us(core) * 3 / 2);
 }
 
-usec_t rival_yield_us(const struct node_core *core, struct op *op)
+usec_t fairness_yield_us(const struct node_core *core, struct op *op)
 {
-	usec_t wait_us = op->paxos.yielded ? 0 : rival_wait_us(core, op);
+	usec_t wait_us = op->paxos.yielded ? 0 : fairness_wait_us(core, op);
 	op->paxos.yielded = wait_us > 0 && core->now.mono_us + 2 * wait_us < op->deadline_us;
 	return op->paxos.yielded ? wait_us : 0;
 }
 
-bool rival_read_yields(struct node_core *core, const struct op *op)
+bool fairness_read_yields(struct node_core *core, const struct op *op)
 {
 	KV_ASSERT(op->opcode == OP_GET);
 	usec_t hold_us = READ_HOLD_SPANS * distance_span_us(core);
@@ -63,8 +63,8 @@ bool rival_read_yields(struct node_core *core, const struct op *op)
 	return false;
 }
 
-bool rival_is_better(const struct node_core *core, uint32_t bucket, struct slice key, node_id coordinator,
-		     uint32_t rounds)
+bool fairness_rival_is_better(const struct node_core *core, uint32_t bucket, struct slice key, node_id coordinator,
+			      uint32_t rounds)
 {
 	usec_t trip_us = distance_us(core, coordinator), theirs_us = distance_own_quorum_us(core, coordinator);
 	if (trip_us == 0 || theirs_us == 0 ||

@@ -3,6 +3,9 @@
  * Rollback detection. A node whose disk is reverted to a snapshot has forgotten writes and Paxos promises that quorums count on,
  * and nothing on that disk shows it. So the other nodes are its witnesses: they remember how far its disk had come.
  *
+ * For example, n1 announces the counter 90, and is then reverted to a snapshot from when it was 70. It starts a new run at 71.
+ * When it connects, n2 shows it the 90 of the old run, and n1 stops.
+ *
  * A node keeps a counter on its disk and raises it soon after it stores records, and every WITNESS_IDLE_US otherwise. It announces
  * each value once it is durable. A crash therefore never takes an announced value back.
  *
@@ -21,8 +24,8 @@
  *
  * One struct serves all cores of a node. CORE is any of them, and supplies the map. The host serialises the calls, and does the I/O.
  */
-#ifndef KV_REPLICATION_PEERS_WITNESS_H
-#define KV_REPLICATION_PEERS_WITNESS_H
+#ifndef KV_REPLICATION_PEERS_REVERT_DETECTOR_H
+#define KV_REPLICATION_PEERS_REVERT_DETECTOR_H
 
 #include "base/buf.h"
 #include "base/status.h"
@@ -39,7 +42,7 @@ struct witnessed {
 };
 
 /** All members are private. */
-struct witness {
+struct revert_detector {
 	struct progress_mark runs[WITNESS_RUNS_MAX]; /* this node's, oldest first; `node` is not set */
 	uint32_t run_count;
 	uint64_t next_run; /* ID of the run that the next write begins; 0: the last run goes on */
@@ -55,7 +58,7 @@ struct witness {
 	struct witnessed nodes[NODES_MAX];
 };
 
-enum witness_verdict {
+enum revert_verdict {
 	WITNESS_FINE,
 	WITNESS_SELF_REVERTED,   /* this node must stop, and never start again */
 	WITNESS_SENDER_REVERTED, /* its HELLO must be refused with KV_IDENTITY */
@@ -63,36 +66,36 @@ enum witness_verdict {
 };
 
 /** ROW is what was written last, or empty. NONCE is random at each start. False: the row is damaged. */
-MUST_USE bool witness_init(struct witness *w, struct slice row, uint64_t nonce);
+MUST_USE bool revert_detector_init(struct revert_detector *w, struct slice row, uint64_t nonce);
 
 /**
  * Call every WITNESS_TICK_US. STORED: records became durable since the last call. If it returns true, write RET_ROW (appended to)
- * behind all earlier writes of the node, and call witness_written when it is durable.
+ * behind all earlier writes of the node, and call revert_detector_written when it is durable.
  */
-MUST_USE bool witness_tick(struct witness *w, const struct node_core *core, struct moment now, bool stored,
-			   struct buf *ret_row);
+MUST_USE bool revert_detector_tick(struct revert_detector *w, const struct node_core *core, struct moment now,
+				   bool stored, struct buf *ret_row);
 
 /** Sends one PROGRESS message to each peer through SEND, which borrows it for the call. */
-void witness_written(struct witness *w, const struct node_core *core,
-		     void (*send)(void *arg, node_id to, const struct msg *m), void *arg);
+void revert_detector_written(struct revert_detector *w, const struct node_core *core,
+			     void (*send)(void *arg, node_id to, const struct msg *m), void *arg);
 
 /** The marks for a HELLO to node TO, or for the reply to its HELLO. They point into ROOM. */
-struct progress_marks witness_greet(const struct witness *w, const struct node_core *core, node_id to, bool reply,
-				    struct progress_mark room[HELLO_MARKS_MAX]);
+struct progress_marks revert_detector_greet(const struct revert_detector *w, const struct node_core *core,
+					    node_id to, bool reply, struct progress_mark room[HELLO_MARKS_MAX]);
 
 /** True, with KV_NOT_READY in ERR, if HELLO contradicts this node's history. Its sender must then not be refused with KV_IDENTITY. */
-bool witness_disputes(const struct witness *w, const struct node_core *core, const struct msg_hello *hello,
-		      struct error *err);
+bool revert_detector_disputes(const struct revert_detector *w, const struct node_core *core,
+			      const struct msg_hello *hello, struct error *err);
 
 /**
  * Judges a peer's HELLO, or its REPLY, which may be a refusal, after the peer has proved who it is. Only a member's marks stop a node.
  * ERR says what to do unless all is fine.
  */
-MUST_USE enum witness_verdict witness_judge(struct witness *w, const struct node_core *core,
-					    const struct msg_hello *hello, bool reply, struct error *err);
+MUST_USE enum revert_verdict revert_detector_judge(struct revert_detector *w, const struct node_core *core,
+						   const struct msg_hello *hello, bool reply, struct error *err);
 
 /** Takes a PROGRESS message of node FROM. WITNESS_FINE or WITNESS_SELF_REVERTED: a reverted sender is notified instead. */
-MUST_USE enum witness_verdict witness_hear(struct witness *w, const struct node_core *core, node_id from,
-					   const struct msg_progress *m, struct error *err);
+MUST_USE enum revert_verdict revert_detector_hear(struct revert_detector *w, const struct node_core *core,
+						  node_id from, const struct msg_progress *m, struct error *err);
 
 #endif

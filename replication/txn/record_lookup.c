@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "replication/txn/inquiry.h"
+#include "replication/txn/record_lookup.h"
 
 #include "base/mutant.h"
 #include "replication/txn/release.h"
@@ -20,7 +20,7 @@ static uint64_t hash_of(const struct txn_name *holder)
 	return hash_u64(holder->attempt.hlc ^ hash_u64(holder->rid.seq));
 }
 
-static void inquiry_free(struct node_core *core, struct txn_inquiry *q)
+static void record_lookup_free(struct node_core *core, struct txn_inquiry *q)
 {
 	KV_ASSERT(ilist_is_empty(&q->served) && ilist_is_empty(&q->waiting));
 	txn_call_cancel(core, &q->call);
@@ -31,11 +31,11 @@ static void inquiry_free(struct node_core *core, struct txn_inquiry *q)
 	free(q);
 }
 
-void inquiry_free_all(struct node_core *core)
+void record_lookup_free_all(struct node_core *core)
 {
 	struct hmap_node *node;
 	while ((node = hmap_first(&core->txns->inquiries)))
-		inquiry_free(core, container_of(node, struct txn_inquiry, node));
+		record_lookup_free(core, container_of(node, struct txn_inquiry, node));
 	hmap_release(&core->txns->inquiries);
 }
 
@@ -89,7 +89,7 @@ static void on_due(struct node_core *core, struct txn_call *call, const struct m
 	struct txn_inquiry *q = container_of(call, struct txn_inquiry, call);
 	const struct rewrite abort = {.kind = MUTANT(txnsteal) ? REWRITE_OPEN : REWRITE_ABORT, .name = q->holder};
 	if (ilist_is_empty(&q->waiting)) {
-		inquiry_free(core, q);
+		record_lookup_free(core, q);
 		return;
 	}
 	for (struct ilink *link; (link = ilist_pop_front(&q->waiting));)
@@ -105,7 +105,7 @@ static void on_due(struct node_core *core, struct txn_call *call, const struct m
 	}
 }
 
-static struct txn_inquiry *inquiry_for(struct node_core *core, const struct txn_name *holder, bool aborts)
+static struct txn_inquiry *record_lookup_for(struct node_core *core, const struct txn_name *holder, bool aborts)
 {
 	struct hmap_node *node = hmap_first_same(&core->txns->inquiries, hash_of(holder));
 	for (; node; node = hmap_next_same(node)) {
@@ -121,11 +121,11 @@ static struct txn_inquiry *inquiry_for(struct node_core *core, const struct txn_
 	return q;
 }
 
-void inquire(struct node_core *core, struct inquirer *inquirer, const struct txn_name *holder, bool aborts,
-	     inquiry_fn *done)
+void record_lookup_start(struct node_core *core, struct inquirer *inquirer, const struct txn_name *holder,
+			 bool aborts, record_lookup_fn *done)
 {
-	struct txn_inquiry *q = inquiry_for(core, holder, aborts);
-	inquiry_cancel(inquirer);
+	struct txn_inquiry *q = record_lookup_for(core, holder, aborts);
+	record_lookup_cancel(inquirer);
 	inquirer->done = done;
 	ilist_push_back(&q->waiting, &inquirer->link);
 	if (!q->fetching)

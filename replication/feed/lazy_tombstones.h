@@ -10,8 +10,8 @@
  * reached after half of deletes.keep is left to the purge, which a tombstone would put off. A read that fails is repeated in a later pass.
  * The core owns all memory.
  */
-#ifndef KV_REPLICATION_FEED_LAPSED_H
-#define KV_REPLICATION_FEED_LAPSED_H
+#ifndef KV_REPLICATION_FEED_LAZY_TOMBSTONES_H
+#define KV_REPLICATION_FEED_LAZY_TOMBSTONES_H
 
 #include "replication/core/core.h"
 
@@ -22,18 +22,18 @@
 #define LAPSED_LOOKS_MAX 64u                /* partitions that are looked at in one tick */
 #define LAPSED_PASS_US   (1 * USEC_PER_SEC) /* between two passes over them */
 
-struct lapsed;
+struct lazy_tombstones;
 
 /** For a core that has a due index. Never NULL. */
-struct lapsed *lapsed_new(const struct node_core *core);
+struct lazy_tombstones *lazy_tombstones_new(const struct node_core *core);
 
 /** When the core is freed. NULL is allowed. */
-void lapsed_free(struct lapsed *l);
+void lazy_tombstones_free(struct lazy_tombstones *l);
 
 /** A value of PARTITION has got a postponed PURGE row at MS, or none for DUE_NEVER. */
-void lapsed_note(struct lapsed *l, uint16_t partition, uint64_t ms);
+void lazy_tombstones_note(struct lazy_tombstones *l, uint16_t partition, uint64_t ms);
 
 /** The caller trusts the clock. */
-void lapsed_tick(struct node_core *core, struct lapsed *l);
+void lazy_tombstones_tick(struct node_core *core, struct lazy_tombstones *l);
 
 #endif

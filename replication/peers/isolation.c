@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "replication/peers/obstacle.h"
+#include "replication/peers/isolation.h"
 
 #include "replication/core/core.h"
 #include "replication/core/setback.h"
@@ -20,7 +20,7 @@ static bool is_quorum(uint32_t reached, uint32_t members)
 	return 2 * __builtin_popcount(reached & members) > __builtin_popcount(members);
 }
 
-bool obstacle_has_quorum(const struct node_core *core, uint16_t partition)
+bool isolation_has_quorum(const struct node_core *core, uint16_t partition)
 {
 	const struct row row = cluster_map_row(core->map, partition);
 	uint32_t reached = 0;
@@ -29,7 +29,7 @@ bool obstacle_has_quorum(const struct node_core *core, uint16_t partition)
 	return is_quorum(reached, row.old) && is_quorum(reached, row.next);
 }
 
-bool obstacle_has_replica(const struct node_core *core, uint16_t partition)
+bool isolation_has_replica(const struct node_core *core, uint16_t partition)
 {
 	const struct row row = cluster_map_row(core->map, partition);
 	for (uint32_t i = 0; i < row.count; i++) {
@@ -51,27 +51,27 @@ static bool is_cut_off(const struct node_core *core)
 	uint32_t needed = 2 * reached < members ? (map->partitions + 1) / 2 : 1;
 	KV_ASSERT(needed <= map->partitions);
 	for (uint32_t p = 0; p < map->partitions && served < needed; p++)
-		served += obstacle_has_quorum(core, (uint16_t)p);
+		served += isolation_has_quorum(core, (uint16_t)p);
 	return served < needed;
 }
 
-bool obstacle_bars_transaction(const struct node_core *core, struct request_id rid)
+bool isolation_bars_transaction(const struct node_core *core, struct request_id rid)
 {
 	uint8_t bytes[TXN_RECORD_KEY_SIZE];
-	return core->map && !obstacle_has_quorum(core, core_locate(core, txn_record_key(rid, bytes)).partition);
+	return core->map && !isolation_has_quorum(core, core_locate(core, txn_record_key(rid, bytes)).partition);
 }
 
-uint32_t obstacle_count(const struct node_core *core)
+uint32_t isolation_count(const struct node_core *core)
 {
 	uint32_t count = 0;
 	if (detector_first_unreachable(core) == NODE_NONE)
 		return 0;
 	for (uint32_t p = 0; p < core->map->desc.partitions; p++)
-		count += !obstacle_has_quorum(core, (uint16_t)p);
+		count += !isolation_has_quorum(core, (uint16_t)p);
 	return count;
 }
 
-const char *obstacle_find(const struct node_core *core)
+const char *isolation_find(const struct node_core *core)
 {
 	if (!core->map)
 		return NULL;

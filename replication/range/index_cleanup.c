@@ -1,36 +1,36 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "replication/range/tidy.h"
+#include "replication/range/index_cleanup.h"
 
 #include "proto/keyhash.h"
 #include "replication/core/actions.h"
 #include "replication/index/index_limits.h"
 #include "replication/op/op.h"
 
-struct tidy_key {
+struct index_cleanup_key {
 	struct ilink link;
 	struct hmap_node node;
 	uint32_t bucket, size;
 	uint8_t bytes[];
 };
 
-void tidy_init(struct node_core *core) { ilist_init(&core->tidy->queue); }
+void index_cleanup_init(struct node_core *core) { ilist_init(&core->tidy->queue); }
 
 /** The key that has waited longest, for the caller to free. NULL if there is none. */
-static struct tidy_key *take_key(struct tidy *t)
+static struct index_cleanup_key *take_key(struct index_cleanup *t)
 {
 	struct ilink *link = ilist_pop_front(&t->queue);
 	if (!link)
 		return NULL;
-	struct tidy_key *k = container_of(link, struct tidy_key, link);
+	struct index_cleanup_key *k = container_of(link, struct index_cleanup_key, link);
 	KV_ASSERT(t->size >= sizeof *k + k->size);
 	t->size -= sizeof *k + k->size;
 	hmap_remove(&t->queued, &k->node);
 	return k;
 }
 
-void tidy_release(struct node_core *core)
+void index_cleanup_release(struct node_core *core)
 {
-	for (struct tidy_key *k; (k = take_key(core->tidy));)
+	for (struct index_cleanup_key *k; (k = take_key(core->tidy));)
 		free(k);
 	hmap_release(&core->tidy->queued);
 	timer_cancel(core, &core->tidy->timer);
@@ -51,13 +51,13 @@ static void on_read(struct node_core *core, const struct op *op, bool complete)
 
 static void start_reads(struct node_core *core, struct core_timer *timer)
 {
-	struct tidy *t = container_of(timer, struct tidy, timer);
-	while (t->reads < TIDY_READS_MAX && t->queued.count > 0) {
+	struct index_cleanup *t = container_of(timer, struct index_cleanup, timer);
+	while (t->reads < INDEX_CLEANUP_READS_MAX && t->queued.count > 0) {
 		if (core_yields(core) || !core_is_ready(core)) {
 			timer_set(core, timer, core->now.mono_us + INDEX_YIELD_US, start_reads);
 			return;
 		}
-		struct tidy_key *k = take_key(t);
+		struct index_cleanup_key *k = take_key(t);
 		struct slice key = slice_of(k->bytes, k->size);
 		struct place place = core_locate(core, key);
 		t->reads++; /* first, because the read may end at once */
@@ -67,17 +67,17 @@ static void start_reads(struct node_core *core, struct core_timer *timer)
 	}
 }
 
-void tidy_asked(struct node_core *core, node_id from, const struct msg *m)
+void index_cleanup_asked(struct node_core *core, node_id from, const struct msg *m)
 {
 	const struct msg_replica *r = &m->replica;
-	struct tidy *t = core->tidy;
-	if (m->reply || from != core->self || t->size >= TIDY_QUEUE_SIZE_MAX)
+	struct index_cleanup *t = core->tidy;
+	if (m->reply || from != core->self || t->size >= INDEX_CLEANUP_QUEUE_SIZE_MAX)
 		return;
 	uint64_t hash = session_key_hash(r->bucket, r->key);
 	if (core_locate(core, r->key).partition != r->partition || hmap_first_same(&t->queued, hash))
 		return;
-	struct tidy_key *k = xmalloc(sizeof *k + r->key.size);
-	*k = (struct tidy_key){.bucket = r->bucket, .size = (uint32_t)r->key.size};
+	struct index_cleanup_key *k = xmalloc(sizeof *k + r->key.size);
+	*k = (struct index_cleanup_key){.bucket = r->bucket, .size = (uint32_t)r->key.size};
 	memcpy(k->bytes, r->key.data, r->key.size);
 	ilist_push_back(&t->queue, &k->link);
 	hmap_add(&t->queued, &k->node, hash);
@@ -85,7 +85,7 @@ void tidy_asked(struct node_core *core, node_id from, const struct msg *m)
 	timer_set(core, &t->timer, core->now.mono_us, start_reads);
 }
 
-void tidy_report(struct node_core *core, const struct disk_key *key)
+void index_cleanup_report(struct node_core *core, const struct disk_key *key)
 {
 	COVER(index_row_tidied);
 	struct msg *m = core_msg(core, OP_TIDY, core_next_id(core), /* reply= */ false);

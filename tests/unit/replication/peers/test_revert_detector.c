@@ -4,7 +4,7 @@
 
 #include "replication/core/core.h"
 #include "replication/hello.h"
-#include "replication/peers/witness.h"
+#include "replication/peers/revert_detector.h"
 #include "tests/unit/replication/core_cluster.h"
 
 enum { A, B, X, COUNT, APART };
@@ -14,35 +14,35 @@ enum greeting { HELLO, WELCOME, REFUSAL };
 static struct cluster *c;
 static uint64_t nonce;
 static struct machine {
-	struct witness witness;
+	struct revert_detector witness;
 	struct buf row; /* durable */
 	struct moment now;
 	bool alone; /* its messages are lost, both ways */
-	enum witness_verdict heard;
+	enum revert_verdict heard;
 } machines[COUNT];
 
 static struct node_core *core_of(node_id i) { return c->nodes[i].core; }
 
 static void restart(node_id i)
 {
-	assert_true(witness_init(&machines[i].witness, buf_slice(&machines[i].row), ++nonce));
+	assert_true(revert_detector_init(&machines[i].witness, buf_slice(&machines[i].row), ++nonce));
 }
 
-static enum witness_verdict say_hello(node_id from, node_id to, enum greeting kind, struct error *err)
+static enum revert_verdict say_hello(node_id from, node_id to, enum greeting kind, struct error *err)
 {
 	bool reply = kind != HELLO;
 	struct progress_mark room[HELLO_MARKS_MAX];
 	struct msg_hello hello;
 	hello_fill(core_of(from), &hello);
-	hello.marks = witness_greet(&machines[from].witness, core_of(from), to, reply, room);
+	hello.marks = revert_detector_greet(&machines[from].witness, core_of(from), to, reply, room);
 	hello.status = kind == REFUSAL ? KV_NOT_READY : KV_OK;
-	return witness_judge(&machines[to].witness, core_of(to), &hello, reply, err);
+	return revert_detector_judge(&machines[to].witness, core_of(to), &hello, reply, err);
 }
 
 /** FROM dials TO. Returns the node that is found reverted, APART if only the connection is refused, or NODE_NONE. */
 static node_id dial(node_id from, node_id to)
 {
-	enum witness_verdict verdict = say_hello(from, to, HELLO, NULL);
+	enum revert_verdict verdict = say_hello(from, to, HELLO, NULL);
 	assert_int_not_equal(verdict, WITNESS_SELF_REVERTED);
 	if (verdict == WITNESS_SENDER_REVERTED)
 		return from;
@@ -57,7 +57,8 @@ static void deliver(void *arg, node_id to, const struct msg *m)
 {
 	struct machine *from = arg, *at = &machines[to];
 	if (!from->alone && !at->alone)
-		at->heard = witness_hear(&at->witness, core_of(to), (node_id)(from - machines), &m->progress, NULL);
+		at->heard = revert_detector_hear(&at->witness, core_of(to), (node_id)(from - machines),
+						 &m->progress, NULL);
 }
 
 /** US pass on node I. True if it has begun a write, which has reached its disk if LANDS. */
@@ -67,7 +68,7 @@ static bool tick(node_id i, usec_t us, bool stored, bool lands)
 	CLEANUP(buf_release) struct buf row = BUF_INIT;
 	m->now.mono_us += us;
 	m->now.wall_us += us;
-	bool writes = witness_tick(&m->witness, core_of(i), m->now, stored, &row);
+	bool writes = revert_detector_tick(&m->witness, core_of(i), m->now, stored, &row);
 	if (writes && lands) {
 		buf_clear(&m->row);
 		buf_append_slice(&m->row, buf_slice(&row));
@@ -75,7 +76,7 @@ static bool tick(node_id i, usec_t us, bool stored, bool lands)
 	return writes;
 }
 
-static void written(node_id i) { witness_written(&machines[i].witness, core_of(i), deliver, &machines[i]); }
+static void written(node_id i) { revert_detector_written(&machines[i].witness, core_of(i), deliver, &machines[i]); }
 
 static void advance(node_id i, uint32_t marks)
 {
@@ -188,7 +189,7 @@ static void advance_all(uint32_t marks)
 
 static void a_copy_from_a_drill_stops_only_itself(void **state)
 {
-	static struct witness real[COUNT];
+	static struct revert_detector real[COUNT];
 	struct buf snapshots[COUNT] = {0};
 	advance_all(3);
 	for (node_id i = A; i < COUNT; i++)
@@ -217,7 +218,7 @@ static void a_copy_from_a_drill_stops_only_itself(void **state)
 static void a_resumed_memory_snapshot_is_found(void **state)
 {
 	advance(X, 3);
-	static struct witness memory;
+	static struct revert_detector memory;
 	memory = machines[X].witness;
 	advance(X, 10);
 	machines[X].witness = memory;
@@ -262,7 +263,8 @@ static void nothing_is_stored_or_sent_below_the_feature_level(void **state)
 	begin_at(FEATURE_WITNESS - 1);
 	struct progress_mark room[HELLO_MARKS_MAX];
 	assert_false(tick(X, WITNESS_IDLE_US, /* stored= */ true, /* lands= */ true));
-	assert_int_equal(witness_greet(&machines[X].witness, core_of(X), A, /* reply= */ false, room).count, 0);
+	assert_int_equal(revert_detector_greet(&machines[X].witness, core_of(X), A, /* reply= */ false, room).count,
+			 0);
 	c->map.feature_level = FEATURE_WITNESS;
 	c->map.epoch++;
 	give_map_to_all(c);
@@ -274,11 +276,11 @@ static void nothing_is_stored_or_sent_below_the_feature_level(void **state)
 }
 
 /** What X makes of HELLO if it has a mark of X that X never announced. */
-static enum witness_verdict judge_false_mark(struct msg_hello hello)
+static enum revert_verdict judge_false_mark(struct msg_hello hello)
 {
 	const struct progress_mark mark = {.node = X, .run = 7, .first = 1, .count = 1000};
 	hello.marks = (struct progress_marks){&mark, 1};
-	return witness_judge(&machines[X].witness, core_of(X), &hello, /* reply= */ true, NULL);
+	return revert_detector_judge(&machines[X].witness, core_of(X), &hello, /* reply= */ true, NULL);
 }
 
 static void only_a_member_is_believed(void **state)
@@ -304,7 +306,7 @@ static void below_the_feature_level_a_mark_costs_only_its_connection(void **stat
 	assert_int_equal(judge_false_mark(member), WITNESS_DISPUTED);
 	const struct progress_mark mark = {.node = X, .run = 7, .first = 1, .count = 1000};
 	const struct msg_progress progress = {.marks = {&mark, 1}};
-	assert_int_equal(witness_hear(&machines[X].witness, core_of(X), A, &progress, NULL), WITNESS_FINE);
+	assert_int_equal(revert_detector_hear(&machines[X].witness, core_of(X), A, &progress, NULL), WITNESS_FINE);
 	assert_int_equal(dial(A, X), NODE_NONE);
 }
 
@@ -313,9 +315,9 @@ static void a_damaged_row_is_refused(void **state)
 	advance(A, 1);
 	advance(X, 1);
 	struct machine *m = &machines[X];
-	assert_false(witness_init(&m->witness, slice_of(m->row.data, m->row.size - 1), 1));
+	assert_false(revert_detector_init(&m->witness, slice_of(m->row.data, m->row.size - 1), 1));
 	m->row.data[2] = 0xFF; /* the number of runs */
-	assert_false(witness_init(&m->witness, buf_slice(&m->row), 1));
+	assert_false(revert_detector_init(&m->witness, buf_slice(&m->row), 1));
 }
 
 int main(void)

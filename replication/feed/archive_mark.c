@@ -52,7 +52,7 @@ struct node_set {
 	bool has[NODES_MAX];
 };
 
-struct watch_mark {
+struct archive_marking {
 	struct watch *watch;
 	uint64_t wanted, given; /* numbers of marks */
 	enum mark_phase phase;
@@ -109,7 +109,8 @@ static bool rows_have_changed(const struct node_core *core, uint64_t since_epoch
  * True if the notes of SET have every write since the last mark. The copies of a move are not noted, so that needs a quorum of the
  * earlier replica sets too. Without one node, there is a note of every write that two have.
  */
-static bool has_all_writes(const struct node_core *core, const struct watch_mark *m, const struct node_set *set)
+static bool has_all_writes(const struct node_core *core, const struct archive_marking *m,
+			   const struct node_set *set)
 {
 	const struct watch *w = m->watch;
 	uint32_t lacking = 0;
@@ -134,7 +135,7 @@ static bool stayed_clean(const struct mark_node *n)
 	return is_unlocked(&n->before) && is_unlocked(&n->now) && n->now.locks == n->before.locks;
 }
 
-static struct node_set clean_and_drained(const struct watch_mark *m)
+static struct node_set clean_and_drained(const struct archive_marking *m)
 {
 	struct node_set set = {0};
 	for (uint32_t i = 0; i < m->node_count; i++)
@@ -143,7 +144,7 @@ static struct node_set clean_and_drained(const struct watch_mark *m)
 }
 
 /** Fills m->drained. Returns whether that has all nodes that can become so. */
-static bool find_drained(struct watch_mark *m)
+static bool find_drained(struct archive_marking *m)
 {
 	const struct watch *w = m->watch;
 	hlc_t held[NODES_MAX];
@@ -170,17 +171,17 @@ static timer_fn on_timer;
 
 static usec_t trips_us(const struct node_core *core, uint32_t count) { return count * core->detector->farthest_us; }
 
-static bool is_pausing(const struct watch_mark *m) { return m->phase == MARK_QUIET || m->phase == MARK_DRAIN; }
+static bool is_pausing(const struct archive_marking *m) { return m->phase == MARK_QUIET || m->phase == MARK_DRAIN; }
 
 /** A round that has no quorum by then ends without one. Only an attempt without a pause lasts longer. */
-static usec_t round_end_us(const struct node_core *core, const struct watch_mark *m)
+static usec_t round_end_us(const struct node_core *core, const struct archive_marking *m)
 {
 	return m->unpaused ? MIN(m->limit_us, core->now.mono_us + MARK_CATCH_UP_US + trips_us(core, 2))
 			   : m->limit_us;
 }
 
 /** The check gets a head start, or the locks of the nearest nodes could overtake it on the way to a distant one. */
-static usec_t pause_left_us(const struct node_core *core, const struct watch_mark *m)
+static usec_t pause_left_us(const struct node_core *core, const struct archive_marking *m)
 {
 	if (m->unpaused)
 		return 0;
@@ -190,7 +191,7 @@ static usec_t pause_left_us(const struct node_core *core, const struct watch_mar
 }
 
 /** A write that only a hole has a note of must not become stable under its version once the hole is healed. */
-static hlc_t floor_of(const struct watch_mark *m)
+static hlc_t floor_of(const struct archive_marking *m)
 {
 	for (uint32_t i = 0; i < m->node_count; i++) {
 		if (m->nodes[i].heals && !MUTANT(markheal))
@@ -199,7 +200,7 @@ static hlc_t floor_of(const struct watch_mark *m)
 	return 0;
 }
 
-static void begin_round(struct node_core *core, struct watch_mark *m)
+static void begin_round(struct node_core *core, struct archive_marking *m)
 {
 	usec_t pause_us = pause_left_us(core, m);
 	hlc_t floor = floor_of(m);
@@ -228,7 +229,7 @@ static void begin_round(struct node_core *core, struct watch_mark *m)
 	}
 }
 
-static void end_pause(struct node_core *core, struct watch_mark *m)
+static void end_pause(struct node_core *core, struct archive_marking *m)
 {
 	KV_ASSERT(is_pausing(m));
 	core->stats.mark_pause_us += m->unpaused ? 0 : core->now.mono_us - m->paused_us;
@@ -239,7 +240,7 @@ static void end_pause(struct node_core *core, struct watch_mark *m)
 }
 
 /** Gives the attempt up, if there is one. Transactions then run for much longer than they were paused. */
-static void give_up(struct node_core *core, struct watch_mark *m)
+static void give_up(struct node_core *core, struct archive_marking *m)
 {
 	bool paused = (is_pausing(m) || m->phase == MARK_CHECK) && !m->unpaused;
 	usec_t rest_us = paused ? MARK_REST_FACTOR * (core->now.mono_us - m->paused_us) : 0;
@@ -257,7 +258,7 @@ static void give_up(struct node_core *core, struct watch_mark *m)
 
 /* ---- the phases ---- */
 
-static void begin_survey(struct node_core *core, struct watch_mark *m)
+static void begin_survey(struct node_core *core, struct archive_marking *m)
 {
 	const struct watch *w = m->watch;
 	free(m->nodes);
@@ -273,7 +274,8 @@ static void begin_survey(struct node_core *core, struct watch_mark *m)
 }
 
 /** The positions of the round that has ended are to be delivered. */
-static void begin_delivery(struct node_core *core, struct watch_mark *m, enum mark_phase phase, usec_t grace_us)
+static void begin_delivery(struct node_core *core, struct archive_marking *m, enum mark_phase phase,
+			   usec_t grace_us)
 {
 	for (uint32_t i = 0; i < m->node_count; i++) {
 		struct mark_node *n = &m->nodes[i];
@@ -286,7 +288,7 @@ static void begin_delivery(struct node_core *core, struct watch_mark *m, enum ma
 	watch_make_due(core, m->watch);
 }
 
-static void end_survey(struct node_core *core, struct watch_mark *m)
+static void end_survey(struct node_core *core, struct archive_marking *m)
 {
 	struct node_set whole = {0};
 	for (uint32_t i = 0; i < m->node_count; i++)
@@ -301,7 +303,7 @@ static void end_survey(struct node_core *core, struct watch_mark *m)
 	give_up(core, m);
 }
 
-static void begin_quiet(struct node_core *core, struct watch_mark *m, bool unpaused)
+static void begin_quiet(struct node_core *core, struct archive_marking *m, bool unpaused)
 {
 	m->unpaused = unpaused;
 	usec_t pause_us = (MARK_PAUSE_US + trips_us(core, MARK_TRIPS)) << m->doublings;
@@ -314,7 +316,7 @@ static void begin_quiet(struct node_core *core, struct watch_mark *m, bool unpau
 	begin_round(core, m);
 }
 
-static void end_quiet_round(struct node_core *core, struct watch_mark *m)
+static void end_quiet_round(struct node_core *core, struct archive_marking *m)
 {
 	struct node_set clean = {0}, unlocked = {0};
 	for (uint32_t i = 0; i < m->node_count; i++) {
@@ -338,7 +340,7 @@ static void end_quiet_round(struct node_core *core, struct watch_mark *m)
 }
 
 /** True if the reports so far prove the mark. */
-static bool is_proved(const struct node_core *core, const struct watch_mark *m)
+static bool is_proved(const struct node_core *core, const struct archive_marking *m)
 {
 	struct node_set good = clean_and_drained(m);
 	for (uint32_t i = 0; i < m->node_count; i++)
@@ -346,7 +348,7 @@ static bool is_proved(const struct node_core *core, const struct watch_mark *m)
 	return has_quorums(core, &good);
 }
 
-static void end_check(struct node_core *core, struct watch_mark *m)
+static void end_check(struct node_core *core, struct archive_marking *m)
 {
 	if (COVER_IF(!is_proved(core, m), mark_disturbed) || detector_clock_is_off(core)) {
 		give_up(core, m);
@@ -358,7 +360,7 @@ static void end_check(struct node_core *core, struct watch_mark *m)
 	watch_make_due(core, m->watch);
 }
 
-static void end_round(struct node_core *core, struct watch_mark *m)
+static void end_round(struct node_core *core, struct archive_marking *m)
 {
 	call_cancel(core, &m->round);
 	if (m->phase == MARK_SURVEY)
@@ -371,7 +373,7 @@ static void end_round(struct node_core *core, struct watch_mark *m)
 
 static void on_report(struct node_core *core, struct core_call *call, const struct msg *reply)
 {
-	struct watch_mark *m = container_of(call, struct watch_mark, round);
+	struct archive_marking *m = container_of(call, struct archive_mark, round);
 	const struct msg_mark *told = &reply->mark;
 	uint64_t bit = (uint64_t)1 << told->core;
 	struct mark_node *n = call->from < m->node_count ? &m->nodes[call->from] : NULL;
@@ -406,7 +408,7 @@ static void on_report(struct node_core *core, struct core_call *call, const stru
 
 static void on_timer(struct node_core *core, struct core_timer *timer)
 {
-	struct watch_mark *m = container_of(timer, struct watch_mark, timer);
+	struct archive_marking *m = container_of(timer, struct archive_mark, timer);
 	bool late = core->now.mono_us >= m->limit_us;
 	if (COVER_IF(late && m->phase == MARK_CATCH_UP, mark_is_behind)) {
 		begin_quiet(core, m, /* unpaused= */ true);
@@ -422,7 +424,7 @@ static void on_timer(struct node_core *core, struct core_timer *timer)
 	}
 }
 
-static bool has_lost_a_node(const struct node_core *core, const struct watch_mark *m)
+static bool has_lost_a_node(const struct node_core *core, const struct archive_marking *m)
 {
 	for (node_id i = 0; i < m->node_count; i++) {
 		if (m->nodes[i].clean &&
@@ -433,7 +435,7 @@ static bool has_lost_a_node(const struct node_core *core, const struct watch_mar
 }
 
 /** MARK_CATCH_UP or MARK_DRAIN. */
-static void check_delivery(struct node_core *core, struct watch_mark *m)
+static void check_delivery(struct node_core *core, struct archive_marking *m)
 {
 	struct watch *w = m->watch;
 	/* Looking costs a pass over the dirty keys, and notes that cause no read wake nobody. */
@@ -454,7 +456,7 @@ static void check_delivery(struct node_core *core, struct watch_mark *m)
 }
 
 /** The value of WATCH_MARK. NULL when out of memory. */
-static struct blob *name_lacking(const struct node_core *core, const struct watch_mark *m)
+static struct blob *name_lacking(const struct node_core *core, const struct archive_marking *m)
 {
 	CLEANUP(buf_release) struct buf names = BUF_INIT;
 	KV_ASSERT(m->node_count <= core->map->desc.node_count);
@@ -471,7 +473,7 @@ static struct blob *name_lacking(const struct node_core *core, const struct watc
 }
 
 /** Whatever was missed before the attempt is now delivered, by the notes of other nodes. */
-static void give(struct node_core *core, struct watch_mark *m)
+static void give(struct node_core *core, struct archive_marking *m)
 {
 	struct watch *w = m->watch;
 	struct blob *lacking = name_lacking(core, m);
@@ -497,15 +499,15 @@ static void give(struct node_core *core, struct watch_mark *m)
 
 /* ---- for the watch ---- */
 
-struct watch_mark *watch_mark_new(struct watch *w)
+struct archive_marking *archive_mark_new(struct watch *w)
 {
-	struct watch_mark *m = xcalloc(1, sizeof *m);
+	struct archive_marking *m = xcalloc(1, sizeof *m);
 	m->watch = w;
 	return m;
 }
 
 /** A pause ends by itself: the core may be past its last step. */
-void watch_mark_free(struct node_core *core, struct watch *w)
+void archive_mark_free(struct node_core *core, struct watch *w)
 {
 	if (!w->mark)
 		return;
@@ -515,7 +517,7 @@ void watch_mark_free(struct node_core *core, struct watch *w)
 	free(TAKE_PTR(w->mark));
 }
 
-void watch_mark_reset(struct node_core *core, struct watch *w, uint64_t epoch)
+void archive_mark_reset(struct node_core *core, struct watch *w, uint64_t epoch)
 {
 	if (!w->mark)
 		return;
@@ -526,9 +528,9 @@ void watch_mark_reset(struct node_core *core, struct watch *w, uint64_t epoch)
 	w->mark->hopeless = false;
 }
 
-uint64_t watch_mark_epoch(const struct watch *w) { return w->mark ? w->mark->marked_epoch : 0; }
+uint64_t archive_mark_epoch(const struct watch *w) { return w->mark ? w->mark->marked_epoch : 0; }
 
-void watch_mark_want(struct node_core *core, struct watch *w, uint64_t number)
+void archive_mark_want(struct node_core *core, struct watch *w, uint64_t number)
 {
 	if (!w->mark || w->mark->wanted == number)
 		return;
@@ -536,9 +538,9 @@ void watch_mark_want(struct node_core *core, struct watch *w, uint64_t number)
 	w->mark->wanted = number;
 }
 
-bool watch_mark_advance(struct node_core *core, struct watch *w)
+bool archive_mark_advance(struct node_core *core, struct watch *w)
 {
-	struct watch_mark *m = w->mark;
+	struct archive_marking *m = w->mark;
 	if (!m || m->wanted == 0 || m->wanted == m->given)
 		return true;
 	if (COVER_IF(m->hopeless, mark_blocked)) {
@@ -557,13 +559,13 @@ bool watch_mark_advance(struct node_core *core, struct watch *w)
 	return m->phase != MARK_CHECK;
 }
 
-void watch_mark_missed(struct watch *w, node_id node)
+void archive_mark_missed(struct watch *w, node_id node)
 {
 	if (w->mark && node < w->mark->node_count)
 		w->mark->nodes[node].heals = false;
 }
 
-void watch_mark_void(struct watch *w, node_id node)
+void archive_mark_void(struct watch *w, node_id node)
 {
 	/* The notes of a node that is included are of writes that the mark does not owe. */
 	if (w->mark && node < w->mark->node_count && !w->mark->nodes[node].included && !MUTANT(markvoid))
@@ -573,7 +575,7 @@ void watch_mark_void(struct watch *w, node_id node)
 void watches_map_changed(struct node_core *core, struct follow *f)
 {
 	for (struct ilink *link = ilist_first(&f->watches); link; link = ilist_next(&f->watches, link)) {
-		struct watch_mark *m = watch_of_follow(link)->mark;
+		struct archive_marking *m = watch_of_follow(link)->mark;
 		if (!m)
 			return;
 		if (m->enough_epoch != 0 && m->enough_epoch + 1 == core_epoch(core) &&
