@@ -23,7 +23,8 @@ RELEASES = [Release('0.1.0', 'fe6841b9319cf483b2167f917f9c90746cbe8ce2', level=2
             Release('0.4.0', 'b1e315547369027fd2f478253892e6752b6468d6', level=5),
             Release('0.5.0', 'ec3c46b555a1c1b8ec66519e99ea1c49e4359e8d', level=6),
             Release('0.6.0', '2dd74d9eb4be13ba3374e752ef22328031230d82', level=7),
-            Release('0.7.0', '00ba53ae41b69065b64f809f7bfe6cf3d6186b9d', level=8)]
+            Release('0.7.0', '00ba53ae41b69065b64f809f7bfe6cf3d6186b9d', level=8),
+            Release('0.8.0', 'd9c8e63b661a2a0719fb6d481faa316b95b50934', level=9)]
 # The feature level that brought the catalog, the key index, transactions and watches.
 CATALOG_LEVEL = 3
 # The one that brought collections, channels, archives, standbys and the reuse of node indexes.
