@@ -75,6 +75,9 @@
 #define FEATURE_RESTORE_END        9 /* the record of a restore says whether it is complete */
 #define FEATURE_UNFINISHED_JOURNAL 9 /* a lock gets an entry in a journal instead of a due row */
 
+#define FEATURE_COMPRESSED_ROWS 10 /* a node may store a large value compressed */
+#define FEATURE_PROMPT_RETRIES  10 /* a retried or pipelined write is settled without waiting */
+
 #define FEATURE_TEXT_(level) #level
 #define FEATURE_ADVICE       "; upgrade every node, then run 'kvctl upgrade finalize'"
 
