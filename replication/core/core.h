@@ -57,7 +57,7 @@ struct local_msg {
 	X(due, due)                                                                                                \
 	X(listings, listings)                                                                                      \
 	X(ranges, ranges)                                                                                          \
-	X(tidy, tidy)                                                                                              \
+	X(index_cleanup, tidy)                                                                                     \
 	X(slots, slots)                                                                                            \
 	X(partitions, partitions)                                                                                  \
 	X(ledger, ledger)                                                                                          \
