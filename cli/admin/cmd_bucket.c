@@ -5,10 +5,10 @@
 
 #include "cli/admin/commands.h"
 #include "cli/admin/listing.h"
-#include "cli/admin/new_bucket.h"
 #include "cli/ctl/output.h"
 #include "cli/ctl/policy.h"
 #include "cli/ctl/receipt.h"
+#include "cli/data/new_bucket.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
 

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 cli_sources += files(
-  'archive_intent.c',
   'backup_cover.c',
   'cmd_backup.c',
   'cmd_bucket.c',
@@ -10,15 +9,4 @@ cli_sources += files(
   'cmd_role.c',
   'cmd_user.c',
   'listing.c',
-  'new_bucket.c',
-  'restore.c',
-  'restore_buckets.c',
-  'restore_catalog.c',
-  'restore_lease.c',
-  'restore_login.c',
-  'restore_progress.c',
-  'restore_rows.c',
-  'restore_sample.c',
-  'restore_settings.c',
-  'restore_target.c',
 )

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/archive/archive.h"
 
-#include "cli/admin/restore_catalog.h"
 #include "cli/archive/segment.h"
+#include "cli/restore/restore_catalog.h"
 #include "cli/text/json.h"
 #include "storage/keyring.h"
 

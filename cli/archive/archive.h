@@ -51,7 +51,7 @@ MUST_USE enum kv_status archive_read_segment(const struct archive *a, const stru
 MUST_USE enum kv_status archive_read_list(const struct archive *a, const struct object_ref *ref, struct chain *ret,
 					  struct error *err);
 
-/** Appends its entries (cli/admin/restore_catalog.h) to the array ENTRIES, and the numbers of dropped buckets to DROPPED. */
+/** Appends its entries (cli/restore/restore_catalog.h) to the array ENTRIES, and the numbers of dropped buckets to DROPPED. */
 MUST_USE enum kv_status archive_read_catalog(const struct archive *a, const struct object_ref *ref, json_t *entries,
 					     json_t *dropped, struct error *err);
 

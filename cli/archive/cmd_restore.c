@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* archive restore: one mark is the source of a restore (cli/admin/restore.h). --follow is in cmd_standby.c. */
+/* archive restore: one mark is the source of a restore (cli/restore/restore.h). --follow is in cmd_standby.c. */
 #include "base/clock.h"
-#include "cli/admin/restore.h"
-#include "cli/admin/restore_progress.h"
 #include "cli/archive/archive_ctl.h"
 #include "cli/archive/commands.h"
 #include "cli/archive/large_rows.h"
+#include "cli/restore/restore.h"
+#include "cli/restore/restore_progress.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
 #include "cli/text/timestamp.h"

@@ -5,13 +5,13 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "cli/admin/archive_intent.h"
 #include "cli/archive/archive_ctl.h"
 #include "cli/archive/archiver.h"
 #include "cli/archive/backoff.h"
 #include "cli/archive/commands.h"
 #include "cli/archive/retention.h"
 #include "cli/cluster/each_node.h"
+#include "cli/restore/archive_intent.h"
 #include "cli/text/interrupt.h"
 
 enum { LOCK_POLL_MS = 500, ASK_MS = 3000, HOST_ROOM = 64 };

@@ -2,14 +2,14 @@
 /* archive restore --follow and archive promote. */
 #include <kv/admin.h>
 
-#include "cli/admin/archive_intent.h"
-#include "cli/admin/restore_target.h"
 #include "cli/archive/archive_ctl.h"
 #include "cli/archive/backoff.h"
 #include "cli/archive/commands.h"
 #include "cli/archive/standby.h"
 #include "cli/archive/tree_log.h"
 #include "cli/ctl/output.h"
+#include "cli/restore/archive_intent.h"
+#include "cli/restore/restore_target.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"
 #include "cli/text/timestamp.h"

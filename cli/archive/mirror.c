@@ -5,8 +5,8 @@
 
 #include "base/base64.h"
 #include "base/clock.h"
-#include "cli/admin/restore_catalog.h"
-#include "cli/admin/restore_login.h"
+#include "cli/restore/restore_catalog.h"
+#include "cli/restore/restore_login.h"
 #include "cli/text/json.h"
 
 /* ---- Comparing catalogs ---- */

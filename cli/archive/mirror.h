@@ -2,15 +2,15 @@
 /**
  * Keeps a standby's settings, buckets, roles and users like those of its source, from one catalog to the next.
  *
- * The first catalog follows the rules of a full restore (cli/admin/restore.h). After that, what the source changes or removes is changed
+ * The first catalog follows the rules of a full restore (cli/restore/restore.h). After that, what the source changes or removes is changed
  * or removed here, and what only the standby has stays. Quotas, rate limits and default TTLs wait for the promotion. Every step can be
  * repeated. Functions that return an exit code have reported their error.
  */
 #ifndef KV_CLI_ARCHIVE_MIRROR_H
 #define KV_CLI_ARCHIVE_MIRROR_H
 
-#include "cli/admin/restore_buckets.h"
-#include "cli/admin/restore_settings.h"
+#include "cli/restore/restore_buckets.h"
+#include "cli/restore/restore_settings.h"
 
 /** Zero-initialised is valid. */
 struct mirror {

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/archive/standby.h"
 
-#include "cli/admin/restore_catalog.h"
-#include "cli/admin/restore_rows.h"
-#include "cli/admin/restore_target.h"
 #include "cli/archive/archive_ctl.h"
 #include "cli/archive/replay.h"
 #include "cli/archive/tree_log.h"
+#include "cli/restore/restore_catalog.h"
+#include "cli/restore/restore_rows.h"
+#include "cli/restore/restore_target.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"
 #include "cli/text/timestamp.h"

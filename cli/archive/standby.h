@@ -13,9 +13,9 @@
 
 #include <kv/archive.h>
 
-#include "cli/admin/restore_login.h"
 #include "cli/archive/archive.h"
 #include "cli/archive/mirror.h"
+#include "cli/restore/restore_login.h"
 
 struct standby {
 	struct ctl *ctl;

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/archive/tree_log.h"
 
-#include "cli/admin/restore_settings.h"
 #include "cli/archive/limits.h"
 #include "cli/archive/replay.h"
 #include "cli/data/setting.h"
+#include "cli/restore/restore_settings.h"
 #include "collection/page.h"
 #include "collection/page_key.h"
 

@@ -17,6 +17,7 @@ cli_sources += files(
   'item_sender.c',
   'job.c',
   'job_guard.c',
+  'new_bucket.c',
   'page_spool.c',
   'redis_bucket.c',
   'row_writer.c',

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/admin/restore_buckets.h"
+#include "cli/restore/restore_buckets.h"
 
 #include <ctype.h>
 #include <kv/catalog.h>
 
 #include "base/hash.h"
-#include "cli/admin/new_bucket.h"
-#include "cli/admin/restore_catalog.h"
 #include "cli/data/bucket_list.h"
+#include "cli/data/new_bucket.h"
 #include "cli/data/redis_bucket.h"
+#include "cli/restore/restore_catalog.h"
 #include "cli/text/interrupt.h"
 
 /* Derived numbers lie between these two, like those that kv_bucket_create picks. */

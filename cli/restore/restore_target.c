@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/admin/restore_target.h"
+#include "cli/restore/restore_target.h"
 
 #include <kv/catalog.h>
 
 #include "base/feature.h"
-#include "cli/admin/restore_buckets.h"
+#include "cli/restore/restore_buckets.h"
 #include "schema/restore_record.h"
 
 int restore_target_open(struct restore_target *t, struct ctl *ctl, enum restore_kind kind, const char *cluster)

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/admin/restore_catalog.h"
+#include "cli/restore/restore_catalog.h"
 
 #include <kv/catalog.h>
 
 #include "base/base64.h"
-#include "cli/admin/restore_login.h"
+#include "cli/restore/restore_login.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/text.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/admin/new_bucket.h"
+#include "cli/data/new_bucket.h"
 
 #include <kv/catalog.h>
 

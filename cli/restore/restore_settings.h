@@ -7,8 +7,8 @@
  * A share never raises it for them, since it cannot know when the others no longer need that.
  * Functions that return an exit code have reported their error.
  */
-#ifndef KV_CLI_ADMIN_RESTORE_SETTINGS_H
-#define KV_CLI_ADMIN_RESTORE_SETTINGS_H
+#ifndef KV_CLI_RESTORE_RESTORE_SETTINGS_H
+#define KV_CLI_RESTORE_RESTORE_SETTINGS_H
 
 #include <jansson.h>
 

@@ -3,8 +3,8 @@
  * Transactions cannot write in a new bucket with strong writes until every node has confirmed it. Its creation succeeds without that,
  * so kvctl warns the operator.
  */
-#ifndef KV_CLI_NEW_BUCKET_H
-#define KV_CLI_NEW_BUCKET_H
+#ifndef KV_CLI_DATA_NEW_BUCKET_H
+#define KV_CLI_DATA_NEW_BUCKET_H
 
 #include "cli/ctl/ctl.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/admin/restore_rows.h"
+#include "cli/restore/restore_rows.h"
 
 #include "cli/text/interrupt.h"
 #include "cli/text/text.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/admin/restore_sample.h"
+#include "cli/restore/restore_sample.h"
 
 #include "base/bytes.h"
 #include "base/clock.h"

@@ -7,8 +7,8 @@
  * sketch). Such samples merge in any order. An emptied bucket lacks a sampled key, unless all its keys have expired anyway or clients
  * have written each sampled one again. The deletion of a few keys is usually not noticed.
  */
-#ifndef KV_CLI_ADMIN_RESTORE_SAMPLE_H
-#define KV_CLI_ADMIN_RESTORE_SAMPLE_H
+#ifndef KV_CLI_RESTORE_RESTORE_SAMPLE_H
+#define KV_CLI_RESTORE_RESTORE_SAMPLE_H
 
 #include "cli/ctl/ctl.h"
 

@@ -8,8 +8,8 @@
  *
  * Functions that return an exit code have reported their error. The client is open.
  */
-#ifndef KV_CLI_ADMIN_RESTORE_TARGET_H
-#define KV_CLI_ADMIN_RESTORE_TARGET_H
+#ifndef KV_CLI_RESTORE_RESTORE_TARGET_H
+#define KV_CLI_RESTORE_RESTORE_TARGET_H
 
 #include <kv/archive.h>
 

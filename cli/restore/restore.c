@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/admin/restore.h"
+#include "cli/restore/restore.h"
 
-#include "cli/admin/archive_intent.h"
-#include "cli/admin/restore_catalog.h"
-#include "cli/admin/restore_lease.h"
-#include "cli/admin/restore_login.h"
-#include "cli/admin/restore_rows.h"
-#include "cli/admin/restore_target.h"
+#include "cli/restore/archive_intent.h"
+#include "cli/restore/restore_catalog.h"
+#include "cli/restore/restore_lease.h"
+#include "cli/restore/restore_login.h"
+#include "cli/restore/restore_rows.h"
+#include "cli/restore/restore_target.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"
 

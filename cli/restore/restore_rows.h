@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /** Copies the rows of a source into this cluster, for restores and standbys alike: it maps their buckets and their expiry times. */
-#ifndef KV_CLI_ADMIN_RESTORE_ROWS_H
-#define KV_CLI_ADMIN_RESTORE_ROWS_H
+#ifndef KV_CLI_RESTORE_RESTORE_ROWS_H
+#define KV_CLI_RESTORE_RESTORE_ROWS_H
 
-#include "cli/admin/restore.h"
-#include "cli/admin/restore_buckets.h"
-#include "cli/admin/restore_progress.h"
-#include "cli/admin/restore_settings.h"
 #include "cli/data/row_writer.h"
+#include "cli/restore/restore.h"
+#include "cli/restore/restore_buckets.h"
+#include "cli/restore/restore_progress.h"
+#include "cli/restore/restore_settings.h"
 
 /** All pointers are borrowed. */
 struct restore_rows {

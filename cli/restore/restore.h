@@ -12,8 +12,8 @@
  * Writes are therefore conditional, except into a bucket that --into has just created under another name.
  * With --dry-run, the same steps report what they would do.
  */
-#ifndef KV_CLI_ADMIN_RESTORE_H
-#define KV_CLI_ADMIN_RESTORE_H
+#ifndef KV_CLI_RESTORE_RESTORE_H
+#define KV_CLI_RESTORE_RESTORE_H
 
 #include <jansson.h>
 

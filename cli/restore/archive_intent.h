@@ -5,8 +5,8 @@
  * It takes the archive lock and gives it back. The cluster is then in the state that an archiver leaves if it stops before its first mark,
  * until an archiver starts or an operator runs `archive end`.
  */
-#ifndef KV_CLI_ADMIN_ARCHIVE_INTENT_H
-#define KV_CLI_ADMIN_ARCHIVE_INTENT_H
+#ifndef KV_CLI_RESTORE_ARCHIVE_INTENT_H
+#define KV_CLI_RESTORE_ARCHIVE_INTENT_H
 
 #include <jansson.h>
 

@@ -8,8 +8,8 @@
  *
  * Functions return an exit code, and have reported their error. They may replace ctl->client until restore_login_end.
  */
-#ifndef KV_CLI_ADMIN_RESTORE_LOGIN_H
-#define KV_CLI_ADMIN_RESTORE_LOGIN_H
+#ifndef KV_CLI_RESTORE_RESTORE_LOGIN_H
+#define KV_CLI_RESTORE_RESTORE_LOGIN_H
 
 #include "cli/ctl/ctl.h"
 

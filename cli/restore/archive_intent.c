@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/admin/archive_intent.h"
+#include "cli/restore/archive_intent.h"
 
 #include <kv/archive.h>
 
-#include "cli/admin/restore_catalog.h"
+#include "cli/restore/restore_catalog.h"
 
 /* The first archiver begins with a base, and needs no earlier changes. */
 enum { BACKLOG_MS = 60000 };

@@ -6,8 +6,8 @@
  * `kvd --read-backup --catalog` prints. A role or user that exists keeps its password and gains the source's grants.
  * Functions that return an exit code have reported their error.
  */
-#ifndef KV_CLI_ADMIN_RESTORE_CATALOG_H
-#define KV_CLI_ADMIN_RESTORE_CATALOG_H
+#ifndef KV_CLI_RESTORE_RESTORE_CATALOG_H
+#define KV_CLI_RESTORE_RESTORE_CATALOG_H
 
 #include <jansson.h>
 

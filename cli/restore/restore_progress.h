@@ -10,15 +10,15 @@
  *
  * Functions that return an exit code have reported their error. The client is open.
  */
-#ifndef KV_CLI_ADMIN_RESTORE_PROGRESS_H
-#define KV_CLI_ADMIN_RESTORE_PROGRESS_H
+#ifndef KV_CLI_RESTORE_RESTORE_PROGRESS_H
+#define KV_CLI_RESTORE_RESTORE_PROGRESS_H
 
 #include "backup/backup_pieces.h"
 #include "base/types.h"
-#include "cli/admin/restore.h"
-#include "cli/admin/restore_buckets.h"
-#include "cli/admin/restore_sample.h"
 #include "cli/data/row_writer.h"
+#include "cli/restore/restore.h"
+#include "cli/restore/restore_buckets.h"
+#include "cli/restore/restore_sample.h"
 #include "schema/hidden_key.h"
 
 struct restore_progress {

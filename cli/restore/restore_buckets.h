@@ -11,8 +11,8 @@
  *
  * Functions that return an exit code have reported their error.
  */
-#ifndef KV_CLI_ADMIN_RESTORE_BUCKETS_H
-#define KV_CLI_ADMIN_RESTORE_BUCKETS_H
+#ifndef KV_CLI_RESTORE_RESTORE_BUCKETS_H
+#define KV_CLI_RESTORE_RESTORE_BUCKETS_H
 
 #include <jansson.h>
 

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/admin/restore_progress.h"
+#include "cli/restore/restore_progress.h"
 
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/rng.h"
-#include "cli/admin/restore_lease.h"
+#include "cli/restore/restore_lease.h"
 #include "cli/text/interrupt.h"
 
 #define RECORD_EACH_US (2 * USEC_PER_SEC)

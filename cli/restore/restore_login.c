@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/admin/restore_login.h"
+#include "cli/restore/restore_login.h"
 
 #include <errno.h>
 #include <fcntl.h>

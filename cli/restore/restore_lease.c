@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/admin/restore_lease.h"
+#include "cli/restore/restore_lease.h"
 
 #include "cli/data/bucket_list.h"
 #include "cli/text/text.h"

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/admin/restore_settings.h"
+#include "cli/restore/restore_settings.h"
 
 #include <kv/admin.h>
 #include <poll.h>
 
 #include "base/clock.h"
-#include "cli/admin/restore_catalog.h"
 #include "cli/cluster/each_node.h"
+#include "cli/restore/restore_catalog.h"
 #include "cli/text/text.h"
 
 enum { POLL_MS = 20, ASK_MS = 2000, VALUE_SIZE_HIGHEST = 16 << 20 };
