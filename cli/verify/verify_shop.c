@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "base/secret.h"
 #include "cli/ctl/password.h"
-#include "cli/load/redis_link.h"
+#include "cli/redis/redis_link.h"
 #include "cli/verify/verify_nodes.h"
 #include "cli/verify/verify_transfers.h"
 

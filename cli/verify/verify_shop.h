@@ -11,7 +11,7 @@
 #define KV_CLI_VERIFY_SHOP_H
 
 #include "cli/ctl/ctl.h"
-#include "cli/load/redis_url.h"
+#include "cli/redis/redis_url.h"
 #include "cli/verify/verify_customer.h"
 #include "cli/verify/verify_load.h"
 

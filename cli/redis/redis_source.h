@@ -9,12 +9,12 @@
  * The server is only read. The result is no snapshot: a key that changes meanwhile may come in any of its states, and
  * SCAN may return a key twice. One thread.
  */
-#ifndef KV_CLI_LOAD_REDIS_SOURCE_H
-#define KV_CLI_LOAD_REDIS_SOURCE_H
+#ifndef KV_CLI_REDIS_REDIS_SOURCE_H
+#define KV_CLI_REDIS_REDIS_SOURCE_H
 
 #include "cli/ctl/ctl.h"
-#include "cli/load/redis_groups.h"
-#include "cli/load/redis_info.h"
+#include "cli/redis/redis_groups.h"
+#include "cli/redis/redis_info.h"
 #include "cli/text/rows.h"
 
 #define REDIS_SOURCE_BATCH 256 /* COUNT of each SCAN */

@@ -5,11 +5,11 @@
  * A group that is read later than its stream could be past entries that the copy lacks. So one XINFO STREAM FULL reads both.
  * Its entries are taken one at a time, and its groups are held in memory. One owner.
  */
-#ifndef KV_CLI_LOAD_REDIS_GROUPS_H
-#define KV_CLI_LOAD_REDIS_GROUPS_H
+#ifndef KV_CLI_REDIS_REDIS_GROUPS_H
+#define KV_CLI_REDIS_REDIS_GROUPS_H
 
 #include "cli/ctl/ctl.h"
-#include "cli/load/redis_link.h"
+#include "cli/redis/redis_link.h"
 #include "cli/text/json.h"
 #include "collection/stream_control.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/load/redis_dump.h"
+#include "cli/redis/redis_dump.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -9,7 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cli/load/redis_info.h"
+#include "cli/redis/redis_info.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/rows_input.h"
 

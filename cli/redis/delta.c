@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/load/delta.h"
+#include "cli/redis/delta.h"
 
 #include <kv/types.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/load/redis_groups.h"
+#include "cli/redis/redis_groups.h"
 
 #include <kv/admin.h>
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /** What a Redis server says about itself in INFO. */
-#ifndef KV_CLI_LOAD_REDIS_INFO_H
-#define KV_CLI_LOAD_REDIS_INFO_H
+#ifndef KV_CLI_REDIS_REDIS_INFO_H
+#define KV_CLI_REDIS_REDIS_INFO_H
 
-#include "cli/load/redis_link.h"
+#include "cli/redis/redis_link.h"
 #include "cli/text/json.h"
 
 /** Zero-initialised is valid. All is read-only. */

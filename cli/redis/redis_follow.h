@@ -6,11 +6,11 @@
  * again is named again, so after a round the copy has every change from before its start. Where names are lacking, the round
  * covers all keys: at first, and after a flush, a SWAPDB or a lost connection. A round that fails is repeated.
  */
-#ifndef KV_CLI_LOAD_REDIS_FOLLOW_H
-#define KV_CLI_LOAD_REDIS_FOLLOW_H
+#ifndef KV_CLI_REDIS_REDIS_FOLLOW_H
+#define KV_CLI_REDIS_REDIS_FOLLOW_H
 
 #include "cli/ctl/ctl.h"
-#include "cli/load/redis_url.h"
+#include "cli/redis/redis_url.h"
 
 enum {
 	REDIS_FOLLOW_REPORT_MS = 2000, /* between two lines with the lag */

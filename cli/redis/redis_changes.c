@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/load/redis_changes.h"
+#include "cli/redis/redis_changes.h"
 
 #include <poll.h>
 #include <pthread.h>
 
-#include "cli/load/redis_link.h"
+#include "cli/redis/redis_link.h"
 
 enum { NAME_OVERHEAD = 100 }; /* bytes */
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/load/redis_sync.h"
+#include "cli/redis/redis_sync.h"
 
 #include <kv/update.h>
 #include <semaphore.h>
@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "base/hlc.h"
 #include "cli/data/redis_bucket.h"
-#include "cli/load/delta.h"
+#include "cli/redis/delta.h"
 #include "cli/text/interrupt.h"
 
 /** A row of the source, and what the bucket has under its key. */

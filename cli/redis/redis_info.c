@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/load/redis_info.h"
+#include "cli/redis/redis_info.h"
 
 #include <ctype.h>
 

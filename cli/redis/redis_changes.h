@@ -6,10 +6,10 @@
  * Redis disconnects a slow subscriber, so a thread reads all the time. It also sends PINGs. Redis broadcasts at the end of each
  * turn of its event loop, so a change has arrived once two PINGs that were sent after it are answered. One owner.
  */
-#ifndef KV_CLI_LOAD_REDIS_CHANGES_H
-#define KV_CLI_LOAD_REDIS_CHANGES_H
+#ifndef KV_CLI_REDIS_REDIS_CHANGES_H
+#define KV_CLI_REDIS_REDIS_CHANGES_H
 
-#include "cli/load/redis_url.h"
+#include "cli/redis/redis_url.h"
 #include "cli/text/json.h"
 
 enum {

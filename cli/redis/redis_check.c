@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/load/redis_check.h"
+#include "cli/redis/redis_check.h"
 
 #include "cli/ctl/output.h"
 #include "cli/ctl/progress.h"

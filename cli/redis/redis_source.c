@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/load/redis_source.h"
+#include "cli/redis/redis_source.h"
 
 #include "base/clock.h"
 #include "base/decimal.h"

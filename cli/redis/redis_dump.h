@@ -3,12 +3,12 @@
  * Serves an RDB file through a private redis-server or valkey-server, so that kvctl needs no parser for a format that changes with
  * their releases. The server listens only on a Unix socket in a private directory, saves nothing, and ends with kvctl.
  */
-#ifndef KV_CLI_LOAD_REDIS_DUMP_H
-#define KV_CLI_LOAD_REDIS_DUMP_H
+#ifndef KV_CLI_REDIS_REDIS_DUMP_H
+#define KV_CLI_REDIS_REDIS_DUMP_H
 
 #include <sys/types.h>
 
-#include "cli/load/redis_url.h"
+#include "cli/redis/redis_url.h"
 
 /** Zero-initialised is valid. */
 struct redis_dump {

@@ -3,8 +3,8 @@
  * The address of a Redis server: redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE], with percent-encoding. rediss:// means TLS, and
  * takes the parameters ssl_ca_certs, ssl_certfile and ssl_keyfile, as redis-py does.
  */
-#ifndef KV_CLI_LOAD_REDIS_URL_H
-#define KV_CLI_LOAD_REDIS_URL_H
+#ifndef KV_CLI_REDIS_REDIS_URL_H
+#define KV_CLI_REDIS_REDIS_URL_H
 
 #include "base/buf.h"
 #include "base/status.h"

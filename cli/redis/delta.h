@@ -6,8 +6,8 @@
  * Both sides wait in temporary files, and memory holds a 64-bit hash of each item. Hashes, sets, sorted sets and streams are compared
  * as sets of these. A list keeps one run that both sides have, and changes at its ends, as queues and logs do. One owner.
  */
-#ifndef KV_CLI_LOAD_DELTA_H
-#define KV_CLI_LOAD_DELTA_H
+#ifndef KV_CLI_REDIS_DELTA_H
+#define KV_CLI_REDIS_DELTA_H
 
 #include "cli/data/snapshot.h"
 

@@ -6,12 +6,12 @@
  * A replica can lose all its keys during a pass without closing the connection. So no key is deleted before a second connection has
  * confirmed that the server still has the data that it had before the pass. One thread.
  */
-#ifndef KV_CLI_LOAD_REDIS_SYNC_H
-#define KV_CLI_LOAD_REDIS_SYNC_H
+#ifndef KV_CLI_REDIS_REDIS_SYNC_H
+#define KV_CLI_REDIS_REDIS_SYNC_H
 
 #include "base/types.h"
 #include "cli/data/row_writer.h"
-#include "cli/load/redis_source.h"
+#include "cli/redis/redis_source.h"
 
 enum {
 	REDIS_SYNC_BATCH_SIZE = 4 << 20, /* bytes of the rows that are compared at a time */

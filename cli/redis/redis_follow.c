@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/load/redis_follow.h"
+#include "cli/redis/redis_follow.h"
 
 #include <poll.h>
 
@@ -7,8 +7,8 @@
 #include "cli/ctl/output.h"
 #include "cli/data/bucket_list.h"
 #include "cli/data/redis_bucket.h"
-#include "cli/load/redis_changes.h"
-#include "cli/load/redis_sync.h"
+#include "cli/redis/redis_changes.h"
+#include "cli/redis/redis_sync.h"
 #include "cli/text/interrupt.h"
 
 struct redis_follow {

@@ -5,12 +5,12 @@
  *
  * Every error is KV_IO, and the link is then only good for releasing. One thread at a time.
  */
-#ifndef KV_CLI_LOAD_REDIS_LINK_H
-#define KV_CLI_LOAD_REDIS_LINK_H
+#ifndef KV_CLI_REDIS_REDIS_LINK_H
+#define KV_CLI_REDIS_REDIS_LINK_H
 
 #include <hiredis/hiredis.h>
 
-#include "cli/load/redis_url.h"
+#include "cli/redis/redis_url.h"
 
 #define REDIS_LINK_TIMEOUT_S 30 /* for the connection, and for each read and write */
 

@@ -4,7 +4,7 @@
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
-#include "cli/load/redis_link.h"
+#include "cli/redis/redis_link.h"
 
 #include <errno.h>
 #include <sys/socket.h>
