@@ -7,10 +7,10 @@
 #include "base/clock.h"
 #include "cli/archive/archive_ctl.h"
 #include "cli/archive/archiver.h"
-#include "cli/archive/backoff.h"
 #include "cli/archive/commands.h"
 #include "cli/archive/retention.h"
 #include "cli/cluster/each_node.h"
+#include "cli/objstore/backoff.h"
 #include "cli/restore/archive_intent.h"
 #include "cli/text/interrupt.h"
 

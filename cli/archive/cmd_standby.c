@@ -3,11 +3,11 @@
 #include <kv/admin.h>
 
 #include "cli/archive/archive_ctl.h"
-#include "cli/archive/backoff.h"
 #include "cli/archive/commands.h"
 #include "cli/archive/standby.h"
 #include "cli/archive/tree_log.h"
 #include "cli/ctl/output.h"
+#include "cli/objstore/backoff.h"
 #include "cli/restore/archive_intent.h"
 #include "cli/restore/restore_target.h"
 #include "cli/text/interrupt.h"

@@ -37,16 +37,6 @@ enum {
 	ARCHIVE_READ_AHEAD = 4, /* segments */
 	ARCHIVE_BASE_LANES = 8, /* segments of a base that are read in turns */
 
-	ARCHIVE_S3_ATTEMPTS = 8,
-	ARCHIVE_S3_LISTING_SIZE_MAX = 16 << 20, /* of one page */
-	ARCHIVE_S3_REDIRECTS_MAX = 5,
-	ARCHIVE_S3_KEY_ROOM = 1024,
-	ARCHIVE_S3_TOKEN_ROOM = 16 << 10,
-	ARCHIVE_CREDENTIALS_SIZE_MAX = 64 << 10, /* of a web identity token, and of what STS or a process returns */
-	ARCHIVE_CREDENTIALS_PROCESS_MS = 60000,
-	ARCHIVE_CREDENTIALS_RETRY_MS = 30000, /* after a failed renewal, while the old ones are valid */
-	ARCHIVE_BACKOFF_MS_FIRST = 50,
-	ARCHIVE_BACKOFF_MS_MAX = 5000,
 	ARCHIVE_NOT_READY_RETRIES = 7, /* with --once, which retries no other failure */
 };
 

@@ -15,9 +15,9 @@
 #include <jansson.h>
 
 #include "base/types.h"
-#include "cli/archive/digest.h"
 #include "cli/archive/limits.h"
-#include "cli/archive/objstore.h"
+#include "cli/objstore/digest.h"
+#include "cli/objstore/objstore.h"
 
 #define MANIFEST_IDENTITY "kvd-archive"
 #define MANIFEST_DRAFT    "draft"

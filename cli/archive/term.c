@@ -3,7 +3,7 @@
 
 #include <kv/archive.h>
 
-#include "cli/archive/backoff.h"
+#include "cli/objstore/backoff.h"
 #include "cli/text/interrupt.h"
 
 enum { RENEW_MS = KV_ARCHIVE_LEASE_MS / 4, WAKE_MS = 50, REPORT_EVERY = 16 };

@@ -5,8 +5,8 @@
  */
 #include "cli/archive/envelope.h"
 #include "cli/archive/manifest.h"
-#include "cli/archive/s3_xml.h"
 #include "cli/archive/segment.h"
+#include "cli/objstore/s3_xml.h"
 #include "storage/keyring.h"
 #include "tests/fuzz/fuzz.h"
 

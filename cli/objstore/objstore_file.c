@@ -8,7 +8,7 @@
 
 #include "base/clock.h"
 #include "base/fd.h"
-#include "cli/archive/objstore.h"
+#include "cli/objstore/objstore.h"
 
 #define TEMPORARY ".tmp-"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/archive/s3_process.h"
+#include "cli/objstore/s3_process.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "cli/archive/backoff.h"
-#include "cli/archive/limits.h"
+#include "cli/objstore/backoff.h"
+#include "cli/objstore/limits.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/words.h"
 
@@ -39,20 +39,20 @@ static int start(char **words, pid_t *ret_pid, int *ret_fd)
 static const char *collect(pid_t pid, int fd, struct buf *out)
 {
 	KV_ASSERT(pid > 0);
-	usec_t until_us = clock_mono_us() + ARCHIVE_CREDENTIALS_PROCESS_MS * USEC_PER_MSEC;
+	usec_t until_us = clock_mono_us() + S3_CREDENTIALS_PROCESS_MS * USEC_PER_MSEC;
 	do {
 		char chunk[BUFSIZ];
 		int ended = -1;
 		bool over = waitpid(pid, &ended, WNOHANG) != 0;
 		for (ssize_t got;
-		     out->size <= ARCHIVE_CREDENTIALS_SIZE_MAX && (got = read(fd, chunk, sizeof chunk)) > 0;)
+		     out->size <= S3_CREDENTIALS_SIZE_MAX && (got = read(fd, chunk, sizeof chunk)) > 0;)
 			buf_append(out, chunk, (size_t)got);
 		if (over)
 			return ended == 0 ? NULL : "failed";
-	} while (out->size <= ARCHIVE_CREDENTIALS_SIZE_MAX && clock_mono_us() < until_us && backoff_sleep(WAKE_MS));
+	} while (out->size <= S3_CREDENTIALS_SIZE_MAX && clock_mono_us() < until_us && backoff_sleep(WAKE_MS));
 	kill(pid, SIGKILL);
 	waitpid(pid, NULL, 0);
-	return out->size > ARCHIVE_CREDENTIALS_SIZE_MAX ? "printed too much" : "did not finish in time";
+	return out->size > S3_CREDENTIALS_SIZE_MAX ? "printed too much" : "did not finish in time";
 }
 
 enum kv_status s3_process_run(const char *command, struct buf *out, struct error *err)

@@ -4,7 +4,7 @@
 #include <openssl/hmac.h>
 
 #include "base/base64.h"
-#include "cli/archive/digest.h"
+#include "cli/objstore/digest.h"
 
 struct digest digest_of(struct slice bytes)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /** SHA-256, by which a mark names its objects and S3 checks a request. */
-#ifndef KV_CLI_ARCHIVE_DIGEST_H
-#define KV_CLI_ARCHIVE_DIGEST_H
+#ifndef KV_CLI_OBJSTORE_DIGEST_H
+#define KV_CLI_OBJSTORE_DIGEST_H
 
 #include "base/buf.h"
 

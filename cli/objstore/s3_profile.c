@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/archive/s3_profile.h"
+#include "cli/objstore/s3_profile.h"
 
 #include <ctype.h>
 #include <errno.h>

@@ -6,10 +6,10 @@
  * keys or credential_process. No metadata service is asked. Credentials are renewed after half their life, and after a refusal. If
  * that fails, they are used until they expire. Any number of threads may share them.
  */
-#ifndef KV_CLI_ARCHIVE_S3_CREDENTIALS_H
-#define KV_CLI_ARCHIVE_S3_CREDENTIALS_H
+#ifndef KV_CLI_OBJSTORE_S3_CREDENTIALS_H
+#define KV_CLI_OBJSTORE_S3_CREDENTIALS_H
 
-#include "cli/archive/s3_http.h"
+#include "cli/objstore/s3_http.h"
 
 struct s3_credentials;
 

@@ -5,12 +5,12 @@
  * libcurl is loaded at the first use, because it brings some thirty libraries that would slow down every start of kvctl. A temporary
  * redirect (307) is signed again for its new host. Any number of threads may share a client, which keeps their connections open.
  */
-#ifndef KV_CLI_ARCHIVE_S3_HTTP_H
-#define KV_CLI_ARCHIVE_S3_HTTP_H
+#ifndef KV_CLI_OBJSTORE_S3_HTTP_H
+#define KV_CLI_OBJSTORE_S3_HTTP_H
 
 #include "base/buf.h"
 #include "base/status.h"
-#include "cli/archive/limits.h"
+#include "cli/objstore/limits.h"
 
 /** The texts are borrowed for the life of the client. */
 struct s3_http_options {
@@ -21,8 +21,8 @@ struct s3_http_options {
 
 /** Padded with zeros. */
 struct s3_keys {
-	char access[ARCHIVE_S3_KEY_ROOM], secret[ARCHIVE_S3_KEY_ROOM];
-	char token[ARCHIVE_S3_TOKEN_ROOM]; /* may be empty */
+	char access[S3_KEY_ROOM], secret[S3_KEY_ROOM];
+	char token[S3_TOKEN_ROOM]; /* may be empty */
 };
 
 struct s3_http_request {

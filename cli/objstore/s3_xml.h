@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /** The XML documents of S3 and STS that the archive reads, through Expat. TEXT may be any bytes. */
-#ifndef KV_CLI_ARCHIVE_S3_XML_H
-#define KV_CLI_ARCHIVE_S3_XML_H
+#ifndef KV_CLI_OBJSTORE_S3_XML_H
+#define KV_CLI_OBJSTORE_S3_XML_H
 
 #include "base/buf.h"
 

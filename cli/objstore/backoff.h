@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /** Waiting that Ctrl-C ends, and exponential backoff with jitter. */
-#ifndef KV_CLI_ARCHIVE_BACKOFF_H
-#define KV_CLI_ARCHIVE_BACKOFF_H
+#ifndef KV_CLI_OBJSTORE_BACKOFF_H
+#define KV_CLI_OBJSTORE_BACKOFF_H
 
 #include "base/base.h"
 

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/archive/s3_credentials.h"
+#include "cli/objstore/s3_credentials.h"
 
 #include <pthread.h>
 
 #include "base/clock.h"
 #include "base/secret.h"
-#include "cli/archive/s3_process.h"
-#include "cli/archive/s3_profile.h"
-#include "cli/archive/s3_xml.h"
+#include "cli/objstore/s3_process.h"
+#include "cli/objstore/s3_profile.h"
+#include "cli/objstore/s3_xml.h"
 #include "cli/text/timestamp.h"
 
 struct s3_credentials {
@@ -73,9 +73,9 @@ static enum kv_status write_form(const json_t *profile, const char *token_file, 
 	const char *session = s3_profile_setting(profile, "AWS_ROLE_SESSION_NAME", NULL, "role_session_name");
 	if (!role)
 		return error_set(err, KV_INVALID, "a web identity token needs a role; set AWS_ROLE_ARN");
-	CLEANUP(free_ptr) char *token = xmalloc(ARCHIVE_CREDENTIALS_SIZE_MAX);
+	CLEANUP(free_ptr) char *token = xmalloc(S3_CREDENTIALS_SIZE_MAX);
 	struct error why;
-	if (secret_read(token_file, token, ARCHIVE_CREDENTIALS_SIZE_MAX, &why) != KV_OK)
+	if (secret_read(token_file, token, S3_CREDENTIALS_SIZE_MAX, &why) != KV_OK)
 		return error_set(err, KV_DENIED, "no web identity token: %.200s", why.message);
 	buf_append_str(out, "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleArn=");
 	s3_http_escape(out, role);
@@ -99,7 +99,7 @@ static enum kv_status ask_sts(struct s3_credentials *c, const json_t *profile, c
 	const struct s3_http_request request = {.method = "POST",
 						.url = c->sts_url,
 						.body = buf_slice(&form),
-						.reply_size_max = ARCHIVE_CREDENTIALS_SIZE_MAX};
+						.reply_size_max = S3_CREDENTIALS_SIZE_MAX};
 	status = s3_http_send(c->http, &request, /* keys= */ NULL, &reply, &code, &why);
 	if (status != KV_OK)
 		return error_set(err, status == KV_TOO_LARGE ? KV_IO : status, "STS: %.200s", why.message);
@@ -151,7 +151,7 @@ enum kv_status s3_credentials_get(struct s3_credentials *c, struct s3_keys *ret,
 	pthread_mutex_lock(&c->lock);
 	enum kv_status status = now_ms() < c->renew_ms ? KV_OK : fetch(c, err);
 	if (status != KV_OK && now_ms() < c->expires_ms) {
-		c->renew_ms = MIN(now_ms() + ARCHIVE_CREDENTIALS_RETRY_MS, c->expires_ms);
+		c->renew_ms = MIN(now_ms() + S3_CREDENTIALS_RETRY_MS, c->expires_ms);
 		status = KV_OK;
 	}
 	KV_ASSERT(c->renew_ms <= c->expires_ms);

@@ -4,8 +4,8 @@
  *
  * A profile is a JSON object of texts. Stateless; any thread.
  */
-#ifndef KV_CLI_ARCHIVE_S3_PROFILE_H
-#define KV_CLI_ARCHIVE_S3_PROFILE_H
+#ifndef KV_CLI_OBJSTORE_S3_PROFILE_H
+#define KV_CLI_OBJSTORE_S3_PROFILE_H
 
 #include "cli/text/json.h"
 

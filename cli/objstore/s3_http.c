@@ -6,8 +6,8 @@
 
 #include "base/clock.h"
 #include "base/machine.h"
-#include "cli/archive/s3_http.h"
-#include "cli/archive/s3_sign.h"
+#include "cli/objstore/s3_http.h"
+#include "cli/objstore/s3_sign.h"
 #include "cli/text/interrupt.h"
 
 #define LIBCURL "libcurl.so.4"
@@ -218,7 +218,7 @@ enum kv_status s3_http_send(struct s3_http *h, const struct s3_http_request *req
 {
 	CLEANUP(buf_release) struct buf url = BUF_INIT;
 	struct s3_http_request next = *request;
-	for (unsigned redirects = 0; redirects <= ARCHIVE_S3_REDIRECTS_MAX; redirects++) {
+	for (unsigned redirects = 0; redirects <= S3_REDIRECTS_MAX; redirects++) {
 		CLEANUP(buf_release) struct buf location = BUF_INIT;
 		enum kv_status status = send_once(h, &next, keys, reply, &location, ret_code, err);
 		if (status != KV_OK || *ret_code != 307 || !keys)

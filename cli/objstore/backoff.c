@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/archive/backoff.h"
+#include "cli/objstore/backoff.h"
 
 #include <poll.h>
 
 #include "base/clock.h"
 #include "base/rng.h"
-#include "cli/archive/limits.h"
+#include "cli/objstore/limits.h"
 #include "cli/text/interrupt.h"
 
 enum { WAKE_MS = 100, DOUBLINGS_MAX = 16 };
@@ -21,7 +21,7 @@ bool backoff_sleep(uint64_t ms)
 uint64_t backoff_ms(unsigned failures)
 {
 	KV_ASSERT(failures > 0);
-	uint64_t ms = (uint64_t)ARCHIVE_BACKOFF_MS_FIRST << MIN(failures - 1, (unsigned)DOUBLINGS_MAX);
-	ms = MIN(ms, (uint64_t)ARCHIVE_BACKOFF_MS_MAX);
+	uint64_t ms = (uint64_t)BACKOFF_MS_FIRST << MIN(failures - 1, (unsigned)DOUBLINGS_MAX);
+	ms = MIN(ms, (uint64_t)BACKOFF_MS_MAX);
 	return ms / 2 + rng_entropy() % (ms / 2 + 1);
 }

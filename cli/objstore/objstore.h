@@ -7,8 +7,8 @@
  *
  * Every call can fail with KV_IO, KV_DENIED, KV_INVALID (no credentials), KV_UNAVAILABLE (the retries ran out) or KV_CLOSED (Ctrl-C).
  */
-#ifndef KV_CLI_ARCHIVE_OBJSTORE_H
-#define KV_CLI_ARCHIVE_OBJSTORE_H
+#ifndef KV_CLI_OBJSTORE_OBJSTORE_H
+#define KV_CLI_OBJSTORE_OBJSTORE_H
 
 #include "base/buf.h"
 #include "base/status.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/archive/objstore.h"
+#include "cli/objstore/objstore.h"
 
 #define FILE_SCHEME "file://"
 #define S3_SCHEME   "s3://"

@@ -2,7 +2,7 @@
 #include <expat.h>
 #include <limits.h>
 
-#include "cli/archive/s3_xml.h"
+#include "cli/objstore/s3_xml.h"
 #include "cli/text/text.h"
 
 struct s3_xml_parse {

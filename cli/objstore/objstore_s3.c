@@ -2,12 +2,12 @@
 /* Objects in S3 or a server like it. */
 #include <ctype.h>
 
-#include "cli/archive/backoff.h"
-#include "cli/archive/limits.h"
-#include "cli/archive/objstore.h"
-#include "cli/archive/s3_credentials.h"
-#include "cli/archive/s3_profile.h"
-#include "cli/archive/s3_xml.h"
+#include "cli/objstore/backoff.h"
+#include "cli/objstore/limits.h"
+#include "cli/objstore/objstore.h"
+#include "cli/objstore/s3_credentials.h"
+#include "cli/objstore/s3_profile.h"
+#include "cli/objstore/s3_xml.h"
 
 enum { PREFIX_SIZE_MAX = 800, BUCKET_SIZE_MAX = 255 };
 
@@ -113,7 +113,7 @@ static enum kv_status send_with_retries(struct s3_store *s, const struct s3_http
 	struct error why;
 	bool lists = what[strlen(what) - 1] == '/';
 	enum kv_status status = attempt(s, request, lists, reply, &why);
-	for (unsigned failures = 1; status == KV_UNAVAILABLE && failures < ARCHIVE_S3_ATTEMPTS; failures++)
+	for (unsigned failures = 1; status == KV_UNAVAILABLE && failures < S3_ATTEMPTS; failures++)
 		status = backoff_sleep(backoff_ms(failures)) ? attempt(s, request, lists, reply, &why)
 							     : error_set(&why, KV_CLOSED, "interrupted");
 	return status == KV_OK ? KV_OK
@@ -206,7 +206,7 @@ static enum kv_status s3_list(struct objstore *store, const struct objstore_rang
 		CLEANUP(s3_xml_release) struct s3_xml document = {.on_object = on_object, .arg = &page};
 		const struct s3_http_request request = {.method = "GET",
 							.url = listing_url(s, range, buf_cstr(&token), &url),
-							.reply_size_max = ARCHIVE_S3_LISTING_SIZE_MAX};
+							.reply_size_max = S3_LISTING_SIZE_MAX};
 		enum kv_status status = send_with_retries(s, &request, range->folder, &reply, err);
 		if (status != KV_OK)
 			return status;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <time.h>
 
-#include "cli/archive/digest.h"
-#include "cli/archive/s3_sign.h"
+#include "cli/objstore/digest.h"
+#include "cli/objstore/s3_sign.h"
 
 #define ALGORITHM "AWS4-HMAC-SHA256"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /** Runs a profile's credential_process: a program that prints credentials. Stateless; any thread. */
-#ifndef KV_CLI_ARCHIVE_S3_PROCESS_H
-#define KV_CLI_ARCHIVE_S3_PROCESS_H
+#ifndef KV_CLI_OBJSTORE_S3_PROCESS_H
+#define KV_CLI_OBJSTORE_S3_PROCESS_H
 
 #include "base/buf.h"
 #include "base/status.h"
