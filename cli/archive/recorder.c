@@ -3,9 +3,8 @@
 
 #include "cli/archive/archive_ctl.h"
 #include "cli/archive/base_copy.h"
+#include "cli/archive/mark_report.h"
 #include "cli/archive/segment.h"
-#include "cli/ctl/output.h"
-#include "cli/text/json.h"
 #include "cli/text/text.h"
 #include "cli/text/timestamp.h"
 
@@ -167,30 +166,6 @@ static struct mark_id next_id(const struct recorder *r, uint64_t time_ms)
 	return id;
 }
 
-static void report_mark(const struct recorder *r)
-{
-	static const struct output_column columns[] = {{"MARK", "mark", COLUMN_RIGHT},
-						       {"TIME", "time", 0},
-						       {"CHANGES", "changes", COLUMN_RIGHT},
-						       {"BYTES", "bytes", COLUMN_RIGHT}};
-	enum output_format format = r->term->ctl->args.output;
-	if (r->term->once ? r->copy.serial != 0 : format == OUTPUT_TABLE)
-		return;
-	json_t *row = json_object();
-	json_set_number(row, "mark", r->mark.id.number);
-	json_set_text(row, "time", timestamp_of(r->mark.id.time_ms).text);
-	json_set_number(row, "changes", r->rows);
-	json_set_number(row, "bytes", r->bytes);
-	json_set_bool(row, "after_gap", r->mark.id.gap != MARK_GAP_NONE);
-	mark_lacks_describe(&r->mark.lacks, row);
-	output_one(r->term->once ? format : OUTPUT_JSONL, columns, ARRAY_SIZE(columns), row);
-	fflush(stdout);
-	if (r->term->once)
-		archive_ctl_warn_if_lacking(
-			r->term->ctl, &r->mark,
-			"before a migration, bring every node back, run kvctl repair run --wait, and repeat this");
-}
-
 static bool store_mark(struct recorder *r, const struct recorder_batch *batch)
 {
 	CLEANUP(buf_release) struct buf text = BUF_INIT, object = BUF_INIT;
@@ -235,7 +210,9 @@ static void record_mark(struct recorder *r, const struct recorder_batch *batch)
 	const char *reason = r->copy.serial == 0 && !(t->once && r->copies > 0) ? reason_to_rebase(r) : NULL;
 	if (reason)
 		begin_base(r, r->mark.last, r->mark.id.time_ms, reason);
-	report_mark(r);
+	/* With --once, only the last mark is the result. */
+	if (!t->once || r->copy.serial == 0)
+		mark_report(t, &r->mark, r->rows, r->bytes);
 	r->lost = false;
 	r->rows = r->bytes = 0;
 	struct error why;
