@@ -63,6 +63,7 @@ struct disk_read {
 struct disk_row {
 	struct disk_key key;
 	struct slice value;
+	uint32_t left_out; /* with disk_scan.heads: the record in `value` lacks its value of this size */
 };
 
 /**
@@ -121,6 +122,7 @@ struct disk_scan {
 	uint32_t rows_max;
 	uint32_t bytes_max; /* stop after this many bytes of keys and values */
 	enum chore chore;
+	bool heads; /* DATA, INDEX: the host may leave out the values of unlocked records; they still count as bytes */
 };
 
 enum event_kind {

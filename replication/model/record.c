@@ -130,6 +130,12 @@ struct blob *record_head(const struct blob *record, uint32_t value_size)
 	return head;
 }
 
+void record_seal_head(uint8_t *head, size_t size)
+{
+	KV_ASSERT(size >= RECORD_HEADER_SIZE);
+	store_le32(head + SUM_OFFSET, record_sum(head, size));
+}
+
 struct blob *record_encode(const struct record *r) { return record_encode_over(r, NULL); }
 
 struct blob *record_encode_over(const struct record *r, struct blob *old)

@@ -56,6 +56,9 @@ uint32_t record_value_size(struct slice bytes);
 /** A new blob with all of RECORD, which record_encode made, but the value of VALUE_SIZE bytes at its end. */
 struct blob *record_head(const struct blob *record, uint32_t value_size);
 
+/** Makes HEAD, the SIZE bytes before the value of an unlocked record, a valid record with an empty value. */
+void record_seal_head(uint8_t *head, size_t size);
+
 /**
  * Reads BYTES that were read or made here before, so that no checksum is asked for. They lack LEFT_OUT bytes of value at their end;
  * RET has none then. It points into BYTES.
