@@ -13,8 +13,29 @@ subdir('unit')
 subdir('storage')
 subdir('sim')
 subdir('cluster')
-subdir('redis')
+
+# Python tests of real nodes, by subject. An entry has 'args', and may override the defaults in the loop below.
+# Suites: scripts/test leaves 'slow' to the phase of that name, and repeats 'sanitized' in builds with sanitizers.
+python_tests = {}
+# With a sanitizer and beside other tests, some tests or their longest scripts would reach the time limit.
+parallel_unless_sanitized = get_option('b_sanitize') == 'none'
+subdir('access')
+subdir('availability')
+subdir('backup')
 subdir('cli')
+subdir('client')
+subdir('collections')
+subdir('disks')
+subdir('keyspace')
+subdir('operations')
+subdir('redis')
+system_python = find_program('/usr/bin/python3')
+foreach name, t : python_tests
+  test(name, system_python, args: t['args'], suite: t.get('suite', 'cli'), protocol: 'tap',
+    timeout: t.get('timeout', 400), priority: t.get('priority', 0), is_parallel: t.get('is_parallel', true),
+    depends: t.get('depends', []), env: {'PYTHONDONTWRITEBYTECODE': '1'} + t.get('env', {}))
+endforeach
+
 subdir('docs')
 subdir('embed')
 subdir('fuzz')

@@ -10,7 +10,7 @@ import subprocess
 import sys
 import threading
 
-from cluster import Cluster, contains, equal, run_tests, wait_for
+from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 
 PATIENCE = 120
 ROWS = {f'key{i}': f'value{i}' for i in range(300)}

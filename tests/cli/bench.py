@@ -12,7 +12,7 @@ import tempfile
 import time
 import types
 
-from cluster import equal, run_tests
+from helpers.cluster import equal, run_tests
 
 
 def a_row_says_what_an_operation_costs(folder, build):

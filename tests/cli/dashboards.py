@@ -11,8 +11,8 @@ import subprocess
 import sys
 import tempfile
 
-from cluster import equal, run_tests
-from promtool import find_promtool
+from helpers.cluster import equal, run_tests
+from helpers.promtool import find_promtool
 
 METRIC = re.compile(r'\bkvd_[a-z0-9_]+')
 LABELS = re.compile(r'(kvd_[a-z0-9_]+)\{([^}]*)\}')

@@ -12,7 +12,7 @@ import re
 import subprocess
 import sys
 
-from cluster import Cluster, contains, equal, run_tests, wait_for
+from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 
 
 def values_come_back_byte_for_byte(c):

@@ -15,35 +15,17 @@ import signal
 import subprocess
 import sys
 
-from cluster import Cluster, Skipped, contains, equal, run_tests, wait_for
-from look import stall_moves_to
-from members import Node
+from helpers.cluster import Cluster, Skipped, contains, equal, run_tests, wait_for
+from helpers.doctor import CONTROL_SIZE, PASSED_AT, PATIENCE, SYNC_DELAY_AT, restart, rules, wait_until_healthy
+from helpers.membership import Node
+from helpers.node_state import stall_moves_to
 
 PRELOAD = None
-PATIENCE = 120
-PASSED_AT, SYNC_DELAY_AT = 8, 24  # in struct preload_control of tests/cluster/preload.h
-CONTROL_SIZE = 8192
-
-
-def rules(ctl):
-    return {f['rule']: f for f in ctl.json('doctor', codes=(0, 10))['findings']}
 
 
 def found(ctl, rule, seconds=PATIENCE):
     """The finding, as soon as there is one."""
     return wait_for(f'the doctor tells {rule}', lambda: rules(ctl).get(rule), seconds)
-
-
-def restart(ctl, node, shell='', **variables):
-    """With other variables, and after SHELL, which may set limits."""
-    ctl.kill(node)
-    done = subprocess.run(['sh', '-euc', f'{shell}\nexec "$@"', 'sh', ctl.kvctl, 'dev', 'start', node, '--dir', ctl.dir],
-                          env={**ctl.environment, **variables}, stderr=subprocess.PIPE, timeout=60)
-    equal((done.returncode, done.stderr.decode() if done.returncode else ''), (0, ''))
-
-
-def wait_until_healthy(ctl):
-    wait_for('all is well', lambda: ctl.json('status', codes=(0, 5))['state'] == 'healthy', PATIENCE)
 
 
 @contextlib.contextmanager

@@ -8,14 +8,14 @@ import os
 import subprocess
 import sys
 
-from cluster import equal, run_tests
+from helpers.cluster import equal, run_tests
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 # Either program refuses to run with these.
 SETTINGS = {'KVCTL_ENDPOINTS': ':', 'KVCTL_OUTPUT': 'nonsense', 'KVD_SHARDS': 'many'}
 ROUND_TRIP = '''
 import sys
-from cluster import Cluster
+from helpers.cluster import Cluster
 with Cluster(*sys.argv[1:], nodes=1) as c:
     c.must('put', 'key', 'value', '-c', 'strong')
     print(c.must('get', 'key', '-c', 'strong').decode())
@@ -33,7 +33,7 @@ def a_test_cluster_starts_and_serves(kvctl, kvd):
 
 def programs_started_by_a_test_inherit_no_settings(kvctl, kvd):
     os.environ.pop('KV_TEST_SHARDS', None)  # which sets KVD_SHARDS on purpose
-    for folder, module in ('cli', 'cluster'), ('docs', 'blocks'):
+    for folder, module in ('cli', 'helpers.cluster'), ('docs', 'blocks'):
         inherited = python(folder, f'import {module}, os; os.system("env")')
         names = {line.partition('=')[0] for line in inherited.splitlines()}
         equal(names & {'PATH', *SETTINGS}, {'PATH'})

@@ -10,9 +10,9 @@ import signal
 import subprocess
 import sys
 
-from cluster import Cluster, contains, equal, run_tests, wait_for
-from look import stall_moves_to
-from members import PATIENCE, Node
+from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
+from helpers.membership import PATIENCE, Node
+from helpers.node_state import stall_moves_to
 
 CONDITION_FAILED, USAGE = 4, 2
 

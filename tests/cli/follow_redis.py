@@ -5,21 +5,19 @@ usage: follow_redis.py KVCTL KVD      (TAP on stdout)
 """
 
 import contextlib
-import itertools
 import random
 import signal
 import sys
 import threading
 
-from archive_tools import PATIENCE, SLOW, Background
-from cluster import Cluster, contains, equal, pause, run_tests, wait_for
-from load_redis import free_port, redis_server, tls_server
-from resp import Connection, addresses
+from helpers.archive_tools import PATIENCE, SLOW
+from helpers.cluster import Cluster, contains, equal, pause, run_tests, wait_for
+from helpers.redis_source import await_round, follow, free_port, redis_server, switch, tls_server
+from helpers.resp import Connection, addresses
 
 DIFFERENT, REFUSED = 10, 11
 READS = {'+string': ['GET'], '+hash': ['HGETALL'], '+set': ['SMEMBERS'], '+list': ['LRANGE', 0, -1],
          '+zset': ['ZRANGE', 0, -1, 'WITHSCORES'], '+stream': ['XRANGE', '-', '+']}
-TICKS = itertools.count()
 
 
 def content(address, database):
@@ -40,29 +38,6 @@ def same(c, source, *databases):
     for database in databases:
         ours, theirs = content(addresses(c)[0], database), content(source.socket.getpeername(), database)
         equal((database, [key for key in {*ours, *theirs} if ours.get(key) != theirs.get(key)]), (database, []))
-
-
-@contextlib.contextmanager
-def follow(c, url, *flags):
-    with Background(c, 'load', url, '--follow', *SLOW, *flags) as follower:
-        follower.says('behind Redis')
-        yield follower
-
-
-def await_round(c, follower, source, database):
-    """The round that brings the second tick began after all that came before the first was copied."""
-    with Connection(addresses(c)[0]) as r:
-        for each in r, source:
-            each('SELECT', database)
-        for tick in b'%d' % next(TICKS), b'%d' % next(TICKS):
-            source('SET', 'tick', tick)
-            follower.until('a round', lambda t=tick: r('GET', 'tick') == t)
-
-
-def switch(follower, code=0):
-    follower.process.send_signal(signal.SIGINT)
-    equal((follower.process.wait(PATIENCE), follower.talk()), (code, follower.talk()))
-    return follower.marks()
 
 
 def every_kind_of_change_arrives(c):

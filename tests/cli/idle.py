@@ -9,7 +9,7 @@ import re
 import sys
 import urllib.request
 
-from cluster import SEVERAL_SHARDS, Cluster, equal, run_tests, wait_for
+from helpers.cluster import SEVERAL_SHARDS, Cluster, equal, run_tests, wait_for
 
 BYTES_A_SECOND_MAX = 1000 * int(SEVERAL_SHARDS)  # every shard has its own heartbeats; two are the default here
 KEYS, WINDOW_S, WINDOWS_MAX = 2000, 15, 4

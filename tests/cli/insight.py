@@ -12,8 +12,8 @@ import sys
 import urllib.error
 import urllib.request
 
-from cluster import Cluster, contains, equal, run_tests, wait_for
-from promtool import find_promtool
+from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
+from helpers.promtool import find_promtool
 
 ROOT = sys.argv[3]
 

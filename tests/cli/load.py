@@ -15,7 +15,7 @@ import subprocess
 import sys
 import zipfile
 
-from cluster import Cluster, contains, equal, run_tests, wait_for
+from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 
 BUCKETS = itertools.count(1)
 USERS = {'user/1': 'Alice', 'user/2': 'Bob'}

@@ -10,33 +10,14 @@ import json
 import os
 import shutil
 import socket
-import subprocess
 import sys
 import threading
 
-from cluster import Cluster, contains, equal, run_tests, wait_for
-from resp import REDIS_SERVER, Connection, addresses
-from tls import CA, KEY, certify, openssl
+from helpers.cluster import Cluster, contains, equal, run_tests
+from helpers.redis_source import free_port, redis_server, tls_server
+from helpers.resp import REDIS_SERVER, Connection, addresses
 
 PASSWORD, ENCODED = 'p@ss:/w', 'p%40ss%3A%2Fw'
-
-
-def free_port():
-    with socket.create_server(('127.0.0.1', 0)) as server:
-        return server.getsockname()[1]
-
-
-@contextlib.contextmanager
-def redis_server(c, *flags, port=None):
-    """Yields a connection to a new server, and its address."""
-    port = port or free_port()
-    words = ['redis-server', '--bind', '127.0.0.1', '--port', str(port), '--save', '', '--dir', c.base, *flags]
-    with subprocess.Popen(words, executable=REDIS_SERVER, stdout=subprocess.DEVNULL) as server:
-        try:
-            with wait_for('redis-server', lambda: Connection(('127.0.0.1', port))) as connection:
-                yield connection, f'127.0.0.1:{port}'
-        finally:
-            server.kill()
 
 
 def strings_arrive_with_their_ttls_where_redis_clients_look(c, source, address):
@@ -132,17 +113,6 @@ def other_databases_are_named_or_copied(c, *_):
         for words in ([f'redis://{address}/1', '--all-databases'], ['-', '--follow'], ['-', '--dry-run'],
                       [f'redis://{address}', '--all-databases', '--bucket', '1']):
             equal((words, c.run('load', *words)[0]), (words, 2))
-
-
-@contextlib.contextmanager
-def tls_server(c, *flags):
-    """Yields a plain connection, the port with TLS, and the parameters of a URL for it."""
-    port, ca, cert, key = free_port(), c.path('ca.pem'), c.path('all.pem'), c.path('all.key')
-    openssl('req', '-x509', *KEY, *CA, '-keyout', c.path('ca.key'), '-out', ca)
-    certify(c, 1)
-    with redis_server(c, '--tls-port', str(port), '--tls-ca-cert-file', ca, '--tls-cert-file', cert,
-                      '--tls-key-file', key, *flags) as (source, _):
-        yield source, port, f'?ssl_ca_certs={ca}&ssl_certfile={cert}&ssl_keyfile={key}'
 
 
 def tls_checks_both_certificates(c, *_):

@@ -10,8 +10,8 @@ import signal
 import subprocess
 import sys
 
-from cluster import Cluster, contains, equal, pause, run_tests, wait_for
-from shell import Terminal
+from helpers.cluster import Cluster, contains, equal, pause, run_tests, wait_for
+from helpers.terminal import Terminal
 
 # Holds an flock on its file for as long as it lives, so "it still runs" needs no guess about time.
 WORKER = '''

@@ -12,10 +12,10 @@ import pty
 import signal
 import subprocess
 import sys
-import urllib.request
 
-from cluster import Cluster, contains, equal, pause, run_tests, wait_for
-from members import Node
+from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
+from helpers.membership import Node
+from helpers.node_state import log_of, pid_of, stall_moves_to, status_json
 
 PATIENCE = 120
 PLANT = None
@@ -36,40 +36,6 @@ def plant(ctl, node, key, what):
 
 def rules(ctl, code):
     return {f['rule']: f for f in ctl.json('doctor', codes=(code,))['findings']}
-
-
-def status_json(ctl, node=0):
-    """What the page of a node, n1 if not said, is made from."""
-    with open(os.path.join(ctl.dir, 'http'), encoding='utf-8') as file:
-        address = file.read().split()[node]
-    with urllib.request.urlopen(f'http://{address}/status.json', timeout=20) as answer:
-        return json.loads(answer.read())
-
-
-def stall_moves_to(ctl, node, name):
-    """Commits the staged NODE and stops its process, so that moves to it begin and go no further."""
-    ctl.must('cluster', 'pause')
-    ctl.must('cluster', 'commit')
-    wait_until_heard(ctl, name)
-    pause(node.process.pid)
-    ctl.must('cluster', 'resume')
-
-
-def wait_until_heard(ctl, name):
-    """Until all nodes know that NAME has the map: before that nothing is moved to it."""
-    def is_heard(asked):
-        return {n['name']: n['epoch'] for n in status_json(ctl, asked)['nodes']}.get(name, 0) > 0
-    wait_for(f'all have heard {name}', lambda: all(is_heard(node) for node in range(3)))
-
-
-def pid_of(ctl, node):
-    with open(os.path.join(ctl.dir, node, 'pid'), encoding='utf-8') as file:
-        return int(file.read())
-
-
-def log_of(ctl, node):
-    with open(os.path.join(ctl.dir, node, 'log'), encoding='utf-8') as file:
-        return file.read()
 
 
 def a_key_on_which_all_agree(ctl):

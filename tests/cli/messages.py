@@ -11,7 +11,7 @@ import shutil
 import subprocess
 import sys
 
-from cluster import Cluster, contains, equal, run_tests, wait_for
+from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 
 
 def talk_of(ctl, *words):

@@ -9,12 +9,12 @@ import os
 import re
 import sys
 
-from browser import Browser, find_chromium
-from cluster import Cluster, contains, equal, run_tests, wait_for
-from resp import Connection, addresses
+from helpers.browser import Browser, find_chromium
+from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
+from helpers.resp import Connection, addresses
+from helpers.status_page import NARROW, WIDTH, address, wait_verdict
 
 SHOTS = os.environ.get('KV_SCREENSHOTS')
-WIDTH, NARROW = 1180, 390
 
 # Of every text: the least contrast of its colour with the first colour behind it, by WCAG's formula.
 CONTRAST = '''(() => {
@@ -39,15 +39,6 @@ CONTRAST = '''(() => {
 
 def text(browser, selector):
     return browser.run(f'document.querySelector({selector!r}).innerText')
-
-
-def address(ctl, node=0):
-    with open(os.path.join(ctl.dir, 'http'), encoding='utf-8') as file:
-        return file.read().split()[node]
-
-
-def wait_verdict(browser, words):
-    wait_for(words, lambda: words in browser.run('document.getElementById("verdict-state").textContent'), seconds=60)
 
 
 def shoot(browser, name):

@@ -10,9 +10,9 @@ import shutil
 import subprocess
 import sys
 
-from browser import Browser
-from cluster import Cluster, wait_for
-from page import NARROW, WIDTH, address, wait_verdict
+from helpers.browser import Browser
+from helpers.cluster import Cluster, wait_for
+from helpers.status_page import NARROW, WIDTH, address, wait_verdict
 
 LOAD = ['bench', '--mix', 'get@eventual=50,get@strong=20,put@eventual=15,put@strong=15', '--clients', '1', '--inflight', '64', '--keys', '2000',
         '--preload', '--size', '200', '--timeout', '3s']

@@ -8,7 +8,7 @@ import json
 import pathlib
 import sys
 
-from cluster import Cluster, contains, equal, run_tests
+from helpers.cluster import Cluster, contains, equal, run_tests
 
 TOWNS = b'country,code,town,type\nNO,osl,Oslo,list\nUS,was,"Washington, D.C.",capital\n'
 PLACE_BITS = 3 << 26  # of a request ID's third number

@@ -11,7 +11,7 @@ import shutil
 import subprocess
 import sys
 
-from cluster import Cluster, contains, equal, run_tests
+from helpers.cluster import Cluster, contains, equal, run_tests
 
 LONG = 'n1.' + 'x' * 63 + '.example'
 HOSTS = {'db1.example': '-verify_hostname', '10.0.0.2': '-verify_ip', 'fd00::3': '-verify_ip',

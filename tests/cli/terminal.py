@@ -10,7 +10,7 @@ import pty
 import subprocess
 import sys
 
-from cluster import Cluster, contains, equal, or_skip, run_tests
+from helpers.cluster import Cluster, contains, equal, or_skip, run_tests
 
 STORED = '\x1b]0;title\x07\x9b2J'
 

@@ -7,36 +7,11 @@ usage: tls.py KVCTL KVD      (TAP on stdout)
 import os
 import shutil
 import signal
-import subprocess
 import sys
 import urllib.request
 
-from cluster import Cluster, Skipped, contains, equal, run_tests, wait_for
-
-KEY = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes']
-# From 3.13 on, Python rejects a CA without keyUsage.
-CA = ['-subj', '/CN=ca', '-addext', 'keyUsage=critical,keyCertSign,cRLSign']
-
-
-def openssl(*words):
-    subprocess.run(['openssl', *words], check=True, capture_output=True)
-
-
-def certify(c, days):
-    """Nodes and kvctl share one, as with kvctl dev."""
-    openssl('req', '-x509', '-CA', c.path('ca.pem'), '-CAkey', c.path('ca.key'), *KEY, '-days', str(days), '-subj', '/CN=all',
-            '-addext', 'basicConstraints=critical,CA:FALSE', '-addext', 'subjectAltName=IP:127.0.0.1,URI:kvd-node:*',
-            '-keyout', c.path('all.key'), '-out', c.path('all.pem'))
-
-
-class Encrypted(Cluster):
-    def __enter__(self):
-        openssl('req', '-x509', *KEY, '-days', '900', *CA, '-keyout', self.path('ca.key'), '-out', self.path('ca.pem'))
-        certify(self, 400)
-        self.files = {'KVCTL_CA_FILE': self.path('ca.pem'), 'KVCTL_CERT_FILE': self.path('all.pem'),
-                      'KVCTL_KEY_FILE': self.path('all.key')}
-        self.environment.update(self.files)
-        return super().__enter__()
+from helpers.certificates import CA, Encrypted, certify, openssl
+from helpers.cluster import Skipped, contains, equal, run_tests, wait_for
 
 
 def what_is_put_is_read_and_status_says_encrypted(c):

@@ -11,8 +11,8 @@ import stat
 import subprocess
 import sys
 
-from cluster import Cluster, Skipped, contains, equal, run_tests
-from shell import Terminal
+from helpers.cluster import Cluster, Skipped, contains, equal, run_tests
+from helpers.terminal import Terminal
 
 NOBODY = '127.0.0.1:1'
 PAGES = ['kvctl', 'kvctl-data', 'kvctl-cluster', 'kvctl-bucket', 'kvctl-user', 'kvctl-dev', 'kvctl-tool']

@@ -11,8 +11,8 @@ import signal
 import sys
 import threading
 
-from cluster import Cluster, contains, equal, own_network, pause, run_tests, wait_for
-from look import status_json
+from helpers.cluster import Cluster, contains, equal, own_network, pause, run_tests, wait_for
+from helpers.node_state import status_json
 
 ROUND_TRIP = 'replica'
 

@@ -9,7 +9,7 @@ import re
 import sys
 import threading
 
-from cluster import Cluster, contains, equal, run_tests, wait_for
+from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 
 VERSION = re.compile(r'^[0-9a-f]{16}-[0-9a-f]{16}$')
 

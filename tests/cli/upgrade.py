@@ -8,7 +8,7 @@ import os
 import shutil
 import sys
 
-from cluster import Cluster, contains, equal, run_tests, wait_for
+from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 
 NEXT, FIRST = map(os.path.abspath, sys.argv[3:5])
 

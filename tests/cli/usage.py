@@ -10,7 +10,7 @@ import subprocess
 import sys
 import tempfile
 
-from cluster import Cluster, contains, equal, run_tests
+from helpers.cluster import Cluster, contains, equal, run_tests
 
 
 def mistakes_end_with_2_and_say_what_was_meant(ctl):

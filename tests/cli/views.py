@@ -9,9 +9,9 @@ import struct
 import sys
 import termios
 
-from cluster import Cluster, contains, equal, run_tests, wait_for
-from look import status_json
-from shell import Terminal
+from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
+from helpers.node_state import status_json
+from helpers.terminal import Terminal
 
 
 def top_fits_a_small_terminal_and_quits_on_q(ctl):

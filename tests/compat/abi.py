@@ -17,7 +17,7 @@ import tempfile
 from xml.etree import ElementTree
 
 import builds
-from cluster import contains, equal
+from helpers.cluster import contains, equal
 
 # The caller states the size of these.
 SIZED = ['kv_options', 'kv_scan_options', 'kv_ledger_options', 'kv_cluster_spec', 'kv_bucket_policy', 'kv_update',

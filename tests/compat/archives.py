@@ -8,10 +8,10 @@ import os
 import sys
 
 import builds
-from archive_tools import SLOW, Background, await_commits, balances, export, once, open_bank, transfers
 from builds import PATIENCE, with_archives
-from cluster import Cluster, contains, equal
-from stored import add_to_collections, assert_collections, finalize, start_as, wait_until_healthy
+from helpers.archive_tools import SLOW, Background, await_commits, balances, export, once, open_bank, transfers
+from helpers.cluster import Cluster, contains, equal
+from stored_data import add_to_collections, assert_collections, finalize, start_as, wait_until_healthy
 
 MEMBERS, FAST = 1000, ('--interval', '1s')
 

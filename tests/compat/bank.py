@@ -6,7 +6,7 @@ import os
 import subprocess
 
 from builds import PATIENCE
-from cluster import equal, wait_for
+from helpers.cluster import equal, wait_for
 
 ACCOUNTS = [f'bank/account{i}' for i in range(12)]
 BALANCE, NOT_ALLOWED = 1000, 9

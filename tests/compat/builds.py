@@ -11,10 +11,9 @@ import shutil
 import subprocess
 import sys
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path.insert(0, os.path.join(ROOT, 'tests', 'cli'))
+from helpers.cluster import Cluster, Skipped, equal, run_tests, wait_for
 
-from cluster import Cluster, Skipped, equal, run_tests, wait_for  # noqa: E402
+ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 Release = collections.namedtuple('Release', 'version commit level')
 RELEASES = [Release('0.1.0', 'fe6841b9319cf483b2167f917f9c90746cbe8ce2', level=2),

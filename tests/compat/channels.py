@@ -9,8 +9,8 @@ import sys
 
 import builds
 from builds import PATIENCE
-from cluster import contains, equal, wait_for
-from resp import Connection, addresses
+from helpers.cluster import contains, equal, wait_for
+from helpers.resp import Connection, addresses
 
 
 def restart(ctl, node, build):

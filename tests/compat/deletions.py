@@ -7,10 +7,10 @@ usage: deletions.py CACHE BUILD
 import sys
 
 import builds
-from archive_tools import SLOW, Background, export
 from builds import PATIENCE, restart
-from cluster import Cluster, equal, wait_for
-from resp import Connection, addresses, encode
+from helpers.archive_tools import SLOW, Background, export
+from helpers.cluster import Cluster, equal, wait_for
+from helpers.resp import Connection, addresses, encode
 
 KEYS = [f'item{i}' for i in range(10500)]
 STORED = KEYS[::20]

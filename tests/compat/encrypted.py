@@ -16,12 +16,12 @@ import urllib.request
 
 import bank
 import builds
-import stored
+import stored_data
 from bank import IN_BANK
 from builds import PATIENCE, pid_of, with_catalog
-from cluster import contains, equal, wait_for
-from resp import Connection, addresses
-from stored import NODES
+from helpers.cluster import contains, equal, wait_for
+from helpers.resp import Connection, addresses
+from stored_data import NODES
 
 TELLERS = [f'redis{i}' for i in range(6)]
 SEARCH_SECONDS = 10  # for a node to find its locks; otherwise the crash is repeated
@@ -35,7 +35,7 @@ def encrypted_bank(release):
         file.write(os.urandom(32).hex())
     ctl.environment['KVD_STORAGE_ENCRYPTION_KEY_FILE'] = ctl.path('key')
     with ctl:
-        expected = stored.fill(ctl, 'a', 'all')
+        expected = stored_data.fill(ctl, 'a', 'all')
         ctl.must('bucket', 'create', 'cache', '--ttl', '1h', '--quota', '1MiB', '--rate', '5000', '--no-index')
         ctl.must('put', 'brief', 'x', '--bucket', 'cache', '-c', 'strong', '--timeout', '30s')
         with Connection(addresses(ctl)[0]) as redis:
@@ -57,8 +57,8 @@ def catalog(ctl, fields=None):
 def assert_whole(ctl, expected, listed):
     equal(catalog(ctl, listed), listed)
     bank.assert_guarded(ctl)
-    stored.wait_until_replicas_hold(ctl, expected)
-    equal(0 < int(ctl.must('ttl', 'brief', '--bucket', 'cache', '-c', 'strong')) <= stored.HOUR_MS, True)
+    stored_data.wait_until_replicas_hold(ctl, expected)
+    equal(0 < int(ctl.must('ttl', 'brief', '--bucket', 'cache', '-c', 'strong')) <= stored_data.HOUR_MS, True)
     with Connection(addresses(ctl)[0]) as redis:
         equal(redis.pipeline([['AUTH', 'root', bank.password('root')], ['GET', 'from redis']]), ['+OK', b'x'])
 
@@ -119,7 +119,7 @@ def crash_with_locked_keys(ctl, old, committed):
             ctl.kill(node)
     locked = has_stored_locks(ctl, 'n1')  # which stay, because there is no quorum
     if not locked:
-        stored.start_as(ctl, old)
+        stored_data.start_as(ctl, old)
     return locked
 
 
@@ -160,7 +160,7 @@ def a_store_opens_after_a_crash_amid_transactions_and_its_cursors_go_on(old, new
         ctl.kvctl, ctl.environment['KVD'] = new.kvctl, new.kvd
         ctl.start('n1')
         wait_for('the locks to be found', lambda: locks_on(ctl, 'n1') > 0, PATIENCE)
-        stored.start_as(ctl, new)
+        stored_data.start_as(ctl, new)
         wait_for('the locks to end', lambda: not any(locks_on(ctl, node) for node in NODES), PATIENCE)
         assert_not_lost(bank.audit(ctl), committed)
         assert_whole(ctl, expected, listed)
@@ -171,7 +171,7 @@ def a_store_opens_after_a_crash_amid_transactions_and_its_cursors_go_on(old, new
         with transfers(ctl, committed):
             ctl.must('backup', 'create', 'upgraded')
         ctl.must('dev', 'down', '--dir', ctl.dir)
-        stored.start_as(ctl, new)
+        stored_data.start_as(ctl, new)
         equal(ctl.json('upgrade', 'status')['feature_level'] > old.level, True)
         assert_not_lost(bank.audit(ctl), committed)
         assert_whole(ctl, expected, listed)

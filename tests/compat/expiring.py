@@ -12,14 +12,13 @@ import sys
 import time
 
 import builds
-from archive_tools import pause_briefly
 from builds import KEYS, PATIENCE
-from cluster import equal, wait_for
-from held import DERIVED_LEVEL, NODES, SLOW, UNAVAILABLE, assert_derived, derive, open_shop, stored
-from resp import Connection, addresses, get
-from rolling import Roll, Writer, end_node, start_node, writing
+from held_data import DERIVED_LEVEL, DUE_LEVEL, NODES, SLOW, UNAVAILABLE, assert_derived, derive, open_shop, stored
+from helpers.archive_tools import pause_briefly
+from helpers.cluster import equal, wait_for
+from helpers.resp import Connection, addresses, get
+from roll import Roll, Writer, end_node, start_node, writing
 
-DUE_LEVEL = 8
 DAY_MS = 86400 * 1000
 CLOCK_ERROR_MS = 1000  # more than the clock of a cluster may be ahead
 BEGAN = time.monotonic()

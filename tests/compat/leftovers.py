@@ -15,11 +15,11 @@ import sys
 
 import builds
 from builds import PATIENCE, pid_of
-from cluster import equal, pause, wait_for
-from expiring import DUE_LEVEL
-from resp import connect
-from rolling import end_node, start_node
-from store_rows import MONTH, NODES, Stores, refill_cache
+from held_data import DUE_LEVEL
+from helpers.cluster import equal, pause, wait_for
+from helpers.resp import connect
+from helpers.store_rows import MONTH, NODES, Stores, refill_cache
+from roll import end_node, start_node
 
 CACHED = [f'cached/{n}' for n in range(100)]
 WRITERS, GROUP_SIZE, TURNS, CRASHES_MAX = 8, 10, 12, 10

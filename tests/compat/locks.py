@@ -10,7 +10,7 @@ import sys
 
 import builds
 from builds import PATIENCE
-from cluster import contains, equal
+from helpers.cluster import contains, equal
 
 TIMEOUT = '--timeout', '20s'
 # mkdir fails if another holder is inside.

@@ -7,8 +7,8 @@ usage: offers.py CACHE BUILD
 import sys
 
 import builds
-from one_read import NODES, Data, uncached
-from resp import assert_trees_match_records
+from helpers.resp import assert_trees_match_records
+from helpers.uncached import NODES, Data, uncached
 
 
 @builds.at_levels(8, below=9)

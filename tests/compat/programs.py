@@ -13,9 +13,9 @@ import tempfile
 import urllib.request
 
 import builds
-import golden
+from helpers import transcript
 from builds import CATALOG_LEVEL, PATIENCE
-from cluster import contains, equal
+from helpers.cluster import contains, equal
 
 # Commands whose standard output is data, which stays the same byte for byte unless it is a table.
 DATA_COMMANDS = 'get', 'put', 'cas', 'incr', 'append', 'mget', 'mput', 'del', 'ttl', 'export'
@@ -50,16 +50,16 @@ def promised(command, block):
 
 def replay(old, new, kvctl):
     """Runs the commands of the released transcript against present nodes."""
-    commands = golden.blocks(read(old.source, 'tests/cli/golden.txt'))[1]
+    commands = transcript.blocks(read(old.source, 'tests/cli/golden.txt'))[1]
     equal(len(commands) > 50, True)
     with new.cluster(kvctl) as ctl:
         ctl.environment['KVCTL_DIR'] = ctl.dir
-        golden.prepare(ctl)
+        transcript.prepare(ctl)
         for command, expected in commands:
             if kvctl == new.kvctl and old.level < CATALOG_LEVEL and command.split()[1] in ('bucket', 'user'):
                 contains(expected, 'no command')  # it has been added since
                 continue
-            got = golden.run(ctl, command)
+            got = transcript.run(ctl, command)
             missing = promised(command, expected) - promised(command, got)
             if missing:
                 raise AssertionError(f'{command} lacks {sorted(missing)}:\n{got}')
@@ -128,7 +128,7 @@ def every_command_and_flag_is_still_there(old, new):
 def names_offered(build):
     """The configuration keys and metrics of a running node."""
     with build.cluster() as ctl:
-        golden.prepare(ctl)
+        transcript.prepare(ctl)
         with urllib.request.urlopen(f'http://{read(ctl.dir, "http").split()[0]}/metrics') as page:
             metrics = set(re.findall(r'^# TYPE (.*)', page.read().decode(), re.M))
         return metrics | {row['key'] for row in ctl.json('config', 'get')}
@@ -168,7 +168,7 @@ def programs_built_against_the_released_header_run_with_either_library(old, new)
         for library, nodes in (new, new), (old, new), (new, old):
             environment = {'LD_LIBRARY_PATH': os.path.dirname(library.library), 'LD_BIND_NOW': '1'}
             with nodes.cluster() as ctl:
-                golden.prepare(ctl)
+                transcript.prepare(ctl)
                 for program, words, expected in programs:
                     contains(subprocess.check_output(['/usr/bin/ldd', program], env=environment, text=True),
                              library.library)

@@ -10,9 +10,9 @@ import sys
 
 import builds
 from builds import PATIENCE, restart
-from cluster import contains, equal, wait_for
-from load_redis import redis_server
-from resp import Connection, addresses
+from helpers.cluster import contains, equal, wait_for
+from helpers.redis_source import redis_server
+from helpers.resp import Connection, addresses
 
 ROW = b'{"key":"h","type":"hash","value":{"a":"1"}}\n'
 STRONG = '-c', 'strong', '--timeout', '30s'

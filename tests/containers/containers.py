@@ -15,8 +15,8 @@ import types
 import image
 import manifests
 import statefulset
+from helpers.cluster import Skipped, run_tests
 from runtime import SOURCE, Engine, must
-from cluster import Skipped, run_tests
 
 sys.path.insert(0, os.path.join(SOURCE, 'tests', 'packaging'))
 import packages  # noqa: E402

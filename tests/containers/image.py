@@ -9,8 +9,8 @@ import shutil
 import redis
 import yaml
 
+from helpers.cluster import Skipped, contains, equal
 from runtime import SOURCE, Container, children, must, read, write
-from cluster import Skipped, contains, equal
 
 COMPOSE = SOURCE + '/packaging/container/compose.yaml'
 MIB = 1 << 20

@@ -10,8 +10,8 @@ import subprocess
 
 import yaml
 
+from helpers.cluster import equal
 from runtime import SOURCE, Container, must, write
-from cluster import equal
 
 CHART = SOURCE + '/packaging/helm/kvd'
 NAMESPACE = 'shop'

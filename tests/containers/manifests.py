@@ -12,9 +12,9 @@ import urllib.request
 
 import yaml
 
+from helpers.cluster import contains, equal, wait_for
 from kubelet import CHART, NAMESPACE, expand, find, flags_of, refusal, render
 from runtime import PATIENCE, SOURCE, Container, must, read, write
-from cluster import contains, equal, wait_for
 
 PLAIN = {'tls.enabled': 'false'}
 EVERYTHING = {'tls.secretName': 'tls', 'encryption.secretName': 'disk', 'archiver.enabled': 'true', 'replicas': 5,

@@ -9,9 +9,9 @@ import threading
 
 import redis
 
+from helpers.cluster import contains, equal, wait_for
 from kubelet import NAMESPACE, Release, find, render
 from runtime import PATIENCE, Container, must, read
-from cluster import contains, equal, wait_for
 
 VALUES = {'tls.certManager.enabled': 'true', 'partitions': 16, 'encryption.secretName': 'disk',
           'archiver.enabled': 'true',

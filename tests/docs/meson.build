@@ -24,7 +24,7 @@ test('docs_links', find_program('/usr/bin/python3'), suite: 'docs', protocol: 't
   args: ['-B', files('links.py'), meson.project_source_root()])
 
 test('docs_site', find_program('/usr/bin/python3'), suite: 'browser', protocol: 'tap', timeout: 300,
-  args: ['-B', files('../cli/manual.py'), meson.project_source_root()])
+  args: ['-B', files('manual.py'), meson.project_source_root()])
 
 test('docs_benchmarks', find_program('/usr/bin/python3'), suite: 'docs', protocol: 'tap',
   args: ['-B', files('benchmarks.py'), meson.project_source_root()])

@@ -24,10 +24,10 @@ import urllib.request
 
 import redis
 
+from helpers.cluster import CLONE_NEWNET, Skipped, contains, equal, run_tests, wait_for
+from helpers.s3_server import S3Server
 from machines import ENVIRONMENT, PATIENCE, USER, Network, packages
 from blocks import ALONE, read_blocks
-from cluster import CLONE_NEWNET, Skipped, contains, equal, run_tests, wait_for
-from s3_server import S3Server
 
 HOSTS = ['db1', 'db2', 'db3', 'db4']
 PAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), '../../docs/guide/production.md')

@@ -4,16 +4,13 @@
 import concurrent.futures
 import functools
 import json
-import os
 import sys
 import time
 import urllib.parse
 import uuid
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), '..', 'cli'))
-
-from cluster import Skipped  # noqa: E402
-from resp import Connection  # noqa: E402
+from helpers.cluster import Skipped
+from helpers.resp import Connection
 
 TTL = 600  # seconds; longer than the whole test
 BUILT_IN, DJANGO_REDIS = 'django.core.cache.backends.redis.RedisCache', 'django_redis.cache.RedisCache'

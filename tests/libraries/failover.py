@@ -13,13 +13,12 @@ import signal
 import subprocess
 import sys
 
-from access import add_user, enable
-from cluster import Skipped, equal, pause
+from helpers.certificates import Encrypted
+from helpers.cluster import Skipped, equal, pause
+from helpers.node_state import pid_of
+from helpers.resp import address_of, addresses, wait_until_serving
+from helpers.users import add_user, enable
 from queues import Queue
-from redis_order import pid_of
-from resp import address_of, wait_until_serving
-from resp import addresses
-from tls import Encrypted
 
 CLIENTS = {'redis-py': [sys.executable, '-B', 'sentinel.py'], 'ioredis': ['node', 'sentinel.mjs'],
            'node-redis': ['node', 'sentinel.mjs'], 'redis-rb': ['ruby', 'sentinel.rb']}

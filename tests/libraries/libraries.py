@@ -28,16 +28,14 @@ import tempfile
 import threading
 import time
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, '..', name) for name in ('cli', 'redis')]
+from failover import by_sentinel, cut_off
+from helpers.cluster import Cluster, Skipped, equal, own_network, run_tests, wait_for
+from helpers.redis_faults import during, five_nodes, kill_with_writes_in_flight, revive
+from helpers.resp import PATIENCE, REDIS_SERVER, Connection, address_of, addresses, wait_until_serving
+from outage import APPS, through_outages
+from queues import QUEUES, Queue
 
-from cluster import Cluster, Skipped, equal, own_network, run_tests, wait_for  # noqa: E402
-from failover import by_sentinel, cut_off  # noqa: E402
-from outage import APPS, through_outages  # noqa: E402
-from queues import QUEUES, Queue  # noqa: E402
-from redis_order import during, five_nodes, kill_with_writes_in_flight, revive  # noqa: E402
-from resp import address_of, wait_until_serving  # noqa: E402
-from resp import PATIENCE, REDIS_SERVER, Connection, addresses  # noqa: E402
+HERE = os.path.dirname(os.path.abspath(__file__))
 
 PROGRAMS = [[sys.executable, '-B', 'trials.py'], ['node', 'trials.mjs'],
             ['php', 'trials.php'], ['ruby', 'trials.rb']]

@@ -12,11 +12,10 @@ import os
 import sys
 import time
 
-from cluster import Cluster, Skipped, equal, wait_for
 from failover import cut_off
-from held_tools import metric
-from resp import get, wait_until_serving
-from resp import PATIENCE, Connection, addresses
+from helpers.cluster import Cluster, Skipped, equal, wait_for
+from helpers.outages import metric
+from helpers.resp import PATIENCE, Connection, addresses, get, wait_until_serving
 
 NODES = 'n1', 'n2', 'n3'
 PYTHON = [sys.executable, '-B', 'apps.py']

@@ -21,8 +21,8 @@ import signal
 import subprocess
 import sys
 
-from cluster import equal, wait_for
-from resp import PATIENCE
+from helpers.cluster import equal, wait_for
+from helpers.resp import PATIENCE
 
 PYTHON = [sys.executable, '-B', 'jobs.py']
 QUEUES = {'sidekiq': ['ruby', 'jobs.rb'], 'celery-broker': PYTHON, 'rq': PYTHON, 'channels-redis': PYTHON,

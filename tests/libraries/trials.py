@@ -4,15 +4,12 @@
 import concurrent.futures
 import functools
 import importlib.util
-import os
 import re
 import subprocess
 import sys
 import urllib.request
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), '..', 'cli'))
-
-from cluster import Skipped, wait_for  # noqa: E402
+from helpers.cluster import Skipped, wait_for
 
 TRIALS = {}
 TTL = 600  # seconds; longer than the whole test

@@ -76,7 +76,9 @@ PROJECT = {
     'tests/cluster/release_next.c': ['proto/frame.h', 'server/sys/release.h'],
     'tests/cluster/release_before.c': ['proto/opcode.h'],
     'tests/compat': ['kv/*', 'tests/compat/*'],
-    'tests/cli': ['base/*', 'schema/*', 'collection/*', 'kv/*', 'tests/support/*', 'tests/cli/*'],
+    'tests/access': ['base/*'],
+    'tests/client': ['base/*', 'kv/*'],
+    'tests/collections': ['base/*', 'collection/*', 'kv/*'],
     'tests/fuzz': ['base/*', 'schema/*', 'resp/*', 'backup/*', 'health/*', 'proto/*', 'replication/*', 'storage/*', 'server/*', 'client/*', 'cli/*',
                    'collection/*', 'tests/support/*', 'tests/fuzz/*'],
 }

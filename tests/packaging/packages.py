@@ -19,10 +19,9 @@ import tempfile
 import time
 import zlib
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), '..', 'cli'))
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), '..', 'docs'))
 from blocks import read_blocks, run_script, script  # noqa: E402
-from cluster import Skipped, contains, equal, run_tests, wait_for  # noqa: E402
+from helpers.cluster import Skipped, contains, equal, run_tests, wait_for  # noqa: E402
 
 MIRROR = os.environ.get('KV_MIRROR', '')  # empty: debootstrap's own
 SUITE = 'bookworm'

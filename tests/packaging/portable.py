@@ -14,12 +14,12 @@ import ssl
 import subprocess
 import sys
 
+from helpers.certificates import CA, KEY, certify, openssl
+from helpers.cluster import contains, equal, run_tests
+from helpers.resp import Connection
+from helpers.s3_server import S3Server
 from packages import missing, must
 from blocks import ALONE, read_blocks
-from cluster import contains, equal, run_tests
-from resp import Connection
-from s3_server import S3Server
-from tls import CA, KEY, certify, openssl
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 HOME = '/srv/any/folder'

@@ -9,12 +9,11 @@ ROUNDS of random commands are compared with Redis on each node.
 import random
 import sys
 
-import shared_helpers  # noqa: F401
-from archive_tools import SLOW
-from cluster import Cluster, contains, equal, run_tests, wait_for
-from redis_diff import redis_server
-from resp import Connection, connect, together
-from scan import metric
+from helpers.archive_tools import SLOW
+from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
+from helpers.metrics import metric
+from helpers.random_commands import redis_server
+from helpers.resp import Connection, connect, together
 
 
 def random_command(rng):

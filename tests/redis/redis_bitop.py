@@ -7,10 +7,9 @@ usage: redis_bitop.py KVCTL KVD      (TAP on stdout)
 import functools
 import sys
 
-import shared_helpers  # noqa: F401
-from cluster import Cluster, equal, run_tests
-from resp import connect, together
-from scan import metric
+from helpers.cluster import Cluster, equal, run_tests
+from helpers.metrics import metric
+from helpers.resp import connect, together
 
 
 def a_week_of_the_largest_bitmaps_can_be_combined(c):

@@ -12,29 +12,15 @@ import signal
 import socket
 import sys
 
-import shared_helpers  # noqa: F401
-from access import add_user, enable
-from cluster import SEVERAL_SHARDS, Cluster, contains, equal, run_tests, wait_for
-from redis_diff import redis_server
-from redis_scripts import CALL
-from resp import connect, together
-from resp import Connection, encode
-from scan import metric
+from helpers.cluster import SEVERAL_SHARDS, Cluster, contains, equal, run_tests, wait_for
+from helpers.lua import CALL
+from helpers.metrics import metric
+from helpers.random_commands import redis_server
+from helpers.redis_waiting import blocked, waiting
+from helpers.resp import Connection, connect, encode, together
+from helpers.users import add_user, enable
 
 NODES = 5
-
-
-def blocked(r):
-    return int(r('INFO', 'clients').split(b'blocked_clients:')[1].split()[0])
-
-
-@contextlib.contextmanager
-def waiting(c, node, *command):
-    with connect(c, node) as r, connect(c, node) as observer:
-        before = blocked(observer)
-        r.socket.sendall(encode(*command))
-        wait_for('the client to block', lambda: blocked(observer) > before)
-        yield r
 
 
 def wait_until_nobody_waits(c):

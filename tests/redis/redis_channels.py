@@ -9,11 +9,10 @@ import os
 import signal
 import sys
 
-import shared_helpers  # noqa: F401
-from access import add_user, enable
-from cluster import SEVERAL_SHARDS, Cluster, contains, equal, pause, run_tests, wait_for
-from look import pid_of
-from resp import Connection, addresses, encode
+from helpers.cluster import SEVERAL_SHARDS, Cluster, contains, equal, pause, run_tests, wait_for
+from helpers.node_state import pid_of
+from helpers.resp import Connection, addresses, encode
+from helpers.users import add_user, enable
 
 
 def connect(c, node=0):

@@ -9,9 +9,8 @@ import shutil
 import subprocess
 import sys
 
-import shared_helpers  # noqa: F401
-from cluster import Cluster, Skipped, contains, equal, run_tests
-from resp import PATIENCE, addresses, encode, module
+from helpers.cluster import Cluster, Skipped, contains, equal, run_tests
+from helpers.resp import PATIENCE, addresses, encode, module
 
 RUBY = """
 r = Redis.new(url: ARGV[0], timeout: 60)

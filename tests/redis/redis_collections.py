@@ -7,10 +7,9 @@ usage: redis_collection_port.py KVCTL KVD      (TAP on stdout)
 import contextlib
 import sys
 
-import shared_helpers  # noqa: F401
-from cluster import SEVERAL_SHARDS, Cluster, contains, equal, run_tests, wait_for
-from redis_diff import redis_server
-from resp import Connection, addresses, encode
+from helpers.cluster import SEVERAL_SHARDS, Cluster, contains, equal, run_tests, wait_for
+from helpers.random_commands import redis_server
+from helpers.resp import Connection, addresses, encode
 
 VALUE_SIZE = 64 * 1024
 

@@ -8,11 +8,10 @@ import sys
 import threading
 import time
 
-import shared_helpers  # noqa: F401
-from cluster import SEVERAL_SHARDS, Cluster, equal, run_tests, wait_for
-from redis_scripts import COUNT, SPIN
-from resp import connect, together
-from scan import metric
+from helpers.cluster import SEVERAL_SHARDS, Cluster, equal, run_tests, wait_for
+from helpers.lua import COUNT, SPIN
+from helpers.metrics import metric
+from helpers.resp import connect, together
 
 SIZE = 256 << 10
 

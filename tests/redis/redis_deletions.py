@@ -9,15 +9,13 @@ Only some of the COUNT keys exist, since writing them would take most of the tim
 import sys
 import threading
 
-import shared_helpers  # noqa: F401
-from access import add_user, enable
-from archive import another
-from archive_tools import PATIENCE, SLOW, Background, export
-from backup_txn import parts, read_backup
-from cluster import SEVERAL_SHARDS, Cluster, contains, equal, run_tests, wait_for
-from redis_scripts import CALL
-from resp import connect, together
-from resp import encode
+from helpers.archive_tools import PATIENCE, SLOW, Background, export
+from helpers.archives import another
+from helpers.backups import parts, read_backup
+from helpers.cluster import SEVERAL_SHARDS, Cluster, contains, equal, run_tests, wait_for
+from helpers.lua import CALL
+from helpers.resp import connect, encode, together
+from helpers.users import add_user, enable
 
 COUNT = int(sys.argv[3]) if len(sys.argv) > 3 else 11000
 STORED = COUNT // 20

@@ -12,10 +12,9 @@ import hashlib
 import sys
 import time
 
-import shared_helpers  # noqa: F401
-from cluster import Cluster, equal, run_tests
-from redis_diff import NOT_QUEUED, CollectionCommands, Commands, agree, for_redis, redis_server
-from resp import Connection, addresses
+from helpers.cluster import Cluster, equal, run_tests
+from helpers.random_commands import NOT_QUEUED, CollectionCommands, Commands, agree, for_redis, redis_server
+from helpers.resp import Connection, addresses
 
 ROUNDS = 120
 CONDITIONS = ['true'] * 4 + ["redis.call('exists', KEYS[1] or 'a') == 1", "redis.call('ttl', KEYS[2] or 'b') == -1",

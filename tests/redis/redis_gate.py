@@ -7,17 +7,11 @@ usage: redis_gate.py KVCTL KVD      (TAP on stdout)
 import sys
 import time
 
-import shared_helpers  # noqa: F401
-from access import add_user, enable
-from cluster import Cluster, contains, equal, run_tests, wait_for
-from redis_scripts import CALL, sha
-from resp import connect, together
-
-
-def login(c, name, node=0):
-    r = connect(c, node)
-    wait_for('the login', lambda: r('AUTH', name, f'{name} secret') == '+OK')
-    return r
+from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
+from helpers.lua import CALL, sha
+from helpers.redis_users import login
+from helpers.resp import connect, together
+from helpers.users import add_user, enable
 
 
 def in_multi(r, *commands):

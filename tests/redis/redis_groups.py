@@ -15,16 +15,14 @@ import random
 import sys
 import time
 
-import shared_helpers  # noqa: F401
-from archive_tools import PATIENCE, SLOW, Background, once
-from cluster import Cluster, contains, equal, run_tests, wait_for
-from follow_redis import await_round, follow, switch
-from load_redis import redis_server
-from redis_blocking import waiting
-from redis_order import during, revive
-from redis_scripts import CALL
-from redis_streams import HOUR, LAST, comparable
-from resp import Connection, addresses, connect
+from helpers.archive_tools import PATIENCE, SLOW, Background, once
+from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
+from helpers.lua import CALL
+from helpers.redis_faults import during, revive
+from helpers.redis_source import await_round, follow, redis_server, switch
+from helpers.redis_waiting import waiting
+from helpers.resp import Connection, addresses, connect
+from helpers.streams import HOUR, LAST, comparable
 
 WHERE = '--bucket', 'redis', *SLOW
 FILLED = 'small', 'large', 'capped', 'emptied'

@@ -7,10 +7,9 @@ usage: redis_info.py KVCTL KVD      (TAP on stdout)
 import re
 import sys
 
-import shared_helpers  # noqa: F401
-from access import add_user, enable
-from cluster import Cluster, equal, run_tests, wait_for
-from resp import Connection, addresses, connect, get
+from helpers.cluster import Cluster, equal, run_tests, wait_for
+from helpers.resp import Connection, addresses, connect, get
+from helpers.users import add_user, enable
 
 LIVE, EXPIRED = 61000, 40000
 

@@ -7,10 +7,9 @@ usage: redis_large.py KVCTL KVD      (TAP on stdout)
 import sys
 import threading
 
-import shared_helpers  # noqa: F401
-from cluster import Cluster, equal, run_tests, wait_for
-from redis_scripts import CALL
-from resp import connect, together
+from helpers.cluster import Cluster, equal, run_tests, wait_for
+from helpers.lua import CALL
+from helpers.resp import connect, together
 
 COUNT = 6000
 BULK = 'x' * 400_000  # with the pages of this test, 31 of these fit a collection that has none yet

@@ -11,14 +11,12 @@ import sys
 import time
 import urllib.request
 
-import shared_helpers  # noqa: F401
-from access import add_user, enable
-from cluster import Cluster, equal, run_tests, wait_for
-from redis_gate import login
-from redis_scripts import CALL, sha
-from resp import connect
-from resp import encode
-from scan import METRICS_LAG_SECONDS
+from helpers.cluster import Cluster, equal, run_tests, wait_for
+from helpers.lua import CALL, sha
+from helpers.metrics import METRICS_LAG_SECONDS
+from helpers.redis_users import login
+from helpers.resp import connect, encode
+from helpers.users import add_user, enable
 
 SILENCE_SECONDS = 3  # after a failed EXEC, until the node closes a connection that has sent nothing more
 

@@ -7,21 +7,14 @@ usage: redis_order.py KVCTL KVD      (TAP on stdout)
 import collections
 import contextlib
 import itertools
-import os
-import signal
 import sys
-import threading
 import time
 
-import shared_helpers  # noqa: F401
-from cluster import SEVERAL_SHARDS, Cluster, contains, equal, pause, run_tests, wait_for
-from look import pid_of
-from redis_scripts import CALL, UNLOCK
-from resp import connect, together
-from resp import PATIENCE, encode
-from scan import node_metrics
-
-NODES = ['n1', 'n2', 'n3', 'n4', 'n5']
+from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
+from helpers.lua import CALL, UNLOCK
+from helpers.metrics import node_metrics
+from helpers.redis_faults import NODES, during, five_nodes, kill_with_writes_in_flight, revive
+from helpers.resp import PATIENCE, connect, encode, together
 
 
 def is_error(reply):
@@ -30,47 +23,6 @@ def is_error(reply):
 
 def number(reply):
     return 0 if reply == '$-1' else int(reply)
-
-
-def revive(c, *nodes):
-    for node in nodes:
-        c.start(node)
-    wait_for('a healthy cluster', lambda: c.json('status')['state'] == 'healthy', PATIENCE)
-
-
-def kill_with_writes_in_flight(c, victim):
-    """While the others stand still, the victim cannot finish what n1 sends it."""
-    others = [pid_of(c, node) for node in NODES[1:] if node != victim]
-    try:
-        for pid in others:
-            pause(pid)
-        c.kill(victim)
-    finally:
-        for pid in others:
-            os.kill(pid, signal.SIGCONT)
-
-
-def during(faults, clients):
-    """Each client is a generator. All take further steps before, between and after the faults."""
-    steps, done = [0] * len(clients), threading.Event()
-
-    def work(index):
-        try:
-            with contextlib.closing(clients[index]):
-                for _ in itertools.takewhile(lambda _: not done.is_set(), clients[index]):
-                    steps[index] += 1
-        finally:
-            steps[index] = float('inf')
-
-    def disturb():
-        try:
-            for fault in [*faults, done.set]:
-                goals = [count + 3 for count in steps]
-                wait_for('progress', lambda goals=goals: all(a >= b for a, b in zip(steps, goals)), PATIENCE)
-                fault()
-        finally:
-            done.set()
-    together([*(lambda i=i: work(i) for i in range(len(clients))), disturb])
 
 
 def a_lock_is_released_after_the_writes_before_it(c):
@@ -276,17 +228,6 @@ TESTS = [the_order_can_be_relaxed_by_a_connection_or_the_configuration,
          no_reply_is_lost_when_another_node_dies,
          each_block_of_a_shared_commit_is_applied_as_its_reply_says,
          a_partition_without_a_quorum_fails_only_its_own_commands]
-
-
-@contextlib.contextmanager
-def five_nodes(kvctl, kvd):
-    c = Cluster(kvctl, kvd, nodes=len(NODES))
-    c.environment['KVD_SHARDS'] = SEVERAL_SHARDS
-    with c:
-        for node in range(len(NODES)):
-            with connect(c, node) as r:
-                wait_for('transactions', lambda r=r: r('MSET', 'a', 1, 'b', 2) == '+OK')
-        yield c
 
 
 if __name__ == '__main__':

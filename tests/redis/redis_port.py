@@ -10,10 +10,9 @@ import socket
 import ssl
 import sys
 
-import shared_helpers  # noqa: F401
-from cluster import SEVERAL_SHARDS, Cluster, contains, equal, run_tests, wait_for
-from resp import Connection, addresses, encode
-from tls import Encrypted
+from helpers.certificates import Encrypted
+from helpers.cluster import SEVERAL_SHARDS, Cluster, contains, equal, run_tests, wait_for
+from helpers.resp import Connection, addresses, encode
 
 
 def connect(c, node=0):

@@ -5,27 +5,17 @@ usage: redis_scripts.py KVCTL KVD      (TAP on stdout)
 """
 
 import contextlib
-import hashlib
 import itertools
 import socket
 import struct
 import sys
 import threading
 
-import shared_helpers  # noqa: F401
-from access import add_user, enable
-from audit import logged
-from cluster import SEVERAL_SHARDS, Cluster, contains, equal, run_tests, wait_for
-from resp import Connection, addresses, connect, encode, together
-
-COUNT = "local n = (redis.call('get', KEYS[1]) or 0) + 1; redis.call('set', KEYS[1], n); return n"
-UNLOCK = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end; return 0"
-CALL = 'return redis.call(unpack(ARGV))'
-SPIN = "local n = 0; for i = 1, ARGV[1] do n = n + i end"
-
-
-def sha(script):
-    return hashlib.sha1(script.encode()).hexdigest().encode()
+from helpers.audit_log import logged
+from helpers.cluster import SEVERAL_SHARDS, Cluster, contains, equal, run_tests, wait_for
+from helpers.lua import CALL, COUNT, SPIN, UNLOCK, sha
+from helpers.resp import Connection, addresses, connect, encode, together
+from helpers.users import add_user, enable
 
 
 def a_script_sees_its_writes_and_uses_keys_that_it_did_not_declare(c):

@@ -12,10 +12,9 @@ import select
 import socket
 import sys
 
-import shared_helpers  # noqa: F401
-from cluster import Cluster, contains, equal, run_tests, wait_for
-from look import log_of, pid_of
-from resp import Connection, addresses, encode
+from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
+from helpers.node_state import log_of, pid_of
+from helpers.resp import Connection, addresses, encode
 
 FULL = '--full' in sys.argv
 MIB = 1 << 20

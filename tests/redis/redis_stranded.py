@@ -8,12 +8,10 @@ import os
 import signal
 import sys
 
-import shared_helpers  # noqa: F401
-from cluster import SEVERAL_SHARDS, Cluster, contains, equal, pause, run_tests, wait_for
-from redis_blocking import waiting
-from redis_order import pid_of
-from resp import connect, get, wait_until_serving
-from resp import PATIENCE, addresses
+from helpers.cluster import SEVERAL_SHARDS, Cluster, contains, equal, pause, run_tests, wait_for
+from helpers.node_state import pid_of
+from helpers.redis_waiting import waiting
+from helpers.resp import PATIENCE, addresses, connect, get, wait_until_serving
 
 NODES = 'n1', 'n2', 'n3', 'n4', 'n5'
 STRONG_PIPELINES = [[['GET', 'a']], [['SET', 'a', 2]], [['INCR', 'a']], [['MSET', 'a', 2, 'b', 2]],

@@ -8,17 +8,14 @@ import random
 import sys
 import time
 
-import shared_helpers  # noqa: F401
-from cluster import Cluster, contains, equal, run_tests
-from redis_blocking import waiting
-from redis_diff import redis_server
-from redis_scripts import CALL
-from resp import connect, together
-from resp import Connection
+from helpers.cluster import Cluster, contains, equal, run_tests
+from helpers.lua import CALL
+from helpers.random_commands import redis_server
+from helpers.redis_waiting import waiting
+from helpers.resp import Connection, connect, together
+from helpers.streams import LAST, comparable
 
-LAST = f'{2**64 - 1}-{2**64 - 1}'
 LIKE_COUNTERS = b'\x7f' + b'\x01' * 24  # the trailer of a stored entry
-HOUR = 3_600_000  # ms
 
 
 def random_command(rng, now):
@@ -55,20 +52,6 @@ def random_command(rng, now):
                    ['XREAD', *count(), *mostly([[]], [['BLOCK', 1]]), 'STREAMS', *keys,
                     *[mostly([near(), near(), '$'], ['>', LAST]) for _ in mostly([keys], [keys[1:]])]]],
                   [['DEL', 'b', 'none'], ['TYPE', key()], ['LLEN', key()], ['XADD', 'b', LAST, 'f', 1]])
-
-
-def comparable(reply, began=0):
-    """Without the figures of Redis's radix tree. With BEGAN, a time in ms, all times are rounded to hours."""
-    if isinstance(reply, dict):
-        return 'map', comparable([word for pair in reply.items() for word in pair], began)
-    if not isinstance(reply, list):
-        is_time = began and isinstance(reply, str) and reply[0] == ':' and int(reply[1:]) > began // 2
-        return round((int(reply[1:]) - began) / HOUR) if is_time else reply
-    reply = [comparable(each, began) for each in reply]
-    if began and [type(each) for each in reply] == [bytes, bytes, str, str]:
-        reply[2] = round(int(reply[2][1:]) / HOUR)
-    return [None if name in (b'radix-tree-keys', b'radix-tree-nodes', b'idle') else each
-            for name, each in zip([None, *reply], reply)]
 
 
 def the_replies_are_those_of_redis(c):

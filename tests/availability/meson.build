@@ -1,0 +1,15 @@
+# SPDX-License-Identifier: Apache-2.0
+# What works while nodes are down, cut off or far apart.
+
+python_tests += {
+  'available': {'args': [files('available.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
+  'distant': {'args': [files('distant.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
+  'held_guards': {'args': [files('held_guards.py'), kvctl, kvd]},
+  'held_tools': {'args': [files('held_tools.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
+  'last_node': {'args': [files('last_node.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
+  'merging': {'args': [files('merging.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
+  'one_down': {'args': [files('one_down.py'), kvctl, kvd]},
+  'readiness': {'args': [files('readiness.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
+  'shop': {'args': [files('shop.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
+  'slow_link': {'args': [files('slow_link.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
+}

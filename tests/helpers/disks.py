@@ -1,0 +1,54 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Filling stores, finding their files, and mounting disks for them."""
+
+import base64
+import ctypes
+import glob
+import json
+import os
+import random
+import subprocess
+
+from helpers.resp import get
+
+PATIENCE = 60
+MIB = 1 << 20
+CLONE_NEWNS = 0x20000
+NODES = ['n1', 'n2', 'n3']
+
+
+def make_rows(prefix, count, size):
+    rng = random.Random(prefix)
+    return {f'{prefix}{i}': base64.b64encode(rng.randbytes(size * 3 // 4)).decode() for i in range(count)}
+
+
+def load(ctl, rows, how=('--acks', 'all'), **more):
+    lines = ''.join(json.dumps({'key': key, 'value': value, **more}) + '\n' for key, value in rows.items())
+    ctl.must('load', '-', *how, stdin=lines.encode(), seconds=PATIENCE)
+
+
+def export(ctl):
+    """All keys and values, or None if the cluster does not answer."""
+    code, out, _ = ctl.run('export')
+    return {row['key']: row['value'] for row in map(json.loads, out.splitlines())} if code == 0 else None
+
+
+def data(ctl, node):
+    return os.path.join(ctl.dir, node, 'data')
+
+
+def store_files(ctl, node, pattern):
+    return sorted(glob.glob(os.path.join(data(ctl, node), 'store', pattern)))
+
+
+def probes(ctl):
+    return [*(ctl.run('health', *flags)[0] for flags in ([], ['--writes'], ['--writes', '--node', 'n1'])),
+            *(get(ctl, 'n1', '/readyz' + query)[0] for query in ('', '?writes=1', '?level=available&writes=1'))]
+
+
+def own_mounts():
+    if ctypes.CDLL(None).unshare(CLONE_NEWNS) != 0:
+        return False
+    # This fails in a chroot, whose mounts are private anyway.
+    subprocess.run(['mount', '--make-rprivate', '/'], capture_output=True)
+    return True

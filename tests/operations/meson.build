@@ -1,0 +1,17 @@
+# SPDX-License-Identifier: Apache-2.0
+# Starting nodes, changing the membership, and keeping a cluster in service.
+
+python_tests += {
+  'initial': {'args': [files('initial.py'), kvctl, kvd], 'suite': 'insight'},
+  'kvctl_plans': {'args': [files('plans.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
+  'kvctl_shape': {'args': [files('shape.py'), kvctl, kvd]},
+  'kvctl_zones': {'args': [files('zones.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
+  'life_cycle': {'args': [files('life_cycle.py'), kvctl, kvd, files('../../proto/opcodes.h')],
+    'suite': ['cli', 'sanitized'], 'is_parallel': parallel_unless_sanitized},
+  'mistakes': {'args': [files('mistakes.py'), kvctl, kvd, kvd_preload], 'suite': ['insight', 'slow']},
+  'platforms': {'args': [files('platforms.py'), kvctl, kvd, meson.project_source_root()], 'suite': 'insight',
+    'timeout': 300},
+  'running': {'args': [files('running.py'), kvctl, kvd, kvd_preload], 'suite': ['insight', 'slow']},
+  'running_out': {'args': [files('running_out.py'), kvctl, kvd]},
+  'stalled_readers': {'args': [files('stalled_readers.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
+}
