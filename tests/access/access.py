@@ -16,6 +16,7 @@ import subprocess
 import sys
 
 from helpers.certificates import Encrypted
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, or_skip, run_tests, wait_for
 from helpers.users import add_user, certify_user, enable, login, password_file
 from helpers.wire import (AUTH, CLIENT, DENIED, GET, GOAWAY, MAP, NOBODY, OK, OUTCOME, PEER, REPLICA_READ, SCAN,
@@ -82,7 +83,9 @@ def verify_skips_transactions_until_an_admin_has_made_their_bucket(c):
     equal((code, b'range, watch, any\n' in out, talk), (0, True, talk))
     c.must(*talk.split('an admin can run: kvctl ')[1].split(')')[0].split())
     code, out, talk = c.run('verify', '--ops', '50', **login(c, 'tester'))
-    equal((code, b'range, watch, serial, any\n' in out, 'not checked' in talk), (0, True, False))
+    equal(code, 0)
+    claim(b'range, watch, serial, any\n', 'in', out)
+    claim('not checked', 'not in', talk)
 
 
 def a_byte_order_mark_is_no_part_of_a_password(c):
@@ -109,7 +112,8 @@ def raw_pages_and_their_cursors_name_no_other_key(c):
         for partition in range(16):
             ann.send(SCAN, {50: partition, 52: b'a/', 53: 1, 54: 1})
             meta = ann.receive()[1]
-            equal((decode(meta)['status'], b'other' in meta), (OK, False))
+            equal(decode(meta)['status'], OK)
+            claim(b'other', 'not in', meta)
         equal(ann.status(SCAN, {52: b'a/', 55: 1}), DENIED)
         equal(ann.status(GET, {4: b'b/k', 15: 1}), DENIED)  # claims to be forwarded
         equal(ann.status(REPLICA_READ, {4: b'b/k'}), DENIED)
@@ -146,7 +150,7 @@ def no_reply_shows_a_password_hash(c):
         meta = ann.receive()[1]
     contains(meta, nodes(c)[0].encode())
     for shown in meta, c.must('user', 'ls', '-o', 'json'), c.must('cluster', 'plan', '-o', 'json'):
-        equal(b'scrypt' in shown, False)
+        claim(b'scrypt', 'not in', shown)
 
 
 def revoking_reaches_open_connections_on_every_node(c):

@@ -11,6 +11,7 @@ import subprocess
 import sys
 
 from helpers.certificates import Encrypted
+from helpers.claims import claim
 from helpers.cluster import contains, equal, run_tests, wait_for
 from helpers.http_port import address, basic, get
 from helpers.users import add_user, certify_user, enable, password_file
@@ -55,7 +56,7 @@ def with_users_every_page_needs_a_monitor(c):
             for answer in (get(link, path, authorization) for path in GUARDED):
                 equal((authorization, answer.status), (authorization, code))
                 equal(answer.getheader('WWW-Authenticate', '').startswith('Basic '), code == 401)
-                equal('payroll' in answer.text, False)
+                claim('payroll', 'not in', answer.text)
                 equal(code != 200 and len(answer.text.splitlines()) != 1, False)
         equal([get(link, '/', basic('watch', word)).status for word in (None, 'wrong', None)], [200, 401, 200])
 

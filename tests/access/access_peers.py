@@ -10,6 +10,7 @@ import re
 import subprocess
 import sys
 
+from helpers.claims import claim
 from helpers.cluster import Cluster, Skipped, contains, equal, run_tests, wait_for
 from helpers.users import add_user, enable, password_file
 from helpers.wire import PEER, Wire, nodes
@@ -64,17 +65,17 @@ def users_are_not_enabled_while_a_node_has_another_secret(c):
 
 def a_client_cannot_pose_as_a_node(c):
     with as_node(c) as early:
-        equal(REFUSAL in early.hello, False)
+        claim(REFUSAL, 'not in', early.hello)
         enable(c)
         early.send(MAP_PUSH, {})
         equal(early.stream.read(), b'')
     with as_node(c) as late:
         contains(late.hello, REFUSAL)
-        equal(b'secret:' in late.hello, False)
+        claim(b'secret:', 'not in', late.hello)
     with as_node(c, hello={22: b'secret:' + b'0' * 64}) as guessing:
         contains(guessing.hello, REFUSAL)
     with contextlib.closing(Wire(nodes(c)[0])) as client:
-        equal(b'secret:' in client.hello, False)
+        claim(b'secret:', 'not in', client.hello)
 
 
 def the_secret_is_replaced_by_rolling_restarts(c):
@@ -105,7 +106,7 @@ def a_bad_secret_file_stops_the_start(c):
         done = subprocess.run([sys.argv[2], '--config', os.path.join(c.dir, 'n1', 'kvd.yaml')], timeout=60,
                               env={'KVD_PEER_SECRET_FILE': path, 'KVD_NODE_DATA_DIR': c.path('unused')},
                               capture_output=True, text=True)
-        equal(done.returncode != 0, True)
+        claim(done.returncode, '!=', 0)
         contains(done.stderr, why)
 
 
@@ -121,7 +122,7 @@ def a_private_file_resets_the_admin_password(c):
     equal(c.run('user', 'ls')[0], 9)
     password_file(c, 'root', 'found again')
     equal(c.json('auth', 'whoami')['roles'], ['admin'])
-    equal('found again' in log_of(c, 'n2'), False)
+    claim('found again', 'not in', log_of(c, 'n2'))
 
 
 def without_a_secret_only_the_same_unix_user_is_a_node(_):
@@ -131,7 +132,7 @@ def without_a_secret_only_the_same_unix_user_is_a_node(_):
         enable(c)
         reaches_all(c)
         with as_node(c) as link:
-            equal(REFUSAL in link.hello, False)
+            claim(REFUSAL, 'not in', link.hello)
         if os.geteuid() != 0:
             raise Skipped('only root can connect as another user')
         with as_node(c, uid=NOBODY_UID) as link:

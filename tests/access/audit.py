@@ -14,6 +14,7 @@ import sys
 
 from helpers.audit_log import events, logged, path
 from helpers.certificates import Encrypted
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 from helpers.http_port import address, basic, get
 from helpers.resp import Connection, addresses
@@ -143,7 +144,7 @@ def a_directory_that_cannot_be_made_is_refused_at_the_start(c):
                    'listen: {client: "127.0.0.1:0", peer: "127.0.0.1:0", http: "off"}\n')
     done = subprocess.run([c.environment['KVD'], '--config', c.path('kvd.yaml')], capture_output=True, text=True,
                           timeout=60, check=False)
-    equal(done.returncode != 0, True)
+    claim(done.returncode, '!=', 0)
     contains(done.stderr, 'audit.dir: cannot write to')
     contains(done.stderr, 'ReadWritePaths')
 

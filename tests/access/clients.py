@@ -15,6 +15,7 @@ import urllib.request
 
 from helpers.audit_log import logged
 from helpers.certificates import Encrypted
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 from helpers.http_port import address
 from helpers.resp import Connection, addresses, encode
@@ -119,7 +120,7 @@ def thousands_of_silent_connections_are_listed_once_each(c):
         wait_for('all', lambda: places == sorted(
             row['address'] for row in c.json('client', 'ls', '--node', 'n2') if row['port'] == 'redis'))
         contains(c.run('client', 'ls')[2], 'showing 50 of 21')
-        equal(killed(c, '127.0.0.1', '--node', 'n2')[0] >= len(places), True)
+        claim(killed(c, '127.0.0.1', '--node', 'n2')[0], '>=', len(places))
 
 
 def slow_requests_name_their_client_and_show_no_value(c):
@@ -176,9 +177,9 @@ def the_operator_gets_into_a_full_node(c, tls=None):
             stack.enter_context(socket.create_connection(last.link.getpeername()))
         equal(c.json('status', codes=(0, 10))['nodes'][0]['state'], 'up')
         contains([f['rule'] for f in c.json('doctor', codes=(10,))['findings']], 'connections.limit')
-        equal(len(c.json('client', 'ls', '--node', 'n1')) <= 16 + RESERVE + 1, True)
+        claim(len(c.json('client', 'ls', '--node', 'n1')), '<=', 16 + RESERVE + 1)
         c.must('config', 'set', 'limits.connections', '1000')
-        equal(b'limits.connections' in stack.enter_context(native(c, b'new', 0, tls)).hello, False)
+        claim(b'limits.connections', 'not in', stack.enter_context(native(c, b'new', 0, tls)).hello)
 
 
 def the_same_holds_with_tls_and_a_page_without_login_names_nobody(_):
@@ -190,7 +191,8 @@ def the_same_holds_with_tls_and_a_page_without_login_names_nobody(_):
         c.must('config', 'set', 'trace.slow', '0')
         c.must('put', 'k', 'v')
         slow = wait_for('the put', lambda: [one for one in fetch(c, '/status.json')['slow'] if one['op'] == 'PUT'])
-        equal(['client' in slow[0], fetch(c, '/cluster.json').keys() & {'clients', 'buckets'}], [False, set()])
+        claim('client', 'not in', slow[0])
+        equal(fetch(c, '/cluster.json').keys() & {'clients', 'buckets'}, set())
 
 
 def a_node_that_is_down_is_reported_and_the_others_answer(c):
@@ -198,7 +200,9 @@ def a_node_that_is_down_is_reported_and_the_others_answer(c):
     with redis(c, 'left') as r, redis(c, 'right', 1):
         wait_for('the others', lambda: sorted(client_list(r)) == ['left', 'right'])
         code, out, talk = c.run('client', 'kill', 'name=left', '-o', 'raw')
-        equal((code, out, 'n3' in talk, r.read()), (5, b'n1\t1\nn2\t0\n', True, None))
+        equal((code, out), (5, b'n1\t1\nn2\t0\n'))
+        claim('n3', 'in', talk)
+        equal(r.read(), None)
     wait_for('reports', lambda: [node['name'] for node in fetch(c, '/cluster.json')['nodes']] == ['n1', 'n2'])
     c.start('n3')
 

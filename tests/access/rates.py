@@ -10,6 +10,7 @@ import sys
 import time
 import urllib.request
 
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 from helpers.resp import Connection, addresses
 from helpers.users import add_user, enable
@@ -106,7 +107,7 @@ def the_limit_of_a_user_holds_and_denied_requests_use_up_nothing(c):
     enable(c)
     with contextlib.closing(Wire(nodes(c)[0])) as link, Connection(addresses(c)[1]) as redis:
         equal(native_sender(link, 9)(), 10)  # each is denied, and none throttled
-        equal(native_sender(link.log_in('root'), 9)() > 0, True)
+        claim(native_sender(link.log_in('root'), 9)(), '>', 0)
         equal(redis.pipeline([('AUTH', 'ann', 'ann secret'), ('SELECT', 8)]), ['+OK', '+OK'])
         holds([native_sender(link.log_in('ann'), 7), redis_sender(redis)])
         equal([native_sender(link.log_in('root'), 7)() for _ in range(10)], [10] * 10)

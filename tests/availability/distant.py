@@ -18,6 +18,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 from helpers.certificates import CA, KEY, certify, openssl
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 
 TRIP = 0.4
@@ -149,7 +150,8 @@ def backup_export_and_scan_work(c):
     _, exported, scanned = together(lambda: c.must('backup', 'create', 'far', seconds=120),
                                     lambda: c.must('export', seconds=120),
                                     lambda: c.must('scan', '', '-c', 'strong'))
-    equal([b'"k"' in exported, b'v' in scanned], [True, True])
+    claim(b'"k"', 'in', exported)
+    claim(b'v', 'in', scanned)
 
 
 def a_watch_sees_a_put(c):

@@ -11,6 +11,7 @@ import pathlib
 import sys
 
 from helpers.audit_log import logged
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 from helpers.encryption import data, run_kvd, succeeds
 from helpers.outages import HOLD, SHOP, until_alone, until_losers
@@ -64,7 +65,8 @@ def reading_a_backup_names_losers_without_their_values(c):
     for node in 'n1', 'n3':
         succeeds(run_kvd(c, '--salvage', data(c, node), c.path(node)))
     both = run_kvd(c, '--read-backup', c.path('n1'), c.path('n3'), '--yes')
-    equal(('"a/card"' in both.stderr, SECRET in both.stderr), (True, False))
+    claim('"a/card"', 'in', both.stderr)
+    claim(SECRET, 'not in', both.stderr)
     contains(succeeds(run_kvd(c, '--read-backup', c.path('n1'), '--yes')), SECRET)
 
 
@@ -81,16 +83,18 @@ def a_user_lists_and_dismisses_the_losers_of_its_prefix(c):
     enable(c)
     ann = login(c, 'ann')
     code, _, talk = c.run('ledger', 'ls', *SHOP, **ann)
-    equal((code, '--prefix' in talk), (DENIED, True))
+    equal(code, DENIED)
+    claim('--prefix', 'in', talk)
     out = c.run('ledger', 'ls', *SHOP, '--prefix', 'a/', '-o', 'json', **ann)[1]
     equal([row['key'] for row in json.loads(out)], ['a/card'])
 
     code, _, talk = c.run('export', *SHOP, '--prefix', 'a/', '-c', 'strong', **ann)
-    equal((code, 'may be missing' in talk), (0, True))
+    equal(code, 0)
+    claim('may be missing', 'in', talk)
 
     equal(c.run('ledger', 'dismiss', *SHOP, '--prefix', 'a/', '--yes', **ann)[:2], (0, b'1\n'))
     logged(c, 'access', event='act', user='ann', action='ledger.dismiss', bucket='shop', key='a/card', status='OK')
-    equal('"action":"status"' in pathlib.Path(data(c, 'n1', 'audit', 'access.jsonl')).read_text(), False)
+    claim('"action":"status"', 'not in', pathlib.Path(data(c, 'n1', 'audit', 'access.jsonl')).read_text())
     c.must('ledger', 'dismiss', 'b/card', *SHOP)
     logged(c, 'admin', action='ledger.dismiss', key='b/card')
 

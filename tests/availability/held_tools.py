@@ -16,6 +16,7 @@ from helpers.archive_tools import Background, once
 from helpers.archives import fails, url_of
 from helpers.audit_log import logged
 from helpers.backups import contents
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, pause, run_tests, wait_for
 from helpers.encryption import ROWS, data, encrypted_cluster, rows_of, run_kvd, showing, succeeds
 from helpers.outages import metric
@@ -124,7 +125,8 @@ def operators_see_them(c):
     contains(' '.join(report['notes']), 'n1 has held a write')
     for kind, name in ('bucket', 'bank'), ('user', 'ann'), ('role', 'ann'):
         code, out, talk = c.run(kind, 'ls', '--timeout', '1s')
-        equal((code, name in out.decode()), (0, True))
+        equal(code, 0)
+        claim(name, 'in', out.decode())
         contains(talk, "one node's own catalog")
 
 
@@ -198,8 +200,10 @@ def verify_passes_through_an_outage_and_a_restart_of_the_holder(c):
             verify.process.wait(PATIENCE)
             report, = verify.marks()
             equal((report['verdict'], report.get('failure'), verify.talk()), ('pass', None, verify.talk()))
-            equal(('any' in report['checks'], report['any_held'] > 0), (True, True))
-            equal(('available' in report['checks'], report['available_writes'] > 0), (True, True))
+            claim('any', 'in', report['checks'])
+            claim(report['any_held'], '>', 0)
+            claim('available', 'in', report['checks'])
+            claim(report['available_writes'], '>', 0)
 
 
 def verify_fails_if_acknowledged_writes_vanish(c):

@@ -9,6 +9,7 @@ import os
 import shlex
 import sys
 
+from helpers.claims import claim
 from helpers.cluster import SEVERAL_SHARDS, Cluster, contains, equal, run_tests, wait_for
 from helpers.outages import selected
 from helpers.resp import PATIENCE, connect, together, wait_until_serving
@@ -50,7 +51,8 @@ def a_level_that_cannot_apply_is_refused_with_the_reason(c):
             contains(r('KV.WITH', *words.split()), why)
         _, _, refusal, abort, exists = r.pipeline([['MULTI'], ['SET', 'x', 1], [*EVENTUAL, 'GET', 'x'], ['EXEC'],
                                                    ['EXISTS', 'x']])
-        equal(('after MULTI' in refusal, abort.split()[0], exists), (True, '-EXECABORT', ':0'))
+        claim('after MULTI', 'in', refusal)
+        equal((abort.split()[0], exists), ('-EXECABORT', ':0'))
         contains(r('EVAL', "return redis.call('KV.WITH', 'eventual', 'GET', 'x')", 0), 'not allowed from script')
     with selected(c, 'strict') as r:
         for reply in r.pipeline([['KV.CONSISTENCY', 'eventual', 'any'], ['SET', 'x', 1], IN_FORCE[1]])[1:]:
@@ -101,7 +103,7 @@ def the_table_of_the_manual_holds(c):
     with open(os.path.join(os.path.dirname(__file__), '../../docs/guide/concepts.md'), encoding='utf-8') as file:
         lines = file.read().split('### On the last node')[1].split('\n#')[0].splitlines()
     rows = [[cell.strip(' `') for cell in line.split('|')[2:-1]] for line in lines if line.startswith('|')][2:]
-    equal(len(rows) > 10, True)
+    claim(len(rows), '>', 10)
     leave_one_node(c)
     checks = [functools.partial(check, c, shlex.split(command), bucket, {'Yes': True, 'No': False}[cell])
               for native, redis, *cells in rows for bucket, cell in zip(COLUMNS, cells, strict=True)
@@ -113,7 +115,7 @@ def a_client_that_chooses_only_its_database_fills_and_invalidates_a_cache(c):
     with selected(c, 'cache') as r:
         equal(r.pipeline([['PSETEX', 'page', 900000, 1], ['SET', 'other', 2], ['ROLE']])[2][0], b'master')
         contains(r('INCR', 'views'), '-TRYAGAIN')
-        equal(800 < int(r('TTL', 'page')[1:]) <= 900, True)
+        claim(800, '<', int(r('TTL', 'page')[1:]), '<=', 900)
         equal(r.pipeline([['GET', 'page'], ['UNLINK', 'page', 'none'], ['MGET', 'page', 'other']]),
               [b'1', ':1', ['$-1', b'2']])
         expires_at_the_given_time(r)

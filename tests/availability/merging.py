@@ -7,6 +7,7 @@ usage: merging.py KVCTL KVD      (TAP on stdout)
 
 import sys
 
+from helpers.claims import claim
 from helpers.cluster import SEVERAL_SHARDS, Cluster, contains, equal, run_tests, wait_for
 from helpers.outages import HOLD, SHOP, selected, until_alone, until_losers
 from helpers.resp import PATIENCE, connect, get, wait_until_serving
@@ -81,13 +82,13 @@ def versions_fences_and_strong_levels_still_need_a_quorum(c):
     for words in (['incr', 'views', '--fence', '1', *HOLD], ['incr', 'views', '-c', 'strong', *HOLD],
                   ['put', 'session', 'x', '--if-version', c.read, *HOLD],
                   ['incr', 'n', '--bucket', 'redis', '--may-hold']):
-        equal('--may-hold' in refusal(c, *words), False)
+        claim('--may-hold', 'not in', refusal(c, *words))
 
 
 def a_quota_counts_what_a_write_adds_also_after_a_restart(c):
     equal(fill(c, 'old', 30), 30)
     burst_max = 15 * int(SEVERAL_SHARDS)  # until the next census, each shard may fill the room that is left
-    equal(0 < fill(c, 'new', 2 * burst_max) < burst_max, True)
+    claim(0, '<', fill(c, 'new', 2 * burst_max), '<', burst_max)
     c.must('put', 'old0', 'y' * 1000, '--bucket', 'small')
     c.kill('n1')
     c.start('n1')
@@ -109,7 +110,7 @@ def both_sides_count_and_every_loser_is_kept(c):
     c.start('n3')
     wait_until_serving(c, ['n2', 'n3'])
     equal(c.must('incr', 'views', '100', *SHOP), b'100\n')
-    equal(b'not_applied' in c.run('outcome', 'paid', c.held_id, *SHOP)[1], False)
+    claim(b'not_applied', 'not in', c.run('outcome', 'paid', c.held_id, *SHOP)[1])
     c.must('del', 'session', *SHOP)
     c.must('do', 'SADD', 'large', 'later', '--bucket', 'healthy')
     for key in 'native', 'redis':
@@ -142,7 +143,7 @@ def an_operator_restores_or_dismisses_them(c):
     session = losers(c)['session']
     equal(session['read'], c.read)
     c.must('ledger', 'restore', 'session', session['version'], *SHOP)
-    equal(3_600_000 < int(c.must('ttl', 'session', *SHOP)) <= 7_200_000, True)
+    claim(3_600_000, '<', int(c.must('ttl', 'session', *SHOP)), '<=', 7_200_000)
     equal(c.run('ledger', 'restore', 'session', session['version'], *SHOP)[0], NOT_FOUND)
     equal([c.run('ledger', 'dismiss', CARTS[0], *SHOP)[:2] for _ in range(2)], [(0, b'1\n'), (NOT_FOUND, b'0\n')])
     equal(c.run('ledger', 'dismiss', *SHOP)[0], 2)
@@ -163,7 +164,7 @@ def three_survivors_of_five_agree_on_blocks_scripts_and_native_updates(c):
         equal({c.must('incr', key, *HOLD) for key in keys}, {b'3\n'})
         equal(set(other.pipeline([['INCR', key] for key in keys])), {':4'})
         equal(set(one('MGET', *keys)), {b'4'})
-        equal(c.json('status', codes=(UNAVAILABLE,))['held_writes'] > 0, True)
+        claim(c.json('status', codes=(UNAVAILABLE,))['held_writes'], '>', 0)
         c.start('n5')
         c.start('n6')
         until_losers(c, 0)

@@ -8,6 +8,7 @@ import json
 import re
 import sys
 
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 from helpers.resp import Connection, addresses, get
 
@@ -74,7 +75,8 @@ def verify_checks_transactions_once_their_bucket_is_confirmed(c):
     c.kill('n1')
     for clients in '1', '3':
         report, _ = verify(c, '--clients', clients)
-        equal(('serial' in report['checks'], report['skipped']), (True, []))
+        claim('serial', 'in', report['checks'])
+        equal(report['skipped'], [])
 
 
 def main(kvctl, kvd):

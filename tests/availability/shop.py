@@ -14,6 +14,7 @@ import sys
 import time
 
 from helpers.archive_tools import Background
+from helpers.claims import claim
 from helpers.cluster import Cluster, Skipped, equal, pause, run_tests, wait_for
 from helpers.resp import get
 
@@ -59,7 +60,7 @@ def shop(c):
         report, = verify.marks()
         print(f'# {report["available_conflicts"]} of {report["available_writes"]} writes are missing')
         equal((report['verdict'], report.get('failure'), verify.talk()), ('pass', None, verify.talk()))
-        equal('available' in report['checks'], True)
+        claim('available', 'in', report['checks'])
 
 
 def nothing_is_lost_in_an_outage_and_a_restart_of_a_holder(c):

@@ -13,6 +13,7 @@ import shutil
 import subprocess
 import sys
 
+from helpers.claims import claim
 from helpers.cluster import SEVERAL_SHARDS, Cluster, equal, own_network, run_tests, wait_for
 from helpers.resp import address_of, get, wait_until_serving
 
@@ -39,7 +40,7 @@ def slow(ports, most):
         yield
         sent = max(map(int, re.findall(r'Sent (\d+)', tc('-s class show dev lo'))))
         print(f'# {sent // 10**6} MB were sent')
-        equal(sent <= most, True)
+        claim(sent, '<=', most)
     finally:
         tc('qdisc del dev lo root')
 
@@ -66,13 +67,14 @@ def a_client_puts_and_gets_with_its_default_timeout(c):
     value = os.urandom(SIZE)
     with slow(ports_of(c, 'client', *NODES), most=2.5 * SIZE + 10**5):
         c.must('put', 'file/one', '-', '-c', 'strong', stdin=value)
-        equal(c.must('get', 'file/one', '-c', 'strong') == value, True)
+        claim(c.must('get', 'file/one', '-c', 'strong'), '==', value)
 
 
 def a_timeout_that_the_user_sets_does_not_grow(c):
     with slow(ports_of(c, 'client', *NODES), most=TOTAL):
         code, _, talk = c.run('put', 'file/two', '-', '--timeout', '1s', stdin=bytes(TOTAL // 2))
-        equal((code != 0, 'timed out after 1000 ms' in talk), (True, True))
+        claim(code, '!=', 0)
+        claim('timed out after 1000 ms', 'in', talk)
 
 
 def a_backup_is_restored(c):

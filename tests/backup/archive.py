@@ -15,6 +15,7 @@ import urllib.request
 from helpers.archive_tools import SLOW, Background, export, once
 from helpers.archives import (CHECK_FAILED, CONDITION_FAILED, DENIED, HOUR_MS, NOT_FOUND, REFUSED, USAGE, add_user,
                               another, fails, files, policies, put, secret_file, set_clock, url_of, values)
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 from helpers.resp import Connection, addresses
 from helpers.s3_server import BUCKET, S3Server
@@ -241,7 +242,7 @@ def retention_removes_old_bases_and_keeps_every_mark_whole(c):
         archiver.next_marks()
         archiver.stop()
     spans = c.json('archive', 'ls', url)
-    equal(spans[0]['from'] > archiver.marks()[0]['time'], True)
+    claim(spans[0]['from'], '>', archiver.marks()[0]['time'])
     c.must('archive', 'restore', url, '--bucket', '0', '--into', '9', *SLOW)
     equal(values(c, '9'), values(c, '0'))
 
@@ -390,7 +391,7 @@ def s3_requests_are_signed_retried_and_paged(c):
         c.must('archive', 'restore', url, '--bucket', '0', '--into', '10', *SLOW)
         equal(values(c, '10'), values(c, '0'))
         once(c, url, '--keep', '1ms')
-        equal(c.json('archive', 'verify', url)['marks'] <= 4, True)
+        claim(c.json('archive', 'verify', url)['marks'], '<=', 4)
         equal(list(server.objects.values()).count(b'foreign'), 2)
         fails(c, DENIED, 'SignatureDoesNotMatch', 'archive', 'ls', url, AWS_SECRET_ACCESS_KEY='wrong')
         fails(c, 1, 'create the bucket', 'archive', 'run', 's3://other')

@@ -19,6 +19,7 @@ import urllib.request
 
 from helpers.archive_tools import (CALLER, PATIENCE, SLOW, Background, await_commits, balances, export, once,
                                    open_bank, transfers)
+from helpers.claims import claim
 from helpers.cluster import Cluster, Skipped, contains, equal, own_network, pause, run_tests, wait_for
 from helpers.s3_server import BUCKET, S3Server
 
@@ -58,7 +59,7 @@ def archive_through_kills(c, url, flags, meanwhile=lambda archiver: None):
             await_commits(commits)
         spare.next_marks()
         spare.stop()
-        equal('taking a base' in spare.talk(), False)
+        claim('taking a base', 'not in', spare.talk())
         return first.marks() + spare.marks()
 
 
@@ -70,9 +71,10 @@ def check_marks(c, target, url, flags, marks):
     restored = export(target)
     states = [balances(restored[FIRST_BUCKET + mark['mark']]) for mark in marks]
     equal(states[-1], balances(export(c)['bank']))
-    equal(len(set(states)) >= 4, True)
+    claim(len(set(states)), '>=', 4)
     report = target.json('archive', 'verify', url, *flags)
-    equal((report['problems'], report['restorable'] >= len(marks)), ([], True))
+    equal(report['problems'], [])
+    claim(report['restorable'], '>=', len(marks))
 
 
 def every_mark_in_a_directory_conserves_the_money(*programs):
@@ -146,7 +148,7 @@ def every_mark_in_seaweedfs_conserves_the_money(*programs):
         check_marks(c, target, url, key, archive_through_kills(c, url, key))
         equal(c.run('archive', 'ls', url, *key, AWS_SECRET_ACCESS_KEY='wrong')[0], 9)
         once(c, url, *key, '--keep', '1ms')
-        equal(c.json('archive', 'verify', url, *key)['marks'] <= 4, True)
+        claim(c.json('archive', 'verify', url, *key)['marks'], '<=', 4)
 
 
 def a_standby_that_is_killed_is_promoted_at_a_mark(*programs):
@@ -208,10 +210,11 @@ def large_values_span_segments_and_cause_a_new_base(*programs):
         rows = ''.join(f'k{i}\t' + f'{i:08}' * 125000 + '\n' for i in range(70))
         c.must('load', '-', '--format', 'tsv', '--inflight', '4', *SLOW, stdin=rows.encode(), seconds=PATIENCE)
         contains(c.run('archive', 'run', url, '--once', seconds=PATIENCE)[2], 'the changes have outgrown')
-        equal(c.json('archive', 'verify', url)['rows'] >= 140, True)
+        claim(c.json('archive', 'verify', url)['rows'], '>=', 140)
         c.must('archive', 'restore', url, '--bucket', '0', '--prefix', 'k6', '--into', '1', *SLOW)
         restored = export(c, '--prefix', 'k6')
-        equal((len(restored[1]), restored[1] == restored[0]), (11, True))
+        equal(len(restored[1]), 11)
+        claim(restored[1], '==', restored[0])
 
 
 def find_weed(folder):

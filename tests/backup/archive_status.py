@@ -14,6 +14,7 @@ import sys
 from helpers.archive_tools import PATIENCE, SLOW, Background, once
 from helpers.archives import DENIED, REFUSED, add_user, another, fails, put, url_of
 from helpers.audit_log import logged
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 from helpers.resp import Connection, addresses
 
@@ -35,7 +36,8 @@ def status(c):
 
 
 def a_standby_says_so_and_refuses_every_write_of_the_redis_port(c):
-    equal((metric(c, 'kvd_archive_mark_age_seconds'), 'archive' in status(c)), ([], False))
+    equal(metric(c, 'kvd_archive_mark_age_seconds'), [])
+    claim('archive', 'not in', status(c))
     c.must('bucket', 'create', 'bank', '--strong-writes', *SLOW)
     put(c, 'k', 'v', '--bucket', 'bank')
     once(c, url_of(c, 'archive'))
@@ -73,7 +75,7 @@ def a_cluster_knows_that_it_needs_an_archive_before_its_first_mark(c):
     def promote(new):
         with Background(new, 'archive', 'restore', url, '--follow') as follower:
             follower.reaches(1)
-        equal('archive' in status(new), False)
+        claim('archive', 'not in', status(new))
         new.must('archive', 'promote')
     for begin in (lambda new: new.must('archive', 'restore', url, *SLOW), promote,
                   lambda new: new.must('backup', 'restore', *parts, *SLOW),
@@ -96,7 +98,7 @@ def the_newest_mark_ages_until_archiving_is_ended(c):
 def the_role_backup_exports_and_backs_up_and_is_audited(c):
     add_user(c, 'root', 'admin')
     login = add_user(c, 'keeper', 'backup')
-    equal({'name': 'backup', 'built_in': True} in c.json('role', 'ls', *SLOW), True)
+    claim({'name': 'backup', 'built_in': True}, 'in', c.json('role', 'ls', *SLOW))
     c.must('auth', 'enable', *SLOW)
     contains(c.must('export', *SLOW, *login).decode(), '"key":"k"')
     c.must('backup', 'create', 'nightly', *SLOW, *login)

@@ -18,6 +18,7 @@ from unittest import mock
 
 from helpers.archive_tools import PATIENCE, SLOW, Background, once
 from helpers.archives import DENIED, REFUSED, USAGE, another, fails, files, put, secret_file, url_of, values
+from helpers.claims import claim
 from helpers.cluster import Cluster, Skipped, contains, equal, run_tests, wait_for
 from helpers.s3_server import ACCESS_KEY, BUCKET, REGION, SECRET_KEY, SESSION_TOKEN, S3Server, error
 
@@ -55,7 +56,7 @@ def only_a_flag_changes_the_retention_and_says_what_that_removes(c, _):
         for path, aged in zip(files(old, 'kept', 'marks'), marks):  # retention goes by the names
             os.rename(path, aged)
         run = 'archive', 'run', url, '--once'
-        equal('retention' in old.run(*run)[2], False)
+        claim('retention', 'not in', old.run(*run)[2])
         equal(files(old, 'kept', 'marks')[:2], marks)
         set_identity(old, 'kept')  # as release 0.3.0 writes it
         for _ in range(2):
@@ -105,7 +106,7 @@ def a_put_with_an_error_inside_a_200_is_repeated(c, _):
     with s3(c) as server:
         server.rule = fail_once
         once(c, URL)
-        equal(len(failed) >= len(bodies), True)
+        claim(len(failed), '>=', len(bodies))
         c.must('archive', 'verify', URL)
 
 
@@ -182,7 +183,7 @@ def archivers_start_while_a_node_is_cut_off(c, _):
             with Background(three, 'archive', 'run', url_of(three, 'cut')) as archiver:
                 archiver.next_marks(1)
                 archiver.stop()
-                equal('did not confirm in time that it is in force' in archiver.talk(), False)
+                claim('did not confirm in time that it is in force', 'not in', archiver.talk())
         rule('del pref 1')
 
 
@@ -245,7 +246,7 @@ role_arn = arn:aws:iam::1:role/other
                 archiver.next_marks(1)
                 issue('second')
                 archiver.next_marks()
-                equal('trying again' in archiver.talk(), False)
+                claim('trying again', 'not in', archiver.talk())
                 archiver.stop()
         issue(SESSION_TOKEN, hours=-1)
         for profile, code, text in [('process', DENIED, 'have expired'), ('false', DENIED, 'false failed'),
@@ -330,11 +331,13 @@ def a_base_continues_where_the_last_archiver_stopped(c, _):
             code, _, talk = source.run('archive', 'run', URL, '--once', *flags)
             contains(talk, 'continuing the base after')
             contains(talk, f'the base is complete: {len(rows)} keys')
-            equal((code, 'taking a base' in talk, 'kvd/draft' in server.objects), (0, False, False))
+            equal(code, 0)
+            claim('taking a base', 'not in', talk)
+            claim('kvd/draft', 'not in', server.objects)
             source.must('archive', 'verify', URL, *flags)
             with another(c) as target, mock.patch.dict(target.environment, server.environment):
                 target.must('archive', 'restore', URL, *flags, *SLOW)
-                equal(values(target, '0') == rows, True)
+                claim(values(target, '0'), '==', rows)
 
 
 def main():

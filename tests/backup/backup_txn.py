@@ -12,6 +12,7 @@ import sys
 import threading
 
 from helpers.backups import NODES, parts, read_backup
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 from helpers.resp import Connection, addresses
 
@@ -65,7 +66,8 @@ def every_backup_has_the_same_sum(c):
     states = []
     for i in range(BACKUPS):
         code, rows, talk = read_backup(c, *parts(c, f'b{i}', [node for node in NODES if node != NODES[i - 1]]))
-        equal((code, 'in part' in talk), (0, False))
+        equal(code, 0)
+        claim('in part', 'not in', talk)
         states.append(balances(rows))
     equal([state == following for state, following in zip(states, states[1:])], [False] * (BACKUPS - 1))
 
@@ -92,11 +94,11 @@ def a_name_that_is_taken_stops_the_restore_before_it_changes_anything(c):
         contains(talk, 'bucket audit: CONDITION_FAILED: this cluster has another bucket of that name')
         equal([row['name'] for row in new.json('bucket', 'ls')], ['audit', 'kvctl-verify'])
         # Grants name their buckets, so they would open the wrong one.
-        equal(b'auditor' in new.run('role', 'ls')[1], False)
+        claim(b'auditor', 'not in', new.run('role', 'ls')[1])
         new.must('bucket', 'drop', 'audit', '--yes')
         new.must('backup', 'restore', *parts(c, 'names'))
         equal([row['name'] for row in new.json('bucket', 'ls')], ['audit', 'bank', 'kvctl-verify', 'zoo'])
-        equal(b'auditor' in new.run('role', 'ls')[1], True)
+        claim(b'auditor', 'in', new.run('role', 'ls')[1])
 
 
 def parts_that_cannot_promise_it_need_consent(c):

@@ -12,6 +12,7 @@ import subprocess
 import sys
 
 from helpers.backups import SLOW, back_up, contents, setting
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 
 NOT_FOUND, REFUSED, DENIED, USAGE = 3, 11, 9, 2
@@ -158,7 +159,7 @@ def settings_and_logins_come_before_the_keys(kvctl, kvd):
 
         restore(new, folder)
         equal(new.run('get', 'large')[0], DENIED)
-        equal(new.must('get', 'large', '-c', 'strong', *SLOW, *root) == large, True)
+        claim(new.must('get', 'large', '-c', 'strong', *SLOW, *root), '==', large)
         equal([setting(new, name, *root) for name in ('limits.value_size', 'deletes.keep')], ['2MiB', '20m'])
         equal([row['name'] for row in new.json('user', 'ls', *SLOW, *root)], ['root'])
         equal(contents(new, 'full', *root), {'k': 'more than its quota'})
@@ -243,9 +244,10 @@ def an_interrupted_restore_leaves_nothing_open_and_can_be_run_again(kvctl, kvd):
                         wait_for('some keys', lambda: contents(new, '0', *root), PATIENCE)
                     finally:
                         wait_for('the restore to end', lambda: first.send_signal(how) or first.poll() is not None)
-                equal((new.run('scan')[0], len(contents(new, '0', *root)) < len(rows)), (DENIED, True))
+                equal(new.run('scan')[0], DENIED)
+                claim(len(contents(new, '0', *root)), '<', len(rows))
                 restore(new, folder, *again)
-                equal(contents(new, '0', *root) == rows, True)
+                claim(contents(new, '0', *root), '==', rows)
                 equal([row['name'] for row in new.json('user', 'ls', *SLOW, *root)], ['root'])
                 equal(os.listdir(new.path('kvctl')), [])
 
@@ -283,13 +285,13 @@ def a_backup_taken_during_moves_is_complete_and_its_folder_restores(kvctl, kvd):
         old.must('cluster', 'commit')
         wait_for('moves', lambda: old.must('move', 'ls', '-o', 'jsonl'))
         folder = back_up(old)
-        equal(old.must('move', 'ls', '-o', 'jsonl') != b'', True)
+        claim(old.must('move', 'ls', '-o', 'jsonl'), '!=', b'')
         equal(old.run('backup', 'verify', folder)[2].count('is intact'), 5)
         os.mkdir(os.path.join(folder, 'unfinished'))
         contains(new.run('backup', 'restore', folder)[2], 'unfinished is no backup')
         os.rmdir(os.path.join(folder, 'unfinished'))
         restore(new, folder)
-        equal(contents(new, '0') == rows, True)
+        claim(contents(new, '0'), '==', rows)
 
 
 if __name__ == '__main__':

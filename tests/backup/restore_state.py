@@ -13,6 +13,7 @@ import time
 from helpers.archive_tools import PATIENCE, SLOW, Background, once
 from helpers.archives import HOUR_MS, REFUSED, another, fails, policies, put, set_clock, url_of, values
 from helpers.backups import back_up
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 from helpers.resp import Connection, addresses
 
@@ -85,7 +86,9 @@ def a_bucket_takes_one_state_only(shared):
             for flags in [], ['--overwrite'], ['--prefix', 'b']:
                 fails(c, REFUSED, 'would be mixed', *second, *into, *flags)
             code, _, talk = c.run(*first, *into)
-            equal((code, 'warning' in talk, values(c, name)), (0, False, {'a': '100'}))
+            equal(code, 0)
+            claim('warning', 'not in', talk)
+            equal(values(c, name), {'a': '100'})
             c.must('del', 'a', '--bucket', name, '-c', 'strong', *SLOW)
             c.must(*second, *into)
             fails(c, 0, 'a mix of two states', *first, *into, '--yes')

@@ -12,6 +12,7 @@ import sys
 from helpers.archive_tools import SLOW, Background, export, once
 from helpers.archives import (CONDITION_FAILED, DENIED, REFUSED, add_user, another, fails, policies, put,
                               secret_file, url_of)
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 from helpers.every_request import ARGUMENTS, CHANNELS, KEYLESS, fields_of, opcodes
 from helpers.resp import Connection, addresses, get
@@ -66,7 +67,7 @@ def reads_create_no_bucket(source, standby):
 
 def no_opcode_changes_it(source, standby):
     writes = re.findall(r'X\((\w+),.* (?:BOTH|CLIENT),.*(?:KEY_WRITE|KEY_UPDATE|HAS_STEPS)', header('opcodes.h'))
-    equal(len(writes) >= 7, True)
+    claim(len(writes), '>=', 7)
     for name, number, body, permission in opcodes():
         if permission == 'ANYONE' or name in ('WAIT', 'WATCH'):
             continue
@@ -80,7 +81,7 @@ def no_opcode_changes_it(source, standby):
 def no_change_of_the_catalog_is_accepted(source, standby):
     table = header('msg_catalog.h').partition('CATALOG_KINDS')[0]
     kinds = re.findall(r'\tCATALOG_(?!ARCHIVE|STANDBY)(\w+) =\s+(\d+)', table)
-    equal(len(kinds) >= 19, True)
+    claim(len(kinds), '>=', 19)
     with contextlib.closing(Wire(nodes(standby)[0])) as link:
         for name, kind in kinds:
             item = {1: int(kind), 2: b'sessions', 3: 2, 4: 4, 8: 1, 12: b'hash', 14: b'admin', 15: 1, 18: b'p'}

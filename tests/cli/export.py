@@ -10,6 +10,7 @@ import signal
 import subprocess
 import sys
 
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 from helpers.membership import PATIENCE, Node
 from helpers.node_state import stall_moves_to
@@ -59,7 +60,7 @@ def a_replica_that_missed_writes_does_not_decide(kvctl, kvd):
         c.start('n1')
         for words in (['export'], ['scan', '-c', 'strong']):
             code, _, talk = c.run(*words)
-            equal(code != 0, True)
+            claim(code, '!=', 0)
             contains(talk, 'needs a quorum')
         equal(len(export(c, '-c', 'eventual')), 600)
         c.start('n2')

@@ -11,6 +11,7 @@ import sys
 import threading
 
 from helpers.archive_tools import PATIENCE, SLOW
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, pause, run_tests, wait_for
 from helpers.redis_source import await_round, follow, free_port, redis_server, switch, tls_server
 from helpers.resp import Connection, addresses
@@ -167,7 +168,9 @@ def nor_does_it_wipe_the_next_database_of_a_pass(_):
 def a_server_that_refuses_tracking_is_not_called_old(c):
     with redis_server(c, '--rename-command', 'CLIENT', '') as (_, address):
         code, _, talk = c.run('load', f'redis://{address}/10', '--follow')
-        equal((code, 'Redis 6' in talk, 'load without --follow' in talk), (1, False, True))
+        equal(code, 1)
+        claim('Redis 6', 'not in', talk)
+        claim('load without --follow', 'in', talk)
 
 
 def the_comparison_finds_each_difference(c):

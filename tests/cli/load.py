@@ -15,6 +15,7 @@ import subprocess
 import sys
 import zipfile
 
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 
 BUCKETS = itertools.count(1)
@@ -109,7 +110,7 @@ def a_header_is_skipped_and_names_the_columns(c):
     refused(c, 'a.csv', 'key,value,ttl\nk,v,60\n', 'no unit', '--ttl-column')
     refused(c, 'a.csv', 'key,value,value\nk,v,w\n', 'columns 2 and 3')
     rows = check(c, 'a.csv', 'key,value,ttl_ms\nk,v,600000\n', {'k': 'v'}, '--header', 'yes')
-    equal(0 < rows[0]['ttl_ms'] <= 600000, True)
+    claim(0, '<', rows[0]['ttl_ms'], '<=', 600000)
 
 
 def a_header_may_name_the_type(c):
@@ -141,7 +142,7 @@ def tsv_has_titles_and_headers_as_csv_has(c):
 def columns_and_numbers_are_read_as_spreadsheets_write_them(c):
     for column, number in ('Ttl Ms', '8.64E+07'), ('TTL (ms)', '"86,400,000"'), ('ttlMs', '86400000.00'):
         rows = check(c, 'a.csv', f'key,value,{column}\nk,v,{number}\n', {'k': 'v'}, '--header', 'yes')
-        equal(86_000_000 < rows[0]['ttl_ms'] <= 86_400_000, True)
+        claim(86_000_000, '<', rows[0]['ttl_ms'], '<=', 86_400_000)
     refused(c, 'a.csv', 'key,value,ttl_ms\nk,v,3.000\n', '"3.000"')
     refused(c, 'a.csv', 'key,value,fence\nk,v,1.79E+18\n', 'rounded')
 
@@ -170,7 +171,7 @@ def what_tsv_leaves_open_is_reported_with_its_flag(c):
     check(c, 'a.tsv', 'a\t"b"\n', {'a': '"b"'}, says=['quotes', '--quotes yes'])
     check(c, 'a.tsv', 'a\t"b"\n', {'a': 'b'}, '--quotes', 'yes')
     rows = check(c, 'a.tsv', 'a\tb\t420000\n', {'a': 'b'}, says=['third column', 'TTL', '--ttl-column no'])
-    equal('ttl_ms' in rows[0], True)
+    claim('ttl_ms', 'in', rows[0])
     equal(check(c, 'a.tsv', 'a\tb\t42\n', {'a': 'b'}, '--ttl-column', 'no'), [{'key': 'a', 'value': 'b'}])
     check(c, 'a.tsv', 'a\tC:\\temp\n', {'a': 'C:\temp'}, says=['escapes', '--escapes no'])
     paths = 'a\tC:\\temp\nb\tC:\\Users\n'

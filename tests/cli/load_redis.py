@@ -13,6 +13,7 @@ import socket
 import sys
 import threading
 
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests
 from helpers.redis_source import free_port, redis_server, tls_server
 from helpers.resp import REDIS_SERVER, Connection, addresses
@@ -33,7 +34,7 @@ def strings_arrive_with_their_ttls_where_redis_clients_look(c, source, address):
         equal(r('XINFO', 'GROUPS', 'stream'), source('XINFO', 'GROUPS', 'stream'))
         equal(r('MGET', *strings), list(strings.values()))
         equal(r.pipeline([['DBSIZE'], ['TTL', 'key1']]), [':1004', ':-1'])
-        equal(4500 < int(r('TTL', 'brief')[1:]) <= 5000, True)
+        claim(4500, '<', int(r('TTL', 'brief')[1:]), '<=', 5000)
 
 
 def collections_arrive_whole(c, source, address):
@@ -68,7 +69,8 @@ def a_key_that_kvd_cannot_store_is_reported_and_the_rest_is_loaded(c, source, ad
     source.pipeline([['SELECT', 6], ['SET', 'large', b'x' * (8 * 2**20 + 1)], ['SET', '', 1], ['SET', 'small', 1],
                      ['SETRANGE', 'huge', 2**24, 'x']])
     code, out, talk = c.run('load', f'redis://{ENCODED}@{address}/6', '-o', 'json')
-    equal((code != 0, json.loads(out)['records'], json.loads(out)['failed']), (True, 1, 2))
+    claim(code, '!=', 0)
+    equal((json.loads(out)['records'], json.loads(out)['failed']), (1, 2))
     contains(talk, 'large: TOO_LARGE')
     contains(talk, 'huge: the value has 16777217 bytes')
 
@@ -222,7 +224,8 @@ def the_dry_run_agrees_with_the_redis_port(c, *_):
                 reply = str(r(*words))
                 if 'unknown command' in reply or 'unknown subcommand' in reply:
                     lacking.add(name)
-        equal((len(lacking) > 30, refused(c, f'redis://{address}', 'command') ^ lacking), (True, set()))
+        claim(len(lacking), '>', 30)
+        equal(refused(c, f'redis://{address}', 'command') ^ lacking, set())
 
 
 def errors_say_what_to_do_and_do_not_show_the_password(c, source, address):

@@ -11,6 +11,7 @@ import shutil
 import subprocess
 import sys
 
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 
 
@@ -78,7 +79,7 @@ def a_refused_restore_does_not_advise_a_retry(kvctl, kvd):
     equal(code, 11)
     contains(talk, '--yes')
     contains(talk, 'nothing was restored')
-    equal('run it again' in talk, False)
+    claim('run it again', 'not in', talk)
 
 
 def a_failed_condition_has_the_words_that_older_kvctl_looks_for(kvctl, kvd):

@@ -11,6 +11,7 @@ import shutil
 import subprocess
 import sys
 
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests
 
 LONG = 'n1.' + 'x' * 63 + '.example'
@@ -96,7 +97,7 @@ def an_added_host_shares_the_keys_and_forms_nothing(c):
     check_node(c, 'db5', '-verify_hostname')
     now = files(c)
     equal(now['prod/nodes/db5/storage.key'], now['prod/storage.key'])
-    equal(b'initial_nodes' in now['prod/nodes/db5/kvd.yaml'], False)
+    claim(b'initial_nodes', 'not in', now['prod/nodes/db5/kvd.yaml'])
 
 
 def an_added_host_gets_the_settings_that_most_others_have(c):

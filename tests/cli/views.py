@@ -9,6 +9,7 @@ import struct
 import sys
 import termios
 
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 from helpers.node_state import status_json
 from helpers.terminal import Terminal
@@ -21,7 +22,7 @@ def top_fits_a_small_terminal_and_quits_on_q(ctl):
             for _ in range(3):  # the first ones may have been drawn for the size before
                 screen = terminal.expect('Press q to quit.')
             equal([line for line in screen[screen.index('3 of 3'):].split('\n') if len(line) > 80], [])
-            equal(screen.count('\n') < lines, True)
+            claim(screen.count('\n'), '<', lines)
             for title in ('IN_FLIGHT', 'STRONG_WRITES', 'NET_OUT/S') if lines == 24 else ('IN_FLIGHT', 'more rows'):
                 contains(screen, title)
         terminal.send('q')

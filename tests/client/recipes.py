@@ -15,6 +15,7 @@ import subprocess
 import sys
 import urllib.request
 
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 
 SHORT_TTL_MS, LONG_TTL_MS, PATIENCE = 2000, 60000, 120
@@ -73,7 +74,7 @@ class Recipes(Cluster):
     def stories(self, recipe):
         """Begins one story for each step that the recipe takes undisturbed, and for each signal."""
         count = steps_of(self.drive(recipe, recipe))
-        equal(count >= 5, True)
+        claim(count, '>=', 5)
         return [self.pool.submit(self.story, recipe, number, step)
                 for number in SIGNALS for step in range(1, count + 1)]
 
@@ -156,7 +157,7 @@ def all_callers_of_a_handler_get_one_result(ctl):
         lines = story.before + story.successor + story.after
         stored = [line[1] for line in story.before + story.successor if line[0] == 'ran'][-1]
         equal({line[1] for line in lines if line[0] == 'got'}, {stored})
-        equal(sum(line[0] == 'ran' for line in lines) <= 2, True)
+        claim(sum(line[0] == 'ran' for line in lines), '<=', 2)
     stories = ctl.check_stories('once', check)
     equal({len(story.successor) for story in stories}, {1, 2})
     for driver in [ctl.drive('once', 'crowd') for _ in range(6)]:
@@ -169,7 +170,7 @@ def check_sagas(ctl, recipe, state, effects):
     def check(story):
         lines = story.before + story.successor
         equal([effect for effect, _ in itertools.groupby(line[0] for line in lines)], effects)
-        equal(len(lines) + len(story.after) <= len(effects) + 1, True)
+        claim(len(lines) + len(story.after), '<=', len(effects) + 1)
         equal(all(int(late[1]) < int(line[1]) for late in story.after for line in story.successor), True)
     stories = ctl.check_stories(recipe, check)
     equal(any(story.after for story in stories), True)
@@ -197,7 +198,7 @@ def kvctl_finds_a_stuck_saga_which_outlives_the_ttl_of_its_bucket(ctl):
     equal([(step['state'], step['output']) for step in steps],
           [('compensating', 'x'), ('compensated', ''), ('skipped', '')])
     contains(ctl.must('saga', 'show', 'order', 'id', '--bucket', 'brief').decode(), 'Failed at b: out of stock')
-    equal(int(ctl.must('ttl', 'kv-saga/order/state/id', '--bucket', 'brief')) > 365 * 86400 * 1000, True)
+    claim(int(ctl.must('ttl', 'kv-saga/order/state/id', '--bucket', 'brief')), '>', 365 * 86400 * 1000)
     equal(ctl.run('saga', 'show', 'order', 'id')[0], 3)
     ctl.must('put', 'kv-saga/order/state/alien', 'data', '--bucket', 'brief')
     code, out, talk = ctl.run('saga', 'ls', 'order', '--bucket', 'brief', '-o', 'raw')
@@ -280,7 +281,8 @@ def a_saga_refuses_outputs_that_its_record_cannot_hold(ctl):
 def a_finished_saga_has_no_fence_that_would_keep_it_on_disk(ctl):
     steps_of(ctl.drive('saga', 'purged'))
     copies = ctl.must('explain', 'kv-saga/purged/state/id', '-o', 'json')
-    equal((b'"lineage"' in copies, b'"fence"' in copies), (True, False))
+    claim(b'"lineage"', 'in', copies)
+    claim(b'"fence"', 'not in', copies)
 
 
 def the_examples_run(ctl):

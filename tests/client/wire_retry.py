@@ -8,6 +8,7 @@ import socket
 import struct
 import sys
 
+from helpers.claims import claim
 from helpers.cluster import Cluster, equal, run_tests, wait_for
 from helpers.wire import (ACKS_ALL, BYTES, COMMITTED, EVENTUAL, FIXED64, NOT_APPLIED, STRONG, VARINT, decode,
                           varint, xxh3)
@@ -107,7 +108,7 @@ def the_hash_tells_an_empty_value_from_one_that_a_failed_cas_left_out(c):
             reply = c.send(node, CAS, c.new_write(key, has_expected=1), b'new')
             equal((reply['status'], reply['version_hlc']), (CONDITION_FAILED, version))
             equal(reply['value_hash'], xxh3(value))
-            equal(reply['value'] in (value, b''), True)
+            claim(reply['value'], 'in', (value, b''))
 
 
 def the_reserved_opcodes_are_not_served(c):

@@ -18,6 +18,7 @@ import threading
 
 from helpers.archive_tools import PATIENCE, SLOW, Background, await_commits, once
 from helpers.archives import add_user, fails
+from helpers.claims import claim
 from helpers.cluster import Cluster, Skipped, contains, equal, pause, run_tests, wait_for
 from helpers.large_collections import PAD, another, cluster, create, exported, lines, load, same, sample, usage
 from helpers.redis_source import redis_server
@@ -86,7 +87,7 @@ def no_scan_watch_or_count_shows_a_page(c):
     with Connection(addresses(c)[0]) as r:
         r('SELECT', 'data')
         equal((r('DBSIZE'), len(r('KEYS', '*'))), (f':{len(DATA)}', len(DATA)))
-        equal(r('LRANGE', 'large/list', 0, -1) == [item.encode() for item in DATA['large/list']], True)
+        claim(r('LRANGE', 'large/list', 0, -1), '==', [item.encode() for item in DATA['large/list']])
         contains(r('SET', b'\xff\xffkvd.page:' + b'1' * 32, 'x'), 'reserved')
     wait_for('the counts', lambda: (row := usage(c, 'data'))['keys'] == len(DATA) and row['bytes'] > 400_000)
     wait_for('the nodes', lambda: {node['keys'] for node in c.json('status')['nodes']} == {len(DATA)})
@@ -105,7 +106,8 @@ def a_program_gets_the_whole_value_or_a_clear_status(c):
         fails(c, TOO_LARGE, 'kvctl export', command, 'large/set', *where)
     equal(c.must('ttl', 'large/set', *where), b'-1\n')
     failed = c.json('cas', 'large/set', 'x', '--if-absent', *where, codes=(4,))
-    equal((failed['present_type'], 'present_value' in failed), ('set', False))
+    equal(failed['present_type'], 'set')
+    claim('present_value', 'not in', failed)
 
 
 def kvctl_and_the_library_run_commands(c):
@@ -129,7 +131,7 @@ def kvctl_and_the_library_run_commands(c):
     equal(c.must(*command, '--', 'ZCOUNT', 'large/zset', '-inf', '0'), b'2\n')
     equal(c.must(*command, 'HMGET', 'c:hash', 'a', 'x', 'n'), b'b\\nc\n\n-1\n')
     equal(c.run(*command, 'HGET', 'c:hash', 'x')[:2], (NOT_FOUND, b''))
-    equal(int(c.must('ttl', 'c:hash', '--bucket', 'data', *SLOW)) > 0, True)
+    claim(int(c.must('ttl', 'c:hash', '--bucket', 'data', *SLOW)), '>', 0)
     for code, text, *words in [(REFUSED, 'WRONG_TYPE', 'LLEN', 'large/set'), (USAGE, 'not a command', 'GET', 'k'),
                                (REFUSED, 'WRONG_TYPE', 'SMOVE', 'large/set', 'c:hash', names[0]),
                                (USAGE, 'takes 2 arguments', 'HGET', 'k'),
@@ -154,7 +156,8 @@ def each_item_goes_to_one_waiter(c):
             waiter.ends_well()
         equal(sorted(waiter.marks()[0]['reply'] for waiter in waiters), [['c:jobs', job] for job in 'abc'])
         left.process.terminate()
-        equal((left.process.wait(PATIENCE) != 0, 'applied' in left.talk()), (True, False))
+        claim(left.process.wait(PATIENCE), '!=', 0)
+        claim('applied', 'not in', left.talk())
     for reply, *words in [(3, 'ZADD', 'c:z', 1, 'a', 2, 'b', 3, 'c'), (['c:z', 'c', '3'], 'BZPOPMAX', 'c:z', 0),
                           (['c:z', 'a', '1'], 'BZPOPMIN', 'c:none', 'c:z', 0), (1, 'RPUSH', 'c:a', 'x'),
                           (['c:z', [['b', '2']]], 'BZMPOP', 0, 1, 'c:z', 'MIN'),
@@ -240,7 +243,8 @@ def a_standby_that_is_promoted_within_a_mark_has_whole_collections(c):
                     continue
                 follower.kill()
                 standby.must('archive', 'promote', '--without-archive', *SLOW)
-                equal((exported(standby, 'data') in allowed, has_log(r, 0), has_log(r, 1)), (True, False, False))
+                claim(exported(standby, 'data'), 'in', allowed)
+                equal((has_log(r, 0), has_log(r, 1)), (False, False))
 
 
 def an_earlier_archiver_gets_the_whole_value_or_a_clear_status(c):
@@ -265,7 +269,7 @@ def a_command_that_changes_no_item_still_sets_its_ttl_and_token(c):
         equal(do(c, 'SCARD', key, bucket='idle'), count)
         if count:
             fails(c, REFUSED, 'WRONG_TYPE', 'do', 'LPOP', key, '--ttl', '1s', *where)
-            equal(int(c.must('ttl', key, *where)) > 3_000_000, True)
+            claim(int(c.must('ttl', key, *where)), '>', 3_000_000)
 
 
 def the_largest_items_that_a_command_can_add_are_loaded_again(c):
@@ -278,7 +282,7 @@ def the_largest_items_that_a_command_can_add_are_loaded_again(c):
             r('DEL', 'stream', 'z')
             new.must('load', '-', '--bucket', 'redis', *SLOW, stdin=rows)
             again = new.must('export', '--bucket', 'redis', *SLOW)
-            equal(sorted(again.splitlines()) == sorted(rows.splitlines()), True)
+            claim(sorted(again.splitlines()), '==', sorted(rows.splitlines()))
         fails(new, TOO_LARGE, 'limits.value_size', 'do', 'SADD', 'set', 'x' * 65_536, '--bucket', 'redis', *SLOW)
 
 
@@ -296,7 +300,7 @@ def parts_arrive_together_or_not_at_all(c):
         wait_for('the sweep', lambda: usage(new, 'data')['bytes'] == 0, PATIENCE)
         new.must(*command, stdin=lines(rows), seconds=PATIENCE)
         got = [json.loads(line) for line in new.must('export', *SLOW).splitlines()]
-        equal([item for row in got for item in row['value']] == items, True)
+        claim([item for row in got for item in row['value']], '==', items)
         equal({(row['fence'], 4_000_000 < row['ttl_ms'] <= 5_000_000) for row in got}, {(7, True)})
         fails(new, 1, 'set TMPDIR', 'export', *SLOW, TMPDIR=new.path('none'))
         do(new, 'LTRIM', 'list', 0, 79)

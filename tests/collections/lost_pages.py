@@ -14,6 +14,7 @@ import sys
 
 from helpers.archive_tools import PATIENCE, SLOW, Background, once
 from helpers.archives import fails
+from helpers.claims import claim
 from helpers.cluster import Skipped, contains, equal, run_tests, wait_for
 from helpers.large_collections import PAD, another, cluster, create, exported, load, same, sample, usage
 from helpers.node_state import status_json
@@ -133,7 +134,7 @@ def both_copies_fail_their_checks_and_restore_what_is_left(c):
 
 
 def nothing_is_swept_before_the_repair(c):
-    equal(usage(c, 'other')['bytes'] > 10_000, True)
+    claim(usage(c, 'other')['bytes'], '>', 10_000)
 
 
 def two_repairs_at_once_keep_the_items_the_expiry_and_the_token(c):
@@ -147,8 +148,9 @@ def two_repairs_at_once_keep_the_items_the_expiry_and_the_token(c):
     for key, row in c.damaged.items():
         equal(len(values.get(key, [])), row['kept'])
     for key, before in c.values.items():
-        equal((len(values[key]) > COUNT / 2, {*map(tuple, values[key])} <= {*map(tuple, before)}), (True, True))
-        equal(4_000_000 < int(c.must('ttl', key, *DATA)) <= 5_000_000, True)
+        claim(len(values[key]), '>', COUNT / 2)
+        claim({*map(tuple, values[key])}, '<=', {*map(tuple, before)})
+        claim(4_000_000, '<', int(c.must('ttl', key, *DATA)), '<=', 5_000_000)
         fails(c, 4, 'fencing token', 'put', key, 'late', '--fence', '6', *DATA)
     for restored in c.restored:
         same(restored, values)
@@ -201,7 +203,9 @@ def a_node_that_was_catching_up_names_the_cause_and_can_be_repaired_alone(c):
         fails(lone, DAMAGED, CURE, 'do', 'HGETALL', 'hash', *DATA)
         kept = repair(lone)['hash']['kept']
         value = exported(lone, 'data')['hash']
-        equal((len(value), kept > len(names) / 4, set(value) <= {*names, 'last'}), (kept, True, True))
+        equal(len(value), kept)
+        claim(kept, '>', len(names) / 4)
+        claim(set(value), '<=', {*names, 'last'})
 
 
 def a_forced_promotion_asks_for_the_repair(c):
@@ -235,7 +239,8 @@ def a_forced_promotion_asks_for_the_repair(c):
         equal(is_flagged(standby), True)
         rebuilt = repair(standby)
         items = exported(standby, 'data').get('set', [])
-        equal((len(items), set(items) <= set(names)), (rebuilt['set']['kept'] if rebuilt else 250, True))
+        equal(len(items), rebuilt['set']['kept'] if rebuilt else 250)
+        claim(set(items), '<=', set(names))
 
 
 def main(kvctl, kvd):

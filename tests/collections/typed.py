@@ -9,6 +9,7 @@ import os
 import subprocess
 import sys
 
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 from helpers.resp import Connection, addresses
 
@@ -50,7 +51,8 @@ def kvctl_shows_collections_as_json(c):
     contains(c.run('explain', 'h', '--bucket', '20', '-o', 'json')[1], b'"type": "hash"')
     for words in ['incr', 'h'], ['append', 'h', 'x'], ['put', 'h', 'x', '--get']:
         code, _, talk = c.run(*words, *where)
-        equal((code, 'WRONG_TYPE' in talk), (11, True))
+        equal(code, 11)
+        claim('WRONG_TYPE', 'in', talk)
     c.must('expire', 'h', '1h', *where)
     equal(values_of(c.json('scan', *where)), VALUES)
 
@@ -96,7 +98,8 @@ def bad_collections_are_refused(c):
         contains(talk, words)
     parts = [{'key': 'k', 'type': 'stream', 'part': n, 'more': n < 2, 'value': [['1', ['f', 'v']]]} for n in (1, 2)]
     code, _, talk = c.run('load', '-', '--bucket', '50', *STRONG, stdin='\n'.join(map(json.dumps, parts)).encode())
-    equal((code, 'the same ID' in talk), (2, True))
+    equal(code, 2)
+    claim('the same ID', 'in', talk)
     c.must('config', 'set', 'limits.value_size', '8MiB')
     equal(c.json('scan', '--bucket', '50', *STRONG), [])
 
@@ -152,9 +155,9 @@ def a_new_cluster_takes_values_of_8_mib(c):
     value = os.urandom(8 * MIB)
     with Connection(addresses(c)[0]) as r:
         equal(r.pipeline([['SELECT', 'typed'], ['SET', 'large', value]]), ['+OK'] * 2)
-        equal(r.pipeline([['GET', 'large']] * 2) == [value] * 2, True)
+        claim(r.pipeline([['GET', 'large']] * 2), '==', [value] * 2)
         contains(r('APPEND', 'large', 'x'), 'exceeds')
-    equal(c.must('get', 'large', '--bucket', 'typed', *STRONG) == value, True)
+    claim(c.must('get', 'large', '--bucket', 'typed', *STRONG), '==', value)
 
 
 def main(kvctl, kvd):

@@ -8,6 +8,7 @@ import os
 import sys
 import threading
 
+from helpers.claims import claim
 from helpers.cluster import SEVERAL_SHARDS, Cluster, equal, run_tests
 from helpers.resp import connect, together
 
@@ -44,7 +45,7 @@ def crowd(c, ask, expected):
     grown = peak() - before
     print(f'# {results.count(expected)} of {CLIENTS} finished; {before >> 20} MiB grew by {grown >> 20}')
     equal(set(results) - {None}, {expected})
-    equal(grown < LIMIT + CLIENTS * SIZE * 2 // 3, True)
+    claim(grown, '<', LIMIT + CLIENTS * SIZE * 2 // 3)
 
 
 def count_items(c, *words):
@@ -110,7 +111,7 @@ def a_native_search_ends_while_its_list_changes(c):
             ended.set()
     together([churn, search])
     with connect(c) as r:
-        equal(r('LRANGE', 'list', 0, -1) == list(map(member, range(ITEMS))), True)
+        claim(r('LRANGE', 'list', 0, -1), '==', list(map(member, range(ITEMS))))
 
 
 TESTS = [unions_take_turns, so_do_reads_of_one_key, so_do_scripts_and_each_writes_once, so_do_native_reads,

@@ -17,7 +17,8 @@ import tempfile
 from xml.etree import ElementTree
 
 import builds
-from helpers.cluster import contains, equal
+from helpers.claims import claim
+from helpers.cluster import contains
 
 # The caller states the size of these.
 SIZED = ['kv_options', 'kv_scan_options', 'kv_ledger_options', 'kv_cluster_spec', 'kv_bucket_policy', 'kv_update',
@@ -65,7 +66,9 @@ def declarations(build):
 def layout_changes(old, new):
     """What abidiff does not see: macros, the use of padding, and all that lies behind a struct that has grown."""
     (old_structs, old_constants), (structs, constants) = declarations(old), declarations(new)
-    equal(('kv_entry' in old_structs, 'KV_OK' in old_constants, 'KV_ROW_MAX' in old_constants), (True, True, True))
+    claim('kv_entry', 'in', old_structs)
+    claim('KV_OK', 'in', old_constants)
+    claim('KV_ROW_MAX', 'in', old_constants)
     found = [f'{name} has changed' for name, value in old_constants.items() if constants.get(name) != value]
     for name, (old_size, old_members) in old_structs.items():
         size, members = structs.get(name, (0, {}))

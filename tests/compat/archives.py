@@ -10,6 +10,7 @@ import sys
 import builds
 from builds import PATIENCE, with_archives
 from helpers.archive_tools import SLOW, Background, await_commits, balances, export, once, open_bank, transfers
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal
 from stored_data import add_to_collections, assert_collections, finalize, start_as, wait_until_healthy
 
@@ -143,7 +144,7 @@ def either_archiver_carries_a_collection_in_pages(old, new):
             ctl.must('archive', 'restore', url, '--into', f'copy{step}', *where)
             ctl.kvctl = new.kvctl
             copy = ctl.json('get', 'list', '--bucket', f'copy{step}', *SLOW)['value']
-            equal(copy == ctl.json('get', 'list', *where)['value'], True)
+            claim(copy, '==', ctl.json('get', 'list', *where)['value'])
 
 
 @builds.at_levels(6, below=7)

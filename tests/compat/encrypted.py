@@ -19,6 +19,7 @@ import builds
 import stored_data
 from bank import IN_BANK
 from builds import PATIENCE, pid_of, with_catalog
+from helpers.claims import claim
 from helpers.cluster import contains, equal, wait_for
 from helpers.resp import Connection, addresses
 from stored_data import NODES
@@ -58,7 +59,7 @@ def assert_whole(ctl, expected, listed):
     equal(catalog(ctl, listed), listed)
     bank.assert_guarded(ctl)
     stored_data.wait_until_replicas_hold(ctl, expected)
-    equal(0 < int(ctl.must('ttl', 'brief', '--bucket', 'cache', '-c', 'strong')) <= stored_data.HOUR_MS, True)
+    claim(0, '<', int(ctl.must('ttl', 'brief', '--bucket', 'cache', '-c', 'strong')), '<=', stored_data.HOUR_MS)
     with Connection(addresses(ctl)[0]) as redis:
         equal(redis.pipeline([['AUTH', 'root', bank.password('root')], ['GET', 'from redis']]), ['+OK', b'x'])
 
@@ -172,7 +173,7 @@ def a_store_opens_after_a_crash_amid_transactions_and_its_cursors_go_on(old, new
             ctl.must('backup', 'create', 'upgraded')
         ctl.must('dev', 'down', '--dir', ctl.dir)
         stored_data.start_as(ctl, new)
-        equal(ctl.json('upgrade', 'status')['feature_level'] > old.level, True)
+        claim(ctl.json('upgrade', 'status')['feature_level'], '>', old.level)
         assert_not_lost(bank.audit(ctl), committed)
         assert_whole(ctl, expected, listed)
         for kvctl in old.kvctl, new.kvctl:

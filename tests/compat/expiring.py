@@ -15,6 +15,7 @@ import builds
 from builds import KEYS, PATIENCE
 from held_data import DERIVED_LEVEL, DUE_LEVEL, NODES, SLOW, UNAVAILABLE, assert_derived, derive, open_shop, stored
 from helpers.archive_tools import pause_briefly
+from helpers.claims import claim
 from helpers.cluster import equal, wait_for
 from helpers.resp import Connection, addresses, get
 from roll import Roll, Writer, end_node, start_node, writing
@@ -175,7 +176,7 @@ def keys_keep_their_ttls_through_an_upgrade_and_a_rollback_and_expire_by_the_due
             for node in NODES:
                 story.restart(node, signal.SIGTERM, new)
             level = story.levels()[1][0]
-            equal(level >= DUE_LEVEL, True)
+            claim(level, '>=', DUE_LEVEL)
             story.finalize(old, new, level)
             wait_for('the due index', story.is_indexed, PATIENCE)
             note('the due index is built')

@@ -12,6 +12,7 @@ import builds
 from builds import PATIENCE
 from held_data import (ANY, DERIVED_LEVEL, DETAILS_LEVEL, HELD_LEVEL, MERGE_LEVEL, NODES, PUTS, SLOW, TTL_S,
                        UNAVAILABLE, assert_derived, available, derive, open_shop, stored)
+from helpers.claims import claim
 from helpers.cluster import equal, wait_for
 from helpers.resp import Connection, addresses
 from roll import Roll, Writer, end_node, start_node, writing
@@ -148,7 +149,7 @@ def derived_writes_outlive_upgrades_and_rollbacks_and_land_after_the_finalize(ol
         for node in NODES[1:]:
             start_node(ctl, node, new)
         wait_for('the finalize', lambda: ctl.must('upgrade', 'finalize', *SLOW) is not None, PATIENCE)
-        equal(ctl.json('upgrade', 'status', codes=(UNAVAILABLE,))['feature_level'] >= MERGE_LEVEL, True)
+        claim(ctl.json('upgrade', 'status', codes=(UNAVAILABLE,))['feature_level'], '>=', MERGE_LEVEL)
         equal(available(ctl, 'n2', 'KV.WITH strong INCRBY contested 100', f'KV.WITH strong EXPIRE ended {TTL_S}'),
               [':101', ':1'])
         start_node(ctl, 'n1', new)

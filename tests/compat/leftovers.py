@@ -16,6 +16,7 @@ import sys
 import builds
 from builds import PATIENCE, pid_of
 from held_data import DUE_LEVEL
+from helpers.claims import claim
 from helpers.cluster import equal, pause, wait_for
 from helpers.resp import connect
 from helpers.store_rows import MONTH, NODES, Stores, refill_cache
@@ -92,14 +93,15 @@ class Story:
         with connect(self.ctl) as r:
             for writer, number in enumerate(self.acknowledged):
                 values = set(r('MGET', *self.group(writer)))
-                equal((len(values), int(min(values)) >= number), (1, True))
+                equal(len(values), 1)
+                claim(int(min(values)), '>=', number)
             ttls = r.pipeline([('TTL', key) for key in CACHED])
             equal([ttl for ttl in ttls if not MONTH < int(ttl[1:]) < 2 * MONTH], [])
 
     def await_pruning(self):
         left = self.stores.await_live()[0]['due index'].rows
         print(f'# {left} due rows are left')
-        equal(left > len(CACHED), True)
+        claim(left, '>', len(CACHED))
 
 
 @builds.at_levels(DUE_LEVEL, below=DUE_LEVEL + 1)
@@ -107,7 +109,7 @@ def stale_rows_go_and_open_transactions_end_through_an_upgrade_and_a_rollback(ol
     with old.cluster() as ctl:
         story = Story(ctl, old, new)
 
-        equal(story.leave_rows_and_locks()['due index'].excess > 0, True)
+        claim(story.leave_rows_and_locks()['due index'].excess, '>', 0)
         story.start(new)
         story.check()
         story.await_pruning()
@@ -125,7 +127,7 @@ def stale_rows_go_and_open_transactions_end_through_an_upgrade_and_a_rollback(ol
 
         # A journal is closed after that time.
         ctl.must('config', 'set', 'deletes.keep', '4h', '--timeout', '30s')
-        equal(story.leave_rows_and_locks()['unfinished keys'].rows > 0, True)
+        claim(story.leave_rows_and_locks()['unfinished keys'].rows, '>', 0)
         story.set_shards(3)
         story.start(new)
         story.check()

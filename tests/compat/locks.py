@@ -10,6 +10,7 @@ import sys
 
 import builds
 from builds import PATIENCE
+from helpers.claims import claim
 from helpers.cluster import contains, equal
 
 TIMEOUT = '--timeout', '20s'
@@ -41,7 +42,7 @@ def hand_over(ctl, first, second, number):
         equal(waiter.poll(), None)
     finally:
         holder.send_signal(number)
-    equal(int(finish(waiter)) > fence, True)
+    claim(int(finish(waiter)), '>', fence)
     holder.communicate(timeout=PATIENCE)
 
 

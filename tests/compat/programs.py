@@ -15,6 +15,7 @@ import urllib.request
 import builds
 from helpers import transcript
 from builds import CATALOG_LEVEL, PATIENCE
+from helpers.claims import claim
 from helpers.cluster import contains, equal
 
 # Commands whose standard output is data, which stays the same byte for byte unless it is a table.
@@ -51,7 +52,7 @@ def promised(command, block):
 def replay(old, new, kvctl):
     """Runs the commands of the released transcript against present nodes."""
     commands = transcript.blocks(read(old.source, 'tests/cli/golden.txt'))[1]
-    equal(len(commands) > 50, True)
+    claim(len(commands), '>', 50)
     with new.cluster(kvctl) as ctl:
         ctl.environment['KVCTL_DIR'] = ctl.dir
         transcript.prepare(ctl)
@@ -84,7 +85,8 @@ def the_present_scan_works_with_released_nodes_and_cursors(old, new):
             first = subprocess.run([old.kvctl, 'scan', '--keys-only', '-o', 'raw', '--limit', '15'], check=True,
                                    env=ctl.environment, capture_output=True, text=True, timeout=PATIENCE)
             rest = scan('--cursor', first.stderr.split('--cursor ')[1].split()[0])
-            equal((sorted({*first.stdout.split(), *rest}), len(rest) < len(keys)), (keys, True))
+            equal(sorted({*first.stdout.split(), *rest}), keys)
+            claim(len(rest), '<', len(keys))
             equal(sorted(scan()), keys)
             equal(scan('--from', 'k05', '--to', 'k30', '--reverse', '-c', 'strong'), keys[29:4:-1])
             equal(ctl.must('del', '--prefix', 'k1', '--yes', '-c', 'strong'), b'10\n')
@@ -119,7 +121,7 @@ def every_command_and_flag_is_still_there(old, new):
     everything = ['help', 'all'] if old.level >= builds.ARCHIVE_LEVEL else ['--help']
     listing = subprocess.check_output([old.kvctl, *everything], text=True)
     commands = [words.split() for words in re.findall(r'^  ([a-z]+(?: [a-z]+)?)(?:  | [A-Z\[])', listing, re.M)]
-    equal(len(commands) > 60, True)
+    claim(len(commands), '>', 60)
     for command in commands:
         equal((command, flags_lost(old.kvctl, new.kvctl, *command)), (command, set()))
     equal(flags_lost(old.kvd, new.kvd), set())

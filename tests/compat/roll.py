@@ -12,6 +12,7 @@ import select
 import signal
 
 from builds import PATIENCE, pid_of
+from helpers.claims import claim
 from helpers.cluster import contains, equal, wait_for
 
 LEVELS = ['-c', 'strong'], ['--acks', 'majority'], ['--acks', '1']
@@ -63,7 +64,7 @@ class Writer:
         equal(self.read(self.deleted), {})
         equal(self.sums, sorted(set(self.sums)))
         total = int(self.ctl.must('get', f'{self.name}/counter', '-c', 'strong', '--timeout', '30s'))
-        equal(max(len(self.sums), self.sums[-1]) <= total <= len(self.sums) + self.doubts, True)
+        claim(max(len(self.sums), self.sums[-1]), '<=', total, '<=', len(self.sums) + self.doubts)
 
 
 def runs(pid):
@@ -173,6 +174,6 @@ class Roll:
             self.verify()
             self.stop('n2', signal.SIGTERM)
             code, _, talk = self.ctl.run('dev', 'start', 'n2', '--dir', self.ctl.dir, KVD=old.kvd)
-            equal(code != 0, True)
+            claim(code, '!=', 0)
             contains(talk, f'feature level {level}')
             self.start('n2', new)

@@ -16,6 +16,7 @@ import bank
 import builds
 from builds import CATALOG_LEVEL
 from helpers.archive_tools import pause_briefly
+from helpers.claims import claim
 from helpers.cluster import equal
 from helpers.resp import Connection, addresses
 from roll import IN_DOUBT, Roll, Writer, writing
@@ -44,7 +45,7 @@ class Teller(Writer):
     def check(self):
         equal(self.failures, set())
         count = int(bank.audit(self.ctl)[bank.counter(self.name)])
-        equal(len(self.committed) <= count <= len(self.committed) + self.doubts, True)
+        claim(len(self.committed), '<=', count, '<=', len(self.committed) + self.doubts)
         for request in self.committed[::max(len(self.committed) // 10, 1)]:
             equal(self.ask('outcome', request), (0, b'committed\n'))
 

@@ -14,6 +14,7 @@ import threading
 
 import builds
 from builds import CATALOG_LEVEL, PATIENCE, before_catalog
+from helpers.claims import claim
 from helpers.cluster import contains, equal, wait_for
 from helpers.resp import assert_trees_match_records
 from stored_data import (HOUR_MS, NODES, add_to_collections, assert_collections, field, fill, finalize, load,
@@ -27,7 +28,7 @@ def assert_whole(ctl, expected, name):
     wait_until_replicas_hold(ctl, expected)
     equal(ctl.must('get', f'{name}/strong0', '-c', 'strong', '--timeout', '30s'), b'strong 0')
     equal(ctl.run('get', f'{name}/gone0', '-c', 'strong', '--timeout', '30s')[0], 3)
-    equal(HOUR_MS / 2 < int(ctl.must('ttl', f'{name}/ttl')) <= HOUR_MS, True)
+    claim(HOUR_MS / 2, '<', int(ctl.must('ttl', f'{name}/ttl')), '<=', HOUR_MS)
     equal(int(ctl.must('incr', f'{name}/counter', '--timeout', '30s')), 42)
 
 
@@ -100,7 +101,7 @@ def numbered_buckets_get_a_name_a_size_and_a_policy_in_place(old, new):
         ctl.kvctl = old.kvctl
         equal(ctl.run('put', 'late', 'x', '--bucket', '7')[0], 11)
         ctl.must('put', 'late', 'x', '--bucket', '7', '-c', 'strong', '--timeout', '30s')
-        equal(HOUR_MS / 2 < int(ctl.must('ttl', 'late', '--bucket', '7')) <= HOUR_MS, True)
+        claim(HOUR_MS / 2, '<', int(ctl.must('ttl', 'late', '--bucket', '7')), '<=', HOUR_MS)
         ctl.kvctl = new.kvctl
         ctl.must('bucket', 'drop', 'other', '--yes')
         for node in NODES:

@@ -7,6 +7,7 @@ import random
 
 import builds
 from builds import PATIENCE
+from helpers.claims import claim
 from helpers.cluster import equal, wait_for
 from helpers.resp import Connection, addresses
 
@@ -87,7 +88,8 @@ def assert_collections(ctl, count):
             equal((r('LRANGE', 'list', 0, -1), r('ZREVRANGE', 'zset', 0, -1)), (members, members))
             equal((set(r('SMEMBERS', 'set')), r('HLEN', 'hash')), (set(members), f':{count}'))
             equal(r('HMGET', 'hash', *members), [b'\xff%99d' % n for n in range(count)])
-            equal((0 < int(r('TTL', 'hash')[1:]) <= 3600, r('TTL', 'list')), (True, ':-1'))
+            claim(0, '<', int(r('TTL', 'hash')[1:]), '<=', 3600)
+            equal(r('TTL', 'list'), ':-1')
 
 
 def wait_until_healthy(ctl):

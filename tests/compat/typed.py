@@ -10,6 +10,7 @@ import sys
 
 import builds
 from builds import PATIENCE, restart
+from helpers.claims import claim
 from helpers.cluster import contains, equal, wait_for
 from helpers.redis_source import redis_server
 from helpers.resp import Connection, addresses
@@ -29,7 +30,8 @@ def run(ctl, build, *words, stdin=b'', **variables):
 
 
 def assert_refused(result):
-    equal((result[0], b'\x01\x01\x00\x00\x00' in result[1]), (REFUSED, False))
+    equal(result[0], REFUSED)
+    claim(b'\x01\x01\x00\x00\x00', 'not in', result[1])
     contains(result[2], 'holds a hash')
 
 
@@ -38,7 +40,9 @@ def an_upgrade_brings_collections_at_its_end_and_keeps_the_size_limit(old, new):
     with old.cluster(new.kvctl) as ctl:
         for node in 'n1', 'n2', 'n3', None:
             code, _, talk = ctl.run('load', '-', *STRONG, stdin=ROW)
-            equal((code, 'upgrade finalize' in talk, ctl.run('get', 'h', *STRONG)[0]), (2, True, 3))
+            equal(code, 2)
+            claim('upgrade finalize', 'in', talk)
+            equal(ctl.run('get', 'h', *STRONG)[0], 3)
             if node:
                 restart(ctl, node, new)
         wait_for('the new level', lambda: ctl.run('upgrade', 'finalize', '--timeout', '30s')[0] == 0, PATIENCE)

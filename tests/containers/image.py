@@ -9,6 +9,7 @@ import shutil
 import redis
 import yaml
 
+from helpers.claims import claim
 from helpers.cluster import Skipped, contains, equal
 from runtime import SOURCE, Container, children, must, read, write
 
@@ -30,7 +31,7 @@ def names_below(pid):
 def the_image_is_small_and_names_what_it_holds(w):
     size = int(must('du', '-sm', w.engine.image).split()[0])
     print(f'# {size} MiB')
-    equal(size < 100, True)
+    claim(size, '<', 100)
     packages = re.findall(r'^Package: (.*)$', read(w.engine.image + '/var/lib/dpkg/status'), re.M)
     equal({'kvd', 'kvctl', 'libc6', 'busybox', 'lua-cjson', 'curl'} - set(packages), set())
     equal([name for name in packages if not os.path.exists(f'{w.engine.image}/usr/share/doc/{name}/copyright')], [])
@@ -111,7 +112,7 @@ def a_node_stays_within_its_memory_with_more_data_than_that(w):
     equal({len(client.get(key)) for key in range(keys)}, {value_size})
     peak = int(re.search(r'VmHWM:\s*(\d+)', read(f'/proc/{node.first_process()}/status'))[1]) << 10
     print(f'# at most {peak // MIB} MiB')
-    equal(peak < limit, True)
+    claim(peak, '<', limit)
 
 
 def compose_accepts_its_file(w):

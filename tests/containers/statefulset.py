@@ -9,6 +9,7 @@ import threading
 
 import redis
 
+from helpers.claims import claim
 from helpers.cluster import contains, equal, wait_for
 from kubelet import NAMESPACE, Release, find, render
 from runtime import PATIENCE, Container, must, read
@@ -58,7 +59,7 @@ def connect(w, ordinal):
 
 
 def all_is_there(w):
-    equal(len(w.written) > 0, True)
+    claim(len(w.written), '>', 0)
     for ordinal in w.release.pods:
         equal(connect(w, ordinal).mget(w.written), w.written)
 
@@ -245,7 +246,7 @@ def a_pod_that_lost_its_volume_replaces_its_predecessor(w):
     shutil.rmtree(w.release.claims.pop('data-kvd-0'))
     w.release.scale()
     settle(w, 3)
-    equal(members(w)['kvd-0']['uuid'] != before, True)
+    claim(members(w)['kvd-0']['uuid'], '!=', before)
     all_is_there(w)
 
 

@@ -13,6 +13,7 @@ import struct
 import subprocess
 import sys
 
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 from helpers.disks import MIB, NODES, PATIENCE, data, export, load, make_rows, own_mounts, probes, store_files
 from helpers.resp import get
@@ -103,7 +104,7 @@ def the_errors_about_a_table_file_name_it_and_the_cure(kvctl, kvd):
         line = wait_for('the node to stop', last_words, PATIENCE)[0]
         for part in os.path.basename(path), 'kvctl help node replace':
             contains(line, part)
-        equal('restart the node' in line, False)
+        claim('restart the node', 'not in', line)
 
 
 def tear(path):

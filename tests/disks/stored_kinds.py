@@ -8,6 +8,7 @@ import sys
 
 from helpers.archive_tools import once
 from helpers.archives import url_of
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 from helpers.resp import PATIENCE, connect, get
 from helpers.store_rows import NODES, Stores, refill_cache
@@ -80,7 +81,8 @@ def a_row_that_the_table_lacks_is_found(c):
     c.kill('n1')
     for name in 'novelty', 'held', 'lives/1':
         code, unknown, _ = list_kinds(c, name)
-        equal((code, f': {name}\n' in unknown), (1, True))
+        equal(code, 1)
+        claim(f': {name}\n', 'in', unknown)
 
 
 if __name__ == '__main__':

@@ -5,7 +5,7 @@ import hashlib
 import re
 import sys
 
-from helpers.cluster import equal
+from helpers.claims import claim
 from helpers.wire import pack
 
 # Redis commands that touch no key.
@@ -41,7 +41,7 @@ def opcodes():
     """(name, number, request body, permission) of all that clients may send."""
     with open(sys.argv[3], encoding='utf-8') as file:
         rows = re.findall(r'X\((\w+), +(0x\w{4}), (\w+), +\w+, +(?:CLIENT|BOTH), +(\w+),', file.read())
-    equal(len(rows) > 30, True)
+    claim(len(rows), '>', 30)
     return [(name, int(number, 16), body, permission) for name, number, body, permission in rows]
 
 

@@ -24,6 +24,7 @@ import urllib.request
 
 import redis
 
+from helpers.claims import claim
 from helpers.cluster import CLONE_NEWNET, Skipped, contains, equal, run_tests, wait_for
 from helpers.s3_server import S3Server
 from machines import ENVIRONMENT, PATIENCE, USER, Network, packages
@@ -138,7 +139,7 @@ def it_has_tls_users_and_encryption_at_rest(w):
     shop = 'kvctl --cert-file prod/clients/shop/client.pem --key-file prod/clients/shop/client.key'
     equal(w.run(shop + ' get salary/ann').returncode, 9)
     contains(w.must(shop + ' --user admin --password-file prod/admin.password auth whoami'), 'admin')
-    equal(w.run('kvctl --context default -e db1:7001 --timeout 1s get cart/17').returncode in (0, 3), False)
+    claim(w.run('kvctl --context default -e db1:7001 --timeout 1s get cart/17').returncode, 'not in', (0, 3))
     w.must('kvctl put -c strong secret ' + 'conspicuous' * 3)
     equal([w.run(f'ssh {host} sudo grep -r conspicuous /var/lib/kvd').returncode for host in HOSTS[:3]], [1] * 3)
     contains(w.log('db1'), 'encrypted=yes')

@@ -10,6 +10,7 @@ import os
 import subprocess
 import sys
 
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, or_skip, run_tests, wait_for
 from helpers.resp import Connection, addresses
 
@@ -147,7 +148,8 @@ def the_default_ttl_goes_to_new_values_that_have_none(c):
                           ['PERSIST', 'kept'], ['INCR', 'kept'], ['TTL', 'kept']])[-1], ':-1')
     for key in 'eventual', 'strong', 'absent', 'set', 'incr':
         equal((key, HOUR_MS / 2 < ttl(c, key, 'brief') <= HOUR_MS), (key, True))
-    equal((ttl(c, 'before', 'brief'), ttl(c, 'own', 'brief') > HOUR_MS), (-1, True))
+    equal(ttl(c, 'before', 'brief'), -1)
+    claim(ttl(c, 'own', 'brief'), '>', HOUR_MS)
     c.must('expire', 'own', f'{1 << 47}ms', *there)  # KV_UPDATE_KEEP with KV_TTL_NEVER
     equal(ttl(c, 'own', 'brief'), -1)
 

@@ -9,6 +9,7 @@ import json
 import os
 import sys
 
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 from helpers.resp import Connection, addresses
 
@@ -79,7 +80,8 @@ def what_needs_no_transaction_leaves_its_database_as_it_is(c):
         equal(r.pipeline([['MULTI'], ['RENAME', 'a', 'b'], ['DISCARD'],
                           ['EVAL', "return redis.call('MGET', 'a', 'b')", 0]])[-1], [b'1', b'2'])
         equal(r.pipeline([['EVAL', "return redis.call('INCR', ARGV[1])", 1, 'a', i] for i in range(8)]), [':1'] * 8)
-        equal((11 in named(c), 'redis-db11' in namings(c)), (False, False))
+        claim(11, 'not in', named(c))
+        claim('redis-db11', 'not in', namings(c))
         equal(r.pipeline([['EVAL', "return redis.call('RENAME', 'a', 'c')", 0], ['GET', 'c']]), ['+OK', b'1'])
     equal(named(c)[11], 'redis-db11')
     wait_for('the log', lambda: 'redis-db11' in namings(c))
@@ -89,7 +91,7 @@ def a_long_pipeline_gets_advice_and_keeps_the_eventual_writes(c):
     with Connection(addresses(c)[0]) as r:
         equal(r.pipeline([['SELECT', 15], *(['SET', n, 1] for n in range(100))]), ['+OK'] * 101)
     wait_for('the advice', lambda: '--strong-writes' in namings(c, 'redis.pipeline_slow'))
-    equal(15 in named(c), False)
+    claim(15, 'not in', named(c))
 
 
 def a_select_in_a_block_or_a_script_names_the_database_that_it_selects(c):
@@ -137,7 +139,8 @@ def only_a_user_who_may_write_there_names_it(c):
     login = [['AUTH', 'ann', 'a long password']]
     contains(increment(c, 8, login=login), 'EXECABORT')
     equal(increment(c, 9, login=login), [':1', ':1'])
-    equal((8 in named(c), 9 in named(c)), (False, True))
+    claim(8, 'not in', named(c))
+    claim(9, 'in', named(c))
 
 
 def main(kvctl, kvd):

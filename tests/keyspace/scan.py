@@ -11,6 +11,7 @@ import os
 import subprocess
 import sys
 
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, or_skip, run_tests, wait_for
 from helpers.metrics import metric
 from helpers.resp import Connection, addresses
@@ -114,7 +115,7 @@ def redis_scan(nodes, *options):
     cursor, found, calls = b'0', [], 0
     while cursor != b'0' or calls == 0:
         cursor, keys = nodes[calls % len(nodes)]('SCAN', cursor, *options)
-        equal(int(cursor) < 2**53, True)
+        claim(int(cursor), '<', 2**53)
         found, calls = found + keys, calls + 1
     return found
 

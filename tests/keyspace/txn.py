@@ -15,6 +15,7 @@ import struct
 import sys
 import urllib.request
 
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 from helpers.resp import Connection, addresses
 
@@ -132,7 +133,7 @@ def steps_run_in_order_across_buckets(c):
           [None, -2, '-2', None, 2, None, None, None, '{"x":[0.1]}'])
     equal(results[3]['status'], 'NOT_FOUND')
     equal(c.json('get', 'a', '--bucket', 'bank', '-c', 'strong')['version'], results[1]['version'])
-    equal(0 < int(c.must('ttl', 'a', '--bucket', 'bank')) <= 3600000, True)
+    claim(0, '<', int(c.must('ttl', 'a', '--bucket', 'bank')), '<=', 3600000)
     equal(c.must('get', 'log', '--bucket', 'other', '-c', 'strong'), b'xy')
     equal(values(c, 'gone', 'log'), [None, None])
 
@@ -179,7 +180,7 @@ def limits_and_other_buckets_are_refused_with_the_reason(c):
                               ([many[0], op('put', 'big', value='x' * 8400000)], 'bank',
                                '"big" has 8400000 bytes, but limits.value_size is 8388608')):
         code, _, talk = c.run('txn', '-', stdin=json.dumps({'bucket': bucket, 'then': then}).encode())
-        equal(code in (0, 4, 8), False)
+        claim(code, 'not in', (0, 4, 8))
         contains(talk, why)
     contains(c.run('txn', json.dumps(many[:1]))[2], 'then[0] has no bucket')
     equal(values(c, 'many0', 'large0'), [None, None])
@@ -267,7 +268,7 @@ def redis_commands_beyond_the_limits_run_key_by_key_but_multi_aborts(c):
         replies = r.pipeline([['MSET', *[word for key in keys[:17] for word in (key, large)]],
                               ['MGET', *keys[:5], keys[0]], ['EXISTS', *keys[:17]], ['SET', keys[0], 1],
                               ['DEL', *keys[:17]]])
-        equal(replies == ['+OK', [large] * 6, ':17', '+OK', ':17'], True)
+        claim(replies, '==', ['+OK', [large] * 6, ':17', '+OK', ':17'])
         for queued in ([['SET', key, 1] for key in keys], [['SET', key, large] for key in keys[:20]],
                        [['INCR', keys[0]]] * 20001, [['SET', keys[0], 1], ['FLUSHDB']]):
             contains(r.pipeline([['MULTI']] + queued + [['EXEC']])[-1], 'EXECABORT')
@@ -338,7 +339,7 @@ def each_step_needs_its_grant_and_counts_towards_rate_limits(c):
         wait_for('the limit', lambda: str(r('MGET', 'own/a', 'own/b')).startswith('-TRYAGAIN bucket other'))
     document = json.dumps([op('put', 'own/a', value='1'), op('get', 'foreign')])
     code, _, talk = c.run('txn', document, '--bucket', 'bank')
-    equal(code != 0, True)
+    claim(code, '!=', 0)
     contains(talk, 'needs read access to the key "foreign"')
 
 

@@ -15,6 +15,7 @@ import threading
 import urllib.request
 
 from helpers.backups import parts, read_backup
+from helpers.claims import claim
 from helpers.cluster import SEVERAL_SHARDS, Cluster, contains, equal, pause, run_tests, wait_for
 from helpers.resp import Connection, addresses
 from helpers.watches import watch
@@ -136,7 +137,7 @@ def the_largest_transaction_commits_with_default_settings_beside_small_ones(c):
             wait_for('its locks', lambda: running.done() or metric(c, 0, 'kvd_txn_locks') > 100, 60)
             before = len(replies)
             told = committed(running.result())
-            equal(len(replies) - before > 1, True)
+            claim(len(replies) - before, '>', 1)
     equal(set(replies), {'+OK'})
     equal(len(told['results']), KEYS)
     equal(c.must('outcome', told['id'], '--timeout', '30s'), b'committed\n')
@@ -242,7 +243,7 @@ def quotas_and_rate_limits_count_all_of_it(c):
         wait_for('the limit', lambda: str(r('GET', 'a')).startswith('-TRYAGAIN'))
         wait_for('a token', lambda: r('MSET', *pairs(keys, keys)) == '+OK')
         wait_ms = int(r('GET', 'a').split('retry in ')[1].split()[0])
-        equal(wait_ms > 0.9 * PARTED * 1000, True)
+        claim(wait_ms, '>', 0.9 * PARTED * 1000)
 
 
 def a_backup_has_each_transaction_whole(c):
@@ -256,7 +257,8 @@ def a_backup_has_each_transaction_whole(c):
                 equal({node['state'] for node in own.json('backup', 'create', name)['nodes']}, {'done'})
         for name in 'first', 'second':
             code, rows, talk = read_backup(own, *parts(own, name, NODES[1:]))
-            equal((code, 'in part' in talk), (0, False))
+            equal(code, 0)
+            claim('in part', 'not in', talk)
             same(sorted(row['key'] for row in rows), keys)
             equal(len({row['value'] for row in rows}), 1)
 

@@ -11,6 +11,7 @@ import os
 import signal
 import sys
 
+from helpers.claims import claim
 from helpers.cluster import SEVERAL_SHARDS, Cluster, contains, equal, pause, run_tests, wait_for
 from helpers.resp import PATIENCE, Connection, addresses, module
 from helpers.users import add_user, enable, login
@@ -38,7 +39,7 @@ def events_show_the_present_state_and_then_every_kind_of_change(c):
         equal(json.loads(w.until('"delete"')[-1])['key'], 'e/old')
         c.must('expire', 'e/new', '100ms')
         last = one.until('\te/new\n')[-1]
-        equal(last in ('expire\te/new\n', 'delete\te/new\n'), True)
+        claim(last, 'in', ('expire\te/new\n', 'delete\te/new\n'))
         one.process.send_signal(signal.SIGINT)
         code, talk = one.end()
         equal(code, 130)
@@ -131,12 +132,13 @@ def dropping_the_bucket_ends_the_watch(c):
     with watch(c, '', '--bucket', 'doomed') as w:
         c.must('bucket', 'drop', 'doomed', '--yes')
         code, talk = w.end()
-        equal((code, 'continue with' in talk), (11, False))
+        equal(code, 11)
+        claim('continue with', 'not in', talk)
 
 
 def await_message(r, expected):
     while (message := r.read()) != expected:
-        equal(message[0] in (b'message', b'pmessage'), True)
+        claim(message[0], 'in', (b'message', b'pmessage'))
 
 
 def subscriptions_reply_as_in_redis(c):
@@ -244,7 +246,7 @@ def redis_py_follows_a_prefix(c):
         equal(next(messages), {'type': 'pmessage', 'pattern': b'__keyspace@0__:user:*',
                                'channel': b'__keyspace@0__:user:1', 'data': b'set'})
         r.pexpire('user:1', 100)
-        equal(next(m['data'] for m in messages if m['data'] != b'set') in (b'expired', b'del'), True)
+        claim(next(m['data'] for m in messages if m['data'] != b'set'), 'in', (b'expired', b'del'))
 
 
 def the_example_follows_its_configuration_while_a_node_is_killed(c):

@@ -14,6 +14,7 @@ import subprocess
 import sys
 
 from helpers.certificates import Encrypted
+from helpers.claims import claim
 from helpers.cluster import Skipped, equal, pause
 from helpers.node_state import pid_of
 from helpers.resp import address_of, addresses, wait_until_serving
@@ -80,7 +81,7 @@ def survive(c, fault, numbers, start_client, group):
             queue.drain()
             queue.run_each_kind()
         else:
-            equal(port_of(one) == first, False)
+            claim(port_of(one), '!=', first)
 
     def settings(user):
         return json.dumps({'sentinels': [{'host': host, 'port': port} for host, port in addresses(c)],

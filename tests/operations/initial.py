@@ -14,6 +14,7 @@ import subprocess
 import sys
 import tempfile
 
+from helpers.claims import claim
 from helpers.cluster import SEVERAL_SHARDS, Cluster, Skipped, contains, equal, run_tests, wait_for
 
 POD_USER, POD_GROUP, PATIENCE = 1000680000, 1000680001, 120
@@ -182,7 +183,7 @@ def an_operator_may_start_again_and_doctor_reports_the_old_cluster(c):
         return {finding['rule'] for finding in report.get('findings', [])}
     c.must('cluster', 'init', *c.peers[:3], '--partitions', '16')
     c.await_members(3)
-    equal('cluster.foreign' in rules(0), False)
+    claim('cluster.foreign', 'not in', rules(0))
     c.up(3)
     for n in 0, 3:
         wait_for('the finding', lambda: 'cluster.foreign' in rules(n), PATIENCE)

@@ -15,6 +15,7 @@ import signal
 import socket
 import sys
 
+from helpers.claims import claim
 from helpers.cluster import contains, equal, run_tests, wait_for
 from helpers.disks import probes
 from helpers.nodes import Nodes, closed_port
@@ -71,7 +72,7 @@ def no_node_answers_for_another_at_its_address(*programs):
         c.kill('n3')
         fails(c, UNAVAILABLE, 'n3', 'health', '--node', 'n3')
         fails(c, UNAVAILABLE, 'leads to another node', 'config', 'set', 'log.level', 'warn', '--node', 'n2', *SLOW)
-        equal(b'warn' in c.retry('config', 'get', 'log.level', '--node', 'n1', '-o', 'raw'), False)
+        claim(b'warn', 'not in', c.retry('config', 'get', 'log.level', '--node', 'n1', '-o', 'raw'))
         await_states(c, 'up', 'up, out of reach', 'down')
 
 
@@ -116,7 +117,7 @@ def a_peer_address_on_loopback_is_named(*programs):
         contains(c.log('n2'), 'event=listen.loopback port=peer')
         fails(c, REFUSED, 'list every node', 'cluster', 'init', '127.0.0.1:1', '-e', c.address('n2'), *SLOW)
         c.start('n1')
-        equal('listen.loopback' in c.log('n1'), False)
+        claim('listen.loopback', 'not in', c.log('n1'))
         fails(c, REFUSED, 'it is on loopback', 'cluster', 'init', elsewhere, '-e', c.address('n1'), *SLOW)
 
 

@@ -13,6 +13,7 @@ import subprocess
 import sys
 
 from helpers.certificates import Encrypted, certify
+from helpers.claims import claim
 from helpers.cluster import contains, equal, run_tests, wait_for
 from helpers.doctor import CONTROL_SIZE, PATIENCE, SYNC_DELAY_AT, restart, rules, wait_until_healthy
 from helpers.encryption import KEY_VARIABLE, make_key
@@ -98,7 +99,7 @@ def certificates_are_reloaded_through_a_swapped_link_but_not_half_written(c):
 def a_cluster_in_which_only_some_nodes_encrypt_is_warned_about(c):
     wait_until_healthy(c)
     contains(c.must('status').decode(), 'TLS: on; encryption at rest: off')
-    equal('encryption.mixed' in rules(c), False)
+    claim('encryption.mixed', 'not in', rules(c))
     key = {KEY_VARIABLE: make_key(c, 'key')}
     c.kill('n3')
     subprocess.run([c.environment['KVD'], '--config', os.path.join(c.dir, 'n3', 'kvd.yaml'), '--encrypt'],

@@ -9,6 +9,7 @@ import os
 import signal
 import sys
 
+from helpers.claims import claim
 from helpers.cluster import SEVERAL_SHARDS, Cluster, contains, equal, pause, run_tests, wait_for
 from helpers.node_state import pid_of
 from helpers.resp import Connection, addresses, encode
@@ -144,9 +145,9 @@ def a_subscriber_that_does_not_read_is_disconnected_and_delays_nobody(c):
         counts = []
         while len(counts) < 40 and ':1' not in counts:
             counts.append(r('PUBLISH', 'big', message))
-            equal(quick.read()[2] == message, True)
+            claim(quick.read()[2], '==', message)
         equal((counts[0], counts[-1]), (':2', ':1'))
-        equal(len(until_closed(slow)) < len(counts), True)
+        claim(len(until_closed(slow)), '<', len(counts))
 
 
 def a_subscriber_whose_node_missed_messages_is_disconnected(c):

@@ -9,6 +9,7 @@ import shutil
 import subprocess
 import sys
 
+from helpers.claims import claim
 from helpers.cluster import Cluster, Skipped, contains, equal, run_tests
 from helpers.resp import PATIENCE, addresses, encode, module
 
@@ -51,7 +52,7 @@ def redis_benchmark_runs_the_string_commands(c):
               '-n', '160', '-c', '4', '-P', '8', '--csv')
     equal([row['test'].split()[0] for row in csv.DictReader(out.splitlines())],
           ['PING_INLINE', 'PING_MBULK', 'SET', 'GET', 'INCR', 'MSET'])
-    equal(int(c.must('get', 'counter:__rand_int__', '--bucket', '1', '-c', 'strong')) >= 160, True)
+    claim(int(c.must('get', 'counter:__rand_int__', '--bucket', '1', '-c', 'strong')), '>=', 160)
 
 
 def redis_py_works(c):
@@ -94,7 +95,8 @@ def django_caches_work(c):
     cache.set('user', {'name': 'Ada'}, timeout=500)
     equal((cache.get('user'), cache.add('user', 1), cache.add('n', 1)), ({'name': 'Ada'}, False, True))
     equal((cache.incr('n'), cache.decr('n', 5), cache.get_or_set('lazy', lambda: 7)), (2, -3, 7))
-    equal((0 < cache.ttl('user') <= 500, cache.persist('user'), cache.ttl('user')), (True, True, None))
+    claim(0, '<', cache.ttl('user'), '<=', 500)
+    equal((cache.persist('user'), cache.ttl('user')), (True, None))
     equal((cache.touch('user', 900), cache.has_key('user'), cache.delete('lazy')), (True, True, True))
     cache.set_many({'m1': 1, 'm2': [2]})
     equal(dict(cache.get_many(['m1', 'm2', 'none'])), {'m1': 1, 'm2': [2]})

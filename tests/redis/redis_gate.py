@@ -7,6 +7,7 @@ usage: redis_gate.py KVCTL KVD      (TAP on stdout)
 import sys
 import time
 
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 from helpers.lua import CALL, sha
 from helpers.redis_users import login
@@ -106,7 +107,7 @@ def loading_a_script_counts_towards_the_rate_limit(c):
             in_multi(r, ['SCRIPT', 'LOAD', scripts[i + 1]])
             in_multi(r, ['SCRIPT', 'LOAD', scripts[i + 2]], ['EVALSHA', sha(scripts[i + 2]), 0])
         allowed = time.monotonic() - began + 3
-        equal(root('SCRIPT', 'EXISTS', *map(sha, scripts)).count(':1') <= allowed, True)
+        claim(root('SCRIPT', 'EXISTS', *map(sha, scripts)).count(':1'), '<=', allowed)
 
 
 TESTS = [scripts_that_cannot_be_replayed_serve_many_clients_on_one_key,

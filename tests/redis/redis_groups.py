@@ -16,6 +16,7 @@ import sys
 import time
 
 from helpers.archive_tools import PATIENCE, SLOW, Background, once
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 from helpers.lua import CALL
 from helpers.redis_faults import during, revive
@@ -152,7 +153,7 @@ def an_entry_wakes_one_consumer_of_each_group_and_is_not_idle_yet(c):
         r('XADD', 'w', 2, 'f', 2)
         equal(sorted(waiter.read()[0][1][0][0] for waiter in waiters), [b'1-0', b'2-0'])
         for row in r('XPENDING', 'w', 'g', '-', '+', 2):
-            equal(int(row[2][1:]) <= now_ms() - later, True)
+            claim(int(row[2][1:]), '<=', now_ms() - later)
 
 
 def waiters_learn_that_their_group_is_gone(c):
@@ -189,7 +190,8 @@ def no_job_is_lost_or_new_twice_while_nodes_die(c):
         r('XREADGROUP', 'GROUP', 'g', 'last', 'STREAMS', 'jobs', '>')
         claimed = r('XAUTOCLAIM', 'jobs', 'g', 'last', 0, 0, 'COUNT', 10**6, 'JUSTID')[1]
     equal((len(set(delivered)), set(added) - finished - set(claimed)), (len(delivered), set()))
-    equal(len(finished) > 0 and len(claimed) > 0, True)
+    claim(len(finished), '>', 0)
+    claim(len(claimed), '>', 0)
 
 
 def fill(r, count):
@@ -241,7 +243,8 @@ def groups_survive_export_backup_archive_and_standby(c):
             equal(copy(*read(b'\xff', 'large')), r(*read(b'\xff', 'large')))
         for old, bad in (b'"deliveries":1', b'"deliveries":-1'), (b'"seen_ms"', b'"seen"'):
             code, _, talk = new.run('load', '-', *WHERE, stdin=rows.replace(old, bad))
-            equal((code, 'malformed' in talk), (2, True))
+            equal(code, 2)
+            claim('malformed', 'in', talk)
         contains(new.run('load', '-', *WHERE, stdin=rows.replace(b'added":110', b'added":-1'))[2], 'counters must')
 
 

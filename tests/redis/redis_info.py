@@ -7,6 +7,7 @@ usage: redis_info.py KVCTL KVD      (TAP on stdout)
 import re
 import sys
 
+from helpers.claims import claim
 from helpers.cluster import Cluster, equal, run_tests, wait_for
 from helpers.resp import Connection, addresses, connect, get
 from helpers.users import add_user, enable
@@ -62,7 +63,8 @@ def a_scan_of_a_small_database_comes_from_the_index(c):
         pages = [r('SCAN', 0, 'COUNT', 3)]
         while pages[-1][0] != b'0':
             pages.append(r('SCAN', pages[-1][0], 'COUNT', 3))
-        equal((len(pages) > 1, sorted(key for _, page in pages for key in page)), (True, keys))
+        claim(len(pages), '>', 1)
+        equal(sorted(key for _, page in pages for key in page), keys)
 
 
 def fields(r):
@@ -77,7 +79,7 @@ def info_identifies_the_run_and_measures_lua(c):
     c.kill('n1')
     c.start('n1')
     with connect(c) as r:
-        equal(fields(r)['run_id'] == run_id, False)
+        claim(fields(r)['run_id'], '!=', run_id)
 
 
 def info_and_a_metric_count_every_error_reply(c):

@@ -7,6 +7,7 @@ usage: redis_large.py KVCTL KVD      (TAP on stdout)
 import sys
 import threading
 
+from helpers.claims import claim
 from helpers.cluster import Cluster, equal, run_tests, wait_for
 from helpers.lua import CALL
 from helpers.resp import connect, together
@@ -31,7 +32,7 @@ def scripts_and_transactions_read_and_change_them(c):
                     ['RENAME', 'tag', 'moved'], ['SMISMEMBER', 'moved', member(1), member(3), 'new']]
         equal(other.pipeline([['MULTI'], *commands, ['EXEC']])[-1], [':1', ':1', ':1', '+OK', [':0', ':1', ':1']])
         equal(r('EVAL', CALL, 0, 'SMOVE', 'moved', 'tag', member(4)), ':1')
-        equal(int(r('TTL', 'moved')[1:]) > 0, True)
+        claim(int(r('TTL', 'moved')[1:]), '>', 0)
         equal(set(r('SMEMBERS', 'moved')), {member(n) for n in range(COUNT) if n not in (1, 4)} | {b'new'})
 
 
@@ -53,7 +54,7 @@ def a_new_collection_may_exceed_the_value_size_before_it_has_pages(c):
         equal((r('EVAL', script, 1, 'scripted', COUNT), r('LLEN', 'scripted')), ('$-1', f':{COUNT}'))
         for store in ['SUNIONSTORE', 'copy', 'rebuilt'], ['ZUNIONSTORE', 'copy', 1, 'rebuilt']:
             equal(r(*store), f':{COUNT}')
-        equal(r('ZRANGE', 'copy', 0, -1) == members, True)
+        claim(r('ZRANGE', 'copy', 0, -1), '==', members)
         equal([r('SADD', 'twice', *half) for half in (members[:4500], members[4500:])], [':4500', ':1500'])
 
 
@@ -88,15 +89,17 @@ def the_longest_reply_is_possible_without_pages(c):
     c.must('bucket', 'create', 'pageless')
     with connect(c) as r:
         wait_for('the bucket', lambda: r('SELECT', 'pageless') == '+OK')
-        equal((r('SADD', 'wide', wide), r('SRANDMEMBER', 'wide', -128) == [wide] * 128), (':1', True))
+        equal(r('SADD', 'wide', wide), ':1')
+        claim(r('SRANDMEMBER', 'wide', -128), '==', [wide] * 128)
 
 
 def a_database_gets_a_name_when_it_needs_pages(c):
     with connect(c) as r:
         equal(r.pipeline([['SELECT', 1], ['SADD', 'small', 1]]), ['+OK', ':1'])
-        equal(b'redis-db1' in c.must('bucket', 'ls'), False)
+        claim(b'redis-db1', 'not in', c.must('bucket', 'ls'))
         fill(r, 'SADD', 'tag')
-        equal((r('SCARD', 'tag'), b'redis-db1' in c.must('bucket', 'ls')), (f':{COUNT}', True))
+        equal(r('SCARD', 'tag'), f':{COUNT}')
+        claim(b'redis-db1', 'in', c.must('bucket', 'ls'))
 
 
 def a_queue_keeps_each_item_once_while_other_nodes_are_killed(c):
@@ -120,7 +123,7 @@ def a_queue_keeps_each_item_once_while_other_nodes_are_killed(c):
         together([lambda n=n: rotate(n % 2) for n in range(4)] + [kill])
         moved = [reply for reply in moves if not str(reply).startswith('-TRYAGAIN')]
         equal(sorted(moved), sorted(member(n % COUNT) for n in range(len(moved))))
-        equal(r('LRANGE', 'ring', 0, -1) == [member((len(moved) + n) % COUNT) for n in range(COUNT)], True)
+        claim(r('LRANGE', 'ring', 0, -1), '==', [member((len(moved) + n) % COUNT) for n in range(COUNT)])
 
 
 TESTS = [scripts_and_transactions_read_and_change_them,

@@ -11,6 +11,7 @@ import ssl
 import sys
 
 from helpers.certificates import Encrypted
+from helpers.claims import claim
 from helpers.cluster import SEVERAL_SHARDS, Cluster, contains, equal, run_tests, wait_for
 from helpers.resp import Connection, addresses, encode
 
@@ -78,7 +79,7 @@ def any_node_continues_a_cursor(c):
             cursor, page = nodes[pages % 3]('SCAN', cursor, 'COUNT', 25)
             found, pages = found + page, pages + 1
         equal(sorted(found), keys)
-        equal(pages > 10, True)
+        claim(pages, '>', 10)
         equal(nodes[1].pipeline([['DBSIZE'], ['FLUSHDB'], ['EXISTS', *keys]]), [':600', '+OK', ':0'])
 
 
@@ -98,7 +99,7 @@ def the_policy_of_a_bucket_applies_to_open_connections(c):
     with connect(c) as r:
         equal(r.pipeline([['SELECT', 'cache'], ['KV.CONSISTENCY'], ['SET', 'a', 1], ['WAIT', 2, 0]]),
               ['+OK', b'bounded 500 all', '+OK', ':2'])
-        equal(3000 < int(r('TTL', 'a')[1:]) <= 3600, True)
+        claim(3000, '<', int(r('TTL', 'a')[1:]), '<=', 3600)
         c.must('bucket', 'set', 'cache', '-c', 'strong', '--ttl', 'none', '--quota', '1KiB')
         equal(r.pipeline([['KV.CONSISTENCY'], ['SET', 'a', 2], ['TTL', 'a']]), [b'strong', '+OK', ':-1'])
         wait_for('the quota', lambda: r('SET', 'large', b'x' * 2000).startswith('-OOM'))
@@ -267,7 +268,7 @@ def database_0_does_not_take_a_number_that_holds_keys(c):
         with connect(other) as r:
             equal(r.pipeline([['GET', 'theirs'], ['FLUSHALL']]), ['$-1', '+OK'])
         equal(other.must('get', 'theirs', '--bucket', number(c)), b'kept')
-        equal(number(other) != number(c), True)
+        claim(number(other), '!=', number(c))
 
 
 def a_node_that_missed_writes_lists_and_flushes_them(c):
@@ -301,7 +302,8 @@ def dev_up_turns_the_port_on_without_a_key_that_older_releases_refuse(c):
         del one.environment['KVD_LISTEN_REDIS']
         one.must('dev', 'up', '--dir', one.dir)
         with connect(one) as r, open(os.path.join(one.dir, 'n1/kvd.yaml'), encoding='utf-8') as file:
-            equal((r('PING'), 'redis:' in file.read()), ('+PONG', False))
+            equal(r('PING'), '+PONG')
+            claim('redis:', 'not in', file.read())
 
 
 def the_port_uses_the_certificates_of_the_node(c):

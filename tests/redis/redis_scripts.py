@@ -12,6 +12,7 @@ import sys
 import threading
 
 from helpers.audit_log import logged
+from helpers.claims import claim
 from helpers.cluster import SEVERAL_SHARDS, Cluster, contains, equal, run_tests, wait_for
 from helpers.lua import CALL, COUNT, SPIN, UNLOCK, sha
 from helpers.resp import Connection, addresses, connect, encode, together
@@ -27,9 +28,10 @@ def a_script_sees_its_writes_and_uses_keys_that_it_did_not_declare(c):
         equal(r('EVAL', script, 1, 'declared'), [['$-1', b'v!'], ':500000'])
         equal(other.pipeline([['GET', 'other'], ['HGETALL', 'hash'], ['EXISTS', 'declared', 'gone']]),
               [b'v!', [b'f', b'2'], ':0'])
-        equal(0 < int(other('PTTL', 'other')[1:]) <= 500000, True)
+        claim(0, '<', int(other('PTTL', 'other')[1:]), '<=', 500000)
         equal([r('EVAL', CALL, 0, 'EXPIRE', 'hash', 1000), other('TYPE', 'hash')], [':1', '+hash'])
-        equal([r('EVAL', CALL, 0, 'HSET', 'hash', 'g', 1), int(other('TTL', 'hash')[1:]) > 0], [':1', True])
+        equal(r('EVAL', CALL, 0, 'HSET', 'hash', 'g', 1), ':1')
+        claim(int(other('TTL', 'hash')[1:]), '>', 0)
         contains(r('EVAL', CALL, 0, 'GET', 'hash'), '-WRONGTYPE')
 
 
@@ -361,7 +363,8 @@ def locks_hold_and_scripts_count_once_while_their_node_is_killed(c):
     counts = sum(results[3:], [])
     with connect(c) as r:
         equal(int(r('GET', 'guarded')), results[1] + results[2])
-        equal([len(set(counts)), int(r('GET', 'once')) - len(counts) in (0, 1)], [len(counts), True])
+        equal(len(set(counts)), len(counts))
+        claim(int(r('GET', 'once')) - len(counts), 'in', (0, 1))
         equal(r('EVALSHA', count, 1, 'first use'), ':1')
     c.start('n3')
     with connect(c, 2) as r:
@@ -396,7 +399,7 @@ def each_command_needs_its_grant_and_counts_towards_the_rate_limit(c):
         wait_for('the limit', lambda: '-TRYAGAIN' in str(reader('EVAL', 'return 1', 0)))
         many = "for i = 1, 500 do redis.call('get', 'a/k') end; return 1"
         wait_for('a token', lambda: reader('EVAL', many, 0) == ':1')
-        equal(int(reader('EVAL', 'return 1', 0).split()[-2]) > 100000, True)  # retry in so many ms
+        claim(int(reader('EVAL', 'return 1', 0).split()[-2]), '>', 100000)  # retry in so many ms
 
 
 TESTS = [a_script_sees_its_writes_and_uses_keys_that_it_did_not_declare,

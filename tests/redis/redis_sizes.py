@@ -12,6 +12,7 @@ import select
 import socket
 import sys
 
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 from helpers.node_state import log_of, pid_of
 from helpers.resp import Connection, addresses, encode
@@ -52,7 +53,7 @@ def a_pipeline_may_exceed_the_memory_if_its_replies_are_small(c):
     with least_memory(c), connect(c) as r:
         r.socket.sendall((encode('ECHO', 'x' * 500) + encode('EXISTS', 'k' * 4000)) * 20000)
         replies = (b'$500\r\n' + b'x' * 500 + b'\r\n:0\r\n') * 20000
-        equal(r.file.read(len(replies)) == replies, True)
+        claim(r.file.read(len(replies)), '==', replies)
 
 
 def a_pipeline_beyond_the_memory_ends_with_an_error_that_names_the_limit(c):
@@ -142,7 +143,8 @@ def commands_take_many_keys(c):
         for half in keys[::2], keys[1::2]:
             equal(r('MSET', *[word for key in half for word in (key, key)]), '+OK')
         values = r('MGET', *keys)
-        equal((outline(values), values == keys), (count, True))
+        equal(outline(values), count)
+        claim(values, '==', keys)
         equal([r('DEL', *keys), r('EXISTS', *keys), r('SADD', 'all', *keys)], [f':{count}', ':0', f':{count}'])
 
 

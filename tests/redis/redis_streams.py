@@ -8,6 +8,7 @@ import random
 import sys
 import time
 
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests
 from helpers.lua import CALL
 from helpers.random_commands import redis_server
@@ -72,7 +73,7 @@ def the_replies_are_those_of_redis(c):
 def ids_follow_the_clock_and_rise_when_it_is_behind(c):
     with connect(c) as r, connect(c, 1) as other:
         now = int(r('XADD', 'clock', '*', 'f', 1).split(b'-')[0])
-        equal(abs(now / 1000 - time.time()) < 600, True)
+        claim(abs(now / 1000 - time.time()), '<', 600)
         r('XADD', 'clock', 'MAXLEN', 0, f'{2 * now}-7', 'f', 1)
         equal(other.pipeline([['XLEN', 'clock'], ['EXISTS', 'clock'], ['XADD', 'clock', '*', 'f', 1],
                               ['EVAL', CALL, 0, 'XADD', 'clock', 'MAXLEN', '~', 1, '*', 'f', 1],
@@ -121,7 +122,7 @@ def kvctl_runs_the_commands_and_carries_a_stream_above_the_value_limit(c):
         equal(r('XADD', 'big', '99-*', 'f', 1), b'99-2')
         c.must('do', *where, 'XADD', 'big', '*', 'from', 'kvctl')
         contains(c.must('do', *where, 'XREAD', 'STREAMS', 'big', '99-2'), b'kvctl')
-        equal(abs(int(r('XRANGE', 'big', 100, '+')[0][0].split(b'-')[0]) / 1000 - time.time()) < 600, True)
+        claim(abs(int(r('XRANGE', 'big', 100, '+')[0][0].split(b'-')[0]) / 1000 - time.time()), '<', 600)
 
 
 TESTS = [the_replies_are_those_of_redis,
