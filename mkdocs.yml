@@ -80,9 +80,23 @@ nav:
       - reference/logging.md
       - reference/tracing.md
       - reference/clients.md
+  - How kvd works:
+      - internals/replication.md
+      - internals/consistency.md
+      - internals/paxos.md
+      - internals/retries.md
+      - internals/eventual.md
+      - internals/held-writes.md
+      - internals/tombstones.md
+      - internals/moves.md
+      - internals/one-read.md
+      - internals/scans.md
+      - internals/watches.md
+      - internals/transactions.md
+      - internals/collection-pages.md
+      - internals/archive-marks.md
   - Internals:
       - internals/architecture.md
-      - internals/consistency.md
       - internals/storage-format.md
       - internals/collection-tree.md
       - internals/performance.md

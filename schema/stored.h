@@ -3,7 +3,7 @@
  * Everything that a node stores, and what each tool does with it. docs/internals/storage-format.md has the layouts.
  *
  * To store something new, add a row to STORED_KINDS. The tools ask this table, or assert at compile time which of its rows they
- * handle. tests/cli/stored_kinds.py fails on a row in a real store that is of no kind here, and tests/support/live_rows.c needs a
+ * handle. tests/disks/stored_kinds.py fails on a row in a real store that is of no kind here, and tests/support/live_rows.c needs a
  * bound for each kind.
  *
  * Pure, and for any thread. Names never change, because stored data depends on them.
@@ -70,7 +70,7 @@ enum stored_mark {
 	ON_MARK_SKIP,
 	ON_MARK_COVER, /* the archive has it */
 	ON_MARK_AWAIT, /* the archive leaves it out, and no mark is taken while it is unfinished */
-	ON_MARK_NAME,  /* the mark names its node as one whose writes may be missing */
+	ON_MARK_NAME,  /* the archive mark names its node as one whose writes may be missing */
 };
 
 enum stored_drain {

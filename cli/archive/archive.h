@@ -72,7 +72,7 @@ struct mark_list {
 };
 
 /**
- * Replaces OUT with the marks, or with those that were written after AFTER. A mark is left out if a later archiver has used its number:
+ * Replaces OUT with the archive marks, or with those that were written after AFTER. A mark is left out if a later archiver has used its number:
  * it was stored after its writer had lost the lock, and the successor may have removed its objects.
  */
 MUST_USE enum kv_status archive_list_marks(const struct archive *a, const struct mark_id *after,

@@ -2,7 +2,7 @@
 /**
  * The objects that say what an archive holds, their names, and their content in JSON (docs/reference/archive.md).
  *
- * A mark names everything that restoring it needs, by name and SHA-256, and never another mark. So marks can be removed in any order,
+ * An archive mark names everything that restoring it needs, by name and SHA-256, and never another mark. So marks can be removed in any order,
  * and the one authenticated object vouches for all others. A long run of segments is a linked list of list objects, newest first,
  * which later marks share.
  *

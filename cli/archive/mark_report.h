@@ -6,7 +6,7 @@
 #include "cli/archive/term.h"
 
 /**
- * CHANGES and BYTES count what was stored since the mark before. With --once, this prints the command's result. An archiver that
+ * CHANGES and BYTES count what was stored since the archive mark before. With --once, this prints the command's result. An archiver that
  * keeps running prints a line of JSON for each mark, or nothing if its output format is a table.
  */
 void mark_report(const struct term *t, const struct archive_mark *mark, uint64_t changes, uint64_t bytes);

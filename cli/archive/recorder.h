@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Turns what an archiver has read into objects, in a thread of its own: segments of changes, new bases, catalogs and marks.
+ * Turns what an archiver has read into objects, in a thread of its own: segments of changes, new bases, catalogs and archive marks.
  *
  * A base is usable from the first mark that is requested after its end, together with the changes since it began. While a new base is
  * copied, changes therefore belong to two generations, and marks go on with the old one. A mark's object is written last.

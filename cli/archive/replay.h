@@ -2,7 +2,7 @@
 /**
  * Reads segments as the state that they add up to: each key exactly once, with its last row.
  *
- * Replaying from old to new would write a key many times, and show values that the mark does not have. So this reads from new to old,
+ * Replaying from old to new would write a key many times, and show values that the archive mark does not have. So this reads from new to old,
  * and skips the keys that it has seen. It remembers only changed keys, since the base comes last. If they outgrow the memory limit, it
  * splits the range of their hashes and reads the segments again for each half. Threads fetch and check a few segments ahead.
  *

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Removes what no mark within the archive's retention needs, in a thread of its own.
+ * Removes what no archive mark within the archive's retention needs, in a thread of its own.
  *
  * A mark is removed only after a newer one has recorded that it is no longer kept, so that readers can tell an expired mark from a lost
  * one. Marks go before their data. All objects of a mark are later than its `since`, so everything up to the `since` of the oldest

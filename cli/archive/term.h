@@ -75,7 +75,7 @@ struct object_id term_last_id(const struct term *t);
 
 /* These try until they succeed, and return false only if the term is over. */
 
-/** Ends the term if another cluster has stored a mark after LAST. */
+/** Ends the term if another cluster has stored an archive mark after LAST. */
 MUST_USE bool term_check_marks(struct term *t, const struct mark_id *last);
 
 /** Ends the term if the archive is no longer this cluster's. */

@@ -3,7 +3,7 @@
  * Finds the large collections that lack a page in the marks of an archive, as a restore would (collection/salvage.h).
  *
  * It replays the segments from old to new, and keeps of each root and page only its stamp and the pages that it names, about 150 bytes.
- * After each mark it walks the trees that have changed. One owner.
+ * After each archive mark it walks the trees that have changed. One owner.
  */
 #ifndef KV_CLI_ARCHIVE_TREE_CHECK_H
 #define KV_CLI_ARCHIVE_TREE_CHECK_H

@@ -7,7 +7,7 @@
 
 struct survey;
 
-/** The nodes with the newest map decide what the cluster is, and the youngest mark counts. */
+/** The nodes with the newest map decide what the cluster is, and the youngest archive mark counts. */
 struct archive_health archive_health_of(const struct survey *s);
 
 #endif

@@ -2,7 +2,7 @@
 /**
  * Tells a cluster that it is meant to be archived, so that status, doctor, the status page and an alert report that it is not.
  *
- * It takes the archive lock and gives it back. The cluster is then in the state that an archiver leaves if it stops before its first mark,
+ * It takes the archive lock and gives it back. The cluster is then in the state that an archiver leaves if it stops before its first archive mark,
  * until an archiver starts or an operator runs `archive end`.
  */
 #ifndef KV_CLI_RESTORE_ARCHIVE_INTENT_H

@@ -11,7 +11,7 @@
 MUST_USE enum kv_status watch_open_all(struct kv_client *client, struct kv_slice cursor,
 				       struct kv_watch **ret_watch, struct kv_error *err);
 
-/** Has the following polls ask for a new mark, and returns its number. Any thread. */
+/** Has the following polls ask for a new archive mark, and returns its number. Any thread. */
 uint64_t watch_want_mark(struct kv_watch *w);
 
 /** What the last event of kv_watch_next was made of. It is valid as long as that. */

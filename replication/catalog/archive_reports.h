@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * What the archiver and the writer of a standby report: the newest mark, and that they are alive. Runs on shard 0.
+ * What the archiver and the writer of a standby report: the newest archive mark, and that they are alive. Runs on shard 0.
  *
  * Reports come every few seconds, which is too often for the catalog. The node that takes one sends it to all others, and nodes
  * exchange what they have in turn (anti-entropy). Every field only rises, so the order does not matter. Each node stores the marks,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Marks: points in the events of the watch of all buckets at which they add up to a consistent state
- * (docs/internals/consistency.md#marks). An attempt is a sequence of rounds, in each of which all cores report:
+ * (docs/internals/archive-marks.md). An attempt is a sequence of rounds, in each of which all cores report:
  *
  *   SURVEY    their positions. Transactions are not paused
  *   CATCH_UP  the watch delivers the notes up to those, so that little is left for the pause

@@ -70,7 +70,7 @@ struct cursor {
 	uint32_t ahead_count;
 	struct cursor_ahead ahead[CURSOR_AHEAD_MAX];
 	struct cursor_late late;
-	uint64_t marked_epoch; /* of the map at the last mark, or when the watch began; 0: it follows one bucket */
+	uint64_t marked_epoch; /* of the map at the last archive mark, or at the start; 0: it follows one bucket */
 };
 
 void cursor_encode(const struct cursor *c, struct buf *out);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * The change feed: watches on prefixes, and reads that wait for a newer version
- * (docs/internals/consistency.md#watches).
+ * (docs/internals/watches.md).
  *
  *   journal.h        each replica notes "this key changed", in the batch of the record
  *   journal_serve.h  and hands the notes to the nodes that follow it

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Watches, as the node that a client polls serves them (docs/internals/consistency.md#watches).
+ * Watches, as the node that a client polls serves them (docs/internals/watches.md).
  *
  * A note only marks its key as dirty. Every event is the result of a strong read that began after the poll arrived.
  * That is why no event shows a write that never took effect, and why a key never goes back, whichever node is polled.

@@ -7,7 +7,7 @@
  *   watch_nodes.c   the position in each node's journals: catching up, holes, removed nodes
  *   watch_late.c    skipping the events that a returning node's notes would repeat
  *   watch_list.c    the present state, for `initial` and after a resync
- *   archive_mark.c  the marks of the watch of all buckets
+ *   archive_mark.c  the archive marks of the watch of all buckets
  *   watch_reply.c   the reply
  */
 #ifndef KV_REPLICATION_FEED_WATCH_INSIDE_H
@@ -244,10 +244,10 @@ void archive_mark_free(struct node_core *core, struct watch *w);
 void archive_mark_reset(struct node_core *core, struct watch *w, uint64_t epoch);
 uint64_t archive_mark_epoch(const struct watch *w);
 
-/** A poll wants the mark NUMBER, or none. */
+/** A poll wants the archive mark NUMBER, or none. */
 void archive_mark_want(struct node_core *core, struct watch *w, uint64_t number);
 
-/** While the running watch is looked at. May add the mark to the page, or lose the watch. False: no key may be read now. */
+/** While the running watch is looked at. May add the archive mark to the page, or lose the watch. False: no key may be read now. */
 bool archive_mark_advance(struct node_core *core, struct watch *w);
 
 /** Notes of NODE were deleted before the watch read them. */

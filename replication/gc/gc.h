@@ -3,7 +3,7 @@
  * Collecting tombstones: what is deleted, or at the end of its life, is removed when it is proven to be of no use to any replica.
  *
  * One partition at a time is gone through in a session, by one of its replicas, while all of them are up and the map stands still
- * (docs/internals/consistency.md has the rules and why):
+ * (docs/internals/tombstones.md has the rules and why):
  *
  *   look     at the own copy: is there anything old enough? Nothing else happens until there is
  *   SEAL     everyone refuses what is not above the floor, which lies gc_grace_ms back, from now on, durably

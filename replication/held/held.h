@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Held writes: hinted handoff for puts and deletes with ACKS_ANY (docs/internals/consistency.md#held-writes).
+ * Held writes: hinted handoff for puts and deletes with ACKS_ANY (docs/internals/held-writes.md).
  *
  * The problem: such a write has to succeed on any node that is up. But that node may be no replica of the key, and in a bucket with
  * transactions only a ballot may change a record, which needs a quorum.

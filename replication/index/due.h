@@ -14,7 +14,7 @@
  * While it is young, an entry in a journal stands for that row (unfinished.h).
  *
  * Rows only name candidates, and whoever visits one judges the record (replica/due_walk.h). So a wrong row loses nothing, and a missing
- * one only keeps a record longer, until the scrub adds the row. A partition without the mark that its rows are complete gets them
+ * one only keeps a record longer, until the scrub adds the row. A partition without the build mark that its rows are complete gets them
  * from due_build.h.
  *
  * Times are milliseconds on the cluster's clock. Slices in puts live in core->out. The core owns all memory, and nothing fails.
@@ -39,7 +39,7 @@ enum { DUE_TALLY = 0x80, DUE_ANCHOR = 0x81 };
 
 enum due_state {
 	DUE_UNKNOWN,
-	DUE_READING, /* its mark */
+	DUE_READING, /* its build mark */
 	DUE_BUILDING,
 	DUE_EMPTY, /* complete, because it has no records; the first one brings the mark */
 	DUE_COMPLETE,
@@ -126,7 +126,7 @@ struct disk_put due_row(struct node_core *core, const struct disk_key *key, stru
 /** The name of that row, in MEMORY. For use without a core. */
 struct disk_key due_row_key(struct actions *memory, const struct disk_key *key, struct due_time at);
 
-/** The partition's mark. Without a value it says that the rows are complete, and otherwise where their build stands. */
+/** The partition's build mark. Without a value it says that the rows are complete, and otherwise where their build stands. */
 struct disk_key due_mark(uint16_t partition);
 
 /** A scan of the rows before END: behind the name AFTER, which is copied, or from FROM on if that is empty. */

@@ -4,14 +4,14 @@
  *
  * Every write maintains the index, so one pass over a partition completes it. A page may show a record that has been replaced since. Its
  * row is then either one too many, or the one that the successor relies on. Each page's rows are written in one batch with the position,
- * which is in the partition's mark. So a build resumes after a restart, with any number of cores.
+ * which is in the partition's build mark. So a build resumes after a restart, with any number of cores.
  */
 #ifndef KV_REPLICATION_INDEX_DUE_BUILD_H
 #define KV_REPLICATION_INDEX_DUE_BUILD_H
 
 #include "replication/index/due.h"
 
-/** Reads the marks of this core's partitions, and then a page of one that is not complete. */
+/** Reads the build marks of this core's partitions, and then a page of one that is not complete. */
 void due_build_tick(struct node_core *core);
 
 /** Partitions whose rows are being built. */

@@ -11,7 +11,7 @@
 
 #define DUE_ROWS_FIRST   4u     /* of a walk's first page: mostly few are due */
 #define DUE_ROWS         32u    /* of its later pages, whose records are read at the same time */
-#define DUE_READS_MAX    64u    /* marks that are read in one tick after a start */
+#define DUE_READS_MAX    64u    /* build marks that are read in one tick after a start */
 #define DUE_RECENT_COUNT 32768u /* keys whose row a core remembers */
 #define DUE_EARLY_PARTS  8u /* the row of a changed TTL is early by up to one part in so many of the time left */
 

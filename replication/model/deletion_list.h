@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * A deletion list: the keys that a transaction deletes after its commit, because they are too many to lock
- * (docs/internals/consistency.md#deletion-lists). It is a redo log in hidden keys. Stored data depends on this format.
+ * (docs/internals/transactions.md#deletion-lists). It is a redo log in hidden keys. Stored data depends on this format.
  *
  *   key    DELETION_HEAD_PREFIX or DELETION_CHUNK_PREFIX | {the list's ID} | STAGING_KEY_INFIX | the head's bucket | number,
  *          with 16, 8 and 8 hexadecimal digits

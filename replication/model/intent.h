@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Intents: the locks that transactions leave in the records of their keys (docs/internals/consistency.md).
+ * Intents: the locks that transactions leave in the records of their keys (docs/internals/transactions.md).
  *
  * A locked record has record.intent set. Its value is the committed value followed by INTENT_SIZE bytes that name the
  * holder, and its origin stays that of the committed value. To the register it is an ordinary value that never expires,

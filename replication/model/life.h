@@ -18,10 +18,10 @@
 
 enum {
 	LIFE_UNBORN = 1,    /* `born` of a key that never had a value, or has lost its last item */
-	LIFE_MARK_LOST = 1, /* in the ID of a mark: that write has lost, at least in part */
+	LIFE_MARK_LOST = 1, /* in the ID of a landing mark: that write has lost, at least in part */
 };
 
-/** The life of REC, which may be absent, with all of its times. The marks point into REC. */
+/** The life of REC, which may be absent, with all of its times. The landing marks point into REC. */
 struct record_life life_of(const struct record *rec);
 
 /**
@@ -45,7 +45,7 @@ void life_keep_intact(struct record *r);
 /** R, whose life is expanded, follows OLD, which may be locked. If it has only touched an intact value, it stays intact. */
 void life_note_touch(struct record *r, const struct record *old);
 
-/** Forgets the delete and the marks up to FLOOR, below which no replica holds a write. The other marks move to ROOM. */
+/** Forgets the delete and the landing marks up to FLOOR, below which no replica holds a write. The other marks move to ROOM. */
 void life_lapse(struct record_life *life, hlc_t floor, uint8_t *room);
 
 /** What a write has found. */
@@ -74,7 +74,7 @@ MUST_USE bool life_has_landed(const struct record_life *life, struct version ver
 /** The time of the latest write that has landed from another holder than that of the version EXCEPT; 0: there is none. */
 hlc_t life_last_landing(const struct record_life *life, struct version except);
 
-/** Marks the held write with VER as landed. The marks move to ROOM, which is empty. */
+/** Marks the held write with VER as landed. The landing marks move to ROOM, which is empty. */
 void life_mark(struct record_life *life, struct version ver, bool lost, struct buf *room);
 
 #endif

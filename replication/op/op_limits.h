@@ -5,7 +5,7 @@
 
 #include "proto/limits.h"
 
-/* The register. Times as in `docs/internals/consistency.md`. */
+/* The register. Times as in `docs/internals/paxos.md`. */
 #define LIN_BLIND_AGE_MS 1000u /* LIN_AGE_MS when a blind write replaces a stable record */
 #define DIRECT_WINDOW_MS 300u  /* a put without a ballot has a version at most so far above its client's t0 */
 #define CACHED_WINDOW_MS                                                                                           \

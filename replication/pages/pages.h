@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * Large collections: a B-epsilon tree whose root is the key's value, and whose pages are hidden keys (collection/page_key.h).
- * docs/internals/consistency.md has the protocol, and tests/model/pages.cc the same rules.
+ * docs/internals/collection-pages.md has the protocol, and tests/model/pages.cc the same rules.
  *
  *   1. A command reads pages and changes only the root, so it is an ordinary write of one key.
  *   2. The pages of a live tree change only in a transaction that locks its root.

@@ -24,7 +24,7 @@
 
 /* Rollback detection (replication/peers/revert_detector.h). */
 #define WITNESS_TICK_US     (20 * USEC_PER_MSEC)
-#define WITNESS_BUSY_US     (50 * USEC_PER_MSEC) /* least time between two marks, */
+#define WITNESS_BUSY_US     (50 * USEC_PER_MSEC) /* least time between two progress marks, */
 #define WITNESS_PER_PEER_US (5 * USEC_PER_MSEC)  /* or so much for each peer if that is more */
 #define WITNESS_IDLE_US     (2 * USEC_PER_SEC)   /* between two marks while no record is stored */
 #define WITNESS_GAP_US      (2 * USEC_PER_SEC)   /* a longer step of the wall clock begins a run */

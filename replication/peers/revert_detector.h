@@ -10,8 +10,8 @@
  * each value once it is durable. A crash therefore never takes an announced value back.
  *
  * A reverted node would reach the lost values again. So the counter is divided into *runs*: a run begins with each start and with
- * each jump of the wall clock (a resumed memory snapshot), and has a random ID. A *mark* is a run and the values that it has
- * announced (struct progress_mark). In an unbroken history every mark lies within one of the node's runs, and marks of different
+ * each jump of the wall clock (a resumed memory snapshot), and has a random ID. A *progress mark* is a run and the values that it has
+ * announced (struct progress_mark). In an unbroken history every mark lies within one of the node's runs, and progress marks of different
  * runs do not overlap. A mark that breaks either rule proves a rollback.
  *
  * Witnesses store marks with their own counter, pass them on to each other, and show a node its marks in both HELLOs of every
@@ -34,7 +34,7 @@
 
 struct node_core;
 
-/** What is known of another node. A mark with count 0 is none. */
+/** What is known of another node. A progress mark with count 0 is none. */
 struct witnessed {
 	struct progress_mark shown; /* the last run that the node itself reported, or else the first one heard of */
 	struct progress_mark newest; /* the latest mark, from the node or from another witness */
@@ -79,7 +79,7 @@ MUST_USE bool revert_detector_tick(struct revert_detector *w, const struct node_
 void revert_detector_written(struct revert_detector *w, const struct node_core *core,
 			     void (*send)(void *arg, node_id to, const struct msg *m), void *arg);
 
-/** The marks for a HELLO to node TO, or for the reply to its HELLO. They point into ROOM. */
+/** The progress marks for a HELLO to node TO, or for the reply to its HELLO. They point into ROOM. */
 struct progress_marks revert_detector_greet(const struct revert_detector *w, const struct node_core *core,
 					    node_id to, bool reply, struct progress_mark room[HELLO_MARKS_MAX]);
 

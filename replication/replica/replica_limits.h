@@ -14,7 +14,7 @@
 	512u /* a longer head has a long lineage, and costs more to send than it is likely to save */
 #define OFFER_CHECK_ONE_IN 256u /* offers that are compared with the disk */
 
-/* The conflict ledger (docs/internals/consistency.md), of one shard's core. */
+/* The conflict ledger (docs/internals/eventual.md), of one shard's core. */
 #define LEDGER_WINDOW_MS   1000u /* a write that follows another client's so closely has not seen it */
 #define LEDGER_AGE_MS      (24u * 3600u * 1000u)
 #define LEDGER_ENTRIES_MAX 1024u

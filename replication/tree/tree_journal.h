@@ -3,7 +3,7 @@
  * The journal of the hash trees, a redo log with rolling checkpoints: it spares a start from reading the records again.
  *
  * Each change of a record carries a numbered delta of its leaf in its own write. The first change after a tree was saved also replaces
- * the tree's mark with an open one, which names that delta. After every TREE_SAVE_CHANGES deltas, the tree that has been open longest is
+ * the tree mark with an open one, which names that delta. After every TREE_SAVE_CHANGES deltas, the tree that has been open longest is
  * saved, so the journal's length depends on the number of partitions and not on their size. Each life of each core has its own journal.
  *
  * A core never reads a journal. The host replays all of them before the cores start, which closes the marks. A mark stays open if a delta

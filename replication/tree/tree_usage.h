@@ -3,7 +3,7 @@
  * How much of one partition each bucket holds: a sorted array that changes with the partition's hash tree.
  *
  * Keys on disk are ordered by hash, so without these counts the size of a bucket could be learned only by reading the
- * whole store. They are stored in the tree's mark and checked by every scrub. Expired values count until they are
+ * whole store. They are stored in the tree mark and checked by every scrub. Expired values count until they are
  * replaced with a tombstone or purged.
  *
  * Any number can be a bucket, so the array admits only USAGE_BUCKETS_MAX buckets besides those that the catalog knows.

@@ -29,7 +29,7 @@
 /** This core's replica has REC, with its value, for KEY, which need not belong to a list. */
 void deleter_note(struct node_core *core, uint32_t bucket, struct slice key, const struct record *rec);
 
-/** True if this replica has a head that may be committed, and is not known to be finished. For a mark, that is a lock. */
+/** True if this replica has a head that may be committed, and is not known to be finished. For an archive mark, that is a lock. */
 bool deleter_is_pending(const struct node_core *core);
 
 /** True if a reachable node that carries out lists would store the chunks of NAME. */

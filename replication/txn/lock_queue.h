@@ -15,7 +15,7 @@
  * doubles each time the holder is aborted.
  *
  * All of this is soft state. The safety of transactions rests on the registers alone, so a queue may be outdated or missing.
- * Marks ask for more (pause.h).
+ * Archive marks ask for more (pause.h).
  */
 #ifndef KV_REPLICATION_TXN_LOCK_QUEUE_H
 #define KV_REPLICATION_TXN_LOCK_QUEUE_H

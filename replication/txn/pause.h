@@ -3,7 +3,7 @@
  * What transactions do for a mark of the archive (feed/archive_mark.c): a core starts none for a moment, and tells whether its replica
  * is free of locks.
  *
- * The pause only makes a mark likely to succeed. It ends by itself, and a transaction waits at most once, for at most half the time
+ * The pause only makes an archive mark likely to succeed. It ends by itself, and a transaction waits at most once, for at most half the time
  * that it has left. Safety rests on two facts: a transaction is decided only while a quorum stores the lock of each key that it
  * writes, and a replica has a lock wait queue (lock_queue.h) for each lock that it stores, until it or a quorum has stored the end of that lock.
  */

@@ -65,7 +65,7 @@ struct txn {
 	struct txn_commit *commit;     /* of which it is a member */
 	struct core_timer deadline;    /* in a line or a group; while it is delegated, the next check */
 	bool linking;                  /* its record is being linked to its group */
-	bool paused;                   /* it has waited for a mark */
+	bool paused;                   /* it has waited for an archive mark */
 };
 
 static inline struct txn *txn_of_queue(struct ilink *link)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * Transactions: two-phase locking with one decisive write, as a layer above the register
- * (docs/internals/consistency.md).
+ * (docs/internals/transactions.md).
  *
  *   txn.h            a client's request; admit.h checks it, steps.h computes it, response.h stores its result
  *   delegate.h       passes it to another region, if its keys are contended

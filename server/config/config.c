@@ -172,7 +172,7 @@ static const struct config_key keys[] = {
 	    "16GiB, and at most half of `storage.memory` less `storage.cache_size` and 16MiB. 1B "
 	    "disables the cache"),
 	LIVE("storage", "one_read", CONFIG_BOOL, "true", 0, 0, storage_one_read,
-	     "Lets a quorum request [read one disk](../internals/consistency.md#one-read) if the replicas agree. "
+	     "Lets a quorum request [read one disk](../internals/one-read.md) if the replicas agree. "
 	     "With false, this node always reads its own copy, and so do the replicas that it asks"),
 	KEY("storage", "write_buffer_size", CONFIG_SIZE, "4MiB", 1 * MIB, 4096 * MIB, storage_write_buffer_size,
 	    "Size at which a write buffer (memtable) is flushed to a file, 1MiB to 4GiB. It is "

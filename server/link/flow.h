@@ -3,7 +3,7 @@
  * Notices that a link between nodes is backed up and still moves bytes (replication/peers/transfer.h).
  *
  * A receiver sees that its reads have ended within a frame for FLOW_SLOW_US. A sender marks the end of its backlog, and sees that TCP
- * acknowledges more, but has not reached the mark after FLOW_SLOW_US. A frozen node acknowledges nothing once its buffer is full.
+ * acknowledges more, but has not reached that end after FLOW_SLOW_US. A frozen node acknowledges nothing once its buffer is full.
  *
  * The shards share the wire, and a message may arrive on any of them, so the result is kept for the whole node. Zeroed structs are
  * those of a new connection, and belong to its thread. Nothing here reads a clock.

@@ -28,7 +28,7 @@ bool progress_refused(const struct node_progress *p, node_id node);
 
 /* On the thread of S, which is any shard. */
 
-/** The marks for a HELLO to node TO, or for a reply. Valid until the next call on this thread. */
+/** The progress marks for a HELLO to node TO, or for a reply. Valid until the next call on this thread. */
 struct progress_marks progress_greet(struct shard *s, node_id to, bool reply);
 
 /** Judges a peer's HELLO, or its reply. KV_IDENTITY: the sender was reverted. KV_CLOSED: this node was, and is stopping. KV_NOT_READY: a dispute. */

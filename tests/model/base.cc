@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * An exhaustive model of a write whose notes the archive may have missed (docs/internals/consistency.md#marks).
+ * An exhaustive model of a write whose notes the archive may have missed (docs/internals/archive-marks.md).
  *
  * One value spreads over three replicas, under its own version and under that of one later ballot. It may be acknowledged once a
  * quorum holds one version strongly. The watch begins at any time and misses all earlier notes. The base then reads a quorum, one

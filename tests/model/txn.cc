@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * An exhaustive model of transactions (docs/internals/consistency.md). Each key, and each transaction's record, is an atomic register:
+ * An exhaustive model of transactions (docs/internals/transactions.md). Each key, and each transaction's record, is an atomic register:
  * kvmodel checks that the replicas provide one.
  *
  * Two transactions increment both of two keys, and a third party increments or reads one key. A coordinator may stop for

@@ -65,7 +65,7 @@ struct kv_update {
  *
  * KV_CONDITION_FAILED: a condition failed, the value is not a number, or the sum is out of range. KV_UNSUPPORTED: the
  * cluster is below feature level 3. KV_IN_DOUBT with kv_item_is_lost: the update was applied, but its response was lost and
- * the retry could not recover the value; see docs/internals/consistency.md.
+ * the retry could not recover the value; see docs/internals/retries.md.
  */
 enum kv_status kv_update(struct kv_client *client, const struct kv_options *options, struct kv_slice key,
 			 const struct kv_update *update, struct kv_item *ret_item, struct kv_error *err);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the library checks and retries for a transaction. tests/cli/txn.py has the results of real nodes. */
+/* What the library checks and retries for a transaction. tests/keyspace/txn.py has the results of real nodes. */
 #include "tests/support/test.h"
 
 #include <kv/txn.h>
