@@ -160,8 +160,9 @@ struct msg_local {
 
 /** The place of a strong write among those that its client pipelines (replication/op/chain.h). */
 struct msg_chain {
-	uint64_t id;    /* random; 0: it is in no chain */
-	uint32_t index; /* counts from 1 */
+	uint64_t id;      /* random; 0: it is in no chain */
+	uint32_t index;   /* counts from 1 */
+	bool provisional; /* the client takes msg_result.provisional */
 };
 
 /** A client's request: every opcode 0x01xx. */
@@ -185,6 +186,7 @@ struct msg_request {
 	struct request_id rid;
 	hlc_t t0;               /* the client's reading of the cluster's clock before its first try; 0 = none */
 	uint32_t attempt;       /* 0 on the first try, counts retries */
+	uint32_t window_ms;     /* strong writes: the direct window (proto/retry.h); 0: the longest */
 	uint64_t ttl_ms;        /* 0 = keep for ever */
 	uint64_t fence;         /* a fencing token: the write is refused if the key has seen a higher one */
 	uint32_t standby_token; /* entitles the client to write to a standby cluster; 0 from other clients */
@@ -299,7 +301,9 @@ struct msg_result {
 	uint32_t staleness_ms; /* reads: the value is at most that old, rounded up; 0 = not known */
 	bool try_other;        /* another replica may be better connected */
 	bool held;             /* the write, or the value read, is a held write (ACKS_ANY) */
-	bool can_hold; /* with KV_UNAVAILABLE: nothing was tried, and the request may be sent with HOLD_FIRST */
+	bool can_hold;    /* with KV_UNAVAILABLE: nothing was tried, and the request may be sent with HOLD_FIRST */
+	bool busy;        /* the request ran out of time behind others, while a quorum was working */
+	bool provisional; /* the refusal of a chained write is not recorded (replication/op/chain.h) */
 	uint16_t row_count; /* with KV_STALE: the size of `row`, which is the key's replica set */
 	node_id row[ROW_MAX];
 	uint64_t defaults; /* with KV_STALE: the bucket's defaults, if the request assumed others */
