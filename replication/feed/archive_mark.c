@@ -373,7 +373,7 @@ static void end_round(struct node_core *core, struct archive_marking *m)
 
 static void on_report(struct node_core *core, struct core_call *call, const struct msg *reply)
 {
-	struct archive_marking *m = container_of(call, struct archive_mark, round);
+	struct archive_marking *m = container_of(call, struct archive_marking, round);
 	const struct msg_mark *told = &reply->mark;
 	uint64_t bit = (uint64_t)1 << told->core;
 	struct mark_node *n = call->from < m->node_count ? &m->nodes[call->from] : NULL;
@@ -408,7 +408,7 @@ static void on_report(struct node_core *core, struct core_call *call, const stru
 
 static void on_timer(struct node_core *core, struct core_timer *timer)
 {
-	struct archive_marking *m = container_of(timer, struct archive_mark, timer);
+	struct archive_marking *m = container_of(timer, struct archive_marking, timer);
 	bool late = core->now.mono_us >= m->limit_us;
 	if (COVER_IF(late && m->phase == MARK_CATCH_UP, mark_is_behind)) {
 		begin_quiet(core, m, /* unpaused= */ true);
