@@ -76,6 +76,7 @@ static void read_rows(struct node_core *core, struct op *op, struct disk_scan sc
 	want->reads++;
 	scan.rows_max = rows_max;
 	scan.bytes_max = SCAN_SIZE_MAX;
+	scan.heads = want->keys_only;
 	scan.filter = (struct disk_filter){
 		.on = true,
 		.all_buckets = want->all_buckets,
