@@ -446,6 +446,7 @@ struct msg_heartbeat {
 	struct digest_secret secret; /* none: the sender takes no offers */
 	uint32_t disk_read_us;       /* how long the sender's store takes for a record; 0: unknown */
 	bool offer_was_wrong;        /* the sender has found an offer that its disk contradicts */
+	bool has_bad_link;           /* some peer of the sender is alive, but does not respond to it */
 };
 
 /** OP_HINT_OPEN: how much a sender wants to replay; the reply grants. */

@@ -72,6 +72,7 @@ static void fill(struct node_core *core, struct msg_heartbeat *h)
 	h->disk_stalled = core->disk.state.stalled;
 	h->starting = !core->detector->welcomed || !core_is_ready(core);
 	h->building = core->detector->building;
+	h->has_bad_link = core->detector->has_bad_link;
 	h->quorum_us = (uint32_t)core->detector->quorum_us;
 	one_read_report(core, h);
 }
@@ -145,11 +146,14 @@ bool detector_tick(struct node_core *core, bool drained)
 	d->looked_us = now;
 	d->drained = drained;
 	d->farthest_us = 0;
+	d->has_bad_link = false;
 	for (node_id i = 0; i < d->peers_end; i++) {
 		if (!d->peers[i].known)
 			continue;
 		d->peers[i].heard_us += slept_us;
 		judge_silence(core, i);
+		if (d->peers[i].state != PEER_UP && detector_link_is_bad(core, i))
+			d->has_bad_link = true;
 		enum distance_news news = distance_watch(core, i, gap_us);
 		if (news == DISTANCE_PING)
 			send_heartbeat(core, i, core->config.shard, drained);
@@ -214,6 +218,7 @@ static void take_word(struct node_core *core, node_id from, const struct msg_hea
 	detector_hear_life(p, h->incarnation);
 	p->health = MIN(h->health, HEALTH_MAX);
 	p->queue_us = h->queue_us;
+	p->has_bad_link = h->has_bad_link;
 	p->distance.quorum_us = h->quorum_us;
 	p->shards = h->shards;
 	p->disk.free_pct = MIN(h->disk_free_pct, 100u);

@@ -69,6 +69,7 @@ struct peer {
 	uint64_t building_cores; /* bits: they are building their Merkle trees or their key index */
 	uint64_t starting_cores; /* bits: they do not count in their quorums yet */
 	bool holds_nothing;      /* as of its last answer */
+	bool has_bad_link;       /* to any of its peers; only reports of health use it */
 	bool starting_answer;    /* nor does the one that answered last */
 	uint64_t drained_cores;  /* bits */
 	bool drained; /* a node that leaves: every core of it says that it holds nothing for others any more */
@@ -86,6 +87,7 @@ struct detector {
 	uint64_t jumped_ms;            /* and the size of that step */
 	uint64_t set_back_ms;          /* the sum of its steps back; whoever has taken note clears it */
 	bool drained;                  /* as of that tick */
+	bool has_bad_link;             /* the same: detector_link_is_bad holds for some peer */
 	bool welcomed;                 /* see rejoin.h */
 	struct hint_backlog backlog;   /* of this core, for the next heartbeats; replication/node_core.c fills it */
 	bool building;                 /* the same */

@@ -570,6 +570,7 @@ static const char *differ_heartbeat(const struct msg_heartbeat *a, const struct 
 	SAME(secret.drawn_us);
 	SAME(disk_read_us);
 	SAME(offer_was_wrong);
+	SAME(has_bad_link);
 	SAME(disk_stalled);
 	SAME(holds_nothing);
 	SAME(starting);

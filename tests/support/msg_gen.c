@@ -770,6 +770,7 @@ void msg_gen(struct rng *rng, struct msg_kind kind, struct arena *arena, struct 
 			.secret = {{number(rng, 64), number(rng, 64)}, number(rng, 64)},
 			.disk_read_us = number32(rng),
 			.offer_was_wrong = coin(rng),
+			.has_bad_link = coin(rng),
 			.disk_stalled = rng_below(rng, 2),
 			.starting = rng_below(rng, 2),
 			.building = coin(rng),
