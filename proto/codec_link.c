@@ -155,6 +155,7 @@ enum kv_status codec_encode_heartbeat(struct codec_out *out, const struct msg *m
 	CODEC_SET(&pb, disk_read_us, h->disk_read_us);
 	CODEC_SET(&pb, offer_was_wrong, h->offer_was_wrong);
 	CODEC_SET(&pb, has_bad_link, h->has_bad_link);
+	CODEC_SET(&pb, stopping, h->stopping);
 	CODEC_SET(&pb, core, h->core);
 	uint32_t backlog[2 * PING_BACKLOG_MAX];
 	KV_ASSERT(h->backlog.count <= PING_BACKLOG_MAX);
@@ -190,6 +191,7 @@ enum kv_status codec_decode_heartbeat(struct codec_in *in, const ProtobufCMessag
 		.disk_read_us = pb->disk_read_us,
 		.offer_was_wrong = pb->offer_was_wrong,
 		.has_bad_link = pb->has_bad_link,
+		.stopping = pb->stopping,
 		.disk_stalled = pb->disk_stalled,
 		.starting = pb->starting,
 		.building = pb->building,

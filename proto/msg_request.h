@@ -447,6 +447,7 @@ struct msg_heartbeat {
 	uint32_t disk_read_us;       /* how long the sender's store takes for a record; 0: unknown */
 	bool offer_was_wrong;        /* the sender has found an offer that its disk contradicts */
 	bool has_bad_link;           /* some peer of the sender is alive, but does not respond to it */
+	bool stopping;               /* the sender is about to shut down */
 };
 
 /** OP_HINT_OPEN: how much a sender wants to replay; the reply grants. */

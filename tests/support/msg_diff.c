@@ -571,6 +571,7 @@ static const char *differ_heartbeat(const struct msg_heartbeat *a, const struct 
 	SAME(disk_read_us);
 	SAME(offer_was_wrong);
 	SAME(has_bad_link);
+	SAME(stopping);
 	SAME(disk_stalled);
 	SAME(holds_nothing);
 	SAME(starting);

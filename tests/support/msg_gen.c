@@ -771,6 +771,7 @@ void msg_gen(struct rng *rng, struct msg_kind kind, struct arena *arena, struct 
 			.disk_read_us = number32(rng),
 			.offer_was_wrong = coin(rng),
 			.has_bad_link = coin(rng),
+			.stopping = coin(rng),
 			.disk_stalled = rng_below(rng, 2),
 			.starting = rng_below(rng, 2),
 			.building = coin(rng),
