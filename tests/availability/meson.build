@@ -12,4 +12,5 @@ python_tests += {
   'readiness': {'args': [files('readiness.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   'shop': {'args': [files('shop.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   'slow_link': {'args': [files('slow_link.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
+  'timelines': {'args': [files('timelines.py'), kvctl, kvd, files('../../docs/guide/availability.md')]},
 }
