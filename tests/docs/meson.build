@@ -23,6 +23,12 @@ test('docs_fences', find_program('/usr/bin/python3'), suite: 'docs', protocol: '
 test('docs_links', find_program('/usr/bin/python3'), suite: 'docs', protocol: 'tap',
   args: ['-B', files('links.py'), meson.project_source_root()])
 
+test('docs_decisions', find_program('/usr/bin/python3'), suite: 'docs', protocol: 'tap',
+  args: ['-B', files('decisions.py'), meson.project_source_root()])
+
+test('docs_diagrams', find_program('/usr/bin/python3'), suite: 'docs', protocol: 'tap',
+  args: ['-B', files('../../docs/site/diagrams.py')])
+
 test('docs_site', find_program('/usr/bin/python3'), suite: 'browser', protocol: 'tap', timeout: 300,
   args: ['-B', files('manual.py'), meson.project_source_root()])
 
