@@ -76,6 +76,7 @@
 #define FEATURE_UNFINISHED_JOURNAL 9 /* a lock gets an entry in a journal instead of a due row */
 
 #define FEATURE_COMPRESSED_ROWS 10 /* a node may store a large value compressed */
+#define FEATURE_HELD_ARRIVALS   10 /* a held write stores when its node took it */
 #define FEATURE_PROMPT_RETRIES  10 /* a retried or pipelined write is settled without waiting */
 
 #define FEATURE_TEXT_(level) #level
