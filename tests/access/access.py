@@ -54,7 +54,9 @@ def every_denied_command_exits_with_9_and_shows_no_value(c):
                   'config get', 'cluster token', 'user ls', 'role ls', 'user grant ann admin', 'auth disable'):
         for who in NOBODY, login(c, 'ann'):
             code, out, talk = c.run(*words.split(), **who)
-            equal((words, code, b'hidden' in out or 'hidden' in talk), (words, 9, False))
+            equal((words, code), (words, 9))
+            claim(b'hidden', 'not in', out)
+            claim('hidden', 'not in', talk)
     for words in 'get a/k', 'incr a/n', 'scan a/', 'scan a/ -c strong', 'explain a/k', 'lock a/lock -- true':
         equal((words, c.run(*words.split(), **login(c, 'ann'))[0]), (words, 0))
 
@@ -69,7 +71,8 @@ def a_denial_names_what_is_missing_and_nothing_else(c):
                                       ('verify --duration 1h', "readwrite on bucket '*'", 'could not delete')):
         code, _, talk = c.run(*words.split(), **login(c, 'ann'))
         contains(talk, wanted)
-        equal((words, code, misleading in talk), (words, 9, False))
+        equal((words, code), (words, 9))
+        claim(misleading, 'not in', talk)
     contains(c.run('bucket', 'create', 'b', **NOBODY)[2], 'requires a login')
 
 

@@ -8,6 +8,7 @@ import ssl
 import sys
 
 from helpers.certificates import Encrypted
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 from helpers.redis_users import log_in
 from helpers.resp import Connection, addresses, encode
@@ -59,7 +60,8 @@ def a_role_limits_every_command_and_a_denied_one_changes_nothing(c):
                       'FLUSHDB', 'FLUSHALL', 'BITOP OR a/k b/k', 'BITOP OR b/k a/k', 'XINFO a/k b/k',
                       'XGROUP a/k b/k', 'XREADGROUP GROUP g c STREAMS a/k b/k > >'):
             reply = ann(*words.split())
-            equal((words, code(reply), 'may have been changed' in reply), (words, '-NOPERM', False))
+            equal((words, code(reply)), (words, '-NOPERM'))
+            claim('may have been changed', 'not in', reply)
         equal(root('MGET', 'a/k', 'b/k'), [b'mine', b'hidden'])
         equal((ann('KEYS', 'a/*'), ann('INCR', 'a/n'), ann('DEL', 'a/n', 'a/m')), ([b'a/k'], ':1', ':1'))
         equal((ann('SELECT', 1), code(ann('GET', 'a/k'))), ('+OK', '-NOPERM'))

@@ -162,7 +162,7 @@ def memory_usage_is_the_size_of_key_and_value_also_with_pages(c):
             contains(r('MEMORY', *words), '-ERR')
         for batch in range(1, 101):
             equal(r('RPUSH', 'long', *['x' * 100] * 1000), f':{batch * 1000}')
-            equal((batch, 0.9 < int(r('MEMORY', 'USAGE', 'long')[1:]) / (batch * 100_000) < 1.2), (batch, True))
+            claim(batch * 90_000, '<', int(r('MEMORY', 'USAGE', 'long')[1:]), '<', batch * 120_000)
         equal(r.pipeline([['SELECT', 30], ['SET', 'k', 'v'], ['MEMORY', 'USAGE', 'k']])[2], ':2')
 
 

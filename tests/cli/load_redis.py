@@ -238,7 +238,8 @@ def errors_say_what_to_do_and_do_not_show_the_password(c, source, address):
                                  (f'redis://:hunter2@{address}/x', 2, 'expected redis://'),
                                  ('redis://', 2, 'expected redis://')]:
         code, _, talk = c.run('load', url, REDISCLI_AUTH='')
-        equal((url, code, 'hunter2' in talk), (url, expected, False))
+        equal((url, code), (url, expected))
+        claim('hunter2', 'not in', talk)
         contains(talk, words)
 
 

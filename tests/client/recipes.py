@@ -67,7 +67,7 @@ class Recipes(Cluster):
         both = self.log(key)
         victim.send_signal(signal.SIGCONT)
         victim.communicate(timeout=PATIENCE)
-        equal((key, victim.returncode in (0, -signal.SIGKILL)), (key, True))
+        claim((key, victim.returncode), 'in', [(key, 0), (key, -signal.SIGKILL)])
         return Story(key, before, both[len(before):], self.log(key)[len(both):])
 
     @functools.cache

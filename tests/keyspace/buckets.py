@@ -147,7 +147,7 @@ def the_default_ttl_goes_to_new_values_that_have_none(c):
         equal(r.pipeline([['SELECT', 'brief'], ['SET', 'set', 'v'], ['INCR', 'incr'], ['INCR', 'kept'],
                           ['PERSIST', 'kept'], ['INCR', 'kept'], ['TTL', 'kept']])[-1], ':-1')
     for key in 'eventual', 'strong', 'absent', 'set', 'incr':
-        equal((key, HOUR_MS / 2 < ttl(c, key, 'brief') <= HOUR_MS), (key, True))
+        claim(HOUR_MS / 2, '<', ttl(c, key, 'brief'), '<=', HOUR_MS)
     equal(ttl(c, 'before', 'brief'), -1)
     claim(ttl(c, 'own', 'brief'), '>', HOUR_MS)
     c.must('expire', 'own', f'{1 << 47}ms', *there)  # KV_UPDATE_KEEP with KV_TTL_NEVER

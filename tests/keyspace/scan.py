@@ -102,7 +102,7 @@ def a_narrow_prefix_does_not_read_the_other_keys(c):
         one.must('load', '-', '--format', 'tsv', '--no-sync', stdin=rows)
         one.must('backup', 'create', 'flushed')
         with_index, without = bytes_read(), bytes_read('--replica', 'n1')
-        equal((with_index, without, 10 * with_index < without), (with_index, without, True))
+        claim(10 * with_index, '<', without)
 
 
 def a_scan_sees_writes_that_wait_for_their_fsync(c):

@@ -272,7 +272,8 @@ def watches_need_a_grant_and_end_when_it_is_revoked(c):
                                       ('config set log.level info', 'to see settings', 'CONFIG_')):
         code, _, talk = c.run(*words.split(), **ann)
         contains(talk, wanted)
-        equal((words, code, misleading in talk), (words, 9, False))
+        equal((words, code), (words, 9))
+        claim(misleading, 'not in', talk)
     c.must('role', 'grant', 'ann', 'read', '--bucket', '5', '--prefix', 'a/')
     with (watch(c, 'a/', **ann) as w, Running(c, c.kvctl, 'get', 'a/secret', '--newer-than', 'none', **ann) as get,
           Connection(addresses(c)[1]) as r, contextlib.ExitStack() as stack):

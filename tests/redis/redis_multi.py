@@ -11,6 +11,7 @@ import sys
 import time
 import urllib.request
 
+from helpers.claims import claim
 from helpers.cluster import Cluster, equal, run_tests, wait_for
 from helpers.lua import CALL, sha
 from helpers.metrics import METRICS_LAG_SECONDS
@@ -80,7 +81,7 @@ def blocks_share_commits_and_keep_their_order(c):
             equal(r.pipeline(sum((push(order, i) for i in range(400)), [])),
                   sum((['+OK', '+QUEUED', '+QUEUED', pushed(i + 1)] for i in range(400)), []))
             used = transactions_since(c, before)
-            equal((used, 0 < used <= 100), (used, True))
+            claim(0, '<', used, '<=', 100)
             equal(r('LRANGE', order, 0, -1), [b'%d' % i for i in range(400)])
 
 
