@@ -59,6 +59,27 @@ void backup_parts_add(struct backup_parts *parts, const char *path)
 	KV_ASSERT(parts->count > before);
 }
 
+enum kv_status backup_parts_match(char *const *paths, const struct backup_info *infos, size_t count,
+				  struct error *err)
+{
+	for (size_t i = 1; i < count; i++) {
+		if (!uuid_equal(&infos[i].cluster, &infos[0].cluster))
+			return error_set(err, KV_REFUSED, "%.90s and %.90s belong to different clusters", paths[0],
+					 paths[i]);
+
+		if (strcmp(infos[i].name, infos[0].name) != 0 || infos[i].began_ms != infos[0].began_ms)
+			return error_set(err, KV_REFUSED, "%.90s and %.90s belong to different backups", paths[0],
+					 paths[i]);
+
+		for (size_t k = 0; k < i; k++) {
+			if (uuid_equal(&infos[i].node, &infos[k].node))
+				return error_set(err, KV_REFUSED, "%.90s and %.90s come from the same node",
+						 paths[k], paths[i]);
+		}
+	}
+	return KV_OK;
+}
+
 void backup_parts_release(struct backup_parts *parts)
 {
 	truncate_to(parts, 0);

@@ -503,7 +503,8 @@ static const struct command table[] = {
 	 "of each partition takes part, it contains the writes acknowledged by a quorum, including all strong\n"
 	 "writes. Otherwise the exit code is 5. The output says which case applies.\n"
 	 "Transactions pause while the nodes take their checkpoints, so that each is restored whole or not\n"
-	 "at all. A node that takes longer than 8 s fails. Ctrl-C stops waiting, but the backup continues.\n",
+	 "at all. A node that takes longer than 8 s fails. Ctrl-C stops waiting, but the backup continues.\n"
+	 "Of several jobs that start with one name, one creates the backup, and the others exit with 11.\n",
 	 FLAGS(ASK), DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_backup_create},
 	{CLUSTER, "backup ls", "", "list the backups stored on the nodes",
 	 "Prints one line for each node's part of a backup, newest first. If some nodes cannot be queried, the\n"
@@ -513,7 +514,8 @@ static const struct command table[] = {
 	 "With NAME, each node verifies its own part. With DIR, which must contain a slash, kvctl verifies a\n"
 	 "copied part on this machine, or a folder of parts, and needs no cluster. Given all parts, it also\n"
 	 "has kvd check that no large collection lacks a page.\n"
-	 "Exit code 10 if anything is damaged or missing.\n",
+	 "Exit code 10 if anything is damaged or missing, or if a restore would refuse the parts: they are of\n"
+	 "different backups, or lack a quorum. A single copied part only gets a warning for the latter.\n",
 	 FLAGS(ASK, FLAG_ENCRYPTION_KEY_FILE), ALL_OUTPUTS, OUTPUT_TABLE, 10000, 1, -1, cmd_backup_verify},
 	{CLUSTER, "backup rm", "NAME", "delete a backup from every node", "", FLAGS(CONNECT), 0, OUTPUT_TABLE,
 	 60000, 1, 1, cmd_backup_rm},

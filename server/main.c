@@ -61,7 +61,7 @@ static const char usage[] =
 	"Usage: kvd [--config FILE]\n"
 	"       kvd --dev [--config FILE]\n"
 	"       kvd --config FILE --encrypt | --decrypt | --rotate-key OLD_KEY_FILE\n"
-	"       kvd --read-backup DIR... [--fences | --catalog | --all | --collections] [--yes]\n"
+	"       kvd --read-backup DIR... [--fences | --catalog | --all | --collections | --restorable] [--yes]\n"
 	"           [--encryption-key-file LIST]\n"
 	"       kvd --salvage DATA_DIR BACKUP_DIR [--encryption-key-file FILE]\n\n"
 	"Run one node of a kvd cluster. SIGTERM or SIGINT stops it after requests in flight finish.\n"
@@ -82,6 +82,7 @@ static const char usage[] =
 	"  --pieces BITS       with --all, divide the keys into one piece for each digit, and print those with a 1\n"
 	"  --no-expiry         with --read-backup, print the values that lived when it was made, without their TTLs\n"
 	"  --collections       with --read-backup, only report the large collections that lack pages\n"
+	"  --restorable        like --collections, and also report why a restore would refuse the directories\n"
 	"  --salvage           copy the intact data of a stopped node's damaged DATA_DIR to a new backup, BACKUP_DIR\n"
 	"  --encryption-key-file LIST\n"
 	"                      key files for encrypted data, separated by commas\n\n"
@@ -155,6 +156,7 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		OPT_FENCES,
 		OPT_CATALOG,
 		OPT_COLLECTIONS,
+		OPT_RESTORABLE,
 		OPT_VERSION,
 		OPT_SALVAGE,
 		OPT_KEY_FILES,
@@ -180,6 +182,7 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		{"fences", no_argument, NULL, OPT_FENCES},
 		{"catalog", no_argument, NULL, OPT_CATALOG},
 		{"collections", no_argument, NULL, OPT_COLLECTIONS},
+		{"restorable", no_argument, NULL, OPT_RESTORABLE},
 		{"all", no_argument, NULL, OPT_ALL},
 		{"pieces", required_argument, NULL, OPT_PIECES},
 		{"no-expiry", no_argument, NULL, OPT_NO_EXPIRY},
@@ -221,6 +224,9 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		case OPT_ALL:
 		case OPT_COLLECTIONS:
 			ret->output = option == OPT_ALL ? BACKUP_ALL : BACKUP_COLLECTIONS;
+			break;
+		case OPT_RESTORABLE:
+			ret->output = BACKUP_RESTORABLE;
 			break;
 		case OPT_PIECES:
 			ret->pieces = optarg;
@@ -284,6 +290,7 @@ static int parse_options(int argc, char **argv, struct options *ret)
 			ret->output == BACKUP_ALL           ? "--all"
 			: ret->output == BACKUP_FENCES      ? "--fences"
 			: ret->output == BACKUP_COLLECTIONS ? "--collections"
+			: ret->output == BACKUP_RESTORABLE  ? "--restorable"
 							    : "--catalog");
 		return EXIT_USAGE;
 	}

@@ -124,6 +124,21 @@ static size_t count_holders(const struct asking *a)
 	return count;
 }
 
+/** True if the parts of NAME began at different times, which a restore refuses (backup_parts_match). */
+static bool is_mixed(const struct asking *a, const char *name)
+{
+	const struct kv_backup_entry *last = NULL;
+	for (size_t i = 0; i < a->count; i++) {
+		const struct kv_backup_entry *entry = entry_of(&a->parts[i], name);
+		if (!entry || entry->status != KV_OK)
+			continue;
+		if (last && last->began_ms != entry->began_ms)
+			return true;
+		last = entry;
+	}
+	return false;
+}
+
 /* ---- Work that takes time ----------------------------------------------------------------------------------------- */
 
 /** Notes how the work ended on a node that is not at it any more. */
@@ -137,9 +152,15 @@ static void note_end(const struct asking *a, enum kv_backup_work work, struct pa
 	part->err.status = same ? told->work_status : KV_OK;
 	if (same)
 		snprintf(part->err.message, sizeof part->err.message, "%s", told->work_message);
-	if (!same && (work != KV_BACKUP_CREATE || !entry_of(part, a->name))) {
+	if (work == KV_BACKUP_FLUSH)
+		return; /* other work may have taken its place */
+
+	const struct kv_backup_entry *entry = entry_of(part, a->name);
+	if (!same && (work != KV_BACKUP_CREATE || !entry)) {
 		part->err.status = KV_UNAVAILABLE;
 		snprintf(part->err.message, sizeof part->err.message, "the node restarted during the operation");
+	} else if (work == KV_BACKUP_CREATE && entry && entry->began_ms != a->began_ms) {
+		part->err = (struct kv_error){.status = KV_REFUSED, .message = "another job made this node's part"};
 	}
 }
 
@@ -282,15 +303,65 @@ static void abandon_failed(void *arg, size_t i)
 		kv_backups_free(told);
 }
 
+/** True if the node of PART has refused because another job has a backup of the same name. */
+static bool has_other_job(const struct asking *a, struct part *part)
+{
+	struct kv_backups *told;
+	if (part->err.status != KV_REFUSED || kv_backup(a->ctl->client, part->node->uuid, KV_BACKUP_LIST, a->name,
+							a->began_ms, a->timeout_ms, &told, NULL) != KV_OK)
+		return false;
+	kv_backups_free(part->told);
+	part->told = told;
+
+	bool is_busy = told->working || told->work == KV_BACKUP_FLUSH;
+	return entry_of(part, a->name) || (is_busy && strcmp(told->work_name, a->name) == 0);
+}
+
+/**
+ * Has the open parts begin WORK, which a node grants to only one job. The first node that can do it goes alone, and so decides between
+ * jobs that start together. False, with a message, if another job has won.
+ */
+static bool ask_first_then_rest(struct asking *a, enum kv_backup_work work)
+{
+	a->work = work;
+	for (size_t i = 0; i < a->count; i++) {
+		struct part *part = &a->parts[i];
+		ask_one(a, i);
+		if (has_other_job(a, part)) {
+			ctl_say(a->ctl,
+				"another job is creating a backup, so this one has made no part of \"%s\"; see kvctl backup ls",
+				a->name);
+			return false;
+		}
+		if (part->open) {
+			part->open = false;
+			ask(a, work);
+			part->open = true;
+			break;
+		}
+	}
+	return true;
+}
+
+/** Returns 0 or the exit code, as create_with_hold does. */
+static int create_without_hold(struct asking *a)
+{
+	interrupt_defer();
+	if (!ask_first_then_rest(a, KV_BACKUP_CREATE))
+		return EXIT_REFUSED;
+	return wait_for_work(a, KV_BACKUP_CREATE) ? 0 : INTERRUPT_EXIT_CODE;
+}
+
 /** The steps that <kv/admin.h> describes. The hold is short, so an interruption waits for its end. */
-static bool create_with_hold(struct asking *a)
+static int create_with_hold(struct asking *a)
 {
 	if (!work_and_wait(a, KV_BACKUP_FLUSH))
-		return false;
+		return INTERRUPT_EXIT_CODE;
 	open_unless_failed(a);
 	uint64_t end_ms = clock_mono_us() / USEC_PER_MSEC + HOLD_WAIT_MS;
 	a->timeout_ms = HOLD_STEP_MS;
-	ask(a, KV_BACKUP_HOLD);
+	if (!ask_first_then_rest(a, KV_BACKUP_HOLD))
+		return EXIT_REFUSED;
 	ask(a, KV_BACKUP_CHECKPOINT);
 	for (;;) {
 		uint64_t now_ms = clock_mono_us() / USEC_PER_MSEC;
@@ -304,7 +375,7 @@ static bool create_with_hold(struct asking *a)
 	open_unless_failed(a);
 	ask(a, KV_BACKUP_RELEASE);
 	each_node(a->count, abandon_failed, a);
-	return wait_for_work(a, KV_BACKUP_CREATE);
+	return wait_for_work(a, KV_BACKUP_CREATE) ? 0 : INTERRUPT_EXIT_CODE;
 }
 
 static bool is_done(const void *arg, uint16_t node)
@@ -412,8 +483,9 @@ static int create(struct asking *a, struct backup_cover *before, struct backup_c
 		return ctl_fail(a->ctl, NULL, &err);
 	bool holds = needs_hold(a);
 	a->began_ms = clock_wall_us() / USEC_PER_MSEC;
-	if (!(holds ? create_with_hold(a) : work_and_wait(a, KV_BACKUP_CREATE)))
-		return INTERRUPT_EXIT_CODE;
+	int code = holds ? create_with_hold(a) : create_without_hold(a);
+	if (code != 0)
+		return code;
 	if (newest_epoch(a) == before->epoch) /* moves that ended after the checkpoints do not matter */
 		return show_created(a, backup_cover_lacks(before, before, is_done, a), before->partitions);
 	if (take_cover_after(a, after, &err) != KV_OK)
@@ -468,7 +540,14 @@ static json_t *entry_row(const struct part *part, const struct kv_backup_entry *
 	return row;
 }
 
-static void list_part(const struct part *part, struct output *out)
+static const char *state_of(const struct asking *a, const struct kv_backup_entry *entry)
+{
+	if (entry->status != KV_OK)
+		return "damaged";
+	return is_mixed(a, entry->name) ? "mixed" : "complete";
+}
+
+static void list_part(const struct asking *a, const struct part *part, struct output *out)
 {
 	const struct kv_backups *told = part->told;
 	if (told->working && told->work == KV_BACKUP_CREATE) {
@@ -478,8 +557,7 @@ static void list_part(const struct part *part, struct output *out)
 		output_add(out, entry_row(part, &(struct kv_backup_entry){.name = told->work_name}, state));
 	}
 	for (size_t i = 0; i < told->count; i++)
-		output_add(out, entry_row(part, &told->entries[i],
-					  told->entries[i].status == KV_OK ? "complete" : "damaged"));
+		output_add(out, entry_row(part, &told->entries[i], state_of(a, &told->entries[i])));
 }
 
 int cmd_backup_ls(struct ctl *ctl)
@@ -498,7 +576,7 @@ int cmd_backup_ls(struct ctl *ctl)
 	output_begin(&out, ctl->args.output, columns, ARRAY_SIZE(columns));
 	for (size_t i = 0; i < a.count; i++) {
 		if (a.parts[i].told)
-			list_part(&a.parts[i], &out);
+			list_part(&a, &a.parts[i], &out);
 		else
 			code = ctl_worse(code, ctl_fail(ctl, a.parts[i].node->name, &a.parts[i].err));
 	}
@@ -560,6 +638,61 @@ static int verify_collections(struct ctl *ctl, const struct backup_parts *parts)
 	return code == EXIT_DAMAGED ? code : 0;
 }
 
+/** The parts are intact. Several backups of one node, such as its directory backups/, are not meant to be restored together. */
+static int verify_together(struct ctl *ctl, const struct backup_parts *parts)
+{
+	CLEANUP(free_ptr) struct backup_info *infos = xcalloc(parts->count, sizeof *infos);
+	struct error err;
+	bool is_series = true;
+	for (size_t i = 0; i < parts->count; i++) {
+		if (backup_dir_read(parts->paths[i], &infos[i], &err) != KV_OK) {
+			ctl_say(ctl, "%s", err.message);
+			return EXIT_DAMAGED;
+		}
+		for (size_t k = 0; k < i; k++)
+			is_series &= uuid_equal(&infos[i].node, &infos[k].node) &&
+				     infos[i].began_ms != infos[k].began_ms;
+	}
+	if (is_series || backup_parts_match(parts->paths, infos, parts->count, &err) == KV_OK)
+		return verify_collections(ctl, parts);
+
+	ctl_say(ctl, "%s, so a restore would refuse them; give the parts of one backup, each once", err.message);
+	return EXIT_DAMAGED;
+}
+
+static bool has_part(const void *arg, uint16_t node)
+{
+	const struct asking *a = arg;
+	for (size_t i = 0; i < a->count; i++) {
+		if (a->parts[i].node->index == node)
+			return entry_of(&a->parts[i], a->name) != NULL;
+	}
+	return false;
+}
+
+/** A restore judges by the map in the parts. Only the present map is known here, and it proves nothing if it is a later one. */
+static int verify_quorums(struct asking *a)
+{
+	CLEANUP(backup_cover_release) struct backup_cover cover = {0};
+	struct kv_error err;
+	if (backup_cover_take(a->ctl->client, &cover, &err) != KV_OK)
+		return ctl_fail(a->ctl, NULL, &err);
+
+	uint32_t lacks = backup_cover_lacks(&cover, &cover, has_part, a);
+	if (lacks == 0)
+		return 0;
+	if (cover.epoch != newest_epoch(a)) {
+		ctl_say(a->ctl,
+			"warning: the nodes that have a part are no quorum in today's cluster; to find out whether a restore "
+			"accepts the parts, copy them to one machine and verify them there");
+		return 0;
+	}
+	ctl_say(a->ctl,
+		"%u of %u partitions have no quorum in these parts, so a restore would refuse them; create another backup",
+		lacks, cover.partitions);
+	return EXIT_DAMAGED;
+}
+
 static int verify_on_nodes(struct asking *a)
 {
 	struct output out;
@@ -585,7 +718,12 @@ static int verify_on_nodes(struct asking *a)
 			code = ctl_worse(code, exit_code_of(&part->err));
 	}
 	output_end(&out);
-	return code;
+	if (is_mixed(a, a->name)) {
+		ctl_say(a->ctl,
+			"different jobs made these parts, so a restore would refuse them; create another backup");
+		return EXIT_DAMAGED;
+	}
+	return code == 0 ? verify_quorums(a) : code;
 }
 
 int cmd_backup_verify(struct ctl *ctl)
@@ -598,7 +736,7 @@ int cmd_backup_verify(struct ctl *ctl)
 			backup_parts_add(&parts, ctl->operands[i]);
 		for (size_t i = 0; i < parts.count; i++)
 			code = ctl_worse(code, verify_directory(ctl, parts.paths[i]));
-		return code == 0 ? verify_collections(ctl, &parts) : code;
+		return code == 0 ? verify_together(ctl, &parts) : code;
 	}
 	if (ctl->operand_count > 1)
 		return ctl_usage(ctl, "expected one backup name, or directories whose paths contain a slash");

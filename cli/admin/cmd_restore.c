@@ -133,7 +133,7 @@ int backup_check_collections(struct ctl *ctl)
 	char kvd[DEV_PATH_SIZE];
 	struct error why;
 	if (dev_find_kvd(kvd, &why) == KV_OK)
-		r.pid = start_reader(ctl, kvd, "--collections", /* pieces= */ NULL, &r.fd);
+		r.pid = start_reader(ctl, kvd, "--restorable", /* pieces= */ NULL, &r.fd);
 	else
 		ctl_say(ctl, "%s", why.message);
 	int code = r.pid < 0 ? 1 : end_reader(&r);
@@ -149,7 +149,7 @@ int backup_check_collections(struct ctl *ctl)
 	}
 	if (code != 0 && code != EXIT_DAMAGED)
 		ctl_say(ctl,
-			"large collections were not checked for missing pages; that needs kvd, all parts of one backup, and their keys");
+			"large collections were not checked for missing pages, and a restore may need more parts; to check both, kvctl needs kvd, all parts of one backup, and their keys");
 	return code;
 }
 

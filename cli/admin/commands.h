@@ -36,7 +36,8 @@ int cmd_backup_abandon(struct ctl *ctl);
 enum { BACKUP_CHECK_FAILED = -1 }; /* in place of an exit code */
 
 /**
- * Has kvd look for missing pages in the parts that the operands name. Returns its exit code, or BACKUP_CHECK_FAILED if an error
+ * Has kvd apply a restore's checks to the parts that the operands name, and look for missing pages.
+ * Returns its exit code, or BACKUP_CHECK_FAILED if an error
  * or a signal ended the check. It has reported any result but 0.
  */
 int backup_check_collections(struct ctl *ctl);

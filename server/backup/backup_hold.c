@@ -12,8 +12,7 @@ enum kv_status backup_hold_take(struct backup_hold *hold, const struct msg_backu
 				struct error *err)
 {
 	if (backup_hold_is_active(hold, now_us))
-		return error_set(err, KV_REFUSED,
-				 "another backup is being created on this node; try again shortly");
+		return error_set(err, KV_REFUSED, BACKUP_HOLD_TAKEN_TEXT);
 	*hold = (struct backup_hold){.backup = backup_of(asked), .until_us = now_us + BACKUP_HOLD_US};
 	return KV_OK;
 }

@@ -14,6 +14,8 @@
 
 #include "proto/msg.h"
 
+#define BACKUP_HOLD_TAKEN_TEXT "another backup is being created on this node; try again shortly"
+
 struct backup_hold {
 	uint64_t backup; /* a hash of its name and start time */
 	usec_t until_us; /* monotonic; 0: released or abandoned */

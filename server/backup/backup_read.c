@@ -26,7 +26,7 @@ struct reading {
 	uint64_t torn; /* collections that lack a page */
 	struct coll_parts parts;
 	uint32_t parts_bucket;
-	bool fences, only_catalog, all, only_checks, no_expiry;
+	bool fences, only_catalog, all, only_checks, predicts, no_expiry;
 	const struct catalog *catalog;
 	struct master_keys keys;
 	const char *pieces;
@@ -43,24 +43,6 @@ static void raise_descriptor_limit(void)
 		return;
 	limit.rlim_cur = limit.rlim_max;
 	setrlimit(RLIMIT_NOFILE, &limit);
-}
-
-/** Parts of different backups are of different moments: together they are no state that the cluster ever had. */
-static enum kv_status check_belongs(const struct reading *r, size_t i, struct error *err)
-{
-	const struct backup_info *own = &r->infos[i], *first = &r->infos[0];
-	if (!uuid_equal(&own->cluster, &first->cluster))
-		return error_set(err, KV_REFUSED, "%.90s and %.90s belong to different clusters",
-				 r->sources[0].name, r->sources[i].name);
-	if (strcmp(own->name, first->name) != 0 || own->began_ms != first->began_ms)
-		return error_set(err, KV_REFUSED, "%.90s and %.90s belong to different backups", r->sources[0].name,
-				 r->sources[i].name);
-	for (size_t k = 0; k < i; k++) {
-		if (uuid_equal(&own->node, &r->infos[k].node))
-			return error_set(err, KV_REFUSED, "%.90s and %.90s come from the same node",
-					 r->sources[k].name, r->sources[i].name);
-	}
-	return KV_OK;
 }
 
 static enum kv_status open_source(struct reading *r, size_t i, struct error *err)
@@ -84,9 +66,9 @@ static enum kv_status open_all(struct reading *r, char *const *paths, struct err
 		r->sources[i].name = paths[i];
 		status = backup_dir_read(paths[i], &r->infos[i], err);
 		r->sources[i].node = r->infos[i].node;
-		if (status == KV_OK)
-			status = check_belongs(r, i, err);
 	}
+	if (status == KV_OK)
+		status = backup_parts_match(paths, r->infos, r->count, err);
 	for (size_t i = 0; i < r->count && status == KV_OK; i++)
 		status = open_source(r, i, err);
 	return status;
@@ -166,18 +148,35 @@ static enum kv_status check_transactions(const struct reading *r, bool incomplet
 	return KV_OK;
 }
 
-static enum kv_status check_parts(const struct reading *r, bool incomplete, struct error *err)
+static enum kv_status check_restorable(const struct reading *r, bool incomplete, struct error *err)
 {
-	uint32_t partitions;
-	if (r->only_checks && !incomplete && backup_merge_lacks(r->sources, r->count, &partitions) > 0)
-		return error_set(err, KV_REFUSED,
-				 "the pages of large collections may be in the parts of other nodes");
-	if (r->only_checks)
-		return KV_OK;
 	enum kv_status status = check_catalog(r, incomplete, err);
 	if (status == KV_OK)
 		status = check_majorities(r, incomplete, err);
 	return status == KV_OK ? check_transactions(r, incomplete, err) : status;
+}
+
+static enum kv_status check_parts(const struct reading *r, bool incomplete, struct error *err)
+{
+	uint32_t partitions;
+	if (!r->only_checks)
+		return check_restorable(r, incomplete, err);
+	if (!incomplete && backup_merge_lacks(r->sources, r->count, &partitions) > 0)
+		return error_set(err, KV_REFUSED,
+				 "the pages of large collections may be in the parts of other nodes");
+	return KV_OK;
+}
+
+/** A single part passes with a warning, because each machine may verify its own before the parts come together. */
+static enum kv_status predict_restore(const struct reading *r, bool incomplete, struct error *err)
+{
+	struct error why;
+	if (check_restorable(r, incomplete, &why) == KV_OK)
+		return KV_OK;
+
+	fprintf(stderr, "kvd: a restore of %s would stop with this error: %s\n",
+		r->count == 1 ? "this part alone" : "these parts", why.message);
+	return r->count == 1 ? KV_OK : error_set(err, KV_CORRUPT, "these parts are not a complete backup");
 }
 
 /* ---- Writing ------------------------------------------------------------------------------------------------------ */
@@ -365,6 +364,8 @@ static enum kv_status read_all(struct reading *r, char *const *paths, bool incom
 	enum kv_status status = open_all(r, paths, err);
 	if (status == KV_OK)
 		status = backup_catalog_load(r->sources, r->count, &r->catalog, err);
+	if (status == KV_OK && r->predicts)
+		status = predict_restore(r, incomplete, err);
 	if (status == KV_OK && r->only_catalog)
 		backup_catalog_write(r->catalog, &r->out);
 	else if (status == KV_OK && r->only_checks && !may_have_transactions(r))
@@ -402,7 +403,8 @@ int backup_read_run(char *const *paths, size_t count, bool incomplete, enum back
 			    .no_expiry = no_expiry,
 			    .fences = output == BACKUP_FENCES || output == BACKUP_ALL,
 			    .only_catalog = output == BACKUP_CATALOG,
-			    .only_checks = output == BACKUP_COLLECTIONS,
+			    .only_checks = output == BACKUP_COLLECTIONS || output == BACKUP_RESTORABLE,
+			    .predicts = output == BACKUP_RESTORABLE,
 			    .all = output == BACKUP_ALL};
 	r.sources = xcalloc(count, sizeof *r.sources);
 	r.infos = xcalloc(count, sizeof *r.infos);

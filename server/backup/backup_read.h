@@ -16,6 +16,7 @@ enum backup_output {
 	 * precedes what is left of a collection that lacks pages. A tombstone with expires_ms stands for an expired value. */
 	BACKUP_ALL,
 	BACKUP_COLLECTIONS, /* nothing: it only reports those collections, and does not check the files */
+	BACKUP_RESTORABLE,  /* the same, and several parts that a restore would refuse count as damaged */
 };
 
 /**

@@ -34,6 +34,7 @@ struct backups {
 	char name[BACKUP_TEXT_MAX];
 	uint64_t began_ms;
 	bool working;
+	uint64_t begun; /* counts work, so that a flush notices when other work has taken its place */
 	uint64_t size, size_done;
 	usec_t piece_us; /* when the last piece had been read, and paid for */
 	struct error end;
@@ -243,19 +244,28 @@ static enum kv_status create_or_verify(struct backups *b, struct error *err)
 	return status;
 }
 
+/** Under the mutex, which it leaves meanwhile. */
 static void do_work(struct backups *b)
 {
 	struct error err = {0};
 	enum kv_status status = KV_OK;
-	if (b->work == BACKUP_FLUSH)
+	bool flushes = b->work == BACKUP_FLUSH;
+	uint64_t begun = b->begun;
+
+	pthread_mutex_unlock(&b->mutex);
+	if (flushes)
 		rocks_space_flush(b->config.store); /* if it fails, so does the checkpoint */
 	else
 		status = create_or_verify(b, &err);
 	pthread_mutex_lock(&b->mutex);
+
+	if (b->begun != begun) {
+		KV_ASSERT(flushes);
+		return;
+	}
 	b->end = err;
 	b->end.status = status;
 	b->working = false;
-	pthread_mutex_unlock(&b->mutex);
 }
 
 static void *thread_main(void *arg)
@@ -263,18 +273,16 @@ static void *thread_main(void *arg)
 	struct backups *b = arg;
 	pthread_mutex_lock(&b->mutex);
 	while (!b->stopping) {
-		bool litters = b->litters;
-		if (!litters && !b->working) {
-			pthread_cond_wait(&b->wake, &b->mutex);
-			continue;
-		}
-		b->litters = false;
-		pthread_mutex_unlock(&b->mutex);
-		if (litters)
+		if (b->litters) {
+			b->litters = false;
+			pthread_mutex_unlock(&b->mutex);
 			remove_partial(b);
-		else
+			pthread_mutex_lock(&b->mutex);
+		} else if (b->working) {
 			do_work(b);
-		pthread_mutex_lock(&b->mutex);
+		} else {
+			pthread_cond_wait(&b->wake, &b->mutex);
+		}
 	}
 	pthread_mutex_unlock(&b->mutex);
 	return NULL;
@@ -291,6 +299,7 @@ static void begin(struct backups *b, const struct msg_backup *asked, const char 
 	b->size = b->size_done = 0;
 	b->end = (struct error){0};
 	b->working = true;
+	b->begun++;
 	pthread_cond_signal(&b->wake);
 }
 
@@ -399,7 +408,10 @@ static enum kv_status carry_out(struct backups *b, const struct msg_backup *aske
 	snprintf(name, sizeof name, "%.*s", (int)asked->name.size, (const char *)asked->name.data);
 	if (asked->work == BACKUP_RELEASE || asked->work == BACKUP_ABANDON)
 		return end_hold(b, asked, err);
-	if (b->working)
+	/* A flush only shortens the checkpoint, so that of one job must not be in the way of another job. */
+	if (asked->work == BACKUP_FLUSH && backup_hold_is_active(&b->hold, clock_mono_us()))
+		return error_set(err, KV_REFUSED, BACKUP_HOLD_TAKEN_TEXT);
+	if (b->working && b->work != BACKUP_FLUSH)
 		return error_set(err, KV_REFUSED, "backup \"%s\" is still in progress on this node", b->name);
 	bool creates = asked->work != BACKUP_VERIFY && asked->work != BACKUP_REMOVE;
 	if (!creates && !is_listed(all, asked->name))
