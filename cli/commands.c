@@ -477,7 +477,10 @@ static const struct command table[] = {
 	{CLUSTER, "repair run", "", "start anti-entropy repair of all partitions now",
 	 "Replicas compare Merkle trees and repair any differences, as they also do in the background. With\n"
 	 "--wait, the command returns once every partition on every node has been found in sync with its other\n"
-	 "replicas.\n",
+	 "replicas.\n"
+	 "With --scrub, --wait first waits until every record is verified. A node that finds damage stops.\n"
+	 "Exit code 5 if a node is out of reach for 12 times --timeout, or for twice --timeout during the\n"
+	 "scrub. Exit code 10 if a node reports a damaged record during the scrub.\n",
 	 FLAGS(CONNECT, FLAG_SCRUB, FLAG_WAIT), 0, OUTPUT_TABLE, 5000, 0, 0, cmd_repair_run},
 	{CLUSTER, "repair collections", "[KEY...]", "rebuild large collections that have lost pages",
 	 "Run it after an unsafe recovery or a forced promotion. It reads the large collections of all buckets,\n"

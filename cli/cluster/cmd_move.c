@@ -1,17 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* move ls; repair status, repair run. */
-#include <poll.h>
-
-#include "base/clock.h"
+/* move ls; repair status. */
+#include "base/types.h"
 #include "cli/cluster/change.h"
 #include "cli/cluster/commands.h"
 #include "cli/cluster/repair_sum.h"
 #include "cli/ctl/output.h"
-#include "cli/text/interrupt.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
-
-enum { POLL_MS = 500 };
 
 static const char *stage_word(enum kv_move_stage stage)
 {
@@ -178,12 +173,6 @@ static json_t *repair_row(const struct kv_node *node, const struct repair_sum *s
 	return row;
 }
 
-/** Nodes that hold data, or are to. */
-static bool holds_data(const struct kv_node *node)
-{
-	return node->state != KV_NODE_REMOVED && node->state != KV_NODE_STAGED;
-}
-
 static int show_repair(struct ctl *ctl, const struct kv_node *nodes, size_t count)
 {
 	static const struct output_column columns[] = {{"NODE", "name", COLUMN_RAW},
@@ -205,7 +194,7 @@ static int show_repair(struct ctl *ctl, const struct kv_node *nodes, size_t coun
 	for (size_t i = 0; i < count; i++) {
 		struct repair_sum sum;
 		struct kv_error err;
-		if (!holds_data(&nodes[i]))
+		if (!repair_includes(&nodes[i]))
 			continue;
 		if (repair_ask_node(ctl, &nodes[i], KV_REPAIR_ASK, &sum, &err) == KV_OK)
 			output_add(&out, repair_row(&nodes[i], &sum, nodes, count));
@@ -226,75 +215,6 @@ int cmd_repair_status(struct ctl *ctl)
 	if (kv_nodes(ctl->client, &nodes, &count, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
 	int code = show_repair(ctl, nodes, count);
-	kv_nodes_free(nodes);
-	return code;
-}
-
-static size_t count_holders(const struct kv_node *nodes, size_t count)
-{
-	size_t holders = 0;
-	for (size_t i = 0; i < count; i++)
-		holders += holds_data(&nodes[i]);
-	return holders;
-}
-
-/** How many nodes have compared everything since BEGAN_US. */
-static size_t count_equal(struct ctl *ctl, const struct kv_node *nodes, size_t count, usec_t began_us)
-{
-	size_t equal = 0;
-	for (size_t i = 0; i < count; i++) {
-		struct repair_sum sum;
-		uint64_t since_ms = (clock_mono_us() - began_us) / USEC_PER_MSEC;
-		if (holds_data(&nodes[i]) && repair_ask_node(ctl, &nodes[i], KV_REPAIR_ASK, &sum, NULL) == KV_OK &&
-		    sum.sum.building == 0 && sum.sum.oldest_ms <= since_ms)
-			equal++;
-	}
-	return equal;
-}
-
-static int wait_equal(struct ctl *ctl, const struct kv_node *nodes, size_t count, usec_t began_us)
-{
-	size_t last = SIZE_MAX, holders = count_holders(nodes, count);
-	interrupt_defer();
-	for (;; poll(NULL, 0, POLL_MS)) {
-		if (interrupt_pending()) {
-			ctl_say(ctl, "repair continues in the background; follow it with kvctl repair status");
-			return INTERRUPT_EXIT_CODE;
-		}
-		size_t equal = count_equal(ctl, nodes, count, began_us);
-		struct kv_error err;
-		if (equal == 0 && kv_ping(ctl->client, NULL, ctl_timeout_ms(ctl), NULL, &err) == KV_WRONG_CLUSTER)
-			return ctl_fail(ctl, NULL, &err);
-		if (equal != last)
-			ctl_say(ctl, "%zu of %zu node%s repaired and in sync", equal, holders,
-				text_plural(holders));
-		last = equal;
-		if (equal == holders)
-			return 0;
-	}
-}
-
-int cmd_repair_run(struct ctl *ctl)
-{
-	struct kv_node *nodes;
-	size_t count;
-	struct kv_error err;
-	int code = 0;
-	if (!ctl_open(ctl, NULL))
-		return ctl_not_open();
-	if (kv_nodes(ctl->client, &nodes, &count, &err) != KV_OK)
-		return ctl_fail(ctl, NULL, &err);
-	usec_t began_us = clock_mono_us();
-	for (size_t i = 0; i < count; i++) {
-		struct repair_sum sum;
-		enum kv_repair_what what = ctl->args.scrub ? KV_REPAIR_SCRUB : KV_REPAIR_RUN;
-		if (holds_data(&nodes[i]) && repair_ask_node(ctl, &nodes[i], what, &sum, &err) != KV_OK)
-			code = ctl_worse(code, ctl_fail(ctl, nodes[i].name, &err));
-	}
-	if (code == 0 && ctl->args.wait)
-		code = wait_equal(ctl, nodes, count, began_us);
-	else if (code == 0)
-		ctl_say(ctl, "repair has started on all nodes; follow it with kvctl repair status");
 	kv_nodes_free(nodes);
 	return code;
 }

@@ -7,6 +7,7 @@ cli_sources += files(
   'cmd_cluster.c',
   'cmd_health.c',
   'cmd_move.c',
+  'cmd_repair_run.c',
   'cmd_status.c',
   'cmd_upgrade.c',
   'disk_forecast.c',

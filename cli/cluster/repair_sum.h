@@ -16,6 +16,12 @@ struct repair_sum {
 	bool has_pair;
 };
 
+/** True if NODE holds data, or is going to. */
+static inline bool repair_includes(const struct kv_node *node)
+{
+	return node->state != KV_NODE_REMOVED && node->state != KV_NODE_STAGED;
+}
+
 /** Asks every core of NODE, which may also be told to begin comparing. */
 MUST_USE enum kv_status repair_ask_node(struct ctl *ctl, const struct kv_node *node, enum kv_repair_what what,
 					struct repair_sum *ret, struct kv_error *err);

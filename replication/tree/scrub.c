@@ -33,12 +33,12 @@ static bool is_under_way(const struct node_core *core)
 uint32_t scrub_left(const struct node_core *core)
 {
 	const struct scrub *s = core->scrub;
-	if (!s->resumed || !is_under_way(core))
+	if (!s->hurried && (!s->resumed || !is_under_way(core)))
 		return 0;
 	uint32_t left = s->shadow != NULL;
 	for (uint32_t p = s->partition; p < core->trees->count; p += core->config.shard_count)
 		left += core->trees->of[p] != NULL;
-	return left;
+	return s->hurried ? MAX(left, 1u) : left;
 }
 
 void scrub_all(struct node_core *core)

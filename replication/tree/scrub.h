@@ -40,7 +40,7 @@ void scrub_all(struct node_core *core);
 /** The same, unless that is under way already. */
 void scrub_soon(struct node_core *core);
 
-/** Partitions that the present pass has yet to finish; 0 between passes. */
+/** Partitions that the present pass has yet to finish; 0 between passes, but never before scrub_all is fulfilled. */
 uint32_t scrub_left(const struct node_core *core);
 
 /** A page was read into SHADOW; the last one if DONE. */
