@@ -38,6 +38,19 @@ void cluster_health_init(struct cluster_health *h, const struct node_health *nod
 
 static bool is_sure(const struct node_health *node) { return votes(node) && !node->damaged && !node->disk_low; }
 
+/** Replicas that can form a quorum together. Which links are bad is not known, so any two nodes with one may be separated. */
+struct connected {
+	uint32_t count;
+	bool has_bad_link;
+};
+
+static void connected_add(struct connected *c, const struct node_health *node)
+{
+	if (!node->has_bad_link || !c->has_bad_link)
+		c->count++;
+	c->has_bad_link |= node->has_bad_link;
+}
+
 /** How a row stands. */
 struct spare {
 	uint32_t present;
@@ -57,6 +70,7 @@ static struct spare spare(const struct cluster_health *h, struct health_row row)
 			  .writing = -majority,
 			  .growing = -majority,
 			  .sure = -majority};
+	struct connected sure = {0};
 	for (size_t i = 0; i < row.count; i++) {
 		KV_ASSERT(row.nodes[i] < h->node_count);
 		const struct node_health *node = &h->nodes[row.nodes[i]];
@@ -66,20 +80,23 @@ static struct spare spare(const struct cluster_health *h, struct health_row row)
 		s.writing += votes(node) && !node->writes_stalled;
 		s.roomy += serves(node) && !node->disk_low;
 		s.growing += votes(node) && !node->disk_low;
-		s.sure += is_sure(node);
+		if (is_sure(node))
+			connected_add(&sure, node);
 	}
+	s.sure += (int)sure.count;
 	return s;
 }
 
 static void note_zones(struct cluster_health *h, struct health_row row)
 {
 	for (size_t lost = 0; lost < row.count; lost++) {
-		size_t left = 0;
+		struct connected left = {0};
 		for (size_t i = 0; i < row.count; i++) {
 			const struct node_health *node = &h->nodes[row.nodes[i]];
-			left += is_sure(node) && !slice_equal(node->zone, h->nodes[row.nodes[lost]].zone);
+			if (is_sure(node) && !slice_equal(node->zone, h->nodes[row.nodes[lost]].zone))
+				connected_add(&left, node);
 		}
-		h->zone_needed[row.nodes[lost]] |= left <= row.count / 2;
+		h->zone_needed[row.nodes[lost]] |= left.count <= row.count / 2;
 	}
 }
 
@@ -147,13 +164,14 @@ static bool is_sound(const struct node_health *node)
 static bool needs_stopping_node(const struct cluster_health *h, struct health_row row)
 {
 	bool holds = false;
-	size_t others = 0;
+	struct connected others = {0};
 	for (size_t i = 0; i < row.count; i++) {
 		const struct node_health *node = &h->nodes[row.nodes[i]];
 		holds |= node == h->stopping;
-		others += node != h->stopping && is_sound(node) && !node->building;
+		if (node != h->stopping && is_sound(node) && !node->building)
+			connected_add(&others, node);
 	}
-	return holds && 2 * others <= row.count;
+	return holds && others.count <= row.count / 2;
 }
 
 void cluster_health_add_partition(struct cluster_health *h, struct health_row row, struct health_row next)

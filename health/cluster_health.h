@@ -30,8 +30,9 @@ struct node_health {
 	uint32_t seen_down_by;     /* nodes that hold it for down although it answers */
 	uint32_t
 		unreached_by; /* nodes that it does not answer although it is alive; no reason to call a cluster degraded */
-	bool cut_off;         /* most others hold it for down: it counts in no majority, whatever it says itself */
-	bool disk_slow;             /* neither is this */
+	bool has_bad_link; /* it and another live node cannot reach each other; a quorum counts only one such node */
+	bool cut_off;      /* most others hold it for down: it counts in no majority, whatever it says itself */
+	bool disk_slow;    /* neither is this */
 	uint32_t starved_intervals; /* of its last 32, as it reports them */
 	uint32_t link_delays;       /* of its last 64 heartbeats: the fewest that another node reports */
 	bool cpu_slow, link_slow;   /* cluster_health_find_slow */
