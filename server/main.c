@@ -21,6 +21,7 @@
 #include "server/config/config.h"
 #include "server/config/join.h"
 #include "server/server.h"
+#include "server/shard/start_files.h"
 #include "server/sys/crash.h"
 #include "server/sys/log_queue.h"
 #include "server/sys/release.h"
@@ -414,6 +415,8 @@ static void warn_of_files(const struct config *c)
 	if (stat(c->node_data_dir, &info) == 0 && !S_ISDIR(info.st_mode))
 		fprintf(stderr, "kvd would not start here: node.data_dir %s is not a directory\n",
 			c->node_data_dir);
+	else if (!start_files_check_paths(c, &err))
+		fprintf(stderr, "kvd would not start here: %s\n", err.message);
 	tls_free(tls);
 }
 

@@ -9,6 +9,8 @@
 #include "net/tls.h"
 #include "server/access/peer_gate.h"
 #include "server/shard/server_state.h"
+#include "server/sys/files.h"
+#include "server/sys/unit_sandbox.h"
 #include "storage/store_rocks.h"
 
 /* For what the watch misses: directories, and files that only a changed configuration names. */
@@ -60,13 +62,34 @@ static bool has_peer_secret(const struct config *c, struct error *err)
 	return status == KV_OK;
 }
 
-/** A start creates a directory that is missing. */
-static bool is_writable(const char *directory, struct error *err)
+/** IN_USE is the directory that the running node has for KEY, or "". If that has become read-only, the sandbox is not the cause. */
+static bool is_writable(const char *key, const char *directory, const char *in_use, struct error *err)
 {
-	if (access(directory, W_OK | X_OK) == 0 || errno == ENOENT)
+	int failure = unit_sandbox_predict(directory);
+	if (strcmp(directory, in_use) == 0 && files_is_read_only(directory))
+		failure = EROFS;
+	if (failure == 0)
 		return true;
-	(void)!error_set(err, KV_IO, "cannot write to %.150s: %s", directory, strerror(errno));
+
+	(void)!error_set(
+		err, KV_IO,
+		"%s: cannot write to %.80s: %.30s; create it for kvd's user, and under systemd add it to ReadWritePaths",
+		key, directory, strerror(failure));
 	return false;
+}
+
+/** RUNNING may be NULL. */
+static bool has_directories(const struct config *c, const struct config *running, struct error *err)
+{
+	if (!is_writable("node.data_dir", c->node_data_dir, running ? running->node_data_dir : "", err))
+		return false;
+	return c->audit_dir[0] != '/' ||
+	       is_writable("audit.dir", c->audit_dir, running ? running->audit_dir : "", err);
+}
+
+bool start_files_check_paths(const struct config *c, struct error *err)
+{
+	return has_peer_secret(c, err) && has_directories(c, /* running= */ NULL, err);
 }
 
 static enum restart_obstacle judge_config(const struct start_files *f, const struct config *c, struct error *err)
@@ -77,9 +100,7 @@ static enum restart_obstacle judge_config(const struct start_files *f, const str
 		return RESTART_ENCRYPTION_KEY;
 	if (!has_peer_secret(c, err))
 		return RESTART_PEER_SECRET;
-	if (!is_writable(c->node_data_dir, err))
-		return RESTART_DIRECTORY;
-	if (c->audit_dir[0] == '/' && !is_writable(c->audit_dir, err))
+	if (!has_directories(c, &f->config, err))
 		return RESTART_DIRECTORY;
 	return RESTART_POSSIBLE;
 }

@@ -34,4 +34,7 @@ void start_files_release(struct start_files *f);
 /** ERR explains an obstacle. HAS_EXPIRED: the certificate in use has, so even unchanged files are read. */
 enum restart_obstacle start_files_judge(struct start_files *f, bool has_expired, struct error *err);
 
+/** For kvd --check-config: false if the peer secret or a directory of C would make a start fail. */
+MUST_USE bool start_files_check_paths(const struct config *c, struct error *err);
+
 #endif

@@ -16,4 +16,5 @@ server_sources += files(
 )
 config_sources += files(
   'address.c',
+  'unit_sandbox.c',
 )
