@@ -43,7 +43,10 @@ const char *host_listen_address(const struct host *host)
 			(strncmp(host->address, "127.", 4) == 0 || strcmp(host->address, "::1") == 0);
 	if (loopback)
 		return host->address; /* several such nodes can share a machine */
-	return strchr(host->address, ':') ? "::" : "0.0.0.0";
+
+	/* A name may have addresses of either family, and kvd takes both on [::]. */
+	bool is_ipv4 = host_is_ip(host->address) && !strchr(host->address, ':');
+	return is_ipv4 ? "0.0.0.0" : "::";
 }
 
 static void name_node(struct host *host)

@@ -139,6 +139,11 @@ void address_format(const struct address *address, char text[ADDRESS_TEXT_SIZE])
 	char host[INET6_ADDRSTRLEN] = "?";
 	if (address->storage.ss_family == AF_INET6) {
 		const struct sockaddr_in6 *v6 = (const void *)&address->storage;
+		if (IN6_IS_ADDR_V4MAPPED(&v6->sin6_addr)) { /* an IPv4 client of a listener on [::] */
+			inet_ntop(AF_INET, &v6->sin6_addr.s6_addr32[3], host, sizeof host);
+			snprintf(text, ADDRESS_TEXT_SIZE, "%s:%u", host, ntohs(v6->sin6_port));
+			return;
+		}
 		inet_ntop(AF_INET6, &v6->sin6_addr, host, sizeof host);
 		snprintf(text, ADDRESS_TEXT_SIZE, "[%s]:%u", host, ntohs(v6->sin6_port));
 		return;

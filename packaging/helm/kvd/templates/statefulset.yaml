@@ -14,8 +14,8 @@
   "KVD_NODE_ZONE" "$(POD_ZONE)"
   "KVD_ADVERTISE_CLIENT" (printf "%s:7001" $host)
   "KVD_ADVERTISE_PEER" (printf "%s:7101" $host)
-  "KVD_LISTEN_HTTP" "0.0.0.0:7201"
-  "KVD_LISTEN_REDIS" (ternary "0.0.0.0:6379" "off" .Values.redis.enabled)
+  "KVD_LISTEN_HTTP" "[::]:7201"
+  "KVD_LISTEN_REDIS" (ternary "[::]:6379" "off" .Values.redis.enabled)
   "KVD_JOIN_SEEDS" (include "kvd.initialNodes" .)
   "KVD_JOIN_AUTOMATIC" true
   "KVD_AUTH_INITIAL_PASSWORD_FILE" "/etc/kvd/auth/admin-password" }}
