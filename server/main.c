@@ -51,6 +51,7 @@ struct options {
 	enum backup_output output;
 	const char *pieces;
 	bool no_expiry;
+	const char *time_shift;
 	const char *key_files; /* of --read-backup and --salvage */
 	bool encrypt, decrypt;
 	const char *old_key_file; /* of --rotate-key */
@@ -82,6 +83,7 @@ static const char usage[] =
 	"  --all               with --read-backup, print settings, catalog, tokens and values for kvctl backup restore\n"
 	"  --pieces BITS       with --all, divide the keys into one piece for each digit, and print those with a 1\n"
 	"  --no-expiry         with --read-backup, print the values that lived when it was made, without their TTLs\n"
+	"  --time-shift MS     with --read-backup, judge expiry by this machine's clock plus MS milliseconds\n"
 	"  --collections       with --read-backup, only report the large collections that lack pages\n"
 	"  --restorable        like --collections, and also report why a restore would refuse the directories\n"
 	"  --salvage           copy the intact data of a stopped node's damaged DATA_DIR to a new backup, BACKUP_DIR\n"
@@ -143,6 +145,24 @@ static bool check_pieces(const struct options *o)
 	return false;
 }
 
+/** Applies --time-shift. False after a usage error. */
+static bool shift_time(const struct options *o)
+{
+	if (!o->time_shift)
+		return true;
+
+	char *end;
+	int64_t shift_ms = strtoll(o->time_shift, &end, 10), now_ms = (int64_t)(clock_wall_us() / USEC_PER_MSEC);
+	bool is_a_time = shift_ms > -now_ms && shift_ms < INT64_MAX / (int64_t)USEC_PER_MSEC - now_ms;
+	if (!o->read_backup || end == o->time_shift || *end != '\0' || !is_a_time) {
+		fputs("kvd: --time-shift needs --read-backup and a number of milliseconds, like -3600000\nTry kvd --help.\n",
+		      stderr);
+		return false;
+	}
+	clock_set_wall_offset_us(shift_ms * (int64_t)USEC_PER_MSEC);
+	return true;
+}
+
 /** Returns -1 to go on, or the exit code. */
 static int parse_options(int argc, char **argv, struct options *ret)
 {
@@ -167,6 +187,7 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		OPT_ALL,
 		OPT_PIECES,
 		OPT_NO_EXPIRY,
+		OPT_TIME_SHIFT,
 		OPT_BACKUP
 	};
 	static const struct option known[] = {
@@ -187,6 +208,7 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		{"all", no_argument, NULL, OPT_ALL},
 		{"pieces", required_argument, NULL, OPT_PIECES},
 		{"no-expiry", no_argument, NULL, OPT_NO_EXPIRY},
+		{"time-shift", required_argument, NULL, OPT_TIME_SHIFT},
 		{"salvage", no_argument, NULL, OPT_SALVAGE},
 		{"encryption-key-file", required_argument, NULL, OPT_KEY_FILES},
 		{"encrypt", no_argument, NULL, OPT_ENCRYPT},
@@ -235,6 +257,9 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		case OPT_NO_EXPIRY:
 			ret->no_expiry = true;
 			break;
+		case OPT_TIME_SHIFT:
+			ret->time_shift = optarg;
+			break;
 		case OPT_YES:
 			ret->recovery.confirmed = true;
 			break;
@@ -267,7 +292,7 @@ static int parse_options(int argc, char **argv, struct options *ret)
 			return EXIT_USAGE;
 		}
 	}
-	if (check_encryption(ret) >= 0 || !check_pieces(ret))
+	if (check_encryption(ret) >= 0 || !check_pieces(ret) || !shift_time(ret))
 		return EXIT_USAGE;
 	if (ret->no_expiry && !ret->read_backup) {
 		fputs("kvd: --no-expiry needs --read-backup\nTry kvd --help.\n", stderr);

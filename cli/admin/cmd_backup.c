@@ -10,6 +10,7 @@
 #include "base/feature.h"
 #include "cli/admin/backup_cover.h"
 #include "cli/admin/commands.h"
+#include "cli/cluster/cluster_time.h"
 #include "cli/cluster/each_node.h"
 #include "cli/cluster/survey.h"
 #include "cli/ctl/output.h"
@@ -482,7 +483,7 @@ static int create(struct asking *a, struct backup_cover *before, struct backup_c
 	if (backup_cover_take(a->ctl->client, before, &err) != KV_OK)
 		return ctl_fail(a->ctl, NULL, &err);
 	bool holds = needs_hold(a);
-	a->began_ms = clock_wall_us() / USEC_PER_MSEC;
+	a->began_ms = cluster_time_wall_ms(&(struct cluster_time){0}, a->ctl);
 	int code = holds ? create_with_hold(a) : create_without_hold(a);
 	if (code != 0)
 		return code;
@@ -519,10 +520,10 @@ int cmd_backup_create(struct ctl *ctl)
 
 /* ---- ls ----------------------------------------------------------------------------------------------------------- */
 
-static json_t *entry_row(const struct part *part, const struct kv_backup_entry *entry, const char *state)
+static json_t *entry_row(const struct part *part, const struct kv_backup_entry *entry, const char *state,
+			 uint64_t now_ms)
 {
 	CLEANUP(buf_release) struct buf size = BUF_INIT, age = BUF_INIT;
-	uint64_t now_ms = clock_wall_us() / USEC_PER_MSEC;
 	json_t *row = json_object();
 	json_set_text(row, "name", entry->name);
 	json_set_text(row, "node", part->node->name);
@@ -547,17 +548,17 @@ static const char *state_of(const struct asking *a, const struct kv_backup_entry
 	return is_mixed(a, entry->name) ? "mixed" : "complete";
 }
 
-static void list_part(const struct asking *a, const struct part *part, struct output *out)
+static void list_part(const struct asking *a, const struct part *part, uint64_t now_ms, struct output *out)
 {
 	const struct kv_backups *told = part->told;
 	if (told->working && told->work == KV_BACKUP_CREATE) {
 		char state[40];
 		uint64_t percent = told->work_size ? told->work_size_done * 100 / told->work_size : 0;
 		snprintf(state, sizeof state, "being made, %llu%%", (unsigned long long)percent);
-		output_add(out, entry_row(part, &(struct kv_backup_entry){.name = told->work_name}, state));
+		output_add(out, entry_row(part, &(struct kv_backup_entry){.name = told->work_name}, state, now_ms));
 	}
 	for (size_t i = 0; i < told->count; i++)
-		output_add(out, entry_row(part, &told->entries[i], state_of(a, &told->entries[i])));
+		output_add(out, entry_row(part, &told->entries[i], state_of(a, &told->entries[i]), now_ms));
 }
 
 int cmd_backup_ls(struct ctl *ctl)
@@ -573,10 +574,11 @@ int cmd_backup_ls(struct ctl *ctl)
 	if (!asking_init(&a, ctl, NULL, &code))
 		return code;
 	ask(&a, KV_BACKUP_LIST);
+	uint64_t now_ms = cluster_time_wall_ms(&(struct cluster_time){0}, ctl);
 	output_begin(&out, ctl->args.output, columns, ARRAY_SIZE(columns));
 	for (size_t i = 0; i < a.count; i++) {
 		if (a.parts[i].told)
-			list_part(&a, &a.parts[i], &out);
+			list_part(&a, &a.parts[i], now_ms, &out);
 		else
 			code = ctl_worse(code, ctl_fail(ctl, a.parts[i].node->name, &a.parts[i].err));
 	}

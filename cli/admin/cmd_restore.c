@@ -2,6 +2,7 @@
 /* backup restore: kvd reads the copied files, and what it writes is the source of a restore (restore.h). */
 #include <errno.h>
 #include <fcntl.h>
+#include <kv/admin.h>
 #include <signal.h>
 #include <spawn.h>
 #include <sys/wait.h>
@@ -10,8 +11,10 @@
 #include "backup/backup_dir.h"
 #include "backup/backup_parts.h"
 #include "backup/backup_pieces.h"
+#include "base/clock.h"
 #include "base/hash.h"
 #include "cli/admin/commands.h"
+#include "cli/cluster/cluster_time.h"
 #include "cli/dev/dev_node.h"
 #include "cli/restore/restore.h"
 #include "cli/restore/restore_catalog.h"
@@ -25,19 +28,35 @@ enum { EXIT_USAGE = 2, EXIT_DAMAGED = 10, EXIT_REFUSED = 11, COUNT_DIGITS_MAX = 
 
 enum { PIPE_SIZE = 1 << 20 }; /* what kvd writes at a time; with less, it and the cluster would work in turns */
 
+/** kvd leaves expired values out, so it needs the target's time. False if this machine has that, or there is no target. */
+static bool append_time_shift(struct ctl *ctl, struct buf *out)
+{
+	if (!ctl->client)
+		return false;
+	uint64_t wall_ms = cluster_time_wall_ms(&(struct cluster_time){0}, ctl);
+	int64_t shift_ms = (int64_t)(wall_ms - clock_wall_us() / USEC_PER_MSEC);
+	buf_printf(out, "%jd", (intmax_t)shift_ms);
+	return llabs(shift_ms) > KV_CLOCK_DRIFT_MAX_MS;
+}
+
 /** Starts kvd --read-backup with the directories. *ret_fd is what it writes. -1 after an error, which was told. */
 static pid_t start_reader(struct ctl *ctl, const char *kvd, const char *what, const char *pieces, int *ret_fd)
 {
 	int ends[2];
 	pid_t child = -1;
 	size_t count = 0;
-	CLEANUP(free_ptr) const char **arguments = xcalloc((size_t)ctl->operand_count + 11, sizeof *arguments);
+	CLEANUP(free_ptr) const char **arguments = xcalloc((size_t)ctl->operand_count + 13, sizeof *arguments);
 	arguments[count++] = "kvd";
 	arguments[count++] = "--read-backup";
 	arguments[count++] = what;
 	if (pieces) {
 		arguments[count++] = "--pieces";
 		arguments[count++] = pieces;
+	}
+	CLEANUP(buf_release) struct buf shift = BUF_INIT;
+	if (append_time_shift(ctl, &shift)) {
+		arguments[count++] = "--time-shift";
+		arguments[count++] = buf_cstr(&shift);
 	}
 	if (ctl->args.no_expiry)
 		arguments[count++] = "--no-expiry";

@@ -4,6 +4,7 @@
 #include "cli/archive/archive_ctl.h"
 #include "cli/archive/commands.h"
 #include "cli/archive/large_rows.h"
+#include "cli/cluster/cluster_time.h"
 #include "cli/restore/restore.h"
 #include "cli/restore/restore_progress.h"
 #include "cli/text/json.h"
@@ -27,12 +28,28 @@ struct archive_restore_source {
 	bool has_rows; /* some were read */
 };
 
-static int choose_mark(struct archive_restore_source *s, const struct mark_list *marks, uint64_t at_ms)
+/** Leaves *AT_MS alone without --at. False after a usage error. */
+static bool read_at(const struct ctl *ctl, uint64_t now_ms, uint64_t *at_ms)
+{
+	if (!ctl->args.at || timestamp_parse(ctl->args.at, now_ms, at_ms))
+		return true;
+	ctl_usage(ctl,
+		  "--at %.60s: expected a time with its zone, like 2026-03-01T12:00:00Z or "
+		  "2026-03-01T13:00:00+01:00, or a time ago, like -1h30m",
+		  ctl->args.at);
+	return false;
+}
+
+static int choose_mark(struct archive_restore_source *s, const struct mark_list *marks, uint64_t wall_ms)
 {
 	CLEANUP(buf_release) struct buf early = BUF_INIT;
 	struct ctl *ctl = s->ctl;
-	/* The marks of a cluster with a clock.offset are ahead of this machine. */
-	uint64_t now_ms = MAX(clock_wall_us() / USEC_PER_MSEC, marks->ids[marks->count - 1].time_ms);
+	uint64_t at_ms = TIMESTAMP_MS_MAX;
+	if (!read_at(ctl, wall_ms, &at_ms))
+		return status_exit_code(KV_INVALID);
+
+	/* The marks of a cluster with a clock.offset are ahead of the time of day. */
+	uint64_t now_ms = MAX(wall_ms, marks->ids[marks->count - 1].time_ms);
 	if (ctl->args.at && at_ms > now_ms + ARCHIVE_FUTURE_MS_MAX) {
 		ctl_say(ctl,
 			"--at %s is in the future: it is %s now. Z means UTC, so give a local time with its offset, like +01:00. "
@@ -53,7 +70,7 @@ static int choose_mark(struct archive_restore_source *s, const struct mark_list 
 			timestamp_of(s->id.time_ms).text);
 		return status_exit_code(KV_CHECK_FAILED);
 	}
-	uint64_t reference_ms = ctl->args.at ? at_ms : clock_wall_us() / USEC_PER_MSEC;
+	uint64_t reference_ms = ctl->args.at ? at_ms : wall_ms;
 	if (reference_ms > s->id.time_ms) {
 		buf_append_str(&early, ", ");
 		text_append_ms(&early, reference_ms - s->id.time_ms);
@@ -183,21 +200,19 @@ int cmd_archive_restore(struct ctl *ctl)
 {
 	CLEANUP(mark_list_release) struct mark_list marks = {0};
 	struct archive_restore_source s = {.ctl = ctl};
-	uint64_t at_ms = TIMESTAMP_MS_MAX;
 	if (ctl->args.shares > 0 && (ctl->args.follow || !ctl->args.at))
 		return ctl_usage(
 			ctl,
 			"--share needs --at, so that all shares restore one mark, and cannot be used with --follow");
 	if (ctl->args.follow)
 		return cmd_archive_follow(ctl);
-	if (ctl->args.at && !timestamp_parse(ctl->args.at, clock_wall_us() / USEC_PER_MSEC, &at_ms))
-		return ctl_usage(ctl,
-				 "--at %.60s: expected a time with its zone, like 2026-03-01T12:00:00Z or "
-				 "2026-03-01T13:00:00+01:00, or a time ago, like -1h30m",
-				 ctl->args.at);
+	if (!read_at(ctl, clock_wall_us() / USEC_PER_MSEC, &(uint64_t){0})) /* only for its syntax */
+		return status_exit_code(KV_INVALID);
 	int code = archive_ctl_open(&s.archive, ctl, ctl->operands[0], &marks);
 	if (code == 0)
-		code = choose_mark(&s, &marks, at_ms);
+		code = ctl_open(ctl, NULL)
+			       ? choose_mark(&s, &marks, cluster_time_wall_ms(&(struct cluster_time){0}, ctl))
+			       : ctl_not_open();
 	if (code == 0)
 		code = restore_mark(&s);
 	segment_list_release(&s.segments);

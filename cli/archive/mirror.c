@@ -4,7 +4,7 @@
 #include <kv/archive.h>
 
 #include "base/base64.h"
-#include "base/clock.h"
+#include "cli/cluster/cluster_time.h"
 #include "cli/restore/restore_catalog.h"
 #include "cli/restore/restore_login.h"
 #include "cli/text/json.h"
@@ -141,6 +141,7 @@ static enum kv_status set_password(struct kv_client *client, const char *name, c
 static int update_passwords(struct ctl *ctl, const json_t *before, const json_t *after)
 {
 	CLEANUP(json_release) json_t *present = json_array();
+	struct cluster_time now = {0};
 	int code = read_present(ctl, present);
 	CLEANUP(json_release)
 	json_t *here = index_of(present), *old_here = old_passwords_in(present), *olds = old_passwords_in(after);
@@ -150,7 +151,8 @@ static int update_passwords(struct ctl *ctl, const json_t *before, const json_t 
 			continue;
 		const char *name = restore_entry_text(user, "name");
 		const json_t *known = find(before, user), *old = json_object_get(olds, name);
-		uint64_t until_ms = restore_entry_number(old, "until_ms"), now_ms = clock_wall_us() / USEC_PER_MSEC;
+		uint64_t until_ms = restore_entry_number(old, "until_ms"),
+			 now_ms = old ? cluster_time_wall_ms(&now, ctl) : 0;
 		const struct passwords p = {.before = restore_entry_text(known ? known : user, "hash"),
 					    .after = restore_entry_text(user, "hash"),
 					    .old = restore_entry_text(old, "hash"),

@@ -4,6 +4,7 @@ cli_sources += files(
   'background.c',
   'change.c',
   'change_start.c',
+  'cluster_time.c',
   'cmd_cluster.c',
   'cmd_health.c',
   'cmd_move.c',

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/cluster/survey.h"
 
+#include <kv/admin.h>
 #include <poll.h>
 
 #include "base/clock.h"
 #include "cli/cluster/each_node.h"
+#include "health/skew.h"
 #include "schema/stored.h"
 
 enum {
@@ -174,8 +176,23 @@ static void glance(void *arg, size_t i)
 {
 	const struct asking *asking = arg;
 	struct survey *s = asking->survey;
+	s->asked_us[i] = clock_wall_us();
 	if (kv_status_get(asking->ctl->client, s->nodes[i].uuid, GLANCE_MS, &s->answers[i], NULL) != KV_OK)
 		s->answers[i] = NULL;
+	s->answered_us[i] = clock_wall_us();
+}
+
+/** A survey of the nodes that respond at once, without errors and out_of_reach. S is zeroed. */
+static bool glance_at_all(struct ctl *ctl, struct survey *s)
+{
+	if (kv_cluster_info(ctl->client, &s->cluster, NULL) != KV_OK ||
+	    kv_nodes(ctl->client, &s->nodes, &s->node_count, NULL) != KV_OK)
+		return false;
+	s->answers = xcalloc(s->node_count, sizeof(struct kv_node_status *));
+	s->asked_us = xcalloc(s->node_count, sizeof *s->asked_us);
+	s->answered_us = xcalloc(s->node_count, sizeof *s->answered_us);
+	each_node(s->node_count, glance, &(struct asking){.ctl = ctl, .survey = s});
+	return true;
 }
 
 /** Asking the nodes would tell as well, but each would audit a denial. */
@@ -203,11 +220,8 @@ void survey_warn_of_lone_writes(struct ctl *ctl)
 	}
 
 	CLEANUP(survey_release) struct survey s = {0};
-	if (kv_cluster_info(ctl->client, &s.cluster, NULL) != KV_OK ||
-	    kv_nodes(ctl->client, &s.nodes, &s.node_count, NULL) != KV_OK)
+	if (!glance_at_all(ctl, &s))
 		return;
-	s.answers = xcalloc(s.node_count, sizeof(struct kv_node_status *));
-	each_node(s.node_count, glance, &(struct asking){.ctl = ctl, .survey = &s});
 	for (size_t i = 0; i < s.node_count; i++) {
 		const struct kv_node_status *answer = s.answers[i];
 		uint32_t owed = 0;
@@ -292,14 +306,26 @@ bool survey_clock(const struct survey *s, size_t i, int64_t *ret_ms, uint64_t *r
 	return true;
 }
 
-uint64_t survey_clock_offset_ms(struct ctl *ctl)
+bool survey_agreed_clock(struct ctl *ctl, int64_t *ret_ahead_ms, uint64_t *ret_offset_ms)
 {
-	struct kv_node_status *answer;
-	if (kv_status_get(ctl->client, NULL, ctl_timeout_ms(ctl), &answer, NULL) != KV_OK)
-		return 0;
-	uint64_t offset_ms = survey_counter(answer, "clock_offset_ms");
-	kv_node_status_free(answer);
-	return offset_ms;
+	CLEANUP(survey_release) struct survey s = {0};
+	if (!may_see_status(ctl) || !glance_at_all(ctl, &s))
+		return false;
+
+	CLEANUP(free_ptr) int64_t *clocks = xcalloc(s.node_count, sizeof *clocks);
+	size_t count = 0;
+	uint64_t offset_ms = 0;
+	for (size_t i = 0; i < s.node_count; i++) {
+		if (survey_clock(&s, i, &clocks[count], &(uint64_t){0}))
+			count++;
+		offset_ms = MAX(offset_ms, survey_counter(s.answers[i], "clock_offset_ms"));
+	}
+	if (count == 0)
+		return false;
+
+	*ret_ahead_ms = skew_agreed(clocks, count, KV_CLOCK_DRIFT_MAX_MS, /* preferred_ms= */ 0);
+	*ret_offset_ms = offset_ms;
+	return true;
 }
 
 const struct kv_peer_status *survey_myself(const struct kv_node_status *answer)

@@ -2,7 +2,7 @@
 /* export: what load reads. */
 #include <kv/catalog.h>
 
-#include "base/clock.h"
+#include "cli/cluster/cluster_time.h"
 #include "cli/cluster/survey.h"
 #include "cli/ctl/output.h"
 #include "cli/ctl/progress.h"
@@ -25,11 +25,10 @@ struct export_run {
 	enum rows_format format;
 	struct row row;
 	struct buf line;
-	uint64_t count;          /* rows written */
-	int code;                /* of the collections that could not be written */
-	bool narrowed;           /* it began with all buckets and had to continue with bucket 0 */
-	bool clock_offset_known; /* asked for at the first value that expires */
-	uint64_t clock_offset_ms;
+	uint64_t count; /* rows written */
+	int code;       /* of the collections that could not be written */
+	bool narrowed;  /* it began with all buckets and had to continue with bucket 0 */
+	struct cluster_time time;
 	struct bucket_list named;
 	bool names_missed; /* and that was reported */
 	/* What the format cannot hold. */
@@ -38,15 +37,6 @@ struct export_run {
 	size_t bucket_count;
 	bool more_buckets;
 };
-
-static uint64_t ttl_left_ms(struct export_run *x, uint64_t expires_ms)
-{
-	if (!x->clock_offset_known)
-		x->clock_offset_ms = survey_clock_offset_ms(x->ctl);
-	x->clock_offset_known = true;
-	uint64_t now_ms = clock_wall_us() / USEC_PER_MSEC + x->clock_offset_ms;
-	return expires_ms > now_ms ? expires_ms - now_ms : 1;
-}
 
 /** A named bucket is written by name, because another cluster gives it another number. A database of the Redis port keeps its number. */
 static void set_bucket(struct export_run *x, uint32_t bucket)
@@ -82,7 +72,7 @@ static void set_row(struct export_run *x, const struct kv_entry *entry)
 	row->part = 0;
 	row->type = (enum value_type)kv_scan_type(x->scan);
 	row->no_expiry = needs_no_expiry(x, entry);
-	row->ttl_ms = entry->expires_ms ? ttl_left_ms(x, entry->expires_ms) : 0;
+	row->ttl_ms = entry->expires_ms ? cluster_time_left_ms(&x->time, x->ctl, entry->expires_ms) : 0;
 }
 
 /**

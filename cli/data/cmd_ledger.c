@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* ledger ls, ledger restore, ledger dismiss. */
-#include "base/clock.h"
-#include "cli/cluster/survey.h"
+#include "cli/cluster/cluster_time.h"
 #include "cli/ctl/output.h"
 #include "cli/ctl/write.h"
 #include "cli/data/bucket_list.h"
@@ -146,8 +145,8 @@ int cmd_ledger_ls(struct ctl *ctl)
 
 static uint64_t ttl_left_ms(struct ctl *ctl, const struct kv_ledger_entry *entry)
 {
-	uint64_t now_ms = clock_wall_us() / USEC_PER_MSEC + survey_clock_offset_ms(ctl);
-	return entry->expires_ms == 0 ? KV_TTL_NEVER : MAX(entry->expires_ms, now_ms + 1) - now_ms;
+	return entry->expires_ms == 0 ? KV_TTL_NEVER
+				      : cluster_time_left_ms(&(struct cluster_time){0}, ctl, entry->expires_ms);
 }
 
 int cmd_ledger_dismiss(struct ctl *ctl)

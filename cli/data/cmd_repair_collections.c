@@ -8,10 +8,9 @@
 #include <kv/admin.h>
 #include <kv/types.h>
 
-#include "base/clock.h"
 #include "base/feature.h"
+#include "cli/cluster/cluster_time.h"
 #include "cli/cluster/commands.h"
-#include "cli/cluster/survey.h"
 #include "cli/ctl/output.h"
 #include "cli/data/bucket_list.h"
 #include "cli/data/commands.h"
@@ -37,12 +36,6 @@ struct repair_collections_state {
 
 /* ---- One key ---- */
 
-static uint64_t ttl_left_ms(struct ctl *ctl, uint64_t expires_ms)
-{
-	uint64_t now_ms = clock_wall_us() / USEC_PER_MSEC + survey_clock_offset_ms(ctl);
-	return expires_ms > now_ms ? expires_ms - now_ms : 1;
-}
-
 static enum kv_status store(struct ctl *ctl, struct kv_options options, struct kv_slice key, struct snapshot *s,
 			    struct kv_error *err)
 {
@@ -58,7 +51,9 @@ static enum kv_status store(struct ctl *ctl, struct kv_options options, struct k
 		}
 		staging_add(&staging, slice_of(part.data + COLL_HEADER_SIZE, part.size - COLL_HEADER_SIZE));
 	} while (s->parts.more && staging.error.status == KV_OK);
-	options.ttl_ms = s->item.expires_ms ? ttl_left_ms(ctl, s->item.expires_ms) : KV_TTL_NEVER;
+	options.ttl_ms = s->item.expires_ms
+				 ? cluster_time_left_ms(&(struct cluster_time){0}, ctl, s->item.expires_ms)
+				 : KV_TTL_NEVER;
 	staging_commit(&staging, &options);
 	*err = staging.error;
 	return err->status;

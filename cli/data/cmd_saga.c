@@ -2,7 +2,7 @@
 /* saga ls, saga show. */
 #include <kv/recipes.h>
 
-#include "base/clock.h"
+#include "cli/cluster/cluster_time.h"
 #include "cli/ctl/output.h"
 #include "cli/data/commands.h"
 #include "cli/text/json.h"
@@ -22,7 +22,7 @@ static void set_text_or_null(json_t *row, const char *name, const char *text)
 		json_set(row, name, json_null());
 }
 
-static json_t *saga_row(const struct ctl *ctl, const struct kv_saga *saga)
+static json_t *saga_row(struct ctl *ctl, struct cluster_time *now, const struct kv_saga *saga)
 {
 	json_t *row = json_object();
 	json_set_text(row, "type", saga->type);
@@ -39,7 +39,7 @@ static json_t *saga_row(const struct ctl *ctl, const struct kv_saga *saga)
 	json_set_number(row, "step_ms", saga->step_ms);
 	if (ctl->args.output == OUTPUT_TABLE) {
 		CLEANUP(buf_release) struct buf age = BUF_INIT;
-		uint64_t now_ms = clock_wall_us() / USEC_PER_MSEC;
+		uint64_t now_ms = cluster_time_now_ms(now, ctl);
 		text_append_ms(&age, now_ms - MIN(now_ms, saga->step_ms));
 		json_set_bytes(row, "for", buf_slice(&age));
 	}
@@ -47,7 +47,8 @@ static json_t *saga_row(const struct ctl *ctl, const struct kv_saga *saga)
 }
 
 struct saga_listing {
-	const struct ctl *ctl;
+	struct ctl *ctl;
+	struct cluster_time time;
 	struct output out;
 	uint64_t left;
 };
@@ -55,7 +56,7 @@ struct saga_listing {
 static bool list_one(const struct kv_saga *saga, void *arg)
 {
 	struct saga_listing *listing = arg;
-	output_add(&listing->out, saga_row(listing->ctl, saga));
+	output_add(&listing->out, saga_row(listing->ctl, &listing->time, saga));
 	return --listing->left > 0;
 }
 
@@ -124,7 +125,7 @@ int cmd_saga_show(struct ctl *ctl)
 	struct kv_options options = ctl_options(ctl);
 	if (kv_saga_get(ctl->client, &options, ctl->operands[0], ctl->operands[1], &saga, &err) != KV_OK)
 		return ctl_fail(ctl, ctl->operands[1], &err);
-	json_t *row = saga_row(ctl, saga), *steps = json_array();
+	json_t *row = saga_row(ctl, &(struct cluster_time){0}, saga), *steps = json_array();
 	for (uint32_t i = 0; i < saga->step_count; i++)
 		json_array_append_new(steps, step_row(saga, i));
 	json_set_bytes(row, "input", ctl_bytes(saga->input));

@@ -2,8 +2,7 @@
 /* cas, incr, append, ttl, expire, outcome: what reads and writes in one. */
 #include <kv/update.h>
 
-#include "base/clock.h"
-#include "cli/cluster/survey.h"
+#include "cli/cluster/cluster_time.h"
 #include "cli/ctl/output.h"
 #include "cli/ctl/trace.h"
 #include "cli/ctl/write.h"
@@ -144,8 +143,7 @@ static int64_t ms_left(struct ctl *ctl, const struct kv_item *item)
 {
 	if (item->expires_ms == 0)
 		return -1;
-	uint64_t offset_ms = survey_clock_offset_ms(ctl);
-	int64_t now_ms = (int64_t)(clock_wall_us() / USEC_PER_MSEC + offset_ms);
+	int64_t now_ms = (int64_t)cluster_time_now_ms(&(struct cluster_time){0}, ctl);
 	return MAX((int64_t)item->expires_ms - now_ms, INT64_C(0));
 }
 

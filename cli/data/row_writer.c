@@ -7,6 +7,7 @@
 #include "base/feature.h"
 #include "base/hash.h"
 #include "base/hmap.h"
+#include "cli/cluster/cluster_time.h"
 #include "cli/ctl/output.h"
 #include "cli/ctl/progress.h"
 #include "cli/ctl/write.h"
@@ -66,6 +67,8 @@ struct row_writer {
 	uint64_t part, whole; /* of the source */
 	struct bucket_list buckets;
 	bool level_checked;
+	bool has_local_times;
+	struct cluster_time time;
 	json_t *fields; /* for the summary; borrowed */
 	struct ticket *tickets;
 	size_t ticket_count;
@@ -281,12 +284,13 @@ static struct ticket *take_ticket(struct row_writer *w, const struct row *row)
 }
 
 /** How long the row's value has to live; 0: for ever. False if that is over. */
-static bool time_left(const struct row *row, uint64_t *ret_ttl_ms)
+static bool time_left(struct row_writer *w, const struct row *row, uint64_t *ret_ttl_ms)
 {
 	*ret_ttl_ms = row->ttl_ms;
 	if (row->expires_ms == 0 || row->ttl_ms != 0)
 		return true;
-	uint64_t now_ms = clock_wall_us() / USEC_PER_MSEC;
+	uint64_t now_ms =
+		w->has_local_times ? clock_wall_us() / USEC_PER_MSEC : cluster_time_wall_ms(&w->time, w->ctl);
 	*ret_ttl_ms = row->expires_ms - MIN(now_ms, row->expires_ms);
 	return *ret_ttl_ms > 0;
 }
@@ -351,7 +355,7 @@ static struct ticket *ticket_for(struct row_writer *w, const struct row *row, ui
 	uint64_t ttl_ms = 0;
 	enum ticket_kind kind = w->mode == ROW_WRITER_LOAD ? TICKET_DELETE : TICKET_TOKEN;
 	if (!row->tombstone)
-		kind = time_left(row, &ttl_ms) ? TICKET_VALUE : TICKET_EXPIRED;
+		kind = time_left(w, row, &ttl_ms) ? TICKET_VALUE : TICKET_EXPIRED;
 	else if (kind == TICKET_TOKEN && row->expires_ms != 0)
 		kind = TICKET_EXPIRED;
 	if (w->mode == ROW_WRITER_MIRROR && kind != TICKET_VALUE)
@@ -604,6 +608,7 @@ struct row_writer *row_writer_new(struct ctl *ctl, const struct kv_options *opti
 	*w = (struct row_writer){.ctl = ctl,
 				 .options = *options,
 				 .mode = mode == ROW_WRITER_FOLLOW ? ROW_WRITER_LOAD : mode,
+				 .has_local_times = mode == ROW_WRITER_FOLLOW,
 				 .has_summary = mode != ROW_WRITER_FOLLOW && mode != ROW_WRITER_MIRROR};
 	w->tickets = xcalloc(count, sizeof *w->tickets);
 	w->ticket_count = count;
@@ -621,6 +626,8 @@ struct row_writer *row_writer_new(struct ctl *ctl, const struct kv_options *opti
 	progress_start(&w->progress, w->mode == ROW_WRITER_LOAD ? "load" : "restore", "records");
 	return w;
 }
+
+void row_writer_use_local_times(struct row_writer *w) { w->has_local_times = true; }
 
 enum kv_status row_writer_drain(struct row_writer *w)
 {

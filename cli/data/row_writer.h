@@ -37,6 +37,9 @@ struct row_writer;
 struct row_writer *row_writer_new(struct ctl *ctl, const struct kv_options *options, enum row_writer_mode mode,
 				  enum row_writer_window window);
 
+/** The rows' expiry times were computed from TTLs with this machine's clock, as with ROW_WRITER_FOLLOW. Otherwise the nodes' clocks count. */
+void row_writer_use_local_times(struct row_writer *w);
+
 /** Copies ROW, whose bucket is a number, and waits for room in the window. LINE is its place in a file, or 0. */
 void row_writer_send(struct row_writer *w, const struct row *row, uint64_t line);
 

@@ -179,6 +179,7 @@ static int copy_databases(struct ctl *ctl, struct redis_source *source, json_t *
 	struct load load;
 	init(&load, ctl, options);
 	load.redis = source;
+	row_writer_use_local_times(load.writer);
 	json_object_foreach(buckets, name, value)
 	{
 		struct error why;

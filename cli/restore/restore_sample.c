@@ -2,8 +2,8 @@
 #include "cli/restore/restore_sample.h"
 
 #include "base/bytes.h"
-#include "base/clock.h"
 #include "base/hash.h"
+#include "cli/cluster/cluster_time.h"
 
 #define NEVER_MS UINT64_MAX
 
@@ -125,8 +125,8 @@ void restore_sample_merge(struct restore_sample *sample, struct slice encoded)
 	}
 }
 
-static enum kv_status check_key(struct ctl *ctl, uint32_t bucket, const struct sampled_key *key,
-				struct kv_error *err)
+static enum kv_status check_key(struct ctl *ctl, struct cluster_time *now, uint32_t bucket,
+				const struct sampled_key *key, struct kv_error *err)
 {
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	struct kv_options options = KV_OPTIONS_INIT;
@@ -144,7 +144,7 @@ static enum kv_status check_key(struct ctl *ctl, uint32_t bucket, const struct s
 		return KV_OK;
 
 	/* Another run would not bring an expired key back. */
-	if (status == KV_NOT_FOUND && key->expires_ms <= clock_wall_us() / USEC_PER_MSEC)
+	if (status == KV_NOT_FOUND && key->expires_ms <= cluster_time_wall_ms(now, ctl))
 		return KV_OK;
 
 	return status;
@@ -153,10 +153,11 @@ static enum kv_status check_key(struct ctl *ctl, uint32_t bucket, const struct s
 enum kv_status restore_sample_check(const struct restore_sample *sample, struct ctl *ctl, uint32_t *ret_bucket,
 				    struct kv_error *err)
 {
+	struct cluster_time now = {0};
 	for (size_t i = 0; i < sample->count; i++) {
 		const struct sampled_bucket *bucket = &sample->buckets[i];
 		for (size_t rank = 0; rank < bucket->count; rank++) {
-			enum kv_status status = check_key(ctl, bucket->number, &bucket->keys[rank], err);
+			enum kv_status status = check_key(ctl, &now, bucket->number, &bucket->keys[rank], err);
 			if (status == KV_NOT_FOUND)
 				*ret_bucket = bucket->number;
 			if (status != KV_OK)
