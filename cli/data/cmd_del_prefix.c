@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* del --prefix: one scan counts the keys, the user confirms, and a second scan deletes them in batches. */
-#include <strings.h>
 #include <unistd.h>
 
 #include "cli/ctl/output.h"
 #include "cli/ctl/progress.h"
 #include "cli/ctl/write.h"
 #include "cli/data/commands.h"
+#include "cli/text/confirm.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
 
-enum { BATCH_KEYS = 256, ANSWER_SIZE = 64, BULK_TIMEOUT_MS = 10000 };
+enum { BATCH_KEYS = 256, BULK_TIMEOUT_MS = 10000 };
 
 struct purge {
 	struct ctl *ctl;
@@ -70,11 +70,7 @@ static bool is_confirmed(const struct ctl *ctl)
 		ctl_say(ctl, "nothing was deleted; pass --yes to delete without a prompt");
 		return false;
 	}
-	char answer[ANSWER_SIZE] = "";
-	fputs("Delete permanently? [y/N] ", stderr);
-	if (read(STDIN_FILENO, answer, sizeof answer - 1) > 0)
-		answer[strcspn(answer, "\r\n")] = '\0';
-	bool yes = strcasecmp(answer, "y") == 0 || strcasecmp(answer, "yes") == 0;
+	bool yes = confirm_ask("Delete permanently?");
 	if (!yes)
 		ctl_say(ctl, "nothing was deleted");
 	return yes;

@@ -7,6 +7,7 @@
 #include "cli/restore/restore_login.h"
 #include "cli/restore/restore_rows.h"
 #include "cli/restore/restore_target.h"
+#include "cli/text/confirm.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"
 
@@ -68,12 +69,41 @@ static int prepare_partial(struct restore *r)
 	return restore_lease_take(&r->lease, ctl);
 }
 
+/** A wrong context or -e is enough to aim a restore at a cluster in use, whose clients it may lock out. */
+static int confirm_mix(const struct restore *r)
+{
+	struct ctl preview = *r->ctl;
+	struct kv_cluster_info here;
+	struct kv_error err;
+	if (!r->target.mixes || preview.args.yes || preview.args.dry_run || !confirm_is_possible())
+		return 0;
+	if (kv_cluster_info(preview.client, &here, &err) != KV_OK)
+		return ctl_fail(&preview, NULL, &err);
+
+	preview.args.dry_run = true;
+	ctl_say(&preview, "would add the keys of %s to the cluster \"%s\" at %s%s", r->identity, here.name,
+		preview.args.endpoints, preview.args.overwrite ? ", and overwrite those that exist" : "");
+	int code = restore_settings_apply(&(struct restore_settings){0}, &preview, r->entries);
+	if (code != 0)
+		return code;
+	restore_catalog_preview(&preview, r->entries);
+	if (restore_catalog_has_auth(r->entries) && !r->login.required)
+		ctl_say(&preview,
+			"would make this cluster require a login, which locks out every client that has none");
+
+	if (confirm_ask("Restore into this cluster, which is in use?"))
+		return 0;
+	return interrupt_pending() ? INTERRUPT_EXIT_CODE : status_exit_code(KV_REFUSED);
+}
+
 static int prepare_full(struct restore *r)
 {
 	struct ctl *ctl = r->ctl;
 	int code = restore_buckets_plan_all(&r->buckets, ctl, r->entries);
 	if (code == 0)
 		code = restore_target_check(&r->target, ctl, r->identity, r->source->tolerates_keys);
+	if (code == 0)
+		code = confirm_mix(r);
 	if (code == 0)
 		code = restore_target_begin(&r->target, ctl, r->identity);
 	if (code == 0)
@@ -142,12 +172,16 @@ static int finish_full(struct restore *r)
 	return code;
 }
 
+static bool would_refuse(const struct restore *r) { return r->target.would_refuse || r->lease.would_refuse; }
+
 /** Prints the summary of a run that has come to the exit code CODE, and frees WRITER. */
 static void report(const struct restore *r, struct row_writer *writer, int code)
 {
 	const struct args *args = &r->ctl->args;
 	CLEANUP(json_release) json_t *fields = r->source->summary ? json_copy(r->source->summary) : json_object();
-	if (!args->dry_run)
+	if (args->dry_run)
+		json_set_bool(fields, "would_be_refused", would_refuse(r));
+	else
 		json_set_bool(fields, "complete", code == 0 && r->pieces_left == 0);
 	if (args->shares > 0 && code == 0)
 		json_set_number(fields, "pieces_left", r->pieces_left);
@@ -233,6 +267,9 @@ int restore_run(struct ctl *ctl, const struct restore_source *source)
 	code = ctl_worse(code, restore_login_end(&r.login, ctl, code == 0 && takes_last_steps(&r)));
 	if (code == 0 && ctl->args.dry_run)
 		ctl_say(ctl, "this was a dry run; nothing was changed");
+	if (code == 0 && would_refuse(&r))
+		ctl_say(ctl, "warning: the restore itself would be refused, because the target %s",
+			r.target.info.standby ? "is a standby" : "holds other data");
 	if (code == 0 && r.damaged > 0) {
 		ctl_say(ctl,
 			"collections that lack pages: %llu. They get the items that are left, and all other keys are complete",

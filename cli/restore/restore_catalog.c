@@ -95,6 +95,29 @@ static int fail_entry(const struct ctl *ctl, const json_t *entry, const struct k
 	return ctl_fail(ctl, buf_cstr(&what), err);
 }
 
+static void preview_names(const struct ctl *ctl, const json_t *entries, const char *type, const char *role,
+			  const char *words)
+{
+	CLEANUP(buf_release) struct buf names = BUF_INIT;
+	for (size_t i = 0; i < json_array_size(entries); i++) {
+		const json_t *entry = json_array_get(entries, i);
+		if (!restore_entry_is(entry, type) || strcmp(restore_entry_text(entry, "role"), role) != 0)
+			continue;
+		buf_append_str(&names, names.size > 0 ? ", " : "");
+		text_escape_all(&names, slice_str(restore_entry_text(entry, "name")));
+	}
+	if (names.size > 0)
+		ctl_say(ctl, "would %s: %s", words, buf_cstr(&names));
+}
+
+void restore_catalog_preview(const struct ctl *ctl, const json_t *entries)
+{
+	preview_names(ctl, entries, "bucket", "", "restore these buckets and their policies");
+	preview_names(ctl, entries, "role", "", "restore these roles and their grants");
+	preview_names(ctl, entries, "user", "", "restore these users");
+	preview_names(ctl, entries, "user_grant", "admin", "make these users admins");
+}
+
 int restore_catalog_access(struct ctl *ctl, const json_t *entries)
 {
 	for (size_t i = 0; i < json_array_size(entries) && !ctl->args.dry_run; i++) {

@@ -27,6 +27,9 @@ bool restore_entry_is(const json_t *entry, const char *type);
 /** True if the source's cluster required a login. */
 bool restore_catalog_has_auth(const json_t *entries);
 
+/** Names the buckets, roles, users and admins that a full restore would bring. */
+void restore_catalog_preview(const struct ctl *ctl, const json_t *entries);
+
 /** Restores the roles and users. The buckets exist. */
 int restore_catalog_access(struct ctl *ctl, const json_t *entries);
 

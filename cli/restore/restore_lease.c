@@ -56,14 +56,14 @@ static enum kv_status load(struct restore_lease *c, struct ctl *ctl, struct buf 
 }
 
 /** KV_NOT_FOUND if the bucket is empty. One that the user may not list counts as having keys. */
-static enum kv_status find_key(const struct restore_lease *c, struct ctl *ctl, struct kv_error *err)
+static enum kv_status find_key(struct restore_lease *c, struct ctl *ctl, struct kv_error *err)
 {
 	enum kv_status status = bucket_list_find_key(ctl, c->bucket, err);
 	return status == KV_DENIED ? KV_OK : status;
 }
 
 /** The bucket holds the state EARLIER or, if that is empty, keys without a lease. Refuses to add another state, or warns. */
-static int admit_mix(const struct restore_lease *c, struct ctl *ctl, struct slice earlier)
+static int admit_mix(struct restore_lease *c, struct ctl *ctl, struct slice earlier)
 {
 	CLEANUP(buf_release) struct buf shown = BUF_INIT;
 	bool is_leased = earlier.size > 0;
@@ -74,6 +74,7 @@ static int admit_mix(const struct restore_lease *c, struct ctl *ctl, struct slic
 			"the bucket holds %s, which would be mixed with %s. Restore --into a new bucket, or pass --yes to "
 			"accept parts of transactions",
 			buf_cstr(&shown), c->identity);
+		c->would_refuse = true;
 		return ctl->args.dry_run ? 0 : status_exit_code(KV_REFUSED);
 	}
 

@@ -20,6 +20,7 @@ struct restore_lease {
 	uint32_t bucket;
 	const char *identity;      /* of the state, in words */
 	bool possible;             /* the cluster's feature level has hidden keys */
+	bool would_refuse;         /* read-only: only --dry-run has let the restore go on */
 	struct kv_version version; /* private: of the key, as last read or written */
 	bool held;                 /* private */
 };

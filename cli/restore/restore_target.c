@@ -21,6 +21,7 @@ int restore_target_open(struct restore_target *t, struct ctl *ctl, enum restore_
 	if (here.feature_level >= FEATURE_ARCHIVE && kv_archive_info(ctl->client, &t->info, &err) != KV_OK &&
 	    kind != RESTORE_PARTIAL)
 		return ctl_fail(ctl, NULL, &err);
+	t->would_refuse = t->info.standby && kind != RESTORE_STANDBY;
 	if (t->same_cluster && kind == RESTORE_STANDBY)
 		ctl_say(ctl, "a cluster cannot follow its own archive; name the standby's nodes with -e");
 	else if (t->same_cluster && kind == RESTORE_FULL)
@@ -88,6 +89,7 @@ int restore_target_check(struct restore_target *t, struct ctl *ctl, const char *
 		return status_exit_code(KV_REFUSED);
 	}
 	if (ctl->args.yes || (tolerates_keys && !*earlier)) {
+		t->mixes = true;
 		ctl_say(ctl,
 			"warning: this cluster holds %s, so the result is a mix of two states, and may have parts of transactions",
 			holds);
@@ -97,6 +99,7 @@ int restore_target_check(struct restore_target *t, struct ctl *ctl, const char *
 		"this cluster holds %s, which would be mixed with %s. Use a new cluster%s, or pass --yes to %s",
 		holds, identity, *earlier ? ", complete the first restore with the same backup or --at" : "",
 		t->records ? "accept parts of transactions" : "complete a restore of the same state");
+	t->would_refuse = true;
 	return ctl->args.dry_run ? 0 : status_exit_code(KV_REFUSED);
 }
 

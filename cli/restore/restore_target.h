@@ -24,6 +24,8 @@ struct restore_target {
 	bool records;                /* its feature level has kv_restore_begin */
 	bool records_end;            /* and schema/restore_record.h */
 	bool empty;                  /* restore_target_check found no key at all */
+	bool mixes;                  /* it found keys or another restore, and let that pass with a warning */
+	bool would_refuse;           /* only --dry-run has let the restore go on */
 	struct kv_archive_info info; /* zero below feature level 4 */
 };
 

@@ -2,6 +2,7 @@
 cli_sources += files(
   'cells.c',
   'collection_text.c',
+  'confirm.c',
   'interrupt.c',
   'json.c',
   'json_text.c',
