@@ -544,7 +544,8 @@ static const struct command table[] = {
 	{CLUSTER, "backup abandon", "", "accept an incomplete restore as it is",
 	 "A cluster is degraded from the start of a full restore, of a backup or an archive, until all keys\n"
 	 "are stored. If the restore cannot or need not be completed, this ends the warning. It changes no key,\n"
-	 "and the buckets stay without the quotas, rate limits and default TTLs of the source.\n",
+	 "and the buckets stay without the quotas, rate limits and default TTLs of the source. It removes the\n"
+	 "temporary admin kvctl-restore, and the file with its password if that is on this machine.\n",
 	 FLAGS(CONNECT), 0, OUTPUT_TABLE, 10000, 0, 0, cmd_backup_abandon},
 	{CLUSTER, "archive run", "URL", "back the cluster up continuously, to a directory or S3",
 	 "URL is file:///dir or s3://bucket/prefix. S3 credentials come from AWS_ACCESS_KEY_ID and\n"

@@ -236,3 +236,13 @@ int restore_login_end(struct restore_login *l, struct ctl *ctl, bool complete)
 	buf_release(&l->file);
 	return code;
 }
+
+int restore_login_abandon(struct ctl *ctl, const char *source)
+{
+	struct restore_login l = {0};
+	locate_file(&l, ctl, source);
+	int code = remove_temporary_admin(&l, ctl);
+	buf_release(&l.folder);
+	buf_release(&l.file);
+	return code;
+}

@@ -35,4 +35,7 @@ int restore_login_require(struct restore_login *l, struct ctl *ctl);
 /** Removes RESTORE_USER if the restore is COMPLETE, gives CTL its first client back, and releases L. */
 int restore_login_end(struct restore_login *l, struct ctl *ctl, bool complete);
 
+/** Removes RESTORE_USER, and the password that a restore from the cluster SOURCE has saved on this machine, if they exist. */
+int restore_login_abandon(struct ctl *ctl, const char *source);
+
 #endif

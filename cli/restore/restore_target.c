@@ -5,6 +5,7 @@
 
 #include "base/feature.h"
 #include "cli/restore/restore_buckets.h"
+#include "cli/restore/restore_login.h"
 #include "schema/restore_record.h"
 
 int restore_target_open(struct restore_target *t, struct ctl *ctl, enum restore_kind kind, const char *cluster)
@@ -71,7 +72,11 @@ static enum kv_status find_key(struct restore_target *t, const struct ctl *ctl, 
 /** The state that RECORD names, whether or not its restore is complete. */
 static const char *identity_in(const char *record)
 {
-	return restore_record_is_incomplete(slice_str(record)) ? record + RESTORE_RECORD_INCOMPLETE_SIZE : record;
+	if (restore_record_is_incomplete(slice_str(record)))
+		return record + strlen(RESTORE_RECORD_INCOMPLETE);
+	if (restore_record_has(slice_str(record), RESTORE_RECORD_ABANDONED))
+		return record + strlen(RESTORE_RECORD_ABANDONED);
+	return record;
 }
 
 int restore_target_check(struct restore_target *t, struct ctl *ctl, const char *identity, bool tolerates_keys)
@@ -139,13 +144,17 @@ int restore_target_abandon(struct ctl *ctl)
 	if (kv_archive_info(ctl->client, &info, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
 
-	if (info.standby || !restore_record_is_incomplete(slice_str(info.source))) {
+	if (!info.standby && restore_record_is_incomplete(slice_str(info.source))) {
+		CLEANUP(buf_release) struct buf record = BUF_INIT;
+		buf_printf(&record, RESTORE_RECORD_ABANDONED "%s", identity_in(info.source));
+		if (kv_restore_begin(ctl->client, info.source, buf_cstr(&record), &err) != KV_OK)
+			return ctl_fail(ctl, NULL, &err);
+		ctl_say(ctl, "this cluster keeps %s, and no longer warns of it", info.source);
+	} else {
 		ctl_say(ctl, "this cluster has no incomplete restore");
-		return 0;
 	}
 
-	if (kv_restore_begin(ctl->client, info.source, identity_in(info.source), &err) != KV_OK)
-		return ctl_fail(ctl, NULL, &err);
-	ctl_say(ctl, "this cluster keeps %s, and no longer warns of it", info.source);
-	return 0;
+	/* A standby's writer needs the temporary admin. Otherwise it goes, also if an earlier run of this command has left it. */
+	const char *source_id = strrchr(info.source, ' ');
+	return info.standby || !source_id || strchr(source_id, '/') ? 0 : restore_login_abandon(ctl, source_id + 1);
 }

@@ -44,7 +44,7 @@ int restore_target_begin(struct restore_target *t, struct ctl *ctl, const char *
 /** Records that the cluster holds IDENTITY: after the last step of a full restore, or after a promotion. */
 int restore_target_record(struct restore_target *t, struct ctl *ctl, const char *identity);
 
-/** Ends the report of an incomplete restore. It is no error if there is none. */
+/** Ends the report of an incomplete restore, and removes its temporary admin. It is no error if there is none. */
 int restore_target_abandon(struct ctl *ctl);
 
 #endif

@@ -4,6 +4,7 @@
 #include <ctype.h>
 
 #include "proto/opcode.h"
+#include "schema/restore_record.h"
 
 static const char *const catalog_actions[] = {
 	[CATALOG_BUCKET_CREATE] = "bucket.create", [CATALOG_BUCKET_SET] = "bucket.set",
@@ -114,7 +115,8 @@ static void put_policy(struct jsonw *w, const struct bucket_policy *p, uint32_t 
 
 static void put_catalog_change(struct jsonw *w, const struct catalog_change *c)
 {
-	put_name(w, "action", NAME_IN(catalog_actions, c->kind));
+	bool abandons = c->kind == CATALOG_RESTORE && restore_record_has(c->prefix, RESTORE_RECORD_ABANDONED);
+	put_name(w, "action", abandons ? "restore.abandon" : NAME_IN(catalog_actions, c->kind));
 	put_text(w, "name", catalog_kind_is_archival(c->kind) ? c->prefix : c->name);
 	put_text(w, "role", c->role);
 	if (c->kind == CATALOG_BUCKET_CREATE) {
