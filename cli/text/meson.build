@@ -12,6 +12,7 @@ cli_sources += files(
   'rows_header.c',
   'rows_input.c',
   'rows_json.c',
+  'rows_profile.c',
   'rows_reader.c',
   'rows_table.c',
   'terminal.c',

@@ -4,6 +4,7 @@
 #include <ctype.h>
 
 #include "cli/text/cells.h"
+#include "cli/text/rows_profile.h"
 #include "cli/text/text.h"
 
 /** A table is regular if at most one row in so many is wider than usual. */
@@ -186,14 +187,47 @@ static struct rows_width measure_width(struct rows_table *table, const struct ro
 	return (struct rows_width){.usual = usual, .is_regular = are_few && rows_with[usual] > 1};
 }
 
+static size_t count_cells(const struct rows_record *record)
+{
+	size_t count = 0;
+	for (size_t place = 1; place <= MIN(record->filled, (size_t)ROWS_COLUMNS_MAX); place++) {
+		if (cells_at(record, place).size > 0)
+			count++;
+	}
+	return count;
+}
+
 /** What lies above a record. */
 struct notes {
 	size_t rows;       /* without comments */
-	size_t widest;     /* in filled cells */
+	size_t wide_rows;  /* those with several cells */
+	size_t widest;     /* in cells that are not empty */
 	bool end_with_gap; /* an empty line */
 };
 
-static bool is_header_below(const struct rows_table *table, const struct notes *notes)
+/** No name confirms table->record as the header, so the table itself must. A row of data with a remark is wider than those above it too. */
+static bool begins_another_table(const struct rows_table *table, const struct rows_input *input, uint64_t line,
+				 const struct notes *notes)
+{
+	const struct rows_record *record = &table->record;
+	if (notes->wide_rows > ROWS_TITLE_ROWS_MAX)
+		return false;
+
+	struct rows_profile below = rows_profile_take(table, input, line, notes->widest);
+	if (below.wider <= below.rows / 2 || rows_profile_count_data(&below, table, input, line) > 0)
+		return false;
+
+	enum row_look look = rows_profile_judge(&below, record);
+	if (look != ROW_LOOK_UNCLEAR)
+		return look == ROW_LOOK_HEADER;
+
+	/* Remarks do not fill two more columns in most rows. */
+	below = rows_profile_take(table, input, line, notes->widest + 1);
+	return count_cells(record) > notes->widest + 1 && below.wider > below.rows / 2;
+}
+
+static bool is_header_below(const struct rows_table *table, const struct rows_input *input, uint64_t line,
+			    const struct notes *notes)
 {
 	const struct rows_record *record = &table->record;
 	size_t names = count_names(&table->options);
@@ -208,10 +242,12 @@ static bool is_header_below(const struct rows_table *table, const struct notes *
 	if (record->filled <= notes->widest || record->count < table->width.usual)
 		return false;
 	if (names == 1)
-		return true;
+		return notes->wide_rows <= 1 || rows_profile_take(table, input, line, notes->widest).wider > 0;
 
 	/* Without any name, it must stand apart from the notes, and begin with a word. */
-	return !record->is_comment && notes->rows > 0 && notes->end_with_gap && is_label(cells_at(record, 1));
+	if (record->is_comment || notes->rows == 0 || !notes->end_with_gap || !is_label(cells_at(record, 1)))
+		return false;
+	return begins_another_table(table, input, line, notes);
 }
 
 /** Looks for a header below notes or behind #, and leaves it in table->record. Returns its line, or 0. */
@@ -231,11 +267,13 @@ static uint64_t find_header_below_notes(struct rows_table *table, const struct r
 			break;
 
 		notes.end_with_gap = sample.row_line > next_line;
-		if (is_header_below(table, &notes)) {
+		if (is_header_below(table, input, sample.row_line, &notes)) {
 			found = sample.row_line;
 		} else if (!table->record.is_comment) {
 			notes.rows++;
-			notes.widest = MAX(notes.widest, table->record.filled);
+			if (table->record.filled > 1)
+				notes.wide_rows++;
+			notes.widest = MAX(notes.widest, count_cells(&table->record));
 		}
 	}
 	table->reads_comments = false;
@@ -397,6 +435,66 @@ static enum kv_status follow_picks(struct rows_table *table, struct rows_input *
 	return KV_OK;
 }
 
+/** True if only its place makes table->record the header: it has neither the user's names, nor "key" and "value". */
+static bool is_guessed(const struct rows_table *table)
+{
+	return count_names(&table->options) == 0 && !is_header(table);
+}
+
+/** Refuses a file that may lose rows of data if table->record, in LINE, is its header and all above is skipped. */
+static enum kv_status check_title(const struct rows_table *table, const struct rows_input *input, uint64_t line,
+				  struct error *err)
+{
+	struct rows_profile below = rows_profile_take(table, input, line, /* width= */ 1);
+
+	/* One note with a number, like "Updated,2026-05-01", is common. Several are what sorting a file does to its header. */
+	size_t above = rows_profile_count_data(&below, table, input, line);
+	if (above > 1)
+		return error_set(
+			err, KV_INVALID,
+			"%zu rows above this header look like data; move the header to the top, or remove them",
+			above);
+
+	/* The "title" may be a header that names one column, and this row the first with a value or a remark. */
+	bool is_mostly_narrow = below.wider <= below.rows / 2;
+	enum row_look look = rows_profile_judge(&below, &table->record);
+	if (is_guessed(table) && (look == ROW_LOOK_DATA || (look == ROW_LOOK_UNCLEAR && is_mostly_narrow)))
+		return error_set(
+			err, KV_INVALID,
+			"this row may be data, or the header below a title; if it is the header, give one of its names to --key-column, "
+			"and otherwise name two columns in the real header");
+	return KV_OK;
+}
+
+/** Headers of two rows have groups above the names, as in ",Price," and "item,net,gross", or units below them. */
+static enum kv_status check_second_row(struct rows_table *table, struct rows_input *input, bool guessed,
+				       struct error *err)
+{
+	CLEANUP(rows_input_release) struct rows_input sample;
+	rows_input_sample(input, &sample);
+	do {
+		if (cells_read(table, &sample, NULL) != KV_OK)
+			return KV_OK;
+	} while (sample.row_line <= table->header_line);
+
+	const struct rows_record *second = &table->record;
+	struct rows_profile below = rows_profile_take(table, input, sample.row_line, /* width= */ 0);
+	if (below.rows < 2 || rows_profile_judge(&below, second) != ROW_LOOK_HEADER)
+		return KV_OK;
+
+	if (guessed && count_cells(&table->header) < second->filled)
+		return error_set(
+			err, KV_INVALID,
+			"the header seems to continue in line %llu; give --key-column a name from the row that names the columns, or join the two rows",
+			(unsigned long long)sample.row_line);
+
+	rows_notice(
+		input, NOTICE_SECOND_HEADER,
+		"line %llu has words where later rows have numbers, and is read as data; if it belongs to the header, remove it",
+		(unsigned long long)sample.row_line);
+	return KV_OK;
+}
+
 static enum kv_status read_header(struct rows_table *table, struct rows_input *input, struct error *err)
 {
 	bool titled;
@@ -411,6 +509,10 @@ static enum kv_status read_header(struct rows_table *table, struct rows_input *i
 		return KV_OK;
 	}
 	table->header_line = input->row_line = line;
+	if (titled && check_title(table, input, line, err) != KV_OK)
+		return KV_INVALID;
+
+	bool guessed = is_guessed(table), is_key_value = is_header(table);
 	table->header = table->record;
 	table->record.bytes = BUF_INIT;
 	table->foreign = true;
@@ -423,7 +525,9 @@ static enum kv_status read_header(struct rows_table *table, struct rows_input *i
 	if (table->options.header == ROWS_AUTO && !table->places[ROWS_COLUMN_BASE64])
 		rows_notice(input, NOTICE_HEADER, "line %llu is a header and is skipped; --header no stores it",
 			    (unsigned long long)line);
-	return status;
+
+	/* A column "value" often mixes words and numbers. */
+	return status == KV_OK && !is_key_value ? check_second_row(table, input, guessed, err) : status;
 }
 
 enum kv_status rows_header_read(struct rows_table *table, struct rows_input *input, struct error *err)
