@@ -39,6 +39,9 @@ const struct capacity_about *capacity_about(enum capacity_kind kind);
 /** A client's certificate or replaced password is reported when it has less time left. */
 enum { CLIENT_CREDENTIAL_WARNING_S = 14 * 86400 };
 
+/** Issuers renew a certificate when a half or a third of its lifetime is left, so it is not reported before its last fifth. */
+enum { CERTIFICATE_LAST_PART = 5 };
+
 struct capacity {
 	uint64_t used;
 	uint64_t max; /* 0: not known, or there is none */

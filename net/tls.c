@@ -28,8 +28,8 @@ _Static_assert(TRANSPORT_ROOM_MIN >= 2 * RECORD_MAX, "a read has room for a reco
 struct tls {
 	struct tls_files files;
 	pthread_mutex_t mutex;
-	SSL_CTX *context;   /* under the mutex */
-	uint64_t expires_s; /* of the context's chain; under the mutex */
+	SSL_CTX *context;             /* under the mutex */
+	struct tls_validity validity; /* of the context's chain; under the mutex */
 };
 
 /** One connection. */
@@ -139,15 +139,24 @@ static enum kv_status read_key(SSL_CTX *context, const char *path, struct error 
 /** The first certificate of a chain to expire. */
 struct expiry {
 	uint64_t at_s; /* since 1970; 0: there is no certificate */
+	uint64_t lifetime_s;
 	bool leaf;
 	char subject[64];
 };
 
-static uint64_t not_after_s(const X509 *cert)
+static uint64_t seconds_of(const ASN1_TIME *when)
 {
 	struct tm parts;
-	time_t at = ASN1_TIME_to_tm(X509_get0_notAfter(cert), &parts) == 1 ? timegm(&parts) : 0;
+	time_t at = ASN1_TIME_to_tm(when, &parts) == 1 ? timegm(&parts) : 0;
 	return at > 0 ? (uint64_t)at : 1;
+}
+
+static uint64_t not_after_s(const X509 *cert) { return seconds_of(X509_get0_notAfter(cert)); }
+
+static uint64_t lifetime_s(const X509 *cert)
+{
+	uint64_t from_s = seconds_of(X509_get0_notBefore(cert)), until_s = not_after_s(cert);
+	return until_s - MIN(from_s, until_s);
 }
 
 static int keep_building(int good, X509_STORE_CTX *check) { return 1; }
@@ -167,13 +176,14 @@ static struct expiry chain_expiry_at(SSL_CTX *context, uint64_t when_s)
 	if (when_s)
 		X509_STORE_CTX_set_time(check, 0, (time_t)when_s);
 	(void)X509_verify_cert(check);
-	struct expiry first = {.at_s = not_after_s(SSL_CTX_get0_certificate(context)), .leaf = true};
+	const X509 *own = SSL_CTX_get0_certificate(context);
+	struct expiry first = {.at_s = not_after_s(own), .lifetime_s = lifetime_s(own), .leaf = true};
 	const STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(check);
 	for (int i = 1; i < sk_X509_num(chain); i++) {
 		const X509 *cert = sk_X509_value(chain, i);
 		if (not_after_s(cert) >= first.at_s)
 			continue;
-		first = (struct expiry){.at_s = not_after_s(cert)};
+		first = (struct expiry){.at_s = not_after_s(cert), .lifetime_s = lifetime_s(cert)};
 		X509_NAME_oneline(X509_get_subject_name(cert), first.subject, sizeof first.subject);
 	}
 	X509_STORE_CTX_free(check);
@@ -194,6 +204,12 @@ static struct expiry chain_expiry(SSL_CTX *context)
 		first = later;
 	}
 	return first;
+}
+
+static struct tls_validity chain_validity(SSL_CTX *context)
+{
+	struct expiry first = chain_expiry(context);
+	return (struct tls_validity){first.at_s, first.lifetime_s};
 }
 
 static enum kv_status check_expiry(SSL_CTX *context, const char *path, struct error *err)
@@ -284,7 +300,7 @@ enum kv_status tls_new(const struct tls_files *files, struct tls **ret, struct e
 	struct tls *tls = xcalloc(1, sizeof *tls);
 	tls->files = *files;
 	tls->context = context;
-	tls->expires_s = chain_expiry(context).at_s;
+	tls->validity = chain_validity(context);
 	pthread_mutex_init(&tls->mutex, NULL);
 	*ret = tls;
 	return KV_OK;
@@ -305,22 +321,56 @@ enum kv_status tls_reload(struct tls *tls, struct error *err)
 	enum kv_status status = context_new(&tls->files, &fresh, err);
 	if (status != KV_OK)
 		return status;
-	uint64_t expires_s = chain_expiry(fresh).at_s;
+	struct tls_validity validity = chain_validity(fresh);
 	pthread_mutex_lock(&tls->mutex);
 	SSL_CTX *old = tls->context;
-	tls->expires_s = expires_s;
+	tls->validity = validity;
 	tls->context = fresh;
 	pthread_mutex_unlock(&tls->mutex);
 	SSL_CTX_free(old); /* connections keep it as long as they need it */
 	return KV_OK;
 }
 
-uint64_t tls_expires(struct tls *tls)
+struct tls_validity tls_own_validity(struct tls *tls)
 {
 	pthread_mutex_lock(&tls->mutex);
-	uint64_t at = tls->expires_s;
+	struct tls_validity validity = tls->validity;
 	pthread_mutex_unlock(&tls->mutex);
-	return at;
+	return validity;
+}
+
+uint64_t tls_expires(struct tls *tls) { return tls_own_validity(tls).ends_s; }
+
+static bool renews(X509 *fresh, X509 *old)
+{
+	if (not_after_s(fresh) <= not_after_s(old) || X509_cmp_current_time(X509_get0_notBefore(fresh)) >= 0)
+		return false;
+
+	if (X509_subject_name_cmp(fresh, old) != 0 || X509_issuer_name_cmp(fresh, old) != 0)
+		return false;
+
+	/* A new CA may have the name of the old one. */
+	const ASN1_OCTET_STRING *signer = X509_get0_authority_key_id(fresh),
+				*before = X509_get0_authority_key_id(old);
+	return !signer || !before || ASN1_OCTET_STRING_cmp(signer, before) == 0;
+}
+
+bool tls_is_renewed(const struct tls *tls, const struct transport *t)
+{
+	X509 *old = t->tls ? SSL_get_certificate(t->tls->ssl) : NULL;
+	if (!old || !secret_is_rereadable(tls->files.cert) || !secret_is_rereadable(tls->files.key))
+		return false;
+
+	FILE *file = fopen(tls->files.cert, "rbe");
+	if (!file)
+		return false;
+	X509 *fresh = PEM_read_X509(file, NULL, refuse_password, NULL);
+	fclose(file);
+
+	bool is_renewed = fresh && renews(fresh, old);
+	X509_free(fresh);
+	ERR_clear_error();
+	return is_renewed;
 }
 
 /* ---- What went wrong ---- */
@@ -629,19 +679,18 @@ static bool copy_common_name(const X509 *cert, char *ret, size_t room)
 	       copy_name(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)), 0, ret, room);
 }
 
-uint64_t tls_peer_expires(const struct transport *t)
+struct tls_validity tls_peer_validity(const struct transport *t)
 {
-	const X509 *cert = t->tls ? SSL_get0_peer_certificate(t->tls->ssl) : NULL;
-	if (!cert || SSL_get_verify_result(t->tls->ssl) != X509_V_OK)
-		return 0;
+	const X509 *first = t->tls ? SSL_get0_peer_certificate(t->tls->ssl) : NULL;
+	if (!first || SSL_get_verify_result(t->tls->ssl) != X509_V_OK)
+		return (struct tls_validity){0};
 
-	uint64_t first_s = not_after_s(cert);
 	const STACK_OF(X509) *chain = SSL_get0_verified_chain(t->tls->ssl);
 	for (int i = 1; i < sk_X509_num(chain); i++) {
-		uint64_t at_s = not_after_s(sk_X509_value(chain, i));
-		first_s = MIN(first_s, at_s);
+		if (not_after_s(sk_X509_value(chain, i)) < not_after_s(first))
+			first = sk_X509_value(chain, i);
 	}
-	return first_s;
+	return (struct tls_validity){not_after_s(first), lifetime_s(first)};
 }
 
 bool tls_user_name(const struct transport *t, char *ret, size_t room)

@@ -39,6 +39,17 @@ MUST_USE enum kv_status tls_reload(struct tls *tls, struct error *err);
 /** When the first certificate of our chain expires (ours, an intermediate or the CA), in seconds since 1970; 0 without one. */
 uint64_t tls_expires(struct tls *tls);
 
+/** Of the certificate of a chain that expires first. All 0 if there is none. */
+struct tls_validity {
+	uint64_t ends_s;     /* since 1970 */
+	uint64_t lifetime_s; /* from notBefore to notAfter */
+};
+
+struct tls_validity tls_own_validity(struct tls *tls);
+
+/** True if our file now has a certificate that is valid, outlasts the one that T has shown, and has the same subject and issuer. */
+bool tls_is_renewed(const struct tls *tls, const struct transport *t);
+
 /** Takes FD, a non-blocking socket that was accepted. CERTIFIED: the other side has to show a certificate of the CA. */
 void tls_accept(struct tls *tls, struct transport *t, int fd, bool certified);
 
@@ -69,10 +80,8 @@ MUST_USE enum kv_status tls_check_node(const struct transport *t, struct slice n
  */
 MUST_USE bool tls_user_name(const struct transport *t, char *ret, size_t room);
 
-/**
- * When the other side's certificate or a CA in its chain expires, in seconds since 1970. 0 if it has shown none that the CA signed.
- */
-uint64_t tls_peer_expires(const struct transport *t);
+/** The same as tls_own_validity for the other side. A certificate that the CA has not signed counts as none. */
+struct tls_validity tls_peer_validity(const struct transport *t);
 
 /**
  * After a handshake that failed: the transport goes on as plain TCP, so that what is under way can be taken in before it closes.

@@ -21,13 +21,24 @@ static void take_origin(struct caller *caller, const struct address *peer)
 	memcpy(caller->origin, v6, IN6_IS_ADDR_V4MAPPED(v6) ? sizeof *v6 : sizeof *v6 / 2);
 }
 
+static uint64_t renewal_due_s(struct tls_validity validity, uint64_t now_s)
+{
+	uint64_t due_s = validity.ends_s -
+			 MIN(validity.lifetime_s / CERTIFICATE_LAST_PART, (uint64_t)CLIENT_CREDENTIAL_WARNING_S);
+
+	/* Connections routinely outlive a short-lived certificate. Only one that arrives late shows that its renewal has failed. */
+	if (validity.lifetime_s <= CLIENT_CREDENTIAL_WARNING_S && now_s < due_s)
+		return 0;
+	return due_s;
+}
+
 /** Metrics show only clients that stay connected. This also names those that come and go. */
 static void warn_of_certificate(const struct caller *caller)
 {
 	static struct log_limit limit;
 	uint64_t suppressed, now_s = clock_wall_us() / USEC_PER_SEC;
 	uint64_t left_s = caller->certificate_ends_s - MIN(caller->certificate_ends_s, now_s);
-	if (left_s < CLIENT_CREDENTIAL_WARNING_S &&
+	if (now_s >= caller->certificate_due_s &&
 	    log_limit_pass(&limit, clock_mono_us(), USEC_PER_MINUTE, &suppressed))
 		log_warn("client.certificate_ends", L_STR("name", caller->name), L_STR("from", caller->address),
 			 L_U64("left_s", left_s), L_STR("action", "renew the client's certificate"),
@@ -51,8 +62,12 @@ void caller_init(struct caller *caller, struct access *access, const struct tran
 	if (tls_user_name(t, caller->name, sizeof caller->name))
 		caller->proof = CALLER_CERTIFICATE;
 
-	caller->certificate_ends_s = tls_peer_expires(t);
-	if (caller->certificate_ends_s != 0)
+	struct tls_validity validity = tls_peer_validity(t);
+	if (validity.ends_s == 0)
+		return;
+	caller->certificate_ends_s = validity.ends_s;
+	caller->certificate_due_s = renewal_due_s(validity, clock_wall_us() / USEC_PER_SEC);
+	if (caller->certificate_due_s != 0)
 		warn_of_certificate(caller);
 }
 

@@ -121,9 +121,12 @@ void clients_find_ends(struct shard *s)
 	for (struct ilink *link = ilist_first(&all->open); link; link = ilist_next(&all->open, link)) {
 		const struct client *c = container_of(link, struct client, link);
 		client_end_keep_first(&all->ends.certificate,
-				      (struct client_end){c->caller->certificate_ends_s, c->id});
-		client_end_keep_first(&all->ends.password,
-				      (struct client_end){caller_password_ends_s(c->caller, catalog), c->id});
+				      (struct client_end){.at_s = c->caller->certificate_ends_s, .client = c->id});
+		client_end_keep_first(&all->ends.renewal, (struct client_end){c->caller->certificate_due_s, c->id,
+									      c->caller->certificate_ends_s});
+		client_end_keep_first(
+			&all->ends.password,
+			(struct client_end){.at_s = caller_password_ends_s(c->caller, catalog), .client = c->id});
 	}
 }
 

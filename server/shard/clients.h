@@ -43,10 +43,12 @@ struct client {
 struct client_end {
 	uint64_t at_s; /* since 1970; 0: there is none */
 	uint64_t client;
+	uint64_t expires_s; /* of a renewal: when its certificate expires */
 };
 
 struct client_ends {
 	struct client_end certificate;
+	struct client_end renewal;  /* the first that is due */
 	struct client_end password; /* one that was replaced, and is accepted for a while */
 };
 
