@@ -224,6 +224,11 @@ int change_tell_plan(struct ctl *ctl)
 	if (kv_plan_get(ctl->client, ctl_timeout_ms(ctl), &plan, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
 	int code = change_show_plan(ctl, plan);
+	if (code == 0 && plan->staged && ctl->args.epoch != 0 && ctl->args.epoch != plan->epoch) {
+		ctl_say(ctl,
+			"the map has changed since that --epoch, so the commit would be refused; review this plan");
+		code = status_exit_code(KV_CONFLICT);
+	}
 	kv_plan_free(plan);
 	return code;
 }

@@ -68,6 +68,7 @@ struct row_writer {
 	struct bucket_list buckets;
 	bool level_checked;
 	bool has_local_times;
+	uint64_t foreseen_size_max;
 	struct cluster_time time;
 	json_t *fields; /* for the summary; borrowed */
 	struct ticket *tickets;
@@ -177,6 +178,11 @@ static void on_answer(struct kv_client *client, const struct kv_error *err, cons
 	struct kv_error refusal;
 	if (err->status == KV_OK && write_is_held(item))
 		ticket->writer->held++;
+	if (err->status == KV_TOO_LARGE && ticket->writer->mode == ROW_WRITER_DRY_RUN) {
+		settle(ticket,
+		       &(struct kv_error){.status = KV_OK}); /* the key has a collection that no reply can hold */
+		return;
+	}
 	if (err->status == KV_TOO_LARGE && may_stage(ticket)) {
 		struct row_writer *w = ticket->writer;
 		pthread_mutex_lock(&w->lock);
@@ -341,6 +347,13 @@ static enum kv_status submit(struct ticket *ticket, struct slice value, struct k
 {
 	struct kv_client *client = ticket->writer->ctl->client;
 	struct kv_slice key = ctl_slice(buf_slice(&ticket->key));
+	if (ticket->kind == TICKET_VALUE && ticket->type == KV_TYPE_STRING &&
+	    value.size > ticket->writer->foreseen_size_max) {
+		*err = (struct kv_error){
+			.status = KV_TOO_LARGE,
+			.message = "the value exceeds limits.value_size; raise that with kvctl config set"};
+		return KV_TOO_LARGE;
+	}
 	if (ticket->writer->mode == ROW_WRITER_DRY_RUN)
 		return kv_get_async(client, &ticket->options, key, on_answer, ticket, err);
 	if (ticket->kind == TICKET_VALUE)
@@ -608,6 +621,7 @@ struct row_writer *row_writer_new(struct ctl *ctl, const struct kv_options *opti
 	*w = (struct row_writer){.ctl = ctl,
 				 .options = *options,
 				 .mode = mode == ROW_WRITER_FOLLOW ? ROW_WRITER_LOAD : mode,
+				 .foreseen_size_max = UINT64_MAX,
 				 .has_local_times = mode == ROW_WRITER_FOLLOW,
 				 .has_summary = mode != ROW_WRITER_FOLLOW && mode != ROW_WRITER_MIRROR};
 	w->tickets = xcalloc(count, sizeof *w->tickets);
@@ -628,6 +642,8 @@ struct row_writer *row_writer_new(struct ctl *ctl, const struct kv_options *opti
 }
 
 void row_writer_use_local_times(struct row_writer *w) { w->has_local_times = true; }
+
+void row_writer_foresee_limit(struct row_writer *w, uint64_t size_max) { w->foreseen_size_max = size_max; }
 
 enum kv_status row_writer_drain(struct row_writer *w)
 {

@@ -40,6 +40,9 @@ struct row_writer *row_writer_new(struct ctl *ctl, const struct kv_options *opti
 /** The rows' expiry times were computed from TTLs with this machine's clock, as with ROW_WRITER_FOLLOW. Otherwise the nodes' clocks count. */
 void row_writer_use_local_times(struct row_writer *w);
 
+/** For a dry run, which sends no values: a string above SIZE_MAX fails as its write would. */
+void row_writer_foresee_limit(struct row_writer *w, uint64_t size_max);
+
 /** Copies ROW, whose bucket is a number, and waits for room in the window. LINE is its place in a file, or 0. */
 void row_writer_send(struct row_writer *w, const struct row *row, uint64_t line);
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/restore/restore_rows.h"
 
+#include "cli/data/setting.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/text.h"
 #include "collection/page.h"
@@ -27,6 +28,15 @@ static void report_damage(const struct ctl *ctl, const struct row *row)
 		(const char *)row->value.data);
 }
 
+/** The size above which a dry run foresees that a string is refused. A full restore raises the limit, and some users cannot read it. */
+static uint64_t foreseen_size_max(struct ctl *ctl)
+{
+	uint64_t size_max;
+	struct kv_error err;
+	bool applies = ctl->args.dry_run && ctl->args.source_bucket;
+	return applies && setting_value_size(ctl, &size_max, &err) == KV_OK ? size_max : UINT64_MAX;
+}
+
 enum kv_status restore_rows_copy(struct restore_rows *r, struct ctl *ctl, const struct restore_source *source,
 				 struct error *why)
 {
@@ -34,6 +44,7 @@ enum kv_status restore_rows_copy(struct restore_rows *r, struct ctl *ctl, const 
 	uint64_t ahead_ms = restore_settings_value(r->entries, "clock.ahead"); /* the source's clock.offset */
 	enum kv_status status = KV_OK;
 	KV_ASSERT(r->count == 0 && r->writer);
+	row_writer_foresee_limit(r->writer, foreseen_size_max(ctl));
 	while (!(r->stops_at_failure ? row_writer_has_failed(r->writer) : interrupt_pending()) &&
 	       (status = source->read(source->arg, &row, why)) == KV_OK) {
 		uint64_t part = 0, whole = 0;
