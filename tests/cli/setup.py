@@ -46,7 +46,8 @@ def check_node(c, host, check):
     for line in '\n  redis: "', '\n  redis_client_auth: false\n':
         contains(pathlib.Path(folder, 'kvd.yaml').read_text(), line)
     here = {'KVD_TLS_CA_FILE': 'ca.pem', 'KVD_TLS_CERT_FILE': 'node.pem', 'KVD_TLS_KEY_FILE': 'node.key',
-            'KVD_STORAGE_ENCRYPTION_KEY_FILE': 'storage.key', 'KVD_AUTH_INITIAL_PASSWORD_FILE': 'admin.password'}
+            'KVD_STORAGE_ENCRYPTION_KEY_FILE': 'storage.key', 'KVD_AUTH_INITIAL_PASSWORD_FILE': 'admin.password',
+            'KVD_NODE_DATA_DIR': c.path('data'), 'KVD_AUDIT_DIR': 'off'}
     done = subprocess.run([c.environment['KVD'], '--config', 'kvd.yaml', '--check-config'], cwd=folder,
                           env={**c.environment, **here}, capture_output=True, check=False)
     equal((done.returncode, done.stderr), (0, b''))
@@ -63,6 +64,8 @@ def every_node_gets_valid_private_files(c):
     context, = c.json('ctx', 'ls')
     equal((context['name'], context['current']), ('prod', True))
     contains(context['endpoints'], '10.0.0.2:7001,[fd00::3]:7001')
+    for host, listen in ('db1.example', '[::]'), ('10.0.0.2', '0.0.0.0'), ('fd00::3', '[::]'):
+        contains(files(c)[f'prod/nodes/{host}/kvd.yaml'].decode(), f'peer: "{listen}:7101"')
 
 
 def a_client_cannot_pose_as_a_node(c):

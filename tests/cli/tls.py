@@ -10,7 +10,7 @@ import signal
 import sys
 import urllib.request
 
-from helpers.certificates import CA, Encrypted, certify, openssl
+from helpers.certificates import Encrypted, backdate, certify
 from helpers.cluster import Skipped, contains, equal, run_tests, wait_for
 
 
@@ -59,6 +59,7 @@ def findings(c):
 
 def renew(c, days):
     certify(c, days)
+    backdate(c, 'all', days)
     for node in ('n1', 'n2', 'n3'):
         with open(os.path.join(c.dir, node, 'pid'), encoding='ascii') as file:
             os.kill(int(file.read()), signal.SIGHUP)
@@ -82,7 +83,7 @@ def doctor_tells_in_time_that_a_certificate_ends(c):
 
 
 def doctor_tells_in_time_that_the_ca_ends(c):
-    openssl('req', '-x509', '-key', c.path('ca.key'), '-days', '20', *CA, '-out', c.path('ca.pem'))
+    backdate(c, 'ca', 20)
     renew(c, 400)
     wait_for('a warning', lambda: findings(c) == {'warning'})
 

@@ -2,6 +2,7 @@
 # Starting nodes, changing the membership, and keeping a cluster in service.
 
 python_tests += {
+  'checks': {'args': [files('checks.py'), kvctl, kvd]},
   'initial': {'args': [files('initial.py'), kvctl, kvd], 'suite': 'insight'},
   'kvctl_plans': {'args': [files('plans.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   'kvctl_shape': {'args': [files('shape.py'), kvctl, kvd]},

@@ -12,7 +12,7 @@ import ssl
 import subprocess
 import sys
 
-from helpers.certificates import CA, KEY, certify, openssl
+from helpers.certificates import CA, KEY, backdate, certify, openssl
 from helpers.cluster import contains, equal, run_tests, wait_for
 from helpers.nodes import Nodes
 from helpers.resp import PATIENCE, Connection, address_of, get
@@ -74,6 +74,7 @@ def the_certificate_of_an_idle_client_is_reported_until_it_leaves(c):
     openssl('req', '-x509', '-CA', c.path('ca.pem'), '-CAkey', c.path('ca.key'), *KEY, '-days', '1',
             '-subj', '/CN=shop', '-addext', 'basicConstraints=critical,CA:FALSE',
             '-keyout', c.path('shop.key'), '-out', c.path('shop.pem'))
+    backdate(c, 'shop', 1)
     with connect(c, 'shop') as link:
         number = link('CLIENT', 'ID')[1:]
         wait_for('the metric', lambda: DAY / 2 < left() <= DAY, PATIENCE)

@@ -65,6 +65,23 @@ static void only_the_node_that_still_reads_its_data_may_stop(void **state)
 	}
 }
 
+static void two_nodes_with_a_bad_link_count_as_one(void **state)
+{
+	static const uint16_t row[] = {0, 1, 2, 3, 4};
+	struct node_health nodes[] = {UP("n1"), UP("n2"), UP("n3"), UP("n4"), UP("n5")};
+	nodes[0].has_bad_link = nodes[2].has_bad_link = true;
+	for (uint32_t replicas = 3; replicas <= 5; replicas += 2) {
+		struct cluster_health h;
+		cluster_health_init(&h, nodes, replicas, replicas);
+		h.stopping = &nodes[1];
+		cluster_health_add_partition(&h, (struct health_row){row, replicas}, STAYS);
+		cluster_health_judge(&h);
+		assert_int_equal(h.without_quorum, 0);
+		assert_int_equal(h.losable, replicas / 2 - 1);
+		assert_int_equal(cluster_health_may_stop(&h), replicas == 5);
+	}
+}
+
 static void a_healthy_cluster_says_what_it_can_lose(void **state)
 {
 	(void)state;
@@ -400,6 +417,7 @@ int main(void)
 		cmocka_unit_test(all_replicas_down_is_said),
 		cmocka_unit_test(a_node_that_catches_up_is_named),
 		cmocka_unit_test(a_node_that_others_cannot_reach_is_named),
+		cmocka_unit_test(two_nodes_with_a_bad_link_count_as_one),
 		cmocka_unit_test(the_weakest_partition_decides),
 		cmocka_unit_test(without_a_map_there_is_no_cluster),
 		cmocka_unit_test(a_zone_with_most_voters_cannot_be_lost),

@@ -61,9 +61,19 @@ static void numbers_resolve_without_waiting_and_names_say_that_they_would(void *
 	assert_non_null(strstr(error.message, "nonsense"));
 }
 
+static void an_ipv4_client_of_an_ipv6_listener_keeps_its_spelling(void **state)
+{
+	struct address address;
+	char text[ADDRESS_TEXT_SIZE];
+	assert_int_equal(address_resolve(slice_str("[::ffff:127.0.0.1]:80"), true, &address, NULL), KV_OK);
+	address_format(&address, text);
+	assert_string_equal(text, "127.0.0.1:80");
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(an_ipv4_client_of_an_ipv6_listener_keeps_its_spelling),
 		cmocka_unit_test(host_and_port_come_apart),
 		cmocka_unit_test(what_is_no_address_is_refused),
 		cmocka_unit_test(numbers_resolve_without_waiting_and_names_say_that_they_would),

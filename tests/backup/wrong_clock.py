@@ -1,0 +1,52 @@
+# SPDX-License-Identifier: Apache-2.0
+"""kvctl judges expiry by the cluster's time. The nodes' clocks are shifted, so that this machine's is the wrong one.
+
+usage: wrong_clock.py KVCTL KVD
+"""
+
+import json
+import sys
+
+from helpers.archives import put
+from helpers.backups import SLOW, back_up
+from helpers.claims import claim
+from helpers.cluster import Cluster, equal, run_tests
+
+HOUR_MS, TTL_MS = 3600000, 1200000
+
+
+def assert_lives_on(ttl_ms):
+    claim(TTL_MS / 2, '<', ttl_ms, '<', TTL_MS * 1.1)
+
+
+def check_tools(programs, nodes_ahead_ms):
+    c = Cluster(*programs, nodes=1)
+    c.environment['KVD_TEST_WALL_OFFSET_MS'] = str(nodes_ahead_ms)
+    with c:
+        put(c, 'session', 'v', '--ttl', f'{TTL_MS}ms')
+        assert_lives_on(c.json('ttl', 'session', *SLOW)['ttl_ms'])
+        assert_lives_on(json.loads(c.must('export', *SLOW))['ttl_ms'])
+
+        folder, url = back_up(c), 'file://' + c.path('archive')
+        c.must('archive', 'run', url, '--once', *SLOW)
+        c.must('backup', 'restore', folder, '--bucket', '0', '--into', '1', *SLOW)
+        c.must('archive', 'restore', url, '--bucket', '0', '--into', '2', *SLOW)
+        row = {'key': 'session', 'value': 'v', 'expires_ms': c.json('get', 'session', *SLOW)['expires_ms']}
+        c.must('load', '-', '--bucket', '3', *SLOW, stdin=json.dumps(row).encode())
+        for bucket in '123':
+            assert_lives_on(c.json('ttl', 'session', '--bucket', bucket, *SLOW)['ttl_ms'])
+
+        equal(c.json('backup', 'restore', folder, '--bucket', '0', '--into', '4', '--no-expiry', *SLOW)['records'], 1)
+        equal(c.run('archive', 'restore', url, '--bucket', '0', '--at', '-30m', '--dry-run', *SLOW)[0], 3)
+
+
+def a_machine_that_is_ahead_loses_no_key(programs):
+    check_tools(programs, -HOUR_MS)
+
+
+def a_machine_that_is_behind_prolongs_no_key(programs):
+    check_tools(programs, HOUR_MS)
+
+
+if __name__ == '__main__':
+    sys.exit(run_tests([a_machine_that_is_ahead_loses_no_key, a_machine_that_is_behind_prolongs_no_key], sys.argv[1:3]))
