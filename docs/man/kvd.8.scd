@@ -12,7 +12,7 @@ kvd - node of a replicated key-value store
 
 *kvd* *--config* _FILE_ *--encrypt* | *--decrypt* | *--rotate-key* _OLD_KEY_FILE_
 
-*kvd* *--read-backup* _DIR_... [*--fences* | *--catalog* | *--all* | *--collections*] [*--yes*] [*--encryption-key-file* _LIST_]
+*kvd* *--read-backup* _DIR_... [*--fences* | *--catalog* | *--all* | *--collections* | *--restorable*] [*--yes*] [*--encryption-key-file* _LIST_]
 
 *kvd* *--salvage* _DATA_DIR_ _BACKUP_DIR_ [*--encryption-key-file* _FILE_]
 
@@ -66,6 +66,12 @@ Every key has an environment variable, such as *KVD_NODE_DATA_DIR*. With that on
 
 *--collections*
 	With *--read-backup*, print no values, and only report the large collections that lack pages.
+
+*--restorable*
+	Like *--collections*, and also report why a restore would refuse the directories. *kvctl backup verify* uses it.
+
+*--time-shift* _MS_
+	With *--read-backup*, judge expiry by this machine's clock plus _MS_ milliseconds, which may be negative.
 
 *--salvage*
 	Copy the intact data from the damaged _DATA_DIR_ of a stopped node into a new backup, _BACKUP_DIR_, for *kvctl backup restore*.
