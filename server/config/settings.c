@@ -19,6 +19,8 @@ void settings_release(struct settings *s)
 		return;
 	config_release(&s->now);
 	config_release(&s->file_says);
+	for (size_t i = 0; i < ARRAY_SIZE(s->in_map); i++)
+		buf_release(&s->in_map[i]);
 	pthread_mutex_destroy(&s->mutex);
 	*s = (struct settings){0};
 }
@@ -113,8 +115,20 @@ enum kv_status settings_check_cluster(const struct map_settings *asked, struct e
 	return KV_OK;
 }
 
-/** The keys whose values differ between A and B, as far as PICK says: told to the log as EVENT. */
-static size_t log_changes(const struct config *before, const struct config *after, enum config_scope scope,
+/** The zone or weight by which the cluster places this node's partitions. NULL for any other KEY, and before the node has joined. */
+static const struct buf *placement_value(const struct settings *s, const struct config_key *key)
+{
+	if (!s->is_member)
+		return NULL;
+	if (key->offset == offsetof(struct config, node_zone))
+		return &s->in_map[FIRST_START_ZONE];
+	if (key->offset == offsetof(struct config, node_weight))
+		return &s->in_map[FIRST_START_WEIGHT];
+	return NULL;
+}
+
+/** The keys whose values differ in AFTER, of that SCOPE: told to the log as EVENT. */
+static size_t log_changes(const struct settings *s, const struct config *after, enum config_scope scope,
 			  const char *event, const char *action)
 {
 	size_t count, changed = 0;
@@ -125,9 +139,10 @@ static size_t log_changes(const struct config *before, const struct config *afte
 		buf_clear(&old);
 		buf_clear(&new);
 		config_key_path(&keys[i], &path);
-		config_value(before, &keys[i], &old);
+		config_value(&s->now, &keys[i], &old);
 		config_value(after, &keys[i], &new);
-		if (keys[i].scope != scope || slice_equal(buf_slice(&old), buf_slice(&new)))
+		if (keys[i].scope != scope || placement_value(s, &keys[i]) ||
+		    slice_equal(buf_slice(&old), buf_slice(&new)))
 			continue;
 		changed++;
 		log_info(event, L_BYTES("key", buf_slice(&path)), L_BYTES("from", buf_slice(&old)),
@@ -206,6 +221,63 @@ void settings_take_map(struct settings *s, const struct map_settings *map)
 	pthread_mutex_unlock(&s->mutex);
 }
 
+/** Appends what the file says of WHICH to CONFIGURED. */
+static bool is_ignored(struct settings *s, enum first_start_key which, struct buf *configured)
+{
+	size_t count;
+	const struct config_key *keys = config_keys(&count),
+				*key = config_find(slice_str(first_start_about(which)->name));
+	config_value(&s->file_says, key, configured);
+	if (s->file_says.sources[key - keys] == CONFIG_DEFAULT || configured->size == 0)
+		return false;
+
+	/* A cluster that has outgrown its first replication factor has what the file asks for. */
+	if (which == FIRST_START_REPLICAS)
+		return s->file_says.join_initial_replicas > strtoull(buf_cstr(&s->in_map[which]), NULL, 10);
+
+	return !slice_equal(buf_slice(configured), buf_slice(&s->in_map[which]));
+}
+
+static void find_ignored(struct settings *s)
+{
+	uint64_t ignored = 0, logged = atomic_load(&s->ignored);
+	for (enum first_start_key which = 0; s->is_member && which < ARRAY_SIZE(s->in_map); which++) {
+		CLEANUP(buf_release) struct buf configured = BUF_INIT;
+		if (!is_ignored(s, which, &configured))
+			continue;
+
+		ignored |= UINT64_C(1) << which;
+		if ((logged >> which & 1) == 0)
+			log_warn("config.overruled", L_STR("key", first_start_about(which)->name),
+				 L_BYTES("configured", buf_slice(&configured)),
+				 L_STR("cluster", buf_cstr(&s->in_map[which])),
+				 L_STR("action", first_start_about(which)->action));
+	}
+	atomic_store(&s->ignored, ignored);
+}
+
+void settings_take_member(struct settings *s, const struct map_desc *map, const struct uuid *self)
+{
+	const struct map_node *node = map->nodes;
+	while (node < map->nodes + map->node_count && !uuid_equal(&node->uuid, self))
+		node++;
+	if (node == map->nodes + map->node_count || node->state == NODE_REMOVED)
+		return;
+
+	pthread_mutex_lock(&s->mutex);
+	s->is_member = true;
+	for (size_t i = 0; i < ARRAY_SIZE(s->in_map); i++)
+		buf_clear(&s->in_map[i]);
+	buf_append_slice(&s->in_map[FIRST_START_ZONE], node->zone);
+	buf_printf(&s->in_map[FIRST_START_WEIGHT], "%u", node->weight);
+	buf_append_slice(&s->in_map[FIRST_START_NAME], node->name);
+	buf_append_slice(&s->in_map[FIRST_START_CLUSTER_NAME], map->name);
+	buf_printf(&s->in_map[FIRST_START_PARTITIONS], "%u", map->partitions);
+	buf_printf(&s->in_map[FIRST_START_REPLICAS], "%u", map->replicas);
+	find_ignored(s);
+	pthread_mutex_unlock(&s->mutex);
+}
+
 /** What is live takes the value of READ; the rest stays. */
 static void take_live(struct settings *s, const struct config *read)
 {
@@ -239,11 +311,12 @@ void settings_reload(struct settings *s)
 		return;
 	}
 	pthread_mutex_lock(&s->mutex);
-	size_t changed = log_changes(&s->now, &read, CONFIG_LIVE, "config.changed", "applied");
-	size_t waiting = log_changes(&s->now, &read, CONFIG_STATIC, "config.waits", "restart the node");
+	size_t changed = log_changes(s, &read, CONFIG_LIVE, "config.changed", "applied");
+	size_t waiting = log_changes(s, &read, CONFIG_STATIC, "config.waits", "restart the node");
 	take_live(s, &read);
 	config_release(&s->file_says);
 	s->file_says = read;
+	find_ignored(s);
 	log_overruled(s);
 	s->apply(s->owner, &s->now);
 	pthread_mutex_unlock(&s->mutex);
@@ -290,8 +363,14 @@ bool settings_list(struct settings *s, struct arena *arena, size_t more, struct 
 		e->fallback = keep(arena, &text, &ok);
 		config_value(&s->file_says, &keys[i], &waits);
 		config_value(&s->now, &keys[i], &text);
-		e->needs_restart =
-			keys[i].scope == CONFIG_STATIC && !slice_equal(buf_slice(&text), buf_slice(&waits));
+		const struct buf *placed = placement_value(s, &keys[i]);
+		if (placed && !slice_equal(buf_slice(placed), buf_slice(&text))) {
+			buf_clear(&text);
+			buf_append_slice(&text, buf_slice(placed));
+			e->source = CONFIG_MAP;
+		}
+		e->needs_restart = !placed && keys[i].scope == CONFIG_STATIC &&
+				   !slice_equal(buf_slice(&text), buf_slice(&waits));
 		e->value = keep(arena, &text, &ok);
 		if (e->needs_restart)
 			e->waits = keep(arena, &waits, &ok);

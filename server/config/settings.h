@@ -15,6 +15,7 @@
 #include <stdatomic.h>
 
 #include "base/arena.h"
+#include "health/first_start.h"
 #include "server/config/config.h"
 
 struct settings {
@@ -26,6 +27,10 @@ struct settings {
 	struct config now;       /* in force */
 	struct config file_says; /* as of the last reading */
 	atomic_bool refused;     /* the file had a mistake when it was read last */
+
+	bool is_member;
+	struct buf in_map[FIRST_START_PASSWORD]; /* the values of health/first_start.h that the cluster map has */
+	_Atomic uint64_t ignored;                /* a bit for each of them that the file contradicts */
 };
 
 /** STARTED is what the node starts with; it is copied. */
@@ -51,6 +56,9 @@ MUST_USE enum kv_status settings_check_cluster(const struct map_settings *asked,
 
 /** What the node's map says; 0: nothing. It counts before the file, and the log tells if that has something else. */
 void settings_take_map(struct settings *s, const struct map_settings *map);
+
+/** Compares the settings of health/first_start.h with what MAP has for the node SELF, and logs each new difference. */
+void settings_take_member(struct settings *s, const struct map_desc *map, const struct uuid *self);
 
 /** limits.value_size in a cluster whose map has none. Unless CONFIG sets it, that keeps the default that it was formed with. */
 uint32_t settings_unmapped_value_size(const struct config *config);
