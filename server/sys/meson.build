@@ -2,6 +2,7 @@
 server_sources += files(
   'chores.c',
   'crash.c',
+  'crash_streak.c',
   'file_watch.c',
   'files.c',
   'listener.c',
