@@ -52,7 +52,7 @@ enum op_phase {
 /** Why an operation runs. All but the first are reads that no client asked for (op_internal.c). */
 enum op_purpose {
 	FOR_CLIENT,
-	FOR_REPAIR,         /* op_repair, op_probe_strongly */
+	FOR_REPAIR,         /* op_repair, op_probe_strongly, op_expire */
 	FOR_STABILITY,      /* op_stabilize */
 	FOR_RENEWAL,        /* op_stabilize, where a weak copy needs a new version */
 	FOR_HAND_OVER,      /* op_hand_over */
@@ -428,6 +428,12 @@ void op_unlist(struct node_core *core, const struct op *op, struct version delet
  */
 MUST_USE bool op_stabilize(struct node_core *core, uint32_t bucket, struct slice key, bool every, op_done_fn done,
 			   void *owner);
+
+/**
+ * Reads a key strongly whose value has probably expired. It begins with the ballot that writes the tombstone, which saves a round. DONE
+ * is called once, perhaps within this call. False, and DONE is never called, if too much is in flight.
+ */
+MUST_USE bool op_expire(struct node_core *core, uint32_t bucket, struct slice key, op_done_fn done, void *owner);
 
 /**
  * For a node that is no replica of the key any more and still has REC, which a strong operation wrote: asks a majority for their versions. Where

@@ -62,6 +62,15 @@ bool op_stabilize(struct node_core *core, uint32_t bucket, struct slice key, boo
 	return start_soon(core, bucket, key, task, /* rec= */ NULL, /* value_in= */ NULL) != NULL;
 }
 
+bool op_expire(struct node_core *core, uint32_t bucket, struct slice key, op_done_fn done, void *owner)
+{
+	struct op_task task = {.purpose = FOR_REPAIR, .done = done, .owner = owner};
+	struct op *op = internal_new(core, bucket, key, LEVEL_STRONG, task);
+	if (op)
+		op_update_identity(core, op);
+	return op != NULL;
+}
+
 struct op *op_finish_eventual(struct node_core *core, uint32_t bucket, struct slice key, const struct record *rec,
 			      struct blob *value_in, op_done_fn done, void *owner)
 {
