@@ -5,7 +5,6 @@
 #include "base/mutant.h"
 #include "replication/bucket/quota.h"
 #include "replication/core/actions.h"
-#include "replication/core/setback.h"
 #include "replication/op/reservation.h"
 #include "replication/peers/detector.h"
 #include "schema/stored.h"
@@ -22,53 +21,46 @@ static struct disk_key row_key(struct node_core *core, const struct held_key *k)
 static struct disk_put sum_put(struct node_core *core, uint16_t partition)
 {
 	const struct held_sum *sum = &core->held_store->sums[partition];
-	const struct slice charges = buf_slice(&core->held_store->charges[partition].entries);
-	uint8_t *name = actions_alloc(core->out, HELD_SUM_NAME_SIZE + HELD_SUM_SIZE_MAX + charges.size);
-	struct slice value = held_sum_encode(sum, name + HELD_SUM_NAME_SIZE);
-	if (charges.size > 0 && core->map->desc.feature_level >= FEATURE_MERGE) {
-		memcpy(name + HELD_SUM_NAME_SIZE + HELD_SUM_SIZE_MAX, charges.data, charges.size);
-		value.size = HELD_SUM_SIZE_MAX + charges.size;
-	}
+	struct slice charges = buf_slice(&core->held_store->charges[partition].entries);
+	if (core->map->desc.feature_level < FEATURE_MERGE)
+		charges.size = 0;
+
+	CLEANUP(buf_release) struct buf value = BUF_INIT;
+	if (sum->count > 0)
+		held_sum_append(sum, charges, &value);
+
+	uint8_t *name = actions_alloc(core->out, HELD_SUM_NAME_SIZE);
 	return (struct disk_put){.key = {.table = DISK_META, .key = held_sum_name(partition, name)},
 				 .remove = sum->count == 0,
-				 .value = slice_of(value.data, sum->count == 0 ? 0 : value.size)};
+				 .value = actions_copy_slice(core->out, buf_slice(&value))};
 }
 
-/** The lead that the other nodes or a step back show now. The clock was right until its last step forward, if that explains it. */
-static struct held_lead lead_now(const struct node_core *core)
+static void write_sum(struct node_core *core, uint16_t partition)
 {
-	uint64_t wall_ms = core->now.wall_us / USEC_PER_MSEC, true_ms = hlc_ms(detector_time(core));
-	const struct detector *d = core->detector;
-	uint64_t ms = MAX(MAX(wall_ms - MIN(wall_ms, true_ms), setback_wait_ms(core)), d->set_back_ms);
-	hlc_t until = MAX(core_clock(core), hlc_from_ms(wall_ms + d->set_back_ms));
-	if (ms <= MAX_DRIFT_MS || core->map->desc.feature_level < FEATURE_AVAILABLE || MUTANT(heldclock))
-		return (struct held_lead){0};
-	return (struct held_lead){ms, d->jumped_ms + MAX_DRIFT_MS >= ms ? d->jumped_from : 0, until};
+	const struct disk_put put = sum_put(core, partition);
+	core_write(core, &put, 1);
 }
 
-static void add_lead(struct held_lead *to, struct held_lead lead)
+static void look_at_clock(struct node_core *core)
 {
-	if (to->ms == 0)
-		*to = lead;
-	else if (lead.ms != 0)
-		*to = (struct held_lead){MAX(to->ms, lead.ms), MIN(to->since, lead.since),
-					 MAX(to->until, lead.until)};
+	struct held_store *store = core->held_store;
+	const struct held_clock_news news = held_clock_look(core, &store->clock);
+	if (!news.concerns_periods && news.window.ms == 0)
+		return;
+
+	for (uint32_t p = 0; p < store->partitions; p++) {
+		struct held_sum *sum = &store->sums[p];
+		if (sum->count > 0 && held_clock_apply(core, &store->clock, &news, &sum->lead))
+			write_sum(core, (uint16_t)p);
+	}
 }
 
 void held_store_watch_clock(struct node_core *core)
 {
-	struct held_store *store = core->held_store;
-	const struct held_lead lead = store->count > 0 && !store->loading ? lead_now(core) : (struct held_lead){0};
-	if (!store->loading)
+	if (held_store_is_empty(core))
 		core->detector->set_back_ms = 0;
-	for (uint32_t p = 0; lead.ms != 0 && p < core->map->desc.partitions; p++) {
-		struct held_sum *sum = &store->sums[p];
-		if (sum->count == 0 || lead.ms <= sum->lead.ms + MAX_DRIFT_MS / 2)
-			continue;
-		add_lead(&sum->lead, lead);
-		const struct disk_put put = sum_put(core, (uint16_t)p);
-		core_write(core, &put, 1);
-	}
+	else if (!core->held_store->loading)
+		look_at_clock(core);
 }
 
 uint32_t held_store_quota_bytes(const struct held_key *k, const struct record *rec)
@@ -132,9 +124,18 @@ static void pin(struct held_store *store, struct held_key *k)
 	ilist_push_back(&store->pinned, &k->pin);
 }
 
+/** The row that E makes, which is to replace that of K. */
+static struct blob *dated_row(struct node_core *core, const struct held_key *k, struct held_entry e)
+{
+	struct held_store *store = core->held_store;
+	look_at_clock(core);
+	held_clock_date(core, &store->clock, &k->entry, &e, &store->sums[k->partition].lead);
+	return held_entry_encode(&e);
+}
+
 void held_store_set(struct node_core *core, struct held_key *k, const struct held_entry *e)
 {
-	struct blob *bytes = e->count > 0 ? held_entry_encode(e) : NULL;
+	struct blob *bytes = e->count > 0 ? dated_row(core, k, *e) : NULL;
 	KV_ASSERT(k->loaded && k->users > 0 && core->map->desc.feature_level >= FEATURE_HELD);
 	pin(core->held_store, k);
 	account(core, k, -1);
@@ -145,9 +146,7 @@ void held_store_set(struct node_core *core, struct held_key *k, const struct hel
 	KV_ASSERT(is_whole);
 	account(core, k, 1);
 	struct held_sum *sum = &core->held_store->sums[k->partition];
-	if (bytes)
-		add_lead(&sum->lead, lead_now(core));
-	else
+	if (!bytes)
 		core->held_store->removed_us = core->now.mono_us;
 	if (sum->count == 0)
 		sum->lead = (struct held_lead){0};
@@ -326,7 +325,7 @@ void held_store_stats(const struct node_core *core, struct core_stats *ret)
 	ret->held_bytes = ret->held_lead_ms = 0;
 	for (uint32_t p = 0; store->count > 0 && p < core->map->desc.partitions; p++) {
 		ret->held_bytes += store->sums[p].bytes;
-		ret->held_lead_ms = MAX(ret->held_lead_ms, store->sums[p].lead.ms);
+		ret->held_lead_ms = MAX(ret->held_lead_ms, store->sums[p].lead.window.ms);
 		oldest = store->sums[p].count > 0 ? MIN(oldest, store->sums[p].oldest) : oldest;
 	}
 	ret->held_age_ms = hlc_ms(now) - hlc_ms(oldest);
@@ -336,7 +335,8 @@ void held_store_stats(const struct node_core *core, struct core_stats *ret)
 static bool take_sum(struct node_core *core, const struct disk_row *row)
 {
 	struct held_sum sum;
-	if (row->key.key.size != HELD_SUM_NAME_SIZE || !held_sum_decode(row->value, &sum))
+	struct slice charges;
+	if (row->key.key.size != HELD_SUM_NAME_SIZE || !held_sum_decode(row->value, &sum, &charges))
 		return false;
 	uint16_t partition = load_be16(row->key.key.data + HELD_SUM_NAME_SIZE - 2);
 	if (partition >= core->map->desc.partitions)
@@ -344,12 +344,22 @@ static bool take_sum(struct node_core *core, const struct disk_row *row)
 	if (partition % core->config.shard_count == core->config.shard) {
 		core->held_store->sums[partition] = sum;
 		core->held_store->count += sum.count;
-		size_t end = MIN(row->value.size, (size_t)HELD_SUM_SIZE_MAX);
-		const struct slice charges = slice_of(row->value.data + end, row->value.size - end);
 		tally_add_all(&core->held_store->charges[partition], charges, 1);
 		tally_add_all(&core->unlanded, charges, 1);
 	}
 	return true;
+}
+
+static void end_loading(struct node_core *core)
+{
+	struct held_store *store = core->held_store;
+	store->loading = false;
+	held_clock_start(core, &store->clock);
+
+	for (uint32_t p = 0; store->count > 0 && p < store->partitions; p++) {
+		if (held_clock_resume(core, &store->sums[p].lead))
+			write_sum(core, (uint16_t)p);
+	}
 }
 
 static disk_scan_fn on_sums;
@@ -374,7 +384,7 @@ static void on_sums(struct node_core *core, void *owner, const struct disk_row *
 		}
 	}
 	if (done || count == 0)
-		core->held_store->loading = false;
+		end_loading(core);
 	else
 		load_sums(core, rows[count - 1].key.key);
 }

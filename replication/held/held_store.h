@@ -2,8 +2,9 @@
 /**
  * The held writes of one core on disk (held.h): one row for each key (model/held_row.h), and one summary row for each partition
  * that has any. The summary is "held_sum/" and the partition (u16, big-endian), with the three numbers of struct held_sum (u64,
- * little-endian), and then the three of its lead, if it has one. From FEATURE_MERGE on, a tally (model/tally.h) of what the
- * rows add to buckets with a quota may follow those. Both change in one batch, so a start reads only the summaries, however many writes are held.
+ * little-endian), and then the three of its window, if it has one. From FEATURE_MERGE on, a tally (model/tally.h) of what the
+ * rows add to buckets with a quota may follow those. From FEATURE_HELD_ARRIVALS on, it ends with its periods (model/clock_periods.h).
+ * A row and its summary change in one batch, so a start reads only the summaries, however many writes are held.
  *
  * A key is in memory only while it is in use. A user that changes it stays until that is durable, because a read of the disk does not
  * see a write in flight. Rows outlive the removal of their partition. A damaged row stops the node.
@@ -12,7 +13,7 @@
 #define KV_REPLICATION_HELD_HELD_STORE_H
 
 #include "replication/core/core.h"
-#include "replication/model/held_row.h"
+#include "replication/held/held_clock.h"
 
 /** A key in use. Read-only outside held_store.c, except for `landings`. */
 struct held_key {
@@ -48,6 +49,7 @@ struct held_store {
 	struct held_sum *sums; /* by partition */
 	struct tally *charges; /* the same: its part of node_core.unlanded */
 	uint32_t partitions;
+	struct held_clock clock;
 	uint64_t holders;  /* node_event.holders, as of the last message; node_core.c sets it */
 	usec_t removed_us; /* when a row was last removed; 0: never */
 	struct hmap keys;
@@ -97,7 +99,7 @@ static inline const struct held_write *held_store_write(const struct held_key *k
 	return held_entry_last(&k->entry);
 }
 
-/** Stores a lead with the partitions that have rows, if the other nodes or a setback show one. Call it with each tick. */
+/** Brings the leads up to date (held_clock.h). Call it with each tick, and before using one. */
 void held_store_watch_clock(struct node_core *core);
 
 /** The bytes that REC, a record of the key, counts in a quota. */

@@ -191,6 +191,7 @@ static struct msg *message_of_plain(struct node_core *core, const struct held_ke
 static void send_write(struct node_core *core, struct landing *l, node_id to)
 {
 	struct held_key *k = l->use.of;
+	held_store_watch_clock(core);
 	struct msg *m = k->entry.writes[0].merges ? message_of_merging(core, k) : message_of_plain(core, k);
 	m->request.deadline_ms =
 		(uint32_t)DEADLINE_DEFAULT_AT_MS(distance_span_us(core)) + request_extra_ms(&m->request);

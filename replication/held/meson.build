@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 replication_sources += files(
   'held.c',
+  'held_clock.c',
   'held_gate.c',
   'held_invariants.c',
   'held_store.c',

@@ -75,15 +75,14 @@ bool held_base_stands(struct version base, struct version origin, struct version
 struct derived_condition derived_condition_of(const struct held_write *w, const struct held_lead *lead)
 {
 	KV_ASSERT(!w->merges);
-	hlc_t made = w->rec.ver.hlc;
+	hlc_t made = held_write_true_time(w, lead, w->rec.ver.hlc);
 	if (!version_is_of_request(w->rec.org))
 		return (struct derived_condition){0};
-	bool was_ahead = lead->ms != 0 && held_write_is_timed(w) && made > lead->since && made <= lead->until;
+	bool was_ahead = held_write_is_timed(w) && made < w->rec.ver.hlc;
 	if (!version_is_none(w->shared) && !MUTANT(heldrevive))
 		return (struct derived_condition){.has_base = true, .is_shared = !was_ahead, .base = w->shared};
 	return (struct derived_condition){.has_base = w->derived || was_ahead,
-					  .base = was_ahead ? version_floor(made - MIN(made, hlc_from_ms(lead->ms)))
-							    : w->base};
+					  .base = was_ahead ? version_floor(made) : w->base};
 }
 
 bool derived_conflicts(const struct derived_condition *c, const struct record *rec, const struct record *found,

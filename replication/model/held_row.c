@@ -24,6 +24,9 @@ enum {
 	MERGING_HEAD_SIZE = 122,
 	DETAILED_FORMAT = 130,
 	DETAILED_HEAD_SIZE = MERGING_HEAD_SIZE + 29,
+	ARRIVALS_FORMAT = 131,
+	ARRIVAL_COUNTS_AT = 2,
+	ARRIVAL_SIZE = 20,
 };
 
 void held_row_name(struct buf *out, const struct held_row *row)
@@ -157,12 +160,46 @@ static uint32_t entry_sum(struct slice value)
 				    slice_of(value.data + ENTRY_SUM_END, value.size - ENTRY_SUM_END));
 }
 
+/** OUT has the rest of the entry E. */
+static void append_arrivals(const struct held_entry *e, struct buf *out)
+{
+	for (uint32_t i = 0; i < e->count; i++) {
+		const struct held_write *w = &e->writes[i];
+		out->data[ARRIVAL_COUNTS_AT + i] = w->arrival_count;
+		if (w->arrival_count > 0)
+			out->data[0] = ARRIVALS_FORMAT;
+
+		for (uint32_t k = 0; k < w->arrival_count; k++) {
+			buf_append_le64(out, w->arrivals[k].time);
+			buf_append_le64(out, w->arrivals[k].at);
+			buf_append_le32(out, w->arrivals[k].period);
+		}
+	}
+}
+
+static bool take_arrivals(struct reader in, const uint8_t counts[HELD_WRITES_MAX], struct held_entry *e)
+{
+	for (uint32_t i = 0; i < e->count; i++) {
+		struct held_write *w = &e->writes[i];
+		if (counts[i] > HELD_TIMES_MAX)
+			return false;
+
+		w->arrival_count = counts[i];
+		for (uint32_t k = 0; k < w->arrival_count; k++) {
+			w->arrivals[k].time = reader_le64(&in);
+			w->arrivals[k].at = reader_le64(&in);
+			w->arrivals[k].period = reader_le32(&in);
+		}
+	}
+	return !in.failed && in.rest.size == 0;
+}
+
 struct blob *held_entry_encode(const struct held_entry *e)
 {
 	KV_ASSERT(e->count == 1 || (e->count == HELD_WRITES_MAX && e->writes[1].merges));
 	struct blob *record = e->writes[0].merges ? NULL : held_row_encode(&e->writes[0]);
 	KV_ASSERT(record || e->writes[0].merges);
-	if (record && e->count == 1 && e->covered == 0)
+	if (record && e->count == 1 && e->covered == 0 && e->writes[0].arrival_count == 0)
 		return record;
 	CLEANUP(buf_release) struct buf out = BUF_INIT;
 	buf_append(&out, (const uint8_t[ENTRY_HEADER_SIZE]){ENTRY_FORMAT, e->frozen}, ENTRY_HEADER_SIZE);
@@ -175,6 +212,7 @@ struct blob *held_entry_encode(const struct held_entry *e)
 	store_le32(out.data + ENTRY_SUM_END + sizeof e->covered, (uint32_t)(out.size - ENTRY_HEADER_SIZE));
 	if (e->count > 1)
 		held_write_append(&e->writes[1], &out, &out);
+	append_arrivals(e, &out);
 	store_le32(out.data + ENTRY_SUM_AT, entry_sum(buf_slice(&out)));
 	struct blob *bytes = blob_new(buf_slice(&out));
 	KV_ASSERT(bytes);
@@ -200,9 +238,16 @@ static bool take_merging(struct slice bytes, struct held_write *ret)
 bool held_entry_decode(struct slice value, struct held_entry *ret)
 {
 	*ret = (struct held_entry){.count = 1};
-	if (value.size <= ENTRY_HEADER_SIZE || value.data[0] != ENTRY_FORMAT)
+	if (value.size <= ENTRY_HEADER_SIZE || (value.data[0] != ENTRY_FORMAT && value.data[0] != ARRIVALS_FORMAT))
 		return take_record(value, &ret->writes[0]);
-	struct reader in = reader_of(slice_of(value.data + ENTRY_SUM_END, value.size - ENTRY_SUM_END));
+
+	const uint8_t *counts = value.data + ARRIVAL_COUNTS_AT;
+	size_t arrivals_size = ((size_t)counts[0] + counts[1]) * ARRIVAL_SIZE;
+	if (arrivals_size > value.size - ENTRY_HEADER_SIZE)
+		return false;
+
+	size_t end = value.size - arrivals_size;
+	struct reader in = reader_of(slice_of(value.data + ENTRY_SUM_END, end - ENTRY_SUM_END));
 	ret->frozen = value.data[1] != 0;
 	ret->covered = reader_le32(&in);
 	const struct slice first = sized_take(&in);
@@ -210,7 +255,8 @@ bool held_entry_decode(struct slice value, struct held_entry *ret)
 		return false;
 	ret->count += in.rest.size > 0;
 	return (is_merging_format(first.data[0]) ? take_merging : take_record)(first, &ret->writes[0]) &&
-	       (ret->count == 1 || take_merging(in.rest, &ret->writes[1]));
+	       (ret->count == 1 || take_merging(in.rest, &ret->writes[1])) &&
+	       take_arrivals(reader_of(slice_of(value.data + end, arrivals_size)), counts, ret);
 }
 
 bool held_row_decode(struct slice value, struct held_write *ret)
@@ -231,7 +277,11 @@ bool held_row_peek(struct slice value, struct record *ret)
 	return is_whole;
 }
 
-enum { SUM_SIZE = 24 }; /* without a lead */
+enum { SUM_SIZE = 24, SUM_WITH_WINDOW_SIZE = 48 };
+
+_Static_assert(SUM_SIZE % TALLY_ENTRY_SIZE == 0 && SUM_WITH_WINDOW_SIZE % TALLY_ENTRY_SIZE == 0 &&
+		       CLOCK_PERIOD_SIZE % TALLY_ENTRY_SIZE == 0 && CLOCK_PERIODS_TAIL_SIZE % TALLY_ENTRY_SIZE != 0,
+	       "the size of a summary tells whether it has periods");
 
 struct slice held_sum_name(uint16_t partition, uint8_t bytes[HELD_SUM_NAME_SIZE])
 {
@@ -240,37 +290,109 @@ struct slice held_sum_name(uint16_t partition, uint8_t bytes[HELD_SUM_NAME_SIZE]
 	return slice_of(bytes, HELD_SUM_NAME_SIZE);
 }
 
-struct slice held_sum_encode(const struct held_sum *sum, uint8_t bytes[HELD_SUM_SIZE_MAX])
+void held_sum_append(const struct held_sum *sum, struct slice charges, struct buf *out)
 {
-	store_le64(bytes, sum->count);
-	store_le64(bytes + 8, sum->bytes);
-	store_le64(bytes + 16, sum->oldest);
-	store_le64(bytes + 24, sum->lead.ms);
-	store_le64(bytes + 32, sum->lead.since);
-	store_le64(bytes + 40, sum->lead.until);
-	return slice_of(bytes, sum->lead.ms == 0 ? SUM_SIZE : HELD_SUM_SIZE_MAX);
+	buf_append_le64(out, sum->count);
+	buf_append_le64(out, sum->bytes);
+	buf_append_le64(out, sum->oldest);
+
+	const struct held_window *window = &sum->lead.window;
+	if (window->ms != 0 || charges.size > 0) {
+		buf_append_le64(out, window->ms);
+		buf_append_le64(out, window->since);
+		buf_append_le64(out, window->until);
+		buf_append_slice(out, charges);
+	}
+
+	if (sum->lead.periods.count > 0)
+		clock_periods_append(&sum->lead.periods, out);
 }
 
-bool held_sum_decode(struct slice value, struct held_sum *ret)
+bool held_sum_decode(struct slice value, struct held_sum *ret, struct slice *ret_charges)
 {
-	if (value.size != SUM_SIZE &&
-	    (value.size < HELD_SUM_SIZE_MAX || (value.size - HELD_SUM_SIZE_MAX) % TALLY_ENTRY_SIZE != 0))
+	struct held_sum sum = {0};
+	if (value.size % TALLY_ENTRY_SIZE != 0 && !clock_periods_take(&value, &sum.lead.periods))
 		return false;
-	const uint8_t *at = value.data;
-	*ret = (struct held_sum){load_le64(at), load_le64(at + 8), .oldest = load_le64(at + 16)};
-	if (value.size >= HELD_SUM_SIZE_MAX)
-		ret->lead = (struct held_lead){load_le64(at + 24), load_le64(at + 32), load_le64(at + 40)};
+
+	struct reader in = reader_of(value);
+	sum.count = reader_le64(&in);
+	sum.bytes = reader_le64(&in);
+	sum.oldest = reader_le64(&in);
+	if (in.rest.size > 0) {
+		sum.lead.window.ms = reader_le64(&in);
+		sum.lead.window.since = reader_le64(&in);
+		sum.lead.window.until = reader_le64(&in);
+	}
+	if (in.failed || in.rest.size % TALLY_ENTRY_SIZE != 0)
+		return false;
+
+	*ret = sum;
+	*ret_charges = in.rest;
 	return true;
+}
+
+/* ---- Times from a clock that was ahead ---- */
+
+uint32_t held_write_times(struct held_write *w, hlc_t *ret[HELD_TIMES_MAX])
+{
+	if (!w->merges) {
+		ret[0] = &w->rec.ver.hlc;
+		return 1;
+	}
+
+	hlc_t *all[HELD_TIMES_MAX] = {&w->rec.org.hlc, &w->first, &w->put, &w->deleted, &w->touched, &w->born};
+	memcpy(ret, all, sizeof all);
+
+	/* A birth that it has taken from its copy comes from another clock. */
+	bool has_own_birth = w->born > w->base.hlc || version_is_of_request(w->base);
+	return has_own_birth ? HELD_TIMES_MAX : HELD_TIMES_MAX - 1;
+}
+
+const struct held_arrival *held_write_arrival(const struct held_write *w, hlc_t time)
+{
+	for (uint32_t i = 0; i < w->arrival_count; i++) {
+		if (w->arrivals[i].time == time)
+			return &w->arrivals[i];
+	}
+	return NULL;
+}
+
+/** True if a time of W lies further beyond its arrival than clocks may differ. */
+static bool came_from_future(const struct held_write *w, const struct clock_periods *periods)
+{
+	for (const struct held_arrival *a = w->arrivals; a != w->arrivals + w->arrival_count; a++) {
+		if (a->time > clock_periods_correct(periods, a->period, a->at) + hlc_from_ms(MAX_DRIFT_MS))
+			return true;
+	}
+	return false;
+}
+
+static hlc_t correct_by_window(const struct held_window *window, hlc_t time)
+{
+	hlc_t error = hlc_from_ms(window->ms);
+	return time > MAX(window->since, error) && time <= window->until ? time - error : time;
+}
+
+hlc_t held_write_true_time(const struct held_write *w, const struct held_lead *lead, hlc_t time)
+{
+	if (w->arrival_count == 0)
+		return correct_by_window(&lead->window, time);
+
+	/* All times of a write are corrected or none, so that they keep their order. */
+	const struct held_arrival *a = held_write_arrival(w, time);
+	if (!a || !came_from_future(w, &lead->periods))
+		return time;
+
+	/* Nothing was made after it arrived. */
+	return MIN(time, clock_periods_correct(&lead->periods, a->period, a->at));
 }
 
 void held_write_correct(struct held_write *w, const struct held_lead *lead)
 {
-	/* A birth that it has taken from its copy comes from another clock. */
-	hlc_t *born = w->born > w->base.hlc || version_is_of_request(w->base) ? &w->born : &(hlc_t){0};
-	hlc_t *times[] = {born, &w->first, &w->put, &w->deleted, &w->touched, &w->rec.org.hlc};
 	KV_ASSERT(w->merges);
-	for (size_t i = 0; i < ARRAY_SIZE(times) && !MUTANT(mergeclock); i++) {
-		if (*times[i] > MAX(lead->since, hlc_from_ms(lead->ms)) && *times[i] <= lead->until)
-			*times[i] -= hlc_from_ms(lead->ms);
-	}
+
+	hlc_t *times[HELD_TIMES_MAX];
+	uint32_t count = held_write_times(w, times);
+	for (uint32_t i = 0; i < count && !MUTANT(mergeclock); i++)
+		*times[i] = held_write_true_time(w, lead, *times[i]);
 }

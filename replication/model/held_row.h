@@ -24,10 +24,14 @@
  *
  * From FEATURE_MERGE_DETAILS on, the head may begin with 130 instead. It then goes on with the expiry that was read, the time of the touch
  * and its expiry (8 each), and the size (u32) and type (u8) of the cleared notes, which lie between the value and the other notes.
+ *
+ * From FEATURE_HELD_ARRIVALS on, a new row is an entry of format 131. Its bytes 2 and 3 count the arrivals of the two writes, which
+ * follow the last write: the time and the arrival (8 each) and the period (u32).
  */
 #ifndef KV_REPLICATION_MODEL_HELD_ROW_H
 #define KV_REPLICATION_MODEL_HELD_ROW_H
 
+#include "replication/model/clock_periods.h"
 #include "replication/model/held_change.h"
 #include "replication/model/record.h"
 #include "schema/stored.h"
@@ -46,6 +50,14 @@ MUST_USE bool held_row_parse(struct slice name, struct held_row *ret);
 
 /** What a merging write has found. Numbers never change. */
 enum held_read { HELD_READ_NOTHING = 0, HELD_READ_ABSENT = 1, HELD_READ_VALUE = 2 };
+
+enum { HELD_TIMES_MAX = 6 }; /* of one write */
+
+/** When the holder took the change that has the timestamp `time` (clock_periods.h). */
+struct held_arrival {
+	hlc_t time, at;
+	uint32_t period;
+};
 
 /** One or more acknowledged writes of a key, which land together. Zeroed, there is none. */
 struct held_write {
@@ -72,6 +84,9 @@ struct held_write {
 	bool derived;          /* derived.h; so do these */
 	struct version shared; /* the origin of the shared value; none if there is none */
 	bool dated;
+
+	uint8_t arrival_count; /* 0 on the wire, and in a row that was begun below FEATURE_HELD_ARRIVALS */
+	struct held_arrival arrivals[HELD_TIMES_MAX];
 };
 
 /** For read_digest. */
@@ -129,9 +144,15 @@ MUST_USE struct blob *held_row_encode(const struct held_write *w);
 MUST_USE bool held_row_decode(struct slice value, struct held_write *ret);
 
 /** This node's clock was found to be `ms` ahead, so the writes that it made in (since, until] are that much older than they seem. */
-struct held_lead {
+struct held_window {
 	uint64_t ms; /* 0: it was not */
 	hlc_t since, until;
+};
+
+/** How far this node's clock was ahead. */
+struct held_lead {
+	struct clock_periods periods;
+	struct held_window window; /* spans all errors. It is reported, and applies to writes without arrivals */
 };
 
 struct held_sum {
@@ -141,14 +162,25 @@ struct held_sum {
 	struct held_lead lead;
 };
 
-enum { HELD_SUM_NAME_SIZE = sizeof META_PREFIX(META_HELD_SUM) - 1 + 2, HELD_SUM_SIZE_MAX = 48 };
+enum { HELD_SUM_NAME_SIZE = sizeof META_PREFIX(META_HELD_SUM) - 1 + 2 };
 
-/** The name of the summary of PARTITION, and its value, written into BYTES. */
+/** The name of the summary of PARTITION, written into BYTES. */
 struct slice held_sum_name(uint16_t partition, uint8_t bytes[HELD_SUM_NAME_SIZE]);
-struct slice held_sum_encode(const struct held_sum *sum, uint8_t bytes[HELD_SUM_SIZE_MAX]);
 
-/** False if VALUE is damaged. What it has beyond HELD_SUM_SIZE_MAX is a tally (tally.h). */
-MUST_USE bool held_sum_decode(struct slice value, struct held_sum *ret);
+/** Appends its value. CHARGES are the entries of a tally (tally.h). */
+void held_sum_append(const struct held_sum *sum, struct slice charges, struct buf *out);
+
+/** False if VALUE is damaged. *ret_charges points into it. */
+MUST_USE bool held_sum_decode(struct slice value, struct held_sum *ret, struct slice *ret_charges);
+
+/** The times of W that a wrong clock may have made, and their number. Those that W lacks are 0. */
+uint32_t held_write_times(struct held_write *w, hlc_t *ret[HELD_TIMES_MAX]);
+
+/** NULL if W has none for TIME. */
+const struct held_arrival *held_write_arrival(const struct held_write *w, hlc_t time);
+
+/** TIME, which is one of W's, or the earlier one that it stands for on a node with LEAD. */
+hlc_t held_write_true_time(const struct held_write *w, const struct held_lead *lead, hlc_t time);
 
 /** Corrects the times of the merging write W, which a node with LEAD holds. Its version stays, for its landing mark. */
 void held_write_correct(struct held_write *w, const struct held_lead *lead);

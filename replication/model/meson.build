@@ -5,6 +5,7 @@ replication_sources += files(
   'catalog_entry.c',
   'catalog_image.c',
   'catalog_rules.c',
+  'clock_periods.c',
   'cluster_map.c',
   'deletion_list.c',
   'derived.c',

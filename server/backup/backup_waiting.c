@@ -88,11 +88,12 @@ static enum kv_status take_held(struct backup_waiting *w)
 	CLEANUP(buf_release) struct buf stored = BUF_INIT;
 	uint8_t name[HELD_SUM_NAME_SIZE];
 	struct held_sum sum;
+	struct slice charges;
 	enum kv_status status = store_get(w->store, STORE_META, held_sum_name(w->next_partition, name),
 					  /* cache_only= */ false, &stored);
 	if (status != KV_OK && status != KV_NOT_FOUND)
 		return status;
-	if (!held_sum_decode(buf_slice(&stored), &sum))
+	if (!held_sum_decode(buf_slice(&stored), &sum, &charges))
 		sum = (struct held_sum){0};
 	buf_clear(&w->held_value);
 	buf_append_slice(&w->held_value, buf_slice(&w->next_value));

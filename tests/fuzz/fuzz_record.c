@@ -88,6 +88,7 @@ static struct blob *held_increment(void)
 	const struct held_change change = held_change_of(HELD_INCREMENT, /* call= */ NULL, &from, &to, &notes);
 	struct held_entry entry = {0};
 	holding_add(&entry, &(struct holding_context){.copy = &before, .detailed = true}, &change, &after, &room);
+	entry.writes[0].arrivals[entry.writes[0].arrival_count++] = (struct held_arrival){12, 11, 1};
 	return held_entry_encode(&entry);
 }
 
@@ -109,6 +110,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct held_write held;
 	if (held_row_decode(blob_slice(bytes), &held) && held.merges)
 		check_merge(&held);
+	struct held_sum sum;
+	struct slice charges;
+	if (held_sum_decode(blob_slice(bytes), &sum, &charges))
+		(void)clock_periods_correct(&sum.lead.periods, clock_periods_enter(&sum.lead.periods), sum.oldest);
 	blob_unref(bytes);
 	return 0;
 }

@@ -44,29 +44,48 @@ static bool covers(const struct sim_held_judge *j, uint32_t key, const struct st
 	return false;
 }
 
-static uint64_t counted_as_dropped(const struct sim *sim)
+struct losses {
+	uint64_t dropped, conflicts;
+};
+
+static struct losses counted_losses(const struct sim *sim)
 {
-	uint64_t count = sim->cover.cores.held_dropped;
+	struct losses count = {sim->cover.cores.held_dropped, sim->cover.cores.held_conflicts};
 	for (const struct sim_node *n = sim->nodes; n < sim->nodes + sim->options.node_count; n++) {
 		for (uint32_t core = 0; core < sim->options.core_count && n->cores[core].core; core++) {
 			struct core_stats stats;
 			sim_node_stats(n, core, &stats);
-			count += stats.held_dropped;
+			count.dropped += stats.held_dropped;
+			count.conflicts += stats.held_conflicts;
 		}
 	}
 	return count;
 }
 
-/** A row stands for all writes of its key that the holder had, so they are dropped together. */
-static bool is_excused(struct sim_held_judge *j, struct sim_held_write *lost)
+/** True if the origin of W comes from a clock that was ahead, and FOUND has a time after the true one of W. */
+static bool has_yielded(const struct sim_held_judge *j, const struct sim_held_write *w,
+			const struct step_result *found)
 {
+	const hlc_t drift = hlc_from_ms(MAX_DRIFT_MS);
+	if (w->origin.hlc <= w->made + drift || counted_losses(j->sim).conflicts == 0)
+		return false;
+
+	return covers(j, w->key, found, version_floor(w->made - drift));
+}
+
+static bool is_excused(struct sim_held_judge *j, struct sim_held_write *lost, const struct step_result *found)
+{
+	if (maps_is_dead(&j->sim->maps, &lost->holder_uuid) || has_yielded(j, lost, found))
+		return true;
+
+	/* A row stands for all writes of its key that the holder had, so they are dropped together. */
 	for (const struct sim_held_write *w = j->writes; w < j->writes + j->count; w++) {
 		if (w->dropped && w->key == lost->key && w->holder == lost->holder)
 			return true;
 	}
-	lost->dropped = j->dropped < counted_as_dropped(j->sim);
+	lost->dropped = j->dropped < counted_losses(j->sim).dropped;
 	j->dropped += lost->dropped;
-	return lost->dropped || j->sim->lost_count > 0;
+	return lost->dropped;
 }
 
 void sim_held_judge_read(struct sim_held_judge *j, uint32_t key, const struct step_result *found, uint16_t node,
@@ -76,7 +95,8 @@ void sim_held_judge_read(struct sim_held_judge *j, uint32_t key, const struct st
 		bool stable = w->stable_us != 0 && w->stable_us <= began_us;
 		bool held = w->held_us != 0 && w->held_us <= began_us &&
 			    (w->holder == node || node == SIM_HELD_ALL_NODES);
-		if (w->key == key && !covers(j, key, found, w->origin) && (stable || (held && !is_excused(j, w))))
+		if (w->key == key && !covers(j, key, found, w->origin) &&
+		    (stable || (held && !is_excused(j, w, found))))
 			verdict_fail(&j->sim->verdict, "kept", key,
 				     "a read at %" PRIu64 " through node %u finds %s at %" PRIx64
 				     ", and misses write %td",

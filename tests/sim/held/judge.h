@@ -7,7 +7,8 @@
  *              then, or a later one. At the end, that goes for the held writes of all nodes
  *  - serial    no write took effect between what a transaction read and what it wrote
  *
- * A held write is excused only if a disk was lost, or if the nodes have counted it as dropped.
+ * A held write is excused only if its holder's disk was lost, or if the nodes have counted it as dropped. One whose origin was ahead of the true
+ * time counts with the time at which it was made, as the guarantees say, if the nodes have counted a conflict.
  */
 #ifndef KV_SIM_HELD_JUDGE_H
 #define KV_SIM_HELD_JUDGE_H
@@ -21,9 +22,11 @@ struct sim_held_write {
 	bool any, deletes;
 	struct version origin; /* none while that of a strong write is not known */
 	struct version base;   /* of a transaction: the value that it read; else none */
+	hlc_t made;            /* with acks=any: when it was first sent, by a clock that never jumps */
 	usec_t stable_us;      /* since when a client knows that a quorum has it or a later one; 0: not yet */
 	usec_t held_us;        /* the same for being held by `holder` */
 	uint16_t holder;
+	struct uuid holder_uuid;
 	bool read;    /* strongly, so it took effect */
 	bool dropped; /* it has used up one count of dropped writes */
 };

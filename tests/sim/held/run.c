@@ -26,6 +26,7 @@ struct client {
 	bool busy;
 	uint64_t turn; /* counts tries and pauses; older time-outs and responses are void */
 	uint16_t node;
+	struct uuid node_uuid; /* when the request was sent */
 	uint32_t key, other_key;
 	usec_t began_us;
 	struct cluster_clock clock;
@@ -82,6 +83,7 @@ static void send_try(struct run *run, struct client *c)
 	if (r->attempt > 0 || below(run, 3) == 0)
 		c->node = (uint16_t)below(run, sim->options.node_count);
 	c->node = sim_node_left(sim, c->node);
+	c->node_uuid = sim->nodes[c->node].uuid;
 	schedule(run, c, sim_patience_us(sim, r->deadline_ms * USEC_PER_MSEC + PATIENCE_US));
 	c->request.id = c->turn;
 	sim_send(sim, sim_client_end(sim, (uint32_t)(c - run->clients)), c->node, &c->request, c->turn);
@@ -106,6 +108,12 @@ static void begin_write(struct run *run, struct client *c)
 	c->request.opcode = OP_PUT;
 }
 
+static hlc_t true_time(const struct sim *sim)
+{
+	const struct sim_node *n = &sim->nodes[0];
+	return hlc_from_wall_us(sim_node_now(n).wall_us - (usec_t)(n->offset_us + n->skew_us));
+}
+
 static void make_any(struct run *run, struct client *c)
 {
 	struct msg_request *r = &c->request.request;
@@ -115,6 +123,7 @@ static void make_any(struct run *run, struct client *c)
 	r->acks = ACKS_ANY;
 	c->clock.eventual = r->t0;
 	c->write->any = true;
+	c->write->made = true_time(run->judge.sim);
 	c->write->origin = version_of_request(r->t0, r->rid);
 	if (pct < 25) {
 		c->request.opcode = OP_DEL;
@@ -221,6 +230,7 @@ static void on_result(struct run *run, struct client *c, const struct msg_result
 	if (c->write && r->held) {
 		c->write->held_us = sim->now_us;
 		c->write->holder = c->node;
+		c->write->holder_uuid = c->node_uuid;
 	} else if (c->write && c->write->any) {
 		c->write->stable_us = c->key < TXN_KEYS ? sim->now_us : 0;
 	} else if (c->write) {

@@ -23,10 +23,23 @@ static void a_batch_of_seeds_with_held_writes_is_clean(void **state)
 	assert_true(cover.cores.gc_purged > 0 && cover.cores.moves_done > 0 && batch_hit("page_swept"));
 }
 
+/* Their holders' clocks jump. */
+static void seeds_that_once_failed_are_clean(void **state)
+{
+	static const uint64_t seeds[] = {380, 475, 482, 10144};
+	for (size_t i = 0; i < ARRAY_SIZE(seeds); i++) {
+		struct sim_options options;
+		batch_options(seeds[i], /* membership= */ false, &options);
+		sim_options_make_held(&options);
+		assert_true(batch_run_is_clean(&options, &(struct cover){0}));
+	}
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_batch_of_seeds_with_held_writes_is_clean),
+		cmocka_unit_test(seeds_that_once_failed_are_clean),
 	};
 	return test_run("sim_held", tests);
 }

@@ -578,7 +578,10 @@ static const struct story stories[] = {
 
 static void the_stories_are_clean(void **state)
 {
-	tell_stories(stories, ARRAY_SIZE(stories), FEATURE_MERGE_DETAILS, /* hunts= */ false);
+	tell_stories(stories, ARRAY_SIZE(stories), feature_level_of(SIM_FEATURES), /* hunts= */ false);
+
+	/* Its rows have no arrivals. */
+	assert_false(fails(a_fast_clock_deletes_no_later_value, /* seed= */ 1, 3, FEATURE_MERGE_DETAILS));
 }
 
 static void each_story_needs_its_rule(void **state)
@@ -731,11 +734,12 @@ static void run_shop(struct world *w)
 static void a_batch_of_seeds_loses_no_order_and_revives_no_session(void **state)
 {
 	static const uint32_t sizes[] = {3, 5, 6};
+	const uint32_t levels[] = {FEATURE_MERGE, FEATURE_MERGE_DETAILS, feature_level_of(SIM_FEATURES)};
 	uint64_t first = batch_number("KV_SIM_FIRST", 1), count = batch_length("KV_SIM_MERGE_SEEDS", SEEDS_DEFAULT);
 	uint32_t failures = 0;
 	for (uint64_t seed = first; seed < first + count; seed++)
 		failures += fails(run_shop, seed, sizes[seed % ARRAY_SIZE(sizes)],
-				  seed % 2 ? FEATURE_MERGE_DETAILS : FEATURE_MERGE);
+				  levels[seed / ARRAY_SIZE(sizes) % ARRAY_SIZE(levels)]);
 	assert_int_equal(failures, 0);
 }
 

@@ -314,11 +314,11 @@ static void a_session_never_goes_back(void **state)
 }
 
 /* The others notice the clock, or only its correction does. Either way the node restarts before the writes land. */
-static void writes_from_a_clock_that_was_ahead_yield_to_later_ones(void **state)
+static void check_clock_that_was_ahead(uint32_t level)
 {
 	const usec_t lead_us = 15 * USEC_PER_SEC;
 	for (int is_noticed = 0; is_noticed < 2; is_noticed++) {
-		struct cluster *c = cluster_at(FEATURE_AVAILABLE, transactional);
+		struct cluster *c = cluster_at(level, transactional);
 		assert_int_equal(call(c, 0, OP_PUT, "untouched", "old", strong), KV_OK);
 		cut_off(c, REPLICA);
 		pass(c, NOTICED_US);
@@ -350,6 +350,106 @@ static void writes_from_a_clock_that_was_ahead_yield_to_later_ones(void **state)
 		assert_reads(c, 0, "untouched", "held");
 		assert_ends_as(c, "later");
 	}
+}
+
+static void writes_from_a_clock_that_was_ahead_yield_to_later_ones(void **state)
+{
+	check_clock_that_was_ahead(FEATURE_AVAILABLE);
+	check_clock_that_was_ahead(FEATURE_HELD_ARRIVALS);
+}
+
+static struct cluster *cluster_in_outage(void)
+{
+	struct cluster *c = cluster_at(FEATURE_HELD_ARRIVALS, transactional);
+	cut_off(c, REPLICA);
+	pass(c, NOTICED_US);
+	return c;
+}
+
+static void set_clock(struct cluster *c, int64_t ahead_s)
+{
+	c->nodes[REPLICA].wall_us = ahead_s * (int64_t)USEC_PER_SEC;
+	pass(c, USEC_PER_SEC);
+}
+
+/** KEY gets a put through the majority, and a second later a held one with the node's own time. */
+static void hold_after_older(struct cluster *c, const char *key)
+{
+	assert_int_equal(call(c, 0, OP_PUT, key, "older", strong), KV_OK);
+	pass(c, USEC_PER_SEC);
+	assert_int_equal(call(c, REPLICA, OP_PUT, key, "held", (struct msg_request){.acks = ACKS_ANY}), KV_OK);
+	pass(c, USEC_PER_SEC);
+}
+
+static void restart_in_outage(struct cluster *c)
+{
+	crash(c, REPLICA);
+	boot(c, REPLICA);
+	pass(c, USEC_PER_SEC);
+}
+
+/* All keys are in one partition. */
+static void each_write_is_corrected_by_the_error_of_its_own_time(void **state)
+{
+	struct cluster *c = cluster_in_outage();
+	set_clock(c, 4);
+	hold_after_older(c, "{k}wins");
+	hold_after_older(c, "{k}loses");
+	assert_int_equal(call(c, 0, OP_PUT, "{k}loses", "later", strong), KV_OK);
+	set_clock(c, 0);
+	pass(c, NOTICED_US);
+
+	hold_after_older(c, "k");
+	set_clock(c, 9);
+	set_clock(c, 0);
+	restart_in_outage(c);
+	pass(c, 2 * NOTICED_US);
+
+	rejoin(c);
+	assert_reads(c, 0, "{k}wins", "held");
+	assert_reads(c, 0, "{k}loses", "later");
+	assert_ends_as(c, "held");
+}
+
+static void a_client_with_the_right_time_is_not_corrected(void **state)
+{
+	struct cluster *c = cluster_in_outage();
+	set_clock(c, 4);
+	pass(c, NOTICED_US);
+	assert_int_equal(call(c, 0, OP_PUT, "k", "older", strong), KV_OK);
+	hold(c, REPLICA, "k", "held");
+
+	set_clock(c, 0);
+	pass(c, NOTICED_US);
+	assert_ends_as(c, "held");
+}
+
+static void a_clock_that_was_behind_for_a_while_corrects_nothing(void **state)
+{
+	struct cluster *c = cluster_in_outage();
+	restart_in_outage(c); /* so that it knows no other clock */
+	pass(c, NOTICED_US);
+	hold_after_older(c, "k");
+
+	set_clock(c, -9);
+	restart_in_outage(c);
+	set_clock(c, 0);
+	assert_ends_as(c, "held");
+}
+
+static void a_clock_that_is_corrected_during_a_restart_is_noticed(void **state)
+{
+	struct cluster *c = cluster_in_outage();
+	set_clock(c, 9);
+	restart_in_outage(c);
+	pass(c, NOTICED_US);
+	hold_after_older(c, "k");
+	assert_int_equal(call(c, 0, OP_PUT, "k", "later", strong), KV_OK);
+
+	c->nodes[REPLICA].wall_us = 0;
+	restart_in_outage(c);
+	pass(c, 2 * NOTICED_US);
+	assert_ends_as(c, "later");
 }
 
 static void a_write_below_a_purge_is_dropped_and_reported(void **state)
@@ -639,6 +739,10 @@ int main(int argc, char **argv)
 		cmocka_unit_test(a_replica_that_has_missed_a_lock_waits_for_it_too),
 		cmocka_unit_test(a_session_never_goes_back),
 		cmocka_unit_test(writes_from_a_clock_that_was_ahead_yield_to_later_ones),
+		cmocka_unit_test(each_write_is_corrected_by_the_error_of_its_own_time),
+		cmocka_unit_test(a_client_with_the_right_time_is_not_corrected),
+		cmocka_unit_test(a_clock_that_was_behind_for_a_while_corrects_nothing),
+		cmocka_unit_test(a_clock_that_is_corrected_during_a_restart_is_noticed),
 		cmocka_unit_test(a_write_below_a_purge_is_dropped_and_reported),
 		cmocka_unit_test(a_replica_keeps_the_purge_below_its_held_writes),
 		cmocka_unit_test(a_leaving_node_holds_no_more_and_hands_over_first),

@@ -6,3 +6,4 @@ kv_tests += {'name': 'catalog', 'suite': 'unit', 'sources': files('test_catalog.
 kv_tests += {'name': 'merge', 'suite': 'unit', 'sources': files('test_merge.c', 'merge_sides.c'), 'deps': [replication_dep, cmocka_dep]}
 kv_tests += {'name': 'merge_histories', 'suite': 'unit', 'timeout': 300, 'deps': [replication_dep, cmocka_dep],
   'sources': files('test_merge_histories.c', 'merge_orders.c', 'merge_sides.c')}
+kv_tests += {'name': 'clock_periods', 'suite': 'unit', 'sources': files('test_clock_periods.c'), 'deps': [replication_dep, cmocka_dep]}

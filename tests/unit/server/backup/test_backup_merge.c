@@ -519,10 +519,12 @@ static void a_derived_write_lands_only_on_the_value_that_it_read(void **state)
 static void a_held_write_from_a_clock_that_was_ahead_yields(void **state)
 {
 	struct fixture *f = *state;
-	uint8_t name[HELD_SUM_NAME_SIZE], value[HELD_SUM_SIZE_MAX];
-	const struct held_sum sum = {.count = 2, .lead = {.ms = 30, .until = hlc_from_ms(100)}};
+	uint8_t name[HELD_SUM_NAME_SIZE];
+	CLEANUP(buf_release) struct buf value = BUF_INIT;
+	const struct held_sum sum = {.count = 2, .lead.window = {.ms = 30, .until = hlc_from_ms(100)}};
+	held_sum_append(&sum, /* charges= */ slice_of(NULL, 0), &value);
 	put(f, 0, STORE_META, held_sum_name(hash_partition(key_hash(slice_str("{t}")), PARTITIONS), name),
-	    held_sum_encode(&sum, value));
+	    buf_slice(&value));
 	put_write(f, 0, STORED, "{t}after", hlc_from_ms(40), "kept");
 	put_derived(f, 0, "{t}after", UINT64_MAX, hlc_from_ms(50), "lost");
 	put_write(f, 0, STORED, "{t}before", hlc_from_ms(10), "old");
