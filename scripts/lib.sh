@@ -144,3 +144,11 @@ install_node_libraries() {
 	cp "$ROOT/tests/libraries/package.json" "$ROOT/tests/libraries/package-lock.json" "$1"
 	(cd "$1" && npm ci --ignore-scripts --no-audit --no-fund)
 }
+
+# build_workloads BUILD [ARGUMENT...]: builds the programs that tests/sim/seeds.py runs with these arguments.
+build_workloads() {
+	ninja -C "$1" kvsim || return 1
+	programs=$(/usr/bin/python3 -B "$ROOT/tests/sim/seeds.py" "$@" --targets) || return 1
+	# shellcheck disable=SC2086 # one word a target
+	ninja -C "$1" $programs
+}

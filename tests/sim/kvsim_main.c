@@ -15,6 +15,7 @@
 #include "tests/sim/run/arguments.h"
 #include "tests/sim/run/runner.h"
 #include "tests/sim/run/shrink.h"
+#include "tests/sim/run/workloads.h"
 
 #define MARKS_MAX 1024u
 
@@ -245,6 +246,10 @@ int main(int argc, char **argv)
 	}
 	if (args.list_mutants) {
 		print_mutants();
+		return 0;
+	}
+	if (args.list_workloads) {
+		sim_workloads_list(stdout);
 		return 0;
 	}
 	if (!mutant_switch(args.mutant))

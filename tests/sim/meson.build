@@ -10,7 +10,7 @@
 sim_lib = static_library('sim',
   'sim.c', 'sim_end.c',
   'run/arguments.c', 'run/costs.c', 'run/cover.c', 'run/hot.c', 'run/options.c', 'run/options_change.c', 'run/runner.c',
-  'run/shrink.c', 'run/trace.c',
+  'run/shrink.c', 'run/trace.c', 'run/workloads.c',
   'node/link.c', 'node/net.c', 'node/node.c', 'node/node_disk.c', 'node/node_life.c', 'node/wire.c',
   'faults/aim.c', 'faults/faults.c', 'faults/faults_disk.c', 'faults/faults_net.c', 'faults/faults_node.c', 'faults/revert.c',
   'workload/admin.c', 'workload/buckets.c', 'workload/catalog.c', 'workload/draw.c', 'workload/mix.c', 'workload/ranges.c',

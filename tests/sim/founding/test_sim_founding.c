@@ -306,7 +306,7 @@ static bool run_seed(uint64_t seed)
 
 static void no_order_of_faults_forms_a_second_cluster(void **state)
 {
-	uint64_t first = batch_number("KV_SIM_FIRST", 1), count = batch_number("KV_SIM_SEEDS", SEEDS_DEFAULT);
+	uint64_t first = batch_number("KV_SIM_FIRST", 1), count = batch_length("KV_SIM_SEEDS", SEEDS_DEFAULT);
 	uint64_t recovered = 0;
 	for (uint64_t seed = first; seed < first + count; seed++)
 		recovered += run_seed(seed);

@@ -374,6 +374,8 @@ static void a_batch_of_seeds_deletes_all_keys_or_none(void **state)
 	for (uint64_t seed = first; seed < first + count; seed++)
 		failures += fails(seed);
 	assert_int_equal(failures, 0);
+	if (count == 1)
+		return;
 	assert_true(batch_hit("deletion_guessed_wrongly") && batch_hit("deletion_list_finished"));
 	assert_true(count < SEEDS_DEFAULT ||
 		    (batch_hit("deletion_lacks_floors") && batch_hit("deletion_by_version")));

@@ -4,33 +4,17 @@
 #include <errno.h>
 #include <getopt.h>
 
-#include "tests/sim/held/run.h"
-#include "tests/sim/pages/run.h"
-#include "tests/sim/port/run.h"
-#include "tests/sim/regions/regions.h"
-#include "tests/sim/run/hot.h"
-#include "tests/sim/txn/run.h"
-#include "tests/sim/workload/ranges.h"
+#include "tests/sim/run/workloads.h"
 #include "verify/check_kept.h"
 
 void arguments_usage(FILE *to)
 {
 	fputs("usage: kvsim --seed N [--count K] [--mutant NAME] [--nodes M] [OPTION...]\n"
-	      "       kvsim --list-mutants\n"
+	      "       kvsim --list-mutants | --list-workloads\n"
 	      "\n"
 	      "Simulates a cluster for each of K seeds from N on (1 and 1 if not given) and checks what its clients saw.\n"
 	      "  --nodes M        3 to 100 nodes instead of as the seed draws\n"
 	      "  --membership     nodes are added, removed and replaced meanwhile\n"
-	      "  --scans          half of the strong gets are sent as strong scans\n"
-	      "  --ranges         a further client runs ordered scans, and nodes rebuild their indexes\n"
-	      "  --watches        consumers follow the keys by watches and waiting gets\n"
-	      "  --reverts        nodes detect rollbacks, and one disk is reverted to a snapshot\n"
-	      "  --regions        the nodes are in three distant regions, and whole regions are lost\n"
-	      "  --hot            all clients update one key without a pause\n"
-	      "  --port           the clients send pipelines through the engine of the Redis port\n"
-	      "  --txn            the clients run transfers and list appends as transactions\n"
-	      "  --pages          the clients change, rename and delete collections with tiny pages\n"
-	      "  --held           the clients write with acks=any, among transactions and flushes\n"
 	      "  --mutant NAME    with a seeded bug; only in a build with -Dmutants=true\n"
 	      "  --list-mutants   their names and the rules they break\n"
 	      "  --keep-going     goes on after a violation\n"
@@ -41,8 +25,11 @@ void arguments_usage(FILE *to)
 	      "  --ops N, --clients N, --keys N\n"
 	      "  --skip FIRST-LAST[,...]      without these operations\n"
 	      "\n"
-	      "Classes of faults:\n",
+	      "Workloads. Those without a flag are programs of their own; scripts/seeds runs all:\n",
 	      to);
+	for (const struct sim_workload *w = sim_workloads; w->name; w++)
+		fprintf(to, "  %2s%-14s %s\n", w->apply ? "--" : "", w->name, w->text);
+	fputs("\nClasses of faults:\n", to);
 	for (int i = 0; i < SIM_CLASS_COUNT; i++)
 		fprintf(to, "  %-10s %s\n", sim_class_name((enum sim_class)i), sim_class_text((enum sim_class)i));
 	fputs("\nExit: 0 no violation, 1 a violation, 2 wrong usage.\n", to);
@@ -112,16 +99,7 @@ enum {
 	OPT_COUNT,
 	OPT_NODES,
 	OPT_MEMBERSHIP,
-	OPT_SCANS,
-	OPT_WATCHES,
-	OPT_RANGES,
-	OPT_REVERTS,
-	OPT_REGIONS,
-	OPT_HOT,
-	OPT_PORT,
-	OPT_TXN,
-	OPT_PAGES,
-	OPT_HELD,
+	OPT_LIST_WORKLOADS,
 	OPT_MUTANT,
 	OPT_LIST,
 	OPT_KEEP,
@@ -132,11 +110,17 @@ enum {
 	OPT_CLIENTS,
 	OPT_KEYS,
 	OPT_SKIP,
-	OPT_HELP
+	OPT_HELP,
+	OPT_WORKLOAD = 256, /* plus its row; above what getopt returns for an error */
 };
 
 static bool take(struct arguments *ret, int option, const char *text)
 {
+	if (option >= OPT_WORKLOAD) {
+		ret->workloads |= 1u << (option - OPT_WORKLOAD);
+		return true;
+	}
+
 	switch (option) {
 	case OPT_SEED:
 		return number_parse(text, UINT64_MAX - 1, &ret->seed);
@@ -146,26 +130,8 @@ static bool take(struct arguments *ret, int option, const char *text)
 		return small_parse(text, 3, SIM_FIRST_MAX, &ret->nodes);
 	case OPT_MEMBERSHIP:
 		return ret->membership = true;
-	case OPT_SCANS:
-		return ret->scans = true;
-	case OPT_RANGES:
-		return ret->ranges = true;
-	case OPT_WATCHES:
-		return ret->watches = true;
-	case OPT_REVERTS:
-		return ret->reverts = true;
-	case OPT_REGIONS:
-		return ret->regions = true;
-	case OPT_HOT:
-		return ret->hot = true;
-	case OPT_PORT:
-		return ret->port = true;
-	case OPT_TXN:
-		return ret->txn = true;
-	case OPT_PAGES:
-		return ret->pages = true;
-	case OPT_HELD:
-		return ret->held = true;
+	case OPT_LIST_WORKLOADS:
+		return ret->list_workloads = true;
 	case OPT_MUTANT:
 		return mutant_parse(text, &ret->mutant);
 	case OPT_LIST:
@@ -195,7 +161,7 @@ static bool take(struct arguments *ret, int option, const char *text)
 
 bool arguments_parse(int argc, char **argv, struct arguments *ret)
 {
-	static const struct option options[] = {
+	static const struct option fixed[] = {
 		{"seed", required_argument, NULL, OPT_SEED},
 		{"count", required_argument, NULL, OPT_COUNT},
 		{"nodes", required_argument, NULL, OPT_NODES},
@@ -211,18 +177,15 @@ bool arguments_parse(int argc, char **argv, struct arguments *ret)
 		{"keys", required_argument, NULL, OPT_KEYS},
 		{"skip", required_argument, NULL, OPT_SKIP},
 		{"help", no_argument, NULL, OPT_HELP},
-		{"scans", no_argument, NULL, OPT_SCANS},
-		{"ranges", no_argument, NULL, OPT_RANGES},
-		{"watches", no_argument, NULL, OPT_WATCHES},
-		{"reverts", no_argument, NULL, OPT_REVERTS},
-		{"regions", no_argument, NULL, OPT_REGIONS},
-		{"hot", no_argument, NULL, OPT_HOT},
-		{"port", no_argument, NULL, OPT_PORT},
-		{"txn", no_argument, NULL, OPT_TXN},
-		{"pages", no_argument, NULL, OPT_PAGES},
-		{"held", no_argument, NULL, OPT_HELD},
-		{NULL, 0, NULL, 0},
+		{"list-workloads", no_argument, NULL, OPT_LIST_WORKLOADS},
 	};
+	struct option options[ARRAY_SIZE(fixed) + SIM_WORKLOADS_MAX] = {0};
+	struct option *next = mempcpy(options, fixed, sizeof fixed);
+	for (int i = 0; sim_workloads[i].name; i++) {
+		if (sim_workloads[i].apply)
+			*next++ = (struct option){sim_workloads[i].name, no_argument, NULL, OPT_WORKLOAD + i};
+	}
+
 	*ret = (struct arguments){.seed = 1, .count = 1, .mutant = MUTANT_NONE, .shrink_s = 20};
 	optind = 1;
 	bool good = true;
@@ -240,26 +203,12 @@ void arguments_options(const struct arguments *args, uint64_t seed, struct sim_o
 	sim_options_draw(seed, args->nodes, ret);
 	if (args->membership)
 		sim_options_add_changes(ret);
-	if (args->hot)
-		sim_options_make_hot(ret);
-	if (args->port)
-		sim_options_make_port(ret);
-	if (args->txn)
-		sim_options_make_txn(ret);
-	if (args->pages)
-		sim_options_make_pages(ret);
-	if (args->held)
-		sim_options_make_held(ret);
-	if (args->regions)
-		sim_options_add_regions(ret);
+	for (int i = 0; sim_workloads[i].name; i++)
+		if (args->workloads >> i & 1)
+			sim_workloads[i].apply(ret);
 	for (int i = 0; i < SIM_CLASS_COUNT; i++)
 		if (args->without >> i & 1)
 			(void)sim_options_take_out(ret, (enum sim_class)i);
-	ret->scans = args->scans;
-	ret->watches = args->watches;
-	ret->reverts = args->reverts;
-	if (args->ranges)
-		sim_options_add_ranges(ret);
 	if (args->op_count)
 		ret->op_count = args->op_count;
 	if (args->client_count)

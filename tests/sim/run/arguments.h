@@ -10,20 +10,11 @@
 
 struct arguments {
 	uint64_t seed, count;
-	uint32_t nodes;  /* 0: as the seed draws */
-	bool membership; /* the cluster changes */
-	bool scans;
-	bool watches;
-	bool ranges;
-	bool reverts;
-	bool regions;
-	bool hot;  /* all clients update one key */
-	bool port; /* the clients are connections of the Redis port */
-	bool txn;  /* the clients run transactions */
-	bool pages;
-	bool held;
+	uint32_t nodes;     /* 0: as the seed draws */
+	bool membership;    /* the cluster changes */
+	uint32_t workloads; /* bits, by row of sim_workloads */
 	enum mutant mutant;
-	bool verbose, keep_going, list_mutants, help;
+	bool verbose, keep_going, list_mutants, list_workloads, help;
 	uint32_t shrink_s; /* longest search for a smaller failure; 0: none */
 	/* Changes to what the seed draws. */
 	uint64_t without;                           /* SIM_CLASS_BITs */

@@ -14,7 +14,7 @@ uint64_t batch_number(const char *name, uint64_t otherwise)
 uint64_t batch_length(const char *name, uint64_t usual)
 {
 	uint64_t one_in = MAX(batch_number("KV_SIM_ONE_IN", 1), UINT64_C(1));
-	return batch_number(name, (usual + one_in - 1) / one_in);
+	return batch_number("KV_SIM_COUNT", batch_number(name, (usual + one_in - 1) / one_in));
 }
 
 /* Lines that begin with # are comments in TAP. */

@@ -10,7 +10,7 @@
 /** The number in this environment variable, or OTHERWISE. */
 uint64_t batch_number(const char *name, uint64_t otherwise);
 
-/** How many seeds to run: the number in this environment variable, or one in KV_SIM_ONE_IN of USUAL. */
+/** How many seeds to run: KV_SIM_COUNT, the number in this environment variable, or one in KV_SIM_ONE_IN of USUAL. */
 uint64_t batch_length(const char *name, uint64_t usual);
 
 /** The options that kvsim --seed SEED has, with --membership if MEMBERSHIP. */
