@@ -12,11 +12,12 @@ import json
 import os
 import sys
 import tempfile
+from collections.abc import Iterator
 from itertools import cycle
 from pathlib import Path
 
 from cost_cluster import CODE, Cluster, Figures
-from cost_requests import KINDS
+from cost_requests import KINDS, LIVES
 from lockstep import Conductor
 
 # By how much a figure may exceed its limit: a part of it, and an amount. The amounts cover a heartbeat or a row of
@@ -26,16 +27,26 @@ TOLERANCES = {
     'rocksdb': (0.01, 100),
     'skiplist': (0.25, 200),
     'library': (0.01, 0),
+    'syscalls': (0.01, 0.03),
     'rows': (0, 0.03),
     'bytes': (0.001, 0.7),
     'reads': (0, 0.03),
     'messages': (0, 0.03),
 }
 FUNCTIONS_SHOWN = 8
+LIFE_PARTITIONS = 16  # so that one purge covers many keys, as it does in a real store
 
 Table = dict[str, Figures]  # by kind of request
-Result = dict[str, Table]  # 'figures' and 'functions'
+Result = dict[str, Table]  # 'figures', 'functions' and 'system_calls'
 Limits = dict[tuple[str, str], float]
+
+
+@contextlib.contextmanager
+def new_cluster(build: Path, arguments: argparse.Namespace, profiled: bool, *init_flags: str) -> Iterator[Cluster]:
+    tools = arguments.tools.resolve()
+    conductor = Conductor(tools / 'bench/cost/lockstep.so', arguments.seed)
+    with tempfile.TemporaryDirectory(prefix='kvd-cost-') as home, contextlib.closing(conductor):
+        yield Cluster(conductor, Path(home), build.resolve(), tools, profiled, init_flags)
 
 
 def measure(build: Path, cpu: int, arguments: argparse.Namespace) -> Result:
@@ -45,11 +56,15 @@ def measure(build: Path, cpu: int, arguments: argparse.Namespace) -> Result:
 
     # Nodes size themselves by their cores, and loopback delivers in order on one.
     os.sched_setaffinity(0, {cpu})
-    tools = arguments.tools.resolve()
-    conductor = Conductor(tools / 'bench/cost/lockstep.so', arguments.seed)
-    with tempfile.TemporaryDirectory(prefix='kvd-cost-') as home, contextlib.closing(conductor):
-        cluster = Cluster(conductor, Path(home), build.resolve(), tools, profiled=not arguments.no_instructions)
-        return {'figures': {kind.name: cluster.measure(kind) for kind in KINDS}, 'functions': cluster.functions}
+
+    # Under callgrind, a minute of heartbeats would take longer than the keys' own work.
+    with new_cluster(build, arguments, False, '--partitions', str(LIFE_PARTITIONS)) as cluster:
+        lives = {kind.name: cluster.measure_life(kind) for kind in LIVES}
+
+    with new_cluster(build, arguments, not arguments.no_instructions) as cluster:
+        cluster.load()
+        requests = {kind.name: cluster.measure(kind) for kind in KINDS}
+        return {'figures': requests | lives, 'functions': cluster.functions, 'system_calls': cluster.system_calls}
 
 
 def read_limits(path: Path) -> Limits:
@@ -63,7 +78,7 @@ def read_limits(path: Path) -> Limits:
             limits[kind, figure] = float(ratio)
         except ValueError:
             sys.exit(f'{path}:{number}: a line needs a request, a figure, a ratio and a reason')
-        if figure not in TOLERANCES or kind not in (known.name for known in KINDS):
+        if figure not in TOLERANCES or kind not in (known.name for known in KINDS + LIVES):
             sys.exit(f'{path}:{number}: the gate does not count "{kind} {figure}"; use the names in its table')
     return limits
 
@@ -73,9 +88,10 @@ def shown(number: float) -> str:
 
 
 def print_table(name: Path, table: Table) -> None:
-    print(f'# {name}\n# {"":24}', *(f'{figure:>10}' for figure in next(iter(table.values()))))
+    heads = next(iter(table.values()))
+    print(f'# {name}\n# {"":24}', *(f'{head:>10}' for head in heads))
     for kind, figures in table.items():
-        print(f'# {kind:24}', *(f'{shown(number):>10}' for number in figures.values()))
+        print(f'# {kind:24}', *(f'{shown(figures[head]) if head in figures else "-":>10}' for head in heads))
 
 
 def excesses(kind: str, old: Figures, new: Figures, limits: Limits) -> list[str]:
@@ -95,6 +111,11 @@ def dearer_functions(old: Figures, new: Figures) -> list[str]:
     return [f'{more:+8.0f} {name[:100]}' for more, name in growth[:FUNCTIONS_SHOWN]]
 
 
+def added_system_calls(old: Figures, new: Figures) -> list[str]:
+    growth = {name: count - old.get(name, 0) for name, count in new.items()}
+    return [f'{more:+8.2f} calls of {name}' for name, more in growth.items() if round(more, 2) > 0]
+
+
 def judge(old: Result, new: Result, limits: Limits) -> bool:
     passed = True
     print(f'1..{len(new["figures"])}')
@@ -106,7 +127,8 @@ def judge(old: Result, new: Result, limits: Limits) -> bool:
 
         passed = False
         functions = dearer_functions(old['functions'].get(kind, {}), new['functions'].get(kind, {}))
-        print(f'not ok {number} - {kind}', *problems, *functions, sep='\n# ')
+        calls = added_system_calls(old['system_calls'].get(kind, {}), new['system_calls'].get(kind, {}))
+        print(f'not ok {number} - {kind}', *problems, *calls, *functions, sep='\n# ')
 
     if not passed:
         print('# make these requests cheaper, or give the reason in bench/cost/limits.txt')

@@ -1,13 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Three nodes and a client of one build in lockstep, and what their requests cost."""
 
-import collections
 import json
 import math
 import re
 import socket
+from collections.abc import Sequence
 from pathlib import Path
 
+from cost_profile import Profile
 from cost_requests import STORED_KEYS, TXN_BUCKET, Kind, Request, put_stored
 from lockstep import SECOND, START_TIME, Conductor, Order, Process
 from redis_link import encode
@@ -21,6 +22,8 @@ REST_TIME = SECOND
 COUNT_PERIOD = 3 * SECOND
 SETUP_TIME = 30 * SECOND
 LOAD_FLUSHES = 4  # enough for a compaction
+KEEP_SECONDS = 20  # deletes.keep for whole lives, in half of which all expired keys get their tombstones
+LIFE_TIME = 66 * SECOND  # also covers the 30 s between two purges
 
 CONFIG = {
     'listen': dict.fromkeys(('client', 'peer', 'http', 'redis'), '127.0.0.1:0'),
@@ -38,6 +41,7 @@ COUNTERS = {
     'reads': ('kvd_engine_total{what="reads"}', 1),
     'messages': ('kvd_peer_messages_total{result="sent"}', 1),
 }
+PURGED = {'purged': ('kvd_gc_purged_total', NODES)}
 # A node's function belongs to the first figure that matches it. Most calls of memcmp come from the skip lists.
 CODE = {
     'skiplist': re.compile('SkipList|MemTable::KeyComparator|BytewiseComparatorImpl::Compare|memcmp'),
@@ -55,40 +59,24 @@ def connect(address: str) -> socket.socket:
     return link
 
 
-def instructions(profile: Path) -> collections.Counter[str]:
-    """What each function of a callgrind profile has spent itself, by "object function"."""
-    spent: collections.Counter[str] = collections.Counter()
-    library = function = ''
-    lines = iter(profile.read_text(errors='replace').splitlines())
-    for line in lines:
-        if line.startswith('ob='):
-            library = line.rsplit('/', 1)[-1]
-        elif line.startswith('fn='):
-            function = line[3:].split("'")[0]
-        elif line.startswith('calls='):
-            next(lines)  # the callee's share
-        elif re.match(r'[-+*\d]\S* \d', line):
-            spent[f'{library} {function}'] += int(line.split()[1])
-    return spent
-
-
 class Cluster:
     """BUILD supplies kvd and libkvclient, and TOOLS the rest. Methods raise RuntimeError if a request fails."""
 
-    def __init__(self, conductor: Conductor, home: Path, build: Path, tools: Path, profiled: bool) -> None:
+    def __init__(self, conductor: Conductor, home: Path, build: Path, tools: Path, profiled: bool,
+                 init_flags: Sequence[str]) -> None:
         self.conductor, self.home, self.tools, self.profiled = conductor, home, tools, profiled
         self.functions: dict[str, Figures] = {}  # the instructions of each, by kind of request
+        self.system_calls: dict[str, Figures] = {}  # how many of each, likewise
 
         self.nodes = [self.start_node(build, f'n{i + 1}') for i in range(NODES)]
         conductor.run_until('nodes', lambda: all((node.home / 'data/addresses').exists() for node in self.nodes))
-        self.kvctl('cluster', 'init', *self.addresses('peer'))
+        self.kvctl('cluster', 'init', *self.addresses('peer'), *init_flags)
         self.rest()
         self.kvctl('bucket', 'create', 'txns', '--strong-writes', '--number', str(TXN_BUCKET))
 
         command = [str(tools / 'bench/cost/cost_caller'), ','.join(self.addresses('client'))]
         self.caller = conductor.start(home / 'caller', command, profiled, LD_LIBRARY_PATH=str(build / 'client'))
         self.redis_links: list[socket.socket] = []
-        self.load()
 
     def start_node(self, build: Path, name: str) -> Process:
         config = self.home / f'{name}.yaml'
@@ -150,31 +138,33 @@ class Cluster:
                 self.call_library(requests)
             self.conductor.run_to(began + WAVE_TIME)
 
-    def counters(self) -> Figures:
-        sums = dict.fromkeys(COUNTERS, 0.0)
+    def counters(self, wanted: dict[str, tuple[str, int]] = COUNTERS) -> Figures:
+        sums = dict.fromkeys(wanted, 0.0)
         for address in self.addresses('http'):
             with connect(address) as link:
                 link.sendall(f'GET /metrics HTTP/1.0\r\nHost: {address}\r\n\r\n'.encode())
                 page = self.conductor.receive_all(link).decode()
 
             metrics = dict(line.rsplit(' ', 1) for line in page.splitlines() if line.startswith('kvd_'))
-            for figure, (metric, divisor) in COUNTERS.items():
+            for figure, (metric, divisor) in wanted.items():
                 sums[figure] += float(metrics[metric]) / divisor
         return sums
 
     def profile(self, kind: Kind) -> Figures:
-        nodes: collections.Counter[str] = collections.Counter()
-        for node in self.nodes:
-            nodes += instructions(node.last_profile())
-        caller = instructions(self.caller.last_profile())
-        self.functions[kind.name] = {name: count / kind.count for name, count in (nodes + caller).items()}
+        nodes = Profile(node.last_profile() for node in self.nodes)
+        caller = Profile([self.caller.last_profile()])
+        spent = nodes.instructions + caller.instructions
+        self.functions[kind.name] = {name: count / kind.count for name, count in spent.items()}
+        calls = nodes.system_calls + caller.system_calls
+        self.system_calls[kind.name] = {name: count / kind.count for name, count in calls.items()}
 
         totals = dict.fromkeys(reversed(CODE), 0.0)
-        for name, count in nodes.items():
+        for name, count in nodes.instructions.items():
             totals[next(figure for figure, pattern in CODE.items() if pattern.search(name))] += count
         assert totals['kvd'] > 0
 
-        totals['library'] = 0 if kind.reply_lines else caller.total()
+        totals['library'] = 0 if kind.reply_lines else caller.instructions.total()
+        totals['syscalls'] = calls.total()
         return totals
 
     def measure(self, kind: Kind) -> Figures:
@@ -194,4 +184,19 @@ class Cluster:
 
         totals = self.profile(kind) if self.profiled else {}
         totals |= {figure: after - before[figure] for figure, after in self.counters().items()}
+        return {figure: total / kind.count for figure, total in totals.items()}
+
+    def measure_life(self, kind: Kind) -> Figures:
+        """The figures for one key, from its request to its purge. The cluster has nothing else to purge."""
+        self.kvctl('config', 'set', 'deletes.keep', f'{KEEP_SECONDS}s')
+        self.rest()
+        began, before = self.conductor.now, self.counters(COUNTERS | PURGED)
+
+        self.send(kind.request, kind.count, kind.reply_lines)
+        self.conductor.run_to(began + LIFE_TIME)
+
+        totals = {figure: after - before[figure] for figure, after in self.counters(COUNTERS | PURGED).items()}
+        purged = round(totals.pop('purged'))
+        if purged != kind.count:
+            raise RuntimeError(f'{kind.name}: {purged} of {kind.count} keys were purged in {LIFE_TIME // SECOND} s')
         return {figure: total / kind.count for figure, total in totals.items()}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The kinds of request that the cost gate counts. To add one, append it to KINDS."""
+"""The kinds of request that the cost gate counts. To add one, append it to KINDS or LIVES."""
 
 import dataclasses
 import random
@@ -20,6 +20,7 @@ CACHED_KEYS = 256  # of one kind
 CACHED_SIZE = 100
 TTL_SECONDS = 3600
 LARGE_SIZE = 256 << 10
+PIPELINE_DEPTH = 8  # writes of one key that are sent together
 
 SWAP = "local old = redis.call('GET', KEYS[1]) redis.call('SET', KEYS[1], ARGV[1]) return old and 1 or 0"
 LIMIT = "redis.call('SET', KEYS[1], 0, 'EX', ARGV[1], 'NX') return redis.call('INCR', KEYS[1])"
@@ -39,7 +40,7 @@ class Kind:
     key_count: int = CACHED_KEYS
     pipelined: bool = False  # the counted requests share one connection
     order: str = 'connection'  # of that one; a release that refuses it keeps the connection's order
-    rests: int = 1  # after the preparation
+    rests: int = 1  # after the preparation; none is needed after a kind that writes nothing
 
 
 values = random.Random(1)
@@ -100,6 +101,22 @@ def set_large(number: int) -> bytes:
     return encode('SET', f'large/{number}', value(LARGE_SIZE))
 
 
+def put_taken(number: int) -> bytes:
+    return call('put', cached_key('taken', number), value(STORED_SIZE), bucket=TXN_BUCKET)
+
+
+def put_refused(depth: int) -> Request:
+    return lambda n: call('refused', cached_key('taken', n // depth), 'x', bucket=TXN_BUCKET)
+
+
+def put_pipelined(number: int) -> bytes:
+    return call('put', cached_key('taken', number // PIPELINE_DEPTH), value(), bucket=TXN_BUCKET)
+
+
+def set_refused(number: int) -> bytes:
+    return encode('SET', cached_key('set', number // PIPELINE_DEPTH), 'x', 'NX')
+
+
 def repeated(name: str, request: Request, count: int = Kind.count, reply_lines: int = 0) -> Kind:
     """A kind that creates its own keys."""
     return Kind(name, request, count, request, reply_lines, min(count, CACHED_KEYS))
@@ -130,4 +147,13 @@ KINDS = [
          preparation=lambda n: encode('SET', f'expired/{n % 32}/{n}', 1, 'EX', 1), rests=5),
     Kind('redis_del_large', lambda n: encode('DEL', f'large/{n}'), 32, set_large, reply_lines=1, key_count=32,
          pipelined=True),
+    Kind('put_refused', put_refused(depth=1), 256, put_taken),
+    Kind('put_refused_pipelined', put_refused(PIPELINE_DEPTH), 256, rests=0),
+    Kind('redis_refused_pipelined', set_refused, 256, reply_lines=1, pipelined=True),
+    Kind('put_pipelined', put_pipelined, 256, rests=0),
+]
+
+# Each request makes a key that soon ends, and is counted until that key is purged.
+LIVES = [
+    Kind('life_small_ttl', lambda n: call('put', f'small/{n:09}', '1', ttl_ms=1000), 2048),
 ]

@@ -4,7 +4,8 @@
  * at the first that fails. It uses only what every compared release has.
  *
  * usage: cost_caller ADDRESSES
- * A line is: get|put|del|add|txn strong|eventual BUCKET TTL_MS KEY [VALUE [KEY VALUE]...]
+ * A line is: get|put|del|add|txn|refused strong|eventual BUCKET TTL_MS KEY [VALUE [KEY VALUE]...]
+ * The verb "refused" is a put with if_absent, whose condition has to fail.
  */
 #include <err.h>
 #include <event2/event.h>
@@ -21,6 +22,14 @@ static void on_done(struct kv_client *client, const struct kv_error *error, cons
 {
 	if (error->status != KV_OK)
 		errx(EXIT_FAILURE, "%s", error->message);
+	putchar('.');
+}
+
+static void on_refused(struct kv_client *client, const struct kv_error *error, const struct kv_item *item,
+		       void *arg)
+{
+	if (error->status != KV_CONDITION_FAILED)
+		errx(EXIT_FAILURE, "a put that should be refused ended with %s", kv_status_name(error->status));
 	putchar('.');
 }
 
@@ -65,6 +74,10 @@ static enum kv_status call(struct kv_client *client, char *line, struct kv_error
 		return kv_del_async(client, &options, key, on_done, NULL, error);
 	if (strcmp(verb, "add") == 0)
 		return kv_add_async(client, &options, key, 1, on_done, NULL, error);
+	if (strcmp(verb, "refused") == 0) {
+		options.if_absent = true;
+		return kv_put_async(client, &options, key, kv_slice_str(next_word(&line)), on_refused, NULL, error);
+	}
 	errx(EXIT_FAILURE, "no call '%s'", verb);
 }
 
