@@ -2,11 +2,14 @@
 """Generates the tables of docs/reference/benchmarks.md and of the README from docs/reference/benchmarks.json.
 
 That file has one run of scripts/bench --page: every row of PAGE_ROWS, from one commit on one machine.
+The benchmark of a node in trouble can run alone, so its results are in disruption.json beside it.
 """
 
 import json
 import os
 from typing import Any
+
+import disruption_report
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 RESULTS = os.path.join(ROOT, 'docs', 'reference', 'benchmarks.json')
@@ -111,7 +114,7 @@ def ratio(*rows: dict[str, Any]) -> str:
 
 
 def origin(about: dict[str, Any], rows: Rows) -> str:
-    return (f'All figures are from commit {about["build"]}, on {about["cores"]} cores of {about["cpu"]} with {about["memory_mib"]:,} MiB '
+    return (f'Unless noted, all figures are from commit {about["build"]}, on {about["cores"]} cores of {about["cpu"]} with {about["memory_mib"]:,} MiB '
             f'of memory and Linux {about["kernel"]}.\nThe baselines are {", ".join(about["peers"])}. '
             f'The first three tables have {rows["sizing_get"]["keys"]:,} keys.\n')
 
@@ -197,10 +200,13 @@ def made() -> dict[str, str]:
     with open(RESULTS, encoding='utf-8') as file:
         results = json.load(file)
     about, rows = results['about'], results['rows']
+    disruption = disruption_report.saved()
     page = filled(DOCUMENT, origin=origin(about, rows), uncached=sizing(rows, UNCACHED, 'etcd'), cached=sizing(rows, CACHED, 'etcd'),
                   port=sizing(rows, PORT, 'valkey', 'waitaof'), others=others(rows), applications=applications(rows),
-                  growth=growth(rows), capacity=capacity(rows), failover=failover(rows))
-    return {DOCUMENT: page, README: filled(README, headlines=headlines(about, rows), failover=failover(rows))}
+                  growth=growth(rows), capacity=capacity(rows), failover=failover(rows), disruption=disruption_report.section(disruption))
+    readme = filled(README, headlines=headlines(about, rows), failover=failover(rows) + disruption_report.headline(disruption))
+    plots = {str(disruption_report.PLOT): disruption_report.plot(disruption['outcomes'])} if disruption else {}
+    return {DOCUMENT: page, README: readme, **plots}
 
 
 def write() -> None:

@@ -49,7 +49,8 @@ class Tools:
 
 
 def parse(words):
-    parser = argparse.ArgumentParser(prog='scripts/bench', description='Measures kvd, and its peers beside it.')
+    parser = argparse.ArgumentParser(prog='scripts/bench', description='Measures kvd, and its peers beside it.',
+                                     epilog='scripts/bench --disruption measures one node in trouble, and has a --help of its own.')
     parser.add_argument('build', help=argparse.SUPPRESS)
     parser.add_argument('--quick', action='store_true', help='the main rows only, briefly: under five minutes')
     parser.add_argument('--json', action='store_true', help='one JSON object a row, as soon as it is known')
@@ -137,6 +138,10 @@ def main(words):
     rows.say(f'{len(results)} rows in {time.monotonic() - began:.0f} s')
     if draft and draft.missing():
         rows.say(f'the page is unchanged, because {", ".join(draft.missing())} failed; run --page again for those')
+        return 1
+    signal.signal(signal.SIGTERM, end)  # the nodes would inherit SIG_IGN
+    if draft and subprocess.call([sys.executable, '-B', Path(__file__).with_name('disruption.py'), tools.build, '--save'], stdout=sys.stderr) != 0:
+        rows.say('the page is unchanged, because the benchmark of a node in trouble failed; run --page again for that')
         return 1
     if draft:
         draft.publish()

@@ -16,6 +16,8 @@ executable('pages', 'pages.c', include_directories: root_inc, dependencies: [cli
 events_kvd = static_library('events_kvd', 'events_kvd.c', include_directories: root_inc, dependencies: [client_dep, base_dep],
   build_by_default: false)
 executable('libraries', 'libraries.c', dependencies: client_dep, build_by_default: false)
+executable('open_load', 'open_load.c', include_directories: root_inc, dependencies: [client_dep, base_dep, math_dep],
+  build_by_default: false)
 executable('txns', 'txns.c', include_directories: root_inc, dependencies: [client_dep, base_dep], build_by_default: false)
 if get_option('bench')
   executable('peerload', 'dial.c', 'load.c', 'load_echo.c', 'load_etcd.c', 'load_redis.c', include_directories: root_inc,

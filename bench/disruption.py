@@ -1,0 +1,146 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Measures what clients see while one node of three is in trouble, in kvd and in etcd. Takes about six minutes.
+
+It needs root, and runs in namespaces of its own, which take all its processes along when it ends.
+docs/reference/benchmarks.md has the method.
+"""
+
+import argparse
+import contextlib
+import json
+import os
+import resource
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+import disruption_report
+import machine
+import report
+from disruption_clusters import PATIENCE_SECONDS, Cluster, Etcd, Kvd
+from disruption_faults import FAULTS, Fault, sleep_until
+from disruption_network import Machine
+from disruption_report import LAST_SECOND, Figures, Outcomes, Request
+from run import build_name
+
+SIDES = ['kvd', 'leader', 'follower']
+PROGRAMS = ['server/kvd', 'cli/kvctl', 'bench/compare/open_load']
+WARM_SECONDS = 2.5
+
+
+def read_requests(path: Path, began: float) -> list[Request]:
+    rows = (map(int, line.split()) for line in path.read_text().splitlines())
+    requests = [Request(due_us / 1e6 - began, took_us / 1000, bool(failed)) for due_us, took_us, failed in rows]
+    if not any(request.due < 0 and not request.failed for request in requests):
+        raise RuntimeError(f'no request of the load "{path}" succeeded before the fault; is the machine too busy?')
+    return requests
+
+
+def measure(cluster: Cluster, fault: Fault) -> dict[str, Figures]:
+    cluster.wait_for_all(cluster.is_healthy)
+    victim, commands = cluster.plan()
+    began = time.monotonic() + WARM_SECONDS
+
+    loads = {}
+    for column, command in commands.items():
+        with open(column, 'wb') as output:
+            end_us = round((began + LAST_SECOND) * 1e6)
+            loads[column] = subprocess.Popen([*map(str, command), str(end_us)], stdout=output)
+
+    sleep_until(began)
+    fault.inflict(cluster, victim)
+
+    for column, load in loads.items():
+        if load.wait(PATIENCE_SECONDS) != 0:
+            raise RuntimeError(f'the load "{column}" failed; see its message above')
+    return {column: disruption_report.summarize(read_requests(Path(column), began)) for column in loads}
+
+
+def measure_all(arguments: argparse.Namespace) -> Outcomes:
+    # Each request that waits has a connection.
+    files_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
+
+    # On one disk, the fsyncs of a node that recovers would delay the others.
+    subprocess.run(['mount', '-t', 'tmpfs', '-o', 'mode=700', 'none', arguments.inside], check=True)
+    machines = [Machine(number) for number in (1, 2, 3)]
+
+    outcomes: Outcomes = {name: {} for name in arguments.faults}
+    for side in arguments.sides:
+        os.chdir(tempfile.mkdtemp(dir=arguments.inside))
+        cluster = Kvd(machines, arguments.build) if side == 'kvd' else Etcd(machines, arguments.etcd, side)
+        with contextlib.closing(cluster):
+            for name in arguments.faults:
+                for column, figures in measure(cluster, FAULTS[name]).items():
+                    outcomes[name][column] = figures
+                    print(f'{column}, {name}: {disruption_report.cell(figures)}', file=sys.stderr)
+    return outcomes
+
+
+def measure_in_namespaces() -> Outcomes:
+    with tempfile.TemporaryDirectory(prefix='kvd-disruption-') as home:
+        done = subprocess.run(['setpriv', '--pdeathsig', 'KILL', 'unshare', '--net', '--pid', '--mount-proc',
+                               '--kill-child', sys.executable, '-B', *sys.argv, '--inside', home],
+                              env={'PATH': os.environ['PATH'], 'HOME': home}, stdout=subprocess.PIPE)
+    if done.returncode != 0:
+        sys.exit('the benchmark did not finish, so nothing is saved')
+
+    outcomes: Outcomes = json.loads(done.stdout)
+    return outcomes
+
+
+def save(outcomes: Outcomes, etcd: Path) -> None:
+    version = subprocess.check_output([etcd, '--version'], text=True).splitlines()[0].split()[-1]
+    about = {'build': build_name(), **machine.settings(), 'etcd': version}
+    disruption_report.RESULTS.write_text(json.dumps({'about': about, 'outcomes': outcomes}) + '\n')
+    report.write()
+
+
+def parse() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument('build', type=Path, help=f'a build directory with {", ".join(PROGRAMS)}')
+    parser.add_argument('--etcd', metavar='PROGRAM', help='by default from PATH, or where scripts/bench unpacks it')
+    parser.add_argument('--faults', nargs='+', choices=FAULTS, default=list(FAULTS))
+    parser.add_argument('--sides', nargs='+', choices=SIDES, default=SIDES, help="kvd, or etcd's member with the fault")
+    parser.add_argument('--save', action='store_true', help='rewrites the benchmark page, its plot and the README')
+    parser.add_argument('--inside', help=argparse.SUPPRESS)
+    arguments = parser.parse_args()
+    arguments.build = arguments.build.resolve()
+    arguments.etcd = Path(arguments.etcd or shutil.which('etcd') or arguments.build / 'peers/usr/bin/etcd').resolve()
+
+    if os.geteuid() != 0 or not shutil.which('ip') or not shutil.which('nft'):
+        parser.error('it makes network namespaces; run it as root, with iproute2 and nftables installed')
+    if not all((arguments.build / program).exists() for program in PROGRAMS):
+        parser.error(f'a program is missing; run: ninja -C {arguments.build} {" ".join(PROGRAMS)}')
+    if arguments.sides != ['kvd'] and not arguments.etcd.exists():
+        parser.error(f'there is no {arguments.etcd}; name one with --etcd, or measure only --sides kvd')
+    if arguments.save and (arguments.faults != list(FAULTS) or arguments.sides != SIDES):
+        parser.error('the page needs all faults and sides; leave out --save to measure only some')
+    if arguments.inside and os.getpid() != 1:
+        parser.error('--inside changes routes and the firewall, so it is only for the namespaces of this program')
+    return arguments
+
+
+def main() -> None:
+    arguments = parse()
+    if arguments.inside:
+        print(json.dumps(measure_all(arguments)))
+        return
+
+    outcomes = measure_in_namespaces()
+    print(disruption_report.table(outcomes), end='')
+    if arguments.save:
+        save(outcomes, arguments.etcd)
+
+
+if __name__ == '__main__':
+    try:
+        main()
+    except (RuntimeError, subprocess.SubprocessError) as error:
+        sys.exit(str(error))
+    except KeyboardInterrupt:
+        sys.exit(130)
