@@ -13,7 +13,8 @@ def section(page):
     text = page.read_text(encoding='utf-8')
     decisions = re.findall(r'^## <a id="\d+"></a>(\d+): (.*)', text, re.MULTILINE)
     lines = [f'- [{number}]({page.name}#{number}): {title}\n' for number, title in decisions]
-    return f'\n#{text.splitlines()[0]}\n\n' + ''.join(lines)
+    subject = text.splitlines()[0].removeprefix('# Decisions: ')
+    return f'\n## {subject[0].upper()}{subject[1:]}\n\n' + ''.join(lines)
 
 
 def main(root, flags):
