@@ -355,6 +355,7 @@ static enum kv_status open_steps(struct server *s, bool moved, struct error *err
 	commit_watch_room(s->commit, rocks_space_directory(s->store));
 	commit_watch_backlog(s->commit, rocks_space_backlog);
 	commit_keep_free(s->commit, s->config->limits_disk_reserve);
+	brake_start(&s->upkeep.brake, s->store, s->commit, s->upkeep.reclaim);
 	s->watchdog = watchdog_new(s->commit, DISK_STUCK_US);
 	s->backups = backups_new(&(struct backups_config){.data_dir = s->config->node_data_dir,
 							  .node_name = s->config->node_name,
@@ -622,6 +623,7 @@ void server_close(struct server *s)
 	reader_free(s->reader);
 	reader_free(s->backup_reader);
 	backups_free(s->backups);
+	brake_stop(&s->upkeep.brake);
 	commit_free(s->commit);
 	upkeep_release(&s->upkeep);
 	doors_close(s);

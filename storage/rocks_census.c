@@ -18,6 +18,14 @@ static uint64_t property(rocksdb_t *db, rocksdb_column_family_handle_t *table, c
 	return rocksdb_property_int_cf(db, table, name, &value) == 0 ? value : 0;
 }
 
+unsigned rocks_first_files(rocksdb_t *db, rocksdb_column_family_handle_t *table)
+{
+	char *text = rocksdb_property_value_cf(db, table, "rocksdb.num-files-at-level0");
+	unsigned files = text ? (unsigned)strtoul(text, NULL, 10) : 0;
+	rocksdb_free(text);
+	return files;
+}
+
 /** The number behind the first "=" after LABEL in TEXT, which may be NULL; 0 if there is none. */
 static uint64_t field(const char *text, const char *label)
 {

@@ -44,4 +44,7 @@ struct rocks_census {
 /** Brings C, which always goes with the same TABLE, up to date. */
 struct rocks_totals rocks_census_take(struct rocks_census *c, rocksdb_t *db, rocksdb_column_family_handle_t *table);
 
+/** The files in level 0 of TABLE. It visits none. */
+unsigned rocks_first_files(rocksdb_t *db, rocksdb_column_family_handle_t *table);
+
 #endif

@@ -9,6 +9,7 @@
 #include "storage/rocks_census.h"
 #include "storage/rocks_pace.h"
 #include "storage/rocks_starts.h"
+#include "storage/rocks_throttle.h"
 #include "storage/store_rocks.h"
 #include "storage/sync_point.h"
 
@@ -28,6 +29,7 @@ struct store_rocks {
 	struct cipher *cipher;                             /* NULL: the store is not encrypted */
 	char *path;
 	struct rocks_pace pace;
+	struct rocks_throttle throttle;
 	int directory;              /* open, and locked unless the store is read-only; -1 before that */
 	struct sync_file sync_file; /* inactive if the store is read-only */
 	struct rocks_torn torn;

@@ -92,6 +92,7 @@ static enum kv_status database_open(struct store_rocks *r, const struct rocks_co
 						       &message);
 	r->cache = message ? NULL : TAKE_PTR(options.cache);
 	r->cache_size = config->cache_size;
+	rocks_throttle_init(&r->throttle, config, &options);
 	rocks_options_release(&options);
 	if (message)
 		return open_error(config->path, message, err);

@@ -47,6 +47,7 @@ enum {
 	CORES_PER_COMPACTION = 4,
 	LEVEL0_FILES_MIN = 4,
 	LEVEL0_FILES_MAX = 48,
+	LEVEL0_FILES_UNLIMITED = 1 << 30, /* rocks_throttle.h slows writes instead */
 	LEVEL0_TREE_FILES = 16, /* without filters, a seek reads each */
 	CHECKSUM_CRC32C = 1,    /* ChecksumType of RocksDB's table format; c.h has no names for them */
 	CHECKSUM_XXH3 = 4,
@@ -150,8 +151,8 @@ uint64_t rocks_step_limit(const struct rocks_config *config)
 static void set_first_level(rocksdb_options_t *o, unsigned files)
 {
 	rocksdb_options_set_level0_file_num_compaction_trigger(o, (int)files);
-	rocksdb_options_set_level0_slowdown_writes_trigger(o, (int)files * LEVEL0_SLOW_TIMES);
-	rocksdb_options_set_level0_stop_writes_trigger(o, (int)files * LEVEL0_STOP_TIMES);
+	rocksdb_options_set_level0_slowdown_writes_trigger(o, LEVEL0_FILES_UNLIMITED);
+	rocksdb_options_set_level0_stop_writes_trigger(o, LEVEL0_FILES_UNLIMITED);
 }
 
 /** What every table has. The block cache is always on: without one, cache-only reads answer wrongly. */

@@ -13,9 +13,6 @@
 
 #define ROCKS_DATA_BLOCK_SIZE 8192u
 
-/* So many times the files of the first level that are compacted together slow writes down, and stop them. */
-enum { LEVEL0_SLOW_TIMES = 3, LEVEL0_STOP_TIMES = 4 };
-
 struct rocks_options {
 	rocksdb_options_t *db; /* of the database and of the column family "default" */
 	rocksdb_options_t *tables[STORE_TABLE_COUNT];

@@ -7,7 +7,8 @@
 
 #include "base/base.h"
 #include "base/clock.h"
-#include "storage/rocks_options.h"
+#include "storage/rocks_census.h"
+#include "storage/throttle_policy.h"
 
 enum {
 	PIECE_SIZE = 64 << 10, /* bytes of keys and values */
@@ -16,8 +17,7 @@ enum {
 	NO_REST_TIMES = 2, /* the files that are compacted together */
 };
 
-_Static_assert(NO_REST_TIMES < (int)LEVEL0_SLOW_TIMES,
-	       "compactions have all they need before writes are slowed down");
+_Static_assert(NO_REST_TIMES < (int)THROTTLE_FROM, "compactions have all they need before writes are slowed down");
 
 usec_t rocks_pace_rest_us(usec_t took_us, unsigned files, unsigned compacted)
 {
@@ -29,14 +29,6 @@ usec_t rocks_pace_rest_us(usec_t took_us, unsigned files, unsigned compacted)
 	if (files > compacted)
 		rest_us = rest_us * (no_rest - files) / (no_rest - compacted);
 	return MIN(rest_us, (usec_t)REST_MAX_US);
-}
-
-static unsigned files_in_first_level(const struct rocks_pace *p, rocksdb_t *db)
-{
-	char *text = rocksdb_property_value_cf(db, p->table, "rocksdb.num-files-at-level0");
-	unsigned files = text ? (unsigned)strtoul(text, NULL, 10) : 0;
-	rocksdb_free(text);
-	return files;
 }
 
 /** RocksDB's filter: says "keep", and is where the thread can rest without holding anything. */
@@ -54,8 +46,9 @@ static unsigned char keep(void *state, int level, const char *key, size_t key_si
 	rocksdb_t *db = atomic_load(&p->db);
 	if (!db)
 		return 0; /* still opening: the other fields are not set, and no request needs room yet */
-	usec_t rest_us = rocks_pace_rest_us(clock_mono_us() - since_us, files_in_first_level(p, db), p->compacted);
-	if (rest_us > 0 && !atomic_load(&p->hurried))
+	usec_t rest_us =
+		rocks_pace_rest_us(clock_mono_us() - since_us, rocks_first_files(db, p->table), p->compacted);
+	if (rest_us > 0 && !atomic_load(&p->hurried) && clock_mono_us() >= atomic_load(&p->hurried_until_us))
 		usleep((useconds_t)rest_us);
 	since_us = clock_mono_us();
 	return 0;

@@ -51,6 +51,12 @@ uint64_t rocks_space_backlog(struct store *s)
 	return property(store_rocks_of(s), STORE_DATA, "rocksdb.estimate-pending-compaction-bytes");
 }
 
+struct rocks_delays rocks_space_delays(struct store *s)
+{
+	const struct rocks_throttle *t = &store_rocks_of(s)->throttle;
+	return (struct rocks_delays){.total_us = atomic_load(&t->delayed_us), .last_us = atomic_load(&t->last_delay_us)};
+}
+
 struct rocks_cache_use rocks_space_cache(struct store *s)
 {
 	struct store_rocks *r = store_rocks_of(s);
@@ -184,6 +190,7 @@ void rocks_space_interrupt(struct store *s)
 bool rocks_space_pause(struct store *s, bool paused)
 {
 	struct store_rocks *r = store_rocks_of(s);
+	atomic_store(&r->throttle.paused, paused);
 	const char *name = "disable_auto_compactions", *value = paused ? "true" : "false";
 	char *message = NULL;
 	rocksdb_set_options_cf(r->db, r->tables[STORE_DATA], 1, &name, &value, &message);

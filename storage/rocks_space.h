@@ -3,10 +3,12 @@
  * Disk space of the engine on disk: what a table takes, and manual compaction. server/disk/reclaim.h decides when to compact.
  *
  * Any thread, beside everything but store_close. S was made by store_rocks_open.
+ * Calls that flush, compact, interrupt or pause wait for the disk or for other writes, so no event loop may make them.
  */
 #ifndef KV_STORAGE_ROCKS_SPACE_H
 #define KV_STORAGE_ROCKS_SPACE_H
 
+#include "base/types.h"
 #include "storage/store.h"
 
 /** All counts include the table's memtables. */
@@ -32,6 +34,14 @@ const char *rocks_space_directory(struct store *s);
 
 /** Bytes that RocksDB's own compactions have yet to rewrite in STORE_DATA; its estimate, and cheap to ask for. */
 uint64_t rocks_space_backlog(struct store *s);
+
+/** The waits of writes for compactions (storage/rocks_throttle.h). */
+struct rocks_delays {
+	usec_t total_us;
+	usec_t last_us; /* on the monotonic clock; 0: there was none */
+};
+
+struct rocks_delays rocks_space_delays(struct store *s);
 
 /** Bytes of the block cache, which also holds the indexes and filters of the table files. */
 struct rocks_cache_use {

@@ -136,6 +136,14 @@ static void start_thread(struct rocks_writer *w)
 	w->has_thread = true;
 }
 
+static uint64_t size_of(struct store_part part)
+{
+	uint64_t size = 0;
+	for (size_t i = 0; i < part.count; i++)
+		size += part.ops[i].key.size + (part.ops[i].remove ? 0 : part.ops[i].value.size);
+	return size;
+}
+
 static void count_batches(struct store_rocks *r, uint64_t batches, bool sync)
 {
 	atomic_fetch_add_explicit(&r->batches, batches, memory_order_relaxed);
@@ -147,6 +155,7 @@ enum kv_status rocks_write(struct store *s, const struct store_op *ops, size_t c
 	struct store_rocks *r = store_rocks_of(s);
 	if (store_rocks_failed(r) != KV_OK)
 		return store_rocks_failed(r);
+	rocks_throttle_wait(r, size_of((struct store_part){ops, count}));
 	count_batches(r, 1, sync);
 	char *message = NULL;
 	if (count > 0)
@@ -164,6 +173,12 @@ enum kv_status rocks_write_parts(struct store *s, const struct store_part *parts
 	KV_ASSERT(count > 0 && count <= STORE_PARTS_MAX);
 	if (store_rocks_failed(r) != KV_OK)
 		return store_rocks_failed(r);
+
+	uint64_t size = 0;
+	for (size_t i = 0; i < count; i++)
+		size += size_of(parts[i]);
+	rocks_throttle_wait(r, size);
+
 	count_batches(r, 2, /* sync= */ true); /* the empty one, and the parts together */
 	struct rocks_writer *own = assign(r, 0, (struct store_part){0});
 	for (size_t i = 1; i <= count; i++) {

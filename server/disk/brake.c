@@ -3,6 +3,7 @@
 
 #include <stdatomic.h>
 
+#include "base/clock.h"
 #include "base/klog.h"
 
 #define LOOK_MIN_US (20 * USEC_PER_MSEC)
@@ -45,7 +46,6 @@ void brake_release(struct brake *b) { backup_space_release(&b->backups); }
 usec_t brake_look(struct brake *b, struct store *store, const struct commit *commit, struct reclaim *reclaim)
 {
 	struct disk_room room;
-	backup_space_follow_backups(&b->backups);
 	if (!commit_measure_room(commit, &room))
 		return RECLAIM_LOOK_US;
 
@@ -68,4 +68,50 @@ usec_t brake_look(struct brake *b, struct store *store, const struct commit *com
 
 	uint64_t margin = room.free - MIN(room.free, MAX(limit, room.reserve));
 	return MIN(MAX(margin / WRITTEN_PER_US_MAX, LOOK_MIN_US), RECLAIM_LOOK_US);
+}
+
+static void *brake_main(void *data)
+{
+	struct brake *b = data;
+	while (!atomic_load(&b->stopping)) {
+		usec_t until_us = clock_mono_us();
+		until_us += brake_look(b, b->store, b->commit, b->reclaim);
+
+		const struct timespec until = {(time_t)(until_us / USEC_PER_SEC),
+					       (long)(until_us % USEC_PER_SEC) * 1000};
+		(void)sem_clockwait(&b->wakes, CLOCK_MONOTONIC,
+				    &until); /* whatever ends the wait, a look follows */
+	}
+	return NULL;
+}
+
+void brake_start(struct brake *b, struct store *store, const struct commit *commit, struct reclaim *reclaim)
+{
+	KV_ASSERT(!b->store);
+	b->store = store;
+	b->commit = commit;
+	b->reclaim = reclaim;
+	sem_init(&b->wakes, 0, 0);
+
+	int failed = pthread_create(&b->thread, NULL, brake_main, b);
+	KV_ASSERT(failed == 0);
+	pthread_setname_np(b->thread, "kvd-brake");
+}
+
+void brake_wake(struct brake *b)
+{
+	KV_ASSERT(b->store);
+	sem_post(&b->wakes);
+}
+
+void brake_stop(struct brake *b)
+{
+	if (!b->store)
+		return;
+
+	atomic_store(&b->stopping, true);
+	brake_wake(b);
+	pthread_join(b->thread, NULL);
+	sem_destroy(&b->wakes);
+	b->store = NULL;
 }

@@ -128,8 +128,9 @@ usec_t upkeep_tick(struct upkeep *u, struct server *s)
 		look(u, s, now_us);
 
 	commit_note_settled(s->commit, reclaim_settled_size(u->reclaim));
-	usec_t brake_us = now_us + brake_look(&u->brake, s->store, s->commit, u->reclaim);
-	return MIN(u->next_us, brake_us);
+	backup_space_follow_backups(&u->brake.backups);
+	brake_wake(&u->brake);
+	return u->next_us;
 }
 
 void upkeep_release(struct upkeep *u)

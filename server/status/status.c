@@ -88,6 +88,11 @@ static void fill_numbers(const struct server *server, struct status_numbers *n)
 	struct chores_stats chores = chores_stats(server->chores);
 	n->background_wait_us = chores.waiting_us;
 	n->background_read_us = chores.busy_us;
+	struct rocks_delays delays = rocks_space_delays(server->store);
+	bool was_delayed = delays.last_us != 0 && clock_mono_us() < delays.last_us + STATUS_SLOWED_US;
+	n->compaction_backlog_bytes = rocks_space_backlog(server->store);
+	n->store_write_delay_us = delays.total_us;
+	n->store_write_slowed = was_delayed || store.write_slowed;
 	n->store_write_stopped = store.write_stopped;
 	usec_t writing_us = stats_get(&commit->writing_since_us);
 	n->writes_stalled = writing_us != 0 && clock_mono_us() >= writing_us + STATUS_STALLED_US;

@@ -82,6 +82,9 @@ enum { STATUS_PEER_UP = 1, STATUS_PEER_SUSPECT, STATUS_PEER_DOWN, STATUS_PEER_MY
 	X(block_cache_pinned_bytes)                                                                                \
 	X(background_wait_us)                                                                                      \
 	X(background_read_us)                                                                                      \
+	X(compaction_backlog_bytes) /* gauge */                                                                    \
+	X(store_write_delay_us)                                                                                    \
+	X(store_write_slowed) /* 0 or 1: within STATUS_SLOWED_US */                                                \
 	X(store_write_stopped)
 
 struct status_numbers {
@@ -137,6 +140,7 @@ struct status {
 	struct slow_op slow[STATUS_SLOW_MAX];
 };
 
+#define STATUS_SLOWED_US  (30 * USEC_PER_SEC) /* spans the gaps that follow each compaction */
 #define STATUS_STALLED_US (2 * USEC_PER_SEC)  /* writes with the default timeout have failed by then */
 #define STATUS_FOREIGN_US (60 * USEC_PER_SEC) /* a refused node tries again much sooner */
 #define STATUS_MAP_LAG_US (5 * USEC_PER_SEC)

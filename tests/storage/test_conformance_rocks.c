@@ -714,7 +714,7 @@ static void compactions_rest_unless_they_fall_behind(void **state)
 	assert_int_equal(rocks_pace_rest_us(300, compacted, compacted), 600);
 	assert_int_equal(rocks_pace_rest_us(300, compacted * 3 / 2, compacted), 300);
 	assert_int_equal(rocks_pace_rest_us(300, compacted * 2, compacted), 0);
-	assert_int_equal(rocks_pace_rest_us(300, compacted * LEVEL0_SLOW_TIMES, compacted), 0);
+	assert_int_equal(rocks_pace_rest_us(300, compacted * 3, compacted), 0);
 	/* The first piece after a while seems to have taken long. */
 	assert_int_equal(rocks_pace_rest_us((usec_t)3600 * 1000 * 1000, 0, compacted), 20 * 1000);
 }

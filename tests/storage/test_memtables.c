@@ -168,6 +168,38 @@ static void compactions_can_be_paused_and_interrupted_without_harm(void **state)
 	store_close(s);
 }
 
+static void files_from_a_pause_hold_up_no_write(void **state)
+{
+	struct store *s = open_store(4 * MIB);
+	assert_true(rocks_space_pause(s, true));
+	write_rows(s, 16 * MIB, PAGE_SIZE, 1);
+	assert_true(rocks_space_flush(s));
+	write_rows(s, MIB / 8, PAGE_SIZE, 1);
+	assert_true(rocks_space_pause(s, false));
+
+	struct store_stats stats;
+	store_stats(s, &stats);
+	assert_false(stats.write_stopped || stats.write_slowed);
+	write_rows(s, MIB / 2, PAGE_SIZE, 1);
+	assert_int_equal(rocks_space_delays(s).total_us, 0);
+	store_close(s);
+}
+
+static void writes_wait_once_compactions_are_behind(void **state)
+{
+	const struct rocks_config config = {.path = root,
+					    .headroom = 4 * MIB,
+					    .changes = "disable_auto_compactions=true",
+					    .create_if_missing = true};
+	struct store *s = NULL;
+	assert_int_equal(store_rocks_open(&config, &s, NULL), KV_OK);
+	while (rocks_space_delays(s).total_us == 0 && measure(s).first_files < 100)
+		write_rows(s, PAGE_SIZE, PAGE_SIZE, 1);
+
+	assert_in_range(measure(s).first_files, 12, 99); /* 4 start a compaction */
+	store_close(s);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -176,6 +208,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_small_disk_keeps_small_memtables, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(compactions_can_be_paused_and_interrupted_without_harm, set_up,
 						tear_down),
+		cmocka_unit_test_setup_teardown(files_from_a_pause_hold_up_no_write, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(writes_wait_once_compactions_are_behind, set_up, tear_down),
 		cmocka_unit_test(only_a_lasting_load_of_large_overwritten_rows_makes_them_grow),
 		cmocka_unit_test(a_compaction_or_a_load_between_the_thresholds_changes_nothing),
 	};

@@ -56,7 +56,7 @@ static int tear_down(void **state)
 
 static void move(const char *from, const char *to) { assert_int_equal(renameat(root_fd, from, root_fd, to), 0); }
 
-/** Unless compactions are paused, a full first level stalls writes until it is compacted. */
+/** Unless compactions are paused, a full first level is soon compacted. */
 static bool compacts_by_itself(void)
 {
 	const struct store_op op = {.table = STORE_DATA, .key = slice_str("some key"), .value = slice_str("v")};
