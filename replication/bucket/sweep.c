@@ -75,6 +75,7 @@ static void read_page(struct node_core *core, uint16_t partition)
 		s->source = due_is_complete(core, partition) ? SWEEP_DUE_INDEX : SWEEP_RECORDS;
 	struct slice cursor = actions_copy_slice(core->out, buf_slice(&s->cursor));
 	struct disk_scan scan = {.table = DISK_DATA,
+				 .heads = true,
 				 .partition = partition,
 				 .rows_max = BUGGIFY(core, sweep_page_short) ? 1 : SWEEP_ROWS,
 				 .bytes_max = SCAN_SIZE_MAX};

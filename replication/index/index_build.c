@@ -83,6 +83,7 @@ static void read_page(struct node_core *core)
 	KV_ASSERT(b->partition % core->config.shard_count == core->config.shard);
 	struct disk_scan scan = {.table = DISK_DATA,
 				 .chore = CHORE_BUILD,
+				 .heads = true,
 				 .partition = (uint16_t)b->partition,
 				 .onward = true,
 				 .rows_max = BUGGIFY(core, index_page_short) ? 1 : INDEX_BATCH_ROWS,

@@ -84,6 +84,7 @@ static void read_rows(struct node_core *core, struct listing *l)
 	all->uncached -= all->uncached > 0;
 	struct disk_scan scan = {
 		.table = DISK_INDEX,
+		.heads = l->keys_only,
 		.index = {.bucket = l->bucket,
 			  .first = actions_copy_slice(core->out, buf_slice(&l->range.first)),
 			  .end = actions_copy_slice(core->out, buf_slice(&l->range.end)),

@@ -65,6 +65,7 @@ static void list_own(struct node_core *core, struct exchange *x)
 {
 	struct disk_scan scan = {.table = DISK_DATA,
 				 .chore = CHORE_REPAIR,
+				 .heads = true,
 				 .partition = x->partition,
 				 .one_leaf = true,
 				 .leaf = (uint16_t)x->leaf,

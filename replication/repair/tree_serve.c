@@ -163,6 +163,7 @@ static void keys_asked(struct node_core *core, node_id from, const struct msg *m
 {
 	struct disk_scan scan = {.table = DISK_DATA,
 				 .chore = CHORE_REPAIR,
+				 .heads = true,
 				 .partition = m->tree.partition,
 				 .one_leaf = true,
 				 .leaf = m->tree.leaf,
@@ -199,7 +200,8 @@ bool page_of_keys(const struct disk_row *rows, uint32_t count, struct blob **ret
 		}
 		unsigned flags = (tree_is_weak(&rec) ? PAGE_WEAK : 0u) | (rec.tombstone ? PAGE_TOMBSTONE : 0u) |
 				 (rec.strong ? PAGE_STRONG : 0u);
-		flags |= (32u - (unsigned)__builtin_clz((uint32_t)rows[i].value.size)) << PAGE_SIZE_SHIFT;
+		uint32_t record_size = (uint32_t)rows[i].value.size + rows[i].left_out;
+		flags |= (32u - (unsigned)__builtin_clz(record_size)) << PAGE_SIZE_SHIFT;
 		struct page_key key = {.bucket = rows[i].key.bucket,
 				       .key = rows[i].key.key,
 				       .ver = rec.ver,

@@ -149,6 +149,7 @@ void tree_build_page(struct node_core *core, struct tree *t, uint32_t rows_max)
 	drop_durable(core, b);
 	struct disk_scan scan = {.table = DISK_DATA,
 				 .chore = CHORE_BUILD,
+				 .heads = !t->is_shadow, /* the scrub checks the values too */
 				 .partition = t->partition,
 				 .has_after = b->has_cursor,
 				 .after = b->cursor,
@@ -249,14 +250,15 @@ static bool add_row(const struct node_core *core, struct tree *t, const struct d
 	struct record rec;
 	if (record_peek(row->value, &rec) != KV_OK)
 		return false;
+
+	uint32_t value_size = record_value_size(row->value) + row->left_out;
 	struct tree_item item = {
 		.hash = tree_hash(row->key.bucket, row->key.key, rec.ver, rec.tombstone),
-		.size = row->key.key.size + row->value.size,
+		.size = row->key.key.size + row->value.size + row->left_out,
 		.bucket = row->key.bucket,
 		.live_size = record_is_deleted(&rec)
 				     ? 0
-				     : (uint32_t)row->key.key.size +
-					       record_committed_size(&rec, record_value_size(row->value)),
+				     : (uint32_t)row->key.key.size + record_committed_size(&rec, value_size),
 		.hidden = stored_rules_of_key(row->key.bucket, row->key.key)->quota != ON_QUOTA_KEY,
 		.tombstone = rec.tombstone,
 		.weak = tree_is_weak(&rec),

@@ -3,6 +3,7 @@
 
 #include "base/bytes.h"
 #include "replication/model/catalog.h"
+#include "replication/model/record.h"
 #include "schema/stored.h"
 #include "server/disk/diskkey.h"
 #include "server/disk/tree_store.h"
@@ -135,6 +136,20 @@ void disk_work_free_all(struct ilist *list)
 
 /* ---- carrying it out ---- */
 
+/** A node does this for the values that it has compressed. Here it is those of even size. */
+static void leave_value_out(struct disk_work *work, struct disk_row *row)
+{
+	struct record rec;
+	if (record_peek(row->value, &rec) != KV_OK || rec.intent || row->value.size % 2 != 0)
+		return;
+
+	CLEANUP(buf_release) struct buf head = BUF_INIT;
+	row->left_out = record_value_size(row->value);
+	buf_append(&head, row->value.data, row->value.size - row->left_out);
+	record_seal_head(head.data, head.size);
+	row->value = keep(work, buf_slice(&head));
+}
+
 static void add_row(void *owner, const struct store_row *row)
 {
 	struct disk_work *work = owner;
@@ -144,6 +159,9 @@ static void add_row(void *owner, const struct store_row *row)
 	bool parsed = diskkey_decode(work->table, keep(work, row->key), &to->key);
 	KV_ASSERT(parsed);
 	to->value = keep(work, row->value);
+	to->left_out = 0;
+	if (work->scan.heads)
+		leave_value_out(work, to);
 }
 
 static enum kv_status scan_rows(struct disk_work *work, struct store *store)
