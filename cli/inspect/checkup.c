@@ -140,6 +140,8 @@ static void fill_status(const struct checkup *c, size_t i, const struct kv_node_
 	n->disk_low = health->disk_low;
 	n->disk_p99_us = myself ? myself->disk_p99_us : 0;
 	n->write_stopped = survey_counter(answer, "store_write_stopped") != 0 || health->writes_stalled;
+	n->write_slowed = survey_counter(answer, "store_write_slowed") != 0;
+	n->compaction_backlog = survey_counter(answer, "compaction_backlog_bytes");
 	n->config_refused = survey_counter(answer, "config_refused") != 0;
 	n->encrypted = survey_counter(answer, "encrypted") != 0;
 	n->met_foreign = survey_counter(answer, "foreign_cluster") != 0;

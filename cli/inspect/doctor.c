@@ -34,6 +34,8 @@ static const struct rule rules[] = {
 	{"cpu.slow", DOCTOR_WARNING, "requests that it coordinates wait until it runs again", check_cpu},
 	{"link.slow", DOCTOR_WARNING, "requests that cross its link take longer", check_link_speed},
 	{"disk.slow", DOCTOR_WARNING, "writes wait for fsync before they are acknowledged", check_disk_speed},
+	{"writes.slowed", DOCTOR_WARNING,
+	 "writes arrive faster than the node can compact them, so each takes longer", check_compactions},
 	{"settings.insecure", DOCTOR_WARNING, "anyone who can connect to its ports has full access",
 	 check_insecure},
 	{"encryption.mixed", DOCTOR_WARNING, "it holds replicas of the data that the other nodes encrypt",

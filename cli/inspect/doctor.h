@@ -71,7 +71,9 @@ struct doctor_node {
 	bool disk_slow;
 	bool disk_low; /* it refuses values that grow */
 	uint32_t disk_p99_us;
-	bool write_stopped; /* the engine refuses writes until it has caught up */
+	bool write_stopped;          /* the engine refuses writes until it has caught up */
+	bool write_slowed;           /* it has delayed some lately, for the same reason */
+	uint64_t compaction_backlog; /* bytes */
 
 	uint32_t weight, partitions;
 	uint64_t data_bytes; /* of all its partitions; 0: not known */

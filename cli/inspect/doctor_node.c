@@ -295,6 +295,26 @@ void check_disk_speed(const struct doctor_survey *s, const struct rule *rule, st
 	}
 }
 
+void check_compactions(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (!n->write_slowed)
+			continue;
+
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what, "%s is slowing writes so that compactions keep up", n->name);
+		if (n->compaction_backlog > 0) {
+			buf_append_str(&f->what, "; their backlog is ");
+			text_append_size(&f->what, n->compaction_backlog);
+		}
+		buf_printf(
+			&f->next,
+			"this is normal during a bulk load; otherwise write less, add nodes, or give %s more cores or a faster disk",
+			n->name);
+	}
+}
+
 void check_foreign(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
 {
 	EACH_ANSWERING(n, s)

@@ -202,6 +202,10 @@ static void rules_about_disks(void **state)
 	nodes[0].disk_p99_us = 350000;
 	assert_found("disk.slow", DOCTOR_WARNING, "n1",
 		     "n1's disk is slow: the p99 latency of writes with fsync is 350.0 ms", "iostat");
+	nodes[1].write_slowed = true;
+	nodes[1].compaction_backlog = 3u << 30;
+	assert_found("writes.slowed", DOCTOR_WARNING, "n2",
+		     "n2 is slowing writes so that compactions keep up; their backlog is 3.0 GiB", "add nodes");
 	nodes[2].cpu_slow = true;
 	assert_found("cpu.slow", DOCTOR_WARNING, "n3",
 		     "n3 is short of CPU: unlike the other nodes, it stands still most of the time", "CPU limit");
