@@ -151,8 +151,10 @@ node:
   # Size at which a write buffer (memtable) is flushed to a file, or sooner if storage.memory requires. Every write
   # and many reads search these buffers, so small ones that fit the CPU caches are faster.
 #  write_buffer_size: 4MiB
-  # lz4 or zstd. zstd uses a third less disk space and twice the CPU during compaction.
+  # lz4 or zstd, for the blocks of table files. zstd uses a third less disk space and twice the CPU during compaction.
 #  compression: lz4
+  # Compresses values of 4KiB or more in an encrypted store too. The files then show how well each value compresses.
+#  compress_encrypted: false
   # File with the key that encrypts stored values: 64 hexadecimal digits, closed to other users. See docs/guide/encryption.md.
 #  encryption_key_file: ""
   # Number of threads for clients' disk reads and scans. 0 means four for each core, from 8 to 64.

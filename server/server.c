@@ -372,6 +372,9 @@ static enum kv_status open_steps(struct server *s, bool moved, struct error *err
 	s->overview = overview_new();
 	s->backup_reader = reader_new(1);
 	s->reader = reader_new((unsigned)s->config->storage_reader_threads);
+	if (!store_rocks_is_encrypted(s->store) || s->config->storage_compress_encrypted)
+		s->packers =
+			reader_new(MAX((unsigned)s->config->storage_reader_threads / READERS_PER_CHORE_THREAD, 1u));
 	s->chores = chores_new(MAX((unsigned)s->config->storage_reader_threads / READERS_PER_CHORE_THREAD, 1u),
 			       s->reader);
 	status = build_shards(s, hlc_limit, err);
@@ -621,6 +624,7 @@ void server_close(struct server *s)
 	throttle_free(s->throttle);
 	chores_free(s->chores);
 	reader_free(s->reader);
+	reader_free(s->packers);
 	reader_free(s->backup_reader);
 	backups_free(s->backups);
 	brake_stop(&s->upkeep.brake);

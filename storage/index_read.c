@@ -2,6 +2,7 @@
 #include "storage/index_read.h"
 
 #include "storage/keyspace.h"
+#include "storage/packed_row.h"
 
 static bool is_wanted(const struct index_read *query, uint16_t partition)
 {
@@ -38,7 +39,7 @@ static enum kv_status walk(struct store *s, struct store_scan *scan, const struc
 			return status;
 		take(owner, &(struct store_row){.key = buf_slice(&key), .value = buf_slice(&record)});
 		count++;
-		size += key.size + record.size;
+		size += key.size + packed_row_full_size(buf_slice(&record));
 	}
 	*ret_done = true;
 	return status;

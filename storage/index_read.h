@@ -19,7 +19,7 @@ struct index_read {
 	bool reverse;
 	struct slice partitions; /* a bit for each partition whose records are wanted, lowest bit first */
 	uint32_t rows_max;
-	uint32_t bytes_max; /* stop once the rows have so many bytes */
+	uint32_t bytes_max; /* stop once the rows have so many bytes, when unpacked */
 	bool keys_only;     /* no record is looked up */
 };
 

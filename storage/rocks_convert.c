@@ -28,6 +28,7 @@ struct conversion {
 	struct store *from, *to;
 	int locks[2]; /* keep both directories locked after the stores are closed; -1: none */
 	uint64_t rows;
+	bool unpacks; /* the size of a packed row would show how well its value compresses */
 };
 
 static bool sync_parent(const char *path)
@@ -80,10 +81,16 @@ static enum kv_status check_movable(const char *path, struct error *err)
 			 path);
 }
 
-/** The estimate includes obsolete versions and assumes no compression. */
+/** The estimate includes obsolete versions and assumes that RocksDB compresses nothing. */
 static enum kv_status check_space(const struct conversion *c, bool encrypt, struct error *err)
 {
-	uint64_t needed = SPARE_SIZE;
+	struct rocks_savings savings = {0};
+	enum kv_status status = c->unpacks ? rocks_savings_count(c->from, &savings) : KV_OK;
+	if (status != KV_OK)
+		return error_set(err, status, "cannot read %.80s, which was left as it is: %.110s", c->path,
+				 store_rocks_of(c->from)->failure.message);
+
+	uint64_t needed = SPARE_SIZE + savings.saved_size;
 	for (size_t table = 0; table < STORE_TABLE_COUNT; table++) {
 		struct rocks_space space;
 		rocks_space_measure(c->from, (enum store_table)table, &space);
@@ -123,10 +130,15 @@ static enum kv_status copy_table(struct conversion *c, enum store_table table)
 	size_t count = 0;
 	enum kv_status status = store_scan_open(c->from, table, (struct slice){0}, (struct slice){0}, &scan);
 	while (status == KV_OK && store_scan_next(c->from, scan, &row, &status)) {
-		ops[count++] =
-			(struct store_op){.table = table, .key.size = row.key.size, .value.size = row.value.size};
 		buf_append_slice(&bytes, row.key);
-		buf_append_slice(&bytes, row.value);
+		size_t start = bytes.size;
+		if (c->unpacks && table == STORE_DATA)
+			packed_row_append_record(row.value, &bytes);
+		else
+			buf_append_slice(&bytes, row.value);
+		ops[count++] = (struct store_op){
+			.table = table, .key.size = row.key.size, .value.size = bytes.size - start};
+
 		if (count < BATCH_ROWS_MAX && bytes.size < BATCH_SIZE_MAX)
 			continue;
 		status = write_batch(c, ops, count, &bytes);
@@ -165,6 +177,7 @@ static enum kv_status convert(struct conversion *c, const struct rocks_config *c
 	target.path = c->work;
 	target.keys = encrypt ? config->keys : NULL;
 	target.create_if_missing = true;
+	c->unpacks = encrypt && !config->compress_encrypted && rocks_savings_exist(c->from);
 	enum kv_status status = check_movable(c->path, err);
 	if (status == KV_OK)
 		status = check_space(c, encrypt, err);

@@ -6,12 +6,18 @@
 #include <pthread.h>
 
 #include "base/striped.h"
+#include "storage/cache_admission.h"
+#include "storage/packed_row.h"
 #include "storage/rocks_census.h"
 #include "storage/rocks_pace.h"
+#include "storage/rocks_savings.h"
 #include "storage/rocks_starts.h"
 #include "storage/rocks_throttle.h"
 #include "storage/store_rocks.h"
 #include "storage/sync_point.h"
+
+/* The column family "default" gets this empty row in the batch of the first packed row. */
+#define ROCKS_PACKED_KEY "packed"
 
 struct store_rocks {
 	struct store store; /* first: struct store is what callers hold */
@@ -23,7 +29,6 @@ struct store_rocks {
 	rocksdb_writeoptions_t *write_unsynced;
 	rocksdb_readoptions_t *read_any;
 	rocksdb_readoptions_t *read_passing; /* as read_any, but adds nothing to the block cache */
-	uint64_t cache_blocks;               /* of STORE_DATA that fit there */
 	rocksdb_readoptions_t *read_cached;
 	struct rocks_writer *writers[1 + STORE_PARTS_MAX]; /* NULL before their first use */
 	struct cipher *cipher;                             /* NULL: the store is not encrypted */
@@ -45,16 +50,26 @@ struct store_rocks {
 	_Atomic uint64_t batches, syncs, ops, markers_passed;
 	_Atomic uint64_t
 		dropped[(UINT16_MAX + 1) / 64]; /* a bit for each partition whose removal is not compacted yet */
+	_Atomic uint64_t written_full_size, written_saved_size; /* rocks_savings_written */
+	_Atomic bool has_packed_rows;                           /* ROCKS_PACKED_KEY is stored */
 	_Atomic uint64_t scans_open;
 	_Atomic uint64_t interruptions; /* calls of rocks_space_interrupt */
 
 	_Atomic int failed; /* enum kv_status of failure, KV_OK before */
 	pthread_mutex_t failure_mutex;
-	struct error failure;        /* guarded by failure_mutex */
-	_Atomic uint64_t data_reads; /* gets of STORE_DATA that may use the disk */
+	struct error failure;             /* guarded by failure_mutex */
+	struct cache_admission admission; /* of the gets of STORE_DATA that may use the disk */
 };
 
 struct store_rocks *store_rocks_of(struct store *s);
+
+/** Adds ROW of STORE_DATA, which is not sealed, to SUM. */
+static inline void rocks_savings_add(const struct store_rocks *r, struct store_row row, struct rocks_savings *sum)
+{
+	size_t full_size = packed_row_full_size(row.value);
+	sum->full_size += row.key.size + full_size + (r->cipher ? CIPHER_OVERHEAD : 0);
+	sum->saved_size += full_size - row.value.size;
+}
 
 /** RocksDB's C API tells errors apart by their text alone. */
 enum kv_status rocks_status_of(const char *message);

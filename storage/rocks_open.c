@@ -9,7 +9,7 @@
 #include "storage/rocks_space.h"
 #include "storage/rocks_verify.h"
 
-/* The column family "default" holds this one row, for the test at start-up. */
+/* The column family "default" holds this row, for the test at start-up. */
 #define PROBE_KEY   "probe"
 #define PROBE_VALUE "a value that a read from memory alone must not shorten"
 
@@ -68,7 +68,7 @@ static enum kv_status database_open(struct store_rocks *r, const struct rocks_co
 	struct rocks_options options;
 	rocks_options_init(&options, config, r->pace.filter);
 	rocks_options_cache_metadata(&options, config, tables_size(r->directory));
-	r->cache_blocks = config->cache_size / ROCKS_DATA_BLOCK_SIZE;
+	cache_admission_init(&r->admission, config->cache_size / ROCKS_DATA_BLOCK_SIZE);
 	if (r->cipher)
 		rocks_options_skip_compression(&options);
 	char *message = NULL;
@@ -164,6 +164,20 @@ static enum kv_status probe_check(struct store_rocks *r, bool read_only)
 	return any == KV_IO || any == KV_CORRUPT ? any : KV_INTERNAL;
 }
 
+static enum kv_status find_packed_rows(struct store_rocks *r)
+{
+	char *message = NULL;
+	rocksdb_pinnableslice_t *pinned = rocksdb_get_pinned_cf(r->db, r->read_any, r->probe, ROCKS_PACKED_KEY,
+								strlen(ROCKS_PACKED_KEY), &message);
+	if (message)
+		return store_rocks_fail(r, "read", message);
+
+	r->has_packed_rows = pinned != NULL;
+	if (pinned)
+		rocksdb_pinnableslice_destroy(pinned);
+	return KV_OK;
+}
+
 static bool has_guard(const char *path)
 {
 	rocksdb_options_t *options = rocksdb_options_create();
@@ -239,6 +253,8 @@ enum kv_status store_rocks_open(const struct rocks_config *config, struct store 
 		status = database_open(r, &c, err);
 	if (status == KV_OK) {
 		status = probe_check(r, c.read_only);
+		if (status == KV_OK)
+			status = find_packed_rows(r);
 		if (status == KV_INTERNAL)
 			error_set(
 				err, KV_INTERNAL,

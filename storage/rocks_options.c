@@ -48,8 +48,8 @@ enum {
 	LEVEL0_FILES_MIN = 4,
 	LEVEL0_FILES_MAX = 48,
 	LEVEL0_FILES_UNLIMITED = 1 << 30, /* rocks_throttle.h slows writes instead */
-	LEVEL0_TREE_FILES = 16, /* without filters, a seek reads each */
-	CHECKSUM_CRC32C = 1,    /* ChecksumType of RocksDB's table format; c.h has no names for them */
+	LEVEL0_TREE_FILES = 16,           /* without filters, a seek reads each */
+	CHECKSUM_CRC32C = 1,              /* ChecksumType of RocksDB's table format; c.h has no names for them */
 	CHECKSUM_XXH3 = 4,
 	FORMAT_VERSION = 5, /* of table files: full bloom filters that stay accurate when large */
 	/* FATAL. A line that RocksDB cannot write into its own log, because the disk is full, makes its next line fail an

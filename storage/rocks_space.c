@@ -54,7 +54,8 @@ uint64_t rocks_space_backlog(struct store *s)
 struct rocks_delays rocks_space_delays(struct store *s)
 {
 	const struct rocks_throttle *t = &store_rocks_of(s)->throttle;
-	return (struct rocks_delays){.total_us = atomic_load(&t->delayed_us), .last_us = atomic_load(&t->last_delay_us)};
+	return (struct rocks_delays){.total_us = atomic_load(&t->delayed_us),
+				     .last_us = atomic_load(&t->last_delay_us)};
 }
 
 struct rocks_cache_use rocks_space_cache(struct store *s)
@@ -95,6 +96,8 @@ bool rocks_space_flush(struct store *s)
 	rocksdb_flushoptions_t *flush = rocksdb_flushoptions_create();
 	for (size_t i = 0; i < STORE_TABLE_COUNT && !message; i++)
 		rocksdb_flush_cf(r->db, flush, r->tables[i], &message);
+	if (!message)
+		rocksdb_flush_cf(r->db, flush, r->probe, &message); /* ROCKS_PACKED_KEY would keep its log */
 	rocksdb_flushoptions_destroy(flush);
 	bool flushed = !message;
 	rocksdb_free(message); /* cancelled, or an error that RocksDB returns to the next write */

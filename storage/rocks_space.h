@@ -13,10 +13,11 @@
 
 /** All counts include the table's memtables. */
 struct rocks_space {
-	uint64_t stored_size;     /* uncompressed keys and values of all versions, the obsolete ones included */
-	uint64_t entries;         /* versions, deletion markers included */
-	uint64_t deletions;       /* deletion markers */
-	uint64_t file_size;       /* of the table files alone */
+	uint64_t
+		stored_size; /* keys and values of all versions, obsolete ones too, before RocksDB compresses them */
+	uint64_t entries;    /* versions, deletion markers included */
+	uint64_t deletions;  /* deletion markers */
+	uint64_t file_size;  /* of the table files alone */
 	uint64_t memory_size;     /* of the memtables alone, which their logs take on the disk */
 	uint64_t range_deletions; /* range tombstones in the table files */
 	uint64_t flush_size;      /* what rocks_space_compact writes first, for all tables together, at most */

@@ -64,6 +64,24 @@ static void batch_write(struct store_rocks *r, rocksdb_writebatch_t *batch, bool
 		store_rocks_fail(r, "write", message);
 }
 
+/** Counts the records of the part. True if it has the store's first packed row. */
+static bool count_savings(struct rocks_writer *w)
+{
+	struct store_rocks *r = w->r;
+	struct rocks_savings sum = {0};
+	for (size_t i = 0; i < w->part.count; i++) {
+		const struct store_op *op = &w->part.ops[i];
+		if (op->table == STORE_DATA && !op->remove)
+			rocks_savings_add(r, (struct store_row){op->key, op->value}, &sum);
+	}
+	atomic_fetch_add(&r->written_full_size, sum.full_size);
+	if (sum.saved_size == 0)
+		return false;
+
+	atomic_fetch_add(&r->written_saved_size, sum.saved_size);
+	return !atomic_load(&r->has_packed_rows);
+}
+
 static void write_part(struct rocks_writer *w, bool sync)
 {
 	const struct store_op *ops = w->part.ops;
@@ -77,7 +95,14 @@ static void write_part(struct rocks_writer *w, bool sync)
 		fetch(ops[i].value.data, MIN(ops[i].value.size, (size_t)VALUE_FETCHED));
 	for (size_t i = 0; i < w->part.count; i++)
 		batch_add(w, &ops[i]);
+
+	bool has_first_packed = count_savings(w);
+	if (has_first_packed)
+		rocksdb_writebatch_put_cf(w->batch, w->r->probe, ROCKS_PACKED_KEY, strlen(ROCKS_PACKED_KEY), "", 0);
 	batch_write(w->r, w->batch, sync);
+	if (has_first_packed)
+		atomic_store(&w->r->has_packed_rows, true);
+
 	rocksdb_writebatch_data(w->batch, &size);
 	if (size > BATCH_KEPT_MAX) {
 		rocksdb_writebatch_destroy(TAKE_PTR(w->batch));

@@ -3,6 +3,7 @@
 
 #include "base/bytes.h"
 #include "storage/keyspace.h"
+#include "storage/packed_row.h"
 
 struct row_filter row_filter_of(bool all_buckets, uint32_t bucket, struct slice prefix, size_t tail_size)
 {
@@ -76,7 +77,8 @@ enum kv_status row_read(struct store *s, const struct row_read *query, row_fn *t
 			break;
 		take(owner, &row);
 		count++;
-		size += row.key.size + row.value.size;
+		size += row.key.size +
+			(query->table == STORE_DATA ? packed_row_full_size(row.value) : row.value.size);
 		step_size = steps = 0;
 	}
 	store_scan_close(s, scan);

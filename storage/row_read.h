@@ -34,7 +34,7 @@ struct row_read {
 	struct slice first, end; /* as for store_scan_open */
 	const struct row_filter *filter;
 	uint32_t rows_max;
-	uint32_t bytes_max; /* stop once the rows have so many bytes */
+	uint32_t bytes_max; /* stop once the rows have so many bytes, when unpacked */
 };
 
 /** ROW is borrowed for the call. */

@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include "base/bytes.h"
-#include "base/hash.h"
 #include "storage/keyspace.h"
 #include "storage/rocks_dir.h"
 #include "storage/rocks_write.h"
@@ -14,8 +13,6 @@
 /* Table numbers are cipher domains, which makes them part of an encrypted store's format. */
 _Static_assert(STORE_DATA == 0 && STORE_META == 1 && STORE_TREE == 2 && STORE_HINT == 3 && STORE_LEDGER == 4,
 	       "tables keep their numbers");
-
-enum { CACHE_ADMITS_ONE_IN = 8 };
 
 #define NOT_AUTHENTIC "Corruption: an encrypted value failed authentication"
 
@@ -133,20 +130,10 @@ static enum kv_status take_pinned(struct store_rocks *r, enum store_table table,
 	return authentic ? KV_OK : KV_CORRUPT;
 }
 
-/**
- * Putting a block into a full cache takes an eighth of a read, and most blocks leave it unused. So only a random part of the reads do that
- * (q-LRU). A block that is read often, such as a part of an index, still enters soon, and then stays longer.
- */
-static const rocksdb_readoptions_t *disk_read_options(struct store_rocks *r, enum store_table table)
+static const rocksdb_readoptions_t *disk_read_options(struct store_rocks *r, enum store_table table,
+						      struct slice key)
 {
-	if (table != STORE_DATA)
-		return r->read_any;
-
-	uint64_t number = atomic_fetch_add_explicit(&r->data_reads, 1, memory_order_relaxed);
-	if (number < r->cache_blocks)
-		return r->read_any; /* the cache may still have room */
-
-	return hash_u64(number) % CACHE_ADMITS_ONE_IN == 0 ? r->read_any : r->read_passing;
+	return table != STORE_DATA || cache_admission_admits(&r->admission, key) ? r->read_any : r->read_passing;
 }
 
 static enum kv_status store_rocks_get(struct store *s, enum store_table table, struct slice key, bool cache_only,
@@ -161,7 +148,7 @@ static enum kv_status store_rocks_get(struct store *s, enum store_table table, s
 	striped_count(&r->reads, 1);
 	char *message = NULL;
 	rocksdb_pinnableslice_t *pinned =
-		rocksdb_get_pinned_cf(r->db, cache_only ? r->read_cached : disk_read_options(r, table),
+		rocksdb_get_pinned_cf(r->db, cache_only ? r->read_cached : disk_read_options(r, table, key),
 				      r->tables[table], (const char *)key.data, key.size, &message);
 	if (message) {
 		KV_ASSERT(!pinned);
@@ -469,6 +456,7 @@ void store_rocks_free(struct store_rocks *r)
 		close(r->directory);
 	cipher_free(r->cipher);
 	free(r->path);
+	cache_admission_release(&r->admission);
 	rocks_pace_release(&r->pace);
 	rocks_starts_release(&r->starts);
 	rocksdb_writeoptions_destroy(r->write_synced);

@@ -44,6 +44,7 @@ struct rocks_config {
 	/* Borrowed; NULL or empty: no encryption. A new store is encrypted under the first key. */
 	const struct master_keys *keys;
 	bool accept_unencrypted; /* an existing store without encryption opens although there are keys */
+	bool compress_encrypted; /* rocks_convert encrypts packed rows without unpacking them */
 };
 
 /**

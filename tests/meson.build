@@ -8,7 +8,7 @@ host_lib = static_library('host', 'support/host.c', 'support/live_rows.c', 'supp
   '../server/disk/diskkey.c', '../server/disk/tree_store.c', '../server/disk/unfinished_replay.c',
   include_directories: root_inc,
   dependencies: [proto_dep, replication_dep, storage_dep])
-host_dep = declare_dependency(link_with: host_lib, dependencies: [proto_dep, replication_dep, storage_dep])
+host_dep = declare_dependency(link_with: host_lib, dependencies: [proto_dep, replication_dep, storage_dep, storage_packed_dep])
 subdir('unit')
 subdir('storage')
 subdir('sim')

@@ -12,6 +12,7 @@
 #include "schema/stored.h"
 #include "server/backup/backup_deletions.h"
 #include "server/disk/map_store.h"
+#include "storage/packed_row.h"
 
 static enum kv_status unreadable(const struct backup_source *s, enum kv_status status, struct error *err)
 {
@@ -153,7 +154,7 @@ static enum kv_status next_row(struct backup_source *s, struct error *err)
 		if (row_position(&replicas, s->index) < 0)
 			continue;
 		buf_clear(&s->value);
-		buf_append_slice(&s->value, row.value); /* aligned, as a record is read */
+		packed_row_append_record(row.value, &s->value); /* aligned, as a record is read */
 		if (record_decode(buf_slice(&s->value), &s->record) != KV_OK)
 			return unreadable(s, KV_CORRUPT, err);
 		buf_append_slice(&s->key, row.key);
@@ -244,6 +245,7 @@ static enum kv_status read_newest(const struct backup_source *sources, size_t co
 			store_get(s->store, STORE_DATA, buf_slice(&row_key), /* cache_only= */ false, &row);
 		if (status == KV_NOT_FOUND)
 			continue;
+		packed_row_unpack(&row);
 		if (status != KV_OK || record_decode(buf_slice(&row), &record) != KV_OK)
 			return unreadable(s, status == KV_OK ? KV_CORRUPT : status, err);
 		if (version_less(ret->ver, record.ver)) {
@@ -324,8 +326,10 @@ void backup_merge_read_page(const struct backup_source *sources, size_t count, u
 	for (const struct backup_source *s = sources; s != sources + count; s++) {
 		CLEANUP(buf_release) struct buf row = BUF_INIT, decided = BUF_INIT;
 		struct record record;
-		if (store_get(s->store, STORE_DATA, buf_slice(&row_key), /* cache_only= */ false, &row) == KV_OK &&
-		    record_decode(buf_slice(&row), &record) == KV_OK &&
+		enum kv_status status =
+			store_get(s->store, STORE_DATA, buf_slice(&row_key), /* cache_only= */ false, &row);
+		packed_row_unpack(&row);
+		if (status == KV_OK && record_decode(buf_slice(&row), &record) == KV_OK &&
 		    settle(sources, count, bucket, key, &decided, &record, &(bool){false}, NULL) == KV_OK &&
 		    (is_page(&record, ref) || version_less(newest, record.ver))) {
 			newest = record.ver;

@@ -102,6 +102,7 @@ static enum kv_status convert(struct encryption_job *j, bool encrypt, struct err
 		.write_buffer_size = c->storage_write_buffer_size,
 		.headroom = MAX(commit_default_reserve(c->node_data_dir), c->limits_disk_reserve),
 		.compression = c->storage_compression,
+		.compress_encrypted = c->storage_compress_encrypted,
 		.keys = &j->keys,
 	};
 	struct rocks_conversion done;

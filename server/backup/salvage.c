@@ -17,6 +17,7 @@
 #include "server/disk/map_store.h"
 #include "server/sys/release.h"
 #include "storage/keyspace.h"
+#include "storage/packed_row.h"
 #include "storage/rocks_salvage.h"
 #include "storage/store_rocks.h"
 
@@ -25,13 +26,13 @@
 enum { EXIT_FAILED = 1, EXIT_REFUSED = 11 };
 
 struct salvage {
-	struct store *store;     /* the new one */
-	enum kv_status status;   /* its first error */
-	struct buf stored;       /* scratch */
-	struct master_keys keys; /* the first encrypts the new store */
-	struct cipher *cipher;   /* of the damaged store; NULL: it is not encrypted */
-	struct buf plain;        /* scratch */
-	uint64_t map_epoch;      /* of the map in it */
+	struct store *store;        /* the new one */
+	enum kv_status status;      /* its first error */
+	struct buf stored;          /* scratch */
+	struct master_keys keys;    /* the first encrypts the new store */
+	struct cipher *cipher;      /* of the damaged store; NULL: it is not encrypted */
+	struct buf plain, unpacked; /* scratch */
+	uint64_t map_epoch;         /* of the map in it */
 	struct salvage_catalog catalog;
 	bool catalog_is_current;
 	uint64_t records, bad_records;
@@ -60,13 +61,21 @@ static enum kv_status peek(enum store_table table, struct slice value, struct re
 static void take_record(struct salvage *s, enum store_table table, struct store_row row)
 {
 	struct record found, kept;
-	if (peek(table, row.value, &found) != KV_OK) {
+	buf_clear(&s->unpacked);
+	packed_row_append_record(row.value, &s->unpacked);
+	if (peek(table, buf_slice(&s->unpacked), &found) != KV_OK) {
 		s->bad_records++;
 		return;
 	}
+
+	/* Nobody has chosen to compress before encrypting. */
+	if (!s->cipher && store_rocks_is_encrypted(s->store))
+		row.value = buf_slice(&s->unpacked);
+
 	buf_clear(&s->stored);
 	enum kv_status status = store_get(s->store, table, row.key, /* cache_only= */ false, &s->stored);
 	s->records += status == KV_NOT_FOUND;
+	packed_row_unpack(&s->stored);
 	if (status == KV_OK)
 		status = peek(table, buf_slice(&s->stored), &kept);
 	if (status == KV_NOT_FOUND || (status == KV_OK && is_newer(&found, &kept)))
@@ -263,6 +272,7 @@ int salvage_run(const char *data_dir, const char *backup_dir, const char *key_fi
 	cipher_free(s.cipher);
 	salvage_catalog_release(&s.catalog);
 	buf_release(&s.plain);
+	buf_release(&s.unpacked);
 	buf_release(&s.stored);
 	if (status != KV_OK) {
 		fprintf(stderr, "kvd: %s\n", err.message);

@@ -179,8 +179,11 @@ static const struct config_key keys[] = {
 	    "flushed sooner if `storage.memory` requires, and may grow to 32MiB "
 	    "while large values are overwritten quickly"),
 	KEY("storage", "compression", CONFIG_COMPRESSION, "lz4", 0, 0, storage_compression,
-	    "lz4 or zstd. zstd uses a third less disk space and twice the CPU during compaction. A "
+	    "lz4 or zstd, for the blocks of table files. zstd uses a third less disk space and twice the CPU during compaction. A "
 	    "change applies to files written afterwards"),
+	KEY("storage", "compress_encrypted", CONFIG_BOOL, "false", 0, 0, storage_compress_encrypted,
+	    "Compresses values of 4KiB or more in an encrypted store too. The files then "
+	    "[show how well each value compresses](../guide/encryption.md#compression). A change applies to values written afterwards"),
 	KEY("storage", "encryption_key_file", CONFIG_TEXT, "", 0, 3072, storage_encryption_key_file,
 	    "[Secret file](#secret-files) with the key that encrypts stored values: 64 hexadecimal digits. "
 	    "Convert an existing node with `kvd --encrypt`"),

@@ -82,6 +82,7 @@ struct config {
 	uint64_t storage_cache_size, storage_record_cache_size, storage_write_buffer_size; /* bytes */
 	bool storage_one_read;
 	enum rocks_compression storage_compression;
+	bool storage_compress_encrypted;
 	char *storage_encryption_key_file; /* empty: values are stored in the clear */
 	uint64_t storage_reader_threads;
 	/* deletes */

@@ -202,6 +202,11 @@ static void commit_group(struct commit *c, struct mpsc_node **pending)
 		commit_drop(c, first);
 		return;
 	}
+
+	while (first->ready && sem_wait(first->ready) != 0)
+		KV_ASSERT(errno == EINTR);
+	first->ready = NULL;
+
 	struct commit_group *g = &c->group;
 	struct mpsc_node *end = commit_group_gather(g, *pending);
 	count(&c->stats.writes, g->writes);

@@ -13,6 +13,8 @@
 #ifndef KV_SERVER_COMMIT_H
 #define KV_SERVER_COMMIT_H
 
+#include <semaphore.h>
+
 #include "base/hist.h"
 #include "server/disk/disk_room.h"
 #include "server/sys/loop.h"
@@ -30,8 +32,9 @@ struct commit_write {
 	struct loop *owner;         /* public */
 	const struct store_op *ops; /* public; they and their bytes live until done runs */
 	size_t count;               /* public: 1 or more */
-	bool may_wait;              /* public: nobody waits for it */
-	uint8_t lane; /* public: 1 + the number of the only shard that writes these rows; 0: any shard may */
+	sem_t *ready;  /* public: another thread posts it when it has finished OPS; NULL: they are finished */
+	bool may_wait; /* public: nobody waits for it */
+	uint8_t lane;  /* public: 1 + the number of the only shard that writes these rows; 0: any shard may */
 	bool drops; /* public: each operation removes the range from its key up to its value (empty: the table's end) */
 };
 

@@ -103,9 +103,17 @@ static struct mpsc_node *fetch_write(struct mpsc_node *node)
 	return node->next;
 }
 
+static bool is_ready(struct mpsc_node *node)
+{
+	struct commit_write *write = container_of(node, struct commit_write, link);
+	if (write->ready && sem_trywait(write->ready) == 0)
+		write->ready = NULL;
+	return !write->ready;
+}
+
 struct mpsc_node *commit_group_gather(struct commit_group *g, struct mpsc_node *first)
 {
-	KV_ASSERT(first && !write_of(first)->drops);
+	KV_ASSERT(first && !write_of(first)->drops && !write_of(first)->ready);
 	g->count = g->writes = g->bytes = g->part_count = 0;
 	g->has_data = false;
 	size_t counts[STORE_PARTS_MAX] = {0};
@@ -115,7 +123,7 @@ struct mpsc_node *commit_group_gather(struct commit_group *g, struct mpsc_node *
 	struct mpsc_node *end = first, *ahead = first;
 	for (size_t i = 0; i < WRITES_AHEAD; i++)
 		ahead = fetch_write(ahead);
-	for (; end && !write_of(end)->drops; end = end->next) {
+	for (; end && !write_of(end)->drops && is_ready(end); end = end->next) {
 		const struct commit_write *write = write_of(end);
 		ahead = fetch_write(ahead);
 		if (g->count > 0 && (g->bytes >= GROUP_BYTES_MAX || g->count + write->count > GROUP_OPS_MAX))

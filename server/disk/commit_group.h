@@ -35,7 +35,7 @@ struct commit_group {
 	usec_t sync_us;                           /* about the least that a sync has taken lately */
 };
 
-/** Takes the writes from FIRST on, until the group is full or one drops a range. Returns the first that it left, or NULL. */
+/** Takes the writes from FIRST on, until the group is full, or one drops a range or is not ready. Returns the first that it left, or NULL. */
 struct mpsc_node *commit_group_gather(struct commit_group *g, struct mpsc_node *first);
 
 /** The group was durable after TOOK_US. */

@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/klog.h"
+#include "server/disk/savings.h"
 #include "storage/rocks_memtable.h"
 
 #define MIB ((uint64_t)1 << 20)
@@ -47,7 +48,9 @@ struct reclaim {
 	bool busy; /* FACTS are new, or the thread is still working on them */
 	bool stopping;
 	_Atomic uint64_t missing_size, settled_size;
+	_Atomic double saved_share; /* of the live records */
 	/* The thread's own. */
+	struct savings savings;
 	uint64_t written_size; /* at the last look */
 	uint64_t left_size[STORE_TABLE_COUNT];
 	usec_t pause_until_us[STORE_TABLE_COUNT];
@@ -68,6 +71,17 @@ static uint64_t garbage_size(const struct reclaim_table *t)
 static uint64_t removable_size(const struct reclaim_table *t)
 {
 	return garbage_size(t) - MIN(garbage_size(t), t->left_size);
+}
+
+/** On a full disk, overlooking garbage is worse than compacting in vain. */
+static uint64_t hoped_size(const struct reclaim_table *t, const struct reclaim_facts *facts)
+{
+	if (!facts->disk_low)
+		return removable_size(t);
+
+	KV_ASSERT(t->doubt_size <= t->live_size);
+	uint64_t kept_size = t->live_size - t->doubt_size + t->left_size;
+	return t->space.stored_size - MIN(t->space.stored_size, kept_size);
 }
 
 static bool is_busy(const struct reclaim_table *t) { return t->recent_size > removable_size(t) / QUIET_PART; }
@@ -115,7 +129,7 @@ static struct rewrite live_rewrite(const struct reclaim_table *t)
 	KV_ASSERT(t->space.stored_size > 0);
 	double garbage_share = (double)garbage_size(t) / (double)t->space.stored_size;
 	uint64_t garbage = MIN((uint64_t)(garbage_share * (double)t->space.file_size), t->space.file_size);
-	return (struct rewrite){.step_size = MIN(t->space.step_size, t->live_size),
+	return (struct rewrite){.step_size = MIN(t->space.step_size, t->live_size + t->saved_size),
 				.output_size = t->space.file_size - garbage,
 				.garbage_size = garbage};
 }
@@ -148,7 +162,7 @@ static uint64_t worthwhile_size(const struct reclaim_table *t, const struct recl
 enum reclaim_verdict reclaim_decide(const struct reclaim_table *t, const struct reclaim_facts *facts,
 				    uint64_t *ret_needed_size)
 {
-	if (removable_size(t) < worthwhile_size(t, facts))
+	if (hoped_size(t, facts) < worthwhile_size(t, facts))
 		return RECLAIM_WAIT;
 	if (is_busy(t) && !facts->disk_low)
 		return RECLAIM_WAIT;
@@ -214,8 +228,17 @@ static void measure(struct reclaim *r, enum store_table table, const struct recl
 		    struct reclaim_table *ret)
 {
 	rocks_space_measure(r->store, table, &ret->space);
-	ret->live_size = table == STORE_DATA ? facts->live_size : guess_live_size(&ret->space);
 	ret->after_move = r->after_move[table];
+	if (table != STORE_DATA) {
+		ret->live_size = guess_live_size(&ret->space);
+		ret->saved_size = ret->doubt_size = 0;
+		return;
+	}
+
+	KV_ASSERT(r->savings.most_size <= facts->live_size);
+	ret->saved_size = r->savings.likely_size;
+	ret->doubt_size = r->savings.most_size - ret->saved_size;
+	ret->live_size = facts->live_size - ret->saved_size;
 }
 
 static void log_reclaimed(const struct rocks_space *before, const struct rocks_space *after, usec_t took_us)
@@ -233,9 +256,12 @@ static void compact(struct reclaim *r, enum store_table table, const struct recl
 	usec_t took_us = clock_mono_us() - began_us;
 	r->rest_until_us = began_us + 2 * took_us;
 	r->after_move[table] = false;
-	if (table == STORE_DATA)
-		atomic_store(&r->settled_size, facts->written_size);
 	struct reclaim_table after;
+	if (table == STORE_DATA) {
+		atomic_store(&r->settled_size, facts->written_size);
+		rocks_space_measure(r->store, table, &after.space);
+		savings_note_compacted(&r->savings, after.space.stored_size - after.space.memory_size);
+	}
 	measure(r, table, facts, &after);
 	/* What was written meanwhile is no error of the estimate: the next look finds that garbage, if it is any. */
 	bool unchanged = garbage_size(&after) > garbage_size(before) / 2 && took_us < RECLAIM_LOOK_US;
@@ -315,6 +341,13 @@ static bool flush_makes_room(const struct rocks_space *space, const struct recla
 	return flush_fits && missing_size <= space->flush_size + space->memory_size;
 }
 
+static void look_at_savings(struct reclaim *r, const struct reclaim_facts *facts, usec_t now_us)
+{
+	savings_look(&r->savings, facts->live_size, now_us);
+	if (facts->live_size > 0)
+		atomic_store(&r->saved_share, (double)r->savings.likely_size / (double)facts->live_size);
+}
+
 /** Compacts one table at most, because FACTS are outdated after that. */
 static void look(struct reclaim *r, const struct reclaim_facts *facts)
 {
@@ -322,6 +355,9 @@ static void look(struct reclaim *r, const struct reclaim_facts *facts)
 	r->written_size = facts->written_size;
 	usec_t now_us = clock_mono_us();
 	rocks_space_fit_cache(r->store);
+	if (!facts->undercounted)
+		look_at_savings(r, facts, now_us);
+
 	/* The index comes first, since scans wait for it and the records may take long. */
 	if (compact_index(r, facts) || now_us < r->rest_until_us ||
 	    reclaim_awaits_moves(&r->moves, facts, now_us) || compact_dropped(r, facts) || facts->undercounted)
@@ -385,6 +421,7 @@ struct reclaim *reclaim_new(struct store *store)
 	struct reclaim *r = xmalloc(sizeof *r);
 	*r = (struct reclaim){
 		.store = store, .mutex = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
+	savings_init(&r->savings, store);
 	/* A restart forgets which partitions were dropped, but their tombstones show that some were. */
 	struct rocks_space space;
 	rocks_space_measure(store, STORE_DATA, &space);
@@ -432,6 +469,11 @@ bool reclaim_is_outdated(struct reclaim *r, uint64_t shared_size)
 }
 
 uint64_t reclaim_settled_size(const struct reclaim *r) { return atomic_load(&r->settled_size); }
+
+uint64_t reclaim_stored_size(const struct reclaim *r, uint64_t full_size)
+{
+	return full_size - (uint64_t)(atomic_load(&r->saved_share) * (double)full_size);
+}
 
 uint64_t reclaim_missing_size(const struct reclaim *r) { return atomic_load(&r->missing_size); }
 

@@ -4,7 +4,7 @@
  *
  * An LSM tree drops obsolete versions only when it compacts, and it compacts only when writes fill its levels. Deletions are small, so a
  * store that was emptied would keep its size. The Merkle trees know the exact size of the live records. What the store holds beyond
- * that is garbage, and a thread compacts the store once there is enough of it. The estimate needs no state on disk.
+ * that is garbage, and a thread compacts the store once there is enough of it. savings.h corrects that size for compressed values.
  *
  * A partition that moved away is one range of keys. That range is compacted, however small a part of the store it is. Small
  * partitions share their files, so this waits while more are leaving.
@@ -32,7 +32,7 @@
 
 /** The node's state at one moment. */
 struct reclaim_facts {
-	uint64_t live_size;    /* of the keys and values in STORE_DATA that are in use */
+	uint64_t live_size;    /* of the keys and values in STORE_DATA that are in use, without compression */
 	uint64_t written_size; /* of all keys and values written since the start */
 	uint64_t free_size;    /* on the disk */
 	uint64_t reserve_size; /* that is to stay free */
@@ -47,7 +47,9 @@ struct reclaim_facts {
 /** One table, as reclaim_decide sees it. */
 struct reclaim_table {
 	struct rocks_space space;
-	uint64_t live_size;
+	uint64_t live_size;   /* as stored */
+	uint64_t saved_size;  /* what compression is estimated to have taken off that */
+	uint64_t doubt_size;  /* it may have taken off this much more, which would be garbage */
 	uint64_t left_size;   /* apparent garbage that the last compaction did not remove */
 	uint64_t recent_size; /* written to the store since the last look */
 	bool after_move;      /* it may hold the remains of partitions that moved away */
@@ -106,6 +108,9 @@ bool reclaim_is_outdated(struct reclaim *r, uint64_t shared_size);
 
 /** The last reclaim_facts.written_size whose garbage among the records was compacted, or was too little for that. Any thread. */
 uint64_t reclaim_settled_size(const struct reclaim *r);
+
+/** About what records with reclaim_facts.live_size FULL_SIZE take as rows, some of which are compressed. Any thread. */
+uint64_t reclaim_stored_size(const struct reclaim *r, uint64_t full_size);
 
 /** The free space that a worthwhile compaction lacked at the last look; 0 if none did. Any thread. */
 uint64_t reclaim_missing_size(const struct reclaim *r);

@@ -7,6 +7,7 @@
 #include "replication/index/unfinished_row.h"
 #include "replication/model/record.h"
 #include "server/disk/diskkey.h"
+#include "storage/packed_row.h"
 
 struct journal_replay {
 	struct store *store;
@@ -84,6 +85,7 @@ static bool needs_row(struct journal_replay *r, const struct disk_key *key)
 
 	/* The core that visits the row reports a damaged record. */
 	struct record rec;
+	packed_row_unpack(&bytes);
 	return record_peek(buf_slice(&bytes), &rec) != KV_OK || due_is_unfinished(key, &rec);
 }
 

@@ -13,6 +13,7 @@
 #include "base/ilist.h"
 #include "replication/node_core.h"
 #include "server/disk/commit.h"
+#include "server/disk/packer.h"
 #include "server/meter/opstats.h"
 #include "server/shard/admission.h"
 #include "server/sys/chores.h"
@@ -102,6 +103,7 @@ struct node {
 		uint64_t token, client;
 	} slow_replies[NODE_SLOW_REPLIES];
 	uint64_t slow_count;
+	struct packer packer; /* public */
 };
 
 /** Makes the core; nothing runs before node_start. */

@@ -4,10 +4,12 @@
 #include "base/blob.h"
 #include "base/clock.h"
 #include "base/fetch.h"
+#include "replication/model/record.h"
 #include "server/disk/diskkey.h"
 #include "server/disk/fatal.h"
 #include "storage/index_read.h"
 #include "storage/keyspace.h"
+#include "storage/packed_row.h"
 
 enum {
 	MISSES_MAX = 32, /* of node.read_misses */
@@ -17,6 +19,8 @@ enum {
 	HELD_SIZE_MIN =
 		4096, /* a smaller record is copied: that takes less than to fetch it from another thread's cache */
 };
+
+_Static_assert((int)HELD_SIZE_MIN <= (int)PACKED_ROW_VALUE_MIN, "only a record that is held is packed");
 
 struct node_read {
 	struct reader_job job;
@@ -30,6 +34,12 @@ struct node_read {
 };
 
 static bool is_answer(enum kv_status status) { return status == KV_OK || status == KV_NOT_FOUND; }
+
+static void unpack(struct node_read *read)
+{
+	if (read->table == STORE_DATA)
+		packed_row_unpack(&read->value);
+}
 
 static void read_work(struct reader_job *job)
 {
@@ -45,6 +55,7 @@ static void read_work(struct reader_job *job)
 	if (read->unreadable && !read->look)
 		fatal_store("read.failed", status);
 	read->found = status == KV_OK;
+	unpack(read);
 }
 
 static void read_free(struct node_read *read)
@@ -104,6 +115,15 @@ static enum kv_status try_memory(struct node *n, struct node_read *read)
 		n->read_misses += n->read_misses < MISSES_MAX;
 	else
 		n->read_misses -= n->read_misses > 0;
+
+	/* Decompressing this much would hold up the loop. */
+	struct slice row = buf_slice(&read->value);
+	if (packed_row_is(row) && packed_row_full_size(row) > PACKER_LOOP_SIZE_MAX) {
+		buf_clear(&read->value);
+		return KV_AGAIN;
+	}
+
+	unpack(read);
 	return status;
 }
 
@@ -162,8 +182,9 @@ struct node_write {
 	struct commit_write write;
 	struct node *node;
 	uint64_t token;
-	struct blob *held;     /* what one of the values lies in; NULL: all follow OPS */
-	struct store_op ops[]; /* and their keys and values */
+	struct blob *held;       /* what one of the values lies in; NULL: all follow OPS */
+	struct packing *packing; /* of that value; or NULL */
+	struct store_op ops[];   /* and their keys and values */
 };
 
 static void submit_scans(struct node *n);
@@ -178,6 +199,7 @@ static void write_done(struct loop_item *item, bool live)
 					   .write = {.token = w->token, .began_us = w->write.began_us}};
 		node_step(w->node, &event);
 	}
+	packing_unref(w->packing);
 	blob_unref(w->held);
 	free(w);
 }
@@ -202,6 +224,7 @@ static struct node_write *write_new(struct node *n, uint64_t token, size_t op_co
 		.done.run = write_done, .owner = n->config.loop, .ops = w->ops, .count = op_count};
 	w->node = n;
 	w->held = NULL;
+	w->packing = NULL;
 	w->token = n->write_issued = token;
 	*ret_bytes = (struct buf){.data = (uint8_t *)(w->ops + op_count), .capacity = size};
 	return w;
@@ -241,6 +264,8 @@ void node_disk_write(struct node *n, const struct action *write)
 	if (held < count) {
 		w->held = blob_ref(puts[held].value_in);
 		w->ops[held].value = puts[held].value;
+		if (packer_wants(&n->packer, &puts[held], clock_mono_us()))
+			w->packing = packer_pack(&n->packer, &w->write, &w->ops[held]);
 	}
 	KV_ASSERT(bytes.data == (uint8_t *)(w->ops + count));
 	w->write.lane = n->lane;
@@ -258,6 +283,10 @@ void node_disk_drop(struct node *n, const struct action *drop)
 	commit_submit(n->config.commit, &w->write);
 }
 
+struct row_sizes {
+	uint32_t key, value, left_out;
+};
+
 struct node_scan {
 	struct reader_job job;
 	struct node *node;
@@ -270,10 +299,10 @@ struct node_scan {
 	uint32_t rows_max, bytes_max;
 	struct buf first, end;
 	struct row_filter filter;
-	bool reverse, keys_only;
+	bool reverse, keys_only, heads;
 	struct buf partitions;
 	struct buf bytes;        /* keys and values of the rows, one after the other */
-	struct store_row *sizes; /* of each row: only the sizes count until the scan is done */
+	struct row_sizes *sizes; /* of each row */
 	struct disk_row *rows;
 	uint32_t count;
 	bool done;
@@ -291,13 +320,33 @@ static void scan_free(struct node_scan *scan)
 	free(scan);
 }
 
+/** Appends the record of the data row STORED. Returns the size of its value if that is left out. */
+static uint32_t append_record(struct node_scan *scan, struct slice stored)
+{
+	struct slice head;
+	if (!scan->heads || !packed_row_head(stored, &head) || head.size < RECORD_HEADER_SIZE) {
+		packed_row_append_record(stored, &scan->bytes);
+		return 0;
+	}
+
+	record_seal_head(memcpy(buf_extend(&scan->bytes, head.size), head.data, head.size), head.size);
+	return (uint32_t)(packed_row_full_size(stored) - head.size);
+}
+
 static void scan_take(void *owner, const struct store_row *row)
 {
 	struct node_scan *scan = owner;
 	KV_ASSERT(scan->count < scan->rows_max);
-	scan->sizes[scan->count++] = *row;
+	struct row_sizes *sizes = &scan->sizes[scan->count++];
+	sizes->key = (uint32_t)row->key.size;
 	buf_append_slice(&scan->bytes, row->key);
-	buf_append_slice(&scan->bytes, row->value);
+
+	size_t start = scan->bytes.size;
+	if (scan->table == DISK_DATA)
+		sizes->left_out = append_record(scan, row->value);
+	else
+		buf_append_slice(&scan->bytes, row->value);
+	sizes->value = (uint32_t)(scan->bytes.size - start);
 }
 
 static void index_work(struct reader_job *job)
@@ -335,12 +384,13 @@ static void scan_resolve(struct node_scan *scan)
 	scan->rows = xcalloc(scan->count + 1, sizeof *scan->rows);
 	const uint8_t *at = scan->bytes.data;
 	for (uint32_t i = 0; i < scan->count; i++) {
-		struct slice key = slice_of(at, scan->sizes[i].key.size);
+		struct slice key = slice_of(at, scan->sizes[i].key);
 		if (!diskkey_decode(scan->table, key, &scan->rows[i].key))
 			fatal_store("scan.failed", KV_CORRUPT);
 		at += key.size;
-		scan->rows[i].value = slice_of(at, scan->sizes[i].value.size);
-		at += scan->sizes[i].value.size;
+		scan->rows[i].value = slice_of(at, scan->sizes[i].value);
+		scan->rows[i].left_out = scan->sizes[i].left_out;
+		at += scan->sizes[i].value;
 	}
 }
 
@@ -401,6 +451,7 @@ void node_disk_scan(struct node *n, uint64_t token, const struct disk_scan *aske
 	scan->token = token;
 	scan->table = asked->table;
 	scan->chore = asked->chore;
+	scan->heads = asked->heads;
 	scan->rows_max = asked->rows_max;
 	scan->bytes_max = asked->bytes_max;
 	scan->sizes = xcalloc(asked->rows_max, sizeof *scan->sizes);

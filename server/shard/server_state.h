@@ -47,6 +47,7 @@ struct server {
 	struct commit *commit;
 	struct watchdog *watchdog;
 	struct reader *reader;
+	struct reader *packers; /* the threads that compress large values; NULL: this store compresses none */
 	struct chores *chores;
 	struct backups *backups;
 	struct reader *backup_reader;  /* one thread that answers about them: reads of data wait for none of it */

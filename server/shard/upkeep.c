@@ -44,7 +44,7 @@ static void log_obstacle(struct upkeep *u, const char *obstacle)
 	u->obstacle = obstacle;
 }
 
-/** LIVE_SIZE is uncompressed, and UINT64_MAX if it is not known. Garbage is assumed to compress as well as the rest. */
+/** LIVE_SIZE is of the rows that RocksDB was given, and UINT64_MAX if it is not known. Garbage is assumed to compress as well as the rest. */
 static void measure_disk(struct upkeep *u, struct server *s, uint64_t live_size)
 {
 	struct rocks_space data, index;
@@ -111,7 +111,7 @@ static void look(struct upkeep *u, struct server *s, usec_t now_us)
 	check_files(u, s);
 	backup_space_follow_store(&u->brake.backups);
 	facts.shared_size = atomic_load(&u->brake.backups.shared_size);
-	measure_disk(u, s, loaded ? facts.live_size : UINT64_MAX);
+	measure_disk(u, s, loaded ? reclaim_stored_size(u->reclaim, facts.live_size) : UINT64_MAX);
 	u->rest_until_us = now_us + REST_TIMES * (clock_thread_us() - began_us);
 	if (!loaded)
 		return;

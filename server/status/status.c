@@ -8,6 +8,7 @@
 #include "proto/codec.h"
 #include "server/script/script_process.h"
 #include "server/shard/shard.h"
+#include "storage/rocks_savings.h"
 #include "storage/rocks_space.h"
 #include "storage/store_rocks.h"
 
@@ -71,7 +72,7 @@ static void fill_numbers(const struct server *server, struct status_numbers *n)
 	n->commit_split_groups = stats_get(&commit->split_groups);
 	n->commit_writes = stats_get(&commit->writes);
 	n->commit_records = stats_get(&commit->records);
-	n->commit_bytes = stats_get(&commit->bytes);
+	n->commit_bytes = stats_get(&commit->bytes) + rocks_savings_written(server->store).saved_size;
 	n->commit_busy_us = stats_get(&commit->busy_us);
 	n->commit_group_us_max = stats_get(&commit->group_us_max);
 	n->commit_records_per_sync_milli = n->commit_groups ? n->commit_records * 1000 / n->commit_groups : 0;

@@ -34,8 +34,8 @@ NOISE = random.Random(1).randbytes(VALUE_SIZE)
 
 
 def value_of(key):
-    """It is larger than a block of the store, so nothing compresses."""
-    return key.encode() + NOISE
+    """It is larger than a block of the store, so each takes about VALUE_SIZE. Half of them are stored compressed."""
+    return key.encode() + NOISE + bytes(VALUE_SIZE if key[-1] in '13579' else 0)
 
 
 def connect(c, node='n1'):

@@ -17,6 +17,7 @@ fuzz_targets = [
   {'name': 'unfinished_row', 'sources': [], 'deps': [replication_dep]},
   {'name': 'backup', 'sources': [], 'deps': [backup_dep]},
   {'name': 'keyring', 'sources': [], 'deps': [storage_cipher_dep]},
+  {'name': 'packed_row', 'sources': [], 'deps': [storage_packed_dep]},
   {'name': 'config', 'sources': [], 'deps': [config_dep]},
   {'name': 'rows', 'sources': [], 'deps': [cli_dep]},
   {'name': 'archive', 'sources': [], 'deps': [cli_dep]},

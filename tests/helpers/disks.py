@@ -18,8 +18,9 @@ NODES = ['n1', 'n2', 'n3']
 
 
 def make_rows(prefix, count, size):
+    """Each value takes at least SIZE bytes, however it is compressed."""
     rng = random.Random(prefix)
-    return {f'{prefix}{i}': base64.b64encode(rng.randbytes(size * 3 // 4)).decode() for i in range(count)}
+    return {f'{prefix}{i}': base64.b64encode(rng.randbytes(size)).decode() for i in range(count)}
 
 
 def load(ctl, rows, how=('--acks', 'all'), **more):

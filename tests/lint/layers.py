@@ -181,7 +181,7 @@ EXTERNAL = {
     'sha1.h': ['server/script/script_source.c'],
     'csv.h': ['cli/text/cells.c', 'cli/text/rows*.c'],
     'zlib.h': ['cli/text/rows_input.c'],
-    'zstd.h': ['cli/archive/envelope.c'],
+    'zstd.h': ['cli/archive/envelope.c', 'storage/packed_row.c'],
     'expat.h': ['cli/objstore/s3_xml.c'],
     'curl/*': ['cli/objstore/s3_http.c'],
     'jansson.h': ['cli/*', 'server/status/otlp_reply.c', 'tests/*'],

@@ -60,6 +60,18 @@ static void on_a_low_disk_little_garbage_is_enough(void **state)
 	assert_int_equal(decide(table_of(10, 0), low), RECLAIM_WAIT);
 }
 
+static void garbage_that_compression_may_hide_counts_only_on_a_low_disk(void **state)
+{
+	const struct reclaim_facts low = {.free_size = 900 * MIB, .disk_low = true};
+	struct reclaim_table table = table_of(1000, 0);
+	table.saved_size = 2000 * MIB;
+	assert_int_equal(decide(table, low), RECLAIM_WAIT);
+
+	table.doubt_size = 500 * MIB;
+	assert_int_equal(decide(table, low), RECLAIM_COMPACT);
+	assert_int_equal(decide(table, roomy), RECLAIM_WAIT);
+}
+
 static void near_the_reserve_garbage_as_large_as_the_room_is_enough(void **state)
 {
 	const struct reclaim_facts near = {.free_size = 1200 * MIB, .reserve_size = 1000 * MIB, .disk_tight = true};
@@ -171,6 +183,7 @@ int main(void)
 		cmocka_unit_test(a_pause_between_bursts_compacts_only_garbage_as_large_as_the_live_data),
 		cmocka_unit_test(garbage_that_a_compaction_left_starts_no_other),
 		cmocka_unit_test(on_a_low_disk_little_garbage_is_enough),
+		cmocka_unit_test(garbage_that_compression_may_hide_counts_only_on_a_low_disk),
 		cmocka_unit_test(near_the_reserve_garbage_as_large_as_the_room_is_enough),
 		cmocka_unit_test(no_compaction_starts_that_could_fill_the_disk),
 		cmocka_unit_test(a_compaction_of_shared_files_leaves_the_reserve_unless_it_frees_space),

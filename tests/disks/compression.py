@@ -1,0 +1,146 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A mix of compressed and plain rows on real nodes: reads, quotas, backups, salvage, encryption, space and damage.
+
+usage: compression.py KVCTL KVD PLANT_RECORD
+"""
+
+import json
+import os
+import random
+import subprocess
+import sys
+
+from helpers.cluster import contains, equal, run_tests, wait_for
+from helpers.encryption import PATIENCE, make_key, rows_of, run_kvd, succeeds, use_key
+from helpers.nodes import Nodes
+from helpers.resp import Connection, address_of, assert_trees_match_records, get
+
+# zstd halves these, and LZ4 does not. The largest is compressed by another thread than the shard's.
+ROWS = {f'key{size}': random.Random(size).randbytes(size // 2).hex() for size in (100, 4094, 4096, 20000, 2000000)}
+SIZE = sum(map(len, ROWS.values()))
+
+
+def metric(c, name, node='n1'):
+    return next(float(line.split()[-1]) for line in get(c, node, '/metrics')[1].splitlines()
+                if line.startswith(f'kvd_{name} '))
+
+
+def stored_size(c):
+    return sum(path.stat().st_size for path in (c.data('n1') / 'store').iterdir() if path.suffix in ('.log', '.sst'))
+
+
+def put_rows(c, *flags):
+    lines = ''.join(json.dumps({'key': key, 'value': value}) + '\n' for key, value in ROWS.items())
+    c.must('load', '-', *flags, stdin=lines.encode(), seconds=PATIENCE)
+
+
+def assert_has_rows(lines):
+    assert rows_of(lines) == {**ROWS, 'formed': 'yes'}
+
+
+def offline(c, *words):
+    with open(c.path('n1.yaml'), 'w', encoding='utf-8') as file:
+        json.dump({'node': {'data_dir': str(c.data('n1'))}}, file)
+    succeeds(run_kvd(c, '--config', c.path('n1.yaml'), *words))
+
+
+def assert_salvages(c, *flags):
+    contains(succeeds(run_kvd(c, '--salvage', c.data('n1'), c.path('out'), *flags)), 'damaged records:        0')
+    assert_has_rows(succeeds(run_kvd(c, '--read-backup', c.path('out'), *flags)))
+
+
+def every_reader_sees_the_full_values(kvctl, kvd, _):
+    with Nodes(kvctl, kvd) as c:
+        c.form('n1')
+        put_rows(c)
+        assert stored_size(c) < 0.7 * SIZE
+        c.kill('n1')
+        c.start('n1')
+
+        assert_has_rows(c.retry('export'))
+        for flags in [], ['--replica', 'n1']:
+            equal(sorted(c.retry('scan', 'key', '--keys-only', '-o', 'raw', *flags).decode().split()), sorted(ROWS))
+        for key, value in ROWS.items():
+            assert c.retry('get', key, '-o', 'raw').decode().strip() == value, key
+        assert_trees_match_records(c, ['n1'])
+        assert metric(c, 'data_bytes') > SIZE
+
+        c.must('backup', 'create', 'b', seconds=PATIENCE)
+        contains((c.data('n1') / 'backups/b/BACKUP').read_text(), 'kvd-backup 7')
+        assert_has_rows(succeeds(run_kvd(c, '--read-backup', c.data('n1') / 'backups/b')))
+        c.kill('n1')
+        assert_salvages(c)
+
+
+def a_quota_counts_the_full_size(kvctl, kvd, _):
+    with Nodes(kvctl, kvd) as c:
+        c.form('n1')
+        c.must('bucket', 'create', 'small', '--quota', '1MiB')
+        keys = iter(range(1000))  # all of these would fit if their stored size counted
+        wait_for('a refusal', lambda: 'quota' in str(c.run('put', f'k{next(keys)}', 'x' * 100000, '--bucket', 'small')),
+                 PATIENCE)
+
+
+def an_encrypted_store_compresses_only_if_asked(kvctl, kvd, _):
+    for asked in False, True:
+        with Nodes(kvctl, kvd) as c:
+            if asked:
+                c.environment['KVD_STORAGE_COMPRESS_ENCRYPTED'] = 'true'
+            c.form('n1')
+            put_rows(c)
+            c.kill('n1')
+            old_key = use_key(c, make_key(c, 'old'))
+            offline(c, '--encrypt')
+            equal(stored_size(c) < SIZE, asked)
+
+            key = use_key(c, make_key(c, 'new'))
+            offline(c, '--rotate-key', old_key)
+            c.start('n1')
+            assert_has_rows(c.retry('export'))
+            before = stored_size(c)
+            put_rows(c)
+            equal(stored_size(c) - before < 0.7 * SIZE, asked)
+            c.kill('n1')
+            assert_salvages(c, '--encryption-key-file', key)
+
+
+def deleting_compressed_values_frees_their_space(kvctl, kvd, _):
+    """The values that stay are larger than all files together."""
+    with Nodes(kvctl, kvd) as c:
+        c.form('n1')
+        with Connection(address_of(c, 'n1', 'redis')) as link:
+            for i in range(80):
+                wait_for('a write', lambda: link('SET', i, os.urandom(1 << 18) + bytes(3 << 18)) == '+OK', PATIENCE)
+            for i in range(44):
+                wait_for('a delete', lambda: link('DEL', i) in (':0', ':1'), PATIENCE)
+        c.kill('n1')
+        c.start('n1')
+        wait_for('a compaction', lambda: 'disk.reclaimed' in c.log('n1'), PATIENCE)
+        wait_for('the space', lambda: stored_size(c) < 11 << 20, PATIENCE)
+
+
+def a_damaged_row_stops_the_node_like_any_other(kvctl, kvd, plant_record):
+    for words in ['get', 'key20000'], ['scan', '--keys-only']:
+        with Nodes(kvctl, kvd) as c:
+            c.form('n1')
+            put_rows(c)
+            c.processes['n1'].terminate()
+            equal(c.exit_code('n1'), 0)
+            subprocess.run([plant_record, c.data('n1'), 'key20000', 'flip'], check=True)
+
+            c.start('n1')
+            wait_for('the node to stop', lambda: c.run(*words)[0] and c.processes['n1'].poll(), PATIENCE)
+            contains(c.log('n1'), 'a stored record does not match its checksum')
+            contains(succeeds(run_kvd(c, '--salvage', c.data('n1'), c.path('out'))), 'damaged records:        1')
+
+
+TESTS = [
+    every_reader_sees_the_full_values,
+    a_quota_counts_the_full_size,
+    an_encrypted_store_compresses_only_if_asked,
+    deleting_compressed_values_frees_their_space,
+    a_damaged_row_stops_the_node_like_any_other,
+]
+
+if __name__ == '__main__':
+    sys.exit(run_tests(TESTS, *sys.argv[1:4]))
