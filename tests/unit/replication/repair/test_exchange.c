@@ -293,7 +293,7 @@ static void a_scrub_counts_its_partitions_down(void **state)
 	ask_repair(c, 2, /* run= */ false, /* scrub= */ true);
 	for (int i = 0; i < 10 && stats_of(c, 2).scrub_left == 0; i++)
 		pass(c, TICK_US);
-	for (uint32_t left = c->map.partitions - 1; left > 0; left--) {
+	for (uint32_t left = c->map.partitions; left > 0; left--) {
 		assert_int_equal(stats_of(c, 2).scrub_left, left);
 		for (int i = 0; i < 100 && stats_of(c, 2).scrub_left == left; i++)
 			pass(c, TICK_US);
