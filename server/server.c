@@ -36,6 +36,7 @@
 #include "server/status/exporter.h"
 #include "server/status/insight.h"
 #include "server/status/overview.h"
+#include "server/sys/crash_streak.h"
 #include "server/sys/files.h"
 #include "server/sys/release.h"
 #include "storage/keyspace.h"
@@ -329,6 +330,7 @@ static enum kv_status open_steps(struct server *s, bool moved, struct error *err
 		join_spend_permit(s->config);
 		map_log_changed(&s->map_log, &s->map);
 		settings_take_map(&s->settings, &s->map.settings);
+		settings_take_member(&s->settings, &s->map, &s->identity.node);
 	}
 	lives_init(&s->lives);
 	status = lives_load(&s->lives, s->store, err);
@@ -483,6 +485,7 @@ static void warn_if_unlisted(const struct server *s)
 
 void server_start(struct server *s, bool form)
 {
+	s->crash_streak = crash_streak_begin(s->config->node_data_dir);
 	start_redis(s);
 	/* The loop is nobody's yet: the first shard's thread begins with the doors open. */
 	doors_listen(s);
@@ -591,9 +594,14 @@ int server_run(struct server *s)
 	int signal_fd = signalfd(-1, &signals, SFD_NONBLOCK | SFD_CLOEXEC);
 	KV_ASSERT(signal_fd >= 0);
 	notify_init(&s->notify, s->shard_count);
-	bool signalled = false;
+	bool signalled = false, settled = false;
 	while (!signalled && !atomic_load(&s->failed) && !atomic_load(&s->retired)) {
 		tell_if_ready(s);
+		if (!settled && clock_mono_us() > s->started_us + CRASH_STREAK_US) {
+			settled = true;
+			s->crash_streak = 0;
+			crash_streak_end(s->config->node_data_dir);
+		}
 		usec_t until_us = s->notify.ready ? USEC_NEVER : clock_mono_us() + SHARD_PUBLISH_US;
 		usec_t tls_us = watch_tls(s);
 		until_us = MIN(until_us, tls_us);
@@ -601,8 +609,10 @@ int server_run(struct server *s)
 		signalled = wait_for_signal(s, signal_fd, MIN(until_us, upkeep_us));
 	}
 	notify_stopping(&s->notify, settings_drain_us(&s->settings));
-	if (!atomic_load(&s->failed))
+	if (!atomic_load(&s->failed)) {
 		drain(s, signal_fd);
+		crash_streak_end(s->config->node_data_dir);
+	}
 	close(signal_fd);
 	notify_release(&s->notify);
 	return !atomic_load(&s->failed) ? 0 : atomic_load(&s->refused) ? SERVER_REFUSED : SERVER_FAILED;

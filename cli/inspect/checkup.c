@@ -8,8 +8,10 @@
 #include "base/hlc.h"
 #include "cli/cluster/background.h"
 #include "cli/cluster/change.h"
+#include "cli/cluster/cluster_time.h"
 #include "cli/cluster/each_node.h"
 #include "cli/text/text.h"
+#include "health/first_start.h"
 
 enum { BETWEEN_LOOKS_MS = 1000 };
 
@@ -82,6 +84,9 @@ static void fill_settings(struct checkup_node *asked, bool users_enabled, struct
 		n->deletes_keep_ms = number;
 	const char *keep_pages = setting(asked, "deletes.keep_pages");
 	n->keeps_pages = keep_pages && strcmp(keep_pages, "true") == 0;
+	const char *password = setting(asked, first_start_about(FIRST_START_PASSWORD)->name);
+	if (password && *password && !users_enabled)
+		n->ignored_settings |= 1u << FIRST_START_PASSWORD;
 	n->test_settings = buf_cstr(&asked->test_settings);
 	n->waiting_settings = buf_cstr(&asked->waiting_settings);
 }
@@ -143,11 +148,13 @@ static void fill_status(const struct checkup *c, size_t i, const struct kv_node_
 	n->write_slowed = survey_counter(answer, "store_write_slowed") != 0;
 	n->compaction_backlog = survey_counter(answer, "compaction_backlog_bytes");
 	n->config_refused = survey_counter(answer, "config_refused") != 0;
+	n->ignored_settings |= survey_counter(answer, "settings_ignored");
 	n->encrypted = survey_counter(answer, "encrypted") != 0;
 	n->met_foreign = survey_counter(answer, "foreign_cluster") != 0;
 	n->encrypts = health->encrypts;
 	n->stores_plain = health->stores_plain;
 	n->certificate_left_s = survey_counter(answer, "certificate_left_s");
+	n->certificate_lifetime_s = survey_counter(answer, "certificate_lifetime_s");
 	n->lacks_script_program = survey_counter(answer, "script_program_missing") != 0;
 	n->open_files_max = survey_counter(answer, "open_files_max");
 	n->connections = survey_counter(answer, "connections");
@@ -197,9 +204,14 @@ static void fill_limits(const struct kv_node_status *before, const struct kv_nod
 
 	n->client_certificate.client = survey_counter(answer, "client_certificate_id");
 	n->client_certificate.left_s = survey_counter(answer, "client_certificate_left_s");
+	if (survey_has_counter(answer, "client_overdue_id")) { /* such a node allows for short-lived certificates */
+		n->client_certificate.client = survey_counter(answer, "client_overdue_id");
+		n->client_certificate.left_s = survey_counter(answer, "client_overdue_left_s");
+	}
 	n->old_password.client = survey_counter(answer, "client_password_id");
 	n->old_password.left_s = survey_counter(answer, "client_password_left_s");
 
+	n->crash_streak = survey_counter(answer, "crash_streak");
 	n->restart_obstacle = survey_counter(answer, "restart_obstacle");
 	n->throttled = growth(before, answer, "throttled_user") + growth(before, answer, "throttled_bucket");
 	n->audit_failed = survey_counter(answer, "audit_failed");
@@ -359,7 +371,7 @@ static void list_bucket(struct buf *list, const struct kv_catalog *catalog, uint
 /** Nodes only count the held writes that did not land, so the conflict ledger has to say where they belong. */
 static void find_lost_buckets(struct ctl *ctl, struct checkup *c)
 {
-	uint64_t lost = 0, keep_ms = UINT64_MAX, now_ms = clock_wall_us() / USEC_PER_MSEC;
+	uint64_t lost = 0, keep_ms = UINT64_MAX;
 	for (const struct doctor_node *n = c->survey.nodes; n < c->survey.nodes + c->survey.node_count; n++) {
 		lost += n->held_dropped + n->held_conflicts + n->held_losers;
 		keep_ms = n->held_dropped > 0 ? MIN(keep_ms, n->deletes_keep_ms) : keep_ms;
@@ -372,6 +384,7 @@ static void find_lost_buckets(struct ctl *ctl, struct checkup *c)
 	options.timeout_ms = ctl_timeout_ms(ctl);
 	if (lost == 0 || kv_ledger_open(ctl->client, &options, &ledger, NULL) != KV_OK)
 		return;
+	uint64_t now_ms = cluster_time_now_ms(&(struct cluster_time){0}, ctl);
 	for (enum kv_status status; (status = kv_ledger_next(ledger, &entry, NULL)) != KV_NOT_FOUND;) {
 		if (status == KV_OK && entry.cause == KV_LEDGER_BASE_CHANGED)
 			list_bucket(&c->conflict_buckets, catalog, kv_ledger_bucket(ledger));

@@ -87,14 +87,17 @@ struct doctor_node {
 	bool keeps_pages;             /* deletes.keep_pages */
 	const char *test_settings;    /* those of section test that are set */
 	bool config_refused;          /* its file has a mistake since it was read last */
+	uint64_t ignored_settings;    /* bits of health/first_start.h */
 	const char *waiting_settings; /* those that the file has changed and a restart is needed for */
 
-	bool encrypts, stores_plain; /* its data at rest; neither: not known */
-	bool encrypted;              /* it has TLS */
-	uint64_t certificate_left_s; /* with encrypted */
+	bool encrypts, stores_plain;     /* its data at rest; neither: not known */
+	bool encrypted;                  /* it has TLS */
+	uint64_t certificate_left_s;     /* with encrypted */
+	uint64_t certificate_lifetime_s; /* 0: not known */
 
 	struct doctor_credential client_certificate, old_password;
 	struct capacity capacities[CAPACITY_COUNT]; /* those near their limit */
+	uint64_t crash_streak;                      /* short runs in a row that ended in a crash */
 	uint64_t restart_obstacle;                  /* health/restart.h */
 	uint64_t throttled;                         /* requests since the first look */
 	uint64_t audit_failed, watch_resyncs;       /* since it started */

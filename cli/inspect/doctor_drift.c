@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Configuration drift: settings in which nodes differ although nothing about their machines explains it. */
+/* Configuration drift: settings in which nodes differ from the cluster map, or from each other although their machines do not explain it. */
 #include <kv/admin.h>
 
 #include "cli/cluster/own_setting.h"
 #include "cli/inspect/doctor_rules.h"
+#include "health/first_start.h"
 
 static bool begins(const char *name, const char *prefix) { return strncmp(name, prefix, strlen(prefix)) == 0; }
 
@@ -114,6 +115,28 @@ void check_drift(const struct doctor_survey *s, const struct rule *rule, struct 
 			const struct kv_setting *one = &n->settings->settings[i];
 			if (is_compared(one) && is_first(s, n, one->name, NULL) && has_drifted(s, one))
 				describe(s, one->name, doctor_find(d, rule, "cluster"));
+		}
+	}
+}
+
+void check_ignored_settings(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		for (enum first_start_key key = 0; key < FIRST_START_COUNT; key++) {
+			if ((n->ignored_settings >> key & 1) == 0)
+				continue;
+
+			const struct first_start_about *about = first_start_about(key);
+			struct doctor_finding *f = doctor_find(d, rule, n->name);
+			buf_printf(&f->what, "the cluster ignores %s in the configuration of %s", about->name,
+				   n->name);
+			buf_append_str(&f->next, about->action);
+
+			/* The operator counts on surviving the loss of a zone, and placement knows of none. */
+			const struct kv_setting *in_force = find(n, about->name);
+			if (key == FIRST_START_ZONE && in_force && !*in_force->value)
+				f->severity = DOCTOR_WARNING;
 		}
 	}
 }

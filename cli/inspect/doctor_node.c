@@ -19,6 +19,7 @@ enum {
 	CERTIFICATE_WARNING_S = 30 * 86400,
 	CERTIFICATE_CRITICAL_S = 7 * 86400,
 	CONNECTIONS_WARNING_PCT = 90,
+	CRASH_LOOP_LENGTH = 5,
 };
 
 /* ---- Nodes ---- */
@@ -105,6 +106,20 @@ void check_down(const struct doctor_survey *s, const struct rule *rule, struct d
 			buf_printf(&f->next, "kvctl node remove %s --gone, then kvctl cluster commit", n->name);
 		else
 			buf_printf(&f->next, "kvctl node replace %s ADDRESS", n->name);
+	}
+}
+
+void check_crash_loop(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (n->crash_streak < CRASH_LOOP_LENGTH)
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what, "%s has crashed %ju times in a row, each time soon after its start", n->name,
+			   (uintmax_t)n->crash_streak);
+		buf_append_str(&f->next,
+			       "read its log, and look for the OOM killer in the kernel's log (journalctl -k)");
 	}
 }
 
@@ -384,6 +399,9 @@ void check_certificate(const struct doctor_survey *s, const struct rule *rule, s
 	EACH_ANSWERING(n, s)
 	{
 		if (!n->encrypted || n->certificate_left_s >= CERTIFICATE_WARNING_S)
+			continue;
+		if (n->certificate_lifetime_s != 0 &&
+		    n->certificate_left_s > n->certificate_lifetime_s / CERTIFICATE_LAST_PART)
 			continue;
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
 		buf_printf(&f->what, "%s's certificate ", n->name);

@@ -25,9 +25,9 @@ struct doctor_finding *doctor_find(struct doctor *d, const struct rule *rule, co
 		if (node->answers)
 
 /* cli/inspect/doctor_node.c */
-doctor_check check_majority, check_down, check_reach, check_ready, check_links, check_foreign, check_versions,
-	check_clocks, check_cpu, check_link_speed, check_disk_speed, check_compactions, check_damage,
-	check_insecure, check_encryption, check_certificate, check_keep, check_test_settings,
+doctor_check check_majority, check_down, check_crash_loop, check_reach, check_ready, check_links, check_foreign,
+	check_versions, check_clocks, check_cpu, check_link_speed, check_disk_speed, check_compactions,
+	check_damage, check_insecure, check_encryption, check_certificate, check_keep, check_test_settings,
 	check_waiting_settings, check_config, check_files, check_script_program, check_connections,
 	check_background, check_background_wait, check_cache;
 
@@ -42,6 +42,6 @@ doctor_check check_room, check_compaction, check_quotas, check_capacities, check
 	check_old_password, check_restart, check_audit, check_rates, check_watch_history;
 
 /* cli/inspect/doctor_drift.c */
-doctor_check check_drift;
+doctor_check check_drift, check_ignored_settings;
 
 #endif

@@ -89,14 +89,15 @@ struct server {
 	struct notify notify;                                 /* private to server_run */
 	struct upkeep upkeep;                                 /* of server_run */
 	const char *tls_paths[3];
-	struct file_watch tls_watch;  /* of those; private to server_run */
-	usec_t tls_look_us;           /* the same */
-	int wake_fd;                  /* of server_run: a shard went quiet, or failed */
-	_Atomic bool failed, refused; /* refused: failed because of its identity or version */
-	_Atomic bool retired;         /* left the cluster, as it was told to */
-	_Atomic bool draining;        /* on its way down */
-	_Atomic bool offer_was_wrong; /* see replication/peers/one_read.h */
-	_Atomic usec_t map_old_us;    /* since when a peer has had a newer map; 0: none has */
+	struct file_watch tls_watch;   /* of those; private to server_run */
+	usec_t tls_look_us;            /* the same */
+	int wake_fd;                   /* of server_run: a shard went quiet, or failed */
+	_Atomic bool failed, refused;  /* refused: failed because of its identity or version */
+	_Atomic bool retired;          /* left the cluster, as it was told to */
+	_Atomic bool draining;         /* on its way down */
+	_Atomic uint64_t crash_streak; /* see server/sys/crash_streak.h */
+	_Atomic bool offer_was_wrong;  /* see replication/peers/one_read.h */
+	_Atomic usec_t map_old_us;     /* since when a peer has had a newer map; 0: none has */
 	bool running;
 };
 

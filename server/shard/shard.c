@@ -230,7 +230,8 @@ static void publish_quotas(struct shard *s)
 			continue;
 
 		struct shard_quota quota = {.used = quota_used(s->node.core, bucket->number),
-					    .limit = bucket->policy.quota_bytes};
+					    .limit = bucket->policy.quota_bytes,
+					    .number = bucket->number};
 		KV_ASSERT(bucket->name.size < sizeof quota.bucket);
 		memcpy(quota.bucket, bucket->name.data, bucket->name.size);
 		buf_append(&quotas, &quota, sizeof quota);
@@ -546,6 +547,7 @@ static void run_map(struct loop_item *item, bool live)
 				join_spend_permit(s->server->config);
 			map_log_changed(&s->server->map_log, &map);
 			settings_take_map(&s->server->settings, &map.settings);
+			settings_take_member(&s->server->settings, &map, &s->server->identity.node);
 			shard_tell(s, SHARD_MAP, buf_slice(&order->bytes));
 		}
 		rehash_take_level(s->server, map.feature_level);

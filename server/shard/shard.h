@@ -44,6 +44,7 @@ struct shard_status {
 /** A bucket with a quota. */
 struct shard_quota {
 	uint64_t used, limit; /* bytes in the whole cluster */
+	uint32_t number;
 	char bucket[NAME_SIZE_MAX + 1];
 };
 

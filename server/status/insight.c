@@ -79,7 +79,8 @@ static struct metrics_view look(struct insight *i)
 {
 	refresh(i);
 	trend_recent(&i->trend, &i->model, i->recent_us);
-	return (struct metrics_view){.now = &i->model, .recent_us = i->recent_us};
+	return (struct metrics_view){
+		.now = &i->model, .recent_us = i->recent_us, .hides_names = !http_gate_shows_details(i->client)};
 }
 
 static void get_metrics(struct insight *i, struct http_answer *answer)

@@ -77,6 +77,7 @@ void metric_flags(const struct metric *m, const struct metrics_view *view, struc
 		     {"writes_stalled", s->numbers.writes_stalled != 0},
 		     {"map_old", s->map_old},
 		     {"restart_blocked", s->numbers.restart_obstacle != 0},
+		     {"settings_ignored", s->numbers.settings_ignored != 0},
 		     {"config_refused", s->numbers.config_refused != 0}};
 	for (size_t i = 0; i < ARRAY_SIZE(flags); i++) {
 		put_head(m, "state", slice_str(flags[i].name), out);
@@ -88,6 +89,11 @@ void metric_certificate(const struct metric *m, const struct metrics_view *view,
 {
 	if (view->now->numbers.encrypted)
 		put_one(m, view->now->numbers.certificate_left_s, out);
+}
+
+void metric_certificate_lifetime(const struct metric *m, const struct metrics_view *view, struct buf *out)
+{
+	put_one(m, view->now->numbers.certificate_lifetime_s, out);
 }
 
 void metric_mark_age(const struct metric *m, const struct metrics_view *view, struct buf *out)
@@ -164,6 +170,11 @@ void metric_client_certificate(const struct metric *m, const struct metrics_view
 		put_one(m, view->now->numbers.client_certificate_left_s, out);
 }
 
+void metric_client_overdue(const struct metric *m, const struct metrics_view *view, struct buf *out)
+{
+	put_one(m, view->now->numbers.client_overdue_id != 0, out);
+}
+
 void metric_client_password(const struct metric *m, const struct metrics_view *view, struct buf *out)
 {
 	if (view->now->numbers.client_password_id != 0)
@@ -190,10 +201,19 @@ void metric_capacity_max(const struct metric *m, const struct metrics_view *view
 	}
 }
 
+/** With a number in place of the name, the alert on quotas still works. */
+static void put_bucket_head(const struct metric *m, const struct metrics_view *view,
+			    const struct shard_quota *quota, struct buf *out)
+{
+	char number[sizeof "4294967295"];
+	snprintf(number, sizeof number, "%u", quota->number);
+	put_head(m, "bucket", slice_str(view->hides_names ? number : quota->bucket), out);
+}
+
 void metric_bucket_used(const struct metric *m, const struct metrics_view *view, struct buf *out)
 {
 	for (size_t i = 0; i < view->now->quota_count; i++) {
-		put_head(m, "bucket", slice_str(view->now->quotas[i].bucket), out);
+		put_bucket_head(m, view, &view->now->quotas[i], out);
 		put_u64(view->now->quotas[i].used, out);
 	}
 }
@@ -201,7 +221,7 @@ void metric_bucket_used(const struct metric *m, const struct metrics_view *view,
 void metric_bucket_quota(const struct metric *m, const struct metrics_view *view, struct buf *out)
 {
 	for (size_t i = 0; i < view->now->quota_count; i++) {
-		put_head(m, "bucket", slice_str(view->now->quotas[i].bucket), out);
+		put_bucket_head(m, view, &view->now->quotas[i], out);
 		put_u64(view->now->quotas[i].limit, out);
 	}
 }

@@ -54,6 +54,7 @@ static void fill_numbers(const struct server *server, struct status_numbers *n)
 	n->open_files_max = server->open_files_max;
 	n->script_program_missing = !config_redis_is_off(server->config) && !script_process_has_program();
 	n->config_refused = atomic_load(&server->settings.refused);
+	n->settings_ignored = atomic_load(&server->settings.ignored);
 	n->encrypted = server->tls != NULL;
 	n->encrypted_at_rest = store_rocks_is_encrypted(server->store);
 	n->insecure = server->config->insecure && !config_is_encrypted(server->config);
@@ -61,7 +62,9 @@ static void fill_numbers(const struct server *server, struct status_numbers *n)
 	n->foreign_cluster = foreign_us != 0 && clock_mono_us() < foreign_us + STATUS_FOREIGN_US;
 	n->log_lines_dropped = log_queue_dropped();
 	n->wall_clock_ms = clock_wall_us() / USEC_PER_MSEC;
-	uint64_t ends_s = server->tls ? tls_expires(server->tls) : 0, now_s = n->wall_clock_ms / 1000;
+	struct tls_validity validity = server->tls ? tls_own_validity(server->tls) : (struct tls_validity){0};
+	n->certificate_lifetime_s = validity.lifetime_s;
+	uint64_t ends_s = validity.ends_s, now_s = n->wall_clock_ms / 1000;
 	n->certificate_left_s = ends_s > now_s ? ends_s - now_s : 0;
 	n->disk_size_bytes = atomic_load(&commit->disk_bytes);
 	n->disk_free_bytes = stats_get(&commit->free_bytes);
@@ -120,6 +123,7 @@ static void merge_peer(struct core_stats *into, uint32_t at, const struct core_s
 	into->peer_hints_elsewhere[at] += from->peer_hints_elsewhere[from_at];
 	into->peer_building[at] |= from->peer_building[from_at];
 	into->peer_unsure[at] |= from->peer_unsure[from_at];
+	into->peer_has_bad_link[at] |= from->peer_has_bad_link[from_at];
 	into->peer_epochs[at] = MAX(into->peer_epochs[at], from->peer_epochs[from_at]);
 	for (unsigned work = 0; work < REPLICA_WORK_COUNT; work++) {
 		into->peer_took[at][work].count += from->peer_took[from_at][work].count;
@@ -197,6 +201,7 @@ static void fill_limits(const struct server *server, const struct client_ends *e
 		s->capacities[kind] = capacity_usage_get(&upkeep->outlook, kind);
 
 	struct status_numbers *n = &s->numbers;
+	n->crash_streak = atomic_load(&server->crash_streak);
 	n->restart_obstacle = atomic_load(&upkeep->restart.obstacle);
 	n->disk_reserve_bytes = stats_get(&commit_stats(server->commit)->reserve);
 	n->disk_backup_bytes = stats_get(&upkeep->brake.backups.own_size);
@@ -206,6 +211,9 @@ static void fill_limits(const struct server *server, const struct client_ends *e
 	uint64_t now_s = clock_wall_us() / USEC_PER_SEC;
 	n->client_certificate_id = ends->certificate.client;
 	n->client_certificate_left_s = ends->certificate.at_s - MIN(ends->certificate.at_s, now_s);
+	struct client_end overdue = ends->renewal.at_s <= now_s ? ends->renewal : (struct client_end){0};
+	n->client_overdue_id = overdue.client;
+	n->client_overdue_left_s = overdue.expires_s - MIN(overdue.expires_s, now_s);
 	n->client_password_id = ends->password.client;
 	n->client_password_left_s = ends->password.at_s - MIN(ends->password.at_s, now_s);
 }
@@ -223,6 +231,7 @@ void status_collect_counts(struct server *server, struct status *ret)
 		shard_status_copy(server->shards[i], &one);
 		merge_core(&ret->core, &one.core);
 		client_end_keep_first(&ends.certificate, one.client_ends.certificate);
+		client_end_keep_first(&ends.renewal, one.client_ends.renewal);
 		client_end_keep_first(&ends.password, one.client_ends.password);
 		ret->ready = ret->ready && one.ready;
 		ret->stranded = ret->stranded ? ret->stranded : one.stranded;
@@ -375,6 +384,9 @@ void status_collect(struct server *server, struct arena *arena, struct status *r
 	status_collect_counts(server, ret);
 	fill_measured(server, ret);
 	ret->map = shard_map_copy(server->shards[0], arena);
+	const struct map_node *self = status_node(ret, ret->index);
+	if (self)
+		ret->zone = self->zone; /* placement ignores a later change of node.zone */
 	fill_quotas(server, &bytes, arena, ret);
 	fill_work(server, &bytes, arena, ret);
 	pages_copy(&server->pages, arena, ret->pages);

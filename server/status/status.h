@@ -30,6 +30,7 @@ enum { STATUS_PEER_UP = 1, STATUS_PEER_SUSPECT, STATUS_PEER_DOWN, STATUS_PEER_MY
 	X(open_files_max)                                                                                          \
 	X(script_program_missing) /* 0 or 1: the Redis port is on, and cannot run scripts */                       \
 	X(config_refused)         /* 0 or 1: the file is no good, and all stays as it was */                       \
+	X(settings_ignored)       /* health/first_start.h */                                                       \
 	X(insecure)               /* 0 or 1 */                                                                     \
 	X(starting)               /* 0 or 1: it does not count in its quorums yet */                               \
 	X(writes_stalled)         /* 0 or 1: one commit has taken STATUS_STALLED_US so far */                      \
@@ -37,10 +38,14 @@ enum { STATUS_PEER_UP = 1, STATUS_PEER_SUSPECT, STATUS_PEER_DOWN, STATUS_PEER_MY
 	X(encrypted_at_rest)      /* 0 or 1 */                                                                     \
 	X(encrypted)              /* 0 or 1: it has TLS */                                                         \
 	X(certificate_left_s)     /* until it ends; 0 without one */                                               \
-	X(client_certificate_id)  /* of the client whose certificate ends first; 0: none has one */                \
+	X(certificate_lifetime_s)                                                                                  \
+	X(client_certificate_id) /* of the client whose certificate ends first; 0: none has one */                 \
 	X(client_certificate_left_s)                                                                               \
+	X(client_overdue_id) /* the same for a certificate whose renewal is overdue */                             \
+	X(client_overdue_left_s)                                                                                   \
 	X(client_password_id) /* the same for a replaced password */                                               \
 	X(client_password_left_s)                                                                                  \
+	X(crash_streak)     /* server/sys/crash_streak.h */                                                        \
 	X(restart_obstacle) /* health/restart.h */                                                                 \
 	X(foreign_cluster)  /* 0 or 1: it has met a node of another cluster within STATUS_FOREIGN_US */            \
 	X(log_lines_dropped)                                                                                       \

@@ -40,6 +40,7 @@ static void fill_nodes(struct status *s)
 			.partitions_dirty = peer->partitions_dirty,
 			.seen_down_by = silent && peer->link_bad,
 			.unreached_by = peer->link_bad,
+			.has_bad_link = peer->link_bad || s->core.peer_has_bad_link[i],
 			.cut_off = silent,
 			.disk_slow = peer->degraded,
 			.disk_low = peer->disk_low,
@@ -56,6 +57,8 @@ static void fill_nodes(struct status *s)
 	for (uint32_t i = 0; s->map && i < s->map->voter_count; i++)
 		s->nodes[s->map->voters[i]].voter = true;
 	if (s->index != NODE_NONE) { /* of the others only they know */
+		for (uint32_t i = 0; i < s->core.peer_count; i++)
+			s->nodes[s->index].has_bad_link |= s->core.peers[i].link_bad;
 		s->nodes[s->index].insecure = s->numbers.insecure != 0;
 		s->nodes[s->index].clock_wait_ms = s->numbers.clock_wait_ms;
 		s->nodes[s->index].held_writes = s->core.held_writes;

@@ -287,6 +287,26 @@ tests:
       - {eval_time: 80m, alertname: KvdClientPasswordEnds, exp_alerts: []}
       - {eval_time: 80m, alertname: KvdCannotRestart, exp_alerts: []}
       - {eval_time: 80m, alertname: KvdRestoreIncomplete, exp_alerts: []}
+  - name: short-lived certificates that are renewed in time on a, and not on b, which also keeps crashing
+    interval: 1m
+    input_series:
+      - {series: 'kvd_certificate_lifetime_seconds{job="kvd",instance="a"}', values: '86400x20'}
+      - {series: 'kvd_certificate_lifetime_seconds{job="kvd",instance="b"}', values: '86400x20'}
+      - {series: 'kvd_certificate_remaining_seconds{job="kvd",instance="a"}', values: '30000x20'}
+      - {series: 'kvd_certificate_remaining_seconds{job="kvd",instance="b"}', values: '9000x20'}
+      - {series: 'kvd_client_certificate_remaining_seconds{job="kvd",instance="a"}', values: '9000x20'}
+      - {series: 'kvd_client_certificate_remaining_seconds{job="kvd",instance="b"}', values: '9000x20'}
+      - {series: 'kvd_client_certificate_overdue{job="kvd",instance="a"}', values: '0x20'}
+      - {series: 'kvd_client_certificate_overdue{job="kvd",instance="b"}', values: '1x20'}
+      - {series: 'kvd_consecutive_crashes{job="kvd",instance="a"}', values: '1x20'}
+      - {series: 'kvd_consecutive_crashes{job="kvd",instance="b"}', values: '5x20'}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="KvdCertificateEnds",instance="b"}', value: 1}
+          - {labels: '{alertname="KvdClientCertificateEnds",instance="b"}', value: 1}
+          - {labels: '{alertname="KvdCrashLoop",instance="b"}', value: 1}
   - name: everything is about to run out
     interval: 1m
     input_series:

@@ -49,8 +49,9 @@ def a_quota_is_reported_before_it_is_reached(c):
     c.must('bucket', 'create', 'carts', '--quota', '100KiB')
     wait_for('a write', lambda: c.run('put', 'k', 'x' * 95000, '--bucket', 'carts')[0] == 0, PATIENCE)
     contains(found(c, 'bucket.quota'), 'bucket carts holds')
-    wait_for('the metric', lambda: metric(c, 'kvd_bucket_used_bytes{bucket="carts"}') == 95001, PATIENCE)
-    equal(metric(c, 'kvd_bucket_quota_bytes{bucket="carts"}'), 102400)
+    label = '{bucket="%d"}' % next(row['number'] for row in c.json('bucket', 'ls') if row['name'] == 'carts')
+    wait_for('the metric', lambda: metric(c, 'kvd_bucket_used_bytes' + label) == 95001, PATIENCE)
+    equal(metric(c, 'kvd_bucket_quota_bytes' + label), 102400)
     c.must('bucket', 'set', 'carts', '--quota', '1MiB')
     wait_for('no finding', lambda: not finding(c, 'bucket.quota'), PATIENCE)
 

@@ -149,7 +149,9 @@ groups:
           summary: 'the clocks of {{ $labels.instance }} and {{ $labels.peer }} differ by {{ $value | humanizeDuration }}'
           description: A node whose clock disagrees with the majority refuses to coordinate writes. Fix its time synchronization (NTP).
       - alert: KvdCertificateEnds
-        expr: kvd_certificate_remaining_seconds < 14 * 86400
+        expr: >-
+          kvd_certificate_remaining_seconds < 14 * 86400
+          unless kvd_certificate_remaining_seconds > kvd_certificate_lifetime_seconds / 5
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -274,7 +276,9 @@ groups:
           summary: '{{ $labels.instance }} cannot write its audit log'
           description: Check the free space and the permissions of audit.dir.
       - alert: KvdClientCertificateEnds
-        expr: min_over_time(kvd_client_certificate_remaining_seconds[15m]) < 14 * 86400
+        expr: >-
+          min_over_time(kvd_client_certificate_remaining_seconds[15m]) < 14 * 86400
+          unless max_over_time(kvd_client_certificate_overdue[15m]) == 0
         labels: {severity: warning}
         annotations:
           summary: 'the certificate of a client of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
@@ -286,6 +290,12 @@ groups:
         annotations:
           summary: 'a client of {{ $labels.instance }} uses a replaced password that expires in {{ $value | humanizeDuration }}'
           description: kvctl doctor names it. Give it the new password.
+      - alert: KvdCrashLoop
+        expr: max_over_time(kvd_consecutive_crashes[5m]) >= 5
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has crashed {{ $value }} times in a row'
+          description: Read its log, and look for the OOM killer in the kernel's log.
       - alert: KvdCannotRestart
         expr: kvd_state{state="restart_blocked"} == 1
         for: 5m
