@@ -5,6 +5,7 @@
 #include "replication/index/due.h"
 #include "replication/op/op.h"
 #include "replication/peers/detector.h"
+#include "replication/replica/replica.h"
 #include "replication/tree/tree.h"
 
 /** The times of a partition's rows that have yet to be read, both included. There are none if the first is DUE_NEVER. */
@@ -97,9 +98,8 @@ static bool is_my_turn(const struct node_core *core, uint16_t partition)
 
 /* ---- the keys ---- */
 
-static void on_lapsed_read(struct node_core *core, const struct op *op, bool complete)
+static void end_read(struct lapsed_key *k, bool complete)
 {
-	struct lapsed_key *k = op->task.owner;
 	KV_ASSERT(k->lapsed->reads > 0);
 	k->lapsed->reads--;
 
@@ -109,25 +109,42 @@ static void on_lapsed_read(struct node_core *core, const struct op *op, bool com
 	free(k);
 }
 
+static void on_lapsed_read(struct node_core *core, const struct op *op, bool complete)
+{
+	end_read(op->task.owner, complete);
+}
+
+static bool needs_tombstone(struct node_core *core, const struct disk_key *key)
+{
+	/* It expired before its bucket was watched, and a tombstone would make an event of that. */
+	if (journal_find(core, key->bucket))
+		return false;
+
+	if (core_is_dropped(core, key->bucket))
+		return false;
+
+	/* A key that was written since its row was read is usually in memory. A ballot would only compete with its clients. */
+	struct record rec;
+	if (replica_recall(core, key->bucket, key->key, /* want_value= */ false, &rec))
+		return !rec.tombstone && record_expired(&rec, core_clock(core));
+
+	return true;
+}
+
 static void start_reads(struct node_core *core, struct lazy_tombstones *l)
 {
 	for (uint32_t i = 0; i < LAPSED_READS_MAX && l->reads < LAPSED_WINDOW && !ilist_is_empty(&l->waiting);
 	     i++) {
-		struct lapsed_key *k = container_of(ilist_first(&l->waiting), struct lapsed_key, link);
-
-		/* It expired before its bucket was watched, and a tombstone would make an event of that. */
-		if (journal_find(core, k->key.bucket)) {
-			ilist_remove(&k->link);
+		struct lapsed_key *k = container_of(ilist_pop_front(&l->waiting), struct lapsed_key, link);
+		if (!needs_tombstone(core, &k->key)) {
 			free(k);
 			continue;
 		}
 
-		if (!op_stabilize(core, k->key.bucket, k->key.key, /* every= */ false, on_lapsed_read, k))
-			return;
-
-		ilist_remove(&k->link);
 		ilist_push_back(&l->reading, &k->link);
 		l->reads++;
+		if (!op_expire(core, k->key.bucket, k->key.key, on_lapsed_read, k))
+			end_read(k, /* complete= */ false);
 	}
 }
 

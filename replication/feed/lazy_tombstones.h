@@ -6,7 +6,7 @@
  * the expired keys of a rate limiter would stall it. But a tombstone costs a ballot and frees no space, and many of these keys are soon written again.
  *
  * So this is a trickle. A partition's first replica follows its PURGE rows (index/due.h) at a distance of LAPSED_AGE_MS, and reads the keys
- * of the postponed ones strongly, LAPSED_READS_MAX in a tick. It pauses while clients keep the core busy or a replica is down. What it has not
+ * of the postponed ones by a ballot (op_expire), LAPSED_READS_MAX in a tick. It pauses while clients keep the core busy or a replica is down. What it has not
  * reached after half of deletes.keep is left to the purge, which a tombstone would put off. A read that fails is repeated in a later pass.
  * The core owns all memory.
  */
