@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reads the instructions and system calls of programs in lockstep from callgrind's profiles.
 
-System calls are counted as calls of their wrappers in glibc. The kernel's view would include those of the scheduler in
-cost/turns.c, and lack those that cost/preload.c replaces, such as fsync.
+System calls are counted as calls of their wrappers in glibc. The kernel's view would include those of the
+scheduler in cost/turns.c, and lack those that cost/preload.c replaces, such as fsync.
 """
 
 import collections
@@ -16,8 +16,8 @@ PRELOAD = 'lockstep.so'
 COST = re.compile(r'[-+*\d]\S* (\d+)')  # a position and its instructions
 DECORATION = re.compile(r'^_+(GI_+)?(libc_)?|(64)?(_nocancel)?(@.*)?$')  # of glibc's names
 
-NAMED_OTHERWISE = {'send', 'recv', 'fstatat', 'open', 'poll', 'epoll_wait', 'sigaction', 'pthread_sigmask', 'usleep',
-                   'posix_fadvise', 'posix_fallocate', 'syscall'}
+NAMED_OTHERWISE = {'send', 'recv', 'fstatat', 'open', 'poll', 'epoll_wait', 'sigaction', 'pthread_sigmask',
+                   'usleep', 'posix_fadvise', 'posix_fallocate', 'syscall'}
 WITHOUT_KERNEL = {'clock_gettime', 'gettimeofday', 'time', 'getcpu'}
 
 

@@ -105,12 +105,13 @@ def parse() -> argparse.Namespace:
     parser.add_argument('build', type=Path, help=f'a build directory with {", ".join(PROGRAMS)}')
     parser.add_argument('--etcd', metavar='PROGRAM', help='by default from PATH, or where scripts/bench unpacks it')
     parser.add_argument('--faults', nargs='+', choices=FAULTS, default=list(FAULTS))
-    parser.add_argument('--sides', nargs='+', choices=SIDES, default=SIDES, help="kvd, or etcd's member with the fault")
+    parser.add_argument('--sides', nargs='+', choices=SIDES, default=SIDES, help="kvd, or etcd's troubled member")
     parser.add_argument('--save', action='store_true', help='rewrites the benchmark page, its plot and the README')
     parser.add_argument('--inside', help=argparse.SUPPRESS)
     arguments = parser.parse_args()
     arguments.build = arguments.build.resolve()
-    arguments.etcd = Path(arguments.etcd or shutil.which('etcd') or arguments.build / 'peers/usr/bin/etcd').resolve()
+    unpacked = arguments.build / 'peers/usr/bin/etcd'
+    arguments.etcd = Path(arguments.etcd or shutil.which('etcd') or unpacked).resolve()
 
     if os.geteuid() != 0 or not shutil.which('ip') or not shutil.which('nft'):
         parser.error('it makes network namespaces; run it as root, with iproute2 and nftables installed')

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Three nodes of kvd or etcd, each on a machine of disruption_network.py, with their files in the working directory."""
+"""Three nodes of kvd or etcd on machines of disruption_network.py, with their files in the working directory."""
 
 import abc
 import contextlib
@@ -120,7 +120,8 @@ class Kvd(Cluster):
     def plan(self) -> tuple[Machine, Loads]:
         victim = self.machines[-1]
         library = [self.build / 'bench/compare/open_load', self.endpoints, TXN_BUCKET, RATE, HOT_KEYS, KEYS]
-        return victim, {'library': library, 'port': self.load_around(victim, 'redis', KVD_PORTS['redis'], PORT_RATE)}
+        port = self.load_around(victim, 'redis', KVD_PORTS['redis'], PORT_RATE)
+        return victim, {'library': library, 'port': port}
 
 
 class Etcd(Cluster):

@@ -39,7 +39,9 @@ async def redis_succeeded(reader: asyncio.StreamReader) -> bool:
 
 async def ask_redis(link: Link, keys: list[int]) -> bool:
     reader, writer = link
-    commands = random.choice([[f'GET string/{keys[0]}'], [f'SET string/{keys[0]} {value()}'], [f'INCR count/{keys[0]}'],
+    commands = random.choice([[f'GET string/{keys[0]}'],
+                              [f'SET string/{keys[0]} {value()}'],
+                              [f'INCR count/{keys[0]}'],
                               ['MULTI', f'DECR account/{keys[0]}', f'INCR account/{keys[1]}', 'EXEC']])
     writer.write(b''.join(encode(*command.split()) for command in commands))
     return all([await redis_succeeded(reader) for _ in commands])
@@ -47,7 +49,7 @@ async def ask_redis(link: Link, keys: list[int]) -> bool:
 
 def etcd_request(keys: list[int]) -> tuple[str, object]:
     """Puts stand in for the increments and eventual puts that etcd lacks."""
-    def encoded(**fields: object) -> dict[str, str]:
+    def encoded(**fields: object) -> dict[str, object]:
         return {name: base64.b64encode(str(field).encode()).decode() for name, field in fields.items()}
 
     kind = random.choice(['range', 'range', 'put', 'put', 'put', 'txn'])

@@ -54,7 +54,8 @@ class Machine:
         self.name = f'n{number}'
         self.gateway, self.address = f'{NETWORK}.{number}.1', f'{NETWORK}.{number}.2'
 
-        holder = subprocess.Popen(['unshare', '--net', 'sh', '-c', 'echo; exec sleep infinity'], stdout=subprocess.PIPE)
+        holder = subprocess.Popen(['unshare', '--net', 'sh', '-c', 'echo; exec sleep infinity'],
+                                  stdout=subprocess.PIPE)
         assert holder.stdout
         holder.stdout.readline()
         self.namespace = holder.pid
@@ -81,7 +82,8 @@ class Machine:
             run('nft delete table ip loss')
 
     def route_through_tunnels(self, verb: str) -> None:
-        self.run(f'for to in {NETWORK}.0.0/16 {self.gateway}; do ip route {verb} $to dev far src {self.address}; done')
+        for destination in f'{NETWORK}.0.0/16', self.gateway:
+            self.run(f'ip route {verb} {destination} dev far src {self.address}')
         on_router(f'ip route {verb} {self.address} dev near src {self.gateway}')
 
     @contextlib.contextmanager

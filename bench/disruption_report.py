@@ -137,7 +137,8 @@ def plot(outcomes: Outcomes) -> str:
     for fault in HEADLINE_FAULTS:
         parts.append(label(MARGIN, top + GAP, f'The node {FAULTS[fault].title.lower()}', 'start'))
         top += TITLE_HEIGHT
-        parts += [label(MARGIN - 6, top + y_of(10 ** decade) + 4, text, 'end') for decade, text in enumerate(DECADES)]
+        parts += [label(MARGIN - 6, top + y_of(10 ** decade) + 4, text, 'end')
+                  for decade, text in enumerate(DECADES)]
         parts += [panel(left, top, outcomes[fault][name]['timeline_ms']) for name, left in lefts.items()]
         top += PANEL_HEIGHT + GAP
 
