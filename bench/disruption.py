@@ -30,17 +30,15 @@ from run import build_name
 SIDES = ['kvd', 'leader', 'follower']
 PROGRAMS = ['server/kvd', 'cli/kvctl', 'bench/compare/open_load']
 WARM_SECONDS = 2.5
+TRIES = 3  # of one fault, if a load takes longer than that to start
 
 
 def read_requests(path: Path, began: float) -> list[Request]:
     rows = (map(int, line.split()) for line in path.read_text().splitlines())
-    requests = [Request(due_us / 1e6 - began, took_us / 1000, bool(failed)) for due_us, took_us, failed in rows]
-    if not any(request.due < 0 and not request.failed for request in requests):
-        raise RuntimeError(f'no request of the load "{path}" succeeded before the fault; is the machine too busy?')
-    return requests
+    return [Request(due_us / 1e6 - began, took_us / 1000, bool(failed)) for due_us, took_us, failed in rows]
 
 
-def measure(cluster: Cluster, fault: Fault) -> dict[str, Figures]:
+def run_fault(cluster: Cluster, fault: Fault) -> dict[str, list[Request]]:
     cluster.wait_for_all(cluster.is_healthy)
     victim, commands = cluster.plan()
     began = time.monotonic() + WARM_SECONDS
@@ -57,7 +55,19 @@ def measure(cluster: Cluster, fault: Fault) -> dict[str, Figures]:
     for column, load in loads.items():
         if load.wait(PATIENCE_SECONDS) != 0:
             raise RuntimeError(f'the load "{column}" failed; see its message above')
-    return {column: disruption_report.summarize(read_requests(Path(column), began)) for column in loads}
+    return {column: read_requests(Path(column), began) for column in loads}
+
+
+def was_under_way(requests: list[Request]) -> bool:
+    return any(request.due < 0 and not request.failed for request in requests)
+
+
+def measure(cluster: Cluster, fault: Fault) -> dict[str, Figures]:
+    for _ in range(TRIES):
+        loads = run_fault(cluster, fault)
+        if all(map(was_under_way, loads.values())):
+            return {column: disruption_report.summarize(requests) for column, requests in loads.items()}
+    raise RuntimeError('a load had no success before the fault; use a machine that is less busy')
 
 
 def measure_all(arguments: argparse.Namespace) -> Outcomes:

@@ -54,7 +54,7 @@ def etcd_request(keys: list[int]) -> tuple[str, object]:
 
     kind = random.choice(['range', 'range', 'put', 'put', 'put', 'txn'])
     if kind == 'range':
-        return kind, {**encoded(key=keys[0]), 'serializable': random.choice([False, True])}
+        return kind, encoded(key=keys[0]) | {'serializable': random.choice([False, True])}
     if kind == 'put':
         return kind, encoded(key=keys[0], value=value())
     return kind, {'success': [{'requestPut': encoded(key=f'account/{key}', value=value())} for key in keys]}
