@@ -31,10 +31,12 @@ static bool may_join(const State &state, int o, int leader, int base)
 	const Coordinator &op = state.ops[o];
 	if (op.phase != Phase::WAITING || op.ballot == ballot)
 		return false;
-	bool retry_leads = shares_request_id(o) && shares_request_id(leader);
-	if (retry_leads && !mutant(Mutant::COMBINETWICE))
+	bool has_other_try = shares_request_id(o) && state.ops[o == 0 ? scenario.retry_op : 0].ballot == ballot;
+	if (has_other_try && !mutant(Mutant::COMBINETWICE))
 		return false;
 	if (op.attempts >> ballot && !mutant(Mutant::COMBINELOW))
+		return false;
+	if (path_of(o) == Path::RETRY && ballot <= op.seen)
 		return false;
 	RankSet attempts = op.attempts | (shares_request_id(o) ? state.shared_attempts : 0);
 	for (int attempt = 1; attempt < state.version_count; attempt++) {
@@ -76,11 +78,19 @@ static Coordinator &join(State &state, int o, int leader, Purpose purpose, int r
 	return op;
 }
 
+static bool is_refused_by(int o, int value) { return kind_of(o) == Kind::CAS && value != scenario.ops[o].expected; }
+
 static void join_as_writer(State &state, int o, int leader)
 {
 	Version &record = state.versions[state.ops[leader].ballot];
-	record.result = kind_of(o) == Kind::SWAP ? record.value : kind_of(o) == Kind::CAS ? CAS_SUCCEEDED : 0;
-	record.value = value_written_by(o);
+	if (is_refused_by(o, record.value)) {
+		record.result = record.value;
+	} else {
+		record.result = kind_of(o) == Kind::SWAP  ? record.value
+				: kind_of(o) == Kind::CAS ? CAS_SUCCEEDED
+							  : 0;
+		record.value = value_written_by(o);
+	}
 	Coordinator &op = join(state, o, leader, Purpose::COMBINED, record.result);
 	op.attempts |= bit(op.ballot);
 	if (shares_request_id(o))
@@ -102,7 +112,8 @@ static void add_writes(const State &state, Combination made, const Label &label)
 	for (int o = 0; o < scenario.op_count; o++) {
 		if (!may_join(state, o, made.leader, made.base))
 			continue;
-		if (kind_of(o) == Kind::CAS && value != scenario.ops[o].expected) {
+		bool records_refusal = path_of(o) == Path::RETRY && !mutant(Mutant::YFAIL);
+		if (is_refused_by(o, value) && !records_refusal) {
 			State next = state;
 			Label joined = label + text("; op%d joins and fails", o);
 			join(next, o, made.leader, Purpose::STABILIZE_FAILURE, value);
@@ -130,6 +141,18 @@ void combine_waiting(const State &state, int leader, int base, const Label &labe
 	op.purpose = Purpose::COMBINED;
 	op.result = state.versions[op.ballot].result;
 	add_writes(next, {leader, base, leader, base}, label);
+}
+
+void combine_settle_retry(State state, int stable, const Label &label)
+{
+	int o = scenario.retry_op;
+	if (o < 0 || state.ops[o].phase != Phase::WAITING)
+		return;
+
+	for (int attempt = 1; attempt < state.version_count; attempt++) {
+		if (has(state.shared_attempts, attempt) && carries(state, stable, attempt))
+			return respond(state, o, state.versions[attempt].result, label);
+	}
 }
 
 Label combine_accepted(State &state, int leader)

@@ -12,6 +12,9 @@
 /* LEADER has just sent its changed value on top of BASE. Emits every way in which waiting writes can be part of that. */
 void combine_waiting(const State &state, int leader, int base, const Label &label);
 
+/* Emits the state in which a waiting retry has found its first try among the ancestors of STABLE. */
+void combine_settle_retry(State state, int stable, const Label &label);
+
 /* A quorum has accepted LEADER's ballot: the writes that joined it respond. */
 Label combine_accepted(State &state, int leader);
 

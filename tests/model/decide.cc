@@ -253,6 +253,8 @@ static void after_prepare(const State &state, int o, const Label &label)
 		return blocks_quorum(op.epoch, rejected(op)) ? start_ballot(state, o, label) : emit(state, label);
 	Base base = choose_base(state, op);
 	int value = state.versions[base.version].value;
+	if (base.stable && scenario.combines)
+		combine_settle_retry(state, base.version, label);
 	if (op.target)
 		return finish_eventual(state, o, base, label);
 	if (is_read(o) && base.stable)

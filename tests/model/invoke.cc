@@ -102,11 +102,17 @@ static void begin_strong(State state, int o, int epoch)
 		broadcast(state.ops[o], Phase::READ);
 		return deliver_first_request(state, o);
 	}
-	/* A retry's ballot is above the attempts of the first try. */
+	/* A retry's ballot is above the attempts of the first try. The direct window ensures that, whatever its length. */
 	bool above_first_try = path_of(o) == Path::RETRY && !mutant(Mutant::YLOW);
 	for (int rank = 1; rank <= state.version_count; rank++)
 		if (!above_first_try || !(state.shared_attempts >> rank))
 			begin_write(state, o, rank);
+
+	if (path_of(o) == Path::RETRY && scenario.combines) {
+		while (above_first_try && state.shared_attempts >> (state.ops[o].seen + 1))
+			state.ops[o].seen++;
+		wait_for_turn(state, o, text("invoke op%d", o));
+	}
 }
 
 /* Symmetry: equal operations begin in their order, unless a CAS tells their values apart. */
