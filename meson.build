@@ -104,6 +104,7 @@ endif
 subdir('bench/compare')
 subdir('bench/cost')
 subdir('tests')
+subdir('tests/progress')
 subdir('bench/micro')
 
 # The simulator is shipped as well, unless it can switch bugs on.

@@ -120,10 +120,18 @@ REPLACES int usleep(useconds_t us) { return sleep_us(us); }
 
 REPLACES int sched_yield(void) { return sleep_us(0); }
 
-/* Nothing here needs to survive a power cut. */
+/* Nothing here needs to survive a power cut, so a sync only takes the time of LOCKSTEP_SYNC_US. */
+static usec_t sync_us;
+
+__attribute__((constructor)) static void read_sync_time(void)
+{
+	const char *text = getenv("LOCKSTEP_SYNC_US");
+	sync_us = text ? strtoull(text, NULL, 10) : 0;
+}
+
 REPLACES int fsync(int fd) { return 0; }
 
-REPLACES int fdatasync(int fd) { return 0; }
+REPLACES int fdatasync(int fd) { return sync_us > 0 ? sleep_us(sync_us) : 0; }
 
 /* ---- Descriptors -------------------------------------------------------------------------------------------------- */
 

@@ -152,9 +152,9 @@ static void begin_turn(void)
 	}
 }
 
-static void end_turn(void)
+static void end_turn(bool has_work)
 {
-	const struct turn_report report = {wake_ups, first_deadline_us()};
+	const struct turn_report report = {wake_ups, has_work ? now_us : first_deadline_us()};
 	if (write(conductor_fd, &report, sizeof report) != sizeof report)
 		_exit(EXIT_FAILURE);
 }
@@ -198,7 +198,7 @@ static void hand_over(struct thread *first)
 		next = find_runnable(first);
 		if (next && wake_ups < WAKE_UPS_PER_TURN_MAX)
 			break;
-		end_turn();
+		end_turn(/* has_work= */ next != NULL);
 		begin_turn();
 	}
 

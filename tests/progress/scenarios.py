@@ -1,0 +1,142 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the progress check runs: named scenarios, and those that a seed draws."""
+
+import random
+from typing import NamedTuple
+
+
+class Scenario(NamedTuple):
+    seed: int = 1
+
+    # The cluster. Its nodes are in three zones, and the clients are in the first.
+    nodes: int = 3
+    shards: int = 1
+    rtt_ms: int = 0  # between zones
+    work_ns: int = 20  # that a machine spends on each byte
+    client_mbit: int = 0  # of the clients' link; 0: it is fast
+    quota: int = 0
+    rate_limit: int = 0
+
+    # The load: every period_ms, the clients send `burst` requests between them, without waiting for earlier ones.
+    mix: str = 'put'  # kinds of request (caller/), separated by commas
+    clients: int = 1
+    requests: int = 1000
+    burst: int = 1 << 20
+    period_ms: int = 1000
+    keys: int = 1
+    hot_keys: int = 0  # get half of the requests
+    size: int = 16
+    timeout_ms: int = 0  # 0: the default
+    zoned: int = 0  # the clients prefer different zones
+    warm: int = 1  # they are connected before the load begins
+    neighbour_size: int = 0  # of a value that another client puts each second
+
+    # The fault (world.py), of `victims` nodes from the node `victim` on.
+    fault: str = 'none'
+    victim: int = 0
+    victims: int = 1
+    fault_at_ms: int = 0
+    fault_ms: int = 5000
+
+    # At most slow_pct of the requests take longer than bound_ms, if that is set.
+    bound_ms: int = 0
+    slow_pct: int = 0
+
+
+REGISTERS = 'get,put,weak_get,weak_put,del,create'
+TRANSACTIONS = 'append,add,transfer,audit,journal'
+COLLECTIONS = 'hset,sadd,push,pop'
+PORT = 'GET,SET,INCR,MSET'
+SILENCES = 'kill stop freeze cut stall flap'.split()
+SLOWDOWNS = 'loss delay'.split()
+
+NAMED = {
+    'burst_on_some_keys': Scenario(mix='hset', keys=60, requests=6000, rtt_ms=10, work_ns=400),
+    'clients_on_one_key': Scenario(mix='append', clients=16, requests=4800, rtt_ms=20, work_ns=200),
+    'one_client_on_one_key': Scenario(requests=3000, rtt_ms=20),
+    'full_queue': Scenario(mix='add', keys=5000, requests=66000, work_ns=200),
+    'shared_second_key': Scenario(mix='journal', keys=60, requests=150, rtt_ms=30),
+    'gets_on_a_slow_link': Scenario(mix='get', keys=16, size=200_000, work_ns=2, requests=60, burst=1, period_ms=30,
+                                    fault='narrow', fault_ms=60_000, bound_ms=200),
+    'refusals_in_a_pipeline': Scenario(mix='put', keys=80, size=2000, quota=128_000, requests=4000, rtt_ms=30),
+    'large_put_in_a_tunnel': Scenario(size=3_000_000, work_ns=2, requests=1, client_mbit=4),
+    'large_get_in_a_tunnel': Scenario(mix='get', size=1_000_000, work_ns=2, requests=1, client_mbit=4,
+                                      bound_ms=2500),
+    'timeout_is_kept': Scenario(mix='append,put', clients=4, requests=3000, rtt_ms=20, timeout_ms=300),
+    'no_quorum_frozen': Scenario(mix='put,get,append,transfer,weak_put', keys=4, burst=20, period_ms=20,
+                                 fault='freeze', victims=2, fault_at_ms=300, bound_ms=1100),
+    'no_quorum_killed': Scenario(mix='put,get,append,transfer,weak_put', keys=4, burst=20, period_ms=20,
+                                 fault='kill', victims=2, fault_at_ms=300, bound_ms=1100),
+    'no_quorum_for_some': Scenario(mix='put,get,append', nodes=5, keys=40, burst=20, period_ms=20,
+                                   fault='freeze', victims=2, fault_at_ms=300, bound_ms=1700),
+}
+for victim in range(3):
+    dying = Scenario(rtt_ms=8, fault='kill', victim=victim, fault_ms=60_000)
+    NAMED[f'pipeline_loses_node_{victim}'] = dying._replace(requests=400, burst=8, period_ms=1, fault_at_ms=20)
+    NAMED[f'pops_lose_node_{victim}'] = dying._replace(mix='push,push,pop', requests=400, fault_at_ms=30)
+
+# One node is in trouble while four clients send 300 requests a second, half of them on hot keys.
+STEADY = Scenario(mix='get,put,weak_get,weak_put,add,transfer', clients=4, keys=200, hot_keys=4, requests=1500,
+                  burst=3, period_ms=10, fault_at_ms=500, fault_ms=3000, bound_ms=100)
+for fault in SILENCES + SLOWDOWNS:
+    troubled = STEADY._replace(fault=fault, slow_pct=int(fault in SLOWDOWNS))
+    NAMED[f'{fault}_library'] = troubled
+    NAMED[f'{fault}_port'] = troubled._replace(mix=PORT)
+
+NAMED.update({
+    'freeze_five_nodes': STEADY._replace(fault='freeze', nodes=5, mix=f'{STEADY.mix},{PORT}'),
+    'kill_eight_shards': STEADY._replace(fault='kill', shards=8, requests=600),
+    'freeze_long_timeout': STEADY._replace(fault='freeze', timeout_ms=5000, requests=600),
+    'cut_region': STEADY._replace(fault='cut', victim=1, rtt_ms=40, hot_keys=0, period_ms=30, requests=500,
+                                  bound_ms=1000),
+    'shared_key_without_a_node': STEADY._replace(mix='put', keys=1, hot_keys=0, clients=3, zoned=1, fault='stop'),
+    'large_neighbour': STEADY._replace(neighbour_size=8_000_000, work_ns=1),
+})
+
+BYTES_MAX = 40_000_000  # of the values of one seed
+ROUND_TRIPS_MS_MAX = 6000  # for requests that go one at a time, which keeps a seed short
+
+
+def draw_load(draw):
+    if draw.random() < 0.15:
+        size = draw.choice([20_000, 200_000, 2_000_000])
+        return dict(mix=','.join(draw.sample(REGISTERS.split(','), 3)), size=size, work_ns=draw.choice([2, 10]),
+                    keys=draw.choice([1, 8]), requests=min(BYTES_MAX // size, 500))
+
+    kinds = f'{REGISTERS},{TRANSACTIONS},{COLLECTIONS}'.split(',')
+    kinds = draw.sample(kinds, draw.choice([1, 1, 2, 4, len(kinds)]))
+    requests = draw.choice([200, 1000, 1000, 4000])
+    if requests == 200 and len(kinds) > 2:
+        kinds.append('scan')
+    return dict(mix=','.join(kinds), size=draw.choice([16, 16, 500]), work_ns=draw.choice([20, 100, 400]),
+                keys=draw.choice([1, 1, 4, 60, 3000]), requests=requests)
+
+
+def draw_trouble(draw, scenario):
+    trouble = draw.choice(['none'] * 4 + ['quota', 'rate_limit', 'timeout_ms', 'narrow'] + SILENCES + SLOWDOWNS)
+    if trouble == 'quota':
+        return dict(quota=draw.choice([2000, 50_000]))
+    if trouble == 'rate_limit':
+        return dict(rate_limit=draw.choice([300, 2000]))
+    if trouble == 'timeout_ms':
+        return dict(timeout_ms=draw.choice([50, 300, 2000]), mix=scenario.mix.replace(',scan', ''))
+    return dict(fault=trouble, victim=draw.randrange(scenario.nodes), fault_ms=draw.choice([1000, 4000]),
+                fault_at_ms=draw.randrange(30 + 8 * scenario.rtt_ms))
+
+
+def of_seed(seed):
+    draw = random.Random(seed)
+    scenario = Scenario(seed=seed, nodes=draw.choice([3, 3, 3, 5]), shards=draw.choice([1] * 8 + [2, 2, 2, 8]),
+                        rtt_ms=draw.choice([0, 0, 2, 8, 20, 50, 100]), clients=draw.choice([1, 1, 2, 4, 16]),
+                        zoned=draw.choice([0, 0, 1]), warm=draw.choice([0, 1, 1]), **draw_load(draw))
+
+    kinds = set(scenario.mix.split(','))
+    if kinds & {'journal', 'pop'}:
+        most = ROUND_TRIPS_MS_MAX * len(kinds) // max(scenario.rtt_ms, 10)
+        scenario = scenario._replace(requests=min(scenario.requests, most))
+    elif kinds == {'add'} and draw.random() < 0.2:
+        scenario = scenario._replace(requests=66000)
+
+    bursts = draw.choice([1, 1, 4, 20])
+    scenario = scenario._replace(burst=max(scenario.requests // bursts, 1), period_ms=draw.choice([10, 200]))
+    return scenario._replace(**draw_trouble(draw, scenario))

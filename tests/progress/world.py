@@ -1,0 +1,182 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs a scenario: real nodes and a program on the real library, in virtual time (bench/lockstep.py).
+
+Each machine has one processor. A turn keeps it busy for a time that follows the bytes which it has read and written, so
+backlogs form as they do in real time.
+"""
+
+import functools
+import json
+import os
+import random
+import select
+import signal
+import sys
+from pathlib import Path
+
+from network import LAN_RATE, Clock, Host, Network
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / 'bench'))
+
+from lockstep import SECOND, START_TIME, Conductor, Order  # noqa: E402
+
+MS = 1000
+TURN_TIME = 30
+SYNC_TIME = 1000
+RUN_TIME_MAX = 900 * SECOND
+PORTS = {'client': 7001, 'peer': 7101, 'redis': 7301}  # of the first node; they are only names of files
+
+STALL_TIME, STALL_PERIOD = 300 * MS, SECOND
+FLAP_TIME, FLAP_PERIOD = SECOND, 2 * SECOND
+SLOW_RATE = 1 / 8  # 1 Mbit/s
+
+
+class Machine(Host):
+    def __init__(self, world, name, region):
+        self.world, self.clock, self.home = world, world.clock, world.home / name
+        self.home.mkdir()
+        super().__init__(world.network, self.home, region)
+        self.process = self.turn_time = None
+        self.busy_until = 0
+        self.ports = []
+
+    def start(self, command, **variables):
+        self.process = self.world.conductor.start(self.home, command, LOCKSTEP_SYNC_US=str(SYNC_TIME), **variables)
+        self.wake()
+
+    def wake(self):
+        self.plan_turn(self.clock.now)
+
+    def plan_turn(self, time):
+        time = max(time, self.clock.now, self.busy_until)
+        if self.turn_time is None or time < self.turn_time:
+            self.turn_time = time
+            self.clock.at(time, self.take_turn)
+
+    def take_turn(self):
+        if self.turn_time != self.clock.now:
+            return
+        self.turn_time = None
+        if self.clock.now < self.busy_until:
+            self.wake()
+            return
+
+        if self.process:
+            self.process.take_turn(self.clock.now, Order.RUN)
+            if self.process.has_ended():
+                self.forget_process()
+
+        size, self.received = self.received, 0
+        size += self.transmit()
+        self.busy_until = self.clock.now + TURN_TIME + size * self.world.work_ns // 1000
+        if self.process:
+            self.plan_turn(self.process.deadline)
+
+    def forget_process(self):
+        self.process = None
+        for port in self.ports:
+            (self.world.home / str(port)).unlink()
+
+    def kill(self):
+        if self.process:
+            self.process.child.kill()
+            self.process.child.wait()
+            self.forget_process()
+            self.wake()
+
+    def stop(self):
+        self.process.child.send_signal(signal.SIGTERM)
+        self.wake()
+
+    def freeze(self, time):
+        self.busy_until = self.clock.now + time
+
+    def cut(self, time):
+        self.cut_until = self.clock.now + time
+
+
+class World:
+    """TOOLS is this tree's build. SERVER and LIBRARY are the builds that are checked."""
+
+    def __init__(self, scenario, home, tools, server, library):
+        self.scenario, self.home, self.tools, self.server, self.library = scenario, home, tools, server, library
+        self.clock = Clock(START_TIME)
+        self.network = Network(home, self.clock, random.Random(scenario.seed), scenario.rtt_ms * MS // 2)
+        self.conductor = Conductor(tools / 'tests/progress/simulated.so', scenario.seed)
+        self.work_ns = 0
+
+        self.nodes = [Machine(self, f'n{i}', region=i % 3) for i in range(scenario.nodes)]
+        self.caller = Machine(self, 'caller', region=0)
+
+    def start_node(self, i):
+        node = self.nodes[i]
+        node.kill()
+        node.ports = [port + i for port in PORTS.values()]
+        self.network.listeners.update(dict.fromkeys(node.ports, node))
+        config = {
+            'node': {'name': f'n{i}', 'data_dir': str(node.home / 'data'), 'zone': f'z{node.region}'},
+            'listen': {name: f'127.0.0.1:{port + i}' for name, port in PORTS.items()},
+            'shards': self.scenario.shards,
+            'limits': {'memory': '1GiB', 'disk_reserve': '1MiB'},
+            'storage': {'cache_size': '32MiB', 'record_cache_size': '32MiB', 'write_buffer_size': '64MiB'},
+        }
+        (node.home / 'kvd.yaml').write_text(json.dumps(config))
+        node.start([str(self.server / 'server/kvd'), '--config', 'kvd.yaml'])
+
+    def begin_fault(self, i):
+        node, fault = self.nodes[i], self.scenario.fault
+        now, length = self.clock.now, self.scenario.fault_ms * MS
+
+        def set_for_now(name, value):
+            self.clock.at(now + length, functools.partial(setattr, node, name, getattr(node, name)))
+            setattr(node, name, value)
+
+        def repeat(action, time, period):
+            for start in range(now, now + length, period):
+                self.clock.at(start, functools.partial(action, time))
+
+        {
+            'none': lambda: None,
+            'kill': node.kill,
+            'stop': node.stop,
+            'freeze': lambda: node.freeze(length),
+            'cut': lambda: node.cut(length),
+            'stall': lambda: repeat(node.freeze, STALL_TIME, STALL_PERIOD),
+            'flap': lambda: repeat(node.cut, FLAP_TIME, FLAP_PERIOD),
+            'loss': lambda: set_for_now('loss', 0.05),
+            'delay': lambda: set_for_now('delay', 100 * MS),
+            'narrow': lambda: set_for_now('rate', SLOW_RATE),
+        }[fault]()
+        if fault in ('kill', 'stop'):
+            self.clock.at(now + length, functools.partial(self.start_node, i))
+
+    def run_until(self, what, happened):
+        while not happened():
+            if self.clock.now > START_TIME + RUN_TIME_MAX:
+                raise RuntimeError(f'waited in vain for {what}')
+            self.clock.step()
+
+    def run(self):
+        """Returns the lines of the caller's report (caller/load.h). Raises RuntimeError if a program fails."""
+        scenario = self.scenario
+        try:
+            for i in range(scenario.nodes):
+                self.start_node(i)
+            self.run_until('the nodes', lambda: all(os.path.exists(n.home / 'data/addresses') for n in self.nodes))
+
+            arguments = [f'{name}={value}' for name, value in scenario._asdict().items()]
+            self.caller.start([str(self.tools / 'tests/progress/progress_caller'), *arguments],
+                              LD_LIBRARY_PATH=str(self.library / 'client'))
+            output = self.caller.process.io
+            self.run_until('the load to begin', lambda: select.select([output], [], [], 0)[0])
+
+            self.work_ns = scenario.work_ns
+            self.caller.rate = scenario.client_mbit / 8 or LAN_RATE
+            for victim in range(scenario.victim, scenario.victim + scenario.victims):
+                begin = functools.partial(self.begin_fault, victim % scenario.nodes)
+                self.clock.at(self.clock.now + scenario.fault_at_ms * MS, begin)
+
+            self.run_until('the requests to end', lambda: not self.caller.process)
+            return (self.caller.home / 'report').read_text().splitlines()
+        finally:
+            self.conductor.close()
