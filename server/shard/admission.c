@@ -26,7 +26,7 @@ void admission_release(struct admission *a)
 
 static bool is_full(const struct admission_window *w)
 {
-	return w->used >= w->limit && w->count >= ADMISSION_COUNT_MIN;
+	return w->used - w->outsize >= w->limit && w->count >= ADMISSION_COUNT_MIN;
 }
 
 bool admission_has_room(const struct admission *a, enum admission_class class)
@@ -61,6 +61,9 @@ struct admission_pass admission_enter(struct admission *a, enum admission_class 
 	pass.backlog_ms = backlog_ms(w, now_us);
 	if (w->count == 0 && w->completed == 0)
 		w->since_us = now_us; /* idle time says nothing about the rate */
+	pass.is_outsize = pass.cost >= ADMISSION_WINDOW_MIN && w->outsize == 0;
+	if (pass.is_outsize)
+		w->outsize = pass.cost;
 	w->used += pass.cost;
 	w->count++;
 	w->limiting |= is_full(w);
@@ -128,6 +131,8 @@ void admission_leave(struct admission *a, const struct admission_pass *pass, boo
 		w->completed += pass->cost;
 		take_sample(a, w, pass->entered_us, now_us);
 	}
+	if (pass->is_outsize)
+		w->outsize = 0;
 	w->used -= pass->cost;
 	w->count--;
 }

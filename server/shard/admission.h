@@ -10,6 +10,8 @@
  * or a partition without quorum delays some requests; only a standing queue delays all of them. A new window starts
  * small, so that a node which starts into a flood does not take its own queue for the latency without load.
  *
+ * One request at a time may be larger than the smallest window without filling the window, or it would shut all small ones out.
+ *
  * The queues. Waiting requests start in order of arrival. Once the oldest has gone stale and the backlog is more than
  * a burst, the newest starts first (adaptive LIFO), so that the requests which do start still have their time.
  *
@@ -56,6 +58,7 @@ struct admission_pass {
 	uint32_t cost;
 	uint32_t backlog_ms; /* how long the oldest request of its class had waited; 0 if that was short */
 	enum admission_class class;
+	bool is_outsize;
 };
 
 /** A place in a queue. Zeroed, it is in none. */
@@ -79,6 +82,7 @@ struct admission_queue {
 
 struct admission_window {
 	uint64_t limit, used; /* bytes */
+	uint32_t outsize;     /* the part of `used` that is the one request which does not fill the window */
 	uint32_t count, waiting;
 	uint32_t reply_size; /* smoothed: a read's bytes are in its reply */
 	usec_t base_us;      /* latency without load; USEC_NEVER: not known yet */

@@ -282,6 +282,21 @@ static void a_round_of_the_loop_is_bounded(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
+static void one_huge_request_leaves_room_for_small_ones(void **state)
+{
+	enum { HUGE_SIZE = 8 << 20, SMALL_COUNT = 50 };
+	running[0].pass = admission_enter(&a, ADMISSION_WRITE, HUGE_SIZE, now_us);
+	for (int i = 1; i <= SMALL_COUNT; i++) {
+		admission_round(&a);
+		assert_true(admission_is_open(&a, ADMISSION_WRITE));
+		running[i].pass = admission_enter(&a, ADMISSION_WRITE, SMALL, now_us);
+	}
+
+	running[SMALL_COUNT + 1].pass = admission_enter(&a, ADMISSION_WRITE, HUGE_SIZE, now_us);
+	admission_round(&a);
+	assert_false(admission_is_open(&a, ADMISSION_WRITE));
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -302,6 +317,7 @@ int main(void)
 		TEST(late_requests_yield_to_fresh_ones_in_a_standing_queue),
 		TEST(a_long_wait_of_native_requests_is_reported),
 		TEST(tickets_expire_by_their_own_deadlines),
+		TEST(one_huge_request_leaves_room_for_small_ones),
 		TEST(a_round_of_the_loop_is_bounded),
 	};
 	return test_run("admission", tests);
