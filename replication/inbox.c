@@ -282,7 +282,7 @@ void inbox_take(struct node_core *core, node_id from, const struct msg *m, usec_
 	if (!accepted)
 		return;
 	if (m->reply)
-		distance_answered(core, from);
+		standing_answered(core, from);
 	if (m->reply && core->calls.count > 0 && calls_answered(core, from, m))
 		return;
 	handler_fn *handler = handler_of(m->opcode, m->reply);

@@ -630,7 +630,7 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	if (core->now.mono_us >= core->detector->ping_us) /* counting visits every partition */
 		core->detector->building = trees_building(core) > 0 || index_build_left(core) > 0;
 	if (detector_tick(core, leaving_is_drained(core)))
-		op_note_hung(core);
+		op_note_standing(core);
 	pace_tick(core);
 	hint_replay_tick(core); /* before moves, which get the rest of the budget */
 	ledger_tick(core);
@@ -769,6 +769,13 @@ void node_core_step(struct node_core *core, const struct node_event *event, stru
 	}
 	run_local(core);
 	core->out = NULL;
+}
+
+usec_t node_core_announce_stop(struct node_core *core)
+{
+	core->detector->stopping = true;
+	core->detector->ping_us = core->now.mono_us;
+	return core->detector->peers_end > 0 ? distance_allow_us(core, STOP_NOTICE_US, STOP_NOTICE_TRIPS) : 0;
 }
 
 void node_core_stats(const struct node_core *core, struct core_stats *ret)

@@ -81,6 +81,7 @@ struct op *op_new(struct node_core *core, const struct op_class *class, const st
 	op->paxos.defers = r->raw && m->opcode == OP_REWRITE;
 	op->rid = r->rid;
 	op->t0 = r->t0;
+	op->window_ms = direct_window_ms(r);
 	op->after = r->after ? r->after : r->t0;
 	op->retry = request_is_retry(r) || m->opcode == OP_OUTCOME;
 	write_init(&op->write, m->opcode, r, value);
@@ -300,7 +301,7 @@ void op_send(struct node_core *core, struct op *op, uint32_t position, struct ms
 	op->asked |= 1u << position;
 	op_trace_sent(core, op, op->row.nodes[position], m);
 	core_send(core, op->row.nodes[position], m);
-	distance_asked(core, op->row.nodes[position], m->replica.record.value.size);
+	standing_asked(core, op->row.nodes[position], m->replica.record.value.size);
 }
 
 void op_send_all(struct node_core *core, struct op *op, uint32_t bits, const struct msg *m)
@@ -460,7 +461,7 @@ void op_answer(struct node_core *core, struct op *op, struct msg *m)
 	core->op_count--;
 	turn_leave(core, op);
 	if (chain_has(&op->chain)) {
-		if (chain_is_decision(m->result.status, m->result.update.refusal))
+		if (chain_is_decision(m->result.status, m->result.update.refusal) && !m->result.provisional)
 			chain_note_decided(&op->chain);
 		chain_leave(core, &op->chain);
 	}
@@ -472,6 +473,8 @@ void op_answer(struct node_core *core, struct op *op, struct msg *m)
 			op->task.done(core, op, m->result.status == KV_OK || m->result.status == KV_NOT_FOUND);
 		return;
 	}
+	if ((op->level == LEVEL_STRONG || op->holders != 0) && status_class(m->result.status) == STATUS_DONE)
+		core->turns->completed_us = core->now.mono_us;
 	if (m->result.status == KV_OK)
 		staleness_write_answered(core, op);
 	level_answer(core, op, &m->result);
@@ -500,6 +503,12 @@ void op_fail(struct node_core *core, struct op *op, enum kv_status status, bool 
 	m->result.message = actions_copy_slice(core->out, slice_str(text));
 	m->result.version = in_doubt ? op->version : VERSION_NONE;
 	m->result.try_other = status == KV_UNAVAILABLE || status == KV_CLOCK;
+
+	/* A lock may be waiting for any other key. */
+	bool needs_row_only = (op->phase != PHASE_QUEUED || op->paxos.turn) && !op_is_page(op->opcode);
+	bool needs_quorum_only = op->acks != ACKS_ALL && op->level != LEVEL_SESSION && !op->paxos.unknowable;
+	m->result.busy = needs_quorum_only && op_was_only_delayed(core, status, op->started_us, op->deadline_us,
+								  needs_row_only ? &op->row : NULL);
 	op_answer(core, op, m);
 }
 
@@ -582,7 +591,8 @@ static void fill_outcome(struct msg_result *r, uint64_t result)
 void op_answer_written(struct node_core *core, struct op *op, struct version version, uint64_t result)
 {
 	struct msg *m = op_result(core, op, KV_OK);
-	bool refused = result == RESULT_FAILED || result == RESULT_CANCELLED;
+	bool refused =
+		result == RESULT_FAILED || result == RESULT_CANCELLED || retry_response_is_unchanged(op, result);
 	bool numbered = op->opcode == OP_ADD || op->opcode == OP_APPEND;
 	op->version = version;
 	m->result.version = version;

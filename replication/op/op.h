@@ -18,6 +18,7 @@
 #include "replication/op/chain.h"
 #include "replication/op/paxos/state.h"
 #include "replication/peers/distance.h"
+#include "replication/peers/standing.h"
 
 struct op;
 
@@ -32,7 +33,7 @@ struct op_class {
 	void (*timer)(struct node_core *core, struct op *op);
 	/** The replicas have changed, and op->row is the new one: begins anew. Not called once it is answered. NULL: does not care. */
 	void (*restart)(struct node_core *core, struct op *op);
-	/** True if OP, which is not answered, should stop waiting for a hung node. Its timer then fires early. May be NULL. */
+	/** True if OP, which is not answered, should stop waiting for a silent node. Its timer then fires early. May be NULL. */
 	bool (*is_stuck)(const struct node_core *core, const struct op *op);
 };
 
@@ -164,6 +165,7 @@ struct op {
 	bool asked_available; /* for the receipt */
 	struct request_id rid;
 	hlc_t t0;
+	uint32_t window_ms;     /* its direct window (proto/retry.h) */
 	hlc_t after;            /* no earlier eventual write of the client has a later time */
 	bool retry;             /* the request may have been tried before, through any node */
 	bool sent_before;       /* the client sends this write again */
@@ -300,11 +302,18 @@ MUST_USE bool op_back_off(struct node_core *core, struct op *op);
 /** The operation's timer is due: whoever was asked a whole time-out ago and has not answered is told of to the detector. */
 void op_note_silence(struct node_core *core, const struct op *op);
 
-/** True if the round was refused, and could only succeed with a replica that is overdue or hung. */
+/** True if the round was refused, and could only succeed with a replica that is not prompt. */
 bool op_round_is_stuck(const struct node_core *core, const struct op *op);
 
-/** A peer has become hung (peers/distance.h). */
-void op_note_hung(struct node_core *core);
+/** The standing of a peer has fallen (peers/standing.h). */
+void op_note_standing(struct node_core *core);
+
+/**
+ * True if a request that began at STARTED_US and fails with STATUS has only waited too long behind others (msg_result.busy). ROW has the
+ * replicas that it needs; NULL: it may need any.
+ */
+bool op_was_only_delayed(const struct node_core *core, enum kv_status status, usec_t started_us, usec_t deadline_us,
+			 const struct row *row);
 
 /** A read ends now: what is known of replicas that have not answered it yet is told to the detector. */
 void op_note_abandoned(struct node_core *core, const struct op *op);
@@ -323,10 +332,10 @@ static inline bool op_reaches_majority(const struct node_core *core, const struc
 	return row_majority(&op->row, op_reachable(core, op));
 }
 
-/** True if a majority can be reached without the distant replicas that are overdue (peers/distance.h). */
+/** True if a majority can be reached without the distant replicas that seem to be cut off (peers/standing.h). */
 static inline bool op_expects_majority(const struct node_core *core, const struct op *op)
 {
-	return row_majority(&op->row, distance_responsive(core, &op->row));
+	return row_majority(&op->row, standing_better(core, &op->row, STANDING_CUT_OFF));
 }
 
 /** Answers it wants: 1 of the old set, a majority or all of both. */
@@ -343,7 +352,7 @@ static inline uint32_t op_everyone(const struct op *op) { return row_everyone(&o
 /** True so long after the client's first try that it may have tried again elsewhere, and heard that it was done. */
 static inline bool op_is_overtaken(const struct node_core *core, const struct op *op)
 {
-	return op->t0 != 0 && core_clock(core) > op->t0 + hlc_from_ms(DIRECT_WINDOW_MS);
+	return op->t0 != 0 && core_clock(core) > op->t0 + hlc_from_ms(op->window_ms);
 }
 
 /** True if the deadline has come. */

@@ -7,6 +7,7 @@
 #include "replication/op/op_trace.h"
 #include "replication/peers/distance.h"
 #include "replication/peers/nearest.h"
+#include "replication/peers/peers_limits.h"
 
 /** A read goes to the nearest replica. All else goes where most others of this region send it, or if it is delegated, of all regions. */
 static int choose(struct node_core *core, const struct op *op)
@@ -18,6 +19,22 @@ static int choose(struct node_core *core, const struct op *op)
 	if (row_position(&op->row, core->self) >= 0)
 		return nearest_coordinator(core, &op->row, op->row.old);
 	return nearest_writer(core, &op->row, op->row.old);
+}
+
+/** This node may repeat a write that it passes on, and that retry has to wait for the end of the direct window. */
+static void shorten_window(const struct node_core *core, struct op *op)
+{
+	if (op->retry || op->t0 == 0 || op->level != LEVEL_STRONG ||
+	    core->map->desc.feature_level < FEATURE_PROMPT_RETRIES)
+		return;
+
+	/* The write could miss a short window, and a put would then lose its single round. */
+	if (distance_span_us(core) > 0 || core->op_count > FORWARD_PROMPT_OPS_MAX ||
+	    blob_slice(op->write.value).size >= OVERDUE_LARGE_SIZE)
+		return;
+
+	uint64_t age_ms = hlc_ms(MAX(core_clock(core), op->t0) - op->t0);
+	op->window_ms = (uint32_t)MIN(age_ms + DIRECT_WINDOW_SHORT_MS, (uint64_t)op->window_ms);
 }
 
 /** False if OP has ended instead. */
@@ -37,6 +54,7 @@ static bool forward(struct node_core *core, struct op *op, const struct msg_requ
 	sent->shard = core->config.shard;
 	sent->request = *request;
 	sent->request.forwarded = true;
+	sent->request.window_ms = op->window_ms < DIRECT_WINDOW_MS ? op->window_ms : 0;
 	usec_t left_us = op->deadline_us - MIN(op->deadline_us, core->now.mono_us);
 	left_us -= MIN(distance_us(core, op->row.nodes[position]), left_us / 2);
 	sent->request.deadline_ms = (uint32_t)MAX(left_us / USEC_PER_MSEC, (usec_t)1);
@@ -44,8 +62,8 @@ static bool forward(struct node_core *core, struct op *op, const struct msg_requ
 	op->forward_to = op->row.nodes[position];
 	op_trace_sent(core, op, op->forward_to, sent);
 	core_send(core, op->forward_to, sent);
-	if (distance_us(core, op->forward_to) == 0) /* a distant one would be overdue, without a heartbeat */
-		distance_asked(core, op->forward_to, request->value.size);
+	if (distance_us(core, op->forward_to) == 0) /* a distant one would seem cut off, without a heartbeat */
+		standing_asked(core, op->forward_to, request->value.size);
 	op_set_timer(core, op, op->deadline_us);
 	return true;
 }
@@ -62,6 +80,7 @@ static bool may_repeat(const struct op *op, const struct msg_request *r)
 
 void op_forward_start(struct node_core *core, struct op *op, const struct msg *m)
 {
+	shorten_window(core, op);
 	if (!forward(core, op, &m->request) || !may_repeat(op, &m->request))
 		return;
 	struct msg_request *again = op->forward_again = xmalloc(sizeof *again + m->request.session.size);
@@ -80,12 +99,12 @@ void op_forward_start(struct node_core *core, struct op *op, const struct msg *m
 
 static bool forward_is_stuck(const struct node_core *core, const struct op *op)
 {
-	return op->forward_again && distance_is_hung(core, op->forward_to);
+	return op->forward_again && standing_of(core, op->forward_to) >= STANDING_STALLED;
 }
 
 static void forward_again(struct node_core *core, struct op *op)
 {
-	if (!(op->row.old & op_reachable(core, op) & ~distance_hung(core, &op->row))) {
+	if (!(op->row.old & standing_better(core, &op->row, STANDING_STALLED))) {
 		op_set_timer(core, op, op->deadline_us);
 		return;
 	}

@@ -7,6 +7,7 @@
 #include "replication/op/op.h"
 #include "replication/op/op_offer.h"
 #include "replication/op/op_trace.h"
+#include "replication/op/paxos/turn.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/map_spread.h"
 
@@ -67,14 +68,37 @@ void op_note_silence(struct node_core *core, const struct op *op)
 
 bool op_round_is_stuck(const struct node_core *core, const struct op *op)
 {
-	if (!op->rejected ||
-	    (op->phase != PHASE_PREPARING && op->phase != PHASE_ACCEPTING && op->phase != PHASE_COPYING))
+	if (!op->rejected || phase_opcode(op->phase) == 0 || op->phase == PHASE_READING ||
+	    op->phase == PHASE_PUSHING)
 		return false;
-	uint32_t expected = distance_responsive(core, &op->row) & ~distance_hung(core, &op->row);
+
+	/* Another round among the prompt replicas ends sooner than the wait for the casting vote of a slow one. */
+	uint32_t expected = standing_better(core, &op->row, STANDING_SLOW);
+	if (!row_majority(&op->row, expected))
+		expected = standing_better(core, &op->row, STANDING_HUNG);
+
 	return !row_majority(&op->row, op->quorum.yes | (expected & ~op->quorum.no));
 }
 
-void op_note_hung(struct node_core *core)
+bool op_was_only_delayed(const struct node_core *core, enum kv_status status, usec_t started_us, usec_t deadline_us,
+			 const struct row *row)
+{
+	if (status != KV_CONFLICT && status != KV_DEADLINE && status != KV_IN_DOUBT && status != KV_UNAVAILABLE)
+		return false;
+
+	/* It has not run out of time. */
+	if (2 * core->now.mono_us < started_us + deadline_us)
+		return false;
+
+	/* Nothing else has got anywhere either. */
+	if (core->turns->completed_us <= started_us || core->disk.state.stalled)
+		return false;
+
+	return row ? row_majority(row, standing_better(core, row, STANDING_HUNG))
+		   : standing_leaves_all_quorums(core);
+}
+
+void op_note_standing(struct node_core *core)
 {
 	for (struct hmap_node *node = hmap_first(&core->ops); node; node = hmap_next(&core->ops, node)) {
 		struct op *op = container_of(node, struct op, node);

@@ -4,25 +4,27 @@
 #define KV_REPLICATION_OP_OP_LIMITS_H
 
 #include "proto/limits.h"
+#include "proto/retry.h"
 
 /* The register. Times as in `docs/internals/paxos.md`. */
 #define LIN_BLIND_AGE_MS 1000u /* LIN_AGE_MS when a blind write replaces a stable record */
-#define DIRECT_WINDOW_MS 300u  /* a put without a ballot has a version at most so far above its client's t0 */
 #define CACHED_WINDOW_MS                                                                                           \
 	50u /* a ballot promised ahead is used at most so far below a write's arrival, and its t0 */
-#define DIRECT_TRIES_MAX  2u           /* puts without a ballot that one operation may try */
-#define PROMISES_MAX      4096u        /* keys whose next ballot a core holds promised */
-#define PROMISE_VALUE_MAX 4096u        /* bytes of a value kept with one, unless a transaction is about to use it */
-#define PROMISES_SIZE_MAX (8u << 20)   /* bytes of the records kept with all of them */
-#define SPLICE_SIZE_MIN   1024u        /* a transaction moves a value of this size only to replicas that lack it */
-#define SPLICE_WRITE_MIN  (128u << 10) /* the same for a write that changes a part of it */
-#define PROMISE_AGE_US    (1 * USEC_PER_SEC)
-#define PROMISE_AGE_TRIPS 64u                 /* and so many round trips to the farthest node */
-#define BALLOT_WRITES_MAX 64u                 /* writes that one ballot combines */
-#define BALLOT_BYTES_MAX  (64u << 20)         /* of the strings in between them, each of which is a copy */
-#define BALLOT_ROOTS_MAX  (4u << 20)          /* the same of collections, which take longer to make */
-#define CHAINS_IDLE_MAX   1024u               /* chains without an open write that a core remembers */
-#define CONTENTION_US     (10 * USEC_PER_SEC) /* a preempted node delegates a busy key's updates for so long */
+#define DIRECT_TRIES_MAX       2u    /* puts without a ballot that one operation may try */
+#define PROMISES_MAX           4096u /* keys whose next ballot a core holds promised */
+#define PROMISE_VALUE_MAX      4096u /* bytes of a value kept with one, unless a transaction is about to use it */
+#define PROMISES_SIZE_MAX      (8u << 20) /* bytes of the records kept with all of them */
+#define SPLICE_SIZE_MIN        1024u /* a transaction moves a value of this size only to replicas that lack it */
+#define SPLICE_WRITE_MIN       (128u << 10) /* the same for a write that changes a part of it */
+#define PROMISE_AGE_US         (1 * USEC_PER_SEC)
+#define PROMISE_AGE_TRIPS      64u         /* and so many round trips to the farthest node */
+#define BALLOT_WRITES_MAX      64u         /* writes that one ballot combines */
+#define BALLOT_BYTES_MAX       (64u << 20) /* of the strings in between them, each of which is a copy */
+#define BALLOT_ROOTS_MAX       (4u << 20)  /* the same of collections, which take longer to make */
+#define REFUSAL_STORED_MAX     1024u       /* bytes of a value that a chain stores again, only to record refusals */
+#define FORWARD_PROMPT_OPS_MAX 64u         /* in flight on a core that gives forwarded writes a short window */
+#define CHAINS_IDLE_MAX        1024u       /* chains without an open write that a core remembers */
+#define CONTENTION_US          (10 * USEC_PER_SEC) /* a preempted node delegates a busy key's updates for so long */
 
 /* Deadlines and time-outs. */
 #define PHASE_TIMEOUT_MIN_US (10 * USEC_PER_MSEC)

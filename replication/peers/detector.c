@@ -71,6 +71,7 @@ static void fill(struct node_core *core, struct msg_heartbeat *h)
 	h->disk_low = core->disk.state.low;
 	h->disk_stalled = core->disk.state.stalled;
 	h->starting = !core->detector->welcomed || !core_is_ready(core);
+	h->stopping = core->detector->stopping;
 	h->building = core->detector->building;
 	h->has_bad_link = core->detector->has_bad_link;
 	h->quorum_us = (uint32_t)core->detector->quorum_us;
@@ -87,16 +88,12 @@ static void send_heartbeat(struct node_core *core, node_id to, uint32_t shard, b
 					      .backlog = core->detector->backlog};
 	fill(core, &m->heartbeat);
 	core_send(core, to, m);
-	distance_asked(core, to, /* size= */ 0);
+	standing_asked(core, to, /* size= */ 0);
 }
 
-void detector_check(struct node_core *core, node_id node)
+void detector_ping(struct node_core *core, node_id node)
 {
-	const struct peer *p = peer_of(core, node);
-	if (p && distance_us(core, node) == 0)
-		distance_asked(core, node, /* size= */ 0);
-	else if (p && p->distance.owed_us == 0 && core->now.mono_us >= p->heard_us + OVERDUE_US)
-		send_heartbeat(core, node, core->config.shard, core->detector->drained);
+	send_heartbeat(core, node, core->config.shard, core->detector->drained);
 }
 
 static void send_heartbeats(struct node_core *core, bool drained)
@@ -135,6 +132,24 @@ static void judge_silence(struct node_core *core, node_id node)
 	probe_tick(core, node, silent);
 }
 
+/** Waits for locks grow with this. The delay of slow peers counts only if they are too many for quorums to do without. */
+static usec_t farthest_us(const struct node_core *core)
+{
+	usec_t of_all_us = 0, of_prompt_us = 0;
+	uint32_t slow_count = 0;
+	for (node_id i = 0; i < core->detector->peers_end; i++) {
+		const struct peer *p = &core->detector->peers[i];
+		bool is_slow = p->known && standing_of(core, i) != STANDING_PROMPT;
+		slow_count += is_slow;
+		if (!p->known || p->state != PEER_UP)
+			continue;
+
+		of_all_us = MAX(of_all_us, p->round_trip_us);
+		of_prompt_us = MAX(of_prompt_us, is_slow ? distance_us(core, i) : p->round_trip_us);
+	}
+	return MIN(2 * slow_count < core->map->desc.replicas ? of_prompt_us : of_all_us, ROUND_TRIP_MAX_US);
+}
+
 bool detector_tick(struct node_core *core, bool drained)
 {
 	struct detector *d = core->detector;
@@ -142,10 +157,8 @@ bool detector_tick(struct node_core *core, bool drained)
 	/* Time that this core itself slept through says nothing about the others. */
 	usec_t gap_us = now - d->looked_us;
 	usec_t slept_us = COVER_IF(gap_us > PING_INTERVAL_US, detector_slept) ? gap_us : 0;
-	bool hangs = false;
 	d->looked_us = now;
 	d->drained = drained;
-	d->farthest_us = 0;
 	d->has_bad_link = false;
 	for (node_id i = 0; i < d->peers_end; i++) {
 		if (!d->peers[i].known)
@@ -154,13 +167,9 @@ bool detector_tick(struct node_core *core, bool drained)
 		judge_silence(core, i);
 		if (d->peers[i].state != PEER_UP && detector_link_is_bad(core, i))
 			d->has_bad_link = true;
-		enum distance_news news = distance_watch(core, i, gap_us);
-		if (news == DISTANCE_PING)
-			send_heartbeat(core, i, core->config.shard, drained);
-		hangs |= news == DISTANCE_HUNG;
-		if (d->peers[i].state == PEER_UP)
-			d->farthest_us = MAX(d->farthest_us, MIN(d->peers[i].round_trip_us, ROUND_TRIP_MAX_US));
 	}
+	bool has_fallen = standing_tick(core, gap_us);
+	d->farthest_us = farthest_us(core);
 	rejoin_tick(core);
 	if (now >= d->ping_us) {
 		health_interval(core);
@@ -168,7 +177,7 @@ bool detector_tick(struct node_core *core, bool drained)
 		send_heartbeats(core, drained);
 		d->ping_us = now + PING_INTERVAL_US;
 	}
-	return hangs;
+	return has_fallen;
 }
 
 void detector_hear_life(struct peer *p, uint64_t incarnation)
@@ -189,7 +198,7 @@ void detector_hear_life(struct peer *p, uint64_t incarnation)
 	p->one_read = (struct one_read_peer){0};
 	p->starting_cores = p->building_cores = 0;
 	p->drained_cores = 0;
-	p->drained = false;
+	p->drained = p->stopping = false;
 }
 
 /** Only while it leaves: other cores than the first report no more once it stays, and what they said last is no word for later. */
@@ -218,6 +227,7 @@ static void take_word(struct node_core *core, node_id from, const struct msg_hea
 	detector_hear_life(p, h->incarnation);
 	p->health = MIN(h->health, HEALTH_MAX);
 	p->queue_us = h->queue_us;
+	p->stopping |= h->stopping;
 	p->has_bad_link = h->has_bad_link;
 	p->distance.quorum_us = h->quorum_us;
 	p->shards = h->shards;
@@ -333,9 +343,7 @@ bool detector_answer(struct node_core *core, node_id from, const struct msg *m)
 	usec_t took_us = now - MIN(h->sent_us, now);
 	note_round_trip(p, took_us);
 	note_delay(core, from, took_us);
-	if (p->distance.was_hung)
-		send_heartbeat(core, from, core->config.shard, core->detector->drained); /* for a true round trip */
-	p->distance.was_hung = false;
+	standing_measured(core, from, took_us);
 	p->heard_us = now;
 	p->map_epoch = h->map_epoch;
 	p->shards = h->shards;

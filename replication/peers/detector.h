@@ -28,6 +28,7 @@
 #include "replication/peers/one_read.h"
 #include "replication/peers/probe.h"
 #include "replication/peers/rejoin.h"
+#include "replication/peers/standing.h"
 
 struct node_core;
 
@@ -58,6 +59,7 @@ struct peer {
 	bool same_zone;
 	struct probe probe;
 	struct distance distance;
+	struct standing standing;
 	struct rejoin welcome;
 	struct one_read_peer one_read;
 
@@ -68,6 +70,7 @@ struct peer {
 	struct disk_state disk;
 	uint64_t building_cores; /* bits: they are building their Merkle trees or their key index */
 	uint64_t starting_cores; /* bits: they do not count in their quorums yet */
+	bool stopping;           /* this process of it is about to shut down, or has */
 	bool holds_nothing;      /* as of its last answer */
 	bool has_bad_link;       /* to any of its peers; only reports of health use it */
 	bool starting_answer;    /* nor does the one that answered last */
@@ -80,14 +83,16 @@ struct detector {
 	node_id peers_end;         /* known ones are below it */
 	usec_t ping_us;            /* when the next heartbeats go out */
 	usec_t looked_us;          /* last tick */
-	usec_t farthest_us;        /* the longest round trip to a peer that is up, as of that tick */
+	usec_t farthest_us;        /* the longest round trip that a quorum may need, as of that tick */
 	usec_t span_us, quorum_us; /* of distance_survey */
+	struct standings standings;
 	uint64_t seq;
 	hlc_t jumped_from;             /* this node's clock before its last step forward, */
 	uint64_t jumped_ms;            /* and the size of that step */
 	uint64_t set_back_ms;          /* the sum of its steps back; whoever has taken note clears it */
 	bool drained;                  /* as of that tick */
 	bool has_bad_link;             /* the same: detector_link_is_bad holds for some peer */
+	bool stopping;                 /* node_core_announce_stop */
 	bool welcomed;                 /* see rejoin.h */
 	struct hint_backlog backlog;   /* of this core, for the next heartbeats; replication/node_core.c fills it */
 	bool building;                 /* the same */
@@ -99,12 +104,12 @@ void detector_set_map(struct node_core *core);
 
 /**
  * Sends heartbeats when due and lets silent peers grow suspect. They carry DRAINED: this core may leave the cluster.
- * True if a peer has just become hung (distance.h).
+ * True if a peer has just stalled or hung (standing.h).
  */
 bool detector_tick(struct node_core *core, bool drained);
 
-/** Something waits for NODE without asking it anything. An early heartbeat shows whether it is overdue or hung. */
-void detector_check(struct node_core *core, node_id node);
+/** Sends NODE a heartbeat before its time. */
+void detector_ping(struct node_core *core, node_id node);
 
 /** A heartbeat of FROM: returns the reply, in which the caller sets drained and stored_hlc, or NULL if none is due. */
 MUST_USE struct msg *detector_heartbeat(struct node_core *core, node_id from, const struct msg *m);

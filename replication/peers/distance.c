@@ -9,7 +9,7 @@ enum { SAMPLES_ENOUGH = DISTANCE_WINDOW / 3 }; /* so many confirm a distance eve
 
 static usec_t fastest_us(const struct distance *d) { return MIN(d->least_us[0], d->least_us[1]); }
 
-static bool is_confirmed(const struct distance *d)
+bool distance_is_confirmed(const struct distance *d)
 {
 	return d->alike == DISTANCE_SAMPLES || d->samples >= SAMPLES_ENOUGH;
 }
@@ -56,7 +56,8 @@ static usec_t quorum_among_us(const struct node_core *core, const struct row *ro
 
 usec_t distance_quorum_us(const struct node_core *core, const struct row *row)
 {
-	return distance_span_us(core) > 0 ? quorum_among_us(core, row, distance_responsive(core, row)) : 0;
+	return distance_span_us(core) > 0 ? quorum_among_us(core, row, standing_better(core, row, STANDING_CUT_OFF))
+					  : 0;
 }
 
 /** Replica sets are spread over the zones alike, so the first one stands for all. */
@@ -84,83 +85,4 @@ usec_t distance_own_quorum_us(const struct node_core *core, node_id node)
 {
 	KV_ASSERT(node < NODES_MAX);
 	return node == core->self ? core->detector->quorum_us : core->detector->peers[node].distance.quorum_us;
-}
-
-void distance_asked(struct node_core *core, node_id node, size_t size)
-{
-	KV_ASSERT(node < NODES_MAX);
-	struct distance *d = &core->detector->peers[node].distance;
-	d->asked_us = core->now.mono_us;
-	d->owed_us = d->owed_us ? d->owed_us : d->asked_us;
-	if (size >= OVERDUE_LARGE_SIZE)
-		d->busy_us = MIN(MAX(d->busy_us, d->asked_us) + size * USEC_PER_SEC / TXN_BYTES_PER_SEC,
-				 d->asked_us + PING_DOWN_US);
-}
-
-void distance_answered(struct node_core *core, node_id node)
-{
-	if (node >= NODES_MAX || core->detector->peers[node].distance.owed_us == 0)
-		return;
-	struct distance *d = &core->detector->peers[node].distance;
-	d->pinged_us = 0;
-	d->hung = false;
-	/* On a short link, a response shows that the large values have passed, or let others pass. */
-	d->busy_us = distance_us(core, node) > 0 ? d->busy_us : 0;
-	/* The last request may be too young for this to be its response. */
-	d->owed_us = core->now.mono_us < d->asked_us + distance_us(core, node) * 3 / 4 ? d->asked_us : 0;
-}
-
-bool distance_is_overdue(const struct node_core *core, node_id node)
-{
-	usec_t trip_us = distance_span_us(core) > 0 ? distance_us(core, node) : 0;
-	if (trip_us == 0 || !is_confirmed(&core->detector->peers[node].distance))
-		return false;
-	const struct peer *p = &core->detector->peers[node];
-	usec_t patience_us = trip_us + MIN(p->round_trip_us, ROUND_TRIP_MAX_US) + OVERDUE_US;
-	return p->distance.owed_us != 0 && core->now.mono_us > MAX(p->distance.owed_us, p->distance.busy_us) +
-								       health_patience_us(core, patience_us);
-}
-
-enum distance_news distance_watch(struct node_core *core, node_id node, usec_t gap_us)
-{
-	KV_ASSERT(node < NODES_MAX);
-	struct peer *p = &core->detector->peers[node];
-	struct distance *d = &p->distance;
-	usec_t now_us = core->now.mono_us;
-	if (d->owed_us == 0 || d->hung || now_us < d->owed_us + OVERDUE_CHECK_US || d->samples < DISTANCE_SAMPLES ||
-	    distance_us(core, node) > 0)
-		return DISTANCE_SAME;
-	if (d->pinged_us == 0) {
-		d->pinged_us = now_us;
-		return DISTANCE_PING;
-	}
-	if (gap_us > core->config.tick_us + OVERDUE_CHECK_US)
-		d->pinged_us += gap_us; /* this core was late itself, and may not have read the response */
-	usec_t patience_us = health_patience_us(core, HUNG_US) + MIN(p->round_trip_us, ROUND_TRIP_MAX_US);
-	d->hung = now_us >= MAX(d->pinged_us, d->busy_us) + patience_us;
-	d->was_hung |= d->hung;
-	return COVER_IF(d->hung, peer_hangs) ? DISTANCE_HUNG : DISTANCE_SAME;
-}
-
-bool distance_is_hung(const struct node_core *core, node_id node)
-{
-	return node < NODES_MAX && core->detector->peers[node].distance.hung;
-}
-
-uint32_t distance_hung(const struct node_core *core, const struct row *row)
-{
-	uint32_t bits = 0;
-	for (uint32_t i = 0; i < row->count; i++)
-		bits |= distance_is_hung(core, row->nodes[i]) ? 1u << i : 0;
-	return bits;
-}
-
-uint32_t distance_responsive(const struct node_core *core, const struct row *row)
-{
-	uint32_t bits = 0;
-	for (uint32_t i = 0; i < row->count; i++) {
-		node_id node = row->nodes[i];
-		bits |= detector_is_reachable(core, node) && !distance_is_overdue(core, node) ? 1u << i : 0;
-	}
-	return bits;
 }

@@ -81,3 +81,9 @@ const char *isolation_find(const struct node_core *core)
 		return "the node's clock differs from those of the other nodes";
 	return setback_wait_ms(core) > 0 ? "the node's clock went back, and has not caught up yet" : NULL;
 }
+
+bool isolation_is_ruled_out(const struct node_core *core)
+{
+	return core->map && !core->disk.state.stalled && !core->disk.state.degraded &&
+	       standing_leaves_all_quorums(core);
+}

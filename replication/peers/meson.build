@@ -12,5 +12,6 @@ replication_sources += files(
   'rejoin.c',
   'reply.c',
   'revert_detector.c',
+  'standing.c',
   'transfer.c',
 )

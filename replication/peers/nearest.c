@@ -5,7 +5,7 @@
 #include "replication/model/quorum.h"
 #include "replication/peers/detector.h"
 
-enum trouble { TROUBLE_NONE, TROUBLE_SUSPECT, TROUBLE_DEGRADED, TROUBLE_STALLED, TROUBLE_DOWN };
+enum trouble { TROUBLE_NONE, TROUBLE_SUSPECT, TROUBLE_SILENT, TROUBLE_DEGRADED, TROUBLE_STALLED, TROUBLE_DOWN };
 
 /** What speaks for and against a replica; less is better, the first that differs decides. */
 struct rank {
@@ -16,20 +16,14 @@ struct rank {
 
 static enum trouble trouble_of(const struct node_core *core, node_id node)
 {
-	enum peer_state state = detector_state(core, node);
-	if (state == PEER_DOWN)
+	enum peer_standing standing = standing_of(core, node);
+	if (standing == STANDING_DOWN)
 		return TROUBLE_DOWN;
 	if (detector_is_degraded(core, node))
 		return TROUBLE_DEGRADED;
-
-	/* A transfer keeps the node up, but holds a request up as it does the heartbeats (transfer.h). */
-	const struct peer *p = &core->detector->peers[node];
-	if (p->transfer_us > p->heard_us + PROBE_FRESH_US)
-		return TROUBLE_SUSPECT;
-
-	bool poor = state != PEER_SELF && p->health >= HEALTH_POOR;
-	bool late = distance_is_overdue(core, node) || distance_is_hung(core, node);
-	return state == PEER_SUSPECT || poor || late ? TROUBLE_SUSPECT : TROUBLE_NONE;
+	if (standing >= STANDING_STALLED)
+		return TROUBLE_SILENT;
+	return standing == STANDING_SLOW ? TROUBLE_SUSPECT : TROUBLE_NONE;
 }
 
 static struct rank rank_of(const struct node_core *core, node_id node)

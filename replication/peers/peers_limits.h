@@ -17,10 +17,18 @@
 #define TRANSFER_DELAY_MAX_US (5 * USEC_PER_MINUTE) /* that transfers may add to one timeout */
 
 /* Distance between regions (replication/peers/distance.h, client/link/link_distance.c). */
-#define DISTANCE_WINDOW    60u                   /* heartbeats; the fastest of one to two such windows counts */
-#define OVERDUE_US         (100 * USEC_PER_MSEC) /* a distant peer may take this and two round trips to respond */
-#define OVERDUE_LARGE_SIZE (64u << 10)           /* from this size, a value adds the time that it may travel */
-#define OVERDUE_CHECK_US   (50 * USEC_PER_MSEC)  /* between two checks by what waits for one */
+#define DISTANCE_WINDOW 60u /* heartbeats; the fastest of one to two such windows counts */
+
+/* The standing of a peer (replication/peers/standing.h). */
+#define OVERDUE_US             (100 * USEC_PER_MSEC) /* a distant peer may take this and two round trips to respond */
+#define OVERDUE_LARGE_SIZE     (64u << 10)           /* from this size, a value adds the time that it may travel */
+#define OVERDUE_CHECK_US       (10 * USEC_PER_MSEC) /* between two checks by what waits for one */
+#define STALL_MIN_US           (15 * USEC_PER_MSEC) /* that an early heartbeat may take on a quiet cluster */
+#define STALL_PER_OPERATION_US ((usec_t)250)        /* and for each operation in flight */
+#define HUNG_US                (240 * USEC_PER_MSEC)
+#define STOP_NOTICE_US         (50 * USEC_PER_MSEC)   /* a node that stops serves its peers for so long, */
+#define STOP_NOTICE_TRIPS      3u                     /* and so many round trips between regions */
+#define SLOW_HOLD_US           (4 * PING_INTERVAL_US) /* after its last slow heartbeat */
 
 /* Rollback detection (replication/peers/revert_detector.h). */
 #define WITNESS_TICK_US     (20 * USEC_PER_MSEC)

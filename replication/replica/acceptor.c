@@ -72,6 +72,16 @@ static struct version forgotten_up_to(const struct key_state *k, const struct pa
 	return version_less(by_disk, by_memory) ? by_disk : by_memory;
 }
 
+/** The memory floor of a promise whose search has met nothing that is sought: no strong copy here ever had such an ancestor above it. */
+static struct version searched_up_to(const struct key_state *k, const struct partition_floors *f)
+{
+	struct version of_partition = version_max(f->memory, version_max(f->fence, f->drop));
+	struct version by_search =
+		version_max(version_max(k->forgotten, of_partition), memories_gap(&k->mem, &k->rec));
+	struct version usual = forgotten_up_to(k, f);
+	return version_less(by_search, usual) ? by_search : usual;
+}
+
 void acceptor_prepare(struct key_state *k, const struct partition_floors *f, const struct msg_replica *req,
 		      struct carrier *carriers, struct msg_replica_reply *ret)
 {
@@ -101,6 +111,8 @@ void acceptor_prepare(struct key_state *k, const struct partition_floors *f, con
 	ret->searched = found.searched;
 	/* Where not all carriers could be named, this replica can prove nothing dead. */
 	ret->memory_floor = COVER_IF(found.more, carriers_too_many) ? b : forgotten_up_to(k, f);
+	if (req->search && found.count == 0)
+		ret->memory_floor = searched_up_to(k, f);
 	KV_ASSERT(MUTANT(prepver) || version_less(k->rec.ver, k->promised));
 }
 
@@ -250,7 +262,8 @@ bool acceptor_purge(struct key_state *k, const struct partition_floors *f, struc
 static void forget_oldest(struct key_state *k)
 {
 	COVER(memory_forgets);
-	k->mem_floor = version_max(k->mem_floor, memories_forget(&k->mem));
+	k->forgotten = memories_forget(&k->mem);
+	k->mem_floor = version_max(k->mem_floor, k->forgotten);
 }
 
 static void remember(struct key_state *k, const struct record *next, usec_t now_us)

@@ -15,7 +15,8 @@
 struct key_state {
 	struct record rec;        /* the stored copy; ver 0: the key is absent */
 	struct version promised;  /* the highest ballot promised; cleared once rec.ver reaches it */
-	struct version mem_floor; /* copies up to this version may have been dropped from `mem` */
+	struct version forgotten; /* copies up to this version may have been dropped from `mem` */
+	struct version mem_floor; /* the same, or ancestors from the lineages of its copies */
 	struct memories mem;      /* recently overwritten strong copies, from which a retry learns its fate */
 };
 

@@ -75,6 +75,7 @@ void memories_add(struct memories *m, const struct record *old, const struct rec
 				.result = old->result,
 				.since_us = now_us,
 				.chained = chained,
+				.whole = lin_count == old->lin_count && version_is_none(old->lin_floor),
 				.lin_count = lin_count,
 				.rest = rest_of(old, lin_count)};
 	if (lin_count > 0) {
@@ -224,5 +225,26 @@ void memories_find(const struct memories *m, const struct record *rec, const str
 		} else if (searching && version_less(copy->rest, floor)) {
 			found->searched = floor = copy->rest;
 		}
+		if (version_less(copy->ver, s->enough))
+			return;
 	}
+}
+
+struct version memories_gap(const struct memories *m, const struct record *rec)
+{
+	/* Of the present run of chained copies, and of the runs before it. */
+	struct version floor = rec->lin_floor, gap = VERSION_NONE;
+
+	for (uint32_t i = m->count; i > 0; i--) {
+		const struct memory *copy = memories_at(m, i - 1);
+		struct version rest = copy->whole ? VERSION_NONE : copy->rest;
+
+		if (!copy->chained || version_less(copy->ver, floor)) {
+			gap = version_max(gap, floor);
+			floor = rest;
+		} else if (version_less(rest, floor)) {
+			floor = rest;
+		}
+	}
+	return version_max(gap, floor);
 }

@@ -23,6 +23,7 @@ struct memory {
 	uint64_t result;
 	usec_t since_us; /* overwritten then */
 	bool chained; /* ancestors: those below ver in the lineage of the next newer copy, or of the present record */
+	bool whole;   /* `lin` has all its ancestors, back to a blind write */
 	uint32_t lin_count;
 	struct lineage *lin; /* own memory; NULL if none. Of a chained copy: the ancestors above `rest` */
 	struct version rest; /* chained: its other ancestors are at most this */
@@ -41,8 +42,9 @@ struct sought {
 	const struct version *attempts;
 	uint32_t count;
 	struct request_id rid;
-	struct version since; /* strong copies below it are not named */
-	bool search;          /* also among the ancestors that chained copies keep */
+	struct version since;  /* strong copies below it are not named */
+	bool search;           /* also among the ancestors that chained copies keep */
+	struct version enough; /* nothing below it is sought, so the search may end there; none: it does not */
 };
 
 /** What was found of it. */
@@ -75,6 +77,12 @@ struct version memories_forget(struct memories *m);
 
 /** True if VER itself is among them. */
 bool memories_have(const struct memories *m, struct version ver);
+
+/**
+ * A version above which a search meets every ancestor of REC and of the remembered copies. None: it meets all. That is often far below
+ * their lin_floors, because the chain of copies has what a full lineage has dropped.
+ */
+struct version memories_gap(const struct memories *m, const struct record *rec);
 
 /**
  * Adds to FOUND every strong copy, the present record REC included, that is or descends from something sought. Newer copies

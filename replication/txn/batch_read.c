@@ -276,7 +276,7 @@ static void begin_round(struct node_core *core, struct batch_read *b)
 		struct batch_read_source *s = b->others[i];
 		call_start(core, &s->call, s->node, s->shard, request_for(core, s), s->patience_us, on_copies);
 		if (s->node != core->self)
-			distance_asked(core, s->node, s->keys.size);
+			standing_asked(core, s->node, s->keys.size);
 	}
 }
 

@@ -143,7 +143,7 @@ static int choose(struct node_core *core, struct txn_call *call, const struct ro
 {
 	int own = row_position(row, core->self);
 	if (distance_span_us(core) > 0)
-		call->avoided |= row->old & ~distance_responsive(core, row);
+		call->avoided |= row->old & ~standing_better(core, row, STANDING_CUT_OFF);
 	bool has_own = own >= 0 && row->old & ~call->avoided & 1u << own;
 	if (call->anywhere && has_own)
 		return own;
@@ -318,9 +318,9 @@ static bool has_fallen_silent(const struct node_core *core, const struct txn_cal
 	node_id node = call->request.from;
 	bool is_up = detector_state(core, node) == PEER_UP;
 	if (distance_us(core, node) > 0)
-		return !is_up || distance_is_overdue(core, node);
-	/* Only once, since a large response on a slow link makes each replica look hung. */
-	if (call->avoided == 0 && distance_is_hung(core, node))
+		return !is_up || standing_of(core, node) >= STANDING_CUT_OFF;
+	/* Only once, since a large response on a slow link makes each replica look silent. */
+	if (call->avoided == 0 && standing_of(core, node) >= STANDING_STALLED)
 		return true;
 	return !is_up && call->queues && is_contended(core, call) &&
 	       core->now.mono_us >= call->sent_us + core->config.replica_timeout_us;
@@ -332,7 +332,7 @@ static void on_long_try(struct node_core *core, struct core_timer *timer)
 	struct txn_call *call = container_of(timer, struct txn_call, pause);
 	KV_ASSERT(call_is_running(&call->request));
 	if (!has_fallen_silent(core, call)) {
-		detector_check(core, call->request.from);
+		standing_check(core, call->request.from);
 		timer_set(core, timer, core->now.mono_us + OVERDUE_CHECK_US, on_long_try);
 		return;
 	}

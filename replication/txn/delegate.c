@@ -9,7 +9,7 @@
 static node_id coordinator_of(const struct node_core *core, struct slice key)
 {
 	struct row row = core_locate(core, key).row;
-	int position = nearest_coordinator(core, &row, row.old & distance_responsive(core, &row));
+	int position = nearest_coordinator(core, &row, row.old & standing_better(core, &row, STANDING_CUT_OFF));
 	return position >= 0 ? row.nodes[position] : NODE_NONE;
 }
 
@@ -42,11 +42,11 @@ static void on_check(struct node_core *core, struct core_timer *timer)
 {
 	struct txn *txn = container_of(timer, struct txn, deadline);
 	node_id node = txn->delegation.from;
-	if (detector_state(core, node) != PEER_UP || distance_is_overdue(core, node)) {
+	if (detector_state(core, node) != PEER_UP || standing_of(core, node) >= STANDING_CUT_OFF) {
 		take_back(core, txn, /* in_doubt= */ true);
 		return;
 	}
-	detector_check(core, node);
+	standing_check(core, node);
 	timer_set(core, timer, core->now.mono_us + OVERDUE_CHECK_US, on_check);
 }
 

@@ -189,10 +189,24 @@ static void on_due(struct node_core *core, struct txn_call *call, const struct m
 	queue->wounded = false;
 }
 
-static bool end_if_overdue(struct node_core *core, struct lock_queue *queue)
+static bool holder_is_overdue(const struct node_core *core, const struct lock_queue *queue)
 {
 	node_id node = attempt_node(queue->holder.attempt);
-	if (queue->ending || !(distance_is_overdue(core, node) || distance_is_hung(core, node)))
+	enum peer_standing standing = node == NODE_NONE ? STANDING_PROMPT : standing_of(core, node);
+	if (standing >= STANDING_HUNG)
+		return true;
+
+	/* Its own work may be what holds its node up, and it must get through in the end. So only a first attempt is given up earlier. */
+	if ((queue->tries & ~(INTENT_STAYS_ABSENT | INTENT_EARLY)) != 0)
+		return false;
+
+	usec_t usual_us = STALL_MIN_US + core->op_count * STALL_PER_OPERATION_US + 2 * txns_lock_us(core);
+	return standing >= STANDING_SLOW && core->now.mono_us >= queue->since_us + usual_us;
+}
+
+static bool end_if_overdue(struct node_core *core, struct lock_queue *queue)
+{
+	if (queue->ending || !holder_is_overdue(core, queue))
 		return false;
 	call_cancel(core, &queue->probe);
 	end_lock(core, queue);
@@ -208,7 +222,7 @@ static void on_check(struct node_core *core, struct core_timer *timer)
 		return;
 	if (COVER_IF(end_if_overdue(core, queue), txn_holder_overdue))
 		return;
-	detector_check(core, node);
+	standing_check(core, node);
 	timer_set(core, timer, core->now.mono_us + OVERDUE_CHECK_US, on_check);
 }
 

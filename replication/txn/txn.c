@@ -6,6 +6,7 @@
 #include "replication/core/actions.h"
 #include "replication/model/page_limits.h"
 #include "replication/op/op.h"
+#include "replication/op/paxos/turn.h"
 #include "replication/peers/isolation.h"
 #include "replication/peers/reply.h"
 #include "replication/txn/commit_queue.h"
@@ -69,6 +70,7 @@ void txn_answer(struct node_core *core, struct txn *txn, const struct response *
 	else
 		m->result.outcome = response->status == KV_OK ? OUTCOME_COMMITTED : OUTCOME_NOT_APPLIED;
 	chain_note_decided(&txn->chain);
+	core->turns->completed_us = core->now.mono_us;
 	finish(core, txn, m);
 }
 
@@ -94,6 +96,7 @@ void txn_give_up(struct node_core *core, struct txn *txn, enum kv_status status,
 	m->result.message = actions_copy_slice(core->out, text);
 	m->result.try_other = status == KV_UNAVAILABLE;
 	m->result.in_doubt = txn->writes && (txn->retry || status == KV_IN_DOUBT);
+	m->result.busy = op_was_only_delayed(core, status, txn->started_us, txn->deadline_us, /* row= */ NULL);
 	core->stats.txn_given_up += !txn->done;
 	finish(core, txn, m);
 }
@@ -205,6 +208,7 @@ static struct txn *txn_new(struct node_core *core, uint64_t client, const struct
 	struct txn *txn = xcalloc(1, sizeof *txn);
 	txn->client = client;
 	txn->opcode = m->opcode;
+	txn->started_us = arrived_us;
 	txn->deadline_us =
 		op_deadline(core, r, arrived_us) + (r->deadline_ms ? 0 : txn_extra_ms(&r->txn) * USEC_PER_MSEC);
 	txn->writes = txn_writes(&r->txn);

@@ -40,7 +40,7 @@ struct txn {
 	upkeep_done_fn *done; /* in place of a client */
 	void *owner;
 	uint16_t opcode;
-	usec_t deadline_us;
+	usec_t started_us, deadline_us;
 	bool writes;
 	bool retry;     /* another coordinator may have it too */
 	bool anonymous; /* its request ID was made here, so nobody can ask for it again */

@@ -9,6 +9,7 @@
 
 #include "base/mutant.h"
 #include "client/engine/cluster_clock.h"
+#include "replication/op/op_limits.h"
 #include "tests/sim/faults/faults.h"
 #include "tests/sim/run/batch.h"
 #include "tests/sim/txn/request.h"
@@ -24,12 +25,14 @@ enum {
 	DEADLINE_MS = 1000,
 	LOST_PCT = 3, /* of requests, as if a guard had refused them, and of responses */
 	RIVAL_PCT = 6,
+	LARGE_SIZE = REFUSAL_STORED_MAX + 1,
 };
 
 struct chained_write {
 	uint8_t operand[2]; /* the new value, and the one that it expects */
 	bool is_trap, decided, doubted;
-	uint64_t token; /* of the try that awaits its response; 0: none does */
+	bool is_provisional; /* its response in this run */
+	uint64_t token;      /* of the try that awaits its response; 0: none does */
 	hlc_t t0;
 };
 
@@ -37,12 +40,13 @@ struct script {
 	struct sim *sim;
 	char key[16];
 	bool as_txns;
+	uint32_t value_size; /* a value repeats its byte */
 	struct chained_write writes[WRITES];
 	struct cluster_clock clock;
 	uint64_t number, tokens;
 };
 
-static uint64_t decided_total;
+static uint64_t decided_total, provisional_total;
 
 static bool percent(const struct script *s, uint32_t pct) { return rng_below(&s->sim->rng, 100) < pct; }
 
@@ -55,6 +59,7 @@ static void draw_script(struct script *s)
 {
 	snprintf(s->key, sizeof s->key, "chain%u", (unsigned)++s->number);
 	s->as_txns = percent(s, 30);
+	s->value_size = percent(s, 50) ? LARGE_SIZE : 1;
 
 	uint32_t trap_pct = (uint32_t)rng_below(&s->sim->rng, 80);
 	uint8_t value = 0;
@@ -100,11 +105,16 @@ static uint64_t send_step(struct script *s, uint16_t node, struct txn_step step,
 static void send_write(struct script *s, uint16_t node, uint32_t i, struct msg_chain place)
 {
 	struct chained_write *w = &s->writes[i];
-	struct txn_step step = {.value = slice_of(w->operand, 2),
-				.update = {.action = UPDATE_SET, .if_match = true, .match_size = 1}};
+	uint8_t operand[2 * LARGE_SIZE];
+	memset(operand, w->operand[0], s->value_size);
+	memset(operand + s->value_size, w->operand[1], s->value_size);
+
+	struct txn_step step = {.value = slice_of(operand, 2 * (size_t)s->value_size),
+				.update = {.action = UPDATE_SET, .if_match = true, .match_size = s->value_size}};
 	if (w->operand[1] == 0)
-		step = (struct txn_step){
-			.value = slice_of(w->operand, 1), .update.action = UPDATE_SET, .has_expected = true};
+		step = (struct txn_step){.value = slice_of(operand, s->value_size),
+					 .update.action = UPDATE_SET,
+					 .has_expected = true};
 
 	if (w->t0 == 0 || (!w->doubted && !s->as_txns))
 		w->t0 = cluster_clock_issue(&s->clock, s->sim->now_us);
@@ -147,7 +157,8 @@ static void on_answer(struct sim *sim, const struct sim_event *event, const stru
 		bool lost = percent(s, LOST_PCT);
 		w->token = 0;
 		w->doubted |= r->in_doubt || lost;
-		w->decided = decided && !lost;
+		w->is_provisional = r->provisional && !lost;
+		w->decided = decided && !lost && !r->provisional;
 		decided_total += w->decided;
 	}
 }
@@ -167,7 +178,7 @@ static bool send_run(struct script *s)
 {
 	struct sim *sim = s->sim;
 	uint16_t node = any_node(sim);
-	struct msg_chain place = {.id = ++s->tokens};
+	struct msg_chain place = {.id = ++s->tokens, .provisional = true};
 	for (uint32_t i = 0; i < WRITES; i++) {
 		if (s->writes[i].decided)
 			continue;
@@ -187,7 +198,15 @@ static bool send_run(struct script *s)
 
 	usec_t patience_ms = percent(s, 20) ? rng_below(&sim->rng, 30) : DEADLINE_MS;
 	sim_until(sim, is_answered, patience_ms * USEC_PER_MSEC);
+
+	bool has_heard_earlier = true;
 	for (struct chained_write *w = s->writes; w != s->writes + WRITES; w++) {
+		if (w->is_provisional && has_heard_earlier) {
+			w->decided = true;
+			provisional_total++;
+		}
+		has_heard_earlier &= w->decided;
+		w->is_provisional = false;
 		w->doubted |= w->token != 0;
 		w->token = 0;
 	}
@@ -255,6 +274,7 @@ static void pipelined_writes_keep_their_order(void **state)
 		return;
 	for (size_t i = 0; i < ARRAY_SIZE(marks); i++)
 		assert_true(batch_hit(marks[i]));
+	assert_true(provisional_total > 0);
 	assert_true(decided_total > count * SCRIPTS * WRITES / 4); /* outages end about half of the scripts early */
 }
 

@@ -6,6 +6,7 @@
 #include "replication/model/life.h"
 #include "replication/op/paxos/combine.h"
 #include "replication/op/paxos/fairness.h"
+#include "replication/op/paxos/fate.h"
 #include "replication/op/paxos/large_value.h"
 #include "replication/op/paxos/op_land.h"
 #include "replication/op/paxos/op_rewrite.h"
@@ -14,8 +15,6 @@
 #include "replication/op/paxos/turn.h"
 #include "replication/peers/nearest.h"
 #include "replication/replica/slot.h"
-
-static void update_prepare(struct node_core *core, struct op *op);
 
 static void update_doubt(struct node_core *core, struct op *op, const char *text)
 {
@@ -124,15 +123,22 @@ static bool update_is_lost(const struct node_core *core, const struct op *op)
 
 /* ---- prepare ---- */
 
-/** How long a retry waits until its ballots are above everything that its first try can have put directly. */
-static usec_t update_wait_us(const struct node_core *core, const struct op *op)
+hlc_t update_window_end(const struct node_core *core, const struct op *op)
 {
-	hlc_t window = op->t0 + hlc_from_ms(DIRECT_WINDOW_MS), now = core_clock(core);
+	if (!op->retry || op->t0 == 0 || MUTANT(ylow))
+		return 0;
+
 	bool has_first_try =
 		request_id_label(op->rid) != REQUEST_SAVED || core->map->desc.feature_level < FEATURE_SAVED_IDS;
-	if (!op->retry || !has_first_try || op->t0 == 0 || now > window || MUTANT(ylow))
+	return has_first_try ? op->t0 + hlc_from_ms(op->window_ms) : 0;
+}
+
+static usec_t update_wait_us(const struct node_core *core, const struct op *op)
+{
+	hlc_t end = update_window_end(core, op);
+	if (end == 0 || core_clock(core) > end)
 		return 0;
-	return (window - now) * USEC_PER_MSEC / HLC_UNITS_PER_MS + 1;
+	return (end - core_clock(core)) * USEC_PER_MSEC / HLC_UNITS_PER_MS + 1;
 }
 
 static void update_ask(struct node_core *core, struct op *op, uint32_t to)
@@ -174,7 +180,7 @@ bool update_ask_spared(struct node_core *core, struct op *op)
 	return true;
 }
 
-static void update_prepare(struct node_core *core, struct op *op)
+void update_prepare(struct node_core *core, struct op *op)
 {
 	struct version ballot;
 	usec_t wait_us = update_wait_us(core, op);
@@ -349,14 +355,14 @@ static void update_fill_attempts(struct node_core *core, struct op *op, const st
 {
 	struct record *r = made->rec;
 	r->rid = op->rid;
-	r->result = c->result;
+	r->result = retry_response_stored(core, op, c);
 
 	made->changes = c->status == KV_OK;
 	if (made->changes) {
 		r->org = op->paxos.ballot;
 		write_fill(&op->write, c, r);
 		made->value = write_stored(c);
-	} else if (chain_has(&op->chain)) {
+	} else if (!m->intent) { /* OUTCOME cancels a request under a lock too */
 		update_fill_same(op, m, r);
 		made->value = op->best.value;
 	} else {
@@ -541,6 +547,9 @@ static bool update_by_promise(struct node_core *core, struct op *op)
 	/* A ballot that was promised ahead lies below the origin of a write that lands. */
 	if (!op_expects_majority(core, op) || op->any.lands)
 		return false;
+	/* Whoever comes late has to rule out the attempts of a retry. */
+	if (op_is_overtaken(core, op) && fate_judge_unasked(core, op, base, /* dead= */ 0).fate != FATE_DEAD)
+		return false;
 	/* Only a quorum's clocks can say whether a value has expired. A blind write replaces it either way. */
 	bool is_blind = op->opcode != OP_REWRITE && write_is_blind(&op->write);
 	if (base->expires_ms != 0 && (!is_blind || record_expired(base, core_clock(core))))
@@ -613,6 +622,8 @@ static void update_queue(struct node_core *core, struct op *op)
 			update_give_up(core, op);
 		return;
 	}
+	if (op->noted != 0) /* a write that waits has no responses (combine.h) */
+		op_forget_replies(core, op);
 	if (core->hooks.held(core, op))
 		return;
 	if (chain_has(&op->chain))

@@ -4,6 +4,7 @@
 #include "base/mutant.h"
 #include "replication/op/paxos/fate.h"
 #include "replication/op/paxos/paxos.h"
+#include "replication/op/paxos/retry_response.h"
 #include "replication/op/paxos/turn.h"
 
 _Static_assert(BALLOT_WRITES_MAX <= LIN_MAX / 2, "a ballot leaves room in the lineage for the one before it");
@@ -53,7 +54,7 @@ static bool has_attempt_in(const struct op *op, struct version ballot)
 
 /**
  * True if no attempt of OP can take effect once LEADER's ballot on top of BASE is accepted. The leader has proved that of its own, and so of
- * all that were combined with them. For the others there is only the lineage: a write that waits has no responses of replicas.
+ * all that were combined with them. For the others there is only the ancestry of BASE: a write that waits has no responses of replicas.
  */
 static bool has_dead_past(const struct node_core *core, const struct op *leader, struct op *op,
 			  const struct record *base)
@@ -62,9 +63,7 @@ static bool has_dead_past(const struct node_core *core, const struct op *leader,
 	uint32_t proved = 0;
 	while (proved < op->paxos.attempt_count && has_attempt_in(leader, ballot_of(op, proved)))
 		proved++;
-	op->paxos.late = op_is_overtaken(core, op);
-	op->paxos.collected = core_gc_horizon(core);
-	return fate_judge_from(op, base, proved).fate == FATE_DEAD || MUTANT(combineblind);
+	return fate_judge_unasked(core, op, base, proved).fate == FATE_DEAD || MUTANT(combineblind);
 }
 
 /** True if OP may write under the versions from LOWEST on. A ballot decides nothing about an attempt above it. */
@@ -86,20 +85,31 @@ static bool is_superseded(const struct members *all, const struct op *op)
 	return false;
 }
 
-/** A retry has to record a failed condition, and needs a ballot above its first try: it leads one. So does OUTCOME. */
 static bool may_join(const struct node_core *core, const struct members *all, struct op *op,
 		     const struct record *base, hlc_t lowest)
 {
-	bool keeps_an_attempt = op->paxos.attempt_count + 1 < ATTEMPTS_MAX; /* for a ballot of its own */
-	if (op->retry || op->opcode == OP_REWRITE || op->any.lands || op_is_late(core, op) || !keeps_an_attempt ||
-	    !is_new_enough(core, op, lowest) || is_superseded(all, op))
+	/* These do something else with the record than a write does. */
+	if (op->opcode == OP_REWRITE || op->any.lands)
 		return false;
-	return has_dead_past(core, all->items[0].op, op, base);
+
+	/* It keeps an attempt for a ballot of its own. */
+	if (op_is_late(core, op) || op->paxos.attempt_count + 1 >= ATTEMPTS_MAX)
+		return false;
+
+	if (!is_new_enough(core, op, lowest) || lowest <= update_window_end(core, op))
+		return false;
+
+	return !is_superseded(all, op) && has_dead_past(core, all->items[0].op, op, base);
 }
 
 /** Applies OP to the record so far; false if memory or the quota is short. */
 static bool apply(struct node_core *core, struct op *op, struct combination *made, struct write_effect *ret)
 {
+	if (op->opcode == OP_OUTCOME) {
+		*ret = update_cancellation;
+		return true;
+	}
+
 	struct record *r = made->rec;
 	if (!update_change(core, op, r, !r->tombstone, r->fence, ret) || write_is_turned_away(ret))
 		return false;
@@ -168,6 +178,10 @@ static void gather(struct node_core *core, const struct record *base, hlc_t lowe
 		}
 		member->op = op;
 		all->count++;
+		if (op->opcode == OP_OUTCOME) {
+			member->attempts = true;
+			continue;
+		}
 		if (member->change.status != KV_OK) {
 			member->change.result = RESULT_FAILED;
 			member->attempts = update_records_refusal(op, &member->change);
@@ -202,7 +216,7 @@ static void join(struct node_core *core, const struct op *leader, const struct c
 	op->rounds++;
 	op->rejected = 0;
 	core->stats.ballots_combined++;
-	if (COVER_IF(member->change.status != KV_OK, combine_refuses)) {
+	if (COVER_IF(member->change.status != KV_OK && op->opcode != OP_OUTCOME, combine_refuses)) {
 		op->paxos.accept_kind = ACCEPT_FAILED;
 		update_note_failure(op, &member->change);
 		op->best.rec.org = found;
@@ -239,16 +253,16 @@ static uint32_t count_attempts(const struct members *all)
 }
 
 /** Names MEMBER in the record. LATER attempts follow it. */
-static void record_attempt(struct combination *made, const struct combine_member *member, struct version version,
-			   uint32_t later)
+static void record_attempt(const struct node_core *core, struct combination *made,
+			   const struct combine_member *member, struct version version, uint32_t later)
 {
+	uint64_t result = retry_response_stored(core, member->op, &member->change);
 	if (later > 0) {
-		made->lin[later - 1] =
-			(struct lineage){.ver = version, .rid = member->op->rid, .result = member->change.result};
+		made->lin[later - 1] = (struct lineage){.ver = version, .rid = member->op->rid, .result = result};
 		return;
 	}
 	made->rec->rid = member->op->rid;
-	made->rec->result = member->change.result;
+	made->rec->result = result;
 }
 
 struct version combine_waiting(struct node_core *core, struct op *leader, const struct record *base,
@@ -280,7 +294,7 @@ struct version combine_waiting(struct node_core *core, struct op *leader, const 
 		const struct combine_member *member = &all.items[i];
 		if (member->attempts) {
 			version.hlc = ballot.hlc - --later;
-			record_attempt(made, member, version, later);
+			record_attempt(core, made, member, version, later);
 		}
 		if (i > 0)
 			join(core, leader, member, MUTANT(combinesame) ? ballot : version, found);
@@ -351,6 +365,29 @@ void combine_found(struct node_core *core, struct op *leader, struct version att
 		COVER(combine_finds);
 		op->holders = holders_of(leader, ballot);
 		op_answer_written(core, op, op->version, op->paxos.result);
+		op_finish_write(core, op);
+	}
+}
+
+void combine_settle_retries(struct node_core *core, struct op *leader, const struct record *m)
+{
+	KV_ASSERT(update_is_stable(leader, m));
+	struct op *op = leader->paxos.turn ? turn_first_waiting(leader) : NULL;
+	for (struct op *next; op; op = next) {
+		next = turn_next_waiting(op);
+		if (!op->retry || op->opcode == OP_REWRITE || op->any.lands || !chain_is_due(&op->chain))
+			continue;
+
+		/* Only a PREPARE of its own gets it the value that its response may need. */
+		if (!write_is_recoverable(&op->write))
+			continue;
+
+		struct fate_of f = fate_judge_unasked(core, op, m, /* dead= */ 0);
+		if (f.fate < FATE_ANCESTOR || f.result == write_pack_sum(INT64_MIN))
+			continue;
+
+		op->holders = op_strong_holders(leader, m->ver);
+		op_answer_written(core, op, f.attempt, f.result);
 		op_finish_write(core, op);
 	}
 }

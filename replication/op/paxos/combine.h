@@ -12,10 +12,12 @@
  *   - A ballot reserves the BALLOT_WRITES_MAX clock readings that end with it. The writes take the last of them as their versions.
  *     These must lie above the record that the ballot builds on.
  *   - A waiting write has sent no PREPARE of its own. It joins only if the ballot is new enough for it, and if its earlier attempts
- *     are dead (fate.h): by the lineage alone, or because they were combined with the leader's. The first write that cannot join ends the
+ *     are dead (fate.h): by the base's ancestry, or because they were combined with the leader's. The first write that cannot join ends the
  *     combination and leads the next ballot.
  *   - A write whose condition fails makes no attempt. It has read a value in between, and says so only once the quorum has accepted.
  *     In a chain (op/chain.h) it does make one, whose result is the failure, and it may also lead.
+ *   - A retry joins only a ballot above its direct window, and records a failed condition too. So does OUTCOME, whose attempt
+ *     cancels its request.
  *   - A write keeps its place in the queue meanwhile. If the ballot fails, it has an open attempt like any other write.
  *
  * tests/model/combine.cc has the same rules. Nothing here allocates memory that outlives an operation, and nothing fails: a write
@@ -55,6 +57,9 @@ void combine_accepted(struct node_core *core, struct op *leader);
 
 /** A later ballot of LEADER found that its ATTEMPT took effect: answers and frees the waiting writes that were combined with it. */
 void combine_found(struct node_core *core, struct op *leader, struct version attempt);
+
+/** LEADER's PREPARE has found M stable: answers and frees the waiting retries that have an attempt among its ancestors. */
+void combine_settle_retries(struct node_core *core, struct op *leader, const struct record *m);
 
 /** LEADER lacks pages of ROOT, and leaves to load them. So do the next writes that would only spend a PREPARE to find the same. */
 void combine_fetch(struct node_core *core, struct op *leader, const struct record *root);

@@ -14,6 +14,8 @@
 #include "replication/op/paxos/op_land.h"
 #include "replication/op/paxos/op_rewrite.h"
 #include "replication/op/paxos/paxos.h"
+#include "replication/op/paxos/refusals.h"
+#include "replication/op/paxos/turn.h"
 
 bool update_has_value(struct node_core *core, struct op *op, const struct record *m)
 {
@@ -97,11 +99,15 @@ static bool update_fence_is_stable(const struct op *op)
 }
 
 /** The write happened by an earlier attempt: the replicas that answered are not counted as holders, so hints follow. */
-static void update_finish_found(struct node_core *core, struct op *op, const struct fate_of *f)
+static void update_finish_found(struct node_core *core, struct op *op, const struct record *m,
+				const struct fate_of *f)
 {
 	KV_ASSERT(f->fate == FATE_EFFECTIVE || f->fate == FATE_ANCESTOR);
 	op->holders = 0;
 	combine_found(core, op, f->attempt);
+	chain_note_decided(&op->chain);
+	if (op->retry && update_is_stable(op, m))
+		combine_settle_retries(core, op, m);
 	op_answer_written(core, op, f->attempt, f->result);
 	op_finish_write(core, op);
 }
@@ -111,7 +117,7 @@ static void update_adopt(struct node_core *core, struct op *op, const struct rec
 {
 	KV_VERIFY_ASSERT(version_at_most(f->attempt, m->ver));
 	if (update_is_stable(op, m)) {
-		update_finish_found(core, op, f);
+		update_finish_found(core, op, m, f);
 	} else if (update_has_value(core, op, m)) {
 		COVER(update_adopts);
 		if (MUTANT(combinefound))
@@ -122,6 +128,22 @@ static void update_adopt(struct node_core *core, struct op *op, const struct rec
 	}
 }
 
+/** The replicas that have promised so far leave the fate of OP open. */
+static void update_seek_evidence(struct node_core *core, struct op *op)
+{
+	uint32_t unheard = op_everyone(op) & ~op->quorum.yes;
+	bool awaits_silent = unheard != 0 && (unheard & standing_better(core, &op->row, STANDING_STALLED)) == 0;
+
+	/* It may take seconds until they return, and the other writes of the key need not wait for that. */
+	if (awaits_silent && !(op->paxos.unknowable && quorum_complete(&op->quorum)) &&
+	    op_wait(core, op, RETRY_BACKOFF_MAX_US))
+		turn_leave(core, op);
+	else if (quorum_complete(&op->quorum))
+		update_again(core, op);
+	else
+		update_ask_spared(core, op);
+}
+
 /** Looks at what became of earlier attempts; true if there is none or all are dead. */
 static bool update_past_is_settled(struct node_core *core, struct op *op, const struct record *m)
 {
@@ -130,7 +152,7 @@ static bool update_past_is_settled(struct node_core *core, struct op *op, const 
 	op->paxos.traced = f.traced;
 	switch (f.fate) {
 	case FATE_EFFECTIVE:
-		update_finish_found(core, op, &f);
+		update_finish_found(core, op, m, &f);
 		return false;
 	case FATE_ANCESTOR:
 		update_adopt(core, op, m, &f);
@@ -138,10 +160,7 @@ static bool update_past_is_settled(struct node_core *core, struct op *op, const 
 	case FATE_OPEN:
 		op->paxos.attempt_open = true;
 		op->paxos.unknowable = f.expired || f.over;
-		if (quorum_complete(&op->quorum))
-			update_again(core, op);
-		else
-			update_ask_spared(core, op);
+		update_seek_evidence(core, op);
 		return false;
 	case FATE_DEAD:
 		/* For as long as this ballot holds: a higher one may still find an attempt alive and finish it. */
@@ -160,6 +179,7 @@ void update_answer_failed(struct node_core *core, struct op *op)
 	struct msg *m = op_result(core, op, op->paxos.failure.status);
 	m->result.message = slice_str(op->paxos.failure.text);
 	m->result.update = op->paxos.failure.update;
+	m->result.provisional = op->paxos.provisional;
 	if (op->write.update.action == UPDATE_COLLECTION) {
 		core_lend_value(core, m, op->paxos.reply);
 		m->result.version = visible ? rec->org : VERSION_NONE;
@@ -179,6 +199,8 @@ void update_answer_failed(struct node_core *core, struct op *op)
 bool update_records_refusal(const struct op *op, const struct write_effect *e)
 {
 	KV_ASSERT(e->status != KV_OK);
+	if (op->retry && !MUTANT(yfail))
+		return true;
 	return chain_has(&op->chain) && chain_is_decision(e->status, e->update.refusal) && !MUTANT(chainforget);
 }
 
@@ -190,8 +212,10 @@ static void update_refuse(struct node_core *core, struct op *op, const struct re
 	bool stable = update_is_stable(op, m) && update_fence_is_stable(op) && !update_is_expired(op, m);
 	update_note_failure(op, c);
 	c->result = RESULT_FAILED;
-	if ((op->retry && !MUTANT(yfail)) || update_records_refusal(op, c)) {
-		if (update_has_value(core, op, m))
+	if (update_records_refusal(op, c)) {
+		if (!update_has_value(core, op, m))
+			return;
+		if (!stable || sent || !refusals_spare_accept(core, op, m))
 			update_accept(core, op, m, ACCEPT_MINE, c);
 	} else if ((stable && (!sent || MUTANT(failshort))) || MUTANT(casfail)) {
 		update_answer_failed(core, op);
@@ -202,14 +226,15 @@ static void update_refuse(struct node_core *core, struct op *op, const struct re
 	}
 }
 
+const struct write_effect update_cancellation = {.status = KV_CONDITION_FAILED, .result = RESULT_CANCELLED};
+
 /** OUTCOME found no trace of the request and proof that there is none: writes down that it never happens. */
 static void update_cancel(struct node_core *core, struct op *op, const struct record *m)
 {
 	COVER(update_cancels);
 	KV_ASSERT(!op->paxos.unknowable);
-	struct write_effect c = {.status = KV_CONDITION_FAILED, .result = RESULT_CANCELLED};
 	if (update_has_value(core, op, m))
-		update_accept(core, op, m, ACCEPT_MINE, &c);
+		update_accept(core, op, m, ACCEPT_MINE, &update_cancellation);
 }
 
 static void update_write(struct node_core *core, struct op *op, const struct record *m)

@@ -10,6 +10,7 @@
 #include "base/mutant.h"
 #include "replication/op/op.h"
 #include "replication/op/paxos/fairness.h"
+#include "replication/op/paxos/paxos.h"
 #include "replication/op/paxos/turn.h"
 #include "replication/op/reservation.h"
 
@@ -47,9 +48,32 @@ static bool direct_would_preempt(const struct node_core *core, const struct op *
 	return distance_span_us(core) > 0 && (turn_is_taken(core, op) || fairness_wait_us(core, op) > 0);
 }
 
+/**
+ * If another write replaces a direct one at some replicas, only all of them together may know whether it took effect (fate.h). Ballots leave
+ * a lineage, which any quorum can read.
+ */
+static bool direct_risks_doubt(const struct node_core *core, const struct op *op)
+{
+	if (standing_is_prompt_everywhere(core) ||
+	    standing_better(core, &op->row, STANDING_SLOW) == op_everyone(op))
+		return false;
+
+	/* Within a region, a PREPARE is a small price for every key while a replica is silent. */
+	bool is_silent = standing_better(core, &op->row, STANDING_STALLED) != op_everyone(op);
+	if (is_silent && distance_quorum_us(core, &op->row) == 0)
+		return true;
+
+	return turn_is_busy(core, op) || fairness_has_rival(core, op);
+}
+
+bool direct_applies(const struct node_core *core, const struct op *op)
+{
+	return direct_is_allowed(core, op) && !direct_risks_doubt(core, op);
+}
+
 void op_direct_start(struct node_core *core, struct op *op)
 {
-	if (!direct_is_allowed(core, op) || BUGGIFY(core, never_direct) || !op_expects_majority(core, op) ||
+	if (!direct_applies(core, op) || BUGGIFY(core, never_direct) || !op_expects_majority(core, op) ||
 	    direct_would_preempt(core, op) || !op_reserve(core, op, op_put_bytes(op)))
 		op_update_start(core, op);
 	else
@@ -98,7 +122,7 @@ static void direct_again(struct node_core *core, struct op *op)
 	op->paxos.attempt_count = 0;
 	op->paxos.attempt_open = false;
 	op->version = VERSION_NONE;
-	if (direct_is_allowed(core, op))
+	if (direct_applies(core, op))
 		direct_put(core, op);
 	else
 		direct_to_ballots(core, op);
@@ -121,7 +145,7 @@ static void direct_advance(struct node_core *core, struct op *op)
 		direct_done(core, op);
 	else if (nowhere || (MUTANT(naive) && verdict == QUORUM_IMPOSSIBLE))
 		direct_again(core, op);
-	else if (verdict == QUORUM_IMPOSSIBLE && quorum_complete(&op->quorum))
+	else if ((verdict == QUORUM_IMPOSSIBLE && quorum_complete(&op->quorum)) || op_round_is_stuck(core, op))
 		direct_to_ballots(core, op);
 }
 
@@ -180,5 +204,7 @@ static void direct_restart(struct node_core *core, struct op *op)
 	direct_to_ballots(core, op);
 }
 
-const struct op_class op_direct_class = {
-	.answer = direct_on_answer, .timer = direct_on_timer, .restart = direct_restart};
+const struct op_class op_direct_class = {.answer = direct_on_answer,
+					 .timer = direct_on_timer,
+					 .restart = direct_restart,
+					 .is_stuck = op_round_is_stuck};

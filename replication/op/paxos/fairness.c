@@ -5,7 +5,7 @@
 #include "replication/peers/distance.h"
 #include "replication/replica/slot.h"
 
-enum { READ_RETRIES_FREE = 4, READ_HOLD_SPANS = 4 };
+enum { READ_RETRIES_FREE = 4, READ_HOLD_SPANS = 4, RIVAL_COPIES = 16 };
 
 void fairness_lead(struct node_core *core, const struct op *op)
 {
@@ -73,4 +73,23 @@ bool fairness_rival_is_better(const struct node_core *core, uint32_t bucket, str
 	const struct slot *slot = slots_find(core->slots, bucket, key);
 	struct version last = slot ? version_max(slot->key_state.promised, slot->key_state.rec.ver) : VERSION_NONE;
 	return version_node(last) != core->self && last.hlc > core_ago(core, RIVAL_TRIPS * trip_us / USEC_PER_MSEC);
+}
+
+static bool is_of_rival(const struct node_core *core, struct version version)
+{
+	return version_node(version) != core->self && version.hlc > core_ago(core, CONTENTION_US / USEC_PER_MSEC);
+}
+
+bool fairness_has_rival(const struct node_core *core, const struct op *op)
+{
+	const struct slot *slot = slots_find(core->slots, op->bucket, blob_slice(op->key));
+	if (!slot)
+		return false;
+
+	const struct key_state *k = &slot->key_state;
+	for (uint32_t i = k->mem.count - MIN(k->mem.count, (uint32_t)RIVAL_COPIES); i < k->mem.count; i++) {
+		if (is_of_rival(core, memories_at(&k->mem, i)->ver))
+			return true;
+	}
+	return is_of_rival(core, k->rec.ver) || is_of_rival(core, k->promised);
 }

@@ -43,4 +43,7 @@ MUST_USE bool fairness_read_yields(struct node_core *core, const struct op *op);
 bool fairness_rival_is_better(const struct node_core *core, uint32_t bucket, struct slice key, node_id coordinator,
 			      uint32_t rounds);
 
+/** True if this replica remembers that another node has lately written the key of OP, or has prepared to. */
+bool fairness_has_rival(const struct node_core *core, const struct op *op);
+
 #endif

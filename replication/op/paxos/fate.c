@@ -3,6 +3,7 @@
 
 #include "base/cover.h"
 #include "base/mutant.h"
+#include "replication/replica/slot.h"
 
 enum { KNOWN_MAX = ATTEMPTS_MAX + 1 + LIN_MAX + ROW_MAX * CARRIERS_MAX };
 
@@ -138,6 +139,14 @@ static bool lineage_covers(const struct op *op, const struct record *m, struct v
 	return version_less(m->ver, v) || (m->lin_count > 0 && version_less(m->lin[m->lin_count - 1].ver, v));
 }
 
+/** True if M cannot have been built on an attempt from V on that neither its lineage nor a replica names. */
+static bool hides_no_ancestor(const struct op *op, const struct record *m, struct version v)
+{
+	if (version_less(m->lin_floor, v))
+		return true;
+	return !version_is_none(m->ver) && (full_memories(op, v) & op_strong_holders(op, m->ver)) != 0;
+}
+
 static struct fate_of attempt_fate(const struct op *op, const struct record *m, struct version a)
 {
 	struct fate_of f = {.attempt = a};
@@ -167,11 +176,17 @@ static struct fate_of attempt_fate(const struct op *op, const struct record *m, 
 	if (COVER_IF(ancestor_result(m, a, &f.result) || carried, fate_ancestor))
 		f.fate = FATE_ANCESTOR;
 	else if (COVER_IF(lineage_covers(op, m, a), fate_covered) ||
-		 COVER_IF(dead && version_less(m->lin_floor, a), fate_dead))
+		 COVER_IF(dead && hides_no_ancestor(op, m, a), fate_dead))
 		f.fate = FATE_DEAD;
 	else
 		f.fate = FATE_OPEN;
 	return f;
+}
+
+static struct version lowest_attempt(const struct op *op)
+{
+	hlc_t window = hlc_from_ms(CACHED_WINDOW_MS);
+	return (struct version){.hlc = op->t0 > window ? op->t0 - window : 0};
 }
 
 /**
@@ -183,11 +198,10 @@ static bool unseen_are_dead(const struct op *op, const struct record *m)
 {
 	if ((!op->retry && !op->paxos.late) || (op->retry && MUTANT(yblind)))
 		return true;
-	hlc_t window = hlc_from_ms(CACHED_WINDOW_MS);
-	struct version since = {.hlc = op->t0 > window ? op->t0 - window : 0};
+	struct version since = lowest_attempt(op);
 	if (lineage_covers(op, m, since))
 		return true;
-	return version_less(m->lin_floor, since) && proves_dead(op, full_memories(op, since));
+	return hides_no_ancestor(op, m, since) && proves_dead(op, full_memories(op, since));
 }
 
 /** M may be a weak copy, of which its replica tells nothing, and built on an attempt that its lane has replaced. */
@@ -219,12 +233,7 @@ static struct version searched_floor(const struct op *op, const struct record *m
 	return floor;
 }
 
-struct fate_of fate_judge(const struct op *op, const struct record *m)
-{
-	return fate_judge_from(op, m, /* dead= */ 0);
-}
-
-struct fate_of fate_judge_from(const struct op *op, const struct record *m, uint32_t dead)
+static struct fate_of judge(const struct op *op, const struct record *m, uint32_t dead)
 {
 	KV_ASSERT(dead <= op->paxos.attempt_count);
 	struct known k;
@@ -249,4 +258,50 @@ struct fate_of fate_judge_from(const struct op *op, const struct record *m, uint
 	if (worst.over || worst.expired)
 		worst.fate = FATE_OPEN;
 	return worst;
+}
+
+struct fate_of fate_judge(const struct op *op, const struct record *m) { return judge(op, m, /* dead= */ 0); }
+
+/** What K knows of OP among the ancestors of its record. It has promised nothing, so its other copies prove nothing. */
+static struct op_reply search_ancestors(const struct op *op, const struct key_state *k,
+					struct carrier carriers[CARRIERS_MAX])
+{
+	const struct sought sought = {.attempts = op->paxos.attempts,
+				      .count = op->paxos.attempt_count,
+				      .rid = op->rid,
+				      .since = k->rec.ver,
+				      .search = true,
+				      .enough = lowest_attempt(op)};
+	struct found found = {.out = carriers};
+	memories_find(&k->mem, &k->rec, &sought, &found);
+
+	return (struct op_reply){.valid = true,
+				 .ver = k->rec.ver,
+				 .memory_floor = version_floor(UINT64_MAX),
+				 .searched = found.searched,
+				 .later = found.later,
+				 .carrier_count = found.count,
+				 .carriers = carriers};
+}
+
+struct fate_of fate_judge_unasked(const struct node_core *core, struct op *op, const struct record *m,
+				  uint32_t dead)
+{
+	KV_ASSERT(op->noted == 0);
+	op->paxos.late = op_is_overtaken(core, op);
+	op->paxos.collected = core_gc_horizon(core);
+	struct fate_of f = judge(op, m, dead);
+	if (f.fate != FATE_OPEN)
+		return f;
+
+	int own = row_position(&op->row, core->self);
+	const struct slot *slot = slots_find(core->slots, op->bucket, blob_slice(op->key));
+	if (own < 0 || !slot || !version_equal(slot->key_state.rec.ver, m->ver))
+		return f;
+
+	struct carrier carriers[CARRIERS_MAX];
+	op->replies[own] = search_ancestors(op, &slot->key_state, carriers);
+	f = judge(op, m, dead);
+	op->replies[own] = (struct op_reply){0};
+	return f;
 }

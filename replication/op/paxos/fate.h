@@ -27,7 +27,11 @@ struct fate_of {
 /** Judges the attempts of OP, its own and those of its request id made elsewhere. M is the greatest record promised. */
 struct fate_of fate_judge(const struct op *op, const struct record *m);
 
-/** The same, where the first DEAD of its own attempts are known to be dead under this ballot. */
-struct fate_of fate_judge_from(const struct op *op, const struct record *m, uint32_t dead);
+/**
+ * The same for OP that has sent no PREPARE under the ballot on top of M. Its evidence is the ancestry of M: the lineage, and what this
+ * node's replica remembers beyond that if it holds M. The first DEAD of its own attempts are known to be dead under this ballot.
+ */
+struct fate_of fate_judge_unasked(const struct node_core *core, struct op *op, const struct record *m,
+				  uint32_t dead);
 
 #endif

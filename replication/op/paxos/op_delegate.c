@@ -5,6 +5,7 @@
 #include "replication/op/paxos/combine.h"
 #include "replication/op/paxos/fairness.h"
 #include "replication/op/paxos/large_value.h"
+#include "replication/op/paxos/paxos.h"
 #include "replication/op/paxos/turn.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/distance.h"
@@ -61,7 +62,7 @@ static void delegate_restart(struct node_core *core, struct op *op) { KV_ASSERT(
 
 static bool delegate_is_stuck(const struct node_core *core, const struct op *op)
 {
-	return distance_is_hung(core, op->forward_to);
+	return standing_of(core, op->forward_to) >= STANDING_STALLED;
 }
 
 static const struct op_class delegate_class = {.answer = delegate_on_answer,
@@ -69,18 +70,13 @@ static const struct op_class delegate_class = {.answer = delegate_on_answer,
 					       .restart = delegate_restart,
 					       .is_stuck = delegate_is_stuck};
 
-/** An unconditional put or delete needs no ballot, so it waits in no turn. It collides only with other regions. */
-static bool is_blind(const struct node_core *core, const struct op *op)
-{
-	return write_is_blind(&op->write) && !op_may_meet_locks(core, op) && !chain_has(&op->chain);
-}
-
 /** True if a retry could take OP back, and find its whole result in the record (retry_response.h). */
 static bool is_recoverable(const struct op *op) { return op->t0 != 0 && write_is_recoverable(&op->write); }
 
 bool op_delegate(struct node_core *core, struct op *op, const struct msg *m)
 {
-	bool blind = is_blind(core, op);
+	/* A direct write waits in no turn, and collides only with other regions. */
+	bool blind = direct_applies(core, op);
 	if ((blind && distance_span_us(core) == 0) || m->request.forwarded || op->retry || !is_recoverable(op) ||
 	    !combine_is_on(core))
 		return false;

@@ -58,8 +58,20 @@ static inline void update_note_failure(struct op *op, const struct write_effect 
 	op->paxos.failure = (struct paxos_failure){.status = e->status, .text = e->text, .update = e->update};
 }
 
-/** True if the refusal E of OP is stored as its result, because later writes of its chain may follow before the client knows it. */
+/** True if the refusal E of OP is stored as its result, because another try may be running, or later writes of its chain may follow. */
 bool update_records_refusal(const struct op *op, const struct write_effect *e);
+
+/** The ballots of a retry lie above this time, and so above all that its first try can do without looking for it. 0: OP has no such limit. */
+hlc_t update_window_end(const struct node_core *core, const struct op *op);
+
+/** The effect by which OUTCOME rules its request out. */
+extern const struct write_effect update_cancellation;
+
+/** Begins a ballot with its PREPARE. */
+void update_prepare(struct node_core *core, struct op *op);
+
+/** True if the strong write OP begins without a ballot (direct.c). */
+bool direct_applies(const struct node_core *core, const struct op *op);
 
 /** OP has come up in its turn before its predecessor in a chain. It queues again later in this step. */
 void update_step_back(struct node_core *core, struct op *op);

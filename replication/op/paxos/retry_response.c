@@ -31,6 +31,19 @@ static const struct record *found_by(const struct node_core *core, const struct 
 
 static bool returns_found_value(const struct op *op) { return op->write.update.action != UPDATE_COLLECTION; }
 
+#define UNCHANGED_REPLY ":0\r\n"
+
+uint64_t retry_response_stored(const struct node_core *core, const struct op *op, const struct write_effect *c)
+{
+	if (c->result != RESULT_FAILED || !chain_has(&op->chain) ||
+	    core->map->desc.feature_level < FEATURE_PROMPT_RETRIES)
+		return c->result;
+
+	bool replies_zero = op->write.update.action == UPDATE_COLLECTION &&
+			    slice_equal(blob_slice(c->reply), slice_str(UNCHANGED_REPLY));
+	return replies_zero ? RESULT_UNCHANGED : RESULT_FAILED;
+}
+
 void retry_response_note(struct node_core *core, struct op *op, const struct write_effect *c)
 {
 	KV_ASSERT(retry_response_covers(op, c->result));
@@ -152,6 +165,9 @@ void retry_response_fill(struct node_core *core, const struct op *op, struct ver
 		bool only_reason = result == RESULT_FAILED && update_can_return_old(action) && op->write.fence == 0;
 		m->result.update.refusal = only_reason ? REFUSAL_CONDITION : REFUSAL_UNKNOWN;
 		m->result.update.lost = op->write.update.want_old;
+	} else if (retry_response_is_unchanged(op, result)) {
+		m->result.update.refusal = REFUSAL_CONDITION;
+		set_value(m, slice_str(UNCHANGED_REPLY));
 	} else if (action == UPDATE_INCR && result == write_pack_sum(INT64_MIN)) {
 		from_record(core, op, attempt, m);
 	} else if (action == UPDATE_INCR || action == UPDATE_APPEND || action == UPDATE_SPLICE) {

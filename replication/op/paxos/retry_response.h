@@ -20,10 +20,22 @@
 
 #include "replication/op/op.h"
 
+/* A tag that no other result of a command has. OUTCOME reports such a command as committed. */
+#define RESULT_UNCHANGED ((uint64_t)(PACKED_INTEGER + 1) << PACKED_TAG_SHIFT)
+
 /** True if an attempt of OP with RESULT has a response that its record cannot give. The functions below take no other. */
 static inline bool retry_response_covers(const struct op *op, uint64_t result)
 {
 	return op->opcode == OP_UPDATE || (result == RESULT_FAILED && op->opcode != OP_OUTCOME);
+}
+
+/** What the record keeps of C. For a command of a chain that has changed nothing and replies 0, that includes the reply. */
+uint64_t retry_response_stored(const struct node_core *core, const struct op *op, const struct write_effect *c);
+
+/** True if the stored RESULT says so. */
+static inline bool retry_response_is_unchanged(const struct op *op, uint64_t result)
+{
+	return result == RESULT_UNCHANGED && op->write.update.action == UPDATE_COLLECTION;
 }
 
 /** Notes the response to C, the attempt under op->version. The operation owns the notes until retry_response_release. */

@@ -193,8 +193,7 @@ bool turn_use(const struct node_core *core, struct op *op, struct version *ret_b
 		return false;
 	if (core->now.mono_us >= turn->used_us + promise_age_us(core))
 		return false;
-	/* Whoever comes late has to look for the attempts of a retry itself. */
-	if (op->retry || op_is_overtaken(core, op) || !turn_is_recent(core, op, next.hlc))
+	if (op->retry || !turn_is_recent(core, op, next.hlc))
 		return false;
 	*ret_ballot = next;
 	*ret_base = &turn->base.rec;
@@ -211,6 +210,12 @@ bool turn_is_taken(const struct node_core *core, const struct op *op)
 {
 	const struct turn *turn = turn_find(core->turns, op->bucket, blob_slice(op->key));
 	return turn && turn->running;
+}
+
+bool turn_is_busy(const struct node_core *core, const struct op *op)
+{
+	const struct turn *turn = turn_find(core->turns, op->bucket, blob_slice(op->key));
+	return turn && (turn->running || core->now.mono_us < turn->contended_us);
 }
 
 bool turn_is_shared(const struct op *other, const struct op *op)

@@ -47,6 +47,7 @@ struct turns {
 	size_t bytes;       /* of the bases of all turns */
 	struct ilist ready; /* of struct op: their turn has come */
 	struct doubts doubts;
+	usec_t completed_us; /* when this core last completed a write, a strong read or a transaction */
 };
 
 void turns_init(struct turns *t);
@@ -76,7 +77,7 @@ MUST_USE bool turn_plan(struct node_core *core, struct op *op, const struct reco
 /** A majority holds it and has promised NEXT. */
 void turn_keep(struct op *op, struct version next);
 
-/** Takes the promise out, if there is one that OP may use: *ret_base lives as long as OP's turn. */
+/** Takes the promise out, if there is one that is recent enough for OP: *ret_base lives as long as OP's turn. */
 MUST_USE bool turn_use(const struct node_core *core, struct op *op, struct version *ret_ballot,
 		       const struct record **ret_base);
 
@@ -88,6 +89,9 @@ void turn_note_contention(const struct node_core *core, struct op *op);
 
 /** True if a write of this core holds the turn on OP's key. */
 bool turn_is_taken(const struct node_core *core, const struct op *op);
+
+/** The same, or a ballot on the key was preempted within CONTENTION_US. */
+bool turn_is_busy(const struct node_core *core, const struct op *op);
 
 /** True if OTHER holds or awaits the turn on OP's key. */
 bool turn_is_shared(const struct op *other, const struct op *op);

@@ -5,6 +5,7 @@
 #include "base/mutant.h"
 #include "proto/keyhash.h"
 #include "proto/request_id.h"
+#include "proto/retry.h"
 #include "tests/sim/faults/faults.h"
 #include "tests/sim/node/wire.h"
 #include "tests/sim/sim.h"
@@ -95,6 +96,13 @@ static void fill_condition(const struct sim_client *c, const struct history_cond
 	r->if_present = when->present;
 }
 
+/* A third of the writes name a short direct window, the same in every try. OUTCOME does not know which. */
+static uint32_t window_of(const struct sim *sim, const struct sim_client *c, const struct history_op *op)
+{
+	bool may_choose = c->t0 != 0 && op->kind != HISTORY_ASK && sim->options.levels_behind == 0;
+	return may_choose && op->index % 3 == 2 ? DIRECT_WINDOW_SHORT_MS : 0;
+}
+
 /* Fills what the operation asks for; VALUE and TOKEN hold bytes until it is sent. */
 static void fill_request(struct sim *sim, const struct sim_client *c, struct history_op *op, struct buf *value,
 			 struct buf *token, struct msg_request *r)
@@ -109,6 +117,7 @@ static void fill_request(struct sim *sim, const struct sim_client *c, struct his
 	if (op->kind != HISTORY_GET) {
 		r->rid = c->rid;
 		r->t0 = c->t0;
+		r->window_ms = window_of(sim, c, op);
 		r->after = history_is_strong(op) ? c->clock.eventual : 0;
 		if (MUTANT(norid) && op->attempts > 1)
 			r->rid.client = op->attempts;

@@ -277,21 +277,21 @@ static void only_a_distant_peer_becomes_overdue_and_a_response_ends_that(void **
 	struct bed b = bed_make();
 	measure(&b, 3, 50 * USEC_PER_MSEC, DISTANCE_SAMPLES);
 	measure(&b, 2, 100, DISTANCE_SAMPLES);
-	distance_asked(b.core, 3, /* size= */ 0);
-	distance_asked(b.core, 2, /* size= */ 0);
+	standing_asked(b.core, 3, /* size= */ 0);
+	standing_asked(b.core, 2, /* size= */ 0);
 	b.core->now.mono_us += OVERDUE_US;
-	assert_false(distance_is_overdue(b.core, 3));
+	assert_false(standing_of(b.core, 3) == STANDING_CUT_OFF);
 	b.core->now.mono_us += 2 * OVERDUE_US;
-	assert_true(distance_is_overdue(b.core, 3));
-	assert_false(distance_is_overdue(b.core, 2));
+	assert_true(standing_of(b.core, 3) == STANDING_CUT_OFF);
+	assert_false(standing_of(b.core, 2) == STANDING_CUT_OFF);
 	assert_int_equal(coordinator(&b), 2);
-	distance_answered(b.core, 3);
-	assert_false(distance_is_overdue(b.core, 3));
-	distance_asked(b.core, 3, TXN_BYTES_PER_SEC);
+	standing_answered(b.core, 3);
+	assert_false(standing_of(b.core, 3) == STANDING_CUT_OFF);
+	standing_asked(b.core, 3, TXN_BYTES_PER_SEC);
 	b.core->now.mono_us += USEC_PER_SEC;
-	assert_false(distance_is_overdue(b.core, 3));
+	assert_false(standing_of(b.core, 3) == STANDING_CUT_OFF);
 	b.core->now.mono_us += 3 * OVERDUE_US;
-	assert_true(distance_is_overdue(b.core, 3));
+	assert_true(standing_of(b.core, 3) == STANDING_CUT_OFF);
 	bed_release(&b);
 }
 
@@ -300,12 +300,45 @@ static void slow_first_heartbeats_that_differ_make_no_peer_overdue(void **state)
 	struct bed b = bed_make();
 	for (uint32_t i = 1; i <= DISTANCE_SAMPLES; i++)
 		measure(&b, 3, 40 * USEC_PER_MSEC * i, 1);
-	distance_asked(b.core, 3, /* size= */ 0);
+	standing_asked(b.core, 3, /* size= */ 0);
 	b.core->now.mono_us += USEC_PER_SEC;
-	assert_false(distance_is_overdue(b.core, 3));
+	assert_false(standing_of(b.core, 3) == STANDING_CUT_OFF);
 	measure(&b, 3, 90 * USEC_PER_MSEC, DISTANCE_WINDOW / 2);
-	assert_true(distance_is_overdue(b.core, 3));
+	assert_true(standing_of(b.core, 3) == STANDING_CUT_OFF);
 	bed_release(&b);
+}
+
+/** Node 3 owes a response and is silent. Returns after how many milliseconds it has reached STANDING. */
+static usec_t ms_until(enum peer_standing standing, bool others_answer, uint32_t op_count)
+{
+	struct bed b = bed_make();
+	for (node_id node = 1; node < COUNT; node++)
+		measure(&b, node, 100, DISTANCE_SAMPLES);
+	b.core->out = &b.out;
+	b.core->op_count = op_count;
+
+	usec_t start_us = b.core->now.mono_us;
+	standing_asked(b.core, 3, /* size= */ 0);
+	while (standing_of(b.core, 3) < standing && b.core->now.mono_us < start_us + USEC_PER_SEC) {
+		b.core->now.mono_us += OVERDUE_CHECK_US;
+		standing_tick(b.core, b.core->config.tick_us);
+		for (node_id node = 1; node < 3 && others_answer; node++)
+			standing_answered(b.core, node);
+	}
+
+	usec_t took_us = b.core->now.mono_us - start_us;
+	b.core->out = NULL;
+	b.core->op_count = 0;
+	bed_release(&b);
+	return took_us / USEC_PER_MSEC;
+}
+
+static void a_silent_peer_is_judged_against_the_others_and_the_load(void **state)
+{
+	assert_int_equal(ms_until(STANDING_STALLED, /* others_answer= */ true, /* op_count= */ 0), 30);
+	assert_int_equal(ms_until(STANDING_STALLED, /* others_answer= */ true, /* op_count= */ 400), 130);
+	assert_int_equal(ms_until(STANDING_STALLED, /* others_answer= */ false, /* op_count= */ 0), 250);
+	assert_int_equal(ms_until(STANDING_HUNG, /* others_answer= */ true, /* op_count= */ 0), 250);
 }
 
 int main(void)
@@ -320,6 +353,7 @@ int main(void)
 		cmocka_unit_test(who_refuses_is_asked_after_others_for_a_while),
 		cmocka_unit_test(a_read_that_nobody_waits_for_any_more_took_that_long_at_least),
 		cmocka_unit_test(now_and_then_another_sound_one_is_tried),
+		cmocka_unit_test(a_silent_peer_is_judged_against_the_others_and_the_load),
 		cmocka_unit_test(load_is_not_distance_but_a_lasting_delay_is),
 		cmocka_unit_test(rivals_meet_nearest_to_a_quorum_once_all_replicas_report_it),
 		cmocka_unit_test(slow_first_heartbeats_that_differ_make_no_peer_overdue),
