@@ -5,6 +5,7 @@
 #include "base/klog.h"
 #include "proto/codec.h"
 #include "proto/opcode.h"
+#include "replication/peers/isolation.h"
 #include "replication/replica/ahead.h"
 #include "server/access/audit_event.h"
 #include "server/api/admin.h"
@@ -54,6 +55,7 @@ static void answer_ping(const struct shard *s, struct conn *c, const struct msg 
 {
 	struct msg pong = *ping;
 	pong.reply = true;
+	pong.result.try_other = !isolation_is_ruled_out(s->node.core);
 	tell_time(s, &pong);
 	conn_send(c, &pong);
 }

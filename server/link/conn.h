@@ -106,8 +106,8 @@ struct conn {
 	usec_t watched_us;
 	struct ilink input_link; /* while in_taken is not 0 */
 	usec_t input_us;
-	size_t input_size;   /* of `in` at that time */
-	struct flow_in flow; /* of a peer */
+	size_t input_size; /* of `in` at that time */
+	struct flow_in flow;
 };
 
 /** What the set's owner does with what arrives. Called on the loop; messages are borrowed for the call. */

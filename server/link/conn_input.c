@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The reading half of a connection: from bytes to checked, decoded messages. */
 #include "base/clock.h"
+#include "base/feature.h"
 #include "base/klog.h"
 #include "proto/codec.h"
 #include "proto/opcode.h"
@@ -86,6 +87,7 @@ static void take_hello(struct conn *c, const struct msg *msg)
 		conn_finish(c);
 		return;
 	}
+	c->flow.wants_pings = feature_level_of(msg->hello.features) >= FEATURE_PROMPT_RETRIES;
 	conn_open(c);
 }
 
@@ -381,14 +383,25 @@ static void show_streams_coming(struct conn_set *set, uint32_t first, const uint
 
 static void note_flow(struct conn *c)
 {
-	if (c->in.size == 0 || c->kind != HELLO_PEER) {
+	bool is_peer = c->kind == HELLO_PEER;
+	if (is_peer)
+		flow_note_life(c->set->config.stats, c->peer);
+
+	if (c->in.size == 0 || !(is_peer || c->flow.wants_pings)) {
 		c->flow.partial_us = 0;
 		return;
 	}
 
 	usec_t now_us = clock_mono_us();
-	if (flow_in_partial(&c->flow, now_us))
+	if (!flow_in_partial(&c->flow, now_us))
+		return;
+
+	if (is_peer) {
 		flow_publish(c->set->config.stats, c->peer, now_us);
+	} else if (c->state == CONN_OPEN && now_us >= c->flow.told_us + FLOW_SAMPLE_US) {
+		c->flow.told_us = now_us;
+		conn_send(c, &(struct msg){.opcode = OP_PING});
+	}
 }
 
 void conn_set_serve(struct conn_set *set)

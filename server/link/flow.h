@@ -3,7 +3,10 @@
  * Notices that a link between nodes is backed up and still moves bytes (replication/peers/transfer.h).
  *
  * A receiver sees that its reads have ended within a frame for FLOW_SLOW_US. A sender marks the end of its backlog, and sees that TCP
- * acknowledges more, but has not reached that end after FLOW_SLOW_US. A frozen node acknowledges nothing once its buffer is full.
+ * acknowledges more, but has not reached that end after FLOW_SLOW_US. The kernel of a frozen node acknowledges bytes too, so that
+ * counts only while the node sends something itself.
+ *
+ * A client cannot see beyond the first hop of a tunnel. So a node tells it, with a PING that needs no reply, that its frame is still arriving.
  *
  * The shards share the wire, and a message may arrive on any of them, so the result is kept for the whole node. Zeroed structs are
  * those of a new connection, and belong to its thread. Nothing here reads a clock.
@@ -20,6 +23,8 @@
 
 struct flow_in {
 	usec_t partial_us; /* since when every read has ended within a frame; the owner clears it after any other */
+	usec_t told_us;    /* a client's: when it last got such a PING */
+	bool wants_pings;  /* it has announced FEATURE_PROMPT_RETRIES */
 };
 
 /** A read has ended within a frame. True if that shows a transfer. */
@@ -44,6 +49,19 @@ void flow_out_mark(struct flow_out *f, size_t queued, usec_t now_us);
 
 /** UNACKED of the written bytes are still in the socket. True if that shows a transfer. */
 bool flow_out_sample(struct flow_out *f, size_t unacked, size_t queued, usec_t now_us);
+
+/** Bytes have come from NODE, which may have no index. */
+static inline void flow_note_life(struct server_stats *stats, node_id node)
+{
+	if (node < NODES_MAX && !atomic_load_explicit(&stats->peer_spoke[node], memory_order_relaxed))
+		atomic_store_explicit(&stats->peer_spoke[node], true, memory_order_relaxed);
+}
+
+/** True if that has happened since the last call. */
+static inline bool flow_take_life(struct server_stats *stats, node_id node)
+{
+	return node < NODES_MAX && atomic_exchange_explicit(&stats->peer_spoke[node], false, memory_order_relaxed);
+}
 
 /** Tells all shards of a transfer with NODE, which may have no index. */
 void flow_publish(struct server_stats *stats, node_id node, usec_t now_us);

@@ -480,7 +480,8 @@ static void start_attempt(struct peer_link *link)
 static void sample_flow(struct peer_link *link)
 {
 	usec_t now_us = clock_mono_us();
-	if (flow_out_sample(&link->flow, transport_unacked_size(&link->transport), link->out.size, now_us))
+	if (flow_out_sample(&link->flow, transport_unacked_size(&link->transport), link->out.size, now_us) &&
+	    flow_take_life(link->set->config.stats, link->index))
 		flow_publish(link->set->config.stats, link->index, now_us);
 	if (link->flow.marked_us != 0)
 		loop_timer_set(&link->timer, now_us + FLOW_SAMPLE_US);

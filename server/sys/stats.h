@@ -65,6 +65,7 @@ struct server_stats {
 	_Atomic uint64_t foreign_us; /* monotonic: the last HELLO with a node of another cluster; 0: none */
 	struct redis_errors redis_errors;
 	_Atomic uint64_t transfer_changes, transfer_us[NODES_MAX]; /* for server/link/flow.h */
+	atomic_bool peer_spoke[NODES_MAX];                         /* the same */
 };
 
 static inline void stats_add(_Atomic uint64_t *counter, uint64_t count)
