@@ -59,6 +59,7 @@ struct call_what {
 	int64_t delta;            /* OP_ADD, OP_UPDATE */
 	struct msg_update update; /* OP_UPDATE; OP_GET with a command */
 	bool increments;          /* OP_UPDATE: the command adds to an integer */
+	bool returns_items;       /* OP_UPDATE: it has COLL_RETURNS */
 	enum msg_large large;     /* OP_GET */
 	struct kv_write_id write; /* OP_OUTCOME */
 	bool searching;           /* OP_OUTCOME: in a bucket that the caller has not named */

@@ -110,6 +110,7 @@ static enum kv_status prepare(struct api_command *c, const struct kv_options *op
 		.key = argv[coll_key_position(command, 0)],
 		.value = buf_slice(&c->operand),
 		.increments = strcasecmp(command->name, "hincrby") == 0,
+		.returns_items = command->flags & COLL_RETURNS,
 		.update = {.action = UPDATE_COLLECTION, .keep_ttl = writes && c->options.ttl_ms == 0}};
 	if (command->keys != COLL_ONE)
 		prepare_steps(c, &call, key_count);

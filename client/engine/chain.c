@@ -11,10 +11,10 @@ enum {
 	WINDOW_MAX = CONN_INFLIGHT_MAX / 8 * 7, /* the rest of the connection is for other keys */
 	WINDOW_SIZE = 4 << 20,                  /* bytes in flight */
 	WINDOW_CUT = 4,                         /* a failed run divides the window by this */
-	WINDOW_RETRIES = 3,                     /* a write that may have been applied needs a ballot of its own */
-	RUN_WRITES_MAX = 16384,                 /* then the best node is chosen again */
-	STEPS_MAX = 100,                        /* of a transaction; nodes would not group larger ones */
-	SLOW_SHARE = 2, /* a write that takes more than this part of its timeout shrinks the window */
+	WINDOW_RETRIES = 3,     /* an older node gives a write that may have been applied a ballot of its own */
+	RUN_WRITES_MAX = 16384, /* then the best node is chosen again */
+	STEPS_MAX = 100,        /* of a transaction; nodes would not group larger ones */
+	SLOW_SHARE = 2,         /* a write that takes more than this part of its timeout shrinks the window */
 };
 
 /* So does one that takes this long. Replicas tell the outcome of a retry only for about ten seconds, whatever its timeout. */
@@ -28,6 +28,8 @@ struct write_chain {
 	struct request *tail;
 	struct msg_chain last_place;
 	uint64_t size;
+	bool began_slow; /* at a node that was slow, for lack of a better one */
+	bool was_ended;  /* by a provisional refusal, which is no failure */
 };
 
 static struct request *member_at(struct ilink *link)
@@ -56,7 +58,9 @@ bool write_chain_suits(const struct request *r)
 
 	if (r->msg.opcode == OP_TXN)
 		return m->txn.count <= STEPS_MAX && txn_writes(&m->txn);
-	return m->level == LEVEL_STRONG && m->hold == HOLD_NONE;
+
+	/* A failover would lose the popped items of a whole window. */
+	return m->level == LEVEL_STRONG && m->hold == HOLD_NONE && request_is_recoverable(r);
 }
 
 bool write_chain_takes(const struct request *leader, const struct request *r)
@@ -80,6 +84,11 @@ bool write_chain_takes(const struct request *leader, const struct request *r)
 
 bool write_chain_is_follower(const struct request *r) { return r->seat.chain && first_member(r->seat.chain) != r; }
 
+bool write_chain_confirms(const struct request *r)
+{
+	return !write_chain_is_follower(r) && r->msg.request.chain.id == r->seat.chain->last_place.id;
+}
+
 static bool has_room(const struct write_chain *chain, const struct request *next)
 {
 	const struct request *first = first_member(chain);
@@ -88,7 +97,9 @@ static bool has_room(const struct write_chain *chain, const struct request *next
 	uint32_t in_flight = chain->last_place.index - first->msg.request.chain.index + 1;
 	if (in_flight >= chain->window || chain->size - first->seat.offset >= WINDOW_SIZE)
 		return false;
-	if (next->maybe_applied && in_flight >= WINDOW_RETRIES)
+	bool retries_combine =
+		next->engine->route.map->feature_level >= FEATURE_PROMPT_RETRIES && next->msg.opcode != OP_TXN;
+	if (next->maybe_applied && !retries_combine && in_flight >= WINDOW_RETRIES)
 		return false;
 	return chain->last_place.index < RUN_WRITES_MAX;
 }
@@ -100,7 +111,11 @@ struct link *write_chain_link(const struct request *r)
 		return NULL;
 
 	struct link *link = chain->tail->at;
-	return link && !link->draining ? link : NULL;
+	if (!link || link->draining)
+		return NULL;
+
+	/* The run ends, so that the next can choose another node. */
+	return link_lags(link) && !chain->began_slow ? NULL : link;
 }
 
 static void extend_run(const struct write_chain *chain)
@@ -131,14 +146,16 @@ void write_chain_join(struct request *leader, struct request *r)
 	extend_run(chain);
 }
 
-static void begin_run(struct write_chain *chain, struct rng *rng)
+static void begin_run(struct write_chain *chain, struct link *link)
 {
 	/* The last run has failed, and all that follows a failure is sent in vain. */
-	if (chain->tail)
+	if (chain->tail && !chain->was_ended)
 		chain->window = MAX(chain->window / WINDOW_CUT, 1u);
 
 	chain->tail = NULL;
-	chain->last_place = (struct msg_chain){.id = rng_next(rng) | 1};
+	chain->last_place = (struct msg_chain){.id = rng_next(&link->set->rng) | 1, .provisional = true};
+	chain->began_slow = link_lags(link);
+	chain->was_ended = false;
 }
 
 /** True if R was only ever refused, so that no node has recorded its t0. A transaction may have left a record all the same. */
@@ -154,7 +171,7 @@ void write_chain_note_queued(struct request *r)
 		return;
 
 	if (first_member(chain) == r)
-		begin_run(chain, &r->engine->links.rng);
+		begin_run(chain, r->at);
 	else
 		KV_ASSERT(after_tail(chain) == r);
 
@@ -191,8 +208,10 @@ void write_chain_leave(struct request *r)
 	if (!chain)
 		return;
 
-	if (status_class(r->error.status) == STATUS_DONE)
+	if (status_class(r->error.status) == STATUS_DONE) {
 		adjust_window(chain, r);
+		chain->was_ended |= r->reply->msg.result.provisional;
+	}
 	if (chain->tail == r)
 		chain->tail = member_at(ilist_prev(&chain->members, &r->seat.link));
 	ilist_remove(&r->seat.link);

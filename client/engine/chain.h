@@ -26,7 +26,7 @@ struct chain_seat {
 	uint64_t offset;           /* the bytes of its run before it */
 };
 
-/** True if nodes would keep R in its place. That can change between tries, with the bucket's policy or the loss of a quorum. */
+/** True if nodes would keep R in its place, and a retry gets its result. That can change between tries, with the bucket's policy or the loss of a quorum. */
 bool write_chain_suits(const struct request *r);
 
 /** True if R, which is NEW and suits, may join the chain of LEADER, or begin one with it. */
@@ -37,6 +37,9 @@ void write_chain_join(struct request *leader, struct request *r);
 
 /** True if R has an earlier member before it. */
 bool write_chain_is_follower(const struct request *r);
+
+/** True if all writes before R have ended without another try since R was sent, so that its provisional refusal holds. */
+bool write_chain_confirms(const struct request *r);
 
 /** The link on which the follower R can be sent now; NULL if it has to wait. */
 struct link *write_chain_link(const struct request *r);

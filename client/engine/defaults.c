@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "client/engine/defaults.h"
 
+#include "base/hash.h"
 #include "client/engine/engine.h"
 #include "proto/keyhash.h"
 
@@ -209,4 +210,18 @@ enum defaults_next defaults_learn(struct request *r, const struct msg *reply)
 		return DEFAULTS_GO_ON;
 	m->open.learned++;
 	return DEFAULTS_RESEND;
+}
+
+static uint64_t bucket_bit(const struct request *r) { return UINT64_C(1) << hash_u64(r->msg.request.bucket) % 64; }
+
+void defaults_confirm(const struct request *r)
+{
+	if (follows(r))
+		r->engine->confirmed_buckets |= bucket_bit(r);
+}
+
+bool defaults_are_confirmed(const struct request *r)
+{
+	return !follows(r) || r->msg.request.level == LEVEL_STRONG ||
+	       (r->engine->confirmed_buckets & bucket_bit(r));
 }

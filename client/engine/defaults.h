@@ -52,4 +52,10 @@ enum defaults_next {
 /** If REPLY corrects the defaults of R, caches the new ones and applies them as far as that is safe. */
 enum defaults_next defaults_learn(struct request *r, const struct msg *reply);
 
+/** A node has served R, and so has agreed with the defaults that it named. */
+void defaults_confirm(const struct request *r);
+
+/** False if R is weak, and its bucket may yet turn out to be strong. A retry would then end in doubt. It is only a hint. */
+bool defaults_are_confirmed(const struct request *r);
+
 #endif

@@ -590,7 +590,8 @@ static const struct link_events events = {.enter = enter,
 					  .answered = request_answered,
 					  .lost = request_lost,
 					  .refused = request_refused,
-					  .returned = request_requeue};
+					  .returned = request_requeue,
+					  .lags = request_lags};
 
 /* ---- The map ---- */
 

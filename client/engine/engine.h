@@ -49,6 +49,7 @@ struct engine {
 	struct hmap order_lines; /* order.h */
 	struct pool spare_lines;
 	struct defaults_cache defaults;
+	uint64_t confirmed_buckets; /* defaults_confirm: a bit for the hash of each */
 	struct cluster_clock clock;
 	struct retry_budget budget, hedge_budget;
 	struct route route;

@@ -25,9 +25,10 @@ struct order_line {
 	size_t size;               /* and their bytes */
 	bool crowded;
 	uint32_t running;
-	unsigned shared;     /* the traits of all that run */
-	bool timed;          /* a write was stored at its t0 */
-	bool defaults_known; /* and has named the bucket's defaults */
+	uint32_t running_fixed; /* those of them without a default timeout */
+	unsigned shared;        /* the traits of all that run */
+	bool timed;             /* a write was stored at its t0 */
+	bool defaults_known;    /* and has named the bucket's defaults */
 	usec_t moved_us;
 };
 
@@ -75,8 +76,18 @@ static void start_running(struct order_ticket *t, unsigned traits)
 
 	line->shared = line->running > 0 ? line->shared & traits : traits;
 	line->running++;
+	if (!request_has_default_timeout(t->request))
+		line->running_fixed++;
 	ilist_remove(&t->waiting);
 	t->request->order.blocked--;
+}
+
+static void stop_running(const struct order_ticket *t)
+{
+	t->line->running--;
+	if (!request_has_default_timeout(t->request))
+		t->line->running_fixed--;
+	KV_ASSERT(t->line->running_fixed <= t->line->running);
 }
 
 /** Lets T run, if those that do allow it. */
@@ -236,7 +247,6 @@ static void note_result(struct order_line *line, const struct request *r)
 {
 	if (status_class(r->error.status) != STATUS_DONE || !r->reply)
 		return;
-	line->moved_us = r->on_link.sent_us + r->took_us;
 	line->timed = is_timed(r) && r->reply->msg.result.version.hlc == r->msg.request.t0;
 	line->defaults_known |= r->msg.request.defaults != 0;
 }
@@ -263,7 +273,7 @@ void order_leave(struct request *r)
 		if (ilink_is_linked(&t->waiting))
 			ilist_remove(&t->waiting);
 		else
-			line->running--;
+			stop_running(t);
 		line->last = line->last == t ? NULL : line->last;
 		if (line->leader == r)
 			line->leader = NULL;
@@ -291,4 +301,22 @@ usec_t order_moved_us(const struct request *r)
 	for (uint32_t i = 0; i < r->order.count; i++)
 		moved_us = MAX(moved_us, r->order.tickets[i].line->moved_us);
 	return moved_us;
+}
+
+void order_note_progress(const struct request *r, usec_t at_us)
+{
+	for (uint32_t i = 0; i < r->order.count; i++) {
+		const struct order_ticket *t = &r->order.tickets[i];
+		if (!ilink_is_linked(&t->waiting))
+			t->line->moved_us = MAX(t->line->moved_us, at_us);
+	}
+}
+
+bool order_awaits_fixed_timeout(const struct request *r)
+{
+	for (uint32_t i = 0; i < r->order.count; i++) {
+		if (r->order.tickets[i].line->running_fixed > 0)
+			return true;
+	}
+	return false;
 }

@@ -52,7 +52,13 @@ void order_leave(struct request *r);
 /** True if R, which is not submitted yet, writes a key of CROWD. Any thread. */
 bool order_is_crowded(const struct crowd *crowd, const struct request *r);
 
-/** When a node last completed a write in one of the lines of R; 0: never. */
+/** R has made progress, or has got its result, at AT_US. */
+void order_note_progress(const struct request *r, usec_t at_us);
+
+/** The last such time of a write that has run in one of the lines of R; 0: there is none. */
 usec_t order_moved_us(const struct request *r);
+
+/** True if a write with a timeout of the caller's runs in one of the lines of R. That one may stay for long without progress. */
+bool order_awaits_fixed_timeout(const struct request *r);
 
 #endif

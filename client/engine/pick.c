@@ -27,19 +27,19 @@ static bool wants_coordinator(const struct request *r)
 {
 	const struct msg_request *m = &r->msg.request;
 	uint16_t opcode = r->msg.opcode;
-	return r->seat.chain || opcode_has(opcode, KEY_UPDATE) || opcode == OP_TXN ||
+	return r->seat.chain || opcode_has(opcode, KEY_UPDATE) || opcode == OP_TXN || opcode == OP_OUTCOME ||
 	       (opcode_is_client(opcode) && opcode != OP_MAP && opcode != OP_GET &&
 		(m->has_expected || m->has_expected_hash || m->if_present));
 }
 
-/** A slow node counts as late. Rivals must agree on their coordinator, so they leave it only if all can see that it is slow. */
 static enum link_health health_of(const struct request *r, const struct link *link, usec_t now_us)
 {
-	enum link_health health =
-		roll_call_missed(r, link) || link_has_stranger(link) ? LINK_FAILING : link_health(link, now_us);
-	if (health != LINK_HEALTHY || link_grade(link) == SNITCH_FINE)
-		return health;
-	return link_grade(link) == SNITCH_VERY_SLOW || !wants_coordinator(r) ? LINK_LATE : LINK_HEALTHY;
+	if (roll_call_missed(r, link) || link_has_stranger(link))
+		return LINK_FAILING;
+
+	/* Rivals must agree on their coordinator, so they leave it only if all can see that it is slow. */
+	enum link_health health = link_health(link, now_us);
+	return health == LINK_SLOW && wants_coordinator(r) ? LINK_HEALTHY : health;
 }
 
 /* A link that is passed by gets a probe in place of the request. */
@@ -176,6 +176,16 @@ static bool any_node_serves(const struct request *r)
 {
 	return r->target != TARGET_ROW ||
 	       (!r->msg.request.raw && r->engine->route.map->feature_level >= FEATURE_RANGE);
+}
+
+bool pick_has_other(const struct request *r)
+{
+	struct request retry = *r;
+	request_mark_tried(&retry, r->at);
+	retry.prefer = NULL;
+
+	const struct link *other = pick_link(&retry);
+	return other && health_of(r, other, clock_mono_us()) <= LINK_SLOW;
 }
 
 struct link *pick_link(struct request *r)

@@ -9,22 +9,14 @@
 #include "client/engine/hedge.h"
 #include "client/engine/pick.h"
 #include "client/engine/recheck.h"
-#include "client/engine/roll_call.h"
+#include "client/engine/request_inside.h"
 #include "proto/keyhash.h"
 #include "proto/opcode.h"
 #include "proto/request_facts.h"
 
-enum {
-	ATTEMPT_MIN_MS = 20,   /* less than this left: no try after the present one */
-	LOGIN_WAIT_MS = 10000, /* logins may add that much to the default timeout */
-	LINE_WAIT_MS = 7000,   /* and earlier writes of the key that much */
-	DETOURS_MAX = 3,       /* nodes that start or stop, and that one request passes by: a minority of seven */
-};
-
 #define WEAK_TRY_TEXT                                                                                              \
 	"the write must be strong, but a try at a weaker level may have been applied; read the key, or write it again with a new request ID"
 
-static void on_timer(struct timer *timer);
 static void take_answer(struct request *r);
 
 void request_init(struct request *r, uint16_t opcode, enum request_target target, enum retry_safety safety,
@@ -38,7 +30,7 @@ void request_init(struct request *r, uint16_t opcode, enum request_target target
 		.tries_max = 1,
 		.node = NODE_NONE,
 		.done = done,
-		.timer = {.fire = on_timer},
+		.timer = {.fire = request_on_timer},
 	};
 }
 
@@ -95,8 +87,7 @@ static bool fails_every_try(const struct request *r)
 	return r->error.status == KV_INVALID || (answered && retry_is_decided(&r->reply->msg.result));
 }
 
-/* Takes R out of the list or link it is in. */
-static void request_detach(struct request *r, bool gave_up)
+void request_detach(struct request *r, bool gave_up)
 {
 	if (r->at)
 		link_remove(TAKE_PTR(r->at), &r->on_link, gave_up);
@@ -189,9 +180,7 @@ static void request_finish(struct request *r, bool answered_in_doubt)
 	hedge_cancel(r);
 }
 
-static void set_error(struct request *r, enum kv_status status, const char *format, ...) PRINTF_LIKE(3, 4);
-
-static void set_error(struct request *r, enum kv_status status, const char *format, ...)
+void request_set_error(struct request *r, enum kv_status status, const char *format, ...)
 {
 	va_list args;
 	va_start(args, format);
@@ -214,10 +203,18 @@ static void drop_reply(struct request *r)
 	r->reply = NULL;
 }
 
+/** True if R keeps an answer that is its outcome. A provisional refusal is dropped if an earlier write may be evaluated after it. */
+static bool has_answer(struct request *r)
+{
+	if (r->keeps_answer && r->reply->msg.result.provisional && !write_chain_confirms(r))
+		r->keeps_answer = false;
+	return r->keeps_answer;
+}
+
 void request_fail(struct request *r, enum kv_status status, const char *format, ...)
 {
 	/* Neither its deadline nor the end of the client changes an outcome that has come already. */
-	if (r->keeps_answer) {
+	if (has_answer(r)) {
 		request_detach(r, /* gave_up= */ false);
 		take_answer(r);
 		if (r->phase == REQUEST_DONE)
@@ -250,7 +247,7 @@ void request_adopt(struct request *r, struct request *hedge)
 
 /* ---- Waiting ---- */
 
-static void make_ready(struct request *r)
+void request_make_ready(struct request *r)
 {
 	r->phase = REQUEST_READY;
 	r->at = NULL;
@@ -297,36 +294,6 @@ static void pause_request(struct request *r, uint32_t at_least_ms)
 		request_pause_until(r, resume_us);
 }
 
-/* R is queued on LINK, or waits for a map that is asked for there. */
-static const struct link *link_awaited(const struct request *r)
-{
-	const struct request *asking = r->phase == REQUEST_PARKED ? &r->engine->map_request : r;
-	return asking->phase == REQUEST_QUEUED ? asking->at : NULL;
-}
-
-static void deadline_passed(struct request *r)
-{
-	char why[sizeof r->error.message] = "not sent: ";
-	const struct link *awaited = link_awaited(r);
-	if (awaited && !link_is_open(awaited))
-		link_describe_wait(awaited, why + strlen(why), sizeof why - strlen(why));
-	else if (r->phase == REQUEST_NEW)
-		snprintf(why, sizeof why, "not sent: earlier writes of the key have not finished");
-	else if (r->phase == REQUEST_BEHIND)
-		snprintf(why, sizeof why, "earlier writes of the key have not finished");
-	else if (r->phase == REQUEST_QUEUED && r->at->verifying)
-		snprintf(why, sizeof why, "not sent: no response from %.80s", r->at->address);
-	else if (r->phase == REQUEST_SENT)
-		snprintf(why, sizeof why, "no response from %.80s", r->at->address);
-	else if (r->phase == REQUEST_QUEUED)
-		snprintf(why, sizeof why, "not sent: too many requests are in flight to %.80s", r->at->address);
-	else
-		snprintf(why, sizeof why, "%.110s", r->error.message[0] ? r->error.message : "not sent");
-	bool unreached = awaited && !link_is_open(awaited) && (awaited->failures > 0 || (r->at && r->at->overdue));
-	request_detach(r, /* gave_up= */ true);
-	request_fail(r, unreached ? KV_UNAVAILABLE : KV_DEADLINE, "timed out after %u ms: %s", r->timeout_ms, why);
-}
-
 static void begin_round(struct request *r) { memset(r->tried, 0, sizeof r->tried); }
 
 void request_mark_tried(struct request *r, const struct link *link)
@@ -335,248 +302,10 @@ void request_mark_tried(struct request *r, const struct link *link)
 		r->tried[link->number / 64] |= UINT64_C(1) << link->number % 64;
 }
 
-/* A node that is alive refuses what it cannot start within a third of its deadline, so it is not silent for longer. */
-static bool is_forsaken(const struct request *r, usec_t now_us)
-{
-	return link_is_silent(r->at, r->timeout_ms * USEC_PER_MSEC / 3, now_us);
-}
-
-static void spend_budget(struct engine *e)
+void request_spend_budget(struct engine *e)
 {
 	retry_budget_refill(&e->budget, clock_mono_us());
 	retry_budget_failed(&e->budget);
-}
-
-/* The node did not answer in its share of the time: another may. */
-static void attempt_passed(struct request *r)
-{
-	struct link *from = r->at;
-	usec_t now_us = clock_mono_us();
-	set_error(r, KV_DEADLINE, "no response from %.80s in time", from->address);
-	spend_budget(r->engine);
-	/* A node that is overloaded and still responds has not lost the request, and a second one would add to the load. */
-	bool busy = link_is_overloaded(from, now_us) && !link_is_paused(from, now_us) && !is_forsaken(r, now_us);
-	bool affordable = retry_budget_allows(&r->engine->budget) || roll_call_missed(r, from);
-	if (busy || !affordable || roll_call_found_no_other(r)) {
-		timer_set(&r->engine->links, &r->timer, r->deadline_us); /* then wait for this one */
-		return;
-	}
-	if (request_is_write(r))
-		r->maybe_applied = true;
-	r->tries++;
-	request_mark_tried(r, from);
-	r->answered_in_round = true;
-	link_remove(from, &r->on_link, /* gave_up= */ true);
-	make_ready(r);
-}
-
-/* How long to wait for this node before another is asked; the rest of the time is kept for that. */
-static usec_t attempt_deadline_us(const struct request *r, usec_t now_us)
-{
-	bool has_others = r->target != TARGET_NODE && r->target != TARGET_ADDRESS;
-	usec_t left_us = r->deadline_us - MIN(r->deadline_us, now_us);
-	if (!has_others || r->tries + 1 >= r->tries_max || left_us < ATTEMPT_MIN_MS * USEC_PER_MSEC)
-		return r->deadline_us;
-	return now_us + left_us * 3 / 5;
-}
-
-void request_wait_for_node(struct request *r, usec_t now_us, usec_t end_us)
-{
-	r->attempt_end_us = end_us;
-	r->awaits_transfer = false;
-	usec_t late_us = roll_call_applies(r) ? roll_call_due_us(r, now_us) : hedge_due_us(r, now_us);
-	timer_set(&r->engine->links, &r->timer, MIN(end_us, late_us));
-}
-
-static void wait_in_queue(struct request *r)
-{
-	r->on_link.queued_us = clock_mono_us();
-	/* Looking again and again is costly in the long queue of an overloaded node, so there it is done once. */
-	bool last = link_is_overloaded(r->at, r->on_link.queued_us) &&
-		    r->on_link.queued_us + r->timeout_ms * USEC_PER_MSEC / 2 > r->deadline_us;
-	request_wait_for_node(r, r->on_link.queued_us,
-			      last ? r->deadline_us : r->policy->attempt_end_us(r, r->on_link.queued_us));
-}
-
-/* A node that takes nothing leaves the request to another: no byte of it is on its way. */
-static void turn_passed(struct request *r)
-{
-	struct link *from = r->at;
-	usec_t now_us = clock_mono_us();
-	/* The queue of an overloaded node may stand still while the node responds. */
-	bool stuck = !link_is_overloaded(from, now_us) && link_is_stuck(from, &r->on_link);
-	if (!stuck && !is_forsaken(r, now_us)) {
-		wait_in_queue(r);
-		return;
-	}
-	set_error(r, KV_UNAVAILABLE, "not sent: %.80s is not accepting requests", from->address);
-	request_mark_tried(r, from);
-	link_remove(from, &r->on_link, /* gave_up= */ true);
-	make_ready(r);
-}
-
-static void usual_time_passed(struct request *r)
-{
-	if (roll_call_applies(r))
-		roll_call_start(r);
-	else
-		hedge_start(r);
-	timer_set(&r->engine->links, &r->timer, r->attempt_end_us);
-}
-
-void request_stretch_timeout(struct request *r)
-{
-	uint32_t stretch_ms = r->stretches ? r->engine->links.stretch_ms : 0;
-	if (stretch_ms <= r->stretch_ms)
-		return;
-	uint32_t more_ms = MIN(stretch_ms - r->stretch_ms, DEADLINE_MAX_MS - MIN(r->timeout_ms, DEADLINE_MAX_MS));
-	r->stretch_ms = stretch_ms;
-	r->timeout_ms += more_ms;
-	r->deadline_us += more_ms * USEC_PER_MSEC;
-	r->on_link.timeout_ms = r->timeout_ms;
-	r->on_link.deadline_us = r->deadline_us;
-}
-
-/* Starts the timeout of R again, as far as logins may delay it. */
-static void restart_timeout(struct request *r, usec_t now_us)
-{
-	usec_t deadline_us = MIN(now_us + r->timeout_ms * USEC_PER_MSEC, r->login_deadline_us);
-	r->on_link.deadline_us = r->deadline_us = MAX(r->deadline_us, deadline_us);
-}
-
-void request_note_opened(struct request *r, const struct link *link)
-{
-	if (link_awaited(r) != link && !request_is_in_line(r))
-		return;
-	request_stretch_timeout(r);
-	restart_timeout(r, clock_mono_us());
-}
-
-/* A default timeout starts again whenever an earlier write of the key completes. */
-static void follow_line(struct request *r)
-{
-	usec_t moved_us = r->stretches ? order_moved_us(r) : 0;
-	if (moved_us == 0)
-		return;
-
-	/* A line may have any length, whereas a write that has begun has only a window of others before it. */
-	if (r->phase == REQUEST_NEW)
-		moved_us = MIN(moved_us, r->line_limit_us);
-
-	r->deadline_us = MAX(r->deadline_us, moved_us + r->timeout_ms * USEC_PER_MSEC);
-}
-
-/* True if R waits on, because its node is working through the writes before it. A retry could share no ballot. */
-static bool waits_for_its_run(struct request *r, usec_t now_us)
-{
-	if (!r->seat.chain || r->phase != REQUEST_SENT)
-		return false;
-
-	follow_line(r);
-	usec_t moved_us = MIN(order_moved_us(r), link_heard_us(r->at));
-
-	/* The deadline may just have moved, and a try that must not be repeated lasts until then. */
-	bool is_last_try = !retry_unanswered(r->safety) || r->tries + 1 >= r->tries_max;
-	if (moved_us <= r->on_link.sent_us && !(is_last_try && now_us >= r->attempt_end_us))
-		return false;
-
-	usec_t end_us = request_try_end_us(r, moved_us);
-	if (end_us <= now_us)
-		return false;
-
-	request_wait_for_node(r, now_us, end_us);
-	return true;
-}
-
-static bool is_any_login_pending(const struct link_set *links)
-{
-	bool pending = false;
-	for (uint32_t i = 0; i < links->count; i++)
-		pending |= links->all[i]->hello != NULL;
-	return pending;
-}
-
-#define TRANSFER_CHECK_US    (100 * USEC_PER_MSEC)
-#define TRANSFER_WAIT_MAX_US (5 * USEC_PER_MINUTE) /* of one try */
-
-static bool is_behind_transfer(const struct request *r, usec_t now_us)
-{
-	/* Requests for an overloaded node have to time out, so that its queue gets shorter. */
-	if (link_is_overloaded(r->at, now_us) || now_us >= r->on_link.queued_us + TRANSFER_WAIT_MAX_US)
-		return false;
-
-	return link_is_transferring(r->at, now_us);
-}
-
-/** True if the timer of R stands for a hedge, which can overtake the values of other requests. */
-static bool hedge_may_overtake(const struct request *r, usec_t now_us)
-{
-	if (r->awaits_transfer || now_us >= r->attempt_end_us || hedge_due_us(r, now_us) == USEC_NEVER)
-		return false;
-
-	const struct reply *incoming = r->at->incoming;
-	bool own_value_arrives = r->phase == REQUEST_SENT && incoming && incoming->header.request_id == r->msg.id;
-	return !own_value_arrives;
-}
-
-/* A link that makes progress is alive, and another try would send the same bytes over the same wire. True if R waits on. */
-static bool wait_for_transfer(struct request *r, usec_t now_us)
-{
-	if ((r->phase != REQUEST_QUEUED && r->phase != REQUEST_SENT) || r->policy != &request_policy_usual)
-		return false;
-
-	if (hedge_may_overtake(r, now_us))
-		return false;
-
-	bool is_behind = is_behind_transfer(r, now_us);
-	if (is_behind && (r->stretches || r->engine->config.wait_transfers))
-		r->on_link.deadline_us = r->deadline_us =
-			MAX(r->deadline_us, now_us + r->timeout_ms * USEC_PER_MSEC);
-	if (now_us >= r->deadline_us)
-		return false;
-
-	if (is_behind) {
-		r->awaits_transfer = true;
-		timer_set(&r->engine->links, &r->timer, MIN(now_us + TRANSFER_CHECK_US, r->deadline_us));
-		return true;
-	}
-
-	if (!r->awaits_transfer)
-		return false;
-
-	/* The transfer is over, so the node's share of the time begins. */
-	request_wait_for_node(r, now_us, request_try_end_us(r, now_us));
-	return true;
-}
-
-static void on_timer(struct timer *timer)
-{
-	struct request *r = container_of(timer, struct request, timer);
-	usec_t now_us = clock_mono_us();
-	if (waits_for_its_run(r, now_us))
-		return;
-
-	const struct link *awaited = link_awaited(r);
-	if (r->phase != REQUEST_SENT) /* the node goes by the deadline that it was sent */
-		request_stretch_timeout(r);
-	if (request_is_in_line(r))
-		follow_line(r);
-	if (request_is_in_line(r) ? is_any_login_pending(&r->engine->links) : awaited && awaited->hello)
-		restart_timeout(r, now_us);
-	if (wait_for_transfer(r, now_us))
-		return;
-	if (now_us >= r->deadline_us)
-		deadline_passed(r);
-	else if (r->at && now_us < r->attempt_end_us)
-		usual_time_passed(r);
-	else if (r->phase == REQUEST_PAUSED)
-		make_ready(r);
-	else if (r->phase == REQUEST_SENT)
-		r->policy->attempt_passed(r);
-	else if (r->phase == REQUEST_QUEUED)
-		turn_passed(r);
-	else
-		timer_set(&r->engine->links, &r->timer, r->deadline_us);
 }
 
 /* ---- Routing ---- */
@@ -606,7 +335,7 @@ static void settle_clock(struct request *r)
 		return;
 	}
 	r->msg.request.rid = request_id_make(r->lane.plain, r->engine->owner, REQUEST_SAVED);
-	set_error(r, KV_OK, "%s", "");
+	request_set_error(r, KV_OK, "%s", "");
 	request_finish(r, false);
 }
 
@@ -626,7 +355,7 @@ static bool settle_map_needs(struct request *r)
 	}
 	if (r->target == TARGET_MAP) {
 		r->reply = reply_ref(e->route.source);
-		set_error(r, KV_OK, "%s", "");
+		request_set_error(r, KV_OK, "%s", "");
 		request_finish(r, false);
 		return true;
 	}
@@ -660,10 +389,14 @@ static void queue_on(struct request *r, struct link *link)
 {
 	r->at = link;
 	r->phase = REQUEST_QUEUED;
-	r->on_link = (struct link_try){&r->msg, r->deadline_us, r->timeout_ms,
-				       .parks = r->park_ms > POLL_AT_ONCE_MS, .writes = request_is_write(r)};
+	r->on_link = (struct link_try){&r->msg,
+				       r->deadline_us,
+				       r->timeout_ms,
+				       .parks = r->park_ms > POLL_AT_ONCE_MS,
+				       .writes = request_is_write(r),
+				       .keeps_place = request_has_default_timeout(r) || r->seat.chain};
 	link_submit(link, &r->on_link);
-	wait_in_queue(r);
+	request_wait_in_queue(r);
 	write_chain_note_queued(r);
 }
 
@@ -679,8 +412,12 @@ static void route_follower(struct request *r)
 void request_route(struct request *r)
 {
 	KV_ASSERT(r->phase == REQUEST_READY);
-	if (r->keeps_answer) {
+	if (has_answer(r)) {
 		take_answer(r);
+		return;
+	}
+	if (r->expired_in_line) {
+		request_time_out(r);
 		return;
 	}
 	if (would_outgrow_id(r)) {
@@ -711,7 +448,7 @@ void request_route(struct request *r)
 		return;
 	}
 	if (r->error.message[0] == '\0')
-		set_error(r, KV_UNAVAILABLE, "no node can be reached");
+		request_set_error(r, KV_UNAVAILABLE, "no node can be reached");
 	begin_round(r);
 	/* Silence refuses nothing, so only the timeout ends the wait, unless the caller has limited the attempts. */
 	r->tries += !r->timed_out_in_round || r->tries_max == 1 || r->engine->config.has_connect_timeout;
@@ -736,10 +473,12 @@ void request_take_turn(struct request *r)
 	KV_ASSERT(request_is_in_line(r) && r->order.blocked == 0);
 	bool begins = r->phase == REQUEST_NEW;
 
-	make_ready(r);
+	/* It has got as far as the writes before it. If they have timed out, then so has R, unless it is younger. */
+	request_stretch_timeout(r);
+	request_note_progress(r, PROGRESS_AHEAD, order_moved_us(r));
+	r->expired_in_line = clock_mono_us() >= r->deadline_us;
 
-	/* However long it has waited, it is not sent with so little time that it could only end in doubt. */
-	follow_line(r);
+	request_make_ready(r);
 	if (begins)
 		name_write(r);
 }
@@ -750,16 +489,7 @@ void request_start(struct request *r, struct engine *engine)
 	KV_ASSERT(r->tries_max > 0);
 	r->engine = engine;
 	usec_t start_us = clock_mono_us() + r->delay_ms * USEC_PER_MSEC;
-	bool waits_for_login = (r->timeout_ms == 0 || r->shares_default) && !engine->config.has_timeout;
-	bool grows = waits_for_login && r->timeout_ms == 0 && opcode_has(r->msg.opcode, HAS_VALUE);
-	r->timeout_ms = options_timeout_ms(&engine->config, r->timeout_ms);
-	if (grows)
-		r->timeout_ms += request_extra_ms(&r->msg.request);
-	r->deadline_us = start_us + r->timeout_ms * USEC_PER_MSEC;
-	r->login_deadline_us = r->deadline_us + (waits_for_login ? LOGIN_WAIT_MS * USEC_PER_MSEC : 0);
-	r->line_limit_us = start_us + LINE_WAIT_MS * USEC_PER_MSEC;
-	r->stretches = waits_for_login;
-	request_stretch_timeout(r);
+	request_start_timeout(r, start_us);
 	ilist_push_back(&engine->active, &r->active);
 	report_count(&engine->links.counters.requests_pending, is_counted(r));
 	if (!order_enter(r)) {
@@ -771,13 +501,19 @@ void request_start(struct request *r, struct engine *engine)
 		return;
 	}
 	if (r->delay_ms == 0)
-		make_ready(r);
+		request_make_ready(r);
 	else
 		request_pause_until(r, start_us);
 	name_write(r);
 }
 
-void request_requeue(struct link_try *t) { make_ready(request_of(t)); }
+void request_requeue(struct link_try *t)
+{
+	struct request *r = request_of(t);
+	if (r->at)
+		request_follow_link(r, r->at);
+	request_make_ready(r);
+}
 
 /* ---- What happened ---- */
 
@@ -808,10 +544,10 @@ static void set_error_of(struct request *r, const struct answer *a)
 	if (a->status == KV_OK)
 		r->error.status = KV_OK; /* request_finish leaves no message */
 	else if (a->message.size > 0)
-		set_error(r, a->status, "%.*s (from %.80s)", (int)MIN(a->message.size, 150u),
-			  (const char *)a->message.data, r->served_by->address);
+		request_set_error(r, a->status, "%.*s (from %.80s)", (int)MIN(a->message.size, 150u),
+				  (const char *)a->message.data, r->served_by->address);
 	else
-		set_error(r, a->status, "%s (from %.80s)", status_text(a->status), r->served_by->address);
+		request_set_error(r, a->status, "%s (from %.80s)", status_text(a->status), r->served_by->address);
 }
 
 /* Versions that exist now lie below the next ones of this client. */
@@ -855,7 +591,7 @@ static bool may_retry(struct request *r, const struct answer *a)
 	/* An old map is no sign of overload. */
 	bool budgeted = r->policy->budgeted && a->status != KV_STALE;
 	if (budgeted)
-		spend_budget(e);
+		request_spend_budget(e);
 	r->tries++;
 	/* Another node can hold what this one has left in doubt. */
 	enum retry_safety safety = request_may_be_held(r) && r->safety == RETRY_SAME ? RETRY_FOUND : r->safety;
@@ -899,7 +635,7 @@ static bool take_detour(struct request *r, struct link *from, const struct answe
 		return false;
 	r->detours++;
 	r->maybe_applied |= request_is_write(r) && a->in_doubt;
-	make_ready(r);
+	request_make_ready(r);
 	return true;
 }
 
@@ -920,7 +656,7 @@ static bool ask_to_hold(struct request *r, struct link *from, const struct answe
 	if (!r->reply->msg.result.can_hold)
 		return false;
 	if (!m->may_hold) {
-		set_error(
+		request_set_error(
 			r, a->status,
 			"the key has no quorum (from %.80s); to let one replica take this update and merge it later, "
 			"set may_hold, or pass --may-hold to kvctl",
@@ -930,7 +666,7 @@ static bool ask_to_hold(struct request *r, struct link *from, const struct answe
 	m->hold = HOLD_FIRST;
 	r->safety = RETRY_ONCE;
 	r->prefer = from;
-	make_ready(r);
+	request_make_ready(r);
 	return true;
 }
 
@@ -945,8 +681,35 @@ static bool rejoin_chain(struct request *r, const struct answer *a)
 		return false;
 
 	r->maybe_applied |= a->in_doubt;
-	follow_line(r);
-	make_ready(r);
+	request_note_progress(r, PROGRESS_AHEAD, order_moved_us(r));
+	request_make_ready(r);
+	return true;
+}
+
+/** When the node that has refused R with A was last known to be serving others in its place; 0 if A has another reason. */
+static usec_t busy_at_us(const struct link *from, const struct answer *a)
+{
+	if (a->busy)
+		return link_heard_us(from);
+	return a->status == KV_OVERLOADED ? link_served_us(from) : 0;
+}
+
+/* The node has only had no time for R. That is no failure, so R goes back there, and it counts neither as a try nor against the budget. */
+static bool wait_for_busy_node(struct request *r, struct link *from, const struct answer *a)
+{
+	if (!request_has_default_timeout(r) || r->tries_max == 1 || (a->in_doubt && !retry_unanswered(r->safety)))
+		return false;
+
+	usec_t busy_us = busy_at_us(from, a), now_us = clock_mono_us();
+	request_note_progress(r, PROGRESS_BUSY, busy_us);
+
+	/* It may also have stopped. Half of the timeout is kept for other nodes. */
+	usec_t resume_us = now_us + retry_pause_us(&r->engine->links.rng, /* try= */ 1, a->retry_after_ms);
+	if (busy_us == 0 || resume_us > MIN(busy_us, r->progress.moved_us) + r->timeout_ms * USEC_PER_MSEC / 2)
+		return false;
+
+	r->maybe_applied |= request_is_write(r) && a->in_doubt;
+	request_pause_until(r, resume_us);
 	return true;
 }
 
@@ -954,6 +717,8 @@ static void refused(struct request *r, struct link *from, const struct answer *a
 {
 	struct engine *e = r->engine;
 	if (rejoin_chain(r, a) || ask_to_hold(r, from, a) || take_detour(r, from, a))
+		return;
+	if (wait_for_busy_node(r, from, a))
 		return;
 	if (a->status == KV_CLOCK && r->reply->msg.hlc != 0)
 		cluster_clock_correct(&e->clock, r->reply->msg.hlc + hlc_from_wall_us(link_unread_us(from)),
@@ -976,12 +741,17 @@ static void refused(struct request *r, struct link *from, const struct answer *a
 	pause_request(r, MAX(a->retry_after_ms, check_ms));
 }
 
-static uint32_t all_time_left_ms(const struct request *r, uint32_t left_ms) { return left_ms; }
+/** The node's last word has to get back in time. */
+static uint32_t time_at_node_ms(const struct request *r, uint32_t left_ms)
+{
+	usec_t trip_ms = request_has_default_timeout(r) ? link_distance_us(r->at) / USEC_PER_MSEC : 0;
+	return left_ms - (uint32_t)MIN(trip_ms, (usec_t)left_ms / 2);
+}
 
 const struct request_policy request_policy_usual = {.budgeted = true,
-						    .attempt_end_us = attempt_deadline_us,
-						    .attempt_passed = attempt_passed,
-						    .node_deadline_ms = all_time_left_ms,
+						    .attempt_end_us = request_share_end_us,
+						    .attempt_passed = request_share_passed,
+						    .node_deadline_ms = time_at_node_ms,
 						    .refused = refused};
 
 /* An empty node, such as one whose disk is not mounted, must not hide the cluster of the other endpoints. */
@@ -997,7 +767,7 @@ static bool pass_empty_node(struct request *r, struct link *from)
 	r->prefer = next;
 	r->detours++;
 	r->answered_in_round = true;
-	make_ready(r);
+	request_make_ready(r);
 	return true;
 }
 
@@ -1009,6 +779,10 @@ void request_answered(struct link_try *t, struct reply *reply)
 	r->reply = reply;
 	r->served_by = TAKE_PTR(r->at);
 	r->took_us = clock_mono_us() - r->on_link.sent_us;
+
+	request_follow_link(r, r->served_by);
+	if (link_reply_is_progress(&reply->msg))
+		order_note_progress(r, link_heard_us(r->served_by));
 
 	/* A node answers the writes of a ballot in any order, and the program hears of them in that of its calls. */
 	r->keeps_answer = write_chain_is_follower(r) && reply->msg.opcode == r->msg.opcode &&
@@ -1028,6 +802,7 @@ static void take_answer(struct request *r)
 	r->keeps_answer = false;
 
 	struct answer a = answer_of(&reply->msg);
+	a.busy = opcode_has(reply->msg.opcode, IS_OPERATION) && reply->msg.result.busy;
 	if (reply->msg.opcode == OP_ERROR && a.status == KV_OK)
 		a.status = KV_INTERNAL;
 	/* A node that is cut off denies that the cluster is archived. Its old map shows that another node knows better. */
@@ -1043,6 +818,7 @@ static void take_answer(struct request *r)
 	set_error_of(r, &a);
 	if (status_class(a.status) == STATUS_DONE) {
 		observe_versions(&e->clock, &reply->msg);
+		defaults_confirm(r);
 		/* Nodes cannot rule out an eventual write. */
 		if (r->msg.opcode == OP_OUTCOME && reply->msg.result.outcome == OUTCOME_NOT_APPLIED &&
 		    request_id_label(r->msg.request.rid) == REQUEST_WEAK)
@@ -1058,14 +834,14 @@ static void take_answer(struct request *r)
 	}
 	enum defaults_next next = defaults_learn(r, &reply->msg);
 	if (next == DEFAULTS_IN_DOUBT) {
-		set_error(r, KV_IN_DOUBT, WEAK_TRY_TEXT);
+		request_set_error(r, KV_IN_DOUBT, WEAK_TRY_TEXT);
 		request_finish(r, /* answered_in_doubt= */ true);
 		return;
 	}
 	if (next == DEFAULTS_RESEND) {
 		r->sent_count--;
 		r->prefer = from;
-		make_ready(r);
+		request_make_ready(r);
 		return;
 	}
 	if (!status_is_known((uint32_t)a.status))
@@ -1085,11 +861,12 @@ void request_lost(struct link_try *t, bool sent, enum kv_status status, const ch
 {
 	struct request *r = request_of(t);
 	struct link *from = TAKE_PTR(r->at);
+	request_follow_link(r, from);
 	request_mark_tried(r, from);
-	set_error(r, status, "%s", why);
+	request_set_error(r, status, "%s", why);
 	if (!sent) {
 		r->timed_out_in_round |= from->timed_out && r->target != TARGET_NODE && r->target != TARGET_ADDRESS;
-		make_ready(r);
+		request_make_ready(r);
 		return;
 	}
 	if (request_is_write(r))
@@ -1099,5 +876,5 @@ void request_lost(struct link_try *t, bool sent, enum kv_status status, const ch
 	if (!retry_unanswered(r->safety) || r->tries >= r->tries_max)
 		give_up(r);
 	else
-		make_ready(r);
+		request_make_ready(r);
 }

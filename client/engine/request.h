@@ -20,6 +20,7 @@
 
 #include "client/engine/chain.h"
 #include "client/engine/order.h"
+#include "client/engine/progress.h"
 #include "client/engine/session.h"
 #include "client/link/link.h"
 #include "proto/lanes.h"
@@ -54,6 +55,7 @@ enum request_phase {
 struct answer {
 	enum kv_status status;
 	bool in_doubt;
+	bool busy; /* as in msg_result */
 	uint32_t retry_after_ms;
 	struct slice message;
 };
@@ -77,12 +79,12 @@ struct request {
 	bool mapless; /* it has waited for a map, to find a near node, and goes on without */
 	enum retry_safety safety;
 	const struct request_policy *policy;
-	uint32_t timeout_ms;  /* 0: the client's default; unless that was set, a login does not count against it */
-	bool shares_default;  /* timeout_ms is a part of that default, or the default of its kind of call */
-	bool blocks_caller;   /* it is the only request of a blocking call */
-	bool awaits_transfer; /* its timer watches a transfer on its link */
-	bool could_hold;      /* the option may_hold applies to it, or would */
-	bool increments;      /* its command adds to an integer */
+	uint32_t timeout_ms; /* 0: the client's default (progress.h) */
+	bool shares_default; /* timeout_ms is a part of that default, or the default of its kind of call */
+	bool blocks_caller;  /* it is the only request of a blocking call */
+	bool could_hold;     /* the option may_hold applies to it, or would */
+	bool increments;     /* its command adds to an integer */
+	bool returns_items;  /* its command returns what it takes, as a pop does */
 	uint32_t tries_max;
 	uint32_t delay_ms; /* it starts that much later */
 	uint32_t park_ms;  /* a poll (long_poll.h): the part of the time-out for which a node may keep it */
@@ -123,24 +125,24 @@ struct request {
 	struct request *hedge; /* the copy of this read that is in flight, see hedge.h */
 	bool hedged;           /* there was one, or this is one */
 	bool internal;         /* the engine's own, not submitted */
-	usec_t attempt_end_us; /* while QUEUED or SENT; the timer fires earlier if a hedge is due */
-	usec_t deadline_us;
-	usec_t login_deadline_us; /* how far logins may move deadline_us */
-	usec_t line_limit_us;     /* while it is NEW, writes that complete after this do not move deadline_us */
-	bool stretches;           /* its timeout is the default, which grows with the distance of the nodes */
-	uint32_t stretch_ms;      /* by so much so far */
-	usec_t no_quorum_us; /* when a node refused this write for lack of a quorum across regions; 0: none did */
-	usec_t roll_call_us; /* when its last roll call began; 0: it had none */
-	bool has_time;       /* rid and t0 are set */
-	struct lane lane;    /* held while rid is made from it */
-	bool maybe_applied;  /* a write that was sent once without a definite answer */
+	usec_t attempt_end_us; /* while QUEUED or SENT */
+	usec_t late_us;        /* then a hedge or a roll call is due; USEC_NEVER: none is */
+	usec_t began_us, deadline_us;
+	struct progress progress;
+	bool expired_in_line; /* its time was up when its turn came */
+	uint32_t stretch_ms;  /* what the distance of the nodes has added to a default timeout so far */
+	usec_t no_quorum_us;  /* when a node refused this write for lack of a quorum across regions; 0: none did */
+	usec_t roll_call_us;  /* when its last roll call began; 0: it had none */
+	bool has_time;        /* rid and t0 are set */
+	struct lane lane;     /* held while rid is made from it */
+	bool maybe_applied;   /* a write that was sent once without a definite answer */
 	bool answered_in_round;                /* some node answered since `tried` was last cleared */
 	bool timed_out_in_round;               /* some attempt to connect met only silence since then */
 	bool last_round;                       /* it ends with its last answer once every node was tried */
 	uint32_t tries;                        /* answered attempts and rounds without a connection */
 	uint32_t refused_count;                /* of sent_count: the tries that a node refused */
 	uint32_t contentions;                  /* answers that others were quicker */
-	uint32_t detours;                      /* answers of nodes that start or stop */
+	uint32_t detours;                      /* nodes passed by, because they start, stop or lag */
 	uint64_t tried[(LINKS_MAX + 63) / 64]; /* a link's number a bit: not again in this round */
 };
 
@@ -151,6 +153,18 @@ void request_init(struct request *r, uint16_t opcode, enum request_target target
 static inline bool request_is_write(const struct request *r) { return r->safety != RETRY_READ; }
 
 static inline bool request_is_poll(const struct request *r) { return r->park_ms > 0; }
+
+static inline bool request_has_default_timeout(const struct request *r)
+{
+	return r->progress.kind == TIMEOUT_DEFAULT;
+}
+
+/** True if a key's record keeps the whole result of the write R for a retry. write_is_recoverable is the nodes' side of this. */
+static inline bool request_is_recoverable(const struct request *r)
+{
+	const struct msg_update *u = &r->msg.request.update;
+	return !u->want_old && u->action != UPDATE_INCR_FLOAT && !r->returns_items;
+}
 
 /** It waits for earlier writes. */
 static inline bool request_is_in_line(const struct request *r)
@@ -188,14 +202,11 @@ void request_take_turn(struct request *r);
 /** Finds a link for a READY request, or pauses, parks or ends it. */
 void request_route(struct request *r);
 
-/** LINK has opened after a login, or from far away. If R has waited for that and may do so, its timeout starts again. */
+/** LINK has opened after a login, or from far away. That is progress if R has waited for it. */
 void request_note_opened(struct request *r, const struct link *link);
 
 /** Gives rid and t0 to a write once the cluster's clock is known. */
 void request_assign_time(struct request *r);
-
-/** Lengthens the timeout of R by what has been learned about the distance of the nodes since it began. */
-void request_stretch_timeout(struct request *r);
 
 static inline struct request *request_of(struct link_try *t) { return container_of(t, struct request, on_link); }
 
@@ -205,6 +216,7 @@ void request_answered(struct link_try *t, struct reply *reply);
 void request_lost(struct link_try *t, bool sent, enum kv_status status, const char *why);
 void request_refused(struct link_try *t, enum kv_status status, const char *why);
 void request_requeue(struct link_try *t);
+void request_lags(struct link_try *t);
 
 /** For policies: R goes on at RESUME_US. */
 void request_pause_until(struct request *r, usec_t resume_us);

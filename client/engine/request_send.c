@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Completes the message of a request for one try, with its time, deadline and attempt, and encodes it. See request.h. */
 #include "base/buf_try.h"
-#include "client/engine/engine.h"
 #include "client/engine/request.h"
+#include "client/engine/request_inside.h"
 #include "client/link/credentials.h"
 #include "client/model/write_id.h"
 #include "collection/page_key.h"
@@ -33,15 +33,31 @@ void request_assign_time(struct request *r)
 static uint32_t answer_within_ms(uint32_t left_ms) { return MAX(left_ms - left_ms / 10, 1u); }
 
 /*
- * A strong put loses its fast round DIRECT_WINDOW_MS after its t0. Nobody knows the t0 of a write that was never sent,
- * so the time in the queue need not count.
+ * A strong put loses its single round at the end of its direct window, and replicas remember a retry's past only for seconds. No node has
+ * recorded the t0 of a write that was never sent, or only refused, so that time need not count. A transaction keeps its age once it is sent.
  */
-static void renew_time(struct request *r, usec_t left_us)
+static void renew_time(struct request *r, usec_t now_us)
 {
 	struct msg_request *m = &r->msg.request;
-	if (lane_is_held(&r->lane) && r->has_time && r->sent_count == 0 && m->level == LEVEL_STRONG &&
-	    left_us + TIME_FRESH_MS * USEC_PER_MSEC < r->timeout_ms * USEC_PER_MSEC)
-		m->t0 = MAX(m->t0, cluster_clock_issue(&r->engine->clock, clock_boot_us()));
+	if (!lane_is_held(&r->lane) || !r->has_time || m->level != LEVEL_STRONG || r->maybe_applied)
+		return;
+	if ((r->sent_count > 0 && r->msg.opcode == OP_TXN) || now_us < r->began_us + TIME_FRESH_MS * USEC_PER_MSEC)
+		return;
+
+	m->t0 = MAX(m->t0, cluster_clock_issue(&r->engine->clock, clock_boot_us()));
+}
+
+/** A write that is sure to reach its node at once names a short direct window. Its retries must keep the one that it had. */
+static void choose_window(struct request *r, usec_t now_us)
+{
+	struct msg_request *m = &r->msg.request;
+	if (r->maybe_applied || !lane_is_held(&r->lane) || m->level != LEVEL_STRONG || r->msg.opcode == OP_TXN)
+		return;
+
+	const struct map_desc *map = r->engine->route.map;
+	bool is_understood = map && map->feature_level >= FEATURE_PROMPT_RETRIES;
+	bool is_prompt = m->value.size < LINK_TRANSFER_SIZE_MIN && link_is_quick(r->at, now_us);
+	m->window_ms = is_understood && is_prompt ? DIRECT_WINDOW_SHORT_MS : 0;
 }
 
 static bool writes_collection(const struct msg *m)
@@ -143,7 +159,7 @@ static uint32_t attempt_number(const struct request *r)
 }
 
 /** Sets the fields by which nodes recognize the tries of one write. */
-static void fill_identity(struct request *r, usec_t left_us)
+static void fill_identity(struct request *r, usec_t now_us)
 {
 	r->msg.request.attempt = attempt_number(r);
 
@@ -153,7 +169,8 @@ static void fill_identity(struct request *r, usec_t left_us)
 		write_id_add_place(&r->msg, r->at->owner);
 	}
 
-	renew_time(r, left_us);
+	choose_window(r, now_us);
+	renew_time(r, now_us);
 	request_assign_time(r);
 
 	/* Without the cluster's time the node names the write, differently each time. */
@@ -216,7 +233,7 @@ static void fill_message(struct request *r, uint64_t id, usec_t now_us)
 
 	r->msg.request.deadline_ms = r->policy->node_deadline_ms(r, left_ms);
 	fill_from_client(r);
-	fill_identity(r, left_us);
+	fill_identity(r, now_us);
 }
 
 static enum kv_status append_frame(const struct msg *m, struct buf *out, struct kv_error *err)
@@ -261,6 +278,7 @@ bool request_encode(struct link_try *t, uint64_t id, struct buf *out)
 	KV_ASSERT(r->phase == REQUEST_QUEUED);
 
 	request_stretch_timeout(r);
+	request_follow_link(r, r->at);
 	usec_t now_us = clock_mono_us();
 
 	struct kv_error why;

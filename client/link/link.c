@@ -46,12 +46,14 @@ struct link *link_to_address(struct link_set *set, const char *address)
 	snprintf(link->address, sizeof link->address, "%s", address);
 	link->source = (struct loop_source){link_on_readable, link_on_writable, .arg = link};
 	ilist_init(&link->queue);
+	ilist_init(&link->in_flight);
 	return set->all[set->count++] = link;
 }
 
 void link_close(struct link *link)
 {
 	timer_clear(link->set, &link->timer);
+	timer_clear(link->set, &link->lag_timer);
 	report_count(&link->set->counters.connections, link->state == LINK_OPEN ? -1 : 0);
 	client_loop_remove(&link->set->loop, &link->source);
 	transport_close(&link->transport);
@@ -66,7 +68,7 @@ void link_close(struct link *link)
 	reply_unref(TAKE_PTR(link->hello));
 	link->abandoned = link->polls = 0;
 	link->congestion = (struct congestion){0};
-	link->pinged_us = link->owed_since_us = 0;
+	link->pinged_us = link->owed_since_us = link->compared_us = 0;
 	link->draining = link->overdue = link->verifying = false;
 	link->state = LINK_IDLE;
 }
@@ -95,18 +97,22 @@ void link_disown(struct link *link, int stand_in)
 void link_forget(struct link *link)
 {
 	ilist_init(&link->queue);
+	ilist_init(&link->in_flight);
 	hmap_release(&link->sent);
 	link->dirty = (struct ilink){0};
-	link->timer.item = (struct iheap_item){0};
+	link->timer.item = link->lag_timer.item = (struct iheap_item){0};
 	link->dial_next = link->probe_wanted = link->summoned = link->witness = false;
 	link_close(link);
 }
 
 void link_lose_sent(struct link *link, enum kv_status status)
 {
-	for (struct hmap_node *node; (node = hmap_first(&link->sent));) {
-		struct link_try *t = container_of(node, struct link_try, by_id);
-		hmap_remove(&link->sent, node);
+	/* The oldest first, so that they keep their order. */
+	while (link->sent.count > 0) {
+		struct link_try *t = try_in_flight(ilist_first(&link->in_flight));
+		if (!t)
+			t = container_of(hmap_first(&link->sent), struct link_try, by_id);
+		link_forget_sent(link, t);
 		link->set->events->lost(t, /* sent= */ t->frame_start < link->written_total, status, link->why);
 	}
 }

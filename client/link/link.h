@@ -20,8 +20,10 @@
  * LINK_QUIET_MS is also verified with a PING when it is used again, and replaced if it fails that. Writes wait meanwhile, so they
  * do not end in doubt.
  *
- * Operations also wait for the congestion window (congestion.h). While the node is overloaded, one that has too little
- * time left for an answer is not sent, because it would only end in doubt. It times out here, and newer ones pass it.
+ * A node that answers much later than the others lags (link_lag.c, snitch.h). link_health is the one verdict of all these.
+ *
+ * Operations also wait for the congestion window (congestion.h). While the node is overloaded, one whose caller has left too little
+ * time for an answer is not sent, because it would only end in doubt. It times out here, and newer ones pass it.
  *
  * With a user configured, GREETING includes the login. A refused login is not tried again for a second, or for as long
  * as the node asks; meanwhile requests get the same refusal. A suspect link stays so until its login has succeeded.
@@ -61,15 +63,17 @@ struct timer {
 	void (*fire)(struct timer *timer);
 };
 
-/** One try of a request, as a link sees it. The submitter owns it, and sets the first five fields. */
+/** One try of a request, as a link sees it. The submitter owns it, and sets the first six fields. */
 struct link_try {
 	const struct msg *msg;
 	usec_t deadline_us;
 	uint32_t timeout_ms;
 	bool parks; /* the node may keep it, so its silence means nothing */
 	bool writes;
+	bool keeps_place; /* in the queue of an overloaded node */
 	usec_t queued_us, sent_us;
-	struct ilink in_queue;
+	usec_t moved_us; /* when the try that was sent just before it got its result */
+	struct ilink in_queue, in_flight;
 	struct hmap_node by_id;
 	uint64_t frame_start; /* offset in the link's output */
 };
@@ -89,6 +93,8 @@ struct link_events {
 	void (*lost)(struct link_try *t, bool sent, enum kv_status status, const char *why);
 	void (*refused)(struct link_try *t, enum kv_status status, const char *why); /* as every node would */
 	void (*returned)(struct link_try *t); /* unsent or a read, and nothing has failed */
+	/* Its node lags. T is still on the link, and no other try may be taken off. */
+	void (*lags)(struct link_try *t);
 };
 
 /** The links of one client, and what they share with their owner, who sets the first five fields and fires the timers. */
@@ -121,18 +127,20 @@ struct link_set {
 	struct timer survey_timer;
 };
 
-#define DISTANCE_UNKNOWN USEC_NEVER
+#define DISTANCE_UNKNOWN       USEC_NEVER
+#define LINK_TRANSFER_SIZE_MIN (16u << 10) /* of a value whose bytes show progress */
 
-/** Private to link_distance.c and link_ping. It outlasts the connection until the next one is greeted. */
+/** Private to client/link/. It outlasts the connection until the next one is greeted. */
 struct link_distance {
 	usec_t fastest_us; /* of all responses; 0: none yet */
 	usec_t reached_us; /* before that: from dialling to the node's last sign of life */
 	usec_t span_us;    /* from its HELLO */
-	uint64_t ping_id;  /* of the last PING */
+	uint64_t ping_id;  /* of the PING that is being timed */
 	usec_t pinged_us;
-	uint32_t pings;  /* answered, up to DISTANCE_SAMPLES */
-	bool unanswered; /* the last PING */
-	bool measuring;  /* each response to a PING triggers the next */
+	usec_t ponged_us, pong_took_us; /* of the last that was answered */
+	uint32_t pings;                 /* answered, up to DISTANCE_SAMPLES */
+	bool unanswered;                /* the last PING */
+	bool measuring;                 /* each response to a PING triggers the next */
 };
 
 enum link_state { LINK_IDLE, LINK_RESOLVING, LINK_CONNECTING, LINK_GREETING, LINK_OPEN };
@@ -157,6 +165,14 @@ struct link {
 	/* Private. */
 	struct ilist queue;
 	struct hmap sent;
+	struct ilist in_flight; /* those of `sent` that are no polls, oldest first */
+	usec_t served_us;       /* when one of them last got its result */
+	usec_t quorum_served_us; /* the same, without the eventual requests that have passed while a quorum was awaited */
+	bool awaits_quorum; /* a strong request was sent since the last one got its result, and since the link was idle */
+	usec_t sound_us; /* when the node answered its last PING, if it then had its quorums; otherwise 0 */
+	usec_t bytes_moved_us;
+	struct timer lag_timer;
+	usec_t compared_us; /* when link_lag.c began to compare the node with others; 0: it does not */
 	uint32_t polls;     /* among `sent`; they take no place in the window */
 	uint32_t abandoned; /* sent, given up, and not yet answered; without polls */
 	uint32_t window;
@@ -241,8 +257,29 @@ bool link_is_stuck(const struct link *link, const struct link_try *t);
 /** The node of this open link owes an answer, and has sent no byte for LEAST_US and for longer than is usual. */
 bool link_is_silent(const struct link *link, usec_t least_us, usec_t now_us);
 
-/** True if large values are crossing the connection right now, in either direction. Responses wait behind them. */
-bool link_is_transferring(struct link *link, usec_t now_us);
+/** True if the reply M shows that its node is working through its requests. */
+bool link_reply_is_progress(const struct msg *m);
+
+/** When the last such reply came; 0: never. */
+static inline usec_t link_served_us(const struct link *link) { return link->served_us; }
+
+/** The same for the requests that were ahead of T, which is on the link or has just left it. */
+usec_t link_ahead_moved_us(const struct link *link, const struct link_try *t);
+
+/** When a large value was last seen crossing the connection, in either direction. Responses wait behind it. */
+static inline usec_t link_bytes_moved_us(const struct link *link) { return link->bytes_moved_us; }
+
+/** Asks the kernel whether one is leaving now, which an older node does not report. */
+bool link_check_upload(struct link *link, usec_t now_us);
+
+/** True if the node has said since SINCE_US that no other could do better. It then reports a request that it has no time for as `busy`. */
+static inline bool link_is_sound(const struct link *link, usec_t since_us) { return link->sound_us > since_us; }
+
+/** True once the node has completed a few operations of this client. */
+bool link_is_established(const struct link *link);
+
+/** True if the node is near and has little to do for this client, so that it starts a request within milliseconds. */
+bool link_is_quick(const struct link *link, usec_t now_us);
 
 /** Connects if there is need, moves what fits from the queue to the socket. For the links in `dirty`. */
 void link_flush(struct link *link);
@@ -292,22 +329,23 @@ static inline bool link_is_overloaded(const struct link *link, usec_t now_us)
 /** From best to worst. */
 enum link_health {
 	LINK_HEALTHY,
-	LINK_LATE,    /* suspect, but it has not missed a probe: perhaps only busy */
+	LINK_SLOW,    /* by a few milliseconds, perhaps only from where this client is */
+	LINK_LATE,    /* it lags, or is suspect but has not missed a probe: perhaps only busy */
 	LINK_FAILING, /* the last resort */
 };
 
 enum link_health link_health(const struct link *link, usec_t now_us);
 
-/** How the node of an open link compares with the others. */
-static inline enum snitch_grade link_grade(const struct link *link)
+/** The node is much slower than others. Unlike silence, that is never true of all. */
+static inline bool link_lags(const struct link *link)
 {
-	return link_is_open(link) ? link->snitch.grade : SNITCH_FINE;
+	return link_is_open(link) && link->snitch.grade == SNITCH_VERY_SLOW;
 }
 
 /** Not to be preferred at NOW_US. */
 static inline bool link_is_paused(const struct link *link, usec_t now_us)
 {
-	return link_health(link, now_us) != LINK_HEALTHY;
+	return link_health(link, now_us) >= LINK_LATE;
 }
 
 /** A request passed this link by. If it is suspect and a probe is due, the next flush sends one. */

@@ -7,6 +7,7 @@
 #include <netinet/tcp.h>
 #include <unistd.h>
 
+#include "base/feature.h"
 #include "client/link/credentials.h"
 #include "proto/codec.h"
 #include "proto/request_id.h"
@@ -220,6 +221,7 @@ static void link_greet(struct link *link)
 		.hello =
 			{
 				.kind = HELLO_CLIENT,
+				.features = (UINT64_C(1) << FEATURE_PROMPT_RETRIES) - 1,
 				.proto_min = PROTO_VERSION_MIN,
 				.proto_max = PROTO_VERSION_MAX,
 				.index = NODE_NONE,

@@ -67,6 +67,8 @@ void link_note_pong(struct link *link, uint64_t id)
 	d->pings = MIN(d->pings + 1, DISTANCE_SAMPLES);
 	d->unanswered = false;
 	usec_t took_us = MAX(clock_mono_us() - d->pinged_us, (usec_t)1);
+	d->ponged_us = d->pinged_us + took_us;
+	d->pong_took_us = took_us;
 	d->fastest_us = MIN(d->fastest_us, took_us);
 	survey(link->set);
 	if (snitch_survey_runs(&link->set->survey))

@@ -11,7 +11,8 @@ enum {
 	GIVE_UP_COUNTS_MS = 100, /* who waits less learns nothing about the node */
 	POLL_SILENCE_MS = 1000,  /* of a node until it is pinged, and again until its polls move on */
 	PATIENCE_MIN_MS = 100,   /* silence of a node that owes an answer, until it is suspect */
-	TRANSFER_SIZE_MIN = 16 << 10,
+	ESTABLISHED_OPERATIONS = 3,
+	QUICK_IN_FLIGHT_MAX = 32,
 	TRANSFER_STILL_MS = 500, /* without progress, until a transfer has stalled */
 	UPLOAD_FRESH_MS = 20,    /* the kernel is not asked again sooner */
 };
@@ -53,12 +54,19 @@ static bool is_suspect(const struct link *link, usec_t now_us)
 	return link->suspect || (link->owed_since_us != 0 && now_us > link->owed_since_us + link_patience_us(link));
 }
 
+static enum link_health health_by_speed(const struct link *link)
+{
+	if (link->snitch.grade == SNITCH_FINE || !link_is_open(link))
+		return LINK_HEALTHY;
+	return link_lags(link) ? LINK_LATE : LINK_SLOW;
+}
+
 enum link_health link_health(const struct link *link, usec_t now_us)
 {
 	if (link->draining || now_us < link->paused_until_us)
 		return LINK_FAILING;
 	if (!is_suspect(link, now_us))
-		return LINK_HEALTHY;
+		return health_by_speed(link);
 	bool missed_probe = link->pinged_us != 0 && now_us > link->pinged_us + link_patience_us(link);
 	return missed_probe || (link->suspect && !link_is_open(link)) ? LINK_FAILING : LINK_LATE;
 }
@@ -149,7 +157,7 @@ static bool is_uploading(const struct link *link)
 {
 	struct tcp_info info;
 	socklen_t size = sizeof info;
-	if (transport_unacked_size(&link->transport) < TRANSFER_SIZE_MIN)
+	if (transport_unacked_size(&link->transport) < LINK_TRANSFER_SIZE_MIN)
 		return false;
 	if (getsockopt(link->transport.fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0)
 		return false;
@@ -158,18 +166,25 @@ static bool is_uploading(const struct link *link)
 	return info.tcpi_unacked > 0 && info.tcpi_last_ack_recv < TRANSFER_STILL_MS;
 }
 
-bool link_is_transferring(struct link *link, usec_t now_us)
+bool link_check_upload(struct link *link, usec_t now_us)
 {
 	if (link->state != LINK_OPEN)
 		return false;
-
-	bool awaits_rest = link->incoming && reply_body_size(link->incoming) >= TRANSFER_SIZE_MIN;
-	if (awaits_rest && now_us < link->heard_us + TRANSFER_STILL_MS * USEC_PER_MSEC)
-		return true;
 
 	if (now_us >= link->upload_checked_us + UPLOAD_FRESH_MS * USEC_PER_MSEC) {
 		link->upload_checked_us = now_us;
 		link->is_uploading = is_uploading(link);
 	}
+	if (link->is_uploading)
+		link->bytes_moved_us = now_us;
 	return link->is_uploading;
+}
+
+bool link_is_established(const struct link *link) { return link->operations >= ESTABLISHED_OPERATIONS; }
+
+bool link_is_quick(const struct link *link, usec_t now_us)
+{
+	if (!link_is_established(link) || link->set->spread)
+		return false;
+	return link_owed_count(link) < QUICK_IN_FLIGHT_MAX && !link_is_overloaded(link, now_us);
 }

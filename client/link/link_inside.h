@@ -8,6 +8,7 @@
  *   link_send.c     the queue, its windows, and writing
  *   link_receive.c  reading, and matching replies to requests
  *   link_health.c   the failure detector
+ *   link_lag.c      the comparison of a late node with the others
  *   link_distance.c the round trip to the node
  *
  * What runs for each request is within one file, or inline here.
@@ -44,16 +45,32 @@ static inline void link_mark_dirty(struct link *link)
 
 static inline uint64_t link_epoch(const struct link *link) { return link->set->map ? link->set->map->epoch : 0; }
 static inline bool is_operation(const struct link_try *t) { return opcode_has(t->msg->opcode, IS_OPERATION); }
+static inline bool is_strong(const struct link_try *t)
+{
+	return is_operation(t) && request_level(t->msg) == LEVEL_STRONG;
+}
 static inline bool is_poll(const struct link_try *t) { return opcode_has(t->msg->opcode, IS_POLL); }
 static inline struct link_try *try_of(struct ilink *l)
 {
 	return l ? container_of(l, struct link_try, in_queue) : NULL;
 }
 
+static inline struct link_try *try_in_flight(struct ilink *l)
+{
+	return l ? container_of(l, struct link_try, in_flight) : NULL;
+}
+
 static inline void link_forget_sent(struct link *link, struct link_try *t)
 {
 	hmap_remove(&link->sent, &t->by_id);
-	link->polls -= is_poll(t);
+	if (is_poll(t)) {
+		link->polls--;
+	} else {
+		struct link_try *next = try_in_flight(ilist_next(&link->in_flight, &t->in_flight));
+		if (next)
+			next->moved_us = MAX(next->moved_us, t->moved_us);
+		ilist_remove(&t->in_flight);
+	}
 	if (is_operation(t))
 		congestion_ended(&link->congestion, t->msg->request.value.size);
 }
@@ -133,6 +150,14 @@ void link_note_pong(struct link *link, uint64_t id);
 
 /** An operation has completed, and operation_latency includes it. May start a survey, or keep one going. */
 void link_survey_operation(struct link *link, usec_t now_us);
+
+/** Pings a few healthy nodes, once since the comparison of EXCEPT began, and connects to more if too few are open. */
+void link_survey_others(struct link *except, usec_t now_us);
+
+/* link_lag.c */
+
+/** LINK has requests in flight. */
+void link_lag_watch(struct link *link, usec_t now_us);
 
 /* link_health.c */
 

@@ -2,6 +2,7 @@
 /* From the bytes of a link's socket to frames, and from those to the requests that they answer. */
 #include "client/link/link_inside.h"
 
+#include "base/feature.h"
 #include "base/hash.h"
 
 enum { READS_MAX = 16 /* a turn, so that one busy node does not starve the others */ };
@@ -23,7 +24,7 @@ static struct link_try *find_sent(const struct link *link, uint64_t id)
 /* A result that is no error but has retry_after_ms reports a backlog. */
 static bool reports_backlog(const struct msg_result *result)
 {
-	return result->status == KV_OVERLOADED ||
+	return result->status == KV_OVERLOADED || result->busy ||
 	       (status_class(result->status) == STATUS_DONE && result->retry_after_ms > 0);
 }
 
@@ -41,8 +42,54 @@ static void link_note_load(struct link *link, const struct link_try *t, const st
 		congestion_grow(&link->congestion, t->msg->request.value.size, now_us);
 }
 
+bool link_reply_is_progress(const struct msg *m)
+{
+	if (!opcode_has(m->opcode, IS_OPERATION))
+		return false;
+
+	const struct msg_result *r = &m->result;
+	if (status_class(r->status) == STATUS_DONE || r->busy)
+		return true;
+
+	/* A refusal that applies to the request is its result too. */
+	return status_class(r->status) == STATUS_FINAL || r->status == KV_NO_SPACE || r->status == KV_THROTTLED;
+}
+
+static void link_note_served(struct link *link, const struct link_try *t)
+{
+	link->served_us = link->heard_us;
+
+	/* Eventual requests also succeed without a quorum, and must not keep the strong ones from failing then. */
+	if (link->awaits_quorum && !is_strong(t))
+		return;
+
+	link->awaits_quorum = false;
+	link->quorum_served_us = link->heard_us;
+	struct link_try *next = try_in_flight(ilist_next(&link->in_flight, &t->in_flight));
+	if (next)
+		next->moved_us = link->heard_us;
+}
+
+usec_t link_ahead_moved_us(const struct link *link, const struct link_try *t)
+{
+	/* All that is in flight is ahead of the queue. */
+	if (t->sent_us == 0) {
+		usec_t served_us = link->awaits_quorum && is_strong(t) ? link->quorum_served_us : link->served_us;
+		return served_us > t->queued_us ? served_us : 0;
+	}
+
+	usec_t moved_us = t->moved_us;
+	while (ilink_is_linked(&t->in_flight) && (t = try_in_flight(ilist_prev(&link->in_flight, &t->in_flight))))
+		moved_us = MAX(moved_us, t->moved_us);
+	return moved_us;
+}
+
 static void link_take_push(struct link *link, const struct msg *m)
 {
+	/* A frame of this client is still arriving (server/link/flow.h). */
+	if (m->opcode == OP_PING)
+		link->bytes_moved_us = link->heard_us;
+
 	/* A node that has no room for another connection says GOAWAY instead of a welcome. */
 	if (m->opcode == OP_GOAWAY && link->state == LINK_OPEN)
 		link_goaway(link);
@@ -92,6 +139,8 @@ static void link_take_frame(struct link *link, struct reply *reply)
 		/* If all replies are late, only these can stop the load that makes them so. Each one counts. */
 		if (opcode_has(m->opcode, IS_OPERATION) && reports_backlog(&m->result))
 			congestion_warn(&link->congestion, USEC_NEVER, clock_mono_us());
+		if (m->opcode == OP_PING && link->feature_level >= FEATURE_PROMPT_RETRIES)
+			link->sound_us = m->result.try_other ? 0 : link->heard_us;
 		link_note_pong(link, m->id);
 		link_mark_dirty(link); /* there is room for another one */
 		reply_unref(reply);
@@ -105,6 +154,8 @@ static void link_take_frame(struct link *link, struct reply *reply)
 	if (is_operation(t))
 		link_note_load(link, t, &m->result);
 	link_note_response(link, link->heard_us - MIN(t->sent_us, link->heard_us));
+	if (link_reply_is_progress(m) && !is_poll(t))
+		link_note_served(link, t);
 	link_forget_sent(link, t);
 	link->failures = 0;
 	link->paused_until_us = 0;
@@ -155,6 +206,8 @@ static void link_take_bytes(struct link *link, size_t got)
 {
 	if (link->incoming) {
 		size_t take = MIN(got, reply_body_size(link->incoming) - link->incoming_size);
+		if (reply_body_size(link->incoming) >= LINK_TRANSFER_SIZE_MIN)
+			link->bytes_moved_us = link->heard_us;
 		link->incoming_size += take;
 		got -= take;
 		if (link->incoming_size < reply_body_size(link->incoming))

@@ -59,10 +59,26 @@ static bool has_room(const struct link *link)
 /* True if T has too little time left for an overloaded node, whose latency varies widely. A young request is always tried. */
 static bool is_too_late(const struct link *link, const struct link_try *t, usec_t now_us)
 {
+	if (t->keeps_place)
+		return false;
+
 	usec_t timeout_us = t->timeout_ms * USEC_PER_MSEC;
 	usec_t least_us = MIN(timeout_us * 3 / 4, OVERLOAD_LEFT_MS * USEC_PER_MSEC);
 	usec_t needed_us = MAX(3 * latency_high_us(&link->operation_latency), least_us);
 	return now_us + timeout_us * 3 / 4 > t->deadline_us && now_us + needed_us > t->deadline_us;
+}
+
+/* The oldest request is too late, so the newest goes first, unless it has to keep its place. NULL: that is too late as well. */
+static struct link_try *next_in_overload(const struct link *link, usec_t now_us)
+{
+	struct link_try *t = try_of(ilist_last(&link->queue));
+	if (!t->keeps_place)
+		return is_too_late(link, t, now_us) ? NULL : t;
+
+	t = try_of(ilist_first(&link->queue));
+	while (is_too_late(link, t, now_us))
+		t = try_of(ilist_next(&link->queue, &t->in_queue));
+	return t;
 }
 
 /* Takes the request that is to be sent now out of the queue. NULL: none. */
@@ -76,10 +92,10 @@ static struct link_try *link_next(struct link *link, usec_t now_us)
 	if (link->held_back)
 		return NULL;
 	if (is_operation(t) && link_is_overloaded(link, now_us) && is_too_late(link, t, now_us)) {
-		t = try_of(ilist_last(&link->queue));
+		t = next_in_overload(link, now_us);
 		link->moved_us = now_us; /* it is not the node's silence that keeps them here */
 		congestion_prolong(&link->congestion, now_us);
-		if (is_too_late(link, t, now_us))
+		if (!t)
 			return NULL;
 	}
 	if (link->verifying && t->writes)
@@ -98,14 +114,20 @@ static void link_fill(struct link *link)
 			continue;
 		link->next_id += 2;
 		link->moved_us = t->sent_us;
-		link->polls += is_poll(t);
+		if (is_poll(t))
+			link->polls++;
+		else
+			ilist_push_back(&link->in_flight, &t->in_flight);
 		if (link->owed_since_us == 0 && !t->parks)
 			link->owed_since_us = t->sent_us;
+		link->awaits_quorum |= is_strong(t);
 		t->frame_start = start;
 		hmap_add(&link->sent, &t->by_id, hash_u64(id));
 		if (is_operation(t))
 			congestion_sent(&link->congestion, t->msg->request.value.size);
 	}
+	if (now_us != 0)
+		link_lag_watch(link, now_us);
 }
 
 /* Nobody waits for the answer, which counts as that of an abandoned request. With a full window the late answers are the probe. */
@@ -117,9 +139,13 @@ static void link_ping(struct link *link)
 	const struct msg m = {.opcode = OP_PING, .id = link->next_id, .epoch = link_epoch(link)};
 	enum kv_status status = codec_encode(&m, &link->output);
 	KV_ASSERT(status == KV_OK);
-	link->distance.ping_id = m.id;
-	link->distance.unanswered = true;
-	link->distance.pinged_us = link->pinged_us;
+
+	/* The oldest is timed. On a slow link, each would otherwise be replaced before its response. */
+	if (!link->distance.unanswered) {
+		link->distance.ping_id = m.id;
+		link->distance.unanswered = true;
+		link->distance.pinged_us = link->pinged_us;
+	}
 	link->next_id += 2;
 	link->abandoned++;
 }
@@ -163,6 +189,8 @@ void link_submit(struct link *link, struct link_try *t)
 	KV_ASSERT(!link->draining);
 	link->witness = false;
 	link_verify(link);
+	if (ilist_is_empty(&link->in_flight) && ilist_is_empty(&link->queue))
+		link->awaits_quorum = false;
 	if (!is_operation(t) && (link->held_back || link_is_overloaded(link, clock_mono_us())))
 		ilist_push_front(&link->queue, &t->in_queue); /* the window is not for it */
 	else

@@ -21,6 +21,21 @@ static void connect_more(struct link_set *set, uint32_t open_count, usec_t now_u
 	}
 }
 
+void link_survey_others(struct link *except, usec_t now_us)
+{
+	struct link_set *set = except->set;
+	uint32_t count = 1;
+	for (uint32_t i = 0; i < set->count && count < COMPARED_MIN; i++) {
+		struct link *link = set->all[i];
+		if (link == except || link->aside || !link_is_open(link) || link_is_paused(link, now_us))
+			continue;
+		if (!link->distance.unanswered && link->distance.ponged_us < except->compared_us)
+			link_check(link);
+		count++;
+	}
+	connect_more(set, count, now_us);
+}
+
 static void run_round(struct timer *timer)
 {
 	struct link_set *set = container_of(timer, struct link_set, survey_timer);

@@ -7,6 +7,7 @@ client_sources += files(
   'link_connect.c',
   'link_distance.c',
   'link_health.c',
+  'link_lag.c',
   'link_receive.c',
   'link_send.c',
   'link_survey.c',

@@ -54,16 +54,32 @@ static bool exceeds(const struct snitch *s, usec_t limit_us)
 	return late >= LATE_MIN && mean_of(s) > limit_us;
 }
 
+static void begin_hold(struct snitch *s, usec_t now_us)
+{
+	bool relapsed = s->changed_us != 0 && now_us < s->changed_us + RELAPSE_US;
+	s->relapses = relapsed ? MIN(s->relapses + 1, (uint32_t)RELAPSES_MAX) : 0;
+	s->grade = SNITCH_SLOW;
+	s->changed_us = now_us;
+}
+
+void snitch_condemn(struct snitch *s, struct snitch_survey *v, usec_t now_us)
+{
+	if (s->grade == SNITCH_FINE)
+		begin_hold(s, now_us);
+	s->grade = SNITCH_VERY_SLOW;
+	snitch_forget(s);
+
+	if (!snitch_survey_runs(v))
+		*v = (struct snitch_survey){.rounds_left = SURVEY_ROUNDS};
+}
+
 static void grade(struct snitch *s, usec_t median_us, usec_t now_us)
 {
 	usec_t limit_us = SLOW_FACTOR * median_us + MARGIN_US;
 	if (s->grade == SNITCH_FINE) {
 		if (!exceeds(s, limit_us))
 			return;
-		bool relapsed = s->changed_us != 0 && now_us < s->changed_us + RELAPSE_US;
-		s->relapses = relapsed ? MIN(s->relapses + 1, (uint32_t)RELAPSES_MAX) : 0;
-		s->grade = SNITCH_SLOW;
-		s->changed_us = now_us;
+		begin_hold(s, now_us);
 	}
 	if (exceeds(s, SLOW_FACTOR * median_us + FAR_US)) {
 		s->grade = SNITCH_VERY_SLOW;

@@ -52,6 +52,9 @@ void snitch_add(struct snitch *s, usec_t took_us, usec_t distance_us);
 /** Grades COUNT nodes, at most LINKS_MAX. True if one of them is slow. */
 bool snitch_judge(struct snitch *const *nodes, uint32_t count, usec_t now_us);
 
+/** The node has missed a PING that others have answered, which needs no more samples. V then runs until the node is cleared. */
+void snitch_condemn(struct snitch *s, struct snitch_survey *v, usec_t now_us);
+
 /** Drops the samples of a survey that has ended. */
 static inline void snitch_forget(struct snitch *s) { s->count = s->next = s->sum_us = 0; }
 

@@ -198,13 +198,13 @@ void kv_config_free(struct kv_config *config);
  *   no_sync             false      If true, eventual puts and deletes do not wait for fsync. See kv_options.
  *   may_hold            false      If true, updates at the level available work without a quorum. See kv_options.
  *   staleness_ms        1000       Default staleness limit of bounded reads, 1 to 3600000.
- *   timeout_ms          1000       Default timeout of a call, 1 to 60000.
- *                                  Unless it is set, a call without a timeout may wait 10 s more for a login,
- *                                  and a write gets a second more for every 2 MiB of its value. Across regions, a
- *                                  call gets eight of the longest round trips more. It also starts again
- *                                  whenever an earlier write of the same key completes.
+ *   timeout_ms          1000       Default timeout of a call, 1 to 60000. If it is set, it limits the whole call.
+ *                                  Otherwise it limits the time without progress, so a call may wait as long as
+ *                                  the requests ahead of it get their results. A write then gets a second more for
+ *                                  every 2 MiB of its value, and across regions a call gets eight of the longest
+ *                                  round trips more.
  *   wait_transfers      false      The default timeout does not run while large values are crossing a slow
- *                                  connection, for up to 5 minutes an attempt. If true, nor do those that you set,
+ *                                  connection, for up to 5 minutes. If true, nor do those that you set,
  *                                  so a lock's on_lost may come late: do not combine the two.
  *   connect_timeout_ms  300        Timeout of one connection attempt, 1 to 60000. Unless it is set, requests
  *                                  go elsewhere by then, and attempts go on until the call's timeout. The name
@@ -216,7 +216,8 @@ void kv_config_free(struct kv_config *config);
  *                                  many attempts that takes. For bulk jobs. Scans always do so.
  *   ordered             true       With "false", writes of one key do not wait for each other, and may overtake.
  *   hedge_ms            20         A get with no response after this time, or after the node's usual latency if
- *                                  that is longer, is also sent to another replica. 0 (never) to 60000.
+ *                                  that is longer, is also sent to another replica. Writes leave a node that
+ *                                  misses a ping for so long while others answer. 0 (neither) to 60000.
  *   route               replica    Where a request goes first: to a "replica" of its key, or to a configured
  *                                  "endpoint", which forwards it. Use "endpoint" for tests, or if only the
  *                                  endpoints are reachable.

@@ -12,6 +12,7 @@ kv_tests += {'name': 'fork', 'suite': 'unit', 'sources': files('test_fork.c', '.
 kv_tests += {'name': 'link', 'suite': ['unit', 'threads'], 'sources': files('test_link.c', '../../support/fake_server.c', '../../support/fake_store.c', '../../support/resolver.c'), 'deps': [client_dep, cmocka_dep]}
 kv_tests += {'name': 'options', 'suite': 'unit', 'sources': files('test_options.c'), 'deps': [client_dep, cmocka_dep]}
 kv_tests += {'name': 'route', 'suite': 'unit', 'sources': files('test_route.c'), 'deps': [client_dep, cmocka_dep]}
+kv_tests += {'name': 'progress', 'suite': 'unit', 'sources': files('test_progress.c'), 'deps': [client_dep, cmocka_dep]}
 kv_tests += {'name': 'snitch', 'suite': 'unit', 'sources': files('test_snitch.c'), 'deps': [client_dep, cmocka_dep]}
 kv_tests += {'name': 'suspend', 'suite': ['unit', 'threads'], 'sources': files('test_suspend.c', '../../support/bed.c', '../../support/fake_server.c', '../../support/fake_store.c'), 'deps': [client_dep, cmocka_dep],
   'link_args': '-Wl,--wrap=clock_gettime'}

@@ -587,7 +587,10 @@ static void a_busy_node_that_freezes_after_a_last_answer_is_left(void **state)
 	begin_put_within(&v, CONGESTION_MEMORY_US / USEC_PER_MSEC);
 	while (link->sent.count == 0 && v.done == 0)
 		event_base_loop(v.base, EVLOOP_ONCE);
-	keep_busy(-1, 0, link); /* nothing is sent after this answer */
+	keep_busy(-1, 0, link);
+	while (link->pinged_us != 0 && v.done == 0)
+		event_base_loop(v.base, EVLOOP_ONCE);
+	fake_freeze(v.f, fake_owner(v.f, "k"));
 	wait_done(&v, 1);
 	assert_int_equal(v.ok, 1);
 	view_free(&v);

@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "client/engine/progress.h"
+
+/* For how long after its first appearance a sign counts. */
+static const usec_t limits_us[PROGRESS_SIGNS] = {
+	[PROGRESS_AHEAD] = USEC_NEVER,
+	[PROGRESS_BYTES] = 5 * USEC_PER_MINUTE,
+	[PROGRESS_LOGIN] = 10 * USEC_PER_SEC,
+	[PROGRESS_BUSY] = 30 * USEC_PER_SEC,
+};
+
+bool progress_note(struct progress *p, enum progress_sign sign, usec_t at_us)
+{
+	KV_ASSERT(sign < PROGRESS_SIGNS);
+	if (at_us <= p->moved_us)
+		return false;
+
+	if (p->first_us[sign] == 0)
+		p->first_us[sign] = at_us;
+	if (at_us - p->first_us[sign] >= limits_us[sign])
+		return false;
+
+	p->moved_us = at_us;
+	if (p->kind == TIMEOUT_FIXED_BUT_FOR_BYTES)
+		return sign == PROGRESS_BYTES;
+	return p->kind == TIMEOUT_DEFAULT;
+}

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The rule of timeouts: a default timeout limits the time without progress, and one that the caller has set limits the whole call.
+ *
+ * The problem: the last of 6,000 writes waits for seconds on a healthy cluster, yet without a quorum it should fail as soon as the first.
+ * So its second begins again whenever what it waits for moves. For example, it is submitted at 0 s, and the writes ahead of it get their
+ * results until the quorum is lost at 4.2 s. It then fails at 5.2 s.
+ *
+ * Only so many requests are ahead of another, so their results may count for ever. The other signs need not end, and count for a limited time.
+ *
+ * Pure: times are arguments. Nothing is owned, and nothing fails.
+ */
+#ifndef KV_CLIENT_ENGINE_PROGRESS_H
+#define KV_CLIENT_ENGINE_PROGRESS_H
+
+#include "base/types.h"
+
+enum progress_sign {
+	PROGRESS_AHEAD, /* an earlier write of its keys, or an earlier request on its connection, has got on */
+	PROGRESS_BYTES, /* a large value is crossing its connection */
+	PROGRESS_LOGIN, /* its node has greeted the client, and is checking the password */
+	PROGRESS_BUSY,  /* a node that serves others has had no time for it */
+	PROGRESS_SIGNS,
+};
+
+enum timeout_kind {
+	TIMEOUT_FIXED,
+	TIMEOUT_FIXED_BUT_FOR_BYTES, /* the setting wait_transfers */
+	TIMEOUT_DEFAULT,
+};
+
+/** Of one request. Read-only. */
+struct progress {
+	enum timeout_kind kind;
+	usec_t moved_us;                 /* its start, or the last sign */
+	usec_t first_us[PROGRESS_SIGNS]; /* of each sign; 0: it has not appeared */
+};
+
+static inline void progress_init(struct progress *p, enum timeout_kind kind, usec_t start_us)
+{
+	*p = (struct progress){.kind = kind, .moved_us = start_us};
+}
+
+/** SIGN was seen at AT_US, which may be long ago, or 0. True if the timeout starts again at moved_us. */
+MUST_USE bool progress_note(struct progress *p, enum progress_sign sign, usec_t at_us);
+
+#endif

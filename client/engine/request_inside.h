@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * What the files of request.h share. All of it is for the I/O thread.
+ *
+ *   request.c       routing, what an answer leads to, and the end
+ *   request_send.c  the message of one try
+ *   request_wait.c  the timer: progress, the deadline, and leaving a node that does not respond
+ */
+#ifndef KV_CLIENT_ENGINE_REQUEST_INSIDE_H
+#define KV_CLIENT_ENGINE_REQUEST_INSIDE_H
+
+#include "client/engine/engine.h"
+
+enum { DETOURS_MAX = 3 }; /* nodes that one request passes by: a minority of seven */
+
+/* request.c */
+
+void request_set_error(struct request *r, enum kv_status status, const char *format, ...) PRINTF_LIKE(3, 4);
+
+/** Takes R out of the list or link that it is in. GAVE_UP as of link_remove. */
+void request_detach(struct request *r, bool gave_up);
+
+/** R, which is in no list, is routed in this turn. */
+void request_make_ready(struct request *r);
+
+void request_spend_budget(struct engine *e);
+
+/* request_wait.c */
+
+/** Sets the timeout of R, which begins at START_US. */
+void request_start_timeout(struct request *r, usec_t start_us);
+
+/** Lengthens a default timeout by what has been learned about the distance of the nodes since R began. */
+void request_stretch_timeout(struct request *r);
+
+/** As progress_note, for R and for the writes that wait behind it. */
+void request_note_progress(struct request *r, enum progress_sign sign, usec_t at_us);
+
+/** Notes what has moved on LINK, on which R waits or has just waited. */
+void request_follow_link(struct request *r, const struct link *link);
+
+/** R has become QUEUED. */
+void request_wait_in_queue(struct request *r);
+
+void request_on_timer(struct timer *timer);
+void request_time_out(struct request *r);
+
+/* For request_policy_usual. */
+usec_t request_share_end_us(const struct request *r, usec_t now_us);
+void request_share_passed(struct request *r);
+
+#endif

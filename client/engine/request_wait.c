@@ -1,0 +1,357 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The timer of a request: what it sees of progress (progress.h), its deadline, and when it leaves a node. See request.h. */
+#include "client/engine/hedge.h"
+#include "client/engine/pick.h"
+#include "client/engine/request_inside.h"
+#include "client/engine/roll_call.h"
+#include "proto/opcode.h"
+#include "proto/request_facts.h"
+
+enum {
+	ATTEMPT_MIN_MS = 20, /* less than this left: no try after the present one */
+	UPLOAD_CHECK_MS = 100,
+	TRUST_SHARE = 10, /* of the timeout, until a node that is trusted is judged again */
+};
+
+/* ---- The deadline ---- */
+
+static void set_deadline(struct request *r, usec_t deadline_us)
+{
+	r->on_link.deadline_us = r->deadline_us = deadline_us;
+}
+
+static enum timeout_kind timeout_kind_of(const struct request *r)
+{
+	const struct kv_config *config = &r->engine->config;
+	if ((r->timeout_ms == 0 || r->shares_default) && !config->has_timeout)
+		return TIMEOUT_DEFAULT;
+	return config->wait_transfers ? TIMEOUT_FIXED_BUT_FOR_BYTES : TIMEOUT_FIXED;
+}
+
+void request_start_timeout(struct request *r, usec_t start_us)
+{
+	r->began_us = start_us;
+	progress_init(&r->progress, timeout_kind_of(r), start_us);
+
+	bool grows = request_has_default_timeout(r) && r->timeout_ms == 0 && opcode_has(r->msg.opcode, HAS_VALUE);
+	r->timeout_ms = options_timeout_ms(&r->engine->config, r->timeout_ms);
+	if (grows)
+		r->timeout_ms += request_extra_ms(&r->msg.request);
+
+	r->deadline_us = start_us + r->timeout_ms * USEC_PER_MSEC;
+	request_stretch_timeout(r);
+}
+
+void request_stretch_timeout(struct request *r)
+{
+	uint32_t stretch_ms = request_has_default_timeout(r) ? r->engine->links.stretch_ms : 0;
+	if (stretch_ms <= r->stretch_ms)
+		return;
+
+	uint32_t more_ms = MIN(stretch_ms - r->stretch_ms, DEADLINE_MAX_MS - MIN(r->timeout_ms, DEADLINE_MAX_MS));
+	r->stretch_ms = stretch_ms;
+	r->on_link.timeout_ms = r->timeout_ms += more_ms;
+	set_deadline(r, r->deadline_us + more_ms * USEC_PER_MSEC);
+}
+
+void request_note_progress(struct request *r, enum progress_sign sign, usec_t at_us)
+{
+	if (at_us <= r->progress.moved_us)
+		return;
+
+	if (progress_note(&r->progress, sign, at_us))
+		set_deadline(r, MAX(r->deadline_us, at_us + r->timeout_ms * USEC_PER_MSEC));
+	if (r->progress.moved_us == at_us)
+		order_note_progress(r, at_us);
+}
+
+void request_follow_link(struct request *r, const struct link *link)
+{
+	/* A poll waits for an event, and not behind others. */
+	if (request_is_poll(r))
+		return;
+
+	/* The caller's timeouts have to shorten the queue of an overloaded node. */
+	usec_t bytes_us = link_bytes_moved_us(link);
+	if (bytes_us > r->on_link.queued_us &&
+	    (request_has_default_timeout(r) || !link_is_overloaded(link, bytes_us)))
+		request_note_progress(r, PROGRESS_BYTES, bytes_us);
+
+	request_note_progress(r, PROGRESS_AHEAD, link_ahead_moved_us(link, &r->on_link));
+}
+
+/* R is queued on LINK, or waits for a map that is asked for there. */
+static const struct link *link_awaited(const struct request *r)
+{
+	const struct request *asking = r->phase == REQUEST_PARKED ? &r->engine->map_request : r;
+	return asking->phase == REQUEST_QUEUED ? asking->at : NULL;
+}
+
+static bool is_any_login_pending(const struct link_set *links)
+{
+	bool pending = false;
+	for (uint32_t i = 0; i < links->count; i++)
+		pending |= links->all[i]->hello != NULL;
+	return pending;
+}
+
+void request_note_opened(struct request *r, const struct link *link)
+{
+	if (link_awaited(r) != link && !request_is_in_line(r))
+		return;
+	request_stretch_timeout(r);
+	request_note_progress(r, PROGRESS_LOGIN, clock_mono_us());
+}
+
+/** Looks at whatever R is waiting for. */
+static void follow_progress(struct request *r, usec_t now_us)
+{
+	if (r->phase != REQUEST_SENT) /* the node goes by the deadline that it was sent */
+		request_stretch_timeout(r);
+
+	if (r->at)
+		request_follow_link(r, r->at);
+	if (request_is_in_line(r))
+		request_note_progress(r, PROGRESS_AHEAD, order_moved_us(r));
+
+	const struct link *awaited = link_awaited(r);
+	if (request_is_in_line(r) ? is_any_login_pending(&r->engine->links) : awaited && awaited->hello)
+		request_note_progress(r, PROGRESS_LOGIN, now_us);
+}
+
+void request_time_out(struct request *r)
+{
+	char why[sizeof r->error.message] = "not sent: ";
+	const struct link *awaited = link_awaited(r);
+	if (awaited && !link_is_open(awaited))
+		link_describe_wait(awaited, why + strlen(why), sizeof why - strlen(why));
+	else if (r->phase == REQUEST_NEW || (r->expired_in_line && r->sent_count == 0))
+		snprintf(why, sizeof why, "not sent: earlier writes of the key have not finished");
+	else if (r->phase == REQUEST_BEHIND || r->expired_in_line)
+		snprintf(why, sizeof why, "earlier writes of the key have not finished");
+	else if (r->phase == REQUEST_QUEUED && r->at->verifying)
+		snprintf(why, sizeof why, "not sent: no response from %.80s", r->at->address);
+	else if (r->phase == REQUEST_SENT)
+		snprintf(why, sizeof why, "no response from %.80s", r->at->address);
+	else if (r->phase == REQUEST_QUEUED)
+		snprintf(why, sizeof why, "not sent: too many requests are in flight to %.80s", r->at->address);
+	else
+		snprintf(why, sizeof why, "%.110s", r->error.message[0] ? r->error.message : "not sent");
+	bool unreached = awaited && !link_is_open(awaited) && (awaited->failures > 0 || (r->at && r->at->overdue));
+	request_detach(r, /* gave_up= */ true);
+	request_fail(r, unreached ? KV_UNAVAILABLE : KV_DEADLINE, "timed out after %u ms: %s", r->timeout_ms, why);
+}
+
+/* ---- Leaving a node ---- */
+
+/* A node that is alive refuses what it cannot start within a third of its deadline, so it is not silent for longer. */
+static bool is_forsaken(const struct request *r, usec_t now_us)
+{
+	return link_is_silent(r->at, r->timeout_ms * USEC_PER_MSEC / 3, now_us);
+}
+
+static void leave_node(struct request *r)
+{
+	if (r->phase == REQUEST_SENT) {
+		r->maybe_applied |= request_is_write(r);
+		r->answered_in_round = true;
+	}
+	request_mark_tried(r, r->at);
+	request_detach(r, /* gave_up= */ true);
+	request_make_ready(r);
+}
+
+/** True if R is better left with its node, which responds to others and so has not lost it. */
+static bool trusts_node(const struct request *r, usec_t now_us)
+{
+	if (link_is_paused(r->at, now_us) || is_forsaken(r, now_us))
+		return false;
+
+	/* A second coordinator would only preempt the first. */
+	bool takes_ballot = r->safety == RETRY_FOUND || r->msg.opcode == OP_OUTCOME;
+	if (takes_ballot && link_is_sound(r->at, (r->on_link.sent_us + now_us) / 2))
+		return true;
+
+	/* A second try would add to the load, or lose a popped item. */
+	return link_is_overloaded(r->at, now_us) || (r->msg.opcode == OP_UPDATE && !request_is_recoverable(r));
+}
+
+/* The node did not answer in its share of the time: another may. */
+void request_share_passed(struct request *r)
+{
+	request_set_error(r, KV_DEADLINE, "no response from %.80s in time", r->at->address);
+	usec_t now_us = clock_mono_us();
+	if (trusts_node(r, now_us)) {
+		timer_set(&r->engine->links, &r->timer,
+			  MIN(now_us + r->timeout_ms * USEC_PER_MSEC / TRUST_SHARE, r->deadline_us));
+		return;
+	}
+
+	bool stays = roll_call_found_no_other(r);
+	if (!stays) {
+		request_spend_budget(r->engine);
+		stays = !retry_budget_allows(&r->engine->budget) && !roll_call_missed(r, r->at);
+	}
+	if (stays) {
+		timer_set(&r->engine->links, &r->timer, r->deadline_us);
+		return;
+	}
+
+	r->tries++;
+	leave_node(r);
+}
+
+/* How long to wait for this node before another is asked; the rest of the time is kept for that. */
+usec_t request_share_end_us(const struct request *r, usec_t now_us)
+{
+	bool has_others = r->target != TARGET_NODE && r->target != TARGET_ADDRESS;
+	usec_t left_us = r->deadline_us - MIN(r->deadline_us, now_us);
+	if (!has_others || r->tries + 1 >= r->tries_max || left_us < ATTEMPT_MIN_MS * USEC_PER_MSEC)
+		return r->deadline_us;
+	return now_us + left_us * 3 / 5;
+}
+
+/* A node that takes nothing leaves the request to another: no byte of it is on its way. */
+static void turn_passed(struct request *r)
+{
+	struct link *from = r->at;
+	usec_t now_us = clock_mono_us();
+	/* The queue of an overloaded node may stand still while the node responds. */
+	bool stuck = !link_is_overloaded(from, now_us) && link_is_stuck(from, &r->on_link);
+	if (!stuck && !is_forsaken(r, now_us)) {
+		request_wait_in_queue(r);
+		return;
+	}
+	request_set_error(r, KV_UNAVAILABLE, "not sent: %.80s is not accepting requests", from->address);
+	leave_node(r);
+}
+
+/** The record of a transaction keeps only so many bytes of its results. */
+static bool returns_values(const struct msg_txn *txn)
+{
+	for (uint32_t i = 0; i < txn->count; i++) {
+		const struct txn_step *step = &txn->steps[i];
+		if (step->kind == STEP_READ || step->update.want_old || step->update.action >= UPDATE_COLLECTION)
+			return true;
+	}
+	return false;
+}
+
+/** True if nothing is lost by sending R again, although its node may only be late. */
+static bool is_cheap_to_repeat(const struct request *r)
+{
+	const struct msg_request *m = &r->msg.request;
+
+	/* Its own bytes may be what holds the node up, and would then hold up the next. */
+	if (request_size(m) >= LINK_TRANSFER_SIZE_MIN && link_bytes_moved_us(r->at) > r->on_link.sent_us)
+		return false;
+	if (!request_is_write(r))
+		return true;
+
+	/* A retry that is refused ends in doubt, and a new client knows too little of its node to risk that. */
+	if (!link_is_established(r->at))
+		return false;
+	if (r->msg.opcode == OP_TXN)
+		return retry_unanswered(r->safety) && (!txn_writes(&m->txn) || !returns_values(&m->txn));
+
+	return retry_unanswered(r->safety) && request_is_recoverable(r) && defaults_are_confirmed(r);
+}
+
+void request_lags(struct link_try *t)
+{
+	struct request *r = request_of(t);
+	struct retry_budget *budget = &r->engine->hedge_budget;
+	if (!opcode_has(r->msg.opcode, IS_OPERATION) || r->tries_max == 1 || r->detours == DETOURS_MAX ||
+	    !pick_has_other(r))
+		return;
+
+	if (r->phase == REQUEST_SENT && r->msg.opcode == OP_GET) {
+		if (!r->hedged)
+			hedge_start(r);
+		return;
+	}
+
+	if (r->phase == REQUEST_SENT) {
+		if (!is_cheap_to_repeat(r) || !retry_budget_allows(budget))
+			return;
+		retry_budget_failed(budget);
+	}
+
+	request_set_error(r, KV_DEADLINE, "%.80s responds much later than other nodes", r->at->address);
+	request_follow_link(r, r->at);
+	r->detours++;
+	leave_node(r);
+}
+
+/* ---- The timer ---- */
+
+void request_wait_for_node(struct request *r, usec_t now_us, usec_t end_us)
+{
+	r->attempt_end_us = end_us;
+	r->late_us = roll_call_applies(r) ? roll_call_due_us(r, now_us) : hedge_due_us(r, now_us);
+	timer_set(&r->engine->links, &r->timer, MIN(end_us, r->late_us));
+}
+
+void request_wait_in_queue(struct request *r)
+{
+	r->on_link.queued_us = clock_mono_us();
+	/* Looking again and again is costly in the long queue of an overloaded node, so there it is done once. */
+	bool last = link_is_overloaded(r->at, r->on_link.queued_us) &&
+		    r->on_link.queued_us + r->timeout_ms * USEC_PER_MSEC / 2 > r->deadline_us;
+	request_wait_for_node(r, r->on_link.queued_us,
+			      last ? r->deadline_us : r->policy->attempt_end_us(r, r->on_link.queued_us));
+}
+
+static void usual_time_passed(struct request *r)
+{
+	r->late_us = USEC_NEVER;
+
+	/* A copy of a value that is arriving helps only if another node is faster, which request_lags hears of. */
+	const struct reply *incoming = r->at->incoming;
+	bool is_arriving = r->phase == REQUEST_SENT && incoming && incoming->header.request_id == r->msg.id;
+
+	if (roll_call_applies(r))
+		roll_call_start(r);
+	else if (!r->hedged && !is_arriving)
+		hedge_start(r);
+}
+
+/** R is on a link, and has time left. It looks again by CHECK_US. */
+static void watch_node(struct request *r, usec_t now_us, usec_t check_us)
+{
+	/* The node's share of the time counts from the last progress too. */
+	usec_t since_us = r->phase == REQUEST_SENT ? r->on_link.sent_us : r->on_link.queued_us;
+	if (r->progress.moved_us > since_us)
+		r->attempt_end_us = MAX(r->attempt_end_us, request_try_end_us(r, r->progress.moved_us));
+
+	if (now_us < r->attempt_end_us) {
+		if (now_us >= r->late_us)
+			usual_time_passed(r);
+		timer_set(&r->engine->links, &r->timer, MIN(MIN(r->attempt_end_us, r->late_us), check_us));
+	} else if (r->phase == REQUEST_SENT) {
+		r->policy->attempt_passed(r);
+	} else {
+		turn_passed(r);
+	}
+}
+
+void request_on_timer(struct timer *timer)
+{
+	struct request *r = container_of(timer, struct request, timer);
+	struct link_set *links = &r->engine->links;
+	usec_t now_us = clock_mono_us();
+	bool uploads = r->at && link_check_upload(r->at, now_us);
+	follow_progress(r, now_us);
+
+	/* The writes ahead of it keep the same rule, and pass their progress on when they end. */
+	if (request_is_in_line(r) && request_has_default_timeout(r) && !order_awaits_fixed_timeout(r))
+		timer_set(links, timer, now_us + r->timeout_ms * USEC_PER_MSEC);
+	else if (now_us >= r->deadline_us)
+		request_time_out(r);
+	else if (r->at)
+		watch_node(r, now_us, uploads ? now_us + UPLOAD_CHECK_MS * USEC_PER_MSEC : USEC_NEVER);
+	else if (r->phase == REQUEST_PAUSED)
+		request_make_ready(r);
+	else
+		timer_set(links, timer, r->deadline_us);
+}

@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/support/test.h"
+
+#include "client/engine/progress.h"
+
+#define START_US (100 * USEC_PER_SEC)
+
+enum { SECONDS_MAX = 1000 };
+
+/** How often SIGN starts the timeout again if it is seen each second. */
+static uint32_t restarts(enum timeout_kind kind, enum progress_sign sign)
+{
+	struct progress p;
+	progress_init(&p, kind, START_US);
+
+	uint32_t count = 0;
+	for (uint32_t second = 1; second <= SECONDS_MAX; second++)
+		count += progress_note(&p, sign, START_US + second * USEC_PER_SEC);
+	return count;
+}
+
+static void only_the_results_ahead_count_for_ever(void **state)
+{
+	assert_int_equal(restarts(TIMEOUT_DEFAULT, PROGRESS_AHEAD), SECONDS_MAX);
+	assert_int_equal(restarts(TIMEOUT_DEFAULT, PROGRESS_BYTES), 300);
+	assert_int_equal(restarts(TIMEOUT_DEFAULT, PROGRESS_BUSY), 30);
+	assert_int_equal(restarts(TIMEOUT_DEFAULT, PROGRESS_LOGIN), 10);
+}
+
+static void the_timeout_of_a_caller_is_kept(void **state)
+{
+	for (enum progress_sign sign = 0; sign < PROGRESS_SIGNS; sign++) {
+		assert_int_equal(restarts(TIMEOUT_FIXED, sign), 0);
+		assert_int_equal(restarts(TIMEOUT_FIXED_BUT_FOR_BYTES, sign), sign == PROGRESS_BYTES ? 300 : 0);
+	}
+}
+
+static void a_sign_counts_once_and_not_from_before_the_start(void **state)
+{
+	struct progress p;
+	progress_init(&p, TIMEOUT_DEFAULT, START_US);
+
+	assert_false(progress_note(&p, PROGRESS_BUSY, 1));
+	assert_true(progress_note(&p, PROGRESS_BUSY, START_US + 1));
+	assert_false(progress_note(&p, PROGRESS_BUSY, START_US + 1));
+}
+
+int main(void)
+{
+	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(only_the_results_ahead_count_for_ever),
+		cmocka_unit_test(the_timeout_of_a_caller_is_kept),
+		cmocka_unit_test(a_sign_counts_once_and_not_from_before_the_start),
+	};
+	return test_run("progress", tests);
+}
