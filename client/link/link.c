@@ -12,7 +12,8 @@ void link_set_forget(struct link_set *set)
 {
 	iheap_release(&set->timers);
 	set->survey = (struct snitch_survey){0};
-	set->survey_timer = set->vote_timer = (struct timer){0};
+	set->survey_timer = set->vote_timer = set->renewal_timer = (struct timer){0};
+	set->renewing = NULL;
 	set->vote_end_us = 0;
 }
 

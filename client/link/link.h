@@ -125,6 +125,12 @@ struct link_set {
 	/* Private to link_survey.c. */
 	struct snitch_survey survey;
 	struct timer survey_timer;
+
+	/* Private to link_renewal.c. */
+	struct timer renewal_timer;
+	struct link *renewing; /* read-only: it sends nothing new for the moment; or NULL */
+	usec_t renewing_until_us;
+	uint32_t renewal_next; /* the link to look at first */
 };
 
 #define DISTANCE_UNKNOWN       USEC_NEVER

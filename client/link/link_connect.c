@@ -303,6 +303,7 @@ static void link_open(struct link *link)
 	link_heard(link);
 	link->failures = 0;
 	link->paused_until_us = 0;
+	link_watch_renewal(set);
 	link_mark_dirty(link);
 	for (uint32_t i = 0; i < set->count; i++) {
 		if (set->all[i]->overdue)

@@ -10,6 +10,7 @@
  *   link_health.c   the failure detector
  *   link_lag.c      the comparison of a late node with the others
  *   link_distance.c the round trip to the node
+ *   link_renewal.c  connecting again with a renewed certificate
  *
  * What runs for each request is within one file, or inline here.
  */
@@ -158,6 +159,11 @@ void link_survey_others(struct link *except, usec_t now_us);
 
 /** LINK has requests in flight. */
 void link_lag_watch(struct link *link, usec_t now_us);
+
+/* link_renewal.c */
+
+/** A link has opened. From now on, connections are replaced after the certificate in cert_file is renewed. */
+void link_watch_renewal(struct link_set *set);
 
 /* link_health.c */
 

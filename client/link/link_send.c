@@ -169,7 +169,7 @@ void link_flush(struct link *link)
 		link_refuse_queue(link);
 	else if (link->state == LINK_IDLE && (probe || link->dial_next || !ilist_is_empty(&link->queue)))
 		link_start(link);
-	if (link_is_open(link))
+	if (link_is_open(link) && link != link->set->renewing)
 		link_fill(link);
 	if (link->state >= LINK_GREETING && !(link->source.wanted & EPOLLOUT))
 		link_write(link);

@@ -9,6 +9,7 @@ client_sources += files(
   'link_health.c',
   'link_lag.c',
   'link_receive.c',
+  'link_renewal.c',
   'link_send.c',
   'link_survey.c',
   'loop.c',
