@@ -85,6 +85,7 @@ nav:
       - internals/consistency.md
       - internals/paxos.md
       - internals/retries.md
+      - internals/slow-nodes.md
       - internals/eventual.md
       - internals/held-writes.md
       - internals/tombstones.md
