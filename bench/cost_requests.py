@@ -147,10 +147,11 @@ KINDS = [
          preparation=lambda n: encode('SET', f'expired/{n % 32}/{n}', 1, 'EX', 1), rests=5),
     Kind('redis_del_large', lambda n: encode('DEL', f'large/{n}'), 32, set_large, reply_lines=1, key_count=32,
          pipelined=True),
-    Kind('put_refused', put_refused(depth=1), 256, put_taken),
-    Kind('put_refused_pipelined', put_refused(PIPELINE_DEPTH), 256, rests=0),
-    Kind('redis_refused_pipelined', set_refused, 256, reply_lines=1, pipelined=True),
-    Kind('put_pipelined', put_pipelined, 256, rests=0),
+    Kind('put_refused', put_refused(depth=1), 512, put_taken),
+    Kind('put_refused_pipelined', put_refused(PIPELINE_DEPTH), 512, rests=0),
+    Kind('redis_refused_pipelined', set_refused, 512, reply_lines=1, key_count=64, pipelined=True,
+         preparation=lambda n: encode('SET', cached_key('set', n), value())),
+    Kind('put_pipelined', put_pipelined, 512, rests=0),
 ]
 
 # Each request makes a key that soon ends, and is counted until that key is purged.
