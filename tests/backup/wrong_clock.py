@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""kvctl judges expiry by the cluster's time. The nodes' clocks are shifted, so that this machine's is the wrong one.
+"""kvctl judges expiry by the cluster's time. The nodes' clocks are shifted, so this machine's is the wrong one.
 
 usage: wrong_clock.py KVCTL KVD
 """
@@ -36,7 +36,8 @@ def check_tools(programs, nodes_ahead_ms):
         for bucket in '123':
             assert_lives_on(c.json('ttl', 'session', '--bucket', bucket, *SLOW)['ttl_ms'])
 
-        equal(c.json('backup', 'restore', folder, '--bucket', '0', '--into', '4', '--no-expiry', *SLOW)['records'], 1)
+        summary = c.json('backup', 'restore', folder, '--bucket', '0', '--into', '4', '--no-expiry', *SLOW)
+        equal(summary['records'], 1)
         equal(c.run('archive', 'restore', url, '--bucket', '0', '--at', '-30m', '--dry-run', *SLOW)[0], 3)
 
 
@@ -49,4 +50,5 @@ def a_machine_that_is_behind_prolongs_no_key(programs):
 
 
 if __name__ == '__main__':
-    sys.exit(run_tests([a_machine_that_is_ahead_loses_no_key, a_machine_that_is_behind_prolongs_no_key], sys.argv[1:3]))
+    sys.exit(run_tests([a_machine_that_is_ahead_loses_no_key, a_machine_that_is_behind_prolongs_no_key],
+                       sys.argv[1:3]))

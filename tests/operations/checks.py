@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Each check, --plan and --wait is compared with what then happens. tests/backup/backup_checks.py does so for backups.
+"""Each check, --plan and --wait is compared with what then happens. For backups, see backup_checks.py.
 
 usage: checks.py KVCTL KVD
 """
@@ -95,7 +95,8 @@ def a_plan_changes_nothing_and_foretells_the_placement(c):
     plan = c.json('cluster', 'plan', *SLOW)
     for command in 'commit', 'discard', 'pause', 'resume':
         c.must('cluster', command, '--plan', *SLOW)
-        equal((c.json('cluster', 'plan')['staged'], c.json('move', 'ls')['paused'], placement(c)), (True, False, before))
+        equal((c.json('cluster', 'plan')['staged'], c.json('move', 'ls')['paused']), (True, False))
+        equal(placement(c), before)
     c.must('cluster', 'commit', '--wait', *SLOW, seconds=PATIENCE)
     wait_for('the planned placement on every node', lambda: placement(c) == planned(plan))
 
@@ -105,7 +106,7 @@ def a_plan_changes_nothing_and_foretells_the_placement(c):
 
 
 def a_plan_is_refused_if_its_change_is(c):
-    for words in ('node', 'drain', 'n3'), ('node', 'drain', 'nobody'), ('upgrade', 'finalize'), ('cluster', 'commit'):
+    for words in ('node', 'drain', 'n3'), ('node', 'drain', 'n9'), ('upgrade', 'finalize'), ('cluster', 'commit'):
         equal((words, c.run(*words, '--plan', *SLOW)[0]), (words, c.run(*words, *SLOW)[0]))
 
     c.must('node', 'weight', 'n1', '50', *SLOW)
