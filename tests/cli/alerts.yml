@@ -273,6 +273,7 @@ tests:
       - {series: 'kvd_client_certificate_remaining_seconds{job="kvd",instance="a"}', values: '2000000x90'}
       - {series: 'kvd_client_password_remaining_seconds{job="kvd",instance="a"}', values: '90000x90'}
       - {series: 'kvd_state{job="kvd",instance="a",state="restart_blocked"}', values: '0x90'}
+      - {series: 'kvd_consecutive_crashes{job="kvd",instance="a"}', values: '4x90'}
       - {series: 'kvd_restore_incomplete{job="kvd",instance="a"}', values: '0x70 1x20'}
     alert_rule_test:
       - {eval_time: 80m, alertname: KvdDiskFills, exp_alerts: []}
@@ -286,6 +287,7 @@ tests:
       - {eval_time: 80m, alertname: KvdClientCertificateEnds, exp_alerts: []}
       - {eval_time: 80m, alertname: KvdClientPasswordEnds, exp_alerts: []}
       - {eval_time: 80m, alertname: KvdCannotRestart, exp_alerts: []}
+      - {eval_time: 80m, alertname: KvdCrashLoop, exp_alerts: []}
       - {eval_time: 80m, alertname: KvdRestoreIncomplete, exp_alerts: []}
   - name: short-lived certificates that are renewed in time on a, and not on b, which also keeps crashing
     interval: 1m
