@@ -179,6 +179,7 @@ struct link {
 	usec_t bytes_moved_us;
 	struct timer lag_timer;
 	usec_t compared_us; /* when link_lag.c began to compare the node with others; 0: it does not */
+	usec_t excused_us;  /* of the time since then, in which this client was held up itself */
 	uint32_t polls;     /* among `sent`; they take no place in the window */
 	uint32_t abandoned; /* sent, given up, and not yet answered; without polls */
 	uint32_t window;

@@ -71,8 +71,8 @@ static bool is_behind_others(const struct link *link, usec_t now_us)
 	if (!link->distance.unanswered)
 		allowed_us += latency_high_us(&link->operation_latency) + DELAY_FACTOR * link->set->span_us;
 
-	return now_us >=
-	       link->compared_us + 2 * step_us(link) + 2 * link->distance.fastest_us + allowed_us + work_us(link);
+	allowed_us += 2 * step_us(link) + 2 * link->distance.fastest_us + work_us(link);
+	return now_us >= link->compared_us + link->excused_us + allowed_us;
 }
 
 static void release_requests(struct link *link)
@@ -108,6 +108,7 @@ static usec_t compare(struct link *link, const struct link_try *oldest, usec_t n
 	if (link->compared_us == 0) {
 		if (is_late(link, oldest, now_us)) {
 			link->compared_us = now_us;
+			link->excused_us = 0;
 			link_check(link);
 			return step_us(link) + link_distance_us(link);
 		}
@@ -137,7 +138,7 @@ static void on_lag_timer(struct timer *timer)
 	/* This client was held up itself, and may not have read the answer yet. */
 	usec_t now_us = clock_mono_us(), late_us = now_us - MIN(now_us, timer->item.key);
 	if (link->compared_us != 0 && late_us > step_us(link))
-		link->compared_us += late_us;
+		link->excused_us += late_us;
 
 	timer_set(link->set, timer, now_us + compare(link, oldest, now_us));
 }
