@@ -27,7 +27,7 @@ static enum kv_status run(struct call *call, struct kv_client *client, enum shap
 {
 	static const char value[FIELD_VALUE_MAX];
 	char text[KEY_TEXT_SIZE];
-	snprintf(text, sizeof text, "%u", item);
+	snprintf(text, sizeof text, "%012u", item); /* too long for a lineage to keep */
 	const struct kv_slice words[] = {kv_slice_str(command), call_key(call, prefixes[shape]), kv_slice_str(text),
 					 kv_slice_of(value, MIN(load.value_size, (uint32_t)FIELD_VALUE_MAX))};
 
