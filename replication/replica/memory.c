@@ -6,11 +6,19 @@
 #include "base/mutant.h"
 #include "replication/model/record.h"
 
-void memories_release(struct memories *m)
+static void release_ring(struct memories *m)
 {
 	for (uint32_t i = 0; i < m->count; i++)
 		free(memories_at(m, i)->lin);
 	free(m->items);
+}
+
+void memories_release(struct memories *m)
+{
+	if (m->refused)
+		release_ring(m->refused);
+	free(m->refused);
+	release_ring(m);
 	*m = (struct memories){0};
 }
 
@@ -58,32 +66,71 @@ static struct version rest_of(const struct record *old, uint32_t count)
 	return count > 0 ? old->lin[count - 1].ver : old->ver;
 }
 
-void memories_add(struct memories *m, const struct record *old, const struct record *next, usec_t now_us)
+/** Appends REC with its newest LIN_COUNT ancestors. */
+static struct memory *append(struct memories *m, const struct record *rec, uint32_t lin_count)
 {
 	KV_ASSERT(m->count < MEM_MAX);
-	KV_ASSERT(m->count == 0 || version_less(memories_at(m, m->count - 1)->ver, old->ver));
 	if (m->count == m->capacity)
 		memories_grow(m);
-	/* A weak record is not remembered when its turn comes, so nothing may hang on it. */
-	bool cut_off = COVER_IF(version_equal(next->lin_floor, old->ver), memory_of_cut_off);
-	bool chained = !next->weak && (cut_off || is_built_on(next, old->ver));
-	uint32_t lin_count = chained && !cut_off ? unseen_ancestors(m, old) : old->lin_count;
+
 	m->count++;
 	struct memory *last = memories_at(m, m->count - 1);
-	*last = (struct memory){.ver = old->ver,
-				.rid = old->rid,
-				.result = old->result,
-				.since_us = now_us,
-				.chained = chained,
-				.whole = lin_count == old->lin_count && version_is_none(old->lin_floor),
+	*last = (struct memory){.ver = rec->ver,
+				.rid = rec->rid,
+				.result = rec->result,
+				.whole = lin_count == rec->lin_count && version_is_none(rec->lin_floor),
 				.lin_count = lin_count,
-				.rest = rest_of(old, lin_count)};
+				.rest = rest_of(rec, lin_count)};
 	if (lin_count > 0) {
 		uint32_t size = lin_count * (uint32_t)sizeof last->lin[0];
 		last->lin = xmalloc(size);
 		m->bytes += size;
-		memcpy(last->lin, old->lin, size);
+		memcpy(last->lin, rec->lin, size);
 	}
+	return last;
+}
+
+static void drop_oldest(struct memories *m)
+{
+	struct memory *oldest = memories_at(m, 0);
+	m->bytes -= oldest->lin_count * (uint32_t)sizeof oldest->lin[0];
+	free(oldest->lin);
+	m->first = (m->first + 1) % m->capacity;
+	m->count--;
+}
+
+void memories_add(struct memories *m, const struct record *old, const struct record *next, usec_t now_us)
+{
+	KV_ASSERT(m->count == 0 || version_less(memories_at(m, m->count - 1)->ver, old->ver));
+
+	/* A weak record is not remembered when its turn comes, so nothing may hang on it. */
+	bool cut_off = COVER_IF(version_equal(next->lin_floor, old->ver), memory_of_cut_off);
+	bool chained = !next->weak && (cut_off || is_built_on(next, old->ver));
+
+	struct memory *last = append(m, old, chained && !cut_off ? unseen_ancestors(m, old) : old->lin_count);
+	last->since_us = now_us;
+	last->chained = chained;
+}
+
+void memories_add_refused(struct memories *m, const struct record *rec)
+{
+	/* Without a copy, nothing would ever forget it. Without ancestors, it leads nowhere. */
+	if (m->count == 0 || rec->lin_count == 0)
+		return;
+
+	if (!m->refused)
+		m->refused = xcalloc(1, sizeof *m->refused);
+	struct memories *ring = m->refused;
+	m->bytes -= ring->bytes;
+	if (ring->count == MEM_MAX)
+		drop_oldest(ring);
+	const struct memory added = *append(ring, rec, record_combined_count(rec));
+	m->bytes += ring->bytes;
+
+	uint32_t at = ring->count - 1;
+	for (; at > 0 && version_less(added.ver, memories_at(ring, at - 1)->ver); at--)
+		*memories_at(ring, at) = *memories_at(ring, at - 1);
+	*memories_at(ring, at) = added;
 }
 
 void memories_fetch(const struct memories *m)
@@ -96,15 +143,17 @@ void memories_fetch(const struct memories *m)
 
 struct version memories_forget(struct memories *m)
 {
-	struct memory *oldest = memories_at(m, 0);
-	struct version ver = oldest->ver;
-	m->bytes -= oldest->lin_count * (uint32_t)sizeof oldest->lin[0];
-	free(oldest->lin);
-	m->first = (m->first + 1) % m->capacity;
-	m->count--;
-	if (m->count == 0)
+	struct version ver = memories_at(m, 0)->ver;
+	drop_oldest(m);
+
+	if (m->count == 0) {
 		memories_release(m);
-	KV_ASSERT(m->count > 0 || m->bytes == 0);
+	} else if (m->refused) {
+		m->bytes -= m->refused->bytes;
+		while (m->refused->count > 0 && version_less(memories_at(m->refused, 0)->ver, ver))
+			drop_oldest(m->refused);
+		m->bytes += m->refused->bytes;
+	}
 	return ver;
 }
 
@@ -195,18 +244,71 @@ static const struct lineage *find_kept(const struct sought *s, const struct memo
 	return walk_below(&walk, s, copy->ver);
 }
 
+/** Copies and refused records together, newest first. */
+struct descent {
+	const struct memories *of;
+	uint32_t copies, refused; /* that are left */
+};
+
+static const struct memory *descend(struct descent *d)
+{
+	const struct memory *copy = d->copies > 0 ? memories_at(d->of, d->copies - 1) : NULL;
+	const struct memory *refused = d->refused > 0 ? memories_at(d->of->refused, d->refused - 1) : NULL;
+	if (refused && (!copy || version_less(copy->ver, refused->ver))) {
+		d->refused--;
+		return refused;
+	}
+
+	d->copies -= copy != NULL;
+	return copy;
+}
+
+/** True if RECORD is VER, or keeps it as an ancestor. */
+static bool names(const struct memory *record, struct version ver, struct lineage *ret)
+{
+	*ret = (struct lineage){.ver = record->ver, .rid = record->rid, .result = record->result};
+	if (version_less(ver, record->rest))
+		return false;
+
+	for (uint32_t i = 0; i < record->lin_count && version_less(ver, ret->ver); i++)
+		*ret = record->lin[i];
+	return version_equal(ret->ver, ver);
+}
+
+/** The chain of copies ends at FLOOR, an ancestor of REC. Any record that names it tells of its ancestors, even one that came to nothing. */
+static void search_beyond_gap(const struct memories *m, const struct record *rec, const struct sought *s,
+			      struct version floor, struct found *found)
+{
+	struct descent d = {.of = m, .copies = m->count, .refused = m->refused ? m->refused->count : 0};
+	for (const struct memory *record; version_at_most(s->enough, floor) && (record = descend(&d));) {
+		struct lineage ancestor;
+		if (!names(record, floor, &ancestor))
+			continue;
+
+		note_later(s, record->rid, found);
+		struct walk walk = walk_start(s, record->lin, record->lin_count, found);
+		const struct lineage *hit = find_in(s, &ancestor, &walk, found);
+		if (hit) {
+			add_carrier(s, rec->ver, hit, found);
+			found->searched = VERSION_NONE;
+			return;
+		}
+		found->searched = floor = record->rest;
+	}
+}
+
 void memories_find(const struct memories *m, const struct record *rec, const struct sought *s, struct found *found)
 {
 	struct walk walk = {0};
 	/* While it is searching, the copies are ancestors of REC, and none of those above the floor is sought. */
-	bool searching = false;
+	bool searching = false, is_missing = false;
 	struct version floor = rec->lin_floor;
 	if (!version_is_none(rec->ver) && !rec->weak) {
 		struct lineage own = {.ver = rec->ver, .rid = rec->rid, .result = rec->result};
 		walk = walk_start(s, rec->lin, rec->lin_count, found);
 		const struct lineage *hit = find_in(s, &own, &walk, found);
 		add_carrier(s, rec->ver, hit, found);
-		searching = s->search && !hit && !version_is_none(floor);
+		is_missing = searching = s->search && !hit && !version_is_none(floor);
 	}
 	for (uint32_t i = m->count; i > 0; i--) {
 		const struct memory *copy = memories_at(m, i - 1);
@@ -221,13 +323,16 @@ void memories_find(const struct memories *m, const struct record *rec, const str
 		if (COVER_IF(searching && hit, search_finds)) {
 			add_carrier(s, rec->ver, hit, found);
 			found->searched = VERSION_NONE;
-			searching = false;
+			is_missing = searching = false;
 		} else if (searching && version_less(copy->rest, floor)) {
 			found->searched = floor = copy->rest;
 		}
 		if (version_less(copy->ver, s->enough))
-			return;
+			break;
 	}
+
+	if (is_missing)
+		search_beyond_gap(m, rec, s, floor, found);
 }
 
 struct version memories_gap(const struct memories *m, const struct record *rec)

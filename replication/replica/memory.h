@@ -10,6 +10,9 @@
  * A chained copy does keep its newest ancestors that never were copies here: the writes that its ballot combined, and records that this
  * replica missed. Combined writes fill a lineage within milliseconds; the chain of copies then stands in for the part that was cut off.
  * A copy at which its overwriter's lineage was cut is chained too, and keeps its whole lineage.
+ *
+ * While coordinators compete, a replica refuses ballots that the others accept and build on, which leaves gaps in that chain. So it also
+ * remembers what each refused record was built on. Those never count as copies: they only lead a search from one ancestor to the next.
  */
 #ifndef KV_REPLICATION_MEMORY_H
 #define KV_REPLICATION_MEMORY_H
@@ -32,8 +35,10 @@ struct memory {
 struct memories {
 	struct memory *items; /* private: a ring; NULL while it has room for one, which is `only` */
 	uint32_t first, capacity;
-	uint32_t count;     /* read-only */
-	uint32_t bytes;     /* read-only: memory that all this takes */
+	uint32_t count; /* read-only */
+	uint32_t bytes; /* read-only: memory that all this takes */
+	struct memories
+		*refused;   /* private: records, by version; NULL if none. They go with the copies above them */
 	struct memory only; /* private: most keys are written once in the time that this is kept */
 };
 
@@ -68,6 +73,9 @@ static inline struct memory *memories_at(const struct memories *m, uint32_t i)
 
 /** Remembers the strong record OLD, overwritten by NEXT. There must be room: fewer than MEM_MAX. */
 void memories_add(struct memories *m, const struct record *old, const struct record *next, usec_t now_us);
+
+/** Remembers the ancestry of REC, which this replica has refused. */
+void memories_add_refused(struct memories *m, const struct record *rec);
 
 /** Begins to fetch what a write looks at: the oldest, the newest, and the room behind that. */
 void memories_fetch(const struct memories *m);

@@ -217,6 +217,9 @@ static bool serve_accept(struct node_core *core, struct slot *slot, const struct
 			return false;
 		if (r->no_sync)
 			let_write_wait(core, slot);
+	} else if (ret->answer == ANSWER_REJECT) {
+		memories_add_refused(&k->mem, &r->record);
+		slots_count_memory(core->slots, slot);
 	}
 	if (ret->answer == ANSWER_ACK && !r->direct && !version_is_none(r->next))
 		acceptor_promise_ahead(k, f, r->record.ver, r->next, core->clock.limit, ret);

@@ -23,6 +23,7 @@ class Scenario(NamedTuple):
     requests: int = 1000
     burst: int = 1 << 20
     period_ms: int = 1000
+    alternates: int = 0  # every second burst is one request
     keys: int = 1
     hot_keys: int = 0  # get half of the requests
     size: int = 16
@@ -53,7 +54,8 @@ SLOWDOWNS = 'loss delay'.split()
 NAMED = {
     'burst_on_some_keys': Scenario(mix='hset', keys=60, requests=6000, rtt_ms=10, work_ns=400),
     'clients_on_one_key': Scenario(mix='append', clients=16, requests=4800, rtt_ms=20, work_ns=200),
-    'one_client_on_one_key': Scenario(requests=3000, rtt_ms=20),
+    'one_client_on_one_key': Scenario(requests=3000, rtt_ms=20, bound_ms=2000),
+    'zones_on_one_key': Scenario(mix='append', clients=16, zoned=1, requests=4800, rtt_ms=8, work_ns=400, fault='stall'),
     'full_queue': Scenario(mix='add', keys=5000, requests=66000, work_ns=200),
     'shared_second_key': Scenario(mix='journal', keys=60, requests=150, rtt_ms=30),
     'gets_on_a_slow_link': Scenario(mix='get', keys=16, size=200_000, work_ns=2, requests=60, burst=1, period_ms=30,
@@ -72,8 +74,9 @@ NAMED = {
 }
 for victim in range(3):
     dying = Scenario(rtt_ms=8, fault='kill', victim=victim, fault_ms=60_000)
-    NAMED[f'pipeline_loses_node_{victim}'] = dying._replace(requests=400, burst=8, period_ms=1, fault_at_ms=20)
-    NAMED[f'pops_lose_node_{victim}'] = dying._replace(mix='push,push,pop', requests=400, fault_at_ms=30)
+    NAMED[f'pipeline_loses_node_{victim}'] = dying._replace(rtt_ms=0, requests=450, burst=300, period_ms=40, alternates=1,
+                                                            fault_at_ms=80)
+    NAMED[f'pops_lose_node_{victim}'] = dying._replace(mix='push,push,pop', requests=400, fault_at_ms=46)
 
 # One node is in trouble while four clients send 300 requests a second, half of them on hot keys.
 STEADY = Scenario(mix='get,put,weak_get,weak_put,add,transfer', clients=4, keys=200, hot_keys=4, requests=1500,

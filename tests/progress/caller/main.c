@@ -143,7 +143,9 @@ static void submit(const struct kind *kind, uint32_t client, uint32_t key)
 static void send_burst(evutil_socket_t fd, short what, void *arg)
 {
 	uint32_t hot_count = load_number("hot_keys");
-	for (uint32_t left = load_number("burst"); left > 0 && submitted < load.count; left--) {
+	static uint32_t periods;
+	bool is_lone = load_number("alternates") && periods++ % 2 == 1;
+	for (uint32_t left = is_lone ? 1 : load_number("burst"); left > 0 && submitted < load.count; left--) {
 		bool is_hot = hot_count > 0 && rng_below(&load.rng, 2) == 0;
 		uint32_t key = (uint32_t)rng_below(&load.rng, is_hot ? hot_count : load.key_count);
 		submit(mix[rng_below(&load.rng, mix_count)], submitted++ % load.client_count, key);
