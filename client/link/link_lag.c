@@ -68,8 +68,12 @@ static bool is_behind_others(const struct link *link, usec_t now_us)
 	if (allowed_us == USEC_NEVER)
 		return false;
 
+	/* It may be busy for other clients, as with a hot key. */
+	allowed_us += latency_high_us(&link->operation_latency);
+
+	/* Without a PING, the answer takes rounds between the nodes. */
 	if (!link->distance.unanswered)
-		allowed_us += latency_high_us(&link->operation_latency) + DELAY_FACTOR * link->set->span_us;
+		allowed_us += DELAY_FACTOR * link->set->span_us;
 
 	allowed_us += 2 * step_us(link) + 2 * link->distance.fastest_us + work_us(link);
 	return now_us >= link->compared_us + link->excused_us + allowed_us;
