@@ -186,7 +186,7 @@ struct msg_request {
 	struct request_id rid;
 	hlc_t t0;               /* the client's reading of the cluster's clock before its first try; 0 = none */
 	uint32_t attempt;       /* 0 on the first try, counts retries */
-	uint32_t window_ms;     /* strong writes: the direct window (proto/retry.h); 0: the longest */
+	uint32_t window_ms;     /* strong writes: the direct window (request_facts.h); 0: the longest */
 	uint64_t ttl_ms;        /* 0 = keep for ever */
 	uint64_t fence;         /* a fencing token: the write is refused if the key has seen a higher one */
 	uint32_t standby_token; /* entitles the client to write to a standby cluster; 0 from other clients */

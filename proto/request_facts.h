@@ -83,4 +83,16 @@ static inline struct slice request_routing_key(const struct msg *m)
 	return m->opcode == OP_EXPLAIN ? m->explain.key : m->request.key;
 }
 
+/*
+ * The direct window of a strong write begins at its t0. Within it, a first try need not look for other tries, so a put takes one round. In
+ * return, a retry waits for its end. A write may name a short window, from FEATURE_PROMPT_RETRIES, and then fails over sooner.
+ */
+#define DIRECT_WINDOW_MS       300u
+#define DIRECT_WINDOW_SHORT_MS 60u
+
+static inline uint32_t direct_window_ms(const struct msg_request *r)
+{
+	return r->window_ms > 0 ? MIN(r->window_ms, DIRECT_WINDOW_MS) : DIRECT_WINDOW_MS;
+}
+
 #endif

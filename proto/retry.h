@@ -18,18 +18,6 @@
 #include "base/rng.h"
 #include "proto/msg.h"
 
-/*
- * The direct window of a strong write begins at its t0. Within it, a first try need not look for other tries, so a put takes one round. In
- * return, a retry waits for its end. A write may name a short window, from FEATURE_PROMPT_RETRIES, and then fails over sooner.
- */
-#define DIRECT_WINDOW_MS       300u
-#define DIRECT_WINDOW_SHORT_MS 60u
-
-static inline uint32_t direct_window_ms(const struct msg_request *r)
-{
-	return r->window_ms > 0 ? MIN(r->window_ms, DIRECT_WINDOW_MS) : DIRECT_WINDOW_MS;
-}
-
 /** What sending a request a second time means. */
 enum retry_safety {
 	RETRY_READ,  /* nothing */

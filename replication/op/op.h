@@ -165,7 +165,7 @@ struct op {
 	bool asked_available; /* for the receipt */
 	struct request_id rid;
 	hlc_t t0;
-	uint32_t window_ms;     /* its direct window (proto/retry.h) */
+	uint32_t window_ms;     /* its direct window (proto/request_facts.h) */
 	hlc_t after;            /* no earlier eventual write of the client has a later time */
 	bool retry;             /* the request may have been tried before, through any node */
 	bool sent_before;       /* the client sends this write again */

@@ -4,7 +4,7 @@
 #define KV_REPLICATION_OP_OP_LIMITS_H
 
 #include "proto/limits.h"
-#include "proto/retry.h"
+#include "proto/request_facts.h"
 
 /* The register. Times as in `docs/internals/paxos.md`. */
 #define LIN_BLIND_AGE_MS 1000u /* LIN_AGE_MS when a blind write replaces a stable record */

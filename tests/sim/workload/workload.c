@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/mutant.h"
 #include "proto/keyhash.h"
+#include "proto/request_facts.h"
 #include "proto/request_id.h"
 #include "proto/retry.h"
 #include "tests/sim/faults/faults.h"
