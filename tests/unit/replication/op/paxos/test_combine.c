@@ -296,6 +296,36 @@ static void a_search_ends_at_a_gap_between_copies(void **state)
 	memories_release(&m);
 }
 
+/** The present record descends from 30, 20 and 10. This replica has stored only 15, which came to nothing, as did 25. */
+static void a_search_follows_refused_ancestors_and_no_other_records(void **state)
+{
+	static const struct {
+		hlc_t ver, base;
+		bool is_ancestor;
+	} refused[] = {{30, 20, true}, {20, 10, true}, {25, 20, false}};
+	const struct record present = {.ver = {50, 1}, .lin_floor = {30, 1}};
+	struct memories m = {0};
+	memories_add(&m, &(struct record){.ver = {15, 1}}, &present, 0);
+	for (size_t i = 0; i < ARRAY_SIZE(refused); i++) {
+		struct lineage base = {.ver = {refused[i].base, 1}};
+		memories_add_refused(
+			&m, &(struct record){
+				    .ver = {refused[i].ver, 1}, .rid = {i + 1, 1}, .lin = &base, .lin_count = 1});
+	}
+
+	for (size_t i = 0; i < ARRAY_SIZE(refused); i++) {
+		struct carrier carriers[CARRIERS_MAX];
+		struct found found = {.out = carriers};
+		memories_find(&m, &present, &(struct sought){.rid = {i + 1, 1}, .search = true}, &found);
+		assert_int_equal(found.count, refused[i].is_ancestor);
+		assert_int_equal(found.searched.hlc, refused[i].is_ancestor ? 0 : 10);
+		assert_true(found.count == 0 || version_equal(carriers[0].copy, present.ver));
+	}
+
+	memories_forget(&m);
+	assert_int_equal(m.bytes, 0);
+}
+
 /** A replica of the key that is not the first, after a ballot of it was preempted. The key is 3 then. */
 static node_id preempted_node(struct cluster *c, node_id *ret_first)
 {
@@ -358,6 +388,7 @@ int main(void)
 		cmocka_unit_test(a_late_first_try_does_not_join_its_own_retry),
 		cmocka_unit_test(replicas_remember_combined_writes_that_the_lineage_has_dropped),
 		cmocka_unit_test(a_preempted_ballot_is_decided_after_the_lineage_has_dropped_it),
+		cmocka_unit_test(a_search_follows_refused_ancestors_and_no_other_records),
 		cmocka_unit_test(a_search_ends_at_a_gap_between_copies),
 		cmocka_unit_test(a_preempted_replica_delegates_while_the_key_is_busy),
 		cmocka_unit_test(a_delegated_write_without_a_response_is_taken_back_and_counts_once),
