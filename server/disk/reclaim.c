@@ -260,7 +260,7 @@ static void compact(struct reclaim *r, enum store_table table, const struct recl
 	if (table == STORE_DATA) {
 		atomic_store(&r->settled_size, facts->written_size);
 		rocks_space_measure(r->store, table, &after.space);
-		savings_note_compacted(&r->savings, after.space.stored_size - after.space.memory_size);
+		savings_note_compacted(&r->savings, after.space.stored_size);
 	}
 	measure(r, table, facts, &after);
 	/* What was written meanwhile is no error of the estimate: the next look finds that garbage, if it is any. */

@@ -51,11 +51,11 @@ static void take_sample(struct savings *s, usec_t now_us)
 
 void savings_look(struct savings *s, uint64_t live_size, usec_t now_us)
 {
-	s->written_before = s->written;
+	const struct rocks_savings before = s->written;
 	s->written = rocks_savings_written(s->store);
-	s->bound_size += s->written.saved_size - s->written_before.saved_size;
+	s->bound_size += s->written.saved_size - before.saved_size;
 
-	s->changed_size += s->written.full_size - s->written_before.full_size;
+	s->changed_size += s->written.full_size - before.full_size;
 	s->changed_size += MAX(live_size, s->live_size) - MIN(live_size, s->live_size);
 	s->live_size = live_size;
 
@@ -70,9 +70,12 @@ void savings_note_compacted(struct savings *s, uint64_t stored_size)
 	if (!rocks_savings_exist(s->store))
 		return;
 
-	/* The files hold the records of the last look, and some that were written since. The trees' count lags, so begin a look earlier. */
+	/*
+	 * The table holds the records of the last look, and those written since. The trees' count lags a moment behind, which may hide as much
+	 * garbage as was inserted in that moment. A margin for that would make each compaction of a filling disk cause another.
+	 */
 	struct rocks_savings written = rocks_savings_written(s->store);
-	uint64_t full_size = s->live_size + (written.full_size - s->written_before.full_size);
+	uint64_t full_size = s->live_size + (written.full_size - s->written.full_size);
 	s->bound_size = full_size - MIN(full_size, stored_size);
 	s->written.saved_size = written.saved_size; /* the bound includes them */
 	conclude(s);

@@ -25,10 +25,10 @@ struct savings {
 	/* private */
 	struct store *store;
 	uint64_t live_size;
-	struct rocks_savings written, written_before; /* at the last look, and at the one before it */
-	uint64_t bound_size;                          /* most_size, unless the live records are smaller */
-	double share;                                 /* that was saved in the last sample */
-	uint64_t changed_size;                        /* since that sample */
+	struct rocks_savings written; /* at the last look */
+	uint64_t bound_size;          /* most_size, unless the live records are smaller */
+	double share;                 /* that was saved in the last sample */
+	uint64_t changed_size;        /* since that sample */
 	usec_t rest_until_us;
 };
 
@@ -38,7 +38,7 @@ void savings_init(struct savings *s, struct store *store);
 /** The live records have the full size LIVE_SIZE now. Reads a sample if they have changed much. */
 void savings_look(struct savings *s, uint64_t live_size, usec_t now_us);
 
-/** All records were compacted since the last look, and the table files now have rows of STORED_SIZE. */
+/** All records were compacted since the last look, and the table now has rows of STORED_SIZE. */
 void savings_note_compacted(struct savings *s, uint64_t stored_size);
 
 #endif

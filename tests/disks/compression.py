@@ -26,7 +26,8 @@ def metric(c, name, node='n1'):
 
 
 def stored_size(c):
-    return sum(path.stat().st_size for path in (c.data('n1') / 'store').iterdir() if path.suffix in ('.log', '.sst'))
+    files = (c.data('n1') / 'store').iterdir()
+    return sum(path.stat().st_size for path in files if path.suffix in ('.log', '.sst'))
 
 
 def put_rows(c, *flags):
@@ -76,9 +77,10 @@ def a_quota_counts_the_full_size(kvctl, kvd, _):
     with Nodes(kvctl, kvd) as c:
         c.form('n1')
         c.must('bucket', 'create', 'small', '--quota', '1MiB')
+        value = 'x' * 100000
         keys = iter(range(1000))  # all of these would fit if their stored size counted
-        wait_for('a refusal', lambda: 'quota' in str(c.run('put', f'k{next(keys)}', 'x' * 100000, '--bucket', 'small')),
-                 PATIENCE)
+        wait_for('a refusal',
+                 lambda: 'quota' in str(c.run('put', f'k{next(keys)}', value, '--bucket', 'small')), PATIENCE)
 
 
 def an_encrypted_store_compresses_only_if_asked(kvctl, kvd, _):

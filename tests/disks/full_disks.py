@@ -34,7 +34,7 @@ NOISE = random.Random(1).randbytes(VALUE_SIZE)
 
 
 def value_of(key):
-    """It is larger than a block of the store, so each takes about VALUE_SIZE. Half of them are stored compressed."""
+    """It is larger than a block of the store, so each takes about VALUE_SIZE. Half are stored compressed."""
     return key.encode() + NOISE + bytes(VALUE_SIZE if key[-1] in '13579' else 0)
 
 

@@ -81,8 +81,7 @@ static void writes_keep_their_order_whichever_thread_compresses_them(void **stat
 	struct store *store = store_mem_new(1);
 	struct commit *commit = commit_new(store);
 	const struct record string = {0};
-	struct blob *records[] = {encode(string, LARGE_SIZE),
-				  encode(string, PACKED_ROW_VALUE_MIN)};
+	struct blob *records[] = {encode(string, LARGE_SIZE), encode(string, PACKED_ROW_VALUE_MIN)};
 	static struct write writes[WRITES];
 	for (size_t i = 0; i < WRITES; i++) {
 		struct write *w = &writes[i];

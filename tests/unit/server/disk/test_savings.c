@@ -105,10 +105,22 @@ static void the_bound_holds_where_the_sample_is_wrong_and_a_compaction_makes_it_
 	assert_int_equal(savings.most_size, saved_by(MANY - PARTITIONS + 1));
 }
 
+static void inserts_around_a_compaction_do_not_look_like_garbage(void **state)
+{
+	write_rows(0, 10, buf_slice(&packed));
+	look(10);
+	write_rows(10, 20, buf_slice(&packed));
+	savings_note_compacted(&savings, 20 * (KEY_SIZE + packed.size));
+	look(20);
+	assert_int_equal(savings.most_size, saved_by(20));
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(a_store_without_packed_rows_has_no_doubt, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(inserts_around_a_compaction_do_not_look_like_garbage, set_up,
+						tear_down),
 		cmocka_unit_test_setup_teardown(a_small_store_is_counted_exactly, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(
 			the_bound_holds_where_the_sample_is_wrong_and_a_compaction_makes_it_exact, set_up,
