@@ -73,10 +73,11 @@ NAMED = {
                                    fault='freeze', victims=2, fault_at_ms=300, bound_ms=1700),
 }
 for victim in range(3):
-    dying = Scenario(rtt_ms=8, fault='kill', victim=victim, fault_ms=60_000)
-    NAMED[f'pipeline_loses_node_{victim}'] = dying._replace(rtt_ms=0, requests=450, burst=300, period_ms=40, alternates=1,
-                                                            fault_at_ms=80)
-    NAMED[f'pops_lose_node_{victim}'] = dying._replace(mix='push,push,pop', requests=400, fault_at_ms=46)
+    losing = Scenario(victim=victim, fault_ms=60_000)
+    NAMED[f'pipeline_loses_node_{victim}'] = losing._replace(rtt_ms=2, requests=600, burst=300, period_ms=40,
+                                                             alternates=1, fault='freeze', fault_at_ms=75)
+    NAMED[f'pops_lose_node_{victim}'] = losing._replace(mix='push,push,pop', rtt_ms=8, requests=400, fault='kill',
+                                                        fault_at_ms=46)
 
 # One node is in trouble while four clients send 300 requests a second, half of them on hot keys.
 STEADY = Scenario(mix='get,put,weak_get,weak_put,add,transfer', clients=4, keys=200, hot_keys=4, requests=1500,
