@@ -90,8 +90,9 @@ bool op_was_only_delayed(const struct node_core *core, enum kv_status status, us
 	if (2 * core->now.mono_us < started_us + deadline_us)
 		return false;
 
-	/* Nothing else has got anywhere either. */
-	if (core->turns->completed_us <= started_us || core->disk.state.stalled)
+	/* Neither other requests nor a failover explain where the time went. */
+	bool has_yielded = status == KV_CONFLICT || core->turns->completed_us > started_us;
+	if ((!has_yielded && !standing_has_fallen(core, started_us)) || core->disk.state.stalled)
 		return false;
 
 	return row ? row_majority(row, standing_better(core, row, STANDING_HUNG))

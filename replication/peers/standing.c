@@ -167,15 +167,19 @@ bool standing_tick(struct node_core *core, usec_t gap_us)
 	struct standings *all = &core->detector->standings;
 	usec_t late_us = gap_us - MIN(gap_us, core->config.tick_us);
 	all->own_delay_us = MAX(MIN(late_us, HUNG_US), all->own_delay_us * (OWN_DELAY_TICKS - 1) / OWN_DELAY_TICKS);
-	all->has_trouble = false;
 
+	uint32_t troubled = 0;
 	bool has_fallen = false;
 	for (node_id node = 0; node < core->detector->peers_end; node++) {
 		if (!core->detector->peers[node].known)
 			continue;
 		has_fallen |= watch(core, node, late_us);
-		all->has_trouble |= standing_of(core, node) != STANDING_PROMPT;
+		troubled += standing_of(core, node) != STANDING_PROMPT;
 	}
+
+	if (troubled > all->troubled)
+		all->fell_us = core->now.mono_us;
+	all->troubled = troubled;
 	return has_fallen;
 }
 
@@ -227,7 +231,12 @@ uint32_t standing_better(const struct node_core *core, const struct row *row, en
 	return bits;
 }
 
-bool standing_is_prompt_everywhere(const struct node_core *core) { return !core->detector->standings.has_trouble; }
+bool standing_is_prompt_everywhere(const struct node_core *core) { return core->detector->standings.troubled == 0; }
+
+bool standing_has_fallen(const struct node_core *core, usec_t since_us)
+{
+	return core->detector->standings.fell_us > since_us;
+}
 
 bool standing_leaves_all_quorums(const struct node_core *core)
 {

@@ -47,7 +47,8 @@ struct standing {
 /** Of all peers. Private. */
 struct standings {
 	usec_t own_delay_us; /* of this core's ticks: a maximum that decays */
-	bool has_trouble;
+	uint32_t troubled;   /* peers that are not prompt */
+	usec_t fell_us;      /* when their number last grew */
 };
 
 /** NODE was sent a request that it answers at once, with a value of SIZE bytes; or a response of it has come. */
@@ -71,6 +72,9 @@ uint32_t standing_better(const struct node_core *core, const struct row *row, en
 
 /** As of the last tick. */
 bool standing_is_prompt_everywhere(const struct node_core *core);
+
+/** True if a peer has ceased to be prompt since SINCE_US. */
+bool standing_has_fallen(const struct node_core *core, usec_t since_us);
 
 /** True if too few peers are hung, or worse, to take the quorum of any key. */
 bool standing_leaves_all_quorums(const struct node_core *core);
