@@ -771,11 +771,23 @@ void node_core_step(struct node_core *core, const struct node_event *event, stru
 	core->out = NULL;
 }
 
-usec_t node_core_announce_stop(struct node_core *core)
+void node_core_announce_stop(struct node_core *core)
 {
-	core->detector->stopping = true;
-	core->detector->ping_us = core->now.mono_us;
-	return core->detector->peers_end > 0 ? distance_allow_us(core, STOP_NOTICE_US, STOP_NOTICE_TRIPS) : 0;
+	struct detector *d = core->detector;
+	d->stopping = true;
+	d->stopping_us = d->consulted_us = d->ping_us = core->now.mono_us;
+}
+
+bool node_core_may_stop(const struct node_core *core)
+{
+	const struct detector *d = core->detector;
+	KV_ASSERT(d->stopping);
+	if (d->peers_end == 0 || core->now.mono_us >= d->stopping_us + STOP_NOTICE_MAX_US)
+		return true;
+
+	usec_t backoff_us = d->consulted_us > d->stopping_us ? RETRY_BACKOFF_MAX_US : 0;
+	return core->now.mono_us >=
+	       d->consulted_us + distance_allow_us(core, STOP_NOTICE_US + backoff_us, STOP_NOTICE_TRIPS);
 }
 
 void node_core_stats(const struct node_core *core, struct core_stats *ret)

@@ -35,8 +35,11 @@ void node_core_calm(struct node_core *core);
 /** From now on operations that take at least SLOW_US are told of. */
 void node_core_set_slow(struct node_core *core, usec_t slow_us);
 
-/** The node is about to shut down. The next tick tells the others. Returns for how long it should still serve them. */
-usec_t node_core_announce_stop(struct node_core *core);
+/** The node is about to shut down. The next tick tells the others. */
+void node_core_announce_stop(struct node_core *core);
+
+/** After that: true once the others have had time to hear it, and no longer ask what became of their writes. A restart forgets that. */
+bool node_core_may_stop(const struct node_core *core);
 
 /** Changes core_config.one_read, from the next tick on. */
 void node_core_set_one_read(struct node_core *core, bool on);

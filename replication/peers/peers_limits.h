@@ -28,6 +28,7 @@
 #define HUNG_US                (240 * USEC_PER_MSEC)
 #define STOP_NOTICE_US         (50 * USEC_PER_MSEC)   /* a node that stops serves its peers for so long, */
 #define STOP_NOTICE_TRIPS      3u                     /* and so many round trips between regions */
+#define STOP_NOTICE_MAX_US     (2 * USEC_PER_SEC)     /* while they keep asking about earlier attempts */
 #define SLOW_HOLD_US           (4 * PING_INTERVAL_US) /* after its last slow heartbeat */
 
 /* Rollback detection (replication/peers/revert_detector.h). */

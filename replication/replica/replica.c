@@ -243,6 +243,8 @@ static bool serve(struct node_core *core, struct slot *slot, node_id from, const
 		if (r->ballot.hlc > core->clock.limit)
 			return false;
 		acceptor_prepare(k, f, r, carriers, ret);
+		if (r->search)
+			core->detector->consulted_us = core->now.mono_us;
 		break;
 	case OP_ACCEPT:
 	case OP_COPY:

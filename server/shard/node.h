@@ -92,7 +92,6 @@ struct node {
 	uint32_t request_count, request_free, requests_open;
 	bool busy; /* in a step or carrying out its actions */
 	bool delivering;
-	usec_t serves_until_us;   /* public: of node_core_announce_stop */
 	uint64_t transfers_known; /* for flow_collect */
 	bool holding;             /* the core has held writes, so its bit in config.holders is set */
 	bool reads_queued;        /* node_flush must wake the reader threads */

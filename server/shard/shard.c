@@ -212,7 +212,7 @@ static void turn_window(struct shard *s, usec_t now_us)
 static void tell_if_quiet(struct shard *s)
 {
 	if (!s->draining || atomic_load(&s->quiet) || node_requests_open(&s->node) > 0 ||
-	    !conn_set_is_quiet(&s->conns) || clock_mono_us() < s->node.serves_until_us)
+	    !conn_set_is_quiet(&s->conns) || !node_core_may_stop(s->node.core))
 		return;
 	atomic_store(&s->quiet, true);
 	uint64_t one = 1;
@@ -482,7 +482,7 @@ static void run_drain(struct loop_item *item, bool live)
 	if (!live)
 		return;
 	s->draining = true;
-	s->node.serves_until_us = clock_mono_us() + node_core_announce_stop(s->node.core);
+	node_core_announce_stop(s->node.core);
 	if (s->index == 0)
 		doors_stop(s->server);
 	conn_set_drain(&s->conns);
