@@ -168,7 +168,7 @@ static bool trusts_node(const struct request *r, usec_t now_us)
 		return false;
 
 	/* A second coordinator would only preempt the first. */
-	bool takes_ballot = r->safety == RETRY_FOUND || r->msg.opcode == OP_OUTCOME;
+	bool takes_ballot = r->safety == RETRY_FOUND || r->msg.opcode == OP_OUTCOME || r->msg.opcode == OP_TXN;
 	if (takes_ballot && link_is_sound(r->at, (r->on_link.sent_us + now_us) / 2))
 		return true;
 
@@ -218,6 +218,11 @@ static void turn_passed(struct request *r)
 	usec_t now_us = clock_mono_us();
 	/* The queue of an overloaded node may stand still while the node responds. */
 	bool stuck = !link_is_overloaded(from, now_us) && link_is_stuck(from, &r->on_link);
+
+	/* So may that of a sound one, whose requests in flight wait for a lock. Their end will count as progress. */
+	if (request_has_default_timeout(r) && link_is_sound(from, (r->progress.moved_us + now_us) / 2))
+		stuck = false;
+
 	if (!stuck && !is_forsaken(r, now_us)) {
 		request_wait_in_queue(r);
 		return;
