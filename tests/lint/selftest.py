@@ -148,6 +148,7 @@ BAD_INCLUDES = [
     ('bench/kvbench.c', '#include "server/shard/node.h"'),
     ('bench/micro/core_alone.c', '#include "server/shard/node.h"'),
     ('docs/example.c', '#include "base/buf.h"'),
+    ('tests/progress/caller/main.c', '#include "client/engine/engine.h"'),
     ('tests/compat/program.c', '#include "base/buf.h"'),
     # one library, its own files
     ('cli/load/cmd_load.c', '#include <csv.h>'),

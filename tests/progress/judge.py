@@ -49,25 +49,27 @@ def lost_replies(scenario, requests):
 
 
 def collisions(scenario, requests):
-    """The exception "collision": one-round writes of several clients meet on a key just as a replica falls silent."""
+    """The exception "collision": one-round writes of several clients meet on a key as a replica falls silent."""
     if scenario.fault not in SUDDEN_FAULTS or scenario.bound_ms:
         return []
 
     noticed_ms = scenario.fault_at_ms + NOTICE_MS + 2 * scenario.rtt_ms
-    caught = [r for r in requests
-              if r.kind in ONE_ROUND_WRITES and r.start_ms < noticed_ms and r.start_ms + r.took_ms > scenario.fault_at_ms]
+    caught = [r for r in requests if r.kind in ONE_ROUND_WRITES
+              and r.start_ms < noticed_ms and r.start_ms + r.took_ms > scenario.fault_at_ms]
     writers = collections.Counter(key for _, key in {(r.client, r.key) for r in caught})
     lines = {(r.client, r.key) for r in caught if writers[r.key] > 1 and r.outcome != 'certain'}
 
     # A client's later writes of the key wait behind the one in doubt.
-    return [r for r in requests if (r.client, r.key) in lines and r.kind in REGISTER_WRITES and r.status in TIMEOUTS]
+    return [r for r in requests
+            if (r.client, r.key) in lines and r.kind in REGISTER_WRITES and r.status in TIMEOUTS]
 
 
 def failures(scenario, requests):
     excepted = {id(request) for request in (*lost_replies(scenario, requests), *collisions(scenario, requests))}
     groups = collections.defaultdict(list)
     for request in requests:
-        if not has_true_result(scenario, request) and not may_fail(scenario, request) and id(request) not in excepted:
+        is_excused = may_fail(scenario, request) or id(request) in excepted
+        if not has_true_result(scenario, request) and not is_excused:
             groups[request.status, request.outcome].append(request)
 
     for (status, outcome), group in groups.items():

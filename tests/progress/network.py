@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """A network in virtual time, with latency, bandwidth, packet loss and cuts. sockets.c is the programs' side of it.
 
-Times are in microseconds, and rates in bytes per microsecond, which is MB/s. A sender never sees TCP's acknowledgements, as
-behind a tunnel.
+Times are in microseconds, and rates in bytes per microsecond, which is MB/s. A sender never sees TCP's
+acknowledgements, as behind a tunnel.
 """
 
 import collections

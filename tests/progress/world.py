@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs a scenario: real nodes and a program on the real library, in virtual time (bench/lockstep.py).
 
-Each machine has one processor. A turn keeps it busy for a time that follows the bytes which it has read and written, so
-backlogs form as they do in real time.
+Each machine has one processor. A turn keeps it busy for a time that follows the bytes which it has read and
+written, so backlogs form as they do in real time.
 """
 
 import functools
