@@ -287,6 +287,7 @@ def a_wrong_clock_counts_for_no_majority_and_is_told(ctl):
     found = rules(ctl, 10)
     equal((found['clock.skew']['subject'], found['clock.skew']['severity']), ('n2', 'critical'))
     ctl.kill('n3')
+    wait_for('the others miss n3', lambda: 'n3 is down' in ctl.json('status', codes=(0, 5))['verdict'])
     code, out, _ = ctl.run('status')
     equal(code, 5)
     contains(out.decode(), 'strong requests are refused for keys in 16 of 16 partitions')
