@@ -121,6 +121,7 @@ static void follow_progress(struct request *r, usec_t now_us)
 
 void request_time_out(struct request *r)
 {
+	KV_ASSERT(r->at || (r->phase != REQUEST_QUEUED && r->phase != REQUEST_SENT));
 	char why[sizeof r->error.message] = "not sent: ";
 	const struct link *awaited = link_awaited(r);
 	if (awaited && !link_is_open(awaited))
