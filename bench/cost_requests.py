@@ -20,6 +20,7 @@ CACHED_KEYS = 256  # of one kind
 CACHED_SIZE = 100
 TTL_SECONDS = 3600
 LARGE_SIZE = 256 << 10
+TAKEN_SIZE = 2000  # of a value that refuses puts: above REFUSAL_STORED_MAX
 PIPELINE_DEPTH = 8  # writes of one key that are sent together
 
 SWAP = "local old = redis.call('GET', KEYS[1]) redis.call('SET', KEYS[1], ARGV[1]) return old and 1 or 0"
@@ -102,7 +103,7 @@ def set_large(number: int) -> bytes:
 
 
 def put_taken(number: int) -> bytes:
-    return call('put', cached_key('taken', number), value(STORED_SIZE), bucket=TXN_BUCKET)
+    return call('put', cached_key('taken', number), value(TAKEN_SIZE), bucket=TXN_BUCKET)
 
 
 def put_refused(depth: int) -> Request:
@@ -145,13 +146,14 @@ KINDS = [
     Kind('redis_limiter', limit, 256, limit, reply_lines=1, pipelined=True, order='script-key'),
     Kind('redis_keys_expired', lambda n: encode('KEYS', f'expired/{n % 32}/*'), 32, reply_lines=1, key_count=512,
          preparation=lambda n: encode('SET', f'expired/{n % 32}/{n}', 1, 'EX', 1), rests=5),
-    Kind('redis_del_large', lambda n: encode('DEL', f'large/{n}'), 32, set_large, reply_lines=1, key_count=32,
-         pipelined=True),
     Kind('put_refused', put_refused(depth=1), 512, put_taken),
     Kind('put_refused_pipelined', put_refused(PIPELINE_DEPTH), 512, rests=0),
     Kind('redis_refused_pipelined', set_refused, 512, reply_lines=1, key_count=64, pipelined=True,
          preparation=lambda n: encode('SET', cached_key('set', n), value())),
     Kind('put_pipelined', put_pipelined, 512, rests=0),
+    # Last, because its garbage may start a compaction, which would count for the kinds after it.
+    Kind('redis_del_large', lambda n: encode('DEL', f'large/{n}'), 32, set_large, reply_lines=1, key_count=32,
+         pipelined=True),
 ]
 
 # Each request makes a key that soon ends, and is counted until that key is purged.
