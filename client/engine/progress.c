@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "client/engine/progress.h"
 
-/* For how long after its first appearance a sign counts. */
+/* How much of a wait each sign may account for. */
 static const usec_t limits_us[PROGRESS_SIGNS] = {
 	[PROGRESS_AHEAD] = USEC_NEVER,
 	[PROGRESS_BYTES] = 5 * USEC_PER_MINUTE,
@@ -15,11 +15,10 @@ bool progress_note(struct progress *p, enum progress_sign sign, usec_t at_us)
 	if (at_us <= p->moved_us)
 		return false;
 
-	if (p->first_us[sign] == 0)
-		p->first_us[sign] = at_us;
-	if (at_us - p->first_us[sign] >= limits_us[sign])
+	if (p->spent_us[sign] >= limits_us[sign])
 		return false;
 
+	p->spent_us[sign] += at_us - p->moved_us;
 	p->moved_us = at_us;
 	if (p->kind == TIMEOUT_FIXED_BUT_FOR_BYTES)
 		return sign == PROGRESS_BYTES;

@@ -6,7 +6,7 @@
  * So its second begins again whenever what it waits for moves. For example, it is submitted at 0 s, and the writes ahead of it get their
  * results until the quorum is lost at 4.2 s. It then fails at 5.2 s.
  *
- * Only so many requests are ahead of another, so their results may count for ever. The other signs need not end, and count for a limited time.
+ * Only so many requests are ahead of another, so their results may count for ever. The other signs need not end, so each accounts for a limited time.
  *
  * Pure: times are arguments. Nothing is owned, and nothing fails.
  */
@@ -32,8 +32,9 @@ enum timeout_kind {
 /** Of one request. Read-only. */
 struct progress {
 	enum timeout_kind kind;
-	usec_t moved_us;                 /* its start, or the last sign */
-	usec_t first_us[PROGRESS_SIGNS]; /* of each sign; 0: it has not appeared */
+	usec_t moved_us; /* its start, or the last sign */
+	usec_t spent_us
+		[PROGRESS_SIGNS]; /* the waits that each sign has ended; in all, they last from the start to moved_us */
 };
 
 static inline void progress_init(struct progress *p, enum timeout_kind kind, usec_t start_us)

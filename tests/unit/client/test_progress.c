@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/support/test.h"
 
 #include "client/engine/progress.h"
@@ -46,12 +45,23 @@ static void a_sign_counts_once_and_not_from_before_the_start(void **state)
 	assert_false(progress_note(&p, PROGRESS_BUSY, START_US + 1));
 }
 
+static void time_in_a_queue_does_not_count_as_starvation(void **state)
+{
+	struct progress p;
+	progress_init(&p, TIMEOUT_DEFAULT, START_US);
+
+	assert_true(progress_note(&p, PROGRESS_BUSY, START_US + USEC_PER_SEC));
+	assert_true(progress_note(&p, PROGRESS_AHEAD, START_US + 60 * USEC_PER_SEC));
+	assert_true(progress_note(&p, PROGRESS_BUSY, START_US + 61 * USEC_PER_SEC));
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(only_the_results_ahead_count_for_ever),
 		cmocka_unit_test(the_timeout_of_a_caller_is_kept),
 		cmocka_unit_test(a_sign_counts_once_and_not_from_before_the_start),
+		cmocka_unit_test(time_in_a_queue_does_not_count_as_starvation),
 	};
 	return test_run("progress", tests);
 }
