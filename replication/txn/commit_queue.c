@@ -31,6 +31,27 @@ static struct commit_queue *line_for(const struct node_core *core, const struct 
 	return NULL;
 }
 
+static bool goes_before(const struct txn *txn, const struct txn *waiting)
+{
+	/* The order of a chain is that of its client's calls, whatever their times. */
+	if (chain_has(&txn->chain) && txn->chain.place.id == waiting->chain.place.id)
+		return txn->chain.place.index < waiting->chain.place.index;
+
+	return txn->name.t0 < waiting->name.t0;
+}
+
+static void insert_by_age(struct commit_queue *line, struct txn *txn)
+{
+	struct ilink *before = ilist_last(&line->waiting);
+	while (before && goes_before(txn, txn_of_queue(before)))
+		before = ilist_prev(&line->waiting, before);
+
+	if (before)
+		ilist_insert_after(before, &txn->queue_link);
+	else
+		ilist_push_front(&line->waiting, &txn->queue_link);
+}
+
 void commit_queue_enter(struct node_core *core, struct txn *txn)
 {
 	KV_ASSERT(!txn->commit && !txn->unconfirmed);
@@ -42,7 +63,7 @@ void commit_queue_enter(struct node_core *core, struct txn *txn)
 		return;
 	}
 	COVER(txn_in_line);
-	ilist_push_back(&line->waiting, &txn->queue_link);
+	insert_by_age(line, txn);
 	timer_set(core, &txn->deadline, txn->deadline_us, on_deadline);
 }
 

@@ -9,8 +9,11 @@
  * once, and commit together.
  *
  * So a transaction that shares a key with a commit of this core waits in that commit's line. When the commit ends, its line becomes the
- * next one: a group that locks each key once and runs its members in their order of arrival. Only one commit for each core then competes
+ * next one: a group that locks each key once and runs its members in the line's order. Only one commit for each core then competes
  * for the locks, and a transaction waits for the one before it rather than for all of them.
+ *
+ * The oldest transaction is first in the line. If the line is longer than a timeout, a retry would otherwise join its end each time, and
+ * never get a turn.
  *
  * Keys are compared by their hashes; a collision only makes a transaction wait. Large transactions neither wait here nor have a line.
  */

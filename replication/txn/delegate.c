@@ -28,11 +28,19 @@ static void take_back(struct node_core *core, struct txn *txn, bool in_doubt)
 	txn_run(core, txn);
 }
 
+static bool is_worth_relaying(const struct msg_result *result)
+{
+	/* The time has run out in the other node's queue, so none is left for a try of this node's own. */
+	if (result->busy)
+		return true;
+
+	return !result->in_doubt && (status_class(result->status) == STATUS_DONE || result->status == KV_CONFLICT);
+}
+
 static void on_response(struct node_core *core, struct core_call *call, const struct msg *m)
 {
 	struct txn *txn = container_of(call, struct txn, delegation);
-	if (m && !m->result.in_doubt &&
-	    (status_class(m->result.status) == STATUS_DONE || m->result.status == KV_CONFLICT))
+	if (m && is_worth_relaying(&m->result))
 		txn_relay(core, txn, &m->result);
 	else
 		take_back(core, txn, !m || m->result.in_doubt);

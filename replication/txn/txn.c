@@ -57,6 +57,7 @@ void txn_relay(struct node_core *core, struct txn *txn, const struct msg_result 
 {
 	struct msg *m = core_msg(core, txn->opcode, 0, /* reply= */ true);
 	m->result = *result;
+	core->turns->completed_us = core->now.mono_us;
 	finish(core, txn, m);
 }
 

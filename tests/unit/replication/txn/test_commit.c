@@ -190,6 +190,21 @@ static void two_tries_of_a_request_never_share_a_group(void **state)
 	assert_true(mutant_switch(MUTANT_NONE));
 }
 
+static void an_older_transaction_passes_those_that_wait(void **state)
+{
+	struct cluster *c = bank(FEATURE_TXN_LINKS);
+	const struct txn_step steps[] = {add("a", 1), put("a", "young"), put("a", "old")};
+	struct msg_request r[ARRAY_SIZE(steps)];
+	for (size_t i = 0; i < ARRAY_SIZE(steps); i++)
+		r[i] = request(c, (struct msg_txn){1, &steps[i]});
+	r[2].t0 -= hlc_from_ms(10);
+
+	line_up(c, r, ARRAY_SIZE(r));
+	let_go(c);
+	assert_reads(c, 0, "a", "young");
+	cluster_free(c);
+}
+
 static void a_member_that_is_cancelled_or_late_leaves_its_group(void **state)
 {
 	struct cluster *c = bank(FEATURE_TXN_LINKS);
@@ -522,6 +537,7 @@ int main(void)
 		cmocka_unit_test(a_younger_holder_yields_without_an_abort),
 		cmocka_unit_test(each_member_of_a_group_has_its_own_result_and_version),
 		cmocka_unit_test(two_tries_of_a_request_never_share_a_group),
+		cmocka_unit_test(an_older_transaction_passes_those_that_wait),
 		cmocka_unit_test(a_member_that_is_cancelled_or_late_leaves_its_group),
 		cmocka_unit_test(a_member_does_not_fail_for_the_key_of_another),
 		cmocka_unit_test(a_large_transaction_needs_its_feature_level),
