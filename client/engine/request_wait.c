@@ -183,6 +183,7 @@ void request_share_passed(struct request *r)
 	request_set_error(r, KV_DEADLINE, "no response from %.80s in time", r->at->address);
 	usec_t now_us = clock_mono_us();
 	if (trusts_node(r, now_us)) {
+		link_check(r->at);
 		timer_set(&r->engine->links, &r->timer,
 			  MIN(now_us + r->timeout_ms * USEC_PER_MSEC / TRUST_SHARE, r->deadline_us));
 		return;

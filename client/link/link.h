@@ -175,7 +175,7 @@ struct link {
 	usec_t served_us;       /* when one of them last got its result */
 	usec_t quorum_served_us; /* the same, without the eventual requests that have passed while a quorum was awaited */
 	bool awaits_quorum; /* a strong request was sent since the last one got its result, and since the link was idle */
-	usec_t sound_us; /* when the node answered its last PING, if it then had its quorums; otherwise 0 */
+	usec_t unsound_us; /* when the node answered its last PING, if it then lacked a quorum; otherwise 0 */
 	usec_t bytes_moved_us;
 	struct timer lag_timer;
 	usec_t compared_us; /* when link_lag.c began to compare the node with others; 0: it does not */
@@ -279,8 +279,11 @@ static inline usec_t link_bytes_moved_us(const struct link *link) { return link-
 /** Asks the kernel whether one is leaving now, which an older node does not report. */
 bool link_check_upload(struct link *link, usec_t now_us);
 
-/** True if the node has said since SINCE_US that no other could do better. It then reports a request that it has no time for as `busy`. */
-static inline bool link_is_sound(const struct link *link, usec_t since_us) { return link->sound_us > since_us; }
+/**
+ * True if the node reports a request that it has no time for as `busy`, and has not said since SINCE_US that another node could do better.
+ * It says that in its answer to a PING, so whoever relies on this calls link_check.
+ */
+bool link_is_sound(const struct link *link, usec_t since_us);
 
 /** True once the node has completed a few operations of this client. */
 bool link_is_established(const struct link *link);

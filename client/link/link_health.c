@@ -5,6 +5,8 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 
+#include "base/feature.h"
+
 enum {
 	PAUSE_FIRST_MS = 100,
 	PAUSE_MAX_MS = 2000,
@@ -178,6 +180,11 @@ bool link_check_upload(struct link *link, usec_t now_us)
 	if (link->is_uploading)
 		link->bytes_moved_us = now_us;
 	return link->is_uploading;
+}
+
+bool link_is_sound(const struct link *link, usec_t since_us)
+{
+	return link_is_open(link) && link->feature_level >= FEATURE_PROMPT_RETRIES && link->unsound_us <= since_us;
 }
 
 bool link_is_established(const struct link *link) { return link->operations >= ESTABLISHED_OPERATIONS; }

@@ -2,7 +2,6 @@
 /* From the bytes of a link's socket to frames, and from those to the requests that they answer. */
 #include "client/link/link_inside.h"
 
-#include "base/feature.h"
 #include "base/hash.h"
 
 enum { READS_MAX = 16 /* a turn, so that one busy node does not starve the others */ };
@@ -72,10 +71,10 @@ static void link_note_served(struct link *link, const struct link_try *t)
 
 usec_t link_ahead_moved_us(const struct link *link, const struct link_try *t)
 {
-	/* All that is in flight is ahead of the queue. */
+	/* All that is in flight is ahead of the queue. If T has come from another node, it may have to wait for what was sent before. */
 	if (t->sent_us == 0) {
 		usec_t served_us = link->awaits_quorum && is_strong(t) ? link->quorum_served_us : link->served_us;
-		return served_us > t->queued_us ? served_us : 0;
+		return link->held_back || served_us > t->queued_us ? served_us : 0;
 	}
 
 	usec_t moved_us = t->moved_us;
@@ -139,8 +138,8 @@ static void link_take_frame(struct link *link, struct reply *reply)
 		/* If all replies are late, only these can stop the load that makes them so. Each one counts. */
 		if (opcode_has(m->opcode, IS_OPERATION) && reports_backlog(&m->result))
 			congestion_warn(&link->congestion, USEC_NEVER, clock_mono_us());
-		if (m->opcode == OP_PING && link->feature_level >= FEATURE_PROMPT_RETRIES)
-			link->sound_us = m->result.try_other ? 0 : link->heard_us;
+		if (m->opcode == OP_PING)
+			link->unsound_us = m->result.try_other ? link->heard_us : 0;
 		link_note_pong(link, m->id);
 		link_mark_dirty(link); /* there is room for another one */
 		reply_unref(reply);

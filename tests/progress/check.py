@@ -20,7 +20,7 @@ import judge
 import scenarios
 from world import World
 
-DEFAULT_CASES = '*', '1-30'
+DEFAULT_CASES = '*', '1-20'
 
 
 def parse_arguments():

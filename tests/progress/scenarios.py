@@ -145,3 +145,11 @@ def of_seed(seed):
     bursts = draw.choice([1, 1, 4, 20])
     scenario = scenario._replace(burst=max(scenario.requests // bursts, 1), period_ms=draw.choice([10, 200]))
     return scenario._replace(**draw_trouble(draw, scenario))
+
+
+# Seeds that have shown a fault.
+NAMED.update({
+    'slow_transaction_stays_at_its_node': of_seed(1029),
+    'delegated_transactions_get_a_turn': of_seed(1030),
+    'failover_into_a_full_window': of_seed(1108),
+})
