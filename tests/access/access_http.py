@@ -57,7 +57,8 @@ def with_users_every_page_needs_a_monitor(c):
                 equal((authorization, answer.status), (authorization, code))
                 equal(answer.getheader('WWW-Authenticate', '').startswith('Basic '), code == 401)
                 claim('payroll', 'not in', answer.text)
-                equal(code != 200 and len(answer.text.splitlines()) != 1, False)
+                if code != 200:
+                    equal((answer.text, len(answer.text.splitlines())), (answer.text, 1))
         equal([get(link, '/', basic('watch', word)).status for word in (None, 'wrong', None)], [200, 401, 200])
 
 

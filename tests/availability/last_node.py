@@ -135,8 +135,8 @@ def a_handshake_before_select_keeps_its_connection_unless_it_reads_a_strong_key(
                                              'INFO replication', 'INFO server', 'CLUSTER NODES', 'ECHO tracer')]
     with connect(c) as r:
         replies = r.pipeline([*handshake, ['SELECT', 'cache'], ['SET', 'page', 1], ['GET', 'page']])
-        equal([r('DEL', 'page'), b'role:master' in replies[3], *replies[-4:]],
-              [':1', True, b'tracer', '+OK', '+OK', b'1'])
+        equal([r('DEL', 'page'), *replies[-4:]], [':1', b'tracer', '+OK', '+OK', b'1'])
+        claim(b'role:master', 'in', replies[3])
     with connect(c) as r:
         contains(r('GET', '__Booksleeve_TieBreak'), 'reconnect')
         equal(r.read(), None)

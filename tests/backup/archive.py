@@ -340,7 +340,8 @@ def a_standby_outlives_its_mark_and_needs_consent_without_its_archive(c):
         with Background(standby, 'archive', 'restore', url, '--follow') as follower:
             follower.reaches(newest['mark'])
             contains(follower.talk(), 'filling the standby')
-        equal((export(standby), b'brief' in standby.must('role', 'ls')), (export(c), False))
+        equal(export(standby), export(c))
+        claim(b'brief', 'not in', standby.must('role', 'ls'))
         shutil.rmtree(c.path('lost'))
         fails(standby, NOT_FOUND, '--without-archive', 'archive', 'promote')
         fails(standby, 0, 'part of a mark', 'archive', 'promote', '--without-archive')

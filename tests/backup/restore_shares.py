@@ -13,6 +13,7 @@ import sys
 from helpers.archive_tools import SLOW, once
 from helpers.archives import CHECK_FAILED, REFUSED, another, fails, policies, url_of, values
 from helpers.backups import back_up, setting
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 
 USAGE = 2
@@ -29,9 +30,10 @@ def each_key_is_in_one_share_and_the_last_one_sets_the_quota(c):
             fails(target, REFUSED, 'start it first', *restore, '--share', '2/2')
             first = share(target, restore, '1/2')
             assert 0 < first < len(ROWS), first
-            assert policies(target) != policies(c)
+            claim(policies(target), '!=', policies(c))
             equal(share(target, restore, '2/2'), len(ROWS) - first)
-            equal((values(target, 'shop') == ROWS, policies(target)), (True, policies(c)))
+            claim(values(target, 'shop'), '==', ROWS)
+            equal(policies(target), policies(c))
             equal(target.json(*restore)['kept'], len(ROWS))
 
 
@@ -41,7 +43,8 @@ def a_restore_continues_with_what_is_not_recorded(c):
             first = share(target, restore, '1/2')
             rest = target.json(*restore)
             equal((rest['records'], rest['kept']), (len(ROWS) - first, 0))
-            equal((values(target, 'shop') == ROWS, policies(target)), (True, policies(c)))
+            claim(values(target, 'shop'), '==', ROWS)
+            equal(policies(target), policies(c))
 
 
 def it_starts_over_if_the_restored_keys_are_gone(c):

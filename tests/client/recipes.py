@@ -171,7 +171,8 @@ def check_sagas(ctl, recipe, state, effects):
         lines = story.before + story.successor
         equal([effect for effect, _ in itertools.groupby(line[0] for line in lines)], effects)
         claim(len(lines) + len(story.after), '<=', len(effects) + 1)
-        equal(all(int(late[1]) < int(line[1]) for late in story.after for line in story.successor), True)
+        for late, line in itertools.product(story.after, story.successor):
+            claim(int(late[1]), '<', int(line[1]))
     stories = ctl.check_stories(recipe, check)
     equal(any(story.after for story in stories), True)
     equal([row for row in ctl.json('saga', 'ls') if row['type'] in {story.key for story in stories}], [])

@@ -10,6 +10,7 @@ import random
 import subprocess
 import sys
 
+from helpers.claims import claim
 from helpers.cluster import contains, equal, run_tests, wait_for
 from helpers.encryption import PATIENCE, make_key, rows_of, run_kvd, succeeds, use_key
 from helpers.nodes import Nodes
@@ -36,7 +37,7 @@ def put_rows(c, *flags):
 
 
 def assert_has_rows(lines):
-    assert rows_of(lines) == {**ROWS, 'formed': 'yes'}
+    claim(rows_of(lines), '==', {**ROWS, 'formed': 'yes'})
 
 
 def offline(c, *words):
@@ -54,7 +55,7 @@ def every_reader_sees_the_full_values(kvctl, kvd, _):
     with Nodes(kvctl, kvd) as c:
         c.form('n1')
         put_rows(c)
-        assert stored_size(c) < 0.7 * SIZE
+        claim(stored_size(c), '<', 0.7 * SIZE)
         c.kill('n1')
         c.start('n1')
 
@@ -64,7 +65,7 @@ def every_reader_sees_the_full_values(kvctl, kvd, _):
         for key, value in ROWS.items():
             assert c.retry('get', key, '-o', 'raw').decode().strip() == value, key
         assert_trees_match_records(c, ['n1'])
-        assert metric(c, 'data_bytes') > SIZE
+        claim(metric(c, 'data_bytes'), '>', SIZE)
 
         c.must('backup', 'create', 'b', seconds=PATIENCE)
         contains((c.data('n1') / 'backups/b/BACKUP').read_text(), 'kvd-backup 7')

@@ -185,7 +185,7 @@ def what_three_differently_damaged_nodes_hold_is_salvaged_whole(kvctl, kvd):
         lost = len(rows.keys() - restored('n3').keys())
         assert 0 < lost < 20, f'a damaged block costs the records in it, not {lost}'
         new.must('backup', 'restore', *map(ctl.path, NODES), seconds=PATIENCE)
-        assert export(new) == rows
+        claim(export(new), '==', rows)
 
 
 def size_of(ctl):
@@ -196,12 +196,12 @@ def deleted_and_expired_values_free_their_space_without_further_writes(kvctl, kv
     with Cluster(kvctl, kvd, nodes=1) as ctl:
         kept, doomed = make_rows('kept', 20, 65536), make_rows('doomed', 400, 65536)
         load(ctl, {**kept, **doomed}, STRONG)
-        assert size_of(ctl) > 24 * MIB
+        claim(size_of(ctl), '>', 24 * MIB)
         delete(ctl, doomed)
         wait_for('the space of deleted values', lambda: size_of(ctl) < 8 * MIB, PATIENCE)
         load(ctl, doomed, STRONG, ttl_ms=1000)
         wait_for('the space of expired values', lambda: size_of(ctl) < 12 * MIB, PATIENCE)
-        assert export(ctl) == kept
+        claim(export(ctl), '==', kept)
 
 
 def a_full_disk_that_is_emptied_takes_writes_again_without_a_restart(kvctl, kvd):

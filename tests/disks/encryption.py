@@ -14,6 +14,7 @@ import signal
 import subprocess
 import sys
 
+from helpers.claims import claim
 from helpers.cluster import Cluster, Skipped, contains, equal, run_tests, wait_for
 from helpers.encryption import (KEY_VARIABLE, PATIENCE, ROWS, data, encrypted_cluster, files_of, make_key, rows_of,
                                 run_kvd, showing, succeeds, use_key)
@@ -105,7 +106,7 @@ def a_missing_or_wrong_key_is_refused_and_changes_no_file(kvctl, kvd):
             is_refused(on_node(ctl), reason)
             equal(on_node(ctl, '--decrypt').returncode, REFUSED)
         contains(on_node(ctl, '--check-config').stderr, 'chmod 600')
-        assert files_of(data(ctl)) == before
+        claim(files_of(data(ctl)), '==', before)
 
         os.rename(data(ctl, 'n1', 'store', 'KEYRING'), ctl.path('KEYRING'))
         for key, words in [('', ()), (ctl.path('key'), ()), (ctl.path('key'), ('--encrypt',))]:

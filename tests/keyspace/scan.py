@@ -197,7 +197,9 @@ def expired_and_deleted_keys_cost_few_pages(c):
         before = metric(c, *pages)
         for prefix, way in zip(prefixes, ways):
             out = way(bucket, prefix.decode())
-            equal((prefix, out == b'1\n' or prefix + b'm' in out, b'/a' in out), (prefix, True, False))
+            if out != b'1\n':
+                claim(prefix + b'm', 'in', out)
+            claim(b'/a', 'not in', out)
         equal(max(metric(c, *pages) - before, run), run)
 
 

@@ -11,6 +11,7 @@ import signal
 import subprocess
 import sys
 
+from helpers.claims import claim
 from helpers.cluster import Cluster, Skipped, contains, equal, pause, run_tests, wait_for
 from helpers.disks import MIB, export, load, make_rows, own_mounts, store_files
 from helpers.membership import PATIENCE, commit, states
@@ -161,7 +162,7 @@ def a_drain_that_does_not_fit_needs_force_and_leaves_room_for_writes(kvctl, kvd)
             ctl.must('config', 'set', 'limits.disk_reserve', '0B', '--timeout', '30s')
             drain.communicate(timeout=PATIENCE)
             equal(drain.returncode, 0)
-        assert wait_for('an export', lambda: export(ctl)) == {**rows, **more}
+        claim(wait_for('an export', lambda: export(ctl)), '==', {**rows, **more})
 
 
 def a_new_node_frees_space_on_the_others(kvctl, kvd):
@@ -170,10 +171,10 @@ def a_new_node_frees_space_on_the_others(kvctl, kvd):
     with Cluster(kvctl, kvd) as ctl:
         rows = make_rows('row', 1024, 16384)  # 16 MiB, of which each node keeps three quarters
         load(ctl, rows)
-        assert wait_for('the size', lambda: size('n1', 'n2', 'n3')) > 48 * MIB
+        claim(wait_for('the size', lambda: size('n1', 'n2', 'n3')), '>', 48 * MIB)
         ctl.must('dev', 'add', '--dir', ctl.dir, seconds=PATIENCE)
         wait_for('the space of the moved partitions', lambda: size('n1', 'n2', 'n3') < 40 * MIB, PATIENCE)
-        assert export(ctl) == rows
+        claim(export(ctl), '==', rows)
 
 
 TESTS = [

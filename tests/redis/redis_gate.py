@@ -62,7 +62,7 @@ def the_rate_limit_of_a_bucket_holds_on_every_path(c):
             equal(r('SELECT', 0 if name == 'selected' else name), '+OK')
             began = time.monotonic()
             done = str([send(r) for _ in range(100)]).count("':")
-            equal((name, done, 0 < done <= rate * (time.monotonic() - began + 3)), (name, done, True))
+            claim((name, 0), '<', (name, done), '<=', (name, rate * (time.monotonic() - began + 3)))
 
 
 def a_denied_command_fails_alone(c):

@@ -162,7 +162,8 @@ def a_block_over_the_rate_limit_changes_nothing(c):
     with connect(c) as r:
         wait_for('the bucket', lambda: r('SELECT', 'slow') == '+OK')
         done = [one for one in outcomes(r, [push('q')] * 200) if one != '-TRYAGAIN']
-        equal((0 < len(done) < 200, done), (True, [pushed(i + 1) for i in range(len(done))]))
+        claim(0, '<', len(done), '<', 200)
+        equal(done, [pushed(i + 1) for i in range(len(done))])
         wait_for('the length', lambda: r('LLEN', 'q') == f':{len(done)}')
 
 
