@@ -19,24 +19,24 @@
 #define FEATURE_WATCH        3 /* watching and waiting */
 #define FEATURE_WIDE_MOVES   3 /* a node takes over up to MOVES_WIDE_MAX partitions at a time */
 
-#define FEATURE_ARCHIVE     4 /* archives, standbys and the role backup */
-#define FEATURE_BLIND_CUT   4 /* replicas remember the ancestors that a blind write cuts off */
-#define FEATURE_CHANNELS    4 /* the messages of publish and subscribe */
-#define FEATURE_DATABASES   4 /* a database of the Redis port gets a name when it needs transactions */
-#define FEATURE_FIRST_ADMIN 4 /* a first map may enable users */
-#define FEATURE_LEAF_SPANS  4 /* an exchange lists a span of leaves in one request */
-#define FEATURE_REHASH      4 /* CATALOG_USER_REHASH, and password hashes with several passes */
-#define FEATURE_ROTATE      4 /* CATALOG_USER_ROTATE */
-#define FEATURE_SAVED_IDS   4 /* every node takes each try of a REQUEST_SAVED write for a retry */
-#define FEATURE_SCRIPTS     4 /* nodes share their scripts */
-#define FEATURE_SPARE       4 /* the catalog may have a spare bucket */
-#define FEATURE_SPLICE      4 /* a transaction moves a value only to replicas that lack it */
-#define FEATURE_TENURE      4 /* a new node may get the index of a removed one */
-#define FEATURE_TTL_NEVER   4 /* the longest TTL means that the key never expires (KV_TTL_NEVER) */
-#define FEATURE_TXN_LINKS   4 /* transactions commit in groups and in parts, and may be large */
-#define FEATURE_TYPES       4 /* a value may be a collection */
-#define FEATURE_WATCH_LATE  4 /* cursors of format 2, which a client may take to any node */
-#define FEATURE_WITNESS     4 /* nodes store and exchange progress marks */
+#define FEATURE_ARCHIVE        4 /* archives, standbys and the role backup */
+#define FEATURE_BLIND_CUT      4 /* replicas remember the ancestors that a blind write cuts off */
+#define FEATURE_CHANNELS       4 /* the messages of publish and subscribe */
+#define FEATURE_DATABASES      4 /* a database of the Redis port gets a name when it needs transactions */
+#define FEATURE_FIRST_ADMIN    4 /* a first map may enable users */
+#define FEATURE_LEAF_SPANS     4 /* an exchange lists a span of leaves in one request */
+#define FEATURE_REHASH         4 /* CATALOG_USER_REHASH, and password hashes with several passes */
+#define FEATURE_ROTATE         4 /* CATALOG_USER_ROTATE */
+#define FEATURE_SAVED_IDS      4 /* every node takes each try of a REQUEST_SAVED write for a retry */
+#define FEATURE_SCRIPTS        4 /* nodes share their scripts */
+#define FEATURE_SPARE          4 /* the catalog may have a spare bucket */
+#define FEATURE_SPLICE         4 /* a transaction moves a value only to replicas that lack it */
+#define FEATURE_TENURE         4 /* a new node may get the index of a removed one */
+#define FEATURE_TTL_NEVER      4 /* the longest TTL means that the key never expires (KV_TTL_NEVER) */
+#define FEATURE_TXN_LINKS      4 /* transactions commit in groups and in parts, and may be large */
+#define FEATURE_TYPES          4 /* a value may be a collection */
+#define FEATURE_WATCH_LATE     4 /* cursors of format 2, which a client may take to any node */
+#define FEATURE_PROGRESS_MARKS 4 /* nodes store and exchange progress marks */
 
 #define FEATURE_DELETION_LISTS 5 /* every node stores and hides deletion lists, and raises its floors for them */
 #define FEATURE_NODE_REPORT    5 /* a node reports its status to another */

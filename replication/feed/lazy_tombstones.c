@@ -9,12 +9,12 @@
 #include "replication/tree/tree.h"
 
 /** The times of a partition's rows that have yet to be read, both included. There are none if the first is DUE_NEVER. */
-struct lapsed_span {
+struct expired_span {
 	uint64_t first_ms, last_ms;
 };
 
 /** A key of the page. It is the owner of its read. */
-struct lapsed_key {
+struct expired_key {
 	struct ilink link;
 	struct lazy_tombstones *lapsed;
 	uint64_t ms;
@@ -23,17 +23,17 @@ struct lapsed_key {
 };
 
 struct lazy_tombstones {
-	struct lapsed_span *spans; /* for each partition */
-	uint32_t next;             /* partition that the pass looks at next */
-	usec_t pass_us;            /* when the pass began */
+	struct expired_span *spans; /* for each partition */
+	uint32_t next;              /* partition that the pass looks at next */
+	usec_t pass_us;             /* when the pass began */
 
 	/* The partition whose rows are being read. */
 	uint16_t partition;
-	struct lapsed_span taken;
+	struct expired_span taken;
 	struct buf after; /* the name of the last row */
 	bool has_more, is_scanning;
 
-	struct ilist waiting, reading; /* of struct lapsed_key */
+	struct ilist waiting, reading; /* of struct expired_key */
 	uint32_t reads;
 };
 
@@ -57,7 +57,7 @@ struct lazy_tombstones *lazy_tombstones_new(const struct node_core *core)
 static void free_keys(struct ilist *keys)
 {
 	for (struct ilink *link; (link = ilist_pop_front(keys));)
-		free(container_of(link, struct lapsed_key, link));
+		free(container_of(link, struct expired_key, link));
 }
 
 void lazy_tombstones_free(struct lazy_tombstones *l)
@@ -77,7 +77,7 @@ void lazy_tombstones_note(struct lazy_tombstones *l, uint16_t partition, uint64_
 	if (ms == DUE_NEVER)
 		return;
 
-	struct lapsed_span *span = &l->spans[partition];
+	struct expired_span *span = &l->spans[partition];
 	span->first_ms = MIN(span->first_ms, ms);
 	span->last_ms = MAX(span->last_ms, ms);
 }
@@ -98,7 +98,7 @@ static bool is_my_turn(const struct node_core *core, uint16_t partition)
 
 /* ---- the keys ---- */
 
-static void end_read(struct lapsed_key *k, bool complete)
+static void end_read(struct expired_key *k, bool complete)
 {
 	KV_ASSERT(k->lapsed->reads > 0);
 	k->lapsed->reads--;
@@ -109,7 +109,7 @@ static void end_read(struct lapsed_key *k, bool complete)
 	free(k);
 }
 
-static void on_lapsed_read(struct node_core *core, const struct op *op, bool complete)
+static void on_expired_read(struct node_core *core, const struct op *op, bool complete)
 {
 	end_read(op->task.owner, complete);
 }
@@ -133,9 +133,10 @@ static bool needs_tombstone(struct node_core *core, const struct disk_key *key)
 
 static void start_reads(struct node_core *core, struct lazy_tombstones *l)
 {
-	for (uint32_t i = 0; i < LAPSED_READS_MAX && l->reads < LAPSED_WINDOW && !ilist_is_empty(&l->waiting);
+	for (uint32_t i = 0;
+	     i < LAZY_TOMBSTONE_READS_MAX && l->reads < LAZY_TOMBSTONE_WINDOW && !ilist_is_empty(&l->waiting);
 	     i++) {
-		struct lapsed_key *k = container_of(ilist_pop_front(&l->waiting), struct lapsed_key, link);
+		struct expired_key *k = container_of(ilist_pop_front(&l->waiting), struct expired_key, link);
 		if (!needs_tombstone(core, &k->key)) {
 			free(k);
 			continue;
@@ -143,7 +144,7 @@ static void start_reads(struct node_core *core, struct lazy_tombstones *l)
 
 		ilist_push_back(&l->reading, &k->link);
 		l->reads++;
-		if (!op_expire(core, k->key.bucket, k->key.key, on_lapsed_read, k))
+		if (!op_expire(core, k->key.bucket, k->key.key, on_expired_read, k))
 			end_read(k, /* complete= */ false);
 	}
 }
@@ -159,8 +160,8 @@ static void take_row(const struct node_core *core, struct lazy_tombstones *l, co
 	if (row->value.size == 0 || !due_parse(core, &row->key, &at, &key))
 		return;
 
-	struct lapsed_key *k = xmalloc(sizeof *k + key.key.size);
-	*k = (struct lapsed_key){.lapsed = l, .ms = at.ms, .key = key};
+	struct expired_key *k = xmalloc(sizeof *k + key.key.size);
+	*k = (struct expired_key){.lapsed = l, .ms = at.ms, .key = key};
 	k->key.key.data = memcpy(k->bytes, key.key.data, key.key.size);
 	ilist_push_back(&l->waiting, &k->link);
 }
@@ -182,9 +183,9 @@ static void on_rows(struct node_core *core, void *owner, const struct disk_row *
 
 static void read_rows(struct node_core *core, struct lazy_tombstones *l)
 {
-	struct disk_scan scan =
-		due_scan(core, l->partition, (struct due_time){DUE_PURGE, l->taken.first_ms},
-			 (struct due_time){DUE_PURGE, l->taken.last_ms + 1}, buf_slice(&l->after), LAPSED_ROWS);
+	struct disk_scan scan = due_scan(core, l->partition, (struct due_time){DUE_PURGE, l->taken.first_ms},
+					 (struct due_time){DUE_PURGE, l->taken.last_ms + 1}, buf_slice(&l->after),
+					 LAZY_TOMBSTONE_ROWS);
 	scan.chore = CHORE_SWEEP;
 	l->is_scanning = true;
 	core_scan(core, &scan, on_rows, l);
@@ -195,11 +196,11 @@ static void read_rows(struct node_core *core, struct lazy_tombstones *l)
 /** Takes those times out of the partition's span that are old enough. False if they need no reading. */
 static bool take_span(struct node_core *core, struct lazy_tombstones *l, uint16_t partition)
 {
-	struct lapsed_span *span = &l->spans[partition];
+	struct expired_span *span = &l->spans[partition];
 	if (span->first_ms == DUE_NEVER || !is_my_turn(core, partition))
 		return false;
 
-	uint64_t until_ms = hlc_ms(core_ago(core, LAPSED_AGE_MS));
+	uint64_t until_ms = hlc_ms(core_ago(core, LAZY_TOMBSTONE_AGE_MS));
 	if (span->first_ms > until_ms || !tree_is_ready(core, partition))
 		return false;
 
@@ -222,13 +223,13 @@ static void give_span_back(struct lazy_tombstones *l)
 static void find_partition(struct node_core *core, struct lazy_tombstones *l)
 {
 	if (l->next >= core->due->count) {
-		if (core->now.mono_us < l->pass_us + LAPSED_PASS_US)
+		if (core->now.mono_us < l->pass_us + LAZY_TOMBSTONE_PASS_US)
 			return;
 		l->pass_us = core->now.mono_us;
 		l->next = core->config.shard;
 	}
 
-	for (uint32_t i = 0; i < LAPSED_LOOKS_MAX && l->next < core->due->count && !l->has_more; i++) {
+	for (uint32_t i = 0; i < LAZY_TOMBSTONE_LOOKS_MAX && l->next < core->due->count && !l->has_more; i++) {
 		l->has_more = take_span(core, l, (uint16_t)l->next);
 		l->next += core->config.shard_count;
 	}

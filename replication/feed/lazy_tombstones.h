@@ -5,8 +5,8 @@
  * The problem: such a value counts as a key and stays in the key index. A strong scan must write its tombstone before it may leave it out, so
  * the expired keys of a rate limiter would stall it. But a tombstone costs a ballot and frees no space, and many of these keys are soon written again.
  *
- * So this is a trickle. A partition's first replica follows its PURGE rows (index/due.h) at a distance of LAPSED_AGE_MS, and reads the keys
- * of the postponed ones by a ballot (op_expire), LAPSED_READS_MAX in a tick. It pauses while clients keep the core busy or a replica is down. What it has not
+ * So this is a trickle. A partition's first replica follows its PURGE rows (index/due.h) at a distance of LAZY_TOMBSTONE_AGE_MS, and reads the keys
+ * of the postponed ones by a ballot (op_expire), LAZY_TOMBSTONE_READS_MAX in a tick. It pauses while clients keep the core busy or a replica is down. What it has not
  * reached after half of deletes.keep is left to the purge, which a tombstone would put off. A read that fails is repeated in a later pass.
  * The core owns all memory.
  */
@@ -15,12 +15,12 @@
 
 #include "replication/core/core.h"
 
-#define LAPSED_AGE_MS    5000u              /* since a value has expired */
-#define LAPSED_READS_MAX 4u                 /* that start in one tick */
-#define LAPSED_WINDOW    16u                /* reads in flight */
-#define LAPSED_ROWS      256u               /* of one page */
-#define LAPSED_LOOKS_MAX 64u                /* partitions that are looked at in one tick */
-#define LAPSED_PASS_US   (1 * USEC_PER_SEC) /* between two passes over them */
+#define LAZY_TOMBSTONE_AGE_MS    5000u              /* since a value has expired */
+#define LAZY_TOMBSTONE_READS_MAX 4u                 /* that start in one tick */
+#define LAZY_TOMBSTONE_WINDOW    16u                /* reads in flight */
+#define LAZY_TOMBSTONE_ROWS      256u               /* of one page */
+#define LAZY_TOMBSTONE_LOOKS_MAX 64u                /* partitions that are looked at in one tick */
+#define LAZY_TOMBSTONE_PASS_US   (1 * USEC_PER_SEC) /* between two passes over them */
 
 struct lazy_tombstones;
 

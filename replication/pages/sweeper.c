@@ -202,7 +202,7 @@ static bool has_value(struct node_core *core, const struct disk_row *row)
 	struct record rec;
 	if (row->value.size == 0 || record_peek(row->value, &rec) != KV_OK)
 		return false;
-	if (rec.tombstone && rec.ver.hlc <= core_ago(core, INDEX_TIDY_AGE_MS))
+	if (rec.tombstone && rec.ver.hlc <= core_ago(core, INDEX_CLEANUP_AGE_MS))
 		index_cleanup_report(core, &row->key);
 	return !record_is_deleted(&rec);
 }

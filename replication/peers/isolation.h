@@ -10,8 +10,8 @@
  * partitions. So the three survivors of five nodes are not, although some keys fail: they fail everywhere. The failure detector
  * says who is reached. The verdict is a hint for routing, and no guarantee depends on it.
  */
-#ifndef KV_REPLICATION_OBSTACLE_H
-#define KV_REPLICATION_OBSTACLE_H
+#ifndef KV_REPLICATION_PEERS_ISOLATION_H
+#define KV_REPLICATION_PEERS_ISOLATION_H
 
 #include "proto/msg.h"
 

@@ -10,8 +10,8 @@
  * after that many shows it. This needs nothing of the peer but its ordinary heartbeats. A core is welcomed when that holds for a
  * majority of the members, and a probe has shown of each other member that nobody hears it. It then stays so.
  */
-#ifndef KV_REPLICATION_WELCOME_H
-#define KV_REPLICATION_WELCOME_H
+#ifndef KV_REPLICATION_PEERS_REJOIN_H
+#define KV_REPLICATION_PEERS_REJOIN_H
 
 #include "proto/msg.h"
 #include "replication/peers/peers_limits.h"

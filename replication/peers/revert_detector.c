@@ -16,7 +16,7 @@ static bool is_peer(const struct node_core *core, node_id node)
 
 static bool is_enabled(const struct node_core *core)
 {
-	return core->map && core->self != NODE_NONE && core->map->desc.feature_level >= FEATURE_WITNESS;
+	return core->map && core->self != NODE_NONE && core->map->desc.feature_level >= FEATURE_PROGRESS_MARKS;
 }
 
 static bool is_from_member(const struct node_core *core, const struct msg_hello *hello)
@@ -105,7 +105,7 @@ static enum revert_verdict convict(const struct node_core *core, node_id node, s
 	error_set(
 		err, KV_IDENTITY,
 		"the data directory was reverted or is a copy, and may lack acknowledged writes; " ADVICE_KEEP_FILES);
-	return node == core->self ? WITNESS_SELF_REVERTED : WITNESS_SENDER_REVERTED;
+	return node == core->self ? REVERT_OF_SELF : REVERT_OF_SENDER;
 }
 
 static bool is_accused_by_majority(const struct revert_detector *w, const struct node_core *core)
@@ -176,7 +176,7 @@ bool revert_detector_init(struct revert_detector *w, struct slice row, uint64_t 
 	struct reader r = reader_of(row);
 	uint8_t format = reader_u8(&r);
 	uint16_t run_count = reader_le16(&r);
-	if (format != ROW_FORMAT || run_count > WITNESS_RUNS_MAX)
+	if (format != ROW_FORMAT || run_count > REVERT_DETECTOR_RUNS_MAX)
 		return false;
 	while (w->run_count < run_count)
 		w->runs[w->run_count++] = read_mark(&r, 0);
@@ -196,7 +196,7 @@ static void watch_clock(struct revert_detector *w, struct moment now)
 {
 	usec_t before_us = w->ticked.wall_us;
 	usec_t moved_us = MAX(now.wall_us, before_us) - MIN(now.wall_us, before_us);
-	if (w->next_run == 0 && COVER_IF(moved_us > WITNESS_GAP_US, witness_gap))
+	if (w->next_run == 0 && COVER_IF(moved_us > REVERT_DETECTOR_GAP_US, witness_gap))
 		w->next_run = hash_u64(w->nonce ^ hash_u64(now.wall_us ^ hash_u64(own_count(w)))) | 1;
 	w->ticked = now;
 }
@@ -208,7 +208,7 @@ static void advance(struct revert_detector *w, const struct node_core *core)
 		return;
 	}
 	struct progress_mark run = own_mark(w, core);
-	if (w->run_count == WITNESS_RUNS_MAX)
+	if (w->run_count == REVERT_DETECTOR_RUNS_MAX)
 		memmove(w->runs, w->runs + 1, --w->run_count * sizeof w->runs[0]);
 	w->runs[w->run_count++] = run;
 	w->next_run = 0;
@@ -218,11 +218,11 @@ static void advance(struct revert_detector *w, const struct node_core *core)
 static usec_t pause_us(const struct revert_detector *w, const struct node_core *core)
 {
 	if (!w->stored && !w->hurried)
-		return WITNESS_IDLE_US;
+		return REVERT_DETECTOR_IDLE_US;
 	uint32_t peers = 0;
 	for (node_id i = 0; i < core->map->desc.node_count; i++)
 		peers += is_peer(core, i);
-	return MIN(MAX(peers * WITNESS_PER_PEER_US, WITNESS_BUSY_US), WITNESS_IDLE_US);
+	return MIN(MAX(peers * REVERT_DETECTOR_PER_PEER_US, REVERT_DETECTOR_BUSY_US), REVERT_DETECTOR_IDLE_US);
 }
 
 bool revert_detector_tick(struct revert_detector *w, const struct node_core *core, struct moment now, bool stored,
@@ -301,7 +301,7 @@ enum revert_verdict revert_detector_judge(struct revert_detector *w, const struc
 					  const struct msg_hello *hello, bool reply, struct error *err)
 {
 	if (!core->map || !uuid_equal(&hello->cluster, &core->map->desc.cluster))
-		return WITNESS_FINE;
+		return REVERT_NONE;
 	struct progress_marks marks = is_from_member(core, hello) ? hello->marks : (struct progress_marks){0};
 	bool accuses = COVER_IF(revert_detector_disputes(w, core, hello, err), witness_self_reverted);
 	bool refuses = reply && hello->status != KV_OK;
@@ -312,20 +312,20 @@ enum revert_verdict revert_detector_judge(struct revert_detector *w, const struc
 			return convict(core, core->self, err);
 	}
 	if (accuses || refuses)
-		return accuses ? WITNESS_DISPUTED : WITNESS_FINE;
+		return accuses ? REVERT_DISPUTED : REVERT_NONE;
 	/* The sender's own mark may not be durable, so it is not kept. */
 	if (is_enabled(core) && marks.count > 0 &&
 	    COVER_IF(proves_rollback_of(w, hello->index, marks), witness_sender_reverted))
 		return convict(core, hello->index, err);
 	w->has_met = w->hurried = true; /* the peer may lack marks that this node has */
-	return WITNESS_FINE;
+	return REVERT_NONE;
 }
 
 enum revert_verdict revert_detector_hear(struct revert_detector *w, const struct node_core *core, node_id from,
 					 const struct msg_progress *m, struct error *err)
 {
 	if (!is_enabled(core) || !is_peer(core, from))
-		return WITNESS_FINE;
+		return REVERT_NONE;
 	if (proves_own_rollback(w, core, m->marks))
 		return convict(core, core->self, err);
 	for (uint32_t i = 0; i < m->marks.count; i++) {
@@ -340,5 +340,5 @@ enum revert_verdict revert_detector_hear(struct revert_detector *w, const struct
 	}
 	w->has_met = true;
 	w->hurried |= m->stored;
-	return WITNESS_FINE;
+	return REVERT_NONE;
 }

@@ -6,7 +6,7 @@
  * For example, n1 announces the counter 90, and is then reverted to a snapshot from when it was 70. It starts a new run at 71.
  * When it connects, n2 shows it the 90 of the old run, and n1 stops.
  *
- * A node keeps a counter on its disk and raises it soon after it stores records, and every WITNESS_IDLE_US otherwise. It announces
+ * A node keeps a counter on its disk and raises it soon after it stores records, and every REVERT_DETECTOR_IDLE_US otherwise. It announces
  * each value once it is durable. A crash therefore never takes an announced value back.
  *
  * A reverted node would reach the lost values again. So the counter is divided into *runs*: a run begins with each start and with
@@ -43,7 +43,7 @@ struct witnessed {
 
 /** All members are private. */
 struct revert_detector {
-	struct progress_mark runs[WITNESS_RUNS_MAX]; /* this node's, oldest first; `node` is not set */
+	struct progress_mark runs[REVERT_DETECTOR_RUNS_MAX]; /* this node's, oldest first; `node` is not set */
 	uint32_t run_count;
 	uint64_t next_run; /* ID of the run that the next write begins; 0: the last run goes on */
 	uint64_t nonce;
@@ -59,17 +59,17 @@ struct revert_detector {
 };
 
 enum revert_verdict {
-	WITNESS_FINE,
-	WITNESS_SELF_REVERTED,   /* this node must stop, and never start again */
-	WITNESS_SENDER_REVERTED, /* its HELLO must be refused with KV_IDENTITY */
-	WITNESS_DISPUTED, /* the connection must be refused, with KV_NOT_READY and this node's marks of the sender */
+	REVERT_NONE,
+	REVERT_OF_SELF,   /* this node must stop, and never start again */
+	REVERT_OF_SENDER, /* its HELLO must be refused with KV_IDENTITY */
+	REVERT_DISPUTED, /* the connection must be refused, with KV_NOT_READY and this node's marks of the sender */
 };
 
 /** ROW is what was written last, or empty. NONCE is random at each start. False: the row is damaged. */
 MUST_USE bool revert_detector_init(struct revert_detector *w, struct slice row, uint64_t nonce);
 
 /**
- * Call every WITNESS_TICK_US. STORED: records became durable since the last call. If it returns true, write RET_ROW (appended to)
+ * Call every REVERT_DETECTOR_TICK_US. STORED: records became durable since the last call. If it returns true, write RET_ROW (appended to)
  * behind all earlier writes of the node, and call revert_detector_written when it is durable.
  */
 MUST_USE bool revert_detector_tick(struct revert_detector *w, const struct node_core *core, struct moment now,
@@ -94,7 +94,7 @@ bool revert_detector_disputes(const struct revert_detector *w, const struct node
 MUST_USE enum revert_verdict revert_detector_judge(struct revert_detector *w, const struct node_core *core,
 						   const struct msg_hello *hello, bool reply, struct error *err);
 
-/** Takes a PROGRESS message of node FROM. WITNESS_FINE or WITNESS_SELF_REVERTED: a reverted sender is notified instead. */
+/** Takes a PROGRESS message of node FROM. REVERT_NONE or REVERT_OF_SELF: a reverted sender is notified instead. */
 MUST_USE enum revert_verdict revert_detector_hear(struct revert_detector *w, const struct node_core *core,
 						  node_id from, const struct msg_progress *m, struct error *err);
 

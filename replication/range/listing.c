@@ -132,7 +132,7 @@ void listing_asked(struct node_core *core, node_id from, const struct msg *m)
  */
 static bool is_litter(const struct node_core *core, const struct listing *l, const struct record *rec)
 {
-	hlc_t ago = core_ago(core, INDEX_TIDY_AGE_MS);
+	hlc_t ago = core_ago(core, INDEX_CLEANUP_AGE_MS);
 	if (rec->tombstone)
 		return rec->ver.hlc <= ago;
 	return version_is_none(rec->ver) || (!l->strong && record_expired(rec, ago));

@@ -5,7 +5,7 @@
 
 #include "base/types.h"
 
-#define INDEX_TIDY_AGE_MS            1000u /* a scan has the row of a key removed that was deleted so long ago */
+#define INDEX_CLEANUP_AGE_MS         1000u /* a scan has the row of a key removed that was deleted so long ago */
 #define INDEX_CLEANUP_QUEUE_SIZE_MAX (8u << 20) /* bytes of such keys that wait in one core */
 #define INDEX_CLEANUP_READS_MAX      32u        /* and how many of them it reads at a time */
 #define RANGES_MAX                   256u       /* pages of ordered scans that a core coordinates at a time */

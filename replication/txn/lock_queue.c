@@ -30,7 +30,7 @@ struct lock_queue {
 	bool ending;  /* the call is under way; otherwise it is the timer, or the probe is */
 	struct core_call probe;
 	struct core_timer check; /* of a holder on another node, while somebody waits */
-	struct inquirer inquirer;
+	struct lookup_waiter lookup_waiter;
 	struct txn_call call;
 	struct lock_queue_waiter *waiters; /* oldest first */
 	uint32_t count, capacity;
@@ -64,7 +64,7 @@ static void lock_queue_free(struct node_core *core, struct lock_queue *queue)
 	txn_call_cancel(core, &queue->call);
 	call_cancel(core, &queue->probe);
 	timer_cancel(core, &queue->check);
-	record_lookup_cancel(&queue->inquirer);
+	record_lookup_cancel(&queue->lookup_waiter);
 	hmap_remove(&core->txns->lock_queues, &queue->node);
 	blob_unref(queue->key);
 	free(queue->waiters);
@@ -85,7 +85,7 @@ static void restart(struct node_core *core, struct lock_queue *queue)
 	queue->since_us = core->now.mono_us;
 	queue->wounded = queue->ending = false;
 	call_cancel(core, &queue->probe);
-	record_lookup_cancel(&queue->inquirer);
+	record_lookup_cancel(&queue->lookup_waiter);
 	arm(core, queue);
 }
 
@@ -109,9 +109,9 @@ static struct txn_call *idle_call(struct node_core *core, struct lock_queue *que
 	return &queue->call;
 }
 
-static void on_aborted(struct node_core *core, struct inquirer *inquirer, const struct txn_record *record)
+static void on_aborted(struct node_core *core, struct lookup_waiter *lookup_waiter, const struct txn_record *record)
 {
-	struct lock_queue *queue = container_of(inquirer, struct lock_queue, inquirer);
+	struct lock_queue *queue = container_of(lookup_waiter, struct lock_queue, lookup_waiter);
 	if (!record) {
 		restart(core, queue);
 		return;
@@ -145,7 +145,7 @@ static void end_lock(struct node_core *core, struct lock_queue *queue)
 	if (txn_record_is(queue->bucket, blob_slice(queue->key)))
 		txn_call_record(core, call, &open, release_deadline_us(core), on_record_read);
 	else
-		record_lookup_start(core, &queue->inquirer, &queue->holder, /* aborts= */ true, on_aborted);
+		record_lookup_start(core, &queue->lookup_waiter, &queue->holder, /* aborts= */ true, on_aborted);
 }
 
 /** A waiter whose deadline has passed wounds nobody. */

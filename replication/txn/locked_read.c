@@ -7,13 +7,13 @@
 
 struct txn_look {
 	struct ilink link;
-	struct inquirer inquirer;
+	struct lookup_waiter lookup_waiter;
 	uint64_t op_id;
 };
 
 static void look_free(struct txn_look *look)
 {
-	record_lookup_cancel(&look->inquirer);
+	record_lookup_cancel(&look->lookup_waiter);
 	ilist_remove(&look->link);
 	free(look);
 }
@@ -66,9 +66,9 @@ static void answer(struct node_core *core, struct op *op, const struct txn_recor
 	op_free(core, op);
 }
 
-static void on_record(struct node_core *core, struct inquirer *inquirer, const struct txn_record *record)
+static void on_record(struct node_core *core, struct lookup_waiter *lookup_waiter, const struct txn_record *record)
 {
-	struct txn_look *look = container_of(inquirer, struct txn_look, inquirer);
+	struct txn_look *look = container_of(lookup_waiter, struct txn_look, lookup_waiter);
 	struct op *op = op_find(core, look->op_id);
 	look_free(look);
 	if (!op)
@@ -101,5 +101,5 @@ void locked_read_start(struct node_core *core, struct op *op)
 	look->op_id = op->id;
 	ilist_push_back(&core->txns->looks, &look->link);
 	const struct intent intent = intent_decode(op->best.rec.value);
-	record_lookup_start(core, &look->inquirer, &intent.holder, /* aborts= */ false, on_record);
+	record_lookup_start(core, &look->lookup_waiter, &intent.holder, /* aborts= */ false, on_record);
 }

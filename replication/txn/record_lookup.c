@@ -8,7 +8,7 @@ struct txn_inquiry {
 	struct hmap_node node;
 	struct txn_name holder;
 	bool aborts;
-	struct ilist served, waiting; /* of struct inquirer: by the running fetch, and by the next */
+	struct ilist served, waiting; /* of struct lookup_waiter: by the running fetch, and by the next */
 	bool fetching;
 	struct txn_call call;   /* the fetch; otherwise a timer */
 	struct blob *child;     /* the holder's record, while its parent is read */
@@ -44,12 +44,12 @@ static txn_call_fn on_due;
 static void serve(struct node_core *core, struct txn_inquiry *q, const struct txn_record *record)
 {
 	for (struct ilink *link; (link = ilist_pop_front(&q->served));) {
-		struct inquirer *inquirer = container_of(link, struct inquirer, link);
-		inquirer->done(core, inquirer, record);
+		struct lookup_waiter *lookup_waiter = container_of(link, struct lookup_waiter, link);
+		lookup_waiter->done(core, lookup_waiter, record);
 	}
 	q->fetching = false;
 	bool rests = q->committed && ilist_is_empty(&q->waiting);
-	txn_call_sleep(core, &q->call, core->now.mono_us + (rests ? TXN_INQUIRY_KEEP_US : 0), on_due);
+	txn_call_sleep(core, &q->call, core->now.mono_us + (rests ? TXN_LOOKUP_KEEP_US : 0), on_due);
 }
 
 static void keep(struct node_core *core, struct txn_inquiry *q, const struct txn_record *record)
@@ -77,7 +77,7 @@ static void on_fetched(struct node_core *core, struct txn_call *call, const stru
 		const struct txn_record child = txn_record_decode(blob_slice(q->child)), parent = record;
 		record = txn_record_follow(&child, &parent);
 	}
-	bool large = record.writes.size >= TXN_INQUIRY_KEEP_MIN || BUGGIFY(core, txn_inquiry_kept);
+	bool large = record.writes.size >= TXN_LOOKUP_KEEP_MIN || BUGGIFY(core, txn_inquiry_kept);
 	if (large && record.state == TXN_DECIDED && txn_record_names(&record, &q->holder))
 		keep(core, q, &record);
 	serve(core, q, txn_call_succeeded(result) ? &record : NULL);
@@ -121,13 +121,13 @@ static struct txn_inquiry *record_lookup_for(struct node_core *core, const struc
 	return q;
 }
 
-void record_lookup_start(struct node_core *core, struct inquirer *inquirer, const struct txn_name *holder,
+void record_lookup_start(struct node_core *core, struct lookup_waiter *lookup_waiter, const struct txn_name *holder,
 			 bool aborts, record_lookup_fn *done)
 {
 	struct txn_inquiry *q = record_lookup_for(core, holder, aborts);
-	record_lookup_cancel(inquirer);
-	inquirer->done = done;
-	ilist_push_back(&q->waiting, &inquirer->link);
+	record_lookup_cancel(lookup_waiter);
+	lookup_waiter->done = done;
+	ilist_push_back(&q->waiting, &lookup_waiter->link);
 	if (!q->fetching)
 		txn_call_sleep(core, &q->call, core->now.mono_us, on_due);
 }

@@ -30,8 +30,8 @@
 #define TXN_WINDOW_CALLS_MIN 8u            /* when the nodes are slow to respond */
 #define TXN_WINDOW_GROWTH    8u            /* prompt responses that add one request */
 #define TXN_WINDOW_SIZE      (2u << 20)    /* bytes of their commands; one may pass it */
-#define TXN_INQUIRY_KEEP_US  USEC_PER_SEC  /* a core keeps a committed record after it last needed it for a lock */
-#define TXN_INQUIRY_KEEP_MIN 1024u         /* if it has so many bytes of writes */
+#define TXN_LOOKUP_KEEP_US   USEC_PER_SEC  /* a core keeps a committed record after it last needed it for a lock */
+#define TXN_LOOKUP_KEEP_MIN  1024u         /* if it has so many bytes of writes */
 #define TXN_CONTENDED_KEYS   4096u         /* hashes of keys that a core remembers other nodes to have locked */
 #define TXN_CONTENDED_US     (10 * USEC_PER_SEC) /* for so long */
 #define TXN_ORPHAN_US        (2 * USEC_PER_SEC)  /* longer still, at least, if nothing waits */

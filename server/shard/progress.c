@@ -62,7 +62,7 @@ static void on_tick(void *data)
 	struct node_progress *p = data;
 	struct shard *s = p->shard;
 	struct moment now = {.mono_us = clock_mono_us(), .wall_us = clock_wall_us()};
-	loop_timer_set(&p->timer, now.mono_us + WITNESS_TICK_US);
+	loop_timer_set(&p->timer, now.mono_us + REVERT_DETECTOR_TICK_US);
 	uint64_t before = p->data_groups;
 	p->data_groups = atomic_load_explicit(&commit_stats(s->server->commit)->data_groups, memory_order_relaxed);
 	struct buf row = BUF_INIT;
@@ -123,11 +123,11 @@ enum kv_status progress_judge(struct shard *s, const struct msg_hello *hello, bo
 	enum revert_verdict verdict = revert_detector_judge(&p->witness, s->node.core, hello, reply, err);
 	pthread_mutex_unlock(&p->mutex);
 	if (hello->index < NODES_MAX && hello->status == KV_OK)
-		atomic_store(&p->reverted[hello->index], verdict == WITNESS_SENDER_REVERTED);
-	if (verdict == WITNESS_DISPUTED)
+		atomic_store(&p->reverted[hello->index], verdict == REVERT_OF_SENDER);
+	if (verdict == REVERT_DISPUTED)
 		return KV_NOT_READY;
-	if (verdict != WITNESS_SELF_REVERTED)
-		return verdict == WITNESS_FINE ? KV_OK : KV_IDENTITY;
+	if (verdict != REVERT_OF_SELF)
+		return verdict == REVERT_NONE ? KV_OK : KV_IDENTITY;
 	server_reject(s->server, hello->index, hello->name, slice_str(err->message));
 	return error_set(err, KV_CLOSED, "this node is stopping, because its data directory was reverted");
 }
@@ -139,7 +139,7 @@ void progress_hear(struct shard *s, node_id from, const struct msg_progress *m)
 	pthread_mutex_lock(&p->mutex);
 	enum revert_verdict verdict = revert_detector_hear(&p->witness, s->node.core, from, m, &err);
 	pthread_mutex_unlock(&p->mutex);
-	if (verdict == WITNESS_SELF_REVERTED)
+	if (verdict == REVERT_OF_SELF)
 		server_reject(s->server, from, node_core_name_of(s->node.core, from), slice_str(err.message));
 }
 

@@ -15,8 +15,8 @@
  * If none has the value, the response says `lost`. Its status is always certain. Only the notes have the version and value that
  * a refusal found; without them, the library reads the key (client/engine/recheck.h).
  */
-#ifndef KV_REPLICATION_RECALL_H
-#define KV_REPLICATION_RECALL_H
+#ifndef KV_REPLICATION_OP_PAXOS_RETRY_RESPONSE_H
+#define KV_REPLICATION_OP_PAXOS_RETRY_RESPONSE_H
 
 #include "replication/op/op.h"
 

@@ -145,9 +145,9 @@ void revert_node_wrote(struct sim_node *n)
 
 static bool passes(struct sim_node *n, struct sim_node *from, enum revert_verdict verdict, const struct error *err)
 {
-	if (verdict != WITNESS_FINE && verdict != WITNESS_DISPUTED)
-		sim_node_stop(verdict == WITNESS_SENDER_REVERTED ? from : n, KV_IDENTITY, slice_str(err->message));
-	return verdict == WITNESS_FINE;
+	if (verdict != REVERT_NONE && verdict != REVERT_DISPUTED)
+		sim_node_stop(verdict == REVERT_OF_SENDER ? from : n, KV_IDENTITY, slice_str(err->message));
+	return verdict == REVERT_NONE;
 }
 
 static bool passes_hello(struct sim_node *n, struct sim_node *from, struct msg_hello hello, bool reply)

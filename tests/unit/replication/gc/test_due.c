@@ -370,7 +370,7 @@ static void small_expired_values_get_tombstones_at_a_limited_rate(void **state)
 	enum {
 		COUNT = 600,
 		STEP_MS = 100,
-		STEP_KEYS_MAX = STEP_MS * USEC_PER_MSEC / TICK_US * REPLICAS * LAPSED_READS_MAX
+		STEP_KEYS_MAX = STEP_MS * USEC_PER_MSEC / TICK_US * REPLICAS * LAZY_TOMBSTONE_READS_MAX
 	};
 	struct cluster *c = cluster_with(FEATURE_DUE, HOUR_MS);
 	char keys[COUNT][16];
@@ -378,7 +378,7 @@ static void small_expired_values_get_tombstones_at_a_limited_rate(void **state)
 		snprintf(keys[i], sizeof keys[i], "rate:%u", i);
 		put(c, keys[i], "1", 100);
 	}
-	wait_ms(c, LAPSED_AGE_MS);
+	wait_ms(c, LAZY_TOMBSTONE_AGE_MS);
 	assert_int_equal(stats_of(c, 0).tombstone_count, 0);
 	put(c, keys[0], "again", HOUR_MS);
 
@@ -403,11 +403,11 @@ static void a_small_expired_value_gets_its_tombstone_after_a_restart_and_failed_
 
 	drop(c, ANY, ANY, OP_READ, FOR_BOTH);
 	drop(c, ANY, ANY, OP_PREPARE, FOR_BOTH);
-	wait_ms(c, (uint64_t)3 * LAPSED_AGE_MS);
+	wait_ms(c, (uint64_t)3 * LAZY_TOMBSTONE_AGE_MS);
 	assert_false(on_disk(c, 0, "rate").tombstone);
 
 	heal(c);
-	wait_ms(c, LAPSED_AGE_MS);
+	wait_ms(c, LAZY_TOMBSTONE_AGE_MS);
 	assert_true(on_disk(c, 0, "rate").tombstone);
 	cluster_free(c);
 }

@@ -43,14 +43,14 @@ static enum revert_verdict say_hello(node_id from, node_id to, enum greeting kin
 static node_id dial(node_id from, node_id to)
 {
 	enum revert_verdict verdict = say_hello(from, to, HELLO, NULL);
-	assert_int_not_equal(verdict, WITNESS_SELF_REVERTED);
-	if (verdict == WITNESS_SENDER_REVERTED)
+	assert_int_not_equal(verdict, REVERT_OF_SELF);
+	if (verdict == REVERT_OF_SENDER)
 		return from;
-	if (verdict == WITNESS_DISPUTED)
-		return say_hello(to, from, REFUSAL, NULL) == WITNESS_SELF_REVERTED ? from : APART;
+	if (verdict == REVERT_DISPUTED)
+		return say_hello(to, from, REFUSAL, NULL) == REVERT_OF_SELF ? from : APART;
 	verdict = say_hello(to, from, WELCOME, NULL);
-	assert_int_not_equal(verdict, WITNESS_SENDER_REVERTED);
-	return verdict == WITNESS_FINE ? NODE_NONE : from;
+	assert_int_not_equal(verdict, REVERT_OF_SENDER);
+	return verdict == REVERT_NONE ? NODE_NONE : from;
 }
 
 static void deliver(void *arg, node_id to, const struct msg *m)
@@ -81,7 +81,7 @@ static void written(node_id i) { revert_detector_written(&machines[i].witness, c
 static void advance(node_id i, uint32_t marks)
 {
 	for (uint32_t k = 0; k < marks; k++) {
-		assert_true(tick(i, WITNESS_IDLE_US, /* stored= */ false, /* lands= */ true));
+		assert_true(tick(i, REVERT_DETECTOR_IDLE_US, /* stored= */ false, /* lands= */ true));
 		written(i);
 	}
 }
@@ -102,7 +102,7 @@ static void begin_at(uint64_t level)
 
 static int begin(void **state)
 {
-	begin_at(FEATURE_WITNESS);
+	begin_at(FEATURE_PROGRESS_MARKS);
 	return 0;
 }
 
@@ -135,7 +135,7 @@ static void one_lost_mark_is_found_whoever_dials(void **state)
 	assert_int_equal(dial(A, X), APART);
 	assert_int_equal(dial(X, B), NODE_NONE);
 	struct error err;
-	assert_int_equal(say_hello(X, A, HELLO, &err), WITNESS_SENDER_REVERTED);
+	assert_int_equal(say_hello(X, A, HELLO, &err), REVERT_OF_SENDER);
 	assert_non_null(strstr(err.message, "keep its files"));
 }
 
@@ -144,7 +144,7 @@ static void marks_outlive_restarts_and_travel_second_hand(void **state)
 	revert_x(1);
 	advance(A, 1);
 	advance(B, 1);
-	assert_int_equal(machines[X].heard, WITNESS_SELF_REVERTED);
+	assert_int_equal(machines[X].heard, REVERT_OF_SELF);
 	restart(A);
 	restart(B);
 	assert_int_equal(dial(X, A), X);
@@ -233,8 +233,9 @@ static void crashes_pauses_and_forgotten_runs_are_no_rollback(void **state)
 {
 	advance(X, 2);
 	machines[A].alone = true; /* it keeps an old mark */
-	for (uint32_t i = 0; i < 2 * WITNESS_RUNS_MAX; i++) {
-		assert_true(tick(X, i % 3 ? WITNESS_IDLE_US : 2 * WITNESS_GAP_US, /* stored= */ false,
+	for (uint32_t i = 0; i < 2 * REVERT_DETECTOR_RUNS_MAX; i++) {
+		assert_true(tick(X, i % 3 ? REVERT_DETECTOR_IDLE_US : 2 * REVERT_DETECTOR_GAP_US,
+				 /* stored= */ false,
 				 /* lands= */ i % 2));
 		assert_int_equal(dial(X, B), NODE_NONE);
 		restart(X);
@@ -242,7 +243,7 @@ static void crashes_pauses_and_forgotten_runs_are_no_rollback(void **state)
 		assert_int_equal(dial(B, X), NODE_NONE);
 		advance(X, 1);
 		advance(B, 1);
-		assert_int_equal(machines[X].heard, WITNESS_FINE);
+		assert_int_equal(machines[X].heard, REVERT_NONE);
 	}
 }
 
@@ -250,22 +251,22 @@ static void stored_records_hurry_the_mark_and_its_witnesses_once(void **state)
 {
 	for (node_id i = A; i < COUNT; i++)
 		advance(i, 1);
-	assert_false(tick(X, WITNESS_BUSY_US, /* stored= */ false, /* lands= */ true));
+	assert_false(tick(X, REVERT_DETECTOR_BUSY_US, /* stored= */ false, /* lands= */ true));
 	assert_true(tick(X, 1, /* stored= */ true, /* lands= */ true));
 	written(X);
-	assert_true(tick(A, WITNESS_BUSY_US, /* stored= */ false, /* lands= */ true));
+	assert_true(tick(A, REVERT_DETECTOR_BUSY_US, /* stored= */ false, /* lands= */ true));
 	written(A);
-	assert_false(tick(X, WITNESS_BUSY_US, /* stored= */ false, /* lands= */ true));
+	assert_false(tick(X, REVERT_DETECTOR_BUSY_US, /* stored= */ false, /* lands= */ true));
 }
 
 static void nothing_is_stored_or_sent_below_the_feature_level(void **state)
 {
-	begin_at(FEATURE_WITNESS - 1);
+	begin_at(FEATURE_PROGRESS_MARKS - 1);
 	struct progress_mark room[HELLO_MARKS_MAX];
-	assert_false(tick(X, WITNESS_IDLE_US, /* stored= */ true, /* lands= */ true));
+	assert_false(tick(X, REVERT_DETECTOR_IDLE_US, /* stored= */ true, /* lands= */ true));
 	assert_int_equal(revert_detector_greet(&machines[X].witness, core_of(X), A, /* reply= */ false, room).count,
 			 0);
-	c->map.feature_level = FEATURE_WITNESS;
+	c->map.feature_level = FEATURE_PROGRESS_MARKS;
 	c->map.epoch++;
 	give_map_to_all(c);
 	advance(X, 1);
@@ -293,20 +294,20 @@ static void only_a_member_is_believed(void **state)
 	const node_id claimed[] = {COUNT, NODE_NONE, A, X};
 	for (size_t i = 0; i < ARRAY_SIZE(claimed); i++) {
 		stranger.index = claimed[i];
-		assert_int_equal(judge_false_mark(stranger), claimed[i] == X ? WITNESS_FINE : WITNESS_DISPUTED);
+		assert_int_equal(judge_false_mark(stranger), claimed[i] == X ? REVERT_NONE : REVERT_DISPUTED);
 	}
-	assert_int_equal(judge_false_mark(member), WITNESS_SELF_REVERTED);
+	assert_int_equal(judge_false_mark(member), REVERT_OF_SELF);
 }
 
 static void below_the_feature_level_a_mark_costs_only_its_connection(void **state)
 {
-	begin_at(FEATURE_WITNESS - 1);
+	begin_at(FEATURE_PROGRESS_MARKS - 1);
 	struct msg_hello member;
 	hello_fill(core_of(A), &member);
-	assert_int_equal(judge_false_mark(member), WITNESS_DISPUTED);
+	assert_int_equal(judge_false_mark(member), REVERT_DISPUTED);
 	const struct progress_mark mark = {.node = X, .run = 7, .first = 1, .count = 1000};
 	const struct msg_progress progress = {.marks = {&mark, 1}};
-	assert_int_equal(revert_detector_hear(&machines[X].witness, core_of(X), A, &progress, NULL), WITNESS_FINE);
+	assert_int_equal(revert_detector_hear(&machines[X].witness, core_of(X), A, &progress, NULL), REVERT_NONE);
 	assert_int_equal(dial(A, X), NODE_NONE);
 }
 

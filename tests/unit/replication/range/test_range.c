@@ -216,10 +216,10 @@ static void a_scan_has_the_rows_of_dead_keys_removed(void **state)
 	drop(c, ANY, ANY, OP_UNLIST, FOR_REQUESTS);
 	assert_int_equal(call(c, 1, OP_DEL, "deleted", NULL, strong), KV_OK);
 	heal(c);
-	pass(c, 2 * USEC_PER_MSEC * INDEX_TIDY_AGE_MS);
+	pass(c, 2 * USEC_PER_MSEC * INDEX_CLEANUP_AGE_MS);
 	assert_int_equal(index_rows(c, 0), 2);
 	assert_lists(c, 0, eventual, "");
-	pass(c, 2 * USEC_PER_MSEC * INDEX_TIDY_AGE_MS);
+	pass(c, 2 * USEC_PER_MSEC * INDEX_CLEANUP_AGE_MS);
 	for (node_id i = 0; i < 3; i++)
 		assert_int_equal(index_rows(c, i), 0);
 	cluster_free(c);
@@ -237,7 +237,7 @@ static struct cluster *live_key_among_expired_ones(void)
 		snprintf(key, sizeof key, "%c%d", i % 2 ? 'a' : 'z', i);
 		assert_int_equal(call(c, 1, OP_PUT, key, "v", (struct msg_request){.ttl_ms = 100}), KV_OK);
 	}
-	pass(c, 2 * USEC_PER_MSEC * INDEX_TIDY_AGE_MS);
+	pass(c, 2 * USEC_PER_MSEC * INDEX_CLEANUP_AGE_MS);
 	return c;
 }
 
