@@ -6,7 +6,7 @@
 #include "replication/model/held_row.h"
 #include "replication/model/intent.h"
 #include "replication/op/hints.h"
-#include "replication/peers/reply.h"
+#include "replication/peers/reply_clock.h"
 #include "replication/repair/repair.h"
 #include "replication/replica/acceptor.h"
 #include "replication/replica/partition.h"

@@ -33,7 +33,7 @@
 #include "replication/peers/detector.h"
 #include "replication/peers/map_spread.h"
 #include "replication/peers/probe.h"
-#include "replication/peers/reply.h"
+#include "replication/peers/reply_clock.h"
 #include "replication/range/index_cleanup.h"
 #include "replication/range/listing.h"
 #include "replication/repair/repair.h"

@@ -33,7 +33,7 @@
 #include "replication/op/reservation.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/nearest.h"
-#include "replication/peers/reply.h"
+#include "replication/peers/reply_clock.h"
 #include "replication/range/range.h"
 #include "replication/repair/repair.h"
 #include "replication/replica/losers.h"

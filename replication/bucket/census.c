@@ -4,7 +4,7 @@
 #include "replication/core/actions.h"
 #include "replication/core/core.h"
 #include "replication/peers/detector.h"
-#include "replication/peers/reply.h"
+#include "replication/peers/reply_clock.h"
 #include "replication/tree/tree.h"
 
 enum { ENTRIES_PER_US = 10 }; /* sums are reused for some ten times as long as it took to add them up */

@@ -6,7 +6,7 @@
 #include "replication/catalog/catalog_limits.h"
 #include "replication/core/actions.h"
 #include "replication/peers/detector.h"
-#include "replication/peers/reply.h"
+#include "replication/peers/reply_clock.h"
 #include "schema/restore_record.h"
 #include "schema/stored.h"
 

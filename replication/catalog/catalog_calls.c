@@ -13,7 +13,7 @@
 #include "replication/model/catalog_image.h"
 #include "replication/model/catalog_rules.h"
 #include "replication/peers/detector.h"
-#include "replication/peers/reply.h"
+#include "replication/peers/reply_clock.h"
 
 enum call_phase {
 	CALL_WAITING,   /* for the register, or for the catalog of the map in force */

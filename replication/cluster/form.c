@@ -5,7 +5,7 @@
 #include "replication/core/actions.h"
 #include "replication/model/catalog_image.h"
 #include "replication/peers/map_spread.h"
-#include "replication/peers/reply.h"
+#include "replication/peers/reply_clock.h"
 #include "replication/plan/placement.h"
 #include "replication/plan/voters.h"
 

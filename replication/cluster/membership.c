@@ -11,7 +11,7 @@
 #include "replication/core/setback.h"
 #include "replication/model/tenure.h"
 #include "replication/peers/detector.h"
-#include "replication/peers/reply.h"
+#include "replication/peers/reply_clock.h"
 #include "replication/plan/map_draft.h"
 #include "replication/plan/membership_rules.h"
 

@@ -5,7 +5,7 @@
 #include "replication/cluster/driver.h"
 #include "replication/core/actions.h"
 #include "replication/core/core.h"
-#include "replication/peers/reply.h"
+#include "replication/peers/reply_clock.h"
 
 struct move_report {
 	struct hmap_node node;

@@ -7,7 +7,7 @@
 #include "replication/core/actions.h"
 #include "replication/core/core.h"
 #include "replication/peers/detector.h"
-#include "replication/peers/reply.h"
+#include "replication/peers/reply_clock.h"
 #include "replication/plan/membership_rules.h"
 #include "replication/plan/voters.h"
 #include "replication/tree/tree.h"

@@ -6,7 +6,7 @@
 #include "replication/feed/feed.h"
 #include "replication/model/intent.h"
 #include "replication/peers/detector.h"
-#include "replication/peers/reply.h"
+#include "replication/peers/reply_clock.h"
 
 #define WAIT_GRID_US (WAIT_RECHECK_US / 8) /* rechecks fall on multiples of this, so that they form batches */
 

@@ -4,7 +4,7 @@
 #include "replication/feed/watch_inside.h"
 #include "replication/model/page_limits.h"
 #include "replication/model/page_set.h"
-#include "replication/peers/reply.h"
+#include "replication/peers/reply_clock.h"
 
 _Static_assert(CURSOR_SIZE_MAX + NODES_MAX * 9 + CURSOR_AHEAD_MAX * 10 + 76 <= WATCH_CURSOR_SIZE_MAX,
 	       "every cursor can be sent");

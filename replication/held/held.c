@@ -18,7 +18,7 @@
 #include "replication/op/reservation.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/isolation.h"
-#include "replication/peers/reply.h"
+#include "replication/peers/reply_clock.h"
 #include "replication/replica/ledger.h"
 #include "replication/replica/losers.h"
 

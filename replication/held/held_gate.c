@@ -12,7 +12,7 @@
 #include "replication/op/op.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/isolation.h"
-#include "replication/peers/reply.h"
+#include "replication/peers/reply_clock.h"
 
 enum { QUESTIONS_MAX = 32 }; /* in flight for one request */
 

@@ -11,7 +11,7 @@
 #include "replication/model/intent.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/isolation.h"
-#include "replication/peers/reply.h"
+#include "replication/peers/reply_clock.h"
 
 /** One request, until it is answered. */
 struct holder_visit {

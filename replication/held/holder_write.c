@@ -5,7 +5,7 @@
 #include "collection/operand.h"
 #include "replication/bucket/policy.h"
 #include "replication/held/held.h"
-#include "replication/model/holding.h"
+#include "replication/model/held_coalescing.h"
 #include "replication/model/life.h"
 #include "replication/op/paxos/in_doubt_changes.h"
 #include "replication/peers/detector.h"
@@ -73,7 +73,7 @@ static const struct doubt *doubt_about(const struct holder_key *key)
 		return doubt_find(key->core, key->copy->org);
 
 	/* Nothing of that copy is left. */
-	if (holding_replaced_at(e) != 0)
+	if (held_coalescing_replaced_at(e) != 0)
 		return NULL;
 
 	return doubt_find(key->core, e->writes[0].base);
@@ -149,7 +149,7 @@ void holder_write_blindly(struct node_core *core, struct held_key *k, const stru
 		.held = true, .version = rec->org, .update.existed = key.value.exists || !key.shown};
 	if (rec->org.hlc <= core_ago(core, core->config.gc_grace_ms))
 		refuse(&key, KV_INVALID, op_sealed_text);
-	else if (!holding_is_obsolete(&k->entry, rec))
+	else if (!held_coalescing_is_obsolete(&k->entry, rec))
 		hold(&key, &change, &v, rec->org, /* only_checks= */ false);
 }
 
@@ -163,7 +163,7 @@ static void hold_on_changed(const struct holder_key *key, const struct held_writ
 	const struct held_value ours = held_value_of(&w->rec);
 	struct held_change change = w->change;
 
-	if (holding_replaced_at(&key->k->entry) > w->base.hlc) {
+	if (held_coalescing_replaced_at(&key->k->entry) > w->base.hlc) {
 		key->answer->result = (struct msg_result){.held = true, .version = key->shown->org};
 		return;
 	}

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * How a held write (holding.h) merges with what others wrote meanwhile. Landings, restores and salvage all decide here.
+ * How a held write (held_coalescing.h) merges with what others wrote meanwhile. Landings, restores and salvage all decide here.
  *
  * The problem: while a key has no quorum on one side, both sides acknowledge writes. Keeping only one side loses increments and items.
  * Keeping both, as an add-wins CRDT does, revives sessions that were ended.

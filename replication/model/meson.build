@@ -12,7 +12,7 @@ replication_sources += files(
   'evaluation.c',
   'held_change.c',
   'held_row.c',
-  'holding.c',
+  'held_coalescing.c',
   'intent.c',
   'life.c',
   'merge.c',

@@ -9,6 +9,9 @@
  * a *tenure*, which is one above all others in the map; the first holder of an index has tenure 0. Whatever outlives a map records the
  * tenure that it knew, and whoever sees another one forgets the predecessor. Counters that only rise begin above the predecessor's.
  *
+ * For example, n9 gets index 2, which the removed n3 had with tenure 0. If that is the first reuse, n9 has tenure 1. A cursor with a
+ * position for index 2 and tenure 0 then shows that the position is in n3's journal, and not in n9's.
+ *
  * Pure.
  */
 #ifndef KV_REPLICATION_MODEL_TENURE_H

@@ -18,7 +18,7 @@
 #include "replication/op/staleness.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/nearest.h"
-#include "replication/peers/reply.h"
+#include "replication/peers/reply_clock.h"
 #include "replication/replica/offer.h"
 #include "replication/replica/rescue.h"
 

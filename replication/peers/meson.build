@@ -10,7 +10,7 @@ replication_sources += files(
   'one_read.c',
   'probe.c',
   'rejoin.c',
-  'reply.c',
+  'reply_clock.c',
   'revert_detector.c',
   'standing.c',
   'transfer.c',

@@ -12,7 +12,7 @@
 #include "replication/op/op.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/health.h"
-#include "replication/peers/reply.h"
+#include "replication/peers/reply_clock.h"
 #include "replication/peers/transfer.h"
 #include "replication/repair/exchange.h"
 #include "replication/repair/exchange_inside.h"

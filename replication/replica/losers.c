@@ -9,7 +9,7 @@
 #include "replication/peers/detector.h"
 #include "replication/peers/distance.h"
 #include "replication/peers/nearest.h"
-#include "replication/peers/reply.h"
+#include "replication/peers/reply_clock.h"
 #include "replication/peers/transfer.h"
 #include "replication/replica/ledger.h"
 #include "replication/replica/ledger_row.h"

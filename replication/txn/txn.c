@@ -8,7 +8,7 @@
 #include "replication/op/op.h"
 #include "replication/op/paxos/turn.h"
 #include "replication/peers/isolation.h"
-#include "replication/peers/reply.h"
+#include "replication/peers/reply_clock.h"
 #include "replication/txn/commit_queue.h"
 #include "replication/txn/delegate.h"
 #include "replication/txn/snapshot.h"

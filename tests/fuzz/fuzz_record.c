@@ -5,7 +5,7 @@
  * transaction's record and as a command of one. The same bytes are also read as the row of a held write, and merged.
  */
 #include "base/bytes.h"
-#include "replication/model/holding.h"
+#include "replication/model/held_coalescing.h"
 #include "replication/model/merge.h"
 #include "replication/model/rewrite.h"
 #include "tests/fuzz/fuzz.h"

@@ -4,7 +4,7 @@
 #include "tests/support/test.h"
 
 #include "collection/operand.h"
-#include "replication/model/holding.h"
+#include "replication/model/held_coalescing.h"
 #include "replication/model/write.h"
 
 static struct record record_in(const struct blob *bytes)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "replication/model/holding.h"
+#include "replication/model/held_coalescing.h"
 
 #include "base/mutant.h"
 #include "replication/model/derived.h"
@@ -168,7 +168,7 @@ void holding_room_release(struct holding_room *room)
 
 /* ---- Puts and deletes that arrive late ---- */
 
-hlc_t holding_replaced_at(const struct held_entry *e)
+hlc_t held_coalescing_replaced_at(const struct held_entry *e)
 {
 	hlc_t at = 0;
 	for (const struct held_write *w = e->writes; w != e->writes + e->count; w++) {
@@ -180,7 +180,7 @@ hlc_t holding_replaced_at(const struct held_entry *e)
 	return at;
 }
 
-bool holding_is_obsolete(const struct held_entry *e, const struct record *rec)
+bool held_coalescing_is_obsolete(const struct held_entry *e, const struct record *rec)
 {
 	const struct held_write *first = &e->writes[0];
 	const struct held_write *last = held_entry_last(e);
@@ -202,5 +202,5 @@ bool holding_is_obsolete(const struct held_entry *e, const struct record *rec)
 	}
 
 	/* Otherwise the later write wins. */
-	return at <= holding_replaced_at(e);
+	return at <= held_coalescing_replaced_at(e);
 }

@@ -1,14 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * How a holder adds a command to the row of its key (held_row.h). merge.h is the other half: how that row lands.
+ * Write coalescing: how a holder adds a command to the row of its key (held_row.h). merge.h says how that row lands.
  *
  * The problem: a log of commands would grow with the traffic. So the commands are summed up in one held write, which has their result,
  * what they read, what they changed (held_change.h) and when. A second write begins only once the first is frozen.
  *
+ * For example, a node that is cut off has `views` = 7, and gets two INCRs. Its row has one write, which read 7, only added, and left 9.
+ *
  * The functions are pure, and nothing fails.
  */
-#ifndef KV_REPLICATION_MODEL_HOLDING_H
-#define KV_REPLICATION_MODEL_HOLDING_H
+#ifndef KV_REPLICATION_MODEL_HELD_COALESCING_H
+#define KV_REPLICATION_MODEL_HELD_COALESCING_H
 
 #include "replication/model/held_row.h"
 
@@ -35,9 +37,9 @@ void holding_add(struct held_entry *e, const struct holding_context *context, co
 		 const struct record *result, struct holding_room *room);
 
 /** When the key last got a held put or delete; 0: it has none. */
-hlc_t holding_replaced_at(const struct held_entry *e);
+hlc_t held_coalescing_replaced_at(const struct held_entry *e);
 
 /** True if the put or delete REC must not be added to E, because it is a repeat or a later write has replaced it. */
-bool holding_is_obsolete(const struct held_entry *e, const struct record *rec);
+bool held_coalescing_is_obsolete(const struct held_entry *e, const struct record *rec);
 
 #endif

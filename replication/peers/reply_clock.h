@@ -4,9 +4,12 @@
  *
  * A reply carries the node's clock, from which the client makes the versions of its writes. The clock is left out
  * while the failure detector finds that most other nodes contradict it, or during a setback.
+ *
+ * For example, n1's clock is an hour behind. If its replies carried that time, a client's next eventual put would lose to a value
+ * from half an hour ago. So they carry 0.
  */
-#ifndef KV_REPLICATION_PEERS_REPLY_H
-#define KV_REPLICATION_PEERS_REPLY_H
+#ifndef KV_REPLICATION_PEERS_REPLY_CLOCK_H
+#define KV_REPLICATION_PEERS_REPLY_CLOCK_H
 
 #include "replication/core/step.h"
 

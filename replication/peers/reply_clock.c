@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "replication/peers/reply.h"
+#include "replication/peers/reply_clock.h"
 
 #include "replication/core/actions.h"
 #include "replication/core/core.h"
