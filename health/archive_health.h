@@ -9,9 +9,9 @@ struct archive_health {
 	bool archived, standby, restore_incomplete;
 	uint64_t interval_ms;
 	uint64_t age_ms;         /* of the newest archive mark; without one, of the archive */
-	bool marked;             /* there is a mark */
-	bool missing;            /* there is neither a mark nor a working archiver */
-	uint64_t standby_age_ms; /* of the newest mark that is applied; 0: none is */
+	bool marked;             /* there is an archive mark */
+	bool missing;            /* there is neither an archive mark nor a working archiver */
+	uint64_t standby_age_ms; /* of the newest archive mark that is applied; 0: none is */
 };
 
 /* The same limits as in conf/prometheus/kvd.rules.yml. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Messages for the archive: the state of the archiver and of a standby, the catalog as text, and the rounds of a mark.
+ * Messages for the archive: the state of the archiver and of a standby, the catalog as text, and the rounds of an archive mark.
  * Included by proto/msg.h.
  */
 #ifndef KV_PROTO_MSG_ARCHIVE_H
@@ -21,7 +21,7 @@ enum archive_work {
 
 /** What changes too often for the catalog. Each field only rises, so nodes merge it by taking the maximum. */
 struct archive_progress {
-	uint64_t mark_ms;         /* end of the newest stored mark */
+	uint64_t mark_ms;         /* end of the newest stored archive mark */
 	uint64_t reported_ms;     /* when an archiver last renewed its lock */
 	uint32_t unlocked;        /* the highest token that was given back */
 	uint32_t standby_first;   /* standby_state.first of the standby that the next field is about */

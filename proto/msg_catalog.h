@@ -59,7 +59,7 @@ enum catalog_kind {
 	CATALOG_USER_REHASH = 17, /* name, hash, and in `prefix` the hash that it replaces; logins stay valid */
 	/* These four have a token in `number`: the next one to begin, and the present one to end. Only FEATURE_ARCHIVE knows them. */
 	CATALOG_ARCHIVE_LOCK =
-		18, /* prefix: the archiver's name; rate: ms between marks; the policy's retention; bound: now */
+		18, /* prefix: the archiver's name; rate: ms between archive marks; the policy's retention; bound: now */
 	CATALOG_ARCHIVE_END = 19,
 	CATALOG_STANDBY_BEGIN = 20, /* prefix: the source; in a map, fields: 1 if it is exclusive */
 	CATALOG_STANDBY_END = 21,

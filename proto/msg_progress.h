@@ -27,7 +27,7 @@ struct progress_marks {
 /** OP_PROGRESS, between nodes. It has no reply, and the server takes it before any core. */
 struct msg_progress {
 	struct progress_marks marks; /* the sender's own, the receiver's, and those of some other nodes */
-	bool stored;                 /* the sender has stored records since its last mark, so store this one soon */
+	bool stored; /* the sender has stored records since its last progress mark, so store this one soon */
 };
 
 #endif

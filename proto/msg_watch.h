@@ -22,7 +22,7 @@ struct msg_watch {
 	uint64_t id;   /* random and not 0; the same in every poll of one watch */
 	bool initial;  /* without a cursor: list the present state first */
 	bool one_key;  /* the prefix is a whole key */
-	uint64_t mark; /* with all_buckets: the number of the mark that is wanted; 0: none */
+	uint64_t mark; /* with all_buckets: the number of the archive mark that is wanted; 0: none */
 };
 
 /** scan_item.event in a reply to WATCH. The event's version is in both `ver` and `org`. Numbers never change. */
@@ -32,7 +32,7 @@ enum watch_event {
 	WATCH_EXPIRE = 3,
 	WATCH_RESYNC = 4, /* no key: history is lost, and the present state follows */
 	WATCH_SYNCED = 5, /* no key: the end of the present state */
-	/* No key. The version has the mark's beginning as hlc and its number as id, and expires_ms is its end. The value names the nodes
+	/* No key. The version has the archive mark's beginning as hlc and its number as id, and expires_ms is its end. The value names the nodes
 	 * that it lacks, separated by ", " and ended by a zero byte. */
 	WATCH_MARK = 6,
 };

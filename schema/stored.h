@@ -69,7 +69,7 @@ enum stored_salvage {
 enum stored_mark {
 	ON_MARK_SKIP,
 	ON_MARK_COVER, /* the archive has it */
-	ON_MARK_AWAIT, /* the archive leaves it out, and no mark is taken while it is unfinished */
+	ON_MARK_AWAIT, /* the archive leaves it out, and no archive mark is taken while it is unfinished */
 	ON_MARK_NAME,  /* the archive mark names its node as one whose writes may be missing */
 };
 

@@ -12,7 +12,7 @@ int archive_ctl_fail(const struct ctl *ctl, const struct error *why);
 /** Makes no request. The caller releases A in any case. */
 int archive_ctl_init(struct archive *a, const struct ctl *ctl, const char *url);
 
-/** The same for an archive that must exist. MARKS (may be NULL) gets its marks, of which it must have one. */
+/** The same for an archive that must exist. MARKS (may be NULL) gets its archive marks, of which it must have one. */
 int archive_ctl_open(struct archive *a, const struct ctl *ctl, const char *url, struct mark_list *marks);
 
 /** Names the nodes that MARK lacks, if any. ADVICE ends the message. */

@@ -185,13 +185,13 @@ struct core_config {
 	X(marks_failed)    /* attempts that paused transactions in vain */                                         \
 	X(mark_pause_us)   /* time that the attempts have paused them */                                           \
 	X(archived)        /* gauge, as are the next six, which only shard 0 fills: 1 or 0 */                      \
-	X(archive_marked)  /* 1 if it has a mark */                                                                \
+	X(archive_marked)  /* 1 if it has an archive mark */                                                       \
 	X(archive_missing) /* 1 if it has none, and no archiver holds the lock */                                  \
 	X(archive_interval_ms)                                                                                     \
-	X(archive_age_ms)     /* of the newest mark; without one, since archiving began */                         \
+	X(archive_age_ms)     /* of the newest archive mark; without one, since archiving began */                 \
 	X(restore_incomplete) /* 1 or 0 */                                                                         \
 	X(standby)            /* 1 or 0 */                                                                         \
-	X(standby_age_ms)     /* of the newest mark that is applied; 0: none is */                                 \
+	X(standby_age_ms)     /* of the newest archive mark that is applied; 0: none is */                         \
 	X(clock_waits)        /* requests refused because the clock's limit was not durable yet */
 
 enum { LOST_WRITES_KEPT = 8, LOST_KEY_SIZE_MAX = 100 };

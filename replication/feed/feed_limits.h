@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/** Limits and time-outs of journals, watches, expiry and the marks of an archive. */
+/** Limits and time-outs of journals, watches, expiry and archive marks. */
 #ifndef KV_REPLICATION_FEED_FEED_LIMITS_H
 #define KV_REPLICATION_FEED_FEED_LIMITS_H
 
@@ -62,7 +62,7 @@
 #define ARCHIVE_GATHER_US  (250 * USEC_PER_MSEC) /* and WATCH_GATHER_US: a read that is cut off must be repeated */
 #define ARCHIVE_NEWEST_MAX (1u << 17) /* keys whose delivered version is remembered, to drop their older notes */
 #define MARK_NOTICE_US                                                                                             \
-	(100 * USEC_PER_MSEC) /* an idle poll that wants no mark ends then, so that the next one can ask */
+	(100 * USEC_PER_MSEC) /* an idle poll that wants no archive mark ends then, so that the next one can ask */
 #define MARK_CATCH_UP_US (1 * USEC_PER_SEC) /* a watch that is further behind pauses no transactions */
 #define MARK_PAUSE_US                                                                                              \
 	(500 * USEC_PER_MSEC) /* longest pause of a first attempt; it doubles while that is too short */
@@ -74,8 +74,9 @@
 	(30 * USEC_PER_MSEC) /* and two round trips: how long a lock may stay while nobody works on it */
 #define MARK_REST_US     (100 * USEC_PER_MSEC) /* least time after an attempt that failed */
 #define MARK_REST_FACTOR 4u                    /* and so many times its pause */
-#define MARK_BLOCKED_US  (10 * USEC_PER_SEC) /* missing notes prevent marks for so long, until the watch resyncs */
-#define WAITS_MAX        65536u
-#define WAIT_RECHECK_US  (2 * USEC_PER_SEC) /* between two reads of a key whose own copy does not change */
+#define MARK_BLOCKED_US                                                                                            \
+	(10 * USEC_PER_SEC) /* missing notes prevent archive marks for so long, until the watch resyncs */
+#define WAITS_MAX       65536u
+#define WAIT_RECHECK_US (2 * USEC_PER_SEC) /* between two reads of a key whose own copy does not change */
 
 #endif

@@ -1,14 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Gives tombstones to lapsed values: the small ones that active expiry (expiry.h) has left to the purge.
+ * Gives tombstones to the small expired values that active expiry (expiry.h) has left to the purge.
  *
- * The problem: such a value counts as a key and stays in the key index. A strong scan must write its tombstone before it may leave it out, so
- * the expired keys of a rate limiter would stall it. But a tombstone costs a ballot and frees no space, and many of these keys are soon written again.
+ * The problem: such a value counts as a key and stays in the key index. A strong scan must write its tombstone before it may leave it
+ * out, so the expired keys of a rate limiter would stall it. But a tombstone costs a ballot and frees no space, and many of these keys
+ * are soon written again.
  *
- * So this is a trickle. A partition's first replica follows its PURGE rows (index/due.h) at a distance of LAZY_TOMBSTONE_AGE_MS, and reads the keys
- * of the postponed ones by a ballot (op_expire), LAZY_TOMBSTONE_READS_MAX in a tick. It pauses while clients keep the core busy or a replica is down. What it has not
- * reached after half of deletes.keep is left to the purge, which a tombstone would put off. A read that fails is repeated in a later pass.
- * The core owns all memory.
+ * For example, the counters `rate/ada` and `rate/bob` expire at 12:00:00. Ada's is written again at 12:00:02, and needs no tombstone.
+ * Bob's gets one from 12:00:05 on.
+ *
+ * So this is a trickle. A partition's first replica follows its PURGE rows (index/due.h) at a distance of LAZY_TOMBSTONE_AGE_MS, and
+ * reads the keys of the postponed ones by a ballot (op_expire), LAZY_TOMBSTONE_READS_MAX in a tick. It pauses while clients keep the
+ * core busy or a replica is down. What it has not reached after half of deletes.keep is left to the purge, which a tombstone would put
+ * off. A read that fails is repeated in a later pass. The core owns all memory.
  */
 #ifndef KV_REPLICATION_FEED_LAZY_TOMBSTONES_H
 #define KV_REPLICATION_FEED_LAZY_TOMBSTONES_H

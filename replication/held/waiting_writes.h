@@ -6,7 +6,7 @@
  * put has been compared with it.
  *
  * Such a write is stored beside the data, so no record, journal or Merkle tree shows it yet. There are two kinds: held writes
- * (held_store.h) and rescued ones (replication/replica/rescue.h). Purges, drains and the marks of an archive must allow for both, and
+ * (held_store.h) and rescued ones (replication/replica/rescue.h). Purges, drains and archive marks must allow for both, and
  * ask here. server/backup/backup_waiting.h reads the same writes from a store.
  */
 #ifndef KV_REPLICATION_HELD_WAITING_WRITES_H

@@ -41,7 +41,7 @@ enum due_state {
 	DUE_UNKNOWN,
 	DUE_READING, /* its build mark */
 	DUE_BUILDING,
-	DUE_EMPTY, /* complete, because it has no records; the first one brings the mark */
+	DUE_EMPTY, /* complete, because it has no records; the first one brings the build mark */
 	DUE_COMPLETE,
 };
 

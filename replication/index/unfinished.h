@@ -9,7 +9,7 @@
  * that are still open get their rows, and it is removed. The host does the same with the journals that it finds before the cores start
  * (server/disk/unfinished_replay.h), so a core never reads one, and the number of cores may change.
  *
- * A mark of the archive relies on the search having found every lock, so the loss of entries must be noticed. They have numbers and checksums,
+ * An archive mark relies on the search having found every lock, so the loss of entries must be noticed. They have numbers and checksums,
  * and a journal has an anchor in the due index for as long as it is needed. unfinished_row.h has the bytes.
  *
  * The invariant: in a complete due index, each unfinished record has its row, or is open in an anchored journal. The core owns all memory,

@@ -45,7 +45,7 @@ void life_keep_intact(struct record *r);
 /** R, whose life is expanded, follows OLD, which may be locked. If it has only touched an intact value, it stays intact. */
 void life_note_touch(struct record *r, const struct record *old);
 
-/** Forgets the delete and the landing marks up to FLOOR, below which no replica holds a write. The other marks move to ROOM. */
+/** Forgets the delete and the landing marks up to FLOOR, below which no replica holds a write. The other landing marks move to ROOM. */
 void life_lapse(struct record_life *life, hlc_t floor, uint8_t *room);
 
 /** What a write has found. */

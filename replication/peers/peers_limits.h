@@ -35,7 +35,7 @@
 #define REVERT_DETECTOR_TICK_US     (20 * USEC_PER_MSEC)
 #define REVERT_DETECTOR_BUSY_US     (50 * USEC_PER_MSEC) /* least time between two progress marks, */
 #define REVERT_DETECTOR_PER_PEER_US (5 * USEC_PER_MSEC)  /* or so much for each peer if that is more */
-#define REVERT_DETECTOR_IDLE_US     (2 * USEC_PER_SEC)   /* between two marks while no record is stored */
+#define REVERT_DETECTOR_IDLE_US     (2 * USEC_PER_SEC)   /* between two progress marks while no record is stored */
 #define REVERT_DETECTOR_GAP_US      (2 * USEC_PER_SEC)   /* a longer step of the wall clock begins a run */
 #define REVERT_DETECTOR_RUNS_MAX    64u                  /* of its own that a node remembers */
 

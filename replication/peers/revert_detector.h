@@ -11,14 +11,14 @@
  *
  * A reverted node would reach the lost values again. So the counter is divided into *runs*: a run begins with each start and with
  * each jump of the wall clock (a resumed memory snapshot), and has a random ID. A *progress mark* is a run and the values that it has
- * announced (struct progress_mark). In an unbroken history every mark lies within one of the node's runs, and progress marks of different
- * runs do not overlap. A mark that breaks either rule proves a rollback.
+ * announced (struct progress_mark). In an unbroken history every progress mark lies within one of the node's runs, and progress marks of different
+ * runs do not overlap. A progress mark that breaks either rule proves a rollback.
  *
- * Witnesses store marks with their own counter, pass them on to each other, and show a node its marks in both HELLOs of every
+ * Witnesses store progress marks with their own counter, pass them on to each other, and show a node its marks in both HELLOs of every
  * connection. A reverted node thus exchanges no other message with a node that knows better, as a replica or as a coordinator.
  * docs/reference/guarantees.md#reverted-nodes lists what stays undetected.
  *
- * A copy of a node that has run elsewhere, with copies of the others, has marks that contradict every healthy node. So one witness
+ * A copy of a node that has run elsewhere, with copies of the others, has progress marks that contradict every healthy node. So one witness
  * stops a node only if the node has dialled it, at its address in the map, and the witness has found the node's marks of itself true.
  * Any other contradiction is a *dispute*, which only keeps the two apart. A node that a majority disputes stops.
  *
@@ -37,7 +37,7 @@ struct node_core;
 /** What is known of another node. A progress mark with count 0 is none. */
 struct witnessed {
 	struct progress_mark shown; /* the last run that the node itself reported, or else the first one heard of */
-	struct progress_mark newest; /* the latest mark, from the node or from another witness */
+	struct progress_mark newest; /* the latest progress mark, from the node or from another witness */
 	bool accuses;                /* its last reply to a HELLO contradicted this node; not stored */
 };
 
@@ -54,7 +54,7 @@ struct revert_detector {
 	bool announces_stored; /* the write in flight, or the last one, came after stored records */
 	struct moment ticked;
 	usec_t wrote_us;
-	node_id gossip_from; /* where the next announcement's marks of third nodes begin */
+	node_id gossip_from; /* where the next announcement's progress marks of third nodes begin */
 	struct witnessed nodes[NODES_MAX];
 };
 
@@ -62,7 +62,7 @@ enum revert_verdict {
 	REVERT_NONE,
 	REVERT_OF_SELF,   /* this node must stop, and never start again */
 	REVERT_OF_SENDER, /* its HELLO must be refused with KV_IDENTITY */
-	REVERT_DISPUTED, /* the connection must be refused, with KV_NOT_READY and this node's marks of the sender */
+	REVERT_DISPUTED, /* the connection must be refused, with KV_NOT_READY and this node's progress marks of the sender */
 };
 
 /** ROW is what was written last, or empty. NONCE is random at each start. False: the row is damaged. */
@@ -88,7 +88,7 @@ bool revert_detector_disputes(const struct revert_detector *w, const struct node
 			      const struct msg_hello *hello, struct error *err);
 
 /**
- * Judges a peer's HELLO, or its REPLY, which may be a refusal, after the peer has proved who it is. Only a member's marks stop a node.
+ * Judges a peer's HELLO, or its REPLY, which may be a refusal, after the peer has proved who it is. Only a member's progress marks stop a node.
  * ERR says what to do unless all is fine.
  */
 MUST_USE enum revert_verdict revert_detector_judge(struct revert_detector *w, const struct node_core *core,

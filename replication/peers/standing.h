@@ -25,7 +25,7 @@ enum peer_standing {
 	STANDING_PROMPT,
 	STANDING_SLOW,    /* it has lately been much slower than another peer: new work avoids it */
 	STANDING_STALLED, /* it is silent while another responds: what is cheap to repeat turns to others */
-	STANDING_HUNG,    /* it has been silent for HUNG_US, whatever the others do: everything turns to others */
+	STANDING_HUNG, /* it has been silent for HUNG_US, whatever the others do: its locks end without a probe */
 	STANDING_CUT_OFF, /* it is distant, and has owed a response for two round trips and OVERDUE_US */
 	STANDING_DOWN,    /* by the failure detector */
 };

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * What transactions do for a mark of the archive (feed/archive_mark.c): a core starts none for a moment, and tells whether its replica
+ * What transactions do for an archive mark (feed/archive_mark.c): a core starts none for a moment, and tells whether its replica
  * is free of locks.
  *
  * The pause only makes an archive mark likely to succeed. It ends by itself, and a transaction waits at most once, for at most half the time

@@ -17,7 +17,7 @@
  *   lock_recovery.h  finds forgotten locks after a restart
  *   deleter.h        deletes the keys that were too many to lock, after the commit
  *   locked_read.h    reads through a lock
- *   pause.h          holds transactions back for a mark of the archive
+ *   pause.h          holds transactions back for an archive mark
  *   call.h           the requests to registers that all of them make
  *
  * This header has a core's state for all of them.

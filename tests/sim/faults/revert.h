@@ -4,7 +4,7 @@
  * under the usual faults. In a cluster that does not change, one node's disk is also copied, and later reverted to that copy.
  * From then on it may exchange no message with another node. Once it has stopped, it counts as lost.
  *
- * The revert waits until it must be detectable: every other node has had the chance to store a later mark of the victim, first
+ * The revert waits until it must be detectable: every other node has had the chance to store a later progress mark of the victim, first
  * or second hand. That is tracked here from deliveries and syncs, without a look at what the nodes really keep.
  */
 #ifndef KV_SIM_REVERT_H

@@ -18,7 +18,7 @@
 enum sim_txn_phase {
 	SIM_TXN_WORK,     /* the mix of verify/serial_plan.h */
 	SIM_TXN_OUTCOMES, /* client 0 asks about everything that is in doubt */
-	SIM_TXN_MARKS,    /* all transfer, until the archiver has a few more marks */
+	SIM_TXN_MARKS,    /* all transfer, until the archiver has a few more archive marks */
 	SIM_TXN_ALONE,    /* client 0 transfers without a pause, until it has committed a few times */
 	SIM_TXN_CONTEND,  /* all do so */
 	SIM_TXN_CLOSE,    /* client 0 reads every key */
@@ -50,7 +50,8 @@ struct sim_txn_clients {
 	struct sim_archiver archiver;
 	uint32_t retry_pct, ask_pct, meddle_pct;
 	enum sim_txn_phase phase;
-	uint32_t next; /* of the phase's operations, transactions to ask about, or closing reads; marks to reach */
+	uint32_t
+		next; /* of the phase's operations, transactions to ask about, or closing reads; archive marks to reach */
 };
 
 /** Draws the mix from the run's seed. */
