@@ -32,8 +32,8 @@ enum watch_event {
 	WATCH_EXPIRE = 3,
 	WATCH_RESYNC = 4, /* no key: history is lost, and the present state follows */
 	WATCH_SYNCED = 5, /* no key: the end of the present state */
-	/* No key. The version has the archive mark's beginning as hlc and its number as id, and expires_ms is its end. The value names the nodes
-	 * that it lacks, separated by ", " and ended by a zero byte. */
+	/* No key. The version has the archive mark's beginning as hlc and its number as id, and expires_ms is its end.
+	 * The value names the nodes that it lacks, separated by ", " and ended by a zero byte. */
 	WATCH_MARK = 6,
 };
 

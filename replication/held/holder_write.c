@@ -55,11 +55,11 @@ static void return_value(const struct holder_key *key, struct slice value)
 
 /* ---- Holding ---- */
 
-static struct holding_context context_of(const struct holder_key *key)
+static struct held_coalescing_context context_of(const struct holder_key *key)
 {
 	struct node_core *core = key->core;
-	struct holding_context context = {.copy = key->copy,
-					  .detailed = core->map->desc.feature_level >= FEATURE_MERGE_DETAILS};
+	struct held_coalescing_context context = {
+		.copy = key->copy, .detailed = core->map->desc.feature_level >= FEATURE_MERGE_DETAILS};
 	if (core_holds_whole(core, key->k->partition))
 		context.seal = slots_floors(core->slots, key->k->partition)->seal.hlc;
 	return context;
@@ -84,7 +84,7 @@ static void hold(const struct holder_key *key, const struct held_change *change,
 		 struct version origin, bool only_checks)
 {
 	struct node_core *core = key->core;
-	CLEANUP(holding_room_release) struct holding_room room = {0};
+	CLEANUP(held_coalescing_room_release) struct held_coalescing_room room = {0};
 	CLEANUP(buf_release) struct buf repeated = BUF_INIT;
 	struct held_entry e = key->k->entry;
 	struct record rec = {.org = origin,
@@ -102,7 +102,7 @@ static void hold(const struct holder_key *key, const struct held_change *change,
 	rec.ver.hlc = MAX(rec.ver.hlc, held_store_write(key->k)->rec.ver.hlc + 1);
 	rec.ver.id = hash64(slice_of(&core->config.node, sizeof core->config.node)) & ~(uint64_t)LIFE_MARK_LOST;
 
-	struct holding_context context = context_of(key);
+	struct held_coalescing_context context = context_of(key);
 	struct held_change own = *change;
 	const struct doubt *doubt = doubt_about(key);
 	if (doubt) {
@@ -110,7 +110,7 @@ static void hold(const struct holder_key *key, const struct held_change *change,
 		context.has_unsure_ttl = doubt->adds_ttl;
 	}
 
-	holding_add(&e, &context, &own, &rec, &room);
+	held_coalescing_add(&e, &context, &own, &rec, &room);
 	if (key->copy && key->value.exists)
 		e.covered = held_store_quota_bytes(key->k, key->copy);
 

@@ -25,7 +25,7 @@ static struct held_write begin_write(const struct record *shown, hlc_t now)
 	return w;
 }
 
-static struct held_write *open_write(struct held_entry *e, const struct holding_context *c, hlc_t now)
+static struct held_write *open_write(struct held_entry *e, const struct held_coalescing_context *c, hlc_t now)
 {
 	struct held_write *first = &e->writes[0];
 	if (e->count == HELD_WRITES_MAX)
@@ -72,7 +72,7 @@ static void forget_expired(struct held_write *w, hlc_t now)
 }
 
 /** W is about to delete BEFORE. Others may go on adding to a hash or set without a TTL, so W remembers which items it has seen. */
-static void note_cleared(struct held_write *w, const struct held_value *before, struct holding_room *room)
+static void note_cleared(struct held_write *w, const struct held_value *before, struct held_coalescing_room *room)
 {
 	if (!w->detailed || w->read != HELD_READ_VALUE || w->read_expires_ms != 0)
 		return;
@@ -122,8 +122,9 @@ static void note_times(struct held_write *w, const struct held_change *change, c
 	}
 }
 
-void holding_add(struct held_entry *e, const struct holding_context *context, const struct held_change *change,
-		 const struct record *result, struct holding_room *room)
+void held_coalescing_add(struct held_entry *e, const struct held_coalescing_context *context,
+			 const struct held_change *change, const struct record *result,
+			 struct held_coalescing_room *room)
 {
 	KV_ASSERT(version_is_of_request(result->org));
 	KV_ASSERT(e->count == 0 || !context->copy);
@@ -159,7 +160,7 @@ void holding_add(struct held_entry *e, const struct holding_context *context, co
 	KV_ASSERT(w->merges && w == held_entry_last(e));
 }
 
-void holding_room_release(struct holding_room *room)
+void held_coalescing_room_release(struct held_coalescing_room *room)
 {
 	buf_release(&room->notes);
 	buf_release(&room->removal);

@@ -15,26 +15,27 @@
 #include "replication/model/held_row.h"
 
 /** The holder at the time of a command. */
-struct holding_context {
+struct held_coalescing_context {
 	const struct record *copy; /* its replica's, without a lock. NULL if it has none, or the key has a row */
 	hlc_t seal;                /* of its replica; 0 if it has none */
 	bool detailed;             /* the cluster has FEATURE_MERGE_DETAILS */
 	bool has_unsure_ttl;       /* the copy has got its first TTL from a write that ended in doubt */
 };
 
-/** Memory for one holding_add. Zero it before use. */
-struct holding_room {
+/** Memory for one held_coalescing_add. Zero it before use. */
+struct held_coalescing_room {
 	struct buf notes, removal, cleared;
 };
 
-void holding_room_release(struct holding_room *room);
+void held_coalescing_room_release(struct held_coalescing_room *room);
 
 /**
  * Adds CHANGE to E, which is zeroed if the key has no row. RESULT is what it leaves: its origin has the time of the command, and its
  * version names the holder. E then points into CHANGE, RESULT and ROOM.
  */
-void holding_add(struct held_entry *e, const struct holding_context *context, const struct held_change *change,
-		 const struct record *result, struct holding_room *room);
+void held_coalescing_add(struct held_entry *e, const struct held_coalescing_context *context,
+			 const struct held_change *change, const struct record *result,
+			 struct held_coalescing_room *room);
 
 /** When the key last got a held put or delete; 0: it has none. */
 hlc_t held_coalescing_replaced_at(const struct held_entry *e);

@@ -11,8 +11,8 @@
  *
  * A reverted node would reach the lost values again. So the counter is divided into *runs*: a run begins with each start and with
  * each jump of the wall clock (a resumed memory snapshot), and has a random ID. A *progress mark* is a run and the values that it has
- * announced (struct progress_mark). In an unbroken history every progress mark lies within one of the node's runs, and progress marks of different
- * runs do not overlap. A progress mark that breaks either rule proves a rollback.
+ * announced (struct progress_mark). In an unbroken history every progress mark lies within one of the node's runs, and progress marks
+ * of different runs do not overlap. A progress mark that breaks either rule proves a rollback.
  *
  * Witnesses store progress marks with their own counter, pass them on to each other, and show a node its marks in both HELLOs of every
  * connection. A reverted node thus exchanges no other message with a node that knows better, as a replica or as a coordinator.
@@ -88,7 +88,8 @@ bool revert_detector_disputes(const struct revert_detector *w, const struct node
 			      const struct msg_hello *hello, struct error *err);
 
 /**
- * Judges a peer's HELLO, or its REPLY, which may be a refusal, after the peer has proved who it is. Only a member's progress marks stop a node.
+ * Judges a peer's HELLO, or its REPLY, which may be a refusal, after the peer has proved who it is. Only a member's progress marks
+ * stop a node.
  * ERR says what to do unless all is fine.
  */
 MUST_USE enum revert_verdict revert_detector_judge(struct revert_detector *w, const struct node_core *core,

@@ -6,7 +6,8 @@
  * the tree mark with an open one, which names that delta. After every TREE_SAVE_CHANGES deltas, the tree that has been open longest is
  * saved, so the journal's length depends on the number of partitions and not on their size. Each life of each core has its own journal.
  *
- * A core never reads a journal. The host replays all of them before the cores start, which closes the tree marks. A tree mark stays open if a delta
+ * A core never reads a journal. The host replays all of them before the cores start, which closes the tree marks.
+ * A tree mark stays open if a delta
  * from the one that it names on is damaged or missing, and a core builds such a tree from the records. So do earlier releases.
  * Only the loss of a journal's last rows goes unnoticed until a change does not fit the tree, or the scrub comes by.
  */

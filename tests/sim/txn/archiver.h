@@ -2,7 +2,8 @@
 /**
  * An archiver beside the clients of tests/sim/txn/clients.h, which uses the cluster as <kv/archive.h> prescribes.
  *
- * It follows all buckets and asks for one archive mark after another. It reads a base after each resync, and now and then without need, while the
+ * It follows all buckets and asks for one archive mark after another.
+ * It reads a base after each resync, and now and then without need, while the
  * changes go on. It moves between nodes, loses replies, and dies, after which it continues from its last mark. Every mark is checked
  * by check_marks.h, and must have exactly one token (token.h).
  */

@@ -119,7 +119,7 @@ static bool hold(struct sides *s, enum side holder, const struct write *w, enum 
 {
 	CLEANUP(write_effect_release) struct write_effect e = {0};
 	CLEANUP(buf_release) struct buf notes = BUF_INIT;
-	CLEANUP(holding_room_release) struct holding_room room = {0};
+	CLEANUP(held_coalescing_room_release) struct held_coalescing_room room = {0};
 	struct held_entry entry = entry_in(s->stored[holder]);
 	const struct record shown = entry.count > 0 ? held_entry_last(&entry)->rec : record_in(s->copy);
 	const struct record rec = evaluate(s, holder, w, &shown, &e);
@@ -129,9 +129,9 @@ static bool hold(struct sides *s, enum side holder, const struct write *w, enum 
 		return false;
 
 	const struct held_change change = held_change_of(action, call, &before, &after, &notes);
-	const struct holding_context context = {.copy = entry.count > 0 ? NULL : &shown,
-						.detailed = !s->lacks_details};
-	holding_add(&entry, &context, &change, &rec, &room);
+	const struct held_coalescing_context context = {.copy = entry.count > 0 ? NULL : &shown,
+							.detailed = !s->lacks_details};
+	held_coalescing_add(&entry, &context, &change, &rec, &room);
 	replace(&s->stored[holder], held_entry_encode(&entry));
 	return true;
 }
