@@ -338,7 +338,7 @@ static void scan_take(void *owner, const struct store_row *row)
 	struct node_scan *scan = owner;
 	KV_ASSERT(scan->count < scan->rows_max);
 	struct row_sizes *sizes = &scan->sizes[scan->count++];
-	sizes->key = (uint32_t)row->key.size;
+	*sizes = (struct row_sizes){.key = (uint32_t)row->key.size};
 	buf_append_slice(&scan->bytes, row->key);
 
 	size_t start = scan->bytes.size;
@@ -454,7 +454,7 @@ void node_disk_scan(struct node *n, uint64_t token, const struct disk_scan *aske
 	scan->heads = asked->heads;
 	scan->rows_max = asked->rows_max;
 	scan->bytes_max = asked->bytes_max;
-	scan->sizes = xcalloc(asked->rows_max, sizeof *scan->sizes);
+	scan->sizes = xmalloc(asked->rows_max * sizeof *scan->sizes); /* most scans use few, so none is cleared */
 	diskkey_range(asked, &scan->first, &scan->end);
 	scan->filter = diskkey_filter(&asked->filter);
 	if (asked->table == DISK_INDEX) {
