@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """A mix of compressed and plain rows on real nodes: reads, quotas, backups, salvage, encryption, space and damage.
 
-usage: compression.py KVCTL KVD PLANT_RECORD
+usage: compression.py KVCTL KVD PLANT_RECORD KVD_THIRD
 """
 
+import itertools
 import json
 import os
 import random
@@ -12,13 +13,16 @@ import sys
 
 from helpers.claims import claim
 from helpers.cluster import contains, equal, run_tests, wait_for
-from helpers.encryption import PATIENCE, make_key, rows_of, run_kvd, succeeds, use_key
+from helpers.disks import compressed_rows
+from helpers.encryption import PATIENCE, files_of, make_key, rows_of, run_kvd, succeeds, use_key
 from helpers.nodes import Nodes
 from helpers.resp import Connection, address_of, assert_trees_match_records, get
 
 # zstd halves these, and LZ4 does not. The largest is compressed by another thread than the shard's.
 ROWS = {f'key{size}': random.Random(size).randbytes(size // 2).hex() for size in (100, 4094, 4096, 20000, 2000000)}
 SIZE = sum(map(len, ROWS.values()))
+LARGE_COUNT = sum(len(value) >= 4096 for value in ROWS.values())
+LOG_BLOCK_SIZE = 32 << 10
 
 
 def metric(c, name, node='n1'):
@@ -51,11 +55,25 @@ def assert_salvages(c, *flags):
     assert_has_rows(succeeds(run_kvd(c, '--read-backup', c.path('out'), *flags)))
 
 
-def every_reader_sees_the_full_values(kvctl, kvd, _):
+def format_of(backup):
+    with open(os.path.join(backup, 'BACKUP'), encoding='ascii') as file:
+        return int(file.readline().split()[1])
+
+
+def upgrade(c, kvd):
+    """Restarts the only node as KVD, which moves its log into table files."""
+    c.kill('n1')
+    c.environment['KVD'] = os.path.abspath(kvd)
+    c.start('n1')
+    c.retry('put', 'formed', 'yes')
+
+
+def every_reader_sees_the_full_values(kvctl, kvd, *_):
     with Nodes(kvctl, kvd) as c:
         c.form('n1')
         put_rows(c)
         claim(stored_size(c), '<', 0.7 * SIZE)
+        equal(compressed_rows(c, 'n1'), LARGE_COUNT)
         c.kill('n1')
         c.start('n1')
 
@@ -68,15 +86,76 @@ def every_reader_sees_the_full_values(kvctl, kvd, _):
         claim(metric(c, 'data_bytes'), '>', SIZE)
 
         c.must('backup', 'create', 'b', seconds=PATIENCE)
-        contains((c.data('n1') / 'backups/b/BACKUP').read_text(), 'kvd-backup 7')
+        equal(format_of(c.data('n1') / 'backups/b'), 7)
         assert_has_rows(succeeds(run_kvd(c, '--read-backup', c.data('n1') / 'backups/b')))
         c.kill('n1')
         assert_salvages(c)
 
 
-def a_quota_counts_the_full_size(kvctl, kvd, _):
+def nothing_is_compressed_until_the_upgrade_is_finalized(kvctl, kvd, _, kvd_third):
+    with Nodes(kvctl, kvd_third) as c:
+        c.form('n1')
+        upgrade(c, kvd)
+        put_rows(c)
+        equal(compressed_rows(c, 'n1'), 0)
+
+        c.retry('upgrade', 'finalize')
+        keys = (f'later{i}' for i in itertools.count())
+        wait_for('a compressed row', lambda: c.must('put', next(keys), ROWS['key20000']) is not None and
+                 compressed_rows(c, 'n1'), PATIENCE)
+        rows = rows_of(c.retry('export'))
+        assert rows == {**dict.fromkeys(rows, ROWS['key20000']), **ROWS, 'formed': 'yes'}
+
+
+def a_salvage_that_finds_only_an_old_map_is_still_closed_to_earlier_releases(kvctl, kvd, _, kvd_third):
+    with Nodes(kvctl, kvd_third) as c:
+        c.form('n1')
+        upgrade(c, kvd)
+        c.retry('upgrade', 'finalize')
+        put_rows(c)
+        c.must('put', 'last', ROWS['key20000'])
+        c.kill('n1')
+
+        with open(max((c.data('n1') / 'store').glob('*.log')), 'r+b') as log:
+            log.write(b'x' * LOG_BLOCK_SIZE)  # the new map is there
+        contains(succeeds(run_kvd(c, '--salvage', c.data('n1'), c.path('out'))), 'damaged logs:           1')
+        assert rows_of(succeeds(run_kvd(c, '--read-backup', c.path('out'))))['last'] == ROWS['key20000']
+        equal(format_of(c.path('out')), 7)
+
+
+def a_restore_and_a_new_replica_get_the_full_values(kvctl, kvd, *_):
+    with Nodes(kvctl, kvd) as source, Nodes(kvctl, kvd) as c:
+        source.form('n1')
+        put_rows(source)
+        source.must('backup', 'create', 'b', seconds=PATIENCE)
+        source.kill('n1')
+        backup = source.data('n1') / 'backups/b'
+
+        c.form('n1')
+        c.must('backup', 'verify', backup, seconds=PATIENCE)
+        c.must('backup', 'restore', backup, '--yes', seconds=PATIENCE)
+        assert_has_rows(c.retry('export'))
+
+        c.start('n2')
+        c.retry('node', 'add', c.address('n2', 'peer'))
+        c.must('cluster', 'commit', '--wait', seconds=PATIENCE)
+        copies = {**rows_of(c.retry('export', '--replica', 'n1')), **rows_of(c.retry('export', '--replica', 'n2'))}
+        assert copies == {**ROWS, 'formed': 'yes'}
+        assert compressed_rows(c, 'n2') > 0
+        assert_trees_match_records(c, ['n1', 'n2'])
+
+
+def a_quota_counts_the_full_size(kvctl, kvd, *_):
     with Nodes(kvctl, kvd) as c:
         c.form('n1')
+        c.must('bucket', 'create', 'mixed', '--quota', '8MiB')
+        put_rows(c, '--bucket', 'mixed')
+        c.kill('n1')
+        c.start('n1')
+        used = [(len(ROWS), SIZE + sum(map(len, ROWS)))]
+        wait_for('the full size', lambda: [(row['keys'], row['bytes']) for row in c.json('bucket', 'ls')] == used,
+                 PATIENCE)
+
         c.must('bucket', 'create', 'small', '--quota', '1MiB')
         value = 'x' * 100000
         keys = iter(range(1000))  # all of these would fit if their stored size counted
@@ -84,7 +163,7 @@ def a_quota_counts_the_full_size(kvctl, kvd, _):
                  lambda: 'quota' in str(c.run('put', f'k{next(keys)}', value, '--bucket', 'small')), PATIENCE)
 
 
-def an_encrypted_store_compresses_only_if_asked(kvctl, kvd, _):
+def an_encrypted_store_compresses_only_if_asked(kvctl, kvd, *_):
     for asked in False, True:
         with Nodes(kvctl, kvd) as c:
             if asked:
@@ -106,8 +185,23 @@ def an_encrypted_store_compresses_only_if_asked(kvctl, kvd, _):
             c.kill('n1')
             assert_salvages(c, '--encryption-key-file', key)
 
+            offline(c, '--decrypt')
+            equal(compressed_rows(c, 'n1'), LARGE_COUNT if asked else 0)
+            use_key(c, '')
+            c.start('n1')
+            assert_has_rows(c.retry('export'))
 
-def deleting_compressed_values_frees_their_space(kvctl, kvd, _):
+
+def a_salvage_that_encrypts_shows_no_compressed_size(kvctl, kvd, *_):
+    with Nodes(kvctl, kvd) as c:
+        c.form('n1')
+        put_rows(c)
+        c.kill('n1')
+        assert_salvages(c, '--encryption-key-file', make_key(c, 'key'))
+        assert sum(map(len, files_of(c.path('out')).values())) > SIZE
+
+
+def deleting_compressed_values_frees_their_space(kvctl, kvd, *_):
     """The values that stay are larger than all files together."""
     with Nodes(kvctl, kvd) as c:
         c.form('n1')
@@ -122,7 +216,7 @@ def deleting_compressed_values_frees_their_space(kvctl, kvd, _):
         wait_for('the space', lambda: stored_size(c) < 11 << 20, PATIENCE)
 
 
-def a_damaged_row_stops_the_node_like_any_other(kvctl, kvd, plant_record):
+def a_damaged_row_stops_the_node_like_any_other(kvctl, kvd, plant_record, _):
     for words in ['get', 'key20000'], ['scan', '--keys-only']:
         with Nodes(kvctl, kvd) as c:
             c.form('n1')
@@ -139,11 +233,15 @@ def a_damaged_row_stops_the_node_like_any_other(kvctl, kvd, plant_record):
 
 TESTS = [
     every_reader_sees_the_full_values,
+    nothing_is_compressed_until_the_upgrade_is_finalized,
+    a_salvage_that_finds_only_an_old_map_is_still_closed_to_earlier_releases,
+    a_restore_and_a_new_replica_get_the_full_values,
     a_quota_counts_the_full_size,
     an_encrypted_store_compresses_only_if_asked,
+    a_salvage_that_encrypts_shows_no_compressed_size,
     deleting_compressed_values_frees_their_space,
     a_damaged_row_stops_the_node_like_any_other,
 ]
 
 if __name__ == '__main__':
-    sys.exit(run_tests(TESTS, *sys.argv[1:4]))
+    sys.exit(run_tests(TESTS, *sys.argv[1:5]))

@@ -2,6 +2,7 @@
 """Filling stores, finding their files, and mounting disks for them."""
 
 import base64
+import contextlib
 import ctypes
 import glob
 import json
@@ -15,6 +16,7 @@ PATIENCE = 60
 MIB = 1 << 20
 CLONE_NEWNS = 0x20000
 NODES = ['n1', 'n2', 'n3']
+COMPRESSED_ROW = bytes.fromhex('f26b767a')  # how one begins
 
 
 def make_rows(prefix, count, size):
@@ -40,6 +42,15 @@ def data(ctl, node):
 
 def store_files(ctl, node, pattern):
     return sorted(glob.glob(os.path.join(data(ctl, node), 'store', pattern)))
+
+
+def compressed_rows(ctl, node):
+    """How many the logs and table files of a store without encryption show, including obsolete ones."""
+    count = 0
+    for path in store_files(ctl, node, '*.log') + store_files(ctl, node, '*.sst'):
+        with contextlib.suppress(FileNotFoundError), open(path, 'rb') as file:
+            count += file.read().count(COMPRESSED_ROW)
+    return count
 
 
 def probes(ctl):
