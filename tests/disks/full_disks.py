@@ -18,7 +18,7 @@ import threading
 import time
 
 from helpers.cluster import contains, equal, run_tests, wait_for
-from helpers.disks import MIB, own_mounts
+from helpers.disks import MIB, compressed_rows, own_mounts
 from helpers.nodes import Nodes
 from helpers.resp import Connection, address_of, get
 
@@ -153,6 +153,8 @@ def store_shares(c):
         store_share(c, prefix)
     c.must('bucket', 'create', 'doomed', '--number', '5')
     store_share(c, 'dropped/', database=5)
+    wait_for('compressed rows among the plain ones',
+             lambda: all(SHARE < compressed_rows(c, node) < 3 * SHARE for node in NODES), PATIENCE)
 
 
 def deleting_keys(c):
