@@ -16,6 +16,7 @@ import builds
 from builds import CATALOG_LEVEL, PATIENCE, before_catalog
 from helpers.claims import claim
 from helpers.cluster import contains, equal, wait_for
+from helpers.disks import compressed_rows
 from helpers.resp import assert_trees_match_records
 from stored_data import (HOUR_MS, NODES, add_to_collections, assert_collections, field, fill, finalize, load,
                          start_as, wait_until_healthy, wait_until_replicas_hold)
@@ -178,6 +179,34 @@ def the_release_refuses_a_backup_that_may_have_held_writes(old, new):
             equal(done.returncode, 1)
 
 
+@builds.at_levels(9)
+def large_values_roll_back_until_the_finalize_lets_them_be_compressed(old, new):
+    def large(name):
+        return {b'%s%d' % (name, size): b'ab' * size for size in (2048, 10_000, 400_000)}
+
+    with old.cluster() as ctl:
+        expected = {}
+        for build, name in (new, b'upgraded'), (old, b'rolled back'), (new, b'upgraded again'):
+            for node in NODES:
+                ctl.kill(node)
+            start_as(ctl, build)
+            load(ctl, large(name), '--acks', 'all', '--timeout', '30s')
+            expected.update(large(name))
+            wait_until_replicas_hold(ctl, {0: expected})
+            equal([compressed_rows(ctl, node) for node in NODES], [0] * len(NODES))
+
+        ctl.kvctl = new.kvctl
+        finalize(ctl)
+        expected.update(large(b'final'))
+
+        def is_compressed():
+            load(ctl, large(b'final'), '--acks', 'all', '--timeout', '30s')
+            return all(compressed_rows(ctl, node) for node in NODES)
+
+        wait_for('compressed rows', is_compressed, PATIENCE)
+        wait_until_replicas_hold(ctl, {0: expected})
+
+
 def export_files_load_in_every_format(old, new):
     exports = {'rows.jsonl': [], 'rows.tsv': ['--format', 'tsv'], 'raw.jsonl': ['--raw']}
     if old.level >= CATALOG_LEVEL:
@@ -316,6 +345,7 @@ if __name__ == '__main__':
                          an_old_store_gets_its_key_index_after_the_upgrade_and_keeps_it_when_encrypted,
                          a_backup_verifies_and_restores_with_either_kvctl, export_files_load_in_every_format,
                          the_release_refuses_a_backup_that_may_have_held_writes,
+                         large_values_roll_back_until_the_finalize_lets_them_be_compressed,
                          the_release_refuses_encrypted_data_and_opens_it_once_decrypted,
                          a_store_with_collections_and_reused_node_indexes_opens_rolls_back_and_grows,
                          collections_come_back_from_a_backup_and_an_export]))
