@@ -10,6 +10,9 @@
 /** A table is regular if at most one row in so many is wider than usual. */
 enum { ROWS_PER_EXCEPTION = 10 };
 
+/** So many notes with several cells may stand above a header that no name confirms, like "Source,Census" and "Updated,May". */
+enum { WIDE_NOTES_MAX = 2 };
+
 /** True if CELL has the letters and digits of WORD, however they are separated: "TTL (ms)" and "ttlMs" spell ttl_ms. */
 static bool spells(struct slice cell, const char *word)
 {
@@ -448,17 +451,28 @@ static enum kv_status check_title(const struct rows_table *table, const struct r
 	struct rows_profile below = rows_profile_take(table, input, line, /* width= */ 1);
 
 	/* One note with a number, like "Updated,2026-05-01", is common. Several are what sorting a file does to its header. */
-	size_t above = rows_profile_count_data(&below, table, input, line);
-	if (above > 1)
+	size_t like_data = rows_profile_count_data(&below, table, input, line);
+	if (like_data > 1)
 		return error_set(
 			err, KV_INVALID,
 			"%zu rows above this header look like data; move the header to the top, or remove them",
-			above);
+			like_data);
+	if (!is_guessed(table))
+		return KV_OK;
 
-	/* The "title" may be a header that names one column, and this row the first with a value or a remark. */
-	bool is_mostly_narrow = below.wider <= below.rows / 2;
+	/* A sheet may hold a narrow table above a wider one. */
+	struct rows_above above = rows_profile_above(table, input, line);
+	if (above.has_wide_pair || above.wide_rows > WIDE_NOTES_MAX)
+		return error_set(
+			err, KV_INVALID,
+			"the rows above this one may be a table of their own; if they are notes, give a name from this row to --key-column, "
+			"and otherwise put each table in its own file");
+
+	/* The "title" may be a header that names one column, with its first rows, and this row the first with a value or a remark. */
+	size_t narrow_above = above.rows - above.wide_rows;
+	bool is_mostly_narrow = below.wider <= below.rows / 2 || narrow_above > below.wider + 2;
 	enum row_look look = rows_profile_judge(&below, &table->record);
-	if (is_guessed(table) && (look == ROW_LOOK_DATA || (look == ROW_LOOK_UNCLEAR && is_mostly_narrow)))
+	if (look == ROW_LOOK_DATA || (look == ROW_LOOK_UNCLEAR && is_mostly_narrow))
 		return error_set(
 			err, KV_INVALID,
 			"this row may be data, or the header below a title; if it is the header, give one of its names to --key-column, "

@@ -117,3 +117,23 @@ size_t rows_profile_count_data(const struct rows_profile *profile, const struct 
 	}
 	return count;
 }
+
+struct rows_above rows_profile_above(const struct rows_table *table, const struct rows_input *input,
+				     uint64_t before)
+{
+	CLEANUP(reader_release) struct sample_reader r;
+	struct rows_above above = {0};
+	uint64_t after_wide = 0; /* the line that follows the last wide row */
+	reader_open(&r, table, input);
+	r.table.reads_comments = true;
+
+	while (reader_next(&r) && r.input.row_line < before) {
+		above.rows++;
+		if (r.table.record.filled < 2)
+			continue;
+		above.wide_rows++;
+		above.has_wide_pair |= r.input.row_line == after_wide;
+		after_wide = r.input.line;
+	}
+	return above;
+}

@@ -32,4 +32,14 @@ enum row_look rows_profile_judge(const struct rows_profile *profile, const struc
 size_t rows_profile_count_data(const struct rows_profile *profile, const struct rows_table *table,
 			       const struct rows_input *input, uint64_t before);
 
+/** What lies above a line, without comments. */
+struct rows_above {
+	size_t rows;
+	size_t wide_rows;   /* those with several cells */
+	bool has_wide_pair; /* two of them have no empty line between them */
+};
+
+struct rows_above rows_profile_above(const struct rows_table *table, const struct rows_input *input,
+				     uint64_t before);
+
 #endif

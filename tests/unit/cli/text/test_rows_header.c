@@ -168,6 +168,27 @@ static void what_looks_like_data_is_no_title_and_no_header(void **state)
 		    "bolt,1\ncap,2\nitem,n\nnut,4\n", 0, "2 rows above");
 }
 
+static void a_narrow_table_above_a_wider_one_is_no_title(void **state)
+{
+	static const char stacked[] = "item,count\nbolt,1\n\nname,town,age\nann,Oslo,31\nbob,Rome,40\ncy,Bern,22\n";
+	assert_load(as_json, stacked, 0, "may be a table of their own");
+	assert_load((struct rows_options){.header = ROWS_YES, .key_column = "1", .value_column = "2"}, stacked, 0,
+		    "may be a table of their own");
+	assert_load((struct rows_options){.key_column = "name"}, stacked, 5, "header in line 4");
+
+	assert_load(as_json, "item,colour\n\nbolt,red\n\nnut,blue\n\ncap,red,late,ask\na,b,c,d\ne,f,g,h\ni,j,k,l\n",
+		    0, "may be a table of their own");
+	assert_load(as_json,
+		    "# Towns, by age\n# Census, May\nSource,Census\n\nname,town,age\na,b,1\nc,d,2\ne,f,3\n", 6,
+		    "header in line 5");
+}
+
+static void a_list_whose_last_rows_have_remarks_is_no_title(void **state)
+{
+	assert_load((struct rows_options){.header = ROWS_YES}, "name,\nann,\nbob,\ncy,\ndi,on leave\ned,sick\n", 0,
+		    "may be data");
+}
+
 static void published_tables_keep_their_notes_and_years(void **state)
 {
 	assert_load(as_json, "Source,Census,\n\nUpdated,2026-05-01,\n\nName,Code,1960,1961,\nNorway,NO,3.5,3.6,\n",
@@ -181,6 +202,8 @@ int main(void)
 		cmocka_unit_test(each_row_of_a_generated_table_is_stored_or_reported),
 		cmocka_unit_test(a_header_of_two_rows_is_reported),
 		cmocka_unit_test(what_looks_like_data_is_no_title_and_no_header),
+		cmocka_unit_test(a_narrow_table_above_a_wider_one_is_no_title),
+		cmocka_unit_test(a_list_whose_last_rows_have_remarks_is_no_title),
 		cmocka_unit_test(published_tables_keep_their_notes_and_years),
 	};
 	return test_run("rows_header", tests);
