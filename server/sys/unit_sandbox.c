@@ -27,6 +27,21 @@ struct unit_search {
 	bool covers[ARRAY_SIZE(writable_keys)];
 };
 
+/** Appends PATH with the links of its existing part resolved, since the sandbox consists of mounts. */
+static void append_resolved(const char *path, struct buf *out)
+{
+	CLEANUP(free_ptr) char *existing = xstrdup(path);
+	for (char *end = existing + strlen(existing); end; end = strrchr(existing, '/')) {
+		*end = '\0';
+		CLEANUP(free_ptr) char *real = realpath(existing, NULL);
+		if (real) {
+			buf_printf(out, "%s%s", real, path + (end - existing));
+			return;
+		}
+	}
+	buf_append_str(out, path);
+}
+
 static bool is_within(const char *path, struct slice directory)
 {
 	while (directory.size > 0 && directory.data[directory.size - 1] == '/')
@@ -48,10 +63,11 @@ static void read_list(struct unit_search *u, size_t key, char *list)
 		u->covers[key] = false;
 
 	for (; word; word = strtok_r(NULL, separators, &rest)) {
-		CLEANUP(buf_release) struct buf directory = BUF_INIT;
+		CLEANUP(buf_release) struct buf directory = BUF_INIT, resolved = BUF_INIT;
 		buf_printf(&directory, "%s%s", parent, word + strspn(word, "-+"));
 		bool will_exist = *parent || access(buf_cstr(&directory), F_OK) == 0;
-		u->covers[key] |= will_exist && is_within(u->path, buf_slice(&directory));
+		append_resolved(buf_cstr(&directory), &resolved);
+		u->covers[key] |= will_exist && is_within(u->path, buf_slice(&resolved));
 	}
 }
 
@@ -106,11 +122,12 @@ static bool find_unit(const char *root, struct buf *out)
 
 enum sandbox_access unit_sandbox_access(const char *root, const char *path)
 {
-	CLEANUP(buf_release) struct buf unit = BUF_INIT;
-	struct unit_search u = {.path = path};
+	CLEANUP(buf_release) struct buf unit = BUF_INIT, resolved = BUF_INIT;
 	if (!find_unit(root, &unit))
 		return SANDBOX_UNKNOWN;
 
+	append_resolved(path, &resolved);
+	struct unit_search u = {.path = buf_cstr(&resolved)};
 	read_unit_files(&u, root, buf_cstr(&unit), "");
 	read_unit_files(&u, root, buf_cstr(&unit), ".d/*.conf");
 	for (size_t i = 0; i < ARRAY_SIZE(writable_keys); i++) {
