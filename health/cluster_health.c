@@ -263,6 +263,11 @@ static bool is_cut_off(const struct cluster_health *h, const struct node_health 
 {
 	return missed_by(node) > 0 && missed_by(node) == h->missed_by_max;
 }
+/** Of a bad link between two others, a node knows only what their heartbeats say. */
+static bool misses_others(const struct cluster_health *h, const struct node_health *node)
+{
+	return serves(node) && node->has_bad_link && h->missed_by_max == 0;
+}
 static bool has_slow_disk(const struct cluster_health *h, const struct node_health *node)
 {
 	return serves(node) && node->disk_slow && !node->cpu_slow; /* without CPU, commits take long too */
@@ -328,6 +333,7 @@ static void append_nodes(const struct cluster_health *h, struct buf *out)
 		     "are up but cannot be reached from here", out);
 	append_names(h, is_starting, "is not ready yet", "are not ready yet", out);
 	append_names(h, is_cut_off, "is unreachable from some nodes", "are unreachable from some nodes", out);
+	append_names(h, misses_others, "cannot reach some nodes", "cannot reach some nodes", out);
 	append_names(h, lacks_cpu, "is short of CPU", "are short of CPU", out);
 	append_names(h, has_slow_link, "has a slow link", "have slow links", out);
 	append_names(h, has_slow_disk, "has a slow disk", "have slow disks", out);

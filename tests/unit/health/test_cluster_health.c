@@ -82,6 +82,15 @@ static void two_nodes_with_a_bad_link_count_as_one(void **state)
 	}
 }
 
+static void a_node_that_only_hears_of_a_bad_link_names_its_ends(void **state)
+{
+	struct node_health nodes[] = {UP("n1"), UP("n2"), UP("n3")};
+	nodes[0].has_bad_link = nodes[2].has_bad_link = true;
+	assert_verdict(
+		nodes, 3, 3, CLUSTER_HEALTHY,
+		"3 of 3 nodes up; n1 and n3 cannot reach some nodes; every key has 3 replicas; no further node can be lost");
+}
+
 static void a_healthy_cluster_says_what_it_can_lose(void **state)
 {
 	(void)state;
@@ -418,6 +427,7 @@ int main(void)
 		cmocka_unit_test(a_node_that_catches_up_is_named),
 		cmocka_unit_test(a_node_that_others_cannot_reach_is_named),
 		cmocka_unit_test(two_nodes_with_a_bad_link_count_as_one),
+		cmocka_unit_test(a_node_that_only_hears_of_a_bad_link_names_its_ends),
 		cmocka_unit_test(the_weakest_partition_decides),
 		cmocka_unit_test(without_a_map_there_is_no_cluster),
 		cmocka_unit_test(a_zone_with_most_voters_cannot_be_lost),
