@@ -622,7 +622,7 @@ static const struct command table[] = {
 	 FLAGS(ASK, FLAG_NODE), ALL_OUTPUTS, OUTPUT_TABLE, 2000, 0, 0, cmd_config_diff},
 	{CLUSTER, "config check", "FILE", "validate a kvd configuration file on this machine",
 	 "Same as kvd --check-config. Exit code 0 if the file is valid, or 2 with the line number of each\n"
-	 "error. Problems with certificates, the token or the data directory on this machine are reported, but\n"
+	 "error. Problems with certificates, the token, directories or addresses on this machine are reported, but\n"
 	 "do not make the file invalid.\n"
 	 "kvctl looks for kvd in $KVD, next to kvctl, then in PATH.\n",
 	 FLAGS_NONE, 0, OUTPUT_TABLE, 0, 1, 1, cmd_config_check},

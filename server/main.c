@@ -442,6 +442,8 @@ static void warn_of_files(const struct config *c)
 			c->node_data_dir);
 	else if (!start_files_check_paths(c, &err))
 		fprintf(stderr, "kvd would not start here: %s\n", err.message);
+	if (!start_files_check_addresses(c, &err))
+		fprintf(stderr, "kvd would not start here: %s\n", err.message);
 	tls_free(tls);
 }
 

@@ -30,7 +30,7 @@ Every key has an environment variable, such as *KVD_NODE_DATA_DIR*. With that on
 	Read the configuration from _FILE_. See *kvd.yaml*(5).
 
 *--check-config*
-	Check the configuration and exit with 0 if it is valid, or 2 if not. Problems with the certificates, token or data directory
+	Check the configuration and exit with 0 if it is valid, or 2 if not. Problems with the certificates, token, directories or addresses
 	on this machine are reported but do not make it invalid.
 
 *--dev*

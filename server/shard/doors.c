@@ -5,90 +5,53 @@
 
 #include "base/klog.h"
 #include "replication/cluster/form.h"
+#include "server/shard/door_ports.h"
 #include "server/shard/server_state.h"
 #include "server/shard/shard.h"
 #include "server/sys/files.h"
 
-#define ADDRESSES_FILE "addresses"
-
 #define PEER_CONNECTIONS_MAX 16384u /* each core of 256 nodes with 64 cores */
 
-/** The port that the addresses file of an earlier start names for a door, or 0. */
-static uint16_t recorded_port(const char *data_dir, const char *door)
-{
-	CLEANUP(buf_release) struct buf text = BUF_INIT;
-	if (files_read(data_dir, ADDRESSES_FILE, &text, NULL) != KV_OK)
-		return 0;
-	size_t door_size = strlen(door);
-	for (const char *line = buf_cstr(&text); line;) {
-		const char *end = strchrnul(line, '\n');
-		char host[ADDRESS_SIZE_MAX];
-		uint16_t port;
-		if (strncmp(line, door, door_size) == 0 && line[door_size] == '=' &&
-		    address_split(slice_of(line + door_size + 1, (size_t)(end - line) - door_size - 1), host,
-				  &port))
-			return port;
-		line = *end ? end + 1 : NULL;
-	}
-	return 0;
-}
-
-/** KEEP: other nodes know the recorded port, so no other will do. */
-static enum kv_status open_door(struct server *s, struct server_door *door, const char *name, const char *text,
-				bool keep, struct error *err)
+static void take_door(struct server *s, struct server_door *door, const char *name, const struct door_port *port)
 {
 	*door = (struct server_door){
-		.server = s, .kind = strcmp(name, "peer") == 0 ? HELLO_PEER : HELLO_CLIENT, .fd = -1};
-	uint16_t port = recorded_port(s->config->node_data_dir, name);
-	struct address bound;
-	enum kv_status status = listener_bind(text, port, &door->fd, &bound, err);
-	if (status != KV_OK && port != 0 && !keep)
-		status = listener_bind(text, 0, &door->fd, &bound, err);
-	if (status != KV_OK)
-		return status;
-	const char *colon = strrchr(text, ':');
-	snprintf(door->address, sizeof door->address, "%.*s:%u", (int)(colon - text), text, address_port(&bound));
+		.server = s, .kind = strcmp(name, "peer") == 0 ? HELLO_PEER : HELLO_CLIENT, .fd = port->fd};
+	snprintf(door->address, sizeof door->address, "%s", port->address);
 	const char *advertised = doors_advertised(s, door->kind);
-	if ((door == &s->peer_door || door == &s->client_door) && address_is_loopback(&bound) &&
+	if ((door == &s->peer_door || door == &s->client_door) && address_is_loopback(&port->bound) &&
 	    !form_is_loopback(slice_str(advertised))) {
 		char real[ADDRESS_TEXT_SIZE];
-		address_format(&bound, real);
+		address_format(&port->bound, real);
 		log_warn(
 			"listen.loopback", L_STR("port", name), L_STR("advertised", advertised),
 			L_STR("address", real),
 			L_STR("action",
 			      "other machines cannot connect, except through a proxy; listen on a real address, or correct the name in /etc/hosts"));
 	}
-	return KV_OK;
 }
 
 /** Without the HTTP port the node serves its data all the same: it says what is wrong and goes on. */
-static void open_http(struct server *s)
+static void open_http(struct server *s, struct door_ports *ports)
 {
 	struct error err;
-	s->http_door = (struct server_door){.fd = -1};
-	if (config_http_is_off(s->config))
-		return;
-	if (open_door(s, &s->http_door, "http", s->config->listen_http, /* keep: */ false, &err) != KV_OK) {
+	if (door_ports_open_http(s->config, ports, &err) != KV_OK)
 		log_error(
 			"http.unavailable", L_STR("reason", err.message),
 			L_STR("action",
 			      "the node runs without metrics and the status page; free the port and restart the node"));
-		s->http_door = (struct server_door){.fd = -1};
-	}
+	take_door(s, &s->http_door, "http", &ports->of[DOOR_HTTP]);
 }
 
 enum kv_status doors_open(struct server *s, bool moved, struct error *err)
 {
-	enum kv_status status =
-		open_door(s, &s->client_door, "client", s->config->listen_client, /* keep: */ false, err);
-	if (status == KV_OK)
-		status = open_door(s, &s->peer_door, "peer", s->config->listen_peer, s->in_cluster && !moved, err);
-	if (status == KV_OK && !config_redis_is_off(s->config))
-		status = open_door(s, &s->redis_door, "redis", s->config->listen_redis, /* keep: */ false, err);
+	struct door_ports ports;
+	enum kv_status status = door_ports_open(s->config, s->in_cluster && !moved, &ports, err);
 	if (status != KV_OK)
 		return status;
-	open_http(s);
+	take_door(s, &s->client_door, "client", &ports.of[DOOR_CLIENT]);
+	take_door(s, &s->peer_door, "peer", &ports.of[DOOR_PEER]);
+	take_door(s, &s->redis_door, "redis", &ports.of[DOOR_REDIS]);
+	open_http(s, &ports);
 	pages_init(&s->pages, s->http_door.address, doors_advertised(s, HELLO_PEER));
 	const char *redis = config_redis_is_off(s->config) ? "" : s->config->advertise_redis;
 	pages_init(&s->redis_ports, redis[0] ? redis : s->redis_door.address,
@@ -98,10 +61,9 @@ enum kv_status doors_open(struct server *s, bool moved, struct error *err)
 
 const char *doors_advertised(const struct server *s, enum hello_kind kind)
 {
-	const char *text = kind == HELLO_PEER ? s->config->advertise_peer : s->config->advertise_client;
-	if (text[0] != '\0')
-		return text;
-	return kind == HELLO_PEER ? s->peer_door.address : s->client_door.address;
+	if (kind == HELLO_PEER)
+		return door_ports_advertised_peer(s->config, s->peer_door.address);
+	return s->config->advertise_client[0] != '\0' ? s->config->advertise_client : s->client_door.address;
 }
 
 enum kv_status doors_record(struct server *s, struct error *err)

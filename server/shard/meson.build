@@ -6,6 +6,7 @@ server_sources += files(
   'client_sweep.c',
   'clients.c',
   'dispatch.c',
+  'door_ports.c',
   'doors.c',
   'gate.c',
   'handoff_log.c',

@@ -90,6 +90,7 @@ static bool judge_files(struct restart_check *r, const struct server *s, usec_t 
 	if (r->asked_us == 0) {
 		r->asked_us = now_us;
 		r->reader->has_expired = s->tls && tls_expires(s->tls) <= clock_wall_us() / USEC_PER_SEC;
+		start_files_follow_map(&r->reader->files, s);
 		atomic_store(&r->reader->is_reading, true);
 		sem_post(&r->reader->asked);
 	}
@@ -104,7 +105,9 @@ static bool judge_files(struct restart_check *r, const struct server *s, usec_t 
 		return false;
 
 	*ret = RESTART_HUNG;
-	(void)!error_set(err, KV_IO, "reading its configuration, secrets or directories hangs; check their mounts");
+	(void)!error_set(
+		err, KV_IO,
+		"reading its configuration, secrets or directories hangs; check their mounts, and DNS if a listen address is a new name");
 	return true;
 }
 

@@ -7,8 +7,10 @@
 #include "base/clock.h"
 #include "base/secret.h"
 #include "net/tls.h"
+#include "proto/codec.h"
 #include "server/access/peer_gate.h"
 #include "server/shard/server_state.h"
+#include "server/shard/shard.h"
 #include "server/sys/files.h"
 #include "server/sys/unit_sandbox.h"
 #include "storage/store_rocks.h"
@@ -92,6 +94,43 @@ bool start_files_check_paths(const struct config *c, struct error *err)
 	return has_peer_secret(c, err) && has_directories(c, /* running= */ NULL, err);
 }
 
+bool start_files_check_addresses(const struct config *c, struct error *err)
+{
+	struct door_ports ports;
+	return door_ports_try(c, /* holder= */ NULL, &ports, err) == KV_OK;
+}
+
+static bool has_same_addresses(const struct config *a, const struct config *b)
+{
+	return strcmp(a->listen_client, b->listen_client) == 0 && strcmp(a->listen_peer, b->listen_peer) == 0 &&
+	       strcmp(a->listen_redis, b->listen_redis) == 0 && strcmp(a->advertise_peer, b->advertise_peer) == 0;
+}
+
+static bool is_known_at(const struct start_files *f, const char *peer_address, struct error *err)
+{
+	CLEANUP(arena_release) struct arena arena = ARENA_INIT(SIZE_MAX / 2);
+	struct map_desc map;
+	enum kv_status status = codec_map_decode(buf_slice(&f->map), &arena, &map);
+	KV_ASSERT(status == KV_OK); /* this process encoded it */
+	return identity_check_map(&f->identity, &map, peer_address, /* moved= */ false, err) == KV_OK;
+}
+
+static bool has_addresses(const struct start_files *f, const struct config *c, struct error *err)
+{
+	/* The node listens on them. To look their names up again would let one outage of DNS block every node. */
+	if (has_same_addresses(c, &f->config))
+		return true;
+
+	bool in_cluster = f->map.size > 0;
+	const struct door_holder holder = {
+		.data_dir = f->config.node_data_dir, .keep_peer = in_cluster, .ports = f->held};
+	struct door_ports next;
+	if (door_ports_try(c, &holder, &next, err) != KV_OK)
+		return false;
+
+	return !in_cluster || is_known_at(f, door_ports_advertised_peer(c, next.of[DOOR_PEER].address), err);
+}
+
 static enum restart_obstacle judge_config(const struct start_files *f, const struct config *c, struct error *err)
 {
 	if (!has_tls_files(c, err))
@@ -102,6 +141,8 @@ static enum restart_obstacle judge_config(const struct start_files *f, const str
 		return RESTART_PEER_SECRET;
 	if (!has_directories(c, &f->config, err))
 		return RESTART_DIRECTORY;
+	if (!has_addresses(f, c, err))
+		return RESTART_CONFIG;
 	return RESTART_POSSIBLE;
 }
 
@@ -133,15 +174,33 @@ enum restart_obstacle start_files_judge(struct start_files *f, bool has_expired,
 	return found;
 }
 
+void start_files_follow_map(struct start_files *f, const struct server *s)
+{
+	bool was_in_cluster = f->map.size > 0;
+	shard_told_copy(s->shards[0], SHARD_MAP, &f->map);
+
+	/* A node that has joined is bound to its peer address. */
+	if (!was_in_cluster && f->map.size > 0)
+		f->good_until_us = 0;
+}
+
 void start_files_init(struct start_files *f, const struct server *s)
 {
 	const char *file = settings_file(&s->settings);
-	*f = (struct start_files){.environment = settings_environment(&s->settings)};
+	*f = (struct start_files){
+		.environment = settings_environment(&s->settings), .identity = s->identity, .map = BUF_INIT};
 	config_copy(s->config, &f->config);
 	if (file)
 		f->config_file = xstrdup(file);
 	if (store_rocks_is_encrypted(s->store))
 		f->encrypted_store = xstrdup(rocks_space_directory(s->store));
+
+	const struct server_door *const doors[DOOR_COUNT] = {[DOOR_CLIENT] = &s->client_door,
+							     [DOOR_PEER] = &s->peer_door,
+							     [DOOR_REDIS] = &s->redis_door,
+							     [DOOR_HTTP] = &s->http_door};
+	for (enum door_name door = 0; door < DOOR_COUNT; door++)
+		snprintf(f->held.of[door].address, sizeof f->held.of[door].address, "%s", doors[door]->address);
 
 	const struct config *c = &f->config;
 	const char *const paths[] = {
@@ -156,4 +215,5 @@ void start_files_release(struct start_files *f)
 	config_release(&f->config);
 	free(f->config_file);
 	free(f->encrypted_store);
+	buf_release(&f->map);
 }

@@ -9,50 +9,23 @@
 #include "base/clock.h"
 #include "base/klog.h"
 #include "proto/codec.h"
+#include "server/sys/bound_socket.h"
 
 enum { BACKLOG = 4096, ACCEPTS_MAX = 64 };
-
-/** [::] stands for every address of both families. On a kernel without IPv6, *ADDRESS becomes 0.0.0.0. -1 with errno after an error. */
-static int open_socket(struct address *address)
-{
-	const int type = SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC;
-	int fd = socket(address->storage.ss_family, type, 0);
-	if (address->storage.ss_family != AF_INET6 || !address_is_any(address))
-		return fd;
-
-	if (fd < 0 && errno == EAFNOSUPPORT) {
-		uint16_t port = address_port(address);
-		*address = (struct address){.storage.ss_family = AF_INET, .size = sizeof(struct sockaddr_in)};
-		address_set_port(address, port);
-		return socket(AF_INET, type, 0);
-	}
-
-	if (fd >= 0)
-		setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){0}, sizeof(int));
-	return fd;
-}
 
 enum kv_status listener_bind(const char *text, uint16_t port, int *ret_fd, struct address *ret_bound,
 			     struct error *err)
 {
 	struct address address;
-	enum kv_status status = address_resolve(slice_str(text), /* numeric_only: */ false, &address, err);
+	enum kv_status status = bound_socket_resolve(text, port, &address, err);
 	if (status != KV_OK)
 		return status;
-	if (address_port(&address) == 0)
-		address_set_port(&address, port);
-	int fd = open_socket(&address);
-	int on = 1;
-	if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 ||
-	    bind(fd, (const struct sockaddr *)&address.storage, address.size) != 0 || listen(fd, BACKLOG) != 0) {
+	int fd = bound_socket_open(&address);
+	if (fd < 0 || listen(fd, BACKLOG) != 0) {
 		int failed = errno;
 		if (fd >= 0)
 			close(fd);
-		char shown[ADDRESS_TEXT_SIZE];
-		address_format(&address, shown);
-		return error_set(err, KV_UNAVAILABLE, "cannot listen on %s: %s%s", shown, strerror(failed),
-				 failed == EADDRINUSE ? "; stop the process that holds it or choose another port"
-						      : "");
+		return bound_socket_explain(&address, failed, err);
 	}
 	ret_bound->size = sizeof ret_bound->storage;
 	int failed = getsockname(fd, (struct sockaddr *)&ret_bound->storage, &ret_bound->size);

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
+  'bound_socket.c',
   'chores.c',
   'crash.c',
   'crash_streak.c',

@@ -39,13 +39,14 @@ class Nodes(Cluster):
         return '%s:%d' % address_of(self, node, port)
 
     def start(self, node, *flags, **variables):
-        """A node that starts again has its earlier ports, and a new log."""
+        """A node that starts again has its earlier ports, and a new log. A variable that is None is not set."""
         os.makedirs(self.data(node).parent, exist_ok=True)
         own = {f'KVD_LISTEN_{port}': '127.0.0.1:0' for port in ('CLIENT', 'PEER', 'HTTP', 'REDIS')}
         own.update(KVD_NODE_NAME=node, KVD_NODE_DATA_DIR=str(self.data(node)), KVD_SHARDS=SEVERAL_SHARDS)
+        environment = {**self.environment, **own, **variables}
         with open(self.data(node).parent / 'log', 'wb') as log:
             process = subprocess.Popen([self.environment['KVD'], *flags], stderr=log, cwd=self.base,
-                                       env={**self.environment, **own, **variables})
+                                       env={name: text for name, text in environment.items() if text is not None})
         self.processes[node] = process
         wait_for(f'{node} to start', lambda: 'server.started' in self.log(node) or process.poll() is not None,
                  PATIENCE)

@@ -4,20 +4,23 @@
 usage: checks.py KVCTL KVD
 """
 
+import json
 import os
 import pathlib
 import shlex
+import socket
 import subprocess
 import sys
 
 from helpers.claims import claim
 from helpers.cluster import Cluster, Skipped, contains, equal, run_tests, wait_for
-from helpers.nodes import Nodes
+from helpers.nodes import Nodes, closed_port
 from helpers.resp import PATIENCE, get
 
 UNAVAILABLE, DAMAGED = 5, 10
 KEYS = 2000
 SLOW = '--timeout', '30s'
+ABSENT = '192.0.2.1:0'  # reserved for documentation, so no machine can listen on it
 
 
 def single(c):
@@ -68,6 +71,80 @@ def the_stop_check_allows_for_the_sandbox_of_the_next_start(c):
             one.kill('n1')
             move_audit(folder)
             equal(start_in_sandbox(one, kvd, 'log/prepared'), starts)
+
+
+def configure(one, client='127.0.0.1:0', peer='127.0.0.1:0', redis='127.0.0.1:0', http='127.0.0.1:0', advertise=''):
+    listen = {'client': client, 'peer': peer, 'redis': redis, 'http': http}
+    text = json.dumps({'insecure': True, 'listen': listen, 'advertise': {'peer': advertise}})
+    pathlib.Path(one.path('new.yaml')).write_text(text)
+    os.replace(one.path('new.yaml'), one.path('kvd.yaml'))
+
+
+def start_from_file(one):
+    unset = {f'KVD_LISTEN_{port}': None for port in ('CLIENT', 'PEER', 'HTTP', 'REDIS')}
+    one.start('n1', '--config', 'kvd.yaml', **unset)
+    return 'server.started' in one.log('n1')
+
+
+def the_stop_check_refuses_addresses_at_which_a_start_fails(c):
+    with single(c) as one, socket.create_server(('127.0.0.1', 0)) as stranger, closed_port() as free:
+        configure(one)
+        start_from_file(one)
+        one.form('n1')
+        client, peer = one.address('n1'), one.address('n1', 'peer')
+        mistakes = [({'client': ABSENT}, 'Cannot assign'),
+                    ({'redis': peer}, 'given twice'),
+                    ({'redis': client.replace('127.0.0.1', '0.0.0.0')}, 'given twice'),
+                    ({'redis': '%s:%d' % stranger.getsockname()}, 'already in use'),
+                    ({'peer': '127.0.0.2:0'}, '--moved'),
+                    ({'advertise': free}, '--moved')]
+        for addresses, reason in mistakes:
+            configure(one, **addresses)
+            wait_for(f'a refusal of {addresses}', lambda: 'restart.blocked' in one.log('n1'), PATIENCE)
+            contains(one.log('n1'), reason)
+            wait_for('the page', lambda: 'configuration file' in get(one, 'n1', '/ok-to-stop')[1], PATIENCE)
+            one.kill('n1')
+            equal(start_from_file(one), False)
+            one.kill('n1')
+            configure(one)
+            equal(start_from_file(one), True)
+
+
+def the_stop_check_approves_of_addresses_at_which_a_start_succeeds(c):
+    def approves_and_starts(**addresses):
+        os.remove(one.path('kvd.yaml'))
+        wait_for('a refusal', lambda: 'restart.blocked' in one.log('n1'), PATIENCE)
+        configure(one, **addresses)
+        wait_for(f'approval of {addresses}', lambda: 'restart.possible' in one.log('n1'), PATIENCE)
+        one.kill('n1')
+        equal(start_from_file(one), True)
+
+    with single(c) as one:
+        configure(one)
+        start_from_file(one)
+        approves_and_starts(peer='127.0.0.2:0')  # no cluster knows it yet
+        one.form('n1')
+        client, peer, redis, http = (one.address('n1', port) for port in ('client', 'peer', 'redis', 'http'))
+        approves_and_starts(client=redis, redis=client, peer=peer)
+        approves_and_starts(client=http, redis=http.replace('127.0.0.1', '127.0.0.2'), peer='127.0.0.2:0',
+                            http=ABSENT)
+        approves_and_starts(client='localhost:0', peer=peer.replace('127.0.0.2', '0.0.0.0'), advertise=peer)
+
+
+def check_config_warns_of_addresses_but_not_of_ports_in_use(c):
+    def talk(**addresses):
+        configure(one, **addresses)
+        code, _, said = one.run('config', 'check', one.path('kvd.yaml'), KVD_NODE_DATA_DIR=str(one.data('n1')))
+        equal(code, 0)
+        return said
+
+    with single(c) as one:
+        one.start('n1')
+        client, peer = one.address('n1'), one.address('n1', 'peer')
+        contains(talk(client=ABSENT), 'would not start here: listen.client')
+        contains(talk(client=client, redis=client), 'would not start here: listen.redis')
+        claim('would not start', 'not in', talk(client=client, peer=peer))
+        claim('would not start', 'not in', talk())
 
 
 def scrubbed(c):
@@ -132,6 +209,9 @@ def waiting_for_a_scrub_fails_on_damage(c):
 TESTS = [
     check_config_warns_of_what_stops_a_start,
     the_stop_check_allows_for_the_sandbox_of_the_next_start,
+    the_stop_check_refuses_addresses_at_which_a_start_fails,
+    the_stop_check_approves_of_addresses_at_which_a_start_succeeds,
+    check_config_warns_of_addresses_but_not_of_ports_in_use,
     a_plan_changes_nothing_and_foretells_the_placement,
     a_plan_is_refused_if_its_change_is,
     waiting_for_a_scrub_ends_when_every_record_is_verified,
