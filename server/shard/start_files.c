@@ -146,7 +146,7 @@ static enum restart_obstacle judge_config(const struct start_files *f, const str
 	return RESTART_POSSIBLE;
 }
 
-static enum restart_obstacle read_files(const struct start_files *f, struct error *err)
+static enum restart_obstacle read_files(struct start_files *f, struct error *err)
 {
 	if (!f->config_file || is_pipe(f->config_file))
 		return judge_config(f, &f->config, err);
@@ -157,6 +157,8 @@ static enum restart_obstacle read_files(const struct start_files *f, struct erro
 		(void)!error_set(err, KV_INVALID, "%.230s", buf_cstr(&why));
 		return RESTART_CONFIG;
 	}
+
+	f->has_new_addresses = !has_same_addresses(&next, &f->config);
 	return judge_config(f, &next, err);
 }
 
@@ -180,7 +182,7 @@ void start_files_follow_map(struct start_files *f, const struct server *s)
 	shard_told_copy(s->shards[0], SHARD_MAP, &f->map);
 
 	/* A node that has joined is bound to its peer address. */
-	if (!was_in_cluster && f->map.size > 0)
+	if (!was_in_cluster && f->map.size > 0 && f->has_new_addresses)
 		f->good_until_us = 0;
 }
 

@@ -25,6 +25,7 @@ struct start_files {
 	char *encrypted_store; /* its directory; NULL: the store is not encrypted */
 	struct identity identity;
 	struct door_ports held; /* their addresses only */
+	bool has_new_addresses; /* its file did, at the last reading */
 	struct buf map;         /* as it is stored; empty: the node is in no cluster */
 
 	const char *paths[6];
