@@ -20,7 +20,8 @@ static void add_views(const struct survey *s, struct node_health *nodes)
 			nodes[position].partitions_dirty += answer->peers[j].partitions_dirty;
 			nodes[position].seen_down_by += answer->peers[j].state == KV_PEER_DOWN;
 			nodes[position].unreached_by += answer->peers[j].link_bad;
-			if (answer->peers[j].link_bad)
+			/* A link to a node that has just died counts as bad for a moment. */
+			if (answer->peers[j].link_bad && nodes[position].answers)
 				nodes[i].has_bad_link = nodes[position].has_bad_link = true;
 			nodes[position].disk_slow |= answer->peers[j].degraded;
 			nodes[position].disk_low |= answer->peers[j].disk_low;
