@@ -20,9 +20,11 @@ static bool lacks_version(const struct request *r)
 	bool compares = m->has_expected || m->has_expected_hash || m->update.if_match || m->update.if_ttl;
 	if (result->update.refusal == REFUSAL_UNKNOWN)
 		return compares || m->if_present;
-	/* A node names this reason for a repeated update that can have no other. */
+
+	/* A node names this reason for a repeated update that can have no other. Before 0.9.0 it did not say that the version is lost. */
+	bool may_be_lost = result->update.lost || r->id_given || r->sent_count > 1;
 	return r->msg.opcode == OP_UPDATE && result->update.refusal == REFUSAL_CONDITION && compares &&
-	       result->version.hlc == 0 && (r->id_given || r->sent_count > 1);
+	       result->version.hlc == 0 && may_be_lost;
 }
 
 static bool condition_fails(const struct msg_request *m, const struct msg_result *found)

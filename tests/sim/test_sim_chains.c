@@ -126,13 +126,13 @@ static void send_write(struct script *s, uint16_t node, uint32_t i, struct msg_c
 	w->token = send_step(s, node, step, s->as_txns, r);
 }
 
-/** True if the key exists when TRAP has its turn, and no earlier try can have been refused instead of this one. */
-static bool knows_version(const struct script *s, const struct chained_write *trap)
+/** True if the key exists when TRAP has its turn, and the response R does not say that a retry has lost its version. */
+static bool knows_version(const struct script *s, const struct chained_write *trap, const struct msg_result *r)
 {
 	bool exists = false;
 	for (const struct chained_write *w = s->writes; w != trap; w++)
 		exists |= !w->is_trap;
-	return exists && !s->as_txns && !trap->doubted;
+	return exists && !s->as_txns && !r->update.lost;
 }
 
 static void on_answer(struct sim *sim, const struct sim_event *event, const struct msg *m)
@@ -150,7 +150,7 @@ static void on_answer(struct sim *sim, const struct sim_event *event, const stru
 			verdict_fail(&sim->verdict, "order", UINT32_MAX, "write %td of %s ended with %s",
 				     w - s->writes, s->key, status_name(r->status));
 
-		if (decided && w->is_trap && knows_version(s, w) && r->version.hlc == 0)
+		if (decided && w->is_trap && knows_version(s, w, r) && r->version.hlc == 0)
 			verdict_fail(&sim->verdict, "refusal", UINT32_MAX, "write %td of %s found no key",
 				     w - s->writes, s->key);
 

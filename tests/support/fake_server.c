@@ -288,6 +288,7 @@ static bool serve_data(struct fake_server *f, struct fake_conn *c, const struct 
 		reply.result.status = step.status;
 		reply.result.in_doubt = step.in_doubt;
 		reply.result.retry_after_ms = step.retry_after_ms;
+		reply.result.update = step.update;
 		reply.result.message = slice_str("as the script says");
 	} else if (!f->epoch) {
 		reply.result.status = KV_NOT_READY;

@@ -37,6 +37,7 @@ struct fake_step {
 	enum kv_status status; /* FAKE_STATUS */
 	bool in_doubt;
 	uint32_t retry_after_ms;
+	struct msg_update_result update;
 };
 
 /** A data request as it arrived. */

@@ -154,6 +154,14 @@ static void from_packed(struct node_core *core, const struct op *op, struct vers
 	}
 }
 
+/** True if a refusal of W without a version would say that the key is absent. Its client may not know that a node has retried W. */
+static bool refusal_shows_record(const struct write *w)
+{
+	bool compares =
+		w->condition.has_expected || w->condition.has_hash || w->update.if_match || w->update.if_ttl;
+	return compares || w->update.want_old;
+}
+
 void retry_response_fill(struct node_core *core, const struct op *op, struct version attempt, uint64_t result,
 			 struct msg *m)
 {
@@ -164,7 +172,7 @@ void retry_response_fill(struct node_core *core, const struct op *op, struct ver
 	if (result == RESULT_FAILED || result == RESULT_CANCELLED) {
 		bool only_reason = result == RESULT_FAILED && update_can_return_old(action) && op->write.fence == 0;
 		m->result.update.refusal = only_reason ? REFUSAL_CONDITION : REFUSAL_UNKNOWN;
-		m->result.update.lost = op->write.update.want_old;
+		m->result.update.lost = refusal_shows_record(&op->write);
 	} else if (retry_response_is_unchanged(op, result)) {
 		m->result.update.refusal = REFUSAL_CONDITION;
 		set_value(m, slice_str(UNCHANGED_REPLY));

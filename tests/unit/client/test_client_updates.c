@@ -2,6 +2,7 @@
 /* Conditions, sums, sessions, and what became of a write. */
 #include "tests/support/test.h"
 
+#include <kv/update.h>
 #include <pthread.h>
 
 #include "base/bytes.h"
@@ -25,6 +26,27 @@ static void assert_item(struct kv_item *item, const char *value, struct kv_versi
 }
 
 /* ---- Conditions ---- */
+
+static void a_refusal_that_a_node_has_retried_does_not_call_the_key_absent(void **state)
+{
+	struct bed b = bed_make(1, "20000");
+	struct kv_item item;
+	assert_int_equal(put(&b, &defaults, "v", &item), KV_OK);
+	const struct kv_version version = item.version;
+	kv_item_release(&item);
+
+	fake_script(b.f, 0,
+		    (struct fake_step){FAKE_STATUS, 1, KV_CONDITION_FAILED,
+				       .update = {REFUSAL_CONDITION, .lost = true}});
+	const struct kv_slice other = kv_slice_str("other");
+	struct kv_update update = KV_UPDATE_INIT(KV_UPDATE_DELETE);
+	update.if_value = &other;
+	assert_int_equal(kv_update(b.client, NULL, kv_slice_str("k"), &update, &item, &b.err), KV_CONDITION_FAILED);
+
+	assert_true(kv_item_existed(&item));
+	assert_item(&item, "v", version);
+	bed_free(&b);
+}
 
 static void a_condition_is_sent_as_such_and_strong(void **state)
 {
@@ -623,6 +645,7 @@ static void the_id_of_a_strong_write_keeps_it_strong_under_any_policy(void **sta
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_refusal_that_a_node_has_retried_does_not_call_the_key_absent),
 		cmocka_unit_test(a_condition_is_sent_as_such_and_strong),
 		cmocka_unit_test(a_condition_that_fails_tells_what_is_there),
 		cmocka_unit_test(a_value_is_compared_by_its_hash),
