@@ -142,6 +142,8 @@ def a_restore_and_a_new_replica_get_the_full_values(kvctl, kvd, *_):
         copies = {**rows_of(c.retry('export', '--replica', 'n1')), **rows_of(c.retry('export', '--replica', 'n2'))}
         assert copies == {**ROWS, 'formed': 'yes'}
         assert compressed_rows(c, 'n2') > 0
+        wait_for('n1 to drop what has moved', lambda: metric(c, 'keys') + metric(c, 'keys', 'n2') == len(copies),
+                 PATIENCE)
         assert_trees_match_records(c, ['n1', 'n2'])
 
 

@@ -5,6 +5,7 @@ usage: mistakes.py KVCTL KVD PRELOAD      (TAP on stdout)
 """
 
 import contextlib
+import ctypes
 import mmap
 import os
 import pathlib
@@ -174,7 +175,9 @@ def a_fatal_signal_leaves_a_last_line_with_its_priority_for_the_journal(*program
         log.touch()
         for stream, info, error in ('0:0', '', ''), (f'{log.stat().st_dev}:{log.stat().st_ino}', '<6>', '<3>'):
             c.start('n1', JOURNAL_STREAM=stream)
-            c.processes['n1'].send_signal(signal.SIGSEGV)
+            # Any other thread may be one that has only just started, with no frame of kvd on its stack.
+            pid = c.processes['n1'].pid
+            equal(ctypes.CDLL(None).tgkill(pid, pid, signal.SIGSEGV), 0)
             equal(c.exit_code('n1'), -signal.SIGSEGV)
             contains(c.log('n1'), f'\n{info}ts=')
             pattern = rf'{error}ts=\S+ level=error event=server.crashed signal=SIGSEGV version=\d.* kvd\+0x'
