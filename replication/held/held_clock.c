@@ -5,6 +5,8 @@
 #include "replication/core/setback.h"
 #include "replication/peers/detector.h"
 
+#define CONFIRMED_US (60 * USEC_PER_MINUTE) /* after so long, a poor crystal may be off by MAX_DRIFT_MS */
+
 enum {
 	JUMP_MIN_MS = MAX_DRIFT_MS / 5, /* smaller ones add up */
 
@@ -48,7 +50,7 @@ static usec_t believed_us(const struct node_core *core)
 /** True if the clocks of a majority of the nodes have shown the believed time after SINCE_US. */
 static bool majority_agrees(const struct node_core *core, usec_t since_us)
 {
-	int64_t believed_ahead_ms = (int64_t)(believed_us(core) - core->now.wall_us) / (int64_t)USEC_PER_MSEC;
+	int64_t believed_ms = (int64_t)(believed_us(core) / USEC_PER_MSEC);
 	uint32_t nodes = 1, agree = peers_know_better(core) ? 0 : 1;
 
 	for (node_id i = 0; i < core->detector->peers_end; i++) {
@@ -57,8 +59,9 @@ static bool majority_agrees(const struct node_core *core, usec_t since_us)
 			continue;
 
 		/* A slow response fits many clocks, so even the earliest one that it allows has to agree. */
+		uint64_t earliest_ms = hlc_ms(p->clock_read) + (core->now.mono_us - p->clock_us) / USEC_PER_MSEC;
 		nodes++;
-		if (p->clock_us > since_us && llabs(p->clock_least_ms - believed_ahead_ms) <= MAX_DRIFT_MS)
+		if (p->clock_us > since_us && llabs((int64_t)earliest_ms - believed_ms) <= MAX_DRIFT_MS)
 			agree++;
 	}
 	return agree > nodes / 2;
@@ -89,6 +92,7 @@ bool held_clock_resume(const struct node_core *core, struct held_lead *lead)
 	/* The errors owe nothing to the wall clock, so it does not matter whether that was corrected since. */
 	if (p->knew_better)
 		clock_periods_settle(p);
+	clock_periods_settle_confirmed(p);
 
 	bool was_set_back_since = setback_wait_ms(core) > 0 && core->boot_limit > p->setback_limit;
 	if (!was_set_back_since || clock_periods_are_settled(p))
@@ -165,7 +169,10 @@ static struct held_arrival arrive(const struct node_core *core, struct held_cloc
 	clock->awaits_peers = true;
 
 	note_for_next_start(core, clock, periods);
-	return (struct held_arrival){time, clock->arrived, clock_periods_enter(periods)};
+	uint32_t period = clock_periods_enter(periods);
+	if (majority_agrees(core, core->now.mono_us - MIN(core->now.mono_us, CONFIRMED_US)))
+		periods->confirmed = period;
+	return (struct held_arrival){time, clock->arrived, period};
 }
 
 void held_clock_date(const struct node_core *core, struct held_clock *clock, const struct held_entry *before,

@@ -57,20 +57,37 @@ void clock_periods_shift(struct clock_periods *p, int64_t back_ms)
 		p->of[i].ahead_ms += back_ms;
 }
 
+/** Of the period that stands for NUMBER; p->count if there is none. */
+static uint32_t index_of(const struct clock_periods *p, uint32_t number)
+{
+	uint32_t i = 0;
+	while (i < p->count && p->of[i].last < number)
+		i++;
+	return i;
+}
+
+void clock_periods_settle_confirmed(struct clock_periods *p)
+{
+	uint32_t right = index_of(p, p->confirmed);
+	if (p->confirmed == 0 || right < p->settled || right == p->count)
+		return;
+
+	int64_t later_jumps_ms = p->of[right].ahead_ms;
+	for (; p->settled <= right; p->settled++)
+		p->of[p->settled].ahead_ms -= later_jumps_ms;
+}
+
 hlc_t clock_periods_correct(const struct clock_periods *p, uint32_t number, hlc_t at)
 {
-	for (const struct clock_period *period = p->of; period != p->of + p->count; period++) {
-		if (number > period->last)
-			continue;
-
-		hlc_t error = hlc_from_ms((uint64_t)llabs(period->ahead_ms));
-		if (period->ahead_ms < 0)
-			return at + error;
-		return at > error ? at - error : at;
-	}
-
 	/* A salvaged store may lack the summary. */
-	return at;
+	uint32_t i = index_of(p, number);
+	if (i == p->count)
+		return at;
+
+	hlc_t error = hlc_from_ms((uint64_t)llabs(p->of[i].ahead_ms));
+	if (p->of[i].ahead_ms < 0)
+		return at + error;
+	return at > error ? at - error : at;
 }
 
 void clock_periods_append(const struct clock_periods *p, struct buf *out)
@@ -81,6 +98,7 @@ void clock_periods_append(const struct clock_periods *p, struct buf *out)
 	}
 
 	buf_append_le64(out, p->setback_limit);
+	buf_append_le32(out, p->confirmed);
 	buf_append_u8(out, p->knew_better);
 	buf_append_u8(out, p->settled);
 	buf_append_u8(out, p->count);
@@ -105,6 +123,7 @@ bool clock_periods_take(struct slice *bytes, struct clock_periods *ret)
 	}
 
 	p.setback_limit = reader_le64(&in);
+	p.confirmed = reader_le32(&in);
 	p.knew_better = reader_u8(&in) != 0;
 	p.settled = reader_u8(&in);
 	if (p.settled > p.count)

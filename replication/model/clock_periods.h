@@ -11,6 +11,9 @@
  *
  * A period is *settled* once a majority of the nodes has told the time after it. Its error is then final.
  *
+ * A node does not see a jump while it is stopped, and a crash may lose the last one. In the example, A's period would then get the error 1 h.
+ * So a period is *confirmed* if a majority had shown the same time before a write of it arrived, and a start settles it as right.
+ *
  * The functions are pure, and own no memory. A zeroed struct has no periods.
  */
 #ifndef KV_REPLICATION_MODEL_CLOCK_PERIODS_H
@@ -22,7 +25,7 @@
 enum {
 	CLOCK_PERIODS_MAX = 16, /* beyond that, the neighbours with the closest errors share the smaller one */
 	CLOCK_PERIOD_SIZE = 12,
-	CLOCK_PERIODS_TAIL_SIZE = 11,
+	CLOCK_PERIODS_TAIL_SIZE = 15,
 };
 
 struct clock_period {
@@ -35,6 +38,7 @@ struct clock_periods {
 	uint8_t count, settled;                    /* the settled ones come first */
 
 	/* For the next start. */
+	uint32_t confirmed;  /* the number of the last such period; 0: none */
 	bool knew_better;    /* the node went by the clocks of its peers, and not by its own */
 	hlc_t setback_limit; /* the clock's durable limit at the last setback that is in the errors */
 };
@@ -47,12 +51,15 @@ void clock_periods_shift(struct clock_periods *p, int64_t back_ms);
 
 static inline void clock_periods_settle(struct clock_periods *p) { p->settled = p->count; }
 
+/** Settles the confirmed period without an error, and the earlier ones by their jumps up to it. */
+void clock_periods_settle_confirmed(struct clock_periods *p);
+
 static inline bool clock_periods_are_settled(const struct clock_periods *p) { return p->settled == p->count; }
 
 /** The true time of an arrival AT in the period NUMBER, as far as P knows. */
 hlc_t clock_periods_correct(const struct clock_periods *p, uint32_t number, hlc_t at);
 
-/** Appends the periods (u32 last, i64 ahead_ms), and then setback_limit (u64), knew_better, settled and count (u8), little-endian. */
+/** Appends the periods (u32 last, i64 ahead_ms), and then setback_limit (u64), confirmed (u32), knew_better, settled and count (u8), little-endian. */
 void clock_periods_append(const struct clock_periods *p, struct buf *out);
 
 /** Takes them from the end of BYTES. False if they are damaged. */

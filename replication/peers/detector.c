@@ -329,6 +329,7 @@ static void note_clock(const struct node_core *core, struct peer *p, const struc
 	int64_t round_trip_ms = (int64_t)((now - MIN(m->heartbeat.sent_us, now)) / USEC_PER_MSEC);
 	p->clock_least_ms = (int64_t)hlc_ms(m->hlc) - (int64_t)(core->now.wall_us / USEC_PER_MSEC);
 	p->clock_ahead_ms = MIN(MAX(p->clock_ahead_ms, p->clock_least_ms), p->clock_least_ms + round_trip_ms);
+	p->clock_read = m->hlc;
 	p->clock_us = now;
 }
 

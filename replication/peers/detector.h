@@ -54,6 +54,7 @@ struct peer {
 	uint64_t map_epoch;     /* as last told; 0 before */
 	int64_t clock_ahead_ms; /* its clock minus ours: an estimate that agrees with the last answer */
 	int64_t clock_least_ms; /* the least that this answer allows */
+	hlc_t clock_read;       /* the time in that answer */
 	usec_t clock_us;        /* when it came; 0: never yet */
 	usec_t up_since_us;
 	bool same_zone;

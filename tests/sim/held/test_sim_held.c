@@ -26,7 +26,7 @@ static void a_batch_of_seeds_with_held_writes_is_clean(void **state)
 /* Their holders' clocks jump. */
 static void seeds_that_once_failed_are_clean(void **state)
 {
-	static const uint64_t seeds[] = {380, 475, 482, 10144};
+	static const uint64_t seeds[] = {380, 475, 482, 10144, 730111};
 	for (size_t i = 0; i < ARRAY_SIZE(seeds); i++) {
 		struct sim_options options;
 		batch_options(seeds[i], /* membership= */ false, &options);

@@ -452,6 +452,20 @@ static void a_clock_that_is_corrected_during_a_restart_is_noticed(void **state)
 	assert_ends_as(c, "later");
 }
 
+static void a_jump_during_a_restart_leaves_a_confirmed_time_alone(void **state)
+{
+	for (int64_t ahead_s = -9; ahead_s <= 9; ahead_s += 18) {
+		struct cluster *c = cluster_in_outage();
+		hold_after_older(c, "k");
+
+		c->nodes[REPLICA].wall_us = ahead_s * (int64_t)USEC_PER_SEC;
+		restart_in_outage(c);
+		set_clock(c, 0);
+		pass(c, 2 * NOTICED_US);
+		assert_ends_as(c, "held");
+	}
+}
+
 static void a_write_below_a_purge_is_dropped_and_reported(void **state)
 {
 	struct cluster *c = cluster_with(transactional);
@@ -743,6 +757,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(a_client_with_the_right_time_is_not_corrected),
 		cmocka_unit_test(a_clock_that_was_behind_for_a_while_corrects_nothing),
 		cmocka_unit_test(a_clock_that_is_corrected_during_a_restart_is_noticed),
+		cmocka_unit_test(a_jump_during_a_restart_leaves_a_confirmed_time_alone),
 		cmocka_unit_test(a_write_below_a_purge_is_dropped_and_reported),
 		cmocka_unit_test(a_replica_keeps_the_purge_below_its_held_writes),
 		cmocka_unit_test(a_leaving_node_holds_no_more_and_hands_over_first),

@@ -26,6 +26,22 @@ static void a_jump_concerns_the_earlier_periods_until_they_are_settled(void **st
 	assert_int_equal(error_ms(&p, last), 700);
 }
 
+static void a_confirmed_period_settles_the_earlier_ones_only(void **state)
+{
+	struct clock_periods p = {0};
+	uint32_t earlier = clock_periods_enter(&p);
+	clock_periods_shift(&p, 700);
+	p.confirmed = clock_periods_enter(&p);
+	clock_periods_shift(&p, 900);
+	uint32_t later = clock_periods_enter(&p);
+	clock_periods_settle_confirmed(&p);
+	clock_periods_shift(&p, HOUR_MS);
+
+	assert_int_equal(error_ms(&p, earlier), 700);
+	assert_int_equal(error_ms(&p, p.confirmed), 0);
+	assert_int_equal(error_ms(&p, later), HOUR_MS);
+}
+
 static void too_many_periods_lose_only_the_smallest_differences(void **state)
 {
 	enum { STEPS = 3 * CLOCK_PERIODS_MAX };
@@ -63,6 +79,7 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_jump_concerns_the_earlier_periods_until_they_are_settled),
+		cmocka_unit_test(a_confirmed_period_settles_the_earlier_ones_only),
 		cmocka_unit_test(too_many_periods_lose_only_the_smallest_differences),
 		cmocka_unit_test(a_summary_keeps_its_periods_beside_its_charges),
 	};
