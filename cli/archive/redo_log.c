@@ -10,16 +10,25 @@ enum kv_status redo_log_append(struct redo_log *log, struct slice chunk)
 	return log->set(log, ++log->count, chunk, &log->last);
 }
 
-enum kv_status redo_log_commit(struct redo_log *log)
+static enum kv_status set_anchor(struct redo_log *log, uint64_t count, struct redo_version last,
+				 struct redo_version *version)
 {
 	CLEANUP(buf_release) struct buf anchor = BUF_INIT;
+	buf_append_le64(&anchor, count);
+	buf_append_le64(&anchor, last.hlc);
+	buf_append_le64(&anchor, last.id);
+	return log->set(log, REDO_LOG_ANCHOR, buf_slice(&anchor), version);
+}
+
+enum kv_status redo_log_commit(struct redo_log *log)
+{
 	struct redo_version version = (struct redo_version){0};
 	if (log->count == 0)
 		return KV_OK;
-	buf_append_le64(&anchor, log->count);
-	buf_append_le64(&anchor, log->last.hlc);
-	buf_append_le64(&anchor, log->last.id);
-	enum kv_status status = log->set(log, REDO_LOG_ANCHOR, buf_slice(&anchor), &version);
+
+	enum kv_status status = set_anchor(log, /* count= */ 0, /* last= */ (struct redo_version){0}, &version);
+	if (status == KV_OK)
+		status = set_anchor(log, log->count, log->last, &version);
 	return status == KV_OK ? redo_log_settle(log) : status;
 }
 
@@ -30,6 +39,8 @@ static enum kv_status apply_if_committed(struct redo_log *log, struct slice anch
 	uint64_t count = reader_le64(&in);
 	struct redo_version found, named = {.hlc = reader_le64(&in)};
 	named.id = reader_le64(&in);
+	if (count == 0) /* it is void */
+		return KV_OK;
 	if (in.failed) /* release 0.4.0 names no version */
 		return log->apply(log, count);
 	enum kv_status status = log->get(log, count, &chunk, &found);

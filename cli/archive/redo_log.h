@@ -6,6 +6,9 @@
  * A write that failed in doubt may take effect during a later log. So every write has a condition, and the anchor names the version of
  * its last chunk. One that arrives after its chunks were dropped then commits nothing.
  *
+ * Nor may it arrive while they are being dropped: a late delete could then take a chunk from a log that is half applied. So the anchor replaces
+ * a void one, which names no chunks, and which a drop deletes first. A drop only deletes, so it works on a full disk.
+ *
  * Functions return the first error of the store, after which only redo_log_settle may follow. One owner.
  */
 #ifndef KV_CLI_ARCHIVE_REDO_LOG_H

@@ -22,7 +22,7 @@ from helpers.claims import claim
 from helpers.cluster import Cluster, Skipped, contains, equal, pause, run_tests, wait_for
 from helpers.large_collections import PAD, another, cluster, create, exported, lines, load, same, sample, usage
 from helpers.redis_source import redis_server
-from helpers.resp import REDIS_SERVER, Connection, addresses
+from helpers.resp import REDIS_SERVER, Connection, addresses, redo_log_page
 
 TOO_LARGE = USAGE = 2
 NOT_FOUND, DENIED, REFUSED = 3, 9, 11
@@ -219,8 +219,6 @@ def an_archive_and_a_standby_do_too(c):
 
 
 def a_standby_that_is_promoted_within_a_mark_has_whole_collections(c):
-    def has_log(r, number):
-        return isinstance(r('GET', b'\xff\xffkvd.page:%032x' % number), bytes)
     states = [{'hash': dict.fromkeys(DATA['large/hash'], value)} for value in 'ab']
     url = 'file://' + c.path('interrupted')
     follow = 'archive', 'restore', url, '--follow'
@@ -239,12 +237,12 @@ def a_standby_that_is_promoted_within_a_mark_has_whole_collections(c):
         for standby, number, allowed in (early, 1, states), (late, 0, states[1:]):
             with Connection(addresses(standby)[0]) as r, \
                     Background(standby, *follow, '--inflight', '1') as follower:
-                while not (has_log(r, number) or follower.marks() or follower.process.poll() is not None):
+                while not (any(redo_log_page(r, number)) or follower.marks() or follower.process.poll() is not None):
                     continue
                 follower.kill()
                 standby.must('archive', 'promote', '--without-archive', *SLOW)
                 claim(exported(standby, 'data'), 'in', allowed)
-                equal((has_log(r, 0), has_log(r, 1)), (False, False))
+                equal((redo_log_page(r, 0), redo_log_page(r, 1)), (b'', b''))
 
 
 def an_earlier_archiver_gets_the_whole_value_or_a_clear_status(c):

@@ -18,7 +18,7 @@ from helpers.claims import claim
 from helpers.cluster import Skipped, contains, equal, run_tests, wait_for
 from helpers.large_collections import PAD, another, cluster, create, exported, load, same, sample, usage
 from helpers.node_state import status_json
-from helpers.resp import Connection, addresses
+from helpers.resp import Connection, addresses, redo_log_page
 
 DAMAGED = 10
 CURE = 'kvctl repair collections'
@@ -210,9 +210,6 @@ def a_node_that_was_catching_up_names_the_cause_and_can_be_repaired_alone(c):
 
 def a_forced_promotion_asks_for_the_repair(c):
     """The follower dies while it applies its log, and a full disk keeps the promotion from completing that."""
-    def has_log():
-        return isinstance(r('GET', b'\xff\xffkvd.page:%032x' % 0), bytes)
-
     def set_reserve(size, is_low):
         standby.must('config', 'set', 'limits.disk_reserve', size, *SLOW)
         wait_for('the disk', lambda: status_json(standby, 0)['nodes'][0]['disk_low'] == is_low)
@@ -229,7 +226,7 @@ def a_forced_promotion_asks_for_the_repair(c):
                 equal(r('SADD', 'set', *names[at:at + 250]), ':250')
         once(source, url)
         with Connection(addresses(standby)[0]) as r, Background(standby, *follow, '--inflight', '1') as follower:
-            wait_for('the log', lambda: has_log() or follower.marks(), PATIENCE)
+            wait_for('the log', lambda: any(redo_log_page(r, 0)) or follower.marks(), PATIENCE)
             follower.kill()
         set_reserve('1000000GiB', True)
         if standby.run('archive', 'promote', '--without-archive')[0] == 0:

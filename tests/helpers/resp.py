@@ -123,6 +123,12 @@ def assert_trees_match_records(c, nodes):
         assert metric(node, 'tree_leaves_mended_total') == 0, f'{node} had a wrong tree'
 
 
+def redo_log_page(link, number):
+    """Of a standby; empty if it is absent. Page 0 is the anchor, which has only zeros until the log is committed."""
+    page = link('GET', b'\xff\xffkvd.page:%032x' % number)
+    return page if isinstance(page, bytes) else b''
+
+
 def wait_until_serving(c, nodes):
     wait_for('nodes that serve', lambda: all(get(c, node)[0] == 200 for node in nodes), PATIENCE)
 

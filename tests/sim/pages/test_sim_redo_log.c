@@ -6,6 +6,7 @@
  */
 #include "tests/support/test.h"
 
+#include "base/bytes.h"
 #include "cli/archive/redo_log.h"
 #include "collection/page_key.h"
 #include "tests/sim/faults/faults.h"
@@ -100,11 +101,16 @@ static enum kv_status send_write(struct follower *f, const struct write *w)
 	return request(f, w->value.size > 0 ? OP_PUT : OP_DEL, w);
 }
 
+static bool commits(uint64_t number, struct slice value)
+{
+	return number == REDO_LOG_ANCHOR && value.size > 0 && load_le64(value.data) > 0;
+}
+
 static bool dies(struct follower *f)
 {
 	if (f->has_late && happens(f, LATE_ONE_IN)) {
-		late_anchors += send_write(f, &f->late) == KV_OK && f->late.number == REDO_LOG_ANCHOR &&
-				f->late.value.size > 0;
+		late_anchors +=
+			send_write(f, &f->late) == KV_OK && commits(f->late.number, buf_slice(&f->late.value));
 		f->has_late = false;
 	}
 	return happens(f, DIES_ONE_IN);
@@ -137,7 +143,7 @@ static enum kv_status set(struct redo_log *log, uint64_t number, struct slice va
 	enum kv_status status = send_write(f, &w);
 	buf_release(&w.value);
 	*version = (struct redo_version){f->result.version.hlc, f->result.version.id};
-	if (status == KV_OK && number == REDO_LOG_ANCHOR && value.size > 0)
+	if (status == KV_OK && commits(number, value))
 		f->owed = f->step;
 	return status;
 }
