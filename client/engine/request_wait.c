@@ -103,6 +103,27 @@ void request_note_opened(struct request *r, const struct link *link)
 	request_note_progress(r, PROGRESS_LOGIN, clock_mono_us());
 }
 
+/* A node that is alive refuses what it cannot start within a third of its deadline, so it is not silent for longer. */
+static bool is_forsaken(const struct request *r, usec_t now_us)
+{
+	return link_is_silent(r->at, r->timeout_ms * USEC_PER_MSEC / 3, now_us);
+}
+
+/** A node reports that it was busy just before the deadline of a try, so a backlog or a slow link makes that report late. */
+static void await_last_word(struct request *r, usec_t now_us)
+{
+	if (!request_has_default_timeout(r) || !opcode_has(r->msg.opcode, IS_OPERATION) || request_is_poll(r))
+		return;
+
+	/* It has stopped or lacks a quorum, so no such report will come. */
+	if (is_forsaken(r, now_us) || !link_is_sound(r->at, /* since_us= */ 0))
+		return;
+
+	usec_t try_end_us = r->on_link.sent_us + r->msg.request.deadline_ms * USEC_PER_MSEC;
+	if (link_heard_us(r->at) > r->on_link.sent_us)
+		request_note_progress(r, PROGRESS_BUSY, MIN(link_heard_us(r->at), try_end_us));
+}
+
 /** Looks at whatever R is waiting for. */
 static void follow_progress(struct request *r, usec_t now_us)
 {
@@ -117,6 +138,9 @@ static void follow_progress(struct request *r, usec_t now_us)
 	const struct link *awaited = link_awaited(r);
 	if (request_is_in_line(r) ? is_any_login_pending(&r->engine->links) : awaited && awaited->hello)
 		request_note_progress(r, PROGRESS_LOGIN, now_us);
+
+	if (r->at && r->phase == REQUEST_SENT && now_us >= r->deadline_us)
+		await_last_word(r, now_us);
 }
 
 void request_time_out(struct request *r)
@@ -144,12 +168,6 @@ void request_time_out(struct request *r)
 }
 
 /* ---- Leaving a node ---- */
-
-/* A node that is alive refuses what it cannot start within a third of its deadline, so it is not silent for longer. */
-static bool is_forsaken(const struct request *r, usec_t now_us)
-{
-	return link_is_silent(r->at, r->timeout_ms * USEC_PER_MSEC / 3, now_us);
-}
 
 static void leave_node(struct request *r)
 {

@@ -152,4 +152,5 @@ NAMED.update({
     'slow_transaction_stays_at_its_node': of_seed(1029),
     'delegated_transactions_get_a_turn': of_seed(1030),
     'failover_into_a_full_window': of_seed(1108),
+    'last_word_on_a_slow_link': of_seed(2018),
 })
