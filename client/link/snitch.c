@@ -46,12 +46,12 @@ static usec_t mean_of(const struct snitch *s)
 	return s->sum_us / s->count;
 }
 
-static bool exceeds(const struct snitch *s, usec_t limit_us)
+static bool is_often_above(const struct snitch *s, usec_t limit_us)
 {
 	uint32_t late = 0;
 	for (uint32_t i = 0; i < s->count; i++)
 		late += s->samples_us[i] > limit_us;
-	return late >= LATE_MIN && mean_of(s) > limit_us;
+	return late >= LATE_MIN;
 }
 
 static void begin_hold(struct snitch *s, usec_t now_us)
@@ -77,11 +77,13 @@ static void grade(struct snitch *s, usec_t median_us, usec_t now_us)
 {
 	usec_t limit_us = SLOW_FACTOR * median_us + MARGIN_US;
 	if (s->grade == SNITCH_FINE) {
-		if (!exceeds(s, limit_us))
+		if (!is_often_above(s, limit_us) || mean_of(s) <= limit_us)
 			return;
 		begin_hold(s, now_us);
 	}
-	if (exceeds(s, SLOW_FACTOR * median_us + FAR_US)) {
+
+	/* A lossy link answers most PINGs at once, but a transaction takes so many messages that it meets a loss. */
+	if (is_often_above(s, SLOW_FACTOR * median_us + FAR_US)) {
 		s->grade = SNITCH_VERY_SLOW;
 	} else if (mean_of(s) <= limit_us / 2 && now_us >= s->changed_us + (HOLD_US << s->relapses)) {
 		s->grade = SNITCH_FINE;

@@ -23,7 +23,7 @@ enum { SNITCH_SAMPLES = 32 };
 enum snitch_grade {
 	SNITCH_FINE,
 	SNITCH_SLOW,      /* perhaps only from where this client is */
-	SNITCH_VERY_SLOW, /* by more than FAR_US: worth giving up the coordinator that other clients use */
+	SNITCH_VERY_SLOW, /* often by more than FAR_US: worth giving up the coordinator that other clients use */
 };
 
 /** One node. */

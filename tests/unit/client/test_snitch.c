@@ -107,6 +107,20 @@ static void a_small_difference_does_not_move_a_hot_key(void **state)
 	assert_int_equal(c.nodes[2].snitch.grade, SNITCH_SLOW);
 }
 
+/* TCP repairs most losses on a busy connection within tens of milliseconds, which hardly shows in the mean. */
+static void a_few_long_delays_move_a_hot_key(void **state)
+{
+	struct snitch a = {0}, b = {0}, lossy = {0};
+	for (int i = 0; i < SNITCH_SAMPLES; i++) {
+		snitch_add(&a, 200, /* distance_us= */ 0);
+		snitch_add(&b, 200, /* distance_us= */ 0);
+		snitch_add(&lossy, i % 8 == 0 ? 50 * MS : 200, /* distance_us= */ 0);
+	}
+
+	assert_true(snitch_judge((struct snitch *[]){&a, &b, &lossy}, NODES, USEC_PER_SEC));
+	assert_int_equal(lossy.grade, SNITCH_VERY_SLOW);
+}
+
 static void zones_regions_and_a_busy_machine_are_not_slow(void **state)
 {
 	const struct node busy = {.jitter_ms = 40}, far = {.distance_ms = 80, .jitter_ms = 15};
@@ -188,6 +202,7 @@ int main(void)
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_slow_node_is_avoided_until_it_recovers),
 		cmocka_unit_test(a_small_difference_does_not_move_a_hot_key),
+		cmocka_unit_test(a_few_long_delays_move_a_hot_key),
 		cmocka_unit_test(zones_regions_and_a_busy_machine_are_not_slow),
 		cmocka_unit_test(one_pause_is_not_slowness),
 		cmocka_unit_test(a_node_that_is_slow_only_under_load_is_tried_ever_more_rarely),
