@@ -44,12 +44,17 @@ static bool is_built_on(const struct record *next, struct version ver)
 	return false;
 }
 
-/** How many of OLD's ancestors are newer than the copy that it replaced here, if it was built on that; else the combined ones. */
+/** How many of OLD's newest ancestors its chained copy keeps. */
 static uint32_t unseen_ancestors(const struct memories *m, const struct record *old)
 {
 	const struct memory *before = m->count > 0 ? memories_at(m, m->count - 1) : NULL;
-	if (!before || !before->chained)
+	if (!before)
 		return record_combined_count(old);
+
+	/* This replica had a write that lost a collision, so its copies do not lead to OLD's ancestors. */
+	if (!before->chained)
+		return old->lin_count;
+
 	uint32_t count = 0;
 	while (count < old->lin_count && version_less(before->ver, old->lin[count].ver))
 		count++;

@@ -296,6 +296,21 @@ static void a_search_ends_at_a_gap_between_copies(void **state)
 	memories_release(&m);
 }
 
+/** The blind write 15 lost to 20, which this replica never stored. Only the lineage of 30 names that. */
+static void a_lost_collision_leaves_no_gap(void **state)
+{
+	struct memories m = {0};
+	struct lineage winner = {.ver = {20, 2}}, built = {.ver = {30, 1}};
+	const struct record records[] = {{.ver = {15, 1}},
+					 {.ver = {30, 1}, .lin = &winner, .lin_count = 1},
+					 {.ver = {40, 1}, .lin = &built, .lin_count = 1, .lin_floor = {20, 2}}};
+	memories_add(&m, &records[0], &records[1], 0);
+	memories_add(&m, &records[1], &records[2], 0);
+
+	assert_true(version_is_none(memories_gap(&m, &records[2])));
+	memories_release(&m);
+}
+
 /** The present record descends from 30, 20 and 10. This replica has stored only 15, which came to nothing, as did 25. */
 static void a_search_follows_refused_ancestors_and_no_other_records(void **state)
 {
@@ -388,6 +403,7 @@ int main(void)
 		cmocka_unit_test(a_late_first_try_does_not_join_its_own_retry),
 		cmocka_unit_test(replicas_remember_combined_writes_that_the_lineage_has_dropped),
 		cmocka_unit_test(a_preempted_ballot_is_decided_after_the_lineage_has_dropped_it),
+		cmocka_unit_test(a_lost_collision_leaves_no_gap),
 		cmocka_unit_test(a_search_follows_refused_ancestors_and_no_other_records),
 		cmocka_unit_test(a_search_ends_at_a_gap_between_copies),
 		cmocka_unit_test(a_preempted_replica_delegates_while_the_key_is_busy),
