@@ -592,6 +592,11 @@ static void watch_disk(struct node_core *core, uint32_t free_pct)
 	if (core->write_done < core->write_issued)
 		oldest_us = core->now.mono_us -
 			    core->write_sizes[(core->write_done + 1) % core->write_sizes_capacity].since_us;
+
+	/* This core is so busy that it may not have seen the end of the commit. */
+	if (oldest_us < standing_own_delay_us(core))
+		oldest_us = 0;
+
 	if (free_pct != 0)
 		core->disk.state.free_pct = MIN(free_pct, 100u);
 	disk_watch_tick(&core->disk, core->now.mono_us, oldest_us);

@@ -452,6 +452,16 @@ void op_unlist(struct node_core *core, const struct op *op, struct version delet
 	}
 }
 
+/** True if OP ends with STATUS because its replicas have responded. */
+static bool has_heard_replicas(const struct op *op, enum kv_status status)
+{
+	if (status_class(status) == STATUS_DONE)
+		return op->level == LEVEL_STRONG || op->holders != 0;
+
+	/* A refusal that took a ballot has kept others waiting too. */
+	return op->paxos.promised && (status == KV_NO_SPACE || status_class(status) == STATUS_FINAL);
+}
+
 void op_answer(struct node_core *core, struct op *op, struct msg *m)
 {
 	KV_ASSERT(!op->answered);
@@ -473,7 +483,7 @@ void op_answer(struct node_core *core, struct op *op, struct msg *m)
 			op->task.done(core, op, m->result.status == KV_OK || m->result.status == KV_NOT_FOUND);
 		return;
 	}
-	if ((op->level == LEVEL_STRONG || op->holders != 0) && status_class(m->result.status) == STATUS_DONE)
+	if (has_heard_replicas(op, m->result.status))
 		core->turns->completed_us = core->now.mono_us;
 	if (m->result.status == KV_OK)
 		staleness_write_answered(core, op);

@@ -183,6 +183,11 @@ bool standing_tick(struct node_core *core, usec_t gap_us)
 	return has_fallen;
 }
 
+usec_t standing_own_delay_us(const struct node_core *core)
+{
+	return DELAY_FACTOR * core->detector->standings.own_delay_us;
+}
+
 /* ---- The verdict ---- */
 
 static bool is_cut_off(const struct node_core *core, node_id node)
@@ -193,8 +198,8 @@ static bool is_cut_off(const struct node_core *core, node_id node)
 		return false;
 
 	usec_t patience_us = trip_us + MIN(p->round_trip_us, ROUND_TRIP_MAX_US) + OVERDUE_US;
-	return core->now.mono_us >
-	       MAX(p->standing.owed_us, p->standing.busy_us) + health_patience_us(core, patience_us);
+	patience_us = MAX(health_patience_us(core, patience_us), standing_own_delay_us(core));
+	return core->now.mono_us > MAX(p->standing.owed_us, p->standing.busy_us) + patience_us;
 }
 
 enum peer_standing standing_of(const struct node_core *core, node_id node)

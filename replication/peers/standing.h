@@ -64,6 +64,9 @@ void standing_check(struct node_core *core, node_id node);
 /** For each tick, GAP_US after the last. True if a peer has just stalled or hung. */
 bool standing_tick(struct node_core *core, usec_t gap_us);
 
+/** How much of a wait for a peer or the disk may be due to this core, whose own ticks have lately been late. */
+usec_t standing_own_delay_us(const struct node_core *core);
+
 /** This node is prompt, and an unknown one is down. */
 enum peer_standing standing_of(const struct node_core *core, node_id node);
 
