@@ -12,6 +12,7 @@ client_sources += files(
   'pick.c',
   'progress.c',
   'recheck.c',
+  'refused_retry.c',
   'request.c',
   'request_send.c',
   'request_wait.c',

@@ -9,6 +9,7 @@
 #include "client/engine/hedge.h"
 #include "client/engine/pick.h"
 #include "client/engine/recheck.h"
+#include "client/engine/refused_retry.h"
 #include "client/engine/request_inside.h"
 #include "proto/keyhash.h"
 #include "proto/opcode.h"
@@ -144,8 +145,7 @@ static void count_end(const struct request *r)
 	report_count(&c->requests_in_doubt, r->error.in_doubt);
 }
 
-/* Every path ends here, once. R is detached, its error filled but for in_doubt. */
-static void request_finish(struct request *r, bool answered_in_doubt)
+void request_finish(struct request *r, bool answered_in_doubt)
 {
 	KV_ASSERT(r->phase != REQUEST_DONE);
 	struct engine *e = r->engine;
@@ -178,6 +178,7 @@ static void request_finish(struct request *r, bool answered_in_doubt)
 	if (!recheck_start(r))
 		ilist_push_back(&e->finished, &r->place);
 	hedge_cancel(r);
+	refused_retry_cancel(r);
 }
 
 void request_set_error(struct request *r, enum kv_status status, const char *format, ...)
@@ -394,6 +395,7 @@ static void queue_on(struct request *r, struct link *link)
 				       r->timeout_ms,
 				       .parks = r->park_ms > POLL_AT_ONCE_MS,
 				       .writes = request_is_write(r),
+				       .is_retry = r->sent_count > 0,
 				       .keeps_place = request_has_default_timeout(r) || r->seat.chain};
 	link_submit(link, &r->on_link);
 	request_wait_in_queue(r);
@@ -577,6 +579,13 @@ static bool must_only_wait(const struct request *r, const struct answer *a)
 	return searches || r->seat.chain || opcode_has(r->msg.opcode, HAS_PAGE) || r->engine->config.wait_throttled;
 }
 
+/** A node goes by the deadline that it was sent. If progress has moved that since, only this try has failed. */
+static enum kv_status status_of_try(const struct request *r, const struct answer *a)
+{
+	bool has_more_time = request_has_default_timeout(r) && r->progress.moved_us > r->on_link.sent_us;
+	return a->status == KV_DEADLINE && has_more_time ? KV_UNAVAILABLE : a->status;
+}
+
 /* Counts the refusal. False if there is to be no further try. */
 static bool may_retry(struct request *r, const struct answer *a)
 {
@@ -595,7 +604,7 @@ static bool may_retry(struct request *r, const struct answer *a)
 	r->tries++;
 	/* Another node can hold what this one has left in doubt. */
 	enum retry_safety safety = request_may_be_held(r) && r->safety == RETRY_SAME ? RETRY_FOUND : r->safety;
-	return r->tries < r->tries_max && retry_answer(safety, a->status, a->in_doubt) &&
+	return r->tries < r->tries_max && retry_answer(safety, status_of_try(r, a), a->in_doubt) &&
 	       (!budgeted || retry_budget_allows(&e->budget));
 }
 
@@ -724,7 +733,8 @@ static void refused(struct request *r, struct link *from, const struct answer *a
 		cluster_clock_correct(&e->clock, r->reply->msg.hlc + hlc_from_wall_us(link_unread_us(from)),
 				      clock_boot_us());
 	if (!may_retry(r, a)) {
-		request_finish(r, a->in_doubt);
+		if (!refused_retry_start(r, a))
+			request_finish(r, a->in_doubt);
 		return;
 	}
 	if (request_is_write(r) && a->in_doubt)

@@ -120,13 +120,14 @@ struct request {
 	struct timer timer;      /* end of pause or attempt, or deadline */
 	struct order_places order;
 	struct chain_seat seat;
-	bool keeps_answer;     /* `reply` is its outcome, which is reported after those of earlier members */
-	struct link *at;       /* while QUEUED or SENT */
-	struct request *hedge; /* the copy of this read that is in flight, see hedge.h */
-	bool hedged;           /* there was one, or this is one */
-	bool internal;         /* the engine's own, not submitted */
-	usec_t attempt_end_us; /* while QUEUED or SENT */
-	usec_t late_us;        /* then a hedge or a roll call is due; USEC_NEVER: none is */
+	bool keeps_answer;        /* `reply` is its outcome, which is reported after those of earlier members */
+	struct link *at;          /* while QUEUED or SENT */
+	struct request *hedge;    /* the copy of this read that is in flight, see hedge.h */
+	bool hedged;              /* there was one, or this is one */
+	struct request *question; /* for the outcome of this write, see refused_retry.h */
+	bool internal;            /* the engine's own, not submitted */
+	usec_t attempt_end_us;    /* while QUEUED or SENT */
+	usec_t late_us;           /* then a hedge or a roll call is due; USEC_NEVER: none is */
 	usec_t began_us, deadline_us;
 	struct progress progress;
 	bool expired_in_line; /* its time was up when its turn came */

@@ -23,6 +23,9 @@ void request_detach(struct request *r, bool gave_up);
 /** R, which is in no list, is routed in this turn. */
 void request_make_ready(struct request *r);
 
+/** Every path ends here, once. R is detached, and has its error but for in_doubt. */
+void request_finish(struct request *r, bool answered_in_doubt);
+
 void request_spend_budget(struct engine *e);
 
 /* request_wait.c */

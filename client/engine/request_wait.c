@@ -183,13 +183,17 @@ static void leave_node(struct request *r)
 /** True if R is better left with its node, which responds to others and so has not lost it. */
 static bool trusts_node(const struct request *r, usec_t now_us)
 {
-	if (link_is_paused(r->at, now_us) || is_forsaken(r, now_us))
+	if (is_forsaken(r, now_us))
 		return false;
 
 	/* A second coordinator would only preempt the first. */
 	bool takes_ballot = r->safety == RETRY_FOUND || r->msg.opcode == OP_OUTCOME || r->msg.opcode == OP_TXN;
 	if (takes_ballot && link_is_sound(r->at, (r->on_link.sent_us + now_us) / 2))
 		return true;
+
+	/* Several other requests have given up on it. */
+	if (link_is_paused(r->at, now_us))
+		return false;
 
 	/* A second try would add to the load, or lose a popped item. */
 	return link_is_overloaded(r->at, now_us) || (r->msg.opcode == OP_UPDATE && !request_is_recoverable(r));

@@ -71,6 +71,7 @@ struct link_try {
 	bool parks; /* the node may keep it, so its silence means nothing */
 	bool writes;
 	bool keeps_place; /* in the queue of an overloaded node */
+	bool is_retry;    /* it was sent before, perhaps to another node */
 	usec_t queued_us, sent_us;
 	usec_t moved_us; /* when the try that was sent just before it got its result */
 	struct ilink in_queue, in_flight;

@@ -184,6 +184,22 @@ void link_flush(struct link *link)
 
 /* ---- Requests ---- */
 
+/** A retry has waited for the backlog once already, and replicas tell the outcome of a write only for seconds. */
+static void queue_retry(struct link *link, struct link_try *t)
+{
+	struct ilink *before = NULL;
+	for (struct ilink *l = ilist_first(&link->queue); l; l = ilist_next(&link->queue, l)) {
+		if (is_operation(try_of(l)) && !try_of(l)->is_retry)
+			break;
+		before = l;
+	}
+
+	if (before)
+		ilist_insert_after(before, &t->in_queue);
+	else
+		ilist_push_front(&link->queue, &t->in_queue);
+}
+
 void link_submit(struct link *link, struct link_try *t)
 {
 	KV_ASSERT(!link->draining);
@@ -193,6 +209,8 @@ void link_submit(struct link *link, struct link_try *t)
 		link->awaits_quorum = false;
 	if (!is_operation(t) && (link->held_back || link_is_overloaded(link, clock_mono_us())))
 		ilist_push_front(&link->queue, &t->in_queue); /* the window is not for it */
+	else if (t->is_retry && t->keeps_place)
+		queue_retry(link, t);
 	else
 		ilist_push_back(&link->queue, &t->in_queue);
 	link_mark_dirty(link);

@@ -153,4 +153,8 @@ NAMED.update({
     'delegated_transactions_get_a_turn': of_seed(1030),
     'failover_into_a_full_window': of_seed(1108),
     'last_word_on_a_slow_link': of_seed(2018),
+    'quota_refuses_a_second_attempt': of_seed(3030),
+    'short_try_at_a_flapping_node': of_seed(3152),
+    'collision_beside_a_stalled_node': of_seed(3184),
+    'retries_pass_a_backlog': of_seed(3216),
 })
