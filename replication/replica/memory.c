@@ -350,7 +350,9 @@ struct version memories_gap(const struct memories *m, const struct record *rec)
 		struct version rest = copy->whole ? VERSION_NONE : copy->rest;
 
 		if (!copy->chained || version_less(copy->ver, floor)) {
-			gap = version_max(gap, floor);
+			/* Around a ballot that lost, the run goes on at an older copy, whose own run counts. */
+			if (!memories_have(m, floor))
+				gap = version_max(gap, floor);
 			floor = rest;
 		} else if (version_less(rest, floor)) {
 			floor = rest;

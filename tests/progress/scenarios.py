@@ -157,4 +157,5 @@ NAMED.update({
     'short_try_at_a_flapping_node': of_seed(3152),
     'collision_beside_a_stalled_node': of_seed(3184),
     'retries_pass_a_backlog': of_seed(3216),
+    'retries_after_a_lost_ballot': of_seed(4091),
 })

@@ -311,6 +311,22 @@ static void a_lost_collision_leaves_no_gap(void **state)
 	memories_release(&m);
 }
 
+/** The ballots 30 and 40 were both built on 20, unless this replica has missed a write at 25. */
+static void a_lost_ballot_leaves_a_gap_only_below_an_unknown_base(void **state)
+{
+	for (hlc_t base = 20; base <= 25; base += 5) {
+		struct memories m = {0};
+		const struct record records[] = {{.ver = {20, 1}},
+						 {.ver = {30, 1}, .lin_floor = {20, 1}},
+						 {.ver = {40, 2}, .lin_floor = {base, 1}}};
+		memories_add(&m, &records[0], &records[1], 0);
+		memories_add(&m, &records[1], &records[2], 0);
+
+		assert_int_equal(memories_gap(&m, &records[2]).hlc, base == 20 ? 0 : base);
+		memories_release(&m);
+	}
+}
+
 /** The present record descends from 30, 20 and 10. This replica has stored only 15, which came to nothing, as did 25. */
 static void a_search_follows_refused_ancestors_and_no_other_records(void **state)
 {
@@ -404,6 +420,7 @@ int main(void)
 		cmocka_unit_test(replicas_remember_combined_writes_that_the_lineage_has_dropped),
 		cmocka_unit_test(a_preempted_ballot_is_decided_after_the_lineage_has_dropped_it),
 		cmocka_unit_test(a_lost_collision_leaves_no_gap),
+		cmocka_unit_test(a_lost_ballot_leaves_a_gap_only_below_an_unknown_base),
 		cmocka_unit_test(a_search_follows_refused_ancestors_and_no_other_records),
 		cmocka_unit_test(a_search_ends_at_a_gap_between_copies),
 		cmocka_unit_test(a_preempted_replica_delegates_while_the_key_is_busy),
