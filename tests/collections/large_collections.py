@@ -237,7 +237,7 @@ def a_standby_that_is_promoted_within_a_mark_has_whole_collections(c):
         for standby, number, allowed in (early, 1, states), (late, 0, states[1:]):
             with Connection(addresses(standby)[0]) as r, \
                     Background(standby, *follow, '--inflight', '1') as follower:
-                while not (any(redo_log_page(r, number)) or follower.marks() or follower.process.poll() is not None):
+                while follower.process.poll() is None and not (any(redo_log_page(r, number)) or follower.marks()):
                     continue
                 follower.kill()
                 standby.must('archive', 'promote', '--without-archive', *SLOW)

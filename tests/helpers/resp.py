@@ -124,7 +124,7 @@ def assert_trees_match_records(c, nodes):
 
 
 def redo_log_page(link, number):
-    """Of a standby; empty if it is absent. Page 0 is the anchor, which has only zeros until the log is committed."""
+    """Of a standby; empty if absent. Page 0 is the anchor, which is all zeros until the log is committed."""
     page = link('GET', b'\xff\xffkvd.page:%032x' % number)
     return page if isinstance(page, bytes) else b''
 
