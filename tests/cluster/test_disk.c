@@ -92,7 +92,7 @@ static void a_slow_disk_is_told_to_the_others_until_it_is_well_again(void **stat
 	look.degraded = true;
 	harness_await(is_told_so, &look, 3 * END_MS, "a slow disk that others hear of");
 	look.at = VICTIM;
-	assert_true(is_told_so(&look));
+	harness_await(is_told_so, &look, END_MS, "a slow disk that its own node reports");
 	faults->sync_delay_us = 0;
 	look = (struct look){.cluster = c, .at = 0};
 	harness_await(is_told_so, &look, 3 * END_MS, "a disk that is well again");

@@ -195,6 +195,12 @@ def removing_the_backup_that_keeps_deleted_keys(c):
     with way_out(c):
         c.must('backup', 'rm', 'nightly')
 
+    # A node that had less garbage got a larger file, and would have no room for what the others store later.
+    fillers = [path for node in NODES if (path := c.data(node) / 'more').exists()]
+    size = min(path.stat().st_size for path in fillers)
+    for path in fillers:
+        os.truncate(path, size)
+
 
 def growing_the_disks(c):
     fill(c)
