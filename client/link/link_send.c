@@ -187,17 +187,13 @@ void link_flush(struct link *link)
 /** A retry has waited for the backlog once already, and replicas tell the outcome of a write only for seconds. */
 static void queue_retry(struct link *link, struct link_try *t)
 {
-	struct ilink *before = NULL;
 	for (struct ilink *l = ilist_first(&link->queue); l; l = ilist_next(&link->queue, l)) {
-		if (is_operation(try_of(l)) && !try_of(l)->is_retry)
-			break;
-		before = l;
+		if (is_operation(try_of(l)) && !try_of(l)->is_retry) {
+			ilist_insert_after(l->prev, &t->in_queue);
+			return;
+		}
 	}
-
-	if (before)
-		ilist_insert_after(before, &t->in_queue);
-	else
-		ilist_push_front(&link->queue, &t->in_queue);
+	ilist_push_back(&link->queue, &t->in_queue);
 }
 
 void link_submit(struct link *link, struct link_try *t)
