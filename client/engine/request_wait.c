@@ -109,18 +109,33 @@ static bool is_forsaken(const struct request *r, usec_t now_us)
 	return link_is_silent(r->at, r->timeout_ms * USEC_PER_MSEC / 3, now_us);
 }
 
+static const struct link_try *oldest_operation(const struct link *link)
+{
+	for (struct ilink *l = ilist_first(&link->in_flight); l; l = ilist_next(&link->in_flight, l)) {
+		const struct link_try *t = container_of(l, struct link_try, in_flight);
+		if (opcode_has(t->msg->opcode, IS_OPERATION))
+			return t;
+	}
+	return NULL;
+}
+
 /** A node reports that it was busy just before the deadline of a try, so a backlog or a slow link makes that report late. */
 static void await_last_word(struct request *r, usec_t now_us)
 {
 	if (!request_has_default_timeout(r) || !opcode_has(r->msg.opcode, IS_OPERATION) || request_is_poll(r))
 		return;
 
+	/* A request that waits for room depends on the report about the oldest one in flight. */
+	const struct link_try *t = r->phase == REQUEST_SENT ? &r->on_link : oldest_operation(r->at);
+	if (!t)
+		return;
+
 	/* It has stopped or lacks a quorum, so no such report will come. */
 	if (is_forsaken(r, now_us) || !link_is_sound(r->at, /* since_us= */ 0))
 		return;
 
-	usec_t try_end_us = r->on_link.sent_us + r->msg.request.deadline_ms * USEC_PER_MSEC;
-	if (link_heard_us(r->at) > r->on_link.sent_us)
+	usec_t try_end_us = t->sent_us + t->msg->request.deadline_ms * USEC_PER_MSEC;
+	if (link_heard_us(r->at) > t->sent_us)
 		request_note_progress(r, PROGRESS_BUSY, MIN(link_heard_us(r->at), try_end_us));
 }
 
@@ -139,7 +154,7 @@ static void follow_progress(struct request *r, usec_t now_us)
 	if (request_is_in_line(r) ? is_any_login_pending(&r->engine->links) : awaited && awaited->hello)
 		request_note_progress(r, PROGRESS_LOGIN, now_us);
 
-	if (r->at && r->phase == REQUEST_SENT && now_us >= r->deadline_us)
+	if (r->at && now_us >= r->deadline_us)
 		await_last_word(r, now_us);
 }
 

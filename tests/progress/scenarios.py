@@ -158,4 +158,5 @@ NAMED.update({
     'collision_beside_a_stalled_node': of_seed(3184),
     'retries_pass_a_backlog': of_seed(3216),
     'retries_after_a_lost_ballot': of_seed(4091),
+    'queue_awaits_a_last_word': of_seed(5065),
 })
