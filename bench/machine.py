@@ -97,21 +97,24 @@ class Others:
         self.last = self._read()
 
     def _read(self):
-        spent = {}
+        spent, alone = {}, {}
         for name in os.listdir('/proc'):
             fields = _stat(name) if name.isdigit() else None
             if fields and int(name) not in self.ours and not int(fields[6]) & KERNEL_THREAD:
                 spent[int(name)] = sum(int(field) for field in fields[11:15])
+                alone[int(name)] = sum(int(field) for field in fields[11:13])
         steal = int(_read('/proc/stat').split('\n', 1)[0].split()[8])
-        return time.monotonic(), sum(spent.values()), steal
+        return time.monotonic(), sum(spent.values()), alone, steal
 
     def shares(self):
         """Shares of all cores since the last call: of other processes, and stolen."""
-        at, spent, steal = self._read()
-        last_at, last_spent, last_steal = self.last
-        self.last = at, spent, steal
+        at, spent, alone, steal = self._read()
+        last_at, last_spent, last_alone, last_steal = self.last
+        self.last = at, spent, alone, steal
+        # The total drops when a process ends and no parent that was read has its time.
+        of_living = sum(max(ticks - last_alone.get(pid, 0), 0) for pid, ticks in alone.items())
         whole = max(at - last_at, 1e-6) * 1e6 * CORES / TICK_US
-        return max(spent - last_spent, 0) / whole, max(steal - last_steal, 0) / whole
+        return max(spent - last_spent, of_living) / whole, max(steal - last_steal, 0) / whole
 
 
 class SyncWatch(threading.Thread):

@@ -31,11 +31,14 @@ def a_row_says_what_an_operation_costs(folder, build):
 
 def what_other_processes_use_is_seen(*_):
     import machine
+    ending = subprocess.Popen([sys.executable, '-c', 'import time\nwhile time.process_time() < 1: pass'])
+    os.waitid(os.P_PID, ending.pid, os.WEXITED | os.WNOWAIT)
+    begin = time.monotonic()
     others = machine.Others([])
+    ending.wait()  # its second leaves the total, and must not hide the next process
     spinning = subprocess.Popen([sys.executable, '-c', 'while True: pass'])
     try:
         mine = machine.CpuMeter([spinning.pid])
-        begin = time.monotonic()
         while mine.read_us() < 200000:  # it has used a fifth of a second of a core
             equal(time.monotonic() < begin + 60, True)
         foreign, _ = others.shares()
