@@ -12,3 +12,5 @@ kv_tests += {'name': 'partition_scans', 'suite': 'storage', 'deps': [storage_roc
   'sources': files('test_partition_scans.c'), 'timeout': 180}
 kv_tests += {'name': 'memtables', 'suite': 'storage', 'deps': [storage_rocks_dep, cmocka_dep],
   'sources': files('test_memtables.c'), 'timeout': 180}
+kv_tests += {'name': 'visibility', 'suite': 'storage', 'deps': [storage_rocks_dep, cmocka_dep],
+  'sources': files('test_visibility.c')}

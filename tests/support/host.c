@@ -53,6 +53,7 @@ static void take_scan(struct disk_work *work, const struct disk_scan *scan)
 					.index = {.reverse = scan->index.reverse,
 						  .keys_only = scan->index.keys_only,
 						  .partitions = keep(work, scan->index.partitions)},
+					.filter.on = scan->filter.on,
 					.rows_max = scan->rows_max,
 					.bytes_max = scan->bytes_max};
 	work->filter = diskkey_filter(&scan->filter);

@@ -284,12 +284,14 @@ void node_read(struct sim_node *n, uint32_t core, const struct action *a)
 }
 
 /**
- * RocksDB shows a write only once it is synced, and the engine in memory at once. A walk of the index does not go
- * through the slots, which know what is durable. So it ends only when all that it may have seen is synced.
+ * RocksDB shows a write only once it is synced, and the engine in memory at once. The rows of a client's scan do not go
+ * through the slots, which know what is durable. So such a scan ends only when all that it may have seen is synced.
  */
 static bool waits_for_sync(struct sim_node *n, struct sim_event *event)
 {
-	if (event->work->scan.table != DISK_INDEX || event->shown + n->queue.count <= n->queue.given)
+	const struct disk_scan *scan = &event->work->scan;
+	bool is_for_client = scan->table == DISK_INDEX || (scan->table == DISK_DATA && scan->filter.on);
+	if (!is_for_client || event->shown + n->queue.count <= n->queue.given)
 		return false;
 	struct sim_event *again = sim_event_new(SIM_DISK);
 	again->node = event->node;
