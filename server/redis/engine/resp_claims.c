@@ -24,6 +24,7 @@ struct table {
 struct resp_claims {
 	struct table writes, turns;
 	_Atomic bool latches[RESP_LATCHES];
+	_Atomic uint32_t sharers[RESP_LATCHES];
 };
 
 struct resp_claims *resp_claims_new(void)
@@ -50,6 +51,28 @@ void resp_claims_unlatch(struct resp_claims *all, uint32_t latch)
 {
 	bool was_taken = atomic_exchange(&all->latches[latch], false);
 	KV_ASSERT(was_taken);
+}
+
+/* Both sides write their own word before they read the other's, so at least one sees the other. */
+bool resp_claims_share(struct resp_claims *all, uint32_t latch)
+{
+	atomic_fetch_add(&all->sharers[latch], 1);
+	if (!atomic_load(&all->latches[latch]))
+		return true;
+
+	resp_claims_unshare(all, latch);
+	return false;
+}
+
+void resp_claims_unshare(struct resp_claims *all, uint32_t latch)
+{
+	uint32_t before = atomic_fetch_sub(&all->sharers[latch], 1);
+	KV_ASSERT(before > 0);
+}
+
+bool resp_claims_is_shared(const struct resp_claims *all, uint32_t latch)
+{
+	return atomic_load(&all->sharers[latch]) > 0;
 }
 
 bool resp_claims_exist(const struct resp_claims *claims)

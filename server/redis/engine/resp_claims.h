@@ -47,6 +47,11 @@ bool resp_claims_has_turn(struct resp_engine *e, uint64_t hash, hlc_t since, uin
 MUST_USE bool resp_claims_latch(struct resp_claims *all, uint32_t latch);
 void resp_claims_unlatch(struct resp_claims *all, uint32_t latch);
 
+/** Many can share a latch, but none begins to while it is taken: then this is false. Whoever takes it waits until it is not shared. */
+MUST_USE bool resp_claims_share(struct resp_claims *all, uint32_t latch);
+void resp_claims_unshare(struct resp_claims *all, uint32_t latch);
+bool resp_claims_is_shared(const struct resp_claims *all, uint32_t latch);
+
 /** The claims of one group. */
 struct resp_claimant {
 	hlc_t since;       /* when its oldest operation arrived */

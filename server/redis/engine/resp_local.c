@@ -119,10 +119,13 @@ static bool take_latches(struct resp_local_commit *c)
 {
 	struct resp_engine *e = c->view->engine;
 	for (; c->latched < RESP_LATCHES; c->latched++) {
-		if (wants(c, c->latched) && !resp_claims_latch(e->claims, c->latched)) {
-			resp_timer_set(e, c->view->loaded, resp_engine_now_us(e) + RESP_POLL_US);
+		if (wants(c, c->latched) && !resp_claims_latch(e->claims, c->latched))
 			return false;
-		}
+	}
+
+	for (uint32_t latch = 0; !c->view->merges && latch < RESP_LATCHES; latch++) {
+		if (wants(c, latch) && resp_claims_is_shared(e->claims, latch))
+			return false;
 	}
 	return true;
 }
@@ -252,8 +255,11 @@ bool resp_local_commit(struct resp_local_commit *c)
 {
 	if (c->phase == LOCAL_BEGIN)
 		begin(c);
-	if (c->phase == LOCAL_LATCH && !take_latches(c))
+	if (c->phase == LOCAL_LATCH && !take_latches(c)) {
+		struct resp_engine *e = c->view->engine;
+		resp_timer_set(e, c->view->loaded, resp_engine_now_us(e) + RESP_POLL_US);
 		return false;
+	}
 	if (c->phase == LOCAL_LATCH)
 		c->phase = c->is_block ? LOCAL_CHECK : LOCAL_HOLD;
 	for (; c->phase != LOCAL_END; c->phase++) {

@@ -10,6 +10,8 @@
  * the key still shows what was read. A view of several keys first takes latches that all shards share, in ascending order, then checks
  * every key, and then holds them. So the views of one node are serializable among themselves, and those of several merge. They are not atomic: a plain get can see a part, a
  * failure can leave a part, and each key lands by itself.
+ *
+ * A derived write loses to any write that overtakes it. So strong attempts of this node share the latches of their keys, and the view waits for their end.
  */
 #ifndef KV_SERVER_REDIS_LOCAL_H
 #define KV_SERVER_REDIS_LOCAL_H

@@ -7,10 +7,46 @@
 #include "server/redis/engine/resp_local.h"
 #include "server/redis/engine/resp_pipeline.h"
 
+static void unshare_latches(struct resp_request *r)
+{
+	if (!r->latches)
+		return;
+
+	while (r->latch_count > 0)
+		resp_claims_unshare(r->engine->claims, r->latches[--r->latch_count]);
+	free(TAKE_PTR(r->latches));
+}
+
+/** False if the attempt M has to wait, because a derived write of one of its keys is just being held. */
+static bool share_latches(struct resp_request *r, const struct msg *m)
+{
+	KV_ASSERT(r->available && !r->latches);
+	uint32_t count = request_key_count(m);
+	if (count == 0 || !request_writes(m) || request_level(m) != LEVEL_STRONG)
+		return true;
+
+	/* A held write that merges loses nothing by being overtaken. */
+	if (core_merges(r->engine->core, request_key_at(m, 0).bucket))
+		return true;
+
+	r->latches = xmalloc(count * sizeof *r->latches);
+	for (uint32_t i = 0; i < count; i++) {
+		const struct request_key key = request_key_at(m, i);
+		uint32_t latch = resp_key_hash(key.bucket, key.key) % RESP_LATCHES;
+		if (!resp_claims_share(r->engine->claims, latch)) {
+			unshare_latches(r);
+			return false;
+		}
+		r->latches[r->latch_count++] = latch;
+	}
+	return true;
+}
+
 static void request_free(struct resp_request *r)
 {
 	KV_ASSERT(r->state != REQUEST_QUEUED && !ilink_is_linked(&r->link));
 	resp_timer_set(r->engine, &r->timer, USEC_NEVER);
+	unshare_latches(r);
 	lanes_leave(&r->engine->lanes, &r->lane, r->in_doubt);
 	ilist_remove(&r->engine_link);
 	free(r);
@@ -80,6 +116,11 @@ static void send_attempt(struct resp_request *r)
 	struct msg m = {.opcode = r->opcode, .id = 1};
 	if (!r->events->build(r, &m))
 		return;
+	if (r->available && !share_latches(r, &m)) {
+		resp_request_postpone(r, RESP_POLL_US);
+		return;
+	}
+
 	usec_t now_us = resp_engine_now_us(e);
 	bool is_operation = opcode_has(m.opcode, IS_OPERATION);
 	uint64_t extra_ms =
@@ -292,6 +333,7 @@ void resp_request_answered(struct resp_request *r, const struct msg *reply)
 {
 	KV_ASSERT(r->state == REQUEST_SENT);
 	r->state = REQUEST_PAUSED;
+	unshare_latches(r);
 	if (r->retries != RETRIES_NONE && retry(r, &reply->result))
 		return;
 	if (ilink_is_linked(&r->link))

@@ -346,10 +346,16 @@ static void a_batch_of_seeds_erases_no_update_and_revives_no_session(void **stat
 	assert_int_equal(failures, 0);
 }
 
+/* In this run, a block waits for a lock as the outage ends, while another shard still holds an update of its key. */
+static void a_waiting_block_overtakes_no_held_update(void **state)
+{
+	assert_false(fails(run_at_random, UINT64_C(1798867239027), /* nodes= */ 3, FEATURE_AVAILABLE));
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-		cmocka_unit_test(the_stories_are_clean),
+		cmocka_unit_test(the_stories_are_clean), cmocka_unit_test(a_waiting_block_overtakes_no_held_update),
 		cmocka_unit_test(a_batch_of_seeds_erases_no_update_and_revives_no_session)};
 	static const struct CMUnitTest hunts[] = {cmocka_unit_test(each_story_needs_its_rule)};
 	if (mutant_is_built() && !getenv("KV_SIM_AVAILABLE_SEEDS"))
