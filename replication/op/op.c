@@ -516,7 +516,8 @@ void op_fail(struct node_core *core, struct op *op, enum kv_status status, bool 
 
 	/* A lock may be waiting for any other key. */
 	bool needs_row_only = (op->phase != PHASE_QUEUED || op->paxos.turn) && !op_is_page(op->opcode);
-	bool needs_quorum_only = op->acks != ACKS_ALL && op->level != LEVEL_SESSION && !op->paxos.unknowable;
+	bool is_undecidable = op->paxos.unknowable && (op_reachable(core, op) & ~op->quorum.yes) == 0;
+	bool needs_quorum_only = op->acks != ACKS_ALL && op->level != LEVEL_SESSION && !is_undecidable;
 	m->result.busy = needs_quorum_only && op_was_only_delayed(core, status, op->started_us, op->deadline_us,
 								  needs_row_only ? &op->row : NULL);
 	op_answer(core, op, m);

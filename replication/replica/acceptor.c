@@ -73,11 +73,12 @@ static struct version forgotten_up_to(const struct key_state *k, const struct pa
 }
 
 /** The memory floor of a promise whose search has met nothing that is sought: no strong copy here ever had such an ancestor above it. */
-static struct version searched_up_to(const struct key_state *k, const struct partition_floors *f)
+static struct version searched_up_to(const struct key_state *k, const struct partition_floors *f,
+				     const struct sought *s)
 {
 	struct version of_partition = version_max(f->memory, version_max(f->fence, f->drop));
 	struct version by_search =
-		version_max(version_max(k->forgotten, of_partition), memories_gap(&k->mem, &k->rec));
+		version_max(version_max(k->forgotten, of_partition), memories_gap(&k->mem, &k->rec, s));
 	struct version usual = forgotten_up_to(k, f);
 	return version_less(by_search, usual) ? by_search : usual;
 }
@@ -112,7 +113,7 @@ void acceptor_prepare(struct key_state *k, const struct partition_floors *f, con
 	/* Where not all carriers could be named, this replica can prove nothing dead. */
 	ret->memory_floor = COVER_IF(found.more, carriers_too_many) ? b : forgotten_up_to(k, f);
 	if (req->search && found.count == 0)
-		ret->memory_floor = searched_up_to(k, f);
+		ret->memory_floor = searched_up_to(k, f, &s);
 	KV_ASSERT(MUTANT(prepver) || version_less(k->rec.ver, k->promised));
 }
 

@@ -340,23 +340,51 @@ void memories_find(const struct memories *m, const struct record *rec, const str
 		search_beyond_gap(m, rec, s, floor, found);
 }
 
-struct version memories_gap(const struct memories *m, const struct record *rec)
+/**
+ * A run of copies ends at the ancestor FLOOR, and D has the records below that run. Follows those that are not sought down to an older copy,
+ * whose own run counts, and returns none then. Otherwise it returns how far they lead.
+ */
+static struct version bridge_gap(struct descent d, const struct sought *s, struct version floor)
+{
+	while (!version_is_none(floor) && !memories_have(d.of, floor)) {
+		const struct memory *record = descend(&d);
+		if (!record || version_less(record->ver, floor))
+			return floor;
+
+		struct lineage ancestor;
+		if (!names(record, floor, &ancestor))
+			continue;
+
+		struct found found = {0};
+		note_later(s, record->rid, &found);
+		struct walk walk = walk_start(s, record->lin, record->lin_count, &found);
+		if (find_in(s, &ancestor, &walk, &found) || found.later)
+			return floor;
+		floor = record->whole ? VERSION_NONE : record->rest;
+	}
+	return VERSION_NONE;
+}
+
+struct version memories_gap(const struct memories *m, const struct record *rec, const struct sought *s)
 {
 	/* Of the present run of chained copies, and of the runs before it. */
 	struct version floor = rec->lin_floor, gap = VERSION_NONE;
+	uint32_t refused = m->refused ? m->refused->count : 0; /* that are not above that run */
 
 	for (uint32_t i = m->count; i > 0; i--) {
 		const struct memory *copy = memories_at(m, i - 1);
 		struct version rest = copy->whole ? VERSION_NONE : copy->rest;
 
 		if (!copy->chained || version_less(copy->ver, floor)) {
-			/* Around a ballot that lost, the run goes on at an older copy, whose own run counts. */
-			if (!memories_have(m, floor))
-				gap = version_max(gap, floor);
+			const struct descent below = {.of = m, .copies = i, .refused = refused};
+			gap = version_max(gap, bridge_gap(below, s, floor));
 			floor = rest;
 		} else if (version_less(rest, floor)) {
 			floor = rest;
 		}
+
+		while (refused > 0 && version_less(copy->ver, memories_at(m->refused, refused - 1)->ver))
+			refused--;
 	}
 	return version_max(gap, floor);
 }

@@ -88,9 +88,9 @@ bool memories_have(const struct memories *m, struct version ver);
 
 /**
  * A version above which a search meets every ancestor of REC and of the remembered copies. None: it meets all. That is often far below
- * their lin_floors, because the chain of copies has what a full lineage has dropped.
+ * their lin_floors, because the chain of copies has what a full lineage has dropped. Refused records close its gaps, unless S is among them.
  */
-struct version memories_gap(const struct memories *m, const struct record *rec);
+struct version memories_gap(const struct memories *m, const struct record *rec, const struct sought *s);
 
 /**
  * Adds to FOUND every strong copy, the present record REC included, that is or descends from something sought. Newer copies

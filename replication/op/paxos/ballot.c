@@ -324,8 +324,13 @@ static void update_cut_lineage(const struct node_core *core, const struct op *op
 	if (!write_is_blind(&op->write) || core->map->desc.feature_level < FEATURE_BLIND_CUT ||
 	    !update_builds_on_stable(op, m))
 		return;
+
+	/* A collision waits for the word of a silent replica, and that proves nothing about ancestors that it was never shown. */
+	bool are_prompt = standing_better(core, &op->row, STANDING_SLOW) == op_everyone(op);
+	uint64_t age_ms = are_prompt ? LIN_BLIND_AGE_MS : MEM_AGE_US / USEC_PER_MSEC;
+
 	uint32_t kept = r->lin_count;
-	while (kept > 0 && r->lin[kept - 1].ver.hlc + hlc_from_ms(LIN_BLIND_AGE_MS) < r->ver.hlc)
+	while (kept > 0 && r->lin[kept - 1].ver.hlc + hlc_from_ms(age_ms) < r->ver.hlc)
 		kept--;
 	if (COVER_IF(kept < r->lin_count, lineage_cut_blind))
 		record_lineage_shorten(r, kept);

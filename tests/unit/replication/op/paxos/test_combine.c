@@ -307,7 +307,7 @@ static void a_lost_collision_leaves_no_gap(void **state)
 	memories_add(&m, &records[0], &records[1], 0);
 	memories_add(&m, &records[1], &records[2], 0);
 
-	assert_true(version_is_none(memories_gap(&m, &records[2])));
+	assert_true(version_is_none(memories_gap(&m, &records[2], &(struct sought){0})));
 	memories_release(&m);
 }
 
@@ -322,9 +322,30 @@ static void a_lost_ballot_leaves_a_gap_only_below_an_unknown_base(void **state)
 		memories_add(&m, &records[0], &records[1], 0);
 		memories_add(&m, &records[1], &records[2], 0);
 
-		assert_int_equal(memories_gap(&m, &records[2]).hlc, base == 20 ? 0 : base);
+		assert_int_equal(memories_gap(&m, &records[2], &(struct sought){0}).hlc, base == 20 ? 0 : base);
 		memories_release(&m);
 	}
+}
+
+/** The present record descends from 30, 20 and 10. This replica has stored 10, and refuses 30 and then 20. */
+static void refused_ancestors_close_a_gap_unless_one_is_sought(void **state)
+{
+	const struct record present = {.ver = {50, 1}, .lin_floor = {30, 1}};
+	const struct sought other = {.rid = {99, 1}};
+	struct memories m = {0};
+	memories_add(&m, &(struct record){.ver = {10, 1}}, &present, 0);
+
+	for (hlc_t ver = 30; ver > 10; ver -= 10) {
+		assert_int_equal(memories_gap(&m, &present, &other).hlc, ver);
+		struct lineage base = {.ver = {ver - 10, 1}};
+		memories_add_refused(
+			&m, &(struct record){.ver = {ver, 1}, .rid = {ver, 1}, .lin = &base, .lin_count = 1});
+	}
+
+	assert_true(version_is_none(memories_gap(&m, &present, &other)));
+	assert_int_equal(memories_gap(&m, &present, &(struct sought){.rid = {20, 1}}).hlc, 20);
+	assert_int_equal(memories_gap(&m, &present, &(struct sought){.rid = {30, 1}}).hlc, 30);
+	memories_release(&m);
 }
 
 /** The present record descends from 30, 20 and 10. This replica has stored only 15, which came to nothing, as did 25. */
@@ -421,6 +442,7 @@ int main(void)
 		cmocka_unit_test(a_preempted_ballot_is_decided_after_the_lineage_has_dropped_it),
 		cmocka_unit_test(a_lost_collision_leaves_no_gap),
 		cmocka_unit_test(a_lost_ballot_leaves_a_gap_only_below_an_unknown_base),
+		cmocka_unit_test(refused_ancestors_close_a_gap_unless_one_is_sought),
 		cmocka_unit_test(a_search_follows_refused_ancestors_and_no_other_records),
 		cmocka_unit_test(a_search_ends_at_a_gap_between_copies),
 		cmocka_unit_test(a_preempted_replica_delegates_while_the_key_is_busy),
