@@ -700,7 +700,7 @@ static usec_t busy_at_us(const struct link *from, const struct answer *a)
 {
 	if (a->busy)
 		return link_heard_us(from);
-	return a->status == KV_OVERLOADED ? link_served_us(from) : 0;
+	return a->status == KV_OVERLOADED ? MAX(link_served_us(from), link_quorum_us(from)) : 0;
 }
 
 /* The node has only had no time for R. That is no failure, so R goes back there, and it counts neither as a try nor against the budget. */
@@ -727,6 +727,7 @@ static void refused(struct request *r, struct link *from, const struct answer *a
 	struct engine *e = r->engine;
 	if (rejoin_chain(r, a) || ask_to_hold(r, from, a) || take_detour(r, from, a))
 		return;
+	request_follow_quorum(r, from);
 	if (wait_for_busy_node(r, from, a))
 		return;
 	if (a->status == KV_CLOCK && r->reply->msg.hlc != 0)

@@ -42,6 +42,9 @@ void request_note_progress(struct request *r, enum progress_sign sign, usec_t at
 /** Notes what has moved on LINK, on which R waits or has just waited. */
 void request_follow_link(struct request *r, const struct link *link);
 
+/** Notes that the node on LINK has a quorum. That must not keep R at this node, so it counts only when a try begins or ends, or when R's time is up. */
+void request_follow_quorum(struct request *r, const struct link *link);
+
 /** R has become QUEUED. */
 void request_wait_in_queue(struct request *r);
 

@@ -109,34 +109,16 @@ static bool is_forsaken(const struct request *r, usec_t now_us)
 	return link_is_silent(r->at, r->timeout_ms * USEC_PER_MSEC / 3, now_us);
 }
 
-static const struct link_try *oldest_operation(const struct link *link)
-{
-	for (struct ilink *l = ilist_first(&link->in_flight); l; l = ilist_next(&link->in_flight, l)) {
-		const struct link_try *t = container_of(l, struct link_try, in_flight);
-		if (opcode_has(t->msg->opcode, IS_OPERATION))
-			return t;
-	}
-	return NULL;
-}
-
-/** A node reports that it was busy just before the deadline of a try, so a backlog or a slow link makes that report late. */
-static void await_last_word(struct request *r, usec_t now_us)
+void request_follow_quorum(struct request *r, const struct link *link)
 {
 	if (!request_has_default_timeout(r) || !opcode_has(r->msg.opcode, IS_OPERATION) || request_is_poll(r))
 		return;
 
-	/* A request that waits for room depends on the report about the oldest one in flight. */
-	const struct link_try *t = r->phase == REQUEST_SENT ? &r->on_link : oldest_operation(r->at);
-	if (!t)
+	/* It may be waiting for one particular replica. */
+	if (r->msg.request.acks == ACKS_ALL || r->msg.request.level == LEVEL_SESSION)
 		return;
 
-	/* It has stopped or lacks a quorum, so no such report will come. */
-	if (is_forsaken(r, now_us) || !link_is_sound(r->at, /* since_us= */ 0))
-		return;
-
-	usec_t try_end_us = t->sent_us + t->msg->request.deadline_ms * USEC_PER_MSEC;
-	if (link_heard_us(r->at) > t->sent_us)
-		request_note_progress(r, PROGRESS_BUSY, MIN(link_heard_us(r->at), try_end_us));
+	request_note_progress(r, PROGRESS_BUSY, link_quorum_us(link));
 }
 
 /** Looks at whatever R is waiting for. */
@@ -155,7 +137,7 @@ static void follow_progress(struct request *r, usec_t now_us)
 		request_note_progress(r, PROGRESS_LOGIN, now_us);
 
 	if (r->at && now_us >= r->deadline_us)
-		await_last_word(r, now_us);
+		request_follow_quorum(r, r->at);
 }
 
 void request_time_out(struct request *r)
@@ -179,7 +161,11 @@ void request_time_out(struct request *r)
 		snprintf(why, sizeof why, "%.110s", r->error.message[0] ? r->error.message : "not sent");
 	bool unreached = awaited && !link_is_open(awaited) && (awaited->failures > 0 || (r->at && r->at->overdue));
 	request_detach(r, /* gave_up= */ true);
-	request_fail(r, unreached ? KV_UNAVAILABLE : KV_DEADLINE, "timed out after %u ms: %s", r->timeout_ms, why);
+
+	/* Its pause was to end in time, so the rate limit is still the reason. */
+	bool is_throttled = r->phase == REQUEST_PAUSED && r->error.status == KV_THROTTLED;
+	enum kv_status status = is_throttled ? KV_THROTTLED : KV_DEADLINE;
+	request_fail(r, unreached ? KV_UNAVAILABLE : status, "timed out after %u ms: %s", r->timeout_ms, why);
 }
 
 /* ---- Leaving a node ---- */
@@ -258,9 +244,9 @@ static void turn_passed(struct request *r)
 	/* The queue of an overloaded node may stand still while the node responds. */
 	bool stuck = !link_is_overloaded(from, now_us) && link_is_stuck(from, &r->on_link);
 
-	/* So may that of a sound one, whose requests in flight wait for a lock. Their end will count as progress. */
-	if (request_has_default_timeout(r) && link_is_sound(from, (r->progress.moved_us + now_us) / 2))
-		stuck = false;
+	/* R has seen no progress in its share of the time, and this node can tell whether another would do better. */
+	if (request_has_default_timeout(r) && link_reports_quorum(from))
+		stuck = !link_is_sound(from, (r->progress.moved_us + now_us) / 2) && (stuck || pick_has_other(r));
 
 	if (!stuck && !is_forsaken(r, now_us)) {
 		request_wait_in_queue(r);

@@ -176,7 +176,8 @@ struct link {
 	usec_t served_us;       /* when one of them last got its result */
 	usec_t quorum_served_us; /* the same, without the eventual requests that have passed while a quorum was awaited */
 	bool awaits_quorum; /* a strong request was sent since the last one got its result, and since the link was idle */
-	usec_t unsound_us; /* when the node answered its last PING, if it then lacked a quorum; otherwise 0 */
+	usec_t quorum_us;  /* when the node answered its last PING, if it then had all quorums; otherwise 0 */
+	usec_t unsound_us; /* when the node answered its last PING, if it then advised another node; otherwise 0 */
 	usec_t bytes_moved_us;
 	struct timer lag_timer;
 	usec_t compared_us; /* when link_lag.c began to compare the node with others; 0: it does not */
@@ -285,6 +286,12 @@ bool link_check_upload(struct link *link, usec_t now_us);
  * It says that in its answer to a PING, so whoever relies on this calls link_check.
  */
 bool link_is_sound(const struct link *link, usec_t since_us);
+
+/** True if the node's answer to a PING says whether it reaches a quorum for every key. */
+bool link_reports_quorum(const struct link *link);
+
+/** When it said so; 0 if it has taken that back. A node with a late request is pinged again and again (link_lag.c). */
+static inline usec_t link_quorum_us(const struct link *link) { return link->quorum_us; }
 
 /** True once the node has completed a few operations of this client. */
 bool link_is_established(const struct link *link);

@@ -182,9 +182,14 @@ bool link_check_upload(struct link *link, usec_t now_us)
 	return link->is_uploading;
 }
 
+bool link_reports_quorum(const struct link *link)
+{
+	return link_is_open(link) && link->feature_level >= FEATURE_PROMPT_RETRIES;
+}
+
 bool link_is_sound(const struct link *link, usec_t since_us)
 {
-	return link_is_open(link) && link->feature_level >= FEATURE_PROMPT_RETRIES && link->unsound_us <= since_us;
+	return link_reports_quorum(link) && link->unsound_us <= since_us;
 }
 
 bool link_is_established(const struct link *link) { return link->operations >= ESTABLISHED_OPERATIONS; }

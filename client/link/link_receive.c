@@ -98,6 +98,13 @@ static void link_take_push(struct link *link, const struct msg *m)
 			   (const char *)m->result.message.data);
 }
 
+static void link_note_quorum(struct link *link, const struct msg_result *pong)
+{
+	bool has_quorum = !pong->try_other || pong->busy;
+	link->unsound_us = pong->try_other ? link->heard_us : 0;
+	link->quorum_us = has_quorum && link_reports_quorum(link) ? link->heard_us : 0;
+}
+
 /* Takes over REPLY, whole and undecoded. */
 static void link_take_frame(struct link *link, struct reply *reply)
 {
@@ -139,7 +146,7 @@ static void link_take_frame(struct link *link, struct reply *reply)
 		if (opcode_has(m->opcode, IS_OPERATION) && reports_backlog(&m->result))
 			congestion_warn(&link->congestion, USEC_NEVER, clock_mono_us());
 		if (m->opcode == OP_PING)
-			link->unsound_us = m->result.try_other ? link->heard_us : 0;
+			link_note_quorum(link, &m->result);
 		link_note_pong(link, m->id);
 		link_mark_dirty(link); /* there is room for another one */
 		reply_unref(reply);

@@ -82,8 +82,9 @@ const char *isolation_find(const struct node_core *core)
 	return setback_wait_ms(core) > 0 ? "the node's clock went back, and has not caught up yet" : NULL;
 }
 
-bool isolation_is_ruled_out(const struct node_core *core)
+void isolation_fill_pong(const struct node_core *core, struct msg_result *pong)
 {
-	return core->map && !core->disk.state.stalled && !core->disk.state.degraded &&
-	       standing_leaves_all_quorums(core);
+	bool has_quorums = core->map && !core->disk.state.stalled && standing_leaves_all_quorums(core);
+	pong->try_other = !has_quorums || core->disk.state.degraded;
+	pong->busy = has_quorums && core->disk.state.degraded;
 }

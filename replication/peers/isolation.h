@@ -37,7 +37,10 @@ bool isolation_bars_transaction(const struct node_core *core, struct request_id 
 /** The number of partitions of which CORE, which has a map, reaches no quorum. */
 uint32_t isolation_count(const struct node_core *core);
 
-/** True if a strong request that is late here is no better off at another node: this one can write, and hears a quorum of every key. */
-bool isolation_is_ruled_out(const struct node_core *core);
+/**
+ * Tells a client what to expect of a strong request that is late here. `try_other`: it may be better off at another node. `busy`: only
+ * because this one writes slowly, for it does hear a quorum of every key.
+ */
+void isolation_fill_pong(const struct node_core *core, struct msg_result *pong);
 
 #endif

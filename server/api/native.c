@@ -55,7 +55,7 @@ static void answer_ping(const struct shard *s, struct conn *c, const struct msg 
 {
 	struct msg pong = *ping;
 	pong.reply = true;
-	pong.result.try_other = !isolation_is_ruled_out(s->node.core);
+	isolation_fill_pong(s->node.core, &pong.result);
 	tell_time(s, &pong);
 	conn_send(c, &pong);
 }

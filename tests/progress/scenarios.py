@@ -159,4 +159,9 @@ NAMED.update({
     'retries_pass_a_backlog': of_seed(3216),
     'retries_after_a_lost_ballot': of_seed(4091),
     'queue_awaits_a_last_word': of_seed(5065),
+    'queue_leaves_a_slow_link': of_seed(5003),
+    'overload_after_a_failover': of_seed(6066),
+    'collision_beside_a_slow_link': of_seed(6107),
+    'pause_of_a_rate_limit_ends_late': of_seed(6082),
+    'collision_behind_refused_ballots': of_seed(7012),
 })
