@@ -220,6 +220,32 @@ static bool client_has_moved_on(const struct op *op, const struct record *m)
 	return false;
 }
 
+void fate_note_foreign_base(struct record *landing, struct version base)
+{
+	KV_ASSERT(request_id_is_none(landing->rid) && landing->result == 0);
+	landing->result = base.hlc;
+}
+
+static bool has_foreign_base(const struct lineage *write, hlc_t since)
+{
+	return request_id_is_none(write->rid) && write->result >= since && write->result < write->ver.hlc;
+}
+
+/** True if a landing among M and its ancestors may have been derived from an attempt of OP. */
+static bool may_have_landed(const struct op *op, const struct record *m)
+{
+	bool has_past = op->retry || op->paxos.attempt_count > 0;
+	hlc_t since = lowest_attempt(op).hlc;
+	if (!has_past || since == 0)
+		return false;
+
+	for (uint32_t i = 0; i < m->lin_count; i++) {
+		if (has_foreign_base(&m->lin[i], since))
+			return true;
+	}
+	return has_foreign_base(&(struct lineage){.ver = m->ver, .rid = m->rid, .result = m->result}, since);
+}
+
 /** For this operation, M's lineage reaches as far back as a replica has searched M's ancestors in vain. */
 static struct version searched_floor(const struct op *op, const struct record *m)
 {
@@ -254,7 +280,7 @@ static struct fate_of judge(const struct op *op, const struct record *m, uint32_
 	if (worst.fate >= FATE_ANCESTOR)
 		return worst;
 	worst.over = COVER_IF(client_has_moved_on(op, m), fate_over);
-	worst.expired = COVER_IF(!unseen_are_dead(op, m), fate_expired);
+	worst.expired = COVER_IF(!unseen_are_dead(op, m), fate_expired) || may_have_landed(op, m);
 	if (worst.over || worst.expired)
 		worst.fate = FATE_OPEN;
 	return worst;

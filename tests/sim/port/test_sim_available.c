@@ -203,6 +203,23 @@ static void a_try_in_doubt_is_not_evaluated_again(struct world *w)
 	CHECK(w, ASK(w, 0, append("a", "3", false)) == UNKNOWN, "the update is not in doubt");
 }
 
+/* The held update builds on the try that only its node has. The others' transaction locks the key, so that no ballot will adopt that try. */
+static void a_retry_does_not_repeat_what_a_held_update_has_read(struct world *w)
+{
+	STRONG(w, 0, append("a", "1", false));
+	STRONG(w, 0, append("a", "2", false));
+	cut(w, 1);
+	start(w, 1, 0, true, STEPS(append("a", "3", false)));
+	pass(w, NOTICED_US);
+	start(w, 2, 0, true, STEPS(append("a", "4", false)));
+	start(w, 3, 1, false, STEPS({STEP_READ, .key = slice_str("a")}, set("b", "v", 0)));
+	pass(w, USEC_PER_SEC);
+
+	settle(w, 0);
+	await(w);
+	expect(w, 1, "a", "1234");
+}
+
 static void a_delete_of_an_absent_key_wins_against_a_held_put(struct world *w)
 {
 	settle(w, 1);
@@ -231,6 +248,7 @@ static const struct story stories[] = {
 	{a_queue_is_refused, 3, MUTANT_deriveroot},
 	{a_node_with_other_quorums_evaluates_nothing, 5, MUTANT_derivequorum},
 	{a_try_in_doubt_is_not_evaluated_again, 3, MUTANT_derivedoubt},
+	{a_retry_does_not_repeat_what_a_held_update_has_read, 3, MUTANT_NONE},
 	{a_delete_of_an_absent_key_wins_against_a_held_put, 3, MUTANT_heldabsent},
 };
 
