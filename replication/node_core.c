@@ -586,7 +586,8 @@ static void refill_repairs(struct node_core *core)
 	core->repair_refill_us = core->now.mono_us;
 }
 
-static void watch_disk(struct node_core *core, uint32_t free_pct)
+/** GAP_US has passed since the last tick. */
+static void watch_disk(struct node_core *core, uint32_t free_pct, usec_t gap_us)
 {
 	usec_t oldest_us = 0;
 	if (core->write_done < core->write_issued)
@@ -594,7 +595,7 @@ static void watch_disk(struct node_core *core, uint32_t free_pct)
 			    core->write_sizes[(core->write_done + 1) % core->write_sizes_capacity].since_us;
 
 	/* This core is so busy that it may not have seen the end of the commit. */
-	if (oldest_us < standing_own_delay_us(core))
+	if (oldest_us < standing_own_delay_us(core) + gap_us)
 		oldest_us = 0;
 
 	if (free_pct != 0)
@@ -604,11 +605,12 @@ static void watch_disk(struct node_core *core, uint32_t free_pct)
 
 static void on_tick(struct node_core *core, const struct node_event *ev)
 {
+	usec_t gap_us = core->now.mono_us - core->ticked_us;
 	core->ticked_us = core->now.mono_us;
 	if (ev->tick.transfer_us)
 		transfer_note(core, ev->tick.transfer_us);
 	reserve_clock(core);
-	watch_disk(core, ev->tick.disk_free_pct);
+	watch_disk(core, ev->tick.disk_free_pct, gap_us);
 	core->disk.state.low = ev->tick.disk_low || BUGGIFY(core, disk_low);
 	core->disk.state.tight = ev->tick.disk_tight;
 	core->disk.state.frozen = ev->tick.disk_frozen;
