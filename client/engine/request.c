@@ -696,10 +696,15 @@ static bool rejoin_chain(struct request *r, const struct answer *a)
 }
 
 /** When the node that has refused R with A was last known to be serving others in its place; 0 if A has another reason. */
-static usec_t busy_at_us(const struct link *from, const struct answer *a)
+static usec_t busy_at_us(const struct request *r, const struct link *from, const struct answer *a)
 {
 	if (a->busy)
 		return link_heard_us(from);
+
+	/* A rate limit is no result for a write that may have been applied. */
+	if (a->status == KV_THROTTLED && r->maybe_applied)
+		return link_heard_us(from);
+
 	return a->status == KV_OVERLOADED ? MAX(link_served_us(from), link_quorum_us(from)) : 0;
 }
 
@@ -709,7 +714,7 @@ static bool wait_for_busy_node(struct request *r, struct link *from, const struc
 	if (!request_has_default_timeout(r) || r->tries_max == 1 || (a->in_doubt && !retry_unanswered(r->safety)))
 		return false;
 
-	usec_t busy_us = busy_at_us(from, a), now_us = clock_mono_us();
+	usec_t busy_us = busy_at_us(r, from, a), now_us = clock_mono_us();
 	request_note_progress(r, PROGRESS_BUSY, busy_us);
 
 	/* It may also have stopped. Half of the timeout is kept for other nodes. */

@@ -52,7 +52,9 @@ void link_write(struct link *link)
 
 static bool has_room(const struct link *link)
 {
-	return link_owed_count(link) + link->abandoned < link->window &&
+	/* Late requests depend on the answer to a PING, so a wide window keeps a place for one. */
+	uint32_t kept = link->window > CONGESTION_WINDOW_FIRST ? 1 : 0;
+	return link_owed_count(link) + link->abandoned + kept < link->window &&
 	       link->output.size - link->output_done < OUTPUT_HIGH;
 }
 
