@@ -164,4 +164,6 @@ NAMED.update({
     'collision_beside_a_slow_link': of_seed(6107),
     'pause_of_a_rate_limit_ends_late': of_seed(6082),
     'collision_behind_refused_ballots': of_seed(7012),
+    'rate_limit_meets_a_retry': of_seed(7256),
+    'pop_outlasts_its_try': of_seed(7275),
 })

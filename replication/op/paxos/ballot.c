@@ -19,6 +19,7 @@
 static void update_doubt(struct node_core *core, struct op *op, const char *text)
 {
 	doubt_keep(core, op);
+	retry_response_keep(core, op);
 	op_fail(core, op, KV_IN_DOUBT, /* in_doubt= */ true, text);
 	/* A retry may end before it has made an attempt of its own: there is nothing to hint. */
 	if (version_is_none(op->version))

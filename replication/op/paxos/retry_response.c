@@ -4,6 +4,8 @@
 #include "base/bytes.h"
 #include "replication/core/actions.h"
 #include "replication/model/intent.h"
+#include "replication/op/paxos/turn.h"
+#include "replication/replica/replica_limits.h"
 #include "resp/resp_reply.h"
 
 struct retry_response_note {
@@ -13,6 +15,7 @@ struct retry_response_note {
 	const char *text;
 	struct msg_update_result update;
 	struct blob *value;
+	usec_t kept_us; /* when the core took it over */
 
 	/* What a refusal was judged on. */
 	struct version found; /* none: the key was absent */
@@ -81,6 +84,53 @@ void retry_response_release(struct node_core *core, struct op *op)
 	}
 }
 
+void retry_response_keep(struct node_core *core, struct op *op)
+{
+	if (!op->paxos.notes || write_is_recoverable(&op->write))
+		return;
+
+	struct kept_responses *kept = &core->turns->responses;
+	while (op->paxos.notes) {
+		struct retry_response_note *note = op->paxos.notes;
+		op->paxos.notes = TAKE_PTR(note->next);
+		core->op_bytes -= note->value->size;
+
+		note->kept_us = core->now.mono_us;
+		if (kept->first)
+			kept->last->next = note;
+		else
+			kept->first = note;
+		kept->last = note;
+		kept->count++;
+		kept->bytes += note->value->size;
+	}
+	retry_responses_sweep(kept, core->now.mono_us);
+}
+
+void retry_responses_sweep(struct kept_responses *kept, usec_t now_us)
+{
+	while (kept->first) {
+		struct retry_response_note *note = kept->first;
+		bool fits = kept->count <= KEPT_RESPONSES_MAX && kept->bytes <= KEPT_RESPONSES_SIZE;
+		if (fits && now_us < note->kept_us + MEM_AGE_US)
+			return;
+
+		kept->first = note->next;
+		kept->count--;
+		kept->bytes -= note->value->size;
+		blob_unref(note->value);
+		free(note);
+	}
+	KV_ASSERT(kept->count == 0 && kept->bytes == 0);
+}
+
+static const struct retry_response_note *find_note(const struct retry_response_note *note, struct version attempt)
+{
+	while (note && !version_equal(note->attempt, attempt))
+		note = note->next;
+	return note;
+}
+
 static void set_value(struct msg *m, struct slice value)
 {
 	m->result.value = value;
@@ -89,9 +139,9 @@ static void set_value(struct msg *m, struct slice value)
 
 static bool from_notes(struct node_core *core, const struct op *op, struct version attempt, struct msg *m)
 {
-	const struct retry_response_note *note = op->paxos.notes;
-	while (note && !version_equal(note->attempt, attempt))
-		note = note->next;
+	const struct retry_response_note *note = find_note(op->paxos.notes, attempt);
+	if (!note && !write_is_recoverable(&op->write))
+		note = find_note(core->turns->responses.first, attempt);
 	if (!note)
 		return false;
 	m->result.status = note->status;

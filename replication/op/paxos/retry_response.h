@@ -8,7 +8,7 @@
  * The effective attempt need not be the last one, nor one of this coordinator, and a record keeps only 8 bytes of its
  * result. A previous value or a float does not always fit there, so the response comes from the first of these:
  *
- *   1. the coordinator's notes on its own attempts;
+ *   1. the coordinator's notes on its own attempts, also those of an earlier try that ran out of time;
  *   2. the 8 bytes: a size, a sum, an integer reply, or whether the key existed together with a value of up to 7 bytes;
  *   3. the greatest record, if it still holds what the attempt wrote and that is also what it returns.
  *
@@ -19,6 +19,8 @@
 #define KV_REPLICATION_OP_PAXOS_RETRY_RESPONSE_H
 
 #include "replication/op/op.h"
+
+struct kept_responses;
 
 /* A tag that no other result of a command has. OUTCOME reports such a command as committed. */
 #define RESULT_UNCHANGED ((uint64_t)(PACKED_INTEGER + 1) << PACKED_TAG_SHIFT)
@@ -41,6 +43,12 @@ static inline bool retry_response_is_unchanged(const struct op *op, uint64_t res
 /** Notes the response to C, the attempt under op->version. The operation owns the notes until retry_response_release. */
 void retry_response_note(struct node_core *core, struct op *op, const struct write_effect *c);
 void retry_response_release(struct node_core *core, struct op *op);
+
+/** OP ends in doubt. The core takes over the notes that its retry could not do without, for as long as replicas remember attempts. */
+void retry_response_keep(struct node_core *core, struct op *op);
+
+/** Frees those that are too old at NOW_US, or beyond the limits. */
+void retry_responses_sweep(struct kept_responses *kept, usec_t now_us);
 
 /** Completes M, which has the status for RESULT, as the response to ATTEMPT. */
 void retry_response_fill(struct node_core *core, const struct op *op, struct version attempt, uint64_t result,

@@ -2,6 +2,7 @@
 #include "replication/op/paxos/turn.h"
 
 #include "replication/op/op.h"
+#include "replication/op/paxos/retry_response.h"
 #include "replication/peers/detector.h"
 
 static uint64_t turn_hash(uint32_t bucket, struct slice key) { return hash64_seeded(key, bucket); }
@@ -73,6 +74,7 @@ void turns_release(struct turns *t)
 		turn_free(t, container_of(link, struct turn, idle_link));
 	hmap_release(&t->map);
 	doubts_release(&t->doubts);
+	retry_responses_sweep(&t->responses, USEC_NEVER);
 }
 
 bool turn_take(struct node_core *core, struct op *op)
@@ -287,4 +289,5 @@ void turns_sweep(struct node_core *core)
 		turn_free(t, turn);
 	}
 	doubts_sweep(&t->doubts, core->now.mono_us);
+	retry_responses_sweep(&t->responses, core->now.mono_us);
 }

@@ -40,6 +40,13 @@ struct turn {
 	struct doubt_draft draft;
 };
 
+/** Notes of retry_response.h that have outlived their operations, oldest first. All private; zeroed, there is none. */
+struct kept_responses {
+	struct retry_response_note *first, *last;
+	uint32_t count;
+	size_t bytes;
+};
+
 struct turns {
 	struct hmap map;
 	struct ilist idle; /* longest idle first */
@@ -47,6 +54,7 @@ struct turns {
 	size_t bytes;       /* of the bases of all turns */
 	struct ilist ready; /* of struct op: their turn has come */
 	struct doubts doubts;
+	struct kept_responses responses;
 	usec_t completed_us; /* when this core last completed a write, a strong read or a transaction */
 };
 
