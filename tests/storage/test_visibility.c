@@ -35,12 +35,12 @@ static bool is_log(int fd)
 	return readlink(link, path, sizeof path - 1) > 0 && strstr(strrchr(path, '/'), ".log");
 }
 
-__attribute__((visibility("default"))) int fdatasync(int fd)
+__attribute__((visibility("default"))) int fdatasync(int fildes)
 {
 	struct store *s = watched;
-	if (s && is_log(fd))
+	if (s && is_log(fildes))
 		rows_at_last_sync = count_rows(s);
-	return (int)syscall(SYS_fdatasync, fd);
+	return (int)syscall(SYS_fdatasync, fildes);
 }
 
 static int remove_entry(const char *name, const struct stat *about, int kind, struct FTW *at)
