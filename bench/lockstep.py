@@ -20,6 +20,9 @@ PATIENCE = 120 * SECOND
 TURN_REAL_SECONDS_MAX = 300
 MESSAGE = struct.Struct('=QQ')
 
+# In production a thread of jemalloc returns memory. Without it, whichever request runs just then would pay.
+MALLOC_CONF = 'background_thread:false,dirty_decay_ms:-1,muzzy_decay_ms:-1'
+
 
 class Order(enum.IntEnum):
     RUN = 0
@@ -93,7 +96,7 @@ class Conductor:
         # jemalloc would start its thread before the process has joined.
         environment = dict(variables, PATH=os.environ['PATH'], HOME=str(home), LD_PRELOAD=str(self.preload),
                            LD_BIND_NOW='1', LOCKSTEP_SEED=str(self.next_seed),
-                           MALLOC_CONF='background_thread:false')
+                           MALLOC_CONF=MALLOC_CONF)
         self.processes.append(Process(home, command, environment, profiled))
         return self.processes[-1]
 
