@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "client/engine/progress.h"
 
+enum { DOUBLINGS_MAX = 2 };
+
 /* How much of a wait each sign may account for. */
 static const usec_t limits_us[PROGRESS_SIGNS] = {
 	[PROGRESS_AHEAD] = USEC_NEVER,
@@ -23,4 +25,18 @@ bool progress_note(struct progress *p, enum progress_sign sign, usec_t at_us)
 	if (p->kind == TIMEOUT_FIXED_BUT_FOR_BYTES)
 		return sign == PROGRESS_BYTES;
 	return p->kind == TIMEOUT_DEFAULT;
+}
+
+bool progress_note_wasted_try(struct progress *p, usec_t took_us, usec_t timeout_us)
+{
+	KV_ASSERT(p->doublings <= DOUBLINGS_MAX);
+	if (p->kind != TIMEOUT_DEFAULT || p->doublings == DOUBLINGS_MAX)
+		return false;
+
+	/* It was not the timeout that ended this try. */
+	if (took_us < timeout_us / 2)
+		return false;
+
+	p->doublings++;
+	return true;
 }

@@ -8,6 +8,9 @@
  *
  * Only so many requests are ahead of another, so their results may count for ever. The other signs need not end, so each accounts for a limited time.
  *
+ * A try at a node lasts for one timeout at most. If the work takes longer and begins anew with each try, no number of tries completes it.
+ * So a default timeout backs off exponentially: a transaction that needs 3 s for its locks gets tries of 1, 2 and 4 s.
+ *
  * Pure: times are arguments. Nothing is owned, and nothing fails.
  */
 #ifndef KV_CLIENT_ENGINE_PROGRESS_H
@@ -32,7 +35,8 @@ enum timeout_kind {
 /** Of one request. Read-only. */
 struct progress {
 	enum timeout_kind kind;
-	usec_t moved_us; /* its start, or the last sign */
+	uint32_t doublings; /* of the timeout */
+	usec_t moved_us;    /* its start, or the last sign */
 	usec_t spent_us
 		[PROGRESS_SIGNS]; /* the waits that each sign has ended; in all, they last from the start to moved_us */
 };
@@ -44,5 +48,8 @@ static inline void progress_init(struct progress *p, enum timeout_kind kind, use
 
 /** SIGN was seen at AT_US, which may be long ago, or 0. True if the timeout starts again at moved_us. */
 MUST_USE bool progress_note(struct progress *p, enum progress_sign sign, usec_t at_us);
+
+/** A busy node has ended a try after TOOK_US, and has undone its work. True if the timeout, which is TIMEOUT_US, doubles. */
+MUST_USE bool progress_note_wasted_try(struct progress *p, usec_t took_us, usec_t timeout_us);
 
 #endif

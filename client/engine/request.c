@@ -722,6 +722,10 @@ static bool wait_for_busy_node(struct request *r, struct link *from, const struc
 	if (busy_us == 0 || resume_us > MIN(busy_us, r->progress.moved_us) + r->timeout_ms * USEC_PER_MSEC / 2)
 		return false;
 
+	/* A transaction has given up its locks, whereas other requests have only waited. */
+	if (r->msg.opcode == OP_TXN && a->busy && a->status != KV_OVERLOADED)
+		request_note_wasted_try(r);
+
 	r->maybe_applied |= request_is_write(r) && a->in_doubt;
 	request_pause_until(r, resume_us);
 	return true;

@@ -36,6 +36,9 @@ void request_start_timeout(struct request *r, usec_t start_us);
 /** Lengthens a default timeout by what has been learned about the distance of the nodes since R began. */
 void request_stretch_timeout(struct request *r);
 
+/** The work of R's last try was undone, so the next may get more time (progress.h). */
+void request_note_wasted_try(struct request *r);
+
 /** As progress_note, for R and for the writes that wait behind it. */
 void request_note_progress(struct request *r, enum progress_sign sign, usec_t at_us);
 

@@ -42,16 +42,27 @@ void request_start_timeout(struct request *r, usec_t start_us)
 	request_stretch_timeout(r);
 }
 
+static void lengthen_timeout(struct request *r, uint32_t wanted_ms)
+{
+	uint32_t more_ms = MIN(wanted_ms, DEADLINE_MAX_MS - MIN(r->timeout_ms, DEADLINE_MAX_MS));
+	r->on_link.timeout_ms = r->timeout_ms += more_ms;
+	set_deadline(r, r->deadline_us + more_ms * USEC_PER_MSEC);
+}
+
 void request_stretch_timeout(struct request *r)
 {
 	uint32_t stretch_ms = request_has_default_timeout(r) ? r->engine->links.stretch_ms : 0;
 	if (stretch_ms <= r->stretch_ms)
 		return;
 
-	uint32_t more_ms = MIN(stretch_ms - r->stretch_ms, DEADLINE_MAX_MS - MIN(r->timeout_ms, DEADLINE_MAX_MS));
+	lengthen_timeout(r, stretch_ms - r->stretch_ms);
 	r->stretch_ms = stretch_ms;
-	r->on_link.timeout_ms = r->timeout_ms += more_ms;
-	set_deadline(r, r->deadline_us + more_ms * USEC_PER_MSEC);
+}
+
+void request_note_wasted_try(struct request *r)
+{
+	if (progress_note_wasted_try(&r->progress, r->took_us, r->timeout_ms * USEC_PER_MSEC))
+		lengthen_timeout(r, r->timeout_ms);
 }
 
 void request_note_progress(struct request *r, enum progress_sign sign, usec_t at_us)
@@ -106,7 +117,11 @@ void request_note_opened(struct request *r, const struct link *link)
 /* A node that is alive refuses what it cannot start within a third of its deadline, so it is not silent for longer. */
 static bool is_forsaken(const struct request *r, usec_t now_us)
 {
-	return link_is_silent(r->at, r->timeout_ms * USEC_PER_MSEC / 3, now_us);
+	usec_t timeout_us = r->timeout_ms * USEC_PER_MSEC;
+
+	/* Progress lets the usual latency outgrow a default timeout, and the rest of that is kept for other nodes. */
+	usec_t most_us = request_has_default_timeout(r) ? timeout_us / 2 : USEC_NEVER;
+	return link_is_silent(r->at, timeout_us / 3, most_us, now_us);
 }
 
 void request_follow_quorum(struct request *r, const struct link *link)

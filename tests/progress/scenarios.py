@@ -166,4 +166,7 @@ NAMED.update({
     'collision_behind_refused_ballots': of_seed(7012),
     'rate_limit_meets_a_retry': of_seed(7256),
     'pop_outlasts_its_try': of_seed(7275),
+    'ping_passes_a_full_window': of_seed(7438),
+    'latency_outgrows_the_timeout': of_seed(8203),
+    'locks_take_longer_than_a_try': of_seed(8333),
 })

@@ -55,6 +55,20 @@ static void time_in_a_queue_does_not_count_as_starvation(void **state)
 	assert_true(progress_note(&p, PROGRESS_BUSY, START_US + 61 * USEC_PER_SEC));
 }
 
+static void wasted_tries_double_a_default_timeout_twice(void **state)
+{
+	struct progress p;
+	progress_init(&p, TIMEOUT_DEFAULT, START_US);
+
+	assert_false(progress_note_wasted_try(&p, USEC_PER_MSEC, USEC_PER_SEC));
+	assert_true(progress_note_wasted_try(&p, USEC_PER_SEC, USEC_PER_SEC));
+	assert_true(progress_note_wasted_try(&p, 2 * USEC_PER_SEC, 2 * USEC_PER_SEC));
+	assert_false(progress_note_wasted_try(&p, 4 * USEC_PER_SEC, 4 * USEC_PER_SEC));
+
+	progress_init(&p, TIMEOUT_FIXED, START_US);
+	assert_false(progress_note_wasted_try(&p, USEC_PER_SEC, USEC_PER_SEC));
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -62,6 +76,7 @@ int main(void)
 		cmocka_unit_test(the_timeout_of_a_caller_is_kept),
 		cmocka_unit_test(a_sign_counts_once_and_not_from_before_the_start),
 		cmocka_unit_test(time_in_a_queue_does_not_count_as_starvation),
+		cmocka_unit_test(wasted_tries_double_a_default_timeout_twice),
 	};
 	return test_run("progress", tests);
 }
