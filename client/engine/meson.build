@@ -14,6 +14,7 @@ client_sources += files(
   'recheck.c',
   'refused_retry.c',
   'request.c',
+  'request_reply.c',
   'request_send.c',
   'request_wait.c',
   'roll_call.c',

@@ -2,9 +2,10 @@
 /**
  * What the files of request.h share. All of it is for the I/O thread.
  *
- *   request.c       routing, what an answer leads to, and the end
- *   request_send.c  the message of one try
- *   request_wait.c  the timer: progress, the deadline, and leaving a node that does not respond
+ *   request.c        the start, routing, and the end
+ *   request_send.c   the message of one try
+ *   request_reply.c  what a reply leads to
+ *   request_wait.c   the timer: progress, the deadline, and leaving a node that does not respond
  */
 #ifndef KV_CLIENT_ENGINE_REQUEST_INSIDE_H
 #define KV_CLIENT_ENGINE_REQUEST_INSIDE_H
@@ -12,6 +13,9 @@
 #include "client/engine/engine.h"
 
 enum { DETOURS_MAX = 3 }; /* nodes that one request passes by: a minority of seven */
+
+#define WEAK_TRY_TEXT                                                                                              \
+	"the write must be strong, but a try at a weaker level may have been applied; read the key, or write it again with a new request ID"
 
 /* request.c */
 
@@ -27,6 +31,32 @@ void request_make_ready(struct request *r);
 void request_finish(struct request *r, bool answered_in_doubt);
 
 void request_spend_budget(struct engine *e);
+
+/** The reply of R is not its outcome. What it told of its time is kept, for that may be all that is known in the end. */
+void request_drop_reply(struct request *r);
+
+/** R, which is in no list, waits for a map. */
+void request_park(struct request *r);
+
+/** R, which is in no list, waits for the earlier writes of its chain. */
+void request_stay_behind(struct request *r);
+
+/** Retries R after a pause, or gives up if that would only end at the deadline. */
+void request_back_off(struct request *r, uint32_t at_least_ms);
+
+/** Ends R with the error that it has, at the end of its tries. */
+void request_give_up(struct request *r);
+
+/** R may try every node again. */
+void request_begin_round(struct request *r);
+
+/* request_reply.c */
+
+/** Ends or retries R, which is in no list, as its reply says. */
+void request_take_answer(struct request *r);
+
+/** Gives R the error of its last reply again. */
+void request_set_error_of_reply(struct request *r);
 
 /* request_wait.c */
 
