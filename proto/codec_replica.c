@@ -108,7 +108,8 @@ struct record_read {
 	F(FIXED64, 22, r->life.set)                                                                                \
 	F(FIXED64, 23, r->life.deleted)                                                                            \
 	F(BYTES, 24, r->life.marks)                                                                                \
-	F(FIXED64, 25, r->life.begun)
+	F(FIXED64, 25, r->life.begun)                                                                              \
+	F(BOOL, 26, r->lacks_lineage)
 
 /* The origin is told where it is not the version: both its fields, or none. */
 #define WIRE_PUT_ORG(number, field) codec_put_origin(w, number, field, r->ver)
@@ -216,6 +217,7 @@ static enum kv_status finish_record(struct codec_in *in, const struct record_rea
 	F(FIXED64, 29, r->offer.digest)                                                                            \
 	F(BYTES, 30, r->offer.head)                                                                                \
 	F(U32, 31, r->offer.value_size)                                                                            \
+	F(U32, 32, r->lineage_max)                                                                                 \
 	F(FIXED64, 40, r->trace.trace_hi)                                                                          \
 	F(FIXED64, 41, r->trace.trace_lo)                                                                          \
 	F(FIXED64, 42, r->trace.span)                                                                              \

@@ -165,6 +165,7 @@ enum kv_status body_check_replica(const struct msg *m)
 		return KV_OK;
 	CHECK(valid(!version_is_zero(r->record.ver)));
 	CHECK(valid(r->record.has_value != r->record.tombstone));
+	CHECK(valid(!r->record.lacks_lineage));
 	return check_record(&r->record);
 }
 

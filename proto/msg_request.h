@@ -302,7 +302,7 @@ struct msg_result {
 	bool try_other;        /* another replica may be better connected */
 	bool held;             /* the write, or the value read, is a held write (ACKS_ANY) */
 	bool can_hold;    /* with KV_UNAVAILABLE: nothing was tried, and the request may be sent with HOLD_FIRST */
-	bool busy;        /* the request ran out of time behind others, while a quorum was working */
+	bool busy;        /* the request waited long behind others, while a quorum was working */
 	bool provisional; /* the refusal of a chained write is not recorded (replication/op/chain.h) */
 	uint16_t row_count; /* with KV_STALE: the size of `row`, which is the key's replica set */
 	node_id row[ROW_MAX];
@@ -359,6 +359,7 @@ struct msg_replica {
 	struct version next;      /* ACCEPT: also promise this ballot, to save the next PREPARE; {0,0}: none */
 	struct msg_splice splice; /* ACCEPT */
 	uint32_t value_max;       /* PREPARE: a larger value may be left out of the reply; 0: no limit */
+	uint32_t lineage_max;     /* READ: a longer lineage may be left out of the reply; 0: no limit */
 	struct msg_offer offer;
 	struct trace_context trace;
 };

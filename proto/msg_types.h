@@ -101,6 +101,7 @@ struct record {
 	uint32_t lin_count;
 	enum record_intent intent;
 	enum value_type type; /* set even without has_value; if locked, the type of the committed value */
+	bool lacks_lineage;   /* the reply to a READ has left `lin` out, so this copy must not be stored */
 };
 
 /** A strong copy, current or overwritten, that is or descends from an attempt asked about. */

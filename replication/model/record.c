@@ -142,7 +142,7 @@ struct blob *record_encode_over(const struct record *r, struct blob *old)
 {
 	KV_ASSERT(!version_is_none(r->ver));
 	KV_ASSERT(r->tombstone || r->has_value);
-	KV_ASSERT(r->lin_count <= LIN_MAX && value_type_is_known(r->type));
+	KV_ASSERT(r->lin_count <= LIN_MAX && !r->lacks_lineage && value_type_is_known(r->type));
 	enum value_type type = r->tombstone ? VALUE_STRING : r->type;
 	uint8_t flags = record_flags(r);
 	size_t value_size = r->tombstone ? 0 : r->value.size;

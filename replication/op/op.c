@@ -386,7 +386,9 @@ bool op_take_best(struct node_core *core, struct op *op, const struct record *re
 static bool is_better(const struct record *best, const struct record *rec)
 {
 	int order = version_compare(rec->ver, best->ver);
-	return order > 0 || (order == 0 && rec->has_value && !best->has_value);
+	if (order != 0)
+		return order > 0;
+	return (rec->has_value && !best->has_value) || (best->lacks_lineage && !rec->lacks_lineage);
 }
 
 bool op_note_record(struct node_core *core, struct op *op, uint32_t position, const struct msg *m)
@@ -469,6 +471,8 @@ void op_answer(struct node_core *core, struct op *op, struct msg *m)
 	op_check(op);
 	op->answered = true;
 	core->op_count--;
+	if (op->paxos.turn && status_class(m->result.status) == STATUS_DONE)
+		m->result.busy = turn_is_congested(core, op);
 	turn_leave(core, op);
 	if (chain_has(&op->chain)) {
 		if (chain_is_decision(m->result.status, m->result.update.refusal) && !m->result.provisional)

@@ -165,6 +165,15 @@ static bool is_sparing(struct node_core *core, const struct op *op)
 	       own_position(core, op) >= 0 && !nearest_explores(core);
 }
 
+/** A READ for the version only. The lineage of a hot key has kilobytes, and like the value it is needed only to copy the record. */
+static struct msg *digest_read(struct node_core *core, struct op *op)
+{
+	struct msg *m = op_message(core, op, OP_READ);
+	if (!op_is_internal(op))
+		m->replica.lineage_max = BUGGIFY(core, digest_lineage_short) ? 1 : LIN_DIGEST_MAX;
+	return m;
+}
+
 /** Asks the replicas that were spared, if there are any. Only for their versions: one copy of the value is enough. */
 static bool get_ask_spared(struct node_core *core, struct op *op)
 {
@@ -173,18 +182,19 @@ static bool get_ask_spared(struct node_core *core, struct op *op)
 	COVER(get_hedges);
 	core->stats.read_hedges++;
 	uint32_t spared = op_hedge(core, op);
-	op_send_all(core, op, spared, op_message(core, op, OP_READ));
+	op_send_all(core, op, spared, digest_read(core, op));
 	return true;
 }
 
 /** Asks for records: the replica at position AT for the value too. */
 static void get_ask(struct node_core *core, struct op *op, uint32_t asked, uint32_t at)
 {
-	struct msg *m = op_message(core, op, OP_READ);
+	struct msg *m = digest_read(core, op);
 	m->replica.no_sync = needs_no_sync(op);
 	m->replica.want_value = op->read.behind && !op->read.no_value;
 	op_send_all(core, op, asked & ~(1u << at), m);
 	m->replica.want_value = !op_is_for(op, FOR_HAND_OVER) && !op->read.no_value;
+	m->replica.lineage_max = 0;
 	op_send_all(core, op, asked & 1u << at, m);
 	/* The archive reads in bursts, which wait for each other. */
 	op_plan_hedge(core, op, op->read.for_feed ? ARCHIVE_HEDGE_US : 0);
@@ -228,7 +238,7 @@ static void get_read(struct node_core *core, struct op *op)
 	get_ask(core, op, asked, at);
 }
 
-/** Asks a replica that has the greatest version for its value. */
+/** Asks a replica that has the greatest version for the whole record. */
 static void get_fetch(struct node_core *core, struct op *op)
 {
 	for (uint32_t i = 0; i < op->row.count; i++) {
@@ -245,17 +255,17 @@ static void get_fetch(struct node_core *core, struct op *op)
 	/* All were asked: the timer starts over if none answers. */
 }
 
-static bool value_is_missing(const struct op *op)
+static bool has_digest_only(const struct op *op)
 {
 	const struct record *m = &op->best.rec;
-	return !version_is_none(m->ver) && !m->tombstone && !m->has_value;
+	return m->lacks_lineage || (!version_is_none(m->ver) && !m->tombstone && !m->has_value);
 }
 
 /** Pushes the greatest record to replicas that told an older one. Not on the way to the answer. */
 static void get_repair(struct node_core *core, struct op *op)
 {
 	const struct record *best = &op->best.rec;
-	if (version_is_none(best->ver) || value_is_missing(op) || version_at_most(best->ver, op->drop_max))
+	if (version_is_none(best->ver) || has_digest_only(op) || version_at_most(best->ver, op->drop_max))
 		return;
 	for (uint32_t i = 0; i < op->row.count; i++) {
 		const struct op_reply *r = &op->replies[i];
@@ -408,7 +418,7 @@ static void get_evaluate(struct node_core *core, struct op *op)
 		op_handed_over(core, op);
 	else if (op->read.no_value && stable && !op->best.rec.intent) /* a lock is part of the value */
 		get_answer(core, op);
-	else if (!gone && value_is_missing(op))
+	else if (!gone && has_digest_only(op))
 		get_fetch(core, op);
 	else if (op_is_for(op, FOR_RENEWAL) && COVER_IF(has_weak_copy(op), stabilize_weak))
 		op_update_identity(core,

@@ -273,8 +273,15 @@ static bool wants_value(const struct msg_replica *req, const struct record *rec)
 /** A record goes out whole only where its value is wanted. */
 static void trim_value(const struct msg_replica *req, struct msg_replica_reply *ret)
 {
-	if (wants_value(req, &ret->record) || !ret->record.has_value)
+	if (wants_value(req, &ret->record))
 		return;
+
+	bool is_too_long = req->lineage_max != 0 && ret->record.lin_count > req->lineage_max;
+	if (COVER_IF(is_too_long && ret->answer == ANSWER_RECORD, read_omits_lineage)) {
+		record_lineage_shorten(&ret->record, /* kept= */ 0);
+		ret->record.lacks_lineage = true;
+	}
+
 	ret->record.has_value = false;
 	ret->record.value = slice_of(NULL, 0);
 }

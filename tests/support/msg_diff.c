@@ -469,6 +469,7 @@ static const char *differ_record(const struct record *a, const struct record *b)
 	SAME(tombstone);
 	SAME(strong);
 	SAME(has_value);
+	SAME(lacks_lineage);
 	SAME(rid.client);
 	SAME(rid.seq);
 	SAME(result);
@@ -513,6 +514,7 @@ static const char *differ_replica(const struct msg_replica *a, const struct msg_
 	SAME(read_epoch);
 	SAME(direct);
 	SAME(value_max);
+	SAME(lineage_max);
 	SAME(offer.digest);
 	SAME_BYTES(offer.head);
 	SAME(offer.value_size);

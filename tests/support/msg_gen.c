@@ -501,6 +501,7 @@ static void gen_record(struct rng *rng, struct arena *arena, bool stored, struct
 	r->strong = coin(rng);
 	bool absent = r->ver.hlc == 0 && r->ver.id == 0;
 	r->has_value = !r->tombstone && !absent && (stored || coin(rng));
+	r->lacks_lineage = !stored && !absent && !r->has_value && coin(rng);
 	r->rid = request_id(rng);
 	r->result = number(rng, 64);
 	r->type = (enum value_type)rng_below(rng, VALUE_TYPE_COUNT);
@@ -552,6 +553,7 @@ static void gen_replica(struct rng *rng, struct arena *arena, uint16_t opcode, s
 	r->direct = coin(rng);
 	r->next = version(rng);
 	r->value_max = number32(rng);
+	r->lineage_max = number32(rng);
 	r->offer.digest = number(rng, 64);
 	r->offer.head = bytes(rng, arena, 0, 100);
 	r->offer.value_size = number32(rng);

@@ -109,6 +109,7 @@ static void a_record_is_whole(void **state)
 	verdict_after(accept, m.replica.record.ver = (struct version){0}, KV_INVALID);
 	verdict_after(accept, m.replica.record.tombstone = true, KV_INVALID);
 	verdict_after(accept, m.replica.record.has_value = false, KV_INVALID);
+	verdict_after(accept, m.replica.record.lacks_lineage = true, KV_INVALID);
 	verdict_after(accept, m.replica.record.value_size = 4, KV_INVALID);
 	verdict_after(accept, m.replica.record.lin_count = LIN_MAX + 1, KV_TOO_LARGE);
 	verdict_after(accept, m.replica.attempt_count = ATTEMPTS_MAX + 1, KV_TOO_LARGE);

@@ -4,6 +4,7 @@
  */
 #include "tests/support/test.h"
 
+#include "replication/model/model_limits.h"
 #include "replication/peers/peers_limits.h"
 #include "tests/unit/replication/core_cluster.h"
 
@@ -185,11 +186,59 @@ static void a_strong_read_of_the_size_alone_makes_the_newest_stable_too(void **s
 	cluster_free(c);
 }
 
+/** Deletes "k" with a ballot, after COUNT increments by as many clients. */
+static void delete_hot_key(struct cluster *c, uint32_t count)
+{
+	for (uint64_t client = 1; client <= count; client++) {
+		const struct msg_request add = {
+			.level = LEVEL_STRONG, .delta = 1, .rid = {client, 1}, .t0 = clock_of(c, 0)};
+		assert_int_equal(call(c, 0, OP_ADD, "k", NULL, add), KV_OK);
+	}
+
+	const struct msg_request del = {
+		.level = LEVEL_STRONG, .has_expected = true, .expected = on_disk(c, 0, "k").org};
+	assert_int_equal(call(c, 0, OP_DEL, "k", NULL, del), KV_OK);
+	assert_int_equal(on_disk(c, 0, "k").lin_count, count);
+}
+
+static void a_long_lineage_does_not_travel_for_a_comparison(void **state)
+{
+	struct cluster *c = cluster_new(3, 0);
+	struct arena arena;
+	delete_hot_key(c, 2 * LIN_DIGEST_MAX);
+
+	keep(c, ANY, 0, OP_READ, FOR_REPLIES);
+	ask(c, 0, OP_GET, "k", NULL, strong);
+	run(c);
+	assert_int_equal(kept_msg(c, &arena).answer.record.lin_count, 0);
+
+	arena_release(&arena);
+	frames_free(&c->kept);
+	cluster_free(c);
+}
+
+static void a_read_copies_a_tombstone_with_its_whole_lineage(void **state)
+{
+	struct cluster *c = cluster_new(3, 0);
+	drop(c, ANY, 2, OP_PREPARE, FOR_REQUESTS);
+	drop(c, ANY, 2, OP_ACCEPT, FOR_REQUESTS);
+	drop(c, ANY, 2, OP_PUSH, FOR_REQUESTS);
+	delete_hot_key(c, 2 * LIN_DIGEST_MAX);
+	crash(c, 0);
+	assert_true(version_is_none(on_disk(c, 2, "k").ver));
+
+	assert_int_equal(call(c, 2, OP_GET, "k", NULL, strong), KV_NOT_FOUND);
+	assert_int_equal(on_disk(c, 2, "k").lin_count, 2 * LIN_DIGEST_MAX);
+	cluster_free(c);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_strong_read_asks_one_other_replica_and_now_and_then_all),
 		cmocka_unit_test(a_busy_node_asks_all_no_more_often_than_time_allows),
+		cmocka_unit_test(a_long_lineage_does_not_travel_for_a_comparison),
+		cmocka_unit_test(a_read_copies_a_tombstone_with_its_whole_lineage),
 		cmocka_unit_test(a_receipt_tells_of_all_replicas),
 		cmocka_unit_test(the_others_are_asked_when_the_nearest_take_long),
 		cmocka_unit_test(with_one_replica_down_a_slow_read_is_not_begun_again),
