@@ -47,7 +47,8 @@ enum admission_class { ADMISSION_READ, ADMISSION_WRITE, ADMISSION_CLASSES };
 enum admission_lane {
 	ADMISSION_LIGHT,     /* the only request of its connection */
 	ADMISSION_PIPELINED, /* any other native request */
-	ADMISSION_LATE,   /* one of those that is old on arrival; yields to them while either goes newest first */
+	ADMISSION_LATE, /* one of those that is old on arrival; yields to them while either goes newest first */
+	ADMISSION_CHAINED, /* a write that is refused if it overtakes another (replication/op/chain.h); never newest first */
 	ADMISSION_STREAM, /* a whole connection that is not read while it waits */
 	ADMISSION_LANES,
 };

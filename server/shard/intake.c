@@ -129,6 +129,8 @@ static usec_t stale_after_us(const struct msg *msg, usec_t patience_us)
 static enum admission_lane lane_of(const struct shard *s, const struct conn *c, const struct msg *msg)
 {
 	const struct msg_request *r = &msg->request;
+	if (r->chain.id != 0)
+		return ADMISSION_CHAINED;
 	if (c->inflight == 1)
 		return ADMISSION_LIGHT;
 	if (!has_fast_round(msg) || r->t0 == 0)

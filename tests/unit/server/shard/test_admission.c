@@ -209,6 +209,14 @@ static void streams_keep_their_order(void **state)
 		assert_int_equal(next(), i);
 }
 
+static void chained_writes_keep_their_order_in_a_standing_queue(void **state)
+{
+	for (int i = 0; i < TICKETS; i++)
+		queue(i, ADMISSION_CHAINED, now_us);
+	for (int i = 0; i < TICKETS; i++)
+		assert_int_equal(next(), i);
+}
+
 static void a_light_client_waits_one_turn_at_most(void **state)
 {
 	for (int i = 1; i < TICKETS; i++)
@@ -313,6 +321,7 @@ int main(void)
 		TEST(a_standing_queue_is_served_newest_first_until_it_is_short),
 		TEST(followers_are_named_in_the_order_of_service),
 		TEST(streams_keep_their_order),
+		TEST(chained_writes_keep_their_order_in_a_standing_queue),
 		TEST(a_light_client_waits_one_turn_at_most),
 		TEST(late_requests_yield_to_fresh_ones_in_a_standing_queue),
 		TEST(a_long_wait_of_native_requests_is_reported),
