@@ -75,7 +75,7 @@ enum kv_status hello_admit(struct node_core *core, const struct msg_hello *hello
 	if (status != KV_OK || !node || uuid_is_zero(&hello->cluster))
 		return status;
 	struct peer *p = &core->detector->peers[node->index];
-	detector_hear_life(p, hello->incarnation);
+	detector_hear_life(p, hello->incarnation, core->now.mono_us);
 	p->boot_nonce = hello->boot_nonce;
 	return KV_OK;
 }

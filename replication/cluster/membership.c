@@ -483,7 +483,7 @@ void membership_told(struct node_core *core, node_id from, const struct msg *m)
 	if (life < p->incarnation)
 		return; /* late or doubled: the node has been started anew since, maybe elsewhere */
 	if (from != core->self) {
-		detector_hear_life(p, life);
+		detector_hear_life(p, life, core->now.mono_us);
 		/* At once: its vote may be needed for the map that says so to everyone. */
 		if (in->address.size > 0)
 			core_peer(core, from, in->address);

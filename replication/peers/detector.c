@@ -20,8 +20,11 @@ static bool zone_is_ours(const struct node_core *core, const struct map_node *no
 static void take_node(struct node_core *core, const struct map_node *node)
 {
 	struct peer *p = &core->detector->peers[node->index];
-	if (node->index == core->self)
+	if (node->index == core->self) {
+		if (core->config.incarnation > 1 && p->restarted_us == 0)
+			p->restarted_us = core->now.mono_us;
 		return;
+	}
 	if (node->state == NODE_REMOVED) {
 		backlog_forget(&core->detector->reported, node->index);
 		/* Its identity is spent, but must not come back under an older start either. */
@@ -180,7 +183,7 @@ bool detector_tick(struct node_core *core, bool drained)
 	return has_fallen;
 }
 
-void detector_hear_life(struct peer *p, uint64_t incarnation)
+void detector_hear_life(struct peer *p, uint64_t incarnation, usec_t now_us)
 {
 	if (incarnation <= p->incarnation)
 		return;
@@ -189,6 +192,7 @@ void detector_hear_life(struct peer *p, uint64_t incarnation)
 	p->boot_nonce = 0; /* its HELLO to this core is still to come */
 	if (first)
 		return;
+	p->restarted_us = now_us;
 	p->round_trip_us = p->read_us = p->read_off_us = p->refused_us = 0;
 	p->timeouts = 0;
 	p->delayed = 0;
@@ -224,7 +228,7 @@ static void take_word(struct node_core *core, node_id from, const struct msg_hea
 	struct peer *p = &core->detector->peers[from];
 	if (h->incarnation < p->incarnation || h->shards == 0)
 		return;
-	detector_hear_life(p, h->incarnation);
+	detector_hear_life(p, h->incarnation, core->now.mono_us);
 	p->health = MIN(h->health, HEALTH_MAX);
 	p->queue_us = h->queue_us;
 	p->stopping |= h->stopping;

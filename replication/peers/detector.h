@@ -57,6 +57,7 @@ struct peer {
 	hlc_t clock_read;       /* the time in that answer */
 	usec_t clock_us;        /* when it came; 0: never yet */
 	usec_t up_since_us;
+	usec_t restarted_us; /* when a new process of it was last heard of, also for this node; 0: never */
 	bool same_zone;
 	struct probe probe;
 	struct distance distance;
@@ -121,7 +122,7 @@ MUST_USE struct msg *detector_heartbeat(struct node_core *core, node_id from, co
 MUST_USE bool detector_answer(struct node_core *core, node_id from, const struct msg *m);
 
 /** A process of the peer's identity was heard of. One that is new has no past: what was measured of the one before is forgotten. */
-void detector_hear_life(struct peer *p, uint64_t incarnation);
+void detector_hear_life(struct peer *p, uint64_t incarnation, usec_t now_us);
 
 /** NODE answered a round of one of this core's operations TOOK_US after it began. */
 void detector_replica_answered(struct node_core *core, node_id node, enum replica_work work, usec_t took_us);

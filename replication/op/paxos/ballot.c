@@ -326,9 +326,9 @@ static void update_cut_lineage(const struct node_core *core, const struct op *op
 	    !update_builds_on_stable(op, m))
 		return;
 
-	/* A collision waits for the word of a silent replica, and that proves nothing about ancestors that it was never shown. */
-	bool are_prompt = standing_better(core, &op->row, STANDING_SLOW) == op_everyone(op);
-	uint64_t age_ms = are_prompt ? LIN_BLIND_AGE_MS : MEM_AGE_US / USEC_PER_MSEC;
+	/* Only the replicas' memories decide an attempt that a one-round write has replaced, and a cut would weaken their word. */
+	bool begins_without_ballot = version_is_none(r->lin_floor);
+	uint64_t age_ms = begins_without_ballot ? MEM_AGE_US / USEC_PER_MSEC : LIN_BLIND_AGE_MS;
 
 	uint32_t kept = r->lin_count;
 	while (kept > 0 && r->lin[kept - 1].ver.hlc + hlc_from_ms(age_ms) < r->ver.hlc)

@@ -144,6 +144,16 @@ static void update_seek_evidence(struct node_core *core, struct op *op)
 		update_ask_spared(core, op);
 }
 
+/** True if OP should try once to make the record stable. Until it is, each retry behind OP needs a PREPARE of its own (combine.h). */
+static bool update_leads_retries(const struct op *op)
+{
+	if (!op->retry || !op->paxos.turn || op->retries > 0 || !write_is_recoverable(&op->write))
+		return false;
+
+	const struct op *next = turn_first_waiting(op);
+	return next && next->retry;
+}
+
 /** Looks at what became of earlier attempts; true if there is none or all are dead. */
 static bool update_past_is_settled(struct node_core *core, struct op *op, const struct record *m)
 {
@@ -152,7 +162,10 @@ static bool update_past_is_settled(struct node_core *core, struct op *op, const 
 	op->paxos.traced = f.traced;
 	switch (f.fate) {
 	case FATE_EFFECTIVE:
-		update_finish_found(core, op, m, &f);
+		if (update_leads_retries(op) && !update_is_stable(op, m))
+			update_adopt(core, op, m, &f);
+		else
+			update_finish_found(core, op, m, &f);
 		return false;
 	case FATE_ANCESTOR:
 		update_adopt(core, op, m, &f);
