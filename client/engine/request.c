@@ -366,6 +366,15 @@ static bool would_outgrow_id(const struct request *r)
 	return r->id_given && m->level == LEVEL_STRONG && request_id_label(m->rid) == REQUEST_WEAK;
 }
 
+static enum try_urgency urgency_of(const struct request *r)
+{
+	if (r->sent_count == 0)
+		return TRY_FIRST;
+
+	/* The writes of a chain keep their order, and its window is short. */
+	return r->maybe_applied || r->seat.chain ? TRY_IN_DOUBT : TRY_AGAIN;
+}
+
 static void queue_on(struct request *r, struct link *link)
 {
 	r->at = link;
@@ -375,7 +384,7 @@ static void queue_on(struct request *r, struct link *link)
 				       r->timeout_ms,
 				       .parks = r->park_ms > POLL_AT_ONCE_MS,
 				       .writes = request_is_write(r),
-				       .is_retry = r->sent_count > 0,
+				       .urgency = urgency_of(r),
 				       .keeps_place = request_has_default_timeout(r) || r->seat.chain};
 	link_submit(link, &r->on_link);
 	request_wait_in_queue(r);

@@ -117,11 +117,12 @@ void request_note_opened(struct request *r, const struct link *link)
 /* A node that is alive refuses what it cannot start within a third of its deadline, so it is not silent for longer. */
 static bool is_forsaken(const struct request *r, usec_t now_us)
 {
-	usec_t timeout_us = r->timeout_ms * USEC_PER_MSEC;
+	usec_t least_us = r->timeout_ms * USEC_PER_MSEC / 3;
 
-	/* Progress lets the usual latency outgrow a default timeout, and the rest of that is kept for other nodes. */
-	usec_t most_us = request_has_default_timeout(r) ? timeout_us / 2 : USEC_NEVER;
-	return link_is_silent(r->at, timeout_us / 3, most_us, now_us);
+	/* Progress lets the usual latency outgrow a default timeout. That excuses no silence which would use up R's time. */
+	usec_t left_us = r->deadline_us - MIN(r->deadline_us, now_us);
+	usec_t most_us = request_has_default_timeout(r) ? MAX(least_us, left_us) : USEC_NEVER;
+	return link_is_silent(r->at, least_us, most_us, now_us);
 }
 
 void request_follow_quorum(struct request *r, const struct link *link)
@@ -144,7 +145,7 @@ static void follow_progress(struct request *r, usec_t now_us)
 
 	if (r->at)
 		request_follow_link(r, r->at);
-	if (request_is_in_line(r))
+	if (request_is_in_line(r) || (write_chain_is_follower(r) && now_us >= r->deadline_us))
 		request_note_progress(r, PROGRESS_AHEAD, order_moved_us(r));
 
 	const struct link *awaited = link_awaited(r);

@@ -63,7 +63,14 @@ struct timer {
 	void (*fire)(struct timer *timer);
 };
 
-/** One try of a request, as a link sees it. The submitter owns it, and sets the first six fields. */
+/** A try that keeps its place passes the less urgent ones in the queue. */
+enum try_urgency {
+	TRY_FIRST,
+	TRY_AGAIN,    /* it has waited for a backlog once already */
+	TRY_IN_DOUBT, /* replicas tell the outcome of a write only for seconds */
+};
+
+/** One try of a request, as a link sees it. The submitter owns it, and sets the fields up to `urgency`. */
 struct link_try {
 	const struct msg *msg;
 	usec_t deadline_us;
@@ -71,7 +78,7 @@ struct link_try {
 	bool parks; /* the node may keep it, so its silence means nothing */
 	bool writes;
 	bool keeps_place; /* in the queue of an overloaded node */
-	bool is_retry;    /* it was sent before, perhaps to another node */
+	enum try_urgency urgency;
 	usec_t queued_us, sent_us;
 	usec_t moved_us; /* when the try that was sent just before it got its result */
 	struct ilink in_queue, in_flight;

@@ -23,8 +23,15 @@ static struct link_try *find_sent(const struct link *link, uint64_t id)
 /* A result that is no error but has retry_after_ms reports a backlog. */
 static bool reports_backlog(const struct msg_result *result)
 {
-	return result->status == KV_OVERLOADED || result->busy ||
-	       (status_class(result->status) == STATUS_DONE && result->retry_after_ms > 0);
+	if (status_class(result->status) == STATUS_DONE)
+		return result->retry_after_ms > 0;
+	return result->status == KV_OVERLOADED || result->busy;
+}
+
+/** True if the key of T has a backlog that had better wait here. A chain has a window of its own, and a caller's timeout runs here too. */
+static bool holds_back_for_key(const struct link_try *t, const struct msg_result *result)
+{
+	return result->busy && t->keeps_place && t->msg->request.chain.id == 0;
 }
 
 static void link_note_load(struct link *link, const struct link_try *t, const struct msg_result *result)
@@ -35,7 +42,7 @@ static void link_note_load(struct link *link, const struct link_try *t, const st
 		latency_add(&link->operation_latency, now_us - t->sent_us);
 		link_survey_operation(link, now_us);
 	}
-	if (reports_backlog(result))
+	if (reports_backlog(result) || holds_back_for_key(t, result))
 		congestion_warn(&link->congestion, t->sent_us, now_us);
 	else if (done && link->held_back)
 		congestion_grow(&link->congestion, t->msg->request.value.size, now_us);

@@ -186,11 +186,10 @@ void link_flush(struct link *link)
 
 /* ---- Requests ---- */
 
-/** A retry has waited for the backlog once already, and replicas tell the outcome of a write only for seconds. */
 static void queue_retry(struct link *link, struct link_try *t)
 {
 	for (struct ilink *l = ilist_first(&link->queue); l; l = ilist_next(&link->queue, l)) {
-		if (is_operation(try_of(l)) && !try_of(l)->is_retry) {
+		if (is_operation(try_of(l)) && try_of(l)->urgency < t->urgency) {
 			ilist_insert_after(l->prev, &t->in_queue);
 			return;
 		}
@@ -207,7 +206,7 @@ void link_submit(struct link *link, struct link_try *t)
 		link->awaits_quorum = false;
 	if (!is_operation(t) && (link->held_back || link_is_overloaded(link, clock_mono_us())))
 		ilist_push_front(&link->queue, &t->in_queue); /* the window is not for it */
-	else if (t->is_retry && t->keeps_place)
+	else if (t->urgency > TRY_FIRST && t->keeps_place)
 		queue_retry(link, t);
 	else
 		ilist_push_back(&link->queue, &t->in_queue);
