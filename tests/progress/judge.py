@@ -48,14 +48,28 @@ def lost_replies(scenario, requests):
     return {(r.client, r.key): r for r in requests if r.kind == 'pop' and r.outcome == 'reply_lost'}.values()
 
 
+def lone_writes(requests):
+    """Yields the writes that may have gone out alone, and when. Those in a pipeline take ballots."""
+    lines = collections.defaultdict(list)
+    for request in sorted(requests, key=lambda r: r.start_ms):
+        if request.kind in REGISTER_WRITES:
+            lines[request.client, request.key].append(request)
+
+    for line in lines.values():
+        for before, write, after in zip([None, *line], line, [*line[1:], None]):
+            free_ms = before.start_ms + before.took_ms if before else 0
+            if free_ms <= write.start_ms or not after or free_ms <= after.start_ms:
+                yield write, max(free_ms, write.start_ms)
+
+
 def collisions(scenario, requests):
     """The exception "collision": one-round writes of several clients meet on a key as a replica falls silent."""
     if scenario.fault not in SUDDEN_FAULTS or scenario.bound_ms:
         return []
 
     noticed_ms = scenario.fault_at_ms + NOTICE_MS + 2 * scenario.rtt_ms
-    caught = [r for r in requests if r.kind in ONE_ROUND_WRITES
-              and r.start_ms < noticed_ms and r.start_ms + r.took_ms > scenario.fault_at_ms]
+    caught = [r for r, sent_ms in lone_writes(requests) if r.kind in ONE_ROUND_WRITES
+              and sent_ms < noticed_ms and r.start_ms + r.took_ms > scenario.fault_at_ms]
     writers = collections.Counter(key for _, key in {(r.client, r.key) for r in caught})
     lines = {(r.client, r.key) for r in caught if writers[r.key] > 1 and r.outcome != 'certain'}
 

@@ -169,4 +169,16 @@ NAMED.update({
     'ping_passes_a_full_window': of_seed(7438),
     'latency_outgrows_the_timeout': of_seed(8203),
     'locks_take_longer_than_a_try': of_seed(8333),
+    'reads_of_a_long_lineage': of_seed(9095),
+    'increments_outrun_their_ballots': of_seed(9145)._replace(requests=24000, shards=1),
+    'retry_below_a_one_round_write': of_seed(9211),
+})
+
+# The coordinator of a key fails and returns while its queue is a second long.
+FAR_HOT_KEY = of_seed(9145)._replace(shards=1, victim=0)
+NAMED.update({
+    'pipelines_at_two_coordinators': FAR_HOT_KEY._replace(mix='put', requests=8000, fault='freeze',
+                                                          fault_at_ms=3000),
+    'coordinator_returns_without_memory': FAR_HOT_KEY._replace(mix='append', requests=8000, fault='stop',
+                                                               fault_at_ms=2000),
 })
