@@ -110,8 +110,8 @@ static bool is_recoverable(const struct op *op) { return op->t0 != 0 && write_is
 /** True if OP is better passed to NODE, the preferred coordinator. ROUNDS is what it takes. */
 static bool meets_rival(struct node_core *core, const struct op *op, node_id node, uint32_t rounds)
 {
-	/* A pipeline keeps its promise and is seldom preempted, so it would starve that node. Its retries stay with its other writes. */
-	if (chain_has(&op->chain)) {
+	/* A pipeline keeps its promise and is seldom preempted, so it would starve a distant node. Its retries stay with its other writes. */
+	if (chain_has(&op->chain) && distance_us(core, node) > 0) {
 		if (is_recent_ballot_of(core, newest_ballot(core, op), node))
 			turn_note_collision(core, op);
 	} else if (op->retry) {
