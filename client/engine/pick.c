@@ -178,14 +178,14 @@ static bool any_node_serves(const struct request *r)
 	       (!r->msg.request.raw && r->engine->route.map->feature_level >= FEATURE_RANGE);
 }
 
-bool pick_has_other(const struct request *r)
+struct link *pick_other(const struct request *r)
 {
 	struct request retry = *r;
 	request_mark_tried(&retry, r->at);
 	retry.prefer = NULL;
 
-	const struct link *other = pick_link(&retry);
-	return other && health_of(r, other, clock_mono_us()) <= LINK_SLOW;
+	struct link *other = pick_link(&retry);
+	return other && health_of(r, other, clock_mono_us()) <= LINK_SLOW ? other : NULL;
 }
 
 struct link *pick_link(struct request *r)

@@ -18,7 +18,7 @@ struct link *pick_link(struct request *r);
 /** A healthy link that R, a read of a key, has not tried: a replica, or an endpoint where requests go to those. NULL: none. */
 struct link *pick_hedge(const struct request *r);
 
-/** True if R, which is on a link, has a healthy one left to try. */
-bool pick_has_other(const struct request *r);
+/** The healthy link that R, which is on another, would try next. NULL: none. */
+struct link *pick_other(const struct request *r);
 
 #endif

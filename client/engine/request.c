@@ -272,7 +272,10 @@ void request_back_off(struct request *r, uint32_t at_least_ms)
 {
 	uint32_t try = MAX(r->tries + r->contentions, 1u);
 	usec_t resume_us = clock_mono_us() + retry_pause_us(&r->engine->links.rng, try, at_least_ms);
-	if (resume_us >= r->deadline_us)
+
+	/* A try that has no time to see progress would turn a refusal into a write in doubt. */
+	uint32_t needed_ms = request_has_default_timeout(r) ? ATTEMPT_MIN_MS + r->stretch_ms / 2 : 0;
+	if (resume_us + needed_ms * USEC_PER_MSEC >= r->deadline_us)
 		request_give_up(r);
 	else
 		request_pause_until(r, resume_us);

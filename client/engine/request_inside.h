@@ -12,7 +12,10 @@
 
 #include "client/engine/engine.h"
 
-enum { DETOURS_MAX = 3 }; /* nodes that one request passes by: a minority of seven */
+enum {
+	DETOURS_MAX = 3,     /* nodes that one request passes by: a minority of seven */
+	ATTEMPT_MIN_MS = 20, /* less than this left: no try after the present one */
+};
 
 #define WEAK_TRY_TEXT                                                                                              \
 	"the write must be strong, but a try at a weaker level may have been applied; read the key, or write it again with a new request ID"
@@ -41,7 +44,7 @@ void request_park(struct request *r);
 /** R, which is in no list, waits for the earlier writes of its chain. */
 void request_stay_behind(struct request *r);
 
-/** Retries R after a pause, or gives up if that would only end at the deadline. */
+/** Retries R after a pause, or gives up if no time would be left for the try. */
 void request_back_off(struct request *r, uint32_t at_least_ms);
 
 /** Ends R with the error that it has, at the end of its tries. */

@@ -8,7 +8,6 @@
 #include "proto/request_facts.h"
 
 enum {
-	ATTEMPT_MIN_MS = 20, /* less than this left: no try after the present one */
 	UPLOAD_CHECK_MS = 100,
 	TRUST_SHARE = 10, /* of the timeout, until a node that is trusted is judged again */
 };
@@ -117,12 +116,7 @@ void request_note_opened(struct request *r, const struct link *link)
 /* A node that is alive refuses what it cannot start within a third of its deadline, so it is not silent for longer. */
 static bool is_forsaken(const struct request *r, usec_t now_us)
 {
-	usec_t least_us = r->timeout_ms * USEC_PER_MSEC / 3;
-
-	/* Progress lets the usual latency outgrow a default timeout. That excuses no silence which would use up R's time. */
-	usec_t left_us = r->deadline_us - MIN(r->deadline_us, now_us);
-	usec_t most_us = request_has_default_timeout(r) ? MAX(least_us, left_us) : USEC_NEVER;
-	return link_is_silent(r->at, least_us, most_us, now_us);
+	return link_is_silent(r->at, r->timeout_ms * USEC_PER_MSEC / 3, now_us);
 }
 
 void request_follow_quorum(struct request *r, const struct link *link)
@@ -197,6 +191,42 @@ static void leave_node(struct request *r)
 	request_make_ready(r);
 }
 
+/** Where R, which is on a link, could go instead of timing out. NULL: nowhere. */
+static struct link *last_resort(const struct request *r)
+{
+	if (!request_has_default_timeout(r) || !opcode_has(r->msg.opcode, IS_OPERATION) || request_is_poll(r))
+		return NULL;
+	if (r->tries + 1 >= r->tries_max || (r->phase == REQUEST_SENT && !retry_unanswered(r->safety)))
+		return NULL;
+	return pick_other(r);
+}
+
+/** R has seen no progress in its node's share of the time. Whatever keeps it there, it will want to know of a quorum elsewhere. */
+static void check_last_resort(const struct request *r)
+{
+	struct link *other = last_resort(r);
+	if (other && link_reports_quorum(other))
+		link_check(other);
+}
+
+/** R's time is up. True if it has left for a node that has lately reported all its quorums. */
+static bool take_last_resort(struct request *r, usec_t now_us)
+{
+	struct link *other = r->at ? last_resort(r) : NULL;
+
+	/* An earlier report may stem from before that node noticed a failure. */
+	if (!other || link_quorum_us(other) < (r->progress.moved_us + now_us) / 2)
+		return false;
+
+	request_follow_quorum(r, other);
+	if (now_us >= r->deadline_us)
+		return false;
+
+	r->tries += r->phase == REQUEST_SENT;
+	leave_node(r);
+	return true;
+}
+
 /** True if R is better left with its node, which responds to others and so has not lost it. */
 static bool trusts_node(const struct request *r, usec_t now_us)
 {
@@ -262,7 +292,7 @@ static void turn_passed(struct request *r)
 
 	/* R has seen no progress in its share of the time, and this node can tell whether another would do better. */
 	if (request_has_default_timeout(r) && link_reports_quorum(from))
-		stuck = !link_is_sound(from, (r->progress.moved_us + now_us) / 2) && (stuck || pick_has_other(r));
+		stuck = !link_is_sound(from, (r->progress.moved_us + now_us) / 2) && (stuck || pick_other(r));
 
 	if (!stuck && !is_forsaken(r, now_us)) {
 		request_wait_in_queue(r);
@@ -308,7 +338,7 @@ void request_lags(struct link_try *t)
 	struct request *r = request_of(t);
 	struct retry_budget *budget = &r->engine->hedge_budget;
 	if (!opcode_has(r->msg.opcode, IS_OPERATION) || r->tries_max == 1 || r->detours == DETOURS_MAX ||
-	    !pick_has_other(r))
+	    !pick_other(r))
 		return;
 
 	if (r->phase == REQUEST_SENT && r->msg.opcode == OP_GET) {
@@ -374,11 +404,14 @@ static void watch_node(struct request *r, usec_t now_us, usec_t check_us)
 		if (now_us >= r->late_us)
 			usual_time_passed(r);
 		timer_set(&r->engine->links, &r->timer, MIN(MIN(r->attempt_end_us, r->late_us), check_us));
-	} else if (r->phase == REQUEST_SENT) {
-		r->policy->attempt_passed(r);
-	} else {
-		turn_passed(r);
+		return;
 	}
+
+	check_last_resort(r);
+	if (r->phase == REQUEST_SENT)
+		r->policy->attempt_passed(r);
+	else
+		turn_passed(r);
 }
 
 void request_on_timer(struct timer *timer)
@@ -388,6 +421,8 @@ void request_on_timer(struct timer *timer)
 	usec_t now_us = clock_mono_us();
 	bool uploads = r->at && link_check_upload(r->at, now_us);
 	follow_progress(r, now_us);
+	if (now_us >= r->deadline_us && take_last_resort(r, now_us))
+		return;
 
 	/* The writes ahead of it keep the same rule, and pass their progress on when they end. */
 	if (request_is_in_line(r) && request_has_default_timeout(r) && !order_awaits_fixed_timeout(r))

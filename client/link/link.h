@@ -270,8 +270,8 @@ void link_remove(struct link *link, struct link_try *t, bool gave_up);
 /** No request has left the queue of this open link since T began to wait in it. */
 bool link_is_stuck(const struct link *link, const struct link_try *t);
 
-/** The node of this open link owes an answer, and has sent no byte for its usual latency, kept between LEAST_US and MOST_US. */
-bool link_is_silent(const struct link *link, usec_t least_us, usec_t most_us, usec_t now_us);
+/** The node of this open link owes an answer, and has sent no byte for LEAST_US and for longer than is usual. */
+bool link_is_silent(const struct link *link, usec_t least_us, usec_t now_us);
 
 /** True if the reply M shows that its node is working through its requests. */
 bool link_reply_is_progress(const struct msg *m);

@@ -147,13 +147,12 @@ bool link_is_stuck(const struct link *link, const struct link_try *t)
 	return link_is_open(link) && link->moved_us < t->queued_us;
 }
 
-bool link_is_silent(const struct link *link, usec_t least_us, usec_t most_us, usec_t now_us)
+bool link_is_silent(const struct link *link, usec_t least_us, usec_t now_us)
 {
-	KV_ASSERT(least_us <= most_us);
 	usec_t usual_us = MAX(link_patience_us(link), latency_high_us(&link->operation_latency));
 	usec_t since_us = MAX(link->heard_us, link->owed_since_us);
 	return link_is_open(link) && link_owed_count(link) + link->abandoned > 0 &&
-	       now_us > since_us + MAX(least_us, MIN(usual_us, most_us));
+	       now_us > since_us + MAX(least_us, usual_us);
 }
 
 static bool is_uploading(const struct link *link)

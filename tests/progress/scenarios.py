@@ -172,6 +172,8 @@ NAMED.update({
     'reads_of_a_long_lineage': of_seed(9095),
     'increments_outrun_their_ballots': of_seed(9145)._replace(requests=24000, shards=1),
     'retry_below_a_one_round_write': of_seed(9211),
+    'retry_budget_ends_on_a_slow_link': of_seed(12471),
+    'pause_leaves_no_time_for_a_try': of_seed(12665),
 })
 
 # The coordinator of a key fails and returns while its queue is a second long.

@@ -9,6 +9,9 @@
  * (peers/nearest.h). A node that is far from a quorum does so as soon as it sees a rival (fairness.h). That is only routing; any node may still coordinate. If the other node cannot serve a write or does not
  * respond, this one takes it back. It does so as a retry if the write may have been applied, so a write is delegated only if it
  * has a request ID and t0, and if a record keeps its whole result.
+ *
+ * A late response may only mean a long queue, and a retry would then compete with the ballots that shorten it. So a write is not taken
+ * back from a responsive node whose ballots are full, and a pipelined write (op/chain.h) from no responsive node.
  */
 #ifndef KV_REPLICATION_OP_DELEGATE_H
 #define KV_REPLICATION_OP_DELEGATE_H
