@@ -12,6 +12,7 @@ enum {
 	WINDOW_SIZE = 4 << 20,                  /* bytes in flight */
 	WINDOW_CUT = 4,                         /* a failed run divides the window by this */
 	WINDOW_RETRIES = 3,     /* an older node gives a write that may have been applied a ballot of its own */
+	WINDOW_IN_DOUBT = 64,   /* a newer one decides so many in one ballot */
 	RUN_WRITES_MAX = 16384, /* then the best node is chosen again */
 	STEPS_MAX = 100,        /* of a transaction; nodes would not group larger ones */
 	SLOW_SHARE = 2,         /* a write that takes more than this part of its timeout shrinks the window */
@@ -89,17 +90,27 @@ bool write_chain_confirms(const struct request *r)
 	return !write_chain_is_follower(r) && r->msg.request.chain.id == r->seat.chain->last_place.id;
 }
 
+static uint32_t window_for(const struct write_chain *chain, const struct request *next)
+{
+	if (!next->maybe_applied)
+		return chain->window;
+
+	bool retries_combine =
+		next->engine->route.map->feature_level >= FEATURE_PROMPT_RETRIES && next->msg.opcode != OP_TXN;
+	if (!retries_combine)
+		return MIN(chain->window, (uint32_t)WINDOW_RETRIES);
+
+	/* One by one through a long queue, they would outlast the replicas' memory. */
+	return MAX(chain->window, (uint32_t)WINDOW_IN_DOUBT);
+}
+
 static bool has_room(const struct write_chain *chain, const struct request *next)
 {
 	const struct request *first = first_member(chain);
 	KV_ASSERT(first->msg.request.chain.id == chain->last_place.id);
 
 	uint32_t in_flight = chain->last_place.index - first->msg.request.chain.index + 1;
-	if (in_flight >= chain->window || chain->size - first->seat.offset >= WINDOW_SIZE)
-		return false;
-	bool retries_combine =
-		next->engine->route.map->feature_level >= FEATURE_PROMPT_RETRIES && next->msg.opcode != OP_TXN;
-	if (next->maybe_applied && !retries_combine && in_flight >= WINDOW_RETRIES)
+	if (in_flight >= window_for(chain, next) || chain->size - first->seat.offset >= WINDOW_SIZE)
 		return false;
 	return chain->last_place.index < RUN_WRITES_MAX;
 }

@@ -372,10 +372,10 @@ static bool would_outgrow_id(const struct request *r)
 static enum try_urgency urgency_of(const struct request *r)
 {
 	if (r->sent_count == 0)
-		return TRY_FIRST;
+		return URGENCY_FIRST_TRY;
 
 	/* The writes of a chain keep their order, and its window is short. */
-	return r->maybe_applied || r->seat.chain ? TRY_IN_DOUBT : TRY_AGAIN;
+	return r->maybe_applied || r->seat.chain ? URGENCY_IN_DOUBT : URGENCY_RETRY;
 }
 
 static void queue_on(struct request *r, struct link *link)

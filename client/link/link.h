@@ -65,9 +65,9 @@ struct timer {
 
 /** A try that keeps its place passes the less urgent ones in the queue. */
 enum try_urgency {
-	TRY_FIRST,
-	TRY_AGAIN,    /* it has waited for a backlog once already */
-	TRY_IN_DOUBT, /* replicas tell the outcome of a write only for seconds */
+	URGENCY_FIRST_TRY,
+	URGENCY_RETRY,    /* it has waited for a backlog once already */
+	URGENCY_IN_DOUBT, /* replicas tell the outcome of a write only for seconds */
 };
 
 /** One try of a request, as a link sees it. The submitter owns it, and sets the fields up to `urgency`. */

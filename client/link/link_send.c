@@ -206,7 +206,7 @@ void link_submit(struct link *link, struct link_try *t)
 		link->awaits_quorum = false;
 	if (!is_operation(t) && (link->held_back || link_is_overloaded(link, clock_mono_us())))
 		ilist_push_front(&link->queue, &t->in_queue); /* the window is not for it */
-	else if (t->urgency > TRY_FIRST && t->keeps_place)
+	else if (t->urgency > URGENCY_FIRST_TRY && t->keeps_place)
 		queue_retry(link, t);
 	else
 		ilist_push_back(&link->queue, &t->in_queue);
