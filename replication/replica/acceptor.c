@@ -297,6 +297,9 @@ void acceptor_forget(struct key_state *k, uint32_t kept)
 
 void acceptor_age(struct key_state *k, usec_t now_us)
 {
-	while (k->mem.count > 0 && memories_at(&k->mem, 0)->since_us + MEM_AGE_US <= now_us)
+	bool is_consulted = k->consulted_us != 0 && now_us < k->consulted_us + MEM_AGE_US;
+	usec_t age_us = is_consulted ? MEM_CONSULTED_AGE_US : MEM_AGE_US;
+
+	while (k->mem.count > 0 && memories_at(&k->mem, 0)->since_us + age_us <= now_us)
 		forget_oldest(k);
 }

@@ -18,6 +18,7 @@ struct key_state {
 	struct version forgotten; /* copies up to this version may have been dropped from `mem` */
 	struct version mem_floor; /* the same, or ancestors from the lineages of its copies */
 	struct memories mem;      /* recently overwritten strong copies, from which a retry learns its fate */
+	usec_t consulted_us;      /* when a PREPARE last asked about earlier attempts; 0: never */
 };
 
 /** Floors of the key's partition. */
@@ -105,7 +106,7 @@ void acceptor_store(struct key_state *k, const struct record *rec, usec_t now_us
 /** Forgets all but the KEPT newest overwritten copies, raising mem_floor. */
 void acceptor_forget(struct key_state *k, uint32_t kept);
 
-/** Forgets what is older than MEM_AGE_US, raising mem_floor. */
+/** Forgets what is older than MEM_AGE_US, raising mem_floor. While retries keep asking, more of them may wait, so it keeps more. */
 void acceptor_age(struct key_state *k, usec_t now_us);
 
 #endif

@@ -244,7 +244,7 @@ static bool serve(struct node_core *core, struct slot *slot, node_id from, const
 			return false;
 		acceptor_prepare(k, f, r, carriers, ret);
 		if (r->search)
-			core->detector->consulted_us = core->now.mono_us;
+			k->consulted_us = core->detector->consulted_us = core->now.mono_us;
 		break;
 	case OP_ACCEPT:
 	case OP_COPY:

@@ -183,4 +183,6 @@ NAMED.update({
                                                           fault_at_ms=3000),
     'coordinator_returns_without_memory': FAR_HOT_KEY._replace(mix='append', requests=8000, fault='stop',
                                                                fault_at_ms=2000),
+    'retries_queue_for_over_ten_seconds': FAR_HOT_KEY._replace(mix='put,del,create', requests=4000,
+                                                               fault_at_ms=600),
 })

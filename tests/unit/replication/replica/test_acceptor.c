@@ -148,6 +148,21 @@ static void forgetting_raises_the_memory_floor(void **state)
 	key_state_release(&k);
 }
 
+static void copies_are_kept_longer_while_retries_ask(void **state)
+{
+	struct key_state k = {0};
+	struct partition_floors f = {0};
+	accept(&k, &f, 1, true);
+	accept(&k, &f, 2, true);
+
+	for (usec_t now_us = MEM_AGE_US; now_us <= MEM_CONSULTED_AGE_US; now_us += MEM_AGE_US) {
+		k.consulted_us = now_us - 1;
+		acceptor_age(&k, now_us);
+		assert_int_equal(k.mem.count, now_us < MEM_CONSULTED_AGE_US ? 1 : 0);
+	}
+	key_state_release(&k);
+}
+
 static void floors_after_a_restart_refuse_and_cast_doubt(void **state)
 {
 	struct key_state k = {0};
@@ -321,6 +336,7 @@ int main(void)
 		cmocka_unit_test(a_weak_copy_is_no_carrier),
 		cmocka_unit_test(overwritten_copies_and_descendants_are_reported),
 		cmocka_unit_test(forgetting_raises_the_memory_floor),
+		cmocka_unit_test(copies_are_kept_longer_while_retries_ask),
 		cmocka_unit_test(floors_after_a_restart_refuse_and_cast_doubt),
 		cmocka_unit_test(a_sealed_version_is_refused_for_every_request),
 		cmocka_unit_test(a_strong_record_read_in_an_older_epoch_is_not_stored),
