@@ -8,11 +8,13 @@
 #include "replication/peers/distance.h"
 #include "replication/peers/nearest.h"
 #include "replication/peers/peers_limits.h"
+#include "replication/replica/replica_limits.h"
 
 int op_preferred_coordinator(const struct node_core *core, const struct op *op)
 {
+	/* A failure leaves hundreds of pipelined writes in doubt, and only a replica that remembers their time decides them together. */
 	if (chain_has(&op->chain))
-		return nearest_chain_coordinator(core, &op->row, op->row.old);
+		return nearest_steady_coordinator(core, &op->row, op->row.old, MEM_AGE_US);
 	return nearest_coordinator(core, &op->row, op->row.old);
 }
 

@@ -4,7 +4,6 @@
 #include "replication/core/core.h"
 #include "replication/model/quorum.h"
 #include "replication/peers/detector.h"
-#include "replication/replica/replica_limits.h"
 
 enum trouble { TROUBLE_NONE, TROUBLE_SUSPECT, TROUBLE_SILENT, TROUBLE_DEGRADED, TROUBLE_STALLED, TROUBLE_DOWN };
 
@@ -165,15 +164,15 @@ int nearest_coordinator(const struct node_core *core, const struct row *row, uin
 	return first_of(least_by(core, row, bits, distance_own_quorum_us));
 }
 
-int nearest_chain_coordinator(const struct node_core *core, const struct row *row, uint32_t bits)
+int nearest_steady_coordinator(const struct node_core *core, const struct row *row, uint32_t bits, usec_t uptime_us)
 {
-	uint32_t remembering = soundest(core, row, bits);
+	uint32_t steady = soundest(core, row, bits);
 	for (uint32_t i = 0; i < row->count; i++) {
 		usec_t restarted_us = core->detector->peers[row->nodes[i]].restarted_us;
-		if (restarted_us != 0 && core->now.mono_us < restarted_us + MEM_AGE_US)
-			remembering &= ~(1u << i);
+		if (restarted_us != 0 && core->now.mono_us < restarted_us + uptime_us)
+			steady &= ~(1u << i);
 	}
-	return nearest_coordinator(core, row, remembering ? remembering : bits);
+	return nearest_coordinator(core, row, steady ? steady : bits);
 }
 
 int nearest_writer(const struct node_core *core, const struct row *row, uint32_t bits)

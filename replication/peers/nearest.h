@@ -33,11 +33,9 @@ usec_t nearest_patience_us(const struct node_core *core, const struct row *row, 
 /** Position of the preferred coordinator among BITS, or -1. */
 int nearest_coordinator(const struct node_core *core, const struct row *row, uint32_t bits);
 
-/**
- * The same for pipelined writes, which pass over a node that has just restarted. Its failure has left hundreds of them in doubt, and
- * only a coordinator that remembers their time (replica/memory.h) can decide them together.
- */
-int nearest_chain_coordinator(const struct node_core *core, const struct row *row, uint32_t bits);
+/** The same, but if possible not one that has restarted within UPTIME_US. */
+int nearest_steady_coordinator(const struct node_core *core, const struct row *row, uint32_t bits,
+			       usec_t uptime_us);
 
 /** Position of the replica in BITS that coordinates a key which is not known to be contended, or -1. */
 int nearest_writer(const struct node_core *core, const struct row *row, uint32_t bits);
