@@ -51,7 +51,9 @@ def lost_replies(scenario, requests):
 def lone_writes(requests):
     """Yields the writes that may have gone out alone, and when. Those in a pipeline take ballots."""
     lines = collections.defaultdict(list)
-    for request in sorted(requests, key=lambda r: (r.start_ms, r.took_ms)):
+
+    # The writes that wait behind one in doubt time out at the same instant.
+    for request in sorted(requests, key=lambda r: (r.start_ms, r.took_ms, r.outcome == 'certain')):
         if request.kind in REGISTER_WRITES:
             lines[request.client, request.key].append(request)
 
