@@ -10,8 +10,8 @@
  * respond, this one takes it back. It does so as a retry if the write may have been applied, so a write is delegated only if it
  * has a request ID and t0, and if a record keeps its whole result.
  *
- * A late response may only mean a long queue, and a retry would then compete with the ballots that shorten it. So a write is not taken
- * back from a responsive node whose ballots are full, and a pipelined write (op/chain.h) from no responsive node.
+ * A late response may only mean a long queue, and a retry would then compete with the ballots that shorten it. So a write stays with
+ * a responsive node if that node's ballots are at least half full, or if the write is part of a pipeline (op/chain.h).
  */
 #ifndef KV_REPLICATION_OP_DELEGATE_H
 #define KV_REPLICATION_OP_DELEGATE_H
