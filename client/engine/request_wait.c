@@ -298,6 +298,10 @@ static void turn_passed(struct request *r)
 		request_wait_in_queue(r);
 		return;
 	}
+
+	/* A node that has its quorums is only slow. If all are, R queues again instead of giving up. */
+	r->answered_in_round |= link_quorum_us(from) > r->progress.moved_us;
+
 	request_set_error(r, KV_UNAVAILABLE, "not sent: %.80s is not accepting requests", from->address);
 	leave_node(r);
 }
