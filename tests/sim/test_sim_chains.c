@@ -262,7 +262,7 @@ static bool is_clean(uint64_t seed)
 	return clean;
 }
 
-static void pipelined_writes_keep_their_order(void **state)
+static void a_batch_of_seeds_keeps_the_order(void **state)
 {
 	static const char *const marks[] = {"chain_gap",        "chain_broken",   "chain_sleeps",
 					    "chain_steps_back", "chain_in_group", "combine_records_refusal"};
@@ -294,7 +294,7 @@ static void each_rule_is_needed(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-		cmocka_unit_test(pipelined_writes_keep_their_order),
+		cmocka_unit_test(a_batch_of_seeds_keeps_the_order),
 #ifdef KV_MUTANTS
 		cmocka_unit_test(each_rule_is_needed),
 #endif

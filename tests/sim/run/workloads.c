@@ -38,7 +38,7 @@ const struct sim_workload sim_workloads[SIM_WORKLOADS_MAX] = {
 
 	{"available", "sessions and updates without a quorum, at feature level 7", .cases = BATCH},
 	{"backup", "a restore of a quorum's disks is compared with strong reads", .cases = BATCH},
-	{"chains", "pipelined writes of one key keep their order", .cases = "pipelined_writes_keep_their_order"},
+	{"chains", "pipelined writes of one key keep their order", .cases = "a_batch_of_seeds_keeps_the_order"},
 	{"deletions", "scripts delete many keys at once", .cases = BATCH},
 	{"founding", "empty nodes form a cluster by themselves", .cases = "no_order_of_faults_*"},
 	{"groups", "consumer groups share the jobs of a stream", .cases = BATCH},
