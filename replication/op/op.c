@@ -510,6 +510,17 @@ void op_answer(struct node_core *core, struct op *op, struct msg *m)
 		op_unlist(core, op, m->result.version);
 }
 
+/** True if a quorum has left the fate of OP open, and a slow replica that is not down may yet decide it. */
+static bool awaits_deciding_replica(const struct node_core *core, const struct op *op, enum kv_status status)
+{
+	bool is_open = status == KV_IN_DOUBT && op->paxos.attempt_open && !op->paxos.unknowable;
+	if (!is_open || !row_majority(&op->row, op->quorum.yes))
+		return false;
+
+	uint32_t slow = op_reachable(core, op) & ~standing_better(core, &op->row, STANDING_SLOW);
+	return (slow & ~op->quorum.yes) != 0;
+}
+
 void op_fail(struct node_core *core, struct op *op, enum kv_status status, bool in_doubt, const char *text)
 {
 	struct msg *m = op_result(core, op, status);
@@ -524,6 +535,7 @@ void op_fail(struct node_core *core, struct op *op, enum kv_status status, bool 
 	bool needs_quorum_only = op->acks != ACKS_ALL && op->level != LEVEL_SESSION && !is_undecidable;
 	m->result.busy = needs_quorum_only && op_was_only_delayed(core, status, op->started_us, op->deadline_us,
 								  needs_row_only ? &op->row : NULL);
+	m->result.busy |= needs_quorum_only && awaits_deciding_replica(core, op, status);
 	op_answer(core, op, m);
 }
 
