@@ -377,7 +377,7 @@ static const struct command table[] = {
 	 0, OUTPUT_TABLE, 0, 1, -1, cmd_setup},
 	{CLUSTER, "cluster init", "ADDRESS...", "form a cluster from empty nodes",
 	 "Give the peer address (listen.peer) of each node, separated by spaces or commas. The first node that\n"
-	 "kvctl reaches forms the cluster.\n"
+	 "kvctl reaches forms the cluster. Without --name, it takes the name in --cluster or in the context.\n"
 	 "--replicas sets the replication factor. The default is 3, or 1 with fewer than three nodes. It\n"
 	 "does not rise by itself when more nodes join; kvctl cluster replicas changes it.\n",
 	 FLAGS(CONNECT, FLAG_NAME, FLAG_PARTITIONS, FLAG_REPLICAS), 0, OUTPUT_TABLE, 30000, 1, 256,

@@ -1,11 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* cluster init, node ls, partition ls, partition locate. */
+#include "base/types.h"
 #include "cli/cluster/change.h"
 #include "cli/cluster/commands.h"
 #include "cli/cluster/staged.h"
 #include "cli/ctl/output.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
+
+/** Without --name, it gets the name that kvctl expects, which would otherwise refuse the cluster that it has formed. */
+static const char *name_of_new_cluster(const struct args *args)
+{
+	struct uuid id;
+	bool expects_name = args->own_cluster && !uuid_parse(args->own_cluster, &id);
+	return expects_name && !args_given(args, FLAG_NAME) ? args->own_cluster : args->name;
+}
 
 static int form_cluster(struct ctl *ctl, const char *const *addresses, int count)
 {
@@ -24,7 +33,7 @@ static int form_cluster(struct ctl *ctl, const char *const *addresses, int count
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();
 	struct kv_cluster_spec spec = KV_CLUSTER_SPEC_INIT;
-	spec.name = args->name;
+	spec.name = name_of_new_cluster(args);
 	spec.partitions = args->partitions;
 	spec.replicas = args->replicas;
 	spec.peer_addresses = addresses;

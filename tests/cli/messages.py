@@ -37,6 +37,17 @@ def start_empty_node(stack, ctl, name):
         return dict(line.strip().split('=') for line in file)
 
 
+def cluster_init_gives_the_name_that_kvctl_expects(kvctl, kvd):
+    ctl = Cluster(kvctl, kvd)
+    with contextlib.ExitStack() as stack:
+        stack.callback(shutil.rmtree, ctl.base)
+        node = start_empty_node(stack, ctl, 'a')
+        there = ['-e', node['client'], '--cluster', 'prod']
+
+        ctl.must('cluster', 'init', node['peer'], '--partitions', '16', *there)
+        equal([row['name'] for row in ctl.json('node', 'ls', *there)], ['a'])
+
+
 def cluster_init_accepts_commas(kvctl, kvd):
     ctl = Cluster(kvctl, kvd)
     with contextlib.ExitStack() as stack:
@@ -90,7 +101,8 @@ def a_failed_condition_has_the_words_that_older_kvctl_looks_for(kvctl, kvd):
 
 
 if __name__ == '__main__':
-    sys.exit(run_tests([cluster_init_accepts_commas, a_count_of_one_is_singular,
+    sys.exit(run_tests([cluster_init_accepts_commas, cluster_init_gives_the_name_that_kvctl_expects,
+                        a_count_of_one_is_singular,
                         purged_is_no_duration_when_no_tombstone_waits, a_refused_restore_does_not_advise_a_retry,
                         a_failed_condition_has_the_words_that_older_kvctl_looks_for],
                        *sys.argv[1:3]))
