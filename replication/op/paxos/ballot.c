@@ -361,7 +361,6 @@ static void update_fill_attempts(struct node_core *core, struct op *op, const st
 {
 	struct record *r = made->rec;
 	r->rid = op->rid;
-	r->result = retry_response_stored(core, op, c);
 
 	made->changes = c->status == KV_OK;
 	if (made->changes) {
@@ -371,11 +370,11 @@ static void update_fill_attempts(struct node_core *core, struct op *op, const st
 	} else if (!m->intent) { /* OUTCOME cancels a request under a lock too */
 		update_fill_same(op, m, r);
 		made->value = op->best.value;
-	} else {
-		update_note_attempt(core, op, c, op->paxos.ballot);
-		return;
 	}
-	update_note_attempt(core, op, c, combine_waiting(core, op, m, made));
+	r->result = retry_response_stored(core, op, c);
+
+	bool keeps_lock = !made->changes && m->intent;
+	update_note_attempt(core, op, c, keeps_lock ? op->paxos.ballot : combine_waiting(core, op, m, made));
 }
 
 void update_accept(struct node_core *core, struct op *op, const struct record *m, enum accept_kind kind,

@@ -379,7 +379,7 @@ void combine_settle_retries(struct node_core *core, struct op *leader, const str
 			continue;
 
 		/* Only a PREPARE of its own gets it the value that its response may need. */
-		if (!write_is_recoverable(&op->write))
+		if (retry_response_needs_value(op))
 			continue;
 
 		struct fate_of f = fate_judge_unasked(core, op, m, /* dead= */ 0);

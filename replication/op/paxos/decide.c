@@ -15,6 +15,7 @@
 #include "replication/op/paxos/op_rewrite.h"
 #include "replication/op/paxos/paxos.h"
 #include "replication/op/paxos/refusals.h"
+#include "replication/op/paxos/retry_response.h"
 #include "replication/op/paxos/turn.h"
 
 bool update_has_value(struct node_core *core, struct op *op, const struct record *m)
@@ -147,7 +148,7 @@ static void update_seek_evidence(struct node_core *core, struct op *op)
 /** True if OP should try once to make the record stable. Until it is, each retry behind OP needs a PREPARE of its own (combine.h). */
 static bool update_leads_retries(const struct op *op)
 {
-	if (!op->retry || !op->paxos.turn || op->retries > 0 || !write_is_recoverable(&op->write))
+	if (!op->retry || !op->paxos.turn || op->retries > 0 || retry_response_needs_value(op))
 		return false;
 
 	const struct op *next = turn_first_waiting(op);

@@ -11,6 +11,7 @@ replication_sources += files(
   'op_delegate.c',
   'op_land.c',
   'op_rewrite.c',
+  'packed_reply.c',
   'refusals.c',
   'retry_response.c',
   'turn.c',

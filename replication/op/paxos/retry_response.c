@@ -4,6 +4,7 @@
 #include "base/bytes.h"
 #include "replication/core/actions.h"
 #include "replication/model/intent.h"
+#include "replication/op/paxos/packed_reply.h"
 #include "replication/op/paxos/turn.h"
 #include "replication/replica/replica_limits.h"
 #include "resp/resp_reply.h"
@@ -36,10 +37,24 @@ static bool returns_found_value(const struct op *op) { return op->write.update.a
 
 #define UNCHANGED_REPLY ":0\r\n"
 
+/** True if C returns a reply or a float that was too long to go into its result as it is. */
+static bool omits_reply(const struct op *op, const struct write_effect *c)
+{
+	enum update_action action = op->write.update.action;
+	return op->opcode == OP_UPDATE && (action == UPDATE_COLLECTION || action == UPDATE_INCR_FLOAT) &&
+	       c->result >> PACKED_TAG_SHIFT == PACKED_OMITTED;
+}
+
 uint64_t retry_response_stored(const struct node_core *core, const struct op *op, const struct write_effect *c)
 {
-	if (c->result != RESULT_FAILED || !chain_has(&op->chain) ||
-	    core->map->desc.feature_level < FEATURE_PROMPT_RETRIES)
+	if (core->map->desc.feature_level < FEATURE_PROMPT_RETRIES)
+		return c->result;
+
+	uint64_t packed;
+	if (omits_reply(op, c) && packed_reply_encode(write_returned(c), &packed))
+		return packed;
+
+	if (c->result != RESULT_FAILED || !chain_has(&op->chain))
 		return c->result;
 
 	bool replies_zero = op->write.update.action == UPDATE_COLLECTION &&
@@ -189,13 +204,16 @@ static void from_packed(struct node_core *core, const struct op *op, struct vers
 	m->result.update.existed = update_can_return_old(action) && tag != PACKED_ABSENT;
 	if (tag == PACKED_ABSENT || (update_can_return_old(action) && !op->write.update.want_old))
 		return;
+
+	CLEANUP(buf_release) struct buf reply = BUF_INIT;
 	if (tag >= PACKED_INLINE && tag <= PACKED_INLINE + PACKED_SIZE_MAX) {
 		uint8_t bytes[sizeof result];
 		store_le64(bytes, result);
 		set_value(m, actions_copy_slice(core->out, slice_of(bytes, tag - PACKED_INLINE)));
 	} else if (tag == PACKED_INTEGER) {
-		CLEANUP(buf_release) struct buf reply = BUF_INIT;
 		resp_reply_integer(&reply, (int64_t)(result << (64 - PACKED_TAG_SHIFT)) >> (64 - PACKED_TAG_SHIFT));
+		set_value(m, actions_copy_slice(core->out, buf_slice(&reply)));
+	} else if (packed_reply_decode(result, &reply)) {
 		set_value(m, actions_copy_slice(core->out, buf_slice(&reply)));
 	} else if (action == UPDATE_KEEP || action == UPDATE_INCR_FLOAT) {
 		from_record(core, op, attempt, m);

@@ -9,7 +9,8 @@
  * result. A previous value or a float does not always fit there, so the response comes from the first of these:
  *
  *   1. the coordinator's notes on its own attempts, also those of an earlier try that ran out of time;
- *   2. the 8 bytes: a size, a sum, an integer reply, or whether the key existed together with a value of up to 7 bytes;
+ *   2. the 8 bytes: a size, a sum, an integer reply, a stream ID or a short float (packed_reply.h), or whether the key existed
+ *      together with a value of up to 7 bytes;
  *   3. the greatest record, if it still holds what the attempt wrote and that is also what it returns.
  *
  * If none has the value, the response says `lost`. Its status is always certain. Only the notes have the version and value that
@@ -29,6 +30,12 @@ struct kept_responses;
 static inline bool retry_response_covers(const struct op *op, uint64_t result)
 {
 	return op->opcode == OP_UPDATE || (result == RESULT_FAILED && op->opcode != OP_OUTCOME);
+}
+
+/** True if the response to a retry of OP may have to come from the key's value. The reply of a command never does. */
+static inline bool retry_response_needs_value(const struct op *op)
+{
+	return op->write.update.action != UPDATE_COLLECTION && !write_is_recoverable(&op->write);
 }
 
 /** What the record keeps of C. For a command of a chain that has changed nothing and replies 0, that includes the reply. */

@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/op/paxos/packed_reply.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/decimal.h"
+#include "replication/model/write.h"
+#include "resp/resp_reply.h"
+
+/* These are stored. RESULT_UNCHANGED has the tag before them. */
+enum reply_tag { TAG_BARE = PACKED_INTEGER + 2, TAG_BULK, TAG_DOUBLE, TAG_STREAM_ID };
+
+enum {
+	SYMBOL_BITS = 4,
+	SYMBOLS_MAX = PACKED_TAG_SHIFT / SYMBOL_BITS,
+	SEQUENCE_BITS = 14,
+	REPLY_SIZE_MAX = 32, /* no longer one fits */
+};
+
+/* The first ends a number. */
+static const char symbols[1 << SYMBOL_BITS] = {0,   '0', '1', '2', '3', '4', '5', '6',
+					       '7', '8', '9', '.', '-', '+', 'e'};
+
+static uint64_t low_bits(uint64_t number, unsigned count) { return number & ((UINT64_C(1) << count) - 1); }
+
+static uint64_t with_tag(enum reply_tag tag, uint64_t bits)
+{
+	return (uint64_t)tag << PACKED_TAG_SHIFT | low_bits(bits, PACKED_TAG_SHIFT);
+}
+
+bool packed_reply_decode(uint64_t result, struct buf *out)
+{
+	uint64_t tag = result >> PACKED_TAG_SHIFT, bits = low_bits(result, PACKED_TAG_SHIFT);
+	if (tag < TAG_BARE || tag > TAG_STREAM_ID)
+		return false;
+
+	char text[REPLY_SIZE_MAX] = "";
+	if (tag == TAG_STREAM_ID) {
+		snprintf(text, sizeof text, "%" PRIu64 "-%" PRIu64, bits >> SEQUENCE_BITS,
+			 low_bits(bits, SEQUENCE_BITS));
+	} else {
+		for (unsigned i = 0; i < SYMBOLS_MAX; i++)
+			text[i] = symbols[low_bits(bits >> i * SYMBOL_BITS, SYMBOL_BITS)];
+	}
+
+	if (tag == TAG_BARE)
+		buf_printf(out, "%s", text);
+	else if (tag == TAG_DOUBLE)
+		buf_printf(out, ",%s\r\n", text);
+	else
+		resp_reply_text(out, text);
+	return true;
+}
+
+/* ---- Encoding: each step drops what does not fit, and a comparison at the end notices that ---- */
+
+/** The part of TEXT after the first MARK; all of it if there is none. */
+static struct slice after(struct slice text, char mark)
+{
+	const uint8_t *at = memchr(text.data, mark, text.size);
+	return at ? slice_of(at + 1, text.size - (size_t)(at + 1 - text.data)) : text;
+}
+
+/** The same before it. */
+static struct slice before(struct slice text, char mark)
+{
+	const uint8_t *at = memchr(text.data, mark, text.size);
+	return at ? slice_of(text.data, (size_t)(at - text.data)) : text;
+}
+
+static uint64_t pack_symbols(struct slice text)
+{
+	uint64_t bits = 0;
+	for (size_t i = 0; i < MIN(text.size, (size_t)SYMBOLS_MAX); i++) {
+		const char *symbol = memchr(symbols, text.data[i], sizeof symbols);
+		if (!symbol)
+			break;
+		bits |= (uint64_t)(symbol - symbols) << i * SYMBOL_BITS;
+	}
+	return bits;
+}
+
+static uint64_t pack_stream_id(struct slice text)
+{
+	int64_t ms, sequence;
+	if (!decimal_parse(before(text, '-'), &ms) || !decimal_parse(after(text, '-'), &sequence))
+		return 0;
+	return (uint64_t)ms << SEQUENCE_BITS | (uint64_t)sequence;
+}
+
+static uint64_t pack(struct slice reply)
+{
+	KV_ASSERT(reply.size > 0);
+	if (reply.data[0] == ',')
+		return with_tag(TAG_DOUBLE, pack_symbols(after(reply, ',')));
+	if (reply.data[0] != '$')
+		return with_tag(TAG_BARE, pack_symbols(reply));
+
+	struct slice text = before(after(reply, '\n'), '\r');
+	if (text.size <= SYMBOLS_MAX)
+		return with_tag(TAG_BULK, pack_symbols(text));
+	return with_tag(TAG_STREAM_ID, pack_stream_id(text));
+}
+
+bool packed_reply_encode(struct slice reply, uint64_t *ret)
+{
+	if (reply.size == 0 || reply.size > REPLY_SIZE_MAX)
+		return false;
+
+	CLEANUP(buf_release) struct buf decoded = BUF_INIT;
+	*ret = pack(reply);
+	return packed_reply_decode(*ret, &decoded) && slice_equal(buf_slice(&decoded), reply);
+}
