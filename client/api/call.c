@@ -174,6 +174,7 @@ enum kv_status call_prepare(struct kv_client *client, struct request *r, const s
 	r->key_hash = key_hash(what->key);
 	r->increments = what->increments;
 	r->returns_items = what->returns_items;
+	r->takes_items = what->takes_items;
 
 	struct msg_request *m = &r->msg.request;
 	m->key = what->key;

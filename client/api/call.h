@@ -60,6 +60,7 @@ struct call_what {
 	struct msg_update update; /* OP_UPDATE; OP_GET with a command */
 	bool increments;          /* OP_UPDATE: the command adds to an integer */
 	bool returns_items;       /* OP_UPDATE: it has COLL_RETURNS */
+	bool takes_items;         /* and it removes, delivers or overwrites them */
 	enum msg_large large;     /* OP_GET */
 	struct kv_write_id write; /* OP_OUTCOME */
 	bool searching;           /* OP_OUTCOME: in a bucket that the caller has not named */

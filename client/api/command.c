@@ -111,6 +111,8 @@ static enum kv_status prepare(struct api_command *c, const struct kv_options *op
 		.value = buf_slice(&c->operand),
 		.increments = strcasecmp(command->name, "hincrby") == 0,
 		.returns_items = command->flags & COLL_RETURNS,
+		.takes_items = (command->flags & COLL_RETURNS) &&
+			       (command->flags & (COLL_SHRINKS | COLL_GROUPS | COLL_BITMAP)),
 		.update = {.action = UPDATE_COLLECTION, .keep_ttl = writes && c->options.ttl_ms == 0}};
 	if (command->keys != COLL_ONE)
 		prepare_steps(c, &call, key_count);

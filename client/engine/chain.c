@@ -60,8 +60,11 @@ bool write_chain_suits(const struct request *r)
 	if (r->msg.opcode == OP_TXN)
 		return m->txn.count <= STEPS_MAX && txn_writes(&m->txn);
 
-	/* A failover would lose the popped items of a whole window. */
-	return m->level == LEVEL_STRONG && m->hold == HOLD_NONE && request_is_recoverable(r);
+	/* Only the response has what such a write takes, so a failover would lose the data of a whole window. */
+	if (m->update.want_old || r->takes_items)
+		return false;
+
+	return m->level == LEVEL_STRONG && m->hold == HOLD_NONE;
 }
 
 bool write_chain_takes(const struct request *leader, const struct request *r)

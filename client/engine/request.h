@@ -84,7 +84,8 @@ struct request {
 	bool blocks_caller;  /* it is the only request of a blocking call */
 	bool could_hold;     /* the option may_hold applies to it, or would */
 	bool increments;     /* its command adds to an integer */
-	bool returns_items;  /* its command returns what it takes, as a pop does */
+	bool returns_items;  /* its command may have a reply that is too long for a record to keep */
+	bool takes_items;    /* and what it returns cannot be read again, as after a pop */
 	uint32_t tries_max;
 	uint32_t delay_ms; /* it starts that much later */
 	uint32_t park_ms;  /* a poll (long_poll.h): the part of the time-out for which a node may keep it */

@@ -55,6 +55,7 @@ NAMED = {
     'burst_on_some_keys': Scenario(mix='hset', keys=60, requests=6000, rtt_ms=10, work_ns=400),
     'clients_on_one_key': Scenario(mix='append', clients=16, requests=4800, rtt_ms=20, work_ns=200),
     'one_client_on_one_key': Scenario(requests=3000, rtt_ms=20, bound_ms=2000),
+    'replies_of_one_key': Scenario(mix='xadd,zincrby', requests=2000, rtt_ms=20, bound_ms=2000),
     'zones_on_one_key': Scenario(mix='append', clients=16, zoned=1, requests=4800, rtt_ms=8, work_ns=400,
                                  fault='stall'),
     'full_queue': Scenario(mix='add', keys=5000, requests=66000, work_ns=200),
@@ -77,6 +78,8 @@ for victim in range(3):
     losing = Scenario(victim=victim, fault_ms=60_000)
     NAMED[f'pipeline_loses_node_{victim}'] = losing._replace(rtt_ms=2, requests=600, burst=300, period_ms=40,
                                                              alternates=1, fault='freeze', fault_at_ms=75)
+    NAMED[f'replies_lose_node_{victim}'] = losing._replace(mix='xadd,zincrby', rtt_ms=8, fault='kill',
+                                                           fault_at_ms=46)
     NAMED[f'pops_lose_node_{victim}'] = losing._replace(mix='push,push,pop', rtt_ms=8, requests=400, fault='kill',
                                                         fault_at_ms=46)
 

@@ -1,16 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Commands on hashes, sets and lists. Each collection must end with the size that the replies add up to, and no item is popped twice. */
+/*
+ * Commands on collections. Each must end with the size that the replies add up to, and no item is popped twice. A score must be the one
+ * that was added, and the IDs of a stream must differ.
+ */
 #include <kv/types.h>
+#include <search.h>
 #include <stdio.h>
 
 #include "tests/progress/caller/load.h"
 
 enum { MEMBERS = 50, FIELD_VALUE_MAX = 1000 };
 
-enum shape { HASH, SET, LIST, SHAPES };
+#define SCORE "-1234567.25"
 
-static const char *const prefixes[SHAPES] = {"h", "s", "l"};
-static const char *const size_commands[SHAPES] = {"HLEN", "SCARD", "LLEN"};
+enum shape { HASH, SET, LIST, STREAM, ZSET, SHAPES };
+
+static const char *const prefixes[SHAPES] = {"h", "s", "l", "x", "z"};
+static const char *const size_commands[SHAPES] = {"HLEN", "SCARD", "LLEN", "XLEN", "ZCARD"};
 
 /** Of one collection. */
 struct size_range {
@@ -19,6 +25,7 @@ struct size_range {
 
 static struct size_range *sizes[SHAPES]; /* by key */
 static bool *is_popped;                  /* by item */
+static void *entry_names;                /* a tree of tsearch */
 static uint32_t item_count;
 static struct verdict verdict;
 
@@ -27,7 +34,7 @@ static enum kv_status run(struct call *call, struct kv_client *client, enum shap
 {
 	static const char value[FIELD_VALUE_MAX];
 	char text[KEY_TEXT_SIZE];
-	snprintf(text, sizeof text, "%012u", item); /* too long for a lineage to keep */
+	snprintf(text, sizeof text, "%015u", item); /* too long for a lineage to keep */
 	const struct kv_slice words[] = {kv_slice_str(command), call_key(call, prefixes[shape]), kv_slice_str(text),
 					 kv_slice_of(value, MIN(load.value_size, (uint32_t)FIELD_VALUE_MAX))};
 
@@ -56,6 +63,26 @@ static enum kv_status pop(struct call *call, struct kv_client *client)
 	return run(call, client, LIST, "LPOP", 0, 2);
 }
 
+static enum kv_status xadd(struct call *call, struct kv_client *client)
+{
+	const struct kv_slice words[] = {kv_slice_str("XADD"), call_key(call, prefixes[STREAM]), kv_slice_str("*"),
+					 kv_slice_str("field"), kv_slice_str("value")};
+
+	call->index = STREAM;
+	return kv_command_async(client, &load.locking, words, ARRAY_SIZE(words), call_ended, call, &call->error);
+}
+
+static enum kv_status zincrby(struct call *call, struct kv_client *client)
+{
+	char member[KEY_TEXT_SIZE];
+	snprintf(member, sizeof member, "%u", item_count++);
+	const struct kv_slice words[] = {kv_slice_str("ZINCRBY"), call_key(call, prefixes[ZSET]),
+					 kv_slice_str(SCORE), kv_slice_str(member)};
+
+	call->index = ZSET;
+	return kv_command_async(client, &load.locking, words, ARRAY_SIZE(words), call_ended, call, &call->error);
+}
+
 static struct kv_reply reply_of(const struct kv_item *item)
 {
 	struct kv_reply reply;
@@ -77,9 +104,27 @@ static void note_popped(const struct call *call, struct kv_slice bytes)
 		is_popped[item] = true;
 }
 
+static int compare_names(const void *a, const void *b) { return strcmp(a, b); }
+
+static void note_entry(const struct call *call, struct kv_slice id)
+{
+	char name[2 * KEY_TEXT_SIZE];
+	snprintf(name, sizeof name, "%.*s of %u", (int)id.size, (const char *)id.data, call->key);
+
+	if (tfind(name, &entry_names, compare_names))
+		verdict_fail(&verdict, "xadd", call->key, "two entries have the ID %s", name);
+	else
+		tsearch(xstrdup(name), &entry_names, compare_names);
+}
+
 static int64_t growth_by(const struct call *call, struct kv_reply reply)
 {
-	if (call->kind->submit == push)
+	if (call->index == STREAM)
+		note_entry(call, reply.bytes);
+	if (call->index == ZSET && !slice_equal(slice_of(reply.bytes.data, reply.bytes.size), slice_str(SCORE)))
+		verdict_fail(&verdict, "zincrby", call->key, "a new member's score is not %s", SCORE);
+
+	if (call->kind->submit == push || call->index == STREAM || call->index == ZSET)
 		return 1;
 	if (call->kind->submit != pop)
 		return reply.number;
@@ -143,6 +188,8 @@ static const struct kind kinds[] = {
 	{"sadd", &collections, sadd},
 	{"push", &collections, push},
 	{"pop", &collections, pop},
+	{"xadd", &collections, xadd},
+	{"zincrby", &collections, zincrby},
 	{NULL},
 };
 
