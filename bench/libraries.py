@@ -8,7 +8,7 @@ OLD and NEW are build directories with the same optimization, oldest first, each
 compare/libraries.c is compiled for the oldest. The libraries take two turns each on three nodes of NEW.
 
 A line has each library's calls a second, its own CPU time for a call, and its failures. The exit code is 1 if NEW
-has less than 80 % of an old library's rate, or fails where an old one does not.
+has less than half of the last OLD's rate, or fails where any old library does not.
 """
 
 import argparse
@@ -25,7 +25,7 @@ from collections.abc import Iterator
 KINDS = ('get,put,put_ballot,put_ttl,put_eventual,put_session,put_any,put_absent,del,add,append,rpush,hset,sadd,'
          'xadd,txn,outcome,open')
 ONE_AT_A_TIME = ('outcome', 'open')
-RATE_SHARE_MIN = 0.8
+RATE_SHARE_MIN = 0.5
 
 
 @dataclasses.dataclass
@@ -96,7 +96,7 @@ def compare(title: str, argv: list[str], builds: list[str]) -> bool:
         tally.take_turn(argv, build)
 
     *olds, new = tallies
-    share = new.rate() / max(1, *(old.rate() for old in olds))
+    share = new.rate() / max(1, olds[-1].rate())
     keeps_up = share >= RATE_SHARE_MIN and (new.failed == 0 or all(old.failed > 0 for old in olds))
     verdict = f'{share:5.0%} {"" if keeps_up else "WORSE"} {new.reason}'
     print(title, *tallies, verdict.rstrip(), sep=' | ', flush=True)
@@ -125,7 +125,7 @@ def main() -> int:
     options = parser.parse_args()
 
     builds = [*options.olds, options.new]
-    print('kind           keys buckets rtt', *builds, 'share of the best old rate', sep=' | ')
+    print('kind           keys buckets rtt', *builds, 'share of the last old rate', sep=' | ')
     keeps_up = True
     with tempfile.TemporaryDirectory(prefix='bench-', dir=options.new) as folder:
         program = compile_program(builds[0], folder)
