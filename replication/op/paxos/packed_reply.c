@@ -2,7 +2,6 @@
 #include "replication/op/paxos/packed_reply.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "base/decimal.h"
 #include "replication/model/write.h"
@@ -35,21 +34,20 @@ bool packed_reply_decode(uint64_t result, struct buf *out)
 	if (tag < TAG_BARE || tag > TAG_STREAM_ID)
 		return false;
 
-	char text[REPLY_SIZE_MAX] = "";
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
 	if (tag == TAG_STREAM_ID) {
-		snprintf(text, sizeof text, "%" PRIu64 "-%" PRIu64, bits >> SEQUENCE_BITS,
-			 low_bits(bits, SEQUENCE_BITS));
+		buf_printf(&text, "%" PRIu64 "-%" PRIu64, bits >> SEQUENCE_BITS, low_bits(bits, SEQUENCE_BITS));
 	} else {
-		for (unsigned i = 0; i < SYMBOLS_MAX; i++)
-			text[i] = symbols[low_bits(bits >> i * SYMBOL_BITS, SYMBOL_BITS)];
+		for (; bits != 0; bits >>= SYMBOL_BITS)
+			buf_append(&text, &symbols[low_bits(bits, SYMBOL_BITS)], sizeof symbols[0]);
 	}
 
 	if (tag == TAG_BARE)
-		buf_printf(out, "%s", text);
+		buf_printf(out, "%s", buf_cstr(&text));
 	else if (tag == TAG_DOUBLE)
-		buf_printf(out, ",%s\r\n", text);
+		buf_printf(out, ",%s\r\n", buf_cstr(&text));
 	else
-		resp_reply_text(out, text);
+		resp_reply_text(out, buf_cstr(&text));
 	return true;
 }
 
