@@ -128,7 +128,8 @@ def the_stop_check_approves_of_addresses_at_which_a_start_succeeds(c):
         approves_and_starts(client=redis, redis=client, peer=peer)
         approves_and_starts(client=http, redis=http.replace('127.0.0.1', '127.0.0.2'), peer='127.0.0.2:0',
                             http=ABSENT)
-        approves_and_starts(client='localhost:0', peer=peer.replace('127.0.0.2', '0.0.0.0'), advertise=peer)
+        # Like a name, this goes to the resolver. A bare Debian 12 cannot resolve localhost.
+        approves_and_starts(client='127.1:0', peer=peer.replace('127.0.0.2', '0.0.0.0'), advertise=peer)
 
 
 def check_config_warns_of_addresses_but_not_of_ports_in_use(c):
