@@ -90,11 +90,12 @@ static bool check_row(void *arg, struct slice name, struct slice bytes)
 
 /* --- listing: the run is over, so a core may be asked and its disk answer on the spot --- */
 
-static const struct action *find_action(const struct actions *a, enum action_kind kind)
+/** A step handles its event first. Later actions can come from timers that were due. */
+static const struct action *first_action(const struct actions *a, enum action_kind kind)
 {
-	for (size_t i = a->count; i > 0; i--) {
-		if (a->items[i - 1].kind == kind)
-			return &a->items[i - 1];
+	for (size_t i = 0; i < a->count; i++) {
+		if (a->items[i].kind == kind)
+			return &a->items[i];
 	}
 	return NULL;
 }
@@ -110,13 +111,13 @@ static uint32_t list_page(struct sim_node *n, struct node_core *core, uint16_t p
 	struct node_event event = {
 		.kind = EV_REQUEST, .now = now, .request = {.msg = &ask, .arrived_us = now.mono_us}};
 	node_core_step(core, &event, &out);
-	const struct action *scan = find_action(&out, ACT_SCAN);
+	const struct action *scan = first_action(&out, ACT_SCAN);
 	KV_ASSERT(scan && scan->scan.scan.table == DISK_LEDGER);
 	struct disk_work *work = disk_work_new(scan);
 	event = disk_work_finish(work, n->store);
 	event.now = now;
 	node_core_step(core, &event, &out);
-	const struct action *reply = find_action(&out, ACT_REPLY);
+	const struct action *reply = first_action(&out, ACT_REPLY);
 	KV_ASSERT(reply && reply->reply.msg->result.status == KV_OK);
 	uint32_t count = reply->reply.msg->result.item_count;
 	struct buf next = BUF_INIT;

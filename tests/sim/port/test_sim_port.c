@@ -31,10 +31,19 @@ static void a_batch_of_seeds_with_pipelines_is_clean(void **state)
 	assert_true(cover.ops_refused > 0 && cover.crashes > 0 && cover.cuts > 0 && cover.pauses > 0);
 }
 
+static void the_ledger_is_checked_while_an_index_scan_falls_due(void **state)
+{
+	struct sim_options options;
+	batch_options(1798917139021, /* membership= */ false, &options);
+	sim_options_make_port(&options);
+	assert_true(batch_run_is_clean(&options, &(struct cover){0}));
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_batch_of_seeds_with_pipelines_is_clean),
+		cmocka_unit_test(the_ledger_is_checked_while_an_index_scan_falls_due),
 	};
 	return test_run("sim_port", tests);
 }
