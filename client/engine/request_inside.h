@@ -20,6 +20,12 @@ enum {
 #define WEAK_TRY_TEXT                                                                                              \
 	"the write must be strong, but a try at a weaker level may have been applied; read the key, or write it again with a new request ID"
 
+/** True if a try of R may have been applied, and only the node at LINK, which responded to it, would still have its result. */
+static inline bool request_left_result_at(const struct request *r, const struct link *link)
+{
+	return r->maybe_applied && r->served_by == link && r->msg.opcode == OP_UPDATE && !request_is_recoverable(r);
+}
+
 /* request.c */
 
 void request_set_error(struct request *r, enum kv_status status, const char *format, ...) PRINTF_LIKE(3, 4);

@@ -210,7 +210,7 @@ static usec_t busy_at_us(const struct request *r, const struct link *from, const
 	return a->status == KV_OVERLOADED ? MAX(link_served_us(from), link_quorum_us(from)) : 0;
 }
 
-/* The node has only had no time for R. That is no failure, so R goes back there, and it counts neither as a try nor against the budget. */
+/* The node has only had no time for R. That is no failure, so R may go back there, and it counts neither as a try nor against the budget. */
 static bool wait_for_busy_node(struct request *r, struct link *from, const struct answer *a)
 {
 	if (!request_has_default_timeout(r) || r->tries_max == 1 || (a->in_doubt && !retry_unanswered(r->safety)))
@@ -229,6 +229,8 @@ static bool wait_for_busy_node(struct request *r, struct link *from, const struc
 		request_note_wasted_try(r);
 
 	r->maybe_applied |= request_is_write(r) && a->in_doubt;
+	if (request_left_result_at(r, from))
+		r->prefer = from;
 	request_pause_until(r, resume_us);
 	return true;
 }

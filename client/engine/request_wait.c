@@ -345,6 +345,9 @@ void request_lags(struct link_try *t)
 	    !pick_other(r))
 		return;
 
+	if (request_left_result_at(r, r->at))
+		return;
+
 	if (r->phase == REQUEST_SENT && r->msg.opcode == OP_GET) {
 		if (!r->hedged)
 			hedge_start(r);

@@ -179,6 +179,7 @@ NAMED.update({
     'pause_leaves_no_time_for_a_try': of_seed(12665),
     'queue_has_left_every_slow_node': of_seed(969462829),
     'collision_awaits_a_slow_replica': of_seed(969463449),
+    'pop_returns_to_its_busy_node': of_seed(317092813),
 })
 
 # The coordinator of a key fails and returns while its queue is a second long.
