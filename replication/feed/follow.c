@@ -275,7 +275,10 @@ static void ask_idle(struct node_core *core, struct follow *f)
 void follow_hurry(struct node_core *core, struct follow *f, usec_t until_us)
 {
 	f->hurried_until_us = until_us;
-	ask_idle(core, f);
+
+	/* A hurry can end inside on_reply, whose source only looks idle. */
+	if (core->now.mono_us < until_us)
+		ask_idle(core, f);
 }
 
 static void follow_tick(struct node_core *core, struct follow *f)

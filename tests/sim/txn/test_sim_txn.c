@@ -54,11 +54,20 @@ static void finished_records_are_removed(void **state)
 	free(sim);
 }
 
+static void an_archive_loses_its_place_during_a_pause(void **state)
+{
+	struct sim_options options;
+	batch_options(1798917139037, /* membership= */ true, &options);
+	sim_options_make_txn(&options);
+	assert_true(batch_run_is_clean(&options, &(struct cover){0}));
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_batch_of_seeds_with_transactions_is_clean),
 		cmocka_unit_test(finished_records_are_removed),
+		cmocka_unit_test(an_archive_loses_its_place_during_a_pause),
 	};
 	return test_run("sim_txn", tests);
 }
