@@ -609,12 +609,6 @@ enum op_sight op_judge(const struct node_core *core, const struct op *op)
 	return !by_estimate && record_expired(m, core_clock(core)) ? SIGHT_AGAIN : SIGHT_VISIBLE;
 }
 
-static void fill_outcome(struct msg_result *r, uint64_t result)
-{
-	bool refused = result == RESULT_FAILED || result == RESULT_CANCELLED;
-	r->outcome = refused ? OUTCOME_NOT_APPLIED : OUTCOME_COMMITTED;
-}
-
 void op_answer_written(struct node_core *core, struct op *op, struct version version, uint64_t result)
 {
 	struct msg *m = op_result(core, op, KV_OK);
@@ -624,7 +618,7 @@ void op_answer_written(struct node_core *core, struct op *op, struct version ver
 	op->version = version;
 	m->result.version = version;
 	if (op->opcode == OP_OUTCOME) {
-		fill_outcome(&m->result, result);
+		m->result.outcome = refused ? OUTCOME_NOT_APPLIED : OUTCOME_COMMITTED;
 	} else if (refused) {
 		m->result.status = KV_CONDITION_FAILED;
 		m->result.version = VERSION_NONE;

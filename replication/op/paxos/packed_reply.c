@@ -7,7 +7,7 @@
 #include "replication/model/write.h"
 #include "resp/resp_reply.h"
 
-/* These are stored. RESULT_UNCHANGED has the tag before them. */
+/* These are stored. PACKED_UNCHANGED has the tag before them. */
 enum reply_tag { TAG_BARE = PACKED_INTEGER + 2, TAG_BULK, TAG_DOUBLE, TAG_STREAM_ID };
 
 enum {

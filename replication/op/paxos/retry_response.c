@@ -2,6 +2,7 @@
 #include "replication/op/paxos/retry_response.h"
 
 #include "base/bytes.h"
+#include "base/hash.h"
 #include "replication/core/actions.h"
 #include "replication/model/intent.h"
 #include "replication/op/paxos/packed_reply.h"
@@ -37,6 +38,19 @@ static bool returns_found_value(const struct op *op) { return op->write.update.a
 
 #define UNCHANGED_REPLY ":0\r\n"
 
+/** OUTCOME does not know the kind of its write, and a sum can have any tag. A hash of the request ID tells the two apart. */
+static uint64_t unchanged_result(struct request_id rid)
+{
+	uint64_t hash = hash_u64(hash_u64(rid.client) ^ rid.seq);
+	return (uint64_t)PACKED_UNCHANGED << PACKED_TAG_SHIFT | hash >> (64 - PACKED_TAG_SHIFT);
+}
+
+bool retry_response_is_unchanged(const struct op *op, uint64_t result)
+{
+	bool may_be_command = op->opcode == OP_OUTCOME || op->write.update.action == UPDATE_COLLECTION;
+	return may_be_command && result == unchanged_result(op->rid);
+}
+
 /** True if C returns a reply or a float that was too long to go into its result as it is. */
 static bool omits_reply(const struct op *op, const struct write_effect *c)
 {
@@ -54,12 +68,12 @@ uint64_t retry_response_stored(const struct node_core *core, const struct op *op
 	if (omits_reply(op, c) && packed_reply_encode(write_returned(c), &packed))
 		return packed;
 
-	if (c->result != RESULT_FAILED || !chain_has(&op->chain))
+	if (c->result != RESULT_FAILED)
 		return c->result;
 
 	bool replies_zero = op->write.update.action == UPDATE_COLLECTION &&
 			    slice_equal(blob_slice(c->reply), slice_str(UNCHANGED_REPLY));
-	return replies_zero ? RESULT_UNCHANGED : RESULT_FAILED;
+	return replies_zero ? unchanged_result(op->rid) : RESULT_FAILED;
 }
 
 void retry_response_note(struct node_core *core, struct op *op, const struct write_effect *c)

@@ -23,8 +23,8 @@
 
 struct kept_responses;
 
-/* A tag that no other result of a command has. OUTCOME reports such a command as committed. */
-#define RESULT_UNCHANGED ((uint64_t)(PACKED_INTEGER + 1) << PACKED_TAG_SHIFT)
+/** The tag of a command that has changed nothing and replies 0. */
+enum { PACKED_UNCHANGED = PACKED_INTEGER + 1 };
 
 /** True if an attempt of OP with RESULT has a response that its record cannot give. The functions below take no other. */
 static inline bool retry_response_covers(const struct op *op, uint64_t result)
@@ -38,14 +38,11 @@ static inline bool retry_response_needs_value(const struct op *op)
 	return op->write.update.action != UPDATE_COLLECTION && !write_is_recoverable(&op->write);
 }
 
-/** What the record keeps of C. For a command of a chain that has changed nothing and replies 0, that includes the reply. */
+/** What the record keeps of C. For a command that has changed nothing and replies 0, that includes the reply. */
 uint64_t retry_response_stored(const struct node_core *core, const struct op *op, const struct write_effect *c);
 
-/** True if the stored RESULT says so. */
-static inline bool retry_response_is_unchanged(const struct op *op, uint64_t result)
-{
-	return result == RESULT_UNCHANGED && op->write.update.action == UPDATE_COLLECTION;
-}
+/** True if the stored RESULT says so. OP is a retry of that write, or asks for its outcome. */
+bool retry_response_is_unchanged(const struct op *op, uint64_t result);
 
 /** Notes the response to C, the attempt under op->version. The operation owns the notes until retry_response_release. */
 void retry_response_note(struct node_core *core, struct op *op, const struct write_effect *c);

@@ -3,6 +3,7 @@
 #include "tests/support/test.h"
 
 #include "collection/operand.h"
+#include "replication/op/paxos/retry_response.h"
 #include "tests/unit/replication/core_cluster.h"
 
 static struct cluster *cluster_at(uint32_t level)
@@ -110,6 +111,46 @@ static void a_retry_has_no_second_effect_and_returns_the_reply_or_says_that_it_i
 	cluster_free(c);
 }
 
+static enum msg_outcome outcome_of(struct cluster *c, struct msg_request write)
+{
+	const struct msg_request question = {.rid = write.rid, .t0 = write.t0};
+	assert_int_equal(call(c, 0, OP_OUTCOME, "k", NULL, question), KV_OK);
+	return c->result.outcome;
+}
+
+/* "Committed" would tell the loser of HSETNX that the field is its own. */
+static void changes_nothing(uint32_t chain_index)
+{
+	struct cluster *c = cluster_at(FEATURE_PROMPT_RETRIES);
+	replies(c, "hsetnx k f winner", fresh(c), KV_OK, ":1\r\n");
+
+	struct msg_request loser = fresh(c);
+	loser.chain.id = loser.chain.index = chain_index;
+	for (loser.attempt = 0; loser.attempt < 3; loser.attempt++)
+		replies(c, "hsetnx k f loser", loser, KV_CONDITION_FAILED, ":0\r\n");
+
+	assert_int_equal(outcome_of(c, loser), OUTCOME_NOT_APPLIED);
+	cluster_free(c);
+}
+
+static void a_command_without_effect_keeps_its_reply_and_is_not_applied(void **state)
+{
+	changes_nothing(/* chain_index= */ 0);
+}
+
+static void so_does_one_in_a_pipeline(void **state) { changes_nothing(/* chain_index= */ 1); }
+
+static void a_sum_with_the_tag_of_such_a_command_is_committed(void **state)
+{
+	struct cluster *c = cluster_at(FEATURE_PROMPT_RETRIES);
+	struct msg_request add = fresh(c);
+	add.update = (struct msg_update){0};
+	add.delta = (int64_t)PACKED_UNCHANGED << PACKED_TAG_SHIFT;
+	assert_int_equal(call(c, 0, OP_ADD, "k", NULL, add), KV_OK);
+	assert_int_equal(outcome_of(c, add), OUTCOME_COMMITTED);
+	cluster_free(c);
+}
+
 static void a_coordinator_remembers_what_its_own_attempt_popped(void **state)
 {
 	struct cluster *c = cluster_at(FEATURE_TYPES);
@@ -178,6 +219,9 @@ int main(void)
 		cmocka_unit_test(it_needs_its_feature_level_and_a_command_that_writes),
 		cmocka_unit_test(only_a_change_makes_a_version_and_the_last_removal_deletes),
 		cmocka_unit_test(a_retry_has_no_second_effect_and_returns_the_reply_or_says_that_it_is_lost),
+		cmocka_unit_test(a_command_without_effect_keeps_its_reply_and_is_not_applied),
+		cmocka_unit_test(so_does_one_in_a_pipeline),
+		cmocka_unit_test(a_sum_with_the_tag_of_such_a_command_is_committed),
 		cmocka_unit_test(a_coordinator_remembers_what_its_own_attempt_popped),
 		cmocka_unit_test(replicas_get_more_time_for_a_large_value),
 		cmocka_unit_test(waiting_commands_share_a_ballot_and_each_gets_its_own_reply),

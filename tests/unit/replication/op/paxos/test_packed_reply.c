@@ -51,7 +51,7 @@ static void what_would_change_is_not_packed(void **state)
 static void other_results_are_not_decoded(void **state)
 {
 	CLEANUP(buf_release) struct buf reply = BUF_INIT;
-	assert_false(packed_reply_decode(RESULT_UNCHANGED, &reply));
+	assert_false(packed_reply_decode((uint64_t)PACKED_UNCHANGED << PACKED_TAG_SHIFT, &reply));
 	assert_false(packed_reply_decode(RESULT_FAILED, &reply));
 	assert_false(packed_reply_decode((uint64_t)PACKED_OMITTED << PACKED_TAG_SHIFT, &reply));
 }
