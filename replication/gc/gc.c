@@ -9,6 +9,7 @@
 #include "replication/gc/prune.h"
 #include "replication/op/staleness.h"
 #include "replication/peers/detector.h"
+#include "replication/peers/distance.h"
 #include "replication/replica/partition.h"
 #include "replication/tree/tree.h"
 
@@ -17,6 +18,7 @@ enum {
 	/* Of each replica for those before it. More than some ticks: of two sessions that begin at once neither comes to an end, and both would
 	   rest equally long before the next. */
 	PATIENCE_MIN_US = 250 * 1000,
+	PATIENCE_TRIPS = 4, /* between regions, their rests can begin a whole session apart */
 	HANDOFF_STALL_US = 30 * 1000 * 1000,
 };
 
@@ -93,7 +95,8 @@ static uint32_t rank_of(const struct node_core *core, const struct row *row)
 
 static bool is_my_turn(const struct node_core *core, const struct gc_partition *g, const struct row *row)
 {
-	usec_t patience_us = rank_of(core, row) * MAX(2 * look_interval_us(core), (usec_t)PATIENCE_MIN_US);
+	usec_t least_us = distance_allow_us(core, PATIENCE_MIN_US, PATIENCE_TRIPS);
+	usec_t patience_us = rank_of(core, row) * MAX(2 * look_interval_us(core), least_us);
 	return core->now.mono_us >= MAX(g->due_us, g->rest_us) + patience_us || MUTANT(gctime);
 }
 

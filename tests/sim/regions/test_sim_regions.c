@@ -246,6 +246,14 @@ static void a_batch_of_seeds_across_regions_is_clean(void **state)
 		assert_true(cover.regions_lost > 0 && cover.ops_done > 30 * count);
 }
 
+static void two_distant_replicas_do_not_abort_each_others_purge_for_ever(void **state)
+{
+	struct sim_options options;
+	batch_options(1798918378132, /* membership= */ true, &options);
+	sim_options_add_regions(&options);
+	assert_true(batch_run_is_clean(&options, &(struct cover){0}));
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -261,6 +269,7 @@ int main(void)
 		cmocka_unit_test(transactions_stall_for_under_a_second_when_a_region_is_cut_off),
 		cmocka_unit_test(an_isolated_region_refuses_strong_writes),
 		cmocka_unit_test(many_reads_of_one_key_do_not_preempt_each_other_for_ever),
+		cmocka_unit_test(two_distant_replicas_do_not_abort_each_others_purge_for_ever),
 		cmocka_unit_test(a_batch_of_seeds_across_regions_is_clean),
 	};
 	return test_run("sim_regions", tests);
