@@ -25,6 +25,7 @@ struct resp_claims {
 	struct table writes, turns;
 	_Atomic bool latches[RESP_LATCHES];
 	_Atomic uint32_t sharers[RESP_LATCHES];
+	_Atomic usec_t committed_us[RESP_LATCHES];
 };
 
 struct resp_claims *resp_claims_new(void)
@@ -73,6 +74,17 @@ void resp_claims_unshare(struct resp_claims *all, uint32_t latch)
 bool resp_claims_is_shared(const struct resp_claims *all, uint32_t latch)
 {
 	return atomic_load(&all->sharers[latch]) > 0;
+}
+
+void resp_claims_note_commit(struct resp_claims *all, uint32_t latch, usec_t now_us)
+{
+	KV_ASSERT(resp_claims_is_shared(all, latch));
+	atomic_store(&all->committed_us[latch], now_us);
+}
+
+usec_t resp_claims_committed_us(const struct resp_claims *all, uint32_t latch)
+{
+	return atomic_load(&all->committed_us[latch]);
 }
 
 bool resp_claims_exist(const struct resp_claims *claims)

@@ -52,6 +52,10 @@ MUST_USE bool resp_claims_share(struct resp_claims *all, uint32_t latch);
 void resp_claims_unshare(struct resp_claims *all, uint32_t latch);
 bool resp_claims_is_shared(const struct resp_claims *all, uint32_t latch);
 
+/** When a quorum last committed the write of one who shared the latch; 0: never. */
+void resp_claims_note_commit(struct resp_claims *all, uint32_t latch, usec_t now_us);
+usec_t resp_claims_committed_us(const struct resp_claims *all, uint32_t latch);
+
 /** The claims of one group. */
 struct resp_claimant {
 	hlc_t since;       /* when its oldest operation arrived */

@@ -130,6 +130,39 @@ static bool take_latches(struct resp_local_commit *c)
 	return true;
 }
 
+/** Each shard notices the end of an outage by itself. One may already have committed a write that this node's copy lacks. */
+static bool has_quorum_returned(const struct resp_local_commit *c)
+{
+	struct resp_engine *e = c->view->engine;
+	for (uint32_t latch = 0; !c->view->merges && latch < RESP_LATCHES; latch++) {
+		usec_t committed_us = wants(c, latch) ? resp_claims_committed_us(e->claims, latch) : 0;
+		if (committed_us != 0 && resp_engine_now_us(e) < committed_us + RESP_COMMIT_PROVES_US)
+			return true;
+	}
+	return false;
+}
+
+/** Ends LOCAL_LATCH. False if C has to wait. */
+static bool pass_latches(struct resp_local_commit *c)
+{
+	if (!take_latches(c))
+		return false;
+
+	if (!has_quorum_returned(c)) {
+		c->phase = c->is_block ? LOCAL_CHECK : LOCAL_HOLD;
+		return true;
+	}
+
+	/* Until this shard knows it too, a strong try would come straight back. */
+	if (resp_local_is_alone(c->view->engine))
+		return false;
+
+	c->has_quorum = true;
+	c->verdict = VIEW_CONFLICT;
+	c->phase = LOCAL_END;
+	return true;
+}
+
 void resp_local_release(struct resp_local_commit *c)
 {
 	if (c->phase != LOCAL_BEGIN)
@@ -255,13 +288,11 @@ bool resp_local_commit(struct resp_local_commit *c)
 {
 	if (c->phase == LOCAL_BEGIN)
 		begin(c);
-	if (c->phase == LOCAL_LATCH && !take_latches(c)) {
+	if (c->phase == LOCAL_LATCH && !pass_latches(c)) {
 		struct resp_engine *e = c->view->engine;
 		resp_timer_set(e, c->view->loaded, resp_engine_now_us(e) + RESP_POLL_US);
 		return false;
 	}
-	if (c->phase == LOCAL_LATCH)
-		c->phase = c->is_block ? LOCAL_CHECK : LOCAL_HOLD;
 	for (; c->phase != LOCAL_END; c->phase++) {
 		if (!send_all(c))
 			return false;

@@ -22,6 +22,8 @@
 #define RESP_ALONE_US (5 * USEC_PER_MSEC) /* for which the count of partitions without a quorum is kept */
 /** Each shard notices an outage by itself, so the key's shard may still refuse to hold. For this long, an operation goes to and fro. */
 #define RESP_UNDECIDED_US (2 * PING_DOWN_US)
+/* A commit proves a quorum for so long. No outage that begins after it is noticed sooner. */
+#define RESP_COMMIT_PROVES_US (PING_SUSPECT_US - PING_INTERVAL_US)
 
 /** True if the node reaches a quorum for no key, and the cluster has the level available. */
 bool resp_local_is_alone(struct resp_engine *e);

@@ -333,7 +333,11 @@ void resp_request_answered(struct resp_request *r, const struct msg *reply)
 {
 	KV_ASSERT(r->state == REQUEST_SENT);
 	r->state = REQUEST_PAUSED;
+
+	for (uint32_t i = 0; i < r->latch_count && reply->result.status == KV_OK; i++)
+		resp_claims_note_commit(r->engine->claims, r->latches[i], resp_engine_now_us(r->engine));
 	unshare_latches(r);
+
 	if (r->retries != RETRIES_NONE && retry(r, &reply->result))
 		return;
 	if (ilink_is_linked(&r->link))

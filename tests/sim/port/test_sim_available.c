@@ -370,10 +370,17 @@ static void a_waiting_block_overtakes_no_held_update(void **state)
 	assert_false(fails(run_at_random, UINT64_C(1798867239027), /* nodes= */ 3, FEATURE_AVAILABLE));
 }
 
+/* In this run, one shard commits a block with the returned nodes, while the other still takes itself to be alone. */
+static void no_update_is_held_just_after_a_commit(void **state)
+{
+	assert_false(fails(run_at_random, UINT64_C(1798918378335), /* nodes= */ 3, FEATURE_AVAILABLE));
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_stories_are_clean), cmocka_unit_test(a_waiting_block_overtakes_no_held_update),
+		cmocka_unit_test(no_update_is_held_just_after_a_commit),
 		cmocka_unit_test(a_batch_of_seeds_erases_no_update_and_revives_no_session)};
 	static const struct CMUnitTest hunts[] = {cmocka_unit_test(each_story_needs_its_rule)};
 	if (mutant_is_built() && !getenv("KV_SIM_AVAILABLE_SEEDS"))
