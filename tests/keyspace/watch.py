@@ -197,6 +197,7 @@ def feed_bytes(c, node):
 
 
 def subscribers_share_a_watch_that_outlives_the_first_of_them(c):
+    """Metrics lag, so the test before this one must open no watch on the third node."""
     with contextlib.ExitStack() as stack, Connection(addresses(c)[1]) as writer:
         watches, events = (metric(c, 2, name)[0] for name in (b'kvd_watches ', b'kvd_watch_events_total'))
         listeners = [stack.enter_context(Connection(addresses(c)[2])) for _ in range(40)]
@@ -207,7 +208,7 @@ def subscribers_share_a_watch_that_outlives_the_first_of_them(c):
         equal([r.read()[2] for r in listeners[4:]], [b'__keyspace@7__:k:%d' % i for i in range(4, 40)])
         equal([r('PING') for r in listeners[:4]], ['+PONG'] * 4)
         wait_for('the metrics', lambda: metric(c, 2, b'kvd_watch_events_total')[0] >= events + 36)
-        assert metric(c, 2, b'kvd_watches ')[0] - watches <= int(SEVERAL_SHARDS)  # one for each shard
+        claim(metric(c, 2, b'kvd_watches ')[0] - watches, '<=', int(SEVERAL_SHARDS))  # one for each shard
 
 
 def a_subscriber_whose_node_missed_the_history_is_told_so(c):
@@ -301,8 +302,8 @@ TESTS = [a_subscriber_whose_node_missed_the_history_is_told_so,
          runs_that_stop_at_the_limit_get_through_the_changes_of_all_shards,
          a_cursor_beyond_the_retention_gets_a_resync_and_the_present_state,
          get_waits_for_a_newer_version, dropping_the_bucket_ends_the_watch, subscriptions_reply_as_in_redis,
-         a_subscriber_that_does_not_read_loses_nothing_and_holds_up_nobody, redis_py_follows_a_prefix,
-         subscribers_share_a_watch_that_outlives_the_first_of_them,
+         a_subscriber_that_does_not_read_loses_nothing_and_holds_up_nobody,
+         subscribers_share_a_watch_that_outlives_the_first_of_them, redis_py_follows_a_prefix,
          watches_need_a_grant_and_end_when_it_is_revoked,
          the_example_follows_its_configuration_while_a_node_is_killed]
 
