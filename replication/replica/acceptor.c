@@ -72,13 +72,13 @@ static struct version forgotten_up_to(const struct key_state *k, const struct pa
 	return version_less(by_disk, by_memory) ? by_disk : by_memory;
 }
 
-/** The memory floor of a promise whose search has met nothing that is sought: no strong copy here ever had such an ancestor above it. */
+/** The memory floor of a promise after a search: no strong copy here but those in FOUND ever had an ancestor above it that is sought. */
 static struct version searched_up_to(const struct key_state *k, const struct partition_floors *f,
-				     const struct sought *s)
+				     const struct sought *s, const struct found *found)
 {
 	struct version of_partition = version_max(f->memory, version_max(f->fence, f->drop));
 	struct version by_search =
-		version_max(version_max(k->forgotten, of_partition), memories_gap(&k->mem, &k->rec, s));
+		version_max(version_max(k->forgotten, of_partition), memories_gap(&k->mem, &k->rec, s, found));
 	struct version usual = forgotten_up_to(k, f);
 	return version_less(by_search, usual) ? by_search : usual;
 }
@@ -110,10 +110,14 @@ void acceptor_prepare(struct key_state *k, const struct partition_floors *f, con
 	ret->carrier_count = found.count;
 	ret->above = found.later;
 	ret->searched = found.searched;
+
 	/* Where not all carriers could be named, this replica can prove nothing dead. */
-	ret->memory_floor = COVER_IF(found.more, carriers_too_many) ? b : forgotten_up_to(k, f);
-	if (req->search && found.count == 0)
-		ret->memory_floor = searched_up_to(k, f, &s);
+	if (COVER_IF(found.more, carriers_too_many))
+		ret->memory_floor = b;
+	else if (req->search)
+		ret->memory_floor = searched_up_to(k, f, &s, &found);
+	else
+		ret->memory_floor = forgotten_up_to(k, f);
 	KV_ASSERT(MUTANT(prepver) || version_less(k->rec.ver, k->promised));
 }
 

@@ -340,11 +340,22 @@ void memories_find(const struct memories *m, const struct record *rec, const str
 		search_beyond_gap(m, rec, s, floor, found);
 }
 
+/** True if FOUND names COPY with an attempt of at most the version UP_TO. */
+static bool carries(const struct found *found, struct version copy, struct version up_to)
+{
+	for (uint32_t i = 0; i < found->count; i++) {
+		if (version_equal(found->out[i].copy, copy) && version_at_most(found->out[i].attempt, up_to))
+			return true;
+	}
+	return false;
+}
+
 /**
- * A run of copies ends at the ancestor FLOOR, and D has the records below that run. Follows those that are not sought down to an older copy,
- * whose own run counts, and returns none then. Otherwise it returns how far they lead.
+ * A run of copies ends at the ancestor FLOOR, and D has the records below that run. Follows those that are not sought down to an older copy
+ * that is not among the CARRIERS, whose own run counts, and returns none then. Otherwise it returns how far they lead.
  */
-static struct version bridge_gap(struct descent d, const struct sought *s, struct version floor)
+static struct version bridge_gap(struct descent d, const struct sought *s, const struct found *carriers,
+				 struct version floor)
 {
 	while (!version_is_none(floor) && !memories_have(d.of, floor)) {
 		const struct memory *record = descend(&d);
@@ -362,11 +373,14 @@ static struct version bridge_gap(struct descent d, const struct sought *s, struc
 			return floor;
 		floor = record->whole ? VERSION_NONE : record->rest;
 	}
-	return VERSION_NONE;
+	return carries(carriers, floor, floor) ? floor : VERSION_NONE;
 }
 
-struct version memories_gap(const struct memories *m, const struct record *rec, const struct sought *s)
+struct version memories_gap(const struct memories *m, const struct record *rec, const struct sought *s,
+			    const struct found *found)
 {
+	KV_ASSERT(!found->more);
+
 	/* Of the present run of chained copies, and of the runs before it. */
 	struct version floor = rec->lin_floor, gap = VERSION_NONE;
 	uint32_t refused = m->refused ? m->refused->count : 0; /* that are not above that run */
@@ -375,9 +389,14 @@ struct version memories_gap(const struct memories *m, const struct record *rec, 
 		const struct memory *copy = memories_at(m, i - 1);
 		struct version rest = copy->whole ? VERSION_NONE : copy->rest;
 
+		/* Both have the same ancestors up to COPY, but one of them may keep too few to have been named. */
+		struct version next = i < m->count ? memories_at(m, i)->ver : rec->ver;
+		if (copy->chained && carries(found, copy->ver, copy->ver) != carries(found, next, copy->ver))
+			gap = version_max(gap, copy->ver);
+
 		if (!copy->chained || version_less(copy->ver, floor)) {
 			const struct descent below = {.of = m, .copies = i, .refused = refused};
-			gap = version_max(gap, bridge_gap(below, s, floor));
+			gap = version_max(gap, bridge_gap(below, s, found, floor));
 			floor = rest;
 		} else if (version_less(rest, floor)) {
 			floor = rest;

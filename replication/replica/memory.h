@@ -87,10 +87,11 @@ struct version memories_forget(struct memories *m);
 bool memories_have(const struct memories *m, struct version ver);
 
 /**
- * A version above which a search meets every ancestor of REC and of the remembered copies. None: it meets all. That is often far below
- * their lin_floors, because the chain of copies has what a full lineage has dropped. Refused records close its gaps, unless S is among them.
+ * A version above which FOUND, the result of a search for S, names every copy that carries something sought. None: it names all. That is often
+ * far below the lin_floors of the copies, because their chain has what a full lineage has dropped. Refused records close its gaps, unless S is among them.
  */
-struct version memories_gap(const struct memories *m, const struct record *rec, const struct sought *s);
+struct version memories_gap(const struct memories *m, const struct record *rec, const struct sought *s,
+			    const struct found *found);
 
 /**
  * Adds to FOUND every strong copy, the present record REC included, that is or descends from something sought. Newer copies

@@ -180,6 +180,7 @@ NAMED.update({
     'queue_has_left_every_slow_node': of_seed(969462829),
     'collision_awaits_a_slow_replica': of_seed(969463449),
     'pop_returns_to_its_busy_node': of_seed(317092813),
+    'replicas_had_the_losers_of_a_collision': of_seed(382625164),
 })
 
 # The coordinator of a key fails and returns while its queue is a second long.

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 kv_tests += {'name': 'acceptor', 'suite': 'unit', 'sources': files('test_acceptor.c'), 'deps': [replication_dep, cmocka_dep]}
+kv_tests += {'name': 'evidence', 'suite': 'unit', 'sources': files('test_evidence.c'), 'deps': [replication_dep, cmocka_dep]}
 kv_tests += {'name': 'ledger', 'suite': 'unit', 'sources': files('test_ledger.c'), 'deps': [replication_dep, cmocka_dep]}
 kv_tests += {'name': 'ledger_pages', 'suite': 'unit', 'sources': files('test_ledger_pages.c', '../ledger_bench.c'), 'deps': [server_dep, cmocka_dep]}
 kv_tests += {'name': 'ledger_steps', 'suite': 'unit', 'sources': files('test_ledger_steps.c', '../ledger_bench.c'), 'deps': [server_dep, cmocka_dep]}

@@ -307,7 +307,7 @@ static void a_lost_collision_leaves_no_gap(void **state)
 	memories_add(&m, &records[0], &records[1], 0);
 	memories_add(&m, &records[1], &records[2], 0);
 
-	assert_true(version_is_none(memories_gap(&m, &records[2], &(struct sought){0})));
+	assert_true(version_is_none(memories_gap(&m, &records[2], &(struct sought){0}, &(struct found){0})));
 	memories_release(&m);
 }
 
@@ -322,7 +322,8 @@ static void a_lost_ballot_leaves_a_gap_only_below_an_unknown_base(void **state)
 		memories_add(&m, &records[0], &records[1], 0);
 		memories_add(&m, &records[1], &records[2], 0);
 
-		assert_int_equal(memories_gap(&m, &records[2], &(struct sought){0}).hlc, base == 20 ? 0 : base);
+		assert_int_equal(memories_gap(&m, &records[2], &(struct sought){0}, &(struct found){0}).hlc,
+				 base == 20 ? 0 : base);
 		memories_release(&m);
 	}
 }
@@ -336,15 +337,15 @@ static void refused_ancestors_close_a_gap_unless_one_is_sought(void **state)
 	memories_add(&m, &(struct record){.ver = {10, 1}}, &present, 0);
 
 	for (hlc_t ver = 30; ver > 10; ver -= 10) {
-		assert_int_equal(memories_gap(&m, &present, &other).hlc, ver);
+		assert_int_equal(memories_gap(&m, &present, &other, &(struct found){0}).hlc, ver);
 		struct lineage base = {.ver = {ver - 10, 1}};
 		memories_add_refused(
 			&m, &(struct record){.ver = {ver, 1}, .rid = {ver, 1}, .lin = &base, .lin_count = 1});
 	}
 
-	assert_true(version_is_none(memories_gap(&m, &present, &other)));
-	assert_int_equal(memories_gap(&m, &present, &(struct sought){.rid = {20, 1}}).hlc, 20);
-	assert_int_equal(memories_gap(&m, &present, &(struct sought){.rid = {30, 1}}).hlc, 30);
+	assert_true(version_is_none(memories_gap(&m, &present, &other, &(struct found){0})));
+	assert_int_equal(memories_gap(&m, &present, &(struct sought){.rid = {20, 1}}, &(struct found){0}).hlc, 20);
+	assert_int_equal(memories_gap(&m, &present, &(struct sought){.rid = {30, 1}}, &(struct found){0}).hlc, 30);
 	memories_release(&m);
 }
 
