@@ -12,7 +12,10 @@
  */
 #include "tests/sim/port/outage.h"
 
-enum { SEEDS_DEFAULT = 12 };
+#define BUSY_US       (3 * PING_INTERVAL_US) /* until all have noticed the end of an outage */
+#define BUSY_PAUSE_US (10 * USEC_PER_MSEC)
+
+enum { SEEDS_DEFAULT = 12, BUSY_SEEDS = 30, BUSY_OUTAGES = 4 };
 enum { COUNTERS = 3, KEYS = COUNTERS + 3 /* the others are sessions */, TURNS = 14 };
 
 static const char *const names[KEYS] = {"a", "b", "c", "session1", "session2", "session3"};
@@ -312,6 +315,29 @@ static void judge_session(struct world *w, uint32_t key)
 		expect(w, 0, names[key], NULL);
 }
 
+static bool is_idle(const struct client *c) { return !c->host || c->outcome != RUNS; }
+
+static bool have_others_no_hints(const struct sim *sim)
+{
+	for (uint32_t node = 1; node < sim->options.node_count; node++) {
+		for (uint32_t i = 0; i < sim->options.core_count && sim->nodes[node].cores[i].core; i++) {
+			struct core_stats stats;
+			sim_node_stats(&sim->nodes[node], i, &stats);
+			if (stats.hints_pending > 0)
+				return false;
+		}
+	}
+	return true;
+}
+
+/** Of node 0. A write that its copy has missed counts as one elsewhere, even if its own client has made it. */
+static void await_current_copy(struct world *w)
+{
+	await(w);
+	pass(w, USEC_PER_SEC); /* until a write that was missed has become a hint */
+	CHECK(w, sim_until(&w->sim, have_others_no_hints, PATIENCE_US), "hints are not delivered");
+}
+
 static void run_at_random(struct world *w)
 {
 	uint32_t nodes = w->sim.options.node_count;
@@ -319,10 +345,8 @@ static void run_at_random(struct world *w)
 	for (uint32_t key = COUNTERS; key < KEYS; key++)
 		STRONG(w, 0, set(names[key], "session", key + 1 == KEYS ? 15000 : 0));
 	for (uint32_t turn = 0; turn < TURNS && !w->sim.verdict.violated; turn++) {
-		if (is_outage && w->cut == 0) { /* a write that the node's own copy has missed is one elsewhere */
-			await(w);
-			pass(w, USEC_PER_SEC);
-		}
+		if (is_outage && w->cut == 0)
+			await_current_copy(w);
 		cut(w, below(w, 3) == 0 ? 0 : below(w, 1u << nodes) | is_outage);
 		if (below(w, 8) == 0) {
 			struct sim_node *n = &w->sim.nodes[below(w, nodes)];
@@ -334,8 +358,7 @@ static void run_at_random(struct world *w)
 		pass(w, below(w, 2) * PING_DOWN_US);
 		for (uint32_t i = 0; i < UPDATES_MAX / TURNS; i++) {
 			uint32_t index = below(w, CLIENTS), node = is_outage ? 0 : index % nodes;
-			bool is_idle = !w->clients[index].host || w->clients[index].outcome != RUNS;
-			if (is_idle && sim_node_is_ready(&w->sim.nodes[node]))
+			if (is_idle(&w->clients[index]) && sim_node_is_ready(&w->sim.nodes[node]))
 				start_random(w, index, node);
 			pass(w, below(w, 2) * below(w, (uint32_t)pause_us));
 		}
@@ -364,23 +387,43 @@ static void a_batch_of_seeds_erases_no_update_and_revives_no_session(void **stat
 	assert_int_equal(failures, 0);
 }
 
-/* In this run, a block waits for a lock as the outage ends, while another shard still holds an update of its key. */
-static void a_waiting_block_overtakes_no_held_update(void **state)
+/* Nodes and shards notice the end of an outage one by one, so some commands are still held while others already commit. */
+static void end_outages_under_load(struct world *w)
 {
-	assert_false(fails(run_at_random, UINT64_C(1798867239027), /* nodes= */ 3, FEATURE_AVAILABLE));
+	for (uint32_t outage = 0; outage < BUSY_OUTAGES; outage++) {
+		cut(w, 1);
+		pass(w, PING_DOWN_US + below(w, PING_INTERVAL_US));
+		cut(w, 0);
+
+		for (usec_t end_us = w->sim.now_us + BUSY_US; w->sim.now_us < end_us && !w->sim.verdict.violated;) {
+			uint32_t index = below(w, CLIENTS), key = below(w, COUNTERS);
+			struct txn_step steps[3] = {append(names[key], "x", false)};
+			if (below(w, 2) == 0)
+				steps[1] = append(names[(key + 1) % COUNTERS], "x", false);
+
+			if (is_idle(&w->clients[index]))
+				start(w, index, 0, true, steps);
+			pass(w, below(w, BUSY_PAUSE_US));
+		}
+
+		await_current_copy(w);
+		CHECK(w, counts(w).held_conflicts == 0, "an update has lost to another of its node");
+	}
 }
 
-/* In this run, one shard commits a block with the returned nodes, while the other still takes itself to be alone. */
-static void no_update_is_held_just_after_a_commit(void **state)
+static void no_update_loses_to_its_own_node_as_an_outage_ends(void **state)
 {
-	assert_false(fails(run_at_random, UINT64_C(1798918378335), /* nodes= */ 3, FEATURE_AVAILABLE));
+	uint32_t failures = 0;
+	for (uint64_t seed = 1; seed <= BUSY_SEEDS; seed++)
+		failures += fails(end_outages_under_load, seed, /* nodes= */ 3, FEATURE_AVAILABLE);
+	assert_int_equal(failures, 0);
 }
 
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-		cmocka_unit_test(the_stories_are_clean), cmocka_unit_test(a_waiting_block_overtakes_no_held_update),
-		cmocka_unit_test(no_update_is_held_just_after_a_commit),
+		cmocka_unit_test(the_stories_are_clean),
+		cmocka_unit_test(no_update_loses_to_its_own_node_as_an_outage_ends),
 		cmocka_unit_test(a_batch_of_seeds_erases_no_update_and_revives_no_session)};
 	static const struct CMUnitTest hunts[] = {cmocka_unit_test(each_story_needs_its_rule)};
 	if (mutant_is_built() && !getenv("KV_SIM_AVAILABLE_SEEDS"))
