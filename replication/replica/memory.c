@@ -302,6 +302,20 @@ static void search_beyond_gap(const struct memories *m, const struct record *rec
 	}
 }
 
+/** A weak copy is never named as a carrier, but its ancestors can still show that it is none. Returns `searched`. */
+static struct version search_below_weak(const struct memories *m, const struct record *rec, const struct sought *s)
+{
+	struct carrier carriers[CARRIERS_MAX];
+	struct found found = {.out = carriers};
+	const struct lineage own = {.ver = rec->ver, .rid = rec->rid};
+	struct walk walk = walk_start(s, rec->lin, rec->lin_count, &found);
+	if (!find_in(s, &own, &walk, &found))
+		search_beyond_gap(m, rec, s, rec->lin_floor, &found);
+
+	/* A later write of the lane may have replaced the attempt in a lineage. */
+	return found.later ? VERSION_NONE : found.searched;
+}
+
 void memories_find(const struct memories *m, const struct record *rec, const struct sought *s, struct found *found)
 {
 	struct walk walk = {0};
@@ -338,6 +352,8 @@ void memories_find(const struct memories *m, const struct record *rec, const str
 
 	if (is_missing)
 		search_beyond_gap(m, rec, s, floor, found);
+	else if (rec->weak && s->search && !version_is_none(floor))
+		found->searched = search_below_weak(m, rec, s);
 }
 
 /** True if FOUND names COPY with an attempt of at most the version UP_TO. */

@@ -139,12 +139,24 @@ static bool lineage_covers(const struct op *op, const struct record *m, struct v
 	return version_less(m->ver, v) || (m->lin_count > 0 && version_less(m->lin[m->lin_count - 1].ver, v));
 }
 
+/** True if COPY is M, or M's lineage leads to it. What a replica has found among the ancestors of COPY then holds for M too. */
+static bool leads_to(const struct record *m, struct version copy)
+{
+	return !version_is_none(copy) && record_has_ancestor(m, copy);
+}
+
 /** True if M cannot have been built on an attempt from V on that neither its lineage nor a replica names. */
 static bool hides_no_ancestor(const struct op *op, const struct record *m, struct version v)
 {
 	if (version_less(m->lin_floor, v))
 		return true;
-	return !version_is_none(m->ver) && (full_memories(op, v) & op_strong_holders(op, m->ver)) != 0;
+
+	for (uint32_t i = 0; i < op->row.count; i++) {
+		struct version held = op->replies[i].ver;
+		if (leads_to(m, held) && (full_memories(op, v) & op_strong_holders(op, held)) != 0)
+			return true;
+	}
+	return false;
 }
 
 static struct fate_of attempt_fate(const struct op *op, const struct record *m, struct version a)
@@ -165,7 +177,7 @@ static struct fate_of attempt_fate(const struct op *op, const struct record *m, 
 				return f;
 			}
 			/* A replica found it among the ancestors that M's lineage has dropped. */
-			if (version_equal(r->carriers[j].copy, m->ver)) {
+			if (leads_to(m, r->carriers[j].copy)) {
 				carried = true;
 				f.result = r->carriers[j].result;
 			}
@@ -252,7 +264,7 @@ static struct version searched_floor(const struct op *op, const struct record *m
 	struct version floor = m->lin_floor;
 	for (uint32_t i = 0; i < op->row.count; i++) {
 		const struct op_reply *r = &op->replies[i];
-		bool counts = r->valid && version_equal(r->ver, m->ver) && !version_is_none(r->searched);
+		bool counts = r->valid && !version_is_none(r->searched) && leads_to(m, r->ver);
 		if (COVER_IF(counts && version_less(r->searched, floor), fate_searched))
 			floor = r->searched;
 	}

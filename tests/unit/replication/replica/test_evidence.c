@@ -43,6 +43,7 @@ static void store(struct history *h, const struct record *r)
 struct evidence {
 	uint32_t named; /* bits */
 	bool is_complete;
+	bool is_no_ancestor; /* of the present record */
 };
 
 static struct evidence ask_about(struct history *h, uint32_t attempt)
@@ -54,7 +55,8 @@ static struct evidence ask_about(struct history *h, uint32_t attempt)
 	acceptor_prepare(&h->replica, &(struct partition_floors){0}, &request, carriers, &reply);
 	assert_int_equal(reply.answer, ANSWER_PROMISE);
 
-	struct evidence e = {.is_complete = reply.memory_floor.hlc < attempt};
+	struct evidence e = {.is_complete = reply.memory_floor.hlc < attempt,
+			     .is_no_ancestor = !version_is_none(reply.searched) && reply.searched.hlc < attempt};
 	for (uint32_t i = 0; i < reply.carrier_count; i++)
 		e.named |= 1u << carriers[i].copy.hlc;
 	return e;
@@ -71,6 +73,23 @@ static void a_replica_that_had_the_loser_of_a_collision_still_knows_its_other_co
 	const struct evidence e = ask_about(&h, 1);
 	assert_int_equal(e.named, 1u << 1);
 	assert_true(e.is_complete);
+	key_state_release(&h.replica);
+}
+
+static void the_ancestors_of_a_weak_copy_are_searched_too(void **state)
+{
+	struct history h = {0};
+	store(&h, propose(&h, /* base= */ 0, /* kept= */ 0));
+	propose(&h, /* base= */ 1, /* kept= */ 1);
+	store(&h, propose(&h, /* base= */ 1, /* kept= */ 1));
+	store(&h, propose(&h, /* base= */ 3, /* kept= */ 1));
+
+	struct record *repaired = propose(&h, /* base= */ 4, /* kept= */ 1);
+	repaired->weak = true;
+	store(&h, repaired);
+
+	assert_true(ask_about(&h, 2).is_no_ancestor);
+	assert_false(ask_about(&h, 3).is_no_ancestor);
 	key_state_release(&h.replica);
 }
 
@@ -103,6 +122,8 @@ static void check_attempt(struct history *h, uint32_t attempt, uint32_t seed)
 	const struct evidence e = ask_about(h, attempt);
 	if ((e.named & ~carriers) != 0 || (e.is_complete && e.named != carriers))
 		fail_msg("seed %u, attempt %u: the promise names %#x, not %#x", seed, attempt, e.named, carriers);
+	if (e.is_no_ancestor && (h->carried[h->replica.rec.ver.hlc] >> attempt & 1))
+		fail_msg("seed %u: the search has missed attempt %u", seed, attempt);
 }
 
 static void a_promise_names_every_carrier_above_its_floor(void **state)
@@ -125,6 +146,7 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_replica_that_had_the_loser_of_a_collision_still_knows_its_other_copies),
+		cmocka_unit_test(the_ancestors_of_a_weak_copy_are_searched_too),
 		cmocka_unit_test(a_promise_names_every_carrier_above_its_floor),
 	};
 	return test_run("evidence", tests);

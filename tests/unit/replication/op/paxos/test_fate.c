@@ -155,10 +155,35 @@ static void different_copies_of_an_attempt_make_no_majority(void **state)
 	assert_int_equal(fate_judge(&op, &m).fate, FATE_EFFECTIVE);
 }
 
+/* Only a replica that has restarted holds the newest record, whose lineage is cut above the attempt. */
+static void the_holder_of_an_ancestor_can_speak_for_the_newest_record(void **state)
+{
+	struct lineage lin[] = {{.ver = ver(25)}};
+	struct record m = {.ver = ver(30), .lin_count = 1, .lin = lin, .lin_floor = ver(20)};
+	struct op op = op_alone(in_lane(7, 1), 10);
+	struct op_reply *holder = &op.replies[0];
+
+	/* By memories, by a search, and by a carrier. 24 is no ancestor. */
+	for (uint64_t held = 24; held <= 25; held++) {
+		*holder = (struct op_reply){.valid = true, .strong = true, .ver = ver(held)};
+		assert_int_equal(fate_judge(&op, &m).fate, held == 25 ? FATE_DEAD : FATE_OPEN);
+
+		holder->memory_floor = ver(20);
+		holder->searched = ver(8);
+		assert_int_equal(fate_judge(&op, &m).fate, held == 25 ? FATE_DEAD : FATE_OPEN);
+
+		struct carrier carrier = {.copy = ver(held), .attempt = ver(10)};
+		holder->searched = VERSION_NONE;
+		tells_copy(&op, 0, &carrier);
+		assert_int_equal(fate_judge(&op, &m).fate, held == 25 ? FATE_ANCESTOR : FATE_OPEN);
+	}
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(an_attempt_that_no_majority_can_have_is_dead),
+		cmocka_unit_test(the_holder_of_an_ancestor_can_speak_for_the_newest_record),
 		cmocka_unit_test(different_copies_of_an_attempt_make_no_majority),
 		cmocka_unit_test(an_attempt_that_a_whole_lineage_passes_by_is_dead),
 		cmocka_unit_test(a_retry_needs_a_lineage_or_memories_that_reach_back_to_it),
