@@ -337,16 +337,34 @@ bool lock_queue_turns_away(struct node_core *core, struct op *op)
 	return true;
 }
 
-static void park(struct node_core *core, struct op *op)
+/**
+ * Until when OP waits for a lock that it has not met itself. What may have taken effect already can find that out without the lock. But
+ * the PREPAREs of many retries would keep preempting the unlock, so these first wait for half of their time.
+ */
+static usec_t unasked_wait_end_us(const struct op *op)
+{
+	if (op->paxos.attempt_count > 0)
+		return 0;
+	if (!op->retry)
+		return USEC_NEVER;
+
+	/* Neither has a write to make once the lock is gone. */
+	if (op->opcode == OP_OUTCOME || op->opcode == OP_REWRITE)
+		return 0;
+
+	return (op->started_us + op->deadline_us) / 2;
+}
+
+static void park(struct node_core *core, struct op *op, usec_t end_us)
 {
 	/* Later writes go to the key's preferred coordinator, where locks are handed on in order of age. */
 	if (op->opcode != OP_REWRITE)
 		turn_note_contention(core, op);
 	turn_leave(core, op);
-	op_pause(core, op, PHASE_QUEUED, op->deadline_us);
+	op_pause(core, op, PHASE_QUEUED, MIN(end_us, op->deadline_us));
 }
 
-static void enqueue(struct node_core *core, struct lock_queue *queue, struct op *op)
+static void enqueue(struct node_core *core, struct lock_queue *queue, struct op *op, usec_t end_us)
 {
 	node_id asker = op->remote ? op->from : core->self;
 	if (COVER_IF(op->paxos.defers && attempt_node(queue->holder.attempt) != asker, txn_lock_defers)) {
@@ -355,7 +373,7 @@ static void enqueue(struct node_core *core, struct lock_queue *queue, struct op 
 		op_free(core, op);
 		return;
 	}
-	park(core, op);
+	park(core, op, end_us);
 	struct lock_queue_waiter w = waiter_of(core, op),
 				 holder = {.t0 = queue->holder.t0, .attempt = queue->holder.attempt};
 	/* A plain write holds no lock, so it cannot be part of a deadlock. */
@@ -391,7 +409,7 @@ void lock_queue_wait(struct node_core *core, struct op *op, const struct record 
 		return;
 	if (!queue || version_less(queue->ver, rec->ver))
 		queue = take_record(core, queue, op->bucket, key, rec);
-	enqueue(core, queue, op);
+	enqueue(core, queue, op, USEC_NEVER);
 }
 
 /** ATTEMPT is over, so a lock for it would only be left behind. */
@@ -423,8 +441,7 @@ static bool spares_unlock(struct node_core *core, const struct lock_queue *queue
 bool lock_queue_wait_if_known(struct node_core *core, struct op *op)
 {
 	struct lock_queue *queue = find(core, op->bucket, blob_slice(op->key));
-	/* What may have taken effect already finds that out without the lock. */
-	if (!queue || op->retry || op->paxos.attempt_count > 0)
+	if (!queue || core->now.mono_us >= unasked_wait_end_us(op))
 		return false;
 	if (op->opcode == OP_REWRITE) {
 		struct rewrite cmd = op_rewrite_command(op);
@@ -433,7 +450,7 @@ bool lock_queue_wait_if_known(struct node_core *core, struct op *op)
 		if (!rewrite_waits_for(&cmd, &queue->holder))
 			return false;
 	}
-	enqueue(core, queue, op);
+	enqueue(core, queue, op, unasked_wait_end_us(op));
 	return true;
 }
 
