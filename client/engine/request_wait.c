@@ -368,11 +368,30 @@ void request_lags(struct link_try *t)
 
 /* ---- The timer ---- */
 
+/**
+ * A node that keeps responding is not pinged, so a retry that queues there would not hear of its quorums. It asks for them when half of its
+ * timeout is left. Returns when that will be, or USEC_NEVER.
+ */
+static usec_t ask_for_quorum(const struct request *r, usec_t now_us)
+{
+	if (r->phase != REQUEST_QUEUED || r->sent_count == 0 || !request_has_default_timeout(r))
+		return USEC_NEVER;
+
+	usec_t half_us = r->timeout_ms * USEC_PER_MSEC / 2;
+	if (now_us + half_us < r->deadline_us)
+		return r->deadline_us - half_us;
+
+	if (link_reports_quorum(r->at))
+		link_check(r->at);
+	return USEC_NEVER;
+}
+
 void request_wait_for_node(struct request *r, usec_t now_us, usec_t end_us)
 {
 	r->attempt_end_us = end_us;
 	r->late_us = roll_call_applies(r) ? roll_call_due_us(r, now_us) : hedge_due_us(r, now_us);
-	timer_set(&r->engine->links, &r->timer, MIN(end_us, r->late_us));
+	usec_t ask_us = ask_for_quorum(r, now_us);
+	timer_set(&r->engine->links, &r->timer, MIN(MIN(end_us, r->late_us), ask_us));
 }
 
 void request_wait_in_queue(struct request *r)
@@ -410,6 +429,8 @@ static void watch_node(struct request *r, usec_t now_us, usec_t check_us)
 	if (now_us < r->attempt_end_us) {
 		if (now_us >= r->late_us)
 			usual_time_passed(r);
+		usec_t ask_us = ask_for_quorum(r, now_us);
+		check_us = MIN(check_us, ask_us);
 		timer_set(&r->engine->links, &r->timer, MIN(MIN(r->attempt_end_us, r->late_us), check_us));
 		return;
 	}

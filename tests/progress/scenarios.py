@@ -193,3 +193,11 @@ NAMED.update({
     'retries_queue_for_over_ten_seconds': FAR_HOT_KEY._replace(mix='put,del,create', requests=4000,
                                                                fault_at_ms=600),
 })
+
+# The same for a large hash, which each flush of its pages locks.
+FAR_LARGE_HASH = of_seed(96419273)
+NAMED.update({
+    'only_a_restarted_replica_has_the_record': FAR_LARGE_HASH,
+    'retries_let_the_unlock_pass': FAR_LARGE_HASH._replace(fault_at_ms=500),
+    'retry_queues_at_a_node_that_responds': FAR_LARGE_HASH._replace(fault_at_ms=300),
+})
