@@ -521,6 +521,17 @@ static bool awaits_deciding_replica(const struct node_core *core, const struct o
 	return (slow & ~op->quorum.yes) != 0;
 }
 
+/** True if another try would learn no more about the fate of OP. */
+static bool is_undecidable(const struct node_core *core, const struct op *op)
+{
+	if (!op->paxos.unknowable || (op_reachable(core, op) & ~op->quorum.yes) != 0)
+		return false;
+
+	/* Otherwise the replicas that remember the ancestors of the newest record may have yet to get it. */
+	struct version newest = op->best.rec.ver;
+	return version_is_none(newest) || row_majority(&op->row, op_strong_holders(op, newest));
+}
+
 void op_fail(struct node_core *core, struct op *op, enum kv_status status, bool in_doubt, const char *text)
 {
 	struct msg *m = op_result(core, op, status);
@@ -531,8 +542,7 @@ void op_fail(struct node_core *core, struct op *op, enum kv_status status, bool 
 
 	/* A lock may be waiting for any other key. */
 	bool needs_row_only = (op->phase != PHASE_QUEUED || op->paxos.turn) && !op_is_page(op->opcode);
-	bool is_undecidable = op->paxos.unknowable && (op_reachable(core, op) & ~op->quorum.yes) == 0;
-	bool needs_quorum_only = op->acks != ACKS_ALL && op->level != LEVEL_SESSION && !is_undecidable;
+	bool needs_quorum_only = op->acks != ACKS_ALL && op->level != LEVEL_SESSION && !is_undecidable(core, op);
 	m->result.busy = needs_quorum_only && op_was_only_delayed(core, status, op->started_us, op->deadline_us,
 								  needs_row_only ? &op->row : NULL);
 	m->result.busy |= needs_quorum_only && awaits_deciding_replica(core, op, status);

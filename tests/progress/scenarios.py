@@ -200,4 +200,7 @@ NAMED.update({
     'only_a_restarted_replica_has_the_record': FAR_LARGE_HASH,
     'retries_let_the_unlock_pass': FAR_LARGE_HASH._replace(fault_at_ms=500),
     'retry_queues_at_a_node_that_responds': FAR_LARGE_HASH._replace(fault_at_ms=300),
+    'newest_record_has_no_quorum_yet': of_seed(724)._replace(rtt_ms=100, mix='hset', clients=16, requests=500,
+                                                             size=500, keys=1, fault='stop', victim=0,
+                                                             fault_ms=1000),
 })

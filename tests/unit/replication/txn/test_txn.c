@@ -444,6 +444,20 @@ static void a_retried_update_does_not_return_the_intent(void **state)
 	cluster_free(c);
 }
 
+static void a_retry_finds_its_write_under_a_lock_that_outlasts_its_time(void **state)
+{
+	struct cluster *c = bank(FEATURE_TXN);
+	struct msg_request r = request(c, (struct msg_txn){0});
+	assert_int_equal(call(c, 0, OP_PUT, "a", "1", r), KV_OK);
+	pass(c, USEC_PER_SEC);
+	die_with_locks(c, request(c, STEPS(put("a", "2"))), /* decides= */ false);
+
+	r.attempt = 1;
+	r.deadline_ms = TXN_PATIENCE_US / 2 / USEC_PER_MSEC;
+	assert_int_equal(call(c, 1, OP_PUT, "a", "1", r), KV_OK);
+	cluster_free(c);
+}
+
 static void nearly_full_disks_end_locks_and_take_no_new_ones(void **state)
 {
 	struct cluster *c = bank(FEATURE_TXN);
@@ -515,6 +529,7 @@ int main(void)
 		cmocka_unit_test(a_short_request_cannot_make_large_values_without_bound),
 		cmocka_unit_test(other_steps_under_the_same_id_learn_nothing),
 		cmocka_unit_test(a_retried_update_does_not_return_the_intent),
+		cmocka_unit_test(a_retry_finds_its_write_under_a_lock_that_outlasts_its_time),
 		cmocka_unit_test(nearly_full_disks_end_locks_and_take_no_new_ones),
 		cmocka_unit_test(other_buckets_and_the_records_themselves_are_refused),
 		cmocka_unit_test(an_unknown_bucket_is_ordinary_unless_the_client_knows_better),
