@@ -87,6 +87,9 @@ void request_follow_link(struct request *r, const struct link *link);
 /** Notes that the node on LINK has a quorum. That must not keep R at this node, so it counts only when a try begins or ends, or when R's time is up. */
 void request_follow_quorum(struct request *r, const struct link *link);
 
+/** A node has failed R, which has a try left. If that took most of R's time, a quorum at the next node gives it more. */
+void request_make_time_for_other(struct request *r);
+
 /** R has become QUEUED. */
 void request_wait_in_queue(struct request *r);
 

@@ -253,8 +253,10 @@ static void refused(struct request *r, struct link *from, const struct answer *a
 	}
 	if (request_is_write(r) && a->in_doubt)
 		r->maybe_applied = true;
-	if (!must_only_wait(r, a))
+	if (!must_only_wait(r, a)) {
 		request_mark_tried(r, from);
+		request_make_time_for_other(r);
+	}
 	if (a->status == KV_STALE && r->reply->msg.epoch > route_epoch(&e->route)) {
 		request_begin_round(r); /* the new row decides */
 		request_park(r);

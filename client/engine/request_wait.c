@@ -209,16 +209,25 @@ static void check_last_resort(const struct request *r)
 		link_check(other);
 }
 
+/** Notes that OTHER, where R may go next, has lately reported all its quorums. OTHER may be NULL. */
+static void follow_other_quorum(struct request *r, const struct link *other, usec_t now_us)
+{
+	/* An earlier report may stem from before that node noticed a failure. */
+	if (other && link_quorum_us(other) >= (r->progress.moved_us + now_us) / 2)
+		request_follow_quorum(r, other);
+}
+
+void request_make_time_for_other(struct request *r)
+{
+	usec_t now_us = clock_mono_us();
+	if (request_has_default_timeout(r) && now_us + r->timeout_ms * USEC_PER_MSEC / 2 > r->deadline_us)
+		follow_other_quorum(r, pick_other(r), now_us);
+}
+
 /** R's time is up. True if it has left for a node that has lately reported all its quorums. */
 static bool take_last_resort(struct request *r, usec_t now_us)
 {
-	struct link *other = r->at ? last_resort(r) : NULL;
-
-	/* An earlier report may stem from before that node noticed a failure. */
-	if (!other || link_quorum_us(other) < (r->progress.moved_us + now_us) / 2)
-		return false;
-
-	request_follow_quorum(r, other);
+	follow_other_quorum(r, r->at ? last_resort(r) : NULL, now_us);
 	if (now_us >= r->deadline_us)
 		return false;
 

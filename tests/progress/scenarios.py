@@ -181,6 +181,7 @@ NAMED.update({
     'collision_awaits_a_slow_replica': of_seed(969463449),
     'pop_returns_to_its_busy_node': of_seed(317092813),
     'replicas_had_the_losers_of_a_collision': of_seed(382625164),
+    'slow_link_refuses_at_the_last_moment': of_seed(58776539),
 })
 
 # The coordinator of a key fails and returns while its queue is a second long.
