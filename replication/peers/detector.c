@@ -275,12 +275,12 @@ static usec_t smooth(usec_t before_us, usec_t sample_us)
  * The first heartbeats have waited for the connection, and others for a node that stood still. They are not averaged, since every
  * wait for a lock grows with the round trip.
  */
-static void note_round_trip(struct peer *p, usec_t took_us)
+static void note_round_trip(struct peer *p, uint64_t seq, usec_t took_us)
 {
 	bool restarts = p->distance.samples < DISTANCE_SAMPLES && took_us < p->round_trip_us;
 	restarts |= took_us < FAR_US && p->round_trip_us > 2 * FAR_US;
 	p->round_trip_us = smooth(restarts ? 0 : p->round_trip_us, took_us);
-	distance_measured(&p->distance, took_us);
+	distance_measured(&p->distance, seq, took_us);
 }
 
 #define LINK_DELAY_US                                                                                              \
@@ -346,7 +346,7 @@ bool detector_answer(struct node_core *core, node_id from, const struct msg *m)
 	const struct msg_heartbeat *h = &m->heartbeat;
 	take_word(core, from, h);
 	usec_t took_us = now - MIN(h->sent_us, now);
-	note_round_trip(p, took_us);
+	note_round_trip(p, h->seq, took_us);
 	note_delay(core, from, took_us);
 	standing_measured(core, from, took_us);
 	p->heard_us = now;

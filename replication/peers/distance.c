@@ -14,18 +14,30 @@ bool distance_is_confirmed(const struct distance *d)
 	return d->alike == DISTANCE_SAMPLES || d->samples >= SAMPLES_ENOUGH;
 }
 
-void distance_measured(struct distance *d, usec_t round_trip_us)
+/** Counts an interval of heartbeats, of which the first has taken ROUND_TRIP_US. */
+static void begin_interval(struct distance *d, usec_t round_trip_us)
+{
+	KV_ASSERT(d->samples < 2 * DISTANCE_WINDOW);
+	if (d->samples % DISTANCE_WINDOW == 0) {
+		d->least_us[1] = d->samples > 0 ? d->least_us[0] : round_trip_us;
+		d->least_us[0] = round_trip_us;
+	}
+	d->samples = d->samples + 1 < 2 * DISTANCE_WINDOW ? d->samples + 1 : DISTANCE_WINDOW;
+}
+
+void distance_measured(struct distance *d, uint64_t seq, usec_t round_trip_us)
 {
 	if (d->samples == 0 || round_trip_us < fastest_us(d) * 7 / 8)
 		d->alike = 1;
 	else if (round_trip_us <= fastest_us(d) * 9 / 8)
 		d->alike = MIN(d->alike + 1, DISTANCE_SAMPLES);
-	if (d->samples % DISTANCE_WINDOW == 0) {
-		d->least_us[1] = d->samples > 0 ? d->least_us[0] : round_trip_us;
-		d->least_us[0] = round_trip_us;
-	}
+
+	/* A busy peer gets many early heartbeats (standing.h), which would push out the samples from before the load within seconds. */
+	if (d->samples == 0 || seq != d->seq)
+		begin_interval(d, round_trip_us);
+
+	d->seq = seq;
 	d->least_us[0] = MIN(d->least_us[0], round_trip_us);
-	d->samples = d->samples + 1 < 2 * DISTANCE_WINDOW ? d->samples + 1 : DISTANCE_WINDOW;
 }
 
 usec_t distance_us(const struct node_core *core, node_id node)

@@ -17,13 +17,14 @@ struct node_core;
 /** Of one peer. Private; zeroed, nothing is known. */
 struct distance {
 	usec_t least_us[2]; /* in the present window and the one before */
-	uint32_t samples;
-	uint32_t alike;   /* samples within an eighth of the fastest, counted up to DISTANCE_SAMPLES */
-	usec_t quorum_us; /* distance_own_quorum_us as the peer reports it; 0: it does not */
+	uint64_t seq;       /* of the last heartbeat */
+	uint32_t samples;   /* one for each interval of heartbeats */
+	uint32_t alike;     /* samples within an eighth of the fastest, counted up to DISTANCE_SAMPLES */
+	usec_t quorum_us;   /* distance_own_quorum_us as the peer reports it; 0: it does not */
 };
 
-/** A heartbeat was answered after ROUND_TRIP_US. */
-void distance_measured(struct distance *d, usec_t round_trip_us);
+/** A heartbeat was answered after ROUND_TRIP_US. An early one has the SEQ of the regular one before it. */
+void distance_measured(struct distance *d, uint64_t seq, usec_t round_trip_us);
 
 /** Brings the figures for the whole cluster up to date. */
 void distance_survey(struct node_core *core);

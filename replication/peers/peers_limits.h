@@ -17,7 +17,7 @@
 #define TRANSFER_DELAY_MAX_US (5 * USEC_PER_MINUTE) /* that transfers may add to one timeout */
 
 /* Distance between regions (replication/peers/distance.h, client/link/link_distance.c). */
-#define DISTANCE_WINDOW 60u /* heartbeats; the fastest of one to two such windows counts */
+#define DISTANCE_WINDOW 60u /* intervals of heartbeats; the fastest of one to two such windows counts */
 
 /* The standing of a peer (replication/peers/standing.h). */
 #define OVERDUE_US             (100 * USEC_PER_MSEC) /* a distant peer may take this and two round trips to respond */

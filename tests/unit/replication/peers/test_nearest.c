@@ -234,7 +234,7 @@ static void a_read_that_nobody_waits_for_any_more_took_that_long_at_least(void *
 static void measure(struct bed *b, node_id node, usec_t round_trip_us, uint32_t times)
 {
 	while (times-- > 0)
-		distance_measured(&peer(b, node)->distance, round_trip_us);
+		distance_measured(&peer(b, node)->distance, ++b->core->detector->seq, round_trip_us);
 	distance_survey(b->core);
 }
 
@@ -256,6 +256,23 @@ static void load_is_not_distance_but_a_lasting_delay_is(void **state)
 	measure(&b, 3, 80 * USEC_PER_MSEC, DISTANCE_WINDOW);
 	assert_int_equal(distance_span_us(b.core), 80 * USEC_PER_MSEC);
 	assert_int_equal(writer(&b), 2);
+	bed_release(&b);
+}
+
+static void early_heartbeats_of_a_busy_peer_make_no_distance(void **state)
+{
+	struct bed b = bed_make();
+	measure(&b, 3, 100, DISTANCE_SAMPLES);
+
+	struct msg response = {.opcode = OP_HEARTBEAT};
+	response.heartbeat.seq = b.core->detector->seq;
+	for (uint32_t i = 0; i < 3 * DISTANCE_WINDOW; i++) {
+		response.heartbeat.sent_us = b.core->now.mono_us;
+		b.core->now.mono_us += 2 * FAR_US;
+		assert_true(detector_answer(b.core, 3, &response));
+	}
+
+	assert_int_equal(distance_us(b.core, 3), 0);
 	bed_release(&b);
 }
 
@@ -355,6 +372,7 @@ int main(void)
 		cmocka_unit_test(now_and_then_another_sound_one_is_tried),
 		cmocka_unit_test(a_silent_peer_is_judged_against_the_others_and_the_load),
 		cmocka_unit_test(load_is_not_distance_but_a_lasting_delay_is),
+		cmocka_unit_test(early_heartbeats_of_a_busy_peer_make_no_distance),
 		cmocka_unit_test(rivals_meet_nearest_to_a_quorum_once_all_replicas_report_it),
 		cmocka_unit_test(slow_first_heartbeats_that_differ_make_no_peer_overdue),
 		cmocka_unit_test(only_a_distant_peer_becomes_overdue_and_a_response_ends_that),
