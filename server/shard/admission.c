@@ -172,7 +172,7 @@ void admission_cancel(struct admission *a, struct admission_ticket *ticket)
 static struct admission_ticket *choose(const struct admission_window *w, struct admission_queue *q, usec_t now_us)
 {
 	struct admission_ticket *oldest = ticket_of(ilist_first(&q->tickets));
-	if (oldest->lane == ADMISSION_CHAINED)
+	if (oldest->lane == ADMISSION_CHAINED || oldest->lane == ADMISSION_RETRY)
 		return oldest;
 
 	bool standing = q->cost + (uint64_t)w->reply_size * w->waiting > w->burst;

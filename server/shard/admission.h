@@ -49,6 +49,7 @@ enum admission_lane {
 	ADMISSION_PIPELINED, /* any other native request */
 	ADMISSION_LATE, /* one of those that is old on arrival; yields to them while either goes newest first */
 	ADMISSION_CHAINED, /* a write that is refused if it overtakes another (replication/op/chain.h); never newest first */
+	ADMISSION_RETRY,  /* of a write that may have been applied; never newest first */
 	ADMISSION_STREAM, /* a whole connection that is not read while it waits */
 	ADMISSION_LANES,
 };

@@ -126,17 +126,21 @@ static usec_t stale_after_us(const struct msg *msg, usec_t patience_us)
 	return has_fast_round(msg) ? MIN(patience_us * 3 / 4, INTAKE_STALE_US) : patience_us * 3 / 4;
 }
 
-static enum admission_lane lane_of(const struct shard *s, const struct conn *c, const struct msg *msg)
+enum admission_lane intake_lane_of(const struct msg *msg, bool is_alone, hlc_t now)
 {
 	const struct msg_request *r = &msg->request;
 	if (r->chain.id != 0)
 		return ADMISSION_CHAINED;
-	if (c->inflight == 1)
+
+	/* Replicas can tell what became of its earlier try only for seconds. */
+	if (r->attempt > 0)
+		return ADMISSION_RETRY;
+
+	if (is_alone)
 		return ADMISSION_LIGHT;
-	if (!has_fast_round(msg) || r->t0 == 0)
-		return ADMISSION_PIPELINED;
-	bool old = node_core_clock(s->node.core, clock_wall_us()) > r->t0 + hlc_from_ms(DIRECT_WINDOW_MS);
-	return old || r->attempt > 0 ? ADMISSION_LATE : ADMISSION_PIPELINED;
+
+	bool has_lost_fast_round = has_fast_round(msg) && r->t0 != 0 && now > r->t0 + hlc_from_ms(DIRECT_WINDOW_MS);
+	return has_lost_fast_round ? ADMISSION_LATE : ADMISSION_PIPELINED;
 }
 
 static void queue(struct shard *s, struct conn *c, const struct frame_header *header, struct slice meta,
@@ -152,9 +156,10 @@ static void queue(struct shard *s, struct conn *c, const struct frame_header *he
 	uint32_t deadline_ms = msg->request.deadline_ms ? msg->request.deadline_ms : DEADLINE_DEFAULT_MS;
 	usec_t patience_us = MIN(deadline_ms, DEADLINE_MAX_MS) * USEC_PER_MSEC / 3;
 	size_t taken = sizeof(struct waiting) + (whole ? size : 0);
+	hlc_t now = node_core_clock(s->node.core, clock_wall_us());
 	struct waiting *w = xmalloc(taken);
 	*w = (struct waiting){.ticket = {.class = gate_class(msg->opcode),
-					 .lane = lane_of(s, c, msg),
+					 .lane = intake_lane_of(msg, c->inflight == 1, now),
 					 .size = (uint32_t)size,
 					 .arrived_us = now_us,
 					 .stale_us = now_us + stale_after_us(msg, patience_us),

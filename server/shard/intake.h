@@ -42,6 +42,9 @@ void intake_release(struct shard *s);
 void intake_request(struct shard *s, struct conn *c, const struct frame_header *header, struct slice meta,
 		    struct slice value, const struct msg *msg);
 
+/** The queue in which the operation MSG waits, by the node's clock NOW. IS_ALONE: its connection has no other request in flight. */
+enum admission_lane intake_lane_of(const struct msg *msg, bool is_alone, hlc_t now);
+
 /** Refuses the requests whose time is up, and starts those that there is room for. */
 void intake_run(struct shard *s);
 

@@ -2,7 +2,9 @@
 /* Admission control on a simulated clock, in front of a model server: one queue, a service time and a network delay. */
 #include "tests/support/test.h"
 
+#include "proto/request_facts.h"
 #include "server/shard/admission.h"
+#include "server/shard/intake.h"
 
 #define MS USEC_PER_MSEC
 
@@ -236,6 +238,22 @@ static void late_requests_yield_to_fresh_ones_in_a_standing_queue(void **state)
 		assert_int_equal(next(), i);
 }
 
+static void retries_in_doubt_start_in_order_beside_a_standing_queue(void **state)
+{
+	const struct msg retry = {.opcode = OP_PUT, .request = {.level = LEVEL_STRONG, .t0 = 1, .attempt = 1}};
+	enum admission_lane lane = intake_lane_of(&retry, /* is_alone= */ false, hlc_from_ms(2 * DIRECT_WINDOW_MS));
+	for (int i = 0; i < TICKETS; i++)
+		queue(i, i < TICKETS / 2 ? lane : ADMISSION_PIPELINED, now_us);
+
+	int retries = 0;
+	for (unsigned i = 0; i < 2 * ADMISSION_TURN; i++) {
+		long started = next();
+		if (started < TICKETS / 2)
+			assert_int_equal(started, retries++);
+	}
+	assert_int_equal(retries, ADMISSION_TURN);
+}
+
 static uint32_t reported_backlog_ms(void)
 {
 	struct admission_pass pass = admission_enter(&a, ADMISSION_WRITE, SMALL, now_us);
@@ -324,6 +342,7 @@ int main(void)
 		TEST(chained_writes_keep_their_order_in_a_standing_queue),
 		TEST(a_light_client_waits_one_turn_at_most),
 		TEST(late_requests_yield_to_fresh_ones_in_a_standing_queue),
+		TEST(retries_in_doubt_start_in_order_beside_a_standing_queue),
 		TEST(a_long_wait_of_native_requests_is_reported),
 		TEST(tickets_expire_by_their_own_deadlines),
 		TEST(one_huge_request_leaves_room_for_small_ones),
