@@ -6,7 +6,7 @@ Two clusters run at the same time on the same cores, because the machine's speed
 the flood, and the other a load that saturates it without overload. They swap in each round. The peak is whichever
 of two such loads makes the flood look worse. The load generators have the other half of the cores: during a flood,
 one spends most of its time on requests that it never sends, and must not take that time from the nodes.
-Native clients have the library's default timeout, so the excess waits in their queues, and is served after the flood.
+Native clients have the library's default timeout, so the excess waits in their queues until after the flood.
 """
 
 import contextlib
