@@ -10,6 +10,18 @@ jobs:
   test:
     runs-on: ubuntu-latest
     timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        # Together they are the phase plain and "scripts/test rest".
+        command:
+          - .ci/run
+          - scripts/test slow browser libraries embed
+          - scripts/test asan tsan
+          - scripts/test mutants fuzz package
+    env:
+      KV_EXPECTED_SKIPS: .ci/expected-skips
+      DEB_BUILD_OPTIONS: noopt # training and optimizing the packages takes ten minutes, and no cache helps with it
     container:
       image: debian:12
       # The tests make namespaces and mounts, keep their nodes' files in memory, and need orphans to be reaped.
@@ -20,4 +32,4 @@ jobs:
         with:
           fetch-depth: 0 # the phase compat builds the released commits
       - run: git config --global --add safe.directory "$PWD"
-      - run: .ci/run
+      - run: ${{ matrix.command }}

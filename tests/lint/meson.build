@@ -33,6 +33,6 @@ linters = [files('../../scripts/lint'), '--build', meson.project_build_root()]
 last_release = 'd9c8e63b'
 test('linters', python, suite: 'linters', protocol: 'tap', timeout: 600, priority: 2, depends: [kvd, kvctl],
   args: [linters, '--language', 'python', '--language', 'shell'])
-test('linters_c', python, suite: ['linters', 'slow'], protocol: 'tap', timeout: 1500, priority: 2, depends: [kvd, kvctl],
+test('linters_c', python, suite: 'tidy', protocol: 'tap', timeout: 1500, priority: 2, depends: [kvd, kvctl],
   args: [linters, '--language', 'c', '--language', 'c++', '--analyze-since', last_release])
 test('linters_selftest', python, suite: 'linters', protocol: 'tap', timeout: 120, args: ['-B', files('linters.py'), root_path])
