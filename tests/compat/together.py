@@ -16,8 +16,8 @@ from builds import RELEASES, ROOT
 # The longest come first, so that none is left to run alone at the end.
 PROGRAMS = ('stored expiring held rolling leftovers programs archives locks encrypted channels typed deletions '
             'offers').split()
-# None of these opens a format that the others leave out.
-SHORTENED = 'rolling programs locks channels'.split()
+# The others open the data directories, held writes, backups, exports and archives of every release.
+SHORTENED = 'expiring rolling programs locks encrypted channels'.split()
 AT_ONCE = 4
 
 
