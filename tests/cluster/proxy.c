@@ -79,11 +79,9 @@ static void pipe_free(struct proxy *p, struct pipe *pipe)
 	free(pipe);
 }
 
-static void pipe_accept(struct proxy *p, const struct door *door)
+/** Takes FD, a connection to DOOR. */
+static void pipe_open(struct proxy *p, const struct door *door, int fd)
 {
-	int fd = accept4(door->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
-	if (fd < 0)
-		return;
 	if (p->pipe_count == PIPES_MAX) {
 		close(fd);
 		return;
@@ -101,6 +99,16 @@ static void pipe_accept(struct proxy *p, const struct door *door)
 	flow_init(&pipe->flows[1]);
 	ilist_push_back(&p->pipes, &pipe->link);
 	p->pipe_count++;
+}
+
+/**
+ * Accepts every connection that waits. On a busy machine, peers dial faster than rounds go by. With one connection a
+ * round, each would then wait in the backlog until its dialler had given up, and the node would stay cut off.
+ */
+static void door_accept(struct proxy *p, const struct door *door)
+{
+	for (int fd; (fd = accept4(door->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC)) >= 0;)
+		pipe_open(p, door, fd);
 }
 
 static const struct proxy_weather *weather_of(const struct proxy *p, const struct pipe *pipe, unsigned side)
@@ -289,7 +297,7 @@ static void serve_round(struct proxy *p)
 	for (unsigned i = 0; i < p->nodes; i++) {
 		for (unsigned k = 0; k < 2; k++) {
 			if (has_happened(p, 1 + 2 * (size_t)i + k))
-				pipe_accept(p, &p->doors[i][k]);
+				door_accept(p, &p->doors[i][k]);
 		}
 	}
 }

@@ -120,7 +120,8 @@ def both_copies_fail_their_checks_and_restore_what_is_left(c):
     once(c, url)
     c.must('backup', 'create', 'damaged', *SLOW)
     parts = glob.glob(os.path.join(c.dir, 'n*/data/backups/damaged'))
-    fails(c, DAMAGED, named, 'archive', 'verify', url)
+    fails(c, DAMAGED, CURE, 'archive', 'verify', url)
+    contains(str(c.json('archive', 'verify', url, codes=(DAMAGED,))['problems']), named)  # the text has only the first
     fails(c, DAMAGED, named, 'backup', 'verify', *parts)
     fails(c, DAMAGED, CURE, 'backup', 'verify', parts[0])
     contains(str(c.json('backup', 'verify', 'damaged', codes=(DAMAGED,))), CURE)
