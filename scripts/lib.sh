@@ -11,13 +11,13 @@ BUILD_PACKAGES="gcc g++ libc6-dev pkg-config meson ninja-build librocksdb-dev li
 	liblua5.1-0-dev lua-cjson-dev lua-bitop-dev libmd-dev libzstd-dev libexpat1-dev libcurl4-openssl-dev"
 # What scripts/test needs besides: for every phase, for the phase slow, and for the phases that build with clang.
 TEST_PACKAGES="ccache clang-format clang-tidy flake8 mypy shellcheck python3 iproute2 procps openssl strace valgrind git redis-tools
-	python3-redis"
+	python3-redis nftables"
 SLOW_TEST_PACKAGES="man-db systemd zsh fish python3-django python3-django-redis ruby ruby-redis libnghttp2-dev e2fsprogs"
 LIBRARY_PACKAGES="haproxy prometheus-redis-exporter php-cli php-redis php-laravel-framework php-symfony-cache php-symfony-lock
 	php-symfony-redis-messenger
 	php-symfony-semaphore python3-django python3-django-redis python3-flask-session python3-flask-caching python3-flask-limiter
 	python3-dogpile.cache python3-tooz python3-celery ruby ruby-redis ruby-activesupport ruby-rack-attack
-	ruby-sidekiq python3-rq python3-channels-redis nftables"
+	ruby-sidekiq python3-rq python3-channels-redis"
 # From conda-forge, because Debian 12's Django has no Redis backend of its own.
 LIBRARY_CONDA_PACKAGES="django=5.2 redis-py=7.4"
 CLANG_PACKAGES="clang libclang-rt-dev llvm"

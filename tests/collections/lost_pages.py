@@ -121,7 +121,7 @@ def both_copies_fail_their_checks_and_restore_what_is_left(c):
     c.must('backup', 'create', 'damaged', *SLOW)
     parts = glob.glob(os.path.join(c.dir, 'n*/data/backups/damaged'))
     fails(c, DAMAGED, CURE, 'archive', 'verify', url)
-    contains(str(c.json('archive', 'verify', url, codes=(DAMAGED,))['problems']), named)  # the text has only the first
+    contains(str(c.json('archive', 'verify', url, codes=(DAMAGED,))['problems']), named)  # only JSON lists them all
     fails(c, DAMAGED, named, 'backup', 'verify', *parts)
     fails(c, DAMAGED, CURE, 'backup', 'verify', parts[0])
     contains(str(c.json('backup', 'verify', 'damaged', codes=(DAMAGED,))), CURE)
