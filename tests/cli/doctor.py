@@ -12,6 +12,7 @@ import mmap
 import os
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 
@@ -132,7 +133,8 @@ def a_port_that_only_clients_reach_is_told(ctl):
     port = next(n['peer_address'] for n in ctl.json('node', 'ls') if n['name'] == 'n3').rpartition(':')[2]
     ip('rule', 'add', 'pref', '9', 'lookup', 'local')
     ip('rule', 'del', 'pref', '0', 'lookup', 'local')
-    ip('rule', 'add', 'pref', '1', 'ipproto', 'tcp', 'dport', port, 'blackhole')
+    tcp = str(int(socket.IPPROTO_TCP))  # ip looks names up in /etc/protocols, which a bare system lacks
+    ip('rule', 'add', 'pref', '1', 'ipproto', tcp, 'dport', port, 'blackhole')
     try:  # n3, which hears no answers, doubts the others
         wait_for('n3 alone is told', lambda: [
             f['subject'] for f in ctl.json('doctor', codes=(0, 10))['findings'] if f['rule'] == 'link.bad'] == ['n3'], PATIENCE)
