@@ -17,7 +17,7 @@ from builds import RELEASES, ROOT
 PROGRAMS = ('stored expiring held rolling leftovers programs archives locks encrypted channels typed deletions '
             'offers').split()
 # The others open the data directories, held writes, backups, exports and archives of every release.
-SHORTENED = 'expiring rolling programs locks encrypted channels'.split()
+SHORTENED = 'rolling programs locks encrypted channels'.split()
 AT_ONCE = 4
 
 
