@@ -23,7 +23,9 @@ RELEASES = [Release('0.1.0', 'fe6841b9319cf483b2167f917f9c90746cbe8ce2', level=2
             Release('0.5.0', 'ec3c46b555a1c1b8ec66519e99ea1c49e4359e8d', level=6),
             Release('0.6.0', '2dd74d9eb4be13ba3374e752ef22328031230d82', level=7),
             Release('0.7.0', '00ba53ae41b69065b64f809f7bfe6cf3d6186b9d', level=8),
-            Release('0.8.0', 'd9c8e63b661a2a0719fb6d481faa316b95b50934', level=9)]
+            Release('0.8.0', 'd9c8e63b661a2a0719fb6d481faa316b95b50934', level=9),
+            Release('0.9.0', '69f6970a89134726238a20c54d948bb95c99ee38', level=10)]
+PRESENT_LEVEL = 10
 # The feature level that brought the catalog, the key index, transactions and watches.
 CATALOG_LEVEL = 3
 # The one that brought collections, channels, archives, standbys and the reuse of node indexes.
@@ -123,9 +125,17 @@ def against(release, test):
 
 
 def run(tests):
-    """The main function of a test program. Arguments: CACHE BUILD [TEXT], where TEXT picks tests by name."""
-    bound = [against(release, test) for release in RELEASES for test in tests
+    """The main function of a test program. Arguments: CACHE BUILD [TEXT], where TEXT picks tests by name.
+
+    With the one argument --releases, it prints the versions that it has tests for.
+    """
+    pairs = [(release, test) for release in RELEASES for test in tests
              if not hasattr(test, 'applies') or test.applies(release)]
+    if sys.argv[1:] == ['--releases']:
+        print(*dict.fromkeys(release.version for release, _ in pairs))
+        return 0
+
+    bound = [against(release, test) for release, test in pairs]
     return run_tests([test for test in bound if ''.join(sys.argv[3:]) in test.__name__])
 
 

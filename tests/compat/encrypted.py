@@ -173,7 +173,7 @@ def a_store_opens_after_a_crash_amid_transactions_and_its_cursors_go_on(old, new
             ctl.must('backup', 'create', 'upgraded')
         ctl.must('dev', 'down', '--dir', ctl.dir)
         stored_data.start_as(ctl, new)
-        claim(ctl.json('upgrade', 'status')['feature_level'], '>', old.level)
+        equal(ctl.json('upgrade', 'status')['feature_level'], builds.PRESENT_LEVEL)
         assert_not_lost(bank.audit(ctl), committed)
         assert_whole(ctl, expected, listed)
         for kvctl in old.kvctl, new.kvctl:

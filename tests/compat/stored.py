@@ -167,6 +167,7 @@ def a_backup_verifies_and_restores_with_either_kvctl(old, new):
                 assert_whole(ctl, expected, 'a')
 
 
+@builds.at_levels(below=builds.PRESENT_LEVEL)
 def the_release_refuses_a_backup_that_may_have_held_writes(old, new):
     with new.cluster() as ctl:
         ctl.must('backup', 'create', 'nightly')
@@ -179,7 +180,7 @@ def the_release_refuses_a_backup_that_may_have_held_writes(old, new):
             equal(done.returncode, 1)
 
 
-@builds.at_levels(9)
+@builds.at_levels(9, below=10)
 def large_values_roll_back_until_the_finalize_lets_them_be_compressed(old, new):
     def large(name):
         return {b'%s%d' % (name, size): b'ab' * size for size in (2048, 10_000, 400_000)}

@@ -98,4 +98,4 @@ def wait_until_healthy(ctl):
 
 def finalize(ctl):
     wait_for('the upgrade to be finalized', lambda: ctl.must('upgrade', 'finalize') is not None and
-             ctl.json('upgrade', 'status')['feature_level'] > builds.RELEASES[-1].level, PATIENCE)
+             ctl.json('upgrade', 'status')['feature_level'] == builds.PRESENT_LEVEL, PATIENCE)

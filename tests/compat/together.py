@@ -3,7 +3,7 @@
 
 usage: together.py LOG CACHE BUILD      adds the results to LOG, as scripts/taplog.py does
 
-With KV_COMPAT_SHORT=1, as in CI, the programs of SHORTENED run only with the first release and the last.
+With KV_COMPAT_SHORT=1, as in CI, the programs of SHORTENED run only with the first and the last of their releases.
 """
 
 import concurrent.futures
@@ -11,7 +11,7 @@ import os
 import subprocess
 import sys
 
-from builds import RELEASES, ROOT
+from builds import ROOT
 
 # The longest come first, so that none is left to run alone at the end.
 PROGRAMS = ('stored expiring held rolling leftovers programs archives locks encrypted channels typed deletions '
@@ -21,10 +21,15 @@ SHORTENED = 'rolling programs locks encrypted channels'.split()
 AT_ONCE = 4
 
 
-def releases_of(program):
+def versions_of(program):
+    listing = [sys.executable, '-B', f'{ROOT}/tests/compat/{program}.py', '--releases']
+    versions = subprocess.check_output(listing, text=True).split()
+    if not versions:
+        sys.exit(f'{program}.py applies to no release')
+
     if os.environ.get('KV_COMPAT_SHORT') == '1' and program in SHORTENED:
-        return RELEASES[0], RELEASES[-1]
-    return RELEASES
+        return sorted({versions[0], versions[-1]})
+    return versions
 
 
 def run(job):
@@ -36,7 +41,7 @@ def run(job):
 
 
 if __name__ == '__main__':
-    jobs = [(program, release.version) for program in PROGRAMS for release in releases_of(program)]
+    jobs = [(program, version) for program in PROGRAMS for version in versions_of(program)]
     with concurrent.futures.ThreadPoolExecutor(AT_ONCE) as pool:
         codes = list(pool.map(run, jobs))
     sys.exit(any(codes))
