@@ -5,6 +5,7 @@ and why tests were skipped.
 usage: testlog.py FILE...    (FILE: meson-logs/<name>.json, one JSON object a line)
 
 A TAP test counts by its test points. A program that died, timed out or said less than it planned counts one failure more.
+So does one that ran no case and gave no reason to skip.
 If KV_EXPECTED_SKIPS names a file of patterns, one a line, a skip whose reason matches none counts as a failure.
 """
 
@@ -55,6 +56,8 @@ def count_test(entry):
         return (int(good), int(not good and result != 'SKIP'), int(result == 'SKIP'))
     passed, failed, skipped = tap
     if not good and result != 'SKIP' and failed == 0:
+        failed = 1
+    if passed + failed + skipped == 0:
         failed = 1
     return passed, failed, skipped
 

@@ -16,6 +16,7 @@ from lint import Tap
 LOG = [{'name': 'a', 'result': 'OK', 'stdout': '1..3\nok 1\nok 2 - b # SKIP no Redis 7\nok 3 # skip no Redis 7\n'},
        {'name': 'b', 'result': 'SKIP', 'stdout': '1..0 # SKIP no browser\n'},
        {'name': 'c', 'result': 'SKIP', 'stdout': ''}]
+EMPTY_LOG = [{'name': 'd', 'result': result, 'stdout': '1..0\n'} for result in ('OK', 'SKIP')]
 
 
 def lacks(done, *parts):
@@ -25,9 +26,10 @@ def lacks(done, *parts):
 
 def main(root, folder):
     def run(script, *words, expected=''):
-        return subprocess.run([sys.executable, root / script, *words], cwd=folder, capture_output=True, text=True,
-                              env=dict(os.environ, KV_EXPECTED_SKIPS=expected), check=False)
-    for name, text in {'log': '\n'.join(map(json.dumps, LOG)), 'expected': '# a comment\n\nno Redis *\n',
+        return subprocess.run([sys.executable, '-B', root / script, *words], cwd=folder, capture_output=True,
+                              text=True, env=dict(os.environ, KV_EXPECTED_SKIPS=expected), check=False)
+    for name, text in {'log': '\n'.join(map(json.dumps, LOG)), 'empty': '\n'.join(map(json.dumps, EMPTY_LOG)),
+                       'expected': '# a comment\n\nno Redis *\n',
                        'mutants.txt': 'G', 'sound.txt': 'G', 'model': '#!/bin/sh\nexit 4\n'}.items():
         (folder / name).write_text(text)
     (folder / 'model').chmod(0o700)
@@ -36,6 +38,9 @@ def main(root, folder):
               lacks(run('scripts/testlog.py', 'log'), '1 0 4\n', '2 skipped in a: no Redis 7', 'in b: no browser'))
     tap.check('a skip that is not expected fails',
               lacks(run('scripts/testlog.py', 'log', expected='expected'), '1 2 2\n', 'c: no reason given\n  FAIL'))
+    tap.check('a program that runs no case fails', lacks(run('scripts/testlog.py', 'empty'), '0 2 0\n', '---- d'))
+    run('scripts/taplog.py', 'silent', 'e', 'true')
+    tap.check('a program without output fails', lacks(run('scripts/testlog.py', 'silent'), '0 1 0\n', '---- e'))
     tap.check('a seeded bug that is not found fails',
               lacks(run('tests/model/run.py', './model', 'mutants.txt', 'sound.txt'),
                     '\nnot ok 1 - G\n', '\nok 2 - G # SKIP undecided'))
