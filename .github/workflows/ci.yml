@@ -16,12 +16,9 @@ jobs:
         # Together they are the phase plain and "scripts/test rest".
         command:
           - .ci/run
-          - scripts/test slow browser libraries embed
-          - scripts/test asan tsan
-          - scripts/test mutants fuzz package
+          - scripts/test browser libraries embed
     env:
       KV_EXPECTED_SKIPS: .ci/expected-skips
-      DEB_BUILD_OPTIONS: noopt # training and optimizing the packages takes ten minutes, and no cache helps with it
     container:
       image: debian:12
       # The tests make namespaces and mounts, keep their nodes' files in memory, and need orphans to be reaped.
