@@ -18,7 +18,8 @@ START_TIME = 1000 * SECOND
 ROUND_TIME = 20  # passes when a process has done something: the latency of the network
 PATIENCE = 120 * SECOND
 TURN_REAL_SECONDS_MAX = 300
-MESSAGE = struct.Struct('=QQ')
+TURN = struct.Struct('=QQ16s')
+REPORT = struct.Struct('=QQ')
 
 # In production a thread of jemalloc returns memory. Without it, whichever request runs just then would pay.
 MALLOC_CONF = 'background_thread:false,dirty_decay_ms:-1,muzzy_decay_ms:-1'
@@ -36,6 +37,7 @@ class Process:
     def __init__(self, home: Path, command: Sequence[str], environment: dict[str, str], profiled: bool) -> None:
         self.home = home
         self.deadline = 0
+        self.hung_thread = ''  # threads of this name get no turns
         self.profile_count = 0
         self.turns, their_turns = socket.socketpair()
         self.io, their_io = socket.socketpair()
@@ -53,9 +55,9 @@ class Process:
 
     def take_turn(self, now: int, order: Order) -> bool:
         """Returns whether it did anything. Raises RuntimeError if it hangs or fails."""
-        self.turns.sendall(MESSAGE.pack(now, order))
+        self.turns.sendall(TURN.pack(now, order, self.hung_thread.encode()))
         try:
-            report = self.turns.recv(MESSAGE.size)
+            report = self.turns.recv(REPORT.size)
         except TimeoutError:
             raise self.failure('blocks in a function that preload.c does not replace') from None
         except ConnectionResetError:
@@ -68,7 +70,7 @@ class Process:
 
         if order == Order.DUMP:
             self.profile_count += 1
-        wake_ups, self.deadline = MESSAGE.unpack(report)
+        wake_ups, self.deadline = REPORT.unpack(report)
         return bool(wake_ups)
 
     def has_ended(self) -> bool:

@@ -22,8 +22,11 @@ enum {
 /* The protocol with lockstep.py. */
 enum order { ORDER_RUN, ORDER_COUNT, ORDER_DUMP };
 
+enum { THREAD_NAME_SIZE = 16 };
+
 struct turn {
 	uint64_t now_us, order;
+	char hung[THREAD_NAME_SIZE]; /* threads of this name get no turn */
 };
 
 struct turn_report {
@@ -36,6 +39,7 @@ struct thread {
 	_Atomic uint32_t may_run; /* a futex */
 	void *(*run)(void *);
 	void *run_arg;
+	bool is_hung;
 
 	/* What it waits for. */
 	turns_ready_fn *ready;
@@ -127,10 +131,23 @@ static usec_t first_deadline_us(void)
 {
 	usec_t first_us = main_thread.deadline_us;
 	for (const struct thread *t = main_thread.next; t != &main_thread; t = t->next)
-		first_us = MIN(first_us, t->deadline_us);
+		first_us = MIN(first_us, t->is_hung ? USEC_NEVER : t->deadline_us);
 	for (size_t i = 0; i < alarm_count; i++)
 		first_us = MIN(first_us, alarms[i].due_us);
 	return first_us;
+}
+
+static void hang_threads(const char *name)
+{
+	static char hung[THREAD_NAME_SIZE];
+	if (memcmp(hung, name, sizeof hung) == 0)
+		return;
+	memcpy(hung, name, sizeof hung);
+
+	for (struct thread *t = main_thread.next; t != &main_thread; t = t->next) {
+		char own[THREAD_NAME_SIZE];
+		t->is_hung = pthread_getname_np(t->id, own, sizeof own) == 0 && strncmp(own, hung, sizeof own) == 0;
+	}
 }
 
 static void begin_turn(void)
@@ -142,6 +159,7 @@ static void begin_turn(void)
 	KV_ASSERT(turn.now_us >= now_us);
 	now_us = turn.now_us;
 	wake_ups = 0;
+	hang_threads(turn.hung);
 
 	/* Instrumentation begins with collection off, which suits all threads: they are waiting. */
 	if (turn.order == ORDER_COUNT) {
@@ -181,7 +199,7 @@ static struct thread *find_runnable(struct thread *first)
 {
 	struct thread *t = first;
 	do {
-		if (t->deadline_us <= now_us || is_ready(t))
+		if (!t->is_hung && (t->deadline_us <= now_us || is_ready(t)))
 			return t;
 		t = t->next;
 	} while (t != first);

@@ -2,22 +2,65 @@
 """Judges the report of a scenario by guarantee 6 (docs/reference/guarantees.md#progress)."""
 
 import collections
+import itertools
+import math
+import statistics
 
 TIMER_SLACK_MS = 100  # the caller's machine may be busy when a timeout ends
 TRUE_RESULTS = 'OK', 'NOT_FOUND', 'CONDITION_FAILED'
 TIMEOUTS = 'DEADLINE', 'IN_DOUBT', 'CONFLICT', 'OVERLOADED', 'UNAVAILABLE'
 SETTLED = 'certain', 'committed', 'not_applied', 'weak'
-SUDDEN_FAULTS = 'kill', 'freeze', 'cut'
+SUDDEN_FAULTS = 'kill', 'freeze', 'cut', 'disk', 'shard'
+LASTING_FAULTS = *SUDDEN_FAULTS, 'stop'
 NOTICE_MS = 100  # until the other nodes know of one
 ONE_ROUND_WRITES = 'put', 'del'
 REGISTER_WRITES = *ONE_ROUND_WRITES, 'create'
 
-Request = collections.namedtuple('Request', 'kind client key start_ms took_ms status outcome message')
+BYSTANDERS = 'timed', 'before', 'after'
+NO_QUORUM_TIMEOUTS = 3  # the stated bound for a call without a quorum
+RETURN_MS = 3000  # until the others count on a node again
+EVENT_MS_MAX = 3000  # from a write to its event, without faults
+SLOWER_FACTOR, SLOWER_MS = 1.25, 2  # that requests may be after the calm
+
+Request = collections.namedtuple('Request', 'kind client key start_ms took_ms timeout_ms status outcome message')
+Note = collections.namedtuple('Note', 'what at_ms text')
 
 
 def requests_in(lines):
     rows = (line.split('\t')[1:] for line in lines if line.startswith('request'))
-    return [Request(*row[:3], int(row[3]) / 1000, int(row[4]) / 1000, *row[5:]) for row in rows]
+    return [Request(*row[:3], int(row[3]) / 1000, int(row[4]) / 1000, int(row[5]), *row[6:]) for row in rows]
+
+
+def notes_in(lines):
+    rows = (line.split('\t')[1:] for line in lines if line.startswith('note'))
+    return [Note(what, int(at_us) / 1000, text) for what, at_us, text in rows]
+
+
+def end_of(request):
+    return request.start_ms + request.took_ms
+
+
+def default_timeout_ms(scenario):
+    """See docs/reference/distance.md and limits.md."""
+    return 1000 + 8 * scenario.rtt_ms + scenario.size // (2 << 20) * 1000
+
+
+def outage(scenario, kinds=None):
+    """From when until when two nodes have faults at once, so that keys may lack a quorum. None: never."""
+    faults = [fault for fault in scenario.faults() if not kinds or fault.kind in kinds]
+    for one, other in itertools.combinations(faults, 2):
+        if one.node != other.node:
+            return max(one.start_ms, other.start_ms), min(one.end_ms, other.end_ms)
+    return None
+
+
+def meets_outage(scenario, start_ms, end_ms):
+    span = outage(scenario)
+    return bool(span) and end_ms >= span[0] and start_ms <= span[1] + RETURN_MS
+
+
+def meets_fault(scenario, start_ms, end_ms):
+    return any(end_ms >= fault.start_ms and start_ms <= fault.end_ms + RETURN_MS for fault in scenario.faults())
 
 
 def has_true_result(scenario, request):
@@ -35,15 +78,20 @@ def has_true_result(scenario, request):
 
 def may_fail(scenario, request):
     """The guarantee is for a working quorum and default timeouts."""
-    if scenario.victims > 1:
+    if meets_outage(scenario, request.start_ms, end_of(request)):
         return True
-    return scenario.timeout_ms > 0 and not scenario.bound_ms and request.status in TIMEOUTS and (
+
+    # A bystander's timeout is enough for anything but a fault, so it must not fail behind the load.
+    if request.kind == 'timed' and not meets_fault(scenario, request.start_ms, end_of(request)):
+        return False
+
+    return request.timeout_ms > 0 and not scenario.bound_ms and request.status in TIMEOUTS and (
         request.outcome in SETTLED)
 
 
 def lost_replies(scenario, requests):
     """The exception "lost reply": a node that fails takes one pop of each list and client with it."""
-    if scenario.fault == 'none':
+    if not scenario.faults():
         return []
     return {(r.client, r.key): r for r in requests if r.kind == 'pop' and r.outcome == 'reply_lost'}.values()
 
@@ -66,12 +114,9 @@ def lone_writes(requests):
 
 def collisions(scenario, requests):
     """The exception "collision": one-round writes of several clients meet on a key as a replica falls silent."""
-    if scenario.fault not in SUDDEN_FAULTS or scenario.bound_ms:
-        return []
-
-    noticed_ms = scenario.fault_at_ms + NOTICE_MS + 2 * scenario.rtt_ms
-    caught = [r for r, sent_ms in lone_writes(requests) if r.kind in ONE_ROUND_WRITES
-              and sent_ms < noticed_ms and r.start_ms + r.took_ms > scenario.fault_at_ms]
+    caught = [r for fault in scenario.faults() if fault.kind in SUDDEN_FAULTS and not scenario.bound_ms
+              for r, sent_ms in lone_writes(requests) if r.kind in ONE_ROUND_WRITES
+              and sent_ms < fault.start_ms + NOTICE_MS + 2 * scenario.rtt_ms and end_of(r) > fault.start_ms]
     writers = collections.Counter(key for _, key in {(r.client, r.key) for r in caught})
     lines = {(r.client, r.key) for r in caught if writers[r.key] > 1 and r.outcome != 'certain'}
 
@@ -94,27 +139,83 @@ def failures(scenario, requests):
                f'for {first.took_ms:.0f} ms: {first.message}')
 
 
+def worst_of(slow, what):
+    worst = max(slow, key=lambda request: request.took_ms)
+    return f'{len(slow)} {what}, at worst a {worst.kind} from {worst.start_ms:.0f} ms for {worst.took_ms:.0f} ms'
+
+
 def delays(scenario, requests):
-    bound_ms = scenario.bound_ms or scenario.timeout_ms and scenario.timeout_ms + TIMER_SLACK_MS
+    late = [r for r in requests if r.timeout_ms and r.took_ms > r.timeout_ms + TIMER_SLACK_MS]
+    if late:
+        yield worst_of(late, 'outlasted their timeouts')
+
     if scenario.victims > 1:
         requests = [request for request in requests if not has_true_result(scenario, request)]
-    slow = [request for request in requests if bound_ms and request.took_ms > bound_ms]
+    slow = [request for request in requests if scenario.bound_ms and request.took_ms > scenario.bound_ms]
     if len(slow) * 100 > len(requests) * scenario.slow_pct:
-        worst = max(slow, key=lambda request: request.took_ms)
-        yield (f'{len(slow)} took over {bound_ms} ms, at worst a {worst.kind} from {worst.start_ms:.0f} ms '
-               f'for {worst.took_ms:.0f} ms')
+        yield worst_of(slow, f'took over {scenario.bound_ms} ms')
+
+
+def waits_without_quorum(scenario, requests):
+    """The bound counts from the call, the loss, or the last result of an earlier call of the same client."""
+    span = outage(scenario, LASTING_FAULTS)
+    if not span:
+        return
+
+    bound_ms = NO_QUORUM_TIMEOUTS * default_timeout_ms(scenario)
+    served_ms, slow = collections.defaultdict(float), []
+    for request in sorted(requests, key=lambda r: (r.start_ms, r.took_ms)):
+        waited_ms = min(end_of(request), span[1]) - max(request.start_ms, span[0], served_ms[request.client])
+        if waited_ms > bound_ms and not request.timeout_ms:
+            slow.append(request)
+        if has_true_result(scenario, request) and end_of(request) < span[1]:
+            served_ms[request.client] = max(served_ms[request.client], end_of(request))
+
+    if slow:
+        yield worst_of(slow, f'waited for over {bound_ms} ms without a quorum')
+
+
+def lasting_slowness(requests):
+    before, after = ([r.took_ms for r in requests if r.kind == kind] for kind in ('before', 'after'))
+    for name, figure in ('mean', statistics.mean), ('slowest', max):
+        if before and figure(after) > figure(before) * SLOWER_FACTOR + SLOWER_MS:
+            yield f'the {name} request took {figure(before):.1f} ms before, and {figure(after):.1f} ms afterwards'
+
+
+def lost_leases(scenario, notes):
+    lease_ms = 3 * scenario.beside_timeout_ms
+    for note in notes:
+        if note.what == 'lost' and not meets_outage(scenario, note.at_ms - lease_ms, note.at_ms):
+            yield f'the {note.text} was lost at {note.at_ms:.0f} ms'
+        if note.what == 'acquired' and note.at_ms > lease_ms and not meets_fault(scenario, 0, note.at_ms):
+            yield f'the {note.text} took until {note.at_ms:.0f} ms'
+
+
+def late_events(scenario, requests, notes):
+    yield from (f'the watch ended: {note.text}' for note in notes if note.what == 'watch_ended')
+
+    seen_ms = {note.text: note.at_ms for note in reversed(notes) if note.what == 'event'}
+    written = [r for r in requests if r.kind == 'timed' and r.status == 'OK' and 'watch' in scenario.beside]
+    late = [r for r in written if seen_ms.get(r.key, math.inf) > end_of(r) + EVENT_MS_MAX
+            and not meets_fault(scenario, r.start_ms, end_of(r) + EVENT_MS_MAX)]
+    if late:
+        yield f'{len(late)} writes were not watched within {EVENT_MS_MAX} ms, first from {late[0].start_ms:.0f} ms'
 
 
 def violations(scenario, lines):
-    requests = requests_in(lines)
+    requests, notes = requests_in(lines), notes_in(lines)
+    load = [request for request in requests if request.kind not in BYSTANDERS]
     found = [line.replace('\t', ' of ') for line in lines if line.startswith('violation')]
-    if len(requests) != scenario.requests:
-        found.append(f'{len(requests)} of {scenario.requests} requests have ended')
-    return [*found, *failures(scenario, requests), *delays(scenario, requests)]
+    if len(load) != scenario.requests:
+        found.append(f'{len(load)} of {scenario.requests} requests have ended')
+
+    return [*found, *failures(scenario, requests), *delays(scenario, requests),
+            *waits_without_quorum(scenario, load), *lasting_slowness(requests), *lost_leases(scenario, notes),
+            *late_events(scenario, requests, notes)]
 
 
 def summary(lines):
-    requests = requests_in(lines)
+    requests = [request for request in requests_in(lines) if request.kind not in BYSTANDERS]
     times = sorted(request.took_ms for request in requests)
     end_ms = max(request.start_ms + request.took_ms for request in requests)
     return f'{len(times)} in {end_ms:.0f} ms, median {times[len(times) // 2]:.1f}, slowest {times[-1]:.0f}'

@@ -35,11 +35,12 @@ class Clock:
 
 
 class Host:
-    """A machine and its link. Faults change `delay`, `rate`, `loss` and `cut_until`."""
+    """A machine and its link. Faults change `delay`, `rate`, `loss`, `cut_until` and `mute_until`."""
 
     def __init__(self, network, home, region):
         self.network, self.region = network, region
         self.delay, self.rate, self.loss, self.cut_until = 0, LAN_RATE, 0, 0
+        self.mute_until = 0  # only what it sends to clients is held up
         self.sending_until = self.receiving_until = 0
         self.received = 0  # bytes since its last turn
         self.pipes = {}  # those that it writes to, by descriptor
@@ -119,6 +120,8 @@ class Pipe:
         sender.sending_until = max(now, sender.sending_until) + len(data) / sender.rate
         receiver.receiving_until = max(now, receiver.receiving_until) + len(data) / receiver.rate
         left = max(sender.sending_until, receiver.receiving_until, sender.cut_until, receiver.cut_until)
+        if receiver not in self.network.listeners.values():
+            left = max(left, sender.mute_until)
         segment = [int(left) + self.latency(), data]
 
         if self.network.random.random() < sender.loss + receiver.loss:

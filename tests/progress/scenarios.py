@@ -5,6 +5,13 @@ import random
 from typing import NamedTuple
 
 
+class Fault(NamedTuple):
+    kind: str
+    node: int
+    start_ms: int
+    end_ms: int
+
+
 class Scenario(NamedTuple):
     seed: int = 1
 
@@ -28,9 +35,16 @@ class Scenario(NamedTuple):
     hot_keys: int = 0  # get half of the requests
     size: int = 16
     timeout_ms: int = 0  # 0: the default
+    timed_pct: int = 100  # of the requests have that timeout, and the others the default
+    forwards: int = 0  # the clients send to any node
+    hedges: int = 1
     zoned: int = 0  # the clients prefer different zones
     warm: int = 1  # they are connected before the load begins
     neighbour_size: int = 0  # of a value that another client puts each second
+
+    # What else the first client does (caller/bystanders.h).
+    beside: str = ''
+    beside_timeout_ms: int = 1000
 
     # The fault (world.py), of `victims` nodes from the node `victim` on.
     fault: str = 'none'
@@ -39,9 +53,25 @@ class Scenario(NamedTuple):
     fault_at_ms: int = 0
     fault_ms: int = 5000
 
+    # Another fault, which begins so long after the first, and lasts as long.
+    second_fault: str = 'none'
+    second_victim: int = 0
+    second_after_ms: int = 0
+
     # At most slow_pct of the requests take longer than bound_ms, if that is set.
     bound_ms: int = 0
     slow_pct: int = 0
+
+    # So long after the load and the faults, requests are as fast as before them. 0: that is not measured.
+    calm_ms: int = 0
+
+    def faults(self):
+        def fault(kind, node, start_ms):
+            return Fault(kind, node % self.nodes, start_ms, start_ms + self.fault_ms)
+
+        planned = [fault(self.fault, self.victim + i, self.fault_at_ms) for i in range(self.victims)]
+        planned.append(fault(self.second_fault, self.second_victim, self.fault_at_ms + self.second_after_ms))
+        return [each for each in planned if each.kind != 'none']
 
 
 REGISTERS = 'get,put,weak_get,weak_put,del,create'
@@ -50,6 +80,8 @@ COLLECTIONS = 'hset,sadd,push,pop'
 PORT = 'GET,SET,INCR,MSET'
 SILENCES = 'kill stop freeze cut stall flap'.split()
 SLOWDOWNS = 'loss delay'.split()
+HANGS = 'disk shard mute'.split()
+CALM_MS = 3000
 
 NAMED = {
     'burst_on_some_keys': Scenario(mix='hset', keys=60, requests=6000, rtt_ms=10, work_ns=400),
@@ -101,6 +133,32 @@ NAMED.update({
     'large_neighbour': STEADY._replace(neighbour_size=8_000_000, work_ns=1),
 })
 
+# A client has urgent work beside its own burst.
+SPIKE = Scenario(mix='add', keys=20000, requests=20000, rtt_ms=100, beside_timeout_ms=1500)
+NAMED.update({
+    'timed_calls_pass_a_burst': SPIKE._replace(beside='timed,watch', calm_ms=CALM_MS),
+    'leases_outlast_a_burst': SPIKE._replace(beside='lock,election'),
+    'leases_outlast_a_patient_burst': SPIKE._replace(beside='lock,timed', timeout_ms=60_000),
+    'lock_outlasts_a_full_queue': NAMED['full_queue']._replace(beside='lock', requests=140_000, burst=70_000,
+                                                               period_ms=900),
+})
+
+# A part of a node hangs, while the rest answers pings.
+HUNG = Scenario(mix='add,put,get', clients=8, keys=200, requests=400, burst=8, period_ms=20, fault_at_ms=300,
+                fault_ms=6000, bound_ms=1000, calm_ms=CALM_MS)
+NAMED.update({
+    'hung_shard': HUNG._replace(fault='shard', shards=4),
+    'pops_leave_a_hung_shard': HUNG._replace(fault='shard', shards=4, mix='push,pop', keys=2000, bound_ms=2000),
+    'hung_disk': HUNG._replace(fault='disk', bound_ms=1500),
+    'two_hung_disks': HUNG._replace(fault='disk', victims=2, mix='put,add,get,get', keys=3000, burst=1,
+                                    bound_ms=0, fault_ms=8000),
+})
+
+# Refusals are held up on their way back, and only the earlier writes leave for another node.
+NAMED['conditions_keep_their_order'] = Scenario(
+    mix='step,step,step,step,reset', size=2000, work_ns=2, clients=4, keys=20, requests=400, burst=160, period_ms=20,
+    timeout_ms=300, timed_pct=50, forwards=1, hedges=0, fault='mute', fault_at_ms=10, fault_ms=400)
+
 BYTES_MAX = 40_000_000  # of the values of one seed
 ROUND_TRIPS_MS_MAX = 6000  # for requests that go one at a time, which keeps a seed short
 
@@ -132,7 +190,8 @@ def draw_trouble(draw, scenario):
                 fault_at_ms=draw.randrange(30 + 8 * scenario.rtt_ms))
 
 
-def of_seed(seed):
+def plain_seed(seed):
+    """One kind of load and at most one trouble."""
     draw = random.Random(seed)
     scenario = Scenario(seed=seed, nodes=draw.choice([3, 3, 3, 5]), shards=draw.choice([1] * 8 + [2, 2, 2, 8]),
                         rtt_ms=draw.choice([0, 0, 2, 8, 20, 50, 100]), clients=draw.choice([1, 1, 2, 4, 16]),
@@ -150,42 +209,89 @@ def of_seed(seed):
     return scenario._replace(**draw_trouble(draw, scenario))
 
 
+def draw_conditions(draw, scenario):
+    return dict(mix=draw.choice(['step,reset', 'step,step,step,step,reset']), size=draw.choice([16, 2000, 2000]),
+                clients=max(scenario.clients, 2), keys=draw.choice([1, 4, 60]), requests=draw.choice([200, 1000]),
+                burst=draw.choice([8, 40, 1000]), period_ms=10)
+
+
+def draw_faults(draw, scenario):
+    """A hang instead of the fault, a second fault during it, or the same fault on two nodes."""
+    first = dict(fault=draw.choice(HANGS + SILENCES), victim=draw.randrange(scenario.nodes),
+                 fault_at_ms=draw.randrange(30 + 8 * scenario.rtt_ms), fault_ms=draw.choice([400, 1500, 6000]))
+    shape = draw.choice(['hang', 'hang', 'second', 'second', 'two'])
+    if shape == 'hang':
+        return dict(first, fault=draw.choice(HANGS))
+
+    if shape == 'two':
+        return dict(first, victims=2, burst=max(scenario.requests // 100, 1), period_ms=60)
+
+    # A node that is in trouble is often killed next.
+    is_same_node = first['fault'] not in ('kill', 'stop') and draw.random() < 0.4
+    return dict(first, second_after_ms=draw.randrange(first['fault_ms']),
+                second_fault='kill' if is_same_node else draw.choice(HANGS + SILENCES + SLOWDOWNS),
+                second_victim=first['victim'] + (0 if is_same_node else draw.randrange(1, scenario.nodes)))
+
+
+def of_seed(seed):
+    scenario, draw = plain_seed(seed), random.Random(f'more of {seed}')
+    scenario = scenario._replace(calm_ms=CALM_MS, forwards=int(draw.random() < 0.15),
+                                 hedges=int(draw.random() < 0.85))
+    if draw.random() < 0.15:
+        scenario = scenario._replace(**draw_conditions(draw, scenario))
+
+    if draw.random() < 0.3:
+        scenario = scenario._replace(timeout_ms=draw.choice([300, 2000, 20_000]), timed_pct=draw.choice([10, 50]),
+                                     mix=scenario.mix.replace(',scan', ''))
+
+    # No request passes a large value on its connection.
+    if scenario.size <= 2000 and draw.random() < 0.4:
+        scenario = scenario._replace(beside=draw.choice(['timed', 'timed,watch', 'lock', 'election', 'timed,lock']),
+                                     beside_timeout_ms=1500 + 10 * scenario.rtt_ms)
+
+    if draw.random() < 0.4:
+        scenario = scenario._replace(**draw_faults(draw, scenario))
+    if 'shard' in (scenario.fault, scenario.second_fault):
+        scenario = scenario._replace(shards=max(scenario.shards, 2))
+    return scenario
+
+
 # Seeds that have shown a fault.
 NAMED.update({
-    'slow_transaction_stays_at_its_node': of_seed(1029),
-    'delegated_transactions_get_a_turn': of_seed(1030),
-    'failover_into_a_full_window': of_seed(1108),
-    'last_word_on_a_slow_link': of_seed(2018),
-    'quota_refuses_a_second_attempt': of_seed(3030),
-    'short_try_at_a_flapping_node': of_seed(3152),
-    'collision_beside_a_stalled_node': of_seed(3184),
-    'retries_pass_a_backlog': of_seed(3216),
-    'retries_after_a_lost_ballot': of_seed(4091),
-    'queue_awaits_a_last_word': of_seed(5065),
-    'queue_leaves_a_slow_link': of_seed(5003),
-    'overload_after_a_failover': of_seed(6066),
-    'collision_beside_a_slow_link': of_seed(6107),
-    'pause_of_a_rate_limit_ends_late': of_seed(6082),
-    'collision_behind_refused_ballots': of_seed(7012),
-    'rate_limit_meets_a_retry': of_seed(7256),
-    'pop_outlasts_its_try': of_seed(7275),
-    'ping_passes_a_full_window': of_seed(7438),
-    'latency_outgrows_the_timeout': of_seed(8203),
-    'locks_take_longer_than_a_try': of_seed(8333),
-    'reads_of_a_long_lineage': of_seed(9095),
-    'increments_outrun_their_ballots': of_seed(9145)._replace(requests=24000, shards=1),
-    'retry_below_a_one_round_write': of_seed(9211),
-    'retry_budget_ends_on_a_slow_link': of_seed(12471),
-    'pause_leaves_no_time_for_a_try': of_seed(12665),
-    'queue_has_left_every_slow_node': of_seed(969462829),
-    'collision_awaits_a_slow_replica': of_seed(969463449),
-    'pop_returns_to_its_busy_node': of_seed(317092813),
-    'replicas_had_the_losers_of_a_collision': of_seed(382625164),
-    'slow_link_refuses_at_the_last_moment': of_seed(58776539),
+    'slow_transaction_stays_at_its_node': plain_seed(1029),
+    'delegated_transactions_get_a_turn': plain_seed(1030),
+    'failover_into_a_full_window': plain_seed(1108),
+    'last_word_on_a_slow_link': plain_seed(2018),
+    'quota_refuses_a_second_attempt': plain_seed(3030),
+    'short_try_at_a_flapping_node': plain_seed(3152),
+    'collision_beside_a_stalled_node': plain_seed(3184),
+    'retries_pass_a_backlog': plain_seed(3216),
+    'retries_after_a_lost_ballot': plain_seed(4091),
+    'queue_awaits_a_last_word': plain_seed(5065),
+    'queue_leaves_a_slow_link': plain_seed(5003),
+    'overload_after_a_failover': plain_seed(6066),
+    'collision_beside_a_slow_link': plain_seed(6107),
+    'pause_of_a_rate_limit_ends_late': plain_seed(6082),
+    'collision_behind_refused_ballots': plain_seed(7012),
+    'rate_limit_meets_a_retry': plain_seed(7256),
+    'pop_outlasts_its_try': plain_seed(7275),
+    'ping_passes_a_full_window': plain_seed(7438),
+    'latency_outgrows_the_timeout': plain_seed(8203),
+    'locks_take_longer_than_a_try': plain_seed(8333),
+    'reads_of_a_long_lineage': plain_seed(9095),
+    'increments_outrun_their_ballots': plain_seed(9145)._replace(requests=24000, shards=1),
+    'retry_below_a_one_round_write': plain_seed(9211),
+    'retry_budget_ends_on_a_slow_link': plain_seed(12471),
+    'pause_leaves_no_time_for_a_try': plain_seed(12665),
+    'queue_has_left_every_slow_node': plain_seed(969462829),
+    'collision_awaits_a_slow_replica': plain_seed(969463449),
+    'pop_returns_to_its_busy_node': plain_seed(317092813),
+    'replicas_had_the_losers_of_a_collision': plain_seed(382625164),
+    'slow_link_refuses_at_the_last_moment': plain_seed(58776539),
 })
 
 # The coordinator of a key fails and returns while its queue is a second long.
-FAR_HOT_KEY = of_seed(9145)._replace(shards=1, victim=0)
+FAR_HOT_KEY = plain_seed(9145)._replace(shards=1, victim=0)
 NAMED.update({
     'pipelines_at_two_coordinators': FAR_HOT_KEY._replace(mix='put', requests=8000, fault='freeze',
                                                           fault_at_ms=3000),
@@ -196,12 +302,12 @@ NAMED.update({
 })
 
 # The same for a large hash, which each flush of its pages locks.
-FAR_LARGE_HASH = of_seed(96419273)
+FAR_LARGE_HASH = plain_seed(96419273)
 NAMED.update({
     'only_a_restarted_replica_has_the_record': FAR_LARGE_HASH,
     'retries_let_the_unlock_pass': FAR_LARGE_HASH._replace(fault_at_ms=500),
     'retry_queues_at_a_node_that_responds': FAR_LARGE_HASH._replace(fault_at_ms=300),
-    'newest_record_has_no_quorum_yet': of_seed(724)._replace(rtt_ms=100, mix='hset', clients=16, requests=500,
+    'newest_record_has_no_quorum_yet': plain_seed(724)._replace(rtt_ms=100, mix='hset', clients=16, requests=500,
                                                              size=500, keys=1, fault='stop', victim=0,
                                                              fault_ms=1000),
 })

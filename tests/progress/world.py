@@ -94,6 +94,19 @@ class Machine(Host):
     def cut(self, time):
         self.cut_until = self.clock.now + time
 
+    def mute(self, time):
+        self.mute_until = self.clock.now + time
+
+    def hang(self, thread, time):
+        process = self.process
+
+        def resume():
+            process.hung_thread = ''
+            self.wake()
+
+        process.hung_thread = thread
+        self.clock.at(self.clock.now + time, resume)
+
 
 class World:
     """TOOLS is this tree's build. SERVER and LIBRARY are the builds that are checked."""
@@ -123,9 +136,10 @@ class World:
         (node.home / 'kvd.yaml').write_text(json.dumps(config))
         node.start([str(self.server / 'server/kvd'), '--config', 'kvd.yaml'])
 
-    def begin_fault(self, i):
-        node, fault = self.nodes[i], self.scenario.fault
-        now, length = self.clock.now, self.scenario.fault_ms * MS
+    def begin_fault(self, planned):
+        i, fault = planned.node, planned.kind
+        node = self.nodes[i]
+        now, length = self.clock.now, (planned.end_ms - planned.start_ms) * MS
 
         def set_for_now(name, value):
             self.clock.at(now + length, functools.partial(setattr, node, name, getattr(node, name)))
@@ -136,11 +150,13 @@ class World:
                 self.clock.at(start, functools.partial(action, time))
 
         {
-            'none': lambda: None,
             'kill': node.kill,
             'stop': node.stop,
             'freeze': lambda: node.freeze(length),
             'cut': lambda: node.cut(length),
+            'mute': lambda: node.mute(length),
+            'disk': lambda: node.hang('kvd-commit', length),
+            'shard': lambda: node.hang(f'kvd-shard-{self.scenario.shards - 1}', length),
             'stall': lambda: repeat(node.freeze, STALL_TIME, STALL_PERIOD),
             'flap': lambda: repeat(node.cut, FLAP_TIME, FLAP_PERIOD),
             'loss': lambda: set_for_now('loss', 0.05),
@@ -165,6 +181,7 @@ class World:
             self.run_until('the nodes', lambda: all(os.path.exists(n.home / 'data/addresses') for n in self.nodes))
 
             arguments = [f'{name}={value}' for name, value in scenario._asdict().items()]
+            arguments.append(f'healed_ms={max((fault.end_ms for fault in scenario.faults()), default=0)}')
             self.caller.start([str(self.tools / 'tests/progress/progress_caller'), *arguments],
                               LD_LIBRARY_PATH=str(self.library / 'client'))
             output = self.caller.process.io
@@ -172,9 +189,8 @@ class World:
 
             self.work_ns = scenario.work_ns
             self.caller.rate = scenario.client_mbit / 8 or LAN_RATE
-            for victim in range(scenario.victim, scenario.victim + scenario.victims):
-                begin = functools.partial(self.begin_fault, victim % scenario.nodes)
-                self.clock.at(self.clock.now + scenario.fault_at_ms * MS, begin)
+            for fault in scenario.faults():
+                self.clock.at(self.clock.now + fault.start_ms * MS, functools.partial(self.begin_fault, fault))
 
             self.run_until('the requests to end', lambda: not self.caller.process)
             return (self.caller.home / 'report').read_text().splitlines()

@@ -6,7 +6,8 @@
  * with the safety checkers that suit it. scenarios.py describes the arguments, and judge.py reads the file `report`, which has these lines,
  * separated by tabs:
  *
- *   request KIND CLIENT KEY START_US TOOK_US STATUS OUTCOME MESSAGE
+ *   request KIND CLIENT KEY START_US TOOK_US TIMEOUT_MS STATUS OUTCOME MESSAGE
+ *   note WHAT AT_US TEXT
  *   violation MESSAGE
  *
  * OUTCOME is `certain`, `not_accepted`, `reply_lost`, or what kv_outcome says of a write in doubt. All clients share one event loop. A
@@ -41,6 +42,7 @@ struct call {
 	const struct kind *kind;
 	uint32_t client, key;
 	usec_t start_us, took_us;
+	uint32_t timeout_ms; /* 0: the default */
 	struct kv_error error;
 
 	/* Set by its family. */
@@ -71,7 +73,7 @@ struct family {
 	bool (*judge)(struct verdict *v);
 };
 
-extern const struct family registers, transactions, collections, redis_port;
+extern const struct family registers, transactions, collections, conditions, redis_port;
 
 void call_ended(struct kv_client *client, const struct kv_error *error, const struct kv_item *item, void *arg);
 
@@ -84,7 +86,20 @@ enum history_outcome call_outcome(const struct call *call);
 static inline uint32_t load_stride(void) { return 1 + load.key_count / FINAL_READS_MAX; }
 
 /** The argument NAME. */
+const char *load_text(const char *name);
 uint32_t load_number(const char *name);
+
+void load_submit(const struct kind *kind, uint32_t client, uint32_t key);
+
+/** These run the event loop. */
+void load_await_calls(void);
+void load_run_for(usec_t us);
+
+/** Calls ACTION now, and then until the caller deletes the event. */
+struct event *load_repeat_every(uint32_t ms, event_callback_fn action, void *arg);
+
+/** Reports that WHAT has just happened. */
+void load_note(const char *what, struct slice text);
 
 /** True if a blocking call that has ended with ERROR is to be repeated, after a pause. Ends the process if that never stops. */
 bool load_repeats(enum kv_status status, const struct kv_error *error);

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "tests/progress/caller/bystanders.h"
 #include "tests/progress/caller/load.h"
 
 enum {
@@ -22,7 +23,7 @@ enum {
 
 struct load load;
 
-static const struct family *const families[] = {&registers, &transactions, &collections, &redis_port};
+static const struct family *const families[] = {&registers, &transactions, &collections, &conditions, &redis_port};
 static const struct kind *mix[MIX_MAX];
 static size_t mix_count;
 
@@ -30,8 +31,9 @@ static char **arguments;
 static FILE *report;
 static usec_t began_us;
 static uint32_t submitted, open_count;
+static uint32_t mix_open_count; /* without the calls of bystanders */
 
-static const char *load_text(const char *name)
+const char *load_text(const char *name)
 {
 	size_t size = strlen(name);
 	for (char **word = arguments; *word; word++) {
@@ -87,13 +89,34 @@ enum history_outcome call_outcome(const struct call *call)
 	}
 }
 
+/** -1 before the load. */
+static int64_t time_of(usec_t us) { return began_us == 0 ? -1 : (int64_t)(us - began_us); }
+
+void load_note(const char *what, struct slice text)
+{
+	fprintf(report, "note\t%s\t%" PRId64 "\t%.*s\n", what, time_of(clock_mono_us()), (int)text.size,
+		(const char *)text.data);
+}
+
+static bool is_in_mix(const struct family *family)
+{
+	for (size_t i = 0; i < mix_count; i++) {
+		if (mix[i]->family == family)
+			return true;
+	}
+	return false;
+}
+
 static void finish(struct call *call, const char *outcome)
 {
-	fprintf(report, "request\t%s\t%u\t%u\t%" PRIu64 "\t%" PRIu64 "\t%s\t%s\t%s\n", call->kind->name,
-		call->client, call->key, call->start_us - began_us, call->took_us,
+	fprintf(report, "request\t%s\t%u\t%u\t%" PRId64 "\t%" PRIu64 "\t%u\t%s\t%s\t%s\n", call->kind->name,
+		call->client, call->key, time_of(call->start_us), call->took_us, call->timeout_ms,
 		kv_status_name(call->error.status), outcome, call->error.message);
-	free(call);
+
 	open_count--;
+	if (is_in_mix(call->kind->family))
+		mix_open_count--;
+	free(call);
 }
 
 static void on_outcome(struct kv_client *client, const struct kv_error *error, const struct kv_item *item,
@@ -128,16 +151,28 @@ void call_ended(struct kv_client *client, const struct kv_error *error, const st
 		finish(call, "unknown");
 }
 
-static void submit(const struct kind *kind, uint32_t client, uint32_t key)
+void load_submit(const struct kind *kind, uint32_t client, uint32_t key)
 {
 	struct call *call = xmalloc(sizeof *call);
 	*call = (struct call){.kind = kind, .client = client, .key = key, .start_us = clock_mono_us()};
 	open_count++;
+	if (is_in_mix(kind->family)) {
+		call->timeout_ms = load.plain.timeout_ms;
+		mix_open_count++;
+	}
+
 	if (kind->submit(call, load.clients[client]) == KV_OK)
 		return;
 
 	kind->family->ended(call, &(struct kv_item){0});
 	finish(call, "not_accepted");
+}
+
+static uint32_t draw_timeout_ms(void)
+{
+	uint32_t timed_pct = load_number("timed_pct");
+	bool is_timed = timed_pct == 100 || rng_below(&load.rng, 100) < timed_pct;
+	return is_timed ? load_number("timeout_ms") : 0;
 }
 
 static void send_burst(evutil_socket_t fd, short what, void *arg)
@@ -148,7 +183,8 @@ static void send_burst(evutil_socket_t fd, short what, void *arg)
 	for (uint32_t left = is_lone ? 1 : load_number("burst"); left > 0 && submitted < load.count; left--) {
 		bool is_hot = hot_count > 0 && rng_below(&load.rng, 2) == 0;
 		uint32_t key = (uint32_t)rng_below(&load.rng, is_hot ? hot_count : load.key_count);
-		submit(mix[rng_below(&load.rng, mix_count)], submitted++ % load.client_count, key);
+		load.plain.timeout_ms = load.locking.timeout_ms = draw_timeout_ms();
+		load_submit(mix[rng_below(&load.rng, mix_count)], submitted++ % load.client_count, key);
 	}
 }
 
@@ -188,6 +224,10 @@ static struct kv_client *open_client(struct event_base *base, const char *zone)
 	kv_config_set_log(config, on_log, NULL);
 	if (zone)
 		need(kv_config_set(config, "zone", zone, &error), &error);
+	if (base && load_number("forwards"))
+		need(kv_config_set(config, "route", "endpoint", &error), &error);
+	if (base && !load_number("hedges"))
+		need(kv_config_set(config, "hedge_ms", "0", &error), &error);
 	if (base)
 		kv_config_set_event_base(config, base);
 
@@ -225,7 +265,7 @@ static struct kv_options create_bucket(const char *name, bool strong_writes)
 	return options;
 }
 
-static void run_for(usec_t us)
+void load_run_for(usec_t us)
 {
 	event_base_loopexit(load.base,
 			    &(struct timeval){(time_t)(us / USEC_PER_SEC), (suseconds_t)(us % USEC_PER_SEC)});
@@ -244,7 +284,7 @@ static void open_clients(void)
 					  &call.error),
 			     &call.error);
 	}
-	run_for(USEC_PER_SEC);
+	load_run_for(USEC_PER_SEC);
 }
 
 static const struct kind *kind_named(struct slice name)
@@ -266,15 +306,6 @@ static void read_mix(void)
 		mix[mix_count++] = kind_named(slice_of(at, size));
 		at += size;
 	}
-}
-
-static bool is_in_mix(const struct family *family)
-{
-	for (size_t i = 0; i < mix_count; i++) {
-		if (mix[i]->family == family)
-			return true;
-	}
-	return false;
 }
 
 static void set_up(void)
@@ -303,11 +334,18 @@ static void set_up(void)
 
 /* ---- The run ---- */
 
-static void repeat_every(uint32_t ms, event_callback_fn action, void *arg)
+struct event *load_repeat_every(uint32_t ms, event_callback_fn action, void *arg)
 {
-	event_add(event_new(load.base, -1, EV_PERSIST, action, arg),
-		  &(struct timeval){ms / 1000, ms % 1000 * 1000L});
+	struct event *timer = event_new(load.base, -1, EV_PERSIST, action, arg);
+	event_add(timer, &(struct timeval){ms / 1000, ms % 1000 * 1000L});
 	action(-1, 0, arg);
+	return timer;
+}
+
+void load_await_calls(void)
+{
+	while (open_count > 0)
+		event_base_loop(load.base, EVLOOP_ONCE);
 }
 
 static void run_load(void)
@@ -315,15 +353,23 @@ static void run_load(void)
 	puts("begins");
 	fflush(stdout);
 	began_us = clock_mono_us();
-	load.plain.timeout_ms = load.locking.timeout_ms = load_number("timeout_ms");
 
-	repeat_every(load_number("period_ms"), send_burst, NULL);
+	load_repeat_every(load_number("period_ms"), send_burst, NULL);
 	if (load_number("neighbour_size") > 0)
-		repeat_every(1000, send_neighbours_value, open_client(load.base, NULL));
+		load_repeat_every(1000, send_neighbours_value, open_client(load.base, NULL));
+	bystanders_start();
 
-	while (submitted < load.count || open_count > 0)
+	while (submitted < load.count || mix_open_count > 0)
 		event_base_loop(load.base, EVLOOP_ONCE);
 	load.plain.timeout_ms = load.locking.timeout_ms = 0;
+	bystanders_stop();
+}
+
+/** Lets `calm_ms` pass after the load and the faults. */
+static void await_calm(void)
+{
+	usec_t now_us = clock_mono_us(), healed_us = began_us + load_number("healed_ms") * USEC_PER_MSEC;
+	load_run_for(MAX(now_us, healed_us) - now_us + load_number("calm_ms") * USEC_PER_MSEC);
 }
 
 int main(int argc, char **argv)
@@ -333,7 +379,17 @@ int main(int argc, char **argv)
 	KV_ASSERT(report);
 
 	set_up();
+	bool compares_speed = load_number("calm_ms") > 0;
+	if (compares_speed && load_number("warm"))
+		bystanders_measure(/* is_after= */ false);
+
+	bystanders_prepare();
 	run_load();
+
+	if (compares_speed) {
+		await_calm();
+		bystanders_measure(/* is_after= */ true);
+	}
 
 	for (size_t i = 0; i < ARRAY_SIZE(families); i++) {
 		struct verdict v = {0};
