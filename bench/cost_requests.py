@@ -20,7 +20,7 @@ CACHED_KEYS = 256  # of one kind
 CACHED_SIZE = 100
 TTL_SECONDS = 3600
 LARGE_SIZE = 256 << 10
-TAKEN_SIZE = 2000  # of a value that refuses puts: above REFUSAL_STORED_MAX
+TAKEN_SIZE = 2000  # of a value that refuses puts
 PIPELINE_DEPTH = 8  # writes of one key that are sent together
 
 SWAP = "local old = redis.call('GET', KEYS[1]) redis.call('SET', KEYS[1], ARGV[1]) return old and 1 or 0"

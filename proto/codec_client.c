@@ -78,8 +78,7 @@
 	F(FIXED64, 70, r->chain.id)                                                                                \
 	F(U32, 71, r->chain.index)                                                                                 \
 	F(BOOL, 72, r->searching)                                                                                  \
-	F(U32, 73, r->window_ms)                                                                                   \
-	F(BOOL, 74, r->chain.provisional)
+	F(U32, 73, r->window_ms)
 
 enum kv_status codec_write_request(struct codec_out *out, const struct msg *m)
 {
@@ -301,7 +300,6 @@ static enum kv_status cut_values(struct codec_in *codec, const struct msg_result
 	F(BOOL, 21, r->held)                                                                                       \
 	F(BOOL, 22, r->can_hold)                                                                                   \
 	F(BOOL, 23, r->busy)                                                                                       \
-	F(BOOL, 24, r->provisional)                                                                                \
 	F(U64, 25, r->fence)                                                                                       \
 	F(U64, 33, r->defaults)                                                                                    \
 	F(U32, 38, r->txn.failed)                                                                                  \

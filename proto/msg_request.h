@@ -160,9 +160,8 @@ struct msg_local {
 
 /** The place of a strong write among those that its client pipelines (replication/op/chain.h). */
 struct msg_chain {
-	uint64_t id;      /* random; 0: it is in no chain */
-	uint32_t index;   /* counts from 1 */
-	bool provisional; /* the client takes msg_result.provisional */
+	uint64_t id;    /* random; 0: it is in no chain */
+	uint32_t index; /* counts from 1 */
 };
 
 /** A client's request: every opcode 0x01xx. */
@@ -301,9 +300,8 @@ struct msg_result {
 	uint32_t staleness_ms; /* reads: the value is at most that old, rounded up; 0 = not known */
 	bool try_other;        /* another replica may be better connected */
 	bool held;             /* the write, or the value read, is a held write (ACKS_ANY) */
-	bool can_hold;    /* with KV_UNAVAILABLE: nothing was tried, and the request may be sent with HOLD_FIRST */
-	bool busy;        /* the request waited long behind others, while a quorum was working */
-	bool provisional; /* the refusal of a chained write is not recorded (replication/op/chain.h) */
+	bool can_hold; /* with KV_UNAVAILABLE: nothing was tried, and the request may be sent with HOLD_FIRST */
+	bool busy;     /* the request waited long behind others, while a quorum was working */
 	uint16_t row_count; /* with KV_STALE: the size of `row`, which is the key's replica set */
 	node_id row[ROW_MAX];
 	uint64_t defaults; /* with KV_STALE: the bucket's defaults, if the request assumed others */

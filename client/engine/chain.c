@@ -30,7 +30,6 @@ struct write_chain {
 	struct msg_chain last_place;
 	uint64_t size;
 	bool began_slow; /* at a node that was slow, for lack of a better one */
-	bool was_ended;  /* by a provisional refusal, which is no failure */
 };
 
 static struct request *member_at(struct ilink *link)
@@ -87,11 +86,6 @@ bool write_chain_takes(const struct request *leader, const struct request *r)
 }
 
 bool write_chain_is_follower(const struct request *r) { return r->seat.chain && first_member(r->seat.chain) != r; }
-
-bool write_chain_confirms(const struct request *r)
-{
-	return !write_chain_is_follower(r) && r->msg.request.chain.id == r->seat.chain->last_place.id;
-}
 
 static uint32_t window_for(const struct write_chain *chain, const struct request *next)
 {
@@ -163,13 +157,12 @@ void write_chain_join(struct request *leader, struct request *r)
 static void begin_run(struct write_chain *chain, struct link *link)
 {
 	/* The last run has failed, and all that follows a failure is sent in vain. */
-	if (chain->tail && !chain->was_ended)
+	if (chain->tail)
 		chain->window = MAX(chain->window / WINDOW_CUT, 1u);
 
 	chain->tail = NULL;
-	chain->last_place = (struct msg_chain){.id = rng_next(&link->set->rng) | 1, .provisional = true};
+	chain->last_place = (struct msg_chain){.id = rng_next(&link->set->rng) | 1};
 	chain->began_slow = link_lags(link);
-	chain->was_ended = false;
 }
 
 /** True if R was only ever refused, so that no node has recorded its t0. A transaction may have left a record all the same. */
@@ -222,10 +215,8 @@ void write_chain_leave(struct request *r)
 	if (!chain)
 		return;
 
-	if (status_class(r->error.status) == STATUS_DONE) {
+	if (status_class(r->error.status) == STATUS_DONE)
 		adjust_window(chain, r);
-		chain->was_ended |= r->reply->msg.result.provisional;
-	}
 	if (chain->tail == r)
 		chain->tail = member_at(ilist_prev(&chain->members, &r->seat.link));
 	ilist_remove(&r->seat.link);

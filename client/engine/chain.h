@@ -38,9 +38,6 @@ void write_chain_join(struct request *leader, struct request *r);
 /** True if R has an earlier member before it. */
 bool write_chain_is_follower(const struct request *r);
 
-/** True if all writes before R have ended without another try since R was sent, so that its provisional refusal holds. */
-bool write_chain_confirms(const struct request *r);
-
 /** The link on which the follower R can be sent now; NULL if it has to wait. */
 struct link *write_chain_link(const struct request *r);
 

@@ -189,18 +189,10 @@ void request_drop_reply(struct request *r)
 	r->reply = NULL;
 }
 
-/** True if R keeps an answer that is its outcome. A provisional refusal is dropped if an earlier write may be evaluated after it. */
-static bool has_answer(struct request *r)
-{
-	if (r->keeps_answer && r->reply->msg.result.provisional && !write_chain_confirms(r))
-		r->keeps_answer = false;
-	return r->keeps_answer;
-}
-
 void request_fail(struct request *r, enum kv_status status, const char *format, ...)
 {
 	/* Neither its deadline nor the end of the client changes an outcome that has come already. */
-	if (has_answer(r)) {
+	if (r->keeps_answer) {
 		request_detach(r, /* gave_up= */ false);
 		request_take_answer(r);
 		if (r->phase == REQUEST_DONE)
@@ -406,7 +398,7 @@ static void route_follower(struct request *r)
 void request_route(struct request *r)
 {
 	KV_ASSERT(r->phase == REQUEST_READY);
-	if (has_answer(r)) {
+	if (r->keeps_answer) {
 		request_take_answer(r);
 		return;
 	}

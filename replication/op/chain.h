@@ -10,7 +10,7 @@
  *   1. A write is evaluated only once its predecessor is decided, or after it in the same ballot or group of transactions, which takes
  *      effect as a whole. If the predecessor has not come here, or has ended undecided, the write is refused with KV_CONFLICT.
  *   2. A failed condition is recorded under its request ID, like a write. Its response may be lost, and a retry that evaluated it again
- *      would do so after its successors. Or else the refusal is provisional, and ends the chain (paxos/refusals.h).
+ *      would do so after its successors.
  *
  * So a core may forget any chain, and a node that forwards writes need know nothing of theirs. The client begins a new chain with
  * its oldest open write (client/engine/chain.h). tests/model/chain.cc has the same rules.

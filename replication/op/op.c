@@ -475,7 +475,7 @@ void op_answer(struct node_core *core, struct op *op, struct msg *m)
 		m->result.busy = turn_is_congested(core, op);
 	turn_leave(core, op);
 	if (chain_has(&op->chain)) {
-		if (chain_is_decision(m->result.status, m->result.update.refusal) && !m->result.provisional)
+		if (chain_is_decision(m->result.status, m->result.update.refusal))
 			chain_note_decided(&op->chain);
 		chain_leave(core, &op->chain);
 	}

@@ -21,7 +21,6 @@
 #define BALLOT_WRITES_MAX      64u         /* writes that one ballot combines */
 #define BALLOT_BYTES_MAX       (64u << 20) /* of the strings in between them, each of which is a copy */
 #define BALLOT_ROOTS_MAX       (4u << 20)  /* the same of collections, which take longer to make */
-#define REFUSAL_STORED_MAX     1024u       /* bytes of a value that a chain stores again, only to record refusals */
 #define KEPT_RESPONSES_MAX     1024u       /* of writes that ended in doubt, for their retries */
 #define KEPT_RESPONSES_SIZE    (8u << 20)  /* bytes of their values */
 #define FORWARD_PROMPT_OPS_MAX 64u         /* in flight on a core that gives forwarded writes a short window */

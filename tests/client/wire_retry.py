@@ -20,7 +20,8 @@ SECOND = 1000 << 16
 FIELDS = {'kind': (4, VARINT), 'proto_min': (5, VARINT), 'proto_max': (6, VARINT), 'key': (4, BYTES),
           'level': (5, VARINT), 'acks': (6, VARINT), 'deadline_ms': (7, VARINT), 'rid_client': (8, FIXED64),
           'rid_seq': (9, VARINT), 't0': (10, FIXED64), 'attempt': (11, VARINT), 'has_expected': (20, VARINT),
-          'delta': (24, VARINT)}
+          'delta': (24, VARINT), 'expects_hash': (26, VARINT), 'expected_hash': (27, FIXED64),
+          'chain_id': (70, FIXED64), 'chain_index': (71, VARINT), 'set_by_0_9_0': (74, VARINT)}
 
 
 def encode(name, value):
@@ -111,6 +112,21 @@ def the_hash_tells_an_empty_value_from_one_that_a_failed_cas_left_out(c):
             claim(reply['value'], 'in', (value, b''))
 
 
+def a_retry_of_a_refused_write_does_not_succeed_after_its_successor(c):
+    for node in range(3):
+        key = b'order%d' % node
+        equal(c.send(node, PUT, c.new_write(key, level=STRONG), b'x' * 2000)['status'], OK)
+        chained = {'level': STRONG, 'expects_hash': 1, 'chain_id': 1 + node, 'set_by_0_9_0': 1}
+        pack = c.new_write(key, expected_hash=xxh3(b'paid'), chain_index=1, **chained)
+        ship = c.new_write(key, expected_hash=xxh3(b'packed'), chain_index=2, rid_client=0x5678, **chained)
+        refusals = [c.send(node, PUT, pack, b'packed')['status'], c.send(node, PUT, ship, b'shipped')['status']]
+
+        equal(c.send(node, PUT, c.new_write(key, level=STRONG), b'paid')['status'], OK)
+        retry = c.send((node + 1) % 3, PUT, {**pack, 'chain_id': 4 + node, 'attempt': 1}, b'packed')
+        equal((retry['status'], c.get(key)), (CONDITION_FAILED, b'paid'))
+        equal(refusals, [CONDITION_FAILED] * 2)
+
+
 def the_reserved_opcodes_are_not_served(c):
     equal([c.send(0, opcode, {'key': b'k'})['status'] for opcode in (MGET, MPUT)], [UNSUPPORTED] * 2)
 
@@ -123,6 +139,7 @@ def main(kvctl, kvd):
                           an_eventual_write_whose_t0_does_not_rise_is_acknowledged_and_loses,
                           a_t0_ahead_of_the_cluster_is_refused, outcome_cancels_a_write_that_has_not_arrived,
                           the_hash_tells_an_empty_value_from_one_that_a_failed_cas_left_out,
+                          a_retry_of_a_refused_write_does_not_succeed_after_its_successor,
                           the_reserved_opcodes_are_not_served], Client(ctl))
 
 

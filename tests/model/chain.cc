@@ -6,11 +6,9 @@
  * ones go on. Any request or response may be lost, a coordinator may give any write up, and any condition may fail. A ballot is one step
  * for each of its writes, which allows more than the real one does.
  *
- * With -provisional, a refusal need not be recorded (replication/op/paxos/refusals.h). It counts as an evaluation once the client takes it.
- *
  * The specification: a write is evaluated after all earlier ones, and never after a later one.
  *
- * usage: kvmodel_chain [-max STATES] [-retry] [-provisional] [-mut NAME]
+ * usage: kvmodel_chain [-max STATES] [-retry] [-mut NAME]
  * Exit status: 0 no violation, 1 violation, 2 usage, 4 undecided.
  */
 #include "tests/model/explore.hh"
@@ -20,11 +18,10 @@ namespace
 
 constexpr int WRITES = 3, CHAINS = 3;
 
-enum Try : uint8_t { UNSENT, SENT, ARRIVED, DECIDED, PROVISIONAL, ENDED };
+enum Try : uint8_t { UNSENT, SENT, ARRIVED, DECIDED, ENDED };
 
 struct State {
 	Try tries[CHAINS][WRITES];
-	uint8_t saw[CHAINS][WRITES]; /* `recorded` at the time of a provisional refusal */
 	uint8_t chains;
 	uint8_t heard, recorded; /* bits of writes */
 	uint8_t evaluated;       /* the specification: how many are */
@@ -60,8 +57,6 @@ class Model : public Explorer<State>
 			return mutant == "early";
 		case ENDED:
 			return mutant == "broken";
-		case PROVISIONAL:
-			return mutant == "goeson";
 		default:
 			return true;
 		}
@@ -70,7 +65,6 @@ class Model : public Explorer<State>
 	void decide(State s, int c, int w, bool holds)
 	{
 		if (!(s.recorded & 1 << w)) {
-			require(!(s.heard & 1 << w), "a write is evaluated after its response");
 			require(s.evaluated >= w, "a write overtakes an earlier one");
 			require(s.evaluated <= w + 1, "a write is evaluated after a later one");
 			s.evaluated = uint8_t(w + 1);
@@ -78,30 +72,6 @@ class Model : public Explorer<State>
 		if (holds || mutant != "forget")
 			s.recorded |= uint8_t(1 << w);
 		move(s, c, w, DECIDED);
-	}
-
-	bool may_be_provisional(const State &s, int c, int w) const
-	{
-		for (int earlier = 0; earlier < c; earlier++) {
-			Try t = s.tries[earlier][w];
-			if ((t == SENT || t == ARRIVED) && mutant != "retried")
-				return false;
-		}
-		bool shares_read = w > 0 && s.tries[c][w - 1] == PROVISIONAL;
-		return has("-provisional") && !(s.recorded & 1 << w) && (shares_read || is_due(s, c, w));
-	}
-
-	void take_provisional(State s, int c, int w)
-	{
-		if (s.heard & 1 << w || (c != s.chains - 1 && mutant != "oldrun"))
-			return;
-		if ((~s.heard & ((1 << w) - 1)) != 0 && mutant != "follower")
-			return;
-
-		require(s.evaluated == w && s.saw[c][w] == s.recorded, "a refusal is out of order");
-		s.evaluated++;
-		s.heard |= uint8_t(1 << w);
-		add(s);
 	}
 
 	void move(State s, int c, int w, Try to)
@@ -117,17 +87,11 @@ class Model : public Explorer<State>
 		} else if (s.tries[c][w] == DECIDED) {
 			s.heard |= uint8_t(1 << w);
 			add(s);
-		} else if (s.tries[c][w] == PROVISIONAL) {
-			take_provisional(s, c, w);
 		} else if (s.tries[c][w] == ARRIVED) {
 			move(s, c, w, ENDED);
 			if (is_due(s, c, w)) {
 				decide(s, c, w, /* holds= */ true);
 				decide(s, c, w, /* holds= */ false);
-			}
-			if (may_be_provisional(s, c, w)) {
-				s.saw[c][w] = s.recorded;
-				move(s, c, w, PROVISIONAL);
 			}
 		}
 	}
@@ -148,14 +112,10 @@ class Model : public Explorer<State>
 int main(int argc, char **argv)
 {
 	const std::set<std::string> mutants = {
-		"gap",      /* a write runs although its predecessor has not come */
-		"early",    /* or is still open */
-		"broken",   /* or has ended undecided */
-		"forget",   /* a failed condition is not recorded */
-		"goeson",   /* a chain goes on after a provisional refusal */
-		"retried",  /* a retry gets one */
-		"oldrun",   /* the client takes one although it has begun a new chain */
-		"follower", /* or before it has heard the earlier writes */
+		"gap",    /* a write runs although its predecessor has not come */
+		"early",  /* or is still open */
+		"broken", /* or has ended undecided */
+		"forget", /* a failed condition is not recorded */
 	};
-	return Model().run(argc, argv, {"-retry", "-provisional"}, mutants);
+	return Model().run(argc, argv, {"-retry"}, mutants);
 }

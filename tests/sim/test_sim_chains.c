@@ -9,7 +9,6 @@
 
 #include "base/mutant.h"
 #include "client/engine/cluster_clock.h"
-#include "replication/op/op_limits.h"
 #include "tests/sim/faults/faults.h"
 #include "tests/sim/run/batch.h"
 #include "tests/sim/txn/request.h"
@@ -25,14 +24,13 @@ enum {
 	DEADLINE_MS = 1000,
 	LOST_PCT = 3, /* of requests, as if a guard had refused them, and of responses */
 	RIVAL_PCT = 6,
-	LARGE_SIZE = REFUSAL_STORED_MAX + 1,
+	LARGE_SIZE = 2000,
 };
 
 struct chained_write {
 	uint8_t operand[2]; /* the new value, and the one that it expects */
 	bool is_trap, decided, doubted;
-	bool is_provisional; /* its response in this run */
-	uint64_t token;      /* of the try that awaits its response; 0: none does */
+	uint64_t token; /* of the try that awaits its response; 0: none does */
 	hlc_t t0;
 };
 
@@ -46,7 +44,7 @@ struct script {
 	uint64_t number, tokens;
 };
 
-static uint64_t decided_total, provisional_total;
+static uint64_t decided_total;
 
 static bool percent(const struct script *s, uint32_t pct) { return rng_below(&s->sim->rng, 100) < pct; }
 
@@ -157,8 +155,7 @@ static void on_answer(struct sim *sim, const struct sim_event *event, const stru
 		bool lost = percent(s, LOST_PCT);
 		w->token = 0;
 		w->doubted |= r->in_doubt || lost;
-		w->is_provisional = r->provisional && !lost;
-		w->decided = decided && !lost && !r->provisional;
+		w->decided = decided && !lost;
 		decided_total += w->decided;
 	}
 }
@@ -178,7 +175,7 @@ static bool send_run(struct script *s)
 {
 	struct sim *sim = s->sim;
 	uint16_t node = any_node(sim);
-	struct msg_chain place = {.id = ++s->tokens, .provisional = true};
+	struct msg_chain place = {.id = ++s->tokens};
 	for (uint32_t i = 0; i < WRITES; i++) {
 		if (s->writes[i].decided)
 			continue;
@@ -199,14 +196,7 @@ static bool send_run(struct script *s)
 	usec_t patience_ms = percent(s, 20) ? rng_below(&sim->rng, 30) : DEADLINE_MS;
 	sim_until(sim, is_answered, patience_ms * USEC_PER_MSEC);
 
-	bool has_heard_earlier = true;
 	for (struct chained_write *w = s->writes; w != s->writes + WRITES; w++) {
-		if (w->is_provisional && has_heard_earlier) {
-			w->decided = true;
-			provisional_total++;
-		}
-		has_heard_earlier &= w->decided;
-		w->is_provisional = false;
 		w->doubted |= w->token != 0;
 		w->token = 0;
 	}
@@ -274,7 +264,6 @@ static void a_batch_of_seeds_keeps_the_order(void **state)
 		return;
 	for (size_t i = 0; i < ARRAY_SIZE(marks); i++)
 		assert_true(batch_hit(marks[i]));
-	assert_true(provisional_total > 0);
 	assert_true(decided_total > count * SCRIPTS * WRITES / 4); /* outages end about half of the scripts early */
 }
 

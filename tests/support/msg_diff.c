@@ -139,7 +139,6 @@ static const char *differ_request(const struct msg_request *a, const struct msg_
 	SAME(searching);
 	SAME(chain.id);
 	SAME(chain.index);
-	SAME(chain.provisional);
 	SAME(window_ms);
 	SAME(hold);
 	SAME(update.manner);
@@ -424,7 +423,6 @@ static const char *differ_result(const struct msg_result *a, const struct msg_re
 	SAME(fence);
 	SAME(can_hold);
 	SAME(busy);
-	SAME(provisional);
 	SAME(value_size);
 	SAME(txn.failed);
 	SAME(txn.count);

@@ -281,7 +281,6 @@ static void gen_request(struct rng *rng, struct arena *arena, uint16_t opcode, s
 	r->searching = coin(rng);
 	r->chain.id = number(rng, 64);
 	r->chain.index = number32(rng);
-	r->chain.provisional = coin(rng);
 	r->window_ms = number32(rng);
 	r->hold = (enum msg_hold)rng_between(rng, opcode == OP_HOLD, HOLD_REST);
 	r->head = r->prefix;
@@ -462,7 +461,6 @@ static void gen_result(struct rng *rng, struct arena *arena, uint16_t opcode, st
 	r->held = coin(rng);
 	r->can_hold = coin(rng);
 	r->busy = coin(rng);
-	r->provisional = coin(rng);
 	r->type = (enum value_type)rng_below(rng, VALUE_TYPE_COUNT);
 	r->outcome = (enum msg_outcome)rng_between(rng, OUTCOME_NONE, OUTCOME_EXPIRED);
 	r->staleness_ms = number32(rng);

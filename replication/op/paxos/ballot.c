@@ -181,7 +181,7 @@ bool update_ask_spared(struct node_core *core, struct op *op)
 	return true;
 }
 
-void update_prepare(struct node_core *core, struct op *op)
+static void update_prepare(struct node_core *core, struct op *op)
 {
 	struct version ballot;
 	usec_t wait_us = update_wait_us(core, op);

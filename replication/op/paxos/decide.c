@@ -14,7 +14,6 @@
 #include "replication/op/paxos/op_land.h"
 #include "replication/op/paxos/op_rewrite.h"
 #include "replication/op/paxos/paxos.h"
-#include "replication/op/paxos/refusals.h"
 #include "replication/op/paxos/retry_response.h"
 #include "replication/op/paxos/turn.h"
 
@@ -193,7 +192,6 @@ void update_answer_failed(struct node_core *core, struct op *op)
 	struct msg *m = op_result(core, op, op->paxos.failure.status);
 	m->result.message = slice_str(op->paxos.failure.text);
 	m->result.update = op->paxos.failure.update;
-	m->result.provisional = op->paxos.provisional;
 	if (op->write.update.action == UPDATE_COLLECTION) {
 		core_lend_value(core, m, op->paxos.reply);
 		m->result.version = visible ? rec->org : VERSION_NONE;
@@ -227,9 +225,7 @@ static void update_refuse(struct node_core *core, struct op *op, const struct re
 	update_note_failure(op, c);
 	c->result = RESULT_FAILED;
 	if (update_records_refusal(op, c)) {
-		if (!update_has_value(core, op, m))
-			return;
-		if (!stable || sent || !refusals_spare_accept(core, op, m))
+		if (update_has_value(core, op, m))
 			update_accept(core, op, m, ACCEPT_MINE, c);
 	} else if ((stable && (!sent || MUTANT(failshort))) || MUTANT(casfail)) {
 		update_answer_failed(core, op);

@@ -12,7 +12,6 @@ replication_sources += files(
   'op_land.c',
   'op_rewrite.c',
   'packed_reply.c',
-  'refusals.c',
   'retry_response.c',
   'turn.c',
 )

@@ -67,9 +67,6 @@ hlc_t update_window_end(const struct node_core *core, const struct op *op);
 /** The effect by which OUTCOME rules its request out. */
 extern const struct write_effect update_cancellation;
 
-/** Begins a ballot with its PREPARE. */
-void update_prepare(struct node_core *core, struct op *op);
-
 /** True if the strong write OP begins without a ballot (direct.c). */
 bool direct_applies(const struct node_core *core, const struct op *op);
 

@@ -46,7 +46,6 @@ struct paxos_state {
 	struct blob *reply;       /* owned: of the command on a collection that was evaluated last */
 	uint64_t result;          /* of the attempt in flight, as its record keeps it */
 	struct paxos_failure failure;
-	bool provisional; /* that failure is not recorded, although the write is in a chain (refusals.h) */
 
 	/* a large collection */
 	struct page_set *pages;  /* owned; NULL until the write has met a root */
