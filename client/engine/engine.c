@@ -198,8 +198,8 @@ static enum intake intake_for(const struct engine *e, struct request *const *req
 	if (e->closing)
 		return INTAKE_CLOSED;
 
-	/* A refusal would end its watch. */
-	if (request_is_poll(requests[0]))
+	/* A refusal would end its watch, or lose a lease. There are only as many of these as watches and threads. */
+	if (request_is_poll(requests[0]) || requests[0]->blocks_caller)
 		return INTAKE_OPEN;
 
 	size_t total_count = e->submitted_count + count, total_bytes = e->submitted_bytes + bytes;

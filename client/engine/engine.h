@@ -110,7 +110,7 @@ void engine_release_locks(struct engine *e);
 
 /**
  * Hands COUNT requests over, from any thread. Either all or, with KV_CLOSED or KV_OVERLOADED, none; then no `done` runs.
- * Polls (long_poll.h) are never refused as overload, because that would end their watches.
+ * Polls (long_poll.h) and single blocking calls are never refused as overload.
  */
 MUST_USE enum kv_status engine_submit(struct engine *e, struct request *const *requests, size_t count,
 				      struct kv_error *err);

@@ -370,6 +370,21 @@ static enum try_urgency urgency_of(const struct request *r)
 	return r->maybe_applied || r->seat.chain ? URGENCY_IN_DOUBT : URGENCY_RETRY;
 }
 
+static enum send_lane lane_of(const struct request *r)
+{
+	if (!opcode_has(r->msg.opcode, IS_OPERATION))
+		return SEND_CONTROL;
+
+	/* It must not pass the earlier writes of its chain. */
+	if (r->seat.chain)
+		return SEND_PATIENT;
+
+	if (r->blocks_caller)
+		return SEND_BLOCKING;
+
+	return request_has_default_timeout(r) || r->timeout_ms > SEND_HURRIED_MS_MAX ? SEND_PATIENT : SEND_HURRIED;
+}
+
 static void queue_on(struct request *r, struct link *link)
 {
 	r->at = link;
@@ -379,6 +394,7 @@ static void queue_on(struct request *r, struct link *link)
 				       r->timeout_ms,
 				       .parks = r->park_ms > POLL_AT_ONCE_MS,
 				       .writes = request_is_write(r),
+				       .lane = lane_of(r),
 				       .urgency = urgency_of(r),
 				       .keeps_place = request_has_default_timeout(r) || r->seat.chain};
 	link_submit(link, &r->on_link);

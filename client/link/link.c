@@ -46,7 +46,7 @@ struct link *link_to_address(struct link_set *set, const char *address)
 	*link = (struct link){.set = set, .number = set->count, .aside = true, .expected = NODE_NONE};
 	snprintf(link->address, sizeof link->address, "%s", address);
 	link->source = (struct loop_source){link_on_readable, link_on_writable, .arg = link};
-	ilist_init(&link->queue);
+	send_queue_init(&link->queue);
 	ilist_init(&link->in_flight);
 	return set->all[set->count++] = link;
 }
@@ -76,7 +76,7 @@ void link_close(struct link *link)
 
 void link_free(struct link *link)
 {
-	KV_ASSERT(ilist_is_empty(&link->queue));
+	KV_ASSERT(link->queue.count == 0);
 	KV_ASSERT(link->sent.count == 0);
 	link_close(link);
 	endpoint_lookup_free(link->lookup);
@@ -97,7 +97,7 @@ void link_disown(struct link *link, int stand_in)
 
 void link_forget(struct link *link)
 {
-	ilist_init(&link->queue);
+	send_queue_init(&link->queue);
 	ilist_init(&link->in_flight);
 	hmap_release(&link->sent);
 	link->dirty = (struct ilink){0};
@@ -153,14 +153,14 @@ void link_break(struct link *link, enum kv_status status, const char *format, ..
 		link_note_failure(link);
 	}
 	link_lose_sent(link, status);
-	for (struct link_try *t; (t = try_of(ilist_pop_front(&link->queue)));)
+	for (struct link_try *t; (t = try_of(send_queue_pop(&link->queue)));)
 		link->set->events->lost(t, /* sent= */ false, status, link->why);
 	link_close(link);
 }
 
 void link_requeue(struct link *link)
 {
-	for (struct link_try *t; (t = try_of(ilist_pop_front(&link->queue)));)
+	for (struct link_try *t; (t = try_of(send_queue_pop(&link->queue)));)
 		link->set->events->returned(t);
 }
 

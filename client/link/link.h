@@ -47,6 +47,7 @@
 #include "client/link/congestion.h"
 #include "client/link/latency.h"
 #include "client/link/loop.h"
+#include "client/link/send_queue.h"
 #include "client/link/snitch.h"
 #include "client/model/endpoint.h"
 #include "client/model/options.h"
@@ -63,7 +64,7 @@ struct timer {
 	void (*fire)(struct timer *timer);
 };
 
-/** A try that keeps its place passes the less urgent ones in the queue. */
+/** A try that keeps its place passes the less urgent ones in its lane. */
 enum try_urgency {
 	URGENCY_FIRST_TRY,
 	URGENCY_RETRY,    /* it has waited for a backlog once already */
@@ -78,6 +79,7 @@ struct link_try {
 	bool parks; /* the node may keep it, so its silence means nothing */
 	bool writes;
 	bool keeps_place; /* in the queue of an overloaded node */
+	enum send_lane lane;
 	enum try_urgency urgency;
 	usec_t queued_us, sent_us;
 	usec_t moved_us; /* when the try that was sent just before it got its result */
@@ -177,7 +179,7 @@ struct link {
 	bool overdue; /* read-only: it has been connecting for longer than connect_timeout_ms */
 
 	/* Private. */
-	struct ilist queue;
+	struct send_queue queue;
 	struct hmap sent;
 	struct ilist in_flight; /* those of `sent` that are no polls, oldest first */
 	usec_t served_us;       /* when one of them last got its result */

@@ -118,7 +118,7 @@ static void call_witness(struct link *link)
 	if (link->state != LINK_IDLE || link->summoned)
 		return;
 	link->summoned = true;
-	link->witness = !link->probe_wanted && ilist_is_empty(&link->queue);
+	link->witness = !link->probe_wanted && link->queue.count == 0;
 	link->probe_wanted = true;
 	link_mark_dirty(link);
 }
@@ -210,7 +210,7 @@ bool link_vote(struct link *link)
 	bool votes = is_voting(link) && !uuid_is_zero(&link->cluster);
 	if (votes && set->vote_end_us == 0) {
 		usec_t now_us = clock_mono_us(), wait_us = VOTE_MS * USEC_PER_MSEC;
-		const struct link_try *first = try_of(ilist_first(&link->queue));
+		const struct link_try *first = try_of(send_queue_first(&link->queue));
 		if (first)
 			wait_us = MIN(wait_us, first->timeout_ms * USEC_PER_MSEC / VOTE_SHARE);
 		set->vote_widen_us = now_us + wait_us / 2;

@@ -65,7 +65,7 @@ void link_describe_wait(const struct link *link, char *text, size_t room)
 /** A node that has accepted the connection may only be slow, so each attempt that a request waits for gives it longer. */
 static usec_t attempt_us(const struct link *link)
 {
-	bool patient = link->state == LINK_GREETING && !ilist_is_empty(&link->queue);
+	bool patient = link->state == LINK_GREETING && link->queue.count > 0;
 	return CONNECT_TRIPS * ROUND_TRIP_MAX_US
 	       << (patient ? MIN(link->failures, (uint32_t)GREETING_DOUBLINGS_MAX) : 0);
 }
@@ -324,7 +324,7 @@ static bool is_unconfirmed(const struct link *link)
 void link_refuse_queue(struct link *link)
 {
 	bool final = status_class(link->login_refusal) == STATUS_FINAL && !is_unconfirmed(link);
-	for (struct link_try *t; (t = try_of(ilist_pop_front(&link->queue)));) {
+	for (struct link_try *t; (t = try_of(send_queue_pop(&link->queue)));) {
 		if (final)
 			link->set->events->refused(t, link->login_refusal, link->why);
 		else

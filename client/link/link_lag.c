@@ -85,9 +85,11 @@ static void release_requests(struct link *link)
 		next = ilist_next(&link->in_flight, l);
 		link->set->events->lags(try_in_flight(l));
 	}
-	for (struct ilink *l = ilist_first(&link->queue), *next; l; l = next) {
-		next = ilist_next(&link->queue, l);
-		link->set->events->lags(try_of(l));
+	for (const struct ilist *lane = link->queue.lanes; lane < link->queue.lanes + SEND_LANES; lane++) {
+		for (struct ilink *l = ilist_first(lane), *next; l; l = next) {
+			next = ilist_next(lane, l);
+			link->set->events->lags(try_of(l));
+		}
 	}
 }
 

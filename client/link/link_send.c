@@ -43,7 +43,7 @@ void link_write(struct link *link)
 	}
 
 	/* Requests that found the output full must not wait for a response. */
-	if (link->output.size >= OUTPUT_HIGH && !ilist_is_empty(&link->queue))
+	if (link->output.size >= OUTPUT_HIGH && link->queue.count > 0)
 		link_mark_dirty(link);
 
 	link->output_done = 0;
@@ -71,44 +71,60 @@ static bool is_too_late(const struct link *link, const struct link_try *t, usec_
 }
 
 /* The oldest request is too late, so the newest goes first, unless it has to keep its place. NULL: that is too late as well. */
-static struct link_try *next_in_overload(const struct link *link, usec_t now_us)
+static struct link_try *next_in_overload(const struct link *link, const struct ilist *lane, usec_t now_us)
 {
-	struct link_try *t = try_of(ilist_last(&link->queue));
+	struct link_try *t = try_of(ilist_last(lane));
 	if (!t->keeps_place)
 		return is_too_late(link, t, now_us) ? NULL : t;
 
-	t = try_of(ilist_first(&link->queue));
+	t = try_of(ilist_first(lane));
 	while (is_too_late(link, t, now_us))
-		t = try_of(ilist_next(&link->queue, &t->in_queue));
+		t = try_of(ilist_next(lane, &t->in_queue));
 	return t;
+}
+
+/** The request of LANE that may be sent now. NULL: none. */
+static struct link_try *next_of_lane(struct link *link, const struct ilist *lane, usec_t now_us)
+{
+	struct link_try *t = try_of(ilist_first(lane));
+	if (t && is_operation(t) && !congestion_has_room(&link->congestion)) {
+		link->held_back = true;
+		return NULL;
+	}
+
+	if (t && is_operation(t) && link_is_overloaded(link, now_us) && is_too_late(link, t, now_us)) {
+		t = next_in_overload(link, lane, now_us);
+		link->moved_us = now_us; /* it is not the node's silence that keeps them here */
+		congestion_prolong(&link->congestion, now_us);
+	}
+	return t && link->verifying && t->writes ? NULL : t;
 }
 
 /* Takes the request that is to be sent now out of the queue. NULL: none. */
 static struct link_try *link_next(struct link *link, usec_t now_us)
 {
+	struct send_queue *q = &link->queue;
 	link->held_back = false;
-	if (ilist_is_empty(&link->queue) || !has_room(link))
+	if (q->count == 0 || !has_room(link))
 		return NULL;
-	struct link_try *t = try_of(ilist_first(&link->queue));
-	link->held_back = is_operation(t) && !congestion_has_room(&link->congestion);
-	if (link->held_back)
-		return NULL;
-	if (is_operation(t) && link_is_overloaded(link, now_us) && is_too_late(link, t, now_us)) {
-		t = next_in_overload(link, now_us);
-		link->moved_us = now_us; /* it is not the node's silence that keeps them here */
-		congestion_prolong(&link->congestion, now_us);
-		if (!t)
-			return NULL;
+
+	for (int i = 0; i < SEND_LANES; i++) {
+		struct link_try *t = next_of_lane(link, &q->lanes[q->turn], now_us);
+		if (t)
+			send_queue_remove(q, &t->in_queue);
+
+		/* Only a lane that others wait for has to give up its turn. */
+		if (q->count > 0)
+			q->turn = (q->turn + 1) % SEND_LANES;
+		if (t)
+			return t;
 	}
-	if (link->verifying && t->writes)
-		return NULL;
-	ilist_remove(&t->in_queue);
-	return t;
+	return NULL;
 }
 
 static void link_fill(struct link *link)
 {
-	usec_t now_us = ilist_is_empty(&link->queue) ? 0 : clock_mono_us();
+	usec_t now_us = link->queue.count == 0 ? 0 : clock_mono_us();
 	for (struct link_try *t; (t = link_next(link, now_us));) {
 		uint64_t start = link->written_total + (link->output.size - link->output_done);
 		uint64_t id = link->next_id;
@@ -169,7 +185,7 @@ void link_flush(struct link *link)
 		link_break(link, KV_UNAVAILABLE, "%s does not respond", link->address);
 	if (link->state == LINK_IDLE && clock_mono_us() < link->login_at_us)
 		link_refuse_queue(link);
-	else if (link->state == LINK_IDLE && (probe || link->dial_next || !ilist_is_empty(&link->queue)))
+	else if (link->state == LINK_IDLE && (probe || link->dial_next || link->queue.count > 0))
 		link_start(link);
 	if (link_is_open(link) && link != link->set->renewing)
 		link_fill(link);
@@ -186,38 +202,36 @@ void link_flush(struct link *link)
 
 /* ---- Requests ---- */
 
-static void queue_retry(struct link *link, struct link_try *t)
+/** The entry of LANE that T is to follow. */
+static struct ilink *place_for(struct ilist *lane, const struct link_try *t)
 {
-	for (struct ilink *l = ilist_first(&link->queue); l; l = ilist_next(&link->queue, l)) {
-		if (is_operation(try_of(l)) && try_of(l)->urgency < t->urgency) {
-			ilist_insert_after(l->prev, &t->in_queue);
-			return;
-		}
-	}
-	ilist_push_back(&link->queue, &t->in_queue);
+	if (t->urgency == URGENCY_FIRST_TRY || !t->keeps_place)
+		return lane->head.prev;
+
+	struct ilink *l = ilist_first(lane);
+	while (l && try_of(l)->urgency >= t->urgency)
+		l = ilist_next(lane, l);
+	return l ? l->prev : lane->head.prev;
 }
 
 void link_submit(struct link *link, struct link_try *t)
 {
-	KV_ASSERT(!link->draining);
+	KV_ASSERT(!link->draining && t->lane < SEND_LANES);
 	link->witness = false;
 	link_verify(link);
-	if (ilist_is_empty(&link->in_flight) && ilist_is_empty(&link->queue))
+	if (ilist_is_empty(&link->in_flight) && link->queue.count == 0)
 		link->awaits_quorum = false;
-	if (!is_operation(t) && (link->held_back || link_is_overloaded(link, clock_mono_us())))
-		ilist_push_front(&link->queue, &t->in_queue); /* the window is not for it */
-	else if (t->urgency > URGENCY_FIRST_TRY && t->keeps_place)
-		queue_retry(link, t);
-	else
-		ilist_push_back(&link->queue, &t->in_queue);
+
+	ilist_insert_after(place_for(&link->queue.lanes[t->lane], t), &t->in_queue);
+	link->queue.count++;
 	link_mark_dirty(link);
 }
 
 void link_remove(struct link *link, struct link_try *t, bool gave_up)
 {
 	if (ilink_is_linked(&t->in_queue)) {
-		ilist_remove(&t->in_queue);
-		link_mark_dirty(link); /* link_next sees only the ends of the queue */
+		send_queue_remove(&link->queue, &t->in_queue);
+		link_mark_dirty(link); /* link_next sees only the ends of a lane */
 		if (gave_up && link_is_stuck(link, t))
 			link_note_silence(link, t->queued_us);
 		else if (gave_up && !link_is_open(link))

@@ -336,7 +336,7 @@ static void a_request_leaves_a_slow_connection_attempt_which_goes_on(void **stat
 	begin_put(&v, "k", kv_slice_str("v"));
 	while (!link->overdue)
 		event_base_loop(v.base, EVLOOP_ONCE);
-	assert_true(link->state == LINK_GREETING && ilist_is_empty(&link->queue));
+	assert_true(link->state == LINK_GREETING && link->queue.count == 0);
 	wait_done(&v, 1);
 	assert_int_equal(v.ok, 1);
 	view_free(&v);
@@ -354,7 +354,7 @@ static void a_node_that_does_not_greet_is_probed_with_new_connections(void **sta
 	begin_put(&v, "k", kv_slice_str("v"));
 	while (v.done < 2 || link->failures < 2) {
 		event_base_loop(v.base, EVLOOP_ONCE);
-		assert_true(ilist_is_empty(&link->queue));
+		assert_true(link->queue.count == 0);
 	}
 	assert_int_equal(v.ok, v.done);
 	view_free(&v);
@@ -624,7 +624,7 @@ static void a_request_between_two_that_are_too_late_is_sent_when_they_end(void *
 	wait_done(&v, 2); /* the last has timed out, so too little of 400 ms is left */
 	fake_release(v.f);
 	wait_done(&v, 5);
-	assert_true(ilist_is_empty(&link_to(&v, 0)->queue));
+	assert_true(link_to(&v, 0)->queue.count == 0);
 	wait_done(&v, 6);
 	assert_int_equal(v.ok, 3);
 	view_free(&v);

@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The requests that wait for one connection, in lanes that take turns (round-robin).
+ *
+ * The problem: a program submits 60,000 writes, which take a minute. In one queue, the renewal of its lock would wait behind them, and the lock
+ * would be lost. In a lane of its own it waits for one of them, and the burst still gets every second place.
+ *
+ * Writes of one key have been put in order before they come here (client/engine/order.h). Nothing is owned, and nothing fails.
+ */
+#ifndef KV_CLIENT_LINK_SEND_QUEUE_H
+#define KV_CLIENT_LINK_SEND_QUEUE_H
+
+#include "base/ilist.h"
+#include "base/types.h"
+
+enum { SEND_HURRIED_MS_MAX = 5000 };
+
+enum send_lane {
+	SEND_PATIENT,  /* all others, and every pipelined write of a key */
+	SEND_HURRIED,  /* its caller has set a timeout of at most SEND_HURRIED_MS_MAX */
+	SEND_BLOCKING, /* a thread waits for it, as for the renewal of a lease */
+	SEND_CONTROL,  /* it is no operation on keys, so the congestion window is not for it */
+	SEND_LANES,
+};
+
+/** Whoever takes an entry out of a lane calls send_queue_remove. */
+struct send_queue {
+	struct ilist lanes[SEND_LANES];
+	uint32_t count;
+	enum send_lane turn;
+};
+
+static inline void send_queue_init(struct send_queue *q)
+{
+	*q = (struct send_queue){0};
+	for (enum send_lane lane = 0; lane < SEND_LANES; lane++)
+		ilist_init(&q->lanes[lane]);
+}
+
+static inline void send_queue_remove(struct send_queue *q, struct ilink *entry)
+{
+	KV_ASSERT(q->count > 0);
+	ilist_remove(entry);
+	q->count--;
+}
+
+/** The oldest entry of the first lane that has one; NULL if none has. */
+static inline struct ilink *send_queue_first(const struct send_queue *q)
+{
+	struct ilink *first = NULL;
+	for (enum send_lane lane = 0; lane < SEND_LANES && !first; lane++)
+		first = ilist_first(&q->lanes[lane]);
+	return first;
+}
+
+static inline struct ilink *send_queue_pop(struct send_queue *q)
+{
+	struct ilink *first = send_queue_first(q);
+	if (first)
+		send_queue_remove(q, first);
+	return first;
+}
+
+#endif
