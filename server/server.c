@@ -514,7 +514,7 @@ static void watch_loops(struct server *s)
 {
 	uint64_t beats[SHARDS_MAX];
 	for (uint32_t i = 0; i < s->shard_count; i++)
-		beats[i] = atomic_load_explicit(&s->shards[i]->beats, memory_order_relaxed);
+		beats[i] = atomic_load_explicit(&s->shards[i]->beat_us, memory_order_relaxed);
 	notify_watch(&s->notify, beats);
 }
 

@@ -99,8 +99,7 @@ bool op_was_only_delayed(const struct node_core *core, enum kv_status status, us
 	if ((!has_yielded && !standing_has_fallen(core, since_us)) || core->disk.state.stalled)
 		return false;
 
-	return row ? row_majority(row, standing_better(core, row, STANDING_HUNG))
-		   : standing_leaves_all_quorums(core);
+	return row ? standing_leaves_quorum(core, row) : standing_leaves_all_quorums(core);
 }
 
 void op_note_standing(struct node_core *core)

@@ -410,6 +410,8 @@ void detector_replica_answered(struct node_core *core, node_id node, enum replic
 		return;
 	p->took[work].count++;
 	p->took[work].us += took_us;
+	if (work == REPLICA_WRITE)
+		standing_wrote(core, node);
 	detector_request_answered(core, node, work != REPLICA_WRITE, took_us);
 }
 

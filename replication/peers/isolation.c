@@ -82,9 +82,10 @@ const char *isolation_find(const struct node_core *core)
 	return setback_wait_ms(core) > 0 ? "the node's clock went back, and has not caught up yet" : NULL;
 }
 
-void isolation_fill_pong(const struct node_core *core, struct msg_result *pong)
+void isolation_fill_pong(const struct node_core *core, bool has_hung_shard, struct msg_result *pong)
 {
 	bool has_quorums = core->map && !core->disk.state.stalled && standing_leaves_all_quorums(core);
-	pong->try_other = !has_quorums || core->disk.state.degraded;
-	pong->busy = has_quorums && core->disk.state.degraded;
+	bool is_slow = core->disk.state.degraded || has_hung_shard;
+	pong->try_other = !has_quorums || is_slow;
+	pong->busy = has_quorums && is_slow;
 }

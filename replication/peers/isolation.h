@@ -39,8 +39,8 @@ uint32_t isolation_count(const struct node_core *core);
 
 /**
  * Tells a client what to expect of a strong request that is late here. `try_other`: it may be better off at another node. `busy`: only
- * because this one writes slowly, for it does hear a quorum of every key.
+ * because this one writes slowly or HAS_HUNG_SHARD, for it does hear a quorum of every key.
  */
-void isolation_fill_pong(const struct node_core *core, struct msg_result *pong);
+void isolation_fill_pong(const struct node_core *core, bool has_hung_shard, struct msg_result *pong);
 
 #endif

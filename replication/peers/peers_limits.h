@@ -26,9 +26,10 @@
 #define STALL_MIN_US           (15 * USEC_PER_MSEC) /* that an early heartbeat may take on a quiet cluster */
 #define STALL_PER_OPERATION_US ((usec_t)250)        /* and for each operation in flight */
 #define HUNG_US                (240 * USEC_PER_MSEC)
-#define STOP_NOTICE_US         (50 * USEC_PER_MSEC)   /* a node that stops serves its peers for so long, */
-#define STOP_NOTICE_TRIPS      3u                     /* and so many round trips between regions */
-#define STOP_NOTICE_MAX_US     (2 * USEC_PER_SEC)     /* while they keep asking about earlier attempts */
+#define DISK_HUNG_US           USEC_PER_SEC         /* without a confirmed write, of a peer that reports a stall */
+#define STOP_NOTICE_US         (50 * USEC_PER_MSEC) /* a node that stops serves its peers for so long, */
+#define STOP_NOTICE_TRIPS      3u                   /* and so many round trips between regions */
+#define STOP_NOTICE_MAX_US     (2 * USEC_PER_SEC)   /* while they keep asking about earlier attempts */
 #define SLOW_HOLD_US           (4 * PING_INTERVAL_US) /* after its last slow heartbeat */
 
 /* Rollback detection (replication/peers/revert_detector.h). */

@@ -2,6 +2,7 @@
 #include "replication/peers/standing.h"
 
 #include "replication/core/core.h"
+#include "replication/model/quorum.h"
 #include "replication/peers/detector.h"
 
 enum {
@@ -43,6 +44,8 @@ void standing_answered(struct node_core *core, node_id node)
 	/* The last request may be too young for this to be its response. */
 	s->owed_us = core->now.mono_us < s->asked_us + trip_us * 3 / 4 ? s->asked_us : 0;
 }
+
+void standing_wrote(struct node_core *core, node_id node) { standing_at(core, node)->wrote_us = core->now.mono_us; }
 
 void standing_check(struct node_core *core, node_id node)
 {
@@ -243,11 +246,29 @@ bool standing_has_fallen(const struct node_core *core, usec_t since_us)
 	return core->detector->standings.fell_us > since_us;
 }
 
+static bool can_vote(const struct node_core *core, node_id node)
+{
+	if (standing_of(core, node) >= STANDING_HUNG)
+		return false;
+
+	/* It still answers heartbeats and reads. A disk that is only slow confirms a write now and then. */
+	return !detector_is_stalled(core, node) ||
+	       core->now.mono_us < standing_at(core, node)->wrote_us + DISK_HUNG_US;
+}
+
+bool standing_leaves_quorum(const struct node_core *core, const struct row *row)
+{
+	uint32_t voters = 0;
+	for (uint32_t i = 0; i < row->count; i++)
+		voters |= can_vote(core, row->nodes[i]) ? 1u << i : 0;
+	return row_majority(row, voters);
+}
+
 bool standing_leaves_all_quorums(const struct node_core *core)
 {
 	uint32_t silent = 0;
 	for (node_id node = 0; node < core->detector->peers_end; node++) {
-		if (core->detector->peers[node].known && standing_of(core, node) >= STANDING_HUNG)
+		if (core->detector->peers[node].known && !can_vote(core, node))
 			silent++;
 	}
 	return 2 * silent < core->map->desc.replicas;

@@ -38,6 +38,7 @@ struct standing {
 	usec_t busy_us;     /* until then large values may be on their way, and hold up all responses */
 	usec_t pinged_us;   /* when a near peer got its early heartbeat; 0: it has responded since */
 	usec_t delay_us;    /* of recent heartbeats beyond its distance: a maximum that decays */
+	usec_t wrote_us;    /* when it last answered a write of this core */
 	usec_t slow_until_us;
 	enum peer_standing silence; /* PROMPT, STALLED or HUNG */
 	bool compared;              /* others have got early heartbeats too */
@@ -57,6 +58,9 @@ void standing_answered(struct node_core *core, node_id node);
 
 /** NODE has answered a heartbeat after TOOK_US. */
 void standing_measured(struct node_core *core, node_id node, usec_t took_us);
+
+/** NODE has answered a request that needs its disk. */
+void standing_wrote(struct node_core *core, node_id node);
 
 /** Something waits for NODE without asking it anything. A heartbeat will show whether it responds. */
 void standing_check(struct node_core *core, node_id node);
@@ -79,7 +83,8 @@ bool standing_is_prompt_everywhere(const struct node_core *core);
 /** True if a peer has ceased to be prompt since SINCE_US. */
 bool standing_has_fallen(const struct node_core *core, usec_t since_us);
 
-/** True if too few peers are hung, or worse, to take the quorum of any key. */
+/** True if too few nodes are hung or worse, or have a hung disk, to take the quorum of ROW; or that of any key. */
+bool standing_leaves_quorum(const struct node_core *core, const struct row *row);
 bool standing_leaves_all_quorums(const struct node_core *core);
 
 #endif

@@ -267,11 +267,22 @@ static void on_house(void *data)
 		s->has_many = true;
 		shard_memory_begin();
 	}
-	atomic_fetch_add_explicit(&s->beats, 1, memory_order_relaxed);
+	atomic_store_explicit(&s->beat_us, now_us, memory_order_relaxed);
 	turn_window(s, now_us);
 	shard_sched_choose(&s->sched, now_us);
 	s->house_us = now_us + SHARD_PUBLISH_US;
 	loop_timer_set(&s->house, s->house_us);
+}
+
+bool shard_any_hangs(const struct server *server)
+{
+	usec_t now_us = clock_mono_us();
+	for (uint32_t i = 0; i < server->shard_count; i++) {
+		if (now_us >
+		    atomic_load_explicit(&server->shards[i]->beat_us, memory_order_relaxed) + SHARD_HUNG_US)
+			return true;
+	}
+	return false;
 }
 
 static void after_round(void *data)

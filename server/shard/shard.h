@@ -39,6 +39,7 @@ struct shard_status {
 };
 
 #define SHARD_PUBLISH_US (100 * USEC_PER_MSEC)
+#define SHARD_HUNG_US    (3 * SHARD_PUBLISH_US) /* without a beat */
 #define SHARD_ASK_US     (2 * USEC_PER_SEC)
 
 /** A bucket with a quota. */
@@ -86,7 +87,7 @@ struct shard {
 	struct traces traces;     /* any thread, by its own calls */
 	bool draining;
 	_Atomic bool quiet;          /* draining, and nobody waits for an answer */
-	_Atomic uint64_t beats;      /* rises every SHARD_PUBLISH_US while the loop turns */
+	_Atomic usec_t beat_us;      /* is set every SHARD_PUBLISH_US while the loop turns */
 	_Atomic size_t poll_transit; /* bytes of replies to polls that other shards have posted to it */
 	pthread_mutex_t status_mutex;
 	struct shard_status status; /* under the mutex, and told */
@@ -112,6 +113,9 @@ void shard_join(struct shard *s);
 
 /** The thread does not run; commit and reader threads have ended. NULL is allowed. */
 void shard_free(struct shard *s);
+
+/** Any thread: true if the loop of some shard has not turned for SHARD_HUNG_US. */
+bool shard_any_hangs(const struct server *server);
 
 /** Any thread: live settings of the shard change. */
 void shard_post_limits(struct shard *s, const struct config *now);

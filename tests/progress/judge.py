@@ -175,10 +175,11 @@ def waits_without_quorum(scenario, requests):
         yield worst_of(slow, f'waited for over {bound_ms} ms without a quorum')
 
 
-def lasting_slowness(requests):
+def lasting_slowness(scenario, requests):
+    """A few requests may still go around a node that has returned, which takes one more round trip."""
     before, after = ([r.took_ms for r in requests if r.kind == kind] for kind in ('before', 'after'))
-    for name, figure in ('mean', statistics.mean), ('slowest', max):
-        if before and figure(after) > figure(before) * SLOWER_FACTOR + SLOWER_MS:
+    for name, figure, detour_ms in ('mean', statistics.mean, 0), ('slowest', max, scenario.rtt_ms):
+        if before and figure(after) > figure(before) * SLOWER_FACTOR + SLOWER_MS + detour_ms:
             yield f'the {name} request took {figure(before):.1f} ms before, and {figure(after):.1f} ms afterwards'
 
 
@@ -210,8 +211,8 @@ def violations(scenario, lines):
         found.append(f'{len(load)} of {scenario.requests} requests have ended')
 
     return [*found, *failures(scenario, requests), *delays(scenario, requests),
-            *waits_without_quorum(scenario, load), *lasting_slowness(requests), *lost_leases(scenario, notes),
-            *late_events(scenario, requests, notes)]
+            *waits_without_quorum(scenario, load), *lasting_slowness(scenario, requests),
+            *lost_leases(scenario, notes), *late_events(scenario, requests, notes)]
 
 
 def summary(lines):

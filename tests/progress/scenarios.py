@@ -156,8 +156,8 @@ NAMED.update({
 
 # Refusals are held up on their way back, and only the earlier writes leave for another node.
 NAMED['conditions_keep_their_order'] = Scenario(
-    mix='step,step,step,step,reset', size=2000, work_ns=2, clients=4, keys=20, requests=400, burst=160, period_ms=20,
-    timeout_ms=300, timed_pct=50, forwards=1, hedges=0, fault='mute', fault_at_ms=10, fault_ms=400)
+    mix='step,step,step,step,reset', size=2000, work_ns=2, clients=4, keys=20, requests=400, burst=160,
+    period_ms=20, timeout_ms=300, timed_pct=50, forwards=1, hedges=0, fault='mute', fault_at_ms=10, fault_ms=400)
 
 BYTES_MAX = 40_000_000  # of the values of one seed
 ROUND_TRIPS_MS_MAX = 6000  # for requests that go one at a time, which keeps a seed short
@@ -308,6 +308,6 @@ NAMED.update({
     'retries_let_the_unlock_pass': FAR_LARGE_HASH._replace(fault_at_ms=500),
     'retry_queues_at_a_node_that_responds': FAR_LARGE_HASH._replace(fault_at_ms=300),
     'newest_record_has_no_quorum_yet': plain_seed(724)._replace(rtt_ms=100, mix='hset', clients=16, requests=500,
-                                                             size=500, keys=1, fault='stop', victim=0,
-                                                             fault_ms=1000),
+                                                                size=500, keys=1, fault='stop', victim=0,
+                                                                fault_ms=1000),
 })
