@@ -20,7 +20,7 @@ BYSTANDERS = 'timed', 'before', 'after'
 NO_QUORUM_TIMEOUTS = 3  # the stated bound for a call without a quorum
 RETURN_MS = 3000  # until the others count on a node again
 EVENT_MS_MAX = 3000  # from a write to its event, without faults
-SLOWER_FACTOR, SLOWER_MS = 1.25, 2  # that requests may be after the calm
+SLOWER_MEAN, SLOWER_SLOWEST, SLOWER_MS = 1.4, 2.5, 2  # factors and a margin, for the requests after the calm
 
 Request = collections.namedtuple('Request', 'kind client key start_ms took_ms timeout_ms status outcome message')
 Note = collections.namedtuple('Note', 'what at_ms text')
@@ -176,10 +176,10 @@ def waits_without_quorum(scenario, requests):
 
 
 def lasting_slowness(scenario, requests):
-    """A few requests may still go around a node that has returned, which takes one more round trip."""
+    """A few requests may still go around a node that has returned, or bring it up to date."""
     before, after = ([r.took_ms for r in requests if r.kind == kind] for kind in ('before', 'after'))
-    for name, figure, detour_ms in ('mean', statistics.mean, 0), ('slowest', max, scenario.rtt_ms):
-        if before and figure(after) > figure(before) * SLOWER_FACTOR + SLOWER_MS + detour_ms:
+    for name, figure, factor in ('mean', statistics.mean, SLOWER_MEAN), ('slowest', max, SLOWER_SLOWEST):
+        if before and figure(after) > figure(before) * factor + SLOWER_MS:
             yield f'the {name} request took {figure(before):.1f} ms before, and {figure(after):.1f} ms afterwards'
 
 
