@@ -263,6 +263,37 @@ static bool parse_field(struct coll_call *call, uint32_t *next, struct bitmap_fi
 	       coll_fail(call, "Invalid OVERFLOW type specified");
 }
 
+/** The bits that the reply to F needs, with one for its sign or for a null. */
+static uint32_t reply_bits(const struct bitmap_field *f)
+{
+	/* An old value is nowhere else afterwards. */
+	if (f->action == FIELD_SET)
+		return f->width + 1;
+
+	/* A counter is taken not to outgrow a record, as with HINCRBY. */
+	return MIN(f->width + 1, COLL_KEPT_BITS);
+}
+
+bool coll_bitfield_reply_fits(const struct coll_call *call)
+{
+	CLEANUP(buf_release) struct buf failure = BUF_INIT;
+	struct coll_progress progress = {0};
+	struct coll_call parsed = {.argc = call->argc, .argv = call->argv, .out = &failure, .progress = &progress};
+
+	uint32_t count = 0, bits_max = 0;
+	for (uint32_t next = 2; next < call->argc;) {
+		struct bitmap_field f = {0};
+		if (!parse_field(&parsed, &next, &f))
+			return false;
+		if (f.action == FIELD_OVERFLOW)
+			continue;
+
+		count++;
+		bits_max = MAX(bits_max, reply_bits(&f));
+	}
+	return count * bits_max <= COLL_KEPT_BITS;
+}
+
 static int64_t read_field(struct slice bitmap, const struct bitmap_field *f)
 {
 	uint64_t bits = f->is_signed && bit_at(bitmap, f->offset) ? UINT64_MAX : 0;

@@ -240,6 +240,9 @@ const char *coll_level_flaw(uint32_t flags, uint64_t level);
 /** How many of the arguments are keys. 0 if their number is invalid, which coll_run then reports. */
 uint32_t coll_key_count(const struct coll_command *command, uint32_t argc, const struct slice *argv);
 
+/** True if the arguments of the BITFIELD CALL are valid, and its reply fits COLL_KEPT_BITS. It needs no keys. */
+bool coll_bitfield_reply_fits(const struct coll_call *call);
+
 /** The position of key number INDEX among the arguments. */
 uint32_t coll_key_position(const struct coll_command *command, uint32_t index);
 

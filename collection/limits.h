@@ -15,6 +15,9 @@
 #define COLL_HELD_ITEMS_MAX  (1u << 22)   /* that a command picks, collects, or removes one by one */
 #define COLL_HELD_SIZE_MAX   (256u << 20) /* their bytes */
 
+#define COLL_KEPT_BITS                                                                                             \
+	56u /* of a reply, which a record keeps for a retry. The integers of an array get equal parts */
+
 #define COLL_ROOT_SIZE_MAX     ((16u << 20) - (192u << 10)) /* leaves room for what a page adds to its largest item */
 #define COLL_CONVERT_PAGES_MAX 2048u /* by which a new root may exceed that; beyond them a value stays plain */
 #define COLL_PAGE_SIZE         (16u << 10) /* recommended */

@@ -4,17 +4,27 @@
 #include <inttypes.h>
 
 #include "base/decimal.h"
+#include "collection/limits.h"
 #include "replication/model/write.h"
 #include "resp/resp_reply.h"
 
 /* These are stored. PACKED_UNCHANGED has the tag before them. */
-enum reply_tag { TAG_BARE = PACKED_INTEGER + 2, TAG_BULK, TAG_DOUBLE, TAG_STREAM_ID };
+enum reply_tag {
+	TAG_BARE = PACKED_INTEGER + 2,
+	TAG_BULK,
+	TAG_DOUBLE,
+	TAG_STREAM_ID,
+	TAG_ARRAY /* of one element */
+};
+
+_Static_assert(COLL_KEPT_BITS == PACKED_TAG_SHIFT, "clients pipeline the commands whose reply fits");
 
 enum {
 	SYMBOL_BITS = 4,
 	SYMBOLS_MAX = PACKED_TAG_SHIFT / SYMBOL_BITS,
 	SEQUENCE_BITS = 14,
-	REPLY_SIZE_MAX = 32, /* no longer one fits */
+	ELEMENTS_MAX = PACKED_TAG_SHIFT / 2,
+	REPLY_SIZE_MAX = 160, /* no longer one fits */
 };
 
 /* The first ends a number. */
@@ -23,16 +33,39 @@ static const char symbols[1 << SYMBOL_BITS] = {0,   '0', '1', '2', '3', '4', '5'
 
 static uint64_t low_bits(uint64_t number, unsigned count) { return number & ((UINT64_C(1) << count) - 1); }
 
-static uint64_t with_tag(enum reply_tag tag, uint64_t bits)
+static uint64_t with_tag(uint64_t tag, uint64_t bits)
 {
-	return (uint64_t)tag << PACKED_TAG_SHIFT | low_bits(bits, PACKED_TAG_SHIFT);
+	return tag << PACKED_TAG_SHIFT | low_bits(bits, PACKED_TAG_SHIFT);
+}
+
+/** What is added to an element of WIDTH bits. That leaves 0 for a null. */
+static int64_t element_bias(unsigned width) { return INT64_C(1) << (width - 1); }
+
+static void decode_array(unsigned count, uint64_t bits, struct buf *out)
+{
+	KV_ASSERT(count >= 1 && count <= ELEMENTS_MAX);
+	unsigned width = PACKED_TAG_SHIFT / count;
+
+	resp_reply_array(out, count);
+	for (unsigned i = 0; i < count; i++) {
+		uint64_t element = low_bits(bits >> i * width, width);
+		if (element == 0)
+			resp_reply_null(out, /* resp3= */ false);
+		else
+			resp_reply_integer(out, (int64_t)element - element_bias(width));
+	}
 }
 
 bool packed_reply_decode(uint64_t result, struct buf *out)
 {
 	uint64_t tag = result >> PACKED_TAG_SHIFT, bits = low_bits(result, PACKED_TAG_SHIFT);
-	if (tag < TAG_BARE || tag > TAG_STREAM_ID)
+	if (tag < TAG_BARE || tag >= TAG_ARRAY + ELEMENTS_MAX)
 		return false;
+
+	if (tag >= TAG_ARRAY) {
+		decode_array((unsigned)(tag - TAG_ARRAY + 1), bits, out);
+		return true;
+	}
 
 	CLEANUP(buf_release) struct buf text = BUF_INIT;
 	if (tag == TAG_STREAM_ID) {
@@ -87,9 +120,29 @@ static uint64_t pack_stream_id(struct slice text)
 	return (uint64_t)ms << SEQUENCE_BITS | (uint64_t)sequence;
 }
 
+/** TEXT follows the mark of an array. */
+static uint64_t pack_array(struct slice text)
+{
+	int64_t count;
+	if (!decimal_parse(before(text, '\r'), &count) || count < 1 || count > ELEMENTS_MAX)
+		return 0;
+
+	unsigned width = PACKED_TAG_SHIFT / (unsigned)count;
+	uint64_t bits = 0;
+	for (unsigned i = 0; i < count; i++) {
+		text = after(text, '\n');
+		int64_t number;
+		if (decimal_parse(after(before(text, '\r'), ':'), &number))
+			bits |= low_bits((uint64_t)number + (uint64_t)element_bias(width), width) << i * width;
+	}
+	return with_tag(TAG_ARRAY + (uint64_t)count - 1, bits);
+}
+
 static uint64_t pack(struct slice reply)
 {
 	KV_ASSERT(reply.size > 0);
+	if (reply.data[0] == '*')
+		return pack_array(after(reply, '*'));
 	if (reply.data[0] == ',')
 		return with_tag(TAG_DOUBLE, pack_symbols(after(reply, ',')));
 	if (reply.data[0] != '$')

@@ -8,7 +8,10 @@
  * The top byte is a tag, which continues those of model/write.h and names the framing. The other 56 bits hold one of these:
  *
  *   - a stream ID: 42 bits of milliseconds, above 14 bits of sequence number;
- *   - up to 14 characters of a decimal number, 4 bits each, from the lowest bits up.
+ *   - up to 14 characters of a decimal number, 4 bits each, from the lowest bits up;
+ *   - an array of 1 to 28 integers and nulls, as BITFIELD returns. The tag gives their number, and each gets an equal part of the bits.
+ *
+ * A node that does not know a tag reports that the reply is lost, as if it had not been kept. So a new tag needs no feature level.
  *
  * The caller owns all buffers, and nothing fails.
  */

@@ -9,8 +9,8 @@
  * result. A previous value or a float does not always fit there, so the response comes from the first of these:
  *
  *   1. the coordinator's notes on its own attempts, also those of an earlier try that ran out of time;
- *   2. the 8 bytes: a size, a sum, an integer reply, a stream ID or a short float (packed_reply.h), or whether the key existed
- *      together with a value of up to 7 bytes;
+ *   2. the 8 bytes: a size, a sum, an integer reply, a stream ID, a short float or small bit fields (packed_reply.h), or whether
+ *      the key existed together with a value of up to 7 bytes;
  *   3. the greatest record, if it still holds what the attempt wrote and that is also what it returns.
  *
  * If none has the value, the response says `lost`. Its status is always certain. Only the notes have the version and value that

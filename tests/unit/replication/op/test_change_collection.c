@@ -111,6 +111,15 @@ static void a_retry_has_no_second_effect_and_returns_the_reply_or_says_that_it_i
 	cluster_free(c);
 }
 
+static void a_retry_returns_bit_fields(void **state)
+{
+	struct cluster *c = cluster_at(FEATURE_PROMPT_RETRIES);
+	replies_twice(c, "bitfield k incrby u32 0 70000", "*1\r\n:70000\r\n", "*1\r\n:70000\r\n");
+	replies_twice(c, "bitfield k set u32 0 1", "*1\r\n:70000\r\n", "*1\r\n:70000\r\n");
+	replies_twice(c, "bitfield k incrby i64 64 -36028797018963968", "*1\r\n:-36028797018963968\r\n", "");
+	cluster_free(c);
+}
+
 static enum msg_outcome outcome_of(struct cluster *c, struct msg_request write)
 {
 	const struct msg_request question = {.rid = write.rid, .t0 = write.t0};
@@ -219,6 +228,7 @@ int main(void)
 		cmocka_unit_test(it_needs_its_feature_level_and_a_command_that_writes),
 		cmocka_unit_test(only_a_change_makes_a_version_and_the_last_removal_deletes),
 		cmocka_unit_test(a_retry_has_no_second_effect_and_returns_the_reply_or_says_that_it_is_lost),
+		cmocka_unit_test(a_retry_returns_bit_fields),
 		cmocka_unit_test(a_command_without_effect_keeps_its_reply_and_is_not_applied),
 		cmocka_unit_test(so_does_one_in_a_pipeline),
 		cmocka_unit_test(a_sum_with_the_tag_of_such_a_command_is_committed),
