@@ -42,6 +42,21 @@ static void prepare_steps(struct api_command *c, const struct coll_call *call, u
 		c->options.level = KV_LEVEL_STRONG;
 }
 
+/** True if a record could not keep the reply of CALL for a retry, and the key does not show it either. */
+static bool takes_items(const struct coll_call *call)
+{
+	uint32_t flags = call->command->flags;
+	if (!(flags & COLL_RETURNS))
+		return false;
+
+	/* The arguments say how many numbers it returns, and how wide they are. */
+	if (flags & COLL_BITMAP)
+		return !coll_bitfield_reply_fits(call);
+
+	/* A pop or a delivery returns items of any size. The others return a float or a stream ID. */
+	return flags & (COLL_SHRINKS | COLL_GROUPS);
+}
+
 static enum kv_status prepare(struct api_command *c, const struct kv_options *options, const struct kv_slice *words,
 			      size_t count, struct kv_error *err)
 {
@@ -111,8 +126,7 @@ static enum kv_status prepare(struct api_command *c, const struct kv_options *op
 		.value = buf_slice(&c->operand),
 		.increments = strcasecmp(command->name, "hincrby") == 0,
 		.returns_items = command->flags & COLL_RETURNS,
-		.takes_items = (command->flags & COLL_RETURNS) &&
-			       (command->flags & (COLL_SHRINKS | COLL_GROUPS | COLL_BITMAP)),
+		.takes_items = takes_items(&call),
 		.update = {.action = UPDATE_COLLECTION, .keep_ttl = writes && c->options.ttl_ms == 0}};
 	if (command->keys != COLL_ONE)
 		prepare_steps(c, &call, key_count);

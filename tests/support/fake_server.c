@@ -169,6 +169,7 @@ static void append_hello(struct fake_server *f, const struct fake_conn *c, const
 		reply.hello.cluster = (struct uuid){{0xc1, f->other}};
 	if (f->nodes[c->node].holds_logins)
 		reply.hello.auth_mechanisms = slice_str(AUTH_MECHANISM_PASSWORD);
+	reply.hello.features = (UINT64_C(1) << f->feature_level) - 1;
 	KV_ASSERT(codec_encode(&reply, out) == KV_OK);
 }
 
@@ -254,6 +255,7 @@ static void note(struct fake_server *f, const struct fake_conn *c, const struct 
 		.rid = m->request.rid,
 		.t0 = m->request.t0,
 		.attempt = m->request.attempt,
+		.is_chained = m->request.chain.id != 0,
 		.deadline_ms = m->request.deadline_ms,
 		.epoch = m->epoch,
 		.level = m->request.level,

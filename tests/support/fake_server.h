@@ -47,6 +47,7 @@ struct fake_request {
 	struct request_id rid;
 	hlc_t t0;
 	uint32_t attempt;
+	bool is_chained;
 	uint32_t deadline_ms;
 	uint64_t epoch;
 	enum msg_level level;
@@ -105,7 +106,7 @@ void fake_forget_connections(struct fake_server *f);
 /** Makes the nodes those of another cluster than other servers' are, named "other". */
 void fake_become_other(struct fake_server *f);
 
-/** The feature level of the maps that clients get from now on. It changes nothing else. */
+/** The feature level that maps and new connections announce from now on. It changes nothing else. */
 void fake_set_feature_level(struct fake_server *f, uint32_t level);
 
 /** New connections to the node are asked for a password, and their logins get no reply. */

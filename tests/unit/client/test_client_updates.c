@@ -2,10 +2,13 @@
 /* Conditions, sums, sessions, and what became of a write. */
 #include "tests/support/test.h"
 
+#include <kv/admin.h>
+#include <kv/types.h>
 #include <kv/update.h>
 #include <pthread.h>
 
 #include "base/bytes.h"
+#include "base/feature.h"
 #include "proto/keyhash.h"
 #include "tests/support/bed.h"
 
@@ -642,6 +645,58 @@ static void the_id_of_a_strong_write_keeps_it_strong_under_any_policy(void **sta
 	bed_free(&b);
 }
 
+/* ---- Pipelines ---- */
+
+static void on_nothing(struct kv_client *client, const struct kv_error *err, const struct kv_item *item, void *arg)
+{
+}
+
+/** In a callback, so that the first has not left when the second is submitted. */
+static void submit_pair(struct kv_client *client, const struct kv_error *err, const struct kv_item *item, void *arg)
+{
+	const char *line = *(const char **)arg;
+	struct kv_slice words[16];
+	size_t count = 0;
+	for (const char *at = line; *at; at += *at == ' ') {
+		words[count] = kv_slice_of(at, strcspn(at, " "));
+		at += words[count++].size;
+	}
+
+	for (int i = 0; i < 2; i++)
+		KV_ASSERT(kv_command_async(client, NULL, words, count, on_nothing, NULL, NULL) == KV_OK);
+}
+
+/** True if the command in LINE forms a chain with an equal one. */
+static bool is_pipelined(const char *line)
+{
+	struct bed b = {.f = fake_start(1)};
+	struct kv_cluster_info info;
+	fake_set_feature_level(b.f, FEATURE_CHAINS);
+	b.client = bed_open_client(fake_endpoints(b.f), "20000");
+	assert_int_equal(kv_cluster_info(b.client, &info, NULL), KV_OK);
+
+	assert_int_equal(kv_get_async(b.client, NULL, kv_slice_str("k"), submit_pair, &line, NULL), KV_OK);
+	assert_true(fake_wait_requests(b.f, 2));
+	bool is_chained = fake_request(b.f, 1).is_chained;
+	bed_free(&b);
+	return is_chained;
+}
+
+static void a_command_is_pipelined_if_a_retry_can_return_its_reply(void **state)
+{
+	assert_true(is_pipelined("SADD k a"));
+	assert_true(is_pipelined("XADD k * f v"));
+	assert_true(is_pipelined("BITFIELD k INCRBY u32 #0 1"));
+	assert_true(is_pipelined("BITFIELD k INCRBY i64 #0 1"));
+	assert_true(is_pipelined("BITFIELD k OVERFLOW FAIL SET u16 #0 1 GET i16 #1"));
+
+	assert_false(is_pipelined("LPOP k"));
+	assert_false(is_pipelined("XCLAIM k group consumer 0 1-1"));
+	assert_false(is_pipelined("BITFIELD k SET i64 #0 1"));
+	assert_false(is_pipelined("BITFIELD k INCRBY u32 #0 1 INCRBY u32 #1 1"));
+	assert_false(is_pipelined("BITFIELD k INCRBY u32"));
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -674,6 +729,7 @@ int main(void)
 		cmocka_unit_test(a_new_client_repeats_a_write_by_its_id_at_the_level_of_the_bucket),
 		cmocka_unit_test(an_eventual_write_is_never_repeated_as_a_strong_one),
 		cmocka_unit_test(the_id_of_a_strong_write_keeps_it_strong_under_any_policy),
+		cmocka_unit_test(a_command_is_pipelined_if_a_retry_can_return_its_reply),
 	};
 	return test_run("client_updates", tests);
 }
