@@ -3,6 +3,7 @@
 
 #include "base/bytes.h"
 #include "base/mutant.h"
+#include "collection/page_key.h"
 #include "replication/core/actions.h"
 #include "replication/model/intent.h"
 #include "schema/stored.h"
@@ -16,6 +17,21 @@ bool index_covers(const struct node_core *core, uint32_t bucket)
 	const struct catalog *c = core->catalog_stored;
 	const struct catalog_bucket *named = c && c->bucket_count > 0 ? catalog_bucket_numbered(c, bucket) : NULL;
 	return !named || !named->policy.no_index;
+}
+
+/** False if KEY never gets a row, so that nothing removes one either. */
+static bool may_have_row(const struct node_core *core, uint32_t bucket, struct slice key)
+{
+	return index_is_kept(core) && stored_rules_of_key(bucket, key)->show != SHOW_NEVER;
+}
+
+bool index_covers_key(const struct node_core *core, uint32_t bucket, struct slice key)
+{
+	if (!may_have_row(core, bucket, key))
+		return false;
+
+	/* The pages of collections have rows in any bucket, by which the sweeper finds them. */
+	return index_covers(core, bucket) || page_key_is(key);
 }
 
 struct disk_put index_row(struct node_core *core, const struct disk_key *key, bool remove)
@@ -41,7 +57,7 @@ static bool has_row(const struct record *rec)
 void index_put(struct node_core *core, const struct disk_key *key, const struct record *before,
 	       const struct record *after, struct disk_put *puts, uint32_t *count)
 {
-	if (!index_is_kept(core) || stored_rules_of_key(key->bucket, key->key)->show == SHOW_NEVER)
+	if (!may_have_row(core, key->bucket, key->key))
 		return;
 	bool goes = !after || (MUTANT(unlistearly) && after->tombstone);
 	bool appears =

@@ -18,7 +18,6 @@
 #ifndef KV_REPLICATION_INDEX_INDEX_H
 #define KV_REPLICATION_INDEX_INDEX_H
 
-#include "collection/page_key.h"
 #include "replication/core/core.h"
 #include "replication/model/record.h"
 
@@ -34,11 +33,8 @@ static inline bool index_is_kept(const struct node_core *core)
 /** True if keys of BUCKET get rows, as far as this core knows. A bucket that has lost this never regains it. */
 bool index_covers(const struct node_core *core, uint32_t bucket);
 
-/** The pages of collections have rows in any bucket, by which the sweeper finds them. */
-static inline bool index_covers_key(const struct node_core *core, uint32_t bucket, struct slice key)
-{
-	return index_covers(core, bucket) || (index_is_kept(core) && page_key_is(key));
-}
+/** True if KEY gets a row. */
+bool index_covers_key(const struct node_core *core, uint32_t bucket, struct slice key);
 
 /** The change that adds, or removes, the row of the record at KEY. */
 struct disk_put index_row(struct node_core *core, const struct disk_key *key, bool remove);

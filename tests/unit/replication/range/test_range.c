@@ -4,6 +4,7 @@
 #include "base/mutant.h"
 #include "replication/core/core.h"
 #include "replication/index/index_limits.h"
+#include "replication/model/intent.h"
 #include "replication/range/range_limits.h"
 #include "tests/unit/replication/core_cluster.h"
 
@@ -357,6 +358,27 @@ static bool build_resumes_before_anything_is_listed(void)
 	return refused;
 }
 
+/* The purge of such a record would leave its row behind. */
+static void the_build_gives_no_row_to_the_record_of_a_transaction(void **state)
+{
+	struct cluster *c = cluster_before_the_index(3);
+	put(c, "a", "v");
+
+	uint8_t key[TXN_RECORD_KEY_SIZE];
+	const struct record rec = on_disk(c, 0, "a");
+	struct blob *bytes = record_encode(&rec);
+	struct disk_put row = {.key = data_key("a"), .value = blob_slice(bytes)};
+	row.key.bucket = TXN_BUCKET;
+	row.key.key = txn_record_key((struct request_id){.client = 1, .seq = 1}, key);
+	row_put(&c->nodes[0], &row);
+	blob_unref(bytes);
+
+	finalize(c);
+	pass(c, 2 * USEC_PER_SEC);
+	assert_int_equal(stats_of(c, 0).index_built, 1);
+	cluster_free(c);
+}
+
 /** The story ends well, and badly with the seeded bug where this build has it. */
 static void assert_needs_rule(bool (*story)(void), enum mutant mutant)
 {
@@ -420,6 +442,7 @@ int main(void)
 		cmocka_unit_test(a_node_with_an_old_map_does_not_list_the_old_replicas),
 		cmocka_unit_test(rows_move_with_their_partitions),
 		cmocka_unit_test(heartbeats_tell_which_node_is_still_building),
+		cmocka_unit_test(the_build_gives_no_row_to_the_record_of_a_transaction),
 		cmocka_unit_test(the_build_resumes_and_nothing_is_listed_before_its_end),
 	};
 	return test_run("range", tests);
