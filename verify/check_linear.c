@@ -7,11 +7,16 @@
 /* Operations taken before an observer that needs something no particular write leaves; more are not tried. */
 #define VAGUE_MAX 3u
 
-/* A configuration met before. `bits` has one bit for each operation, those that may never happen last. */
+/* A set of items, as the XOR of 128 random bits for each. The sets themselves would take memory by the square of the items. */
+struct fingerprint {
+	uint64_t low, high;
+};
+
+/* A configuration met before. */
 struct met {
 	struct hmap_node link;
 	struct model_state state;
-	uint64_t bits[];
+	struct fingerprint items;
 };
 
 /* What an operation that is to come next needs to find. */
@@ -29,6 +34,42 @@ struct goal {
 	struct want want;
 };
 
+/* Where the search stands. With the trail and the goals up to their counts, that is all it needs to return there. */
+struct position {
+	struct model_state state;
+	uint32_t done;
+	uint32_t first_open; /* every item that must happen before it is done */
+	uint32_t base;       /* goals below it belong to steps that are taken */
+	uint32_t goal_count;
+	uint32_t trail_count;
+};
+
+/* The kinds of steps, in the order in which they are tried. */
+enum way {
+	WAY_OPERATION, /* an operation that must happen becomes the goal */
+	WAY_GOALS,     /* the goals are done */
+	WAY_CONTENT,   /* a put, append or expire that may happen comes before them */
+	WAY_EXPIRY,    /* the key's life ends before them */
+	WAY_DELETE,
+	WAY_UNREAD, /* a write that nobody read has happened and ended */
+	WAY_ADDITION,
+	WAY_ANYTHING,
+};
+
+/* A position with steps that are still to be tried. Forks are on the heap, since a path has two for each write. */
+struct fork {
+	struct position at;
+	const struct history_op *horizon;
+	uint32_t vague;
+	uint32_t ways; /* a bit for each enum way that is left */
+	uint32_t next; /* how many candidates the first of them has passed */
+
+	int64_t least;  /* WAY_OPERATION: see least_shown */
+	bool plain;     /* WAY_DELETE has tried a delete without a condition */
+	int64_t number; /* WAY_ADDITION: the sum that is needed, */
+	int64_t tried;  /* and the last delta */
+};
+
 struct linear {
 	const struct history *h;
 	struct model model;
@@ -41,28 +82,23 @@ struct linear {
 	bool may_empty;  /* something that may happen leaves nothing */
 	bool only_grows; /* all writes are additions that take nothing away */
 
-	uint64_t *bits; /* items done */
-	uint32_t words;
-	uint32_t done;
-	uint32_t first_open; /* every item that must happen before it is done */
-	struct model_state state;
-
-	struct goal *goals; /* stack; the last is to come first */
-	uint32_t goal_count;
-	uint32_t base; /* goals below it belong to steps that are taken */
+	struct position at;
+	uint64_t *bits;           /* items done */
+	struct fingerprint items; /* the same */
+	struct goal *goals;       /* stack; the last is to come first */
+	uint32_t *trail;          /* the items whose bits were flipped, in that order */
+	struct fork *forks;       /* stack */
+	uint32_t fork_count;
+	uint32_t goal_room, trail_room, fork_room;
 
 	uint32_t deepest;
-	uint32_t stuck;  /* history index of the operation whose answer bounded the deepest path */
-	uint32_t *trail; /* items taken because they fit and change nothing */
-	uint32_t trail_count;
+	uint32_t stuck; /* history index of the operation whose answer bounded the deepest path */
 	struct hmap met;
 	uint32_t steps;
+	bool found;   /* an order explains all */
 	bool gave_up; /* no more steps */
 	bool limited; /* something was not tried */
 };
-
-static bool linear_search(struct linear *l);
-static bool linear_bridge(struct linear *l, const struct history_op *horizon, uint32_t vague);
 
 /* --- what takes part --- */
 
@@ -102,9 +138,7 @@ static void linear_init(struct linear *l, const struct history *h, uint32_t key)
 		.h = h,
 		.ops = xcalloc(room, sizeof(l->ops[0])),
 		.adds = xcalloc(room, sizeof(l->adds[0])),
-		.goals = xcalloc(2 * room, sizeof(l->goals[0])),
-		.trail = xcalloc(room, sizeof(l->trail[0])),
-		.state = model_absent(),
+		.at.state = model_absent(),
 		.adds_grow = true,
 	};
 	model_init(&l->model, h, key);
@@ -125,8 +159,7 @@ static void linear_init(struct linear *l, const struct history *h, uint32_t key)
 		l->adds_grow &= l->ops[i]->delta >= 0;
 	}
 	qsort_r(l->adds, l->add_count, sizeof(l->adds[0]), by_delta, l);
-	l->words = l->count / 64 + 1;
-	l->bits = xcalloc(l->words, sizeof(l->bits[0]));
+	l->bits = xcalloc(l->count / 64 + 1, sizeof(l->bits[0]));
 	l->stuck = l->must ? l->ops[0]->index : 0;
 }
 
@@ -143,6 +176,7 @@ static void linear_release(struct linear *l)
 	free(l->adds);
 	free(l->goals);
 	free(l->trail);
+	free(l->forks);
 	free(l->bits);
 }
 
@@ -150,7 +184,48 @@ static void linear_release(struct linear *l)
 
 static bool is_done(const struct linear *l, uint32_t item) { return l->bits[item / 64] >> item % 64 & 1; }
 
-static void flip(struct linear *l, uint32_t item) { l->bits[item / 64] ^= UINT64_C(1) << item % 64; }
+/* The stack ITEMS, with room for one more than COUNT. */
+static void *with_room(void *items, size_t item_size, uint32_t count, uint32_t *room)
+{
+	if (count < *room)
+		return items;
+
+	*room = 2 * count + 1;
+	return xrealloc(items, *room * item_size);
+}
+
+static void flip(struct linear *l, uint32_t item)
+{
+	l->bits[item / 64] ^= UINT64_C(1) << item % 64;
+	l->items.low ^= hash64_seeded(slice_of(&item, sizeof item), 1);
+	l->items.high ^= hash64_seeded(slice_of(&item, sizeof item), 2);
+}
+
+static void mark_done(struct linear *l, uint32_t item)
+{
+	l->trail = with_room(l->trail, sizeof l->trail[0], l->at.trail_count, &l->trail_room);
+	l->trail[l->at.trail_count++] = item;
+	flip(l, item);
+
+	while (l->at.first_open < l->must && is_done(l, l->at.first_open))
+		l->at.first_open++;
+}
+
+static void return_to(struct linear *l, const struct position *at)
+{
+	KV_ASSERT(at->trail_count <= l->at.trail_count);
+	while (l->at.trail_count > at->trail_count)
+		flip(l, l->trail[--l->at.trail_count]);
+	l->at = *at;
+}
+
+/* Adds a fork at the present position. */
+static void add_fork(struct linear *l, struct fork fork)
+{
+	KV_ASSERT(l->fork_count < l->fork_room);
+	fork.at = l->at;
+	l->forks[l->fork_count++] = fork;
+}
 
 static bool state_equal(const struct model_state *a, const struct model_state *b)
 {
@@ -160,17 +235,17 @@ static bool state_equal(const struct model_state *a, const struct model_state *b
 /* True the first time the present configuration is seen. */
 static bool linear_is_new(struct linear *l)
 {
-	size_t size = l->words * sizeof(l->bits[0]);
-	uint64_t seed = hash_u64(l->state.content ^ (uint64_t)l->state.writer << 32 ^ l->state.life);
-	uint64_t hash = hash64_seeded(slice_of(l->bits, size), seed);
+	uint64_t seed = hash_u64(l->at.state.content ^ (uint64_t)l->at.state.writer << 32 ^ l->at.state.life);
+	uint64_t hash = l->items.low ^ seed;
 	for (struct hmap_node *node = hmap_first_same(&l->met, hash); node; node = hmap_next_same(node)) {
 		const struct met *met = container_of(node, struct met, link);
-		if (state_equal(&met->state, &l->state) && memcmp(met->bits, l->bits, size) == 0)
+		if (state_equal(&met->state, &l->at.state) && met->items.low == l->items.low &&
+		    met->items.high == l->items.high)
 			return false;
 	}
-	struct met *met = xmalloc(sizeof(*met) + size);
-	met->state = l->state;
-	memcpy(met->bits, l->bits, size);
+	struct met *met = xmalloc(sizeof(*met));
+	met->state = l->at.state;
+	met->items = l->items;
 	hmap_add(&l->met, &met->link, hash);
 	return true;
 }
@@ -179,7 +254,7 @@ static bool linear_is_new(struct linear *l)
 static const struct history_op *linear_horizon(const struct linear *l)
 {
 	const struct history_op *first = NULL;
-	for (uint32_t i = l->first_open; i < l->must; i++) {
+	for (uint32_t i = l->at.first_open; i < l->must; i++) {
 		if (first && l->ops[i]->invoke > first->complete)
 			break;
 		if (!is_done(l, i) && (!first || l->ops[i]->complete < first->complete))
@@ -244,31 +319,127 @@ static struct want want_of(const struct linear *l, const struct history_op *op)
 	return model_content_of(&l->model, op->when.version, &content) ? want_content(content) : (struct want){0};
 }
 
-/* Tries the goals with ITEM before them. */
-static bool bridge_with(struct linear *l, uint32_t item, struct want want, const struct history_op *horizon,
-			uint32_t vague)
+static uint32_t way_bit(enum way way) { return 1u << way; }
+
+static uint32_t ways_to_nothing(void) { return way_bit(WAY_EXPIRY) | way_bit(WAY_DELETE) | way_bit(WAY_UNREAD); }
+
+static uint32_t ways_to_number(const struct linear *l, int64_t number)
 {
-	for (uint32_t i = l->base; i < l->goal_count; i++)
-		if (l->goals[i].item == item)
-			return false;
-	l->goals[l->goal_count++] = (struct goal){.item = item, .want = want};
-	bool found = linear_bridge(l, horizon, vague);
-	l->goal_count--;
-	return found;
+	if (number == 0 && l->at.state.content != CONTENT_NONE)
+		return ways_to_nothing() | way_bit(WAY_ADDITION);
+	return way_bit(WAY_ADDITION);
 }
 
-/* Tries the goals from a key that was emptied without an operation: ITEM, if not MODEL_NOBODY, was used up by it. */
-static bool bridge_from_empty(struct linear *l, uint32_t item, const struct history_op *horizon, uint32_t vague)
+/* Gives F the ways that may bring about WANT. */
+static void add_ways_to(struct linear *l, struct want want, struct fork *f)
 {
-	struct model_state before = l->state;
-	l->state = model_absent();
-	if (item != MODEL_NOBODY)
-		flip(l, item);
-	bool found = linear_bridge(l, horizon, vague);
-	if (item != MODEL_NOBODY)
-		flip(l, item);
-	l->state = before;
-	return found;
+	/* The goal needs something else than what is there, and nobody knows what. */
+	if (want.kind == WANT_ANY && f->vague == VAGUE_MAX) {
+		l->limited = true;
+	} else if (want.kind == WANT_ANY) {
+		f->vague++;
+		f->ways |= way_bit(WAY_EXPIRY) | way_bit(WAY_ANYTHING);
+	} else if (want.kind == WANT_NUMBER) {
+		f->number = want.number;
+		f->ways |= ways_to_number(l, want.number);
+	} else if (want.content == CONTENT_NONE) {
+		f->ways |= ways_to_nothing();
+	} else {
+		f->ways |= way_bit(WAY_CONTENT);
+		if (want.content != CONTENT_FOREIGN && content_is_number(want.content, &f->number))
+			f->ways |= ways_to_number(l, f->number);
+	}
+}
+
+/* An operation whose effect depends on what it finds may need another one before it. */
+static bool builds_on(const struct history_op *op) { return history_keeps_ttl(op) || op->kind == HISTORY_EXPIRE; }
+
+static bool goal_fits(const struct linear *l, const struct goal *goal)
+{
+	int64_t number;
+	if (!model_holds(&l->model, l->ops[goal->item], &l->at.state))
+		return false;
+	if (goal->want.kind == WANT_CONTENT)
+		return l->at.state.content == goal->want.content;
+	if (goal->want.kind == WANT_NUMBER)
+		return content_is_number(l->at.state.content, &number) && number == goal->want.number;
+	return true;
+}
+
+/* A step from FROM has left the topmost goal to be done, or to be made to fit by operations before it. */
+static void fork_at_goal(struct linear *l, const struct fork *from)
+{
+	if (++l->steps > CHECK_LINEAR_STATES_MAX)
+		l->gave_up = true;
+
+	const struct goal *top = &l->goals[l->at.goal_count - 1];
+	struct fork f = {.horizon = from->horizon, .vague = from->vague};
+	bool fits = goal_fits(l, top);
+	if (fits)
+		f.ways = way_bit(WAY_GOALS);
+	if (!fits || (top->want.kind == WANT_ANY && builds_on(l->ops[top->item])))
+		add_ways_to(l, top->want, &f);
+	add_fork(l, f);
+}
+
+/* Tries the goals with ITEM before them, unless it is one of them. */
+static void step_with(struct linear *l, const struct fork *f, uint32_t item, struct want want)
+{
+	for (uint32_t i = l->at.base; i < l->at.goal_count; i++)
+		if (l->goals[i].item == item)
+			return;
+
+	l->goals = with_room(l->goals, sizeof l->goals[0], l->at.goal_count, &l->goal_room);
+	l->goals[l->at.goal_count++] = (struct goal){.item = item, .want = want};
+	fork_at_goal(l, f);
+}
+
+/* Tries the goals from a key that was emptied without an operation. */
+static void step_from_empty(struct linear *l, const struct fork *f)
+{
+	l->at.state = model_absent();
+	fork_at_goal(l, f);
+}
+
+/* The next item that may happen and can come now. False if the present way of F has passed them all. */
+static bool next_candidate(const struct linear *l, struct fork *f, uint32_t *ret)
+{
+	while (l->must + f->next < l->count) {
+		*ret = l->must + f->next++;
+		if (may_come(l, *ret, f->horizon))
+			return true;
+	}
+	return false;
+}
+
+/* Each function try_X takes the next step of its way from F. It returns false, and changes no position, if there is none. */
+
+static bool try_expiry(struct linear *l, struct fork *f)
+{
+	if (f->next++ > 0 || l->at.state.life == MODEL_NOBODY ||
+	    !life_is_over(l, &l->h->ops[l->at.state.life], f->horizon))
+		return false;
+
+	step_from_empty(l, f);
+	return true;
+}
+
+static bool try_delete(struct linear *l, struct fork *f)
+{
+	for (uint32_t i; next_candidate(l, f, &i);) {
+		const struct history_op *op = l->ops[i];
+		if (op->kind != HISTORY_DELETE)
+			continue;
+
+		/* Deletes without a condition are alike: the oldest serves best. */
+		if (!history_is_conditional(op) && f->plain)
+			continue;
+
+		f->plain |= !history_is_conditional(op);
+		step_with(l, f, i, want_of(l, op));
+		return true;
+	}
+	return false;
 }
 
 static bool value_was_read(const struct linear *l, const struct history_op *put)
@@ -284,29 +455,18 @@ static bool value_was_read(const struct linear *l, const struct history_op *put)
 	return false;
 }
 
-/* Ways to an empty key: the end of a life, a delete, a write that nobody read and that ended. */
-static bool bridge_to_nothing(struct linear *l, const struct history_op *horizon, uint32_t vague)
+static bool try_unread(struct linear *l, struct fork *f)
 {
-	if (l->state.life != MODEL_NOBODY && life_is_over(l, &l->h->ops[l->state.life], horizon) &&
-	    bridge_from_empty(l, MODEL_NOBODY, horizon, vague))
+	for (uint32_t i; !f->plain && next_candidate(l, f, &i);) {
+		const struct history_op *op = l->ops[i];
+		if (!op->ttl_ms || !life_is_over(l, op, f->horizon))
+			continue;
+		if (op->kind == HISTORY_PUT && value_was_read(l, op))
+			continue;
+
+		mark_done(l, i);
+		step_from_empty(l, f);
 		return true;
-	bool plain = false; /* deletes without a condition are alike: the oldest serves best */
-	for (uint32_t i = l->must; i < l->count; i++) {
-		const struct history_op *op = l->ops[i];
-		if (op->kind != HISTORY_DELETE || !may_come(l, i, horizon))
-			continue;
-		if (!history_is_conditional(op) && plain)
-			continue;
-		plain |= !history_is_conditional(op);
-		if (bridge_with(l, i, want_of(l, op), horizon, vague))
-			return true;
-	}
-	for (uint32_t i = l->must; !plain && i < l->count; i++) {
-		const struct history_op *op = l->ops[i];
-		if (!op->ttl_ms || !may_come(l, i, horizon) || !life_is_over(l, op, horizon))
-			continue;
-		if ((op->kind != HISTORY_PUT || !value_was_read(l, op)) && bridge_from_empty(l, i, horizon, vague))
-			return true;
 	}
 	return false;
 }
@@ -314,35 +474,36 @@ static bool bridge_to_nothing(struct linear *l, const struct history_op *horizon
 /* Place of the topmost goal among the additions, one behind it; 0 if it is none. */
 static uint32_t adds_from(const struct linear *l)
 {
-	if (l->goal_count - l->base < 2 || l->goals[l->goal_count - 1].item < l->must)
+	if (l->at.goal_count - l->at.base < 2 || l->goals[l->at.goal_count - 1].item < l->must)
 		return 0;
-	uint32_t top = l->goals[l->goal_count - 1].item;
+	uint32_t top = l->goals[l->at.goal_count - 1].item;
 	for (uint32_t i = 0; i < l->add_count; i++)
 		if (l->adds[i] == top)
 			return i + 1;
 	return 0;
 }
 
-/* Ways to a number: additions, in one order only, since all orders lead to the same; of equal ones the oldest. */
-static bool bridge_to_number(struct linear *l, int64_t number, const struct history_op *horizon, uint32_t vague)
+/* Additions are tried in one order only, since all orders lead to the same; of equal ones the oldest. */
+static bool try_addition(struct linear *l, struct fork *f)
 {
-	int64_t lowest = 0, tried = 0;
-	if (number == 0 && l->state.content != CONTENT_NONE && bridge_to_nothing(l, horizon, vague))
-		return true;
-	bool is_number = content_is_number(l->state.content, &lowest);
+	int64_t lowest = 0;
+	bool is_number = content_is_number(l->at.state.content, &lowest);
 	if (!is_number && !l->may_empty)
 		return false;
 	if (l->may_empty)
 		lowest = is_number ? MIN(lowest, 0) : 0;
-	for (uint32_t i = adds_from(l); i < l->add_count; i++) {
-		const struct history_op *op = l->ops[l->adds[i]];
-		if (op->delta == 0 || op->delta == tried || !may_come(l, l->adds[i], horizon))
+
+	for (f->next = MAX(f->next, adds_from(l)); f->next < l->add_count;) {
+		uint32_t i = l->adds[f->next++];
+		const struct history_op *op = l->ops[i];
+		if (op->delta == 0 || op->delta == f->tried || !may_come(l, i, f->horizon))
 			continue;
-		if (l->adds_grow && number - op->delta < lowest)
-			break;
-		tried = op->delta;
-		if (bridge_with(l, l->adds[i], want_number(number - op->delta), horizon, vague))
-			return true;
+		if (l->adds_grow && f->number - op->delta < lowest)
+			return false;
+
+		f->tried = op->delta;
+		step_with(l, f, i, want_number(f->number - op->delta));
+		return true;
 	}
 	return false;
 }
@@ -351,132 +512,55 @@ static bool bridge_to_number(struct linear *l, int64_t number, const struct hist
 static bool is_below_expire(const struct linear *l)
 {
 	uint32_t count = 0;
-	for (uint32_t i = l->goal_count; i > l->base && l->goals[i - 1].item >= l->must; i--, count++)
+	for (uint32_t i = l->at.goal_count; i > l->at.base && l->goals[i - 1].item >= l->must; i--, count++)
 		if (l->ops[l->goals[i - 1].item]->kind != HISTORY_EXPIRE)
 			break;
 	return count >= 2;
 }
 
 /* Ways to a content that one put left, or one append the last part of, and to another version or time to live of it. */
-static bool bridge_to_content(struct linear *l, uint64_t content, const struct history_op *horizon, uint32_t vague)
+static bool try_content(struct linear *l, struct fork *f)
 {
+	uint64_t content = l->goals[l->at.goal_count - 1].want.content;
 	const struct history_link *link = history_link_of(l->h, content);
-	int64_t number;
-	for (uint32_t i = l->must; i < l->count; i++) {
+	for (uint32_t i; next_candidate(l, f, &i);) {
 		const struct history_op *op = l->ops[i];
-		if (!may_come(l, i, horizon))
+		if (op->kind == HISTORY_PUT && op->value == content)
+			step_with(l, f, i, want_of(l, op));
+		else if (op->kind == HISTORY_EXPIRE && !is_below_expire(l))
+			step_with(l, f, i, want_content(content));
+		else if (op->kind == HISTORY_APPEND && link && op->value == link->piece)
+			step_with(l, f, i, want_content(link->base));
+		else if (op->kind == HISTORY_APPEND && op->value == content)
+			step_with(l, f, i, want_content(CONTENT_NONE));
+		else
 			continue;
-		if (op->kind == HISTORY_PUT && op->value == content &&
-		    bridge_with(l, i, want_of(l, op), horizon, vague))
-			return true;
-		if (op->kind == HISTORY_EXPIRE && !is_below_expire(l) &&
-		    bridge_with(l, i, want_content(content), horizon, vague))
-			return true;
-		bool whole = op->kind == HISTORY_APPEND && op->value == content;
-		bool part = op->kind == HISTORY_APPEND && link && op->value == link->piece;
-		if ((whole || part) &&
-		    bridge_with(l, i, want_content(part ? link->base : CONTENT_NONE), horizon, vague))
-			return true;
-	}
-	return content != CONTENT_FOREIGN && content_is_number(content, &number) &&
-	       bridge_to_number(l, number, horizon, vague);
-}
-
-/* The topmost goal needs something else than what is there, nobody knows what: any one operation may bring it. */
-static bool bridge_to_anything(struct linear *l, const struct history_op *horizon, uint32_t vague)
-{
-	if (vague == VAGUE_MAX) {
-		l->limited = true;
-		return false;
-	}
-	if (l->state.life != MODEL_NOBODY && life_is_over(l, &l->h->ops[l->state.life], horizon) &&
-	    bridge_from_empty(l, MODEL_NOBODY, horizon, vague + 1))
 		return true;
-	for (uint32_t i = l->must; i < l->count; i++)
-		if (may_come(l, i, horizon) && bridge_with(l, i, want_of(l, l->ops[i]), horizon, vague + 1))
-			return true;
+	}
 	return false;
 }
 
-/* Does all goals from the topmost down, if each fits what those above it leave, then goes on with the search. */
-static bool goals_take(struct linear *l)
+static bool try_anything(struct linear *l, struct fork *f)
 {
-	struct model_state before = l->state;
-	uint32_t base = l->base, first_open = l->first_open, top = l->goal_count, taken = top;
-	bool found = false;
-	while (taken > base && model_holds(&l->model, l->ops[l->goals[taken - 1].item], &l->state)) {
-		uint32_t item = l->goals[--taken].item;
-		l->state = model_apply(l->ops[item], l->state);
-		flip(l, item);
-	}
-	if (taken == base && linear_is_new(l)) {
-		while (l->first_open < l->must && is_done(l, l->first_open))
-			l->first_open++;
-		l->done++;
-		l->base = l->goal_count;
-		found = linear_search(l);
-		l->base = base;
-		l->done--;
-	}
-	for (uint32_t i = taken; i < top; i++)
-		flip(l, l->goals[i].item);
-	l->first_open = first_open;
-	l->state = before;
-	return found;
-}
-
-/* An operation whose effect depends on what it finds may need another one before it. */
-static bool builds_on(const struct history_op *op) { return history_keeps_ttl(op) || op->kind == HISTORY_EXPIRE; }
-
-/* Looks for operations that, placed before the topmost goal, make it fit. */
-static bool linear_bridge(struct linear *l, const struct history_op *horizon, uint32_t vague)
-{
-	const struct goal *top = &l->goals[l->goal_count - 1];
-	const struct want want = top->want;
-	if (++l->steps > CHECK_LINEAR_STATES_MAX)
-		l->gave_up = true;
-	if (l->gave_up)
+	uint32_t i;
+	if (!next_candidate(l, f, &i))
 		return false;
-	bool fits = model_holds(&l->model, l->ops[top->item], &l->state);
-	int64_t number;
-	if (want.kind == WANT_CONTENT)
-		fits &= l->state.content == want.content;
-	else if (want.kind == WANT_NUMBER)
-		fits &= content_is_number(l->state.content, &number) && number == want.number;
-	if (fits) {
-		if (goals_take(l))
-			return true;
-		if (want.kind != WANT_ANY || !builds_on(l->ops[top->item]))
-			return false;
-	}
-	if (want.kind == WANT_ANY)
-		return bridge_to_anything(l, horizon, vague);
-	if (want.kind == WANT_NUMBER)
-		return bridge_to_number(l, want.number, horizon, vague);
-	if (want.content == CONTENT_NONE)
-		return bridge_to_nothing(l, horizon, vague);
-	return bridge_to_content(l, want.content, horizon, vague);
+
+	step_with(l, f, i, want_of(l, l->ops[i]));
+	return true;
 }
 
 /* --- the search --- */
-
-static bool linear_take(struct linear *l, uint32_t item, const struct history_op *horizon)
-{
-	return bridge_with(l, item, want_of(l, l->ops[item]), horizon, /* vague: */ 0);
-}
 
 /* Takes what fits and changes nothing: whatever can follow now can follow after it. */
 static bool linear_observe(struct linear *l)
 {
 	const struct history_op *horizon = linear_horizon(l);
-	for (uint32_t i = l->first_open; horizon && i < l->must && l->ops[i]->invoke < horizon->complete; i++) {
-		if (is_done(l, i) || model_is_change(l->ops[i]) || !model_holds(&l->model, l->ops[i], &l->state))
+	for (uint32_t i = l->at.first_open; horizon && i < l->must && l->ops[i]->invoke < horizon->complete; i++) {
+		if (is_done(l, i) || model_is_change(l->ops[i]) || !model_holds(&l->model, l->ops[i], &l->at.state))
 			continue;
-		flip(l, i);
-		l->done++;
-		l->trail[l->trail_count++] = i;
-		while (l->first_open < l->must && is_done(l, l->first_open))
-			l->first_open++;
+		mark_done(l, i);
+		l->at.done++;
 		return true;
 	}
 	return false;
@@ -498,7 +582,7 @@ static bool sum_shown(const struct history_op *op, int64_t *ret)
 static int64_t least_shown(const struct linear *l)
 {
 	int64_t least = INT64_MAX, sum;
-	for (uint32_t i = l->first_open; i < l->must; i++)
+	for (uint32_t i = l->at.first_open; i < l->must; i++)
 		if (!is_done(l, i) && sum_shown(l->ops[i], &sum))
 			least = MIN(least, sum);
 	return least;
@@ -510,44 +594,102 @@ static bool comes_too_early(const struct linear *l, const struct history_op *op,
 	return l->only_grows && sum_shown(op, &sum) && sum > least;
 }
 
-static bool linear_choose(struct linear *l)
+/* No goal is open, so the next operation is to be chosen. */
+static void fork_at_operation(struct linear *l)
 {
+	while (linear_observe(l))
+		;
+
 	const struct history_op *horizon = linear_horizon(l);
-	if (!horizon)
-		return true;
-	if (l->done >= l->deepest) {
-		l->deepest = l->done;
+	if (!horizon) {
+		l->found = true;
+		return;
+	}
+
+	if (l->at.done >= l->deepest) {
+		l->deepest = l->at.done;
 		l->stuck = horizon->index;
 	}
+
 	int64_t least = l->only_grows ? least_shown(l) : 0;
-	for (uint32_t i = l->first_open; i < l->must && l->ops[i]->invoke < horizon->complete; i++)
-		if (!is_done(l, i) && !comes_too_early(l, l->ops[i], least) && linear_take(l, i, horizon))
-			return true;
+	add_fork(l, (struct fork){.horizon = horizon, .ways = way_bit(WAY_OPERATION), .least = least});
+}
+
+static bool try_operation(struct linear *l, struct fork *f)
+{
+	for (uint32_t i = l->at.first_open + f->next; i < l->must && l->ops[i]->invoke < f->horizon->complete;
+	     i++) {
+		f->next++;
+		if (is_done(l, i) || comes_too_early(l, l->ops[i], f->least))
+			continue;
+
+		step_with(l, f, i, want_of(l, l->ops[i]));
+		return true;
+	}
 	return false;
 }
 
-static bool linear_search(struct linear *l)
+/* Does all goals from the topmost down, if each fits what those above it leave. */
+static bool try_goals(struct linear *l, struct fork *f)
 {
-	uint32_t trail_count = l->trail_count, first_open = l->first_open;
-	while (linear_observe(l))
-		;
-	if (linear_choose(l))
-		return true;
-	while (l->trail_count > trail_count) {
-		flip(l, l->trail[--l->trail_count]);
-		l->done--;
+	if (f->next++ > 0)
+		return false;
+
+	uint32_t left = l->at.goal_count;
+	while (left > l->at.base && model_holds(&l->model, l->ops[l->goals[left - 1].item], &l->at.state)) {
+		uint32_t item = l->goals[--left].item;
+		l->at.state = model_apply(l->ops[item], l->at.state);
+		mark_done(l, item);
 	}
-	l->first_open = first_open;
-	return false;
+
+	if (left == l->at.base && linear_is_new(l)) {
+		l->at.done++;
+		l->at.base = l->at.goal_count;
+		fork_at_operation(l);
+	}
+	return true;
+}
+
+static bool (*const tries[])(struct linear *l, struct fork *f) = {
+	[WAY_OPERATION] = try_operation, [WAY_GOALS] = try_goals,       [WAY_CONTENT] = try_content,
+	[WAY_EXPIRY] = try_expiry,       [WAY_DELETE] = try_delete,     [WAY_UNREAD] = try_unread,
+	[WAY_ADDITION] = try_addition,   [WAY_ANYTHING] = try_anything,
+};
+
+/* Goes on from the newest fork, or leaves it. That adds at most one fork. */
+static void linear_step(struct linear *l)
+{
+	l->forks = with_room(l->forks, sizeof l->forks[0], l->fork_count, &l->fork_room);
+	struct fork *f = &l->forks[l->fork_count - 1];
+	return_to(l, &f->at);
+
+	while (f->ways != 0) {
+		enum way way = (enum way)__builtin_ctz(f->ways);
+		if (tries[way](l, f))
+			return;
+		f->ways &= ~way_bit(way);
+		f->next = 0;
+	}
+	l->fork_count--;
+}
+
+static enum linear_answer linear_search(struct linear *l)
+{
+	l->forks = with_room(l->forks, sizeof l->forks[0], l->fork_count, &l->fork_room);
+	fork_at_operation(l);
+	while (l->fork_count > 0 && !l->found && !l->gave_up)
+		linear_step(l);
+
+	if (l->found)
+		return LINEAR_YES;
+	return l->gave_up || l->limited ? LINEAR_UNDECIDED : LINEAR_NO;
 }
 
 enum linear_answer check_linear_key(const struct history *h, uint32_t key, uint32_t *ret_stuck)
 {
 	struct linear l;
 	linear_init(&l, h, key);
-	enum linear_answer answer = linear_search(&l)        ? LINEAR_YES
-				    : l.gave_up || l.limited ? LINEAR_UNDECIDED
-							     : LINEAR_NO;
+	enum linear_answer answer = linear_search(&l);
 	if (answer == LINEAR_NO && ret_stuck)
 		*ret_stuck = l.stuck;
 	linear_release(&l);

@@ -349,6 +349,30 @@ static void brute_force_agrees_on_random_small_histories(void **state)
 	assert_true(bad > 1000);
 }
 
+/* --- long histories --- */
+
+/** Judges COUNT writes, one after the other, and then a get. Each write is KIND, its number from 1 or else 1, and END. */
+static bool holds_after(uint32_t count, const char *kind, bool is_numbered, const char *end, const char *read)
+{
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	for (uint32_t i = 1; i <= count; i++)
+		buf_printf(&text, "%u-%u %s%u%s\n", 2 * i, 2 * i + 1, kind, is_numbered ? i : 1, end);
+	buf_printf(&text, "%u-%u get %s", 2 * count + 2, 2 * count + 3, read);
+	return script_holds(linear, buf_cstr(&text));
+}
+
+static void many_puts_do_not_overflow_the_stack(void **state)
+{
+	assert_true(holds_after(300000, "put v", /* is_numbered= */ true, "", "v300000"));
+	assert_false(holds_after(300000, "put v", /* is_numbered= */ true, "", "v299999"));
+}
+
+static void a_sum_may_need_thousands_of_additions_in_doubt(void **state)
+{
+	assert_true(holds_after(5000, "add ", /* is_numbered= */ false, " doubt", "n5000"));
+	assert_false(holds_after(5000, "add ", /* is_numbered= */ false, " doubt", "n5001"));
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -377,6 +401,8 @@ int main(void)
 		cmocka_unit_test(an_expire_replaces_the_time_to_live),
 		cmocka_unit_test(a_write_may_keep_or_start_a_time_to_live),
 		cmocka_unit_test(brute_force_agrees_on_random_small_histories),
+		cmocka_unit_test(many_puts_do_not_overflow_the_stack),
+		cmocka_unit_test(a_sum_may_need_thousands_of_additions_in_doubt),
 	};
 	return test_run("check_linear", tests);
 }
