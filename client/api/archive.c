@@ -1,17 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The calls of <kv/archive.h> about the archiver's lock, the catalog and a standby. */
 #include <kv/archive.h>
+#include <poll.h>
 
+#include "base/clock.h"
 #include "client/api/admin.h"
 #include "client/api/catalog.h"
 
 _Static_assert(KV_ARCHIVE_NAME_MAX == ARCHIVE_NAME_MAX && KV_ARCHIVE_LEASE_MS == ARCHIVE_LEASE_MS,
 	       "the public header repeats the protocol's numbers");
 
-enum { EXPORT_TRIES = 8 };
+enum { EXPORT_TRIES = 8, THROTTLED_PAUSE_MS = 100 };
 
-/** Runs the request M, which may be repeated. With KV_OK, *RET is the caller's to unref. */
-static enum kv_status ask(struct kv_client *client, const struct msg *m, struct reply **ret, struct kv_error *err)
+static enum kv_status ask_once(struct kv_client *client, const struct msg *m, struct reply **ret,
+			       struct kv_error *err)
 {
 	struct call call;
 	enum kv_status status =
@@ -24,6 +26,21 @@ static enum kv_status ask(struct kv_client *client, const struct msg *m, struct 
 		client_error(err, status, "%s", ARCHIVE_LEVEL_TEXT);
 	if (status == KV_OK)
 		*ret = call.request.reply;
+	return status;
+}
+
+/** Runs the request M, which may be repeated. With KV_OK, *RET is the caller's to unref. */
+static enum kv_status ask(struct kv_client *client, const struct msg *m, struct reply **ret, struct kv_error *err)
+{
+	CANCEL_POSTPONED;
+	usec_t until_us = clock_mono_us() + CHANGE_DEADLINE_MS * USEC_PER_MSEC;
+	enum kv_status status = ask_once(client, m, ret, err);
+
+	/* These requests count against their user's rate limit, but the engine waits only with requests for keys. */
+	while (status == KV_THROTTLED && client->engine.config.wait_throttled && clock_mono_us() < until_us) {
+		poll(NULL, 0, THROTTLED_PAUSE_MS);
+		status = ask_once(client, m, ret, err);
+	}
 	return status;
 }
 
