@@ -29,7 +29,8 @@ bool term_sleep(const struct term *t, uint64_t ms)
 static bool back_off(struct term *t, unsigned failures, const struct error *why)
 {
 	bool is_brief = why->status == KV_NOT_READY && failures <= ARCHIVE_NOT_READY_RETRIES;
-	if (t->once && !is_brief && !interrupt_pending())
+	bool will_pass = is_brief || why->status == KV_THROTTLED;
+	if (t->once && !will_pass && !interrupt_pending())
 		term_end(t, why);
 	if (term_is_over(t))
 		return false;

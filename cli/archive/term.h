@@ -22,7 +22,7 @@ struct term {
 	const struct archive *archive;
 	uint64_t lock_token;
 	uint64_t interval_ms;
-	bool once; /* it ends after one archive mark, and at the first failure */
+	bool once; /* it ends after one archive mark, and at the first failure but a rate limit */
 
 	/* Set before any other thread needs them. */
 	struct archive_identity identity;

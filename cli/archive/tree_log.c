@@ -3,6 +3,7 @@
 
 #include "cli/archive/limits.h"
 #include "cli/archive/replay.h"
+#include "cli/ctl/rate_limit.h"
 #include "cli/data/setting.h"
 #include "cli/restore/restore_settings.h"
 #include "collection/page.h"
@@ -26,7 +27,8 @@ static enum kv_status get(struct redo_log *redo, uint64_t number, struct buf *va
 	uint8_t bytes[PAGE_KEY_SIZE];
 	const struct kv_options options = strong(log->ctl);
 	struct kv_slice key = ctl_slice(page_key_make(/* tree= */ 0, number, bytes));
-	enum kv_status status = kv_get(log->ctl->client, &options, key, &item, &log->error);
+	enum kv_status status =
+		RATE_LIMIT_RETRY(&log->error, kv_get(log->ctl->client, &options, key, &item, &log->error));
 	buf_clear(value);
 	buf_append_slice(value, ctl_bytes(item.value));
 	*ret_version = (struct redo_version){item.version.hlc, item.version.id};
@@ -41,9 +43,13 @@ static enum kv_status set(struct redo_log *redo, uint64_t number, struct slice v
 	struct kv_options options = strong(log->ctl);
 	options.expected = &(struct kv_version){version->hlc, version->id};
 	struct kv_slice key = ctl_slice(page_key_make(/* tree= */ 0, number, bytes));
-	enum kv_status status =
-		value.size > 0 ? kv_put(log->ctl->client, &options, key, ctl_slice(value), &item, &log->error)
-			       : kv_del(log->ctl->client, &options, key, NULL, &log->error);
+	struct kv_client *client = log->ctl->client;
+	enum kv_status status;
+	if (value.size > 0)
+		status = RATE_LIMIT_RETRY(&log->error,
+					  kv_put(client, &options, key, ctl_slice(value), &item, &log->error));
+	else
+		status = RATE_LIMIT_RETRY(&log->error, kv_del(client, &options, key, NULL, &log->error));
 	*version = (struct redo_version){item.version.hlc, item.version.id};
 	if (status == KV_CONDITION_FAILED)
 		log->error = (struct kv_error){.status = KV_UNAVAILABLE,

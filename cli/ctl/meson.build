@@ -10,6 +10,7 @@ cli_sources += files(
   'password.c',
   'policy.c',
   'progress.c',
+  'rate_limit.c',
   'receipt.c',
   'session_file.c',
   'trace.c',

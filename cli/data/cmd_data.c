@@ -8,6 +8,7 @@
 #include "cli/ctl/trace.h"
 #include "cli/ctl/write.h"
 #include "cli/data/commands.h"
+#include "cli/data/key_batch.h"
 #include "cli/text/collection_text.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"
@@ -133,12 +134,18 @@ int cmd_put(struct ctl *ctl)
 
 /* ---- Several keys ------------------------------------------------------------------------------------------------- */
 
-static struct kv_slice *operand_slices(const struct ctl *ctl)
+/** Runs VERB on the operands, which for a put are keys and values in turn. As key_batch_run. */
+static struct kv_outcome *run_batch(const struct ctl *ctl, enum key_batch_verb verb,
+				    const struct kv_options *options)
 {
-	struct kv_slice *slices = xcalloc((size_t)ctl->operand_count, sizeof *slices);
-	for (int i = 0; i < ctl->operand_count; i++)
-		slices[i] = kv_slice_str(ctl->operands[i]);
-	return slices;
+	size_t step = verb == KEY_BATCH_PUT ? 2 : 1, count = (size_t)ctl->operand_count / step;
+	CLEANUP(free_ptr) struct kv_pair *pairs = xcalloc(count, sizeof *pairs);
+	for (size_t i = 0; i < count; i++) {
+		pairs[i].key = kv_slice_str(ctl->operands[i * step]);
+		if (verb == KEY_BATCH_PUT)
+			pairs[i].value = kv_slice_str(ctl->operands[i * step + 1]);
+	}
+	return key_batch_run(ctl, verb, options, pairs, count);
 }
 
 /** Tells the results of COUNT writes; keys are every STEP operands. */
@@ -184,9 +191,7 @@ int cmd_del(struct ctl *ctl)
 		kv_del(ctl->client, &options, kv_slice_str(ctl->operands[0]), &item, &err);
 		return write_finish(ctl, ctl->operands[0], NULL, &err, &item);
 	}
-	CLEANUP(free_ptr) struct kv_slice *keys = operand_slices(ctl);
-	CLEANUP(free_ptr) struct kv_outcome *outcomes = xcalloc(count, sizeof *outcomes);
-	kv_mdel(ctl->client, &options, keys, count, outcomes, &err);
+	CLEANUP(free_ptr) struct kv_outcome *outcomes = run_batch(ctl, KEY_BATCH_DELETE, &options);
 	int code = finish_writes(ctl, outcomes, count, 1);
 	kv_outcomes_release(outcomes, count);
 	return code;
@@ -202,14 +207,7 @@ int cmd_mput(struct ctl *ctl)
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();
 	size_t count = (size_t)ctl->operand_count / 2;
-	CLEANUP(free_ptr) struct kv_pair *pairs = xcalloc(count, sizeof *pairs);
-	CLEANUP(free_ptr) struct kv_outcome *outcomes = xcalloc(count, sizeof *outcomes);
-	for (size_t i = 0; i < count; i++) {
-		pairs[i].key = kv_slice_str(ctl->operands[2 * i]);
-		pairs[i].value = kv_slice_str(ctl->operands[2 * i + 1]);
-	}
-	struct kv_error err;
-	kv_mput(ctl->client, &options, pairs, count, outcomes, &err);
+	CLEANUP(free_ptr) struct kv_outcome *outcomes = run_batch(ctl, KEY_BATCH_PUT, &options);
 	int code = finish_writes(ctl, outcomes, count, 2);
 	kv_outcomes_release(outcomes, count);
 	return code;
@@ -247,10 +245,7 @@ int cmd_mget(struct ctl *ctl)
 		return ctl_not_open();
 	struct kv_options options = ctl_options(ctl);
 	size_t count = (size_t)ctl->operand_count;
-	CLEANUP(free_ptr) struct kv_slice *keys = operand_slices(ctl);
-	CLEANUP(free_ptr) struct kv_outcome *outcomes = xcalloc(count, sizeof *outcomes);
-	struct kv_error err;
-	kv_mget(ctl->client, &options, keys, count, outcomes, &err);
+	CLEANUP(free_ptr) struct kv_outcome *outcomes = run_batch(ctl, KEY_BATCH_GET, &options);
 	int code = show_items(ctl, outcomes);
 	kv_outcomes_release(outcomes, count);
 	return code;

@@ -2,16 +2,21 @@
 /* del --prefix: one scan counts the keys, the user confirms, and a second scan deletes them in batches. */
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "cli/ctl/output.h"
 #include "cli/ctl/progress.h"
+#include "cli/ctl/rate_limit.h"
 #include "cli/ctl/write.h"
 #include "cli/data/commands.h"
+#include "cli/data/key_batch.h"
 #include "cli/text/confirm.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
 
-enum { BATCH_KEYS = 256, BULK_TIMEOUT_MS = 10000 };
+enum { BATCH_KEYS_FIRST = 8, BATCH_KEYS = 256, BULK_TIMEOUT_MS = 10000 };
+
+#define BATCH_QUICK_US USEC_PER_SEC
 
 struct purge {
 	struct ctl *ctl;
@@ -22,6 +27,7 @@ struct purge {
 	uint64_t kept; /* because a condition failed */
 	struct buf keys[BATCH_KEYS];
 	size_t key_count;
+	size_t batch_keys; /* of the next batch; it doubles while batches are quick */
 };
 
 /** Strong unless the user asks for less, because one replica may not list every acknowledged key. */
@@ -76,29 +82,25 @@ static bool is_confirmed(const struct ctl *ctl)
 	return yes;
 }
 
-/**
- * Deletes the collected keys. Those that a rate limit held back stay for the next batch, as long as others get through.
- * *RET_FAILURE is set if a deletion failed, and prefers one that is in doubt.
- */
+/** Deletes the collected keys. *RET_FAILURE is set if a deletion failed, and prefers one that is in doubt. */
 static void delete_batch(struct purge *p, struct kv_error *ret_failure)
 {
-	struct kv_slice keys[BATCH_KEYS];
+	struct kv_pair pairs[BATCH_KEYS];
 	size_t count = p->key_count;
-	CLEANUP(free_ptr) struct kv_outcome *outcomes = xcalloc(count, sizeof *outcomes);
 	for (size_t i = 0; i < count; i++)
-		keys[i] = ctl_slice(buf_slice(&p->keys[i]));
-	kv_mdel(p->ctl->client, &p->options, keys, count, outcomes, NULL);
-	bool advanced = false;
-	for (size_t i = 0; i < count; i++)
-		advanced |= outcomes[i].error.status != KV_THROTTLED;
-	p->key_count = 0;
+		pairs[i] = (struct kv_pair){.key = ctl_slice(buf_slice(&p->keys[i]))};
+
+	usec_t began_us = clock_mono_us();
+	CLEANUP(free_ptr)
+	struct kv_outcome *outcomes = key_batch_run(p->ctl, KEY_BATCH_DELETE, &p->options, pairs, count);
+
+	/* Under a rate limit, the last keys of too large a batch would get their turn at their deadline, and end in doubt. */
+	if (clock_mono_us() - began_us < BATCH_QUICK_US)
+		p->batch_keys = MIN(2 * p->batch_keys, (size_t)BATCH_KEYS);
+
 	for (size_t i = 0; i < count; i++) {
 		const struct kv_error *err = &outcomes[i].error;
-		struct buf key = p->keys[i];
-		if (err->status == KV_THROTTLED && advanced) {
-			p->keys[i] = p->keys[p->key_count];
-			p->keys[p->key_count++] = key;
-		} else if (err->status == KV_OK) {
+		if (err->status == KV_OK) {
 			p->deleted++;
 			p->held += write_is_held(&outcomes[i].item);
 		} else if (err->status == KV_CONDITION_FAILED) {
@@ -106,9 +108,9 @@ static void delete_batch(struct purge *p, struct kv_error *ret_failure)
 		} else if (!ret_failure->in_doubt) {
 			*ret_failure = *err;
 		}
-	}
-	for (size_t i = p->key_count; i < count; i++)
 		buf_clear(&p->keys[i]);
+	}
+	p->key_count = 0;
 	kv_outcomes_release(outcomes, count);
 }
 
@@ -125,7 +127,7 @@ static int delete_keys(struct purge *p)
 			status = kv_scan_next(scan, &entry, &err);
 		if (status == KV_OK)
 			buf_append_slice(&p->keys[p->key_count++], ctl_bytes(entry.key));
-		if (p->key_count == BATCH_KEYS || (status != KV_OK && p->key_count > 0)) {
+		if (p->key_count == p->batch_keys || (status != KV_OK && p->key_count > 0)) {
 			delete_batch(p, &failure);
 			progress_update(&progress, p->deleted, p->deleted + p->kept, p->matched);
 		}
@@ -134,6 +136,8 @@ static int delete_keys(struct purge *p)
 	kv_scan_close(scan);
 	for (size_t i = 0; i < BATCH_KEYS; i++)
 		buf_release(&p->keys[i]);
+	if (rate_limit_refused(&failure) && interrupt_pending())
+		return INTERRUPT_EXIT_CODE;
 	if (failure.status != KV_OK)
 		return ctl_fail(p->ctl, NULL, &failure);
 	if (status != KV_OK && status != KV_NOT_FOUND)
@@ -155,7 +159,7 @@ static void show_result(const struct purge *p)
 
 int cmd_del_prefix(struct ctl *ctl)
 {
-	struct purge p = {.ctl = ctl};
+	struct purge p = {.ctl = ctl, .batch_keys = BATCH_KEYS_FIRST};
 	if (ctl->operand_count > 0 || ctl->args.get)
 		return ctl_usage(ctl, "--prefix cannot be combined with keys or with --get");
 	if (args_repeated(&ctl->args, FLAG_PREFIX))

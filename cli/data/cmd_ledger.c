@@ -2,6 +2,7 @@
 /* ledger ls, ledger restore, ledger dismiss. */
 #include "cli/cluster/cluster_time.h"
 #include "cli/ctl/output.h"
+#include "cli/ctl/rate_limit.h"
 #include "cli/ctl/write.h"
 #include "cli/data/bucket_list.h"
 #include "cli/data/commands.h"
@@ -167,7 +168,7 @@ int cmd_ledger_dismiss(struct ctl *ctl)
 	code = 0;
 	while (err.status == KV_OK && next_entry(ctl, ledger, &entry, &code)) {
 		if (ctl->operand_count < 2 || kv_version_compare(entry.version, version) == 0)
-			count += kv_ledger_dismiss(ledger, &err) == KV_OK;
+			count += RATE_LIMIT_RETRY(&err, kv_ledger_dismiss(ledger, &err)) == KV_OK;
 	}
 	kv_ledger_close(ledger);
 	printf("%llu\n", (unsigned long long)count);
@@ -213,7 +214,7 @@ int cmd_ledger_restore(struct ctl *ctl)
 			kv_put_typed(ctl->client, &options, kv_slice_str(key), kv_ledger_type(ledger), entry.value,
 				     &item, &err);
 		code = write_finish(ctl, key, NULL, &err, &item);
-		if (code == 0 && is_loser && kv_ledger_dismiss(ledger, &err) != KV_OK)
+		if (code == 0 && is_loser && RATE_LIMIT_RETRY(&err, kv_ledger_dismiss(ledger, &err)) != KV_OK)
 			code = ctl_fail(
 				ctl, "the value is restored, but its entry remains for kvctl ledger dismiss", &err);
 	} else {

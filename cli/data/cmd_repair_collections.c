@@ -12,6 +12,7 @@
 #include "cli/cluster/cluster_time.h"
 #include "cli/cluster/commands.h"
 #include "cli/ctl/output.h"
+#include "cli/ctl/rate_limit.h"
 #include "cli/data/bucket_list.h"
 #include "cli/data/commands.h"
 #include "cli/data/setting.h"
@@ -95,7 +96,7 @@ static enum kv_status try_key(struct repair_collections_state *r, uint32_t bucke
 	options.expected = &s.item.version;
 	if (!ctl->args.dry_run)
 		status = salvage.kept > 0 ? store(ctl, options, key, &s, &err)
-					  : kv_del(ctl->client, &options, key, NULL, &err);
+					  : RATE_LIMIT_RETRY(&err, kv_del(ctl->client, &options, key, NULL, &err));
 	if (status == KV_CONDITION_FAILED)
 		return error_set(why, KV_CONFLICT, "clients keep writing it; stop them, and run this again");
 	if (status != KV_OK)

@@ -3,6 +3,7 @@
 
 #include <kv/types.h>
 
+#include "cli/ctl/rate_limit.h"
 #include "cli/text/interrupt.h"
 #include "collection/stream.h"
 
@@ -58,7 +59,8 @@ static size_t send_command(struct item_sender *s, enum item_action action, struc
 			break;
 		count += spell(s, action, &item, &texts[items], words + count);
 	}
-	s->options.if_present |= kv_command(s->client, &s->options, words, count, NULL, err) == KV_OK;
+	s->options.if_present |=
+		RATE_LIMIT_RETRY(err, kv_command(s->client, &s->options, words, count, NULL, err)) == KV_OK;
 	return items;
 }
 

@@ -17,6 +17,7 @@ cli_sources += files(
   'item_sender.c',
   'job.c',
   'job_guard.c',
+  'key_batch.c',
   'new_bucket.c',
   'page_spool.c',
   'redis_bucket.c',

@@ -7,9 +7,11 @@
 #include "base/feature.h"
 #include "base/hash.h"
 #include "base/hmap.h"
+#include "base/ilist.h"
 #include "cli/cluster/cluster_time.h"
 #include "cli/ctl/output.h"
 #include "cli/ctl/progress.h"
+#include "cli/ctl/rate_limit.h"
 #include "cli/ctl/write.h"
 #include "cli/data/bucket_list.h"
 #include "cli/data/staging.h"
@@ -35,13 +37,17 @@ struct ticket {
 	struct row_writer *writer;
 	struct ticket *next_free;
 	struct hmap_node node; /* in writer.keys */
+	struct ilink link;     /* in writer.delayed */
 	enum ticket_kind kind;
 	enum kv_type type;
 	uint64_t line;
-	usec_t taken_us;
+	usec_t taken_us, sent_us;
+	uint64_t life_ms; /* from taken_us to the row's expiry time; 0 if it has only a TTL, or neither */
+	bool timed_out;   /* its last try has, and is being repeated */
+	bool in_doubt;    /* an earlier try may have been applied */
 	struct kv_options options;
 	struct buf key;
-	struct buf value; /* only while the write may have to be sent again, without its token or staged */
+	struct buf value; /* the write may have to be sent again, or staged */
 	size_t size;      /* bytes of key and value */
 };
 
@@ -82,7 +88,12 @@ struct row_writer {
 	struct ticket *free_tickets;
 	struct ticket *oversized; /* in flight: collections whose put was too large, linked by next_free */
 	struct hmap keys;         /* tickets in flight, by the hash of their key; a collision only costs a wait */
-	uint32_t inflight;
+	struct ilist delayed;     /* in flight: those that a rate limit has held up, oldest first */
+	uint32_t inflight, delayed_count;
+	uint32_t
+		window; /* how many requests may be at the client; only a rate limit makes it less than ticket_count */
+	uint32_t successes; /* since the window has changed */
+	usec_t resume_us;   /* nothing delayed is sent before; 0 until a rate limit has refused a row */
 	size_t inflight_bytes;
 	uint64_t records, bytes; /* stored */
 	uint64_t kept;           /* with if_absent: that had a value */
@@ -134,13 +145,12 @@ static void give_back(struct row_writer *w, struct ticket *ticket)
 	pthread_cond_signal(&w->changed);
 }
 
-static void settle(struct ticket *ticket, const struct kv_error *err)
+/** Counts the last response to TICKET, and frees that. Under lock. */
+static void count_result(struct row_writer *w, struct ticket *ticket, const struct kv_error *err)
 {
-	struct row_writer *w = ticket->writer;
 	bool reads = w->mode == ROW_WRITER_DRY_RUN;
 	bool exists = err->status == (reads ? KV_OK : KV_CONDITION_FAILED);
 	bool absent = err->status == (reads ? KV_NOT_FOUND : KV_OK); /* or overwritten */
-	pthread_mutex_lock(&w->lock);
 	if ((ticket->kind == TICKET_TOKEN || ticket->kind == TICKET_EXPIRED) && (exists || absent)) {
 		w->ended += ticket->kind == TICKET_EXPIRED;
 	} else if (exists && w->options.if_absent) {
@@ -150,11 +160,129 @@ static void settle(struct ticket *ticket, const struct kv_error *err)
 		w->overwritten += exists;
 		w->bytes += ticket->size;
 	} else {
-		note_failure(w, ticket, err);
+		struct kv_error failure = *err;
+		failure.in_doubt |= ticket->in_doubt;
+		note_failure(w, ticket, &failure);
 	}
 	give_back(w, ticket);
+}
+
+static void settle(struct ticket *ticket, const struct kv_error *err)
+{
+	struct row_writer *w = ticket->writer;
+	pthread_mutex_lock(&w->lock);
+	count_result(w, ticket, err);
 	pthread_mutex_unlock(&w->lock);
 }
+
+/* ---- Rate limits ---- */
+
+/** True if TICKET has ended with ERR only because it had to wait for a rate limit. Under lock. */
+static bool is_held_up(const struct row_writer *w, const struct ticket *ticket, const struct kv_error *err)
+{
+	if (rate_limit_refused(err))
+		return true;
+
+	/* No limit has shown itself. */
+	if (w->resume_us == 0)
+		return false;
+
+	/* A row whose turn comes just before its deadline times out. A second timeout in a row has another cause. */
+	return (err->status == KV_DEADLINE || err->status == KV_IN_DOUBT) && !ticket->timed_out;
+}
+
+/** Queues TICKET for another try. As in TCP, the window halves here, and grows by one for each window of successes. Under lock. */
+static void delay(struct row_writer *w, struct ticket *ticket, const struct kv_error *err)
+{
+	if (w->resume_us == 0) {
+		progress_clear(&w->progress);
+		ctl_say(w->ctl, "slowing down: %s", err->message);
+	}
+
+	if (rate_limit_refused(err)) {
+		w->resume_us = MAX(w->resume_us, ticket->sent_us + RATE_LIMIT_PAUSE_US);
+		w->window = MAX(w->window / 2, 1u);
+		w->successes = 0;
+	}
+
+	ticket->timed_out = !rate_limit_refused(err);
+	ticket->in_doubt |= err->in_doubt;
+	ilist_push_back(&w->delayed, &ticket->link);
+	w->delayed_count++;
+}
+
+static void widen_window(struct row_writer *w)
+{
+	if (w->window == w->ticket_count || ++w->successes < w->window)
+		return;
+	w->window++;
+	w->successes = 0;
+}
+
+/** The delayed ticket whose turn it is, or NULL. After Ctrl-C they all fail instead. Under lock. */
+static struct ticket *take_delayed(struct row_writer *w)
+{
+	static const struct kv_error interrupted = {.status = KV_THROTTLED,
+						    .message = "interrupted while it waited for a rate limit"};
+	KV_ASSERT(w->delayed_count <= w->inflight);
+	while (w->delayed_count > 0) {
+		bool has_turn = w->inflight - w->delayed_count < w->window && clock_mono_us() >= w->resume_us;
+		if (!has_turn && !interrupt_pending())
+			return NULL;
+
+		struct ticket *ticket = container_of(ilist_pop_front(&w->delayed), struct ticket, link);
+		w->delayed_count--;
+		if (!interrupt_pending())
+			return ticket;
+		count_result(w, ticket, &interrupted);
+	}
+	return NULL;
+}
+
+static void submit(struct ticket *ticket);
+
+static void resend(struct ticket *ticket)
+{
+	/* The wait does not put off a row's expiry time. */
+	uint64_t waited_ms = (clock_mono_us() - ticket->taken_us) / USEC_PER_MSEC;
+	if (ticket->life_ms != 0 && ticket->writer->mode != ROW_WRITER_DRY_RUN)
+		ticket->options.ttl_ms = ticket->life_ms - MIN(ticket->life_ms - 1, waited_ms);
+	submit(ticket);
+}
+
+/** Counts or delays TICKET, and passes its place on. The sending thread cannot be relied on for that: it may be waiting for input. */
+static void end_try(struct ticket *ticket, const struct kv_error *err)
+{
+	struct row_writer *w = ticket->writer;
+	pthread_mutex_lock(&w->lock);
+	if (is_held_up(w, ticket, err)) {
+		delay(w, ticket, err);
+	} else {
+		widen_window(w);
+		count_result(w, ticket, err);
+	}
+	struct ticket *next = take_delayed(w);
+	pthread_mutex_unlock(&w->lock);
+
+	if (next)
+		resend(next);
+}
+
+/** Under lock, which it leaves meanwhile. False if there was nothing to do. */
+static bool resend_delayed(struct row_writer *w)
+{
+	uint32_t before = w->delayed_count;
+	struct ticket *ticket = take_delayed(w);
+	if (!ticket)
+		return w->delayed_count != before;
+
+	pthread_mutex_unlock(&w->lock);
+	resend(ticket);
+	pthread_mutex_lock(&w->lock);
+	return true;
+}
+
+/* ---- Requests ---- */
 
 static bool may_drop_token(const struct ticket *ticket)
 {
@@ -170,17 +298,14 @@ static bool may_stage(const struct ticket *ticket)
 	       (mode == ROW_WRITER_LOAD || mode == ROW_WRITER_RESTORE);
 }
 
-static enum kv_status submit(struct ticket *ticket, struct slice value, struct kv_error *err);
-
 static void on_answer(struct kv_client *client, const struct kv_error *err, const struct kv_item *item, void *arg)
 {
 	struct ticket *ticket = arg;
-	struct kv_error refusal;
 	if (err->status == KV_OK && write_is_held(item))
 		ticket->writer->held++;
 	if (err->status == KV_TOO_LARGE && ticket->writer->mode == ROW_WRITER_DRY_RUN) {
-		settle(ticket,
-		       &(struct kv_error){.status = KV_OK}); /* the key has a collection that no reply can hold */
+		/* The key has a collection that no reply can hold. */
+		end_try(ticket, &(struct kv_error){.status = KV_OK});
 		return;
 	}
 	if (err->status == KV_TOO_LARGE && may_stage(ticket)) {
@@ -193,13 +318,12 @@ static void on_answer(struct kv_client *client, const struct kv_error *err, cons
 		return;
 	}
 	if (err->status != KV_CONDITION_FAILED || !may_drop_token(ticket)) {
-		settle(ticket, err);
+		end_try(ticket, err);
 		return;
 	}
 	/* The key may have seen a higher token since, which a write without one leaves in place. */
 	ticket->options.fence = 0;
-	if (submit(ticket, buf_slice(&ticket->value), &refusal) != KV_OK)
-		settle(ticket, &refusal);
+	submit(ticket);
 }
 
 /* ---- Staging ---- */
@@ -263,9 +387,22 @@ static void wait_a_moment(struct row_writer *w)
 	usec_t at_us = clock_mono_us() + WAKE_MS * USEC_PER_MSEC;
 	until.tv_sec = (time_t)(at_us / USEC_PER_SEC);
 	until.tv_nsec = (long)(at_us % USEC_PER_SEC * 1000);
-	if (!stage_oversized(w))
+	if (!stage_oversized(w) && !resend_delayed(w))
 		pthread_cond_timedwait(&w->changed, &w->lock, &until);
 	show_progress(w);
+}
+
+/** Under lock. */
+static bool has_room(const struct row_writer *w, size_t size)
+{
+	/* Earlier rows go first. */
+	if (w->oversized || w->delayed_count > 0)
+		return false;
+
+	if (w->inflight >= w->window)
+		return false;
+
+	return w->inflight == 0 || w->inflight_bytes + size <= INFLIGHT_BYTES_MAX;
 }
 
 /** A ticket for ROW, when there is room and no other row of its key is in flight. NULL after Ctrl-C. */
@@ -274,8 +411,7 @@ static struct ticket *take_ticket(struct row_writer *w, const struct row *row)
 	size_t size = row->key.size + row->value.size;
 	uint64_t hash = hash64(buf_slice(&row->key));
 	pthread_mutex_lock(&w->lock);
-	while (!interrupt_pending() && (!w->free_tickets || w->oversized || hmap_first_same(&w->keys, hash) ||
-					(w->inflight > 0 && w->inflight_bytes + size > INFLIGHT_BYTES_MAX)))
+	while (!interrupt_pending() && (!has_room(w, size) || hmap_first_same(&w->keys, hash)))
 		wait_a_moment(w);
 	struct ticket *ticket = interrupt_pending() ? NULL : w->free_tickets;
 	if (ticket) {
@@ -343,8 +479,9 @@ static struct kv_options options_of(struct row_writer *w, const struct row *row,
 	return options;
 }
 
-static enum kv_status submit(struct ticket *ticket, struct slice value, struct kv_error *err)
+static enum kv_status start_request(struct ticket *ticket, struct kv_error *err)
 {
+	struct slice value = buf_slice(&ticket->value);
 	struct kv_client *client = ticket->writer->ctl->client;
 	struct kv_slice key = ctl_slice(buf_slice(&ticket->key));
 	if (ticket->kind == TICKET_VALUE && ticket->type == KV_TYPE_STRING &&
@@ -360,6 +497,14 @@ static enum kv_status submit(struct ticket *ticket, struct slice value, struct k
 		return kv_put_typed_async(client, &ticket->options, key, ticket->type, ctl_slice(value), on_answer,
 					  ticket, err);
 	return kv_del_async(client, &ticket->options, key, on_answer, ticket, err);
+}
+
+static void submit(struct ticket *ticket)
+{
+	struct kv_error err;
+	ticket->sent_us = clock_mono_us();
+	if (start_request(ticket, &err) != KV_OK)
+		settle(ticket, &err);
 }
 
 /** NULL if nothing is to be sent for ROW. */
@@ -383,6 +528,8 @@ static struct ticket *ticket_for(struct row_writer *w, const struct row *row, ui
 	if (!ticket)
 		return NULL;
 	ticket->taken_us = clock_mono_us();
+	ticket->life_ms = kind == TICKET_VALUE && row->expires_ms != 0 ? ttl_ms : 0;
+	ticket->timed_out = ticket->in_doubt = false;
 	ticket->kind = kind;
 	ticket->type = (enum kv_type)row->type;
 	ticket->line = line;
@@ -397,11 +544,8 @@ static void send_whole(struct ticket *ticket, const struct row *row)
 {
 	if (!ticket)
 		return;
-	if (may_drop_token(ticket) || may_stage(ticket))
-		buf_append_slice(&ticket->value, buf_slice(&row->value));
-	struct kv_error err;
-	if (submit(ticket, buf_slice(&row->value), &err) != KV_OK)
-		settle(ticket, &err);
+	buf_append_slice(&ticket->value, buf_slice(&row->value));
+	submit(ticket);
 }
 
 /* ---- Collections in parts ---- */
@@ -625,7 +769,8 @@ struct row_writer *row_writer_new(struct ctl *ctl, const struct kv_options *opti
 				 .has_local_times = mode == ROW_WRITER_FOLLOW,
 				 .has_summary = mode != ROW_WRITER_FOLLOW && mode != ROW_WRITER_MIRROR};
 	w->tickets = xcalloc(count, sizeof *w->tickets);
-	w->ticket_count = count;
+	w->ticket_count = w->window = count;
+	ilist_init(&w->delayed);
 	for (uint32_t i = 0; i < count; i++) {
 		w->tickets[i] = (struct ticket){.writer = w, .next_free = w->free_tickets};
 		w->free_tickets = &w->tickets[i];

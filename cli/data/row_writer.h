@@ -3,7 +3,8 @@
  * Stores a stream of rows, for `load` and for restores, and reports what became of them.
  *
  * One thread sends, and the client's thread counts the responses. A window bounds the requests in flight, in number (--inflight)
- * and in bytes. A row waits while an earlier row of its key is in flight, so the last one wins.
+ * and in bytes. A row waits while an earlier row of its key is in flight, so the last one wins. A row that a rate limit has held up
+ * is sent again (cli/ctl/rate_limit.h), and the window shrinks.
  *
  * The parts of a collection are joined. One that is too large for a put is stored through staging.h, by the sending thread.
  */

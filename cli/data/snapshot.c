@@ -3,6 +3,7 @@
 
 #include <kv/archive.h>
 
+#include "cli/ctl/rate_limit.h"
 #include "cli/text/interrupt.h"
 #include "collection/limits.h"
 #include "collection/page_key.h"
@@ -37,7 +38,8 @@ static enum kv_status ask(const struct copy *c, const struct coll_ref *refs, siz
 						c->thorough ? COLL_STAMP_ANY : refs[i].stamp};
 	for (int tries = 0; !interrupt_pending(); tries++) {
 		kv_item_release(item);
-		enum kv_status status = kv_archive_pages(c->client, &options, c->key, pages, count, item, &why);
+		enum kv_status status = RATE_LIMIT_RETRY(
+			&why, kv_archive_pages(c->client, &options, c->key, pages, count, item, &why));
 		if (status == KV_OK)
 			return KV_OK;
 		if (tries == SNAPSHOT_RETRIES || (status_class(status) != STATUS_RETRY && status != KV_DEADLINE))

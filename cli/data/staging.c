@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/rng.h"
+#include "cli/ctl/rate_limit.h"
 #include "cli/data/redis_bucket.h"
 #include "cli/text/interrupt.h"
 #include "schema/hidden_key.h"
@@ -19,12 +20,12 @@ static enum kv_status probe(struct staging *s, bool if_absent)
 	if (if_absent)
 		kv_txn_if_absent(txn, o->bucket, ctl_slice(s->key));
 	kv_txn_del(txn, o->bucket, ctl_slice(buf_slice(&s->name)));
-	enum kv_status status = kv_txn_commit(s->client, o, txn, NULL, &s->error);
+	enum kv_status status = RATE_LIMIT_RETRY(&s->error, kv_txn_commit(s->client, o, txn, NULL, &s->error));
 	bool adopted = status == KV_REFUSED && redis_bucket_adopt(s->client, o->bucket, o->timeout_ms);
 	while ((status == KV_NOT_READY || (status == KV_REFUSED && adopted)) && clock_mono_us() < deadline_us &&
 	       !interrupt_pending()) {
 		nanosleep(&(struct timespec){.tv_nsec = STAGING_PAUSE_MS * 1000000L}, NULL);
-		status = kv_txn_commit(s->client, o, txn, NULL, &s->error);
+		status = RATE_LIMIT_RETRY(&s->error, kv_txn_commit(s->client, o, txn, NULL, &s->error));
 	}
 	kv_txn_free(txn);
 	s->error.in_doubt = false; /* the real key is untouched */
@@ -74,7 +75,8 @@ void staging_commit(struct staging *s, const struct kv_options *options)
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	struct kv_txn *txn = kv_txn_new();
 	size_t failed, conditions = kv_txn_move(txn, options, ctl_slice(buf_slice(&s->name)), ctl_slice(s->key));
-	s->exists = kv_txn_commit(s->client, &s->options, txn, &item, &s->error) != KV_OK;
+	s->exists =
+		RATE_LIMIT_RETRY(&s->error, kv_txn_commit(s->client, &s->options, txn, &item, &s->error)) != KV_OK;
 	if (s->error.status == KV_CONDITION_FAILED && kv_txn_failed(&item, &failed) && failed < conditions)
 		note_expiry(s);
 	kv_txn_free(txn);

@@ -4,6 +4,7 @@
 #include <kv/types.h>
 
 #include "base/hash.h"
+#include "cli/ctl/rate_limit.h"
 #include "cli/data/item_sender.h"
 #include "collection/stream_control.h"
 
@@ -185,7 +186,8 @@ static enum kv_status trim_list(const struct delta *d, const struct kv_options *
 	buf_printf(&last, "%zu", d->present.first_kept + d->kept - 1);
 	const struct kv_slice words[] = {kv_slice_str("LTRIM"), ctl_slice(d->key), ctl_slice(buf_slice(&first)),
 					 ctl_slice(buf_slice(&last))};
-	enum kv_status status = kv_command(d->client, options, words, ARRAY_SIZE(words), NULL, &why);
+	enum kv_status status =
+		RATE_LIMIT_RETRY(&why, kv_command(d->client, options, words, ARRAY_SIZE(words), NULL, &why));
 	return status == KV_OK ? KV_OK : error_set(err, status, "%s", why.message);
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/hlc.h"
+#include "cli/ctl/rate_limit.h"
 #include "cli/data/redis_bucket.h"
 #include "cli/redis/delta.h"
 #include "cli/text/interrupt.h"
@@ -93,7 +94,7 @@ static enum kv_status patch(const struct redis_sync_pass *p, struct delta *d, co
 	struct kv_options options = p->options;
 	struct kv_error why;
 	options.ttl_ms = ttl_ms(row);
-	return kv_update(d->client, &options, ctl_slice(d->key), &keep, NULL, &why) == KV_OK
+	return RATE_LIMIT_RETRY(&why, kv_update(d->client, &options, ctl_slice(d->key), &keep, NULL, &why)) == KV_OK
 		       ? KV_OK
 		       : cluster_failed(&why, err);
 }
@@ -130,9 +131,8 @@ static enum kv_status settle_large(struct redis_sync_pass *p, struct row *row, s
 
 /* ---- Batches ---- */
 
-static void on_answer(struct kv_client *client, const struct kv_error *err, const struct kv_item *item, void *arg)
+static void take_answer(struct redis_sync_pair *pair, const struct kv_error *err, const struct kv_item *item)
 {
-	struct redis_sync_pair *pair = arg;
 	pair->error = *err;
 	if (err->status == KV_OK) {
 		bool same_type = (enum value_type)kv_item_type(item) == pair->row.type;
@@ -140,7 +140,38 @@ static void on_answer(struct kv_client *client, const struct kv_error *err, cons
 		pair->omitted = same_type && pair->row.type != VALUE_STRING && item->value.size == 0;
 		pair->expires_ms = item->expires_ms;
 	}
+}
+
+static void on_answer(struct kv_client *client, const struct kv_error *err, const struct kv_item *item, void *arg)
+{
+	struct redis_sync_pair *pair = arg;
+	take_answer(pair, err, item);
 	sem_post(pair->answered);
+}
+
+/** Reads the keys that a rate limit has held up, one at a time. Some of them have timed out, because their turn came too late. */
+static void read_held_up(struct redis_sync_pass *p)
+{
+	bool is_limited = false;
+	for (size_t i = 0; i < p->count; i++)
+		is_limited |= rate_limit_refused(&p->pairs[i].error);
+	if (!is_limited)
+		return;
+
+	for (struct redis_sync_pair *pair = p->pairs; pair < p->pairs + p->count && !interrupt_pending(); pair++) {
+		if (!rate_limit_refused(&pair->error) && pair->error.status != KV_DEADLINE)
+			continue;
+
+		CLEANUP(kv_item_release) struct kv_item item = {0};
+		struct kv_slice key = ctl_slice(buf_slice(&pair->row.key));
+		struct kv_error err;
+		RATE_LIMIT_RETRY(&err, kv_get(p->sync->ctl->client, &p->options, key, &item, &err));
+		take_answer(pair, &err, &item);
+
+		/* The pass fails, so the other keys need not wait for their timeouts. */
+		if (err.status != KV_OK && err.status != KV_NOT_FOUND)
+			return;
+	}
 }
 
 /** NULL if there is none. */
@@ -210,6 +241,7 @@ static enum kv_status settle_batch(struct redis_sync_pass *p, struct error *err)
 	while (waiting > 0)
 		waiting -= sem_wait(&answered) == 0;
 	sem_destroy(&answered);
+	read_held_up(p);
 	enum kv_status status = deletes_any(p) ? confirm_source(p->sync, err) : KV_OK;
 	for (size_t i = 0; i < p->count; i++) {
 		if (status == KV_OK)

@@ -5,6 +5,7 @@
 #include <kv/catalog.h>
 
 #include "base/hash.h"
+#include "cli/ctl/rate_limit.h"
 #include "cli/data/bucket_list.h"
 #include "cli/data/new_bucket.h"
 #include "cli/data/redis_bucket.h"
@@ -67,8 +68,9 @@ static bool is_dropped(const struct target *t, uint32_t number)
 	options.level = KV_LEVEL_EVENTUAL;
 	options.timeout_ms = ctl_timeout_ms(t->ctl);
 	const char *prefix = t->ctl->args.prefix; /* a key that the user may read */
-	return kv_get(t->ctl->client, &options, kv_slice_str(prefix && *prefix ? prefix : "any"), NULL, NULL) ==
-	       KV_REFUSED;
+	struct kv_slice key = kv_slice_str(prefix && *prefix ? prefix : "any");
+	struct kv_error err;
+	return RATE_LIMIT_RETRY(&err, kv_get(t->ctl->client, &options, key, NULL, &err)) == KV_REFUSED;
 }
 
 /** True only if a strong scan finds no key in the bucket, and it is not the default one. */

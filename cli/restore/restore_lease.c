@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/restore/restore_lease.h"
 
+#include "cli/ctl/rate_limit.h"
 #include "cli/data/bucket_list.h"
 #include "cli/text/text.h"
 #include "schema/hidden_key.h"
@@ -31,8 +32,8 @@ static enum kv_status store(struct restore_lease *c, struct ctl *ctl, enum lease
 	options.ttl_ms = RESTORE_LEASE_TTL_MS;
 	options.expected = &c->version;
 	buf_printf(&value, "%c%s", stage, c->identity);
-	enum kv_status status =
-		kv_put(ctl->client, &options, kv_slice_str(LEASE_KEY), ctl_slice(buf_slice(&value)), &item, err);
+	enum kv_status status = RATE_LIMIT_RETRY(err, kv_put(ctl->client, &options, kv_slice_str(LEASE_KEY),
+							     ctl_slice(buf_slice(&value)), &item, err));
 	c->held = status == KV_OK;
 	c->version = item.version;
 	return status;
@@ -44,7 +45,8 @@ static enum kv_status load(struct restore_lease *c, struct ctl *ctl, struct buf 
 {
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	const struct kv_options options = options_of(c, ctl);
-	enum kv_status status = kv_get(ctl->client, &options, kv_slice_str(LEASE_KEY), &item, err);
+	enum kv_status status =
+		RATE_LIMIT_RETRY(err, kv_get(ctl->client, &options, kv_slice_str(LEASE_KEY), &item, err));
 	struct slice value = ctl_bytes(item.value);
 	c->possible = status != KV_DENIED; /* the user's grants may cover only a prefix */
 	c->version = status == KV_OK ? item.version : (struct kv_version){0};
@@ -87,7 +89,7 @@ static int admit_mix(struct restore_lease *c, struct ctl *ctl, struct slice earl
 	/* The bucket will hold neither state. */
 	struct kv_error err;
 	const struct kv_options options = options_of(c, ctl);
-	if (kv_del(ctl->client, &options, kv_slice_str(LEASE_KEY), NULL, &err) != KV_OK)
+	if (RATE_LIMIT_RETRY(&err, kv_del(ctl->client, &options, kv_slice_str(LEASE_KEY), NULL, &err)) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
 	return 0;
 }
@@ -157,5 +159,5 @@ int restore_lease_take(struct restore_lease *c, struct ctl *ctl)
 void restore_lease_end(struct restore_lease *c, struct ctl *ctl)
 {
 	if (c->held)
-		store(c, ctl, LEASE_ENDED, /* err= */ NULL);
+		store(c, ctl, LEASE_ENDED, &(struct kv_error){0});
 }

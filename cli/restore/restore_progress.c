@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/rng.h"
+#include "cli/ctl/rate_limit.h"
 #include "cli/restore/restore_lease.h"
 #include "cli/text/interrupt.h"
 
@@ -34,7 +35,8 @@ static enum kv_status load(struct restore_progress *p, struct ctl *ctl, struct k
 {
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	const struct kv_options options = options_of(ctl);
-	enum kv_status status = kv_get(ctl->client, &options, kv_slice_str(p->key), &item, err);
+	enum kv_status status =
+		RATE_LIMIT_RETRY(err, kv_get(ctl->client, &options, kv_slice_str(p->key), &item, err));
 	if (status != KV_OK && status != KV_NOT_FOUND)
 		return status;
 	struct slice value = ctl_bytes(item.value);
@@ -75,8 +77,8 @@ static enum kv_status replace(struct restore_progress *p, struct ctl *ctl, const
 	buf_append_str(&value, p->done);
 	restore_sample_encode(&p->sample, p->sample_room, &value);
 	p->recorded = true;
-	enum kv_status status =
-		kv_put(ctl->client, &options, kv_slice_str(p->key), ctl_slice(buf_slice(&value)), NULL, err);
+	enum kv_status status = RATE_LIMIT_RETRY(
+		err, kv_put(ctl->client, &options, kv_slice_str(p->key), ctl_slice(buf_slice(&value)), NULL, err));
 	if (status == KV_OK)
 		p->generation = generation;
 	return status;
@@ -111,7 +113,8 @@ static enum kv_status forget(struct restore_progress *p, struct ctl *ctl, struct
 {
 	const struct kv_options options = options_of(ctl);
 	reset(p);
-	enum kv_status status = kv_del(ctl->client, &options, kv_slice_str(p->key), NULL, err);
+	enum kv_status status =
+		RATE_LIMIT_RETRY(err, kv_del(ctl->client, &options, kv_slice_str(p->key), NULL, err));
 	return status == KV_NOT_FOUND ? KV_OK : status;
 }
 

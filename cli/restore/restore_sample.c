@@ -4,6 +4,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "cli/cluster/cluster_time.h"
+#include "cli/ctl/rate_limit.h"
 
 #define NEVER_MS UINT64_MAX
 
@@ -133,7 +134,8 @@ static enum kv_status check_key(struct ctl *ctl, struct cluster_time *now, uint3
 	options.bucket = bucket;
 	options.level = KV_LEVEL_STRONG;
 	options.timeout_ms = ctl_timeout_ms(ctl);
-	enum kv_status status = kv_get(ctl->client, &options, ctl_slice(buf_slice(&key->name)), &item, err);
+	enum kv_status status =
+		RATE_LIMIT_RETRY(err, kv_get(ctl->client, &options, ctl_slice(buf_slice(&key->name)), &item, err));
 
 	/* The bucket was dropped. */
 	if (status == KV_REFUSED)

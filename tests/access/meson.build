@@ -12,6 +12,7 @@ python_tests += {
   'access_peers': {'args': [files('access_peers.py'), kvctl, kvd]},
   'access_redis': {'args': [files('access_redis.py'), kvctl, kvd]},
   'audit': {'args': [files('audit.py'), kvctl, kvd]},
+  'bulk_rates': {'args': [files('bulk_rates.py'), kvctl, kvd]},
   'clients': {'args': [files('clients.py'), kvctl, kvd]},
   'guards': {'args': [files('guards.py'), kvctl, kvd, files('../../proto/opcodes.h')]},
   'rates': {'args': [files('rates.py'), kvctl, kvd]},
