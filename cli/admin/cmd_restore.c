@@ -33,7 +33,7 @@ static bool append_time_shift(struct ctl *ctl, struct buf *out)
 {
 	if (!ctl->client)
 		return false;
-	uint64_t wall_ms = cluster_time_wall_ms(&(struct cluster_time){0}, ctl);
+	uint64_t wall_ms = cluster_time_earliest_wall_ms(&(struct cluster_time){0}, ctl);
 	int64_t shift_ms = (int64_t)(wall_ms - clock_wall_us() / USEC_PER_MSEC);
 	buf_printf(out, "%jd", (intmax_t)shift_ms);
 	return llabs(shift_ms) > KV_CLOCK_DRIFT_MAX_MS;

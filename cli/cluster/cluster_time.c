@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/hlc.h"
 #include "cli/cluster/survey.h"
+#include "cli/text/text.h"
 
 #define READ_AGAIN_US USEC_PER_MINUTE
 
@@ -24,16 +25,21 @@ static void read_clocks(struct cluster_time *t, struct ctl *ctl)
 	if (llabs((int64_t)(t->now_ms - local_ms)) <= KV_CLOCK_DRIFT_MAX_MS)
 		return;
 
-	int64_t ahead_ms;
-	uint64_t offset_ms;
-	if (survey_agreed_clock(ctl, &ahead_ms, &offset_ms)) {
-		t->wall_ms = local_ms + ahead_ms;
-		t->now_ms = t->wall_ms + offset_ms;
+	struct agreed_clock nodes;
+	if (!survey_agreed_clock(ctl, &nodes)) {
+		/* An offset only moves the cluster's clock forward, so the earlier time is the better guess. */
+		t->wall_ms = MIN(local_ms, t->now_ms);
+		t->dispute_ms = (int64_t)(t->now_ms - local_ms);
 		return;
 	}
 
-	/* An offset only moves the cluster's clock forward, and the earlier time cuts no TTL short. */
-	t->wall_ms = MIN(local_ms, t->now_ms);
+	t->wall_ms = local_ms + nodes.ahead_ms;
+	t->now_ms = t->wall_ms + nodes.offset_ms;
+	t->offset_ms = nodes.offset_ms;
+
+	/* A lone node against this machine is one clock against another. */
+	if (!nodes.has_quorum && llabs(nodes.ahead_ms) > KV_CLOCK_DRIFT_MAX_MS)
+		t->dispute_ms = nodes.ahead_ms;
 }
 
 /** Returns the age of the reading. */
@@ -56,8 +62,43 @@ uint64_t cluster_time_wall_ms(struct cluster_time *t, struct ctl *ctl)
 	return t->wall_ms + age_ms;
 }
 
-uint64_t cluster_time_left_ms(struct cluster_time *t, struct ctl *ctl, uint64_t expires_ms)
+void cluster_time_warn_of_dispute(struct cluster_time *t, struct ctl *ctl)
 {
+	refresh(t, ctl);
+	if (t->dispute_ms == 0 || ctl->warned_of_clocks)
+		return;
+
+	CLEANUP(buf_release) struct buf amount = BUF_INIT;
+	text_append_ms(&amount, (uint64_t)llabs(t->dispute_ms));
+	ctl_say(ctl,
+		"warning: a node's clock is %s %s this machine's, and no quorum of nodes has confirmed it. TTLs that are copied "
+		"go by the earlier time, so they may be that much too long; correct the wrong clock, or run kvctl doctor",
+		buf_cstr(&amount), t->dispute_ms > 0 ? "ahead of" : "behind");
+	ctl->warned_of_clocks = true;
+}
+
+/** The cluster's clock, set back to this machine's time of day if it is ahead of that without a quorum. */
+static uint64_t earliest_ms(struct cluster_time *t, struct ctl *ctl)
+{
+	cluster_time_warn_of_dispute(t, ctl);
 	uint64_t now_ms = cluster_time_now_ms(t, ctl);
+	return t->dispute_ms > 0 ? now_ms - (uint64_t)t->dispute_ms : now_ms;
+}
+
+uint64_t cluster_time_earliest_wall_ms(struct cluster_time *t, struct ctl *ctl)
+{
+	uint64_t now_ms = earliest_ms(t, ctl);
+	return now_ms - t->offset_ms;
+}
+
+uint64_t cluster_time_left_ms(struct cluster_time *t, struct ctl *ctl, uint64_t expires_ms,
+			      struct kv_version version)
+{
+	uint64_t now_ms = earliest_ms(t, ctl);
+
+	/* Whichever clock is wrong, a value has no more time left than when it was written. */
+	if (t->dispute_ms > 0)
+		now_ms = MAX(now_ms, MIN(hlc_ms(version.hlc), cluster_time_now_ms(t, ctl)));
+
 	return expires_ms > now_ms ? expires_ms - now_ms : 1;
 }

@@ -306,16 +306,18 @@ bool survey_clock(const struct survey *s, size_t i, int64_t *ret_ms, uint64_t *r
 	return true;
 }
 
-bool survey_agreed_clock(struct ctl *ctl, int64_t *ret_ahead_ms, uint64_t *ret_offset_ms)
+bool survey_agreed_clock(struct ctl *ctl, struct agreed_clock *ret)
 {
 	CLEANUP(survey_release) struct survey s = {0};
 	if (!may_see_status(ctl) || !glance_at_all(ctl, &s))
 		return false;
 
 	CLEANUP(free_ptr) int64_t *clocks = xcalloc(s.node_count, sizeof *clocks);
-	size_t count = 0;
+	size_t count = 0, members = 0;
 	uint64_t offset_ms = 0;
 	for (size_t i = 0; i < s.node_count; i++) {
+		if (s.nodes[i].state != KV_NODE_REMOVED)
+			members++;
 		if (survey_clock(&s, i, &clocks[count], &(uint64_t){0}))
 			count++;
 		offset_ms = MAX(offset_ms, survey_counter(s.answers[i], "clock_offset_ms"));
@@ -323,8 +325,15 @@ bool survey_agreed_clock(struct ctl *ctl, int64_t *ret_ahead_ms, uint64_t *ret_o
 	if (count == 0)
 		return false;
 
-	*ret_ahead_ms = skew_agreed(clocks, count, KV_CLOCK_DRIFT_MAX_MS, /* preferred_ms= */ 0);
-	*ret_offset_ms = offset_ms;
+	int64_t ahead_ms = skew_agreed(clocks, count, KV_CLOCK_DRIFT_MAX_MS, /* preferred_ms= */ 0);
+	size_t agreeing = 0;
+	for (size_t i = 0; i < count; i++) {
+		if (llabs(clocks[i] - ahead_ms) <= KV_CLOCK_DRIFT_MAX_MS)
+			agreeing++;
+	}
+
+	*ret = (struct agreed_clock){
+		.ahead_ms = ahead_ms, .offset_ms = offset_ms, .has_quorum = agreeing > 1 && agreeing > members / 2};
 	return true;
 }
 

@@ -58,8 +58,15 @@ uint64_t survey_silent_ms(const struct survey *s, size_t i);
 /** Node I's clock less this machine's, and how wrong that may be: half of the time the answer took. False: not known. */
 MUST_USE bool survey_clock(const struct survey *s, size_t i, int64_t *ret_ms, uint64_t *ret_error_ms);
 
-/** How far the clock that most nodes agree on is ahead of this machine's, and clock.offset. It hardly waits. False: not known. */
-MUST_USE bool survey_agreed_clock(struct ctl *ctl, int64_t *ret_ahead_ms, uint64_t *ret_offset_ms);
+/** The clock that most of the responding nodes agree on. */
+struct agreed_clock {
+	int64_t ahead_ms;   /* of this machine's */
+	uint64_t offset_ms; /* clock.offset */
+	bool has_quorum;    /* those nodes are a majority of the members, and more than one */
+};
+
+/** It hardly waits. False: not known. */
+MUST_USE bool survey_agreed_clock(struct ctl *ctl, struct agreed_clock *ret);
 
 /** What ANSWER's node tells of itself, or NULL. */
 const struct kv_peer_status *survey_myself(const struct kv_node_status *answer);

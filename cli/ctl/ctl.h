@@ -47,6 +47,7 @@ struct ctl {
 	struct kv_bucket_policy policy; /* of a bucket that was selected by name; otherwise zeroed */
 	bool strong_write;              /* set by ctl_write_options: what became of it can be asked */
 	bool always_strong;             /* the same: it is strong whatever the bucket's policy */
+	bool warned_of_clocks;          /* by cli/cluster/cluster_time.h */
 };
 
 /** A client's configuration by the flags, the caller's to free; NULL after an error, which was told. */

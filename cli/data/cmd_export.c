@@ -72,7 +72,8 @@ static void set_row(struct export_run *x, const struct kv_entry *entry)
 	row->part = 0;
 	row->type = (enum value_type)kv_scan_type(x->scan);
 	row->no_expiry = needs_no_expiry(x, entry);
-	row->ttl_ms = entry->expires_ms ? cluster_time_left_ms(&x->time, x->ctl, entry->expires_ms) : 0;
+	row->ttl_ms =
+		entry->expires_ms ? cluster_time_left_ms(&x->time, x->ctl, entry->expires_ms, entry->version) : 0;
 }
 
 /**

@@ -146,8 +146,9 @@ int cmd_ledger_ls(struct ctl *ctl)
 
 static uint64_t ttl_left_ms(struct ctl *ctl, const struct kv_ledger_entry *entry)
 {
-	return entry->expires_ms == 0 ? KV_TTL_NEVER
-				      : cluster_time_left_ms(&(struct cluster_time){0}, ctl, entry->expires_ms);
+	return entry->expires_ms == 0
+		       ? KV_TTL_NEVER
+		       : cluster_time_left_ms(&(struct cluster_time){0}, ctl, entry->expires_ms, entry->version);
 }
 
 int cmd_ledger_dismiss(struct ctl *ctl)

@@ -52,9 +52,9 @@ static enum kv_status store(struct ctl *ctl, struct kv_options options, struct k
 		}
 		staging_add(&staging, slice_of(part.data + COLL_HEADER_SIZE, part.size - COLL_HEADER_SIZE));
 	} while (s->parts.more && staging.error.status == KV_OK);
-	options.ttl_ms = s->item.expires_ms
-				 ? cluster_time_left_ms(&(struct cluster_time){0}, ctl, s->item.expires_ms)
-				 : KV_TTL_NEVER;
+	options.ttl_ms = s->item.expires_ms ? cluster_time_left_ms(&(struct cluster_time){0}, ctl,
+								   s->item.expires_ms, s->item.version)
+					    : KV_TTL_NEVER;
 	staging_commit(&staging, &options);
 	*err = staging.error;
 	return err->status;

@@ -143,7 +143,9 @@ static int64_t ms_left(struct ctl *ctl, const struct kv_item *item)
 {
 	if (item->expires_ms == 0)
 		return -1;
-	int64_t now_ms = (int64_t)cluster_time_now_ms(&(struct cluster_time){0}, ctl);
+	struct cluster_time time = {0};
+	cluster_time_warn_of_dispute(&time, ctl);
+	int64_t now_ms = (int64_t)cluster_time_now_ms(&time, ctl);
 	return MAX((int64_t)item->expires_ms - now_ms, INT64_C(0));
 }
 

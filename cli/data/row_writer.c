@@ -431,8 +431,8 @@ static bool time_left(struct row_writer *w, const struct row *row, uint64_t *ret
 	*ret_ttl_ms = row->ttl_ms;
 	if (row->expires_ms == 0 || row->ttl_ms != 0)
 		return true;
-	uint64_t now_ms =
-		w->has_local_times ? clock_wall_us() / USEC_PER_MSEC : cluster_time_wall_ms(&w->time, w->ctl);
+	uint64_t now_ms = w->has_local_times ? clock_wall_us() / USEC_PER_MSEC
+					     : cluster_time_earliest_wall_ms(&w->time, w->ctl);
 	*ret_ttl_ms = row->expires_ms - MIN(now_ms, row->expires_ms);
 	return *ret_ttl_ms > 0;
 }
