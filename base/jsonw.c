@@ -122,6 +122,13 @@ void jsonw_u64(struct jsonw *w, const char *name, uint64_t value)
 {
 	begin(w, name);
 	buf_printf(w->out, "%llu", (unsigned long long)value);
+	if (!name || value <= JSONW_EXACT_MAX)
+		return;
+
+	CLEANUP(buf_release) struct buf twin = BUF_INIT;
+	buf_printf(&twin, "%s" JSONW_DIGITS_SUFFIX, name);
+	begin(w, buf_cstr(&twin));
+	buf_printf(w->out, "\"%llu\"", (unsigned long long)value);
 }
 
 void jsonw_i64(struct jsonw *w, const char *name, int64_t value)

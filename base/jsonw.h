@@ -17,6 +17,10 @@ struct jsonw {
 
 #define JSONW_INIT(out_) ((struct jsonw){.out = (out_)})
 
+/* JavaScript and jq 1.6 keep numbers as doubles, which may round a larger integer. Its digits stand beside it, under NAME_str. */
+#define JSONW_EXACT_MAX     ((UINT64_C(1) << 53) - 1)
+#define JSONW_DIGITS_SUFFIX "_str"
+
 void jsonw_object(struct jsonw *w, const char *name);
 void jsonw_object_end(struct jsonw *w);
 void jsonw_array(struct jsonw *w, const char *name);
@@ -33,8 +37,10 @@ bool jsonw_is_text(struct slice bytes);
 /** VALUE is finite. It gets the fewest digits, from 15 on, that read back as the same number. */
 void jsonw_double(struct jsonw *w, const char *name, double value);
 
-void jsonw_str(struct jsonw *w, const char *name, const char *text);
+/** A member above JSONW_EXACT_MAX is followed by NAME_str. */
 void jsonw_u64(struct jsonw *w, const char *name, uint64_t value);
+
+void jsonw_str(struct jsonw *w, const char *name, const char *text);
 void jsonw_i64(struct jsonw *w, const char *name, int64_t value);
 void jsonw_bool(struct jsonw *w, const char *name, bool value);
 void jsonw_null(struct jsonw *w, const char *name);

@@ -85,6 +85,14 @@ void json_set_version(json_t *row, const char *name, struct kv_version version)
 	json_set_text(row, name, text);
 }
 
+void json_set_result(json_t *row, const char *name, int64_t number)
+{
+	if (strcmp(name, "size") == 0)
+		json_set_number(row, name, (uint64_t)number);
+	else
+		json_set_wide_signed(row, name, number);
+}
+
 static bool is_absent(struct kv_version version) { return version.hlc == 0 && version.id == 0; }
 
 static void append_id(struct buf *out, const struct kv_write_id *id, struct slice key)
@@ -129,7 +137,7 @@ json_t *write_row(struct ctl *ctl, struct slice key, const char *number, const s
 	if (err->status == KV_OK)
 		json_set_version(row, "version", item->version);
 	if (err->status == KV_OK && number && kv_item_number(item, &value))
-		json_set(row, number, json_integer(value));
+		json_set_result(row, number, value);
 	if (err->status == KV_CONDITION_FAILED)
 		set_present(row, item);
 	if (err->in_doubt)

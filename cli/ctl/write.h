@@ -13,6 +13,9 @@
 /** Sets "NAME" to the version's text. */
 void json_set_version(json_t *row, const char *name, struct kv_version version);
 
+/** The NUMBER that a write has returned: the "size" after an append, or the "value" of a counter, which has 64 bits. */
+void json_set_result(json_t *row, const char *name, int64_t number);
+
 /**
  * The value of a write: the operand INDEX, or the file of --file, or standard input for "-". BYTES holds what was read. False, with
  * the exit code, after a mistake or error, which it has told.

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* do: any command on a collection. */
 #include "base/clock.h"
+#include "base/jsonw.h"
 #include "cli/ctl/receipt.h"
 #include "cli/ctl/trace.h"
 #include "cli/ctl/write.h"
@@ -41,6 +42,31 @@ static json_t *reply_json(struct kv_slice reply)
 	return json_loadb((const char *)text.data, text.size, JSON_ALLOW_NUL | JSON_DECODE_ANY, NULL);
 }
 
+/** A copy of REPLY in which each integer is a string. */
+static json_t *with_digits(json_t *reply)
+{
+	if (json_is_integer(reply))
+		return json_sprintf("%lld", (long long)json_integer_value(reply));
+	if (!json_is_array(reply))
+		return json_incref(reply);
+
+	json_t *copy = json_array();
+	for (size_t i = 0; i < json_array_size(reply); i++)
+		json_array_append_new(copy, with_digits(json_array_get(reply, i)));
+	return copy;
+}
+
+/** An integer, such as that of HINCRBY, has 64 bits. */
+static void set_reply(json_t *row, struct kv_slice bytes)
+{
+	json_t *reply = reply_json(bytes);
+	json_set(row, "reply", reply);
+
+	CLEANUP(json_release) json_t *exact = with_digits(reply);
+	if (!json_equal(reply, exact))
+		json_set(row, "reply" JSONW_DIGITS_SUFFIX, json_incref(exact));
+}
+
 /** A string alone is printed as `get` prints it. */
 static void print_reply(struct kv_slice reply, const struct kv_reply *first)
 {
@@ -76,7 +102,7 @@ static int report(struct ctl *ctl, const char *key, const struct kv_error *err, 
 		if (item->version.hlc == 0)
 			json_object_del(row, "version");
 		if (err->status == KV_OK)
-			json_set(row, "reply", reply_json(item->value));
+			set_reply(row, item->value);
 		output_one(ctl->args.output, NULL, 0, row);
 	} else {
 		if (found)

@@ -100,7 +100,7 @@ static int hold_alone(struct ctl *ctl, struct hold *h)
 	json_t *row = json_object();
 	json_set_bytes(row, "key", ctl_bytes(h->key));
 	json_set_bytes(row, "value", ctl_bytes(h->value));
-	json_set_number(row, "fence", kv_lock_fence(h->lock));
+	json_set_wide(row, "fence", kv_lock_fence(h->lock));
 	json_set_version(row, "version", kv_lock_version(h->lock));
 	output_one(ctl->args.output, columns, ARRAY_SIZE(columns), row);
 	if (!output_flush())

@@ -125,7 +125,7 @@ static json_t *result_rows(const struct txn_document *document, const struct kv_
 		json_set_bytes(row, "key", buf_slice(&e->key));
 		json_set_text(row, "status", kv_status_name(r.status));
 		if (e->verb == TXN_INCR || e->verb == TXN_APPEND)
-			json_set(row, e->verb == TXN_INCR ? "value" : "size", json_integer(r.number));
+			json_set_result(row, e->verb == TXN_INCR ? "value" : "size", r.number);
 		else if (e->verb == TXN_GET && r.status == KV_OK)
 			json_set_value(row, "value", "type", kv_txn_result_type(item, i), ctl_bytes(r.value));
 		if (r.status == KV_OK && (r.version.hlc != 0 || r.version.id != 0))

@@ -269,7 +269,7 @@ int cmd_outcome(struct ctl *ctl)
 	if (outcome == KV_WRITE_COMMITTED && item.version.hlc != 0)
 		json_set_version(row, "version", item.version);
 	if (outcome == KV_WRITE_COMMITTED && kv_item_number(&item, &number))
-		json_set(row, "number", json_integer(number));
+		json_set_wide_signed(row, "number", number);
 	output_one(ctl->args.output, columns, ARRAY_SIZE(columns), row);
 	return outcome_exit_code(outcome);
 }

@@ -196,7 +196,7 @@ static void set_record(json_t *row, const struct kv_explanation *e)
 	json_set_bool(row, "written_strongly", e->strong);
 	json_set_number(row, "lineage", e->lineage);
 	if (e->fence != 0)
-		json_set_number(row, "fence", e->fence);
+		json_set_wide(row, "fence", e->fence);
 	if (e->tombstone)
 		return;
 	snprintf(hash, sizeof hash, "%016llx", (unsigned long long)e->value_hash);

@@ -3,6 +3,7 @@
 
 #include "base/base64.h"
 #include "base/buf.h"
+#include "base/jsonw.h"
 #include "cli/text/collection_text.h"
 #include "cli/text/json_text.h"
 #include "cli/text/text.h"
@@ -60,10 +61,33 @@ void json_set_text(json_t *object, const char *name, const char *text)
 	json_set_bytes(object, name, slice_str(text));
 }
 
+/** Takes DIGITS over. */
+static void set_digits(json_t *object, const char *name, json_t *digits)
+{
+	CLEANUP(buf_release) struct buf field = BUF_INIT;
+	buf_printf(&field, "%s" JSONW_DIGITS_SUFFIX, name);
+	json_set(object, buf_cstr(&field), digits);
+}
+
 void json_set_number(json_t *object, const char *name, uint64_t number)
 {
-	/* JSON numbers of 64 bits without sign are not portable; nothing that is counted gets there. */
+	if (number > JSONW_EXACT_MAX)
+		json_set_wide(object, name, number);
+	else
+		json_set(object, name, json_integer((json_int_t)number));
+}
+
+void json_set_wide(json_t *object, const char *name, uint64_t number)
+{
+	/* JSON numbers of 64 bits without sign are not portable. */
 	json_set(object, name, json_integer((json_int_t)MIN(number, (uint64_t)INT64_MAX)));
+	set_digits(object, name, json_sprintf("%llu", (unsigned long long)number));
+}
+
+void json_set_wide_signed(json_t *object, const char *name, int64_t number)
+{
+	json_set(object, name, json_integer(number));
+	set_digits(object, name, json_sprintf("%lld", (long long)number));
 }
 
 void json_set_bool(json_t *object, const char *name, bool value) { json_set(object, name, json_boolean(value)); }

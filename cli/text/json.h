@@ -30,8 +30,14 @@ MUST_USE enum kv_status json_parse(struct slice text, json_t **ret, json_error_t
 
 void json_set_bytes(json_t *object, const char *name, struct slice bytes);
 void json_set_text(json_t *object, const char *name, const char *text);
-void json_set_number(json_t *object, const char *name, uint64_t number);
 void json_set_bool(json_t *object, const char *name, bool value);
+
+/** A NUMBER that a double would round also stands as a string, under NAME_str. */
+void json_set_number(json_t *object, const char *name, uint64_t number);
+
+/** For a field that uses all 64 bits, such as a fencing token: NAME_str is there whatever the NUMBER. */
+void json_set_wide(json_t *object, const char *name, uint64_t number);
+void json_set_wide_signed(json_t *object, const char *name, int64_t number);
 
 /**
  * A key's value: the bytes of a string, or a collection (collection/json.h) with its type under TYPE_NAME. One whose value was left

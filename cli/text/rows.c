@@ -127,10 +127,10 @@ static void format_json(const struct row *row, struct buf *out)
 		json_set_text(object, "bucket", row->bucket_name);
 	else if (row->bucket)
 		json_set_number(object, "bucket", row->bucket);
+	if (row->fence)
+		json_set_number(object, "fence", row->fence);
 	if (row->fence > INT64_MAX) /* where JSON readers commonly stop */
 		json_set(object, "fence", json_sprintf("%llu", (unsigned long long)row->fence));
-	else if (row->fence)
-		json_set_number(object, "fence", row->fence);
 	size_t size = json_dumpb(object, NULL, 0, JSON_COMPACT);
 	json_dumpb(object, (char *)buf_extend(out, size), size, JSON_COMPACT);
 	if (row->tombstone || row->type == VALUE_STRING)

@@ -10,6 +10,7 @@
  *   ttl_ms               the value expires after so many milliseconds
  *   bucket               name or number of the key's bucket; without it the reader's
  *   fence                the key's fencing token; a string of digits if it is above 2^63 - 1
+ *   fence_str            the same as a string, from 2^53 on; it gives `fence` back the digits that a reader has rounded
  *   tombstone: true      instead of a value: the key is deleted
  * TSV:         key TAB value [TAB ttl_ms [TAB type]]
  *   with \t \n \r \\ for tab, newline, carriage return and backslash; every other byte stands for itself.

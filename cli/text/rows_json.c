@@ -5,6 +5,7 @@
 
 #include "base/base64.h"
 #include "base/decimal.h"
+#include "base/jsonw.h"
 #include "cli/text/collection_text.h"
 #include "cli/text/json.h"
 #include "cli/text/json_text.h"
@@ -20,8 +21,10 @@ struct rows_json_draft {
 	struct row *row;
 	enum origin origin;
 	bool has_key, has_value;
-	struct slice collection; /* the text of the value, if the row has the type of a collection */
-	struct slice counters;   /* the text of that field of a stream */
+	struct slice collection;                /* the text of the value, if the row has the type of a collection */
+	struct slice counters;                  /* the text of that field of a stream */
+	struct slice numbers[ROW_NUMBER_COUNT]; /* the text of each, if the row has it */
+	struct slice digits[ROW_NUMBER_COUNT];  /* and that of the string beside it, such as "fence_str" */
 };
 
 struct rows_json_field {
@@ -129,6 +132,21 @@ static bool skip_field(struct rows_json_draft *draft, const struct rows_json_fie
 	return true;
 }
 
+/** Where DRAFT keeps the field NAME; NULL unless that is a number, or the string beside one. */
+static struct slice *place_of_number(struct rows_json_draft *draft, struct slice name)
+{
+	const struct slice suffix = slice_str(JSONW_DIGITS_SUFFIX);
+	size_t stem = name.size - MIN(name.size, suffix.size);
+	bool has_suffix = is_named(slice_of(name.data + stem, name.size - stem), JSONW_DIGITS_SUFFIX);
+	for (enum row_number number = 0; number < ROW_NUMBER_COUNT; number++) {
+		if (is_named(name, row_number_name(number)))
+			return &draft->numbers[number];
+		if (has_suffix && is_named(slice_of(name.data, stem), row_number_name(number)))
+			return &draft->digits[number];
+	}
+	return NULL;
+}
+
 static enum kv_status read_field(struct rows_json_draft *draft, const struct rows_json_field *field,
 				 struct error *err)
 {
@@ -139,11 +157,10 @@ static enum kv_status read_field(struct rows_json_draft *draft, const struct row
 		return read_key(draft, field, is_named(name, "key_b64"), err);
 	if (is_named(name, "value") || is_named(name, "value_b64"))
 		return read_value(draft, field, is_named(name, "value_b64"), err);
-	for (enum row_number number = 0; number < ROW_NUMBER_COUNT; number++) {
-		if (is_named(name, row_number_name(number)))
-			return row_set_number(draft->row, number,
-					      json_is_string(field->value) ? string_of(field->value) : field->text,
-					      err);
+	struct slice *number = place_of_number(draft, name);
+	if (number) {
+		*number = json_is_string(field->value) ? string_of(field->value) : field->text;
+		return KV_OK;
 	}
 	if (is_named(name, "tombstone")) {
 		if (!json_is_boolean(field->value))
@@ -192,6 +209,30 @@ static enum kv_status read_field(struct rows_json_draft *draft, const struct row
 		err, KV_INVALID,
 		"unknown field \"%.40s\"; a row has \"key\" and \"value\" (--format map reads each field as a key)",
 		field->name);
+}
+
+static double double_of(struct slice digits)
+{
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	buf_append_slice(&text, digits);
+	return strtod(buf_cstr(&text), NULL);
+}
+
+/** The number decides, because a script that changes or removes it need not know of the string beside it. */
+static enum kv_status read_number(const struct rows_json_draft *draft, enum row_number which, struct error *err)
+{
+	struct slice number = draft->numbers[which], digits = draft->digits[which];
+	const char *name = row_number_name(which);
+	if (!number.data && digits.data)
+		rows_notice(draft->input, NOTICE_DROPPED,
+			    "line %llu: \"%s" JSONW_DIGITS_SUFFIX "\" is ignored in rows without \"%s\"",
+			    (unsigned long long)draft->input->row_line, name, name);
+	if (!number.data)
+		return KV_OK;
+
+	/* The number may have passed through a program that keeps doubles. */
+	bool is_same = digits.data && double_of(number) == double_of(digits);
+	return row_set_number(draft->row, which, is_same ? digits : number, err);
 }
 
 static enum origin origin_of(struct rows_input *input, const json_t *object)
@@ -250,6 +291,10 @@ static enum kv_status parse_row(struct rows_input *input, struct slice text, str
 		if (!json_text_next_member(&text, &name, &field.text))
 			return error_set(err, KV_INVALID, "not JSON: there are stray bytes between the fields");
 		if ((status = read_field(&draft, &field, err)) != KV_OK)
+			return status;
+	}
+	for (enum row_number number = 0; number < ROW_NUMBER_COUNT; number++) {
+		if ((status = read_number(&draft, number, err)) != KV_OK)
 			return status;
 	}
 	if (!draft.has_key)

@@ -199,14 +199,18 @@ static uint64_t judged_at_ms(void *arg)
 }
 
 /** As `kvctl load` reads it: a string if it is above 2^63 - 1, where JSON readers commonly stop. */
-static void write_fence(struct jsonw *w, uint64_t fence)
+static void write_fence(const struct reading *r, struct jsonw *w, uint64_t fence)
 {
 	char digits[sizeof "18446744073709551615"];
 	snprintf(digits, sizeof digits, "%llu", (unsigned long long)fence);
 	if (fence <= INT64_MAX)
-		jsonw_u64(w, "fence", fence);
+		jsonw_i64(w, "fence", (int64_t)fence);
 	else
-		jsonw_bytes(w, "fence", slice_str(digits));
+		jsonw_str(w, "fence", digits);
+
+	/* --all is read by a restore, and that of an earlier kvctl would refuse the field. */
+	if (fence > JSONW_EXACT_MAX && !r->all)
+		jsonw_str(w, "fence" JSONW_DIGITS_SUFFIX, digits);
 }
 
 static bool has_default_ttl(const struct reading *r, uint32_t bucket)
@@ -245,7 +249,7 @@ static bool write_row(struct reading *r, const struct keyspace_key *key, const s
 	else if (ttl_ms != 0 || (!record->tombstone && has_default_ttl(r, key->bucket)))
 		jsonw_u64(&w, "ttl_ms", ttl_ms);
 	if (r->fences && record->fence != 0)
-		write_fence(&w, record->fence);
+		write_fence(r, &w, record->fence);
 	jsonw_object_end(&w);
 	buf_append_str(&r->out, "\n");
 	r->values += !record->tombstone && !r->parts.more;

@@ -172,6 +172,10 @@ def a_restore_keeps_fencing_tokens(kvctl, kvd):
         # These rows are also loaded into live clusters, where a tombstone would delete a newer value.
         plain = subprocess.run([kvd, '--read-backup', part], capture_output=True, check=True).stdout
         equal([sorted(json.loads(line)) for line in plain.splitlines()], [['key', 'value']] * 3)
+        # An earlier kvctl restores from --all, and would refuse the string.
+        for flag, has_string in ('--fences', True), ('--all', False):
+            text = subprocess.run([kvd, '--read-backup', flag, part], capture_output=True, check=True).stdout
+            equal(b'"fence_str":"%d"' % tokens['greatest'] in text, has_string)
         for _ in range(2):
             new.must('backup', 'restore', part)
         equal([row['key'] for row in export(new)], ['greatest', 'live', 'overwritten'])

@@ -6,7 +6,9 @@ usage: scripting.py KVCTL KVD      (TAP on stdout)
 
 import json
 import pathlib
+import subprocess
 import sys
+import urllib.request
 
 from helpers.cluster import Cluster, contains, equal, run_tests
 
@@ -18,6 +20,43 @@ def refusal(c, *words, code=2, **more):
     got, _, talk = c.run(*words, **more)
     equal((got, talk), (code, talk))
     return talk
+
+
+def as_doubles(text):
+    """JSON as JavaScript reads it."""
+    return json.loads(text, parse_int=float)
+
+
+def a_large_number_has_its_digits_in_a_string(c):
+    large = str(2 ** 60 + 1)
+    c.must('bucket', 'create', 'wide', '--strong-writes', '--quota', large, '--timeout', '30s')
+    there = '--bucket', 'wide', '--timeout', '30s'
+    equal(c.json('incr', 'n', f'-{large}', '--fence', large, *there)['value_str'], f'-{large}')
+    equal(c.json('do', 'HINCRBY', 'h', 'f', large, *there)['reply_str'], large)
+    txn = c.must('txn', '{"then": [{"op": "incr", "key": "n", "by": 0}]}', '-o', 'json', *there)
+    contains(txn.decode(), f'"value_str": "-{large}"')
+    contains(c.must('explain', 'n', '-o', 'json', *there).decode(), f'"fence_str": "{large}"')
+    contains(c.must('bucket', 'ls', '-o', 'json').decode(), f'"quota_bytes_str": "{large}"')
+    address = pathlib.Path(c.dir, 'http').read_text().split()[0]
+    with urllib.request.urlopen(f'http://{address}/cluster.json', timeout=30) as answer:
+        contains(answer.read().decode(), f'"quota_bytes_str":"{large}"')
+
+    with subprocess.Popen([c.kvctl, 'lock', 'job', '-o', 'jsonl', *there], env=c.environment, stdout=subprocess.PIPE) as lock:
+        held = json.loads(lock.stdout.readline())
+        lock.terminate()
+    equal(held['fence_str'], str(held['fence']))
+
+
+def a_token_survives_a_program_that_rounds_it(c):
+    def loaded(key, **changes):
+        row = {name: value for name, value in {**exported, 'key': key, **changes}.items() if value is not None}
+        c.must('load', '-', stdin=json.dumps(row).encode())
+        return json.loads(c.must('export', '--prefix', key)).get('fence')
+
+    token = 2 ** 60 + 1
+    c.must('put', 'token/old', 'v', '--fence', str(token))
+    exported = as_doubles(c.must('export', '--prefix', 'token/old'))
+    equal([loaded('token/rounded'), loaded('token/changed', fence=5), loaded('token/removed', fence=None)], [token, 5, None])
 
 
 def any_text_can_be_a_value(c):
@@ -126,7 +165,8 @@ def a_context_names_its_cluster(c):
     equal(c.run('get', 'stray', '--context', 'prod')[0], 3)
 
 
-TESTS = [any_text_can_be_a_value, a_lock_warns_of_flags_that_it_takes_from_its_command,
+TESTS = [a_large_number_has_its_digits_in_a_string, a_token_survives_a_program_that_rounds_it,
+            any_text_can_be_a_value, a_lock_warns_of_flags_that_it_takes_from_its_command,
          a_shell_stops_at_a_failed_line_if_asked_to, a_receipt_has_the_request_id,
          a_variable_without_effect_is_reported, scan_and_watch_take_a_prefix_as_a_flag,
          the_wrong_port_is_named_as_a_cause, a_table_shows_zero_bytes, the_columns_of_a_table_can_be_chosen,

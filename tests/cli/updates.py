@@ -68,7 +68,7 @@ def numbers_are_added_to(c):
     equal(c.must('incr', 'n/1', '-50'), b'-8\n')
     equal(c.must('get', 'n/1', '-c', 'strong'), b'-8')
     row = c.json('incr', 'n/1')
-    equal((sorted(row), row['value']), (['key', 'status', 'value', 'version'], -7))
+    equal((sorted(row), row['value']), (['key', 'status', 'value', 'value_str', 'version'], -7))
     c.must('put', 'n/2', 'text', '-c', 'strong')
     code, _, talk = c.run('incr', 'n/2')
     equal(code, 4)
@@ -155,7 +155,7 @@ def another_id(text):
 def what_became_of_a_write_is_told(c):
     row = c.json('incr', 'o/1', '7', '--receipt')
     told = c.json('outcome', row['id'])
-    equal(sorted(told), ['id', 'key', 'number', 'outcome', 'version'])
+    equal(sorted(told), ['id', 'key', 'number', 'number_str', 'outcome', 'version'])
     equal((told['outcome'], told['number'], told['version'], told['key']), ('committed', 7, row['version'], 'o/1'))
     equal(c.run('outcome', row['id'])[:2], (0, b'committed\n'))
     other = another_id(row['id'])

@@ -18,8 +18,8 @@ static void members_and_elements_are_separated_by_commas(void **state)
 	jsonw_array_end(&w);
 	jsonw_str(&w, "d", "");
 	jsonw_object_end(&w);
-	assert_string_equal(buf_cstr(&out), "{\"a\":18446744073709551615,\"b\":-9223372036854775808,"
-					    "\"c\":[{},true,null],\"d\":\"\"}");
+	assert_string_equal(buf_cstr(&out), "{\"a\":18446744073709551615,\"a_str\":\"18446744073709551615\","
+					    "\"b\":-9223372036854775808,\"c\":[{},true,null],\"d\":\"\"}");
 }
 
 static void assert_text(const char *text, const char *expected)
