@@ -3,6 +3,7 @@
 
 #include <unistd.h>
 
+#include "cli/ctl/conflicts.h"
 #include "cli/ctl/context.h"
 #include "cli/ctl/output.h"
 #include "cli/ctl/session_file.h"
@@ -172,8 +173,10 @@ static int run_command(struct ctl *ctl, int argc, char **argv)
 	ctl->operand_count = argc - first;
 	warn_of_variables(ctl);
 	int code = fill_in(ctl, &contexts, allowed);
-	if (code == 0)
+	if (code == 0) {
+		conflicts_warn(ctl, &contexts);
 		code = choose_output(ctl);
+	}
 	if (code == 0)
 		code = check_operands(ctl);
 	if (code == 0)

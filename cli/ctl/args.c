@@ -146,6 +146,21 @@ static void show_minus(char **hidden, const char *word)
 	}
 }
 
+bool args_type(struct args *args, enum flag flag, const char *text, struct buf *why)
+{
+	const char *mistake = set_flag(args, flag, text);
+	if (mistake) {
+		buf_printf(why, "--%s %s: %s", flag_info(flag)->name, text ? text : "", mistake);
+		return false;
+	}
+
+	if (args_typed(args, flag) && text && strcmp(text, args->texts[flag]) != 0)
+		args->replaced[flag] = args->texts[flag];
+	args->texts[flag] = text;
+	args->origins[flag] = args_typed(args, flag) ? ARGS_REPEATED : ARGS_TYPED;
+	return true;
+}
+
 static int parse_words(struct args *args, int argc, char **argv, char **hidden, const enum flag *allowed,
 		       bool leading, struct buf *why)
 {
@@ -175,13 +190,8 @@ static int parse_words(struct args *args, int argc, char **argv, char **hidden, 
 			snprintf(args->level_words, sizeof args->level_words, "bounded %s", argv[optind++]);
 			optarg = args->level_words;
 		}
-		const char *mistake = set_flag(args, flag, optarg);
-		if (mistake) {
-			buf_printf(why, "--%s %s: %s", flag_info(flag)->name, optarg ? optarg : "", mistake);
+		if (!args_type(args, flag, optarg, why))
 			return 0;
-		}
-		args->texts[flag] = optarg;
-		args->origins[flag] = args_typed(args, flag) ? ARGS_REPEATED : ARGS_TYPED;
 	}
 }
 
@@ -234,6 +244,7 @@ bool args_environment(struct args *args, const enum flag *allowed, struct buf *w
 			buf_printf(why, "%s=%s: %s", buf_cstr(&name), text, mistake);
 			return false;
 		}
+		args->origins[flag] = ARGS_VARIABLE;
 	}
 	return true;
 }

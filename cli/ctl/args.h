@@ -13,7 +13,8 @@
 
 enum args_origin {
 	ARGS_ABSENT,
-	ARGS_INHERITED, /* from the environment, the context or the flags of the shell */
+	ARGS_INHERITED, /* from the context or the flags of the shell */
+	ARGS_VARIABLE,  /* from the environment */
 	ARGS_TYPED,     /* on the command line */
 	ARGS_REPEATED,  /* there more than once; the last one counts */
 };
@@ -24,10 +25,11 @@ enum args_origin {
 /** Strings are borrowed from argv or the environment. */
 struct args {
 	enum args_origin origins[FLAG_COUNT];
-	const char *texts[FLAG_COUNT]; /* of the values that were given; NULL: of flags without */
-	int after_dashes;              /* the number of operands that follow -- */
-	int before_last_flag;          /* and of those that some flag follows */
-	char level_words[32];          /* "bounded 2000", if that was given as two words */
+	const char *texts[FLAG_COUNT];    /* of the values that were given; NULL: of flags without */
+	const char *replaced[FLAG_COUNT]; /* an earlier, different text of a flag that was repeated; or NULL */
+	int after_dashes;                 /* the number of operands that follow -- */
+	int before_last_flag;             /* and of those that some flag follows */
+	char level_words[32];             /* "bounded 2000", if that was given as two words */
 
 	FLAG_TABLE(ARGS_FIELD, ARGS_NO_FIELD)
 
@@ -73,6 +75,9 @@ void args_init(struct args *args);
  * a message in WHY.
  */
 int args_parse(struct args *args, int argc, char **argv, const enum flag *allowed, bool leading, struct buf *why);
+
+/** Sets a flag as the command line does. False after a mistake, with a message in WHY. */
+MUST_USE bool args_type(struct args *args, enum flag flag, const char *text, struct buf *why);
 
 /** Sets a flag that is not given, as the environment or a context does. NULL, or what is allowed instead of TEXT. */
 MUST_USE const char *args_default(struct args *args, enum flag flag, const char *text);

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 cli_sources += files(
   'args.c',
+  'conflicts.c',
   'context.c',
   'ctl.c',
   'flag_types.c',

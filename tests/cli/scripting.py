@@ -22,6 +22,27 @@ def refusal(c, *words, code=2, **more):
     return talk
 
 
+def settings_that_conflict_are_both_named(c):
+    def talk(*words, **variables):
+        code, _, said = c.run('put', 'k', 'v', *words, XDG_CONFIG_HOME=c.path('conflicts'), **variables)
+        equal((code, said), (0, said))
+        return said
+
+    here, elsewhere = c.environment['KVCTL_ENDPOINTS'], '127.0.0.1:1'
+    for context in ('staging', '-e', elsewhere), ('same', '-e', f'{elsewhere},{here}', '-c', 'strong'):
+        equal(c.run('ctx', 'add', *context, XDG_CONFIG_HOME=c.path('conflicts'))[0], 0)
+
+    overridden = f'{here} overrides the context "staging", which has endpoints {elsewhere}'
+    contains(talk(KVCTL_CONTEXT='staging'), f'KVCTL_ENDPOINTS={overridden}')
+    contains(talk(), f'KVCTL_ENDPOINTS={overridden}')  # the first context is the current one
+    contains(talk('--context', 'staging', '-e', here), f'--endpoints {overridden}')
+    contains(talk('--context', ''), f'--context is empty, so no context is used, and KVCTL_ENDPOINTS={here}')
+    contains(talk(KVCTL_CONTEXT='same', KVCTL_CONSISTENCY='eventual'), 'KVCTL_CONSISTENCY=eventual overrides the context "same"')
+    contains(talk('-e', elsewhere, '-e', here), f'--endpoints {here} overrides --endpoints {elsewhere}')
+    equal([talk(KVCTL_CONTEXT='same'), talk('-c', 'eventual', KVCTL_CONTEXT='same'), talk('--context', 'default'),
+           talk('-e', here, '-e', here, KVCTL_CONTEXT='staging')], [''] * 4)
+
+
 def as_doubles(text):
     """JSON as JavaScript reads it."""
     return json.loads(text, parse_int=float)
@@ -166,7 +187,7 @@ def a_context_names_its_cluster(c):
 
 
 TESTS = [a_large_number_has_its_digits_in_a_string, a_token_survives_a_program_that_rounds_it,
-            any_text_can_be_a_value, a_lock_warns_of_flags_that_it_takes_from_its_command,
+            settings_that_conflict_are_both_named, any_text_can_be_a_value, a_lock_warns_of_flags_that_it_takes_from_its_command,
          a_shell_stops_at_a_failed_line_if_asked_to, a_receipt_has_the_request_id,
          a_variable_without_effect_is_reported, scan_and_watch_take_a_prefix_as_a_flag,
          the_wrong_port_is_named_as_a_cause, a_table_shows_zero_bytes, the_columns_of_a_table_can_be_chosen,

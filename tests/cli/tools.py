@@ -57,7 +57,8 @@ def where(ctl, *words, **variables):
     """Which address kvctl asks, told by the error that nobody is there."""
     code, _, talk = ctl.run('get', 'k', '--timeout', '100ms', *words, **variables)
     equal(code, 5)
-    return {port for port in '12345' if f'127.0.0.1:{port}' in talk}
+    error = ''.join(line for line in talk.splitlines() if 'warning:' not in line)
+    return {port for port in '12345' if f'127.0.0.1:{port}' in error}
 
 
 def a_flag_goes_before_a_variable_and_that_before_the_context(ctl):
