@@ -156,6 +156,27 @@ static void warn_of_variables(const struct ctl *ctl)
 	}
 }
 
+/** A prefix is no pattern, but those who know Redis write user:* for user:. */
+static void warn_of_pattern(const struct ctl *ctl)
+{
+	const char *name = ctl->command->name, *prefix = ctl->args.prefix;
+	bool is_operand = strcmp(name, "scan") == 0 || (strcmp(name, "watch") == 0 && !ctl->args.one_key);
+	if (is_operand && !*prefix && ctl->operand_count > 0)
+		prefix = ctl->operands[0];
+
+	/* Revoking such a grant is the cure. */
+	if (!strchr(prefix, '*') || strcmp(name, "role revoke") == 0)
+		return;
+
+	CLEANUP(buf_release) struct buf meant = BUF_INIT;
+	if (*prefix == '*')
+		buf_append_str(&meant, "for all keys, give no prefix");
+	else
+		buf_printf(&meant, "did you mean the prefix \"%.*s\"?", (int)strcspn(prefix, "*"), prefix);
+	ctl_say(ctl, "warning: a prefix is not a pattern, so \"%s\" matches only keys with a literal *; %s", prefix,
+		buf_cstr(&meant));
+}
+
 /** argv[0] is the command's last word. */
 static int run_command(struct ctl *ctl, int argc, char **argv)
 {
@@ -175,6 +196,7 @@ static int run_command(struct ctl *ctl, int argc, char **argv)
 	int code = fill_in(ctl, &contexts, allowed);
 	if (code == 0) {
 		conflicts_warn(ctl, &contexts);
+		warn_of_pattern(ctl);
 		code = choose_output(ctl);
 	}
 	if (code == 0)
@@ -185,6 +207,23 @@ static int run_command(struct ctl *ctl, int argc, char **argv)
 		code = run_in_session(ctl);
 	ctl_close(ctl);
 	return output_flush() ? code : ctl_worse(code, 1);
+}
+
+/** Commands mean different things by --bucket. Before the command it was read as FLAG_GRANT_BUCKET, which takes any text. */
+static bool pass_bucket_on(struct ctl *ctl, struct buf *why)
+{
+	struct args *args = &ctl->args;
+	if (!args_typed(args, FLAG_GRANT_BUCKET))
+		return true;
+
+	for (const enum flag *flag = FLAGS(FLAG_BUCKET, FLAG_SOURCE_BUCKET); *flag != FLAG_COUNT; flag++) {
+		if (!flags_have(ctl->command->flags, *flag))
+			continue;
+		args->origins[FLAG_GRANT_BUCKET] = ARGS_ABSENT;
+		args->replaced[*flag] = args->replaced[FLAG_GRANT_BUCKET];
+		return args_type(args, *flag, TAKE_PTR(args->grant_bucket), why);
+	}
+	return true;
 }
 
 /** Flags before the command that it does not take are mistakes, as behind it. */
@@ -211,8 +250,9 @@ void run_inherit(struct args *args, const struct args *origin)
 
 int run_line(const struct args *base, struct ctl_shared *shared, int argc, char **argv)
 {
-	const enum flag *leading = FLAGS(FLAG_OUTPUT, FLAGS_CONNECTION, FLAG_CONSISTENCY, FLAG_ACKS, FLAG_RECEIPT,
-					 FLAG_TRACE, FLAG_TRACEPARENT, FLAG_VERSION);
+	const enum flag *leading =
+		FLAGS(FLAG_OUTPUT, FLAGS_CONNECTION, FLAG_CONSISTENCY, FLAG_ACKS, FLAG_RECEIPT, FLAG_TRACE,
+		      FLAG_TRACEPARENT, FLAG_VERSION, FLAG_GRANT_BUCKET, FLAG_SESSION_FILE, FLAG_MAY_HOLD);
 	static char *alone[] = {(char *)"shell", NULL};
 	struct ctl ctl = {.args = *base, .shared = shared};
 	CLEANUP(buf_release) struct buf text = BUF_INIT;
@@ -243,7 +283,7 @@ int run_line(const struct args *base, struct ctl_shared *shared, int argc, char 
 	}
 	int words;
 	ctl.command = commands_find(argc, argv, &words, &text);
-	if (!ctl.command || !takes_flags(&ctl, &text))
+	if (!ctl.command || !pass_bucket_on(&ctl, &text) || !takes_flags(&ctl, &text))
 		return refuse(ctl.command ? ctl.command->name : NULL, &text);
 	return run_command(&ctl, argc - words + 1, argv + words - 1);
 }

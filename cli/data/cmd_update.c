@@ -24,6 +24,8 @@ int cmd_cas(struct ctl *ctl)
 			"a condition is required: pass --if-version, --if-value, --if-hash, --if-absent or --if-present");
 	if (!write_value(ctl, 1, &bytes, &value, &code))
 		return code;
+	if (ctl->args.keep_ttl)
+		return cmd_replace(ctl, &value);
 	if (!ctl_write_options(ctl, /* strong_only= */ true, &options))
 		return 2;
 	if (!ctl_open(ctl, NULL))

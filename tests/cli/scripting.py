@@ -37,10 +37,39 @@ def settings_that_conflict_are_both_named(c):
     contains(talk(), f'KVCTL_ENDPOINTS={overridden}')  # the first context is the current one
     contains(talk('--context', 'staging', '-e', here), f'--endpoints {overridden}')
     contains(talk('--context', ''), f'--context is empty, so no context is used, and KVCTL_ENDPOINTS={here}')
-    contains(talk(KVCTL_CONTEXT='same', KVCTL_CONSISTENCY='eventual'), 'KVCTL_CONSISTENCY=eventual overrides the context "same"')
+    contains(talk(KVCTL_CONTEXT='same', KVCTL_CONSISTENCY='eventual'),
+             'KVCTL_CONSISTENCY=eventual overrides the context "same"')
     contains(talk('-e', elsewhere, '-e', here), f'--endpoints {here} overrides --endpoints {elsewhere}')
     equal([talk(KVCTL_CONTEXT='same'), talk('-c', 'eventual', KVCTL_CONTEXT='same'), talk('--context', 'default'),
            talk('-e', here, '-e', here, KVCTL_CONTEXT='staging')], [''] * 4)
+
+
+def the_bucket_may_come_before_the_command(c):
+    c.must('bucket', 'create', 'first', '--timeout', '30s')
+    c.must('--bucket', 'first', 'put', 'early', 'v')
+    equal((c.must('get', 'early', '--bucket', 'first'), c.run('get', 'early')[0]), (b'v', 3))
+    c.must('role', 'add', 'early')
+    c.must('--bucket', '*', 'role', 'grant', 'early', 'read')
+    equal([row['bucket'] for row in c.json('role', 'ls') if row['name'] == 'early'], ['*'])
+    contains(refusal(c, '--bucket', 'first', 'status'), 'does not accept --bucket')
+    contains(refusal(c, '--bucket', '-1', 'get', 'k'), 'up to 4294967295')
+
+
+def a_command_takes_as_many_keys_as_xargs_passes(c):
+    keys, there = [f'many/{i}' for i in range(2100)], ('--bucket', '71', '--timeout', '30s')
+    c.must('mput', *[word for key in keys for word in (key, key)], *there)
+    equal([(row['key'], row['value']) for row in c.json('mget', *keys, *there)], list(zip(keys, keys)))
+    equal(len(c.must('del', *keys[1:], *there).splitlines()), len(keys) - 1)
+    equal(c.run('mget', *keys, '-o', 'raw', *there)[:2], (3, b'many/0\tmany/0\n'))
+
+
+def a_pattern_in_place_of_a_prefix_gets_a_warning(c):
+    c.must('role', 'add', 'starry')
+    grant = 'starry', 'read', '--bucket', '0', '--prefix'
+    for words in ('role', 'grant', *grant), ('scan',), ('del', '--yes', '--prefix'):
+        contains(refusal(c, *words, 'user:*', code=0), 'did you mean the prefix "user:"?')
+    equal(refusal(c, 'role', 'revoke', *grant, 'user:*', code=0), '')
+    equal(refusal(c, 'role', 'grant', *grant, 'user:', code=0), '')
 
 
 def as_doubles(text):
@@ -62,7 +91,8 @@ def a_large_number_has_its_digits_in_a_string(c):
     with urllib.request.urlopen(f'http://{address}/cluster.json', timeout=30) as answer:
         contains(answer.read().decode(), f'"quota_bytes_str":"{large}"')
 
-    with subprocess.Popen([c.kvctl, 'lock', 'job', '-o', 'jsonl', *there], env=c.environment, stdout=subprocess.PIPE) as lock:
+    words = [c.kvctl, 'lock', 'job', '-o', 'jsonl', *there]
+    with subprocess.Popen(words, env=c.environment, stdout=subprocess.PIPE) as lock:
         held = json.loads(lock.stdout.readline())
         lock.terminate()
     equal(held['fence_str'], str(held['fence']))
@@ -77,7 +107,8 @@ def a_token_survives_a_program_that_rounds_it(c):
     token = 2 ** 60 + 1
     c.must('put', 'token/old', 'v', '--fence', str(token))
     exported = as_doubles(c.must('export', '--prefix', 'token/old'))
-    equal([loaded('token/rounded'), loaded('token/changed', fence=5), loaded('token/removed', fence=None)], [token, 5, None])
+    equal([loaded('token/rounded'), loaded('token/changed', fence=5), loaded('token/removed', fence=None)],
+          [token, 5, None])
 
 
 def any_text_can_be_a_value(c):
@@ -187,7 +218,10 @@ def a_context_names_its_cluster(c):
 
 
 TESTS = [a_large_number_has_its_digits_in_a_string, a_token_survives_a_program_that_rounds_it,
-            settings_that_conflict_are_both_named, any_text_can_be_a_value, a_lock_warns_of_flags_that_it_takes_from_its_command,
+         the_bucket_may_come_before_the_command, a_command_takes_as_many_keys_as_xargs_passes,
+         a_pattern_in_place_of_a_prefix_gets_a_warning,
+         settings_that_conflict_are_both_named,
+         any_text_can_be_a_value, a_lock_warns_of_flags_that_it_takes_from_its_command,
          a_shell_stops_at_a_failed_line_if_asked_to, a_receipt_has_the_request_id,
          a_variable_without_effect_is_reported, scan_and_watch_take_a_prefix_as_a_flag,
          the_wrong_port_is_named_as_a_cause, a_table_shows_zero_bytes, the_columns_of_a_table_can_be_chosen,

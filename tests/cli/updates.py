@@ -283,6 +283,9 @@ def a_write_sets_or_keeps_a_time_to_live(c):
     equal(minutes(), 60)
     equal(c.must('incr', 'k/1', '--ttl', '2h'), b'3\n')
     c.must('put', 'k/1', 'v', '--keep-ttl')
+    c.must('cas', 'k/1', 'w', '--if-value', 'v', '--keep-ttl')
+    equal(c.run('cas', 'k/1', 'x', '--if-value', 'v', '--keep-ttl')[0], 4)
+    equal(c.must('get', 'k/1', '-c', 'strong'), b'w')
     equal(minutes(), 120)
 
 
