@@ -240,6 +240,23 @@ static bool uses_draft(const struct steps *steps, const struct step *step)
 	       !evaluation_is_sliced(coll_operand_flags(blob_slice(step->value)));
 }
 
+/** True if the bucket's default TTL applies to what STEP writes. */
+static bool takes_default_ttl(const struct steps *steps, const struct step *step)
+{
+	/* A page lives as long as its collection. */
+	if (page_key_is(blob_slice(step->key->key)))
+		return false;
+
+	if (!step->fields.copies)
+		return true;
+
+	/* A copy keeps the expiry of its source, or the lack of one. Only kv_txn_move promises the TTL of a put. It asks for that by
+	 * removing the source's expiry in the step before it deletes the source. */
+	if (step - steps->items < 2 || step[-2].key != step[-1].key)
+		return false;
+	return step[-2].fields.kind == STEP_UPDATE && step[-2].fields.update.action == UPDATE_KEEP;
+}
+
 /** BEFORE is what the step before found. The effect borrows from the key. */
 static struct write_effect judge(const struct node_core *core, struct steps *steps, const struct step *step,
 				 bool drafts, uint64_t now_ms, struct key_value *before)
@@ -267,7 +284,7 @@ static struct write_effect judge(const struct node_core *core, struct steps *ste
 		w.update.expires_ms = before->expires_ms;
 		w.type = before->type;
 	}
-	if (!page_key_is(blob_slice(step->key->key)))
+	if (takes_default_ttl(steps, step))
 		policy_give_ttl(core, s->bucket, &w);
 	const struct write_context context = {
 		.fence = v->fence,

@@ -4,6 +4,7 @@
 usage: redis_large.py KVCTL KVD      (TAP on stdout)
 """
 
+import json
 import sys
 import threading
 
@@ -34,6 +35,26 @@ def scripts_and_transactions_read_and_change_them(c):
         equal(r('EVAL', CALL, 0, 'SMOVE', 'moved', 'tag', member(4)), ':1')
         claim(int(r('TTL', 'moved')[1:]), '>', 0)
         equal(set(r('SMEMBERS', 'moved')), {member(n) for n in range(COUNT) if n not in (1, 4)} | {b'new'})
+
+
+def a_renamed_key_keeps_its_expiry_or_the_lack_of_one(c):
+    c.must('bucket', 'create', 'fleeting', '--strong-writes', '--ttl', '1h', '--timeout', '30s')
+    with connect(c) as r:
+        wait_for('the bucket', lambda: r('SELECT', 'fleeting') == '+OK' and r('MSETNX', 'x', 1, 'y', 2) == ':1')
+        for write in ['SET', 'a', 'v'], ['HSET', 'a', 'f', 'v'], ['RPUSH', 'a', *map(member, range(500))]:
+            r(*write)
+            equal([r('PERSIST', 'a'), r('RENAME', 'a', 'b'), r('RENAMENX', 'b', 'c'), r('TTL', 'c')],
+                  [':1', '+OK', ':1', ':-1'])
+            commands = [['EXPIRE', 'c', 50], ['PERSIST', 'c'], ['RENAME', 'c', 'd'], ['TTL', 'd']]
+            equal(r.pipeline([['MULTI'], *commands, ['EXEC']])[-1], [':1', ':1', '+OK', ':-1'])
+            equal([r('EVAL', CALL, 0, 'RENAME', 'd', 'e'), r('TTL', 'e')], ['+OK', ':-1'])
+            equal([r('EXPIREAT', 'e', 2 ** 33), r('RENAME', 'e', 'f'), r('EXPIRETIME', 'f')],
+                  [':1', '+OK', f':{2 ** 33}'])
+
+        # load stores a collection above limits.value_size with kv_txn_move, which gives it the TTL of a put.
+        row = {'key': 'loaded', 'type': 'list', 'value': ['x' * 1000] * 600}
+        c.must('load', '-', '--bucket', 'fleeting', '--timeout', '30s', stdin=json.dumps(row).encode())
+        claim(0, '<', int(r('TTL', 'loaded')[1:]), '<=', 3601)
 
 
 def a_script_with_too_many_keys_applies_nothing_even_if_it_catches_the_errors(c):
@@ -127,6 +148,7 @@ def a_queue_keeps_each_item_once_while_other_nodes_are_killed(c):
 
 
 TESTS = [scripts_and_transactions_read_and_change_them,
+         a_renamed_key_keeps_its_expiry_or_the_lack_of_one,
          a_script_with_too_many_keys_applies_nothing_even_if_it_catches_the_errors,
          a_new_collection_may_exceed_the_value_size_before_it_has_pages,
          a_transaction_beyond_the_limit_of_a_collection_applies_nothing,
