@@ -245,7 +245,7 @@ void request_stay_behind(struct request *r)
 {
 	KV_ASSERT(write_chain_is_follower(r));
 	r->phase = REQUEST_BEHIND;
-	timer_set(&r->engine->links, &r->timer, r->deadline_us);
+	request_wait(r);
 }
 
 void request_give_up(struct request *r)
@@ -361,15 +361,6 @@ static bool would_outgrow_id(const struct request *r)
 	return r->id_given && m->level == LEVEL_STRONG && request_id_label(m->rid) == REQUEST_WEAK;
 }
 
-static enum try_urgency urgency_of(const struct request *r)
-{
-	if (r->sent_count == 0)
-		return URGENCY_FIRST_TRY;
-
-	/* The writes of a chain keep their order, and its window is short. */
-	return r->maybe_applied || r->seat.chain ? URGENCY_IN_DOUBT : URGENCY_RETRY;
-}
-
 static enum send_lane lane_of(const struct request *r)
 {
 	if (!opcode_has(r->msg.opcode, IS_OPERATION))
@@ -394,8 +385,8 @@ static void queue_on(struct request *r, struct link *link)
 				       r->timeout_ms,
 				       .parks = r->park_ms > POLL_AT_ONCE_MS,
 				       .writes = request_is_write(r),
+				       .is_retry = r->sent_count > 0,
 				       .lane = lane_of(r),
-				       .urgency = urgency_of(r),
 				       .keeps_place = request_has_default_timeout(r) || r->seat.chain};
 	link_submit(link, &r->on_link);
 	request_wait_in_queue(r);
@@ -498,7 +489,7 @@ void request_start(struct request *r, struct engine *engine)
 		return;
 	}
 	if (r->order.blocked > 0 || r->seat.chain) {
-		timer_set(&engine->links, &r->timer, r->deadline_us);
+		request_wait(r);
 		return;
 	}
 	if (r->delay_ms == 0)

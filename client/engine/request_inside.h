@@ -20,12 +20,6 @@ enum {
 #define WEAK_TRY_TEXT                                                                                              \
 	"the write must be strong, but a try at a weaker level may have been applied; read the key, or write it again with a new request ID"
 
-/** True if a try of R may have been applied, and only the node at LINK, which responded to it, would still have its result. */
-static inline bool request_left_result_at(const struct request *r, const struct link *link)
-{
-	return r->maybe_applied && r->served_by == link && r->msg.opcode == OP_UPDATE && !request_is_recoverable(r);
-}
-
 /* request.c */
 
 void request_set_error(struct request *r, enum kv_status status, const char *format, ...) PRINTF_LIKE(3, 4);
@@ -84,11 +78,11 @@ void request_note_progress(struct request *r, enum progress_sign sign, usec_t at
 /** Notes what has moved on LINK, on which R waits or has just waited. */
 void request_follow_link(struct request *r, const struct link *link);
 
-/** Notes that the node on LINK has a quorum. That must not keep R at this node, so it counts only when a try begins or ends, or when R's time is up. */
-void request_follow_quorum(struct request *r, const struct link *link);
+/** Notes that a node which R can use has its quorums. That must not keep R where it is, so it counts only when a try begins or ends, or when R's time is up. */
+void request_follow_quorum(struct request *r);
 
-/** A node has failed R, which has a try left. If that took most of R's time, a quorum at the next node gives it more. */
-void request_make_time_for_other(struct request *r);
+/** R, which is on no link, waits for something else than a time. */
+void request_wait(struct request *r);
 
 /** R has become QUEUED. */
 void request_wait_in_queue(struct request *r);

@@ -229,7 +229,9 @@ static bool wait_for_busy_node(struct request *r, struct link *from, const struc
 		request_note_wasted_try(r);
 
 	r->maybe_applied |= request_is_write(r) && a->in_doubt;
-	if (request_left_result_at(r, from))
+
+	/* Only this node would still have the item that the try has popped. */
+	if (r->maybe_applied && r->msg.opcode == OP_UPDATE && !request_is_recoverable(r))
 		r->prefer = from;
 	request_pause_until(r, resume_us);
 	return true;
@@ -240,7 +242,7 @@ static void refused(struct request *r, struct link *from, const struct answer *a
 	struct engine *e = r->engine;
 	if (rejoin_chain(r, a) || ask_to_hold(r, from, a) || take_detour(r, from, a))
 		return;
-	request_follow_quorum(r, from);
+	request_follow_quorum(r);
 	if (wait_for_busy_node(r, from, a))
 		return;
 	if (a->status == KV_CLOCK && r->reply->msg.hlc != 0)
@@ -253,10 +255,8 @@ static void refused(struct request *r, struct link *from, const struct answer *a
 	}
 	if (request_is_write(r) && a->in_doubt)
 		r->maybe_applied = true;
-	if (!must_only_wait(r, a)) {
+	if (!must_only_wait(r, a))
 		request_mark_tried(r, from);
-		request_make_time_for_other(r);
-	}
 	if (a->status == KV_STALE && r->reply->msg.epoch > route_epoch(&e->route)) {
 		request_begin_round(r); /* the new row decides */
 		request_park(r);

@@ -279,7 +279,7 @@ bool request_encode(struct link_try *t, uint64_t id, struct buf *out)
 
 	request_stretch_timeout(r);
 	request_follow_link(r, r->at);
-	request_follow_quorum(r, r->at);
+	request_follow_quorum(r);
 	usec_t now_us = clock_mono_us();
 
 	struct kv_error why;

@@ -10,6 +10,7 @@
 enum {
 	UPLOAD_CHECK_MS = 100,
 	TRUST_SHARE = 10, /* of the timeout, until a node that is trusted is judged again */
+	SHARE_FIFTHS = 3, /* of the time that is left go to one node, and the rest is kept for others */
 };
 
 /* ---- The deadline ---- */
@@ -113,23 +114,51 @@ void request_note_opened(struct request *r, const struct link *link)
 	request_note_progress(r, PROGRESS_LOGIN, clock_mono_us());
 }
 
-/* A node that is alive refuses what it cannot start within a third of its deadline, so it is not silent for longer. */
-static bool is_forsaken(const struct request *r, usec_t now_us)
+/** True if R has a try left for another node. */
+static bool may_move(const struct request *r)
 {
-	return link_is_silent(r->at, r->timeout_ms * USEC_PER_MSEC / 3, now_us);
+	return !r->at || (r->tries + 1 < r->tries_max && (r->phase != REQUEST_SENT || retry_unanswered(r->safety)));
 }
 
-void request_follow_quorum(struct request *r, const struct link *link)
+/** True if R gets more time while the cluster has its quorums. */
+static bool waits_for_quorum(const struct request *r)
 {
 	if (!request_has_default_timeout(r) || !opcode_has(r->msg.opcode, IS_OPERATION) || request_is_poll(r))
-		return;
+		return false;
 
 	/* It may be waiting for one particular replica. */
-	if (r->msg.request.acks == ACKS_ALL || r->msg.request.level == LEVEL_SESSION)
+	return r->msg.request.acks != ACKS_ALL && r->msg.request.level != LEVEL_SESSION;
+}
+
+/** What a node has said before this time may stem from before it noticed the failure that R waits for. */
+static usec_t reports_count_from_us(const struct request *r)
+{
+	return (r->progress.moved_us + clock_mono_us()) / 2;
+}
+
+void request_follow_quorum(struct request *r)
+{
+	if (r->engine->links.quorum_us <= r->progress.moved_us || !waits_for_quorum(r))
 		return;
 
-	request_note_progress(r, PROGRESS_BUSY, link_quorum_us(link));
+	usec_t quorum_us = may_move(r) ? r->engine->links.quorum_us : link_quorum_us(r->at);
+	if (quorum_us >= reports_count_from_us(r))
+		request_note_progress(r, PROGRESS_BUSY, quorum_us);
 }
+
+/** Sets the timer of R to AT_US at the latest. If R has gone without progress for a node's share of its time, asks for the quorums. */
+static void wait_until(struct request *r, usec_t now_us, usec_t at_us)
+{
+	usec_t ask_us = r->deadline_us - r->timeout_ms * USEC_PER_MSEC * (5 - SHARE_FIFTHS) / 5;
+	if (now_us < ask_us)
+		at_us = MIN(at_us, ask_us);
+	else if (waits_for_quorum(r))
+		link_ask_quorums(&r->engine->links, now_us);
+
+	timer_set(&r->engine->links, &r->timer, MIN(at_us, r->deadline_us));
+}
+
+void request_wait(struct request *r) { wait_until(r, clock_mono_us(), USEC_NEVER); }
 
 /** Looks at whatever R is waiting for. */
 static void follow_progress(struct request *r, usec_t now_us)
@@ -139,15 +168,12 @@ static void follow_progress(struct request *r, usec_t now_us)
 
 	if (r->at)
 		request_follow_link(r, r->at);
-	if (request_is_in_line(r) || (write_chain_is_follower(r) && now_us >= r->deadline_us))
+	if (request_is_in_line(r))
 		request_note_progress(r, PROGRESS_AHEAD, order_moved_us(r));
 
 	const struct link *awaited = link_awaited(r);
 	if (request_is_in_line(r) ? is_any_login_pending(&r->engine->links) : awaited && awaited->hello)
 		request_note_progress(r, PROGRESS_LOGIN, now_us);
-
-	if (r->at && now_us >= r->deadline_us)
-		request_follow_quorum(r, r->at);
 }
 
 void request_time_out(struct request *r)
@@ -182,53 +208,32 @@ void request_time_out(struct request *r)
 
 static void leave_node(struct request *r)
 {
-	if (r->phase == REQUEST_SENT) {
-		r->maybe_applied |= request_is_write(r);
-		r->answered_in_round = true;
-	}
+	bool was_sent = r->phase == REQUEST_SENT;
+	r->maybe_applied |= was_sent && request_is_write(r);
+
+	/* Nodes that have their quorums are only slow. If R leaves all of them, it queues again instead of giving up. */
+	r->answered_in_round |= was_sent || r->engine->links.quorum_us >= r->progress.moved_us;
+
 	request_mark_tried(r, r->at);
 	request_detach(r, /* gave_up= */ true);
 	request_make_ready(r);
 }
 
-/** Where R, which is on a link, could go instead of timing out. NULL: nowhere. */
-static struct link *last_resort(const struct request *r)
+/** True if the node of R has only had no time for it, and has not advised another. */
+static bool is_at_sound_node(const struct request *r)
 {
-	if (!request_has_default_timeout(r) || !opcode_has(r->msg.opcode, IS_OPERATION) || request_is_poll(r))
-		return NULL;
-	if (r->tries + 1 >= r->tries_max || (r->phase == REQUEST_SENT && !retry_unanswered(r->safety)))
-		return NULL;
-	return pick_other(r);
+	usec_t since_us = reports_count_from_us(r);
+	return link_is_sound(r->at, since_us) && link_quorum_us(r->at) >= since_us;
 }
 
-/** R has seen no progress in its node's share of the time. Whatever keeps it there, it will want to know of a quorum elsewhere. */
-static void check_last_resort(const struct request *r)
+/** The time of R is up. True if it gets more, and has left for a node that would do better. */
+static bool outlast_deadline(struct request *r, usec_t now_us)
 {
-	struct link *other = last_resort(r);
-	if (other && link_reports_quorum(other))
-		link_check(other);
-}
+	usec_t since_us = reports_count_from_us(r);
+	const struct link *other = r->at && may_move(r) && !is_at_sound_node(r) ? pick_other(r) : NULL;
 
-/** Notes that OTHER, where R may go next, has lately reported all its quorums. OTHER may be NULL. */
-static void follow_other_quorum(struct request *r, const struct link *other, usec_t now_us)
-{
-	/* An earlier report may stem from before that node noticed a failure. */
-	if (other && link_quorum_us(other) >= (r->progress.moved_us + now_us) / 2)
-		request_follow_quorum(r, other);
-}
-
-void request_make_time_for_other(struct request *r)
-{
-	usec_t now_us = clock_mono_us();
-	if (request_has_default_timeout(r) && now_us + r->timeout_ms * USEC_PER_MSEC / 2 > r->deadline_us)
-		follow_other_quorum(r, pick_other(r), now_us);
-}
-
-/** R's time is up. True if it has left for a node that has lately reported all its quorums. */
-static bool take_last_resort(struct request *r, usec_t now_us)
-{
-	follow_other_quorum(r, r->at ? last_resort(r) : NULL, now_us);
-	if (now_us >= r->deadline_us)
+	request_follow_quorum(r);
+	if (now_us >= r->deadline_us || !other || !link_is_sound(other, since_us))
 		return false;
 
 	r->tries += r->phase == REQUEST_SENT;
@@ -236,49 +241,65 @@ static bool take_last_resort(struct request *r, usec_t now_us)
 	return true;
 }
 
-/** True if R is better left with its node, which responds to others and so has not lost it. */
+/** True if R is better left with its node, although that has had its share of the time. */
 static bool trusts_node(const struct request *r, usec_t now_us)
 {
-	if (is_forsaken(r, now_us))
+	/* A node that is alive refuses what it cannot start within a third of its deadline, so it is not silent for longer. */
+	if (link_is_silent(r->at, r->timeout_ms * USEC_PER_MSEC / 3, now_us))
 		return false;
 
 	/* A second coordinator would only preempt the first. */
 	bool takes_ballot = r->safety == RETRY_FOUND || r->msg.opcode == OP_OUTCOME || r->msg.opcode == OP_TXN;
-	if (takes_ballot && link_is_sound(r->at, (r->on_link.sent_us + now_us) / 2))
+	if (takes_ballot && link_is_sound(r->at, reports_count_from_us(r)))
 		return true;
 
-	/* Several other requests have given up on it. */
-	if (link_is_paused(r->at, now_us))
-		return false;
+	/* It has said why it is late, and R would add to the load of the next. */
+	if (link_is_overloaded(r->at, now_us))
+		return true;
 
-	/* A second try would add to the load, or lose a popped item. */
-	return link_is_overloaded(r->at, now_us) || (r->msg.opcode == OP_UPDATE && !request_is_recoverable(r));
+	if (r->phase == REQUEST_QUEUED)
+		return !link_is_stuck(r->at, &r->on_link);
+
+	/* A second try could lose a popped item. */
+	return r->msg.opcode == OP_UPDATE && !request_is_recoverable(r);
 }
 
-/* The node did not answer in its share of the time: another may. */
+/** True if R, which was sent, has nowhere better to go, or if retries are paused. Otherwise its next try is paid for. */
+static bool forgoes_retry(struct request *r)
+{
+	if (roll_call_found_no_other(r))
+		return true;
+
+	request_spend_budget(r->engine);
+	return !retry_budget_allows(&r->engine->budget) && !roll_call_missed(r, r->at);
+}
+
+/* The node has not answered R, or not taken it, in its share of the time: another may. */
 void request_share_passed(struct request *r)
 {
-	request_set_error(r, KV_DEADLINE, "no response from %.80s in time", r->at->address);
 	usec_t now_us = clock_mono_us();
-	if (trusts_node(r, now_us)) {
+	bool was_sent = r->phase == REQUEST_SENT, is_trusted = trusts_node(r, now_us);
+	if (!was_sent && is_trusted) {
+		request_wait_in_queue(r);
+		return;
+	}
+
+	if (!was_sent) {
+		request_set_error(r, KV_UNAVAILABLE, "not sent: %.80s is not accepting requests", r->at->address);
+		leave_node(r);
+		return;
+	}
+
+	request_set_error(r, KV_DEADLINE, "no response from %.80s in time", r->at->address);
+	if (is_trusted) {
 		link_check(r->at);
-		timer_set(&r->engine->links, &r->timer,
-			  MIN(now_us + r->timeout_ms * USEC_PER_MSEC / TRUST_SHARE, r->deadline_us));
-		return;
+		wait_until(r, now_us, now_us + r->timeout_ms * USEC_PER_MSEC / TRUST_SHARE);
+	} else if (forgoes_retry(r)) {
+		request_wait(r);
+	} else {
+		r->tries++;
+		leave_node(r);
 	}
-
-	bool stays = roll_call_found_no_other(r);
-	if (!stays) {
-		request_spend_budget(r->engine);
-		stays = !retry_budget_allows(&r->engine->budget) && !roll_call_missed(r, r->at);
-	}
-	if (stays) {
-		timer_set(&r->engine->links, &r->timer, r->deadline_us);
-		return;
-	}
-
-	r->tries++;
-	leave_node(r);
 }
 
 /* How long to wait for this node before another is asked; the rest of the time is kept for that. */
@@ -288,31 +309,7 @@ usec_t request_share_end_us(const struct request *r, usec_t now_us)
 	usec_t left_us = r->deadline_us - MIN(r->deadline_us, now_us);
 	if (!has_others || r->tries + 1 >= r->tries_max || left_us < ATTEMPT_MIN_MS * USEC_PER_MSEC)
 		return r->deadline_us;
-	return now_us + left_us * 3 / 5;
-}
-
-/* A node that takes nothing leaves the request to another: no byte of it is on its way. */
-static void turn_passed(struct request *r)
-{
-	struct link *from = r->at;
-	usec_t now_us = clock_mono_us();
-	/* The queue of an overloaded node may stand still while the node responds. */
-	bool stuck = !link_is_overloaded(from, now_us) && link_is_stuck(from, &r->on_link);
-
-	/* R has seen no progress in its share of the time, and this node can tell whether another would do better. */
-	if (request_has_default_timeout(r) && link_reports_quorum(from))
-		stuck = !link_is_sound(from, (r->progress.moved_us + now_us) / 2) && (stuck || pick_other(r));
-
-	if (!stuck && !is_forsaken(r, now_us)) {
-		request_wait_in_queue(r);
-		return;
-	}
-
-	/* A node that has its quorums is only slow. If all are, R queues again instead of giving up. */
-	r->answered_in_round |= link_quorum_us(from) > r->progress.moved_us;
-
-	request_set_error(r, KV_UNAVAILABLE, "not sent: %.80s is not accepting requests", from->address);
-	leave_node(r);
+	return now_us + left_us * SHARE_FIFTHS / 5;
 }
 
 /** The record of a transaction keeps only so many bytes of its results. */
@@ -354,9 +351,6 @@ void request_lags(struct link_try *t)
 	    !pick_other(r))
 		return;
 
-	if (request_left_result_at(r, r->at))
-		return;
-
 	if (r->phase == REQUEST_SENT && r->msg.opcode == OP_GET) {
 		if (!r->hedged)
 			hedge_start(r);
@@ -377,30 +371,11 @@ void request_lags(struct link_try *t)
 
 /* ---- The timer ---- */
 
-/**
- * A node that keeps responding is not pinged, so a retry that queues there would not hear of its quorums. It asks for them when half of its
- * timeout is left. Returns when that will be, or USEC_NEVER.
- */
-static usec_t ask_for_quorum(const struct request *r, usec_t now_us)
-{
-	if (r->phase != REQUEST_QUEUED || r->sent_count == 0 || !request_has_default_timeout(r))
-		return USEC_NEVER;
-
-	usec_t half_us = r->timeout_ms * USEC_PER_MSEC / 2;
-	if (now_us + half_us < r->deadline_us)
-		return r->deadline_us - half_us;
-
-	if (link_reports_quorum(r->at))
-		link_check(r->at);
-	return USEC_NEVER;
-}
-
 void request_wait_for_node(struct request *r, usec_t now_us, usec_t end_us)
 {
 	r->attempt_end_us = end_us;
 	r->late_us = roll_call_applies(r) ? roll_call_due_us(r, now_us) : hedge_due_us(r, now_us);
-	usec_t ask_us = ask_for_quorum(r, now_us);
-	timer_set(&r->engine->links, &r->timer, MIN(MIN(end_us, r->late_us), ask_us));
+	wait_until(r, now_us, MIN(end_us, r->late_us));
 }
 
 void request_wait_in_queue(struct request *r)
@@ -438,17 +413,12 @@ static void watch_node(struct request *r, usec_t now_us, usec_t check_us)
 	if (now_us < r->attempt_end_us) {
 		if (now_us >= r->late_us)
 			usual_time_passed(r);
-		usec_t ask_us = ask_for_quorum(r, now_us);
-		check_us = MIN(check_us, ask_us);
-		timer_set(&r->engine->links, &r->timer, MIN(MIN(r->attempt_end_us, r->late_us), check_us));
-		return;
-	}
-
-	check_last_resort(r);
-	if (r->phase == REQUEST_SENT)
+		wait_until(r, now_us, MIN(MIN(r->attempt_end_us, r->late_us), check_us));
+	} else if (r->phase == REQUEST_SENT) {
 		r->policy->attempt_passed(r);
-	else
-		turn_passed(r);
+	} else {
+		request_share_passed(r);
+	}
 }
 
 void request_on_timer(struct timer *timer)
@@ -458,12 +428,12 @@ void request_on_timer(struct timer *timer)
 	usec_t now_us = clock_mono_us();
 	bool uploads = r->at && link_check_upload(r->at, now_us);
 	follow_progress(r, now_us);
-	if (now_us >= r->deadline_us && take_last_resort(r, now_us))
+	if (now_us >= r->deadline_us && outlast_deadline(r, now_us))
 		return;
 
-	/* The writes ahead of it keep the same rule, and pass their progress on when they end. */
+	/* The writes ahead of it keep the same rule, and pass their progress on when they end. The next may have a timeout of its own. */
 	if (request_is_in_line(r) && request_has_default_timeout(r) && !order_awaits_fixed_timeout(r))
-		timer_set(links, timer, now_us + r->timeout_ms * USEC_PER_MSEC);
+		timer_set(links, timer, now_us + r->timeout_ms * USEC_PER_MSEC * SHARE_FIFTHS / 5);
 	else if (now_us >= r->deadline_us)
 		request_time_out(r);
 	else if (r->at)
@@ -471,5 +441,5 @@ void request_on_timer(struct timer *timer)
 	else if (r->phase == REQUEST_PAUSED)
 		request_make_ready(r);
 	else
-		timer_set(links, timer, r->deadline_us);
+		request_wait(r);
 }

@@ -64,14 +64,7 @@ struct timer {
 	void (*fire)(struct timer *timer);
 };
 
-/** A try that keeps its place passes the less urgent ones in its lane. */
-enum try_urgency {
-	URGENCY_FIRST_TRY,
-	URGENCY_RETRY,    /* it has waited for a backlog once already */
-	URGENCY_IN_DOUBT, /* replicas tell the outcome of a write only for seconds */
-};
-
-/** One try of a request, as a link sees it. The submitter owns it, and sets the fields up to `urgency`. */
+/** One try of a request, as a link sees it. The submitter owns it, and sets the fields up to `lane`. */
 struct link_try {
 	const struct msg *msg;
 	usec_t deadline_us;
@@ -79,8 +72,8 @@ struct link_try {
 	bool parks; /* the node may keep it, so its silence means nothing */
 	bool writes;
 	bool keeps_place; /* in the queue of an overloaded node */
+	bool is_retry; /* it passes the first tries of its lane: replicas tell the outcome of a write only for seconds */
 	enum send_lane lane;
-	enum try_urgency urgency;
 	usec_t queued_us, sent_us;
 	usec_t moved_us; /* when the try that was sent just before it got its result */
 	struct ilink in_queue, in_flight;
@@ -126,6 +119,9 @@ struct link_set {
 	usec_t span_us; /* read-only: the longest round trip between nodes that one has reported; 0: one data centre */
 	bool spread;    /* read-only: some nodes are distant, from each other or from this client */
 	atomic_uint stretch_ms; /* read-only, on any thread: what distance adds to the default timeout */
+
+	usec_t quorum_us; /* read-only: the latest link_quorum_us of all */
+	usec_t quorums_asked_us;
 
 	/* Private to link_cluster.c. */
 	struct uuid cluster; /* read-only; zero: not known yet */
@@ -296,11 +292,11 @@ bool link_check_upload(struct link *link, usec_t now_us);
  */
 bool link_is_sound(const struct link *link, usec_t since_us);
 
-/** True if the node's answer to a PING says whether it reaches a quorum for every key. */
-bool link_reports_quorum(const struct link *link);
-
-/** When it said so; 0 if it has taken that back. A node with a late request is pinged again and again (link_lag.c). */
+/** When the node said that it reaches a quorum for every key; 0 if it has taken that back. A node with a late request is pinged again and again (link_lag.c). */
 static inline usec_t link_quorum_us(const struct link *link) { return link->quorum_us; }
+
+/** Pings the nodes that can say so, unless that was done a moment ago. */
+void link_ask_quorums(struct link_set *set, usec_t now_us);
 
 /** True once the node has completed a few operations of this client. */
 bool link_is_established(const struct link *link);

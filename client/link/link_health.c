@@ -13,6 +13,7 @@ enum {
 	GIVE_UP_COUNTS_MS = 100, /* who waits less learns nothing about the node */
 	POLL_SILENCE_MS = 1000,  /* of a node until it is pinged, and again until its polls move on */
 	PATIENCE_MIN_MS = 100,   /* silence of a node that owes an answer, until it is suspect */
+	QUORUMS_ASK_MS = 50,     /* between two rounds of PINGs for the quorums */
 	ESTABLISHED_OPERATIONS = 3,
 	QUICK_IN_FLIGHT_MAX = 32,
 	TRANSFER_STILL_MS = 500, /* without progress, until a transfer has stalled */
@@ -182,7 +183,8 @@ bool link_check_upload(struct link *link, usec_t now_us)
 	return link->is_uploading;
 }
 
-bool link_reports_quorum(const struct link *link)
+/** True if the node's answer to a PING says whether it has its quorums. */
+static bool link_reports_quorum(const struct link *link)
 {
 	return link_is_open(link) && link->feature_level >= FEATURE_PROMPT_RETRIES;
 }
@@ -190,6 +192,30 @@ bool link_reports_quorum(const struct link *link)
 bool link_is_sound(const struct link *link, usec_t since_us)
 {
 	return link_reports_quorum(link) && link->unsound_us <= since_us;
+}
+
+void link_ask_quorums(struct link_set *set, usec_t now_us)
+{
+	if (now_us < set->quorums_asked_us + QUORUMS_ASK_MS * USEC_PER_MSEC)
+		return;
+
+	set->quorums_asked_us = now_us;
+	for (uint32_t i = 0; i < set->count; i++) {
+		if (!set->all[i]->aside && link_reports_quorum(set->all[i]))
+			link_check(set->all[i]);
+	}
+}
+
+void link_note_quorum(struct link *link, const struct msg_result *pong)
+{
+	bool has_quorum = !pong->try_other || pong->busy;
+	link->unsound_us = pong->try_other ? link->heard_us : 0;
+	link->quorum_us = has_quorum && link_reports_quorum(link) ? link->heard_us : 0;
+
+	struct link_set *set = link->set;
+	set->quorum_us = 0;
+	for (uint32_t i = 0; i < set->count; i++)
+		set->quorum_us = MAX(set->quorum_us, set->all[i]->aside ? 0 : set->all[i]->quorum_us);
 }
 
 bool link_is_established(const struct link *link) { return link->operations >= ESTABLISHED_OPERATIONS; }

@@ -64,6 +64,7 @@ static inline struct link_try *try_in_flight(struct ilink *l)
 static inline void link_forget_sent(struct link *link, struct link_try *t)
 {
 	hmap_remove(&link->sent, &t->by_id);
+	link->queue.in_flight[t->lane]--;
 	if (is_poll(t)) {
 		link->polls--;
 	} else {
@@ -174,6 +175,9 @@ void link_verify(struct link *link);
 usec_t link_backoff_until_us(struct link *link, uint32_t doublings);
 void link_pause(struct link *link, uint32_t doublings);
 void link_note_failure(struct link *link);
+
+/** The node has answered a PING with PONG. */
+void link_note_quorum(struct link *link, const struct msg_result *pong);
 
 /** A request was given up that had waited since SINCE_US. */
 void link_note_silence(struct link *link, usec_t since_us);

@@ -28,12 +28,6 @@ static bool reports_backlog(const struct msg_result *result)
 	return result->status == KV_OVERLOADED || result->busy;
 }
 
-/** True if the key of T has a backlog that had better wait here. A chain has a window of its own, and a caller's timeout runs here too. */
-static bool holds_back_for_key(const struct link_try *t, const struct msg_result *result)
-{
-	return result->busy && t->keeps_place && t->msg->request.chain.id == 0;
-}
-
 static void link_note_load(struct link *link, const struct link_try *t, const struct msg_result *result)
 {
 	bool done = status_class(result->status) == STATUS_DONE;
@@ -42,7 +36,7 @@ static void link_note_load(struct link *link, const struct link_try *t, const st
 		latency_add(&link->operation_latency, now_us - t->sent_us);
 		link_survey_operation(link, now_us);
 	}
-	if (reports_backlog(result) || holds_back_for_key(t, result))
+	if (reports_backlog(result))
 		congestion_warn(&link->congestion, t->sent_us, now_us);
 	else if (done && link->held_back)
 		congestion_grow(&link->congestion, t->msg->request.value.size, now_us);
@@ -103,13 +97,6 @@ static void link_take_push(struct link *link, const struct msg *m)
 		link_break(link, m->result.status == KV_OK ? KV_UNAVAILABLE : m->result.status,
 			   "%s closed the connection: %.*s", link->address, (int)MIN(m->result.message.size, 100u),
 			   (const char *)m->result.message.data);
-}
-
-static void link_note_quorum(struct link *link, const struct msg_result *pong)
-{
-	bool has_quorum = !pong->try_other || pong->busy;
-	link->unsound_us = pong->try_other ? link->heard_us : 0;
-	link->quorum_us = has_quorum && link_reports_quorum(link) ? link->heard_us : 0;
 }
 
 /* Takes over REPLY, whole and undecoded. */

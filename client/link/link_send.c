@@ -83,11 +83,20 @@ static struct link_try *next_in_overload(const struct link *link, const struct i
 	return t;
 }
 
+static bool fits_congestion_window(const struct link *link, const struct link_try *t)
+{
+	if (!is_operation(t) || congestion_has_room(&link->congestion))
+		return true;
+
+	/* Other lanes may fill the window for seconds, with requests that wait for a lock. */
+	return link->queue.in_flight[t->lane] == 0 && t->timeout_ms >= OVERLOAD_LEFT_MS;
+}
+
 /** The request of LANE that may be sent now. NULL: none. */
 static struct link_try *next_of_lane(struct link *link, const struct ilist *lane, usec_t now_us)
 {
 	struct link_try *t = try_of(ilist_first(lane));
-	if (t && is_operation(t) && !congestion_has_room(&link->congestion)) {
+	if (t && !fits_congestion_window(link, t)) {
 		link->held_back = true;
 		return NULL;
 	}
@@ -140,6 +149,7 @@ static void link_fill(struct link *link)
 			link->owed_since_us = t->sent_us;
 		link->awaits_quorum |= is_strong(t);
 		t->frame_start = start;
+		link->queue.in_flight[t->lane]++;
 		hmap_add(&link->sent, &t->by_id, hash_u64(id));
 		if (is_operation(t))
 			congestion_sent(&link->congestion, t->msg->request.value.size);
@@ -205,11 +215,11 @@ void link_flush(struct link *link)
 /** The entry of LANE that T is to follow. */
 static struct ilink *place_for(struct ilist *lane, const struct link_try *t)
 {
-	if (t->urgency == URGENCY_FIRST_TRY || !t->keeps_place)
+	if (!t->is_retry || !t->keeps_place)
 		return lane->head.prev;
 
 	struct ilink *l = ilist_first(lane);
-	while (l && try_of(l)->urgency >= t->urgency)
+	while (l && try_of(l)->is_retry)
 		l = ilist_next(lane, l);
 	return l ? l->prev : lane->head.prev;
 }

@@ -27,6 +27,7 @@ enum send_lane {
 struct send_queue {
 	struct ilist lanes[SEND_LANES];
 	uint32_t count;
+	uint32_t in_flight[SEND_LANES]; /* of the requests that have left each lane */
 	enum send_lane turn;
 };
 

@@ -471,8 +471,6 @@ void op_answer(struct node_core *core, struct op *op, struct msg *m)
 	op_check(op);
 	op->answered = true;
 	core->op_count--;
-	if (op->paxos.turn && status_class(m->result.status) == STATUS_DONE)
-		m->result.busy = turn_is_congested(core, op);
 	turn_leave(core, op);
 	if (chain_has(&op->chain)) {
 		if (chain_is_decision(m->result.status, m->result.update.refusal))

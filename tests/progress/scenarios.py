@@ -139,6 +139,7 @@ NAMED.update({
     'timed_calls_pass_a_burst': SPIKE._replace(beside='timed,watch', calm_ms=CALM_MS),
     'leases_outlast_a_burst': SPIKE._replace(beside='lock,election'),
     'leases_outlast_a_patient_burst': SPIKE._replace(beside='lock,timed', timeout_ms=60_000),
+    'retries_pass_a_spike': SPIKE._replace(fault='kill', fault_at_ms=2000),
     'lock_outlasts_a_full_queue': NAMED['full_queue']._replace(beside='lock', requests=140_000, burst=70_000,
                                                                period_ms=900),
 })

@@ -5,11 +5,6 @@
 #include "replication/op/paxos/retry_response.h"
 #include "replication/peers/detector.h"
 
-enum {
-	CONGESTED_TIME_SHARE = 4, /* a key is congested if a write has taken this part of its time, */
-	CONGESTED_BALLOTS = 2,    /* and more writes wait than so many ballots take */
-};
-
 static uint64_t turn_hash(uint32_t bucket, struct slice key) { return hash64_seeded(key, bucket); }
 
 /** A transaction uses its promise when it has waited for its locks, which takes longer between distant nodes. */
@@ -148,20 +143,6 @@ void turns_run(struct node_core *core)
 	struct ilink *link;
 	while ((link = ilist_pop_front(&core->turns->ready)))
 		op_update_run(core, container_of(link, struct op, paxos.turn_link));
-}
-
-bool turn_is_congested(const struct node_core *core, const struct op *op)
-{
-	/* A burst that clears in time needs no brake. */
-	usec_t took_us = core->now.mono_us - op->started_us;
-	if (op->started_us + took_us * CONGESTED_TIME_SHARE < op->deadline_us)
-		return false;
-
-	/* Slow replicas also take time, but sending less would then only leave the ballots empty. */
-	const struct op *waiting = turn_first_waiting(op);
-	for (uint32_t count = 0; waiting && count < CONGESTED_BALLOTS * BALLOT_WRITES_MAX; count++)
-		waiting = turn_next_waiting(waiting);
-	return waiting != NULL;
 }
 
 bool turn_wants_promise(const struct op *op)

@@ -73,9 +73,6 @@ void turn_leave(struct node_core *core, struct op *op);
 struct op *turn_first_waiting(const struct op *leader);
 struct op *turn_next_waiting(const struct op *op);
 
-/** True if the key of OP, which is in its turn, gets more writes than its ballots take. They would soon time out here, and end in doubt. */
-bool turn_is_congested(const struct node_core *core, const struct op *op);
-
 /** Runs those whose turn has come. */
 void turns_run(struct node_core *core);
 
