@@ -54,6 +54,7 @@ struct store_rocks {
 	_Atomic bool has_packed_rows;                           /* ROCKS_PACKED_KEY is stored */
 	_Atomic uint64_t scans_open;
 	_Atomic uint64_t interruptions; /* calls of rocks_space_interrupt */
+	_Atomic bool is_cancelled;      /* rocks_space_cancel was called */
 
 	_Atomic int failed; /* enum kv_status of failure, KV_OK before */
 	pthread_mutex_t failure_mutex;
@@ -70,6 +71,9 @@ static inline void rocks_savings_add(const struct store_rocks *r, struct store_r
 	sum->full_size += row.key.size + full_size + (r->cipher ? CIPHER_OVERHEAD : 0);
 	sum->saved_size += full_size - row.value.size;
 }
+
+/** About what the keys of STORE_DATA from FIRST up to END take in the table files; UINT64_MAX if RocksDB cannot tell. */
+uint64_t rocks_range_size(struct store_rocks *r, struct slice first, struct slice end);
 
 /** RocksDB's C API tells errors apart by their text alone. */
 enum kv_status rocks_status_of(const char *message);

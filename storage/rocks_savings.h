@@ -24,7 +24,20 @@ struct rocks_savings rocks_savings_written(struct store *s);
 /** Reads all live rows, and decompresses none. Errors are those of storage/store.h. */
 MUST_USE enum kv_status rocks_savings_count(struct store *s, struct rocks_savings *ret);
 
-/** The same for a sample of about SIZE full bytes: the first rows of many partitions, which are ordered by hash. */
-MUST_USE enum kv_status rocks_savings_sample(struct store *s, uint64_t size, struct rocks_savings *ret);
+/** What a row takes beyond the user's key and the record. */
+uint64_t rocks_savings_row_overhead(struct store *s);
+
+/** The live rows of one leaf, as its Merkle tree knows them. */
+struct rocks_leaf {
+	uint16_t partition, leaf;
+	uint32_t rows;
+	uint64_t full_size; /* as in struct rocks_savings */
+};
+
+/**
+ * What the live rows of LEAF take as they are stored. A hash tag can make a leaf as large as the store, so this reads only until the
+ * rows so far explain the size of the leaf in the table files. KV_AGAIN after rocks_space_cancel; other errors as above.
+ */
+MUST_USE enum kv_status rocks_savings_measure(struct store *s, const struct rocks_leaf *leaf, uint64_t *ret_size);
 
 #endif

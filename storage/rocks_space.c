@@ -137,20 +137,27 @@ void rocks_space_merge_first(struct store *s)
 	rocksdb_column_family_metadata_destroy(all);
 }
 
+uint64_t rocks_range_size(struct store_rocks *r, struct slice first, struct slice end)
+{
+	const char *first_key = (const char *)first.data, *end_key = (const char *)end.data;
+	char *message = NULL;
+	uint64_t size = 0;
+	rocksdb_approximate_sizes_cf(r->db, r->tables[STORE_DATA], 1, &first_key, &first.size, &end_key, &end.size,
+				     &size, &message);
+	if (message)
+		size = UINT64_MAX;
+	rocksdb_free(message);
+	return size;
+}
+
 /** Small partitions share their files, so the compaction of one often leaves nothing to do for the next. */
 static void compact_partition(struct store_rocks *r, uint16_t partition)
 {
-	char keys[2][PARTITION_KEY_SIZE], *message = NULL;
-	const char *first = keys[0], *end = keys[1];
-	const size_t key_size = PARTITION_KEY_SIZE;
-	uint64_t size = 0;
-	store_be16(keys[0], partition);
-	store_be16(keys[1], (uint16_t)MIN(partition + 1, UINT16_MAX));
-	rocksdb_approximate_sizes_cf(r->db, r->tables[STORE_DATA], 1, &first, &key_size, &end, &key_size, &size,
-				     &message);
-	if (message || size >= DROPPED_SIZE_MIN)
-		compact_range(r, STORE_DATA, first, end, key_size);
-	rocksdb_free(message);
+	char first[PARTITION_KEY_SIZE], end[PARTITION_KEY_SIZE];
+	store_be16(first, partition);
+	store_be16(end, (uint16_t)MIN(partition + 1, UINT16_MAX));
+	if (rocks_range_size(r, slice_of(first, sizeof first), slice_of(end, sizeof end)) >= DROPPED_SIZE_MIN)
+		compact_range(r, STORE_DATA, first, end, PARTITION_KEY_SIZE);
 }
 
 bool rocks_space_compact_dropped(struct store *s)
@@ -206,5 +213,7 @@ bool rocks_space_pause(struct store *s, bool paused)
 
 void rocks_space_cancel(struct store *s)
 {
-	rocksdb_cancel_all_background_work(store_rocks_of(s)->db, /* wait= */ 0);
+	struct store_rocks *r = store_rocks_of(s);
+	atomic_store(&r->is_cancelled, true);
+	rocksdb_cancel_all_background_work(r->db, /* wait= */ 0);
 }

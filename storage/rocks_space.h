@@ -88,7 +88,7 @@ void rocks_space_interrupt(struct store *s);
  */
 MUST_USE bool rocks_space_pause(struct store *s, bool paused);
 
-/** Makes manual compactions return soon, now and in the future. No write to the store may follow. */
+/** Makes manual compactions and rocks_savings_measure return soon, now and in the future. No write to the store may follow. */
 void rocks_space_cancel(struct store *s);
 
 #endif

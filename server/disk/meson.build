@@ -9,6 +9,7 @@ server_sources += files(
   'diskkey.c',
   'fatal.c',
   'identity.c',
+  'leaf_sample.c',
   'lives.c',
   'map_store.c',
   'packer.c',

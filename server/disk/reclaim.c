@@ -41,6 +41,8 @@ enum {
 
 struct reclaim {
 	struct store *store;
+	reclaim_sample_fn *fill_sample;
+	void *owner;
 	pthread_t thread;
 	pthread_mutex_t mutex; /* guards the next four */
 	pthread_cond_t changed;
@@ -48,7 +50,7 @@ struct reclaim {
 	bool busy; /* FACTS are new, or the thread is still working on them */
 	bool stopping;
 	_Atomic uint64_t missing_size, settled_size;
-	_Atomic double saved_share; /* of the live records */
+	_Atomic int64_t unwritten_size; /* of the live rows at the last look, minus all rows written until then */
 	/* The thread's own. */
 	struct savings savings;
 	uint64_t written_size; /* at the last look */
@@ -341,11 +343,15 @@ static bool flush_makes_room(const struct rocks_space *space, const struct recla
 	return flush_fits && missing_size <= space->flush_size + space->memory_size;
 }
 
+static int64_t size_as_stored(struct rocks_savings rows) { return (int64_t)(rows.full_size - rows.saved_size); }
+
 static void look_at_savings(struct reclaim *r, const struct reclaim_facts *facts, usec_t now_us)
 {
-	savings_look(&r->savings, facts->live_size, now_us);
-	if (facts->live_size > 0)
-		atomic_store(&r->saved_share, (double)r->savings.likely_size / (double)facts->live_size);
+	if (savings_look(&r->savings, facts->live_size, now_us))
+		r->fill_sample(r->owner, &r->savings.sample);
+
+	const struct rocks_savings live = {.full_size = facts->live_size, .saved_size = r->savings.likely_size};
+	atomic_store(&r->unwritten_size, size_as_stored(live) - size_as_stored(r->savings.written));
 }
 
 /** Compacts one table at most, because FACTS are outdated after that. */
@@ -416,11 +422,15 @@ static void *reclaim_main(void *data)
 	return NULL;
 }
 
-struct reclaim *reclaim_new(struct store *store)
+struct reclaim *reclaim_new(struct store *store, reclaim_sample_fn *fill_sample, void *owner)
 {
 	struct reclaim *r = xmalloc(sizeof *r);
-	*r = (struct reclaim){
-		.store = store, .mutex = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
+	*r = (struct reclaim){.store = store,
+			      .fill_sample = fill_sample,
+			      .owner = owner,
+			      .unwritten_size = INT64_MAX / 2,
+			      .mutex = PTHREAD_MUTEX_INITIALIZER,
+			      .changed = PTHREAD_COND_INITIALIZER};
 	savings_init(&r->savings, store);
 	/* A restart forgets which partitions were dropped, but their tombstones show that some were. */
 	struct rocks_space space;
@@ -472,7 +482,13 @@ uint64_t reclaim_settled_size(const struct reclaim *r) { return atomic_load(&r->
 
 uint64_t reclaim_stored_size(const struct reclaim *r, uint64_t full_size)
 {
-	return full_size - (uint64_t)(atomic_load(&r->saved_share) * (double)full_size);
+	if (!rocks_savings_exist(r->store))
+		return full_size;
+
+	/* As in savings.h, what went away since the last look still counts. */
+	int64_t size = atomic_load(&r->unwritten_size);
+	size += size_as_stored(rocks_savings_written(r->store));
+	return MIN((uint64_t)MAX(size, 0), full_size);
 }
 
 uint64_t reclaim_missing_size(const struct reclaim *r) { return atomic_load(&r->missing_size); }
@@ -487,5 +503,6 @@ void reclaim_free(struct reclaim *r)
 	pthread_mutex_unlock(&r->mutex);
 	rocks_space_cancel(r->store);
 	pthread_join(r->thread, NULL);
+	savings_release(&r->savings);
 	free(r);
 }

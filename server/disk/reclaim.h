@@ -93,9 +93,13 @@ struct reclaim_moves {
 bool reclaim_awaits_moves(struct reclaim_moves *seen, const struct reclaim_facts *facts, usec_t now_us);
 
 struct reclaim;
+struct leaf_sample;
+
+/** Has all Merkle trees offered to SAMPLE, and then finishes it. Called on the reclaim thread, and does not wait. */
+typedef void reclaim_sample_fn(void *owner, struct leaf_sample *sample);
 
 /** Starts the thread. STORE was made by store_rocks_open and outlives it. Never NULL. */
-struct reclaim *reclaim_new(struct store *store);
+struct reclaim *reclaim_new(struct store *store, reclaim_sample_fn *fill_sample, void *owner);
 
 /** Has the thread look at the store, unless it is busy. Copies FACTS and does not block. */
 void reclaim_look(struct reclaim *r, const struct reclaim_facts *facts);
@@ -109,7 +113,7 @@ bool reclaim_is_outdated(struct reclaim *r, uint64_t shared_size);
 /** The last reclaim_facts.written_size whose garbage among the records was compacted, or was too little for that. Any thread. */
 uint64_t reclaim_settled_size(const struct reclaim *r);
 
-/** About what records with reclaim_facts.live_size FULL_SIZE take as rows, some of which are compressed. Any thread. */
+/** About what the live records take as rows, some of which are compressed. FULL_SIZE is reclaim_facts.live_size now. Any thread. */
 uint64_t reclaim_stored_size(const struct reclaim *r, uint64_t full_size);
 
 /** The free space that a worthwhile compaction lacked at the last look; 0 if none did. Any thread. */

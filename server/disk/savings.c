@@ -2,14 +2,14 @@
 #include "server/disk/savings.h"
 
 #include "base/clock.h"
+#include "storage/rocks_space.h"
 
 #define UNBOUNDED (UINT64_MAX / 2)
 
 enum {
-	CHANGED_PART = 16,    /* of the live records, after which a sample is outdated */
-	NEGLIGIBLE_PART = 64, /* of the live records */
-	NEGLIGIBLE_SIZE = 8 << 20,
-	REST_TIMES = 200, /* the CPU time of a sample, until the next */
+	HIDDEN_PART = 32, /* of the live rows: so much garbage may be hidden until the next count */
+	HIDDEN_SIZE_MIN = 1 << 20,
+	REST_TIMES = 200, /* the CPU time of a count, until the next */
 };
 
 void savings_init(struct savings *s, struct store *store)
@@ -17,52 +17,101 @@ void savings_init(struct savings *s, struct store *store)
 	*s = (struct savings){.store = store, .bound_size = rocks_savings_exist(store) ? UNBOUNDED : 0};
 }
 
-/** The bound can then serve as the estimate: at worst it shows a little garbage that is none. */
-static bool is_negligible(const struct savings *s)
+void savings_release(struct savings *s) { leaf_sample_release(&s->sample); }
+
+/** The base, and the rows that were written since. */
+static struct rocks_savings without_removals(const struct savings *s)
 {
-	return s->bound_size < MAX(s->live_size / NEGLIGIBLE_PART, (uint64_t)NEGLIGIBLE_SIZE);
+	const struct savings_base *b = &s->base;
+	return (struct rocks_savings){.full_size = b->live.full_size + s->written.full_size - b->written.full_size,
+				      .saved_size =
+					      b->live.saved_size + s->written.saved_size - b->written.saved_size};
+}
+
+/** The full size of the records that were replaced or dropped since the base. */
+static uint64_t removed_size(const struct savings *s)
+{
+	uint64_t full_size = without_removals(s).full_size;
+	return full_size - MIN(full_size, s->live_size);
 }
 
 static void conclude(struct savings *s)
 {
+	uint64_t saved_size = without_removals(s).saved_size;
 	s->most_size = MIN(s->bound_size, s->live_size);
-	if (is_negligible(s))
-		s->likely_size = s->most_size;
-	else
-		s->likely_size = MIN((uint64_t)(s->share * (double)s->live_size), s->most_size);
+	s->likely_size = MIN(saved_size - MIN(saved_size, removed_size(s)), s->most_size);
 }
 
-static void take_sample(struct savings *s, usec_t now_us)
+static bool may_hide_garbage(const struct savings *s)
 {
-	usec_t began_us = clock_thread_us();
-	bool counts_all = s->live_size <= SAVINGS_SAMPLE_SIZE;
-	struct rocks_savings found;
-	enum kv_status status = counts_all ? rocks_savings_count(s->store, &found)
-					   : rocks_savings_sample(s->store, SAVINGS_SAMPLE_SIZE, &found);
-	if (status != KV_OK)
-		return;
+	uint64_t hidden_size = MIN(s->base.unsure_size + removed_size(s), s->most_size - s->likely_size);
+	return hidden_size > MAX((s->live_size - s->likely_size) / HIDDEN_PART, (uint64_t)HIDDEN_SIZE_MIN);
+}
 
-	s->share = (double)found.saved_size / (double)MAX(found.full_size, (uint64_t)1);
-	if (counts_all)
-		s->bound_size = found.saved_size;
-	s->changed_size = 0;
+static void rest(struct savings *s, usec_t began_us, usec_t now_us)
+{
 	s->rest_until_us = now_us + REST_TIMES * (clock_thread_us() - began_us);
 }
 
-void savings_look(struct savings *s, uint64_t live_size, usec_t now_us)
+static void count_all(struct savings *s, usec_t now_us)
+{
+	usec_t began_us = clock_thread_us();
+	struct rocks_savings found;
+	if (rocks_savings_count(s->store, &found) != KV_OK)
+		return;
+
+	uint64_t late_size = rocks_savings_written(s->store).full_size - s->written.full_size;
+	s->base = (struct savings_base){.live = found, .written = s->written, .unsure_size = late_size};
+	s->bound_size = found.saved_size;
+	rest(s, began_us, now_us);
+}
+
+static void read_sample(struct savings *s, usec_t now_us)
+{
+	usec_t began_us = clock_thread_us();
+	struct rocks_savings found;
+	s->awaits_sample = false;
+	if (leaf_sample_read(&s->sample, s->store, &found) != KV_OK)
+		return;
+
+	/* What was written since the sample began may count both in its leaves and as a later write. */
+	uint64_t late_size = rocks_savings_written(s->store).full_size - s->written_at_sample.full_size;
+	s->base = (struct savings_base){.live = found, .written = s->written_at_sample, .unsure_size = late_size};
+	rest(s, began_us, now_us);
+}
+
+bool savings_look(struct savings *s, uint64_t live_size, usec_t now_us)
 {
 	const struct rocks_savings before = s->written;
 	s->written = rocks_savings_written(s->store);
 	s->bound_size += s->written.saved_size - before.saved_size;
-
-	s->changed_size += s->written.full_size - before.full_size;
-	s->changed_size += MAX(live_size, s->live_size) - MIN(live_size, s->live_size);
 	s->live_size = live_size;
 
-	bool is_outdated = s->changed_size > live_size / CHANGED_PART;
-	if (is_outdated && now_us >= s->rest_until_us && !is_negligible(s))
-		take_sample(s, now_us);
+	/* Until the first count, all records are assumed to take their full size. */
+	if (!s->has_base)
+		s->base = (struct savings_base){
+			.live.full_size = live_size, .written = s->written, .unsure_size = s->bound_size};
+	s->has_base = true;
+
+	if (s->awaits_sample && leaf_sample_is_finished(&s->sample))
+		read_sample(s, now_us);
 	conclude(s);
+	if (s->awaits_sample || now_us < s->rest_until_us || !may_hide_garbage(s))
+		return false;
+
+	struct rocks_space space;
+	rocks_space_measure(s->store, STORE_DATA, &space);
+	uint64_t stored_size = MIN(space.stored_size, live_size);
+	if (stored_size <= SAVINGS_COUNTED_SIZE) {
+		count_all(s, now_us);
+		conclude(s);
+		return false;
+	}
+
+	leaf_sample_begin(&s->sample, s->store, stored_size);
+	s->written_at_sample = s->written;
+	s->awaits_sample = true;
+	return true;
 }
 
 void savings_note_compacted(struct savings *s, uint64_t stored_size)
@@ -76,7 +125,9 @@ void savings_note_compacted(struct savings *s, uint64_t stored_size)
 	 */
 	struct rocks_savings written = rocks_savings_written(s->store);
 	uint64_t full_size = s->live_size + (written.full_size - s->written.full_size);
-	s->bound_size = full_size - MIN(full_size, stored_size);
-	s->written.saved_size = written.saved_size; /* the bound includes them */
+	uint64_t saved_size = full_size - MIN(full_size, stored_size);
+
+	/* The next look adds what those writes save. */
+	s->bound_size = saved_size - MIN(saved_size, written.saved_size - s->written.saved_size);
 	conclude(s);
 }

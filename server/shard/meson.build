@@ -11,6 +11,7 @@ server_sources += files(
   'gate.c',
   'handoff_log.c',
   'intake.c',
+  'leaf_tour.c',
   'node.c',
   'node_disk.c',
   'page_fetch.c',

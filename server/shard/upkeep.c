@@ -5,9 +5,10 @@
 #include "base/klog.h"
 #include "server/disk/fatal.h"
 #include "server/disk/reclaim.h"
+#include "server/shard/leaf_tour.h"
 #include "server/shard/server_state.h"
 #include "server/shard/shard.h"
-#include "storage/keyspace.h"
+#include "storage/rocks_savings.h"
 #include "storage/store_rocks.h"
 
 enum { REST_TIMES = 200 }; /* as long as a look at the files took */
@@ -15,7 +16,7 @@ enum { REST_TIMES = 200 }; /* as long as a look at the files took */
 void upkeep_init(struct upkeep *u, struct server *s)
 {
 	struct rocks_torn torn;
-	u->reclaim = reclaim_new(s->store);
+	u->reclaim = reclaim_new(s->store, leaf_tour_start, s);
 	u->repair_due = store_rocks_torn(s->store, &torn);
 	if (u->repair_due)
 		log_warn(
@@ -86,7 +87,7 @@ static void look(struct upkeep *u, struct server *s, usec_t now_us)
 		.disk_low = atomic_load_explicit(&commit->room_low, memory_order_relaxed),
 	};
 	rocks_space_hurry(s->store, facts.disk_low); /* writes wait for the space that compactions free */
-	uint64_t row_overhead = DATA_KEY_PREFIX_SIZE + (store_rocks_is_encrypted(s->store) ? CIPHER_OVERHEAD : 0);
+	uint64_t row_overhead = rocks_savings_row_overhead(s->store);
 	bool loaded = true;
 	for (uint32_t i = 0; i < s->shard_count; i++) {
 		struct shard_status status;

@@ -13,7 +13,7 @@ import sys
 
 from helpers.claims import claim
 from helpers.cluster import contains, equal, run_tests, wait_for
-from helpers.disks import compressed_rows
+from helpers.disks import MIB, compressed_rows
 from helpers.encryption import PATIENCE, files_of, make_key, rows_of, run_kvd, succeeds, use_key
 from helpers.nodes import Nodes
 from helpers.resp import Connection, address_of, assert_trees_match_records, get
@@ -218,6 +218,27 @@ def deleting_compressed_values_frees_their_space(kvctl, kvd, *_):
         wait_for('the space', lambda: stored_size(c) < 11 << 20, PATIENCE)
 
 
+def only_deleted_keys_are_garbage_after_the_restart_of_a_skewed_store(kvctl, kvd, *_):
+    def run(commands):
+        with Connection(address_of(c, 'n1', 'redis')) as link:
+            for command in commands:
+                wait_for('a write', lambda: not link(*command).startswith('-'), PATIENCE)
+
+    def garbage_mib():
+        return metric(c, 'disk_garbage_bytes') / MIB
+
+    with Nodes(kvctl, kvd) as c:
+        c.form('n1')
+        run(('SET', f'{{album}}/{i}', os.urandom(MIB // 4)) for i in range(160))
+        run(('SET', f'text/{i}', os.urandom(4096).ljust(MIB // 4)) for i in range(160))
+        c.kill('n1')
+        c.start('n1')
+        run(('DEL', f'{{album}}/{i}') for i in range(16))
+        wait_for('the estimate', lambda: garbage_mib() > 2, PATIENCE)
+        claim(garbage_mib(), '<', 6)
+        claim('disk.reclaimed', 'not in', c.log('n1'))
+
+
 def a_damaged_row_stops_the_node_like_any_other(kvctl, kvd, plant_record, _):
     for words in ['get', 'key20000'], ['scan', '--keys-only']:
         with Nodes(kvctl, kvd) as c:
@@ -242,6 +263,7 @@ TESTS = [
     an_encrypted_store_compresses_only_if_asked,
     a_salvage_that_encrypts_shows_no_compressed_size,
     deleting_compressed_values_frees_their_space,
+    only_deleted_keys_are_garbage_after_the_restart_of_a_skewed_store,
     a_damaged_row_stops_the_node_like_any_other,
 ]
 

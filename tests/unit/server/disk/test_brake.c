@@ -74,7 +74,7 @@ static bool compacts_by_itself(void)
 
 static void a_pause_that_could_not_be_stored_ends_too(void **state)
 {
-	struct reclaim *reclaim = reclaim_new(store);
+	struct reclaim *reclaim = reclaim_new(store, /* fill_sample= */ NULL, /* owner= */ NULL);
 	struct commit *commit = commit_new(store);
 	commit_watch_room(commit, root);
 	commit_keep_free(commit, UINT64_MAX / 2);
