@@ -57,7 +57,7 @@ struct commit_stats {
 	_Atomic bool room_tight;       /* less than that is free */
 	_Atomic bool room_low;         /* less than is to stay free */
 	_Atomic bool room_exhausted;   /* less than half of that, and of the default reserve */
-	_Atomic bool room_frozen; /* writes have used their part of the reserve, and must wait for a compaction */
+	_Atomic bool room_frozen; /* writes have used their part of the reserve, and must wait until it is freed */
 };
 
 struct commit;
@@ -80,7 +80,7 @@ void commit_keep_free(struct commit *c, uint64_t bytes);
 /** The store takes BYTES on the disk. The room that moves leave for clients' writes grows with it. Any thread, any time. */
 void commit_note_store_size(struct commit *c, uint64_t bytes);
 
-/** The first BYTES of commit_stats.bytes have left no garbage that waits for a compaction. Any thread, any time. */
+/** The first BYTES of commit_stats.bytes have left no garbage that waits for a compaction, nor taken any of the reserve. Any thread, any time. */
 void commit_note_settled(struct commit *c, uint64_t bytes);
 
 /** Measures the watched disk now. False if there is none, or its size is not known. Any thread. */

@@ -45,7 +45,11 @@ bool packer_wants(struct packer *p, const struct disk_put *put, usec_t now_us)
 	if (rec.type != VALUE_STRING)
 		return false;
 
-	return !is_hot(p, &put->key, now_us) && packed_row_is_promising(rec.value);
+	/* The next write will probably replace this row too. */
+	if (is_hot(p, &put->key, now_us) && !p->disk_tight)
+		return false;
+
+	return packed_row_is_promising(rec.value);
 }
 
 static void pack(struct packing *packing)

@@ -6,6 +6,7 @@
  * threads takes the larger ones. Their writes are queued at once, to keep their order, and the commit thread waits when it reaches one.
  *
  * Compressing pays only if the row reaches a table file. So records that are likely to be replaced in the memtable are left to RocksDB.
+ * That is a guess, and a disk that is short of space cannot afford a wrong one: a new TTL could make a row several times as large.
  *
  * On the shard's thread. No call fails: a record that does not shrink is stored as it is.
  */
@@ -26,6 +27,7 @@ enum {
 /** Starts zeroed. */
 struct packer {
 	struct reader *pool; /* public: NULL while no row may be packed */
+	bool disk_tight;     /* public: as commit_stats.room_tight */
 	struct packer_recent {
 		uint64_t hash;
 		usec_t written_us;

@@ -54,6 +54,8 @@ struct reclaim {
 	/* The thread's own. */
 	struct savings savings;
 	uint64_t written_size; /* at the last look */
+	uint64_t flushed_size; /* the same at the last flush of all tables */
+	uint64_t least_size;   /* of the records on the disk, since the reserve was last whole */
 	uint64_t left_size[STORE_TABLE_COUNT];
 	usec_t pause_until_us[STORE_TABLE_COUNT];
 	bool after_move[STORE_TABLE_COUNT];
@@ -75,15 +77,19 @@ static uint64_t removable_size(const struct reclaim_table *t)
 	return garbage_size(t) - MIN(garbage_size(t), t->left_size);
 }
 
+static uint64_t most_garbage_size(const struct reclaim_table *t)
+{
+	KV_ASSERT(t->doubt_size <= t->live_size);
+	return t->space.stored_size - MIN(t->space.stored_size, t->live_size - t->doubt_size);
+}
+
 /** On a full disk, overlooking garbage is worse than compacting in vain. */
 static uint64_t hoped_size(const struct reclaim_table *t, const struct reclaim_facts *facts)
 {
 	if (!facts->disk_low)
 		return removable_size(t);
 
-	KV_ASSERT(t->doubt_size <= t->live_size);
-	uint64_t kept_size = t->live_size - t->doubt_size + t->left_size;
-	return t->space.stored_size - MIN(t->space.stored_size, kept_size);
+	return most_garbage_size(t) - MIN(most_garbage_size(t), t->left_size);
 }
 
 static bool is_busy(const struct reclaim_table *t) { return t->recent_size > removable_size(t) / QUIET_PART; }
@@ -177,6 +183,21 @@ enum reclaim_verdict reclaim_decide(const struct reclaim_table *t, const struct 
 	return working_size(&t->space, w) <= facts->free_size ? RECLAIM_PINNED : RECLAIM_BLOCKED;
 }
 
+uint64_t reclaim_growth(uint64_t *least_size, const struct reclaim_table *t, const struct reclaim_facts *facts)
+{
+	if (facts->free_size >= facts->reserve_size) {
+		*least_size = 0;
+		return 0;
+	}
+
+	uint64_t size = t->space.file_size + t->space.memory_size;
+	if (*least_size == 0 || size < *least_size)
+		*least_size = size;
+
+	uint64_t added_size = size - *least_size;
+	return added_size - MIN(added_size, most_garbage_size(t));
+}
+
 bool reclaim_merges_first(struct reclaim_reads *seen, const struct store_stats *stats,
 			  const struct rocks_space *space, const struct reclaim_facts *facts)
 {
@@ -249,6 +270,13 @@ static void log_reclaimed(const struct rocks_space *before, const struct rocks_s
 		 L_U64("took_us", took_us));
 }
 
+/** No compaction is outstanding for the writes in FACTS. RECORDS has what they left. */
+static void settle(struct reclaim *r, const struct reclaim_table *records, const struct reclaim_facts *facts)
+{
+	uint64_t growth_size = reclaim_growth(&r->least_size, records, facts);
+	atomic_store(&r->settled_size, facts->written_size - MIN(facts->written_size, growth_size));
+}
+
 static void compact(struct reclaim *r, enum store_table table, const struct reclaim_facts *facts,
 		    const struct reclaim_table *before)
 {
@@ -258,13 +286,16 @@ static void compact(struct reclaim *r, enum store_table table, const struct recl
 	usec_t took_us = clock_mono_us() - began_us;
 	r->rest_until_us = began_us + 2 * took_us;
 	r->after_move[table] = false;
+	r->flushed_size = facts->written_size;
 	struct reclaim_table after;
 	if (table == STORE_DATA) {
-		atomic_store(&r->settled_size, facts->written_size);
 		rocks_space_measure(r->store, table, &after.space);
 		savings_note_compacted(&r->savings, after.space.stored_size);
 	}
 	measure(r, table, facts, &after);
+	if (table == STORE_DATA)
+		settle(r, &after, facts);
+
 	/* What was written meanwhile is no error of the estimate: the next look finds that garbage, if it is any. */
 	bool unchanged = garbage_size(&after) > garbage_size(before) / 2 && took_us < RECLAIM_LOOK_US;
 	r->left_size[table] = unchanged ? garbage_size(&after) : 0;
@@ -335,12 +366,19 @@ static void warn_blocked(struct reclaim *r, enum reclaim_verdict verdict, const 
 		 L_U64("shared_bytes", facts->shared_size), L_STR("action", action));
 }
 
-/** Unflushed rows count as output, and their logs take space until the flush. So a flush alone may let a compaction fit. */
-static bool flush_makes_room(const struct rocks_space *space, const struct reclaim_facts *facts,
-			     uint64_t missing_size)
+/**
+ * Unflushed rows count as output. Their logs take space until all tables are flushed, which may be long after the records were. So a
+ * flush alone may let a compaction fit.
+ */
+static bool flush_makes_room(const struct reclaim *r, const struct rocks_space *space,
+			     const struct reclaim_facts *facts, uint64_t needed_size)
 {
+	if (needed_size <= facts->free_size)
+		return false;
+
 	bool flush_fits = space->flush_size + SPARE_SIZE <= facts->free_size;
-	return flush_fits && missing_size <= space->flush_size + space->memory_size;
+	uint64_t log_size = MAX(space->memory_size, facts->written_size - r->flushed_size);
+	return flush_fits && needed_size - facts->free_size <= space->flush_size + log_size;
 }
 
 static int64_t size_as_stored(struct rocks_savings rows) { return (int64_t)(rows.full_size - rows.saved_size); }
@@ -380,11 +418,15 @@ static void look(struct reclaim *r, const struct reclaim_facts *facts)
 			r->pause_until_us[i] = now_us + PAUSE_US;
 		t.pausing = now_us < r->pause_until_us[i];
 		enum reclaim_verdict verdict = reclaim_decide(&t, facts, &needed_size);
-		if (i == STORE_DATA && verdict == RECLAIM_WAIT)
-			atomic_store(&r->settled_size, facts->written_size);
-		if (verdict == RECLAIM_BLOCKED && now_us >= r->flush_us &&
-		    flush_makes_room(&t.space, facts, needed_size - facts->free_size)) {
+		if (i == STORE_DATA && verdict == RECLAIM_WAIT) {
+			settle(r, &t, facts);
+			if (facts->disk_low) /* the next deletes will need it */
+				needed_size = working_size(&t.space, whole_rewrite(&t.space));
+		}
+		if (verdict != RECLAIM_PINNED && now_us >= r->flush_us &&
+		    flush_makes_room(r, &t.space, facts, needed_size)) {
 			r->flush_us = now_us + FLUSH_EACH_US;
+			r->flushed_size = facts->written_size;
 			rocks_space_flush(r->store);
 			return;
 		}

@@ -67,6 +67,12 @@ enum reclaim_verdict {
 enum reclaim_verdict reclaim_decide(const struct reclaim_table *table, const struct reclaim_facts *facts,
 				    uint64_t *ret_needed_size);
 
+/**
+ * How much of the reserve the live records have taken for good, at least; pure, but for updating *LEAST_SIZE, which starts as 0.
+ * Replicas judge a write by the size of its value, but one of the same size may compress less, or not be compressed any more.
+ */
+uint64_t reclaim_growth(uint64_t *least_size, const struct reclaim_table *table, const struct reclaim_facts *facts);
+
 /** What reads have cost since level 0 of STORE_DATA was last merged. Starts zeroed. */
 struct reclaim_reads {
 	uint64_t reads, ops, files; /* of the store at the last look */
@@ -110,7 +116,10 @@ bool reclaim_is_compacting(struct reclaim *r);
 /** True if a compaction is running that must not go on into the reserve, now that backups share SHARED_SIZE bytes. Any thread. */
 bool reclaim_is_outdated(struct reclaim *r, uint64_t shared_size);
 
-/** The last reclaim_facts.written_size whose garbage among the records was compacted, or was too little for that. Any thread. */
+/**
+ * The last reclaim_facts.written_size whose garbage among the records was compacted, or was too little for that, minus the
+ * reclaim_growth at that time. Any thread.
+ */
 uint64_t reclaim_settled_size(const struct reclaim *r);
 
 /** About what the live records take as rows, some of which are compressed. FULL_SIZE is reclaim_facts.live_size now. Any thread. */

@@ -192,6 +192,8 @@ static void on_tick(void *data)
 			 .disk_frozen = atomic_load_explicit(&stats->room_frozen, memory_order_relaxed),
 			 .disk_exhausted = atomic_load_explicit(&stats->room_exhausted, memory_order_relaxed)},
 	};
+	n->packer.disk_tight = event.tick.disk_tight;
+
 	usec_t transfer_us[NODES_MAX];
 	if (flow_collect(n->config.stats, &n->transfers_known, transfer_us))
 		event.tick.transfer_us = transfer_us;

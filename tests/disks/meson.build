@@ -11,6 +11,7 @@ python_tests += {
   'full_disks_ways_out': {'args': [files('full_disks.py'), kvctl, kvd], 'suite': 'slow', 'timeout': 900,
     'priority': 2, 'env': {'KV_TEST_FILTER': '*'}},
   'one_read': {'args': [files('one_read.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
+  'overwrites': {'args': [files('overwrites.py'), kvctl, kvd]},
   'power': {'args': [files('power.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   'revert': {'args': [files('revert.py'), kvctl, kvd]},
   'stored_kinds': {'args': [files('stored_kinds.py'), kvctl, kvd, list_kinds], 'suite': ['cli', 'slow']},

@@ -58,6 +58,9 @@ static void only_records_that_are_likely_to_last_are_compressed(void **state)
 	assert_false(wants(&packer, key, string, 1));
 	assert_true(wants(&packer, slice_str("other"), string, 1));
 	assert_true(wants(&packer, key, string, 1 + PACKER_HOT_US));
+
+	packer.disk_tight = true;
+	assert_true(wants(&packer, key, string, 2 + PACKER_HOT_US));
 }
 
 struct write {

@@ -174,6 +174,23 @@ static void compactions_wait_for_moves_but_not_for_ever_nor_without_space(void *
 	assert_false(reclaim_awaits_moves(&seen, &moving, now_us));
 }
 
+static void only_live_data_that_grows_into_the_reserve_is_growth(void **state)
+{
+	const struct reclaim_facts full = {.free_size = 90 * MIB, .reserve_size = 100 * MIB};
+	const struct reclaim_table start = table_of(1000, 5), littered = table_of(1000, 20);
+	struct reclaim_table grown = table_of(1015, 3);
+	uint64_t least_size = 0;
+	assert_int_equal(reclaim_growth(&least_size, &start, &full), 0);
+	assert_int_equal(reclaim_growth(&least_size, &littered, &full), 0);
+	assert_int_equal(reclaim_growth(&least_size, &grown, &full), 10 * MIB);
+
+	grown.doubt_size = 4 * MIB;
+	assert_int_equal(reclaim_growth(&least_size, &grown, &full), 6 * MIB);
+
+	assert_int_equal(reclaim_growth(&least_size, &grown, &roomy), 0);
+	assert_int_equal(reclaim_growth(&least_size, &grown, &full), 0);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -190,6 +207,7 @@ int main(void)
 		cmocka_unit_test(level_0_is_merged_once_reads_have_paid_for_it),
 		cmocka_unit_test(level_0_stays_under_writes_with_few_files_and_on_a_full_disk),
 		cmocka_unit_test(the_index_is_compacted_once_scans_have_paid_for_its_markers),
+		cmocka_unit_test(only_live_data_that_grows_into_the_reserve_is_growth),
 		cmocka_unit_test(after_a_move_less_garbage_is_enough),
 	};
 	return test_run("reclaim", tests);
