@@ -42,6 +42,11 @@ enum { CLIENT_CREDENTIAL_WARNING_S = 14 * 86400 };
 /** Issuers renew a certificate when a half or a third of its lifetime is left, so it is not reported before its last fifth. */
 enum { CERTIFICATE_LAST_PART = 5 };
 
+static inline bool certificate_is_ending(uint64_t left_s, uint64_t lifetime_s)
+{
+	return left_s <= lifetime_s / CERTIFICATE_LAST_PART;
+}
+
 struct capacity {
 	uint64_t used;
 	uint64_t max; /* 0: not known, or there is none */

@@ -28,8 +28,8 @@ _Static_assert(TRANSPORT_ROOM_MIN >= 2 * RECORD_MAX, "a read has room for a reco
 struct tls {
 	struct tls_files files;
 	pthread_mutex_t mutex;
-	SSL_CTX *context;             /* under the mutex */
-	struct tls_validity validity; /* of the context's chain; under the mutex */
+	SSL_CTX *context;       /* under the mutex */
+	struct tls_chain chain; /* the context's; under the mutex */
 };
 
 /** One connection. */
@@ -136,14 +136,6 @@ static enum kv_status read_key(SSL_CTX *context, const char *path, struct error 
 	return good ? KV_OK : bad_file(err, path);
 }
 
-/** The first certificate of a chain to expire. */
-struct expiry {
-	uint64_t at_s; /* since 1970; 0: there is no certificate */
-	uint64_t lifetime_s;
-	bool leaf;
-	char subject[64];
-};
-
 static uint64_t seconds_of(const ASN1_TIME *when)
 {
 	struct tm parts;
@@ -161,70 +153,124 @@ static uint64_t lifetime_s(const X509 *cert)
 
 static int keep_building(int good, X509_STORE_CTX *check) { return 1; }
 
-/** Builds our chain as a peer with our trusted CAs would at WHEN_S (0: now), or as much of it as can be found. */
-static struct expiry chain_expiry_at(SSL_CTX *context, uint64_t when_s)
+/** What a chain is built from. */
+struct chain_source {
+	X509_STORE *trusted;
+	X509 *leaf;
+	STACK_OF(X509) * intermediates;
+};
+
+static void certs_free(STACK_OF(X509) * certs) { sk_X509_pop_free(certs, X509_free); }
+
+/** The chain that a handshake would find at WHEN_S (0: now), or as much of it as can be found. For certs_free. */
+static STACK_OF(X509) * certs_at(const struct chain_source *source, uint64_t when_s)
 {
-	STACK_OF(X509) *intermediates = NULL;
-	SSL_CTX_get0_chain_certs(context, &intermediates);
 	X509_STORE_CTX *check = X509_STORE_CTX_new();
 	KV_ASSERT(check);
-	int ready = X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(context), SSL_CTX_get0_certificate(context),
-					intermediates);
+	int ready = X509_STORE_CTX_init(check, source->trusted, source->leaf, source->intermediates);
 	KV_ASSERT(ready == 1);
 	X509_STORE_CTX_set_flags(check, X509_V_FLAG_PARTIAL_CHAIN);
 	X509_STORE_CTX_set_verify_cb(check, keep_building);
 	if (when_s)
 		X509_STORE_CTX_set_time(check, 0, (time_t)when_s);
+
 	(void)X509_verify_cert(check);
-	const X509 *own = SSL_CTX_get0_certificate(context);
-	struct expiry first = {.at_s = not_after_s(own), .lifetime_s = lifetime_s(own), .leaf = true};
-	const STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(check);
-	for (int i = 1; i < sk_X509_num(chain); i++) {
-		const X509 *cert = sk_X509_value(chain, i);
-		if (not_after_s(cert) >= first.at_s)
-			continue;
-		first = (struct expiry){.at_s = not_after_s(cert), .lifetime_s = lifetime_s(cert)};
-		X509_NAME_oneline(X509_get_subject_name(cert), first.subject, sizeof first.subject);
-	}
+	STACK_OF(X509) *certs = X509_STORE_CTX_get1_chain(check);
+	KV_ASSERT(sk_X509_num(certs) > 0);
 	X509_STORE_CTX_free(check);
 	ERR_clear_error();
-	return first;
+	return certs;
 }
 
-/** The files may hold a CA both before and after its renewal. The chain then outlasts the older copy. */
-static struct expiry chain_expiry(SSL_CTX *context)
+/** True if LATER, the chain after ENDS_S, does without a CA that had the place DEPTH until then. */
+static bool outlasts(const STACK_OF(X509) * later, int depth, uint64_t ends_s)
 {
-	if (!SSL_CTX_get0_certificate(context))
-		return (struct expiry){0};
-	struct expiry first = chain_expiry_at(context, 0);
-	while (!first.leaf) {
-		struct expiry later = chain_expiry_at(context, first.at_s + 1);
-		if (later.at_s <= first.at_s)
-			break;
-		first = later;
+	return depth >= sk_X509_num(later) || not_after_s(sk_X509_value(later, depth)) > ends_s;
+}
+
+/** Replaces each CA in CERTS that expires before HORIZON_S, and those above it, by what SOURCE has for the time after. */
+static void follow_renewals(const struct chain_source *source, STACK_OF(X509) * certs, uint64_t horizon_s)
+{
+	for (int depth = 1; depth < sk_X509_num(certs);) {
+		uint64_t ends_s = not_after_s(sk_X509_value(certs, depth));
+		STACK_OF(X509) *later = ends_s < horizon_s ? certs_at(source, ends_s + 1) : NULL;
+		if (!later || !outlasts(later, depth, ends_s)) {
+			certs_free(later);
+			depth++;
+			continue;
+		}
+
+		while (sk_X509_num(certs) > depth)
+			X509_free(sk_X509_pop(certs));
+		while (sk_X509_num(later) > depth) {
+			int count = sk_X509_push(certs, sk_X509_delete(later, depth));
+			KV_ASSERT(count > depth);
+		}
+		certs_free(later);
+	}
+}
+
+/** CONTEXT has a certificate. For certs_free. */
+static STACK_OF(X509) * own_certs(SSL_CTX *context)
+{
+	struct chain_source source = {SSL_CTX_get_cert_store(context), SSL_CTX_get0_certificate(context), NULL};
+	SSL_CTX_get0_chain_certs(context, &source.intermediates);
+	STACK_OF(X509) *certs = certs_at(&source, 0);
+	follow_renewals(&source, certs, UINT64_MAX);
+	return certs;
+}
+
+/** Takes CERTS. */
+static struct tls_chain chain_of(STACK_OF(X509) * certs)
+{
+	struct tls_chain chain = {0};
+	for (int i = 0; i < sk_X509_num(certs); i++) {
+		const X509 *cert = sk_X509_value(certs, i);
+		const struct tls_validity validity = {not_after_s(cert), lifetime_s(cert)};
+		if (chain.count < TLS_CHAIN_MAX)
+			chain.of[chain.count++] = validity;
+		else if (validity.ends_s < chain.of[TLS_CHAIN_MAX - 1].ends_s)
+			chain.of[TLS_CHAIN_MAX - 1] = validity;
+	}
+	certs_free(certs);
+	return chain;
+}
+
+static struct tls_chain own_chain(SSL_CTX *context)
+{
+	return SSL_CTX_get0_certificate(context) ? chain_of(own_certs(context)) : (struct tls_chain){0};
+}
+
+struct tls_validity tls_chain_first(const struct tls_chain *chain)
+{
+	struct tls_validity first = {0};
+	for (size_t i = 0; i < chain->count; i++) {
+		if (i == 0 || chain->of[i].ends_s < first.ends_s)
+			first = chain->of[i];
 	}
 	return first;
-}
-
-static struct tls_validity chain_validity(SSL_CTX *context)
-{
-	struct expiry first = chain_expiry(context);
-	return (struct tls_validity){first.at_s, first.lifetime_s};
 }
 
 static enum kv_status check_expiry(SSL_CTX *context, const char *path, struct error *err)
 {
-	struct expiry first = chain_expiry(context);
-	ASN1_TIME *end = ASN1_TIME_set(NULL, (time_t)first.at_s);
-	KV_ASSERT(end);
-	bool expired = X509_cmp_current_time(end) < 0;
-	ASN1_TIME_free(end);
+	STACK_OF(X509) *certs = own_certs(context);
+	int first = 0;
+	for (int i = 1; i < sk_X509_num(certs); i++) {
+		if (not_after_s(sk_X509_value(certs, i)) < not_after_s(sk_X509_value(certs, first)))
+			first = i;
+	}
+
+	char subject[64];
+	X509_NAME_oneline(X509_get_subject_name(sk_X509_value(certs, first)), subject, sizeof subject);
+	bool expired = X509_cmp_current_time(X509_get0_notAfter(sk_X509_value(certs, first))) <= 0;
+	certs_free(certs);
+
 	if (!expired)
 		return KV_OK;
-	if (first.leaf)
+	if (first == 0)
 		return error_set(err, KV_INVALID, "%.150s: the certificate has expired", path);
 	return error_set(err, KV_INVALID, "%.100s: the CA certificate %s in its chain has expired; renew that CA",
-			 path, first.subject);
+			 path, subject);
 }
 
 static enum kv_status read_own(SSL_CTX *context, const struct tls_files *files, struct error *err)
@@ -300,7 +346,7 @@ enum kv_status tls_new(const struct tls_files *files, struct tls **ret, struct e
 	struct tls *tls = xcalloc(1, sizeof *tls);
 	tls->files = *files;
 	tls->context = context;
-	tls->validity = chain_validity(context);
+	tls->chain = own_chain(context);
 	pthread_mutex_init(&tls->mutex, NULL);
 	*ret = tls;
 	return KV_OK;
@@ -321,25 +367,29 @@ enum kv_status tls_reload(struct tls *tls, struct error *err)
 	enum kv_status status = context_new(&tls->files, &fresh, err);
 	if (status != KV_OK)
 		return status;
-	struct tls_validity validity = chain_validity(fresh);
+	const struct tls_chain chain = own_chain(fresh);
 	pthread_mutex_lock(&tls->mutex);
 	SSL_CTX *old = tls->context;
-	tls->validity = validity;
+	tls->chain = chain;
 	tls->context = fresh;
 	pthread_mutex_unlock(&tls->mutex);
 	SSL_CTX_free(old); /* connections keep it as long as they need it */
 	return KV_OK;
 }
 
-struct tls_validity tls_own_validity(struct tls *tls)
+struct tls_chain tls_own_chain(struct tls *tls)
 {
 	pthread_mutex_lock(&tls->mutex);
-	struct tls_validity validity = tls->validity;
+	const struct tls_chain chain = tls->chain;
 	pthread_mutex_unlock(&tls->mutex);
-	return validity;
+	return chain;
 }
 
-uint64_t tls_expires(struct tls *tls) { return tls_own_validity(tls).ends_s; }
+uint64_t tls_expires(struct tls *tls)
+{
+	const struct tls_chain chain = tls_own_chain(tls);
+	return tls_chain_first(&chain).ends_s;
+}
 
 static bool renews(X509 *fresh, X509 *old)
 {
@@ -679,18 +729,19 @@ static bool copy_common_name(const X509 *cert, char *ret, size_t room)
 	       copy_name(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)), 0, ret, room);
 }
 
-struct tls_validity tls_peer_validity(const struct transport *t)
+struct tls_chain tls_peer_chain(const struct transport *t, uint64_t horizon_s)
 {
-	const X509 *first = t->tls ? SSL_get0_peer_certificate(t->tls->ssl) : NULL;
-	if (!first || SSL_get_verify_result(t->tls->ssl) != X509_V_OK)
-		return (struct tls_validity){0};
+	const SSL *ssl = t->tls ? t->tls->ssl : NULL;
+	X509 *leaf = ssl ? SSL_get0_peer_certificate(ssl) : NULL;
+	if (!leaf || SSL_get_verify_result(ssl) != X509_V_OK)
+		return (struct tls_chain){0};
 
-	const STACK_OF(X509) *chain = SSL_get0_verified_chain(t->tls->ssl);
-	for (int i = 1; i < sk_X509_num(chain); i++) {
-		if (not_after_s(sk_X509_value(chain, i)) < not_after_s(first))
-			first = sk_X509_value(chain, i);
-	}
-	return (struct tls_validity){not_after_s(first), lifetime_s(first)};
+	const struct chain_source source = {SSL_CTX_get_cert_store(SSL_get_SSL_CTX(ssl)), leaf,
+					    SSL_get_peer_cert_chain(ssl)};
+	STACK_OF(X509) *certs = X509_chain_up_ref(SSL_get0_verified_chain(ssl));
+	KV_ASSERT(sk_X509_num(certs) > 0);
+	follow_renewals(&source, certs, horizon_s);
+	return chain_of(certs);
 }
 
 bool tls_user_name(const struct transport *t, char *ret, size_t room)

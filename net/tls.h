@@ -39,13 +39,24 @@ MUST_USE enum kv_status tls_reload(struct tls *tls, struct error *err);
 /** When the first certificate of our chain expires (ours, an intermediate or the CA), in seconds since 1970; 0 without one. */
 uint64_t tls_expires(struct tls *tls);
 
-/** Of the certificate of a chain that expires first. All 0 if there is none. */
 struct tls_validity {
 	uint64_t ends_s;     /* since 1970 */
 	uint64_t lifetime_s; /* from notBefore to notAfter */
 };
 
-struct tls_validity tls_own_validity(struct tls *tls);
+enum { TLS_CHAIN_MAX = 8 };
+
+/** A certificate, followed by the CAs above it. In a longer chain, the last place has whichever of the rest expires first. */
+struct tls_chain {
+	size_t count; /* 0: there is no certificate */
+	struct tls_validity of[TLS_CHAIN_MAX];
+};
+
+/** Of the certificate that expires first. All 0 if there is none. */
+struct tls_validity tls_chain_first(const struct tls_chain *chain);
+
+/** The files may hold a CA both before and after its renewal. The chain then has the later copy. */
+struct tls_chain tls_own_chain(struct tls *tls);
 
 /** True if our file now has a certificate that is valid, outlasts the one that T has shown, and has the same subject and issuer. */
 bool tls_is_renewed(const struct tls *tls, const struct transport *t);
@@ -80,8 +91,11 @@ MUST_USE enum kv_status tls_check_node(const struct transport *t, struct slice n
  */
 MUST_USE bool tls_user_name(const struct transport *t, char *ret, size_t room);
 
-/** The same as tls_own_validity for the other side. A certificate that the CA has not signed counts as none. */
-struct tls_validity tls_peer_validity(const struct transport *t);
+/**
+ * The same as tls_own_chain for the other side. A certificate that the CA has not signed counts as none. Looking for a renewed CA
+ * verifies the chain again, so that is done only for one that expires before HORIZON_S, in seconds since 1970.
+ */
+struct tls_chain tls_peer_chain(const struct transport *t, uint64_t horizon_s);
 
 /**
  * After a handshake that failed: the transport goes on as plain TCP, so that what is under way can be taken in before it closes.

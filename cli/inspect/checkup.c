@@ -124,6 +124,22 @@ static const char *name_who_misses(const struct survey *s, uint16_t node)
 	return NULL;
 }
 
+static void take_certificate(const struct kv_node_status *answer, struct doctor_node *n)
+{
+	uint64_t place = survey_counter(answer, "certificate_ending");
+	if (place != 0) {
+		n->certificate_ends = true;
+		n->certificate_is_ca = place > 1;
+		n->certificate_left_s = survey_counter(answer, "certificate_ending_left_s");
+		return;
+	}
+
+	/* Up to 0.9.0 a node reports only the first of its chain to expire, and up to 0.8.0 not its lifetime. */
+	uint64_t lifetime_s = survey_counter(answer, "certificate_lifetime_s");
+	n->certificate_left_s = survey_counter(answer, "certificate_left_s");
+	n->certificate_ends = lifetime_s == 0 || certificate_is_ending(n->certificate_left_s, lifetime_s);
+}
+
 static void fill_status(const struct checkup *c, size_t i, const struct kv_node_status *before,
 			struct doctor_node *n)
 {
@@ -153,8 +169,7 @@ static void fill_status(const struct checkup *c, size_t i, const struct kv_node_
 	n->met_foreign = survey_counter(answer, "foreign_cluster") != 0;
 	n->encrypts = health->encrypts;
 	n->stores_plain = health->stores_plain;
-	n->certificate_left_s = survey_counter(answer, "certificate_left_s");
-	n->certificate_lifetime_s = survey_counter(answer, "certificate_lifetime_s");
+	take_certificate(answer, n);
 	n->lacks_script_program = survey_counter(answer, "script_program_missing") != 0;
 	n->open_files_max = survey_counter(answer, "open_files_max");
 	n->connections = survey_counter(answer, "connections");

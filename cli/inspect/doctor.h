@@ -90,10 +90,11 @@ struct doctor_node {
 	uint64_t ignored_settings;    /* bits of health/first_start.h */
 	const char *waiting_settings; /* those that the file has changed and a restart is needed for */
 
-	bool encrypts, stores_plain;     /* its data at rest; neither: not known */
-	bool encrypted;                  /* it has TLS */
-	uint64_t certificate_left_s;     /* with encrypted */
-	uint64_t certificate_lifetime_s; /* 0: not known */
+	bool encrypts, stores_plain; /* its data at rest; neither: not known */
+	bool encrypted;              /* it has TLS */
+	bool certificate_ends;       /* with encrypted: one of its chain is in the last part of its lifetime */
+	bool certificate_is_ca;      /* that one is known to be a CA */
+	uint64_t certificate_left_s; /* of that one */
 
 	struct doctor_credential client_certificate, old_password;
 	struct capacity capacities[CAPACITY_COUNT]; /* those near their limit */

@@ -398,20 +398,19 @@ void check_certificate(const struct doctor_survey *s, const struct rule *rule, s
 {
 	EACH_ANSWERING(n, s)
 	{
-		if (!n->encrypted || n->certificate_left_s >= CERTIFICATE_WARNING_S)
+		if (!n->encrypted || !n->certificate_ends || n->certificate_left_s >= CERTIFICATE_WARNING_S)
 			continue;
-		if (n->certificate_lifetime_s != 0 &&
-		    n->certificate_left_s > n->certificate_lifetime_s / CERTIFICATE_LAST_PART)
-			continue;
+
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
-		buf_printf(&f->what, "%s's certificate ", n->name);
+		buf_printf(&f->what, "%s's %scertificate ", n->name, n->certificate_is_ca ? "CA " : "");
 		buf_append_str(&f->what, n->certificate_left_s ? "expires in " : "has expired");
 		if (n->certificate_left_s)
 			text_append_ms(&f->what, n->certificate_left_s * 1000);
 		if (n->certificate_left_s < CERTIFICATE_CRITICAL_S)
 			f->severity = DOCTOR_CRITICAL;
-		buf_printf(&f->next,
-			   "renew it, or the CA in its chain that expires first; %s reloads the files by itself",
+		buf_printf(&f->next, "renew it%s; %s reloads the files by itself",
+			   n->certificate_is_ca ? " in the files of all nodes and clients"
+						: ", or the CA in its chain that expires first",
 			   n->name);
 	}
 }

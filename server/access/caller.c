@@ -33,16 +33,44 @@ static uint64_t renewal_due_s(struct tls_validity validity, uint64_t now_s)
 }
 
 /** Metrics show only clients that stay connected. This also names those that come and go. */
-static void warn_of_certificate(const struct caller *caller)
+static void warn_of_certificate(const struct caller *caller, uint64_t now_s)
 {
 	static struct log_limit limit;
-	uint64_t suppressed, now_s = clock_wall_us() / USEC_PER_SEC;
-	uint64_t left_s = caller->certificate_ends_s - MIN(caller->certificate_ends_s, now_s);
+	uint64_t suppressed;
+	uint64_t left_s = caller->due_ends_s - MIN(caller->due_ends_s, now_s);
 	if (now_s >= caller->certificate_due_s &&
 	    log_limit_pass(&limit, clock_mono_us(), USEC_PER_MINUTE, &suppressed))
-		log_warn("client.certificate_ends", L_STR("name", caller->name), L_STR("from", caller->address),
-			 L_U64("left_s", left_s), L_STR("action", "renew the client's certificate"),
-			 L_U64("suppressed", suppressed));
+		log_warn(
+			"client.certificate_ends", L_STR("name", caller->name), L_STR("from", caller->address),
+			L_U64("left_s", left_s),
+			L_STR("action", "renew the client's certificate, or the CA in its chain that expires then"),
+			L_U64("suppressed", suppressed));
+}
+
+/** Each certificate is judged by its own lifetime, so that a short-lived one does not hide the end of its CA. */
+static void judge_chain(struct caller *caller, const struct transport *t)
+{
+	uint64_t now_s = clock_wall_us() / USEC_PER_SEC;
+	const struct tls_chain chain = tls_peer_chain(t, now_s + CLIENT_CREDENTIAL_WARNING_S);
+	caller->certificate_ends_s = tls_chain_first(&chain).ends_s;
+
+	for (size_t i = 0; i < chain.count; i++) {
+		uint64_t due_s = renewal_due_s(chain.of[i], now_s);
+		if (due_s == 0)
+			continue;
+
+		/* Of those that are overdue already, the first to expire matters. */
+		bool are_both_overdue = MAX(due_s, caller->certificate_due_s) <= now_s;
+		bool is_sooner = are_both_overdue ? chain.of[i].ends_s < caller->due_ends_s
+						  : due_s < caller->certificate_due_s;
+		if (caller->certificate_due_s == 0 || is_sooner) {
+			caller->certificate_due_s = due_s;
+			caller->due_ends_s = chain.of[i].ends_s;
+		}
+	}
+
+	if (caller->certificate_due_s != 0)
+		warn_of_certificate(caller, now_s);
 }
 
 void caller_init(struct caller *caller, struct access *access, const struct transport *t)
@@ -62,13 +90,7 @@ void caller_init(struct caller *caller, struct access *access, const struct tran
 	if (tls_user_name(t, caller->name, sizeof caller->name))
 		caller->proof = CALLER_CERTIFICATE;
 
-	struct tls_validity validity = tls_peer_validity(t);
-	if (validity.ends_s == 0)
-		return;
-	caller->certificate_ends_s = validity.ends_s;
-	caller->certificate_due_s = renewal_due_s(validity, clock_wall_us() / USEC_PER_SEC);
-	if (caller->certificate_due_s != 0)
-		warn_of_certificate(caller);
+	judge_chain(caller, t);
 }
 
 void caller_log_in(struct caller *caller, const char *name, uint64_t since)

@@ -23,8 +23,9 @@ struct caller {
 	enum caller_proof proof;
 	char name[NAME_SIZE_MAX + 1];    /* empty if anonymous; a certificate's name need not be a user */
 	bool is_private;                 /* TLS, loopback or a trusted network: passwords may be sent */
-	uint64_t certificate_ends_s;     /* tls_peer_validity */
-	uint64_t certificate_due_s;      /* from then on, its renewal is overdue; 0: never */
+	uint64_t certificate_ends_s;     /* of the first in its chain to expire; 0: it has none */
+	uint64_t certificate_due_s;      /* from then on, the renewal of one in that chain is overdue; 0: never */
+	uint64_t due_ends_s;             /* when that one expires */
 	char address[ADDRESS_TEXT_SIZE]; /* host:port */
 	const char
 		*port; /* public, for the audit log: "native", unless another port changes it after caller_init */

@@ -123,7 +123,7 @@ void clients_find_ends(struct shard *s)
 		client_end_keep_first(&all->ends.certificate,
 				      (struct client_end){.at_s = c->caller->certificate_ends_s, .client = c->id});
 		client_end_keep_first(&all->ends.renewal, (struct client_end){c->caller->certificate_due_s, c->id,
-									      c->caller->certificate_ends_s});
+									      c->caller->due_ends_s});
 		client_end_keep_first(
 			&all->ends.password,
 			(struct client_end){.at_s = caller_password_ends_s(c->caller, catalog), .client = c->id});

@@ -61,12 +61,12 @@ typedef void metric_write_fn(const struct metric *metric, const struct metrics_v
 metric_write_fn metric_client_certificate, metric_client_overdue, metric_client_password, metric_capacity_used,
 	metric_capacity_max, metric_bucket_used, metric_bucket_quota;
 metric_write_fn metric_build_info, metric_redis_errors, metric_node_info, metric_flags, metric_certificate,
-	metric_certificate_lifetime, metric_nodes, metric_partitions, metric_losable, metric_without_quorum,
-	metric_peer_up, metric_peer_epoch, metric_peer_round_trip, metric_peer_link_bad, metric_peer_link_delays,
-	metric_starved, metric_peer_disk_slow, metric_peer_disk_p99, metric_peer_clock, metric_requests,
-	metric_request_duration, metric_request_latency, metric_hints_pending, metric_partitions_dirty,
-	metric_moves_waiting, metric_moves_running, metric_under_replicated, metric_oldest_equal, metric_tombstones,
-	metric_watermark, metric_sync, metric_lag, metric_queue_delay, metric_replica_duration, metric_mark_age,
-	metric_standby_age;
+	metric_certificate_lifetime, metric_certificate_ending, metric_nodes, metric_partitions, metric_losable,
+	metric_without_quorum, metric_peer_up, metric_peer_epoch, metric_peer_round_trip, metric_peer_link_bad,
+	metric_peer_link_delays, metric_starved, metric_peer_disk_slow, metric_peer_disk_p99, metric_peer_clock,
+	metric_requests, metric_request_duration, metric_request_latency, metric_hints_pending,
+	metric_partitions_dirty, metric_moves_waiting, metric_moves_running, metric_under_replicated,
+	metric_oldest_equal, metric_tombstones, metric_watermark, metric_sync, metric_lag, metric_queue_delay,
+	metric_replica_duration, metric_mark_age, metric_standby_age;
 
 #endif

@@ -91,6 +91,12 @@ void metric_certificate(const struct metric *m, const struct metrics_view *view,
 		put_one(m, view->now->numbers.certificate_left_s, out);
 }
 
+void metric_certificate_ending(const struct metric *m, const struct metrics_view *view, struct buf *out)
+{
+	if (view->now->numbers.certificate_ending != 0)
+		put_one(m, view->now->numbers.certificate_ending_left_s, out);
+}
+
 void metric_certificate_lifetime(const struct metric *m, const struct metrics_view *view, struct buf *out)
 {
 	put_one(m, view->now->numbers.certificate_lifetime_s, out);

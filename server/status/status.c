@@ -37,6 +37,26 @@ static size_t slow_ops_recent(struct server *server, struct slow_op *ret, size_t
 
 /* ---- What is counted ---- */
 
+/** Each certificate is judged by its own lifetime, so that a short-lived one does not hide the end of another. */
+static void take_certificates(struct tls *tls, struct status_numbers *n)
+{
+	const struct tls_chain chain = tls_own_chain(tls);
+	const struct tls_validity first = tls_chain_first(&chain);
+	uint64_t now_s = n->wall_clock_ms / 1000;
+	n->certificate_lifetime_s = first.lifetime_s;
+	n->certificate_left_s = first.ends_s - MIN(first.ends_s, now_s);
+
+	for (size_t i = 0; i < chain.count; i++) {
+		uint64_t left_s = chain.of[i].ends_s - MIN(chain.of[i].ends_s, now_s);
+		if (!certificate_is_ending(left_s, chain.of[i].lifetime_s))
+			continue;
+		if (n->certificate_ending == 0 || left_s < n->certificate_ending_left_s) {
+			n->certificate_ending = i + 1;
+			n->certificate_ending_left_s = left_s;
+		}
+	}
+}
+
 static void fill_numbers(const struct server *server, struct status_numbers *n)
 {
 #define COPY_(name) n->name = stats_get(&server->stats.name);
@@ -62,10 +82,8 @@ static void fill_numbers(const struct server *server, struct status_numbers *n)
 	n->foreign_cluster = foreign_us != 0 && clock_mono_us() < foreign_us + STATUS_FOREIGN_US;
 	n->log_lines_dropped = log_queue_dropped();
 	n->wall_clock_ms = clock_wall_us() / USEC_PER_MSEC;
-	struct tls_validity validity = server->tls ? tls_own_validity(server->tls) : (struct tls_validity){0};
-	n->certificate_lifetime_s = validity.lifetime_s;
-	uint64_t ends_s = validity.ends_s, now_s = n->wall_clock_ms / 1000;
-	n->certificate_left_s = ends_s > now_s ? ends_s - now_s : 0;
+	if (server->tls)
+		take_certificates(server->tls, n);
 	n->disk_size_bytes = atomic_load(&commit->disk_bytes);
 	n->disk_free_bytes = stats_get(&commit->free_bytes);
 	n->disk_move_reserve_bytes = stats_get(&commit->move_reserve);

@@ -39,6 +39,8 @@ enum { STATUS_PEER_UP = 1, STATUS_PEER_SUSPECT, STATUS_PEER_DOWN, STATUS_PEER_MY
 	X(encrypted)              /* 0 or 1: it has TLS */                                                         \
 	X(certificate_left_s)     /* until it ends; 0 without one */                                               \
 	X(certificate_lifetime_s)                                                                                  \
+	X(certificate_ending) /* of those in their last fifth, the first to end: 1 ours, more a CA; 0: none */     \
+	X(certificate_ending_left_s)                                                                               \
 	X(client_certificate_id) /* of the client whose certificate ends first; 0: none has one */                 \
 	X(client_certificate_left_s)                                                                               \
 	X(client_overdue_id) /* the same for a certificate whose renewal is overdue */                             \

@@ -309,6 +309,18 @@ tests:
           - {labels: '{alertname="KvdCertificateEnds",instance="b"}', value: 1}
           - {labels: '{alertname="KvdClientCertificateEnds",instance="b"}', value: 1}
           - {labels: '{alertname="KvdCrashLoop",instance="b"}', value: 1}
+  - name: a CA ends beside a fresh short-lived certificate on a, and has a year left on b
+    interval: 1m
+    input_series:
+      - {series: 'kvd_certificate_lifetime_seconds{job="kvd",instance="a"}', values: '86400x20'}
+      - {series: 'kvd_certificate_remaining_seconds{job="kvd",instance="a"}', values: '80000x20'}
+      - {series: 'kvd_certificate_ending_seconds{job="kvd",instance="a"}', values: '260000x20'}
+      - {series: 'kvd_certificate_ending_seconds{job="kvd",instance="b"}', values: '31000000x20'}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="KvdCertificateEnds",instance="a"}', value: 1}
   - name: everything is about to run out
     interval: 1m
     input_series:

@@ -127,6 +127,17 @@ def fresh_short_lived_certificates_raise_nothing(programs):
         claim('client.certificate_ends', 'not in', pathlib.Path(c.dir, 'n1', 'log').read_text())
 
 
+def a_short_lived_certificate_does_not_hide_the_end_of_its_ca(programs):
+    with encrypted(programs) as c:
+        backdate(c, 'ca', days=3)
+        certify(c, days=1)
+        wait_for('the reload', lambda: metric(c, 'kvd_certificate_lifetime_seconds') < 2 * DAY, PATIENCE)
+        claim(2 * DAY, '<', metric(c, 'kvd_certificate_ending_seconds'), '<=', 3 * DAY)
+        findings = {f['rule']: f['what'] for f in c.json('doctor', codes=(10,))['findings']}
+        contains(findings['certificate.ends'], "n1's CA certificate expires in")
+        wait_for('the warning about kvctl', lambda: 'client.certificate_ends' in rules(c), PATIENCE)
+
+
 def a_renewal_ends_the_warning_and_disturbs_no_request(programs):
     with encrypted(programs) as c:
         openssl('req', '-x509', *KEY, '-subj', '/CN=shop', '-addext', 'basicConstraints=critical,CA:FALSE',
@@ -165,6 +176,7 @@ TESTS = [
     a_crash_loop_is_reported_until_a_clean_stop,
     metrics_name_no_bucket_to_a_caller_without_a_certificate,
     fresh_short_lived_certificates_raise_nothing,
+    a_short_lived_certificate_does_not_hide_the_end_of_its_ca,
     a_renewal_ends_the_warning_and_disturbs_no_request,
 ]
 

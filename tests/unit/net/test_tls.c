@@ -597,6 +597,43 @@ static void certificates_outside_the_chain_do_not_count(void **state)
 	}
 }
 
+static void assert_ends(struct tls_validity validity, uint64_t seconds)
+{
+	uint64_t expected = clock_wall_us() / USEC_PER_SEC + seconds;
+	assert_in_range(validity.ends_s, expected - 600, expected + 1);
+}
+
+/** As the leaf's owner and as the other side see it. */
+static void assert_chain(const char *ca, uint64_t leaf_s, uint64_t middle_s, uint64_t root_s)
+{
+	struct pair p = {0};
+	side_make(&p.sides[0], ca, NULL);
+	side_make(&p.sides[1], ca, "leaf");
+	pair_make(&p, NULL, /* certified: */ false);
+	greet(&p);
+	assert_greeted(&p);
+
+	const struct tls_chain chains[] = {tls_own_chain(p.sides[1].tls), tls_peer_chain(&p.ends[0], UINT64_MAX)};
+	for (size_t i = 0; i < ARRAY_SIZE(chains); i++) {
+		assert_int_equal(chains[i].count, 3);
+		assert_ends(chains[i].of[0], leaf_s);
+		assert_ends(chains[i].of[1], middle_s);
+		assert_ends(chains[i].of[2], root_s);
+	}
+	pair_release(&p);
+}
+
+static void each_ca_is_known_beside_a_shorter_leaf_unless_it_was_renewed(void **state)
+{
+	make_chain(2 * HOUR_S, HOUR_S);
+	certs_reissue_ca(dir, "bundle", "ca", 3 * HOUR_S);
+	assert_chain("bundle", HOUR_S, 2 * HOUR_S, 3 * HOUR_S);
+
+	certs_reissue_ca(dir, "short", "ca", 9 * HOUR_S);
+	certs_append(dir, "bundle", "short");
+	assert_chain("bundle", HOUR_S, 2 * HOUR_S, 9 * HOUR_S);
+}
+
 static void an_expired_ca_in_the_chain_is_named(void **state)
 {
 	make_chain(-1, HOUR_S);
@@ -649,6 +686,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(bad_files_are_named),
 		cmocka_unit_test(a_chain_expires_with_its_first_certificate),
 		cmocka_unit_test(certificates_outside_the_chain_do_not_count),
+		cmocka_unit_test(each_ca_is_known_beside_a_shorter_leaf_unless_it_was_renewed),
 		cmocka_unit_test(an_expired_ca_in_the_chain_is_named),
 		cmocka_unit_test(files_are_read_again_unless_they_are_bad),
 	};

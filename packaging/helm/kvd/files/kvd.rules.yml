@@ -149,13 +149,15 @@ groups:
           summary: 'the clocks of {{ $labels.instance }} and {{ $labels.peer }} differ by {{ $value | humanizeDuration }}'
           description: A node whose clock disagrees with the majority refuses to coordinate writes. Fix its time synchronization (NTP).
       - alert: KvdCertificateEnds
+        # The second half is for nodes of 0.9.0 and earlier.
         expr: >-
-          kvd_certificate_remaining_seconds < 14 * 86400
-          unless kvd_certificate_remaining_seconds > kvd_certificate_lifetime_seconds / 5
+          kvd_certificate_ending_seconds < 14 * 86400
+          or (kvd_certificate_remaining_seconds < 14 * 86400
+          unless kvd_certificate_remaining_seconds > kvd_certificate_lifetime_seconds / 5)
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: 'the certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
+          summary: 'the certificate of {{ $labels.instance }} or its CA expires in {{ $value | humanizeDuration }}'
           description: A node without a valid certificate cannot make or accept connections. Install a new one; the node reloads it by itself.
       - alert: KvdMoveStuck
         expr: max by (job) (kvd_moves_waiting + kvd_moves_running) > 0 and sum by (job) (rate(kvd_moves_bytes_total[15m])) == 0
@@ -282,7 +284,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'the certificate of a client of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
-          description: It cannot connect again after that. kvctl doctor and the log event client.certificate_ends name it.
+          description: Its renewal, or that of its CA, is overdue. kvctl doctor and the log event client.certificate_ends name the client.
       - alert: KvdClientPasswordEnds
         expr: kvd_client_password_remaining_seconds < 86400
         for: 2m

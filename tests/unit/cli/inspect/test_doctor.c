@@ -220,14 +220,18 @@ static void rules_about_disks(void **state)
 static void a_certificate_that_ends_is_told_in_time(void **state)
 {
 	make_healthy();
-	nodes[0].encrypted = true;
+	nodes[0].encrypted = nodes[0].certificate_ends = true;
 	nodes[0].certificate_left_s = 29 * 86400;
 	assert_found("certificate.ends", DOCTOR_WARNING, "n1", "n1's certificate expires in 29d00h", "renew it");
-	nodes[0].encrypted = true;
+	nodes[0].encrypted = nodes[0].certificate_ends = true;
 	nodes[0].certificate_left_s = 6 * 86400;
 	assert_found("certificate.ends", DOCTOR_CRITICAL, "n1", "n1's certificate expires in 6d00h", "renew it");
-	nodes[0].encrypted = true;
+	nodes[0].encrypted = nodes[0].certificate_ends = true;
 	assert_found("certificate.ends", DOCTOR_CRITICAL, "n1", "n1's certificate has expired", "renew it");
+	nodes[0].encrypted = nodes[0].certificate_ends = nodes[0].certificate_is_ca = true;
+	nodes[0].certificate_left_s = 3 * 86400;
+	assert_found("certificate.ends", DOCTOR_CRITICAL, "n1", "n1's CA certificate expires in 3d00h",
+		     "all nodes");
 }
 
 /** n2 has the value ODD, and the others USUAL by default. */

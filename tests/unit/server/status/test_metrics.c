@@ -110,6 +110,8 @@ static void every_number_that_is_counted_is_a_metric(void **state)
 					 offsetof(struct status, numbers.encrypted),
 					 offsetof(struct status, numbers.certificate_left_s),
 					 offsetof(struct status, numbers.certificate_lifetime_s),
+					 offsetof(struct status, numbers.certificate_ending),
+					 offsetof(struct status, numbers.certificate_ending_left_s),
 					 offsetof(struct status, numbers.client_certificate_id),
 					 offsetof(struct status, numbers.client_certificate_left_s),
 					 offsetof(struct status, numbers.client_overdue_id),
