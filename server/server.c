@@ -188,17 +188,6 @@ static enum kv_status build_shards(struct server *s, hlc_t hlc_limit, struct err
 	return KV_OK;
 }
 
-/** What a higher feature level brought may be on this disk. */
-static enum kv_status check_level(const struct map_desc *map, struct error *err)
-{
-	if (map->feature_level <= release.feature_level)
-		return KV_OK;
-	return error_set(err, KV_REFUSED,
-			 "the cluster was finalized at feature level %llu, but kvd %s supports only level %u; "
-			 "reinstall the version that this node ran before",
-			 (unsigned long long)map->feature_level, release.version, release.feature_level);
-}
-
 static enum kv_status open_tls(struct server *s, struct error *err)
 {
 	const struct config *c = s->config;
@@ -321,7 +310,7 @@ static enum kv_status open_steps(struct server *s, bool moved, struct error *err
 		return status;
 	join_take_seeds(s->config, &s->join);
 	s->join.initial.barred = !join_is_permitted(s->config);
-	status = s->in_cluster ? check_level(&s->map, err) : join_load_token(s->config, &s->join, err);
+	status = s->in_cluster ? map_store_check_level(&s->map, err) : join_load_token(s->config, &s->join, err);
 	if (status == KV_OK && !s->in_cluster)
 		status = load_first_admin(s->config, &s->join, err);
 	if (status != KV_OK)

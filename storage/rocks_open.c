@@ -13,9 +13,6 @@
 #define PROBE_KEY   "probe"
 #define PROBE_VALUE "a value that a read from memory alone must not shorten"
 
-/* An encrypted store has this empty column family. Releases without encryption do not know it and refuse the store. */
-#define GUARD_FAMILY "encrypted"
-
 static enum kv_status keyring_lost(const char *path, struct error *err)
 {
 	return error_set(err, KV_CORRUPT,
@@ -32,7 +29,7 @@ static enum kv_status open_error(const char *path, char *message, struct error *
 	if (strstr(message, "While lock file") || strstr(message, "lock hold by current process"))
 		status = error_set(err, KV_REFUSED,
 				   "the store in %s is open in another process; stop that process first", path);
-	else if (strstr(message, "Column families not opened: " GUARD_FAMILY))
+	else if (strstr(message, "Column families not opened: " ROCKS_GUARD_FAMILY))
 		status = keyring_lost(path, err);
 	else if (strstr(message, "Column families not opened"))
 		status = error_set(err, KV_VERSION, "the store in %s was written by a newer version (%.80s)", path,
@@ -76,7 +73,7 @@ static enum kv_status database_open(struct store_rocks *r, const struct rocks_co
 		rocks_options_release(&options);
 		return open_error(config->path, message, err);
 	}
-	const char *names[COUNT] = {[DEFAULT] = "default", [GUARD] = GUARD_FAMILY};
+	const char *names[COUNT] = {[DEFAULT] = "default", [GUARD] = ROCKS_GUARD_FAMILY};
 	const rocksdb_options_t *each[COUNT] = {[DEFAULT] = options.db, [GUARD] = options.db};
 	int count = r->cipher ? COUNT : GUARD;
 	for (size_t i = 0; i < STORE_TABLE_COUNT; i++) {
@@ -186,7 +183,7 @@ static bool has_guard(const char *path)
 	char **names = rocksdb_list_column_families(options, path, &count, &message);
 	bool found = false;
 	for (size_t i = 0; i < count; i++)
-		found |= strcmp(names[i], GUARD_FAMILY) == 0;
+		found |= strcmp(names[i], ROCKS_GUARD_FAMILY) == 0;
 	rocksdb_list_column_families_destroy(names, count);
 	rocksdb_free(message);
 	rocksdb_options_destroy(options);

@@ -66,6 +66,9 @@ uint64_t rocks_step_limit(const struct rocks_config *config);
 /** Replaces options of the database and of the data as TEXT says ("name=value;name=value"). False: *MESSAGE, to free, says why not. */
 MUST_USE bool rocks_options_change(struct rocks_options *o, const char *text, char **message);
 
+/* An encrypted store has this empty column family. Releases without encryption do not know it and refuse the store. */
+#define ROCKS_GUARD_FAMILY "encrypted"
+
 /** Name of a table's column family on disk. Never changes. */
 const char *rocks_table_name(enum store_table table);
 

@@ -276,6 +276,39 @@ static enum kv_status read_all(struct rocks_salvage *s, const char *path, struct
 	return status;
 }
 
+static bool is_known_family(const char *name)
+{
+	for (size_t table = 0; table < STORE_TABLE_COUNT; table++) {
+		if (strcmp(name, rocks_table_name((enum store_table)table)) == 0)
+			return true;
+	}
+	return strcmp(name, "default") == 0 || strcmp(name, ROCKS_GUARD_FAMILY) == 0;
+}
+
+/** A MANIFEST that cannot be read names no column family. */
+static enum kv_status refuse_unknown_families(const char *path, struct error *err)
+{
+	rocksdb_options_t *options = rocksdb_options_create();
+	char *message = NULL;
+	size_t count = 0;
+	char **names = rocksdb_list_column_families(options, path, &count, &message);
+
+	enum kv_status status = KV_OK;
+	for (size_t i = 0; i < count && status == KV_OK; i++) {
+		if (!is_known_family(names[i]))
+			status = error_set(
+				err, KV_REFUSED,
+				"the store has the table \"%.40s\" of a later release; salvage it with the "
+				"version that this node ran before",
+				names[i]);
+	}
+
+	rocksdb_list_column_families_destroy(names, count);
+	rocksdb_free(message);
+	rocksdb_options_destroy(options);
+	return status;
+}
+
 enum kv_status rocks_salvage(const char *path, const char *scratch, rocks_salvage_fn *take, void *arg,
 			     struct rocks_losses *ret, struct error *err)
 {
@@ -284,7 +317,9 @@ enum kv_status rocks_salvage(const char *path, const char *scratch, rocks_salvag
 		rocks_dir_open(path, /* create_if_missing= */ false, /* lock= */ true, &s.directory, err);
 	if (status != KV_OK)
 		return status;
-	status = read_all(&s, path, err);
+	status = refuse_unknown_families(path, err);
+	if (status == KV_OK)
+		status = read_all(&s, path, err);
 	close(s.directory);
 	if (status == KV_OK)
 		*ret = s.losses;

@@ -27,7 +27,8 @@ struct rocks_losses {
 
 /**
  * Salvages the store at PATH. SCRATCH is a directory that does not exist; it is made and removed again. KV_NOT_FOUND: no such
- * directory. KV_REFUSED: the store is open in a process. KV_IO: the directory cannot be listed, or SCRATCH cannot be used.
+ * directory. KV_REFUSED: the store is open in a process, or has a table of a later release. KV_IO: the directory cannot be listed,
+ * or SCRATCH cannot be used.
  */
 MUST_USE enum kv_status rocks_salvage(const char *path, const char *scratch, rocks_salvage_fn *take, void *arg,
 				      struct rocks_losses *ret, struct error *err);

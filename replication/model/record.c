@@ -217,9 +217,16 @@ static bool has_known_format(struct slice bytes)
 		bytes.data[0] == RECORD_FORMAT_MARKS);
 }
 
-static bool is_whole(struct slice bytes)
+static bool has_right_sum(struct slice bytes)
 {
-	return has_known_format(bytes) && load_le32(bytes.data + SUM_OFFSET) == record_sum(bytes.data, bytes.size);
+	return load_le32(bytes.data + SUM_OFFSET) == record_sum(bytes.data, bytes.size);
+}
+
+static bool is_whole(struct slice bytes) { return has_known_format(bytes) && has_right_sum(bytes); }
+
+bool record_is_of_later_format(struct slice bytes)
+{
+	return bytes.size >= SUM_END && !has_known_format(bytes) && has_right_sum(bytes);
 }
 
 enum kv_status record_peek(struct slice bytes, struct record *ret)

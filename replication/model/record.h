@@ -71,6 +71,9 @@ bool record_is_head(struct slice head, uint32_t value_size);
 /** As record_decode, for bytes at any address; lineage and value of RET are left out. */
 MUST_USE enum kv_status record_peek(struct slice bytes, struct record *ret);
 
+/** True if BYTES match a record's checksum, but have a format or a type that only a later release writes. */
+bool record_is_of_later_format(struct slice bytes);
+
 /** A record that owns its lineage and value. Zero-initialised is "absent". */
 struct record_copy {
 	struct record rec;   /* lin and value point into the members below */

@@ -13,6 +13,7 @@
 #include "base/secret.h"
 #include "server/backup/backups.h"
 #include "server/disk/commit.h"
+#include "server/disk/map_store.h"
 #include "server/sys/files.h"
 #include "storage/rocks_convert.h"
 
@@ -87,6 +88,24 @@ static enum kv_status refuse_unencrypted_backups(const char *data_dir, struct er
 	return status;
 }
 
+/** A copy could lose what a later release stores. What keeps the store from being read is left to rocks_convert. */
+static enum kv_status refuse_later_level(struct rocks_config config, struct error *err)
+{
+	struct store *store;
+	struct error why;
+	config.read_only = config.accept_unencrypted = true;
+	if (store_rocks_open(&config, &store, &why) != KV_OK)
+		return KV_OK;
+
+	CLEANUP(arena_release) struct arena arena = {0};
+	struct map_desc map;
+	enum kv_status status = map_store_load(store, &arena, &map, err);
+	store_close(store);
+	if (status == KV_OK)
+		return map_store_check_level(&map, err);
+	return status == KV_UNSUPPORTED ? status : KV_OK;
+}
+
 static enum kv_status convert(struct encryption_job *j, bool encrypt, struct error *err)
 {
 	const struct config *c = j->config;
@@ -109,6 +128,8 @@ static enum kv_status convert(struct encryption_job *j, bool encrypt, struct err
 	enum kv_status status = encrypt ? refuse_unencrypted_backups(c->node_data_dir, err) : KV_OK;
 	if (status == KV_OK)
 		status = files_check_room(c->node_data_dir, err);
+	if (status == KV_OK)
+		status = refuse_later_level(store, err);
 	if (status == KV_OK)
 		status = rocks_convert(&store, encrypt, &done, err);
 	if (status != KV_OK)

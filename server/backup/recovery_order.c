@@ -135,6 +135,8 @@ static enum kv_status carry_out(const struct config *config, const struct recove
 	if (status == KV_NOT_FOUND)
 		return error_set(err, KV_REFUSED, "this node is not in a cluster, so there is nothing to recover");
 	if (status == KV_OK)
+		status = map_store_check_level(&map, err);
+	if (status == KV_OK)
 		status = check_cluster(&map, order->cluster, err);
 	if (status == KV_OK)
 		status = recovery_make(&map, &identity.node, survivors, count, &recovery, err);

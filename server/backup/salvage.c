@@ -30,6 +30,7 @@ enum { EXIT_FAILED = 1, EXIT_REFUSED = 11 };
 struct salvage {
 	struct store *store;        /* the new one */
 	enum kv_status status;      /* its first error */
+	struct error refusal;       /* its status is KV_OK until something of a later release is found */
 	struct buf stored;          /* scratch */
 	struct master_keys keys;    /* the first encrypts the new store */
 	struct cipher *cipher;      /* of the damaged store; NULL: it is not encrypted */
@@ -60,13 +61,25 @@ static enum kv_status peek(enum store_table table, struct slice value, struct re
 												      : KV_CORRUPT;
 }
 
+static void refuse(struct salvage *s, const char *what)
+{
+	s->status = error_set(
+		&s->refusal, KV_REFUSED,
+		"the store has a %s in a later format than kvd %s can read; salvage it with the version that "
+		"this node ran before",
+		what, release.version);
+}
+
 static void take_record(struct salvage *s, enum store_table table, struct store_row row)
 {
 	struct record found, kept;
 	buf_clear(&s->unpacked);
 	packed_row_append_record(row.value, &s->unpacked);
 	if (peek(table, buf_slice(&s->unpacked), &found) != KV_OK) {
-		s->bad_records++;
+		if (record_is_of_later_format(buf_slice(&s->unpacked)))
+			refuse(s, "record");
+		else
+			s->bad_records++;
 		return;
 	}
 
@@ -90,8 +103,20 @@ static void take_map(struct salvage *s, struct store_row row)
 {
 	CLEANUP(arena_release) struct arena arena = ARENA_INIT(codec_arena_max(row.value.size));
 	struct map_desc map;
-	if (codec_map_decode(row.value, &arena, &map) != KV_OK || map.epoch < s->map_epoch)
+	enum kv_status status = codec_map_decode(row.value, &arena, &map);
+	if (status == KV_CORRUPT)
 		return;
+
+	/* Its checksum is right, so this is no damage. */
+	if (status != KV_OK) {
+		refuse(s, "cluster map");
+		return;
+	}
+
+	s->status = map_store_check_level(&map, &s->refusal);
+	if (s->status != KV_OK || map.epoch < s->map_epoch)
+		return;
+
 	s->map_epoch = map.epoch;
 	put(s, STORE_META, row);
 }
@@ -207,6 +232,8 @@ static enum kv_status make_backup(struct salvage *s, const char *data_dir, const
 		status = store_rocks_open(&config, &s->store, err);
 	if (status == KV_OK)
 		status = rocks_salvage(buf_cstr(&from), buf_cstr(&scratch), take_row, s, &s->losses, err);
+	if (status == KV_OK && s->refusal.status != KV_OK)
+		status = error_set(err, s->refusal.status, "%s", s->refusal.message);
 	if (status == KV_OK && s->status == KV_OK)
 		put_catalog(s);
 	if (status == KV_OK && s->status != KV_OK) {

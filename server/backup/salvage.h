@@ -15,7 +15,8 @@
 
 /**
  * Reads DATA_DIR, which is not changed, and makes the directory BACKUP_DIR. Reports on standard output and standard error. Returns the
- * process's exit code: 0, 1 if no backup could be made, 11 if the node runs, BACKUP_DIR exists or the key is missing or wrong.
+ * process's exit code: 0, 1 if no backup could be made, 11 if the node runs, BACKUP_DIR exists, the key is missing or wrong, or the store
+ * has a format of a later release, whose rows would count as damaged.
  * KEY_FILES (may be NULL) names key files, separated by commas. With one, the backup is encrypted under the node's key.
  */
 int salvage_run(const char *data_dir, const char *backup_dir, const char *key_files);

@@ -3,6 +3,7 @@
 
 #include "proto/codec.h"
 #include "schema/stored.h"
+#include "server/sys/release.h"
 
 enum kv_status map_store_load(struct store *store, struct arena *arena, struct map_desc *ret, struct error *err)
 {
@@ -17,6 +18,16 @@ enum kv_status map_store_load(struct store *store, struct arena *arena, struct m
 	if (status != KV_OK)
 		return error_set(err, status, "cannot read the stored cluster map: %s", status_text(status));
 	return KV_OK;
+}
+
+enum kv_status map_store_check_level(const struct map_desc *map, struct error *err)
+{
+	if (map->feature_level <= release.feature_level)
+		return KV_OK;
+	return error_set(err, KV_REFUSED,
+			 "the cluster was finalized at feature level %llu, but kvd %s supports only level %u; "
+			 "reinstall the version that this node ran before",
+			 (unsigned long long)map->feature_level, release.version, release.feature_level);
 }
 
 struct save {

@@ -2,11 +2,13 @@
 /*
  * What no node does: changes one record on a node's disk behind its back. The node does not run meanwhile.
  *
- * usage: plant_record DATA_DIR KEY flip|remove|touch
+ * usage: plant_record DATA_DIR KEY flip|remove|touch|format|table
  *
  *   flip    one bit of it: it no longer matches its checksum
  *   remove  takes it away
  *   touch   leaves it as it is
+ *   format  gives it a format that no release has, and the right checksum
+ *   table   leaves it as it is, and adds a table that no release has
  *
  * Afterwards all records of a table are in one file, uncompressed, and none in the log: the node that starts next has nothing to merge, so
  * that it meets what is done to the file only when it is asked for it.
@@ -15,6 +17,8 @@
 #include <stdio.h>
 
 #include "base/buf.h"
+#include "base/bytes.h"
+#include "base/hash.h"
 #include "storage/keyspace.h"
 #include "storage/store_rocks.h"
 
@@ -48,7 +52,12 @@ static bool plant(struct store *store, const char *key, const char *what)
 		return false;
 	if (strcmp(what, "flip") == 0)
 		value.data[value.size - 1] ^= 1;
-	if (strcmp(what, "touch") == 0)
+	if (strcmp(what, "format") == 0) {
+		value.data[0] = 99;
+		store_le32(value.data + 4,
+			   (uint32_t)hash64_two(slice_of(value.data, 4), slice_of(value.data + 8, value.size - 8)));
+	}
+	if (strcmp(what, "touch") == 0 || strcmp(what, "table") == 0)
 		return true;
 	const struct store_op op = {
 		.table = STORE_DATA, .remove = remove, .key = buf_slice(&row), .value = buf_slice(&value)};
@@ -63,7 +72,7 @@ static bool failed(char *message)
 	return message;
 }
 
-static bool merge_tables(const char *path)
+static bool merge_tables(const char *path, bool adds_one)
 {
 	char *message = NULL;
 	size_t count = 0;
@@ -84,12 +93,14 @@ static bool merge_tables(const char *path)
 		rocksdb_compact_range_cf(db, tables[i], NULL, 0, NULL, 0);
 		rocksdb_column_family_handle_destroy(tables[i]);
 	}
+	if (adds_one)
+		rocksdb_column_family_handle_destroy(rocksdb_create_column_family(db, options, "later", &message));
 	rocksdb_close(db);
 	rocksdb_list_column_families_destroy(names, count);
 	rocksdb_options_destroy(options);
 	free(tables);
 	free(all);
-	return true;
+	return !failed(message);
 }
 
 int main(int argc, char **argv)
@@ -108,5 +119,5 @@ int main(int argc, char **argv)
 	store_close(store);
 	if (!done)
 		fprintf(stderr, "%s has no record of %s\n", argv[1], argv[2]);
-	return done && merge_tables(buf_cstr(&path)) ? 0 : 1;
+	return done && merge_tables(buf_cstr(&path), strcmp(argv[3], "table") == 0) ? 0 : 1;
 }
