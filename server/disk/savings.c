@@ -44,7 +44,11 @@ static void conclude(struct savings *s)
 
 static bool may_hide_garbage(const struct savings *s)
 {
-	uint64_t hidden_size = MIN(s->base.unsure_size + removed_size(s), s->most_size - s->likely_size);
+	/* The live records can also be more than expected, if a tree was being built during the sample. */
+	uint64_t expected_size = without_removals(s).full_size;
+	uint64_t unknown_size = MAX(expected_size, s->live_size) - MIN(expected_size, s->live_size);
+
+	uint64_t hidden_size = MIN(s->base.unsure_size + unknown_size, s->most_size - s->likely_size);
 	return hidden_size > MAX((s->live_size - s->likely_size) / HIDDEN_PART, (uint64_t)HIDDEN_SIZE_MIN);
 }
 

@@ -253,6 +253,18 @@ static void inserts_need_no_sample_and_removals_make_no_false_garbage(void **sta
 	assert_estimate(32);
 }
 
+static void a_sample_that_lacks_trees_is_taken_again(void **state)
+{
+	write_rows(0, LARGE, PHOTO, SPREAD);
+	write_rows(LARGE, MANY, BLANK, TAGGED);
+	restart();
+	assert_true(savings_look(&savings, truth().full_size, 0));
+	leaf_sample_finish(&savings.sample);
+	assert_false(look_once()); /* it rests */
+	look();
+	assert_estimate(32);
+}
+
 static void a_compaction_makes_the_bound_exact(void **state)
 {
 	write_rows(0, MANY, BLANK, SPREAD);
@@ -296,6 +308,7 @@ int main(void)
 		STORE_TEST(photos_do_not_stand_for_the_text_behind_them),
 		STORE_TEST(a_uniform_tag_is_not_read_to_its_end),
 		STORE_TEST(inserts_need_no_sample_and_removals_make_no_false_garbage),
+		STORE_TEST(a_sample_that_lacks_trees_is_taken_again),
 		STORE_TEST(a_compaction_makes_the_bound_exact),
 		STORE_TEST(inserts_around_a_compaction_do_not_look_like_garbage),
 	};
