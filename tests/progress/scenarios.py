@@ -130,7 +130,17 @@ NAMED.update({
     'cut_region': STEADY._replace(fault='cut', victim=1, rtt_ms=40, hot_keys=0, period_ms=30, requests=500,
                                   bound_ms=1000),
     'shared_key_without_a_node': STEADY._replace(mix='put', keys=1, hot_keys=0, clients=3, zoned=1, fault='stop'),
+    'small_puts_in_a_tunnel': Scenario(seed=961, size=8000, work_ns=2, keys=1000, requests=200, client_mbit=1),
     'large_neighbour': STEADY._replace(neighbour_size=8_000_000, work_ns=1),
+})
+
+# A node has passed commands on to a replica that freezes.
+PASSING = STEADY._replace(mix=PORT, nodes=5, hot_keys=0, requests=600, burst=6, fault='freeze')
+NAMED.update({
+    'forwarded_reads_leave_a_replica': PASSING._replace(seed=743, victim=3, fault_at_ms=189),
+    'forwarded_writes_leave_a_replica': PASSING._replace(seed=961, victim=2, fault_at_ms=301),
+    'delegated_writes_leave_a_replica': PASSING._replace(mix='INCR', nodes=3, keys=3, requests=1200, burst=8,
+                                                         period_ms=4, fault_at_ms=300),
 })
 
 # A client has urgent work beside its own burst.
@@ -276,7 +286,8 @@ NAMED.update({
     'collision_behind_refused_ballots': plain_seed(7012),
     'rate_limit_meets_a_retry': plain_seed(7256),
     'pop_outlasts_its_try': plain_seed(7275),
-    'ping_passes_a_full_window': plain_seed(7438),
+    'timeout_of_a_try_is_not_the_calls': plain_seed(7438),
+    'ping_passes_a_full_window': plain_seed(7438)._replace(seed=815, victim=1, fault_at_ms=263),
     'latency_outgrows_the_timeout': plain_seed(8203),
     'locks_take_longer_than_a_try': plain_seed(8333),
     'reads_of_a_long_lineage': plain_seed(9095),
@@ -289,6 +300,8 @@ NAMED.update({
     'pop_returns_to_its_busy_node': plain_seed(317092813),
     'replicas_had_the_losers_of_a_collision': plain_seed(382625164),
     'slow_link_refuses_at_the_last_moment': plain_seed(58776539),
+    'timed_calls_pass_waiting_transactions': of_seed(68),
+    'write_waits_behind_a_timed_one': of_seed(101),
 })
 
 # The coordinator of a key fails and returns while its queue is a second long.

@@ -485,8 +485,16 @@ static void hedges_stop_when_their_budget_is_spent(void **state)
 	view_free(&v);
 }
 
+static void begin_put_within(struct view *v, uint32_t timeout_ms)
+{
+	struct kv_options options = KV_OPTIONS_INIT;
+	const struct kv_slice key = kv_slice_str("k");
+	options.timeout_ms = timeout_ms;
+	assert_int_equal(kv_put_async(v->client, &options, key, key, on_done, v, NULL), KV_OK);
+}
+
 /** Has the node report a backlog until it may be sent one request at a time, and has it hold the next one. */
-static void view_congest(struct view *v)
+static void view_congest(struct view *v, uint32_t held_timeout_ms)
 {
 	struct fake_server *f = fake_start(1);
 	*v = view_make(f, fake_endpoints(f), NULL, NULL);
@@ -495,7 +503,10 @@ static void view_congest(struct view *v)
 	begin_put(v, "k", kv_slice_str("v"));
 	wait_done(v, 1);
 	assert_int_equal(v->ok, 1);
-	begin_put(v, "held", kv_slice_str("v"));
+	struct kv_options held = KV_OPTIONS_INIT;
+	held.timeout_ms = held_timeout_ms;
+	assert_int_equal(kv_put_async(v->client, &held, kv_slice_str("held"), kv_slice_str("v"), on_done, v, NULL),
+			 KV_OK);
 	while (fake_request_count(f) < 2)
 		event_base_loop(v->base, EVLOOP_NONBLOCK);
 }
@@ -503,7 +514,7 @@ static void view_congest(struct view *v)
 static void a_backlog_keeps_requests_in_the_client_where_none_is_in_doubt(void **state)
 {
 	struct view v;
-	view_congest(&v);
+	view_congest(&v, /* held_timeout_ms= */ 0);
 	struct kv_options hasty = KV_OPTIONS_INIT;
 	hasty.timeout_ms = 20;
 	assert_int_equal(
@@ -519,10 +530,26 @@ static void a_backlog_keeps_requests_in_the_client_where_none_is_in_doubt(void *
 	view_free(&v);
 }
 
+static void a_call_with_a_short_timeout_passes_a_backlog_that_fills_the_window(void **state)
+{
+	struct view v;
+	view_congest(&v, /* held_timeout_ms= */ 0);
+	begin_put(&v, "patient", kv_slice_str("v"));
+	begin_put_within(&v, SEND_HURRIED_MS_MAX);
+	while (fake_request_count(v.f) < 3 && v.done == 1)
+		event_base_loop(v.base, EVLOOP_NONBLOCK);
+	assert_true(fake_request(v.f, 2).deadline_ms <= SEND_HURRIED_MS_MAX);
+
+	fake_release(v.f);
+	wait_done(&v, 4);
+	assert_int_equal(v.ok, 4);
+	view_free(&v);
+}
+
 static void a_strong_write_gets_its_time_when_it_leaves_the_queue(void **state)
 {
 	struct view v;
-	view_congest(&v);
+	view_congest(&v, /* held_timeout_ms= */ 0);
 	struct kv_options options = KV_OPTIONS_INIT;
 	const struct kv_slice key = kv_slice_str("k");
 	options.level = KV_LEVEL_STRONG;
@@ -536,14 +563,6 @@ static void a_strong_write_gets_its_time_when_it_leaves_the_queue(void **state)
 	assert_int_equal(fake_request(v.f, 2).level, LEVEL_STRONG);
 	assert_true(fake_request(v.f, 2).t0 > fake_request(v.f, 3).t0);
 	view_free(&v);
-}
-
-static void begin_put_within(struct view *v, uint32_t timeout_ms)
-{
-	struct kv_options options = KV_OPTIONS_INIT;
-	const struct kv_slice key = kv_slice_str("k");
-	options.timeout_ms = timeout_ms;
-	assert_int_equal(kv_put_async(v->client, &options, key, key, on_done, v, NULL), KV_OK);
 }
 
 /** Of three nodes, the owner of "k" reports a backlog, so that it is sent one request at a time. It holds the next. */
@@ -616,9 +635,9 @@ static void requests_wait_for_a_busy_node_that_still_answers(void **state)
 static void a_request_between_two_that_are_too_late_is_sent_when_they_end(void **state)
 {
 	struct view v;
-	view_congest(&v);
+	view_congest(&v, SEND_HURRIED_MS_MAX);
 	begin_put_within(&v, 400);
-	begin_put_within(&v, 20000);
+	begin_put_within(&v, SEND_HURRIED_MS_MAX);
 	begin_put_within(&v, 400);
 	begin_put_within(&v, 220);
 	wait_done(&v, 2); /* the last has timed out, so too little of 400 ms is left */
@@ -633,7 +652,7 @@ static void a_request_between_two_that_are_too_late_is_sent_when_they_end(void *
 static void a_node_counts_as_overloaded_while_requests_grow_too_old_for_it(void **state)
 {
 	struct view v;
-	view_congest(&v);
+	view_congest(&v, SEND_HURRIED_MS_MAX);
 	struct link *link = link_to(&v, 0);
 	usec_t reported_us = link->congestion.warned_us;
 	begin_put_within(&v, 1000);
@@ -769,6 +788,7 @@ int main(void)
 		cmocka_unit_test(a_read_behind_a_transfer_is_hedged),
 		cmocka_unit_test(hedges_stop_when_their_budget_is_spent),
 		cmocka_unit_test(a_backlog_keeps_requests_in_the_client_where_none_is_in_doubt),
+		cmocka_unit_test(a_call_with_a_short_timeout_passes_a_backlog_that_fills_the_window),
 		cmocka_unit_test(a_strong_write_gets_its_time_when_it_leaves_the_queue),
 		cmocka_unit_test(the_queue_of_a_busy_node_that_freezes_goes_to_another),
 		cmocka_unit_test(a_busy_node_that_freezes_after_a_last_answer_is_left),
