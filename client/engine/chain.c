@@ -29,7 +29,6 @@ struct write_chain {
 	struct request *tail;
 	struct msg_chain last_place;
 	uint64_t size;
-	bool began_slow; /* at a node that was slow, for lack of a better one */
 };
 
 static struct request *member_at(struct ilink *link)
@@ -119,11 +118,7 @@ struct link *write_chain_link(const struct request *r)
 		return NULL;
 
 	struct link *link = chain->tail->at;
-	if (!link || link->draining)
-		return NULL;
-
-	/* The run ends, so that the next can choose another node. */
-	return link_lags(link) && !chain->began_slow ? NULL : link;
+	return link && !link->draining ? link : NULL;
 }
 
 static void extend_run(const struct write_chain *chain)
@@ -162,7 +157,6 @@ static void begin_run(struct write_chain *chain, struct link *link)
 
 	chain->tail = NULL;
 	chain->last_place = (struct msg_chain){.id = rng_next(&link->set->rng) | 1};
-	chain->began_slow = link_lags(link);
 }
 
 /** True if R was only ever refused, so that no node has recorded its t0. A transaction may have left a record all the same. */

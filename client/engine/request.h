@@ -65,7 +65,7 @@ struct request_policy {
 	bool budgeted; /* its outcomes count in the engine's retry budgets */
 	usec_t (*attempt_end_us)(const struct request *r, usec_t now_us);
 	void (*attempt_passed)(struct request *r); /* it is SENT, and that time has come */
-	uint32_t (*node_deadline_ms)(const struct request *r, uint32_t left_ms);
+	uint32_t (*node_deadline_ms)(const struct request *r, uint32_t left_ms); /* NULL: all that is left */
 	void (*refused)(struct request *r, struct link *from, const struct answer *a);
 };
 

@@ -267,17 +267,9 @@ static void refused(struct request *r, struct link *from, const struct answer *a
 	request_back_off(r, MAX(a->retry_after_ms, check_ms));
 }
 
-/** The node's last word has to get back in time. */
-static uint32_t time_at_node_ms(const struct request *r, uint32_t left_ms)
-{
-	usec_t trip_ms = request_has_default_timeout(r) ? link_distance_us(r->at) / USEC_PER_MSEC : 0;
-	return left_ms - (uint32_t)MIN(trip_ms, (usec_t)left_ms / 2);
-}
-
 const struct request_policy request_policy_usual = {.budgeted = true,
 						    .attempt_end_us = request_share_end_us,
 						    .attempt_passed = request_share_passed,
-						    .node_deadline_ms = time_at_node_ms,
 						    .refused = refused};
 
 /* An empty node, such as one whose disk is not mounted, must not hide the cluster of the other endpoints. */

@@ -231,7 +231,8 @@ static void fill_message(struct request *r, uint64_t id, usec_t now_us)
 		return;
 	}
 
-	r->msg.request.deadline_ms = r->policy->node_deadline_ms(r, left_ms);
+	r->msg.request.deadline_ms =
+		r->policy->node_deadline_ms ? r->policy->node_deadline_ms(r, left_ms) : left_ms;
 	fill_from_client(r);
 	fill_identity(r, now_us);
 }

@@ -522,12 +522,7 @@ static bool awaits_deciding_replica(const struct node_core *core, const struct o
 /** True if another try would learn no more about the fate of OP. */
 static bool is_undecidable(const struct node_core *core, const struct op *op)
 {
-	if (!op->paxos.unknowable || (op_reachable(core, op) & ~op->quorum.yes) != 0)
-		return false;
-
-	/* Otherwise the replicas that remember the ancestors of the newest record may have yet to get it. */
-	struct version newest = op->best.rec.ver;
-	return version_is_none(newest) || row_majority(&op->row, op_strong_holders(op, newest));
+	return op->paxos.unknowable && (op_reachable(core, op) & ~op->quorum.yes) == 0;
 }
 
 void op_fail(struct node_core *core, struct op *op, enum kv_status status, bool in_doubt, const char *text)

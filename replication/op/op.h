@@ -323,9 +323,6 @@ void op_note_abandoned(struct node_core *core, const struct op *op);
 /** What a client is told where too few replicas can be reached: TEXT, unless others reach them. */
 const char *op_unreachable_text(const struct node_core *core, const struct op *op, const char *text);
 
-/** Position of the replica at which the rivals of OP meet, or -1. */
-int op_preferred_coordinator(const struct node_core *core, const struct op *op);
-
 /** Replicas that requests can be sent to, as bits. */
 uint32_t op_reachable(const struct node_core *core, const struct op *op);
 

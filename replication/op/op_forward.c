@@ -8,15 +8,6 @@
 #include "replication/peers/distance.h"
 #include "replication/peers/nearest.h"
 #include "replication/peers/peers_limits.h"
-#include "replication/replica/replica_limits.h"
-
-int op_preferred_coordinator(const struct node_core *core, const struct op *op)
-{
-	/* A failure leaves hundreds of pipelined writes in doubt, and only a replica that remembers their time decides them together. */
-	if (chain_has(&op->chain))
-		return nearest_steady_coordinator(core, &op->row, op->row.old, MEM_AGE_US);
-	return nearest_coordinator(core, &op->row, op->row.old);
-}
 
 /** A read goes to the nearest replica. All else goes where most others of this region send it, or if it is delegated, of all regions. */
 static int choose(struct node_core *core, const struct op *op)
@@ -26,7 +17,7 @@ static int choose(struct node_core *core, const struct op *op)
 	if (op_is_page(op->opcode))
 		return nearest_reader(core, &op->row, op->row.old); /* the same for all pages, if it can be */
 	if (row_position(&op->row, core->self) >= 0)
-		return op_preferred_coordinator(core, op);
+		return nearest_coordinator(core, &op->row, op->row.old);
 	return nearest_writer(core, &op->row, op->row.old);
 }
 

@@ -94,9 +94,9 @@ bool op_was_only_delayed(const struct node_core *core, enum kv_status status, us
 	usec_t timeout_us = DEADLINE_DEFAULT_AT_MS(distance_span_us(core)) * USEC_PER_MSEC;
 	usec_t since_us = MIN(started_us, deadline_us - MIN(deadline_us, timeout_us));
 
-	/* Neither other requests nor a failover explain where the time went. */
+	/* No other requests explain where the time went. */
 	bool has_yielded = status == KV_CONFLICT || core->turns->completed_us > since_us;
-	if ((!has_yielded && !standing_has_fallen(core, since_us)) || core->disk.state.stalled)
+	if (!has_yielded || core->disk.state.stalled)
 		return false;
 
 	return row ? standing_leaves_quorum(core, row) : standing_leaves_all_quorums(core);

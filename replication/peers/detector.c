@@ -20,11 +20,8 @@ static bool zone_is_ours(const struct node_core *core, const struct map_node *no
 static void take_node(struct node_core *core, const struct map_node *node)
 {
 	struct peer *p = &core->detector->peers[node->index];
-	if (node->index == core->self) {
-		if (core->config.incarnation > 1 && p->restarted_us == 0)
-			p->restarted_us = core->now.mono_us;
+	if (node->index == core->self)
 		return;
-	}
 	if (node->state == NODE_REMOVED) {
 		backlog_forget(&core->detector->reported, node->index);
 		/* Its identity is spent, but must not come back under an older start either. */

@@ -57,7 +57,7 @@ struct peer {
 	hlc_t clock_read;       /* the time in that answer */
 	usec_t clock_us;        /* when it came; 0: never yet */
 	usec_t up_since_us;
-	usec_t restarted_us; /* when a new process of it was last heard of, also for this node; 0: never */
+	usec_t restarted_us; /* when a new process of it was last heard of; 0: never */
 	bool same_zone;
 	struct probe probe;
 	struct distance distance;

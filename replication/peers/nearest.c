@@ -164,17 +164,6 @@ int nearest_coordinator(const struct node_core *core, const struct row *row, uin
 	return first_of(least_by(core, row, bits, distance_own_quorum_us));
 }
 
-int nearest_steady_coordinator(const struct node_core *core, const struct row *row, uint32_t bits, usec_t uptime_us)
-{
-	uint32_t steady = soundest(core, row, bits);
-	for (uint32_t i = 0; i < row->count; i++) {
-		usec_t restarted_us = core->detector->peers[row->nodes[i]].restarted_us;
-		if (restarted_us != 0 && core->now.mono_us < restarted_us + uptime_us)
-			steady &= ~(1u << i);
-	}
-	return nearest_coordinator(core, row, steady ? steady : bits);
-}
-
 int nearest_writer(const struct node_core *core, const struct row *row, uint32_t bits)
 {
 	bits = soundest(core, row, bits);

@@ -33,10 +33,6 @@ usec_t nearest_patience_us(const struct node_core *core, const struct row *row, 
 /** Position of the preferred coordinator among BITS, or -1. */
 int nearest_coordinator(const struct node_core *core, const struct row *row, uint32_t bits);
 
-/** The same, but if possible not one that has restarted within UPTIME_US. */
-int nearest_steady_coordinator(const struct node_core *core, const struct row *row, uint32_t bits,
-			       usec_t uptime_us);
-
 /** Position of the replica in BITS that coordinates a key which is not known to be contended, or -1. */
 int nearest_writer(const struct node_core *core, const struct row *row, uint32_t bits);
 

@@ -180,8 +180,6 @@ bool standing_tick(struct node_core *core, usec_t gap_us)
 		troubled += standing_of(core, node) != STANDING_PROMPT;
 	}
 
-	if (troubled > all->troubled)
-		all->fell_us = core->now.mono_us;
 	all->troubled = troubled;
 	return has_fallen;
 }
@@ -240,11 +238,6 @@ uint32_t standing_better(const struct node_core *core, const struct row *row, en
 }
 
 bool standing_is_prompt_everywhere(const struct node_core *core) { return core->detector->standings.troubled == 0; }
-
-bool standing_has_fallen(const struct node_core *core, usec_t since_us)
-{
-	return core->detector->standings.fell_us > since_us;
-}
 
 static bool can_vote(const struct node_core *core, node_id node)
 {

@@ -49,7 +49,6 @@ struct standing {
 struct standings {
 	usec_t own_delay_us; /* of this core's ticks: a maximum that decays */
 	uint32_t troubled;   /* peers that are not prompt */
-	usec_t fell_us;      /* when their number last grew */
 };
 
 /** NODE was sent a request that it answers at once, with a value of SIZE bytes; or a response of it has come. */
@@ -79,9 +78,6 @@ uint32_t standing_better(const struct node_core *core, const struct row *row, en
 
 /** As of the last tick. */
 bool standing_is_prompt_everywhere(const struct node_core *core);
-
-/** True if a peer has ceased to be prompt since SINCE_US. */
-bool standing_has_fallen(const struct node_core *core, usec_t since_us);
 
 /** True if too few nodes are hung or worse, or have a hung disk, to take the quorum of ROW; or that of any key. */
 bool standing_leaves_quorum(const struct node_core *core, const struct row *row);

@@ -30,10 +30,6 @@ static void take_back(struct node_core *core, struct txn *txn, bool in_doubt)
 
 static bool is_worth_relaying(const struct msg_result *result)
 {
-	/* The time has run out in the other node's queue, so none is left for a try of this node's own. */
-	if (result->busy)
-		return true;
-
 	return !result->in_doubt && (status_class(result->status) == STATUS_DONE || result->status == KV_CONFLICT);
 }
 

@@ -311,6 +311,8 @@ NAMED.update({
                                                           fault_at_ms=3000),
     'coordinator_returns_without_memory': FAR_HOT_KEY._replace(mix='append', requests=8000, fault='stop',
                                                                fault_at_ms=2000),
+    'pipeline_stays_at_one_coordinator': FAR_HOT_KEY._replace(seed=221, mix='put', requests=8000, fault='stop',
+                                                              fault_at_ms=4125, bound_ms=19_000),
     'retries_queue_for_over_ten_seconds': FAR_HOT_KEY._replace(mix='put,del,create', requests=4000,
                                                                fault_at_ms=600),
 })

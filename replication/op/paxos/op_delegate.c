@@ -30,10 +30,7 @@ static bool is_local_trouble(enum kv_status status)
 
 static void delegate_on_answer(struct node_core *core, struct op *op, uint32_t position, const struct msg *m)
 {
-	/* The client sends it again, and a ballot from here would only preempt the writes that it has waited for. */
-	bool has_waited = chain_has(&op->chain) && (m->result.busy || m->result.status == KV_CONFLICT);
-
-	if (!has_waited && (m->result.in_doubt || is_local_trouble(m->result.status)))
+	if (m->result.in_doubt || is_local_trouble(m->result.status))
 		take_back(core, op, m->result.in_doubt);
 	else
 		op_forward_class.answer(core, op, position, m);
@@ -71,19 +68,10 @@ static bool is_recent_ballot_of(const struct node_core *core, struct version bal
 	       ballot.hlc > core_ago(core, core->config.replica_timeout_us / USEC_PER_MSEC);
 }
 
-/** True if OP is probably in a long queue at the other node. Taking it back would preempt the ballots that work through that. */
+/** True if OP has to wait in the other node's queue. Here the rest of its chain would be refused, in doubt. If the message was lost, the client sends it again. */
 static bool waits_in_queue(const struct node_core *core, const struct op *op)
 {
-	if (op_is_late(core, op) || delegate_is_stuck(core, op))
-		return false;
-
-	/* The rest of its chain would be refused here, in doubt. If the message was lost, the client sends it again. */
-	if (chain_has(&op->chain))
-		return true;
-
-	const struct slot *slot = slots_find(core->slots, op->bucket, blob_slice(op->key));
-	return slot && is_recent_ballot_of(core, slot->key_state.rec.ver, op->forward_to) &&
-	       record_combined_count(&slot->key_state.rec) >= BALLOT_WRITES_MAX / 2;
+	return chain_has(&op->chain) && !op_is_late(core, op) && !delegate_is_stuck(core, op);
 }
 
 static void delegate_on_timer(struct node_core *core, struct op *op)
@@ -130,7 +118,7 @@ bool op_delegate(struct node_core *core, struct op *op, const struct msg *m)
 	    !combine_is_on(core))
 		return false;
 	KV_ASSERT((op->level == LEVEL_STRONG || op->any.lands) && row_position(&op->row, core->self) >= 0);
-	int position = op_preferred_coordinator(core, op);
+	int position = nearest_coordinator(core, &op->row, op->row.old);
 	node_id node = position < 0 ? core->self : op->row.nodes[position];
 	if (node == core->self || (blind && distance_us(core, node) == 0))
 		return false;

@@ -251,6 +251,19 @@ static void a_node_that_asks_for_more_time_than_there_is_ends_the_request(void *
 	bed_free(&b);
 }
 
+static void a_refusal_is_not_retried_in_the_last_moment(void **state)
+{
+	struct bed b = bed_make(1, NULL);
+	struct fake_step step = {.action = FAKE_STATUS,
+				 .status = KV_NOT_READY,
+				 .retry_after_ms = DEADLINE_DEFAULT_MS - 15,
+				 .count = 1};
+	fake_script(b.f, 0, step);
+	assert_int_equal(put(&b, KV_LEVEL_EVENTUAL, "w", "v"), KV_NOT_READY);
+	assert_int_equal(fake_request_count(b.f), 1);
+	bed_free(&b);
+}
+
 static void final_answers_and_doubt_of_eventual_writes_are_not_retried(void **state)
 {
 	struct bed b = bed_make(3, "20000");
@@ -807,6 +820,7 @@ int main(void)
 		cmocka_unit_test(the_level_available_is_eventual_with_acks_any_and_leaves_conditions_strong),
 		cmocka_unit_test(a_refusal_that_stays_is_told_after_the_last_attempt),
 		cmocka_unit_test(a_node_that_asks_for_more_time_than_there_is_ends_the_request),
+		cmocka_unit_test(a_refusal_is_not_retried_in_the_last_moment),
 		cmocka_unit_test(final_answers_and_doubt_of_eventual_writes_are_not_retried),
 		cmocka_unit_test(another_node_settles_a_strong_write_that_one_left_in_doubt),
 		cmocka_unit_test(contention_is_tried_at_the_same_node_until_the_deadline),
