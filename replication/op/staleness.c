@@ -42,8 +42,26 @@ static usec_t owed_since_us(const struct node_core *core, node_id node)
 	return since_us;
 }
 
+/** The life before may have known that it was behind, from a replica that cannot say so again. */
+static void presume_behind(struct node_core *core)
+{
+	for (uint32_t p = core->config.shard; p < core->map->desc.partitions; p += core->config.shard_count) {
+		struct row row = cluster_map_row(core->map, (uint16_t)p);
+		if (row_position(&row, core->self) < 0)
+			continue;
+
+		for (uint32_t i = 0; i < row.count; i++) {
+			if (row.nodes[i] != core->self)
+				core->staleness->peers[row.nodes[i]].ahead_us = MAX(core->now.mono_us, (usec_t)1);
+		}
+	}
+}
+
 void staleness_set_map(struct node_core *core, const struct cluster_map *before)
 {
+	if (!before && core->config.incarnation > 1)
+		presume_behind(core);
+
 	uint32_t shards = core->config.shard_count;
 	for (uint32_t p = core->config.shard; before && p < core->map->desc.partitions; p += shards) {
 		struct row old = cluster_map_row(before, (uint16_t)p),
@@ -104,7 +122,8 @@ void staleness_hear(struct node_core *core, node_id from, const struct msg *m)
 	if (h->stored_hlc == 0 || h->stored_hlc > m->hlc)
 		return;
 	uint64_t lag_ms = hlc_ms(m->hlc - h->stored_hlc) + 1;
-	p->ahead = lag_ms > distance_allow_us(core, STALENESS_BEHIND_US, 1) / USEC_PER_MSEC;
+	bool is_ahead = lag_ms > distance_allow_us(core, STALENESS_BEHIND_US, 1) / USEC_PER_MSEC;
+	p->ahead_us = is_ahead ? MAX(core->now.mono_us, (usec_t)1) : 0;
 	/* With another number of cores, the one that answered has other partitions than this one. */
 	if (h->shards != core->config.shard_count || h->map_epoch != core->map->desc.epoch)
 		return;
@@ -114,10 +133,12 @@ void staleness_hear(struct node_core *core, node_id from, const struct msg *m)
 	p->told_us = h->sent_us;
 }
 
-static bool is_ahead(const struct node_core *core, node_id node)
+usec_t staleness_behind_us(const struct node_core *core, node_id node)
 {
-	return core->staleness->peers[node].ahead && detector_state(core, node) == PEER_UP;
+	return core->staleness->peers[node].ahead_us;
 }
+
+void staleness_caught_up(struct node_core *core, node_id node) { core->staleness->peers[node].ahead_us = 0; }
 
 bool staleness_lags_in(const struct node_core *core, const struct op *op)
 {
@@ -127,7 +148,7 @@ bool staleness_lags_in(const struct node_core *core, const struct op *op)
 		return true;
 
 	for (uint32_t i = 0; i < op->row.count; i++) {
-		if (is_ahead(core, op->row.nodes[i]))
+		if (staleness_behind_us(core, op->row.nodes[i]) != 0)
 			return true;
 	}
 	return false;
@@ -141,7 +162,7 @@ bool staleness_is_behind(const struct node_core *core, node_id node)
 		return backlog_pending(&core->detector->reported, node) > 0;
 
 	for (node_id i = 0; i < core->detector->peers_end; i++) {
-		if (is_ahead(core, i))
+		if (staleness_behind_us(core, i) != 0)
 			return true;
 	}
 	return false;

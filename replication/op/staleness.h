@@ -14,6 +14,10 @@
  * was found the newest (or, where this node itself was started again, in its own life): then every write that a majority stored in
  * earlier lives is here. The same where the row has changed: a former replica may have left something behind. Writes acknowledged
  * with acks=1 by a node that then crashed, or left the row, are not covered. A new member's own copy is trusted for nothing.
+ *
+ * A node is behind once a replica reports that it has lacked a write for STALENESS_BEHIND_US. That ends when the replica reports
+ * otherwise or, if it has fallen silent, when anti-entropy has compared their partitions with a quorum. A restart forgets the reports,
+ * so a node that restarts counts as behind until one of the two happens.
  */
 #ifndef KV_REPLICATION_STALENESS_H
 #define KV_REPLICATION_STALENESS_H
@@ -38,7 +42,7 @@ struct staleness_peer {
 	usec_t told_us;       /* when it was asked for that */
 	usec_t life_us;       /* when its present life was first heard of */
 	uint64_t incarnation; /* of that life; 0: none yet */
-	bool ahead; /* by its last answer, this node has lacked one of its writes for STALENESS_BEHIND_US */
+	usec_t ahead_us;      /* when it last said that this node is behind; 0: this node has caught up since */
 };
 
 struct staleness_key {
@@ -73,11 +77,17 @@ hlc_t staleness_tell(struct node_core *core, node_id peer);
 /** FROM answered a heartbeat of ours. */
 void staleness_hear(struct node_core *core, node_id from, const struct msg *m);
 
-/** True if this node may lack writes in OP's partition: by its own hints, or by the word of a replica that is up. */
+/** True if this node may lack writes in OP's partition: by its own hints, or by the last word of another replica. */
 bool staleness_lags_in(const struct node_core *core, const struct op *op);
 
 /** True if NODE, which may be this one, is known to lack writes. It serves only to choose among replicas. */
 bool staleness_is_behind(const struct node_core *core, node_id node);
+
+/** When NODE last said that this node is behind; 0 if this node has caught up since. */
+usec_t staleness_behind_us(const struct node_core *core, node_id node);
+
+/** This node has been compared with a quorum since then, in every partition that it shares with NODE. */
+void staleness_caught_up(struct node_core *core, node_id node);
 
 /** A hint was left for NODE, for a write acknowledged at or after SINCE_US; 0: in an earlier life. */
 void staleness_hinted(struct node_core *core, node_id node, usec_t since_us);

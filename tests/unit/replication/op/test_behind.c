@@ -3,9 +3,10 @@
 #include "tests/support/test.h"
 
 #include "replication/index/index.h"
+#include "replication/repair/repair_limits.h"
 #include "tests/unit/replication/core_cluster.h"
 
-enum { RETURNED = 0, OUTSIDER = 3 };
+enum { RETURNED = 0, HINTING = 1, OUTSIDER = 3 };
 
 static const struct msg_request eventual = {.level = LEVEL_EVENTUAL};
 
@@ -20,7 +21,7 @@ static struct cluster *with_returned_node(void)
 	pass(c, 2 * USEC_PER_SEC);
 	crash(c, RETURNED);
 	pass(c, 3 * USEC_PER_SEC);
-	assert_int_equal(call(c, 1, OP_PUT, "k", "v", eventual), KV_OK);
+	assert_int_equal(call(c, HINTING, OP_PUT, "k", "v", eventual), KV_OK);
 	drop(c, ANY, RETURNED, OP_HINT_OPEN, FOR_REQUESTS);
 	drop(c, ANY, ANY, OP_TREE_ROOTS, FOR_REQUESTS);
 	start_node(c, RETURNED, &c->map);
@@ -62,12 +63,62 @@ static void it_asks_nobody_once_it_has_caught_up(void **state)
 	cluster_free(c);
 }
 
+static void assert_finds_the_key(struct cluster *c, enum msg_level level)
+{
+	assert_int_equal(call(c, RETURNED, OP_GET, "k", NULL, (struct msg_request){.level = level}), KV_OK);
+	assert_string_equal(buf_cstr(&c->value), "v");
+}
+
+/** The same, but the node that has the hint has stopped, and counts as down. */
+static struct cluster *without_the_hints(void)
+{
+	struct cluster *c = with_returned_node();
+	crash(c, HINTING);
+	pass(c, 4 * USEC_PER_SEC);
+	return c;
+}
+
+static void it_stays_behind_when_the_node_with_its_hints_stops(void **state)
+{
+	for (enum msg_level level = LEVEL_EVENTUAL; level <= LEVEL_SESSION; level++) {
+		struct cluster *c = without_the_hints();
+		assert_int_equal(call(c, RETURNED, OP_RANGE, "", NULL, eventual), KV_OK);
+		assert_string_equal(buf_cstr(&c->listed), "k=v ");
+		assert_finds_the_key(c, level);
+		cluster_free(c);
+	}
+}
+
+static void it_stays_behind_when_it_restarts_meanwhile(void **state)
+{
+	struct cluster *c = without_the_hints();
+	crash(c, RETURNED);
+	start_node(c, RETURNED, &c->map);
+	pass(c, 4 * USEC_PER_SEC);
+	assert_finds_the_key(c, LEVEL_EVENTUAL);
+	cluster_free(c);
+}
+
+static void it_catches_up_without_the_node_that_has_its_hints(void **state)
+{
+	struct cluster *c = without_the_hints();
+	heal(c);
+	pass(c, 2 * REPAIR_MISSED_US);
+	keep(c, RETURNED, ANY, OP_READ, FOR_REQUESTS);
+	assert_finds_the_key(c, LEVEL_EVENTUAL);
+	assert_int_equal(kept_count(c), 0);
+	cluster_free(c);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(gets_and_scans_find_what_it_has_missed),
 		cmocka_unit_test(it_answers_in_time_when_the_others_fall_silent),
 		cmocka_unit_test(it_asks_nobody_once_it_has_caught_up),
+		cmocka_unit_test(it_stays_behind_when_the_node_with_its_hints_stops),
+		cmocka_unit_test(it_stays_behind_when_it_restarts_meanwhile),
+		cmocka_unit_test(it_catches_up_without_the_node_that_has_its_hints),
 	};
 	return test_run("behind", tests);
 }
