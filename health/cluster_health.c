@@ -168,7 +168,7 @@ static bool needs_stopping_node(const struct cluster_health *h, struct health_ro
 	for (size_t i = 0; i < row.count; i++) {
 		const struct node_health *node = &h->nodes[row.nodes[i]];
 		holds |= node == h->stopping;
-		if (node != h->stopping && is_sound(node) && !node->building)
+		if (node != h->stopping && is_sound(node) && !node->building && !node->awaits_hints)
 			connected_add(&others, node);
 	}
 	return holds && others.count <= row.count / 2;
@@ -443,6 +443,11 @@ static bool is_building(const struct cluster_health *h, const struct node_health
 	return node != h->stopping && is_sound(node) && node->building;
 }
 
+static bool awaits_hints(const struct cluster_health *h, const struct node_health *node)
+{
+	return node != h->stopping && is_sound(node) && node->awaits_hints;
+}
+
 bool cluster_health_may_stop(const struct cluster_health *h)
 {
 	return h->stop_harms == 0 && (!h->stopping || h->stopping->restart_obstacle == RESTART_POSSIBLE);
@@ -473,6 +478,8 @@ void cluster_health_stop_words(const struct cluster_health *h, bool names, struc
 	append_names(h, is_unsound, "is down, starting or unhealthy", "are down, starting or unhealthy", out);
 	append_names(h, is_building, "is still reading its data (see kvctl status)",
 		     "are still reading their data (see kvctl status)", out);
+	append_names(h, awaits_hints, "is still catching up from this node's hints",
+		     "are still catching up from this node's hints", out);
 }
 
 const char *cluster_state_name(enum cluster_state state)

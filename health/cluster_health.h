@@ -42,8 +42,9 @@ struct node_health {
 			     stops when it needs the record */
 	uint64_t clock_wait_ms; /* its clock went back: it is not ready for this long, but serves reads */
 	bool insecure;          /* whoever reaches it may ask for anything */
-	bool unsure;   /* it is starting or has stalled, so no other node should be stopped on its account */
-	bool building; /* its Merkle trees or its key index; the same holds then */
+	bool unsure;       /* it is starting or has stalled, so no other node should be stopped on its account */
+	bool building;     /* its Merkle trees or its key index; the same holds then */
+	bool awaits_hints; /* it has been away, and the node that is to be stopped is still sending what it missed */
 	uint64_t restart_obstacle;   /* health/restart.h */
 	bool encrypts, stores_plain; /* its data at rest; neither: not known */
 };

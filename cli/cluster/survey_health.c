@@ -62,6 +62,16 @@ static void find_slow(const struct survey *s, struct node_health *nodes)
 	cluster_health_find_slow(nodes, s->node_count);
 }
 
+/** Which nodes still wait for the hints of the node at place HOLDER. */
+static void find_backlogs(const struct survey *s, struct node_health *nodes, size_t holder)
+{
+	for (size_t i = 0; i < s->node_count; i++) {
+		char name[sizeof "peer_65535_backlog"];
+		snprintf(name, sizeof name, "peer_%u_backlog", s->nodes[i].index);
+		nodes[i].awaits_hints = survey_counter(s->answers[holder], name) != 0;
+	}
+}
+
 /** Which clocks are further from those of most nodes than strong requests allow. */
 static void compare_clocks(const struct survey *s, struct node_health *nodes)
 {
@@ -158,6 +168,8 @@ enum kv_status survey_health_stopping(struct ctl *ctl, const struct survey *s, s
 	add_views(s, nodes);
 	find_cut_off(s, nodes);
 	find_slow(s, nodes);
+	if (stopping)
+		find_backlogs(s, nodes, (size_t)(stopping - nodes));
 	compare_clocks(s, nodes);
 	cluster_health_init(ret, nodes, s->node_count, s->cluster.replicas);
 	ret->moving = s->cluster.move_count;

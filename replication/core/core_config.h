@@ -240,6 +240,7 @@ struct core_stats {
 	bool peer_has_bad_link[NODES_MAX]; /* it reports that a live node does not respond to it */
 
 	bool peer_building[NODES_MAX]; /* its Merkle trees or its key index */
+	bool peer_backlog[NODES_MAX];  /* hints_have_backlog */
 	struct replica_took peer_took[NODES_MAX][REPLICA_WORK_COUNT];
 };
 

@@ -191,11 +191,13 @@ static void begin_pass(struct node_core *core, struct hint_target *t)
 	uint32_t first = next_owed(core, t, core->config.shard);
 	if (first >= core->map->desc.partitions) {
 		/* What is left waits for its target to become a full member. */
+		t->has_backlog = false;
 		t->next_us = core->now.mono_us + HINT_PASS_US;
 		return;
 	}
 	t->added = 0;
 	t->left = 0;
+	t->pass_is_partial = false;
 	hint_replay_at(t, first, /* whole= */ false);
 	ask_credit(core, t);
 }
@@ -204,6 +206,7 @@ static void end_pass(struct node_core *core, struct hint_target *t)
 {
 	/* A key hinted again during the pass counts twice until the next one; the hints on disk never exceed the bound. */
 	t->pending = MIN(t->left + t->added, core->config.hints_max);
+	t->has_backlog &= t->pass_is_partial;
 	t->phase = HINT_IDLE;
 	t->next_us = core->now.mono_us + HINT_PASS_US;
 }
@@ -263,6 +266,7 @@ static void settle_partition(struct node_core *core, struct hint_target *t)
 		return;
 	/* Its turn comes with the next pass. A tree gets ready and another exchange ends, but a move may be stuck. */
 	t->exchanges_failed += cluster_map_row(core->map, (uint16_t)t->partition).move != NULL;
+	t->pass_is_partial = true;
 	next_partition(core, t);
 }
 
@@ -280,6 +284,7 @@ static void exchanged(struct node_core *core, void *owner, bool complete, hlc_t 
 	struct hint_target *t = owner;
 	if (t->phase != HINT_EXCHANGING)
 		return;
+	t->pass_is_partial |= began == 0;
 	if (began == 0)
 		next_partition(core, t);
 	else
@@ -359,8 +364,28 @@ static bool can_receive(const struct node_core *core, const struct hint_target *
 	return detector_state(core, t->node) == PEER_UP;
 }
 
+/** True while the target cannot take writes, and for a moment after its return. */
+static bool is_away(const struct node_core *core, const struct hint_target *t)
+{
+	if (!can_receive(core, t) || !is_settled(core, t) || detector_disk_is_low(core, t->node))
+		return true;
+
+	/* A quick restart goes unnoticed by the failure detector. */
+	return core->now.mono_us < core->detector->peers[t->node].restarted_us + HINT_REPLAY_DELAY_US;
+}
+
+static void track_backlog(const struct node_core *core, struct hint_target *t)
+{
+	if (is_away(core, t))
+		t->has_backlog = t->pass_is_partial = true;
+	else if (t->has_backlog && hints_are_delivered(core, t->node))
+		t->has_backlog = false;
+}
+
 static void tick_target(struct node_core *core, struct hint_target *t)
 {
+	track_backlog(core, t);
+
 	usec_t now = core->now.mono_us;
 	bool up = can_receive(core, t);
 	switch (t->phase) {

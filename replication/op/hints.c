@@ -100,6 +100,12 @@ bool hints_are_delivered(const struct node_core *core, node_id target)
 	       t->in_flight == 0;
 }
 
+bool hints_have_backlog(const struct node_core *core, node_id target)
+{
+	const struct hint_target *t = core->hints->targets[target];
+	return t && t->has_backlog && !hints_are_delivered(core, target);
+}
+
 bool hints_owe_node(const struct node_core *core, node_id node, uint32_t partition)
 {
 	const struct hint_target *t = core->hints->targets[node];

@@ -99,6 +99,8 @@ struct hint_target {
 	uint64_t swept_epoch; /* of the map under which nothing was found that nobody wants any more */
 	uint64_t drop_epoch;  /* DROPPING: of the map that says so */
 	struct hint_hand hand;
+	bool has_backlog;     /* it has been away, and no whole pass has ended since */
+	bool pass_is_partial; /* the present pass began before it was back, or has put off a mark */
 };
 
 /** One key on its way to a target. */
@@ -157,6 +159,12 @@ void hints_found_mark(struct hint_target *target, uint32_t partition);
 /** True once it is known what was left for TARGET before the start / true if the target is known to have all that was hinted. */
 bool hints_are_counted(const struct node_core *core, node_id target);
 bool hints_are_delivered(const struct node_core *core, node_id target);
+
+/**
+ * True while TARGET has not been offered what it missed while it was away. One whole pass ends that, so hints that later writes add, or
+ * that the target refuses, cannot prolong it.
+ */
+bool hints_have_backlog(const struct node_core *core, node_id target);
 
 /** True if this core may owe a record of the partition to NODE. */
 bool hints_owe_node(const struct node_core *core, node_id node, uint32_t partition);

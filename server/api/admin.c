@@ -100,6 +100,19 @@ static void add_reverted_peers(struct counters *c, const struct server *server, 
 	}
 }
 
+/** "peer_3_backlog", for as many as fit. */
+static void add_backlogs(struct counters *c, const struct core_stats *core, struct arena *arena)
+{
+	const size_t size = sizeof "peer_65535_backlog";
+	for (uint32_t i = 0; i < core->peer_count && c->count < COUNTERS_MAX; i++) {
+		char *name = core->peer_backlog[i] ? arena_alloc(arena, size) : NULL;
+		if (!name)
+			continue;
+		snprintf(name, size, "peer_%u_backlog", core->peers[i].index);
+		add(c, name, 1);
+	}
+}
+
 /** "starved_intervals" and "peer_3_link_delays", where they are not 0 and fit. */
 static void add_slowness(struct counters *c, const struct core_stats *core, struct arena *arena)
 {
@@ -129,6 +142,7 @@ enum kv_status admin_status(struct server *server, struct arena *arena, struct m
 	if (!add_silent_peers(&counters, s, arena))
 		return KV_OVERLOADED;
 	add_reverted_peers(&counters, server, arena);
+	add_backlogs(&counters, &s->core, arena);
 	add_slowness(&counters, &s->core, arena);
 	memcpy(peers, s->core.peers, s->core.peer_count * sizeof *peers);
 	*ret = (struct msg_status){

@@ -140,6 +140,7 @@ static void merge_peer(struct core_stats *into, uint32_t at, const struct core_s
 	into->peer_link_delays[at] = MAX(into->peer_link_delays[at], from->peer_link_delays[from_at]);
 	into->peer_hints_elsewhere[at] += from->peer_hints_elsewhere[from_at];
 	into->peer_building[at] |= from->peer_building[from_at];
+	into->peer_backlog[at] |= from->peer_backlog[from_at];
 	into->peer_unsure[at] |= from->peer_unsure[from_at];
 	into->peer_has_bad_link[at] |= from->peer_has_bad_link[from_at];
 	into->peer_epochs[at] = MAX(into->peer_epochs[at], from->peer_epochs[from_at]);

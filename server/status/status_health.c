@@ -46,6 +46,7 @@ static void fill_nodes(struct status *s)
 			.disk_low = peer->disk_low,
 			.unsure = s->core.peer_unsure[i],
 			.building = s->core.peer_building[i],
+			.awaits_hints = s->core.peer_backlog[i],
 		};
 	}
 	for (uint32_t i = 0; s->map && i < s->map->node_count; i++) {

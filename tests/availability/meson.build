@@ -3,6 +3,7 @@
 
 python_tests += {
   'available': {'args': [files('available.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
+  'catching_up': {'args': [files('catching_up.py'), kvctl, kvd]},
   'distant': {'args': [files('distant.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   'held_guards': {'args': [files('held_guards.py'), kvctl, kvd]},
   'held_tools': {'args': [files('held_tools.py'), kvctl, kvd], 'suite': ['cli', 'slow']},

@@ -65,6 +65,24 @@ static void only_the_node_that_still_reads_its_data_may_stop(void **state)
 	}
 }
 
+static void a_replica_that_awaits_the_hints_of_a_node_does_not_replace_it(void **state)
+{
+	static const uint16_t row[] = {0, 1, 2, 3, 4};
+	struct node_health nodes[] = {UP("n1"), UP("n2"), UP("n3"), UP("n4"), UP("n5")};
+	nodes[2].awaits_hints = true;
+	for (uint32_t replicas = 3; replicas <= 5; replicas += 2) {
+		CLEANUP(buf_release) struct buf text = BUF_INIT;
+		struct cluster_health h;
+		cluster_health_init(&h, nodes, replicas, replicas);
+		h.stopping = &nodes[1];
+		cluster_health_add_partition(&h, (struct health_row){row, replicas}, STAYS);
+		cluster_health_judge(&h);
+		cluster_health_stop_words(&h, /* names= */ true, &text);
+		assert_int_equal(cluster_health_may_stop(&h), replicas == 5);
+		assert_int_equal(strstr(buf_cstr(&text), "n3 is still catching up") != NULL, replicas == 3);
+	}
+}
+
 static void two_nodes_with_a_bad_link_count_as_one(void **state)
 {
 	static const uint16_t row[] = {0, 1, 2, 3, 4};
@@ -426,6 +444,7 @@ int main(void)
 		cmocka_unit_test(all_replicas_down_is_said),
 		cmocka_unit_test(a_node_that_catches_up_is_named),
 		cmocka_unit_test(a_node_that_others_cannot_reach_is_named),
+		cmocka_unit_test(a_replica_that_awaits_the_hints_of_a_node_does_not_replace_it),
 		cmocka_unit_test(two_nodes_with_a_bad_link_count_as_one),
 		cmocka_unit_test(a_node_that_only_hears_of_a_bad_link_names_its_ends),
 		cmocka_unit_test(the_weakest_partition_decides),

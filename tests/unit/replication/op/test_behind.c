@@ -110,6 +110,40 @@ static void it_catches_up_without_the_node_that_has_its_hints(void **state)
 	cluster_free(c);
 }
 
+static bool has_backlog(const struct cluster *c) { return stats_of(c, HINTING).peer_backlog[RETURNED]; }
+
+static void the_backlog_lasts_until_the_hints_are_delivered(void **state)
+{
+	struct cluster *c = with_returned_node();
+	pass(c, 5 * USEC_PER_SEC);
+	assert_true(has_backlog(c));
+
+	heal(c);
+	pass(c, 4 * USEC_PER_SEC);
+	assert_false(has_backlog(c));
+	assert_false(version_is_none(on_disk(c, RETURNED, "k").ver));
+	cluster_free(c);
+}
+
+/** The returned node refuses a write now and then, so there is always a hint for it. */
+static void steady_writes_do_not_prolong_the_backlog(void **state)
+{
+	enum { WRITES = 60, WRITES_TO_CATCH_UP = 40 };
+	struct cluster *c = with_returned_node();
+	heal(c);
+
+	for (uint32_t i = 0; i < WRITES; i++) {
+		c->nodes[RETURNED].wall_us = -10 * USEC_PER_SEC;
+		assert_int_equal(call(c, HINTING, OP_PUT, "busy", "v", eventual), KV_OK);
+		c->nodes[RETURNED].wall_us = 0;
+		assert_true(stats_of(c, HINTING).hints_pending > 0);
+		assert_true(i < WRITES_TO_CATCH_UP || !has_backlog(c));
+		pass(c, 100 * USEC_PER_MSEC);
+	}
+	assert_false(version_is_none(on_disk(c, RETURNED, "k").ver));
+	cluster_free(c);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -119,6 +153,8 @@ int main(void)
 		cmocka_unit_test(it_stays_behind_when_the_node_with_its_hints_stops),
 		cmocka_unit_test(it_stays_behind_when_it_restarts_meanwhile),
 		cmocka_unit_test(it_catches_up_without_the_node_that_has_its_hints),
+		cmocka_unit_test(the_backlog_lasts_until_the_hints_are_delivered),
+		cmocka_unit_test(steady_writes_do_not_prolong_the_backlog),
 	};
 	return test_run("behind", tests);
 }
