@@ -9,6 +9,9 @@
  *
  * All little-endian. A server looks at the entry of the request's key and answers a token with that entry alone; the client
  * merges it into what it has.
+ *
+ * Entries with the hashes SESSION_ANNEX_HASH + 0, 1, ... are about no key. They carry the annex (proto/session_past.h), which
+ * software that does not know it takes for keys that nobody asks about.
  */
 #ifndef KV_PROTO_SESSION_TOKEN_H
 #define KV_PROTO_SESSION_TOKEN_H
@@ -22,6 +25,7 @@
 #define SESSION_ENTRY_SIZE  24u
 #define SESSION_ENTRIES_MAX 170u
 #define SESSION_KEY_SIZE    (SESSION_HEAD_SIZE + SESSION_ENTRY_SIZE) /* most that session_encode writes */
+#define SESSION_ANNEX_HASH  UINT64_C(0x6B76616E6E657800)
 
 _Static_assert(SESSION_HEAD_SIZE + SESSION_ENTRIES_MAX * SESSION_ENTRY_SIZE <= SESSION_TOKEN_SIZE_MAX,
 	       "a full token can be sent");
@@ -40,6 +44,11 @@ struct session_entry {
 static inline bool session_is_newer(struct version a, struct version b)
 {
 	return a.hlc != b.hlc ? a.hlc > b.hlc : a.id > b.id;
+}
+
+static inline bool session_is_annex(struct session_entry entry)
+{
+	return entry.key_hash - SESSION_ANNEX_HASH < SESSION_ENTRIES_MAX;
 }
 
 /** Why TOKEN is none (static text), or NULL. An empty token is valid, and says nothing. */
@@ -65,18 +74,21 @@ static inline struct session_entry session_entry_at(struct slice token, size_t i
 	return (struct session_entry){load_le64(at), {.hlc = load_le64(at + 8), .id = load_le64(at + 16)}};
 }
 
+static inline void session_entry_store(struct session_entry entry, uint8_t at[SESSION_ENTRY_SIZE])
+{
+	store_le64(at, entry.key_hash);
+	store_le64(at + 8, entry.ver.hlc);
+	store_le64(at + 16, entry.ver.id);
+}
+
 /** Writes a token with COUNT entries, and returns its size. */
 static inline size_t session_write(bool overflowed, const struct session_entry *entries, size_t count,
 				   uint8_t *token)
 {
 	token[0] = SESSION_FORMAT;
 	token[1] = overflowed ? SESSION_OVERFLOWED : 0;
-	for (size_t i = 0; i < count; i++) {
-		uint8_t *at = token + SESSION_HEAD_SIZE + i * SESSION_ENTRY_SIZE;
-		store_le64(at, entries[i].key_hash);
-		store_le64(at + 8, entries[i].ver.hlc);
-		store_le64(at + 16, entries[i].ver.id);
-	}
+	for (size_t i = 0; i < count; i++)
+		session_entry_store(entries[i], token + SESSION_HEAD_SIZE + i * SESSION_ENTRY_SIZE);
 	return SESSION_HEAD_SIZE + count * SESSION_ENTRY_SIZE;
 }
 

@@ -13,6 +13,7 @@ fuzz_targets = [
   {'name': 'collection', 'sources': [], 'deps': [collection_dep]},
   {'name': 'pages', 'sources': files('../support/paged.c'), 'deps': [collection_dep]},
   {'name': 'cursor', 'sources': [], 'deps': [replication_dep]},
+  {'name': 'session', 'sources': [], 'deps': [proto_dep]},
   {'name': 'tree_journal', 'sources': [], 'deps': [replication_dep]},
   {'name': 'unfinished_row', 'sources': [], 'deps': [replication_dep]},
   {'name': 'backup', 'sources': [], 'deps': [backup_dep]},

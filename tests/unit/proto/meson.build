@@ -10,4 +10,5 @@ kv_tests += {'name': 'lanes', 'suite': 'unit', 'sources': files('test_lanes.c'),
 kv_tests += {'name': 'request_id', 'suite': 'unit', 'sources': files('test_request_id.c'), 'deps': [proto_dep, cmocka_dep]}
 kv_tests += {'name': 'retry', 'suite': 'unit', 'sources': files('test_retry.c'), 'deps': [proto_dep, cmocka_dep]}
 kv_tests += {'name': 'session', 'suite': 'unit', 'sources': files('test_session_token.c'), 'deps': [proto_dep, cmocka_dep]}
+kv_tests += {'name': 'session_memory', 'suite': 'unit', 'sources': files('test_session_memory.c'), 'deps': [proto_dep, cmocka_dep]}
 kv_tests += {'name': 'key_range', 'suite': 'unit', 'sources': files('test_key_range.c'), 'deps': [proto_dep, cmocka_dep]}
