@@ -156,6 +156,9 @@ enum kv_status codec_encode_heartbeat(struct codec_out *out, const struct msg *m
 	CODEC_SET(&pb, offer_was_wrong, h->offer_was_wrong);
 	CODEC_SET(&pb, has_bad_link, h->has_bad_link);
 	CODEC_SET(&pb, stopping, h->stopping);
+	CODEC_SET(&pb, on_quorum, h->watermark.on_quorum);
+	CODEC_SET(&pb, on_all, h->watermark.on_all);
+	CODEC_SET(&pb, left_epoch, h->watermark.left_epoch);
 	CODEC_SET(&pb, core, h->core);
 	uint32_t backlog[2 * PING_BACKLOG_MAX];
 	KV_ASSERT(h->backlog.count <= PING_BACKLOG_MAX);
@@ -192,6 +195,7 @@ enum kv_status codec_decode_heartbeat(struct codec_in *in, const ProtobufCMessag
 		.offer_was_wrong = pb->offer_was_wrong,
 		.has_bad_link = pb->has_bad_link,
 		.stopping = pb->stopping,
+		.watermark = {.on_quorum = pb->on_quorum, .on_all = pb->on_all, .left_epoch = pb->left_epoch},
 		.disk_stalled = pb->disk_stalled,
 		.starting = pb->starting,
 		.building = pb->building,

@@ -415,6 +415,13 @@ struct hint_backlog {
 	} items[PING_BACKLOG_MAX];
 };
 
+/** How far the copies that a node has shown to sessions have spread (replication/op/watermark.h). A field that is 0 says nothing. */
+struct session_watermark {
+	uint64_t on_quorum;  /* those below this position are on a quorum */
+	uint64_t on_all;     /* those below this one are on all replicas, where the node is still one */
+	uint64_t left_epoch; /* all are on a quorum in the partitions that it had left by this map */
+};
+
 /** The key of the digests (replication/peers/one_read.h). Zeroed, there is none. */
 struct digest_secret {
 	struct siphash_key key;
@@ -441,12 +448,13 @@ struct msg_heartbeat {
 	bool drained;       /* the sender is leaving, and this shard has no partitions or hints left */
 	uint32_t quorum_us; /* round trip to the sender's nearest quorum; 0 within one data centre */
 	uint32_t core;      /* the sending shard */
-	struct hint_backlog backlog; /* empty in replies, and from older versions */
-	struct digest_secret secret; /* none: the sender takes no offers */
-	uint32_t disk_read_us;       /* how long the sender's store takes for a record; 0: unknown */
-	bool offer_was_wrong;        /* the sender has found an offer that its disk contradicts */
-	bool has_bad_link;           /* some peer of the sender is alive, but does not respond to it */
-	bool stopping;               /* the sender is about to shut down */
+	struct hint_backlog backlog;        /* empty in replies, and from older versions */
+	struct digest_secret secret;        /* none: the sender takes no offers */
+	uint32_t disk_read_us;              /* how long the sender's store takes for a record; 0: unknown */
+	bool offer_was_wrong;               /* the sender has found an offer that its disk contradicts */
+	bool has_bad_link;                  /* some peer of the sender is alive, but does not respond to it */
+	bool stopping;                      /* the sender is about to shut down */
+	struct session_watermark watermark; /* of the sender's whole node */
 };
 
 /** OP_HINT_OPEN: how much a sender wants to replay; the reply grants. */

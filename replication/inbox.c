@@ -29,6 +29,7 @@
 #include "replication/op/hints.h"
 #include "replication/op/op.h"
 #include "replication/op/staleness.h"
+#include "replication/op/watermark.h"
 #include "replication/pages/sweeper.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/map_spread.h"
@@ -65,6 +66,7 @@ static void on_replica_request(struct node_core *core, node_id from, const struc
 
 static void on_heartbeat(struct node_core *core, node_id from, const struct msg *m)
 {
+	watermark_hear(core, from, &m->heartbeat.watermark);
 	if (m->reply) {
 		held_gate_note_report(core, from, m->heartbeat.holds_nothing);
 		if (detector_answer(core, from, m))

@@ -51,6 +51,7 @@
 #include "replication/op/op_rescue.h"
 #include "replication/op/paxos/turn.h"
 #include "replication/op/staleness.h"
+#include "replication/op/watermark.h"
 #include "replication/pages/fetch.h"
 #include "replication/pages/flusher.h"
 #include "replication/pages/sweeper.h"
@@ -198,6 +199,7 @@ struct node_core *node_core_new(const struct core_config *config)
 	answers_init(core);
 	one_read_init(core);
 	ops_init(core);
+	watermarks_init(core);
 	slots_init(core->slots, config->record_cache_bytes);
 	turns_init(core->turns);
 	chains_init(core->chains);
@@ -230,6 +232,7 @@ void node_core_free(struct node_core *core)
 {
 	if (!core)
 		return;
+	watermarks_release(core);
 	struct hmap_node *node;
 	while ((node = hmap_first(&core->ops))) {
 		struct op *op = container_of(node, struct op, node);
@@ -412,6 +415,7 @@ static void forget_predecessors(struct node_core *core, const struct map_desc *b
 		map_spread_forget(core, i);
 		detector_forget(core, i);
 		staleness_forget(core, i);
+		watermark_forget(core, i);
 		repair_forget(core, i);
 		catalog_copy_forget(core, i);
 		core->driver->heard_us[i] = 0;
@@ -448,6 +452,7 @@ static void take_map(struct node_core *core, const struct map_desc *desc)
 	map_spread_map_changed(core, before ? &before->desc : NULL);
 	detector_set_map(core);
 	staleness_set_map(core, before);
+	watermarks_set_map(core);
 	hints_set_map(core);
 	ledger_set_map(core);
 	rescues_set_map(core);
@@ -576,6 +581,12 @@ static void fill_backlog(const struct node_core *core, struct hint_backlog *ret)
 	}
 }
 
+/** Until the partitions are loaded, it is not known what an earlier life has left. */
+static bool is_handing_over(const struct node_core *core, uint16_t partition)
+{
+	return !core->leaving->items || leaving_owes(core, partition);
+}
+
 static void refill_repairs(struct node_core *core)
 {
 	usec_t passed_us = MIN(core->now.mono_us - core->repair_refill_us, USEC_PER_SEC);
@@ -633,6 +644,7 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	catalog_calls_advance(core);
 	archive_reports_tick(core);
 	refill_repairs(core);
+	watermark_tick(core, ev->tick.siblings, is_handing_over);
 	fill_backlog(core, &core->detector->backlog);
 	if (core->now.mono_us >= core->detector->ping_us) /* counting visits every partition */
 		core->detector->building = trees_building(core) > 0 || index_build_left(core) > 0;
@@ -778,6 +790,8 @@ void node_core_step(struct node_core *core, const struct node_event *event, stru
 	core->out = NULL;
 }
 
+struct shard_watermark node_core_watermark(const struct node_core *core) { return core->watermarks->own; }
+
 void node_core_announce_stop(struct node_core *core)
 {
 	struct detector *d = core->detector;
@@ -791,6 +805,8 @@ bool node_core_may_stop(const struct node_core *core)
 	KV_ASSERT(d->stopping);
 	if (d->peers_end == 0 || core->now.mono_us >= d->stopping_us + STOP_NOTICE_MAX_US)
 		return true;
+	if (watermark_delays_stop(core))
+		return false;
 
 	usec_t backoff_us = d->consulted_us > d->stopping_us ? RETRY_BACKOFF_MAX_US : 0;
 	return core->now.mono_us >=

@@ -41,6 +41,9 @@ void node_core_announce_stop(struct node_core *core);
 /** After that: true once the others have had time to hear it, and no longer ask what became of their writes. A restart forgets that. */
 bool node_core_may_stop(const struct node_core *core);
 
+/** For the ticks of the node's shards: node_event.tick.siblings. */
+struct shard_watermark node_core_watermark(const struct node_core *core);
+
 /** Changes core_config.one_read, from the next tick on. */
 void node_core_set_one_read(struct node_core *core, bool on);
 

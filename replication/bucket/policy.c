@@ -53,7 +53,7 @@ static enum msg_level inherited_level(const struct bucket_policy *policy, const 
 	if (writes && policy->strong_writes && m->request.acks != ACKS_DEFAULT)
 		return LEVEL_STRONG;
 
-	/* A session scan fails while any node is down, which only a request that names that level has accepted. */
+	/* A session scan may fail while any node is down, which only a request that names that level has accepted. */
 	enum msg_level level = defaults_level(policy, writes);
 	if (m->opcode == OP_RANGE && level == LEVEL_SESSION)
 		return LEVEL_STRONG;

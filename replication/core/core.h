@@ -68,6 +68,7 @@ struct local_msg {
 	X(chains, chains)                                                                                          \
 	X(hints, hints)                                                                                            \
 	X(staleness, staleness)                                                                                    \
+	X(watermarks, watermarks)                                                                                  \
 	X(held_store, held_store)                                                                                  \
 	X(held_takes, held_takes)                                                                                  \
 	X(holder, holder)                                                                                          \

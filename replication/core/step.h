@@ -137,6 +137,20 @@ enum event_kind {
 	EV_TICK,      /* no later than node_core_deadline_us */
 };
 
+/** What a shard adds to its node's session watermark (op/watermark.h). Each field holds by itself, and stays true. */
+struct shard_watermark {
+	struct session_watermark marks;
+	uint64_t latest; /* the last position that it has given out; 0: none */
+};
+
+static inline struct shard_watermark shard_watermark_join(struct shard_watermark a, struct shard_watermark b)
+{
+	return (struct shard_watermark){.marks = {.on_quorum = MIN(a.marks.on_quorum, b.marks.on_quorum),
+						  .on_all = MIN(a.marks.on_all, b.marks.on_all),
+						  .left_epoch = MIN(a.marks.left_epoch, b.marks.left_epoch)},
+					.latest = MAX(a.latest, b.latest)};
+}
+
 struct node_event {
 	enum event_kind kind;
 	struct moment now;
@@ -178,6 +192,8 @@ struct node_event {
 			bool disk_frozen;       /* overwrites are refused too, until a compaction has made room */
 			bool disk_exhausted;    /* even the writes of a tombstone purge are refused */
 			const usec_t *transfer_us; /* for transfer_note (peers/transfer.h); NULL: as before */
+			/* node_core_watermark of the node's shards, joined; NULL: not known. It may be out of date. */
+			const struct shard_watermark *siblings;
 		} tick;
 	};
 };

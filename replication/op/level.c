@@ -33,6 +33,27 @@ void level_take(struct op *op, const struct msg_request *r)
 	op->session_wanted = r->level == LEVEL_SESSION || r->session.size > 0;
 	enum kv_status status = session_decode(r->session, session_key_hash(r->bucket, r->key), &op->session, &why);
 	KV_ASSERT(status == KV_OK);
+	if (session_entry_count(r->session) == 0)
+		return;
+
+	struct session_past past;
+	op->session_ask = session_ask_decode(r->session, &past);
+	if (op->session_ask.has_past && r->level == LEVEL_SESSION && level_session_has_forgotten(op)) {
+		op->past = xmalloc(sizeof past);
+		*op->past = past;
+	}
+}
+
+void level_release(struct node_core *core, struct op *op)
+{
+	free(TAKE_PTR(op->past));
+	if (op->check)
+		watermark_op_ended(core, op);
+}
+
+bool level_session_has_forgotten(const struct op *op)
+{
+	return op->session.overflowed && version_is_none(op->session.seen);
 }
 
 bool level_session_is_met(const struct op *op)
@@ -66,7 +87,45 @@ struct slice level_token(struct node_core *core, uint32_t bucket, struct slice k
 			session_encode(session_key_hash(bucket, key), (struct session){.seen = seen}, token));
 }
 
-void level_answer(struct node_core *core, const struct op *op, struct msg_result *result)
+static bool is_repeated(const struct op *op, struct version seen)
+{
+	return op->session_ask.has_source && version_equal(seen, op->session.seen);
+}
+
+bool level_lacks_source(const struct node_core *core, const struct op *op)
+{
+	struct version best = op->best.rec.ver;
+	if (!op->session_ask.wants_source || version_at_most(best, op->drop_max) || is_repeated(op, best))
+		return false;
+	return watermark_lacks_source(core, op, best);
+}
+
+static struct session_source source_of(struct node_core *core, struct op *op, const struct msg_result *result,
+				       struct version seen)
+{
+	if (is_repeated(op, seen))
+		return (struct session_source){.spread = SPREAD_REPEATED};
+
+	/* The session has seen a newer copy than this operation, which therefore knows nothing about it. */
+	if (version_less(op->opcode == OP_GET ? op->best.rec.ver : result->version, seen))
+		return (struct session_source){.spread = SPREAD_UNKNOWN};
+
+	return watermark_show(core, op, seen);
+}
+
+static struct slice token_of_answer(struct node_core *core, struct op *op, const struct msg_result *result)
+{
+	struct version seen = seen_now(core, op, result);
+	if (!op->session_ask.wants_source || version_is_none(seen))
+		return level_token(core, op->bucket, blob_slice(op->key), seen);
+
+	uint8_t *token = actions_alloc(core->out, SESSION_REPLY_SIZE);
+	size_t size = session_encode(session_key_hash(op->bucket, blob_slice(op->key)),
+				     (struct session){.seen = seen}, token);
+	return slice_of(token, session_source_append(source_of(core, op, result, seen), token, size));
+}
+
+void level_answer(struct node_core *core, struct op *op, struct msg_result *result)
 {
 	bool done = result->status == KV_OK || result->status == KV_NOT_FOUND;
 	if (!done || op->phase == PHASE_FORWARDING || op->phase == PHASE_SCANNING)
@@ -74,5 +133,5 @@ void level_answer(struct node_core *core, const struct op *op, struct msg_result
 	if (op->opcode == OP_GET)
 		result->staleness_ms = staleness_of_read(core, op);
 	if (op->session_wanted)
-		result->session = level_token(core, op->bucket, blob_slice(op->key), seen_now(core, op, result));
+		result->session = token_of_answer(core, op, result);
 }

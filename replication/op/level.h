@@ -13,11 +13,20 @@ MUST_USE enum kv_status level_check(const struct msg_request *r, uint16_t opcode
 /** Takes token and bound over from a request that level_check let pass. */
 void level_take(struct op *op, const struct msg_request *r);
 
+/** OP, which has a session, is about to be freed. */
+void level_release(struct node_core *core, struct op *op);
+
+/** True if the session saw more keys than its token remembers, and OP's may be one of them. */
+bool level_session_has_forgotten(const struct op *op);
+
+/** True if the session that reads by OP wants the source of the best record told, and this node could name none. */
+bool level_lacks_source(const struct node_core *core, const struct op *op);
+
 /** True if the best record told is no older than what the session has seen. */
 bool level_session_is_met(const struct op *op);
 
 /** Adds token and staleness to an answer. */
-void level_answer(struct node_core *core, const struct op *op, struct msg_result *result);
+void level_answer(struct node_core *core, struct op *op, struct msg_result *result);
 
 /** The token of a session that has seen SEEN of the key. It lives as long as the actions. */
 struct slice level_token(struct node_core *core, uint32_t bucket, struct slice key, struct version seen);

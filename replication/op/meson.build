@@ -17,5 +17,6 @@ replication_sources += files(
   'op_trace.c',
   'receipt.c',
   'staleness.c',
+  'watermark.c',
 )
 subdir('paxos')

@@ -144,6 +144,8 @@ void op_free(struct node_core *core, struct op *op)
 	KV_ASSERT(!op->paxos.turn);
 	if (op->offer.wait)
 		op_offer_cancel(core, op);
+	if (op->session_wanted)
+		level_release(core, op);
 	op_trace_ended(core, op);
 	op_forget_replies(core, op);
 	hmap_remove(&core->ops, &op->node);

@@ -9,7 +9,7 @@
 #ifndef KV_REPLICATION_OP_H
 #define KV_REPLICATION_OP_H
 
-#include "proto/session_token.h"
+#include "proto/session_past.h"
 #include "replication/core/core.h"
 #include "replication/core/timeline.h"
 #include "replication/core/timer.h"
@@ -17,6 +17,7 @@
 #include "replication/model/write.h"
 #include "replication/op/chain.h"
 #include "replication/op/paxos/state.h"
+#include "replication/op/watermark.h"
 #include "replication/peers/distance.h"
 #include "replication/peers/standing.h"
 
@@ -77,13 +78,15 @@ struct read_state {
 	bool wide;     /* the replicas that were asked first could not serve it, so all are asked */
 	bool behind;   /* one copy would do, but this node lacks writes: it waits briefly for a quorum */
 	bool repaired;
-	uint32_t fetch_tried;    /* bits: asked again for the value, in this phase */
-	uint32_t wanted;         /* bits: without their records a quorum is not enough */
-	uint32_t pushed;         /* bits: read repair was sent */
-	usec_t staleness_max_us; /* LEVEL_BOUNDED */
-	usec_t read_us;          /* when the replicas were asked for what is returned */
-	usec_t known_us;         /* at read_us: staleness_known_us */
-	struct version awaited;  /* the attempt whose early lock it has met first (txn/locked_read.h) */
+	bool adopted;                    /* the copy to show was first sent to this node's replica */
+	struct watermark_need forgotten; /* with op.past: at read_us */
+	uint32_t fetch_tried;            /* bits: asked again for the value, in this phase */
+	uint32_t wanted;                 /* bits: without their records a quorum is not enough */
+	uint32_t pushed;                 /* bits: read repair was sent */
+	usec_t staleness_max_us;         /* LEVEL_BOUNDED */
+	usec_t read_us;                  /* when the replicas were asked for what is returned */
+	usec_t known_us;                 /* at read_us: staleness_known_us */
+	struct version awaited;          /* the attempt whose early lock it has met first (txn/locked_read.h) */
 };
 
 /** Of an eventual write (op_put.c). */
@@ -171,6 +174,10 @@ struct op {
 	bool sent_before;       /* the client sends this write again */
 	bool session_wanted;    /* the answer carries a token */
 	struct session session; /* what the request's token says of the key */
+	struct session_ask session_ask;
+	struct session_past
+		*past; /* owned: what the session has forgotten, if this read may be about that; else NULL */
+	struct watermark_check *check; /* follows the copy that the answer has shown; or NULL */
 	uint32_t bucket;
 	uint32_t reserved; /* bytes of the bucket's quota (reservation.h) */
 	struct blob *key;

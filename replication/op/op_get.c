@@ -8,7 +8,8 @@
  *
  * An eventual read asks the nearest copy, mostly this node's own, and all others if that does not answer. A session read asks
  * this node's own copy and, if that is older than what the session has seen, all others, again and again until one has
- * it. A bounded read asks a majority unless the own copy is known to be fresh enough.
+ * it. For a key that the session has forgotten it asks all, and waits for those that must have its copy (watermark.h).
+ * A bounded read asks a majority unless the own copy is known to be fresh enough.
  *
  * A node that knows it is behind (staleness.h) asks all replicas for an eventual or session read, and answers with the newest copy of a
  * quorum. If no quorum responds soon, any copy will do, so the read stays as available as it was.
@@ -16,6 +17,7 @@
 #include "base/advice.h"
 #include "base/mutant.h"
 #include "replication/core/actions.h"
+#include "replication/op/hints.h"
 #include "replication/op/level.h"
 #include "replication/op/staleness.h"
 #include "replication/peers/isolation.h"
@@ -29,10 +31,10 @@ static bool is_strong(const struct op *op) { return op->level == LEVEL_STRONG; }
 
 static bool is_session(const struct op *op) { return op->level == LEVEL_SESSION; }
 
-/** True if the session saw more keys than its token remembers, and this may be one of them. */
-static bool session_has_forgotten(const struct op *op)
+/** The session may have forgotten the key, and cannot say where its copy could be. */
+static bool session_needs_all(const struct op *op)
 {
-	return op->session.overflowed && version_is_none(op->session.seen);
+	return is_session(op) && level_session_has_forgotten(op) && !op->past;
 }
 
 /** Others are asked whether a copy is fresh: while the row changes both sets, since the old one may have been left behind. */
@@ -41,7 +43,7 @@ static bool asks_how_old(const struct op *op) { return op->level == LEVEL_BOUNDE
 /** Who is asked. New members do not have all that was acknowledged yet, so only what both sets decide asks them, or who repairs. */
 static uint32_t get_asked(const struct op *op)
 {
-	return is_strong(op) || op_is_internal(op) || asks_how_old(op) ? op_everyone(op) : op->row.old;
+	return is_strong(op) || op_is_internal(op) || asks_how_old(op) || op->past ? op_everyone(op) : op->row.old;
 }
 
 static struct need get_need(const struct op *op)
@@ -54,7 +56,7 @@ static struct need get_need(const struct op *op)
 	if (op_is_internal(op))
 		return need_all(&op->row);
 	struct need need = need_old(1);
-	if (op->acks == ACKS_ALL || (is_session(op) && session_has_forgotten(op)))
+	if (op->acks == ACKS_ALL || session_needs_all(op))
 		need = need_old(old);
 	else if (op->acks == ACKS_MAJORITY || asks_how_old(op))
 		need = need_old(majority);
@@ -216,6 +218,10 @@ static void get_read(struct node_core *core, struct op *op)
 	op->holders = 0;
 	op->read.read_us = core->now.mono_us;
 	op->read.known_us = is_strong(op) || own_position(core, op) < 0 ? 0 : staleness_known_us(core, op);
+	if (op->past) {
+		op->read.wide = true;
+		op->read.forgotten = watermark_need_of(core, op->past, &op->row);
+	}
 	op->read.behind = is_narrow(op) && op->level != LEVEL_BOUNDED && staleness_lags_in(core, op);
 	op->read.wide |= COVER_IF(op->read.behind, read_while_behind) || is_too_old(core, op);
 	op_begin(core, op, PHASE_READING, get_need(op));
@@ -261,6 +267,23 @@ static bool has_digest_only(const struct op *op)
 	return m->lacks_lineage || (!version_is_none(m->ver) && !m->tombstone && !m->has_value);
 }
 
+static void get_push(struct node_core *core, struct op *op, uint32_t position)
+{
+	op->read.pushed |= 1u << position;
+	core->stats.read_repairs++;
+	op->read.repaired = true;
+	struct msg *m = op_message(core, op, OP_PUSH);
+	m->replica.record = op->best.rec;
+	m->replica.record.weak = false;
+	m->replica.record.fence = op->fence_max;
+	actions_copy_history(core->out, &m->replica.record);
+	m->replica.read_epoch = op->row.config_epoch;
+	m->replica.deadline_ms = 0;
+	m->id = core_next_id(core); /* nobody waits for the answer */
+	core_lend_value(core, m, op->best.value);
+	op_send(core, op, position, m);
+}
+
 /** Pushes the greatest record to replicas that told an older one. Not on the way to the answer. */
 static void get_repair(struct node_core *core, struct op *op)
 {
@@ -273,21 +296,36 @@ static void get_repair(struct node_core *core, struct op *op)
 		bool stale = r->valid && version_less(r->ver, best->ver) && !told;
 		if (!stale || core->repair_tokens == 0)
 			continue;
-		op->read.pushed |= 1u << i;
 		core->repair_tokens--;
-		core->stats.read_repairs++;
-		op->read.repaired = true;
-		struct msg *m = op_message(core, op, OP_PUSH);
-		m->replica.record = *best;
-		m->replica.record.weak = false;
-		m->replica.record.fence = op->fence_max;
-		actions_copy_history(core->out, &m->replica.record);
-		m->replica.read_epoch = op->row.config_epoch;
-		m->replica.deadline_ms = 0;
-		m->id = core_next_id(core); /* nobody waits for the answer */
-		core_lend_value(core, m, op->best.value);
-		op_send(core, op, i, m);
+		get_push(core, op, i);
 	}
+}
+
+/**
+ * A node can answer for a copy only if it has it, or a quorum does (watermark.h). So it stores a copy that it has found on a minority,
+ * and reads again as if the session had seen that one. False if there is no need, or no way.
+ */
+static bool get_adopts(struct node_core *core, struct op *op)
+{
+	if (!is_session(op) || op->read.adopted || !level_lacks_source(core, op) || has_digest_only(op))
+		return false;
+
+	/* The token of an eventual write asks for an origin, and a ballot's version would not. */
+	if (version_is_of_request(op->session.seen) && !version_is_of_request(op->best.rec.ver))
+		return false;
+
+	int own = own_position(core, op);
+	if (own < 0 || !(op->row.old & 1u << own) || core->disk.state.degraded || hints_disk_is_unfit(core))
+		return false;
+
+	get_push(core, op, (uint32_t)own);
+	free(TAKE_PTR(op->past));
+	op->session_ask.has_source = false;
+	op->session.seen = op->best.rec.ver;
+	op->read.adopted = true;
+	op->read.wide = false;
+	get_read(core, op);
+	return true;
 }
 
 static void get_finish(struct node_core *core, struct op *op)
@@ -325,7 +363,7 @@ static void get_answer(struct node_core *core, struct op *op)
 		get_read(core, op);
 		return;
 	}
-	if (op_meets_lock(core, op))
+	if (op_meets_lock(core, op) || (op->session_wanted && get_adopts(core, op)))
 		return;
 	staleness_read_over(core, op);
 	if (op->receipt_wanted)
@@ -441,6 +479,15 @@ static bool get_heard_enough(const struct op *op)
 	       (!op_is_for(op, FOR_RENEWAL) || quorum_complete(&op->quorum));
 }
 
+/** A quorum is awaited even where fewer replicas would do: it shows that the copy is on a quorum, which spares the session a source. */
+static bool get_covers_past(const struct op *op)
+{
+	uint32_t replied = op->quorum.yes;
+	if (!row_majority(&op->row, replied) && !quorum_complete(&op->quorum))
+		return false;
+	return watermark_need_is_met(&op->read.forgotten, &op->row, replied);
+}
+
 /** A session needs one replica that has what it has seen. */
 static enum quorum_verdict get_verdict(const struct op *op)
 {
@@ -449,8 +496,10 @@ static enum quorum_verdict get_verdict(const struct op *op)
 		return quorum_complete(&op->quorum) ? QUORUM_IMPOSSIBLE : QUORUM_PENDING;
 	if (op->read.behind && !row_old_majority(&op->row, op->quorum.yes) && !quorum_complete(&op->quorum))
 		return QUORUM_PENDING;
-	if (verdict != QUORUM_REACHED || !is_session(op) || level_session_is_met(op))
+	if (verdict != QUORUM_REACHED || !is_session(op))
 		return verdict;
+	if (op->past ? get_covers_past(op) : level_session_is_met(op))
+		return QUORUM_REACHED;
 	return quorum_complete(&op->quorum) ? QUORUM_IMPOSSIBLE : QUORUM_PENDING;
 }
 
@@ -458,7 +507,7 @@ static enum quorum_verdict get_verdict(const struct op *op)
 static void get_hurry(struct node_core *core, struct op *op)
 {
 	usec_t soon_us = MIN(core->now.mono_us + RETRY_BACKOFF_MAX_US, op->deadline_us);
-	if (is_session(op) && row_old_majority(&op->row, op->quorum.yes) && !session_has_forgotten(op))
+	if (is_session(op) && row_old_majority(&op->row, op->quorum.yes) && !level_session_has_forgotten(op))
 		op_set_timer(core, op, soon_us);
 }
 

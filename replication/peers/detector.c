@@ -73,6 +73,7 @@ static void fill(struct node_core *core, struct msg_heartbeat *h)
 	h->starting = !core->detector->welcomed || !core_is_ready(core);
 	h->stopping = core->detector->stopping;
 	h->building = core->detector->building;
+	h->watermark = core->detector->watermark;
 	h->has_bad_link = core->detector->has_bad_link;
 	h->quorum_us = (uint32_t)core->detector->quorum_us;
 	one_read_report(core, h);

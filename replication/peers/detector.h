@@ -89,18 +89,19 @@ struct detector {
 	usec_t span_us, quorum_us; /* of distance_survey */
 	struct standings standings;
 	uint64_t seq;
-	hlc_t jumped_from;             /* this node's clock before its last step forward, */
-	uint64_t jumped_ms;            /* and the size of that step */
-	uint64_t set_back_ms;          /* the sum of its steps back; whoever has taken note clears it */
-	bool drained;                  /* as of that tick */
-	bool has_bad_link;             /* the same: detector_link_is_bad holds for some peer */
-	bool stopping;                 /* node_core_announce_stop */
-	usec_t stopping_us;            /* since when */
-	usec_t consulted_us;           /* when a PREPARE last asked about earlier attempts */
-	bool welcomed;                 /* see rejoin.h */
-	struct hint_backlog backlog;   /* of this core, for the next heartbeats; replication/node_core.c fills it */
-	bool building;                 /* the same */
-	struct backlog_table reported; /* by the others */
+	hlc_t jumped_from;           /* this node's clock before its last step forward, */
+	uint64_t jumped_ms;          /* and the size of that step */
+	uint64_t set_back_ms;        /* the sum of its steps back; whoever has taken note clears it */
+	bool drained;                /* as of that tick */
+	bool has_bad_link;           /* the same: detector_link_is_bad holds for some peer */
+	bool stopping;               /* node_core_announce_stop */
+	usec_t stopping_us;          /* since when */
+	usec_t consulted_us;         /* when a PREPARE last asked about earlier attempts */
+	bool welcomed;               /* see rejoin.h */
+	struct hint_backlog backlog; /* of this core, for the next heartbeats; replication/node_core.c fills it */
+	bool building;               /* the same */
+	struct session_watermark watermark; /* the same, of the whole node; op/watermark.c fills it */
+	struct backlog_table reported;      /* by the others */
 };
 
 /** Takes the nodes of the core's map as peers; those already known keep their state, those removed are forgotten. */

@@ -27,6 +27,8 @@ struct range {
 	struct msg_request request; /* its slices are in `texts` */
 	enum scan_order order;
 	enum range_cover cover;
+	const struct session_past
+		*past; /* the operation's: a session's scan can do without some replicas; or NULL */
 	uint8_t failures[NODES_MAX];
 	uint32_t rows;        /* that a round reads: the limit, or more after dead ones */
 	uint32_t dead_rounds; /* that found no live key; each has moved the request's cursor on */
@@ -127,7 +129,7 @@ static void give_up(struct node_core *core, struct range *r)
 		     "a strong scan needs a quorum of each partition; " ADVICE_SILENT_REPLICAS);
 	else
 		fail(core, r, KV_UNAVAILABLE,
-		     "too few replicas of a partition responded (a strong scan needs a quorum, a session scan all); " ADVICE_SILENT_REPLICAS);
+		     "too few replicas of a partition responded (a strong scan needs a quorum, a session scan all that may have its writes); " ADVICE_SILENT_REPLICAS);
 }
 
 static bool is_listed(const struct range *r, const struct scan_item *item)
@@ -225,6 +227,11 @@ static void send_get(struct node_core *core, struct range *r, uint32_t index)
 					  .deadline_ms = ms_left(core, r->op),
 					  .forwarded = true};
 	request_set_for_feed(m, for_base);
+	if (r->past && r->plan.copies[e->partition] < row.count) {
+		m->request.level = LEVEL_SESSION;
+		m->request.acks = ACKS_DEFAULT;
+		m->request.session = actions_copy_slice(core->out, r->request.session);
+	}
 	struct range_get *get = &r->reads[index % RANGE_GETS_MAX];
 	get->range = r;
 	get->index = index;
@@ -343,7 +350,7 @@ static call_fn on_page;
 static void ask_pages(struct node_core *core, struct range *r)
 {
 	uint32_t partitions = core->map->desc.partitions, first = is_ordered(r) ? 0 : r->op->partition;
-	if (!range_plan_make(&r->plan, core, first, is_ordered(r) ? partitions : first + 1, r->cover,
+	if (!range_plan_make(&r->plan, core, first, is_ordered(r) ? partitions : first + 1, r->cover, r->past,
 			     r->failures)) {
 		r->building = false;
 		give_up(core, r);
@@ -461,8 +468,8 @@ const struct op_class range_class = {.timer = range_on_timer};
 /* ---- starting ---- */
 
 /**
- * A bounded scan is served as a strong one. A session's token is about single keys, so its scan asks all replicas, as
- * its get does for a key that the token has forgotten.
+ * A bounded scan is served as a strong one. A session's scan asks all replicas. If its token sums up what it has seen, it can do without
+ * those that are down, as its get of a forgotten key does.
  */
 static void take_level(struct range *r, const struct msg_request *q)
 {
@@ -521,6 +528,10 @@ static struct range *range_new(struct node_core *core, struct op *op, const stru
 					  .limit = q->limit ? MIN(q->limit, SCAN_ITEMS_MAX) : SCAN_ITEMS_MAX};
 	r->rows = r->request.limit;
 	take_level(r, q);
+	if (op->past && r->request.after == 0) {
+		r->past = op->past;
+		r->request.session = keep(r, q->session);
+	}
 	op->phase = PHASE_SCANNING;
 	return r;
 }

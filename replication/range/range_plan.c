@@ -4,6 +4,7 @@
 #include "replication/core/core.h"
 #include "replication/model/quorum.h"
 #include "replication/op/staleness.h"
+#include "replication/op/watermark.h"
 #include "replication/peers/detector.h"
 
 #define RANK_UNREACHABLE UINT64_MAX
@@ -59,6 +60,18 @@ static struct need need_of(const struct row *row, enum range_cover cover)
 	return need_old(cover == COVER_ALL ? quorum_count(row->old) : 1);
 }
 
+/** Sets *CHOSEN to all reachable replicas. False if they may lack something of PAST. */
+static bool choose_for_session(const struct node_core *core, const struct row *row, const struct session_past *past,
+			       uint32_t *chosen)
+{
+	*chosen = 0;
+	for (uint32_t i = 0; i < row->count; i++)
+		*chosen |= detector_is_reachable(core, row->nodes[i]) ? 1u << i : 0;
+
+	const struct watermark_need need = watermark_need_of(core, past, row);
+	return watermark_need_is_met(&need, row, *chosen);
+}
+
 void range_plan_release(struct range_plan *plan)
 {
 	free(plan->shares);
@@ -76,7 +89,7 @@ struct range_share *range_plan_find(const struct range_plan *plan, node_id node)
 }
 
 bool range_plan_make(struct range_plan *plan, const struct node_core *core, uint32_t first, uint32_t end,
-		     enum range_cover cover, const uint8_t failures[NODES_MAX])
+		     enum range_cover cover, const struct session_past *past, const uint8_t failures[NODES_MAX])
 {
 	const struct map_desc *map = &core->map->desc;
 	KV_ASSERT(first < end && end <= map->partitions);
@@ -92,8 +105,9 @@ bool range_plan_make(struct range_plan *plan, const struct node_core *core, uint
 		struct row row = cluster_map_row(core->map, (uint16_t)p);
 		struct need need = need_of(&row, cover);
 		uint32_t chosen = 0;
-		if (!choose(&row, ranks, row.old, need.old, &chosen) ||
-		    !choose(&row, ranks, row.next, need.next, &chosen))
+		bool is_covered = choose(&row, ranks, row.old, need.old, &chosen) &&
+				  choose(&row, ranks, row.next, need.next, &chosen);
+		if (!is_covered && !(past && choose_for_session(core, &row, past, &chosen)))
 			return false;
 		chosen |= cover == COVER_HEALTHY ? healthy_of(core, &row, failures) : 0;
 		plan->copies[p] = (uint8_t)quorum_count(chosen);

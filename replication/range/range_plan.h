@@ -11,6 +11,7 @@
 #include "proto/msg.h"
 
 struct node_core;
+struct session_past;
 
 struct partition_set {
 	uint8_t bits[PARTITIONS_MAX / 8]; /* lowest bit first, as in a LIST request */
@@ -48,9 +49,11 @@ struct range_plan {
 /**
  * Replaces PLAN by one for the partitions from FIRST up to END, which is excluded. FAILURES has a count for each node;
  * nodes with fewer are preferred. False if too few replicas of some partition can be reached.
+ * With the PAST of a session, which may be NULL, the reachable replicas are enough if they have all of that.
  */
 MUST_USE bool range_plan_make(struct range_plan *plan, const struct node_core *core, uint32_t first, uint32_t end,
-			      enum range_cover cover, const uint8_t failures[NODES_MAX]);
+			      enum range_cover cover, const struct session_past *past,
+			      const uint8_t failures[NODES_MAX]);
 
 void range_plan_release(struct range_plan *plan);
 

@@ -6,6 +6,7 @@
 #include "replication/model/quorum.h"
 #include "replication/op/hints.h"
 #include "replication/op/staleness.h"
+#include "replication/op/watermark.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/distance.h"
 #include "replication/repair/exchange.h"
@@ -176,6 +177,19 @@ static usec_t common_us(const struct node_core *core, uint16_t partition)
 	return latest_us;
 }
 
+/** The latest time by which every other replica has had the same as this node; 0 if one has not. */
+static usec_t all_equal_us(const struct node_core *core, uint16_t partition)
+{
+	struct row row = cluster_map_row(core->map, partition);
+	usec_t earliest_us = core->now.mono_us;
+	for (uint32_t i = 0; i < row.count; i++) {
+		const struct repair_known *known = find_known(core, partition, row.nodes[i]);
+		if (row.nodes[i] != core->self)
+			earliest_us = MIN(earliest_us, known ? known->equal_us : 0);
+	}
+	return earliest_us;
+}
+
 void repair_note_equal(struct node_core *core, uint16_t partition, node_id node, usec_t at_us, hlc_t at)
 {
 	struct repair_known *known = find_known(core, partition, node);
@@ -185,7 +199,10 @@ void repair_note_equal(struct node_core *core, uint16_t partition, node_id node,
 	known->equal_us = MAX(known->equal_us, at_us);
 	known->equal = MAX(known->equal, at);
 	core->hooks.equal(core, partition);
-	rescue_note_common(core, partition, common_us(core, partition));
+
+	usec_t quorum_us = common_us(core, partition);
+	rescue_note_common(core, partition, quorum_us);
+	watermark_note_equal(core, partition, quorum_us, all_equal_us(core, partition));
 }
 
 void repair_note_all_equal(struct node_core *core, node_id node, uint32_t shard, uint32_t shards)

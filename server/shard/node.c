@@ -5,6 +5,7 @@
 #include "server/access/audit_event.h"
 #include "server/link/flow.h"
 #include "server/shard/node_disk.h"
+#include "server/shard/shared_watermark.h"
 
 enum { REQUESTS_FIRST = 256 };
 
@@ -180,6 +181,27 @@ void node_step(struct node *n, struct node_event *event)
 	deliver_ready(n);
 }
 
+/** Publishes this shard's watermark, and returns that of all shards. */
+static struct shard_watermark share_watermark(struct node *n)
+{
+	struct shard_watermark all = node_core_watermark(n->core);
+	struct shared_watermark *own = &n->config.watermarks[n->lane - 1];
+	atomic_store(&own->on_quorum, all.marks.on_quorum);
+	atomic_store(&own->on_all, all.marks.on_all);
+	atomic_store(&own->left_epoch, all.marks.left_epoch);
+	atomic_store(&own->latest, all.latest);
+
+	for (uint32_t i = 0; i < n->shard_count; i++) {
+		struct shared_watermark *other = &n->config.watermarks[i];
+		all = shard_watermark_join(
+			all, (struct shard_watermark){.marks.on_quorum = atomic_load(&other->on_quorum),
+						      .marks.on_all = atomic_load(&other->on_all),
+						      .marks.left_epoch = atomic_load(&other->left_epoch),
+						      .latest = atomic_load(&other->latest)});
+	}
+	return all;
+}
+
 static void on_tick(void *data)
 {
 	struct node *n = data;
@@ -194,6 +216,8 @@ static void on_tick(void *data)
 	};
 	n->packer.disk_tight = event.tick.disk_tight;
 
+	const struct shard_watermark siblings = share_watermark(n);
+	event.tick.siblings = &siblings;
 	usec_t transfer_us[NODES_MAX];
 	if (flow_collect(n->config.stats, &n->transfers_known, transfer_us))
 		event.tick.transfer_us = transfer_us;
@@ -204,6 +228,7 @@ void node_init(struct node *n, const struct node_config *config)
 {
 	*n = (struct node){.config = *config, .slow_us = config->core->slow_us, .request_free = REQUEST_NONE};
 	n->lane = (uint8_t)(1 + config->core->shard);
+	n->shard_count = config->core->shard_count;
 	n->config.core = NULL; /* borrowed for the call */
 	ilist_init(&n->ready);
 	ilist_init(&n->spare);

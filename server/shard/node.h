@@ -57,6 +57,8 @@ struct node_events {
 	void (*stop)(void *owner, enum kv_status status, struct slice why);
 };
 
+struct shared_watermark;
+
 struct node_config {
 	struct loop *loop;
 	struct store *store;
@@ -64,7 +66,8 @@ struct node_config {
 	struct reader *reader;
 	struct chores *chores;
 	struct server_stats *stats;
-	_Atomic uint64_t *holders; /* shared by all shards: the source of node_event.holders */
+	_Atomic uint64_t *holders;           /* shared by all shards: the source of node_event.holders */
+	struct shared_watermark *watermarks; /* shared too, one for each shard */
 	struct opstats *opstats;
 	const struct node_events *events;
 	void *owner;
@@ -92,6 +95,7 @@ struct node {
 	uint32_t request_count, request_free, requests_open;
 	bool busy; /* in a step or carrying out its actions */
 	bool delivering;
+	uint32_t shard_count;
 	uint64_t transfers_known; /* for flow_collect */
 	bool holding;             /* the core has held writes, so its bit in config.holders is set */
 	bool reads_queued;        /* node_flush must wake the reader threads */

@@ -19,6 +19,7 @@
 #include "server/shard/admin_reset.h"
 #include "server/shard/doors.h"
 #include "server/shard/reserve.h"
+#include "server/shard/shared_watermark.h"
 #include "server/shard/upkeep.h"
 #include "server/sys/budget.h"
 #include "server/sys/chores.h"
@@ -81,6 +82,7 @@ struct server {
 	struct budget budget;                                 /* shared */
 	struct server_stats stats;                            /* shared */
 	_Atomic uint64_t holders;                             /* shared: node_event.holders */
+	struct shared_watermark watermarks[SHARDS_MAX];       /* shared: node_event.tick.siblings */
 	uint32_t next_shard;                                  /* private to shard 0's thread */
 	struct reserve reserve;                               /* the same */
 	struct cpu_meter cpu;                                 /* shard 0's thread writes it */

@@ -369,6 +369,7 @@ enum kv_status shard_new(struct server *server, uint32_t index, const struct cor
 						  .reader = server->reader,
 						  .chores = server->chores,
 						  .holders = &server->holders,
+						  .watermarks = server->watermarks,
 						  .stats = &server->stats,
 						  .opstats = s->opstats,
 						  .events = &shard_node_events,

@@ -71,6 +71,28 @@ static void seeds_that_once_failed_are_clean(void **state)
 						&cover));
 }
 
+/** Every request is one of a session that has room for one key, or two. */
+static void sessions_that_forget_never_go_back(void **state)
+{
+	struct cover cover = {0};
+	for (uint64_t seed = 1; seed <= (SANITIZED ? 6 : 45); seed++) {
+		if (seed % 3 == 0) /* its clients send plain tokens */
+			continue;
+
+		struct sim_options options;
+		struct run_result result;
+		batch_options(seed, /* membership= */ seed % 5 == 0, &options);
+		options.key_count = 4;
+		options.strong_pct = 0;
+		options.get_pct = 60;
+		options.mix = (struct sim_mix){.session_count = 1, .session_pct = 100};
+		runner_check(&options, &cover, &result);
+		if (!result.clean)
+			fail_msg("seed %u in sessions: %s", (unsigned)seed, buf_cstr(&result.text));
+		buf_release(&result.text);
+	}
+}
+
 static void strong_scans_are_linearizable(void **state)
 {
 	struct cover cover = {0};
@@ -133,6 +155,7 @@ int main(void)
 		cmocka_unit_test(one_seed_gives_one_run),
 		cmocka_unit_test(different_seeds_give_different_runs),
 		cmocka_unit_test(seeds_that_once_failed_are_clean),
+		cmocka_unit_test(sessions_that_forget_never_go_back),
 		cmocka_unit_test(strong_scans_are_linearizable),
 		cmocka_unit_test(a_batch_of_seeds_with_ordered_scans_is_clean),
 		cmocka_unit_test(a_batch_of_seeds_is_clean),

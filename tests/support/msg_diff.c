@@ -573,6 +573,9 @@ static const char *differ_heartbeat(const struct msg_heartbeat *a, const struct 
 	SAME(has_bad_link);
 	SAME(stopping);
 	SAME(disk_stalled);
+	SAME(watermark.on_quorum);
+	SAME(watermark.on_all);
+	SAME(watermark.left_epoch);
 	SAME(holds_nothing);
 	SAME(starting);
 	SAME(building);

@@ -245,7 +245,11 @@ static void on_frame(struct sim_node *n, const struct sim_event *event)
 
 static void on_tick(struct sim_node *n, const struct sim_event *event)
 {
-	struct node_event ev = {.kind = EV_TICK};
+	struct shard_watermark siblings = node_core_watermark(n->cores[0].core);
+	for (uint32_t i = 1; i < n->sim->options.core_count; i++)
+		siblings = shard_watermark_join(siblings, node_core_watermark(n->cores[i].core));
+
+	struct node_event ev = {.kind = EV_TICK, .tick.siblings = &siblings};
 	trace_mix(&n->sim->trace, n->sim->now_us, n->index);
 	node_step(n, event->core, &ev);
 	if (event->core == 0)

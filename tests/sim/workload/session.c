@@ -9,6 +9,7 @@
 #define TOKEN_FORMAT     1u
 #define TOKEN_HEAD_SIZE  2u
 #define TOKEN_ENTRY_SIZE 24u
+#define TOKEN_ANNEX      UINT64_C(0x6B76616E6E6578)
 
 static uint64_t hash_of(uint32_t key)
 {
@@ -29,6 +30,22 @@ void session_token(const struct sim_session *s, uint32_t key, bool without, stru
 	buf_append_le64(out, copy->lo);
 }
 
+uint64_t session_own_token(const struct sim_session *s, uint32_t key, bool is_bound, struct buf *out)
+{
+	uint8_t token[SESSION_ASK_SIZE];
+	buf_append(out, token, session_memory_ask(&s->memory, hash_of(key), is_bound, token));
+	return is_bound ? s->memory.evictions : SESSION_SINCE_EVER;
+}
+
+void session_move(struct sim_session *s, uint32_t capacity)
+{
+	uint8_t token[SESSION_TOKEN_SIZE_MAX];
+	size_t size = session_memory_export(&s->memory, token);
+	session_memory_init(&s->memory, capacity);
+	bool is_token = session_memory_import(&s->memory, slice_of(token, size));
+	KV_ASSERT(is_token);
+}
+
 bool session_take(struct sim_session *s, uint32_t key, struct slice token, struct stamp *ret)
 {
 	KV_ASSERT(key < ARRAY_SIZE(s->copies));
@@ -40,6 +57,8 @@ bool session_take(struct sim_session *s, uint32_t key, struct slice token, struc
 		return false;
 	for (size_t at = TOKEN_HEAD_SIZE; at < token.size; at += TOKEN_ENTRY_SIZE) {
 		const uint8_t *entry = token.data + at;
+		if (load_le64(entry) >> 8 == TOKEN_ANNEX)
+			continue;
 		if (load_le64(entry) != hash_of(key))
 			return false;
 		*ret = stamp_max(*ret, (struct stamp){.hi = load_le64(entry + 8), .lo = load_le64(entry + 16)});

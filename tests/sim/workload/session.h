@@ -2,18 +2,27 @@
 /**
  * Session tokens as clients keep them: the newest copy of each key that the session was answered with. Clients that share a
  * session take answers into the same one, as if they passed the token on at once.
+ *
+ * A session also runs the clients' own code, with room for only a key or two, so that it forgets all the time.
  */
 #ifndef KV_SIM_SESSION_H
 #define KV_SIM_SESSION_H
 
-#include "proto/msg.h"
+#include "proto/session_memory.h"
 #include "verify/history.h"
 
 #define SESSIONS_MAX 4u
 
 struct sim_session {
 	struct stamp copies[8]; /* by key */
+	struct session_memory memory;
 };
+
+/** Appends the token that the session's memory gives a request for KEY. Returns the SINCE for session_memory_absorb. */
+uint64_t session_own_token(const struct sim_session *s, uint32_t key, bool is_bound, struct buf *out);
+
+/** The session moves to another client, which knows only the exported token. No request of it may be in flight. */
+void session_move(struct sim_session *s, uint32_t capacity);
 
 /** Appends the token to send with a request for KEY. WITHOUT: leave the key's entry out and mark the token overflowed. */
 void session_token(const struct sim_session *s, uint32_t key, bool without, struct buf *out);

@@ -104,8 +104,41 @@ static uint32_t window_of(const struct sim *sim, const struct sim_client *c, con
 	return may_choose && op->index % 3 == 2 ? DIRECT_WINDOW_SHORT_MS : 0;
 }
 
+/* A third of the simulations have clients that send plain tokens, as those of third parties do. The others keep one key or two. */
+static uint32_t session_capacity(const struct sim *sim) { return (uint32_t)(sim->options.seed % 3); }
+
+static bool is_alone_in_session(struct sim *sim, const struct sim_client *c, uint32_t session)
+{
+	for (uint32_t i = 0; i < sim->options.client_count; i++) {
+		struct sim_client *other = &sim->work.clients[i];
+		if (other != c && other->busy && client_op(sim, other)->session == session)
+			return false;
+	}
+	return true;
+}
+
+static void fill_token(struct sim *sim, struct sim_client *c, struct history_op *op, struct buf *token)
+{
+	struct sim_session *session = &sim->work.sessions[op->session - 1];
+	bool is_rare = rng_chance(&sim->rng, 50000);
+	if (session_capacity(sim) == 0) {
+		session_token(session, op->key, /* without= */ is_rare, token);
+		op->floor = is_rare ? (struct stamp){0, 0} : session->copies[op->key];
+		return;
+	}
+
+	if (is_rare && is_alone_in_session(sim, c, op->session))
+		session_move(session, session_capacity(sim));
+	bool is_bound = op->kind == HISTORY_GET && op->level == HISTORY_SESSION;
+	c->session_since = session_own_token(session, op->key, is_bound, token);
+
+	/* A summary demands as much as the entry did. */
+	bool is_blind = session->memory.overflowed && session_entry_count(buf_slice(token)) == 0;
+	op->floor = is_blind ? (struct stamp){0, 0} : session->copies[op->key];
+}
+
 /* Fills what the operation asks for; VALUE and TOKEN hold bytes until it is sent. */
-static void fill_request(struct sim *sim, const struct sim_client *c, struct history_op *op, struct buf *value,
+static void fill_request(struct sim *sim, struct sim_client *c, struct history_op *op, struct buf *value,
 			 struct buf *token, struct msg_request *r)
 {
 	r->level = level_of(op);
@@ -124,10 +157,7 @@ static void fill_request(struct sim *sim, const struct sim_client *c, struct his
 			r->rid.client = op->attempts;
 	}
 	if (op->session) {
-		const struct sim_session *session = &sim->work.sessions[op->session - 1];
-		bool without = rng_chance(&sim->rng, 50000);
-		session_token(session, op->key, without, token);
-		op->floor = without ? (struct stamp){0, 0} : session->copies[op->key];
+		fill_token(sim, c, op, token);
 		r->session = buf_slice(token);
 	}
 	if (!history_is_write(op))
@@ -420,9 +450,13 @@ static void client_on_outcome(struct sim *sim, struct history_op *op, const stru
 	}
 }
 
-static void client_on_session(struct sim *sim, struct history_op *op, const struct msg_result *r)
+static void client_on_session(struct sim *sim, const struct sim_client *c, struct history_op *op,
+			      const struct msg_result *r)
 {
-	if (!session_take(&sim->work.sessions[op->session - 1], op->key, r->session, &op->token))
+	struct sim_session *session = &sim->work.sessions[op->session - 1];
+	bool is_token =
+		session_capacity(sim) == 0 || session_memory_absorb(&session->memory, r->session, c->session_since);
+	if (!is_token || !session_take(session, op->key, r->session, &op->token))
 		verdict_fail(&sim->verdict, "value", op->key, "#%u was answered with a malformed session token",
 			     op->index);
 }
@@ -431,7 +465,7 @@ static void client_on_success(struct sim *sim, struct sim_client *c, struct hist
 			      const struct msg_result *r)
 {
 	if (op->session)
-		client_on_session(sim, op, r);
+		client_on_session(sim, c, op, r);
 	if (op->kind == HISTORY_GET)
 		client_on_get(sim, c, op, r);
 	else if (op->kind == HISTORY_ASK)
@@ -562,6 +596,8 @@ void workload_init(struct sim *sim)
 {
 	for (uint32_t i = 0; i < sim->options.client_count; i++)
 		sim->work.clients[i] = (struct sim_client){.index = i};
+	for (uint32_t i = 0; i < SESSIONS_MAX && session_capacity(sim) > 0; i++)
+		session_memory_init(&sim->work.sessions[i].memory, session_capacity(sim));
 }
 
 void workload_start(struct sim *sim)

@@ -48,11 +48,12 @@ struct sim_client {
 		struct request_id rid;
 		hlc_t t0;
 	} wrote;
-	bool dies;      /* before it has an answer */
-	uint32_t lives; /* clients before it */
-	uint32_t lanes; /* abandoned after a write in doubt */
-	bool asks;      /* for its outcome, next */
-	uint64_t hash;  /* of the value that its operation demands, if it does */
+	bool dies;              /* before it has an answer */
+	uint32_t lives;         /* clients before it */
+	uint32_t lanes;         /* abandoned after a write in doubt */
+	bool asks;              /* for its outcome, next */
+	uint64_t hash;          /* of the value that its operation demands, if it does */
+	uint64_t session_since; /* of its latest attempt, for session_memory_absorb */
 };
 
 struct workload {
