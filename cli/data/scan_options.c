@@ -17,6 +17,7 @@ int scan_options_from_flags(struct ctl *ctl, bool prefer_strong, struct kv_scan_
 	options.bucket = args->bucket;
 	options.timeout_ms = ctl_timeout_ms(ctl);
 	options.raw = args->raw;
+	options.session = ctl->session;
 	int code = 0;
 	if (args->replica && (options.node = ctl_find_node(ctl, args->replica, &code)) == KV_NODE_NONE)
 		return code;

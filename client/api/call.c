@@ -203,6 +203,7 @@ void call_abandon(struct request *r)
 {
 	session_unref(r->session);
 	r->session = NULL;
+	free(TAKE_PTR(r->session_token));
 }
 
 struct kv_item call_take_item(struct request *r)

@@ -9,6 +9,7 @@
 #include "client/api/map_call.h"
 #include "client/api/scan_sort.h"
 #include "client/api/scan_walk.h"
+#include "client/engine/session.h"
 #include "proto/key_range.h"
 
 /* The first byte of a cursor. A walk's position or the last key follows. */
@@ -17,6 +18,7 @@ enum { CURSOR_WALK = 1, CURSOR_ASCENDING = 2, CURSOR_DESCENDING = 3 };
 struct kv_scan {
 	struct kv_scan_options options; /* its slices are replaced by the buffers below */
 	struct buf prefix, from, to;
+	uint8_t token[SESSION_ASK_SIZE]; /* of options.session, when the scan was opened */
 	struct scan_walk walk;
 	struct key_range range;   /* the keys that a walk may still contribute */
 	struct kv_error no_index; /* KV_OK, or why the last page did not come from an index */
@@ -139,6 +141,8 @@ static enum kv_status scan_begin(struct kv_scan *scan, struct kv_error *err)
 						       .to = buf_slice(&scan->to),
 						       .reverse = o->order == KV_SCAN_DESCENDING,
 						       .keys_only = o->keys_only}};
+	if (o->session && o->level == KV_LEVEL_SESSION)
+		walk->request.session = slice_of(scan->token, session_scan_token(o->session, scan->token));
 	walk->route_hash = rng_entropy();
 	walk->node = o->node;
 	enum kv_status status = map_get(walk->cluster.client, o->timeout_ms, &walk->cluster.map, err);

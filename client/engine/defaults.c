@@ -68,12 +68,14 @@ void defaults_set_session(struct request *r, const struct engine *e, struct kv_s
 		return;
 	/* Only a read of this level answers no less than the session has seen. */
 	bool is_bound = r->msg.opcode == OP_GET && m->level == LEVEL_SESSION;
-	r->session_since = is_bound ? session_evictions(session) : SESSION_SINCE_EVER;
 	/* A token, whatever the level, also asks for one with the answer. */
 	uint64_t name = session_key_hash(m->bucket, m->key);
 	if (!r->session)
 		r->session = session_ref(session);
-	r->msg.request.session = slice_of(r->session_token, session_key_token(session, name, r->session_token));
+	if (!r->session_token)
+		r->session_token = xmalloc(SESSION_ASK_SIZE);
+	size_t size = session_key_token(session, name, is_bound, r->session_token, &r->session_since);
+	r->msg.request.session = slice_of(r->session_token, size);
 }
 
 /** The node knows whether a request that names no level is at the level available. */

@@ -33,6 +33,7 @@ struct kv_session *kv_session_new(void)
 	pthread_once(&once, install);
 	struct kv_session *s = xcalloc(1, sizeof *s);
 	atomic_init(&s->refs, 1);
+	session_memory_init(&s->memory, SESSION_MEMORY_KEYS);
 	s->lock = &locks[made++ % ARRAY_SIZE(locks)].mutex;
 	return s;
 }
@@ -52,130 +53,70 @@ void session_unref(struct kv_session *session)
 	free(session);
 }
 
-/* ---- Entries ---- */
-
-/* Under the lock. SESSION_ENTRIES_MAX if the key has none. */
-static uint32_t find(const struct kv_session *s, uint64_t key_hash)
-{
-	for (uint32_t i = 0; i < s->count; i++) {
-		if (s->entries[i].key_hash == key_hash)
-			return i;
-	}
-	return SESSION_ENTRIES_MAX;
-}
-
-static void remove_at(struct kv_session *s, uint32_t at)
-{
-	KV_ASSERT(at < s->count);
-	s->count--;
-	memmove(&s->entries[at], &s->entries[at + 1], (s->count - at) * sizeof s->entries[0]);
-}
-
-/* Under the lock. The key has no entry, but may have had a newer one. Without any all replicas are asked, which is right. */
-static bool may_be_outdated(const struct kv_session *s, struct version ver, uint64_t since)
-{
-	return s->evictions != since && !session_is_newer(ver, s->evicted);
-}
-
-static void count_eviction(struct kv_session *s, struct version ver)
-{
-	if (session_is_newer(ver, s->evicted))
-		s->evicted = ver;
-	s->evictions++;
-	s->overflowed = true;
-}
-
-static void evict(struct kv_session *s, uint32_t at)
-{
-	count_eviction(s, s->entries[at].ver);
-	remove_at(s, at);
-}
-
-/* Under the lock. */
-static void note(struct kv_session *s, struct session_entry entry, uint64_t since)
-{
-	uint32_t at = find(s, entry.key_hash);
-	if (at < s->count) {
-		if (session_is_newer(s->entries[at].ver, entry.ver))
-			entry.ver = s->entries[at].ver;
-		remove_at(s, at);
-	} else if (may_be_outdated(s, entry.ver, since)) {
-		return;
-	} else if (s->count == SESSION_ENTRIES_MAX) {
-		evict(s, 0);
-	}
-	s->entries[s->count++] = entry;
-	KV_ASSERT(s->count <= SESSION_ENTRIES_MAX);
-}
-
 hlc_t session_token_hlc(struct slice token)
 {
-	return session_entry_count(token) > 0 ? session_entry_at(token, 0).ver.hlc : 0;
+	if (session_entry_count(token) == 0)
+		return 0;
+
+	struct session_entry first = session_entry_at(token, 0);
+	return session_is_annex(first) ? 0 : first.ver.hlc;
 }
 
 void session_note(struct kv_session *session, uint64_t key_hash, struct version ver)
 {
-	if (ver.hlc == 0 && ver.id == 0)
-		return;
 	pthread_mutex_lock(session->lock);
-	note(session, (struct session_entry){.key_hash = key_hash, .ver = ver}, SESSION_SINCE_EVER);
+	session_memory_note(&session->memory, key_hash, ver);
 	pthread_mutex_unlock(session->lock);
 }
 
 void session_forget(struct kv_session *session, uint64_t key_hash, hlc_t before)
 {
 	pthread_mutex_lock(session->lock);
-	uint32_t at = find(session, key_hash);
-	if (at < session->count)
-		evict(session, at);
-	count_eviction(session, (struct version){.hlc = before, .id = UINT64_MAX});
+	session_memory_forget(&session->memory, key_hash, before);
 	pthread_mutex_unlock(session->lock);
 }
 
-/* ---- Tokens ---- */
-
-size_t session_key_token(struct kv_session *session, uint64_t key_hash, uint8_t token[SESSION_KEY_SIZE])
+size_t session_key_token(struct kv_session *session, uint64_t key_hash, bool is_bound,
+			 uint8_t token[SESSION_ASK_SIZE], uint64_t *ret_since)
 {
 	pthread_mutex_lock(session->lock);
-	uint32_t at = find(session, key_hash);
-	size_t size = session_write(session->overflowed, session->entries + at, at < session->count, token);
+	size_t size = session_memory_ask(&session->memory, key_hash, is_bound, token);
+	*ret_since = is_bound ? session->memory.evictions : SESSION_SINCE_EVER;
 	pthread_mutex_unlock(session->lock);
 	return size;
+}
+
+size_t session_scan_token(struct kv_session *session, uint8_t token[SESSION_ASK_SIZE])
+{
+	pthread_mutex_lock(session->lock);
+	size_t size = session_memory_ask_all(&session->memory, token);
+	pthread_mutex_unlock(session->lock);
+	return size;
+}
+
+bool session_absorb(struct kv_session *session, struct slice token, uint64_t since)
+{
+	pthread_mutex_lock(session->lock);
+	bool is_token = session_memory_absorb(&session->memory, token, since);
+	pthread_mutex_unlock(session->lock);
+	return is_token;
 }
 
 size_t kv_session_export(struct kv_session *session, uint8_t token[KV_SESSION_TOKEN_SIZE_MAX])
 {
 	pthread_mutex_lock(session->lock);
-	size_t size = session_write(session->overflowed, session->entries, session->count, token);
+	size_t size = session_memory_export(&session->memory, token);
 	pthread_mutex_unlock(session->lock);
 	return size;
 }
 
-uint64_t session_evictions(struct kv_session *session)
-{
-	pthread_mutex_lock(session->lock);
-	uint64_t evictions = session->evictions;
-	pthread_mutex_unlock(session->lock);
-	return evictions;
-}
-
-bool session_absorb(struct kv_session *session, struct slice token, uint64_t since)
-{
-	if (token.size == 0)
-		return true;
-	if (session_flaw(token))
-		return false;
-	pthread_mutex_lock(session->lock);
-	session->overflowed |= session_is_overflowed(token);
-	for (size_t i = 0; i < session_entry_count(token); i++)
-		note(session, session_entry_at(token, i), since);
-	pthread_mutex_unlock(session->lock);
-	return true;
-}
-
 enum kv_status kv_session_import(struct kv_session *session, struct kv_slice token, struct kv_error *err)
 {
-	if (!session_absorb(session, slice_in(token), SESSION_SINCE_EVER))
+	pthread_mutex_lock(session->lock);
+	bool is_token = session_memory_import(&session->memory, slice_in(token));
+	pthread_mutex_unlock(session->lock);
+
+	if (!is_token)
 		return client_error(err, KV_INVALID, "these %zu bytes are not a valid session token", token.size);
 	return client_ok(err);
 }

@@ -628,7 +628,7 @@ enum kv_write_outcome kv_item_outcome(const struct kv_item *item);
 /*
  * A session remembers the versions that it read and wrote for its last 170 keys. A read at KV_LEVEL_SESSION never
  * returns an older version, through any node or client; it waits or asks other replicas instead. For a key that the
- * session has evicted, a read asks all replicas.
+ * session has evicted, a read needs a quorum, and every replica that may have the only copy of what it saw.
  *
  * Each client has its own session, which it uses at that level if the options name none. Sessions are thread-safe.
  */
@@ -776,12 +776,15 @@ struct kv_scan_options {
 	struct kv_slice to;       /* only lower keys; absent: no bound */
 	enum kv_scan_order order; /* ascending and descending read one bucket */
 	uint32_t keys_only;       /* nonzero: entries have no value */
+	/* At KV_LEVEL_SESSION, the session whose reads and writes the scan must reflect. It is used only during
+	 * kv_scan_open. NULL: the scan needs all replicas. */
+	struct kv_session *session;
 };
 
 #define KV_SCAN_OPTIONS_INIT                                                                                       \
 	{                                                                                                          \
 		sizeof(struct kv_scan_options), 0, 0, 0, {NULL, 0}, {NULL, 0}, KV_NODE_NONE, false, {0},           \
-			KV_LEVEL_DEFAULT, 0, {NULL, 0}, {NULL, 0}, KV_SCAN_BY_PARTITION, 0                         \
+			KV_LEVEL_DEFAULT, 0, {NULL, 0}, {NULL, 0}, KV_SCAN_BY_PARTITION, 0, NULL                   \
 	}
 
 struct kv_entry {
@@ -803,8 +806,8 @@ struct kv_entry {
  * An eventual scan reads each page from one replica, which may have missed writes and deletions. A strong scan
  * reads a quorum: it reflects every strong write and deletion that was acknowledged before it began, or
  * kv_scan_next fails. A bounded scan is strong. A session scan needs the index and reads all replicas, so it reflects
- * every acknowledged write. None is a snapshot: a write made during the scan may or may not appear. No key is returned
- * twice.
+ * every acknowledged write. With `session` set it also works while a replica is down, and then reflects what that session
+ * had read and written. None is a snapshot: a write made during the scan may or may not appear. No key is returned twice.
  */
 enum kv_status kv_scan_open(struct kv_client *client, const struct kv_scan_options *options,
 			    struct kv_scan **ret_scan, struct kv_error *err);

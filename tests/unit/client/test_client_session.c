@@ -8,23 +8,30 @@
 
 static struct version ver(uint64_t hlc) { return (struct version){.hlc = hlc, .id = 5}; }
 
+static size_t key_token(struct kv_session *s, uint64_t key_hash, uint8_t token[SESSION_ASK_SIZE])
+{
+	uint64_t since;
+	return session_key_token(s, key_hash, /* is_bound= */ true, token, &since);
+}
+
 static uint64_t token_hlc(struct kv_session *s, uint64_t key_hash)
 {
-	uint8_t token[SESSION_KEY_SIZE];
-	size_t size = session_key_token(s, key_hash, token);
+	uint8_t token[SESSION_ASK_SIZE];
+	size_t size = key_token(s, key_hash, token);
 	assert_int_equal(token[0], SESSION_FORMAT);
-	if (size == SESSION_HEAD_SIZE)
+	uint64_t hlc = session_token_hlc(slice_of(token, size));
+	if (hlc == 0)
 		return 0;
-	assert_int_equal(size, SESSION_KEY_SIZE);
 	assert_int_equal(load_le64(token + 2), key_hash);
+	assert_int_equal(load_le64(token + 10), hlc);
 	assert_int_equal(load_le64(token + 18), 5);
-	return load_le64(token + 10);
+	return hlc;
 }
 
 static bool is_overflowed(struct kv_session *s)
 {
-	uint8_t token[SESSION_KEY_SIZE];
-	session_key_token(s, 0, token);
+	uint8_t token[SESSION_ASK_SIZE];
+	key_token(s, 0, token);
 	return token[1] == SESSION_OVERFLOWED;
 }
 
@@ -39,14 +46,14 @@ static void a_key_keeps_the_newest_version_seen(void **state)
 	assert_int_equal(token_hlc(s, 1), 10);
 	assert_int_equal(token_hlc(s, 2), 3);
 	assert_int_equal(token_hlc(s, 3), 0);
-	assert_int_equal(s->count, 2);
+	assert_int_equal(s->memory.count, 2);
 	kv_session_free(s);
 }
 
 static void the_key_used_longest_ago_makes_room_and_that_is_remembered(void **state)
 {
 	struct kv_session *s = kv_session_new();
-	for (uint64_t i = 1; i <= SESSION_ENTRIES_MAX; i++)
+	for (uint64_t i = 1; i <= SESSION_MEMORY_KEYS; i++)
 		session_note(s, i, ver(i));
 	assert_false(is_overflowed(s));
 	session_note(s, 1, ver(1)); /* used again */
@@ -62,28 +69,25 @@ static void the_key_used_longest_ago_makes_room_and_that_is_remembered(void **st
 /* The answer to a read of KEY_HASH that began at SINCE evictions. */
 static void answer(struct kv_session *s, uint64_t key_hash, uint64_t hlc, uint64_t since)
 {
-	struct kv_session *told = kv_session_new();
 	uint8_t token[SESSION_KEY_SIZE];
-	session_note(told, key_hash, ver(hlc));
-	size_t size = session_key_token(told, key_hash, token);
+	size_t size = session_encode(key_hash, (struct session){.seen = ver(hlc)}, token);
 	assert_true(session_absorb(s, slice_of(token, size), since));
-	kv_session_free(told);
 }
 
 static void a_late_answer_does_not_take_the_place_of_a_newer_entry_that_made_room(void **state)
 {
 	struct kv_session *s = kv_session_new();
-	uint64_t since = session_evictions(s);
+	uint64_t since = s->memory.evictions;
 	session_note(s, 1, ver(500));
-	for (uint64_t i = 2; i <= SESSION_ENTRIES_MAX + 1; i++)
+	for (uint64_t i = 2; i <= SESSION_MEMORY_KEYS + 1; i++)
 		session_note(s, i, ver(i));
 	assert_int_equal(token_hlc(s, 1), 0);
 	answer(s, 1, 400, since);
 	assert_int_equal(token_hlc(s, 1), 0);
 	session_note(s, 1, ver(400));
 	assert_int_equal(token_hlc(s, 1), 0);
-	/* What was asked for since then comes from all replicas, and what is newer than all that was forgotten is newer. */
-	answer(s, 1, 500, session_evictions(s));
+	/* What was asked for since then is no older than what was forgotten, and what is newer than all that was forgotten is newer. */
+	answer(s, 1, 500, s->memory.evictions);
 	assert_int_equal(token_hlc(s, 1), 500);
 	answer(s, 2000, 501, since);
 	assert_int_equal(token_hlc(s, 2000), 501);
@@ -94,18 +98,18 @@ static void a_session_goes_on_elsewhere_by_its_token(void **state)
 {
 	static uint8_t token[KV_SESSION_TOKEN_SIZE_MAX], again[KV_SESSION_TOKEN_SIZE_MAX];
 	struct kv_session *a = kv_session_new(), *b = kv_session_new();
-	for (uint64_t i = 1; i <= SESSION_ENTRIES_MAX + 1; i++)
+	for (uint64_t i = 1; i <= SESSION_MEMORY_KEYS + 1; i++)
 		session_note(a, i, ver(i));
 	size_t size = kv_session_export(a, token);
-	assert_int_equal(size, SESSION_HEAD_SIZE + SESSION_ENTRIES_MAX * SESSION_ENTRY_SIZE);
+	assert_int_equal(size, SESSION_HEAD_SIZE + (SESSION_ENTRIES_MAX - 1) * SESSION_ENTRY_SIZE);
 	assert_int_equal(kv_session_import(b, kv_slice_of(token, size), NULL), KV_OK);
 	assert_int_equal(kv_session_export(b, again), size);
 	assert_memory_equal(token, again, size);
 	assert_true(is_overflowed(b));
 	/* What both saw counts. */
-	session_note(b, 7, ver(100));
+	session_note(b, 250, ver(300));
 	assert_int_equal(kv_session_import(b, kv_slice_of(token, size), NULL), KV_OK);
-	assert_int_equal(token_hlc(b, 7), 100);
+	assert_int_equal(token_hlc(b, 250), 300);
 	kv_session_free(a);
 	kv_session_free(b);
 }
@@ -126,14 +130,14 @@ static void bytes_that_are_no_token_are_refused_and_change_nothing(void **state)
 	token[1] = 0;
 	assert_int_equal(kv_session_import(s, kv_slice_of(token, 26), &err), KV_INVALID);
 	assert_true(strlen(err.message) > 0);
-	assert_int_equal(s->count, 0);
+	assert_int_equal(s->memory.count, 0);
 	kv_session_free(s);
 }
 
 static void *note_many(void *arg)
 {
 	for (uint64_t i = 1; i <= 20000; i++)
-		session_note(arg, i % 200 + 1, ver(i));
+		session_note(arg, i % 300 + 1, ver(i));
 	return NULL;
 }
 
@@ -145,8 +149,8 @@ static void threads_share_a_session(void **state)
 		assert_int_equal(pthread_create(&threads[i], NULL, note_many, s), 0);
 	for (int i = 0; i < 4; i++)
 		pthread_join(threads[i], NULL);
-	assert_int_equal(s->count, SESSION_ENTRIES_MAX);
-	assert_int_equal(token_hlc(s, 20000 % 200 + 1), 20000);
+	assert_int_equal(s->memory.count, SESSION_MEMORY_KEYS);
+	assert_int_equal(token_hlc(s, 20000 % 300 + 1), 20000);
 	kv_session_free(s);
 }
 

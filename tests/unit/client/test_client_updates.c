@@ -393,15 +393,15 @@ static void a_session_sends_what_it_saw_of_the_key(void **state)
 	o.session = session;
 	assert_int_equal(put(&b, &o, "v", &wrote), KV_OK);
 	assert_int_equal(fake_request(b.f, 0).level, LEVEL_SESSION);
-	assert_int_equal(fake_request(b.f, 0).session_size, 2);
+	assert_int_equal(fake_request(b.f, 0).session_size, 2 + 24);
 	assert_int_equal(kv_get(b.client, &o, kv_slice_str("k"), NULL, &b.err), KV_OK);
 	struct fake_request read = fake_request(b.f, 1);
-	assert_int_equal(read.session_size, 26);
+	assert_int_equal(read.session_size, 2 + 2 * 24);
 	assert_true(load_le64(read.session + 2) == session_key_hash(0, slice_str("k")));
 	assert_true(load_le64(read.session + 10) == wrote.version.hlc);
 	assert_true(load_le64(read.session + 18) == wrote.version.id);
 	assert_int_equal(kv_get(b.client, &o, kv_slice_str("other"), NULL, &b.err), KV_NOT_FOUND);
-	assert_int_equal(fake_request(b.f, 2).session_size, 2);
+	assert_int_equal(fake_request(b.f, 2).session_size, 2 + 24);
 	kv_item_release(&wrote);
 	kv_session_free(session);
 	bed_free(&b);
@@ -418,7 +418,7 @@ static void a_session_sees_what_is_done_at_other_levels(void **state)
 	assert_int_equal(fake_request(b.f, 0).level, LEVEL_STRONG);
 	o.level = KV_LEVEL_SESSION;
 	assert_int_equal(kv_get(b.client, &o, kv_slice_str("k"), NULL, &b.err), KV_OK);
-	assert_int_equal(fake_request(b.f, 1).session_size, 26);
+	assert_int_equal(fake_request(b.f, 1).session_size, 2 + 2 * 24);
 	kv_session_free(session);
 	bed_free(&b);
 }
@@ -430,7 +430,7 @@ static void without_a_session_the_client_has_one(void **state)
 	o.level = KV_LEVEL_SESSION;
 	assert_int_equal(put(&b, &o, "v", NULL), KV_OK);
 	assert_int_equal(kv_get(b.client, &o, kv_slice_str("k"), NULL, &b.err), KV_OK);
-	assert_int_equal(fake_request(b.f, 1).session_size, 26);
+	assert_int_equal(fake_request(b.f, 1).session_size, 2 + 2 * 24);
 	bed_free(&b);
 }
 
