@@ -119,7 +119,7 @@ static bool build(struct resp_request *r, struct msg *m)
 		resp_level_refresh(&op->policy, r->engine->core, step.bucket);
 	if (op->strong)
 		m->request.level = LEVEL_STRONG;
-	resp_level_apply(&op->pipeline->level, &op->policy, m, r->scratch);
+	r->session_since = resp_level_apply(&op->pipeline->level, &op->policy, m);
 
 	/* The connection's later replies must not wait for a replica to return. */
 	if (m->opcode == OP_GET && m->request.available && resp_local_lacks_replica(r->engine, step.key))
@@ -233,7 +233,7 @@ static void on_done(struct resp_request *r, const struct msg *reply)
 	struct resp_direct_slot *slot = r->data;
 	const struct msg_result *result = &reply->result;
 	const struct txn_step step = d->op->events->step(d->op, slot->index);
-	resp_level_learn(&d->op->pipeline->level, step.bucket, step.key, result->session);
+	resp_level_learn(&d->op->pipeline->level, step.bucket, step.key, result->session, r->session_since);
 	if (deletes_blindly(d->op, &step) && !(result = count_delete(d->op, slot, result))) {
 		send_step(d, slot);
 		return;

@@ -3,16 +3,14 @@
 
 #include "proto/keyhash.h"
 #include "proto/msg_bucket.h"
+#include "proto/session_memory.h"
 #include "replication/model/catalog.h"
 #include "replication/model/version.h"
 #include "server/redis/engine/resp_engine.h"
 
-#define RESP_SESSION_KEYS 256u /* keys whose version is remembered at level session */
-
-/** One slot of a direct-mapped table. A key that finds another in its slot may have been evicted. */
 struct resp_seen {
-	uint64_t hash;
-	struct version version;
+	struct session_memory memory;
+	uint8_t token[SESSION_ASK_SIZE]; /* of the request that was built last */
 };
 
 void resp_level_release(struct resp_level *level)
@@ -21,20 +19,25 @@ void resp_level_release(struct resp_level *level)
 	*level = (struct resp_level){0};
 }
 
-static struct resp_seen *slot_of(struct resp_level *level, uint64_t hash)
+static struct session_memory *memory_of(struct resp_level *level)
 {
-	if (!level->seen)
-		level->seen = xcalloc(RESP_SESSION_KEYS, sizeof *level->seen);
-	return &level->seen[hash % RESP_SESSION_KEYS];
+	if (!level->seen) {
+		level->seen = xmalloc(sizeof *level->seen);
+		session_memory_init(&level->seen->memory, SESSION_MEMORY_KEYS);
+	}
+	return &level->seen->memory;
 }
 
-static struct slice token_of(struct resp_level *level, const struct msg_request *r, uint8_t token[SESSION_KEY_SIZE])
+/** Gives M, whose level is set, its token. Returns what resp_level_learn needs for the response. */
+static uint64_t add_token(struct resp_level *level, struct msg *m)
 {
-	uint64_t hash = session_key_hash(r->bucket, r->key);
-	const struct resp_seen *slot = slot_of(level, hash);
-	struct session known = slot->hash == hash ? (struct session){.seen = slot->version}
-						  : (struct session){.overflowed = slot->hash != 0};
-	return slice_of(token, session_encode(hash, known, token));
+	struct msg_request *r = &m->request;
+	const struct session_memory *memory = memory_of(level);
+	bool is_bound = m->opcode == OP_GET && r->level == LEVEL_SESSION;
+
+	size_t size = session_memory_ask(memory, session_key_hash(r->bucket, r->key), is_bound, level->seen->token);
+	r->session = slice_of(level->seen->token, size);
+	return is_bound ? memory->evictions : SESSION_SINCE_EVER;
 }
 
 struct bucket_policy resp_level_in_force(const struct resp_choice *own, struct bucket_policy policy)
@@ -85,18 +88,15 @@ void resp_level_refresh(struct bucket_policy *policy, const struct node_core *co
 	policy->promotes = bucket && bucket->policy.promotes;
 }
 
-void resp_level_apply(struct resp_level *own, const struct bucket_policy *policy, struct msg *m,
-		      uint8_t token[SESSION_KEY_SIZE])
+uint64_t resp_level_apply(struct resp_level *own, const struct bucket_policy *policy, struct msg *m)
 {
 	struct msg_request *r = &m->request;
 	if (!opcode_has(m->opcode, HAS_KEY)) {
 		/* A scan is eventual or strong, and only the latter keeps the promises of session and bounded. */
 		if (r->level != LEVEL_STRONG)
 			r->level = policy->level == LEVEL_EVENTUAL ? LEVEL_EVENTUAL : LEVEL_STRONG;
-		return;
+		return SESSION_SINCE_EVER;
 	}
-	if (policy->level == LEVEL_SESSION)
-		r->session = token_of(own, r, token);
 	if (opcode_has(m->opcode, IS_WRITE)) {
 		apply_to_write(own, policy, m);
 	} else if (r->level != LEVEL_STRONG) {
@@ -104,16 +104,7 @@ void resp_level_apply(struct resp_level *own, const struct bucket_policy *policy
 		r->staleness_ms = policy->staleness_ms;
 		r->available = policy->available;
 	}
-}
-
-static void note_seen(struct resp_level *own, uint64_t hash, struct version seen)
-{
-	if (version_is_none(seen))
-		return;
-	struct resp_seen *slot = slot_of(own, hash);
-	slot->version = slot->hash == hash ? version_max(slot->version, seen) : seen;
-	slot->hash = hash;
-	own->floor = MAX(own->floor, seen.hlc);
+	return policy->level == LEVEL_SESSION ? add_token(own, m) : SESSION_SINCE_EVER;
 }
 
 void resp_level_note(struct resp_level *own, const struct bucket_policy *policy, uint32_t bucket, struct slice key,
@@ -121,22 +112,22 @@ void resp_level_note(struct resp_level *own, const struct bucket_policy *policy,
 {
 	own->floor = MAX(own->floor, version.hlc);
 	if (policy->level == LEVEL_SESSION)
-		note_seen(own, session_key_hash(bucket, key), version);
+		session_memory_note(memory_of(own), session_key_hash(bucket, key), version);
 }
 
 void resp_level_note_many(struct resp_level *own, const struct bucket_policy *policy)
 {
-	for (uint64_t i = 0; policy->level == LEVEL_SESSION && i < RESP_SESSION_KEYS; i++)
-		*slot_of(own, i) = (struct resp_seen){.hash = i + 1}; /* no key of this slot has that hash */
+	if (policy->level == LEVEL_SESSION)
+		session_memory_forget_all(memory_of(own));
 }
 
-void resp_level_learn(struct resp_level *own, uint32_t bucket, struct slice key, struct slice token)
+void resp_level_learn(struct resp_level *own, uint32_t bucket, struct slice key, struct slice token, uint64_t since)
 {
-	if (token.size == 0)
+	if (token.size == 0 || !session_memory_absorb(memory_of(own), token, since))
 		return;
-	uint64_t hash = session_key_hash(bucket, key);
+
 	struct session told;
 	const char *why;
-	if (session_decode(token, hash, &told, &why) == KV_OK)
-		note_seen(own, hash, told.seen);
+	if (session_decode(token, session_key_hash(bucket, key), &told, &why) == KV_OK)
+		own->floor = MAX(own->floor, told.seen.hlc);
 }

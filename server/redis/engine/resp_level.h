@@ -9,7 +9,6 @@
 #define KV_SERVER_REDIS_LEVEL_H
 
 #include "proto/msg.h"
-#include "proto/session_token.h"
 
 struct node_core;
 struct resp_seen;
@@ -42,11 +41,13 @@ enum msg_level resp_level_of_puts(const struct bucket_policy *policy);
 /** Makes POLICY say how the bucket with NUMBER takes writes now. */
 void resp_level_refresh(struct bucket_policy *policy, const struct node_core *core, uint32_t number);
 
-/** Sets the level of M and what goes with it, by the POLICY in force. M may point into TOKEN afterwards. */
-void resp_level_apply(struct resp_level *own, const struct bucket_policy *policy, struct msg *m,
-		      uint8_t token[SESSION_KEY_SIZE]);
+/**
+ * Sets the level of M and what goes with it, by the POLICY in force. M may point into OWN until the next call. Returns the SINCE for
+ * resp_level_learn.
+ */
+uint64_t resp_level_apply(struct resp_level *own, const struct bucket_policy *policy, struct msg *m);
 
-/** The connection has read or written VERSION of KEY. */
+/** The connection has read or written VERSION of KEY in a transaction, so that is on a quorum. */
 void resp_level_note(struct resp_level *own, const struct bucket_policy *policy, uint32_t bucket, struct slice key,
 		     struct version version);
 
@@ -54,6 +55,7 @@ void resp_level_note(struct resp_level *own, const struct bucket_policy *policy,
 void resp_level_note_many(struct resp_level *own, const struct bucket_policy *policy);
 
 /** Takes the TOKEN, which may be empty, of a response about KEY. */
-void resp_level_learn(struct resp_level *own, uint32_t bucket, struct slice key, struct slice token);
+void resp_level_learn(struct resp_level *own, uint32_t bucket, struct slice key, struct slice token,
+		      uint64_t since);
 
 #endif

@@ -39,8 +39,9 @@ struct resp_request {
 	hlc_t *floor;                   /* a write is ordered after this time, and raises it */
 	size_t locked_size; /* of large values that a transaction may lock. They extend its deadline as if they were sent */
 	enum resp_retries retries;
-	bool available; /* its operation can do without a quorum, so it does not wait for one */
-	bool insists;   /* a doubt is pursued for RESP_DOUBT_US */
+	bool available;         /* its operation can do without a quorum, so it does not wait for one */
+	bool insists;           /* a doubt is pursued for RESP_DOUBT_US */
+	uint64_t session_since; /* resp_level_apply of the last attempt */
 	uint8_t scratch[SESSION_KEY_SIZE + PAGE_KEY_SIZE]; /* for `build` to point to */
 
 	/* read-only */

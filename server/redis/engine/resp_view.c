@@ -680,7 +680,7 @@ static void request_one(const struct resp_view *v, const struct txn_step *step, 
 	struct bucket_policy policy = {.level = LEVEL_STRONG};
 	resp_level_refresh(&policy, v->engine->core, step->bucket);
 	resp_step_request(step, m);
-	resp_level_apply(&(struct resp_level){0}, &policy, m, (uint8_t[SESSION_KEY_SIZE]){0});
+	resp_level_apply(&(struct resp_level){0}, &policy, m);
 }
 
 bool resp_view_commit(struct resp_view *v, struct msg *ret)

@@ -15,7 +15,7 @@ static void prepare(struct resp_call *call, struct resp_request *r, struct msg *
 	if (!opcode_has(m->opcode, IS_OPERATION))
 		return;
 	resp_level_refresh(&policy, s->shard->node.core, m->request.bucket); /* FLUSHALL writes to several */
-	resp_level_apply(&s->pipeline.level, &policy, m, r->scratch);
+	resp_level_apply(&s->pipeline.level, &policy, m);
 }
 
 static bool build(struct resp_request *r, struct msg *m)

@@ -38,19 +38,18 @@ static bool is_congested(const struct resp_pipeline *p) { return false; }
 
 static void close_pipeline(struct sim_host *host) { resp_pipeline_release(&pipeline); }
 
-static bool read_asks_all_replicas(const struct bucket_policy *policy, struct slice key)
+static bool is_forgotten(const struct bucket_policy *policy, struct slice key)
 {
 	struct msg get = {.opcode = OP_GET, .request = {.bucket = SIM_TXN_BUCKET, .key = key}};
-	uint8_t token[SESSION_KEY_SIZE];
 	struct session told = {0};
 	const char *why;
-	resp_level_apply(&pipeline.level, policy, &get, token);
+	resp_level_apply(&pipeline.level, policy, &get);
 	assert_int_equal(session_decode(get.request.session, session_key_hash(SIM_TXN_BUCKET, key), &told, &why),
 			 KV_OK);
 	return told.overflowed && version_is_none(told.seen);
 }
 
-static void reads_ask_all_replicas_after_an_optimistic_commit(void **state)
+static void the_session_trusts_no_entry_after_an_optimistic_commit(void **state)
 {
 	static const struct resp_op_events events = {.step = step, .take = take, .rewind = forget, .done = on_done};
 	CLEANUP(free_ptr) struct sim *sim = xcalloc(1, sizeof *sim);
@@ -62,11 +61,11 @@ static void reads_ask_all_replicas_after_an_optimistic_commit(void **state)
 			     .prefers_view = true,
 			     .policy = {.level = LEVEL_SESSION, .strong_writes = true}};
 	resp_pipeline_init(&pipeline, &host->shards[0].engine, is_congested);
-	assert_false(read_asks_all_replicas(&op.policy, slice_str("k2")));
+	assert_false(is_forgotten(&op.policy, slice_str("k2")));
 	resp_pipeline_submit(&pipeline, &op);
 	resp_pipeline_run(&pipeline);
 	assert_true(sim_until(sim, is_done, RESP_DOUBT_US) && !host->loses_commit);
-	assert_true(read_asks_all_replicas(&op.policy, slice_str("k2")));
+	assert_true(is_forgotten(&op.policy, slice_str("k2")));
 	sim_host_stop(host->node);
 	assert_false(sim->verdict.violated);
 	sim_release(sim);
@@ -75,7 +74,7 @@ static void reads_ask_all_replicas_after_an_optimistic_commit(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-		cmocka_unit_test(reads_ask_all_replicas_after_an_optimistic_commit),
+		cmocka_unit_test(the_session_trusts_no_entry_after_an_optimistic_commit),
 	};
 	return test_run("sim_session", tests);
 }
