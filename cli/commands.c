@@ -175,7 +175,7 @@ static const struct command table[] = {
 	 "Without -c, the bucket's default level applies if it has one, and otherwise eventual.\n"
 	 "--replica reads one node's local data. --raw also shows tombstones, expired values and marks.\n",
 	 FLAGS(ASK, PAGES, FLAG_LIMIT, FLAG_CURSOR, FLAG_KEYS_ONLY, FLAG_FROM, FLAG_TO, FLAG_REVERSE,
-	       FLAG_COUNT_ONLY, FLAG_PREFIX),
+	       FLAG_COUNT_ONLY, FLAG_PREFIX, FLAG_SESSION_FILE),
 	 ALL_OUTPUTS, OUTPUT_TABLE, 5000, 0, 1, cmd_scan},
 	{DATA, "ledger ls", "[KEY]", "list the conflict ledger: eventual writes that lost under last-write-wins",
 	 "Queries all replicas. Without --bucket, a table has all buckets, and other formats have bucket 0.\n"

@@ -72,7 +72,8 @@ static int run_in_session(struct ctl *ctl)
 {
 	const char *path = ctl->args.session_file;
 	struct error err;
-	bool keeps = flags_have(ctl->command->flags, FLAG_SESSION_FILE);
+	/* A scan without a session reads all replicas. */
+	bool keeps = flags_have(ctl->command->flags, FLAG_SESSION_FILE) && strcmp(ctl->command->name, "scan") != 0;
 	if (!path && keeps && ctl->args.level == KV_LEVEL_SESSION && args_typed(&ctl->args, FLAG_CONSISTENCY))
 		return ctl_usage(ctl, "-c session needs --session-file PATH to store the session between runs");
 	if (!path)

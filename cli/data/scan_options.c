@@ -8,6 +8,8 @@ int scan_options_from_flags(struct ctl *ctl, bool prefer_strong, struct kv_scan_
 	struct kv_scan_options options = KV_SCAN_OPTIONS_INIT;
 	prefer_strong |= ctl->policy.level == KV_LEVEL_STRONG && !args_given(args, FLAG_CONSISTENCY);
 	options.level = prefer_strong && !one_replica ? KV_LEVEL_STRONG : KV_LEVEL_EVENTUAL;
+	if (args_typed(args, FLAG_SESSION_FILE))
+		options.level = KV_LEVEL_SESSION;
 	if (args_typed(args, FLAG_CONSISTENCY))
 		options.level = args->level == KV_LEVEL_AVAILABLE ? KV_LEVEL_EVENTUAL : args->level;
 	if (options.level != KV_LEVEL_EVENTUAL && one_replica)

@@ -56,7 +56,7 @@ def they_read_after_a_node_has_stopped(c, connections):
 
 
 def a_session_scan_works_too(c, connections):
-    equal(in_file(c, 'scan', 'last', '-c', 'session', '-o', 'raw'), (0, b'last\tv\n'))
+    equal(in_file(c, 'scan', 'last', '-o', 'raw'), (0, b'last\tv\n'))
 
 
 def main(kvctl, kvd):
