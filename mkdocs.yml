@@ -62,6 +62,7 @@ nav:
       - reference/large-collections.md
       - reference/scripts.md
       - reference/client-library.md
+      - reference/retry-rules.md
       - reference/recipes.md
       - reference/protocol.md
       - reference/overload.md

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Commands of kvctl and kvd that pages show without running them, or name in their text, and those that messages name, are there, with the
-flags that they are given. So are the decisions that pages and comments name by their number, one each.
+flags that they are given. So are the decisions that pages and comments name by their number, one each, and the tests of the rules for retries.
 
 usage: named.py KVCTL KVD ROOT      (TAP on stdout)
 """
@@ -98,12 +98,22 @@ def mistakes_of_decisions(paths, root):
     return mistakes if numbers else ['no decision was found']
 
 
+def missing_tests(root):
+    with open(f'{root}/docs/reference/retry-rules.md', encoding='utf-8') as file:
+        cells = re.findall(r'\| ((?:`\w+`(?:, )?)+) \|$', file.read(), re.MULTILINE)
+    words = set()
+    for path in f'{root}/tests/progress/scenarios.py', *glob.glob(f'{root}/tests/unit/client/*.c'):
+        with open(path, encoding='utf-8') as file:
+            words.update(re.findall(r'\w+', file.read()))
+    return sorted(set(re.findall(r'\w+', ' '.join(cells))) - words) if cells else ['the page names no test']
+
+
 def main(kvctl, kvd, root):
     commands = Commands(kvctl, kvd)
     pages = [os.path.join(root, name) for name in ('README.md', 'CONTRIBUTING.md', 'CHANGELOG.md')]
     pages += glob.glob(os.path.join(root, 'docs', '**', '*.md'), recursive=True)
     sources = [path for folder in SOURCES for path in glob.glob(f'{root}/{folder}/**/*.c', recursive=True)]
-    tap = Tap(3)
+    tap = Tap(4)
     for paths, find, name in ((pages, named_in_page, 'the pages'), (sources, named_in_source, 'messages')):
         count, mistakes = 0, []
         for path in sorted(paths):
@@ -118,6 +128,8 @@ def main(kvctl, kvd, root):
                           if not path.startswith(os.path.join(root, 'build'))]
     mistakes = mistakes_of_decisions(everything, root)
     tap.point(not mistakes, 'decisions that are named are there', '\n'.join(mistakes))
+    mistakes = missing_tests(root)
+    tap.point(not mistakes, 'the tests of the rules for retries are there', '\n'.join(mistakes))
     return 1 if tap.failed else 0
 
 

@@ -8,7 +8,8 @@ static struct kv_client *open_client(const char *endpoints, const char *timeout_
 	struct kv_config *config = kv_config_new();
 	struct kv_client *client = NULL;
 	assert_int_equal(kv_config_set(config, "endpoints", endpoints, NULL), KV_OK);
-	assert_int_equal(kv_config_set(config, "timeout_ms", timeout_ms, NULL), KV_OK);
+	if (timeout_ms)
+		assert_int_equal(kv_config_set(config, "timeout_ms", timeout_ms, NULL), KV_OK);
 	assert_int_equal(kv_config_set(config, "connect_timeout_ms", "5000", NULL), KV_OK);
 	assert_int_equal(kv_config_set(config, "ordered", ordered, NULL), KV_OK);
 	/* Tests count requests, which a hedge on a busy machine would upset. */

@@ -18,7 +18,7 @@ struct bed {
 /** A client with a generous time to connect, and TIMEOUT_MS for each request. */
 struct kv_client *bed_open_client(const char *endpoints, const char *timeout_ms);
 
-/** A cluster of NODES nodes whose map the client knows. */
+/** A cluster of NODES nodes whose map the client knows. TIMEOUT_MS NULL: the default. */
 struct bed bed_make(uint32_t nodes, const char *timeout_ms);
 
 /** The same with ordered=false, for tests that need several writes of one key in flight. */
