@@ -232,6 +232,7 @@ void node_init(struct node *n, const struct node_config *config)
 	n->config.core = NULL; /* borrowed for the call */
 	ilist_init(&n->ready);
 	ilist_init(&n->spare);
+	ilist_init(&n->postponed);
 	ilist_init(&n->scans);
 	actions_init(&n->actions);
 	loop_timer_init(&n->tick, config->loop, on_tick, n);

@@ -16,6 +16,7 @@
 #include "server/disk/packer.h"
 #include "server/meter/opstats.h"
 #include "server/shard/admission.h"
+#include "server/sys/budget.h"
 #include "server/sys/chores.h"
 #include "server/sys/loop.h"
 #include "server/sys/reader.h"
@@ -65,6 +66,7 @@ struct node_config {
 	struct commit *commit;
 	struct reader *reader;
 	struct chores *chores;
+	struct budget *budget;
 	struct server_stats *stats;
 	_Atomic uint64_t *holders;           /* shared by all shards: the source of node_event.holders */
 	struct shared_watermark *watermarks; /* shared too, one for each shard */
@@ -88,6 +90,9 @@ struct node {
 	struct ilist ready; /* finished reads that the core has not been given yet */
 	struct ilist spare; /* read structs for reuse */
 	size_t spare_count;
+	struct ilist postponed;        /* reads that wait for memory */
+	uint32_t reads_pooled;         /* that the reader threads have not given back yet */
+	_Atomic size_t reads_debt;     /* bytes of finished reads for which the budget had no room; any thread */
 	struct node_write *next_write; /* room for a small write, on its way into the processor's cache; or NULL */
 	struct ilist scans;            /* scans that wait for earlier writes to finish */
 	uint64_t write_issued, write_done; /* the tokens of the last write started and the last one finished */

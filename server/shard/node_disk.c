@@ -7,6 +7,7 @@
 #include "replication/model/record.h"
 #include "server/disk/diskkey.h"
 #include "server/disk/fatal.h"
+#include "server/sys/workspace.h"
 #include "storage/index_read.h"
 #include "storage/keyspace.h"
 #include "storage/packed_row.h"
@@ -15,6 +16,9 @@ enum {
 	MISSES_MAX = 32, /* of node.read_misses */
 	TRY_ONE_IN = 16,
 	SPARES_MAX = 256,
+	CHARGED_SIZE_MIN = 4096,   /* a smaller result takes no more than the operation that waits for it */
+	DEBT_MAX = 4 << 20,        /* of node.reads_debt */
+	RESUMED_MAX = 64,          /* reads with the threads while others are postponed */
 	SPARE_SIZE_MAX = 64 << 10, /* a spare read keeps no larger buffer */
 	HELD_SIZE_MIN =
 		4096, /* a smaller record is copied: that takes less than to fetch it from another thread's cache */
@@ -30,13 +34,60 @@ struct node_read {
 	enum store_table table;
 	struct buf key, value;
 	bool look, found, unreadable;
+	bool is_postponed; /* a thread has given it back undone */
 	uint32_t took_us;
+	size_t charged, owed; /* of its value: to the budget, or to node.reads_debt */
 };
+
+static bool is_in_debt(const struct node *n)
+{
+	return atomic_load_explicit(&n->reads_debt, memory_order_relaxed) > DEBT_MAX;
+}
+
+/** Before the value is unpacked, so that other threads stop meanwhile. */
+static void charge(struct node_read *read)
+{
+	struct budget *budget = read->node->config.budget;
+	size_t size = packed_row_full_size(buf_slice(&read->value));
+	KV_ASSERT(read->charged == 0 && read->owed == 0);
+
+	if (budget_take_within(budget, size, budget_limit(budget) / WORKSPACE_SHARE)) {
+		read->charged = size;
+		return;
+	}
+	read->owed = size;
+	atomic_fetch_add(&read->node->reads_debt, size);
+}
+
+static void refund(struct node_read *read)
+{
+	if (read->charged > 0)
+		budget_give(read->node->config.budget, read->charged);
+	if (read->owed > 0)
+		atomic_fetch_sub(&read->node->reads_debt, read->owed);
+	read->charged = read->owed = 0;
+}
+
+static void pool(struct node *n, struct node_read *read)
+{
+	n->reads_pooled++;
+	reader_queue(n->config.reader, &read->job);
+	n->reads_queued = true;
+}
+
+/** A debt belongs to reads that are yet to come back, so this is called again whenever it leaves some waiting. */
+static void resume_postponed(struct node *n)
+{
+	while (!ilist_is_empty(&n->postponed) && n->reads_pooled < RESUMED_MAX && !is_in_debt(n))
+		pool(n, container_of(ilist_pop_front(&n->postponed), struct node_read, link));
+}
 
 static bool is_answer(enum kv_status status) { return status == KV_OK || status == KV_NOT_FOUND; }
 
 static void unpack(struct node_read *read)
 {
+	if (packed_row_full_size(buf_slice(&read->value)) >= CHARGED_SIZE_MIN)
+		charge(read);
 	if (read->table == STORE_DATA)
 		packed_row_unpack(&read->value);
 }
@@ -46,6 +97,11 @@ static void read_work(struct reader_job *job)
 	struct node_read *read = container_of(job, struct node_read, job);
 	struct store *store = read->node->config.store;
 	struct slice key = buf_slice(&read->key);
+
+	read->is_postponed = is_in_debt(read->node);
+	if (read->is_postponed)
+		return;
+
 	usec_t began_us = clock_mono_us();
 	enum kv_status status = read->look
 					? store_look(store, read->table, key, &read->value)
@@ -84,9 +140,21 @@ static void read_done(struct loop_item *item, bool live)
 		read_free(read);
 		return;
 	}
+
+	struct node *n = read->node;
+	KV_ASSERT(n->reads_pooled > 0);
+	n->reads_pooled--;
+
+	/* It is older than those that were postponed on arrival. */
+	if (read->is_postponed) {
+		ilist_push_front(&n->postponed, &read->link);
+		resume_postponed(n);
+		return;
+	}
+
 	struct node_event event = read_event(read);
-	node_step(read->node, &event);
-	node_disk_recycle(read->node, read);
+	node_step(n, &event);
+	node_disk_recycle(n, read);
 }
 
 static struct node_read *read_new(struct node *n)
@@ -139,14 +207,16 @@ void node_disk_read(struct node *n, uint64_t token, const struct disk_key *key, 
 	read->unreadable = false;
 	read->took_us = 0;
 	if (look) {
-		reader_submit(n->config.reader, &read->job);
+		pool(n, read);
 		return;
 	}
-	enum kv_status status = try_memory(n, read);
+	enum kv_status status = is_in_debt(n) ? KV_AGAIN : try_memory(n, read);
 	if (status == KV_AGAIN) {
 		striped_count(&n->config.stats->reads_pooled, 1);
-		reader_queue(n->config.reader, &read->job);
-		n->reads_queued = true;
+		if (ilist_is_empty(&n->postponed))
+			pool(n, read);
+		else
+			ilist_push_back(&n->postponed, &read->link);
 		return;
 	}
 	if (!is_answer(status))
@@ -168,6 +238,9 @@ struct node_read *node_disk_next_ready(struct node *n, struct node_event *ret)
 
 void node_disk_recycle(struct node *n, struct node_read *read)
 {
+	refund(read);
+	resume_postponed(n);
+
 	if (n->spare_count == SPARES_MAX) {
 		read_free(read);
 		return;
@@ -481,6 +554,8 @@ void node_disk_release(struct node *n)
 	KV_ASSERT(ilist_is_empty(&n->ready));
 	free(n->next_write);
 	for (struct ilink *link; (link = ilist_pop_front(&n->spare));)
+		read_free(container_of(link, struct node_read, link));
+	for (struct ilink *link; (link = ilist_pop_front(&n->postponed));)
 		read_free(container_of(link, struct node_read, link));
 	for (struct ilink *link; (link = ilist_pop_front(&n->scans));)
 		scan_free(container_of(link, struct node_scan, link));

@@ -368,6 +368,7 @@ enum kv_status shard_new(struct server *server, uint32_t index, const struct cor
 						  .commit = server->commit,
 						  .reader = server->reader,
 						  .chores = server->chores,
+						  .budget = &server->budget,
 						  .holders = &server->holders,
 						  .watermarks = server->watermarks,
 						  .stats = &server->stats,
