@@ -148,6 +148,11 @@ static bool take_value(struct node_core *core, struct steps *steps, uint32_t ind
 					.type = exists ? rec->type : VALUE_STRING,
 					.expires_ms = exists ? rec->expires_ms : 0};
 	core_observe(core, rec->ver.hlc);
+
+	/* Strong reads can wait for memory. */
+	if (rec->value.size > 0 && core->txns->bytes >= TXN_BYTES_MAX)
+		return false;
+
 	return !core_is_ahead(core, rec->ver) && steps_take(core, steps, &steps->keys[index], found, rec->value);
 }
 
@@ -168,6 +173,8 @@ static enum kv_status take_copies(struct node_core *core, const struct batch_rea
 		if (key->giver == s && !b->again && !take_value(core, &b->txn->steps, s->indexes[i], &rec))
 			return KV_REFUSED;
 	}
+	if (!b->txn->writes)
+		read_room_count(core, &b->txn->room, b->txn->steps.found_size);
 	return in.rest.size == 0 ? KV_OK : KV_CORRUPT;
 }
 

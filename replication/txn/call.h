@@ -68,7 +68,7 @@ enum call_plain {
 struct txn_call {
 	struct txn_window *window; /* set by the caller while the call is idle; NULL: none */
 	bool lenient;         /* the same: time spent waiting for the window does not count towards the deadline */
-	uint32_t stored_size; /* the same: of a large value that its command stores again; 0: none is known */
+	uint32_t stored_size; /* the same: of a large value that it reads, or stores again; 0: none is known */
 	/* The rest is private. */
 	struct ilink window_link;
 	size_t window_bytes;       /* what it takes of the window; 0: nothing */

@@ -5,17 +5,26 @@
 #include "replication/txn/batch_read.h"
 #include "replication/txn/commit_queue.h"
 
+/* Even a read without the value makes replicas load it. So the first round asks for more keys only as it finds small values. */
+#define FIRST_READS      16u
+#define FIRST_GROWTH     8u /* further reads for each small value */
+#define SMALL_VALUE_SIZE (TXN_FOUND_MAX / TXN_WINDOW_CALLS)
+
 struct snapshot_read {
 	struct txn_call call;
 	struct txn *txn;
+	bool holds_value; /* the key in the transaction does */
 };
 
 struct txn_snapshot {
 	struct txn_window window;
-	uint32_t rounds;                                     /* begun */
-	uint32_t pending;                                    /* keys that have not responded */
-	uint32_t changed;                                    /* keys that differ from the round before */
-	const struct snapshot_read *changed_last, *left_out; /* the last of them; the key that is not read again */
+	uint32_t rounds;  /* begun */
+	uint32_t next;    /* the first key that this round has not asked for */
+	uint32_t pending; /* keys that have not responded */
+	uint32_t changed; /* keys that differ from the round before */
+	size_t size;      /* of the wanted values, as the first round found them */
+	const struct snapshot_read *changed_last,
+		*left_out; /* the last changed key; the key that is not read again */
 	struct snapshot_read reads[];
 };
 
@@ -24,6 +33,7 @@ static txn_call_fn on_read;
 void snapshot_free(struct node_core *core, struct txn *txn)
 {
 	batch_read_free(core, txn);
+	read_room_release(core, &txn->room);
 	if (!txn->snapshot)
 		return;
 	for (uint32_t i = 0; i < txn->steps.key_count; i++)
@@ -32,23 +42,51 @@ void snapshot_free(struct node_core *core, struct txn *txn)
 	free(TAKE_PTR(txn->snapshot));
 }
 
+/* ---- asking ---- */
+
+/** True in a round that only finds versions and sizes. A single key is read just once. */
+static bool measures(const struct txn *txn) { return txn->snapshot->rounds == 1 && txn->steps.key_count > 1; }
+
+static void read_key(struct node_core *core, struct txn *txn, uint32_t index)
+{
+	struct snapshot_read *read = &txn->snapshot->reads[index];
+	const struct step_key *key = &txn->steps.keys[index];
+
+	bool fetches = key->wants_value && !measures(txn);
+	txn_call_plain(core, &read->call, fetches ? CALL_GET : CALL_CHECK, key->bucket, blob_slice(key->key),
+		       txn->deadline_us, on_read);
+}
+
+/** Asks for up to COUNT further keys of this round. */
+static void read_more(struct node_core *core, struct txn *txn, uint32_t count)
+{
+	struct txn_snapshot *s = txn->snapshot;
+
+	for (; count > 0 && s->next < txn->steps.key_count; s->next++) {
+		if (&s->reads[s->next] == s->left_out)
+			continue;
+		read_key(core, txn, s->next);
+		count--;
+	}
+}
+
 /**
  * If just one key has changed, the next round leaves it out: should the others stay as they were, they did so all the time in which
  * that key was last read.
  */
-static void read_keys(struct node_core *core, struct txn *txn)
+static void begin_round(struct node_core *core, struct txn *txn)
 {
 	struct txn_snapshot *s = txn->snapshot;
+
 	s->left_out = s->changed == 1 && !s->left_out ? s->changed_last : NULL;
 	s->pending = txn->steps.key_count - (s->left_out != NULL);
-	s->changed = 0;
+	s->next = s->changed = 0;
 	s->rounds++;
-	for (uint32_t i = 0; i < txn->steps.key_count; i++) {
-		const struct step_key *key = &txn->steps.keys[i];
-		if (&s->reads[i] != s->left_out)
-			txn_call_get(core, &s->reads[i].call, key->bucket, key->key, txn->deadline_us, on_read);
-	}
+
+	read_more(core, txn, measures(txn) ? FIRST_READS : TXN_KEYS_MAX);
 }
+
+/* ---- the end of a round ---- */
 
 static void answer(struct node_core *core, struct txn *txn)
 {
@@ -56,14 +94,29 @@ static void answer(struct node_core *core, struct txn *txn)
 	txn_answer(core, txn, &txn->response);
 }
 
+static void on_room(struct node_core *core, struct read_room *room, bool is_reserved)
+{
+	struct txn *txn = container_of(room, struct txn, room);
+
+	if (is_reserved)
+		begin_round(core, txn);
+	else
+		txn_give_up(
+			core, txn, KV_OVERLOADED,
+			slice_str("too many large reads in flight on this node; slow down or use another node"));
+}
+
 static void end_round(struct node_core *core, struct txn *txn)
 {
 	const struct txn_snapshot *s = txn->snapshot;
-	bool stable = s->rounds > 1 ? s->changed == 0 : txn->steps.key_count == 1 || MUTANT(txnonce);
-	if (stable) {
+
+	if (measures(txn)) {
+		if (read_room_reserve(core, &txn->room, s->size, txn->deadline_us, on_room))
+			begin_round(core, txn);
+	} else if (s->changed == 0 || MUTANT(txnonce)) {
 		answer(core, txn);
-	} else if (s->rounds == 1 || txn->unconfirmed) {
-		read_keys(core, txn);
+	} else if (txn->unconfirmed) {
+		begin_round(core, txn);
 	} else {
 		COVER(txn_reads_lock);
 		snapshot_free(core, txn);
@@ -72,39 +125,81 @@ static void end_round(struct node_core *core, struct txn *txn)
 	}
 }
 
-static void on_read(struct node_core *core, struct txn_call *call, const struct msg_result *result)
+/* ---- the responses ---- */
+
+static void fail(struct node_core *core, struct txn *txn, const struct msg_result *result)
 {
-	struct snapshot_read *read = container_of(call, struct snapshot_read, call);
+	static const char changing[] =
+		"the keys kept changing, and cannot be locked until every node has confirmed their bucket; see 'kvctl bucket ls'";
+
+	if (txn->snapshot->rounds > 2 && core->now.mono_us >= txn->deadline_us)
+		txn_give_up(core, txn, KV_CONFLICT, slice_str(changing));
+	else
+		txn_give_up(core, txn, result->status, result->message);
+}
+
+/** False if the values are too large together. */
+static bool take_size(struct node_core *core, struct snapshot_read *read, const struct step_key *key,
+		      const struct msg_result *result)
+{
+	struct txn_snapshot *s = read->txn->snapshot;
+	size_t size = MAX(result->value.size, (size_t)result->value_size); /* a node of 0.2.0 sends the value */
+
+	if (key->wants_value) {
+		s->size += size;
+		read->call.stored_size = (uint32_t)size;
+	}
+	if (s->size > TXN_FOUND_MAX)
+		return false;
+
+	read_more(core, read->txn, size <= SMALL_VALUE_SIZE ? FIRST_GROWTH : 1);
+	return true;
+}
+
+/** False if the values are too large together. */
+static bool take_result(struct node_core *core, struct snapshot_read *read, const struct msg_result *result)
+{
 	struct txn *txn = read->txn;
 	struct txn_snapshot *s = txn->snapshot;
 	struct step_key *key = &txn->steps.keys[read - s->reads];
-	if (!txn_call_succeeded(result) && s->rounds > 2 && core->now.mono_us >= txn->deadline_us) {
-		txn_give_up(
-			core, txn, KV_CONFLICT,
-			slice_str(
-				"the keys kept changing, and cannot be locked until every node has confirmed their bucket; see 'kvctl bucket ls'"));
-		return;
-	}
-	if (!txn_call_succeeded(result)) {
-		txn_give_up(core, txn, result->status, result->message);
-		return;
-	}
 	const struct key_value found = {.exists = result->status == KV_OK,
 					.version = result->version,
 					.type = result->type,
 					.expires_ms = result->expires_ms};
-	bool changed = s->rounds > 1 &&
-		       (key->now.exists != found.exists || !version_equal(key->now.version, found.version));
-	if (changed) {
+
+	if (measures(txn)) {
+		key->now = found;
+		return take_size(core, read, key, result);
+	}
+
+	bool differs = key->now.exists != found.exists || !version_equal(key->now.version, found.version);
+	if (differs && s->rounds > 1) {
 		s->changed++;
 		s->changed_last = read;
-		steps_forget_key(core, &txn->steps, key);
 	}
-	if ((changed || s->rounds == 1) && !steps_take(core, &txn->steps, key, found, result->value))
+	if (!differs && read->holds_value)
+		return true;
+
+	read->holds_value = true;
+	steps_forget_key(core, &txn->steps, key);
+	return steps_take(core, &txn->steps, key, found, result->value);
+}
+
+static void on_read(struct node_core *core, struct txn_call *call, const struct msg_result *result)
+{
+	struct snapshot_read *read = container_of(call, struct snapshot_read, call);
+	struct txn *txn = read->txn;
+	KV_ASSERT(txn->snapshot->pending > 0);
+
+	if (!txn_call_succeeded(result))
+		fail(core, txn, result);
+	else if (!take_result(core, read, result))
 		txn_give_up(core, txn, KV_TOO_LARGE, slice_str(steps_found_too_large_text));
-	else if (--s->pending == 0)
+	else if (--txn->snapshot->pending == 0)
 		end_round(core, txn);
 }
+
+/* ---- the start ---- */
 
 static void on_batch_read(struct node_core *core, struct txn *txn, bool succeeded)
 {
@@ -116,7 +211,7 @@ static void on_batch_read(struct node_core *core, struct txn *txn, bool succeede
 	txn_window_init(&s->window);
 	for (uint32_t i = 0; i < txn->steps.key_count; i++)
 		s->reads[i] = (struct snapshot_read){.call.window = &s->window, .txn = txn};
-	read_keys(core, txn);
+	begin_round(core, txn);
 }
 
 void snapshot_start(struct node_core *core, struct txn *txn)

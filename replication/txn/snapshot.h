@@ -5,6 +5,9 @@
  * All keys are read strongly, and then again. If nothing has changed, they all held these values in between, and nothing is locked or
  * stored. Otherwise the transaction locks them (commit_queue.h), or, where a bucket is not confirmed yet, reads on until two rounds agree.
  *
+ * The first round asks only for versions and sizes. So a transaction whose values are too large ends before any has travelled, and
+ * any other reserves its memory (read_room.h) before the second round fetches them.
+ *
  * A batch read (batch_read.h) is tried first, and usually makes all that unnecessary.
  */
 #ifndef KV_REPLICATION_TXN_SNAPSHOT_H

@@ -12,6 +12,7 @@
 
 #include "replication/op/chain.h"
 #include "replication/txn/call.h"
+#include "replication/txn/read_room.h"
 #include "replication/txn/steps.h"
 
 /** TXN or TXN_OUTCOME, which txn_admit has let in: of the node FROM, or of CLIENT if that is NODE_NONE. It is answered exactly once. */
@@ -61,6 +62,7 @@ struct txn {
 	struct core_call delegation;   /* while another node has it */
 	struct txn_snapshot *snapshot; /* while it reads without locks */
 	struct batch_read *batch_read; /* before that */
+	struct read_room room;         /* for the values of both */
 	struct ilink queue_link;       /* in a line, or among the members of a commit */
 	struct txn_commit *commit;     /* of which it is a member */
 	struct core_timer deadline;    /* in a line or a group; while it is delegated, the next check */

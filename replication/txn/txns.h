@@ -6,6 +6,7 @@
  *   txn.h            a client's request; admit.h checks it, steps.h computes it, response.h stores its result
  *   delegate.h       passes it to another region, if its keys are contended
  *   snapshot.h       reads its keys without locks, if it only reads; batch_read.h is its fast path, and batch_serve.h answers that
+ *   read_room.h      makes large snapshots take turns with the memory
  *   commit_queue.h   makes groups of the requests that wait for the same keys on this core
  *   commit.h         locks the keys of a request or a group, and decides it; group.h runs a group, parts.h splits a large one
  *   lock_plan.h      spares it the locks that are not worth their cost
@@ -45,6 +46,12 @@ struct txn_pause {
 	uint64_t locks_stored; /* how many locks this core's replica has stored since it started */
 };
 
+struct read_rooms {
+	struct ilist waiting; /* of struct read_room, oldest first */
+	size_t counted;       /* bytes that all hold or have reserved */
+	size_t reserved;      /* by the large ones */
+};
+
 struct txns {
 	struct hmap lock_queues; /* of struct lock_queue, by bucket and key */
 	struct buf woken;      /* IDs of operations that have stopped waiting for a lock, in the order they go on */
@@ -62,6 +69,7 @@ struct txns {
 	uint64_t validation_failures; /* the same for those of commits */
 	struct ilist batch_loads;     /* of the READ_MANY requests that wait for the disk */
 	uint32_t batch_load_keys;     /* that they have asked it for */
+	struct read_rooms rooms;
 	struct lock_recovery search;
 	struct txn_pause pause;
 	usec_t *contended_us; /* by key hash: until when a key counts as contended (call.h); may be NULL */

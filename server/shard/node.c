@@ -2,10 +2,12 @@
 #include "server/shard/node.h"
 
 #include "base/clock.h"
+#include "replication/txn/read_room.h"
 #include "server/access/audit_event.h"
 #include "server/link/flow.h"
 #include "server/shard/node_disk.h"
 #include "server/shard/shared_watermark.h"
+#include "server/sys/workspace.h"
 
 enum { REQUESTS_FIRST = 256 };
 
@@ -312,8 +314,24 @@ void node_catalog_saved(struct node *n, const struct catalog *catalog)
 	node_step(n, &event);
 }
 
+/** Snapshots take turns by themselves. So what exceeds the share of working memory goes uncounted, and gets no request refused. */
+static void charge_snapshots(struct node *n)
+{
+	struct budget *budget = n->config.budget;
+	size_t size = read_rooms_memory(n->core);
+
+	if (size < n->gathered) {
+		budget_give(budget, n->gathered - size);
+		n->gathered = size;
+	} else if (size > n->gathered &&
+		   budget_take_within(budget, size - n->gathered, budget_limit(budget) / WORKSPACE_SHARE)) {
+		n->gathered = size;
+	}
+}
+
 void node_flush(struct node *n)
 {
+	charge_snapshots(n);
 	if (n->write_awaited)
 		commit_hurry(n->config.commit);
 	n->write_awaited = false;

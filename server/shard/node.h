@@ -90,6 +90,7 @@ struct node {
 	struct ilist ready; /* finished reads that the core has not been given yet */
 	struct ilist spare; /* read structs for reuse */
 	size_t spare_count;
+	size_t gathered;               /* what the budget counts of the core's snapshots */
 	struct ilist postponed;        /* reads that wait for memory */
 	uint32_t reads_pooled;         /* that the reader threads have not given back yet */
 	_Atomic size_t reads_debt;     /* bytes of finished reads for which the budget had no room; any thread */
@@ -136,7 +137,7 @@ void node_unreached(struct node *n, node_id index, struct slice why);
 void node_map_saved(struct node *n, const struct map_desc *map);
 void node_catalog_saved(struct node *n, const struct catalog *catalog);
 
-/** End of a round: sends its reads and writes to the disk, all together, and sets the timer to the core's next deadline. */
+/** End of a round: charges its snapshots, sends its reads and writes to the disk, all together, and sets the timer to the core's next deadline. */
 void node_flush(struct node *n);
 
 /** The client of the request with TOKEN, if its reply was among the last slow ones. Otherwise 0. */
