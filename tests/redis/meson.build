@@ -21,6 +21,7 @@ python_tests += {
   'redis_multi': {'args': [files('redis_multi.py'), kvctl, kvd]},
   'redis_order': {'args': [files('redis_order.py'), kvctl, kvd]},
   'redis_port': {'args': [files('redis_port.py'), kvctl, kvd], 'suite': ['cli', 'sanitized']},
+  'redis_read_memory': {'args': [files('redis_read_memory.py'), kvctl, kvd]},
   'redis_scripts': {'args': [files('redis_scripts.py'), kvctl, kvd], 'suite': ['cli', 'sanitized'],
     'is_parallel': parallel_unless_sanitized},
   'redis_sizes': {'args': [files('redis_sizes.py'), kvctl, kvd]},

@@ -322,6 +322,11 @@ static void on_read(struct resp_request *r, const struct msg *reply)
 	key->read_unfit = key->existed && !held_value_merges(result->type, result->value);
 	key->awaits_flush =
 		!v->local && core_awaits_flush(v->engine->core, key->bucket, result->type, result->value);
+
+	/* Hundreds of reads may be in flight when a view passes its limit. */
+	if (v->failure.status != KV_OK)
+		return;
+
 	struct blob *value = key->existed ? blob_new(result->value) : NULL;
 	if (value)
 		set_value(v, key,
