@@ -9,7 +9,10 @@
  *
  * With -cold, the copies of replica 1 enter and leave its memory at any time, and it replies only while it has them all.
  *
- * usage: kvmodel_batch [-max STATES] [-apart] [-weak] [-crash] [-cold] [-mut NAME]
+ * With -gaps, a copy that does not count leaves only its key unsettled. After the round that key is read strongly, and then one more
+ * round confirms the other key.
+ *
+ * usage: kvmodel_batch [-max STATES] [-apart] [-weak] [-crash] [-cold] [-gaps] [-mut NAME]
  * Exit status: 0 no violation, 1 violation, 2 usage, 4 undecided.
  */
 #include "tests/model/explore.hh"
@@ -20,14 +23,18 @@ namespace
 constexpr int KEYS = 2, REPLICAS = 3, VERSIONS = 3;
 
 const std::set<std::string> MUTANTS = {
-	"one",       /* only the own copies are read */
-	"once",      /* there is no second round */
-	"skip",      /* the second round leaves out several sources */
-	"weak",      /* weak copies count */
-	"dirty",     /* copies that are not durable count */
-	"absent",    /* a key that is not in memory counts as absent */
-	"piecemeal", /* a key is reported as it was when it was loaded */
+	"one",         /* only the own copies are read */
+	"once",        /* there is no second round */
+	"skip",        /* the second round leaves out several sources */
+	"weak",        /* weak copies count */
+	"dirty",       /* copies that are not durable count */
+	"absent",      /* a key that is not in memory counts as absent */
+	"piecemeal",   /* a key is reported as it was when it was loaded */
+	"unconfirmed", /* no round follows the strong read */
+	"alone",       /* that round reads only the own copy */
 };
+
+int pair_bit(const uint8_t values[KEYS]) { return 1 << (values[0] * VERSIONS + values[1]); }
 
 struct Copy {
 	uint8_t version, weak;
@@ -41,20 +48,38 @@ struct State {
 	uint8_t round, pending; /* pending: bits of replicas */
 	uint8_t cold;           /* bits of keys that replica 1 has only on its disk */
 	uint8_t reported;       /* "piecemeal": bits of keys that it has put into its reply */
+	uint8_t unsettled;      /* bits of keys */
+	uint8_t confirms;       /* the unsettled key has been read strongly */
 	uint8_t seen[KEYS];
-	uint8_t was_true; /* the keys have had the values in `seen` since the reader began */
+	uint16_t were_true; /* bits of the pairs of values that the keys have had since the reader began */
 };
 
 class Model : public Explorer<State>
 {
 	void check(const State &s) override
 	{
-		require(s.round < 3 || s.was_true, "the keys never had these values together");
+		require(s.round < 3 || s.were_true & pair_bit(s.seen), "the keys never had these values together");
+	}
+
+	bool may_return(const State &s, const uint8_t pair[KEYS]) const
+	{
+		int other = (pair[0] != s.seen[0]) + (pair[1] != s.seen[1]);
+		return other == 0 || (other == 1 && has("-gaps") && !s.confirms);
 	}
 
 	void note(State s)
 	{
-		s.was_true |= s.round > 0 && std::memcmp(s.seen, s.values, KEYS) == 0;
+		if (s.round > 0)
+			s.were_true |= uint16_t(pair_bit(s.values));
+
+		/* A settled key keeps its value, so other pairs would only multiply the states. */
+		for (uint8_t a = 0; a < VERSIONS; a++) {
+			for (uint8_t b = 0; b < VERSIONS; b++) {
+				const uint8_t pair[KEYS] = {a, b};
+				if (!may_return(s, pair))
+					s.were_true &= uint16_t(~pair_bit(pair));
+			}
+		}
 		add(s);
 	}
 
@@ -95,18 +120,24 @@ class Model : public Explorer<State>
 			uint8_t version = copy.unsynced ? copy.unsynced : copy.version;
 			if (r != 0 && r != other_of(k))
 				continue;
-			if (r == 1 && s.reported & 1 << k)
+			if ((r == 1 && s.reported & 1 << k) || s.unsettled & 1 << k)
 				continue;
-			if (r == 1 && s.cold & 1 << k) {
-				if (mutant != "absent")
-					return false;
+
+			bool is_cold = r == 1 && s.cold & 1 << k;
+			if (is_cold)
 				version = 0;
-			}
 			if (s.round == 0)
 				s.seen[k] = version;
-			if (version != s.seen[k] || (copy.weak && mutant != "weak") ||
-			    (copy.unsynced && mutant != "dirty"))
+
+			bool counts = version == s.seen[k] && (!is_cold || mutant == "absent") &&
+				      (!copy.weak || mutant == "weak") && (!copy.unsynced || mutant == "dirty");
+			if (counts)
+				continue;
+
+			/* Two unsettled keys are a double collect of strong reads, which txn.cc explores. */
+			if (!has("-gaps") || s.unsettled)
 				return false;
+			s.unsettled = uint8_t(1 << k);
 		}
 		return true;
 	}
@@ -120,14 +151,34 @@ class Model : public Explorer<State>
 		add(s);
 	}
 
+	void read_strongly(State s)
+	{
+		int k = __builtin_ctz(s.unsettled);
+		s.seen[k] = s.values[k];
+		s.confirms = true;
+		s.round = mutant == "unconfirmed" ? 3 : 2;
+		s.pending = uint8_t(mutant == "alone" ? 1 << 0 : 1 << 0 | 1 << other_of(1 - k));
+		note(s);
+	}
+
 	void next_round(State s)
 	{
-		bool ends = s.round == (mutant == "once" ? 1 : 2);
+		if (s.unsettled && !s.confirms) {
+			read_strongly(s);
+			return;
+		}
+
+		bool ends = s.confirms || s.round == (mutant == "once" ? 1 : 2);
 		if (!ends && !read(s, 0))
 			return;
 		ends |= mutant == "one" || (s.round == 1 && (!has("-apart") || mutant == "skip"));
-		s.round = ends ? 3 : uint8_t(s.round + 1);
 		s.pending = uint8_t(1 << other_of(0) | 1 << other_of(1));
+
+		/* The own copies have left a key unsettled, so the other has had its round. */
+		if (s.round > 0 && s.unsettled && !s.confirms)
+			s.pending = 0;
+		else
+			s.round = ends ? 3 : uint8_t(s.round + 1);
 		note(s);
 	}
 
@@ -152,4 +203,7 @@ class Model : public Explorer<State>
 
 } // namespace
 
-int main(int argc, char **argv) { return Model().run(argc, argv, {"-apart", "-weak", "-crash", "-cold"}, MUTANTS); }
+int main(int argc, char **argv)
+{
+	return Model().run(argc, argv, {"-apart", "-weak", "-crash", "-cold", "-gaps"}, MUTANTS);
+}
