@@ -191,6 +191,8 @@
 	X(earlyfailed, "keys whose validation has failed get no locks")                                            \
 	X(earlyparts, "the locks of a transaction in parts are not marked as early")                               \
 	X(batchcold, "a batch read takes a key that is not in memory for absent")                                  \
+	X(batchgap, "a batch read takes a gap for an absent key")                                                  \
+	X(batchunconfirmed, "a snapshot does not confirm its batch after its strong reads")                        \
 	X(batchdirty, "a batch read counts copies that are not durable")                                           \
 	X(batchexpired, "a batch read returns an expired value")                                                   \
 	X(nohedge, "a ballot never asks the replicas that its PREPARE has spared")                                 \

@@ -66,7 +66,7 @@ endif
 if get_option('mutants')
   unit_mutants = {
     'acceptor': 'pushstrong,prepver,wbsuper',
-    'batch_read': 'batchone,batchonce,batchskip,batchweak,batchlocked,batchdirty,batchexpired,batchcold,earlyfailed,earlyparts',
+    'batch_read': 'batchone,batchonce,batchskip,batchweak,batchlocked,batchdirty,batchexpired,batchcold,batchgap,batchunconfirmed,earlyfailed,earlyparts',
     'lock_plan': 'lockdeclined',
     'prepare': 'nohedge',
     'core_steps': 'readahead',

@@ -81,14 +81,14 @@ static void on_copies(struct node_core *core, struct core_call *call, const stru
 		finish(core, b, /* succeeded= */ false);
 		return;
 	}
-	struct reader in = reader_of(m->result.value);
+	struct read_many_list copies = read_many_open(m->result.value);
 	for (uint32_t i = 0; i < b->count; i++) {
-		const struct record copy = read_many_take_copy(&in);
+		const struct record copy = read_many_take_copy(&copies, &(struct msg_offer){0});
 		if (b->members[i])
 			b->members[i]->differs |= !version_equal(copy.org, b->members[i]->version);
 	}
-	if (in.failed || --b->pending == 0)
-		finish(core, b, /* succeeded= */ !in.failed);
+	if (copies.in.failed || --b->pending == 0)
+		finish(core, b, /* succeeded= */ !copies.in.failed);
 }
 
 static void send_batch(struct node_core *core, struct recheck_batch *b)

@@ -618,6 +618,34 @@ void replica_inspect_early(struct node_core *core, const struct disk_key *key, s
 	load(core, slot);
 }
 
+bool replica_warm(struct node_core *core, const struct disk_key *key, bool want_value,
+		  const struct msg_offer *offer, struct inspection *inspection)
+{
+	KV_VERIFY_ASSERT(replica_may_inspect(core, key->partition));
+	struct cached *place = record_cache_find(&core->slots->cache, key->bucket, key->key);
+	if (record_cache_use_place(&core->slots->cache, place, want_value))
+		return false;
+
+	struct slot *slot = place ? place->slot : NULL;
+	if (!slot)
+		slot = slots_add(core->slots, key->partition, key->leaf, key->bucket, key->key, core->now.mono_us);
+
+	if (COVER_IF(slot->state == SLOT_COLD && offer_take(core, slot, offer), batch_offer_taken))
+		core->stats.offers_taken++;
+	if (slot->state == SLOT_HEAD && want_value)
+		slot_forget_record(slot);
+
+	if (slot->state == SLOT_READY || slot->state == SLOT_HEAD) {
+		slots_settle(core->slots, slot);
+		return false;
+	}
+
+	inspection->early = false;
+	ilist_push_back(&slot->inspections, &inspection->link);
+	load(core, slot);
+	return true;
+}
+
 void replica_inspect_cancel(struct inspection *inspection)
 {
 	if (ilink_is_linked(&inspection->link))

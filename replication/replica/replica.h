@@ -46,6 +46,13 @@ void replica_inspect(struct node_core *core, const struct disk_key *key, struct 
 /** For a key whose record is not in memory. Calls `done` in a later step, before the requests that wait for the record can change it. */
 void replica_inspect_early(struct node_core *core, const struct disk_key *key, struct inspection *inspection);
 
+/**
+ * Brings the key's record into memory, from another node's OFFER if that fits. True if it has to be read, and `done` is called in a later
+ * step. The value may stay on the disk without WANT_VALUE.
+ */
+MUST_USE bool replica_warm(struct node_core *core, const struct disk_key *key, bool want_value,
+			   const struct msg_offer *offer, struct inspection *inspection);
+
 /** `done` will not be called. INSPECTION may also be zeroed, or over. */
 void replica_inspect_cancel(struct inspection *inspection);
 

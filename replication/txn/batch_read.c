@@ -4,6 +4,7 @@
 #include "replication/core/actions.h"
 #include "replication/op/op.h"
 #include "replication/peers/nearest.h"
+#include "replication/replica/offer.h"
 #include "replication/replica/read_many.h"
 
 #define INSISTS_KEYS_MIN 64u /* checked keys from which a batch read starts again */
@@ -17,8 +18,9 @@ struct batch_read_source {
 	node_id node;
 	uint16_t shard;
 	uint64_t epoch; /* of the newest replica set among its keys */
-	usec_t patience_us;
-	struct buf keys; /* as READ_MANY carries them */
+	usec_t patience_us, asked_us;
+	bool is_asked; /* in this round */
+	size_t size;   /* of its keys */
 	uint32_t count;
 	uint16_t indexes[]; /* of its keys in the transaction */
 };
@@ -26,21 +28,28 @@ struct batch_read_source {
 struct batch_key {
 	const struct batch_read_source *giver; /* of the value */
 	bool seen;
-	struct version version; /* of every copy so far */
+	struct version version;        /* of every copy so far */
+	uint32_t offer_at, offer_size; /* in batch_read.offers; size 0: it has none */
 };
 
 struct batch_read {
 	struct txn *txn;
 	batch_read_fn *done;
 	uint64_t epoch;
+	bool confirms;    /* see batch_read_confirm */
+	bool only_checks; /* no key needs a value, and all would be costly to fall back on */
+	bool allows_gaps; /* it goes on when a key is unsettled */
+	bool relays;      /* this node's sources go first, and make offers */
 	bool again;       /* in the second round */
-	uint32_t load_ms; /* for which a source may wait for its disk */
+	bool has_asked;   /* any core, even this one */
 	bool has_loaded_own;
-	usec_t asked_us;
+	uint32_t load_ms; /* for which a source may wait for its disk */
 	uint32_t insists; /* the number of its keys if it starts again; otherwise 0 */
 	uint32_t pauses;
 	struct core_timer pause;
-	uint32_t count, pending;       /* of the others */
+	uint32_t key_count, settled;   /* that it reads; those of them that are not unsettled */
+	struct buf offers;             /* as READ_MANY carries them */
+	uint32_t count, pending;       /* of the others; of the calls */
 	struct batch_read_source *own; /* this core, or NULL */
 	struct batch_read_source *others[BATCH_READ_SOURCES_MAX];
 	struct batch_key keys[];
@@ -53,7 +62,6 @@ static void source_free(struct node_core *core, struct batch_read_source *s)
 	if (!s)
 		return;
 	call_cancel(core, &s->call);
-	buf_release(&s->keys);
 	free(s);
 }
 
@@ -62,6 +70,7 @@ static void drop_sources(struct node_core *core, struct batch_read *b)
 	source_free(core, TAKE_PTR(b->own));
 	while (b->count > 0)
 		source_free(core, b->others[--b->count]);
+	buf_release(&b->offers);
 }
 
 static bool is_read(const struct txn *txn, const struct step_key *key) { return !txn->writes || key->is_unlocked; }
@@ -74,6 +83,19 @@ void batch_read_free(struct node_core *core, struct txn *txn)
 	drop_sources(core, b);
 	timer_cancel(core, &b->pause);
 	free(b);
+}
+
+static void unsettle(struct node_core *core, struct batch_read *b, uint32_t index)
+{
+	struct step_key *key = &b->txn->steps.keys[index];
+	if (key->is_unsettled)
+		return;
+
+	KV_ASSERT(b->settled > 0);
+	b->settled--;
+	key->is_unsettled = true;
+	if (!b->confirms)
+		steps_forget_key(core, &b->txn->steps, key);
 }
 
 /* ---- the sources ---- */
@@ -103,7 +125,7 @@ static struct batch_read_source *source_at(struct node_core *core, struct batch_
 	if (node == core->self) /* a strong read would wait for the same core */
 		patience_us = MIN(core->config.replica_timeout_us, most_us);
 	else
-		patience_us = MIN(patience_us + b->load_ms * USEC_PER_MSEC + (usec_t)b->insists * INSISTS_GRACE_US +
+		patience_us = MIN(patience_us + (usec_t)b->insists * INSISTS_GRACE_US +
 					  (usec_t)b->txn->steps.key_count * BATCH_READ_KEY_GRACE_US,
 				  most_us);
 	struct batch_read_source *s = xmalloc(sizeof *s + b->txn->steps.key_count * sizeof s->indexes[0]);
@@ -124,29 +146,153 @@ static bool plan_key(struct node_core *core, struct batch_read *b, uint16_t inde
 	for (uint32_t need = MUTANT(batchone) ? 1 : quorum_majority(row->count); need > 0; need--) {
 		int position = nearest_reader(core, row, left);
 		struct batch_read_source *s = position < 0 ? NULL : source_at(core, b, &place, (uint32_t)position);
-		if (!s || s->keys.size > BATCH_READ_SIZE_MAX)
+		if (!s || s->size > BATCH_READ_SIZE_MAX)
 			return false;
 		KV_ASSERT(s->count <= index);
-		bool gives = left == row->old;
-		if (gives)
+		if (left == row->old)
 			b->keys[index].giver = s;
 		left &= ~(1u << position);
 		s->epoch = MAX(s->epoch, row->config_epoch);
 		s->indexes[s->count++] = index;
-		read_many_append_key(&s->keys, key->bucket, blob_slice(key->key), gives && key->wants_value);
+		s->size += key->key->size;
 	}
 	return true;
 }
 
+/* ---- the disks ---- */
+
+/** For how long sources may wait for their disks. A silent one delays the read by as much, so a few keys get little. */
+static uint32_t load_ms_of(struct node_core *core, const struct batch_read *b)
+{
+	const struct steps *steps = &b->txn->steps;
+
+	if (core->map->desc.feature_level < FEATURE_COLD_CHECKS)
+		return 0;
+
+	if (b->only_checks)
+		return BATCH_READ_LOAD_MS;
+
+	/* Strong reads do not wait for a disk that is much slower than the others. */
+	if (core->one_read->overdue || core->one_read->disk_us >= BATCH_READ_DISK_US || core->disk.state.stalled) {
+		const struct place place = core_locate(core, blob_slice(steps->keys[0].key));
+		if (one_read_is_slow(core, &place.row))
+			return 0;
+	}
+
+	return MIN(BATCH_READ_LOAD_MIN_MS + steps->key_count / BATCH_READ_LOAD_KEYS, BATCH_READ_LOAD_MS);
+}
+
+/** True if a second disk read for a key would cost more than its strong read, which needs only one. */
+static bool spares_disks(const struct node_core *core, const struct batch_read *b)
+{
+	return b->relays && core->one_read->disk_us >= BATCH_READ_DISK_US;
+}
+
+/** For a source on another node that gets no offers. */
+static uint32_t unaided_load_ms(const struct node_core *core, const struct batch_read *b)
+{
+	if (spares_disks(core, b))
+		return 0;
+
+	/* This core had its keys in memory, so the others will lack few. */
+	if (b->own && !b->has_loaded_own && !b->only_checks)
+		return MIN(b->load_ms, BATCH_READ_LOAD_MIN_MS);
+
+	return b->load_ms;
+}
+
+/** For a request with offers, which lets its source read the disk: a key that no source of this node has would be read by two. */
+static bool would_be_read_twice(const struct node_core *core, const struct batch_read *b, uint32_t index)
+{
+	return b->offers.size > 0 && b->keys[index].giver->node != core->self && spares_disks(core, b);
+}
+
+static void keep_offer(struct batch_read *b, struct batch_key *key, const struct msg_offer *offer)
+{
+	if (offer->digest == 0 || b->offers.size > BATCH_READ_OFFERS_SIZE)
+		return;
+
+	key->offer_at = (uint32_t)b->offers.size;
+	read_many_append_offer(&b->offers, offer);
+	key->offer_size = (uint32_t)b->offers.size - key->offer_at;
+}
+
+/* ---- the requests ---- */
+
+/** Takes the unsettled keys from S. False if none is left. */
+static bool has_keys(struct node_core *core, struct batch_read_source *s)
+{
+	struct batch_read *b = s->read;
+	uint32_t kept = 0;
+	if (b->settled == b->key_count && b->offers.size == 0)
+		return true;
+
+	for (uint32_t i = 0; i < s->count; i++) {
+		uint16_t index = s->indexes[i];
+		if (b->txn->steps.keys[index].is_unsettled)
+			continue;
+
+		if (would_be_read_twice(core, b, index))
+			unsettle(core, b, index);
+		else
+			s->indexes[kept++] = index;
+	}
+	s->count = kept;
+	return kept > 0;
+}
+
+static void append_keys(const struct batch_read_source *s, bool has_offers, struct buf *out)
+{
+	const struct batch_read *b = s->read;
+
+	buf_reserve(out, s->size + s->count * sizeof(uint64_t));
+	if (has_offers)
+		read_many_begin_offers(out);
+
+	for (uint32_t i = 0; i < s->count; i++) {
+		const struct step_key *key = &b->txn->steps.keys[s->indexes[i]];
+		const struct batch_key *found = &b->keys[s->indexes[i]];
+		read_many_append_key(out, key->bucket, blob_slice(key->key), found->giver == s && key->wants_value);
+
+		if (has_offers && found->offer_size > 0)
+			buf_append(out, b->offers.data + found->offer_at, found->offer_size);
+		else if (has_offers)
+			read_many_append_offer(out, &(struct msg_offer){0});
+	}
+}
+
+static struct msg *request_for(struct node_core *core, const struct batch_read_source *s)
+{
+	const struct batch_read *b = s->read;
+	bool is_local = s->node == core->self;
+	bool has_offers = !is_local && !b->again && b->offers.size > 0;
+	CLEANUP(buf_release) struct buf keys = BUF_INIT;
+	append_keys(s, has_offers, &keys);
+
+	struct msg *m = core_msg(core, OP_READ_MANY, 0, /* reply= */ false);
+	m->epoch = s->epoch;
+	m->request.partition = s->shard; /* a node routes by the partition modulo its number of shards */
+	m->request.value = actions_copy_slice(core->out, buf_slice(&keys));
+	m->request.range.keys_only = b->again || b->confirms;
+
+	m->request.deadline_ms = is_local || has_offers ? b->load_ms : unaided_load_ms(core, b);
+	if (b->allows_gaps)
+		m->request.delta |= READ_MANY_GAPS;
+	if (b->relays && is_local && !b->again)
+		m->request.delta |= READ_MANY_OFFERS;
+	return m;
+}
+
 /* ---- the copies ---- */
+
+static bool exists(const struct record *rec) { return !version_is_none(rec->ver) && !rec->tombstone; }
 
 static bool take_value(struct node_core *core, struct steps *steps, uint32_t index, const struct record *rec)
 {
-	bool exists = !version_is_none(rec->ver) && !rec->tombstone;
-	const struct key_value found = {.exists = exists,
+	const struct key_value found = {.exists = exists(rec),
 					.version = rec->org,
-					.type = exists ? rec->type : VALUE_STRING,
-					.expires_ms = exists ? rec->expires_ms : 0};
+					.type = exists(rec) ? rec->type : VALUE_STRING,
+					.expires_ms = exists(rec) ? rec->expires_ms : 0};
 	core_observe(core, rec->ver.hlc);
 
 	/* Strong reads can wait for memory. */
@@ -156,43 +302,75 @@ static bool take_value(struct node_core *core, struct steps *steps, uint32_t ind
 	return !core_is_ahead(core, rec->ver) && steps_take(core, steps, &steps->keys[index], found, rec->value);
 }
 
-/** KV_CONFLICT unless the COPIES of S agree with all so far. */
+/** KV_OK if REC, which S has of the key at INDEX, agrees with all so far. */
+static enum kv_status take_copy(struct node_core *core, const struct batch_read_source *s, uint32_t index,
+				const struct record *rec)
+{
+	struct batch_read *b = s->read;
+	struct batch_key *key = &b->keys[index];
+	const struct key_value *held = &b->txn->steps.keys[index].now;
+
+	if (rec->weak && !MUTANT(batchgap))
+		return KV_NOT_READY;
+
+	if (key->seen && !version_equal(key->version, rec->ver))
+		return KV_CONFLICT;
+	key->seen = true;
+	key->version = rec->ver;
+
+	if (b->confirms)
+		return held->exists == exists(rec) && version_equal(held->version, rec->org) ? KV_OK : KV_CONFLICT;
+
+	if (key->giver == s && !b->again && !take_value(core, &b->txn->steps, index, rec))
+		return KV_REFUSED;
+	return KV_OK;
+}
+
+/** KV_OK if each of the COPIES of S has been taken, or has left its key unsettled. */
 static enum kv_status take_copies(struct node_core *core, const struct batch_read_source *s, struct slice copies)
 {
 	struct batch_read *b = s->read;
-	struct reader in = reader_of(copies);
+	struct read_many_list list = read_many_open(copies);
+
 	for (uint32_t i = 0; i < s->count; i++) {
-		struct batch_key *key = &b->keys[s->indexes[i]];
-		const struct record rec = read_many_take_copy(&in);
-		if (in.failed)
+		uint32_t index = s->indexes[i];
+		struct msg_offer offer;
+		const struct record rec = read_many_take_copy(&list, &offer);
+		if (list.in.failed)
 			return KV_CORRUPT;
-		if (key->seen && !version_equal(key->version, rec.ver))
-			return KV_CONFLICT;
-		key->seen = true;
-		key->version = rec.ver;
-		if (key->giver == s && !b->again && !take_value(core, &b->txn->steps, s->indexes[i], &rec))
-			return KV_REFUSED;
+		if (b->txn->steps.keys[index].is_unsettled)
+			continue;
+
+		enum kv_status status = take_copy(core, s, index, &rec);
+		if (status == KV_OK)
+			keep_offer(b, &b->keys[index], &offer);
+		else if (b->allows_gaps)
+			unsettle(core, b, index);
+		else
+			return status;
 	}
+
 	if (!b->txn->writes)
 		read_room_count(core, &b->txn->room, b->txn->steps.found_size);
-	return in.rest.size == 0 ? KV_OK : KV_CORRUPT;
+	return list.in.rest.size == 0 ? KV_OK : KV_CORRUPT;
 }
 
 /** A value expires by a ballot. So it is left to a strong read as soon as any clock may have reached its end. */
-static bool may_have_expired(const struct node_core *core, const struct txn *txn)
+static void unsettle_expiring(struct node_core *core, struct batch_read *b)
 {
-	const struct steps *steps = &txn->steps;
+	const struct steps *steps = &b->txn->steps;
 	uint64_t latest_ms = hlc_ms(core_clock(core)) + 2 * (uint64_t)MAX_DRIFT_MS;
-	for (const struct step_key *k = steps->keys; k != steps->keys + steps->key_count; k++) {
-		if (is_read(txn, k) && k->now.expires_ms != 0 && k->now.expires_ms <= latest_ms)
-			return !MUTANT(batchexpired);
+
+	for (uint32_t i = 0; i < steps->key_count && !MUTANT(batchexpired); i++) {
+		const struct step_key *k = &steps->keys[i];
+		if (k->now.expires_ms != 0 && k->now.expires_ms <= latest_ms && is_read(b->txn, k))
+			unsettle(core, b, i);
 	}
-	return false;
 }
 
-/* ---- the rounds ---- */
+/* ---- the end ---- */
 
-static void on_pause_end(struct node_core *core, struct core_timer *timer);
+static timer_fn on_pause_end;
 
 /** Reads of uncached keys say nothing about validations, and contended validations nothing about reads. */
 static uint64_t *failures_of(struct node_core *core, const struct txn *txn)
@@ -213,88 +391,166 @@ static bool insist(struct node_core *core, struct batch_read *b)
 	return true;
 }
 
-/** STATUS is KV_OK if all copies agree, and KV_CONFLICT if a key is being written. */
+static void note_outcome(struct node_core *core, const struct batch_read *b)
+{
+	if (b->confirms)
+		return;
+
+	if (2 * b->settled >= b->key_count)
+		*failures_of(core, b->txn) = 0;
+	else if (b->has_asked)
+		++*failures_of(core, b->txn);
+}
+
+/** STATUS is KV_OK if all copies of the settled keys agree, and KV_CONFLICT if a key is being written. */
 static void finish(struct node_core *core, struct batch_read *b, enum kv_status status)
 {
 	struct txn *txn = b->txn;
 	batch_read_fn *done = b->done;
-	bool succeeded = status == KV_OK && !may_have_expired(core, txn);
-	for (uint32_t i = 0; !succeeded && i < txn->steps.key_count; i++) {
+
+	unsettle_expiring(core, b);
+	bool succeeded = status == KV_OK && b->settled == b->key_count;
+	bool keeps_part = status == KV_OK && !txn->writes;
+	for (uint32_t i = 0; !succeeded && !keeps_part && i < txn->steps.key_count; i++) {
 		if (is_read(txn, &txn->steps.keys[i]))
-			steps_forget_key(core, &txn->steps, &txn->steps.keys[i]);
+			unsettle(core, b, i);
 	}
 	if (status == KV_CONFLICT && insist(core, b))
 		return;
-	if (succeeded)
-		*failures_of(core, txn) = 0;
-	else if (b->asked_us != 0)
-		++*failures_of(core, txn);
+
+	note_outcome(core, b);
 	batch_read_free(core, txn);
 	done(core, txn, succeeded);
 }
 
-static struct msg *request_for(struct node_core *core, const struct batch_read_source *s)
+/** Takes the reply of S. False if that has ended the batch read. */
+static bool take_reply(struct node_core *core, const struct batch_read_source *s, enum kv_status status,
+		       struct slice copies)
 {
-	struct msg *m = core_msg(core, OP_READ_MANY, 0, /* reply= */ false);
-	m->epoch = s->epoch;
-	m->request.partition = s->shard; /* a node routes by the partition modulo its number of shards */
-	m->request.value = actions_copy_slice(core->out, buf_slice(&s->keys));
-	m->request.range.keys_only = s->read->again;
-	m->request.deadline_ms = s->read->load_ms;
-	return m;
+	struct batch_read *b = s->read;
+
+	if (status == KV_OK)
+		status = take_copies(core, s, copies);
+	for (uint32_t i = 0; status != KV_OK && b->allows_gaps && i < s->count; i++)
+		unsettle(core, b, s->indexes[i]);
+
+	if (status != KV_OK && (!b->allows_gaps || b->settled == 0)) {
+		finish(core, b, status);
+		return false;
+	}
+	return true;
 }
 
-static enum kv_status read_own(struct node_core *core, const struct batch_read *b)
+/* ---- the rounds ---- */
+
+static call_fn on_copies;
+static void begin_round(struct node_core *core, struct batch_read *b);
+
+static void ask(struct node_core *core, struct batch_read_source *s, struct msg *request)
+{
+	s->asked_us = core->now.mono_us;
+	s->read->has_asked = true;
+	s->read->pending++;
+
+	usec_t patience_us = s->patience_us;
+	if (s->node != core->self) {
+		usec_t left_us = MAX(s->read->txn->deadline_us, core->now.mono_us) - core->now.mono_us;
+		patience_us = MAX(patience_us,
+				  MIN(patience_us + request->request.deadline_ms * USEC_PER_MSEC, left_us / 4));
+		standing_asked(core, s->node, request->request.value.size);
+	}
+	call_start(core, &s->call, s->node, s->shard, request, patience_us, on_copies);
+}
+
+/** True if S has to wait for the calls that are under way. */
+static bool waits(const struct node_core *core, const struct batch_read_source *s)
+{
+	const struct batch_read *b = s->read;
+
+	/* It gets no second round, so this core's copies have to be read before. */
+	if (b->count == 1)
+		return true;
+
+	return b->relays && !b->again && s->node != core->self;
+}
+
+/** With ALL, also the sources that would wait. */
+static void ask_others(struct node_core *core, struct batch_read *b, bool all)
+{
+	for (uint32_t i = 0; i < b->count; i++) {
+		struct batch_read_source *s = b->others[i];
+		if (s->is_asked || (!all && waits(core, s)))
+			continue;
+
+		s->is_asked = true;
+		if (has_keys(core, s))
+			ask(core, s, request_for(core, s));
+	}
+}
+
+static bool is_last_round(const struct batch_read *b)
+{
+	if (b->again || b->confirms || MUTANT(batchonce))
+		return true;
+
+	/* This core has read all keys at one instant. */
+	if (b->count == 0)
+		return true;
+
+	/* The settled keys are confirmed after the strong reads of the others. */
+	return b->settled < b->key_count;
+}
+
+/** No call is under way. */
+static void advance(struct node_core *core, struct batch_read *b)
+{
+	KV_ASSERT(b->pending == 0);
+
+	ask_others(core, b, /* all= */ true);
+	if (b->pending > 0)
+		return;
+
+	if (is_last_round(b)) {
+		finish(core, b, KV_OK);
+		return;
+	}
+	b->again = true;
+	begin_round(core, b);
+}
+
+/** If this core lacks keys in memory, it sends itself the request, and reads its disk as any source does. False if B has ended. */
+static bool read_own(struct node_core *core, struct batch_read *b)
 {
 	CLEANUP(buf_release) struct buf copies = BUF_INIT;
-	if (!b->own)
-		return KV_OK;
-	enum kv_status status = read_many_serve(core, core->self, request_for(core, b->own), &copies);
-	return status == KV_OK ? take_copies(core, b->own, buf_slice(&copies)) : status;
-}
+	struct msg *request = request_for(core, b->own);
+	bool may_load = b->load_ms > 0 && !b->again && !b->has_loaded_own;
+	unsigned wishes = b->allows_gaps && !may_load ? READ_MANY_GAPS : 0;
 
-static call_fn on_copies, on_own_loaded;
-
-/** True if this core first loads its own keys. It sends itself the request for that, and ignores the copies in the reply. */
-static bool loads_own(struct node_core *core, struct batch_read *b)
-{
-	struct batch_read_source *s = b->own;
-	if (b->load_ms == 0 || b->again || b->has_loaded_own)
-		return false;
+	enum kv_status status = read_many_serve(core, core->self, request, wishes, &copies);
+	if (status == KV_OK || !may_load)
+		return take_reply(core, b->own, status, buf_slice(&copies));
 
 	b->has_loaded_own = true;
-	call_start(core, &s->call, s->node, s->shard, request_for(core, s), s->patience_us, on_own_loaded);
+	ask(core, b->own, request);
 	return true;
 }
 
 static void begin_round(struct node_core *core, struct batch_read *b)
 {
 	KV_ASSERT(b->pending == 0);
-	enum kv_status status = read_own(core, b);
-	if (status != KV_OK && loads_own(core, b))
+	if (b->own && has_keys(core, b->own) && !read_own(core, b))
 		return;
-	if (status != KV_OK || b->count == 0 || (b->again && (b->count == 1 || MUTANT(batchskip)))) {
-		finish(core, b, status);
+
+	if (b->again && (b->count == 1 || b->settled < b->key_count || MUTANT(batchskip))) {
+		finish(core, b, KV_OK);
 		return;
 	}
-	b->pending = b->count;
-	b->asked_us = core->now.mono_us;
-	for (uint32_t i = 0; i < b->count; i++) {
-		struct batch_read_source *s = b->others[i];
-		call_start(core, &s->call, s->node, s->shard, request_for(core, s), s->patience_us, on_copies);
-		if (s->node != core->self)
-			standing_asked(core, s->node, s->keys.size);
-	}
-}
 
-static void on_own_loaded(struct node_core *core, struct core_call *call, const struct msg *m)
-{
-	struct batch_read *b = container_of(call, struct batch_read_source, call)->read;
-
-	if (core_epoch(core) == b->epoch)
-		begin_round(core, b);
-	else
-		finish(core, b, KV_UNAVAILABLE);
+	for (uint32_t i = 0; i < b->count; i++)
+		b->others[i]->is_asked = false;
+	ask_others(core, b, /* all= */ false);
+	if (b->pending == 0)
+		advance(core, b);
 }
 
 static void on_copies(struct node_core *core, struct core_call *call, const struct msg *m)
@@ -302,27 +558,24 @@ static void on_copies(struct node_core *core, struct core_call *call, const stru
 	const struct batch_read_source *s = container_of(call, struct batch_read_source, call);
 	struct batch_read *b = s->read;
 	KV_ASSERT(b->pending > 0);
-	if (m)
-		detector_replica_answered(core, s->node, REPLICA_READ, core->now.mono_us - b->asked_us);
-	else
-		detector_read_abandoned(core, s->node, core->now.mono_us - b->asked_us);
+
+	if (s != b->own && m)
+		detector_replica_answered(core, s->node, REPLICA_READ, core->now.mono_us - s->asked_us);
+	else if (s != b->own)
+		detector_read_abandoned(core, s->node, core->now.mono_us - s->asked_us);
+
 	bool counts = m && core_epoch(core) == b->epoch && !core_is_ahead(core, (struct version){.hlc = m->hlc});
-	enum kv_status status = counts ? m->result.status : KV_UNAVAILABLE;
-	if (status == KV_OK)
-		status = take_copies(core, s, m->result.value);
-	if (status != KV_OK) {
-		finish(core, b, status);
-	} else if (--b->pending > 0) {
+	if (!take_reply(core, s, counts ? m->result.status : KV_UNAVAILABLE,
+			counts ? m->result.value : slice_of(NULL, 0)))
 		return;
-	} else if (b->again || MUTANT(batchonce)) {
-		finish(core, b, KV_OK);
-	} else {
-		b->again = true;
-		begin_round(core, b);
-	}
+
+	if (--b->pending == 0)
+		advance(core, b);
 }
 
-/* While batch reads keep failing, as with data that exceeds the caches, few are tried. */
+/* ---- the start ---- */
+
+/* While batch reads keep failing, as with large values, few are tried. */
 bool batch_read_is_promising(struct node_core *core, const struct txn *txn)
 {
 	if (core->map->desc.feature_level < FEATURE_READ_MANY || BUGGIFY(core, batch_read_off))
@@ -333,20 +586,36 @@ bool batch_read_is_promising(struct node_core *core, const struct txn *txn)
 
 static void begin(struct node_core *core, struct batch_read *b)
 {
-	const struct steps *steps = &b->txn->steps;
+	const struct txn *txn = b->txn;
+	const struct steps *steps = &txn->steps;
 	KV_ASSERT(!b->own && b->count == 0);
+
 	b->epoch = core_epoch(core);
 	b->again = false;
-	b->pending = 0;
+	b->allows_gaps = !txn->writes && (b->insists == 0 || b->pauses == INSISTS_PAUSES);
+	b->pending = b->key_count = 0;
 	memset(b->keys, 0, steps->key_count * sizeof b->keys[0]);
+
 	for (uint32_t i = 0; i < steps->key_count; i++) {
-		if (is_read(b->txn, &steps->keys[i]) && !plan_key(core, b, (uint16_t)i)) {
+		struct step_key *key = &steps->keys[i];
+		key->is_unsettled &= b->confirms;
+		b->key_count += is_read(txn, key) && !key->is_unsettled;
+	}
+	b->settled = b->key_count;
+
+	for (uint32_t i = 0; i < steps->key_count; i++) {
+		if (!is_read(txn, &steps->keys[i]) || steps->keys[i].is_unsettled || plan_key(core, b, (uint16_t)i))
+			continue;
+
+		if (!b->allows_gaps) {
 			finish(core, b, KV_UNAVAILABLE);
 			return;
 		}
+		unsettle(core, b, i);
 	}
+
 	/* A read of all replicas shows how fast the spared ones are. */
-	if (!b->txn->writes && nearest_explores(core))
+	if (!txn->writes && nearest_explores(core))
 		(void)!op_repair(core, steps->keys[0].bucket, blob_slice(steps->keys[0].key), /* done= */ NULL,
 				 /* owner= */ NULL);
 	begin_round(core, b);
@@ -357,21 +626,39 @@ static void on_pause_end(struct node_core *core, struct core_timer *timer)
 	begin(core, container_of(timer, struct batch_read, pause));
 }
 
-void batch_read_start(struct node_core *core, struct txn *txn, batch_read_fn *done)
+static struct batch_read *batch_read_new(struct txn *txn, batch_read_fn *done)
 {
-	const struct steps *steps = &txn->steps;
 	KV_ASSERT(!txn->batch_read);
-	struct batch_read *b = txn->batch_read = xcalloc(1, sizeof *b + steps->key_count * sizeof b->keys[0]);
+	struct batch_read *b = txn->batch_read = xcalloc(1, sizeof *b + txn->steps.key_count * sizeof b->keys[0]);
+
 	b->txn = txn;
 	b->done = done;
+	return b;
+}
 
-	uint32_t checked = steps_checked_count(steps);
+void batch_read_start(struct node_core *core, struct txn *txn, batch_read_fn *done)
+{
+	struct batch_read *b = batch_read_new(txn, done);
+
+	uint32_t checked = steps_checked_count(&txn->steps);
 	if (checked >= INSISTS_KEYS_MIN || BUGGIFY(core, batch_read_insists))
 		b->insists = checked;
 
-	bool only_checks = txn->writes || checked == steps->key_count;
-	if (only_checks && core->map->desc.feature_level >= FEATURE_COLD_CHECKS)
-		b->load_ms = BATCH_READ_LOAD_MS;
+	b->only_checks = txn->writes || checked == txn->steps.key_count;
+	b->load_ms = load_ms_of(core, b);
 
+	/* A node of 0.9.0 refuses a request with offers, but does read checked keys from its disk. */
+	b->relays = b->load_ms > 0 && b->insists == 0 && !b->only_checks && offers_are_useful(core);
+
+	begin(core, b);
+}
+
+void batch_read_confirm(struct node_core *core, struct txn *txn, batch_read_fn *done)
+{
+	KV_ASSERT(!txn->writes);
+	struct batch_read *b = batch_read_new(txn, done);
+
+	b->confirms = true;
+	b->load_ms = load_ms_of(core, b);
 	begin(core, b);
 }

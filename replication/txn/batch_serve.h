@@ -3,10 +3,12 @@
  * A source's side of a batch read (batch_read.h): answers READ_MANY, if need be after reading keys from the disk.
  *
  * The problem: a reply has to show all its keys at one instant, but disk reads end one after the other, while writes go on.
- * So those reads only fill the record cache. When the last has ended, the whole request is served from memory again, with all checks
- * (replica/read_many.h). It fails if a key has left the cache by then. Safety therefore depends on nothing here.
+ * So those reads, or the offers that replace them, only fill the record cache. When the last has ended, the whole request is served from
+ * memory again, with all checks (replica/read_many.h). A key that has left the cache by then does not count. Safety therefore depends on
+ * nothing here.
  *
- * A request waits only if it has a deadline, and once. The core owns those that wait.
+ * The keys are read in waves that grow, and no wave follows once the values fill a reply. A request waits only if it has a deadline, and
+ * once. The core owns those that wait.
  */
 #ifndef KV_REPLICATION_TXN_BATCH_SERVE_H
 #define KV_REPLICATION_TXN_BATCH_SERVE_H

@@ -10,17 +10,21 @@
 #define FIRST_GROWTH     8u /* further reads for each small value */
 #define SMALL_VALUE_SIZE (TXN_FOUND_MAX / TXN_WINDOW_CALLS)
 
+#define CHEAP_ROUNDS_MAX 4u /* before locks, while a batch read confirms most keys */
+
 struct snapshot_read {
 	struct txn_call call;
 	struct txn *txn;
+	bool is_strong;   /* no batch read confirms the key */
 	bool holds_value; /* the key in the transaction does */
 };
 
 struct txn_snapshot {
 	struct txn_window window;
-	uint32_t rounds;  /* begun */
+	uint32_t rounds; /* begun */
+	uint32_t strong_count;
 	uint32_t next;    /* the first key that this round has not asked for */
-	uint32_t pending; /* keys that have not responded */
+	uint32_t pending; /* strong reads and batch reads that have not ended */
 	uint32_t changed; /* keys that differ from the round before */
 	size_t size;      /* of the wanted values, as the first round found them */
 	const struct snapshot_read *changed_last,
@@ -29,6 +33,7 @@ struct txn_snapshot {
 };
 
 static txn_call_fn on_read;
+static batch_read_fn on_confirmed;
 
 void snapshot_free(struct node_core *core, struct txn *txn)
 {
@@ -44,8 +49,11 @@ void snapshot_free(struct node_core *core, struct txn *txn)
 
 /* ---- asking ---- */
 
-/** True in a round that only finds versions and sizes. A single key is read just once. */
-static bool measures(const struct txn *txn) { return txn->snapshot->rounds == 1 && txn->steps.key_count > 1; }
+/** True in a round that only finds versions and sizes. A single key is left out of the next round, so it is read just once. */
+static bool measures(const struct txn *txn)
+{
+	return txn->snapshot->rounds == 1 && txn->snapshot->strong_count > 1;
+}
 
 static void read_key(struct node_core *core, struct txn *txn, uint32_t index)
 {
@@ -63,7 +71,7 @@ static void read_more(struct node_core *core, struct txn *txn, uint32_t count)
 	struct txn_snapshot *s = txn->snapshot;
 
 	for (; count > 0 && s->next < txn->steps.key_count; s->next++) {
-		if (&s->reads[s->next] == s->left_out)
+		if (!s->reads[s->next].is_strong || &s->reads[s->next] == s->left_out)
 			continue;
 		read_key(core, txn, s->next);
 		count--;
@@ -79,11 +87,18 @@ static void begin_round(struct node_core *core, struct txn *txn)
 	struct txn_snapshot *s = txn->snapshot;
 
 	s->left_out = s->changed == 1 && !s->left_out ? s->changed_last : NULL;
-	s->pending = txn->steps.key_count - (s->left_out != NULL);
 	s->next = s->changed = 0;
 	s->rounds++;
 
+	bool confirms = s->rounds > 1 && s->strong_count < txn->steps.key_count;
+	s->pending = s->left_out ? s->strong_count - 1 : s->strong_count;
+	if (confirms)
+		s->pending++;
+	KV_ASSERT(s->pending > 0);
+
 	read_more(core, txn, measures(txn) ? FIRST_READS : TXN_KEYS_MAX);
+	if (confirms)
+		batch_read_confirm(core, txn, on_confirmed);
 }
 
 /* ---- the end of a round ---- */
@@ -106,6 +121,27 @@ static void on_room(struct node_core *core, struct read_room *room, bool is_rese
 			slice_str("too many large reads in flight on this node; slow down or use another node"));
 }
 
+static bool is_stable(const struct txn *txn)
+{
+	const struct txn_snapshot *s = txn->snapshot;
+
+	if (s->rounds == 1)
+		return txn->steps.key_count == 1 || (s->strong_count == 1 && MUTANT(batchunconfirmed));
+	return s->changed == 0 || MUTANT(txnonce);
+}
+
+/** True if another round is better than locks. */
+static bool reads_on(const struct txn *txn)
+{
+	const struct txn_snapshot *s = txn->snapshot;
+
+	if (s->rounds == 1 || txn->unconfirmed)
+		return true;
+
+	/* Locks would cost a write for each of the keys that nobody is changing. */
+	return s->rounds < CHEAP_ROUNDS_MAX && 2 * s->strong_count <= txn->steps.key_count;
+}
+
 static void end_round(struct node_core *core, struct txn *txn)
 {
 	const struct txn_snapshot *s = txn->snapshot;
@@ -113,9 +149,9 @@ static void end_round(struct node_core *core, struct txn *txn)
 	if (measures(txn)) {
 		if (read_room_reserve(core, &txn->room, s->size, txn->deadline_us, on_room))
 			begin_round(core, txn);
-	} else if (s->changed == 0 || MUTANT(txnonce)) {
+	} else if (is_stable(txn)) {
 		answer(core, txn);
-	} else if (txn->unconfirmed) {
+	} else if (reads_on(txn)) {
 		begin_round(core, txn);
 	} else {
 		COVER(txn_reads_lock);
@@ -173,7 +209,7 @@ static bool take_result(struct node_core *core, struct snapshot_read *read, cons
 	}
 
 	bool differs = key->now.exists != found.exists || !version_equal(key->now.version, found.version);
-	if (differs && s->rounds > 1) {
+	if (differs || s->rounds == 1) {
 		s->changed++;
 		s->changed_last = read;
 	}
@@ -199,26 +235,64 @@ static void on_read(struct node_core *core, struct txn_call *call, const struct 
 		end_round(core, txn);
 }
 
+/** A strong read in the same round shows whether an unconfirmed key has really changed. */
+static void on_confirmed(struct node_core *core, struct txn *txn, bool succeeded)
+{
+	struct txn_snapshot *s = txn->snapshot;
+	KV_ASSERT(s->pending > 0);
+	COVER_IF(succeeded, txn_reads_confirmed);
+
+	for (uint32_t i = 0; !succeeded && i < txn->steps.key_count; i++) {
+		if (s->reads[i].is_strong || !txn->steps.keys[i].is_unsettled)
+			continue;
+
+		s->reads[i].is_strong = true;
+		s->strong_count++;
+		s->pending++;
+		read_key(core, txn, i);
+	}
+
+	if (--s->pending == 0)
+		end_round(core, txn);
+}
+
 /* ---- the start ---- */
+
+/** The settled keys have had their first round. */
+static void read_unsettled(struct node_core *core, struct txn *txn)
+{
+	struct txn_snapshot *s = txn->snapshot = xcalloc(1, sizeof *s + txn->steps.key_count * sizeof s->reads[0]);
+	txn_window_init(&s->window);
+	s->size = txn->steps.found_size;
+
+	for (uint32_t i = 0; i < txn->steps.key_count; i++) {
+		bool is_strong = txn->steps.keys[i].is_unsettled;
+		s->reads[i] = (struct snapshot_read){
+			.call.window = &s->window, .txn = txn, .is_strong = is_strong, .holds_value = !is_strong};
+		if (is_strong)
+			s->strong_count++;
+	}
+	begin_round(core, txn);
+}
 
 static void on_batch_read(struct node_core *core, struct txn *txn, bool succeeded)
 {
-	if (COVER_IF(succeeded, txn_reads_batch)) {
+	if (COVER_IF(succeeded, txn_reads_batch))
 		answer(core, txn);
-		return;
-	}
-	struct txn_snapshot *s = txn->snapshot = xcalloc(1, sizeof *s + txn->steps.key_count * sizeof s->reads[0]);
-	txn_window_init(&s->window);
-	for (uint32_t i = 0; i < txn->steps.key_count; i++)
-		s->reads[i] = (struct snapshot_read){.call.window = &s->window, .txn = txn};
-	begin_round(core, txn);
+	else
+		read_unsettled(core, txn);
 }
 
 void snapshot_start(struct node_core *core, struct txn *txn)
 {
 	KV_ASSERT(!txn->writes && !txn->snapshot && txn->steps.key_count > 0);
-	if (txn->steps.key_count > 1 && batch_read_is_promising(core, txn))
+
+	if (txn->steps.key_count > 1 && batch_read_is_promising(core, txn)) {
 		batch_read_start(core, txn, on_batch_read);
-	else
-		on_batch_read(core, txn, /* succeeded= */ false);
+		return;
+	}
+
+	for (uint32_t i = 0; i < txn->steps.key_count; i++)
+		txn->steps.keys[i].is_unsettled = true;
+	read_unsettled(core, txn);
 }

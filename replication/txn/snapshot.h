@@ -8,7 +8,8 @@
  * The first round asks only for versions and sizes. So a transaction whose values are too large ends before any has travelled, and
  * any other reserves its memory (read_room.h) before the second round fetches them.
  *
- * A batch read (batch_read.h) is tried first, and usually makes all that unnecessary.
+ * A batch read (batch_read.h) is tried first, and usually makes all that unnecessary. If it leaves keys unsettled, only those are read
+ * strongly. It stands for the first round of the others, and one more batch read confirms them in each later round.
  */
 #ifndef KV_REPLICATION_TXN_SNAPSHOT_H
 #define KV_REPLICATION_TXN_SNAPSHOT_H

@@ -52,7 +52,10 @@
 #define BATCH_READ_SOURCES_MAX  64u
 #define BATCH_READ_GRACE_US     (4 * USEC_PER_MSEC) /* a source has so much longer than for a single read */
 #define BATCH_READ_KEY_GRACE_US 10u                 /* and so much more for each key */
-#define BATCH_READ_LOAD_MS      40u                 /* and so much more if it may read checked keys from its disk */
+#define BATCH_READ_LOAD_MS      40u                 /* and at most so much more if it may read its disk: */
+#define BATCH_READ_LOAD_MIN_MS  4u                  /* this, */
+#define BATCH_READ_LOAD_KEYS    4u                  /* and 1 ms for so many keys; checked keys get the most */
+#define BATCH_READ_DISK_US      100u                /* reads that take so long on average miss the page cache */
 #define BATCH_READ_LOADS_MAX    TXN_KEYS_MAX        /* keys that a core reads from its disk for them at a time */
 #define BATCH_READ_FAILURES_MAX 8u                  /* in a row */
 #define BATCH_READ_RETRY_ONE_IN 16u                 /* are tried after those */

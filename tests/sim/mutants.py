@@ -85,7 +85,7 @@ ELSEWHERE = {'deadmixed', 'mapearly', 'mapforget', 'mapvoters', 'mapfresh', 'map
              'txnblind', 'confirmlow',  # test_txn.c
              'txnpair', 'txnsame', 'txnguess',  # test_commit.c
              'batchonce', 'batchskip', 'batchweak', 'batchdirty', 'batchexpired',  # test_batch_read.c
-             'batchcold', 'earlyfailed', 'earlyparts',  # test_batch_read.c
+             'batchcold', 'batchgap', 'batchunconfirmed', 'earlyfailed', 'earlyparts',  # test_batch_read.c
              'lockdeclined',  # test_lock_plan.c
              'listblind', 'listmark', 'listguess',  # port/test_sim_deletions.c
              'oldballot', 'bootlead',  # test_origins.c

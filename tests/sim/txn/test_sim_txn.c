@@ -25,6 +25,7 @@ static void a_batch_of_seeds_with_transactions_is_clean(void **state)
 		return;
 	assert_true(batch_hit("stalled_delegates"));
 	assert_true(batch_hit("txn_reads_batch") && batch_hit("prepare_hedges"));
+	assert_true(batch_hit("txn_reads_confirmed") && batch_hit("batch_offer_taken"));
 	assert_true(batch_hit("txn_key_stays_absent"));
 	assert_true(batch_hit("txn_validated") && batch_hit("txn_locks_after_all"));
 	assert_true(batch_hit("txn_lock_declined") && batch_hit("batch_read_loaded"));

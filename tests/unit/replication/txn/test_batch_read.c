@@ -20,6 +20,15 @@ static struct cluster *cached_bank(uint32_t feature_level)
 	return bank_in(c, feature_level);
 }
 
+static void restart_replicas(struct cluster *c)
+{
+	for (node_id i = 0; i < OUTSIDER; i++) {
+		crash(c, i);
+		start(c, i);
+	}
+	pass(c, 5 * USEC_PER_SEC);
+}
+
 static uint64_t strong_operations(const struct cluster *c)
 {
 	return stats_of(c, 0).ops_strong + stats_of(c, 1).ops_strong + stats_of(c, 2).ops_strong;
@@ -68,7 +77,7 @@ static void a_replica_needs_one_message_for_all_keys(void **state)
 	cluster_free(c);
 }
 
-static void any_node_reads_deleted_and_absent_keys_once_they_are_cached(void **state)
+static void at_level_5_any_node_reads_deleted_and_absent_keys_once_they_are_cached(void **state)
 {
 	struct cluster *c = cached_bank(FEATURE_READ_MANY);
 	const struct msg_txn steps = STEPS(get("a"), get("b"), get("c"));
@@ -331,11 +340,7 @@ static void a_checked_key_that_only_the_disks_have_is_found(void **state)
 {
 	struct cluster *c = cached_bank(FEATURE_COLD_CHECKS);
 	assert_int_equal(call(c, 1, OP_PUT, "q7", "1", strong), KV_OK);
-	for (node_id i = 0; i < OUTSIDER; i++) {
-		crash(c, i);
-		start(c, i);
-	}
-	pass(c, 5 * USEC_PER_SEC);
+	restart_replicas(c);
 
 	assert_int_equal(call(c, 0, OP_TXN, "", NULL, checking(c, /* writes= */ true)), KV_CONDITION_FAILED);
 	assert_true(is_untouched(c, "q0"));
@@ -376,6 +381,106 @@ static void a_transaction_in_parts_validates_too_and_reads_wait_for_it(void **st
 	cluster_free(c);
 }
 
+/* ---- Uncached and unsettled keys ---- */
+
+#define FOUR STEPS(get("a"), get("b"), get("c"), get("d"))
+
+static void any_node_reads_uncached_and_absent_keys_in_a_batch(void **state)
+{
+	for (node_id i = 0; i <= OUTSIDER; i += OUTSIDER) {
+		struct cluster *c = cached_bank(FEATURE_COLD_CHECKS);
+		restart_replicas(c);
+		assert_true(reads_in_a_batch(c, i, FOUR, "ok:10 ok:10 absent: absent: "));
+		cluster_free(c);
+	}
+}
+
+static void uncached_keys_beyond_the_first_wave_take_one_request(void **state)
+{
+	static struct txn_step steps[CHECKED];
+	struct cluster *c = cached_bank(FEATURE_COLD_CHECKS);
+	uint64_t operations = strong_operations(c);
+	uint32_t answers = c->answers;
+
+	for (uint32_t i = 0; i < CHECKED; i++)
+		steps[i] = get(name_of(i));
+	keep(c, 0, ANY, OP_READ_MANY, FOR_REQUESTS);
+	ask(c, 0, OP_TXN, "", NULL, request(c, (struct msg_txn){CHECKED, steps}));
+	assert_int_equal(kept_count(c), 1);
+
+	heal(c);
+	drop(c, 0, ANY, OP_READ_MANY, FOR_REQUESTS);
+	release_kept(c);
+	assert_int_equal(c->answers, answers + 1);
+	assert_int_equal(strong_operations(c), operations);
+	cluster_free(c);
+}
+
+static void a_disk_that_hangs_delays_a_read_only_briefly(void **state)
+{
+	struct cluster *c = cached_bank(FEATURE_COLD_CHECKS);
+	restart_replicas(c);
+	uint32_t answers = c->answers;
+
+	c->nodes[0].hold_reads = true;
+	ask(c, 0, OP_TXN, "", NULL, request(c, FOUR));
+	pass(c, 20 * USEC_PER_MSEC);
+	assert_true(strong_operations(c) > 0);
+
+	c->nodes[0].hold_reads = false;
+	run(c);
+	assert_int_equal(c->answers, answers + 1);
+	assert_string_equal(results, "ok:10 ok:10 absent: absent: ");
+	cluster_free(c);
+}
+
+/** Node 0 has missed that KEY is 11. */
+static void write_past_node_0(struct cluster *c, const char *key)
+{
+	drop(c, 1, 0, OP_ACCEPT, FOR_REQUESTS);
+	assert_int_equal(call(c, 1, OP_PUT, key, "11", strong), KV_OK);
+	heal(c);
+}
+
+static void a_key_whose_copies_differ_is_read_alone_and_once(void **state)
+{
+	struct cluster *c = cached_bank(FEATURE_COLD_CHECKS);
+	write_past_node_0(c, "b");
+
+	uint64_t operations = strong_operations(c);
+	assert_false(reads_in_a_batch(c, 0, FOUR, "ok:10 ok:11 absent: absent: "));
+	assert_int_equal(strong_operations(c), operations + 1);
+	cluster_free(c);
+}
+
+static void a_key_that_is_locked_everywhere_is_not_taken_for_absent(void **state)
+{
+	struct cluster *c = cached_bank(FEATURE_COLD_CHECKS);
+	die_with_locks(c, request(c, STEPS(add("a", 1), add("b", 1))), /* decides= */ true);
+
+	assert_int_equal(transact(c, 0, FOUR), KV_OK);
+	assert_string_equal(results, "ok:11 ok:11 absent: absent: ");
+	cluster_free(c);
+}
+
+/* b becomes 12 only after a has become 11, so the result must not have the old a with the new b. */
+static void the_batch_is_confirmed_after_the_strong_read(void **state)
+{
+	struct cluster *c = cached_bank(FEATURE_COLD_CHECKS);
+	write_past_node_0(c, "b");
+
+	keep(c, 0, ANY, OP_READ, FOR_REQUESTS);
+	ask(c, 0, OP_TXN, "", NULL, request(c, FOUR));
+	heal(c);
+	assert_int_equal(call(c, 1, OP_PUT, "a", "11", strong), KV_OK);
+	assert_int_equal(call(c, 1, OP_PUT, "b", "12", strong), KV_OK);
+
+	release_kept(c);
+	assert_string_equal(results, "ok:11 ok:12 absent: absent: ");
+	assert_true(is_untouched(c, "c"));
+	cluster_free(c);
+}
+
 /* ---- Parked waits ---- */
 
 static void idle_waits_need_no_reads_to_notice_a_missed_write(void **state)
@@ -400,7 +505,7 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_replica_needs_one_message_for_all_keys),
-		cmocka_unit_test(any_node_reads_deleted_and_absent_keys_once_they_are_cached),
+		cmocka_unit_test(at_level_5_any_node_reads_deleted_and_absent_keys_once_they_are_cached),
 		cmocka_unit_test(an_earlier_feature_level_has_no_batch_reads),
 		cmocka_unit_test(a_write_that_the_own_replica_missed_is_found),
 		cmocka_unit_test(the_second_round_finds_a_write_during_the_first),
@@ -418,6 +523,12 @@ int main(void)
 		cmocka_unit_test(checked_keys_are_read_from_the_disks_from_level_9_on),
 		cmocka_unit_test(a_checked_key_that_only_the_disks_have_is_found),
 		cmocka_unit_test(a_transaction_in_parts_validates_too_and_reads_wait_for_it),
+		cmocka_unit_test(any_node_reads_uncached_and_absent_keys_in_a_batch),
+		cmocka_unit_test(uncached_keys_beyond_the_first_wave_take_one_request),
+		cmocka_unit_test(a_disk_that_hangs_delays_a_read_only_briefly),
+		cmocka_unit_test(a_key_whose_copies_differ_is_read_alone_and_once),
+		cmocka_unit_test(a_key_that_is_locked_everywhere_is_not_taken_for_absent),
+		cmocka_unit_test(the_batch_is_confirmed_after_the_strong_read),
 		cmocka_unit_test(idle_waits_need_no_reads_to_notice_a_missed_write),
 	};
 	return test_run("batch_read", tests);
