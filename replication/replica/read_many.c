@@ -8,6 +8,7 @@
 #include "replication/replica/replica.h"
 #include "replication/replica/slot.h"
 
+enum { KEY_HEAD_SIZE = 7 };
 enum copy_state { COPY_VALUE, COPY_TOMBSTONE, COPY_GAP };
 
 /* Read as a key this is empty, and as a version it lies thousands of years ahead. So no list without offers begins with it. */
@@ -62,10 +63,13 @@ static struct msg_offer take_offer(struct read_many_list *list)
 void read_many_append_key(struct buf *keys, uint32_t bucket, struct slice key, bool want_value)
 {
 	KV_ASSERT(key.size <= UINT16_MAX);
-	buf_append_le32(keys, bucket);
-	buf_append_u8(keys, want_value);
-	buf_append_le16(keys, (uint16_t)key.size);
-	buf_append_slice(keys, key);
+
+	uint8_t *at = buf_extend(keys, KEY_HEAD_SIZE + key.size);
+	store_le32(at, bucket);
+	at[4] = want_value;
+	store_le16(at + 5, (uint16_t)key.size);
+	if (key.size > 0)
+		memcpy(at + KEY_HEAD_SIZE, key.data, key.size);
 }
 
 bool read_many_take_key(struct read_many_list *keys, struct msg_replica *ret)

@@ -632,7 +632,7 @@ bool replica_warm(struct node_core *core, const struct disk_key *key, bool want_
 
 	if (COVER_IF(slot->state == SLOT_COLD && offer_take(core, slot, offer), batch_offer_taken))
 		core->stats.offers_taken++;
-	if (slot->state == SLOT_HEAD && want_value)
+	if (slot->state == SLOT_HEAD && want_value && slot->key_state.rec.value_size <= BATCH_READ_SIZE_MAX)
 		slot_forget_record(slot);
 
 	if (slot->state == SLOT_READY || slot->state == SLOT_HEAD) {

@@ -48,7 +48,7 @@ void replica_inspect_early(struct node_core *core, const struct disk_key *key, s
 
 /**
  * Brings the key's record into memory, from another node's OFFER if that fits. True if it has to be read, and `done` is called in a later
- * step. The value may stay on the disk without WANT_VALUE.
+ * step. The value may stay on the disk without WANT_VALUE, or if no reply to READ_MANY could hold it.
  */
 MUST_USE bool replica_warm(struct node_core *core, const struct disk_key *key, bool want_value,
 			   const struct msg_offer *offer, struct inspection *inspection);

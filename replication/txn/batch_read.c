@@ -134,14 +134,32 @@ static struct batch_read_source *source_at(struct node_core *core, struct batch_
 	return s;
 }
 
+/** Equally near replicas are chosen in the order of their row. In the order of their IDs, all keys choose the same ones. */
+static void sort_row(struct row *row, node_id nodes[ROW_MAX])
+{
+	KV_ASSERT(row->old == row->next && row->count <= ROW_MAX);
+
+	for (uint32_t i = 0; i < row->count; i++) {
+		uint32_t at = i;
+		for (; at > 0 && nodes[at - 1] > row->nodes[i]; at--)
+			nodes[at] = nodes[at - 1];
+		nodes[at] = row->nodes[i];
+	}
+	row->nodes = nodes;
+}
+
 /** Gives the key at INDEX to the sources of its nearest quorum. */
 static bool plan_key(struct node_core *core, struct batch_read *b, uint16_t index)
 {
 	const struct step_key *key = &b->txn->steps.keys[index];
-	const struct place place = core_locate(core, blob_slice(key->key));
+	struct place place = core_locate(core, blob_slice(key->key));
 	const struct row *row = &place.row;
 	if (row->old != row->next)
 		return false;
+
+	node_id nodes[ROW_MAX];
+	sort_row(&place.row, nodes);
+
 	uint32_t left = row->old;
 	for (uint32_t need = MUTANT(batchone) ? 1 : quorum_majority(row->count); need > 0; need--) {
 		int position = nearest_reader(core, row, left);
