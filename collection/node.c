@@ -171,35 +171,117 @@ void coll_node_encode(const struct coll_node *node, bool serials, struct buf *ou
 	coll_append_number(out, 0);
 }
 
+/** A table of pieces. Each command decodes a root and several pages, so this keeps in registers what a struct reader keeps in memory. */
+struct table {
+	const uint8_t *at, *end;
+};
+
+#define NO_NUMBER UINT64_MAX
+
+/** As coll_read_number. NO_NUMBER if it is malformed. */
+static inline __attribute__((always_inline)) uint64_t table_number(struct table *t)
+{
+	const uint8_t *at = t->at;
+
+	if (__builtin_expect(t->end - at >= 3, true)) {
+		if (at[0] <= INT8_MAX) {
+			t->at += 1;
+			return at[0];
+		}
+		if ((int8_t)at[1] > 0) {
+			t->at += 2;
+			return (at[0] & INT8_MAX) | (uint64_t)at[1] << 7;
+		}
+		if (at[1] > INT8_MAX && (int8_t)at[2] > 0) {
+			t->at += 3;
+			return (at[0] & INT8_MAX) | (uint64_t)(at[1] & INT8_MAX) << 7 | (uint64_t)at[2] << 14;
+		}
+	}
+
+	struct reader in = reader_of(slice_of(at, (size_t)(t->end - at)));
+	uint64_t number = coll_read_long_number(&in);
+	t->at = t->end - in.rest.size;
+	return in.failed ? NO_NUMBER : number;
+}
+
+/** Fills the pieces of NODE, which has none, from TABLE. Its runs take up all of ITEMS. */
+static inline __attribute__((always_inline)) bool decode_pieces(struct table *table, struct slice items,
+								bool serials, struct coll_node *node)
+{
+	struct table t = *table;
+	struct coll_piece *next = node->pieces, *full = next + node->piece_capacity;
+	bool follows_range = false;
+	const uint64_t below = node->below;
+	uint64_t end = 0, kept = 0, own = 0;
+
+	for (uint64_t tag; (tag = table_number(&t)) != 0;) {
+		uint64_t count = tag / 2;
+
+		if (next == full) {
+			uint32_t used = node->piece_capacity;
+			coll_node_reserve(node, 2 * used);
+			next = node->pieces + used;
+			full = next + used;
+		}
+
+		if (tag % 2 == 1) {
+			uint64_t first = serials ? table_number(&t) : 0;
+			uint64_t size = table_number(&t);
+			if (count - 1 >= RUN_ITEMS_MAX || count > size || size > items.size || first == NO_NUMBER)
+				return false;
+
+			*next++ = (struct coll_piece){items.data, (uint32_t)size, (uint32_t)count, first};
+			items = slice_of(items.data + size, items.size - size);
+			own += count;
+			follows_range = false;
+			continue;
+		}
+
+		uint64_t gap = table_number(&t);
+		if (gap > below || end + gap + count > below)
+			return false;
+
+		if (follows_range && gap == 0) {
+			next[-1].count += (uint32_t)count;
+		} else {
+			*next++ = coll_range(end + gap, count);
+			node->ranges++;
+		}
+		follows_range = true;
+		end += gap + count;
+		kept += count;
+	}
+
+	node->piece_count = (uint32_t)(next - node->pieces);
+	node->kept = kept;
+	node->count = kept + own;
+	*table = t;
+	return items.size == 0;
+}
+
 bool coll_node_decode(struct reader *in, bool serials, struct coll_node *node)
 {
+	KV_ASSERT(node->piece_count == 0);
 	for (uint32_t left = reader_u8(in); left > 0; left--) {
 		struct coll_child child;
 		if (!decode_child(in, &child))
 			return false;
 		coll_node_add_child(node, &child);
 	}
-	struct reader items = reader_of(coll_read_sized(in));
-	coll_node_reserve(
-		node, (uint32_t)MIN(in->rest.size / 2, RESERVED_PIECES_MAX)); /* a piece takes two bytes or more */
-	for (uint64_t tag, end = 0; (tag = coll_read_number(in)) != 0;) {
-		uint64_t count = tag / 2;
-		struct coll_piece piece = {.count = (uint32_t)count};
-		if (tag % 2 == 0) {
-			piece.first = end + coll_read_number(in);
-			end = piece.first + count;
-		} else {
-			piece.first = serials ? coll_read_number(in) : 0;
-			uint64_t size = coll_read_number(in);
-			piece.data = reader_take(&items, size);
-			piece.size = (uint32_t)size;
-			in->failed |= items.failed || count == 0 || count > RUN_ITEMS_MAX || count > size;
-		}
-		if (in->failed || end > node->below)
-			return false;
-		add_piece(node, piece);
-	}
-	return !in->failed && items.rest.size == 0 && node->count <= COLL_ITEMS_MAX && node->below <= UINT32_MAX;
+
+	const struct slice items = coll_read_sized(in);
+	if (in->failed || in->rest.size == 0 || node->below > UINT32_MAX)
+		return false;
+
+	/* A piece takes two bytes or more. */
+	struct table table = {in->rest.data, in->rest.data + in->rest.size};
+	coll_node_reserve(node, (uint32_t)MIN(in->rest.size / 2 + 1, RESERVED_PIECES_MAX));
+
+	bool is_sound = serials ? decode_pieces(&table, items, /* serials= */ true, node)
+				: decode_pieces(&table, items, /* serials= */ false, node);
+	reader_take(in, (size_t)(table.at - in->rest.data));
+	node->run_size = items.size;
+	return is_sound && node->count <= COLL_ITEMS_MAX;
 }
 
 bool coll_plain_decode(enum value_type type, struct slice value, struct coll_node *node)
