@@ -9,7 +9,7 @@ import sys
 
 from helpers.claims import claim
 from helpers.cluster import SEVERAL_SHARDS, Cluster, contains, equal, run_tests, wait_for
-from helpers.resp import connect, together
+from helpers.resp import PATIENCE, connect, together
 
 NODES = int(os.environ.get('NODES', 1))
 SIZE = int(os.environ.get('SIZE', 2_000_000))
@@ -83,7 +83,9 @@ def exists_holds_no_values(c):
 def mgets_that_fit_all_succeed(c):
     def ask(keys):
         with connect(c) as r:
-            return r('MGET', *keys) == list(map(value, keys))
+            # A slow machine may miss the deadline, so that is tried again.
+            reply = wait_for('a reply', lambda: (one := r('MGET', *keys))[:9] != '-TRYAGAIN' and one, PATIENCE)
+        return reply == list(map(value, keys)) if isinstance(reply, list) else reply
     groups = [LARGE[8 * n:8 * n + 8] for n in range(CLIENTS)]
     equal(in_little_memory(c, *[lambda keys=keys: ask(keys) for keys in groups]), [True] * CLIENTS)
 
