@@ -77,6 +77,7 @@ class Cluster:
         command = [str(tools / 'bench/cost/cost_caller'), ','.join(self.addresses('client'))]
         self.caller = conductor.start(home / 'caller', command, profiled, LD_LIBRARY_PATH=str(build / 'client'))
         self.redis_links: list[socket.socket] = []
+        self.database = 0
 
     def start_node(self, build: Path, name: str) -> Process:
         config = self.home / f'{name}.yaml'
@@ -125,6 +126,11 @@ class Cluster:
         self.conductor.send(self.redis_links[0], encode('KV.ORDER', order))
         self.conductor.receive(self.redis_links[0], lambda reply: reply.endswith(b'\n'))
 
+    def select(self, database: int) -> None:
+        if database != self.database:
+            self.call_redis([encode('SELECT', database)] * WAVE, reply_lines=1)
+            self.database = database
+
     def send(self, request: Request, count: int, reply_lines: int, pipelined: bool = False) -> None:
         assert count % WAVE == 0
         for first in range(0, count, WAVE):
@@ -169,6 +175,7 @@ class Cluster:
 
     def measure(self, kind: Kind) -> Figures:
         """The figures for one request."""
+        self.select(kind.database)
         if kind.preparation:
             self.send(kind.preparation, kind.key_count, kind.reply_lines)
         if kind.pipelined:

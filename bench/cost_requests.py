@@ -14,6 +14,7 @@ TXN_BUCKET = 100
 # The stored keys exceed the caches. Each uncached request takes one that nobody has used since.
 STORED_KEYS = 16384
 STORED_SIZE = 1000
+TXN_STORED = range(4096, 8192)  # the numbers of those in TXN_BUCKET
 STRIDE = 7919  # a prime, so that neighbours in time are none on disk
 
 CACHED_KEYS = 256  # of one kind
@@ -41,6 +42,7 @@ class Kind:
     key_count: int = CACHED_KEYS
     pipelined: bool = False  # the counted requests share one connection
     order: str = 'connection'  # of that one; a release that refuses it keeps the connection's order
+    database: int = 0  # that the counted requests select on the Redis port
     rests: int = 1  # after the preparation; none is needed after a kind that writes nothing
 
 
@@ -72,7 +74,12 @@ def get_stored(level: str, first: int) -> Request:
 
 
 def put_stored(level: str, first: int) -> Request:
-    return lambda n: call('put', stored_key(first + n), value(STORED_SIZE), level=level)
+    return lambda n: call('put', stored_key(first + n), value(STORED_SIZE), level=level,
+                          bucket=TXN_BUCKET if first + n in TXN_STORED else PLAIN_BUCKET)
+
+
+def mget_10(key: Callable[[int], str]) -> Request:
+    return lambda n: encode('MGET', *(key(10 * n + i) for i in range(10)))
 
 
 def get_cached(level: str) -> Request:
@@ -151,6 +158,12 @@ KINDS = [
     Kind('redis_refused_pipelined', set_refused, 512, reply_lines=1, key_count=64, pipelined=True,
          preparation=lambda n: encode('SET', cached_key('set', n), value())),
     Kind('put_pipelined', put_pipelined, 512, rests=0),
+    Kind('redis_mget_uncached', mget_10(lambda n: stored_key(TXN_STORED[n])), 128, reply_lines=21,
+         database=TXN_BUCKET),
+    Kind('redis_mget_absent', mget_10(lambda n: f'absent/{n:09}'), 128, reply_lines=11, database=TXN_BUCKET,
+         rests=0),
+    Kind('redis_mget_cached', mget_10(lambda n: cached_key(f'mset{n % 10}', n // 10)), 128, reply_lines=21,
+         rests=0),
     # Last, because its garbage may start a compaction, which would count for the kinds after it.
     Kind('redis_del_large', lambda n: encode('DEL', f'large/{n}'), 32, set_large, reply_lines=1, key_count=32,
          pipelined=True),
