@@ -2,7 +2,7 @@
 """Generates the tables of docs/reference/benchmarks.md and of the README from docs/reference/benchmarks.json.
 
 That file has one run of scripts/bench --page: every row of PAGE_ROWS, from one commit on one machine.
-The benchmark of a node in trouble can run alone, so its results are in disruption.json beside it.
+The benchmarks of a node in trouble and of Kvrocks run alone, so their results are in disruption.json and kvrocks.json beside it.
 """
 
 import json
@@ -13,6 +13,7 @@ import disruption_report
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 RESULTS = os.path.join(ROOT, 'docs', 'reference', 'benchmarks.json')
+KVROCKS = os.path.join(ROOT, 'docs', 'reference', 'kvrocks.json')
 DOCUMENT = os.path.join(ROOT, 'docs', 'reference', 'benchmarks.md')
 README = os.path.join(ROOT, 'README.md')
 
@@ -125,6 +126,15 @@ def sizing(rows: Rows, lines: list[tuple[str, str, str]], *baselines: str) -> st
                   for title, name, side in lines])
 
 
+def kvrocks(results: dict[str, Any]) -> str:
+    about = results['about']
+    lines = [[title, number(row['kvd_cpu_us']), number(row['peer_cpu_us']), ratio(row)] for title, row in results['rows'].items()]
+    build = " in a test build, which is slower than the package" if about['asserts'] else ''
+    return (table(['Command', 'kvd, CPU µs', 'Kvrocks, CPU µs', 'Ratio'], lines) +
+            f'\nEach figure is the median of {about["turns"]} turns on {about["keys"]:,} keys. They are from commit {about["build"]}{build}, '
+            f'and Kvrocks {about["kvrocks"]}, on {about["cores"]} cores of {about["cpu"]}.\n')
+
+
 def others(rows: Rows) -> str:
     return table(['Workload', 'Baseline', 'Keys or fields', *COST_HEADS, 'Ratio'],
                  [[title, baseline, f'{rows[name]["keys"]:,}', *cost(rows[name], 'kvd_'), ratio(rows[name])]
@@ -200,10 +210,13 @@ def made() -> dict[str, str]:
     with open(RESULTS, encoding='utf-8') as file:
         results = json.load(file)
     about, rows = results['about'], results['rows']
+    with open(KVROCKS, encoding='utf-8') as file:
+        beside_kvrocks = json.load(file)
     disruption = disruption_report.saved()
     page = filled(DOCUMENT, origin=origin(about, rows), uncached=sizing(rows, UNCACHED, 'etcd'), cached=sizing(rows, CACHED, 'etcd'),
-                  port=sizing(rows, PORT, 'valkey', 'waitaof'), others=others(rows), applications=applications(rows),
-                  growth=growth(rows), capacity=capacity(rows), failover=failover(rows), disruption=disruption_report.section(disruption))
+                  port=sizing(rows, PORT, 'valkey', 'waitaof'), kvrocks=kvrocks(beside_kvrocks), others=others(rows),
+                  applications=applications(rows), growth=growth(rows), capacity=capacity(rows), failover=failover(rows),
+                  disruption=disruption_report.section(disruption))
     readme = filled(README, headlines=headlines(about, rows), failover=failover(rows) + disruption_report.headline(disruption))
     plots = {str(disruption_report.PLOT): disruption_report.plot(disruption['outcomes'])} if disruption else {}
     return {DOCUMENT: page, README: readme, **plots}

@@ -11,6 +11,7 @@ import subprocess
 import time
 import urllib.request
 
+import machine
 
 KEY_SIZE = 16
 
@@ -321,25 +322,31 @@ class KvdRedisPort(Kvd):
 
 
 class Kvrocks(Server):
-    """One server, from PATH, that syncs its log before it replies."""
+    """One server from PATH, or one and its asynchronous replicas. Each syncs its log."""
 
     name = 'kvrocks'
     promise = 'a put is synced'
     waits = False
     load, preload = Redis.load, Redis.preload
 
-    def __init__(self, tools, folder):
+    def __init__(self, tools, folder, replicas=0):
         super().__init__(tools, folder)
-        self.port = free_ports(1)[0]
+        ports = free_ports(1 + replicas)
+        self.port = ports[0]
         self.address = f'127.0.0.1:{self.port}'
-        self.spawn(['kvrocks', '--bind', '127.0.0.1', '--port', str(self.port), '--dir', self.dir, '--pidfile',
-                    os.path.join(self.dir, 'pid'), '--rocksdb.write_options.sync', 'yes'])
-        wait_for('kvrocks', self.is_ready)
+        for i, port in enumerate(ports):
+            home = os.path.join(self.dir, f'k{i}')
+            os.mkdir(home)
+            self.spawn(['kvrocks', '--bind', '127.0.0.1', '--port', str(port), '--dir', home, '--pidfile',
+                        os.path.join(home, 'pid'), '--rocksdb.write_options.sync', 'yes', '--workers', str(machine.CORES),
+                        *(['--slaveof', f'127.0.0.1 {self.port}'] if i > 0 else [])])
+            wait_for('kvrocks', lambda count=i: self.has_replicas(count))
 
-    def is_ready(self):
-        with socket.create_connection(('127.0.0.1', self.port), 5) as link:
-            link.sendall(b'PING\r\n')
-            return link.recv(16).startswith(b'+PONG')
+    def has_replicas(self, count):
+        with socket.create_connection(('127.0.0.1', self.port), 5) as link, link.makefile('rb') as reply:
+            link.sendall(b'INFO replication\r\n')
+            head = reply.readline()
+            return head.startswith(b'$') and f'connected_slaves:{count}'.encode() in reply.read(int(head[1:]))
 
 
 class QuorumFloor(Server):
