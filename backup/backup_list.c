@@ -15,12 +15,15 @@ enum {
 	FORMAT_LEVEL_8 = 5,   /* they would take the records and rows of merging writes for damage */
 	FORMAT_LEVEL_9 = 6,   /* the same for rows with details, and they would misread the time of a touched put */
 	FORMAT_LEVEL_10 = 7,  /* they would take compressed rows for damage */
+	FORMAT_LEVEL_11 = 8,  /* they would take a bucket's default of replies for damage */
 };
 
 enum { FILE_LINE_MIN = sizeof "file a 1 1" };
 
 static int format_for(const struct backup_info *info, const struct backup_file *files)
 {
+	if (info->feature_level >= 11)
+		return FORMAT_LEVEL_11;
 	if (info->feature_level >= 10)
 		return FORMAT_LEVEL_10;
 	if (info->feature_level >= 9)
@@ -152,7 +155,7 @@ enum kv_status backup_list_read(struct buf *text, struct backup_info *ret, struc
 	char *line = take_sum(text) ? strtok_r((char *)(uintptr_t)buf_cstr(text), "\n", &rest) : NULL;
 	if (!line || strncmp(line, head, sizeof head - 1) != 0 || !read_number(line + sizeof head - 1, 10, &format))
 		return KV_CORRUPT;
-	if (format < FORMAT || format > FORMAT_LEVEL_10)
+	if (format < FORMAT || format > FORMAT_LEVEL_11)
 		return KV_VERSION;
 	struct backup_file *files = xcalloc(text->size / FILE_LINE_MIN + 1, sizeof *files);
 	bool good = true;

@@ -37,14 +37,14 @@ def wait_for_state(ctl, expected):
 
 def nodes_of_two_releases_serve_and_nothing_new_is_used(ctl):
     ctl.must('put', 'before', 'value', '-c', 'strong')
-    equal(state(ctl), ('final', 10, [10, 10, 10]))
+    equal(state(ctl), ('final', 11, [11, 11, 11]))
     upgrade(ctl, 'n1')
-    wait_for_state(ctl, ('rolling', 10, [11, 10, 10]))
+    wait_for_state(ctl, ('rolling', 11, [12, 11, 11]))
     contains(ctl.must('upgrade', 'status').decode(), 'only some nodes support a higher feature level')
     found = {f['rule']: f['what'] for f in ctl.json('doctor')['findings']}
     contains(found['versions.mixed'], 'n1 runs version next, but n2 runs version ')
     code, out, _ = ctl.run('upgrade', 'finalize', '--plan')
-    equal((code, 'nothing: only some nodes support a higher feature level' in out.decode()), (11, True))
+    equal((code, 'nothing: only some nodes support a higher feature level' in out.decode()), (12, True))
     code, _, talk = ctl.run('upgrade', 'finalize')
     equal(code, 11)
     contains(talk, 'upgrade every node first')
@@ -54,26 +54,26 @@ def nodes_of_two_releases_serve_and_nothing_new_is_used(ctl):
 def a_node_may_go_back_before_the_end(ctl):
     ctl.kill('n1')
     ctl.start('n1')
-    wait_for_state(ctl, ('final', 10, [10, 10, 10]))
+    wait_for_state(ctl, ('final', 11, [11, 11, 11]))
     equal(ctl.must('get', 'before', '-c', 'strong'), b'value')
 
 
 def the_end_is_said_by_an_operator_and_is_for_ever(ctl):
     for node in 'n1', 'n2', 'n3':
         upgrade(ctl, node)
-    wait_for_state(ctl, ('ready', 10, [11, 11, 11]))
+    wait_for_state(ctl, ('ready', 11, [12, 12, 12]))
     contains(ctl.must('upgrade', 'status').decode(), 'kvctl upgrade finalize')
-    contains(ctl.must('upgrade', 'finalize', '--plan').decode(), 'would raise the feature level from 10 to 11;')
+    contains(ctl.must('upgrade', 'finalize', '--plan').decode(), 'would raise the feature level from 11 to 12;')
     contains(ctl.must('upgrade', 'status').decode(), 'kvctl upgrade finalize')  # nothing was done
     ctl.must('upgrade', 'finalize')
-    wait_for_state(ctl, ('final', 11, [11, 11, 11]))
+    wait_for_state(ctl, ('final', 12, [12, 12, 12]))
     contains(ctl.must('upgrade', 'finalize', '--plan').decode(), 'nothing: the cluster uses the highest feature level')
     ctl.kill('n3')
     code, _, talk = ctl.run('dev', 'start', 'n3', '--dir', ctl.dir)
     equal(code != 0, True)
-    contains(talk, 'finalized at feature level 11')
+    contains(talk, 'finalized at feature level 12')
     start_next(ctl, 'n3')
-    wait_for_state(ctl, ('final', 11, [11, 11, 11]))
+    wait_for_state(ctl, ('final', 12, [12, 12, 12]))
     equal(ctl.must('get', 'before', '-c', 'strong'), b'value')
 
 
@@ -91,7 +91,7 @@ def settings_become_the_clusters_with_the_level_that_brought_them(newer):
         for node in 'n1', 'n2', 'n3':
             ctl.kill(node)
             start_next(ctl, node, newer.environment['KVD'])
-        wait_for_state(ctl, ('ready', 1, [10, 10, 10]))
+        wait_for_state(ctl, ('ready', 1, [11, 11, 11]))
         equal((set_keep()[0], told()), (11, [('all', '4h', 'default')]))
         ctl.must('upgrade', 'finalize')
         wait_for('the map has it', lambda: told() == [('all', '4h', 'cluster')])

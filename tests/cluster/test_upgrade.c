@@ -72,13 +72,13 @@ static void assert_not_finalized(struct cluster *c, const char *behind)
 	struct kv_error err;
 	assert_int_equal(kv_upgrade_finalize(c->client, 0, &err), KV_REFUSED);
 	assert_non_null(strstr(err.message, behind));
-	assert_int_equal(level_of(c), 10);
+	assert_int_equal(level_of(c), 11);
 }
 
 static bool has_next_level(void *arg)
 {
 	hear_of_maps(arg);
-	return level_of(arg) == 11;
+	return level_of(arg) == 12;
 }
 
 static void nodes_go_to_the_next_release_and_back_until_that_is_finalized(void **state)
@@ -87,21 +87,21 @@ static void nodes_go_to_the_next_release_and_back_until_that_is_finalized(void *
 	assert_non_null(next);
 	struct cluster *c = cluster_new(NULL);
 	struct load *load = load_start(c, &(struct load_options){.prefix = "upgrade", .clocks_are_right = true});
-	assert_int_equal(level_of(c), 10);
+	assert_int_equal(level_of(c), 11);
 	replace(c, 0, next);
-	await_levels(c, 11, 10, 10);
+	await_levels(c, 12, 11, 11);
 	assert_not_finalized(c, c->nodes[1].name);
 	load_await_progress(load, /* strong: */ true, PROGRESS);
 	replace(c, 1, next);
-	await_levels(c, 11, 11, 10);
+	await_levels(c, 12, 12, 11);
 	replace(c, 0, NULL);
-	await_levels(c, 10, 11, 10);
+	await_levels(c, 11, 12, 11);
 	load_await_progress(load, /* strong: */ true, PROGRESS);
 	replace(c, 2, next);
-	await_levels(c, 10, 11, 11);
+	await_levels(c, 11, 12, 12);
 	assert_not_finalized(c, c->nodes[0].name);
 	replace(c, 0, next);
-	await_levels(c, 11, 11, 11);
+	await_levels(c, 12, 12, 12);
 	load_await_progress(load, /* strong: */ true, PROGRESS);
 
 	struct kv_error err;

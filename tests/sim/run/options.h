@@ -22,7 +22,7 @@
 #define SIM_KEYS_MAX    5u
 #define SIM_REGIONS     3u
 #define SIM_SKIPS_MAX   32u
-#define SIM_FEATURES    1023u /* what every node can do: all levels up to 10 */
+#define SIM_FEATURES    2047u /* what every node can do: all levels up to 11 */
 
 /* Classes of what makes a run hard, by the names that --without takes. */
 #define SIM_CLASSES(X)                                                                                             \
