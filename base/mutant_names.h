@@ -219,6 +219,7 @@
 	X(indexearly, "a node lists keys while its index is being built")                                          \
 	X(listnoepoch, "a node lists partitions whose replicas have changed")                                      \
 	X(rangeone, "a strong ordered scan asks one replica of each partition")                                    \
+	X(repliesone, "a get with replies=majority returns the first reply")                                       \
 	X(rangenoend, "a merged page goes beyond the end of a node's page")                                        \
 	X(rangeunlisted, "a key that only some replicas list is taken without a get")                              \
 	X(rangeexpired, "a strong ordered scan does not look at expiry")                                           \

@@ -78,7 +78,9 @@
 	F(FIXED64, 70, r->chain.id)                                                                                \
 	F(U32, 71, r->chain.index)                                                                                 \
 	F(BOOL, 72, r->searching)                                                                                  \
-	F(U32, 73, r->window_ms)
+	F(U32, 73, r->window_ms)                                                                                   \
+	F(ENUM, 75, r->replies)                                                                                    \
+	F(BOOL, 76, r->replies_open)
 
 enum kv_status codec_write_request(struct codec_out *out, const struct msg *m)
 {
@@ -124,7 +126,8 @@ enum kv_status codec_read_request(struct codec_in *codec, struct slice meta)
 	F(BOOL, 10, r->repaired)                                                                                   \
 	F(RECEIPT_REPLICAS, 11, *r)                                                                                \
 	F(BOOL, 12, r->no_sync)                                                                                    \
-	F(BOOL, 13, r->available)
+	F(BOOL, 13, r->available)                                                                                  \
+	F(ENUM, 14, r->replies)
 
 enum { RECEIPT_REPLICA_MAX = WIRE_FIELD_MAX + (0 RECEIPT_REPLICA_FIELDS(WIRE_SIZE)) };
 

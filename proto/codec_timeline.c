@@ -27,7 +27,8 @@
 	F(BOOL, 14, t->in_doubt)                                                                                   \
 	F(U64, 15, t->took_us)                                                                                     \
 	F(SPANS, 16, *t)                                                                                           \
-	F(U32, 17, t->left_out)
+	F(U32, 17, t->left_out)                                                                                    \
+	F(ENUM, 18, t->replies)
 
 enum { SPAN_MAX = WIRE_FIELD_MAX + (0 SPAN_FIELDS(WIRE_SIZE)) };
 

@@ -59,7 +59,7 @@ enum kv_status body_check_request(const struct msg *m)
 			    r->value.size / LARGE_REF_SIZE <= LARGE_REFS_MAX));
 	CHECK(at_most(r->value.size, VALUE_SIZE_MAX));
 	CHECK(valid(r->level <= LEVEL_STRONG));
-	CHECK(valid(r->acks <= ACKS_ANY));
+	CHECK(valid(r->acks <= ACKS_ANY && r->replies <= REPLIES_ALL));
 	CHECK(valid(r->hold <= HOLD_REST && (r->hold != HOLD_NONE || m->opcode != OP_HOLD)));
 	CHECK(valid(r->deadline_ms <= DEADLINE_MAX_MS));
 	CHECK(valid(r->ttl_ms <= TTL_MS_MAX && r->update.expires_ms <= TTL_MS_MAX));

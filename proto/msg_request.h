@@ -92,6 +92,7 @@ struct msg_timeline {
 	node_id node;
 	uint16_t opcode;
 	enum msg_level level;
+	enum msg_replies replies;
 	uint16_t partition;
 	uint64_t epoch;
 	struct version ballot; /* the last Paxos ballot, or the version of a write that needed none */
@@ -172,8 +173,10 @@ struct msg_request {
 	uint64_t value_hash;  /* XXH3 of value computed by the client; 0 = none given */
 	enum value_type type; /* PUT, CAS, UPDATE_SET: the value's type, which the node validates */
 	bool typed;           /* the sender understands types; others never get a collection (proto/untyped.h) */
+	bool replies_open;    /* `replies` is only a default, which a read that is not eventual ignores */
 	enum msg_level level;
 	enum msg_acks acks;
+	enum msg_replies replies; /* see request_replies */
 	enum msg_large large;
 	/* A strong SCAN of all buckets: the replicas that it reads first raise their promise floor to it; 0: none. */
 	hlc_t after;  /* strong writes: the highest t0 of the client's earlier eventual writes; 0: same as t0 */
@@ -236,6 +239,7 @@ struct receipt_replica {
 
 struct msg_receipt {
 	enum msg_level asked, achieved;
+	enum msg_replies replies; /* that an eventual read asked for */
 	struct version version;
 	uint64_t epoch;
 	uint32_t acks, hinted;

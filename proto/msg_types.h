@@ -122,4 +122,25 @@ enum msg_level {
 /** ACKS_ANY is the weakest, despite its number: a node that cannot carry the write out holds it (replication/held/held.h). */
 enum msg_acks { ACKS_DEFAULT = 0, ACKS_ONE = 1, ACKS_MAJORITY = 2, ACKS_ALL = 3, ACKS_ANY = 4 };
 
+/** How many replicas an eventual read waits for. Numbers never change. */
+enum msg_replies { REPLIES_DEFAULT = 0, REPLIES_ONE = 1, REPLIES_MAJORITY = 2, REPLIES_ALL = 3 };
+
+static inline bool replies_are_several(enum msg_replies replies) { return replies > REPLIES_ONE; }
+
+/** As users write it. Static storage. */
+static inline const char *replies_text(enum msg_replies replies)
+{
+	switch (replies) {
+	case REPLIES_DEFAULT:
+		return "none";
+	case REPLIES_ONE:
+		return "1";
+	case REPLIES_MAJORITY:
+		return "majority";
+	case REPLIES_ALL:
+		return "all";
+	}
+	return "unknown";
+}
+
 #endif

@@ -18,6 +18,31 @@ struct request_key {
 	bool all_buckets; /* of a page; `bucket` is ignored */
 };
 
+/** True if M is a read that `replies` can apply to. The level available decides by itself how many replicas it reads. */
+static inline bool request_takes_replies(const struct msg *m)
+{
+	const struct msg_request *r = &m->request;
+	if (m->opcode != OP_GET && m->opcode != OP_RANGE && m->opcode != OP_SCAN)
+		return false;
+
+	return r->level <= LEVEL_EVENTUAL && !r->available && !r->raw;
+}
+
+/** How many replicas the operation M has to read. REPLIES_DEFAULT: its level decides. */
+static inline enum msg_replies request_replies(const struct msg *m)
+{
+	const struct msg_request *r = &m->request;
+	enum msg_replies named =
+		r->replies != REPLIES_DEFAULT && request_takes_replies(m) ? r->replies : REPLIES_DEFAULT;
+
+	/* Nodes ask each other with `acks`, which every release understands in these two requests. */
+	if (r->acks == ACKS_DEFAULT || r->level == LEVEL_STRONG || (m->opcode != OP_GET && m->opcode != OP_RANGE))
+		return named;
+	if (r->acks == ACKS_ALL)
+		return REPLIES_ALL;
+	return r->acks == ACKS_MAJORITY && named != REPLIES_ALL ? REPLIES_MAJORITY : named;
+}
+
 static inline uint32_t request_key_count(const struct msg *m)
 {
 	uint32_t traits = opcode_row(m->opcode).traits;

@@ -100,6 +100,30 @@ static enum kv_status check_no_sync(const struct msg *m, const char **ret_text)
 	return KV_INVALID;
 }
 
+/** M asks for more than one reply. Only writes and defaults may ignore that. */
+static enum kv_status check_replies(const struct node_core *core, const struct msg *m, const char **ret_text)
+{
+	const struct msg_request *r = &m->request;
+	KV_ASSERT(replies_are_several(r->replies));
+
+	/* A node of an earlier release would serve the forwarded read from one replica. */
+	if (request_takes_replies(m)) {
+		*ret_text = FEATURE_REFUSAL("replies needs", FEATURE_REPLIES);
+		return core->map->desc.feature_level >= FEATURE_REPLIES ? KV_OK : KV_UNSUPPORTED;
+	}
+
+	if (r->replies_open || opcode_has(m->opcode, IS_WRITE))
+		return KV_OK;
+
+	if (r->level > LEVEL_EVENTUAL || r->available)
+		*ret_text =
+			"replies applies only to eventual reads, and this one has another level, perhaps from its "
+			"bucket; name the level eventual, or omit replies";
+	else
+		*ret_text = "replies applies only to gets and to scans that are not raw; omit it";
+	return KV_INVALID;
+}
+
 static enum kv_status check_update(const struct node_core *core, const struct msg *m, const char **ret_text)
 {
 	if (core->map->desc.feature_level < FEATURE_UPDATE) {
@@ -163,6 +187,8 @@ static enum kv_status check_request(const struct node_core *core, const struct m
 		status = check_strong(m, /* is_landing= */ false, ret_text);
 	if (status == KV_OK)
 		status = check_no_sync(m, ret_text);
+	if (status == KV_OK && replies_are_several(r->replies))
+		status = check_replies(core, m, ret_text);
 	if (status == KV_OK && m->opcode == OP_UPDATE)
 		status = check_update(core, m, ret_text);
 	if (status != KV_OK)
@@ -303,7 +329,7 @@ static void start_rewrite(struct node_core *core, struct op *op, const struct ms
 static void start_scan(struct node_core *core, struct op *op, const struct msg *m)
 {
 	int position = row_position(&op->row, core->self);
-	if (m->request.level == LEVEL_STRONG && !m->request.raw) {
+	if ((m->request.level == LEVEL_STRONG && !m->request.raw) || replies_are_several(op->read.replies)) {
 		op->class = &range_class;
 		range_start(core, op, m);
 	} else if (m->request.raw || (position >= 0 && op->row.old & 1u << position)) {
@@ -447,12 +473,22 @@ static void start_any(struct node_core *core, struct op *op, const struct msg *m
 		start_or_forward(core, op, &fixed);
 }
 
+static void count_replies(struct node_core *core, const struct op *op)
+{
+	if (op->read.replies == REPLIES_MAJORITY)
+		core->stats.reads_of_majority++;
+	else if (op->read.replies == REPLIES_ALL)
+		core->stats.reads_of_all++;
+}
+
 static void start_operation(struct node_core *core, const struct arrival *a, struct op *op, const struct msg *m)
 {
-	if (a->from == NODE_NONE)
+	if (a->from == NODE_NONE) {
 		op_from_client(op, a->client);
-	else
+		count_replies(core, op);
+	} else {
 		op_from_node(op, a->from, m);
+	}
 	if (a->shown)
 		held_show(core, op, a->shown);
 	else if (m->opcode == OP_GET && held_is_available(core, m))

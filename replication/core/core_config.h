@@ -98,9 +98,11 @@ struct core_config {
 	X(direct_failed)    /* of them that went on by ballots */                                                  \
 	X(copies)           /* strong reads that wrote back */                                                     \
 	X(identity_rounds)  /* strong reads that needed a ballot */                                                \
-	X(read_hedges) /* strong reads that asked more replicas than a majority, which had not answered in time */ \
-	X(read_repairs)     /* pushes to replicas that a read found stale */                                       \
-	X(replica_requests) /* served as a replica */                                                              \
+	X(read_hedges) /* quorum reads that asked more replicas than a majority, which had not answered in time */ \
+	X(read_repairs)      /* pushes to replicas that a read found stale */                                      \
+	X(reads_of_majority) /* gets and pages that clients asked for with replies=majority */                     \
+	X(reads_of_all)      /* the same with replies=all */                                                       \
+	X(replica_requests)  /* served as a replica */                                                             \
 	X(replica_rejects)                                                                                         \
 	X(replica_expired) /* dropped: the deadline had passed */                                                  \
 	X(replica_clock_refused)                                                                                   \

@@ -83,7 +83,7 @@ bool held_is_available(const struct node_core *core, const struct msg *m)
 	if (!r->available || r->level != LEVEL_EVENTUAL || r->session.size > 0 || r->local.derived)
 		return false;
 	if (m->opcode == OP_GET)
-		return r->acks != ACKS_MAJORITY && r->acks != ACKS_ALL && !r->local.skips_held &&
+		return !replies_are_several(request_replies(m)) && !r->local.skips_held &&
 		       r->large != LARGE_PAGES && !core->catalog->standby.active;
 	return r->may_hold && policy_is_any(m) && core_merges(core, r->bucket) && !core->catalog->standby.active;
 }
@@ -93,7 +93,7 @@ void held_prepare_get(struct node_core *core, struct op *op)
 	KV_ASSERT(op->opcode == OP_GET);
 	if (!isolation_has_quorum(core, op->partition) || MUTANT(mergestale))
 		return;
-	op->acks = ACKS_MAJORITY;
+	op->read.replies = REPLIES_MAJORITY;
 	op->any.available = true;
 	op->any.may_hold = !op->remote;
 	if (op->any.may_hold)

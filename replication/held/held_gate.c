@@ -351,8 +351,10 @@ static void on_opened(struct node_core *core, struct held_use *use)
 	p->arrival.shown = blob_ref(use->of->bytes);
 	/* The answer will be the held write or a later one, so no replica has to meet the token. */
 	struct msg_request *r = &p->msg.request;
-	if (r->level == LEVEL_SESSION && r->session.size > 0)
+	if (r->level == LEVEL_SESSION && r->session.size > 0) {
 		r->level = LEVEL_EVENTUAL;
+		r->replies = REPLIES_ONE;
+	}
 	held_store_sync(core, use, on_durable);
 }
 
@@ -380,14 +382,18 @@ static bool overtakes(const struct node_core *core, const struct msg *m)
 static bool waits(const struct msg *m)
 {
 	bool strong = request_level(m) == LEVEL_STRONG && !op_is_page(m->opcode) && m->opcode != OP_OUTCOME;
-	return (strong || m->request.local.awaits_held) && !MUTANT(heldnowait);
+
+	/* It needs a quorum anyway, and must not miss a write that a read of one replica would show here. */
+	bool compares = m->opcode == OP_GET && replies_are_several(m->request.replies) && request_takes_replies(m);
+
+	return (strong || compares || m->request.local.awaits_held) && !MUTANT(heldnowait);
 }
 
 static bool shows(const struct msg *m)
 {
 	const struct msg_request *r = &m->request;
-	return m->opcode == OP_GET && request_level(m) <= LEVEL_SESSION && r->acks != ACKS_MAJORITY &&
-	       r->acks != ACKS_ALL && !r->local.skips_held;
+	return m->opcode == OP_GET && request_level(m) <= LEVEL_SESSION &&
+	       !replies_are_several(request_replies(m)) && !r->local.skips_held;
 }
 
 bool held_gate_takes(struct node_core *core, const struct arrival *arrival, const struct msg *m,

@@ -4,6 +4,7 @@
 #include "base/feature.h"
 #include "base/mutant.h"
 #include "proto/keyhash.h"
+#include "proto/request_facts.h"
 #include "replication/core/actions.h"
 #include "replication/index/index.h"
 #include "replication/model/intent.h"
@@ -73,6 +74,7 @@ struct op *op_new(struct node_core *core, const struct op_class *class, const st
 	op->opcode = m->opcode;
 	op->level = request_level(m);
 	op->acks = r->acks;
+	op->read.replies = request_replies(m);
 	op->no_sync = r->no_sync;
 	op->receipt_wanted = r->receipt_wanted;
 	op->read.for_feed = r->raw && r->forwarded && m->opcode == OP_GET;
@@ -537,7 +539,8 @@ void op_fail(struct node_core *core, struct op *op, enum kv_status status, bool 
 
 	/* A lock may be waiting for any other key. */
 	bool needs_row_only = (op->phase != PHASE_QUEUED || op->paxos.turn) && !op_is_page(op->opcode);
-	bool needs_quorum_only = op->acks != ACKS_ALL && op->level != LEVEL_SESSION && !is_undecidable(core, op);
+	bool needs_all = op->acks == ACKS_ALL || op->read.replies == REPLIES_ALL;
+	bool needs_quorum_only = !needs_all && op->level != LEVEL_SESSION && !is_undecidable(core, op);
 	m->result.busy = needs_quorum_only && op_was_only_delayed(core, status, op->started_us, op->deadline_us,
 								  needs_row_only ? &op->row : NULL);
 	m->result.busy |= needs_quorum_only && awaits_deciding_replica(core, op, status);
@@ -660,7 +663,7 @@ bool op_meets_lock(struct node_core *core, struct op *op)
 	if (!rec->intent || op_is_internal(op) || version_at_most(rec->ver, op->drop_max))
 		return false;
 	bool eventual = op->level == LEVEL_DEFAULT || op->level == LEVEL_EVENTUAL;
-	if ((eventual && op->acks != ACKS_MAJORITY && op->acks != ACKS_ALL) || MUTANT(txnstale))
+	if ((eventual && !replies_are_several(op->read.replies)) || MUTANT(txnstale))
 		return false;
 	core->hooks.locked(core, op, rec);
 	return true;

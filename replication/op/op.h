@@ -72,6 +72,7 @@ struct op_task {
 
 /** Of a read (op_get.c). Its bits are positions in the replica set. */
 struct read_state {
+	enum msg_replies replies; /* request_replies; at level available, what it tries for */
 	bool urgent;   /* for a watch, whose read overlaps with the write: all replicas are asked at once */
 	bool for_feed; /* a strong read that includes this node's copy, and reports an expiry (feed/key_read.h) */
 	bool no_value; /* only the size, version and expiry are returned */
@@ -233,6 +234,12 @@ static inline bool op_is_internal(const struct op *op) { return !op_is_for(op, F
 static inline bool op_stabilizes(const struct op *op)
 {
 	return op_is_for(op, FOR_STABILITY) || op_is_for(op, FOR_RENEWAL);
+}
+
+/** The `replies` of a read, for receipts and traces. */
+static inline enum msg_replies op_asked_replies(const struct op *op)
+{
+	return op->any.available ? REPLIES_DEFAULT : op->read.replies;
 }
 
 /** True for operations that answer a page of one partition, on this node, and name no key. */

@@ -11,6 +11,9 @@
  * it. For a key that the session has forgotten it asks all, and waits for those that must have its copy (watermark.h).
  * A bounded read asks a majority unless the own copy is known to be fresh enough.
  *
+ * An eventual read with `replies` needs a majority or all, of both sets while the partition moves: the move may have ended elsewhere, and
+ * a write since then may be on new members alone. It chooses its majority as a strong read does, but copies nothing before it answers.
+ *
  * A node that knows it is behind (staleness.h) asks all replicas for an eventual or session read, and answers with the newest copy of a
  * quorum. If no quorum responds soon, any copy will do, so the read stays as available as it was.
  */
@@ -37,12 +40,24 @@ static bool session_needs_all(const struct op *op)
 	return is_session(op) && level_session_has_forgotten(op) && !op->past;
 }
 
+static bool is_eventual(const struct op *op) { return op->level == LEVEL_DEFAULT || op->level == LEVEL_EVENTUAL; }
+
+static bool wants_several(const struct op *op) { return replies_are_several(op->read.replies); }
+
+/** Any majority will do, whatever it holds. */
+static bool reads_any_majority(const struct op *op)
+{
+	return is_strong(op) || (is_eventual(op) && op->read.replies == REPLIES_MAJORITY);
+}
+
 /** Others are asked whether a copy is fresh: while the row changes both sets, since the old one may have been left behind. */
 static bool asks_how_old(const struct op *op) { return op->level == LEVEL_BOUNDED && op->read.wide; }
 
 /** Who is asked. New members do not have all that was acknowledged yet, so only what both sets decide asks them, or who repairs. */
 static uint32_t get_asked(const struct op *op)
 {
+	if (wants_several(op))
+		return op_everyone(op);
 	return is_strong(op) || op_is_internal(op) || asks_how_old(op) || op->past ? op_everyone(op) : op->row.old;
 }
 
@@ -53,15 +68,14 @@ static struct need get_need(const struct op *op)
 		return need_old(majority); /* members to be do not count, and may be waiting for this */
 	if (is_strong(op))
 		return op_majority(op);
-	if (op_is_internal(op))
+	if (op_is_internal(op) || op->read.replies == REPLIES_ALL)
 		return need_all(&op->row);
+
 	struct need need = need_old(1);
-	if (op->acks == ACKS_ALL || session_needs_all(op))
-		need = need_old(old);
-	else if (op->acks == ACKS_MAJORITY || asks_how_old(op))
-		need = need_old(majority);
-	if (asks_how_old(op))
-		need.next = op_majority(op).next;
+	if ((wants_several(op) && !MUTANT(repliesone)) || asks_how_old(op))
+		need = op_majority(op);
+	if (session_needs_all(op))
+		need.old = old;
 	return need;
 }
 
@@ -93,7 +107,8 @@ static uint32_t value_position(struct node_core *core, const struct op *op)
 /** One copy is asked, and there may be others. */
 static bool is_narrow(const struct op *op)
 {
-	return !is_strong(op) && !op_is_internal(op) && !op->read.wide && get_need(op).old == 1;
+	return !is_strong(op) && !op_is_internal(op) && !wants_several(op) && !op->read.wide &&
+	       get_need(op).old == 1;
 }
 
 /**
@@ -102,8 +117,16 @@ static bool is_narrow(const struct op *op)
  */
 static bool needs_no_sync(const struct op *op)
 {
-	bool eventual = op->level == LEVEL_DEFAULT || op->level == LEVEL_EVENTUAL;
-	return eventual && is_narrow(op) && !op->session_wanted && !op->receipt_wanted;
+	return is_eventual(op) && is_narrow(op) && !op->session_wanted && !op->receipt_wanted;
+}
+
+static const char *shortage_text(const struct op *op)
+{
+	if (op_asked_replies(op) == REPLIES_ALL)
+		return "replies=all needs every replica of the key, and not all responded; " ADVICE_SILENT_REPLICAS;
+	if (op_asked_replies(op) == REPLIES_MAJORITY)
+		return "replies=majority needs a quorum of the key, and too few replicas responded; " ADVICE_SILENT_REPLICAS;
+	return "not enough replicas of the key responded; " ADVICE_SILENT_REPLICAS;
 }
 
 static void get_unavailable(struct node_core *core, struct op *op)
@@ -111,8 +134,7 @@ static void get_unavailable(struct node_core *core, struct op *op)
 	const char *text =
 		is_session(op)
 			? "no replica that responded in time has caught up with this session; try another node, or start a new session if the cluster was restored"
-			: op_unreachable_text(core, op,
-					      "not enough replicas of the key responded; " ADVICE_SILENT_REPLICAS);
+			: op_unreachable_text(core, op, shortage_text(op));
 	op_fail(core, op, KV_UNAVAILABLE, /* in_doubt= */ false, text);
 	op_free(core, op);
 }
@@ -132,7 +154,7 @@ static void get_again(struct node_core *core, struct op *op)
 		get_read(core, op);
 		return;
 	}
-	op->read.wide |= is_strong(op) || op->any.available;
+	op->read.wide |= reads_any_majority(op);
 	/* A session waits for a replica to come back as it waits for the write. */
 	bool hopeless = !is_session(op) && !awaits_quorum(core, op) &&
 			!row_meets(&op->row, op_reachable(core, op), get_need(op));
@@ -162,9 +184,9 @@ static bool is_too_old(const struct node_core *core, const struct op *op)
  */
 static bool is_sparing(struct node_core *core, const struct op *op)
 {
-	return (is_strong(op) || op->any.available) && !op_is_internal(op) && !op->read.urgent &&
-	       !op->receipt_wanted && !op->read.wide && op->row.old == op->row.next &&
-	       own_position(core, op) >= 0 && !nearest_explores(core);
+	return reads_any_majority(op) && !op_is_internal(op) && !op->read.urgent && !op->receipt_wanted &&
+	       !op->read.wide && op->row.old == op->row.next && own_position(core, op) >= 0 &&
+	       !nearest_explores(core);
 }
 
 /** A READ for the version only. The lineage of a hot key has kilobytes, and like the value it is needed only to copy the record. */

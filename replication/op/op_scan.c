@@ -116,8 +116,8 @@ static bool add_item(struct node_core *core, const struct op *op, const struct d
 		     struct scan_item *items, uint32_t *count)
 {
 	const struct scan_request *want = (const struct scan_request *)(const void *)op->write.value->data;
-	/* Raw pages at level strong are merged into a strong scan, which must not list a dropped bucket. */
-	bool shows_dropped = want->raw && op->level != LEVEL_STRONG;
+	/* Raw pages at level strong, or for another node, are merged into a scan that must not list a dropped bucket. */
+	bool shows_dropped = want->raw && op->level != LEVEL_STRONG && !op->remote;
 	if (is_unarchived(row->key.bucket, row->key.key) ||
 	    (!shows_dropped && core_is_dropped(core, row->key.bucket)))
 		return true;

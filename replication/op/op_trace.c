@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/op/op_trace.h"
 
+#include "proto/request_facts.h"
 #include "replication/core/actions.h"
 
 static void begin(struct node_core *core, struct timeline *t, const struct msg *m, uint64_t id, usec_t arrived_us)
@@ -81,6 +82,7 @@ static struct msg_timeline *tell(struct node_core *core, const struct op *op)
 	timeline_tell(&op->timeline, core->self, core->now.mono_us, core->out, told);
 	told->opcode = op->opcode;
 	told->level = op->level == LEVEL_DEFAULT ? LEVEL_EVENTUAL : op->level;
+	told->replies = op_asked_replies(op);
 	told->partition = op->partition;
 	told->epoch = core_epoch(core);
 	told->ballot = version_is_none(op->paxos.ballot) ? op->version : op->paxos.ballot;
@@ -156,6 +158,7 @@ void op_trace_refused(struct node_core *core, const struct msg *req, usec_t arri
 	timeline_tell(&t, core->self, core->now.mono_us, core->out, told);
 	told->opcode = req->opcode;
 	told->level = request_level(req);
+	told->replies = request_replies(req);
 	told->epoch = core_epoch(core);
 	if (t.wanted)
 		m->result.timeline = told;

@@ -46,6 +46,7 @@ void receipt_fill(const struct node_core *core, const struct op *op, struct msg_
 	struct msg_receipt *r = actions_alloc(core->out, sizeof *r);
 	*r = (struct msg_receipt){.acks = 0};
 	r->asked = op->level;
+	r->replies = op_asked_replies(op);
 	r->available = op->asked_available && op->level == LEVEL_EVENTUAL;
 	r->achieved = achieved(op, result->status);
 	r->version = result->version;

@@ -124,6 +124,12 @@ static void give_up(struct node_core *core, struct range *r)
 {
 	if (r->building)
 		fail(core, r, KV_UNSUPPORTED, "the nodes are still building their key index; try again later");
+	else if (r->request.replies == REPLIES_ALL)
+		fail(core, r, KV_UNAVAILABLE,
+		     "a scan with replies=all needs every replica of each partition; " ADVICE_SILENT_REPLICAS);
+	else if (r->request.replies == REPLIES_MAJORITY)
+		fail(core, r, KV_UNAVAILABLE,
+		     "a scan with replies=majority needs a quorum of each partition; " ADVICE_SILENT_REPLICAS);
 	else if (!is_ordered(r) && !r->overlaid)
 		fail(core, r, KV_UNAVAILABLE,
 		     "a strong scan needs a quorum of each partition; " ADVICE_SILENT_REPLICAS);
@@ -467,6 +473,16 @@ const struct op_class range_class = {.timer = range_on_timer};
 
 /* ---- starting ---- */
 
+/** The gets that settle keys say it with `acks`, so that a node of any release can serve them. */
+static void take_replies(struct range *r, enum msg_replies replies)
+{
+	r->request.replies = replies;
+	if (replies == REPLIES_MAJORITY)
+		r->request.acks = ACKS_MAJORITY;
+	else if (replies == REPLIES_ALL)
+		r->request.acks = ACKS_ALL;
+}
+
 /**
  * A bounded scan is served as a strong one. A session's scan asks all replicas. If its token sums up what it has seen, it can do without
  * those that are down, as its get of a forgotten key does.
@@ -475,8 +491,10 @@ static void take_level(struct range *r, const struct msg_request *q)
 {
 	bool strong = q->level == LEVEL_STRONG || q->level == LEVEL_BOUNDED;
 	r->request.level = strong ? LEVEL_STRONG : LEVEL_EVENTUAL;
-	if (!strong)
-		r->request.acks = q->level == LEVEL_SESSION ? ACKS_ALL : q->acks;
+	if (q->level == LEVEL_SESSION)
+		r->request.acks = ACKS_ALL;
+	else if (!strong)
+		take_replies(r, r->op->read.replies);
 	if (r->request.after != 0 && q->acks == ACKS_ALL && !q->fences)
 		r->cover = COVER_ALL; /* a deletion list raises the floor of every replica */
 	else if (strong && r->request.after != 0 && q->fences)
@@ -484,6 +502,8 @@ static void take_level(struct range *r, const struct msg_request *q)
 			COVER_HEALTHY; /* a base: a replica that has crashed may have writes without even a hint */
 	else if (strong || r->request.acks == ACKS_MAJORITY)
 		r->cover = COVER_QUORUM;
+	else if (r->request.replies == REPLIES_ALL)
+		r->cover = COVER_BOTH;
 	else
 		r->cover = r->request.acks == ACKS_ALL ? COVER_ALL : COVER_ONE;
 }
@@ -521,7 +541,7 @@ static struct range *range_new(struct node_core *core, struct op *op, const stru
 	r->texts = ARENA_INIT(SIZE_MAX);
 	r->request = (struct msg_request){.bucket = q->bucket,
 					  .all_buckets = q->all_buckets,
-					  .after = q->all_buckets ? q->after : 0,
+					  .after = q->all_buckets && q->level == LEVEL_STRONG ? q->after : 0,
 					  .fences = q->fences && m->opcode == OP_SCAN,
 					  .prefix = keep(r, q->prefix),
 					  .cursor = keep(r, q->cursor),
@@ -551,16 +571,18 @@ static void begin(struct node_core *core, struct range *r, const struct msg *m)
 void range_start(struct node_core *core, struct op *op, const struct msg *m)
 {
 	KV_ASSERT(op->class == &range_class);
-	KV_ASSERT(m->opcode == OP_RANGE || (m->request.level == LEVEL_STRONG && !request_lists_copies(m)));
+	bool compares = m->request.level == LEVEL_STRONG || replies_are_several(op->read.replies);
+	KV_ASSERT(m->opcode == OP_RANGE || (compares && !request_lists_copies(m)));
 	begin(core, range_new(core, op, m), m);
 }
 
 bool range_start_with_held(struct node_core *core, struct op *op, const struct msg *m, uint64_t held)
 {
 	const struct msg_request *q = &m->request;
-	bool reads_one = m->opcode == OP_SCAN
-				 ? held > 0 && !q->fences
-				 : m->opcode == OP_RANGE && q->acks != ACKS_MAJORITY && q->acks != ACKS_ALL;
+	if (replies_are_several(op->read.replies))
+		return false;
+
+	bool reads_one = m->opcode == OP_SCAN ? held > 0 && !q->fences : m->opcode == OP_RANGE;
 	if (!reads_one || (q->level != LEVEL_DEFAULT && q->level != LEVEL_EVENTUAL) || request_lists_copies(m) ||
 	    q->all_buckets || core->catalog->standby.active)
 		return false;

@@ -57,6 +57,8 @@ static struct need need_of(const struct row *row, enum range_cover cover)
 {
 	if ((cover == COVER_QUORUM || cover == COVER_HEALTHY) && !MUTANT(rangeone))
 		return need_majority(row);
+	if (cover == COVER_BOTH)
+		return need_all(row);
 	return need_old(cover == COVER_ALL ? quorum_count(row->old) : 1);
 }
 

@@ -28,6 +28,7 @@ enum range_cover {
 	COVER_QUORUM,  /* of both sets */
 	COVER_HEALTHY, /* a quorum, and every other replica of the old set that is up and has not failed */
 	COVER_ALL,     /* of the old set */
+	COVER_BOTH,    /* all of both sets */
 };
 
 /** What one node is asked for. */

@@ -231,6 +231,7 @@ static enum unfold_status list_pages(struct unfold_work *w, bool loaded)
 			page.member = pages->get(pages->context, &ref);
 		} else if (q->level != LEVEL_STRONG) {
 			q->level = LEVEL_STRONG; /* this replica may lag */
+			q->replies = REPLIES_DEFAULT;
 			return UNFOLD_AGAIN;
 		}
 		if (count > 0 && w->out.size + page.member.size > PAGE_LISTING_SIZE)

@@ -157,8 +157,11 @@ static const struct metric metrics[] = {
 	GAUGE("kvd_txn_locks", CORE(txn_lock_queues), METRIC_ONE,
 	      "Locked keys and unfinished transactions that this node knows of"),
 	COUNTER("kvd_strong_identity_rounds_total", CORE(identity_rounds), "Strong reads that needed a prepare"),
+	PARTS("kvd_eventual_quorum_reads_total", METRIC_COUNTER, "replies",
+	      "Eventual gets and scan pages for which clients asked this node to read several replicas",
+	      PART("replies=\"majority\"", CORE(reads_of_majority)), PART("replies=\"all\"", CORE(reads_of_all))),
 	COUNTER("kvd_read_hedges_total", CORE(read_hedges),
-		"Strong reads that queried more replicas because the nearest quorum was not enough"),
+		"Strong and majority reads that queried more replicas because the nearest quorum was not enough"),
 	COUNTER("kvd_read_repairs_total", CORE(read_repairs), "Read repairs sent to stale replicas"),
 	/* As a replica. */
 	COUNTER("kvd_replica_requests_total", CORE(replica_requests),

@@ -68,6 +68,8 @@ static void put_whole_attributes(struct jsonw *w, const struct msg_timeline *t)
 		return;
 	}
 	put_text_attribute(w, "kvd.level", level_text(t->level));
+	if (t->replies != REPLIES_DEFAULT)
+		put_text_attribute(w, "kvd.replies", replies_text(t->replies));
 	put_text_attribute(w, "kvd.status", status_name(t->status));
 	put_number_attribute(w, "kvd.rounds", t->rounds);
 	if (t->in_doubt)

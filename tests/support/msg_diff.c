@@ -140,6 +140,8 @@ static const char *differ_request(const struct msg_request *a, const struct msg_
 	SAME(chain.id);
 	SAME(chain.index);
 	SAME(window_ms);
+	SAME(replies);
+	SAME(replies_open);
 	SAME(hold);
 	SAME(update.manner);
 	SAME_BYTES(head);
@@ -178,6 +180,7 @@ static const char *differ_receipt(const struct msg_receipt *a, const struct msg_
 	SAME(no_sync);
 	SAME(hinted);
 	SAME(rounds);
+	SAME(replies);
 	SAME(staleness_ms);
 	SAME(repaired);
 	SAME(available);
@@ -202,6 +205,7 @@ static const char *differ_timeline(const struct msg_timeline *a, const struct ms
 	SAME(epoch);
 	SAME_VERSION(ballot);
 	SAME(rounds);
+	SAME(replies);
 	SAME(status);
 	SAME(in_doubt);
 	SAME(took_us);

@@ -225,6 +225,8 @@ static void gen_request(struct rng *rng, struct arena *arena, uint16_t opcode, s
 	r->value_hash = coin(rng) ? hash64(r->value) : 0;
 	r->level = (enum msg_level)rng_between(rng, LEVEL_DEFAULT, LEVEL_STRONG);
 	r->acks = (enum msg_acks)rng_between(rng, ACKS_DEFAULT, ACKS_ANY);
+	r->replies = (enum msg_replies)rng_between(rng, REPLIES_DEFAULT, REPLIES_ALL);
+	r->replies_open = coin(rng);
 	r->deadline_ms = (uint32_t)rng_between(rng, 0, DEADLINE_MAX_MS);
 	r->staleness_ms = number32(rng);
 	r->rid = request_id(rng);
@@ -299,6 +301,7 @@ static void gen_receipt(struct rng *rng, struct msg_receipt *r)
 	r->acks = number32(rng);
 	r->hinted = number32(rng);
 	r->rounds = number32(rng);
+	r->replies = (enum msg_replies)rng_between(rng, REPLIES_DEFAULT, REPLIES_ALL);
 	r->staleness_ms = number32(rng);
 	r->repaired = coin(rng);
 	r->available = coin(rng);
@@ -326,6 +329,7 @@ static void gen_timeline(struct rng *rng, struct arena *arena, struct msg_timeli
 	t->epoch = number(rng, 64);
 	t->ballot = version(rng);
 	t->rounds = number32(rng);
+	t->replies = (enum msg_replies)rng_between(rng, REPLIES_DEFAULT, REPLIES_ALL);
 	t->status = status(rng);
 	t->in_doubt = coin(rng);
 	t->took_us = number(rng, 64);

@@ -13,6 +13,7 @@ kv_tests += {'name': 'no_sync', 'suite': 'unit', 'sources': files('test_no_sync.
 kv_tests += {'name': 'op_trace', 'suite': 'unit', 'sources': files('test_op_trace.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'outcome', 'suite': 'unit', 'sources': files('paxos/test_outcome.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'prepare', 'suite': 'unit', 'sources': files('paxos/test_prepare.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
+kv_tests += {'name': 'replies', 'suite': 'unit', 'sources': files('test_replies.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'staleness', 'suite': 'unit', 'sources': files('test_staleness.c'), 'deps': [replication_dep, cmocka_dep]}
 kv_tests += {'name': 'strong_reads', 'suite': 'unit', 'sources': files('test_strong_reads.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'update', 'suite': 'unit', 'sources': files('paxos/test_update.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
