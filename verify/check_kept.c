@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "verify/check_kept.h"
 
-#define CHECK "kept"
-
 /* The writes that may have taken effect, by key and then in order of invocation. */
 struct check_kept {
 	const struct history *h;
@@ -16,6 +14,7 @@ struct check_kept_sight {
 	const struct history_op *op;     /* NULL: the observation is a copy in the settled cluster */
 	const struct replica_copy *copy; /* that copy */
 	uint32_t key;
+	bool shows_lone;      /* an eventual read that has to reflect even a write on one replica */
 	bool absent;          /* the key may have been absent */
 	bool present;         /* it may have had a value */
 	uint64_t content;     /* that value; CONTENT_NONE: unknown */
@@ -106,14 +105,31 @@ static bool precedes(const struct history *h, const struct history_op *a, const 
 	return b->invoke_us > a->complete_us && b->invoke_us - a->complete_us > h->clock_bound_us;
 }
 
+static bool is_eventual_read(const struct check_kept_sight *s) { return s->op && !history_is_strong(s->op); }
+
+/* True if some replica that has acknowledged WRITE must be among those that the observation S has read. */
+static bool overlaps(const struct check_kept_sight *s, const struct history_op *write)
+{
+	bool reads_quorum = !is_eventual_read(s) || s->op->replies >= HISTORY_REPLIES_MAJORITY;
+	if (history_is_strong(write))
+		return reads_quorum;
+
+	/* A crash may take it from all that have acknowledged it. */
+	if (write->no_sync)
+		return false;
+
+	if (write->acks == HISTORY_ACKS_ALL)
+		return true;
+	return write->acks == HISTORY_ACKS_MAJORITY ? reads_quorum : s->shows_lone;
+}
+
 static bool must_reflect(const struct check_kept_sight *s, const struct history_op *write)
 {
 	if (write->outcome != HISTORY_DONE)
 		return false;
 	if (!s->op)
 		return true;
-	bool quorum = write->acks == HISTORY_ACKS_MAJORITY || write->acks == HISTORY_ACKS_ALL;
-	return write->complete < s->op->invoke && (history_is_strong(write) || (quorum && !write->no_sync));
+	return write->complete < s->op->invoke && overlaps(s, write);
 }
 
 /* The last write that S has to reflect and SOURCE precedes, or NULL. SOURCE NULL: the key before any write. */
@@ -176,7 +192,10 @@ static bool report(const struct check_kept_sight *s, const struct history_op *so
 			 is_same_client(source, lost) ? "the same" : "another");
 	else
 		snprintf(what, sizeof what, "no value, although nothing deleted it");
-	return verdict_fail(v, CHECK, s->key, "#%u was acknowledged and is lost: %s %s", lost->index, who, what);
+	if (is_eventual_read(s))
+		return verdict_fail(v, "overlap", s->key, "a read with replies=%s has missed #%u: %s %s",
+				    history_replies_name(s->op->replies), lost->index, who, what);
+	return verdict_fail(v, "kept", s->key, "#%u was acknowledged and is lost: %s %s", lost->index, who, what);
 }
 
 static bool check_sight(const struct check_kept *k, const struct check_kept_sight *s, struct verdict *v)
@@ -289,6 +308,38 @@ bool check_kept(const struct history *h, struct verdict *v)
 		struct check_kept_sight s;
 		holds = !sight_of(&h->ops[i], &s) || check_content(&k, &s, v);
 	}
+	kept_release(&k);
+	return holds;
+}
+
+bool check_overlap(const struct history *h, struct verdict *v)
+{
+	struct check_kept k;
+	kept_init(&k, h);
+
+	uint64_t *first_strong = xmalloc(((size_t)h->key_count + 1) * sizeof *first_strong);
+	for (uint32_t key = 0; key < h->key_count; key++)
+		first_strong[key] = HISTORY_NEVER;
+	for (uint32_t i = 0; i < h->count; i++) {
+		const struct history_op *op = &h->ops[i];
+		if (history_is_strong(op))
+			first_strong[op->key] = MIN(first_strong[op->key], op->invoke);
+	}
+
+	bool holds = true;
+	for (uint32_t i = 0; holds && i < h->count; i++) {
+		const struct history_op *op = &h->ops[i];
+		if (op->replies == HISTORY_REPLIES_DEFAULT || !history_is_answered(op))
+			continue;
+
+		KV_ASSERT(op->kind == HISTORY_GET && op->level == HISTORY_EVENTUAL);
+		struct check_kept_sight s = sight_of_content(op, op->key, op->value);
+		s.shows_lone = op->replies == HISTORY_REPLIES_ALL && !h->rows_change &&
+			       op->complete < first_strong[op->key];
+		holds = check_sight(&k, &s, v);
+	}
+
+	free(first_strong);
 	kept_release(&k);
 	return holds;
 }

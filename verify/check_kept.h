@@ -9,6 +9,8 @@
  *   observation                                    has to reflect
  *   a strong read, a condition (held or failed),   every write acknowledged before it began that was strong, or synced
  *   the value that an increment or append used     with acks=majority or acks=all
+ *   an eventual read with `replies`                every synced write acknowledged before it began whose replicas overlap
+ *                                                  with its own: R + W > N. A strong write counts as one of a majority
  *   a replica's copy in the settled cluster        every acknowledged write, including acks=1 and no_sync
  *
  * Write A precedes write B if A was acknowledged before B was invoked. The one exception is for the clocks of different
@@ -16,7 +18,7 @@
  * precedes nothing, because it may take effect at any time. A write that was refused, failed its condition or was reported as
  * not applied leaves nothing. An absent key is explained by a delete, by expiry, or by no write having to be reflected.
  *
- * Both functions take a resolved history (verify/resolve.h), in which a write that a crash or a lost disk may have taken is in
+ * The functions take a resolved history (verify/resolve.h), in which a write that a crash or a lost disk may have taken is in
  * doubt. They keep no pointer. A value that no write can have left is for check_honest to report.
  */
 #ifndef KV_VERIFY_CHECK_KEPT_H
@@ -35,6 +37,12 @@ static inline usec_t kept_clock_bound_us(uint32_t timeout_ms)
 
 /** Judges what strong operations saw. Returns false and fills V on a violation. */
 bool check_kept(const struct history *h, struct verdict *v);
+
+/**
+ * Judges what eventual reads with `replies` saw. A write with acks=1 counts only while its replica cannot have left the set, and no
+ * strong operation has touched the key: a ballot may hide it until it is rescued. Returns false and fills V on a violation.
+ */
+bool check_overlap(const struct history *h, struct verdict *v);
 
 /** Judges the copies in R, which must be read when the nodes are idle. Returns false and fills V on a violation. */
 bool check_kept_replicas(const struct history *h, const struct replicas *r, struct verdict *v);

@@ -22,6 +22,7 @@ struct range_page {
 	bool reverse;
 	uint32_t limit; /* 0: none */
 	enum history_level level;
+	enum history_replies replies;
 	uint32_t client;
 	uint16_t node;
 	const struct slice

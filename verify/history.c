@@ -143,11 +143,20 @@ static void print_stamp(const char *name, struct stamp stamp, struct buf *out)
 	buf_printf(out, " %s=%" PRIx64 ".%" PRIx64, name, stamp.hi, stamp.lo);
 }
 
+const char *history_replies_name(enum history_replies replies)
+{
+	static const char *const names[] = {"none", "1", "majority", "all"};
+	KV_ASSERT((size_t)replies < ARRAY_SIZE(names));
+	return names[replies];
+}
+
 static void print_asked(const struct history_op *op, struct buf *out)
 {
 	static const char *const acks[] = {"", "/1", "/majority", "/all"};
 	buf_printf(out, " client=%u node=%u key=%u %s%s%s %s", op->client, op->node, op->key, level_name(op),
 		   acks[op->acks], op->no_sync ? "/no_sync" : "", kind_name(op));
+	if (op->replies != HISTORY_REPLIES_DEFAULT)
+		buf_printf(out, " replies=%s", history_replies_name(op->replies));
 	if (op->kind == HISTORY_PUT || op->kind == HISTORY_APPEND)
 		print_content("value", op->value, out);
 	if (op->kind == HISTORY_ADD)

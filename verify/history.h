@@ -46,6 +46,12 @@ enum history_form {
 };
 enum history_level { HISTORY_EVENTUAL, HISTORY_SESSION, HISTORY_BOUNDED, HISTORY_STRONG };
 enum history_acks { HISTORY_ACKS_DEFAULT, HISTORY_ACKS_ONE, HISTORY_ACKS_MAJORITY, HISTORY_ACKS_ALL };
+enum history_replies {
+	HISTORY_REPLIES_DEFAULT,
+	HISTORY_REPLIES_ONE,
+	HISTORY_REPLIES_MAJORITY,
+	HISTORY_REPLIES_ALL
+};
 enum history_outcome {
 	HISTORY_PENDING,
 	HISTORY_DONE,
@@ -76,11 +82,12 @@ struct history_op {
 	enum history_kind kind;
 	enum history_level level;
 	enum history_acks acks;
-	bool no_sync;    /* a write that is acknowledged before it is on any disk */
-	uint64_t value;  /* PUT, APPEND: written; GET: content read, 0 if absent; else 0 */
-	uint32_t size;   /* PUT, APPEND: bytes of the value written; 0: not known */
-	int64_t delta;   /* ADD */
-	uint64_t ttl_ms; /* writes: 0 keeps it for ever; GET: not 0 if what was found has an end */
+	enum history_replies replies; /* of an eventual GET */
+	bool no_sync;                 /* a write that is acknowledged before it is on any disk */
+	uint64_t value;               /* PUT, APPEND: written; GET: content read, 0 if absent; else 0 */
+	uint32_t size;                /* PUT, APPEND: bytes of the value written; 0: not known */
+	int64_t delta;                /* ADD */
+	uint64_t ttl_ms;              /* writes: 0 keeps it for ever; GET: not 0 if what was found has an end */
 	bool keep_ttl; /* PUT: like an addition, it keeps a time to live, and ttl_ms applies only if there is none */
 	bool judge_ttl; /* GET: ttl_ms is exact and is to be checked */
 	enum history_form form;
@@ -206,5 +213,8 @@ struct verdict {
 
 /** Fills *v unless it holds an earlier violation. Returns false, so that checkers can return it. */
 bool verdict_fail(struct verdict *v, const char *check, uint32_t key, const char *format, ...) PRINTF_LIKE(4, 5);
+
+/** "1", "majority" or "all". Static storage. */
+const char *history_replies_name(enum history_replies replies);
 
 #endif

@@ -22,7 +22,7 @@ bool verify_history(const struct history *h, struct verdict *v, uint32_t *ret_un
 	/* From the plain statements to the search: the first that fails says most. */
 	bool holds = check_honest(h, v) && check_once(&resolved, v) && check_gone(&resolved, v) &&
 		     check_version(&resolved, v) && check_fence(&resolved, v) && check_session(&resolved, v) &&
-		     check_bounded(&resolved, v) && check_kept(&resolved, v) &&
+		     check_bounded(&resolved, v) && check_kept(&resolved, v) && check_overlap(&resolved, v) &&
 		     check_linear(&resolved, v, ret_undecided);
 	resolve_release(&resolved);
 	return holds;

@@ -112,6 +112,8 @@ static void read_field(struct history *h, struct history_op *op, const char *nam
 		op->result = strtoll(text, NULL, 10), op->has_result = true;
 	else if (strcmp(name, "acks") == 0 && is_word(text, acks, ARRAY_SIZE(acks), &at))
 		op->acks = (enum history_acks)at;
+	else if (strcmp(name, "replies") == 0 && is_word(text, acks, ARRAY_SIZE(acks), &at))
+		op->replies = (enum history_replies)at, op->level = HISTORY_EVENTUAL;
 	else if (strcmp(name, "size") == 0)
 		op->size = (uint32_t)number;
 	else if (strcmp(name, "ttl") == 0)

@@ -147,9 +147,33 @@ static void expiry_excuses_only_the_value_that_expires(void **state)
 	MAY_NOT_END("1-2 eventual put v1 ttl=5 ver=10\n30-40 eventual put v2 ver=20", CONTENT_NONE);
 }
 
+#define OVERLAP_GOOD(text) assert_true(script_holds(check_overlap, text))
+#define OVERLAP_BAD(text)  assert_false(script_holds(check_overlap, text))
+
+static void a_read_with_replies_reflects_the_writes_that_it_overlaps(void **state)
+{
+	OVERLAP_BAD("1-2 eventual put v1 acks=majority ver=10\n3-4 get replies=majority");
+	OVERLAP_BAD("1-2 put v1 ver=10\n3-4 put v2 ver=20\n5-6 get v1 replies=majority ver=10");
+	OVERLAP_BAD("1-2 eventual put v1 acks=all ver=10\n3-4 get replies=one");
+	OVERLAP_BAD("1-2 eventual put v1 acks=one ver=10\n3-4 get replies=all");
+	OVERLAP_BAD("1-2 put v1 ver=10\n3-4 eventual delete acks=majority ver=20\n5-6 get v1 replies=all ver=10");
+	OVERLAP_GOOD("1-2 eventual put v1 acks=majority ver=10\n3-4 get v1 replies=majority ver=10");
+}
+
+static void a_read_with_replies_may_miss_other_writes(void **state)
+{
+	OVERLAP_GOOD("1-2 eventual put v1 acks=one ver=10\n3-4 get replies=majority");
+	OVERLAP_GOOD("1-2 eventual put v1 acks=majority ver=10\n3-4 get replies=one");
+	OVERLAP_GOOD("1-4 eventual put v1 acks=majority ver=10\n3-5 get replies=majority");
+	OVERLAP_GOOD("1-2 eventual put v1 acks=majority doubt ver=10\n3-4 get replies=all");
+	OVERLAP_GOOD("1-2 eventual put v1 acks=one ver=10\n3-4 get\n5-6 get replies=all");
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_read_with_replies_reflects_the_writes_that_it_overlaps),
+		cmocka_unit_test(a_read_with_replies_may_miss_other_writes),
 		cmocka_unit_test(a_read_does_not_erase_a_write),
 		cmocka_unit_test(the_settled_state_reflects_every_acknowledged_write),
 		cmocka_unit_test(a_concurrent_write_may_win),

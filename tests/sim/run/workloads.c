@@ -30,7 +30,7 @@ const struct sim_workload sim_workloads[SIM_WORKLOADS_MAX] = {
 	{"held", "the clients write with acks=any, among transactions and flushes", .apply = sim_options_make_held},
 	{"regions", "the nodes are in three distant regions, and whole regions are lost",
 	 .apply = sim_options_add_regions},
-	{"scans", "half of the strong gets are sent as strong scans", .apply = add_scans},
+	{"scans", "half of the gets of a quorum are sent as scans", .apply = add_scans},
 	{"watches", "consumers follow the keys by watches and waiting gets", .apply = add_watches},
 	{"reverts", "nodes detect rollbacks, and one disk is reverted to a snapshot", .apply = add_reverts},
 	{"ranges", "a further client runs ordered scans, and nodes rebuild their indexes",

@@ -114,6 +114,18 @@ static void draw_sync(const struct sim *sim, struct history_op *op)
 	op->no_sync = may && hash_u64(o->seed ^ hash_u64(number)) % 100 < o->no_sync_pct;
 }
 
+/* An eventual get has drawn how many replicas it reads. Most say that with `replies`, the others with `acks`, as nodes do. */
+static void draw_replies(const struct sim *sim, struct history_op *op)
+{
+	const struct sim_options *o = &sim->options;
+	uint32_t number = o->op_count - sim->work.ops_left;
+	if (op->kind != HISTORY_GET || op->level != HISTORY_EVENTUAL || o->levels_behind > 0 || number % 4 == 0)
+		return;
+
+	op->replies = (enum history_replies)op->acks;
+	op->acks = HISTORY_ACKS_DEFAULT;
+}
+
 /* --- roles --- */
 
 static void draw_get(struct sim *sim, struct history_op *op)
@@ -255,6 +267,7 @@ void draw_op(struct sim *sim, struct sim_client *c, struct history_op *op)
 	draw_by_role(sim, c, op);
 	draw_level(sim, c, op);
 	draw_sync(sim, op);
+	draw_replies(sim, op);
 	draw_form(sim, op);
 }
 

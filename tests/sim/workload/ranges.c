@@ -54,6 +54,9 @@ static void ask(struct sim *sim)
 	struct sim_ranges *s = &sim->ranges;
 	struct range_page *page = &s->page;
 	page->node = sim_node_left(sim, (uint16_t)rng_below(&s->rng, sim->options.node_count));
+	page->replies = HISTORY_REPLIES_DEFAULT;
+	if (page->level == HISTORY_EVENTUAL && sim->options.levels_behind == 0)
+		page->replies = (enum history_replies)rng_below(&s->rng, HISTORY_REPLIES_ALL + 1);
 	range_page_begin(page, &sim->history, sim->now_us);
 	s->waiting = true;
 	struct msg m = {.opcode = OP_RANGE, .id = ++s->asked};
@@ -62,12 +65,11 @@ static void ask(struct sim *sim)
 		.cursor = page->cursor,
 		.limit = page->limit,
 		.level = page->level == HISTORY_STRONG ? LEVEL_STRONG : LEVEL_EVENTUAL,
+		.replies = (enum msg_replies)page->replies,
 		.deadline_ms = deadline_ms(sim),
 		.partition = (uint16_t)rng_below(&s->rng, sim->options.partitions),
 		.range = {.from = page->from, .to = page->to, .reverse = page->reverse},
 	};
-	if (page->level == HISTORY_EVENTUAL)
-		m.request.acks = (enum msg_acks)rng_below(&s->rng, ACKS_ALL + 1);
 	sim_send(sim, sim_client_end(sim, page->client), page->node, &m, TOKENS + s->asked);
 }
 

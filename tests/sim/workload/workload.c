@@ -143,6 +143,7 @@ static void fill_request(struct sim *sim, struct sim_client *c, struct history_o
 {
 	r->level = level_of(op);
 	r->acks = (enum msg_acks)op->acks;
+	r->replies = (enum msg_replies)op->replies;
 	r->no_sync = op->no_sync;
 	r->deadline_ms = c->deadline_ms;
 	r->attempt = MUTANT(norid) ? 0 : op->attempts - 1;
@@ -191,7 +192,8 @@ static void client_wait(struct sim *sim, struct sim_client *c)
 
 static bool is_scan(const struct sim *sim, const struct history_op *op)
 {
-	return sim->options.scans && !sim->work.final && op->kind == HISTORY_GET && history_is_strong(op) &&
+	bool compares = history_is_strong(op) || op->replies >= HISTORY_REPLIES_MAJORITY;
+	return sim->options.scans && !sim->work.final && op->kind == HISTORY_GET && compares &&
 	       !op->session && op->index % 2 == 1;
 }
 
