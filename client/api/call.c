@@ -195,6 +195,8 @@ enum kv_status call_prepare(struct kv_client *client, struct request *r, const s
 		request_set_id(r, &what->write);
 	else if (request_is_write(r))
 		set_write(r, what, options);
+	else
+		options_set_replies(&client->engine.config, options->replies, m);
 	defaults_set_session(r, &client->engine, options->session);
 	return KV_OK;
 }

@@ -98,6 +98,7 @@ static enum kv_status find_key(struct kv_client *client, uint32_t number, unsign
 	struct kv_scan_options options = KV_SCAN_OPTIONS_INIT;
 	options.bucket = number;
 	options.level = KV_LEVEL_EVENTUAL;
+	options.replies = KV_REPLIES_ONE;
 	options.timeout_ms = MIN(timeout_ms, DEADLINE_MAX_MS);
 	struct kv_scan *scan;
 	struct kv_entry entry;

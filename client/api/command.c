@@ -128,8 +128,14 @@ static enum kv_status prepare(struct api_command *c, const struct kv_options *op
 		.returns_items = command->flags & COLL_RETURNS,
 		.takes_items = takes_items(&call),
 		.update = {.action = UPDATE_COLLECTION, .keep_ttl = writes && c->options.ttl_ms == 0}};
-	if (command->keys != COLL_ONE)
-		prepare_steps(c, &call, key_count);
+	if (command->keys == COLL_ONE)
+		return KV_OK;
+
+	if (!writes && c->options.replies > KV_REPLIES_ONE)
+		return client_error(err, KV_INVALID,
+				    "replies applies only to eventual reads, and %s is always strong; omit replies",
+				    command->name);
+	prepare_steps(c, &call, key_count);
 	return KV_OK;
 }
 

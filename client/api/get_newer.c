@@ -103,6 +103,8 @@ static enum kv_status wait_new(struct kv_client *client, const struct kv_options
 	struct kv_options o;
 	enum kv_status status = options_complete(&client->engine.config, OP_GET, options, &o, err);
 	if (status == KV_OK)
+		status = options_check_replies(KV_LEVEL_STRONG, o.replies, err);
+	if (status == KV_OK)
 		status = call_check_sizes(&(struct call_what){.key = slice_in(key)}, err);
 	if (status != KV_OK)
 		return status;

@@ -60,6 +60,26 @@ static enum kv_status check_options(const struct kv_scan_options *o, struct kv_e
 	return KV_OK;
 }
 
+/** Before the level is settled. A scan that has to work on one replica takes no default. */
+static enum kv_status settle_replies(const struct kv_config *config, struct kv_scan_options *o,
+				     struct kv_error *err)
+{
+	enum kv_level level = o->level;
+	if (level == KV_LEVEL_DEFAULT && (config->level == KV_LEVEL_STRONG || config->level == KV_LEVEL_AVAILABLE))
+		level = (enum kv_level)config->level;
+
+	enum kv_status status = options_check_replies(level, o->replies, err);
+	if (status != KV_OK)
+		return status;
+
+	if (reads_one_replica(o) && o->replies > KV_REPLIES_ONE)
+		return client_error(err, KV_INVALID, "node and raw read one replica; omit them, or omit replies");
+
+	if (reads_one_replica(o) || level == KV_LEVEL_AVAILABLE)
+		o->replies = KV_REPLIES_ONE;
+	return KV_OK;
+}
+
 /** KV_LEVEL_DEFAULT may remain. The node then applies the bucket's level to the index, and a walk is eventual. */
 static enum kv_status settle_level(const struct kv_config *config, struct kv_scan_options *o, struct kv_error *err)
 {
@@ -143,6 +163,7 @@ static enum kv_status scan_begin(struct kv_scan *scan, struct kv_error *err)
 						       .keys_only = o->keys_only}};
 	if (o->session && o->level == KV_LEVEL_SESSION)
 		walk->request.session = slice_of(scan->token, session_scan_token(o->session, scan->token));
+	options_set_replies(&walk->cluster.client->engine.config, o->replies, &walk->request);
 	walk->route_hash = rng_entropy();
 	walk->node = o->node;
 	enum kv_status status = map_get(walk->cluster.client, o->timeout_ms, &walk->cluster.map, err);
@@ -169,6 +190,8 @@ enum kv_status kv_scan_open(struct kv_client *client, const struct kv_scan_optio
 	enum kv_status status = options ? options_copy(options, &o, sizeof o, err) : KV_OK;
 	if (status == KV_OK)
 		status = check_options(&o, err);
+	if (status == KV_OK)
+		status = settle_replies(&client->engine.config, &o, err);
 	if (status == KV_OK)
 		status = settle_level(&client->engine.config, &o, err);
 	if (status == KV_OK)

@@ -3,6 +3,7 @@
 
 #include "client/engine/engine.h"
 #include "client/engine/pick.h"
+#include "proto/request_facts.h"
 
 struct hedge {
 	struct request request;
@@ -18,8 +19,7 @@ usec_t hedge_due_us(const struct request *r, usec_t now_us)
 	/* Connecting takes several round trips. */
 	usec_t usual_us = link_is_open(r->at) ? latency_high_us(&r->at->latency) : link_patience_us(r->at);
 	/* The usual time may be that of reads which stay in their region. */
-	const struct msg_request *m = &r->msg.request;
-	if (m->level == LEVEL_STRONG || m->acks == ACKS_MAJORITY || m->acks == ACKS_ALL)
+	if (r->msg.request.level == LEVEL_STRONG || replies_are_several(request_replies(&r->msg)))
 		usual_us = MAX(usual_us, 2 * r->engine->links.span_us);
 	return now_us + MAX(usual_us, config->hedge_ms * USEC_PER_MSEC);
 }

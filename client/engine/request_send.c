@@ -109,6 +109,10 @@ static const char *missing_feature(const struct msg *m, bool may_be_held, uint32
 	    m->catalog_change.change.policy.available)
 		return "available";
 
+	/* It would ignore the field, and read one replica. */
+	if (level < FEATURE_REPLIES && replies_are_several(request_replies(m)))
+		return "replies";
+
 	return NULL;
 }
 

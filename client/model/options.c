@@ -49,6 +49,14 @@ static const struct choice acks_choices[] = {
 	{"majority", KV_ACKS_MAJORITY}, {"all", KV_ACKS_ALL}, {NULL, 0},
 };
 
+static const struct choice replies_choices[] = {
+	{"1", KV_REPLIES_ONE},
+	{"one", KV_REPLIES_ONE},
+	{"majority", KV_REPLIES_MAJORITY},
+	{"all", KV_REPLIES_ALL},
+	{NULL, 0},
+};
+
 static const struct choice bool_choices[] = {
 	{"false", 0},
 	{"true", 1},
@@ -94,6 +102,7 @@ struct key_row {
 static const struct key_row key_rows[] = {
 	{"level", offsetof(struct kv_config, level), KV_LEVEL_EVENTUAL, 0, 0, level_choices},
 	{"acks", offsetof(struct kv_config, acks), KV_ACKS_ONE, 0, 0, acks_choices},
+	{"replies", offsetof(struct kv_config, replies), KV_REPLIES_DEFAULT, 0, 0, replies_choices},
 	{"no_sync", offsetof(struct kv_config, no_sync), 0, 0, 0, bool_choices},
 	{"may_hold", offsetof(struct kv_config, may_hold), 0, 0, 0, bool_choices},
 	{"staleness_ms", offsetof(struct kv_config, staleness_ms), 1000, 1, STALENESS_MAX_MS, NULL},
@@ -277,6 +286,30 @@ enum kv_status options_check_available(enum kv_level level, enum kv_acks acks, s
 	return KV_OK;
 }
 
+enum kv_status options_check_replies(enum kv_level level, enum kv_replies replies, struct kv_error *err)
+{
+	if ((unsigned)replies > KV_REPLIES_ALL)
+		return client_error(err, KV_INVALID, "%u is not a valid value for replies", (unsigned)replies);
+
+	if (replies <= KV_REPLIES_ONE || level == KV_LEVEL_DEFAULT || level == KV_LEVEL_EVENTUAL)
+		return KV_OK;
+
+	return client_error(
+		err, KV_INVALID,
+		"replies applies only to eventual reads, and this one is %s; use the level eventual, or omit replies",
+		level == KV_LEVEL_AVAILABLE ? "available" : level_text((enum msg_level)level));
+}
+
+void options_set_replies(const struct kv_config *config, enum kv_replies replies, struct msg_request *m)
+{
+	m->replies = (enum msg_replies)replies;
+	if (replies != KV_REPLIES_DEFAULT || config->replies == KV_REPLIES_DEFAULT)
+		return;
+
+	m->replies = (enum msg_replies)config->replies;
+	m->replies_open = true;
+}
+
 static enum kv_status check_ranges(const struct kv_options *o, struct kv_error *err)
 {
 	if ((unsigned)o->level > KV_LEVEL_AVAILABLE)
@@ -339,6 +372,8 @@ static enum kv_status settle_level(const struct kv_config *config, uint16_t opco
 	} else if (o->level == KV_LEVEL_BOUNDED && !read) {
 		return client_error(err, KV_INVALID, "the level bounded applies only to reads");
 	}
+	if (read && o->replies != KV_REPLIES_DEFAULT && options_check_replies(o->level, o->replies, err) != KV_OK)
+		return KV_INVALID;
 	if (o->level == KV_LEVEL_AVAILABLE) {
 		o->level = KV_LEVEL_EVENTUAL;
 		o->acks = o->acks == KV_ACKS_DEFAULT ? KV_ACKS_ANY : o->acks;

@@ -18,6 +18,8 @@
 #define STALENESS_MAX_MS   3600000u
 #define CLIENT_PATH_MAX    1023u
 
+struct msg_request;
+
 struct kv_config {
 	struct event_base *base; /* NULL: an own thread */
 	kv_log_callback log;     /* NULL: none */
@@ -30,6 +32,7 @@ struct kv_config {
 	uint32_t level;               /* enum kv_level, never default */
 	uint32_t acks;                /* enum kv_acks, never default */
 	bool has_level, has_acks;     /* they were set, and so override the defaults of buckets */
+	uint32_t replies;             /* enum kv_replies; default: the bucket decides */
 	uint32_t no_sync;             /* 0 or 1 */
 	uint32_t may_hold;            /* the same */
 	uint32_t staleness_ms;
@@ -78,6 +81,12 @@ bool options_allow_strong(enum kv_level level);
 
 /** KV_INVALID if LEVEL is available and ACKS contradicts it. */
 enum kv_status options_check_available(enum kv_level level, enum kv_acks acks, struct kv_error *err);
+
+/** KV_INVALID if REPLIES is out of range, or asks for several replicas in a read at LEVEL, which is not eventual. */
+MUST_USE enum kv_status options_check_replies(enum kv_level level, enum kv_replies replies, struct kv_error *err);
+
+/** Gives the read M the caller's REPLIES, or else the client's default. M's level may still change with its bucket. */
+void options_set_replies(const struct kv_config *config, enum kv_replies replies, struct msg_request *m);
 
 /**
  * Options of a request with OPCODE (OP_PUT for every put, with conditions or not) as given by a caller whose header may be older

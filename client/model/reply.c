@@ -12,6 +12,7 @@ _Static_assert(KV_NODE_NONE == NODE_NONE, "the public header repeats this number
 _Static_assert(KV_LEVEL_STRONG == (int)LEVEL_STRONG && KV_LEVEL_EVENTUAL == (int)LEVEL_EVENTUAL,
 	       "levels are the wire's");
 _Static_assert(KV_ACKS_ANY == (int)ACKS_ANY && KV_ACKS_ONE == (int)ACKS_ONE, "acks are the wire's");
+_Static_assert(KV_REPLIES_ALL == (int)REPLIES_ALL && KV_REPLIES_ONE == (int)REPLIES_ONE, "so are replies");
 
 struct reply *reply_new(const struct frame_header *header)
 {
@@ -76,6 +77,12 @@ static void receipt_fill(struct kv_receipt *to, const struct msg_receipt *from, 
 			.version = version_out(from->replicas[i].ver),
 		};
 	}
+}
+
+enum kv_replies kv_receipt_replies(const struct kv_receipt *receipt)
+{
+	const struct reply *r = (const void *)((const char *)receipt - offsetof(struct reply, receipt));
+	return (enum kv_replies)r->msg.result.receipt->replies;
 }
 
 /* Never NULL. */

@@ -64,12 +64,26 @@ static const char *result_of(const struct timeline_span *s)
 	return NULL;
 }
 
+/** The public struct has no size field, so what it lacks comes after it. */
+struct timeline_details {
+	struct kv_timeline timeline;
+	enum kv_replies replies;
+};
+
+enum kv_replies kv_timeline_replies(const struct kv_timeline *timeline)
+{
+	return ((const struct timeline_details *)(const void *)timeline)->replies;
+}
+
 struct kv_timeline *timeline_out(const struct msg_timeline *t, usec_t took_us, struct arena *arena)
 {
-	struct kv_timeline *out = arena_alloc(arena, sizeof *out);
+	struct timeline_details *details = arena_alloc(arena, sizeof *details);
 	struct kv_span *spans = arena_alloc(arena, (t->span_count + 1) * sizeof *spans);
-	if (!out || !spans)
+	if (!details || !spans)
 		return NULL;
+
+	struct kv_timeline *out = &details->timeline;
+	details->replies = (enum kv_replies)t->replies;
 	for (uint32_t i = 0; i < t->span_count; i++) {
 		const struct timeline_span *s = &t->spans[i];
 		spans[i] = (struct kv_span){

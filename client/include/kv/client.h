@@ -195,6 +195,8 @@ void kv_config_free(struct kv_config *config);
  *                                  bounded.
  *   acks                1          Replicas that must acknowledge an eventual write: any, 1 (or one), majority or
  *                                  all. Unless these two are set, the policy of a named bucket goes first.
+ *   replies             1          Replicas that an eventual read waits for: 1 (or one), majority or all. Reads at
+ *                                  other levels ignore it. Unless it is set, the bucket's policy goes first.
  *   no_sync             false      If true, eventual puts and deletes do not wait for fsync. See kv_options.
  *   may_hold            false      If true, updates at the level available work without a quorum. See kv_options.
  *   staleness_ms        1000       Default staleness limit of bounded reads, 1 to 3600000.
@@ -284,7 +286,7 @@ void kv_close(struct kv_client *client, unsigned drain_ms);
 
 enum kv_level {
 	KV_LEVEL_DEFAULT = 0,  /* the client's default */
-	KV_LEVEL_EVENTUAL = 1, /* reads the nearest replica; writes wait for `acks` replicas */
+	KV_LEVEL_EVENTUAL = 1, /* reads wait for `replies` replicas, and writes for `acks` */
 	KV_LEVEL_SESSION = 2,  /* read-your-writes and monotonic reads; writes are eventual */
 	KV_LEVEL_BOUNDED = 3,  /* reads only, at most staleness_ms old; as the default, writes are eventual */
 	KV_LEVEL_STRONG = 4,   /* linearizable; writes are durable on a quorum */
@@ -302,6 +304,17 @@ enum kv_acks {
 	/* A put or delete succeeds as long as the client reaches one node. If that node cannot apply the write, it
 	 * holds it on its disk and hands it over later; see kv_receipt.held. Needs feature level 6. */
 	KV_ACKS_ANY = 4
+};
+
+/**
+ * How many replicas an eventual read waits for. It returns the newest of their copies, so it sees every earlier write
+ * whose acks overlap with them. More than one needs feature level 11, and returns KV_UNSUPPORTED below that.
+ */
+enum kv_replies {
+	KV_REPLIES_DEFAULT = 0, /* the client's setting, or else the bucket's, or else one */
+	KV_REPLIES_ONE = 1,
+	KV_REPLIES_MAJORITY = 2,
+	KV_REPLIES_ALL = 3
 };
 
 /** The versions that a sequence of requests has read and written. See kv_session_new. */
@@ -369,12 +382,16 @@ struct kv_options {
 	 * cannot tell. Requests with `expected`, `expected_hash`, `fence`, `session` or `write` stay strong, as do
 	 * transactions and recipes. Needs feature level 8 and a bucket with strong writes. */
 	uint64_t may_hold;
+	/* For eventual reads. With more than one, a read at another level returns KV_INVALID, also if that level is
+	 * a default. Writes and transactions ignore it. */
+	enum kv_replies replies;
+	uint32_t reserved; /* 0 */
 };
 
 #define KV_OPTIONS_INIT                                                                                            \
 	{                                                                                                          \
 		sizeof(struct kv_options), KV_LEVEL_DEFAULT, KV_ACKS_DEFAULT, 0, 0, 0, 0, NULL, false, false,      \
-			false, NULL, 0, NULL, NULL, NULL, false, false, 0                                          \
+			false, NULL, 0, NULL, NULL, NULL, false, false, 0, KV_REPLIES_DEFAULT, 0                   \
 	}
 
 /* ---- Results ------------------------------------------------------------------------------------------------- */
@@ -409,6 +426,12 @@ struct kv_receipt {
 	bool held;      /* one node holds the write, and no replica need have it yet; see KV_ACKS_ANY */
 	bool available; /* it ran at KV_LEVEL_AVAILABLE, for which `asked` and `achieved` say eventual */
 };
+
+/**
+ * The replies that the read asked for, itself or by a default; KV_REPLIES_DEFAULT if none. RECEIPT must be the one that
+ * an item points to, and not a copy.
+ */
+enum kv_replies kv_receipt_replies(const struct kv_receipt *receipt);
 
 /** The node index that means "no node" in a span. */
 #define KV_SPAN_NODE_NONE 0xFFFFu
@@ -448,6 +471,9 @@ struct kv_timeline {
 	const struct kv_span *spans; /* the first covers the request; parents precede children */
 	const char *client; /* from kv_traces_get: who sent a slow request, as "user@address (name)"; or NULL */
 };
+
+/** As kv_receipt_replies. TIMELINE must be the library's, and not a copy. */
+enum kv_replies kv_timeline_replies(const struct kv_timeline *timeline);
 
 struct kv_memory;
 
@@ -779,12 +805,17 @@ struct kv_scan_options {
 	/* At KV_LEVEL_SESSION, the session whose reads and writes the scan must reflect. It is used only during
 	 * kv_scan_open. NULL: the scan needs all replicas. */
 	struct kv_session *session;
+	/* As in kv_options. More than one cannot be combined with node or raw. A scan of all buckets takes no
+	 * bucket's default. */
+	enum kv_replies replies;
+	uint32_t reserved; /* 0 */
 };
 
 #define KV_SCAN_OPTIONS_INIT                                                                                       \
 	{                                                                                                          \
 		sizeof(struct kv_scan_options), 0, 0, 0, {NULL, 0}, {NULL, 0}, KV_NODE_NONE, false, {0},           \
-			KV_LEVEL_DEFAULT, 0, {NULL, 0}, {NULL, 0}, KV_SCAN_BY_PARTITION, 0, NULL                   \
+			KV_LEVEL_DEFAULT, 0, {NULL, 0}, {NULL, 0}, KV_SCAN_BY_PARTITION, 0, NULL,                  \
+			KV_REPLIES_DEFAULT, 0                                                                      \
 	}
 
 struct kv_entry {
