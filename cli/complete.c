@@ -120,6 +120,7 @@ static void scan_keys(struct completer *c, const struct ctl *ctl)
 	options.page_items = KEYS_MAX;
 	options.order = KV_SCAN_ANY_ORDER;
 	options.keys_only = 1;
+	options.replies = KV_REPLIES_ONE; /* a quick guess is better than none */
 	usec_t end_us = clock_mono_us() + PATIENCE_MS * USEC_PER_MSEC;
 	struct kv_scan *scan;
 	struct kv_entry entry;

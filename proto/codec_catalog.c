@@ -14,6 +14,7 @@ static void set_item(Kv__CatalogItem *pb, const struct catalog_change *c)
 	CODEC_SET(pb, level, c->policy.level);
 	CODEC_SET(pb, staleness_ms, c->policy.staleness_ms);
 	CODEC_SET(pb, acks, c->policy.acks);
+	CODEC_SET(pb, replies, c->policy.replies);
 	CODEC_SET(pb, ttl_ms, c->policy.ttl_ms);
 	CODEC_SET(pb, quota_bytes, c->policy.quota_bytes);
 	CODEC_SET(pb, retention_ms, c->policy.retention_ms);
@@ -43,6 +44,7 @@ static struct catalog_change get_item(const Kv__CatalogItem *pb)
 		.policy = {.level = (enum msg_level)pb->level,
 			   .staleness_ms = pb->staleness_ms,
 			   .acks = (enum msg_acks)pb->acks,
+			   .replies = (enum msg_replies)pb->replies,
 			   .ttl_ms = pb->ttl_ms,
 			   .quota_bytes = pb->quota_bytes,
 			   .retention_ms = pb->retention_ms,

@@ -12,6 +12,7 @@ struct bucket_policy {
 	enum msg_level level;  /* for requests that name no level */
 	uint32_t staleness_ms; /* set exactly when level is LEVEL_BOUNDED */
 	enum msg_acks acks;
+	enum msg_replies replies; /* for eventual reads that name none */
 	uint64_t ttl_ms;
 	uint64_t quota_bytes;
 	uint64_t retention_ms, retention_bytes; /* of the change feed; the size is that on each node */
@@ -32,7 +33,8 @@ enum {
 	POLICY_RATE = 16,
 	POLICY_RETENTION = 32,
 	POLICY_RETENTION_SIZE = 64,
-	POLICY_ALL = 127,
+	POLICY_REPLIES = 128,
+	POLICY_ALL = 255,
 };
 
 /** What a grant allows. Neither includes the other. */
@@ -99,6 +101,13 @@ struct catalog_change {
 	bool unconfirmed;  /* lists only: a bucket with strong writes has no bound yet */
 	hlc_t bound;       /* only in maps and on disk */
 };
+
+/** True if CHANGE needs FEATURE_REPLIES. */
+static inline bool catalog_change_has_replies(const struct catalog_change *change)
+{
+	return change->policy.replies != REPLIES_DEFAULT ||
+	       (change->kind == CATALOG_BUCKET_SET && (change->fields & POLICY_REPLIES));
+}
 
 /** OP_CATALOG_CHANGE. The reply is a msg_result. */
 struct msg_catalog_change {

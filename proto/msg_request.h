@@ -173,7 +173,7 @@ struct msg_request {
 	uint64_t value_hash;  /* XXH3 of value computed by the client; 0 = none given */
 	enum value_type type; /* PUT, CAS, UPDATE_SET: the value's type, which the node validates */
 	bool typed;           /* the sender understands types; others never get a collection (proto/untyped.h) */
-	bool replies_open;    /* `replies` is only a default, which a read that is not eventual ignores */
+	bool replies_open;    /* `replies` is only a default, which other levels ignore; see also bucket/policy.c */
 	enum msg_level level;
 	enum msg_acks acks;
 	enum msg_replies replies; /* see request_replies */

@@ -65,6 +65,7 @@ int cmd_bucket_set(struct ctl *ctl)
 	const struct args *args = &ctl->args;
 	unsigned fields = (args_given(args, FLAG_POLICY_LEVEL) ? KV_POLICY_LEVEL : 0) |
 			  (args_given(args, FLAG_POLICY_ACKS) ? KV_POLICY_ACKS : 0) |
+			  (args_given(args, FLAG_POLICY_REPLIES) ? KV_POLICY_REPLIES : 0) |
 			  (args_given(args, FLAG_POLICY_TTL) ? KV_POLICY_TTL : 0) |
 			  (args_given(args, FLAG_QUOTA) ? KV_POLICY_QUOTA : 0) |
 			  (args_given(args, FLAG_POLICY_RATE) ? KV_POLICY_RATE : 0) |
@@ -74,12 +75,12 @@ int cmd_bucket_set(struct ctl *ctl)
 	if (fields == 0)
 		return ctl_usage(
 			ctl,
-			"nothing to change: give -c, --acks, --ttl, --quota, --rate, --retention or --retention-size");
+			"nothing to change: give -c, --acks, --replies, --ttl, --quota, --rate, --retention or --retention-size");
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();
 	enum kv_status status =
 		kv_bucket_set(ctl->client, ctl->operands[0], &args->policy, fields, ctl_timeout_ms(ctl), &err);
-	if (status == KV_OK && (fields & (KV_POLICY_LEVEL | KV_POLICY_ACKS)))
+	if (status == KV_OK && (fields & (KV_POLICY_LEVEL | KV_POLICY_ACKS | KV_POLICY_REPLIES)))
 		explain_policy(ctl, ctl->operands[0]);
 	return status == KV_OK ? 0 : ctl_fail(ctl, NULL, &err);
 }
@@ -115,6 +116,8 @@ static void set_policy(const struct ctl *ctl, json_t *row, const struct kv_bucke
 	}
 	if (policy->acks != KV_ACKS_DEFAULT && (size_t)policy->acks < ARRAY_SIZE(acks))
 		json_set_text(row, "acks", acks[policy->acks]);
+	if (kv_bucket_replies(bucket) != KV_REPLIES_DEFAULT)
+		json_set_text(row, "replies", replies_name(kv_bucket_replies(bucket)));
 	if (available)
 		json_set_bool(row, "available", true);
 	if (policy->ttl_ms)
@@ -167,6 +170,7 @@ int cmd_bucket_ls(struct ctl *ctl)
 						       {"SIZE", "bytes", COLUMN_RIGHT},
 						       {"CONSISTENCY", "consistency", 0},
 						       {"ACKS", "acks", 0},
+						       {"REPLIES", "replies", 0},
 						       {"TTL", "ttl_ms", COLUMN_RIGHT},
 						       {"QUOTA", "quota_bytes", COLUMN_RIGHT},
 						       {"RATE", "rate", COLUMN_RIGHT},

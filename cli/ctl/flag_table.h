@@ -256,6 +256,9 @@
 	PART(POLICY_ACKS, acks, (&args->policy.acks), "acks", \
 	     "default acks of eventual writes: any, 1, majority, all or none", .value = "N", \
 	     .choices = "any 1 majority all none", .allows_none = true) \
+	PART(POLICY_REPLIES, replies, (&args->policy.replies), "replies", \
+	     "default replies of eventual reads: 1, majority, all or none", .value = "N", \
+	     .choices = "1 majority all none", .allows_none = true) \
 	PART(POLICY_TTL, duration, (&args->policy.ttl_ms), "ttl", "default time to live, like 30s or 7d, or none", \
 	     .value = "TIME", .allows_none = true) \
 	PART(QUOTA, size, (&args->policy.quota_bytes), "quota", \

@@ -198,6 +198,24 @@ const char *flag_read_acks(const struct flag_info *flag, const char *text, enum 
 	return NULL;
 }
 
+const char *flag_read_replies(const struct flag_info *flag, const char *text, enum kv_replies *ret)
+{
+	static const struct word words[] = {{"1", KV_REPLIES_ONE},
+					    {"one", KV_REPLIES_ONE},
+					    {"majority", KV_REPLIES_MAJORITY},
+					    {"all", KV_REPLIES_ALL}};
+	if (is_none(flag, text)) {
+		*ret = KV_REPLIES_DEFAULT;
+		return NULL;
+	}
+
+	int value;
+	if (!choose(text, words, ARRAY_SIZE(words), &value))
+		return "expected 1, majority or all";
+	*ret = (enum kv_replies)value;
+	return NULL;
+}
+
 const char *flag_read_choice(const struct flag_info *flag, const char *text, enum rows_choice *ret)
 {
 	bool yes;

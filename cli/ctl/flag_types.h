@@ -43,7 +43,8 @@ FLAG_TYPE(version, struct kv_version); /* honours allows_none */
 FLAG_TYPE(distribution, double);       /* the exponent of Zipf's law; 0: uniform */
 FLAG_TYPE(delimiter, char);
 
-FLAG_TYPE(acks, enum kv_acks); /* honours allows_none */
+FLAG_TYPE(acks, enum kv_acks);       /* honours allows_none */
+FLAG_TYPE(replies, enum kv_replies); /* honours allows_none */
 FLAG_TYPE(choice, enum rows_choice);
 FLAG_TYPE(format, enum rows_format);
 FLAG_TYPE(output, enum output_format);

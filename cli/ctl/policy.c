@@ -22,6 +22,10 @@ static void describe_reads(const struct kv_bucket *bucket, struct buf *out)
 	} else if (policy->level == KV_LEVEL_BOUNDED) {
 		buf_append_str(out, "reads may be stale by up to ");
 		text_append_ms(out, policy->staleness_ms);
+	} else if (kv_bucket_replies(bucket) == KV_REPLIES_MAJORITY) {
+		buf_append_str(out, "reads are eventual and wait for a quorum");
+	} else if (kv_bucket_replies(bucket) == KV_REPLIES_ALL) {
+		buf_append_str(out, "reads are eventual and wait for all replicas");
 	} else {
 		buf_append_str(out, "reads are eventual and may be stale");
 	}

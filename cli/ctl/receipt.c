@@ -24,6 +24,21 @@ const char *level_name(enum kv_level level)
 	return "unknown"; /* of a newer node */
 }
 
+const char *replies_name(enum kv_replies replies)
+{
+	switch (replies) {
+	case KV_REPLIES_DEFAULT:
+		return "none";
+	case KV_REPLIES_ONE:
+		return "1";
+	case KV_REPLIES_MAJORITY:
+		return "majority";
+	case KV_REPLIES_ALL:
+		return "all";
+	}
+	return "unknown"; /* of a newer node */
+}
+
 /** Not asked, or not heard of before the request was answered: that says nothing about the node. */
 static bool is_silent(const struct kv_receipt_replica *replica) { return replica->status == KV_UNAVAILABLE; }
 

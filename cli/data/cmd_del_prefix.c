@@ -40,6 +40,8 @@ static enum kv_status open_scan(const struct ctl *ctl, struct kv_scan **ret, str
 	o.timeout_ms = ctl_timeout_ms(ctl);
 	o.prefix = kv_slice_str(ctl->args.prefix);
 	o.level = eventual ? KV_LEVEL_EVENTUAL : KV_LEVEL_STRONG;
+	if (eventual && ctl->args.level == KV_LEVEL_AVAILABLE)
+		o.replies = KV_REPLIES_ONE;
 	o.order = KV_SCAN_ANY_ORDER;
 	o.keys_only = 1;
 	return kv_scan_open(ctl->client, &o, ret, err);

@@ -18,6 +18,9 @@ int scan_options_from_flags(struct ctl *ctl, bool prefer_strong, struct kv_scan_
 		return ctl_not_open();
 	options.bucket = args->bucket;
 	options.timeout_ms = ctl_timeout_ms(ctl);
+	if (args_given(args, FLAG_CONSISTENCY) && args->level == KV_LEVEL_AVAILABLE)
+		options.replies =
+			KV_REPLIES_ONE; /* it has to work on the last node, whatever the bucket's default */
 	options.raw = args->raw;
 	options.session = ctl->session;
 	int code = 0;

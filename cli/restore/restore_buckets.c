@@ -114,6 +114,7 @@ static struct restore_bucket item_of(const json_t *entry)
 		p->level = KV_LEVEL_AVAILABLE;
 	p->staleness_ms = (uint32_t)restore_entry_number(entry, "staleness_ms");
 	p->acks = (enum kv_acks)restore_entry_number(entry, "acks");
+	p->replies = (enum kv_replies)restore_entry_number(entry, "replies");
 	p->ttl_ms = restore_entry_number(entry, "ttl_ms");
 	p->quota_bytes = restore_entry_number(entry, "quota_bytes");
 	p->retention_ms = restore_entry_number(entry, "retention_ms");
@@ -350,6 +351,7 @@ static unsigned missing_fields(const struct kv_bucket_policy *wanted, const stru
 {
 	return (wanted->level && !present->level ? KV_POLICY_LEVEL : 0u) |
 	       (wanted->acks && !present->acks ? KV_POLICY_ACKS : 0u) |
+	       (wanted->replies && !present->replies ? KV_POLICY_REPLIES : 0u) |
 	       (wanted->ttl_ms && !present->ttl_ms ? KV_POLICY_TTL : 0u) |
 	       (wanted->quota_bytes && !present->quota_bytes ? KV_POLICY_QUOTA : 0u) |
 	       (wanted->rate && !present->rate ? KV_POLICY_RATE : 0u) |
@@ -361,6 +363,7 @@ static unsigned differing_fields(const struct kv_bucket_policy *a, const struct 
 {
 	return (a->level != b->level || a->staleness_ms != b->staleness_ms ? KV_POLICY_LEVEL : 0u) |
 	       (a->acks != b->acks ? KV_POLICY_ACKS : 0u) | (a->ttl_ms != b->ttl_ms ? KV_POLICY_TTL : 0u) |
+	       (a->replies != b->replies ? KV_POLICY_REPLIES : 0u) |
 	       (a->quota_bytes != b->quota_bytes ? KV_POLICY_QUOTA : 0u) |
 	       (a->rate != b->rate ? KV_POLICY_RATE : 0u) |
 	       (a->retention_ms != b->retention_ms ? KV_POLICY_RETENTION : 0u) |

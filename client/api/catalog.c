@@ -13,7 +13,8 @@ _Static_assert(KV_POLICY_LEVEL == (int)POLICY_LEVEL && KV_POLICY_ACKS == (int)PO
 		       KV_POLICY_TTL == (int)POLICY_TTL && KV_POLICY_QUOTA == (int)POLICY_QUOTA &&
 		       KV_POLICY_RATE == (int)POLICY_RATE && KV_POLICY_RETENTION == (int)POLICY_RETENTION &&
 		       KV_POLICY_RETENTION_SIZE == (int)POLICY_RETENTION_SIZE &&
-		       KV_ACCESS_READ == (int)ACCESS_READ && KV_ACCESS_WRITE == (int)ACCESS_WRITE,
+		       KV_POLICY_REPLIES == (int)POLICY_REPLIES && KV_ACCESS_READ == (int)ACCESS_READ &&
+		       KV_ACCESS_WRITE == (int)ACCESS_WRITE,
 	       "the public header repeats the wire's numbers");
 
 static struct slice text_of(const char *text) { return text ? slice_str(text) : slice_of(NULL, 0); }
@@ -61,7 +62,7 @@ static enum kv_status take_policy(const struct kv_bucket_policy *policy, struct 
 	*ret = (struct bucket_policy){0};
 	if (!policy)
 		return KV_OK;
-	if (policy->size != sizeof *policy)
+	if (policy->size != sizeof *policy && policy->size != POLICY_SHORT_SIZE)
 		return client_error(err, KV_INVALID,
 				    "initialize struct kv_bucket_policy with KV_BUCKET_POLICY_INIT");
 	*ret = (struct bucket_policy){.level = (enum msg_level)policy->level,
@@ -74,6 +75,8 @@ static enum kv_status take_policy(const struct kv_bucket_policy *policy, struct 
 				      .rate = policy->rate,
 				      .strong_writes = policy->strong_writes != 0,
 				      .no_index = policy->no_index != 0};
+	if (policy->size > POLICY_SHORT_SIZE)
+		ret->replies = (enum msg_replies)policy->replies;
 	if (policy->level != KV_LEVEL_AVAILABLE)
 		return KV_OK;
 	ret->level = LEVEL_EVENTUAL;
@@ -145,6 +148,11 @@ enum kv_status kv_bucket_create(struct kv_client *client, const char *name, cons
 enum kv_status kv_bucket_set(struct kv_client *client, const char *name, const struct kv_bucket_policy *policy,
 			     unsigned fields, unsigned timeout_ms, struct kv_error *err)
 {
+	if ((fields & KV_POLICY_REPLIES) && policy && policy->size == POLICY_SHORT_SIZE)
+		return client_error(
+			err, KV_INVALID,
+			"the policy's size leaves out replies; initialize it with KV_BUCKET_POLICY_INIT");
+
 	struct catalog_change change = {.fields = fields};
 	enum kv_status status = take_policy(policy, &change.policy, err);
 	change.policy.available &= (fields & KV_POLICY_LEVEL) != 0;

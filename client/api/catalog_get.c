@@ -3,6 +3,7 @@
 #include <kv/catalog.h>
 
 #include "client/api/admin.h"
+#include "client/api/catalog.h"
 
 enum { LISTING_BYTES_MAX = 256 << 20, NUMBER_TEXT_SIZE = 11 };
 
@@ -24,6 +25,8 @@ bool kv_bucket_is_unconfirmed(const struct kv_bucket *bucket)
 {
 	return ((const struct bucket_details *)(const void *)bucket->policy)->unconfirmed;
 }
+
+enum kv_replies kv_bucket_replies(const struct kv_bucket *bucket) { return bucket->policy->replies; }
 
 bool kv_bucket_is_available(const struct kv_bucket *bucket)
 {
@@ -73,7 +76,7 @@ static void add_bucket(struct catalog_get_listing *l, const struct catalog_chang
 	struct kv_bucket_policy *policy = &details->policy;
 	details->unconfirmed = item->unconfirmed;
 	details->available = item->policy.available;
-	*policy = (struct kv_bucket_policy){.size = sizeof *policy,
+	*policy = (struct kv_bucket_policy){.size = POLICY_SHORT_SIZE,
 					    .level = (enum kv_level)item->policy.level,
 					    .staleness_ms = item->policy.staleness_ms,
 					    .acks = (enum kv_acks)item->policy.acks,
@@ -83,7 +86,8 @@ static void add_bucket(struct catalog_get_listing *l, const struct catalog_chang
 					    .retention_bytes = item->policy.retention_bytes,
 					    .rate = item->policy.rate,
 					    .strong_writes = item->policy.strong_writes,
-					    .no_index = item->policy.no_index};
+					    .no_index = item->policy.no_index,
+					    .replies = (enum kv_replies)item->policy.replies};
 	struct kv_bucket bucket = {.name = keep_text(l, item->name), .number = item->number, .policy = policy};
 	append(l, &l->buckets, &bucket, sizeof bucket);
 }

@@ -164,6 +164,7 @@ static enum kv_status scan_begin(struct kv_scan *scan, struct kv_error *err)
 	if (o->session && o->level == KV_LEVEL_SESSION)
 		walk->request.session = slice_of(scan->token, session_scan_token(o->session, scan->token));
 	options_set_replies(&walk->cluster.client->engine.config, o->replies, &walk->request);
+	walk->request.replies_open = o->replies == KV_REPLIES_DEFAULT;
 	walk->route_hash = rng_entropy();
 	walk->node = o->node;
 	enum kv_status status = map_get(walk->cluster.client, o->timeout_ms, &walk->cluster.map, err);

@@ -2,6 +2,7 @@
 #include "replication/bucket/policy.h"
 
 #include "base/mutant.h"
+#include "proto/request_facts.h"
 
 /** NULL: the bucket has no name. */
 static const struct bucket_policy *policy_of(const struct node_core *core, uint32_t bucket)
@@ -93,6 +94,28 @@ static bool inherits_available(const struct bucket_policy *policy, const struct 
 	return inherits_level(m);
 }
 
+/** The default is only offered: a read whose level turns out not to be eventual ignores it. */
+static bool inherits_replies(const struct bucket_policy *policy, const struct msg *m)
+{
+	const struct msg_request *r = &m->request;
+	if (policy->replies == REPLIES_DEFAULT || r->replies != REPLIES_DEFAULT)
+		return false;
+
+	/* The node that forwarded the request has decided this, or reads for a purpose of its own. */
+	if (r->forwarded)
+		return false;
+
+	/* A page with a given stamp is the same on every replica that has it. */
+	if (r->large == LARGE_PAGES && r->value.size > 0)
+		return false;
+
+	/* An earlier client sends the same SCAN whether or not it wants this node's own copy. */
+	if (m->opcode == OP_SCAN && !r->replies_open)
+		return false;
+
+	return request_takes_replies(m);
+}
+
 /** M itself, or COPY with what M leaves to POLICY. */
 static const struct msg *complete(const struct bucket_policy *policy, const struct msg *m, struct msg *copy)
 {
@@ -100,9 +123,10 @@ static const struct msg *complete(const struct bucket_policy *policy, const stru
 	enum msg_level level = takes_level ? inherited_level(policy, m) : request_level(m);
 	bool takes_acks = inherits_acks(policy, m, level);
 	bool takes_available = inherits_available(policy, m);
+	bool takes_replies = inherits_replies(policy, m);
 
 	/* Most requests are complete, and are spared the copy. */
-	if (!takes_level && !takes_acks && !takes_available)
+	if (!takes_level && !takes_acks && !takes_available && !takes_replies)
 		return m;
 
 	*copy = *m;
@@ -113,6 +137,10 @@ static const struct msg *complete(const struct bucket_policy *policy, const stru
 		copy->request.acks = policy->acks;
 	if (takes_available)
 		copy->request.available = true;
+	if (takes_replies) {
+		copy->request.replies = policy->replies;
+		copy->request.replies_open = true;
+	}
 	return copy;
 }
 

@@ -2,8 +2,8 @@
 /**
  * Applies the policy of a named bucket to the requests that a core coordinates, whichever port they came through.
  *
- * The node fills in the level, acks and TTL of a request that names none. The client library cannot leave the level
- * to the node, because its session and its retries depend on it. It applies the defaults that it last heard of and
+ * The node fills in the level, acks, replies and TTL of a request that names none. The client library cannot leave the
+ * level to the node, because its session and its retries depend on it. It applies the defaults that it last heard of and
  * sends them along (msg_request.defaults). If they are outdated, the node does nothing and answers KV_STALE with the
  * current ones. So a new policy is in force for every client as soon as it is in force on the node.
  *

@@ -40,6 +40,8 @@ const char *catalog_policy_fault(const struct bucket_policy *policy)
 {
 	if ((uint32_t)policy->level > LEVEL_STRONG || (uint32_t)policy->acks > ACKS_ANY)
 		return "the policy has an unknown level or acks value";
+	if ((uint32_t)policy->replies > REPLIES_ALL)
+		return "the policy has an unknown replies value";
 	if ((policy->level == LEVEL_BOUNDED) != (policy->staleness_ms != 0))
 		return "the level bounded needs a staleness bound, and no other level takes one";
 	if (policy->available && (policy->level != LEVEL_EVENTUAL || policy->acks != ACKS_ANY))
@@ -72,8 +74,10 @@ static bool get_bool(struct reader *r)
 	return value == 1;
 }
 
-/* BIT_AVAILABLE is written from FEATURE_AVAILABLE on. */
-enum { BIT_STRONG_WRITES = 1, BIT_NO_INDEX = 2, BIT_AVAILABLE = 4, BITS_ALL = 7 };
+/* BIT_AVAILABLE is written from FEATURE_AVAILABLE on, and the two bits of replies from FEATURE_REPLIES on. */
+enum { BIT_STRONG_WRITES = 1, BIT_NO_INDEX = 2, BIT_AVAILABLE = 4, BITS_REPLIES_AT = 3, BITS_ALL = 31 };
+
+_Static_assert(REPLIES_ALL << BITS_REPLIES_AT <= BITS_ALL, "replies fit their bits");
 
 static void put_policy(struct buf *out, const struct bucket_policy *p)
 {
@@ -83,8 +87,8 @@ static void put_policy(struct buf *out, const struct bucket_policy *p)
 	buf_append_le64(out, p->ttl_ms);
 	buf_append_le64(out, p->quota_bytes);
 	buf_append_le32(out, p->rate);
-	buf_append_u8(out, (p->strong_writes ? BIT_STRONG_WRITES : 0) | (p->no_index ? BIT_NO_INDEX : 0) |
-				   (p->available ? BIT_AVAILABLE : 0));
+	buf_append_u8(out, (uint8_t)((p->strong_writes ? BIT_STRONG_WRITES : 0) | (p->no_index ? BIT_NO_INDEX : 0) |
+				     (p->available ? BIT_AVAILABLE : 0) | p->replies << BITS_REPLIES_AT));
 	buf_append_le64(out, p->retention_ms);
 	buf_append_le64(out, p->retention_bytes);
 }
@@ -102,6 +106,7 @@ static void get_policy(struct reader *r, struct bucket_policy *ret)
 	ret->strong_writes = bits & BIT_STRONG_WRITES;
 	ret->no_index = bits & BIT_NO_INDEX;
 	ret->available = bits & BIT_AVAILABLE;
+	ret->replies = (enum msg_replies)(bits >> BITS_REPLIES_AT);
 	ret->retention_ms = reader_le64(r);
 	ret->retention_bytes = reader_le64(r);
 }

@@ -383,6 +383,7 @@ static void set_policy(struct bucket_policy *p, const struct bucket_policy *from
 	p->level = fields & POLICY_LEVEL ? from->level : p->level;
 	p->staleness_ms = fields & POLICY_LEVEL ? from->staleness_ms : p->staleness_ms;
 	p->acks = fields & POLICY_ACKS ? from->acks : p->acks;
+	p->replies = fields & POLICY_REPLIES ? from->replies : p->replies;
 	p->available = (fields & POLICY_LEVEL ? from->available : p->available) && p->acks == ACKS_ANY;
 	p->ttl_ms = fields & POLICY_TTL ? from->ttl_ms : p->ttl_ms;
 	p->quota_bytes = fields & POLICY_QUOTA ? from->quota_bytes : p->quota_bytes;

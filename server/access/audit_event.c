@@ -101,6 +101,8 @@ static void put_policy(struct jsonw *w, const struct bucket_policy *p, uint32_t 
 		jsonw_bool(w, "available", true);
 	if (fields & POLICY_ACKS)
 		put_name(w, "acks", NAME_IN(acks_names, p->acks));
+	if (fields & POLICY_REPLIES)
+		put_name(w, "replies", replies_text(p->replies));
 	if (fields & POLICY_TTL)
 		jsonw_u64(w, "ttl_ms", p->ttl_ms);
 	if (fields & POLICY_QUOTA)
@@ -121,7 +123,8 @@ static void put_catalog_change(struct jsonw *w, const struct catalog_change *c)
 	put_text(w, "role", c->role);
 	if (c->kind == CATALOG_BUCKET_CREATE) {
 		jsonw_u64(w, "bucket_number", c->number);
-		put_policy(w, &c->policy, POLICY_ALL);
+		put_policy(w, &c->policy,
+			   catalog_change_has_replies(c) ? POLICY_ALL : POLICY_ALL & ~POLICY_REPLIES);
 		jsonw_bool(w, "strong_writes", c->policy.strong_writes);
 		if (c->policy.no_index)
 			jsonw_bool(w, "no_index", true);

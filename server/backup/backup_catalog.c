@@ -40,6 +40,8 @@ static void write_bucket(struct jsonw *w, const struct catalog *c, const struct 
 	jsonw_u64(w, "retention_bytes", p->retention_bytes);
 	jsonw_u64(w, "rate", p->rate);
 	jsonw_bool(w, "strong_writes", p->strong_writes);
+	if (p->replies != REPLIES_DEFAULT)
+		jsonw_u64(w, "replies", p->replies);
 	if (p->no_index)
 		jsonw_bool(w, "no_index", true);
 	if (p->available)

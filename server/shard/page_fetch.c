@@ -65,6 +65,7 @@ void page_fetch_get(struct shard *s, struct node_waiter *waiter, uint32_t bucket
 					  .key = key,
 					  .typed = true,
 					  .level = level,
+					  .replies = REPLIES_ONE, /* the root has chosen the page */
 					  .deadline_ms = (uint32_t)MIN(left_ms + 1, (usec_t)DEADLINE_MAX_MS)}};
 	shard_route_built(s, &origin, &m, now_us);
 }

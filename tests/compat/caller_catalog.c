@@ -38,6 +38,10 @@ static void the_catalog(void)
 	CHECK(c->buckets[1].number == options->bucket && c->buckets[1].policy->retention_ms == HOUR_MS);
 	CHECK(c->user_count == 2 && strcmp(c->users[1].roles[0], "readers") == 0);
 	CHECK(c->role_count == 1 && c->roles[0].grant_count == 2 && is(c->roles[0].grants[1].prefix, "b"));
+
+	/* A listed policy may be copied and passed back, so its size must not exceed the caller's struct. */
+	*policy = *c->buckets[0].policy;
+	CHECK(kv_bucket_set(client, "first", policy, KV_POLICY_RATE, 0, err) == KV_OK);
 	kv_catalog_free(c);
 }
 

@@ -16,8 +16,9 @@ import bank
 import builds
 from builds import CATALOG_LEVEL
 from helpers.archive_tools import pause_briefly
+from helpers.archives import USAGE
 from helpers.claims import claim
-from helpers.cluster import equal
+from helpers.cluster import contains, equal, wait_for
 from helpers.resp import Connection, addresses
 from roll import IN_DOUBT, Roll, Writer, writing
 
@@ -97,5 +98,33 @@ def a_cluster_rolls_under_load_and_then_raises_its_feature_level(old, new):
         print(f'# feature level {old.level} to {level}, {sum(w.rounds for w in writers)} rounds of writes')
 
 
+@builds.at_levels(10, below=11)
+def replies_are_refused_until_the_finalize_and_then_leave_released_clients_working(old, new):
+    def assert_refused(why):
+        for words in ('get', 'k'), ('scan',), ('bucket', 'set', 'b'):
+            code, _, talk = ctl.run(*words, '--replies', 'majority', '--timeout', '30s')
+            contains(talk, why)
+            equal(code, USAGE)
+
+    with old.cluster() as ctl:
+        ctl.must('bucket', 'create', 'b', '--timeout', '30s')
+        ctl.kvctl = new.kvctl
+        assert_refused('too old for replies')
+
+        for node in 'n1', 'n2', 'n3':
+            builds.restart(ctl, node, new)
+        assert_refused('replies needs feature level 11')
+
+        wait_for('the finalize', lambda: ctl.run('upgrade', 'finalize')[0] == 0, builds.PATIENCE)
+        wait_for('the default', lambda: ctl.must('bucket', 'set', 'b', '--replies', 'all') is not None)
+        ctl.kvctl = old.kvctl
+        ctl.must('bucket', 'set', 'b', '--acks', 'majority', '--timeout', '30s')
+        ctl.must('put', 'k', 'v', '--bucket', 'b', '--timeout', '30s')
+        equal(ctl.must('get', 'k', '--bucket', 'b', '--timeout', '30s'), b'v')
+        ctl.kvctl = new.kvctl
+        equal({row['name']: row.get('replies') for row in ctl.json('bucket', 'ls')}['b'], 'all')
+
+
 if __name__ == '__main__':
-    sys.exit(builds.run([a_cluster_rolls_under_load_and_then_raises_its_feature_level]))
+    sys.exit(builds.run([a_cluster_rolls_under_load_and_then_raises_its_feature_level,
+                         replies_are_refused_until_the_finalize_and_then_leave_released_clients_working]))

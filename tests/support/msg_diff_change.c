@@ -383,6 +383,7 @@ static const char *differ_catalog_item(const struct catalog_change *a, const str
 	SAME(policy.level);
 	SAME(policy.staleness_ms);
 	SAME(policy.acks);
+	SAME(policy.replies);
 	SAME(policy.ttl_ms);
 	SAME(policy.quota_bytes);
 	SAME(policy.retention_ms);

@@ -432,6 +432,7 @@ static struct catalog_change gen_item(struct rng *rng, struct arena *arena)
 				       .policy = {.level = (enum msg_level)rng_between(rng, 0, LEVEL_STRONG),
 						  .staleness_ms = number32(rng),
 						  .acks = (enum msg_acks)rng_between(rng, 0, ACKS_ANY),
+						  .replies = (enum msg_replies)rng_between(rng, 0, REPLIES_ALL),
 						  .ttl_ms = number(rng, 64),
 						  .quota_bytes = number(rng, 64),
 						  .retention_ms = number(rng, 64),

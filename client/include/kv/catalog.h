@@ -48,11 +48,17 @@ struct kv_bucket_policy {
 	uint64_t retention_ms;
 	uint64_t retention_bytes;
 	uint32_t no_index; /* nonzero: keep no key index, so a scan visits all partitions; only at creation */
+	uint32_t padding;  /* ignored: programs built against 0.9.0 leave these bytes undefined */
+	/* For eventual reads that name none; needs feature level 11. The `size` of a listed policy ends before it,
+	 * because earlier programs copy that policy and pass it back. Read it with kv_bucket_replies. */
+	enum kv_replies replies;
+	uint32_t reserved; /* 0 */
 };
 
 #define KV_BUCKET_POLICY_INIT                                                                                      \
 	{                                                                                                          \
-		sizeof(struct kv_bucket_policy), KV_LEVEL_DEFAULT, 0, KV_ACKS_DEFAULT, 0, 0, 0, 0, 0, 0, 0         \
+		sizeof(struct kv_bucket_policy), KV_LEVEL_DEFAULT, 0, KV_ACKS_DEFAULT, 0, 0, 0, 0, 0, 0, 0, 0,     \
+			KV_REPLIES_DEFAULT, 0                                                                      \
 	}
 
 /** The parts of a policy, for kv_bucket_set. */
@@ -63,7 +69,8 @@ enum {
 	KV_POLICY_QUOTA = 8,
 	KV_POLICY_RATE = 16,
 	KV_POLICY_RETENTION = 32,
-	KV_POLICY_RETENTION_SIZE = 64
+	KV_POLICY_RETENTION_SIZE = 64,
+	KV_POLICY_REPLIES = 128
 };
 
 /**
@@ -207,6 +214,9 @@ bool kv_bucket_is_unconfirmed(const struct kv_bucket *bucket);
 
 /** True if BUCKET, from kv_catalog_get, was given the level KV_LEVEL_AVAILABLE. */
 bool kv_bucket_is_available(const struct kv_bucket *bucket);
+
+/** The default replies of BUCKET, from kv_catalog_get. KV_REPLIES_DEFAULT: it has none. */
+enum kv_replies kv_bucket_replies(const struct kv_bucket *bucket);
 
 struct kv_user {
 	const char *name;

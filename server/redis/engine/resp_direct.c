@@ -120,6 +120,8 @@ static bool build(struct resp_request *r, struct msg *m)
 	if (op->strong)
 		m->request.level = LEVEL_STRONG;
 	r->session_since = resp_level_apply(&op->pipeline->level, &op->policy, m);
+	if (slot->peeks) /* the delete that follows needs no quorum either */
+		m->request.replies = REPLIES_DEFAULT;
 
 	/* The connection's later replies must not wait for a replica to return. */
 	if (m->opcode == OP_GET && m->request.available && resp_local_lacks_replica(r->engine, step.key))

@@ -54,6 +54,8 @@ struct bucket_policy resp_level_in_force(const struct resp_choice *own, struct b
 		policy.acks = own->acks;
 	if (policy.level == LEVEL_DEFAULT)
 		policy.level = LEVEL_STRONG;
+	if (policy.level != LEVEL_EVENTUAL || policy.available)
+		policy.replies = REPLIES_DEFAULT;
 	return policy;
 }
 
@@ -91,6 +93,10 @@ void resp_level_refresh(struct bucket_policy *policy, const struct node_core *co
 uint64_t resp_level_apply(struct resp_level *own, const struct bucket_policy *policy, struct msg *m)
 {
 	struct msg_request *r = &m->request;
+	if (policy->replies != REPLIES_DEFAULT && !opcode_has(m->opcode, IS_WRITE)) {
+		r->replies = policy->replies;
+		r->replies_open = true; /* the command may be one that is always strong */
+	}
 	if (!opcode_has(m->opcode, HAS_KEY)) {
 		/* A scan is eventual or strong, and only the latter keeps the promises of session and bounded. */
 		if (r->level != LEVEL_STRONG)

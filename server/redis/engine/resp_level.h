@@ -32,7 +32,7 @@ struct resp_level {
 
 void resp_level_release(struct resp_level *level);
 
-/** POLICY, that of a bucket, with the level, bound and acks that apply to a client that has chosen OWN. */
+/** POLICY, that of a bucket, with the level, bound, acks and replies that apply to a client that has chosen OWN. */
 struct bucket_policy resp_level_in_force(const struct resp_choice *own, struct bucket_policy policy);
 
 /** The level of a plain put under the POLICY in force. */

@@ -140,6 +140,9 @@ static void send_attempt(struct resp_request *r)
 	if (opcode_is_client(m.opcode))
 		m.request.typed = true;
 	r->is_weak = is_operation && request_level(&m) != LEVEL_STRONG && !m.request.local.awaits_held;
+	/* The port has applied the bucket's default to the client's reads. Its own are meant for one replica. */
+	if (r->is_weak && m.request.replies == REPLIES_DEFAULT && request_takes_replies(&m))
+		m.request.replies = REPLIES_ONE;
 	r->bucket = r->available && request_key_count(&m) > 0 ? request_key_at(&m, 0).bucket : 0;
 	if (r->available && is_operation && request_level(&m) == LEVEL_STRONG)
 		m.request.available = true; /* so it overtakes no held write when an outage ends (held_gate.h) */
