@@ -23,7 +23,7 @@
 #define IF      FLAG_IF_ABSENT, FLAG_IF_PRESENT, FLAG_IF_VERSION, FLAG_IF_VALUE, FLAG_IF_HASH
 #define UPDATE  READ, FLAG_MAY_HOLD, FLAG_FENCE
 #define CHANGE  ASK, FLAG_PLAN
-#define PAGES   FLAG_BUCKET, FLAG_CONSISTENCY, FLAG_REPLICA, FLAG_RAW
+#define PAGES   FLAG_BUCKET, FLAG_CONSISTENCY, FLAG_REPLIES, FLAG_REPLICA, FLAG_RAW
 
 #define GRANT        CONNECT, FLAG_GRANT_BUCKET, FLAG_PREFIX
 #define SET_PASSWORD CONNECT, FLAG_NEW_PASSWORD_FILE
@@ -58,7 +58,7 @@ static const struct command table[] = {
 	 "Exit code 3 if the key does not exist.\n"
 	 "--newer-than waits until the key changes, and reads it strongly. Exit code 3 then means that it was\n"
 	 "deleted or has expired, and 6 that it did not change in the time given by --within.\n",
-	 FLAGS(READ, FLAG_NEWER_THAN, FLAG_WITHIN), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 1, cmd_get},
+	 FLAGS(READ, FLAG_REPLIES, FLAG_NEWER_THAN, FLAG_WITHIN), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 1, cmd_get},
 	{DATA, "put", "KEY [VALUE | -]", "store a value and print its version",
 	 "The value comes from the command line, from standard input (-) or from --file.\n"
 	 "In a script, use --value \"$v\", which stores any text as it is.\n"
@@ -100,7 +100,7 @@ static const struct command table[] = {
 	 "Prints -1 if the key never expires. The time is computed with the cluster's clock. The read is\n"
 	 "strong unless you pass -c or --may-hold.\n"
 	 "Exit code 3 if the key does not exist.\n",
-	 FLAGS(READ, FLAG_MAY_HOLD), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 1, cmd_ttl},
+	 FLAGS(READ, FLAG_REPLIES, FLAG_MAY_HOLD), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 1, cmd_ttl},
 	{DATA, "expire", "KEY TIME | never", "change a key's time to live",
 	 "The change is strong and atomic, and gives the key a new version. never removes the time to live.\n"
 	 "Exit code 3 if the key does not exist.\n",
@@ -113,7 +113,8 @@ static const struct command table[] = {
 	 "BLPOP, BLMOVE and the like are such commands, and wait: kvctl do --bucket redis BRPOP jobs 0.\n"
 	 "Prints a string as get does, and an array with one element on each line, escaped as in TSV.\n"
 	 "Exit code 3 if the reply is null, and 11 if a key has another type.\n",
-	 FLAGS(UPDATE, FLAG_TTL), OUTPUT_JSON | OUTPUT_JSONL | OUTPUT_RAW, OUTPUT_RAW, 5000, 2, -1, cmd_do},
+	 FLAGS(UPDATE, FLAG_REPLIES, FLAG_TTL), OUTPUT_JSON | OUTPUT_JSONL | OUTPUT_RAW, OUTPUT_RAW, 5000, 2, -1,
+	 cmd_do},
 	{DATA, "txn", "FILE | - | JSON", "check, read and write several keys in one atomic step",
 	 "The JSON document lists conditions under \"if\" and operations under \"then\":\n"
 	 "  {\"bucket\": \"bank\",\n"
@@ -160,7 +161,7 @@ static const struct command table[] = {
 	 "Each key is read independently. -o raw prints key TAB value for the keys that exist, escaped as in\n"
 	 "TSV.\n"
 	 "Exit code 3 if any key does not exist.\n",
-	 FLAGS(READ), ALL_OUTPUTS, OUTPUT_TABLE, 0, 1, -1, cmd_mget},
+	 FLAGS(READ, FLAG_REPLIES), ALL_OUTPUTS, OUTPUT_TABLE, 0, 1, -1, cmd_mget},
 	{DATA, "mput", "KEY VALUE [KEY VALUE]...", "store several values",
 	 "The writes are not atomic as a group: some may succeed while others fail.\n", FLAGS(WRITE, FLAG_TTL),
 	 ALL_OUTPUTS, OUTPUT_TABLE, 0, 2, -1, cmd_mput},
@@ -285,9 +286,9 @@ static const struct command table[] = {
 	 "exponent 0.99). A cas reads the version first; a closed loop measures only the cas.\n"
 	 "With -o jsonl and --interval, one line is printed per interval. Its histograms are pairs of a\n"
 	 "bucket's lower bound in microseconds and its count.\n",
-	 FLAGS(ASK, FLAG_CONSISTENCY, FLAG_ACKS, FLAG_NO_SYNC, FLAG_CLIENTS, FLAG_INFLIGHT, FLAG_OPS, FLAG_DURATION,
-	       FLAG_RATIO, FLAG_WRITE, FLAG_MIX, FLAG_SIZE, FLAG_KEYS, FLAG_KEY_SIZE, FLAG_DISTRIBUTION,
-	       FLAG_PRELOAD, FLAG_RATE, FLAG_THREADS, FLAG_INTERVAL, FLAG_BUCKET),
+	 FLAGS(ASK, FLAG_CONSISTENCY, FLAG_ACKS, FLAG_REPLIES, FLAG_NO_SYNC, FLAG_CLIENTS, FLAG_INFLIGHT, FLAG_OPS,
+	       FLAG_DURATION, FLAG_RATIO, FLAG_WRITE, FLAG_MIX, FLAG_SIZE, FLAG_KEYS, FLAG_KEY_SIZE,
+	       FLAG_DISTRIBUTION, FLAG_PRELOAD, FLAG_RATE, FLAG_THREADS, FLAG_INTERVAL, FLAG_BUCKET),
 	 DOCUMENTS, OUTPUT_TABLE, 0, 0, 0, cmd_bench},
 	{CLUSTER, "status", "", "show the cluster's health and fault tolerance",
 	 "Queries every node. Exit code 0 if every key has a quorum (a majority of its replicas), even if some\n"
@@ -729,8 +730,8 @@ static const struct command table[] = {
 	 "Flags given to kvctl shell are the defaults for every line. History is saved in\n"
 	 "~/.local/state/kvctl/history, except for lines that begin with a space. The exit code is that of the\n"
 	 "last line. For a script, pass --stop-on-error.\n",
-	 FLAGS(CONNECT, FLAG_CONSISTENCY, FLAG_ACKS, FLAG_STOP_ON_ERROR, FLAG_RECEIPT), 0, OUTPUT_TABLE, 0, 0, 0,
-	 cmd_shell},
+	 FLAGS(CONNECT, FLAG_CONSISTENCY, FLAG_ACKS, FLAG_REPLIES, FLAG_STOP_ON_ERROR, FLAG_RECEIPT), 0,
+	 OUTPUT_TABLE, 0, 0, 0, cmd_shell},
 	{TOOL, "ctx add", "NAME", "create or update a context, a named set of flags",
 	 "Saves -e, --cluster, --zone, the TLS and login flags, --bucket, -c, --timeout and -o in\n"
 	 "~/.config/kvctl/config.yaml. They apply when NAME is the current context or is selected with\n"

@@ -251,9 +251,9 @@ void run_inherit(struct args *args, const struct args *origin)
 
 int run_line(const struct args *base, struct ctl_shared *shared, int argc, char **argv)
 {
-	const enum flag *leading =
-		FLAGS(FLAG_OUTPUT, FLAGS_CONNECTION, FLAG_CONSISTENCY, FLAG_ACKS, FLAG_RECEIPT, FLAG_TRACE,
-		      FLAG_TRACEPARENT, FLAG_VERSION, FLAG_GRANT_BUCKET, FLAG_SESSION_FILE, FLAG_MAY_HOLD);
+	const enum flag *leading = FLAGS(FLAG_OUTPUT, FLAGS_CONNECTION, FLAG_CONSISTENCY, FLAG_ACKS, FLAG_REPLIES,
+					 FLAG_RECEIPT, FLAG_TRACE, FLAG_TRACEPARENT, FLAG_VERSION,
+					 FLAG_GRANT_BUCKET, FLAG_SESSION_FILE, FLAG_MAY_HOLD);
 	static char *alone[] = {(char *)"shell", NULL};
 	struct ctl ctl = {.args = *base, .shared = shared};
 	CLEANUP(buf_release) struct buf text = BUF_INIT;

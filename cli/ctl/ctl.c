@@ -7,13 +7,24 @@
 
 #include "cli/ctl/password.h"
 #include "cli/ctl/policy.h"
+#include "cli/ctl/receipt.h"
 
 /** What a client is opened with: keys and values of kv_config_set. Empty values are left out. */
 struct setting {
 	const char *key, *value;
 };
 
-enum { SETTINGS = 15 };
+enum { SETTINGS = 16 };
+
+/** The client's setting `replies`, or "". All lines of a shell have the same, so that they share its client. */
+static const char *default_replies(const struct ctl *ctl)
+{
+	if (!args_given(&ctl->args, FLAG_REPLIES) || args_typed(&ctl->args, FLAG_REPLIES))
+		return "";
+
+	bool reads = ctl->command && flags_have(ctl->command->flags, FLAG_REPLIES);
+	return reads || ctl->shared ? replies_name(ctl->args.replies) : "";
+}
 
 /** False after an error, which it has told. */
 static bool collect(const struct ctl *ctl, const char *endpoints, struct setting ret[SETTINGS])
@@ -41,6 +52,7 @@ static bool collect(const struct ctl *ctl, const char *endpoints, struct setting
 		{"insecure", args->insecure ? "true" : "false"},
 		{"types", "true"},
 		{"omit_large", "true"},
+		{"replies", default_replies(ctl)},
 		{"wait_throttled", loads ? "true" : "false"},
 	};
 	memcpy(ret, settings, sizeof settings);
@@ -154,6 +166,11 @@ unsigned ctl_timeout_ms(const struct ctl *ctl)
 	return ctl->args.timeout_ms ? ctl->args.timeout_ms : usual_ms;
 }
 
+enum kv_replies ctl_replies(const struct ctl *ctl)
+{
+	return args_typed(&ctl->args, FLAG_REPLIES) ? ctl->args.replies : KV_REPLIES_DEFAULT;
+}
+
 struct kv_options ctl_options(const struct ctl *ctl)
 {
 	struct kv_options options = KV_OPTIONS_INIT;
@@ -162,6 +179,7 @@ struct kv_options ctl_options(const struct ctl *ctl)
 	bool pinned = flags_have(ctl->command->flags, FLAG_MIX) && !args_given(&ctl->args, FLAG_BUCKET);
 	options.level = pinned || args_given(&ctl->args, FLAG_CONSISTENCY) ? ctl->args.level : KV_LEVEL_DEFAULT;
 	options.acks = ctl->args.acks;
+	options.replies = ctl_replies(ctl);
 	/* --acks refines a level that comes from the environment or a context. */
 	if (options.level == KV_LEVEL_AVAILABLE && options.acks && !args_typed(&ctl->args, FLAG_CONSISTENCY))
 		options.level = KV_LEVEL_EVENTUAL;

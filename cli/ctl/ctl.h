@@ -69,6 +69,9 @@ MUST_USE bool ctl_may_read_stdin(const struct ctl *ctl);
 /** What the flags ask of each request. Points into CTL. */
 struct kv_options ctl_options(const struct ctl *ctl);
 
+/** --replies, if it is on the command line. From the environment or a shell it is the client's default instead. */
+enum kv_replies ctl_replies(const struct ctl *ctl);
+
 /** A write by these flags has a condition or a fence. */
 bool ctl_has_condition(const struct ctl *ctl);
 

@@ -66,6 +66,8 @@
 	     .environment = true, .initial = "eventual", .choices = "strong eventual available session bounded=") \
 	FLAG(ACKS, acks, acks, "acks", "replicas an eventual write waits for: any, 1 (default), majority or all", \
 	     .value = "N", .environment = true, .choices = "any 1 majority all") \
+	FLAG(REPLIES, replies, replies, "replies", "replicas an eventual read waits for: 1 (default), majority or all", \
+	     .value = "N", .environment = true, .choices = "1 majority all") \
 	FLAG(NO_SYNC, switch, no_sync, "no-sync", "do not wait for fsync; a crash may lose an eventual write") \
 	FLAG(MAY_HOLD, switch, may_hold, "may-hold", \
 	     "at level available, update a key without a quorum and merge later", .environment = true) \

@@ -39,6 +39,13 @@ const char *replies_name(enum kv_replies replies)
 	return "unknown"; /* of a newer node */
 }
 
+const char *replies_in_words(enum kv_replies replies)
+{
+	if (replies == KV_REPLIES_MAJORITY)
+		return " with replies=majority";
+	return replies == KV_REPLIES_ALL ? " with replies=all" : "";
+}
+
 /** Not asked, or not heard of before the request was answered: that says nothing about the node. */
 static bool is_silent(const struct kv_receipt_replica *replica) { return replica->status == KV_UNAVAILABLE; }
 
@@ -52,6 +59,8 @@ void receipt_set(struct ctl *ctl, json_t *row, const struct kv_receipt *receipt)
 	json_t *object = json_object(), *replicas = json_array();
 	json_set_text(object, "asked", level_name(receipt->asked));
 	json_set_text(object, "achieved", level_name(receipt->achieved));
+	if (kv_receipt_replies(receipt) != KV_REPLIES_DEFAULT)
+		json_set_text(object, "replies", replies_name(kv_receipt_replies(receipt)));
 	kv_version_format(receipt->version, text);
 	json_set_text(object, "version", text);
 	json_set_number(object, "epoch", receipt->epoch);
@@ -104,9 +113,9 @@ void receipt_say(struct ctl *ctl, const struct kv_receipt *receipt)
 	names_load(ctl, &names);
 	char text[KV_VERSION_TEXT_SIZE];
 	kv_version_format(receipt->version, text);
-	ctl_say(ctl, "requested %s, achieved %s, version %s, map epoch %llu",
-		level_in_words(receipt, receipt->asked), level_in_words(receipt, receipt->achieved), text,
-		(unsigned long long)receipt->epoch);
+	ctl_say(ctl, "requested %s%s, achieved %s, version %s, map epoch %llu",
+		level_in_words(receipt, receipt->asked), replies_in_words(kv_receipt_replies(receipt)),
+		level_in_words(receipt, receipt->achieved), text, (unsigned long long)receipt->epoch);
 	if (receipt->held) {
 		ctl_say(ctl, "held on one node's disk, until that node reaches a quorum of the key's replicas");
 		return;

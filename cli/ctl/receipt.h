@@ -15,6 +15,9 @@ const char *level_name(enum kv_level level);
 /** As --replies takes it. Static storage. */
 const char *replies_name(enum kv_replies replies);
 
+/** What follows the name of a level in a sentence; empty for one replica. Static storage. */
+const char *replies_in_words(enum kv_replies replies);
+
 /** Puts "receipt" into ROW; nothing if RECEIPT is NULL. Node names come from the map, as far as it is known. */
 void receipt_set(struct ctl *ctl, json_t *row, const struct kv_receipt *receipt);
 

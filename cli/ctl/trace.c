@@ -51,6 +51,8 @@ json_t *trace_object(const struct names *names, const struct kv_timeline *t)
 	names_node(names, t->node, text);
 	json_set_text(object, "node", text);
 	json_set_text(object, "level", level_name(t->level));
+	if (kv_timeline_replies(t) != KV_REPLIES_DEFAULT)
+		json_set_text(object, "replies", replies_name(kv_timeline_replies(t)));
 	json_set_number(object, "partition", t->partition);
 	json_set_number(object, "epoch", t->epoch);
 	if (t->ballot.hlc) {
@@ -154,10 +156,10 @@ void trace_say(struct ctl *ctl, const struct kv_timeline *t)
 	names_node(&names, t->node, node);
 	say(stderr, "trace %s", t->trace_id);
 	ctl_say(ctl,
-		"%s at level %s, partition %u, map epoch %llu: %s%s after %u round%s, %.3f ms at %s, %.3f ms here",
-		t->operation, level_name(t->level), t->partition, (unsigned long long)t->epoch,
-		kv_status_name(t->status), t->in_doubt ? " (in doubt)" : "", t->rounds, t->rounds == 1 ? "" : "s",
-		(double)t->took_us / 1000, node, (double)t->client_us / 1000);
+		"%s at level %s%s, partition %u, map epoch %llu: %s%s after %u round%s, %.3f ms at %s, %.3f ms here",
+		t->operation, level_name(t->level), replies_in_words(kv_timeline_replies(t)), t->partition,
+		(unsigned long long)t->epoch, kv_status_name(t->status), t->in_doubt ? " (in doubt)" : "",
+		t->rounds, t->rounds == 1 ? "" : "s", (double)t->took_us / 1000, node, (double)t->client_us / 1000);
 	say_picture(stderr, &names, t);
 }
 
@@ -172,9 +174,10 @@ void trace_print(const struct names *names, const struct kv_kept_trace *kept, co
 		    (double)t->took_us / 1000);
 	else
 		say(stdout,
-		    "%s at level %s by %s at %s, partition %u, map epoch %llu: %s%s after %u round%s, %.3f ms",
-		    t->operation, level_name(t->level), node, when, t->partition, (unsigned long long)t->epoch,
-		    kv_status_name(t->status), t->in_doubt ? " (in doubt)" : "", t->rounds,
-		    t->rounds == 1 ? "" : "s", (double)t->took_us / 1000);
+		    "%s at level %s%s by %s at %s, partition %u, map epoch %llu: %s%s after %u round%s, %.3f ms",
+		    t->operation, level_name(t->level), replies_in_words(kv_timeline_replies(t)), node, when,
+		    t->partition, (unsigned long long)t->epoch, kv_status_name(t->status),
+		    t->in_doubt ? " (in doubt)" : "", t->rounds, t->rounds == 1 ? "" : "s",
+		    (double)t->took_us / 1000);
 	say_picture(stdout, names, t);
 }

@@ -152,6 +152,7 @@ static enum kv_status write_large(struct export_run *x, struct kv_entry entry, s
 	struct kv_options options = KV_OPTIONS_INIT;
 	options.bucket = kv_scan_bucket(x->scan);
 	options.level = x->options.level;
+	options.replies = x->options.replies;
 	options.timeout_ms = x->ctl->args.timeout_ms;
 	enum kv_status status = snapshot_take(&s, x->ctl->client, &options, entry.key, why);
 	if (status != KV_OK)
@@ -276,7 +277,8 @@ int cmd_export(struct ctl *ctl)
 				 "session and bounded do not apply to an export: use -c strong or -c eventual");
 	if (ctl->args.raw || x.format == ROWS_GUESS)
 		x.format = ROWS_JSONL;
-	int code = scan_options_from_flags(ctl, /* prefer_strong= */ true, &x.options);
+	bool prefers_strong = !args_typed(&ctl->args, FLAG_REPLIES);
+	int code = scan_options_from_flags(ctl, prefers_strong, &x.options);
 	if (code != 0)
 		return code;
 	x.options.all_buckets = !args_given(&ctl->args, FLAG_BUCKET);

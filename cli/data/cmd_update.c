@@ -158,7 +158,7 @@ int cmd_ttl(struct ctl *ctl)
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();
 	struct kv_options options = ctl_options(ctl);
-	if (!args_given(&ctl->args, FLAG_CONSISTENCY) && !ctl->session)
+	if (!args_given(&ctl->args, FLAG_CONSISTENCY) && !ctl->session && !args_typed(&ctl->args, FLAG_REPLIES))
 		options.level = ctl->args.may_hold ? KV_LEVEL_AVAILABLE : KV_LEVEL_STRONG;
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	struct kv_error err;

@@ -14,13 +14,23 @@ int scan_options_from_flags(struct ctl *ctl, bool prefer_strong, struct kv_scan_
 		options.level = args->level == KV_LEVEL_AVAILABLE ? KV_LEVEL_EVENTUAL : args->level;
 	if (options.level != KV_LEVEL_EVENTUAL && one_replica)
 		return ctl_usage(ctl, "--replica and --raw read one replica, so they allow only -c eventual");
+
+	options.replies = ctl_replies(ctl);
+	if (options.replies > KV_REPLIES_ONE && one_replica)
+		return ctl_usage(ctl, "--replica and --raw read one replica; omit them, or omit --replies");
+
+	/* It has to work on the last node, whatever the defaults are. */
+	if (args_given(args, FLAG_CONSISTENCY) && args->level == KV_LEVEL_AVAILABLE) {
+		if (options.replies > KV_REPLIES_ONE)
+			return ctl_usage(ctl,
+					 "--replies applies only to eventual reads; use -c eventual, or omit it");
+		options.replies = KV_REPLIES_ONE;
+	}
+
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();
 	options.bucket = args->bucket;
 	options.timeout_ms = ctl_timeout_ms(ctl);
-	if (args_given(args, FLAG_CONSISTENCY) && args->level == KV_LEVEL_AVAILABLE)
-		options.replies =
-			KV_REPLIES_ONE; /* it has to work on the last node, whatever the bucket's default */
 	options.raw = args->raw;
 	options.session = ctl->session;
 	int code = 0;

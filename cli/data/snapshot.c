@@ -30,8 +30,10 @@ static enum kv_status ask(const struct copy *c, const struct coll_ref *refs, siz
 	struct kv_page_ref pages[KV_ARCHIVE_PAGES_MAX] = {0};
 	struct kv_error why;
 	struct kv_options options = c->options;
-	if (count > 0) /* a strong read would wait for the flush that replaces them */
+	if (count > 0) { /* a strong read would wait for the flush that replaces them */
 		options.level = KV_LEVEL_EVENTUAL;
+		options.replies = KV_REPLIES_ONE;
+	}
 	KV_ASSERT(count <= ARRAY_SIZE(pages));
 	for (size_t i = 0; i < count; i++)
 		pages[i] = (struct kv_page_ref){refs[i].tree, refs[i].number,
