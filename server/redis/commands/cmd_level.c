@@ -6,7 +6,7 @@
 
 #define CHOICE_ERROR                                                                                                    \
 	"ERR syntax error; expected default, strong, available, or one of session, bounded MILLISECONDS and eventual, " \
-	"optionally followed by any, one, majority or all"
+	"optionally followed by any, one, majority or all, and by REPLIES with one, majority or all"
 
 static const char *const acks_names[] = {
 	[ACKS_ONE] = "one", [ACKS_MAJORITY] = "majority", [ACKS_ALL] = "all", [ACKS_ANY] = "any"};
@@ -53,7 +53,7 @@ static enum msg_acks parse_acks(struct slice word)
 }
 
 /** Reads LEVEL [ACKS] from argv[1] on. Returns the index of the next argument, or 0 if there is no valid level. */
-static uint32_t parse_choice(const struct resp_call *call, struct resp_choice *ret)
+static uint32_t parse_level_and_acks(const struct resp_call *call, struct resp_choice *ret)
 {
 	if (resp_is(call->argv[1], "available")) {
 		*ret = (struct resp_choice){.level = LEVEL_EVENTUAL, .acks = ACKS_ANY, .available = true};
@@ -69,6 +69,43 @@ static uint32_t parse_choice(const struct resp_call *call, struct resp_choice *r
 		return 0;
 	*ret = choice;
 	return next + (choice.acks != ACKS_DEFAULT);
+}
+
+/** REPLIES_DEFAULT if WORD names none. */
+static enum msg_replies parse_replies(struct slice word)
+{
+	for (enum msg_replies replies = REPLIES_ONE; replies <= REPLIES_ALL; replies++) {
+		if (resp_is(word, replies_text(replies)))
+			return replies;
+	}
+	return resp_is(word, "one") ? REPLIES_ONE : REPLIES_DEFAULT;
+}
+
+/** Reads LEVEL [ACKS] [REPLIES N] from argv[1] on. Returns the index of the next argument, or 0 if they are not valid. */
+static uint32_t parse_choice(const struct resp_call *call, struct resp_choice *ret)
+{
+	uint32_t next = parse_level_and_acks(call, ret);
+	if (next == 0 || next == call->argc || !resp_is(call->argv[next], "replies"))
+		return next;
+
+	if (next + 1 < call->argc)
+		ret->replies = parse_replies(call->argv[next + 1]);
+	return ret->replies != REPLIES_DEFAULT ? next + 2 : 0;
+}
+
+/** False, with the call failed, if CHOICE has replies that cannot apply. */
+static bool check_replies(struct resp_call *call, const struct resp_choice *choice)
+{
+	if (!replies_are_several(choice->replies))
+		return true;
+
+	uint64_t level = call->session->shard->feature_level;
+	if (choice->level != LEVEL_EVENTUAL || choice->available)
+		resp_call_fail(call, RESP_UNSUPPORTED
+			       " REPLIES applies only to eventual reads; use the level eventual, or omit it");
+	else if (level != 0 && level < FEATURE_REPLIES)
+		resp_call_fail(call, RESP_UNSUPPORTED " " FEATURE_REFUSAL("REPLIES needs", FEATURE_REPLIES));
+	return !call->failed;
 }
 
 /** False, with the call failed, if the cluster is too old for CHOICE. */
@@ -92,6 +129,8 @@ static void reply_choice(struct resp_call *call, struct resp_choice choice)
 		buf_printf(&text, " %u", choice.staleness_ms);
 	if (choice.acks != ACKS_DEFAULT && !choice.available)
 		buf_printf(&text, " %s", acks_names[choice.acks]);
+	if (choice.replies != REPLIES_DEFAULT)
+		buf_printf(&text, " replies %s", replies_text(choice.replies));
 	resp_reply_bulk(resp_out(call), buf_slice(&text));
 }
 
@@ -101,13 +140,14 @@ static void reply_in_force(struct resp_call *call)
 	if (!resp_bucket_resolve(s)) /* as database 0 will be created */
 		s->bucket.policy = (struct bucket_policy){.strong_writes = true};
 	const struct bucket_policy now = resp_call_policy(call);
-	const struct resp_choice reads = {.level = now.level, .staleness_ms = now.staleness_ms};
+	const struct resp_choice reads = {
+		.level = now.level, .staleness_ms = now.staleness_ms, .replies = now.replies};
 	struct resp_choice writes = {.level = resp_level_of_puts(&now), .available = now.available};
 	if (writes.level != LEVEL_STRONG)
 		writes.acks = now.acks == ACKS_DEFAULT && call->argc > 1 ? ACKS_ONE : now.acks;
 	if (call->argc == 1)
-		reply_choice(call,
-			     (struct resp_choice){reads.level, reads.staleness_ms, writes.acks, now.available});
+		reply_choice(call, (struct resp_choice){reads.level, reads.staleness_ms, writes.acks, reads.replies,
+							now.available});
 	else if (resp_is(call->argv[1], "reads"))
 		reply_choice(call, reads);
 	else if (writes.acks == ACKS_ANY && s->bucket.selected && !policy_allows_any(&s->bucket.policy))
@@ -126,7 +166,7 @@ void cmd_consistency(struct resp_call *call)
 		reply_in_force(call);
 	} else if (parse_choice(call, &choice) != call->argc) {
 		resp_call_fail(call, CHOICE_ERROR);
-	} else if (check_level(call, &choice)) {
+	} else if (check_level(call, &choice) && check_replies(call, &choice)) {
 		call->session->pipeline.level.choice = choice;
 		resp_reply_status(resp_out(call), "OK");
 	}
@@ -170,6 +210,8 @@ void cmd_with(struct resp_call *call)
 		return;
 	}
 	if (call->choice.available && !check_level(call, &call->choice))
+		return;
+	if (!check_replies(call, &call->choice))
 		return;
 	const struct resp_command *row = resp_command_find(call->argv[at]);
 	const char *why = row ? why_unfit(call->session, row, &call->choice) : NULL;

@@ -52,6 +52,8 @@ struct bucket_policy resp_level_in_force(const struct resp_choice *own, struct b
 	}
 	if (own->acks != ACKS_DEFAULT)
 		policy.acks = own->acks;
+	if (own->replies != REPLIES_DEFAULT)
+		policy.replies = own->replies;
 	if (policy.level == LEVEL_DEFAULT)
 		policy.level = LEVEL_STRONG;
 	if (policy.level != LEVEL_EVENTUAL || policy.available)

@@ -18,7 +18,8 @@ struct resp_choice {
 	enum msg_level level;
 	uint32_t staleness_ms;
 	enum msg_acks acks;
-	bool available; /* with LEVEL_EVENTUAL and ACKS_ANY */
+	enum msg_replies replies; /* with LEVEL_EVENTUAL */
+	bool available;           /* with LEVEL_EVENTUAL and ACKS_ANY */
 };
 
 /** Zero-initialised is valid. */
