@@ -15,6 +15,7 @@ struct kv_options verify_call_options(const struct history_op *op, const uint64_
 	struct kv_options o = KV_OPTIONS_INIT;
 	o.level = levels[op->level];
 	o.acks = (enum kv_acks)op->acks;
+	o.replies = (enum kv_replies)op->replies;
 	o.staleness_ms = (uint32_t)op->bound_ms;
 	o.fence = op->fence;
 	o.if_present = op->when.present;

@@ -200,6 +200,8 @@ static void put_asked(const struct verify_example *x, const struct history_op *o
 		buf_printf(out, " of #%" PRIu32, op->about);
 	put_condition(x, op, out);
 	buf_append_str(out, history_is_write(op) ? acks[op->acks] : "");
+	if (op->replies != HISTORY_REPLIES_DEFAULT)
+		buf_printf(out, " replies %s", history_replies_name(op->replies));
 	if (op->level == HISTORY_BOUNDED)
 		buf_printf(out, " %" PRIu64 " ms", op->bound_ms);
 	if (op->session)

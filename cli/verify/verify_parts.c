@@ -137,6 +137,7 @@ void verify_parts_open(struct verify_parts *p, struct verify_load *load, const s
 			buf_printf(&p->parts[i].skipped,
 				   "they need feature level %u, and the cluster is at %" PRIu64, needed, level);
 	}
+	load->plan.has_replies = level >= FEATURE_REPLIES;
 	if (level < FEATURE_TXN)
 		return;
 	if (verify_scan_open(&p->scan, load, seed, &err) != KV_OK)

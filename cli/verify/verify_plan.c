@@ -210,7 +210,7 @@ static void draw_session(struct verify_plan *p, struct history_op *op)
 		be_bounded(p, op);
 }
 
-void verify_plan_draw(struct verify_plan *p, struct history_op *op, uint64_t *ret_hash)
+static void draw_by_role(struct verify_plan *p, struct history_op *op, uint64_t *ret_hash)
 {
 	struct verify_busy *b = choose(p);
 	op->key = b->key;
@@ -240,4 +240,14 @@ void verify_plan_draw(struct verify_plan *p, struct history_op *op, uint64_t *re
 		break;
 	}
 	KV_UNREACHABLE("no such role");
+}
+
+void verify_plan_draw(struct verify_plan *p, struct history_op *op, uint64_t *ret_hash)
+{
+	draw_by_role(p, op, ret_hash);
+
+	/* Not `all`: what it adds depends on moves and lost disks, which the history of a live cluster lacks. */
+	bool may_ask = p->has_replies && op->kind == HISTORY_GET && op->level == HISTORY_EVENTUAL;
+	if (may_ask && verify_plan_percent(p, 60))
+		op->replies = verify_plan_percent(p, 80) ? HISTORY_REPLIES_MAJORITY : HISTORY_REPLIES_ONE;
 }

@@ -64,7 +64,7 @@ def verify(c, *flags):
 def verify_judges_what_it_could_check(c):
     report, talk = verify(c)
     equal((report['final_reads_complete'], report['copies_checked']), (False, False))
-    equal({'linear', 'range', 'watch'} - set(report['checks']), set())
+    equal({'linear', 'overlap', 'range', 'watch'} - set(report['checks']), set())
     equal([entry['check'] for entry in report['skipped']], ['serial'])
     contains(talk, 'through n1')
 
