@@ -16,9 +16,12 @@ foreach name : ['elect', 'lock', 'once', 'rate', 'saga']
     install: false)
 endforeach
 
+replies_driver = executable('replies_driver', 'replies_driver.c', dependencies: client_shared_dep, install: false)
+
 python_tests += {
   'event_loop': {'args': [files('event_loop.py'), kvctl, kvd, event_loop]},
   'recipes': {'args': [files('recipes.py'), kvctl, kvd, recipes_programs], 'suite': ['cli', 'slow']},
+  'replies': {'args': [files('replies.py'), kvctl, kvd, replies_driver]},
   'service': {'args': [files('service.py'), kvctl, kvd, example_service], 'suite': ['cli', 'slow']},
   'wire_retry': {'args': [files('wire_retry.py'), kvctl, kvd]},
 }
