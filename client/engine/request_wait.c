@@ -127,7 +127,8 @@ static bool waits_for_quorum(const struct request *r)
 		return false;
 
 	/* It may be waiting for one particular replica. */
-	return r->msg.request.acks != ACKS_ALL && r->msg.request.level != LEVEL_SESSION;
+	const struct msg_request *m = &r->msg.request;
+	return m->acks != ACKS_ALL && request_replies(&r->msg) != REPLIES_ALL && m->level != LEVEL_SESSION;
 }
 
 /** What a node has said before this time may stem from before it noticed the failure that R waits for. */
