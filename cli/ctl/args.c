@@ -50,7 +50,19 @@ struct tables {
 
 enum { LONG_BASE = 256 };
 
-static void build_tables(struct tables *t, const enum flag *allowed, bool leading)
+static bool is_spelled_out(const char *name, int argc, char *const *argv)
+{
+	size_t size = strlen(name);
+	for (int i = 1; i < argc; i++) {
+		const char *word = argv[i];
+		if (strncmp(word, "--", 2) == 0 && strcspn(word + 2, "=") == size &&
+		    memcmp(word + 2, name, size) == 0)
+			return true;
+	}
+	return false;
+}
+
+static void build_tables(struct tables *t, const enum flag *allowed, bool leading, int argc, char *const *argv)
 {
 	size_t longs = 0, shorts = 0;
 	*t = (struct tables){0};
@@ -61,6 +73,9 @@ static void build_tables(struct tables *t, const enum flag *allowed, bool leadin
 		if (!args_accepts(allowed, (enum flag)flag))
 			continue;
 		const struct flag_info *info = flag_info((enum flag)flag);
+		if (info->in_full && !is_spelled_out(info->name, argc, argv))
+			continue;
+
 		int has_value = info->value ? required_argument : no_argument;
 		t->longs[longs++] = (struct option){info->name, has_value, NULL, LONG_BASE + flag};
 		if (info->letter) {
@@ -165,7 +180,7 @@ static int parse_words(struct args *args, int argc, char **argv, char **hidden, 
 		       bool leading, struct buf *why)
 {
 	struct tables t;
-	build_tables(&t, allowed, leading);
+	build_tables(&t, allowed, leading, argc, argv);
 	opterr = 0;
 	optind = 0; /* makes glibc start over, also after a scan that stopped early */
 	for (enum flag previous = FLAG_COUNT;;) {

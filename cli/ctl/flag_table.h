@@ -67,7 +67,7 @@
 	FLAG(ACKS, acks, acks, "acks", "replicas an eventual write waits for: any, 1 (default), majority or all", \
 	     .value = "N", .environment = true, .choices = "any 1 majority all") \
 	FLAG(REPLIES, replies, replies, "replies", "replicas an eventual read waits for: 1 (default), majority or all", \
-	     .value = "N", .environment = true, .choices = "1 majority all") \
+	     .value = "N", .environment = true, .choices = "1 majority all", .in_full = true) \
 	FLAG(NO_SYNC, switch, no_sync, "no-sync", "do not wait for fsync; a crash may lose an eventual write") \
 	FLAG(MAY_HOLD, switch, may_hold, "may-hold", \
 	     "at level available, update a key without a quorum and merge later", .environment = true) \
@@ -260,7 +260,7 @@
 	     .choices = "any 1 majority all none", .allows_none = true) \
 	PART(POLICY_REPLIES, replies, (&args->policy.replies), "replies", \
 	     "default replies of eventual reads: 1, majority, all or none", .value = "N", \
-	     .choices = "1 majority all none", .allows_none = true) \
+	     .choices = "1 majority all none", .allows_none = true, .in_full = true) \
 	PART(POLICY_TTL, duration, (&args->policy.ttl_ms), "ttl", "default time to live, like 30s or 7d, or none", \
 	     .value = "TIME", .allows_none = true) \
 	PART(QUOTA, size, (&args->policy.quota_bytes), "quota", \

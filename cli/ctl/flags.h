@@ -19,6 +19,7 @@ struct flag_info {
 	char letter;         /* short form; 0: none */
 	const char *value;   /* what its value is called; NULL: takes none */
 	bool environment;    /* KVCTL_<NAME> sets it too */
+	bool in_full;        /* it has no abbreviations, which scripts may use for an older flag */
 	const char *initial; /* the value if the flag is not given, as a user would type it; NULL: zero */
 	const char *choices; /* for completion, separated by blanks; one that ends with '=' goes on; NULL: none */
 

@@ -177,6 +177,19 @@ static void a_command_takes_only_its_own_flags(void **state)
 	assert_string_equal(buf_cstr(&why), "unknown flag --ttl");
 }
 
+static void a_new_flag_leaves_the_abbreviations_of_an_older_one(void **state)
+{
+	struct line line;
+	struct args args;
+	CLEANUP(buf_release) struct buf why = BUF_INIT;
+	const enum flag *allowed = FLAGS(FLAG_REPLICA, FLAG_REPLIES);
+	assert_int_equal(parse(&line, "kvctl --rep n1", &args, allowed, false, &why), 3);
+	assert_string_equal(args.replica, "n1");
+
+	assert_int_equal(parse(&line, "kvctl --replies=all", &args, allowed, false, &why), 2);
+	assert_true(args_typed(&args, FLAG_REPLIES));
+}
+
 static void the_environment_gives_way_to_the_command_line(void **state)
 {
 	(void)state;
@@ -354,6 +367,7 @@ int main(void)
 		cmocka_unit_test(leading_flags_end_at_the_command),
 		cmocka_unit_test(mistakes_are_explained),
 		cmocka_unit_test(a_command_takes_only_its_own_flags),
+		cmocka_unit_test(a_new_flag_leaves_the_abbreviations_of_an_older_one),
 		cmocka_unit_test(the_environment_gives_way_to_the_command_line),
 		cmocka_unit_test(every_row_fits_its_type_and_sets_no_other_flag),
 		cmocka_unit_test(no_command_has_two_flags_of_one_name),
