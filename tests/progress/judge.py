@@ -96,6 +96,13 @@ def lost_replies(scenario, requests):
     return {(r.client, r.key): r for r in requests if r.kind == 'pop' and r.outcome == 'reply_lost'}.values()
 
 
+def refused_retries(scenario, requests):
+    """The exception "refused retry": an eventual write leaves no trace that could prove its first try undone."""
+    if not scenario.faults() or not (scenario.quota or scenario.rate_limit):
+        return []
+    return [r for r in requests if r.outcome == 'weak' and ('its quota' in r.message or 'rate limit' in r.message)]
+
+
 def lone_writes(requests):
     """Yields the writes that may have gone out alone, and when. Those in a pipeline take ballots."""
     lines = collections.defaultdict(list)
@@ -126,7 +133,8 @@ def collisions(scenario, requests):
 
 
 def failures(scenario, requests):
-    excepted = {id(request) for request in (*lost_replies(scenario, requests), *collisions(scenario, requests))}
+    excepted = {id(request) for exception in (lost_replies, refused_retries, collisions)
+                for request in exception(scenario, requests)}
     groups = collections.defaultdict(list)
     for request in requests:
         is_excused = may_fail(scenario, request) or id(request) in excepted
