@@ -28,7 +28,8 @@ def main(build, rotation, suites, prints_names):
     tests = [test for test in tests if test not in long] + long[turn % shares::shares]
 
     if prints_names:
-        print('\n'.join(test['name'] for test in tests))
+        # Meson runs them in this order, and a name stands for all tests that have it.
+        print('\n'.join(dict.fromkeys(test['name'] for test in sorted(tests, key=lambda test: -test['priority']))))
         return
 
     needed = {name for test in tests for name in test['depends']}
