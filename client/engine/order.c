@@ -24,6 +24,7 @@ struct order_line {
 	uint32_t count;            /* of all its writes, */
 	size_t size;               /* and their bytes */
 	bool crowded;
+	enum send_lane lane; /* the least urgent that one of its writes has asked for */
 	uint32_t running;
 	uint32_t running_fixed; /* those of them without a default timeout */
 	unsigned shared;        /* the traits of all that run */
@@ -198,6 +199,26 @@ bool order_is_crowded(const struct crowd *crowd, const struct request *r)
 	return false;
 }
 
+static enum send_lane own_lane(const struct request *r)
+{
+	if (r->blocks_caller)
+		return SEND_BLOCKING;
+	return request_has_default_timeout(r) || r->timeout_ms > SEND_HURRIED_MS_MAX ? SEND_PATIENT : SEND_HURRIED;
+}
+
+enum send_lane order_lane(const struct request *r)
+{
+	if (r->order.count > 0)
+		return r->order.tickets[0].line->lane;
+
+	const struct hmap *lines = &r->engine->order_lines;
+	if (lines->count == 0 || r->target != TARGET_KEY)
+		return own_lane(r);
+
+	struct hmap_node *node = hmap_first_same(lines, line_hash(r->msg.request.bucket, r->key_hash));
+	return node ? container_of(node, struct order_line, node)->lane : own_lane(r);
+}
+
 static bool line_up(struct request *r, uint32_t bucket, uint64_t hash, unsigned traits)
 {
 	struct order_line *line = line_of(r->engine, line_hash(bucket, hash));
@@ -213,6 +234,7 @@ static bool line_up(struct request *r, uint32_t bucket, uint64_t hash, unsigned 
 	ilist_push_back(&line->waiting, &line->last->waiting);
 	r->order.blocked++;
 
+	line->lane = line->count == 0 ? own_lane(r) : MIN(line->lane, own_lane(r));
 	line->count++;
 	line->size += r->order.size;
 	update_crowd(&r->engine->crowd, line);

@@ -19,6 +19,7 @@
 #include "base/ilist.h"
 #include "base/pool.h"
 #include "base/types.h"
+#include "client/link/send_queue.h"
 
 struct crowd;
 struct order_line;
@@ -51,6 +52,9 @@ void order_leave(struct request *r);
 
 /** True if R, which is not submitted yet, writes a key of CROWD. Any thread. */
 bool order_is_crowded(const struct crowd *crowd, const struct request *r);
+
+/** The lane for the operation R. While its key has writes in flight, that is theirs, so that R does not pass them. */
+enum send_lane order_lane(const struct request *r);
 
 /** R has made progress, or has got its result, at AT_US. */
 void order_note_progress(const struct request *r, usec_t at_us);

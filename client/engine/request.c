@@ -367,13 +367,7 @@ static enum send_lane lane_of(const struct request *r)
 		return SEND_CONTROL;
 
 	/* It must not pass the earlier writes of its chain. */
-	if (r->seat.chain)
-		return SEND_PATIENT;
-
-	if (r->blocks_caller)
-		return SEND_BLOCKING;
-
-	return request_has_default_timeout(r) || r->timeout_ms > SEND_HURRIED_MS_MAX ? SEND_PATIENT : SEND_HURRIED;
+	return r->seat.chain ? SEND_PATIENT : order_lane(r);
 }
 
 static void queue_on(struct request *r, struct link *link)

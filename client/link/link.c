@@ -55,6 +55,8 @@ void link_close(struct link *link)
 {
 	timer_clear(link->set, &link->timer);
 	timer_clear(link->set, &link->lag_timer);
+	timer_clear(link->set, &link->backlog_timer);
+	link->queue.has_backlog = false;
 	report_count(&link->set->counters.connections, link->state == LINK_OPEN ? -1 : 0);
 	client_loop_remove(&link->set->loop, &link->source);
 	transport_close(&link->transport);
@@ -101,7 +103,7 @@ void link_forget(struct link *link)
 	ilist_init(&link->in_flight);
 	hmap_release(&link->sent);
 	link->dirty = (struct ilink){0};
-	link->timer.item = link->lag_timer.item = (struct iheap_item){0};
+	link->timer.item = link->lag_timer.item = link->backlog_timer.item = (struct iheap_item){0};
 	link->dial_next = link->probe_wanted = link->summoned = link->witness = false;
 	link_close(link);
 }

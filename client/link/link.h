@@ -74,6 +74,7 @@ struct link_try {
 	bool keeps_place; /* in the queue of an overloaded node */
 	bool is_retry; /* it passes the first tries of its lane: replicas tell the outcome of a write only for seconds */
 	enum send_lane lane;
+	uint64_t number; /* in the order of submission */
 	usec_t queued_us, sent_us;
 	usec_t moved_us; /* when the try that was sent just before it got its result */
 	struct ilink in_queue, in_flight;
@@ -176,6 +177,7 @@ struct link {
 
 	/* Private. */
 	struct send_queue queue;
+	struct timer backlog_timer;
 	struct hmap sent;
 	struct ilist in_flight; /* those of `sent` that are no polls, oldest first */
 	usec_t served_us;       /* when one of them last got its result */

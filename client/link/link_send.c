@@ -109,26 +109,63 @@ static struct link_try *next_of_lane(struct link *link, const struct ilist *lane
 	return t && link->verifying && t->writes ? NULL : t;
 }
 
+static struct link_try *next_in_order(struct link *link, usec_t now_us)
+{
+	const struct ilist *lanes = link->queue.lanes, *oldest = NULL;
+	uint64_t least = UINT64_MAX;
+	for (const struct ilist *lane = lanes; lane < lanes + SEND_LANES; lane++) {
+		const struct link_try *first = try_of(ilist_first(lane));
+		if (first && first->number < least) {
+			least = first->number;
+			oldest = lane;
+		}
+	}
+
+	KV_ASSERT(oldest);
+	struct link_try *t = next_of_lane(link, oldest, now_us);
+	return t ? t : next_of_lane(link, &lanes[SEND_CONTROL], now_us);
+}
+
+static struct link_try *next_in_turn(struct link *link, usec_t now_us)
+{
+	struct send_queue *q = &link->queue;
+	struct link_try *t = NULL;
+	for (int i = 0; i < SEND_LANES && !t; i++) {
+		q->turn = (q->turn + 1) % SEND_LANES;
+		t = next_of_lane(link, &q->lanes[q->turn], now_us);
+	}
+	return t;
+}
+
 /* Takes the request that is to be sent now out of the queue. NULL: none. */
 static struct link_try *link_next(struct link *link, usec_t now_us)
 {
-	struct send_queue *q = &link->queue;
 	link->held_back = false;
-	if (q->count == 0 || !has_room(link))
+	if (link->queue.count == 0 || !has_room(link))
 		return NULL;
 
-	for (int i = 0; i < SEND_LANES; i++) {
-		struct link_try *t = next_of_lane(link, &q->lanes[q->turn], now_us);
-		if (t)
-			send_queue_remove(q, &t->in_queue);
+	struct link_try *t = link->queue.has_backlog ? next_in_turn(link, now_us) : next_in_order(link, now_us);
+	if (t)
+		send_queue_remove(&link->queue, &t->in_queue);
+	return t;
+}
 
-		/* Only a lane that others wait for has to give up its turn. */
-		if (q->count > 0)
-			q->turn = (q->turn + 1) % SEND_LANES;
-		if (t)
-			return t;
+static void on_backlog(struct timer *timer)
+{
+	struct link *link = container_of(timer, struct link, backlog_timer);
+	link->queue.has_backlog = true;
+	link_mark_dirty(link);
+}
+
+static void watch_backlog(struct link *link, usec_t now_us)
+{
+	if (link->queue.count == 0) {
+		link->queue.has_backlog = false;
+		timer_clear(link->set, &link->backlog_timer);
+	} else if (!link->queue.has_backlog && !iheap_contains(&link->backlog_timer.item)) {
+		link->backlog_timer.fire = on_backlog;
+		timer_set(link->set, &link->backlog_timer, now_us + SEND_BACKLOG_MS * USEC_PER_MSEC);
 	}
-	return NULL;
 }
 
 static void link_fill(struct link *link)
@@ -154,6 +191,7 @@ static void link_fill(struct link *link)
 		if (is_operation(t))
 			congestion_sent(&link->congestion, t->msg->request.value.size);
 	}
+	watch_backlog(link, now_us);
 	if (now_us != 0)
 		link_lag_watch(link, now_us);
 }
@@ -234,6 +272,7 @@ void link_submit(struct link *link, struct link_try *t)
 
 	ilist_insert_after(place_for(&link->queue.lanes[t->lane], t), &t->in_queue);
 	link->queue.count++;
+	t->number = link->queue.entered_count++;
 	link_mark_dirty(link);
 }
 

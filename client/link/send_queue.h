@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * The requests that wait for one connection, in lanes that take turns (round-robin).
+ * The requests that wait for one connection. They leave in order until a backlog has formed, and then their lanes take turns (round-robin).
  *
  * The problem: a program submits 60,000 writes, which take a minute. In one queue, the renewal of its lock would wait behind them, and the lock
  * would be lost. In a lane of its own it waits for one of them, and the burst still gets every second place.
  *
- * Writes of one key have been put in order before they come here (client/engine/order.h). Nothing is owned, and nothing fails.
+ * Requests of one key share a lane (client/engine/order.h). Nothing is owned, and nothing fails.
  */
 #ifndef KV_CLIENT_LINK_SEND_QUEUE_H
 #define KV_CLIENT_LINK_SEND_QUEUE_H
@@ -13,7 +13,10 @@
 #include "base/ilist.h"
 #include "base/types.h"
 
-enum { SEND_HURRIED_MS_MAX = 5000 };
+enum {
+	SEND_HURRIED_MS_MAX = 5000,
+	SEND_BACKLOG_MS = 50, /* for which requests have been left in the queue, until it has a backlog */
+};
 
 enum send_lane {
 	SEND_PATIENT,  /* all others, and every pipelined write of a key */
@@ -28,6 +31,8 @@ struct send_queue {
 	struct ilist lanes[SEND_LANES];
 	uint32_t count;
 	uint32_t in_flight[SEND_LANES]; /* of the requests that have left each lane */
+	uint64_t entered_count;
+	bool has_backlog;
 	enum send_lane turn;
 };
 

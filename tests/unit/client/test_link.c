@@ -546,6 +546,31 @@ static void a_call_with_a_short_timeout_passes_a_backlog_that_fills_the_window(v
 	view_free(&v);
 }
 
+static void a_read_passes_neither_a_short_queue_nor_a_write_of_its_key(void **state)
+{
+	struct kv_options hurried = KV_OPTIONS_INIT;
+	hurried.timeout_ms = SEND_HURRIED_MS_MAX;
+	struct view v;
+	view_congest(&v, /* held_timeout_ms= */ 0);
+	begin_put(&v, "k", kv_slice_str("v"));
+	assert_int_equal(kv_get_async(v.client, &hurried, kv_slice_str("k"), on_done, &v, NULL), KV_OK);
+	while (!link_to(&v, 0)->queue.has_backlog)
+		event_base_loop(v.base, EVLOOP_ONCE);
+	fake_release(v.f);
+	wait_done(&v, 4);
+	assert_int_equal(fake_request(v.f, 2).opcode, OP_PUT);
+	assert_int_equal(fake_request(v.f, 3).opcode, OP_GET);
+
+	link_to(&v, 0)->congestion = (struct congestion){0};
+	for (uint32_t round = 0; round < SEND_LANES; round++) {
+		begin_put(&v, "k", kv_slice_str("v"));
+		assert_int_equal(kv_get_async(v.client, &hurried, kv_slice_str("other"), on_done, &v, NULL), KV_OK);
+		wait_done(&v, 6 + 2 * round);
+		assert_int_equal(fake_request(v.f, 4 + 2 * round).opcode, OP_PUT);
+	}
+	view_free(&v);
+}
+
 static void a_strong_write_gets_its_time_when_it_leaves_the_queue(void **state)
 {
 	struct view v;
@@ -789,6 +814,7 @@ int main(void)
 		cmocka_unit_test(hedges_stop_when_their_budget_is_spent),
 		cmocka_unit_test(a_backlog_keeps_requests_in_the_client_where_none_is_in_doubt),
 		cmocka_unit_test(a_call_with_a_short_timeout_passes_a_backlog_that_fills_the_window),
+		cmocka_unit_test(a_read_passes_neither_a_short_queue_nor_a_write_of_its_key),
 		cmocka_unit_test(a_strong_write_gets_its_time_when_it_leaves_the_queue),
 		cmocka_unit_test(the_queue_of_a_busy_node_that_freezes_goes_to_another),
 		cmocka_unit_test(a_busy_node_that_freezes_after_a_last_answer_is_left),
