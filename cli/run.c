@@ -72,8 +72,13 @@ static int run_in_session(struct ctl *ctl)
 {
 	const char *path = ctl->args.session_file;
 	struct error err;
-	/* A scan without a session reads all replicas. */
-	bool keeps = flags_have(ctl->command->flags, FLAG_SESSION_FILE) && strcmp(ctl->command->name, "scan") != 0;
+
+	/* A scan needs no session, and takes none from the environment unless its level asks for one. */
+	bool is_scan = strcmp(ctl->command->name, "scan") == 0;
+	if (is_scan && !args_typed(&ctl->args, FLAG_SESSION_FILE) && ctl->args.level != KV_LEVEL_SESSION)
+		return ctl->command->run(ctl);
+
+	bool keeps = flags_have(ctl->command->flags, FLAG_SESSION_FILE) && !is_scan;
 	if (!path && keeps && ctl->args.level == KV_LEVEL_SESSION && args_typed(&ctl->args, FLAG_CONSISTENCY))
 		return ctl_usage(ctl, "-c session needs --session-file PATH to store the session between runs");
 	if (!path)
@@ -86,7 +91,7 @@ static int run_in_session(struct ctl *ctl)
 	}
 	if (code == 0) {
 		code = ctl->command->run(ctl);
-		if (session_file_save(path, ctl->session, &err) != KV_OK) {
+		if (!is_scan && session_file_save(path, ctl->session, &err) != KV_OK) {
 			ctl_say(ctl, "%s", err.message);
 			code = ctl_worse(code, 1);
 		}

@@ -170,7 +170,6 @@ int cmd_bucket_ls(struct ctl *ctl)
 						       {"SIZE", "bytes", COLUMN_RIGHT},
 						       {"CONSISTENCY", "consistency", 0},
 						       {"ACKS", "acks", 0},
-						       {"REPLIES", "replies", 0},
 						       {"TTL", "ttl_ms", COLUMN_RIGHT},
 						       {"QUOTA", "quota_bytes", COLUMN_RIGHT},
 						       {"RATE", "rate", COLUMN_RIGHT},
@@ -179,7 +178,8 @@ int cmd_bucket_ls(struct ctl *ctl)
 						       {"RETENTION", "retention_ms", COLUMN_RIGHT},
 						       {"RETENTION-SIZE", "retention_bytes", COLUMN_RIGHT},
 						       {"STATE", "state", 0},
-						       {"WITHOUT-OPTIONS", "meaning", 0}};
+						       {"WITHOUT-OPTIONS", "meaning", 0},
+						       {"REPLIES", "replies", 0}};
 	struct kv_catalog *catalog;
 	int code = listing_get(ctl, KV_CATALOG_BUCKETS, &catalog);
 	if (code != 0)
