@@ -233,11 +233,16 @@ static bool needs_annex(const struct session_memory *m)
 	if (m->past.unknown || m->exported_min == SESSION_ENTRIES_MAX)
 		return false;
 
-	for (uint32_t i = 0; i < m->count; i++) {
-		if (m->copies[i].spread != SPREAD_UNKNOWN)
-			return true;
-	}
-	return m->overflowed;
+	uint32_t known_count = 0;
+	for (uint32_t i = 0; i < m->count; i++)
+		known_count += m->copies[i].spread != SPREAD_UNKNOWN;
+
+	/* To make room it would forget keys that it cannot sum up, in a session that has forgotten none. */
+	bool fits_alone = !m->overflowed && m->count <= SESSION_ENTRIES_MAX;
+	if (fits_alone && known_count < m->count && m->count + annex_chunks(m) >= SESSION_ENTRIES_MAX)
+		return false;
+
+	return known_count > 0 || m->overflowed;
 }
 
 /** The checksum of TOKEN, whose ANNEX has 0 in the place of it. */

@@ -652,9 +652,10 @@ enum kv_write_outcome kv_item_outcome(const struct kv_item *item);
 
 /* ---- Sessions --------------------------------------------------------------------------------------------------- */
 /*
- * A session remembers the versions that it read and wrote for its last 170 keys. A read at KV_LEVEL_SESSION never
- * returns an older version, through any node or client; it waits or asks other replicas instead. For a key that the
- * session has evicted, a read needs a quorum, and every replica that may have the only copy of what it saw.
+ * A session remembers the versions that it read and wrote for its last 170 keys, or about 140 once it is exported.
+ * A read at KV_LEVEL_SESSION never returns an older version, through any node or client; it waits or asks other
+ * replicas instead. For a key that the session has evicted, a read needs a quorum, and every replica that may have the
+ * only copy of what it saw.
  *
  * Each client has its own session, which it uses at that level if the options name none. Sessions are thread-safe.
  */
