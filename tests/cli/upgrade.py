@@ -44,7 +44,7 @@ def nodes_of_two_releases_serve_and_nothing_new_is_used(ctl):
     found = {f['rule']: f['what'] for f in ctl.json('doctor')['findings']}
     contains(found['versions.mixed'], 'n1 runs version next, but n2 runs version ')
     code, out, _ = ctl.run('upgrade', 'finalize', '--plan')
-    equal((code, 'nothing: only some nodes support a higher feature level' in out.decode()), (12, True))
+    equal((code, 'nothing: only some nodes support a higher feature level' in out.decode()), (11, True))
     code, _, talk = ctl.run('upgrade', 'finalize')
     equal(code, 11)
     contains(talk, 'upgrade every node first')
