@@ -6,23 +6,32 @@
 #include "tests/sim/run/batch.h"
 #include "tests/sim/txn/run.h"
 
-enum { SEEDS_DEFAULT = 24, MEMBERSHIP_ONE_IN = 4 };
+enum { SEEDS_DEFAULT = 24, SEEDS_MORE_MAX = 200, MEMBERSHIP_ONE_IN = 4 };
 
 /* Longer than a finished transaction's record is kept. */
 #define FORGOTTEN_US (11 * 60 * USEC_PER_SEC)
+
+static void run_with_transactions(uint64_t seed, struct cover *cover)
+{
+	struct sim_options options;
+	batch_options(seed, /* membership= */ hash_u64(seed) % MEMBERSHIP_ONE_IN == 0, &options);
+	sim_options_make_txn(&options);
+	assert_true(batch_run_is_clean(&options, cover));
+}
 
 static void a_batch_of_seeds_with_transactions_is_clean(void **state)
 {
 	uint64_t first = batch_number("KV_SIM_FIRST", 1), count = batch_length("KV_SIM_TXN_SEEDS", SEEDS_DEFAULT);
 	struct cover cover = {0};
-	for (uint64_t seed = first; seed < first + count; seed++) {
-		struct sim_options options;
-		batch_options(seed, /* membership= */ hash_u64(seed) % MEMBERSHIP_ONE_IN == 0, &options);
-		sim_options_make_txn(&options);
-		assert_true(batch_run_is_clean(&options, &cover));
-	}
+	for (uint64_t seed = first; seed < first + count; seed++)
+		run_with_transactions(seed, &cover);
 	if (count < SEEDS_DEFAULT)
 		return;
+
+	/* Few seeds have a key that is cold on one replica only while a batch reads it. */
+	for (uint64_t more = 0; more < SEEDS_MORE_MAX && !batch_hit("batch_offer_taken"); more++)
+		run_with_transactions(first + count + more, &cover);
+
 	assert_true(batch_hit("stalled_delegates"));
 	assert_true(batch_hit("txn_reads_batch") && batch_hit("prepare_hedges"));
 	assert_true(batch_hit("txn_reads_confirmed") && batch_hit("batch_offer_taken"));

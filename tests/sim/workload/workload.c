@@ -193,8 +193,8 @@ static void client_wait(struct sim *sim, struct sim_client *c)
 static bool is_scan(const struct sim *sim, const struct history_op *op)
 {
 	bool compares = history_is_strong(op) || op->replies >= HISTORY_REPLIES_MAJORITY;
-	return sim->options.scans && !sim->work.final && op->kind == HISTORY_GET && compares &&
-	       !op->session && op->index % 2 == 1;
+	return sim->options.scans && !sim->work.final && op->kind == HISTORY_GET && compares && !op->session &&
+	       op->index % 2 == 1;
 }
 
 /* Turns the get M into a scan of the keys that begin with its key. */
