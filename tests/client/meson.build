@@ -16,12 +16,13 @@ foreach name : ['elect', 'lock', 'once', 'rate', 'saga']
     install: false)
 endforeach
 
-replies_driver = executable('replies_driver', 'replies_driver.c', dependencies: client_shared_dep, install: false)
+levels_driver = executable('levels_driver', 'levels_driver.c', dependencies: client_shared_dep, install: false)
 
 python_tests += {
   'event_loop': {'args': [files('event_loop.py'), kvctl, kvd, event_loop]},
+  'levels': {'args': [files('levels.py'), kvctl, kvd, levels_driver, files('../../docs/guide/concepts.md')]},
   'recipes': {'args': [files('recipes.py'), kvctl, kvd, recipes_programs], 'suite': ['cli', 'slow']},
-  'replies': {'args': [files('replies.py'), kvctl, kvd, replies_driver]},
+  'replies': {'args': [files('replies.py'), kvctl, kvd]},
   'service': {'args': [files('service.py'), kvctl, kvd, example_service], 'suite': ['cli', 'slow']},
   'wire_retry': {'args': [files('wire_retry.py'), kvctl, kvd]},
 }
