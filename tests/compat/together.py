@@ -4,6 +4,7 @@
 usage: together.py LOG CACHE BUILD      adds the results to LOG, as scripts/taplog.py does
 
 With KV_COMPAT_SHORT=1, as in CI, the programs of SHORTENED run only with the first and the last of their releases.
+With KV_SHARE=TURN/SHARES, the others run with their last release and a share of the earlier ones.
 """
 
 import concurrent.futures
@@ -29,7 +30,9 @@ def versions_of(program):
 
     if os.environ.get('KV_COMPAT_SHORT') == '1' and program in SHORTENED:
         return sorted({versions[0], versions[-1]})
-    return versions
+
+    turn, shares = map(int, os.environ.get('KV_SHARE', '0/1').split('/'))
+    return versions[:-1][turn % shares::shares] + versions[-1:]
 
 
 def run(job):
