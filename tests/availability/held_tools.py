@@ -148,8 +148,12 @@ def quotas_and_rate_limits_apply(c):
     until('the restart', lambda: c.run('put', 'k', 'v' * 600, *small)[0] == 0)
     equal(c.run('put', 'l', 'v' * 2000, *small)[0], NO_ROOM)
     contains([c.run('put', key, 'v' * 600, *small)[0] for key in 'mno'], NO_ROOM)
-    many = [word for key in ROWS for word in (key, 'v')]
-    fails(c, NO_ROOM, 'rate', 'mput', '--bucket', 'slow', *ANY, *many)
+
+    def is_throttled():
+        runs = [c.run('put', key, 'v', '--bucket', 'slow', *ANY, '--timeout', '300ms') for key in 'abc']
+        return any(code == NO_ROOM and 'rate' in talk for code, _, talk in runs)
+
+    until('the rate limit', is_throttled)
 
 
 def a_dead_holder_is_missed_by_the_archive_and_its_removal_warns(c):

@@ -144,7 +144,7 @@ static void a_healthy_cluster_passes_and_nothing_is_left(void **state)
 	assert_int_equal(number_of(row, "keys_at_a_time"), 7);
 	assert_true(number_of(row, "done") > 0);
 	assert_true(number_of(row, "sent_again") > 0);
-	assert_int_equal(json_array_size(json_object_get(row, "checks")), 15);
+	assert_int_equal(json_array_size(json_object_get(row, "checks")), 16);
 	assert_int_equal(json_array_size(json_object_get(row, "skipped")), 0);
 	assert_true(number_of(row, "scans") > 0);
 	assert_true(number_of(row, "watch_events") > 0);
