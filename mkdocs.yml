@@ -102,7 +102,6 @@ nav:
       - internals/storage-format.md
       - internals/collection-tree.md
       - internals/performance.md
-      - internals/loops.md
       - internals/testing.md
   - Design decisions:
       - decisions/README.md
