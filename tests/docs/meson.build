@@ -26,6 +26,9 @@ test('docs_links', find_program('/usr/bin/python3'), suite: 'docs', protocol: 't
 test('docs_decisions', find_program('/usr/bin/python3'), suite: 'docs', protocol: 'tap',
   args: ['-B', files('decisions.py'), meson.project_source_root()])
 
+test('docs_functions', find_program('/usr/bin/python3'), suite: 'docs', protocol: 'tap',
+  args: ['-B', files('functions.py'), meson.project_source_root()])
+
 test('docs_diagrams', find_program('/usr/bin/python3'), suite: 'docs', protocol: 'tap',
   args: ['-B', files('../../docs/site/diagrams.py')])
 
