@@ -115,4 +115,3 @@ nav:
       - decisions/backups.md
       - decisions/network.md
       - decisions/operations.md
-      - decisions/testing.md
