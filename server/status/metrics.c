@@ -528,6 +528,12 @@ void metrics_write(const struct metrics_view *view, struct buf *out)
 	}
 }
 
+static enum metric_type type_implied_by(const char *name)
+{
+	const char *last_word = strrchr(name, '_');
+	return strcmp(last_word, "_total") == 0 ? METRIC_COUNTER : METRIC_GAUGE;
+}
+
 void metrics_document(struct buf *out)
 {
 	buf_append_str(
@@ -539,11 +545,17 @@ void metrics_document(struct buf *out)
 		"for cluster-wide rates. Units are seconds and bytes. Labels never name a key or a client.\n"
 		"[Alerts](alerts.md) lists the alert rules and useful queries.\n"
 		"\n"
-		"| name | type | labels | meaning |\n"
-		"| --- | --- | --- | --- |\n");
+		"A name that ends in `_total` is a counter, and any other is a gauge, unless its row names a type. Labels are in braces.\n"
+		"\n"
+		"| name | meaning |\n"
+		"| --- | --- |\n");
 	for (size_t i = 0; i < ARRAY_SIZE(metrics); i++) {
 		const struct metric *m = &metrics[i];
-		buf_printf(out, "| `%s` | %s | %s | %s |\n", m->name, metric_type_name(m->type),
-			   m->labels ? m->labels : "-", m->help);
+		buf_printf(out, "| `%s`", m->name);
+		if (m->labels)
+			buf_printf(out, " {%s}", m->labels);
+		if (m->type != type_implied_by(m->name))
+			buf_printf(out, ", a %s", metric_type_name(m->type));
+		buf_printf(out, " | %s |\n", m->help);
 	}
 }

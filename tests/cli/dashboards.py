@@ -25,8 +25,8 @@ def read(root, *path):
 
 def documented(root):
     """Metric -> its labels."""
-    rows = [line.split(' | ') for line in read(root, 'docs', 'reference', 'metrics.md').splitlines() if line.startswith('| `')]
-    return {row[0].strip('|` '): set(row[2].replace('-', '').replace(' ', '').split(',')) - {''} for row in rows}
+    rows = re.findall(r'^\| `(\w+)`(?: \{(.*?)\})?', read(root, 'docs', 'reference', 'metrics.md'), re.MULTILINE)
+    return {name: set(re.findall(r'\w+', labels)) for name, labels in rows}
 
 
 def expressions_of_rules(root):
