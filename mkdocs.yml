@@ -111,6 +111,7 @@ nav:
       - decisions/redis.md
       - decisions/collections.md
       - decisions/membership.md
+      - decisions/regions.md
       - decisions/storage.md
       - decisions/backups.md
       - decisions/network.md
