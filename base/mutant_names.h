@@ -220,6 +220,10 @@
 	X(listnoepoch, "a node lists partitions whose replicas have changed")                                      \
 	X(rangeone, "a strong ordered scan asks one replica of each partition")                                    \
 	X(repliesone, "a get with replies=majority returns the first reply")                                       \
+	X(localone, "a write with acks=local waits for one replica of its region")                                 \
+	X(eachmajority, "a write with acks=each waits for any majority")                                           \
+	X(localversion, "a local read takes the highest version, and so misses a write that a ballot hides")       \
+	X(regionblind, "a new replica compares its copy with any majority, whatever its region")                   \
 	X(rangenoend, "a merged page goes beyond the end of a node's page")                                        \
 	X(rangeunlisted, "a key that only some replicas list is taken without a get")                              \
 	X(rangeexpired, "a strong ordered scan does not look at expiry")                                           \

@@ -6,13 +6,15 @@
 # reload (SIGHUP) is enough. An environment variable KVD_<SECTION>_<KEY>, such as KVD_NODE_DATA_DIR, overrides
 # this file. Sizes need a unit (B, KiB, MiB, GiB), and so do durations (us, ms, s, m, h).
 
-# The node's identity. Name, zone and weight are copied to the cluster map when the node joins; later changes here
-# do not affect the cluster. Use kvctl node zone and kvctl node weight instead.
+# The node's identity. Name, region, zone and weight are copied to the cluster map when the node joins; later changes
+# here do not affect the cluster. Use kvctl node zone and kvctl node weight instead.
 node:
   # Holds the node's identity, data and addresses. Created if missing. Never share it or copy it to another node.
   data_dir: /var/lib/kvd
   # Display name; the cluster identifies nodes by their identity. Empty means the host name.
 #  name: ""
+  # Data centre. Each region has its own number of replicas. All nodes of a cluster have a region, or none has.
+#  region: ""
   # Failure domain, such as a rack or an availability zone. The replicas of a key are spread across zones.
 #  zone: ""
   # This node's share of the partitions relative to other nodes, 1 to 10000.

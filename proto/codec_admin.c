@@ -19,7 +19,39 @@ enum kv_status codec_encode_cluster_init(struct codec_out *out, const struct msg
 	}
 	pb.n_addresses = c->address_count;
 	pb.addresses = addresses;
+
+	ProtobufCBinaryData regions[REGIONS_MAX];
+	uint32_t region_replicas[REGIONS_MAX];
+	KV_ASSERT(c->region_count <= REGIONS_MAX);
+	for (uint32_t i = 0; i < c->region_count; i++) {
+		regions[i].data = (uint8_t *)(uintptr_t)c->regions[i].name.data;
+		regions[i].len = c->regions[i].name.size;
+		region_replicas[i] = c->regions[i].replicas;
+	}
+	pb.n_regions = pb.n_region_replicas = c->region_count;
+	pb.regions = regions;
+	pb.region_replicas = region_replicas;
 	return codec_emit(out, &pb.base, slice_of(NULL, 0));
+}
+
+static enum kv_status get_init_regions(const Kv__ClusterInit *pb, struct arena *arena, struct msg_cluster_init *ret)
+{
+	if (pb->n_regions != pb->n_region_replicas)
+		return KV_INVALID;
+	if (pb->n_regions == 0)
+		return KV_OK;
+
+	struct map_region *regions =
+		pb->n_regions <= REGIONS_MAX ? CODEC_NEW(arena, struct map_region, pb->n_regions) : NULL;
+	if (!regions)
+		return KV_TOO_LARGE;
+
+	for (size_t i = 0; i < pb->n_regions; i++)
+		regions[i] = (struct map_region){.name = codec_get_bytes(&pb->regions[i]),
+						 .replicas = pb->region_replicas[i]};
+	ret->region_count = (uint32_t)pb->n_regions;
+	ret->regions = regions;
+	return KV_OK;
 }
 
 enum kv_status codec_decode_cluster_init(struct codec_in *in, const ProtobufCMessage *meta)
@@ -42,7 +74,7 @@ enum kv_status codec_decode_cluster_init(struct codec_in *in, const ProtobufCMes
 	c->deadline_ms = pb->deadline_ms;
 	c->address_count = (uint32_t)pb->n_addresses;
 	c->addresses = addresses;
-	return KV_OK;
+	return get_init_regions(pb, in->arena, c);
 }
 
 /** Fills peers and counters, which borrow their scratch from the caller, and packs. */

@@ -15,6 +15,7 @@ enum kv_status codec_encode_change(struct codec_out *out, const struct msg *m)
 	CODEC_SET(&pb, weight, c->weight);
 	CODEC_SET(&pb, replicas, c->replicas);
 	CODEC_SET_BYTES(&pb, zone, c->zone);
+	CODEC_SET_BYTES(&pb, region, c->region);
 	CODEC_SET(&pb, ttl_ms, c->ttl_ms);
 	CODEC_SET(&pb, planned, c->epoch);
 	CODEC_SET(&pb, at_once, c->at_once);
@@ -42,6 +43,7 @@ enum kv_status codec_decode_change(struct codec_in *in, const ProtobufCMessage *
 	c->weight = pb->weight;
 	c->replicas = pb->replicas;
 	c->zone = codec_get_bytes(&pb->zone);
+	c->region = codec_get_bytes(&pb->region);
 	c->ttl_ms = pb->ttl_ms;
 	c->epoch = pb->planned;
 	c->at_once = pb->at_once;

@@ -80,7 +80,8 @@
 	F(BOOL, 72, r->searching)                                                                                  \
 	F(U32, 73, r->window_ms)                                                                                   \
 	F(ENUM, 75, r->replies)                                                                                    \
-	F(BOOL, 76, r->replies_open)
+	F(BOOL, 76, r->replies_open)                                                                               \
+	F(U32, 77, r->region)
 
 enum kv_status codec_write_request(struct codec_out *out, const struct msg *m)
 {

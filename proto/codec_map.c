@@ -13,6 +13,8 @@ struct map_scratch {
 	Kv__MapMove **move_pointers;
 	Kv__MapToken tokens[TOKENS_MAX];
 	Kv__MapToken *token_pointers[TOKENS_MAX];
+	Kv__MapRegion regions[REGIONS_MAX];
+	Kv__MapRegion *region_pointers[REGIONS_MAX];
 	uint32_t *rows; /* of the map, then old and new of each move */
 	uint32_t *resize_rows;
 	uint32_t voters[VOTERS_MAX];
@@ -48,6 +50,7 @@ static void set_node(const struct map_node *node, Kv__MapNode *pb)
 	CODEC_SET_BYTES(pb, name, node->name);
 	CODEC_SET_BYTES(pb, peer_address, node->peer_address);
 	CODEC_SET_BYTES(pb, client_address, node->client_address);
+	CODEC_SET_BYTES(pb, region, node->region);
 	CODEC_SET_BYTES(pb, zone, node->zone);
 	CODEC_SET(pb, weight, node->weight);
 	CODEC_SET(pb, features, node->features);
@@ -69,6 +72,7 @@ static enum kv_status get_node(const Kv__MapNode *pb, struct map_node *ret)
 		.name = codec_get_bytes(&pb->name),
 		.peer_address = codec_get_bytes(&pb->peer_address),
 		.client_address = codec_get_bytes(&pb->client_address),
+		.region = codec_get_bytes(&pb->region),
 		.zone = codec_get_bytes(&pb->zone),
 		.weight = pb->weight,
 		.features = pb->features,
@@ -121,6 +125,20 @@ static void set_tokens(const struct map_desc *map, struct map_scratch *s)
 	}
 }
 
+static void set_regions(const struct map_desc *map, struct map_scratch *s, Kv__ClusterMap *pb)
+{
+	for (uint32_t i = 0; i < map->region_count; i++) {
+		Kv__MapRegion *region = &s->regions[i];
+		kv__map_region__init(region);
+		CODEC_SET_BYTES(region, name, map->regions[i].name);
+		CODEC_SET(region, replicas, map->regions[i].replicas);
+		CODEC_SET(region, replicas_next, map->regions[i].replicas_next);
+		s->region_pointers[i] = region;
+	}
+	pb->n_regions = map->region_count;
+	pb->regions = s->region_pointers;
+}
+
 /** Released clients need rows of one size, and route by them: they get as much of each row as the smallest has. */
 static void set_table(const struct map_desc *map, struct map_scratch *s, Kv__ClusterMap *pb)
 {
@@ -166,6 +184,7 @@ static void set_map(const struct map_desc *map, struct map_scratch *s, Kv__Clust
 	codec_set_row(map->voters, map->voter_count, s->voters);
 	pb->n_voters = map->voter_count;
 	pb->voters = s->voters;
+	set_regions(map, s, pb);
 	set_tokens(map, s);
 	pb->n_tokens = map->token_count;
 	pb->tokens = s->token_pointers;
@@ -266,7 +285,7 @@ static enum kv_status get_table(const Kv__ClusterMap *pb, struct arena *arena, s
 /** *ret zeroed before. config_epochs stays in the unpacked message, which lies in the arena, too. */
 static enum kv_status get_map(const Kv__ClusterMap *pb, struct arena *arena, struct map_desc *ret)
 {
-	if (pb->n_voters > VOTERS_MAX || pb->n_tokens > TOKENS_MAX)
+	if (pb->n_voters > VOTERS_MAX || pb->n_tokens > TOKENS_MAX || pb->n_regions > REGIONS_MAX)
 		return KV_TOO_LARGE;
 	if (!codec_get_uuid(&pb->cluster, &ret->cluster) || !codec_get_row(pb->voters, pb->n_voters, ret->voters))
 		return KV_INVALID;
@@ -275,6 +294,11 @@ static enum kv_status get_map(const Kv__ClusterMap *pb, struct arena *arena, str
 	for (uint32_t i = 0; i < ret->token_count; i++)
 		ret->tokens[i] =
 			(struct map_token){.hash = pb->tokens[i]->hash, .expires_ms = pb->tokens[i]->expires_ms};
+	ret->region_count = (uint32_t)pb->n_regions;
+	for (uint32_t i = 0; i < ret->region_count; i++)
+		ret->regions[i] = (struct map_region){.name = codec_get_bytes(&pb->regions[i]->name),
+						      .replicas = pb->regions[i]->replicas,
+						      .replicas_next = pb->regions[i]->replicas_next};
 	ret->paused = pb->paused;
 	ret->replicas_staged = pb->replicas_staged;
 	ret->name = codec_get_bytes(&pb->name);

@@ -53,6 +53,7 @@
 #define REPLICAS_DEFAULT     3u
 #define ROW_MAX              (2u * REPLICAS_MAX) /* old and new members together */
 #define ADDRESS_SIZE_MAX     256u
+#define REGIONS_MAX          (2u * REPLICAS_MAX) /* those that have replicas, and those that are staged to */
 #define NAME_SIZE_MAX        64u
 #define VOTERS_MAX           5u
 #define TOKENS_MAX           16u /* join tokens at a time */

@@ -59,7 +59,7 @@ enum kv_status body_check_request(const struct msg *m)
 			    r->value.size / LARGE_REF_SIZE <= LARGE_REFS_MAX));
 	CHECK(at_most(r->value.size, VALUE_SIZE_MAX));
 	CHECK(valid(r->level <= LEVEL_STRONG));
-	CHECK(valid(r->acks <= ACKS_ANY && r->replies <= REPLIES_ALL));
+	CHECK(valid(r->acks <= ACKS_LAST && r->replies <= REPLIES_LAST));
 	CHECK(valid(r->hold <= HOLD_REST && (r->hold != HOLD_NONE || m->opcode != OP_HOLD)));
 	CHECK(valid(r->deadline_ms <= DEADLINE_MAX_MS));
 	CHECK(valid(r->ttl_ms <= TTL_MS_MAX && r->update.expires_ms <= TTL_MS_MAX));
@@ -188,7 +188,19 @@ static enum kv_status check_node_texts(const struct map_node *node)
 	CHECK(at_most(node->peer_address.size, ADDRESS_SIZE_MAX));
 	CHECK(at_most(node->client_address.size, ADDRESS_SIZE_MAX));
 	CHECK(at_most(node->zone_next.size, NAME_SIZE_MAX));
+	CHECK(at_most(node->region.size, NAME_SIZE_MAX));
 	return at_most(node->zone.size, NAME_SIZE_MAX);
+}
+
+static enum kv_status check_regions(const struct map_region *regions, uint32_t count)
+{
+	CHECK(at_most(count, REGIONS_MAX));
+	for (uint32_t i = 0; i < count; i++) {
+		CHECK(valid(regions[i].name.size > 0));
+		CHECK(at_most(regions[i].name.size, NAME_SIZE_MAX));
+		CHECK(at_most(MAX(regions[i].replicas, regions[i].replicas_next), REPLICAS_MAX));
+	}
+	return KV_OK;
 }
 
 /** COUNT distinct indexes below NODE_COUNT. */
@@ -224,6 +236,7 @@ static enum kv_status check_shape(const struct map_desc *map)
 enum kv_status msg_check_map(const struct map_desc *map)
 {
 	CHECK(check_shape(map));
+	CHECK(check_regions(map->regions, map->region_count));
 	CHECK(at_most(map->settings.value_size_max, VALUE_SIZE_MAX));
 	CHECK(at_most(map->settings.clock_offset_ms, CLOCK_OFFSET_MAX_MS));
 	CHECK(at_most(map->catalog_change.size, CATALOG_CHANGE_MAX));
@@ -270,6 +283,7 @@ enum kv_status body_check_cluster_init(const struct msg *m)
 	CHECK(valid(c->partitions == 0 ||
 		    (c->partitions >= PARTITIONS_MIN && (c->partitions & (c->partitions - 1)) == 0)));
 	CHECK(at_most(c->replicas, REPLICAS_MAX));
+	CHECK(check_regions(c->regions, c->region_count));
 	CHECK(valid(c->deadline_ms <= DEADLINE_MAX_MS));
 	CHECK(valid(c->address_count > 0));
 	CHECK(at_most(c->address_count, NODES_MAX));
@@ -358,7 +372,8 @@ enum kv_status body_check_gc(const struct msg *m)
 enum kv_status body_check_change(const struct msg *m)
 {
 	const struct msg_change *c = &m->change;
-	CHECK(valid(c->kind >= NODE_ADD && c->kind <= NODE_ZONE));
+	CHECK(valid(c->kind >= NODE_ADD && c->kind <= REGION_GONE));
+	CHECK(at_most(c->region.size, NAME_SIZE_MAX));
 	CHECK(valid(!c->at_once || c->kind == NODE_LEAVE));
 	CHECK(at_most(c->zone.size, NAME_SIZE_MAX));
 	CHECK(valid(c->node == NODE_NONE || c->node < NODES_MAX));
@@ -379,6 +394,11 @@ enum kv_status body_check_change(const struct msg *m)
 	case NODE_WEIGHT:
 	case NODE_ZONE:
 		return valid(c->node != NODE_NONE);
+	case REGION_NAME:
+	case REGION_REPLICAS:
+	case REGION_LEAVE:
+	case REGION_GONE:
+		return valid(c->region.size > 0);
 	default:
 		return KV_OK;
 	}

@@ -22,7 +22,8 @@ struct map_node {
 	struct slice name;
 	struct slice peer_address; /* host:port */
 	struct slice client_address;
-	struct slice zone;
+	struct slice region; /* empty exactly if the map has no regions; it never changes otherwise */
+	struct slice zone;   /* within the region */
 	uint32_t weight;
 	uint64_t features;      /* bit N - 1 is set if the node supports feature level N */
 	bool leave_staged;      /* NORMAL or JOINING: a commit makes it LEAVING */
@@ -67,6 +68,13 @@ struct map_move {
 	uint16_t old_count, new_count;
 	node_id old_row[REPLICAS_MAX], new_row[REPLICAS_MAX];
 	struct uuid session; /* identifies this attempt of the move; messages of other attempts are refused */
+};
+
+/** A region that has replicas, or is staged to get some. The nodes of any other region are given no partitions. */
+struct map_region {
+	struct slice name;
+	uint32_t replicas;      /* of each partition, once the moves have ended */
+	uint32_t replicas_next; /* a commit makes it `replicas`; the same if nothing is staged */
 };
 
 /** Admits one node once. */
@@ -116,6 +124,8 @@ struct map_desc {
 	struct map_settings settings; /* 0 below FEATURE_SETTINGS */
 	uint64_t catalog_version;     /* of the catalog of buckets, users and roles; 0 below FEATURE_CATALOG */
 	struct slice catalog_change;  /* encoded change that made that version; never shown to clients */
+	uint32_t region_count;        /* 0 below FEATURE_REGIONS */
+	struct map_region regions[REGIONS_MAX]; /* their replicas add up to `replicas` */
 };
 
 /** Cells of the table for each partition. While resizing, NODE_NONE fills those behind a row. */
@@ -158,7 +168,7 @@ struct msg_init {
 	/* reply */
 	enum kv_status status;
 	struct slice message;
-	struct map_node self; /* uuid, name, addresses, zone, weight, features */
+	struct map_node self; /* uuid, name, addresses, region, zone, weight, features */
 };
 
 /** OP_CLUSTER_INIT, from kvctl: peer addresses of empty nodes, the asked node among them. */
@@ -168,6 +178,8 @@ struct msg_cluster_init {
 	uint32_t address_count;
 	const struct slice *addresses;
 	uint32_t deadline_ms;
+	uint32_t region_count;            /* in place of `replicas`; 0: each region of the nodes gets the default */
+	const struct map_region *regions; /* only names and `replicas` */
 };
 
 /**
@@ -206,8 +218,9 @@ enum move_stage {
 struct msg_move {
 	uint16_t partition;
 	struct uuid session;
+	/* OPEN reply: the old replica's clock after it adopted the joint map. OPEN: wait for rescued writes up to it */
+	hlc_t fence;
 	/* OPEN reply */
-	hlc_t fence;               /* the old replica's clock after it adopted the joint map */
 	struct version seal, drop; /* see struct partition_floors (replication/replica/acceptor.h) */
 	uint64_t keys, bytes;      /* the partition's size; REPORT: the estimated total to copy */
 	/* PULL */
@@ -283,6 +296,10 @@ enum change_kind {
 	CHANGE_REPLICAS = 14, /* stage: `replicas` becomes the replication factor */
 	NODE_WEIGHT = 15,     /* stage: `weight` becomes that of `node` */
 	NODE_ZONE = 16,       /* stage: `zone` becomes that of `node` */
+	REGION_NAME = 17,     /* all nodes of a cluster without regions form `region`; nothing moves */
+	REGION_REPLICAS = 18, /* stage: `region` gets `replicas` of each partition */
+	REGION_LEAVE = 19,    /* stage: `region` gets none, and NODE_LEAVE for its nodes */
+	REGION_GONE = 20,     /* stage: `region` gets none, and NODE_GONE for its nodes */
 };
 
 /** OP_CLUSTER_CHANGE from kvctl, or from a node about itself; the reply is a msg_result. OP_CHANGE_PLAN only predicts it. */
@@ -292,7 +309,7 @@ struct msg_change {
 	struct slice address, client_address;
 	uint64_t features; /* ADDRESS: the new map_node.features of `node` */
 	uint32_t weight, replicas;
-	struct slice zone;
+	struct slice zone, region;
 	uint64_t ttl_ms; /* TOKEN: how long it is valid; 0: TOKEN_TTL_DEFAULT_MS */
 	uint64_t epoch;  /* COMMIT, at_once: the epoch of the map that the plan assumed; 0: any */
 	bool at_once;    /* NODE_LEAVE: staged and committed in one map */

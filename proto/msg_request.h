@@ -168,6 +168,8 @@ struct msg_chain {
 /** A client's request: every opcode 0x01xx. */
 struct msg_request {
 	uint32_t bucket; /* 0 = default */
+	uint32_t
+		region; /* of ACKS_LOCAL and REPLIES_LOCAL, by region_id; 0: that of the node which it reaches first */
 	struct slice key;
 	struct slice value;   /* PUT, CAS, APPEND, UPDATE: the value or the operand */
 	uint64_t value_hash;  /* XXH3 of value computed by the client; 0 = none given */

@@ -120,10 +120,26 @@ enum msg_level {
 };
 
 /** ACKS_ANY is the weakest, despite its number: a node that cannot carry the write out holds it (replication/held/held.h). */
-enum msg_acks { ACKS_DEFAULT = 0, ACKS_ONE = 1, ACKS_MAJORITY = 2, ACKS_ALL = 3, ACKS_ANY = 4 };
+enum msg_acks {
+	ACKS_DEFAULT = 0,
+	ACKS_ONE = 1,
+	ACKS_MAJORITY = 2,
+	ACKS_ALL = 3,
+	ACKS_ANY = 4,
+	ACKS_LOCAL = 5, /* a majority in the request's region (replication/model/regions.h) */
+	ACKS_EACH = 6,  /* a majority in every region */
+	ACKS_LAST = ACKS_EACH,
+};
 
 /** How many replicas an eventual read waits for. Numbers never change. */
-enum msg_replies { REPLIES_DEFAULT = 0, REPLIES_ONE = 1, REPLIES_MAJORITY = 2, REPLIES_ALL = 3 };
+enum msg_replies {
+	REPLIES_DEFAULT = 0,
+	REPLIES_ONE = 1,
+	REPLIES_MAJORITY = 2,
+	REPLIES_ALL = 3,
+	REPLIES_LOCAL = 4, /* a majority in the request's region */
+	REPLIES_LAST = REPLIES_LOCAL,
+};
 
 static inline bool replies_are_several(enum msg_replies replies) { return replies > REPLIES_ONE; }
 
@@ -139,6 +155,8 @@ static inline const char *replies_text(enum msg_replies replies)
 		return "majority";
 	case REPLIES_ALL:
 		return "all";
+	case REPLIES_LOCAL:
+		return "local";
 	}
 	return "unknown";
 }

@@ -40,7 +40,17 @@ static inline enum msg_replies request_replies(const struct msg *m)
 		return named;
 	if (r->acks == ACKS_ALL)
 		return REPLIES_ALL;
-	return r->acks == ACKS_MAJORITY && named != REPLIES_ALL ? REPLIES_MAJORITY : named;
+	return r->acks == ACKS_MAJORITY && !replies_are_several(named) ? REPLIES_MAJORITY : named;
+}
+
+/** True if the operation M waits for a majority in its region. */
+static inline bool request_is_local(const struct msg *m)
+{
+	const struct msg_request *r = &m->request;
+	if (r->acks == ACKS_LOCAL && (m->opcode == OP_PUT || m->opcode == OP_DEL))
+		return request_level(m) != LEVEL_STRONG;
+
+	return r->replies == REPLIES_LOCAL && request_replies(m) == REPLIES_LOCAL;
 }
 
 static inline uint32_t request_key_count(const struct msg *m)

@@ -178,6 +178,9 @@ struct node_core *node_core_new(const struct core_config *config)
 	core->config.name = keep_text(core, config->name);
 	core->config.peer_address = keep_text(core, config->peer_address);
 	core->config.client_address = keep_text(core, config->client_address);
+	core->config.region = keep_text(core, config->region);
+	for (uint32_t i = 0; i < config->initial.region_count; i++)
+		core->config.initial.regions[i].name = keep_text(core, config->initial.regions[i].name);
 	core->config.zone = keep_text(core, config->zone);
 	core->config.redis_bucket = keep_text(core, config->redis_bucket);
 	core->config.join_token = keep_text(core, config->join_token);

@@ -25,6 +25,7 @@
 #include "replication/model/deletion_list.h"
 #include "replication/model/recent.h"
 #include "replication/op/level.h"
+#include "replication/op/local.h"
 #include "replication/op/op_trace.h"
 #include "replication/op/paxos/large_value.h"
 #include "replication/op/paxos/op_delegate.h"
@@ -441,14 +442,20 @@ static const struct handler {
 static bool needs_stand_in(const struct node_core *core, const struct handler *handler, const struct op *op,
 			   const struct msg *m)
 {
-	return handler->start == start_write && !m->request.forwarded && nearest_stand_in(core, &op->row) >= 0;
+	return handler->start == start_write && !m->request.forwarded &&
+	       nearest_stand_in(core, &op->row, op->region) >= 0;
 }
 
 static void start_or_forward(struct node_core *core, struct op *op, const struct msg *m)
 {
 	const struct handler *handler = &handlers[opcode_place(m->opcode)];
-	if ((opcode_has(m->opcode, HAS_KEY) && row_position(&op->row, core->self) < 0) ||
-	    COVER_IF(needs_stand_in(core, handler, op, m), stalled_forwards))
+	bool has_key = opcode_has(m->opcode, HAS_KEY);
+	int own = has_key ? row_position(&op->row, core->self) : -1;
+	bool belongs_elsewhere = has_key && (own < 0 || !(op->region & 1u << own));
+
+	if (has_key && !(op->region & op->row.old))
+		refuse(core, op, KV_UNAVAILABLE, /* in_doubt= */ false, local_absence_text(core, op));
+	else if (belongs_elsewhere || COVER_IF(needs_stand_in(core, handler, op, m), stalled_forwards))
 		start_forward(core, op, m);
 	else
 		handler->start(core, op, m);
@@ -479,6 +486,8 @@ static void count_replies(struct node_core *core, const struct op *op)
 		core->stats.reads_of_majority++;
 	else if (op->read.replies == REPLIES_ALL)
 		core->stats.reads_of_all++;
+	else if (op->read.replies == REPLIES_LOCAL)
+		core->stats.reads_of_region++;
 }
 
 static void start_operation(struct node_core *core, const struct arrival *a, struct op *op, const struct msg *m)
@@ -517,6 +526,8 @@ static void handle_operation(struct node_core *core, const struct arrival *a, co
 		status = is_landing ? check_landing(core, m, &text) : check_request(core, m, &text);
 	if (status == KV_OK && m->request.acks == ACKS_ANY && a->from == NODE_NONE)
 		status = check_any(core, m, &text);
+	if (status == KV_OK && (m->request.acks >= ACKS_LOCAL || m->request.replies == REPLIES_LOCAL))
+		status = local_admit(core, &m, &completed, &text);
 	if (status != KV_OK) {
 		answer_error(core, a->client, a->from, m, a->arrived_us, status, text);
 		return;

@@ -151,6 +151,7 @@ static enum kv_status build_shards(struct server *s, hlc_t hlc_limit, struct err
 		.name = slice_str(config->node_name),
 		.peer_address = slice_str(doors_advertised(s, HELLO_PEER)),
 		.client_address = slice_str(doors_advertised(s, HELLO_CLIENT)),
+		.region = slice_str(config->node_region),
 		.zone = slice_str(config->node_zone),
 		.weight = (uint32_t)config->node_weight,
 		.keeps_spare = resp_port_needs_spare(config),

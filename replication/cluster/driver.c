@@ -8,9 +8,9 @@
 #include "replication/cluster/move_status.h"
 #include "replication/core/actions.h"
 #include "replication/core/core.h"
-#include "replication/model/quorum.h"
+#include "replication/model/regions.h"
 #include "replication/peers/detector.h"
-#include "replication/plan/placement.h"
+#include "replication/plan/layout.h"
 #include "replication/plan/voters.h"
 
 /* ---- what to do next: pure ---- */
@@ -40,7 +40,7 @@ static bool may_hold(const struct map_node *node)
 static bool is_pointless(const struct map_desc *map, const struct map_move *move)
 {
 	for (uint32_t i = 0; i < move->new_count; i++) {
-		if (map_move_awaits(move, move->new_row[i]) && !may_hold(&map->nodes[move->new_row[i]]))
+		if (map_move_awaits(map, move, move->new_row[i]) && !may_hold(&map->nodes[move->new_row[i]]))
 			return true;
 	}
 	return false;
@@ -139,10 +139,10 @@ struct move_load {
 	uint32_t in[NODES_MAX], out[NODES_MAX];
 };
 
-static void count_move(struct move_load *load, const struct map_move *move)
+static void count_move(struct move_load *load, const struct map_desc *map, const struct map_move *move)
 {
 	for (uint32_t i = 0; i < move->new_count; i++)
-		load->in[move->new_row[i]] += map_move_awaits(move, move->new_row[i]);
+		load->in[move->new_row[i]] += map_move_awaits(map, move, move->new_row[i]);
 	for (uint32_t i = 0; i < move->old_count; i++)
 		load->out[move->old_row[i]] += !row_has(move->new_row, move->new_count, move->old_row[i]);
 }
@@ -153,19 +153,21 @@ static bool may_start(const struct map_draft *d, const struct driver_view *view,
 {
 	const node_id *from = map_row(&d->desc, partition);
 	uint32_t from_count = map_row_size(&d->desc, partition), to_count = d->desc.replicas, alive = 0;
-	for (uint32_t i = 0; i < to_count; i++) {
-		bool awaited = rows_await(from, from_count, to, to_count, to[i]);
-		if (awaited &&
-		    (!view->live[to[i]] || view->clock_off[to[i]] || load->in[to[i]] >= driver_moves_max(&d->desc)))
-			return false;
-	}
 	for (uint32_t i = 0; i < from_count; i++) {
 		/* What a dead node gives away is copied from others. */
 		if (!row_has(to, to_count, from[i]) && view->live[from[i]] && load->out[from[i]] >= out_max)
 			return false;
-		alive += view->live[from[i]];
+		alive |= view->live[from[i]] ? 1u << i : 0;
 	}
-	return alive >= quorum_majority(from_count);
+	for (uint32_t i = 0; i < to_count; i++) {
+		if (!rows_await(&d->desc, from, from_count, to, to_count, to[i]))
+			continue;
+		if (!view->live[to[i]] || view->clock_off[to[i]] || load->in[to[i]] >= driver_moves_max(&d->desc))
+			return false;
+		if (!map_shows_region(&d->desc, from, from_count, alive, to[i]))
+			return false;
+	}
+	return quorum_count(alive) >= quorum_majority(from_count);
 }
 
 static struct uuid make_session(struct rng *rng)
@@ -183,7 +185,7 @@ static bool start_moves_up_to(struct map_draft *d, const struct driver_view *vie
 	struct move_load load = {{0}, {0}};
 	bool changed = false;
 	for (uint32_t i = 0; i < d->desc.move_count; i++)
-		count_move(&load, &d->moves[i]);
+		count_move(&load, &d->desc, &d->moves[i]);
 	for (uint32_t p = 0; p < d->desc.partitions; p++) {
 		const node_id *to = view->plan + (size_t)p * d->desc.replicas;
 		if (map_draft_move_of(d, p) || is_as_planned(&d->desc, view->plan, p) ||
@@ -191,7 +193,7 @@ static bool start_moves_up_to(struct map_draft *d, const struct driver_view *vie
 			continue;
 		struct uuid session = make_session(rng);
 		map_draft_move(d, p, to, &session);
-		count_move(&load, map_draft_move_of(d, p));
+		count_move(&load, &d->desc, map_draft_move_of(d, p));
 		changed = true;
 	}
 	return changed;
@@ -233,13 +235,7 @@ enum kv_status driver_plan(const struct map_desc *map, node_id *ret_rows, struct
 			goals[(size_t)move->partition * width + k] =
 				k < move->new_count ? move->new_row[k] : NODE_NONE;
 	}
-	struct placement_input in = {.partitions = map->partitions,
-				     .replicas = map->replicas,
-				     .node_count = map->node_count,
-				     .nodes = map->nodes,
-				     .rows = goals,
-				     .resizing = map->resizing};
-	enum kv_status status = placement_plan(&in, ret_rows, err);
+	enum kv_status status = layout_plan(map, goals, ret_rows, err);
 	free(goals);
 	return status;
 }
@@ -312,7 +308,7 @@ static enum move_health judge_move(struct node_core *core, const struct map_move
 	bool arrived = true, stuck = false;
 	for (uint32_t i = 0; i < move->new_count; i++) {
 		node_id node = move->new_row[i];
-		if (!map_move_awaits(move, node))
+		if (!map_move_awaits(&core->map->desc, move, node))
 			continue;
 		const struct msg_move *report = moves_report(core, move->partition, node);
 		bool done = report && report->stage == MOVE_DONE && uuid_equal(&report->session, &move->session);

@@ -6,7 +6,8 @@
 #include "replication/model/catalog_image.h"
 #include "replication/peers/map_spread.h"
 #include "replication/peers/reply_clock.h"
-#include "replication/plan/placement.h"
+#include "replication/plan/first_layout.h"
+#include "replication/plan/layout.h"
 #include "replication/plan/voters.h"
 
 enum form_phase { FORM_RESERVING, FORM_SAVING, FORM_SPREADING };
@@ -21,7 +22,8 @@ struct form {
 	usec_t resend_us;
 	struct uuid cluster;
 	struct slice name;
-	uint32_t partitions, replicas;
+	uint32_t partitions;
+	struct layout_wish wish; /* names point into arena */
 	uint32_t count;
 	node_id self;
 	struct map_node nodes[NODES_MAX]; /* slices point into arena; uuid zero until reserved */
@@ -160,6 +162,7 @@ struct map_node form_describe_self(const struct node_core *core, node_id index)
 				 .name = core->config.name,
 				 .peer_address = core->config.peer_address,
 				 .client_address = core->config.client_address,
+				 .region = core->config.region,
 				 .zone = core->config.zone,
 				 .weight = core->config.weight,
 				 .features = core->config.features};
@@ -182,8 +185,10 @@ static struct form *form_new(struct node_core *core, const struct msg_cluster_in
 	f->self = (node_id)own_position(core, in);
 	f->name = form_copy(f, in->name);
 	f->partitions = in->partitions ? in->partitions : PARTITIONS_DEFAULT;
-	uint32_t most = MIN(REPLICAS_DEFAULT, f->count);
-	f->replicas = in->replicas ? in->replicas : most - (most % 2 == 0);
+	f->wish = (struct layout_wish){.replicas = in->replicas, .region_count = in->region_count};
+	for (uint32_t i = 0; i < in->region_count; i++)
+		f->wish.regions[i] = (struct map_region){.name = form_copy(f, in->regions[i].name),
+							 .replicas = in->regions[i].replicas};
 	uint64_t high = rng_next(&core->rng), low = rng_next(&core->rng);
 	memcpy(f->cluster.bytes, &high, 8);
 	memcpy(f->cluster.bytes + 8, &low, 8);
@@ -216,6 +221,8 @@ void form_start_initial(struct node_core *core, const struct uuid *expected)
 	const struct msg_cluster_init in = {.name = initial->name,
 					    .partitions = initial->partitions,
 					    .replicas = initial->replicas,
+					    .region_count = initial->region_count,
+					    .regions = initial->regions,
 					    .address_count = initial->count,
 					    .addresses = initial->nodes};
 	char text[240];
@@ -315,27 +322,25 @@ static void add_catalog(struct node_core *core, struct map_desc *first, struct b
 static void form_save(struct node_core *core)
 {
 	struct form *f = core->form;
-	node_id *rows = arena_alloc(&f->arena, (size_t)f->partitions * f->replicas * sizeof *rows);
+	node_id *rows = arena_alloc(&f->arena, (size_t)f->partitions * REPLICAS_MAX * sizeof *rows);
 	uint64_t *epochs = arena_alloc(&f->arena, f->partitions * sizeof *epochs);
 	struct error err = {0};
-	struct placement_input plan = {
-		.partitions = f->partitions, .replicas = f->replicas, .node_count = f->count, .nodes = f->nodes};
-	if (!rows || !epochs || placement_plan(&plan, rows, &err) != KV_OK) {
-		form_fail(core, KV_INVALID, rows && epochs ? err.message : "out of memory for the map");
-		return;
-	}
-	for (uint32_t p = 0; p < f->partitions; p++)
-		epochs[p] = 1;
 	struct map_desc desc = {.cluster = f->cluster,
 				.name = f->name,
 				.epoch = 1,
 				.partitions = f->partitions,
-				.replicas = f->replicas,
 				.node_count = f->count,
 				.nodes = f->nodes,
 				.rows = rows,
 				.config_epochs = epochs,
 				.feature_level = common_level(f)};
+	if (!rows || !epochs || first_layout_choose(&desc, &f->wish, &err) != KV_OK ||
+	    layout_plan(&desc, /* rows= */ NULL, rows, &err) != KV_OK) {
+		form_fail(core, KV_INVALID, rows && epochs ? err.message : "out of memory for the map");
+		return;
+	}
+	for (uint32_t p = 0; p < f->partitions; p++)
+		epochs[p] = 1;
 	if (desc.feature_level >= FEATURE_SETTINGS) {
 		desc.settings = form_own_settings(core);
 		if (core->config.new_value_size_max != 0)
@@ -418,6 +423,7 @@ void form_reserved(struct node_core *core, const struct msg *m)
 	node->name = form_copy(f, in->self.name);
 	node->peer_address = form_copy(f, in->self.peer_address);
 	node->client_address = form_copy(f, in->self.client_address);
+	node->region = form_copy(f, in->self.region);
 	node->zone = form_copy(f, in->self.zone);
 	form_check_complete(core);
 }

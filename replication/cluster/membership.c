@@ -310,6 +310,7 @@ static void keep_self(struct change *c, const struct map_node *self)
 	c->order.self.name = keep(c, self->name);
 	c->order.self.peer_address = keep(c, self->peer_address);
 	c->order.self.client_address = keep(c, self->client_address);
+	c->order.self.region = keep(c, self->region);
 	c->order.self.zone = keep(c, self->zone);
 }
 
@@ -410,6 +411,7 @@ void membership_change(struct node_core *core, uint64_t client, const struct msg
 	c->order.weight = in->weight;
 	c->order.replicas = in->replicas;
 	c->order.zone = keep(c, in->zone);
+	c->order.region = keep(c, in->region);
 	c->order.epoch = in->epoch;
 	c->order.at_once = in->at_once;
 	c->order.settings = in->kind == CHANGE_FINALIZE ? form_own_settings(core) : in->settings;

@@ -51,14 +51,15 @@ static void forget_ended(struct node_core *core)
 		struct move_report *r = container_of(at, struct move_report, node);
 		at = hmap_next(&core->move_reports->heard, at);
 		const struct map_move *move = cluster_map_row(core->map, r->move.partition).move;
-		if (!move || !uuid_equal(&move->session, &r->session) || !map_move_awaits(move, r->from))
+		if (!move || !uuid_equal(&move->session, &r->session) ||
+		    !map_move_awaits(&core->map->desc, move, r->from))
 			forget(core, r);
 	}
 }
 
 static void expect(struct node_core *core, const struct map_move *move, node_id node)
 {
-	if (!map_move_awaits(move, node) || find(core, move->partition, node))
+	if (!map_move_awaits(&core->map->desc, move, node) || find(core, move->partition, node))
 		return;
 	struct move_report *r = xcalloc(1, sizeof *r);
 	r->move = (struct msg_move){.partition = move->partition, .stage = MOVE_OPENING, .source = NODE_NONE};

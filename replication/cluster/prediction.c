@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/cluster/prediction.h"
+#include "proto/region.h"
 
 #include <stdarg.h>
 
@@ -73,7 +74,7 @@ static void count_move(struct draft_plan *d, uint32_t partition)
 	uint32_t from_count = map_row_size(map, partition), joining = 0, leaving = 0;
 	for (uint32_t i = 0; i < map->replicas; i++) {
 		d->nodes[to[i]].after++;
-		d->awaited[to[i]] += rows_await(from, from_count, to, map->replicas, to[i]);
+		d->awaited[to[i]] += rows_await(map, from, from_count, to, map->replicas, to[i]);
 		if (row_has(from, from_count, to[i]))
 			continue;
 		d->nodes[to[i]].moves_in++;
@@ -112,7 +113,7 @@ static uint64_t estimate_ms(const struct draft_plan *d, uint64_t rate, uint32_t 
 static void count_spare(struct draft_plan *d, const struct node_core *core)
 {
 	const struct map_desc *map = &d->draft.desc;
-	uint32_t spare = map->replicas / 2;
+	uint32_t spare = (map->replicas - 1) / 2;
 	bool exhausted = false;
 	for (uint32_t p = 0; p < map->partitions; p++) {
 		const node_id *row = map_row(map, p);
@@ -120,8 +121,9 @@ static void count_spare(struct draft_plan *d, const struct node_core *core)
 		for (uint32_t i = 0; i < size; i++)
 			dead += map->nodes[row[i]].state == NODE_REMOVED ||
 				detector_state(core, row[i]) == PEER_DOWN;
-		spare = MIN(spare, size / 2 - MIN(dead, size / 2));
-		exhausted |= size > 1 && dead >= size / 2;
+		uint32_t tolerated = (size - 1) / 2;
+		spare = MIN(spare, tolerated - MIN(dead, tolerated));
+		exhausted |= dead > 0 && size > 1 && dead >= tolerated;
 	}
 	d->plan->survives = spare;
 	if (exhausted)
@@ -135,18 +137,19 @@ static bool is_usable(const struct map_node *node)
 	return node->state == NODE_NORMAL || node->state == NODE_JOINING;
 }
 
-/** Zones in use; the least and the greatest sum of weights in one. */
-static uint32_t measure_zones(const struct map_desc *map, uint32_t *ret_least, uint32_t *ret_most)
+/** Zones in use in REGION; the least and the greatest sum of weights in one. */
+static uint32_t measure_zones(const struct map_desc *map, struct slice region, uint32_t *ret_least,
+			      uint32_t *ret_most)
 {
 	uint32_t zones = 0;
 	*ret_least = UINT32_MAX;
 	*ret_most = 0;
 	for (uint32_t i = 0; i < map->node_count; i++) {
 		uint32_t weight = 0;
-		bool first = is_usable(&map->nodes[i]);
+		bool first = is_usable(&map->nodes[i]) && slice_equal(map->nodes[i].region, region);
 		for (uint32_t j = 0; j < map->node_count && first; j++) {
 			bool same =
-				is_usable(&map->nodes[j]) && slice_equal(map->nodes[i].zone, map->nodes[j].zone);
+				is_usable(&map->nodes[j]) && map_nodes_share_zone(&map->nodes[i], &map->nodes[j]);
 			first = !same || j >= i;
 			weight += same ? MAX(map->nodes[j].weight, 1u) : 0;
 		}
@@ -159,16 +162,51 @@ static uint32_t measure_zones(const struct map_desc *map, uint32_t *ret_least, u
 	return zones;
 }
 
+/** Returns how many zones REGION has. Its name is empty in a cluster without regions. */
+static uint32_t mind_zones_of(struct draft_plan *d, struct slice region, uint32_t replicas)
+{
+	char where[NAME_SIZE_MAX + sizeof "region : "] = "";
+	if (region.size > 0)
+		snprintf(where, sizeof where, "region %.*s: ", (int)region.size, (const char *)region.data);
+
+	uint32_t least, most;
+	uint32_t zones = measure_zones(&d->draft.desc, region, &least, &most);
+	if (zones > 1 && zones < replicas)
+		mind(d, "%sfewer zones (%u) than replicas (%u): some zones hold more than one replica of a key",
+		     where, zones, replicas);
+	if (zones > 1 && zones <= replicas && most > least)
+		mind(d,
+		     "%szones are uneven: each zone holds a replica of every key, so nodes in small zones hold "
+		     "more than their share",
+		     where);
+	return zones;
+}
+
+static void mind_regions(struct draft_plan *d)
+{
+	const struct map_desc *map = &d->draft.desc;
+	for (const struct map_region *region = map->regions; region < map->regions + map->region_count; region++) {
+		(void)mind_zones_of(d, region->name, region->replicas);
+		if (map->region_count > 1 && 2 * region->replicas >= map->replicas)
+			mind(d, "strong requests need region %.*s, which has %u of the %u replicas",
+			     (int)region->name.size, (const char *)region->name.data, region->replicas,
+			     map->replicas);
+	}
+
+	for (const struct map_node *node = map->nodes; node < map->nodes + map->node_count; node++) {
+		if (!is_usable(node) || map_region_named(map, node->region))
+			continue;
+		mind(d,
+		     "region %.*s has no replicas: its nodes hold nothing until 'kvctl region replicas' gives it some",
+		     (int)node->region.size, (const char *)node->region.data);
+		return;
+	}
+}
+
 static void mind_zones(struct draft_plan *d)
 {
-	uint32_t least, most, replicas = d->draft.desc.replicas;
-	uint32_t zones = measure_zones(&d->draft.desc, &least, &most);
-	if (zones > 1 && zones < replicas)
-		mind(d, "fewer zones (%u) than replicas (%u): some zones hold more than one replica of a key",
-		     zones, replicas);
-	if (zones > 1 && zones <= replicas && most > least)
-		mind(d, "zones are uneven: each zone holds a replica of every key, so nodes in small zones hold "
-			"more than their share");
+	uint32_t replicas = d->draft.desc.replicas;
+	uint32_t zones = mind_zones_of(d, slice_of(NULL, 0), replicas);
 	node_id voters[VOTERS_MAX];
 	uint32_t count = voters_choose(&d->draft.desc, NULL, voters);
 	const struct slice *zone = voters_dominant_zone(&d->draft.desc, voters, count);
@@ -209,20 +247,29 @@ static void mind_nodes(struct draft_plan *d, const struct node_core *core)
 		mind(d, "moves are paused: none starts until 'kvctl cluster resume'");
 }
 
-/** 1 if the plan goes beyond what a node can keep up with in the balance of the table, in thousandths of the mean. */
+/** What NODE would hold, in thousandths of its share of its region's copies. */
+static uint64_t part_of_share(const struct draft_plan *d, const struct map_node *node)
+{
+	const struct map_desc *map = &d->draft.desc;
+	const struct map_region *region = map_region_named(map, node->region);
+	uint64_t weights = 0, cells = (uint64_t)map->partitions * (region ? region->replicas : map->replicas);
+	for (const struct map_node *other = map->nodes; other < map->nodes + map->node_count; other++)
+		weights +=
+			is_usable(other) && slice_equal(other->region, node->region) ? MAX(other->weight, 1u) : 0;
+
+	uint64_t share = cells * MAX(node->weight, 1u);
+	return share > 0 ? (uint64_t)d->nodes[node->index].after * weights * 1000 / share : 0;
+}
+
 static void mind_balance(struct draft_plan *d)
 {
 	const struct map_desc *map = &d->draft.desc;
-	uint64_t weights = 0, cells = (uint64_t)map->partitions * map->replicas;
-	for (uint32_t i = 0; i < map->node_count; i++)
-		weights += is_usable(&map->nodes[i]) ? MAX(map->nodes[i].weight, 1u) : 0;
 	uint64_t worst = 0;
 	node_id fullest = NODE_NONE;
 	for (uint32_t i = 0; i < map->node_count; i++) {
 		if (!is_usable(&map->nodes[i]))
 			continue;
-		uint64_t share = cells * MAX(map->nodes[i].weight, 1u);
-		uint64_t part = share > 0 ? (uint64_t)d->nodes[i].after * weights * 1000 / share : 0;
+		uint64_t part = part_of_share(d, &map->nodes[i]);
 		if (part > worst) {
 			worst = part;
 			fullest = (node_id)i;
@@ -237,7 +284,12 @@ static void mind_balance(struct draft_plan *d)
 /** Says what changes besides the members. MAP is the one in force. */
 static void mind_shape(struct draft_plan *d, const struct map_desc *map)
 {
-	if (map->replicas_staged != 0)
+	for (const struct map_region *region = map->regions; region < map->regions + map->region_count; region++) {
+		if (region->replicas_next != region->replicas)
+			mind(d, "the replicas of region %.*s change from %u to %u", (int)region->name.size,
+			     (const char *)region->name.data, region->replicas, region->replicas_next);
+	}
+	if (map->replicas_staged != 0 && map->replicas_staged != map->replicas)
 		mind(d, "the replication factor changes from %u to %u", map->replicas, map->replicas_staged);
 	else if (map->resizing)
 		mind(d, "the replication factor is changing to %u", map->replicas);
@@ -281,7 +333,10 @@ static void draw_up(struct node_core *core, const struct change_order *order, st
 	d->plan->duration_ms = estimate_ms(d, idle_rate, core->config.shard_count);
 	d->plan->duration_busy_ms = estimate_ms(d, pace_minimum(core), core->config.shard_count);
 	count_spare(d, core);
-	mind_zones(d);
+	if (map->region_count > 0)
+		mind_regions(d);
+	else
+		mind_zones(d);
 	mind_nodes(d, core);
 	mind_balance(d);
 }

@@ -16,6 +16,8 @@ struct initial_cluster {
 	struct slice nodes[JOIN_SEEDS_MAX]; /* peer addresses, in the same order on all nodes */
 	struct slice name;                  /* these three as in struct msg_cluster_init */
 	uint32_t partitions, replicas;
+	uint32_t region_count; /* as in struct msg_cluster_init */
+	struct map_region regions[REGIONS_MAX];
 	bool barred;                    /* this is not its first installation */
 	struct slice admin, admin_hash; /* its first user, whoever forms it; an empty hash: users are disabled */
 };
@@ -28,7 +30,7 @@ struct core_config {
 	struct uuid node;     /* durable identity */
 	uint64_t incarnation; /* starts of this node, this one included: 1 or more */
 	uint64_t boot_nonce;  /* random at each start */
-	struct slice name, peer_address, client_address, zone; /* offered when a cluster is formed */
+	struct slice name, peer_address, client_address, region, zone; /* offered when a cluster is formed */
 	uint32_t weight;
 	bool keeps_spare;          /* sees to it that the cluster has a spare bucket (catalog/catalog_spare.h) */
 	struct slice redis_bucket; /* name of Redis database 0, which accepts ACKS_ANY whatever its policy */
@@ -101,6 +103,7 @@ struct core_config {
 	X(read_hedges) /* quorum reads that asked more replicas than a majority, which had not answered in time */ \
 	X(read_repairs)      /* pushes to replicas that a read found stale */                                      \
 	X(reads_of_majority) /* gets and pages that clients asked for with replies=majority */                     \
+	X(reads_of_region)   /* the same with replies=local */                                                     \
 	X(reads_of_all)      /* the same with replies=all */                                                       \
 	X(replica_requests)  /* served as a replica */                                                             \
 	X(replica_rejects)                                                                                         \

@@ -1,8 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/model/cluster_map.h"
 
+#include "proto/region.h"
+
 /* A map of the largest size: 4096 x 7 rows, epochs, 256 nodes with addresses. */
 enum { CLUSTER_MAP_SIZE_MAX = 4 << 20 };
+
+/** An even set survives no more failures than the odd one below it, so only regions are a reason for one. */
+static bool is_valid_size(const struct map_desc *d, uint32_t size)
+{
+	return size >= 1 && size <= REPLICAS_MAX && (size % 2 == 1 || d->region_count > 0);
+}
 
 static enum kv_status check_sizes(const struct map_desc *d, struct error *err)
 {
@@ -10,10 +18,10 @@ static enum kv_status check_sizes(const struct map_desc *d, struct error *err)
 	if (!power_of_two || d->partitions < PARTITIONS_MIN || d->partitions > PARTITIONS_MAX)
 		return error_set(err, KV_INVALID, "partitions is %u: must be a power of two from %u to %u",
 				 d->partitions, PARTITIONS_MIN, PARTITIONS_MAX);
-	if (d->replicas < 1 || d->replicas > REPLICAS_MAX || d->replicas % 2 == 0)
+	if (!is_valid_size(d, d->replicas))
 		return error_set(err, KV_INVALID, "the replication factor is %u: must be odd and at most %u",
 				 d->replicas, REPLICAS_MAX);
-	if (d->replicas_staged > REPLICAS_MAX || (d->replicas_staged != 0 && d->replicas_staged % 2 == 0))
+	if (d->replicas_staged != 0 && !is_valid_size(d, d->replicas_staged))
 		return error_set(err, KV_INVALID, "the staged replication factor is %u: must be odd and at most %u",
 				 d->replicas_staged, REPLICAS_MAX);
 	if ((d->resizing || d->replicas_staged != 0) && d->feature_level < FEATURE_SHAPE)
@@ -64,6 +72,36 @@ static enum kv_status check_nodes(const struct map_desc *d, struct error *err)
 	return KV_OK;
 }
 
+static enum kv_status check_regions(const struct map_desc *d, struct error *err)
+{
+	for (uint32_t i = 0; i < d->node_count; i++) {
+		if ((d->nodes[i].region.size > 0) != (d->region_count > 0))
+			return error_set(err, KV_INVALID, "node %u: either all nodes have a region, or none has",
+					 i);
+	}
+	if (d->region_count == 0)
+		return KV_OK;
+	if (d->region_count > REGIONS_MAX || d->feature_level < FEATURE_REGIONS)
+		return error_set(err, KV_INVALID, "a map has at most %u regions, from feature level %u",
+				 REGIONS_MAX, FEATURE_REGIONS);
+
+	uint32_t replicas = 0, replicas_next = 0;
+	bool is_staged = false;
+	for (const struct map_region *region = d->regions; region < d->regions + d->region_count; region++) {
+		bool is_used = region->replicas > 0 || region->replicas_next > 0;
+		if (!is_used || region->name.size == 0 || map_region_named(d, region->name) != region)
+			return error_set(err, KV_INVALID, "a region has no replicas, or no name of its own");
+		replicas += region->replicas;
+		replicas_next += region->replicas_next;
+		is_staged |= region->replicas != region->replicas_next;
+	}
+
+	if (replicas != d->replicas || replicas_next == 0 || d->replicas_staged != (is_staged ? replicas_next : 0))
+		return error_set(err, KV_INVALID,
+				 "the replicas of the regions do not add up to the replication factor");
+	return KV_OK;
+}
+
 static enum kv_status check_voters(const struct map_desc *d, struct error *err)
 {
 	for (uint32_t i = 0; i < d->voter_count; i++) {
@@ -81,7 +119,7 @@ static enum kv_status check_row(const struct map_desc *d, uint32_t partition, st
 {
 	const node_id *row = map_row(d, partition);
 	uint32_t size = map_row_size(d, partition);
-	if (size % 2 == 0)
+	if (!is_valid_size(d, size))
 		return error_set(err, KV_INVALID, "partition %u has %u replicas: must be odd", partition, size);
 	for (uint32_t i = 0; i < size; i++) {
 		if (!may_be_named(d, row[i]))
@@ -134,6 +172,8 @@ enum kv_status cluster_map_check(const struct map_desc *desc, struct error *err)
 	if (status == KV_OK)
 		status = check_nodes(desc, err);
 	if (status == KV_OK)
+		status = check_regions(desc, err);
+	if (status == KV_OK)
 		status = check_voters(desc, err);
 	for (uint32_t p = 0; status == KV_OK && p < desc->partitions; p++)
 		status = check_row(desc, p, err);
@@ -185,6 +225,8 @@ static enum kv_status check_next_node(const struct map_node *present, const stru
 		return KV_OK; /* it was removed, perhaps in a map in between */
 	if (!uuid_equal(&next->uuid, &present->uuid) || next->tenure != present->tenure)
 		return error_set(err, KV_INVALID, "the identity of node %u changed", next->index);
+	if (present->region.size > 0 && !slice_equal(present->region, next->region))
+		return error_set(err, KV_INVALID, "the region of node %u changed", next->index);
 	if (present->state == NODE_REMOVED && next->state != NODE_REMOVED)
 		return error_set(err, KV_INVALID, "node %u was removed and cannot rejoin", next->index);
 	if (present->state != NODE_STAGED && next->state == NODE_STAGED)
@@ -292,6 +334,18 @@ static void index_moves(struct cluster_map *map)
 	}
 }
 
+static void index_regions(struct cluster_map *map)
+{
+	struct map_desc *d = &map->desc;
+	for (uint32_t i = 0; i < d->region_count; i++)
+		copy_text(&map->arena, &d->regions[i].name);
+
+	map->region_of = arena_alloc(&map->arena, d->node_count * sizeof map->region_of[0]);
+	KV_ASSERT(map->region_of);
+	for (uint32_t i = 0; i < d->node_count; i++)
+		map->region_of[i] = region_id(d->nodes[i].region);
+}
+
 struct cluster_map *cluster_map_new(const struct map_desc *desc)
 {
 	KV_ASSERT(cluster_map_check(desc, NULL) == KV_OK);
@@ -306,6 +360,7 @@ struct cluster_map *cluster_map_new(const struct map_desc *desc)
 		copy_text(a, &nodes[i].name);
 		copy_text(a, &nodes[i].peer_address);
 		copy_text(a, &nodes[i].client_address);
+		copy_text(a, &nodes[i].region);
 		copy_text(a, &nodes[i].zone);
 		copy_text(a, &nodes[i].zone_next);
 	}
@@ -315,6 +370,7 @@ struct cluster_map *cluster_map_new(const struct map_desc *desc)
 		copy_array(a, desc->config_epochs, desc->partitions, sizeof desc->config_epochs[0]);
 	map->desc.moves = copy_array(a, desc->moves, desc->move_count, sizeof desc->moves[0]);
 	index_moves(map);
+	index_regions(map);
 	return map;
 }
 
@@ -357,6 +413,26 @@ struct row cluster_map_row(const struct cluster_map *map, uint16_t partition)
 		.old = everyone,
 		.next = everyone,
 	};
+}
+
+uint32_t map_region_mates(const struct map_desc *map, const node_id *nodes, uint32_t count, node_id node)
+{
+	uint32_t mates = 0;
+	for (uint32_t i = 0; i < count; i++)
+		mates |= slice_equal(map->nodes[nodes[i]].region, map->nodes[node].region) ? 1u << i : 0;
+	return mates;
+}
+
+bool rows_await(const struct map_desc *map, const node_id *from, uint32_t from_count, const node_id *to,
+		uint32_t to_count, node_id node)
+{
+	if (!row_has(to, to_count, node))
+		return false;
+	if (to_count < from_count || !row_has(from, from_count, node))
+		return true;
+
+	return map->region_count > 0 && __builtin_popcount(map_region_mates(map, to, to_count, node)) <
+						__builtin_popcount(map_region_mates(map, from, from_count, node));
 }
 
 static bool row_has_set(const struct row *row, const struct row *other, uint32_t own, uint32_t others)

@@ -18,19 +18,20 @@ static inline bool row_has(const node_id *row, uint32_t count, node_id node)
 	return false;
 }
 
+/** The positions of those among the COUNT NODES that are in the region of NODE, as bits. All, if MAP has no regions. */
+uint32_t map_region_mates(const struct map_desc *map, const node_id *nodes, uint32_t count, node_id node);
+
 /**
  * True if the move from FROM to TO ends only when NODE has compared its copy with a quorum of FROM. That is each node that joins.
  * If the set shrinks it is each that stays too, because a quorum of TO may then have no node in common with a quorum of FROM.
+ * The same holds within the region of NODE.
  */
-static inline bool rows_await(const node_id *from, uint32_t from_count, const node_id *to, uint32_t to_count,
-			      node_id node)
-{
-	return row_has(to, to_count, node) && (to_count < from_count || !row_has(from, from_count, node));
-}
+bool rows_await(const struct map_desc *map, const node_id *from, uint32_t from_count, const node_id *to,
+		uint32_t to_count, node_id node);
 
-static inline bool map_move_awaits(const struct map_move *move, node_id node)
+static inline bool map_move_awaits(const struct map_desc *map, const struct map_move *move, node_id node)
 {
-	return rows_await(move->old_row, move->old_count, move->new_row, move->new_count, node);
+	return rows_await(map, move->old_row, move->old_count, move->new_row, move->new_count, node);
 }
 
 struct cluster_map {
@@ -39,6 +40,7 @@ struct cluster_map {
 	struct cluster_map *next; /* for a list its owner keeps */
 	node_id *joint;           /* private: old and new members of each move, ROW_MAX a move */
 	uint16_t *move_of;        /* private: of each partition, one above its move's number; 0 none */
+	uint32_t *region_of;      /* read-only: of each node, its region_id */
 };
 
 /**

@@ -17,11 +17,12 @@ enum quorum_verdict { QUORUM_PENDING, QUORUM_REACHED, QUORUM_IMPOSSIBLE };
 /** Yes answers wanted of each set; 0: none of it counts. */
 struct need {
 	uint32_t old, next;
+	uint32_t outside; /* the positions whose answers do not count, as bits (regions.h) */
 };
 
 struct quorum {
 	uint32_t size;      /* read-only: the number of replicas in the old and the next set together */
-	uint32_t old, next; /* read-only: the members of each set, as a bit for each position */
+	uint32_t old, next; /* read-only: the members of each set that count, as a bit for each position */
 	struct need need;   /* read-only */
 	uint32_t yes;       /* read-only: the replicas that have agreed, likewise */
 	uint32_t no;        /* read-only: the replicas that have refused or failed */
@@ -65,6 +66,7 @@ static inline struct need need_old(uint32_t count) { return (struct need){.old =
 
 static inline bool row_meets(const struct row *row, uint32_t bits, struct need need)
 {
+	bits &= ~need.outside;
 	return quorum_count(bits & row->old) >= need.old && quorum_count(bits & row->next) >= need.next;
 }
 
@@ -105,8 +107,11 @@ static inline void quorum_init(struct quorum *q, const struct row *row, struct n
 {
 	KV_ASSERT(row->count >= 1 && row->count <= ROW_MAX);
 	KV_ASSERT((row->old | row->next) == row_everyone(row));
-	KV_ASSERT(need.old >= 1 && need.old <= quorum_count(row->old) && need.next <= quorum_count(row->next));
-	*q = (struct quorum){.size = row->count, .old = row->old, .next = row->next, .need = need};
+	*q = (struct quorum){.size = row->count,
+			     .old = row->old & ~need.outside,
+			     .next = row->next & ~need.outside,
+			     .need = need};
+	KV_ASSERT(need.old >= 1 && need.old <= quorum_count(q->old) && need.next <= quorum_count(q->next));
 }
 
 /** True if the replica at POSITION has answered or is known not to. */

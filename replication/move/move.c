@@ -4,7 +4,7 @@
 #include "base/mutant.h"
 #include "replication/core/core.h"
 #include "replication/index/due.h"
-#include "replication/model/quorum.h"
+#include "replication/model/regions.h"
 #include "replication/move/leaving.h"
 #include "replication/move/move_copy.h"
 #include "replication/op/staleness.h"
@@ -120,17 +120,28 @@ static void begin(struct node_core *core, struct move *move)
 	}
 }
 
+/** True if BITS have between them all that the old set has acknowledged to this node's region. */
+static bool show_all(const struct node_core *core, const struct row *row, uint32_t bits)
+{
+	return row_old_majority(row, bits) &&
+	       map_shows_region(&core->map->desc, row->nodes, quorum_count(row->old), bits, core->self);
+}
+
+static struct msg *open_message(struct node_core *core, const struct move *move, uint64_t id)
+{
+	struct msg *m = core_msg(core, OP_MOVE_OPEN, id, /* reply= */ false);
+	m->move.partition = move->partition;
+	m->move.session = move->session;
+	m->move.source = NODE_NONE;
+	return m;
+}
+
 static void ask_old_members(struct node_core *core, struct move *move)
 {
 	struct row row = cluster_map_row(core->map, move->partition);
 	for (uint32_t i = 0; i < row.count; i++) {
-		if (!(row.old & 1u << i) || move->opened & 1u << i)
-			continue;
-		struct msg *m = core_msg(core, OP_MOVE_OPEN, core_next_id(core), /* reply= */ false);
-		m->move.partition = move->partition;
-		m->move.session = move->session;
-		m->move.source = NODE_NONE;
-		core_send(core, row.nodes[i], m);
+		if (row.old & ~move->opened & 1u << i)
+			core_send(core, row.nodes[i], open_message(core, move, core_next_id(core)));
 	}
 }
 
@@ -170,12 +181,28 @@ static void opened(struct node_core *core, struct move *move)
 		move_copy_begin(core, move);
 }
 
+static void close_move(struct node_core *core, struct move *move);
+
+static void take_confirmation(struct node_core *core, struct move *move, uint32_t position, const struct msg *m)
+{
+	if (m->id != move->confirm_id || m->move.status != KV_OK)
+		return;
+
+	move->witnesses &= ~(1u << position);
+	if (move->witnesses == 0)
+		close_move(core, move);
+}
+
 void moves_opened(struct node_core *core, node_id from, const struct msg *m)
 {
 	struct move *move = moves_find(core, m->move.partition, &m->move.session);
 	struct row row = cluster_map_row(core->map, m->move.partition);
 	int position = row_position(&row, from);
-	if (!move || move->step != MOVE_IS_OPENING || position < 0 || !(row.old & 1u << position))
+	if (!move || position < 0 || !(row.old & 1u << position))
+		return;
+	if (move->step == MOVE_IS_CONFIRMING)
+		take_confirmation(core, move, (uint32_t)position, m);
+	if (move->step != MOVE_IS_OPENING)
 		return;
 	if (m->move.status != KV_OK || core_is_ahead(core, version_floor(m->move.fence))) {
 		move->message = m->move.status == KV_OK ? "an old replica's clock is far ahead"
@@ -191,7 +218,7 @@ void moves_opened(struct node_core *core, node_id from, const struct msg *m)
 		move->keys = MAX(move->keys, m->move.keys);
 		move->bytes = MAX(move->bytes, m->move.bytes);
 	}
-	if (row_old_majority(&row, move->opened) && move->failed == 0)
+	if (show_all(core, &row, move->opened) && move->failed == 0)
 		opened(core, move);
 }
 
@@ -200,7 +227,7 @@ static void open_again(struct node_core *core, struct move *move)
 	struct row row = cluster_map_row(core->map, move->partition);
 	if (core->now.mono_us < move->next_us)
 		return;
-	if (row_old_majority(&row, move->opened)) {
+	if (show_all(core, &row, move->opened)) {
 		opened(core, move);
 		return;
 	}
@@ -221,13 +248,13 @@ static uint32_t peers_to_check(const struct node_core *core, const struct move *
 		    detector_state(core, row->nodes[i]) == PEER_UP)
 			all |= 1u << i;
 	}
-	if (!row_old_majority(row, all | own))
+	if (!show_all(core, row, all | own))
 		return 0;
 	if (move->failed == 0)
 		return all;
 	/* One that answers heartbeats may be of no use still: others make a majority without it. */
 	uint32_t some = 0;
-	for (uint32_t k = 0; k < row->count && !row_old_majority(row, some | own); k++)
+	for (uint32_t k = 0; k < row->count && !show_all(core, row, some | own); k++)
 		some |= all & 1u << (k + move->failed) % row->count;
 	return some;
 }
@@ -255,7 +282,47 @@ static void checked(struct node_core *core, void *owner, bool complete, hlc_t be
 		return;
 	}
 	move->failed = 0;
-	close_move(core, move);
+	if (move->witnesses == 0) {
+		close_move(core, move);
+		return;
+	}
+	move->step = MOVE_IS_CONFIRMING;
+	move->confirm_id = core_next_id(core);
+	move->next_us = 0;
+}
+
+static void confirm(struct node_core *core, struct move *move)
+{
+	if (core->now.mono_us < move->next_us)
+		return;
+
+	struct row row = cluster_map_row(core->map, move->partition);
+	move->next_us = core->now.mono_us + RETRY_MIN_US;
+	for (uint32_t i = 0; i < row.count; i++) {
+		if (!(move->witnesses & 1u << i))
+			continue;
+
+		/* Only a replica that was compared can confirm. */
+		if (!detector_is_reachable(core, row.nodes[i])) {
+			move->step = MOVE_IS_CHECKING;
+			move_fails(core, move, "an old replica in this region stopped responding");
+			return;
+		}
+
+		struct msg *m = open_message(core, move, move->confirm_id);
+		m->move.fence = move->fence;
+		core_send(core, row.nodes[i], m);
+	}
+}
+
+/** The old members in this node's region among PEERS and itself. None without regions, where a quorum has all that counts. */
+static uint32_t witnesses_among(const struct node_core *core, const struct row *row, uint32_t peers)
+{
+	if (core->map->desc.region_count == 0)
+		return 0;
+
+	uint32_t own = 1u << row_position(row, core->self);
+	return (peers | own) & row->old & row_region(core->map, row, core->map->region_of[core->self]);
 }
 
 static void check(struct node_core *core, struct move *move)
@@ -272,6 +339,7 @@ static void check(struct node_core *core, struct move *move)
 		move_fails(core, move, "cannot reach a quorum of the old replicas");
 		return;
 	}
+	move->witnesses = witnesses_among(core, &row, peers);
 	/* Otherwise the own tree is being read still, or too many are at it. */
 	move->exchanging = exchange_start(core, move->partition, peers, EXCHANGE_STRONG, checked, move);
 	if (!move->exchanging)
@@ -321,6 +389,7 @@ static enum move_stage stage_of(const struct move *move)
 	case MOVE_IS_COPYING:
 		return MOVE_COPYING;
 	case MOVE_IS_CHECKING:
+	case MOVE_IS_CONFIRMING:
 	case MOVE_IS_CLOSING:
 		return MOVE_CHECKING;
 	case MOVE_IS_REPORTING:
@@ -387,7 +456,7 @@ static void report(struct node_core *core, struct move *move)
 
 static bool is_awaited(const struct node_core *core, const struct row *row)
 {
-	return row->move && map_move_awaits(row->move, core->self);
+	return row->move && map_move_awaits(&core->map->desc, row->move, core->self);
 }
 
 static void end_moves(struct node_core *core)
@@ -471,6 +540,9 @@ static void go_on(struct node_core *core, struct move *move)
 		return;
 	case MOVE_IS_CHECKING:
 		check(core, move);
+		return;
+	case MOVE_IS_CONFIRMING:
+		confirm(core, move);
 		return;
 	case MOVE_IS_COPYING:
 	case MOVE_IS_REPORTING:

@@ -11,7 +11,7 @@ static enum move_stage stored_stage_of(const struct move *move)
 {
 	if (move->step >= MOVE_IS_CLOSING)
 		return MOVE_DONE;
-	return move->step == MOVE_IS_CHECKING || move->stays ? MOVE_CHECKING : MOVE_COPYING;
+	return move->step >= MOVE_IS_CHECKING || move->stays ? MOVE_CHECKING : MOVE_COPYING;
 }
 
 static const char *broken_in_move(struct node_core *core, const struct move *move, const struct row *row)
@@ -51,7 +51,7 @@ const char *moves_broken_invariant(struct node_core *core, uint16_t partition)
 		count += move->partition == partition;
 		found = move->partition == partition ? move : found;
 	}
-	if (count != (row.move && map_move_awaits(row.move, core->self) ? 1 : 0))
+	if (count != (row.move && map_move_awaits(&core->map->desc, row.move, core->self) ? 1 : 0))
 		return "a core runs one move for each that awaits it in the map";
 	if (leaving_owes(core, partition) && partition_serves(core, partition))
 		return "a partition that is being given up is not served";

@@ -7,6 +7,7 @@
 #include "replication/core/page.h"
 #include "replication/peers/map_spread.h"
 #include "replication/replica/partition.h"
+#include "replication/replica/rescue.h"
 #include "replication/replica/slot.h"
 #include "replication/tree/tree.h"
 
@@ -68,7 +69,7 @@ static enum kv_status judge(struct node_core *core, node_id node, const struct m
 	if (!uuid_equal(&row.move->session, &m->move.session) && !MUTANT(nosession))
 		return KV_STALE;
 	bool holds = row.old & 1u << own;
-	return map_move_awaits(row.move, node) && holds ? KV_OK : KV_STALE;
+	return map_move_awaits(&core->map->desc, row.move, node) && holds ? KV_OK : KV_STALE;
 }
 
 static struct msg *answer_to(struct node_core *core, uint16_t opcode, uint64_t id, uint32_t shard,
@@ -95,6 +96,10 @@ static hlc_t promised_most(struct node_core *core, uint16_t partition)
 void move_source_opened(struct node_core *core, node_id from, const struct msg *m)
 {
 	enum kv_status status = judge(core, from, m);
+	if (status == KV_OK && m->move.fence != 0 &&
+	    rescue_blocks_move(core, m->move.partition, version_floor(m->move.fence + 1)))
+		status = KV_NOT_READY;
+
 	struct msg *reply =
 		answer_to(core, OP_MOVE_OPEN, m->id, m->shard, m->move.partition, &m->move.session, status);
 	if (status == KV_OK) {

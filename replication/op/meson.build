@@ -3,6 +3,7 @@ replication_sources += files(
   'chain.c',
   'hints.c',
   'level.c',
+  'local.c',
   'op.c',
   'op_forward.c',
   'op_get.c',

@@ -8,8 +8,10 @@
 #include "replication/core/actions.h"
 #include "replication/index/index.h"
 #include "replication/model/intent.h"
+#include "replication/model/regions.h"
 #include "replication/op/hints.h"
 #include "replication/op/level.h"
+#include "replication/op/local.h"
 #include "replication/op/op_offer.h"
 #include "replication/op/op_trace.h"
 #include "replication/op/paxos/retry_response.h"
@@ -75,6 +77,9 @@ struct op *op_new(struct node_core *core, const struct op_class *class, const st
 	op->level = request_level(m);
 	op->acks = r->acks;
 	op->read.replies = request_replies(m);
+	op->region_id = r->region != 0 && request_is_local(m) ? r->region : 0;
+	op->read.by_origin =
+		r->replies == REPLIES_ALL && op->read.replies == REPLIES_ALL; /* not what nodes ask with `acks` */
 	op->no_sync = r->no_sync;
 	op->receipt_wanted = r->receipt_wanted;
 	op->read.for_feed = r->raw && r->forwarded && m->opcode == OP_GET;
@@ -374,8 +379,11 @@ bool op_lacks_room(const struct node_core *core, const struct op *op)
 
 struct need op_need(const struct op *op)
 {
-	if (op->level == LEVEL_STRONG || op->acks == ACKS_MAJORITY || op->any.lands)
+	/* A majority in each region is a majority of all, and op_put.c checks the rest. */
+	if (op->level == LEVEL_STRONG || op->acks == ACKS_MAJORITY || op->acks == ACKS_EACH || op->any.lands)
 		return op_majority(op);
+	if (op->acks == ACKS_LOCAL && !MUTANT(localone))
+		return need_local(&op->row, op->region);
 	return op->acks == ACKS_ALL ? need_all(&op->row) : need_old(1);
 }
 
@@ -387,8 +395,12 @@ bool op_take_best(struct node_core *core, struct op *op, const struct record *re
 	return copied;
 }
 
-static bool is_better(const struct record *best, const struct record *rec)
+static bool is_better(const struct op *op, const struct record *rec)
 {
+	const struct record *best = &op->best.rec;
+	if (op->read.by_origin && !version_equal(rec->org, best->org))
+		return version_less(best->org, rec->org);
+
 	int order = version_compare(rec->ver, best->ver);
 	if (order != 0)
 		return order > 0;
@@ -414,7 +426,7 @@ bool op_note_record(struct node_core *core, struct op *op, uint32_t position, co
 	op->fence_max = MAX(op->fence_max, rec->fence);
 	op->task.sealed |= op_is_for(op, FOR_HAND_OVER) && answer->answer == ANSWER_PROMISE &&
 			   version_at_most(op->task.record->rec.ver, answer->promise);
-	if (!is_better(&op->best.rec, rec))
+	if (!is_better(op, rec))
 		return true;
 	return op_take_best(core, op, rec, m->value_in);
 }
@@ -485,8 +497,10 @@ void op_answer(struct node_core *core, struct op *op, struct msg *m)
 	if (op->paxos.unflushed > 0)
 		core->hooks.flush_due(core, op->bucket, op->key, op->paxos.unflushed);
 	if (op_is_internal(op)) {
+		bool complete = m->result.status == KV_OK || m->result.status == KV_NOT_FOUND;
 		if (op->task.done)
-			op->task.done(core, op, m->result.status == KV_OK || m->result.status == KV_NOT_FOUND);
+			op->task.done(core, op,
+				      complete && (!op->task.for_region || local_task_is_complete(core, op)));
 		return;
 	}
 	if (has_heard_replicas(op, m->result.status))
@@ -540,7 +554,9 @@ void op_fail(struct node_core *core, struct op *op, enum kv_status status, bool 
 	/* A lock may be waiting for any other key. */
 	bool needs_row_only = (op->phase != PHASE_QUEUED || op->paxos.turn) && !op_is_page(op->opcode);
 	bool needs_all = op->acks == ACKS_ALL || op->read.replies == REPLIES_ALL;
-	bool needs_quorum_only = !needs_all && op->level != LEVEL_SESSION && !is_undecidable(core, op);
+	bool needs_region = op->acks == ACKS_EACH || op_is_local(op);
+	bool needs_quorum_only =
+		!needs_all && !needs_region && op->level != LEVEL_SESSION && !is_undecidable(core, op);
 	m->result.busy = needs_quorum_only && op_was_only_delayed(core, status, op->started_us, op->deadline_us,
 								  needs_row_only ? &op->row : NULL);
 	m->result.busy |= needs_quorum_only && awaits_deciding_replica(core, op, status);
@@ -663,7 +679,8 @@ bool op_meets_lock(struct node_core *core, struct op *op)
 	if (!rec->intent || op_is_internal(op) || version_at_most(rec->ver, op->drop_max))
 		return false;
 	bool eventual = op->level == LEVEL_DEFAULT || op->level == LEVEL_EVENTUAL;
-	if ((eventual && !replies_are_several(op->read.replies)) || MUTANT(txnstale))
+	bool needs_quorum = replies_are_several(op->read.replies) && !op_is_local(op);
+	if ((eventual && !needs_quorum) || MUTANT(txnstale))
 		return false;
 	core->hooks.locked(core, op, rec);
 	return true;

@@ -68,16 +68,23 @@ struct op_task {
 	struct record_copy *record; /* owned: what is handed over, or the eventual write; else NULL */
 	bool sealed; /* the record handed over is below a seal: a deletion newer than it may be purged */
 	bool renews; /* what is stable gets a new version all the same */
+
+	/* Local writes are not on a quorum, so in a cluster with regions a stable record is not enough (op/local.h). */
+	bool for_region;           /* it is complete only once this node's region can show the record */
+	uint32_t witnesses;        /* bits: replicas that are read in any case */
+	struct version origin_max; /* the latest that a replica has shown */
+	bool hides_write;          /* that was later than the origin of the newest record */
 };
 
 /** Of a read (op_get.c). Its bits are positions in the replica set. */
 struct read_state {
 	enum msg_replies replies; /* request_replies; at level available, what it tries for */
-	bool urgent;   /* for a watch, whose read overlaps with the write: all replicas are asked at once */
-	bool for_feed; /* a strong read that includes this node's copy, and reports an expiry (feed/key_read.h) */
-	bool no_value; /* only the size, version and expiry are returned */
-	bool wide;     /* the replicas that were asked first could not serve it, so all are asked */
-	bool behind;   /* one copy would do, but this node lacks writes: it waits briefly for a quorum */
+	bool urgent;    /* for a watch, whose read overlaps with the write: all replicas are asked at once */
+	bool for_feed;  /* a strong read that includes this node's copy, and reports an expiry (feed/key_read.h) */
+	bool no_value;  /* only the size, version and expiry are returned */
+	bool wide;      /* the replicas that were asked first could not serve it, so all are asked */
+	bool behind;    /* one copy would do, but this node lacks writes: it waits briefly for a quorum */
+	bool by_origin; /* the latest write wins, even if a ballot has hidden it under a higher version */
 	bool repaired;
 	bool adopted;                    /* the copy to show was first sent to this node's replica */
 	struct watermark_need forgotten; /* with op.past: at read_us */
@@ -191,6 +198,8 @@ struct op {
 	uint16_t partition, leaf;
 	struct row row; /* nodes points into row_nodes */
 	node_id row_nodes[ROW_MAX];
+	uint32_t region_id;                /* of a local request in a cluster with regions; else 0 */
+	uint32_t region;                   /* bits: the replicas in that region; all, if there is none */
 	node_id forward_to;                /* PHASE_FORWARDING: who was asked */
 	bool relayed;                      /* the answer is that node's, with its receipt */
 	struct msg_request *forward_again; /* owned: what another replica gets if that one hangs; NULL: nothing */
@@ -235,6 +244,9 @@ static inline bool op_stabilizes(const struct op *op)
 {
 	return op_is_for(op, FOR_STABILITY) || op_is_for(op, FOR_RENEWAL);
 }
+
+/** True if OP waits for a majority of its region, and the key has replicas in other regions too. */
+static inline bool op_is_local(const struct op *op) { return op->region != row_everyone(&op->row); }
 
 /** The `replies` of a read, for receipts and traces. */
 static inline enum msg_replies op_asked_replies(const struct op *op)
@@ -451,6 +463,10 @@ void op_unlist(struct node_core *core, const struct op *op, struct version delet
  */
 MUST_USE bool op_stabilize(struct node_core *core, uint32_t bucket, struct slice key, bool every, op_done_fn done,
 			   void *owner);
+
+/** As op_stabilize without EVERY, for a member of a move. It reads the WITNESSES too, and brings the record here (op/local.h). */
+MUST_USE bool op_stabilize_for_region(struct node_core *core, uint32_t bucket, struct slice key, uint32_t witnesses,
+				      op_done_fn done, void *owner);
 
 /**
  * Reads a key strongly whose value has probably expired. It begins with the ballot that writes the tombstone, which saves a round. DONE

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A request for a key of which this node is no replica, or a write while its disk is stalled: sent on once, to a replica that
- * answers in our place. If that one hangs, a request that is safe to repeat goes to a second replica, as a retry.
+ * A request for a key of which this node is no replica, a local one of another region, or a write while its disk is stalled:
+ * sent on once, to a replica that answers in our place. If that one hangs, a request that is safe to repeat goes to a second replica, as a retry.
  */
 #include "replication/core/actions.h"
+#include "replication/op/local.h"
 #include "replication/op/op_trace.h"
 #include "replication/peers/distance.h"
 #include "replication/peers/nearest.h"
@@ -12,13 +13,14 @@
 /** A read goes to the nearest replica. All else goes where most others of this region send it, or if it is delegated, of all regions. */
 static int choose(struct node_core *core, const struct op *op)
 {
+	uint32_t bits = op->row.old & op->region;
 	if (op->opcode == OP_GET && op->level != LEVEL_STRONG)
-		return nearest_reader_explored(core, &op->row, op->row.old);
+		return nearest_reader_explored(core, &op->row, bits);
 	if (op_is_page(op->opcode))
-		return nearest_reader(core, &op->row, op->row.old); /* the same for all pages, if it can be */
+		return nearest_reader(core, &op->row, bits); /* the same for all pages, if it can be */
 	if (row_position(&op->row, core->self) >= 0)
-		return nearest_coordinator(core, &op->row, op->row.old);
-	return nearest_writer(core, &op->row, op->row.old);
+		return nearest_coordinator(core, &op->row, bits);
+	return nearest_writer(core, &op->row, bits);
 }
 
 /** This node may repeat a write that it passes on, and that retry has to wait for the end of the direct window. */
@@ -45,8 +47,9 @@ static bool forward(struct node_core *core, struct op *op, const struct msg_requ
 	op_trace_phase(core, op);
 	int position = choose(core, op);
 	if (position < 0) {
-		op_fail(core, op, KV_UNAVAILABLE, /* in_doubt= */ false,
-			op_unreachable_text(core, op, "cannot reach any replica of the key; see 'kvctl status'"));
+		const char *text = op_is_local(op) ? local_shortage_text(core, op->region_id)
+						   : "cannot reach any replica of the key; see 'kvctl status'";
+		op_fail(core, op, KV_UNAVAILABLE, /* in_doubt= */ false, op_unreachable_text(core, op, text));
 		op_free(core, op);
 		return false;
 	}
@@ -104,7 +107,7 @@ static bool forward_is_stuck(const struct node_core *core, const struct op *op)
 
 static void forward_again(struct node_core *core, struct op *op)
 {
-	if (!(op->row.old & standing_better(core, &op->row, STANDING_STALLED))) {
+	if (!(op->row.old & op->region & standing_better(core, &op->row, STANDING_STALLED))) {
 		op_set_timer(core, op, op->deadline_us);
 		return;
 	}

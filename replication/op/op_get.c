@@ -13,6 +13,7 @@
  *
  * An eventual read with `replies` needs a majority or all, of both sets while the partition moves: the move may have ended elsewhere, and
  * a write since then may be on new members alone. It chooses its majority as a strong read does, but copies nothing before it answers.
+ * A local read asks all replicas of its region, and no others (local.h).
  *
  * A node that knows it is behind (staleness.h) asks all replicas for an eventual or session read, and answers with the newest copy of a
  * quorum. If no quorum responds soon, any copy will do, so the read stays as available as it was.
@@ -20,8 +21,10 @@
 #include "base/advice.h"
 #include "base/mutant.h"
 #include "replication/core/actions.h"
+#include "replication/model/regions.h"
 #include "replication/op/hints.h"
 #include "replication/op/level.h"
+#include "replication/op/local.h"
 #include "replication/op/staleness.h"
 #include "replication/peers/isolation.h"
 #include "replication/peers/nearest.h"
@@ -47,7 +50,9 @@ static bool wants_several(const struct op *op) { return replies_are_several(op->
 /** Any majority will do, whatever it holds. */
 static bool reads_any_majority(const struct op *op)
 {
-	return is_strong(op) || (is_eventual(op) && op->read.replies == REPLIES_MAJORITY);
+	bool wants_majority =
+		op->read.replies == REPLIES_MAJORITY || (op->read.replies == REPLIES_LOCAL && !op_is_local(op));
+	return is_strong(op) || (is_eventual(op) && wants_majority);
 }
 
 /** Others are asked whether a copy is fresh: while the row changes both sets, since the old one may have been left behind. */
@@ -57,7 +62,7 @@ static bool asks_how_old(const struct op *op) { return op->level == LEVEL_BOUNDE
 static uint32_t get_asked(const struct op *op)
 {
 	if (wants_several(op))
-		return op_everyone(op);
+		return op->region;
 	return is_strong(op) || op_is_internal(op) || asks_how_old(op) || op->past ? op_everyone(op) : op->row.old;
 }
 
@@ -70,6 +75,8 @@ static struct need get_need(const struct op *op)
 		return op_majority(op);
 	if (op_is_internal(op) || op->read.replies == REPLIES_ALL)
 		return need_all(&op->row);
+	if (op_is_local(op))
+		return need_local(&op->row, op->region);
 
 	struct need need = need_old(1);
 	if ((wants_several(op) && !MUTANT(repliesone)) || asks_how_old(op))
@@ -95,13 +102,13 @@ static uint32_t value_position(struct node_core *core, const struct op *op)
 	int own = own_position(core, op);
 	if (own >= 0 && needs_own_copy(op))
 		return (uint32_t)own;
-	uint32_t bits = op->row.old;
+	uint32_t bits = op->row.old & op->region;
 	for (uint32_t i = 0; i < op->row.count; i++) {
 		if (op->row.nodes[i] == core->self && own < 0)
 			bits &= ~(1u << i);
 	}
 	int nearest = nearest_reader(core, &op->row, bits);
-	return nearest >= 0 ? (uint32_t)nearest : 0;
+	return (uint32_t)(nearest >= 0 ? nearest : __builtin_ctz(op->region));
 }
 
 /** One copy is asked, and there may be others. */
@@ -120,8 +127,10 @@ static bool needs_no_sync(const struct op *op)
 	return is_eventual(op) && is_narrow(op) && !op->session_wanted && !op->receipt_wanted;
 }
 
-static const char *shortage_text(const struct op *op)
+static const char *shortage_text(struct node_core *core, const struct op *op)
 {
+	if (op->region_id != 0 && core->map->desc.region_count > 0)
+		return local_shortage_text(core, op->region_id);
 	if (op_asked_replies(op) == REPLIES_ALL)
 		return "replies=all needs every replica of the key, and not all responded; " ADVICE_SILENT_REPLICAS;
 	if (op_asked_replies(op) == REPLIES_MAJORITY)
@@ -134,7 +143,7 @@ static void get_unavailable(struct node_core *core, struct op *op)
 	const char *text =
 		is_session(op)
 			? "no replica that responded in time has caught up with this session; try another node, or start a new session if the cluster was restored"
-			: op_unreachable_text(core, op, shortage_text(op));
+			: op_unreachable_text(core, op, shortage_text(core, op));
 	op_fail(core, op, KV_UNAVAILABLE, /* in_doubt= */ false, text);
 	op_free(core, op);
 }
@@ -166,6 +175,12 @@ void op_get_start(struct node_core *core, struct op *op)
 {
 	KV_ASSERT(op->opcode == OP_GET);
 	op->class = &op_get_class;
+
+	/* A bucket with locks has no eventual writes, and a read that waits for a lock has to see its release. */
+	if (op->read.replies == REPLIES_LOCAL)
+		op->read.by_origin = op_is_local(op) && !MUTANT(localversion);
+	else if (op->read.by_origin && op_may_meet_locks(core, op))
+		op->read.by_origin = false;
 	get_read(core, op);
 }
 
@@ -193,6 +208,7 @@ static bool is_sparing(struct node_core *core, const struct op *op)
 static struct msg *digest_read(struct node_core *core, struct op *op)
 {
 	struct msg *m = op_message(core, op, OP_READ);
+	m->replica.keep = op->read.by_origin;
 	if (!op_is_internal(op))
 		m->replica.lineage_max = BUGGIFY(core, digest_lineage_short) ? 1 : LIN_DIGEST_MAX;
 	return m;
@@ -250,6 +266,8 @@ static void get_read(struct node_core *core, struct op *op)
 	int position = row_position(&op->row, core->self);
 	op->task.renews = false;
 	op->read.wanted = (op_stabilizes(op) || op->read.for_feed) && position >= 0 ? 1u << position : 0;
+	op->read.wanted |= op->task.witnesses & op_everyone(op);
+	op->task.origin_max = VERSION_NONE;
 	uint32_t at = value_position(core, op);
 	uint32_t asked = is_narrow(op) ? 1u << at : get_asked(op);
 	for (uint32_t i = 0; i < op->row.count; i++) {
@@ -277,6 +295,7 @@ static void get_fetch(struct node_core *core, struct op *op)
 		op->read.fetch_tried |= 1u << i;
 		struct msg *m = op_message(core, op, OP_READ);
 		m->replica.want_value = true;
+		m->replica.keep = op->read.by_origin;
 		op_send(core, op, i, m);
 		return;
 	}
@@ -350,10 +369,25 @@ static bool get_adopts(struct node_core *core, struct op *op)
 	return true;
 }
 
+/** A replica has a higher version than the write that was shown, so no push would help. A read of all brings about the rescue. */
+static void get_repair_hidden(struct node_core *core, const struct op *op)
+{
+	bool is_hidden = false;
+	for (uint32_t i = 0; i < op->row.count; i++)
+		is_hidden |= op->replies[i].valid && version_less(op->best.rec.ver, op->replies[i].ver);
+	if (!is_hidden || core->repair_tokens == 0)
+		return;
+
+	core->repair_tokens--;
+	(void)!op_repair(core, op->bucket, blob_slice(op->key), /* done= */ NULL, /* owner= */ NULL);
+}
+
 static void get_finish(struct node_core *core, struct op *op)
 {
 	staleness_read_over(core, op);
 	get_repair(core, op);
+	if (op->read.by_origin)
+		get_repair_hidden(core, op);
 	if (op->phase == PHASE_READING)
 		op_note_abandoned(core, op);
 	op_free(core, op);
@@ -472,6 +506,11 @@ static void get_evaluate(struct node_core *core, struct op *op)
 	struct version m = op->best.rec.ver;
 	bool gone = version_at_most(m, op->drop_max);
 	bool stable = !is_strong(op) || gone || MUTANT(nowb) || row_majority(&op->row, op_strong_holders(op, m));
+	if (op->task.for_region) {
+		stable &= gone || local_holders_suffice(core, op, op_strong_holders(op, m));
+		op->task.hides_write |= op_stabilizes(op) && version_less(op->best.rec.org, op->task.origin_max);
+	}
+
 	if (op_hands_over_newer(op) || op_finishes_newer(core, op))
 		op_update_identity(core, op);
 	else if (op_is_for(op, FOR_HAND_OVER))
@@ -511,10 +550,13 @@ static bool get_covers_past(const struct op *op)
 }
 
 /** A session needs one replica that has what it has seen. */
-static enum quorum_verdict get_verdict(const struct op *op)
+static enum quorum_verdict get_verdict(const struct node_core *core, const struct op *op)
 {
 	enum quorum_verdict verdict = quorum_verdict(&op->quorum);
 	if (verdict == QUORUM_REACHED && op->phase == PHASE_READING && !get_heard_enough(op))
+		return quorum_complete(&op->quorum) ? QUORUM_IMPOSSIBLE : QUORUM_PENDING;
+	if (verdict == QUORUM_REACHED && op->task.for_region && op->phase == PHASE_COPYING &&
+	    !local_holders_suffice(core, op, op->holders))
 		return quorum_complete(&op->quorum) ? QUORUM_IMPOSSIBLE : QUORUM_PENDING;
 	if (op->read.behind && !row_old_majority(&op->row, op->quorum.yes) && !quorum_complete(&op->quorum))
 		return QUORUM_PENDING;
@@ -535,7 +577,7 @@ static void get_hurry(struct node_core *core, struct op *op)
 
 static void get_advance(struct node_core *core, struct op *op)
 {
-	switch (op_round_is_stuck(core, op) ? QUORUM_IMPOSSIBLE : get_verdict(op)) {
+	switch (op_round_is_stuck(core, op) ? QUORUM_IMPOSSIBLE : get_verdict(core, op)) {
 	case QUORUM_PENDING:
 		if (row_majority(&op->row, op->asked & ~op->quorum.no) || !get_ask_spared(core, op))
 			get_hurry(core, op);
@@ -564,6 +606,8 @@ static void get_record_told(struct node_core *core, struct op *op, uint32_t posi
 		op_free(core, op);
 		return;
 	}
+	if (told && op->task.for_region)
+		op->task.origin_max = version_max(op->task.origin_max, m->answer.record.org);
 	quorum_add(&op->quorum, position, told);
 	if (!op->answered)
 		get_advance(core, op);

@@ -62,6 +62,14 @@ bool op_stabilize(struct node_core *core, uint32_t bucket, struct slice key, boo
 	return start_soon(core, bucket, key, task, /* rec= */ NULL, /* value_in= */ NULL) != NULL;
 }
 
+bool op_stabilize_for_region(struct node_core *core, uint32_t bucket, struct slice key, uint32_t witnesses,
+			     op_done_fn done, void *owner)
+{
+	struct op_task task = {
+		.purpose = FOR_STABILITY, .done = done, .owner = owner, .for_region = true, .witnesses = witnesses};
+	return start_soon(core, bucket, key, task, /* rec= */ NULL, /* value_in= */ NULL) != NULL;
+}
+
 bool op_expire(struct node_core *core, uint32_t bucket, struct slice key, op_done_fn done, void *owner)
 {
 	struct op_task task = {.purpose = FOR_REPAIR, .done = done, .owner = owner};

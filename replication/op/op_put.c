@@ -5,10 +5,12 @@
  *
  * A ballot that has not seen the write could still erase it. So the answer also waits until the write is settled: a quorum holds it, or a
  * later write, strongly. Where the pushes do not show that, op_finish_eventual brings it about. With acks=1 it is enough that one replica,
- * as a rule the coordinator's own, answers for the write until then (rescue.h).
+ * as a rule the coordinator's own, answers for the write until then (rescue.h). With acks=local a majority of the region does (local.h).
  */
 #include "base/advice.h"
 #include "base/mutant.h"
+#include "replication/model/regions.h"
+#include "replication/op/local.h"
 #include "replication/op/op.h"
 #include "replication/op/staleness.h"
 #include "replication/replica/rescue.h"
@@ -69,7 +71,9 @@ static void put_send(struct node_core *core, struct op *op)
 	uint32_t to = op_everyone(op) & ~op->quorum.yes;
 	if (!BUGGIFY(core, own_replica_apart)) {
 		m->replica.keep = op->eventual.insists;
-		op_send_all(core, op, to & ~own_bit(core, op), m);
+		op_send_all(core, op, to & op->region & ~own_bit(core, op), m);
+		m->replica.keep = false;
+		op_send_all(core, op, to & ~op->region, m);
 	}
 	m->replica.keep = op->eventual.guards;
 	op_send_all(core, op, to & own_bit(core, op), m);
@@ -100,12 +104,40 @@ static void put_begin(struct node_core *core, struct op *op)
 	put_send(core, op);
 }
 
+/** A replica of a region in which BITS lack the majority that acks=each needs; NODE_NONE if there is none, and for other writes. */
+static node_id region_short_of(const struct node_core *core, const struct op *op, uint32_t bits)
+{
+	if (op->acks != ACKS_EACH || core->map->desc.region_count == 0 || MUTANT(eachmajority))
+		return NODE_NONE;
+	return row_region_short_of(core->map, &op->row, bits);
+}
+
+/** Why the replicas in BITS are too few for OP: TEXT, unless a region is to blame. NULL if they are enough. */
+static const char *shortage_text(struct node_core *core, const struct op *op, uint32_t bits, const char *text)
+{
+	node_id node = region_short_of(core, op, bits);
+	if (node != NODE_NONE)
+		return local_shortage_text(core, core->map->region_of[node]);
+	if (row_meets(&op->row, bits, op_need(op)))
+		return NULL;
+	return op_is_local(op) ? local_shortage_text(core, op->region_id) : text;
+}
+
 void op_put_start(struct node_core *core, struct op *op)
 {
 	KV_ASSERT(op->opcode == OP_PUT || op->opcode == OP_DEL);
-	if (!row_meets(&op->row, op_reachable(core, op), op_need(op))) {
-		op_fail(core, op, KV_UNAVAILABLE, /* in_doubt= */ false,
-			"fewer replicas are reachable than acks requires; lower acks or see 'kvctl status'");
+
+	/* The local majority is one of all replicas. Should a move add a region meanwhile, `each` still includes it. */
+	if (op->acks == ACKS_LOCAL && !op_is_local(op)) {
+		op->acks = ACKS_EACH;
+		op->region_id = 0;
+	}
+
+	const char *shortage =
+		shortage_text(core, op, op_reachable(core, op),
+			      "fewer replicas are reachable than acks requires; lower acks or see 'kvctl status'");
+	if (shortage) {
+		op_fail(core, op, KV_UNAVAILABLE, /* in_doubt= */ false, shortage);
 		op_free(core, op);
 		return;
 	}
@@ -121,7 +153,8 @@ void op_put_start(struct node_core *core, struct op *op)
 		op_free(core, op);
 		return;
 	}
-	op->eventual.guards = op->acks != ACKS_MAJORITY && op->acks != ACKS_ALL;
+	op->eventual.guards = op->acks != ACKS_MAJORITY && op->acks != ACKS_ALL && op->acks != ACKS_EACH;
+	op->eventual.insists = op->acks == ACKS_LOCAL;
 	if (op->eventual.guards)
 		rescue_guard(core, op->partition, op->leaf);
 	put_begin(core, op);
@@ -131,11 +164,10 @@ void op_put_start(struct node_core *core, struct op *op)
 static void put_give_up(struct node_core *core, struct op *op)
 {
 	enum kv_status status = op->clock_refused ? KV_CLOCK : KV_DEADLINE;
-	const char *text =
-		op->clock_refused
-			? "replicas refused the write because its timestamp is ahead of their clocks; check the "
-			  "clocks (NTP)"
-			: "fewer replicas than acks requires responded in time";
+	const char *late_text = "fewer replicas than acks requires responded in time";
+	const char *text = shortage_text(core, op, op->quorum.yes, late_text) ?: late_text;
+	if (op->clock_refused)
+		text = "replicas refused the write because its timestamp is ahead of their clocks; check the clocks (NTP)";
 	if (op->no_room) {
 		status = KV_NO_SPACE;
 		text = op_no_room_text;
@@ -171,9 +203,14 @@ static void put_settle(struct node_core *core, struct op *op)
 }
 
 /** Enough replicas have the write, and no ballot can erase it. */
-static bool put_is_done(const struct op *op)
+static bool put_is_done(const struct node_core *core, const struct op *op)
 {
-	bool reached = quorum_verdict(&op->quorum) == QUORUM_REACHED;
+	/* A local read also finds what a keeper has only rescued. */
+	if (op->acks == ACKS_LOCAL)
+		return row_meets(&op->row, op->eventual.keepers, op_need(op));
+
+	bool reached = quorum_verdict(&op->quorum) == QUORUM_REACHED &&
+		       region_short_of(core, op, op->quorum.yes) == NODE_NONE;
 	if (reached && (op->eventual.settled || MUTANT(anyack)))
 		return true;
 	/* A keeper that shows an older value has only rescued it: that has to do when no quorum comes. */
@@ -190,7 +227,7 @@ static void put_insist(struct node_core *core, struct op *op)
 
 static void put_advance(struct node_core *core, struct op *op)
 {
-	if (put_is_done(op)) {
+	if (put_is_done(core, op)) {
 		struct msg *m = op_result(core, op, KV_OK);
 		m->result.version = op->version;
 		op_answer(core, op, m);
@@ -198,7 +235,8 @@ static void put_advance(struct node_core *core, struct op *op)
 			op_finish_write(core, op);
 		else
 			op_linger(core, op);
-	} else if (quorum_verdict(&op->quorum) == QUORUM_IMPOSSIBLE) {
+	} else if (quorum_verdict(&op->quorum) == QUORUM_IMPOSSIBLE ||
+		   region_short_of(core, op, ~op->quorum.no) != NODE_NONE) {
 		put_give_up(core, op);
 	} else if (op->eventual.guards ? (op->eventual.shadowed & op->eventual.keepers) != 0
 				       : row_majority(&op->row, op->noted)) {
@@ -225,7 +263,8 @@ static void put_note_record(struct node_core *core, struct op *op, uint32_t posi
 	op->noted |= bit;
 	op->replies[position] = (struct op_reply){.valid = true, .ver = a->stored, .strong = !a->out && !a->above};
 	op->eventual.settled |= row_majority(&op->row, op_strong_holders(op, a->stored));
-	op->eventual.keepers |= op->eventual.guards && (op->eventual.insists || bit == own_bit(core, op)) ? bit : 0;
+	op->eventual.keepers |=
+		op->eventual.guards && (op->eventual.insists || bit == own_bit(core, op)) ? bit & op->region : 0;
 	op->eventual.shadowed =
 		COVER_IF(a->above, put_shadowed) ? op->eventual.shadowed | bit : op->eventual.shadowed & ~bit;
 	op->holders |= a->above ? 0 : bit;
@@ -260,7 +299,7 @@ static void put_on_timer(struct node_core *core, struct op *op)
 {
 	if (op->answered) {
 		op_finish_write(core, op);
-	} else if (put_is_done(op)) {
+	} else if (put_is_done(core, op)) {
 		put_advance(core, op);
 	} else if (op_is_late(core, op)) {
 		put_give_up(core, op);

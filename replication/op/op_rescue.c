@@ -15,7 +15,14 @@ static void finished(struct node_core *core, const struct op *op, bool complete)
 void op_rescue_tick(struct node_core *core)
 {
 	struct rescue *r;
-	while ((r = rescue_next(core)) &&
-	       op_finish_eventual(core, r->bucket, blob_slice(r->key), &r->rec, r->bytes, finished, r))
+	while ((r = rescue_next(core))) {
+		struct op *op =
+			op_finish_eventual(core, r->bucket, blob_slice(r->key), &r->rec, r->bytes, finished, r);
+		if (!op)
+			return;
+
+		/* Local reads find the saved write here, so it stays until they would find its record. */
+		op->task.for_region = core->map->desc.region_count > 0;
 		rescue_begun(core, r);
+	}
 }

@@ -8,6 +8,7 @@
  */
 #include "base/mutant.h"
 #include "replication/core/actions.h"
+#include "replication/model/regions.h"
 #include "replication/op/op.h"
 
 void op_take_row(struct node_core *core, struct op *op, const struct row *row)
@@ -16,6 +17,7 @@ void op_take_row(struct node_core *core, struct op *op, const struct row *row)
 	op->row.move = NULL; /* it lives as long as the map */
 	memcpy(op->row_nodes, row->nodes, row->count * sizeof op->row_nodes[0]);
 	op->row.nodes = op->row_nodes;
+	op->region = op->region_id != 0 ? row_region(core->map, row, op->region_id) : row_everyone(row);
 	op_forget_replies(core, op);
 	memset(op->replies, 0, row->count * sizeof op->replies[0]);
 	op->holders = op->hinted = op->read.pushed = 0;
@@ -71,7 +73,8 @@ static void change_row(struct node_core *core, struct op *op)
 		op->class->timer(core, op); /* hints or repairs what it knows of */
 		return;
 	}
-	if (row_position(&row, core->self) < 0) {
+	bool region_has_left = op->region_id != 0 && !(row_region(core->map, &row, op->region_id) & row.old);
+	if (row_position(&row, core->self) < 0 || region_has_left) {
 		end_elsewhere(core, op);
 		return;
 	}

@@ -9,6 +9,7 @@
 #include "replication/op/op_trace.h"
 #include "replication/peers/detector.h"
 #include "replication/replica/replica.h"
+#include "replication/replica/rescue.h"
 #include "replication/tree/tree.h"
 #include "schema/stored.h"
 
@@ -127,6 +128,8 @@ static bool add_item(struct node_core *core, const struct op *op, const struct d
 		return false;
 	/* The holder of a lock may have committed, which the get that settles a weak copy finds out. */
 	rec.weak |= want->raw && rec.intent;
+	/* So does the get find a write that this record hides. */
+	rec.weak |= want->raw && rescue_find(core, row->key.bucket, row->key.key);
 	rec = record_committed(&rec);
 	if (!want->raw && record_hidden(&rec, detector_time(core)))
 		return true;

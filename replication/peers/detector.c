@@ -3,6 +3,7 @@
 
 #include <limits.h>
 
+#include "proto/region.h"
 #include "replication/core/core.h"
 #include "replication/core/setback.h"
 
@@ -14,7 +15,7 @@ static struct peer *peer_of(struct node_core *core, node_id node)
 static bool zone_is_ours(const struct node_core *core, const struct map_node *node)
 {
 	const struct map_node *self = cluster_map_node(core->map, core->self);
-	return self && self->zone.size > 0 && slice_equal(self->zone, node->zone);
+	return self && (self->zone.size > 0 || self->region.size > 0) && map_nodes_share_zone(self, node);
 }
 
 static void take_node(struct node_core *core, const struct map_node *node)
@@ -300,7 +301,7 @@ static bool is_too_far(const struct node_core *core, node_id node)
 {
 	const struct map_desc *map = core->map ? &core->map->desc : NULL;
 	if (!map || MAX(node, core->self) >= map->node_count || distance_us(core, node) < LINK_FAR_US ||
-	    !slice_equal(map->nodes[node].zone, map->nodes[core->self].zone))
+	    !map_nodes_share_zone(&map->nodes[node], &map->nodes[core->self]))
 		return false;
 	for (node_id other = 0; other < map->node_count; other++) {
 		if (other != core->self && core->detector->peers[other].distance.samples >= DISTANCE_SAMPLES &&

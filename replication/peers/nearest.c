@@ -170,11 +170,11 @@ int nearest_writer(const struct node_core *core, const struct row *row, uint32_t
 	return first_of(distance_span_us(core) > 0 ? least_by(core, row, bits, distance_us) : bits);
 }
 
-int nearest_stand_in(const struct node_core *core, const struct row *row)
+int nearest_stand_in(const struct node_core *core, const struct row *row, uint32_t bits)
 {
 	if (!core->disk.state.stalled)
 		return -1;
-	int position = nearest_coordinator(core, row, row->old);
+	int position = nearest_coordinator(core, row, row->old & bits);
 	bool healthy = position >= 0 && detector_state(core, row->nodes[position]) == PEER_UP &&
 		       !detector_is_stalled(core, row->nodes[position]);
 	return healthy ? position : -1;

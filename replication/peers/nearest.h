@@ -36,8 +36,8 @@ int nearest_coordinator(const struct node_core *core, const struct row *row, uin
 /** Position of the replica in BITS that coordinates a key which is not known to be contended, or -1. */
 int nearest_writer(const struct node_core *core, const struct row *row, uint32_t bits);
 
-/** While this node's disk is stalled, the position of the preferred coordinator if that is up and not stalled. Otherwise -1. */
-int nearest_stand_in(const struct node_core *core, const struct row *row);
+/** While this node's disk is stalled, the position of the preferred coordinator among BITS if that is up and not stalled. Otherwise -1. */
+int nearest_stand_in(const struct node_core *core, const struct row *row, uint32_t bits);
 
 /**
  * True if this read is to ask more than the nearest majority: one in READ_EXPLORE_ONE_IN, and then none for READ_EXPLORE_PAUSE_US. On a busy

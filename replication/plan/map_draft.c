@@ -2,6 +2,7 @@
 #include "replication/plan/map_draft.h"
 
 #include "base/cover.h"
+#include "proto/region.h"
 #include "replication/model/cluster_map.h"
 #include "replication/model/tenure.h"
 
@@ -35,6 +36,7 @@ static void copy_texts(struct map_draft *d, struct map_node *node)
 	node->name = draft_text(d, node->name);
 	node->peer_address = draft_text(d, node->peer_address);
 	node->client_address = draft_text(d, node->client_address);
+	node->region = draft_text(d, node->region);
 	node->zone = draft_text(d, node->zone);
 	node->zone_next = draft_text(d, node->zone_next);
 }
@@ -52,6 +54,8 @@ void map_draft_init(struct map_draft *d, const struct map_desc *from)
 	d->desc.epoch = from->epoch + 1;
 	d->desc.name = draft_text(d, from->name);
 	d->desc.catalog_change = draft_text(d, from->catalog_change);
+	for (uint32_t i = 0; i < from->region_count; i++)
+		d->desc.regions[i].name = draft_text(d, from->regions[i].name);
 	d->nodes =
 		draft_copy(d, from->nodes, from->node_count * sizeof d->nodes[0], NODES_MAX * sizeof d->nodes[0]);
 	for (struct map_node *node = d->nodes; node < d->nodes + from->node_count; node++) {
@@ -105,6 +109,54 @@ void map_draft_stage_zone(struct map_draft *d, node_id node, struct slice zone)
 	KV_ASSERT(node < d->desc.node_count);
 	d->nodes[node].zone_staged = true;
 	d->nodes[node].zone_next = draft_text(d, zone);
+}
+
+void map_draft_name_region(struct map_draft *d, struct slice name)
+{
+	KV_ASSERT(d->desc.region_count == 0 && d->desc.replicas_staged == 0);
+	name = draft_text(d, name);
+	d->desc.region_count = 1;
+	d->desc.regions[0] =
+		(struct map_region){.name = name, .replicas = d->desc.replicas, .replicas_next = d->desc.replicas};
+	for (uint32_t i = 0; i < d->desc.node_count; i++)
+		d->nodes[i].region = name;
+}
+
+/** Drops the regions that neither have replicas nor get any, and derives the staged replication factor from the others. */
+static void sum_up_regions(struct map_desc *map)
+{
+	uint32_t kept = 0, replicas_next = 0;
+	bool is_staged = false;
+	for (uint32_t i = 0; i < map->region_count; i++) {
+		const struct map_region region = map->regions[i];
+		if (region.replicas == 0 && region.replicas_next == 0)
+			continue;
+		map->regions[kept++] = region;
+		replicas_next += region.replicas_next;
+		is_staged |= region.replicas != region.replicas_next;
+	}
+	map->region_count = kept;
+	map->replicas_staged = is_staged ? replicas_next : 0;
+}
+
+void map_draft_stage_region(struct map_draft *d, struct slice name, uint32_t replicas)
+{
+	struct map_desc *map = &d->desc;
+	const struct map_region *known = map_region_named(map, name);
+	KV_ASSERT(map->region_count > 0 && (known || map->region_count < REGIONS_MAX));
+	if (known)
+		map->regions[known - map->regions].replicas_next = replicas;
+	else
+		map->regions[map->region_count++] =
+			(struct map_region){.name = draft_text(d, name), .replicas_next = replicas};
+	sum_up_regions(map);
+}
+
+void map_draft_unstage_replicas(struct map_draft *d)
+{
+	for (uint32_t i = 0; i < d->desc.region_count; i++)
+		d->desc.regions[i].replicas_next = d->desc.regions[i].replicas;
+	sum_up_regions(&d->desc);
 }
 
 const struct map_move *map_draft_move_of(const struct map_draft *d, uint32_t partition)
@@ -177,7 +229,9 @@ static void commit_replicas(struct map_draft *d)
 		map_draft_end(d, d->moves[d->desc.move_count - 1].partition, /* arrived= */ false);
 	cluster_map_widen(&d->desc, d->rows);
 	d->desc.replicas = d->desc.replicas_staged;
-	d->desc.replicas_staged = 0;
+	for (uint32_t i = 0; i < d->desc.region_count; i++)
+		d->desc.regions[i].replicas = d->desc.regions[i].replicas_next;
+	sum_up_regions(&d->desc);
 	cluster_map_narrow(&d->desc, d->rows);
 }
 

@@ -33,6 +33,15 @@ void map_draft_address(struct map_draft *d, node_id node, struct slice peer, str
 /** Stages ZONE, which is copied, as the zone of a node. */
 void map_draft_stage_zone(struct map_draft *d, node_id node, struct slice zone);
 
+/** Puts all nodes of a map without regions into the region NAME, which is copied. */
+void map_draft_name_region(struct map_draft *d, struct slice name);
+
+/** Stages the REPLICAS of a region, whose NAME is copied. The staged total has to stay from 1 to REPLICAS_MAX. */
+void map_draft_stage_region(struct map_draft *d, struct slice name, uint32_t replicas);
+
+/** Forgets the staged replication factor, and those of the regions. */
+void map_draft_unstage_replicas(struct map_draft *d);
+
 /** Starts a move of a partition that has none to NEW_ROW, another set of desc.replicas nodes. */
 void map_draft_move(struct map_draft *d, uint32_t partition, const node_id *new_row, const struct uuid *session);
 

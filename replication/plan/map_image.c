@@ -12,6 +12,7 @@ enum {
 	FORMAT_SHAPE = 5,
 	FORMAT_TENURE = 6,
 	FORMAT_KEEP_PAGES = 7,
+	FORMAT_REGIONS = 8,
 	NODE_LEAVES = 1,
 	NODE_IS_GONE = 2,
 	NODE_STAYS = 4
@@ -87,6 +88,18 @@ static bool has_tenures(const struct map_desc *map)
 	return false;
 }
 
+static void put_regions(struct buf *out, const struct map_desc *map)
+{
+	buf_append_le32(out, map->region_count);
+	for (uint32_t i = 0; i < map->region_count; i++) {
+		put_text(out, map->regions[i].name);
+		buf_append_le32(out, map->regions[i].replicas);
+		buf_append_le32(out, map->regions[i].replicas_next);
+	}
+	for (uint32_t i = 0; i < map->node_count; i++)
+		put_text(out, map->nodes[i].region);
+}
+
 void map_image_encode(const struct map_desc *map, struct buf *out)
 {
 	KV_ASSERT(map->node_count <= NODES_MAX);
@@ -104,6 +117,8 @@ void map_image_encode(const struct map_desc *map, struct buf *out)
 		format = FORMAT_TENURE;
 	if (map->settings.keep_pages != SWITCH_UNSET)
 		format = FORMAT_KEEP_PAGES;
+	if (map->region_count > 0)
+		format = FORMAT_REGIONS;
 	buf_append_u8(out, format);
 	buf_append(out, map->cluster.bytes, sizeof map->cluster.bytes);
 	put_text(out, map->name);
@@ -147,6 +162,8 @@ void map_image_encode(const struct map_desc *map, struct buf *out)
 	}
 	if (format >= FORMAT_KEEP_PAGES)
 		buf_append_u8(out, (uint8_t)map->settings.keep_pages);
+	if (format >= FORMAT_REGIONS)
+		put_regions(out, map);
 }
 
 static struct slice get_text(struct reader *r)
@@ -247,12 +264,25 @@ static void get_shape(struct reader *r, struct map_node *nodes, struct map_desc 
 	}
 }
 
+static void get_regions(struct reader *r, struct map_node *nodes, struct map_desc *map)
+{
+	map->region_count = reader_le32(r);
+	r->failed |= map->region_count > REGIONS_MAX;
+	for (uint32_t i = 0; i < map->region_count && !r->failed; i++) {
+		map->regions[i].name = get_text(r);
+		map->regions[i].replicas = reader_le32(r);
+		map->regions[i].replicas_next = reader_le32(r);
+	}
+	for (uint32_t i = 0; i < map->node_count && !r->failed; i++)
+		nodes[i].region = get_text(r);
+}
+
 bool map_image_decode(struct slice bytes, struct arena *arena, struct map_desc *ret)
 {
 	struct reader r = reader_of(bytes);
 	struct map_desc map = {0};
 	uint8_t format = reader_u8(&r);
-	r.failed |= format < FORMAT_PLAIN || format > FORMAT_KEEP_PAGES;
+	r.failed |= format < FORMAT_PLAIN || format > FORMAT_REGIONS;
 	get_uuid(&r, &map.cluster);
 	map.name = get_text(&r);
 	map.epoch = reader_le64(&r);
@@ -288,6 +318,8 @@ bool map_image_decode(struct slice bytes, struct arena *arena, struct map_desc *
 	}
 	if (format >= FORMAT_KEEP_PAGES)
 		map.settings.keep_pages = reader_u8(&r);
+	if (format >= FORMAT_REGIONS)
+		get_regions(&r, nodes, &map);
 	if (r.failed || r.rest.size != 0 || map.settings.keep_pages > SWITCH_ON)
 		return false;
 	*ret = map;

@@ -5,8 +5,9 @@
 #include "base/status.h"
 #include "collection/page_key.h"
 #include "replication/model/model_limits.h"
-#include "replication/model/quorum.h"
 #include "replication/model/tenure.h"
+#include "replication/plan/region_rules.h"
+#include "replication/plan/staged.h"
 
 static enum change_effect refuse(struct error *err, enum kv_status status, const char *text)
 {
@@ -37,87 +38,6 @@ static enum change_effect refuse_in_doubt(struct error *err)
 		      "applied; check 'kvctl status' and retry");
 }
 
-/* ---- what would be left ---- */
-
-/** The node staged to take the place of NODE, or NULL. */
-static const struct map_node *replacement_of(const struct map_desc *map, node_id node)
-{
-	for (uint32_t i = 0; i < map->node_count; i++) {
-		if (map->nodes[i].state == NODE_STAGED && map->nodes[i].replaces == node)
-			return &map->nodes[i];
-	}
-	return NULL;
-}
-
-/** What NODE will be once everything staged has begun. */
-static enum node_state state_to_be(const struct map_desc *map, node_id node)
-{
-	const struct map_node *n = &map->nodes[node];
-	if (n->gone_staged || replacement_of(map, node))
-		return NODE_REMOVED;
-	if (n->leave_staged)
-		return NODE_LEAVING;
-	if (n->keep_staged)
-		return NODE_NORMAL;
-	return n->state == NODE_STAGED ? NODE_JOINING : n->state;
-}
-
-static uint32_t count_staying(const struct map_desc *map)
-{
-	uint32_t usable = 0;
-	for (uint32_t i = 0; i < map->node_count; i++) {
-		enum node_state state = state_to_be(map, (node_id)i);
-		usable += state == NODE_JOINING || state == NODE_NORMAL;
-	}
-	return usable;
-}
-
-static bool enough_stay(const struct map_desc *map, struct error *err)
-{
-	uint32_t usable = count_staying(map),
-		 replicas = map->replicas_staged ? map->replicas_staged : map->replicas;
-	if (usable >= replicas)
-		return true;
-	(void)!error_set(err, KV_REFUSED,
-			 "the node count would drop to %u, below the replication factor of %u; add nodes first, or "
-			 "lower the factor with 'kvctl cluster replicas'",
-			 usable, replicas);
-	return false;
-}
-
-/** Every key must keep a majority of replicas on nodes that are not given up, and so must the map among its voters. */
-static bool majorities_stay(const struct map_desc *map, struct error *err)
-{
-	bool dead[NODES_MAX] = {false};
-	uint32_t voters = 0;
-	for (uint32_t i = 0; i < map->node_count; i++)
-		dead[i] = state_to_be(map, (node_id)i) == NODE_REMOVED;
-	for (uint32_t i = 0; i < map->voter_count; i++)
-		voters += !dead[map->voters[i]];
-	if (voters < quorum_majority(map->voter_count)) {
-		(void)!error_set(
-			err, KV_REFUSED,
-			"only %u of the %u map voters would remain, which is not a quorum; remove fewer nodes at "
-			"a time ('kvctl node keep' cancels a removal)",
-			voters, map->voter_count);
-		return false;
-	}
-	for (uint32_t p = 0; p < map->partitions; p++) {
-		uint32_t size = map_row_size(map, p), alive = 0;
-		for (uint32_t i = 0; i < size; i++)
-			alive += !dead[map_row(map, p)[i]];
-		if (alive >= quorum_majority(size))
-			continue;
-		(void)!error_set(
-			err, KV_REFUSED,
-			"partition %u would keep only %u of %u replicas, which is not a quorum, so acknowledged "
-			"writes could be lost; to accept that, see 'kvctl unsafe recover'",
-			p, alive, size);
-		return false;
-	}
-	return true;
-}
-
 /* ---- nodes that come ---- */
 
 static const struct map_node *find_node(const struct map_desc *map, const struct uuid *uuid)
@@ -134,7 +54,7 @@ static const struct map_node *node_at(const struct map_desc *map, struct slice a
 {
 	for (uint32_t i = 0; i < map->node_count; i++) {
 		const struct map_node *node = &map->nodes[i];
-		if (node->index != except && state_to_be(map, node->index) != NODE_REMOVED &&
+		if (node->index != except && staged_state(map, node->index) != NODE_REMOVED &&
 		    slice_equal(node->peer_address, address))
 			return node;
 	}
@@ -145,7 +65,7 @@ static const struct map_node *node_at(const struct map_desc *map, struct slice a
 static const struct map_node *namesake_of(const struct map_desc *map, struct slice name, node_id except)
 {
 	for (node_id i = 0; name.size > 0 && i < map->node_count; i++) {
-		if (i != except && state_to_be(map, i) != NODE_REMOVED && slice_equal(map->nodes[i].name, name))
+		if (i != except && staged_state(map, i) != NODE_REMOVED && slice_equal(map->nodes[i].name, name))
 			return &map->nodes[i];
 	}
 	return NULL;
@@ -226,7 +146,7 @@ static enum change_effect add_node(struct map_draft *d, const struct change_orde
 			      "cluster token'");
 	if (replaces && !may_be_given_up(map, o, err))
 		return CHANGE_REFUSED;
-	const struct map_node *rival = replaces ? replacement_of(map, o->node) : NULL;
+	const struct map_node *rival = replaces ? staged_replacement_of(map, o->node) : NULL;
 	if (rival && rival != known)
 		return refuse_node(&d->desc, err, KV_REFUSED, o->node, "is already being replaced");
 	enum change_effect effect = CHANGE_DRAFTED;
@@ -250,6 +170,8 @@ static enum change_effect add_node(struct map_draft *d, const struct change_orde
 				(unsigned long long)map->feature_level, feature_level_of(o->self.features));
 			return CHANGE_REFUSED;
 		}
+		if (!region_admits(map, &o->self, o->node, err))
+			return CHANGE_REFUSED;
 		struct map_node node = o->self;
 		node.index = tenure_next_index(map, o->fresh_max ? o->fresh_max : NODES_MAX);
 		if (node.index == NODE_NONE)
@@ -260,7 +182,7 @@ static enum change_effect add_node(struct map_draft *d, const struct change_orde
 		map_node_unstage(&node);
 		map_draft_add(d, &node);
 	}
-	if (effect == CHANGE_DRAFTED && replaces && !majorities_stay(map, err))
+	if (effect == CHANGE_DRAFTED && replaces && !staged_majorities_stay(map, err))
 		return CHANGE_REFUSED;
 	return effect;
 }
@@ -320,7 +242,7 @@ static enum change_effect leave(struct map_draft *d, const struct change_order *
 		return CHANGE_NOTHING;
 	node->leave_staged = node->state != NODE_LEAVING;
 	node->keep_staged = false;
-	return enough_stay(&d->desc, err) ? CHANGE_DRAFTED : CHANGE_REFUSED;
+	return staged_nodes_suffice(&d->desc, err) ? CHANGE_DRAFTED : CHANGE_REFUSED;
 }
 
 /** What is staged about the node is taken back at once; what was committed, by a commit. */
@@ -337,7 +259,7 @@ static enum change_effect keep(struct map_draft *d, const struct change_order *o
 	if (node->state == NODE_STAGED)
 		return refuse_node(&d->desc, err, KV_REFUSED, o->node,
 				   "is only staged; run 'kvctl cluster commit' to let it join");
-	if (replacement_of(&d->desc, o->node))
+	if (staged_replacement_of(&d->desc, o->node))
 		return refuse_node(&d->desc, err, KV_REFUSED, o->node,
 				   "is being replaced; 'kvctl cluster discard' cancels that");
 	bool was_staged = node->leave_staged || node->gone_staged;
@@ -356,7 +278,7 @@ static enum change_effect give_up(struct map_draft *d, const struct change_order
 		return CHANGE_REFUSED;
 	d->nodes[o->node].gone_staged = true;
 	d->nodes[o->node].leave_staged = d->nodes[o->node].keep_staged = false;
-	bool may = enough_stay(&d->desc, err) && majorities_stay(&d->desc, err);
+	bool may = staged_nodes_suffice(&d->desc, err) && staged_majorities_stay(&d->desc, err);
 	return may ? CHANGE_DRAFTED : CHANGE_REFUSED;
 }
 
@@ -373,7 +295,13 @@ static bool may_change_shape(const struct map_desc *map, struct error *err)
 /** Asking for the present value takes back what is staged, here and for weights and zones. */
 static enum change_effect stage_replicas(struct map_draft *d, const struct change_order *o, struct error *err)
 {
-	uint32_t staged = o->replicas == d->desc.replicas ? 0 : o->replicas, usable = count_staying(&d->desc);
+	if (d->desc.region_count > 0)
+		return refuse(
+			err, KV_REFUSED,
+			"each region of this cluster has its own number of replicas; use 'kvctl region replicas'");
+
+	uint32_t staged = o->replicas == d->desc.replicas ? 0 : o->replicas,
+		 usable = staged_node_count(&d->desc, slice_of(NULL, 0));
 	if (o->replicas > REPLICAS_MAX || o->replicas % 2 == 0) {
 		(void)!error_set(err, KV_INVALID, "the replication factor is %u: must be odd and at most %u",
 				 o->replicas, REPLICAS_MAX);
@@ -422,23 +350,11 @@ static enum change_effect stage_weight(struct map_draft *d, const struct change_
 	return CHANGE_DRAFTED;
 }
 
-/** As node.zone in the configuration. */
-static bool zone_is_valid(struct slice zone)
-{
-	for (size_t i = 0; i < zone.size; i++) {
-		uint8_t c = zone.data[i];
-		bool letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
-		if (!letter && !(c >= '0' && c <= '9') && c != '-' && c != '_' && c != '.')
-			return false;
-	}
-	return true;
-}
-
 static enum change_effect stage_zone(struct map_draft *d, const struct change_order *o, struct error *err)
 {
 	if (!names_member(&d->desc, o, err) || !may_change_shape(&d->desc, err))
 		return CHANGE_REFUSED;
-	if (!zone_is_valid(o->zone))
+	if (!place_name_is_valid(o->zone))
 		return refuse(err, KV_INVALID, "a zone may contain only letters, digits, '-', '_' and '.'");
 	struct map_node *node = &d->nodes[o->node];
 	if (slice_equal(o->zone, node->zone_staged ? node->zone_next : node->zone))
@@ -465,7 +381,7 @@ static enum change_effect commit(struct map_draft *d, const struct change_order 
 	if (o->epoch != 0 && o->epoch != present)
 		return refuse(err, KV_CONFLICT,
 			      "the cluster has changed since that plan was made; review the plan again");
-	if (!enough_stay(&d->desc, err) || !majorities_stay(&d->desc, err))
+	if (!staged_nodes_suffice(&d->desc, err) || !staged_majorities_stay(&d->desc, err))
 		return CHANGE_REFUSED;
 	(void)map_draft_commit(d);
 	return CHANGE_DRAFTED;
@@ -488,7 +404,7 @@ static enum change_effect drain(struct map_draft *d, const struct change_order *
 static enum change_effect discard(struct map_draft *d)
 {
 	bool staged = cluster_map_is_staged(&d->desc);
-	d->desc.replicas_staged = 0;
+	map_draft_unstage_replicas(d);
 	for (uint32_t i = 0; i < d->desc.node_count; i++) {
 		struct map_node *node = &d->nodes[i];
 		map_node_unstage(node);
@@ -705,6 +621,13 @@ static enum change_effect apply(struct map_draft *draft, const struct change_ord
 		return stage_weight(draft, order, err);
 	case NODE_ZONE:
 		return stage_zone(draft, order, err);
+	case REGION_NAME:
+		return region_name(draft, order, err);
+	case REGION_REPLICAS:
+		return region_stage_replicas(draft, order, err);
+	case REGION_LEAVE:
+	case REGION_GONE:
+		return region_stage_removal(draft, order, err);
 	}
 	return refuse(err, KV_UNSUPPORTED, "this version does not support that change; upgrade the node");
 }
@@ -714,7 +637,7 @@ static bool is_made_once(enum change_kind kind)
 {
 	return kind == NODE_LEAVE || kind == NODE_GONE || kind == NODE_KEEP || kind == CHANGE_COMMIT ||
 	       kind == CHANGE_DISCARD || kind == CHANGE_TOKEN || kind == CHANGE_REPLICAS || kind == NODE_WEIGHT ||
-	       kind == NODE_ZONE;
+	       kind == NODE_ZONE || kind == REGION_REPLICAS || kind == REGION_LEAVE || kind == REGION_GONE;
 }
 
 enum change_effect change_apply(struct map_draft *draft, const struct change_order *order, struct error *err)

@@ -18,7 +18,7 @@ struct change_order {
 	struct slice address, client_address; /* ADDRESS */
 	uint64_t features;                    /* ADDRESS: of the node */
 	uint32_t weight, replicas;
-	struct slice zone;
+	struct slice zone, region;
 	struct map_settings settings; /* SETTINGS; FINALIZE: for a map that has none yet */
 	uint64_t clock_offset_max_ms; /* SETTINGS: see setback_offset_max_ms */
 	uint64_t token_hash;          /* TOKEN, ADD by token */

@@ -427,6 +427,16 @@ static void spread_firsts(struct plan *p)
 	}
 }
 
+enum kv_status placement_refuse_region(struct slice region, uint32_t replicas, uint32_t nodes,
+				       enum kv_status status, struct error *err)
+{
+	KV_ASSERT(nodes < replicas);
+	return error_set(
+		err, status,
+		"region %.*s needs a node for each of its replicas (%u), but would have %u; add %u more with that node.region, or give it fewer replicas",
+		(int)region.size, (const char *)region.data, replicas, nodes, replicas - nodes);
+}
+
 static enum kv_status plan_check(struct plan *p, struct error *err)
 {
 	const struct placement_input *in = p->in;
@@ -434,13 +444,15 @@ static enum kv_status plan_check(struct plan *p, struct error *err)
 	    (in->partitions & (in->partitions - 1)))
 		return error_set(err, KV_INVALID, "partitions is %u: must be a power of two from %u to %u",
 				 in->partitions, PARTITIONS_MIN, PARTITIONS_MAX);
-	if (in->replicas < 1 || in->replicas > REPLICAS_MAX || in->replicas % 2 == 0)
+	if (in->replicas < 1 || in->replicas > REPLICAS_MAX || (in->replicas % 2 == 0 && in->region.size == 0))
 		return error_set(err, KV_INVALID, "the replication factor is %u: must be odd and at most %u",
 				 in->replicas, REPLICAS_MAX);
 	for (uint32_t i = 0; i < in->node_count && p->usable < NODES_MAX; i++) {
-		if (is_usable(&in->nodes[i]))
+		if (is_usable(&in->nodes[i]) && slice_equal(in->nodes[i].region, in->region))
 			p->nodes[p->usable++] = &in->nodes[i];
 	}
+	if (p->usable < in->replicas && in->region.size > 0)
+		return placement_refuse_region(in->region, in->replicas, p->usable, KV_INVALID, err);
 	if (p->usable < in->replicas)
 		return error_set(
 			err, KV_INVALID,

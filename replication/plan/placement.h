@@ -18,6 +18,7 @@ struct placement_input {
 	uint32_t replicas;
 	uint32_t node_count;
 	const struct map_node *nodes;
+	struct slice region; /* only its nodes count, and only their cells of the present table */
 	const node_id *rows; /* partitions x replicas, or NULL for none */
 	bool resizing; /* rows is partitions x REPLICAS_MAX instead: sets of any size, filled up with NODE_NONE */
 };
@@ -27,5 +28,9 @@ struct placement_input {
  * nodes than replicas or a size is out of its limits; ret_rows is then untouched.
  */
 MUST_USE enum kv_status placement_plan(const struct placement_input *in, node_id *ret_rows, struct error *err);
+
+/** Returns STATUS, and says in ERR that REGION has too few NODES for its REPLICAS. */
+MUST_USE enum kv_status placement_refuse_region(struct slice region, uint32_t replicas, uint32_t nodes,
+						enum kv_status status, struct error *err);
 
 #endif

@@ -12,6 +12,7 @@
 #include "replication/range/range_plan.h"
 #include "replication/replica/ahead.h"
 #include "replication/replica/replica.h"
+#include "replication/replica/rescue.h"
 #include "schema/stored.h"
 
 struct listing {
@@ -204,6 +205,8 @@ static enum kv_status fill_page(struct node_core *core, const struct listing *l,
 			index_cleanup_report(core, key);
 		/* The holder of a lock may have committed, which the get that settles a weak copy finds out. */
 		rec.weak |= rec.intent != INTENT_NONE;
+		/* So does the get find a write that this record hides. */
+		rec.weak |= rescue_find(core, key->bucket, key->key) != NULL;
 		rec = record_committed(&rec);
 		if (!version_is_none(rec.ver) && show == SHOW_LISTED)
 			items[page->item_count++] = item_of(l, actions_copy_slice(core->out, key->key), &rec);

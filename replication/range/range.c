@@ -7,6 +7,8 @@
 #include "replication/core/actions.h"
 #include "replication/core/call.h"
 #include "replication/index/index.h"
+#include "replication/model/regions.h"
+#include "replication/op/local.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/map_spread.h"
 #include "replication/peers/nearest.h"
@@ -127,7 +129,9 @@ static void give_up(struct node_core *core, struct range *r)
 	else if (r->request.replies == REPLIES_ALL)
 		fail(core, r, KV_UNAVAILABLE,
 		     "a scan with replies=all needs every replica of each partition; " ADVICE_SILENT_REPLICAS);
-	else if (r->request.replies == REPLIES_MAJORITY)
+	else if (r->cover == COVER_LOCAL)
+		fail(core, r, KV_UNAVAILABLE, local_shortage_text(core, r->op->region_id));
+	else if (replies_are_several(r->request.replies))
 		fail(core, r, KV_UNAVAILABLE,
 		     "a scan with replies=majority needs a quorum of each partition; " ADVICE_SILENT_REPLICAS);
 	else if (!is_ordered(r) && !r->overlaid)
@@ -220,9 +224,11 @@ static void send_get(struct node_core *core, struct range *r, uint32_t index)
 {
 	const struct scan_entry *e = &r->merge.entries[index];
 	struct row row = cluster_map_row(core->map, e->partition);
+	uint32_t readers =
+		r->cover == COVER_LOCAL ? row.old & row_region(core->map, &row, r->op->region_id) : row.old;
 	/* No later note may tell an archive of a copy that its base has met, so the get has to include it. */
 	bool for_base = r->request.after != 0 && !MUTANT(marksettle);
-	int position = for_base ? row_position(&row, r->page_nodes[e->page]) : nearest_reader(core, &row, row.old);
+	int position = for_base ? row_position(&row, r->page_nodes[e->page]) : nearest_reader(core, &row, readers);
 	if (position < 0)
 		return;
 	struct msg *m = core_msg(core, OP_GET, 0, /* reply= */ false);
@@ -230,6 +236,10 @@ static void send_get(struct node_core *core, struct range *r, uint32_t index)
 					  .key = actions_copy_slice(core->out, e->item.key),
 					  .level = r->request.level,
 					  .acks = r->request.acks,
+					  .replies = r->op->read.by_origin || r->request.replies == REPLIES_LOCAL
+							     ? r->request.replies
+							     : REPLIES_DEFAULT,
+					  .region = r->op->region_id,
 					  .deadline_ms = ms_left(core, r->op),
 					  .forwarded = true};
 	request_set_for_feed(m, for_base);
@@ -356,8 +366,8 @@ static call_fn on_page;
 static void ask_pages(struct node_core *core, struct range *r)
 {
 	uint32_t partitions = core->map->desc.partitions, first = is_ordered(r) ? 0 : r->op->partition;
-	if (!range_plan_make(&r->plan, core, first, is_ordered(r) ? partitions : first + 1, r->cover, r->past,
-			     r->failures)) {
+	if (!range_plan_make(&r->plan, core, first, is_ordered(r) ? partitions : first + 1, r->cover,
+			     r->op->region_id, r->past, r->failures)) {
 		r->building = false;
 		give_up(core, r);
 		return;
@@ -500,6 +510,8 @@ static void take_level(struct range *r, const struct msg_request *q)
 	else if (strong && r->request.after != 0 && q->fences)
 		r->cover =
 			COVER_HEALTHY; /* a base: a replica that has crashed may have writes without even a hint */
+	else if (r->request.replies == REPLIES_LOCAL)
+		r->cover = r->op->region_id != 0 ? COVER_LOCAL : COVER_QUORUM;
 	else if (strong || r->request.acks == ACKS_MAJORITY)
 		r->cover = COVER_QUORUM;
 	else if (r->request.replies == REPLIES_ALL)

@@ -2,7 +2,7 @@
 #include "replication/range/range_plan.h"
 
 #include "replication/core/core.h"
-#include "replication/model/quorum.h"
+#include "replication/model/regions.h"
 #include "replication/op/staleness.h"
 #include "replication/op/watermark.h"
 #include "replication/peers/detector.h"
@@ -91,7 +91,8 @@ struct range_share *range_plan_find(const struct range_plan *plan, node_id node)
 }
 
 bool range_plan_make(struct range_plan *plan, const struct node_core *core, uint32_t first, uint32_t end,
-		     enum range_cover cover, const struct session_past *past, const uint8_t failures[NODES_MAX])
+		     enum range_cover cover, uint32_t region_id, const struct session_past *past,
+		     const uint8_t failures[NODES_MAX])
 {
 	const struct map_desc *map = &core->map->desc;
 	KV_ASSERT(first < end && end <= map->partitions);
@@ -105,10 +106,11 @@ bool range_plan_make(struct range_plan *plan, const struct node_core *core, uint
 	plan->partitions = end - first;
 	for (uint32_t p = first; p < end; p++) {
 		struct row row = cluster_map_row(core->map, (uint16_t)p);
-		struct need need = need_of(&row, cover);
+		struct need need = cover == COVER_LOCAL ? need_local(&row, row_region(core->map, &row, region_id))
+							: need_of(&row, cover);
 		uint32_t chosen = 0;
-		bool is_covered = choose(&row, ranks, row.old, need.old, &chosen) &&
-				  choose(&row, ranks, row.next, need.next, &chosen);
+		bool is_covered = need.old > 0 && choose(&row, ranks, row.old & ~need.outside, need.old, &chosen) &&
+				  choose(&row, ranks, row.next & ~need.outside, need.next, &chosen);
 		if (!is_covered && !(past && choose_for_session(core, &row, past, &chosen)))
 			return false;
 		chosen |= cover == COVER_HEALTHY ? healthy_of(core, &row, failures) : 0;

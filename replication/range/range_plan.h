@@ -26,6 +26,7 @@ static inline bool partition_set_has(const struct partition_set *s, uint32_t par
 enum range_cover {
 	COVER_ONE,     /* of the old set */
 	COVER_QUORUM,  /* of both sets */
+	COVER_LOCAL,   /* a quorum of both sets in one region */
 	COVER_HEALTHY, /* a quorum, and every other replica of the old set that is up and has not failed */
 	COVER_ALL,     /* of the old set */
 	COVER_BOTH,    /* all of both sets */
@@ -50,10 +51,11 @@ struct range_plan {
 /**
  * Replaces PLAN by one for the partitions from FIRST up to END, which is excluded. FAILURES has a count for each node;
  * nodes with fewer are preferred. False if too few replicas of some partition can be reached.
+ * REGION_ID is that of COVER_LOCAL.
  * With the PAST of a session, which may be NULL, the reachable replicas are enough if they have all of that.
  */
 MUST_USE bool range_plan_make(struct range_plan *plan, const struct node_core *core, uint32_t first, uint32_t end,
-			      enum range_cover cover, const struct session_past *past,
+			      enum range_cover cover, uint32_t region_id, const struct session_past *past,
 			      const uint8_t failures[NODES_MAX]);
 
 void range_plan_release(struct range_plan *plan);

@@ -384,6 +384,25 @@ static bool lacks_value(const struct node_core *core, const struct slot *slot, c
 	       ledger_judge_overwrite(&slot->key_state.rec, next) != 0 || rescue_is_needed(core, slot, next);
 }
 
+/** Answers REQ, a READ, with the key's rescued write if that is later than its record. */
+static bool serve_rescued(struct node_core *core, const struct slot *slot, node_id from, const struct msg *req,
+			  usec_t arrived_us, usec_t taken_us)
+{
+	const struct rescue *saved = rescue_find(core, slot->bucket, slot_key(slot));
+	if (!saved || version_at_most(saved->rec.org, slot->key_state.rec.org))
+		return false;
+
+	struct msg m = answer_of(core, req);
+	m.answer.answer = ANSWER_RECORD;
+	m.answer.record = saved->rec;
+	m.answer.record.weak = true;
+	trim_value(&req->replica, &m.answer);
+
+	struct served times = served_now(core, req, arrived_us, taken_us);
+	answer_now(core, from, &times, &m, saved->bytes);
+	return true;
+}
+
 static void serve_whole(struct node_core *core, struct slot *slot, node_id from, const struct msg *req,
 			usec_t arrived_us, usec_t taken_us)
 {
@@ -393,6 +412,9 @@ static void serve_whole(struct node_core *core, struct slot *slot, node_id from,
 		index_unlist(core, &key, &slot->key_state.rec, req->replica.ballot);
 		return;
 	}
+	if (req->replica.keep && req->opcode == OP_READ &&
+	    serve_rescued(core, slot, from, req, arrived_us, taken_us))
+		return;
 	struct carrier carriers[CARRIERS_MAX];
 	struct msg m = answer_of(core, req);
 	if (COVER_IF(lacks_room(core, slot, req), replica_lacks_room)) {
@@ -682,7 +704,13 @@ static void take_request(struct node_core *core, node_id from, const struct msg 
 		return;
 	struct cached *place = record_cache_find(&core->slots->cache, r->bucket, r->key);
 	struct slot *slot = place ? place->slot : NULL;
-	if (!slot && m->opcode == OP_READ && serve_cached(core, place, from, m, arrived_us))
+	bool shows_rescued = r->keep && m->opcode == OP_READ;
+	if (shows_rescued && !core->rescues->loaded) {
+		answer_plain(core, from, m, ANSWER_BUSY);
+		return;
+	}
+	shows_rescued = shows_rescued && rescue_find(core, r->bucket, r->key);
+	if (!slot && m->opcode == OP_READ && !shows_rescued && serve_cached(core, place, from, m, arrived_us))
 		return;
 	if (!slot) {
 		uint16_t leaf = hash_leaf(key_hash(r->key), core->map->desc.partitions);

@@ -74,6 +74,11 @@ static struct rescue *find(const struct rescues *all, uint32_t bucket, struct sl
 	return NULL;
 }
 
+const struct rescue *rescue_find(const struct node_core *core, uint32_t bucket, struct slice key)
+{
+	return core->rescues->entries.count > 0 ? find(core->rescues, bucket, key) : NULL;
+}
+
 static struct rescue *add(struct node_core *core, uint16_t partition, uint32_t bucket, struct slice key)
 {
 	struct rescue *r = xcalloc(1, sizeof *r);
@@ -150,10 +155,12 @@ uint32_t rescue_save(struct node_core *core, const struct slot *slot, const stru
 	if ((r && version_at_most(rec->org, r->rec.org)) || MUTANT(norescue))
 		return 0;
 	uint32_t count = 0;
-	if (r)
+	if (r) {
 		ret_puts[count++] = (struct disk_put){.key = row_key(core, r), .remove = true};
-	else
+	} else {
 		r = add(core, slot->partition, slot->bucket, slot_key(slot));
+		r->oldest = rec->org;
+	}
 	struct blob *bytes = record_encode(rec);
 	KV_ASSERT(bytes);
 	set_record(core->rescues, r, bytes);
@@ -173,6 +180,17 @@ bool rescue_blocks_purge(const struct node_core *core, uint16_t partition, struc
 	for (struct hmap_node *node = hmap_first(&all->entries); node; node = hmap_next(&all->entries, node)) {
 		const struct rescue *r = container_of(node, struct rescue, node);
 		if (r->partition == partition && version_at_most(r->rec.org, floor))
+			return true;
+	}
+	return !all->loaded;
+}
+
+bool rescue_blocks_move(const struct node_core *core, uint16_t partition, struct version floor)
+{
+	const struct rescues *all = core->rescues;
+	for (struct hmap_node *node = hmap_first(&all->entries); node; node = hmap_next(&all->entries, node)) {
+		const struct rescue *r = container_of(node, struct rescue, node);
+		if (r->partition == partition && version_at_most(r->oldest, floor))
 			return true;
 	}
 	return !all->loaded;
@@ -210,6 +228,7 @@ bool rescue_ended(struct node_core *core, struct rescue *r, bool complete)
 	/* During a backup the row stays: the other replicas may have taken their checkpoints before they got the write. */
 	complete &= core->now.mono_us >= core->slots->held_until_us;
 	if (!complete || !version_equal(r->started, r->rec.org)) {
+		r->oldest = complete ? r->started : r->oldest;
 		r->due_us = complete ? 0 : core->now.mono_us + RESCUE_RETRY_US;
 		ilist_push_back(&all->waiting, &r->link);
 		return false;

@@ -43,6 +43,7 @@ struct rescue {
 	struct blob *bytes;
 	struct record rec;      /* points into bytes */
 	struct version started; /* the write that the running operation finishes */
+	struct version oldest;  /* it may stand for the unfinished writes from this origin on */
 	usec_t due_us;
 };
 
@@ -85,6 +86,12 @@ bool rescue_has_room(const struct node_core *core, const struct slot *slot);
  */
 MUST_USE uint32_t rescue_save(struct node_core *core, const struct slot *slot, const struct record *rec,
 			      struct disk_put ret_puts[RESCUE_PUTS_MAX]);
+
+/** The saved write of the key, or NULL. It stays valid until the core next saves or finishes a write. */
+const struct rescue *rescue_find(const struct node_core *core, uint32_t bucket, struct slice key);
+
+/** True while a write of PARTITION at or below FLOOR is not finished, even if a later one is saved in its place. */
+bool rescue_blocks_move(const struct node_core *core, uint16_t partition, struct version floor);
 
 /** The saved write to finish next; NULL if none is due or RESCUE_RUNNING_MAX are being finished. */
 struct rescue *rescue_next(struct node_core *core);

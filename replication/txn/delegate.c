@@ -73,7 +73,7 @@ static node_id choose(const struct node_core *core, const struct txn *txn, const
 	/* A stalled node cannot issue versions, so any healthy replica is better, for a retry too. */
 	if (core->disk.state.stalled) {
 		struct row row = core_locate(core, first->key).row;
-		int position = nearest_stand_in(core, &row);
+		int position = nearest_stand_in(core, &row, row.old);
 		if (COVER_IF(position >= 0, stalled_delegates))
 			return row.nodes[position];
 	}

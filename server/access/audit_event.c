@@ -39,6 +39,10 @@ static const char *const cluster_actions[] = {
 	[CHANGE_REPLICAS] = "cluster.replicas",
 	[NODE_WEIGHT] = "node.weight",
 	[NODE_ZONE] = "node.zone",
+	[REGION_NAME] = "region.name",
+	[REGION_REPLICAS] = "region.replicas",
+	[REGION_LEAVE] = "region.remove",
+	[REGION_GONE] = "region.gone",
 };
 
 static const char *const backup_actions[] = {
@@ -57,11 +61,9 @@ static const char *const level_names[] = {[LEVEL_DEFAULT] = "none",
 					  [LEVEL_BOUNDED] = "bounded",
 					  [LEVEL_STRONG] = "strong"};
 
-static const char *const acks_names[] = {[ACKS_DEFAULT] = "none",
-					 [ACKS_ONE] = "one",
-					 [ACKS_MAJORITY] = "majority",
-					 [ACKS_ALL] = "all",
-					 [ACKS_ANY] = "any"};
+static const char *const acks_names[] = {
+	[ACKS_DEFAULT] = "none", [ACKS_ONE] = "one",     [ACKS_MAJORITY] = "majority", [ACKS_ALL] = "all",
+	[ACKS_ANY] = "any",      [ACKS_LOCAL] = "local", [ACKS_EACH] = "each"};
 
 /** NUMBER comes from a client. */
 #define NAME_IN(names, number) ((size_t)(number) < ARRAY_SIZE(names) ? (names)[number] : NULL)
@@ -157,6 +159,7 @@ static void put_cluster_change(struct jsonw *w, const struct msg_change *c)
 	put_text(w, "address", c->address);
 	put_number(w, "weight", c->weight);
 	put_number(w, "replicas", c->replicas);
+	put_text(w, "region", c->region);
 	put_text(w, "zone", c->zone);
 	put_number(w, "ttl_ms", c->ttl_ms);
 	put_number(w, "deletes_keep_ms", c->settings.deletes_keep_ms);

@@ -39,6 +39,8 @@ static const struct config_key keys[] = {
 	KEY("node", "data_dir", CONFIG_TEXT, NULL, 1, 3072, node_data_dir,
 	    "Directory for the node's identity, data, backups and addresses, created if missing. "
 	    "Required, except with `--dev`"),
+	KEY("node", "region", CONFIG_NAME, "", 0, NAME_SIZE_MAX, node_region,
+	    "Data centre; same syntax as `node.name`. Each region has its own number of replicas"),
 	KEY("node", "zone", CONFIG_NAME, "", 0, NAME_SIZE_MAX, node_zone,
 	    "Failure domain, such as a rack; same syntax as `node.name`. Replicas are spread across "
 	    "zones"),

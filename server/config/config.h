@@ -30,6 +30,7 @@ struct config {
 	/* node */
 	char *node_name; /* the host's name if none was given */
 	char *node_data_dir;
+	char *node_region;
 	char *node_zone;
 	uint64_t node_weight;
 	/* listen */

@@ -320,7 +320,7 @@ static void print_reports(const struct sim *sim, const struct node_core *core, c
 	static const char *const stages[] = {"unheard of", "opening", "copying", "checking", "done"};
 	for (uint32_t i = 0; i < move->new_count; i++) {
 		const struct msg_move *r = moves_report(core, move->partition, move->new_row[i]);
-		if (!map_move_awaits(move, move->new_row[i]))
+		if (!map_move_awaits(map, move, move->new_row[i]))
 			continue;
 		buf_printf(out, "  move of %u at %u: %s, %" PRIu64 " keys from %d, %u retries %.*s\n",
 			   move->partition, move->new_row[i], stages[r ? r->stage : 0], r ? r->keys_done : 0,

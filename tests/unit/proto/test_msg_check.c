@@ -273,7 +273,7 @@ static void a_change_names_whom_it_is_about(void **state)
 	verdict_after(&add, m.change.address.size = 0, KV_INVALID);
 	verdict_after(&add, m.change.address = of_size(ADDRESS_SIZE_MAX + 1), KV_TOO_LARGE);
 	verdict_after(&add, m.change.kind = (enum change_kind)0, KV_INVALID);
-	verdict_after(&add, m.change.kind = (enum change_kind)(NODE_ZONE + 1), KV_INVALID);
+	verdict_after(&add, m.change.kind = (enum change_kind)(REGION_GONE + 1), KV_INVALID);
 	verdict_after(&add, m.change.settings.value_size_max = VALUE_SIZE_MAX + 1, KV_TOO_LARGE);
 	verdict_after(&add, m.change.kind = NODE_KEEP, KV_INVALID);
 	verdict_after(&add, m.change.kind = NODE_LEAVE, KV_INVALID);
