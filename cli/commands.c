@@ -380,8 +380,9 @@ static const struct command table[] = {
 	 "Give the peer address (listen.peer) of each node, separated by spaces or commas. The first node that\n"
 	 "kvctl reaches forms the cluster. Without --name, it takes the name in --cluster or in the context.\n"
 	 "--replicas sets the replication factor. The default is 3, or 1 with fewer than three nodes. It\n"
-	 "does not rise by itself when more nodes join; kvctl cluster replicas changes it.\n",
-	 FLAGS(CONNECT, FLAG_NAME, FLAG_PARTITIONS, FLAG_REPLICAS), 0, OUTPUT_TABLE, 30000, 1, 256,
+	 "does not rise by itself when more nodes join; kvctl cluster replicas changes it.\n"
+	 "If the nodes have a node.region, each region gets that default, or its number in --regions.\n",
+	 FLAGS(CONNECT, FLAG_NAME, FLAG_PARTITIONS, FLAG_REPLICAS, FLAG_REGIONS), 0, OUTPUT_TABLE, 30000, 1, 256,
 	 cmd_cluster_init},
 	{CLUSTER, "cluster replicas", "N", "stage a change of the replication factor",
 	 "N is 1, 3, 5 or 7, and at most the number of nodes, staged ones included. The present factor cancels\n"
@@ -703,9 +704,12 @@ static const struct command table[] = {
 	 "the format of KVCTL_ENDPOINTS, and DIR/http lists the addresses of the status pages, one per line.\n"
 	 "Existing nodes are restarted on the same ports.\n"
 	 "With --rtt, the nodes are in three distant zones, and clients of DIR/endpoints are in z1.\n"
+	 "With --regions, each region has a replica for each node, up to 3. --rtt then separates the regions,\n"
+	 "and clients are in the first.\n"
 	 "New nodes use the certificate given here as their own, so it must name 127.0.0.1 and URI:kvd-node:*.\n"
 	 "kvctl looks for kvd in $KVD, next to kvctl, then in PATH.\n",
-	 FLAGS(FLAG_DIR, FLAG_PARTITIONS, FLAG_RTT, FLAGS_TLS_FILES), 0, OUTPUT_TABLE, 0, 0, 1, cmd_dev_up},
+	 FLAGS(FLAG_DIR, FLAG_PARTITIONS, FLAG_DEV_REGIONS, FLAG_RTT, FLAGS_TLS_FILES), 0, OUTPUT_TABLE, 0, 0, 1,
+	 cmd_dev_up},
 	{DEV, "dev down", "", "stop all nodes, keeping their data", "", FLAGS(FLAG_DIR), 0, OUTPUT_TABLE, 0, 0, 0,
 	 cmd_dev_down},
 	{DEV, "dev kill", "NODE", "kill a node without warning (SIGKILL)", "", FLAGS(FLAG_DIR), 0, OUTPUT_TABLE, 0,
@@ -714,8 +718,8 @@ static const struct command table[] = {
 	 1, 1, cmd_dev_start},
 	{DEV, "dev add", "", "start a new node and add it to the cluster",
 	 "Shows progress until the node has received its partitions. With --replace, it replaces a dead node.\n",
-	 FLAGS(FLAG_DIR, FLAG_REPLACE, FLAG_FORCE, FLAGS_TLS_FILES, FLAGS_LOGIN), 0, OUTPUT_TABLE, 10000, 0, 0,
-	 cmd_dev_add},
+	 FLAGS(FLAG_DIR, FLAG_DEV_REGION, FLAG_REPLACE, FLAG_FORCE, FLAGS_TLS_FILES, FLAGS_LOGIN), 0, OUTPUT_TABLE,
+	 10000, 0, 0, cmd_dev_add},
 	{DEV, "dev remove", "NODE", "remove a node from the cluster",
 	 "Waits until the node has handed over its partitions and exited. A node that is not running is\n"
 	 "removed as gone, and its data is copied from the other replicas. A node that never joined is only\n"

@@ -7,6 +7,7 @@
 #include "cli/ctl/output.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
+#include "proto/region_list.h"
 
 /** Without --name, it gets the name that kvctl expects, which would otherwise refuse the cluster that it has formed. */
 static const char *name_of_new_cluster(const struct args *args)
@@ -30,9 +31,20 @@ static int form_cluster(struct ctl *ctl, const char *const *addresses, int count
 	if (args->replicas > (uint32_t)count)
 		return ctl_usage(ctl, "--replicas %u needs at least as many nodes, but you listed %d",
 				 args->replicas, count);
+	struct region_list regions = {0};
+	struct error why;
+	if (args->regions && args->replicas)
+		return ctl_usage(ctl, "--regions sets the replicas of each region; omit --replicas");
+	if (args->regions && region_list_parse(args->regions, REPLICAS_MAX, "replicas", &regions, &why) != KV_OK)
+		return ctl_usage(ctl, "--regions: %s", why.message);
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();
+	struct kv_region_spec region_specs[REPLICAS_MAX];
+	for (uint32_t i = 0; i < regions.count; i++)
+		region_specs[i] = (struct kv_region_spec){regions.entries[i].name, regions.entries[i].number};
 	struct kv_cluster_spec spec = KV_CLUSTER_SPEC_INIT;
+	spec.regions = region_specs;
+	spec.region_count = regions.count;
 	spec.name = name_of_new_cluster(args);
 	spec.partitions = args->partitions;
 	spec.replicas = args->replicas;
@@ -42,7 +54,7 @@ static int form_cluster(struct ctl *ctl, const char *const *addresses, int count
 	if (kv_cluster_init(ctl->client, NULL, &spec, ctl_timeout_ms(ctl), &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
 	ctl_say(ctl, "formed a cluster of %d node%s%s", count, text_plural((uint64_t)count),
-		args->replicas > 1 || (args->replicas == 0 && count >= 3)
+		args->regions || args->replicas > 1 || (args->replicas == 0 && count >= 3)
 			? ""
 			: "; the replication factor is 1. To tolerate a failure, grow to three nodes and run "
 			  "kvctl cluster replicas 3");

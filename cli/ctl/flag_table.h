@@ -169,7 +169,13 @@
 	FLAG(REPLICAS, u32, replicas, "replicas", \
 	     "replication factor: 1, 3, 5 or 7 (default 3; 1 with under 3 nodes)", .value = "N", .min = 1, \
 	     .max = 7, .expected = "expected an odd number from 1 to 7") \
-	FLAG(RTT, text, rtt, "rtt", "simulate round trips between zones: z1-z2, z1-z3, z2-z3", \
+	FLAG(REGIONS, text, regions, "regions", "replicas in each region, like east=3,west=3; at most 7 in all", \
+	     .value = "LIST", .in_full = true) \
+	FLAG(DEV_REGIONS, text, dev_regions, "regions", "nodes in each region, like east=3,west=3", \
+	     .value = "LIST", .in_full = true) \
+	FLAG(DEV_REGION, name, dev_region, "region", "region of the new node (default: the first)", \
+	     .value = "NAME", .in_full = true) \
+	FLAG(RTT, text, rtt, "rtt", "simulate round trips between zones or regions: 1-2, 1-3, 2-3", \
 	     .value = "MS,MS,MS") \
 	FLAG(ADD, switch, add, "add", "write the files of further hosts") \
 	FLAG(CLIENT, text, client, "client", "issue a certificate that logs in as USER", .value = "USER") \

@@ -11,10 +11,31 @@
 #include "cli/dev/relay.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
+#include "proto/region_list.h"
 
 enum { NODES_DEFAULT = 3, FORM_MS = 30000 };
 
 /* ---- dev up ------------------------------------------------------------------------------------------------------- */
+
+/** How many nodes each region has, by their files. */
+static struct region_list regions_present(const struct dev *dev)
+{
+	struct region_list list = {0};
+	for (unsigned i = 0; i < dev->count; i++) {
+		struct region_entry region = {0};
+		if (!dev_node_region(&dev->nodes[i], region.name))
+			continue;
+
+		uint32_t at = region_list_find(&list, region.name);
+		if (at == list.count && list.count < ARRAY_SIZE(list.entries))
+			list.entries[list.count++] = region;
+		if (at < list.count)
+			list.entries[at].number++;
+	}
+	return list;
+}
+
+static uint32_t replicas_for(uint32_t nodes) { return MIN(nodes, REPLICAS_DEFAULT); }
 
 static enum kv_status form_cluster(struct dev *dev, struct error *err)
 {
@@ -25,7 +46,13 @@ static enum kv_status form_cluster(struct dev *dev, struct error *err)
 			return error_set(err, KV_IO, "cannot read the addresses of %s", dev->nodes[i].name);
 		addresses[i] = peer[i];
 	}
+	const struct region_list nodes = regions_present(dev);
+	struct kv_region_spec regions[ARRAY_SIZE(nodes.entries)];
+	for (uint32_t i = 0; i < nodes.count; i++)
+		regions[i] = (struct kv_region_spec){nodes.entries[i].name, replicas_for(nodes.entries[i].number)};
 	struct kv_cluster_spec spec = KV_CLUSTER_SPEC_INIT;
+	spec.regions = regions;
+	spec.region_count = nodes.count;
 	spec.name = "dev";
 	spec.partitions = dev->ctl->args.partitions;
 	spec.peer_addresses = addresses;
@@ -72,11 +99,23 @@ static enum kv_status bring_up(struct dev *dev, struct error *err)
 	return status;
 }
 
-static enum kv_status create_nodes(struct dev *dev, unsigned count, struct error *err)
+/** The region of the node at POSITION, from 0; empty without regions. */
+static const char *region_at(const struct region_list *regions, unsigned position)
+{
+	for (uint32_t i = 0; i < regions->count; i++) {
+		if (position < regions->entries[i].number)
+			return regions->entries[i].name;
+		position -= regions->entries[i].number;
+	}
+	return "";
+}
+
+static enum kv_status create_nodes(struct dev *dev, unsigned count, const struct region_list *regions,
+				   struct error *err)
 {
 	enum kv_status status = KV_OK;
 	while (status == KV_OK && dev->count < count)
-		status = dev_create_node(dev, err);
+		status = dev_create_node(dev, region_at(regions, dev->count), err);
 	return status;
 }
 
@@ -93,11 +132,11 @@ static void warn_of_context(const struct ctl *ctl)
 			c->name);
 }
 
-static int run_up(struct dev *dev, unsigned count)
+static int run_up(struct dev *dev, unsigned count, const struct region_list *regions)
 {
 	CLEANUP(buf_release) struct buf endpoints = BUF_INIT;
 	struct error err;
-	enum kv_status status = create_nodes(dev, count, &err);
+	enum kv_status status = create_nodes(dev, count, regions, &err);
 	if (status == KV_OK)
 		status = dev_start_nodes(dev, &err);
 	if (status == KV_OK)
@@ -139,6 +178,42 @@ static int take_trips(struct dev *dev, const struct relay_trips *trips)
 	return dev_write_file(dev->dir, "rtt", slice_str(text), &err) == KV_OK ? 0 : dev_fail(dev, &err);
 }
 
+/** Reads --regions, which must fit N and the TRIPS. Returns an exit code. */
+static int read_regions(struct ctl *ctl, uint64_t count, const struct relay_trips *trips, struct region_list *ret)
+{
+	struct error err;
+	if (region_list_parse(ctl->args.dev_regions, DEV_NODES_MAX, "nodes", ret, &err) != KV_OK)
+		return ctl_usage(ctl, "--regions: %s", err.message);
+
+	if (ctl->operand_count > 0 && count != region_list_total(ret))
+		return ctl_usage(ctl, "--regions lists %u nodes; omit the number", region_list_total(ret));
+
+	uint32_t replicas = 0;
+	for (uint32_t i = 0; i < ret->count; i++)
+		replicas += replicas_for(ret->entries[i].number);
+	if (replicas > REPLICAS_MAX)
+		return ctl_usage(
+			ctl,
+			"--regions: those nodes would have %u replicas in all, but the limit is %u; start fewer, such as east=3,west=3,north=1",
+			replicas, REPLICAS_MAX);
+
+	bool trips_differ = trips->ms[0] != trips->ms[1] || trips->ms[0] != trips->ms[2];
+	if (trips_differ && ret->count > RELAY_ZONES)
+		return ctl_usage(ctl, "with more than %d regions, --rtt takes one number", RELAY_ZONES);
+	return 0;
+}
+
+static bool has_other_regions(const struct dev *dev, const struct region_list *wanted)
+{
+	const struct region_list present = regions_present(dev);
+	for (uint32_t i = 0; i < wanted->count; i++) {
+		uint32_t at = region_list_find(&present, wanted->entries[i].name);
+		if (at == present.count || present.entries[at].number != wanted->entries[i].number)
+			return true;
+	}
+	return present.count != wanted->count;
+}
+
 int cmd_dev_up(struct ctl *ctl)
 {
 	uint64_t count = NODES_DEFAULT;
@@ -153,6 +228,12 @@ int cmd_dev_up(struct ctl *ctl)
 			ctl,
 			"--rtt \"%s\" is not valid; expected one or three numbers of milliseconds up to %d, such as 20,70,90",
 			ctl->args.rtt, RELAY_TRIP_MAX_MS);
+	struct region_list regions = {0};
+	int code = ctl->args.dev_regions ? read_regions(ctl, count, &trips, &regions) : 0;
+	if (code != 0)
+		return code;
+	if (regions.count > 0)
+		count = region_list_total(&regions);
 	if (mkdir(ctl->args.dir, 0755) != 0 && errno != EEXIST) {
 		ctl_say(ctl, "cannot create %s: %s", ctl->args.dir, strerror(errno));
 		return 1;
@@ -160,13 +241,16 @@ int cmd_dev_up(struct ctl *ctl)
 	struct dev dev;
 	if (!dev_open(&dev, ctl))
 		return 1;
-	int code;
 	if (dev.count > 0 && ctl->operand_count > 0 && dev.count != count)
 		code = ctl_usage(ctl,
 				 "%s already holds a cluster of %u node%s; use another --dir, or omit the number",
 				 dev.dir, dev.count, text_plural(dev.count));
+	else if (dev.count > 0 && regions.count > 0 && has_other_regions(&dev, &regions))
+		code = ctl_usage(
+			ctl, "%s already holds a cluster with other regions; use another --dir, or omit --regions",
+			dev.dir);
 	else if ((code = take_trips(&dev, &trips)) == 0)
-		code = run_up(&dev, dev.count > 0 ? dev.count : (unsigned)count);
+		code = run_up(&dev, dev.count > 0 ? dev.count : (unsigned)count, &regions);
 	dev_close(&dev);
 	return code;
 }

@@ -8,6 +8,7 @@
 #include "cli/cluster/change_start.h"
 #include "cli/dev/commands.h"
 #include "cli/dev/dev.h"
+#include "proto/region_list.h"
 
 enum { POLL_MS = 250 };
 
@@ -115,6 +116,24 @@ static int check_joined(struct ctl *ctl, const char *name)
 	return status_exit_code(KV_REFUSED);
 }
 
+/** The region of the new node, which takes the place of REPLACES unless that is KV_NODE_NONE. Gives the exit code. */
+static int choose_region(struct ctl *ctl, uint16_t replaces, char ret[NAME_SIZE_MAX + 1])
+{
+	struct kv_regions *regions;
+	struct kv_error err;
+	if (kv_regions_get(ctl->client, &regions, &err) != KV_OK)
+		return ctl_fail(ctl, NULL, &err);
+
+	const char *name = regions->count > 0 ? regions->regions[0]->name : "";
+	if (replaces < regions->node_count)
+		name = regions->node_regions[replaces];
+	snprintf(ret, NAME_SIZE_MAX + 1, "%s", ctl->args.dev_region ? ctl->args.dev_region : name);
+	kv_regions_free(regions);
+	return place_name_is_valid(slice_str(ret))
+		       ? 0
+		       : ctl_usage(ctl, "--region may contain only letters, digits, '-', '_' and '.'");
+}
+
 static int run_add(struct dev *dev)
 {
 	uint16_t replaces = KV_NODE_NONE;
@@ -123,10 +142,13 @@ static int run_add(struct dev *dev)
 	struct dev_node *replaced = dev->ctl->args.replace ? find_replaced(dev, &replaces, &code) : NULL;
 	if (dev->ctl->args.replace && !replaced)
 		return code;
+	char region[NAME_SIZE_MAX + 1];
 	code = change_check_none_staged(dev->ctl);
+	if (code == 0)
+		code = choose_region(dev->ctl, replaces, region);
 	if (code != 0)
 		return code;
-	if (dev_create_node(dev, &err) != KV_OK)
+	if (dev_create_node(dev, region, &err) != KV_OK)
 		return dev_fail(dev, &err);
 	struct dev_node *node = &dev->nodes[dev->count - 1];
 	char name[sizeof node->name];

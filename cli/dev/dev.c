@@ -204,7 +204,7 @@ static enum kv_status append_tls(const struct args *args, struct buf *out, struc
 	return KV_OK;
 }
 
-enum kv_status dev_create_node(struct dev *dev, struct error *err)
+enum kv_status dev_create_node(struct dev *dev, const char *region, struct error *err)
 {
 	KV_ASSERT(dev->count < DEV_NODES_MAX);
 	struct dev_node *node = &dev->nodes[dev->count];
@@ -212,7 +212,7 @@ enum kv_status dev_create_node(struct dev *dev, struct error *err)
 	CLEANUP(buf_release) struct buf tls = BUF_INIT;
 	enum kv_status status = append_tls(&dev->ctl->args, &tls, err);
 	if (status == KV_OK)
-		status = dev_node_create(node, buf_slice(&tls), err);
+		status = dev_node_create(node, region, buf_slice(&tls), err);
 	if (status == KV_OK) {
 		dev->count++;
 		dev->next_number++;

@@ -33,8 +33,8 @@ int dev_fail(const struct dev *dev, const struct error *err);
 /** NULL, with the mistake told, if there is no node of that name or it has left. */
 struct dev_node *dev_find_node(struct dev *dev, const char *name);
 
-/** Sets the next node up, as the last of nodes. KV_IO. */
-MUST_USE enum kv_status dev_create_node(struct dev *dev, struct error *err);
+/** Sets the next node up, as the last of nodes. REGION may be empty. KV_IO. */
+MUST_USE enum kv_status dev_create_node(struct dev *dev, const char *region, struct error *err);
 
 /** NODE, one of nodes, has left: marks its directory and takes it off the list. KV_IO. */
 MUST_USE enum kv_status dev_drop_node(struct dev *dev, struct dev_node *node, struct error *err);

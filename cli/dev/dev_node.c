@@ -13,6 +13,7 @@
 #include "cli/dev/relay.h"
 
 #define SECRET_FILE "../peer.secret" /* from the directory of any node */
+#define REGION_LINE "\n  region: \"" /* how that line of kvd.yaml begins */
 
 enum { TEXT_SIZE_MAX = 64 << 10 };
 
@@ -99,12 +100,13 @@ static enum kv_status create_secret(const struct dev_node *node, struct error *e
 	return good ? KV_OK : error_set(err, KV_IO, "cannot write %.180s: %s", path, strerror(errno));
 }
 
-enum kv_status dev_node_create(const struct dev_node *node, struct slice more, struct error *err)
+enum kv_status dev_node_create(const struct dev_node *node, const char *region, struct slice more,
+			       struct error *err)
 {
 	char dir[DEV_PATH_SIZE];
 	struct relay_trips trips;
 	dev_node_cluster_dir(node, dir);
-	unsigned zone = relay_load(dir, &trips) ? relay_zone(node->number) + 1 : node->number;
+	unsigned zone = !*region && relay_load(dir, &trips) ? relay_zone(node->number) + 1 : node->number;
 	if (mkdir(node->dir, 0755) != 0 && errno != EEXIST)
 		return error_set(err, KV_IO, "cannot create %.180s: %s", node->dir, strerror(errno));
 	enum kv_status status = node->number == 1 ? create_secret(node, err) : KV_OK;
@@ -115,14 +117,27 @@ enum kv_status dev_node_create(const struct dev_node *node, struct slice more, s
 		   "node:\n"
 		   "  name: %s\n"
 		   "  data_dir: \"%s/data\"\n"
-		   "  zone: z%u\n"
-		   "listen:\n"
-		   "  client: 127.0.0.1:0\n"
-		   "  peer: 127.0.0.1:0\n"
-		   "  http: 127.0.0.1:0\n",
+		   "  zone: z%u",
 		   node->name, node->dir, zone);
+	if (*region)
+		buf_printf(&text, REGION_LINE "%s\"", region);
+	buf_append_str(&text, "\n"
+			      "listen:\n"
+			      "  client: 127.0.0.1:0\n"
+			      "  peer: 127.0.0.1:0\n"
+			      "  http: 127.0.0.1:0\n");
 	buf_append_slice(&text, more);
 	return dev_write_file(node->dir, "kvd.yaml", buf_slice(&text), err);
+}
+
+bool dev_node_region(const struct dev_node *node, char ret[NAME_SIZE_MAX + 1])
+{
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	const char *line =
+		dev_read_file(node->dir, "kvd.yaml", &text) ? strstr(buf_cstr(&text), REGION_LINE) : NULL;
+	const char *name = line ? line + strlen(REGION_LINE) : "";
+	snprintf(ret, NAME_SIZE_MAX + 1, "%.*s", (int)strcspn(name, "\"\n"), name);
+	return ret[0] != '\0';
 }
 
 /* ---- The process -------------------------------------------------------------------------------------------------- */

@@ -11,6 +11,7 @@
 
 #include "base/buf.h"
 #include "base/status.h"
+#include "proto/limits.h"
 
 #define DEV_PATH_SIZE    4096
 #define DEV_ADDRESS_SIZE 280
@@ -34,8 +35,12 @@ bool dev_node_exists(const struct dev_node *node);
 bool dev_node_has_left(const struct dev_node *node);
 MUST_USE enum kv_status dev_node_mark_left(const struct dev_node *node, struct error *err);
 
-/** Creates the directory and the configuration, which MORE, whole lines, are part of. KV_IO. */
-MUST_USE enum kv_status dev_node_create(const struct dev_node *node, struct slice more, struct error *err);
+/** Creates the directory and the configuration, which MORE, whole lines, are part of. REGION may be empty. KV_IO. */
+MUST_USE enum kv_status dev_node_create(const struct dev_node *node, const char *region, struct slice more,
+					struct error *err);
+
+/** The region in its configuration. False, and empty, if it has none. */
+bool dev_node_region(const struct dev_node *node, char ret[NAME_SIZE_MAX + 1]);
 
 /** False also for a process that has ended and waits to be reaped. */
 bool dev_process_is_alive(pid_t pid);

@@ -16,6 +16,7 @@
 #include "base/clock.h"
 #include "base/ilist.h"
 #include "cli/text/text.h"
+#include "proto/region_list.h"
 
 enum {
 	HELD_MAX = 8 << 20, /* bytes on their way in one direction */
@@ -95,13 +96,32 @@ static bool has_socket(pid_t pid, unsigned long long inode)
 	return found;
 }
 
-static unsigned caller_zone(const char *dir, int fd)
+/** The site of node NUMBER, from 0. Regions count in the order of their first nodes. */
+static unsigned site_of(const char *dir, unsigned number)
+{
+	struct region_list seen = {0};
+	unsigned site = 0;
+	for (unsigned i = 1; i <= number; i++) {
+		struct dev_node node;
+		struct region_entry region = {0};
+		dev_node_init(&node, dir, i);
+		if (!dev_node_region(&node, region.name))
+			return relay_zone(number);
+
+		site = region_list_find(&seen, region.name);
+		if (site == seen.count && seen.count < ARRAY_SIZE(seen.entries))
+			seen.entries[seen.count++] = region;
+	}
+	return site;
+}
+
+static unsigned caller_site(const char *dir, int fd)
 {
 	unsigned long long inode = caller_inode(fd);
 	struct dev_node node;
 	for (unsigned number = 1; dev_node_init(&node, dir, number), dev_node_exists(&node); number++) {
 		if (has_socket(dev_node_pid(&node), inode))
-			return relay_zone(number);
+			return site_of(dir, number);
 	}
 	return 0;
 }
@@ -206,8 +226,12 @@ static usec_t delay_us(const struct door *door, int fd)
 {
 	char dir[DEV_PATH_SIZE];
 	dev_node_cluster_dir(door->node, dir);
-	unsigned from = door->kind == RELAY_PEER ? caller_zone(dir, fd) : 0, to = relay_zone(door->node->number);
-	return from == to ? 0 : door->trips->ms[from + to - 1] * USEC_PER_MSEC / 2;
+	unsigned from = door->kind == RELAY_PEER ? caller_site(dir, fd) : 0, to = site_of(dir, door->node->number);
+	if (from == to)
+		return 0;
+
+	unsigned pair = MAX(from, to) < RELAY_ZONES ? from + to - 1 : 0;
+	return door->trips->ms[pair] * USEC_PER_MSEC / 2;
 }
 
 static void on_caller(evutil_socket_t listener, short what, void *arg)

@@ -3,8 +3,9 @@
  * Distance on one machine, for `kvctl dev up --rtt`.
  *
  * The problem: delaying packets in the kernel needs root. So each node advertises the addresses of a relay, a process that passes bytes
- * on after half the round trip between the node's zone and the caller's. It finds the caller among the nodes' processes by its socket.
- * Any other caller is in the first zone. Nothing is lost, and bandwidth is limited only by a buffer.
+ * on after half the round trip between the node's site and the caller's. The sites are the regions of a cluster that was formed with
+ * some, and else three zones. It finds the caller among the nodes' processes by its socket.
+ * Any other caller is in the first site. Nothing is lost, and bandwidth is limited only by a buffer.
  *
  * A relay lives as long as its node's process, and keeps its ports across restarts.
  */
@@ -16,7 +17,7 @@
 enum { RELAY_ZONES = 3, RELAY_TRIP_MAX_MS = 1000 };
 enum relay_door { RELAY_CLIENT, RELAY_PEER, RELAY_DOORS };
 
-/** Round trips from z1 to z2, z1 to z3, and z2 to z3. */
+/** Round trips from site 1 to 2, 1 to 3, and 2 to 3. The first also holds for any further site. */
 struct relay_trips {
 	uint32_t ms[RELAY_ZONES];
 };
@@ -27,7 +28,7 @@ MUST_USE bool relay_parse(const char *text, struct relay_trips *ret);
 /** The round trips of the cluster in DIR. False if it has none. */
 MUST_USE bool relay_load(const char *dir, struct relay_trips *ret);
 
-/** The zone of node NUMBER in a cluster with round trips, from 0. */
+/** The zone of node NUMBER in a cluster with round trips and no regions, from 0. */
 static inline unsigned relay_zone(unsigned number) { return (number - 1) % RELAY_ZONES; }
 
 struct relay {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "client/api/admin.h"
 #include "client/api/map_call.h"
+#include "proto/region_list.h"
 
 /* Says whom CALL is for. Waits for the map if TARGET is a name. */
 static enum kv_status set_target(struct kv_client *client, struct call *call, const char *target,
@@ -53,6 +54,18 @@ enum kv_status admin_slow_call_init(struct kv_client *client, struct call *call,
 						timeout_ms ? timeout_ms : CHANGE_DEADLINE_MS, err);
 	call->request.shares_default = timeout_ms == 0;
 	return status;
+}
+
+enum kv_status admin_check_region(const char *name, uint32_t replicas, struct kv_error *err)
+{
+	struct slice text = slice_str(name ? name : "");
+	if (text.size == 0 || text.size > NAME_SIZE_MAX || !place_name_is_valid(text))
+		return client_error(err, KV_INVALID, "a region's name has 1 to %u letters, digits, '-', '_' or '.'",
+				    NAME_SIZE_MAX);
+	if (replicas > REPLICAS_MAX)
+		return client_error(err, KV_INVALID, "a region has at most %u replicas, not %u", REPLICAS_MAX,
+				    replicas);
+	return KV_OK;
 }
 
 enum kv_status kv_ping(struct kv_client *client, const char *target, unsigned timeout_ms, uint64_t *ret_us,
@@ -177,6 +190,27 @@ enum kv_status kv_status_get(struct kv_client *client, const char *target, unsig
 
 void kv_node_status_free(struct kv_node_status *status) { free(status); }
 
+/** RET borrows the names from SPEC. */
+static enum kv_status regions_of_spec(const struct kv_cluster_spec *spec, struct map_region ret[REPLICAS_MAX],
+				      struct kv_error *err)
+{
+	if (spec->region_count == 0)
+		return KV_OK;
+	if (spec->region_count > REPLICAS_MAX || !spec->regions)
+		return client_error(err, KV_INVALID, "regions must list 1 to %u regions", REPLICAS_MAX);
+	if (spec->replicas != 0)
+		return client_error(err, KV_INVALID, "give replicas for the cluster or for its regions, not both");
+
+	for (size_t i = 0; i < spec->region_count; i++) {
+		const struct kv_region_spec *region = &spec->regions[i];
+		enum kv_status status = admin_check_region(region->name, region->replicas, err);
+		if (status != KV_OK)
+			return status;
+		ret[i] = (struct map_region){.name = slice_str(region->name), .replicas = region->replicas};
+	}
+	return KV_OK;
+}
+
 enum kv_status kv_cluster_init(struct kv_client *client, const char *target, const struct kv_cluster_spec *spec,
 			       unsigned timeout_ms, struct kv_error *err)
 {
@@ -188,6 +222,10 @@ enum kv_status kv_cluster_init(struct kv_client *client, const char *target, con
 	if (s.address_count == 0 || s.address_count > NODES_MAX || !s.peer_addresses)
 		return client_error(err, KV_INVALID, "a cluster needs 1 to %u nodes, not %zu", NODES_MAX,
 				    s.address_count);
+	struct map_region regions[REPLICAS_MAX];
+	status = regions_of_spec(&s, regions, err);
+	if (status != KV_OK)
+		return status;
 	status = admin_call_init(client, &call, OP_CLUSTER_INIT, RETRY_ONCE,
 				 target ? target : client->engine.config.endpoints[0], timeout_ms, err);
 	if (status != KV_OK)
@@ -202,6 +240,8 @@ enum kv_status kv_cluster_init(struct kv_client *client, const char *target, con
 		.replicas = s.replicas,
 		.address_count = (uint32_t)s.address_count,
 		.addresses = addresses,
+		.region_count = (uint32_t)s.region_count,
+		.regions = regions,
 	};
 	status = call_run(client, &call, err);
 	if (status == KV_OK)

@@ -19,4 +19,7 @@ MUST_USE enum kv_status admin_call_init(struct kv_client *client, struct call *c
 MUST_USE enum kv_status admin_slow_call_init(struct kv_client *client, struct call *call, uint16_t opcode,
 					     enum retry_safety safety, unsigned timeout_ms, struct kv_error *err);
 
+/** KV_INVALID unless NAME, which may be NULL, can be a region's, and REPLICAS its number of replicas. */
+MUST_USE enum kv_status admin_check_region(const char *name, uint32_t replicas, struct kv_error *err);
+
 #endif

@@ -74,14 +74,13 @@ enum kv_status kv_node_keep(struct kv_client *client, uint16_t node, unsigned ti
 	return change(client, (struct msg_change){.kind = NODE_KEEP, .node = node}, timeout_ms, err);
 }
 
-/** A node of an older version cannot decode these changes, so its refusal does not say why. */
-static enum kv_status change_shape(struct kv_client *client, struct msg_change what, unsigned timeout_ms,
-				   struct kv_error *err)
+/** A node from before feature LEVEL cannot decode the change, so its refusal does not say why. */
+static enum kv_status change_since(struct kv_client *client, uint32_t level, struct msg_change what,
+				   unsigned timeout_ms, struct kv_error *err)
 {
 	struct kv_cluster_info info;
 	enum kv_status status = change(client, what, timeout_ms, err);
-	if (status == KV_INVALID && kv_cluster_info(client, &info, NULL) == KV_OK &&
-	    info.feature_level < FEATURE_SHAPE)
+	if (status == KV_INVALID && kv_cluster_info(client, &info, NULL) == KV_OK && info.feature_level < level)
 		return client_error(err, KV_REFUSED,
 				    "nodes of an older version cannot follow this change" FEATURE_ADVICE);
 	return status;
@@ -91,14 +90,14 @@ enum kv_status kv_cluster_set_replicas(struct kv_client *client, uint32_t replic
 				       struct kv_error *err)
 {
 	const struct msg_change what = {.kind = CHANGE_REPLICAS, .node = NODE_NONE, .replicas = replicas};
-	return change_shape(client, what, timeout_ms, err);
+	return change_since(client, FEATURE_SHAPE, what, timeout_ms, err);
 }
 
 enum kv_status kv_node_set_weight(struct kv_client *client, uint16_t node, uint32_t weight, unsigned timeout_ms,
 				  struct kv_error *err)
 {
 	const struct msg_change what = {.kind = NODE_WEIGHT, .node = node, .weight = weight};
-	return change_shape(client, what, timeout_ms, err);
+	return change_since(client, FEATURE_SHAPE, what, timeout_ms, err);
 }
 
 enum kv_status kv_node_set_zone(struct kv_client *client, uint16_t node, const char *zone, unsigned timeout_ms,
@@ -108,7 +107,33 @@ enum kv_status kv_node_set_zone(struct kv_client *client, uint16_t node, const c
 	if (what.zone.size > NAME_SIZE_MAX)
 		return client_error(err, KV_INVALID, "a zone has at most %u bytes, not %zu", NAME_SIZE_MAX,
 				    what.zone.size);
-	return change_shape(client, what, timeout_ms, err);
+	return change_since(client, FEATURE_SHAPE, what, timeout_ms, err);
+}
+
+static enum kv_status change_region(struct kv_client *client, enum change_kind kind, const char *name,
+				    uint32_t replicas, unsigned timeout_ms, struct kv_error *err)
+{
+	const struct msg_change what = {
+		.kind = kind, .node = NODE_NONE, .region = slice_str(name ? name : ""), .replicas = replicas};
+	enum kv_status status = admin_check_region(name, replicas, err);
+	return status == KV_OK ? change_since(client, FEATURE_REGIONS, what, timeout_ms, err) : status;
+}
+
+enum kv_status kv_region_name(struct kv_client *client, const char *name, unsigned timeout_ms, struct kv_error *err)
+{
+	return change_region(client, REGION_NAME, name, /* replicas= */ 0, timeout_ms, err);
+}
+
+enum kv_status kv_region_set_replicas(struct kv_client *client, const char *name, uint32_t replicas,
+				      unsigned timeout_ms, struct kv_error *err)
+{
+	return change_region(client, REGION_REPLICAS, name, replicas, timeout_ms, err);
+}
+
+enum kv_status kv_region_remove(struct kv_client *client, const char *name, bool gone, unsigned timeout_ms,
+				struct kv_error *err)
+{
+	return change_region(client, gone ? REGION_GONE : REGION_LEAVE, name, /* replicas= */ 0, timeout_ms, err);
 }
 
 _Static_assert(sizeof(struct kv_staged) % _Alignof(struct kv_staged_node) == 0, "nodes follow the struct");

@@ -19,6 +19,7 @@ client_sources += files(
   'look.c',
   'one_key.c',
   'outcome.c',
+  'regions.c',
   'scan.c',
   'scan_page.c',
   'scan_quorum.c',

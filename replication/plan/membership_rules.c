@@ -4,6 +4,7 @@
 #include "base/cover.h"
 #include "base/status.h"
 #include "collection/page_key.h"
+#include "proto/region_list.h"
 #include "replication/model/model_limits.h"
 #include "replication/model/tenure.h"
 #include "replication/plan/region_rules.h"

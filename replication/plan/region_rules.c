@@ -2,6 +2,7 @@
 #include "replication/plan/region_rules.h"
 
 #include "proto/region.h"
+#include "proto/region_list.h"
 #include "replication/plan/staged.h"
 
 #define UNNAMED_TEXT "the cluster has no regions yet; give its nodes one with 'kvctl region name'"
@@ -16,17 +17,6 @@ static bool refuse_named(struct error *err, const char *before, struct slice nam
 {
 	(void)!error_set(err, KV_REFUSED, "%s%.*s%s", before, (int)name.size, (const char *)name.data, after);
 	return false;
-}
-
-bool place_name_is_valid(struct slice name)
-{
-	for (size_t i = 0; i < name.size; i++) {
-		uint8_t c = name.data[i];
-		bool letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
-		if (!letter && !(c >= '0' && c <= '9') && c != '-' && c != '_' && c != '.')
-			return false;
-	}
-	return true;
 }
 
 bool region_admits(const struct map_desc *map, const struct map_node *node, node_id replaces, struct error *err)

@@ -9,9 +9,6 @@
 
 #include "replication/plan/membership_rules.h"
 
-/** True if NAME has the syntax of node.region and node.zone. */
-bool place_name_is_valid(struct slice name);
-
 /** False, with KV_REFUSED in ERR, if the region of NODE does not fit MAP, or the node that it REPLACES (NODE_NONE: none). */
 bool region_admits(const struct map_desc *map, const struct map_node *node, node_id replaces, struct error *err);
 

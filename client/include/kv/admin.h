@@ -3,9 +3,10 @@
  * The administration API of libkvclient: membership changes, rebalancing, repair, settings, backups and
  * diagnostics. The conventions of <kv/client.h> apply.
  *
- * A membership change has two steps. First stage it with one of the kv_node_ functions or kv_cluster_set_replicas.
- * This moves no data, and kv_plan_get estimates the cost. Then kv_changes_commit starts all staged changes, and the
- * cluster completes them without the client. Requesting the same change twice is not an error.
+ * A membership change has two steps. First stage it with a kv_node_ or kv_region_ function, or with
+ * kv_cluster_set_replicas. This moves no data, and kv_plan_get estimates the cost. Then kv_changes_commit starts all
+ * staged changes, and the cluster completes them without the client. Requesting the same change twice is not an
+ * error.
  *
  * TARGET names a node, as for kv_status_get. Calls without a TARGET go to any node. TIMEOUT_MS 0 means the client's
  * default.
@@ -57,7 +58,7 @@ enum kv_status kv_node_keep(struct kv_client *client, uint16_t node, unsigned ti
 /**
  * Stages a replication factor of 1, 3, 5 or 7. The present factor cancels a staged one. After the commit,
  * kv_cluster_info reports the new factor, and each partition has it once it has moved. KV_REFUSED: the cluster has
- * fewer nodes than that, staged ones included, or is below feature level 3.
+ * fewer nodes than that, staged ones included, has regions, or is below feature level 3.
  */
 enum kv_status kv_cluster_set_replicas(struct kv_client *client, uint32_t replicas, unsigned timeout_ms,
 				       struct kv_error *err);
@@ -119,6 +120,52 @@ enum kv_status kv_upgrade_finalize(struct kv_client *client, unsigned timeout_ms
  */
 enum kv_status kv_join_token(struct kv_client *client, uint64_t ttl_ms, char ret_token[KV_TOKEN_SIZE],
 			     unsigned timeout_ms, struct kv_error *err);
+
+/* ---- Regions ------------------------------------------------------------------------------------------------- */
+
+/** Fields may be added. */
+struct kv_region {
+	char name[65];
+	uint32_t replicas;      /* of each partition, once the moves have ended; 0: its nodes get no data */
+	uint32_t replicas_next; /* after the next commit; the same if nothing is staged */
+	uint32_t node_count;    /* staged and leaving nodes included */
+};
+
+struct kv_regions {
+	uint64_t epoch; /* cluster map epoch */
+	size_t count;   /* 0: the cluster has no regions */
+	const struct kv_region *const *regions;
+	size_t node_count;
+	const char *const *node_regions; /* each node's region, by index in kv_nodes; "" if it has none */
+};
+
+/**
+ * Lists the regions that have nodes, from the cluster map. Free *ret_regions with kv_regions_free. KV_NOT_READY: see
+ * kv_cluster_info.
+ */
+enum kv_status kv_regions_get(struct kv_client *client, struct kv_regions **ret_regions, struct kv_error *err);
+void kv_regions_free(struct kv_regions *regions);
+
+/**
+ * Makes all nodes of a cluster without regions its first region. This needs no commit, moves no data, and cannot be
+ * undone. KV_REFUSED: the cluster has another region, or is below feature level 11.
+ */
+enum kv_status kv_region_name(struct kv_client *client, const char *name, unsigned timeout_ms,
+			      struct kv_error *err);
+
+/**
+ * Stages the number of replicas in the region NAME. The present number cancels a staged one. KV_REFUSED: the region
+ * has fewer nodes than that, staged ones included, or all regions together would have none or more than 7.
+ */
+enum kv_status kv_region_set_replicas(struct kv_client *client, const char *name, uint32_t replicas,
+				      unsigned timeout_ms, struct kv_error *err);
+
+/**
+ * Stages the removal of the region NAME: of its replicas, and of its nodes as by kv_node_remove. KV_REFUSED: no
+ * other region has replicas. With GONE, also if one of its nodes is up, or if the others are not a majority.
+ */
+enum kv_status kv_region_remove(struct kv_client *client, const char *name, bool gone, unsigned timeout_ms,
+				struct kv_error *err);
 
 /* ---- Plans --------------------------------------------------------------------------------------------------- */
 

@@ -1087,6 +1087,12 @@ enum kv_status kv_status_get(struct kv_client *client, const char *target, unsig
 			     struct kv_node_status **ret_status, struct kv_error *err);
 void kv_node_status_free(struct kv_node_status *status);
 
+/** A region of a new cluster. Its nodes are those with that node.region. */
+struct kv_region_spec {
+	const char *name;
+	uint32_t replicas;
+};
+
 /** The parameters of a new cluster. */
 struct kv_cluster_spec {
 	uint32_t size;                     /* sizeof(struct kv_cluster_spec) */
@@ -1095,11 +1101,14 @@ struct kv_cluster_spec {
 	const char *name;                  /* at most 64 bytes */
 	const char *const *peer_addresses; /* host:port of each empty node, including the target */
 	size_t address_count;              /* 1 to 256 */
+	/* In place of `replicas`, with at most 7 replicas in all. Without it, each region has the default. */
+	const struct kv_region_spec *regions;
+	size_t region_count;
 };
 
 #define KV_CLUSTER_SPEC_INIT                                                                                       \
 	{                                                                                                          \
-		sizeof(struct kv_cluster_spec), 0, 0, NULL, NULL, 0                                                \
+		sizeof(struct kv_cluster_spec), 0, 0, NULL, NULL, 0, NULL, 0                                       \
 	}
 
 /**

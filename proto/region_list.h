@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Regions with a number each, as operators write them: "east=3,west=3". Pure.
+ */
+#ifndef KV_PROTO_REGION_LIST_H
+#define KV_PROTO_REGION_LIST_H
+
+#include "base/slice.h"
+#include "base/status.h"
+#include "proto/limits.h"
+
+/** Every region in it has a replica, so it holds no more regions than a partition has replicas. */
+struct region_list {
+	uint32_t count;
+	struct region_entry {
+		char name[NAME_SIZE_MAX + 1];
+		uint32_t number;
+	} entries[REPLICAS_MAX];
+};
+
+/** True if NAME has only the characters of node.region and node.zone. */
+bool place_name_is_valid(struct slice name);
+
+/** Reads TEXT, whose numbers are above 0 and add up to at most TOTAL_MAX of UNIT, such as "replicas". KV_INVALID with the reason in ERR. */
+MUST_USE enum kv_status region_list_parse(const char *text, uint32_t total_max, const char *unit,
+					  struct region_list *ret, struct error *err);
+
+/** The position of the region NAME; the list's count if it is not listed. */
+uint32_t region_list_find(const struct region_list *list, const char *name);
+
+uint32_t region_list_total(const struct region_list *list);
+
+#endif
