@@ -32,9 +32,9 @@ const job = (n) => ({name: 'job', data: {n, body: body()}, opts: {removeOnComple
 // The lanes share one iterator, so each number is used once.
 function repeat(operation) {
 	const numbers = range(count).values();
-	return Promise.all(range(width).map(async (lane) => {
+	return Promise.all(range(width).map(async () => {
 		for (const n of numbers)
-			await operation(n, lane);
+			await operation(n);
 	}));
 }
 
@@ -44,14 +44,6 @@ async function connect() {
 	if (order)
 		await link.call('KV.ORDER', order);
 	return link;
-}
-
-async function pushes(linkCount) {
-	const links = await Promise.all(range(linkCount).map(connect));
-	return async () => {
-		await repeat((n, lane) => links[lane % linkCount].multi().sadd('queues', name).lpush(name, body()).exec());
-		assert.equal(await links[0].llen(name), count);
-	};
 }
 
 // Each prepares its workload, and returns the part that is measured.
@@ -89,8 +81,6 @@ const KINDS = {
 			await link.set(key, body(), 'EX', TTL_SECONDS);
 		});
 	},
-	push: () => pushes(1),
-	pool: () => pushes(width),
 };
 
 async function main() {

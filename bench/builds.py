@@ -23,9 +23,9 @@ import tempfile
 import time
 
 import machine
-import rows
-import run
 import servers
+from harness import CLIENTS, VALUE_SIZE
+from sides import RECLAIM_SECONDS
 
 TURN_SECONDS = 0.1
 COMPARISONS = 6  # half of them in each order
@@ -37,7 +37,7 @@ def compare(clusters, options):
     began_us, loads, seconds = [meter.read_us() for meter in meters], [], [0, 0]
     try:
         for cluster in clusters:
-            argv = cluster.load(options.operation, rows.CLIENTS, 1, options.keys, options.size, options.seconds, 1000 * options.seconds)
+            argv = cluster.load(options.operation, CLIENTS, 1, options.keys, options.size, options.seconds, 1000 * options.seconds)
             loads.append(subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, env=cluster.environment()))
             loads[-1].send_signal(signal.SIGSTOP)
         for index in (0, 1, 1, 0) * math.ceil(options.seconds / COMPARISONS / TURN_SECONDS / 4):
@@ -59,9 +59,9 @@ def compare_new_clusters(builds: list[str], options: argparse.Namespace) -> list
     folder, clusters = tempfile.mkdtemp(prefix='bench-', dir=options.builds[1]), []
     try:
         for build in builds:
-            clusters.append(servers.Kvd(run.Tools(build), folder, nodes=1 if options.operation in ('put', 'get') else 3))
+            clusters.append(servers.Kvd(servers.Tools(build), folder, nodes=1 if options.operation in ('put', 'get') else 3))
             clusters[-1].preload(options.keys, options.size)
-        time.sleep(rows.FULL['rest_seconds'])
+        time.sleep(RECLAIM_SECONDS)
         return [compare(clusters, options) for _ in range(COMPARISONS // 2)]
     finally:
         for cluster in clusters:
@@ -82,7 +82,7 @@ def main():
     parser.add_argument('operation', nargs='?', default='put_strong', choices=sorted(servers.Kvd.MIXES))
     parser.add_argument('--seconds', type=int, default=60)
     parser.add_argument('--keys', type=int, default=1000000)
-    parser.add_argument('--size', type=int, default=rows.VALUE_SIZE)
+    parser.add_argument('--size', type=int, default=VALUE_SIZE)
     options = parser.parse_args()
     found = compare_new_clusters(options.builds, options)
     found += [pair[::-1] for pair in compare_new_clusters(options.builds[::-1], options)]

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Measures what clients see while one node of three is in trouble, in kvd and in etcd. Takes about six minutes.
+"""Measures what clients see while one node of three is in trouble, in kvd and in etcd.
 
 It needs root, and runs in namespaces of its own, which take all its processes along when it ends.
-docs/reference/benchmarks.md has the method.
+docs/reference/benchmarks.md has the method. Run this file itself to measure only some faults or sides.
 """
 
 import argparse
@@ -18,18 +18,18 @@ import tempfile
 import time
 from pathlib import Path
 
+import disruption_load
 import disruption_report
-import machine
-import report
+import servers
 from disruption_clusters import PATIENCE_SECONDS, Cluster, Etcd, Kvd
 from disruption_faults import FAULTS, Fault, sleep_until
 from disruption_network import Machine
 from disruption_report import LAST_SECOND, Figures, Outcomes, Request
-from run import build_name
+from harness import Bench, Result
 
 SIDES = ['kvd', 'leader', 'follower']
 PROGRAMS = ['server/kvd', 'cli/kvctl', 'bench/compare/open_load']
-WARM_SECONDS = 2.5
+WARM_SECONDS = 1.5
 TRIES = 3  # of one fault, if a load takes longer than that to start
 
 
@@ -62,7 +62,7 @@ def was_under_way(requests: list[Request]) -> bool:
     return any(request.due < 0 and not request.failed for request in requests)
 
 
-def measure(cluster: Cluster, fault: Fault) -> dict[str, Figures]:
+def measure_fault(cluster: Cluster, fault: Fault) -> dict[str, Figures]:
     for _ in range(TRIES):
         loads = run_fault(cluster, fault)
         if all(map(was_under_way, loads.values())):
@@ -85,43 +85,40 @@ def measure_all(arguments: argparse.Namespace) -> Outcomes:
         cluster = Kvd(machines, arguments.build) if side == 'kvd' else Etcd(machines, arguments.etcd, side)
         with contextlib.closing(cluster):
             for name in arguments.faults:
-                for column, figures in measure(cluster, FAULTS[name]).items():
+                for column, figures in measure_fault(cluster, FAULTS[name]).items():
                     outcomes[name][column] = figures
                     print(f'{column}, {name}: {disruption_report.cell(figures)}', file=sys.stderr)
     return outcomes
 
 
-def measure_in_namespaces() -> Outcomes:
+def measure_in_namespaces(*words: str) -> Outcomes:
+    """WORDS are the arguments of this program."""
     with tempfile.TemporaryDirectory(prefix='kvd-disruption-') as home:
         done = subprocess.run(['setpriv', '--pdeathsig', 'KILL', 'unshare', '--net', '--pid', '--mount-proc',
-                               '--kill-child', sys.executable, '-B', *sys.argv, '--inside', home],
+                               '--kill-child', sys.executable, '-B', __file__, *words, '--inside', home],
                               env={'PATH': os.environ['PATH'], 'HOME': home}, stdout=subprocess.PIPE)
     if done.returncode != 0:
-        sys.exit('the benchmark did not finish, so nothing is saved')
+        raise RuntimeError('the benchmark did not finish')
 
     outcomes: Outcomes = json.loads(done.stdout)
     return outcomes
 
 
-def save(outcomes: Outcomes, etcd: Path) -> None:
-    version = subprocess.check_output([etcd, '--version'], text=True).splitlines()[0].split()[-1]
-    about = {'build': build_name(), **machine.settings(), 'etcd': version}
-    disruption_report.RESULTS.write_text(json.dumps({'about': about, 'outcomes': outcomes}) + '\n')
-    report.write()
+def measure(bench: Bench) -> Result:
+    faults = FAULTS if bench.plan.share == 1 else ['freeze']
+    return Result(measure_in_namespaces(bench.tools.build, '--faults', *faults), disruption_load.POLICY)
 
 
 def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument('build', type=Path, help=f'a build directory with {", ".join(PROGRAMS)}')
-    parser.add_argument('--etcd', metavar='PROGRAM', help='by default from PATH, or where scripts/bench unpacks it')
+    parser.add_argument('--etcd', metavar='PROGRAM', help='by default from PATH, or where scripts/bench puts it')
     parser.add_argument('--faults', nargs='+', choices=FAULTS, default=list(FAULTS))
     parser.add_argument('--sides', nargs='+', choices=SIDES, default=SIDES, help="kvd, or etcd's troubled member")
-    parser.add_argument('--save', action='store_true', help='rewrites the benchmark page, its plot and the README')
     parser.add_argument('--inside', help=argparse.SUPPRESS)
     arguments = parser.parse_args()
     arguments.build = arguments.build.resolve()
-    unpacked = arguments.build / 'peers/usr/bin/etcd'
-    arguments.etcd = Path(arguments.etcd or shutil.which('etcd') or unpacked).resolve()
+    arguments.etcd = Path(arguments.etcd or servers.Tools(arguments.build).find('etcd') or 'etcd').resolve()
 
     if os.geteuid() != 0 or not shutil.which('ip') or not shutil.which('nft'):
         parser.error('it makes network namespaces; run it as root, with iproute2 and nftables installed')
@@ -129,8 +126,6 @@ def parse() -> argparse.Namespace:
         parser.error(f'a program is missing; run: ninja -C {arguments.build} {" ".join(PROGRAMS)}')
     if arguments.sides != ['kvd'] and not arguments.etcd.exists():
         parser.error(f'there is no {arguments.etcd}; name one with --etcd, or measure only --sides kvd')
-    if arguments.save and (arguments.faults != list(FAULTS) or arguments.sides != SIDES):
-        parser.error('the page needs all faults and sides; leave out --save to measure only some')
     if arguments.inside and os.getpid() != 1:
         parser.error('--inside changes routes and the firewall, so it is only for the namespaces of this program')
     return arguments
@@ -142,10 +137,7 @@ def main() -> None:
         print(json.dumps(measure_all(arguments)))
         return
 
-    outcomes = measure_in_namespaces()
-    print(disruption_report.table(outcomes), end='')
-    if arguments.save:
-        save(outcomes, arguments.etcd)
+    print(disruption_report.table(measure_in_namespaces(*sys.argv[1:])), end='')
 
 
 if __name__ == '__main__':

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from disruption_network import Machine
 
-RATE, PORT_RATE = 300, 100  # requests a second
+RATE, PORT_RATE, OWN_PORT_RATE = 300, 100, 50  # requests a second
 HOT_KEYS, KEYS = 8, 2000
 TXN_BUCKET = 100
 PATIENCE_SECONDS = 60
@@ -82,10 +82,14 @@ class Cluster(abc.ABC):
                     raise RuntimeError(f'{machine.name} did not get ready; its log ends with:\n{log[-2000:]}')
                 time.sleep(0.1)
 
-    def load_around(self, victim: Machine, protocol: str, port: int, rate: int) -> list[object]:
-        healthy = [machine for machine in self.machines if machine is not victim]
-        script = Path(__file__).with_name('disruption_load.py')
-        return [sys.executable, '-B', script, protocol, addresses(healthy, port), rate, HOT_KEYS, KEYS]
+    def healthy(self, victim: Machine) -> list[Machine]:
+        return [machine for machine in self.machines if machine is not victim]
+
+
+def load(protocol: str, endpoints: str, clients: int, rate: int) -> list[object]:
+    """The first CLIENTS of the ENDPOINTS start with a client each."""
+    script = Path(__file__).with_name('disruption_load.py')
+    return [sys.executable, '-B', script, protocol, endpoints, clients, rate, HOT_KEYS, KEYS]
 
 
 class Kvd(Cluster):
@@ -120,8 +124,11 @@ class Kvd(Cluster):
     def plan(self) -> tuple[Machine, Loads]:
         victim = self.machines[-1]
         library = [self.build / 'bench/compare/open_load', self.endpoints, TXN_BUCKET, RATE, HOT_KEYS, KEYS]
-        port = self.load_around(victim, 'redis', KVD_PORTS['redis'], PORT_RATE)
-        return victim, {'library': library, 'port': port}
+
+        healthy, port = self.healthy(victim), KVD_PORTS['redis']
+        return victim, {'library': library,
+                        'port': load('redis', addresses(healthy, port), len(healthy), PORT_RATE),
+                        'own_port': load('redis', addresses([victim, *healthy], port), 1, OWN_PORT_RATE)}
 
 
 class Etcd(Cluster):
@@ -145,5 +152,6 @@ class Etcd(Cluster):
         sign = b'\netcd_server_is_leader %d\n' % (self.role == 'leader')
         for machine in self.machines:
             if sign in (fetch(machine, ETCD_CLIENT_PORT, '/metrics') or b''):
-                return machine, {self.role: self.load_around(machine, 'etcd', ETCD_CLIENT_PORT, RATE)}
+                healthy = self.healthy(machine)
+                return machine, {self.role: load('etcd', addresses(healthy, ETCD_CLIENT_PORT), len(healthy), RATE)}
         raise RuntimeError(f'etcd has no {self.role}')

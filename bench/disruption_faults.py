@@ -54,8 +54,6 @@ FAULTS = {
     'freeze': Fault('Is frozen', frozen),
     'cut': Fault('Is cut off', lambda cluster, victim: victim.losing(100)),
     'stall': Fault('Stalls for 300 ms every 2 s', frozen, seconds=0.3, spells=3),
-    'flap': Fault('Is cut off for 1.5 s every 3 s', lambda cluster, victim: victim.losing(100),
-                  seconds=1.5, spells=2),
     'loss': Fault('Loses 5% of its packets', lambda cluster, victim: victim.losing(5)),
     'delay': Fault('Has 200 ms more round trip', lambda cluster, victim: victim.delayed(0.2)),
 }

@@ -1,27 +1,24 @@
 # SPDX-License-Identifier: Apache-2.0
 """Turns the requests of disruption.py into figures, and those into a table, a plot and the README's headline."""
 
-import json
 import math
 from pathlib import Path
-from typing import Any, NamedTuple, TypedDict
+from typing import NamedTuple, TypedDict
 
 from disruption_faults import FAULT_SECONDS, FAULTS
 
-DOCS = Path(__file__).resolve().parent.parent / 'docs'
-RESULTS = DOCS / 'reference/disruption.json'
-PLOT = DOCS / 'images/disruption.svg'
+PLOT = Path(__file__).resolve().parent.parent / 'docs/images/disruption.svg'
 
 FIRST_SECOND, LAST_SECOND = -1, FAULT_SECONDS + 3  # from the start of the fault
 POINTS_PER_SECOND = 5
 SLOW_MS = 100
 
-COLUMNS = {'library': 'kvd, library', 'port': 'kvd, Redis port', 'leader': "etcd's leader",
-           'follower': "etcd's follower"}
+COLUMNS = {'library': 'kvd, library', 'port': 'kvd, Redis client of another node',
+           'own_port': 'kvd, Redis client of that node', 'leader': "etcd's leader", 'follower': "etcd's follower"}
 HEADLINE_FAULTS = ['kill', 'freeze', 'loss', 'delay']
 
 # Of the plot, in pixels. Its scale is logarithmic, from 1 ms on.
-PANEL_WIDTH, PANEL_HEIGHT, GAP, MARGIN, TITLE_HEIGHT = 180, 88, 16, 56, 24
+PANEL_WIDTH, PANEL_HEIGHT, GAP, MARGIN, TITLE_HEIGHT = 220, 88, 16, 56, 24
 DECADES = ['1 ms', '10 ms', '100 ms', '1 s', '10 s']
 
 
@@ -42,11 +39,6 @@ class Figures(TypedDict):
 Outcomes = dict[str, dict[str, Figures]]  # by fault and column
 
 
-class Results(TypedDict):
-    about: dict[str, Any]
-    outcomes: Outcomes
-
-
 def summarize(requests: list[Request]) -> Figures:
     timeline = [0.0] * ((LAST_SECOND - FIRST_SECOND) * POINTS_PER_SECOND)
     for request in requests:
@@ -59,11 +51,6 @@ def summarize(requests: list[Request]) -> Figures:
     return {'requests': len(met), 'slow': sum(request.ms > SLOW_MS for request in met),
             'failed': sum(request.failed for request in met), 'slowest_ms': max(request.ms for request in met),
             'timeline_ms': timeline}
-
-
-def saved() -> Results | None:
-    results: Results | None = json.loads(RESULTS.read_text()) if RESULTS.exists() else None
-    return results
 
 
 def cell(figures: Figures) -> str:
@@ -83,26 +70,17 @@ def table(outcomes: Outcomes) -> str:
     return ''.join(f'| {" | ".join(line)} |\n' for line in lines)
 
 
-def section(results: Results | None) -> str:
-    if not results:
-        return 'No run is recorded. `scripts/bench --disruption --save` adds its table and plot here.\n'
-
-    about = results['about']
-    return (f'{table(results["outcomes"])}\n'
+def section(outcomes: Outcomes) -> str:
+    return (f'{table(outcomes)}\n'
             f'![Latency over time in kvd and etcd, while one node is in trouble](../images/{PLOT.name})\n\n'
-            f'The plot shows the slowest request of every {1000 // POINTS_PER_SECOND} ms, with the fault shaded. '
-            f'These figures are from commit {about["build"]} and etcd {about["etcd"]}, '
-            f'on {about["cores"]} cores of {about["cpu"]}.\n')
+            f'The plot shows the slowest request of every {1000 // POINTS_PER_SECOND} ms, with the fault shaded.\n')
 
 
-def headline(results: Results | None) -> str:
-    if not results:
-        return ''
-
+def headline(outcomes: Outcomes) -> str:
     return ('\nThis is the slowest request while [one node is in trouble]'
             f'(docs/reference/benchmarks.md#one-node-in-trouble). "Slow" is the share above {SLOW_MS} ms. '
-            'In etcd it matters which member that is:\n\n'
-            + table({fault: results['outcomes'][fault] for fault in HEADLINE_FAULTS}))
+            "All clients retry, and etcd's use only its healthy members:\n\n"
+            + table({fault: outcomes[fault] for fault in HEADLINE_FAULTS}))
 
 
 def x_of(second: float) -> float:

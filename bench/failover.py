@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Counts the acknowledged jobs that are lost when the producer's server is cut off from the others and then killed.
 
-usage: unshare --net failover.py BUILD FOLDER      prints JSON; needs root and nft
+usage: unshare --net failover.py SETUP BUILD FOLDER      prints JSON; needs root and nft
 
 The first server's processes have a group of their own. The cut drops all that they send, except to the producer.
 """
@@ -15,8 +15,11 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
+import servers
+from harness import Bench, Result
 from redis_link import Link, encode
 
 GROUP, PRODUCER = 64000, '127.0.0.2'
@@ -24,6 +27,8 @@ RATE, TIMEOUT = 100, 1.0  # of the producer: jobs a second, and seconds
 CUT_AT, KILL_AT, END_AT = 2, 12, 20  # seconds
 REDIS = ['--appendonly', 'yes', '--appendfsync', 'always', '--repl-diskless-sync-delay', '0']
 GUARDED = ['--min-replicas-to-write', '1', '--min-replicas-max-lag', '2']
+SETUPS = 'kvd', 'redis', 'min_replicas', 'wait'
+WAIT_MS = 900  # within the producer's timeout
 SENTINEL = 'bind 127.0.0.1\nsentinel monitor jobs 127.0.0.1 7000 2\nsentinel down-after-milliseconds jobs 5000\n'
 
 
@@ -41,7 +46,15 @@ def wait_until(condition: Callable[[], bool]) -> None:
     raise RuntimeError('the servers did not get ready')
 
 
-def produce(find: Callable[[int], str], victims: list[int]) -> dict[str, float]:
+def push(link: Link, job: float, waits: bool) -> None:
+    """Raises RuntimeError or OSError unless the job is acknowledged, and if it WAITS, also by a replica."""
+    if not link.ask(encode('RPUSH', 'jobs', job)).startswith(b':'):
+        raise RuntimeError('the job was refused')
+    if waits and link.ask(encode('WAIT', 1, WAIT_MS)) not in (b':1', b':2'):
+        raise RuntimeError('no replica has the job')
+
+
+def produce(find: Callable[[int], str], victims: list[int], waits: bool = False) -> dict[str, float]:
     """FIND gives the address to use after so many failures."""
     def cut() -> None:
         rule = f'type filter hook output priority 0; meta skgid {GROUP} ip daddr != {PRODUCER} drop;'
@@ -59,8 +72,7 @@ def produce(find: Callable[[int], str], victims: list[int]) -> dict[str, float]:
             events.pop(0)[1]()
         try:
             link = link or Link(find(failures), TIMEOUT, PRODUCER)
-            if not link.ask(encode('RPUSH', 'jobs', now)).startswith(b':'):
-                raise RuntimeError('the job was refused')
+            push(link, now, waits)
             accepted[str(now).encode()] = time.monotonic() - began
         except (OSError, RuntimeError):
             link, failures = None, failures + 1
@@ -87,7 +99,9 @@ def kvd(build: str, folder: str) -> dict[str, float]:
         dev('down')
 
 
-def redis(build: str, folder: str, settings: list[str]) -> dict[str, float]:
+def redis(build: str, folder: str, setup: str) -> dict[str, float]:
+    settings = REDIS + GUARDED if setup == 'min_replicas' else REDIS
+
     def master(_: int) -> str:
         return b':'.join(ask('127.0.0.1:7101', 'SENTINEL', 'GET-MASTER-ADDR-BY-NAME', 'jobs')).decode()
 
@@ -100,23 +114,32 @@ def redis(build: str, folder: str, settings: list[str]) -> dict[str, float]:
             server = ['--port', str(7000 + n), *settings, *(['--replicaof', '127.0.0.1', '7000'] if n else [])]
             server += ['--bind', '127.0.0.1', '--protected-mode', 'no']
             for words in server, ['sentinel.conf', '--sentinel']:
-                process = subprocess.Popen([f'{build}/peers/redis-server', *words], cwd=home,
+                process = subprocess.Popen([servers.Tools(build).find('Redis'), *words], cwd=home,
                                            stdout=subprocess.DEVNULL, group=None if n else GROUP)
                 stack.enter_context(process)
                 stack.callback(process.kill)
                 pids.append(process.pid)
         wait_until(lambda: all(b'slaves=2,sentinels=3' in ask(f'127.0.0.1:{7100 + n}', 'INFO') for n in range(3)))
-        outcome = produce(master, pids[:2])
+        outcome = produce(master, pids[:2], waits=setup == 'wait')
     return outcome
 
 
-def main(build: str, parent: str) -> None:
+def measure(bench: Bench) -> Result:
+    """Timeouts decide the figures, so all setups run at once, each in a network namespace of its own."""
+    def outcome(setup: str) -> Any:
+        return json.loads(subprocess.check_output(['unshare', '--net', sys.executable, '-B', __file__, setup,
+                                                   bench.tools.build, bench.folder]))
+
+    with ThreadPoolExecutor(len(SETUPS)) as pool:
+        return Result(dict(zip(SETUPS, pool.map(outcome, SETUPS))))
+
+
+def main(setup: str, build: str, parent: str) -> None:
     if os.readlink('/proc/self/ns/net') == os.readlink(f'/proc/{os.getppid()}/ns/net'):
         sys.exit('failover.py changes the firewall, so run it with unshare --net')
     subprocess.run(['ip', 'link', 'set', 'lo', 'up'], check=True)
     with tempfile.TemporaryDirectory(dir=parent) as folder:
-        print(json.dumps({'kvd': kvd(build, f'{folder}/kvd'), 'redis': redis(build, folder, REDIS),
-                          'redis with min-replicas': redis(build, folder, REDIS + GUARDED)}))
+        print(json.dumps(kvd(build, f'{folder}/kvd') if setup == 'kvd' else redis(build, folder, setup)))
 
 
 if __name__ == '__main__':

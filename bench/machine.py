@@ -2,8 +2,6 @@
 """What processes used, and what else the machine did meanwhile, from /proc."""
 
 import os
-import tempfile
-import threading
 import time
 
 TICK_US = 1000000 // os.sysconf('SC_CLK_TCK')
@@ -65,16 +63,6 @@ class CpuMeter:
         return self.total_ns / 1000
 
 
-def written_bytes(pids):
-    """What the processes caused to be written to disk."""
-    total = 0
-    for pid in pids:
-        for line in _read(f'/proc/{pid}/io').splitlines():
-            if line.startswith('write_bytes:'):
-                total += int(line.split()[1])
-    return total
-
-
 def children(pid):
     """PID and every process below it."""
     found, queue = [], [pid]
@@ -115,30 +103,6 @@ class Others:
         of_living = sum(max(ticks - last_alone.get(pid, 0), 0) for pid, ticks in alone.items())
         whole = max(at - last_at, 1e-6) * 1e6 * CORES / TICK_US
         return max(spent - last_spent, of_living) / whole, max(steal - last_steal, 0) / whole
-
-
-class SyncWatch(threading.Thread):
-    """Within a with: appends a byte to a file in FOLDER and syncs it, fifty times a second. LONGEST_US: the longest that the disk took."""
-
-    def __init__(self, folder):
-        super().__init__()
-        self.file, self.ended, self.longest_us = tempfile.TemporaryFile(dir=folder, buffering=0), threading.Event(), 0
-
-    def run(self):
-        while not self.ended.wait(0.02):
-            began = time.monotonic()
-            self.file.write(b'.')
-            os.fdatasync(self.file)
-            self.longest_us = max(self.longest_us, round((time.monotonic() - began) * 1e6))
-
-    def __enter__(self):
-        self.start()
-        return self
-
-    def __exit__(self, *_):
-        self.ended.set()
-        self.join()
-        self.file.close()
 
 
 def settings():

@@ -15,10 +15,9 @@ import shutil
 import tempfile
 
 import machine
-import rows
-import run
 import servers
-from sides import let_rest
+from harness import CLIENTS, VALUE_SIZE
+from sides import RECLAIM_SECONDS, let_rest
 
 OPERATIONS = ('put_strong', 'put_eventual', 'get_eventual')
 THREADS = (('all threads', ''), ('shards', 'kvd-shard'), ('commit', 'kvd-commit'))
@@ -27,7 +26,7 @@ THREADS = (('all threads', ''), ('shards', 'kvd-shard'), ('commit', 'kvd-commit'
 def compare(cluster, operation, options):
     meters = [[machine.CpuMeter([pid], named=prefix) for pid in cluster.pids()] for _, prefix in THREADS]
     began = [[meter.read_us() for meter in nodes] for nodes in meters]
-    told = cluster.run(cluster.load(operation, rows.CLIENTS, 1, options.keys, rows.VALUE_SIZE, options.seconds, 1000))
+    told = cluster.run(cluster.load(operation, CLIENTS, 1, options.keys, VALUE_SIZE, options.seconds, 1000))
     count = servers.answered(told)
     for (name, _), nodes, began_us in zip(THREADS, meters, began):
         old, new, other = ((meter.read_us() - us) / count for meter, us in zip(nodes, began_us))
@@ -43,14 +42,14 @@ def main():
     options = parser.parse_args()
     if not set(options.operations) <= set(OPERATIONS):
         parser.error(f'operations are {", ".join(OPERATIONS)}')
-    old, new = map(run.Tools, options.builds)
+    old, new = map(servers.Tools, options.builds)
     folder, cluster = tempfile.mkdtemp(prefix='bench-', dir=new.build), None
     try:
         cluster = servers.Kvd(old, folder, **{name: value for name, value in os.environ.items() if name.startswith('KVD_')})
         cluster.restart('n2', new)
-        cluster.preload(options.keys, rows.VALUE_SIZE)
+        cluster.preload(options.keys, VALUE_SIZE)
         for operation in options.operations:
-            let_rest(rows.Plan(**rows.FULL), cluster)
+            let_rest(RECLAIM_SECONDS, cluster)
             compare(cluster, operation, options)
     finally:
         if cluster:

@@ -38,12 +38,3 @@ class Link:
         """The reply to the last of COUNT commands."""
         self.socket.sendall(commands)
         return [self.read() for _ in range(count)][-1]
-
-
-def latencies(took_us: list[float]) -> dict[str, float]:
-    """The fields of a summary that tell how long requests took."""
-    if not took_us:
-        raise RuntimeError('nothing was committed')
-    ordered = sorted(took_us)
-    return {'count': len(ordered), 'max_us': ordered[-1], 'p50_us': ordered[len(ordered) // 2],
-            'p99_us': ordered[len(ordered) * 99 // 100]}

@@ -1,85 +1,54 @@
 # SPDX-License-Identifier: Apache-2.0
 """Generates the tables of docs/reference/benchmarks.md and of the README from docs/reference/benchmarks.json.
 
-That file has one run of scripts/bench --page: every row of PAGE_ROWS, from one commit on one machine.
-The benchmarks of a node in trouble and of Kvrocks run alone, so their results are in disruption.json and kvrocks.json beside it.
+That file has the last run of each part of the page: its rows, and the commit and the machine that they are from.
+Most rows have figures for each side, such as kvd, a peer that fsyncs every write, and the same with its default.
+A ratio is always between sides of one part, which took turns. A side that was not measured shows as a dash.
 """
 
 import json
-import os
+from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
 import disruption_report
 
-ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-RESULTS = os.path.join(ROOT, 'docs', 'reference', 'benchmarks.json')
-KVROCKS = os.path.join(ROOT, 'docs', 'reference', 'kvrocks.json')
-DOCUMENT = os.path.join(ROOT, 'docs', 'reference', 'benchmarks.md')
-README = os.path.join(ROOT, 'README.md')
+ROOT = Path(__file__).resolve().parent.parent
+RESULTS = ROOT / 'docs/reference/benchmarks.json'
+DOCUMENT = ROOT / 'docs/reference/benchmarks.md'
+README = ROOT / 'README.md'
 
 Rows = dict[str, Any]  # by name
+Part = dict[str, Any]  # "about" and "rows"
 
-# Of sizing.py: the title, the row and the side.
-UNCACHED = [
-    ('50% puts', 'sizing_mix_50', 'uncached'),
-    ('5% puts', 'sizing_mix_5', 'uncached'),
-    ('Put', 'sizing_put', 'uncached'),
-    ('Get', 'sizing_get', 'uncached'),
-    ('Get from the disk', 'sizing_get', 'disk'),
-    ('Eventual get', 'sizing_get_eventual', 'uncached'),
+# The title, the row and kvd's side.
+ETCD = [
+    ('50% puts', 'mix_50', 'cached'),
+    ('5% puts', 'mix_5', 'cached'),
+    ('Put', 'put', 'cached'),
+    ('Put, one at a time', 'put_alone', 'cached'),
+    ('Get', 'get', 'cached'),
+    ('Eventual get', 'get_eventual', 'cached'),
+    ('Uncached, 50% puts', 'mix_50', 'uncached'),
+    ('Uncached, 5% puts', 'mix_5', 'uncached'),
+    ('Uncached put', 'put', 'uncached'),
+    ('Uncached get', 'get', 'uncached'),
+    ('Uncached eventual get', 'get_eventual', 'uncached'),
+    ('Get from the disk', 'get', 'disk'),
 ]
-CACHED = [
-    ('50% puts', 'sizing_mix_50', 'cached'),
-    ('5% puts', 'sizing_mix_5', 'cached'),
-    ('Put', 'sizing_put', 'cached'),
-    ('Put, shared client', 'sizing_put', 'shared'),
-    ('Put, one at a time', 'sizing_put_alone', 'cached'),
-    ('Get', 'sizing_get', 'cached'),
-    ('Get, shared client', 'sizing_get', 'shared'),
-    ('Eventual get', 'sizing_get_eventual', 'cached'),
-]
-PORT = [
-    ('50% `SET`', 'sizing_mix_50', 'port'),
-    ('5% `SET`', 'sizing_mix_5', 'port'),
-    ('`SET`', 'sizing_put', 'port'),
-    ('`SET`, 16 pipelined', 'sizing_put_16', 'port'),
-    ('`GET`', 'sizing_get', 'port'),
-]
-BASELINES = {'etcd': 'etcd', 'valkey': 'Valkey', 'waitaof': 'Valkey with `WAITAOF`'}
 
-# By row, the title and the baseline.
-OTHERS = {
-    'txn_etcd': ('Transaction of two puts', 'etcd'),
-    'scan_page_etcd': ('Scan of 100 keys, one at a time', 'etcd'),
-    'nine_nodes_mixed': ('50% puts on nine nodes', 'three nodes'),
-    'items_hget_redis': ('`HGET` in a large hash', 'one Redis'),
-    'items_hset_redis': ('`HSET` in a large hash', 'one Redis'),
-}
-APPLICATIONS = {
-    'app_add_32': 'BullMQ: add a job',
-    'app_work_32': 'BullMQ: work off a job',
-    'app_work_1': 'BullMQ: work off a job, one at a time',
-    'app_limiter': 'Rate limiter',
-    'app_limiter_by_key': 'Rate limiter, ordered by key',
-    'app_sessions': 'Session',
-    'app_sessions_by_key': 'Session, ordered by key',
-}
-GROWTH = ['growth_string', 'growth_hash', 'growth_zset', 'growth_keys']
-
-# By row, the title, the field or the name of its figure, and the divisor that gives the unit.
-CAPACITY = {
-    'memory_idle': ('Memory of an idle node, MiB', 'MiB resident', 1),
-    'catch_up': ('Catch-up after an outage, keys/s', 'kvd_ops', 1),
-    'join': ('Copying to a new node, keys/s', 'kvd_ops', 1),
-    'overload_fresh': ('Goodput under overload, % of the peak', 'share of peak goodput', 0.01),
-}
-FAILOVER = {'kvd': 'kvd', 'redis': 'Redis with Sentinel',
-            'redis with min-replicas': 'The same with `min-replicas-to-write 1`'}
-
-PAGE_ROWS = [*dict.fromkeys(name for _, name, _ in UNCACHED + CACHED + PORT), *OTHERS, *APPLICATIONS, *GROWTH, *CAPACITY,
-             'queue_failover']
+# Titles, by row.
+PORT = {'mix_50': '50% `SET`', 'put': '`SET`', 'put_16': '`SET`, 16 pipelined', 'get': '`GET`'}
+APPLICATIONS = {'add': 'BullMQ: add a job', 'work': 'BullMQ: work off a job', 'limiter': 'Rate limiter', 'sessions': 'Session',
+                'sessions_by_key': 'Session, ordered by key'}
+OTHERS = {'transactions': ('Transaction of two puts', 'etcd'), 'scans': ('Scan of 100 keys, one at a time', 'etcd'),
+          'nine_nodes': ('50% puts on nine nodes', 'Three nodes')}
+CAPACITY = {'idle_mib': 'Memory of an idle node, MiB', 'catch_up': 'Catch-up after an outage, keys/s', 'join': 'Copying to a new node, keys/s',
+            'goodput_percent': 'Goodput under overload, % of the peak'}
+FAILOVER = {'kvd': 'kvd', 'redis': 'Redis with Sentinel', 'min_replicas': 'With `min-replicas-to-write 1`', 'wait': 'With `WAIT 1` after each job'}
 
 COST_HEADS = ['CPU µs', 'Requests/s', 'p50 ms', 'p99 ms']
+RATIO_HEADS = {'fsync': 'Ratio, peer fsyncs each write', 'default': "Ratio, peer's default"}
 
 
 def number(value: float) -> str:
@@ -89,62 +58,56 @@ def number(value: float) -> str:
     return f'{value:.1f}' if value >= 10 else f'{value:.2f}'
 
 
-def times(ours: float, theirs: float) -> str:
-    return f'{ours / theirs:.0f}' if ours / theirs >= 9.95 else f'{ours / theirs:#.2g}'
-
-
 def table(heads: list[str], lines: list[list[str]], text_columns: int = 1) -> str:
     rule = ['---'] * text_columns + ['---:'] * (len(heads) - text_columns)
     return ''.join('| ' + ' | '.join(cells) + ' |\n' for cells in (heads, rule, *lines))
 
 
-def cost(figures: dict[str, float], prefix: str = '') -> list[str]:
-    return [*(number(figures[prefix + field]) for field in ('cpu_us', 'ops')),
-            *(f'{figures[prefix + field] / 1000:.1f}' for field in ('p50_us', 'p99_us'))]
+def cost(figures: dict[str, float]) -> list[str]:
+    return [number(figures['cpu_us']), number(figures['ops']), *(f'{figures[field] / 1000:.1f}' for field in ('p50_us', 'p99_us'))]
 
 
-def side_ratio(row: dict[str, Any], side: str, baseline: str) -> str:
-    sides = row['sides']
-    if baseline not in sides or side == 'shared':  # no baseline shares a connection
+def ratio(peer: str, *rows: dict[str, Any], side: str = 'kvd') -> str:
+    """Of the CPU time for one request of each of ROWS."""
+    if not all(peer in row for row in rows):
         return '-'
-    return times(sides[side]['cpu_us'], sides[baseline]['cpu_us'])
+
+    times = sum(row[side]['cpu_us'] for row in rows) / sum(row[peer]['cpu_us'] for row in rows)
+    return f'{times:.0f}' if times >= 9.95 else f'{times:#.2g}'
 
 
-def ratio(*rows: dict[str, Any]) -> str:
-    return times(sum(row['kvd_cpu_us'] for row in rows), sum(row['peer_cpu_us'] for row in rows))
+def ratios(*rows: dict[str, Any]) -> list[str]:
+    return [ratio(peer, *rows) for peer in RATIO_HEADS]
 
 
-def origin(about: dict[str, Any], rows: Rows) -> str:
-    return (f'Unless noted, all figures are from commit {about["build"]}, on {about["cores"]} cores of {about["cpu"]} with {about["memory_mib"]:,} MiB '
-            f'of memory and Linux {about["kernel"]}.\nThe baselines are {", ".join(about["peers"])}. '
-            f'The first three tables have {rows["sizing_get"]["keys"]:,} keys.\n')
+def etcd(rows: Rows) -> str:
+    return table(['Workload', *COST_HEADS, 'Ratio'],
+                 [[title, *cost(rows[name][side]), ratio('etcd', rows[name], side=side)] for title, name, side in ETCD])
 
 
-def sizing(rows: Rows, lines: list[tuple[str, str, str]], *baselines: str) -> str:
-    return table(['Workload', *COST_HEADS, *(f'Ratio to {BASELINES[one]}' for one in baselines)],
-                 [[title, *cost(rows[name]['sides'][side]), *(side_ratio(rows[name], side, one) for one in baselines)]
-                  for title, name, side in lines])
+def port(rows: Rows) -> str:
+    return table(['Workload', *COST_HEADS, 'Ratio, `WAITAOF`', *RATIO_HEADS.values()],
+                 [[title, *cost(rows[name]['kvd']), ratio('waitaof', rows[name]), *ratios(rows[name])] for name, title in PORT.items()])
 
 
-def kvrocks(results: dict[str, Any]) -> str:
-    about = results['about']
-    lines = [[title, number(row['kvd_cpu_us']), number(row['peer_cpu_us']), ratio(row)] for title, row in results['rows'].items()]
-    build = " in a test build, which is slower than the package" if about['asserts'] else ''
-    return (table(['Command', 'kvd, CPU µs', 'Kvrocks, CPU µs', 'Ratio'], lines) +
-            f'\nEach figure is the median of {about["turns"]} turns on {about["keys"]:,} keys. They are from commit {about["build"]}{build}, '
-            f'and Kvrocks {about["kvrocks"]}, on {about["cores"]} cores of {about["cpu"]}.\n')
+def large_hash(rows: Rows) -> str:
+    return table(['Command', *COST_HEADS, *RATIO_HEADS.values()], [[f'`{name}`', *cost(row['kvd']), *ratios(row)] for name, row in rows.items()])
+
+
+def kvrocks(rows: Rows) -> str:
+    return table(['Command', 'CPU µs', *RATIO_HEADS.values()], [[title, number(row['kvd']['cpu_us']), *ratios(row)] for title, row in rows.items()])
 
 
 def others(rows: Rows) -> str:
-    return table(['Workload', 'Baseline', 'Keys or fields', *COST_HEADS, 'Ratio'],
-                 [[title, baseline, f'{rows[name]["keys"]:,}', *cost(rows[name], 'kvd_'), ratio(rows[name])]
-                  for name, (title, baseline) in OTHERS.items()], text_columns=2)
+    return table(['Workload', 'Baseline', 'Keys', *COST_HEADS, 'Ratio'],
+                 [[*titles, f'{rows[name]["keys"]:,}', *cost(rows[name]['kvd']), ratio('peer', rows[name])] for name, titles in OTHERS.items()],
+                 text_columns=2)
 
 
 def applications(rows: Rows) -> str:
-    fields = 'kvd_cpu_us', 'kvd_ops', 'node_rows', 'node_bytes'
-    return table(['Operation', 'CPU µs', 'Operations/s', 'Rows', 'Bytes', 'Ratio to Redis'],
-                 [[title, *(number(rows[name][field]) for field in fields), ratio(rows[name])] for name, title in APPLICATIONS.items()])
+    return table(['Operation', 'CPU µs', 'Operations/s', 'Bytes', *RATIO_HEADS.values()],
+                 [[title, *(number(rows[name]['kvd'][field]) for field in ('cpu_us', 'ops', 'bytes')), *ratios(rows[name])]
+                  for name, title in APPLICATIONS.items()])
 
 
 def growth(rows: Rows) -> str:
@@ -152,77 +115,100 @@ def growth(rows: Rows) -> str:
         return ' / '.join(f'{value:,.0f}' for value in values)
 
     lines = []
-    for row in (rows[name] for name in GROWTH):
-        subject = f'{row["title"]}: {series(row["sizes"])}'
+    for title, row in rows.items():
+        subject = f'{title}: {series(row["sizes"])}'
         for line in row['lines']:
             lines.append([subject, line['operation'], series(line['kvd_us']), series(line['peer_us'])])
             subject = ''
-    return table(['What grows', 'Commands', 'kvd', 'Redis'], lines, text_columns=2)
+    return table(['What grows', 'Commands', 'kvd', 'Redis, fsyncs each write'], lines, text_columns=2)
 
 
 def capacity(rows: Rows) -> str:
-    lines = []
-    for name, (title, field, divisor) in CAPACITY.items():
-        values = {**rows[name], **{target['what']: target['value'] for target in rows[name]['targets']}}
-        lines.append([title, number(values[field] / divisor)])
-    return table(['Figure', 'Value'], lines)
+    return table(['Figure', 'Value'], [[title, number(rows[name])] for name, title in CAPACITY.items()])
 
 
 def failover(rows: Rows) -> str:
     return table(['Three servers', 'Jobs acknowledged', 'Of these, lost', 'Longest time without service'],
-                 [[FAILOVER[name], f'{one["accepted"]:,}', f'{one["lost"]:,}', f'{one["seconds"]:#.2g} s']
-                  for name, one in rows['queue_failover']['outcomes'].items()])
+                 [[FAILOVER[name], f'{one["accepted"]:,}', f'{one["lost"]:,}', f'{one["seconds"]:#.2g} s'] for name, one in rows.items()])
 
 
-def headlines(about: dict[str, Any], rows: Rows) -> str:
-    versions = {peer.split()[0]: peer for peer in about['peers']}
-    etcd, valkey, redis, same = versions['etcd'], versions['Valkey'], versions['Redis'], 'The same'
+PARTS: dict[str, Callable[[Rows], str]] = {
+    'etcd': etcd, 'others': others, 'port': port, 'hash': large_hash, 'applications': applications, 'kvrocks': kvrocks, 'growth': growth,
+    'capacity': capacity, 'failover': failover, 'disruption': disruption_report.section,
+}
+
+
+def origin(about: dict[str, Any]) -> str:
+    build = f'Commit {about["commit"]}' + (f' ({about["handicap"]})' if about['handicap'] else '')
+    return '; '.join(filter(None, [build, *about['peers'], about['note'], f'{about["cores"]} cores of {about["cpu"]}'])) + '.\n'
+
+
+def section(name: str, part: Part | None) -> str:
+    if not part:
+        return f'No run is recorded. `scripts/bench --only {name} --save` adds it here.\n'
+    return f'{PARTS[name](part["rows"])}\n{origin(part["about"])}'
+
+
+def headlines(parts: dict[str, Part]) -> str:
+    beside_etcd, other, at_port, jobs, fields = (parts[name]['rows'] for name in ('etcd', 'others', 'port', 'applications', 'hash'))
+
+    def peer(name: str, setup: str) -> str:
+        return f'{parts[name]["about"]["peers"][0]}, {setup}'
 
     def beyond_and_within(name: str) -> str:
-        return f'{side_ratio(rows[name], "uncached", "etcd")} ({side_ratio(rows[name], "cached", "etcd")})'
+        return '{} ({})'.format(*(ratio('etcd', beside_etcd[name], side=side) for side in ('uncached', 'cached')))
 
-    return table(['Request', 'Peer', 'Ratio'], [
-        ['Strong gets with 50% puts, 1 KB, beyond the caches (within them)', f'{etcd}, three members', beyond_and_within('sizing_mix_50')],
-        ['With 5% puts', same, beyond_and_within('sizing_mix_5')],
-        ['Strong scan of 100 keys', same, ratio(rows['scan_page_etcd'])],
-        ['Transaction of two puts', same, ratio(rows['txn_etcd'])],
-        ['`SET` of 1 KB, durable on two of three', f'{valkey}, two replicas and `WAITAOF 1 1`', side_ratio(rows['sizing_put'], 'port', 'waitaof')],
-        ['`GET` of 1 KB', f'{valkey}, two asynchronous replicas', side_ratio(rows['sizing_get'], 'port', 'valkey')],
-        ['`SET` of 1 KB, 16 pipelined', same, side_ratio(rows['sizing_put_16'], 'port', 'valkey')],
-        ['A BullMQ job, added and completed, 32 at a time', f'{redis}, two asynchronous replicas', ratio(rows['app_add_32'], rows['app_work_32'])],
-        ['`HSET` among a million fields', f'One {redis}', ratio(rows['items_hset_redis'])],
+    # etcd fsyncs every write by default.
+    return table(['Request', 'Peer', *RATIO_HEADS.values()], [
+        ['Strong gets with 50% puts, 1 KB, beyond the caches (within them)', peer('etcd', 'three members'), beyond_and_within('mix_50'), 'The same'],
+        ['With 5% puts', 'The same', beyond_and_within('mix_5'), 'The same'],
+        ['Strong scan of 100 keys', peer('others', 'three members'), ratio('peer', other['scans']), 'The same'],
+        ['Transaction of two puts', 'The same', ratio('peer', other['transactions']), 'The same'],
+        ['`GET` of 1 KB', peer('port', 'two asynchronous replicas'), *ratios(at_port['get'])],
+        ['`SET` of 1 KB', 'The same', *ratios(at_port['put'])],
+        ['`SET` of 1 KB, 16 pipelined', 'The same', *ratios(at_port['put_16'])],
+        ['`SET` of 1 KB, durable on two of three', 'The same, with `WAITAOF 1 1`', ratio('waitaof', at_port['put']), '-'],
+        ['A BullMQ job, added and completed, 32 at a time', peer('applications', 'two asynchronous replicas'), *ratios(jobs['add'], jobs['work'])],
+        [f'`HSET` among {parts["hash"]["about"]["note"]}', peer('hash', 'one server'), *ratios(fields['HSET'])],
     ], text_columns=2)
 
 
-def filled(path: str, **parts: str) -> str:
-    """The file at PATH, with each of PARTS between the marks that have its name."""
-    with open(path, encoding='utf-8') as file:
-        text = file.read()
-    for name, part in parts.items():
+def filled(path: Path, texts: dict[str, str]) -> str:
+    """The file at PATH, with each of TEXTS between the marks that have its name."""
+    text = path.read_text()
+    for name, new in texts.items():
         begin, end = f'<!-- generated by scripts/bench: {name} -->\n', '<!-- generated by scripts/bench: end -->\n'
         head, rest = text.split(begin)
-        text = f'{head}{begin}\n{part}\n{end}{rest.split(end, 1)[1]}'
+        text = f'{head}{begin}\n{new}\n{end}{rest.split(end, 1)[1]}'
     return text
 
 
-def made() -> dict[str, str]:
-    """What the documents are with the present results."""
-    with open(RESULTS, encoding='utf-8') as file:
-        results = json.load(file)
-    about, rows = results['about'], results['rows']
-    with open(KVROCKS, encoding='utf-8') as file:
-        beside_kvrocks = json.load(file)
-    disruption = disruption_report.saved()
-    page = filled(DOCUMENT, origin=origin(about, rows), uncached=sizing(rows, UNCACHED, 'etcd'), cached=sizing(rows, CACHED, 'etcd'),
-                  port=sizing(rows, PORT, 'valkey', 'waitaof'), kvrocks=kvrocks(beside_kvrocks), others=others(rows),
-                  applications=applications(rows), growth=growth(rows), capacity=capacity(rows), failover=failover(rows),
-                  disruption=disruption_report.section(disruption))
-    readme = filled(README, headlines=headlines(about, rows), failover=failover(rows) + disruption_report.headline(disruption))
-    plots = {str(disruption_report.PLOT): disruption_report.plot(disruption['outcomes'])} if disruption else {}
-    return {DOCUMENT: page, README: readme, **plots}
+def made() -> dict[Path, str]:
+    """What the documents are with the saved results."""
+    parts = json.loads(RESULTS.read_text())
+    faults, plots = failover(parts['failover']['rows']), {}
+    if 'disruption' in parts:
+        faults += disruption_report.headline(parts['disruption']['rows'])
+        plots[disruption_report.PLOT] = disruption_report.plot(parts['disruption']['rows'])
+
+    return {DOCUMENT: filled(DOCUMENT, {name: section(name, parts.get(name)) for name in PARTS}),
+            README: filled(README, {'headlines': headlines(parts), 'failover': faults}), **plots}
 
 
 def write() -> None:
     for path, text in made().items():
-        with open(path, 'w', encoding='utf-8') as file:
-            file.write(text)
+        path.write_text(text)
+
+
+def as_json(parts: dict[str, Part]) -> str:
+    """With a line for each row."""
+    def one(name: str, part: Part) -> str:
+        rows = ',\n'.join(f'  {json.dumps(row)}: {json.dumps(figures)}' for row, figures in part['rows'].items())
+        return f' "{name}": {{"about": {json.dumps(part["about"])}, "rows": {{\n{rows}\n }}}}'
+    return '{\n' + ',\n'.join(one(name, parts[name]) for name in PARTS if name in parts) + '\n}\n'
+
+
+def save(name: str, part: Part) -> None:
+    """Replaces one part, and leaves the others as they are."""
+    RESULTS.write_text(as_json(json.loads(RESULTS.read_text()) | {name: part}))
+    write()

@@ -1,153 +1,172 @@
 # SPDX-License-Identifier: Apache-2.0
 """
-Measures kvd and its peers.
+Runs benchmarks one after the other, prints their figures, and saves those that are parts of the manual's page.
 
-usage: run.py BUILD [--quick] [--json] [--page | --only ROW,ROW] [--keys N] [--seconds N] [--turns N] [--dir DIR]
+usage: run.py BUILD (--page | --only NAME,NAME [--save]) [--brief] [--json] [--dir DIR]
        run.py BUILD --report
 
-BUILD is a build directory with -Dbench=true. Run through scripts/bench, which makes it.
+BUILD is a build directory with -Dbench=true. Run through scripts/bench, which makes it and fetches the baselines.
 """
 
 import argparse
 import json
 import os
-import re
-import shutil
 import signal
 import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Callable
 from pathlib import Path
+from typing import Any, NamedTuple
 
+import applications
+import archives
+import capacity
+import disruption
+import failover
+import growth
+import kvrocks
+import large_hash
 import machine
+import others
 import report
-import rows
-from draft import Draft
+import servers
+import sizing
+import stalls
+from harness import BRIEF, Bench, Plan, Result
 
 
-class Tools:
-    """Where programs are."""
-
-    def __init__(self, build, old_kvd=None):
-        self.old_kvd = old_kvd and os.path.abspath(old_kvd)
-        self.build = os.path.abspath(build)
-
-    def path(self, name):
-        return os.path.join(self.build, name)
-
-    def etcd(self):
-        return shutil.which('etcd') or self.path('peers/usr/bin/etcd')
-
-    def redis(self):
-        return self.path('peers/redis-server')
-
-    def versions(self) -> list[str]:
-        programs = {'etcd': self.etcd(), 'Redis': self.redis(), 'Valkey': 'valkey-server'}
-        told = {name: subprocess.run([path, '--version'], capture_output=True, text=True).stdout for name, path in programs.items() if shutil.which(path)}
-        return [' '.join([name, *re.findall(r'\d+\.\d+\.\d+', text)[:1]]) for name, text in told.items()]
+class Benchmark(NamedTuple):
+    measure: Callable[[Bench], Result]
+    peers: tuple[str, ...] = ()  # of servers.PEERS
+    needs_root: bool = False
 
 
-def parse(words):
+# Those that report.PARTS names are on the page.
+BENCHMARKS = {
+    'disruption': Benchmark(disruption.measure, ('etcd',), needs_root=True),
+    'failover': Benchmark(failover.measure, ('Redis',), needs_root=True),
+    'port': Benchmark(sizing.beside_valkey, ('Valkey',)),
+    'applications': Benchmark(applications.measure, ('Redis',)),
+    'hash': Benchmark(large_hash.measure, ('Redis',)),
+    'kvrocks': Benchmark(kvrocks.measure, ('Kvrocks',)),
+    'etcd': Benchmark(sizing.beside_etcd, ('etcd',)),
+    'others': Benchmark(others.measure, ('etcd',)),
+    'growth': Benchmark(growth.measure, ('Redis',)),
+    'capacity': Benchmark(capacity.measure),
+    'encryption': Benchmark(others.encryption),
+    'queue_stall': Benchmark(stalls.measure),
+    'archive_rate': Benchmark(archives.strong_puts),
+    'archive_rate_peak': Benchmark(archives.bulk_load),
+}
+
+PRODUCT = ['base', 'client', 'collection', 'backup', 'health', 'net', 'proto', 'replication', 'resp', 'server', 'storage', 'meson.build']
+
+
+def say(text: str) -> None:
+    print(f'bench: {text}', file=sys.stderr, flush=True)
+
+
+def parse(words: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog='scripts/bench', description='Measures kvd, and its peers beside it.',
-                                     epilog='scripts/bench --disruption measures one node in trouble, and has a --help of its own.')
+                                     epilog='scripts/bench --prepare only builds kvd and fetches the peers. bench/README.md describes the benchmarks.')
     parser.add_argument('build', help=argparse.SUPPRESS)
-    parser.add_argument('--quick', action='store_true', help='the main rows only, briefly: under five minutes')
-    parser.add_argument('--json', action='store_true', help='one JSON object a row, as soon as it is known')
-    parser.add_argument('--page', action='store_true', help='the rows of docs/reference/benchmarks.md, which it rewrites; resumes an interrupted run')
-    parser.add_argument('--only', metavar='ROW,...', help='these rows only, with * for any text')
-    parser.add_argument('--keys', type=int, metavar='N', help='different keys')
-    parser.add_argument('--seconds', type=int, metavar='N', help='of each run')
-    parser.add_argument('--turns', type=int, metavar='N', help='a short row: A B B A so many times, without waiting for a compaction')
+    what = parser.add_mutually_exclusive_group(required=True)
+    what.add_argument('--page', action='store_true', help='measure and save all parts of docs/reference/benchmarks.md')
+    what.add_argument('--only', metavar='NAME,...', help=f'measure these, in this order: {", ".join(BENCHMARKS)}')
+    what.add_argument('--report', action='store_true', help='measure nothing: rewrite the page and the README from the saved results')
+    parser.add_argument('--save', action='store_true', help='rewrite each part of the page as soon as it is measured')
+    parser.add_argument('--brief', action='store_true', help='only show that a benchmark runs: few keys and short turns')
+    parser.add_argument('--json', action='store_true', help='print one JSON object for each benchmark')
     parser.add_argument('--dir', metavar='DIR', help='where data goes: the disk to measure')
-    parser.add_argument('--old-kvd', metavar='PROGRAM', help='the kvd of an earlier release, for the rows that compare with it')
-    parser.add_argument('--report', action='store_true', help='measure nothing: write docs/reference/benchmarks.md from docs/reference/benchmarks.json')
     options = parser.parse_args(words)
-    if options.page and (options.quick or options.only or options.keys or options.seconds or options.turns):
-        parser.error('--page has fixed rows and sizes, which its text describes; choose others with --only')
-    if options.page and not shutil.which('valkey-server'):
-        parser.error('--page compares with Valkey; put valkey-server into PATH, or install micromamba, which then fetches it')
-    if options.page and os.geteuid() != 0:
-        parser.error('--page cuts off a server in a network namespace; run it as root')
+
+    options.save |= options.page
+    options.names = options.only.split(',') if options.only else [name for name in BENCHMARKS if options.page and name in report.PARTS]
+    if options.save and options.brief:
+        parser.error('the figures of --brief mean nothing, so they cannot be saved')
+
+    for name in options.names:
+        if name not in BENCHMARKS:
+            parser.error(f'there is no benchmark "{name}"; choose from {", ".join(BENCHMARKS)}')
+        if options.save and name not in report.PARTS:
+            parser.error(f'{name} is not on the page; leave out --save')
+        if BENCHMARKS[name].needs_root and os.geteuid() != 0:
+            parser.error(f'{name} makes network namespaces; run it as root')
+        for peer in BENCHMARKS[name].peers:
+            if not servers.Tools(options.build).find(peer):
+                parser.error(f'{name} compares with {peer}; put {servers.PEERS[peer]} into PATH, or install micromamba, which then fetches it')
     return options
 
 
-def build_name():
-    """The last commit that changed the server or its client, so that a commit of results or docs starts no new build."""
-    def git(*words):
-        paths = ['base', 'client', 'collection', 'backup', 'health', 'net', 'proto', 'replication', 'resp', 'server', 'storage', 'meson.build']
-        return subprocess.run(['git', '-C', report.ROOT, *words, '--', *paths], capture_output=True, text=True).stdout.strip()
-    commit = git('log', '-1', '--format=%h', '--abbrev=8') if shutil.which('git') else ''
-    return commit + ('-dirty' if git('status', '--porcelain') else '') if commit else 'unknown'
+def commit() -> str:
+    """The last one that changed the server or its client, so that a commit of results or docs does not count."""
+    def git(*words: str) -> str:
+        return subprocess.run(['git', '-C', report.ROOT, *words, '--', *PRODUCT], capture_output=True, text=True).stdout.strip()
+
+    if not (report.ROOT / '.git').exists():
+        return 'unknown'
+    return git('log', '-1', '--format=%h', '--abbrev=8') + ('-dirty' if git('status', '--porcelain') else '')
 
 
-def show(row):
-    """A row for people."""
-    def number(value):
-        return '-' if value is None else f'{value:.1f}' if isinstance(value, float) and value < 1000 else f'{value:.0f}'
-    print(f'{row["row"]:<18} {row["peer"] or "":<28} cpu us/op {number(row["kvd_cpu_us"]):>7} / {number(row["peer_cpu_us"]):<7} '
-          f'ratio {number(row["ratio"]):>6}  ops/s {number(row["kvd_ops"]):>7} / {number(row["peer_ops"]):<7} '
-          f'p50 {number(row["kvd_p50_us"])} p99 {number(row["kvd_p99_us"])}'
-          f'{"  DISTURBED" if row["disturbed"] else ""}', flush=True)
+def handicap(tools: servers.Tools) -> str:
+    """What makes the build slower than the package, if anything does."""
+    options = {one['name']: one['value'] for one in json.loads(Path(tools.path('meson-info/intro-buildoptions.json')).read_text())}
+    if options['verify_asserts']:
+        return 'a test build'
+    if options.get('b_pgo') != 'use':
+        return 'no profile-guided optimization'
+    return ''
 
 
-def main(words):
+def measure(benchmark: Benchmark, options: argparse.Namespace) -> dict[str, Any]:
+    """A part as benchmarks.json has it."""
+    tools = servers.Tools(options.build)
+    about = {'commit': commit(), 'handicap': handicap(tools), **machine.settings(), 'peers': [tools.version(peer) for peer in benchmark.peers]}
+
+    with tempfile.TemporaryDirectory(prefix='bench-', dir=os.path.abspath(options.dir or tools.build)) as folder:
+        bench = Bench(BRIEF if options.brief else Plan(), tools, folder)
+        try:
+            result = benchmark.measure(bench)
+        finally:
+            bench.stop()
+    return {'about': about | {'note': result.note}, 'rows': result.rows}
+
+
+def main(words: list[str]) -> int:
     options = parse(words)
-    plan = rows.Plan(**{**(rows.QUICK if options.quick else rows.FULL),
-                        **({'keys': options.keys} if options.keys else {}),
-                        **({'seconds': options.seconds, 'turn_seconds': options.seconds} if options.seconds else {}),
-                        **({'turns': options.turns, 'puts': 0, 'rest_seconds': 2} if options.turns else {})})
     if options.report:
         report.write()
         return 0
-    tools = Tools(options.build, options.old_kvd)
-    build = build_name()
-    about = {'build': build, **machine.settings(), 'peers': tools.versions()}
-    draft = Draft(Path(options.dir or tools.build, 'page.json'), about) if options.page else None
-    only = draft.missing() if draft else options.only.split(',') if options.only else None
-    folder = tempfile.mkdtemp(prefix='bench-', dir=options.dir or tools.build)
-    results = []
 
-    def emit(row):
-        row.setdefault('keys', plan.keys)
-        row.setdefault('short', bool(options.turns))
-        row['build'] = build
-        row['when'] = time.strftime('%Y-%m-%d %H:%M', time.gmtime())
-        results.append(row)
+    failed = []
+    for name in options.names:
+        say(f'{name} starts')
+        began = time.monotonic()
+        try:
+            part = measure(BENCHMARKS[name], options)
+        except (RuntimeError, OSError, subprocess.SubprocessError) as error:
+            say(f'{name} failed: {error}')
+            failed.append(name)
+            continue
+
+        say(f'{name} took {time.monotonic() - began:.0f} s')
         if options.json:
-            print(json.dumps(row), flush=True)
+            print(json.dumps({'name': name, **part}), flush=True)
         else:
-            show(row)
-        if draft:
-            draft.add(row)
+            print(report.section(name, part) if name in report.PARTS else json.dumps(part['rows'], indent=1), flush=True)
+        if options.save:
+            report.save(name, part)
 
-    def end(*_):
-        raise KeyboardInterrupt
-
-    signal.signal(signal.SIGTERM, end)
-    bench = rows.Bench(plan, tools, folder, emit, only)
-    began = time.monotonic()
-    try:
-        good = bench.run(options.quick and not only)
-    except KeyboardInterrupt:
-        return 130
-    finally:
-        signal.signal(signal.SIGTERM, signal.SIG_IGN)
-        bench.stop()
-        shutil.rmtree(folder, ignore_errors=True)
-    rows.say(f'{len(results)} rows in {time.monotonic() - began:.0f} s')
-    if draft and draft.missing():
-        rows.say(f'the page is unchanged, because {", ".join(draft.missing())} failed; run --page again for those')
-        return 1
-    signal.signal(signal.SIGTERM, end)  # the nodes would inherit SIG_IGN
-    if draft and subprocess.call([sys.executable, '-B', Path(__file__).with_name('disruption.py'), tools.build, '--save'], stdout=sys.stderr) != 0:
-        rows.say('the page is unchanged, because the benchmark of a node in trouble failed; run --page again for that')
-        return 1
-    if draft:
-        draft.publish()
-        return 0
-    return 0 if good and results else 1
+    if failed:
+        say(f'to repeat what failed, use --only {",".join(failed)}{" --save" if options.save else ""}')
+    return 1 if failed else 0
 
 
 if __name__ == '__main__':
-    sys.exit(main(sys.argv[1:]))
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    try:
+        sys.exit(main(sys.argv[1:]))
+    except KeyboardInterrupt:
+        sys.exit(130)

@@ -18,7 +18,6 @@ import sys
 import tempfile
 from typing import Any
 
-import run
 import servers
 
 KEYS, CLIENTS, SIZE = 100_000, 64, 100
@@ -40,7 +39,8 @@ def report(samples: list[tuple[str, str, str]]) -> None:
 
 def main(build: str, shards: str = '4', seconds: str = '20', depth: str = '16') -> None:
     with tempfile.TemporaryDirectory(dir=build) as folder:
-        cluster: Any = servers.KvdRedisPort(run.Tools(build), folder, KVD_SHARDS=shards, KVD_REDIS_ORDERED='false')
+        cluster: Any = servers.KvdRedisPort(servers.Tools(build), folder, KVD_SHARDS=shards,
+                                            KVD_REDIS_ORDERED='false')
         path = os.path.join(folder, 'samples')
         try:
             cluster.preload(KEYS, SIZE)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """kvd and the systems it is compared with: start, preload, ask, stop. All on loopback, at ports the system chose."""
 
+import contextlib
 import json
 import os
 import re
@@ -11,9 +12,45 @@ import subprocess
 import time
 import urllib.request
 
-import machine
+from redis_link import Link, encode
 
 KEY_SIZE = 16
+PEERS = {'etcd': 'etcd', 'Redis': 'redis-server', 'Valkey': 'valkey-server', 'Kvrocks': 'kvrocks'}  # by name, the program
+PEER_FOLDERS = 'peers', 'peers/conda/bin', 'peers/kvrocks/bin', 'peers/usr/bin'  # where scripts/bench puts them
+
+
+class Tools:
+    """Where programs are."""
+
+    def __init__(self, build: str) -> None:
+        self.build = os.path.abspath(build)
+
+    def path(self, name: str) -> str:
+        return os.path.join(self.build, name)
+
+    def find(self, peer: str) -> str:
+        """The program of one of PEERS, from PATH or else from the build directory. Empty if there is none."""
+        return shutil.which(PEERS[peer], path=os.pathsep.join([os.environ['PATH'], *map(self.path, PEER_FOLDERS)])) or ''
+
+    def version(self, peer: str) -> str:
+        text = subprocess.check_output([self.find(peer), '--version'], text=True)
+        return ' '.join([peer, *re.findall(r'\d+\.\d+\.\d+', text)[:1]])
+
+
+def caches(size: str) -> dict[str, str]:
+    """Settings that give each of kvd's two caches that SIZE."""
+    return {'KVD_STORAGE_CACHE_SIZE': size, 'KVD_STORAGE_RECORD_CACHE_SIZE': size}
+
+
+def write_key(path: str) -> None:
+    with open(os.open(path, os.O_WRONLY | os.O_CREAT, 0o600), 'w', encoding='ascii') as file:
+        file.write(os.urandom(32).hex())
+
+
+def with_options(peerload: list[str], *options: object) -> list[str]:
+    """That command line with more OPTIONS."""
+    program, protocol, verb, *rest = peerload
+    return [program, protocol, verb, *map(str, options), *rest]
 
 
 def free_ports(count):
@@ -49,9 +86,6 @@ class Server:
     """Processes that serve together. Keys and values are those of kvctl bench."""
 
     name = ''
-    promise = ''
-
-    companions = ()  # processes that belong to the experiment: neither the server's cost nor a disturbance
 
     def __init__(self, tools, folder):
         self.tools = tools
@@ -87,14 +121,6 @@ class Server:
     def preload(self, keys, size):
         raise NotImplementedError
 
-    def syncs(self):
-        """Syncs of all processes so far; None: it does not count them."""
-        return None
-
-    def tables(self):
-        """The engine's files, a set for each node; none if it does not tell. One that was there and is not any more was merged into others."""
-        return []
-
     def peerload(self, protocol, verb, addresses, *options):
         return [self.tools.path('bench/compare/peerload'), protocol, verb, *map(str, options), *addresses]
 
@@ -112,7 +138,6 @@ class Kvd(Server):
     """A cluster made by kvctl dev up. VARIABLES are settings, as kvd takes them from the environment."""
 
     name = 'kvd'
-    options: list[str] = []  # of kvctl dev up
 
     # What is measured -> the mix that asks for it.
     MIXES = {'put_strong': 'put@strong=1', 'get_strong': 'get@strong=1', 'put_eventual': 'put@eventual=1',
@@ -122,7 +147,7 @@ class Kvd(Server):
     def __init__(self, tools, folder, nodes=3, **variables):
         super().__init__(tools, folder)
         self.nodes, self.variables = nodes, variables
-        self.run([tools.path('cli/kvctl'), 'dev', 'up', str(nodes), '--dir', self.dir, *self.options])
+        self.dev('up', str(nodes))
         self.addresses = open(os.path.join(self.dir, 'endpoints'), encoding='utf-8').read().strip()
 
     def environment(self):
@@ -133,9 +158,15 @@ class Kvd(Server):
 
     def stop(self):
         try:
-            self.run([self.tools.path('cli/kvctl'), 'dev', 'down', '--dir', self.dir])
+            self.dev('down')
         finally:
             shutil.rmtree(self.dir, ignore_errors=True)
+
+    def dev(self, *words: str) -> str:
+        return self.run([self.tools.path('cli/kvctl'), 'dev', *words, '--dir', self.dir])
+
+    def kvctl(self, *words: str) -> str:
+        return self.run([self.tools.path('cli/kvctl'), *words, '-e', self.addresses])
 
     def bench(self, mix, *options):
         return [self.tools.path('cli/kvctl'), 'bench', '-e', self.addresses, '--mix', mix, '--key-size', str(KEY_SIZE), '--timeout',
@@ -149,75 +180,37 @@ class Kvd(Server):
         return self.bench(mix, '--clients', clients, '--threads', 1, '--inflight', depth, '--keys', keys,
                           '--size', size, '--duration', f'{seconds}s', '--interval', f'{interval_ms}ms', '-o', 'jsonl')
 
-    def preload(self, keys, size):
+    def preload(self, keys, size, *options):
         self.run(self.bench('get@strong=1', '--preload', '--ops', 1, '--clients', 4, '--inflight', 64, '--keys', keys,
-                            '--size', size))
+                            '--size', size, *options))
 
     def restart(self, node, tools):
         """NODE runs the kvd of TOOLS from now on, as will any that starts later."""
         self.variables['KVD'] = tools.path('server/kvd')
         for verb in ('kill', 'start'):
-            self.run([self.tools.path('cli/kvctl'), 'dev', verb, node, '--dir', self.dir])
-
-    def join(self):
-        """Starts one node more and lets it join: the process that ends when it has its share."""
-        return subprocess.Popen([self.tools.path('cli/kvctl'), 'dev', 'add', '--dir', self.dir], env=self.environment(),
-                                stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True)
+            self.dev(verb, node)
 
     def counters(self):
         return json.loads(self.run([self.tools.path('bench/compare/counters'), *self.addresses.split(',')]))
-
-    def syncs(self):
-        return self.counters().get('store_syncs')
-
-    def tables(self):
-        return [{name for _, _, names in os.walk(os.path.join(self.dir, f'n{i + 1}')) for name in names if name.endswith('.sst')}
-                for i in range(self.nodes)]
-
-
-class KvdWithUsers(Kvd):
-    """kvd with users enabled. The load logs in as a user with eight grants, of which one matches."""
-
-    def __init__(self, tools, folder, **options):
-        super().__init__(tools, folder, **options)
-        password = os.path.join(self.dir, 'password')
-        with open(password, 'w', encoding='ascii') as file:
-            file.write(os.urandom(16).hex())
-        commands = [['user', 'add', name, '--password-file', password] for name in ('root', 'app')]
-        commands += [['user', 'grant', 'root', 'admin'], ['role', 'add', 'app'], ['user', 'grant', 'app', 'app']]
-        commands += [['role', 'grant', 'app', 'readwrite', '--bucket', '0', '--prefix', f'other{i}/'] for i in range(7)]
-        commands += [['role', 'grant', 'app', 'readwrite', '--bucket', '*'], ['auth', 'enable']]
-        for words in commands:
-            self.run([tools.path('cli/kvctl'), *words, '-e', self.addresses])
-        self.variables.update(KVCTL_USER='app', KVCTL_PASSWORD_FILE=password)
-
-    def syncs(self):
-        return None  # the counters need a login
 
 
 class Etcd(Server):
     """Three members. Puts and linearizable gets go to the leader, which is cheapest for etcd; serializable gets to all."""
 
     name = 'etcd'
-    promise = 'a put is synced by a majority; a get is linearizable, or with "serializable" what one member knows'
 
     def __init__(self, tools, folder):
         super().__init__(tools, folder)
         ports = free_ports(6)
         self.client_ports, peer_ports = ports[:3], ports[3:]
-        reached = [f'http://127.0.0.1:{self.advertised(i, port)}' for i, port in enumerate(peer_ports)]
-        everyone = ','.join(f'm{i}={url}' for i, url in enumerate(reached))
+        everyone = ','.join(f'm{i}=http://127.0.0.1:{port}' for i, port in enumerate(peer_ports))
         for i in range(3):
             client, peer = (f'http://127.0.0.1:{port}' for port in (self.client_ports[i], peer_ports[i]))
-            self.spawn([tools.etcd(), '--name', f'm{i}', '--data-dir', os.path.join(self.dir, f'm{i}'),
+            self.spawn([tools.find('etcd'), '--name', f'm{i}', '--data-dir', os.path.join(self.dir, f'm{i}'),
                         '--listen-client-urls', client, '--advertise-client-urls', client, '--listen-peer-urls', peer,
-                        '--initial-advertise-peer-urls', reached[i], '--initial-cluster', everyone, '--initial-cluster-state', 'new',
+                        '--initial-advertise-peer-urls', peer, '--initial-cluster', everyone, '--initial-cluster-state', 'new',
                         '--quota-backend-bytes', str(8 << 30), '--log-level', 'error'], env=self.environment())
         self.leader = wait_for('a leader of etcd', self.find_leader)
-
-    def advertised(self, member, port):
-        """The port at which the others reach the member that listens on PORT."""
-        return port
 
     def metrics(self, port):
         with urllib.request.urlopen(f'http://127.0.0.1:{port}/metrics', timeout=5) as answer:
@@ -255,146 +248,70 @@ class Etcd(Server):
     def preload(self, keys, size):
         self.run(self.peerload('etcd', 'preload', [self.leader], '--clients', 4, '--depth', 64, '--keys', keys, '--size', size))
 
-    def syncs(self):
-        return sum(self.commits()) + sum(int(float(self.metrics(port)['etcd_disk_wal_fsync_duration_seconds_count']))
-                                         for port in self.client_ports)
-
 
 class Redis(Server):
-    """One server, or one and its replicas, every one with an append-only file: synced before the answer or, if relaxed, each second."""
+    """A primary and its asynchronous REPLICAS. With FSYNC each has a log, and fsyncs every write; by default Redis has no log.
 
-    name = 'redis'
-    promise = 'a put is synced by the primary and has reached one replica, not its disk; a failover may lose it; a get may be stale'
+    Snapshots and rewrites of the log are off. They run in child processes, and would disturb the turns of other servers.
+    """
 
-    def __init__(self, tools, folder, replicas=0, relaxed=False):
+    name, peer = 'redis', 'Redis'
+
+    def __init__(self, tools: Tools, folder: str, replicas: int, fsync: bool) -> None:
         super().__init__(tools, folder)
-        self.replicas, self.waits = replicas, replicas > 0 and not relaxed
         ports = free_ports(1 + replicas)
         self.address = f'127.0.0.1:{ports[0]}'
-        self.port = ports[0]
+
         for i, port in enumerate(ports):
             home = os.path.join(self.dir, f'r{i}')
             os.mkdir(home)
-            argv = [self.program(), '--port', str(port), '--bind', '127.0.0.1', '--dir', home, '--appendonly', 'yes',
-                    '--appendfsync', 'everysec' if relaxed else 'always', '--save', '', '--auto-aof-rewrite-percentage', '0', '--daemonize', 'no']
-            if i > 0:
-                argv += ['--replicaof', '127.0.0.1', str(ports[0]), '--repl-diskless-sync-delay', '0']
-            self.spawn(argv)
-        wait_for('redis', self.is_ready)
+            follows = ['--slaveof', f'127.0.0.1 {ports[0]}'] if i > 0 else []
+            self.spawn([tools.find(self.peer), '--bind', '127.0.0.1', '--port', str(port), '--dir', home, *follows, *self.options(home, fsync)])
+            wait_for(self.name, lambda count=i: self.has_replicas(count))
 
-    def program(self):
-        return self.tools.redis()
+    def options(self, home: str, fsync: bool) -> list[str]:
+        log = ['--appendonly', 'yes', '--appendfsync', 'always', '--auto-aof-rewrite-percentage', '0'] if fsync else []
+        return [*log, '--save', '', '--repl-diskless-sync-delay', '0', '--client-output-buffer-limit', 'replica', '0', '0', '0']
 
-    def ask(self, command):
-        with socket.create_connection(('127.0.0.1', self.port), 5) as link:
-            link.sendall(command.encode() + b'\r\n')
-            link.shutdown(socket.SHUT_WR)
-            text = b''
-            while True:
-                part = link.recv(65536)
-                if not part:
-                    return text.decode(errors='replace')
-                text += part
+    def replication(self) -> bytes:
+        with contextlib.closing(Link(self.address, 5)) as link:
+            return link.ask(encode('INFO', 'replication'))
 
-    def is_ready(self):
-        return self.ask('INFO replication').count('state=online') == self.replicas and '+PONG' in self.ask('PING')
+    def has_replicas(self, count: int) -> bool:
+        return self.replication().count(b'state=online') == count
 
     def load(self, operation, clients, depth, keys, size, seconds, interval_ms):
         return self.peerload('redis', operation.split('_')[0], [self.address], '--clients', clients, '--depth', depth, '--keys',
-                             keys, '--size', size, '--seconds', seconds, '--interval-ms', interval_ms,
-                             *(['--wait', 1] if self.waits else []))
+                             keys, '--size', size, '--seconds', seconds, '--interval-ms', interval_ms)
 
     def preload(self, keys, size):
         self.run(self.peerload('redis', 'preload', [self.address], '--clients', 4, '--depth', 64, '--keys', keys, '--size', size))
 
 
+class Valkey(Redis):
+    name, peer = 'valkey', 'Valkey'
+
+
+class Kvrocks(Redis):
+    """It keeps its default number of workers, because only writes of different workers share an fsync."""
+
+    name, peer = 'kvrocks', 'Kvrocks'
+
+    def options(self, home: str, fsync: bool) -> list[str]:
+        return ['--pidfile', os.path.join(home, 'pid'), '--rocksdb.write_options.sync', 'yes' if fsync else 'no']
+
+    def has_replicas(self, count: int) -> bool:
+        return b'connected_slaves:%d' % count in self.replication()
+
+
 class KvdRedisPort(Kvd):
-    """kvd, asked through its Redis port by the load that Redis gets."""
+    """kvd, asked through the Redis port of its first node by the load that Redis gets."""
 
     name = 'kvd-redis'
-    waits = False
     load, preload = Redis.load, Redis.preload
 
     def __init__(self, tools, folder, **options):
         super().__init__(tools, folder, **options)
         with open(os.path.join(self.dir, 'redis'), encoding='utf-8') as file:
-            self.address = file.readline().strip()
-
-
-class Kvrocks(Server):
-    """One server from PATH, or one and its asynchronous replicas. Each syncs its log."""
-
-    name = 'kvrocks'
-    promise = 'a put is synced'
-    waits = False
-    load, preload = Redis.load, Redis.preload
-
-    def __init__(self, tools, folder, replicas=0):
-        super().__init__(tools, folder)
-        ports = free_ports(1 + replicas)
-        self.port = ports[0]
-        self.address = f'127.0.0.1:{self.port}'
-        for i, port in enumerate(ports):
-            home = os.path.join(self.dir, f'k{i}')
-            os.mkdir(home)
-            self.spawn(['kvrocks', '--bind', '127.0.0.1', '--port', str(port), '--dir', home, '--pidfile',
-                        os.path.join(home, 'pid'), '--rocksdb.write_options.sync', 'yes', '--workers', str(machine.CORES),
-                        *(['--slaveof', f'127.0.0.1 {self.port}'] if i > 0 else [])])
-            wait_for('kvrocks', lambda count=i: self.has_replicas(count))
-
-    def has_replicas(self, count):
-        with socket.create_connection(('127.0.0.1', self.port), 5) as link, link.makefile('rb') as reply:
-            link.sendall(b'INFO replication\r\n')
-            head = reply.readline()
-            return head.startswith(b'$') and f'connected_slaves:{count}'.encode() in reply.read(int(head[1:]))
-
-
-class QuorumFloor(Server):
-    """Replicas that do for one kind of OPERATION what three of them cannot do without, and nothing else."""
-
-    name = 'floor'
-    promise = 'a put is synced by a majority; there are no versions, nothing is checked, nothing is tried again'
-
-    def __init__(self, tools, folder, operation, nodes=3, records=1000000, size=100):
-        super().__init__(tools, folder)
-        self.addresses = []
-        for i in range(nodes):
-            process = subprocess.Popen([tools.path('bench/compare/quorum_floor'), os.path.join(self.dir, f'f{i}'), str(records),
-                                        str(KEY_SIZE + size + 32), operation],
-                                       stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True)
-            self.processes.append(process)
-            self.addresses.append(process.stdout.readline().decode().strip())
-        for i, process in enumerate(self.processes):
-            process.stdin.write(''.join(self.addresses[(i + k) % nodes] + '\n' for k in (1, 2)).encode())
-            process.stdin.flush()
-
-    def load(self, operation, clients, depth, keys, size, seconds, interval_ms):
-        return self.peerload('echo', 'put', self.addresses, '--clients', clients, '--depth', depth, '--keys', keys, '--size', size,
-                             '--seconds', seconds, '--interval-ms', interval_ms)
-
-    def preload(self, keys, size):
-        pass  # it has them before it listens
-
-
-class Echo(Server):
-    """Sends back what it is sent, on kvd's event loop: what any server of this kind costs."""
-
-    name = 'echo'
-    promise = 'nothing: it sends back what it is sent'
-
-    def __init__(self, tools, folder):
-        super().__init__(tools, folder)
-        process = subprocess.Popen([tools.path('bench/compare/echo_server')], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                   start_new_session=True)
-        self.processes.append(process)
-        self.address = process.stdout.readline().decode().strip()
-
-    def load(self, operation, clients, depth, keys, size, seconds, interval_ms):
-        return self.peerload('echo', operation.split('_')[0], [self.address], '--clients', clients, '--depth', depth, '--keys',
-                             keys, '--size', size, '--seconds', seconds, '--interval-ms', interval_ms)
-
-    def preload(self, keys, size):
-        pass
-
-    def syncs(self):
-        return 0
+            self.ports = file.read().split()
+        self.address = self.ports[0]

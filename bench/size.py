@@ -26,7 +26,6 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import machine
-import run
 import servers
 from redis_link import Link, encode
 from sample_value import sample_value
@@ -43,7 +42,7 @@ class Node:
     """A cluster of one, and the table's cells so far."""
 
     def __init__(self, build: str, folder: str) -> None:
-        self.kvd = servers.Kvd(run.Tools(build), folder, nodes=1)
+        self.kvd = servers.Kvd(servers.Tools(build), folder, nodes=1)
         self.data = Path(self.kvd.dir, 'n1', 'data')
         self.kvctl = self.kvd.tools.path('cli/kvctl')
         self.rows: dict[str, list[str]] = collections.defaultdict(list)

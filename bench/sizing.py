@@ -1,30 +1,25 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The rows by which users size a cluster: reads, writes and mixes of 1 KB values, within and beyond the caches.
+"""The parts by which users size a cluster: reads, writes and mixes of 1 KB values, compared with etcd and Valkey.
 
-All sides of all workloads take turns, so that the machine's changing speed affects every figure alike.
+All sides of all workloads of a part take turns, so that the machine's changing speed affects every figure alike.
 
 Compactions come too seldom for short turns. So each kvd takes as many writes as it has keys, and rests. What its
 flushes and compactions took for each of those is charged to each write of every workload.
 """
 
 import contextlib
-import copy
-from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any, NamedTuple
 
-import cold
-import port_cluster
+import page_cache
 import servers
+from harness import CLIENTS, Bench, Figures, Result, shown
 from sides import Side, let_rest
 
 VALUE_SIZE = 1000
-KEYS_SHARE = 0.25  # of the plan's
-TURN_SECONDS_MAX = 2
-CLIENTS = 64
-SMALL_CACHES = cold.caches('16MiB')
+KEYS = 250000  # more than fills level 0, so that the overwrites are compacted
+SMALL_CACHES = servers.caches('16MiB')
 LARGE_CACHE = {'KVD_STORAGE_RECORD_CACHE_SIZE': '1GiB'}
-
-STRONG = 'cached', 'uncached', 'etcd', 'port', 'valkey'
 
 
 class Workload(NamedTuple):
@@ -35,121 +30,107 @@ class Workload(NamedTuple):
     depth: int = 1
 
 
-WORKLOADS = {
-    'sizing_get': Workload((*STRONG, 'disk', 'shared'), 0),
-    'sizing_get_eventual': Workload(('cached', 'uncached', 'etcd'), 0, level='eventual'),
-    'sizing_put': Workload((*STRONG, 'waitaof', 'shared'), 100),
-    'sizing_put_alone': Workload(('cached', 'etcd'), 100, clients=1),
-    'sizing_mix_5': Workload((*STRONG, 'waitaof'), 5),
-    'sizing_mix_50': Workload((*STRONG, 'waitaof'), 50),
-    'sizing_put_16': Workload(('port', 'valkey'), 100, depth=16),
+BESIDE_ETCD = {
+    'get': Workload(('cached', 'uncached', 'etcd', 'disk'), 0),
+    'get_eventual': Workload(('cached', 'uncached', 'etcd'), 0, level='eventual'),
+    'put': Workload(('cached', 'uncached', 'etcd'), 100),
+    'put_alone': Workload(('cached', 'etcd'), 100, clients=1),
+    'mix_5': Workload(('cached', 'uncached', 'etcd'), 5),
+    'mix_50': Workload(('cached', 'uncached', 'etcd'), 50),
+}
+BESIDE_VALKEY = {
+    'get': Workload(('kvd', 'fsync', 'default'), 0),
+    'mix_50': Workload(('kvd', 'waitaof', 'fsync', 'default'), 50),
+    'put': Workload(('kvd', 'waitaof', 'fsync', 'default'), 100),
+    'put_16': Workload(('kvd', 'fsync', 'default'), 100, depth=16),
 }
 
-
-def native(server: Any, workload: Workload, keys: int, plan: Any) -> list[str]:
-    weights = {'get': 100 - workload.writes, 'put': workload.writes}
-    mix = ','.join(f'{verb}@{workload.level}={weight}' for verb, weight in weights.items() if weight)
-    return list(server.mixed_load(mix, workload.clients, workload.depth, keys, VALUE_SIZE, plan.turn_seconds,
-                                  plan.interval_ms))
-
-
-def shared(server: Any, workload: Workload, keys: int, plan: Any) -> list[str]:
-    return native(server, workload._replace(clients=1, depth=workload.clients), keys, plan)
-
-
-Load = Callable[[Any, Workload, int, Any], list[str]]
-
-
-def peerload(*options: str) -> Load:
-    def load(server: Any, workload: Workload, keys: int, plan: Any) -> list[str]:
-        program, protocol, verb, *rest = server.load(f'get_{workload.level}', workload.clients, workload.depth,
-                                                     keys, VALUE_SIZE, plan.turn_seconds, plan.interval_ms)
-        return [program, protocol, verb, '--writes', str(workload.writes), *options, *rest]
-    return load
-
-
-# Each side's server and load.
-SIDES: dict[str, tuple[str, Load]] = {
-    'cached': ('cached', native),
-    'shared': ('cached', shared),
-    'uncached': ('uncached', native),
-    'disk': ('uncached', native),
-    'port': ('port', peerload()),
-    'etcd': ('etcd', peerload()),
-    'valkey': ('valkey', peerload()),
-    'waitaof': ('valkey', peerload('--wait', '1', '--wait-aof', '1')),
-}
+# A side has the server of its own name, except for these.
+SERVER_OF = {'disk': 'uncached', 'waitaof': 'fsync'}
 
 
 class Sizing:
-    def __init__(self, bench: Any) -> None:
-        self.bench, self.plan = bench, copy.copy(bench.plan)
-        self.plan.turn_seconds = min(self.plan.turn_seconds, TURN_SECONDS_MAX)
-        self.keys = int(KEYS_SHARE * bench.plan.keys)
-        self.nodes = {'cached': self.start(servers.Kvd, **LARGE_CACHE),
-                      'uncached': self.start(servers.Kvd, **SMALL_CACHES),
-                      'port': self.start(servers.KvdRedisPort, **LARGE_CACHE)}
-        self.servers = {**self.nodes, 'etcd': self.start(servers.Etcd), 'valkey': self.start(port_cluster.Valkey)}
-        let_rest(self.plan, *self.nodes.values())
+    """NODES are the clusters of kvd, and PEERS the others, all still empty."""
+
+    def __init__(self, bench: Bench, nodes: dict[str, Any], peers: dict[str, Any]) -> None:
+        self.bench, self.plan = bench, bench.plan
+        self.keys = self.plan.scaled(KEYS)
+        self.nodes, self.servers = nodes, nodes | peers
+
+        self.preload(nodes)
+        with ThreadPoolExecutor() as pool:
+            rest = pool.submit(let_rest, self.plan.reclaim_seconds, *nodes.values())
+            self.preload(peers)
+            rest.result()
 
         self.compaction_us = self.overwrite()
-        cold.warm_up(bench, self.nodes['uncached'], self.keys)
 
-    def start(self, kind: Any, **settings: str) -> Any:
-        server = kind(self.bench.tools, self.bench.folder, **settings)
-        self.bench.up.append(server)
-        server.preload(self.keys, VALUE_SIZE)
-        return server
+    def preload(self, those: dict[str, Any]) -> None:
+        for server in those.values():
+            server.preload(self.keys, VALUE_SIZE)
 
     def load(self, side: str, workload: Workload) -> list[str]:
-        server, load = SIDES[side]
-        return load(self.servers[server], workload, self.keys, self.plan)
+        server = self.servers[SERVER_OF.get(side, side)]
+        shape = (workload.clients, workload.depth, self.keys, VALUE_SIZE, self.plan.turn_seconds,
+                 self.plan.interval_ms)
+
+        if type(server) is servers.Kvd:
+            weights = {'get': 100 - workload.writes, 'put': workload.writes}
+            mix = ','.join(f'{verb}@{workload.level}={weight}' for verb, weight in weights.items() if weight)
+            return server.mixed_load(mix, *shape)
+
+        return servers.with_options(server.load(f'get_{workload.level}', *shape), '--writes', workload.writes,
+                                    '--wait-aof', int(side == 'waitaof'))
 
     def overwrite(self) -> dict[str, float]:
         """The CPU time of flushes and compactions for each write, by server."""
         sides = {name: Side(server) for name, server in self.nodes.items()}
         for name, side in sides.items():
             while side.count < self.keys:
-                side.run(self.load(name, Workload((), 100, depth=4)), ())
+                side.run(self.load(name, Workload((), 100, depth=4)), [])
 
-        let_rest(self.plan, *self.nodes.values())
+        let_rest(self.plan.reclaim_seconds, *self.nodes.values())
         return {name: side.summary()['background_us'] for name, side in sides.items()}
 
+    def warm_up(self, name: str) -> None:
+        """Reads as many keys as there are, and waits for the compaction that such reads bring."""
+        kvd = self.nodes[name]
+        kvd.run(kvd.bench('get@strong=1', '--ops', self.keys, '--clients', 4, '--inflight', 64,
+                          '--keys', self.keys))
+        let_rest(self.plan.quiet_seconds, kvd)
+
     def turn(self, name: str, side: Side, workload: Workload) -> None:
-        bystanders = [pid for server in self.servers.values() if server is not side.server for pid in server.pids()]
         with contextlib.ExitStack() as stack:
             if name == 'disk':
-                stack.callback(cold.read_into_the_page_cache, side.server.dir)
-                stack.enter_context(cold.kept_out_of_the_page_cache(side.server.dir))
-            side.run(self.load(name, workload), bystanders)
+                stack.callback(page_cache.fill, side.server.dir)
+                stack.enter_context(page_cache.evicted(side.server.dir))
+            side.run(self.load(name, workload), self.bench.bystanders(side.server))
 
-    def figures(self, name: str, side: Side, workload: Workload) -> dict[str, float]:
+    def figures(self, name: str, side: Side, workload: Workload) -> Figures:
         found = side.summary()
-        if found['errors']:
-            raise RuntimeError(f'requests failed on the side "{name}"')
+        compaction_us = self.compaction_us.get(SERVER_OF.get(name, name), 0) * workload.writes / 100
+        found['cpu_us'] += compaction_us - found['background_us']
+        return shown(found) | {'compaction_us': round(compaction_us, 2)}
 
-        compaction_us = self.compaction_us.get(SIDES[name][0], 0) * workload.writes / 100
-        return {'cpu_us': round(found['cpu_us'] - found['background_us'] + compaction_us, 2),
-                'compaction_us': round(compaction_us, 2), 'ops': round(found['ops']),
-                **{field: found[field] for field in ('p50_us', 'p99_us', 'disturbed')}}
+    def measure(self, workloads: dict[str, Workload]) -> Result:
+        sides = {(row, name): Side(self.servers[SERVER_OF.get(name, name)])
+                 for row, workload in workloads.items() for name in workload.sides}
+        for row, name in self.plan.turns(sides):
+            self.turn(name, sides[row, name], workloads[row])
 
-    def measure(self, rows: list[str]) -> dict[str, dict[str, dict[str, float]]]:
-        """The figures by row and side."""
-        sides = {(row, name): Side(self.servers[SIDES[name][0]]) for row in rows for name in WORKLOADS[row].sides}
-        for row, name in (*sides, *reversed(sides)) * self.plan.turns:
-            self.turn(name, sides[row, name], WORKLOADS[row])
-
-        return {row: {name: self.figures(name, sides[row, name], WORKLOADS[row]) for name in WORKLOADS[row].sides}
-                for row in rows}
+        rows = {row: {name: self.figures(name, sides[row, name], workload) for name in workload.sides}
+                for row, workload in workloads.items()}
+        return Result(rows, f'{self.keys:,} keys')
 
 
-def run(bench: Any, row: Any) -> None:
-    """ROW is the function of rows.py."""
-    if not bench.wants(*WORKLOADS):
-        return
+def beside_etcd(bench: Bench) -> Result:
+    nodes = {'cached': bench.start(servers.Kvd, 0, VALUE_SIZE, **LARGE_CACHE),
+             'uncached': bench.start(servers.Kvd, 0, VALUE_SIZE, **SMALL_CACHES)}
+    sizing = Sizing(bench, nodes, {'etcd': bench.start(servers.Etcd)})
+    sizing.warm_up('uncached')
+    return sizing.measure(BESIDE_ETCD)
 
-    sizing = Sizing(bench)
-    for name, sides in sizing.measure([name for name in WORKLOADS if bench.wants(name)]).items():
-        peer = 'etcd' if 'etcd' in sides else 'valkey'
-        bench.emit(row(name, peer, sides[WORKLOADS[name].sides[0]], sides[peer], sides=sides, keys=sizing.keys))
-    bench.stop()
+
+def beside_valkey(bench: Bench) -> Result:
+    nodes = {'kvd': bench.start(servers.KvdRedisPort, 0, VALUE_SIZE, **LARGE_CACHE)}
+    return Sizing(bench, nodes, bench.start_baselines(servers.Valkey)).measure(BESIDE_VALKEY)

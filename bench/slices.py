@@ -16,13 +16,12 @@ BACKGROUND_THREADS = 'rocksdb:'  # how the names of those begin that flush and c
 class Slice:
     """What happened in an interval. BACKGROUND_US is a part of CPU_US."""
 
-    def __init__(self, line, cpu_us, foreign, steal, written, background_us=0):
+    def __init__(self, line, cpu_us, foreign, steal, background_us=0):
         operations = line['operations']
-        self.seconds, self.cpu_us, self.foreign, self.steal, self.written = line['seconds'], cpu_us, foreign, steal, written
+        self.seconds, self.cpu_us, self.foreign, self.steal = line['seconds'], cpu_us, foreign, steal
         self.background_us = background_us
         self.count = sum(row['count'] for row in operations)
         self.histogram = [pair for row in operations for pair in row['histogram']]
-        self.max_us = max(row['max_us'] for row in operations)
         self.bad = sum(count for name, count in line['statuses'].items() if name not in ('OK', 'NOT_FOUND'))
 
     def is_disturbed(self):
@@ -31,23 +30,22 @@ class Slice:
 
 def take(server, argv, bystanders=()):
     """
-    Runs the load ARGV against SERVER and gives its slices, and what the whole of it was. BYSTANDERS are processes of ours that idle
+    Runs the load ARGV against SERVER and gives its slices, and the number of all its requests. BYSTANDERS are processes of ours that idle
     meanwhile.
     """
-    syncs = server.syncs()
     pids = server.pids()
     meter, background_meter = machine.CpuMeter(pids), machine.CpuMeter(pids, named=BACKGROUND_THREADS)
     process = subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=server.environment(), start_new_session=True)
-    others = machine.Others([*pids, *bystanders, *server.companions, process.pid])
-    last_cpu, last_background, last_written = meter.read_us(), background_meter.read_us(), machine.written_bytes(pids)
+    others = machine.Others([*pids, *bystanders, process.pid])
+    last_cpu, last_background = meter.read_us(), background_meter.read_us()
     slices, line = [], {}
     try:
         for text in process.stdout:
             line = json.loads(text)
-            cpu, background, written, shares = meter.read_us(), background_meter.read_us(), machine.written_bytes(pids), others.shares()
+            cpu, background, shares = meter.read_us(), background_meter.read_us(), others.shares()
             if line.get('interval', 0) > 0:
-                slices.append(Slice(line, cpu - last_cpu, *shares, written - last_written, background - last_background))
-            last_cpu, last_background, last_written = cpu, background, written
+                slices.append(Slice(line, cpu - last_cpu, *shares, background - last_background))
+            last_cpu, last_background = cpu, background
         talk = process.stderr.read().decode(errors='replace')
         if process.wait() != 0 and not slices:
             raise RuntimeError(f'{os.path.basename(argv[0])} ended with {process.returncode}: {talk[-1000:]}')
@@ -57,9 +55,7 @@ def take(server, argv, bystanders=()):
             process.wait()
         process.stdout.close()
         process.stderr.close()
-    count = sum(row['count'] for row in line['operations'])
-    syncs_per_op = (server.syncs() - syncs) / count if syncs is not None and count else None
-    return slices, {'count': count, 'syncs_per_op': syncs_per_op, 'unsent': line.get('unsent', 0)}
+    return slices, sum(row['count'] for row in line['operations'])
 
 
 def quantile(pairs, share):
@@ -83,7 +79,6 @@ def summary(slices):
     if count == 0:
         raise RuntimeError('nothing was answered within a slice')
     return {'cpu_us': sum(one.cpu_us for one in used) / count, 'ops': count / sum(one.seconds for one in used),
-            'p50_us': quantile(pairs, 0.5), 'p99_us': quantile(pairs, 0.99), 'p999_us': quantile(pairs, 0.999),
-            'max_us': max(one.max_us for one in used), 'bytes_per_op': sum(one.written for one in used) / count,
+            'p50_us': quantile(pairs, 0.5), 'p99_us': quantile(pairs, 0.99),
             'errors': sum(one.bad for one in slices), 'slices_kept': len(kept), 'slices_thrown': len(slices) - len(kept),
             'background_us': sum(one.background_us for one in used) / count, 'disturbed': not enough}

@@ -16,7 +16,6 @@ import subprocess
 import tempfile
 from typing import Any
 
-import run
 import servers
 
 WRITERS = 10
@@ -56,7 +55,8 @@ def main() -> None:
     means = []
     for name, build in ('old', options.old), ('new', options.new):
         with tempfile.TemporaryDirectory(prefix='bench-', dir=options.new) as folder:
-            node = servers.Kvd(run.Tools(options.new), folder, nodes=1, KVD=os.path.abspath(f'{build}/server/kvd'))
+            node = servers.Kvd(servers.Tools(options.new), folder, nodes=1,
+                               KVD=os.path.abspath(f'{build}/server/kvd'))
             try:
                 node.preload(keys, options.size)
                 means.append(overwrite(node, f'{name}, full speed', options.seconds, *data, '--inflight', WRITERS))

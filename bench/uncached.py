@@ -19,7 +19,6 @@ import tempfile
 from typing import Any, NamedTuple
 
 import machine
-import run
 import servers
 import slices
 
@@ -53,8 +52,8 @@ ROWS = {
 
 
 def start(build: str, folder: str, options: argparse.Namespace) -> Any:
-    tools = run.Tools(options.new)
-    return servers.KvdRedisPort(tools, folder, KVD=run.Tools(build).path('server/kvd'), KV_SLOW_READS=folder,
+    tools = servers.Tools(options.new)
+    return servers.KvdRedisPort(tools, folder, KVD=servers.Tools(build).path('server/kvd'), KV_SLOW_READS=folder,
                                 LD_PRELOAD=tools.path('bench/compare/slow_reads.so'),
                                 KVD_STORAGE_CACHE_SIZE='8MiB', KVD_STORAGE_RECORD_CACHE_SIZE='2MiB')
 

@@ -18,11 +18,9 @@ import subprocess
 import sys
 import tempfile
 
-import rows
-import run
 import servers
 import slices
-from sides import let_rest
+from sides import RECLAIM_SECONDS, let_rest
 
 KEYS, CLIENTS, VALUE, SECONDS = 1_000_000, 64, 100, 20
 THREADS = {'kvd-commit': 'commit', 'kvd-shard-0': 'shard', 'rocksdb:low': 'background', 'rocksdb:high': 'background'}
@@ -61,18 +59,18 @@ def main():
     operation = sys.argv[2] if len(sys.argv) > 2 else 'put_strong'
     nodes = int(sys.argv[3]) if len(sys.argv) > 3 else 1 if operation in ('put', 'get') else 3
     with tempfile.TemporaryDirectory() as folder:
-        cluster = servers.Kvd(run.Tools(sys.argv[1]), folder, nodes=nodes)
+        cluster = servers.Kvd(servers.Tools(sys.argv[1]), folder, nodes=nodes)
         try:
             cluster.preload(KEYS, VALUE)
-            let_rest(rows.Plan(**rows.FULL), cluster)
+            let_rest(RECLAIM_SECONDS, cluster)
             samples, before = os.path.join(folder, 'samples'), segments_and_switches()
             # Of all processors: a timer for each thread would be set at each switch of threads, and make that thrice as dear.
             with subprocess.Popen(['perf', 'record', '-q', '-e', 'cpu-clock', '-F', '997', '-o', samples, '-a', '--', 'sleep',
                                    str(SECONDS)]) as recorder:
-                taken, whole = slices.take(cluster, cluster.load(operation, CLIENTS, 1, KEYS, VALUE, SECONDS, 1000))
+                taken, count = slices.take(cluster, cluster.load(operation, CLIENTS, 1, KEYS, VALUE, SECONDS, 1000))
                 recorder.wait()
             cpu_us = sum(one.cpu_us for one in taken) / sum(one.count for one in taken)
-            segments, switches = ((new - old) / whole['count'] for old, new in zip(before, segments_and_switches()))
+            segments, switches = ((new - old) / count for old, new in zip(before, segments_and_switches()))
             print(f'{operation}: {cpu_us:.1f} us of CPU an operation on all servers, {segments:.2f} TCP segments, {switches:.2f} context switches')
             print('| thread | part | share | us |\n| --- | --- | ---: | ---: |')
             for (thread, name), share in shares(samples, cluster.pids()).most_common():

@@ -107,22 +107,29 @@ need_tool() {
 		mv "usr/bin/$1" . && rm -rf usr "$2"_*.deb) >&2 || say "there is no $1"
 }
 
-# The Redis port is compared with Redis 7.0, byte for byte. Where another version is installed, this unpacks the server of Debian 12
-# from the system's own mirror, with package lists of its own, and puts it first in PATH.
+# unpack_from_debian RELEASE PACKAGE PROGRAM DIRECTORY: puts one program of another release of Debian into DIRECTORY/usr/bin.
+# It comes from the system's own mirror, with package lists of its own.
+unpack_from_debian() (
+	release=$1 package=$2 program=$3 home=$4
+	mkdir -p "$home/lists/partial"
+	# shellcheck disable=SC2016 # a field of apt
+	mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | head -n 1)
+	echo "deb ${mirror:-http://deb.debian.org/debian} $release main" >"$home/sources.list"
+	set -- -qq -o "Dir::Etc::SourceList=$home/sources.list" -o Dir::Etc::SourceParts=- -o "Dir::State::Lists=$home/lists" \
+		-o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache= -o Acquire::Languages=none
+	cd "$home" && apt-get "$@" update && apt-get "$@" download "$package/$release" &&
+		dpkg-deb --fsys-tarfile "$package"_*.deb | tar x "./usr/bin/$program" && rm -r lists "$package"_*.deb
+)
+
+# The Redis port is compared with Redis 7.0, byte for byte. Where another version is installed, this unpacks the server of Debian 12,
+# and puts it first in PATH.
 need_redis_7() {
 	! redis-check-rdb --version 2>/dev/null | grep -q ' 7\.0\.' && command -v apt-get >/dev/null 2>&1 || return 0
 	home=$ROOT/build-test/redis-7
 	export PATH="$home/usr/bin:$PATH"
 	! [ -x "$home/usr/bin/redis-check-rdb" ] || return 0
 	say "unpacking Redis 7.0"
-	mkdir -p "$home/lists/partial"
-	# shellcheck disable=SC2016 # a field of apt
-	mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | head -n 1)
-	echo "deb ${mirror:-http://deb.debian.org/debian} bookworm main" >"$home/sources.list"
-	set -- -qq -o "Dir::Etc::SourceList=$home/sources.list" -o Dir::Etc::SourceParts=- -o "Dir::State::Lists=$home/lists" \
-		-o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache= -o Acquire::Languages=none
-	(cd "$home" && apt-get "$@" update && apt-get "$@" download redis-tools/bookworm &&
-		dpkg-deb --fsys-tarfile redis-tools_*.deb | tar x ./usr/bin/redis-check-rdb && rm -r lists redis-tools_*.deb) >&2 ||
+	unpack_from_debian bookworm redis-tools redis-check-rdb "$home" >&2 ||
 		say "cannot get redis-tools of Debian 12, so the comparisons with Redis will be skipped"
 }
 

@@ -35,15 +35,3 @@ int dial(const char *address)
 	}
 	return fd;
 }
-
-int dial_listen(unsigned short *ret_port)
-{
-	struct sockaddr_in at = loopback(0);
-	socklen_t size = sizeof at;
-	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	if (fd < 0 || bind(fd, (struct sockaddr *)&at, sizeof at) != 0 || listen(fd, 1024) != 0 ||
-	    getsockname(fd, (struct sockaddr *)&at, &size) != 0)
-		return -1;
-	*ret_port = ntohs(at.sin_port);
-	return fd;
-}

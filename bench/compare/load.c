@@ -300,7 +300,7 @@ static int run(void)
 
 static const struct load_driver *find_driver(const char *name)
 {
-	static const struct load_driver *const drivers[] = {&load_redis, &load_etcd, &load_echo};
+	static const struct load_driver *const drivers[] = {&load_redis, &load_etcd};
 	for (size_t i = 0; i < ARRAY_SIZE(drivers); i++) {
 		if (strcmp(drivers[i]->name, name) == 0)
 			return drivers[i];
@@ -338,8 +338,6 @@ static void set_option(struct load_options *o, const char *name, const char *val
 		o->writes = (uint32_t)number(value, 0, 100);
 	else if (strcmp(name, "--wait-aof") == 0)
 		o->wait_aof = number(value, 0, 1);
-	else if (strcmp(name, "--wait") == 0)
-		o->wait = (uint32_t)number(value, 0, 16);
 	else if (strcmp(name, "--page") == 0)
 		o->page = (uint32_t)number(value, 0, 1000);
 	else if (strcmp(name, "--txn") == 0)
@@ -355,7 +353,7 @@ static void set_option(struct load_options *o, const char *name, const char *val
 int main(int argc, char **argv)
 {
 	if (argc < 4)
-		load_die("usage: peerload redis|etcd|echo get|put|preload [--OPTION VALUE]... ADDRESS...");
+		load_die("usage: peerload redis|etcd get|put|preload [--OPTION VALUE]... ADDRESS...");
 	load.options = (struct load_options){.driver = find_driver(argv[1]),
 					     .clients = 1,
 					     .depth = 1,

@@ -27,10 +27,9 @@ struct load_options {
 	uint32_t key_size, value_size;
 	uint64_t seconds, interval_ms;
 	bool preload;        /* instead: store every key once */
-	bool wait_aof;       /* redis: wait for their fsync, and the primary's */
-	uint32_t wait;       /* redis: replicas to wait for */
+	bool wait_aof;       /* redis: a put waits for the fsyncs of the primary and one replica */
 	uint32_t page;       /* etcd: a get reads so many consecutive keys; 0: one */
-	uint32_t txn;        /* so many consecutive keys in one Txn, MSET or MGET; 0: one, without */
+	uint32_t txn;        /* etcd: so many consecutive keys in one Txn; 0: one, without */
 	const char *command; /* redis: sent in place of SET, as append_command describes; NULL: none */
 	bool serializable;   /* etcd: any member may answer a get */
 };
@@ -73,7 +72,7 @@ struct load_driver {
 	void (*flush)(struct load_conn *conn);
 };
 
-extern const struct load_driver load_redis, load_etcd, load_echo;
+extern const struct load_driver load_redis, load_etcd;
 
 /** "bench/0000000017" into KEY. */
 size_t load_key(const struct load_options *options, uint64_t number, char key[LOAD_KEY_SIZE_MAX + 1]);

@@ -1,27 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 # What scripts/bench runs beside kvd and kvctl. Nothing here is installed, nor built without being asked for.
-# The floors are linked as kvd is: else they would pay for what it does not.
-echo_server = executable('echo_server', 'echo_server.c', include_directories: root_inc, dependencies: [server_part_dep, jemalloc_dep],
-  build_by_default: false)
-quorum_floor = executable('quorum_floor', 'dial.c', 'quorum_floor.c', include_directories: root_inc,
-  dependencies: [server_part_dep, rocksdb_inside_dep, jemalloc_dep], build_by_default: false)
-rocks_alone = executable('rocks_alone', 'rocks_alone.c', include_directories: root_inc,
+executable('rocks_alone', 'rocks_alone.c', include_directories: root_inc,
   dependencies: [storage_rocks_part_dep, rocksdb_inside_dep, jemalloc_dep], build_by_default: false)
-probe = executable('probe', 'dial.c', 'probe.c', include_directories: root_inc, dependencies: base_dep, build_by_default: false)
-standstill = executable('standstill', 'standstill.c', include_directories: root_inc, dependencies: [base_dep, threads_dep],
-  build_by_default: false)
 shared_module('slow_reads', 'slow_reads.c', name_prefix: '', build_by_default: false)
-counters = executable('counters', 'counters.c', include_directories: root_inc, dependencies: client_dep, build_by_default: false)
+executable('counters', 'counters.c', include_directories: root_inc, dependencies: client_dep, build_by_default: false)
 executable('pages', 'pages.c', include_directories: root_inc, dependencies: [client_dep, base_dep], build_by_default: false)
-events_kvd = static_library('events_kvd', 'events_kvd.c', include_directories: root_inc, dependencies: [client_dep, base_dep],
-  build_by_default: false)
 executable('libraries', 'libraries.c', dependencies: client_dep, build_by_default: false)
 executable('open_load', 'open_load.c', include_directories: root_inc, dependencies: [client_dep, base_dep, math_dep],
   build_by_default: false)
 executable('txns', 'txns.c', include_directories: root_inc, dependencies: [client_dep, base_dep], build_by_default: false)
 if get_option('bench')
-  executable('peerload', 'dial.c', 'load.c', 'load_echo.c', 'load_etcd.c', 'load_redis.c', include_directories: root_inc,
+  executable('peerload', 'dial.c', 'load.c', 'load_etcd.c', 'load_redis.c', include_directories: root_inc,
     dependencies: [base_dep, dependency('libnghttp2')], build_by_default: false)
-  executable('events', 'dial.c', 'events.c', 'events_etcd.c', link_with: events_kvd, include_directories: root_inc,
-    dependencies: [client_dep, base_dep, dependency('libnghttp2')], build_by_default: false)
 endif

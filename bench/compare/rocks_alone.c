@@ -3,10 +3,9 @@
  * RocksDB in this process, with the options kvd sets: what the engine alone does. Puts keys at random in batches, each of which is
  * synced, and tells what that took:
  *
- *     rocks_alone DIRECTORY KEYS VALUE_SIZE BATCH SECONDS
  *     rocks_alone DIRECTORY KEYS VALUE_SIZE BATCH TIMES OPTIONS
  *
- * OPTIONS are RocksDB's, in its own words, in place of those of kvd; they may be none: "". With them the work is the same each time, however
+ * OPTIONS are RocksDB's, in its own words, in place of those of kvd; they may be none: "". The work is the same each time, however
  * long it takes: all keys are put once, then TIMES as many at random, and then some are read.
  * bench/engine.py compares.
  */
@@ -109,13 +108,6 @@ static struct load load_open(char **argv, const char *changes)
 	return load;
 }
 
-static void put_for(struct load *load, uint64_t seconds)
-{
-	usec_t until_us = clock_mono_us() + seconds * USEC_PER_SEC;
-	while (clock_mono_us() < until_us)
-		put_batch(load, /* from= */ NULL);
-}
-
 static void put_all(struct load *load, uint64_t times)
 {
 	for (uint64_t i = 0; i < load->keys; i += load->batch)
@@ -126,26 +118,19 @@ static void put_all(struct load *load, uint64_t times)
 
 int main(int argc, char **argv)
 {
-	if (argc != 6 && argc != 7)
-		die("usage: rocks_alone DIRECTORY KEYS VALUE_SIZE BATCH SECONDS, or ... BATCH TIMES OPTIONS");
-	const char *changes = argc == 7 ? argv[6] : NULL;
-	struct load load = load_open(argv, changes);
+	if (argc != 7)
+		die("usage: rocks_alone DIRECTORY KEYS VALUE_SIZE BATCH TIMES OPTIONS");
+	struct load load = load_open(argv, argv[6]);
 	uint64_t amount = strtoull(argv[5], NULL, 10);
 	if (amount < 1)
 		die("a number is out of range");
 	uint64_t begin_us = cpu_us(RUSAGE_SELF);
 	usec_t start_us = clock_mono_us();
-	if (changes)
-		put_all(&load, amount);
-	else
-		put_for(&load, amount);
+	put_all(&load, amount);
 	double took = (double)(clock_mono_us() - start_us) / 1e6;
 	uint64_t puts = load.hist.count * load.batch;
 	double put_us = (double)(cpu_us(RUSAGE_SELF) - begin_us) / (double)puts;
-	if (changes)
-		printf("{\"get_us\":%.3f,\"absent_us\":%.3f,", read_cost_us(&load, '\0'), read_cost_us(&load, '+'));
-	else
-		printf("{");
+	printf("{\"get_us\":%.3f,\"absent_us\":%.3f,", read_cost_us(&load, '\0'), read_cost_us(&load, '+'));
 	printf("\"seconds\":%.6f,\"puts\":%llu,\"per_second\":%.1f,\"cpu_us\":%.3f,\"syncs\":%llu,\"p50_us\":%llu,"
 	       "\"p99_us\":%llu,\"p999_us\":%llu,\"max_us\":%llu}\n",
 	       took, (unsigned long long)puts, (double)puts / took, put_us, (unsigned long long)load.hist.count,

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Transactions on two random keys of kvctl bench, one at a time for each client. With SIZE 0 they are transfers of
- * one unit, and otherwise two puts of that size. It prints what kvctl bench -o jsonl --interval prints, and in the
- * last line the fewest and the most commits of a client.
+ * Transactions that put two random keys of kvctl bench, one at a time for each client. It prints what
+ * kvctl bench -o jsonl --interval prints.
  *
  * usage: txns ADDRESSES BUCKET_NUMBER CLIENTS KEYS SIZE SECONDS INTERVAL_MS
  */
@@ -21,7 +20,6 @@ enum { TIMEOUT_MS = 10000 };
 struct worker {
 	struct kv_client *client;
 	usec_t sent_us;
-	uint64_t commits;
 };
 
 static struct {
@@ -63,16 +61,13 @@ static void end_interval(usec_t now_us)
 	load.last_us = now_us;
 }
 
-static void add_write(uint64_t number, int64_t delta)
+static void add_put(uint64_t number)
 {
 	char key[32];
 	uint32_t bucket = (uint32_t)load.args[ARG_BUCKET];
 	snprintf(key, sizeof key, "bench/%010llu", (unsigned long long)number);
 	sample_value(&load.rng, load.args[ARG_SIZE], load.value);
-	if (load.args[ARG_SIZE] == 0)
-		kv_txn_add(load.txn, bucket, kv_slice_str(key), delta);
-	else
-		kv_txn_put(load.txn, bucket, kv_slice_str(key), kv_slice_of(load.value, load.args[ARG_SIZE]), 0);
+	kv_txn_put(load.txn, bucket, kv_slice_str(key), kv_slice_of(load.value, load.args[ARG_SIZE]), 0);
 }
 
 static void on_done(struct kv_client *client, const struct kv_error *error, const struct kv_item *item, void *arg);
@@ -83,8 +78,8 @@ static void send_next(struct worker *w)
 	struct kv_options options = KV_OPTIONS_INIT;
 	options.timeout_ms = TIMEOUT_MS;
 	kv_txn_clear(load.txn);
-	add_write(from, -1);
-	add_write((from + 1 + rng_below(&load.rng, keys - 1)) % keys, 1);
+	add_put(from);
+	add_put((from + 1 + rng_below(&load.rng, keys - 1)) % keys);
 	w->sent_us = clock_mono_us();
 	if (kv_txn_commit_async(w->client, &options, load.txn, on_done, w, NULL) == KV_OK)
 		load.busy++;
@@ -97,7 +92,6 @@ static void on_done(struct kv_client *client, const struct kv_error *error, cons
 	struct worker *w = arg;
 	usec_t now_us = clock_mono_us();
 	load.busy--;
-	w->commits += error->status == KV_OK;
 	if (error->status == KV_OK)
 		hist_add(&load.recent, now_us - w->sent_us);
 	else if (load.bad++ == 0)
@@ -111,19 +105,14 @@ static void on_done(struct kv_client *client, const struct kv_error *error, cons
 
 static void run(struct worker *workers, size_t count)
 {
-	uint64_t fewest = UINT64_MAX, most = 0;
 	load.start_us = load.last_us = clock_mono_us();
 	for (size_t i = 0; i < count; i++)
 		send_next(&workers[i]);
 	while (load.busy > 0)
 		event_base_loop(load.base, EVLOOP_ONCE);
-	for (size_t i = 0; i < count; i++) {
-		fewest = MIN(fewest, workers[i].commits);
-		most = MAX(most, workers[i].commits);
-	}
 	hist_merge(&load.all, &load.recent);
 	print_figures(&load.all, clock_mono_us() - load.start_us);
-	printf(",\"fewest\":%llu,\"most\":%llu}\n", (unsigned long long)fewest, (unsigned long long)most);
+	printf("}\n");
 }
 
 int main(int argc, char **argv)

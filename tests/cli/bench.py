@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""scripts/bench on kvd and the engine alone, as small as it can be, and what it makes of a disturbed machine.
+"""scripts/bench on kvd alone, as small as it can be, what it makes of a disturbed machine, and its client that retries.
 
 usage: bench.py BENCH BUILD
 """
 
+import asyncio
 import json
 import os
 import subprocess
@@ -17,16 +18,14 @@ from helpers.cluster import equal, run_tests
 
 def a_row_says_what_an_operation_costs(folder, build):
     with tempfile.TemporaryDirectory(prefix='bench-test-') as data:
-        done = subprocess.run([sys.executable, '-B', os.path.join(folder, 'run.py'), build, '--quick', '--json', '--only',
-                               'one_node_rocksdb', '--keys', '300', '--seconds', '2', '--dir', data],
+        done = subprocess.run([sys.executable, '-B', os.path.join(folder, 'run.py'), build, '--brief', '--json', '--only',
+                               'encryption', '--dir', data],
                               stdout=subprocess.PIPE, timeout=120, check=True)
         equal(os.listdir(data), [])
-    row = json.loads(done.stdout)
-    equal((row['row'], row['peer'], row['ratio_of']), ('one_node_rocksdb', 'rocksdb alone, batches of 32', 'cpu'))
-    for name in ('kvd_cpu_us', 'peer_cpu_us', 'kvd_ops', 'peer_ops', 'kvd_p50_us', 'kvd_p999_us', 'kvd_syncs_per_op', 'ratio'):
-        equal((name, row[name] > 0), (name, True))
-    equal(row['kvd_errors'], 0)
-    equal(row['slices_kept'] + row['slices_thrown'] >= 3, True)
+    rows = json.loads(done.stdout)['rows']
+    equal(list(rows), ['encrypted', 'plain'])
+    for side, figures in rows.items():
+        equal((side, [name for name in ('cpu_us', 'ops', 'p50_us', 'p99_us') if figures[name] <= 0]), (side, []))
 
 
 def what_other_processes_use_is_seen(*_):
@@ -51,8 +50,8 @@ def what_other_processes_use_is_seen(*_):
 
 def a_slice(count, cpu_us, foreign, background_us=0):
     import slices
-    line = {'seconds': 1, 'statuses': {'OK': count}, 'operations': [{'count': count, 'histogram': [[100, count]], 'max_us': 110}]}
-    return slices.Slice(line, cpu_us, foreign, 0.0, 0, background_us)
+    line = {'seconds': 1, 'statuses': {'OK': count}, 'operations': [{'count': count, 'histogram': [[100, count]]}]}
+    return slices.Slice(line, cpu_us, foreign, 0.0, background_us)
 
 
 def disturbed_slices_are_left_out_and_counted(*_):
@@ -63,29 +62,60 @@ def disturbed_slices_are_left_out_and_counted(*_):
     equal((got['cpu_us'], got['slices_kept'], got['slices_thrown'], got['disturbed']), (20, 0, 2, True))
 
 
-def a_side(tables):
-    """Of a server without processes, whose files are what TABLES holds at the time."""
-    import sides
-    return sides.Side(types.SimpleNamespace(pids=list, tables=lambda: list(tables)))
-
-
 def a_compaction_counts_though_its_slice_is_thrown_away(*_):
-    side = a_side([])
+    import sides
+    side = sides.Side(types.SimpleNamespace(pids=list))
     side.slices, side.count = [a_slice(100, 1100, 0, 100), a_slice(100, 1800, 0.5, 800), a_slice(100, 1000, 0)], 300
-    side.background = types.SimpleNamespace(read_us=lambda: 1200, pids=[])  # 300 of them in the other side's turn
-    side.written_before = -6000  # none of them in a slice
+    side.background = types.SimpleNamespace(read_us=lambda: 1200)  # 300 of them in the other side's turn
     got = side.summary()
-    equal((got['cpu_us'], got['background_us'], got['bytes_per_op']), (14, 4, 20))
+    equal((got['cpu_us'], got['background_us']), (14, 4))
 
 
-def puts_go_on_until_each_node_has_compacted_but_not_for_ever(*_):
-    tables = [set(range(50)), set(range(50))]
-    side = a_side(tables)
-    side.count = 1000
-    tables[:] = [{50}, set(range(5, 51))]
-    equal((side.lacks(1000), side.lacks(600)), (True, False))
-    tables[1] = {51}
-    equal((side.lacks(1000), side.lacks(1001), side.compactions), (False, True, [1, 1]))
+def a_client_leaves_a_silent_server_and_sends_again(*_):
+    import disruption_load
+    seen = []
+
+    async def serve(name, reader, writer):
+        while line := await reader.readline():
+            seen.append((name, line))
+            if name == 'healthy':
+                writer.write(b'ok\n')
+
+    def ask(line):
+        async def send(link):
+            link[1].write(line)
+            return await link[0].readline() == b'ok\n'
+        return send
+
+    async def run():
+        servers = [await asyncio.start_server(lambda *link, name=name: serve(name, *link), '127.0.0.1', 0)
+                   for name in ('silent', 'healthy')]
+        client = disruption_load.Client(['%s:%d' % server.sockets[0].getsockname() for server in servers], 0)
+        together = await asyncio.gather(*(client.send(ask(line), time.monotonic()) for line in (b'a\n', b'b\n')))
+        return [*together, await client.send(ask(b'c\n'), time.monotonic())]
+
+    equal(asyncio.run(run()), [True] * 3)
+    equal(sorted(seen), [('healthy', b'a\n'), ('healthy', b'b\n'), ('healthy', b'c\n'), ('silent', b'a\n'), ('silent', b'b\n')])
+
+
+def a_client_takes_a_reply_that_comes_after_its_retry(*_):
+    import disruption_load
+
+    async def run():
+        retried, tries = asyncio.Event(), []
+
+        async def try_at(index, _):
+            tries.append(index)
+            if len(tries) == 1:
+                return await retried.wait()
+            retried.set()
+            return await asyncio.Event().wait()
+
+        client = disruption_load.Client(['slow', 'silent'], 0)
+        client.try_at = try_at
+        return await client.send(None, time.monotonic()), tries
+
+    equal(asyncio.run(run()), (True, [0, 1]))
 
 
 def quantiles_are_of_all_slices_together(*_):
@@ -97,5 +127,6 @@ def quantiles_are_of_all_slices_together(*_):
 if __name__ == '__main__':
     sys.path.insert(0, sys.argv[1])
     sys.exit(run_tests([quantiles_are_of_all_slices_together, disturbed_slices_are_left_out_and_counted,
-                        a_compaction_counts_though_its_slice_is_thrown_away, puts_go_on_until_each_node_has_compacted_but_not_for_ever,
+                        a_compaction_counts_though_its_slice_is_thrown_away, a_client_leaves_a_silent_server_and_sends_again,
+                        a_client_takes_a_reply_that_comes_after_its_retry,
                         what_other_processes_use_is_seen, a_row_says_what_an_operation_costs], *sys.argv[1:]))

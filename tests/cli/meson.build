@@ -3,7 +3,7 @@
 
 python_tests += {
   'bench': {'args': [files('bench.py'), meson.project_source_root() / 'bench', meson.project_build_root()],
-    'suite': ['cli', 'slow'], 'timeout': 120, 'depends': [kvctl, kvd, counters, rocks_alone]},
+    'suite': ['cli', 'slow'], 'timeout': 120, 'depends': [kvctl, kvd]},
   'dashboards': {'args': [files('dashboards.py'), meson.project_source_root()], 'suite': 'insight', 'timeout': 30},
   'idle': {'args': [files('idle.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   'insight': {'args': [files('insight.py'), kvctl, kvd, meson.project_source_root()], 'suite': ['cli', 'slow']},

@@ -4,19 +4,25 @@
 usage: benchmarks.py ROOT      (TAP on stdout)
 """
 
+import json
 import os
+import shutil
 import sys
 import tempfile
 from pathlib import Path
+from unittest import mock
 
 
-def only_the_same_commit_and_machine_resume():
-    from draft import Draft
-    about = {'build': 'a', 'cpu': 'x'}
-    with tempfile.TemporaryDirectory() as folder:
-        path = Path(folder, 'page.json')
-        Draft(path, about).add({'row': 'join'})
-        return ['join' in Draft(path, about | change).missing() for change in ({}, {'build': 'b'}, {'cpu': 'y'})] == [False, True, True]
+def a_saved_part_names_its_commit_and_leaves_the_others():
+    import report
+    before = json.loads(report.RESULTS.read_text())
+    part = {'about': before['capacity']['about'] | {'commit': 'new'}, 'rows': dict.fromkeys(report.CAPACITY, 7)}
+
+    with tempfile.TemporaryDirectory() as folder, mock.patch.object(report, 'write'), \
+            mock.patch.object(report, 'RESULTS', Path(shutil.copy(report.RESULTS, folder))):
+        report.save('capacity', part)
+        after, page = json.loads(report.RESULTS.read_text()), report.made()[report.DOCUMENT]
+    return after == before | {'capacity': part} and page.count('Commit new') == 1
 
 
 def a_disruption_shows_in_the_table_and_the_plot():
@@ -24,11 +30,10 @@ def a_disruption_shows_in_the_table_and_the_plot():
     from xml.etree import ElementTree
     before, in_flight, after = shown.Request(-0.9, 500, True), shown.Request(-0.1, 1000, True), shown.Request(2.1, 10, False)
     figures = shown.summarize([before, in_flight, after, after, after])
-    results = {'about': dict.fromkeys(['build', 'etcd', 'cores', 'cpu'], 'x'),
-               'outcomes': {fault: dict.fromkeys(shown.COLUMNS, figures) for fault in shown.FAULTS}}
+    outcomes = {fault: dict.fromkeys(shown.COLUMNS, figures) for fault in shown.FAULTS}
     line = '| Is killed | 1,000 ms; 25% slow; 1 failed |'
-    curves = [curve.get('points') for curve in ElementTree.fromstring(shown.plot(results['outcomes'])).findall('.//{*}polyline')]
-    return line in shown.section(results) and line in shown.headline(results) and curves == ['1.8,28.6 16.2,22.0 55.8,66.0'] * 16
+    curves = [curve.get('points') for curve in ElementTree.fromstring(shown.plot(outcomes)).findall('.//{*}polyline')]
+    return line in shown.section(outcomes) and line in shown.headline(outcomes) and curves == ['2.2,28.6 19.8,22.0 68.2,66.0'] * 20
 
 
 def main(root):
@@ -44,8 +49,8 @@ def main(root):
         print(f'{"ok" if same else "not ok"} {number} - {os.path.relpath(path, root)}')
         if not same:
             print('# run scripts/bench --report')
-    one = only_the_same_commit_and_machine_resume()
-    print(f'{"ok" if one else "not ok"} {len(made) + 1} - the page mixes neither commits nor machines')
+    one = a_saved_part_names_its_commit_and_leaves_the_others()
+    print(f'{"ok" if one else "not ok"} {len(made) + 1} - a saved part names its commit and leaves the others')
     shows = a_disruption_shows_in_the_table_and_the_plot()
     print(f'{"ok" if shows else "not ok"} {len(made) + 2} - a disruption shows in the table and the plot')
     return 1 if failed or not one or not shows else 0

@@ -39,8 +39,6 @@ PROJECT = {
     'cli/archive': ['base/*', 'schema/*', 'collection/*', 'cli/*', 'kv/*', 'storage/keyring.h'],
     'docs': ['kv/*'],
     'bench': ['base/*', 'bench/*', 'kv/*'],
-    'bench/compare/echo_server.c': ['base/*', 'net/transport.h', 'server/sys/listener.h', 'server/sys/loop.h'],
-    'bench/compare/quorum_floor.c': ['base/*', 'bench/*', 'net/transport.h', 'server/disk/commit.h', 'server/shard/shard_sched.h', 'server/sys/listener.h', 'storage/*'],
     'bench/compare/rocks_alone.c': ['base/*', 'storage/*'],
     # Counts what single parts cost, so it calls them.
     'bench/micro': ['base/*', 'proto/*', 'replication/*', 'bench/micro/*'],
@@ -188,7 +186,7 @@ EXTERNAL = {
     'curl/*': ['cli/objstore/s3_http.c'],
     'jansson.h': ['cli/*', 'server/status/otlp_reply.c', 'tests/*'],
     'libsmartcols/*': ['cli/*'],
-    'nghttp2/*': ['bench/compare/load_etcd.c', 'bench/compare/events_etcd.c'],
+    'nghttp2/*': ['bench/compare/load_etcd.c'],
     'hiredis/*': ['cli/redis/redis_link.h', 'tests/cluster/test_redis.c',
                   'tests/cluster/scripts/*', 'tests/progress/caller/redis_port.c'],
     'histedit.h': ['cli/editor.c'],
