@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "tests/model/quorum.hh"
+#include "tests/model/region.hh"
 #include "tests/model/replica.hh"
 #include "tests/model/rescue.hh"
 #include "tests/model/spec.hh"
@@ -50,7 +51,7 @@ Label note_response(State &state, int o, int result)
 		state.transferred = true;
 	} else if (state.ops[o].target) {
 		note_finished(state, o);
-	} else if (!client_left && state.history != spec::VIOLATION) {
+	} else if (!client_left && kind_of(o) != Kind::RENEW && state.history != spec::VIOLATION) {
 		state.first_try_answered |= o == 0 && shares_request_id(o);
 		state.history = spec::respond(state.history, request_of(o), result);
 	}
@@ -61,6 +62,14 @@ void respond(State state, int o, int result, const Label &label)
 {
 	Label response = note_response(state, o, result);
 	emit(state, label + response);
+}
+
+void end_task(State state, int o, int version, const Label &label)
+{
+	abandon_requests(state, o);
+	note_task_done(state, o, version);
+	state.ops[o].phase = Phase::DONE;
+	emit(state, label + text(" => op%d ends on rank %d", o, version));
 }
 
 void wait_for_turn(State state, int o, const Label &label)
@@ -179,6 +188,10 @@ static void restart_in_epoch(State state, int o, int epoch, const Label &label)
 		return give_up(state, o, label);
 	abandon_requests(state, o);
 	op.epoch = epoch;
+	if (is_regional_write(o)) {
+		push_to_regions(state, o);
+		return emit(state, label + text("; pushes again"));
+	}
 	if (!is_read(o))
 		return start_ballot(state, o, label + text("; restarts"));
 	op.rounds++;
@@ -205,10 +218,12 @@ static Label serve(State &state, int o, int r)
 {
 	Coordinator &op = state.ops[o];
 	Answer &answer = op.from[r];
-	op.seen = std::max({op.seen, state.replicas[r].stored, state.replicas[r].promise});
+	if (!is_regional_write(o)) /* it has no ballots */
+		op.seen = std::max({op.seen, state.replicas[r].stored, state.replicas[r].promise});
 	switch (op.phase) {
 	case Phase::READ:
 		answer = on_read(state, r);
+		note_witness(state, o, r);
 		return text("op%d read at r%d (rank %d%s)", o, r, answer.stored,
 			    answer.flags & WEAK ? " weak" : "");
 	case Phase::WRITE_BACK:
@@ -216,7 +231,7 @@ static Label serve(State &state, int o, int r)
 		return text("op%d write-back rank %d at r%d", o, op.base, r);
 	case Phase::PUSH:
 		on_push(state, r, op.target);
-		answer = on_read(state, r);
+		answer = is_regional_write(o) ? keep_write(state, o, r) : on_read(state, r);
 		return text("op%d push rank %d at r%d", o, op.target, r);
 	case Phase::PREPARE:
 		learn_shared_attempts(state, o);
@@ -254,6 +269,8 @@ void coordinator_steps(const State &state, int o)
 	for (int r = 0; r < scenario.replicas; r++)
 		if (op.from[r].reply == Reply::AWAITED)
 			deliver(state, o, r, {});
+	if (kind_of(o) == Kind::EACH_PUT)
+		settling_steps(state, o);
 	if (op.phase == Phase::WAITING)
 		start_ballot(state, o, text("op%d has its turn", o));
 	if (scenario.timeouts && scenario.combines && op.purpose == Purpose::DIRECT)

@@ -21,6 +21,9 @@ void send_accept(State &state, int o, int base, Purpose purpose, int value, int 
 /* The retry and the first try know each other's attempts by the request id. */
 void learn_shared_attempts(State &state, int o);
 
+/* O, a finish or a check in a region, ends with VERSION stable. */
+void end_task(State state, int o, int version, const Label &label);
+
 /* O ends with RESULT, as a part of some other step. */
 Label note_response(State &state, int o, int result);
 
@@ -32,4 +35,5 @@ void retry_direct(const State &state, int o, const Label &label);
 
 /* Replica R handles the request that O awaits from it, and O acts on the reply. */
 void deliver(const State &state, int o, int r, const Label &prefix);
+void deliver_first_request(const State &state, int o);
 void decide(State state, int o, const Label &label);

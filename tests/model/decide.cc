@@ -5,6 +5,7 @@
 #include "tests/model/combine.hh"
 #include "tests/model/coordinator.hh"
 #include "tests/model/quorum.hh"
+#include "tests/model/region.hh"
 
 template <typename Predicate> static ReplicaSet granted_where(const Coordinator &op, Predicate holds)
 {
@@ -41,6 +42,14 @@ static ReplicaSet strong_holders(const Coordinator &op, int version)
 		op, [&](const Answer &answer) { return answer.stored == version && !(answer.flags & unfit); });
 }
 
+static bool is_older_than_target(const State &state, int o, int version)
+{
+	return state.versions[version].origin < state.ops[o].target;
+}
+
+/* With regions, a finish and a check need more than a stable record (region.hh). */
+static bool is_task(int o) { return has_regions() && (kind_of(o) == Kind::FINISH || kind_of(o) == Kind::TRANSFER); }
+
 /* ABD put: accept under a version above all that were read. */
 static void write_above_read(const State &state, int o, const Label &label)
 {
@@ -63,6 +72,26 @@ static void write_back(State state, int o, int version, ReplicaSet holders, cons
 	emit(state, label + text("; op%d writes back rank %d", o, version));
 }
 
+static bool task_may_end(const State &state, int o, ReplicaSet holders)
+{
+	return is_quorum(state.ops[o].epoch, holders) && holders_suffice(state, o, holders);
+}
+
+static void after_task_read(const State &state, int o, const Label &label)
+{
+	const Coordinator &op = state.ops[o];
+	if (!has_heard_witnesses(state, o, granted(op)))
+		return emit(state, label);
+
+	int newest = newest_reported(op);
+	ReplicaSet holders = strong_holders(op, newest);
+	if (is_older_than_target(state, o, newest))
+		return start_ballot(state, o, label);
+	if (task_may_end(state, o, holders))
+		return end_task(state, o, newest, label);
+	write_back(state, o, newest, holders, label);
+}
+
 /* Strong get: answer the newest version once a quorum holds it strongly. */
 static void after_read(const State &state, int o, const Label &label)
 {
@@ -73,6 +102,8 @@ static void after_read(const State &state, int o, const Label &label)
 		emit(state, label);
 	if (is_blind_write(o))
 		return write_above_read(state, o, label);
+	if (is_task(o))
+		return after_task_read(state, o, label);
 	int newest = newest_reported(op), value = state.versions[newest].value;
 	/* An absent replica stands for an effective tombstone at its drop floor. */
 	auto dropped = [&](const Answer &answer) { return answer.drop_floor >= newest; };
@@ -89,7 +120,9 @@ static void after_read(const State &state, int o, const Label &label)
 static void after_write_back(const State &state, int o, const Label &label)
 {
 	const Coordinator &op = state.ops[o];
-	if (is_quorum(op.epoch, granted(op)))
+	if (is_task(o) && task_may_end(state, o, granted(op)))
+		return end_task(state, o, op.base, label);
+	if (!is_task(o) && is_quorum(op.epoch, granted(op)))
 		return respond(state, o, state.versions[op.base].value, label);
 	if (!blocks_quorum(op.epoch, rejected(op)))
 		emit(state, label);
@@ -214,11 +247,6 @@ static void fail_condition(const State &state, int o, Base base, const Label &la
 	identity_round(state, o, base.version, Purpose::STABILIZE_FAILURE, value, label);
 }
 
-static bool is_older_than_target(const State &state, int o, int version)
-{
-	return state.versions[version].origin < state.ops[o].target;
-}
-
 /* acks=majority: one version that is not older is a strong copy at a quorum. Otherwise a ballot finishes the write. */
 static void after_push(const State &state, int o, const Label &label)
 {
@@ -246,6 +274,13 @@ static void finish_eventual(State state, int o, Base base, const Label &label)
 	emit(state, label + text("; op%d writes rank %d again", o, op.target));
 }
 
+static void stabilize_for_task(const State &state, int o, int base, const Label &label)
+{
+	if (task_may_end(state, o, strong_holders(state.ops[o], base)))
+		return end_task(state, o, base, label);
+	identity_round(state, o, base, Purpose::STABILIZE_READ, 0, label);
+}
+
 static void after_prepare(const State &state, int o, const Label &label)
 {
 	const Coordinator &op = state.ops[o];
@@ -255,6 +290,10 @@ static void after_prepare(const State &state, int o, const Label &label)
 	int value = state.versions[base.version].value;
 	if (base.stable && scenario.combines)
 		combine_settle_retry(state, base.version, label);
+	if (is_task(o) && !is_older_than_target(state, o, base.version))
+		return stabilize_for_task(state, o, base.version, label);
+	if (kind_of(o) == Kind::RENEW)
+		return identity_round(state, o, base.version, Purpose::STABILIZE_READ, value, label);
 	if (op.target)
 		return finish_eventual(state, o, base, label);
 	if (is_read(o) && base.stable)
@@ -286,6 +325,10 @@ static bool direct_attempt_is_dead(const Coordinator &op)
 static void accepted(State state, int o, const Label &label)
 {
 	const Coordinator &op = state.ops[o];
+	if (is_task(o))
+		return task_may_end(state, o, granted(op)) ? end_task(state, o, op.ballot, label)
+							   : emit(state, label);
+
 	Label others = op.purpose == Purpose::COMBINED ? combine_accepted(state, o) : Label();
 	for (int attempt = 1; op.purpose == Purpose::FINISH_ATTEMPT && attempt < state.version_count; attempt++)
 		if (has(op.attempts, attempt) && carries(state, op.ballot, attempt))
@@ -319,7 +362,7 @@ void decide(State state, int o, const Label &label)
 	case Phase::WRITE_BACK:
 		return after_write_back(state, o, label);
 	case Phase::PUSH:
-		return after_push(state, o, label);
+		return is_regional_write(o) ? after_regional_push(state, o, label) : after_push(state, o, label);
 	case Phase::PREPARE:
 		return after_prepare(state, o, label);
 	default:

@@ -2,6 +2,7 @@
 /* How operations begin. An invocation is one step with its first request, which makes its interval as tight as can be. */
 #include "tests/model/coordinator.hh"
 #include "tests/model/quorum.hh"
+#include "tests/model/region.hh"
 #include "tests/model/replica.hh"
 #include "tests/model/rescue.hh"
 #include "tests/model/spec.hh"
@@ -44,7 +45,7 @@ static void repair(const State &state, int o)
 	}
 }
 
-static void deliver_first_request(const State &state, int o)
+void deliver_first_request(const State &state, int o)
 {
 	for (int r = 0; r < scenario.replicas; r++)
 		if (state.ops[o].from[r].reply == Reply::AWAITED)
@@ -135,7 +136,9 @@ void invocation_steps(const State &state, int o)
 	if (kind_of(o) == Kind::REPAIR)
 		return repair(state, o);
 	if (kind_of(o) == Kind::FINISH)
-		return finish_rescued(state, o);
+		return has_regions() ? begin_finish(state, o) : finish_rescued(state, o);
+	if (kind_of(o) == Kind::TRANSFER && has_regions())
+		return begin_check(state, o);
 	if (kind_of(o) == Kind::TRANSFER) { /* a strong get in the joint epoch that no client sees */
 		if (state.epoch >= JOINT_EPOCH)
 			begin_strong(state, o, JOINT_EPOCH);
@@ -146,7 +149,7 @@ void invocation_steps(const State &state, int o)
 		if (state.ops[0].phase == Phase::IDLE || state.first_try_answered)
 			return;
 		next.retry_started = true;
-	} else if (path_of(o) != Path::CACHED_PROMISE) {
+	} else if (path_of(o) != Path::CACHED_PROMISE && kind_of(o) != Kind::RENEW) {
 		next.history = spec::invoke(state.history, o);
 	}
 	if (kind_of(o) == Kind::EVENTUAL_PUT || kind_of(o) == Kind::EVENTUAL_DELETE || kind_of(o) == Kind::ONE_PUT)
@@ -155,6 +158,8 @@ void invocation_steps(const State &state, int o)
 		return wait_for_turn(next, o, text("invoke op%d", o));
 	if (kind_of(o) == Kind::MAJORITY_PUT)
 		return majority_write(next, o);
+	if (is_regional_write(o))
+		return regional_write(next, o);
 	for (int epoch = OLD_EPOCH; epoch <= state.epoch; epoch++) /* the coordinator may know any epoch so far */
 		begin_strong(next, o, epoch);
 }

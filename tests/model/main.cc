@@ -35,7 +35,10 @@ static const std::map<std::string, Operation> OPERATIONS = {
 	{"Ed", {Kind::EVENTUAL_DELETE}},
 	{"A", {Kind::ONE_PUT}},
 	{"M", {Kind::MAJORITY_PUT}},
+	{"L", {Kind::LOCAL_PUT}},
+	{"H", {Kind::EACH_PUT}},
 	{"F", {Kind::FINISH}},
+	{"I", {Kind::RENEW}},
 	{"R", {Kind::REPAIR}},
 	{"X", {Kind::TRANSFER}},
 };
@@ -50,7 +53,7 @@ static const std::map<std::string, bool *> SWITCHES = {
 static const std::map<std::string, int *> BOUNDS = {
 	{"-n", &scenario.replicas},        {"-rounds", &scenario.write_rounds}, {"-grounds", &scenario.get_rounds},
 	{"-loss", &scenario.lost_replies}, {"-crash", &scenario.restarts},      {"-unk", &scenario.memory_losses},
-	{"-from", &scenario.old_size},     {"-to", &scenario.new_size},
+	{"-from", &scenario.old_size},     {"-to", &scenario.new_size},         {"-outside", &scenario.outside},
 };
 
 static const std::map<std::string, uint64_t *> COUNTS = {
@@ -98,6 +101,20 @@ static Operation parse_operation(const std::string &word)
 	return OPERATIONS.at(word);
 }
 
+static void check_regions()
+{
+	for (int o = 0; o < scenario.op_count; o++)
+		require(has_regions() || !is_regional_write(o), "L and H need -outside");
+	if (!has_regions())
+		return;
+
+	int staying = scenario.old_size + scenario.new_size - scenario.replicas;
+	require(!scenario.gc, "-outside excludes -gc");
+	require(scenario.outside < (scenario.membership ? scenario.new_size : scenario.replicas),
+		"-outside leaves no replica in the region");
+	require(!scenario.membership || scenario.outside <= staying, "-outside counts replicas that stay");
+}
+
 static void parse_arguments(const std::vector<std::string> &words)
 {
 	for (size_t i = 0; i < words.size(); i++) {
@@ -128,7 +145,7 @@ static void parse_arguments(const std::vector<std::string> &words)
 	if (scenario.membership)
 		scenario.replicas =
 			std::max(scenario.old_size, scenario.new_size) + (scenario.old_size == scenario.new_size);
-	require(scenario.old_size % 2 && scenario.new_size % 2, "-from and -to are odd");
+	require(scenario.old_size >= 1 && scenario.new_size >= 1, "-from and -to are at least 1");
 	require(scenario.membership || (scenario.old_size == 3 && scenario.new_size == 3),
 		"-from and -to need -mem");
 	require(scenario.op_count > 0, "usage: kvmodel [OPTION...] OPERATION...");
@@ -136,6 +153,8 @@ static void parse_arguments(const std::vector<std::string> &words)
 		"-n is from 1 to " + std::to_string(MAX_REPLICAS));
 	require(!(scenario.gc && scenario.membership), "-gc and -mem exclude each other");
 	require(!scenario.acknowledges || !(scenario.gc || scenario.membership), "A and M exclude -gc and -mem");
+	check_regions();
+	scenario.acknowledges |= has_regions();
 	require(!(scenario.combines && scenario.gc), "W excludes -gc");
 	require(!(scenario.walks && mutant(Mutant::GCDUP)), "with gcdup a random walk never ends: leave out -sim");
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "tests/model/quorum.hh"
+#include "tests/model/region.hh"
 #include "tests/model/step.hh"
 
 /*
@@ -43,6 +44,8 @@ static void begin_new_epoch(State state)
 	ReplicaSet joined = replicas_where([&](int r) { return state.replicas[r].epoch >= JOINT_EPOCH; });
 	ReplicaSet ready = ready_members(joined);
 	if (!(state.transferred || mutant(Mutant::NOXFER)) || !ready || !is_majority(joined, old_members()))
+		return;
+	if (has_regions() && !region_is_ready(state))
 		return;
 	state.epoch = NEW_EPOCH;
 	if (mutant(Mutant::NOFLOOR))

@@ -1,8 +1,8 @@
-# The model checker of the register protocol. It shares no code with kvd, and is too slow without optimization.
+#The model checker of the register protocol.It shares no code with kvd, and is too slow without optimization.
 add_languages('cpp', native: false)
 kvmodel = executable('kvmodel',
   files('combine.cc', 'coordinator.cc', 'decide.cc', 'faults.cc', 'gc.cc', 'invoke.cc', 'main.cc', 'membership.cc',
-    'replica.cc', 'rescue.cc', 'search.cc', 'spec.cc', 'state.cc', 'step.cc'),
+    'region.cc', 'replica.cc', 'rescue.cc', 'search.cc', 'spec.cc', 'state.cc', 'step.cc'),
   include_directories: root_inc, dependencies: xxhash_dep, install: false,
   override_options: ['cpp_std=c++17', 'optimization=2', 'b_sanitize=none', 'b_coverage=false'])
 
@@ -16,7 +16,7 @@ foreach name : ['faults', 'gc', 'kept', 'members', 'mutants', 'retry', 'walks']
     suite: 'model_long', protocol: 'tap', timeout: 7200)
 endforeach
 
-# Transactions, as a layer above an atomic register.
+#Transactions, as a layer above an atomic register.
 foreach model : ['txn', 'link', 'chain', 'mark', 'base', 'pages', 'batch', 'offer', 'held', 'derived', 'merge', 'deletions']
   exe = executable('kvmodel_' + model, files(model + '.cc'), include_directories: root_inc, install: false,
     override_options: ['cpp_std=c++17', 'optimization=2', 'b_sanitize=none', 'b_coverage=false'])

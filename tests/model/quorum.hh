@@ -40,3 +40,25 @@ inline bool is_quorum(int epoch, ReplicaSet set)
 
 /* Whether no quorum can be had without SET. */
 inline bool blocks_quorum(int epoch, ReplicaSet set) { return !is_quorum(epoch, members(epoch) & ~set); }
+
+/* The replicas of the other region are the first that stay. */
+inline ReplicaSet outside()
+{
+	int leaving = scenario.membership ? scenario.replicas - scenario.new_size : 0;
+	return (bit(scenario.outside) - 1) << leaving;
+}
+
+inline ReplicaSet home() { return all_replicas() & ~outside(); }
+
+/* A new region serves local requests only once the move has ended. */
+inline bool home_serves(int epoch) { return home() & members(epoch == JOINT_EPOCH ? OLD_EPOCH : epoch); }
+
+/* A majority of REGION in each set of the epoch that has any of it. */
+inline bool is_local_quorum(int epoch, ReplicaSet set, ReplicaSet region)
+{
+	if (epoch == JOINT_EPOCH)
+		return is_local_quorum(OLD_EPOCH, set, region) &&
+		       (mutant(Mutant::NOJOINT) || is_local_quorum(NEW_EPOCH, set, region));
+	ReplicaSet asked = region & members(epoch);
+	return !asked || is_majority(set, asked);
+}

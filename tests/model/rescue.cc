@@ -13,24 +13,32 @@ static void rescue(Replica &replica, int version)
 		replica.rescued = std::max<int>(replica.rescued, version);
 }
 
+/* A quorum that has the same may hold it weakly. It would then keep the write, but not in this region. */
+static bool is_always_unsure() { return has_regions() && !mutant(Mutant::KEEPEQUAL); }
+
 void rescue_overwritten(const State &state, Replica &replica, int version, bool weak)
 {
 	if (!scenario.acknowledges || !is_eventual(state, replica.stored))
 		return;
 	bool was_weak = replica.weak && !mutant(Mutant::WEAKSAFE);
 	if (is_eventual(state, version))
-		replica.unsure |= was_weak && !weak;
-	else if (state.versions[version].origin < replica.stored || was_weak ||
+		replica.unsure |= was_weak && !weak && !is_always_unsure();
+	else if (state.versions[version].origin < replica.stored || was_weak || is_always_unsure() ||
 		 (replica.unsure && !mutant(Mutant::NOGUARD)))
 		rescue(replica, replica.stored);
 }
 
-void acknowledge_one(State &state, int r, int version)
+void become_keeper(State &state, int r, int version)
 {
 	Replica &replica = state.replicas[r];
-	replica.unsure = true;
+	replica.unsure = !is_always_unsure();
 	if (!is_eventual(state, replica.stored) && !mutant(Mutant::NOREFUSED))
 		rescue(replica, version);
+}
+
+void acknowledge_one(State &state, int r, int version)
+{
+	become_keeper(state, r, version);
 	state.acknowledged |= bit(version);
 }
 

@@ -4,7 +4,7 @@
  *
  * A replica that drops such a write for the record of a strong operation first rescues it, unless it knows that the write is
  * safe. A ballot then finishes the write: if the value it finds is older, it writes the rescued one under its old origin.
- * Only scenarios with the operations A or M keep track of any of this.
+ * Only scenarios with the operations A or M, or with regions, keep track of any of this.
  */
 #pragma once
 
@@ -12,6 +12,9 @@
 
 /* REPLICA is about to store VERSION in place of its record. */
 void rescue_overwritten(const State &state, Replica &replica, int version, bool weak);
+
+/* Replica R has handled the push of VERSION, and answers for it from now on. */
+void become_keeper(State &state, int r, int version);
 
 /* The coordinator's own replica has handled the push of VERSION, and the write is acknowledged with acks=1. */
 void acknowledge_one(State &state, int r, int version);

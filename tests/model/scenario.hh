@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <string>
 
-constexpr int MAX_REPLICAS = 5;
+constexpr int MAX_REPLICAS = 7;
 constexpr int MAX_OPS = 6;
 constexpr int MAX_VERSIONS = 15; /* alive at one time */
 
@@ -67,6 +67,20 @@ constexpr int MAX_VERSIONS = 15; /* alive at one time */
 	X(COMBINETWICE, "combinetwice", "a write joins the ballot of its own retry")                               \
 	X(COMBINEEARLY, "combineearly", "a combined CAS fails before the quorum has accepted")                     \
 	X(COMBINEFOUND, "combinefound", "a waiting write responds from a record that is not stable")               \
+	X(LOCALONE, "localone", "acks=local waits for one keeper")                                                 \
+	X(EACHMAJORITY, "eachmajority", "acks=each waits for any quorum")                                          \
+	X(NOKEEP, "nokeep", "a local or each write that meets a later attempt is not rescued")                     \
+	X(KEEPEQUAL, "keepequal", "with regions too, a replica that equals a quorum stops rescuing")               \
+	X(LOCALVERSION, "localversion", "a local read takes the highest version")                                  \
+	X(LOCALUNSAVED, "localunsaved", "a local read is shown no rescued write")                                  \
+	X(DROPEARLY, "dropearly", "a rescued write is dropped before the own record has it")                       \
+	X(DROPJOINT, "dropjoint", "a rescued write is dropped before the region's new set has it")                 \
+	X(REGIONBLIND, "regionblind", "a member of a move compares with any majority")                             \
+	X(CHECKOWN, "checkown", "a member of a move need not store what its check finds")                          \
+	X(CHECKHIDDEN, "checkhidden", "a check ends on a record that hides the write of a witness")                \
+	X(CHECKBALLOT, "checkballot", "a check ends on such a record if a ballot has found it")                    \
+	X(NOCONFIRM, "noconfirm", "a move does not wait for the rescued writes of its witnesses")                  \
+	X(CONFIRMOLD, "confirmold", "a move does not wait for a rescued write that stands for an older one")       \
 	X(PREPVER, "prepver", "prepare checks the promise only, not the stored version")
 
 enum class Mutant {
@@ -86,7 +100,10 @@ enum class Kind {
 	EVENTUAL_DELETE,
 	ONE_PUT,
 	MAJORITY_PUT,
+	LOCAL_PUT,
+	EACH_PUT,
 	FINISH,
+	RENEW,
 	REPAIR,
 	TRANSFER
 };
@@ -114,6 +131,7 @@ struct Scenario {
 	int retry_op = -1; /* the operation with Path::RETRY, if any */
 	int replicas = 3;
 	int old_size = 3, new_size = 3; /* of the replica set, in a change of membership */
+	int outside = 0;                /* replicas in another region; 0 without regions */
 	int write_rounds = 2;           /* ballots of a write */
 	int get_rounds = 1;             /* ballots of a get */
 	int lost_replies = 0;
@@ -136,11 +154,13 @@ inline Scenario scenario;
 
 inline bool mutant(Mutant which) { return scenario.mutants[size_t(which)]; }
 inline bool shrinks() { return scenario.new_size < scenario.old_size; }
+inline bool has_regions() { return scenario.outside > 0; }
 inline Kind kind_of(int op) { return scenario.ops[op].kind; }
 inline Path path_of(int op) { return scenario.ops[op].path; }
 inline bool is_read(int op) { return kind_of(op) == Kind::GET || kind_of(op) == Kind::TRANSFER; }
 inline bool is_blind_write(int op) { return kind_of(op) == Kind::PUT || kind_of(op) == Kind::DELETE; }
 inline bool is_conditional(int op) { return kind_of(op) == Kind::SWAP || kind_of(op) == Kind::CAS; }
+inline bool is_regional_write(int op) { return kind_of(op) == Kind::LOCAL_PUT || kind_of(op) == Kind::EACH_PUT; }
 inline int round_limit(int op) { return is_read(op) ? scenario.get_rounds : scenario.write_rounds; }
 inline bool shares_request_id(int op) { return scenario.retry_op >= 0 && (op == 0 || op == scenario.retry_op); }
 

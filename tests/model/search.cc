@@ -149,6 +149,8 @@ static void print_replicas(const State &state, const Permutation &names)
 			    replica.weak ? "w" : "");
 		if (replica.promise)
 			std::printf("/p%d", replica.promise);
+		if (replica.rescued)
+			std::printf("/s%d", replica.rescued);
 		if (scenario.membership || scenario.gc)
 			std::printf("/e%d", replica.epoch);
 	}

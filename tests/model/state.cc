@@ -34,14 +34,14 @@ static void renumber(State &state, const RankMap &to, int new_count)
 	std::memcpy(state.versions, versions, sizeof versions);
 	for (Replica &replica : state.replicas) {
 		for (Rank *rank : {&replica.stored, &replica.promise, &replica.memory_floor, &replica.drop_floor,
-				   &replica.rescued})
+				   &replica.rescued, &replica.owed})
 			*rank = to[*rank];
 		map_set(replica.memory);
 	}
 	for (Coordinator &op : state.ops) {
 		if (!op.active())
 			continue;
-		for (Rank *rank : {&op.ballot, &op.base, &op.seen, &op.target})
+		for (Rank *rank : {&op.ballot, &op.base, &op.seen, &op.target, &op.witnessed})
 			*rank = to[*rank];
 		map_set(op.attempts);
 		for (Answer &answer : op.from) {
@@ -52,6 +52,7 @@ static void renumber(State &state, const RankMap &to, int new_count)
 		}
 	}
 	state.gc_floor = to[state.gc_floor];
+	state.must_show = to[state.must_show];
 	map_set(state.shared_attempts);
 	map_set(state.acknowledged);
 	map_set(state.settled);
@@ -94,6 +95,10 @@ static void forget_finished_operations(State &state)
 		Phase phase = op.phase;
 		if (!op.active())
 			op = {};
+		for (int r = 0; phase == Phase::DONE && r < scenario.replicas; r++) {
+			state.replicas[r].runs &= ~bit(o);
+			state.replicas[r].witnesses &= ~bit(o);
+		}
 		op.phase = phase;
 		if (op.rounds >= round_limit(o))
 			op.seen = 0;
@@ -171,7 +176,8 @@ static RankSet used_ranks(const State &state, RankSet valued)
 {
 	RankSet ranks = valued | bit(0) | bit(state.gc_floor) | state.acknowledged | state.settled;
 	for (const Replica &replica : state.replicas)
-		ranks |= bit(replica.promise) | bit(replica.drop_floor) | bit(replica.memory_floor);
+		ranks |= bit(replica.promise) | bit(replica.drop_floor) | bit(replica.memory_floor) |
+			 bit(replica.owed);
 	for (int v = 0; v < state.version_count; v++) {
 		if (state.versions[v].late_prepare)
 			ranks |= bit(v);
@@ -181,7 +187,7 @@ static RankSet used_ranks(const State &state, RankSet valued)
 	for (const Coordinator &op : state.ops) {
 		if (!op.active())
 			continue;
-		ranks |= bit(op.seen);
+		ranks |= bit(op.seen) | bit(op.witnessed);
 		for (const Answer &answer : op.from)
 			ranks |= answer.carriers | answer.unknown | bit(answer.drop_floor);
 	}
@@ -205,10 +211,14 @@ static void drop_dead_versions(State &state)
 		renumber(state, to, count);
 }
 
-/* Only replicas of one class may change places: leaving, staying, joining. */
+/* Only replicas of one class may change places: leaving, staying, joining, and those outside the region. */
 static int symmetry_class(int r)
 {
-	return scenario.membership ? has(new_members(), r) + !has(old_members(), r) : 0;
+	if (has(outside(), r))
+		return 1;
+	if (scenario.membership && !has(new_members(), r))
+		return 0;
+	return scenario.membership && !has(old_members(), r) ? 3 : 2;
 }
 
 static int late_requests_to(const Version &version, int r)

@@ -60,6 +60,14 @@ struct Replica {
 	Rank drop_floor;
 	Rank rescued; /* an eventual write that a ballot has to finish */
 	bool unsure;  /* it may hold an acknowledged write that no quorum has */
+
+	/* Kept only with regions. */
+	uint8_t missed;    /* by epoch: a local read could have missed State::must_show here */
+	uint8_t runs;      /* by operation: the finishes and checks that are this replica's own */
+	uint8_t witnesses; /* by operation: the checks that have to read this replica */
+	Rank owed;         /* the move waits until this rescued write is finished */
+	bool checked;      /* as a member of the move, it has checked its copy */
+	uint8_t unused;
 };
 constexpr uint8_t SEALED = 1;
 
@@ -82,8 +90,8 @@ struct Coordinator {
 	uint8_t result; /* to answer after an identity round */
 	uint8_t rounds;
 	uint8_t epoch;
-	Rank target; /* the eventual write to finish */
-	uint8_t unused;
+	Rank target;    /* the eventual write to finish */
+	Rank witnessed; /* of a check: the latest origin that a witness has shown */
 	RankSet attempts;
 	bool invoked_late; /* Path::CACHED_PROMISE: the operation has been invoked */
 	bool needs_all;    /* mutant cas1all */
@@ -96,6 +104,8 @@ struct State {
 	Version versions[MAX_VERSIONS];
 	Replica replicas[MAX_REPLICAS];
 	Coordinator ops[MAX_OPS];
+	Rank must_show; /* the latest acknowledged write with acks=local or acks=each */
+	uint8_t unused;
 	uint32_t history; /* a state of the specification automaton */
 	uint8_t version_count;
 	uint8_t restarts, lost_replies, memory_losses; /* budgets spent */

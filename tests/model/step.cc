@@ -4,6 +4,7 @@
 #include <cstdarg>
 #include <cstdio>
 
+#include "tests/model/region.hh"
 #include "tests/model/rescue.hh"
 #include "tests/model/spec.hh"
 
@@ -13,10 +14,14 @@ static bool labelling;
 void emit(const State &state, const Label &label)
 {
 	steps.push_back({state, label});
-	if (!scenario.acknowledges || acknowledged_writes_are_kept(state))
-		return;
-	steps.back().state.history = spec::VIOLATION;
-	steps.back().label += text(" => an acknowledged eventual write is lost");
+	Step &step = steps.back();
+	if (has_regions() && !local_reads_see_writes(step.state)) {
+		step.state.history = spec::VIOLATION;
+		step.label += text(" => a local read can miss an acknowledged write");
+	} else if (scenario.acknowledges && !scenario.membership && !acknowledged_writes_are_kept(state)) {
+		step.state.history = spec::VIOLATION;
+		step.label += text(" => an acknowledged eventual write is lost");
+	}
 }
 
 Label text(const char *format, ...)
