@@ -288,6 +288,7 @@ static void checked(struct node_core *core, void *owner, bool complete, hlc_t be
 	}
 	move->step = MOVE_IS_CONFIRMING;
 	move->confirm_id = core_next_id(core);
+	move->checked_at = core_clock(core);
 	move->next_us = 0;
 }
 
@@ -310,7 +311,7 @@ static void confirm(struct node_core *core, struct move *move)
 		}
 
 		struct msg *m = open_message(core, move, move->confirm_id);
-		m->move.fence = move->fence;
+		m->move.fence = move->checked_at;
 		core_send(core, row.nodes[i], m);
 	}
 }

@@ -69,6 +69,7 @@ struct move {
 	uint32_t
 		witnesses; /* bits: the old members in this node's region that were compared, and have not confirmed yet */
 	uint64_t confirm_id; /* of the questions since the last check */
+	hlc_t checked_at; /* this core's clock after that check: above every write that a witness had rescued by then */
 
 	/* copying */
 	node_id source;        /* NODE_NONE: to be chosen */

@@ -113,8 +113,8 @@ bool local_holders_suffice(const struct node_core *core, const struct op *op, ui
 
 bool local_task_is_complete(const struct node_core *core, const struct op *op)
 {
-	/* The replica that showed it is about to rescue it, which the next check waits for. */
-	if (op->task.hides_write)
+	/* A replica has shown a write that the record hides, or that the ballot has missed. The next check finds it, or its rescue. */
+	if (op_stabilizes(op) && version_less(op->best.rec.org, op->task.origin_max))
 		return false;
 
 	if (op->phase == PHASE_ACCEPTING || op->phase == PHASE_COPYING)

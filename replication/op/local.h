@@ -3,6 +3,7 @@
  * What regions add to operations (docs/decisions/regions.md). No function here owns memory; texts live as long as the actions.
  *
  * A local write is acknowledged by a majority of its region, and each of those replicas keeps it safe from ballots (replica/rescue.h).
+ * A write with acks=each has such keepers in every region. tests/model/region.cc has the same rules.
  * The invariant: a majority of the region has that write or a later one, as its record or rescued. A local read asks a majority for both.
  *
  * A stable record does not keep the invariant, since a quorum of all replicas may have few of the region. So the two operations

@@ -73,7 +73,6 @@ struct op_task {
 	bool for_region;           /* it is complete only once this node's region can show the record */
 	uint32_t witnesses;        /* bits: replicas that are read in any case */
 	struct version origin_max; /* the latest that a replica has shown */
-	bool hides_write;          /* that was later than the origin of the newest record */
 };
 
 /** Of a read (op_get.c). Its bits are positions in the replica set. */

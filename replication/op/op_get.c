@@ -176,10 +176,12 @@ void op_get_start(struct node_core *core, struct op *op)
 	KV_ASSERT(op->opcode == OP_GET);
 	op->class = &op_get_class;
 
-	/* A bucket with locks has no eventual writes, and a read that waits for a lock has to see its release. */
+	/* Even if the region now has all replicas: a local write may still be hidden from the time when there was another. */
 	if (op->read.replies == REPLIES_LOCAL)
-		op->read.by_origin = op_is_local(op) && !MUTANT(localversion);
-	else if (op->read.by_origin && op_may_meet_locks(core, op))
+		op->read.by_origin = core->map->desc.region_count > 0 && !MUTANT(localversion);
+
+	/* A bucket with locks has no eventual writes, and a read that waits for a lock has to see its release. */
+	if (op->read.by_origin && !op_is_local(op) && op_may_meet_locks(core, op))
 		op->read.by_origin = false;
 	get_read(core, op);
 }
@@ -506,10 +508,8 @@ static void get_evaluate(struct node_core *core, struct op *op)
 	struct version m = op->best.rec.ver;
 	bool gone = version_at_most(m, op->drop_max);
 	bool stable = !is_strong(op) || gone || MUTANT(nowb) || row_majority(&op->row, op_strong_holders(op, m));
-	if (op->task.for_region) {
+	if (op->task.for_region)
 		stable &= gone || local_holders_suffice(core, op, op_strong_holders(op, m));
-		op->task.hides_write |= op_stabilizes(op) && version_less(op->best.rec.org, op->task.origin_max);
-	}
 
 	if (op_hands_over_newer(op) || op_finishes_newer(core, op))
 		op_update_identity(core, op);

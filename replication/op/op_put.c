@@ -60,6 +60,12 @@ static uint32_t own_bit(const struct node_core *core, const struct op *op)
 	return own >= 0 ? 1u << own : 0;
 }
 
+/** True if OP needs a majority of each region, and that is more than a majority of all. */
+static bool is_for_each_region(const struct node_core *core, const struct op *op)
+{
+	return op->acks == ACKS_EACH && core->map->desc.region_count > 0;
+}
+
 /** To all that have not answered: the same bytes under the same version, so that sending them again is harmless. */
 static void put_send(struct node_core *core, struct op *op)
 {
@@ -69,13 +75,16 @@ static void put_send(struct node_core *core, struct op *op)
 	m->replica.no_sync = op->no_sync;
 	core_lend_value(core, m, op->write.value);
 	uint32_t to = op_everyone(op) & ~op->quorum.yes;
+
+	/* A replica with a later attempt counts for its region, and must still show the write if that attempt is cancelled. */
+	bool all_keep = is_for_each_region(core, op);
 	if (!BUGGIFY(core, own_replica_apart)) {
-		m->replica.keep = op->eventual.insists;
+		m->replica.keep = op->eventual.insists || all_keep;
 		op_send_all(core, op, to & op->region & ~own_bit(core, op), m);
 		m->replica.keep = false;
 		op_send_all(core, op, to & ~op->region, m);
 	}
-	m->replica.keep = op->eventual.guards;
+	m->replica.keep = op->eventual.guards || all_keep;
 	op_send_all(core, op, to & own_bit(core, op), m);
 }
 
@@ -107,7 +116,7 @@ static void put_begin(struct node_core *core, struct op *op)
 /** A replica of a region in which BITS lack the majority that acks=each needs; NODE_NONE if there is none, and for other writes. */
 static node_id region_short_of(const struct node_core *core, const struct op *op, uint32_t bits)
 {
-	if (op->acks != ACKS_EACH || core->map->desc.region_count == 0 || MUTANT(eachmajority))
+	if (!is_for_each_region(core, op) || MUTANT(eachmajority))
 		return NODE_NONE;
 	return row_region_short_of(core->map, &op->row, bits);
 }

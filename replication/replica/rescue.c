@@ -47,8 +47,12 @@ static bool is_unsure(const struct node_core *core, const struct slot *slot)
 {
 	const struct rescues *all = core->rescues;
 	size_t cell = cell_of(slot->partition, slot->leaf);
-	if (all->guards[cell] == 0 && all->doubt_us[cell] < all->common_us[slot->partition])
+	bool is_on_quorum = all->guards[cell] == 0 && all->doubt_us[cell] < all->common_us[slot->partition];
+
+	/* The copies of that quorum may be weak. They would then be rescued, but perhaps in no replica that a local read asks. */
+	if (is_on_quorum && core->map->desc.region_count == 0)
 		return false;
+
 	/* What the only replica stores has taken effect. */
 	return cluster_map_row(core->map, slot->partition).count > 1 && !MUTANT(noguard);
 }

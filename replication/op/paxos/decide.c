@@ -8,6 +8,7 @@
  * request may be at work elsewhere, the failure is written as its outcome.
  */
 #include "base/mutant.h"
+#include "replication/op/local.h"
 #include "replication/op/paxos/combine.h"
 #include "replication/op/paxos/fate.h"
 #include "replication/op/paxos/large_value.h"
@@ -299,6 +300,21 @@ void update_answer_read(struct node_core *core, struct op *op)
 	op_free(core, op);
 }
 
+/** True if the read OP may end with M under the version that it has. */
+static bool update_may_leave(const struct node_core *core, const struct op *op, const struct record *m)
+{
+	/* Only a new version reaches the replicas of the region that have promised more, or makes a witness rescue its write. */
+	if (op->task.for_region && !local_task_is_complete(core, op))
+		return false;
+
+	/* No replica has a record, so there is nothing to make stable. */
+	if (version_is_none(op->best.rec.ver))
+		return true;
+
+	return update_is_stable(op, m) && !update_is_expired(op, m) && !op_is_for(op, FOR_RENEWAL) &&
+	       !op->task.renews;
+}
+
 static void update_read(struct node_core *core, struct op *op, const struct record *m)
 {
 	/* A weak copy keeps what was dropped everywhere else: it goes once a new deletion has taken its place. */
@@ -311,8 +327,7 @@ static void update_read(struct node_core *core, struct op *op, const struct reco
 		update_answer_read(core, op);
 	else if (!update_has_value(core, op, m))
 		return;
-	else if ((version_is_none(m->ver) && !dropped) || (update_is_stable(op, m) && !update_is_expired(op, m) &&
-							   !op_is_for(op, FOR_RENEWAL) && !op->task.renews))
+	else if (update_may_leave(core, op, m))
 		update_answer_read(core, op);
 	else
 		update_accept(core, op, m, ACCEPT_IDENTITY, NULL);

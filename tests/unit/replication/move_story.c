@@ -9,9 +9,11 @@ enum { MAPS_MAX = 16 };
 
 struct story story_begin(void) { return story_of(4); }
 
-struct story story_of(uint32_t nodes)
+struct story story_of(uint32_t nodes) { return story_in(cluster_new(nodes, 0)); }
+
+struct story story_in(struct cluster *c)
 {
-	struct story s = {.c = cluster_new(nodes, 0), .maps = xcalloc(MAPS_MAX, sizeof(struct story_map))};
+	struct story s = {.c = c, .maps = xcalloc(MAPS_MAX, sizeof(struct story_map))};
 	s.partition = data_key("k0").partition;
 	uint32_t found = 0;
 	for (uint32_t i = 0; found < KEYS; i++) {

@@ -33,6 +33,7 @@ struct story {
 /** The cluster is ready and has none of the keys. NODES: 4, or 5 where two nodes join. */
 struct story story_begin(void);
 struct story story_of(uint32_t nodes);
+struct story story_in(struct cluster *c); /* takes over C, which is ready */
 void story_end(struct story *s);
 
 /** The next map: the partition moves as session NUMBER; ends with the new row; or is given up. Nobody has it yet. */

@@ -9,6 +9,7 @@ kv_tests += {'name': 'fate', 'suite': 'unit', 'sources': files('paxos/test_fate.
 kv_tests += {'name': 'hints', 'suite': 'unit', 'sources': files('test_hints.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'joint', 'suite': 'unit', 'sources': files('test_joint.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'levels', 'suite': 'unit', 'sources': files('test_levels.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
+kv_tests += {'name': 'local', 'suite': 'unit', 'sources': files('test_local.c', '../core_cluster.c', '../move_story.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'no_sync', 'suite': 'unit', 'sources': files('test_no_sync.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'op_trace', 'suite': 'unit', 'sources': files('test_op_trace.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'outcome', 'suite': 'unit', 'sources': files('paxos/test_outcome.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
