@@ -48,7 +48,8 @@ static void bounds_fill(struct bounds *b, uint32_t key)
 			b->first_strong = MIN(b->first_strong, op->invoke);
 		if (!history_is_write(op) || op->outcome != HISTORY_DONE || stamp_is_none(op->version))
 			continue;
-		bool majority = op->acks == HISTORY_ACKS_MAJORITY || op->acks == HISTORY_ACKS_ALL;
+		bool majority = op->acks == HISTORY_ACKS_MAJORITY || op->acks == HISTORY_ACKS_ALL ||
+				op->acks == HISTORY_ACKS_EACH;
 		if (history_is_strong(op))
 			b->strong[b->strong_count++].op = op;
 		if (history_is_strong(op) || majority)

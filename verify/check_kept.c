@@ -110,7 +110,8 @@ static bool is_eventual_read(const struct check_kept_sight *s) { return s->op &&
 /* True if some replica that has acknowledged WRITE must be among those that the observation S has read. */
 static bool overlaps(const struct check_kept_sight *s, const struct history_op *write)
 {
-	bool reads_quorum = !is_eventual_read(s) || s->op->replies >= HISTORY_REPLIES_MAJORITY;
+	enum history_replies replies = is_eventual_read(s) ? s->op->replies : HISTORY_REPLIES_MAJORITY;
+	bool reads_quorum = replies == HISTORY_REPLIES_MAJORITY || replies == HISTORY_REPLIES_ALL;
 	if (history_is_strong(write))
 		return reads_quorum;
 
@@ -118,9 +119,21 @@ static bool overlaps(const struct check_kept_sight *s, const struct history_op *
 	if (write->no_sync)
 		return false;
 
-	if (write->acks == HISTORY_ACKS_ALL)
+	switch (write->acks) {
+	case HISTORY_ACKS_ALL:
 		return true;
-	return write->acks == HISTORY_ACKS_MAJORITY ? reads_quorum : s->shows_lone;
+	case HISTORY_ACKS_EACH:
+		return reads_quorum || replies == HISTORY_REPLIES_LOCAL;
+	case HISTORY_ACKS_MAJORITY:
+		return reads_quorum;
+	case HISTORY_ACKS_LOCAL:
+		return replies == HISTORY_REPLIES_ALL ||
+		       (replies == HISTORY_REPLIES_LOCAL && s->op->region == write->region);
+	case HISTORY_ACKS_DEFAULT:
+	case HISTORY_ACKS_ONE:
+		break;
+	}
+	return s->shows_lone;
 }
 
 static bool must_reflect(const struct check_kept_sight *s, const struct history_op *write)
@@ -317,15 +330,6 @@ bool check_overlap(const struct history *h, struct verdict *v)
 	struct check_kept k;
 	kept_init(&k, h);
 
-	uint64_t *first_strong = xmalloc(((size_t)h->key_count + 1) * sizeof *first_strong);
-	for (uint32_t key = 0; key < h->key_count; key++)
-		first_strong[key] = HISTORY_NEVER;
-	for (uint32_t i = 0; i < h->count; i++) {
-		const struct history_op *op = &h->ops[i];
-		if (history_is_strong(op))
-			first_strong[op->key] = MIN(first_strong[op->key], op->invoke);
-	}
-
 	bool holds = true;
 	for (uint32_t i = 0; holds && i < h->count; i++) {
 		const struct history_op *op = &h->ops[i];
@@ -334,12 +338,10 @@ bool check_overlap(const struct history *h, struct verdict *v)
 
 		KV_ASSERT(op->kind == HISTORY_GET && op->level == HISTORY_EVENTUAL);
 		struct check_kept_sight s = sight_of_content(op, op->key, op->value);
-		s.shows_lone = op->replies == HISTORY_REPLIES_ALL && !h->rows_change &&
-			       op->complete < first_strong[op->key];
+		s.shows_lone = op->replies == HISTORY_REPLIES_ALL && !h->rows_change;
 		holds = check_sight(&k, &s, v);
 	}
 
-	free(first_strong);
 	kept_release(&k);
 	return holds;
 }

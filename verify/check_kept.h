@@ -8,9 +8,10 @@
  *
  *   observation                                    has to reflect
  *   a strong read, a condition (held or failed),   every write acknowledged before it began that was strong, or synced
- *   the value that an increment or append used     with acks=majority or acks=all
+ *   the value that an increment or append used     with acks=majority, each or all
  *   an eventual read with `replies`                every synced write acknowledged before it began whose replicas overlap
  *                                                  with its own: R + W > N. A strong write counts as one of a majority
+ *   the same with replies=local                    those with acks=each or all, and those with acks=local of its region
  *   a replica's copy in the settled cluster        every acknowledged write, including acks=1 and no_sync
  *
  * Write A precedes write B if A was acknowledged before B was invoked. The one exception is for the clocks of different
@@ -39,8 +40,8 @@ static inline usec_t kept_clock_bound_us(uint32_t timeout_ms)
 bool check_kept(const struct history *h, struct verdict *v);
 
 /**
- * Judges what eventual reads with `replies` saw. A write with acks=1 counts only while its replica cannot have left the set, and no
- * strong operation has touched the key: a ballot may hide it until it is rescued. Returns false and fills V on a violation.
+ * Judges what eventual reads with `replies` saw. A write with acks=1 counts only while its replica cannot have left the set.
+ * Returns false and fills V on a violation.
  */
 bool check_overlap(const struct history *h, struct verdict *v);
 

@@ -26,6 +26,7 @@ void range_page_begin(struct range_page *page, struct history *h, usec_t now_us)
 		op->key = key;
 		op->level = page->level;
 		op->replies = page->replies;
+		op->region = page->region;
 		op->client = page->client;
 		op->node = page->node;
 		op->attempts = 1;

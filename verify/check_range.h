@@ -23,6 +23,7 @@ struct range_page {
 	uint32_t limit; /* 0: none */
 	enum history_level level;
 	enum history_replies replies;
+	uint32_t region; /* as in struct history_op */
 	uint32_t client;
 	uint16_t node;
 	const struct slice

@@ -82,6 +82,14 @@ void history_lose_below(struct history *h, uint32_t key, struct stamp floor)
 	}
 }
 
+void history_lose_region(struct history *h, uint32_t key, uint32_t region)
+{
+	for (uint32_t i = 0; i < h->count; i++) {
+		struct history_op *op = &h->ops[i];
+		op->may_be_lost |= op->key == key && op->acks == HISTORY_ACKS_LOCAL && op->region == region;
+	}
+}
+
 uint64_t history_saw(struct history *h, uint64_t base, const uint64_t *pieces, uint32_t count)
 {
 	uint64_t content = base;
@@ -145,18 +153,20 @@ static void print_stamp(const char *name, struct stamp stamp, struct buf *out)
 
 const char *history_replies_name(enum history_replies replies)
 {
-	static const char *const names[] = {"none", "1", "majority", "all"};
+	static const char *const names[] = {"none", "1", "majority", "all", "local"};
 	KV_ASSERT((size_t)replies < ARRAY_SIZE(names));
 	return names[replies];
 }
 
 static void print_asked(const struct history_op *op, struct buf *out)
 {
-	static const char *const acks[] = {"", "/1", "/majority", "/all"};
+	static const char *const acks[] = {"", "/1", "/majority", "/all", "/any", "/local", "/each"};
 	buf_printf(out, " client=%u node=%u key=%u %s%s%s %s", op->client, op->node, op->key, level_name(op),
 		   acks[op->acks], op->no_sync ? "/no_sync" : "", kind_name(op));
 	if (op->replies != HISTORY_REPLIES_DEFAULT)
 		buf_printf(out, " replies=%s", history_replies_name(op->replies));
+	if (op->region != 0)
+		buf_printf(out, " region=%u", op->region);
 	if (op->kind == HISTORY_PUT || op->kind == HISTORY_APPEND)
 		print_content("value", op->value, out);
 	if (op->kind == HISTORY_ADD)

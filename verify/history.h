@@ -45,12 +45,21 @@ enum history_form {
 	HISTORY_UPDATE_OTHER, /* an addition as one of floats, a delete as an expiry in the past */
 };
 enum history_level { HISTORY_EVENTUAL, HISTORY_SESSION, HISTORY_BOUNDED, HISTORY_STRONG };
-enum history_acks { HISTORY_ACKS_DEFAULT, HISTORY_ACKS_ONE, HISTORY_ACKS_MAJORITY, HISTORY_ACKS_ALL };
+/** The numbers of both are those of the protocol. */
+enum history_acks {
+	HISTORY_ACKS_DEFAULT,
+	HISTORY_ACKS_ONE,
+	HISTORY_ACKS_MAJORITY,
+	HISTORY_ACKS_ALL,
+	HISTORY_ACKS_LOCAL = 5,
+	HISTORY_ACKS_EACH,
+};
 enum history_replies {
 	HISTORY_REPLIES_DEFAULT,
 	HISTORY_REPLIES_ONE,
 	HISTORY_REPLIES_MAJORITY,
-	HISTORY_REPLIES_ALL
+	HISTORY_REPLIES_ALL,
+	HISTORY_REPLIES_LOCAL,
 };
 enum history_outcome {
 	HISTORY_PENDING,
@@ -83,6 +92,7 @@ struct history_op {
 	enum history_level level;
 	enum history_acks acks;
 	enum history_replies replies; /* of an eventual GET */
+	uint32_t region;              /* of acks=local and replies=local: its number, from 1; else 0 */
 	bool no_sync;                 /* a write that is acknowledged before it is on any disk */
 	uint64_t value;               /* PUT, APPEND: written; GET: content read, 0 if absent; else 0 */
 	uint32_t size;                /* PUT, APPEND: bytes of the value written; 0: not known */
@@ -102,14 +112,14 @@ struct history_op {
 	enum history_outcome outcome;
 	enum kv_status status;
 	struct stamp version; /* as answered: written, read, or there when a condition failed; {0,0} if none was */
-	bool has_found;   /* FAILED, or a write that returns the previous value: `found` was told; absence counts */
-	bool found_ends;  /* FAILED: what was found has an end */
-	uint64_t found;   /* the content that was there */
-	bool may_be_lost; /* whoever had it alone crashed before it was on disk (no_sync), or left too late */
+	bool has_found;  /* FAILED, or a write that returns the previous value: `found` was told; absence counts */
+	bool found_ends; /* FAILED: what was found has an end */
+	uint64_t found;  /* the content that was there */
+	bool may_be_lost; /* whoever had it alone crashed before it was on disk (no_sync), left too late or was lost */
 	bool relayed;     /* the acknowledgement went to another client than the one that sent the write */
-	bool fenced_off;  /* FAILED because a higher fence had been used */
-	bool has_result;  /* ADD, APPEND and ASK about them: `result` was told */
-	int64_t result;   /* ADD: the sum, APPEND: the size, after it */
+	bool fenced_off;        /* FAILED because a higher fence had been used */
+	bool has_result;        /* ADD, APPEND and ASK about them: `result` was told */
+	int64_t result;         /* ADD: the sum, APPEND: the size, after it */
 	struct stamp token;     /* what the answer's session token holds for the key; {0,0} if there was none */
 	uint64_t stale_ms;      /* the staleness bound in a read's answer; 0: none */
 	enum history_told told; /* ASK, DONE */
@@ -157,6 +167,9 @@ void history_lose(struct history *h, usec_t since_us);
 
 /** A seal refused what somebody who left the key's replicas handed over: of eventual writes up to FLOOR one may have been only there. */
 void history_lose_below(struct history *h, uint32_t key, struct stamp floor);
+
+/** REGION has lost a majority of the key's replicas for good, which may be all that have one of its local writes so far. */
+void history_lose_region(struct history *h, uint32_t key, uint32_t region);
 
 /** Adds a finished operation with given order numbers: hand-written histories. Times are taken equal to the numbers. */
 struct history_op *history_place(struct history *h, uint64_t invoke, uint64_t complete);
@@ -214,7 +227,7 @@ struct verdict {
 /** Fills *v unless it holds an earlier violation. Returns false, so that checkers can return it. */
 bool verdict_fail(struct verdict *v, const char *check, uint32_t key, const char *format, ...) PRINTF_LIKE(4, 5);
 
-/** "1", "majority" or "all". Static storage. */
+/** "1", "majority", "all" or "local". Static storage. */
 const char *history_replies_name(enum history_replies replies);
 
 #endif

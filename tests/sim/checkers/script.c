@@ -93,7 +93,8 @@ static void read_version(struct stamp *s, uint64_t number) { *s = (struct stamp)
 
 static void read_field(struct history *h, struct history_op *op, const char *name, const char *text)
 {
-	static const char *const acks[] = {NULL, "one", "majority", "all"};
+	static const char *const acks[] = {NULL, "one", "majority", "all", NULL, "local", "each"};
+	static const char *const replies[] = {NULL, "one", "majority", "all", "local"};
 	uint64_t number = strtoull(text, NULL, 10);
 	uint32_t at = 0;
 	if (strcmp(name, "ver") == 0)
@@ -112,8 +113,10 @@ static void read_field(struct history *h, struct history_op *op, const char *nam
 		op->result = strtoll(text, NULL, 10), op->has_result = true;
 	else if (strcmp(name, "acks") == 0 && is_word(text, acks, ARRAY_SIZE(acks), &at))
 		op->acks = (enum history_acks)at;
-	else if (strcmp(name, "replies") == 0 && is_word(text, acks, ARRAY_SIZE(acks), &at))
+	else if (strcmp(name, "replies") == 0 && is_word(text, replies, ARRAY_SIZE(replies), &at))
 		op->replies = (enum history_replies)at, op->level = HISTORY_EVENTUAL;
+	else if (strcmp(name, "region") == 0)
+		op->region = (uint32_t)number;
 	else if (strcmp(name, "size") == 0)
 		op->size = (uint32_t)number;
 	else if (strcmp(name, "ttl") == 0)

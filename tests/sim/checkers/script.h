@@ -10,7 +10,7 @@
  *
  * First the kind (get put delete add append ask expire) with an operand (content, delta, or line number asked about, from 0); then
  * words: the level (eventual session bounded), how it ended (failed fenced refused doubt; committed never expired), present,
- * keep_ttl, if_ttl, judge_ttl, crashed (a write without sync, and a replica that had it); and fields: ver if_ver (0: absent) if res size ttl fence found acks replies s (session) floor token bound stale key client.
+ * keep_ttl, if_ttl, judge_ttl, crashed (a write without sync, and a replica that had it); and fields: ver if_ver (0: absent) if res size ttl fence found acks replies region s (session) floor token bound stale key client.
  */
 #ifndef KV_SIM_SCRIPT_H
 #define KV_SIM_SCRIPT_H

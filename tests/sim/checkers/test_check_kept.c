@@ -156,6 +156,7 @@ static void a_read_with_replies_reflects_the_writes_that_it_overlaps(void **stat
 	OVERLAP_BAD("1-2 put v1 ver=10\n3-4 put v2 ver=20\n5-6 get v1 replies=majority ver=10");
 	OVERLAP_BAD("1-2 eventual put v1 acks=all ver=10\n3-4 get replies=one");
 	OVERLAP_BAD("1-2 eventual put v1 acks=one ver=10\n3-4 get replies=all");
+	OVERLAP_BAD("1-2 eventual put v1 acks=one ver=10\n3-4 get\n5-6 get replies=all");
 	OVERLAP_BAD("1-2 put v1 ver=10\n3-4 eventual delete acks=majority ver=20\n5-6 get v1 replies=all ver=10");
 	OVERLAP_GOOD("1-2 eventual put v1 acks=majority ver=10\n3-4 get v1 replies=majority ver=10");
 }
@@ -166,7 +167,29 @@ static void a_read_with_replies_may_miss_other_writes(void **state)
 	OVERLAP_GOOD("1-2 eventual put v1 acks=majority ver=10\n3-4 get replies=one");
 	OVERLAP_GOOD("1-4 eventual put v1 acks=majority ver=10\n3-5 get replies=majority");
 	OVERLAP_GOOD("1-2 eventual put v1 acks=majority doubt ver=10\n3-4 get replies=all");
-	OVERLAP_GOOD("1-2 eventual put v1 acks=one ver=10\n3-4 get\n5-6 get replies=all");
+}
+
+#define LOCAL "1-2 eventual put v1 acks=local region=1 ver=10"
+
+static void a_local_read_reflects_its_region_and_each(void **state)
+{
+	OVERLAP_BAD(LOCAL "\n3-4 get replies=local region=1");
+	OVERLAP_BAD(LOCAL "\n3-4 get\n5-6 get replies=local region=1");
+	OVERLAP_BAD(LOCAL "\n3-4 get replies=all");
+	OVERLAP_BAD("1-2 eventual put v1 acks=each ver=10\n3-4 get replies=local region=2");
+	OVERLAP_BAD("1-2 eventual put v1 acks=each ver=10\n3-4 get replies=majority");
+	BAD("1-2 eventual put v1 acks=each ver=10\n3-4 get");
+	OVERLAP_GOOD(LOCAL "\n3-4 get v1 replies=local region=1 ver=10");
+}
+
+static void a_local_quorum_need_not_meet_any_other(void **state)
+{
+	OVERLAP_GOOD(LOCAL "\n3-4 get replies=local region=2");
+	OVERLAP_GOOD(LOCAL "\n3-4 get replies=majority");
+	GOOD(LOCAL "\n3-4 get");
+	OVERLAP_GOOD("1-2 eventual put v1 acks=majority ver=10\n3-4 get replies=local region=1");
+	OVERLAP_GOOD("1-2 put v1 ver=10\n3-4 get replies=local region=1");
+	MAY_NOT_END(LOCAL, CONTENT_NONE);
 }
 
 int main(void)
@@ -174,6 +197,8 @@ int main(void)
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_read_with_replies_reflects_the_writes_that_it_overlaps),
 		cmocka_unit_test(a_read_with_replies_may_miss_other_writes),
+		cmocka_unit_test(a_local_read_reflects_its_region_and_each),
+		cmocka_unit_test(a_local_quorum_need_not_meet_any_other),
 		cmocka_unit_test(a_read_does_not_erase_a_write),
 		cmocka_unit_test(the_settled_state_reflects_every_acknowledged_write),
 		cmocka_unit_test(a_concurrent_write_may_win),
