@@ -349,6 +349,22 @@ static void shuffle(struct rng *rng, node_id *nodes, uint32_t count)
 	}
 }
 
+/** Replaces each node of ROW by the next of the COUNT nodes in FIT that is in its region, if there are enough for all. */
+static void refill_row(const struct map_desc *map, node_id *row, const node_id *fit, uint32_t count)
+{
+	node_id filled[REPLICAS_MAX];
+	for (uint32_t i = 0; i < map->replicas; i++) {
+		struct slice region = map->nodes[row[i]].region;
+		uint32_t k = 0;
+		while (k < count && (row_has(filled, i, fit[k]) || !slice_equal(map->nodes[fit[k]].region, region)))
+			k++;
+		if (k == count)
+			return;
+		filled[i] = fit[k];
+	}
+	memcpy(row, filled, map->replicas * sizeof *row);
+}
+
 /** Simulations: any nodes that answer in place of those that the plan has for the partitions to be moved about. */
 static void plan_restlessly(struct node_core *core, struct driver_view *view)
 {
@@ -366,7 +382,7 @@ static void plan_restlessly(struct node_core *core, struct driver_view *view)
 		if (!(core->config.restless >> p & 1) || rng_chance(&core->rng, 300000))
 			continue;
 		shuffle(&core->rng, fit, count);
-		memcpy(rows + (size_t)p * replicas, fit, replicas * sizeof *rows);
+		refill_row(map, rows + (size_t)p * replicas, fit, count);
 	}
 	view->plan = rows;
 }

@@ -3,6 +3,7 @@
 #   node/      machines, disks and the network                     checkers/                 what judges a run
 #   faults/    what goes wrong, and when                           stories/                  scripted counterexamples
 #   regions/   distances, lost regions, and latency in round trips
+#   layouts/   regions in the map, local requests, and the procedures that change regions
 #   pages/     clients and checks of large collections
 #   held/      clients and checks of writes with acks=any
 #   founding/  nodes that form and join the cluster by themselves
@@ -18,6 +19,7 @@ sim_lib = static_library('sim',
   'port/clients.c', 'port/command.c', 'port/host.c', 'port/plan.c', 'port/record.c', 'port/run.c', 'port/workers.c',
   'pages/clients.c', 'pages/run.c',
   'regions/regions.c',
+  'layouts/layout.c', 'layouts/procedures.c',
   'held/judge.c', 'held/run.c',
   'txn/archiver.c', 'txn/clients.c', 'txn/request.c', 'txn/run.c', 'txn/token.c', 'txn/watcher.c',
   'watch/repeats.c',

@@ -65,6 +65,9 @@ PAGES = {'pagestale', 'pageoldroot', 'pageanchor', 'pageshared', 'pageversion', 
 # What only writes with acks=any show: hunted with --held.
 HELD = {'heldnowait', 'heldoneshard', 'heldahead', 'heldflush', 'heldtwice', 'heldtoken', 'heldlock'}
 
+# What only a map with regions shows: hunted with --layouts.
+LAYOUTS = {'localone', 'eachmajority', 'localversion'}
+
 # What chance does not bring about, tests/sim/stories/test_stories.c does.
 STORIES = {'nofloor', 'shrinkblind', 'shrinknofloor', 'nosession', 'phasemix', 'gcabsent', 'gcweak', 'dropearly', 'treeunready',
            'markbase', 'marksettle', 'markadopt', 'markheal', 'markrescue', 'markvoid', 'markhints'}
@@ -117,6 +120,7 @@ def hunt(kvsim, name, first, seeds):
     kind += ['--port'] if name in PORT else []
     kind += ['--pages'] if name in PAGES else []
     kind += ['--held'] if name in HELD else []
+    kind += ['--layouts'] if name in LAYOUTS else []
     done = subprocess.run([kvsim, '--mutant', name, '--seed', str(first), '--count', str(seeds), '--shrink', '0'] + kind,
                           stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
     found = re.search(r'^FIRST seed=\d+ run=(\d+) check=(\S+)$', done.stdout, re.MULTILINE)

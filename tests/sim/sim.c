@@ -7,11 +7,13 @@
 #include "proto/codec.h"
 #include "replication/handoff/handoff_limits.h"
 #include "replication/model/version.h"
-#include "replication/plan/placement.h"
+#include "replication/plan/layout.h"
+#include "replication/plan/voters.h"
 #include "replication/replica/replica_limits.h"
 #include "tests/sim/checkers/check_cache.h"
 #include "tests/sim/checkers/check_invariants.h"
 #include "tests/sim/faults/faults.h"
+#include "tests/sim/layouts/layout.h"
 #include "tests/sim/node/wire.h"
 #include "tests/sim/regions/regions.h"
 #include "tests/sim/sim_inside.h"
@@ -325,6 +327,7 @@ static void map_nodes(struct sim *sim, struct map_node *nodes)
 			.name = slice_str(n->name),
 			.peer_address = slice_str(n->address),
 			.client_address = slice_str(n->address),
+			.region = sim_layout_configured(n),
 			.zone = slice_str(n->zone),
 			.replaces = NODE_NONE,
 			.weight = 100,
@@ -341,13 +344,6 @@ static void cluster_seed(struct sim *sim)
 	map_nodes(sim, nodes);
 	node_id *rows = xcalloc((size_t)o->partitions * o->replicas, sizeof(rows[0]));
 	uint64_t *epochs = xcalloc(o->partitions, sizeof(epochs[0]));
-	struct placement_input input = {.partitions = o->partitions,
-					.replicas = o->replicas,
-					.node_count = first_count(sim),
-					.nodes = nodes};
-	struct error err;
-	enum kv_status status = placement_plan(&input, rows, &err);
-	KV_ASSERT(status == KV_OK);
 	for (uint32_t i = 0; i < o->partitions; i++)
 		epochs[i] = 1;
 	struct map_desc map = {
@@ -365,6 +361,17 @@ static void cluster_seed(struct sim *sim)
 		.feature_level = feature_level_of(SIM_FEATURES) - o->levels_behind,
 		.settings = {.deletes_keep_ms = (uint32_t)o->gc_grace_ms, .value_size_max = VALUE_SIZE_DEFAULT_MAX},
 	};
+	map.region_count = sim_layout_first(o, map.regions);
+
+	struct error err;
+	enum kv_status status = layout_plan(&map, /* rows= */ NULL, rows, &err);
+	KV_ASSERT(status == KV_OK);
+	if (map.region_count > 0) {
+		node_id voters[VOTERS_MAX];
+		map.voter_count = voters_choose(&map, /* fit= */ NULL, voters);
+		memcpy(map.voters, voters, sizeof voters);
+	}
+
 	for (uint32_t i = 0; i < first_count(sim); i++) {
 		sim_node_seed_map(&sim->nodes[i], &map);
 		maps_saw(sim, &sim->nodes[i], &map);
@@ -383,6 +390,8 @@ static void form_asks(struct sim *sim, struct sim_event *event)
 	struct slice addresses[SIM_NODES_MAX];
 	for (uint32_t i = 0; i < first_count(sim); i++)
 		addresses[i] = slice_str(sim->nodes[i].address);
+	struct map_region regions[REGIONS_MAX];
+	uint32_t region_count = sim_layout_first(o, regions);
 	struct msg m = {
 		.opcode = OP_CLUSTER_INIT,
 		.id = 1,
@@ -390,7 +399,9 @@ static void form_asks(struct sim *sim, struct sim_event *event)
 			{
 				.name = slice_str("sim"),
 				.partitions = o->partitions,
-				.replicas = o->replicas,
+				.replicas = region_count > 0 ? 0 : o->replicas,
+				.region_count = region_count,
+				.regions = regions,
 				.address_count = first_count(sim),
 				.addresses = addresses,
 				.deadline_ms = 4000,

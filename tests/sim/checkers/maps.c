@@ -7,7 +7,7 @@
 #include "proto/codec.h"
 #include "replication/cluster/move_status.h"
 #include "replication/model/tenure.h"
-#include "replication/plan/placement.h"
+#include "replication/plan/layout.h"
 #include "tests/sim/sim.h"
 
 #define CHECK "map"
@@ -63,14 +63,27 @@ uint32_t maps_dead_left(const struct maps *maps)
 	return count;
 }
 
+static bool is_live(const struct maps *maps, const struct map_node *node)
+{
+	bool stays = (node->state == NODE_NORMAL || node->state == NODE_JOINING) && !node->leave_staged &&
+		     !node->gone_staged;
+	return stays && !maps_is_dead(maps, &node->uuid);
+}
+
 uint32_t maps_live(const struct maps *maps)
+{
+	uint32_t count = 0;
+	for (uint32_t i = 0; maps->newest && i < maps->newest->desc.node_count; i++)
+		count += is_live(maps, &maps->newest->desc.nodes[i]);
+	return count;
+}
+
+uint32_t maps_live_in(const struct maps *maps, struct slice region)
 {
 	uint32_t count = 0;
 	for (uint32_t i = 0; maps->newest && i < maps->newest->desc.node_count; i++) {
 		const struct map_node *node = &maps->newest->desc.nodes[i];
-		bool stays = (node->state == NODE_NORMAL || node->state == NODE_JOINING) && !node->leave_staged &&
-			     !node->gone_staged;
-		count += stays && !maps_is_dead(maps, &node->uuid);
+		count += is_live(maps, node) && slice_equal(node->region, region);
 	}
 	return count;
 }
@@ -280,15 +293,10 @@ void maps_release(struct maps *maps)
 /* True if whoever plans on this map finds nothing to move. */
 static bool rows_are_planned(const struct map_desc *d)
 {
-	struct placement_input in = {.partitions = d->partitions,
-				     .replicas = d->replicas,
-				     .node_count = d->node_count,
-				     .nodes = d->nodes,
-				     .rows = d->rows};
 	struct error err;
 	size_t count = (size_t)d->partitions * d->replicas;
 	node_id *rows = xcalloc(count, sizeof rows[0]);
-	bool same = placement_plan(&in, rows, &err) != KV_OK;
+	bool same = layout_plan(d, d->rows, rows, &err) != KV_OK;
 	if (!same) {
 		same = true;
 		for (uint32_t p = 0; p < d->partitions; p++)
@@ -298,6 +306,35 @@ static bool rows_are_planned(const struct map_desc *d)
 	}
 	free(rows);
 	return same;
+}
+
+static uint32_t count_in(const struct map_desc *d, const node_id *nodes, uint32_t count, struct slice region)
+{
+	uint32_t found = 0;
+	for (uint32_t i = 0; i < count; i++)
+		found += slice_equal(d->nodes[nodes[i]].region, region);
+	return found;
+}
+
+bool maps_have_layout(const struct maps *maps)
+{
+	const struct map_desc *d = &maps->newest->desc;
+	for (const struct map_region *region = d->regions; region < d->regions + d->region_count; region++) {
+		for (uint32_t p = 0; p < d->partitions; p++)
+			if (count_in(d, map_row(d, p), map_row_size(d, p), region->name) != region->replicas)
+				return false;
+	}
+	return !d->resizing;
+}
+
+static bool voters_survive_with_data(const struct map_desc *d)
+{
+	for (const struct map_region *region = d->regions; region < d->regions + d->region_count; region++) {
+		bool data_survives = 2 * region->replicas < d->replicas;
+		if (data_survives && 2 * count_in(d, d->voters, d->voter_count, region->name) > d->voter_count)
+			return false;
+	}
+	return true;
 }
 
 bool maps_are_settled(const struct maps *maps)
@@ -310,7 +347,8 @@ bool maps_are_settled(const struct maps *maps)
 		if (node->state == NODE_REMOVED && maps_needs(maps, node->index))
 			return false;
 	}
-	return d->move_count == 0 && !d->paused && !d->resizing && !cluster_map_is_staged(d) && rows_are_planned(d);
+	return d->move_count == 0 && !d->paused && maps_have_layout(maps) && !cluster_map_is_staged(d) &&
+	       rows_are_planned(d) && voters_survive_with_data(d);
 }
 
 /* What the node that drives knows of the new members of a move. */
@@ -320,7 +358,7 @@ static void print_reports(const struct sim *sim, const struct node_core *core, c
 	static const char *const stages[] = {"unheard of", "opening", "copying", "checking", "done"};
 	for (uint32_t i = 0; i < move->new_count; i++) {
 		const struct msg_move *r = moves_report(core, move->partition, move->new_row[i]);
-		if (!map_move_awaits(map, move, move->new_row[i]))
+		if (!map_move_awaits(&sim->maps.newest->desc, move, move->new_row[i]))
 			continue;
 		buf_printf(out, "  move of %u at %u: %s, %" PRIu64 " keys from %d, %u retries %.*s\n",
 			   move->partition, move->new_row[i], stages[r ? r->stage : 0], r ? r->keys_done : 0,
@@ -353,6 +391,9 @@ void maps_print(const struct maps *maps, struct buf *out)
 		   d->replicas, d->resizing ? " to be" : "", d->move_count);
 	for (uint32_t i = 0; i < d->voter_count; i++)
 		buf_printf(out, " %u", d->voters[i]);
+	for (const struct map_region *region = d->regions; region < d->regions + d->region_count; region++)
+		buf_printf(out, "; %.*s has %u, next %u", (int)region->name.size, (const char *)region->name.data,
+			   region->replicas, region->replicas_next);
 	for (uint32_t i = 0; i < d->node_count; i++) {
 		const struct map_node *node = &d->nodes[i];
 		buf_printf(out, "; %u at %.*s %.*s %s%s%s%s", node->index, (int)node->peer_address.size,

@@ -62,7 +62,14 @@ uint32_t maps_dead_left(const struct maps *maps);
 /** Nodes of the newest map that are alive and neither leaving, staged nor removed. */
 uint32_t maps_live(const struct maps *maps);
 
-/** True if the newest map has nothing more to do: nothing staged, moving, joining or leaving, every row as planned. */
+/** Those of them in REGION, which is empty in a cluster without regions. */
+uint32_t maps_live_in(const struct maps *maps, struct slice region);
+
+/** True if each row of the newest map has as many replicas as the map says, in all and in each region. */
+bool maps_have_layout(const struct maps *maps);
+
+/** True if the newest map has nothing more to do: nothing staged, moving, joining or leaving, every row as planned,
+ * and voters that survive the loss of any region that the data survives. */
 bool maps_are_settled(const struct maps *maps);
 
 /** Appends the newest map as text: epoch, nodes, moves, for people. */

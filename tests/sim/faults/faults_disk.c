@@ -41,6 +41,22 @@ static void full_begins(struct sim *sim, struct sim_event *event)
 
 /* --- nodes that are lost for ever --- */
 
+/* The smallest replica set that the run may come to have while a node is dead. */
+static uint32_t replicas_least(const struct sim *sim)
+{
+	const struct sim_options *o = &sim->options;
+	if (!o->layout.on || !sim->maps.newest)
+		return o->shape_pct > 0 ? o->replicas_min : o->replicas;
+
+	const struct map_desc *d = &sim->maps.newest->desc;
+	uint32_t least = d->replicas_staged != 0 ? MIN(d->replicas, d->replicas_staged) : d->replicas;
+	for (uint32_t p = 0; p < d->partitions; p++)
+		least = MIN(least, map_row_size(d, p));
+	for (uint32_t i = 0; i < d->move_count; i++)
+		least = MIN(least, (uint32_t)d->moves[i].new_count);
+	return least;
+}
+
 bool faults_may_lose(const struct sim *sim)
 {
 	const struct maps *maps = &sim->maps;
@@ -48,8 +64,7 @@ bool faults_may_lose(const struct sim *sim)
 	lost += sim->revert.boot != 0 && !sim->revert.victim->lost; /* it will be */
 	bool voters_stand =
 		!sim->options.membership || (maps->newest && lost < (maps->newest->desc.voter_count - 1) / 2);
-	uint32_t replicas = sim->options.shape_pct > 0 ? sim->options.replicas_min : sim->options.replicas;
-	return lost < (replicas - 1) / 2 && voters_stand;
+	return lost < (replicas_least(sim) - 1) / 2 && voters_stand;
 }
 
 /* The next read that touches the disk finds a record whose checksum is wrong. */

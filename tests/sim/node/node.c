@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/node/node.h"
+#include "tests/sim/layouts/layout.h"
 
 #include <inttypes.h>
 
@@ -448,6 +449,7 @@ static void node_start_core(struct sim_node *n, uint32_t index, hlc_t limit, con
 		.name = slice_str(n->name),
 		.peer_address = slice_str(n->address),
 		.client_address = slice_str(n->address),
+		.region = sim_layout_configured(n),
 		.zone = slice_str(n->zone),
 		.weight = 100,
 		.keeps_spare = n->sim->catalog.keeps_spare,

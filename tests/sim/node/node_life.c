@@ -5,6 +5,7 @@
 #include "replication/model/version.h"
 #include "storage/store_mem.h"
 #include "tests/sim/faults/faults.h"
+#include "tests/sim/layouts/layout.h"
 #include "tests/sim/node/node_inside.h"
 
 /* The disk of a node that is down is gone for ever. */
@@ -14,6 +15,7 @@ void node_lost(struct sim_node *n, enum kv_status why)
 	n->lost = true;
 	sim->lost_count++;
 	maps_bury(&sim->maps, &n->uuid);
+	sim_layout_note_loss(sim);
 	trace_add(&sim->trace, sim->now_us, TRACE_lose, n->index, why, 0, 0);
 	admin_machine_is_free(sim, n);
 }

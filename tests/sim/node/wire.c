@@ -98,6 +98,7 @@ static void copy_node(struct arena *arena, struct map_node *node)
 	copy_slice(arena, &node->name);
 	copy_slice(arena, &node->peer_address);
 	copy_slice(arena, &node->client_address);
+	copy_slice(arena, &node->region);
 	copy_slice(arena, &node->zone);
 	copy_slice(arena, &node->zone_next);
 }
@@ -112,6 +113,8 @@ static const struct map_desc *copy_map(struct arena *arena, const struct map_des
 		copy_node(arena, &nodes[i]);
 	copy_slice(arena, &copy->name);
 	copy_slice(arena, &copy->catalog_change);
+	for (uint32_t i = 0; i < map->region_count; i++)
+		copy_slice(arena, &copy->regions[i].name);
 	copy->nodes = nodes;
 	copy->rows = copy_of(arena, map->rows, map_cells(map) * sizeof(map->rows[0]));
 	copy->config_epochs = copy_of(arena, map->config_epochs, map->partitions * sizeof(map->config_epochs[0]));
@@ -151,6 +154,7 @@ static void copy_change_of_cluster(struct arena *arena, struct msg *copy)
 		copy_slice(arena, &copy->change.address);
 		copy_slice(arena, &copy->change.client_address);
 		copy_slice(arena, &copy->change.zone);
+		copy_slice(arena, &copy->change.region);
 		break;
 	default: /* no pointers */
 		break;

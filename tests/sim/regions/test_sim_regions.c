@@ -22,7 +22,7 @@ static const char *const names[] = {"get", "put", "increment", "CAS", "transacti
 static usec_t quorum_us(const struct stopwatch *w, uint32_t node)
 {
 	const struct sim_options *o = &w->sim->options;
-	uint32_t own = sim_region_of(node);
+	uint32_t own = sim_region_of(o, node);
 	return MIN(sim_regions_trip_us(o, own, (own + 1) % SIM_REGIONS),
 		   sim_regions_trip_us(o, own, (own + 2) % SIM_REGIONS));
 }

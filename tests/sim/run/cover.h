@@ -21,6 +21,11 @@
 	X(bridges)                                                                                                 \
 	X(swizzles)                                                                                                \
 	X(regions_lost)                                                                                            \
+	X(regions_slow)                                                                                            \
+	X(regions_destroyed)                                                                                       \
+	X(regions_given_up)                                                                                        \
+	X(regions_removed)                                                                                         \
+	X(regions_resized)                                                                                         \
 	X(slow_links)                                                                                              \
 	X(crashes)                                                                                                 \
 	X(crashes_losing) /* of them with unsynced writes lost */                                                  \

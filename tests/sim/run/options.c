@@ -7,6 +7,7 @@
 #include "base/rng.h"
 #include "proto/limits.h"
 #include "tests/sim/held/run.h"
+#include "tests/sim/layouts/layout.h"
 #include "tests/sim/pages/run.h"
 #include "tests/sim/port/run.h"
 #include "tests/sim/regions/regions.h"
@@ -567,6 +568,7 @@ void sim_options_print(const struct sim_options *o, struct buf *out)
 	if (o->regions)
 		buf_printf(out, " trips_us=%" PRIu64 ",%" PRIu64 ",%" PRIu64 " region_loss_every_us=%" PRIu64,
 			   o->trips_us[0], o->trips_us[1], o->trips_us[2], o->region_loss_every_us);
+	sim_layout_print(o, out);
 	buf_append_str(out, " ");
 	sim_mix_print(&o->mix, out);
 	sim_options_print_changes(o, out);
@@ -576,6 +578,8 @@ void sim_options_arguments(const struct sim_options *o, uint32_t nodes, struct b
 {
 	struct sim_options drawn;
 	sim_options_draw(o->seed, nodes, &drawn);
+	if (o->membership)
+		sim_options_add_changes(&drawn);
 	buf_printf(out, "--seed %" PRIu64 "%s", o->seed, o->membership ? " --membership" : "");
 	buf_append_str(out, o->scans ? " --scans" : "");
 	buf_append_str(out, o->watches ? " --watches" : "");
@@ -598,7 +602,10 @@ void sim_options_arguments(const struct sim_options *o, uint32_t nodes, struct b
 		sim_options_make_txn(&drawn);
 		buf_append_str(out, " --txn");
 	}
-	if (o->regions) {
+	if (o->layout.on) {
+		sim_options_add_layout(&drawn);
+		buf_append_str(out, " --layouts");
+	} else if (o->regions) {
 		sim_options_add_regions(&drawn);
 		buf_append_str(out, " --regions");
 	}

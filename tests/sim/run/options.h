@@ -31,7 +31,7 @@
 	X(tail, "frames are delayed long and overtake each other")                                                 \
 	X(cut, "partitions: one-way, both ways, around a bridge")                                                  \
 	X(swizzle, "nodes are cut off one after the other and come back in another order")                         \
-	X(region, "whole regions are cut off or lose their power")                                                 \
+	X(region, "whole regions are cut off, slow or without power")                                              \
 	X(slow, "slow links")                                                                                      \
 	X(crash, "processes die at any time and in the middle of a sync")                                          \
 	X(step, "processes die between an action and its effect")                                                  \
@@ -88,6 +88,16 @@ struct sim_aim {
 	usec_t alone_max_us; /* so long writes reach others late or never before a disk is lost; 0: in time */
 };
 
+/* Regions in the map (layouts/layout.h). */
+struct sim_layout {
+	bool on;
+	bool unnamed;                     /* the first map has no regions, until the operator names region 0 */
+	uint8_t replicas[SIM_REGIONS];    /* in the first map */
+	uint8_t region_of[SIM_NODES_MAX]; /* of each machine */
+	uint32_t local_pct;               /* of eventual requests: local, or with acks=each */
+	uint32_t change_pct;              /* of what the operator does: about a region */
+};
+
 /* Operations FIRST to LAST, counted from 0 in the order they are drawn, are not made. */
 struct sim_skip {
 	uint32_t first, last;
@@ -120,6 +130,8 @@ struct sim_options {
 	bool watches; /* consumers follow the keys (watch/watchers.h) */
 	bool reverts; /* nodes detect rollbacks, and a disk is reverted (faults/revert.h) */
 	bool costs;   /* rounds and writes of each operation are counted */
+
+	struct sim_layout layout; /* off: no regions in the map */
 
 	/* Changes of the cluster; fixed: none. */
 	bool membership;

@@ -2,6 +2,7 @@
 #include "tests/sim/run/workloads.h"
 
 #include "tests/sim/held/run.h"
+#include "tests/sim/layouts/layout.h"
 #include "tests/sim/pages/run.h"
 #include "tests/sim/port/run.h"
 #include "tests/sim/regions/regions.h"
@@ -30,6 +31,8 @@ const struct sim_workload sim_workloads[SIM_WORKLOADS_MAX] = {
 	{"held", "the clients write with acks=any, among transactions and flushes", .apply = sim_options_make_held},
 	{"regions", "the nodes are in three distant regions, and whole regions are lost",
 	 .apply = sim_options_add_regions},
+	{"layouts", "regions have their own replicas, and clients make local requests",
+	 .apply = sim_options_add_layout},
 	{"scans", "half of the gets of a quorum are sent as scans", .apply = add_scans},
 	{"watches", "consumers follow the keys by watches and waiting gets", .apply = add_watches},
 	{"reverts", "nodes detect rollbacks, and one disk is reverted to a snapshot", .apply = add_reverts},

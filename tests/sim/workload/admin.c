@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/workload/admin.h"
 
+#include "proto/region.h"
 #include "tests/sim/faults/faults.h"
+#include "tests/sim/layouts/layout.h"
+#include "tests/sim/layouts/procedures.h"
 #include "tests/sim/sim.h"
 
 #define ASK_DEADLINE_MS 3000u
@@ -99,10 +102,29 @@ static void ask_gone(struct sim *sim, node_id node)
 
 /* --- what the map says --- */
 
-/* The machines that the cluster needs, whether or not what is staged begins. */
-static uint32_t machines_needed(const struct sim *sim)
+/* How many more machines REGION has than it needs, whether or not what is staged begins. Without regions, the cluster. */
+static int machines_over(const struct sim *sim, struct slice name)
 {
-	return MAX(sim->maps.newest->desc.replicas, sim->maps.newest->desc.replicas_staged);
+	const struct map_desc *d = &sim->maps.newest->desc;
+	const struct map_region *region = map_region_named(d, name);
+	uint32_t needed = d->region_count == 0 ? MAX(d->replicas, d->replicas_staged) : 0;
+	if (region)
+		needed = MAX(region->replicas, region->replicas_next);
+	return (int)maps_live_in(&sim->maps, name) - (int)needed;
+}
+
+static bool machines_lack(const struct sim *sim)
+{
+	const struct map_desc *d = &sim->maps.newest->desc;
+	for (const struct map_region *region = d->regions; region < d->regions + d->region_count; region++)
+		if (maps_live_in(&sim->maps, region->name) < region->replicas_next)
+			return true;
+	return d->region_count == 0 && machines_over(sim, slice_of(NULL, 0)) < 0;
+}
+
+static struct slice region_of(const struct sim *sim, const struct sim_node *member)
+{
+	return maps_find(&sim->maps, &member->uuid)->region;
 }
 
 static bool anything_is_staged(const struct map_desc *d)
@@ -134,7 +156,8 @@ static const struct map_node *find_dead(const struct sim *sim, const struct sim_
 			continue;
 		if (spare && slice_equal(node->peer_address, slice_str(spare->address)))
 			return node;
-		if (!first)
+		if (!first || (spare && slice_equal(node->region, sim_layout_configured(spare)) &&
+			       !slice_equal(first->region, node->region)))
 			first = node;
 	}
 	return first;
@@ -154,12 +177,20 @@ static bool staged_is_dead(const struct sim *sim)
 
 static bool removes_dead(struct sim *sim)
 {
+	struct msg_change change;
+	if (procedures_give_up(sim, &change)) {
+		ask(sim, change);
+		return true;
+	}
+
 	const struct sim_node *spare = pick(sim, is_up_spare);
 	const struct map_node *dead = find_dead(sim, spare);
-	bool enough = maps_live(&sim->maps) >= machines_needed(sim);
 	if (!dead)
 		return false;
-	if (spare && (!enough || percent(sim, 75)))
+
+	bool enough = machines_over(sim, dead->region) >= 0;
+	bool fits = spare && slice_equal(sim_layout_configured(spare), dead->region);
+	if (fits && (!enough || percent(sim, 75)))
 		ask_add(sim, spare, dead->index);
 	else if (enough)
 		ask_gone(sim, dead->index);
@@ -296,12 +327,24 @@ static bool voters_can_spare_one(const struct sim *sim)
 	return live > d->voter_count / 2 + 1 && sim_maps_are_known(sim);
 }
 
+/* Such a node must be stopped before it is given up, or it could go on serving local requests. */
+static bool may_be_local_majority(const struct sim *sim, const struct sim_node *n)
+{
+	const struct map_desc *d = &sim->maps.newest->desc;
+	if (d->region_count == 0)
+		return false;
+
+	const struct map_region *region = map_region_named(d, region_of(sim, n));
+	bool changes = !maps_have_layout(&sim->maps) || d->replicas_staged != 0;
+	return changes || maps_dead_left(&sim->maps) > 0 || (region && region->replicas == 1);
+}
+
 /* A node that is only down, or well, is declared dead: if that is taken it never comes back. */
 static bool gives_up(struct sim *sim)
 {
 	struct sim_node *n = pick(sim, sim_node_is_member);
 	if (!n || !faults_may_lose(sim) || !voters_can_spare_one(sim) ||
-	    maps_live(&sim->maps) <= machines_needed(sim))
+	    machines_over(sim, region_of(sim, n)) <= 0 || may_be_local_majority(sim, n))
 		return false;
 	maps_bury(&sim->maps, &n->uuid);
 	ask_gone(sim, maps_find(&sim->maps, &n->uuid)->index);
@@ -336,7 +379,7 @@ static bool grows_or_shrinks(struct sim *sim)
 		return true;
 	}
 	/* At times more than the cluster can do without: it says so. */
-	if (!member || (maps_live(&sim->maps) <= machines_needed(sim) && percent(sim, 80)))
+	if (!member || (machines_over(sim, region_of(sim, member)) <= 0 && percent(sim, 80)))
 		return false;
 	sim->cover.changes_leave++;
 	ask(sim, (struct msg_change){.kind = NODE_LEAVE,
@@ -364,6 +407,15 @@ static bool keeps(struct sim *sim)
 	return true;
 }
 
+static bool changes_region(struct sim *sim)
+{
+	struct msg_change change;
+	if (!procedures_draw(sim, &change))
+		return false;
+	ask(sim, change);
+	return true;
+}
+
 /* True if a commit would leave fewer machines than replicas, of which the map alone cannot tell that some are lost for good. */
 static bool staged_is_a_trap(const struct sim *sim)
 {
@@ -371,7 +423,7 @@ static bool staged_is_a_trap(const struct sim *sim)
 	bool leaves = d->replicas_staged != 0;
 	for (uint32_t i = 0; i < d->node_count; i++)
 		leaves |= d->nodes[i].leave_staged;
-	return leaves && maps_dead_left(&sim->maps) > 0 && maps_live(&sim->maps) < machines_needed(sim);
+	return (leaves && maps_dead_left(&sim->maps) > 0 && machines_lack(sim)) || procedures_are_reckless(sim);
 }
 
 static void ends_staging(struct sim *sim)
@@ -409,6 +461,8 @@ static void does_something(struct sim *sim)
 		return;
 	if (o->shape_pct > 0 && percent(sim, o->shape_pct) && changes_shape(sim))
 		return;
+	if (o->layout.change_pct > 0 && percent(sim, o->layout.change_pct) && changes_region(sim))
+		return;
 	if (percent(sim, o->move_pct) && changes_address(sim))
 		return;
 	if (percent(sim, o->gone_pct) && gives_up(sim))
@@ -443,10 +497,19 @@ static void gives_seeds(struct sim *sim)
 	}
 }
 
+/* One that has stopped because its token was refused may be the only machine that can replace a node of its region. */
+static void starts_spares(struct sim *sim)
+{
+	for (uint32_t i = 0; sim->options.layout.on && i < sim->options.node_count; i++)
+		if (!sim->nodes[i].up && sim_node_is_spare(&sim->nodes[i]))
+			sim_node_start(&sim->nodes[i]);
+}
+
 static bool finishes_something(struct sim *sim)
 {
 	struct admin *a = &sim->admin;
 	const struct map_desc *d = &sim->maps.newest->desc;
+	struct msg_change naming;
 	/* What is staged may be known to nobody that is left, but as the outcome of a vote. */
 	if (a->refusals % 3 == 2)
 		ask_discard(sim);
@@ -456,6 +519,8 @@ static bool finishes_something(struct sim *sim)
 		ask_discard(sim);
 	else if (anything_is_staged(d))
 		ask_commit(sim);
+	else if (procedures_name(sim, &naming))
+		ask(sim, naming);
 	else
 		return removes_dead(sim);
 	return true;
@@ -464,6 +529,7 @@ static bool finishes_something(struct sim *sim)
 static void finishes(struct sim *sim, struct sim_event *event)
 {
 	gives_seeds(sim);
+	starts_spares(sim);
 	if (!sim->admin.busy)
 		(void)finishes_something(sim);
 	after(sim, finishes, FINISH_EVERY_US);

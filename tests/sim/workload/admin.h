@@ -4,6 +4,8 @@
  * dead ones gone or replaces them, gives nodes new addresses, commits or discards, pauses and resumes, at any time and while everything else goes
  * wrong. It asks as kvctl does, any node, and looks at the newest map from above to know what makes sense to ask.
  *
+ * In a run with a layout it also changes regions (layouts/procedures.h).
+ *
  * It also sees to the machines: one whose disk was lost or whose node was removed comes back empty, as a new node.
  * After healing it finishes what it began, until nothing is staged, paused or dead.
  */

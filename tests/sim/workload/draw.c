@@ -2,6 +2,7 @@
 #include "tests/sim/workload/draw.h"
 
 #include "base/hash.h"
+#include "tests/sim/layouts/layout.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/workload/value.h"
 
@@ -268,6 +269,7 @@ void draw_op(struct sim *sim, struct sim_client *c, struct history_op *op)
 	draw_level(sim, c, op);
 	draw_sync(sim, op);
 	draw_replies(sim, op);
+	sim_layout_draw(sim, o->op_count - sim->work.ops_left, op);
 	draw_form(sim, op);
 }
 

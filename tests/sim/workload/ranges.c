@@ -4,6 +4,7 @@
 #include "replication/model/record.h"
 #include "storage/keyspace.h"
 #include "storage/store_mem.h"
+#include "tests/sim/layouts/layout.h"
 #include "tests/sim/regions/regions.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/workload/value.h"
@@ -57,6 +58,17 @@ static void ask(struct sim *sim)
 	page->replies = HISTORY_REPLIES_DEFAULT;
 	if (page->level == HISTORY_EVENTUAL && sim->options.levels_behind == 0)
 		page->replies = (enum history_replies)rng_below(&s->rng, HISTORY_REPLIES_ALL + 1);
+
+	struct history_op get = {.index = (uint32_t)s->asked,
+				 .client = page->client,
+				 .level = page->level,
+				 .replies = page->replies,
+				 .node = page->node};
+	sim_layout_draw(sim, sim->options.op_count + get.index, &get);
+	page->replies = get.replies;
+	page->region = get.region;
+	page->node = get.node;
+
 	range_page_begin(page, &sim->history, sim->now_us);
 	s->waiting = true;
 	struct msg m = {.opcode = OP_RANGE, .id = ++s->asked};
@@ -66,6 +78,7 @@ static void ask(struct sim *sim)
 		.limit = page->limit,
 		.level = page->level == HISTORY_STRONG ? LEVEL_STRONG : LEVEL_EVENTUAL,
 		.replies = (enum msg_replies)page->replies,
+		.region = sim_layout_request_region(sim, &get),
 		.deadline_ms = deadline_ms(sim),
 		.partition = (uint16_t)rng_below(&s->rng, sim->options.partitions),
 		.range = {.from = page->from, .to = page->to, .reverse = page->reverse},

@@ -8,6 +8,7 @@
 #include "proto/request_id.h"
 #include "proto/retry.h"
 #include "tests/sim/faults/faults.h"
+#include "tests/sim/layouts/layout.h"
 #include "tests/sim/node/wire.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/workload/draw.h"
@@ -144,6 +145,7 @@ static void fill_request(struct sim *sim, struct sim_client *c, struct history_o
 	r->level = level_of(op);
 	r->acks = (enum msg_acks)op->acks;
 	r->replies = (enum msg_replies)op->replies;
+	r->region = sim_layout_request_region(sim, op);
 	r->no_sync = op->no_sync;
 	r->deadline_ms = c->deadline_ms;
 	r->attempt = MUTANT(norid) ? 0 : op->attempts - 1;
@@ -307,6 +309,8 @@ uint32_t workload_ask(struct sim *sim, uint32_t client, const struct history_op 
 	op->kind = wish->kind;
 	op->level = wish->level;
 	op->acks = wish->acks;
+	op->replies = wish->replies;
+	op->region = wish->region;
 	op->when = wish->when;
 	if (op->kind == HISTORY_PUT) {
 		op->value = ++sim->work.values;

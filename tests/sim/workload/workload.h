@@ -74,7 +74,7 @@ void workload_init(struct sim *sim);
 void workload_start(struct sim *sim);
 
 /**
- * CLIENT, which is idle, asks for what a test wants: WISH says node, key, kind, level, acks and condition. T0 is its reading of the
+ * CLIENT, which is idle, asks for what a test wants: WISH says node, key, kind, level, quorum, region and condition. T0 is its reading of the
  * cluster's clock; 0: as any client has it. Returns the operation's index in the history.
  */
 uint32_t workload_ask(struct sim *sim, uint32_t client, const struct history_op *wish, hlc_t t0,
