@@ -72,6 +72,7 @@ enum kv_status codec_encode_hello(struct codec_out *out, const struct msg *m)
 	CODEC_SET_BYTES(&pb, message, h->message);
 	CODEC_SET_BYTES(&pb, user, h->user);
 	CODEC_SET(&pb, span_us, h->span_us);
+	CODEC_SET(&pb, region, h->region);
 	struct mark_room room;
 	pb.n_marks = h->marks.count;
 	pb.marks = put_marks(h->marks, &room);
@@ -100,6 +101,7 @@ enum kv_status codec_decode_hello(struct codec_in *in, const ProtobufCMessage *m
 	h->shards = pb->shards;
 	h->frame_size_max = pb->frame_size_max;
 	h->window = pb->window;
+	h->region = pb->region;
 	h->auth_mechanisms = codec_get_bytes(&pb->auth_mechanisms);
 	h->status = (enum kv_status)pb->status;
 	h->message = codec_get_bytes(&pb->message);

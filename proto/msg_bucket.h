@@ -19,15 +19,45 @@ enum {
 	DEFAULTS_LEVEL_AT = 4,     /* 3 bits */
 	DEFAULTS_STALENESS_AT = 7, /* 32 bits */
 	DEFAULTS_ANY_AT = 39,      /* ACKS_ANY, which older clients read as ACKS_DEFAULT */
+	DEFAULTS_LOCAL_AT = 40,    /* the same for ACKS_LOCAL */
+	DEFAULTS_EACH_AT = 41,     /* and for ACKS_EACH */
+	DEFAULTS_KNOWN_AT = 42,    /* only in requests: the client has understood one of the last two */
 };
 
 _Static_assert(ACKS_ALL <= 3 && LEVEL_STRONG <= 7, "they fit their bits");
 
+static inline uint64_t defaults_pack_acks(enum msg_acks acks)
+{
+	switch (acks) {
+	case ACKS_ANY:
+		return UINT64_C(1) << DEFAULTS_ANY_AT;
+	case ACKS_LOCAL:
+		return UINT64_C(1) << DEFAULTS_LOCAL_AT;
+	case ACKS_EACH:
+		return UINT64_C(1) << DEFAULTS_EACH_AT;
+	default:
+		return (uint64_t)acks << DEFAULTS_ACKS_AT;
+	}
+}
+
+static inline enum msg_acks defaults_unpack_acks(uint64_t packed)
+{
+	for (enum msg_acks acks = ACKS_ANY; acks <= ACKS_LAST; acks++) {
+		if (packed & defaults_pack_acks(acks))
+			return acks;
+	}
+	return (enum msg_acks)(packed >> DEFAULTS_ACKS_AT & 3);
+}
+
+/** What a client sends along once it has applied PACKED. A released client sends PACKED itself. */
+static inline uint64_t defaults_echo(uint64_t packed)
+{
+	return acks_need_regions(defaults_unpack_acks(packed)) ? packed | UINT64_C(1) << DEFAULTS_KNOWN_AT : packed;
+}
+
 static inline uint64_t defaults_pack(const struct bucket_policy *p)
 {
-	uint64_t acks =
-		p->acks == ACKS_ANY ? UINT64_C(1) << DEFAULTS_ANY_AT : (uint64_t)p->acks << DEFAULTS_ACKS_AT;
-	return DEFAULTS_NONE | (p->strong_writes ? DEFAULTS_STRONG_WRITES : 0u) | acks |
+	return DEFAULTS_NONE | (p->strong_writes ? DEFAULTS_STRONG_WRITES : 0u) | defaults_pack_acks(p->acks) |
 	       (uint64_t)p->level << DEFAULTS_LEVEL_AT | (uint64_t)p->staleness_ms << DEFAULTS_STALENESS_AT;
 }
 
@@ -35,9 +65,8 @@ static inline uint64_t defaults_pack(const struct bucket_policy *p)
 static inline struct bucket_policy defaults_unpack(uint64_t packed)
 {
 	uint64_t level = packed >> DEFAULTS_LEVEL_AT & 7;
-	uint64_t acks = packed >> DEFAULTS_ANY_AT & 1 ? ACKS_ANY : packed >> DEFAULTS_ACKS_AT & 3;
 	return (struct bucket_policy){.strong_writes = (packed & DEFAULTS_STRONG_WRITES) != 0,
-				      .acks = (enum msg_acks)acks,
+				      .acks = defaults_unpack_acks(packed),
 				      .level = level > LEVEL_STRONG ? LEVEL_STRONG : (enum msg_level)level,
 				      .staleness_ms = (uint32_t)(packed >> DEFAULTS_STALENESS_AT)};
 }

@@ -39,6 +39,7 @@ struct msg_hello {
 	struct slice message;         /* reply only */
 	struct slice user;            /* reply only: the user in the client's certificate; empty: none */
 	uint32_t span_us;             /* reply only: round trip to the farthest peer; 0 within one data centre */
+	uint32_t region;              /* reply only: that of the node, by region_id; 0: the cluster has none */
 };
 
 /** W3C trace context. trace_id zero: none. */
@@ -168,8 +169,7 @@ struct msg_chain {
 /** A client's request: every opcode 0x01xx. */
 struct msg_request {
 	uint32_t bucket; /* 0 = default */
-	uint32_t
-		region; /* of ACKS_LOCAL and REPLIES_LOCAL, by region_id; 0: that of the node which it reaches first */
+	uint32_t region; /* of ACKS_LOCAL and REPLIES_LOCAL, by region_id; 0: that of its first node */
 	struct slice key;
 	struct slice value;   /* PUT, CAS, APPEND, UPDATE: the value or the operand */
 	uint64_t value_hash;  /* XXH3 of value computed by the client; 0 = none given */

@@ -131,6 +131,9 @@ enum msg_acks {
 	ACKS_LAST = ACKS_EACH,
 };
 
+/** True if ACKS needs FEATURE_REGIONS. */
+static inline bool acks_need_regions(enum msg_acks acks) { return acks == ACKS_LOCAL || acks == ACKS_EACH; }
+
 /** How many replicas an eventual read waits for. Numbers never change. */
 enum msg_replies {
 	REPLIES_DEFAULT = 0,

@@ -95,6 +95,9 @@ void hello_fill(const struct node_core *core, struct msg_hello *ret)
 		.features = core->config.features,
 		.span_us = (uint32_t)distance_span_us(core),
 	};
-	if (core->map)
-		ret->cluster = core->map->desc.cluster;
+	if (!core->map)
+		return;
+
+	ret->cluster = core->map->desc.cluster;
+	ret->region = core->map->region_of[core->self];
 }

@@ -526,7 +526,7 @@ static void handle_operation(struct node_core *core, const struct arrival *a, co
 		status = is_landing ? check_landing(core, m, &text) : check_request(core, m, &text);
 	if (status == KV_OK && m->request.acks == ACKS_ANY && a->from == NODE_NONE)
 		status = check_any(core, m, &text);
-	if (status == KV_OK && (m->request.acks >= ACKS_LOCAL || m->request.replies == REPLIES_LOCAL))
+	if (status == KV_OK && (acks_need_regions(m->request.acks) || m->request.replies == REPLIES_LOCAL))
 		status = local_admit(core, &m, &completed, &text);
 	if (status != KV_OK) {
 		answer_error(core, a->client, a->from, m, a->arrived_us, status, text);

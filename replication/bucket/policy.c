@@ -69,7 +69,12 @@ static bool inherits_acks(const struct bucket_policy *policy, const struct msg *
 	if (!opcode_has(m->opcode, IS_WRITE) || level == LEVEL_STRONG)
 		return false;
 
-	return m->request.acks == ACKS_DEFAULT && policy->acks != ACKS_DEFAULT;
+	/* A released client that cannot read the bucket's acks sends its own default, which looks like a choice. This only adds to it. */
+	const struct msg_request *r = &m->request;
+	if (r->acks == ACKS_ONE && !r->forwarded && r->defaults != defaults_echo(r->defaults))
+		return true;
+
+	return r->acks == ACKS_DEFAULT && policy->acks != ACKS_DEFAULT;
 }
 
 static bool inherits_available(const struct bucket_policy *policy, const struct msg *m)
@@ -197,7 +202,7 @@ static bool has_stale_defaults(const struct bucket_policy *policy, const struct 
 	if (r->forwarded)
 		return false;
 
-	return r->defaults != pack(policy);
+	return defaults_echo(r->defaults) != defaults_echo(pack(policy));
 }
 
 static bool is_promoted(const struct node_core *core, const struct bucket_policy *policy, const struct msg *m)

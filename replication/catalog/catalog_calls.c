@@ -295,6 +295,10 @@ static enum kv_status admit(const struct node_core *core, const struct msg *m, s
 	if (changes && m->catalog_change.change.policy.acks == ACKS_ANY &&
 	    core->map->desc.feature_level < FEATURE_HELD)
 		return error_set(err, KV_UNSUPPORTED, FEATURE_REFUSAL("acks=any needs", FEATURE_HELD));
+	if (changes && acks_need_regions(m->catalog_change.change.policy.acks) &&
+	    core->map->desc.feature_level < FEATURE_REGIONS)
+		return error_set(err, KV_UNSUPPORTED,
+				 FEATURE_REFUSAL("the quorums local and each need", FEATURE_REGIONS));
 	if (changes && catalog_change_has_replies(&m->catalog_change.change) &&
 	    core->map->desc.feature_level < FEATURE_REPLIES)
 		return error_set(err, KV_UNSUPPORTED, FEATURE_REFUSAL("replies needs", FEATURE_REPLIES));

@@ -38,9 +38,9 @@ const char *catalog_name_fault(struct slice name)
 
 const char *catalog_policy_fault(const struct bucket_policy *policy)
 {
-	if ((uint32_t)policy->level > LEVEL_STRONG || (uint32_t)policy->acks > ACKS_ANY)
+	if ((uint32_t)policy->level > LEVEL_STRONG || (uint32_t)policy->acks > ACKS_LAST)
 		return "the policy has an unknown level or acks value";
-	if ((uint32_t)policy->replies > REPLIES_ALL)
+	if ((uint32_t)policy->replies > REPLIES_LAST)
 		return "the policy has an unknown replies value";
 	if ((policy->level == LEVEL_BOUNDED) != (policy->staleness_ms != 0))
 		return "the level bounded needs a staleness bound, and no other level takes one";
@@ -74,10 +74,10 @@ static bool get_bool(struct reader *r)
 	return value == 1;
 }
 
-/* BIT_AVAILABLE is written from FEATURE_AVAILABLE on, and the two bits of replies from FEATURE_REPLIES on. */
-enum { BIT_STRONG_WRITES = 1, BIT_NO_INDEX = 2, BIT_AVAILABLE = 4, BITS_REPLIES_AT = 3, BITS_ALL = 31 };
+/* BIT_AVAILABLE is written from FEATURE_AVAILABLE on, and the three bits of replies from FEATURE_REPLIES on. */
+enum { BIT_STRONG_WRITES = 1, BIT_NO_INDEX = 2, BIT_AVAILABLE = 4, BITS_REPLIES_AT = 3, BITS_ALL = 63 };
 
-_Static_assert(REPLIES_ALL << BITS_REPLIES_AT <= BITS_ALL, "replies fit their bits");
+_Static_assert(REPLIES_LAST << BITS_REPLIES_AT <= BITS_ALL, "replies fit their bits");
 
 static void put_policy(struct buf *out, const struct bucket_policy *p)
 {

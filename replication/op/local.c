@@ -69,7 +69,7 @@ enum kv_status local_admit(struct node_core *core, const struct msg **m, struct 
 			return KV_UNSUPPORTED;
 
 		*copy = **m;
-		copy->request.acks = r->acks >= ACKS_LOCAL ? ACKS_DEFAULT : r->acks;
+		copy->request.acks = acks_need_regions(r->acks) ? ACKS_DEFAULT : r->acks;
 		copy->request.replies = r->replies == REPLIES_LOCAL ? REPLIES_MAJORITY : r->replies;
 		*m = copy;
 		return KV_OK;

@@ -86,6 +86,7 @@ void greeting_fill(struct shard *s, struct msg_hello *ret)
 	static _Thread_local char signature[PEER_SIGNATURE_SIZE];
 	describe_node(s, ret);
 	ret->span_us = 0;
+	ret->region = 0;
 	peer_gate_sign(s->server->peer_gate, ret, signature);
 }
 
