@@ -153,7 +153,7 @@ static void apply(struct request *r, uint64_t packed)
 	struct msg_request *m = &r->msg.request;
 	struct bucket_policy policy = defaults_unpack(packed);
 	bool writes = request_is_write(r);
-	m->defaults = packed;
+	m->defaults = defaults_echo(packed);
 	m->level = level_under(r, packed);
 	if (!writes) /* so only the level is open, and without a policy it is eventual */
 		m->staleness_ms = policy.staleness_ms;
@@ -184,7 +184,7 @@ static void reapply(struct request *r, uint64_t packed)
 	struct engine *e = r->engine;
 	struct msg_request *m = &r->msg.request;
 	if (m->level == LEVEL_STRONG && (r->maybe_applied || r->id_given)) {
-		m->defaults = packed; /* strong meets every policy */
+		m->defaults = defaults_echo(packed); /* strong meets every policy */
 		return;
 	}
 	apply(r, packed);
@@ -201,7 +201,7 @@ enum defaults_next defaults_learn(struct request *r, const struct msg *reply)
 	if (!follows(r) || reply->opcode != r->msg.opcode || reply->result.status != KV_STALE)
 		return DEFAULTS_GO_ON;
 	uint64_t packed = reply->result.defaults;
-	if (packed == 0 || packed == m->defaults)
+	if (packed == 0 || defaults_echo(packed) == m->defaults)
 		return DEFAULTS_GO_ON;
 	remember(&r->engine->defaults, m->bucket, packed);
 	/* Not so for id_given: an ID without a label has no level, and a new client repeats a strong write by this path. */

@@ -10,6 +10,7 @@
 #include "client/engine/fork.h"
 #include "client/engine/work.h"
 #include "proto/opcode.h"
+#include "proto/region.h"
 #include "proto/request_facts.h"
 
 enum {
@@ -46,6 +47,7 @@ enum kv_status engine_init(struct engine *e, const struct kv_config *config, str
 	retry_budget_init(&e->budget, MAX(config->max_inflight, 10u));
 	e->hedge_budget = e->budget;
 	e->session = kv_session_new();
+	locality_init(&e->locality, config);
 	init_lists(e);
 	pthread_mutex_init(&e->lock, NULL);
 	pthread_mutex_init(&e->turn_lock, NULL);
@@ -532,6 +534,8 @@ static void map_links(struct engine *e)
 		/* Of several nodes with one address, it is the one that has answered there. */
 		if (link->expected == NODE_NONE || uuid_equal(&link->node, &map->nodes[i].uuid))
 			link->expected = (node_id)i;
+		if (link->expected == i && !link_has_stranger(link))
+			link->region = region_id(map->nodes[i].region);
 	}
 }
 
@@ -568,6 +572,9 @@ static void on_received(struct link *from, const struct msg *m, usec_t asked_us)
 		engine_fetch_map(e, from);
 }
 
+/** Only the map tells which endpoints are in the configured region, and the others may be lost. So the first to respond is asked for it. */
+static bool races_endpoints(const struct engine *e) { return e->config.region[0] && !e->route.map; }
+
 static void on_opened(struct link *link, const struct msg_hello *hello, bool unexpected_node)
 {
 	struct engine *e = engine_of(link->set);
@@ -576,8 +583,11 @@ static void on_opened(struct link *link, const struct msg_hello *hello, bool une
 	bool took_long = e->config.user[0] || e->links.stretch_ms > 0;
 	for (struct ilink *l = ilist_first(&e->active); l && took_long; l = ilist_next(&e->active, l))
 		request_note_opened(container_of(l, struct request, active), link);
+	locality_note_opened(&e->locality, link);
 	if (unexpected_node)
 		map_links(e);
+	if (races_endpoints(e) && e->map_wanted)
+		request_move_if_waiting(&e->map_request, link);
 	if (hello->map_epoch > route_epoch(&e->route))
 		engine_fetch_map(e, link);
 }
@@ -622,6 +632,9 @@ void engine_fetch_map(struct engine *e, struct link *prefer)
 	r->prefer = prefer;
 	r->internal = true;
 	request_start(r, e);
+
+	for (uint32_t i = 0; races_endpoints(e) && !prefer && i < e->links.endpoint_count; i++)
+		link_reach(e->links.all[i], clock_mono_us());
 }
 
 /* Requests that cannot go on without a map fail with WHY, unless only the time for the map is up. The others are routed anew. */
@@ -652,6 +665,7 @@ static void map_done(struct request *r)
 	}
 	if (map && route_adopt(&e->route, r->reply)) {
 		map_links(e);
+		locality_note_map(&e->locality, map, r->served_by);
 		e->links.counters.map_epoch = map->epoch;
 		report_event(&e->config, KV_LOG_INFO, "map.changed", "the cluster map has epoch %llu",
 			     (unsigned long long)map->epoch);

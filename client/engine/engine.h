@@ -19,6 +19,7 @@
 #include "client/engine/cluster_clock.h"
 #include "client/engine/crowd.h"
 #include "client/engine/defaults.h"
+#include "client/engine/locality.h"
 #include "client/engine/request.h"
 #include "client/engine/route.h"
 
@@ -53,6 +54,7 @@ struct engine {
 	struct cluster_clock clock;
 	struct retry_budget budget, hedge_budget;
 	struct route route;
+	struct locality locality;
 	uint64_t heard_epoch; /* the highest in any response; the map of `route` may still be older */
 	struct link_set links;
 	uint32_t turn_start;   /* where the search for any node begins: spreads load */

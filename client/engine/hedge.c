@@ -19,7 +19,8 @@ usec_t hedge_due_us(const struct request *r, usec_t now_us)
 	/* Connecting takes several round trips. */
 	usec_t usual_us = link_is_open(r->at) ? latency_high_us(&r->at->latency) : link_patience_us(r->at);
 	/* The usual time may be that of reads which stay in their region. */
-	if (r->msg.request.level == LEVEL_STRONG || replies_are_several(request_replies(&r->msg)))
+	bool needs_several = r->msg.request.level == LEVEL_STRONG || replies_are_several(request_replies(&r->msg));
+	if (needs_several && !locality_binds(r))
 		usual_us = MAX(usual_us, 2 * r->engine->links.span_us);
 	return now_us + MAX(usual_us, config->hedge_ms * USEC_PER_MSEC);
 }

@@ -7,6 +7,7 @@ client_sources += files(
   'engine.c',
   'fork.c',
   'hedge.c',
+  'locality.c',
   'long_poll.c',
   'order.c',
   'pick.c',

@@ -4,22 +4,30 @@
 #include "client/engine/engine.h"
 #include "client/engine/roll_call.h"
 #include "proto/keyhash.h"
+#include "proto/region.h"
 
 static bool was_tried(const struct request *r, const struct link *link)
 {
 	return r->tried[link->number / 64] & UINT64_C(1) << link->number % 64;
 }
 
-/** A distant node that has been silent since R was refused for lack of a quorum. A new connection would prove itself. */
+/** True if the node has been silent since R was refused for lack of a quorum, and may be one of those that were missing. */
 static bool may_be_cut_off(const struct request *r, const struct link *link)
 {
-	return r->no_quorum_us != 0 && !r->maybe_applied && link_is_open(link) && link_distance_us(link) > 0 &&
-	       link_heard_us(link) < r->no_quorum_us;
+	if (link_heard_us(link) >= r->no_quorum_us)
+		return false;
+
+	if (locality_binds(r))
+		return true;
+
+	/* Only distant nodes are suspect, and a new connection would prove itself. */
+	return !r->maybe_applied && link_is_open(link) && link_distance_us(link) > 0;
 }
 
 static bool is_eligible(const struct request *r, const struct link *link)
 {
-	return link && !link->draining && !was_tried(r, link) && !may_be_cut_off(r, link);
+	return link && !link->draining && !was_tried(r, link) && !may_be_cut_off(r, link) &&
+	       !locality_bars(r, link);
 }
 
 /** Strong writes that build on what is there meet their rivals at the first of the nearest replicas, whatever its zone. */
@@ -59,12 +67,27 @@ static struct slice zone_of(const struct link *link)
 	return map && link->expected != NODE_NONE ? map->nodes[link->expected].zone : slice_of(NULL, 0);
 }
 
-/** A node that has never responded is taken to be as far away as the others of its zone. */
+static usec_t region_distance_us(const struct link_set *set, uint32_t region)
+{
+	if (region == region_id(slice_str(set->config->region)))
+		return 0;
+
+	usec_t us = DISTANCE_UNKNOWN;
+	for (uint32_t i = 0; i < set->count; i++) {
+		if (set->all[i]->region == region)
+			us = MIN(us, link_distance_us(set->all[i]));
+	}
+	return us;
+}
+
+/** A node that has never responded is taken to be as far away as the others of its region, or else of its zone. */
 static usec_t distance_us(const struct link *link)
 {
 	const struct link_set *set = link->set;
 	struct slice zone = zone_of(link);
 	usec_t us = link_distance_us(link);
+	if (us == DISTANCE_UNKNOWN && link->region != 0)
+		return region_distance_us(set, link->region);
 	if (us != DISTANCE_UNKNOWN || zone.size == 0)
 		return us;
 	if (slice_equal(zone, slice_str(set->config->zone)))
@@ -110,8 +133,10 @@ static struct link *pick_of_row(const struct request *r, usec_t now_us, enum lin
 		r->target == TARGET_ROW ? r->partition : hash_partition(r->key_hash, route->map->partitions);
 	node_id row[ROW_MAX];
 	uint32_t count = route_row(route->map, partition, row);
-	if (!wants_coordinator(r))
+	if (!wants_coordinator(r)) {
 		route_prefer_zone(route->map, r->engine->config.zone, row, count);
+		route_prefer_region(route->map, r->engine->locality.region, row, count);
+	}
 	struct link *links[ROW_MAX] = {0};
 	for (uint32_t i = 0; i < count; i++)
 		links[i] = route->links[row[i]];
@@ -139,27 +164,37 @@ static struct link *pick_of_endpoints(const struct request *r, usec_t now_us, en
 	return NULL;
 }
 
-/* Those that are connected first, beginning at another one each time. */
+/** From best to worst. */
+enum rank { RANK_OPEN, RANK_CLOSED, RANK_REMOTE_OPEN, RANK_REMOTE_CLOSED, RANK_NONE };
+
+static enum rank rank_of(const struct engine *e, const struct link *link)
+{
+	if (locality_is_remote(&e->locality, link))
+		return link_is_open(link) ? RANK_REMOTE_OPEN : RANK_REMOTE_CLOSED;
+
+	return link_is_open(link) ? RANK_OPEN : RANK_CLOSED;
+}
+
+/* One of the best rank, beginning at another one each time. */
 static struct link *pick_of_all(const struct request *r, usec_t now_us, enum link_health worst)
 {
 	struct engine *e = r->engine;
-	struct link *first_open = NULL, *first_other = NULL, *next_open = NULL, *next_other = NULL;
 	uint32_t start = e->links.count ? e->turn_start++ % e->links.count : 0;
 	usec_t near_us = radius_us(r, e->links.all, e->links.count, now_us, worst);
+
+	struct link *best = NULL;
+	enum rank best_rank = RANK_NONE;
 	for (uint32_t i = 0; i < e->links.count; i++) {
-		struct link *link = e->links.all[i];
+		struct link *link = e->links.all[(start + i) % e->links.count];
 		if (link->aside || !is_candidate(r, link, now_us, worst) || !is_within(link, near_us))
 			continue;
-		struct link **first = link_is_open(link) ? &first_open : &first_other;
-		struct link **next = link_is_open(link) ? &next_open : &next_other;
-		if (!*first)
-			*first = link;
-		if (!*next && i >= start)
-			*next = link;
+
+		if (rank_of(e, link) < best_rank) {
+			best = link;
+			best_rank = rank_of(e, link);
+		}
 	}
-	if (first_open)
-		return next_open ? next_open : first_open;
-	return next_other ? next_other : first_other;
+	return best;
 }
 
 struct link *pick_hedge(const struct request *r)

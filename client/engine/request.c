@@ -136,6 +136,7 @@ void request_finish(struct request *r, bool answered_in_doubt)
 	KV_ASSERT(r->phase != REQUEST_DONE);
 	struct engine *e = r->engine;
 	judge_cluster(r);
+	locality_explain(r);
 	enum kv_status status = r->error.status;
 	bool ok = status_class(status) == STATUS_DONE;
 	bool sent_elsewhere = !ok && r->id_given && !fails_every_try(r);
@@ -318,12 +319,21 @@ static void settle_clock(struct request *r)
 	request_finish(r, false);
 }
 
+/** True if R should go to certain nodes, which only the map can name. */
+static bool has_preference(const struct request *r)
+{
+	const struct kv_config *config = &r->engine->config;
+	if (config->region[0])
+		return r->target == TARGET_KEY || r->msg.opcode == OP_CATALOG_LIST;
+
+	return r->target == TARGET_KEY && (config->zone[0] || request_is_local(&r->msg));
+}
+
 /* True if R was parked or ended because it needs a map that is not there, or one that has what it names. */
 static bool settle_map_needs(struct request *r)
 {
 	struct engine *e = r->engine;
-	/* Which nodes are near stands in the map. */
-	bool is_choosy = e->config.zone[0] && r->target == TARGET_KEY && !e->route.map && !r->mapless;
+	bool is_choosy = !e->route.map && !r->mapless && has_preference(r);
 	if (!request_needs_map(r) && !is_choosy)
 		return false;
 	if (!e->route.map) {
@@ -491,6 +501,16 @@ void request_start(struct request *r, struct engine *engine)
 	else
 		request_pause_until(r, start_us);
 	name_write(r);
+}
+
+void request_move_if_waiting(struct request *r, struct link *link)
+{
+	if (r->phase != REQUEST_QUEUED || link_is_open(r->at))
+		return;
+
+	request_detach(r, /* gave_up= */ false);
+	r->prefer = link;
+	request_make_ready(r);
 }
 
 void request_requeue(struct link_try *t)

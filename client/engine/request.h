@@ -133,11 +133,11 @@ struct request {
 	struct progress progress;
 	bool expired_in_line; /* its time was up when its turn came */
 	uint32_t stretch_ms;  /* what the distance of the nodes has added to a default timeout so far */
-	usec_t no_quorum_us;  /* when a node refused this write for lack of a quorum across regions; 0: none did */
-	usec_t roll_call_us;  /* when its last roll call began; 0: it had none */
-	bool has_time;        /* rid and t0 are set */
-	struct lane lane;     /* held while rid is made from it */
-	bool maybe_applied;   /* a write that was sent once without a definite answer */
+	usec_t no_quorum_us; /* when a node refused it for lack of a quorum across regions, or in its own; 0: none did */
+	usec_t roll_call_us;                   /* when its last roll call began; 0: it had none */
+	bool has_time;                         /* rid and t0 are set */
+	struct lane lane;                      /* held while rid is made from it */
+	bool maybe_applied;                    /* a write that was sent once without a definite answer */
 	bool answered_in_round;                /* some node answered since `tried` was last cleared */
 	bool timed_out_in_round;               /* some attempt to connect met only silence since then */
 	bool last_round;                       /* it ends with its last answer once every node was tried */
@@ -206,6 +206,9 @@ void request_route(struct request *r);
 
 /** LINK has opened after a login, or from far away. That is progress if R has waited for it. */
 void request_note_opened(struct request *r, const struct link *link);
+
+/** Sends R to LINK, which is open, if it is waiting for another one to open. */
+void request_move_if_waiting(struct request *r, struct link *link);
 
 /** Gives rid and t0 to a write once the cluster's clock is known. */
 void request_assign_time(struct request *r);

@@ -132,6 +132,24 @@ static uint32_t check_other_regions(struct request *r, const struct link *from, 
 }
 
 /*
+ * The region of the local request R has no majority, so some of its nodes are probably silent. R would wait for them in vain, and goes only
+ * to those that respond first (pick.c).
+ */
+static void check_own_region(struct request *r, const struct link *from, const struct answer *a)
+{
+	const struct engine *e = r->engine;
+	if (a->status != KV_UNAVAILABLE)
+		return;
+
+	r->no_quorum_us = link_heard_us(from);
+	for (uint32_t i = 0; i < e->links.count; i++) {
+		struct link *link = e->links.all[i];
+		if (link != from && link->region == e->locality.region && !link->aside)
+			link_reach(link, clock_mono_us());
+	}
+}
+
+/*
  * A node that starts or stops speaks only for itself, also with the time that it asks for. That is no sign of overload, so if
  * another node is left to ask, R goes there at once, and it counts neither as a try nor against the budget.
  */
@@ -263,7 +281,12 @@ static void refused(struct request *r, struct link *from, const struct answer *a
 		engine_fetch_map(e, from);
 		return;
 	}
-	uint32_t check_ms = check_other_regions(r, from, a);
+
+	uint32_t check_ms = 0;
+	if (locality_binds(r))
+		check_own_region(r, from, a);
+	else
+		check_ms = check_other_regions(r, from, a);
 	request_back_off(r, MAX(a->retry_after_ms, check_ms));
 }
 

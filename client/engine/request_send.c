@@ -90,6 +90,15 @@ static size_t frame_room(const struct msg *m)
 	return FIELDS_SIZE + request_size(&m->request) + (size_t)m->request.txn.count * STEP_FIELDS_SIZE;
 }
 
+/** Those that M waits for, or gives to a bucket. */
+static enum msg_acks acks_of(const struct msg *m)
+{
+	if (m->opcode == OP_CATALOG_CHANGE)
+		return m->catalog_change.change.policy.acks;
+
+	return opcode_body(m->opcode, false) == BODY_REQUEST ? m->request.acks : ACKS_DEFAULT;
+}
+
 /** What M needs and a node of feature level LEVEL lacks; NULL if nothing. */
 static const char *missing_feature(const struct msg *m, bool may_be_held, uint32_t level)
 {
@@ -117,6 +126,10 @@ static const char *missing_feature(const struct msg *m, bool may_be_held, uint32
 	if (level < FEATURE_REPLIES && m->opcode == OP_CATALOG_CHANGE &&
 	    catalog_change_has_replies(&m->catalog_change.change))
 		return "replies";
+
+	/* It would call the value malformed. */
+	if (level < FEATURE_REGIONS && acks_need_regions(acks_of(m)))
+		return acks_of(m) == ACKS_LOCAL ? "acks=local" : "acks=each";
 
 	return NULL;
 }
@@ -200,6 +213,7 @@ static void fill_from_client(struct request *r)
 	if (e->config.omit_large && m->large == LARGE_REFUSE)
 		m->large = LARGE_OMIT;
 
+	m->region = e->locality.region;
 	m->standby_token = request_is_write(r) ? e->standby_token : 0;
 }
 

@@ -126,9 +126,27 @@ static bool waits_for_quorum(const struct request *r)
 	if (!request_has_default_timeout(r) || !opcode_has(r->msg.opcode, IS_OPERATION) || request_is_poll(r))
 		return false;
 
-	/* It may be waiting for one particular replica. */
+	/* It may be waiting for one particular replica, or region. */
 	const struct msg_request *m = &r->msg.request;
-	return m->acks != ACKS_ALL && request_replies(&r->msg) != REPLIES_ALL && m->level != LEVEL_SESSION;
+	if (m->acks == ACKS_ALL || m->acks == ACKS_EACH)
+		return false;
+
+	return request_replies(&r->msg) != REPLIES_ALL && m->level != LEVEL_SESSION;
+}
+
+/** The latest link_quorum_us of the nodes that could serve R. */
+static usec_t latest_quorum_us(const struct request *r)
+{
+	const struct engine *e = r->engine;
+	if (!locality_binds(r))
+		return e->links.quorum_us;
+
+	usec_t latest_us = 0;
+	for (uint32_t i = 0; i < e->links.count; i++) {
+		if (e->links.all[i]->region == e->locality.region)
+			latest_us = MAX(latest_us, link_quorum_us(e->links.all[i]));
+	}
+	return latest_us;
 }
 
 /** What a node has said before this time may stem from before it noticed the failure that R waits for. */
@@ -142,7 +160,7 @@ void request_follow_quorum(struct request *r)
 	if (r->engine->links.quorum_us <= r->progress.moved_us || !waits_for_quorum(r))
 		return;
 
-	usec_t quorum_us = may_move(r) ? r->engine->links.quorum_us : link_quorum_us(r->at);
+	usec_t quorum_us = may_move(r) ? latest_quorum_us(r) : link_quorum_us(r->at);
 	if (quorum_us >= reports_count_from_us(r))
 		request_note_progress(r, PROGRESS_BUSY, quorum_us);
 }
@@ -213,7 +231,7 @@ static void leave_node(struct request *r)
 	r->maybe_applied |= was_sent && request_is_write(r);
 
 	/* Nodes that have their quorums are only slow. If R leaves all of them, it queues again instead of giving up. */
-	r->answered_in_round |= was_sent || r->engine->links.quorum_us >= r->progress.moved_us;
+	r->answered_in_round |= was_sent || latest_quorum_us(r) >= r->progress.moved_us;
 
 	request_mark_tried(r, r->at);
 	request_detach(r, /* gave_up= */ true);

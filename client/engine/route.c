@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "client/engine/route.h"
 
+#include "proto/region.h"
+
 void route_release(struct route *r)
 {
 	reply_unref(r->source);
@@ -48,26 +50,45 @@ uint32_t route_row(const struct map_desc *map, uint16_t partition, node_id ret_r
 	return count;
 }
 
-static bool is_in_zone(const struct map_desc *map, node_id node, struct slice zone)
+/** Moves the nodes whose positions are in PREFERRED, one bit each, to the front. */
+static void move_to_front(node_id *row, uint32_t count, uint32_t preferred)
 {
-	return node < map->node_count && slice_equal(map->nodes[node].zone, zone);
+	KV_ASSERT(count <= ROW_MAX);
+	node_id others[ROW_MAX];
+	uint32_t front_count = 0, other_count = 0;
+	for (uint32_t i = 0; i < count; i++) {
+		if (preferred & 1u << i)
+			row[front_count++] = row[i];
+		else
+			others[other_count++] = row[i];
+	}
+	memcpy(row + front_count, others, other_count * sizeof row[0]);
 }
 
 void route_prefer_zone(const struct map_desc *map, const char *zone, node_id *row, uint32_t count)
 {
-	KV_ASSERT(count <= ROW_MAX);
 	if (!zone || zone[0] == '\0')
 		return;
-	node_id sorted[ROW_MAX];
-	uint32_t used = 0;
-	for (int other = 0; other <= 1; other++) {
-		for (uint32_t i = 0; i < count; i++) {
-			if (is_in_zone(map, row[i], slice_str(zone)) != (bool)other)
-				sorted[used++] = row[i];
-		}
+
+	uint32_t preferred = 0;
+	for (uint32_t i = 0; i < count; i++) {
+		if (row[i] < map->node_count && slice_equal(map->nodes[row[i]].zone, slice_str(zone)))
+			preferred |= 1u << i;
 	}
-	KV_ASSERT(used == count);
-	memcpy(row, sorted, count * sizeof row[0]);
+	move_to_front(row, count, preferred);
+}
+
+void route_prefer_region(const struct map_desc *map, uint32_t region, node_id *row, uint32_t count)
+{
+	if (region == 0)
+		return;
+
+	uint32_t preferred = 0;
+	for (uint32_t i = 0; i < count; i++) {
+		if (row[i] < map->node_count && region_id(map->nodes[row[i]].region) == region)
+			preferred |= 1u << i;
+	}
+	move_to_front(row, count, preferred);
 }
 
 uint32_t route_find_node(const struct map_desc *map, const char *text, node_id *ret)

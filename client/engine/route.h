@@ -32,6 +32,9 @@ uint32_t route_row(const struct map_desc *map, uint16_t partition, node_id ret_r
 /** Moves the nodes of ZONE (NULL or empty: none) to the front of the row; within both parts the order stays. */
 void route_prefer_zone(const struct map_desc *map, const char *zone, node_id *row, uint32_t count);
 
+/** The same for the nodes of REGION, by region_id; 0: none. */
+void route_prefer_region(const struct map_desc *map, uint32_t region, node_id *row, uint32_t count);
+
 /** Counts the nodes whose name or UUID is TEXT, and gives one in RET. A staged node yields its name to the member that it replaces. */
 uint32_t route_find_node(const struct map_desc *map, const char *text, node_id *ret);
 

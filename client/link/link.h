@@ -159,16 +159,17 @@ struct link_distance {
 enum link_state { LINK_IDLE, LINK_RESOLVING, LINK_CONNECTING, LINK_GREETING, LINK_OPEN };
 
 struct link {
-	struct link_set *set;                     /* read-only */
-	char address[ADDRESS_SIZE_MAX];           /* read-only */
-	uint32_t number;                          /* read-only: its index in the set */
-	bool aside;                               /* read-only: only for requests that name this address */
-	enum link_state state;                    /* read-only */
-	bool draining;                            /* read-only */
-	struct ilink dirty;                       /* in the set's list */
-	node_id expected;                         /* node of the map that should answer here, or NODE_NONE */
-	struct uuid node;                         /* read-only: who answered last; zero: nobody yet */
-	uint32_t feature_level;                   /* read-only: the highest that the node supports */
+	struct link_set *set;           /* read-only */
+	char address[ADDRESS_SIZE_MAX]; /* read-only */
+	uint32_t number;                /* read-only: its index in the set */
+	bool aside;                     /* read-only: only for requests that name this address */
+	enum link_state state;          /* read-only */
+	bool draining;                  /* read-only */
+	struct ilink dirty;             /* in the set's list */
+	node_id expected;               /* node of the map that should answer here, or NODE_NONE */
+	struct uuid node;               /* read-only: who answered last; zero: nobody yet */
+	uint32_t feature_level;         /* read-only: the highest that the node supports */
+	uint32_t region; /* of the node, by region_id, from its HELLO or the map; 0: none, or not known */
 	char redis_address[ADDRESS_SIZE_MAX + 1]; /* read-only: of the node's Redis port; empty: none */
 	uint64_t owner;                           /* read-only: the user of this connection, for request IDs */
 	bool foreign; /* read-only: its last greeting came from a node of another cluster */

@@ -289,6 +289,7 @@ static void link_open(struct link *link)
 	bool is_other = is_other_node(link, hello);
 	timer_clear(set, &link->timer);
 	link->node = hello->node;
+	link->region = hello->region;
 	link->feature_level = feature_level_of(hello->features);
 	snprintf(link->redis_address, sizeof link->redis_address, "%.*s", (int)hello->redis_address.size,
 		 hello->redis_address.size ? (const char *)hello->redis_address.data : "");

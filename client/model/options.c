@@ -45,16 +45,14 @@ static const struct choice level_choices[] = {
 };
 
 static const struct choice acks_choices[] = {
-	{"any", KV_ACKS_ANY},           {"1", KV_ACKS_ONE},   {"one", KV_ACKS_ONE},
-	{"majority", KV_ACKS_MAJORITY}, {"all", KV_ACKS_ALL}, {NULL, 0},
+	{"any", KV_ACKS_ANY},           {"1", KV_ACKS_ONE},     {"one", KV_ACKS_ONE}, {"local", KV_ACKS_LOCAL},
+	{"majority", KV_ACKS_MAJORITY}, {"each", KV_ACKS_EACH}, {"all", KV_ACKS_ALL}, {NULL, 0},
 };
 
 static const struct choice replies_choices[] = {
-	{"1", KV_REPLIES_ONE},
-	{"one", KV_REPLIES_ONE},
-	{"majority", KV_REPLIES_MAJORITY},
-	{"all", KV_REPLIES_ALL},
-	{NULL, 0},
+	{"1", KV_REPLIES_ONE},       {"one", KV_REPLIES_ONE},
+	{"local", KV_REPLIES_LOCAL}, {"majority", KV_REPLIES_MAJORITY},
+	{"all", KV_REPLIES_ALL},     {NULL, 0},
 };
 
 static const struct choice bool_choices[] = {
@@ -82,6 +80,7 @@ static const struct text_row text_rows[] = {
 	{"name", offsetof(struct kv_config, name), 1, NAME_SIZE_MAX},
 	{"cluster", offsetof(struct kv_config, cluster), 0, NAME_SIZE_MAX},
 	{"zone", offsetof(struct kv_config, zone), 0, NAME_SIZE_MAX},
+	{"region", offsetof(struct kv_config, region), 0, NAME_SIZE_MAX},
 	{"ca_file", offsetof(struct kv_config, ca_file), 0, CLIENT_PATH_MAX},
 	{"cert_file", offsetof(struct kv_config, cert_file), 0, CLIENT_PATH_MAX},
 	{"key_file", offsetof(struct kv_config, key_file), 0, CLIENT_PATH_MAX},
@@ -288,7 +287,7 @@ enum kv_status options_check_available(enum kv_level level, enum kv_acks acks, s
 
 enum kv_status options_check_replies(enum kv_level level, enum kv_replies replies, struct kv_error *err)
 {
-	if ((unsigned)replies > KV_REPLIES_ALL)
+	if ((unsigned)replies > REPLIES_LAST)
 		return client_error(err, KV_INVALID, "%u is not a valid value for replies", (unsigned)replies);
 
 	if (replies <= KV_REPLIES_ONE || level == KV_LEVEL_DEFAULT || level == KV_LEVEL_EVENTUAL)
@@ -314,7 +313,7 @@ static enum kv_status check_ranges(const struct kv_options *o, struct kv_error *
 {
 	if ((unsigned)o->level > KV_LEVEL_AVAILABLE)
 		return client_error(err, KV_INVALID, "%u is not a valid consistency level", (unsigned)o->level);
-	if ((unsigned)o->acks > KV_ACKS_ANY)
+	if ((unsigned)o->acks > ACKS_LAST)
 		return client_error(err, KV_INVALID, "%u is not a valid value for acks", (unsigned)o->acks);
 	if (o->ttl_ms > TTL_MS_MAX)
 		return client_error(err, KV_INVALID, "ttl_ms must be at most %llu", TTL_MS_MAX);

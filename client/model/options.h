@@ -28,13 +28,14 @@ struct kv_config {
 	uint32_t endpoint_count;
 	char endpoints[ENDPOINTS_MAX][ADDRESS_SIZE_MAX];
 	char name[NAME_SIZE_MAX + 1];
-	char zone[NAME_SIZE_MAX + 1]; /* of the client; empty: not known */
-	uint32_t level;               /* enum kv_level, never default */
-	uint32_t acks;                /* enum kv_acks, never default */
-	bool has_level, has_acks;     /* they were set, and so override the defaults of buckets */
-	uint32_t replies;             /* enum kv_replies; default: the bucket decides */
-	uint32_t no_sync;             /* 0 or 1 */
-	uint32_t may_hold;            /* the same */
+	char zone[NAME_SIZE_MAX + 1];   /* of the client; empty: not known */
+	char region[NAME_SIZE_MAX + 1]; /* empty: that of the first node */
+	uint32_t level;                 /* enum kv_level, never default */
+	uint32_t acks;                  /* enum kv_acks, never default */
+	bool has_level, has_acks;       /* they were set, and so override the defaults of buckets */
+	uint32_t replies;               /* enum kv_replies; default: the bucket decides */
+	uint32_t no_sync;               /* 0 or 1 */
+	uint32_t may_hold;              /* the same */
 	uint32_t staleness_ms;
 	uint32_t timeout_ms;
 	bool has_timeout; /* it was set, and so covers logins and transactions of any size */

@@ -11,8 +11,8 @@ _Static_assert(KV_ROW_MAX == ROW_MAX, "the public header repeats this limit");
 _Static_assert(KV_NODE_NONE == NODE_NONE, "the public header repeats this number");
 _Static_assert(KV_LEVEL_STRONG == (int)LEVEL_STRONG && KV_LEVEL_EVENTUAL == (int)LEVEL_EVENTUAL,
 	       "levels are the wire's");
-_Static_assert(KV_ACKS_ANY == (int)ACKS_ANY && KV_ACKS_ONE == (int)ACKS_ONE, "acks are the wire's");
-_Static_assert(KV_REPLIES_ALL == (int)REPLIES_ALL && KV_REPLIES_ONE == (int)REPLIES_ONE, "so are replies");
+_Static_assert(KV_ACKS_EACH == (int)ACKS_LAST && KV_ACKS_ONE == (int)ACKS_ONE, "acks are the wire's");
+_Static_assert(KV_REPLIES_LOCAL == (int)REPLIES_LAST && KV_REPLIES_ONE == (int)REPLIES_ONE, "so are replies");
 
 struct reply *reply_new(const struct frame_header *header)
 {

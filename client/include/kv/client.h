@@ -191,12 +191,15 @@ void kv_config_free(struct kv_config *config);
  *   zone                none       The client's zone, up to 64 bytes. Requests go to the nearest replica, as
  *                                  measured. Among those within 10 ms of it, nodes in this zone are tried first,
  *                                  except by strong writes that compare or add, which follow the replica order.
+ *   region              none       The region of acks=local and replies=local, up to 64 bytes. Without it, that of
+ *                                  the first node that the client reaches. It never changes afterwards.
  *   level               eventual   Default consistency level: strong (or quorum), eventual, available, session or
  *                                  bounded.
- *   acks                1          Replicas that must acknowledge an eventual write: any, 1 (or one), majority or
- *                                  all. Unless these two are set, the policy of a named bucket goes first.
- *   replies             1          Replicas that an eventual read waits for: 1 (or one), majority or all. Reads at
- *                                  other levels ignore it. Unless it is set, the bucket's policy goes first.
+ *   acks                1          Replicas that must acknowledge an eventual write: any, 1 (or one), local,
+ *                                  majority, each or all. Unless these two are set, the policy of a named bucket
+ *                                  goes first.
+ *   replies             1          Replicas that an eventual read waits for: 1 (or one), local, majority or all.
+ *                                  Reads at other levels ignore it. Unless it is set, the bucket's policy goes first.
  *   no_sync             false      If true, eventual puts and deletes do not wait for fsync. See kv_options.
  *   may_hold            false      If true, updates at the level available work without a quorum. See kv_options.
  *   staleness_ms        1000       Default staleness limit of bounded reads, 1 to 3600000.
@@ -303,7 +306,11 @@ enum kv_acks {
 	KV_ACKS_ALL = 3,
 	/* A put or delete succeeds as long as the client reaches one node. If that node cannot apply the write, it
 	 * holds it on its disk and hands it over later; see kv_receipt.held. Needs feature level 6. */
-	KV_ACKS_ANY = 4
+	KV_ACKS_ANY = 4,
+	/* A majority of the key's replicas in the client's region, or in every region. In a cluster without regions both
+	 * mean KV_ACKS_MAJORITY. They need feature level 11. */
+	KV_ACKS_LOCAL = 5,
+	KV_ACKS_EACH = 6
 };
 
 /**
@@ -314,7 +321,8 @@ enum kv_replies {
 	KV_REPLIES_DEFAULT = 0, /* the client's setting, or else the bucket's, or else one */
 	KV_REPLIES_ONE = 1,
 	KV_REPLIES_MAJORITY = 2,
-	KV_REPLIES_ALL = 3
+	KV_REPLIES_ALL = 3,
+	KV_REPLIES_LOCAL = 4 /* a majority in the client's region; without regions, KV_REPLIES_MAJORITY */
 };
 
 /** The versions that a sequence of requests has read and written. See kv_session_new. */
