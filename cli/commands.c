@@ -737,7 +737,7 @@ static const struct command table[] = {
 	 FLAGS(CONNECT, FLAG_CONSISTENCY, FLAG_ACKS, FLAG_REPLIES, FLAG_STOP_ON_ERROR, FLAG_RECEIPT), 0,
 	 OUTPUT_TABLE, 0, 0, 0, cmd_shell},
 	{TOOL, "ctx add", "NAME", "create or update a context, a named set of flags",
-	 "Saves -e, --cluster, --zone, the TLS and login flags, --bucket, -c, --timeout and -o in\n"
+	 "Saves -e, --cluster, --zone, --region, the TLS and login flags, --bucket, -c, --timeout and -o in\n"
 	 "~/.config/kvctl/config.yaml. They apply when NAME is the current context or is selected with\n"
 	 "--context. Flags and environment variables override them. The first context you add becomes the\n"
 	 "current one; switch with kvctl ctx use.\n",

@@ -31,7 +31,8 @@ static const struct {
 	      {"password_file", FLAG_PASSWORD_FILE},
 	      {"insecure", FLAG_INSECURE},
 	      {"bucket", FLAG_BUCKET},
-	      {"cluster", FLAG_OWN_CLUSTER}};
+	      {"cluster", FLAG_OWN_CLUSTER},
+	      {"region", FLAG_REGION}};
 
 static enum kv_status io_error(struct error *err, const char *path)
 {
@@ -284,6 +285,8 @@ char **context_text(struct context *context, enum flag flag)
 		return &context->cluster;
 	case FLAG_ZONE:
 		return &context->zone;
+	case FLAG_REGION:
+		return &context->region;
 	case FLAG_TLS:
 		return &context->tls;
 	case FLAG_CA_FILE:

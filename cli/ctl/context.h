@@ -19,7 +19,7 @@ enum { CONTEXTS_MAX = 1000 };
 struct context {
 	char *name;
 	char *endpoints, *zone, *tls, *ca_file, *cert_file, *key_file, *consistency, *timeout, *output;
-	char *user, *password_file, *insecure, *bucket, *cluster;
+	char *user, *password_file, *insecure, *bucket, *cluster, *region;
 };
 
 /** Zeroed, it is what no file has. */
@@ -31,8 +31,8 @@ struct contexts {
 
 /** The flags a context can set. */
 #define CONTEXT_FLAGS                                                                                              \
-	FLAGS(FLAG_ENDPOINTS, FLAG_ZONE, FLAGS_TLS, FLAGS_LOGIN, FLAG_CONSISTENCY, FLAG_TIMEOUT, FLAG_OUTPUT,      \
-	      FLAG_BUCKET, FLAG_OWN_CLUSTER)
+	FLAGS(FLAG_ENDPOINTS, FLAG_ZONE, FLAG_REGION, FLAGS_TLS, FLAGS_LOGIN, FLAG_CONSISTENCY, FLAG_TIMEOUT,      \
+	      FLAG_OUTPUT, FLAG_BUCKET, FLAG_OWN_CLUSTER)
 
 /** Those of them that name a file. */
 #define CONTEXT_PATHS FLAGS(FLAGS_TLS_FILES, FLAG_PASSWORD_FILE)

@@ -14,7 +14,7 @@ struct setting {
 	const char *key, *value;
 };
 
-enum { SETTINGS = 16 };
+enum { SETTINGS = 17 };
 
 /** The client's setting `replies`, or "". All lines of a shell have the same, so that they share its client. */
 static const char *default_replies(const struct ctl *ctl)
@@ -42,6 +42,7 @@ static bool collect(const struct ctl *ctl, const char *endpoints, struct setting
 		{"cluster", args->own_cluster ? args->own_cluster : ""},
 		{"name", "kvctl"},
 		{"zone", args->zone ? args->zone : ""},
+		{"region", args->region ? args->region : ""},
 		{"tls", args->tls ? "on" : "off"},
 		{"ca_file", args->ca_file},
 		{"cert_file", args->cert_file},

@@ -28,6 +28,8 @@
 	     "name or ID of the cluster; nodes of any other get no request", .value = "NAME", .environment = true) \
 	FLAG(ZONE, name, zone, "zone", "your zone; nodes in this zone are preferred", \
 	     .value = "ZONE", .environment = true) \
+	FLAG(REGION, name, region, "region", "region of local requests (default: that of the first node)", \
+	     .value = "NAME", .environment = true, .in_full = true) \
 	FLAG(TLS, switch, tls, "tls", "use TLS; implied by --ca-file, --cert-file and --key-file", \
 	     .environment = true) \
 	FLAG(CA_FILE, text, ca_file, "ca-file", "CA certificate for verifying nodes (default: the system's CAs)", \
@@ -64,10 +66,12 @@
 	PART(CONSISTENCY, level, (&args->level, &args->staleness_ms), "consistency", \
 	     "strong, eventual (default), available, session or bounded=TIME", .letter = 'c', .value = "LEVEL", \
 	     .environment = true, .initial = "eventual", .choices = "strong eventual available session bounded=") \
-	FLAG(ACKS, acks, acks, "acks", "replicas an eventual write waits for: any, 1 (default), majority or all", \
-	     .value = "N", .environment = true, .choices = "any 1 majority all") \
-	FLAG(REPLIES, replies, replies, "replies", "replicas an eventual read waits for: 1 (default), majority or all", \
-	     .value = "N", .environment = true, .choices = "1 majority all", .in_full = true) \
+	FLAG(ACKS, acks, acks, "acks", \
+	     "replicas an eventual write waits for: any, 1 (default), local, majority, each or all", \
+	     .value = "N", .environment = true, .choices = "any 1 local majority each all") \
+	FLAG(REPLIES, replies, replies, "replies", \
+	     "replicas an eventual read waits for: 1 (default), local, majority or all", \
+	     .value = "N", .environment = true, .choices = "1 local majority all", .in_full = true) \
 	FLAG(NO_SYNC, switch, no_sync, "no-sync", "do not wait for fsync; a crash may lose an eventual write") \
 	FLAG(MAY_HOLD, switch, may_hold, "may-hold", \
 	     "at level available, update a key without a quorum and merge later", .environment = true) \
@@ -262,11 +266,11 @@
 	     "default level: strong, eventual, available, session, bounded=TIME or none", .letter = 'c', \
 	     .value = "LEVEL", .choices = "strong eventual available session bounded= none", .allows_none = true) \
 	PART(POLICY_ACKS, acks, (&args->policy.acks), "acks", \
-	     "default acks of eventual writes: any, 1, majority, all or none", .value = "N", \
-	     .choices = "any 1 majority all none", .allows_none = true) \
+	     "default acks of eventual writes: any, 1, local, majority, each, all or none", .value = "N", \
+	     .choices = "any 1 local majority each all none", .allows_none = true) \
 	PART(POLICY_REPLIES, replies, (&args->policy.replies), "replies", \
-	     "default replies of eventual reads: 1, majority, all or none", .value = "N", \
-	     .choices = "1 majority all none", .allows_none = true, .in_full = true) \
+	     "default replies of eventual reads: 1, local, majority, all or none", .value = "N", \
+	     .choices = "1 local majority all none", .allows_none = true, .in_full = true) \
 	PART(POLICY_TTL, duration, (&args->policy.ttl_ms), "ttl", "default time to live, like 30s or 7d, or none", \
 	     .value = "TIME", .allows_none = true) \
 	PART(QUOTA, size, (&args->policy.quota_bytes), "quota", \

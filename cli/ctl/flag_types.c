@@ -184,7 +184,9 @@ const char *flag_read_acks(const struct flag_info *flag, const char *text, enum 
 	static const struct word words[] = {{"any", KV_ACKS_ANY},
 					    {"1", KV_ACKS_ONE},
 					    {"one", KV_ACKS_ONE},
+					    {"local", KV_ACKS_LOCAL},
 					    {"majority", KV_ACKS_MAJORITY},
+					    {"each", KV_ACKS_EACH},
 					    {"all", KV_ACKS_ALL}};
 	if (is_none(flag, text)) {
 		*ret = KV_ACKS_DEFAULT;
@@ -193,7 +195,7 @@ const char *flag_read_acks(const struct flag_info *flag, const char *text, enum 
 
 	int value;
 	if (!choose(text, words, ARRAY_SIZE(words), &value))
-		return "expected any, 1, majority or all";
+		return "expected any, 1, local, majority, each or all";
 	*ret = (enum kv_acks)value;
 	return NULL;
 }
@@ -202,6 +204,7 @@ const char *flag_read_replies(const struct flag_info *flag, const char *text, en
 {
 	static const struct word words[] = {{"1", KV_REPLIES_ONE},
 					    {"one", KV_REPLIES_ONE},
+					    {"local", KV_REPLIES_LOCAL},
 					    {"majority", KV_REPLIES_MAJORITY},
 					    {"all", KV_REPLIES_ALL}};
 	if (is_none(flag, text)) {
@@ -211,7 +214,7 @@ const char *flag_read_replies(const struct flag_info *flag, const char *text, en
 
 	int value;
 	if (!choose(text, words, ARRAY_SIZE(words), &value))
-		return "expected 1, majority or all";
+		return "expected 1, local, majority or all";
 	*ret = (enum kv_replies)value;
 	return NULL;
 }

@@ -27,7 +27,7 @@ FLAG_TYPE(switch, bool); /* TEXT is NULL on the command line, and like "true" in
 FLAG_TYPE(text, const char *);
 FLAG_TYPE(nonempty, const char *); /* needs expected */
 FLAG_TYPE(path, const char *);
-FLAG_TYPE(name, const char *);        /* of a cluster or a zone */
+FLAG_TYPE(name, const char *);        /* of a cluster, a region or a zone */
 FLAG_TYPE(bucket_text, const char *); /* a name or a number, which is not looked up in the cluster */
 
 /* These three need max and expected, and honour min and allows_none. */

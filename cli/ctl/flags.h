@@ -52,6 +52,6 @@ bool flags_have(const enum flag *list, enum flag flag);
 
 /** How to reach the cluster. Every command that connects takes them all. */
 #define FLAGS_CONNECTION                                                                                           \
-	FLAG_ENDPOINTS, FLAG_OWN_CLUSTER, FLAG_ZONE, FLAGS_TLS, FLAGS_LOGIN, FLAG_CONTEXT, FLAG_TIMEOUT
+	FLAG_ENDPOINTS, FLAG_OWN_CLUSTER, FLAG_ZONE, FLAG_REGION, FLAGS_TLS, FLAGS_LOGIN, FLAG_CONTEXT, FLAG_TIMEOUT
 
 #endif

@@ -24,6 +24,8 @@ static void describe_reads(const struct kv_bucket *bucket, struct buf *out)
 		text_append_ms(out, policy->staleness_ms);
 	} else if (kv_bucket_replies(bucket) == KV_REPLIES_MAJORITY) {
 		buf_append_str(out, "reads are eventual and wait for a quorum");
+	} else if (kv_bucket_replies(bucket) == KV_REPLIES_LOCAL) {
+		buf_append_str(out, "reads are eventual and wait for a majority in their region");
 	} else if (kv_bucket_replies(bucket) == KV_REPLIES_ALL) {
 		buf_append_str(out, "reads are eventual and wait for all replicas");
 	} else {
@@ -40,6 +42,10 @@ static const char *describe_writes(const struct kv_bucket *bucket)
 		return "writes are strong and need a quorum";
 	if (policy->acks == KV_ACKS_ANY)
 		return "plain writes are eventual and work on the last node";
+	if (policy->acks == KV_ACKS_LOCAL)
+		return "plain writes are eventual and wait for a majority in their region";
+	if (policy->acks == KV_ACKS_EACH)
+		return "plain writes are eventual and wait for a majority in every region";
 	if (policy->acks == KV_ACKS_ALL)
 		return "plain writes are eventual and wait for all replicas";
 	return policy->acks == KV_ACKS_MAJORITY ? "plain writes are eventual and wait for a quorum"

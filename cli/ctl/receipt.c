@@ -35,6 +35,8 @@ const char *replies_name(enum kv_replies replies)
 		return "majority";
 	case KV_REPLIES_ALL:
 		return "all";
+	case KV_REPLIES_LOCAL:
+		return "local";
 	}
 	return "unknown"; /* of a newer node */
 }
@@ -43,6 +45,8 @@ const char *replies_in_words(enum kv_replies replies)
 {
 	if (replies == KV_REPLIES_MAJORITY)
 		return " with replies=majority";
+	if (replies == KV_REPLIES_LOCAL)
+		return " with replies=local";
 	return replies == KV_REPLIES_ALL ? " with replies=all" : "";
 }
 
