@@ -159,12 +159,16 @@ static bool may_start(const struct map_draft *d, const struct driver_view *view,
 			return false;
 		alive |= view->live[from[i]] ? 1u << i : 0;
 	}
+
+	struct map_move move = {.old_count = (uint8_t)from_count, .new_count = (uint8_t)to_count};
+	memcpy(move.old_row, from, from_count * sizeof *from);
+	memcpy(move.new_row, to, to_count * sizeof *to);
 	for (uint32_t i = 0; i < to_count; i++) {
-		if (!rows_await(&d->desc, from, from_count, to, to_count, to[i]))
+		if (!map_move_awaits(&d->desc, &move, to[i]))
 			continue;
 		if (!view->live[to[i]] || view->clock_off[to[i]] || load->in[to[i]] >= driver_moves_max(&d->desc))
 			return false;
-		if (!map_shows_region(&d->desc, from, from_count, alive, to[i]))
+		if (!map_move_is_witnessed(&d->desc, &move, alive, to[i]))
 			return false;
 	}
 	return quorum_count(alive) >= quorum_majority(from_count);

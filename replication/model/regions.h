@@ -56,18 +56,40 @@ static inline node_id row_region_short_of(const struct cluster_map *map, const s
 }
 
 /**
- * True if HEARD, positions among the COUNT nodes of the OLD set, have between them every local write that is left in the region of NODE:
- * they are a majority of it, or all of it that was not given up.
+ * The positions in the old set of MOVE whose local writes NODE takes over. They are those of its own region, and those of each region
+ * that the new set lacks, since nobody is left there to do it. None without regions, where a quorum has all that counts.
  */
-static inline bool map_shows_region(const struct map_desc *map, const node_id *old, uint32_t count, uint32_t heard,
-				    node_id node)
+static inline uint32_t map_move_witnesses(const struct map_desc *map, const struct map_move *move, node_id node)
 {
-	if (map->region_count == 0 || MUTANT(regionblind))
-		return true;
+	if (map->region_count == 0)
+		return 0;
 
-	uint32_t region = map_region_mates(map, old, count, node);
-	uint32_t left = region & ~map_removed_among(map, old, count);
-	return (left & ~heard) == 0 || quorum_count(heard & region) >= quorum_majority(quorum_count(region));
+	uint32_t witnesses = map_region_mates(map, move->old_row, move->old_count, node);
+	for (uint32_t i = 0; i < move->old_count; i++) {
+		if (map_region_mates(map, move->new_row, move->new_count, move->old_row[i]) == 0)
+			witnesses |= 1u << i;
+	}
+	return witnesses;
+}
+
+/**
+ * True if HEARD, positions in the old set of MOVE, have between them every local write that is left for NODE to take over. In each region
+ * of its witnesses they are a majority, or all that were not given up.
+ */
+static inline bool map_move_is_witnessed(const struct map_desc *map, const struct map_move *move, uint32_t heard,
+					 node_id node)
+{
+	uint32_t silent = map_move_witnesses(map, move, node) & ~heard;
+	silent &= ~map_removed_among(map, move->old_row, move->old_count);
+	for (uint32_t i = 0; i < move->old_count && !MUTANT(regionblind); i++) {
+		if (!(silent & 1u << i))
+			continue;
+
+		uint32_t region = map_region_mates(map, move->old_row, move->old_count, move->old_row[i]);
+		if (quorum_count(heard & region) < quorum_majority(quorum_count(region)))
+			return false;
+	}
+	return true;
 }
 
 #endif

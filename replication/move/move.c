@@ -120,11 +120,10 @@ static void begin(struct node_core *core, struct move *move)
 	}
 }
 
-/** True if BITS have between them all that the old set has acknowledged to this node's region. */
+/** True if BITS have between them all that the old set has acknowledged, and that this node takes over. */
 static bool show_all(const struct node_core *core, const struct row *row, uint32_t bits)
 {
-	return row_old_majority(row, bits) &&
-	       map_shows_region(&core->map->desc, row->nodes, quorum_count(row->old), bits, core->self);
+	return row_old_majority(row, bits) && map_move_is_witnessed(&core->map->desc, row->move, bits, core->self);
 }
 
 static struct msg *open_message(struct node_core *core, const struct move *move, uint64_t id)
@@ -306,7 +305,7 @@ static void confirm(struct node_core *core, struct move *move)
 		/* Only a replica that was compared can confirm. */
 		if (!detector_is_reachable(core, row.nodes[i])) {
 			move->step = MOVE_IS_CHECKING;
-			move_fails(core, move, "an old replica in this region stopped responding");
+			move_fails(core, move, "an old replica that may have local writes stopped responding");
 			return;
 		}
 
@@ -316,14 +315,11 @@ static void confirm(struct node_core *core, struct move *move)
 	}
 }
 
-/** The old members in this node's region among PEERS and itself. None without regions, where a quorum has all that counts. */
+/** Those among PEERS and this node whose local writes it takes over. */
 static uint32_t witnesses_among(const struct node_core *core, const struct row *row, uint32_t peers)
 {
-	if (core->map->desc.region_count == 0)
-		return 0;
-
 	uint32_t own = 1u << row_position(row, core->self);
-	return (peers | own) & row->old & row_region(core->map, row, core->map->region_of[core->self]);
+	return (peers | own) & map_move_witnesses(&core->map->desc, row->move, core->self);
 }
 
 static void check(struct node_core *core, struct move *move)

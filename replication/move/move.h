@@ -12,8 +12,9 @@
  * If the set shrinks, each member that stays goes through the same steps without EMPTYING and COPYING, and serves all along
  * (docs/decisions/0024).
  *
- * With regions, each majority includes one of the node's own region, since local writes may be nowhere else. Those replicas may also hold
- * writes that a ballot hides and no tree shows. So between CHECKING and CLOSING they confirm that they have finished them (op/local.h).
+ * With regions, each majority includes one of the node's own region and of each region that leaves the set, since local writes may be
+ * nowhere else. Those witnesses may also hold writes that a ballot hides and no tree shows. So between CHECKING and CLOSING they confirm
+ * that they have finished them (op/local.h).
  *
  * How much comes in is bounded by the core's budget (replication/core/pace.h).
  */
@@ -35,7 +36,7 @@ enum move_step {
 	MOVE_IS_JOINING,    /* floors are being made durable */
 	MOVE_IS_COPYING,    /* replication/move/move_copy.h */
 	MOVE_IS_CHECKING,   /* an exchange with a majority of the old members */
-	MOVE_IS_CONFIRMING, /* those of its region finish their rescued writes */
+	MOVE_IS_CONFIRMING, /* the witnesses finish their rescued writes */
 	MOVE_IS_CLOSING,    /* that all is here is being made durable */
 	MOVE_IS_REPORTING,  /* nothing more to do until the map changes */
 };
@@ -66,8 +67,7 @@ struct move {
 	uint64_t keys, bytes; /* to copy, as the fullest old member has it */
 
 	/* checking and confirming */
-	uint32_t
-		witnesses; /* bits: the old members in this node's region that were compared, and have not confirmed yet */
+	uint32_t witnesses;  /* bits: those that were compared, and have not confirmed yet */
 	uint64_t confirm_id; /* of the questions since the last check */
 	hlc_t checked_at; /* this core's clock after that check: above every write that a witness had rescued by then */
 

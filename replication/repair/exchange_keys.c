@@ -336,14 +336,16 @@ static struct msg *key_message(struct node_core *core, const struct exchange_key
 
 static call_fn record_told, push_answered;
 
-/** The members of X in this node's region, as positions in the row. */
-static uint32_t members_in_region(const struct node_core *core, const struct exchange *x)
+/** The members of X whose local writes this node has to get, as positions in the row. */
+static uint32_t witnesses_of(const struct node_core *core, const struct exchange *x)
 {
 	struct row row = cluster_map_row(core->map, x->partition);
 	uint32_t members = 0;
 	for (uint32_t i = 0; i < row.count; i++)
 		members |= row_has(x->members, x->member_count, row.nodes[i]) ? 1u << i : 0;
-	return members & row_region(core->map, &row, core->map->region_of[core->self]);
+
+	uint32_t taken_over = row.move ? map_move_witnesses(&core->map->desc, row.move, core->self) : 0;
+	return members & (taken_over | row_region(core->map, &row, core->map->region_of[core->self]));
 }
 
 /** False if it cannot begin now. */
@@ -351,7 +353,7 @@ static bool begin_key(struct node_core *core, struct exchange_key *k)
 {
 	struct exchange *x = k->x;
 	if (x->way == EXCHANGE_STRONG && core->map->desc.region_count > 0)
-		return op_stabilize_for_region(core, k->bucket, blob_slice(k->key), members_in_region(core, x),
+		return op_stabilize_for_region(core, k->bucket, blob_slice(k->key), witnesses_of(core, x),
 					       stabilized, k);
 	if (x->way == EXCHANGE_STRONG)
 		return op_stabilize(core, k->bucket, blob_slice(k->key), /* every= */ false, stabilized, k);

@@ -99,6 +99,7 @@ ELSEWHERE = {'deadmixed', 'mapearly', 'mapforget', 'mapvoters', 'mapfresh', 'map
              'lockgap',  # test_unfinished.c
              'nohedge',  # test_prepare.c
              'chaingap', 'chainearly', 'chainforget',  # test_sim_chains.c
+             'regionblind',  # op/test_regions.c
              'pushepoch',  # test_joint.c
              'confirmold',  # test_new_bucket.c
              'combinelow', 'searchgap'}  # test_combine.c

@@ -4,6 +4,8 @@ kv_tests += {'name': 'behind', 'suite': 'unit', 'sources': files('test_behind.c'
 kv_tests += {'name': 'change_collection', 'suite': 'unit', 'sources': files('test_change_collection.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'change_update', 'suite': 'unit', 'sources': files('test_change_update.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'combine', 'suite': 'unit', 'sources': files('paxos/test_combine.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
+kv_tests += {'name': 'core_regions', 'suite': get_option('mutants') ? 'mutants' : 'unit',
+  'sources': files('test_regions.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'core_strong', 'suite': 'unit', 'sources': files('test_core_strong.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'fate', 'suite': 'unit', 'sources': files('paxos/test_fate.c'), 'deps': [replication_dep, cmocka_dep]}
 kv_tests += {'name': 'hints', 'suite': 'unit', 'sources': files('test_hints.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
