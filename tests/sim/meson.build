@@ -98,6 +98,8 @@ kv_tests += {'name': 'sim_redo_log', 'suite': 'sim', 'deps': [sim_dep], 'timeout
   'sources': files('pages/test_sim_redo_log.c', 'run/batch.c', '../../cli/archive/redo_log.c')}
 kv_tests += {'name': 'sim_regions', 'suite': ['sim', 'seeds'], 'deps': [sim_dep], 'timeout': 900,
   'sources': files('regions/test_sim_regions.c', 'regions/stopwatch.c', 'run/batch.c')}
+kv_tests += {'name': 'sim_layouts', 'suite': ['sim', 'seeds'], 'deps': [sim_dep], 'timeout': 900,
+  'sources': files('layouts/test_sim_layouts.c', 'regions/stopwatch.c', 'run/batch.c')}
 kv_tests += {'name': 'sim_founding', 'suite': 'sim', 'deps': [sim_dep], 'timeout': 300,
   'sources': files('founding/test_sim_founding.c', 'run/batch.c')}
 kv_tests += {'name': 'sim_backup', 'suite': ['sim', 'seeds'], 'deps': [sim_dep, server_dep], 'timeout': 900,

@@ -2,6 +2,7 @@
 #include "tests/sim/regions/stopwatch.h"
 
 #include "base/hash.h"
+#include "tests/sim/layouts/layout.h"
 #include "tests/sim/regions/regions.h"
 #include "tests/sim/txn/request.h"
 #include "tests/support/test.h"
@@ -41,6 +42,11 @@ static void send_next(struct sim *sim, struct sim_event *event)
 		r->key = steps[0].key;
 	if (c->kind == TIMED_PUT || c->kind == TIMED_CAS)
 		r->value = slice_str("1");
+	if (c->local) {
+		r->level = LEVEL_EVENTUAL;
+		r->acks = c->kind == TIMED_PUT ? ACKS_LOCAL : ACKS_DEFAULT;
+		r->replies = c->kind == TIMED_GET ? REPLIES_LOCAL : REPLIES_DEFAULT;
+	}
 	r->has_expected = c->kind == TIMED_CAS; /* that the key is absent */
 	r->delta = c->kind == TIMED_INCREMENT;
 	if (c->kind != TIMED_GET && !c->unnamed) {
@@ -86,7 +92,7 @@ static void on_answer(struct sim *sim, const struct sim_event *event, const stru
 	schedule(w, event->client, done ? c->think_us : MAX(c->think_us, 20 * USEC_PER_MSEC));
 }
 
-void stopwatch_init(struct stopwatch *w, uint32_t nodes, uint32_t ab, uint32_t ac, uint32_t bc)
+static struct sim_options calm_options(uint32_t nodes, uint32_t ab, uint32_t ac, uint32_t bc)
 {
 	struct sim_options o;
 	sim_options_draw(/* seed= */ 1, nodes, &o);
@@ -102,13 +108,32 @@ void stopwatch_init(struct stopwatch *w, uint32_t nodes, uint32_t ab, uint32_t a
 	o.client_count = SIM_CLIENTS_MAX;
 	o.codec = true;
 	o.disk_min_us = o.disk_max_us = 500;
+	return o;
+}
+
+static void start(struct stopwatch *w, const struct sim_options *o)
+{
 	*w = (struct stopwatch){.sim = xcalloc(1, sizeof(*w->sim))};
-	sim_init(w->sim, &o);
+	sim_init(w->sim, o);
 	assert_true(sim_start(w->sim));
 	assert_true(sim_catalog_create_strong(w->sim, SIM_TXN_BUCKET));
 	sim_until(w->sim, NULL, SETTLE_US);
 	w->sim->on_answer = on_answer;
 	w->sim->on_answer_arg = w;
+}
+
+void stopwatch_init(struct stopwatch *w, uint32_t nodes, uint32_t ab, uint32_t ac, uint32_t bc)
+{
+	const struct sim_options o = calm_options(nodes, ab, ac, bc);
+	start(w, &o);
+}
+
+void stopwatch_init_layout(struct stopwatch *w, const uint8_t replicas[SIM_REGIONS],
+			   const uint8_t machines[SIM_REGIONS], uint32_t trip_ms)
+{
+	struct sim_options o = calm_options(SIM_REGIONS, trip_ms, trip_ms, trip_ms);
+	sim_options_set_layout(&o, replicas, machines);
+	start(w, &o);
 }
 
 void stopwatch_release(struct stopwatch *w)

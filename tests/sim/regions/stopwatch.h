@@ -18,6 +18,7 @@ struct timed_client {
 	uint16_t node;
 	uint32_t key; /* the number of the key that it shares with others; 0: a new key each time */
 	usec_t think_us;
+	bool local;   /* a get or put is eventual, with a local quorum; else it is strong */
 	bool unnamed; /* its writes have no request ID, so they cannot be delegated */
 
 	uint32_t done, refused, doubted;
@@ -40,6 +41,10 @@ struct stopwatch {
 
 /** Starts NODES nodes with three replicas of each key, and round trips of AB, AC and BC milliseconds. */
 void stopwatch_init(struct stopwatch *w, uint32_t nodes, uint32_t ab, uint32_t ac, uint32_t bc);
+
+/** The same with regions in the map, as sim_options_set_layout takes them, all TRIP_MS apart. */
+void stopwatch_init_layout(struct stopwatch *w, const uint8_t replicas[SIM_REGIONS],
+			   const uint8_t machines[SIM_REGIONS], uint32_t trip_ms);
 void stopwatch_release(struct stopwatch *w);
 
 /** The client begins at once, or with the next sim_until. */
