@@ -15,6 +15,7 @@ LASTING_FAULTS = *SUDDEN_FAULTS, 'stop'
 NOTICE_MS = 100  # until the other nodes know of one
 ONE_ROUND_WRITES = 'put', 'del'
 REGISTER_WRITES = *ONE_ROUND_WRITES, 'create'
+LOCAL_KINDS = 'local_get', 'local_put'
 
 BYSTANDERS = 'timed', 'before', 'after'
 NO_QUORUM_TIMEOUTS = 3  # the stated bound for a call without a quorum
@@ -45,17 +46,38 @@ def default_timeout_ms(scenario):
     return 1000 + 8 * scenario.rtt_ms + scenario.size // (2 << 20) * 1000
 
 
-def outage(scenario, kinds=None):
-    """From when until when two nodes have faults at once, so that keys may lack a quorum. None: never."""
-    faults = [fault for fault in scenario.faults() if not kinds or fault.kind in kinds]
-    for one, other in itertools.combinations(faults, 2):
-        if one.node != other.node:
-            return max(one.start_ms, other.start_ms), min(one.end_ms, other.end_ms)
+def quorum_groups(scenario, request_kind):
+    """Yields sets of nodes that a request depends on, and how many of each take a quorum from some key."""
+    if not scenario.layout:
+        yield range(scenario.nodes), 2
+        return
+
+    regions = scenario.regions()
+    sizes = [min(len(members), 3) for members in regions]
+    if scenario.replicas_before != scenario.replicas_after:
+        sizes[scenario.resized] = min(scenario.replicas_before, scenario.replicas_after)
+
+    if request_kind in LOCAL_KINDS:
+        yield regions[0], (sizes[0] + 1) // 2
+        return
+
+    yield range(scenario.nodes), (sum(sizes) + 1) // 2
+    if request_kind == 'each_put':
+        yield from ((members, (max(size, 1) + 1) // 2) for members, size in zip(regions, sizes))
+
+
+def outage(scenario, kinds=None, request_kind=None):
+    """From when until when so many nodes have faults at once that keys may lack a quorum. None: never."""
+    for members, count in quorum_groups(scenario, request_kind):
+        faults = [f for f in scenario.faults() if f.node in members and (not kinds or f.kind in kinds)]
+        for together in itertools.combinations(faults, count):
+            if len({fault.node for fault in together}) == count:
+                return max(fault.start_ms for fault in together), min(fault.end_ms for fault in together)
     return None
 
 
-def meets_outage(scenario, start_ms, end_ms):
-    span = outage(scenario)
+def meets_outage(scenario, start_ms, end_ms, request_kind=None):
+    span = outage(scenario, request_kind=request_kind)
     return bool(span) and end_ms >= span[0] and start_ms <= span[1] + RETURN_MS
 
 
@@ -78,7 +100,7 @@ def has_true_result(scenario, request):
 
 def may_fail(scenario, request):
     """The guarantee is for a working quorum and default timeouts."""
-    if meets_outage(scenario, request.start_ms, end_of(request)):
+    if meets_outage(scenario, request.start_ms, end_of(request), request.kind):
         return True
 
     # A bystander's timeout is enough for anything but a fault, so it must not fail behind the load.
@@ -157,7 +179,7 @@ def delays(scenario, requests):
     if late:
         yield worst_of(late, 'outlasted their timeouts')
 
-    if scenario.victims > 1:
+    if scenario.victims > 1 and not scenario.layout:
         requests = [request for request in requests if not has_true_result(scenario, request)]
     slow = [request for request in requests if scenario.bound_ms and request.took_ms > scenario.bound_ms]
     if len(slow) * 100 > len(requests) * scenario.slow_pct:

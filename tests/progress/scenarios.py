@@ -17,6 +17,7 @@ class Scenario(NamedTuple):
 
     # The cluster. Its nodes are in three zones, and the clients are in the first.
     nodes: int = 3
+    layout: str = ''  # such as '3+3': the nodes of regions, which take the place of the zones
     shards: int = 1
     rtt_ms: int = 0  # between zones
     work_ns: int = 20  # that a machine spends on each byte
@@ -58,12 +59,22 @@ class Scenario(NamedTuple):
     second_victim: int = 0
     second_after_ms: int = 0
 
+    # As the load begins, the region `resized` goes from so many replicas to so many. Otherwise each has up to three.
+    resized: int = 0
+    replicas_before: int = 0
+    replicas_after: int = 0
+
     # At most slow_pct of the requests take longer than bound_ms, if that is set.
     bound_ms: int = 0
     slow_pct: int = 0
 
     # So long after the load and the faults, requests are as fast as before them. 0: that is not measured.
     calm_ms: int = 0
+
+    def regions(self):
+        """The numbers of each region's nodes."""
+        numbers = iter(range(self.nodes))
+        return [[next(numbers) for _ in range(int(size))] for size in self.layout.split('+') if size]
 
     def faults(self):
         def fault(kind, node, start_ms):
@@ -170,6 +181,27 @@ NAMED['conditions_keep_their_order'] = Scenario(
     mix='step,step,step,step,reset', size=2000, work_ns=2, clients=4, keys=20, requests=400, burst=160,
     period_ms=20, timeout_ms=300, timed_pct=50, forwards=1, hedges=0, fault='mute', fault_at_ms=10, fault_ms=400)
 
+
+
+def in_regions(scenario, layout):
+    return scenario._replace(layout=layout, nodes=sum(int(size) for size in layout.split('+')))
+
+
+# The clients work in their own region, while the other one is in trouble.
+LOCAL = in_regions(STEADY, '3+3')._replace(mix='local_get,local_put', rtt_ms=80, victim=3, victims=3, requests=600,
+                                           period_ms=20, fault_ms=2500, bound_ms=40)
+for fault in 'cut', 'freeze', 'kill', 'narrow':
+    NAMED[f'{fault}_other_region'] = LOCAL._replace(fault=fault, size=2000 if fault == 'narrow' else 16)
+
+NAMED.update({
+    'region_alone_without_a_node': LOCAL._replace(fault='kill', victim=2, victims=4, bound_ms=100),
+    'region_is_added': LOCAL._replace(resized=1, replicas_after=3, bound_ms=100),
+    'region_is_removed': LOCAL._replace(resized=1, replicas_before=3, bound_ms=100),
+    'own_region_grows': LOCAL._replace(replicas_before=1, replicas_after=3, bound_ms=1000),
+    'strong_without_a_region': in_regions(LOCAL, '2+2+1')._replace(mix='get,put,add,local_put', fault='freeze',
+                                                                   victim=2, victims=2, hot_keys=0, bound_ms=1500),
+})
+
 BYTES_MAX = 40_000_000  # of the values of one seed
 ROUND_TRIPS_MS_MAX = 6000  # for requests that go one at a time, which keeps a seed short
 
@@ -244,7 +276,34 @@ def draw_faults(draw, scenario):
                 second_victim=first['victim'] + (0 if is_same_node else draw.randrange(1, scenario.nodes)))
 
 
+LAYOUTS = '3+3', '3+3', '3+2', '4+3', '2+2', '2+2+1', '3+3+1'
+
+
+def regions_seed(seed):
+    """A layout, a trouble of one region or one node, and perhaps a change of some region's replicas."""
+    draw = random.Random(f'regions of {seed}')
+    scenario = in_regions(LOCAL, draw.choice(LAYOUTS))._replace(
+        seed=seed, rtt_ms=draw.choice([20, 80]), bound_ms=0, hot_keys=draw.choice([0, 4]), requests=300,
+        mix=','.join(['local_get', 'local_put', *draw.sample(['each_put', 'get', 'put', 'add', 'hset'], 2)]),
+        fault=draw.choice(SILENCES + SLOWDOWNS), fault_at_ms=draw.randrange(1000), calm_ms=2 * CALM_MS)
+
+    regions = scenario.regions()
+    victims = draw.choice([*regions[1:], [draw.randrange(scenario.nodes)]])
+    scenario = scenario._replace(victim=victims[0], victims=len(victims))
+    if draw.random() < 0.5:
+        return scenario
+
+    resized = draw.randrange(len(regions))
+    before, after = draw.choice([(3, 1), (1, 3)] + [(0, 3), (3, 0)] * (resized > 0))
+    most = len(regions[resized])
+    return scenario._replace(resized=resized, replicas_before=min(before, most), replicas_after=min(after, most),
+                             calm_ms=0)
+
+
 def of_seed(seed):
+    if seed % 7 == 0:
+        return regions_seed(seed)
+
     scenario, draw = plain_seed(seed), random.Random(f'more of {seed}')
     scenario = scenario._replace(calm_ms=CALM_MS, forwards=int(draw.random() < 0.15),
                                  hedges=int(draw.random() < 0.85))

@@ -118,7 +118,8 @@ class World:
         self.conductor = Conductor(tools / 'tests/progress/simulated.so', scenario.seed)
         self.work_ns = 0
 
-        self.nodes = [Machine(self, f'n{i}', region=i % 3) for i in range(scenario.nodes)]
+        regions = {i: number for number, members in enumerate(scenario.regions()) for i in members}
+        self.nodes = [Machine(self, f'n{i}', region=regions.get(i, i % 3)) for i in range(scenario.nodes)]
         self.caller = Machine(self, 'caller', region=0)
 
     def start_node(self, i):
@@ -126,8 +127,9 @@ class World:
         node.kill()
         node.ports = [port + i for port in PORTS.values()]
         self.network.listeners.update(dict.fromkeys(node.ports, node))
+        place = {'region': f'r{node.region}'} if self.scenario.layout else {'zone': f'z{node.region}'}
         config = {
-            'node': {'name': f'n{i}', 'data_dir': str(node.home / 'data'), 'zone': f'z{node.region}'},
+            'node': {'name': f'n{i}', 'data_dir': str(node.home / 'data'), **place},
             'listen': {name: f'127.0.0.1:{port + i}' for name, port in PORTS.items()},
             'shards': self.scenario.shards,
             'limits': {'memory': '1GiB', 'disk_reserve': '1MiB'},

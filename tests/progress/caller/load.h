@@ -49,6 +49,8 @@ struct call {
 	uint32_t index; /* in the family's history */
 	char key_text[KEY_TEXT_SIZE];
 	bool is_weak;
+	enum kv_acks acks;
+	enum kv_replies replies;
 };
 
 struct kind {

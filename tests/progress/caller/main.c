@@ -224,6 +224,8 @@ static struct kv_client *open_client(struct event_base *base, const char *zone)
 	kv_config_set_log(config, on_log, NULL);
 	if (zone)
 		need(kv_config_set(config, "zone", zone, &error), &error);
+	if (*load_text("layout"))
+		need(kv_config_set(config, "region", "r0", &error), &error);
 	if (base && load_number("forwards"))
 		need(kv_config_set(config, "route", "endpoint", &error), &error);
 	if (base && !load_number("hedges"))

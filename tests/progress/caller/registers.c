@@ -37,6 +37,8 @@ static struct kv_options options_of(const struct call *call)
 	struct kv_options options = load.plain;
 	if (call->is_weak)
 		options.level = KV_LEVEL_EVENTUAL;
+	options.acks = call->acks;
+	options.replies = call->replies;
 	return options;
 }
 
@@ -66,6 +68,24 @@ static struct call *weaken(struct call *call)
 static enum kv_status weak_get(struct call *call, struct kv_client *client) { return get(weaken(call), client); }
 
 static enum kv_status weak_put(struct call *call, struct kv_client *client) { return put(weaken(call), client); }
+
+static enum kv_status local_get(struct call *call, struct kv_client *client)
+{
+	call->replies = KV_REPLIES_LOCAL;
+	return weak_get(call, client);
+}
+
+static enum kv_status local_put(struct call *call, struct kv_client *client)
+{
+	call->acks = KV_ACKS_LOCAL;
+	return weak_put(call, client);
+}
+
+static enum kv_status each_put(struct call *call, struct kv_client *client)
+{
+	call->acks = KV_ACKS_EACH;
+	return weak_put(call, client);
+}
 
 static enum kv_status del(struct call *call, struct kv_client *client)
 {
@@ -186,7 +206,7 @@ static const struct kind kinds[] = {
 	{"get", &registers, get},           {"put", &registers, put},
 	{"weak_get", &registers, weak_get}, {"weak_put", &registers, weak_put},
 	{"del", &registers, del},           {"create", &registers, create},
-	{"scan", &registers, scan},         {NULL},
+	{"scan", &registers, scan}, {"local_get", &registers, local_get}, {"local_put", &registers, local_put}, {"each_put", &registers, each_put}, {NULL},
 };
 
 const struct family registers = {kinds, prepare, ended, settled, judge};
