@@ -24,7 +24,7 @@ PROJECT = {
     'proto': ['base/*', 'collection/type.h', 'proto/*'],
     'replication': ['base/*', 'schema/*', 'resp/*', 'collection/*', 'replication/*', 'proto/msg.h', 'proto/limits.h', 'proto/keyhash.h',
                     'proto/scan_merge.h', 'proto/scan_pager.h', 'proto/scan_position.h', 'proto/key_range.h',
-                    'proto/request_facts.h', 'proto/request_flags.h', 'proto/request_id.h',
+                    'proto/region.h', 'proto/request_facts.h', 'proto/request_flags.h', 'proto/request_id.h',
                     'proto/session_past.h', 'proto/session_token.h'],
     'storage': ['base/*', 'storage/*'],
     'server': ['base/*', 'schema/*', 'resp/*', 'collection/*', 'backup/*', 'health/*', 'net/*', 'proto/*', 'replication/*', 'storage/*', 'server/*'],
