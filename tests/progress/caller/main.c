@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Forms the cluster, sends the requests and writes the report. See load.h. */
 #include <inttypes.h>
+#include <kv/admin.h>
 #include <kv/catalog.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -255,6 +256,40 @@ static void form_cluster(void)
 	need(kv_cluster_init(load.blocking, NULL, &spec, SETUP_MS, &error), &error);
 }
 
+/** Commits the number of replicas that FIELD gives the scenario's resized region, if it has one. */
+static void resize_region(const char *field)
+{
+	if (load_number("replicas_before") == load_number("replicas_after"))
+		return;
+
+	char name[KEY_TEXT_SIZE];
+	snprintf(name, sizeof name, "r%u", load_number("resized"));
+	struct kv_error error;
+	need(kv_region_set_replicas(load.blocking, name, load_number(field), SETUP_MS, &error), &error);
+
+	/* Nothing is staged if the region has that number already. */
+	enum kv_status status = kv_changes_commit(load.blocking, /* epoch= */ 0, SETUP_MS, &error);
+	need(status == KV_INVALID ? KV_OK : status, &error);
+}
+
+/** Returns when no partition moves or waits to. False if that takes too long. */
+static bool await_moves(void)
+{
+	for (uint32_t i = 0; i < REPEATS_MAX; i++) {
+		struct kv_moves *moves;
+		struct kv_error error;
+		usleep(REPEAT_PAUSE_US);
+		if (kv_moves_get(load.blocking, NULL, SETUP_MS, &moves, &error) != KV_OK)
+			continue;
+
+		bool have_ended = moves->count == 0 && moves->waiting == 0;
+		kv_moves_free(moves);
+		if (have_ended)
+			return true;
+	}
+	return false;
+}
+
 static struct kv_options create_bucket(const char *name, bool strong_writes)
 {
 	const struct kv_bucket_policy policy = {sizeof policy, .quota_bytes = load_number("quota"),
@@ -325,7 +360,10 @@ static void set_up(void)
 	form_cluster();
 	load.plain = create_bucket("plain", /* strong_writes= */ false);
 	load.locking = create_bucket("locking", /* strong_writes= */ true);
+	resize_region("replicas_before");
 	usleep(SETTLE_US);
+	if (*load_text("layout") && !await_moves())
+		fputs("violation\tmoves: they did not end before the load\n", report);
 
 	for (size_t i = 0; i < ARRAY_SIZE(families); i++) {
 		if (is_in_mix(families[i]))
@@ -386,7 +424,11 @@ int main(int argc, char **argv)
 		bystanders_measure(/* is_after= */ false);
 
 	bystanders_prepare();
+	resize_region("replicas_after");
 	run_load();
+
+	if (*load_text("layout") && !await_moves())
+		fputs("violation\tmoves: they did not end after the faults\n", report);
 
 	if (compares_speed) {
 		await_calm();
