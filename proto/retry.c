@@ -36,6 +36,11 @@ bool retry_answer(enum retry_safety safety, enum kv_status status, bool in_doubt
 {
 	if (safety == RETRY_READ || safety == RETRY_FOUND)
 		return is_passing_refusal(status) || is_local_failure(status);
+
+	/* Its coordinator has left the replica set. Other eventual writes in doubt have lacked replicas, as their repeats would. */
+	if (safety == RETRY_SAME && status == KV_IN_DOUBT)
+		return true;
+
 	return !in_doubt && is_passing_refusal(status);
 }
 

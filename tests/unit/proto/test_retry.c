@@ -18,6 +18,7 @@ static void a_write_in_doubt_is_not_repeated(void **state)
 {
 	assert_false(retry_answer(RETRY_ONCE, KV_UNAVAILABLE, true));
 	assert_false(retry_answer(RETRY_SAME, KV_UNAVAILABLE, true));
+	assert_true(retry_answer(RETRY_SAME, KV_IN_DOUBT, true));
 	assert_false(retry_answer(RETRY_ONCE, KV_IN_DOUBT, true));
 	assert_false(retry_answer(RETRY_ONCE, KV_INTERNAL, false));
 }
