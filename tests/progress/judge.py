@@ -125,6 +125,13 @@ def refused_retries(scenario, requests):
     return [r for r in requests if r.outcome == 'weak' and ('its quota' in r.message or 'rate limit' in r.message)]
 
 
+def behind_each(scenario, requests):
+    """A client's writes of a key keep their order, so a local one waits for its own write that lacks a region."""
+    stuck = [r for r in requests if r.kind == 'each_put' and meets_outage(scenario, r.start_ms, end_of(r), r.kind)]
+    return [r for r in requests if r.kind == 'local_put' and r.outcome != 'unknown' and r.status in TIMEOUTS and any(
+        (s.client, s.key) == (r.client, r.key) and s.start_ms <= r.start_ms < end_of(s) for s in stuck)]
+
+
 def lone_writes(requests):
     """Yields the writes that may have gone out alone, and when. Those in a pipeline take ballots."""
     lines = collections.defaultdict(list)
@@ -155,7 +162,7 @@ def collisions(scenario, requests):
 
 
 def failures(scenario, requests):
-    excepted = {id(request) for exception in (lost_replies, refused_retries, collisions)
+    excepted = {id(request) for exception in (lost_replies, refused_retries, behind_each, collisions)
                 for request in exception(scenario, requests)}
     groups = collections.defaultdict(list)
     for request in requests:

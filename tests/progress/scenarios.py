@@ -361,6 +361,7 @@ NAMED.update({
     'slow_link_refuses_at_the_last_moment': plain_seed(58776539),
     'timed_calls_pass_waiting_transactions': of_seed(68),
     'write_waits_behind_a_timed_one': of_seed(101),
+    'eventual_write_outlasts_its_coordinator': regions_seed(210),
 })
 
 # The coordinator of a key fails and returns while its queue is a second long.

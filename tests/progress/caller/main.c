@@ -14,6 +14,7 @@ enum {
 	CLIENT_PORT = 7001,
 	PEER_PORT = 7101,
 	NODE_COUNT_MAX = 9,
+	REGION_REPLICAS_MAX = 3,
 	MIX_MAX = 64,
 	SETUP_MS = 20000,
 	REPEATS_MAX = 600,
@@ -250,6 +251,16 @@ static void form_cluster(void)
 	for (uint32_t i = 0; i < spec.address_count; i++) {
 		snprintf(texts[i], sizeof texts[i], "127.0.0.1:%u", PEER_PORT + i);
 		peers[i] = texts[i];
+	}
+
+	char names[NODE_COUNT_MAX][KEY_TEXT_SIZE];
+	struct kv_region_spec regions[NODE_COUNT_MAX];
+	for (const char *at = load_text("layout"); *at; at += 1 + (at[1] == '+')) {
+		size_t i = spec.region_count++;
+		snprintf(names[i], sizeof names[i], "r%zu", i);
+		regions[i] = (struct kv_region_spec){names[i],
+						     MIN((uint32_t)(*at - '0'), (uint32_t)REGION_REPLICAS_MAX)};
+		spec.regions = regions;
 	}
 
 	struct kv_error error;
