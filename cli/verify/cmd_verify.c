@@ -204,8 +204,13 @@ static int run_all(struct run *run)
 	run->load.config = ctl_config(run->ctl);
 	if (!run->load.config)
 		return ctl_not_open();
-	enum kv_status status =
-		verify_load_open(&run->load, run->nodes, run->node_count, run->result.seed, keys, &err);
+
+	struct kv_regions *regions = NULL;
+	enum kv_status status = kv_regions_get(run->ctl->client, &regions, &err);
+	run->load.regions = regions;
+	if (status == KV_OK)
+		status = verify_load_open(&run->load, run->nodes, run->node_count, run->result.seed, keys, &err);
+	kv_regions_free(regions);
 	kv_config_free(run->load.config);
 	if (status != KV_OK)
 		return ctl_fail(run->ctl, NULL, &err);

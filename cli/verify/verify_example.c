@@ -190,7 +190,8 @@ static void put_condition(const struct verify_example *x, const struct history_o
 
 static void put_asked(const struct verify_example *x, const struct history_op *op, struct buf *out)
 {
-	static const char *const acks[] = {"", " acks 1", " acks majority", " acks all"};
+	static const char *const acks[] = {"",          " acks 1",     " acks majority", " acks all",
+					   " acks any", " acks local", " acks each"};
 	buf_printf(out, "%s %s", level_names[op->level], kind_names[op->kind]);
 	if (op->kind == HISTORY_PUT || op->kind == HISTORY_APPEND)
 		buf_printf(out, " v%" PRIu64, op->value);
@@ -202,6 +203,8 @@ static void put_asked(const struct verify_example *x, const struct history_op *o
 	buf_append_str(out, history_is_write(op) ? acks[op->acks] : "");
 	if (op->replies != HISTORY_REPLIES_DEFAULT)
 		buf_printf(out, " replies %s", history_replies_name(op->replies));
+	if (op->region != 0)
+		buf_printf(out, " in region %" PRIu32, op->region);
 	if (op->level == HISTORY_BOUNDED)
 		buf_printf(out, " %" PRIu64 " ms", op->bound_ms);
 	if (op->session)

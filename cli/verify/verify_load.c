@@ -59,6 +59,7 @@ static bool client_draw(struct verify_client *c)
 			op->key = c->about_key;
 			op->about = c->about;
 		} else {
+			op->region = c->region;
 			verify_plan_draw(&l->plan, op, &c->hash);
 		}
 		bool hurried = !c->asks && verify_plan_percent(&l->plan, SHORT_PERCENT);
@@ -165,9 +166,21 @@ static bool takes_requests(const struct kv_node *node)
 	return node->state != KV_NODE_REMOVED && node->client_address[0];
 }
 
+/** As in struct verify_client. */
+static uint32_t region_of(const struct kv_regions *all, const struct kv_node *node)
+{
+	for (uint32_t i = 0; node->index < all->node_count && i < all->count; i++) {
+		if (all->regions[i]->replicas > 0 &&
+		    strcmp(all->regions[i]->name, all->node_regions[node->index]) == 0)
+			return i + 1;
+	}
+	return 0;
+}
+
 static enum kv_status client_open(struct verify_client *c, const struct kv_node *node, struct kv_error *err)
 {
 	c->node = node->index;
+	c->region = region_of(c->load->regions, node);
 	struct kv_config *config = c->load->config;
 	enum kv_status status = kv_config_set(config, "endpoints", node->client_address, err);
 	if (status == KV_OK)
@@ -176,6 +189,8 @@ static enum kv_status client_open(struct verify_client *c, const struct kv_node 
 		status = kv_config_set(config, "route", "endpoint", err);
 	if (status == KV_OK)
 		status = kv_config_set(config, "ordered", "false", err); /* the writes are meant to race */
+	if (status == KV_OK && c->region != 0)
+		status = kv_config_set(config, "region", c->load->regions->regions[c->region - 1]->name, err);
 	if (status == KV_OK)
 		status = kv_open(config, &c->kv, err);
 	return status;

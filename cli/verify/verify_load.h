@@ -11,7 +11,7 @@
 #ifndef KV_CLI_VERIFY_LOAD_H
 #define KV_CLI_VERIFY_LOAD_H
 
-#include <kv/client.h>
+#include <kv/admin.h>
 #include <pthread.h>
 
 #include "cli/verify/verify_plan.h"
@@ -23,8 +23,9 @@ struct verify_client {
 	struct verify_load *load;
 	struct kv_client *kv;
 	uint32_t index;
-	uint16_t node; /* index in the map of the node it goes through */
-	bool lost;     /* that node did not serve the closing reads */
+	uint16_t node;   /* index in the map of the node it goes through */
+	uint32_t region; /* of that node, from 1 in the order of kv_regions; 0: none that has replicas */
+	bool lost;       /* that node did not serve the closing reads */
 
 	struct history_op op; /* what is under way */
 	uint64_t hash;        /* of the value it expects */
@@ -40,7 +41,8 @@ struct verify_client {
 
 struct verify_load {
 	/* Set by the caller before verify_load_open. */
-	struct kv_config *config; /* of every client, but for where it goes; borrowed until it is open */
+	struct kv_config *config;         /* of every client, but for where it goes; borrowed until it is open */
+	const struct kv_regions *regions; /* of the cluster; borrowed likewise */
 	uint32_t client_count;
 	uint32_t bucket;
 	uint32_t timeout_ms;

@@ -242,6 +242,20 @@ static void draw_by_role(struct verify_plan *p, struct history_op *op, uint64_t 
 	KV_UNREACHABLE("no such role");
 }
 
+static void draw_regional(struct verify_plan *p, struct history_op *op)
+{
+	if (op->region == 0 || op->level != HISTORY_EVENTUAL || verify_plan_percent(p, 50)) {
+		op->region = 0;
+	} else if (op->kind == HISTORY_GET) {
+		op->replies = HISTORY_REPLIES_LOCAL;
+	} else if (verify_plan_percent(p, 70)) {
+		op->acks = HISTORY_ACKS_LOCAL;
+	} else {
+		op->acks = HISTORY_ACKS_EACH;
+		op->region = 0;
+	}
+}
+
 void verify_plan_draw(struct verify_plan *p, struct history_op *op, uint64_t *ret_hash)
 {
 	draw_by_role(p, op, ret_hash);
@@ -250,4 +264,6 @@ void verify_plan_draw(struct verify_plan *p, struct history_op *op, uint64_t *re
 	bool may_ask = p->has_replies && op->kind == HISTORY_GET && op->level == HISTORY_EVENTUAL;
 	if (may_ask && verify_plan_percent(p, 60))
 		op->replies = verify_plan_percent(p, 80) ? HISTORY_REPLIES_MAJORITY : HISTORY_REPLIES_ONE;
+
+	draw_regional(p, op);
 }

@@ -56,7 +56,10 @@ struct verify_plan {
 
 void verify_plan_init(struct verify_plan *p, uint64_t seed, uint32_t busy_count);
 
-/** Fills what OP, which has its client, asks for, and the hash of the value it expects, if it expects one. */
+/**
+ * Fills what OP asks for, and the hash of the value it expects, if it expects one. OP has its client and that one's region, which stays
+ * only if OP is local. With a region, half of the eventual requests use the quorums local and each.
+ */
 void verify_plan_draw(struct verify_plan *p, struct history_op *op, uint64_t *ret_hash);
 
 /** A strong operation told the key's present version (none: absent) and, if CONTENT is not 0, what it holds. */

@@ -58,6 +58,27 @@ static void roles_keep_apart_what_must_not_meet(void **state)
 	assert_true(p.key_count > 7); /* busy keys had successors */
 }
 
+static void only_clients_with_a_region_make_local_requests(void **state)
+{
+	struct verify_plan p;
+	uint32_t reads = 0, writes = 0, each = 0;
+	verify_plan_init(&p, 1, 7);
+	for (uint32_t i = 0; i < DRAWS; i++) {
+		uint32_t region = i % 3;
+		struct history_op op = {.client = region, .region = region};
+		verify_plan_draw(&p, &op, &(uint64_t){0});
+
+		bool is_local = op.replies == HISTORY_REPLIES_LOCAL || op.acks == HISTORY_ACKS_LOCAL;
+		assert_int_equal(op.region, is_local ? region : 0);
+		if (is_local || op.acks == HISTORY_ACKS_EACH)
+			assert_true(region != 0 && op.level == HISTORY_EVENTUAL);
+		reads += op.replies == HISTORY_REPLIES_LOCAL;
+		writes += op.acks == HISTORY_ACKS_LOCAL;
+		each += op.acks == HISTORY_ACKS_EACH;
+	}
+	assert_true(reads > 0 && writes > 0 && each > 0);
+}
+
 static void keys_have_names_that_are_found_again(void **state)
 {
 	struct verify_plan p;
@@ -109,6 +130,7 @@ int main(void)
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_seed_draws_the_same_again),
 		cmocka_unit_test(roles_keep_apart_what_must_not_meet),
+		cmocka_unit_test(only_clients_with_a_region_make_local_requests),
 		cmocka_unit_test(keys_have_names_that_are_found_again),
 		cmocka_unit_test(values_are_taken_apart_and_damage_shows),
 	};
