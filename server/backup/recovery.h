@@ -9,6 +9,10 @@
  * row of another one is filled up with survivors, which have nothing of it until repair has run. With fewer survivors than
  * a majority of the replicas the cluster goes on with fewer replicas.
  *
+ * With regions, exactly half of a row may survive, as one region of 3+3 does. Those nodes have every write of a quorum between them,
+ * but perhaps only once. The row keeps all other nodes but one, so that a quorum needs every survivor until the driver has shrunk
+ * the row by an ordinary move. A region without survivors is dropped.
+ *
  * The result depends on nothing but the map and the list, so the same command on every survivor gives the same map where
  * the maps were the same, and otherwise the one of the newer map wins.
  */
@@ -20,11 +24,12 @@
 #include "server/config/config.h"
 
 struct recovery {
-	struct map_desc map;       /* points into arena, and to the texts of the map it was made of */
-	struct arena arena;        /* private */
-	uint32_t survivors;        /* nodes that stay */
-	uint32_t removed;          /* nodes that were part of the cluster and are not any more */
-	uint32_t kept;             /* partitions that have a majority left */
+	struct map_desc map; /* points into arena, and to the texts of the map it was made of */
+	struct arena arena;  /* private */
+	uint32_t survivors;  /* nodes that stay */
+	uint32_t removed;    /* nodes that were part of the cluster and are not any more */
+	uint32_t kept;       /* partitions that have a majority left */
+	uint32_t halved;     /* partitions that have exactly half left, and so lose no write of a quorum either */
 	uint32_t without_majority; /* partitions some of whose acknowledged writes may be lost */
 	uint32_t lost;             /* partitions without any copy left */
 };
@@ -36,6 +41,9 @@ struct recovery {
 MUST_USE enum kv_status recovery_make(const struct map_desc *map, const struct uuid *self,
 				      const char *const *survivors, size_t count, struct recovery *ret,
 				      struct error *err);
+
+/** The partitions of which R, made from BEFORE, removes a majority in REGION, so that its local writes may be lost. */
+uint32_t recovery_local_losses(const struct map_desc *before, const struct recovery *r, struct slice region);
 
 /** Accepts a zeroed struct. Fits CLEANUP. */
 void recovery_release(struct recovery *r);

@@ -5,6 +5,7 @@
 #include "base/klog.h"
 #include "base/secret.h"
 #include "proto/codec.h"
+#include "proto/region.h"
 #include "schema/stored.h"
 #include "server/backup/recovery.h"
 #include "server/disk/catalog_store.h"
@@ -71,6 +72,36 @@ static void append_nodes(struct buf *out, const char *title, const struct map_de
 	buf_append_str(out, "\n");
 }
 
+static void describe_region(const struct map_desc *before, const struct recovery *r, struct slice name,
+			    struct buf *out)
+{
+	const struct map_region *was = map_region_named(before, name), *is = map_region_named(&r->map, name);
+	uint32_t losses = recovery_local_losses(before, r, name);
+	if (!was && !is && losses == 0)
+		return;
+
+	buf_printf(out, "region %.*s: %u -> %u replicas; ", (int)name.size, (const char *)name.data,
+		   was ? was->replicas : 0, is ? is->replicas : 0);
+	if (losses == 0)
+		buf_append_str(out, "none of its local writes is lost\n");
+	else
+		buf_printf(
+			out,
+			"in %u partitions, its local writes and deletes are lost unless they have reached a survivor\n",
+			losses);
+}
+
+static void describe_regions(const struct map_desc *before, const struct recovery *r, struct buf *out)
+{
+	for (uint32_t i = 0; before->region_count > 0 && i < before->node_count; i++) {
+		uint32_t first = 0;
+		while (!slice_equal(before->nodes[first].region, before->nodes[i].region))
+			first++;
+		if (first == i)
+			describe_region(before, r, before->nodes[i].region, out);
+	}
+}
+
 static void describe(const struct map_desc *before, const struct recovery *r, struct buf *out)
 {
 	char id[UUID_TEXT_SIZE];
@@ -83,9 +114,15 @@ static void describe(const struct map_desc *before, const struct recovery *r, st
 	buf_printf(out, "replicas:    %u -> %u\n", before->replicas, r->map.replicas);
 	buf_printf(out, "partitions:  %u\n", before->partitions);
 	buf_printf(out, "  %u keep a quorum: no write acknowledged by a quorum is lost\n", r->kept);
+	if (r->halved > 0)
+		buf_printf(
+			out,
+			"  %u keep half of their replicas: no strong write is lost, and none with acks=majority or each\n",
+			r->halved);
 	buf_printf(out, "  %u lose their quorum: acknowledged writes may be lost, and deleted keys may come back\n",
 		   r->without_majority - r->lost);
 	buf_printf(out, "  %u have no replica left: their data is lost\n", r->lost);
+	describe_regions(before, r, out);
 	if (r->map.settings.keep_pages == SWITCH_ON)
 		buf_append_str(
 			out,
@@ -144,6 +181,13 @@ static enum kv_status carry_out(const struct config *config, const struct recove
 		status = catalog_store_fit_map(store, &recovery.map, err);
 	if (status != KV_OK)
 		return status;
+
+	/* The other survivors may be running, and have moved on from this node's map. A second recovery would take them back. */
+	if (map.region_count > 0 && recovery.removed == 0) {
+		puts("nothing to do: this node's cluster map has only these survivors; start the node");
+		return KV_OK;
+	}
+
 	describe(&map, &recovery, &text);
 	fwrite(text.data, 1, text.size, stdout);
 	if (!order->confirmed)

@@ -2,6 +2,7 @@
 #include "tests/support/test.h"
 
 #include "replication/model/cluster_map.h"
+#include "replication/plan/layout.h"
 #include "server/backup/recovery.h"
 #include "server/sys/server_limits.h"
 
@@ -170,6 +171,120 @@ static void a_list_that_may_be_a_mistake_is_refused(void **state)
 	recovery_release(&r);
 }
 
+enum { SPREAD_NODES = 9, EAST = 4, WEST = 4 };
+
+/** Four nodes in east, four in west and one in north. */
+struct spread {
+	struct map_node nodes[SPREAD_NODES];
+	node_id rows[PARTITIONS * REPLICAS_MAX];
+	uint64_t epochs[PARTITIONS];
+	struct map_desc map;
+};
+
+static const char *const numbers[SPREAD_NODES] = {"0", "1", "2", "3", "4", "5", "6", "7", "8"};
+
+static void spread_init(struct spread *f, const uint32_t replicas[3])
+{
+	static const char *const regions[] = {"east", "west", "north"};
+	*f = (struct spread){.map = {.cluster = {.bytes = {1}},
+				     .epoch = EPOCH,
+				     .feature_level = FEATURE_REGIONS,
+				     .partitions = PARTITIONS,
+				     .node_count = SPREAD_NODES,
+				     .nodes = f->nodes,
+				     .rows = f->rows,
+				     .config_epochs = f->epochs,
+				     .voter_count = 1}};
+	for (node_id i = 0; i < SPREAD_NODES; i++)
+		f->nodes[i] = (struct map_node){.index = i,
+						.uuid = {.bytes = {(uint8_t)(i + 1)}},
+						.state = NODE_NORMAL,
+						.weight = 100,
+						.region = slice_str(regions[i / EAST]),
+						.peer_address = slice_str("h:1")};
+	for (size_t i = 0; i < ARRAY_SIZE(regions); i++) {
+		if (replicas[i] > 0)
+			f->map.regions[f->map.region_count++] =
+				(struct map_region){slice_str(regions[i]), replicas[i], replicas[i]};
+		f->map.replicas += replicas[i];
+	}
+	for (uint32_t p = 0; p < PARTITIONS; p++)
+		f->epochs[p] = 1;
+	assert_int_equal(layout_plan(&f->map, NULL, f->rows, NULL), KV_OK);
+	assert_int_equal(cluster_map_check(&f->map, NULL), KV_OK);
+}
+
+/** STAYING has a bit for each survivor. */
+static void recover(const struct spread *f, uint32_t staying, struct recovery *ret)
+{
+	const char *survivors[SPREAD_NODES];
+	size_t count = 0;
+	for (uint32_t i = 0; i < SPREAD_NODES; i++) {
+		if (staying >> i & 1)
+			survivors[count++] = numbers[i];
+	}
+	assert_int_equal(
+		recovery_make(&f->map, &f->nodes[__builtin_ctz(staying)].uuid, survivors, count, ret, NULL), KV_OK);
+}
+
+static uint32_t nodes_of(const struct map_desc *map, uint32_t partition)
+{
+	uint32_t nodes = 0;
+	for (uint32_t i = 0; i < map_row_size(map, partition); i++)
+		nodes |= 1u << map_row(map, partition)[i];
+	return nodes;
+}
+
+static void any_survivors_of_regions_get_a_map_with_quorums_and_a_plan(void **state)
+{
+	static const uint32_t layouts[][3] = {{3, 3, 0}, {3, 2, 0}, {3, 3, 1}, {2, 2, 1}, {1, 1, 0}, {4, 0, 0}};
+	for (size_t i = 0; i < ARRAY_SIZE(layouts); i++) {
+		struct spread f;
+		spread_init(&f, layouts[i]);
+		for (uint32_t staying = 1; staying < 1u << SPREAD_NODES; staying++) {
+			CLEANUP(recovery_release) struct recovery r = {0};
+			node_id plan[PARTITIONS * REPLICAS_MAX];
+			recover(&f, staying, &r);
+			assert_int_equal(cluster_map_check_next(&f.map, &r.map, NULL), KV_OK);
+			assert_int_equal(r.kept + r.halved + r.without_majority, PARTITIONS);
+			for (uint32_t p = 0; p < PARTITIONS; p++) {
+				uint32_t holders = nodes_of(&f.map, p) & staying, row = nodes_of(&r.map, p);
+				assert_int_equal(row & holders, holders);
+				assert_true(2 * __builtin_popcount(row & staying) > __builtin_popcount(row));
+			}
+			if (staying % 7 == 0) /* plans take time */
+				assert_int_equal(layout_plan(&r.map, r.map.rows, plan, NULL), KV_OK);
+		}
+	}
+}
+
+static void a_quorum_of_the_surviving_half_meets_every_old_quorum(void **state)
+{
+	struct spread f;
+	spread_init(&f, (const uint32_t[]){3, 3, 0});
+	CLEANUP(recovery_release) struct recovery r = {0};
+	const uint32_t east = (1u << EAST) - 1;
+	recover(&f, east, &r);
+	assert_true(r.map.region_count == 1 && r.map.replicas == 3);
+	assert_true(r.halved == PARTITIONS && r.without_majority == 0);
+	for (uint32_t p = 0; p < PARTITIONS; p++) {
+		assert_int_equal(map_row_size(&r.map, p), 5);
+		assert_int_equal(nodes_of(&r.map, p) & east, nodes_of(&f.map, p) & east);
+	}
+	assert_int_equal(recovery_local_losses(&f.map, &r, slice_str("east")), 0);
+	assert_int_equal(recovery_local_losses(&f.map, &r, slice_str("west")), PARTITIONS);
+}
+
+static void the_smaller_region_may_lack_strong_writes(void **state)
+{
+	struct spread f;
+	spread_init(&f, (const uint32_t[]){3, 2, 0});
+	CLEANUP(recovery_release) struct recovery r = {0};
+	recover(&f, ((1u << WEST) - 1) << EAST, &r);
+	assert_true(r.map.replicas == 2 && !r.map.resizing);
+	assert_true(r.without_majority == PARTITIONS && r.lost == 0);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -177,6 +292,9 @@ int main(void)
 		cmocka_unit_test(every_survivor_makes_the_same_map),
 		cmocka_unit_test(fewer_survivors_than_a_majority_of_the_replicas_are_fewer_replicas),
 		cmocka_unit_test(rows_keep_their_size_while_the_replication_factor_changes),
+		cmocka_unit_test(any_survivors_of_regions_get_a_map_with_quorums_and_a_plan),
+		cmocka_unit_test(a_quorum_of_the_surviving_half_meets_every_old_quorum),
+		cmocka_unit_test(the_smaller_region_may_lack_strong_writes),
 		cmocka_unit_test(a_list_that_may_be_a_mistake_is_refused),
 	};
 	return test_run("recovery", tests);
