@@ -31,9 +31,10 @@ static bool is_member(const struct kv_location *row, uint16_t node)
 	return false;
 }
 
-static bool is_quorum(const struct kv_location *row, int count)
+/** Half of an even number of replicas are enough. */
+static bool meets_every_quorum(const struct kv_location *row, int count)
 {
-	return count > __builtin_popcount(row->members) / 2;
+	return 2 * count >= __builtin_popcount(row->members);
 }
 
 uint32_t backup_cover_lacks(const struct backup_cover *before, const struct backup_cover *after,
@@ -47,7 +48,7 @@ uint32_t backup_cover_lacks(const struct backup_cover *before, const struct back
 		for (uint16_t i = 0; i < last->node_count; i++)
 			count += is_member(first, last->nodes[i]) && is_member(last, last->nodes[i]) &&
 				 has(arg, last->nodes[i]);
-		lacks += !is_quorum(first, count) || !is_quorum(last, count);
+		lacks += !meets_every_quorum(first, count) || !meets_every_quorum(last, count);
 	}
 	return lacks;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Which partitions a set of nodes covers: a majority of a partition's replicas has every write that was acknowledged by a majority.
+ * Which partitions a set of nodes covers: half of a partition's replicas or more have every write that was acknowledged by a majority.
  */
 #ifndef KV_CLI_BACKUP_COVER_H
 #define KV_CLI_BACKUP_COVER_H

@@ -416,6 +416,14 @@ static enum kv_status take_cover_after(struct asking *a, struct backup_cover *re
 	return status;
 }
 
+static bool has_regions(struct ctl *ctl)
+{
+	struct kv_regions *regions = NULL;
+	bool has = kv_regions_get(ctl->client, &regions, NULL) == KV_OK && regions->count > 1;
+	kv_regions_free(regions);
+	return has;
+}
+
 /** Says exactly what the backup holds. Gives the exit code. */
 static int tell_cover(const struct asking *a, uint32_t lacks, uint32_t partitions)
 {
@@ -432,7 +440,8 @@ static int tell_cover(const struct asking *a, uint32_t lacks, uint32_t partition
 	else if (done < a->count)
 		ctl_say(a->ctl,
 			"the backup contains every write acknowledged by a quorum before it began, including all "
-			"strong writes; eventual writes stored only on the missing nodes are not included");
+			"strong writes; eventual writes stored only on the missing nodes are not included%s",
+			has_regions(a->ctl) ? ", even with acks=local" : "");
 	else
 		ctl_say(a->ctl, "the backup contains every write acknowledged before it began");
 	return lacks > 0 ? EXIT_LACKS : 0;

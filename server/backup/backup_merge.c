@@ -103,7 +103,10 @@ const struct cluster_map *backup_merge_newest_map(const struct backup_source *so
 	return newest;
 }
 
-/** A quorum of the replicas that MAP gives the partition had all of it, and with SAME_CONFIG by that very configuration. */
+/**
+ * Enough of the replicas that MAP gives the partition to meet every quorum had all of it, and with SAME_CONFIG by that very
+ * configuration. Of an even number, half are enough.
+ */
 static bool has_quorum(const struct backup_source *sources, size_t count, const struct cluster_map *map,
 		       uint16_t partition, bool same_config)
 {
@@ -115,7 +118,7 @@ static bool has_quorum(const struct backup_source *sources, size_t count, const 
 		       (!same_config ||
 			s->map->desc.config_epochs[partition] == map->desc.config_epochs[partition]);
 	}
-	return has > map_row_size(&map->desc, partition) / 2;
+	return 2 * has >= map_row_size(&map->desc, partition);
 }
 
 /*
@@ -135,6 +138,26 @@ uint32_t backup_merge_lacks(const struct backup_source *sources, size_t count, u
 		lacks += !all;
 	}
 	*ret_partitions = newest->desc.partitions;
+	return lacks;
+}
+
+uint32_t backup_merge_lacks_locally(const struct backup_source *sources, size_t count, struct slice region)
+{
+	const struct cluster_map *newest = backup_merge_newest_map(sources, count);
+	const struct map_desc *map = &newest->desc;
+	uint32_t lacks = 0;
+	for (uint32_t p = 0; p < map->partitions; p++) {
+		uint32_t replicas = 0, has = 0;
+		for (uint32_t i = 0; i < map_row_size(map, p); i++) {
+			node_id node = map_row(map, p)[i];
+			if (!slice_equal(map->nodes[node].region, region))
+				continue;
+			replicas++;
+			for (const struct backup_source *s = sources; s != sources + count; s++)
+				has += s->index == node && is_whole(s, (uint16_t)p);
+		}
+		lacks += 2 * has < replicas;
+	}
 	return lacks;
 }
 

@@ -49,10 +49,13 @@ void backup_source_release(struct backup_source *source);
 const struct cluster_map *backup_merge_newest_map(const struct backup_source *sources, size_t count);
 
 /**
- * Partitions of which no majority of replicas is among the sources: acknowledged writes may be missing there. *ret_partitions is how
+ * Partitions of which a majority of replicas is not among the sources: acknowledged writes may be missing there. *ret_partitions is how
  * many there are.
  */
 uint32_t backup_merge_lacks(const struct backup_source *sources, size_t count, uint32_t *ret_partitions);
+
+/** The same for the replicas in REGION and its local writes. */
+uint32_t backup_merge_lacks_locally(const struct backup_source *sources, size_t count, struct slice region);
 
 /** Appends the page REF of a collection in BUCKET from any source that has it, or else the newest value with its number. */
 void backup_merge_read_page(const struct backup_source *sources, size_t count, uint32_t bucket,

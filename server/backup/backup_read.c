@@ -148,11 +148,27 @@ static enum kv_status check_transactions(const struct reading *r, bool incomplet
 	return KV_OK;
 }
 
+/** As for other eventual writes, their absence does not stop a restore. */
+static void warn_of_local_writes(const struct reading *r)
+{
+	const struct map_desc *map = &backup_merge_newest_map(r->sources, r->count)->desc;
+	for (const struct map_region *region = map->regions; region < map->regions + map->region_count; region++) {
+		uint32_t lacks = backup_merge_lacks_locally(r->sources, r->count, region->name);
+		if (lacks > 0)
+			fprintf(stderr,
+				"kvd: %u of %u partitions lack a quorum of region %.*s in these directories: its "
+				"local writes may be missing\n",
+				lacks, map->partitions, (int)region->name.size, (const char *)region->name.data);
+	}
+}
+
 static enum kv_status check_restorable(const struct reading *r, bool incomplete, struct error *err)
 {
 	enum kv_status status = check_catalog(r, incomplete, err);
 	if (status == KV_OK)
 		status = check_majorities(r, incomplete, err);
+	if (status == KV_OK)
+		warn_of_local_writes(r);
 	return status == KV_OK ? check_transactions(r, incomplete, err) : status;
 }
 

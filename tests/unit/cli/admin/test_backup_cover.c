@@ -51,11 +51,21 @@ static void after_a_move_only_the_replicas_that_stayed_count(void **state)
 	assert_int_equal(lacks(&wider, 0x1F & ~(1u << 3)), 1);
 }
 
+static void half_of_six_replicas_cover_a_partition(void **state)
+{
+	struct kv_location row = {
+		.node_count = 6, .nodes = {0, 1, 2, 3, 4, 5}, .members = 0x3F, .members_next = 0x3F};
+	const struct backup_cover cover = {.partitions = 1, .rows = &row};
+	assert_int_equal(backup_cover_lacks(&cover, &cover, has, &(unsigned){0x7}), 0);
+	assert_int_equal(backup_cover_lacks(&cover, &cover, has, &(unsigned){0x3}), 1);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(partitions_without_a_majority_are_counted),
 		cmocka_unit_test(the_old_replicas_cover_a_partition_that_is_moving),
+		cmocka_unit_test(half_of_six_replicas_cover_a_partition),
 		cmocka_unit_test(after_a_move_only_the_replicas_that_stayed_count),
 	};
 	return test_run("backup_cover", tests);
