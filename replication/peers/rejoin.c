@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/peers/rejoin.h"
 
+#include "proto/region.h"
 #include "replication/core/core.h"
 #include "replication/peers/detector.h"
 
@@ -32,13 +33,12 @@ static bool counts_us(const struct node_core *core, const struct peer *p)
 	return p->welcome.answers && p->state != PEER_DOWN;
 }
 
-/** True if NODE is down for the others too. */
-static bool is_dead(const struct node_core *core, node_id node)
+/** True if NODE is down for the others too. A node that WORKS_ALONE may have nobody to ask. */
+static bool is_dead(const struct node_core *core, node_id node, bool works_alone)
 {
 	const struct peer *p = &core->detector->peers[node];
 	bool answered = p->probe.asked > 0 && p->probe.answered == (1u << p->probe.asked) - 1;
-	return p->state == PEER_DOWN && (answered || core->map->desc.replicas == 1) &&
-	       !detector_link_is_bad(core, node);
+	return p->state == PEER_DOWN && (answered || works_alone) && !detector_link_is_bad(core, node);
 }
 
 /** What keeps the core from being welcomed. */
@@ -47,24 +47,46 @@ struct lack {
 	bool majority;
 };
 
+static bool is_member(const struct map_node *node)
+{
+	return node->state != NODE_REMOVED && node->state != NODE_STAGED;
+}
+
+/** Local requests need only the members of a region that has replicas. */
+static bool is_in_own_region(const struct node_core *core, node_id node)
+{
+	const struct map_desc *map = &core->map->desc;
+	const struct map_region *own = map_region_named(map, map->nodes[core->self].region);
+	return own && own->replicas > 0 && slice_equal(map->nodes[node].region, own->name);
+}
+
 static struct lack find_lack(const struct node_core *core)
 {
 	const struct map_desc *map = &core->map->desc;
-	uint32_t members = 0, counting = 0;
+	uint32_t members = 0, local_members = 0;
+	for (node_id i = 0; i < map->node_count; i++) {
+		members += is_member(&map->nodes[i]);
+		local_members += is_member(&map->nodes[i]) && is_in_own_region(core, i);
+	}
+
+	/* A single replica shares no quorum with anybody, and the only node of a region no local one. */
+	bool works_alone = map->replicas == 1 || local_members == 1;
+	uint32_t counting = 0, local_counting = 0;
 	node_id alive = NODE_NONE, dead = NODE_NONE;
 	for (node_id i = 0; i < map->node_count; i++) {
-		if (map->nodes[i].state == NODE_REMOVED || map->nodes[i].state == NODE_STAGED)
+		if (!is_member(&map->nodes[i]))
 			continue;
-		members++;
-		if (i == core->self || counts_us(core, &core->detector->peers[i]))
+		if (i == core->self || counts_us(core, &core->detector->peers[i])) {
 			counting++;
-		else if (is_dead(core, i))
+			local_counting += is_in_own_region(core, i);
+		} else if (is_dead(core, i, works_alone)) {
 			dead = i;
-		else
+		} else {
 			alive = i;
+		}
 	}
-	/* A single replica shares no quorum with anybody. */
-	bool lacks_majority = 2 * counting <= members && map->replicas > 1;
+
+	bool lacks_majority = !works_alone && 2 * counting <= members && 2 * local_counting <= local_members;
 	return (struct lack){.node = alive == NODE_NONE && lacks_majority ? dead : alive,
 			     .majority = lacks_majority};
 }

@@ -9,6 +9,7 @@
  * A peer's core has this node up after PING_UP_COUNT answers. So once the links work in both directions, the next heartbeat
  * after that many shows it. This needs nothing of the peer but its ordinary heartbeats. A core is welcomed when that holds for a
  * majority of the members, and a probe has shown of each other member that nobody hears it. It then stays so.
+ * A majority of the node's own region is enough too, because a region serves local requests while the others are gone.
  */
 #ifndef KV_REPLICATION_PEERS_REJOIN_H
 #define KV_REPLICATION_PEERS_REJOIN_H
