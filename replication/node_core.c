@@ -877,6 +877,7 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 		ret->peer_silent_ms[ret->peer_count] = detector_silent_ms(core, index);
 		ret->peer_link_delays[ret->peer_count] = detector_link_delays(core, index);
 		ret->peer_hints_elsewhere[ret->peer_count] = backlog_pending(&core->detector->reported, index);
+		ret->peer_hints_age_ms[ret->peer_count] = hints_age_ms(core, index);
 		ret->peer_building[ret->peer_count] = core->detector->peers[index].building_cores != 0;
 		ret->peer_backlog[ret->peer_count] = index != core->self && hints_have_backlog(core, index);
 		ret->peer_unsure[ret->peer_count] = index != core->self && detector_is_unsure(core, index);

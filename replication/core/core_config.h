@@ -240,6 +240,7 @@ struct core_stats {
 	uint64_t peer_silent_ms[NODES_MAX];       /* detector_silent_ms */
 	uint32_t peer_link_delays[NODES_MAX];     /* detector_link_delays */
 	uint64_t peer_hints_elsewhere[NODES_MAX]; /* pending for it on other nodes */
+	uint64_t peer_hints_age_ms[NODES_MAX];    /* hints_age_ms */
 	bool peer_unsure[NODES_MAX]; /* it is starting, its disk has stalled, or its last heartbeat is overdue */
 
 	bool peer_has_bad_link[NODES_MAX]; /* it reports that a live node does not respond to it */

@@ -70,6 +70,12 @@ void hint_replay_release(struct node_core *core)
 	}
 }
 
+static void note_owed_since(struct hint_target *t, uint64_t since_ms)
+{
+	if (t->owed_since_ms == 0 || since_ms < t->owed_since_ms)
+		t->owed_since_ms = since_ms;
+}
+
 /* ---- counting, at start ---- */
 
 void hint_replay_count(struct node_core *core, struct hint_target *t)
@@ -107,6 +113,10 @@ static void counted_page(struct node_core *core, struct hint_target *t, const st
 		hints_set_keyed(t, rows[i].key.partition, true);
 		if (t->pending < core->config.hints_max)
 			t->pending++;
+
+		hlc_t created;
+		if (hints_parse(rows[i].value, &(struct version){0}, &created))
+			note_owed_since(t, hlc_ms(created));
 	}
 	KV_ASSERT(done || count > 0);
 	uint32_t next = done ? core->map->desc.partitions : rows[count - 1].key.partition;
@@ -195,9 +205,15 @@ static void begin_pass(struct node_core *core, struct hint_target *t)
 		t->next_us = core->now.mono_us + HINT_PASS_US;
 		return;
 	}
+
+	/* A whole pass has delivered all that was owed when it began, although steady writes may never let the hints run out. */
+	if (t->left == 0 && t->dirty_count == 0 && !t->pass_is_partial)
+		t->owed_since_ms = MAX(t->owed_since_ms, t->pass_began_ms);
+
 	t->added = 0;
 	t->left = 0;
 	t->pass_is_partial = false;
+	t->pass_began_ms = core->now.wall_us / USEC_PER_MSEC;
 	hint_replay_at(t, first, /* whole= */ false);
 	ask_credit(core, t);
 }
@@ -380,6 +396,11 @@ static void track_backlog(const struct node_core *core, struct hint_target *t)
 		t->has_backlog = t->pass_is_partial = true;
 	else if (t->has_backlog && hints_are_delivered(core, t->node))
 		t->has_backlog = false;
+
+	if (t->pending > 0 || t->dirty_count > 0)
+		note_owed_since(t, core->now.wall_us / USEC_PER_MSEC);
+	else
+		t->owed_since_ms = 0;
 }
 
 static void tick_target(struct node_core *core, struct hint_target *t)

@@ -87,6 +87,13 @@ uint32_t hints_dirty(const struct node_core *core, node_id target)
 	return core->hints->targets[target] ? core->hints->targets[target]->dirty_count : 0;
 }
 
+uint64_t hints_age_ms(const struct node_core *core, node_id target)
+{
+	const struct hint_target *t = core->hints->targets[target];
+	uint64_t now_ms = core->now.wall_us / USEC_PER_MSEC;
+	return t && t->owed_since_ms != 0 ? now_ms - MIN(t->owed_since_ms, now_ms) : 0;
+}
+
 bool hints_are_counted(const struct node_core *core, node_id target)
 {
 	const struct hint_target *t = core->hints->targets[target];

@@ -101,6 +101,9 @@ struct hint_target {
 	struct hint_hand hand;
 	bool has_backlog;     /* it has been away, and no whole pass has ended since */
 	bool pass_is_partial; /* the present pass began before it was back, or has put off a mark */
+	/* By the wall clock, since hints outlive the process. */
+	uint64_t owed_since_ms; /* nothing older is owed, except by marks from before the start; 0: nothing is */
+	uint64_t pass_began_ms;
 };
 
 /** One key on its way to a target. */
@@ -175,5 +178,6 @@ bool hints_owe_quorum(const struct node_core *core);
 /** One target's, for status. */
 uint64_t hints_pending(const struct node_core *core, node_id target);
 uint32_t hints_dirty(const struct node_core *core, node_id target);
+uint64_t hints_age_ms(const struct node_core *core, node_id target);
 
 #endif
