@@ -19,6 +19,12 @@ static bool votes(const struct node_health *node)
 /** Counts in the quorum of a strong read, which a node that waits for its clock still serves. */
 static bool reads(const struct node_health *node) { return serves(node) && !node->clock_wrong && !node->cut_off; }
 
+/** Counts in a local quorum, which needs neither the other regions nor a right clock. */
+static bool votes_locally(const struct node_health *node)
+{
+	return serves(node) && node->ready && !node->cut_off_locally;
+}
+
 /** Nodes that do not reach it although it serves. */
 static uint32_t missed_by(const struct node_health *node)
 {
@@ -34,6 +40,49 @@ void cluster_health_init(struct cluster_health *h, const struct node_health *nod
 				     .replicas = replicas,
 				     .present_min = UINT32_MAX,
 				     .losable = UINT32_MAX};
+
+	for (size_t i = 0; i < node_count; i++) {
+		size_t first = 0;
+		while (!slice_equal(nodes[first].region, nodes[i].region))
+			first++;
+		h->region_of[i] = (uint8_t)first;
+
+		while (h->region_of[first] != h->region_of[i] || !slice_equal(nodes[first].zone, nodes[i].zone))
+			first++;
+		h->zone_of[i] = (uint8_t)first;
+	}
+}
+
+enum { ROW_SIZE_MAX = 16 };
+
+/** The replicas of ROW that are in the region of the node at POSITION. The result points to STORAGE. */
+static struct health_row local_part(const struct cluster_health *h, struct health_row row, size_t position,
+				    uint16_t storage[ROW_SIZE_MAX])
+{
+	KV_ASSERT(row.count <= ROW_SIZE_MAX);
+	struct health_row part = {.nodes = storage};
+	for (size_t i = 0; i < row.count; i++) {
+		if (h->region_of[row.nodes[i]] == h->region_of[position])
+			storage[part.count++] = row.nodes[i];
+	}
+	return part;
+}
+
+static uint32_t count_in(const struct cluster_health *h, struct health_row row,
+			 bool (*counts)(const struct node_health *))
+{
+	uint32_t count = 0;
+	for (size_t i = 0; i < row.count; i++)
+		count += counts(&h->nodes[row.nodes[i]]);
+	return count;
+}
+
+static bool is_member(const struct node_health *node) { return node->member; }
+
+/** True if PART, one region's share of a row, is meant to keep its local quorum through a failure. */
+static bool should_spare(const struct cluster_health *h, struct health_row part)
+{
+	return part.count >= HEALTH_SPARING_REPLICAS && count_in(h, part, is_member) > 0;
 }
 
 static bool is_sure(const struct node_health *node) { return votes(node) && !node->damaged && !node->disk_low; }
@@ -87,16 +136,67 @@ static struct spare spare(const struct cluster_health *h, struct health_row row)
 	return s;
 }
 
-static void note_zones(struct cluster_health *h, struct health_row row)
+/** True if ROW has no sure majority outside PLACE. PLACE_OF is zone_of or region_of. */
+static bool depends_on(const struct cluster_health *h, struct health_row row, const uint8_t *place_of,
+		       uint8_t place)
 {
-	for (size_t lost = 0; lost < row.count; lost++) {
-		struct connected left = {0};
-		for (size_t i = 0; i < row.count; i++) {
-			const struct node_health *node = &h->nodes[row.nodes[i]];
-			if (is_sure(node) && !slice_equal(node->zone, h->nodes[row.nodes[lost]].zone))
-				connected_add(&left, node);
+	struct connected left = {0};
+	for (size_t i = 0; i < row.count; i++) {
+		const struct node_health *node = &h->nodes[row.nodes[i]];
+		if (is_sure(node) && place_of[row.nodes[i]] != place)
+			connected_add(&left, node);
+	}
+	return left.count <= row.count / 2;
+}
+
+/** Notes which zones and regions ROW needs, and how many nodes its regions can spare. */
+static void note_places(struct cluster_health *h, struct health_row row)
+{
+	for (size_t i = 0; i < row.count; i++) {
+		uint16_t storage[ROW_SIZE_MAX];
+		struct health_row part = local_part(h, row, row.nodes[i], storage);
+		uint8_t zone = h->zone_of[row.nodes[i]], region = h->region_of[row.nodes[i]];
+		h->zones[zone].is_needed |= depends_on(h, row, h->zone_of, zone);
+		h->regions[region].is_needed |= depends_on(h, row, h->region_of, region);
+		if (part.count == row.count || !should_spare(h, part))
+			continue;
+
+		h->zones[zone].is_needed |= depends_on(h, part, h->zone_of, zone);
+		h->losable = MIN(h->losable, (uint32_t)MAX(spare(h, part).sure, 0));
+	}
+}
+
+static void note_quorum_zone(struct cluster_health *h, struct health_row row)
+{
+	for (size_t i = 0; i < row.count; i++) {
+		size_t mates = 0;
+		for (size_t k = 0; k < row.count; k++)
+			mates += h->zone_of[row.nodes[k]] == h->zone_of[row.nodes[i]];
+		if (2 * mates > row.count) {
+			h->zones[h->zone_of[row.nodes[i]]].quorums++;
+			return;
 		}
-		h->zone_needed[row.nodes[lost]] |= left.count <= row.count / 2;
+	}
+}
+
+static bool lacks_local_quorum(const struct cluster_health *h, struct health_row part)
+{
+	return part.count > 0 && count_in(h, part, votes_locally) <= part.count / 2;
+}
+
+static void note_local_quorums(struct cluster_health *h, struct health_row row, struct health_row next)
+{
+	for (size_t i = 0; i < row.count; i++) {
+		uint16_t storage[2][ROW_SIZE_MAX];
+		struct health_row part = local_part(h, row, row.nodes[i], storage[0]);
+		if (part.nodes[0] != row.nodes[i])
+			continue; /* its region is counted already */
+
+		struct place_tally *region = &h->regions[h->region_of[row.nodes[i]]];
+		region->replicas = MAX(region->replicas, (uint32_t)part.count);
+		region->without_local_quorum +=
+			lacks_local_quorum(h, part) ||
+			lacks_local_quorum(h, local_part(h, next, row.nodes[i], storage[1]));
 	}
 }
 
@@ -110,24 +210,83 @@ static bool are_too_few(const struct cluster_health *h, uint32_t voters)
 
 bool cluster_health_lacks_voters(const struct cluster_health *h) { return are_too_few(h, h->voters_up); }
 
-bool cluster_health_zone(const struct cluster_health *h, size_t position, struct zone_health *ret)
+/** The members of a zone or a region. */
+struct place_members {
+	uint32_t count, up, voters;
+	uint64_t hints_pending;
+	bool stops_map; /* too few voters are up elsewhere */
+};
+
+/** Sums up the place of the node at POSITION. False unless that is its first member. */
+static bool sum_members(const struct cluster_health *h, const uint8_t *place_of, size_t position,
+			struct place_members *ret)
 {
 	KV_ASSERT(position < h->node_count);
-	*ret = (struct zone_health){.losable = h->partitions > 0 && h->without_quorum == 0};
+	*ret = (struct place_members){0};
 	uint32_t voters_left = h->voters_up;
 	for (size_t i = 0; h->nodes[position].member && i < h->node_count; i++) {
-		if (!h->nodes[i].member || !slice_equal(h->nodes[i].zone, h->nodes[position].zone))
+		if (!h->nodes[i].member || place_of[i] != place_of[position])
 			continue;
 		if (i < position)
 			return false;
-		ret->members++;
-		ret->members_up += serves(&h->nodes[i]);
-		ret->losable &= !h->zone_needed[i];
+		ret->count++;
+		ret->up += serves(&h->nodes[i]);
 		ret->voters += h->nodes[i].voter;
+		ret->hints_pending += h->nodes[i].hints_pending;
 		voters_left -= votes_on_map(&h->nodes[i]);
 	}
-	ret->losable &= !are_too_few(h, voters_left);
-	return ret->members > 0;
+	ret->stops_map = are_too_few(h, voters_left);
+	return ret->count > 0;
+}
+
+static bool has_all_quorums(const struct cluster_health *h) { return h->partitions > 0 && h->without_quorum == 0; }
+
+bool cluster_health_zone(const struct cluster_health *h, size_t position, struct zone_health *ret)
+{
+	struct place_members members;
+	if (!sum_members(h, h->zone_of, position, &members))
+		return false;
+
+	const struct place_tally *tally = &h->zones[h->zone_of[position]];
+	*ret = (struct zone_health){.members = members.count,
+				    .members_up = members.up,
+				    .voters = members.voters,
+				    .quorums = tally->quorums,
+				    .losable = has_all_quorums(h) && !tally->is_needed && !members.stops_map};
+	return true;
+}
+
+bool cluster_health_region(const struct cluster_health *h, size_t position, struct region_health *ret)
+{
+	struct place_members members;
+	if (!sum_members(h, h->region_of, position, &members) || h->nodes[position].region.size == 0)
+		return false;
+
+	const struct place_tally *tally = &h->regions[h->region_of[position]];
+	*ret = (struct region_health){.name = h->nodes[position].region,
+				      .members = members.count,
+				      .members_up = members.up,
+				      .voters = members.voters,
+				      .replicas = tally->replicas,
+				      .without_local_quorum = tally->without_local_quorum,
+				      .hints_pending = members.hints_pending,
+				      .stops_strong = !has_all_quorums(h) || tally->is_needed,
+				      .stops_each = tally->replicas > 0,
+				      .stops_map = members.stops_map};
+	ret->losable = !ret->stops_strong && !ret->stops_map;
+	return true;
+}
+
+size_t region_health_stops(const struct region_health *region, const char *ret[REGION_STOPS_MAX])
+{
+	size_t count = 0;
+	if (region->stops_strong)
+		ret[count++] = "strong";
+	if (region->stops_each)
+		ret[count++] = "each";
+	if (region->stops_map)
+		ret[count++] = "map";
+	return count;
 }
 
 enum {
@@ -174,13 +333,47 @@ static bool needs_stopping_node(const struct cluster_health *h, struct health_ro
 	return holds && others.count <= row.count / 2;
 }
 
+/** What stopping a node does to a replica set, from the least to the worst. */
+enum stop_effect { STOP_HARMLESS, STOP_PAUSES_REGION, STOP_TAKES_LOCAL_QUORUM, STOP_TAKES_QUORUM };
+
+static enum stop_effect effect_of_stop(const struct cluster_health *h, struct health_row row)
+{
+	if (!h->stopping)
+		return STOP_HARMLESS;
+
+	uint16_t storage[ROW_SIZE_MAX];
+	struct health_row part = local_part(h, row, (size_t)(h->stopping - h->nodes), storage);
+	bool is_needed_locally = needs_stopping_node(h, part);
+	if (needs_stopping_node(h, row)) {
+		/* A region that is left alone has no quorum of all replicas to lose, and must be able to restart its nodes. */
+		bool is_left_alone = count_in(h, row, serves) <= row.count / 2;
+		return is_left_alone && !is_needed_locally ? STOP_HARMLESS : STOP_TAKES_QUORUM;
+	}
+
+	if (!is_needed_locally)
+		return STOP_HARMLESS;
+
+	/* Waiting would not help a region that never has a replica to spare. */
+	return should_spare(h, part) ? STOP_TAKES_LOCAL_QUORUM : STOP_PAUSES_REGION;
+}
+
+static void note_stop(struct cluster_health *h, struct health_row row, struct health_row next)
+{
+	enum stop_effect now = effect_of_stop(h, row), then = effect_of_stop(h, next), effect = MAX(now, then);
+	h->stop_harms += effect >= STOP_TAKES_LOCAL_QUORUM;
+	h->stop_harms_locally += effect == STOP_TAKES_LOCAL_QUORUM;
+	h->stop_pauses_region |= effect == STOP_PAUSES_REGION;
+}
+
 void cluster_health_add_partition(struct cluster_health *h, struct health_row row, struct health_row next)
 {
 	struct spare now = spare(h, row), then = next.count > 0 ? spare(h, next) : now;
-	note_zones(h, row);
-	note_zones(h, next);
+	note_places(h, row);
+	note_places(h, next);
+	note_quorum_zone(h, row);
+	note_local_quorums(h, row, next);
+	note_stop(h, row, next);
 	h->partitions++;
-	h->stop_harms += needs_stopping_node(h, row) || needs_stopping_node(h, next);
 	h->without_quorum += MIN(now.voting, then.voting) < 0;
 	h->without_readers += MIN(now.reading, then.reading) < 0;
 	h->without_room += MIN(now.voting, then.voting) >= 0 && MIN(now.growing, then.growing) < 0;
@@ -382,6 +575,24 @@ static void append_copies(const struct cluster_health *h, struct buf *out)
 		buf_printf(out, " of %u", h->replicas);
 }
 
+/** Says where local requests fail, and where they work although strong ones do not. */
+static void append_regions(const struct cluster_health *h, struct buf *out)
+{
+	for (size_t i = 0; i < h->node_count; i++) {
+		struct region_health region;
+		if (!cluster_health_region(h, i, &region) || region.replicas == 0 || region.members == h->members)
+			continue;
+
+		int size = (int)region.name.size;
+		const char *name = (const char *)region.name.data;
+		if (region.without_local_quorum > 0)
+			buf_printf(out, "; region %.*s has no local quorum in %u of %u partitions", size, name,
+				   region.without_local_quorum, h->partitions);
+		else if (h->without_quorum > 0)
+			buf_printf(out, "; region %.*s serves local requests", size, name);
+	}
+}
+
 static void append_work(const struct cluster_health *h, struct buf *out)
 {
 	append_names(h, is_behind, "is catching up", "are catching up", out);
@@ -414,6 +625,7 @@ void cluster_health_words(const struct cluster_health *h, struct buf *out)
 		buf_append_str(out, "; a restore is incomplete, so keys may be missing");
 	append_nodes(h, out);
 	append_copies(h, out);
+	append_regions(h, out);
 	if (h->without_quorum == 0 && cluster_health_lacks_voters(h))
 		buf_append_str(out,
 			       "; the map's voters have no quorum, so nodes, buckets and users cannot be changed");
@@ -457,6 +669,10 @@ void cluster_health_stop_words(const struct cluster_health *h, bool names, struc
 {
 	if (cluster_health_may_stop(h)) {
 		buf_append_str(out, "ok to stop");
+		if (h->stop_pauses_region)
+			buf_append_str(
+				out,
+				"; its region has too few replicas to serve local requests or acks=each meanwhile");
 		return;
 	}
 
@@ -471,6 +687,8 @@ void cluster_health_stop_words(const struct cluster_health *h, bool names, struc
 
 	buf_printf(out, "%u of %u partitions would have no quorum of healthy replicas", h->stop_harms,
 		   h->partitions);
+	if (h->stop_harms_locally == h->stop_harms)
+		buf_append_str(out, " in its region");
 	if (h->replicas == 1)
 		buf_append_str(out, "; the replication factor is 1");
 	if (h->replicas == 1 || !names)

@@ -17,7 +17,7 @@ enum cluster_state {
 };
 
 struct node_health {
-	struct slice name, zone; /* borrowed */
+	struct slice name, region, zone; /* borrowed; the region is empty in a cluster without regions */
 	bool member;       /* neither removed nor only staged: others are not counted, though rows may name them */
 	bool voter;        /* decides on the cluster map */
 	bool answers;      /* is alive */
@@ -32,7 +32,8 @@ struct node_health {
 		unreached_by; /* nodes that it does not answer although it is alive; no reason to call a cluster degraded */
 	bool has_bad_link; /* it and another live node cannot reach each other; a quorum counts only one such node */
 	bool cut_off;      /* most others hold it for down: it counts in no majority, whatever it says itself */
-	bool disk_slow;    /* neither is this */
+	bool cut_off_locally;       /* the same within its region, for local requests */
+	bool disk_slow;             /* neither is this */
 	uint32_t starved_intervals; /* of its last 32, as it reports them */
 	uint32_t link_delays;       /* of its last 64 heartbeats: the fewest that another node reports */
 	bool cpu_slow, link_slow;   /* cluster_health_find_slow */
@@ -51,8 +52,19 @@ struct node_health {
 
 enum { HEALTH_NODES_MAX = 256 };
 
+/** A region with fewer replicas can never spare one, so its local quorum does not count for what may be lost or stopped. */
+enum { HEALTH_SPARING_REPLICAS = 3 };
+
 #define HEALTH_STALLED_TEXT "has stalled all writes until its disk catches up"
 #define HEALTH_STANDBY_TEXT "the cluster is a standby, which refuses writes"
+
+/** What the partitions say of a zone or a region. */
+struct place_tally {
+	uint32_t quorums;              /* partitions that have most of their replicas in it */
+	uint32_t without_local_quorum; /* of a region: its local requests are refused in so many partitions */
+	uint32_t replicas;             /* of a region: the most that it has of one partition */
+	bool is_needed;                /* some partition has no quorum without it */
+};
 
 struct cluster_health {
 	/* In: cluster_health_init, and these five afterwards. */
@@ -76,9 +88,14 @@ struct cluster_health {
 	uint32_t unreachable;              /* without any replica that serves */
 	uint32_t under_replicated;         /* with fewer of them than REPLICAS */
 	uint32_t present_min, present_max; /* replicas that serve, strong requests or only eventual ones */
-	uint32_t losable; /* nodes any of which may be lost besides, and every key keeps its majority */
-	bool zone_needed[HEALTH_NODES_MAX]; /* by node: one of its partitions has no majority without its zone */
+	uint32_t losable;    /* nodes any of which may be lost besides, and every key keeps its quorums */
 	uint32_t stop_harms; /* of the partitions of STOPPING, those without a quorum of other, sound replicas */
+	uint32_t stop_harms_locally; /* of them: only the quorum of its region is the reason */
+	bool stop_pauses_region;     /* its region has too few replicas to serve local requests without it */
+
+	/* Private: of each node, the position of the first node of its zone and of its region, and the tallies by those. */
+	uint8_t zone_of[HEALTH_NODES_MAX], region_of[HEALTH_NODES_MAX];
+	struct place_tally zones[HEALTH_NODES_MAX], regions[HEALTH_NODES_MAX];
 
 	/* Out: cluster_health_judge. */
 	enum cluster_state state;
@@ -109,11 +126,35 @@ bool cluster_health_lacks_voters(const struct cluster_health *h);
 struct zone_health {
 	uint32_t members, members_up;
 	uint32_t voters;
-	bool losable; /* all its nodes may be lost besides, and every key and the cluster map keep their majority */
+	uint32_t quorums; /* partitions that have most of their replicas in it */
+	bool losable; /* all its nodes may be lost besides, and every key and the cluster map keep their quorums */
 };
 
 /** Judges the zone of the node at POSITION. False unless that is the zone's first member. */
 MUST_USE bool cluster_health_zone(const struct cluster_health *h, size_t position, struct zone_health *ret);
+
+struct region_health {
+	struct slice name; /* borrowed */
+	uint32_t members, members_up;
+	uint32_t voters;
+	uint32_t replicas;             /* the most that it has of one partition */
+	uint32_t without_local_quorum; /* partitions */
+	uint64_t hints_pending;        /* for its nodes */
+
+	/* What would not work after its loss, apart from its own local requests. */
+	bool stops_strong; /* and whatever else needs a majority of all replicas */
+	bool stops_each;
+	bool stops_map;
+	bool losable; /* strong requests and changes of the map would go on */
+};
+
+/** Judges the region of the node at POSITION. False unless that is the region's first member, and always without regions. */
+MUST_USE bool cluster_health_region(const struct cluster_health *h, size_t position, struct region_health *ret);
+
+enum { REGION_STOPS_MAX = 3 };
+
+/** Fills RET with those of "strong", "each" and "map" that the loss of REGION stops, and returns how many. Static storage. */
+size_t region_health_stops(const struct region_health *region, const char *ret[REGION_STOPS_MAX]);
 
 /** Appends the verdict: one line, parts separated by "; ", no full stop, no newline. After cluster_health_judge. */
 void cluster_health_words(const struct cluster_health *h, struct buf *out);
@@ -121,7 +162,7 @@ void cluster_health_words(const struct cluster_health *h, struct buf *out);
 /** Appends, in the same form, in how many PARTITIONS nearly full disks refuse writes. */
 void cluster_health_room_words(const struct cluster_health *h, uint32_t partitions, struct buf *out);
 
-/** True if every partition keeps a quorum without STOPPING, and that node could start again. */
+/** True if every partition keeps its quorums without STOPPING, and that node could start again. */
 bool cluster_health_may_stop(const struct cluster_health *h);
 
 /** Appends whether STOPPING can be stopped, in the same form. With NAMES it says which nodes are missing. */

@@ -83,6 +83,8 @@ static json_t *node_row(const struct survey *s, const struct node_health *health
 	json_set_number(row, "clock_wait_ms", health->clock_wait_ms);
 	json_set(row, "damaged", json_boolean(health->damaged));
 	json_set(row, "insecure", json_boolean(health->insecure));
+	if (health->region.size > 0)
+		json_set_text(row, "region", survey_region(s, i));
 	json_set_text(row, "zone", node->zone);
 	json_set_text(row, "client_address", node->client_address);
 	json_set_text(row, "peer_address", node->peer_address);
@@ -159,6 +161,9 @@ static json_t *document(const struct survey *s, const struct cluster_health *h, 
 	}
 	json_set(row, "nodes", nodes);
 	json_set(row, "zones", zones_document(s, h));
+	json_t *regions = regions_document(s, h);
+	if (regions)
+		json_set(row, "regions", regions);
 	return row;
 }
 
@@ -265,7 +270,8 @@ static void show(struct ctl *ctl, const struct survey *s, const struct cluster_h
 						       {"HINTS", "hints_pending", COLUMN_RIGHT},
 						       {"DIRTY", "partitions_dirty", COLUMN_RIGHT},
 						       {"VERSION", "version", 0},
-						       {"UPTIME", "uptime", 0}};
+						       {"UPTIME", "uptime", 0},
+						       {"REGION", "region", 0}};
 	CLEANUP(buf_release) struct buf words = BUF_INIT;
 	cluster_health_words(h, &words);
 	json_t *row = document(s, h, buf_cstr(&words));
@@ -277,12 +283,14 @@ static void show(struct ctl *ctl, const struct survey *s, const struct cluster_h
 	}
 	print_words(h, buf_cstr(&words), &archive);
 	struct output out;
-	output_begin(&out, OUTPUT_TABLE, columns, ARRAY_SIZE(columns));
+	json_t *regions = json_object_get(row, "regions");
+	output_begin(&out, OUTPUT_TABLE, columns, regions ? ARRAY_SIZE(columns) : ARRAY_SIZE(columns) - 1);
 	size_t index;
 	json_t *node;
 	json_array_foreach(json_object_get(row, "nodes"), index, node) output_add(&out, json_incref(node));
 	output_end(&out);
-	zones_print(json_object_get(row, "zones"));
+	regions_print(regions);
+	zones_print(json_object_get(row, "zones"), json_array_size(regions));
 	print_encryption(json_object_get(row, "nodes"));
 	print_lost_writes(s);
 	print_background(s);

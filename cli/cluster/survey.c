@@ -136,8 +136,12 @@ enum kv_status survey_take(struct ctl *ctl, struct survey *ret, struct kv_error 
 		return explain_no_map(ctl, err);
 	if (status == KV_OK)
 		status = kv_nodes(ctl->client, &s.nodes, &s.node_count, err);
-	if (status != KV_OK)
+	if (status == KV_OK)
+		status = kv_regions_get(ctl->client, &s.regions, err);
+	if (status != KV_OK) {
+		kv_nodes_free(s.nodes);
 		return status;
+	}
 	s.answers = xcalloc(s.node_count, sizeof(struct kv_node_status *));
 	s.errors = xcalloc(s.node_count, sizeof *s.errors);
 	s.asked_us = xcalloc(s.node_count, sizeof *s.asked_us);
@@ -244,6 +248,13 @@ void survey_release(struct survey *s)
 	free(s->asked_us);
 	free(s->answered_us);
 	kv_nodes_free(s->nodes);
+	kv_regions_free(s->regions);
+}
+
+const char *survey_region(const struct survey *s, size_t i)
+{
+	uint16_t index = s->nodes[i].index;
+	return s->regions && index < s->regions->node_count ? s->regions->node_regions[index] : "";
 }
 
 size_t survey_position(const struct survey *s, uint16_t index)

@@ -9,10 +9,13 @@
 #include "base/types.h"
 #include "cli/ctl/ctl.h"
 
+struct kv_regions;
+
 struct survey {
 	struct kv_cluster_info cluster;
 	struct kv_node *nodes;
 	size_t node_count;
+	struct kv_regions *regions;      /* for survey_region */
 	struct kv_node_status **answers; /* one a node; NULL: none came */
 	struct kv_error *errors;         /* one a node: why not */
 	usec_t *asked_us, *answered_us;  /* one a node: when, by this machine's wall clock */
@@ -42,6 +45,9 @@ void survey_warn_of_lone_writes(struct ctl *ctl);
 
 /** Position of the node with that index in nodes, or node_count. */
 size_t survey_position(const struct survey *s, uint16_t index);
+
+/** The region of node I, which S owns; "" if the cluster has none. */
+const char *survey_region(const struct survey *s, size_t i);
 
 /** A counter of an answer by its name; 0 if it has none of that name. */
 uint64_t survey_counter(const struct kv_node_status *answer, const char *name);

@@ -29,15 +29,33 @@ static void add_views(const struct survey *s, struct node_health *nodes)
 	}
 }
 
+/** True if most of the others that answer in its region hold the node at place AT for down. */
+static bool is_cut_off_locally(const struct survey *s, const struct node_health *nodes, size_t at)
+{
+	uint32_t others = 0, missed_by = 0;
+	for (size_t i = 0; i < s->node_count; i++) {
+		const struct kv_node_status *answer = s->answers[i];
+		if (i == at || !answer || !nodes[i].member || !slice_equal(nodes[i].region, nodes[at].region))
+			continue;
+		others++;
+		for (size_t j = 0; j < answer->peer_count; j++)
+			missed_by += answer->peers[j].node == s->nodes[at].index &&
+				     answer->peers[j].state == KV_PEER_DOWN;
+	}
+	return 2 * missed_by > others;
+}
+
 /** Who is held for down by most of the others that answer. */
 static void find_cut_off(const struct survey *s, struct node_health *nodes)
 {
 	uint32_t answering = 0;
 	for (size_t i = 0; i < s->node_count; i++)
 		answering += nodes[i].member && nodes[i].answers && !nodes[i].out_of_reach;
-	for (size_t i = 0; i < s->node_count; i++)
+	for (size_t i = 0; i < s->node_count; i++) {
 		nodes[i].cut_off =
 			nodes[i].answers && 2 * nodes[i].seen_down_by > answering - !nodes[i].out_of_reach;
+		nodes[i].cut_off_locally = is_cut_off_locally(s, nodes, i);
+	}
 }
 
 /** The fewest delays that another member reports for the node at place I, since any one of them may be at fault itself. */
@@ -145,6 +163,7 @@ enum kv_status survey_health_stopping(struct ctl *ctl, const struct survey *s, s
 {
 	for (size_t i = 0; i < s->node_count; i++) {
 		nodes[i].name = slice_str(s->nodes[i].name);
+		nodes[i].region = slice_str(survey_region(s, i));
 		nodes[i].zone = slice_str(s->nodes[i].zone);
 		nodes[i].member = survey_is_member(&s->nodes[i]) && s->nodes[i].state != KV_NODE_STAGED;
 		for (uint32_t k = 0; k < s->cluster.voter_count; k++)

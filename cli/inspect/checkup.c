@@ -273,6 +273,7 @@ static void fill_node(struct checkup *c, size_t i, struct doctor_node *n)
 	size_t position;
 	const struct kv_node_status *before = answer_before(c, i, &position);
 	*n = (struct doctor_node){.name = node->name,
+				  .region = c->health_nodes[i].region,
 				  .answers = c->second.answers[i] != NULL,
 				  .error = kv_status_name(c->second.errors[i].status),
 				  .staged = node->state == KV_NODE_STAGED,
@@ -344,6 +345,21 @@ static void fill_voters(struct checkup *c)
 	}
 }
 
+static void fill_places(struct checkup *c)
+{
+	const struct cluster_health *h = &c->health;
+	c->survey.zones = c->zones = xcalloc(h->node_count, sizeof *c->zones);
+	c->survey.regions = c->regions = xcalloc(h->node_count, sizeof *c->regions);
+	for (size_t i = 0; i < h->node_count; i++) {
+		struct zone_health zone;
+		if (cluster_health_zone(h, i, &zone))
+			c->zones[c->survey.zone_count++] =
+				(struct doctor_zone){c->second.nodes[i].zone, zone.quorums};
+		if (cluster_health_region(h, i, &c->regions[c->survey.region_count]))
+			c->survey.region_count++;
+	}
+}
+
 static void fill_survey(struct checkup *c)
 {
 	const struct survey *s = &c->second;
@@ -365,6 +381,7 @@ static void fill_survey(struct checkup *c)
 	};
 	fill_moves(c);
 	fill_voters(c);
+	fill_places(c);
 }
 
 /** Adds the name of bucket NUMBER, or else the number, to LIST unless it is there. CATALOG may be NULL. */
@@ -495,6 +512,8 @@ void checkup_release(struct checkup *c)
 	buf_release(&c->conflict_buckets);
 	kv_catalog_free(c->buckets);
 	free(c->quotas);
+	free(c->zones);
+	free(c->regions);
 	free(c->asked);
 	free(c->health_nodes);
 	free(c->nodes);

@@ -25,6 +25,8 @@ struct checkup {
 	struct cluster_health health;
 	struct node_health *health_nodes;
 	struct doctor_node *nodes;
+	struct doctor_zone *zones;
+	struct region_health *regions;
 	struct doctor_move *doctor_moves;
 	struct kv_catalog *buckets; /* NULL: not known */
 	struct doctor_quota *quotas;

@@ -8,6 +8,8 @@
 static const struct rule rules[] = {
 	{"quorum.lost", DOCTOR_CRITICAL, "strong requests for keys in these partitions fail", check_majority},
 	{"voters.lost", DOCTOR_CRITICAL, "nodes, buckets and users cannot be changed", check_voters},
+	{"region.quorum_lost", DOCTOR_CRITICAL,
+	 "its local requests, and writes with acks=each, fail for keys in these partitions", check_local_quorums},
 	{"node.down", DOCTOR_WARNING, "its replicas fall behind, and the cluster can tolerate one failure fewer",
 	 check_down},
 	{"node.crash_loop", DOCTOR_WARNING, "each crash fails its requests, and leaves the cluster a replica short",
@@ -66,6 +68,9 @@ static const struct rule rules[] = {
 	 check_copies},
 	{"voters.zone", DOCTOR_NOTE, "if that zone is lost, nodes, buckets and users cannot be changed",
 	 check_voters_zone},
+	{"zones.two", DOCTOR_NOTE, "whichever zone is lost, strong requests for some keys fail", check_two_zones},
+	{"region.loss", DOCTOR_NOTE, "only local requests in the other regions never depend on it",
+	 check_region_loss},
 	{"ownership.unbalanced", DOCTOR_WARNING, "the fullest node limits the capacity of the cluster",
 	 check_balance},
 	{"partition.large", DOCTOR_NOTE,

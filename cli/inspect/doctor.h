@@ -9,6 +9,7 @@
 #include "base/buf.h"
 #include "cli/cluster/archive_health.h"
 #include "health/capacity.h"
+#include "health/cluster_health.h"
 
 enum doctor_severity {
 	DOCTOR_NOTE,     /* worth knowing; nothing to mend */
@@ -43,6 +44,7 @@ struct doctor_quota {
 /** What is known of a node. Texts are borrowed; absent ones are NULL. */
 struct doctor_node {
 	const char *name;
+	struct slice region; /* empty in a cluster without regions */
 	bool answers;
 	const char *error; /* why it does not */
 	bool normal;       /* a full member: neither joining nor leaving */
@@ -142,6 +144,11 @@ struct doctor_move {
 	const char *error;
 };
 
+struct doctor_zone {
+	const char *name;
+	uint32_t quorums; /* partitions that have most of their replicas in it */
+};
+
 struct doctor_survey {
 	const struct doctor_node *nodes;
 	size_t node_count;
@@ -151,6 +158,10 @@ struct doctor_survey {
 	uint32_t voters, voters_up;            /* of the cluster map */
 	bool lacks_voters;                     /* they have no quorum */
 	const char *voters_zone;               /* the one of several zones that has most of them, or NULL */
+	const struct doctor_zone *zones;
+	size_t zone_count;
+	const struct region_health *regions;
+	size_t region_count;
 	const struct doctor_move *moves;
 	size_t move_count;
 	uint32_t moves_waiting;

@@ -32,9 +32,9 @@ void check_copies(const struct doctor_survey *s, const struct rule *rule, struct
 	struct doctor_finding *f = doctor_find(d, rule, "cluster");
 	buf_printf(&f->what, "the replication factor is %u: the cluster cannot tolerate a node failure",
 		   s->replicas);
-	buf_append_str(&f->next,
-		       "to tolerate one failure, grow to three nodes, then run kvctl cluster replicas 3 and kvctl "
-		       "cluster commit");
+	buf_printf(&f->next,
+		   "to tolerate one failure, grow to three nodes, then run kvctl %s 3 and kvctl cluster commit",
+		   s->region_count > 0 ? "region replicas NAME" : "cluster replicas");
 }
 
 void check_voters(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
@@ -53,24 +53,34 @@ void check_voters_zone(const struct doctor_survey *s, const struct rule *rule, s
 {
 	if (!s->voters_zone || s->replicas < 3)
 		return;
+	if (s->region_count > 1)
+		return; /* voters follow the regions, which region.loss judges */
 	struct doctor_finding *f = doctor_find(d, rule, "cluster");
 	buf_printf(&f->what, "zone \"%s\" has most of the cluster map's %u voters", s->voters_zone, s->voters);
 	buf_append_str(&f->next,
 		       "run nodes in at least three zones of similar size; the voters then spread by themselves");
 }
 
-void check_balance(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+/** The partitions that node N should hold by its weight. Each region is balanced alone. */
+static uint64_t share_of(const struct doctor_survey *s, const struct doctor_node *n)
 {
 	uint64_t weights = 0, held = 0;
-	for (size_t i = 0; i < s->node_count; i++) {
-		weights += s->nodes[i].normal ? s->nodes[i].weight : 0;
-		held += s->nodes[i].normal ? s->nodes[i].partitions : 0;
+	for (const struct doctor_node *other = s->nodes; other < s->nodes + s->node_count; other++) {
+		if (other->normal && slice_equal(other->region, n->region)) {
+			weights += other->weight;
+			held += other->partitions;
+		}
 	}
-	if (weights == 0 || s->move_count > 0 || s->moves_waiting > 0)
+	return weights > 0 ? held * n->weight / weights : n->partitions;
+}
+
+void check_balance(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	if (s->move_count > 0 || s->moves_waiting > 0)
 		return; /* it is being put right */
 	for (size_t i = 0; i < s->node_count; i++) {
 		const struct doctor_node *n = &s->nodes[i];
-		uint64_t share = held * n->weight / weights;
+		uint64_t share = share_of(s, n);
 		uint64_t off = n->partitions > share ? n->partitions - share : share - n->partitions;
 		if (!n->normal || off <= 2 || off * 100 <= share * UNBALANCED_PCT)
 			continue;

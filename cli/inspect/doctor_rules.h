@@ -37,6 +37,9 @@ doctor_check check_copies, check_voters, check_voters_zone, check_balance, check
 	check_writes_lost, check_unverified, check_purge, check_ledger, check_moves, check_paused, check_staged,
 	check_load, check_archive, check_restore, check_standby, check_collections;
 
+/* cli/inspect/doctor_places.c */
+doctor_check check_local_quorums, check_region_loss, check_two_zones;
+
 /* cli/inspect/doctor_limits.c */
 doctor_check check_room, check_compaction, check_quotas, check_capacities, check_client_certificate,
 	check_old_password, check_restart, check_audit, check_rates, check_watch_history;

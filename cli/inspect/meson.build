@@ -11,6 +11,7 @@ cli_sources += files(
   'doctor_drift.c',
   'doctor_limits.c',
   'doctor_node.c',
+  'doctor_places.c',
   'explain.c',
   'screen.c',
 )

@@ -25,6 +25,11 @@
 	{                                                                                                          \
 		.name = name_, .type = type_, .help = help_, .labels = labels_, .write = fn                        \
 	}
+#define BY_REGION(name_, fn, help_)                                                                                \
+	{                                                                                                          \
+		.name = name_, .type = METRIC_GAUGE, .help = help_, .labels = "target_region", .write = fn,        \
+		.needs_regions = true                                                                              \
+	}
 
 static const struct metric metrics[] = {
 	/* The node. */
@@ -67,6 +72,8 @@ static const struct metric metrics[] = {
 		"Partitions with a replica on this node, by state: settled or moving"),
 	WRITTEN("kvd_partitions_without_quorum", METRIC_GAUGE, NULL, metric_without_quorum,
 		"Partitions without a quorum of live replicas, as seen by this node"),
+	BY_REGION("kvd_region_partitions_without_quorum", metric_region_without_quorum,
+		  "Partitions without a local quorum in the region, as seen by this node"),
 	WRITTEN("kvd_partitions_under_replicated", METRIC_GAUGE, NULL, metric_under_replicated,
 		"Under-replicated partitions (at least one replica is down), as seen by this node"),
 	WRITTEN("kvd_losable_nodes", METRIC_GAUGE, NULL, metric_losable,
@@ -195,6 +202,9 @@ static const struct metric metrics[] = {
 	WRITTEN("kvd_partitions_dirty", METRIC_GAUGE, "target", metric_partitions_dirty,
 		"Partitions marked for anti-entropy repair with the target because it missed too many "
 		"writes"),
+	BY_REGION("kvd_region_hints_pending", metric_region_hints, "Pending hints on this node for the region"),
+	BY_REGION("kvd_region_backlog_age_seconds", metric_region_backlog_age,
+		  "Upper bound on the age of the writes that this node owes the region"),
 	COUNTER("kvd_hint_overflow_total", CORE(hints_overflowed),
 		"Hints not stored because limits.hints was reached; the partition is marked for repair "
 		"instead"),
@@ -520,6 +530,9 @@ void metrics_write(const struct metrics_view *view, struct buf *out)
 {
 	for (size_t i = 0; i < ARRAY_SIZE(metrics); i++) {
 		const struct metric *m = &metrics[i];
+		if (m->needs_regions && !status_has_regions(view->now))
+			continue;
+
 		buf_printf(out, "# HELP %s %s\n# TYPE %s %s\n", m->name, m->help, m->name,
 			   metric_type_name(m->type));
 		if (m->write)

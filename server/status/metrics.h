@@ -42,6 +42,7 @@ struct metric {
 	const char *labels;                               /* names, for the document; NULL: none */
 	struct metric_sample samples[METRIC_SAMPLES_MAX]; /* up to the first with offset 0 */
 	void (*write)(const struct metric *metric, const struct metrics_view *view, struct buf *out); /* else */
+	bool needs_regions; /* a cluster without regions does not list it */
 };
 
 /** The table. */
@@ -68,5 +69,6 @@ metric_write_fn metric_build_info, metric_redis_errors, metric_node_info, metric
 	metric_partitions_dirty, metric_moves_waiting, metric_moves_running, metric_under_replicated,
 	metric_oldest_equal, metric_tombstones, metric_watermark, metric_sync, metric_lag, metric_queue_delay,
 	metric_replica_duration, metric_mark_age, metric_standby_age;
+metric_write_fn metric_region_hints, metric_region_backlog_age, metric_region_without_quorum;
 
 #endif

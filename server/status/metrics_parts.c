@@ -368,6 +368,65 @@ void metric_partitions_dirty(const struct metric *m, const struct metrics_view *
 	for_targets(m, view, out, write_dirty);
 }
 
+/* ---- By region ---- */
+
+static void for_regions(const struct metric *m, const struct metrics_view *view, struct buf *out,
+			void (*write)(const struct status *s, const struct region_health *region, struct buf *out))
+{
+	for (size_t i = 0; i < view->now->health.node_count; i++) {
+		struct region_health region;
+		if (!cluster_health_region(&view->now->health, i, &region))
+			continue;
+		put_head(m, m->labels, region.name, out);
+		write(view->now, &region, out);
+	}
+}
+
+/** True if the node that the core knows at place AT is a member in REGION. */
+static bool is_in_region(const struct status *s, uint32_t at, const struct region_health *region)
+{
+	const struct node_health *node = &s->nodes[s->core.peers[at].index];
+	return node->member && slice_equal(node->region, region->name);
+}
+
+static void write_region_hints(const struct status *s, const struct region_health *region, struct buf *out)
+{
+	uint64_t pending = 0;
+	for (uint32_t i = 0; i < s->core.peer_count; i++)
+		pending += is_in_region(s, i, region) ? s->core.peers[i].hints_pending : 0;
+	put_u64(pending, out);
+}
+
+static void write_region_age(const struct status *s, const struct region_health *region, struct buf *out)
+{
+	uint64_t age_ms = 0;
+	for (uint32_t i = 0; i < s->core.peer_count; i++) {
+		if (is_in_region(s, i, region))
+			age_ms = MAX(age_ms, s->core.peer_hints_age_ms[i]);
+	}
+	put_us(age_ms * USEC_PER_MSEC, out);
+}
+
+static void write_region_quorums(const struct status *s, const struct region_health *region, struct buf *out)
+{
+	put_u64(region->without_local_quorum, out);
+}
+
+void metric_region_hints(const struct metric *m, const struct metrics_view *view, struct buf *out)
+{
+	for_regions(m, view, out, write_region_hints);
+}
+
+void metric_region_backlog_age(const struct metric *m, const struct metrics_view *view, struct buf *out)
+{
+	for_regions(m, view, out, write_region_age);
+}
+
+void metric_region_without_quorum(const struct metric *m, const struct metrics_view *view, struct buf *out)
+{
+	for_regions(m, view, out, write_region_quorums);
+}
+
 /* ---- By operation ---- */
 
 /** op="get",level="strong" */

@@ -139,6 +139,7 @@ static void merge_peer(struct core_stats *into, uint32_t at, const struct core_s
 	into->peer_silent_ms[at] = MAX(into->peer_silent_ms[at], from->peer_silent_ms[from_at]);
 	into->peer_link_delays[at] = MAX(into->peer_link_delays[at], from->peer_link_delays[from_at]);
 	into->peer_hints_elsewhere[at] += from->peer_hints_elsewhere[from_at];
+	into->peer_hints_age_ms[at] = MAX(into->peer_hints_age_ms[at], from->peer_hints_age_ms[from_at]);
 	into->peer_building[at] |= from->peer_building[from_at];
 	into->peer_backlog[at] |= from->peer_backlog[from_at];
 	into->peer_unsure[at] |= from->peer_unsure[from_at];
@@ -432,6 +433,8 @@ const struct map_node *status_node(const struct status *s, node_id index)
 {
 	return s->map && index < s->map->node_count ? &s->map->nodes[index] : NULL;
 }
+
+bool status_has_regions(const struct status *s) { return s->map && s->map->region_count > 0; }
 
 uint32_t status_partitions_held(const struct map_desc *map, node_id node)
 {

@@ -170,6 +170,8 @@ bool status_is_fit(const struct status *s, const char **ret_why);
 /** The node with that index in the map, or NULL. */
 const struct map_node *status_node(const struct status *s, node_id index);
 
+bool status_has_regions(const struct status *s);
+
 /** The number of partitions of which NODE is a replica. */
 uint32_t status_partitions_held(const struct map_desc *map, node_id node);
 

@@ -42,6 +42,7 @@ static void fill_nodes(struct status *s)
 			.unreached_by = peer->link_bad,
 			.has_bad_link = peer->link_bad || s->core.peer_has_bad_link[i],
 			.cut_off = silent,
+			.cut_off_locally = silent,
 			.disk_slow = peer->degraded,
 			.disk_low = peer->disk_low,
 			.unsure = s->core.peer_unsure[i],
@@ -52,6 +53,7 @@ static void fill_nodes(struct status *s)
 	for (uint32_t i = 0; s->map && i < s->map->node_count; i++) {
 		enum node_state state = s->map->nodes[i].state;
 		s->nodes[i].name = s->map->nodes[i].name;
+		s->nodes[i].region = s->map->nodes[i].region;
 		s->nodes[i].zone = s->map->nodes[i].zone;
 		s->nodes[i].member = state != NODE_REMOVED && state != NODE_STAGED;
 	}

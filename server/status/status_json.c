@@ -36,6 +36,13 @@ static void put_row(struct jsonw *w, const char *name, const node_id *row, uint3
 	jsonw_array_end(w);
 }
 
+/** A cluster without regions has no such field. */
+static void put_region_name(struct jsonw *w, struct slice region)
+{
+	if (region.size > 0)
+		jsonw_text(w, "region", region);
+}
+
 static void put_node(struct jsonw *w, const struct status *s)
 {
 	const char *why;
@@ -44,6 +51,8 @@ static void put_node(struct jsonw *w, const struct status *s)
 	jsonw_text(w, "name", s->name);
 	put_index(w, "index", s->index);
 	put_uuid(w, "id", &s->node);
+	if (status_node(s, s->index))
+		put_region_name(w, status_node(s, s->index)->region);
 	jsonw_text(w, "zone", s->zone);
 	jsonw_text(w, "version", s->version);
 	jsonw_u64(w, "incarnation", s->incarnation);
@@ -155,6 +164,7 @@ static void put_nodes(struct jsonw *w, const struct status *s)
 		jsonw_u64(w, "index", node->index);
 		jsonw_text(w, "name", node->name);
 		jsonw_str(w, "state", map_log_state(node->state));
+		put_region_name(w, node->region);
 		jsonw_text(w, "zone", node->zone);
 		jsonw_u64(w, "weight", node->weight);
 		jsonw_text(w, "peer_address", node->peer_address);
@@ -176,10 +186,45 @@ static void put_zones(struct jsonw *w, const struct status *s)
 			continue;
 		jsonw_object(w, NULL);
 		jsonw_text(w, "name", s->nodes[i].zone);
+		put_region_name(w, s->nodes[i].region);
 		jsonw_u64(w, "members", zone.members);
 		jsonw_u64(w, "members_up", zone.members_up);
 		jsonw_bool(w, "losable", zone.losable);
 		jsonw_object_end(w);
+	}
+	jsonw_array_end(w);
+}
+
+static void put_region(struct jsonw *w, const struct region_health *region)
+{
+	jsonw_object(w, NULL);
+	jsonw_text(w, "name", region->name);
+	jsonw_u64(w, "members", region->members);
+	jsonw_u64(w, "members_up", region->members_up);
+	jsonw_u64(w, "replicas", region->replicas);
+	jsonw_u64(w, "without_local_quorum", region->without_local_quorum);
+	jsonw_u64(w, "cluster_hints_pending", region->hints_pending);
+	jsonw_bool(w, "losable", region->losable);
+
+	const char *stops[REGION_STOPS_MAX];
+	size_t count = region_health_stops(region, stops);
+	jsonw_array(w, "loss_stops");
+	for (size_t i = 0; i < count; i++)
+		jsonw_str(w, NULL, stops[i]);
+	jsonw_array_end(w);
+	jsonw_object_end(w);
+}
+
+static void put_regions(struct jsonw *w, const struct status *s)
+{
+	if (!status_has_regions(s))
+		return;
+
+	jsonw_array(w, "regions");
+	for (size_t i = 0; i < s->health.node_count; i++) {
+		struct region_health region;
+		if (cluster_health_region(&s->health, i, &region))
+			put_region(w, &region);
 	}
 	jsonw_array_end(w);
 }
@@ -223,6 +268,7 @@ static void put_cluster(struct jsonw *w, const struct status *s)
 	put_archive(w, &s->core);
 	put_nodes(w, s);
 	put_zones(w, s);
+	put_regions(w, s);
 	jsonw_array(w, "rows");
 	for (uint32_t p = 0; map && p < map->partitions; p++)
 		put_row(w, NULL, map_row(map, p), map_row_size(map, p));

@@ -139,7 +139,7 @@ def the_metrics_are_what_prometheus_takes(cluster):
 
 def every_metric_is_in_the_document(cluster):
     with open(os.path.join(ROOT, 'docs', 'reference', 'metrics.md'), encoding='utf-8') as file:
-        documented = {line.split('`')[1] for line in file if line.startswith('| `')}
+        documented = {line.split('`')[1] for line in file if line.startswith('| `') and '{target_region}' not in line}
     text = get(addresses(cluster)[0], '/metrics')[2]
     equal({line.split()[2] for line in text.splitlines() if line.startswith('# TYPE ')}, documented)
 

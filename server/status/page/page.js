@@ -181,7 +181,7 @@ function nodeRow(node) {
 	return element('tr', {},
 		element('th', {scope: 'row'}, nameOf(node, self, told)),
 		element('td', {'data-label': 'State'}, element('span', {className: 'state is-' + (tone === 'none' ? 'dim' : tone)}, icon(tone), text)),
-		cell('Zone', node.zone || '–'),
+		cell('Zone', placeName(node.region, node.zone)),
 		cell('Partitions', String(node.partitions), 'n'),
 		cell('Pending hints', waiting, 'n' + (waiting === '0' ? ' zero' : ' is-warn')),
 		cell('Round trip', told && node.round_trip_us ? duration(node.round_trip_us) : '–', 'n'),
@@ -191,22 +191,44 @@ function nodeRow(node) {
 		element('td', {className: 'full', 'data-label': 'Client address'}, element('span', {className: 'address'}, node.client_address)));
 }
 
+/** Zones of different regions may have the same name. */
+function placeName(region, zone) {
+	return [region, zone].filter(Boolean).join(' / ') || '–';
+}
+
 /** The shortest round trip counts, because load only adds to it. */
 function zoneRow(zone, trips) {
 	const tone = zone.losable ? 'good' : 'warn';
 	return element('tr', {},
-		element('th', {scope: 'row'}, zone.name || '–'),
+		element('th', {scope: 'row'}, placeName(zone.region, zone.name)),
 		element('td', {'data-label': 'Can be lost'}, element('span', {className: 'state is-' + tone}, icon(tone), zone.losable ? 'yes' : 'no')),
 		cell('Nodes up', `${zone.members_up} of ${zone.members}`, 'n'),
 		cell('Round trip from here', trips.length ? duration(Math.min(...trips)) : '–', 'n'));
 }
 
 /** Zones of one node each in one data centre would only repeat the nodes. */
-function showZones(zones, nodes) {
-	const trips = zones.map(zone => nodes.filter(node => node.zone === zone.name && node.liveness === 'up' && node.round_trip_us)
-		.map(node => node.round_trip_us));
-	$('zones-panel').hidden = zones.length < 2 || !zones.some((zone, i) => zone.members > 1 || trips[i][0] >= 10000);
+function showZones(zones, nodes, regions) {
+	const trips = zones.map(zone => nodes.filter(node => node.region === zone.region && node.zone === zone.name)
+		.filter(node => node.liveness === 'up' && node.round_trip_us).map(node => node.round_trip_us));
+	$('zones-panel').hidden = zones.length <= Math.max(regions.length, 1) || !zones.some((zone, i) => zone.members > 1 || trips[i][0] >= 10000);
 	fill($('zones').tBodies[0], ...zones.map((zone, i) => zoneRow(zone, trips[i])));
+}
+
+function regionRow(region) {
+	const state = (label, good, bad) => element('td', {'data-label': label},
+		element('span', {className: 'state is-' + (good ? 'good' : bad)}, icon(good ? 'good' : bad), good ? 'yes' : 'no'));
+	return element('tr', {},
+		element('th', {scope: 'row'}, region.name),
+		region.replicas ? state('Local quorum', !region.without_local_quorum, 'bad') : cell('Local quorum', '–'),
+		state('Can be lost', region.losable, 'warn'),
+		cell('Its loss stops', region.loss_stops.join(', ') || '–'),
+		cell('Nodes up', `${region.members_up} of ${region.members}`, 'n'),
+		cell('Replicas', String(region.replicas), 'n'));
+}
+
+function showRegions(regions) {
+	$('regions-panel').hidden = !regions.length;
+	fill($('regions').tBodies[0], ...regions.map(regionRow));
 }
 
 /* ---- Charts and requests ---- */
@@ -326,7 +348,8 @@ function show(s, c) {
 	showFigures(s, c);
 	showOverview(s, c);
 	showNodes(s.nodes);
-	showZones(s.zones, s.nodes);
+	showRegions(s.regions || []);
+	showZones(s.zones, s.nodes, s.regions || []);
 	partitionMap.set(s.rows, s.nodes, s.moves.items);
 	showCharts(s);
 	showRequests(s);

@@ -422,6 +422,79 @@ static void a_node_is_slow_only_beside_others_that_are_not(void **state)
 	}
 }
 
+/** One partition on all nodes. */
+struct spread {
+	struct node_health nodes[7];
+	struct cluster_health health;
+};
+
+/** LAYOUT has the region of each node as a letter, in capitals if the node is down. The first of each region votes. */
+static void judge_spread(struct spread *s, const char *layout, int stopping)
+{
+	static const uint16_t row[] = {0, 1, 2, 3, 4, 5, 6};
+	size_t count = strlen(layout);
+	for (size_t i = 0; i < count; i++) {
+		char letter = (char)(layout[i] | 0x20);
+		s->nodes[i] = (struct node_health)UP("n");
+		s->nodes[i].answers = s->nodes[i].ready = layout[i] == letter;
+		s->nodes[i].region = slice_of(strchr("abc", letter), 1);
+		s->nodes[i].voter = i == 0 || (layout[i - 1] | 0x20) != letter;
+	}
+	cluster_health_init(&s->health, s->nodes, count, (uint32_t)count);
+	s->health.stopping = stopping >= 0 ? &s->nodes[stopping] : NULL;
+	cluster_health_add_partition(&s->health, (struct health_row){row, count}, STAYS);
+	cluster_health_judge(&s->health);
+}
+
+static void a_region_can_be_lost_if_most_replicas_are_up_elsewhere(void **state)
+{
+	static const struct {
+		const char *layout;
+		bool losable; /* region a */
+		uint32_t without_local_quorum, nodes_losable;
+	} cases[] = {{"aaabbb", false, 0, 1}, {"aaabbbc", true, 0, 1}, {"aaabbBc", false, 0, 0},
+		     {"aAAbbbc", true, 1, 0}, {"aabbb", false, 0, 1},  {"aabbc", true, 0, 2},
+		     {"aaaBBB", false, 0, 0}};
+	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+		struct spread s;
+		struct region_health region;
+		struct zone_health zone;
+		judge_spread(&s, cases[i].layout, -1);
+		assert_true(cluster_health_region(&s.health, 0, &region) && region.stops_each);
+		assert_int_equal(region.losable, cases[i].losable);
+		assert_int_equal(region.without_local_quorum, cases[i].without_local_quorum);
+		assert_int_equal(s.health.losable, cases[i].nodes_losable);
+
+		/* All zones have the same name. */
+		assert_true(cluster_health_zone(&s.health, 0, &zone) && zone.members == region.members);
+	}
+}
+
+static void a_stop_keeps_the_local_quorum(void **state)
+{
+	static const struct {
+		const char *layout, *words; /* for its first node */
+	} cases[] = {
+		{"aaabbb", "ok to stop"},
+		{"aaabbB", "ok to stop"},
+		{"aaAbbb",
+		 "not ok to stop: 1 of 1 partitions would have no quorum of healthy replicas in its region"},
+		{"aaabBB", "not ok to stop: 1 of 1 partitions would have no quorum of healthy replicas"},
+		{"aaaBBB", "ok to stop"},
+		{"aaABBB", "not ok to stop: 1 of 1 partitions would have no quorum of healthy replicas"},
+		{"aaBBB", "not ok to stop: 1 of 1 partitions would have no quorum of healthy replicas"},
+		{"aabbc",
+		 "ok to stop; its region has too few replicas to serve local requests or acks=each meanwhile"},
+	};
+	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+		CLEANUP(buf_release) struct buf text = BUF_INIT;
+		struct spread s;
+		judge_spread(&s, cases[i].layout, 0);
+		cluster_health_stop_words(&s.health, /* names= */ false, &text);
+		assert_string_equal(buf_cstr(&text), cases[i].words);
+	}
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -449,6 +522,8 @@ int main(void)
 		cmocka_unit_test(a_node_that_only_hears_of_a_bad_link_names_its_ends),
 		cmocka_unit_test(the_weakest_partition_decides),
 		cmocka_unit_test(without_a_map_there_is_no_cluster),
+		cmocka_unit_test(a_region_can_be_lost_if_most_replicas_are_up_elsewhere),
+		cmocka_unit_test(a_stop_keeps_the_local_quorum),
 		cmocka_unit_test(a_zone_with_most_voters_cannot_be_lost),
 	};
 	return test_run("cluster_health", tests);

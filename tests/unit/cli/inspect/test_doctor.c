@@ -487,6 +487,28 @@ static void rules_about_voters(void **state)
 		     "the cluster map has no quorum: 2 of its 5 voters can be reached", "unsafe recover");
 }
 
+static void two_zones_that_share_the_quorums_are_explained(void **state)
+{
+	make_healthy();
+	survey.zones = (const struct doctor_zone[]){{"east", 32}, {"west", 32}};
+	survey.zone_count = 2;
+	assert_found(
+		"zones.two", DOCTOR_NOTE, "cluster",
+		"zone \"east\" has the quorum of 32 partitions and zone \"west\" that of 32, so neither zone can be lost",
+		"third zone");
+}
+
+static void each_region_is_balanced_alone(void **state)
+{
+	make_healthy();
+	nodes[0].region = slice_str("east");
+	nodes[1].region = nodes[2].region = slice_str("west");
+	nodes[1].partitions = nodes[2].partitions = 32;
+	CLEANUP(doctor_release) struct doctor d;
+	doctor_examine(&d, &survey);
+	assert_int_equal(d.count, 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -504,6 +526,8 @@ int main(void)
 		cmocka_unit_test(rules_about_changes_and_load),
 		cmocka_unit_test(the_worst_comes_first),
 		cmocka_unit_test(rules_about_voters),
+		cmocka_unit_test(two_zones_that_share_the_quorums_are_explained),
+		cmocka_unit_test(each_region_is_balanced_alone),
 	};
 	return test_run("doctor", tests);
 }
