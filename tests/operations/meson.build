@@ -9,6 +9,7 @@ python_tests += {
   'kvctl_zones': {'args': [files('zones.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   'life_cycle': {'args': [files('life_cycle.py'), kvctl, kvd, files('../../proto/opcodes.h')],
     'suite': ['cli', 'sanitized'], 'is_parallel': parallel_unless_sanitized},
+  'lost_region': {'args': [files('lost_region.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   'mistakes': {'args': [files('mistakes.py'), kvctl, kvd, kvd_preload], 'suite': ['insight', 'slow']},
   'platforms': {'args': [files('platforms.py'), kvctl, kvd, meson.project_source_root()], 'suite': 'insight',
     'timeout': 300},
