@@ -50,6 +50,7 @@ tests:
       - {eval_time: 50m, alertname: KvdClusterDown, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdNodeDown, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdQuorumLost, exp_alerts: []}
+      - {eval_time: 50m, alertname: KvdRegionQuorumLost, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdNoNodeToLose, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdRequestsFail, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdSlow, exp_alerts: []}
@@ -253,6 +254,18 @@ tests:
           - {labels: '{alertname="KvdRequestsFail"}', value: 1}
           - {labels: '{alertname="KvdSlow"}', value: 1}
           - {labels: '{alertname="KvdUnverified"}', value: 1}
+  - name: west has lost its local quorum, and east is only out of its reach
+    interval: 1m
+    input_series:
+      - {series: 'kvd_region_partitions_without_quorum{job="kvd",instance="a",target_region="east"}', values: '0x9'}
+      - {series: 'kvd_region_partitions_without_quorum{job="kvd",instance="a",target_region="west"}', values: '16x9'}
+      - {series: 'kvd_region_partitions_without_quorum{job="kvd",instance="b",target_region="east"}', values: '16x9'}
+      - {series: 'kvd_region_partitions_without_quorum{job="kvd",instance="b",target_region="west"}', values: '16x9'}
+    promql_expr_test:
+      - expr: count by (target_region) (ALERTS{alertname="KvdRegionQuorumLost", alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{target_region="west"}', value: 1}
   - name: much is used, but nothing runs out
     interval: 1m
     input_series:

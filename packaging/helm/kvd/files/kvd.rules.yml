@@ -24,6 +24,13 @@ groups:
         annotations:
           summary: '{{ $value }} partitions of {{ $labels.job }} have no quorum'
           description: Strong requests for their keys are refused until nodes come back.
+      - alert: KvdRegionQuorumLost
+        expr: min by (job, target_region) (kvd_region_partitions_without_quorum) > 0
+        for: 10s
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $value }} partitions have no local quorum in region {{ $labels.target_region }}'
+          description: Local requests in that region, and writes with acks=each, are refused until its nodes come back.
       - alert: KvdNoNodeToLose
         expr: >-
           min by (job) (kvd_losable_nodes and on (job, instance) kvd_map_epoch > 0) == 0
