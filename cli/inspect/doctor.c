@@ -69,7 +69,7 @@ static const struct rule rules[] = {
 	{"voters.zone", DOCTOR_NOTE, "if that zone is lost, nodes, buckets and users cannot be changed",
 	 check_voters_zone},
 	{"zones.two", DOCTOR_NOTE, "whichever zone is lost, strong requests for some keys fail", check_two_zones},
-	{"region.loss", DOCTOR_NOTE, "only local requests in the other regions never depend on it",
+	{"region.loss", DOCTOR_NOTE, "after its loss, the other regions still serve local requests",
 	 check_region_loss},
 	{"ownership.unbalanced", DOCTOR_WARNING, "the fullest node limits the capacity of the cluster",
 	 check_balance},
