@@ -3,7 +3,8 @@
  * The key index: one row (bucket, key) for each key on this node, so that keys placed by hash can be read in order.
  *
  * The invariant: a key whose record is a value has a row, and keeps it until its deletion is known to be on a quorum.
- * A row is therefore added in the batch of the record that makes the key appear, and an overwrite costs nothing.
+ * A row is therefore added in the batch of the record that makes the key appear, and an overwrite costs nothing. A rescued value
+ * counts as the key's record (replica/rescue.h).
  *
  * A transaction commits before it stores its values, and a scan has to find the keys that it has created. So the lock on an absent
  * key adds the row, unless it says that the key stays absent (model/intent.h).

@@ -129,7 +129,7 @@ static bool add_item(struct node_core *core, const struct op *op, const struct d
 	/* The holder of a lock may have committed, which the get that settles a weak copy finds out. */
 	rec.weak |= want->raw && rec.intent;
 	/* So does the get find a write that this record hides. */
-	rec.weak |= want->raw && rescue_find(core, row->key.bucket, row->key.key);
+	rec.weak |= want->raw && rescue_may_be_hidden(core, row->key.bucket, row->key.key, op->started_us);
 	rec = record_committed(&rec);
 	if (!want->raw && record_hidden(&rec, detector_time(core)))
 		return true;

@@ -19,6 +19,7 @@ struct listing {
 	struct ilink link;
 	node_id from;
 	uint64_t id, epoch;
+	usec_t started_us;
 	uint32_t shard; /* the asker's */
 	uint32_t bucket;
 	bool keys_only, strong, reverse;
@@ -109,6 +110,7 @@ void listing_asked(struct node_core *core, node_id from, const struct msg *m)
 	*l = (struct listing){.from = from,
 			      .id = m->id,
 			      .epoch = m->epoch,
+			      .started_us = core->now.mono_us,
 			      .shard = m->shard,
 			      .bucket = r->bucket,
 			      .keys_only = r->range.keys_only,
@@ -206,7 +208,7 @@ static enum kv_status fill_page(struct node_core *core, const struct listing *l,
 		/* The holder of a lock may have committed, which the get that settles a weak copy finds out. */
 		rec.weak |= rec.intent != INTENT_NONE;
 		/* So does the get find a write that this record hides. */
-		rec.weak |= rescue_find(core, key->bucket, key->key) != NULL;
+		rec.weak |= rescue_may_be_hidden(core, key->bucket, key->key, l->started_us);
 		rec = record_committed(&rec);
 		if (!version_is_none(rec.ver) && show == SHOW_LISTED)
 			items[page->item_count++] = item_of(l, actions_copy_slice(core->out, key->key), &rec);

@@ -177,10 +177,15 @@ static bool rescue_refused(struct node_core *core, struct slot *slot, const stru
 		return true;
 	if (!rescue_has_room(core, slot))
 		return false;
-	struct disk_put puts[RESCUE_PUTS_MAX];
+	struct disk_put puts[RESCUE_PUTS_MAX + INDEX_PUTS_MAX];
 	uint32_t count = rescue_save(core, slot, rec, puts);
-	if (count > 0)
-		note_write(core, slot, core_write(core, puts, count));
+	if (count == 0)
+		return true;
+
+	/* An ordered scan has to come upon the key, even if its record is a deletion. */
+	const struct disk_key key = disk_key_of(core, slot);
+	index_put(core, &key, here, rec, puts, &count);
+	note_write(core, slot, core_write(core, puts, count));
 	return true;
 }
 
@@ -409,7 +414,8 @@ static void serve_whole(struct node_core *core, struct slot *slot, node_id from,
 	KV_ASSERT(slot->state == SLOT_READY || (slot->state == SLOT_HEAD && !lacks_value(core, slot, req)));
 	if (req->opcode == OP_UNLIST) {
 		struct disk_key key = disk_key_of(core, slot);
-		index_unlist(core, &key, &slot->key_state.rec, req->replica.ballot);
+		if (!rescue_may_be_hidden(core, slot->bucket, slot_key(slot), /* since_us= */ USEC_NEVER))
+			index_unlist(core, &key, &slot->key_state.rec, req->replica.ballot);
 		return;
 	}
 	if (req->replica.keep && req->opcode == OP_READ &&

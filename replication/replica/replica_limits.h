@@ -30,6 +30,7 @@
 #define RESCUE_BYTES_MAX   (32u << 20)
 #define RESCUE_RUNNING_MAX 64u /* being finished at one time; rows of a page at start */
 #define RESCUE_RETRY_US    (100 * USEC_PER_MSEC)
+#define RESCUE_ENDINGS     256u  /* groups of keys for which the last finished write is dated */
 #define RESCUE_CELLS       4096u /* groups of leaves whose doubts are kept apart */
 
 /* Limits of one shard's core. */

@@ -5,6 +5,7 @@
 #include "base/mutant.h"
 #include "replication/core/actions.h"
 #include "replication/core/core.h"
+#include "replication/index/index.h"
 #include "replication/replica/slot.h"
 #include "schema/stored.h"
 
@@ -81,6 +82,21 @@ static struct rescue *find(const struct rescues *all, uint32_t bucket, struct sl
 const struct rescue *rescue_find(const struct node_core *core, uint32_t bucket, struct slice key)
 {
 	return core->rescues->entries.count > 0 ? find(core->rescues, bucket, key) : NULL;
+}
+
+static usec_t *ended_us_of(const struct rescues *all, uint32_t bucket, struct slice key)
+{
+	return &all->ended_us[hash64_seeded(key, bucket) % RESCUE_ENDINGS];
+}
+
+bool rescue_may_be_hidden(const struct node_core *core, uint32_t bucket, struct slice key, usec_t since_us)
+{
+	const struct rescues *all = core->rescues;
+	if (!all->loaded || rescue_find(core, bucket, key))
+		return true;
+
+	/* The write may have been finished after the record was read. */
+	return all->last_ended_us >= since_us && *ended_us_of(all, bucket, key) >= since_us;
 }
 
 static struct rescue *add(struct node_core *core, uint16_t partition, uint32_t bucket, struct slice key)
@@ -237,6 +253,7 @@ bool rescue_ended(struct node_core *core, struct rescue *r, bool complete)
 		ilist_push_back(&all->waiting, &r->link);
 		return false;
 	}
+	all->last_ended_us = *ended_us_of(all, r->bucket, blob_slice(r->key)) = core->now.mono_us;
 	remove_row(core, row_key(core, r));
 	forget(all, r);
 	return true;
@@ -254,6 +271,22 @@ static void load_page(struct node_core *core, struct slice after)
 				 .rows_max = RESCUE_RUNNING_MAX,
 				 .bytes_max = SCAN_SIZE_MAX};
 	core_scan(core, &scan, rescues_scanned, NULL);
+}
+
+/** An index that is being rebuilt from the records would lack the key, if a deletion hides its saved value. */
+static void restore_index_row(struct node_core *core, uint32_t bucket, struct slice key, const struct record *rec)
+{
+	if (rec->tombstone || !index_covers_key(core, bucket, key))
+		return;
+
+	struct place place = core_locate(core, key);
+	const struct disk_key at = {.table = DISK_DATA,
+				    .partition = place.partition,
+				    .leaf = place.leaf,
+				    .bucket = bucket,
+				    .key = actions_copy_slice(core->out, key)};
+	const struct disk_put put = index_row(core, &at, /* remove= */ false);
+	core_write(core, &put, 1);
 }
 
 /** False if the row is damaged. Of two writes of a key the later one stays. */
@@ -279,6 +312,7 @@ static bool load_row(struct node_core *core, const struct disk_row *row)
 	struct blob *bytes = blob_new(row->value);
 	KV_ASSERT(bytes);
 	COVER(rescue_loaded);
+	restore_index_row(core, bucket, key, &rec);
 	set_record(core->rescues, r ? r : add(core, partition, bucket, key), bytes);
 	return true;
 }
@@ -322,6 +356,7 @@ void rescues_init(struct node_core *core)
 	ilist_init(&all->waiting);
 	all->guards = xcalloc(RESCUE_CELLS, sizeof all->guards[0]);
 	all->doubt_us = xcalloc(RESCUE_CELLS, sizeof all->doubt_us[0]);
+	all->ended_us = xcalloc(RESCUE_ENDINGS, sizeof all->ended_us[0]);
 }
 
 void rescues_release(struct node_core *core)
@@ -333,5 +368,6 @@ void rescues_release(struct node_core *core)
 	hmap_release(&all->entries);
 	free(all->guards);
 	free(all->doubt_us);
+	free(all->ended_us);
 	free(all->common_us);
 }

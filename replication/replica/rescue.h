@@ -53,9 +53,11 @@ struct rescues {
 	uint32_t running;
 	uint64_t bytes;
 	bool loaded;
-	uint32_t *guards;  /* of each cell: writes with acks=1 in flight */
-	usec_t *doubt_us;  /* of each cell: when it last may have got a write that no quorum has */
-	usec_t *common_us; /* of each partition: a quorum had all that was here then; 0: not in this life */
+	uint32_t *guards;     /* of each cell: writes with acks=1 in flight */
+	usec_t *doubt_us;     /* of each cell: when it last may have got a write that no quorum has */
+	usec_t *ended_us;     /* private: of each group of keys, when a saved write was last finished */
+	usec_t last_ended_us; /* private: the latest of those */
+	usec_t *common_us;    /* of each partition: a quorum had all that was here then; 0: not in this life */
 };
 
 void rescues_init(struct node_core *core);
@@ -89,6 +91,9 @@ MUST_USE uint32_t rescue_save(struct node_core *core, const struct slot *slot, c
 
 /** The saved write of the key, or NULL. It stays valid until the core next saves or finishes a write. */
 const struct rescue *rescue_find(const struct node_core *core, uint32_t bucket, struct slice key);
+
+/** True if the key's record, as the disk has had it at some time since SINCE_US, may hide a saved write. */
+bool rescue_may_be_hidden(const struct node_core *core, uint32_t bucket, struct slice key, usec_t since_us);
 
 /** True while a write of PARTITION at or below FLOOR is not finished, even if a later one is saved in its place. */
 bool rescue_blocks_move(const struct node_core *core, uint16_t partition, struct version floor);

@@ -71,7 +71,7 @@ static void draw_clients(struct rng *r, struct sim_options *o)
 		o->get_pct = (uint32_t)rng_between(r, 60, 85);
 
 	o->scans |= percent(r, 25);
-	if (percent(r, 15))
+	if (percent(r, 25))
 		sim_options_add_ranges(o);
 }
 

@@ -125,11 +125,19 @@ static void hide_write(struct cluster *c)
 	struct msg_request put = EVENTUAL(.acks = ACKS_LOCAL, .rid = {7, 2}, .t0 = early);
 	assert_int_equal(call(c, A, OP_PUT, key, "new", put), KV_OK);
 	for (node_id i = A; i <= B; i++)
-		assert_true(holds(c, i, "old") && stats_of(c, i).rescues_pending == 1);
+		assert_true(!holds(c, i, "new") && stats_of(c, i).rescues_pending == 1);
 }
 
 /** Three of five would be a quorum, so the write must not be finished. */
 static void hold_finishing(struct cluster *c) { drop(c, ANY, ANY, OP_PREPARE, FOR_REQUESTS); }
+
+static void ask_scan(struct cluster *c, node_id via, uint16_t opcode)
+{
+	buf_clear(&c->listed);
+	ask(c, via, opcode, "", NULL, EVENTUAL(.replies = REPLIES_LOCAL, .partition = world.partition));
+}
+
+static bool lists_new(const struct cluster *c) { return slice_equal(buf_slice(&c->listed), slice_str("k=new ")); }
 
 static bool finds_rescued_write(void)
 {
@@ -140,14 +148,73 @@ static bool finds_rescued_write(void)
 	crash(c, A);
 	start(c, B, C);
 
-	struct msg_request scan = EVENTUAL(.replies = REPLIES_LOCAL, .partition = world.partition);
-	assert_int_equal(call(c, C, OP_SCAN, "", NULL, scan), KV_OK);
-	return slice_equal(buf_slice(&c->listed), slice_str("k=new ")) && reads_locally(c, C, "new");
+	ask_scan(c, C, OP_SCAN);
+	return lists_new(c) && reads_locally(c, C, "new");
 }
 
 static void local_gets_and_scans_find_a_rescued_write_without_the_other_region(void **state)
 {
 	check_rule(MUTANT_localversion, finds_rescued_write);
+}
+
+static void an_ordered_scan_finds_a_rescued_write_behind_a_deletion(void **state)
+{
+	struct cluster *c = begin();
+	assert_int_equal(call(c, A, OP_DEL, key, NULL, strong), KV_OK);
+	pass(c, STALL_US);
+	hide_write(c);
+	ask_scan(c, A, OP_RANGE);
+	assert_true(lists_new(c));
+
+	for (node_id i = A; i <= B; i++) {
+		struct msg unlist = replica_msg(c, OP_UNLIST, key);
+		unlist.replica.ballot = on_disk(c, i, key).org;
+		tell(c, C, i, &unlist);
+	}
+	run(c);
+	ask_scan(c, A, OP_RANGE);
+	assert_true(lists_new(c));
+	cluster_free(c);
+}
+
+static void a_scan_finds_a_write_that_was_finished_while_it_read_the_disk(void **state)
+{
+	const uint16_t opcodes[] = {OP_SCAN, OP_RANGE};
+	for (uint32_t k = 0; k < ARRAY_SIZE(opcodes); k++) {
+		struct cluster *c = begin();
+		hide_write(c);
+		hold_finishing(c);
+		start(c, C, E);
+		crash(c, C);
+		pass(c, STALL_US);
+
+		c->nodes[A].hold_reads = c->nodes[B].hold_reads = true;
+		struct msg_request scan =
+			EVENTUAL(.replies = REPLIES_LOCAL, .partition = world.partition, .deadline_ms = 20000);
+		ask(c, A, opcodes[k], "", NULL, scan);
+		struct disk_work *reads[2];
+		for (node_id i = A; i <= B; i++) {
+			reads[i] = disk_work_of(ilist_pop_front(&c->nodes[i].jobs));
+			assert_true(reads[i] && reads[i]->kind == ACT_SCAN);
+			c->nodes[i].hold_reads = false;
+		}
+		struct node_event done[] = {disk_work_finish(reads[A], c->nodes[A].store),
+					    disk_work_finish(reads[B], c->nodes[B].store)};
+
+		heal(c);
+		for (uint32_t i = 0; i < 100 && stats_of(c, A).rescues_pending + stats_of(c, B).rescues_pending > 0;
+		     i++)
+			pass(c, TICK_US);
+		assert_true(holds(c, A, "new") && holds(c, B, "new"));
+
+		for (node_id i = A; i <= B; i++) {
+			step(c, i, &done[i]);
+			disk_work_free(reads[i]);
+		}
+		pass(c, USEC_PER_SEC);
+		assert_true(lists_new(c));
+		cluster_free(c);
+	}
 }
 
 static void a_rescued_write_stays_until_the_own_record_has_it(void **state)
@@ -314,6 +381,8 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(local_gets_and_scans_find_a_rescued_write_without_the_other_region),
+		cmocka_unit_test(an_ordered_scan_finds_a_rescued_write_behind_a_deletion),
+		cmocka_unit_test(a_scan_finds_a_write_that_was_finished_while_it_read_the_disk),
 		cmocka_unit_test(a_rescued_write_stays_until_the_own_record_has_it),
 		cmocka_unit_test(a_move_waits_for_the_rescued_write_of_a_witness),
 		cmocka_unit_test(a_new_replica_waits_for_a_majority_of_its_region),
