@@ -89,6 +89,7 @@ struct read_state {
 	struct watermark_need forgotten; /* with op.past: at read_us */
 	uint32_t fetch_tried;            /* bits: asked again for the value, in this phase */
 	uint32_t wanted;                 /* bits: without their records a quorum is not enough */
+	uint32_t owing;                  /* bits: a bounded read waits a while for them too */
 	uint32_t pushed;                 /* bits: read repair was sent */
 	usec_t staleness_max_us;         /* LEVEL_BOUNDED */
 	usec_t read_us;                  /* when the replicas were asked for what is returned */

@@ -9,7 +9,7 @@
  * An eventual read asks the nearest copy, mostly this node's own, and all others if that does not answer. A session read asks
  * this node's own copy and, if that is older than what the session has seen, all others, again and again until one has
  * it. For a key that the session has forgotten it asks all, and waits for those that must have its copy (watermark.h).
- * A bounded read asks a majority unless the own copy is known to be fresh enough.
+ * A bounded read asks all unless the own copy is known to be fresh enough. It needs a majority, and waits one phase for the others that are up.
  *
  * An eventual read with `replies` needs a majority or all, of both sets while the partition moves: the move may have ended elsewhere, and
  * a write since then may be on new members alone. It chooses its majority as a strong read does, but copies nothing before it answers.
@@ -264,6 +264,7 @@ static void get_read(struct node_core *core, struct op *op)
 	}
 	op->read.behind = is_narrow(op) && op->level != LEVEL_BOUNDED && staleness_lags_in(core, op);
 	op->read.wide |= COVER_IF(op->read.behind, read_while_behind) || is_too_old(core, op);
+	op->read.owing = asks_how_old(op) ? staleness_owing(core, op) : 0;
 	op_begin(core, op, PHASE_READING, get_need(op));
 	int position = row_position(&op->row, core->self);
 	op->task.renews = false;
@@ -549,6 +550,13 @@ static bool get_covers_past(const struct op *op)
 	return watermark_need_is_met(&op->read.forgotten, &op->row, replied);
 }
 
+/** A quorum has responded to a bounded read, but the only copy of a write with acks=1 may be on another replica. */
+static bool get_awaits_owing(const struct op *op)
+{
+	return op->phase == PHASE_READING && (op->read.owing & ~(op->quorum.yes | op->quorum.no)) != 0 &&
+	       quorum_verdict(&op->quorum) == QUORUM_REACHED;
+}
+
 /** A session needs one replica that has what it has seen. */
 static enum quorum_verdict get_verdict(const struct node_core *core, const struct op *op)
 {
@@ -559,6 +567,8 @@ static enum quorum_verdict get_verdict(const struct node_core *core, const struc
 	    !local_holders_suffice(core, op, op->holders))
 		return quorum_complete(&op->quorum) ? QUORUM_IMPOSSIBLE : QUORUM_PENDING;
 	if (op->read.behind && !row_old_majority(&op->row, op->quorum.yes) && !quorum_complete(&op->quorum))
+		return QUORUM_PENDING;
+	if (get_awaits_owing(op))
 		return QUORUM_PENDING;
 	if (verdict != QUORUM_REACHED || !is_session(op))
 		return verdict;
@@ -628,9 +638,11 @@ static void get_on_answer(struct node_core *core, struct op *op, uint32_t positi
 	}
 }
 
+/** Stops waiting for replicas that the read can do without. */
 static void get_accept_any_copy(struct node_core *core, struct op *op)
 {
 	op->read.behind = false;
+	op->read.owing = 0;
 	op_await(core, op);
 	get_advance(core, op);
 }
@@ -661,7 +673,7 @@ static void get_on_timer(struct node_core *core, struct op *op)
 		get_finish(core, op);
 	else if (get_is_delayed(core, op))
 		get_wait_longer(core, op);
-	else if (op->read.behind && op->phase == PHASE_READING && !op_is_late(core, op))
+	else if (get_awaits_owing(op) || (op->read.behind && op->phase == PHASE_READING && !op_is_late(core, op)))
 		get_accept_any_copy(core, op);
 	else if (op_is_late(core, op))
 		get_unavailable(core, op);

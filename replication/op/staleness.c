@@ -290,6 +290,36 @@ usec_t staleness_known_us(struct node_core *core, const struct op *op)
 	return checked_us(s, hash) >= check_us ? known_us : 0;
 }
 
+/** True if NODE may have acknowledged a write before the bound of OP that this node's copy lacks. */
+static bool may_owe(const struct node_core *core, const struct op *op, node_id node)
+{
+	const struct staleness *s = core->staleness;
+	if (node == core->self)
+		return s->own_lost_us > checked_us(s, hash_of(op)) || own_find(s, hash_of(op)) >= 0;
+
+	const struct staleness_peer *p = &s->peers[node];
+	if (p->known_us == 0 || p->told_us < s->joined_us[op->partition])
+		return true;
+	return core->now.mono_us - p->known_us > op->read.staleness_max_us;
+}
+
+uint32_t staleness_owing(const struct node_core *core, const struct op *op)
+{
+	KV_ASSERT(op->level == LEVEL_BOUNDED);
+	uint32_t up = 0;
+	bool is_owed_any = false;
+	for (uint32_t i = 0; i < op->row.count; i++) {
+		enum peer_state state = detector_state(core, op->row.nodes[i]);
+		if (state != PEER_UP && state != PEER_SELF)
+			continue;
+		up |= 1u << i;
+		is_owed_any |= may_owe(core, op, op->row.nodes[i]);
+	}
+
+	int own = own_copy(core, op);
+	return own < 0 || is_owed_any ? up : 1u << own;
+}
+
 uint32_t staleness_of_read(const struct node_core *core, const struct op *op)
 {
 	if (op->level == LEVEL_STRONG)

@@ -105,6 +105,12 @@ void staleness_read_over(struct node_core *core, const struct op *op);
 /** This node's copy of the operation's key has every write acknowledged before this (monotonic) time; 0: not known. */
 usec_t staleness_known_us(struct node_core *core, const struct op *op);
 
+/**
+ * The replicas, as bits, that a bounded read has to hear besides a quorum. That is all which are up, unless none of them has owed this
+ * node a write for longer than the bound: a write with acks=1 may be on any one.
+ */
+uint32_t staleness_owing(const struct node_core *core, const struct op *op);
+
 /** What is answered to a read: the most that its value is old, in ms, rounded up; 0: not known. */
 uint32_t staleness_of_read(const struct node_core *core, const struct op *op);
 

@@ -170,7 +170,7 @@ class Trial:
                 sys.stdout.write(f'# {" ".join(self.cell)} has failed once: {self.detail!r}\n')
 
     def is_as_expected(self):
-        if self.expected in ('any', 'todo'):
+        if self.expected == 'any':
             return self.result in ('fresh', 'stale')
         if self.expected == 'prompt':
             return self.result == 'fresh' or (self.result == 'stale' and self.seconds >= PROMPT_SECONDS)
@@ -408,9 +408,6 @@ def run_condition(condition, only_waiting, kvctl, kvd, driver):
             print(f'# {condition}, {" ".join(trial.cell)}: expected {trial.expected},',
                   f'got {trial.result} after {trial.seconds:.2f} s: {trial.detail!r}')
         equal(len(wrong), 0)
-        for trial in trials:
-            if trial.expected == 'todo' and trial.result == 'stale':
-                print(f'# known fault: {" ".join(trial.cell)} is stale')
 
         if condition != 'healthy':
             assert_stale_reads_were_seen(c, reads, spares)

@@ -247,6 +247,37 @@ static void a_silent_peer_sends_bounded_reads_to_a_majority(void **state)
 	cluster_free(c);
 }
 
+/** Node 2 alone has "new", which it acknowledged 2 s ago. Node 3 is no replica. */
+static struct cluster *cluster_with_a_lone_write(void)
+{
+	struct cluster *c = cluster_new(4, 0);
+	assert_int_equal(call(c, 0, OP_PUT, "k", "old", eventual), KV_OK);
+	drop(c, ANY, ANY, OP_PUSH, FOR_REQUESTS);
+	drop(c, ANY, ANY, OP_TREE_ROOTS, FOR_REQUESTS);
+	assert_int_equal(call(c, 2, OP_PUT, "k", "new", eventual), KV_OK);
+	pass(c, 2 * USEC_PER_SEC);
+	return c;
+}
+
+static void a_bounded_read_waits_for_the_only_replica_with_a_write(void **state)
+{
+	for (node_id asked = 0; asked < 4; asked++) {
+		struct cluster *c = cluster_with_a_lone_write();
+		assert_int_equal(call(c, asked, OP_GET, "k", NULL, bounded(1000)), KV_OK);
+		assert_value(c, "new");
+		cluster_free(c);
+	}
+}
+
+static void a_bounded_read_takes_a_quorum_if_that_replica_does_not_respond(void **state)
+{
+	struct cluster *c = cluster_with_a_lone_write();
+	drop(c, ANY, 2, OP_READ, FOR_REQUESTS);
+	assert_int_equal(call(c, 0, OP_GET, "k", NULL, bounded(1000)), KV_OK);
+	assert_value(c, "old");
+	cluster_free(c);
+}
+
 static void a_write_that_waits_as_a_hint_holds_the_bound_back(void **state)
 {
 	struct cluster *c = cluster_new(3, 0);
@@ -493,6 +524,8 @@ int main(void)
 		cmocka_unit_test(what_does_not_fit_its_level_is_refused),
 		cmocka_unit_test(a_bounded_read_is_served_by_an_own_copy_that_is_fresh_enough),
 		cmocka_unit_test(a_silent_peer_sends_bounded_reads_to_a_majority),
+		cmocka_unit_test(a_bounded_read_waits_for_the_only_replica_with_a_write),
+		cmocka_unit_test(a_bounded_read_takes_a_quorum_if_that_replica_does_not_respond),
 		cmocka_unit_test(a_write_that_waits_as_a_hint_holds_the_bound_back),
 		cmocka_unit_test(a_dirty_partition_holds_the_bound_back),
 		cmocka_unit_test(a_wrong_clock_makes_no_copy_fresher),
