@@ -159,9 +159,34 @@ bool help_describes(const struct command *command, enum flag flag)
 	return command_documents(command, flag);
 }
 
+/** The flags that a command shares with others, but whose default is its own. NULL if FLAG is none of them. */
+static const char *own_help(const struct command *command, enum flag flag)
+{
+	static const struct {
+		const char *command;
+		enum flag flag;
+		const char *help;
+	} texts[] = {
+		{"export", FLAG_BUCKET, "name or number of the bucket (default: all buckets)"},
+		{"export", FLAG_CONSISTENCY, "strong (default), eventual or available"},
+		{"export", FLAG_REPLIES, "make the export eventual, from 1, majority or all replicas"},
+	};
+	for (size_t i = 0; command && i < ARRAY_SIZE(texts); i++) {
+		if (texts[i].flag == flag && strcmp(texts[i].command, command->name) == 0)
+			return texts[i].help;
+	}
+	return NULL;
+}
+
 void help_flag(const struct command *command, enum flag flag, struct buf *out)
 {
 	const struct flag_info *info = flag_info(flag);
+	const char *own = own_help(command, flag);
+	if (own) {
+		buf_append_str(out, own);
+		return;
+	}
+
 	if (command && flag == FLAG_OUTPUT)
 		append_outputs(command, out);
 	else

@@ -51,6 +51,10 @@ static const char *cure_of(const struct ctl *ctl)
 {
 	if (args_typed(&ctl->args, FLAG_CONSISTENCY) && ctl->args.level == KV_LEVEL_AVAILABLE)
 		return NULL;
+
+	if (args_typed(&ctl->args, FLAG_CONSISTENCY) && ctl->args.level == KV_LEVEL_EVENTUAL)
+		return "-c eventual lists the keys with the bucket's default replies; without -c a quorum lists them, and with -c available one replica";
+
 	return "without a quorum, -c available deletes the keys that the nodes in reach have; repeat it when all are back";
 }
 

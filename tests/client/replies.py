@@ -6,6 +6,7 @@ usage: replies.py KVCTL KVD      (TAP on stdout)
 
 import json
 import sys
+import time
 
 from helpers.archives import another, fails, url_of
 from helpers.backups import back_up
@@ -16,6 +17,7 @@ from helpers.outages import selected
 
 DEFAULTED = '--bucket', 'defaulted'
 USAGE, UNAVAILABLE = 2, 5
+REDIS_TIMEOUT_SECONDS = 10
 
 
 def redis(c, *commands):
@@ -44,6 +46,12 @@ def replies_is_refused_where_it_cannot_apply(c):
 def an_error_names_the_replies_that_are_missing(c):
     c.kill('n3')
     fails(c, UNAVAILABLE, 'replies=all needs', 'get', 'k', *DEFAULTED, '--replies', 'all')
+    fails(c, UNAVAILABLE, 'without -c a quorum', 'del', '--prefix', 'k', '--bucket', 'all', '-c', 'eventual')
+
+    for command in ['GET', 'k'], ['MGET', 'k', 'l'], ['SCAN', '0']:
+        began = time.monotonic()
+        contains(redis(c, ['KV.WITH', 'eventual', 'REPLIES', 'all', *command]), '-TRYAGAIN')
+        claim(time.monotonic() - began, '<', REDIS_TIMEOUT_SECONDS / 2)
 
     c.kill('n2')
     for read in 'get', 'scan':
@@ -75,6 +83,7 @@ def main(kvctl, kvd):
     with Cluster(kvctl, kvd) as c:
         c.environment['KVCTL_TIMEOUT'] = '30s'
         c.must('bucket', 'create', 'defaulted', '--replies', 'majority')
+        c.must('bucket', 'create', 'all', '--replies', 'all')
         c.must('bucket', 'create', 'strict', '-c', 'strong')
         c.must('put', 'k', 'v', *DEFAULTED, '--acks', 'all')
         return run_tests([

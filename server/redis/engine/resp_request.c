@@ -143,6 +143,7 @@ static void send_attempt(struct resp_request *r)
 	/* The port has applied the bucket's default to the client's reads. Its own are meant for one replica. */
 	if (r->is_weak && m.request.replies == REPLIES_DEFAULT && request_takes_replies(&m))
 		m.request.replies = REPLIES_ONE;
+	r->needs_all = r->is_weak && request_replies(&m) == REPLIES_ALL;
 	r->bucket = r->available && request_key_count(&m) > 0 ? request_key_at(&m, 0).bucket : 0;
 	if (r->available && is_operation && request_level(&m) == LEVEL_STRONG)
 		m.request.available = true; /* so it overtakes no held write when an outage ends (held_gate.h) */
@@ -221,6 +222,8 @@ void resp_request_cancel_all(struct ilist *requests)
 
 /* ---- After an attempt ---- */
 
+enum { ATTEMPTS_FOR_ALL = 3 }; /* of a read that needs all replicas, as in the library */
+
 /** A doubt about a write lasts until some attempt learns its outcome. */
 static void note_doubt(struct resp_request *r, const struct msg_result *result)
 {
@@ -289,6 +292,10 @@ static bool failure_may_pass(const struct resp_request *r, const struct msg_resu
 	/* That was the deadline of one attempt, and the next has a longer one. */
 	if (result->status == KV_DEADLINE)
 		return true;
+
+	/* A quorum returns within seconds, but a node that is down may stay so. */
+	if (r->needs_all && r->attempts >= ATTEMPTS_FOR_ALL && result->status == KV_UNAVAILABLE)
+		return false;
 
 	/* The item is worth waiting until the disk has space again. */
 	if (result->status == KV_NO_SPACE && owes_reply(r))

@@ -10,16 +10,18 @@
 #define EVENTUAL(...)           ((struct msg_request){.level = LEVEL_EVENTUAL, __VA_ARGS__})
 #define BY_CLIENT(number, time) .rid = {.client = 7, .seq = (number)}, .t0 = (time)
 
-static struct cluster *cluster_that_saves(void)
+static struct cluster *cluster_at_level(uint32_t level)
 {
 	struct cluster *c = cluster_make(3);
-	c->map.feature_level = FEATURE_RESCUE;
-	c->features = (1u << FEATURE_RESCUE) - 1;
+	c->map.feature_level = level;
+	c->features = (1u << level) - 1;
 	for (node_id i = 0; i < 3; i++)
 		start_node(c, i, &c->map);
 	pass(c, USEC_PER_SEC);
 	return c;
 }
+
+static struct cluster *cluster_that_saves(void) { return cluster_at_level(FEATURE_RESCUE); }
 
 static void cut_off(struct cluster *c, node_id i)
 {
@@ -101,6 +103,23 @@ static void a_lone_replica_acknowledges_a_write_below_its_record_and_keeps_it_th
 	assert_settles_on(c, "lone");
 }
 
+static void a_get_of_all_replicas_sees_a_write_that_is_only_rescued(void **state)
+{
+	struct cluster *c = cluster_at_level(FEATURE_REPLIES);
+	hlc_t early = clock_of(c, 0);
+	renew(c, 1);
+	cut_off(c, 0);
+	assert_int_equal(call(c, 0, OP_PUT, "k", "lone", EVENTUAL(BY_CLIENT(1, early))), KV_OK);
+	heal(c);
+	drop(c, ANY, ANY, OP_PREPARE, FOR_REQUESTS);
+	pass(c, 3 * USEC_PER_SEC);
+
+	assert_int_equal(stats_of(c, 0).rescues_pending, 1);
+	assert_int_equal(call(c, 1, OP_GET, "k", NULL, EVENTUAL(.replies = REPLIES_ALL)), KV_OK);
+	assert_string_equal(buf_cstr(&c->value), "lone");
+	cluster_free(c);
+}
+
 static void cancel_attempt_over_lone_write(bool restarts)
 {
 	struct cluster *c = cluster_that_saves();
@@ -171,6 +190,7 @@ int main(void)
 		cmocka_unit_test(a_weak_write_is_settled_before_it_is_acknowledged),
 		cmocka_unit_test(a_lone_write_outlasts_ballots_that_found_nothing),
 		cmocka_unit_test(a_lone_replica_acknowledges_a_write_below_its_record_and_keeps_it_through_a_crash),
+		cmocka_unit_test(a_get_of_all_replicas_sees_a_write_that_is_only_rescued),
 		cmocka_unit_test(a_lone_write_outlasts_an_attempt_that_is_cancelled),
 		cmocka_unit_test(it_does_so_after_a_restart_too),
 		cmocka_unit_test(a_rescued_write_does_not_replace_a_later_one),
