@@ -224,6 +224,8 @@
 	X(eachmajority, "a write with acks=each waits for any majority")                                           \
 	X(localversion, "a local read takes the highest version, and so misses a write that a ballot hides")       \
 	X(regionblind, "a new replica compares its copy with any majority, whatever its region")                   \
+	X(pastearly, "a session keeps the first position of a source that it forgets, and not the highest")        \
+	X(pastreported, "a session takes every copy that it forgets to be on a quorum")                            \
 	X(rangenoend, "a merged page goes beyond the end of a node's page")                                        \
 	X(rangeunlisted, "a key that only some replicas list is taken without a get")                              \
 	X(rangeexpired, "a strong ordered scan does not look at expiry")                                           \

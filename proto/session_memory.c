@@ -1,14 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/session_memory.h"
 
-#include "base/hash.h"
+#include "base/mutant.h"
+#include "proto/session_internal.h"
 
-void session_memory_init(struct session_memory *m, uint32_t capacity)
+void session_memory_init(struct session_memory *m, uint32_t capacity, uint32_t reserve_max)
 {
 	KV_ASSERT(capacity >= 1 && capacity <= SESSION_MEMORY_KEYS);
-	*m = (struct session_memory){.capacity = capacity};
+	KV_ASSERT(reserve_max % SESSION_RESERVE_WAYS == 0);
+	KV_ASSERT((reserve_max & (reserve_max - 1)) == 0);
+	*m = (struct session_memory){.capacity = capacity, .reserve_max = reserve_max};
 	for (uint32_t i = 0; i < SESSION_RECENT; i++)
 		m->recent[i] = NODE_NONE;
+}
+
+void session_memory_release(struct session_memory *m)
+{
+	free(TAKE_PTR(m->reserve));
+	m->reserve_capacity = 0;
 }
 
 /* ---- Forgetting ---- */
@@ -29,21 +38,49 @@ static void remove_at(struct session_memory *m, uint32_t at)
 	memmove(&m->copies[at], &m->copies[at + 1], (m->count - at) * sizeof m->copies[0]);
 }
 
-/** PAST has a place for the source of COPY. */
-static void summarise(struct session_past *past, const struct session_copy *copy)
+size_t session_place_of(const struct session_memory *m, node_id node)
+{
+	for (uint32_t i = 0; i < m->past.count; i++) {
+		if (m->past.nodes[i].node == node)
+			return i;
+	}
+	KV_UNREACHABLE("session_copy_of gives every source a place");
+}
+
+/** True if COPY may be on its source alone, as far as the session has heard. */
+static bool is_unreported(const struct session_memory *m, const struct session_copy *copy)
+{
+	return copy->spread == SPREAD_ALONE && copy->position >= m->on_quorum[session_place_of(m, copy->node)];
+}
+
+/** PAST is that of M, or a copy of it. */
+static void summarise(const struct session_memory *m, struct session_past *past, const struct session_copy *copy)
 {
 	past->unknown |= copy->spread == SPREAD_UNKNOWN;
 	past->unsourced |= copy->spread == SPREAD_UNSOURCED;
 	if (!session_spread_has_node(copy->spread))
 		return;
 
-	struct session_node *source = session_past_node(past, copy->node);
-	KV_ASSERT(source);
+	struct session_node *source = &past->nodes[session_place_of(m, copy->node)];
 	uint64_t *highest = copy->spread == SPREAD_ALONE ? &source->alone : &source->shared;
-	*highest = MAX(*highest, copy->position);
+	if (!MUTANT(pastearly) || *highest == 0)
+		*highest = MAX(*highest, copy->position);
+	source->unreported |= is_unreported(m, copy) && !MUTANT(pastreported);
 }
 
-static void count_eviction(struct session_memory *m, struct version ver)
+struct session_past session_past_of_all(const struct session_memory *m)
+{
+	struct session_past all = m->past;
+	for (uint32_t i = 0; i < m->count; i++)
+		summarise(m, &all, &m->copies[i]);
+	for (uint32_t i = 0; i < m->reserve_capacity; i++) {
+		if (session_is_reserved(&m->reserve[i]))
+			summarise(m, &all, &m->reserve[i]);
+	}
+	return all;
+}
+
+void session_count_eviction(struct session_memory *m, struct version ver)
 {
 	if (session_is_newer(ver, m->evicted))
 		m->evicted = ver;
@@ -51,17 +88,93 @@ static void count_eviction(struct session_memory *m, struct version ver)
 	m->overflowed = true;
 }
 
+void session_add_to_past(struct session_memory *m, const struct session_copy *copy)
+{
+	summarise(m, &m->past, copy);
+	session_count_eviction(m, copy->entry.ver);
+}
+
 static void evict(struct session_memory *m, uint32_t at)
 {
-	summarise(&m->past, &m->copies[at]);
-	count_eviction(m, m->copies[at].entry.ver);
+	session_add_to_past(m, &m->copies[at]);
 	remove_at(m, at);
 }
+
+/* ---- The reserve ---- */
+
+static struct session_copy *reserve_set_of(const struct session_memory *m, uint64_t key_hash)
+{
+	KV_ASSERT(m->reserve_capacity > 0);
+	return &m->reserve[key_hash % (m->reserve_capacity / SESSION_RESERVE_WAYS) * SESSION_RESERVE_WAYS];
+}
+
+/** NULL if the key is not there. */
+static struct session_copy *reserve_find(const struct session_memory *m, uint64_t key_hash)
+{
+	struct session_copy *set = m->reserve ? reserve_set_of(m, key_hash) : NULL;
+	for (uint32_t i = 0; set && i < SESSION_RESERVE_WAYS; i++) {
+		if (session_is_reserved(&set[i]) && set[i].entry.key_hash == key_hash)
+			return &set[i];
+	}
+	return NULL;
+}
+
+static void reserve_evict(struct session_memory *m, struct session_copy *place)
+{
+	if (session_is_reserved(place))
+		session_add_to_past(m, place);
+	*place = (struct session_copy){0};
+}
+
+/** Stores COPY in a place that is free or has a reported copy. False if its set has none. */
+static bool reserve_store(struct session_memory *m, const struct session_copy *copy)
+{
+	struct session_copy *set = m->reserve ? reserve_set_of(m, copy->entry.key_hash) : NULL;
+	for (uint32_t i = 0; set && i < SESSION_RESERVE_WAYS; i++) {
+		if (is_unreported(m, &set[i]))
+			continue;
+		reserve_evict(m, &set[i]);
+		set[i] = *copy;
+		return true;
+	}
+	return false;
+}
+
+/** Doubles the reserve, which splits each set in two. False at its limit, or without memory. */
+static bool reserve_grow(struct session_memory *m)
+{
+	struct session_copy *old = m->reserve;
+	uint32_t old_capacity = m->reserve_capacity, capacity = MAX(2 * old_capacity, SESSION_RESERVE_WAYS);
+	struct session_copy *grown = capacity <= m->reserve_max ? calloc(capacity, sizeof *grown) : NULL;
+	if (!grown)
+		return false;
+
+	m->reserve = grown;
+	m->reserve_capacity = capacity;
+	for (uint32_t i = 0; i < old_capacity; i++) {
+		if (session_is_reserved(&old[i]))
+			reserve_set_of(m, old[i].entry.key_hash)[i % SESSION_RESERVE_WAYS] = old[i];
+	}
+	free(old);
+	return true;
+}
+
+/** False if the reserve has no room for COPY. */
+static bool reserve_add(struct session_memory *m, const struct session_copy *copy)
+{
+	while (!reserve_store(m, copy)) {
+		if (!reserve_grow(m))
+			return false;
+	}
+	return true;
+}
+
+/* ---- Choosing what to forget ---- */
 
 /** True if forgetting COPY may make the reads of all forgotten keys depend on a node that is down. */
 static bool is_costly_to_forget(const struct session_memory *m, const struct session_copy *copy)
 {
-	if (copy->spread != SPREAD_ALONE)
+	if (!is_unreported(m, copy))
 		return copy->spread == SPREAD_UNKNOWN;
 
 	/* A source that still serves the session will report on the copy. One that has crashed never reports on its last ones. */
@@ -72,41 +185,62 @@ static bool is_costly_to_forget(const struct session_memory *m, const struct ses
 	return true;
 }
 
-static void make_room(struct session_memory *m)
+static uint32_t next_to_leave(const struct session_memory *m)
 {
 	for (uint32_t at = 0; at < m->count / 3; at++) {
-		if (!is_costly_to_forget(m, &m->copies[at])) {
-			evict(m, at);
-			return;
-		}
+		if (!is_costly_to_forget(m, &m->copies[at]))
+			return at;
 	}
-	evict(m, 0);
+	return 0;
+}
+
+void session_make_room(struct session_memory *m)
+{
+	uint32_t at = next_to_leave(m);
+	if (is_unreported(m, &m->copies[at]) && reserve_add(m, &m->copies[at]))
+		remove_at(m, at);
+	else
+		evict(m, at);
+}
+
+void session_evict_if(struct session_memory *m, session_entry_fn *is_chosen, const void *data)
+{
+	for (uint32_t at = m->count; at-- > 0;) {
+		if (is_chosen(&m->copies[at].entry, data))
+			evict(m, at);
+	}
+	for (uint32_t i = 0; i < m->reserve_capacity; i++) {
+		if (session_is_reserved(&m->reserve[i]) && is_chosen(&m->reserve[i].entry, data))
+			reserve_evict(m, &m->reserve[i]);
+	}
 }
 
 void session_memory_forget(struct session_memory *m, uint64_t key_hash, hlc_t before)
 {
 	uint32_t at = find(m, key_hash);
+	struct session_copy *reserved = reserve_find(m, key_hash);
 	if (at < m->count)
 		evict(m, at);
+	else if (reserved)
+		reserve_evict(m, reserved);
 
 	m->past.unsourced = true;
-	count_eviction(m, (struct version){.hlc = before, .id = UINT64_MAX});
+	session_count_eviction(m, (struct version){.hlc = before, .id = UINT64_MAX});
 }
+
+static bool is_any(const struct session_entry *entry, const void *data) { return true; }
 
 void session_memory_forget_all(struct session_memory *m)
 {
-	while (m->count > 0)
-		evict(m, m->count - 1);
-
+	session_evict_if(m, is_any, NULL);
 	m->past.unsourced = true;
-	count_eviction(m, (struct version){0});
+	session_count_eviction(m, (struct version){0});
 }
 
 /* ---- Remembering ---- */
 
-/** Gives the source a place in the past. If there is none left, the copy loses its source. */
-static struct session_copy copy_of(struct session_memory *m, struct session_entry entry,
-				   struct session_source source)
+struct session_copy session_copy_of(struct session_memory *m, struct session_entry entry,
+				    struct session_source source)
 {
 	if (!session_spread_has_node(source.spread))
 		return (struct session_copy){.entry = entry, .spread = source.spread};
@@ -135,29 +269,45 @@ static bool may_be_outdated(const struct session_memory *m, struct version ver, 
 	return m->evictions != since && !session_is_newer(ver, m->evicted);
 }
 
-static void note(struct session_memory *m, struct session_copy copy, uint64_t since)
+void session_note_copy(struct session_memory *m, struct session_copy copy, uint64_t since)
 {
 	uint32_t at = find(m, copy.entry.key_hash);
-	if (at < m->count) {
-		if (!replaces(&copy, &m->copies[at]))
-			copy = m->copies[at];
-		remove_at(m, at);
-	} else if (may_be_outdated(m, copy.entry.ver, since)) {
-		summarise(&m->past, &copy);
+	struct session_copy *known = at < m->count ? &m->copies[at] : reserve_find(m, copy.entry.key_hash);
+	if (!known && may_be_outdated(m, copy.entry.ver, since)) {
+		summarise(m, &m->past, &copy);
 		return;
-	} else if (m->count == m->capacity) {
-		make_room(m);
 	}
 
+	if (known && !replaces(&copy, known))
+		copy = *known;
+	if (at < m->count)
+		remove_at(m, at);
+	else if (known)
+		*known = (struct session_copy){0};
+
+	if (m->count == m->capacity)
+		session_make_room(m);
 	KV_ASSERT(m->count < m->capacity);
 	m->copies[m->count++] = copy;
+}
+
+/** The last watermark counts and not the highest, because a node's index can pass to a new node with lower positions. */
+static void hear_watermark(struct session_memory *m, const struct session_source *source)
+{
+	struct session_node *node =
+		session_spread_has_node(source->spread) ? session_past_node(&m->past, source->node) : NULL;
+	if (!node)
+		return;
+
+	m->on_quorum[session_place_of(m, source->node)] = source->on_quorum;
+	node->unreported &= node->alone >= source->on_quorum;
 }
 
 void session_memory_note(struct session_memory *m, uint64_t key_hash, struct version ver)
 {
 	if (session_is_newer(ver, (struct version){0}))
-		note(m, (struct session_copy){.entry = {key_hash, ver}, .spread = SPREAD_UNSOURCED},
-		     SESSION_SINCE_EVER);
+		session_note_copy(m, (struct session_copy){.entry = {key_hash, ver}, .spread = SPREAD_UNSOURCED},
+				  SESSION_SINCE_EVER);
 }
 
 bool session_memory_absorb(struct session_memory *m, struct slice token, uint64_t since)
@@ -169,10 +319,11 @@ bool session_memory_absorb(struct session_memory *m, struct slice token, uint64_
 	m->past.unknown |= session_is_overflowed(token);
 
 	const struct session_source source = session_source_decode(token);
+	hear_watermark(m, &source);
 	for (size_t i = 0; i < session_entry_count(token); i++) {
 		struct session_entry entry = session_entry_at(token, i);
 		if (!session_is_annex(entry))
-			note(m, copy_of(m, entry, source), since);
+			session_note_copy(m, session_copy_of(m, entry, source), since);
 	}
 	return true;
 }
@@ -182,8 +333,14 @@ bool session_memory_absorb(struct session_memory *m, struct slice token, uint64_
 size_t session_memory_ask(const struct session_memory *m, uint64_t key_hash, bool is_bound,
 			  uint8_t token[SESSION_ASK_SIZE])
 {
+	return session_memory_ask_in_batch(m, key_hash, is_bound, /* batch_size= */ 1, token);
+}
+
+size_t session_memory_ask_in_batch(const struct session_memory *m, uint64_t key_hash, bool is_bound,
+				   size_t batch_size, uint8_t token[SESSION_ASK_SIZE])
+{
 	uint32_t at = find(m, key_hash);
-	const struct session_copy *copy = at < m->count ? &m->copies[at] : NULL;
+	const struct session_copy *copy = at < m->count ? &m->copies[at] : reserve_find(m, key_hash);
 	size_t size = session_write(m->overflowed, copy ? &copy->entry : NULL, copy != NULL, token);
 
 	/* Forgotten keys need all replicas in any case, so sources would be of no use. */
@@ -192,225 +349,14 @@ size_t session_memory_ask(const struct session_memory *m, uint64_t key_hash, boo
 
 	const struct session_ask ask = {.wants_source = true,
 					.has_source = copy && copy->spread != SPREAD_UNKNOWN,
+					.prefers_quorum = batch_size > SESSION_BATCH_LARGE,
 					.has_past = is_bound && m->overflowed && !copy};
 	return session_ask_append(ask, &m->past, token, size);
 }
 
 size_t session_memory_ask_all(const struct session_memory *m, uint8_t token[SESSION_ASK_SIZE])
 {
-	struct session_past all = m->past;
-	for (uint32_t i = 0; i < m->count; i++)
-		summarise(&all, &m->copies[i]);
-
+	const struct session_past all = session_past_of_all(m);
 	size_t size = session_write(/* overflowed= */ true, NULL, 0, token);
 	return session_ask_append((struct session_ask){.has_past = true}, &all, token, size);
-}
-
-/*
- * ---- Whole sessions ----
- *
- * The annex of an exported token comes before the keys. After its kind it has:
- *
- *   u64 checksum of the whole token, in which this field counts as 0
- *   u64 hlc that no forgotten version exceeds
- *   the past, and for each of its nodes the u64 highest position among the keys
- *   for each key: u8 spread * SESSION_NODES_MAX + place of its source, u8 by how much its position is lower, at most AGE_MAX
- *
- * A library that does not know the annex keeps it as keys, and goes on forgetting without updating it. The checksum then fails, and the
- * token counts as one without an annex. Such a library holds SESSION_ENTRIES_MAX keys, so a token with an annex is shorter than that:
- * it must not be able to displace all that the library has seen, and come back unchanged.
- */
-
-enum { CHECKSUM_AT = 1, AGE_MAX = UINT8_MAX };
-
-static size_t annex_chunks(const struct session_memory *m)
-{
-	return SESSION_CHUNKS(17 + SESSION_PAST_SIZE(m->past.count) + 8 * m->past.count + 2 * m->count);
-}
-
-static bool needs_annex(const struct session_memory *m)
-{
-	if (m->past.unknown || m->exported_min == SESSION_ENTRIES_MAX)
-		return false;
-
-	uint32_t known_count = 0;
-	for (uint32_t i = 0; i < m->count; i++)
-		known_count += m->copies[i].spread != SPREAD_UNKNOWN;
-
-	/* To make room it would forget keys that it cannot sum up, in a session that has forgotten none. */
-	bool fits_alone = !m->overflowed && m->count <= SESSION_ENTRIES_MAX;
-	if (fits_alone && known_count < m->count && m->count + annex_chunks(m) >= SESSION_ENTRIES_MAX)
-		return false;
-
-	return known_count > 0 || m->overflowed;
-}
-
-/** The checksum of TOKEN, whose ANNEX has 0 in the place of it. */
-static uint64_t checksum_of(struct slice token, const struct session_annex *annex)
-{
-	size_t keys_at = SESSION_HEAD_SIZE + SESSION_CHUNKS(annex->size) * SESSION_ENTRY_SIZE;
-	KV_ASSERT(keys_at <= token.size);
-
-	uint64_t sum = hash64_seeded(slice_of(annex->bytes, annex->size), session_is_overflowed(token));
-	return hash64_seeded(slice_of(token.data + keys_at, token.size - keys_at), sum);
-}
-
-static size_t place_of(struct session_memory *m, node_id node)
-{
-	const struct session_node *source = session_past_node(&m->past, node);
-	KV_ASSERT(source);
-	return (size_t)(source - m->past.nodes);
-}
-
-static void fill_annex(struct session_memory *m, struct session_annex *annex)
-{
-	uint64_t highest[SESSION_NODES_MAX] = {0};
-	for (const struct session_copy *copy = m->copies; copy < m->copies + m->count; copy++) {
-		if (!session_spread_has_node(copy->spread))
-			continue;
-		size_t place = place_of(m, copy->node);
-		highest[place] = MAX(highest[place], copy->position);
-	}
-
-	session_annex_put(annex, ANNEX_EXPORT, 1);
-	session_annex_put(annex, /* checksum */ 0, 8);
-	session_annex_put(annex, m->evicted.hlc, 8);
-	session_annex_put_past(annex, &m->past);
-	for (uint32_t i = 0; i < m->past.count; i++)
-		session_annex_put(annex, highest[i], 8);
-
-	/* A position that comes back too high only asks for more. */
-	for (const struct session_copy *copy = m->copies; copy < m->copies + m->count; copy++) {
-		bool has_node = session_spread_has_node(copy->spread);
-		size_t place = has_node ? place_of(m, copy->node) : 0;
-		session_annex_put(annex, (size_t)copy->spread * SESSION_NODES_MAX + place, 1);
-		session_annex_put(annex, has_node ? MIN(highest[place] - copy->position, (uint64_t)AGE_MAX) : 0, 1);
-	}
-	KV_ASSERT(SESSION_CHUNKS(annex->size) == annex_chunks(m));
-}
-
-size_t session_memory_export(struct session_memory *m, uint8_t token[SESSION_TOKEN_SIZE_MAX])
-{
-	struct session_memory part = *m;
-	struct session_annex annex = {0};
-	bool has_annex = needs_annex(m);
-	while (has_annex ? part.count + annex_chunks(&part) >= SESSION_ENTRIES_MAX
-			 : part.count > SESSION_ENTRIES_MAX)
-		make_room(&part);
-	if (has_annex)
-		fill_annex(&part, &annex);
-
-	/* Programs write a token over the one before, so it is padded rather than shorter. */
-	m->exported_min = MAX(m->exported_min, part.count + (uint32_t)SESSION_CHUNKS(annex.size));
-	size_t chunks = m->exported_min - part.count;
-	annex.size = chunks * SESSION_CHUNK_SIZE;
-
-	size_t size = session_write(part.overflowed, NULL, 0, token) + chunks * SESSION_ENTRY_SIZE;
-	for (uint32_t i = 0; i < part.count; i++, size += SESSION_ENTRY_SIZE)
-		session_entry_store(part.copies[i].entry, token + size);
-
-	if (has_annex)
-		store_le64(annex.bytes + CHECKSUM_AT, checksum_of(slice_of(token, size), &annex));
-	session_annex_write(&annex, chunks, token + SESSION_HEAD_SIZE);
-	return size;
-}
-
-/** What an exported token says besides its keys. */
-struct exported {
-	struct version evicted;
-	struct session_past past;
-	struct session_source sources[SESSION_ENTRIES_MAX]; /* by the place of the entry in the token */
-};
-
-static struct session_source read_source(struct reader *in, const struct session_past *past,
-					 const uint64_t *highest)
-{
-	uint8_t code = reader_u8(in), age = reader_u8(in);
-	uint32_t spread = code / SESSION_NODES_MAX, place = code % SESSION_NODES_MAX;
-	if (spread > SPREAD_REPEATED)
-		return (struct session_source){.spread = SPREAD_UNKNOWN};
-
-	struct session_source source = {.spread = (enum session_spread)spread};
-	if (!session_spread_has_node(source.spread))
-		return source;
-	if (place >= past->count || age >= highest[place])
-		return (struct session_source){.spread = SPREAD_UNKNOWN};
-
-	source.node = past->nodes[place].node;
-	source.position = highest[place] - age;
-	return source;
-}
-
-/** False unless TOKEN has an annex that was written for exactly these keys. */
-static bool read_annex(struct slice token, struct exported *x)
-{
-	struct session_annex annex;
-	struct reader in = session_annex_read(token, ANNEX_EXPORT, &annex);
-	uint64_t checksum = reader_le64(&in);
-	if (in.failed)
-		return false;
-
-	store_le64(annex.bytes + CHECKSUM_AT, 0);
-	if (checksum != checksum_of(token, &annex))
-		return false;
-
-	uint64_t highest[SESSION_NODES_MAX] = {0};
-	x->evicted = (struct version){.hlc = reader_le64(&in), .id = UINT64_MAX};
-	session_past_read(&in, &x->past);
-	for (uint32_t i = 0; i < x->past.count; i++)
-		highest[i] = reader_le64(&in);
-	for (size_t i = SESSION_CHUNKS(annex.size); i < session_entry_count(token); i++)
-		x->sources[i] = read_source(&in, &x->past, highest);
-	return !in.failed;
-}
-
-static bool has_key(struct slice token, uint64_t key_hash)
-{
-	for (size_t i = 0; i < session_entry_count(token); i++) {
-		if (session_entry_at(token, i).key_hash == key_hash)
-			return true;
-	}
-	return false;
-}
-
-/** The session of TOKEN may have seen and forgotten newer copies of these keys, with versions up to EVICTED. */
-static void evict_outdated(struct session_memory *m, struct slice token, struct version evicted)
-{
-	for (uint32_t at = m->count; at-- > 0;) {
-		const struct session_entry *entry = &m->copies[at].entry;
-		if (!session_is_newer(entry->ver, evicted) && !has_key(token, entry->key_hash))
-			evict(m, at);
-	}
-}
-
-bool session_memory_import(struct session_memory *m, struct slice token)
-{
-	if (session_flaw(token))
-		return false;
-
-	/* Importing a token again adds nothing, and must not evict what the session has read since. */
-	uint64_t hash = hash64(token);
-	if (token.size == 0 || hash == m->imported)
-		return true;
-	m->imported = hash;
-	m->exported_min = MAX(m->exported_min, (uint32_t)session_entry_count(token));
-
-	struct exported x = {0};
-	bool has_annex = read_annex(token, &x);
-	if (!has_annex)
-		x = (struct exported){.evicted = {UINT64_MAX, UINT64_MAX},
-				      .past.unknown = session_is_overflowed(token)};
-	session_past_merge(&m->past, &x.past);
-
-	for (size_t i = 0; i < session_entry_count(token); i++) {
-		struct session_entry entry = session_entry_at(token, i);
-		if (!session_is_annex(entry))
-			note(m, copy_of(m, entry, x.sources[i]), SESSION_SINCE_EVER);
-	}
-
-	if (session_is_overflowed(token)) {
-		evict_outdated(m, token, x.evicted);
-		count_eviction(m, has_annex ? x.evicted : (struct version){0});
-	}
-	return true;
 }

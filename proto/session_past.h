@@ -10,12 +10,12 @@
  * copies have reached a quorum (replication/op/watermark.h), so a coordinator can tell which replicas it has to hear.
  *
  * An annex is a string of bytes, 14 to an entry: the low 6 bytes of the entry's hlc, and its id. The last entry is padded with zeros.
- * All numbers are little-endian. The first byte is the kind:
+ * Numbers are little-endian, and v is a varint as in Protocol Buffers. The first byte is the kind:
  *
- *   ASK     u8 flags (1 wants a source, 2 has one for the entry, 4 a past follows)
- *   SOURCE  u8 spread, u8 node, u64 position, u64 map epoch
- *   EXPORT  see session_memory.c
- *   a past: u8 flags (1 unknown, 2 unsourced), u64 first epoch, u64 last epoch, u8 count, and for each: u8 node, u64 alone, u64 shared
+ *   ASK     u8 flags (1 wants a source, 2 has one for the entry, 4 a past follows, 8 prefers a quorum)
+ *   SOURCE  u8 spread, u8 node, u64 position, u64 map epoch, u64 watermark
+ *   EXPORT  see session_export.c
+ *   a past: u8 flags (1 unknown, 2 unsourced), v first epoch, v last epoch, u8 count, and for each: u8 node, u8 unreported, v alone, v shared
  *
  * An annex that is absent or malformed says nothing, and is no error. A read of a forgotten key then asks all replicas.
  */
@@ -23,11 +23,12 @@
 #define KV_PROTO_SESSION_PAST_H
 
 #include "proto/session_token.h"
+#include "proto/wire.h"
 
 #define SESSION_NODES_MAX        32u /* sources that a session tells apart */
 #define SESSION_CHUNK_SIZE       14u /* bytes of an annex in one entry */
 #define SESSION_ANNEX_SIZE_MAX   (SESSION_ENTRIES_MAX * SESSION_CHUNK_SIZE)
-#define SESSION_PAST_SIZE(nodes) (18u + 17u * (nodes))
+#define SESSION_PAST_SIZE(nodes) ((2u + 2u * WIRE_VARINT_MAX) * (1u + (nodes))) /* at most */
 #define SESSION_CHUNKS(size)     (((size) + SESSION_CHUNK_SIZE - 1) / SESSION_CHUNK_SIZE)
 
 /* The most that the token of a response takes, and that of a request. */
@@ -37,7 +38,12 @@
 
 enum { SESSION_HLC_PART_SIZE = SESSION_CHUNK_SIZE - sizeof(uint64_t) };
 enum { SESSION_PAST_UNKNOWN = 1, SESSION_PAST_UNSOURCED = 2 };
-enum { SESSION_ASK_WANTS_SOURCE = 1, SESSION_ASK_HAS_SOURCE = 2, SESSION_ASK_HAS_PAST = 4 };
+enum {
+	SESSION_ASK_WANTS_SOURCE = 1,
+	SESSION_ASK_HAS_SOURCE = 2,
+	SESSION_ASK_HAS_PAST = 4,
+	SESSION_ASK_PREFERS_QUORUM = 8
+};
 
 _Static_assert(NODES_MAX <= UINT8_MAX + 1, "a node takes one byte");
 _Static_assert(SESSION_ASK_SIZE <= SESSION_TOKEN_SIZE_MAX, "a request with a full past can be sent");
@@ -50,14 +56,15 @@ enum session_spread {
 	SPREAD_ALONE = 1,     /* on its source, and perhaps nowhere else */
 	SPREAD_SHARED = 2,    /* on a quorum, and its source reports when all replicas have it */
 	SPREAD_UNSOURCED = 3, /* on a quorum */
-	SPREAD_REPEATED = 4,  /* the session has seen it before, and has been told then */
+	SPREAD_REPEATED = 4,  /* the session has seen it before, and its entry or its past says where */
 };
 
 struct session_source {
 	enum session_spread spread;
-	node_id node;      /* this and the rest: only if session_spread_has_node */
-	uint64_t position; /* never 0 */
-	uint64_t epoch;    /* of that node's map */
+	node_id node;       /* this and the rest: only if session_spread_has_node */
+	uint64_t position;  /* never 0 */
+	uint64_t epoch;     /* of that node's map */
+	uint64_t on_quorum; /* its watermark: the copies that it has shown below this position are on a quorum */
 };
 
 static inline bool session_spread_has_node(enum session_spread spread)
@@ -73,6 +80,7 @@ struct session_past {
 	uint32_t count;
 	struct session_node {
 		node_id node;
+		bool unreported; /* the session has not heard that the copies up to `alone` are on a quorum */
 		uint64_t alone, shared; /* its highest forgotten position with that spread; 0: none */
 	} nodes[SESSION_NODES_MAX];
 };
@@ -110,11 +118,12 @@ static inline void session_past_merge(struct session_past *past, const struct se
 		const struct session_node *from = &other->nodes[i];
 		struct session_node *to = session_past_node(past, from->node);
 		if (to) {
+			to->unreported |= from->unreported;
 			to->alone = MAX(to->alone, from->alone);
 			to->shared = MAX(to->shared, from->shared);
 		} else {
-			past->unknown |= from->alone != 0;
-			past->unsourced |= from->shared != 0;
+			past->unknown |= from->unreported;
+			past->unsourced |= from->alone != 0 || from->shared != 0;
 		}
 	}
 }
@@ -139,18 +148,38 @@ static inline void session_annex_put(struct session_annex *annex, uint64_t numbe
 	annex->size += size;
 }
 
+static inline void session_annex_put_varint(struct session_annex *annex, uint64_t number)
+{
+	KV_ASSERT(annex->size + WIRE_VARINT_MAX <= sizeof annex->bytes);
+	annex->size = (size_t)(wire_put_varint(annex->bytes + annex->size, number) - annex->bytes);
+}
+
+static inline uint64_t session_varint_read(struct reader *in)
+{
+	uint64_t number = 0;
+	for (unsigned shift = 0; shift < 64; shift += 7) {
+		uint8_t byte = reader_u8(in);
+		number |= (uint64_t)(byte & 0x7F) << shift;
+		if (byte < 0x80)
+			return number;
+	}
+	in->failed = true;
+	return 0;
+}
+
 static inline void session_annex_put_past(struct session_annex *annex, const struct session_past *past)
 {
 	session_annex_put(
 		annex, (past->unknown ? SESSION_PAST_UNKNOWN : 0) | (past->unsourced ? SESSION_PAST_UNSOURCED : 0),
 		1);
-	session_annex_put(annex, past->first_epoch, 8);
-	session_annex_put(annex, past->last_epoch, 8);
+	session_annex_put_varint(annex, past->first_epoch);
+	session_annex_put_varint(annex, past->last_epoch);
 	session_annex_put(annex, past->count, 1);
 	for (uint32_t i = 0; i < past->count; i++) {
 		session_annex_put(annex, past->nodes[i].node, 1);
-		session_annex_put(annex, past->nodes[i].alone, 8);
-		session_annex_put(annex, past->nodes[i].shared, 8);
+		session_annex_put(annex, past->nodes[i].unreported, 1);
+		session_annex_put_varint(annex, past->nodes[i].alone);
+		session_annex_put_varint(annex, past->nodes[i].shared);
 	}
 }
 
@@ -201,16 +230,17 @@ static inline void session_past_read(struct reader *in, struct session_past *pas
 	uint8_t flags = reader_u8(in);
 	past->unknown = flags & SESSION_PAST_UNKNOWN;
 	past->unsourced = flags & SESSION_PAST_UNSOURCED;
-	past->first_epoch = reader_le64(in);
-	past->last_epoch = reader_le64(in);
+	past->first_epoch = session_varint_read(in);
+	past->last_epoch = session_varint_read(in);
 
 	uint32_t count = reader_u8(in);
 	in->failed |= count > SESSION_NODES_MAX || (flags & ~(SESSION_PAST_UNKNOWN | SESSION_PAST_UNSOURCED)) != 0;
 	past->count = in->failed ? 0 : count;
 	for (uint32_t i = 0; i < past->count; i++) {
 		past->nodes[i].node = reader_u8(in);
-		past->nodes[i].alone = reader_le64(in);
-		past->nodes[i].shared = reader_le64(in);
+		past->nodes[i].unreported = reader_u8(in) != 0;
+		past->nodes[i].alone = session_varint_read(in);
+		past->nodes[i].shared = session_varint_read(in);
 	}
 }
 
@@ -219,6 +249,7 @@ struct session_ask {
 	bool wants_source; /* the response is to name one */
 	bool has_source;   /* the session knows that of the token's entry */
 	bool has_past;
+	bool prefers_quorum; /* the session may forget the copy at once, so a short wait for a quorum is worth it */
 };
 
 static inline void session_annex_begin(struct session_annex *annex, enum session_annex_kind kind)
@@ -235,6 +266,7 @@ static inline size_t session_ask_append(struct session_ask ask, const struct ses
 	unsigned flags = ask.wants_source ? SESSION_ASK_WANTS_SOURCE : 0;
 	flags |= ask.has_source ? SESSION_ASK_HAS_SOURCE : 0;
 	flags |= ask.has_past ? SESSION_ASK_HAS_PAST : 0;
+	flags |= ask.prefers_quorum ? SESSION_ASK_PREFERS_QUORUM : 0;
 
 	struct session_annex annex;
 	session_annex_begin(&annex, ANNEX_ASK);
@@ -257,6 +289,7 @@ static inline struct session_ask session_ask_decode(struct slice token, struct s
 
 	return (struct session_ask){.wants_source = flags & SESSION_ASK_WANTS_SOURCE,
 				    .has_source = flags & SESSION_ASK_HAS_SOURCE,
+				    .prefers_quorum = flags & SESSION_ASK_PREFERS_QUORUM,
 				    .has_past = (flags & SESSION_ASK_HAS_PAST) && !past->unknown};
 }
 
@@ -270,6 +303,7 @@ static inline size_t session_source_append(struct session_source source, uint8_t
 		session_annex_put(&annex, source.node, 1);
 		session_annex_put(&annex, source.position, 8);
 		session_annex_put(&annex, source.epoch, 8);
+		session_annex_put(&annex, source.on_quorum, 8);
 	}
 
 	KV_ASSERT(size + SESSION_CHUNKS(annex.size) * SESSION_ENTRY_SIZE <= SESSION_REPLY_SIZE);
@@ -291,6 +325,7 @@ static inline struct session_source session_source_decode(struct slice token)
 	source.node = reader_u8(&in);
 	source.position = reader_le64(&in);
 	source.epoch = reader_le64(&in);
+	source.on_quorum = reader_le64(&in);
 	if (in.failed || source.position == 0 || source.epoch == 0)
 		return (struct session_source){.spread = SPREAD_UNKNOWN};
 	return source;

@@ -330,7 +330,8 @@ static void start_rewrite(struct node_core *core, struct op *op, const struct ms
 static void start_scan(struct node_core *core, struct op *op, const struct msg *m)
 {
 	int position = row_position(&op->row, core->self);
-	if ((m->request.level == LEVEL_STRONG && !m->request.raw) || replies_are_several(op->read.replies)) {
+	bool compares = m->request.level == LEVEL_STRONG || m->request.level == LEVEL_SESSION;
+	if ((compares && !m->request.raw) || replies_are_several(op->read.replies)) {
 		op->class = &range_class;
 		range_start(core, op, m);
 	} else if (m->request.raw || (position >= 0 && op->row.old & 1u << position)) {

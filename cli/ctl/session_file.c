@@ -43,7 +43,7 @@ enum kv_status session_file_load(const char *path, struct kv_session *session, s
 	return status;
 }
 
-/* Over what is there, which is never longer: a session only grows. */
+/* Over what is there, so that a full disk does not lose the session. */
 static enum kv_status save_fd(int fd, const char *path, struct kv_session *session, struct error *err)
 {
 	uint8_t token[KV_SESSION_TOKEN_SIZE_MAX];
@@ -55,7 +55,10 @@ static enum kv_status save_fd(int fd, const char *path, struct kv_session *sessi
 		return io_error(err, path);
 	if ((size_t)put < text.size)
 		return error_set(err, KV_IO, "%s: the disk is full", path);
-	return KV_OK;
+
+	/* A token shrinks when its summary leaves the annex. */
+	bool was_longer = lseek(fd, 0, SEEK_END) > put;
+	return was_longer && ftruncate(fd, put) != 0 ? io_error(err, path) : KV_OK;
 }
 
 enum kv_status session_file_save(const char *path, struct kv_session *session, struct error *err)

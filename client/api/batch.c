@@ -93,7 +93,10 @@ static enum kv_status run_batch(struct kv_client *client, const struct kv_option
 	size_t sent_count = 0;
 	for (size_t i = 0; i < b->count; i++) {
 		b->outcomes[i] = (struct kv_outcome){0};
-		struct call_what what = {.opcode = b->opcode, .key = batch_key(b, i), .value = batch_value(b, i)};
+		struct call_what what = {.opcode = b->opcode,
+					 .key = batch_key(b, i),
+					 .value = batch_value(b, i),
+					 .batch_size = (uint32_t)b->count};
 		status = call_prepare(client, &calls[i].request, &what, &o, call_done, &b->outcomes[i].error);
 		if (status != KV_OK)
 			continue;

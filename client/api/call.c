@@ -175,6 +175,7 @@ enum kv_status call_prepare(struct kv_client *client, struct request *r, const s
 	r->increments = what->increments;
 	r->returns_items = what->returns_items;
 	r->takes_items = what->takes_items;
+	r->batch_size = what->batch_size;
 
 	struct msg_request *m = &r->msg.request;
 	m->key = what->key;

@@ -63,6 +63,7 @@ struct call_what {
 	bool takes_items;         /* and it removes, delivers or overwrites them */
 	enum msg_large large;     /* OP_GET */
 	struct kv_write_id write; /* OP_OUTCOME */
+	uint32_t batch_size;      /* as in struct request */
 	bool searching;           /* OP_OUTCOME: in a bucket that the caller has not named */
 };
 

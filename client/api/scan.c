@@ -175,8 +175,6 @@ static enum kv_status scan_begin(struct kv_scan *scan, struct kv_error *err)
 	status = o->cursor.size > 0 ? parse_cursor(scan, slice_in(o->cursor), err) : KV_OK;
 	if (o->order == KV_SCAN_ANY_ORDER && (reads_one_replica(o) || o->all_buckets))
 		o->order = KV_SCAN_BY_PARTITION;
-	if (status == KV_OK && o->order == KV_SCAN_BY_PARTITION && o->level == KV_LEVEL_SESSION)
-		return client_error(err, KV_INVALID, "a scan in partition order cannot have level session");
 	scan->sort = (struct scan_sort){.budget = SCAN_SORT_BUDGET, .reverse = o->order == KV_SCAN_DESCENDING};
 	scan->range = key_range_of(&walk->request);
 	if (o->order != KV_SCAN_BY_PARTITION)
@@ -254,7 +252,7 @@ static bool leave_index(struct kv_scan *scan, const struct kv_error *why)
 	struct kv_scan_options *o = &scan->options;
 	buf_clear(&scan->after);
 	buf_append_slice(&scan->after, buf_slice(&scan->walk.pager.cursor));
-	if (o->level == KV_LEVEL_SESSION || !scan_pager_fall_back(&scan->walk.pager, why->status))
+	if (!scan_pager_fall_back(&scan->walk.pager, why->status))
 		return false;
 	scan->no_index = *why;
 	if (o->order == KV_SCAN_ANY_ORDER)

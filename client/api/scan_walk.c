@@ -70,7 +70,7 @@ static enum kv_status fetch_page(struct scan_walk *walk, struct kv_error *err)
 {
 	struct msg m = {.request = walk->request};
 	scan_pager_fill(&walk->pager, hash_partition(walk->route_hash, scan_walk_map(walk)->partitions), &m);
-	if (!walk->pager.indexed && m.request.level != LEVEL_STRONG)
+	if (!walk->pager.indexed && m.request.level != LEVEL_STRONG && m.request.level != LEVEL_SESSION)
 		m.request.level = LEVEL_EVENTUAL;
 	m.request.limit = walk->rows > 0 ? walk->rows : m.request.limit;
 	/* Below this feature level a node may be of release 0.1.0, which reads one replica whatever the request says. */

@@ -74,7 +74,8 @@ void defaults_set_session(struct request *r, const struct engine *e, struct kv_s
 		r->session = session_ref(session);
 	if (!r->session_token)
 		r->session_token = xmalloc(SESSION_ASK_SIZE);
-	size_t size = session_key_token(session, name, is_bound, r->session_token, &r->session_since);
+	size_t size =
+		session_key_token(session, name, is_bound, r->batch_size, r->session_token, &r->session_since);
 	r->msg.request.session = slice_of(r->session_token, size);
 }
 

@@ -101,6 +101,7 @@ struct request {
 	usec_t limit_us;         /* of a poll: waiting for room ends by then; 0: never */
 	struct kv_session *session; /* NULL: none; a reference, the submitter's to unref */
 	uint8_t *session_token; /* NULL, or SESSION_ASK_SIZE bytes; the submitter's to free with that reference */
+	uint32_t batch_size;    /* of the kv_mget, kv_mput or kv_mdel that it is part of; 0: none */
 	uint64_t session_since; /* the answer is no older than what the session had seen at so many evictions */
 	void (*done)(struct request *r);
 

@@ -99,6 +99,13 @@ static bool may_retry(struct request *r, const struct answer *a)
 		r->contentions++;
 		return true; /* until the deadline */
 	}
+	/* A session's read waits for a replica to return. Another node may still reach it. */
+	if (r->msg.opcode == OP_GET && r->msg.request.level == LEVEL_SESSION && a->status == KV_UNAVAILABLE &&
+	    a->retry_after_ms > 0) {
+		r->contentions++;
+		return true;
+	}
+
 	/* An old map is no sign of overload. */
 	bool budgeted = r->policy->budgeted && a->status != KV_STALE;
 	if (budgeted)

@@ -3,6 +3,8 @@
 
 #include "client/model/options.h"
 
+#define RESERVE_KEYS_MAX 16384u /* enough for 200,000 keys a second, if their sources report within 30 ms */
+
 /* Sessions share a few locks, so that fork() can take them all however many sessions there are. */
 static struct {
 	_Alignas(64) pthread_mutex_t mutex;
@@ -33,7 +35,7 @@ struct kv_session *kv_session_new(void)
 	pthread_once(&once, install);
 	struct kv_session *s = xcalloc(1, sizeof *s);
 	atomic_init(&s->refs, 1);
-	session_memory_init(&s->memory, SESSION_MEMORY_KEYS);
+	session_memory_init(&s->memory, SESSION_MEMORY_KEYS, RESERVE_KEYS_MAX);
 	s->lock = &locks[made++ % ARRAY_SIZE(locks)].mutex;
 	return s;
 }
@@ -50,6 +52,7 @@ void session_unref(struct kv_session *session)
 {
 	if (!session || atomic_fetch_sub_explicit(&session->refs, 1, memory_order_acq_rel) != 1)
 		return;
+	session_memory_release(&session->memory);
 	free(session);
 }
 
@@ -76,11 +79,11 @@ void session_forget(struct kv_session *session, uint64_t key_hash, hlc_t before)
 	pthread_mutex_unlock(session->lock);
 }
 
-size_t session_key_token(struct kv_session *session, uint64_t key_hash, bool is_bound,
+size_t session_key_token(struct kv_session *session, uint64_t key_hash, bool is_bound, size_t batch_size,
 			 uint8_t token[SESSION_ASK_SIZE], uint64_t *ret_since)
 {
 	pthread_mutex_lock(session->lock);
-	size_t size = session_memory_ask(&session->memory, key_hash, is_bound, token);
+	size_t size = session_memory_ask_in_batch(&session->memory, key_hash, is_bound, batch_size, token);
 	*ret_since = is_bound ? session->memory.evictions : SESSION_SINCE_EVER;
 	pthread_mutex_unlock(session->lock);
 	return size;

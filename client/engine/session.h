@@ -27,8 +27,8 @@ struct kv_session *session_ref(struct kv_session *session);
 /** NULL is allowed. */
 void session_unref(struct kv_session *session);
 
-/** session_memory_ask. *RET_SINCE is for session_absorb with the response. */
-size_t session_key_token(struct kv_session *session, uint64_t key_hash, bool is_bound,
+/** session_memory_ask_in_batch. *RET_SINCE is for session_absorb with the response. */
+size_t session_key_token(struct kv_session *session, uint64_t key_hash, bool is_bound, size_t batch_size,
 			 uint8_t token[SESSION_ASK_SIZE], uint64_t *ret_since);
 
 /** session_memory_ask_all. */

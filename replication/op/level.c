@@ -5,6 +5,10 @@
 #include "replication/core/actions.h"
 #include "replication/op/staleness.h"
 
+enum { SESSION_RETRY_MS = 50 };
+
+#define QUORUM_WAIT_US (100 * USEC_PER_MSEC) /* at most, and at most a quarter of the request's time */
+
 enum kv_status level_check(const struct msg_request *r, uint16_t opcode, const char **ret_text)
 {
 	bool reads = opcode == OP_GET || opcode == OP_RANGE;
@@ -16,8 +20,10 @@ enum kv_status level_check(const struct msg_request *r, uint16_t opcode, const c
 		*ret_text = "a bounded read needs a bound of at least 1 ms";
 		return KV_INVALID;
 	}
-	if (r->level == LEVEL_SESSION && !reads && opcode != OP_PUT && opcode != OP_DEL) {
-		*ret_text = "session consistency applies only to get, put and delete";
+	bool scans_keys = opcode == OP_SCAN && !r->raw;
+	if (r->level == LEVEL_SESSION && !reads && !scans_keys && opcode != OP_PUT && opcode != OP_DEL) {
+		*ret_text =
+			"session consistency applies only to get, put and delete, and to scans that are not raw";
 		return KV_INVALID;
 	}
 	struct session session;
@@ -56,12 +62,65 @@ bool level_session_has_forgotten(const struct op *op)
 	return op->session.overflowed && version_is_none(op->session.seen);
 }
 
+usec_t level_quorum_wait_us(const struct node_core *core, const struct op *op)
+{
+	if (!op->session_ask.prefers_quorum || distance_quorum_us(core, &op->row) >= FAR_US)
+		return 0;
+	if (!row_majority(&op->row, standing_better(core, &op->row, STANDING_STALLED)))
+		return 0;
+
+	usec_t total_us = op->deadline_us - MIN(op->started_us, op->deadline_us);
+	return op->started_us + MIN(QUORUM_WAIT_US, total_us / 4);
+}
+
 bool level_session_is_met(const struct op *op)
 {
 	struct version seen = op->session.seen;
 	/* A ballot may have put an older value above an eventual write that it had not seen. */
 	struct version here = version_is_of_request(seen) ? op->best.rec.org : op->best.rec.ver;
 	return version_at_most(seen, here) || version_at_most(seen, op->drop_max);
+}
+
+const char *level_lone_copy_text(struct node_core *core, node_id node)
+{
+	enum { TEXT_SIZE = 150 /* that the library shows */, NAME_SHOWN = 24 };
+	const struct slice name = cluster_map_node(core->map, node)->name;
+	char *text = actions_alloc(core->out, TEXT_SIZE);
+	snprintf(text, TEXT_SIZE,
+		 "this session needs node %.*s, which is down and may have the only copy of what it saw; "
+		 "writing with --acks majority avoids that",
+		 (int)MIN(name.size, (size_t)NAME_SHOWN), (const char *)name.data);
+	return text;
+}
+
+static const char *session_failure_text(struct node_core *core, const struct op *op)
+{
+	uint32_t reachable = op_reachable(core, op), missing = op->row.old & ~reachable;
+	if (op->past)
+		missing &= op->read.forgotten.with_quorum;
+
+	/* A session without a summary needs all replicas, whatever its acks were. */
+	bool needs_all = level_session_has_forgotten(op) && !op->past;
+	if (missing != 0 && !needs_all && row_majority(&op->row, reachable))
+		return level_lone_copy_text(core, op->row.nodes[__builtin_ctz(missing)]);
+
+	return "no replica that responded in time has caught up with this session; try another node, or start a new session if the cluster was restored";
+}
+
+bool level_client_can_wait(const struct node_core *core, const struct op *op)
+{
+	uint32_t reachable = op_reachable(core, op);
+	bool awaits_return = (op->row.old & ~reachable) != 0 && (reachable & ~op->quorum.yes) == 0;
+	return op->level == LEVEL_SESSION && op->session_ask.wants_source && awaits_return;
+}
+
+void level_fail_session(struct node_core *core, struct op *op)
+{
+	struct msg *m = op_result(core, op, KV_UNAVAILABLE);
+	m->result.message = slice_str(session_failure_text(core, op));
+	m->result.try_other = true;
+	m->result.retry_after_ms = level_client_can_wait(core, op) ? SESSION_RETRY_MS : 0;
+	op_answer(core, op, m);
 }
 
 /** What the session has seen of the key with this answer. */

@@ -25,6 +25,24 @@ bool level_lacks_source(const struct node_core *core, const struct op *op);
 /** True if the best record told is no older than what the session has seen. */
 bool level_session_is_met(const struct op *op);
 
+/**
+ * True if the session's read OP has heard all replicas but those that are down, and its client retries by itself until they return.
+ * A read that waited here would keep the client's other reads out of its congestion window.
+ */
+bool level_client_can_wait(const struct node_core *core, const struct op *op);
+
+/** Answers the session's read OP with KV_UNAVAILABLE and the reason. */
+void level_fail_session(struct node_core *core, struct op *op);
+
+/** Says that a session's read needs NODE although a quorum is up. The text lives as long as the actions. */
+const char *level_lone_copy_text(struct node_core *core, node_id node);
+
+/**
+ * Until when OP, which needs no quorum, waits for one because its session prefers that. 0 if it does not, or if no quorum is both
+ * near and prompt.
+ */
+usec_t level_quorum_wait_us(const struct node_core *core, const struct op *op);
+
 /** Adds token and staleness to an answer. */
 void level_answer(struct node_core *core, struct op *op, struct msg_result *result);
 

@@ -82,7 +82,7 @@ struct read_state {
 	bool for_feed;  /* a strong read that includes this node's copy, and reports an expiry (feed/key_read.h) */
 	bool no_value;  /* only the size, version and expiry are returned */
 	bool wide;      /* the replicas that were asked first could not serve it, so all are asked */
-	bool behind;    /* one copy would do, but this node lacks writes: it waits briefly for a quorum */
+	bool behind;    /* one copy would do, but it waits briefly for a quorum, mostly as this node lacks writes */
 	bool by_origin; /* the latest write wins, even if a ballot has hidden it under a higher version */
 	bool repaired;
 	bool adopted;                    /* the copy to show was first sent to this node's replica */

@@ -140,11 +140,11 @@ static const char *shortage_text(struct node_core *core, const struct op *op)
 
 static void get_unavailable(struct node_core *core, struct op *op)
 {
-	const char *text =
-		is_session(op)
-			? "no replica that responded in time has caught up with this session; try another node, or start a new session if the cluster was restored"
-			: op_unreachable_text(core, op, shortage_text(core, op));
-	op_fail(core, op, KV_UNAVAILABLE, /* in_doubt= */ false, text);
+	if (is_session(op))
+		level_fail_session(core, op);
+	else
+		op_fail(core, op, KV_UNAVAILABLE, /* in_doubt= */ false,
+			op_unreachable_text(core, op, shortage_text(core, op)));
 	op_free(core, op);
 }
 
@@ -167,7 +167,7 @@ static void get_again(struct node_core *core, struct op *op)
 	/* A session waits for a replica to come back as it waits for the write. */
 	bool hopeless = !is_session(op) && !awaits_quorum(core, op) &&
 			!row_meets(&op->row, op_reachable(core, op), get_need(op));
-	if (hopeless || !op_back_off(core, op))
+	if (hopeless || level_client_can_wait(core, op) || !op_back_off(core, op))
 		get_unavailable(core, op);
 }
 
@@ -233,7 +233,7 @@ static void get_ask(struct node_core *core, struct op *op, uint32_t asked, uint3
 {
 	struct msg *m = digest_read(core, op);
 	m->replica.no_sync = needs_no_sync(op);
-	m->replica.want_value = op->read.behind && !op->read.no_value;
+	m->replica.want_value = op->read.behind && !op->read.no_value && !op->session_ask.prefers_quorum;
 	op_send_all(core, op, asked & ~(1u << at), m);
 	m->replica.want_value = !op_is_for(op, FOR_HAND_OVER) && !op->read.no_value;
 	m->replica.lineage_max = 0;
@@ -244,6 +244,12 @@ static void get_ask(struct node_core *core, struct op *op, uint32_t asked, uint3
 		op_set_timer(core, op,
 			     MIN(timer_due_us(&op->timer),
 				 core->now.mono_us + distance_allow_us(core, STALENESS_WAIT_US, 1)));
+}
+
+/** The session will have to remember where this copy is, unless a quorum shows it. */
+static bool prefers_quorum(const struct node_core *core, const struct op *op)
+{
+	return !op->session_ask.has_source && !op->read.adopted && level_quorum_wait_us(core, op) != 0;
 }
 
 static void get_read(struct node_core *core, struct op *op)
@@ -262,8 +268,9 @@ static void get_read(struct node_core *core, struct op *op)
 		op->read.wide = true;
 		op->read.forgotten = watermark_need_of(core, op->past, &op->row);
 	}
-	op->read.behind = is_narrow(op) && op->level != LEVEL_BOUNDED && staleness_lags_in(core, op);
-	op->read.wide |= COVER_IF(op->read.behind, read_while_behind) || is_too_old(core, op);
+	op->read.behind = is_narrow(op) && op->level != LEVEL_BOUNDED &&
+			  (COVER_IF(staleness_lags_in(core, op), read_while_behind) || prefers_quorum(core, op));
+	op->read.wide |= op->read.behind || is_too_old(core, op);
 	op->read.owing = asks_how_old(op) ? staleness_owing(core, op) : 0;
 	op_begin(core, op, PHASE_READING, get_need(op));
 	int position = row_position(&op->row, core->self);

@@ -10,6 +10,7 @@
 #include "base/advice.h"
 #include "base/mutant.h"
 #include "replication/model/regions.h"
+#include "replication/op/level.h"
 #include "replication/op/local.h"
 #include "replication/op/op.h"
 #include "replication/op/staleness.h"
@@ -234,9 +235,18 @@ static void put_insist(struct node_core *core, struct op *op)
 	put_begin(core, op);
 }
 
+/** The write is done, but its session would rather hear that it is on a quorum. */
+static bool put_awaits_quorum(const struct node_core *core, const struct op *op)
+{
+	return !op->eventual.settled && !quorum_complete(&op->quorum) &&
+	       core->now.mono_us < level_quorum_wait_us(core, op);
+}
+
 static void put_advance(struct node_core *core, struct op *op)
 {
-	if (put_is_done(core, op)) {
+	if (put_is_done(core, op) && put_awaits_quorum(core, op)) {
+		op_set_timer(core, op, level_quorum_wait_us(core, op));
+	} else if (put_is_done(core, op)) {
 		struct msg *m = op_result(core, op, KV_OK);
 		m->result.version = op->version;
 		op_answer(core, op, m);

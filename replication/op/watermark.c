@@ -8,14 +8,15 @@
 #include "replication/replica/rescue.h"
 
 enum {
-	POSITION_US_BITS = 16,   /* a position lasts 66 ms, which lets an exported token name it in a byte */
+	POSITION_US_BITS = 10,   /* a position lasts a millisecond */
 	POSITION_TIME_BITS = 40, /* the incarnation is above them */
 	ROUNDS_FOR_QUORUM = 5,   /* of asking replicas, until a copy leaves a doubt */
 	ROUNDS_FOR_ALL = 2,      /* the same for a copy that is on a quorum */
 };
 
-#define ROUND_PAUSE_US (50 * USEC_PER_MSEC) /* for a write that is on its way to the replica */
-#define STOP_WAIT_US   (1 * USEC_PER_SEC) /* after its last copy, a stopping node no longer waits to report on it */
+#define ROUND_PAUSE_US    (50 * USEC_PER_MSEC) /* for a write that is on its way to the replica */
+#define ANNOUNCE_PAUSE_US (3 * USEC_PER_MSEC)  /* for each node, between early heartbeats to all of them */
+#define STOP_WAIT_US      (1 * USEC_PER_SEC) /* after its last copy, a stopping node no longer waits to report on it */
 
 /** A copy that was shown, and that some replica has not confirmed yet. */
 struct watermark_check {
@@ -207,6 +208,7 @@ struct session_source watermark_show(struct node_core *core, struct op *op, stru
 	source.node = core->self;
 	source.position = w->latest = w->own.latest = position_at(core, core->now.mono_us);
 	source.epoch = core_epoch(core);
+	source.on_quorum = w->heard[core->self].on_quorum;
 	if (w->check_count == WATERMARK_CHECKS_MAX) {
 		doubt_copy(core, op->partition, source.position, source.epoch, source.spread == SPREAD_SHARED);
 		return source;
@@ -373,20 +375,27 @@ static void reckon(struct node_core *core, uint64_t position, watermark_owes_fn 
 		has_doubts |= lower_by_doubts(core, (uint16_t)p, owes, &marks);
 
 	w->has_doubts = has_doubts;
-	w->reckoned = position;
 	w->own.marks = marks;
 }
 
-/** The next regular heartbeat would come too late, and the sessions that the node has just served would need it until its return. */
-static void announce_before_stop(struct node_core *core)
+/** If the node crashed or stopped before its next regular heartbeat, the sessions that it has just served would need it until its return. */
+static void announce(struct node_core *core)
 {
 	struct watermarks *w = core->watermarks;
-	struct detector *d = core->detector;
-	if (!d->stopping || w->announced == w->latest || d->watermark.on_quorum <= w->latest)
+	const struct detector *d = core->detector;
+	bool is_awaited = w->latest != 0 && w->announced <= w->latest;
+	if (!is_awaited || d->watermark.on_quorum <= w->announced)
 		return;
 
-	w->announced = w->latest;
-	w->announced_us = d->ping_us = core->now.mono_us;
+	if (!d->stopping && core->now.mono_us < w->announced_us + ANNOUNCE_PAUSE_US * d->peers_end)
+		return;
+
+	w->announced = d->watermark.on_quorum;
+	w->announced_us = core->now.mono_us;
+	for (node_id i = 0; i < d->peers_end; i++) {
+		if (d->peers[i].known && detector_is_reachable(core, i))
+			detector_ping(core, i);
+	}
 }
 
 void watermark_tick(struct node_core *core, const struct shard_watermark *siblings, watermark_owes_fn *owes)
@@ -394,9 +403,7 @@ void watermark_tick(struct node_core *core, const struct shard_watermark *siblin
 	struct watermarks *w = core->watermarks;
 	tick_checks(core);
 
-	uint64_t position = position_at(core, core->now.mono_us);
-	if (position != w->reckoned)
-		reckon(core, position, owes);
+	reckon(core, position_at(core, core->now.mono_us), owes);
 	if (!siblings && core->config.shard_count > 1)
 		return;
 
@@ -404,7 +411,7 @@ void watermark_tick(struct node_core *core, const struct shard_watermark *siblin
 	w->latest = MAX(w->latest, node.latest);
 	watermark_hear(core, core->self, &node.marks);
 	core->detector->watermark = w->heard[core->self];
-	announce_before_stop(core);
+	announce(core);
 }
 
 bool watermark_delays_stop(const struct node_core *core)
@@ -415,7 +422,7 @@ bool watermark_delays_stop(const struct node_core *core)
 		return false;
 
 	/* The other shards need a tick to send theirs. */
-	return w->announced != w->latest || now_us < w->announced_us + STOP_NOTICE_US;
+	return w->announced <= w->latest || now_us < w->announced_us + STOP_NOTICE_US;
 }
 
 /* ---- reading ---- */
@@ -435,6 +442,11 @@ void watermark_forget(struct node_core *core, node_id node)
 }
 
 static bool is_open(uint64_t position, uint64_t watermark) { return position != 0 && position >= watermark; }
+
+static bool may_have_only_copy(const struct node_core *core, const struct session_node *source)
+{
+	return source->unreported && is_open(source->alone, core->watermarks->heard[source->node].on_quorum);
+}
 
 /** True if the partition had these replicas whenever the session was served. */
 static bool is_unmoved(const struct node_core *core, const struct session_past *past, const struct row *row)
@@ -470,10 +482,9 @@ struct watermark_need watermark_need_of(const struct node_core *core, const stru
 	for (const struct session_node *n = past->nodes; n < past->nodes + past->count; n++) {
 		const struct session_watermark *heard = &core->watermarks->heard[n->node];
 		uint32_t bit = replica_bit(row, n->node);
-		if (!is_open(n->alone, heard->on_quorum))
+		if (!may_have_only_copy(core, n))
 			continue;
 
-		/* The source may have the only copy. */
 		if (bit != 0) {
 			need.with_quorum |= bit;
 			continue;
@@ -503,6 +514,16 @@ bool watermark_need_is_met(const struct watermark_need *need, const struct row *
 
 	/* There is nobody else to ask. */
 	return (row->old & ~replied) == 0 && !need->awaits_handover;
+}
+
+node_id watermark_missing_source(const struct node_core *core, const struct session_past *past)
+{
+	for (const struct session_node *n = past->nodes; n < past->nodes + past->count; n++) {
+		bool is_down = core->detector->peers[n->node].known && !detector_is_reachable(core, n->node);
+		if (is_down && may_have_only_copy(core, n))
+			return n->node;
+	}
+	return NODE_NONE;
 }
 
 /* ---- life ---- */

@@ -7,8 +7,8 @@
  *
  * The algorithm: a position is a node's incarnation and monotonic time, so no wall clock matters. The source follows each copy that it
  * shows until the replicas have confirmed it: by their replies to the same operation, or else by a read of their versions afterwards.
- * The watermark is the lowest position that is still open on any shard, and heartbeats carry it. A read needs no source whose watermark
- * is above the session's position, because any quorum then has the copy.
+ * The watermark is the lowest position that is still open on any shard, and responses and heartbeats carry it. While sessions wait for it,
+ * heartbeats go out early. A read needs no source whose watermark is above the session's position, because any quorum then has the copy.
  *
  * A copy that is not confirmed soon leaves a doubt on its partition, which holds the watermark back. Anti-entropy ends the doubt when it
  * finds that others have all that this node has, and so does the handover of a partition that the node has left. A restart doubts all
@@ -38,9 +38,8 @@ struct watermarks {
 	uint32_t check_count;
 	struct watermark_doubts *doubts; /* one a partition; NULL before the first map */
 	bool has_doubts;                 /* never wrongly false */
-	uint64_t reckoned;               /* the position at which own.marks was computed */
 	uint64_t latest;                 /* the last position that any shard has given out */
-	uint64_t announced;              /* `latest` when a stopping node last reported past it, */
+	uint64_t announced;              /* on_quorum in the last early heartbeats, */
 	usec_t announced_us;             /* and the time of that */
 	struct session_watermark heard[NODES_MAX];
 };
@@ -96,5 +95,8 @@ struct watermark_need watermark_need_of(const struct node_core *core, const stru
 					const struct row *row);
 
 bool watermark_need_is_met(const struct watermark_need *need, const struct row *row, uint32_t replied);
+
+/** A member that is down and may have the only copy of something in PAST; NODE_NONE if there is none. */
+node_id watermark_missing_source(const struct node_core *core, const struct session_past *past);
 
 #endif

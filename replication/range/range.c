@@ -8,6 +8,7 @@
 #include "replication/core/call.h"
 #include "replication/index/index.h"
 #include "replication/model/regions.h"
+#include "replication/op/level.h"
 #include "replication/op/local.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/map_spread.h"
@@ -122,6 +123,17 @@ static void fail(struct node_core *core, struct range *r, enum kv_status status,
 	range_free(core, r);
 }
 
+static const char *session_shortage_text(struct node_core *core, const struct range *r)
+{
+	if (!r->past)
+		return "a session scan needs every replica, unless it names its session; " ADVICE_SILENT_REPLICAS;
+
+	node_id source = watermark_missing_source(core, r->past);
+	if (source != NODE_NONE)
+		return level_lone_copy_text(core, source);
+	return "too few replicas of a partition responded for this session; " ADVICE_SILENT_REPLICAS;
+}
+
 static void give_up(struct node_core *core, struct range *r)
 {
 	if (r->building)
@@ -134,12 +146,13 @@ static void give_up(struct node_core *core, struct range *r)
 	else if (replies_are_several(r->request.replies))
 		fail(core, r, KV_UNAVAILABLE,
 		     "a scan with replies=majority needs a quorum of each partition; " ADVICE_SILENT_REPLICAS);
-	else if (!is_ordered(r) && !r->overlaid)
+	else if (r->op->level == LEVEL_SESSION)
+		fail(core, r, KV_UNAVAILABLE, session_shortage_text(core, r));
+	else if (r->request.level == LEVEL_STRONG)
 		fail(core, r, KV_UNAVAILABLE,
 		     "a strong scan needs a quorum of each partition; " ADVICE_SILENT_REPLICAS);
 	else
-		fail(core, r, KV_UNAVAILABLE,
-		     "too few replicas of a partition responded (a strong scan needs a quorum, a session scan all that may have its writes); " ADVICE_SILENT_REPLICAS);
+		fail(core, r, KV_UNAVAILABLE, "too few replicas of a partition responded; " ADVICE_SILENT_REPLICAS);
 }
 
 static bool is_listed(const struct range *r, const struct scan_item *item)
@@ -583,7 +596,8 @@ static void begin(struct node_core *core, struct range *r, const struct msg *m)
 void range_start(struct node_core *core, struct op *op, const struct msg *m)
 {
 	KV_ASSERT(op->class == &range_class);
-	bool compares = m->request.level == LEVEL_STRONG || replies_are_several(op->read.replies);
+	bool compares = m->request.level == LEVEL_STRONG || m->request.level == LEVEL_SESSION ||
+			replies_are_several(op->read.replies);
 	KV_ASSERT(m->opcode == OP_RANGE || (compares && !request_lists_copies(m)));
 	begin(core, range_new(core, op, m), m);
 }

@@ -183,17 +183,24 @@ void node_step(struct node *n, struct node_event *event)
 	deliver_ready(n);
 }
 
-/** Publishes this shard's watermark, and returns that of all shards. */
-static struct shard_watermark share_watermark(struct node *n)
+static void publish_watermark(struct node *n)
 {
-	struct shard_watermark all = node_core_watermark(n->core);
+	const struct shard_watermark now = node_core_watermark(n->core);
 	struct shared_watermark *own = &n->config.watermarks[n->lane - 1];
-	atomic_store(&own->on_quorum, all.marks.on_quorum);
-	atomic_store(&own->on_all, all.marks.on_all);
-	atomic_store(&own->left_epoch, all.marks.left_epoch);
-	atomic_store(&own->latest, all.latest);
+	atomic_store(&own->on_quorum, now.marks.on_quorum);
+	atomic_store(&own->on_all, now.marks.on_all);
+	atomic_store(&own->left_epoch, now.marks.left_epoch);
+	atomic_store(&own->latest, now.latest);
+}
 
+/** The watermark of the other shards. */
+static struct shard_watermark collect_watermarks(struct node *n)
+{
+	struct shard_watermark all = {.marks = {UINT64_MAX, UINT64_MAX, UINT64_MAX}};
 	for (uint32_t i = 0; i < n->shard_count; i++) {
+		if (i == n->lane - 1u)
+			continue;
+
 		struct shared_watermark *other = &n->config.watermarks[i];
 		all = shard_watermark_join(
 			all, (struct shard_watermark){.marks.on_quorum = atomic_load(&other->on_quorum),
@@ -218,12 +225,13 @@ static void on_tick(void *data)
 	};
 	n->packer.disk_tight = event.tick.disk_tight;
 
-	const struct shard_watermark siblings = share_watermark(n);
+	const struct shard_watermark siblings = collect_watermarks(n);
 	event.tick.siblings = &siblings;
 	usec_t transfer_us[NODES_MAX];
 	if (flow_collect(n->config.stats, &n->transfers_known, transfer_us))
 		event.tick.transfer_us = transfer_us;
 	node_step(n, &event);
+	publish_watermark(n);
 }
 
 void node_init(struct node *n, const struct node_config *config)

@@ -24,5 +24,6 @@ python_tests += {
   'recipes': {'args': [files('recipes.py'), kvctl, kvd, recipes_programs], 'suite': ['cli', 'slow']},
   'replies': {'args': [files('replies.py'), kvctl, kvd]},
   'service': {'args': [files('service.py'), kvctl, kvd, example_service], 'suite': ['cli', 'slow']},
+  'session_crash': {'args': [files('session_crash.py'), kvctl, kvd, levels_driver]},
   'wire_retry': {'args': [files('wire_retry.py'), kvctl, kvd]},
 }

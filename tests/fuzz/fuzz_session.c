@@ -7,7 +7,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	const struct slice token = slice_of(data, size);
 	struct session_memory memory;
-	session_memory_init(&memory, SESSION_MEMORY_KEYS);
+	session_memory_init(&memory, SESSION_MEMORY_KEYS, /* reserve_max= */ 0);
 	if (!session_memory_import(&memory, token))
 		return 0;
 
@@ -20,7 +20,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	uint8_t again[SESSION_TOKEN_SIZE_MAX];
 	KV_ASSERT(!session_flaw(slice_of(again, session_memory_ask_all(&memory, again))));
 	size_t again_size = session_memory_export(&memory, again);
-	KV_ASSERT(again_size >= size);
 	KV_ASSERT(!session_flaw(slice_of(again, again_size)));
 	return 0;
 }
@@ -33,7 +32,7 @@ bool fuzz_seed(uint32_t index, struct buf *out)
 	struct session_memory memory;
 	uint8_t token[SESSION_TOKEN_SIZE_MAX];
 	size_t size = 0;
-	session_memory_init(&memory, 2);
+	session_memory_init(&memory, 2, /* reserve_max= */ 0);
 	for (node_id i = 1; i <= 3; i++) {
 		const struct session_source source = {.spread = SPREAD_ALONE, .node = i, .position = i, .epoch = 1};
 		size = session_source_append(source, token,

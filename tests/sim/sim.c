@@ -515,6 +515,7 @@ void sim_release(struct sim *sim)
 {
 	free(sim->checked_cores);
 	revert_release(sim);
+	workload_release(sim);
 	for (uint32_t i = 0; i < sim->options.node_count; i++)
 		sim_node_release(&sim->nodes[i]);
 	struct iheap_item *first;

@@ -660,7 +660,7 @@ enum kv_write_outcome kv_item_outcome(const struct kv_item *item);
 
 /* ---- Sessions --------------------------------------------------------------------------------------------------- */
 /*
- * A session remembers the versions that it read and wrote for its last 170 keys, or about 140 once it is exported.
+ * A session remembers the versions that it read and wrote for its last 170 keys; a longer one exports about 145.
  * A read at KV_LEVEL_SESSION never returns an older version, through any node or client; it waits or asks other
  * replicas instead. For a key that the session has evicted, a read needs a quorum, and every replica that may have the
  * only copy of what it saw.
@@ -845,7 +845,7 @@ struct kv_entry {
  *
  * An eventual scan reads each page from one replica, which may have missed writes and deletions. A strong scan
  * reads a quorum: it reflects every strong write and deletion that was acknowledged before it began, or
- * kv_scan_next fails. A bounded scan is strong. A session scan needs the index and reads all replicas, so it reflects
+ * kv_scan_next fails. A bounded scan is strong. A session scan reads all replicas, so it reflects
  * every acknowledged write. With `session` set it also works while a replica is down, and then reflects what that session
  * had read and written. None is a snapshot: a write made during the scan may or may not appear. No key is returned twice.
  */

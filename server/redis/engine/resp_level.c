@@ -8,6 +8,8 @@
 #include "replication/model/version.h"
 #include "server/redis/engine/resp_engine.h"
 
+#define RESERVE_KEYS_MAX 2048u /* fewer than in the library, because a node has thousands of connections */
+
 struct resp_seen {
 	struct session_memory memory;
 	uint8_t token[SESSION_ASK_SIZE]; /* of the request that was built last */
@@ -15,6 +17,8 @@ struct resp_seen {
 
 void resp_level_release(struct resp_level *level)
 {
+	if (level->seen)
+		session_memory_release(&level->seen->memory);
 	free(level->seen);
 	*level = (struct resp_level){0};
 }
@@ -23,7 +27,7 @@ static struct session_memory *memory_of(struct resp_level *level)
 {
 	if (!level->seen) {
 		level->seen = xmalloc(sizeof *level->seen);
-		session_memory_init(&level->seen->memory, SESSION_MEMORY_KEYS);
+		session_memory_init(&level->seen->memory, SESSION_MEMORY_KEYS, RESERVE_KEYS_MAX);
 	}
 	return &level->seen->memory;
 }

@@ -108,6 +108,12 @@ static uint32_t window_of(const struct sim *sim, const struct sim_client *c, con
 /* A third of the simulations have clients that send plain tokens, as those of third parties do. The others keep one key or two. */
 static uint32_t session_capacity(const struct sim *sim) { return (uint32_t)(sim->options.seed % 3); }
 
+/* A session with a reserve forgets only what is on a quorum, so most have none. */
+static uint32_t session_reserve(const struct sim *sim)
+{
+	return sim->options.seed % 4 == 3 ? SESSION_RESERVE_WAYS : 0;
+}
+
 static bool is_alone_in_session(struct sim *sim, const struct sim_client *c, uint32_t session)
 {
 	for (uint32_t i = 0; i < sim->options.client_count; i++) {
@@ -129,9 +135,13 @@ static void fill_token(struct sim *sim, struct sim_client *c, struct history_op 
 	}
 
 	if (is_rare && is_alone_in_session(sim, c, op->session))
-		session_move(session, session_capacity(sim));
+		session_move(session, session_capacity(sim), session_reserve(sim));
 	bool is_bound = op->kind == HISTORY_GET && op->level == HISTORY_SESSION;
-	c->session_since = session_own_token(session, op->key, is_bound, token);
+	size_t batch_size = op->index % 4 == 0 ? SESSION_BATCH_LARGE + 1 : 1;
+	c->session_since = session_own_token(session, op->key, is_bound, batch_size, token);
+	const char *gap = is_bound ? session_token_gap(session, op->key, buf_slice(token)) : NULL;
+	if (gap)
+		verdict_fail(&sim->verdict, "summary", op->key, "the token of #%u %s", op->index, gap);
 
 	/* A summary demands as much as the entry did. */
 	bool is_blind = session->memory.overflowed && session_entry_count(buf_slice(token)) == 0;
@@ -603,7 +613,13 @@ void workload_init(struct sim *sim)
 	for (uint32_t i = 0; i < sim->options.client_count; i++)
 		sim->work.clients[i] = (struct sim_client){.index = i};
 	for (uint32_t i = 0; i < SESSIONS_MAX && session_capacity(sim) > 0; i++)
-		session_memory_init(&sim->work.sessions[i].memory, session_capacity(sim));
+		session_memory_init(&sim->work.sessions[i].memory, session_capacity(sim), session_reserve(sim));
+}
+
+void workload_release(struct sim *sim)
+{
+	for (uint32_t i = 0; i < SESSIONS_MAX; i++)
+		session_memory_release(&sim->work.sessions[i].memory);
 }
 
 void workload_start(struct sim *sim)

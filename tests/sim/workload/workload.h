@@ -69,6 +69,7 @@ struct workload {
 };
 
 void workload_init(struct sim *sim);
+void workload_release(struct sim *sim);
 
 /** Schedules each client's first request. */
 void workload_start(struct sim *sim);

@@ -11,7 +11,7 @@ static struct version ver(uint64_t hlc) { return (struct version){.hlc = hlc, .i
 static size_t key_token(struct kv_session *s, uint64_t key_hash, uint8_t token[SESSION_ASK_SIZE])
 {
 	uint64_t since;
-	return session_key_token(s, key_hash, /* is_bound= */ true, token, &since);
+	return session_key_token(s, key_hash, /* is_bound= */ true, /* batch_size= */ 1, token, &since);
 }
 
 static uint64_t token_hlc(struct kv_session *s, uint64_t key_hash)

@@ -23,7 +23,7 @@ static struct session_source alone(node_id node, uint64_t position)
 static struct session_memory *memory_new(uint32_t capacity)
 {
 	struct session_memory *m = xmalloc(sizeof *m);
-	session_memory_init(m, capacity);
+	session_memory_init(m, capacity, /* reserve_max= */ 0);
 	return m;
 }
 
@@ -95,7 +95,7 @@ static struct token export(struct session_memory *m)
 static void move(struct session_memory *m)
 {
 	struct token t = export(m);
-	session_memory_init(m, SESSION_MEMORY_KEYS);
+	session_memory_init(m, SESSION_MEMORY_KEYS, /* reserve_max= */ 0);
 	assert_true(session_memory_import(m, bytes_of(&t)));
 }
 
@@ -223,25 +223,118 @@ static void an_annex_does_not_count_once_an_older_library_has_changed_the_keys(v
 		t.size += adds ? SESSION_ENTRY_SIZE : 0;
 		session_entry_store((struct session_entry){adds ? 2000 : 1000, ver(2000)},
 				    t.bytes + t.size - SESSION_ENTRY_SIZE);
-		session_memory_init(m, SESSION_MEMORY_KEYS);
+		session_memory_init(m, SESSION_MEMORY_KEYS, /* reserve_max= */ 0);
 		assert_true(session_memory_import(m, bytes_of(&t)));
 
 		assert_true(needs_all_replicas(m));
 		assert_int_equal(ask(m, 999).session.seen.hlc, 999);
-		assert_true(export(m).size >= t.size);
 	}
 }
 
-static void a_token_is_never_shorter_than_the_one_before(void **state)
+/** What a library of 0.9.0 finds in T for KEY. */
+static struct session entry_in(const struct token *t, uint64_t key)
+{
+	struct session session;
+	const char *why;
+	assert_int_equal(session_decode(bytes_of(t), key, &session, &why), KV_OK);
+	return session;
+}
+
+static void a_token_lists_up_to_170_keys_and_keeps_their_sources(void **state)
 {
 	CLEANUP(free_ptr) struct session_memory *m = memory_new(SESSION_MEMORY_KEYS);
-	see_many(m, 1, 100);
-	size_t size = export(m).size;
+	for (uint64_t count = 1; count <= SESSION_ENTRIES_MAX; count++) {
+		see_many(m, count, count);
+		struct token t = export(m);
+		assert_false(session_is_overflowed(bytes_of(&t)));
+		for (uint64_t key = 1; key <= count; key++)
+			assert_int_equal(entry_in(&t, key).seen.hlc, key);
+		move(m);
+	}
 
 	session_memory_forget_all(m);
-	assert_int_equal(export(m).size, size);
+	assert_covers(m, 1, SESSION_ENTRIES_MAX);
+}
+
+/** With positions as large as those of a node that has run for a year. */
+static void a_full_token_keeps_the_unreported_sources_of_a_larger_cluster(void **state)
+{
+	enum { SOURCES = 9 };
+	const uint64_t start = UINT64_C(9) << 40 | UINT64_C(1) << 35;
+	CLEANUP(free_ptr) struct session_memory *m = memory_new(SESSION_MEMORY_KEYS);
+	for (uint64_t i = 1; i <= SESSION_ENTRIES_MAX; i++) {
+		struct session_source source = alone((node_id)(i % SOURCES), start + i);
+		source.spread = i % 2 ? SPREAD_SHARED : SPREAD_ALONE;
+		see(m, i, i, source);
+	}
 	move(m);
-	assert_covers(m, 1, 100);
+	assert_false(m->overflowed);
+
+	session_memory_forget_all(m);
+	assert_int_equal(forgotten_of(m, SESSION_ENTRIES_MAX % SOURCES), start + SESSION_ENTRIES_MAX);
+}
+
+static void the_order_of_the_keys_says_nothing_once_an_older_library_has_raised_one(void **state)
+{
+	CLEANUP(free_ptr) struct session_memory *m = memory_new(SESSION_MEMORY_KEYS);
+	see_many(m, 1, SESSION_ENTRIES_MAX);
+	struct token t = export(m);
+	struct session_entry last = session_entry_at(bytes_of(&t), SESSION_ENTRIES_MAX - 1);
+	last.ver.id++;
+	session_entry_store(last, t.bytes + t.size - SESSION_ENTRY_SIZE);
+
+	session_memory_init(m, SESSION_MEMORY_KEYS, /* reserve_max= */ 0);
+	assert_true(session_memory_import(m, bytes_of(&t)));
+	session_memory_forget_all(m);
+	assert_true(needs_all_replicas(m));
+}
+
+static bool needs_source(const struct session_memory *m, node_id node)
+{
+	struct asked asked = ask(m, /* key= */ 0);
+	return asked.ask.has_past && session_past_node(&asked.past, node)->unreported;
+}
+
+static void unreported_copies_stay_in_the_reserve_until_it_is_full(void **state)
+{
+	enum { RESERVE = 1024, KEYS = RESERVE + SESSION_MEMORY_KEYS };
+	struct session_memory m;
+	session_memory_init(&m, SESSION_MEMORY_KEYS, RESERVE);
+	see_many(&m, 1, KEYS);
+	see(&m, 1, 0, alone(0, 1)); /* an older response */
+	assert_int_equal(ask(&m, 1).session.seen.hlc, 1);
+	assert_covers(&m, 1, KEYS);
+
+	CLEANUP(free_ptr) struct session_memory *other = memory_new(SESSION_MEMORY_KEYS);
+	struct token t = export(&m);
+	assert_true(session_memory_import(other, bytes_of(&t)));
+	assert_covers(other, 1, KEYS);
+
+	see_many(&m, KEYS + 1, KEYS + 100);
+	assert_true(needs_source(&m, 0));
+	assert_covers(&m, 1, KEYS + 100);
+	session_memory_release(&m);
+}
+
+static void a_session_with_a_reserve_forgets_only_reported_copies(void **state)
+{
+	enum { KEYS = 20000, LAG = 1000 };
+	struct session_memory m;
+	session_memory_init(&m, SESSION_MEMORY_KEYS, 4096);
+	for (uint64_t i = 1; i <= KEYS; i++) {
+		struct session_source source = alone((node_id)(i % NODES), i);
+		source.on_quorum = i - MIN(i, (uint64_t)LAG);
+		see(&m, i, i, source);
+	}
+
+	assert_covers(&m, 1, KEYS);
+	for (node_id node = 0; node < NODES; node++)
+		assert_false(needs_source(&m, node));
+
+	session_memory_forget(&m, KEYS - LAG / 2, KEYS);
+	assert_int_equal(ask(&m, KEYS - LAG / 2).session.seen.hlc, 0);
+	assert_true(needs_source(&m, (KEYS - LAG / 2) % NODES));
+	session_memory_release(&m);
 }
 
 int main(void)
@@ -256,7 +349,11 @@ int main(void)
 		cmocka_unit_test(an_import_evicts_what_the_other_session_may_have_seen_newer),
 		cmocka_unit_test(a_token_of_0_9_0_stays_valid_and_passes_through_unchanged),
 		cmocka_unit_test(an_annex_does_not_count_once_an_older_library_has_changed_the_keys),
-		cmocka_unit_test(a_token_is_never_shorter_than_the_one_before),
+		cmocka_unit_test(a_token_lists_up_to_170_keys_and_keeps_their_sources),
+		cmocka_unit_test(a_full_token_keeps_the_unreported_sources_of_a_larger_cluster),
+		cmocka_unit_test(the_order_of_the_keys_says_nothing_once_an_older_library_has_raised_one),
+		cmocka_unit_test(unreported_copies_stay_in_the_reserve_until_it_is_full),
+		cmocka_unit_test(a_session_with_a_reserve_forgets_only_reported_copies),
 	};
 	return test_run("session_memory", tests);
 }

@@ -17,12 +17,14 @@ static const struct msg_request everywhere = {.acks = ACKS_ALL}, eventual = {.le
 
 /** The one session of a test. It has room for one key. */
 static struct session_memory memory;
+static size_t batch_size; /* that its requests name */
 
 static enum kv_status in_session(struct cluster *c, node_id i, uint16_t opcode, const char *key, const char *value,
 				 enum msg_acks acks)
 {
 	uint8_t token[SESSION_ASK_SIZE];
-	size_t size = session_memory_ask(&memory, session_key_hash(0, slice_str(key)), opcode == OP_GET, token);
+	size_t size = session_memory_ask_in_batch(&memory, session_key_hash(0, slice_str(key)), opcode == OP_GET,
+						  batch_size, token);
 	uint64_t since = opcode == OP_GET ? memory.evictions : SESSION_SINCE_EVER;
 
 	enum kv_status status =
@@ -86,7 +88,8 @@ static struct cluster *begin(void)
 
 	assert_int_equal(call(c, 0, OP_PUT, "k", "old", everywhere), KV_OK);
 	pass(c, TICK_US);
-	session_memory_init(&memory, 1);
+	session_memory_init(&memory, 1, /* reserve_max= */ 0);
+	batch_size = 1;
 	return c;
 }
 
@@ -264,6 +267,62 @@ static void a_node_that_stops_reports_on_its_last_copies(void **state)
 	cluster_free(c);
 }
 
+static void a_node_reports_on_its_copies_before_its_next_regular_heartbeat(void **state)
+{
+	struct cluster *c = begin();
+	put(c, SOURCE, ACKS_ONE);
+	forget(c);
+	pass(c, 2 * TICK_US);
+	crash(c, SOURCE);
+	pass(c, NOTICED_US);
+
+	assert_reads_new(c, 0);
+	cluster_free(c);
+}
+
+static void a_session_carries_the_report_that_no_heartbeat_has_delivered(void **state)
+{
+	struct cluster *c = begin();
+	drop(c, SOURCE, ANY, OP_HEARTBEAT, FOR_BOTH);
+	drop(c, ANY, SOURCE, OP_HEARTBEAT, FOR_BOTH);
+	put(c, SOURCE, ACKS_ONE);
+	pass(c, 2 * TICK_US);
+	assert_int_equal(in_session(c, SOURCE, OP_PUT, "other", "v", ACKS_ONE), KV_OK);
+	crash(c, SOURCE);
+	pass(c, NOTICED_US);
+
+	assert_int_equal(get(c, 0), KV_OK);
+	assert_string_equal(buf_cstr(&c->value), "new");
+	cluster_free(c);
+}
+
+static void a_large_batch_needs_no_report_of_its_source(void **state)
+{
+	for (int writes = 0; writes <= 1; writes++) {
+		struct cluster *c = begin();
+		batch_size = SESSION_BATCH_LARGE + 1;
+		if (writes)
+			put(c, SOURCE, ACKS_ONE);
+		else
+			assert_int_equal(get(c, SOURCE), KV_OK);
+		assert_int_equal(session_source_decode(buf_slice(&c->token)).spread, SPREAD_SHARED);
+		cluster_free(c);
+	}
+}
+
+static void a_large_batch_with_one_ack_needs_no_quorum(void **state)
+{
+	struct cluster *c = begin();
+	batch_size = SESSION_BATCH_LARGE + 1;
+	keep_writes_on_source(c);
+	put(c, SOURCE, ACKS_ONE);
+	assert_int_equal(session_source_decode(buf_slice(&c->token)).spread, SPREAD_ALONE);
+
+	drop(c, SOURCE, ANY, OP_READ, FOR_REQUESTS);
+	assert_int_equal(in_session(c, SOURCE, OP_GET, "absent", NULL, ACKS_DEFAULT), KV_NOT_FOUND);
+	cluster_free(c);
+}
+
 static void a_read_waits_until_a_former_replica_has_handed_its_copy_over(void **state)
 {
 	static const node_id next[REPLICAS] = {0, 1, NEWCOMER};
@@ -301,6 +360,10 @@ int main(void)
 		cmocka_unit_test(anti_entropy_ends_a_doubt_and_that_of_a_restart),
 		cmocka_unit_test(the_last_node_reads_only_what_has_reached_all_replicas),
 		cmocka_unit_test(a_node_that_stops_reports_on_its_last_copies),
+		cmocka_unit_test(a_node_reports_on_its_copies_before_its_next_regular_heartbeat),
+		cmocka_unit_test(a_session_carries_the_report_that_no_heartbeat_has_delivered),
+		cmocka_unit_test(a_large_batch_needs_no_report_of_its_source),
+		cmocka_unit_test(a_large_batch_with_one_ack_needs_no_quorum),
 		cmocka_unit_test(a_read_waits_until_a_former_replica_has_handed_its_copy_over),
 	};
 	return test_run("watermark", tests);
