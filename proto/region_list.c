@@ -24,6 +24,34 @@ uint32_t region_list_find(const struct region_list *list, const char *name)
 	return at;
 }
 
+uint32_t region_list_number(const struct region_list *list, const char *name)
+{
+	uint32_t at = region_list_find(list, name);
+	return at < list->count ? list->entries[at].number : 0;
+}
+
+bool region_list_count(struct region_list *list, const char *name)
+{
+	KV_ASSERT(strlen(name) <= NAME_SIZE_MAX);
+	uint32_t at = region_list_find(list, name);
+	if (at == ARRAY_SIZE(list->entries))
+		return false;
+
+	if (at == list->count) {
+		list->entries[list->count++] = (struct region_entry){0};
+		memcpy(list->entries[at].name, name, strlen(name));
+	}
+	list->entries[at].number++;
+	return true;
+}
+
+uint32_t region_default_replicas(uint32_t nodes)
+{
+	KV_ASSERT(nodes > 0);
+	uint32_t most = MIN(REPLICAS_DEFAULT, nodes);
+	return most % 2 == 0 ? most - 1 : most;
+}
+
 uint32_t region_list_total(const struct region_list *list)
 {
 	uint32_t total = 0;

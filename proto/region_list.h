@@ -28,6 +28,15 @@ MUST_USE enum kv_status region_list_parse(const char *text, uint32_t total_max, 
 /** The position of the region NAME; the list's count if it is not listed. */
 uint32_t region_list_find(const struct region_list *list, const char *name);
 
+/** The number of the region NAME; 0 if it is not listed. */
+uint32_t region_list_number(const struct region_list *list, const char *name);
+
 uint32_t region_list_total(const struct region_list *list);
+
+/** Adds 1 to the number of the region NAME, and lists it if it is new. False if the list has no room for it. */
+bool region_list_count(struct region_list *list, const char *name);
+
+/** The replicas of a new cluster or region of NODES nodes, unless the operator chooses: an odd number, up to REPLICAS_DEFAULT. */
+uint32_t region_default_replicas(uint32_t nodes);
 
 #endif

@@ -2,16 +2,9 @@
 #include "replication/plan/first_layout.h"
 
 #include "proto/region.h"
+#include "proto/region_list.h"
 #include "replication/plan/placement.h"
 #include "replication/plan/staged.h"
-
-/** The largest odd number that NODES can hold, up to the default. */
-static uint32_t default_replicas(uint32_t nodes)
-{
-	KV_ASSERT(nodes > 0);
-	uint32_t most = MIN(REPLICAS_DEFAULT, nodes);
-	return most - (most % 2 == 0);
-}
 
 /** 0 if WISH does not name the region. */
 static uint32_t wished_replicas(const struct layout_wish *wish, struct slice name)
@@ -43,7 +36,7 @@ static enum kv_status add_region(struct map_desc *first, const struct layout_wis
 				 "region %.*s has nodes but no replicas; give it some, or add its nodes later",
 				 (int)name.size, (const char *)name.data);
 	if (replicas == 0)
-		replicas = default_replicas(staged_node_count(first, name));
+		replicas = region_default_replicas(staged_node_count(first, name));
 
 	first->replicas += replicas;
 	if (first->replicas > REPLICAS_MAX)
@@ -91,6 +84,6 @@ enum kv_status first_layout_choose(struct map_desc *first, const struct layout_w
 	}
 
 	if (first->region_count == 0)
-		first->replicas = wish->replicas != 0 ? wish->replicas : default_replicas(first->node_count);
+		first->replicas = wish->replicas != 0 ? wish->replicas : region_default_replicas(first->node_count);
 	return status;
 }

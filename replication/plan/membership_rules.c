@@ -152,6 +152,8 @@ static enum change_effect add_node(struct map_draft *d, const struct change_orde
 		return refuse_node(&d->desc, err, KV_REFUSED, o->node, "is already being replaced");
 	enum change_effect effect = CHANGE_DRAFTED;
 	if (known) {
+		if (!region_admits(map, known, o->node, err))
+			return CHANGE_REFUSED;
 		effect = add_again(d, known, o, err);
 	} else {
 		const struct map_node *other = node_at(map, o->self.peer_address, o->node);

@@ -8,12 +8,27 @@ static bool may_vote(const struct map_node *node)
 	return node->state == NODE_NORMAL || node->state == NODE_JOINING;
 }
 
+static bool is_in_empty_region(const struct map_desc *map, const struct map_node *node)
+{
+	const struct map_region *region = map_region_named(map, node->region);
+	return map->region_count > 0 && (!region || region->replicas == 0);
+}
+
+/** Nodes of a region without replicas do not raise the number, or the map could depend on a region that no key needs. */
 static uint32_t voters_wanted(const struct map_desc *map)
 {
-	uint32_t count = 0;
-	for (uint32_t i = 0; i < map->node_count; i++)
-		count += may_vote(&map->nodes[i]);
-	return count >= 5 ? 5 : count >= 3 ? 3 : MIN(count, 1u);
+	uint32_t eligible = 0, counted = 0;
+	for (const struct map_node *node = map->nodes; node < map->nodes + map->node_count; node++) {
+		if (!may_vote(node))
+			continue;
+		eligible++;
+		if (!is_in_empty_region(map, node))
+			counted++;
+	}
+
+	if (counted >= 5)
+		return 5;
+	return counted >= 3 ? 3 : MIN(eligible, 1u);
 }
 
 static bool names(const node_id *nodes, uint32_t count, node_id node)

@@ -142,6 +142,7 @@ static const char *differ_request(const struct msg_request *a, const struct msg_
 	SAME(window_ms);
 	SAME(replies);
 	SAME(replies_open);
+	SAME(region);
 	SAME(hold);
 	SAME(update.manner);
 	SAME_BYTES(head);
@@ -633,6 +634,11 @@ static const char *differ_cluster_init(const struct msg_cluster_init *a, const s
 	SAME(address_count);
 	for (uint32_t i = 0; i < a->address_count; i++)
 		SAME_BYTES(addresses[i]);
+	SAME(region_count);
+	for (uint32_t i = 0; i < a->region_count; i++) {
+		SAME_BYTES(regions[i].name);
+		SAME(regions[i].replicas);
+	}
 	return NULL;
 }
 

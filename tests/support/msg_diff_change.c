@@ -11,6 +11,7 @@ const char *msg_node_difference(const struct map_node *a, const struct map_node 
 	SAME_BYTES(name);
 	SAME_BYTES(peer_address);
 	SAME_BYTES(client_address);
+	SAME_BYTES(region);
 	SAME_BYTES(zone);
 	SAME(weight);
 	SAME(features);
@@ -65,6 +66,12 @@ const char *msg_map_difference(const struct map_desc *a, const struct map_desc *
 	for (uint32_t i = 0; i < a->token_count; i++) {
 		SAME(tokens[i].hash);
 		SAME(tokens[i].expires_ms);
+	}
+	SAME(region_count);
+	for (uint32_t i = 0; i < a->region_count; i++) {
+		SAME_BYTES(regions[i].name);
+		SAME(regions[i].replicas);
+		SAME(regions[i].replicas_next);
 	}
 	SAME(paused);
 	SAME(feature_level);
@@ -162,6 +169,7 @@ static const char *differ_change(const struct msg_change *a, const struct msg_ch
 	SAME(at_once);
 	SAME(replicas);
 	SAME_BYTES(zone);
+	SAME_BYTES(region);
 	SAME(ttl_ms);
 	SAME(epoch);
 	SAME(deadline_ms);

@@ -224,8 +224,9 @@ static void gen_request(struct rng *rng, struct arena *arena, uint16_t opcode, s
 	r->value = opcode_has(opcode, HAS_VALUE) ? bytes(rng, arena, 0, 1u << 16) : slice_of(NULL, 0);
 	r->value_hash = coin(rng) ? hash64(r->value) : 0;
 	r->level = (enum msg_level)rng_between(rng, LEVEL_DEFAULT, LEVEL_STRONG);
-	r->acks = (enum msg_acks)rng_between(rng, ACKS_DEFAULT, ACKS_ANY);
-	r->replies = (enum msg_replies)rng_between(rng, REPLIES_DEFAULT, REPLIES_ALL);
+	r->acks = (enum msg_acks)rng_between(rng, ACKS_DEFAULT, ACKS_LAST);
+	r->region = number32(rng);
+	r->replies = (enum msg_replies)rng_between(rng, REPLIES_DEFAULT, REPLIES_LAST);
 	r->replies_open = coin(rng);
 	r->deadline_ms = (uint32_t)rng_between(rng, 0, DEADLINE_MAX_MS);
 	r->staleness_ms = number32(rng);
@@ -301,7 +302,7 @@ static void gen_receipt(struct rng *rng, struct msg_receipt *r)
 	r->acks = number32(rng);
 	r->hinted = number32(rng);
 	r->rounds = number32(rng);
-	r->replies = (enum msg_replies)rng_between(rng, REPLIES_DEFAULT, REPLIES_ALL);
+	r->replies = (enum msg_replies)rng_between(rng, REPLIES_DEFAULT, REPLIES_LAST);
 	r->staleness_ms = number32(rng);
 	r->repaired = coin(rng);
 	r->available = coin(rng);
@@ -329,7 +330,7 @@ static void gen_timeline(struct rng *rng, struct arena *arena, struct msg_timeli
 	t->epoch = number(rng, 64);
 	t->ballot = version(rng);
 	t->rounds = number32(rng);
-	t->replies = (enum msg_replies)rng_between(rng, REPLIES_DEFAULT, REPLIES_ALL);
+	t->replies = (enum msg_replies)rng_between(rng, REPLIES_DEFAULT, REPLIES_LAST);
 	t->status = status(rng);
 	t->in_doubt = coin(rng);
 	t->took_us = number(rng, 64);
@@ -637,6 +638,13 @@ static void gen_cluster_init(struct rng *rng, struct arena *arena, struct msg_cl
 	for (uint32_t i = 0; i < c->address_count; i++)
 		addresses[i] = bytes(rng, arena, 1, ADDRESS_SIZE_MAX);
 	c->addresses = addresses;
+	c->region_count = coin(rng) ? 0 : (uint32_t)rng_between(rng, 1, REGIONS_MAX);
+	struct map_region *regions = allocate(arena, c->region_count * sizeof *regions);
+	for (uint32_t i = 0; i < c->region_count; i++) {
+		regions[i].name = bytes(rng, arena, 1, NAME_SIZE_MAX);
+		regions[i].replicas = (uint32_t)rng_between(rng, 0, REPLICAS_MAX);
+	}
+	c->regions = regions;
 }
 
 static void gen_rate_report(struct rng *rng, struct arena *arena, struct msg_rate_report *ret)

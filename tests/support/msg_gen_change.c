@@ -15,6 +15,7 @@ struct map_node msg_gen_node(struct rng *rng, struct arena *arena, node_id index
 		.name = bytes(rng, arena, 0, NAME_SIZE_MAX),
 		.peer_address = bytes(rng, arena, 0, ADDRESS_SIZE_MAX),
 		.client_address = bytes(rng, arena, 0, ADDRESS_SIZE_MAX),
+		.region = bytes(rng, arena, 0, NAME_SIZE_MAX),
 		.zone = bytes(rng, arena, 0, NAME_SIZE_MAX),
 		.weight = number32(rng),
 		.features = number(rng, 64),
@@ -97,6 +98,12 @@ void msg_gen_map(struct rng *rng, struct arena *arena, struct map_desc *ret)
 	ret->token_count = (uint32_t)rng_between(rng, 0, TOKENS_MAX);
 	for (uint32_t i = 0; i < ret->token_count; i++)
 		ret->tokens[i] = (struct map_token){.hash = number(rng, 64), .expires_ms = number(rng, 64)};
+	ret->region_count = coin(rng) ? 0 : (uint32_t)rng_between(rng, 1, REGIONS_MAX);
+	for (uint32_t i = 0; i < ret->region_count; i++) {
+		ret->regions[i].name = bytes(rng, arena, 1, NAME_SIZE_MAX);
+		ret->regions[i].replicas = (uint32_t)rng_between(rng, 0, REPLICAS_MAX);
+		ret->regions[i].replicas_next = (uint32_t)rng_between(rng, 0, REPLICAS_MAX);
+	}
 	ret->paused = rng_chance(rng, 500000);
 	ret->feature_level = number(rng, 64);
 	ret->settings = gen_settings(rng);
@@ -180,7 +187,7 @@ static void gen_tree(struct rng *rng, struct arena *arena, const struct msg *m, 
 
 static void gen_change(struct rng *rng, struct arena *arena, struct msg_change *c)
 {
-	c->kind = (enum change_kind)rng_between(rng, NODE_ADD, NODE_ZONE);
+	c->kind = (enum change_kind)rng_between(rng, NODE_ADD, REGION_GONE);
 	bool names_node = c->kind == NODE_LEAVE || c->kind == NODE_GONE || c->kind == NODE_KEEP ||
 			  c->kind == CHANGE_ADDRESS || c->kind == CHANGE_WEIGHT || c->kind == NODE_WEIGHT ||
 			  c->kind == NODE_ZONE;
@@ -192,6 +199,7 @@ static void gen_change(struct rng *rng, struct arena *arena, struct msg_change *
 	c->replicas = number32(rng);
 	c->at_once = c->kind == NODE_LEAVE && coin(rng);
 	c->zone = bytes(rng, arena, 0, NAME_SIZE_MAX);
+	c->region = bytes(rng, arena, c->kind >= REGION_NAME ? 1 : 0, NAME_SIZE_MAX);
 	c->ttl_ms = number(rng, 47);
 	c->epoch = number(rng, 64);
 	c->deadline_ms = (uint32_t)rng_between(rng, 0, DEADLINE_MAX_MS);

@@ -60,7 +60,7 @@ static void a_request_keeps_its_limits(void **state)
 	verdict_after(put, m.opcode = OP_GET, KV_INVALID);
 	verdict_after(put, m.request.level = (enum msg_level)5, KV_INVALID);
 	verdict_after(put, m.request.level = (enum msg_level) - 1, KV_INVALID);
-	verdict_after(put, m.request.acks = (enum msg_acks)5, KV_INVALID);
+	verdict_after(put, m.request.acks = (enum msg_acks)(ACKS_LAST + 1), KV_INVALID);
 	verdict_after(put, m.request.deadline_ms = DEADLINE_MAX_MS + 1, KV_INVALID);
 	verdict_after(put, m.request.ttl_ms = TTL_MS_MAX + 1, KV_INVALID);
 	verdict_after(put, m.request.session = of_size(SESSION_TOKEN_SIZE_MAX + 1), KV_TOO_LARGE);
