@@ -66,6 +66,8 @@ node:
 #  initial_partitions: 1024
   # Its replication factor: 1, 3, 5 or 7. 0 means 3, or 1 with fewer than three nodes.
 #  initial_replicas: 0
+  # In place of that, the replicas of each region, like east=3,west=3. Empty means that default for each.
+#  initial_regions: ""
   # Its name.
 #  cluster_name: kvd
   # If set, the node forms that cluster only if this file exists. It deletes the file once it is a member.

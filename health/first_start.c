@@ -21,6 +21,11 @@ const struct first_start_about *first_start_about(enum first_start_key key)
 		[FIRST_START_PASSWORD] =
 			{"auth.initial_password_file",
 			 "users are disabled; add an admin and run kvctl auth enable, or remove the key"},
+		[FIRST_START_REGION] =
+			{"node.region",
+			 "a member cannot change its region; correct the file, or run kvctl region name if the cluster has none"},
+		[FIRST_START_REGIONS] = {"join.initial_regions",
+					 "run kvctl region replicas and kvctl cluster commit, or correct the file"},
 	};
 	KV_ASSERT(key < FIRST_START_COUNT);
 	return &all[key];

@@ -15,6 +15,8 @@ enum first_start_key {
 	FIRST_START_PARTITIONS,
 	FIRST_START_REPLICAS,
 	FIRST_START_PASSWORD, /* kvctl doctor sets this one, if users are disabled */
+	FIRST_START_REGION,
+	FIRST_START_REGIONS,
 	FIRST_START_COUNT,
 };
 

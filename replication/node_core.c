@@ -145,6 +145,8 @@ static void keep_initial(struct node_core *core, struct initial_cluster *initial
 	KV_ASSERT(initial->count <= JOIN_SEEDS_MAX);
 	for (uint32_t i = 0; i < initial->count; i++)
 		initial->nodes[i] = keep_text(core, initial->nodes[i]);
+	for (uint32_t i = 0; i < initial->region_count; i++)
+		initial->regions[i].name = keep_text(core, initial->regions[i].name);
 	initial->name = keep_text(core, initial->name);
 	initial->admin = keep_text(core, initial->admin);
 	initial->admin_hash = keep_text(core, initial->admin_hash);

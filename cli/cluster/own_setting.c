@@ -5,7 +5,7 @@
 
 bool own_setting(const char *name)
 {
-	static const char *const own[] = {"node.name", "node.data_dir", "node.zone",
+	static const char *const own[] = {"node.name", "node.data_dir", "node.region", "node.zone",
 					  "listen.",   "advertise.",    "join."};
 	for (size_t i = 0; i < ARRAY_SIZE(own); i++) {
 		if (strncmp(name, own[i], strlen(own[i])) == 0)

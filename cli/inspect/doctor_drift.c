@@ -133,9 +133,10 @@ void check_ignored_settings(const struct doctor_survey *s, const struct rule *ru
 				   n->name);
 			buf_append_str(&f->next, about->action);
 
-			/* The operator counts on surviving the loss of a zone, and placement knows of none. */
+			/* The operator counts on surviving the loss of a zone or region, and placement knows of none. */
 			const struct kv_setting *in_force = find(n, about->name);
-			if (key == FIRST_START_ZONE && in_force && !*in_force->value)
+			bool is_place = key == FIRST_START_ZONE || key == FIRST_START_REGION;
+			if (is_place && in_force && !*in_force->value)
 				f->severity = DOCTOR_WARNING;
 		}
 	}

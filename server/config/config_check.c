@@ -2,6 +2,7 @@
 #include "server/config/config_inside.h"
 
 #include "proto/limits.h"
+#include "proto/region_list.h"
 #include "server/sys/address.h"
 
 #define MIB ((uint64_t)1 << 20)
@@ -116,8 +117,27 @@ static bool check_tls(const struct config *c, const struct config_text *texts, c
 	return false;
 }
 
-/** Why the initial nodes cannot form a cluster, or NULL. */
-static const char *initial_fault(const struct config *c)
+/** Why the COUNT initial nodes cannot have join.initial_regions, or NULL. The text may be in ROOM. */
+static const char *regions_fault(const struct config *c, uint64_t count, struct error *room)
+{
+	struct region_list regions;
+	struct error why;
+	if (region_list_parse(c->join_initial_regions, REPLICAS_MAX, "replicas", &regions, &why) != KV_OK) {
+		(void)!error_set(room, KV_INVALID, "join.initial_regions: %.200s", why.message);
+		return room->message;
+	}
+
+	if (c->join_initial_replicas != 0)
+		return "join.initial_regions sets the replicas of each region; remove join.initial_replicas";
+	if (c->node_region[0] == '\0')
+		return "join.initial_regions needs a node.region";
+	if (count > 0 && region_list_total(&regions) > count)
+		return "join.initial_regions has more replicas than join.initial_nodes has nodes; list more nodes, or lower them";
+	return NULL;
+}
+
+/** Why the initial nodes cannot form a cluster, or NULL. The text may be in ROOM. */
+static const char *initial_fault(const struct config *c, struct error *room)
 {
 	uint64_t count = 0;
 	struct slice one, other;
@@ -133,12 +153,13 @@ static const char *initial_fault(const struct config *c)
 		return "join.initial_replicas must be 1, 3, 5 or 7";
 	if (count > 0 && c->join_initial_replicas > count)
 		return "join.initial_replicas is above the number of join.initial_nodes; list more nodes, or lower it";
-	return NULL;
+	return c->join_initial_regions[0] ? regions_fault(c, count, room) : NULL;
 }
 
 static bool check_join(const struct config *c, const char *file, struct buf *why)
 {
-	const char *fault = initial_fault(c);
+	struct error room;
+	const char *fault = initial_fault(c, &room);
 	bool dials_tls = config_has_certificate(c) && c->tls_mode != TLS_OFFERED;
 	bool proves = dials_tls || c->peer_secret_file[0] || is_loopback(c->listen_peer);
 	if (!fault && c->join_automatic && !proves)

@@ -50,10 +50,27 @@ static void take_initial(const struct config *config, struct initial_cluster *re
 	qsort(ret->nodes, ret->count, sizeof ret->nodes[0], by_address);
 }
 
+static void take_regions(const struct config *config, struct join *join)
+{
+	if (config->join_initial_regions[0] == '\0')
+		return;
+
+	struct error err;
+	enum kv_status status =
+		region_list_parse(config->join_initial_regions, REPLICAS_MAX, "replicas", &join->regions, &err);
+	KV_ASSERT(status == KV_OK); /* the configuration was checked */
+
+	join->initial.region_count = join->regions.count;
+	for (uint32_t i = 0; i < join->regions.count; i++)
+		join->initial.regions[i] = (struct map_region){.name = slice_str(join->regions.entries[i].name),
+							       .replicas = join->regions.entries[i].number};
+}
+
 void join_take_seeds(const struct config *config, struct join *ret)
 {
 	*ret = (struct join){0};
 	take_initial(config, &ret->initial);
+	take_regions(config, ret);
 	struct slice one;
 	for (const char *at = config->join_seeds; config_address_next(&at, &one);) {
 		KV_ASSERT(ret->seed_count < JOIN_SEEDS_MAX); /* the configuration was checked */

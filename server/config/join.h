@@ -9,13 +9,15 @@
 #include "server/config/config.h"
 
 #include "proto/limits.h"
+#include "proto/region_list.h"
 #include "replication/core/core_config.h"
 
 struct join {
 	uint32_t seed_count;
 	struct slice seeds[JOIN_SEEDS_MAX]; /* point into the configuration */
 	char token[TOKEN_SIZE_MAX + 1];     /* empty: none */
-	struct initial_cluster initial;     /* points into the configuration and admin_hash */
+	struct initial_cluster initial;     /* points into the configuration, regions and admin_hash */
+	struct region_list regions;
 	char admin_hash[PASSWORD_HASH_MAX + 1];
 };
 

@@ -2,6 +2,7 @@
 #include "server/config/settings.h"
 
 #include "base/klog.h"
+#include "proto/region_list.h"
 
 void settings_init(struct settings *s, const struct config *started,
 		   void (*apply)(void *owner, const struct config *now), void *owner)
@@ -78,6 +79,9 @@ enum kv_status settings_set(struct settings *s, struct slice name, struct slice 
 				 "changing node.weight moves data; stage it with 'kvctl node weight'");
 	if (slice_equal(name, slice_str("node.zone")))
 		return error_set(err, KV_REFUSED, "changing node.zone moves data; stage it with 'kvctl node zone'");
+	if (slice_equal(name, slice_str("node.region")))
+		return error_set(err, KV_REFUSED,
+				 "a node cannot change its region; 'kvctl region name' gives a cluster its first");
 	if (key->scope != CONFIG_LIVE && key->scope != CONFIG_CLUSTER)
 		return error_set(
 			err, KV_REFUSED,
@@ -115,11 +119,13 @@ enum kv_status settings_check_cluster(const struct map_settings *asked, struct e
 	return KV_OK;
 }
 
-/** The zone or weight by which the cluster places this node's partitions. NULL for any other KEY, and before the node has joined. */
+/** The region, zone or weight by which the cluster places this node's partitions. NULL for any other KEY, and before the node has joined. */
 static const struct buf *placement_value(const struct settings *s, const struct config_key *key)
 {
 	if (!s->is_member)
 		return NULL;
+	if (key->offset == offsetof(struct config, node_region))
+		return &s->in_map[FIRST_START_REGION];
 	if (key->offset == offsetof(struct config, node_zone))
 		return &s->in_map[FIRST_START_ZONE];
 	if (key->offset == offsetof(struct config, node_weight))
@@ -221,6 +227,21 @@ void settings_take_map(struct settings *s, const struct map_settings *map)
 	pthread_mutex_unlock(&s->mutex);
 }
 
+/** True if the list WISHED gives some region more replicas than the list PRESENT, which may be empty. */
+static bool asks_for_more(const char *wished, const char *present)
+{
+	struct region_list wish = {0}, has = {0};
+	struct error err;
+	(void)!region_list_parse(wished, REPLICAS_MAX, "replicas", &wish, &err);
+	(void)!region_list_parse(present, REPLICAS_MAX, "replicas", &has, &err);
+
+	for (uint32_t i = 0; i < wish.count; i++) {
+		if (region_list_number(&has, wish.entries[i].name) < wish.entries[i].number)
+			return true;
+	}
+	return false;
+}
+
 /** Appends what the file says of WHICH to CONFIGURED. */
 static bool is_ignored(struct settings *s, enum first_start_key which, struct buf *configured)
 {
@@ -231,9 +252,15 @@ static bool is_ignored(struct settings *s, enum first_start_key which, struct bu
 	if (s->file_says.sources[key - keys] == CONFIG_DEFAULT || configured->size == 0)
 		return false;
 
+	/* The map does not say whether users are enabled. */
+	if (which == FIRST_START_PASSWORD)
+		return false;
+
 	/* A cluster that has outgrown its first replication factor has what the file asks for. */
 	if (which == FIRST_START_REPLICAS)
 		return s->file_says.join_initial_replicas > strtoull(buf_cstr(&s->in_map[which]), NULL, 10);
+	if (which == FIRST_START_REGIONS)
+		return asks_for_more(buf_cstr(configured), buf_cstr(&s->in_map[which]));
 
 	return !slice_equal(buf_slice(configured), buf_slice(&s->in_map[which]));
 }
@@ -256,6 +283,16 @@ static void find_ignored(struct settings *s)
 	atomic_store(&s->ignored, ignored);
 }
 
+/** In the syntax of join.initial_regions. */
+static void append_regions(const struct map_desc *map, struct buf *out)
+{
+	for (const struct map_region *region = map->regions; region < map->regions + map->region_count; region++) {
+		if (region->replicas > 0)
+			buf_printf(out, "%s%.*s=%u", out->size ? "," : "", (int)region->name.size,
+				   (const char *)region->name.data, region->replicas);
+	}
+}
+
 void settings_take_member(struct settings *s, const struct map_desc *map, const struct uuid *self)
 {
 	const struct map_node *node = map->nodes;
@@ -274,6 +311,8 @@ void settings_take_member(struct settings *s, const struct map_desc *map, const 
 	buf_append_slice(&s->in_map[FIRST_START_CLUSTER_NAME], map->name);
 	buf_printf(&s->in_map[FIRST_START_PARTITIONS], "%u", map->partitions);
 	buf_printf(&s->in_map[FIRST_START_REPLICAS], "%u", map->replicas);
+	buf_append_slice(&s->in_map[FIRST_START_REGION], node->region);
+	append_regions(map, &s->in_map[FIRST_START_REGIONS]);
 	find_ignored(s);
 	pthread_mutex_unlock(&s->mutex);
 }

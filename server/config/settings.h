@@ -29,8 +29,8 @@ struct settings {
 	atomic_bool refused;     /* the file had a mistake when it was read last */
 
 	bool is_member;
-	struct buf in_map[FIRST_START_PASSWORD]; /* the values of health/first_start.h that the cluster map has */
-	_Atomic uint64_t ignored;                /* a bit for each of them that the file contradicts */
+	struct buf in_map[FIRST_START_COUNT]; /* the values of health/first_start.h that the cluster map has */
+	_Atomic uint64_t ignored;             /* a bit for each of them that the file contradicts */
 };
 
 /** STARTED is what the node starts with; it is copied. */

@@ -83,6 +83,12 @@ def settings_of_the_first_start_are_reported_when_they_change(programs):
         wait_for('fewer findings', lambda: set(ignored(c)) == {'node.name', 'auth.initial_password_file'})
         contains(get(c, 'n1', '/metrics')[1], 'zone="east"')
 
+        file.write_text('node: {region: west}\njoin: {initial_regions: "west=1"}')
+        c.processes['n1'].send_signal(signal.SIGHUP)
+        wait_for('the region', lambda: ignored(c)['node.region'] == 'warning' and ignored(c)['join.initial_regions'])
+        c.must('region', 'name', 'west', *SLOW)
+        wait_for('fewer findings', lambda: set(ignored(c)) == {'node.name', 'auth.initial_password_file'})
+
 
 def a_crash_loop_is_reported_until_a_clean_stop(programs):
     with Nodes(*programs) as c:
