@@ -73,10 +73,33 @@ def the_chart_passes_its_lint_and_refuses_what_cannot_work(w):
                          ({**PLAIN, 'replicas': 2}, 'below replicationFactor'),
                          ({**PLAIN, 'replica': 5}, 'replica'),
                          ({**PLAIN, 'replicationFactor': 2}, 'replicationFactor'),
+                         ({**PLAIN, 'region.seeds': '{a:7101}'}, 'needs region.name'),
+                         ({**PLAIN, 'region.seeds': '{a:7101}', 'region.name': 'west'}, 'auth.secretName'),
+                         ({**PLAIN, 'region.name': 'far east'}, 'region'),
                          ({**PLAIN, 'archiver.enabled': 'true'}, 'archiver.url'),
                          ({**EVERYTHING, 'archiver.url': 'file:///tmp/a'}, 'archiver.claimName'),
                          ({**EVERYTHING, 'archiver.keySecretName': ''}, 'encrypted at rest')):
         contains(refusal(values), said)
+
+
+def the_first_region_forms_the_cluster_and_the_next_joins_it(w):
+    def variables(objects):
+        container, = find(objects, 'StatefulSet')['spec']['template']['spec']['containers']
+        return {entry['name']: entry.get('value') for entry in container['env']}
+
+    def job_arguments(objects):
+        return [word for job in objects if job['kind'] == 'Job'
+                for word in job['spec']['template']['spec']['containers'][0]['args']]
+    east = render({**PLAIN, 'region.name': 'east', 'replicationFactor': 2})
+    equal(variables(east)['KVD_NODE_REGION'], 'east')
+    contains(job_arguments(east), '--regions=east=2')
+
+    north = render({**PLAIN, 'region.name': 'north', 'replicas': 1, 'replicationFactor': 1,
+                    'region.seeds': '{a:7101,b:7101}', 'auth.secretName': 'copy'})
+    equal(variables(north)['KVD_JOIN_SEEDS'].split(',')[:2], ['a:7101', 'b:7101'])
+    equal([word for word in job_arguments(north) if word in ('form-cluster.sh', 'true')], ['true'])  # it checks quorums
+    for values in PLAIN, {**PLAIN, 'region': 'null'}:  # the latter are the reused values of an earlier chart
+        equal('KVD_NODE_REGION' in variables(render(values)), False)
 
 
 def the_rules_are_those_of_the_packages(w):
@@ -178,6 +201,7 @@ def an_api_server_accepts_an_installation_and_an_upgrade_that_keeps_the_password
 
 TESTS = [the_chart_passes_its_lint_and_refuses_what_cannot_work, the_rules_are_those_of_the_packages,
          only_the_inner_service_leads_redis_clients_to_a_pod_without_a_quorum,
+         the_first_region_forms_the_cluster_and_the_next_joins_it,
          a_copy_of_the_chart_works_as_a_dependency, the_certificate_can_have_shared_names,
          the_archiver_can_have_a_web_identity,
          an_api_server_accepts_an_installation_and_an_upgrade_that_keeps_the_passwords]

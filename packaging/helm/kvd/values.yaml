@@ -18,6 +18,12 @@ replicas: 3
 replicationFactor: 3
 partitions: 1024
 
+# Each region is a release of its own, with its own name. replicationFactor is then the number of replicas in this region.
+region:
+  name: ""
+  # Peer addresses of pods in another region. With these, the release joins that cluster instead of forming one.
+  seeds: []
+
 # Set secretName or certManager.enabled, or turn TLS off on a trusted network.
 tls:
   enabled: true

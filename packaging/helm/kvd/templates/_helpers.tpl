@@ -23,6 +23,20 @@
 {{- end -}}
 {{- end }}
 
+{{/* These two may be empty. "helm upgrade --reuse-values" from an earlier chart has no section region. */}}
+{{- define "kvd.region" -}}
+{{ (.Values.region).name | default "" }}
+{{- end }}
+
+{{- define "kvd.otherSeeds" -}}
+{{ join "," (.Values.region).seeds }}
+{{- end }}
+
+{{/* Not empty if each key has only one replica, so that there is no quorum to protect. */}}
+{{- define "kvd.oneReplica" -}}
+{{ if and (eq (int .Values.replicationFactor) 1) (not (include "kvd.otherSeeds" .)) }}true{{ end }}
+{{- end }}
+
 {{- define "kvd.authSecret" -}}
 {{ .Values.auth.secretName | default (printf "%s-auth" (include "kvd.name" .)) }}
 {{- end }}

@@ -27,7 +27,7 @@ spec:
             - {{ int .Values.replicas | quote }}
             - {{ include "kvd.domain" . }}
             {{- /* With one replica of each key there is no quorum to protect. */}}
-            - {{ and (ne (toString .Values.updateStrategy) "OnDelete") (gt (int .Values.replicationFactor) 1) | quote }}
+            - {{ and (ne (toString .Values.updateStrategy) "OnDelete") (not (include "kvd.oneReplica" .)) | quote }}
           env:
             {{- include "kvd.clientEnv" (list . "admin") | nindent 12 }}
           volumeMounts:

@@ -21,7 +21,11 @@ spec:
         - {{ join " " $urls | quote }}
         - --name={{ $name }}
         - --partitions={{ int .Values.partitions }}
+        {{- if include "kvd.region" . }}
+        - --regions={{ include "kvd.region" . }}={{ int .Values.replicationFactor }}
+        {{- else }}
         - --replicas={{ int .Values.replicationFactor }}
+        {{- end }}
         - {{ include "kvd.initialNodes" . | quote }}
       env:
         {{- include "kvd.clientEnv" (list . "admin") | nindent 8 }}
@@ -45,7 +49,7 @@ spec:
 {{- end }}
 {{- end }}
 
-{{- if $first }}
+{{- if and $first (not (include "kvd.otherSeeds" .)) }}
 {{- $pod := include "kvd.formCluster" . }}
 # The pods form no cluster themselves, because they cannot tell their first start from the loss of their volumes.
 # Not a hook: "helm install --wait" would wait for the pods first. A Job cannot change, so its name follows its content.

@@ -4,6 +4,17 @@
 {{- if lt (int .Values.replicas) (int .Values.replicationFactor) }}
 {{- fail "replicas is below replicationFactor; raise it, or set replicationFactor=1 for a new test cluster" }}
 {{- end }}
+{{- $region := include "kvd.region" . }}
+{{- $otherSeeds := include "kvd.otherSeeds" . }}
+{{- if and (not $region) (eq (mod (int .Values.replicationFactor) 2) 0) }}
+{{- fail "replicationFactor must be 1, 3, 5 or 7 without region.name" }}
+{{- end }}
+{{- if and $otherSeeds (not $region) }}
+{{- fail "region.seeds needs region.name" }}
+{{- end }}
+{{- if and $otherSeeds (not .Values.auth.secretName) }}
+{{- fail "region.seeds needs auth.secretName; copy the Secret of the first region, so that the passwords match" }}
+{{- end }}
 {{- if and $tls (not .Values.tls.secretName) (not .Values.tls.certManager.enabled) }}
 {{- fail "TLS needs a certificate; set tls.secretName or tls.certManager.enabled=true, or tls.enabled=false on a trusted network" }}
 {{- end }}
@@ -19,6 +30,12 @@
   "KVD_JOIN_SEEDS" (include "kvd.initialNodes" .)
   "KVD_JOIN_AUTOMATIC" true
   "KVD_AUTH_INITIAL_PASSWORD_FILE" "/etc/kvd/auth/admin-password" }}
+{{- if $region }}
+{{- $_ := set $env "KVD_NODE_REGION" $region }}
+{{- end }}
+{{- if $otherSeeds }}
+{{- $_ := set $env "KVD_JOIN_SEEDS" (printf "%s,%s" $otherSeeds $env.KVD_JOIN_SEEDS) }}
+{{- end }}
 {{- $auth := list "admin-password" }}
 {{- if $tls }}
 {{- $env = merge $env (dict
@@ -141,7 +158,7 @@ spec:
                   {{- include "kvd.script" (list . "pre-stop.sh") | nindent 18 }}
                   - {{ lower $scheme }}://127.0.0.1:7201/ok-to-stop
                   {{- /* With one replica of each key it is never safe to stop, so waiting is useless. */}}
-                  - {{ ternary 0 (int .Values.stopWaitSeconds) (eq (int .Values.replicationFactor) 1) | quote }}
+                  - {{ ternary 0 (int .Values.stopWaitSeconds) (eq (include "kvd.oneReplica" .) "true") | quote }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/kvd}
             {{- include "kvd.secretMounts" . | nindent 12 }}
