@@ -372,9 +372,10 @@ static const struct command table[] = {
 	 "The cluster and the context are named after DIR, unless you give --name.\n"
 	 "--add, --client and --renew work on an existing DIR, and never replace a key. --renew applies to the\n"
 	 "given hosts or --client, or else to all certificates; then --shared-name replaces the shared names.\n"
-	 "An added host gets the settings that most other hosts have in DIR.\n",
-	 FLAGS(FLAG_NAME, FLAG_PARTITIONS, FLAG_REPLICAS, FLAG_ADD, FLAG_CLIENT, FLAG_RENEW, FLAG_REDIS,
-	       FLAG_SHARED_NAME),
+	 "An added host gets the settings that most other hosts have in DIR.\n"
+	 "For a cluster with regions, give new hosts like east=db1,db2,db3 west=db4,db5,db6.\n",
+	 FLAGS(FLAG_NAME, FLAG_PARTITIONS, FLAG_REPLICAS, FLAG_REGIONS, FLAG_ADD, FLAG_CLIENT, FLAG_RENEW,
+	       FLAG_REDIS, FLAG_SHARED_NAME),
 	 0, OUTPUT_TABLE, 0, 1, -1, cmd_setup},
 	{CLUSTER, "cluster init", "ADDRESS...", "form a cluster from empty nodes",
 	 "Give the peer address (listen.peer) of each node, separated by spaces or commas. The first node that\n"
@@ -466,6 +467,23 @@ static const struct command table[] = {
 	 "ZONE has up to 64 letters, digits, '-', '_' or '.'; an empty one means no zone. The present zone\n"
 	 "cancels a staged one. Prints the rebalancing plan; no data moves until you run kvctl cluster commit.\n",
 	 FLAGS(ASK), DOCUMENTS, OUTPUT_TABLE, 10000, 2, 2, cmd_node_zone},
+	{CLUSTER, "region ls", "", "list the regions with their replicas and nodes",
+	 "STAGED is the number of replicas after kvctl cluster commit. PARTITIONS counts those that the region\n"
+	 "holds now. It serves local requests only for those.\n",
+	 FLAGS(ASK), ALL_OUTPUTS, OUTPUT_TABLE, 0, 0, 0, cmd_region_ls},
+	{CLUSTER, "region name", "NAME", "make the nodes of a cluster without regions its first region",
+	 "No data moves, and no commit is needed. The name is permanent. New nodes then need a node.region.\n",
+	 FLAGS(CONNECT, FLAG_PLAN), 0, OUTPUT_TABLE, 10000, 1, 1, cmd_region_name},
+	{CLUSTER, "region replicas", "NAME N", "stage a change of a region's number of replicas",
+	 "N is at most the number of the region's nodes, staged ones included, and all regions together have\n"
+	 "1 to 7. To add a region, add nodes with that node.region and give it replicas. The present number\n"
+	 "cancels a staged one. Prints the rebalancing plan; no data moves until you run kvctl cluster commit.\n",
+	 FLAGS(ASK), DOCUMENTS, OUTPUT_TABLE, 10000, 2, 2, cmd_region_replicas},
+	{CLUSTER, "region remove", "NAME", "stage the removal of a region and its nodes",
+	 "Its nodes hand over their writes, leave the cluster and exit. Use --gone for a lost region; the other\n"
+	 "regions need a majority of the replicas, and writes that only it had are lost.\n"
+	 "Prints the rebalancing plan; no data moves until you run kvctl cluster commit.\n",
+	 FLAGS(ASK, FLAG_GONE), DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_region_remove},
 	{CLUSTER, "move ls", "", "list the partition moves in progress",
 	 "Prints one line for each new replica, with the old and new replica sets, progress, speed and last\n"
 	 "error.\n",

@@ -118,20 +118,6 @@ int cmd_node_keep(struct ctl *ctl)
 	return code;
 }
 
-/** Shows the plan after a value was staged, which may have been the present one. */
-static int show_staged(struct ctl *ctl)
-{
-	struct kv_plan *plan;
-	struct kv_error err;
-	if (kv_plan_get(ctl->client, ctl_timeout_ms(ctl), &plan, &err) != KV_OK)
-		return ctl_fail(ctl, NULL, &err);
-	ctl_say(ctl, plan->staged ? "no data moves until you run kvctl cluster commit"
-				  : "that is the present value, so there is nothing to commit");
-	int code = change_show_plan(ctl, plan);
-	kv_plan_free(plan);
-	return code;
-}
-
 int cmd_node_weight(struct ctl *ctl)
 {
 	struct kv_error err;
@@ -145,7 +131,7 @@ int cmd_node_weight(struct ctl *ctl)
 		return code;
 	if (kv_node_set_weight(ctl->client, node, (uint32_t)weight, ctl_timeout_ms(ctl), &err) != KV_OK)
 		return ctl_fail(ctl, ctl->operands[0], &err);
-	return show_staged(ctl);
+	return change_tell_staged(ctl, CHANGE_SAME_VALUE);
 }
 
 int cmd_node_zone(struct ctl *ctl)
@@ -157,7 +143,7 @@ int cmd_node_zone(struct ctl *ctl)
 		return code;
 	if (kv_node_set_zone(ctl->client, node, ctl->operands[1], ctl_timeout_ms(ctl), &err) != KV_OK)
 		return ctl_fail(ctl, ctl->operands[0], &err);
-	return show_staged(ctl);
+	return change_tell_staged(ctl, CHANGE_SAME_VALUE);
 }
 
 int cmd_cluster_replicas(struct ctl *ctl)
@@ -174,7 +160,7 @@ int cmd_cluster_replicas(struct ctl *ctl)
 		return ctl_not_open();
 	if (kv_cluster_set_replicas(ctl->client, (uint32_t)replicas, ctl_timeout_ms(ctl), &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
-	return show_staged(ctl);
+	return change_tell_staged(ctl, CHANGE_SAME_VALUE);
 }
 
 int cmd_cluster_plan(struct ctl *ctl) { return ctl_open(ctl, NULL) ? change_tell_plan(ctl) : 1; }

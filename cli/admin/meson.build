@@ -5,6 +5,7 @@ cli_sources += files(
   'cmd_bucket.c',
   'cmd_change.c',
   'cmd_config.c',
+  'cmd_region.c',
   'cmd_restore.c',
   'cmd_role.c',
   'cmd_user.c',

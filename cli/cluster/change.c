@@ -4,6 +4,7 @@
 #include <poll.h>
 
 #include "base/clock.h"
+#include "cli/cluster/region_view.h"
 #include "cli/cluster/staged.h"
 #include "cli/ctl/output.h"
 #include "cli/ctl/progress.h"
@@ -48,8 +49,7 @@ const char *change_node_name(const struct kv_node *nodes, size_t count, uint16_t
 struct shown {
 	const struct kv_plan *plan;
 	bool dry; /* the change is neither staged nor running */
-	struct kv_node *nodes;
-	size_t count;
+	struct region_view view;
 	struct disk_reports disks;
 	struct buf shortage;
 };
@@ -92,12 +92,12 @@ static json_t *plan_node_row(const struct shown *s, const struct kv_plan_node *n
 	json_t *row = json_object();
 	text_append_size(&in, n->bytes_in);
 	text_append_size(&out, n->bytes_out);
-	json_set_text(row, "name", change_node_name(s->nodes, s->count, n->node));
+	json_set_text(row, "name", change_node_name(s->view.nodes, s->view.node_count, n->node));
 	json_set_number(row, "index", n->node);
-	for (size_t i = 0; i < s->count; i++) {
-		if (s->nodes[i].index == n->node)
-			json_set_text(row, "state", change_node_word(s->nodes[i].state));
-	}
+	if (n->node < s->view.node_count)
+		json_set_text(row, "state", change_node_word(s->view.nodes[n->node].state));
+	if (region_view_has_regions(&s->view))
+		json_set_text(row, "region", region_view_region_of(&s->view, n->node));
 	json_set_number(row, "partitions_before", n->before);
 	json_set_number(row, "partitions_after", n->after);
 	json_set_number(row, "moves_in", n->moves_in);
@@ -147,6 +147,14 @@ static void append_words(struct buf *out, struct shown *s)
 			   (unsigned long long)plan->epoch);
 }
 
+static json_t *region_rows(const struct kv_regions *regions)
+{
+	json_t *list = json_array();
+	for (size_t i = 0; i < regions->count; i++)
+		json_array_append_new(list, region_view_row(regions->regions[i]));
+	return list;
+}
+
 static json_t *plan_document(const struct shown *s)
 {
 	const struct kv_plan *plan = s->plan;
@@ -163,6 +171,8 @@ static json_t *plan_document(const struct shown *s)
 	for (size_t i = 0; i < plan->node_count; i++)
 		json_array_append_new(list, plan_node_row(s, &plan->nodes[i]));
 	json_set(row, "nodes", list);
+	if (region_view_has_regions(&s->view))
+		json_set(row, "regions", region_rows(s->view.regions));
 	return row;
 }
 
@@ -178,7 +188,8 @@ static void print_plan(struct shown *s)
 						       {"COPIED_OUT", "size_out", COLUMN_RIGHT},
 						       {"DISK", "disk_before", COLUMN_RIGHT},
 						       {"DISK_AFTER", "disk_after", COLUMN_RIGHT},
-						       {"LIMIT", "disk_limit", COLUMN_RIGHT}};
+						       {"LIMIT", "disk_limit", COLUMN_RIGHT},
+						       {"REGION", "region", 0}};
 	const struct kv_plan *plan = s->plan;
 	CLEANUP(buf_release) struct buf words = BUF_INIT;
 	append_words(&words, s);
@@ -186,7 +197,7 @@ static void print_plan(struct shown *s)
 	struct output out;
 	if (plan->node_count > 0) {
 		printf("\n");
-		output_begin(&out, OUTPUT_TABLE, columns, ARRAY_SIZE(columns));
+		output_begin(&out, OUTPUT_TABLE, columns, region_view_columns(&s->view, ARRAY_SIZE(columns)));
 		for (size_t i = 0; i < plan->node_count; i++)
 			output_add(&out, plan_node_row(s, &plan->nodes[i]));
 		output_end(&out);
@@ -199,8 +210,10 @@ static int show_plan(struct ctl *ctl, const struct kv_plan *plan, bool dry)
 	CLEANUP(staged_release) struct staged staged = {0};
 	struct kv_error err;
 	if (staged_read(ctl, plan->epoch, &staged, &err) != KV_OK ||
-	    kv_nodes(ctl->client, &s.nodes, &s.count, &err) != KV_OK)
+	    region_view_read(ctl, &s.view, &err) != KV_OK) {
+		region_view_release(&s.view);
 		return ctl_fail(ctl, NULL, &err);
+	}
 	disk_reports_take(ctl, &s.disks);
 	change_append_shortage(ctl, &s.disks, plan, &s.shortage);
 	if (ctl->args.output != OUTPUT_TABLE) {
@@ -211,7 +224,7 @@ static int show_plan(struct ctl *ctl, const struct kv_plan *plan, bool dry)
 		print_plan(&s);
 	}
 	buf_release(&s.shortage);
-	kv_nodes_free(s.nodes);
+	region_view_release(&s.view);
 	return 0;
 }
 
@@ -229,6 +242,18 @@ int change_tell_plan(struct ctl *ctl)
 			"the map has changed since that --epoch, so the commit would be refused; review this plan");
 		code = status_exit_code(KV_CONFLICT);
 	}
+	kv_plan_free(plan);
+	return code;
+}
+
+int change_tell_staged(struct ctl *ctl, const char *otherwise)
+{
+	struct kv_plan *plan;
+	struct kv_error err;
+	if (kv_plan_get(ctl->client, ctl_timeout_ms(ctl), &plan, &err) != KV_OK)
+		return ctl_fail(ctl, NULL, &err);
+	ctl_say(ctl, "%s", plan->staged ? "no data moves until you run kvctl cluster commit" : otherwise);
+	int code = change_show_plan(ctl, plan);
 	kv_plan_free(plan);
 	return code;
 }

@@ -17,6 +17,11 @@ int change_show_plan(struct ctl *ctl, const struct kv_plan *plan);
 /** Asks for the plan and shows it. Gives the exit code. */
 int change_tell_plan(struct ctl *ctl);
 
+#define CHANGE_SAME_VALUE "that is the present value, so there is nothing to commit"
+
+/** The same after a request to stage something. Says that a commit is needed, or OTHERWISE if nothing is staged. */
+int change_tell_staged(struct ctl *ctl, const char *otherwise);
+
 /** Shows the plan for draining NODE, and changes nothing. Gives the exit code. */
 int change_tell_drain_plan(struct ctl *ctl, uint16_t node);
 

@@ -3,6 +3,7 @@
 #include "base/types.h"
 #include "cli/cluster/change.h"
 #include "cli/cluster/commands.h"
+#include "cli/cluster/region_view.h"
 #include "cli/cluster/staged.h"
 #include "cli/ctl/output.h"
 #include "cli/text/json.h"
@@ -15,6 +16,37 @@ static const char *name_of_new_cluster(const struct args *args)
 	struct uuid id;
 	bool expects_name = args->own_cluster && !uuid_parse(args->own_cluster, &id);
 	return expects_name && !args_given(args, FLAG_NAME) ? args->own_cluster : args->name;
+}
+
+/** How many regions the new cluster has; -1 if its map cannot be read, as without a login. */
+static int count_regions(struct ctl *ctl)
+{
+	struct kv_regions *regions;
+	if (kv_regions_get(ctl->client, &regions, NULL) != KV_OK)
+		return -1;
+
+	int count = (int)regions->count;
+	kv_regions_free(regions);
+	return count;
+}
+
+static int say_formed(struct ctl *ctl, int count)
+{
+	const struct args *args = &ctl->args;
+	if (args->regions && count_regions(ctl) == 0) {
+		ctl_say(ctl,
+			"the nodes formed a cluster without regions, because they are older than --regions; upgrade them, and run kvctl region name");
+		return status_exit_code(KV_UNSUPPORTED);
+	}
+
+	/* Two nodes in two regions have a replica each. */
+	bool has_one_replica = args->replicas == 1 || (args->replicas == 0 && count < 3);
+	bool may_grow = !args->regions && has_one_replica && count_regions(ctl) <= 0;
+	ctl_say(ctl, "formed a cluster of %d node%s%s", count, text_plural((uint64_t)count),
+		may_grow ? "; the replication factor is 1. To tolerate a failure, grow to three nodes and run "
+			   "kvctl cluster replicas 3"
+			 : "");
+	return 0;
 }
 
 static int form_cluster(struct ctl *ctl, const char *const *addresses, int count)
@@ -53,12 +85,7 @@ static int form_cluster(struct ctl *ctl, const char *const *addresses, int count
 	struct kv_error err;
 	if (kv_cluster_init(ctl->client, NULL, &spec, ctl_timeout_ms(ctl), &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
-	ctl_say(ctl, "formed a cluster of %d node%s%s", count, text_plural((uint64_t)count),
-		args->regions || args->replicas > 1 || (args->replicas == 0 && count >= 3)
-			? ""
-			: "; the replication factor is 1. To tolerate a failure, grow to three nodes and run "
-			  "kvctl cluster replicas 3");
-	return 0;
+	return say_formed(ctl, count);
 }
 
 int cmd_cluster_init(struct ctl *ctl)
@@ -121,14 +148,16 @@ int cmd_node_ls(struct ctl *ctl)
 						       {"PARTITIONS", "partitions", COLUMN_RIGHT},
 						       {"CLIENT_ADDRESS", "client_address", COLUMN_RAW},
 						       {"PEER_ADDRESS", "peer_address", COLUMN_RAW},
-						       {"UUID", "uuid", 0}};
+						       {"UUID", "uuid", 0},
+						       {"REGION", "region", 0}};
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();
-	struct kv_node *nodes;
-	size_t count;
+	CLEANUP(region_view_release) struct region_view map = {0};
 	struct kv_error err;
-	if (kv_nodes(ctl->client, &nodes, &count, &err) != KV_OK)
+	if (region_view_read(ctl, &map, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
+	const struct kv_node *nodes = map.nodes;
+	size_t count = map.node_count;
 	struct kv_node_status *view;
 	if (kv_status_get(ctl->client, NULL, ctl_timeout_ms(ctl), &view, NULL) != KV_OK)
 		view = NULL; /* the map alone is still worth listing */
@@ -136,7 +165,7 @@ int cmd_node_ls(struct ctl *ctl)
 	if (kv_staged_get(ctl->client, &staged, NULL) != KV_OK)
 		staged = NULL;
 	struct output out;
-	output_begin(&out, ctl->args.output, columns, ARRAY_SIZE(columns));
+	output_begin(&out, ctl->args.output, columns, region_view_columns(&map, ARRAY_SIZE(columns)));
 	for (size_t i = 0; i < count; i++) {
 		json_t *row = json_object();
 		json_set_text(row, "name", nodes[i].name);
@@ -149,26 +178,23 @@ int cmd_node_ls(struct ctl *ctl)
 		json_set_text(row, "client_address", nodes[i].client_address);
 		json_set_text(row, "peer_address", nodes[i].peer_address);
 		json_set_text(row, "uuid", nodes[i].uuid);
+		if (region_view_has_regions(&map))
+			json_set_text(row, "region", region_view_region_of(&map, nodes[i].index));
 		output_add(&out, row);
 	}
 	output_end(&out);
 	kv_staged_free(staged);
 	kv_node_status_free(view);
-	kv_nodes_free(nodes);
 	return 0;
 }
 
 /** The names of a row's nodes, as a JSON array and, for table and raw text, as one word. */
-static void set_replicas(json_t *row, const struct kv_location *location, const struct kv_node *nodes, size_t count)
+static void set_replicas(json_t *row, const struct kv_location *location, const struct region_view *view)
 {
 	json_t *names = json_array();
 	CLEANUP(buf_release) struct buf list = BUF_INIT;
 	for (uint16_t i = 0; i < location->node_count; i++) {
-		const char *name = "?";
-		for (size_t j = 0; j < count; j++) {
-			if (nodes[j].index == location->nodes[i])
-				name = nodes[j].name;
-		}
+		const char *name = change_node_name(view->nodes, view->node_count, location->nodes[i]);
 		json_array_append_new(names, json_string(name));
 		buf_printf(&list, "%s%s", i ? "," : "", name);
 	}
@@ -176,30 +202,47 @@ static void set_replicas(json_t *row, const struct kv_location *location, const 
 	json_set_text(row, "replicas", buf_cstr(&list));
 }
 
-static json_t *partition_row(const struct kv_location *location, const struct kv_node *nodes, size_t count)
+/** The regions of a row's nodes, in the same order and the same two forms. */
+static void set_regions(json_t *row, const struct kv_location *location, const struct region_view *view)
+{
+	json_t *names = json_array();
+	CLEANUP(buf_release) struct buf list = BUF_INIT;
+	for (uint16_t i = 0; i < location->node_count; i++) {
+		const char *name = region_view_region_of(view, location->nodes[i]);
+		json_array_append_new(names, json_string(name));
+		buf_printf(&list, "%s%s", i ? "," : "", name);
+	}
+	json_set(row, "regions", names);
+	json_set_text(row, "regions_text", buf_cstr(&list));
+}
+
+static json_t *partition_row(const struct kv_location *location, const struct region_view *view)
 {
 	json_t *row = json_object();
 	json_set_number(row, "partition", location->partition);
-	set_replicas(row, location, nodes, count);
+	set_replicas(row, location, view);
 	json_set_number(row, "map_epoch", location->epoch);
+	if (region_view_has_regions(view))
+		set_regions(row, location, view);
 	return row;
 }
 
-static int list_partitions(struct ctl *ctl, const struct kv_node *nodes, size_t count)
+static int list_partitions(struct ctl *ctl, const struct region_view *view)
 {
 	static const struct output_column columns[] = {{"PARTITION", "partition", COLUMN_RIGHT | COLUMN_RAW},
-						       {"REPLICAS", "replicas", COLUMN_RAW}};
+						       {"REPLICAS", "replicas", COLUMN_RAW},
+						       {"REGIONS", "regions_text", 0}};
 	struct kv_cluster_info info;
 	struct kv_error err;
 	if (kv_cluster_info(ctl->client, &info, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
 	struct output out;
 	int code = 0;
-	output_begin(&out, ctl->args.output, columns, ARRAY_SIZE(columns));
+	output_begin(&out, ctl->args.output, columns, region_view_columns(view, ARRAY_SIZE(columns)));
 	for (uint32_t i = 0; code == 0 && i < info.partitions; i++) {
 		struct kv_location location;
 		if (kv_locate_partition(ctl->client, i, &location, &err) == KV_OK)
-			output_add(&out, partition_row(&location, nodes, count));
+			output_add(&out, partition_row(&location, view));
 		else
 			code = ctl_fail(ctl, NULL, &err);
 	}
@@ -211,14 +254,11 @@ int cmd_partition_ls(struct ctl *ctl)
 {
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();
-	struct kv_node *nodes;
-	size_t count;
+	CLEANUP(region_view_release) struct region_view view = {0};
 	struct kv_error err;
-	if (kv_nodes(ctl->client, &nodes, &count, &err) != KV_OK)
+	if (region_view_read(ctl, &view, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
-	int code = list_partitions(ctl, nodes, count);
-	kv_nodes_free(nodes);
-	return code;
+	return list_partitions(ctl, &view);
 }
 
 int cmd_partition_locate(struct ctl *ctl)
@@ -226,25 +266,24 @@ int cmd_partition_locate(struct ctl *ctl)
 	static const struct output_column columns[] = {{"KEY", "key", 0},
 						       {"HASH", "hash", 0},
 						       {"PARTITION", "partition", COLUMN_RIGHT | COLUMN_RAW},
-						       {"REPLICAS", "replicas", COLUMN_RAW}};
+						       {"REPLICAS", "replicas", COLUMN_RAW},
+						       {"REGIONS", "regions_text", 0}};
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();
 	struct kv_location location;
-	struct kv_node *nodes;
-	size_t count;
+	CLEANUP(region_view_release) struct region_view view = {0};
 	struct kv_error err;
 	enum kv_status status = kv_locate(ctl->client, kv_slice_str(ctl->operands[0]), &location, &err);
 	if (status == KV_OK)
-		status = kv_nodes(ctl->client, &nodes, &count, &err);
+		status = region_view_read(ctl, &view, &err);
 	if (status != KV_OK)
 		return ctl_fail(ctl, ctl->operands[0], &err);
 	char hash[20];
 	snprintf(hash, sizeof hash, "%016llx", (unsigned long long)location.hash);
-	json_t *row = partition_row(&location, nodes, count);
+	json_t *row = partition_row(&location, &view);
 	json_set_text(row, "key", ctl->operands[0]);
 	json_set_text(row, "hash", hash);
 	json_set_number(row, "leaf", location.leaf);
-	output_one(ctl->args.output, columns, ARRAY_SIZE(columns), row);
-	kv_nodes_free(nodes);
+	output_one(ctl->args.output, columns, region_view_columns(&view, ARRAY_SIZE(columns)), row);
 	return 0;
 }

@@ -14,6 +14,7 @@ cli_sources += files(
   'disk_forecast.c',
   'each_node.c',
   'own_setting.c',
+  'region_view.c',
   'repair_sum.c',
   'staged.c',
   'survey.c',

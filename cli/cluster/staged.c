@@ -5,6 +5,8 @@
 
 #include "base/clock.h"
 #include "cli/cluster/change.h"
+#include "cli/cluster/region_view.h"
+#include "cli/text/text.h"
 
 enum { POLL_MS = 2 };
 
@@ -33,28 +35,41 @@ void staged_node_words(const struct kv_node *node, const struct kv_node *nodes, 
 			   next->zone);
 }
 
+static void describe_replicas(const struct kv_regions *regions, const struct kv_staged *staged, struct buf *out)
+{
+	if (regions->count == 0 && staged->replicas != 0)
+		buf_printf(out, "%sthe replication factor becomes %u", out->size ? ", " : "", staged->replicas);
+
+	for (size_t i = 0; i < regions->count; i++) {
+		const struct kv_region *region = regions->regions[i];
+		if (region->replicas_next != region->replicas)
+			buf_printf(out, "%sregion %s goes from %u to %u replica%s", out->size ? ", " : "",
+				   region->name, region->replicas, region->replicas_next,
+				   text_plural(region->replicas_next));
+	}
+}
+
 static enum kv_status describe(struct ctl *ctl, struct buf *out, struct kv_error *err)
 {
+	CLEANUP(region_view_release) struct region_view view = {0};
 	struct kv_staged *staged;
-	struct kv_node *nodes = NULL;
-	size_t count = 0;
-	enum kv_status status = kv_staged_get(ctl->client, &staged, err);
+	enum kv_status status = region_view_read(ctl, &view, err);
+	if (status == KV_OK)
+		status = kv_staged_get(ctl->client, &staged, err);
 	if (status != KV_OK)
 		return status;
-	status = kv_nodes(ctl->client, &nodes, &count, err);
+
 	buf_clear(out);
-	for (size_t i = 0; i < count; i++) {
+	for (const struct kv_node *node = view.nodes; node < view.nodes + view.node_count; node++) {
 		CLEANUP(buf_release) struct buf words = BUF_INIT;
-		staged_node_words(&nodes[i], nodes, count, staged, &words);
+		staged_node_words(node, view.nodes, view.node_count, staged, &words);
 		if (words.size > 0)
-			buf_printf(out, "%s%s %s%s", out->size ? ", " : "", nodes[i].name,
-				   nodes[i].gone_staged ? "is " : "", buf_cstr(&words));
+			buf_printf(out, "%s%s %s%s", out->size ? ", " : "", node->name,
+				   node->gone_staged ? "is " : "", buf_cstr(&words));
 	}
-	if (staged->replicas != 0)
-		buf_printf(out, "%sthe replication factor becomes %u", out->size ? ", " : "", staged->replicas);
-	kv_nodes_free(nodes);
+	describe_replicas(view.regions, staged, out);
 	kv_staged_free(staged);
-	return status;
+	return KV_OK;
 }
 
 enum kv_status staged_read(struct ctl *ctl, uint64_t epoch, struct staged *s, struct kv_error *err)

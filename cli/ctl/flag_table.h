@@ -191,7 +191,7 @@
 	/* Changing and inspecting a cluster */ \
 	FLAG(REPLACE, nonempty, replace, "replace", "dead node to replace", \
 	     .value = "NODE", .expected = "expected a node name") \
-	FLAG(GONE, switch, gone, "gone", "the node is permanently lost; copy its data from other replicas") \
+	FLAG(GONE, switch, gone, "gone", "it is permanently lost; copy its data from other replicas") \
 	FLAG(PLAN, switch, plan, "plan", "show what would happen without changing anything") \
 	FLAG(EPOCH, u64, epoch, "epoch", "commit only if the plan is still the one shown for this epoch", \
 	     .value = "N", .min = 1, .max = UINT64_MAX, \

@@ -22,15 +22,9 @@ static struct region_list regions_present(const struct dev *dev)
 {
 	struct region_list list = {0};
 	for (unsigned i = 0; i < dev->count; i++) {
-		struct region_entry region = {0};
-		if (!dev_node_region(&dev->nodes[i], region.name))
-			continue;
-
-		uint32_t at = region_list_find(&list, region.name);
-		if (at == list.count && list.count < ARRAY_SIZE(list.entries))
-			list.entries[list.count++] = region;
-		if (at < list.count)
-			list.entries[at].number++;
+		char name[NAME_SIZE_MAX + 1];
+		if (dev_node_region(&dev->nodes[i], name))
+			(void)region_list_count(&list, name);
 	}
 	return list;
 }
@@ -207,8 +201,7 @@ static bool has_other_regions(const struct dev *dev, const struct region_list *w
 {
 	const struct region_list present = regions_present(dev);
 	for (uint32_t i = 0; i < wanted->count; i++) {
-		uint32_t at = region_list_find(&present, wanted->entries[i].name);
-		if (at == present.count || present.entries[at].number != wanted->entries[i].number)
+		if (region_list_number(&present, wanted->entries[i].name) != wanted->entries[i].number)
 			return true;
 	}
 	return present.count != wanted->count;

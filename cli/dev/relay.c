@@ -103,14 +103,13 @@ static unsigned site_of(const char *dir, unsigned number)
 	unsigned site = 0;
 	for (unsigned i = 1; i <= number; i++) {
 		struct dev_node node;
-		struct region_entry region = {0};
+		char region[NAME_SIZE_MAX + 1];
 		dev_node_init(&node, dir, i);
-		if (!dev_node_region(&node, region.name))
+		if (!dev_node_region(&node, region))
 			return relay_zone(number);
 
-		site = region_list_find(&seen, region.name);
-		if (site == seen.count && seen.count < ARRAY_SIZE(seen.entries))
-			seen.entries[seen.count++] = region;
+		site = region_list_find(&seen, region);
+		(void)region_list_count(&seen, region);
 	}
 	return site;
 }

@@ -6,6 +6,7 @@
 #include "cli/ctl/context.h"
 #include "cli/setup/commands.h"
 #include "cli/setup/pki.h"
+#include "cli/setup/regions.h"
 #include "cli/setup/site.h"
 
 static int fail(const struct ctl *ctl, const struct error *err)
@@ -18,18 +19,25 @@ static enum kv_status add_operands(const struct ctl *ctl, struct host_list *host
 {
 	enum kv_status status = KV_OK;
 	for (int i = 1; i < ctl->operand_count && status == KV_OK; i++)
-		status = host_list_add(hosts, ctl->operands[i], err);
+		status = host_list_add_operand(hosts, ctl->operands[i], err);
 	return status;
 }
 
-/** Prints the command that installs the nodes among the operands, or else all HOSTS. */
-static void print_deploy(const struct ctl *ctl, const struct host_list *hosts)
+/** Prints the command that installs HOSTS, from the position FIRST on. */
+static void print_deploy(const struct ctl *ctl, const struct host_list *hosts, size_t first)
+{
+	printf("  %s/deploy node", ctl->operands[0]);
+	for (size_t i = first; i < hosts->count; i++)
+		printf(" %s", hosts->items[i].address);
+	printf("\n");
+}
+
+/** The same for the hosts that are the operands. */
+static void print_deploy_operands(const struct ctl *ctl)
 {
 	printf("  %s/deploy node", ctl->operands[0]);
 	for (int i = 1; i < ctl->operand_count; i++)
 		printf(" %s", ctl->operands[i]);
-	for (size_t i = 0; ctl->operand_count == 1 && i < hosts->count; i++)
-		printf(" %s", hosts->items[i].address);
 	printf("\n");
 }
 
@@ -66,7 +74,7 @@ static void print_steps(const struct ctl *ctl, const struct site_plan *plan, boo
 	       "Keep a copy of %s in a safe place: without its keys, nobody can read the data or the archive.\n\n"
 	       "Install the packages kvd and kvctl on each host. Then start the nodes, which form the cluster:\n",
 	       plan->name, dir, plan->name, dir);
-	print_deploy(ctl, plan->hosts);
+	print_deploy(ctl, plan->hosts, /* first= */ 0);
 	if (!is_current)
 		printf("  kvctl ctx use %s\n", plan->name);
 	printf("  kvctl status\n\n"
@@ -109,6 +117,7 @@ static int create(const struct ctl *ctl, struct host_list *hosts)
 				       .hosts = hosts,
 				       .partitions = ctl->args.partitions,
 				       .replicas = ctl->args.replicas,
+				       .regions = ctl->args.regions,
 				       .redis = ctl->args.redis,
 				       .shared_names = ctl->args.shared_name ? ctl->args.shared_name : ""};
 	KV_ASSERT(plan.name);
@@ -118,6 +127,8 @@ static int create(const struct ctl *ctl, struct host_list *hosts)
 		return fail(ctl, &err);
 	if (plan_fault(&plan))
 		return ctl_usage(ctl, "%s", plan_fault(&plan));
+	if (regions_check_plan(&plan, &err) != KV_OK)
+		return ctl_usage(ctl, "%s", err.message);
 	if (has_ca(dir)) {
 		ctl_say(ctl,
 			"%s already holds a cluster's keys; use --add, --client or --renew, or another directory",
@@ -137,7 +148,7 @@ static int create(const struct ctl *ctl, struct host_list *hosts)
 			dir);
 		return fail(ctl, &err);
 	}
-	if (hosts->count < 3)
+	if (hosts->count < 3 && !hosts->items[0].region[0])
 		ctl_say(ctl, "with fewer than three hosts, each key has only one replica");
 	print_steps(ctl, &plan, contexts.current && strcmp(contexts.current, plan.name) == 0);
 	return 0;
@@ -166,12 +177,14 @@ static int add_nodes(const struct ctl *ctl, struct host_list *hosts)
 				dir, hosts->items[i].address, buf_cstr(&undecided));
 	}
 	printf("Install the packages on each new host. Then start its node and add it:\n");
-	print_deploy(ctl, hosts);
+	print_deploy(ctl, hosts, first);
 	for (size_t i = first; i < hosts->count; i++) {
 		CLEANUP(buf_release) struct buf address = BUF_INIT;
 		host_append(hosts->items[i].address, PORT_PEER, &address);
 		printf("  kvctl node add %s\n", buf_cstr(&address));
 	}
+	if (hosts->items[first].region[0])
+		printf("  kvctl region replicas REGION N   # if the region is new\n");
 	printf("  kvctl cluster commit --wait\n  %s/deploy prometheus HOST\n", dir);
 	return 0;
 }
@@ -211,9 +224,12 @@ static int renew(const struct ctl *ctl, struct host_list *hosts)
 		return fail(ctl, &err);
 	printf("The new certificates are valid for up to %d days. Install them; the nodes keep running:\n",
 	       PKI_LEAF_DAYS);
-	print_deploy(ctl, hosts);
-	if (all)
+	if (all) {
+		print_deploy(ctl, hosts, /* first= */ 0);
 		printf("Deploy the archiver and Prometheus again too, and give other clients their client.pem.\n");
+	} else {
+		print_deploy_operands(ctl);
+	}
 	return renew_script(ctl);
 }
 
@@ -242,6 +258,10 @@ int cmd_setup(struct ctl *ctl)
 	bool gives_shape = args->name || args->partitions || args->replicas;
 	if ((args->add || args->renew || args->client) && gives_shape)
 		return ctl_usage(ctl, "--name, --partitions and --replicas apply only to a new cluster");
+	if ((args->add || args->renew || args->client) && args->regions)
+		return ctl_usage(
+			ctl,
+			"--regions applies only to a new cluster; in an existing one, run kvctl region replicas");
 	if ((args->add || args->renew || args->client) && args->redis)
 		return ctl_usage(ctl,
 				 "--redis applies only to a new cluster; in an existing one, set listen.redis and "

@@ -4,6 +4,8 @@
 #include <arpa/inet.h>
 #include <strings.h>
 
+#include "proto/region_list.h"
+
 enum { LABEL_SIZE_MAX = 63 };
 
 bool host_is_ip(const char *address)
@@ -102,6 +104,28 @@ enum kv_status host_list_add(struct host_list *list, const char *address, struct
 					 host->name);
 	}
 	list->count++;
+	return KV_OK;
+}
+
+enum kv_status host_list_add_operand(struct host_list *list, const char *operand, struct error *err)
+{
+	if (!strchr(operand, '='))
+		return host_list_add(list, operand, err);
+
+	CLEANUP(free_ptr) char *copy = xstrdup(operand);
+	char *rest = copy;
+	const struct slice region = slice_str(strsep(&rest, "="));
+	if (region.size == 0 || region.size > HOST_NAME_SIZE_MAX || !place_name_is_valid(region))
+		return error_set(
+			err, KV_INVALID,
+			"\"%.80s\" is not a region; give 1 to %d letters, digits, '-', '_' or '.', like east=db1,db2",
+			copy, HOST_NAME_SIZE_MAX);
+
+	for (const char *address; (address = strsep(&rest, ","));) {
+		if (host_list_add(list, address, err) != KV_OK)
+			return KV_INVALID;
+		memcpy(list->items[list->count - 1].region, region.data, region.size + 1);
+	}
 	return KV_OK;
 }
 

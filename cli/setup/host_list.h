@@ -22,7 +22,8 @@ enum {
 
 struct host {
 	char address[HOST_SIZE_MAX + 1];
-	char name[HOST_NAME_SIZE_MAX + 1]; /* of its node */
+	char name[HOST_NAME_SIZE_MAX + 1];   /* of its node */
+	char region[HOST_NAME_SIZE_MAX + 1]; /* as the operator gave it for a new host; else empty */
 };
 
 /** Zeroed, it is empty. */
@@ -41,6 +42,9 @@ const char *host_listen_address(const struct host *host);
 
 /** KV_INVALID: ADDRESS is no host, the list has it or its node's name already, or the list is full. */
 MUST_USE enum kv_status host_list_add(struct host_list *list, const char *address, struct error *err);
+
+/** Adds the hosts of OPERAND, which is one host or "REGION=HOST,HOST". KV_INVALID as above, or for the region's name. */
+MUST_USE enum kv_status host_list_add_operand(struct host_list *list, const char *operand, struct error *err);
 
 /**
  * Appends ",DNS:NAME" or ",IP:ADDRESS" for each of NAMES, which commas or white space separate. KV_INVALID: one is no host, or

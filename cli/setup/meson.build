@@ -5,6 +5,7 @@ cli_sources += files(
   'host_list.c',
   'node_config.c',
   'pki.c',
+  'regions.c',
   'site.c',
 )
 cli_sources += custom_target('deploy_script', input: 'deploy.sh', output: 'deploy_script.inc', capture: true,

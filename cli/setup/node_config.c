@@ -25,13 +25,23 @@ static void append_join(const struct site_plan *plan, struct buf *out)
 		buf_printf(out, "  initial_partitions: %u\n", plan->partitions);
 	if (plan->replicas != 0)
 		buf_printf(out, "  initial_replicas: %u\n", plan->replicas);
+	if (plan->regions)
+		buf_printf(out, "  initial_regions: \"%s\"\n", plan->regions);
+}
+
+static void append_place(const struct host *host, struct buf *out)
+{
+	if (host->region[0])
+		buf_printf(out, "  region: \"%s\"\n", host->region);
+	buf_append_str(out, "#  zone: rack-1\n");
 }
 
 void node_config_initial(const struct host *host, const struct site_plan *plan, struct buf *out)
 {
 	const char *listen = host_listen_address(host);
-	buf_printf(out, HEADING "node:\n  name: \"%s\"\n  data_dir: /var/lib/kvd\n#  zone: rack-1\nlisten:\n",
-		   host->name);
+	buf_printf(out, HEADING "node:\n  name: \"%s\"\n  data_dir: /var/lib/kvd\n", host->name);
+	append_place(host, out);
+	buf_append_str(out, "listen:\n");
 	append_address("client", listen, PORT_CLIENT, out);
 	append_address("peer", listen, PORT_PEER, out);
 	append_address("http", listen, PORT_HTTP, out);
@@ -172,18 +182,28 @@ static const struct yaml_tree *next_key(const struct vote *v, const char *sectio
 	return NULL;
 }
 
-/** The new node must not form a cluster, so of the section join it gets only what a member reads. */
+static bool is_inherited(const char *section, const char *key)
+{
+	/* The new node must not form a cluster, so it gets only what a member reads. */
+	if (is(section, "join"))
+		return is(key, "automatic");
+
+	return !is(section, "node") || !(is(key, "name") || is(key, "region"));
+}
+
 static void append_section(const struct vote *v, const char *section)
 {
 	CLEANUP(buf_release) struct buf lines = BUF_INIT;
 	struct key_cursor cursor = {0};
 	bool is_node = is(section, "node");
-	if (is_node)
-		buf_printf(&lines, "  name: \"%s\"\n#  zone: rack-1\n", v->host->name);
+	if (is_node) {
+		buf_printf(&lines, "  name: \"%s\"\n", v->host->name);
+		append_place(v->host, &lines);
+	}
 	for (const struct yaml_tree *key; (key = next_key(v, section, &cursor));) {
 		if (is_node && is(key->text, "zone"))
 			note_undecided(v, section, key->text);
-		else if (is(section, "join") ? is(key->text, "automatic") : !(is_node && is(key->text, "name")))
+		else if (is_inherited(section, key->text))
 			elect(v, section, key->text, &lines);
 	}
 	if (lines.size > 0)
@@ -221,6 +241,13 @@ enum kv_status node_config_like(const char *dir, const struct host *host, const 
 		enum kv_status status = read_config(dir, &others[i], &v.files[i], err);
 		if (status != KV_OK)
 			return status;
+
+		/* A member can never change its region, so no vote may guess it. */
+		if (!host->region[0] && child(section_of(&v, i, "node"), "region"))
+			return error_set(
+				err, KV_INVALID,
+				"the other hosts have regions; give that of the new host, like REGION=%.150s",
+				host->address);
 	}
 	struct key_cursor cursor = {0};
 	buf_append_str(out, HEADING);

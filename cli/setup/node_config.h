@@ -18,6 +18,7 @@ void node_config_initial(const struct host *host, const struct site_plan *plan, 
 /**
  * Appends the file of HOST, made from those of the COUNT OTHERS in DIR. UNDECIDED gets the keys that the operator should check,
  * separated by commas: those on which the others disagree, and the zone. KV_IO or KV_INVALID for a file that cannot be read.
+ * KV_INVALID also if the others have regions and HOST has none.
  */
 MUST_USE enum kv_status node_config_like(const char *dir, const struct host *host, const struct host *others,
 					 size_t count, struct buf *out, struct buf *undecided, struct error *err);

@@ -17,6 +17,7 @@ struct site_plan {
 	const char *name;
 	const struct host_list *hosts;
 	uint32_t partitions, replicas; /* 0: the default */
+	const char *regions;           /* the replicas of each, as for join.initial_regions; NULL: the default */
 	bool redis;                    /* the Redis port is open, also to clients without a certificate */
 	const char *shared_names;      /* in every node's certificate, separated by commas; may be empty */
 };

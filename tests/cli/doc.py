@@ -37,6 +37,7 @@ EXPLAINED = {
     '[Getting started](../guide/getting-started.md#form-a-cluster)': ('cluster init',),
     '[Membership](../guide/membership.md)': ('cluster replicas', 'cluster plan', 'cluster commit', 'cluster pause', 'node add', 'node remove',
                                              'node drain', 'node keep', 'node weight', 'node zone'),
+    '[Regions](../guide/regions.md)': ('region name', 'region replicas', 'region remove'),
     '[The stop check](http.md#the-stop-check)': ('node ok-to-stop',),
     '[Hinted handoff](../internals/replication.md#hinted-handoff)': ('hint ls',),
     '[Lost pages](large-collections.md#lost-pages)': ('repair collections',),

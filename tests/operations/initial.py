@@ -92,6 +92,10 @@ def contradictions_are_refused(c):
                              ({'KVD_JOIN_INITIAL_PARTITIONS': '100'}, 'power of two'),
                              ({'KVD_JOIN_INITIAL_REPLICAS': '2'}, '1, 3, 5 or 7'),
                              ({'KVD_JOIN_INITIAL_REPLICAS': '5'}, 'list more nodes'),
+                             ({'KVD_JOIN_INITIAL_REGIONS': 'east'}, 'such as east=3,west=3'),
+                             ({'KVD_JOIN_INITIAL_REGIONS': 'east=3'}, 'needs a node.region'),
+                             ({'KVD_JOIN_INITIAL_REGIONS': 'a=2,b=2', 'KVD_NODE_REGION': 'a'}, 'list more nodes'),
+                             ({'KVD_JOIN_INITIAL_REGIONS': 'a=3', 'KVD_JOIN_INITIAL_REPLICAS': '3'}, 'remove join.'),
                              ({'KVD_LISTEN_PEER': 'p0:1', 'KVD_INSECURE': 'true', 'KVD_PEER_SECRET_FILE': ''},
                               'a proof')]:
         done = subprocess.run([c.environment['KVD'], '--check-config'], env=c.variables(0, **variables),
@@ -214,6 +218,47 @@ def a_permit_forms_one_cluster(c):
     equal(c.state(0), 'no_cluster')
 
 
+def the_initial_nodes_form_regions_and_a_further_region_joins(c):
+    def start(wish):
+        c.wipe(*c.processes)
+        for n, region in enumerate(('east', 'east', 'west')):
+            c.up(n, KVD_NODE_REGION=region, KVD_JOIN_INITIAL_REGIONS=wish)
+    start('east=1,west=2')
+    c.await_log(0, 'region west needs a node for each of its replicas (2), but would have 1; add 1 more')
+    start('east=2,west=1')
+    c.await_members(3)
+    c.up(3)
+    c.await_log(3, 'set its node.region')
+    c.wipe(3)
+    c.up(3, KVD_NODE_REGION='north')
+    c.await_members(4)
+    equal([(row['name'], row['replicas'], row['nodes']) for row in c.json('region', 'ls')],
+          [('east', 2, ['p0', 'p1']), ('west', 1, ['p2']), ('north', 0, ['p3'])])
+
+    c.must('user', 'add', 'watcher', '--password-file', c.path('password'))
+    c.must('user', 'grant', 'watcher', 'monitor')
+    for words, code in (['ls'], 0), (['name', 'east'], 9), (['replicas', 'north', '1'], 9), (['remove', 'north'], 9):
+        equal(c.run('region', *words, KVCTL_USER='watcher')[0], code)
+
+
+def cluster_init_names_the_region_that_lacks_nodes(c):
+    c.wipe(*c.processes)
+    for n, region in enumerate(('east', 'east', 'west')):
+        c.up(n, KVD_NODE_REGION=region, KVD_JOIN_INITIAL_NODES='')
+    init = '-e', c.clients[0], 'cluster', 'init', *c.peers[:3], '--partitions', '16'
+    for words, said in ((['--regions', 'east=3,west=1'], 'region east needs a node for each of its replicas (3)'),
+                        (['--regions', 'east=2'], 'region west has nodes but no replicas'),
+                        (['--regions', 'east=4,west=4'], 'the limit is 7'),
+                        (['--regions', 'east=2,west=1', '--replicas', '3'], 'omit --replicas'),
+                        (['--re', '3'], 'several regions')):
+        code, _, talk = c.run(*init, *words)
+        equal((code, said in talk or talk), (2, True))
+    c.must(*init, '--regions', 'east=2,west=1')
+    c.await_members(3)
+    equal([row['replicas'] for row in c.json('region', 'ls')], [2, 1])
+    c.wipe(*c.processes)
+
+
 def a_pod_starts_on_a_volume_and_secrets_that_belong_to_root(c):
     volume, secrets = c.path('p4'), c.path('secrets')
     os.makedirs(volume + '/lost+found')
@@ -256,6 +301,8 @@ def main():
                           wiped_nodes_remember_a_cluster_whose_survivor_is_stopped,
                           an_operator_may_start_again_and_doctor_reports_the_old_cluster,
                           a_silent_seed_of_any_initial_node_holds_up_the_forming, a_permit_forms_one_cluster,
+                          the_initial_nodes_form_regions_and_a_further_region_joins,
+                          cluster_init_names_the_region_that_lacks_nodes,
                           a_pod_starts_on_a_volume_and_secrets_that_belong_to_root], c)
     finally:
         c.wipe(*c.processes)

@@ -13,6 +13,7 @@ python_tests += {
   'mistakes': {'args': [files('mistakes.py'), kvctl, kvd, kvd_preload], 'suite': ['insight', 'slow']},
   'platforms': {'args': [files('platforms.py'), kvctl, kvd, meson.project_source_root()], 'suite': 'insight',
     'timeout': 300},
+  'region_changes': {'args': [files('region_changes.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   'reports': {'args': [files('reports.py'), kvctl, kvd]},
   'running': {'args': [files('running.py'), kvctl, kvd, kvd_preload], 'suite': ['insight', 'slow']},
   'running_out': {'args': [files('running_out.py'), kvctl, kvd]},

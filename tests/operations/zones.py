@@ -5,6 +5,7 @@ usage: zones.py KVCTL KVD      (TAP on stdout)
 """
 
 import json
+import pathlib
 import sys
 import urllib.request
 
@@ -70,12 +71,35 @@ def wrong_round_trips_are_refused(c):
     contains(c.run('dev', 'up', '--dir', c.dir, '--rtt', '5')[2], 'already holds a cluster with other round trips')
 
 
+def with_regions_the_distance_lies_between_them(c):
+    for words, said in ((['--regions', 'east'], 'such as east=3,west=3'), (['--regions', 'a=3,b=3,c=3'], 'the limit is 7'),
+                        (['4', '--regions', 'a=1,b=1'], 'omit the number'),
+                        (['--regions', 'a=1,b=1,c=1,d=1', '--rtt', '1,2,3'], 'takes one number')):
+        code, _, talk = c.run('dev', 'up', '--dir', c.path('other'), *words)
+        equal((code, said in talk or talk), (2, True))
+    contains(c.run('dev', 'up', '--dir', c.dir, '--regions', 'east=4')[2], 'with other regions')
+
+    up = 'dev', 'up', '--dir', c.path('far'), '--regions', 'east=2,west=1', '--rtt', '70', '--partitions', '16'
+    try:
+        equal([c.run(*up)[0] for _ in range(2)], [0, 0])
+        endpoints = '-e', pathlib.Path(c.path('far/endpoints')).read_text().strip()
+        equal([(row['name'], row['replicas'], row['nodes']) for row in c.json(*endpoints, 'region', 'ls')],
+              [('east', 2, ['n1', 'n2']), ('west', 1, ['n3'])])
+
+        def only_west_is_far():
+            trips = c.json(*endpoints, 'status')['zones'][0]['round_trips_us']
+            return [us >= 70000 for us in trips.values()] == [False, True]
+        wait_for('the round trips', only_west_is_far)
+    finally:
+        c.run('dev', 'down', '--dir', c.path('far'))
+
+
 def main(kvctl, kvd):
     with Distant(kvctl, kvd) as c:
         return run_tests([each_pair_of_zones_is_at_least_its_round_trip_apart,
                           while_a_zone_is_down_no_other_can_be_lost,
                           a_restart_keeps_the_addresses_and_a_fourth_node_joins_the_first_zone,
-                          wrong_round_trips_are_refused], c)
+                          wrong_round_trips_are_refused, with_regions_the_distance_lies_between_them], c)
 
 
 if __name__ == '__main__':
