@@ -119,6 +119,10 @@ def result_of(load: subprocess.Popen[bytes]) -> dict[str, Any]:
     return result
 
 
+def slowest_ms(result: dict[str, Any]) -> float:
+    return float(max(operation['max_us'] for operation in result['operations'])) / 1000
+
+
 def compare_latency(alone: Cluster, both: Cluster) -> None:
     pairs = [[result_of(cluster.start_load(LOAD_SECONDS, '--rate', RATE))['operations'] for cluster in (alone, both)]
              for _ in range(PAIRS)]
@@ -166,8 +170,7 @@ def run_faults(both: Cluster) -> None:
             time.sleep(FAULT_SECONDS)
 
         result = result_of(load)
-        slowest_ms = max(operation['max_us'] for operation in result['operations']) / 1000
-        print(f'{name} and return: {result["failed"]} failed, the slowest took {slowest_ms:.0f} ms')
+        print(f'{name} and return: {result["failed"]} failed, the slowest took {slowest_ms(result):.0f} ms')
 
 
 def run_long(alone: Cluster, both: Cluster, fault: contextlib.AbstractContextManager[None], minutes: float) -> None:
@@ -176,10 +179,12 @@ def run_long(alone: Cluster, both: Cluster, fault: contextlib.AbstractContextMan
     print(f'in one region: {usual:.0f} a second, at most {alone.east.peak_mib()} MiB a node')
 
     east, west = both.regions
+    print(f'in two regions: {result_of(both.start_load(20, *full))["per_second"]:.0f} a second')
     with fault:
         for minute in range(round(minutes)):
             result = result_of(both.start_load(60, *full))
             print(f'minute {minute + 1}: {result["per_second"]:.0f} a second, {result["failed"]} failed, '
+                  f'the slowest {slowest_ms(result):.0f} ms, '
                   f'at most {east.peak_mib()} MiB a node, {east.total("kvd_hints_pending"):.0f} hints')
 
     began = time.monotonic()

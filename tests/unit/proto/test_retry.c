@@ -18,9 +18,13 @@ static void a_write_in_doubt_is_not_repeated(void **state)
 {
 	assert_false(retry_answer(RETRY_ONCE, KV_UNAVAILABLE, true));
 	assert_false(retry_answer(RETRY_SAME, KV_UNAVAILABLE, true));
-	assert_true(retry_answer(RETRY_SAME, KV_IN_DOUBT, true));
 	assert_false(retry_answer(RETRY_ONCE, KV_IN_DOUBT, true));
 	assert_false(retry_answer(RETRY_ONCE, KV_INTERNAL, false));
+}
+
+static void an_eventual_write_is_repeated_if_its_coordinator_has_left(void **state)
+{
+	assert_true(retry_answer(RETRY_SAME, KV_IN_DOUBT, true));
 }
 
 static void a_write_that_nodes_find_by_its_id_is_settled_elsewhere(void **state)
@@ -114,6 +118,7 @@ int main(void)
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(refusals_that_changed_nothing_may_be_repeated_by_anyone),
 		cmocka_unit_test(a_write_in_doubt_is_not_repeated),
+		cmocka_unit_test(an_eventual_write_is_repeated_if_its_coordinator_has_left),
 		cmocka_unit_test(a_write_that_nodes_find_by_its_id_is_settled_elsewhere),
 		cmocka_unit_test(only_a_conflict_without_doubt_is_contention),
 		cmocka_unit_test(final_answers_are_not_repeated),
