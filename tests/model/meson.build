@@ -6,12 +6,12 @@ kvmodel = executable('kvmodel',
   include_directories: root_inc, dependencies: xxhash_dep, install: false,
   override_options: ['cpp_std=c++17', 'optimization=2', 'b_sanitize=none', 'b_coverage=false'])
 
-foreach name : ['short', 'short_mutants', 'short_combine', 'short_combine_mutants']
+foreach name : ['short', 'short_mutants', 'short_combine', 'short_combine_mutants', 'short_regions', 'short_regions_mutants']
   test('model_' + name, python, args: ['-B', files('run.py'), kvmodel, files('scenarios' / name + '.txt')],
     suite: 'model', protocol: 'tap', timeout: 180)
 endforeach
 
-foreach name : ['faults', 'gc', 'kept', 'members', 'mutants', 'retry', 'walks']
+foreach name : ['even', 'faults', 'gc', 'kept', 'members', 'mutants', 'regions', 'retry', 'walks']
   test('model_' + name, python, args: ['-B', files('run.py'), kvmodel, files('scenarios' / name + '.txt')],
     suite: 'model_long', protocol: 'tap', timeout: 7200)
 endforeach

@@ -27,7 +27,8 @@ inline ReplicaSet members(int epoch)
 
 inline bool is_majority(ReplicaSet set, ReplicaSet of)
 {
-	return 2 * __builtin_popcount(set & of) > __builtin_popcount(of);
+	int count = __builtin_popcount(set & of), size = __builtin_popcount(of);
+	return 2 * count > size || (2 * count == size && mutant(Mutant::HALF));
 }
 
 /* The joint epoch needs a majority of the old members and one of the new. */

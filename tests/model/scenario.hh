@@ -67,6 +67,7 @@ constexpr int MAX_VERSIONS = 15; /* alive at one time */
 	X(COMBINETWICE, "combinetwice", "a write joins the ballot of its own retry")                               \
 	X(COMBINEEARLY, "combineearly", "a combined CAS fails before the quorum has accepted")                     \
 	X(COMBINEFOUND, "combinefound", "a waiting write responds from a record that is not stable")               \
+	X(HALF, "half", "half of an even set is a majority")                                                       \
 	X(LOCALONE, "localone", "acks=local waits for one keeper")                                                 \
 	X(EACHMAJORITY, "eachmajority", "acks=each waits for any quorum")                                          \
 	X(NOKEEP, "nokeep", "a local or each write that meets a later attempt is not rescued")                     \
