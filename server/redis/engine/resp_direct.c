@@ -8,11 +8,14 @@
 #include "server/redis/engine/resp_local.h"
 #include "server/redis/engine/resp_pipeline.h"
 #include "server/redis/engine/resp_request.h"
+#include "server/sys/workspace.h"
 
 struct resp_direct_slot {
 	uint32_t index;
 	uint64_t hash;
 	struct msg_result *result;   /* a copy, while an earlier step has none */
+	size_t dropped_size;         /* of such a result, if there was no memory for it */
+	bool is_dropped;             /* then, until the step is sent again */
 	bool peeks;                  /* see must_peek */
 	bool has_peeked, was_absent; /* according to that read */
 	struct version held;         /* the origin of its delete, if that is held and the read follows it */
@@ -23,6 +26,7 @@ struct direct {
 	struct ilist requests;
 	struct resp_timer timer;
 	uint32_t sent, taken, width;
+	size_t kept_size; /* of the values in the slots, which the budget counts */
 	bool stopped;
 	struct buf operand;         /* of a read that this node completes with the pages (server/shard/unfold.h) */
 	struct msg_result *failure; /* a copy */
@@ -35,6 +39,8 @@ static void direct_free(struct direct *d)
 	resp_timer_set(d->op->pipeline->engine, &d->timer, USEC_NEVER);
 	for (uint32_t i = d->taken; i < d->sent; i++)
 		free(d->slots[i % d->width].result);
+	if (d->kept_size > 0)
+		budget_give(d->op->pipeline->engine->budget, d->kept_size);
 	free_ptr(&d->failure);
 	buf_release(&d->operand);
 	free(d);
@@ -197,6 +203,65 @@ static void take(struct direct *d, const struct msg_result *result)
 	resp_pipeline_expect(op->pipeline, MAX(result->value.size, op->reply_size - MIN(before, op->reply_size)));
 }
 
+/** False if a value of SIZE bytes, which has come for SLOT before its turn, must not be kept. Otherwise the budget counts it. */
+static bool charge_early(struct direct *d, const struct resp_direct_slot *slot, size_t size)
+{
+	struct budget *budget = d->op->pipeline->engine->budget;
+	bool is_small = d->kept_size + size <= WORKSPACE_SMALL_SIZE;
+	bool was_asked_for = size <= slot->dropped_size; /* by resend_dropped, which knew the size */
+
+	/* A write cannot be repeated for its result. */
+	if (d->op->writes || is_small || was_asked_for) {
+		budget_take_always(budget, size);
+		return true;
+	}
+
+	return budget_take_within(budget, size, budget_limit(budget) / WORKSPACE_SHARE);
+}
+
+static void keep_early(struct direct *d, struct resp_direct_slot *slot, const struct msg_result *result)
+{
+	KV_ASSERT(!slot->result && !slot->is_dropped);
+
+	if (!charge_early(d, slot, result->value.size)) {
+		slot->is_dropped = true;
+		slot->dropped_size = result->value.size;
+		return;
+	}
+	d->kept_size += result->value.size;
+	slot->result = copy_result(result);
+}
+
+static void take_kept(struct direct *d)
+{
+	while (!d->stopped && d->slots[d->taken % d->width].result) {
+		CLEANUP(free_ptr) struct msg_result *kept = TAKE_PTR(d->slots[d->taken % d->width].result);
+		d->kept_size -= kept->value.size;
+		budget_give(d->op->pipeline->engine->budget, kept->value.size);
+		take(d, kept);
+	}
+}
+
+/** If the step whose turn it is has lost its result, reads that again, and a small amount of those behind it. */
+static void resend_dropped(struct direct *d)
+{
+	if (d->stopped || !d->slots[d->taken % d->width].is_dropped)
+		return;
+
+	size_t size = 0;
+	for (uint32_t i = d->taken; i < d->sent; i++) {
+		struct resp_direct_slot *slot = &d->slots[i % d->width];
+		if (!slot->is_dropped)
+			continue;
+
+		size += slot->dropped_size;
+		if (i > d->taken && size > WORKSPACE_SMALL_SIZE)
+			return;
+		slot->is_dropped = false;
+		send_step(d, slot);
+	}
+}
+
 /** A retry may learn only that the first attempt changed nothing, but not why. Then the step can safely run again. */
 static bool lacks_reason(const struct txn_step *step, const struct msg_result *result)
 {
@@ -255,12 +320,10 @@ static void on_done(struct resp_request *r, const struct msg *reply)
 	} else if (!d->stopped && slot->index == d->taken) {
 		take(d, result);
 	} else if (!d->stopped) {
-		slot->result = copy_result(result);
+		keep_early(d, slot, result);
 	}
-	while (!d->stopped && d->slots[d->taken % d->width].result) {
-		CLEANUP(free_ptr) struct msg_result *kept = TAKE_PTR(d->slots[d->taken % d->width].result);
-		take(d, kept);
-	}
+	take_kept(d);
+	resend_dropped(d);
 	advance(&d->timer);
 }
 
