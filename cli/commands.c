@@ -83,7 +83,7 @@ static const struct command table[] = {
 	 "must hold. The write is always strong: a quorum of the key's replicas agrees on it with Paxos.\n"
 	 "NEW comes from the command line, from standard input (-) or from --file.\n"
 	 "Exit code 4 if a condition fails; standard error and -o json then show the current version.\n",
-	 FLAGS(UPDATE, IF, FLAG_TTL, FLAG_KEEP_TTL, VALUE), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 2, cmd_cas},
+	 FLAGS(UPDATE, IF, FLAG_TTL, FLAG_CAS_KEEP_TTL, VALUE), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 2, cmd_cas},
 	{DATA, "incr", "KEY [N]", "add N (default 1) to an integer and print the result",
 	 "N may be negative. A missing key counts as 0. The increment is always strong and is applied only\n"
 	 "once, even if the request is retried.\n"

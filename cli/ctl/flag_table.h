@@ -79,6 +79,8 @@
 	FLAG(TTL, duration, ttl_ms, "ttl", "time to live, like 30s or 7d", .value = "TIME") \
 	FLAG(KEEP_TTL, switch, keep_ttl, "keep-ttl", \
 	     "keep the key's time to live; --ttl applies only if it has none") \
+	PART(CAS_KEEP_TTL, switch, (&args->keep_ttl), "keep-ttl", \
+	     "keep the key's time to live; --ttl applies only if it has none", .in_full = true) \
 	FLAG(GET, switch, get, "get", "print the previous value instead of the version") \
 	FLAG(IF_ABSENT, switch, if_absent, "if-absent", "only if the key does not exist") \
 	FLAG(IF_PRESENT, switch, if_present, "if-present", "only if the key exists") \

@@ -20,6 +20,7 @@ from helpers.cluster import contains, equal
 
 # Commands whose standard output is data, which stays the same byte for byte unless it is a table.
 DATA_COMMANDS = 'get', 'put', 'cas', 'incr', 'append', 'mget', 'mput', 'del', 'ttl', 'export'
+ABBREVIATIONS_LEVEL = 10  # those of earlier releases were not kept
 
 
 def read(*path):
@@ -101,8 +102,8 @@ def the_present_kvctl_verifies_released_nodes_and_says_what_it_skips(old, new):
               (['range', 'watch', 'serial'] if old.level < CATALOG_LEVEL else []) + ['any'] * (old.level < 6))
 
 
-def flags(program, *command):
-    text = subprocess.check_output([program, *command, '--help'], text=True)
+def flags(program, *command, asks=('--help',)):
+    text = subprocess.check_output([program, *command, *asks], text=True)
     return {flag for line in re.findall(r'^ +((?:-\w, )?--[\w-]+)', text, re.M) for flag in line.split(', ')}
 
 
@@ -117,14 +118,37 @@ def flags_lost(old, new, *command):
     return {flag for flag in unlisted if not accepted([flag], 'x') and not accepted([flag], '1s')}
 
 
-def every_command_and_flag_is_still_there(old, new):
+def commands_of(old):
     everything = ['help', 'all'] if old.level >= builds.ARCHIVE_LEVEL else ['--help']
     listing = subprocess.check_output([old.kvctl, *everything], text=True)
     commands = [words.split() for words in re.findall(r'^  ([a-z]+(?: [a-z]+)?)(?:  | [A-Z\[])', listing, re.M)]
     claim(len(commands), '>', 60)
-    for command in commands:
+    return commands
+
+
+def every_command_and_flag_is_still_there(old, new):
+    for command in commands_of(old):
         equal((command, flags_lost(old.kvctl, new.kvctl, *command)), (command, set()))
     equal(flags_lost(old.kvd, new.kvd), set())
+
+
+def abbreviations_lost(old, new, *command):
+    """The starts of new flags that OLD took for another flag of COMMAND, and that are ambiguous or taken now."""
+    def is_known(program, word):
+        talk = subprocess.run([program, *command, word, 'x', '--help'], capture_output=True, text=True).stderr
+        return f'unknown flag {word}' not in talk
+
+    def listed(program):
+        return flags(program, *command) | flags(program, 'help', 'flags', asks=())
+    added = listed(new) - listed(old)
+    starts = {flag[:end] for flag in added for end in range(len('--x'), len(flag) + 1)}
+    return {word for word in starts if is_known(old, word) and (word in added or not is_known(new, word))}
+
+
+@builds.at_levels(ABBREVIATIONS_LEVEL)
+def every_abbreviation_of_a_flag_keeps_its_meaning(old, new):
+    lost = {' '.join(command): abbreviations_lost(old.kvctl, new.kvctl, *command) for command in commands_of(old)}
+    equal({command: words for command, words in lost.items() if words}, {})
 
 
 def names_offered(build):
@@ -183,5 +207,6 @@ if __name__ == '__main__':
                          the_present_kvctl_keeps_exit_codes_data_and_json_fields,
                          the_present_scan_works_with_released_nodes_and_cursors,
                          the_present_kvctl_verifies_released_nodes_and_says_what_it_skips,
-                         every_command_and_flag_is_still_there, every_configuration_key_and_metric_is_still_there,
+                         every_command_and_flag_is_still_there, every_abbreviation_of_a_flag_keeps_its_meaning,
+                         every_configuration_key_and_metric_is_still_there,
                          programs_built_against_the_released_header_run_with_either_library]))
