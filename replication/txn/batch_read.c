@@ -37,7 +37,7 @@ struct batch_read {
 	batch_read_fn *done;
 	uint64_t epoch;
 	bool confirms;    /* see batch_read_confirm */
-	bool only_checks; /* no key needs a value, and all would be costly to fall back on */
+	bool only_checks; /* it validates, or needs no value; all keys would be costly to fall back on */
 	bool allows_gaps; /* it goes on when a key is unsettled */
 	bool relays;      /* this node's sources go first, and make offers */
 	bool again;       /* in the second round */
@@ -73,7 +73,13 @@ static void drop_sources(struct node_core *core, struct batch_read *b)
 	buf_release(&b->offers);
 }
 
-static bool is_read(const struct txn *txn, const struct step_key *key) { return !txn->writes || key->is_unlocked; }
+/** True if TXN holds locks, and reads only its other keys. Otherwise it takes a snapshot. */
+static bool validates(const struct txn *txn) { return txn->commit != NULL; }
+
+static bool is_read(const struct txn *txn, const struct step_key *key)
+{
+	return !validates(txn) || key->is_unlocked;
+}
 
 void batch_read_free(struct node_core *core, struct txn *txn)
 {
@@ -368,7 +374,7 @@ static enum kv_status take_copies(struct node_core *core, const struct batch_rea
 			return status;
 	}
 
-	if (!b->txn->writes)
+	if (!validates(b->txn))
 		read_room_count(core, &b->txn->room, b->txn->steps.found_size);
 	return list.in.rest.size == 0 ? KV_OK : KV_CORRUPT;
 }
@@ -393,7 +399,7 @@ static timer_fn on_pause_end;
 /** Reads of uncached keys say nothing about validations, and contended validations nothing about reads. */
 static uint64_t *failures_of(struct node_core *core, const struct txn *txn)
 {
-	return txn->writes ? &core->txns->validation_failures : &core->txns->batch_failures;
+	return validates(txn) ? &core->txns->validation_failures : &core->txns->batch_failures;
 }
 
 /** True if B will start again. */
@@ -428,7 +434,7 @@ static void finish(struct node_core *core, struct batch_read *b, enum kv_status 
 
 	unsettle_expiring(core, b);
 	bool succeeded = status == KV_OK && b->settled == b->key_count;
-	bool keeps_part = status == KV_OK && !txn->writes;
+	bool keeps_part = status == KV_OK && !validates(txn);
 	for (uint32_t i = 0; !succeeded && !keeps_part && i < txn->steps.key_count; i++) {
 		if (is_read(txn, &txn->steps.keys[i]))
 			unsettle(core, b, i);
@@ -610,7 +616,7 @@ static void begin(struct node_core *core, struct batch_read *b)
 
 	b->epoch = core_epoch(core);
 	b->again = false;
-	b->allows_gaps = !txn->writes && (b->insists == 0 || b->pauses == INSISTS_PAUSES);
+	b->allows_gaps = !validates(txn) && (b->insists == 0 || b->pauses == INSISTS_PAUSES);
 	b->pending = b->key_count = 0;
 	memset(b->keys, 0, steps->key_count * sizeof b->keys[0]);
 
@@ -633,7 +639,7 @@ static void begin(struct node_core *core, struct batch_read *b)
 	}
 
 	/* A read of all replicas shows how fast the spared ones are. */
-	if (!txn->writes && nearest_explores(core))
+	if (!validates(txn) && nearest_explores(core))
 		(void)!op_repair(core, steps->keys[0].bucket, blob_slice(steps->keys[0].key), /* done= */ NULL,
 				 /* owner= */ NULL);
 	begin_round(core, b);
@@ -662,7 +668,7 @@ void batch_read_start(struct node_core *core, struct txn *txn, batch_read_fn *do
 	if (checked >= INSISTS_KEYS_MIN || BUGGIFY(core, batch_read_insists))
 		b->insists = checked;
 
-	b->only_checks = txn->writes || checked == txn->steps.key_count;
+	b->only_checks = validates(txn) || checked == txn->steps.key_count;
 	b->load_ms = load_ms_of(core, b);
 
 	/* A node of 0.9.0 refuses a request with offers, but does read checked keys from its disk. */
@@ -673,7 +679,7 @@ void batch_read_start(struct node_core *core, struct txn *txn, batch_read_fn *do
 
 void batch_read_confirm(struct node_core *core, struct txn *txn, batch_read_fn *done)
 {
-	KV_ASSERT(!txn->writes);
+	KV_ASSERT(!validates(txn));
 	struct batch_read *b = batch_read_new(txn, done);
 
 	b->confirms = true;

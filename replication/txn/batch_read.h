@@ -27,12 +27,12 @@ typedef void batch_read_fn(struct node_core *core, struct txn *txn, bool succeed
 bool batch_read_is_promising(struct node_core *core, const struct txn *txn);
 
 /**
- * Reads all keys of TXN, or if it writes, those that are unlocked. They hold what was found, or nothing if they are unsettled. Only if it
+ * Reads all keys of TXN, or if it commits, those that are unlocked. They hold what was found, or nothing if they are unsettled. Only if it
  * succeeds is that of one instant. DONE is called once, perhaps within this call, unless batch_read_free comes first.
  */
 void batch_read_start(struct node_core *core, struct txn *txn, batch_read_fn *done);
 
-/** One further round for the settled keys of TXN, which only reads. Those that may have changed become unsettled, but keep what they hold. */
+/** One further round for the settled keys of TXN, which holds no locks. Those that may have changed become unsettled, but keep what they hold. */
 void batch_read_confirm(struct node_core *core, struct txn *txn, batch_read_fn *done);
 
 /** Cancels the batch read of TXN, if it has one. */

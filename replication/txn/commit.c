@@ -649,13 +649,15 @@ static void choose_locks(struct node_core *core, struct txn_commit *c)
 	struct steps *keys = c->keys;
 	bool validates = lock_plan_validates(core, first_member(c));
 
+	c->unlocked = 0;
 	for (struct step_key *k = keys->keys; k != keys->keys + keys->key_count; k++) {
-		k->is_unlocked = validates && k->is_checked;
+		k->is_unlocked = validates && lock_plan_spares(first_member(c), k);
+		if (k->is_unlocked)
+			c->unlocked++;
 		k->has_declined = false;
 		k->part = 0;
 	}
 
-	c->unlocked = validates ? steps_checked_count(keys) : 0;
 	c->parts = parts_split(core, keys);
 	c->value_max = lock_plan_value_max(core, keys, first_member(c));
 }
@@ -668,6 +670,7 @@ static void on_validated(struct node_core *core, struct txn *txn, bool succeeded
 	c->stage = COMMIT_LOCKING;
 	c->is_validated = succeeded || MUTANT(earlyfailed);
 	if (COVER_IF(c->is_validated, txn_validated)) {
+		COVER_IF(!txn->writes, txn_reads_validated);
 		advance(core, c);
 		return;
 	}

@@ -12,6 +12,7 @@
  * Locks cost two ballots a key. So a transaction with request_validates that writes some keys and only checks others locks the former, and then
  * validates the latter by a batch read (batch_read.h), as FaRM and Silo do. It takes effect at the instant of that read, if it is decided.
  * Its locks say so (INTENT_EARLY), and strong reads wait for that decision (locked_read.h). If the batch read fails, the attempt locks those keys too.
+ * A snapshot that has met changing keys does the same: it locks those, and validates the quiet ones.
  *
  * Two kinds of records leave the decision to that one (model/txn_record.h), and it is proposed only when all of them are linked:
  *

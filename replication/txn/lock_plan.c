@@ -3,26 +3,35 @@
 
 #include "replication/txn/batch_read.h"
 
-static bool validation_pays(const struct node_core *core, const struct txn *txn, uint32_t checked)
+static bool validation_pays(const struct node_core *core, const struct txn *txn, uint32_t spared)
 {
 	/* Between regions, the round trip would cost more than the locks. */
 	if (distance_span_us(core) > 0)
 		return false;
 
-	return checked >= TXN_CHECKED_KEYS_MIN || (txn->wishes & WISH_VALIDATED);
+	return spared >= TXN_CHECKED_KEYS_MIN || (txn->wishes & WISH_VALIDATED);
+}
+
+bool lock_plan_spares(const struct txn *txn, const struct step_key *key)
+{
+	/* One that only reads takes locks because some of its keys kept changing. */
+	return txn->writes ? key->is_checked : key->is_quiet;
 }
 
 bool lock_plan_validates(struct node_core *core, const struct txn *txn)
 {
-	/* One that only reads takes locks because its keys kept changing. */
-	if (!txn->writes || core->map->desc.feature_level < FEATURE_EARLY_LOCKS)
+	if (core->map->desc.feature_level < FEATURE_EARLY_LOCKS)
 		return false;
 
-	uint32_t checked = steps_checked_count(&txn->steps);
-	if (checked == 0)
+	uint32_t spared = 0;
+	for (uint32_t i = 0; i < txn->steps.key_count; i++) {
+		if (lock_plan_spares(txn, &txn->steps.keys[i]))
+			spared++;
+	}
+	if (spared == 0)
 		return false;
 
-	if (!validation_pays(core, txn, checked) && !BUGGIFY(core, txn_validates))
+	if (!validation_pays(core, txn, spared) && !BUGGIFY(core, txn_validates))
 		return false;
 
 	return batch_read_is_promising(core, txn);

@@ -8,7 +8,7 @@
  * So an attempt first locks only values within an equal share of TXN_LOCKED_SIZE. A larger one declines, and reports its size. With all
  * sizes known, the attempt either ends, or locks those keys too, a few at a time. A key that declines is unchanged, as if its LOCK were lost.
  *
- * Keys that a transaction only checks may need no lock at all, if it validates them (commit.h).
+ * Keys that a transaction only checks, and the quiet keys of a snapshot, may need no lock at all, if it validates them (commit.h).
  *
  * These functions only decide, and commit.h acts. Nothing here fails or owns memory.
  */
@@ -17,7 +17,10 @@
 
 #include "replication/txn/txn.h"
 
-/** True if TXN, which commits alone, is to validate its keys with `is_checked`. */
+/** True if a validation may stand in for the lock of KEY, which is one of TXN. */
+bool lock_plan_spares(const struct txn *txn, const struct step_key *key);
+
+/** True if TXN, which commits alone, is to validate those keys. */
 bool lock_plan_validates(struct node_core *core, const struct txn *txn);
 
 /** rewrite.value_max for the first locks of KEYS. LONE is their transaction, or NULL for a group. */

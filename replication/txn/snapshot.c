@@ -138,8 +138,19 @@ static bool reads_on(const struct txn *txn)
 	if (s->rounds == 1 || txn->unconfirmed)
 		return true;
 
-	/* Locks would cost a write for each of the keys that nobody is changing. */
+	/* Locks cost two writes for each changing key, and for all keys if the others cannot be validated. */
 	return s->rounds < CHEAP_ROUNDS_MAX && 2 * s->strong_count <= txn->steps.key_count;
+}
+
+static void turn_to_locks(struct node_core *core, struct txn *txn)
+{
+	COVER(txn_reads_lock);
+	for (uint32_t i = 0; i < txn->steps.key_count; i++)
+		txn->steps.keys[i].is_quiet = !txn->snapshot->reads[i].is_strong;
+
+	snapshot_free(core, txn);
+	steps_forget(core, &txn->steps);
+	commit_queue_enter(core, txn);
 }
 
 static void end_round(struct node_core *core, struct txn *txn)
@@ -154,10 +165,7 @@ static void end_round(struct node_core *core, struct txn *txn)
 	} else if (reads_on(txn)) {
 		begin_round(core, txn);
 	} else {
-		COVER(txn_reads_lock);
-		snapshot_free(core, txn);
-		steps_forget(core, &txn->steps);
-		commit_queue_enter(core, txn);
+		turn_to_locks(core, txn);
 	}
 }
 

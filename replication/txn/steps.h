@@ -35,7 +35,8 @@ struct step_key {
 	bool wants_value;
 	bool gets_no_value;  /* its steps only check, read or delete it */
 	bool is_checked;     /* it has only the checks of steps_spare_values */
-	bool is_unlocked;    /* and its commit validates it instead (commit.h) */
+	bool is_quiet;       /* it has stayed as it was while other keys of a snapshot kept changing (snapshot.h) */
+	bool is_unlocked;    /* it is one of those two, and its commit validates it instead (commit.h) */
 	bool is_unsettled;   /* a batch read leaves it to a strong read (batch_read.h) */
 	bool has_declined;   /* its lock in this attempt, and has not been asked again (lock_plan.h) */
 	uint32_t large_size; /* of its value when it did; 0: it never has */

@@ -6,7 +6,7 @@
 static const char *broken_in_txn(const struct txn *txn)
 {
 	uint32_t places = ilink_is_linked(&txn->queue_link) + call_is_running(&txn->delegation) +
-			  (txn->snapshot || (txn->batch_read && !txn->writes)); /* else its commit validates */
+			  (txn->snapshot || (txn->batch_read && !txn->commit)); /* else its commit validates */
 	if (places > 1)
 		return "a transaction is queued, delegated or read without locks, but only one of these";
 	if (places == 0 && !txn->record.done && !iheap_contains(&txn->deadline.item))
