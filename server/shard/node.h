@@ -91,7 +91,7 @@ struct node {
 	struct ilist spare; /* read structs for reuse */
 	size_t spare_count;
 	size_t gathered;               /* what the budget counts of the core's snapshots */
-	struct ilist postponed;        /* reads that wait for memory */
+	struct ilist postponed;        /* reads and scans that wait for memory */
 	uint32_t reads_pooled;         /* that the reader threads have not given back yet */
 	_Atomic size_t reads_debt;     /* bytes of finished reads for which the budget had no room; any thread */
 	struct node_write *next_write; /* room for a small write, on its way into the processor's cache; or NULL */

@@ -26,17 +26,22 @@ enum {
 
 _Static_assert((int)HELD_SIZE_MIN <= (int)PACKED_ROW_VALUE_MIN, "only a record that is held is packed");
 
-struct node_read {
-	struct reader_job job;
+/** What reads and scans share: their results count in the budget. */
+struct disk_job {
+	struct reader_job reader;
 	struct node *node;
-	struct ilink link;
+	struct ilink link;    /* in one of the node's lists */
+	bool is_postponed;    /* a thread has given it back undone */
+	size_t charged, owed; /* of its result: to the budget, or to node.reads_debt */
+};
+
+struct node_read {
+	struct disk_job job;
 	uint64_t token;
 	enum store_table table;
 	struct buf key, value;
 	bool look, found, unreadable;
-	bool is_postponed; /* a thread has given it back undone */
 	uint32_t took_us;
-	size_t charged, owed; /* of its value: to the budget, or to node.reads_debt */
 };
 
 static bool is_in_debt(const struct node *n)
@@ -44,62 +49,92 @@ static bool is_in_debt(const struct node *n)
 	return atomic_load_explicit(&n->reads_debt, memory_order_relaxed) > DEBT_MAX;
 }
 
-/** Before the value is unpacked, so that other threads stop meanwhile. */
-static void charge(struct node_read *read)
+/** On any thread, as soon as the SIZE of the result is known, so that the other threads stop. */
+static void charge(struct disk_job *job, size_t size)
 {
-	struct budget *budget = read->node->config.budget;
-	size_t size = packed_row_full_size(buf_slice(&read->value));
-	KV_ASSERT(read->charged == 0 && read->owed == 0);
+	struct budget *budget = job->node->config.budget;
+	KV_ASSERT(job->charged == 0 && job->owed == 0);
+	if (size < CHARGED_SIZE_MIN)
+		return;
 
 	if (budget_take_within(budget, size, budget_limit(budget) / WORKSPACE_SHARE)) {
-		read->charged = size;
+		job->charged = size;
 		return;
 	}
-	read->owed = size;
-	atomic_fetch_add(&read->node->reads_debt, size);
+	job->owed = size;
+	atomic_fetch_add(&job->node->reads_debt, size);
 }
 
-static void refund(struct node_read *read)
-{
-	if (read->charged > 0)
-		budget_give(read->node->config.budget, read->charged);
-	if (read->owed > 0)
-		atomic_fetch_sub(&read->node->reads_debt, read->owed);
-	read->charged = read->owed = 0;
-}
-
-static void pool(struct node *n, struct node_read *read)
+static void pool(struct node *n, struct disk_job *job)
 {
 	n->reads_pooled++;
-	reader_queue(n->config.reader, &read->job);
+	if (!job->reader.brief) {
+		reader_submit(n->config.reader, &job->reader);
+		return;
+	}
+	reader_queue(n->config.reader, &job->reader);
 	n->reads_queued = true;
 }
 
-/** A debt belongs to reads that are yet to come back, so this is called again whenever it leaves some waiting. */
+static void pool_in_turn(struct node *n, struct disk_job *job)
+{
+	if (ilist_is_empty(&n->postponed))
+		pool(n, job);
+	else
+		ilist_push_back(&n->postponed, &job->link);
+}
+
+/** A debt belongs to jobs that are yet to come back, so this is called again whenever it leaves some waiting. */
 static void resume_postponed(struct node *n)
 {
 	while (!ilist_is_empty(&n->postponed) && n->reads_pooled < RESUMED_MAX && !is_in_debt(n))
-		pool(n, container_of(ilist_pop_front(&n->postponed), struct node_read, link));
+		pool(n, container_of(ilist_pop_front(&n->postponed), struct disk_job, link));
+}
+
+/** JOB has come back from the pool. False if it is undone, and waits for its turn again. */
+static bool unpool(struct disk_job *job)
+{
+	struct node *n = job->node;
+	KV_ASSERT(n->reads_pooled > 0);
+	n->reads_pooled--;
+	if (!job->is_postponed)
+		return true;
+
+	/* It is older than those that were postponed on arrival. */
+	ilist_push_front(&n->postponed, &job->link);
+	resume_postponed(n);
+	return false;
+}
+
+/** The core has had the result of JOB. */
+static void refund(struct disk_job *job)
+{
+	if (job->charged > 0)
+		budget_give(job->node->config.budget, job->charged);
+	if (job->owed > 0)
+		atomic_fetch_sub(&job->node->reads_debt, job->owed);
+	job->charged = job->owed = 0;
+
+	resume_postponed(job->node);
 }
 
 static bool is_answer(enum kv_status status) { return status == KV_OK || status == KV_NOT_FOUND; }
 
 static void unpack(struct node_read *read)
 {
-	if (packed_row_full_size(buf_slice(&read->value)) >= CHARGED_SIZE_MIN)
-		charge(read);
+	charge(&read->job, packed_row_full_size(buf_slice(&read->value)));
 	if (read->table == STORE_DATA)
 		packed_row_unpack(&read->value);
 }
 
 static void read_work(struct reader_job *job)
 {
-	struct node_read *read = container_of(job, struct node_read, job);
-	struct store *store = read->node->config.store;
+	struct node_read *read = container_of(job, struct node_read, job.reader);
+	struct store *store = read->job.node->config.store;
 	struct slice key = buf_slice(&read->key);
 
-	read->is_postponed = is_in_debt(read->node);
-	if (read->is_postponed)
+	read->job.is_postponed = is_in_debt(read->job.node);
+	if (read->job.is_postponed)
 		return;
 
 	usec_t began_us = clock_mono_us();
@@ -135,23 +170,16 @@ static struct node_event read_event(const struct node_read *read)
 
 static void read_done(struct loop_item *item, bool live)
 {
-	struct node_read *read = container_of(item, struct node_read, job.done);
+	struct node_read *read = container_of(item, struct node_read, job.reader.done);
 	if (!live) {
 		read_free(read);
 		return;
 	}
 
-	struct node *n = read->node;
-	KV_ASSERT(n->reads_pooled > 0);
-	n->reads_pooled--;
-
-	/* It is older than those that were postponed on arrival. */
-	if (read->is_postponed) {
-		ilist_push_front(&n->postponed, &read->link);
-		resume_postponed(n);
+	if (!unpool(&read->job))
 		return;
-	}
 
+	struct node *n = read->job.node;
 	struct node_event event = read_event(read);
 	node_step(n, &event);
 	node_disk_recycle(n, read);
@@ -162,11 +190,11 @@ static struct node_read *read_new(struct node *n)
 	struct ilink *link = ilist_pop_front(&n->spare);
 	if (link) {
 		n->spare_count--;
-		return container_of(link, struct node_read, link);
+		return container_of(link, struct node_read, job.link);
 	}
 	struct node_read *read = xcalloc(1, sizeof *read);
-	read->node = n;
-	read->job = (struct reader_job){
+	read->job.node = n;
+	read->job.reader = (struct reader_job){
 		.done.run = read_done, .owner = n->config.loop, .work = read_work, .brief = true};
 	return read;
 }
@@ -207,23 +235,20 @@ void node_disk_read(struct node *n, uint64_t token, const struct disk_key *key, 
 	read->unreadable = false;
 	read->took_us = 0;
 	if (look) {
-		pool(n, read);
+		pool(n, &read->job);
 		return;
 	}
 	enum kv_status status = is_in_debt(n) ? KV_AGAIN : try_memory(n, read);
 	if (status == KV_AGAIN) {
 		striped_count(&n->config.stats->reads_pooled, 1);
-		if (ilist_is_empty(&n->postponed))
-			pool(n, read);
-		else
-			ilist_push_back(&n->postponed, &read->link);
+		pool_in_turn(n, &read->job);
 		return;
 	}
 	if (!is_answer(status))
 		fatal_store("read.failed", status);
 	striped_count(&n->config.stats->reads_cached, 1);
 	read->found = status == KV_OK;
-	ilist_push_back(&n->ready, &read->link);
+	ilist_push_back(&n->ready, &read->job.link);
 }
 
 struct node_read *node_disk_next_ready(struct node *n, struct node_event *ret)
@@ -231,15 +256,14 @@ struct node_read *node_disk_next_ready(struct node *n, struct node_event *ret)
 	struct ilink *link = ilist_pop_front(&n->ready);
 	if (!link)
 		return NULL;
-	struct node_read *read = container_of(link, struct node_read, link);
+	struct node_read *read = container_of(link, struct node_read, job.link);
 	*ret = read_event(read);
 	return read;
 }
 
 void node_disk_recycle(struct node *n, struct node_read *read)
 {
-	refund(read);
-	resume_postponed(n);
+	refund(&read->job);
 
 	if (n->spare_count == SPARES_MAX) {
 		read_free(read);
@@ -247,7 +271,7 @@ void node_disk_recycle(struct node *n, struct node_read *read)
 	}
 	if (read->value.capacity > SPARE_SIZE_MAX)
 		buf_release(&read->value);
-	ilist_push_front(&n->spare, &read->link);
+	ilist_push_front(&n->spare, &read->job.link);
 	n->spare_count++;
 }
 
@@ -361,9 +385,7 @@ struct row_sizes {
 };
 
 struct node_scan {
-	struct reader_job job;
-	struct node *node;
-	struct ilink link;           /* in node.scans */
+	struct disk_job job;
 	uint64_t after_write;        /* it shows this write and all before it */
 	struct commit_write barrier; /* instead, for the index: it shows the writes of all shards so far */
 	uint64_t token;
@@ -422,9 +444,26 @@ static void scan_take(void *owner, const struct store_row *row)
 	sizes->value = (uint32_t)(scan->bytes.size - start);
 }
 
+/** On a thread. Background work has its own pace (chores.h), so only the scans that somebody waits for are postponed. */
+static bool postpones(struct node_scan *scan)
+{
+	scan->job.is_postponed = scan->chore == CHORE_NONE && is_in_debt(scan->job.node);
+	return scan->job.is_postponed;
+}
+
+static void end_work(struct node_scan *scan, enum kv_status status)
+{
+	if (status != KV_OK)
+		fatal_store("scan.failed", status);
+	charge(&scan->job, scan->bytes.size);
+}
+
 static void index_work(struct reader_job *job)
 {
-	struct node_scan *scan = container_of(job, struct node_scan, job);
+	struct node_scan *scan = container_of(job, struct node_scan, job.reader);
+	if (postpones(scan))
+		return;
+
 	const struct index_read query = {.first = buf_slice(&scan->first),
 					 .end = buf_slice(&scan->end),
 					 .reverse = scan->reverse,
@@ -432,23 +471,24 @@ static void index_work(struct reader_job *job)
 					 .partitions = buf_slice(&scan->partitions),
 					 .rows_max = scan->rows_max,
 					 .bytes_max = scan->bytes_max};
-	enum kv_status status = index_read(scan->node->config.store, &query, scan_take, scan, &scan->done);
-	if (status != KV_OK)
-		fatal_store("scan.failed", status);
+	enum kv_status status = index_read(scan->job.node->config.store, &query, scan_take, scan, &scan->done);
+	end_work(scan, status);
 }
 
 static void scan_work(struct reader_job *job)
 {
-	struct node_scan *scan = container_of(job, struct node_scan, job);
+	struct node_scan *scan = container_of(job, struct node_scan, job.reader);
+	if (postpones(scan))
+		return;
+
 	const struct row_read query = {.table = diskkey_table(scan->table),
 				       .first = buf_slice(&scan->first),
 				       .end = buf_slice(&scan->end),
 				       .filter = &scan->filter,
 				       .rows_max = scan->rows_max,
 				       .bytes_max = scan->bytes_max};
-	enum kv_status status = row_read(scan->node->config.store, &query, scan_take, scan, &scan->done);
-	if (status != KV_OK)
-		fatal_store("scan.failed", status);
+	enum kv_status status = row_read(scan->job.node->config.store, &query, scan_take, scan, &scan->done);
+	end_work(scan, status);
 }
 
 /** Points the rows into the bytes. A key of another shape than its table's is damage. */
@@ -469,18 +509,21 @@ static void scan_resolve(struct node_scan *scan)
 
 static void scan_done(struct loop_item *item, bool live)
 {
-	struct node_scan *scan = container_of(item, struct node_scan, job.done);
-	if (live) {
-		scan_resolve(scan);
-		struct node_event event = {
-			.kind = EV_SCAN_DONE,
-			.scan = {.token = scan->token,
-				 .count = scan->count,
-				 .rows = scan->rows,
-				 .done = scan->done},
-		};
-		node_step(scan->node, &event);
+	struct node_scan *scan = container_of(item, struct node_scan, job.reader.done);
+	if (!live) {
+		scan_free(scan);
+		return;
 	}
+	if (scan->chore == CHORE_NONE && !unpool(&scan->job))
+		return;
+
+	scan_resolve(scan);
+	struct node_event event = {
+		.kind = EV_SCAN_DONE,
+		.scan = {.token = scan->token, .count = scan->count, .rows = scan->rows, .done = scan->done},
+	};
+	node_step(scan->job.node, &event);
+	refund(&scan->job);
 	scan_free(scan);
 }
 
@@ -488,9 +531,9 @@ static void submit_scan(struct node_scan *scan)
 {
 	_Static_assert((int)CHORE_COUNT <= (int)CHORE_KINDS_MAX, "each kind has a queue");
 	if (scan->chore == CHORE_NONE)
-		reader_submit(scan->node->config.reader, &scan->job);
+		pool_in_turn(scan->job.node, &scan->job);
 	else
-		chores_submit(scan->node->config.chores, scan->chore, &scan->job);
+		chores_submit(scan->job.node->config.chores, scan->chore, &scan->job.reader);
 }
 
 /** Those that have waited long enough. */
@@ -498,7 +541,7 @@ static void submit_scans(struct node *n)
 {
 	struct ilink *link;
 	while ((link = ilist_first(&n->scans))) {
-		struct node_scan *scan = container_of(link, struct node_scan, link);
+		struct node_scan *scan = container_of(link, struct node_scan, job.link);
 		if (scan->after_write > n->write_done)
 			return;
 		ilist_remove(link);
@@ -519,8 +562,8 @@ void node_disk_scan(struct node *n, uint64_t token, const struct disk_scan *aske
 {
 	KV_ASSERT(asked->rows_max > 0);
 	struct node_scan *scan = xcalloc(1, sizeof *scan);
-	scan->job = (struct reader_job){.done.run = scan_done, .owner = n->config.loop, .work = scan_work};
-	scan->node = n;
+	scan->job.reader = (struct reader_job){.done.run = scan_done, .owner = n->config.loop, .work = scan_work};
+	scan->job.node = n;
 	scan->token = token;
 	scan->table = asked->table;
 	scan->chore = asked->chore;
@@ -531,7 +574,7 @@ void node_disk_scan(struct node *n, uint64_t token, const struct disk_scan *aske
 	diskkey_range(asked, &scan->first, &scan->end);
 	scan->filter = diskkey_filter(&asked->filter);
 	if (asked->table == DISK_INDEX) {
-		scan->job.work = index_work;
+		scan->job.reader.work = index_work;
 		scan->table = DISK_DATA;
 		scan->keys_only = asked->index.keys_only;
 		scan->reverse = asked->index.reverse;
@@ -543,7 +586,7 @@ void node_disk_scan(struct node *n, uint64_t token, const struct disk_scan *aske
 		return;
 	}
 	scan->after_write = n->write_issued;
-	ilist_push_back(&n->scans, &scan->link);
+	ilist_push_back(&n->scans, &scan->job.link);
 	if (scan->after_write > n->write_done)
 		commit_hurry(n->config.commit);
 	submit_scans(n);
@@ -554,9 +597,11 @@ void node_disk_release(struct node *n)
 	KV_ASSERT(ilist_is_empty(&n->ready));
 	free(n->next_write);
 	for (struct ilink *link; (link = ilist_pop_front(&n->spare));)
-		read_free(container_of(link, struct node_read, link));
-	for (struct ilink *link; (link = ilist_pop_front(&n->postponed));)
-		read_free(container_of(link, struct node_read, link));
+		read_free(container_of(link, struct node_read, job.link));
+	for (struct ilink *link; (link = ilist_pop_front(&n->postponed));) {
+		struct loop_item *done = &container_of(link, struct disk_job, link)->reader.done;
+		done->run(done, /* live= */ false);
+	}
 	for (struct ilink *link; (link = ilist_pop_front(&n->scans));)
-		scan_free(container_of(link, struct node_scan, link));
+		scan_free(container_of(link, struct node_scan, job.link));
 }

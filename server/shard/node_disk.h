@@ -5,9 +5,9 @@
  * Reads ask memory first, on the loop; what memory cannot answer, and every scan, goes to the reader threads. Writes go
  * to the commit thread. Used by node.c only.
  *
- * The problem: a read learns its size only when it is done, and many threads read faster than one core takes their results.
+ * The problem: a read or a scan learns its size only when it is done, and many threads read faster than one core takes their results.
  * So each result counts in the budget, at its unpacked size, until the core has had it. What finds no room there is the shard's debt.
- * While that is large, reads are postponed: backpressure, so none fails. Each thread may overshoot by one record.
+ * While that is large, reads and clients' scans are postponed: backpressure, so none fails. Each thread may overshoot by one result.
  */
 #ifndef KV_SERVER_NODE_DISK_H
 #define KV_SERVER_NODE_DISK_H

@@ -126,6 +126,15 @@ static void leave_admission(struct shard *s, const struct node_origin *origin, b
 		admission_leave(&s->intake.admission, &origin->pass, served, reply_size, clock_mono_us());
 }
 
+/** The bytes of its value, or of the keys and values of its page. */
+static size_t result_size(const struct msg_result *result)
+{
+	size_t size = result->value.size;
+	for (uint32_t i = 0; i < result->item_count; i++)
+		size += result->items[i].key.size + result->items[i].value.size;
+	return size;
+}
+
 static bool is_served(const struct node_origin *origin, const struct msg *msg)
 {
 	return origin->pass.cost > 0 && status_class(msg->result.status) == STATUS_DONE;
@@ -300,7 +309,7 @@ void shard_reply(struct shard *s, const struct node_origin *origin, const struct
 		take_own_answer(s, msg);
 	} else if (origin->shard == s->index) {
 		bool served = is_served(origin, msg);
-		leave_admission(s, origin, served, served ? msg->result.value.size : 0);
+		leave_admission(s, origin, served, served ? result_size(&msg->result) : 0);
 		deliver_answer(s, origin, msg, NULL);
 	} else {
 		post_answer(s->server->shards[origin->shard], origin, msg);
