@@ -23,6 +23,7 @@
 #include "replication/cluster/relocation.h"
 #include "replication/core/actions.h"
 #include "replication/core/core.h"
+#include "replication/core/read_room.h"
 #include "replication/core/setback.h"
 #include "replication/core/timer.h"
 #include "replication/explain.h"
@@ -222,6 +223,7 @@ struct node_core *node_core_new(const struct core_config *config)
 	held_init(core);
 	losers_init(core);
 	feed_init(core);
+	read_rooms_init(core);
 	txns_init(core);
 	page_cache_init(core->page_cache, config->record_cache_bytes / PAGE_CACHE_SHARE);
 	core->slots->cache.other_bytes = &core->page_cache->pages.bytes;
@@ -284,6 +286,7 @@ void node_core_free(struct node_core *core)
 	index_cleanup_release(core);
 	ranges_release(core);
 	listings_release(core);
+	KV_ASSERT(read_rooms_memory(core) == 0);
 	index_build_release(core);
 	catalog_calls_release(core);
 	catalog_copy_release(core);

@@ -56,6 +56,7 @@ struct local_msg {
 	X(index_build, index_build)                                                                                \
 	X(due, due)                                                                                                \
 	X(listings, listings)                                                                                      \
+	X(read_rooms, rooms)                                                                                       \
 	X(ranges, ranges)                                                                                          \
 	X(index_cleanup, tidy)                                                                                     \
 	X(slots, slots)                                                                                            \

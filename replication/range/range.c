@@ -6,6 +6,7 @@
 #include "proto/scan_merge.h"
 #include "replication/core/actions.h"
 #include "replication/core/call.h"
+#include "replication/core/read_room.h"
 #include "replication/index/index.h"
 #include "replication/model/regions.h"
 #include "replication/op/level.h"
@@ -33,10 +34,11 @@ struct range {
 	const struct session_past
 		*past; /* the operation's: a session's scan can do without some replicas; or NULL */
 	uint8_t failures[NODES_MAX];
-	uint32_t rows;        /* that a round reads: the limit, or more after dead ones */
-	uint32_t dead_rounds; /* that found no live key; each has moved the request's cursor on */
-	bool overlaid;        /* the first page of each round has this node's held writes */
-	bool building;        /* a node has said that its index is not complete */
+	uint32_t rows;         /* that a round reads: the limit, or more after dead ones */
+	uint32_t dead_rounds;  /* that found no live key; each has moved the request's cursor on */
+	bool overlaid;         /* the first page of each round has this node's held writes */
+	bool building;         /* a node has said that its index is not complete */
+	struct read_room room; /* for pages that wait for those of other nodes */
 
 	/* The present round. The operation's timer ends it, so its calls have no timeouts of their own. */
 	struct range_plan plan;
@@ -91,6 +93,7 @@ static void range_free(struct node_core *core, struct range *r)
 	core->ranges->ordered -= is_ordered(r);
 	ilist_remove(&r->link);
 	forget_round(core, r);
+	read_room_release(core, &r->room);
 	arena_release(&r->texts);
 	free(r);
 }
@@ -215,6 +218,7 @@ static void end_round(struct node_core *core, struct range *r)
 		return;
 	}
 	forget_round(core, r);
+	read_room_release(core, &r->room);
 	/* The index of a new cluster is complete within a few ticks. A real build is not worth waiting for. */
 	bool builds = r->building &&
 		      core->now.mono_us >= r->op->started_us + distance_allow_us(core, RANGE_BUILD_WAIT_US, 1);
@@ -360,16 +364,21 @@ static void ask_page(struct node_core *core, const struct range *r, const struct
 	core_send(core, share->node, m);
 }
 
+/** Until when the scan may wait for anything, and still respond in time. */
+static usec_t latest_us(const struct node_core *core, const struct op *op)
+{
+	enum { SPARE_SHARE = 16 }; /* of the time that is left */
+	return op->deadline_us - (op->deadline_us - MIN(op->deadline_us, core->now.mono_us)) / SPARE_SHARE;
+}
+
 /** A node that is asked again may be slow, as after a mass deletion. Further rounds would only add to its work. */
 static void await_pages(struct node_core *core, struct range *r)
 {
-	enum { SPARE_SHARE = 16 }; /* of the time that is left, for the response */
 	struct op *op = r->op;
 	bool asks_again = false;
 	for (uint32_t i = 0; is_ordered(r) && i < r->plan.share_count; i++)
 		asks_again |= r->failures[r->plan.shares[i].node] > 0;
-	op_pause(core, op, PHASE_SCANNING,
-		 op->deadline_us - (op->deadline_us - MIN(op->deadline_us, core->now.mono_us)) / SPARE_SHARE);
+	op_pause(core, op, PHASE_SCANNING, latest_us(core, op));
 	if (!asks_again)
 		op_await(core, op);
 }
@@ -455,6 +464,33 @@ static enum kv_status judge_page(const struct node_core *core, const struct rang
 	return m->result.all_buckets == r->request.all_buckets ? KV_OK : KV_UNSUPPORTED;
 }
 
+static void on_room(struct node_core *core, struct read_room *room, bool is_reserved)
+{
+	struct range *r = container_of(room, struct range, room);
+
+	if (is_reserved)
+		begin_round(core, r);
+	else
+		fail(core, r, KV_OVERLOADED, READ_ROOM_FULL_TEXT);
+}
+
+/** The round has to keep its pages until the others come. If they are large and it is not their turn, it drops them and begins again then. */
+static void keep_pages(struct node_core *core, struct range *r, const struct msg_result *last)
+{
+	size_t size = 0;
+	for (uint32_t i = 0; i < last->item_count; i++)
+		size += last->items[i].key.size + last->items[i].value.size;
+
+	/* The other nodes probably send as much. */
+	size *= r->plan.share_count;
+	if (read_room_is_reserved(&r->room) ||
+	    read_room_reserve(core, &r->room, size, latest_us(core, r->op), on_room))
+		return;
+
+	forget_round(core, r);
+	op_pause(core, r->op, PHASE_SCANNING, r->op->deadline_us);
+}
+
 static void on_page(struct node_core *core, struct core_call *call, const struct msg *m)
 {
 	struct range *r = container_of(call, struct range, pages);
@@ -475,6 +511,8 @@ static void on_page(struct node_core *core, struct core_call *call, const struct
 	count_memory(core, r);
 	if (r->merge.pages == r->plan.share_count + r->overlaid)
 		merge_pages(core, r);
+	else
+		keep_pages(core, r, &m->result);
 }
 
 static void range_on_timer(struct node_core *core, struct op *op)

@@ -18,7 +18,6 @@ replication_sources += files(
   'parts.c',
   'pause.c',
   'probe.c',
-  'read_room.c',
   'record_lookup.c',
   'release.c',
   'reservation.c',

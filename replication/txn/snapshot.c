@@ -116,9 +116,7 @@ static void on_room(struct node_core *core, struct read_room *room, bool is_rese
 	if (is_reserved)
 		begin_round(core, txn);
 	else
-		txn_give_up(
-			core, txn, KV_OVERLOADED,
-			slice_str("too many large reads in flight on this node; slow down or use another node"));
+		txn_give_up(core, txn, KV_OVERLOADED, slice_str(READ_ROOM_FULL_TEXT));
 }
 
 static bool is_stable(const struct txn *txn)

@@ -10,9 +10,9 @@
 #ifndef KV_REPLICATION_TXN_TXN_H
 #define KV_REPLICATION_TXN_TXN_H
 
+#include "replication/core/read_room.h"
 #include "replication/op/chain.h"
 #include "replication/txn/call.h"
-#include "replication/txn/read_room.h"
 #include "replication/txn/steps.h"
 
 /** TXN or TXN_OUTCOME, which txn_admit has let in: of the node FROM, or of CLIENT if that is NODE_NONE. It is answered exactly once. */

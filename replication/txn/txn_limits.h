@@ -44,10 +44,6 @@
 #define TXN_CHECKED_KEYS_MIN   3u            /* checked keys whose locks cost more than a round trip, */
 #define TXN_CHECKED_LARGE_SIZE (16u << 10)   /* as that of one such value does */
 
-/* The memory of snapshots (replication/txn/read_room.h). */
-#define READ_ROOM_SIZE       (32u << 20)  /* that the large ones of a core reserve together */
-#define READ_ROOM_SMALL_SIZE (256u << 10) /* of the values of one that never waits */
-
 /* Batch reads (replication/txn/batch_read.h). Beyond these, each key is read by itself. */
 #define BATCH_READ_SOURCES_MAX  64u
 #define BATCH_READ_GRACE_US     (4 * USEC_PER_MSEC) /* a source has so much longer than for a single read */

@@ -21,7 +21,6 @@ void txns_init(struct node_core *core)
 	ilist_init(&core->txns->deleters);
 	ilist_init(&core->txns->sliced);
 	ilist_init(&core->txns->batch_loads);
-	ilist_init(&core->txns->rooms.waiting);
 	ilist_init(&core->txns->pause.waiting);
 	core->txns->help = xmalloc(sizeof *core->txns->help);
 	txn_window_init(core->txns->help);
@@ -42,7 +41,6 @@ void txns_release(struct node_core *core)
 	txn_window_release(core, all->help);
 	free(all->help);
 	KV_ASSERT(all->bytes == 0 && all->attempts.count == 0 && all->busy.count == 0);
-	KV_ASSERT(all->rooms.counted == 0 && all->rooms.reserved == 0);
 	hmap_release(&all->attempts);
 	hmap_release(&all->busy);
 	hmap_release(&all->lock_queues);

@@ -46,12 +46,6 @@ struct txn_pause {
 	uint64_t locks_stored; /* how many locks this core's replica has stored since it started */
 };
 
-struct read_rooms {
-	struct ilist waiting; /* of struct read_room, oldest first */
-	size_t counted;       /* bytes that all hold or have reserved */
-	size_t reserved;      /* by the large ones */
-};
-
 struct txns {
 	struct hmap lock_queues; /* of struct lock_queue, by bucket and key */
 	struct buf woken;      /* IDs of operations that have stopped waiting for a lock, in the order they go on */
@@ -69,7 +63,6 @@ struct txns {
 	uint64_t validation_failures; /* the same for those of commits */
 	struct ilist batch_loads;     /* of the READ_MANY requests that wait for the disk */
 	uint32_t batch_load_keys;     /* that they have asked it for */
-	struct read_rooms rooms;
 	struct lock_recovery search;
 	struct txn_pause pause;
 	usec_t *contended_us; /* by key hash: until when a key counts as contended (call.h); may be NULL */

@@ -2,7 +2,7 @@
 #include "server/shard/node.h"
 
 #include "base/clock.h"
-#include "replication/txn/read_room.h"
+#include "replication/core/read_room.h"
 #include "server/access/audit_event.h"
 #include "server/link/flow.h"
 #include "server/shard/node_disk.h"
@@ -322,17 +322,21 @@ void node_catalog_saved(struct node *n, const struct catalog *catalog)
 	node_step(n, &event);
 }
 
-/** Snapshots take turns by themselves. So what exceeds the share of working memory goes uncounted, and gets no request refused. */
+/** Snapshots take turns by themselves, within an equal part for each shard. So what exceeds the share of working memory goes uncounted, and gets no request refused. */
 static void charge_snapshots(struct node *n)
 {
 	struct budget *budget = n->config.budget;
 	size_t size = read_rooms_memory(n->core);
+	if (size == 0 && n->gathered == 0)
+		return;
+
+	uint64_t share = budget_limit(budget) / WORKSPACE_SHARE;
+	read_rooms_limit(n->core, share / n->core->config.shard_count);
 
 	if (size < n->gathered) {
 		budget_give(budget, n->gathered - size);
 		n->gathered = size;
-	} else if (size > n->gathered &&
-		   budget_take_within(budget, size - n->gathered, budget_limit(budget) / WORKSPACE_SHARE)) {
+	} else if (size > n->gathered && budget_take_within(budget, size - n->gathered, share)) {
 		n->gathered = size;
 	}
 }

@@ -6,7 +6,9 @@ usage: redis_read_memory.py KVCTL KVD      (TAP on stdout)
 
 import os
 import sys
+import threading
 
+from helpers import wire
 from helpers.claims import claim
 from helpers.cluster import SEVERAL_SHARDS, Cluster, contains, equal, run_tests, wait_for
 from helpers.resp import PATIENCE, connect, together
@@ -15,8 +17,12 @@ NODES = int(os.environ.get('NODES', 1))
 SIZE = int(os.environ.get('SIZE', 2_000_000))
 LARGE = [f'large{n}' for n in range(int(os.environ.get('KEYS', 128)))]
 ABSENT = [f'absent{n}' for n in range(64)]  # before the others, they make a node expect small values
+EVENTUAL = 'KV.CONSISTENCY', 'eventual'
 CLIENTS = 16
 GROWTH_MAX = 150 << 20  # the values take 244 MiB
+PAGES_EACH = 2
+LEVEL_FIELD, DEADLINE_FIELD, BUCKET_FIELD, PARTITION_FIELD = 5, 7, 13, 50
+OVERLOADED = 5
 
 
 def value(key):
@@ -36,7 +42,7 @@ def memory(c, field):
     return sizes
 
 
-def in_little_memory(c, *asks):
+def in_little_memory(c, *asks, growth_max=GROWTH_MAX):
     """The results of ASKS, which run together. Reads that they leave behind count too."""
     before = memory(c, 'VmRSS')
     results = together(asks)
@@ -45,14 +51,16 @@ def in_little_memory(c, *asks):
 
     grown = max(peak - size for peak, size in zip(memory(c, 'VmHWM'), before))
     print(f'# {max(before) >> 20} MiB grew by {grown >> 20}')
-    claim(grown, '<', GROWTH_MAX)
+    claim(grown, '<', growth_max)
     return results
 
 
 def last_reply(c, *commands):
     def ask():
         with connect(c) as r:
-            return r.pipeline(commands)[-1]
+            *earlier, last = r.pipeline(commands)
+        equal(set(earlier) - {'+OK', '+QUEUED'}, set())
+        return last
     return ask
 
 
@@ -62,8 +70,14 @@ def an_mget_stops_at_its_limit(c):
 
 
 def so_does_an_eventual_one(c):
-    ask = last_reply(c, ('KV.LEVEL', 'eventual'), ('MGET', *ABSENT, *LARGE))
+    ask = last_reply(c, EVENTUAL, ('MGET', *ABSENT, *LARGE))
     contains(in_little_memory(c, ask)[0], '16 MiB')
+
+
+def many_eventual_mgets_count_the_values_that_come_early(c):
+    ask = last_reply(c, EVENTUAL, ('MGET', *ABSENT, *LARGE[:64]))
+    for reply in in_little_memory(c, *[ask] * CLIENTS, growth_max=2 * GROWTH_MAX):
+        equal(reply[0], '-')
 
 
 def so_does_a_script(c):
@@ -90,8 +104,36 @@ def mgets_that_fit_all_succeed(c):
     equal(in_little_memory(c, *[lambda keys=keys: ask(keys) for keys in groups]), [True] * CLIENTS)
 
 
+def eventual_mgets_read_again_what_they_cannot_keep(c):
+    """Both replies fit the limit together, but not the third of it in which values may wait for their turn."""
+    groups = [ABSENT + LARGE[8 * n:8 * n + 8] for n in range(2)]
+    replies = in_little_memory(c, *[last_reply(c, EVENTUAL, ('MGET', *keys)) for keys in groups])
+    equal([reply[len(ABSENT):] == list(map(value, keys[len(ABSENT):])) for reply, keys in zip(replies, groups)],
+          [True] * len(groups))
+
+
+def pages_of_scans_wait_for_memory(c):
+    bucket = next(row['number'] for row in c.json('bucket', 'ls') if row['name'] == 'redis')
+    clients = 8 * CLIENTS
+    start = threading.Barrier(clients)
+
+    def ask(partition):
+        link = wire.Wire(wire.nodes(c)[0])
+        fields = {LEVEL_FIELD: wire.STRONG, DEADLINE_FIELD: 60_000, BUCKET_FIELD: bucket,
+                  PARTITION_FIELD: partition}
+        start.wait(PATIENCE)
+        for _ in range(PAGES_EACH):
+            link.send(wire.SCAN, fields)
+        statuses = {wire.decode(link.receive()[1])['status'] for _ in range(PAGES_EACH)}
+        link.close()
+        return statuses
+    statuses = in_little_memory(c, *[lambda n=n: ask(n % c.partitions) for n in range(clients)])
+    equal(set().union(*statuses) - {OVERLOADED}, {wire.OK})
+
+
 TESTS = [exists_holds_no_values, an_mget_stops_at_its_limit, so_does_an_eventual_one, so_does_a_script,
-         so_does_a_transaction, mgets_that_fit_all_succeed]
+         so_does_a_transaction, mgets_that_fit_all_succeed, many_eventual_mgets_count_the_values_that_come_early,
+         eventual_mgets_read_again_what_they_cannot_keep, pages_of_scans_wait_for_memory]
 
 
 def main(kvctl, kvd):

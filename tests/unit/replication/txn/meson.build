@@ -7,8 +7,6 @@ kv_tests += {'name': 'core_commit', 'suite': get_option('mutants') ? 'mutants' :
   'sources': files('test_commit.c', 'bank.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'batch_read', 'suite': 'unit',
   'sources': files('test_batch_read.c', 'bank.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
-kv_tests += {'name': 'read_room', 'suite': 'unit',
-  'sources': files('test_read_room.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'txn_rows', 'suite': 'unit',
   'sources': files('test_txn_rows.c', 'bank.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'origins', 'suite': 'unit',

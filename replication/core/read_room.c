@@ -1,24 +1,37 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "replication/txn/read_room.h"
+#include "replication/core/read_room.h"
 
-#include "replication/txn/txns.h"
+void read_rooms_init(struct node_core *core)
+{
+	ilist_init(&core->rooms->waiting);
+	core->rooms->limit = READ_ROOMS_SIZE_MIN;
+}
 
-_Static_assert(TXN_FOUND_MAX <= READ_ROOM_SIZE, "each read fits by itself");
+void read_rooms_limit(struct node_core *core, size_t size)
+{
+	core->rooms->limit = MAX(size, (size_t)READ_ROOMS_SIZE_MIN);
+}
 
-size_t read_rooms_memory(const struct node_core *core) { return core->txns->rooms.counted; }
+size_t read_rooms_memory(const struct node_core *core) { return core->rooms->counted; }
 
 void read_room_count(struct node_core *core, struct read_room *room, size_t size)
 {
 	if (size <= room->counted)
 		return;
 
-	core->txns->rooms.counted += size - room->counted;
+	core->rooms->counted += size - room->counted;
 	room->counted = size;
 }
 
 static bool fits(const struct node_core *core, const struct read_room *room)
 {
-	return core->txns->rooms.reserved + room->wanted <= READ_ROOM_SIZE;
+	const struct read_rooms *all = core->rooms;
+
+	/* However low the limit is, each read has to end. */
+	if (all->reserved == 0)
+		return true;
+
+	return all->reserved + room->wanted <= all->limit;
 }
 
 static void grant(struct node_core *core, struct read_room *room)
@@ -26,7 +39,7 @@ static void grant(struct node_core *core, struct read_room *room)
 	KV_ASSERT(!room->is_reserved);
 
 	room->is_reserved = true;
-	core->txns->rooms.reserved += room->wanted;
+	core->rooms->reserved += room->wanted;
 	read_room_count(core, room, room->wanted);
 }
 
@@ -44,8 +57,7 @@ static void on_due(struct node_core *core, struct core_timer *timer)
 bool read_room_reserve(struct node_core *core, struct read_room *room, size_t size, usec_t deadline_us,
 		       read_room_fn *done)
 {
-	struct ilist *waiting = &core->txns->rooms.waiting;
-	KV_ASSERT(size <= TXN_FOUND_MAX);
+	struct ilist *waiting = &core->rooms->waiting;
 	KV_ASSERT(room->wanted == 0);
 
 	/* A read of a few small values does not wait behind large ones. */
@@ -68,7 +80,7 @@ bool read_room_reserve(struct node_core *core, struct read_room *room, size_t si
 
 static void grant_waiting(struct node_core *core)
 {
-	for (struct ilink *link; (link = ilist_first(&core->txns->rooms.waiting));) {
+	for (struct ilink *link; (link = ilist_first(&core->rooms->waiting));) {
 		struct read_room *next = container_of(link, struct read_room, link);
 		if (!fits(core, next))
 			return;
@@ -81,7 +93,7 @@ static void grant_waiting(struct node_core *core)
 
 void read_room_release(struct node_core *core, struct read_room *room)
 {
-	struct read_rooms *all = &core->txns->rooms;
+	struct read_rooms *all = core->rooms;
 	KV_ASSERT(all->counted >= room->counted);
 
 	all->counted -= room->counted;
