@@ -79,8 +79,9 @@
 #define FEATURE_HELD_ARRIVALS   10 /* a held write stores when its node took it */
 #define FEATURE_PROMPT_RETRIES  10 /* a retried or pipelined write is settled without waiting */
 
-#define FEATURE_REGIONS 11 /* regions in the map, even replica sets, and the quorums `local` and `each` */
-#define FEATURE_REPLIES 11 /* `replies` in reads and policies */
+#define FEATURE_READ_APART 11 /* a TXN may carry independent gets */
+#define FEATURE_REGIONS    11 /* regions in the map, even replica sets, and the quorums `local` and `each` */
+#define FEATURE_REPLIES    11 /* `replies` in reads and policies */
 
 #define FEATURE_TEXT_(level) #level
 #define FEATURE_ADVICE       "; upgrade every node, then run 'kvctl upgrade finalize'"

@@ -81,7 +81,8 @@
 	F(U32, 73, r->window_ms)                                                                                   \
 	F(ENUM, 75, r->replies)                                                                                    \
 	F(BOOL, 76, r->replies_open)                                                                               \
-	F(U32, 77, r->region)
+	F(U32, 77, r->region)                                                                                      \
+	F(BOOL, 78, r->apart)
 
 enum kv_status codec_write_request(struct codec_out *out, const struct msg *m)
 {

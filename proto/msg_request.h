@@ -210,6 +210,7 @@ struct msg_request {
 	bool available; /* it is at that level, whatever `level` says: a GET reads a quorum while there is one */
 	bool may_hold;  /* at level available, it may be served without a quorum, and then merges */
 	bool searching; /* OUTCOME: the user has not named this bucket; the library asks all */
+	bool apart; /* TXN: its steps are independent gets, of which the node may skip any (replication/txn/read_apart.h) */
 	enum msg_hold hold;
 	struct msg_chain chain;
 	struct slice head; /* HOLD, LAND, LOSER: what the held write or the loser has besides its value */

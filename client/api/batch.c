@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "client/api/call.h"
+#include "client/api/shared_gets.h"
 
 /* Of one batch: keys alone, or pairs. */
 struct batch {
@@ -103,11 +104,14 @@ static enum kv_status run_batch(struct kv_client *client, const struct kv_option
 		defaults_follow(&client->engine.config, &calls[i].request, options);
 		sent[sent_count++] = &calls[i];
 	}
-	if (sent_count > 0) {
-		status = call_run_many(client, sent, sent_count, &why);
+	size_t open_count = b->opcode == OP_GET ? shared_gets_try(client, &o, sent, sent_count) : sent_count;
+	if (open_count > 0) {
+		status = call_run_many(client, sent, open_count, &why);
 		if (status != KV_OK) {
-			for (size_t n = 0; n < sent_count; n++)
+			for (size_t n = 0; n < sent_count; n++) {
+				reply_unref(sent[n]->request.reply);
 				call_abandon(&sent[n]->request);
+			}
 			return refuse_all(b, &why, err);
 		}
 	}

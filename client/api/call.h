@@ -12,6 +12,7 @@ struct kv_client {
 	struct engine engine;
 	atomic_uint references;   /* the program's until kv_close, and one for each watch */
 	_Atomic hlc_t base_floor; /* from the last resync of a kv_changes, for the base that follows it */
+	atomic_uint shared_gets_pause, shared_gets_pause_left; /* private to shared_gets.h */
 };
 
 /**

@@ -25,6 +25,7 @@ client_sources += files(
   'scan_quorum.c',
   'scan_sort.c',
   'scan_walk.c',
+  'shared_gets.c',
   'txn.c',
   'types.c',
   'usage.c',

@@ -13,7 +13,7 @@ struct hedge {
 usec_t hedge_due_us(const struct request *r, usec_t now_us)
 {
 	const struct kv_config *config = &r->engine->config;
-	if (r->msg.opcode != OP_GET || r->target != TARGET_KEY || r->hedged || r->tries_max == 1 ||
+	if (!request_is_get(r) || r->target != TARGET_KEY || r->hedged || r->tries_max == 1 ||
 	    config->hedge_ms == 0)
 		return USEC_NEVER;
 	/* Connecting takes several round trips. */
@@ -49,7 +49,7 @@ void hedge_start(struct request *r)
 		return;
 	struct hedge *h = xmalloc(sizeof *h);
 	struct request *copy = &h->request;
-	request_init(copy, OP_GET, TARGET_KEY, RETRY_READ, hedge_done);
+	request_init(copy, r->msg.opcode, TARGET_KEY, RETRY_READ, hedge_done);
 	copy->msg = r->msg;
 	copy->key_hash = r->key_hash;
 	copy->timeout_ms = (uint32_t)(left_us / USEC_PER_MSEC);

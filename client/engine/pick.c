@@ -35,8 +35,11 @@ static bool wants_coordinator(const struct request *r)
 {
 	const struct msg_request *m = &r->msg.request;
 	uint16_t opcode = r->msg.opcode;
+	if (request_is_get(r))
+		return false;
+
 	return r->seat.chain || opcode_has(opcode, KEY_UPDATE) || opcode == OP_TXN || opcode == OP_OUTCOME ||
-	       (opcode_is_client(opcode) && opcode != OP_MAP && opcode != OP_GET &&
+	       (opcode_is_client(opcode) && opcode != OP_MAP &&
 		(m->has_expected || m->has_expected_hash || m->if_present));
 }
 

@@ -219,6 +219,7 @@ void request_adopt(struct request *r, struct request *hedge)
 	request_drop_reply(r);
 	r->reply = TAKE_PTR(hedge->reply);
 	r->error = hedge->error;
+	r->served_by = hedge->served_by;
 	r->sent_count += hedge->sent_count;
 	r->took_us = hedge->took_us;
 	request_finish(r, /* answered_in_doubt= */ false);

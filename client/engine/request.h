@@ -155,6 +155,12 @@ void request_init(struct request *r, uint16_t opcode, enum request_target target
 
 static inline bool request_is_write(const struct request *r) { return r->safety != RETRY_READ; }
 
+/** True for a get, and for several that share a TXN. Those take no locks, so any node may serve them beside another. */
+static inline bool request_is_get(const struct request *r)
+{
+	return r->msg.opcode == OP_GET || (r->msg.opcode == OP_TXN && r->msg.request.apart);
+}
+
 static inline bool request_is_poll(const struct request *r) { return r->park_ms > 0; }
 
 static inline bool request_has_default_timeout(const struct request *r)

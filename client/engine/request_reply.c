@@ -62,6 +62,8 @@ static void observe_versions(struct cluster_clock *clock, const struct msg *m)
 	cluster_clock_observe_version(clock, m->result.version.hlc);
 	for (uint32_t i = 0; i < m->result.item_count; i++)
 		cluster_clock_observe_version(clock, m->result.items[i].org.hlc);
+	for (uint32_t i = 0; i < m->result.txn.count; i++)
+		cluster_clock_observe_version(clock, m->result.txn.results[i].version.hlc);
 }
 
 static bool value_is_whole(const struct msg *m)

@@ -122,6 +122,10 @@ static const char *missing_feature(const struct msg *m, bool may_be_held, uint32
 	if (level < FEATURE_REPLIES && replies_are_several(request_replies(m)))
 		return "replies";
 
+	/* It would take a snapshot, perhaps with locks. */
+	if (level < FEATURE_READ_APART && m->opcode == OP_TXN && m->request.apart)
+		return "shared gets";
+
 	/* It would store a policy without them. */
 	if (level < FEATURE_REPLIES && m->opcode == OP_CATALOG_CHANGE &&
 	    catalog_change_has_replies(&m->catalog_change.change))

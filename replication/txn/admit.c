@@ -103,6 +103,16 @@ static enum kv_status check_step(const struct node_core *core, const struct txn_
 	return check_bucket(core, s->bucket, writes, err);
 }
 
+/** Such a step needs of its bucket no more than a get does. */
+static enum kv_status check_step_apart(const struct node_core *core, const struct txn_step *s, struct error *err)
+{
+	bool has_condition = s->has_expected || s->if_present || s->update.if_match || s->chained;
+	if (s->kind != STEP_READ || has_condition)
+		return error_set(err, KV_INVALID, "with apart, all steps must be reads without a condition");
+
+	return core_is_dropped(core, s->bucket) ? check_bucket(core, s->bucket, /* writes= */ false, err) : KV_OK;
+}
+
 enum kv_status txn_admit(struct node_core *core, const struct msg *m, struct error *err)
 {
 	const struct msg_request *r = &m->request;
@@ -121,10 +131,13 @@ enum kv_status txn_admit(struct node_core *core, const struct msg *m, struct err
 	const char *limit = txns_can_link(core) ? NULL : msg_txn_beyond_level_3(&r->txn);
 	if (limit)
 		return error_set(err, KV_TOO_LARGE, "%s", limit);
+	if (r->apart && txn_is_command(&r->txn))
+		return error_set(err, KV_INVALID, "a command cannot run apart");
 	bool writes = txn_writes(&r->txn);
 	enum kv_status status = txn_is_command(&r->txn) ? check_command(core, &r->txn, err) : KV_OK;
 	for (uint32_t i = 0; i < r->txn.count && status == KV_OK && !txn_is_command(&r->txn); i++)
-		status = check_step(core, &r->txn.steps[i], writes, err);
+		status = r->apart ? check_step_apart(core, &r->txn.steps[i], err)
+				  : check_step(core, &r->txn.steps[i], writes, err);
 	if (status != KV_OK)
 		return status;
 	if (core->txns->count >= MAX(core->config.ops_max / TXN_OPS_SHARE, 1u) ||

@@ -517,6 +517,10 @@ static bool is_last_round(const struct batch_read *b)
 	if (b->again || b->confirms || MUTANT(batchonce))
 		return true;
 
+	/* The keys need no common instant. */
+	if (b->txn->is_apart)
+		return true;
+
 	/* This core has read all keys at one instant. */
 	if (b->count == 0)
 		return true;

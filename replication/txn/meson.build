@@ -18,6 +18,7 @@ replication_sources += files(
   'parts.c',
   'pause.c',
   'probe.c',
+  'read_apart.c',
   'record_lookup.c',
   'release.c',
   'reservation.c',

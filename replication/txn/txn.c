@@ -11,6 +11,7 @@
 #include "replication/peers/reply_clock.h"
 #include "replication/txn/commit_queue.h"
 #include "replication/txn/delegate.h"
+#include "replication/txn/read_apart.h"
 #include "replication/txn/snapshot.h"
 
 /* ---- the end ---- */
@@ -225,6 +226,7 @@ static struct txn *txn_new(struct node_core *core, uint64_t client, const struct
 	if (request_validates(m))
 		steps_spare_values(&txn->steps);
 	txn->wishes = r->local.wishes;
+	txn->is_apart = r->apart;
 	txn->steps.typed = r->typed;
 	txn->steps.whole = r->typed && r->large == LARGE_WHOLE;
 	txn->steps.recallable = r->recallable;
@@ -289,6 +291,8 @@ void txn_start(struct node_core *core, uint64_t client, node_id from, const stru
 			    slice_str("the deadline passed before the request was processed"));
 	else if (m->opcode == OP_TXN_OUTCOME)
 		cancel(core, txn);
+	else if (txn->is_apart)
+		read_apart_start(core, txn);
 	else if (!txn->writes)
 		snapshot_start(core, txn);
 	else if (!txn_delegate(core, txn, m))

@@ -53,6 +53,7 @@ struct txn {
 	struct txn_name name; /* without an attempt */
 	struct version dead;  /* its record rules out the attempts up to this one */
 	hlc_t bound;          /* the highest of its buckets */
+	bool is_apart;        /* read_apart.h */
 	bool unconfirmed;     /* one of its buckets is, so it cannot lock */
 	struct response response;
 	struct buf results; /* of the response */

@@ -184,6 +184,11 @@ enum kv_status throttle_admit(struct shard *s, struct caller *caller, const stru
 	struct limits l;
 	if (!find_limits(caller, catalog, request, &l))
 		return KV_OK;
+
+	/* It would be admitted or refused as a whole, and the gets for its skipped keys would pay again. */
+	if (request->opcode == OP_TXN && request->request.apart)
+		return error_set(err, KV_REFUSED, "a rate limit applies, so each key needs its own get");
+
 	if (may_come_twice(request))
 		return admit_once(s, &l, &request->request, err, ret_wait_ms);
 	return admit(s, &l, err, ret_wait_ms);

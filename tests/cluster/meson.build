@@ -55,6 +55,7 @@ cluster_tests = {
   'increments': [],
   'kept': [],
   'membership': [],
+  'mget': [],
   'move_crash': [],
   'notify': [],
   'outcome': [],

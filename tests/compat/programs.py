@@ -94,6 +94,12 @@ def the_present_scan_works_with_released_nodes_and_cursors(old, new):
             equal(scan('--count', '-c', 'strong'), ['30'])
 
 
+def the_present_strong_mget_works_with_released_nodes(old, new):
+    with old.cluster(new.kvctl) as ctl:
+        ctl.must('mput', '-c', 'strong', *(word for key in 'abcde' for word in (key, key.upper())))
+        equal([row['value'] for row in ctl.json('mget', '-c', 'strong', *'abcde')], list('ABCDE'))
+
+
 def the_present_kvctl_verifies_released_nodes_and_says_what_it_skips(old, new):
     with old.cluster(new.kvctl) as ctl:
         report = ctl.json('verify', '--ops', '100', '--timeout', '10s')
@@ -206,6 +212,7 @@ if __name__ == '__main__':
     sys.exit(builds.run([the_released_kvctl_works_with_present_nodes,
                          the_present_kvctl_keeps_exit_codes_data_and_json_fields,
                          the_present_scan_works_with_released_nodes_and_cursors,
+                         the_present_strong_mget_works_with_released_nodes,
                          the_present_kvctl_verifies_released_nodes_and_says_what_it_skips,
                          every_command_and_flag_is_still_there, every_abbreviation_of_a_flag_keeps_its_meaning,
                          every_configuration_key_and_metric_is_still_there,

@@ -137,6 +137,7 @@ static const char *differ_request(const struct msg_request *a, const struct msg_
 	SAME(available);
 	SAME(may_hold);
 	SAME(searching);
+	SAME(apart);
 	SAME(chain.id);
 	SAME(chain.index);
 	SAME(window_ms);

@@ -282,6 +282,7 @@ static void gen_request(struct rng *rng, struct arena *arena, uint16_t opcode, s
 	r->available = coin(rng);
 	r->may_hold = coin(rng);
 	r->searching = coin(rng);
+	r->apart = coin(rng);
 	r->chain.id = number(rng, 64);
 	r->chain.index = number32(rng);
 	r->window_ms = number32(rng);

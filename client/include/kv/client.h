@@ -687,7 +687,7 @@ size_t kv_session_export(struct kv_session *session, uint8_t token[KV_SESSION_TO
 enum kv_status kv_session_import(struct kv_session *session, struct kv_slice token, struct kv_error *err);
 
 /* ---- Blocking calls on many keys ----------------------------------------------------------------------------- */
-/* A batch sends one request per key, concurrently. Each has its own result; a batch is not atomic. */
+/* A batch handles its keys concurrently. Each has its own result; a batch is not atomic. Strong gets may share a request. */
 
 struct kv_pair {
 	struct kv_slice key;

@@ -481,6 +481,81 @@ static void the_batch_is_confirmed_after_the_strong_read(void **state)
 	cluster_free(c);
 }
 
+#define FIVE STEPS(get("a"), get("b"), get("c"), get("d"), get("e"))
+
+/** Node 0 reads FIVE, while a and b get the same new value before each of its strong reads. It stops when it has asked for locks. */
+static struct cluster *reader_that_turns_to_locks(void)
+{
+	struct cluster *c = cached_bank(FEATURE_COLD_CHECKS);
+	write_past_node_0(c, "a");
+	write_past_node_0(c, "b");
+
+	keep(c, 0, ANY, OP_READ, FOR_REQUESTS);
+	ask(c, 0, OP_TXN, "", NULL, request(c, FIVE));
+	for (int round = 0; kept_count(c) > 0; round++) {
+		assert_true(round < 10);
+		heal(c);
+		assert_int_equal(call(c, 1, OP_PUT, "a", "12", strong), KV_OK);
+		assert_int_equal(call(c, 1, OP_PUT, "b", "12", strong), KV_OK);
+		keep(c, 0, ANY, OP_READ, FOR_REQUESTS);
+		release_kept(c);
+	}
+	heal(c);
+	return c;
+}
+
+static void only_the_keys_that_keep_changing_get_locks(void **state)
+{
+	struct cluster *c = reader_that_turns_to_locks();
+
+	assert_string_equal(results, "ok:12 ok:12 absent: absent: absent: ");
+	assert_true(is_untouched(c, "c") && is_untouched(c, "d") && is_untouched(c, "e"));
+	assert_clean(c);
+	cluster_free(c);
+}
+
+/* ---- Gets that share a request ---- */
+
+static enum kv_status read_apart(struct cluster *c, node_id i, struct msg_txn steps)
+{
+	struct msg_request r = request(c, steps);
+	r.apart = true;
+	return call(c, i, OP_TXN, "", NULL, r);
+}
+
+static void keys_read_apart_are_answered_or_skipped_without_strong_reads(void **state)
+{
+	struct cluster *c = cached_bank(FEATURE_COLD_CHECKS);
+	write_past_node_0(c, "b");
+	uint64_t operations = strong_operations(c);
+
+	assert_int_equal(read_apart(c, 0, FOUR), KV_OK);
+	assert_string_equal(results, "ok:10 skipped: absent: absent: ");
+	assert_int_equal(strong_operations(c), operations);
+	cluster_free(c);
+}
+
+static void no_key_is_read_apart_without_a_quorum_or_under_a_lock(void **state)
+{
+	struct cluster *c = cached_bank(FEATURE_COLD_CHECKS);
+	die_with_locks(c, request(c, STEPS(add("a", 1), add("b", 1))), /* decides= */ true);
+	assert_int_equal(read_apart(c, 0, FOUR), KV_OK);
+	assert_string_equal(results, "skipped: skipped: absent: absent: ");
+
+	drop(c, 0, ANY, OP_READ_MANY, FOR_REQUESTS);
+	assert_int_equal(read_apart(c, 0, FOUR), KV_OK);
+	assert_string_equal(results, "skipped: skipped: skipped: skipped: ");
+	cluster_free(c);
+}
+
+static void only_reads_run_apart(void **state)
+{
+	struct cluster *c = cached_bank(FEATURE_COLD_CHECKS);
+	assert_int_equal(read_apart(c, 0, STEPS(get("a"), add("b", 1))), KV_INVALID);
+	assert_reads(c, 1, "b", "10");
+	cluster_free(c);
+}
+
 /* ---- Parked waits ---- */
 
 static void idle_waits_need_no_reads_to_notice_a_missed_write(void **state)
@@ -529,6 +604,10 @@ int main(void)
 		cmocka_unit_test(a_key_whose_copies_differ_is_read_alone_and_once),
 		cmocka_unit_test(a_key_that_is_locked_everywhere_is_not_taken_for_absent),
 		cmocka_unit_test(the_batch_is_confirmed_after_the_strong_read),
+		cmocka_unit_test(only_the_keys_that_keep_changing_get_locks),
+		cmocka_unit_test(keys_read_apart_are_answered_or_skipped_without_strong_reads),
+		cmocka_unit_test(no_key_is_read_apart_without_a_quorum_or_under_a_lock),
+		cmocka_unit_test(only_reads_run_apart),
 		cmocka_unit_test(idle_waits_need_no_reads_to_notice_a_missed_write),
 	};
 	return test_run("batch_read", tests);
