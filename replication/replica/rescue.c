@@ -5,7 +5,6 @@
 #include "base/mutant.h"
 #include "replication/core/actions.h"
 #include "replication/core/core.h"
-#include "replication/index/index.h"
 #include "replication/replica/slot.h"
 #include "schema/stored.h"
 
@@ -273,22 +272,6 @@ static void load_page(struct node_core *core, struct slice after)
 	core_scan(core, &scan, rescues_scanned, NULL);
 }
 
-/** An index that is being rebuilt from the records would lack the key, if a deletion hides its saved value. */
-static void restore_index_row(struct node_core *core, uint32_t bucket, struct slice key, const struct record *rec)
-{
-	if (rec->tombstone || !index_covers_key(core, bucket, key))
-		return;
-
-	struct place place = core_locate(core, key);
-	const struct disk_key at = {.table = DISK_DATA,
-				    .partition = place.partition,
-				    .leaf = place.leaf,
-				    .bucket = bucket,
-				    .key = actions_copy_slice(core->out, key)};
-	const struct disk_put put = index_row(core, &at, /* remove= */ false);
-	core_write(core, &put, 1);
-}
-
 /** False if the row is damaged. Of two writes of a key the later one stays. */
 static bool load_row(struct node_core *core, const struct disk_row *row)
 {
@@ -312,7 +295,6 @@ static bool load_row(struct node_core *core, const struct disk_row *row)
 	struct blob *bytes = blob_new(row->value);
 	KV_ASSERT(bytes);
 	COVER(rescue_loaded);
-	restore_index_row(core, bucket, key, &rec);
 	set_record(core->rescues, r ? r : add(core, partition, bucket, key), bytes);
 	return true;
 }
