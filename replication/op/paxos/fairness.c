@@ -32,14 +32,29 @@ static struct version pending_ballot(const struct node_core *core, const struct 
 	return pending ? k->promised : VERSION_NONE;
 }
 
+/** How long after the date of its ballot the ACCEPT of PROPOSER may arrive; 0 if that is not worth waiting for. */
+static usec_t accept_delay_us(const struct node_core *core, node_id proposer)
+{
+	/* The PREPARE took half a round trip, and the ACCEPT follows a whole one later. */
+	usec_t trip_us = distance_us(core, proposer);
+	if (trip_us > 0)
+		return trip_us * 7 / 4;
+
+	/* A neighbour sends it once the other region has promised. */
+	const struct map_desc *map = &core->map->desc;
+	bool is_neighbour = map->region_count > 0 && proposer < map->node_count && proposer != core->self;
+	return is_neighbour ? distance_own_quorum_us(core, proposer) * 5 / 4 : 0;
+}
+
 usec_t fairness_wait_us(const struct node_core *core, const struct op *op)
 {
 	struct version ballot = distance_span_us(core) > 0 ? pending_ballot(core, op) : VERSION_NONE;
-	usec_t trip_us = version_is_none(ballot) ? 0 : distance_us(core, version_node(ballot));
-	if (trip_us == 0)
+	usec_t delay_us = version_is_none(ballot) ? 0 : accept_delay_us(core, version_node(ballot));
+	if (delay_us == 0)
 		return 0;
-	/* The PREPARE took half a round trip, and the ACCEPT follows a whole one later. A ballot with a long lead waits for longer. */
-	usec_t due_us = hlc_ms(ballot.hlc) * USEC_PER_MSEC + trip_us * 7 / 4;
+
+	/* A ballot with a long lead waits for longer. */
+	usec_t due_us = hlc_ms(ballot.hlc) * USEC_PER_MSEC + delay_us;
 	return MIN(due_us - MIN(core->now.wall_us, due_us), distance_span_us(core) * 3 / 2);
 }
 

@@ -12,6 +12,7 @@
  *
  *   - A proposer that was refused dates its next ballot ahead, by a little more than the time that the ballot travels.
  *   - A proposer whose own replica has just promised a distant ballot waits for that ballot's ACCEPT before it prepares.
+ *     With regions it also waits for that of a neighbour whose quorum is distant.
  *
  * Neither matters to safety: any proposer may be slow, and any clock may be ahead within MAX_DRIFT_MS. Later writes to the key
  * are delegated (op_delegate.h).

@@ -115,6 +115,25 @@ static void local_nodes_may_restart_without_the_other_region(void **state)
 	}
 }
 
+/** The keepers of a local write are such neighbours too, when they finish it. */
+static void neighbours_with_a_distant_quorum_do_not_preempt_each_other(void **state)
+{
+	struct stopwatch w;
+	begin(&w, /* machines= */ 3);
+	for (uint16_t node = 0; node < 2; node++)
+		stopwatch_add(&w,
+			      (struct timed_client){
+				      .kind = TIMED_INCREMENT, .node = node, .key = SHARED_KEY, .unnamed = true});
+	sim_until(w.sim, NULL, 10 * USEC_PER_SEC);
+	stopwatch_stop(&w);
+
+	for (struct timed_client *c = w.clients; c < w.clients + w.count; c++) {
+		assert_int_equal(c->refused + c->doubted, 0);
+		assert_in_range(stopwatch_percentile_us(c, 90), 0, 5 * TRIP_MS * MS);
+	}
+	stopwatch_release(&w);
+}
+
 static void a_batch_of_seeds_with_layouts_is_clean(void **state)
 {
 	uint64_t first = batch_number("KV_SIM_FIRST", 1),
@@ -138,6 +157,7 @@ int main(void)
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(local_requests_never_wait_for_the_other_region),
 		cmocka_unit_test(local_nodes_may_restart_without_the_other_region),
+		cmocka_unit_test(neighbours_with_a_distant_quorum_do_not_preempt_each_other),
 		cmocka_unit_test(a_batch_of_seeds_with_layouts_is_clean),
 	};
 	return test_run("sim_layouts", tests);
