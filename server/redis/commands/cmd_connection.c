@@ -70,11 +70,8 @@ void cmd_wait(struct resp_call *call)
 	} else if (timeout_ms < 0) {
 		resp_call_fail(call, "ERR timeout is negative");
 	} else {
-		uint32_t replicas = MAX(node_core_replicas(s->shard->node.core), 1u);
-		enum msg_acks acks = s->pipeline.level.least_acks;
-		resp_reply_integer(resp_out(call), acks == ACKS_ONE   ? 0
-						   : acks == ACKS_ALL ? replicas - 1
-								      : replicas / 2);
+		resp_reply_integer(resp_out(call),
+				   resp_level_least_copies(&s->pipeline.level, s->shard->node.core) - 1);
 	}
 }
 

@@ -6,10 +6,10 @@
 
 #define CHOICE_ERROR                                                                                                    \
 	"ERR syntax error; expected default, strong, available, or one of session, bounded MILLISECONDS and eventual, " \
-	"optionally followed by any, one, majority or all, and by REPLIES with one, majority or all"
+	"optionally followed by any, one, local, majority, each or all, and by REPLIES with one, local, majority or all"
 
-static const char *const acks_names[] = {
-	[ACKS_ONE] = "one", [ACKS_MAJORITY] = "majority", [ACKS_ALL] = "all", [ACKS_ANY] = "any"};
+static const char *const acks_names[] = {[ACKS_ONE] = "one", [ACKS_MAJORITY] = "majority", [ACKS_ALL] = "all",
+					 [ACKS_ANY] = "any", [ACKS_LOCAL] = "local",       [ACKS_EACH] = "each"};
 
 /** TEXT is a number of milliseconds, or a duration such as 2s. */
 static bool parse_bound(struct slice text, struct resp_choice *choice)
@@ -45,7 +45,7 @@ static uint32_t parse_level(const struct resp_call *call, struct resp_choice *ch
 /** ACKS_DEFAULT if WORD names none. */
 static enum msg_acks parse_acks(struct slice word)
 {
-	for (enum msg_acks acks = ACKS_ONE; acks <= ACKS_ANY; acks++) {
+	for (enum msg_acks acks = ACKS_ONE; acks <= ACKS_LAST; acks++) {
 		if (resp_is(word, acks_names[acks]))
 			return acks;
 	}
@@ -74,7 +74,7 @@ static uint32_t parse_level_and_acks(const struct resp_call *call, struct resp_c
 /** REPLIES_DEFAULT if WORD names none. */
 static enum msg_replies parse_replies(struct slice word)
 {
-	for (enum msg_replies replies = REPLIES_ONE; replies <= REPLIES_ALL; replies++) {
+	for (enum msg_replies replies = REPLIES_ONE; replies <= REPLIES_LAST; replies++) {
 		if (resp_is(word, replies_text(replies)))
 			return replies;
 	}
@@ -108,14 +108,24 @@ static bool check_replies(struct resp_call *call, const struct resp_choice *choi
 	return !call->failed;
 }
 
+/** The feature level that the level and acks of CHOICE need; 0: none. */
+static unsigned feature_of(const struct resp_choice *choice)
+{
+	if (choice->available)
+		return FEATURE_AVAILABLE;
+	if (choice->acks == ACKS_ANY)
+		return FEATURE_HELD;
+	return acks_need_regions(choice->acks) ? FEATURE_REGIONS : 0;
+}
+
 /** False, with the call failed, if the cluster is too old for CHOICE. */
 static bool check_level(struct resp_call *call, const struct resp_choice *choice)
 {
 	uint64_t level = call->session->shard->feature_level;
-	unsigned needed = choice->available ? FEATURE_AVAILABLE : FEATURE_HELD;
-	if (choice->acks == ACKS_ANY && level != 0 && level < needed)
+	unsigned needed = feature_of(choice);
+	if (level != 0 && level < needed)
 		resp_call_fail(call, RESP_UNSUPPORTED " %s needs feature level %u" FEATURE_ADVICE,
-			       choice->available ? "available" : "any", needed);
+			       choice->available ? "available" : acks_names[choice->acks], needed);
 	return !call->failed;
 }
 
@@ -209,7 +219,8 @@ void cmd_with(struct resp_call *call)
 		resp_call_fail(call, CHOICE_ERROR ", and then a command");
 		return;
 	}
-	if (call->choice.available && !check_level(call, &call->choice))
+	bool core_checks = call->choice.acks == ACKS_ANY && !call->choice.available;
+	if (!core_checks && !check_level(call, &call->choice))
 		return;
 	if (!check_replies(call, &call->choice))
 		return;

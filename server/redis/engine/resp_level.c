@@ -4,7 +4,9 @@
 #include "proto/keyhash.h"
 #include "proto/msg_bucket.h"
 #include "proto/session_memory.h"
+#include "replication/core/core.h"
 #include "replication/model/catalog.h"
+#include "replication/model/quorum.h"
 #include "replication/model/version.h"
 #include "server/redis/engine/resp_engine.h"
 
@@ -82,10 +84,45 @@ static void apply_to_write(struct resp_level *own, const struct bucket_policy *p
 	own->has_sent_any |= r->acks == ACKS_ANY;
 	if (policy->strong_writes && !policy->promotes && !own->has_sent_any)
 		r->after = 1; /* there is no earlier eventual write to order it after */
-	enum msg_acks acks = r->acks == ACKS_DEFAULT ? ACKS_MAJORITY : r->acks;
-	if (acks == ACKS_ANY)
-		acks = ACKS_ONE;
-	own->least_acks = own->least_acks == ACKS_DEFAULT ? acks : MIN(own->least_acks, acks);
+	own->acks_used |= 1u << r->acks;
+}
+
+/** The sum of the majorities of all regions, or only that of this node's. */
+static uint32_t copies_in_regions(const struct node_core *core, bool in_each)
+{
+	const struct map_desc *map = &core->map->desc;
+	uint32_t copies = 0;
+	for (const struct map_region *region = map->regions; region < map->regions + map->region_count; region++) {
+		bool counts = in_each || slice_equal(region->name, map->nodes[core->self].region);
+		if (counts && region->replicas > 0)
+			copies += quorum_majority(region->replicas);
+	}
+	return MAX(copies, 1u);
+}
+
+static uint32_t copies_of(const struct node_core *core, enum msg_acks acks)
+{
+	if (!core->map || acks == ACKS_ONE || acks == ACKS_ANY)
+		return 1;
+
+	if (acks_need_regions(acks) && core->map->desc.region_count > 0)
+		return copies_in_regions(core, /* in_each= */ acks == ACKS_EACH);
+
+	uint32_t replicas = core->map->desc.replicas;
+	return acks == ACKS_ALL ? replicas : quorum_majority(replicas);
+}
+
+uint32_t resp_level_least_copies(const struct resp_level *own, const struct node_core *core)
+{
+	if (own->acks_used == 0)
+		return copies_of(core, ACKS_MAJORITY);
+
+	uint32_t least = UINT32_MAX;
+	for (enum msg_acks acks = ACKS_DEFAULT; acks <= ACKS_LAST; acks++) {
+		if (own->acks_used & 1u << acks)
+			least = MIN(least, copies_of(core, acks));
+	}
+	return least;
 }
 
 void resp_level_refresh(struct bucket_policy *policy, const struct node_core *core, uint32_t number)

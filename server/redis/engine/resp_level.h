@@ -26,7 +26,7 @@ struct resp_choice {
 struct resp_level {
 	struct resp_choice choice; /* of KV.CONSISTENCY */
 	bool has_sent_any;         /* private */
-	enum msg_acks least_acks;  /* of the writes so far; ACKS_DEFAULT before the first */
+	uint32_t acks_used;        /* private: by the writes so far, a bit for each value */
 	hlc_t floor;               /* private */
 	struct resp_seen *seen;    /* private */
 };
@@ -47,6 +47,9 @@ void resp_level_refresh(struct bucket_policy *policy, const struct node_core *co
  * resp_level_learn.
  */
 uint64_t resp_level_apply(struct resp_level *own, const struct bucket_policy *policy, struct msg *m);
+
+/** How many replicas have each write that the connection has made, at least. A majority before the first. */
+uint32_t resp_level_least_copies(const struct resp_level *own, const struct node_core *core);
 
 /** The connection has read or written VERSION of KEY in a transaction, so that is on a quorum. */
 void resp_level_note(struct resp_level *own, const struct bucket_policy *policy, uint32_t bucket, struct slice key,

@@ -110,6 +110,15 @@ static void convert_expiry(struct msg *m)
 	}
 }
 
+static bool needs_certain_replicas(const struct resp_engine *e, const struct msg *m)
+{
+	if (request_replies(m) == REPLIES_ALL)
+		return true;
+
+	bool has_regions = e->core->map && e->core->map->desc.region_count > 0;
+	return has_regions && (request_is_local(m) || m->request.acks == ACKS_EACH);
+}
+
 static void send_attempt(struct resp_request *r)
 {
 	struct resp_engine *e = r->engine;
@@ -143,7 +152,7 @@ static void send_attempt(struct resp_request *r)
 	/* The port has applied the bucket's default to the client's reads. Its own are meant for one replica. */
 	if (r->is_weak && m.request.replies == REPLIES_DEFAULT && request_takes_replies(&m))
 		m.request.replies = REPLIES_ONE;
-	r->needs_all = r->is_weak && request_replies(&m) == REPLIES_ALL;
+	r->is_particular = r->is_weak && needs_certain_replicas(e, &m);
 	r->bucket = r->available && request_key_count(&m) > 0 ? request_key_at(&m, 0).bucket : 0;
 	if (r->available && is_operation && request_level(&m) == LEVEL_STRONG)
 		m.request.available = true; /* so it overtakes no held write when an outage ends (held_gate.h) */
@@ -222,7 +231,7 @@ void resp_request_cancel_all(struct ilist *requests)
 
 /* ---- After an attempt ---- */
 
-enum { ATTEMPTS_FOR_ALL = 3 }; /* of a read that needs all replicas, as in the library */
+enum { PARTICULAR_ATTEMPTS = 3 }; /* of a request that needs certain replicas, as in the library */
 
 /** A doubt about a write lasts until some attempt learns its outcome. */
 static void note_doubt(struct resp_request *r, const struct msg_result *result)
@@ -293,8 +302,8 @@ static bool failure_may_pass(const struct resp_request *r, const struct msg_resu
 	if (result->status == KV_DEADLINE)
 		return true;
 
-	/* A quorum returns within seconds, but a node that is down may stay so. */
-	if (r->needs_all && r->attempts >= ATTEMPTS_FOR_ALL && result->status == KV_UNAVAILABLE)
+	/* A quorum returns within seconds, but a node or a region that is down may stay so. */
+	if (r->is_particular && r->attempts >= PARTICULAR_ATTEMPTS && result->status == KV_UNAVAILABLE)
 		return false;
 
 	/* The item is worth waiting until the disk has space again. */

@@ -62,7 +62,7 @@ struct resp_request {
 	enum msg_level level; /* of the last attempt */
 	uint32_t bucket;      /* of its first key */
 	bool is_weak;         /* that attempt was below level strong */
-	bool needs_all;       /* it was a read with REPLIES all */
+	bool is_particular;   /* it needed certain replicas, and not just any quorum */
 	uint32_t *latches;    /* that it shares (resp_local.h); own memory, or NULL */
 	uint32_t latch_count;
 	max_align_t host[]; /* zeroed, for the host */
