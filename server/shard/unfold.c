@@ -224,7 +224,7 @@ static void inquire(struct unfold_job *j, enum kv_status fetched, uint64_t tree)
 	const struct unfold_value *value = &j->work.values[j->inquiry.index];
 	CLEANUP(buf_release) struct buf key = BUF_INIT; /* the reply may end the job within the call */
 	buf_append_slice(&key, value->key);
-	page_fetch_get(j->shard, &j->inquiry.waiter, value->bucket, buf_slice(&key), LEVEL_STRONG, j->deadline_us);
+	page_fetch_root(j->shard, &j->inquiry.waiter, value->bucket, buf_slice(&key), j->deadline_us);
 }
 
 static void on_fetched(void *owner, enum kv_status status, uint64_t tree)
@@ -240,9 +240,27 @@ static void on_fetched(void *owner, enum kv_status status, uint64_t tree)
 		start_again(j);
 }
 
+static bool reads_locally(const struct unfold_job *j)
+{
+	const struct msg_request *q = &j->request.request;
+	if (!request_takes_replies(&j->request))
+		return false;
+	if (q->replies != REPLIES_DEFAULT)
+		return q->replies == REPLIES_LOCAL;
+
+	const struct catalog *catalog = node_core_catalog(j->shard->node.core);
+	const struct catalog_bucket *bucket = catalog ? catalog_bucket_numbered(catalog, q->bucket) : NULL;
+	return bucket && bucket->policy.replies == REPLIES_LOCAL;
+}
+
 static void fetch(struct unfold_job *j)
 {
-	j->fetch = page_fetch_start(j->shard, &j->pages, j->deadline_us, on_fetched, j);
+	/* A page that the region lacks has most likely been replaced, and then it is enough to read the root again. */
+	const struct page_reach reach = {.asks_region = reads_locally(j),
+					 .stays_in_region =
+						 j->failures == 0 && j->request.request.large != LARGE_PAGES,
+					 .region = j->request.request.region};
+	j->fetch = page_fetch_start(j->shard, &j->pages, reach, j->deadline_us, on_fetched, j);
 }
 
 /** False if J has to wait for memory. */

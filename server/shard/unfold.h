@@ -9,6 +9,9 @@
  * From the second failure on, a strong read of the root finds the cause. Another stamp means that a flush came between or the replica lags, so a
  * get then asks a majority. The same stamp means that the page is lost (replication/core/page_loss.h). Without a quorum, the read fails at once.
  *
+ * A local read looks for pages in its region, and goes beyond it only from that second failure on: a ballot may have left the root there
+ * without them.
+ *
  * Long work pauses every few milliseconds, and only UNFOLD_HEAVY_MAX requests do it at a time. A request that finds no
  * working memory (server/sys/workspace.h) drops its work, waits, and asks the core again.
  * For the thread of the shard whose core serves the request.
