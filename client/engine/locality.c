@@ -34,13 +34,24 @@ void locality_note_map(struct locality *l, const struct map_desc *map, const str
 		l->region = source->region;
 }
 
-bool locality_binds(const struct request *r)
+static bool has_regions_to_choose(const struct request *r)
 {
 	const struct map_desc *map = r->engine->route.map;
 	if (!map || map->region_count == 0 || r->target == TARGET_NODE || r->target == TARGET_ADDRESS)
 		return false;
 
-	return opcode_has(r->msg.opcode, IS_OPERATION) && request_is_local(&r->msg);
+	return opcode_has(r->msg.opcode, IS_OPERATION);
+}
+
+bool locality_binds(const struct request *r) { return has_regions_to_choose(r) && request_is_local(&r->msg); }
+
+bool locality_may_bind(const struct request *r)
+{
+	if (!has_regions_to_choose(r))
+		return false;
+
+	bool leaves_replies_open = r->msg.request.replies == REPLIES_DEFAULT && request_takes_replies(&r->msg);
+	return leaves_replies_open || request_is_local(&r->msg);
 }
 
 static bool has_usable_link(const struct engine *e)
@@ -77,7 +88,8 @@ void locality_explain(struct request *r)
 	/* A node gets only the hash of the name. Its bucket may have made a read local. */
 	struct slice name = map_region_name(map, e->locality.region);
 	char text[NAME_SIZE_MAX + 32];
-	if (name.size == 0 && status == KV_INVALID && r->reply && opcode_has(r->msg.opcode, IS_OPERATION)) {
+	bool is_unknown = e->config.region[0] && name.size == 0;
+	if (is_unknown && status == KV_INVALID && r->reply && opcode_has(r->msg.opcode, IS_OPERATION)) {
 		snprintf(text, sizeof text, "region \"%s\"", e->config.region);
 		put_before(&r->error, text);
 		return;

@@ -31,6 +31,9 @@ static inline bool locality_is_remote(const struct locality *l, const struct lin
 /** True if R waits for a majority in the client's region, and the cluster has regions. */
 bool locality_binds(const struct request *r);
 
+/** True also for a read whose bucket may make it local, which only the nodes know. */
+bool locality_may_bind(const struct request *r);
+
 /**
  * True if R must not go to LINK, because R is local and LINK is remote. Once all links of the region are failing, it may: a remote
  * node passes R on, or says that the region has no majority.

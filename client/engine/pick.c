@@ -17,7 +17,7 @@ static bool may_be_cut_off(const struct request *r, const struct link *link)
 	if (link_heard_us(link) >= r->no_quorum_us)
 		return false;
 
-	if (locality_binds(r))
+	if (locality_may_bind(r))
 		return true;
 
 	/* Only distant nodes are suspect, and a new connection would prove itself. */

@@ -141,21 +141,24 @@ static uint32_t check_other_regions(struct request *r, const struct link *from, 
 }
 
 /*
- * The region of the local request R has no majority, so some of its nodes are probably silent. R would wait for them in vain, and goes only
- * to those that respond first (pick.c).
+ * The region of R has no majority, so some of its nodes are probably silent. R would wait for them in vain, and goes only to those that
+ * respond first (pick.c). Returns how long that takes.
  */
-static void check_own_region(struct request *r, const struct link *from, const struct answer *a)
+static uint32_t check_own_region(struct request *r, const struct link *from, const struct answer *a)
 {
 	const struct engine *e = r->engine;
 	if (a->status != KV_UNAVAILABLE)
-		return;
+		return 0;
 
+	/* If R is not local after all, another region may serve it. */
+	bool stays = locality_binds(r);
 	r->no_quorum_us = link_heard_us(from);
 	for (uint32_t i = 0; i < e->links.count; i++) {
 		struct link *link = e->links.all[i];
-		if (link != from && link->region == e->locality.region && !link->aside)
+		if (link != from && !link->aside && !(stays && locality_is_remote(&e->locality, link)))
 			link_reach(link, clock_mono_us());
 	}
+	return stays ? 0 : (uint32_t)(e->links.span_us / USEC_PER_MSEC);
 }
 
 /*
@@ -291,11 +294,7 @@ static void refused(struct request *r, struct link *from, const struct answer *a
 		return;
 	}
 
-	uint32_t check_ms = 0;
-	if (locality_binds(r))
-		check_own_region(r, from, a);
-	else
-		check_ms = check_other_regions(r, from, a);
+	uint32_t check_ms = locality_may_bind(r) ? check_own_region(r, from, a) : check_other_regions(r, from, a);
 	request_back_off(r, MAX(a->retry_after_ms, check_ms));
 }
 
