@@ -67,7 +67,7 @@
 	     "strong, eventual (default), available, session or bounded=TIME", .letter = 'c', .value = "LEVEL", \
 	     .environment = true, .initial = "eventual", .choices = "strong eventual available session bounded=") \
 	FLAG(ACKS, acks, acks, "acks", \
-	     "replicas an eventual write waits for: any, 1 (default), local, majority, each or all", \
+	     "acks of an eventual write: any, 1 (default), local, majority, each or all", \
 	     .value = "N", .environment = true, .choices = "any 1 local majority each all") \
 	FLAG(REPLIES, replies, replies, "replies", \
 	     "replicas an eventual read waits for: 1 (default), local, majority or all", \
