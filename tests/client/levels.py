@@ -40,6 +40,7 @@ OWN_BUCKETS = 1000  # and up, for Redis scans of a whole bucket, which would rep
 # No replica has all keys of a cell, so a scan of one replica is stale wherever it runs.
 HOLDERS = {'1': [('n3',), ('n2',)], 'majority': [('n3', 'n2'), ('n1', 'n3'), ('n2', 'n1')], 'all': [NODES]}
 REDIS_SESSION_HOLDERS = {'1': [('n1',)], 'majority': [('n1', 'n3')], 'all': [NODES]}
+COPIES = {'majority': 2, 'local': 2, 'each': 2, 'all': 3}
 FILLERS = 400  # keys that make a session forget the earlier ones
 SPARES = 6  # further tries to see a stale read
 TRIES = 3  # of a request that must succeed, since a starved node looks dead. A stale result is never tried again
@@ -288,7 +289,7 @@ def check_copies(c, writes):
     for trial in writes:
         key, = trial.keys
         count = sum(copies.get(key.name) == key.after for node, copies in zip(c.processes, stored) if node in NODES)
-        least = {'majority': 2, 'all': 3}.get(trial.cell.acks, 2 if trial.cell.level == 'strong' else 1)
+        least = COPIES.get(trial.cell.acks, 2 if trial.cell.level == 'strong' else 1)
         if trial.result == 'works' and trial.cell.level == 'available':
             # A held write is in no replica yet, but its holder shows it.
             o = dataclasses.replace(trial.options, level='eventual')

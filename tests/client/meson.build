@@ -22,6 +22,7 @@ python_tests += {
   'event_loop': {'args': [files('event_loop.py'), kvctl, kvd, event_loop]},
   'levels': {'args': [files('levels.py'), kvctl, kvd, levels_driver, files('../../docs/guide/concepts.md')]},
   'recipes': {'args': [files('recipes.py'), kvctl, kvd, recipes_programs], 'suite': ['cli', 'slow']},
+  'local_quorums': {'args': [files('local_quorums.py'), kvctl, kvd, levels_driver]},
   'replies': {'args': [files('replies.py'), kvctl, kvd]},
   'service': {'args': [files('service.py'), kvctl, kvd, example_service], 'suite': ['cli', 'slow']},
   'session_crash': {'args': [files('session_crash.py'), kvctl, kvd, levels_driver]},

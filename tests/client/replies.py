@@ -65,18 +65,21 @@ def the_default_does_not_stop_the_last_node(c):
 
 def backups_and_archives_keep_the_default(c):
     def defaults(cluster):
-        return {row['name']: row.get('replies') for row in json.loads(cluster.must('bucket', 'ls', '-o', 'json'))}
+        return {row['name']: (row.get('acks'), row.get('replies'))
+                for row in json.loads(cluster.must('bucket', 'ls', '-o', 'json'))}
 
     with another(c) as source, another(c) as from_backup, another(c) as from_archive:
         source.must('bucket', 'create', 'kept', '--replies', 'all')
         source.must('bucket', 'set', 'kept', '--ttl', '1h', '--acks', 'all')
         source.must('bucket', 'create', 'cleared', '--replies', 'majority')
         source.must('bucket', 'set', 'cleared', '--replies', 'none')
+        source.must('bucket', 'create', 'regional', '--acks', 'each', '--replies', 'local')
         source.must('archive', 'run', url_of(source, 'archive'), '--once')
         from_backup.must('backup', 'restore', back_up(source) + '/n1')
         from_archive.must('archive', 'restore', url_of(source, 'archive'))
         for cluster in source, from_backup, from_archive:
-            equal(defaults(cluster), {'kept': 'all', 'cleared': None})
+            equal(defaults(cluster),
+                  {'kept': ('all', 'all'), 'cleared': (None, None), 'regional': ('each', 'local')})
 
 
 def main(kvctl, kvd):

@@ -14,7 +14,8 @@ from helpers.resp import Connection, address_of
 
 BOUND_SECONDS = 1  # the library's default
 LEVELS = {None: 0, 'eventual': 1, 'session': 2, 'bounded': 3, 'strong': 4, 'available': 5}  # enum kv_level
-COUNTS = {None: 0, '1': 1, 'majority': 2, 'all': 3, 'any': 4}  # enum kv_acks and enum kv_replies
+ACKS = {None: 0, '1': 1, 'majority': 2, 'all': 3, 'any': 4, 'local': 5, 'each': 6}  # enum kv_acks
+REPLIES = {None: 0, '1': 1, 'majority': 2, 'all': 3, 'local': 4}  # enum kv_replies
 STATUSES = {'UNAVAILABLE': 'fails', 'DEADLINE': 'fails', 'IN_DOUBT': 'doubt', 'INVALID': 'refused'}
 EXIT_CODES, ABSENT = {5: 'fails', 6: 'fails', 8: 'doubt', 2: 'refused'}, 3
 REDIS_CODES = {'-TRYAGAIN': 'fails', '-INDOUBT': 'doubt', '-UNSUPPORTED': 'refused', '-ERR': 'refused'}
@@ -38,6 +39,7 @@ class Options:
     token: bytes = None  # of a session; the library updates it
     connection: Connection = None  # of a Redis session
     node: str = 'n1'
+    region: str = None  # not for the Redis port, which has that of its node
     attempts: int = None  # of the library
     seconds: int = 30  # the Redis port has its own timeout
 
@@ -48,9 +50,9 @@ def rows_of(output):
 
 def library_calls(c, o, calls):
     """CALLS are lists of words for levels_driver.c, which is c.driver."""
-    settings = {'bucket': o.bucket, 'level': LEVELS[o.level], 'acks': COUNTS[o.acks], 'replies': COUNTS[o.replies],
+    settings = {'bucket': o.bucket, 'level': LEVELS[o.level], 'acks': ACKS[o.acks], 'replies': REPLIES[o.replies],
                 'client.endpoints': c.address(o.node), 'client.route': 'endpoint', 'client.hedge_ms': 0,
-                'client.retry_attempts': o.attempts,
+                'client.retry_attempts': o.attempts, 'client.region': o.region,
                 'client.timeout_ms': o.seconds * 1000, 'client.replies': o.default_replies}
     with tempfile.NamedTemporaryFile(dir=c.base) as file:
         session = pathlib.Path(file.name)
@@ -81,6 +83,8 @@ def kvctl(c, o, operation, *operands):
         words += '--acks', o.acks
     if o.replies:
         words += '--replies', o.replies
+    if o.region:
+        words += '--region', o.region
 
     variables = {'KVCTL_REPLIES': o.default_replies} if o.default_replies else {}
     with tempfile.NamedTemporaryFile(dir=c.base) as file:

@@ -35,6 +35,7 @@ static const char *differ_hello(const struct msg_hello *a, const struct msg_hell
 	SAME(frame_size_max);
 	SAME(window);
 	SAME(span_us);
+	SAME(region);
 	SAME(shards);
 	SAME_BYTES(auth_mechanisms);
 	SAME_BYTES(user);

@@ -44,6 +44,7 @@ static void gen_hello(struct rng *rng, struct arena *arena, struct msg_hello *h)
 	h->frame_size_max = number32(rng);
 	h->window = number32(rng);
 	h->span_us = number32(rng);
+	h->region = number32(rng);
 	h->shards = number32(rng);
 	h->auth_mechanisms = bytes(rng, arena, 0, AUTH_MECHANISMS_SIZE_MAX);
 	h->status = status(rng);

@@ -149,7 +149,7 @@ static void mistakes_are_explained(void **state)
 		{"kvctl --fence -5", "above 0"},
 		{"kvctl --session-file=", "expected a path"},
 		{"kvctl --write del", "put, cas, incr or append"},
-		{"kvctl --acks 2", "1, majority or all"},
+		{"kvctl --acks 2", "1, local, majority, each or all"},
 		{"kvctl --ttl 0s", "30s"},
 		{"kvctl --ratio 1", "1:4"},
 		{"kvctl --ratio 0:0", "not both 0"},
