@@ -15,7 +15,7 @@ enum {
 	FORMAT_LEVEL_8 = 5,   /* they would take the records and rows of merging writes for damage */
 	FORMAT_LEVEL_9 = 6,   /* the same for rows with details, and they would misread the time of a touched put */
 	FORMAT_LEVEL_10 = 7,  /* they would take compressed rows for damage */
-	FORMAT_LEVEL_11 = 8,  /* they would take a bucket's default of replies for damage */
+	FORMAT_LEVEL_11 = 8,  /* they would take a bucket's default of replies, or acks local or each, for damage */
 };
 
 enum { FILE_LINE_MIN = sizeof "file a 1 1" };
