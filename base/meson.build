@@ -21,6 +21,7 @@ base_sources = files(
   'mutant.c',
   'panic.c',
   'pool.c',
+  'region_list.c',
   'rng.c',
   'secret.c', 'status.c',
   'striped.c',

@@ -22,8 +22,8 @@ subdir('redis')
 
 # config_dep: the configuration alone, for its fuzzer.
 config_lib = static_library('config', config_sources,
-  include_directories: root_inc, dependencies: [base_dep, proto_dep, yaml_tree_dep])
-config_dep = declare_dependency(link_with: config_lib, dependencies: [base_dep, proto_dep, yaml_tree_dep])
+  include_directories: root_inc, dependencies: [base_dep, yaml_tree_dep])
+config_dep = declare_dependency(link_with: config_lib, dependencies: [base_dep, yaml_tree_dep])
 
 # http_request_dep: the head of an HTTP request alone, for its fuzzer.
 http_request_lib = static_library('http_request', http_request_sources, include_directories: root_inc, dependencies: base_dep)

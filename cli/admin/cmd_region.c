@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* region ls, name, replicas, remove. */
 #include "base/feature.h"
+#include "base/region_list.h"
 #include "cli/admin/commands.h"
 #include "cli/cluster/change.h"
 #include "cli/cluster/region_view.h"
 #include "cli/ctl/output.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
-#include "proto/region_list.h"
 
 /* ---- region ls ---- */
 
@@ -93,9 +93,9 @@ int cmd_region_ls(struct ctl *ctl)
 static int open_for_region(struct ctl *ctl)
 {
 	struct slice name = slice_str(ctl->operands[0]);
-	if (name.size == 0 || name.size > NAME_SIZE_MAX || !place_name_is_valid(name))
+	if (name.size == 0 || name.size > REGION_NAME_SIZE_MAX || !place_name_is_valid(name))
 		return ctl_usage(ctl, "\"%s\" is not a region: expected 1 to %u letters, digits, '-', '_' or '.'",
-				 ctl->operands[0], NAME_SIZE_MAX);
+				 ctl->operands[0], REGION_NAME_SIZE_MAX);
 	return ctl_open(ctl, NULL) ? 0 : ctl_not_open();
 }
 
@@ -153,9 +153,9 @@ int cmd_region_replicas(struct ctl *ctl)
 {
 	struct kv_error err;
 	uint64_t replicas;
-	if (!text_count(ctl->operands[1], 0, REPLICAS_MAX, &replicas))
+	if (!text_count(ctl->operands[1], 0, REGION_REPLICAS_MAX, &replicas))
 		return ctl_usage(ctl, "\"%s\" is not a number of replicas: expected 0 to %u", ctl->operands[1],
-				 REPLICAS_MAX);
+				 REGION_REPLICAS_MAX);
 	int code = open_for_region(ctl);
 	if (code != 0)
 		return code;

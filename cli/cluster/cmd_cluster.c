@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* cluster init, node ls, partition ls, partition locate. */
+#include "base/region_list.h"
 #include "base/types.h"
 #include "cli/cluster/change.h"
 #include "cli/cluster/commands.h"
@@ -8,7 +9,6 @@
 #include "cli/ctl/output.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
-#include "proto/region_list.h"
 
 /** Without --name, it gets the name that kvctl expects, which would otherwise refuse the cluster that it has formed. */
 static const char *name_of_new_cluster(const struct args *args)
@@ -67,11 +67,12 @@ static int form_cluster(struct ctl *ctl, const char *const *addresses, int count
 	struct error why;
 	if (args->regions && args->replicas)
 		return ctl_usage(ctl, "--regions sets the replicas of each region; omit --replicas");
-	if (args->regions && region_list_parse(args->regions, REPLICAS_MAX, "replicas", &regions, &why) != KV_OK)
+	if (args->regions &&
+	    region_list_parse(args->regions, REGION_REPLICAS_MAX, "replicas", &regions, &why) != KV_OK)
 		return ctl_usage(ctl, "--regions: %s", why.message);
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();
-	struct kv_region_spec region_specs[REPLICAS_MAX];
+	struct kv_region_spec region_specs[REGION_REPLICAS_MAX];
 	for (uint32_t i = 0; i < regions.count; i++)
 		region_specs[i] = (struct kv_region_spec){regions.entries[i].name, regions.entries[i].number};
 	struct kv_cluster_spec spec = KV_CLUSTER_SPEC_INIT;

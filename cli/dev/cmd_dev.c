@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <sys/stat.h>
 
+#include "base/region_list.h"
 #include "cli/ctl/context.h"
 #include "cli/ctl/output.h"
 #include "cli/dev/commands.h"
@@ -11,7 +12,6 @@
 #include "cli/dev/relay.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
-#include "proto/region_list.h"
 
 enum { NODES_DEFAULT = 3, FORM_MS = 30000 };
 
@@ -22,14 +22,14 @@ static struct region_list regions_present(const struct dev *dev)
 {
 	struct region_list list = {0};
 	for (unsigned i = 0; i < dev->count; i++) {
-		char name[NAME_SIZE_MAX + 1];
+		char name[REGION_NAME_SIZE_MAX + 1];
 		if (dev_node_region(&dev->nodes[i], name))
 			(void)region_list_count(&list, name);
 	}
 	return list;
 }
 
-static uint32_t replicas_for(uint32_t nodes) { return MIN(nodes, REPLICAS_DEFAULT); }
+static uint32_t replicas_for(uint32_t nodes) { return MIN(nodes, REGION_REPLICAS_DEFAULT); }
 
 static enum kv_status form_cluster(struct dev *dev, struct error *err)
 {
@@ -185,11 +185,11 @@ static int read_regions(struct ctl *ctl, uint64_t count, const struct relay_trip
 	uint32_t replicas = 0;
 	for (uint32_t i = 0; i < ret->count; i++)
 		replicas += replicas_for(ret->entries[i].number);
-	if (replicas > REPLICAS_MAX)
+	if (replicas > REGION_REPLICAS_MAX)
 		return ctl_usage(
 			ctl,
 			"--regions: those nodes would have %u replicas in all, but the limit is %u; start fewer, such as east=3,west=3,north=1",
-			replicas, REPLICAS_MAX);
+			replicas, REGION_REPLICAS_MAX);
 
 	bool trips_differ = trips->ms[0] != trips->ms[1] || trips->ms[0] != trips->ms[2];
 	if (trips_differ && ret->count > RELAY_ZONES)

@@ -5,10 +5,10 @@
 #include <signal.h>
 
 #include "base/clock.h"
+#include "base/region_list.h"
 #include "cli/cluster/change_start.h"
 #include "cli/dev/commands.h"
 #include "cli/dev/dev.h"
-#include "proto/region_list.h"
 
 enum { POLL_MS = 250 };
 
@@ -117,7 +117,7 @@ static int check_joined(struct ctl *ctl, const char *name)
 }
 
 /** The region of the new node, which takes the place of REPLACES unless that is KV_NODE_NONE. Gives the exit code. */
-static int choose_region(struct ctl *ctl, uint16_t replaces, char ret[NAME_SIZE_MAX + 1])
+static int choose_region(struct ctl *ctl, uint16_t replaces, char ret[REGION_NAME_SIZE_MAX + 1])
 {
 	struct kv_regions *regions;
 	struct kv_error err;
@@ -127,7 +127,7 @@ static int choose_region(struct ctl *ctl, uint16_t replaces, char ret[NAME_SIZE_
 	const char *name = regions->count > 0 ? regions->regions[0]->name : "";
 	if (replaces < regions->node_count)
 		name = regions->node_regions[replaces];
-	snprintf(ret, NAME_SIZE_MAX + 1, "%s", ctl->args.dev_region ? ctl->args.dev_region : name);
+	snprintf(ret, REGION_NAME_SIZE_MAX + 1, "%s", ctl->args.dev_region ? ctl->args.dev_region : name);
 	kv_regions_free(regions);
 	return place_name_is_valid(slice_str(ret))
 		       ? 0
@@ -142,7 +142,7 @@ static int run_add(struct dev *dev)
 	struct dev_node *replaced = dev->ctl->args.replace ? find_replaced(dev, &replaces, &code) : NULL;
 	if (dev->ctl->args.replace && !replaced)
 		return code;
-	char region[NAME_SIZE_MAX + 1];
+	char region[REGION_NAME_SIZE_MAX + 1];
 	code = change_check_none_staged(dev->ctl);
 	if (code == 0)
 		code = choose_region(dev->ctl, replaces, region);

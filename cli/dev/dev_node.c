@@ -130,13 +130,13 @@ enum kv_status dev_node_create(const struct dev_node *node, const char *region, 
 	return dev_write_file(node->dir, "kvd.yaml", buf_slice(&text), err);
 }
 
-bool dev_node_region(const struct dev_node *node, char ret[NAME_SIZE_MAX + 1])
+bool dev_node_region(const struct dev_node *node, char ret[REGION_NAME_SIZE_MAX + 1])
 {
 	CLEANUP(buf_release) struct buf text = BUF_INIT;
 	const char *line =
 		dev_read_file(node->dir, "kvd.yaml", &text) ? strstr(buf_cstr(&text), REGION_LINE) : NULL;
 	const char *name = line ? line + strlen(REGION_LINE) : "";
-	snprintf(ret, NAME_SIZE_MAX + 1, "%.*s", (int)strcspn(name, "\"\n"), name);
+	snprintf(ret, REGION_NAME_SIZE_MAX + 1, "%.*s", (int)strcspn(name, "\"\n"), name);
 	return ret[0] != '\0';
 }
 

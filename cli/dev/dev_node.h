@@ -10,8 +10,8 @@
 #include <sys/types.h>
 
 #include "base/buf.h"
+#include "base/region_list.h"
 #include "base/status.h"
-#include "proto/limits.h"
 
 #define DEV_PATH_SIZE    4096
 #define DEV_ADDRESS_SIZE 280
@@ -40,7 +40,7 @@ MUST_USE enum kv_status dev_node_create(const struct dev_node *node, const char 
 					struct error *err);
 
 /** The region in its configuration. False, and empty, if it has none. */
-bool dev_node_region(const struct dev_node *node, char ret[NAME_SIZE_MAX + 1]);
+bool dev_node_region(const struct dev_node *node, char ret[REGION_NAME_SIZE_MAX + 1]);
 
 /** False also for a process that has ended and waits to be reaped. */
 bool dev_process_is_alive(pid_t pid);

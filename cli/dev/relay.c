@@ -15,8 +15,8 @@
 
 #include "base/clock.h"
 #include "base/ilist.h"
+#include "base/region_list.h"
 #include "cli/text/text.h"
-#include "proto/region_list.h"
 
 enum {
 	HELD_MAX = 8 << 20, /* bytes on their way in one direction */
@@ -103,7 +103,7 @@ static unsigned site_of(const char *dir, unsigned number)
 	unsigned site = 0;
 	for (unsigned i = 1; i <= number; i++) {
 		struct dev_node node;
-		char region[NAME_SIZE_MAX + 1];
+		char region[REGION_NAME_SIZE_MAX + 1];
 		dev_node_init(&node, dir, i);
 		if (!dev_node_region(&node, region))
 			return relay_zone(number);

@@ -31,7 +31,7 @@ void check_local_quorums(const struct doctor_survey *s, const struct rule *rule,
 			buf_append_str(&f->next, "see kvctl help unsafe recover");
 		else
 			buf_append_str(&f->next,
-				       "replace them, or give the region up with kvctl region remove --force");
+				       "replace them, or give the region up with kvctl region remove --gone");
 	}
 }
 
@@ -70,7 +70,7 @@ void check_region_loss(const struct doctor_survey *s, const struct rule *rule, s
 
 		if (r->losable)
 			buf_append_str(&f->next,
-				       "if it is lost for good, give it up with kvctl region remove --force");
+				       "if it is lost for good, give it up with kvctl region remove --gone");
 		else
 			buf_append_str(
 				&f->next,

@@ -4,7 +4,7 @@
 #include <arpa/inet.h>
 #include <strings.h>
 
-#include "proto/region_list.h"
+#include "base/region_list.h"
 
 enum { LABEL_SIZE_MAX = 63 };
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/setup/regions.h"
 
-#include "proto/region_list.h"
+#include "base/region_list.h"
 
 /** How many hosts each region has. */
 static enum kv_status count_hosts(const struct host_list *hosts, struct region_list *ret, struct error *err)
@@ -15,7 +15,8 @@ static enum kv_status count_hosts(const struct host_list *hosts, struct region_l
 				has_region ? hosts->items[0].address : host->address);
 
 		if (has_region && !region_list_count(ret, host->region))
-			return error_set(err, KV_INVALID, "at most %u regions can have replicas", REPLICAS_MAX);
+			return error_set(err, KV_INVALID, "at most %u regions can have replicas",
+					 REGION_REPLICAS_MAX);
 	}
 	return KV_OK;
 }
@@ -31,11 +32,11 @@ static enum kv_status check_default(const struct site_plan *plan, const struct r
 	uint32_t total = 0;
 	for (uint32_t i = 0; i < hosts->count; i++)
 		total += region_default_replicas(hosts->entries[i].number);
-	if (total > REPLICAS_MAX)
+	if (total > REGION_REPLICAS_MAX)
 		return error_set(
 			err, KV_INVALID,
 			"the regions would have %u replicas in all, but the limit is %u; give the replicas of each, like --regions east=3,west=3,north=1",
-			total, REPLICAS_MAX);
+			total, REGION_REPLICAS_MAX);
 	return KV_OK;
 }
 
@@ -45,7 +46,7 @@ static enum kv_status check_wish(const struct site_plan *plan, const struct regi
 	struct error why;
 	if (plan->replicas != 0)
 		return error_set(err, KV_INVALID, "--regions sets the replicas of each region; omit --replicas");
-	if (region_list_parse(plan->regions, REPLICAS_MAX, "replicas", &wish, &why) != KV_OK)
+	if (region_list_parse(plan->regions, REGION_REPLICAS_MAX, "replicas", &wish, &why) != KV_OK)
 		return error_set(err, KV_INVALID, "--regions: %.200s", why.message);
 
 	for (const struct region_entry *region = wish.entries; region < wish.entries + wish.count; region++) {

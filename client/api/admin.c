@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "client/api/admin.h"
+#include "base/region_list.h"
 #include "client/api/map_call.h"
-#include "proto/region_list.h"
 
 /* Says whom CALL is for. Waits for the map if TARGET is a name. */
 static enum kv_status set_target(struct kv_client *client, struct call *call, const char *target,

@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/plan/first_layout.h"
 
+#include "base/region_list.h"
 #include "proto/region.h"
-#include "proto/region_list.h"
 #include "replication/plan/placement.h"
 #include "replication/plan/staged.h"
+
+_Static_assert(REGION_NAME_SIZE_MAX == NAME_SIZE_MAX, "base/region_list.h repeats this limit");
+_Static_assert(REGION_REPLICAS_MAX == REPLICAS_MAX, "base/region_list.h repeats this limit");
+_Static_assert(REGION_REPLICAS_DEFAULT == REPLICAS_DEFAULT, "base/region_list.h repeats this default");
 
 /** 0 if WISH does not name the region. */
 static uint32_t wished_replicas(const struct layout_wish *wish, struct slice name)

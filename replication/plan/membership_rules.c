@@ -2,9 +2,9 @@
 #include "replication/plan/membership_rules.h"
 
 #include "base/cover.h"
+#include "base/region_list.h"
 #include "base/status.h"
 #include "collection/page_key.h"
-#include "proto/region_list.h"
 #include "replication/model/model_limits.h"
 #include "replication/model/tenure.h"
 #include "replication/plan/region_rules.h"

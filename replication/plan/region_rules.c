@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/plan/region_rules.h"
 
+#include "base/region_list.h"
 #include "proto/region.h"
-#include "proto/region_list.h"
 #include "replication/plan/staged.h"
 
 #define UNNAMED_TEXT "the cluster has no regions yet; give its nodes one with 'kvctl region name'"

@@ -52,7 +52,7 @@ struct config {
 	char *join_initial_nodes; /* as join_seeds: who forms the cluster; empty: an operator does */
 	char *join_initial_permit_file;
 	uint64_t join_initial_partitions, join_initial_replicas;
-	char *join_initial_regions; /* as proto/region_list.h reads it, or empty */
+	char *join_initial_regions; /* as base/region_list.h reads it, or empty */
 	char *join_cluster_name;
 	bool join_automatic;
 	/* auth */

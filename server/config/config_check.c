@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/config/config_inside.h"
 
+#include "base/region_list.h"
 #include "proto/limits.h"
-#include "proto/region_list.h"
 #include "server/sys/address.h"
 
 #define MIB ((uint64_t)1 << 20)

@@ -8,8 +8,8 @@
 
 #include "server/config/config.h"
 
+#include "base/region_list.h"
 #include "proto/limits.h"
-#include "proto/region_list.h"
 #include "replication/core/core_config.h"
 
 struct join {

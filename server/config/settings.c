@@ -2,7 +2,7 @@
 #include "server/config/settings.h"
 
 #include "base/klog.h"
-#include "proto/region_list.h"
+#include "base/region_list.h"
 
 void settings_init(struct settings *s, const struct config *started,
 		   void (*apply)(void *owner, const struct config *now), void *owner)

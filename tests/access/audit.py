@@ -42,7 +42,8 @@ def every_kind_of_act_is_recorded_with_its_user_and_outcome(c):
             ('config set deletes.keep 5h', {'action': 'config.set', 'name': 'deletes.keep'}),
             ('backup create one', {'action': 'backup.create', 'name': 'one'}),
             ('cluster replicas 3', {'action': 'cluster.replicas', 'replicas': 3, 'status': 'REFUSED'}),
-            ('region replicas east 2', {'action': 'region.replicas', 'region': 'east', 'replicas': 2, 'status': 'REFUSED'}),
+            ('region replicas east 2',
+             {'action': 'region.replicas', 'region': 'east', 'replicas': 2, 'status': 'REFUSED'}),
             ('region remove east --gone', {'action': 'region.gone', 'region': 'east', 'status': 'REFUSED'}),
             ('repair run', {'action': 'repair'})):
         c.run(*words.split())

@@ -184,13 +184,14 @@ def a_local_cluster_warns_of_the_context(c):
 def hosts_get_their_regions(c):
     site, hosts = c.path('far'), ('east=db1,db2,db3', 'west=db4,db5')
     for words, said in (([*hosts, 'db6'], 'db6 has no region'), (['far east=db1'], 'is not a region'),
-                        ([*hosts, '--regions', 'east=3,west=3'], 'region west needs a host for each of its replicas (3)'),
+                        ([*hosts, '--regions', 'east=3,west=3'], 'region west needs a host for each'),
                         ([*hosts, '--regions', 'east=3'], 'region west has hosts but no replicas'),
                         ([*hosts, '--replicas', '3'], 'several regions'),
                         (['a=a1,a2,a3', 'b=b1,b2,b3', 'c=c1,c2,c3'], 'the limit is 7')):
         code, _, talk = c.run('setup', site, *words)
         equal((code, said in talk or talk, os.path.exists(site)), (2, True, False))
-    contains(c.must('setup', site, *hosts, '--regions', 'east=3,west=2').decode(), 'deploy node db1 db2 db3 db4 db5\n')
+    steps = c.must('setup', site, *hosts, '--regions', 'east=3,west=2').decode()
+    contains(steps, 'deploy node db1 db2 db3 db4 db5\n')
     for part in '\n  region: "west"\n', '\n  initial_regions: "east=3,west=2"\n':
         contains(files(c)['far/nodes/db4/kvd.yaml'].decode(), part)
 

@@ -97,7 +97,8 @@ def the_first_region_forms_the_cluster_and_the_next_joins_it(w):
     north = render({**PLAIN, 'region.name': 'north', 'replicas': 1, 'replicationFactor': 1,
                     'region.seeds': '{a:7101,b:7101}', 'auth.secretName': 'copy'})
     equal(variables(north)['KVD_JOIN_SEEDS'].split(',')[:2], ['a:7101', 'b:7101'])
-    equal([word for word in job_arguments(north) if word in ('form-cluster.sh', 'true')], ['true'])  # it checks quorums
+    # No Job forms a cluster, and the one before an upgrade checks the quorums.
+    equal([word for word in job_arguments(north) if word in ('form-cluster.sh', 'true')], ['true'])
     for values in PLAIN, {**PLAIN, 'region': 'null'}:  # the latter are the reused values of an earlier chart
         equal('KVD_NODE_REGION' in variables(render(values)), False)
 

@@ -95,7 +95,7 @@ def contradictions_are_refused(c):
                              ({'KVD_JOIN_INITIAL_REGIONS': 'east'}, 'such as east=3,west=3'),
                              ({'KVD_JOIN_INITIAL_REGIONS': 'east=3'}, 'needs a node.region'),
                              ({'KVD_JOIN_INITIAL_REGIONS': 'a=2,b=2', 'KVD_NODE_REGION': 'a'}, 'list more nodes'),
-                             ({'KVD_JOIN_INITIAL_REGIONS': 'a=3', 'KVD_JOIN_INITIAL_REPLICAS': '3'}, 'remove join.'),
+                             ({'KVD_JOIN_INITIAL_REGIONS': 'a=3', 'KVD_JOIN_INITIAL_REPLICAS': '3'}, 'remove'),
                              ({'KVD_LISTEN_PEER': 'p0:1', 'KVD_INSECURE': 'true', 'KVD_PEER_SECRET_FILE': ''},
                               'a proof')]:
         done = subprocess.run([c.environment['KVD'], '--check-config'], env=c.variables(0, **variables),
@@ -237,7 +237,7 @@ def the_initial_nodes_form_regions_and_a_further_region_joins(c):
 
     c.must('user', 'add', 'watcher', '--password-file', c.path('password'))
     c.must('user', 'grant', 'watcher', 'monitor')
-    for words, code in (['ls'], 0), (['name', 'east'], 9), (['replicas', 'north', '1'], 9), (['remove', 'north'], 9):
+    for words, code in (['ls'], 0), (['name', 'east'], 9), (['replicas', 'west', '0'], 9), (['remove', 'west'], 9):
         equal(c.run('region', *words, KVCTL_USER='watcher')[0], code)
 
 

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Regions are named, added, resized, removed and given up while real nodes serve. Each test goes on where the last one ended.
+"""Regions are named, added, resized, removed and given up while real nodes serve.
+
+Each test goes on where the last one ended.
 
 usage: region_changes.py KVCTL KVD
 """

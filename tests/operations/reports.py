@@ -85,7 +85,7 @@ def settings_of_the_first_start_are_reported_when_they_change(programs):
 
         file.write_text('node: {region: west}\njoin: {initial_regions: "west=1"}')
         c.processes['n1'].send_signal(signal.SIGHUP)
-        wait_for('the region', lambda: ignored(c)['node.region'] == 'warning' and ignored(c)['join.initial_regions'])
+        wait_for('both', lambda: ignored(c)['node.region'] == 'warning' and ignored(c)['join.initial_regions'])
         c.must('region', 'name', 'west', *SLOW)
         wait_for('fewer findings', lambda: set(ignored(c)) == {'node.name', 'auth.initial_password_file'})
 

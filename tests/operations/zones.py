@@ -72,7 +72,8 @@ def wrong_round_trips_are_refused(c):
 
 
 def with_regions_the_distance_lies_between_them(c):
-    for words, said in ((['--regions', 'east'], 'such as east=3,west=3'), (['--regions', 'a=3,b=3,c=3'], 'the limit is 7'),
+    for words, said in ((['--regions', 'east'], 'such as east=3,west=3'),
+                        (['--regions', 'a=3,b=3,c=3'], 'the limit is 7'),
                         (['4', '--regions', 'a=1,b=1'], 'omit the number'),
                         (['--regions', 'a=1,b=1,c=1,d=1', '--rtt', '1,2,3'], 'takes one number')):
         code, _, talk = c.run('dev', 'up', '--dir', c.path('other'), *words)

@@ -28,3 +28,4 @@ lz4_dep = dependency('liblz4', required: false) # comes with RocksDB on Debian
 if lz4_dep.found()
   kv_tests += {'name': 'sample_value', 'suite': 'unit', 'sources': files('test_sample_value.c'), 'deps': [base_dep, lz4_dep, cmocka_dep]}
 endif
+kv_tests += {'name': 'region_list', 'suite': 'unit', 'sources': files('test_region_list.c'), 'deps': [base_dep, cmocka_dep]}

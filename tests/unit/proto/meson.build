@@ -12,4 +12,3 @@ kv_tests += {'name': 'retry', 'suite': 'unit', 'sources': files('test_retry.c'),
 kv_tests += {'name': 'session', 'suite': 'unit', 'sources': files('test_session_token.c'), 'deps': [proto_dep, cmocka_dep]}
 kv_tests += {'name': 'session_memory', 'suite': 'unit', 'sources': files('test_session_memory.c'), 'deps': [proto_dep, cmocka_dep]}
 kv_tests += {'name': 'key_range', 'suite': 'unit', 'sources': files('test_key_range.c'), 'deps': [proto_dep, cmocka_dep]}
-kv_tests += {'name': 'region_list', 'suite': 'unit', 'sources': files('test_region_list.c'), 'deps': [proto_dep, cmocka_dep]}

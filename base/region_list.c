@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/region_list.h"
+#include "base/region_list.h"
 
 #include <stdlib.h>
 
@@ -32,7 +32,7 @@ uint32_t region_list_number(const struct region_list *list, const char *name)
 
 bool region_list_count(struct region_list *list, const char *name)
 {
-	KV_ASSERT(strlen(name) <= NAME_SIZE_MAX);
+	KV_ASSERT(strlen(name) <= REGION_NAME_SIZE_MAX);
 	uint32_t at = region_list_find(list, name);
 	if (at == ARRAY_SIZE(list->entries))
 		return false;
@@ -48,7 +48,7 @@ bool region_list_count(struct region_list *list, const char *name)
 uint32_t region_default_replicas(uint32_t nodes)
 {
 	KV_ASSERT(nodes > 0);
-	uint32_t most = MIN(REPLICAS_DEFAULT, nodes);
+	uint32_t most = MIN(REGION_REPLICAS_DEFAULT, nodes);
 	return most % 2 == 0 ? most - 1 : most;
 }
 
@@ -69,9 +69,9 @@ static enum kv_status parse_entry(const char *text, size_t size, const char *uni
 	if (name_size == 0 || digits == 0 || digits > DIGITS_MAX || name_size + 1 + digits != size)
 		return error_set(err, KV_INVALID, "expected regions with their %s, such as east=3,west=3", unit);
 
-	if (name_size > NAME_SIZE_MAX || !place_name_is_valid(slice_of(text, name_size)))
+	if (name_size > REGION_NAME_SIZE_MAX || !place_name_is_valid(slice_of(text, name_size)))
 		return error_set(err, KV_INVALID, "a region's name has up to %u letters, digits, '-', '_' or '.'",
-				 NAME_SIZE_MAX);
+				 REGION_NAME_SIZE_MAX);
 
 	*ret = (struct region_entry){.number = (uint32_t)strtoul(text + name_size + 1, NULL, 10)};
 	memcpy(ret->name, text, name_size);
@@ -95,7 +95,8 @@ enum kv_status region_list_parse(const char *text, uint32_t total_max, const cha
 		if (region_list_find(&list, entry.name) < list.count)
 			return error_set(err, KV_INVALID, "region %s is listed twice", entry.name);
 		if (list.count == ARRAY_SIZE(list.entries))
-			return error_set(err, KV_INVALID, "at most %u regions can have replicas", REPLICAS_MAX);
+			return error_set(err, KV_INVALID, "at most %u regions can have replicas",
+					 REGION_REPLICAS_MAX);
 
 		list.entries[list.count++] = entry;
 		text += size;

@@ -2,20 +2,24 @@
 /**
  * Regions with a number each, as operators write them: "east=3,west=3". Pure.
  */
-#ifndef KV_PROTO_REGION_LIST_H
-#define KV_PROTO_REGION_LIST_H
+#ifndef KV_BASE_REGION_LIST_H
+#define KV_BASE_REGION_LIST_H
 
 #include "base/slice.h"
 #include "base/status.h"
-#include "proto/limits.h"
+
+/* For kvctl, which cannot see proto/limits.h. replication/plan/first_layout.c asserts that they agree. */
+#define REGION_NAME_SIZE_MAX    64u
+#define REGION_REPLICAS_MAX     7u /* of all regions together */
+#define REGION_REPLICAS_DEFAULT 3u
 
 /** Every region in it has a replica, so it holds no more regions than a partition has replicas. */
 struct region_list {
 	uint32_t count;
 	struct region_entry {
-		char name[NAME_SIZE_MAX + 1];
+		char name[REGION_NAME_SIZE_MAX + 1];
 		uint32_t number;
-	} entries[REPLICAS_MAX];
+	} entries[REGION_REPLICAS_MAX];
 };
 
 /** True if NAME has only the characters of node.region and node.zone. */
@@ -36,7 +40,7 @@ uint32_t region_list_total(const struct region_list *list);
 /** Adds 1 to the number of the region NAME, and lists it if it is new. False if the list has no room for it. */
 bool region_list_count(struct region_list *list, const char *name);
 
-/** The replicas of a new cluster or region of NODES nodes, unless the operator chooses: an odd number, up to REPLICAS_DEFAULT. */
+/** The replicas of a new cluster or region of NODES nodes, unless the operator chooses: an odd number, up to REGION_REPLICAS_DEFAULT. */
 uint32_t region_default_replicas(uint32_t nodes);
 
 #endif

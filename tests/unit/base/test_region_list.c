@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/support/test.h"
 
-#include "proto/region_list.h"
+#include "base/region_list.h"
 
 static void a_list_gives_its_regions_in_order(void **state)
 {
 	struct region_list list;
 	struct error err;
-	assert_int_equal(region_list_parse("eu-west.1=3,B_2=4", REPLICAS_MAX, "replicas", &list, &err), KV_OK);
+	assert_int_equal(region_list_parse("eu-west.1=3,B_2=4", REGION_REPLICAS_MAX, "replicas", &list, &err),
+			 KV_OK);
 	assert_int_equal(list.count, 2);
 	assert_string_equal(list.entries[0].name, "eu-west.1");
 	assert_int_equal(region_list_number(&list, "B_2"), 4);
