@@ -125,7 +125,7 @@ def kvctl_tells_what_may_stand_at_the_cursor(ctl):
     forget_contexts(ctl)
     ctl.must('ctx', 'add', 'prod', '-e', NOBODY)
     for words, expected in [(['pu'], ['put']), (['cluster', 'co'], ['commit']), (['help', 'mg'], ['mget']),
-                            (['help', 'al'], ['all']), (['node', 'add', '--re'], []),
+                            (['help', 'al'], ['all']), (['node', 'add', '--re'], ['--region']),
                             (['get', 'k', '--outp'], ['--output']), (['get', '-o', ''], ['json', 'jsonl', 'raw', 'table']),
                             (['status', '-o', 'r'], []), (['get', '--output=j'], ['--output=json', '--output=jsonl']),
                             (['-c', 'b'], ['bounded=']), (['-c', 'strong', 'ge'], ['get']), (['put', 'k', 'v', '--acks', 'm'],
