@@ -8,8 +8,10 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "cli/dev/relay.h"
 
 enum { POLL_MS = 20, ASK_MS = 500 };
+enum { ASK_TRIPS = 5 }; /* of a first question: TLS, greeting, login, and the question itself */
 
 #define START_US (60 * USEC_PER_SEC) /* until a node answers; recovery of its log included */
 
@@ -102,6 +104,13 @@ static bool has_addresses(struct dev_node *node, void *arg)
 	return dev_node_addresses(node, client, peer);
 }
 
+/** How long one question to NODE may take. A relay may put it far away. */
+static unsigned ask_ms(const struct dev_node *node)
+{
+	char client[DEV_ADDRESS_SIZE], peer[DEV_ADDRESS_SIZE];
+	return dev_node_relayed(node, client, peer) ? ASK_MS + ASK_TRIPS * RELAY_TRIP_MAX_MS : ASK_MS;
+}
+
 static bool has_answered(struct dev_node *node, void *arg)
 {
 	struct dev_question *question = arg;
@@ -109,14 +118,14 @@ static bool has_answered(struct dev_node *node, void *arg)
 	struct kv_node_status *status;
 	if (!dev_node_addresses(node, client, peer))
 		return false;
-	enum kv_status answer = kv_status_get(question->client, client, ASK_MS, &status, &question->why);
+	enum kv_status answer = kv_status_get(question->client, client, ask_ms(node), &status, &question->why);
 	question->in_cluster = false;
 	if (answer == KV_WRONG_CLUSTER) { /* the client knows that of the others, and this one is in none */
 		question->why.status = KV_OK;
 		return true;
 	}
 	/* A node that accepts the connection but denies its status has users, so it is in a cluster. */
-	if (answer == KV_DENIED && kv_ping(question->client, client, ASK_MS, NULL, NULL) == KV_OK) {
+	if (answer == KV_DENIED && kv_ping(question->client, client, ask_ms(node), NULL, NULL) == KV_OK) {
 		question->why.status = KV_OK;
 		question->in_cluster = true;
 		return true;

@@ -80,7 +80,7 @@ def with_regions_the_distance_lies_between_them(c):
         equal((code, said in talk or talk), (2, True))
     contains(c.run('dev', 'up', '--dir', c.dir, '--regions', 'east=4')[2], 'with other regions')
 
-    up = 'dev', 'up', '--dir', c.path('far'), '--regions', 'east=2,west=1', '--rtt', '70', '--partitions', '16'
+    up = 'dev', 'up', '--dir', c.path('far'), '--regions', 'east=2,west=1', '--rtt', '600', '--partitions', '16'
     try:
         equal([c.run(*up)[0] for _ in range(2)], [0, 0])
         endpoints = '-e', pathlib.Path(c.path('far/endpoints')).read_text().strip()
@@ -88,8 +88,9 @@ def with_regions_the_distance_lies_between_them(c):
               [('east', 2, ['n1', 'n2']), ('west', 1, ['n3'])])
 
         def only_west_is_far():
-            trips = c.json(*endpoints, 'status')['zones'][0]['round_trips_us']
-            return [us >= 70000 for us in trips.values()] == [False, True]
+            status = c.json(*endpoints, 'status', '--timeout', '10s')
+            near, far = status['zones'][0]['round_trips_us']['z2'], status['regions'][0]['round_trips_us']['west']
+            return near < 600000 <= far
         wait_for('the round trips', only_west_is_far)
     finally:
         c.run('dev', 'down', '--dir', c.path('far'))
