@@ -505,6 +505,21 @@ static void starts_spares(struct sim *sim)
 			sim_node_start(&sim->nodes[i]);
 }
 
+/* A node was let go although another of its region is dead, and no machine is left to replace that one. */
+static bool keeps_needed(struct sim *sim)
+{
+	const struct map_desc *d = &sim->maps.newest->desc;
+	for (const struct map_node *node = d->nodes; d->region_count > 0 && node < d->nodes + d->node_count;
+	     node++) {
+		bool leaves = node->state == NODE_LEAVING && !maps_is_dead(&sim->maps, &node->uuid);
+		if (leaves && machines_over(sim, node->region) < 0) {
+			ask_kind(sim, NODE_KEEP, node->index);
+			return true;
+		}
+	}
+	return false;
+}
+
 static bool finishes_something(struct sim *sim)
 {
 	struct admin *a = &sim->admin;
@@ -522,7 +537,7 @@ static bool finishes_something(struct sim *sim)
 	else if (procedures_name(sim, &naming))
 		ask(sim, naming);
 	else
-		return removes_dead(sim);
+		return removes_dead(sim) || keeps_needed(sim);
 	return true;
 }
 
