@@ -134,6 +134,15 @@ static void neighbours_with_a_distant_quorum_do_not_preempt_each_other(void **st
 	stopwatch_release(&w);
 }
 
+/* In this seed four distant replicas are left of six, and each reads the same keys by ballots of its own. */
+static void replicas_do_not_preempt_each_other_for_ever(void **state)
+{
+	struct sim_options options;
+	batch_options(/* seed= */ 11183, /* membership= */ false, &options);
+	sim_options_add_layout(&options);
+	assert_true(batch_run_is_clean(&options, &(struct cover){0}));
+}
+
 static void a_batch_of_seeds_with_layouts_is_clean(void **state)
 {
 	uint64_t first = batch_number("KV_SIM_FIRST", 1),
@@ -158,6 +167,7 @@ int main(void)
 		cmocka_unit_test(local_requests_never_wait_for_the_other_region),
 		cmocka_unit_test(local_nodes_may_restart_without_the_other_region),
 		cmocka_unit_test(neighbours_with_a_distant_quorum_do_not_preempt_each_other),
+		cmocka_unit_test(replicas_do_not_preempt_each_other_for_ever),
 		cmocka_unit_test(a_batch_of_seeds_with_layouts_is_clean),
 	};
 	return test_run("sim_layouts", tests);
