@@ -137,6 +137,9 @@ static bool waits_for_quorum(const struct request *r)
 /** The latest link_quorum_us of the nodes that could serve R. */
 static usec_t latest_quorum_us(const struct request *r)
 {
+	if (r->target == TARGET_NODE || r->target == TARGET_ADDRESS)
+		return r->at ? link_quorum_us(r->at) : 0;
+
 	const struct engine *e = r->engine;
 	if (!locality_binds(r))
 		return e->links.quorum_us;

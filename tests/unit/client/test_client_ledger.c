@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/support/test.h"
 
+#include "base/clock.h"
+#include "base/feature.h"
 #include "tests/support/bed.h"
 
 static struct kv_ledger *open_ledger(struct bed *b, const char *key)
@@ -86,12 +88,35 @@ static void a_node_that_cannot_be_asked_is_told_once_and_left_out(void **state)
 	bed_free(&b);
 }
 
+static void the_quorums_of_other_nodes_give_a_silent_one_no_more_time(void **state)
+{
+	struct bed b = {.f = fake_start(3)};
+	fake_set_feature_level(b.f, FEATURE_PROMPT_RETRIES);
+	b.client = bed_open_client(fake_endpoints(b.f), /* timeout_ms= */ NULL);
+
+	struct kv_ledger *ledger = open_ledger(&b, NULL);
+	struct kv_ledger_entry entry;
+	while (kv_ledger_next(ledger, &entry, &b.err) != KV_NOT_FOUND)
+		continue;
+	kv_ledger_close(ledger);
+
+	fake_freeze(b.f, 1);
+	usec_t began_us = clock_mono_us();
+	ledger = open_ledger(&b, NULL);
+	assert_int_not_equal(kv_ledger_next(ledger, &entry, &b.err), KV_NOT_FOUND);
+	assert_true(clock_mono_us() - began_us < 15 * USEC_PER_SEC);
+
+	kv_ledger_close(ledger);
+	bed_free(&b);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(each_entry_is_told_once_though_several_nodes_hold_it),
 		cmocka_unit_test(the_ledger_of_one_key_asks_only_its_replicas),
 		cmocka_unit_test(a_node_that_cannot_be_asked_is_told_once_and_left_out),
+		cmocka_unit_test(the_quorums_of_other_nodes_give_a_silent_one_no_more_time),
 	};
 	return test_run("client_ledger", tests);
 }
