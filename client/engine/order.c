@@ -219,6 +219,41 @@ enum send_lane order_lane(const struct request *r)
 	return node ? container_of(node, struct order_line, node)->lane : own_lane(r);
 }
 
+/** The reads of a key have a line of their own, which uses only `count` and `lane`. */
+static uint64_t readers_hash(uint32_t bucket, uint64_t hash) { return ~line_hash(bucket, hash); }
+
+/** True if the caller of the read R may write its key before R has ended. */
+static bool is_async_read(const struct request *r)
+{
+	return !r->blocks_caller && r->batch_size == 0 && !r->internal && !request_is_poll(r);
+}
+
+static bool join_readers(struct request *r)
+{
+	enum send_lane lane = order_lane(r);
+	struct order_line *readers = line_of(r->engine, readers_hash(r->msg.request.bucket, r->key_hash));
+	if (!readers)
+		return false;
+
+	readers->lane = readers->count == 0 ? lane : MIN(readers->lane, lane);
+	readers->count++;
+	r->order.readers = readers;
+	return true;
+}
+
+static void remove_line(struct engine *e, struct order_line *line)
+{
+	KV_ASSERT(ilist_is_empty(&line->waiting));
+	hmap_remove(&e->order_lines, &line->node);
+	pool_give(&e->spare_lines, line);
+}
+
+static enum send_lane lane_of_write(const struct request *r, uint32_t bucket, uint64_t hash)
+{
+	struct hmap_node *node = hmap_first_same(&r->engine->order_lines, readers_hash(bucket, hash));
+	return node ? MIN(container_of(node, struct order_line, node)->lane, own_lane(r)) : own_lane(r);
+}
+
 static bool line_up(struct request *r, uint32_t bucket, uint64_t hash, unsigned traits)
 {
 	struct order_line *line = line_of(r->engine, line_hash(bucket, hash));
@@ -234,7 +269,8 @@ static bool line_up(struct request *r, uint32_t bucket, uint64_t hash, unsigned 
 	ilist_push_back(&line->waiting, &line->last->waiting);
 	r->order.blocked++;
 
-	line->lane = line->count == 0 ? own_lane(r) : MIN(line->lane, own_lane(r));
+	enum send_lane lane = lane_of_write(r, bucket, hash);
+	line->lane = line->count == 0 ? lane : MIN(line->lane, lane);
 	line->count++;
 	line->size += r->order.size;
 	update_crowd(&r->engine->crowd, line);
@@ -246,8 +282,11 @@ bool order_enter(struct request *r)
 	const struct msg_request *m = &r->msg.request;
 	struct order_places *places = &r->order;
 	KV_ASSERT(places->count == 0);
-	if (!request_is_write(r) || r->target != TARGET_KEY || !r->engine->config.ordered)
+	if (r->target != TARGET_KEY || !r->engine->config.ordered)
 		return true;
+	if (!request_is_write(r))
+		return !is_async_read(r) || join_readers(r);
+
 	places->size = request_size(m);
 	places->tickets = m->txn.count > 1 ? malloc(m->txn.count * sizeof *places->tickets) : &places->only;
 	bool good = places->tickets && (m->txn.count > 0 || line_up(r, m->bucket, r->key_hash, traits_of_write(r)));
@@ -306,12 +345,12 @@ void order_leave(struct request *r)
 
 		note_result(line, r);
 		advance(line);
-		if (line->running > 0)
-			continue;
-		KV_ASSERT(ilist_is_empty(&line->waiting));
-		hmap_remove(&r->engine->order_lines, &line->node);
-		pool_give(&r->engine->spare_lines, line);
+		if (line->running == 0)
+			remove_line(r->engine, line);
 	}
+
+	if (places->readers && --places->readers->count == 0)
+		remove_line(r->engine, places->readers);
 	if (places->tickets != &places->only)
 		free(places->tickets);
 	*places = (struct order_places){0};

@@ -11,6 +11,8 @@
  *    first of a line runs alone;
  *  - strong writes that join a chain (chain.h), whose order the nodes keep.
  *
+ * A write does not wait for the asynchronous reads of its key, but it takes their lane, so that it does not pass them in a backlog.
+ *
  * Keys are known by a hash; a collision only makes a write wait. The engine owns the lines. I/O thread only.
  */
 #ifndef KV_CLIENT_ENGINE_ORDER_H
@@ -37,6 +39,7 @@ struct order_ticket {
 struct order_places {
 	struct order_ticket *tickets, only; /* private */
 	size_t size;                        /* private: of the request */
+	struct order_line *readers;         /* private: the reads of its key, if it is one of them */
 	uint32_t count;                     /* private */
 	uint32_t blocked;                   /* read-only: the lines in which it waits */
 };

@@ -109,11 +109,12 @@ static struct link_try *next_of_lane(struct link *link, const struct ilist *lane
 	return t && link->verifying && t->writes ? NULL : t;
 }
 
-static struct link_try *next_in_order(struct link *link, usec_t now_us)
+/** The lane whose first request came first. The queue is not empty. */
+static const struct ilist *oldest_lane(const struct send_queue *q)
 {
-	const struct ilist *lanes = link->queue.lanes, *oldest = NULL;
+	const struct ilist *oldest = NULL;
 	uint64_t least = UINT64_MAX;
-	for (const struct ilist *lane = lanes; lane < lanes + SEND_LANES; lane++) {
+	for (const struct ilist *lane = q->lanes; lane < q->lanes + SEND_LANES; lane++) {
 		const struct link_try *first = try_of(ilist_first(lane));
 		if (first && first->number < least) {
 			least = first->number;
@@ -122,8 +123,13 @@ static struct link_try *next_in_order(struct link *link, usec_t now_us)
 	}
 
 	KV_ASSERT(oldest);
-	struct link_try *t = next_of_lane(link, oldest, now_us);
-	return t ? t : next_of_lane(link, &lanes[SEND_CONTROL], now_us);
+	return oldest;
+}
+
+static struct link_try *next_in_order(struct link *link, usec_t now_us)
+{
+	struct link_try *t = next_of_lane(link, oldest_lane(&link->queue), now_us);
+	return t ? t : next_of_lane(link, &link->queue.lanes[SEND_CONTROL], now_us);
 }
 
 static struct link_try *next_in_turn(struct link *link, usec_t now_us)
@@ -132,7 +138,12 @@ static struct link_try *next_in_turn(struct link *link, usec_t now_us)
 	struct link_try *t = NULL;
 	for (int i = 0; i < SEND_LANES && !t; i++) {
 		q->turn = (q->turn + 1) % SEND_LANES;
-		t = next_of_lane(link, &q->lanes[q->turn], now_us);
+
+		/* A patient request has no reason to use up the time of an earlier one. */
+		if (q->turn == SEND_PATIENT)
+			t = next_of_lane(link, oldest_lane(q), now_us);
+		if (!t)
+			t = next_of_lane(link, &q->lanes[q->turn], now_us);
 	}
 	return t;
 }

@@ -3,7 +3,8 @@
  * The requests that wait for one connection. They leave in order until a backlog has formed, and then their lanes take turns (round-robin).
  *
  * The problem: a program submits 60,000 writes, which take a minute. In one queue, the renewal of its lock would wait behind them, and the lock
- * would be lost. In a lane of its own it waits for one of them, and the burst still gets every second place.
+ * would be lost. In a lane of its own it waits for one of them, and the burst still gets every second place. That place goes to
+ * the oldest request of any lane, so a patient burst does not slow down a hurried one that came before it.
  *
  * Requests of one key share a lane (client/engine/order.h). Nothing is owned, and nothing fails.
  */

@@ -571,6 +571,55 @@ static void a_read_passes_neither_a_short_queue_nor_a_write_of_its_key(void **st
 	view_free(&v);
 }
 
+static void release_after_a_backlog(struct view *v, uint32_t queued_count)
+{
+	while (!link_to(v, 0)->queue.has_backlog && v->done == 1)
+		event_base_loop(v->base, EVLOOP_ONCE);
+	fake_release(v->f);
+	wait_done(v, 2 + queued_count);
+}
+
+static void a_write_does_not_pass_a_read_of_its_key(void **state)
+{
+	struct view v;
+	view_congest(&v, /* held_timeout_ms= */ 0);
+	begin_put(&v, "patient", kv_slice_str("v"));
+	begin_put(&v, "another", kv_slice_str("v"));
+	assert_int_equal(kv_get_async(v.client, NULL, kv_slice_str("k"), on_done, &v, NULL), KV_OK);
+	begin_put_within(&v, SEND_HURRIED_MS_MAX);
+	release_after_a_backlog(&v, 4);
+
+	assert_int_equal(fake_request(v.f, 4).opcode, OP_GET);
+	assert_int_equal(fake_request(v.f, 5).opcode, OP_PUT);
+	assert_int_equal(v.client->engine.order_lines.count, 0);
+	view_free(&v);
+}
+
+static void a_patient_burst_does_not_pass_a_hurried_one(void **state)
+{
+	enum { BURST = 4 };
+	struct kv_options hurried = KV_OPTIONS_INIT;
+	hurried.timeout_ms = SEND_HURRIED_MS_MAX;
+	struct fake_server *f = fake_start(1);
+	struct view v = view_make(f, fake_endpoints(f), "max_inflight", "1");
+	begin_put(&v, "first", kv_slice_str("v"));
+	wait_done(&v, 1);
+	fake_script(f, 0, (struct fake_step){.action = FAKE_HOLD, .count = 1});
+	begin_put(&v, "held", kv_slice_str("v"));
+	while (fake_request_count(f) < 2)
+		event_base_loop(v.base, EVLOOP_NONBLOCK);
+
+	for (uint32_t i = 0; i < 2 * BURST; i++)
+		assert_int_equal(kv_get_async(v.client, i < BURST ? &hurried : NULL,
+					      kv_slice_str(i < BURST ? "hurried" : "patient"), on_done, &v, NULL),
+				 KV_OK);
+	release_after_a_backlog(&v, 2 * BURST);
+
+	for (uint32_t i = 0; i < BURST; i++)
+		assert_string_equal(fake_request(f, 2 + i).key, "hurried");
+	view_free(&v);
+}
+
 static void a_strong_write_gets_its_time_when_it_leaves_the_queue(void **state)
 {
 	struct view v;
@@ -815,6 +864,8 @@ int main(void)
 		cmocka_unit_test(a_backlog_keeps_requests_in_the_client_where_none_is_in_doubt),
 		cmocka_unit_test(a_call_with_a_short_timeout_passes_a_backlog_that_fills_the_window),
 		cmocka_unit_test(a_read_passes_neither_a_short_queue_nor_a_write_of_its_key),
+		cmocka_unit_test(a_write_does_not_pass_a_read_of_its_key),
+		cmocka_unit_test(a_patient_burst_does_not_pass_a_hurried_one),
 		cmocka_unit_test(a_strong_write_gets_its_time_when_it_leaves_the_queue),
 		cmocka_unit_test(the_queue_of_a_busy_node_that_freezes_goes_to_another),
 		cmocka_unit_test(a_busy_node_that_freezes_after_a_last_answer_is_left),
