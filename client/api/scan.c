@@ -252,8 +252,13 @@ static bool leave_index(struct kv_scan *scan, const struct kv_error *why)
 	struct kv_scan_options *o = &scan->options;
 	buf_clear(&scan->after);
 	buf_append_slice(&scan->after, buf_slice(&scan->walk.pager.cursor));
+
+	/* A node of 0.9.0 would call the walk invalid, which hides that only the index is missing. */
+	if (o->level == KV_LEVEL_SESSION && scan_walk_map(&scan->walk)->feature_level < FEATURE_REPLIES)
+		return false;
 	if (!scan_pager_fall_back(&scan->walk.pager, why->status))
 		return false;
+
 	scan->no_index = *why;
 	if (o->order == KV_SCAN_ANY_ORDER)
 		o->order = KV_SCAN_BY_PARTITION;

@@ -4,6 +4,7 @@
 #include <kv/admin.h>
 
 #include "base/buf.h"
+#include "base/feature.h"
 #include "proto/keyhash.h"
 #include "tests/support/fake_server.h"
 
@@ -92,6 +93,27 @@ static void a_scan_of_one_node_asks_that_node_and_only_for_its_partitions(void *
 	struct kv_scan_options o = KV_SCAN_OPTIONS_INIT;
 	o.node = 2;
 	assert_int_equal(kv_scan_open(client, &o, &scan, NULL), KV_INVALID);
+	kv_close(client, 0);
+	fake_stop(f);
+}
+
+static void a_session_scan_of_older_nodes_needs_the_index(void **state)
+{
+	struct fake_server *f = fake_start(1);
+	fake_set_feature_level(f, FEATURE_REPLIES - 1);
+	struct kv_client *client = open_client(f);
+	fake_script(f, 0, (struct fake_step){.action = FAKE_STATUS, .status = KV_UNSUPPORTED, .count = 1});
+
+	struct kv_scan_options o = KV_SCAN_OPTIONS_INIT;
+	o.level = KV_LEVEL_SESSION;
+	o.order = KV_SCAN_ASCENDING;
+	struct kv_scan *scan;
+	struct kv_entry entry;
+	assert_int_equal(kv_scan_open(client, &o, &scan, NULL), KV_OK);
+	assert_int_equal(kv_scan_next(scan, &entry, NULL), KV_UNSUPPORTED);
+	assert_int_equal(fake_request_count(f), 1);
+
+	kv_scan_close(scan);
 	kv_close(client, 0);
 	fake_stop(f);
 }
@@ -449,6 +471,7 @@ int main(void)
 		cmocka_unit_test(without_a_route_to_any_of_many_nodes_a_request_ends),
 		cmocka_unit_test(a_scan_sees_every_key_once),
 		cmocka_unit_test(a_scan_of_one_node_asks_that_node_and_only_for_its_partitions),
+		cmocka_unit_test(a_session_scan_of_older_nodes_needs_the_index),
 		cmocka_unit_test(a_scan_of_one_node_fails_when_it_is_gone),
 		cmocka_unit_test(a_scan_goes_on_from_its_cursor),
 		cmocka_unit_test(a_strong_scan_needs_a_quorum),
