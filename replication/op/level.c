@@ -114,12 +114,21 @@ bool level_client_can_wait(const struct node_core *core, const struct op *op)
 	return op->level == LEVEL_SESSION && op->session_ask.wants_source && awaits_return;
 }
 
+static uint32_t retry_after_ms(const struct node_core *core, const struct op *op)
+{
+	/* Like a strong read, it fails at once without a quorum, so that its caller can settle for a weaker one. */
+	if (level_session_has_forgotten(op) && !row_old_majority(&op->row, op_reachable(core, op)))
+		return 0;
+
+	return level_client_can_wait(core, op) ? SESSION_RETRY_MS : 0;
+}
+
 void level_fail_session(struct node_core *core, struct op *op)
 {
 	struct msg *m = op_result(core, op, KV_UNAVAILABLE);
 	m->result.message = slice_str(session_failure_text(core, op));
 	m->result.try_other = true;
-	m->result.retry_after_ms = level_client_can_wait(core, op) ? SESSION_RETRY_MS : 0;
+	m->result.retry_after_ms = retry_after_ms(core, op);
 	op_answer(core, op, m);
 }
 

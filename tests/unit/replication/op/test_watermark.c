@@ -251,6 +251,22 @@ static void the_last_node_reads_only_what_has_reached_all_replicas(void **state)
 	}
 }
 
+static void only_with_a_quorum_is_a_client_told_to_wait_for_a_forgotten_key(void **state)
+{
+	struct cluster *c = begin();
+	keep_writes_on_source(c);
+	put(c, SOURCE, ACKS_ONE);
+	forget(c);
+	lose(c, SOURCE);
+	assert_int_equal(get(c, 1), KV_UNAVAILABLE);
+	assert_int_not_equal(c->result.retry_after_ms, 0);
+
+	lose(c, 0);
+	assert_int_equal(get(c, 1), KV_UNAVAILABLE);
+	assert_int_equal(c->result.retry_after_ms, 0);
+	cluster_free(c);
+}
+
 static void a_node_that_stops_reports_on_its_last_copies(void **state)
 {
 	struct cluster *c = begin();
@@ -359,6 +375,7 @@ int main(void)
 		cmocka_unit_test(a_node_stores_what_it_finds_on_one_other_replica_before_it_shows_it),
 		cmocka_unit_test(anti_entropy_ends_a_doubt_and_that_of_a_restart),
 		cmocka_unit_test(the_last_node_reads_only_what_has_reached_all_replicas),
+		cmocka_unit_test(only_with_a_quorum_is_a_client_told_to_wait_for_a_forgotten_key),
 		cmocka_unit_test(a_node_that_stops_reports_on_its_last_copies),
 		cmocka_unit_test(a_node_reports_on_its_copies_before_its_next_regular_heartbeat),
 		cmocka_unit_test(a_session_carries_the_report_that_no_heartbeat_has_delivered),
