@@ -5,10 +5,11 @@
 #include "base/hash.h"
 
 enum {
-	KEYS_MIN = 4,      /* fewer cost as little one by one */
-	TIMEOUT_SHARE = 4, /* it may take this fraction of the timeout */
-	TRIES_MAX = 2,     /* a request with only one has no hedge */
-	PAUSE_MAX = 256,   /* calls that do not try it, after many in vain */
+	KEYS_MIN = 4,          /* fewer cost as little one by one */
+	TIMEOUT_SHARE = 4,     /* it may take this fraction of the timeout */
+	TIMEOUT_MIN_MS = 1000, /* the gets may need all of a shorter timeout */
+	TRIES_MAX = 2,         /* a request with only one has no hedge */
+	PAUSE_MAX = 256,       /* calls that do not try it, after many in vain */
 };
 
 struct shared {
@@ -129,14 +130,13 @@ static size_t take_results(const struct shared *shared, struct call **calls, siz
 size_t shared_gets_try(struct kv_client *client, const struct kv_options *options, struct call **calls,
 		       size_t count)
 {
-	if (!can_share(options, count) || sits_out(client))
-		return count;
-
 	const struct kv_config *config = &client->engine.config;
 	bool has_timeout = options->timeout_ms != 0 || config->has_timeout;
 	uint32_t timeout_ms = options->timeout_ms != 0 ? options->timeout_ms : config->timeout_ms;
-	usec_t began_us = clock_mono_us();
+	if (!can_share(options, count) || timeout_ms < TIMEOUT_MIN_MS || sits_out(client))
+		return count;
 
+	usec_t began_us = clock_mono_us();
 	CLEANUP(free_ptr) struct txn_step *steps = xcalloc(count, sizeof *steps);
 	struct shared shared;
 	struct request *r = &shared.call.request;

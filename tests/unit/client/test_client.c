@@ -7,6 +7,7 @@
 #include <pthread.h>
 
 #include "base/clock.h"
+#include "base/feature.h"
 #include "client/link/congestion.h"
 #include "client/model/options.h"
 #include "tests/support/bed.h"
@@ -438,6 +439,26 @@ static void a_node_without_room_for_a_connection_is_a_failure_with_its_reason(vo
 
 /* ---- Many ---- */
 
+static void strong_gets_with_a_short_timeout_spend_none_of_it_on_a_shared_request(void **state)
+{
+	const struct kv_slice keys[] = {kv_slice_str("a"), kv_slice_str("b"), kv_slice_str("c"), kv_slice_str("d")};
+	struct kv_outcome outcomes[ARRAY_SIZE(keys)];
+	struct kv_options options = KV_OPTIONS_INIT;
+	options.level = KV_LEVEL_STRONG;
+	options.timeout_ms = 900;
+
+	struct bed b = {.f = fake_start(1)};
+	fake_set_feature_level(b.f, FEATURE_READ_APART);
+	b.client = bed_open_client(fake_endpoints(b.f), "20000");
+	assert_int_equal(kv_get(b.client, NULL, keys[0], NULL, NULL), KV_NOT_FOUND);
+
+	kv_mget(b.client, &options, keys, ARRAY_SIZE(keys), outcomes, NULL);
+	for (uint32_t i = 0; i < fake_request_count(b.f); i++)
+		assert_int_equal(fake_request(b.f, i).opcode, OP_GET);
+	kv_outcomes_release(outcomes, ARRAY_SIZE(keys));
+	bed_free(&b);
+}
+
 static void a_batch_of_1000_keys_is_written_and_read(void **state)
 {
 	enum { COUNT = 1000 };
@@ -834,6 +855,7 @@ int main(void)
 		cmocka_unit_test(an_old_map_is_fetched_anew_and_the_request_goes_on),
 		cmocka_unit_test(a_node_that_says_goaway_gets_nothing_new_but_answers_what_it_has),
 		cmocka_unit_test(a_node_without_room_for_a_connection_is_a_failure_with_its_reason),
+		cmocka_unit_test(strong_gets_with_a_short_timeout_spend_none_of_it_on_a_shared_request),
 		cmocka_unit_test(a_batch_of_1000_keys_is_written_and_read),
 		cmocka_unit_test(answers_may_come_in_any_order_on_one_connection),
 		cmocka_unit_test(a_callback_may_submit_the_next_request),
