@@ -654,7 +654,7 @@ static const struct command table[] = {
 	 "Use this only as a last resort, when so many nodes are permanently lost that the rest have no\n"
 	 "quorum. Stop kvd on each survivor and run the command there. It rewrites the cluster map in the data\n"
 	 "directory. Writes that only the lost nodes had are lost, even if they were acknowledged.\n"
-	 "If a whole region survives, one of its nodes is enough, and the others go on serving local requests.\n"
+	 "If a whole region survives, run it on one node, with all of them in --survivors. The others keep serving.\n"
 	 "Without --yes, it only shows what would happen (exit code 11). See docs/guide/recovery.md.\n",
 	 FLAGS(FLAG_CONFIG, FLAG_SURVIVORS, FLAG_CLUSTER, FLAG_YES), 0, OUTPUT_TABLE, 0, 0, 0, cmd_unsafe_recover},
 	{BUCKETS, "bucket create", "NAME", "create a named bucket",

@@ -169,7 +169,7 @@ static const char *own_help(const struct command *command, enum flag flag)
 	} texts[] = {
 		{"export", FLAG_BUCKET, "name or number of the bucket (default: all buckets)"},
 		{"export", FLAG_CONSISTENCY, "strong (default), eventual or available"},
-		{"export", FLAG_REPLIES, "make the export eventual, from 1, majority or all replicas"},
+		{"export", FLAG_REPLIES, "make the export eventual, from 1, local, majority or all replicas"},
 	};
 	for (size_t i = 0; command && i < ARRAY_SIZE(texts); i++) {
 		if (texts[i].flag == flag && strcmp(texts[i].command, command->name) == 0)

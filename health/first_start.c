@@ -23,7 +23,7 @@ const struct first_start_about *first_start_about(enum first_start_key key)
 			 "users are disabled; add an admin and run kvctl auth enable, or remove the key"},
 		[FIRST_START_REGION] =
 			{"node.region",
-			 "a member cannot change its region; correct the file, or run kvctl region name if the cluster has none"},
+			 "a node keeps the region with which it was added; correct the file, or remove the node and add it with an empty data directory. If the cluster has no region, run kvctl region name"},
 		[FIRST_START_REGIONS] = {"join.initial_regions",
 					 "run kvctl region replicas and kvctl cluster commit, or correct the file"},
 	};

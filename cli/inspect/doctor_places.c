@@ -68,7 +68,11 @@ void check_region_loss(const struct doctor_survey *s, const struct rule *rule, s
 				   "; with %u replica%s, its local requests do not survive a node failure",
 				   r->replicas, text_plural(r->replicas));
 
-		if (r->losable)
+		if (r->replicas == 0)
+			buf_append_str(
+				&f->next,
+				"it has no replicas and serves no local request; give it some with kvctl region replicas");
+		else if (r->losable)
 			buf_append_str(&f->next,
 				       "if it is lost for good, give it up with kvctl region remove --gone");
 		else

@@ -170,8 +170,9 @@ static void change_looked(struct node_core *core, void *owner, enum map_verdict 
 	if (verdict == MAP_DONE)
 		c->looked = true;
 	else if (verdict != MAP_OTHER)
-		change_end(core, c, c->order.may_have_happened ? KV_IN_DOUBT : KV_UNAVAILABLE,
-			   "cannot reach a quorum of the map voters");
+		change_end(
+			core, c, c->order.may_have_happened ? KV_IN_DOUBT : KV_UNAVAILABLE,
+			"cannot reach a quorum of the map voters; start them, or see 'kvctl unsafe recover' if they are lost");
 }
 
 /**

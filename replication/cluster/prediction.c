@@ -182,6 +182,16 @@ static uint32_t mind_zones_of(struct draft_plan *d, struct slice region, uint32_
 	return zones;
 }
 
+/** Among the nodes that can hold partitions. */
+static bool is_first_of_region(const struct map_desc *map, const struct map_node *node)
+{
+	for (const struct map_node *other = map->nodes; other < node; other++) {
+		if (is_usable(other) && slice_equal(other->region, node->region))
+			return false;
+	}
+	return is_usable(node);
+}
+
 static void mind_regions(struct draft_plan *d)
 {
 	const struct map_desc *map = &d->draft.desc;
@@ -194,12 +204,10 @@ static void mind_regions(struct draft_plan *d)
 	}
 
 	for (const struct map_node *node = map->nodes; node < map->nodes + map->node_count; node++) {
-		if (!is_usable(node) || map_region_named(map, node->region))
-			continue;
-		mind(d,
-		     "region %.*s has no replicas: its nodes hold nothing until 'kvctl region replicas' gives it some",
-		     (int)node->region.size, (const char *)node->region.data);
-		return;
+		if (is_first_of_region(map, node) && !map_region_named(map, node->region))
+			mind(d,
+			     "region %.*s has no replicas: its nodes hold nothing until 'kvctl region replicas' gives it some",
+			     (int)node->region.size, (const char *)node->region.data);
 	}
 }
 

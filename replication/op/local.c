@@ -31,9 +31,16 @@ const char *local_shortage_text(struct node_core *core, uint32_t id)
 
 const char *local_absence_text(struct node_core *core, const struct op *op)
 {
+	const struct map_desc *map = &core->map->desc;
+	const struct map_region *region = map_region_named(map, map_region_name(map, op->region_id));
+	if (!region || region->replicas == 0)
+		return region_text(
+			core, op->region_id,
+			"has no replicas; name another region, or give it some with 'kvctl region replicas' and a commit");
+
 	return region_text(
 		core, op->region_id,
-		"has no replica of the key; name another region, or wait until 'kvctl status' shows no moves if it is new");
+		"has no replica of the key yet; name another region, or wait until 'kvctl status' shows no moves");
 }
 
 static const char *unknown_text(struct node_core *core)

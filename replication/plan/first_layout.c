@@ -70,21 +70,33 @@ static enum kv_status check_nodes_agree(const struct map_desc *first, struct err
 	return KV_OK;
 }
 
+/** This comes first, because a misspelled name also leaves some region without replicas. */
+static enum kv_status check_wish_has_nodes(const struct map_desc *first, const struct layout_wish *wish,
+					   struct error *err)
+{
+	if (wish->region_count > 0 && first->nodes[0].region.size == 0)
+		return error_set(err, KV_INVALID,
+				 "the nodes have no regions; set node.region in their files, and restart them");
+
+	for (const struct map_region *wished = wish->regions; wished < wish->regions + wish->region_count;
+	     wished++) {
+		if (wished->replicas > 0 && staged_node_count(first, wished->name) == 0)
+			return placement_refuse_region(wished->name, wished->replicas, /* nodes= */ 0, KV_INVALID,
+						       err);
+	}
+	return KV_OK;
+}
+
 enum kv_status first_layout_choose(struct map_desc *first, const struct layout_wish *wish, struct error *err)
 {
 	KV_ASSERT(first->node_count > 0 && first->replicas == 0 && first->region_count == 0);
 	enum kv_status status = check_nodes_agree(first, err);
+	if (status == KV_OK)
+		status = check_wish_has_nodes(first, wish, err);
 	for (uint32_t i = 0; status == KV_OK && i < first->node_count; i++) {
 		struct slice name = first->nodes[i].region;
 		if (name.size > 0 && !map_region_named(first, name))
 			status = add_region(first, wish, name, err);
-	}
-
-	for (uint32_t i = 0; status == KV_OK && i < wish->region_count; i++) {
-		const struct map_region *wished = &wish->regions[i];
-		if (wished->replicas > 0 && !map_region_named(first, wished->name))
-			status = placement_refuse_region(wished->name, wished->replicas, /* nodes= */ 0, KV_INVALID,
-							 err);
 	}
 
 	if (first->region_count == 0)

@@ -91,14 +91,35 @@ static void describe_region(const struct map_desc *before, const struct recovery
 			losses);
 }
 
+/** Whoever means to save a region may have listed only the node at hand. */
+static void warn_of_split_region(const struct map_desc *before, const struct recovery *r, struct slice name,
+				 struct buf *out)
+{
+	uint32_t kept = 0, removed = 0;
+	for (uint32_t i = 0; i < before->node_count; i++) {
+		if (before->nodes[i].state == NODE_REMOVED || !slice_equal(before->nodes[i].region, name))
+			continue;
+		kept += r->map.nodes[i].state != NODE_REMOVED;
+		removed += r->map.nodes[i].state == NODE_REMOVED;
+	}
+
+	if (kept > 0 && removed > 0)
+		buf_printf(
+			out,
+			"WARNING: this removes %u of the %u nodes of region %.*s permanently; list every node that still runs\n",
+			removed, kept + removed, (int)name.size, (const char *)name.data);
+}
+
 static void describe_regions(const struct map_desc *before, const struct recovery *r, struct buf *out)
 {
 	for (uint32_t i = 0; before->region_count > 0 && i < before->node_count; i++) {
 		uint32_t first = 0;
 		while (!slice_equal(before->nodes[first].region, before->nodes[i].region))
 			first++;
-		if (first == i)
-			describe_region(before, r, before->nodes[i].region, out);
+		if (first != i)
+			continue;
+		describe_region(before, r, before->nodes[i].region, out);
+		warn_of_split_region(before, r, before->nodes[i].region, out);
 	}
 }
 
