@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures local requests in east, with three replicas each in east and west, and compares them with east alone.
 
-`latency` and `faults` take a minute each. `absence` and `thin` run at full load for --minutes, while west is gone or
-behind a slow link, and then wait until it has caught up. It needs root, and runs in namespaces of its own.
+`latency` and `faults` take a minute each. `absence` and `thin` run at full load for --minutes, while west is gone
+or behind a slow link, and then wait until it has caught up. It needs root, and runs in namespaces of its own.
 """
 
 import argparse
@@ -124,8 +124,8 @@ def slowest_ms(result: dict[str, Any]) -> float:
 
 
 def compare_latency(alone: Cluster, both: Cluster) -> None:
-    pairs = [[result_of(cluster.start_load(LOAD_SECONDS, '--rate', RATE))['operations'] for cluster in (alone, both)]
-             for _ in range(PAIRS)]
+    pairs = [[result_of(cluster.start_load(LOAD_SECONDS, '--rate', RATE))['operations']
+              for cluster in (alone, both)] for _ in range(PAIRS)]
     for i, figure in itertools.product(range(2), ('p50_us', 'p99_us')):
         one, two = (statistics.median(pair[side][i][figure] for pair in pairs) for side in range(2))
         print(f'{pairs[0][0][i]["operation"]} {figure}: {one:.0f} in one region, {two:.0f} in two: {two / one:.2f}')

@@ -23,8 +23,11 @@ static enum kv_status load(const char *seeds, struct join *ret, struct error *er
 {
 	static char kept[128], none[1]; /* the result points into it */
 	snprintf(kept, sizeof kept, "%s", seeds);
-	const struct config config = {
-		.join_seeds = kept, .join_initial_nodes = none, .join_cluster_name = none, .join_token_file = path};
+	const struct config config = {.join_seeds = kept,
+				      .join_initial_nodes = none,
+				      .join_initial_regions = none,
+				      .join_cluster_name = none,
+				      .join_token_file = path};
 	join_take_seeds(&config, ret);
 	return join_load_token(&config, ret, err);
 }
