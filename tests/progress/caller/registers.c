@@ -203,10 +203,17 @@ static bool judge(struct verdict *v)
 }
 
 static const struct kind kinds[] = {
-	{"get", &registers, get},           {"put", &registers, put},
-	{"weak_get", &registers, weak_get}, {"weak_put", &registers, weak_put},
-	{"del", &registers, del},           {"create", &registers, create},
-	{"scan", &registers, scan}, {"local_get", &registers, local_get}, {"local_put", &registers, local_put}, {"each_put", &registers, each_put}, {NULL},
+	{"get", &registers, get},
+	{"put", &registers, put},
+	{"weak_get", &registers, weak_get},
+	{"weak_put", &registers, weak_put},
+	{"del", &registers, del},
+	{"create", &registers, create},
+	{"scan", &registers, scan},
+	{"local_get", &registers, local_get},
+	{"local_put", &registers, local_put},
+	{"each_put", &registers, each_put},
+	{NULL},
 };
 
 const struct family registers = {kinds, prepare, ended, settled, judge};
