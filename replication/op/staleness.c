@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/op/staleness.h"
 
+#include "replication/model/catalog.h"
 #include "replication/op/hints.h"
 #include "replication/op/op.h"
 #include "replication/peers/detector.h"
@@ -303,14 +304,27 @@ static bool may_owe(const struct node_core *core, const struct op *op, node_id n
 	return core->now.mono_us - p->known_us > op->read.staleness_max_us;
 }
 
+/** True if each acknowledged write of BUCKET is on a quorum. One that promotes writes has taken eventual ones before it got its name. */
+static bool has_only_strong_writes(const struct node_core *core, uint32_t bucket)
+{
+	const struct catalog_bucket *named = core->catalog ? catalog_bucket_numbered(core->catalog, bucket) : NULL;
+	if (!named || !named->policy.strong_writes)
+		return false;
+
+	return !catalog_bucket_is_unconfirmed(named) && !named->policy.promotes;
+}
+
 uint32_t staleness_owing(const struct node_core *core, const struct op *op)
 {
 	KV_ASSERT(op->level == LEVEL_BOUNDED);
-	uint32_t up = 0;
+	if (has_only_strong_writes(core, op->bucket))
+		return 0;
+
+	uint32_t up = 0, responsive = standing_better(core, &op->row, STANDING_HUNG);
 	bool is_owed_any = false;
 	for (uint32_t i = 0; i < op->row.count; i++) {
 		enum peer_state state = detector_state(core, op->row.nodes[i]);
-		if (state != PEER_UP && state != PEER_SELF)
+		if ((state != PEER_UP && state != PEER_SELF) || !(responsive & 1u << i))
 			continue;
 		up |= 1u << i;
 		is_owed_any |= may_owe(core, op, op->row.nodes[i]);

@@ -106,8 +106,8 @@ void staleness_read_over(struct node_core *core, const struct op *op);
 usec_t staleness_known_us(struct node_core *core, const struct op *op);
 
 /**
- * The replicas, as bits, that a bounded read has to hear besides a quorum. That is all which are up, unless none of them has owed this
- * node a write for longer than the bound: a write with acks=1 may be on any one.
+ * The replicas, as bits, that a bounded read has to hear besides a quorum. That is all which are up and not hung, unless none of them has
+ * owed this node a write for longer than the bound: a write with acks=1 may be on any one. A bucket with strong writes has no such write.
  */
 uint32_t staleness_owing(const struct node_core *core, const struct op *op);
 

@@ -5,6 +5,8 @@
 #include "tests/support/test.h"
 
 #include "proto/session_token.h"
+#include "replication/model/catalog_rules.h"
+#include "replication/peers/peers_limits.h"
 #include "tests/unit/replication/core_cluster.h"
 
 static const struct msg_request eventual = {0}, session = {.level = LEVEL_SESSION};
@@ -278,6 +280,48 @@ static void a_bounded_read_takes_a_quorum_if_that_replica_does_not_respond(void 
 	cluster_free(c);
 }
 
+/** True if node 0 answers a bounded read at once, although node 2 does not respond. */
+static bool reads_without_node_2(struct cluster *c)
+{
+	uint32_t answers = c->answers;
+
+	drop(c, 0, 2, OP_READ, FOR_REQUESTS);
+	ask(c, 0, OP_GET, "k", NULL, bounded(1));
+	return c->answers > answers;
+}
+
+static void a_quorum_is_enough_for_a_bounded_read_once_all_writes_are_strong(void **state)
+{
+	const struct catalog_change create = {
+		.kind = CATALOG_BUCKET_CREATE, .name = slice_str("b"), .policy.strong_writes = true};
+	const struct catalog *created = catalog_apply(catalog_empty(), &create, 1);
+	const struct catalog *confirmed =
+		catalog_apply(created, &(struct catalog_change){.kind = CATALOG_CONFIRM, .bound = 1}, 2);
+	struct cluster *c = cluster_new(3, 0);
+	pass(c, 10 * USEC_PER_MSEC);
+
+	step(c, 0, &(struct node_event){.kind = EV_CATALOG, .catalog = created});
+	assert_false(reads_without_node_2(c));
+	step(c, 0, &(struct node_event){.kind = EV_CATALOG, .catalog = confirmed});
+	assert_true(reads_without_node_2(c));
+
+	catalog_unref(created);
+	catalog_unref(confirmed);
+	cluster_free(c);
+}
+
+static void a_bounded_read_does_not_wait_for_a_hung_replica(void **state)
+{
+	struct cluster *c = cluster_new(3, 0);
+	pass(c, 5 * USEC_PER_SEC + 10 * USEC_PER_MSEC);
+
+	drop(c, 0, 2, OP_HEARTBEAT, FOR_REQUESTS);
+	assert_false(reads_without_node_2(c));
+	pass(c, HUNG_US + 50 * USEC_PER_MSEC);
+	assert_true(reads_without_node_2(c));
+	cluster_free(c);
+}
+
 static void a_write_that_waits_as_a_hint_holds_the_bound_back(void **state)
 {
 	struct cluster *c = cluster_new(3, 0);
@@ -526,6 +570,8 @@ int main(void)
 		cmocka_unit_test(a_silent_peer_sends_bounded_reads_to_a_majority),
 		cmocka_unit_test(a_bounded_read_waits_for_the_only_replica_with_a_write),
 		cmocka_unit_test(a_bounded_read_takes_a_quorum_if_that_replica_does_not_respond),
+		cmocka_unit_test(a_quorum_is_enough_for_a_bounded_read_once_all_writes_are_strong),
+		cmocka_unit_test(a_bounded_read_does_not_wait_for_a_hung_replica),
 		cmocka_unit_test(a_write_that_waits_as_a_hint_holds_the_bound_back),
 		cmocka_unit_test(a_dirty_partition_holds_the_bound_back),
 		cmocka_unit_test(a_wrong_clock_makes_no_copy_fresher),
