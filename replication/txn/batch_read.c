@@ -41,10 +41,11 @@ struct batch_read {
 	bool allows_gaps; /* it goes on when a key is unsettled */
 	bool relays;      /* this node's sources go first, and make offers */
 	bool again;       /* in the second round */
-	bool has_asked;   /* any core, even this one */
+	bool has_asked;   /* another core */
 	bool has_loaded_own;
-	uint32_t load_ms; /* for which a source may wait for its disk */
-	uint32_t insists; /* the number of its keys if it starts again; otherwise 0 */
+	bool has_own_gaps; /* this core's copies have left a key unsettled */
+	uint32_t load_ms;  /* for which a source may wait for its disk */
+	uint32_t insists;  /* the number of its keys if it starts again; otherwise 0 */
 	uint32_t pauses;
 	struct core_timer pause;
 	uint32_t key_count, settled;   /* that it reads; those of them that are not unsettled */
@@ -415,14 +416,17 @@ static bool insist(struct node_core *core, struct batch_read *b)
 	return true;
 }
 
+static bool is_mostly_settled(const struct batch_read *b) { return 2 * b->settled >= b->key_count; }
+
+/** What fails at this core already, such as large values, says nothing about the next keys. */
 static void note_outcome(struct node_core *core, const struct batch_read *b)
 {
 	if (b->confirms)
 		return;
 
-	if (2 * b->settled >= b->key_count)
+	if (is_mostly_settled(b))
 		*failures_of(core, b->txn) = 0;
-	else if (b->has_asked)
+	else if (b->has_asked && !b->has_own_gaps)
 		++*failures_of(core, b->txn);
 }
 
@@ -452,11 +456,15 @@ static bool take_reply(struct node_core *core, const struct batch_read_source *s
 		       struct slice copies)
 {
 	struct batch_read *b = s->read;
+	uint32_t settled = b->settled;
 
 	if (status == KV_OK)
 		status = take_copies(core, s, copies);
 	for (uint32_t i = 0; status != KV_OK && b->allows_gaps && i < s->count; i++)
 		unsettle(core, b, s->indexes[i]);
+
+	if (s == b->own && !b->again && (status != KV_OK || b->settled < settled))
+		b->has_own_gaps = true;
 
 	if (status != KV_OK && (!b->allows_gaps || b->settled == 0)) {
 		finish(core, b, status);
@@ -473,7 +481,7 @@ static void begin_round(struct node_core *core, struct batch_read *b);
 static void ask(struct node_core *core, struct batch_read_source *s, struct msg *request)
 {
 	s->asked_us = core->now.mono_us;
-	s->read->has_asked = true;
+	s->read->has_asked |= s != s->read->own;
 	s->read->pending++;
 
 	usec_t patience_us = s->patience_us;
@@ -533,6 +541,12 @@ static bool is_last_round(const struct batch_read *b)
 static void advance(struct node_core *core, struct batch_read *b)
 {
 	KV_ASSERT(b->pending == 0);
+
+	/* The few keys that are left are not worth a round trip before the strong reads. */
+	if (b->count > 0 && !b->has_asked && !b->confirms && !is_mostly_settled(b)) {
+		finish(core, b, KV_NOT_READY);
+		return;
+	}
 
 	ask_others(core, b, /* all= */ true);
 	if (b->pending > 0)

@@ -434,6 +434,45 @@ static void a_disk_that_hangs_delays_a_read_only_briefly(void **state)
 	cluster_free(c);
 }
 
+#define LARGE STEPS(get("x"), get("y"), get("z"))
+
+/** Only one of the LARGE values fits into a batch. */
+static struct cluster *bank_with_large_values(void)
+{
+	static char large[BATCH_READ_SIZE_MAX * 2 / 3];
+	struct cluster *c = cluster_make(OUTSIDER + 1);
+	c->record_cache_bytes = 64u << 20;
+	bank_in(c, FEATURE_COLD_CHECKS);
+
+	memset(large, 'v', sizeof large - 1);
+	assert_int_equal(call(c, 0, OP_PUT, "x", large, strong), KV_OK);
+	assert_int_equal(call(c, 0, OP_PUT, "y", large, strong), KV_OK);
+	assert_int_equal(call(c, 0, OP_PUT, "z", large, strong), KV_OK);
+	return c;
+}
+
+static void large_values_do_not_end_the_tries(void **state)
+{
+	struct cluster *c = bank_with_large_values();
+
+	for (uint32_t i = 0; i < 2 * BATCH_READ_FAILURES_MAX; i++)
+		assert_int_equal(transact(c, 0, LARGE), KV_OK);
+	assert_true(reads_in_a_batch(c, 0, BOTH, "ok:10 ok:10 "));
+	cluster_free(c);
+}
+
+static void no_other_node_is_asked_for_the_smaller_part_of_the_keys(void **state)
+{
+	struct cluster *c = bank_with_large_values();
+	uint32_t answers = c->answers;
+
+	keep(c, 0, ANY, OP_READ_MANY, FOR_REQUESTS);
+	ask(c, 0, OP_TXN, "", NULL, request(c, LARGE));
+	assert_int_equal(kept_count(c), 0);
+	assert_int_equal(c->answers, answers + 1);
+	cluster_free(c);
+}
+
 /** Node 0 has missed that KEY is 11. */
 static void write_past_node_0(struct cluster *c, const char *key)
 {
@@ -601,6 +640,8 @@ int main(void)
 		cmocka_unit_test(any_node_reads_uncached_and_absent_keys_in_a_batch),
 		cmocka_unit_test(uncached_keys_beyond_the_first_wave_take_one_request),
 		cmocka_unit_test(a_disk_that_hangs_delays_a_read_only_briefly),
+		cmocka_unit_test(large_values_do_not_end_the_tries),
+		cmocka_unit_test(no_other_node_is_asked_for_the_smaller_part_of_the_keys),
 		cmocka_unit_test(a_key_whose_copies_differ_is_read_alone_and_once),
 		cmocka_unit_test(a_key_that_is_locked_everywhere_is_not_taken_for_absent),
 		cmocka_unit_test(the_batch_is_confirmed_after_the_strong_read),
