@@ -5,10 +5,9 @@
 #include "replication/txn/batch_read.h"
 #include "replication/txn/commit_queue.h"
 
-/* Even a read without the value makes replicas load it. So the first round asks for more keys only as it finds small values. */
-#define FIRST_READS      16u
-#define FIRST_GROWTH     8u /* further reads for each small value */
-#define SMALL_VALUE_SIZE (TXN_FOUND_MAX / TXN_WINDOW_CALLS)
+/* Even a read without the value makes replicas load it. So the first round asks for more keys only as it learns their sizes. */
+#define FIRST_READS  16u
+#define FIRST_GROWTH 8u /* further reads for each response, while such values in flight fit into TXN_FOUND_MAX */
 
 #define CHEAP_ROUNDS_MAX 4u /* before locks, while a batch read confirms most keys */
 
@@ -25,6 +24,7 @@ struct txn_snapshot {
 	uint32_t strong_count;
 	uint32_t next;    /* the first key that this round has not asked for */
 	uint32_t pending; /* strong reads and batch reads that have not ended */
+	uint32_t unasked; /* those of them that wait for read_more */
 	uint32_t changed; /* keys that differ from the round before */
 	size_t size;      /* of the wanted values, as the first round found them */
 	const struct snapshot_read *changed_last,
@@ -74,6 +74,7 @@ static void read_more(struct node_core *core, struct txn *txn, uint32_t count)
 		if (!s->reads[s->next].is_strong || &s->reads[s->next] == s->left_out)
 			continue;
 		read_key(core, txn, s->next);
+		s->unasked--;
 		count--;
 	}
 }
@@ -91,7 +92,7 @@ static void begin_round(struct node_core *core, struct txn *txn)
 	s->rounds++;
 
 	bool confirms = s->rounds > 1 && s->strong_count < txn->steps.key_count;
-	s->pending = s->left_out ? s->strong_count - 1 : s->strong_count;
+	s->pending = s->unasked = s->left_out ? s->strong_count - 1 : s->strong_count;
 	if (confirms)
 		s->pending++;
 	KV_ASSERT(s->pending > 0);
@@ -194,7 +195,8 @@ static bool take_size(struct node_core *core, struct snapshot_read *read, const 
 	if (s->size > TXN_FOUND_MAX)
 		return false;
 
-	read_more(core, read->txn, size <= SMALL_VALUE_SIZE ? FIRST_GROWTH : 1);
+	size_t in_flight = s->pending - s->unasked - 1;
+	read_more(core, read->txn, (in_flight + FIRST_GROWTH) * size <= TXN_FOUND_MAX ? FIRST_GROWTH : 1);
 	return true;
 }
 

@@ -473,6 +473,28 @@ static void no_other_node_is_asked_for_the_smaller_part_of_the_keys(void **state
 	cluster_free(c);
 }
 
+static void strong_reads_find_the_sizes_of_medium_values_in_two_round_trips(void **state)
+{
+	static char medium[TXN_FOUND_MAX / CHECKED];
+	static struct txn_step steps[CHECKED];
+	struct cluster *c = cached_bank(FEATURE_READ_MANY - 1);
+
+	memset(medium, 'v', sizeof medium - 1);
+	for (uint32_t i = 0; i < CHECKED; i++) {
+		assert_int_equal(call(c, 0, OP_PUT, name_of(i), medium, strong), KV_OK);
+		steps[i] = get(name_of(i));
+	}
+
+	uint64_t operations = strong_operations(c);
+	keep(c, 0, ANY, OP_READ, FOR_REQUESTS);
+	ask(c, 0, OP_TXN, "", NULL, request(c, (struct msg_txn){CHECKED, steps}));
+	assert_true(strong_operations(c) < operations + CHECKED / 2);
+
+	release_kept(c);
+	assert_int_equal(strong_operations(c), operations + CHECKED);
+	cluster_free(c);
+}
+
 /** Node 0 has missed that KEY is 11. */
 static void write_past_node_0(struct cluster *c, const char *key)
 {
@@ -642,6 +664,7 @@ int main(void)
 		cmocka_unit_test(a_disk_that_hangs_delays_a_read_only_briefly),
 		cmocka_unit_test(large_values_do_not_end_the_tries),
 		cmocka_unit_test(no_other_node_is_asked_for_the_smaller_part_of_the_keys),
+		cmocka_unit_test(strong_reads_find_the_sizes_of_medium_values_in_two_round_trips),
 		cmocka_unit_test(a_key_whose_copies_differ_is_read_alone_and_once),
 		cmocka_unit_test(a_key_that_is_locked_everywhere_is_not_taken_for_absent),
 		cmocka_unit_test(the_batch_is_confirmed_after_the_strong_read),
