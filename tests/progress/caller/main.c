@@ -10,6 +10,9 @@
 #include "tests/progress/caller/bystanders.h"
 #include "tests/progress/caller/load.h"
 
+/* Scenarios without regions also run on the library of an earlier release. */
+#pragma weak kv_region_set_replicas
+
 enum {
 	CLIENT_PORT = 7001,
 	PEER_PORT = 7101,
@@ -303,7 +306,8 @@ static bool await_moves(void)
 
 static struct kv_options create_bucket(const char *name, bool strong_writes)
 {
-	const struct kv_bucket_policy policy = {sizeof policy, .quota_bytes = load_number("quota"),
+	const struct kv_bucket_policy policy = {offsetof(struct kv_bucket_policy, replies),
+						.quota_bytes = load_number("quota"),
 						.rate = load_number("rate_limit"), .strong_writes = strong_writes};
 	struct kv_options options = {sizeof options, .level = KV_LEVEL_STRONG};
 	struct kv_error error;
