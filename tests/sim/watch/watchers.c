@@ -2,6 +2,7 @@
 #include "tests/sim/watch/watchers.h"
 
 #include "replication/model/version.h"
+#include "tests/sim/regions/regions.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/workload/value.h"
 #include "verify/check_watch.h"
@@ -34,11 +35,17 @@ static void change_node(struct sim *sim, struct sim_watcher *w)
 	w->node = (uint16_t)rng_below(&sim->watchers.rng, sim->options.node_count);
 }
 
+/** The end of a poll drops its reads. One takes three round trips if it goes to a distant replica, which copies the record. */
+static uint32_t calm_poll_ms(const struct sim *sim)
+{
+	return 1000 + (uint32_t)(3 * sim_regions_span_us(&sim->options) / USEC_PER_MSEC);
+}
+
 static void send_poll(struct sim *sim, struct sim_watcher *w)
 {
 	struct rng *rng = &sim->watchers.rng;
 	struct msg m = {.opcode = w->waits ? OP_WAIT : OP_WATCH, .id = w->turn + 1, .request = w->request};
-	m.request.deadline_ms = sim->healed ? 1000 : (uint32_t)rng_between(rng, 20, 2000);
+	m.request.deadline_ms = sim->healed ? calm_poll_ms(sim) : (uint32_t)rng_between(rng, 20, 2000);
 	if (w->waits) {
 		m.request.key = slice_str(w->prefix);
 	} else {
