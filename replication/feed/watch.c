@@ -7,6 +7,7 @@
 
 #define WATCH_STRAGGLERS_MAX 2u                    /* running reads that a page drops after WATCH_GATHER_US */
 #define WATCH_GATHER_BUSY_US (200 * USEC_PER_MSEC) /* it waits so long for more of them */
+#define WATCH_GATHER_TRIPS   4u /* further, after reads were dropped: for the rest of such a read, and the next */
 
 static const char impaired_text[] =
 	"this node cannot reach a quorum of every partition; see 'kvctl status', or use another node";
@@ -217,6 +218,7 @@ void watches_wake(struct node_core *core, struct follow *f)
 /** Reads that are still running began before the next poll, so their results must not be used. */
 static void close_poll(struct node_core *core, struct watch *w)
 {
+	w->dropped_reads = w->reading_count > 0;
 	watch_list_stop(core, w);
 	watch_keys_stop(w);
 	watch_reply_clear(w);
@@ -304,7 +306,10 @@ static usec_t end_us(const struct node_core *core, const struct watch *w)
 		return 0;
 	/* The end of a page drops its running reads. On busy nodes they would be dropped again and again. */
 	usec_t gather_us = w->reading_count > WATCH_STRAGGLERS_MAX ? WATCH_GATHER_BUSY_US : WATCH_GATHER_US;
-	return MIN(p->deadline_us, p->first_us + (w->mark ? ARCHIVE_GATHER_US : gather_us));
+	/* So would a read that takes more round trips than that of a busy key. */
+	uint32_t trips = w->dropped_reads ? WATCH_GATHER_TRIPS : 0;
+	return MIN(p->deadline_us,
+		   p->first_us + distance_allow_us(core, w->mark ? ARCHIVE_GATHER_US : gather_us, trips));
 }
 
 static void advance(struct node_core *core, struct watch *w)

@@ -99,7 +99,8 @@ struct watch {
 
 	struct ilist waiting, reading; /* dirty keys */
 	uint32_t dirty_count, reading_count;
-	uint32_t window; /* keys read at a time */
+	uint32_t window;    /* keys read at a time */
+	bool dropped_reads; /* the last poll has ended before some of its reads */
 
 	bool listing;
 	struct scan_pager list; /* zeroed unless it is listing */

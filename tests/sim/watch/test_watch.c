@@ -13,6 +13,8 @@
 #include "storage/store_mem.h"
 #include "tests/sim/sim.h"
 
+#define TRIP_US (100 * USEC_PER_MSEC) /* between any two nodes, after setup_distant */
+
 enum { NODES = 4, SPARE = NODES, POLL_MS = 1500 };
 
 struct bed {
@@ -63,7 +65,7 @@ static void pass(struct bed *b, usec_t us)
 		fail_msg("%s", b->sim->verdict.message);
 }
 
-static int start_bed(void **state, bool purges)
+static int start_bed(void **state, bool purges, usec_t trip_us)
 {
 	struct sim_options o;
 	sim_options_draw(1, NODES + 1, &o);
@@ -88,6 +90,10 @@ static int start_bed(void **state, bool purges)
 	b->sim = xcalloc(1, sizeof *b->sim);
 	b->watch = (struct msg_request){.prefix = slice_str("w/"), .watch.id = 1};
 	sim_init(b->sim, &o);
+	for (uint32_t from = 0; from < o.node_count; from++) {
+		for (uint32_t to = 0; to < o.node_count; to++)
+			b->sim->net.links[from][to].distance_us = from != to ? trip_us / 2 : 0;
+	}
 	b->sim->on_answer = take_answer;
 	b->sim->on_answer_arg = b;
 	assert_true(sim_start(b->sim));
@@ -95,9 +101,11 @@ static int start_bed(void **state, bool purges)
 	return 0;
 }
 
-static int setup(void **state) { return start_bed(state, /* purges= */ false); }
+static int setup(void **state) { return start_bed(state, /* purges= */ false, /* trip_us= */ 0); }
 
-static int setup_purging(void **state) { return start_bed(state, /* purges= */ true); }
+static int setup_purging(void **state) { return start_bed(state, /* purges= */ true, /* trip_us= */ 0); }
+
+static int setup_distant(void **state) { return start_bed(state, /* purges= */ false, TRIP_US); }
 
 static int teardown(void **state)
 {
@@ -132,7 +140,7 @@ static void await(struct bed *b, bool (*condition)(const struct sim *sim))
 }
 
 /** VALUE NULL deletes. */
-static void start_write(struct bed *b, const char *key, const char *value, uint64_t ttl_ms)
+static void start_write_at(struct bed *b, uint16_t node, const char *key, const char *value, uint64_t ttl_ms)
 {
 	struct msg m = {.opcode = value ? OP_PUT : OP_DEL};
 	m.request = (struct msg_request){.key = slice_str(key),
@@ -141,7 +149,12 @@ static void start_write(struct bed *b, const char *key, const char *value, uint6
 					 .ttl_ms = ttl_ms,
 					 .deadline_ms = 5000};
 	b->open++;
-	send_to(b, 0, m);
+	send_to(b, node, m);
+}
+
+static void start_write(struct bed *b, const char *key, const char *value, uint64_t ttl_ms)
+{
+	start_write_at(b, 0, key, value, ttl_ms);
 }
 
 static void put(struct bed *b, const char *key, const char *value)
@@ -841,6 +854,40 @@ static void the_delete_of_an_absent_key_makes_no_event(void **state)
 	assert_string_equal(drain(b, 1), "");
 }
 
+/** Writes BUSY through node 0 again and again, and polls there, until KEY has an event. */
+static void await_beside(struct bed *b, const char *busy, const char *key)
+{
+	char event[32];
+	snprintf(event, sizeof event, "put %s=", key);
+	usec_t end_us = b->sim->now_us + 20 * TRIP_US;
+
+	buf_clear(&b->events);
+	while (!strstr(buf_cstr(&b->events), event)) {
+		assert_true(b->sim->now_us < end_us);
+		if (b->open == 0)
+			start_write(b, busy, "v", 0);
+		if (b->poll == 0)
+			start_poll(b, 0);
+		pass(b, USEC_PER_MSEC);
+	}
+}
+
+/* Node 0 reads a busy key that it holds in one round trip, and a key that another node has noted first in two. */
+static void a_busy_key_does_not_hold_back_a_distant_one(void **state)
+{
+	static const char *const busy[] = {"w/ba", "w/bb", "w/bc"}; /* with different replicas */
+	enum { KEYS_EACH = 12 };
+	struct bed *b = *state;
+	drain(b, 0);
+
+	for (uint32_t i = 0; i < ARRAY_SIZE(busy) * KEYS_EACH; i++) {
+		char key[16];
+		snprintf(key, sizeof key, "w/%u", i);
+		start_write_at(b, (uint16_t)(1 + i % (NODES - 1)), key, "v", 0);
+		await_beside(b, busy[i / KEYS_EACH], key);
+	}
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -865,6 +912,8 @@ int main(void)
 		TEST(a_node_without_a_quorum_sends_the_watcher_away),
 		TEST(a_wait_ends_soon_after_its_node_has_lost_the_quorum),
 		TEST(the_delete_of_an_absent_key_makes_no_event),
+		cmocka_unit_test_setup_teardown(a_busy_key_does_not_hold_back_a_distant_one, setup_distant,
+						teardown),
 		TEST(few_large_values_are_read_at_a_time),
 		TEST(a_bucket_without_an_index_is_listed_by_partition),
 		TEST(a_listing_waits_for_writes_that_were_noted_before_it),
