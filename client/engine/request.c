@@ -135,8 +135,10 @@ void request_finish(struct request *r, bool answered_in_doubt)
 {
 	KV_ASSERT(r->phase != REQUEST_DONE);
 	struct engine *e = r->engine;
-	judge_cluster(r);
-	locality_explain(r);
+	if (r->error.status != KV_OK) {
+		judge_cluster(r);
+		locality_explain(r);
+	}
 	enum kv_status status = r->error.status;
 	bool ok = status_class(status) == STATUS_DONE;
 	bool sent_elsewhere = !ok && r->id_given && !fails_every_try(r);

@@ -206,7 +206,7 @@ static bool start_moves_up_to(struct map_draft *d, const struct driver_view *vie
 /** Each sender gets its share first. Its partitions follow each other, so it would otherwise wait until those before it are done. */
 static bool start_moves(struct map_draft *d, const struct driver_view *view)
 {
-	if (d->desc.paused || !view->plan)
+	if (d->desc.paused || !view->plan || driver_count_waiting(&d->desc, view->plan) == 0)
 		return false;
 	struct rng rng;
 	rng_init(&rng, view->seed);

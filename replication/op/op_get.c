@@ -114,8 +114,10 @@ static uint32_t value_position(struct node_core *core, const struct op *op)
 /** One copy is asked, and there may be others. */
 static bool is_narrow(const struct op *op)
 {
-	return !is_strong(op) && !op_is_internal(op) && !wants_several(op) && !op->read.wide &&
-	       get_need(op).old == 1;
+	if (is_strong(op) || op_is_internal(op) || wants_several(op) || op->read.wide)
+		return false;
+
+	return !session_needs_all(op) || quorum_count(op->row.old) == 1;
 }
 
 /**

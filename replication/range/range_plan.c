@@ -109,8 +109,9 @@ bool range_plan_make(struct range_plan *plan, const struct node_core *core, uint
 		struct need need = cover == COVER_LOCAL ? need_local(&row, row_region(core->map, &row, region_id))
 							: need_of(&row, cover);
 		uint32_t chosen = 0;
-		bool is_covered = need.old > 0 && choose(&row, ranks, row.old & ~need.outside, need.old, &chosen) &&
-				  choose(&row, ranks, row.next & ~need.outside, need.next, &chosen);
+		bool is_covered = need.old > 0 && choose(&row, ranks, row.old & ~need.outside, need.old, &chosen);
+		if (is_covered && row.move)
+			is_covered = choose(&row, ranks, row.next & ~need.outside, need.next, &chosen);
 		if (!is_covered && !(past && choose_for_session(core, &row, past, &chosen)))
 			return false;
 		chosen |= cover == COVER_HEALTHY ? healthy_of(core, &row, failures) : 0;
