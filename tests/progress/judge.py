@@ -128,8 +128,9 @@ def refused_retries(scenario, requests):
 def behind_each(scenario, requests):
     """A client's writes of a key keep their order, so a local one waits for its own write that lacks a region."""
     stuck = [r for r in requests if r.kind == 'each_put' and meets_outage(scenario, r.start_ms, end_of(r), r.kind)]
-    return [r for r in requests if r.kind == 'local_put' and r.outcome != 'unknown' and r.status in TIMEOUTS and any(
-        (s.client, s.key) == (r.client, r.key) and s.start_ms <= r.start_ms < end_of(s) for s in stuck)]
+    timed_out = [r for r in requests if r.kind == 'local_put' and r.outcome != 'unknown' and r.status in TIMEOUTS]
+    return [r for r in timed_out
+            if any((s.client, s.key) == (r.client, r.key) and s.start_ms <= r.start_ms < end_of(s) for s in stuck)]
 
 
 def lone_writes(requests):

@@ -59,7 +59,7 @@ class Scenario(NamedTuple):
     second_victim: int = 0
     second_after_ms: int = 0
 
-    # As the load begins, the region `resized` goes from so many replicas to so many. Otherwise each has up to three.
+    # As the load begins, the region `resized` goes from so many replicas to so many. The others have up to 3.
     resized: int = 0
     replicas_before: int = 0
     replicas_after: int = 0
@@ -180,7 +180,6 @@ NAMED.update({
 NAMED['conditions_keep_their_order'] = Scenario(
     mix='step,step,step,step,reset', size=2000, work_ns=2, clients=4, keys=20, requests=400, burst=160,
     period_ms=20, timeout_ms=300, timed_pct=50, forwards=1, hedges=0, fault='mute', fault_at_ms=10, fault_ms=400)
-
 
 
 def in_regions(scenario, layout):
