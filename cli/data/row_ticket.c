@@ -57,6 +57,12 @@ static void settle(struct ticket *ticket, const struct kv_error *err)
 
 /* ---- Rate limits ---- */
 
+/** True if a request that ends with STATUS has had its turn. */
+static bool is_result(enum kv_status status)
+{
+	return status == KV_OK || status == KV_NOT_FOUND || status == KV_CONDITION_FAILED;
+}
+
 /** True if TICKET has ended with ERR only because it had to wait for a rate limit. Under lock. */
 static bool is_held_up(const struct row_writer *w, const struct ticket *ticket, const struct kv_error *err)
 {
@@ -67,8 +73,14 @@ static bool is_held_up(const struct row_writer *w, const struct ticket *ticket, 
 	if (w->resume_us == 0)
 		return false;
 
-	/* A row whose turn comes just before its deadline times out. A second timeout in a row has another cause. */
-	return (err->status == KV_DEADLINE || err->status == KV_IN_DOUBT) && !ticket->timed_out;
+	if (err->status != KV_DEADLINE && err->status != KV_IN_DOUBT)
+		return false;
+
+	/*
+	 * The library sends a refused row again and again, so its deadline may pass during a try. That can repeat while other rows
+	 * get the turns. If none has, a second timeout in a row has another cause.
+	 */
+	return !ticket->timed_out || w->served_us > ticket->sent_us;
 }
 
 /** Queues TICKET for another try. As in TCP, the window halves here, and grows by one for each window of successes. Under lock. */
@@ -136,6 +148,8 @@ static void end_try(struct ticket *ticket, const struct kv_error *err)
 	if (is_held_up(w, ticket, err)) {
 		delay(w, ticket, err);
 	} else {
+		if (is_result(err->status))
+			w->served_us = clock_mono_us();
 		widen_window(w);
 		count_result(w, ticket, err);
 	}

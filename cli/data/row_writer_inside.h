@@ -89,6 +89,7 @@ struct row_writer {
 		window; /* how many requests may be at the client; only a rate limit makes it less than ticket_count */
 	uint32_t successes; /* since the window has changed */
 	usec_t resume_us;   /* nothing delayed is sent before; 0 until a rate limit has refused a row */
+	usec_t served_us;   /* when a row last had its turn */
 	size_t inflight_bytes;
 	uint64_t records, bytes; /* stored */
 	uint64_t kept;           /* with if_absent: that had a value */

@@ -6,18 +6,22 @@ usage: bulk_rates.py KVCTL KVD      (TAP on stdout)
 
 import concurrent.futures
 import json
+import os
 import signal
 import subprocess
 import sys
+import time
 
 from helpers.backups import SLOW, back_up
 from helpers.cluster import Cluster, Skipped, contains, equal, run_tests
+from helpers.node_state import pid_of
 from helpers.redis_source import follow, redis_server
 from helpers.resp import REDIS_SERVER
 from helpers.users import add_user, enable
 
 # The rows need longer than the timeout of one request.
 RATE, ROWS, TIMEOUT = '100', 200, ('--timeout', '1s')
+STARVED_SECONDS, RUNNING_SECONDS = 0.1, 0.005
 KEYS = [f'row/{i}' for i in range(ROWS)]
 TSV = ''.join(f'{key}\tv\n' for key in KEYS).encode()
 
@@ -82,6 +86,25 @@ def an_archiver_completes_its_mark_and_frees_its_lock(c):
     c.must('user', 'set', 'ann', '--rate', RATE)
 
 
+def a_load_finishes_although_a_starved_node_lets_its_rows_time_out_repeatedly(c):
+    c.must('bucket', 'create', 'starved', '--rate', RATE, *SLOW)
+    rows, node = 600, pid_of(c, 'n1')
+    with open(c.path('many.tsv'), 'w', encoding='ascii') as file:
+        file.writelines(f'row/{i}\tv\n' for i in range(rows))
+    words = [c.kvctl, 'load', file.name, '--bucket', 'starved', '-c', 'strong', *TIMEOUT]
+    pipes = {'stdout': subprocess.DEVNULL, 'stderr': subprocess.PIPE}
+    with subprocess.Popen(words, env=c.environment, text=True, **pipes) as load:
+        contains(next((line for line in load.stderr if 'slowing down' in line), ''), 'over its rate limit')
+        while load.poll() is None:
+            os.kill(node, signal.SIGSTOP)
+            time.sleep(STARVED_SECONDS)
+            os.kill(node, signal.SIGCONT)
+            time.sleep(RUNNING_SECONDS)
+        said = load.stderr.read()
+    assert load.returncode == 0, said
+    equal(count(c, 'starved', ()), rows)
+
+
 def ctrl_c_ends_the_wait_and_counts_the_rows_that_are_left(c):
     c.must('bucket', 'create', 'slow', '--rate', '1', *SLOW)
     with open(c.path('rows.tsv'), 'wb') as file:
@@ -114,4 +137,5 @@ if __name__ == '__main__':
             an_archiver_completes_its_mark_and_frees_its_lock,
             load_export_and_deletion_by_prefix_finish, restores_and_a_dry_run_finish,
             commands_with_many_keys_finish_and_keep_the_order_of_a_key, a_copy_that_follows_redis_completes,
+            a_load_finishes_although_a_starved_node_lets_its_rows_time_out_repeatedly,
             ctrl_c_ends_the_wait_and_counts_the_rows_that_are_left], cluster))
