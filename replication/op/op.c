@@ -78,8 +78,8 @@ struct op *op_new(struct node_core *core, const struct op_class *class, const st
 	op->acks = r->acks;
 	op->read.replies = request_replies(m);
 	op->region_id = r->region != 0 && request_is_local(m) ? r->region : 0;
-	op->read.by_origin =
-		r->replies == REPLIES_ALL && op->read.replies == REPLIES_ALL; /* not what nodes ask with `acks` */
+	op->read.names_all = r->replies == REPLIES_ALL && op->read.replies == REPLIES_ALL;
+	op->read.by_origin = op->read.names_all;
 	op->no_sync = r->no_sync;
 	op->receipt_wanted = r->receipt_wanted;
 	op->read.for_feed = r->raw && r->forwarded && m->opcode == OP_GET;

@@ -84,6 +84,7 @@ struct read_state {
 	bool wide;      /* the replicas that were asked first could not serve it, so all are asked */
 	bool behind;    /* one copy would do, but it waits briefly for a quorum, mostly as this node lacks writes */
 	bool by_origin; /* the latest write wins, even if a ballot has hidden it under a higher version */
+	bool names_all; /* replies=all. A read that says it with `acks` needs no new member of a move */
 	bool repaired;
 	bool adopted;                    /* the copy to show was first sent to this node's replica */
 	struct watermark_need forgotten; /* with op.past: at read_us */

@@ -73,8 +73,10 @@ static struct need get_need(const struct op *op)
 		return need_old(majority); /* members to be do not count, and may be waiting for this */
 	if (is_strong(op))
 		return op_majority(op);
-	if (op_is_internal(op) || op->read.replies == REPLIES_ALL)
+	if (op_is_internal(op) || op->read.names_all)
 		return need_all(&op->row);
+	if (op->read.replies == REPLIES_ALL)
+		return need_old(old);
 	if (op_is_local(op))
 		return need_local(&op->row, op->region);
 

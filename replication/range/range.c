@@ -253,14 +253,14 @@ static void send_get(struct node_core *core, struct range *r, uint32_t index)
 					  .key = actions_copy_slice(core->out, e->item.key),
 					  .level = r->request.level,
 					  .acks = r->request.acks,
-					  .replies = r->op->read.by_origin || r->request.replies == REPLIES_LOCAL
+					  .replies = r->op->read.names_all || r->request.replies == REPLIES_LOCAL
 							     ? r->request.replies
 							     : REPLIES_DEFAULT,
 					  .region = r->op->region_id,
 					  .deadline_ms = ms_left(core, r->op),
 					  .forwarded = true};
 	request_set_for_feed(m, for_base);
-	if (r->past && r->plan.copies[e->partition] < row.count) {
+	if (r->past && !range_plan_asks_old_set(&r->plan, &row, e->partition)) {
 		m->request.level = LEVEL_SESSION;
 		m->request.acks = ACKS_DEFAULT;
 		m->request.session = actions_copy_slice(core->out, r->request.session);
@@ -565,7 +565,7 @@ static void take_level(struct range *r, const struct msg_request *q)
 		r->cover = r->op->region_id != 0 ? COVER_LOCAL : COVER_QUORUM;
 	else if (strong || r->request.acks == ACKS_MAJORITY)
 		r->cover = COVER_QUORUM;
-	else if (r->request.replies == REPLIES_ALL)
+	else if (r->op->read.names_all)
 		r->cover = COVER_BOTH;
 	else
 		r->cover = r->request.acks == ACKS_ALL ? COVER_ALL : COVER_ONE;

@@ -90,6 +90,16 @@ struct range_share *range_plan_find(const struct range_plan *plan, node_id node)
 	return NULL;
 }
 
+bool range_plan_asks_old_set(const struct range_plan *plan, const struct row *row, uint16_t partition)
+{
+	for (uint32_t old = row->old; old != 0; old &= old - 1) {
+		const struct range_share *share = range_plan_find(plan, row->nodes[__builtin_ctz(old)]);
+		if (!share || !partition_set_has(&share->partitions, partition))
+			return false;
+	}
+	return true;
+}
+
 bool range_plan_make(struct range_plan *plan, const struct node_core *core, uint32_t first, uint32_t end,
 		     enum range_cover cover, uint32_t region_id, const struct session_past *past,
 		     const uint8_t failures[NODES_MAX])

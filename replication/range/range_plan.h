@@ -11,6 +11,7 @@
 #include "proto/msg.h"
 
 struct node_core;
+struct row;
 struct session_past;
 
 struct partition_set {
@@ -62,6 +63,9 @@ void range_plan_release(struct range_plan *plan);
 
 /** NULL if NODE is not asked. */
 struct range_share *range_plan_find(const struct range_plan *plan, node_id node);
+
+/** True if PLAN asks every full replica of PARTITION, whose replica set is ROW. */
+bool range_plan_asks_old_set(const struct range_plan *plan, const struct row *row, uint16_t partition);
 
 /** How many rows to ask of SHARE, so that the shares most likely fill a page of LIMIT keys and not much more. */
 uint32_t range_plan_rows(const struct range_plan *plan, const struct range_share *share, uint32_t limit);

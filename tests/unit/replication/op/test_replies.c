@@ -128,6 +128,24 @@ static void members_that_a_move_has_left_behind_are_no_majority(void **state)
 	cluster_free(c);
 }
 
+/* Session scans settle their keys so, and programs on the wire protocol may ask so too. */
+static void acks_all_needs_no_member_that_is_still_joining(void **state)
+{
+	static const node_id next[] = {0, 1, 3};
+	struct cluster *c = cluster_at(FEATURE_REPLIES);
+	c->hold_moves = true;
+	put(c, 0, "old", ACKS_ALL);
+	begin_move(c, next);
+	give_map_to_all(c);
+	join(c, 3, clock_of(c, 3));
+	pass(c, 20 * USEC_PER_MSEC);
+	crash(c, 3);
+
+	assert_gets(c, 0, (struct msg_request){.acks = ACKS_ALL}, "old");
+	assert_int_equal(call(c, 0, OP_GET, "k", NULL, all), KV_UNAVAILABLE);
+	cluster_free(c);
+}
+
 static void other_levels_refuse_replies_unless_it_is_a_default(void **state)
 {
 	const struct msg_request others[] = {{.level = LEVEL_STRONG},
@@ -165,6 +183,7 @@ int main(void)
 		cmocka_unit_test(too_few_replicas_are_an_error),
 		cmocka_unit_test(a_majority_read_spares_a_replica_and_does_not_wait_for_a_silent_one),
 		cmocka_unit_test(members_that_a_move_has_left_behind_are_no_majority),
+		cmocka_unit_test(acks_all_needs_no_member_that_is_still_joining),
 		cmocka_unit_test(other_levels_refuse_replies_unless_it_is_a_default),
 		cmocka_unit_test(a_cluster_that_is_not_finalized_refuses_replies),
 	};
