@@ -35,8 +35,7 @@ static bool collect(const struct ctl *ctl, const char *endpoints, struct setting
 		return false;
 	const char *command = ctl->command ? ctl->command->name : ""; /* none while a word is completed */
 	bool loads = strcmp(command, "load") == 0 || strcmp(command, "backup restore") == 0 ||
-		     strncmp(command, "archive ", strlen("archive ")) == 0 ||
-		     (strcmp(command, "del") == 0 && args_given(args, FLAG_PREFIX));
+		     strncmp(command, "archive ", strlen("archive ")) == 0;
 	const struct setting settings[SETTINGS] = {
 		{"endpoints", endpoints ? endpoints : args->endpoints},
 		{"cluster", args->own_cluster ? args->own_cluster : ""},

@@ -2,7 +2,6 @@
 /* del --prefix: one scan counts the keys, the user confirms, and a second scan deletes them in batches. */
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "cli/ctl/output.h"
 #include "cli/ctl/progress.h"
 #include "cli/ctl/rate_limit.h"
@@ -14,9 +13,7 @@
 #include "cli/text/json.h"
 #include "cli/text/text.h"
 
-enum { BATCH_KEYS_FIRST = 8, BATCH_KEYS = 256, BULK_TIMEOUT_MS = 10000 };
-
-#define BATCH_QUICK_US USEC_PER_SEC
+enum { BATCH_KEYS = 256, BULK_TIMEOUT_MS = 10000 };
 
 struct purge {
 	struct ctl *ctl;
@@ -27,7 +24,6 @@ struct purge {
 	uint64_t kept; /* because a condition failed */
 	struct buf keys[BATCH_KEYS];
 	size_t key_count;
-	size_t batch_keys; /* of the next batch; it doubles while batches are quick */
 };
 
 /** Strong unless the user asks for less, because one replica may not list every acknowledged key. */
@@ -96,13 +92,8 @@ static void delete_batch(struct purge *p, struct kv_error *ret_failure)
 	for (size_t i = 0; i < count; i++)
 		pairs[i] = (struct kv_pair){.key = ctl_slice(buf_slice(&p->keys[i]))};
 
-	usec_t began_us = clock_mono_us();
 	CLEANUP(free_ptr)
 	struct kv_outcome *outcomes = key_batch_run(p->ctl, KEY_BATCH_DELETE, &p->options, pairs, count);
-
-	/* Under a rate limit, the last keys of too large a batch would get their turn at their deadline, and end in doubt. */
-	if (clock_mono_us() - began_us < BATCH_QUICK_US)
-		p->batch_keys = MIN(2 * p->batch_keys, (size_t)BATCH_KEYS);
 
 	for (size_t i = 0; i < count; i++) {
 		const struct kv_error *err = &outcomes[i].error;
@@ -133,7 +124,7 @@ static int delete_keys(struct purge *p)
 			status = kv_scan_next(scan, &entry, &err);
 		if (status == KV_OK)
 			buf_append_slice(&p->keys[p->key_count++], ctl_bytes(entry.key));
-		if (p->key_count == p->batch_keys || (status != KV_OK && p->key_count > 0)) {
+		if (p->key_count == BATCH_KEYS || (status != KV_OK && p->key_count > 0)) {
 			delete_batch(p, &failure);
 			progress_update(&progress, p->deleted, p->deleted + p->kept, p->matched);
 		}
@@ -165,7 +156,7 @@ static void show_result(const struct purge *p)
 
 int cmd_del_prefix(struct ctl *ctl)
 {
-	struct purge p = {.ctl = ctl, .batch_keys = BATCH_KEYS_FIRST};
+	struct purge p = {.ctl = ctl};
 	if (ctl->operand_count > 0 || ctl->args.get)
 		return ctl_usage(ctl, "--prefix cannot be combined with keys or with --get");
 	if (args_repeated(&ctl->args, FLAG_PREFIX))

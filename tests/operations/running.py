@@ -14,7 +14,7 @@ import sys
 
 from helpers.certificates import Encrypted, certify
 from helpers.claims import claim
-from helpers.cluster import contains, equal, run_tests, wait_for
+from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 from helpers.doctor import CONTROL_SIZE, PATIENCE, SYNC_DELAY_AT, restart, rules, wait_until_healthy
 from helpers.encryption import KEY_VARIABLE, make_key
 from helpers.resp import Connection, addresses
@@ -59,6 +59,23 @@ def a_node_with_a_stalled_disk_passes_writes_on_and_each_applies_once(c):
             block[SYNC_DELAY_AT:SYNC_DELAY_AT + 4] = bytes(4)
     restart(c, 'n1')
     wait_until_healthy(c)
+
+
+def a_deletion_by_prefix_takes_one_batch_beside_a_slow_disk(_):
+    with Cluster(*sys.argv[1:3], nodes=1) as lone:
+        with open(lone.path('control'), 'wb') as file:
+            file.truncate(CONTROL_SIZE)
+        restart(lone, 'n1', LD_PRELOAD=os.path.abspath(sys.argv[3]), KVD_PRELOAD_CONTROL=lone.path('control'))
+        wait_until_healthy(lone)
+        lone.must('mput', *[word for i in range(126) for word in (f'old/{i}', 'v')], '--timeout', '30s')
+        with open(lone.path('control'), 'r+b') as file, mmap.mmap(file.fileno(), CONTROL_SIZE) as block:
+            block[SYNC_DELAY_AT:SYNC_DELAY_AT + 4] = (1000000).to_bytes(4, sys.byteorder)
+            code, out, talk = lone.run('del', '--prefix', 'old/', '-c', 'eventual', '--yes', '--timeout', '30s')
+            block[SYNC_DELAY_AT:SYNC_DELAY_AT + 4] = bytes(4)
+
+    # A batch that takes a second gets a line of progress.
+    equal((code, out), (0, b'126\n'))
+    claim(talk.count('%'), '<', 3)
 
 
 def a_redis_client_without_a_certificate_is_explained_in_the_log(c):
@@ -159,6 +176,7 @@ def doctor_says_what_to_do_when_no_node_runs(c):
 def main():
     with Encrypted(sys.argv[1], sys.argv[2]) as c:
         return run_tests([a_node_with_a_stalled_disk_passes_writes_on_and_each_applies_once,
+                          a_deletion_by_prefix_takes_one_batch_beside_a_slow_disk,
                           a_redis_client_without_a_certificate_is_explained_in_the_log,
                           certificates_are_reloaded_through_a_swapped_link_but_not_half_written,
                           a_cluster_in_which_only_some_nodes_encrypt_is_warned_about,
