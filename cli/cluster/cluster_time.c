@@ -25,17 +25,22 @@ static void read_clocks(struct cluster_time *t, struct ctl *ctl)
 	if (llabs((int64_t)(t->now_ms - local_ms)) <= KV_CLOCK_DRIFT_MAX_MS)
 		return;
 
+	/* An offset that cannot be read counts as a difference of the clocks. */
+	if (kv_clock_offset(ctl->client, ctl_timeout_ms(ctl), &t->offset_ms, NULL) != KV_OK)
+		t->offset_ms = 0;
+	int64_t ahead_ms = (int64_t)(t->now_ms - t->offset_ms - local_ms);
+	if (llabs(ahead_ms) <= KV_CLOCK_DRIFT_MAX_MS)
+		return;
+
 	struct agreed_clock nodes;
 	if (!survey_agreed_clock(ctl, &nodes)) {
-		/* An offset only moves the cluster's clock forward, so the earlier time is the better guess. */
-		t->wall_ms = MIN(local_ms, t->now_ms);
-		t->dispute_ms = (int64_t)(t->now_ms - local_ms);
+		t->wall_ms = local_ms + MIN(ahead_ms, (int64_t)0);
+		t->dispute_ms = ahead_ms;
 		return;
 	}
 
 	t->wall_ms = local_ms + nodes.ahead_ms;
-	t->now_ms = t->wall_ms + nodes.offset_ms;
-	t->offset_ms = nodes.offset_ms;
+	t->now_ms = t->wall_ms + t->offset_ms;
 
 	/* A lone node against this machine is one clock against another. */
 	if (!nodes.has_quorum && llabs(nodes.ahead_ms) > KV_CLOCK_DRIFT_MAX_MS)

@@ -3,8 +3,8 @@
  * The time by which kvctl judges expiry. If it used its own machine's clock, and that were an hour ahead, an export or a restore
  * would drop every key with less than an hour to live.
  *
- * Every client learns the cluster's clock from the nodes' responses. Usually this machine agrees with that. If not, one of the two
- * is wrong or the cluster has a clock.offset, and the majority of the nodes decides. That needs the role monitor.
+ * Every client learns the cluster's clock from the nodes' responses. Usually this machine agrees with that. If it does not, and
+ * no clock.offset explains that, one of the two is wrong, and the majority of the nodes decides. That needs the role monitor.
  *
  * A lone node, or one that the user cannot compare with others, may be the wrong one. The clocks are then in dispute. Whatever computes
  * a TTL gets the earlier time, which cuts none short, and the user gets a warning.

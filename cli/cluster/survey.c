@@ -325,13 +325,11 @@ bool survey_agreed_clock(struct ctl *ctl, struct agreed_clock *ret)
 
 	CLEANUP(free_ptr) int64_t *clocks = xcalloc(s.node_count, sizeof *clocks);
 	size_t count = 0, members = 0;
-	uint64_t offset_ms = 0;
 	for (size_t i = 0; i < s.node_count; i++) {
 		if (s.nodes[i].state != KV_NODE_REMOVED)
 			members++;
 		if (survey_clock(&s, i, &clocks[count], &(uint64_t){0}))
 			count++;
-		offset_ms = MAX(offset_ms, survey_counter(s.answers[i], "clock_offset_ms"));
 	}
 	if (count == 0)
 		return false;
@@ -343,8 +341,7 @@ bool survey_agreed_clock(struct ctl *ctl, struct agreed_clock *ret)
 			agreeing++;
 	}
 
-	*ret = (struct agreed_clock){
-		.ahead_ms = ahead_ms, .offset_ms = offset_ms, .has_quorum = agreeing > 1 && agreeing > members / 2};
+	*ret = (struct agreed_clock){.ahead_ms = ahead_ms, .has_quorum = agreeing > 1 && agreeing > members / 2};
 	return true;
 }
 

@@ -66,9 +66,8 @@ MUST_USE bool survey_clock(const struct survey *s, size_t i, int64_t *ret_ms, ui
 
 /** The clock that most of the responding nodes agree on. */
 struct agreed_clock {
-	int64_t ahead_ms;   /* of this machine's */
-	uint64_t offset_ms; /* clock.offset */
-	bool has_quorum;    /* those nodes are a majority of the members, and more than one */
+	int64_t ahead_ms; /* of this machine's */
+	bool has_quorum;  /* those nodes are a majority of the members, and more than one */
 };
 
 /** It hardly waits. False: not known. */

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include <kv/admin.h>
+
 #include "client/api/call.h"
 #include "client/api/map_call.h"
 #include "proto/keyhash.h"
@@ -34,6 +36,19 @@ enum kv_status kv_cluster_info(struct kv_client *client, struct kv_cluster_info 
 	call_copy_text(ret_info->name, sizeof ret_info->name, map->name);
 	for (uint32_t i = 0; i < map->voter_count && i < ARRAY_SIZE(ret_info->voters); i++)
 		ret_info->voters[i] = map->voters[i];
+	reply_unref(source);
+	return KV_OK;
+}
+
+enum kv_status kv_clock_offset(struct kv_client *client, unsigned timeout_ms, uint64_t *ret_offset_ms,
+			       struct kv_error *err)
+{
+	struct reply *source;
+	enum kv_status status = map_get(client, timeout_ms, &source, err);
+	if (status != KV_OK)
+		return status;
+
+	*ret_offset_ms = source->msg.map.map->settings.clock_offset_ms;
 	reply_unref(source);
 	return KV_OK;
 }

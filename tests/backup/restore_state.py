@@ -16,6 +16,7 @@ from helpers.backups import back_up
 from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 from helpers.resp import Connection, addresses
+from helpers.users import add_user, enable, login
 
 CHECK_FAILED = 10
 
@@ -149,6 +150,14 @@ def a_clock_offset_prolongs_no_key(c):
         wait_for('the offset', is_ahead)
         for target in copies(source, 'ahead'):
             equal(round(json.loads(target.must('export'))['ttl_ms'] / HOUR_MS), 1)
+
+        # A user who may not see the nodes' clocks knows the offset too.
+        put(source, 'a/k', 'v', '--ttl', '1h')
+        add_user(source, 'ann', 'read')
+        enable(source)
+        code, row, talk = source.run('export', '--prefix', 'a/', '--bucket', '0', **login(source, 'ann'))
+        assert code == 0 and 'clock' not in talk, talk
+        claim(json.loads(row)['ttl_ms'], '<', HOUR_MS)
 
 
 def a_mark_names_the_nodes_that_it_lacks(c):

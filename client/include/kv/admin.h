@@ -399,6 +399,10 @@ void kv_settings_free(struct kv_settings *settings);
 enum kv_status kv_setting_set(struct kv_client *client, const char *target, const char *name, const char *value,
 			      unsigned timeout_ms, struct kv_error *err);
 
+/** The setting clock.offset, from the cluster map. Unlike kv_settings_get, it needs no role. */
+enum kv_status kv_clock_offset(struct kv_client *client, unsigned timeout_ms, uint64_t *ret_offset_ms,
+			       struct kv_error *err);
+
 /* ---- Hot keys ------------------------------------------------------------------------------------------------ */
 
 /** The counts are lower bounds. Together they are at most ERROR too low. */
