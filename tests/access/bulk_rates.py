@@ -5,12 +5,12 @@ usage: bulk_rates.py KVCTL KVD      (TAP on stdout)
 """
 
 import concurrent.futures
+import contextlib
 import json
 import os
 import signal
 import subprocess
 import sys
-import time
 
 from helpers.backups import SLOW, back_up
 from helpers.cluster import Cluster, Skipped, contains, equal, run_tests
@@ -40,6 +40,15 @@ def under_each_limit(c, name, job):
 
 def count(c, bucket, who):
     return int(c.must('scan', '--count', '-c', 'strong', '--bucket', bucket, *SLOW, *who))
+
+
+def starve(pid, until):
+    """Lets the process PID run only for moments, until the process UNTIL has ended."""
+    while until.poll() is None:
+        for number, seconds in (signal.SIGSTOP, STARVED_SECONDS), (signal.SIGCONT, RUNNING_SECONDS):
+            os.kill(pid, number)
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                until.wait(seconds)
 
 
 def load_export_and_deletion_by_prefix_finish(c):
@@ -88,18 +97,14 @@ def an_archiver_completes_its_mark_and_frees_its_lock(c):
 
 def a_load_finishes_although_a_starved_node_lets_its_rows_time_out_repeatedly(c):
     c.must('bucket', 'create', 'starved', '--rate', RATE, *SLOW)
-    rows, node = 600, pid_of(c, 'n1')
+    rows = 600
     with open(c.path('many.tsv'), 'w', encoding='ascii') as file:
         file.writelines(f'row/{i}\tv\n' for i in range(rows))
     words = [c.kvctl, 'load', file.name, '--bucket', 'starved', '-c', 'strong', *TIMEOUT]
     pipes = {'stdout': subprocess.DEVNULL, 'stderr': subprocess.PIPE}
     with subprocess.Popen(words, env=c.environment, text=True, **pipes) as load:
         contains(next((line for line in load.stderr if 'slowing down' in line), ''), 'over its rate limit')
-        while load.poll() is None:
-            os.kill(node, signal.SIGSTOP)
-            time.sleep(STARVED_SECONDS)
-            os.kill(node, signal.SIGCONT)
-            time.sleep(RUNNING_SECONDS)
+        starve(pid_of(c, 'n1'), until=load)
         said = load.stderr.read()
     assert load.returncode == 0, said
     equal(count(c, 'starved', ()), rows)
