@@ -193,6 +193,13 @@ uint16_t sim_node_left(const struct sim *sim, uint16_t index)
 	return index;
 }
 
+hlc_t sim_greeting_time(const struct sim *sim, uint16_t index)
+{
+	const struct node_core *core = sim->nodes[index].cores[0].core;
+	usec_t wall_us = sim_node_now(&sim->nodes[index]).wall_us;
+	return core && sim->healed ? node_core_clock(core, wall_us) : hlc_from_wall_us(wall_us);
+}
+
 bool sim_maps_are_known(const struct sim *sim)
 {
 	for (uint32_t i = 0; i < sim->options.node_count; i++) {

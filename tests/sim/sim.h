@@ -128,6 +128,12 @@ bool sim_step(struct sim *sim, usec_t end_us);
 /** Heals everything, waits until the cluster is at rest, has every key read and judges: the end of sim_run. */
 bool sim_finish(struct sim *sim);
 
+/**
+ * The time that a new client learns from the node at INDEX. Jumps of clocks can leave the cluster's time far ahead of every machine's.
+ * During faults, a client may start with either.
+ */
+hlc_t sim_greeting_time(const struct sim *sim, uint16_t index);
+
 /** What the disk of N holds of KEY, with what is not durable yet. */
 struct replica_copy sim_copy(struct sim *sim, const struct sim_node *n, uint32_t key);
 

@@ -208,8 +208,7 @@ static bool run_script(struct script *s, uint32_t runs)
 {
 	struct sim *sim = s->sim;
 	s->clock = (struct cluster_clock){0};
-	cluster_clock_observe(&s->clock, hlc_from_wall_us(sim_node_now(&sim->nodes[any_node(sim)]).wall_us),
-			      sim->now_us);
+	cluster_clock_observe(&s->clock, sim_greeting_time(sim, any_node(sim)), sim->now_us);
 	sim->on_answer = on_answer;
 	sim->on_answer_arg = s;
 

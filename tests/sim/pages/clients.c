@@ -69,14 +69,6 @@ static void send_attempt(struct sim_pages_clients *all, struct sim_pages_client 
 		 sim_node_left(sim, (uint16_t)below(all, o->node_count)), &c->request, c->turn);
 }
 
-/** Jumps of clocks can leave the cluster's time far ahead of every machine's. During faults, a client may start with either. */
-static hlc_t greeting_time(const struct sim *sim)
-{
-	const struct node_core *core = sim->nodes[0].cores[0].core;
-	usec_t wall_us = sim_node_now(&sim->nodes[0]).wall_us;
-	return core && sim->healed ? node_core_clock(core, wall_us) : hlc_from_wall_us(wall_us);
-}
-
 /** Sends COUNT steps as a transaction, or the first one by itself. */
 static void begin(struct sim_pages_clients *all, struct sim_pages_client *c, uint16_t opcode, uint32_t count)
 {
@@ -94,7 +86,7 @@ static void begin(struct sim_pages_clients *all, struct sim_pages_client *c, uin
 					 .has_expected = s->has_expected,
 					 .expected = s->expected};
 	if (!cluster_clock_is_set(&c->clock)) /* the library has it from HELLO */
-		cluster_clock_observe(&c->clock, greeting_time(sim), sim->now_us);
+		cluster_clock_observe(&c->clock, sim_greeting_time(sim, /* index= */ 0), sim->now_us);
 	if (opcode != OP_GET) {
 		r.rid = (struct request_id){.client = RID_CLIENT, .seq = ++all->seq};
 		r.t0 = cluster_clock_issue(&c->clock, sim->now_us);
