@@ -20,6 +20,7 @@ ABSENT = [f'absent{n}' for n in range(64)]  # before the others, they make a nod
 EVENTUAL = 'KV.CONSISTENCY', 'eventual'
 CLIENTS = 16
 GROWTH_MAX = 150 << 20  # the values take 244 MiB
+GATHERED_MAX = 16 << 20  # each shard lets one read hold so much; GROWTH_MAX has room for two
 PAGES_EACH = 2
 LEVEL_FIELD, DEADLINE_FIELD, BUCKET_FIELD, PARTITION_FIELD = 5, 7, 13, 50
 OVERLOADED = 5
@@ -101,7 +102,9 @@ def mgets_that_fit_all_succeed(c):
             reply = wait_for('a reply', lambda: (one := r('MGET', *keys))[:9] != '-TRYAGAIN' and one, PATIENCE)
         return reply == list(map(value, keys)) if isinstance(reply, list) else reply
     groups = [LARGE[8 * n:8 * n + 8] for n in range(CLIENTS)]
-    equal(in_little_memory(c, *[lambda keys=keys: ask(keys) for keys in groups]), [True] * CLIENTS)
+    asks = [lambda keys=keys: ask(keys) for keys in groups]
+    growth_max = GROWTH_MAX + (int(SEVERAL_SHARDS) - 2) * GATHERED_MAX
+    equal(in_little_memory(c, *asks, growth_max=growth_max), [True] * CLIENTS)
 
 
 def eventual_mgets_read_again_what_they_cannot_keep(c):
