@@ -11,7 +11,8 @@ import urllib.request
 
 from helpers.cluster import SEVERAL_SHARDS, Cluster, equal, run_tests, wait_for
 
-BYTES_A_SECOND_MAX = 1000 * int(SEVERAL_SHARDS)  # every shard has its own heartbeats; two are the default here
+# Every shard has its own heartbeats, with its watermarks for sessions. Two shards are the default here.
+BYTES_A_SECOND_MAX = 2000 + 1150 * (int(SEVERAL_SHARDS) - 2)
 KEYS, WINDOW_S, WINDOWS_MAX = 2000, 15, 4
 
 # Six comparisons where a node makes one by default: the window holds some.
