@@ -135,8 +135,9 @@ def one_node_recovers_east_while_the_others_serve(c):
         count = 0
         while not done.wait(0.1):
             count += 1
-            c.put_locally('east', 'steady', str(count))
-            equal(c.get_locally('east', 'steady'), str(count))
+            # Each kvctl is a client of its own, so two of its writes of one key could end in either order.
+            c.put_locally('east', f'steady{count}', str(count))
+            equal(c.get_locally('east', f'steady{count}'), str(count))
         return count
 
     done = threading.Event()
