@@ -188,6 +188,7 @@ static void restart_in_epoch(State state, int o, int epoch, const Label &label)
 		return give_up(state, o, label);
 	abandon_requests(state, o);
 	op.epoch = epoch;
+	share_epoch_with_owner(state, o);
 	if (is_regional_write(o)) {
 		push_to_regions(state, o);
 		return emit(state, label + text("; pushes again"));

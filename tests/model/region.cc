@@ -204,6 +204,13 @@ static ReplicaSet owner_of(const State &state, int o)
 	return replicas_where([&](int r) { return has(state.replicas[r].runs, o); });
 }
 
+void share_epoch_with_owner(State &state, int o)
+{
+	for (Replica &replica : state.replicas)
+		if (has(replica.runs, o))
+			replica.epoch = std::max<int>(replica.epoch, state.ops[o].epoch);
+}
+
 void note_witness(State &state, int o, int r)
 {
 	if (!has(state.replicas[r].witnesses, o))

@@ -31,6 +31,9 @@ void settling_steps(const State &state, int o);
 void begin_finish(const State &state, int o);
 void begin_check(const State &state, int o);
 
+/* O has a new epoch. A finish or a check runs on the node of a replica, and a node has one map for both. */
+void share_epoch_with_owner(State &state, int o);
+
 /* Replica R has responded to a read of O. */
 void note_witness(State &state, int o, int r);
 
