@@ -24,7 +24,8 @@ RELEASES = [Release('0.1.0', 'fe6841b9319cf483b2167f917f9c90746cbe8ce2', level=2
             Release('0.6.0', '2dd74d9eb4be13ba3374e752ef22328031230d82', level=7),
             Release('0.7.0', '00ba53ae41b69065b64f809f7bfe6cf3d6186b9d', level=8),
             Release('0.8.0', 'd9c8e63b661a2a0719fb6d481faa316b95b50934', level=9),
-            Release('0.9.0', '69f6970a89134726238a20c54d948bb95c99ee38', level=10)]
+            Release('0.9.0', '69f6970a89134726238a20c54d948bb95c99ee38', level=10),
+            Release('0.10.0', '37783a7320aa399e6db146126ee46bcc25e0aefe', level=11)]
 PRESENT_LEVEL = 11
 # The feature level that brought the catalog, the key index, transactions and watches.
 CATALOG_LEVEL = 3

@@ -30,7 +30,7 @@ test('lint_calls', python, suite: 'lint', protocol: 'tap', timeout: 120, env: {'
 
 # clang-tidy reads generated headers, which the programs bring with them. On C++ it takes several times as long.
 linters = [files('../../scripts/lint'), '--build', meson.project_build_root()]
-last_release = '69f6970a'
+last_release = '37783a73'
 test('linters', python, suite: 'linters', protocol: 'tap', timeout: 600, priority: 2, depends: [kvd, kvctl],
   args: [linters, '--language', 'python', '--language', 'shell'])
 test('linters_c', python, suite: 'tidy', protocol: 'tap', timeout: 1500, priority: 2, depends: [kvd, kvctl],
