@@ -10,7 +10,6 @@ import itertools
 import multiprocessing
 import os
 import random
-import shutil
 import sys
 import tempfile
 import time
@@ -18,7 +17,7 @@ from pathlib import Path
 
 import judge
 import scenarios
-from world import World
+from world import World, keep_logs, stay_on_this_processor
 
 DEFAULT_CASES = '*', '1-20'
 
@@ -50,21 +49,13 @@ def scenario_of(case, changes):
     return scenario
 
 
-def describe(scenario):
-    defaults = scenarios.Scenario._field_defaults
-    return ' '.join(f'{name}={value}' for name, value in scenario._asdict().items() if value != defaults[name])
-
-
 def run(job):
     """Returns the title of the case, and what is wrong."""
     options, case = job
     scenario = scenario_of(case, options.set)
     builds = [(build or options.build).resolve() for build in (None, options.server, options.library)]
 
-    # Only one thread runs at a time, and handing over costs less on one processor.
-    with open('/proc/self/stat') as file:
-        os.sched_setaffinity(0, {int(file.read().split()[38])})
-
+    stay_on_this_processor()
     with tempfile.TemporaryDirectory() as home:
         try:
             lines = World(scenario, Path(home), *builds).run()
@@ -73,9 +64,8 @@ def run(job):
             title, found = str(case), str(error).splitlines()
 
         if options.keep:
-            shutil.copytree(home, options.keep / str(case), dirs_exist_ok=True,
-                            ignore=shutil.ignore_patterns('data', 'switch', '7*'))
-    return title, found and [describe(scenario), *found]
+            keep_logs(home, options.keep / str(case))
+    return title, found and [scenarios.describe(scenario), *found]
 
 
 def batches(options):

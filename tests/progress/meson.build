@@ -3,6 +3,8 @@
 shared_module('simulated', 'sockets.c', '../../bench/cost/preload.c', '../../bench/cost/turns.c', name_prefix: '',
   dependencies: [base_dep, dl_dep], build_by_default: false)
 executable('progress_caller', 'caller/bystanders.c', 'caller/collections.c', 'caller/conditions.c', 'caller/main.c',
-  'caller/redis_port.c', 'caller/registers.c', 'caller/transactions.c',
+  'caller/redis_port.c', 'caller/registers.c', 'caller/transactions.c', 'setup.c',
   include_directories: root_inc, dependencies: [client_shared_dep, event_dep, hiredis_dep, verify_dep],
   build_by_default: false)
+executable('progress_program', 'program.c', 'setup.c', include_directories: root_inc,
+  dependencies: [client_shared_dep, base_dep, threads_dep], build_by_default: false)

@@ -78,6 +78,7 @@ class Pipe:
     def __init__(self, sender, source, receiver, sink):
         self.sender, self.source, self.receiver, self.sink = sender, source, receiver, sink
         self.network, self.clock = sender.network, sender.network.clock
+        self.is_far = sender.region != receiver.region
         self.segments = collections.deque()  # [time of arrival, bytes]
         self.lost = []  # those of them that wait for a retransmission
         self.size = 0
@@ -89,11 +90,10 @@ class Pipe:
         self.sender.poller.register(self.source, select.EPOLLIN)
 
     def rate(self):
-        return min(self.sender.rate, self.receiver.rate)
+        return min(self.sender.rate, self.receiver.rate, self.network.far_rate if self.is_far else LAN_RATE)
 
     def latency(self):
-        is_near = self.sender.region == self.receiver.region
-        return self.sender.delay + self.receiver.delay + (LAN_TIME if is_near else self.network.far_time)
+        return self.sender.delay + self.receiver.delay + (self.network.far_time if self.is_far else LAN_TIME)
 
     def window(self):
         return min(WINDOW_MIN + self.rate() * (self.latency() + SEGMENT_TIME), WINDOW_MAX)
@@ -105,6 +105,8 @@ class Pipe:
         except ConnectionResetError:
             data = b''
 
+        if self.network.tap:
+            self.network.tap(self, data)
         self.send(data)
         self.has_ended = not data
         self.is_full = self.size >= self.window()
@@ -120,6 +122,8 @@ class Pipe:
         sender.sending_until = max(now, sender.sending_until) + len(data) / sender.rate
         receiver.receiving_until = max(now, receiver.receiving_until) + len(data) / receiver.rate
         left = max(sender.sending_until, receiver.receiving_until, sender.cut_until, receiver.cut_until)
+        if self.is_far:
+            left = max(left, self.network.cross(sender.region, receiver.region, len(data)))
         if receiver not in self.network.listeners.values():
             left = max(left, sender.mute_until)
         segment = [int(left) + self.latency(), data]
@@ -178,6 +182,18 @@ class Network:
     def __init__(self, home, clock, random, far_time):
         self.home, self.clock, self.random, self.far_time = home, clock, random, max(far_time, LAN_TIME)
         self.listeners = {}  # the host of each port
+        self.far_rate = LAN_RATE  # which all that goes from one region to another shares
+        self.crossing_until = collections.defaultdict(int)
+        self.tap = None  # is called with each pipe and the bytes that enter it
+
+    def cross(self, source, target, size):
+        """When SIZE more bytes have left one region for another."""
+        if self.far_rate == LAN_RATE:
+            return 0
+
+        until = max(self.clock.now, self.crossing_until[source, target]) + size / self.far_rate
+        self.crossing_until[source, target] = until
+        return until
 
     def connect(self, caller, near):
         port = int.from_bytes(near.recv(2), 'big')

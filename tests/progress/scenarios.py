@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the progress check runs: named scenarios, and those that a seed draws."""
 
+import itertools
 import random
 from typing import NamedTuple
 
@@ -10,6 +11,22 @@ class Fault(NamedTuple):
     node: int
     start_ms: int
     end_ms: int
+
+
+def arguments_of(fields, prefix=''):
+    return [f'{prefix}{name}={value}' for name, value in fields._asdict().items()]
+
+
+def describe(fields):
+    """The fields of a named tuple that differ from their defaults."""
+    defaults = fields._field_defaults
+    return ' '.join(f'{name}={value}' for name, value in fields._asdict().items() if value != defaults[name])
+
+
+def regions_of(layout):
+    """The numbers of each region's nodes."""
+    numbers = itertools.count()
+    return [[next(numbers) for _ in range(int(size))] for size in layout.split('+') if size]
 
 
 class Scenario(NamedTuple):
@@ -22,6 +39,7 @@ class Scenario(NamedTuple):
     rtt_ms: int = 0  # between zones
     work_ns: int = 20  # that a machine spends on each byte
     client_mbit: int = 0  # of the clients' link; 0: it is fast
+    far_mbit: int = 0  # the same for each link from one zone to another
     quota: int = 0
     rate_limit: int = 0
 
@@ -71,10 +89,15 @@ class Scenario(NamedTuple):
     # So long after the load and the faults, requests are as fast as before them. 0: that is not measured.
     calm_ms: int = 0
 
+    def command(self):
+        healed_ms = max((fault.end_ms for fault in self.faults()), default=0)
+        return ['progress_caller', *arguments_of(self), f'healed_ms={healed_ms}']
+
+    def shards_of(self, node):
+        return self.shards
+
     def regions(self):
-        """The numbers of each region's nodes."""
-        numbers = iter(range(self.nodes))
-        return [[next(numbers) for _ in range(int(size))] for size in self.layout.split('+') if size]
+        return regions_of(self.layout)
 
     def faults(self):
         def fault(kind, node, start_ms):

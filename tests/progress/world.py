@@ -10,6 +10,7 @@ import json
 import os
 import random
 import select
+import shutil
 import signal
 import sys
 from pathlib import Path
@@ -29,6 +30,16 @@ PORTS = {'client': 7001, 'peer': 7101, 'redis': 7301}  # of the first node; they
 STALL_TIME, STALL_PERIOD = 300 * MS, SECOND
 FLAP_TIME, FLAP_PERIOD = SECOND, 2 * SECOND
 SLOW_RATE = 1 / 8  # 1 Mbit/s
+
+
+def stay_on_this_processor():
+    """Only one thread runs at a time, and handing over costs less on one processor."""
+    with open('/proc/self/stat') as file:
+        os.sched_setaffinity(0, {int(file.read().split()[38])})
+
+
+def keep_logs(home, target):
+    shutil.copytree(home, target, dirs_exist_ok=True, ignore=shutil.ignore_patterns('data', 'switch', '7*'))
 
 
 class Machine(Host):
@@ -109,7 +120,10 @@ class Machine(Host):
 
 
 class World:
-    """TOOLS is this tree's build. SERVER and LIBRARY are the builds that are checked."""
+    """SCENARIO is one of scenarios.py or of programs.py.
+
+    TOOLS is this tree's build. SERVER and LIBRARY are the builds that are checked.
+    """
 
     def __init__(self, scenario, home, tools, server, library):
         self.scenario, self.home, self.tools, self.server, self.library = scenario, home, tools, server, library
@@ -131,7 +145,7 @@ class World:
         config = {
             'node': {'name': f'n{i}', 'data_dir': str(node.home / 'data'), **place},
             'listen': {name: f'127.0.0.1:{port + i}' for name, port in PORTS.items()},
-            'shards': self.scenario.shards,
+            'shards': self.scenario.shards_of(i),
             'limits': {'memory': '1GiB', 'disk_reserve': '1MiB'},
             'storage': {'cache_size': '32MiB', 'record_cache_size': '32MiB', 'write_buffer_size': '64MiB'},
         }
@@ -158,7 +172,7 @@ class World:
             'cut': lambda: node.cut(length),
             'mute': lambda: node.mute(length),
             'disk': lambda: node.hang('kvd-commit', length),
-            'shard': lambda: node.hang(f'kvd-shard-{self.scenario.shards - 1}', length),
+            'shard': lambda: node.hang(f'kvd-shard-{self.scenario.shards_of(i) - 1}', length),
             'stall': lambda: repeat(node.freeze, STALL_TIME, STALL_PERIOD),
             'flap': lambda: repeat(node.cut, FLAP_TIME, FLAP_PERIOD),
             'loss': lambda: set_for_now('loss', 0.05),
@@ -174,23 +188,27 @@ class World:
                 raise RuntimeError(f'waited in vain for {what}')
             self.clock.step()
 
-    def run(self):
-        """Returns the lines of the caller's report (caller/load.h). Raises RuntimeError if a program fails."""
+    def run(self, tap=None):
+        """Returns the lines of the caller's report. Raises RuntimeError if a program fails.
+
+        TAP is that of the network, from the beginning of the load.
+        """
         scenario = self.scenario
         try:
             for i in range(scenario.nodes):
                 self.start_node(i)
             self.run_until('the nodes', lambda: all(os.path.exists(n.home / 'data/addresses') for n in self.nodes))
 
-            arguments = [f'{name}={value}' for name, value in scenario._asdict().items()]
-            arguments.append(f'healed_ms={max((fault.end_ms for fault in scenario.faults()), default=0)}')
-            self.caller.start([str(self.tools / 'tests/progress/progress_caller'), *arguments],
+            program, *arguments = scenario.command()
+            self.caller.start([str(self.tools / 'tests/progress' / program), *arguments],
                               LD_LIBRARY_PATH=str(self.library / 'client'))
             output = self.caller.process.io
             self.run_until('the load to begin', lambda: select.select([output], [], [], 0)[0])
 
             self.work_ns = scenario.work_ns
             self.caller.rate = scenario.client_mbit / 8 or LAN_RATE
+            self.network.far_rate = scenario.far_mbit / 8 or LAN_RATE
+            self.network.tap = tap
             for fault in scenario.faults():
                 self.clock.at(self.clock.now + fault.start_ms * MS, functools.partial(self.begin_fault, fault))
 

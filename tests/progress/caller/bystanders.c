@@ -20,13 +20,13 @@ static uint32_t timed_count;
 static bool is_watching, is_holding, must_stop;
 static uint32_t holder_count;
 
-static bool is_wanted(const char *name) { return strstr(load_text("beside"), name) != NULL; }
+static bool is_wanted(const char *name) { return strstr(setup_text("beside"), name) != NULL; }
 
 /* ---- Increments ---- */
 
 static enum kv_status add_timed(struct call *call, struct kv_client *client)
 {
-	const struct kv_options options = {sizeof options, .timeout_ms = load_number("beside_timeout_ms")};
+	const struct kv_options options = {sizeof options, .timeout_ms = setup_number("beside_timeout_ms")};
 	call->timeout_ms = options.timeout_ms;
 	return kv_add_async(client, &options, call_key(call, TIMED_PREFIX), 1, call_ended, call, &call->error);
 }
@@ -82,7 +82,7 @@ static void start_watch(void)
 static enum kv_status hold(struct kv_client *client, void *arg, struct kv_error *error)
 {
 	const struct kv_lock_options options = {sizeof options, .ttl_ms = (uint64_t)LEASE_TIMEOUTS *
-									  load_number("beside_timeout_ms")};
+									  setup_number("beside_timeout_ms")};
 	const struct kv_slice key = kv_slice_str(arg);
 	struct kv_lock *lock;
 	enum kv_status status =

@@ -161,8 +161,8 @@ static void check_size(enum shape shape, uint32_t key)
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	struct call call = {.key = key};
 	const struct kv_slice words[] = {kv_slice_str(size_commands[shape]), call_key(&call, prefixes[shape])};
-	while (load_repeats(kv_command(load.blocking, &load.locking, words, ARRAY_SIZE(words), &item, &call.error),
-			    &call.error))
+	while (setup_repeats(kv_command(load.blocking, &load.locking, words, ARRAY_SIZE(words), &item, &call.error),
+			     &call.error))
 		continue;
 
 	const struct size_range *expected = &sizes[shape][key];

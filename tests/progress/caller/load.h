@@ -20,6 +20,7 @@
 #include <kv/txn.h>
 
 #include "base/rng.h"
+#include "tests/progress/setup.h"
 #include "verify/history.h"
 
 enum { CLIENTS_MAX = 16, KEY_TEXT_SIZE = 24, FINAL_READS_MAX = 64 };
@@ -87,10 +88,6 @@ enum history_outcome call_outcome(const struct call *call);
 /** The final reads go one at a time, so of thousands of keys they take every so many. */
 static inline uint32_t load_stride(void) { return 1 + load.key_count / FINAL_READS_MAX; }
 
-/** The argument NAME. */
-const char *load_text(const char *name);
-uint32_t load_number(const char *name);
-
 void load_submit(const struct kind *kind, uint32_t client, uint32_t key);
 
 /** These run the event loop. */
@@ -102,9 +99,6 @@ struct event *load_repeat_every(uint32_t ms, event_callback_fn action, void *arg
 
 /** Reports that WHAT has just happened. */
 void load_note(const char *what, struct slice text);
-
-/** True if a blocking call that has ended with ERROR is to be repeated, after a pause. Ends the process if that never stops. */
-bool load_repeats(enum kv_status status, const struct kv_error *error);
 
 static inline struct stamp stamp_from(struct kv_version version) { return (struct stamp){version.hlc, version.id}; }
 

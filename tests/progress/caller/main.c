@@ -14,15 +14,7 @@
 #pragma weak kv_region_set_replicas
 
 enum {
-	CLIENT_PORT = 7001,
-	PEER_PORT = 7101,
-	NODE_COUNT_MAX = 9,
-	REGION_REPLICAS_MAX = 3,
 	MIX_MAX = 64,
-	SETUP_MS = 20000,
-	REPEATS_MAX = 600,
-	REPEAT_PAUSE_US = 100000,
-	SETTLE_US = 2000000, /* in which the nodes measure their distances */
 	WARM_UP_GETS = 24,
 };
 
@@ -32,45 +24,9 @@ static const struct family *const families[] = {&registers, &transactions, &coll
 static const struct kind *mix[MIX_MAX];
 static size_t mix_count;
 
-static char **arguments;
 static FILE *report;
-static usec_t began_us;
 static uint32_t submitted, open_count;
 static uint32_t mix_open_count; /* without the calls of bystanders */
-
-const char *load_text(const char *name)
-{
-	size_t size = strlen(name);
-	for (char **word = arguments; *word; word++) {
-		if (strncmp(*word, name, size) == 0 && (*word)[size] == '=')
-			return *word + size + 1;
-	}
-	KV_UNREACHABLE("every field of a scenario is an argument");
-}
-
-uint32_t load_number(const char *name) { return (uint32_t)strtoul(load_text(name), NULL, 10); }
-
-static void need(enum kv_status status, const struct kv_error *error)
-{
-	if (status == KV_OK)
-		return;
-	fprintf(stderr, "%s: %s\n", kv_status_name(status), error->message);
-	_exit(EXIT_FAILURE);
-}
-
-bool load_repeats(enum kv_status status, const struct kv_error *error)
-{
-	static uint32_t repeats;
-	if (status == KV_OK || status == KV_NOT_FOUND) {
-		repeats = 0;
-		return false;
-	}
-
-	if (++repeats == REPEATS_MAX)
-		need(status, error);
-	usleep(REPEAT_PAUSE_US);
-	return true;
-}
 
 /* ---- Requests ---- */
 
@@ -95,7 +51,7 @@ enum history_outcome call_outcome(const struct call *call)
 }
 
 /** -1 before the load. */
-static int64_t time_of(usec_t us) { return began_us == 0 ? -1 : (int64_t)(us - began_us); }
+static int64_t time_of(usec_t us) { return setup_ended_us() == 0 ? -1 : (int64_t)(us - setup_ended_us()); }
 
 void load_note(const char *what, struct slice text)
 {
@@ -175,17 +131,17 @@ void load_submit(const struct kind *kind, uint32_t client, uint32_t key)
 
 static uint32_t draw_timeout_ms(void)
 {
-	uint32_t timed_pct = load_number("timed_pct");
+	uint32_t timed_pct = setup_number("timed_pct");
 	bool is_timed = timed_pct == 100 || rng_below(&load.rng, 100) < timed_pct;
-	return is_timed ? load_number("timeout_ms") : 0;
+	return is_timed ? setup_number("timeout_ms") : 0;
 }
 
 static void send_burst(evutil_socket_t fd, short what, void *arg)
 {
-	uint32_t hot_count = load_number("hot_keys");
+	uint32_t hot_count = setup_number("hot_keys");
 	static uint32_t periods;
-	bool is_lone = load_number("alternates") && periods++ % 2 == 1;
-	for (uint32_t left = is_lone ? 1 : load_number("burst"); left > 0 && submitted < load.count; left--) {
+	bool is_lone = setup_number("alternates") && periods++ % 2 == 1;
+	for (uint32_t left = is_lone ? 1 : setup_number("burst"); left > 0 && submitted < load.count; left--) {
 		bool is_hot = hot_count > 0 && rng_below(&load.rng, 2) == 0;
 		uint32_t key = (uint32_t)rng_below(&load.rng, is_hot ? hot_count : load.key_count);
 		load.plain.timeout_ms = load.locking.timeout_ms = draw_timeout_ms();
@@ -201,89 +157,43 @@ static void on_ignored(struct kv_client *client, const struct kv_error *error, c
 static void send_neighbours_value(evutil_socket_t fd, short what, void *client)
 {
 	struct call call = {.key = submitted};
-	size_t size = load_number("neighbour_size");
+	size_t size = setup_number("neighbour_size");
 	CLEANUP(free_ptr) void *value = xcalloc(1, size);
-	need(kv_put_async(client, &load.plain, call_key(&call, "large"), kv_slice_of(value, size), on_ignored, NULL,
-			  &call.error),
-	     &call.error);
+	setup_need(kv_put_async(client, &load.plain, call_key(&call, "large"), kv_slice_of(value, size), on_ignored,
+				NULL, &call.error),
+		   &call.error);
 }
 
 /* ---- The setup ---- */
 
-static void on_log(enum kv_log_level level, const char *event, const char *message, void *arg)
-{
-	fprintf(stderr, "%" PRIu64 " %s: %s\n", clock_mono_us() - began_us, event, message);
-}
-
 /** BASE and ZONE may be NULL. */
 static struct kv_client *open_client(struct event_base *base, const char *zone)
 {
-	CLEANUP(buf_release) struct buf endpoints = BUF_INIT;
-	for (uint32_t i = 0; i < load_number("nodes"); i++)
-		buf_printf(&endpoints, "%s127.0.0.1:%u", i > 0 ? "," : "", CLIENT_PORT + i);
-	buf_append(&endpoints, "", 1);
-
-	struct kv_error error;
-	struct kv_config *config = kv_config_new();
-	need(kv_config_set(config, "endpoints", (const char *)endpoints.data, &error), &error);
-	kv_config_set_log(config, on_log, NULL);
-	if (zone)
-		need(kv_config_set(config, "zone", zone, &error), &error);
-	if (*load_text("layout"))
-		need(kv_config_set(config, "region", "r0", &error), &error);
-	if (base && load_number("forwards"))
-		need(kv_config_set(config, "route", "endpoint", &error), &error);
-	if (base && !load_number("hedges"))
-		need(kv_config_set(config, "hedge_ms", "0", &error), &error);
+	struct kv_config *config = setup_config(zone);
+	if (base && setup_number("forwards"))
+		setup_set(config, "route", "endpoint");
+	if (base && !setup_number("hedges"))
+		setup_set(config, "hedge_ms", "0");
 	if (base)
 		kv_config_set_event_base(config, base);
 
-	struct kv_client *client;
-	need(kv_open(config, &client, &error), &error);
-	kv_config_free(config);
-	return client;
-}
-
-static void form_cluster(void)
-{
-	char texts[NODE_COUNT_MAX][KEY_TEXT_SIZE];
-	const char *peers[NODE_COUNT_MAX];
-	struct kv_cluster_spec spec = {sizeof spec, .partitions = 16, .name = "progress", .peer_addresses = peers,
-				       .address_count = load_number("nodes")};
-	KV_ASSERT(spec.address_count <= NODE_COUNT_MAX);
-	for (uint32_t i = 0; i < spec.address_count; i++) {
-		snprintf(texts[i], sizeof texts[i], "127.0.0.1:%u", PEER_PORT + i);
-		peers[i] = texts[i];
-	}
-
-	char names[NODE_COUNT_MAX][KEY_TEXT_SIZE];
-	struct kv_region_spec regions[NODE_COUNT_MAX];
-	for (const char *at = load_text("layout"); *at; at += 1 + (at[1] == '+')) {
-		size_t i = spec.region_count++;
-		snprintf(names[i], sizeof names[i], "r%zu", i);
-		regions[i] = (struct kv_region_spec){names[i],
-						     MIN((uint32_t)(*at - '0'), (uint32_t)REGION_REPLICAS_MAX)};
-		spec.regions = regions;
-	}
-
-	struct kv_error error;
-	need(kv_cluster_init(load.blocking, NULL, &spec, SETUP_MS, &error), &error);
+	return setup_open(config);
 }
 
 /** Commits the number of replicas that FIELD gives the scenario's resized region, if it has one. */
 static void resize_region(const char *field)
 {
-	if (load_number("replicas_before") == load_number("replicas_after"))
+	if (setup_number("replicas_before") == setup_number("replicas_after"))
 		return;
 
 	char name[KEY_TEXT_SIZE];
-	snprintf(name, sizeof name, "r%u", load_number("resized"));
+	snprintf(name, sizeof name, "r%u", setup_number("resized"));
 	struct kv_error error;
-	need(kv_region_set_replicas(load.blocking, name, load_number(field), SETUP_MS, &error), &error);
+	setup_need(kv_region_set_replicas(load.blocking, name, setup_number(field), SETUP_MS, &error), &error);
 
 	/* Nothing is staged if the region has that number already. */
 	enum kv_status status = kv_changes_commit(load.blocking, /* epoch= */ 0, SETUP_MS, &error);
-	need(status == KV_INVALID ? KV_OK : status, &error);
+	setup_need(status == KV_INVALID ? KV_OK : status, &error);
 }
 
 /** Returns when no partition moves or waits to. False if that takes too long. */
@@ -307,12 +217,12 @@ static bool await_moves(void)
 static struct kv_options create_bucket(const char *name, bool strong_writes)
 {
 	const struct kv_bucket_policy policy = {offsetof(struct kv_bucket_policy, replies),
-						.quota_bytes = load_number("quota"),
-						.rate = load_number("rate_limit"), .strong_writes = strong_writes};
+						.quota_bytes = setup_number("quota"),
+						.rate = setup_number("rate_limit"), .strong_writes = strong_writes};
 	struct kv_options options = {sizeof options, .level = KV_LEVEL_STRONG};
 	struct kv_error error;
-	while (load_repeats(kv_bucket_create(load.blocking, name, &policy, SETUP_MS, &options.bucket, &error),
-			    &error))
+	while (setup_repeats(kv_bucket_create(load.blocking, name, &policy, SETUP_MS, &options.bucket, &error),
+			     &error))
 		continue;
 	return options;
 }
@@ -329,12 +239,12 @@ static void open_clients(void)
 	static const char *const zones[] = {"z0", "z1", "z2"};
 	for (uint32_t i = 0; i < load.client_count; i++) {
 		load.clients[i] =
-			open_client(load.base, load_number("zoned") ? zones[i % ARRAY_SIZE(zones)] : NULL);
+			open_client(load.base, setup_number("zoned") ? zones[i % ARRAY_SIZE(zones)] : NULL);
 
-		for (struct call call = {0}; load_number("warm") && call.key < WARM_UP_GETS; call.key++)
-			need(kv_get_async(load.clients[i], NULL, call_key(&call, "none"), on_ignored, NULL,
-					  &call.error),
-			     &call.error);
+		for (struct call call = {0}; setup_number("warm") && call.key < WARM_UP_GETS; call.key++)
+			setup_need(kv_get_async(load.clients[i], NULL, call_key(&call, "none"), on_ignored, NULL,
+						&call.error),
+				   &call.error);
 	}
 	load_run_for(USEC_PER_SEC);
 }
@@ -352,7 +262,7 @@ static const struct kind *kind_named(struct slice name)
 
 static void read_mix(void)
 {
-	for (const char *at = load_text("mix"); *at; at += strspn(at, ",")) {
+	for (const char *at = setup_text("mix"); *at; at += strspn(at, ",")) {
 		size_t size = strcspn(at, ",");
 		KV_ASSERT(mix_count < MIX_MAX);
 		mix[mix_count++] = kind_named(slice_of(at, size));
@@ -362,22 +272,22 @@ static void read_mix(void)
 
 static void set_up(void)
 {
-	rng_init(&load.rng, load_number("seed"));
-	load.client_count = load_number("clients");
-	load.key_count = load_number("keys");
-	load.value_size = load_number("size");
-	load.count = load_number("requests");
+	rng_init(&load.rng, setup_number("seed"));
+	load.client_count = setup_number("clients");
+	load.key_count = setup_number("keys");
+	load.value_size = setup_number("size");
+	load.count = setup_number("requests");
 	KV_ASSERT(load.client_count > 0 && load.client_count <= CLIENTS_MAX);
 	read_mix();
 
 	load.base = event_base_new();
 	load.blocking = open_client(NULL, NULL);
-	form_cluster();
+	setup_form_cluster(load.blocking);
 	load.plain = create_bucket("plain", /* strong_writes= */ false);
 	load.locking = create_bucket("locking", /* strong_writes= */ true);
 	resize_region("replicas_before");
 	usleep(SETTLE_US);
-	if (*load_text("layout") && !await_moves())
+	if (*setup_text("layout") && !await_moves())
 		fputs("violation\tmoves: they did not end before the load\n", report);
 
 	for (size_t i = 0; i < ARRAY_SIZE(families); i++) {
@@ -405,12 +315,10 @@ void load_await_calls(void)
 
 static void run_load(void)
 {
-	puts("begins");
-	fflush(stdout);
-	began_us = clock_mono_us();
+	setup_end();
 
-	load_repeat_every(load_number("period_ms"), send_burst, NULL);
-	if (load_number("neighbour_size") > 0)
+	load_repeat_every(setup_number("period_ms"), send_burst, NULL);
+	if (setup_number("neighbour_size") > 0)
 		load_repeat_every(1000, send_neighbours_value, open_client(load.base, NULL));
 	bystanders_start();
 
@@ -423,26 +331,26 @@ static void run_load(void)
 /** Lets `calm_ms` pass after the load and the faults. */
 static void await_calm(void)
 {
-	usec_t now_us = clock_mono_us(), healed_us = began_us + load_number("healed_ms") * USEC_PER_MSEC;
-	load_run_for(MAX(now_us, healed_us) - now_us + load_number("calm_ms") * USEC_PER_MSEC);
+	usec_t now_us = clock_mono_us(), healed_us = setup_ended_us() + setup_number("healed_ms") * USEC_PER_MSEC;
+	load_run_for(MAX(now_us, healed_us) - now_us + setup_number("calm_ms") * USEC_PER_MSEC);
 }
 
 int main(int argc, char **argv)
 {
-	arguments = argv;
+	setup_init(argv);
 	report = fopen("report", "we");
 	KV_ASSERT(report);
 
 	set_up();
-	bool compares_speed = load_number("calm_ms") > 0;
-	if (compares_speed && load_number("warm"))
+	bool compares_speed = setup_number("calm_ms") > 0;
+	if (compares_speed && setup_number("warm"))
 		bystanders_measure(/* is_after= */ false);
 
 	bystanders_prepare();
 	resize_region("replicas_after");
 	run_load();
 
-	if (*load_text("layout") && !await_moves())
+	if (*setup_text("layout") && !await_moves())
 		fputs("violation\tmoves: they did not end after the faults\n", report);
 
 	if (compares_speed) {

@@ -63,7 +63,7 @@ static void prepare(void)
 {
 	counters = xcalloc(load.key_count, sizeof *counters);
 	for (uint32_t i = 0; i < CONNECTIONS; i++) {
-		uint32_t node = (load_number("victim") + load_number("victims") + i % 2) % load_number("nodes");
+		uint32_t node = (setup_number("victim") + setup_number("victims") + i % 2) % setup_number("nodes");
 		connections[i] = redisAsyncConnect("127.0.0.1", (int)(REDIS_PORT + node));
 		KV_ASSERT(connections[i] && connections[i]->err == 0);
 		redisLibeventAttach(connections[i], load.base);

@@ -194,7 +194,7 @@ static void prepare(void)
 static bool judge(struct verdict *v)
 {
 	for (struct call call = {.client = CLIENTS_MAX}; call.key < history.key_count; call.key += load_stride()) {
-		while (is_written[call.key] && load_repeats(run_blocking(&call, HISTORY_GET), &call.error))
+		while (is_written[call.key] && setup_repeats(run_blocking(&call, HISTORY_GET), &call.error))
 			continue;
 	}
 

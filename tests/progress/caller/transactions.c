@@ -126,7 +126,7 @@ static void prepare(void)
 	struct kv_error error;
 	struct kv_txn *txn = kv_txn_new();
 	kv_txn_del(txn, load.locking.bucket, kv_slice_str("none"));
-	while (load_repeats(kv_txn_commit(load.blocking, NULL, txn, NULL, &error), &error))
+	while (setup_repeats(kv_txn_commit(load.blocking, NULL, txn, NULL, &error), &error))
 		continue;
 	kv_txn_free(txn);
 }
@@ -153,8 +153,8 @@ static bool read_in_the_end(uint32_t key, struct verdict *v)
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	struct call call = {.client = CLIENTS_MAX, .key = key};
 	const struct serial_step *read = begin_single(&call, SERIAL_READ);
-	while (load_repeats(kv_get(load.blocking, &load.locking, call_key(&call, PREFIX), &item, &call.error),
-			    &call.error))
+	while (setup_repeats(kv_get(load.blocking, &load.locking, call_key(&call, PREFIX), &item, &call.error),
+			     &call.error))
 		continue;
 
 	ended(&call, &item);

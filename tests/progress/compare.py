@@ -1,0 +1,135 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The comparison of releases: runs the program of each seed on two of them, and reports what got worse. Prints TAP.
+
+Two runs of a program differ by chance too, as in which node a request meets. So a difference counts only if it
+comes back in further pairs of runs, with other random numbers.
+"""
+
+import argparse
+import gc
+import itertools
+import json
+import multiprocessing
+import os
+import random
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+import accepted
+import differences
+import programs
+from traffic import Traffic
+from world import World, keep_logs, stay_on_this_processor
+
+CONFIRMATIONS = 3
+FIRST_WITH_REGIONS = 0, 10, 0
+
+
+def parse_arguments():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument('build', type=Path, help="this tree's build directory")
+    parser.add_argument('earlier', type=Path, help='the build of the earlier release')
+    parser.add_argument('seeds', metavar='SEEDS', nargs='*', help='a seed, or a range such as 100-199')
+    parser.add_argument('--later', type=Path, help='the build of a release, to judge in place of this tree')
+    parser.add_argument('--minutes', type=float, help='run fresh seeds for so long')
+    parser.add_argument('--only', type=int, action='append', metavar='JOB', help='leave the other jobs out')
+    parser.add_argument('--keep', type=Path, help='copy the logs and reports of the last runs into this directory')
+    parser.add_argument('--jobs', type=int, default=len(os.sched_getaffinity(0)), help='seeds at a time')
+    return parser.parse_intermixed_args()
+
+
+def version_of(build):
+    version = json.loads((build / 'meson-info/intro-projectinfo.json').read_text())['version']
+    return tuple(int(number) for number in version.split('.'))
+
+
+def run_on(options, side, program):
+    """SIDE is 'earlier' or 'later'. Raises RuntimeError if a node or the program fails."""
+    build = (getattr(options, side) or options.build).resolve()
+    gc.collect()  # closes the sockets of the run before
+    with tempfile.TemporaryDirectory() as home:
+        world = World(program, Path(home), options.build.resolve(), build, build)
+        traffic = Traffic(world.caller)
+        try:
+            calls = differences.calls_in(world.run(traffic))
+        except RuntimeError as error:
+            raise RuntimeError(f'on the {side} release, {error}') from None
+        finally:
+            if options.keep:
+                keep_logs(home, options.keep / side)
+
+    return differences.Run(calls, traffic.of_jobs, traffic.between_nodes)
+
+
+def find_differences(options, drawn):
+    """Returns the program with its timeouts, and what the later release does worse."""
+    trial = run_on(options, 'earlier', drawn.with_timeouts(itertools.repeat(programs.TIMEOUT_MS_MAX)))
+    program = drawn.with_timeouts(trial.slowest_ms(job) for job in range(len(drawn.jobs)))
+
+    version = version_of(options.earlier)
+    found = [each for each in differences.between(program, trial, run_on(options, 'later', program))
+             if not accepted.excuses(version, program, each)]
+
+    for number in range(1, CONFIRMATIONS + 1):
+        if not found:
+            break
+        varied = program._replace(seed=program.seed + number * 1_000_003)
+        again = differences.between(varied, run_on(options, 'earlier', varied), run_on(options, 'later', varied))
+        subjects = {each.subject() for each in found}
+        found = [each for each in again if each.subject() in subjects]
+
+    return program, found
+
+
+def compare(task):
+    """Returns the title of the seed, and the lines that describe what is wrong."""
+    options, seed = task
+    program = programs.of_seed(seed)
+    if options.only:
+        program = program._replace(jobs=tuple(program.jobs[job] for job in options.only))
+
+    stay_on_this_processor()
+    try:
+        program, found = find_differences(options, program)
+    except RuntimeError as error:
+        found = str(error).splitlines()
+    return seed, found and [*program.lines(), *map(str, found)]
+
+
+def seeds_of(options):
+    if not options.minutes:
+        for text in options.seeds:
+            first, _, last = text.partition('-')
+            yield from range(int(first), int(last or first) + 1)
+        return
+
+    first = random.randrange(1 << 20, 1 << 30)
+    yield from range(first, first + int(1000 * options.minutes))  # more than there is time for
+
+
+def main():
+    options = parse_arguments()
+    has_regions = version_of(options.earlier) >= FIRST_WITH_REGIONS
+    tasks = [(options, seed) for seed in seeds_of(options) if has_regions or not programs.of_seed(seed).layout]
+
+    began = time.monotonic()
+    count = failed = 0
+    with multiprocessing.Pool(options.jobs, maxtasksperchild=1) as pool:
+        for seed, found in pool.imap_unordered(compare, tasks):
+            count += 1
+            failed += bool(found)
+            seconds = time.monotonic() - began
+            if found:
+                found.append(f'found after {seconds:.0f} s')
+            print(f'{"not ok" if found else "ok"} {count} - seed {seed}', *found, sep='\n# ', flush=True)
+            if options.minutes and seconds > 60 * options.minutes:
+                break
+
+    print(f'1..{count}')
+    return int(failed > 0)
+
+
+if __name__ == '__main__':
+    sys.exit(main())
