@@ -113,7 +113,8 @@
 	X(heldoneshard, "a transaction waits only for the held writes of its own shard")                           \
 	X(oldlock, "a transaction's lock may take a ballot that was promised long before it began")                \
 	X(oldballot, "a ballot that was promised ahead is judged by the client's time alone")                      \
-	X(bootlead, "a replica that has restarted tells its promise floor before that time has come")              \
+	X(leadclock, "the clock takes over the lead of a ballot that is dated ahead")                              \
+	X(bootlead, "a node that has restarted issues versions before its time has come")                          \
 	X(heldahead, "a transaction may lock a key below the client's held writes")                                \
 	X(heldflush, "a flush raises the origin of an eventual write to its lock's ballot")                        \
 	X(heldtwice, "the first try of a write with acks=any has its ballot as its origin")                        \

@@ -78,7 +78,7 @@ if get_option('mutants')
     'move': 'noxfer,nosession,earlysource,onesource,nodrop',
     'combine': 'combinelow,searchgap',
     'rescue': 'norescue,noguard,anyack,goneorigin,aheadlow',
-    'origins': 'oldlock,oldballot,bootlead',
+    'origins': 'oldlock,oldballot',
     'offer': 'digestbuild,digestweak,digestfence,digeststored,digestunkeyed,offerlate,offerdirty,offerraw,offerunchecked,offerwaits,offerclock',
     'tree': 'treehalf,treetwice,treemarked',
     'update': 'ylow',

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/core/core.h"
 
+#include "base/mutant.h"
 #include "collection/flush.h"
 #include "collection/page_key.h"
 #include "proto/keyhash.h"
@@ -40,14 +41,31 @@ bool core_yields(const struct node_core *core)
 	return core->op_count > core->config.ops_max / 4 || core->write_bytes > WRITE_BYTES_MAX / 8;
 }
 
+static hlc_t end_of_millisecond(hlc_t time) { return hlc_from_ms(hlc_ms(time) + 1) - 1; }
+
 bool core_fresh_version(struct node_core *core, struct version *ret)
 {
-	hlc_t hlc;
-	if (BUGGIFY(core, clock_waits) || setback_wait_ms(core) > 0 ||
-	    !hlc_now(&core->clock, core->now.wall_us, &hlc)) {
+	hlc_t hlc = core_clock(core);
+	if (end_of_millisecond(hlc) - hlc < CLOCK_GAP_UNITS)
+		core->clock.last = end_of_millisecond(hlc);
+
+	bool is_current = MUTANT(bootlead) ? setback_wait_ms(core) == 0 : core_clock_is_current(core);
+	if (BUGGIFY(core, clock_waits) || !is_current || !hlc_now(&core->clock, core->now.wall_us, &hlc)) {
 		core->stats.clock_waits++;
 		return false;
 	}
+	*ret = version_of_node(hlc, core->self);
+	return true;
+}
+
+bool core_version_ahead(struct node_core *core, usec_t lead_us, struct version *ret)
+{
+	hlc_t hlc = end_of_millisecond(hlc_from_wall_us(core->now.wall_us + lead_us));
+	if (hlc - CLOCK_GAP_UNITS < core_clock(core) || hlc > core->clock.limit)
+		return false;
+
+	if (MUTANT(leadclock))
+		core_observe(core, hlc);
 	*ret = version_of_node(hlc, core->self);
 	return true;
 }

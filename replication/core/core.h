@@ -205,6 +205,13 @@ uint64_t core_span(const struct node_core *core, uint64_t id);
 /** A fresh version of this node, or false while the clock's limit is not durable. */
 MUST_USE bool core_fresh_version(struct node_core *core, struct version *ret);
 
+/**
+ * A ballot of this node LEAD_US ahead of its wall clock, which the clock does not take over. It ends a gap that core_fresh_version leaves in each
+ * millisecond. Two calls may return the same, but only one of them can win the promises of a key's quorum. False, and *RET stays, if the
+ * clock is that far already, or its limit is not.
+ */
+MUST_USE bool core_version_ahead(struct node_core *core, usec_t lead_us, struct version *ret);
+
 /** The cluster's clock now. */
 hlc_t core_clock(const struct node_core *core);
 

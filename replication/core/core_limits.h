@@ -5,8 +5,9 @@
 
 #include "proto/limits.h"
 
-#define CLOCK_JUMP_MS      60000u             /* a wall clock that moves on by more at once may be wrong */
-#define CLOCK_PROOF_US     (3 * USEC_PER_SEC) /* then the others are heard first */
+#define CLOCK_GAP_UNITS    128u   /* the last 2 microseconds of each millisecond are kept for core_version_ahead */
+#define CLOCK_JUMP_MS      60000u /* a wall clock that moves on by more at once may be wrong */
+#define CLOCK_PROOF_US     (3 * USEC_PER_SEC)                  /* then the others are heard first */
 #define CLOCK_SETBACK_MS   (HLC_LIMIT_AHEAD_MS + MAX_DRIFT_MS) /* a longer wait for the clock means it went back */
 #define REPLICA_TIMEOUT_US (500 * USEC_PER_MSEC) /* a replica that has not answered by then gets a hint */
 

@@ -144,13 +144,6 @@ static void ask_old_members(struct node_core *core, struct move *move)
 	}
 }
 
-/** Makes the fence durable. False if this node's clock cannot follow it. */
-static bool take_fence(struct node_core *core, const struct move *move)
-{
-	return move->stays ? partition_stay(core, move->partition, move->fence)
-			   : partition_join(core, move->partition, move->fence, move->seal);
-}
-
 /** A majority has answered: joins, or goes on where a former life stopped. */
 static void opened(struct node_core *core, struct move *move)
 {
@@ -163,11 +156,20 @@ static void opened(struct node_core *core, struct move *move)
 			move_fails(core, move, "this node's clock may be wrong");
 			return;
 		}
-		/* Promises up to the fence may be asked about after a restart: the clock's durable limit then stands for them. */
-		if (move->fence > core->clock.limit || !take_fence(core, move)) {
-			move_fails(core, move, "the clocks of the old replicas are ahead of this node's");
+
+		/* A promise may be dated ahead, as after a restart. The clock would pass that lead on to all writes. */
+		if (COVER_IF(move->fence > core_clock(core), join_waits_for_clock)) {
+			move->next_us =
+				core->now.mono_us + (hlc_ms(move->fence - core_clock(core)) + 1) * USEC_PER_MSEC;
 			return;
 		}
+
+		/* Promises up to the fence may be asked about after a restart: the clock's durable limit then stands for them. */
+		KV_ASSERT(move->fence <= core->clock.limit);
+		if (move->stays)
+			partition_stay(core, move->partition);
+		else
+			partition_join(core, move->partition, move->seal);
 		core->stats.moves_opened++;
 		move->token = p->join_token;
 		move->step = MOVE_IS_JOINING;

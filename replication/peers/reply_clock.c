@@ -35,7 +35,6 @@ bool reply_take_clocks(struct node_core *core, const struct msg *m)
 	const struct msg_replica_reply *a = &m->answer;
 	KV_ASSERT(m->reply && opcode_is_replica(m->opcode));
 	core_observe(core, a->record.ver.hlc);
-	core_observe(core, a->promise.hlc);
 	core_observe(core, a->stored.hlc);
 	return answer_is_sane(core, m);
 }

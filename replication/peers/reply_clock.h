@@ -18,7 +18,7 @@ struct node_core;
 /** Answers a client of this core. M is copied; what it points to must live as long as the actions. */
 void core_reply(struct node_core *core, uint64_t client, const struct msg *m);
 
-/** Advances the clock past the versions in M, a replica's response. False if no correct clock can have made them: M counts as refused. */
+/** Advances the clock past the records in M, a replica's response; a promise may be dated ahead (op/paxos/fairness.h). False if no correct clock can have made them: M counts as refused. */
 MUST_USE bool reply_take_clocks(struct node_core *core, const struct msg *m);
 
 #endif

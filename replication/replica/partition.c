@@ -240,14 +240,11 @@ uint64_t partition_save(struct node_core *core, uint16_t partition)
 	return p->save_token;
 }
 
-bool partition_join(struct node_core *core, uint16_t partition, hlc_t fence, struct version seal)
+void partition_join(struct node_core *core, uint16_t partition, struct version seal)
 {
 	struct partition *p = partition_at(core, partition);
 	struct row row = cluster_map_row(core->map, partition);
 	KV_ASSERT(row.move && row_position(&row, core->self) >= 0);
-	core_observe(core, fence);
-	if (COVER_IF(core_clock(core) < fence, join_waits_for_clock))
-		return false;
 	p->session = row.move->session;
 	p->stage = MOVE_COPYING;
 	p->joined = core_clock(core);
@@ -256,23 +253,18 @@ bool partition_join(struct node_core *core, uint16_t partition, hlc_t fence, str
 	blob_unref(p->cursor);
 	p->cursor = NULL;
 	p->join_token = partition_save(core, partition);
-	return true;
 }
 
-bool partition_stay(struct node_core *core, uint16_t partition, hlc_t fence)
+void partition_stay(struct node_core *core, uint16_t partition)
 {
 	struct partition *p = partition_at(core, partition);
 	struct row row = cluster_map_row(core->map, partition);
 	KV_ASSERT(row.move && row_has(row.move->old_row, row.move->old_count, core->self));
-	core_observe(core, fence);
-	if (core_clock(core) < fence)
-		return false;
 	p->session = row.move->session;
 	p->stage = MOVE_CHECKING;
 	if (!MUTANT(shrinknofloor))
 		p->joined = MAX(p->joined, core_clock(core));
 	p->join_token = partition_save(core, partition);
-	return true;
 }
 
 bool partition_serves(struct node_core *core, uint16_t partition)

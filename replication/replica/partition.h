@@ -58,17 +58,16 @@ struct partition *partition_at(struct node_core *core, uint16_t partition);
 uint64_t partition_save(struct node_core *core, uint16_t partition);
 
 /**
- * This node becomes a replica by the move in force, its range being empty: a majority of the old members has told FENCE, the
- * greatest of their clocks under the joint map, and SEAL, the greatest of their seals. Raises the floors, sets stage
- * MOVE_COPYING and saves. False, and nothing happens, while this node's clock cannot follow FENCE: try again soon.
+ * This node becomes a replica by the move in force, its range being empty. Its clock has passed the promises of a majority of the old members
+ * under the joint map, and SEAL is the greatest of their seals. Raises the floors, sets stage MOVE_COPYING and saves.
  */
-MUST_USE bool partition_join(struct node_core *core, uint16_t partition, hlc_t fence, struct version seal);
+void partition_join(struct node_core *core, uint16_t partition, struct version seal);
 
 /**
  * The same for a node that stays while the move in force shrinks the set. It keeps its records, its seal and its drop floor, so its
  * stage is MOVE_CHECKING.
  */
-MUST_USE bool partition_stay(struct node_core *core, uint16_t partition, hlc_t fence);
+void partition_stay(struct node_core *core, uint16_t partition);
 
 /**
  * False while this node is only a new member of the partition and has not joined durably; such requests are answered BUSY. Also

@@ -509,10 +509,10 @@ static enum replica_answer refuse(struct node_core *core, node_id from, const st
 	if (req->opcode == OP_READ && from != core->self && !setback &&
 	    COVER_IF(!core_clock_is_current(core), read_before_clock))
 		return ANSWER_BUSY;
-	/* A rejection would name the promise floor of the restart, which still lies ahead, and draw all clocks up to it. */
+	/* A rejection would name the promise floor of the restart, which still lies ahead. A node of 0.10.0 would advance its clock to that. */
 	bool needs_promise = req->opcode != OP_READ && req->opcode != OP_PUSH;
 	if (needs_promise && !setback && !core_clock_is_current(core) &&
-	    version_at_most(v, slots_floors(core->slots, r->partition)->promise) && !MUTANT(bootlead))
+	    version_at_most(v, slots_floors(core->slots, r->partition)->promise))
 		return ANSWER_BUSY;
 	bool stores = req->opcode == OP_ACCEPT || req->opcode == OP_COPY || req->opcode == OP_PUSH;
 	/* What is stored may be overwritten and remembered; after a restart the clock's durable limit stands for that memory. */

@@ -135,9 +135,8 @@ def one_node_recovers_east_while_the_others_serve(c):
         count = 0
         while not done.wait(0.1):
             count += 1
-            # Each kvctl is a client of its own, so two of its writes of one key could end in either order.
-            c.put_locally('east', f'steady{count}', str(count))
-            equal(c.get_locally('east', f'steady{count}'), str(count))
+            c.put_locally('east', 'steady', str(count))
+            equal(c.get_locally('east', 'steady'), str(count))
         return count
 
     done = threading.Event()

@@ -30,11 +30,8 @@ def local(region):
 
 def take_turn(ctl, turn):
     equal(int(ctl.must('incr', 'turns', *SLOW, seconds=PATIENCE)), turn)
-
-    # Each kvctl is a client of its own, so two of its writes of one key could end in either order.
-    key = f'turn{turn}'
-    ctl.must('put', key, str(turn), '--acks', 'local', *local('east'), *SLOW, seconds=PATIENCE)
-    equal(int(ctl.must('get', key, '--replies', 'local', *local('east'), *SLOW, seconds=PATIENCE)), turn)
+    ctl.must('put', 'last', str(turn), '--acks', 'local', *local('east'), *SLOW, seconds=PATIENCE)
+    equal(int(ctl.must('get', 'last', '--replies', 'local', *local('east'), *SLOW, seconds=PATIENCE)), turn)
 
 
 @contextlib.contextmanager

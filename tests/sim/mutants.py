@@ -91,7 +91,7 @@ ELSEWHERE = {'deadmixed', 'mapearly', 'mapforget', 'mapvoters', 'mapfresh', 'map
              'batchcold', 'batchgap', 'batchunconfirmed', 'earlyfailed', 'earlyparts',  # test_batch_read.c
              'lockdeclined',  # test_lock_plan.c
              'listblind', 'listmark', 'listguess',  # port/test_sim_deletions.c
-             'oldballot', 'bootlead',  # test_origins.c
+             'oldballot',  # test_origins.c
              'treetrim',  # test_tree.c
              'digestbuild', 'digestweak', 'digestfence', 'digeststored', 'digestunkeyed', 'offerlate',
              'offerdirty', 'offerraw', 'offerunchecked', 'offerwaits', 'offerclock',  # test_offer.c

@@ -489,6 +489,17 @@ bool sim_run(struct sim *sim)
 	return !sim->verdict.violated;
 }
 
+void sim_allow_clock_offset(struct sim *sim, usec_t offset_us)
+{
+	struct history *h = &sim->history;
+	if (sim->origins.offset_us == 0 && offset_us > 0) {
+		h->skew_us += MAX_DRIFT_MS * USEC_PER_MSEC;
+		h->stale_slack_us = MAX(h->stale_slack_us, h->skew_us);
+		h->clock_bound_us = MAX(h->clock_bound_us, h->skew_us);
+	}
+	sim->origins.offset_us = MAX(sim->origins.offset_us, offset_us);
+}
+
 void sim_init(struct sim *sim, const struct sim_options *options)
 {
 	bool verbose = sim->trace.verbose, keeps_all = sim->trace.keeps_all;
@@ -505,10 +516,8 @@ void sim_init(struct sim *sim, const struct sim_options *options)
 	net_init(&sim->net, &sim->net_rng,
 		 options->node_count + options->client_count + (options->membership || options->ranges));
 	sim_regions_init(sim);
-	/* Two clocks are apart by twice the skew and what they drift in a run; a hybrid clock runs ahead of its own
-	 * physical one by the drift it allows, which happens after a node starts at its old limit. */
-	usec_t skew_us = 2 * options->skew_max_us + 400 * (usec_t)options->drift_max_ppm +
-			 (MAX_DRIFT_MS + 10) * USEC_PER_MSEC;
+	/* Two clocks are apart by twice the skew and what they drift in a run. A hybrid clock runs ahead of neither. */
+	usec_t skew_us = 2 * options->skew_max_us + 400 * (usec_t)options->drift_max_ppm + USEC_PER_MSEC;
 	history_init(&sim->history, options->key_count, skew_us);
 	sim->history.purges = sim->history.rows_change = options->membership;
 	sim->history.stale_slack_us = options->jump_every_us ? USEC_NEVER : skew_us;

@@ -128,6 +128,9 @@ bool sim_step(struct sim *sim, usec_t end_us);
 /** Heals everything, waits until the cluster is at rest, has every key read and judges: the end of sim_run. */
 bool sim_finish(struct sim *sim);
 
+/** clock.offset is about to change. Nodes hear of that one by one, so their clocks may be as far apart as they tolerate. */
+void sim_allow_clock_offset(struct sim *sim, usec_t offset_us);
+
 /**
  * The time that a new client learns from the node at INDEX. Jumps of clocks can leave the cluster's time far ahead of every machine's.
  * During faults, a client may start with either.

@@ -134,12 +134,17 @@ hlc_t update_window_end(const struct node_core *core, const struct op *op)
 	return has_first_try ? op->t0 + hlc_from_ms(op->window_ms) : 0;
 }
 
+/** Until the clock has passed TIME. */
+static usec_t time_until_us(const struct node_core *core, hlc_t time)
+{
+	if (core_clock(core) > time)
+		return 0;
+	return (time - core_clock(core)) * USEC_PER_MSEC / HLC_UNITS_PER_MS + 1;
+}
+
 static usec_t update_wait_us(const struct node_core *core, const struct op *op)
 {
-	hlc_t end = update_window_end(core, op);
-	if (end == 0 || core_clock(core) > end)
-		return 0;
-	return (end - core_clock(core)) * USEC_PER_MSEC / HLC_UNITS_PER_MS + 1;
+	return time_until_us(core, update_window_end(core, op));
 }
 
 static void update_ask(struct node_core *core, struct op *op, uint32_t to)
@@ -198,13 +203,12 @@ static void update_prepare(struct node_core *core, struct op *op)
 			update_give_up(core, op);
 		return;
 	}
-	fairness_lead(core, op);
-	if (!combine_fresh_ballot(core, op, &ballot)) {
+	if (!combine_fresh_ballot(core, op, fairness_lead_us(core, op), &ballot)) {
 		update_again(core, op);
 		return;
 	}
 	op_forget_replies(core, op);
-	op->paxos.unknowable = false;
+	op->paxos.unknowable = op->paxos.ballot_is_early = false;
 	op->paxos.late = op_is_overtaken(core, op);
 	op_begin(core, op, PHASE_PREPARING, op_majority(op));
 	op->paxos.ballot = ballot;
@@ -298,7 +302,8 @@ static void update_plan_next(struct node_core *core, struct op *op, struct msg *
 	bool small = r->value.size <= PROMISE_VALUE_MAX;
 	if (!update_wants_next(core, op, r))
 		return;
-	if (combine_fresh_ballot(core, op, &next) && turn_plan(core, op, r, small ? NULL : req->value_in))
+	if (combine_fresh_ballot(core, op, /* lead_us= */ 0, &next) &&
+	    turn_plan(core, op, r, small ? NULL : req->value_in))
 		op->paxos.next = req->replica.next = next;
 }
 
@@ -458,6 +463,23 @@ static void update_note_promise(struct op *op, uint32_t position, const struct m
 		memcpy(reply->carriers, a->carriers, a->carrier_count * sizeof a->carriers[0]);
 }
 
+/** A quorum has promised. A ballot that is dated ahead (fairness.h) decides nothing before its time. */
+static void update_evaluate_when_due(struct node_core *core, struct op *op)
+{
+	usec_t wait_us = time_until_us(core, op->paxos.ballot.hlc);
+	if (COVER_IF(wait_us > 0, ballot_awaits_its_time)) {
+		op->paxos.ballot_is_early = true;
+		op_set_timer(core, op, MIN(core->now.mono_us + wait_us, op->deadline_us));
+		return;
+	}
+
+	/* It may have to wait for further promises. */
+	if (op->paxos.ballot_is_early)
+		op_await(core, op);
+	op->paxos.ballot_is_early = false;
+	update_evaluate(core, op);
+}
+
 static void update_promised(struct node_core *core, struct op *op, uint32_t position, const struct msg *m)
 {
 	const struct msg_replica_reply *a = &m->answer;
@@ -474,7 +496,7 @@ static void update_promised(struct node_core *core, struct op *op, uint32_t posi
 		update_note_promise(op, position, a);
 	}
 	if (quorum_verdict(&op->quorum) == QUORUM_REACHED)
-		update_evaluate(core, op);
+		update_evaluate_when_due(core, op);
 	else if (update_is_lost(core, op))
 		update_again(core, op);
 	else if (!promised)
@@ -681,6 +703,8 @@ static void update_on_timer(struct node_core *core, struct op *op)
 		update_queue(core, op);
 	else if (op->phase == PHASE_BACKOFF)
 		update_prepare(core, op);
+	else if (op->phase == PHASE_PREPARING && op->paxos.ballot_is_early)
+		update_evaluate_when_due(core, op);
 	else if (op_round_is_stuck(core, op) || !update_ask_spared(core, op))
 		update_again(core, op);
 }

@@ -9,6 +9,8 @@
 
 _Static_assert(BALLOT_WRITES_MAX <= LIN_MAX / 2, "a ballot leaves room in the lineage for the one before it");
 _Static_assert(BALLOT_WRITES_MAX <= UINT8_MAX, "op->paxos.below_ballot has bytes");
+_Static_assert(2 * BALLOT_WRITES_MAX <= CLOCK_GAP_UNITS,
+	       "the versions below a ballot that is dated ahead are its own");
 
 /** A write of the combination, and what it makes of the value before it. */
 struct combine_member {
@@ -22,12 +24,20 @@ struct members {
 	struct combine_member items[BALLOT_WRITES_MAX];
 };
 
-bool combine_fresh_ballot(struct node_core *core, struct op *op, struct version *ret)
+bool combine_fresh_ballot(struct node_core *core, struct op *op, usec_t lead_us, struct version *ret)
 {
 	if (!core_fresh_version(core, ret))
 		return false;
+
+	bool combines = op->paxos.turn && combine_is_on(core);
+	if (lead_us > 0 && core_version_ahead(core, lead_us, ret)) {
+		if (combines)
+			op->paxos.turn->reserving = *ret;
+		return true;
+	}
+
 	hlc_t last = ret->hlc + BALLOT_WRITES_MAX - 1;
-	if (!op->paxos.turn || !combine_is_on(core) || last > core->clock.limit)
+	if (!combines || last > core->clock.limit)
 		return true;
 	core_observe(core, last);
 	if (core->clock.last == last) { /* else the clock is at the drift limit */

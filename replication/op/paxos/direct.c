@@ -83,7 +83,6 @@ void op_direct_start(struct node_core *core, struct op *op)
 static void direct_put(struct node_core *core, struct op *op)
 {
 	struct version v;
-	fairness_lead(core, op);
 	bool fresh = core_fresh_version(core, &v);
 	/* A retry through another node counts on direct attempts to lie within a window above the client's t0. */
 	if (!fresh || COVER_IF(op_is_overtaken(core, op), direct_window_over)) {
@@ -122,7 +121,9 @@ static void direct_again(struct node_core *core, struct op *op)
 	op->paxos.attempt_count = 0;
 	op->paxos.attempt_open = false;
 	op->version = VERSION_NONE;
-	if (direct_applies(core, op))
+
+	/* From far away it would be too old again, and only a ballot can be dated ahead. */
+	if (direct_applies(core, op) && fairness_lead_us(core, op) == 0)
 		direct_put(core, op);
 	else
 		direct_to_ballots(core, op);

@@ -7,16 +7,15 @@
 
 enum { READ_RETRIES_FREE = 4, READ_HOLD_SPANS = 4, RIVAL_COPIES = 16 };
 
-void fairness_lead(struct node_core *core, const struct op *op)
+usec_t fairness_lead_us(const struct node_core *core, const struct op *op)
 {
 	if (!op->rejected || op->clock_refused)
-		return;
+		return 0;
+
 	/* The fate of a blind write may take the promises of all replicas (fate.h). */
 	bool needs_all = op->paxos.attempt_open && op->paxos.direct_tries > 0;
 	usec_t lead_us = needs_all ? distance_span_us(core) : distance_quorum_us(core, &op->row) * 3 / 4;
-	lead_us = MIN(lead_us, BALLOT_LEAD_MAX_US);
-	if (lead_us > 0)
-		core_observe(core, hlc_from_wall_us(core->now.wall_us + lead_us));
+	return MIN(lead_us, BALLOT_LEAD_MAX_US);
 }
 
 /** The ballot that this replica has promised and whose ACCEPT is on its way, or none. */

@@ -14,8 +14,8 @@
  *   - A proposer whose own replica has just promised a distant ballot waits for that ballot's ACCEPT before it prepares.
  *     With regions it also waits for that of a neighbour whose quorum is distant.
  *
- * Neither matters to safety: any proposer may be slow, and any clock may be ahead within MAX_DRIFT_MS. Later writes to the key
- * are delegated (op_delegate.h).
+ * The lead stays in the promises of that one key. No clock takes it over, and the ACCEPT waits until the ballot's time has come. Otherwise
+ * writes of other keys would be dated ahead, and win against later ones. Later writes to the key are delegated (op_delegate.h).
  *
  * Reads that need a ballot take no turns, so many of them could preempt each other for ever. Once one has been preempted several
  * times, a core starts only one such ballot in a few round trips. The other reads read again, and find what that ballot settled.
@@ -25,8 +25,8 @@
 
 #include "replication/op/op.h"
 
-/** Before OP draws a ballot or a version: advances the clock if the last one was refused. */
-void fairness_lead(struct node_core *core, const struct op *op);
+/** By how much OP dates its next ballot ahead; 0 unless its last one was refused. */
+usec_t fairness_lead_us(const struct node_core *core, const struct op *op);
 
 /** How long the ACCEPT of a distant ballot on the key of OP may still take; 0 if none is expected. */
 usec_t fairness_wait_us(const struct node_core *core, const struct op *op);

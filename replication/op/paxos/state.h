@@ -72,6 +72,7 @@ struct paxos_state {
 	bool attempt_open;                 /* one was sent and not proven dead */
 	bool traced;                       /* one was made, here or elsewhere */
 	bool late;                         /* so long after t0 that the client may have tried again elsewhere */
+	bool ballot_is_early;              /* a quorum has promised it, and its time has not come */
 	bool unknowable;                   /* the fate of the request cannot be determined any more */
 	hlc_t collected;                   /* deletions up to it may have been purged without a trace */
 	struct retry_response_note *notes; /* UPDATE: the responses to them (retry_response.h) */

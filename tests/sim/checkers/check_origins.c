@@ -7,6 +7,7 @@
 #include "replication/model/version.h"
 
 #define ORIGIN_AGE_MAX_MS 50u /* of docs/reference/guarantees.md */
+#define LEAD_MAX_MS       1u
 #define JUDGED_STEPS_MAX  64u
 
 struct asked_write {
@@ -66,8 +67,22 @@ static void judge(const struct origins *o, const struct asked_write *w, uint16_t
 			     opcode_name(opcode), hlc_ms(began - origin.hlc));
 }
 
-void origins_answered(const struct origins *o, uint64_t token, const struct msg *reply, struct verdict *v)
+static void judge_lead(const struct origins *o, const struct msg *reply, usec_t now_us, struct verdict *v)
 {
+	bool has_version = opcode_has(reply->opcode, IS_WRITE) && reply->result.status == KV_OK;
+	hlc_t told = MAX(reply->hlc, has_version ? reply->result.version.hlc : 0);
+	hlc_t fastest = hlc_from_wall_us(now_us + o->lead_us + o->offset_us);
+	if (told > fastest + hlc_from_ms(LEAD_MAX_MS))
+		verdict_fail(v, "lead", UINT32_MAX,
+			     "a response to %s is dated %" PRIu64 " ms ahead of every machine",
+			     opcode_name(reply->opcode), hlc_ms(told - fastest));
+}
+
+void origins_answered(const struct origins *o, uint64_t token, const struct msg *reply, usec_t now_us,
+		      struct verdict *v)
+{
+	judge_lead(o, reply, now_us, v);
+
 	const struct hmap_node *node = hmap_first_same(&o->by_token, hash_u64(token));
 	if (!node || !(opcode_has(reply->opcode, IS_WRITE) || reply->opcode == OP_TXN) ||
 	    reply->result.status != KV_OK)

@@ -96,6 +96,7 @@ static void note_for_origins(struct sim_node *n, const struct node_event *event)
 	struct origins *o = &n->sim->origins;
 	usec_t exact_us = WALL_AT_START_US + n->sim->now_us;
 	o->lag_us = MAX(o->lag_us, exact_us - MIN(exact_us, event->now.wall_us));
+	origins_allow_lead(o, event->now.wall_us - MIN(exact_us, event->now.wall_us));
 	if (event->kind == EV_REQUEST)
 		origins_asked(o, origins_token(n, event->request.client), event->request.msg, exact_us);
 }
@@ -104,7 +105,8 @@ static void act_reply(struct sim_node *n, const struct action *a)
 {
 	uint32_t client = (uint32_t)(a->reply.client >> 48);
 	uint64_t token = a->reply.client & 0xFFFFFFFFFFFF;
-	origins_answered(&n->sim->origins, origins_token(n, a->reply.client), a->reply.msg, &n->sim->verdict);
+	origins_answered(&n->sim->origins, origins_token(n, a->reply.client), a->reply.msg,
+			 WALL_AT_START_US + n->sim->now_us, &n->sim->verdict);
 	if (client == GUEST_CLIENT) {
 		if (n->guest)
 			n->guest->answered(n->guest, token, a->reply.msg);

@@ -159,6 +159,7 @@ static void a_block_replaces_the_held_write_before_it(struct world *w)
 		pass(w, USEC_PER_SEC);
 		struct resp_pipeline *p = &start(w, 0, 0, true, STEPS(set("a", "put", 0)))->pipeline;
 		p->level.floor = p->engine->host->clock(p->engine) + hlc_from_ms(MAX_DRIFT_MS / 2);
+		origins_allow_lead(&w->sim.origins, MAX_DRIFT_MS * USEC_PER_MSEC);
 		await(w);
 		start(w, shard, 0, true, STEPS(set("a", "first", 0), set("a", "block", 0)));
 		await(w);

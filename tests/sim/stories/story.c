@@ -234,6 +234,10 @@ uint32_t story_ask_at(struct story *s, uint16_t node, struct history_op wish, hl
 		client++;
 	KV_ASSERT(client < s->sim->options.client_count);
 	wish.node = node;
+
+	/* A story that names the time plays a client whose clock is wrong. */
+	if (t0 != 0)
+		origins_allow_lead(&s->sim->origins, MAX_DRIFT_MS * USEC_PER_MSEC);
 	return workload_ask(s->sim, client, &wish, t0, s->deadline_ms);
 }
 

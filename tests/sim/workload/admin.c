@@ -311,10 +311,11 @@ static void changes_keep(struct sim *sim)
 static void changes_clock_offset(struct sim *sim)
 {
 	uint64_t most_ms = percent(sim, 50) ? CLOCK_SETBACK_MS : sim->options.jump_max_us / USEC_PER_MSEC;
+	uint64_t offset_ms = rng_between(&sim->change_rng, 0, most_ms);
+	sim_allow_clock_offset(sim, offset_ms * USEC_PER_MSEC);
 	ask(sim, (struct msg_change){.kind = CHANGE_SETTINGS,
 				     .node = NODE_NONE,
-				     .settings = {.has_clock_offset = true,
-						  .clock_offset_ms = rng_between(&sim->change_rng, 0, most_ms)}});
+				     .settings = {.has_clock_offset = true, .clock_offset_ms = offset_ms}});
 }
 
 /* True if a majority of the voters would still be there without one more node, and everyone knows who they are. */

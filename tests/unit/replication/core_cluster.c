@@ -331,8 +331,9 @@ void join(struct cluster *c, node_id i, hlc_t fence)
 {
 	struct node *n = &c->nodes[i];
 	n->core->out = &n->actions;
+	core_observe(n->core, fence); /* as from the response that names it */
 	for (uint16_t p = 0; p < PARTITIONS; p++)
-		assert_true(partition_join(n->core, p, fence, VERSION_NONE));
+		partition_join(n->core, p, VERSION_NONE);
 	n->core->out = NULL;
 	carry_out(c, i);
 	run(c);

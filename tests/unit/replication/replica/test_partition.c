@@ -128,24 +128,6 @@ static void joining_raises_floors_above_the_fence_and_drops_the_drop_floor(void 
 	cluster_free(c);
 }
 
-static void a_fence_that_the_clock_cannot_follow_is_waited_for(void **state)
-{
-	struct cluster *c = cluster_new(4, 0);
-	struct node *n = &c->nodes[3];
-	c->hold_moves = true;
-	begin_move(c, (node_id[]){0, 1, 3});
-	give_map_to_all(c);
-	hlc_t fence = clock_of(c, 3) + hlc_from_ms(2 * MAX_DRIFT_MS);
-	n->core->out = &n->actions;
-	assert_false(partition_join(n->core, 0, fence, VERSION_NONE));
-	n->core->out = NULL;
-	assert_int_equal(partition_at(n->core, 0)->stage, 0);
-	pass(c, USEC_PER_SEC);
-	join(c, 3, fence);
-	assert_int_equal(partition_at(n->core, 0)->stage, MOVE_COPYING);
-	cluster_free(c);
-}
-
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -153,7 +135,6 @@ int main(void)
 		cmocka_unit_test(nothing_is_served_before_the_rows_are_read),
 		cmocka_unit_test(a_damaged_row_stops_the_node),
 		cmocka_unit_test(joining_raises_floors_above_the_fence_and_drops_the_drop_floor),
-		cmocka_unit_test(a_fence_that_the_clock_cannot_follow_is_waited_for),
 	};
 	return test_run("partition", tests);
 }
