@@ -668,6 +668,7 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	offers_tick(core);
 	trees_tick(core);
 	exchanges_tick(core);
+	staleness_tick(core);
 	repair_tick(core);
 	scrub_tick(core);
 	moves_tick(core);

@@ -250,9 +250,16 @@ static void get_ask(struct node_core *core, struct op *op, uint32_t asked, uint3
 				 core->now.mono_us + distance_allow_us(core, STALENESS_WAIT_US, 1)));
 }
 
-/** The session will have to remember where this copy is, unless a quorum shows it. */
-static bool prefers_quorum(const struct node_core *core, const struct op *op)
+/** True if one copy might do, but a short wait for a quorum is worth it. */
+static bool awaits_better_copies(struct node_core *core, const struct op *op)
 {
+	if (op->level == LEVEL_BOUNDED || (!is_narrow(op) && !op->past))
+		return false;
+
+	if (COVER_IF(staleness_lags_in(core, op->partition, &op->row), read_while_behind))
+		return true;
+
+	/* The session would have to remember where this copy is, unless a quorum shows it. */
 	return !op->session_ask.has_source && !op->read.adopted && level_quorum_wait_us(core, op) != 0;
 }
 
@@ -272,8 +279,7 @@ static void get_read(struct node_core *core, struct op *op)
 		op->read.wide = true;
 		op->read.forgotten = watermark_need_of(core, op->past, &op->row);
 	}
-	op->read.behind = is_narrow(op) && op->level != LEVEL_BOUNDED &&
-			  (COVER_IF(staleness_lags_in(core, op), read_while_behind) || prefers_quorum(core, op));
+	op->read.behind = awaits_better_copies(core, op);
 	op->read.wide |= op->read.behind || is_too_old(core, op);
 	op->read.owing = asks_how_old(op) ? staleness_owing(core, op) : 0;
 	op_begin(core, op, PHASE_READING, get_need(op));
@@ -552,15 +558,6 @@ static bool get_heard_enough(const struct op *op)
 	       (!op_is_for(op, FOR_RENEWAL) || quorum_complete(&op->quorum));
 }
 
-/** A quorum is awaited even where fewer replicas would do: it shows that the copy is on a quorum, which spares the session a source. */
-static bool get_covers_past(const struct op *op)
-{
-	uint32_t replied = op->quorum.yes;
-	if (!row_majority(&op->row, replied) && !quorum_complete(&op->quorum))
-		return false;
-	return watermark_need_is_met(&op->read.forgotten, &op->row, replied);
-}
-
 /** A quorum has responded to a bounded read, but the only copy of a write with acks=1 may be on another replica. */
 static bool get_awaits_owing(const struct op *op)
 {
@@ -583,7 +580,8 @@ static enum quorum_verdict get_verdict(const struct node_core *core, const struc
 		return QUORUM_PENDING;
 	if (verdict != QUORUM_REACHED || !is_session(op))
 		return verdict;
-	if (op->past ? get_covers_past(op) : level_session_is_met(op))
+	if (op->past ? watermark_need_is_met(&op->read.forgotten, &op->row, op->quorum.yes)
+		     : level_session_is_met(op))
 		return QUORUM_REACHED;
 	return quorum_complete(&op->quorum) ? QUORUM_IMPOSSIBLE : QUORUM_PENDING;
 }

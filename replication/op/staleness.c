@@ -134,22 +134,32 @@ void staleness_hear(struct node_core *core, node_id from, const struct msg *m)
 	p->told_us = h->sent_us;
 }
 
-usec_t staleness_behind_us(const struct node_core *core, node_id node)
+void staleness_note_common(struct node_core *core, uint16_t partition, usec_t at_us)
 {
-	return core->staleness->peers[node].ahead_us;
+	usec_t *common_us = &core->staleness->common_us[partition];
+	*common_us = MAX(*common_us, at_us);
 }
 
-void staleness_caught_up(struct node_core *core, node_id node) { core->staleness->peers[node].ahead_us = 0; }
+static bool is_behind_node(const struct node_core *core, uint16_t partition, node_id node)
+{
+	const struct staleness *s = core->staleness;
+	usec_t ahead_us = s->peers[node].ahead_us;
+	if (ahead_us == 0)
+		return false;
 
-bool staleness_lags_in(const struct node_core *core, const struct op *op)
+	/* A silent node delivers no hints. What a quorum has acknowledged is here all the same after a comparison with a quorum. */
+	return detector_state(core, node) != PEER_DOWN || s->common_us[partition] < ahead_us;
+}
+
+bool staleness_lags_in(const struct node_core *core, uint16_t partition, const struct row *row)
 {
 	const struct hint_target *own = core->hints->targets[core->self];
 	bool has_own_hints = own && (own->pending > 0 || own->dirty_count > 0);
-	if (has_own_hints && hints_owe_node(core, core->self, op->partition))
+	if (has_own_hints && hints_owe_node(core, core->self, partition))
 		return true;
 
-	for (uint32_t i = 0; i < op->row.count; i++) {
-		if (staleness_behind_us(core, op->row.nodes[i]) != 0)
+	for (uint32_t i = 0; i < row->count; i++) {
+		if (is_behind_node(core, partition, row->nodes[i]))
 			return true;
 	}
 	return false;
@@ -159,14 +169,51 @@ bool staleness_is_behind(const struct node_core *core, node_id node)
 {
 	if (hints_pending(core, node) > 0 || hints_dirty(core, node) > 0)
 		return true;
-	if (node != core->self)
-		return backlog_pending(&core->detector->reported, node) > 0;
 
+	return node == core->self ? core->staleness->is_behind
+				  : backlog_pending(&core->detector->reported, node) > 0;
+}
+
+static bool has_ahead_peer(const struct node_core *core)
+{
 	for (node_id i = 0; i < core->detector->peers_end; i++) {
-		if (staleness_behind_us(core, i) != 0)
+		if (core->staleness->peers[i].ahead_us != 0)
 			return true;
 	}
 	return false;
+}
+
+/** Returns whether this node is behind in PARTITION, and can catch up. Without a quorum there is nothing to compare it with. */
+static bool catch_up(struct node_core *core, uint16_t partition)
+{
+	struct row row = cluster_map_row(core->map, partition);
+	if (row_position(&row, core->self) < 0)
+		return false;
+
+	uint32_t reachable = 0, ahead = 0;
+	for (uint32_t i = 0; i < row.count; i++) {
+		reachable |= detector_is_reachable(core, row.nodes[i]) ? 1u << i : 0;
+		ahead |= is_behind_node(core, partition, row.nodes[i]) ? 1u << i : 0;
+	}
+	if (!row_majority(&row, reachable))
+		return false;
+
+	if ((ahead & ~reachable) != 0)
+		core->hooks.missed(core, &row);
+	return ahead != 0;
+}
+
+void staleness_tick(struct node_core *core)
+{
+	struct staleness *s = core->staleness;
+	s->is_behind &= has_ahead_peer(core);
+	if (!has_ahead_peer(core) || core->now.mono_us < s->looked_us + STALENESS_LOOK_US)
+		return;
+
+	s->looked_us = core->now.mono_us;
+	s->is_behind = false;
+	for (uint32_t p = core->config.shard; p < core->map->desc.partitions; p += core->config.shard_count)
+		s->is_behind |= catch_up(core, (uint16_t)p);
 }
 
 /* ---- this node's own copy ---- */

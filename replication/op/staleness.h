@@ -16,7 +16,7 @@
  * with acks=1 by a node that then crashed, or left the row, are not covered. A new member's own copy is trusted for nothing.
  *
  * A node is behind once a replica reports that it has lacked a write for STALENESS_BEHIND_US. That ends when the replica reports
- * otherwise or, if it has fallen silent, when anti-entropy has compared their partitions with a quorum. A restart forgets the reports,
+ * otherwise or, if it has fallen silent, for each partition when anti-entropy has compared it with a quorum. A restart forgets the reports,
  * so a node that restarts counts as behind until one of the two happens.
  */
 #ifndef KV_REPLICATION_STALENESS_H
@@ -28,12 +28,14 @@
 struct cluster_map;
 struct node_core;
 struct op;
+struct row;
 
 #define STALENESS_KEYS_MAX 65536u /* keys known to be checked; others are checked again */
 #define STALENESS_OWN_MAX  64u    /* keys known to be missed here; more cast doubt on all */
 
 #define STALENESS_BEHIND_US (500 * USEC_PER_MSEC) /* a node that lacks a write of this age is behind */
 #define STALENESS_WAIT_US   (100 * USEC_PER_MSEC) /* for better copies, before it answers from its own after all */
+#define STALENESS_LOOK_US   (100 * USEC_PER_MSEC) /* between looks at all partitions, while a peer is ahead */
 
 /** What is known of one other node. */
 struct staleness_peer {
@@ -42,7 +44,7 @@ struct staleness_peer {
 	usec_t told_us;       /* when it was asked for that */
 	usec_t life_us;       /* when its present life was first heard of */
 	uint64_t incarnation; /* of that life; 0: none yet */
-	usec_t ahead_us;      /* when it last said that this node is behind; 0: this node has caught up since */
+	usec_t ahead_us;      /* when it last said that this node is behind; 0: it has taken that back */
 };
 
 struct staleness_key {
@@ -64,6 +66,9 @@ struct staleness {
 	usec_t own_lost_us; /* more were missed than fit: keys checked before are in doubt */
 	usec_t joined_us
 		[PARTITIONS_MAX]; /* keys of the partition that were checked before are in doubt; 0: none are */
+	usec_t common_us[PARTITIONS_MAX]; /* staleness_note_common */
+	bool is_behind;                   /* in a partition that has a quorum, */
+	usec_t looked_us;                 /* as of then */
 };
 
 void staleness_release(struct node_core *core);
@@ -77,17 +82,17 @@ hlc_t staleness_tell(struct node_core *core, node_id peer);
 /** FROM answered a heartbeat of ours. */
 void staleness_hear(struct node_core *core, node_id from, const struct msg *m);
 
-/** True if this node may lack writes in OP's partition: by its own hints, or by the last word of another replica. */
-bool staleness_lags_in(const struct node_core *core, const struct op *op);
+/** True if this node may lack writes in PARTITION, whose row is ROW: by its own hints, or by the last word of another replica. */
+bool staleness_lags_in(const struct node_core *core, uint16_t partition, const struct row *row);
 
 /** True if NODE, which may be this one, is known to lack writes. It serves only to choose among replicas. */
 bool staleness_is_behind(const struct node_core *core, node_id node);
 
-/** When NODE last said that this node is behind; 0 if this node has caught up since. */
-usec_t staleness_behind_us(const struct node_core *core, node_id node);
+/** A quorum was found to have the same of PARTITION as this node had at AT_US. */
+void staleness_note_common(struct node_core *core, uint16_t partition, usec_t at_us);
 
-/** This node has been compared with a quorum since then, in every partition that it shares with NODE. */
-void staleness_caught_up(struct node_core *core, node_id node);
+/** Asks for the comparisons that this node needs to catch up. */
+void staleness_tick(struct node_core *core);
 
 /** A hint was left for NODE, for a write acknowledged at or after SINCE_US; 0: in an earlier life. */
 void staleness_hinted(struct node_core *core, node_id node, usec_t since_us);

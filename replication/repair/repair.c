@@ -202,6 +202,7 @@ void repair_note_equal(struct node_core *core, uint16_t partition, node_id node,
 
 	usec_t quorum_us = common_us(core, partition);
 	rescue_note_common(core, partition, quorum_us);
+	staleness_note_common(core, partition, quorum_us);
 	watermark_note_equal(core, partition, quorum_us, all_equal_us(core, partition));
 }
 
@@ -446,31 +447,12 @@ static void tick_peer(struct node_core *core, node_id node)
 	start_some(core, r);
 }
 
-/** A silent NODE delivers no hints. What a quorum has acknowledged is here all the same after a comparison with a quorum. */
-static void catch_up_without(struct node_core *core, node_id node)
-{
-	usec_t behind_us = staleness_behind_us(core, node);
-	if (behind_us == 0 || detector_state(core, node) != PEER_DOWN)
-		return;
-
-	for (uint32_t p = core->config.shard; p < core->map->desc.partitions; p += core->config.shard_count) {
-		struct row row = cluster_map_row(core->map, (uint16_t)p);
-		bool is_shared = row_position(&row, core->self) >= 0 && row_position(&row, node) >= 0;
-		if (is_shared && common_us(core, (uint16_t)p) < behind_us) {
-			repair_missed(core, &row);
-			return;
-		}
-	}
-	staleness_caught_up(core, node);
-}
-
 void repair_tick(struct node_core *core)
 {
 	/* Whoever comes first may take all exchanges there may be. */
 	uint32_t end = core->detector->peers_end, first = core->repair->first++;
 	for (uint32_t i = 0; i < end; i++) {
 		node_id node = (node_id)((first + i) % end);
-		catch_up_without(core, node);
 		if (core->detector->peers[node].known)
 			tick_peer(core, node);
 	}

@@ -197,7 +197,7 @@ static void a_node_stores_what_it_finds_on_one_other_replica_before_it_shows_it(
 {
 	struct cluster *c = begin();
 	assert_int_equal(get(c, 0), KV_OK);
-	forget(c);
+	session_memory_forget_all(&memory); /* so that the read needs a quorum */
 	lose(c, 1);
 	keep_writes_on_source(c);
 	assert_int_equal(call(c, SOURCE, OP_PUT, "k", "new", eventual), KV_OK);
