@@ -74,6 +74,7 @@
 #define ROUND_TRIP_MAX_US   (500 * USEC_PER_MSEC) /* a longer one is a stall, and stretches no timeout further */
 
 /* Distance between regions (replication/peers/distance.h, client/link/link_distance.c). */
+#define RETRY_UNREADY_MS                20u /* the pause that a node asks for while it is starting */
 #define FAR_US                          (10 * USEC_PER_MSEC) /* shorter round trips, and smaller differences, count as none */
 #define DISTANCE_SAMPLES                3u                   /* probes until the fastest one is believed */
 #define DEADLINE_TRIPS                  8u /* a default deadline grows by so many of the longest round trips */

@@ -18,7 +18,7 @@
 #define SESSION_MEMORY_KEYS  256u /* the oldest third leaves out of order, so the last 170 keys are always there */
 #define SESSION_RECENT       16u  /* responses whose sources count as alive */
 #define SESSION_RESERVE_WAYS 16u  /* entries in a set of the reserve */
-#define SESSION_BATCH_LARGE  64u  /* keys; two such batches still fit into a token */
+#define SESSION_BATCH_LARGE  128u /* keys; a token with an annex lists that many */
 #define SESSION_SINCE_EVER   0u   /* `evictions` when there had been none */
 
 struct session_copy {

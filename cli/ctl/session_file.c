@@ -36,8 +36,11 @@ static enum kv_status load_fd(int fd, const char *path, struct kv_session *sessi
 enum kv_status session_file_load(const char *path, struct kv_session *session, struct error *err)
 {
 	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0 && errno == ENOENT)
+		return kv_session_import(session, kv_slice_of(NULL, 0), NULL); /* so that it is fit for a token */
 	if (fd < 0)
-		return errno == ENOENT ? KV_OK : io_error(err, path);
+		return io_error(err, path);
+
 	enum kv_status status = flock(fd, LOCK_SH) == 0 ? load_fd(fd, path, session, err) : io_error(err, path);
 	close(fd);
 	return status;

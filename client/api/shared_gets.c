@@ -3,10 +3,10 @@
 
 #include "base/clock.h"
 #include "base/hash.h"
+#include "client/engine/short_cut.h"
 
 enum {
 	KEYS_MIN = 4,          /* fewer cost as little one by one */
-	TIMEOUT_SHARE = 4,     /* it may take this fraction of the timeout */
 	TIMEOUT_MIN_MS = 1000, /* the gets may need all of a shorter timeout */
 	TRIES_MAX = 2,         /* a request with only one has no hedge */
 	PAUSE_MAX = 256,       /* calls that do not try it, after many in vain */
@@ -71,6 +71,7 @@ static void prepare(struct request *r, struct call *const *calls, size_t count, 
 	}
 
 	r->done = on_done;
+	r->policy = &request_policy_short_cut;
 	r->key_hash = calls[0]->request.key_hash;
 	r->tries_max = MIN(r->tries_max, (uint32_t)TRIES_MAX);
 	r->msg.request.level = LEVEL_STRONG;
@@ -140,8 +141,7 @@ size_t shared_gets_try(struct kv_client *client, const struct kv_options *option
 	CLEANUP(free_ptr) struct txn_step *steps = xcalloc(count, sizeof *steps);
 	struct shared shared;
 	struct request *r = &shared.call.request;
-	call_init(client, &shared.call, OP_TXN, TARGET_KEY, RETRY_READ, MAX(timeout_ms / TIMEOUT_SHARE, 1u));
-	r->shares_default = !has_timeout;
+	call_init(client, &shared.call, OP_TXN, TARGET_KEY, RETRY_READ, options->timeout_ms);
 	prepare(r, calls, count, steps);
 
 	size_t left = count;

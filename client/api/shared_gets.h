@@ -2,7 +2,7 @@
 /**
  * The strong gets of a kv_mget as one TXN with `apart` (replication/txn/read_apart.h), which costs the nodes a few messages in all.
  *
- * It is only a short cut, so it never fails a get. Whatever it does not answer within a part of the timeout is sent as usual: then each
+ * It is only a short cut, so it never fails a get (client/engine/short_cut.h). Whatever it does not answer is sent as usual: then each
  * key meets its own grant, rate limit, quorum and retries. While it keeps answering few keys, the client tries it less and less often.
  */
 #ifndef KV_CLIENT_API_SHARED_GETS_H

@@ -21,5 +21,6 @@ client_sources += files(
   'roll_call.c',
   'route.c',
   'session.c',
+  'short_cut.c',
   'work.c',
 )

@@ -277,6 +277,15 @@ void request_back_off(struct request *r, uint32_t at_least_ms)
 		request_pause_until(r, resume_us);
 }
 
+bool request_awaits_readiness(struct request *r)
+{
+	usec_t now_us = clock_mono_us();
+	if (r->unready_us == 0)
+		r->unready_us = now_us;
+
+	return r->tries_max > 1 && now_us < r->unready_us + READY_WAIT_MS * USEC_PER_MSEC;
+}
+
 void request_begin_round(struct request *r) { memset(r->tried, 0, sizeof r->tried); }
 
 void request_mark_tried(struct request *r, const struct link *link)
@@ -314,7 +323,12 @@ static void settle_clock(struct request *r)
 		return;
 	}
 	if (!r->has_time) {
-		request_fail(r, KV_NOT_READY, "no node has reported the cluster time yet");
+		request_set_error(r, KV_NOT_READY, "no node has reported the cluster time yet");
+		r->tries = 0;
+		if (request_awaits_readiness(r))
+			request_back_off(r, RETRY_UNREADY_MS);
+		else
+			request_give_up(r);
 		return;
 	}
 	r->msg.request.rid = request_id_make(r->lane.plain, r->engine->owner, REQUEST_SAVED);
@@ -409,6 +423,17 @@ static void route_follower(struct request *r)
 		request_stay_behind(r);
 }
 
+/** R has found no node to send to. */
+static bool round_is_an_attempt(struct request *r)
+{
+	/* A node that has just started takes no logins yet. */
+	if (r->error.status == KV_NOT_READY)
+		return !request_awaits_readiness(r);
+
+	/* Silence refuses nothing, so only the timeout ends the wait, unless the caller has limited the attempts. */
+	return !r->timed_out_in_round || r->tries_max == 1 || r->engine->config.has_connect_timeout;
+}
+
 void request_route(struct request *r)
 {
 	KV_ASSERT(r->phase == REQUEST_READY);
@@ -449,8 +474,7 @@ void request_route(struct request *r)
 	if (r->error.message[0] == '\0')
 		request_set_error(r, KV_UNAVAILABLE, "no node can be reached");
 	request_begin_round(r);
-	/* Silence refuses nothing, so only the timeout ends the wait, unless the caller has limited the attempts. */
-	r->tries += !r->timed_out_in_round || r->tries_max == 1 || r->engine->config.has_connect_timeout;
+	r->tries += round_is_an_attempt(r);
 	r->timed_out_in_round = false;
 	if (r->tries >= r->tries_max)
 		request_give_up(r);

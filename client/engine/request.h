@@ -135,6 +135,7 @@ struct request {
 	bool expired_in_line; /* its time was up when its turn came */
 	uint32_t stretch_ms;  /* what the distance of the nodes has added to a default timeout so far */
 	usec_t no_quorum_us; /* when a node refused it for lack of a quorum across regions, or in its own; 0: none did */
+	usec_t unready_us;                     /* when it first found a node not ready; 0: never */
 	usec_t roll_call_us;                   /* when its last roll call began; 0: it had none */
 	bool has_time;                         /* rid and t0 are set */
 	struct lane lane;                      /* held while rid is made from it */

@@ -15,6 +15,8 @@
 enum {
 	DETOURS_MAX = 3,     /* nodes that one request passes by: a minority of seven */
 	ATTEMPT_MIN_MS = 20, /* less than this left: no try after the present one */
+	READY_WAIT_MS =
+		3000, /* twice the longest wait of a node for its clock; a node that takes longer may be stuck */
 };
 
 #define WEAK_TRY_TEXT                                                                                              \
@@ -46,6 +48,9 @@ void request_stay_behind(struct request *r);
 
 /** Retries R after a pause, or gives up if no time would be left for the try. */
 void request_back_off(struct request *r, uint32_t at_least_ms);
+
+/** A member of the cluster is not ready for R. True while that should pass by itself, and so uses up no attempt. */
+MUST_USE bool request_awaits_readiness(struct request *r);
 
 /** Ends R with the error that it has, at the end of its tries. */
 void request_give_up(struct request *r);

@@ -161,22 +161,35 @@ static uint32_t check_own_region(struct request *r, const struct link *from, con
 	return stays ? 0 : (uint32_t)(e->links.span_us / USEC_PER_MSEC);
 }
 
+/** A node outside a cluster waits for an operator. Any other that is not ready has just started, or is about to hear some news. */
+static bool will_be_ready(struct request *r, const struct link *from, const struct answer *a)
+{
+	bool is_member = r->reply->msg.epoch != 0 || link_is_of_member(from);
+	return a->status == KV_NOT_READY && is_member && request_awaits_readiness(r);
+}
+
 /*
- * A node that starts or stops speaks only for itself, also with the time that it asks for. That is no sign of overload, so if
- * another node is left to ask, R goes there at once, and it counts neither as a try nor against the budget.
+ * A node that starts or stops speaks only for itself, also with the time that it asks for. That is no sign of overload, so it counts neither
+ * as a try nor against the budget. R goes to another node at once, or else waits until one is ready.
  */
 static bool take_detour(struct request *r, struct link *from, const struct answer *a)
 {
 	if ((a->status != KV_NOT_READY && a->status != KV_CLOSED) || r->tries_max == 1 ||
-	    r->detours == DETOURS_MAX || (a->in_doubt && !retry_unanswered(r->safety)))
+	    (a->in_doubt && !retry_unanswered(r->safety)))
 		return false;
+
 	request_mark_tried(r, from);
-	r->prefer = pick_link(r);
-	if (!r->prefer)
+	r->prefer = r->detours < DETOURS_MAX ? pick_link(r) : NULL;
+	if (!r->prefer && !will_be_ready(r, from, a))
 		return false;
-	r->detours++;
+
 	r->maybe_applied |= request_is_write(r) && a->in_doubt;
-	request_make_ready(r);
+	if (r->prefer) {
+		r->detours++;
+		request_make_ready(r);
+	} else {
+		request_back_off(r, MAX(a->retry_after_ms, RETRY_UNREADY_MS));
+	}
 	return true;
 }
 

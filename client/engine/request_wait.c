@@ -373,8 +373,9 @@ void request_lags(struct link_try *t)
 	    !pick_other(r))
 		return;
 
-	if (r->phase == REQUEST_SENT && r->msg.opcode == OP_GET) {
-		if (!r->hedged)
+	/* The other node may be behind the same slow link, and would have to send all of the response. */
+	if (r->phase == REQUEST_SENT && request_is_get(r)) {
+		if (!r->hedged && link_arrived_pct(r->at, &r->on_link) < 50)
 			hedge_start(r);
 		return;
 	}
@@ -415,8 +416,7 @@ static void usual_time_passed(struct request *r)
 	r->late_us = USEC_NEVER;
 
 	/* A copy of a value that is arriving helps only if another node is faster, which request_lags hears of. */
-	const struct reply *incoming = r->at->incoming;
-	bool is_arriving = r->phase == REQUEST_SENT && incoming && incoming->header.request_id == r->msg.id;
+	bool is_arriving = r->phase == REQUEST_SENT && link_arrived_pct(r->at, &r->on_link) > 0;
 
 	if (roll_call_applies(r))
 		roll_call_start(r);

@@ -75,6 +75,8 @@ struct link_try {
 	bool is_retry; /* it passes the first tries of its lane: replicas tell the outcome of a write only for seconds */
 	enum send_lane lane;
 	uint64_t number; /* in the order of submission */
+	bool has_passed; /* an older request of another lane */
+	size_t size;     /* of its frame */
 	usec_t queued_us, sent_us;
 	usec_t moved_us; /* when the try that was sent just before it got its result */
 	struct ilink in_queue, in_flight;
@@ -286,6 +288,9 @@ usec_t link_ahead_moved_us(const struct link *link, const struct link_try *t);
 /** When a large value was last seen crossing the connection, in either direction. Responses wait behind it. */
 static inline usec_t link_bytes_moved_us(const struct link *link) { return link->bytes_moved_us; }
 
+/** How much of the response to T, which was sent, has arrived; 0 only if nothing has. */
+uint32_t link_arrived_pct(const struct link *link, const struct link_try *t);
+
 /** Asks the kernel whether one is leaving now, which an older node does not report. */
 bool link_check_upload(struct link *link, usec_t now_us);
 
@@ -319,7 +324,7 @@ MUST_USE bool link_check_map(struct link *link, const struct map_desc *map);
 /** Says what LINK, which is not open, is waiting for. */
 void link_describe_wait(const struct link *link, char *text, size_t room);
 
-/** How long ago the kernel received the last bytes of the connection; 0 if that was only just now. */
+/** At least how long ago the kernel received the last bytes of the connection; 0 if that was only just now. */
 usec_t link_unread_us(const struct link *link);
 
 /** Goes on with a name look-up that may be done. */
@@ -345,6 +350,9 @@ static inline bool link_has_stranger(const struct link *link)
 	return link_is_open(link) && link->expected != NODE_NONE &&
 	       !uuid_equal(&link->node, &link->set->map->nodes[link->expected].uuid);
 }
+
+/** The node was in a cluster when it greeted this client. */
+static inline bool link_is_of_member(const struct link *link) { return !uuid_is_zero(&link->cluster); }
 
 /** The node has reported a backlog lately. */
 static inline bool link_is_overloaded(const struct link *link, usec_t now_us)

@@ -105,7 +105,11 @@ usec_t link_unread_us(const struct link *link)
 	struct tcp_info info;
 	socklen_t size = sizeof info;
 	bool known = getsockopt(link->transport.fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0;
-	return known && info.tcpi_last_data_recv > KERNEL_TICK_MS ? info.tcpi_last_data_recv * USEC_PER_MSEC : 0;
+	if (!known || info.tcpi_last_data_recv <= KERNEL_TICK_MS)
+		return 0;
+
+	/* The kernel may count one tick too many, which would date this client's writes ahead. */
+	return (info.tcpi_last_data_recv - KERNEL_TICK_MS) * USEC_PER_MSEC;
 }
 
 /* Who runs for long has new certificates when the old ones end: the files are read again now and then. */

@@ -133,6 +133,9 @@ void link_vote_changed(struct link *link);
 /** Writes as much of the output as the socket takes. May break the link. */
 void link_write(struct link *link);
 
+/** T, which was sent, has ended. If it has passed others, the queue stays in order for as long as its bytes have delayed them (send_queue.h). */
+void link_pay_back(struct link *link, const struct link_try *t, size_t response_size);
+
 /* link_receive.c */
 
 /** ARG is the link. */

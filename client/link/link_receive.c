@@ -84,6 +84,13 @@ usec_t link_ahead_moved_us(const struct link *link, const struct link_try *t)
 	return moved_us;
 }
 
+uint32_t link_arrived_pct(const struct link *link, const struct link_try *t)
+{
+	if (!link->incoming || link->incoming->header.request_id != t->msg->id)
+		return 0;
+	return (uint32_t)MAX(100 * link->incoming_size / reply_body_size(link->incoming), (size_t)1);
+}
+
 static void link_take_push(struct link *link, const struct msg *m)
 {
 	/* A frame of this client is still arriving (server/link/flow.h). */
@@ -156,6 +163,7 @@ static void link_take_frame(struct link *link, struct reply *reply)
 	link_note_response(link, link->heard_us - MIN(t->sent_us, link->heard_us));
 	if (link_reply_is_progress(m) && !is_poll(t))
 		link_note_served(link, t);
+	link_pay_back(link, t, reply_body_size(reply));
 	link_forget_sent(link, t);
 	link->failures = 0;
 	link->paused_until_us = 0;

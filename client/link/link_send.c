@@ -145,6 +145,9 @@ static struct link_try *next_in_turn(struct link *link, usec_t now_us)
 		if (!t)
 			t = next_of_lane(link, &q->lanes[q->turn], now_us);
 	}
+
+	if (t)
+		t->has_passed = oldest_lane(q) != &q->lanes[t->lane];
 	return t;
 }
 
@@ -155,7 +158,7 @@ static struct link_try *link_next(struct link *link, usec_t now_us)
 	if (link->queue.count == 0 || !has_room(link))
 		return NULL;
 
-	struct link_try *t = link->queue.has_backlog ? next_in_turn(link, now_us) : next_in_order(link, now_us);
+	struct link_try *t = link->queue.takes_turns ? next_in_turn(link, now_us) : next_in_order(link, now_us);
 	if (t)
 		send_queue_remove(&link->queue, &t->in_queue);
 	return t;
@@ -164,19 +167,39 @@ static struct link_try *link_next(struct link *link, usec_t now_us)
 static void on_backlog(struct timer *timer)
 {
 	struct link *link = container_of(timer, struct link, backlog_timer);
-	link->queue.has_backlog = true;
+	link->queue.takes_turns = true;
 	link_mark_dirty(link);
 }
 
 static void watch_backlog(struct link *link, usec_t now_us)
 {
 	if (link->queue.count == 0) {
-		link->queue.has_backlog = false;
+		link->queue.takes_turns = false;
 		timer_clear(link->set, &link->backlog_timer);
-	} else if (!link->queue.has_backlog && !iheap_contains(&link->backlog_timer.item)) {
+	} else if (!link->queue.takes_turns && !iheap_contains(&link->backlog_timer.item)) {
 		link->backlog_timer.fire = on_backlog;
 		timer_set(link->set, &link->backlog_timer, now_us + SEND_BACKLOG_MS * USEC_PER_MSEC);
 	}
+}
+
+void link_pay_back(struct link *link, const struct link_try *t, size_t response_size)
+{
+	struct send_queue *q = &link->queue;
+	size_t size = t->size + response_size, extra_size = size - MIN(size, q->usual_size);
+	q->usual_size = (15 * q->usual_size + size) / 16;
+	if (!t->has_passed || q->count == 0 || is_poll(t))
+		return;
+
+	/* The times of requests that were in flight together overlap, so the longest of them covers all. */
+	usec_t now_us = clock_mono_us(), took_us = now_us - t->sent_us;
+	usec_t delayed_us = took_us - MIN(took_us, link->distance.fastest_us);
+	usec_t from_us = iheap_contains(&link->backlog_timer.item) ? link->backlog_timer.item.key : now_us;
+	usec_t until_us = MIN(from_us + extra_size * SEND_BYTE_US_MAX, now_us + delayed_us);
+	if (until_us <= from_us)
+		return;
+
+	q->takes_turns = false;
+	timer_set(link->set, &link->backlog_timer, until_us);
 }
 
 static void link_fill(struct link *link)
@@ -197,6 +220,7 @@ static void link_fill(struct link *link)
 			link->owed_since_us = t->sent_us;
 		link->awaits_quorum |= is_strong(t);
 		t->frame_start = start;
+		t->size = link->written_total + (link->output.size - link->output_done) - start;
 		link->queue.in_flight[t->lane]++;
 		hmap_add(&link->sent, &t->by_id, hash_u64(id));
 		if (is_operation(t))
@@ -298,6 +322,7 @@ void link_remove(struct link *link, struct link_try *t, bool gave_up)
 			link->suspect = true; /* until the attempt to connect succeeds */
 		return;
 	}
+	link_pay_back(link, t, /* response_size= */ 0);
 	link_forget_sent(link, t);
 	if (is_poll(t)) {
 		link->suspect |= gave_up && link->pinged_us != 0;

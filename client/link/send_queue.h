@@ -6,6 +6,10 @@
  * would be lost. In a lane of its own it waits for one of them, and the burst still gets every second place. That place goes to
  * the oldest request of any lane, so a patient burst does not slow down a hurried one that came before it.
  *
+ * A place is not a fair share if requests differ in size: 16 threads that put 1 MB each would leave a burst of small puts 1% of the connection.
+ * So a request that has passed older ones pays back the time that its bytes have taken. If the 16 MB take 0.2 s, the queue is in order for the
+ * next 0.2 s. Neither side then takes more than about twice as long as if it had been sent first.
+ *
  * Requests of one key share a lane (client/engine/order.h). Nothing is owned, and nothing fails.
  */
 #ifndef KV_CLIENT_LINK_SEND_QUEUE_H
@@ -17,6 +21,8 @@
 enum {
 	SEND_HURRIED_MS_MAX = 5000,
 	SEND_BACKLOG_MS = 50, /* for which requests have been left in the queue, until it has a backlog */
+	SEND_BYTE_US_MAX =
+		8, /* 1 Mbit/s; a request that takes longer has waited for something else than its bytes */
 };
 
 enum send_lane {
@@ -33,7 +39,8 @@ struct send_queue {
 	uint32_t count;
 	uint32_t in_flight[SEND_LANES]; /* of the requests that have left each lane */
 	uint64_t entered_count;
-	bool has_backlog;
+	size_t usual_size; /* a moving average, of a request with its response */
+	bool takes_turns;  /* it has a backlog, and nothing to pay back */
 	enum send_lane turn;
 };
 

@@ -106,7 +106,7 @@ static void conclude(struct login_attempt *a, enum kv_status status, const char 
 	a->result.status = status;
 	a->result.message = message;
 	if (status_class(status) == STATUS_RETRY && a->result.retry_after_ms == 0)
-		a->result.retry_after_ms = RETRY_MS;
+		a->result.retry_after_ms = status == KV_NOT_READY ? RETRY_UNREADY_MS : RETRY_MS;
 	if (a->is_login)
 		audit_login(&a->caller, a->result.name, CALLER_PASSWORD, status, message);
 	loop_post(a->to.loop, &a->item);

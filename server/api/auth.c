@@ -111,8 +111,10 @@ static void answer(struct shard *s, struct conn *c, uint64_t id, struct msg_auth
 	CLEANUP(buf_release) struct buf roles = BUF_INIT;
 	const struct catalog *catalog = node_core_catalog(s->node.core);
 	const struct catalog_user *user = caller_user(c->caller, catalog);
-	if (!catalog && reply.status == KV_OK)
+	if (!catalog && reply.status == KV_OK) {
 		reply.status = KV_NOT_READY;
+		reply.retry_after_ms = RETRY_UNREADY_MS;
+	}
 	reply.enabled = !catalog || catalog->auth_enabled;
 	if (catalog && user) {
 		list_roles(catalog, user, &roles);

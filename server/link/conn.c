@@ -197,13 +197,15 @@ void conn_send_error(struct conn *c, uint16_t opcode, uint64_t request_id, enum 
 		c->stream->refuse(c->session, text);
 		return;
 	}
+
+	uint32_t pause_ms = status == KV_NOT_READY ? RETRY_UNREADY_MS : 1000;
 	const struct msg msg = {
 		.opcode = opcode_body(opcode, /* reply: */ true) == BODY_RESULT ? opcode : OP_ERROR,
 		.reply = request_id != 0,
 		.id = request_id,
 		.result = {.status = status,
 			   .message = slice_str(text),
-			   .retry_after_ms = status_class(status) == STATUS_RETRY ? 1000 : 0},
+			   .retry_after_ms = status_class(status) == STATUS_RETRY ? pause_ms : 0},
 	};
 	conn_send(c, &msg);
 }

@@ -211,6 +211,19 @@ static void a_node_that_starts_or_stops_leaves_the_request_to_another_at_once(vo
 	bed_free(&b);
 }
 
+static void the_only_node_is_waited_for_while_it_starts_but_not_while_it_stops(void **state)
+{
+	enum { REFUSALS = 6 };
+	struct bed b = bed_make(1, "20000");
+	fake_script(b.f, 0, (struct fake_step){.action = FAKE_STATUS, .status = KV_NOT_READY, .count = REFUSALS});
+	assert_int_equal(put(&b, KV_LEVEL_STRONG, "w", "v"), KV_OK);
+	assert_int_equal(fake_request_count(b.f), REFUSALS + 1);
+
+	fake_script(b.f, 0, (struct fake_step){.action = FAKE_STATUS, .status = KV_CLOSED, .count = REFUSALS});
+	assert_int_equal(put(&b, KV_LEVEL_STRONG, "w", "v"), KV_CLOSED);
+	bed_free(&b);
+}
+
 static void the_level_available_is_eventual_with_acks_any_and_leaves_conditions_strong(void **state)
 {
 	struct kv_config *config = kv_config_new();
@@ -404,6 +417,7 @@ static void nodes_without_a_cluster_answer_not_ready(void **state)
 	struct bed b = {.f = f, .client = bed_open_client(fake_endpoints(f), "20000")};
 	assert_int_equal(put(&b, KV_LEVEL_STRONG, "w", "v"), KV_NOT_READY);
 	assert_false(b.err.in_doubt);
+	assert_true(fake_request_count(f) <= 3);
 	struct kv_cluster_info info;
 	assert_int_equal(kv_cluster_info(b.client, &info, &b.err), KV_NOT_READY);
 	bed_free(&b);
@@ -838,6 +852,7 @@ int main(void)
 		cmocka_unit_test(a_read_whose_connection_was_lost_goes_to_another_replica),
 		cmocka_unit_test(refusals_are_retried_at_every_level),
 		cmocka_unit_test(a_node_that_starts_or_stops_leaves_the_request_to_another_at_once),
+		cmocka_unit_test(the_only_node_is_waited_for_while_it_starts_but_not_while_it_stops),
 		cmocka_unit_test(the_level_available_is_eventual_with_acks_any_and_leaves_conditions_strong),
 		cmocka_unit_test(a_refusal_that_stays_is_told_after_the_last_attempt),
 		cmocka_unit_test(a_node_that_asks_for_more_time_than_there_is_ends_the_request),

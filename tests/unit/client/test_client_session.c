@@ -35,6 +35,32 @@ static bool is_overflowed(struct kv_session *s)
 	return token[1] == SESSION_OVERFLOWED;
 }
 
+static bool batch_prefers_quorum(struct kv_session *s, size_t batch_size)
+{
+	uint8_t token[SESSION_ASK_SIZE];
+	uint64_t since;
+	struct session_past past;
+	size_t size = session_key_token(s, 1, /* is_bound= */ true, batch_size, token, &since);
+	return session_ask_decode(slice_of(token, size), &past).prefers_quorum;
+}
+
+static void only_a_batch_that_a_token_cannot_list_waits_for_a_quorum(void **state)
+{
+	for (int imports = 0; imports <= 1; imports++) {
+		struct kv_session *s = kv_session_new();
+		uint8_t token[KV_SESSION_TOKEN_SIZE_MAX];
+		assert_false(batch_prefers_quorum(s, 1000));
+
+		if (imports)
+			assert_int_equal(kv_session_import(s, kv_slice_of(NULL, 0), NULL), KV_OK);
+		else
+			kv_session_export(s, token);
+		assert_false(batch_prefers_quorum(s, SESSION_BATCH_LARGE));
+		assert_true(batch_prefers_quorum(s, SESSION_BATCH_LARGE + 1));
+		kv_session_free(s);
+	}
+}
+
 static void a_key_keeps_the_newest_version_seen(void **state)
 {
 	struct kv_session *s = kv_session_new();
@@ -157,6 +183,7 @@ static void threads_share_a_session(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(only_a_batch_that_a_token_cannot_list_waits_for_a_quorum),
 		cmocka_unit_test(a_key_keeps_the_newest_version_seen),
 		cmocka_unit_test(the_key_used_longest_ago_makes_room_and_that_is_remembered),
 		cmocka_unit_test(a_late_answer_does_not_take_the_place_of_a_newer_entry_that_made_room),

@@ -554,7 +554,7 @@ static void a_read_passes_neither_a_short_queue_nor_a_write_of_its_key(void **st
 	view_congest(&v, /* held_timeout_ms= */ 0);
 	begin_put(&v, "k", kv_slice_str("v"));
 	assert_int_equal(kv_get_async(v.client, &hurried, kv_slice_str("k"), on_done, &v, NULL), KV_OK);
-	while (!link_to(&v, 0)->queue.has_backlog)
+	while (!link_to(&v, 0)->queue.takes_turns)
 		event_base_loop(v.base, EVLOOP_ONCE);
 	fake_release(v.f);
 	wait_done(&v, 4);
@@ -573,7 +573,7 @@ static void a_read_passes_neither_a_short_queue_nor_a_write_of_its_key(void **st
 
 static void release_after_a_backlog(struct view *v, uint32_t queued_count)
 {
-	while (!link_to(v, 0)->queue.has_backlog && v->done == 1)
+	while (!link_to(v, 0)->queue.takes_turns && v->done == 1)
 		event_base_loop(v->base, EVLOOP_ONCE);
 	fake_release(v->f);
 	wait_done(v, 2 + queued_count);
