@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the cost gate (bench/cost.py) on the last release and the present tree.
+"""Runs the cost gate (bench/cost.py), or the comparison of programs, on the last release and the present tree.
 
 usage: costs.py --prepare CACHE     builds both into CACHE, with one compiler and the same options
        costs.py CACHE TOOLS         TOOLS is a build directory with kvctl and the programs of bench/cost
+       costs.py --compare CACHE TOOLS ARGUMENT...       the arguments are for tests/progress/compare.py
 """
 
 import os
@@ -27,16 +28,23 @@ def prepare(cache):
         builds.compile_tree(present_in(cache), OPTIONS, TARGETS)
 
 
-def compare(cache, tools):
+def judge(program, *arguments):
     why = builds.missing_history(LAST.commit)
     if why:
         print(f'1..1\nok 1 - costs # SKIP {why}')
         return 0
+    return subprocess.call([sys.executable, '-B', os.path.join(builds.ROOT, program), *arguments])
 
-    bench = os.path.join(builds.ROOT, 'bench')
-    return subprocess.call([sys.executable, '-B', f'{bench}/cost.py', '--limits', f'{bench}/cost/limits.txt', tools,
-                            builds.release_in(cache, LAST).build, present_in(cache).build])
+
+def compare_costs(cache, tools):
+    return judge('bench/cost.py', '--limits', os.path.join(builds.ROOT, 'bench/cost/limits.txt'), tools,
+                 builds.release_in(cache, LAST).build, present_in(cache).build)
+
+
+def compare_programs(cache, tools, *arguments):
+    return judge('tests/progress/compare.py', tools, builds.release_in(cache, LAST).build, *arguments)
 
 
 if __name__ == '__main__':
-    sys.exit(prepare(sys.argv[2]) if sys.argv[1] == '--prepare' else compare(*sys.argv[1:]))
+    modes = {'--prepare': prepare, '--compare': compare_programs}
+    sys.exit(modes[sys.argv[1]](*sys.argv[2:]) if sys.argv[1] in modes else compare_costs(*sys.argv[1:]))

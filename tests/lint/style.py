@@ -43,7 +43,7 @@ def is_text(path):
 
 
 def is_test_code(path):
-    if path.startswith('tests/progress/caller/'):
+    if path.startswith('tests/progress/') and path.endswith('.c'):
         return False  # its time is virtual, so a pause is exact and costs nothing
     return path.startswith('tests/') and not path.startswith('tests/lint/') and not path.endswith(('.md', '.build'))
 

@@ -2,10 +2,11 @@
 """The comparison of releases: runs the program of each seed on two of them, and reports what got worse. Prints TAP.
 
 Two runs of a program differ by chance too, as in which node a request meets. So a difference counts only if it
-comes back in further pairs of runs, with other random numbers.
+comes back in further pairs of runs, each with other random numbers and moments.
 """
 
 import argparse
+import functools
 import gc
 import itertools
 import json
@@ -23,7 +24,7 @@ import programs
 from traffic import Traffic
 from world import World, keep_logs, stay_on_this_processor
 
-CONFIRMATIONS = 3
+CONFIRMATIONS = 4
 FIRST_WITH_REGIONS = 0, 10, 0
 
 
@@ -34,7 +35,6 @@ def parse_arguments():
     parser.add_argument('seeds', metavar='SEEDS', nargs='*', help='a seed, or a range such as 100-199')
     parser.add_argument('--later', type=Path, help='the build of a release, to judge in place of this tree')
     parser.add_argument('--minutes', type=float, help='run fresh seeds for so long')
-    parser.add_argument('--only', type=int, action='append', metavar='JOB', help='leave the other jobs out')
     parser.add_argument('--keep', type=Path, help='copy the logs and reports of the last runs into this directory')
     parser.add_argument('--jobs', type=int, default=len(os.sched_getaffinity(0)), help='seeds at a time')
     return parser.parse_intermixed_args()
@@ -63,6 +63,13 @@ def run_on(options, side, program):
     return differences.Run(calls, traffic.of_jobs, traffic.between_nodes)
 
 
+def come_back(options, program, found):
+    """Those differences that are like one of FOUND, in a new pair of runs."""
+    subjects = {each.subject() for each in found}
+    again = differences.between(program, run_on(options, 'earlier', program), run_on(options, 'later', program))
+    return [each for each in again if each.subject() in subjects]
+
+
 def find_differences(options, drawn):
     """Returns the program with its timeouts, and what the later release does worse."""
     trial = run_on(options, 'earlier', drawn.with_timeouts(itertools.repeat(programs.TIMEOUT_MS_MAX)))
@@ -72,27 +79,34 @@ def find_differences(options, drawn):
     found = [each for each in differences.between(program, trial, run_on(options, 'later', program))
              if not accepted.excuses(version, program, each)]
 
-    for number in range(1, CONFIRMATIONS + 1):
-        if not found:
-            break
-        varied = program._replace(seed=program.seed + number * 1_000_003)
-        again = differences.between(varied, run_on(options, 'earlier', varied), run_on(options, 'later', varied))
-        subjects = {each.subject() for each in found}
-        found = [each for each in again if each.subject() in subjects]
+    for number in range(CONFIRMATIONS):
+        found = found and come_back(options, program.varied(number), found)
+    return program, found
 
+
+def shrink(options, program, found):
+    """Leaves out the jobs and events that the differences do not need."""
+    steps = [functools.partial(programs.Program.without_job, number=n) for n in range(len(program.jobs))]
+    steps += [functools.partial(programs.Program.without_event, event=event) for event in program.events]
+    for step in steps:
+        smaller = step(program)
+        if any(job.threads for job in smaller.jobs) and (left := come_back(options, smaller, found)):
+            program, found = smaller, left
+
+    if options.keep:
+        come_back(options, program, found)
     return program, found
 
 
 def compare(task):
-    """Returns the title of the seed, and the lines that describe what is wrong."""
+    """Returns the seed, and the lines that describe what is wrong."""
     options, seed = task
     program = programs.of_seed(seed)
-    if options.only:
-        program = program._replace(jobs=tuple(program.jobs[job] for job in options.only))
-
     stay_on_this_processor()
     try:
         program, found = find_differences(options, program)
+        if found:
+            program, found = shrink(options, program, found)
     except RuntimeError as error:
         found = str(error).splitlines()
     return seed, found and [*program.lines(), *map(str, found)]

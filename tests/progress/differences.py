@@ -6,12 +6,12 @@ import statistics
 from typing import NamedTuple
 
 FACTOR = 3
-TIME_FLOOR_MS = 4  # by which a call must also be slower
+TIME_FLOOR_MS = 2  # by which a call must also be slower
 BYTES_FLOOR = 20_000
 IDLE_BYTES_PER_MS = 10  # that a node may send when nothing happens
 
 # The slowest calls are left to the timeouts. Many calls must have become slower, or most of the time.
-SHARE = 0.1
+SHARE, SLOWER_COUNT_MIN, MEAN_FACTOR_MIN = 0.1, 3, 1.25
 
 TRUE_RESULTS = 'OK', 'NOT_FOUND'
 
@@ -24,10 +24,13 @@ class Run(NamedTuple):
     bytes_between_nodes: int
 
     def slowest_ms(self, job):
-        return max(call.took_ms for call in self.calls if call.job == job)
+        return max((call.took_ms for call in self.calls if call.job == job), default=0)
 
     def duration_ms(self):
         return max(call.start_ms + call.took_ms for call in self.calls)
+
+    def bytes_in_all(self):
+        return self.bytes_between_nodes + sum(self.bytes_of_jobs.values())
 
     def by_kind(self):
         kinds = collections.defaultdict(list)
@@ -79,8 +82,12 @@ def lost_time(earlier, later):
     if is_worse(statistics.mean(before), statistics.mean(after), TIME_FLOOR_MS):
         return f'the mean time is {statistics.mean(after):.1f} ms, and was {statistics.mean(before):.1f} ms'
 
+    # One call may have waited for a whole burst before, which the others then did not meet.
+    if statistics.mean(after) < MEAN_FACTOR_MIN * statistics.mean(before):
+        return None
+
     slower = [pair for pair in zip(before, after) if is_worse(*pair, TIME_FLOOR_MS)]
-    if len(slower) > SHARE * len(after):
+    if len(slower) >= max(SHARE * len(after), SLOWER_COUNT_MIN):
         was_ms, is_ms = slower[len(slower) // 2]
         return f'{len(slower)} of {len(after)} take about {is_ms:.1f} ms, and took {was_ms:.1f} ms'
     return None
@@ -97,10 +104,10 @@ def added_bytes(program, earlier, later):
         if is_worse(before, size, BYTES_FLOOR) and not has_failures(earlier, job):
             yield Difference(job, '', 'bytes', f'{size} bytes cross its connections, where {before} did')
 
-    before, size = earlier.bytes_between_nodes, later.bytes_between_nodes
+    before, size = earlier.bytes_in_all(), later.bytes_in_all()
     floor = BYTES_FLOOR + IDLE_BYTES_PER_MS * program.nodes * later.duration_ms()
     if is_worse(before, size, floor) and not has_failures(earlier):
-        yield Difference(None, '', 'bytes', f'the nodes send each other {size} bytes, and sent {before}')
+        yield Difference(None, '', 'bytes', f'{size} bytes cross the network, where {before} did')
 
 
 def between(program, earlier, later):

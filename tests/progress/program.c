@@ -315,7 +315,8 @@ static void open_session(struct worker *w)
 
 	struct kv_error error;
 	w->session = kv_session_new();
-	setup_need(kv_session_import(w->session, kv_slice_of(w->token, w->token_size), &error), &error);
+	if (w->job->session == SESSION_TOKEN)
+		setup_need(kv_session_import(w->session, kv_slice_of(w->token, w->token_size), &error), &error);
 }
 
 static void close_session(struct worker *w)
@@ -454,6 +455,7 @@ int main(int argc, char **argv)
 
 	set_up(jobs, job_count);
 	setup_end();
+	usleep(1); /* the world sees that when this turn ends */
 
 	struct worker *workers[THREADS_MAX];
 	size_t count = 0;

@@ -13,8 +13,9 @@ from scenarios import Fault, arguments_of, describe, regions_of
 
 TIMEOUT_MS_MIN, TIMEOUT_MS_MAX = 50, 60_000
 FOR_EVER_MS = 3_600_000
+SHIFT_MS_MAX = 100
 
-SIZE_MIN, SIZE_MAX = 10, 4_000_000
+SIZE_MIN, SIZE_USUAL_MAX, SIZE_MAX = 10, 10_000, 4_000_000
 BATCH_KEYS_MAX, BATCH_BYTES_MAX = 1000, 16_000_000
 TXN_KEYS_MAX, TXN_BYTES_MAX = 100, 4_000_000
 BURST_MAX = 20_000
@@ -93,7 +94,15 @@ class Program(NamedTuple):
             until = '' if event.end_ms == FOR_EVER_MS else f' until {event.end_ms} ms'
             yield f'{event.kind} n{event.node} at {event.start_ms} ms{until}'
         for number, job in enumerate(self.jobs):
-            yield f'job {number}: {describe(job)}'
+            if job.threads:
+                yield f'job {number}: {describe(job)}'
+
+    def without_job(self, number):
+        """The others keep their numbers."""
+        return self._replace(jobs=(*self.jobs[:number], Job(threads=0), *self.jobs[number + 1:]))
+
+    def without_event(self, event):
+        return self._replace(events=tuple(each for each in self.events if each != event))
 
     def with_timeouts(self, slowest_ms):
         """SLOWEST_MS has a time for each job."""
@@ -102,6 +111,15 @@ class Program(NamedTuple):
             return job._replace(timeout_ms=timeout_ms if job.headroom else 0)
 
         return self._replace(jobs=tuple(map(timed, self.jobs, slowest_ms)))
+
+    def varied(self, number):
+        """The same program on another day: with other random numbers, and calls that meet at other moments."""
+        draw = random.Random(f'variation {number} of {self.seed}')
+
+        def shifted(job):
+            return job._replace(start_ms=job.start_ms + magnitude(draw, 1, SHIFT_MS_MAX))
+
+        return self._replace(seed=draw.randrange(1 << 30), jobs=tuple(map(shifted, self.jobs)))
 
 
 def magnitude(draw, low, high):
@@ -178,7 +196,7 @@ def rate_of(program):
 def draw_amounts(draw, program, job):
     """The sizes of JOB, such that its bytes cross the slowest link in TIME_MS_MAX."""
     bytes_max = min(BYTES_MAX, rate_of(program) * TIME_MS_MAX)
-    size = min(magnitude(draw, SIZE_MIN, SIZE_MAX), int(bytes_max))
+    size = min(magnitude(draw, SIZE_MIN, draw.choice([SIZE_USUAL_MAX, SIZE_MAX])), int(bytes_max))
     values_max = int(bytes_max // (size + REQUEST_OVERHEAD)) or 1
     threads = min(draw.choice([1, 1, magnitude(draw, 2, 32)]), values_max)
 
@@ -214,4 +232,5 @@ def of_seed(seed):
 
     # The calls go on through the events, or begin when the cluster has had time to settle.
     start_ms = draw.choice([0, 12_000]) if program.events else 0
-    return program._replace(jobs=tuple(draw_job(draw, program, start_ms) for _ in range(draw.randint(1, 4))))
+    count = draw.choice([1, 2, 2, 3, 3, 4])
+    return program._replace(jobs=tuple(draw_job(draw, program, start_ms) for _ in range(count)))

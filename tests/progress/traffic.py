@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Counts the bytes on the simulated network: those of each job on the client's connections, and those between nodes.
+"""Counts the bytes on the simulated network: each job's on the client's connections, and those between nodes.
 
 A request belongs to the job that its first key names, and a response to the job of its request (proto/frame.h).
 """

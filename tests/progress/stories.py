@@ -1,0 +1,78 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Programs that a release has served badly. No call of job 0 may fail, and nine in ten keep a bound. Prints TAP.
+
+usage: stories.py BUILD [CHECKED]       CHECKED is the build of a release, to check in place of this tree
+"""
+
+import multiprocessing
+import sys
+import tempfile
+from pathlib import Path
+
+import differences
+from programs import FOR_EVER_MS, Job, Program
+from scenarios import Fault
+from world import World, stay_on_this_processor
+
+BURST = Job('put', 'async', width=8000, keys=8000, level='strong', start_ms=100, timeout_ms=5000)
+RESTARTED = Program(nodes=1, shards=(1,), events=(Fault('kill', 0, 0, 100),))
+TWO_OF_FIVE_DOWN = Program(nodes=5, shards=(1,) * 5, rtt_ms=80, zoned=1, events=(
+    Fault('kill', 1, 0, FOR_EVER_MS), Fault('kill', 2, 0, FOR_EVER_MS), Fault('kill', 0, 3000, 3500)))
+
+# The name, the bound in milliseconds, and the program.
+STORIES = [
+    ('a_call_waits_for_the_only_node_to_start', 1500, RESTARTED._replace(
+        jobs=(Job(level='strong', filled=1, start_ms=200, timeout_ms=30_000),))),
+
+    *((f'blocking_large_{mix}s_leave_a_burst_its_share', 2000, Program(client_mbit=400, jobs=(
+        BURST, Job(mix, threads=16, rounds=12, keys=16, filled=16, size=1_000_000, level='strong'))))
+      for mix in ('put', 'get')),
+
+    ('a_blocking_large_put_passes_a_distant_burst', 300, Program(rtt_ms=80, zoned=1, jobs=(
+        Job('put', rounds=5, size=1_000_000, level='strong', start_ms=300), BURST._replace(timeout_ms=0)))),
+
+    ('a_strong_batch_crosses_a_slow_link_once', 900, Program(client_mbit=10, jobs=(
+        Job(form='batch', width=100, rounds=3, pause_ms=500, keys=100, filled=100, size=9000, level='strong',
+            timeout_ms=1400),))),
+
+    ('a_restarted_node_reads_its_own_copies_beside_two_dead_nodes', 5, TWO_OF_FIVE_DOWN._replace(
+        jobs=(Job(rounds=100, keys=100, filled=100, in_order=1, level='eventual', start_ms=12_000),))),
+
+    *((f'a_large_batch_of_{mix}s_in_a_session_waits_for_no_other_zone', 8, Program(rtt_ms=8, zoned=1, jobs=(
+        Job(mix, 'batch', width=200, rounds=10, pause_ms=50, keys=200, filled=200, level='session',
+            session='fresh'),)))
+      for mix in ('put', 'get')),
+
+    ('the_nearest_replica_serves_the_keys_that_a_token_has_forgotten', 5, Program(rtt_ms=80, zoned=1, jobs=(
+        Job(rounds=600, keys=200, filled=200, in_order=1, level='session', session='token'),))),
+]
+
+
+def judge(story):
+    name, bound_ms, program = story
+    tools, checked = Path(sys.argv[1]).resolve(), Path(sys.argv[-1]).resolve()
+    stay_on_this_processor()
+    with tempfile.TemporaryDirectory() as home:
+        calls = differences.calls_in(World(program, Path(home), tools, checked, checked).run())
+
+    calls = sorted((call for call in calls if call.job == 0), key=lambda call: call.took_ms)
+    failed = [call for call in calls if call.status != 'OK']
+    usual_ms = calls[len(calls) * 9 // 10].took_ms
+    found = [f'{len(failed)} of {len(calls)} fail: {failed[0].message}'] if failed else []
+    if usual_ms > bound_ms:
+        found.append(f'the bound is {bound_ms} ms')
+    return f'{name}: {usual_ms:.1f} ms', found
+
+
+def main():
+    print(f'1..{len(STORIES)}')
+    failed = False
+    with multiprocessing.Pool(maxtasksperchild=1) as pool:
+        for number, (title, found) in enumerate(pool.imap(judge, STORIES), 1):
+            failed |= bool(found)
+            print(f'{"not ok" if found else "ok"} {number} - {title}', *found, sep='\n# ', flush=True)
+    return int(failed)
+
+
+if __name__ == '__main__':
+    sys.exit(main())
