@@ -30,7 +30,7 @@ static bool is_eligible(const struct request *r, const struct link *link)
 	       !locality_bars(r, link);
 }
 
-/** Strong writes that build on what is there meet their rivals at the first of the nearest replicas, whatever its zone. */
+/** Strong writes that build on what is there meet their rivals at their region's first replica, whatever its zone. */
 static bool wants_coordinator(const struct request *r)
 {
 	const struct msg_request *m = &r->msg.request;
@@ -136,10 +136,12 @@ static struct link *pick_of_row(const struct request *r, usec_t now_us, enum lin
 		r->target == TARGET_ROW ? r->partition : hash_partition(r->key_hash, route->map->partitions);
 	node_id row[ROW_MAX];
 	uint32_t count = route_row(route->map, partition, row);
-	if (!wants_coordinator(r)) {
+	if (!wants_coordinator(r))
 		route_prefer_zone(route->map, r->engine->config.zone, row, count);
-		route_prefer_region(route->map, r->engine->locality.region, row, count);
-	}
+
+	/* A firewall may hide other regions, however near. The nodes bring the rivals of several regions together. */
+	route_prefer_region(route->map, r->engine->locality.region, row, count);
+
 	struct link *links[ROW_MAX] = {0};
 	for (uint32_t i = 0; i < count; i++)
 		links[i] = route->links[row[i]];

@@ -3,7 +3,7 @@
  * Which link a request goes to next: one that it has not tried in this round, and a replica of its key before others (by
  * configuration, one of the endpoints before those). Slow nodes (snitch.h) come later, and links that pause after failures last.
  *
- * Among replicas the nearest region comes first; differences below FAR_US do not count. Then come the client's region and zone,
+ * Among replicas the nearest region comes first; differences below FAR_US do not count. Then comes the client's region, then its zone
  * unless the request is a strong write that rivals may meet, and then the order of the row. Among any nodes: a near one, of the
  * client's region, that is connected. A local request stays in its region however far that is (locality.h). I/O thread.
  */
