@@ -97,8 +97,8 @@ static const struct command table[] = {
 	 "VALUE comes from the command line, from standard input (-) or from --file.\n",
 	 FLAGS(UPDATE, VALUE), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 2, cmd_append},
 	{DATA, "ttl", "KEY", "print a key's remaining time to live in milliseconds",
-	 "Prints -1 if the key never expires. The time is computed with the cluster's clock. The read is\n"
-	 "strong unless you pass -c or --may-hold.\n"
+	 "Prints -1 if the key never expires. The time is computed with the cluster's clock. The read has\n"
+	 "the level of -c or of its bucket, and is otherwise strong. With --may-hold it needs no quorum.\n"
 	 "Exit code 3 if the key does not exist.\n",
 	 FLAGS(READ, FLAG_REPLIES, FLAG_MAY_HOLD), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 1, cmd_ttl},
 	{DATA, "expire", "KEY TIME | never", "change a key's time to live",

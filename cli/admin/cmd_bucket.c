@@ -12,7 +12,32 @@
 #include "cli/text/json.h"
 #include "cli/text/text.h"
 
-/** Says what the policy of bucket NAME now means, and what --acks does not. It never fails the command. */
+static void warn_of_unused_acks(struct ctl *ctl, const struct kv_bucket_policy *policy)
+{
+	if (policy->acks == KV_ACKS_DEFAULT || !policy_writes_are_strong(policy))
+		return;
+
+	if (policy->acks != KV_ACKS_ANY && policy->strong_writes)
+		ctl_say(ctl, "warning: --acks has no effect, because this bucket has only strong writes");
+	else
+		ctl_say(ctl, "warning: --acks applies only to writes that ask for less than strong; %s",
+			policy->strong_writes ? "-c available makes that the default"
+					      : "-c eventual makes that the default");
+}
+
+static void warn_of_unused_replies(struct ctl *ctl, const struct kv_bucket *bucket)
+{
+	enum kv_level level = kv_bucket_is_available(bucket) ? KV_LEVEL_AVAILABLE : bucket->policy->level;
+	if (kv_bucket_replies(bucket) == KV_REPLIES_DEFAULT || level == KV_LEVEL_DEFAULT ||
+	    level == KV_LEVEL_EVENTUAL)
+		return;
+
+	ctl_say(ctl,
+		"warning: --replies has no effect on gets at level %s; it applies only to reads that ask for eventual",
+		level_name(level));
+}
+
+/** Says what the policy of bucket NAME now means, and what --acks and --replies do not. It never fails the command. */
 static void explain_policy(struct ctl *ctl, const char *name)
 {
 	CLEANUP(buf_release) struct buf text = BUF_INIT;
@@ -23,14 +48,8 @@ static void explain_policy(struct ctl *ctl, const char *name)
 	for (const struct kv_bucket *b = catalog->buckets; b != catalog->buckets + catalog->bucket_count; b++) {
 		policy_describe(b, &text);
 		ctl_say(ctl, "in %s, without options, %s", name, buf_cstr(&text));
-		if (b->policy->acks == KV_ACKS_DEFAULT || !policy_writes_are_strong(b->policy))
-			continue;
-		if (b->policy->acks != KV_ACKS_ANY && b->policy->strong_writes)
-			ctl_say(ctl, "warning: --acks has no effect, because this bucket has only strong writes");
-		else
-			ctl_say(ctl, "warning: --acks applies only to writes that ask for less than strong; %s",
-				b->policy->strong_writes ? "-c available makes that the default"
-							 : "-c eventual makes that the default");
+		warn_of_unused_acks(ctl, b->policy);
+		warn_of_unused_replies(ctl, b);
 	}
 	kv_catalog_free(catalog);
 }

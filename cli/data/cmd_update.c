@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* cas, incr, append, ttl, expire, outcome: what reads and writes in one. */
+#include <kv/catalog.h>
 #include <kv/update.h>
 
 #include "cli/cluster/cluster_time.h"
@@ -151,6 +152,38 @@ static int64_t ms_left(struct ctl *ctl, const struct kv_item *item)
 	return MAX((int64_t)item->expires_ms - now_ms, INT64_C(0));
 }
 
+/** False also if the buckets cannot be listed. */
+static bool bucket_has_level(struct ctl *ctl)
+{
+	struct kv_catalog *catalog;
+
+	/* Only a bucket that was given by its name has been looked up. */
+	if (ctl->policy.level != KV_LEVEL_DEFAULT)
+		return true;
+
+	if (kv_catalog_get(ctl->client, KV_CATALOG_BUCKETS | KV_CATALOG_LOCAL, /* name= */ NULL,
+			   ctl_timeout_ms(ctl), &catalog, NULL) != KV_OK)
+		return false;
+
+	bool has_level = false;
+	for (const struct kv_bucket *b = catalog->buckets; b != catalog->buckets + catalog->bucket_count; b++)
+		has_level |= b->number == ctl->args.bucket && b->policy->level != KV_LEVEL_DEFAULT;
+	kv_catalog_free(catalog);
+	return has_level;
+}
+
+/** The level of ttl, where get would have LEVEL. It is strong unless somebody has chosen another. */
+static enum kv_level level_of_ttl(struct ctl *ctl, enum kv_level level)
+{
+	if (args_given(&ctl->args, FLAG_CONSISTENCY) || ctl->session || args_typed(&ctl->args, FLAG_REPLIES))
+		return level;
+
+	if (ctl->args.may_hold)
+		return KV_LEVEL_AVAILABLE;
+
+	return bucket_has_level(ctl) ? KV_LEVEL_DEFAULT : KV_LEVEL_STRONG;
+}
+
 int cmd_ttl(struct ctl *ctl)
 {
 	static const struct output_column columns[] = {
@@ -158,13 +191,12 @@ int cmd_ttl(struct ctl *ctl)
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();
 	struct kv_options options = ctl_options(ctl);
-	if (!args_given(&ctl->args, FLAG_CONSISTENCY) && !ctl->session && !args_typed(&ctl->args, FLAG_REPLIES))
-		options.level = ctl->args.may_hold ? KV_LEVEL_AVAILABLE : KV_LEVEL_STRONG;
+	options.level = level_of_ttl(ctl, options.level);
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	struct kv_error err;
 	if (kv_get(ctl->client, &options, first_key(ctl), &item, &err) != KV_OK)
 		return ctl_fail_with_cure(ctl, ctl->operands[0], &err,
-					  options.level == KV_LEVEL_STRONG
+					  options.level == KV_LEVEL_STRONG || options.level == KV_LEVEL_DEFAULT
 						  ? "to read one replica without a quorum, pass --may-hold"
 						  : NULL);
 	json_t *row = json_object();

@@ -67,7 +67,7 @@ def the_last_node_takes_native_updates_that_ask_for_it(c):
 
 def each_refusal_names_its_cure(c):
     contains(refusal(c, 'incr', 'views', *SHOP), '--may-hold')
-    contains(refusal(c, 'ttl', 'views', *SHOP), '--may-hold')
+    contains(refusal(c, 'ttl', 'views'), '--may-hold')
     contains(refusal(c, 'do', 'RPUSH', 'jobs', '1', *HOLD), 'a change of a list')
     contains(refusal(c, 'del', '--prefix', 'x', '--yes', *SHOP), '-c available')
     contains(c.run('bucket', 'create', 'late', '--timeout', '3s')[2], 'start the nodes')

@@ -127,8 +127,10 @@ def a_choice_without_effect_gets_a_warning_and_a_refusal_names_the_cure(c):
                            ('incr count -c available --bucket 77', '-c available has no effect'),
                            ('put k v --acks all --bucket safe', '--acks had no effect'),
                            ('mput k v --acks 1 --bucket sessions', '--acks had no effect'),
-                           ('bucket set safe --acks all', '--acks has no effect')]:
+                           ('bucket set safe --acks all', '--acks has no effect'),
+                           ('bucket set sessions --replies local', '--replies has no effect')]:
         contains(said(c, words), 'warning: ' + warning)
+    equal('warning' in said(c, 'bucket set sessions --replies none'), False)
     contains(said(c, 'put k v -c eventual --bucket safe', 11), 'bucket set NAME --acks any')
     contains(said(c, 'put k v -c eventual --acks 1 --bucket sessions', 11), 'or at level available')
     contains(c.must('bucket', 'ls').decode(), 'reads are eventual and may be stale; writes are strong')
