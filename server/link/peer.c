@@ -35,6 +35,7 @@ struct peer_link {
 	uint64_t attempt;              /* counts them: tells if a call has ended the connection */
 	struct address_lookup *lookup; /* of the name, under way; perhaps since an earlier attempt */
 	uint32_t failures;             /* in a row */
+	bool is_absent;                /* see peer_is_absent */
 	struct address_list addresses; /* of this attempt, dialled in turn */
 	uint32_t dialled;              /* how many of them */
 	uint32_t at;                   /* index of the present one */
@@ -101,6 +102,7 @@ static void retry_in(struct peer_link *link, usec_t wait_us)
 static void fail(struct peer_link *link, const char *why, usec_t wait_us)
 {
 	bool dialling = link->state == LINK_CONNECTING || link->state == LINK_GREETING;
+	link->is_absent = false;
 	if (dialling && link->dialled < link->addresses.count) {
 		if (link->state == LINK_GREETING) {
 			snprintf(link->refusal, sizeof link->refusal, "%s", why);
@@ -329,6 +331,13 @@ static void on_readable(evutil_socket_t fd, short what, void *data)
 		buf_release(&link->in);
 }
 
+/** The connection could not be made, for the errno CODE. */
+static void fail_to_connect(struct peer_link *link, int code)
+{
+	fail(link, strerror(code), 0);
+	link->is_absent = code == ECONNREFUSED;
+}
+
 static void on_writable(evutil_socket_t fd, short what, void *data)
 {
 	struct peer_link *link = data;
@@ -341,9 +350,10 @@ static void on_writable(evutil_socket_t fd, short what, void *data)
 	if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &failed, &size) != 0)
 		failed = errno;
 	if (failed) {
-		fail(link, strerror(failed), 0);
+		fail_to_connect(link, failed);
 		return;
 	}
+	link->is_absent = false;
 	if (link->unresolved[0])
 		loop_timer_set(&link->timer, clock_mono_us() + PEER_CONNECT_TIMEOUT_US);
 	event_add(&link->read_event, NULL);
@@ -381,7 +391,7 @@ static void dial_next(struct peer_link *link)
 		     link);
 	link->has_events = true;
 	if (connect(fd, (const struct sockaddr *)&address->storage, address->size) != 0 && errno != EINPROGRESS) {
-		fail(link, strerror(errno), 0);
+		fail_to_connect(link, errno);
 		return;
 	}
 	set_writing(link, true);
@@ -599,6 +609,12 @@ void peer_send(struct peer_set *set, node_id index, const struct msg *msg)
 	}
 	link->out_count++;
 	mark_dirty(link);
+}
+
+bool peer_is_absent(const struct peer_set *set, node_id index)
+{
+	KV_ASSERT(index < PEER_LINKS);
+	return set->links[index] && set->links[index]->is_absent;
 }
 
 void peer_set_flush(struct peer_set *set)

@@ -8,6 +8,7 @@ python_tests += {
   'held_guards': {'args': [files('held_guards.py'), kvctl, kvd]},
   'held_tools': {'args': [files('held_tools.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   'last_node': {'args': [files('last_node.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
+  'lone_region': {'args': [files('lone_region.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   'long_sessions': {'args': [files('long_sessions.py'), kvctl, kvd]},
   'merging': {'args': [files('merging.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   'one_down': {'args': [files('one_down.py'), kvctl, kvd]},

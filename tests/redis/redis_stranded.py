@@ -62,11 +62,24 @@ def listeners_are_told_of_another_master_when_a_node_hangs(c):
         pause(pid_of(c, 'n1'))
         try:
             for r, name, new in ((plain, 'main', own), (single, 'main-single', second), (pattern, 'main', own),
-                                 (plain, 'main-single', second)):
+                                 (plain, 'main-single', second), (plain, 'main-local', second)):
                 equal(r.read()[-2:], [b'+switch-master', ' '.join(map(str, [name, *first, *new])).encode()])
         finally:
             os.kill(pid_of(c, 'n1'), signal.SIGCONT)
         equal(single.read()[-1].split()[-2:], [str(word).encode() for word in first])
+    wait_until_serving(c, NODES)
+
+
+def a_node_that_may_be_cut_off_agrees_with_the_silent_ones(c):
+    for node in NODES[1:]:
+        pause(pid_of(c, node))
+    try:
+        with connect(c) as r:
+            wait_for('a stranded node', lambda: r('ROLE')[0] == b'slave', PATIENCE)
+            equal([master_of(r, 'main-single'), master_of(r, 'main-local')], [addresses(c)[1]] * 2)
+    finally:
+        for node in NODES[1:]:
+            os.kill(pid_of(c, node), signal.SIGCONT)
     wait_until_serving(c, NODES)
 
 
@@ -75,7 +88,7 @@ def a_misspelled_level_is_an_error(c):
     equal({query: get(c, 'n1', '/readyz?' + query)[0] for query in queries}, queries)
 
 
-def check_that_n1_sends_clients_away(c, why):
+def check_that_n1_sends_clients_away(c, why, alive):
     wait_for(why, lambda: why in get(c, 'n1')[1], PATIENCE)
     equal(get(c, 'n1')[0], 503)
     for pipeline in STRONG_PIPELINES:
@@ -88,8 +101,9 @@ def check_that_n1_sends_clients_away(c, why):
         contains(r('SENTINEL', 'MASTER', 'main'), why)
         equal(list(sentinels(r).values()), [b'sentinel'] * 4)
         equal(r.pipeline([['KV.CONSISTENCY', 'eventual'], ['GET', c.local], ['PING']]), ['+OK', b'here', '+PONG'])
-        equal([master_of(r, 'main-eventual'), master_of(r, 'main-single')], addresses(c)[:2])
-        equal([(row[3].decode(), int(row[5])) for row in r('SENTINEL', 'REPLICAS', 'main')], addresses(c))
+        equal(master_of(r, 'main-eventual'), alive[0])
+        equal([master_of(r, 'main-single'), master_of(r, 'main-local')], [alive[:2][-1]] * 2)
+        equal([(row[3].decode(), int(row[5])) for row in r('SENTINEL', 'REPLICAS', 'main')], alive)
         for pipeline in STRONG_PIPELINES:
             if pipeline[0][0] not in ('GET', 'MGET', 'KEYS'):
                 contains(f'{pipeline} {r.pipeline(pipeline)[-1]}', f'-TRYAGAIN {why}')
@@ -116,7 +130,7 @@ def a_node_without_a_quorum_sends_its_clients_away_until_it_has_one(c):
             c.kill(node)
         contains(waiter.read(), '-TRYAGAIN the node cannot reach a quorum')
         equal(waiter.read(), None)
-    check_that_n1_sends_clients_away(c, 'the node cannot reach a quorum')
+    check_that_n1_sends_clients_away(c, 'the node cannot reach a quorum', alive=addresses(c)[:1])
     equal(get(c, 'n1', '/readyz'), (200, 'ready\n'))
     keys = [f'held{i}' for i in range(40)]  # it is no replica of some
     with connect(c) as r:
@@ -135,7 +149,7 @@ def a_node_without_a_quorum_sends_its_clients_away_until_it_has_one(c):
 def so_does_a_node_whose_clock_is_wrong(c):
     c.kill('n1')
     equal(c.run('dev', 'start', 'n1', '--dir', c.dir, KVD_TEST_WALL_OFFSET_MS='5000')[0], 0)
-    check_that_n1_sends_clients_away(c, "the node's clock differs")
+    check_that_n1_sends_clients_away(c, "the node's clock differs", alive=addresses(c))
     equal([get(c, node)[0] for node in NODES[1:]], [200] * 4)
 
 
@@ -150,6 +164,7 @@ def main(kvctl, kvd):
         return run_tests([each_node_names_itself_the_master_and_the_others_as_sentinels,
                           a_connection_that_uses_only_the_sentinel_is_told_that_it_is_one,
                           listeners_are_told_of_another_master_when_a_node_hangs,
+                          a_node_that_may_be_cut_off_agrees_with_the_silent_ones,
                           a_misspelled_level_is_an_error, three_nodes_of_five_keep_their_clients,
                           a_node_without_a_quorum_sends_its_clients_away_until_it_has_one,
                           so_does_a_node_whose_clock_is_wrong], c)

@@ -20,16 +20,20 @@ static void write_fields(struct buf *out, bool resp3, const struct sentinel_fiel
 	}
 }
 
-/** Appends the members that have a Redis port to OUT, and returns their number. This node is no Sentinel of its own. */
+/** Appends the members that have a Redis port to OUT, and returns their number. */
 static uint32_t write_members(const struct resp_session *s, bool as_replicas, struct buf *out)
 {
 	const struct node_core *core = s->shard->node.core;
 	uint32_t count = 0;
 	for (node_id i = 0; i < NODES_MAX; i++) {
 		struct resp_endpoint e;
-		if ((i == node_core_index(core) && !as_replicas) || !node_core_has(core, i) ||
-		    !resp_sentinel_endpoint(s->shard, i, &e))
+		if (!resp_sentinel_includes(s->shard, s->master, i) || !resp_sentinel_endpoint(s->shard, i, &e))
 			continue;
+
+		/* This node is no Sentinel of its own, and a client would connect to any replica. */
+		if (as_replicas ? peer_is_absent(&s->shard->peers, i) : i == node_core_index(core))
+			continue;
+
 		/* Clients forget a Sentinel that is down, so a node that may be at fault itself blames none. */
 		bool is_down = s->shard->obstacle_us == 0 && !detector_is_reachable(core, i);
 		const char *flags = is_down ? "s_down,sentinel" : "sentinel";
@@ -83,7 +87,7 @@ static void reply_address(struct resp_call *call, const struct resp_endpoint *e)
 
 /*
  * Clients refuse a replica whose role is master, so only a stranded node lists any. It cannot tell whether it is the last node or
- * cut off, so it lists all members: a client that needs a quorum is sent away from it, and tries the next.
+ * cut off, so it lists all that may be alive: a client that needs a quorum is sent away from it, and tries the next.
  */
 static void reply_replicas(struct resp_call *call, bool has_master)
 {

@@ -20,6 +20,7 @@ enum resp_master {
 	MASTER_STRONG,   /* this node, unless it is stranded */
 	MASTER_EVENTUAL, /* this node, even then */
 	MASTER_SINGLE,   /* the first member that serves, for clients that need all Sentinels to agree */
+	MASTER_LOCAL,    /* the same among the members of this node's region, even if that region is alone */
 	MASTER_KINDS,
 };
 
@@ -32,6 +33,9 @@ MUST_USE bool resp_sentinel_parse(const struct shard *shard, struct slice name, 
 
 /** The Redis port of NODE, which may be this one. False if it is not known. */
 MUST_USE bool resp_sentinel_endpoint(const struct shard *shard, node_id node, struct resp_endpoint *ret);
+
+/** True if NODE is a member, and one of the Sentinels of KIND. */
+bool resp_sentinel_includes(const struct shard *shard, enum resp_master kind, node_id node);
 
 /** Finds the master of KIND. Returns NULL, or in static storage why there is none. */
 const char *resp_sentinel_master(const struct shard *shard, enum resp_master kind, struct resp_endpoint *ret);
