@@ -11,8 +11,8 @@ BUILD_PACKAGES="gcc g++ libc6-dev pkg-config meson ninja-build librocksdb-dev li
 	liblua5.1-0-dev lua-cjson-dev lua-bitop-dev libmd-dev libzstd-dev libexpat1-dev libcurl4-openssl-dev"
 # What scripts/test needs besides: for every phase, for the phase slow, and for the phases that build with clang.
 TEST_PACKAGES="ccache clang-format clang-tidy flake8 mypy shellcheck python3 iproute2 procps openssl strace valgrind git redis-tools
-	python3-redis nftables"
-SLOW_TEST_PACKAGES="man-db systemd zsh fish python3-django python3-django-redis ruby ruby-redis libnghttp2-dev e2fsprogs"
+	python3-redis python3-django python3-django-redis nftables"
+SLOW_TEST_PACKAGES="man-db systemd zsh fish ruby ruby-redis libnghttp2-dev e2fsprogs"
 LIBRARY_PACKAGES="haproxy prometheus-redis-exporter php-cli php-redis php-laravel-framework php-symfony-cache php-symfony-lock
 	php-symfony-redis-messenger
 	php-symfony-semaphore python3-django python3-django-redis python3-flask-session python3-flask-caching python3-flask-limiter
