@@ -78,17 +78,23 @@ static void note_owed_since(struct hint_target *t, uint64_t since_ms)
 
 /* ---- counting, at start ---- */
 
-void hint_replay_count(struct node_core *core, struct hint_target *t)
+/** Reads on from where the target stands, or ends the count. A shard that owns no partition is at the end from the start. */
+static void count_on(struct node_core *core, struct hint_target *t)
 {
-	hint_replay_at(t, core->config.shard, /* whole= */ false);
-	hint_replay_read(core, t, HINT_COUNTING);
-}
+	if (t->partition < core->map->desc.partitions) {
+		hint_replay_read(core, t, HINT_COUNTING);
+		return;
+	}
 
-static void counted(struct node_core *core, struct hint_target *t)
-{
 	t->phase = HINT_IDLE;
 	if (t->pending > 0 || t->dirty_count > 0)
 		staleness_hinted(core, t->node, /* since_us= */ 0);
+}
+
+void hint_replay_count(struct node_core *core, struct hint_target *t)
+{
+	hint_replay_at(t, core->config.shard, /* whole= */ false);
+	count_on(core, t);
 }
 
 static bool is_ours(const struct node_core *core, uint32_t partition)
@@ -126,10 +132,7 @@ static void counted_page(struct node_core *core, struct hint_target *t, const st
 	hint_replay_at(t, next, /* whole= */ false);
 	if (!done && next == rows[count - 1].key.partition)
 		hint_replay_remember(t, &rows[count - 1].key);
-	if (t->partition < core->map->desc.partitions)
-		hint_replay_read(core, t, HINT_COUNTING);
-	else
-		counted(core, t);
+	count_on(core, t);
 }
 
 /* ---- passes ---- */

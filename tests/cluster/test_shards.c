@@ -81,11 +81,27 @@ static void five_nodes_of_three_shards_survive_the_loss_of_one_and_agree(void **
 	judge(c, load);
 }
 
+/** Half of the shards own no partition. A restart makes each of them look for hints and for what it has left unfinished. */
+static void a_node_may_have_more_shards_than_partitions(void **state)
+{
+	struct cluster *c =
+		cluster_new(&(struct cluster_options){.partitions = PARTITIONS_MIN, .shards = 2 * PARTITIONS_MIN});
+	struct load *load = load_start(
+		c, &(struct load_options){.prefix = "idle", .single_keys = 100, .clocks_are_right = true});
+	load_await_progress(load, /* strong: */ true, PROGRESS);
+	process_kill(&c->nodes[2]);
+	load_await_progress(load, /* strong: */ true, PROGRESS);
+	cluster_restart(c, 2);
+	load_await_progress(load, /* strong: */ true, PROGRESS);
+	judge(c, load);
+}
+
 int main(int argc, char **argv)
 {
 	static const struct CMUnitTest tests[] = {
 		harness_test(any_node_carries_out_requests_for_any_key),
 		harness_test(five_nodes_of_three_shards_survive_the_loss_of_one_and_agree),
+		harness_test(a_node_may_have_more_shards_than_partitions),
 	};
 	return harness_run(argc, argv, "shards", tests);
 }
