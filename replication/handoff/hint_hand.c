@@ -81,15 +81,14 @@ void hint_hand_dropped(struct node_core *core, struct hint_target *t, const stru
 
 /* ---- handing on ---- */
 
-/** A replica that has all that this node has of the partition, and runs as many cores; NODE_NONE if none is up. */
+/** A replica that has all that this node has of the partition; NODE_NONE if none is up. */
 static node_id choose_keeper(const struct node_core *core, const struct hint_target *t, uint32_t partition)
 {
 	struct row row = row_of(core, partition);
 	for (uint32_t i = 0; i < row.count; i++) {
 		node_id node = row.nodes[i];
 		bool full = row.old & 1u << i && node != t->node;
-		if (full && detector_state(core, node) == PEER_UP && !hints_owe_node(core, node, partition) &&
-		    core->detector->peers[node].shards == core->config.shard_count)
+		if (full && detector_state(core, node) == PEER_UP && !hints_owe_node(core, node, partition))
 			return node;
 	}
 	return NODE_NONE;
@@ -107,6 +106,7 @@ static void ask_keeper(struct node_core *core, struct hint_target *t, uint16_t p
 {
 	t->hand = (struct hint_hand){.partition = partition, .epoch = core->map->desc.epoch};
 	struct msg *m = core_msg(core, OP_HINT_OPEN, 0, /* reply= */ false);
+	m->shard = partition; /* names the partition's shard on both nodes, however many each has */
 	m->hint = (struct msg_hint){.mark = true, .partition = partition, .target = t->node};
 	call_start(core, &t->hand.call, keeper, core->config.shard, m, detector_timeout_us(core),
 		   hint_hand_answered);

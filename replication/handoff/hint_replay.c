@@ -187,6 +187,7 @@ static void ask_credit(struct node_core *core, struct hint_target *t)
 
 	t->phase = HINT_ASKING;
 	struct msg *m = core_msg(core, OP_HINT_OPEN, 0, /* reply= */ false);
+	m->shard = t->partition; /* names the partition's shard on both nodes, however many each has */
 	m->hint.pending = MAX(t->pending, t->left) + t->dirty_count;
 	call_start(core, &t->ask, t->node, core->config.shard, m, detector_timeout_us(core), hint_replay_granted);
 	call_wait_while(&t->ask, transfer_delays_call);

@@ -310,6 +310,25 @@ static void a_node_that_leaves_hands_on_what_it_owes_to_a_node_that_is_down(void
 	cluster_free(c);
 }
 
+/** A node routes HINT_OPEN by `shard` modulo its number of shards. */
+static void a_mark_goes_to_its_partition_on_a_node_with_other_shards(void **state)
+{
+	struct cluster *c = cluster_with_hints(4, 0);
+	keep(c, 0, ANY, OP_HINT_OPEN, FOR_REQUESTS);
+	replace_node_0(c);
+	frames_free(&c->kept);
+	for (uint32_t i = 0; i < 1000 && kept_count(c) == 0; i++) {
+		c->nodes[0].core->detector->peers[1].shards = c->nodes[0].core->detector->peers[3].shards = 3;
+		pass(c, TICK_US);
+	}
+
+	CLEANUP(arena_release) struct arena arena;
+	struct msg m = kept_msg(c, &arena);
+	assert_true(m.hint.mark);
+	assert_int_equal(m.shard, m.hint.partition);
+	cluster_free(c);
+}
+
 /** Who owes no hints may still be the only one that has eventual writes of the partitions it is leaving. */
 static void a_heartbeat_does_not_say_drained_because_no_hints_are_left(void **state)
 {
@@ -387,6 +406,7 @@ int main(void)
 		cmocka_unit_test(a_hint_names_the_newest_of_two_writes_whichever_came_last),
 		cmocka_unit_test(a_new_member_is_owed_what_another_member_is),
 		cmocka_unit_test(a_node_that_leaves_hands_on_what_it_owes_to_a_node_that_is_down),
+		cmocka_unit_test(a_mark_goes_to_its_partition_on_a_node_with_other_shards),
 		cmocka_unit_test(a_heartbeat_does_not_say_drained_because_no_hints_are_left),
 		cmocka_unit_test(a_node_that_leaves_delivers_what_it_owes),
 		cmocka_unit_test(a_mark_is_taken_by_members_only_and_once_it_is_durable),
