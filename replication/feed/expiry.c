@@ -10,6 +10,7 @@
 #include "replication/index/index_limits.h"
 #include "replication/model/intent.h"
 #include "replication/op/op.h"
+#include "replication/op/op_rescue.h"
 #include "replication/peers/detector.h"
 #include "replication/replica/due_walk.h"
 #include "replication/replica/replica.h"
@@ -442,6 +443,10 @@ static bool trusts_clock(const struct node_core *core)
 /** How many reads may be in flight when K is next. Clients keep most of the core's operations. */
 static uint32_t reads_allowed(const struct node_core *core, const struct expiry_key *k, uint64_t now_ms)
 {
+	/* The tombstone of an eventual write may need a rescue. */
+	if (op_rescue_spare_count(core) == 0)
+		return 0;
+
 	uint32_t most = MIN(EXPIRY_READS_MAX, core->config.ops_max / 4 + 1), allowed = EXPIRY_READS_MIN;
 	if (core->feed->expiry.paced_ms <= now_ms)
 		return most;

@@ -4,19 +4,28 @@
 #include "replication/core/core.h"
 #include "replication/handoff/handoff_limits.h"
 #include "replication/op/hints.h"
+#include "replication/op/op_rescue.h"
 #include "replication/op/staleness.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/health.h"
 #include "replication/repair/repair_limits.h"
+#include "replication/replica/rescue.h"
 
 enum {
 	SLOW_DIVISOR = 8, /* a degraded disk gets this fraction of the minimum rate */
 	SIZE_GUESS = 256, /* bytes of a key and its record, until one has arrived */
 	SIZE_WEIGHT = 16, /* a push moves the mean size by this fraction of the difference */
+	GRANT_TRIPS = 4,  /* that a grant to a distant sender lasts */
 };
 
-/** The budget that an idle sender saves up. */
+/** The budget that an idle sender nearby saves up. */
 #define SHARE_MAX_US (25 * USEC_PER_MSEC)
+
+/** The time that one grant covers at most. The sender then stands still for a round trip, while it asks for the next. */
+static usec_t span_us(const struct node_core *core, node_id from)
+{
+	return SHARE_MAX_US + GRANT_TRIPS * distance_us(core, from);
+}
 
 static uint64_t rate_of(const struct node_core *core)
 {
@@ -51,9 +60,26 @@ static uint64_t share_of(const struct node_core *core, node_id from, uint32_t se
 {
 	usec_t key_us = (usec_t)mean_size(core) * senders * USEC_PER_SEC / rate_of(core);
 	usec_t passed_us = core->now.mono_us - core->hints->given_us[from];
-	if (key_us >= SHARE_MAX_US)
+	if (key_us >= span_us(core, from))
 		return passed_us >= key_us;
-	return MIN(passed_us, SHARE_MAX_US) * rate_of(core) / senders / mean_size(core) / USEC_PER_SEC;
+
+	uint64_t size = MIN(passed_us, span_us(core, from)) * rate_of(core) / senders / USEC_PER_SEC;
+	return MIN(size / mean_size(core), (uint64_t)WINDOW_SIZE_MAX / mean_size(core) + 1);
+}
+
+/** The most keys of one grant. */
+static uint64_t page_of(const struct node_core *core, node_id from, uint32_t senders)
+{
+	/* The first push tells how large records are. */
+	if (core->hints->mean_size == 0)
+		return 1;
+
+	uint64_t count = HINT_PAGE_ITEMS * span_us(core, from) / SHARE_MAX_US;
+
+	/* While pushes replace eventual writes, each may need a rescue. */
+	if (!rescues_are_done(core))
+		count = MIN(count, (uint64_t)op_rescue_spare_count(core));
+	return MAX(count / senders, (uint64_t)HINT_GRANT_MIN);
 }
 
 static void grant(struct node_core *core, node_id from, struct msg_hint *reply)
@@ -63,13 +89,16 @@ static void grant(struct node_core *core, node_id from, struct msg_hint *reply)
 	if (COVER_IF(health_is_overloaded(core), hint_credit_refused))
 		return;
 	uint32_t senders = sender_count(core, from);
-	/* The first push tells how large records are. */
-	uint64_t page = h->mean_size ? MAX(HINT_PAGE_ITEMS / senders, HINT_GRANT_MIN) : 1;
-	uint64_t wanted = MIN(MAX(reply->pending, (uint64_t)1), page);
+	uint64_t wanted = MIN(MAX(reply->pending, (uint64_t)1), page_of(core, from, senders));
 	reply->granted = (uint32_t)MIN(wanted, share_of(core, from, senders));
 	reply->pace_ms = reply->granted == wanted ? 0 : HINT_PACE_SHORT_MS;
 	if (reply->granted == 0)
 		return;
+
+	/* The rescues may lack a quorum for hours, so a few hints go on. */
+	if (op_rescue_spare_count(core) == 0)
+		reply->pace_ms = HINT_PACE_MS;
+
 	/* Hints go first: moves get what is left of the budget. */
 	pace_spend(core, PACE_IN, (uint64_t)reply->granted * mean_size(core));
 	h->given_us[from] = core->now.mono_us;

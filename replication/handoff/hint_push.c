@@ -9,6 +9,8 @@
 #include "replication/peers/transfer.h"
 #include "replication/repair/repair_limits.h"
 
+_Static_assert(WINDOW_SIZE_MAX / WINDOW_ITEM_SIZE <= UINT16_MAX, "hint_target.pushing counts a whole window");
+
 static void push_free(struct node_core *core, struct hint_push *p)
 {
 	struct hint_target *t = p->target;
@@ -39,10 +41,12 @@ static struct disk_key push_key(const struct hint_push *p)
 
 bool hint_push_has_room(struct node_core *core, const struct hint_target *t)
 {
-	uint32_t window = BUGGIFY(core, hint_window_short) ? 1 : t->window;
+	uint64_t count_max = BUGGIFY(core, hint_window_short) ? 1 : window_count(core, &t->window, t->nearby_count);
+	if (t->in_flight >= count_max || t->in_flight_bytes >= window_size(core, &t->window, HINT_WINDOW_SIZE))
+		return false;
+
 	uint32_t reads_max = t->last_size ? HINT_READS_MAX : 1; /* the first record tells how large they are */
-	return t->in_flight < window && t->unsent < reads_max && t->in_flight_bytes < HINT_WINDOW_SIZE &&
-	       pace_allows(core, PACE_OUT);
+	return t->unsent < reads_max && pace_allows(core, PACE_OUT);
 }
 
 /** Accounts for the push as SIZE bytes from now on. */
@@ -208,6 +212,8 @@ static void hint_push_answered(struct node_core *core, struct core_call *call, c
 	if (COVER_IF(sealed && !told, hint_sealed))
 		hints_set_dirty(core, t, p->partition, true);
 	bool delivered = told || sealed;
+	if (delivered)
+		window_note(core, &t->window, distance_us(core, t->node), p->size);
 	end_push(core, p, delivered);
 	hint_replay_continue(core, t);
 }

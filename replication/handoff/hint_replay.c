@@ -180,7 +180,7 @@ static void ask_credit(struct node_core *core, struct hint_target *t)
 	/* Credit shares a receiver among its senders. This node's own pass is bounded by its window, and starts with the next tick. */
 	if (t->node == core->self) {
 		t->credit = UINT32_MAX;
-		t->window = HINT_READS_MAX;
+		t->nearby_count = HINT_READS_MAX;
 		t->phase = HINT_PUSHING;
 		return;
 	}
@@ -460,7 +460,7 @@ static void hint_replay_granted(struct node_core *core, struct core_call *call, 
 	}
 	t->credit = m->hint.granted;
 	/* Two pages, so that one is read while the other is committed. Many senders get small pages each. */
-	t->window = 2 * MIN(MAX(t->credit, HINT_GRANT_MIN), HINT_PAGE_ITEMS);
+	t->nearby_count = 2 * MIN(MAX(t->credit, HINT_GRANT_MIN), HINT_PAGE_ITEMS);
 	t->next_us = core->now.mono_us + MIN(m->hint.pace_ms, HINT_PACE_MAX_MS) * USEC_PER_MSEC;
 	t->phase = HINT_PUSHING;
 	if (t->credit == 0)

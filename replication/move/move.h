@@ -25,6 +25,7 @@
 #include "proto/msg.h"
 #include "replication/core/call.h"
 #include "replication/core/step.h"
+#include "replication/peers/window.h"
 
 struct node_core;
 struct map_desc;
@@ -101,6 +102,7 @@ struct move {
 struct moves {
 	struct ilist in;      /* of struct move: what this core takes over */
 	struct ilist copying; /* those that copy, in the order of their turns for a page */
+	struct window window; /* of their pages */
 	uint32_t in_count;
 	bool map_changed; /* the list is to be brought in line with the map */
 };

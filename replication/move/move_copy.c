@@ -71,7 +71,7 @@ static void source_fails(struct node_core *core, struct move *move, const char *
 
 static call_fn moves_pulled, moves_push_done;
 
-static void pull(struct node_core *core, struct move *move)
+static void pull(struct node_core *core, struct move *move, uint64_t size)
 {
 	if (move->source == NODE_NONE && !choose_source(core, move)) {
 		move->tried = 0;
@@ -83,6 +83,7 @@ static void pull(struct node_core *core, struct move *move)
 	m->move.session = move->session;
 	m->move.source = NODE_NONE;
 	m->move.cursor = blob_slice(move->cursor);
+	m->move.bytes = size;
 	actions_hold(core->out, move->cursor);
 	call_start(core, &move->pull, move->source, core->config.shard, m, PULL_TIMEOUT_US, moves_pulled);
 	call_wait_while(&move->pull, transfer_delays_call);
@@ -171,6 +172,7 @@ static void take_page(struct node_core *core, struct move *move, const struct ms
 		return;
 	}
 	core->stats.move_bytes_in += r->page.size;
+	window_note(core, &core->moves->window, distance_us(core, move->source), r->page.size);
 	move->page_end = keep(r->cursor);
 	move->page_last = r->done;
 	move->page_epoch = m->epoch;
@@ -327,17 +329,25 @@ static bool has_turn(const struct move *move) { return call_is_running(&move->pu
 static void pull_pages(struct node_core *core)
 {
 	const struct ilist *copying = &core->moves->copying;
-	uint32_t turns = 0;
-	for (struct ilink *l = ilist_first(copying); l; l = ilist_next(copying, l))
+	uint32_t count = 0, turns = 0;
+	for (struct ilink *l = ilist_first(copying); l; l = ilist_next(copying, l)) {
+		count++;
 		turns += has_turn(container_of(l, struct move, copy_link));
-	for (struct ilink *l = ilist_first(copying); l && turns < MOVE_PAGES_MAX; l = ilist_next(copying, l)) {
+	}
+
+	const struct window *window = &core->moves->window;
+	uint64_t size_max = window_size(core, window, (uint64_t)MOVE_PAGES_MAX * MOVE_PAGE_SIZE);
+	uint64_t page_size = MAX(size_max / MAX(count, MOVE_PAGES_MAX), (uint64_t)MOVE_PAGE_SIZE);
+	uint64_t turns_max = MIN(window_count(core, window, MOVE_PAGES_MAX), WINDOW_SIZE_MAX / page_size);
+	KV_ASSERT(turns_max >= MOVE_PAGES_MAX);
+
+	for (struct ilink *l = ilist_first(copying); l && turns < turns_max; l = ilist_next(copying, l)) {
 		struct move *move = container_of(l, struct move, copy_link);
 		if (has_turn(move) || core->now.mono_us < move->next_us)
 			continue;
-		pull(core, move);
+		pull(core, move, page_size);
 		turns += has_turn(move);
 	}
-	KV_ASSERT(turns <= MOVE_PAGES_MAX);
 }
 
 void moves_copy(struct node_core *core)

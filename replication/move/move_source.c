@@ -15,7 +15,11 @@ enum {
 	PAGES_MAX = 4 * MOVE_PAGES_MAX,
 	PAGE_ROWS_MAX = 2048,
 	PAGE_SIZE_MIN = 4 << 10,
+	PAGE_SIZE_FAR = 3 * MOVE_PAGE_SIZE, /* the most that a distant node gets */
 };
+
+_Static_assert(PAGE_SIZE_FAR + KEY_SIZE_MAX + (64u << 10) < PAGE_SIZE_MAX - VALUE_SIZE_MAX,
+	       "a page that is nearly full takes one more record of any size");
 
 /** A page that somebody asked for. */
 struct move_page {
@@ -26,8 +30,9 @@ struct move_page {
 	uint16_t partition;
 	struct uuid session;
 	struct blob *cursor; /* NULL: the start */
-	uint32_t size;       /* taken from the budget; 0 until the page is being read */
-	bool dropped;        /* the asker has given it up: read and forget */
+	uint32_t size_max;
+	uint32_t size; /* taken from the budget; 0 until the page is being read */
+	bool dropped;  /* the asker has given it up: read and forget */
 };
 
 void move_source_init(struct node_core *core) { ilist_init(&core->move_source->pages); }
@@ -122,7 +127,7 @@ static void read_page(struct node_core *core, struct move_page *page)
 {
 	/* Pages shrink with the rate, so that a full queue of them takes about a second. */
 	page->size =
-		(uint32_t)MIN(MAX(core->pace.rate / PAGES_MAX, (uint64_t)PAGE_SIZE_MIN), (uint64_t)MOVE_PAGE_SIZE);
+		(uint32_t)MIN(MAX(core->pace.rate / PAGES_MAX, (uint64_t)PAGE_SIZE_MIN), (uint64_t)page->size_max);
 	pace_spend(core, PACE_OUT, page->size);
 	struct disk_scan scan = {.table = DISK_DATA,
 				 .chore = CHORE_MOVE,
@@ -168,6 +173,7 @@ static void add_page(struct node_core *core, node_id from, const struct msg *m)
 				   .shard = m->shard,
 				   .partition = m->move.partition,
 				   .session = m->move.session};
+	page->size_max = (uint32_t)MIN(MAX(m->move.bytes, (uint64_t)MOVE_PAGE_SIZE), (uint64_t)PAGE_SIZE_FAR);
 	if (m->move.cursor.size > 0) {
 		page->cursor = blob_new(m->move.cursor);
 		KV_ASSERT(page->cursor);

@@ -27,6 +27,7 @@
 #include "replication/core/call.h"
 #include "replication/core/step.h"
 #include "replication/model/record.h"
+#include "replication/peers/window.h"
 
 struct cluster_map;
 struct node_core;
@@ -79,7 +80,8 @@ struct hint_target {
 	usec_t next_us;       /* not before */
 	struct core_call ask; /* ASKING */
 	uint32_t credit;
-	uint32_t window;                  /* pushes that may be in flight: follows the target's grants */
+	uint32_t nearby_count; /* pushes that may be in flight at any distance: follows the target's grants */
+	struct window window;
 	struct ilist pushes;              /* of struct hint_push */
 	uint32_t in_flight;               /* pushes, of this partition and earlier ones */
 	uint32_t unsent;                  /* of them: the record is being read or looked for */

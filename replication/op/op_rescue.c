@@ -26,3 +26,9 @@ void op_rescue_tick(struct node_core *core)
 		rescue_begun(core, r);
 	}
 }
+
+uint32_t op_rescue_spare_count(const struct node_core *core)
+{
+	size_t most = RESCUE_ENTRIES_MAX / 2;
+	return (uint32_t)(most - MIN(core->rescues->entries.count, most));
+}

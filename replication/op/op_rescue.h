@@ -13,4 +13,7 @@ struct node_core;
 /** Starts operations for the saved writes that are due. */
 void op_rescue_tick(struct node_core *core);
 
+/** How many more rescues upkeep may cause now. A full list makes clients wait, so half of it is kept for them. */
+uint32_t op_rescue_spare_count(const struct node_core *core);
+
 #endif

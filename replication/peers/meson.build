@@ -14,4 +14,5 @@ replication_sources += files(
   'revert_detector.c',
   'standing.c',
   'transfer.c',
+  'window.c',
 )

@@ -140,7 +140,6 @@ bool exchange_start(struct node_core *core, uint16_t partition, uint32_t peers, 
 bool exchange_start_background(struct node_core *core, uint16_t partition, uint32_t peers, exchange_done_fn done,
 			       struct exchange_task *task)
 {
-	KV_ASSERT(task->width >= REPAIR_EXCHANGES && task->width <= REPAIR_EXCHANGES_MAX);
 	return start(core, partition, peers, EXCHANGE_PUSH, task, done, task);
 }
 

@@ -18,6 +18,7 @@
 #include "base/hmap.h"
 #include "base/ilist.h"
 #include "replication/core/step.h"
+#include "replication/peers/window.h"
 #include "replication/repair/repair_limits.h"
 
 struct node_core;
@@ -28,13 +29,19 @@ enum exchange_way {
 	EXCHANGE_SYNC,   /* as PUSH, by GC_SYNC, which passes the seal */
 };
 
+/** The keys that some exchanges move. */
+struct exchange_flow {
+	uint32_t count;
+	size_t size;
+	struct window window;
+};
+
 struct exchanges {
 	struct ilist running; /* private: of struct exchange, oldest first; and all below */
 	uint32_t count;
-	uint64_t ended, ticks;   /* counts */
-	uint32_t background;     /* of them repair.c's */
-	uint32_t keys_in_flight; /* of those */
-	size_t bytes_in_flight;
+	uint64_t ended, ticks; /* counts */
+	uint32_t background;   /* of them repair.c's */
+	struct exchange_flow of_repair, of_others;
 };
 
 /** The end; not called within exchange_start. BEGAN: this core's clock before the others were asked; 0 if one did not show its tree. */
@@ -42,9 +49,8 @@ typedef void (*exchange_done_fn)(struct node_core *core, void *owner, bool compl
 
 /** What repair.c asks of one of its exchanges, and learns from it. It must outlive the exchange. */
 struct exchange_task {
-	uint32_t width; /* exchanges that may run now; the keys in flight grow with it */
-	bool hasty;     /* the replicas are known to differ, so the leaves are asked for only once */
-	bool repaired;  /* set by the exchange: a replica has stored a record that it lacked */
+	bool hasty;    /* the replicas are known to differ, so the leaves are asked for only once */
+	bool repaired; /* set by the exchange: a replica has stored a record that it lacked */
 };
 
 void exchanges_init(struct node_core *core);

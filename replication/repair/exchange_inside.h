@@ -63,8 +63,8 @@ struct exchange_key {
 	struct blob *key;
 	node_id holder; /* has the newest */
 	struct version best;
-	uint32_t size;     /* of its record, rounded up */
-	uint32_t reserved; /* bytes of the core's window, while it moves in the background */
+	uint32_t size;  /* of its record, rounded up */
+	bool is_moving; /* it counts in its flow */
 	uint32_t lack_count;
 	node_id lack[ROW_MAX]; /* have an older one or none */
 	uint32_t waiting;      /* bits of them: not yet answered */

@@ -31,11 +31,20 @@ static void drop_lists(struct exchange *x)
 	}
 }
 
+static struct exchange_flow *flow_of(const struct node_core *core, const struct exchange *x)
+{
+	return x->background ? &core->exchanges->of_repair : &core->exchanges->of_others;
+}
+
 static void key_free(struct node_core *core, struct exchange_key *k)
 {
-	KV_ASSERT(core->exchanges->bytes_in_flight >= k->reserved);
-	core->exchanges->keys_in_flight -= k->reserved > 0;
-	core->exchanges->bytes_in_flight -= k->reserved;
+	struct exchange_flow *flow = flow_of(core, k->x);
+	if (k->is_moving) {
+		KV_ASSERT(flow->count > 0 && flow->size >= k->size);
+		flow->count--;
+		flow->size -= k->size;
+	}
+
 	call_cancel(core, &k->call);
 	ilist_remove(&k->link);
 	blob_unref(k->key);
@@ -306,9 +315,21 @@ static void exchange_scan_done(struct node_core *core, void *owner, const struct
 
 /* ---- moving ---- */
 
+/** A key is read and then written, and unless a ballot does that, one of the two is local. */
+static usec_t trip_us(const struct node_core *core, const struct exchange *x)
+{
+	usec_t farthest_us = 0;
+	for (uint32_t i = 0; i < x->member_count; i++)
+		farthest_us = MAX(farthest_us, distance_us(core, x->members[i]));
+	return x->way == EXCHANGE_STRONG ? 2 * farthest_us : farthest_us;
+}
+
 static void key_over(struct node_core *core, struct exchange_key *k, bool moved)
 {
 	struct exchange *x = k->x;
+	if (moved)
+		window_note(core, &flow_of(core, x)->window, trip_us(core, x), k->size);
+
 	x->failed |= !moved;
 	x->moving_count--;
 	key_free(core, k);
@@ -365,25 +386,49 @@ static bool begin_key(struct node_core *core, struct exchange_key *k)
 	return true;
 }
 
-/** Takes room for K in the window that anti-entropy has on this core, and in the budget of transfers. False if there is none. */
-static bool reserve(struct node_core *core, struct exchange_key *k)
+static enum pace_way way_of(const struct node_core *core, const struct exchange_key *k)
 {
-	struct exchanges *all = core->exchanges;
-	enum pace_way way = k->holder == core->self ? PACE_OUT : PACE_IN;
+	return k->holder == core->self ? PACE_OUT : PACE_IN;
+}
+
+static bool fits(const struct node_core *core, const struct exchange_key *k, uint32_t nearby_count)
+{
+	const struct exchange_flow *flow = flow_of(core, k->x);
+	return flow->count < window_count(core, &flow->window, nearby_count) &&
+	       flow->size + k->size <= window_size(core, &flow->window, REPAIR_WINDOW_SIZE);
+}
+
+static bool has_room(const struct node_core *core, const struct exchange_key *k)
+{
+	/* Something waits for this exchange, so it neither yields nor keeps to the rate. */
+	if (!k->x->background)
+		return k->x->moving_count < EXCHANGE_WINDOW || fits(core, k, /* nearby_count= */ 0);
+
+	if (core_yields(core) || !pace_allows(core, way_of(core, k)))
+		return false;
+
 	node_id peer = k->x->members[0];
 	bool troubled = core->disk.state.degraded || detector_is_degraded(core, peer) ||
 			core->detector->peers[peer].health >= HEALTH_POOR;
-	bool fits = all->keys_in_flight < k->x->background->width * REPAIR_KEYS_SHARE &&
-		    all->bytes_in_flight + k->size <= REPAIR_WINDOW_SIZE;
-	if (core_yields(core) || !pace_allows(core, way) || (troubled && k->x->moving_count > 0) ||
-	    (!fits && all->keys_in_flight > 0))
+	if (troubled && k->x->moving_count > 0)
 		return false;
-	KV_ASSERT(k->size > 0 && k->reserved == 0);
-	k->reserved = k->size;
-	all->keys_in_flight++;
-	all->bytes_in_flight += k->size;
-	pace_spend(core, way, k->size);
-	return true;
+
+	return flow_of(core, k->x)->count == 0 || fits(core, k, REPAIR_WINDOW);
+}
+
+static void count_moving(struct node_core *core, struct exchange_key *k)
+{
+	struct exchange *x = k->x;
+	KV_ASSERT(!k->is_moving);
+	k->is_moving = true;
+	ilist_remove(&k->link);
+	ilist_push_back(&x->moving, &k->link);
+	x->moving_count++;
+
+	flow_of(core, x)->count++;
+	flow_of(core, x)->size += k->size;
+	if (x->background)
+		pace_spend(core, way_of(core, k), k->size);
 }
 
 void exchange_move_keys(struct node_core *core, struct exchange *x)
@@ -392,12 +437,9 @@ void exchange_move_keys(struct node_core *core, struct exchange *x)
 	struct ilink *link;
 	while ((link = ilist_first(&x->keys))) {
 		struct exchange_key *k = container_of(link, struct exchange_key, link);
-		bool room = x->background ? reserve(core, k) : x->moving_count < EXCHANGE_WINDOW;
-		if (!room || !begin_key(core, k))
+		if (!has_room(core, k) || !begin_key(core, k))
 			return;
-		ilist_remove(&k->link);
-		ilist_push_back(&x->moving, &k->link);
-		x->moving_count++;
+		count_moving(core, k);
 	}
 	if (x->phase == EXCHANGE_LISTING)
 		return;

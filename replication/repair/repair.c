@@ -400,7 +400,7 @@ static void start_some(struct node_core *core, struct repair_peer *r)
 		r->next = p + 1;
 		want_no_more(r, p);
 		*task = (struct repair_task){.peer = r, .partition = (uint16_t)p, .began_us = core->now.mono_us};
-		task->exchange = (struct exchange_task){.width = width, .hasty = r->catching_up};
+		task->exchange = (struct exchange_task){.hasty = r->catching_up};
 		if (position < 0 ||
 		    !exchange_start_background(core, (uint16_t)p, 1u << position, exchanged, &task->exchange))
 			task->peer = NULL;

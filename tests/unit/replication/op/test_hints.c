@@ -134,6 +134,35 @@ static void pages_of_many_partitions_are_in_flight_and_stay_owed_until_answered(
 	cluster_free(c);
 }
 
+/** Half of a round trip of 80 ms. */
+static void hop(struct cluster *c)
+{
+	pass(c, 40 * USEC_PER_MSEC);
+	release_kept(c);
+}
+
+static void a_distant_node_gets_many_pages_in_a_round_trip(void **state)
+{
+	enum { PAGES = 40, COUNT = PAGES * HINT_PAGE_ITEMS };
+	struct cluster *c = cluster_that_missed(COUNT, 1);
+	drop(c, ANY, ANY, OP_HINT_OPEN, FOR_BOTH);
+	keep(c, ANY, ANY, OP_HEARTBEAT, FOR_BOTH);
+	for (uint32_t i = 0; i < 2000 && distance_us(c->nodes[0].core, 2) < FAR_US; i++)
+		hop(c);
+
+	heal(c);
+	drop(c, ANY, ANY, OP_TREE_ROOTS, FOR_BOTH);
+	keep(c, ANY, ANY, ANY, FOR_BOTH);
+	for (uint32_t i = 0; i < 1000 && hint_rows(c, 0) == COUNT; i++)
+		hop(c);
+
+	uint32_t hops = 0;
+	for (; hint_rows(c, 0) > 0 && hops < 1000; hops++)
+		hop(c);
+	assert_in_range(hops / 2, 1, PAGES / 3);
+	cluster_free(c);
+}
+
 static void large_values_narrow_the_window(void **state)
 {
 	enum { SIZE = 256 << 10 };
@@ -397,6 +426,7 @@ int main(void)
 		cmocka_unit_test(senders_share_the_budget_however_often_they_ask),
 		cmocka_unit_test(who_is_overloaded_grants_nothing),
 		cmocka_unit_test(pages_of_many_partitions_are_in_flight_and_stay_owed_until_answered),
+		cmocka_unit_test(a_distant_node_gets_many_pages_in_a_round_trip),
 		cmocka_unit_test(large_values_narrow_the_window),
 		cmocka_unit_test(the_ceiling_holds_hints_back_until_it_is_raised),
 		cmocka_unit_test(hints_that_are_too_old_become_marks),
