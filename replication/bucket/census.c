@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/bucket/census.h"
 
+#include "replication/bucket/expired_bytes.h"
 #include "replication/core/actions.h"
 #include "replication/core/core.h"
 #include "replication/peers/detector.h"
@@ -90,7 +91,8 @@ static uint64_t count_own(const struct node_core *core, bool quotas_only, struct
 		read += u->count + 1;
 		for (uint32_t i = 0, at = 0; i < u->count && at < s->count; i++) {
 			const struct usage_entry *e = &u->entries[i];
-			sums_add(s, &at, &(struct usage_row){e->bucket, e->keys, e->bytes});
+			uint64_t expired = MIN(expired_bytes_of(core, (uint16_t)p, e->bucket), e->bytes);
+			sums_add(s, &at, &(struct usage_row){e->bucket, e->keys, e->bytes - expired});
 		}
 	}
 	return read;

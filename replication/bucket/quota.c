@@ -2,6 +2,7 @@
 #include "replication/bucket/quota.h"
 
 #include "replication/bucket/census.h"
+#include "replication/bucket/expired_bytes.h"
 
 struct quota {
 	uint32_t bucket;
@@ -15,10 +16,12 @@ struct quota {
 	uint64_t committed_counted; /* the part of that which the next total will contain */
 	int64_t unlanded;           /* this core's held writes and losers, as the total contains them, */
 	int64_t unlanded_counted;   /* and as the next one will */
+	usec_t tight_until_us;      /* a write has lately not fitted */
 };
 
 void quotas_release(struct node_core *core)
 {
+	expired_bytes_release(core);
 	free(core->quotas->items);
 	*core->quotas = (struct quotas){0};
 }
@@ -175,6 +178,17 @@ void quotas_grown(struct node_core *core, uint16_t partition, uint32_t bucket, i
 	check_growth(core, q);
 }
 
+bool quotas_are_tight(const struct node_core *core)
+{
+	const struct quotas *all = core->quotas;
+	for (uint32_t i = 0; i < all->count; i++) {
+		const struct quota *q = &all->items[i];
+		if (q->total > q->limit / 2 || core->now.mono_us < q->tight_until_us)
+			return true;
+	}
+	return false;
+}
+
 uint64_t quota_used(const struct node_core *core, uint32_t bucket)
 {
 	const struct quota *q = find(core->quotas, bucket);
@@ -199,6 +213,7 @@ bool quota_reserve(struct node_core *core, uint32_t bucket, int64_t bytes, uint3
 	uint64_t stored = (uint64_t)MAX((int64_t)q->total + uncounted(core, q), (int64_t)0);
 	if (stored + q->committed + (q->reserved - q->landed) + (uint64_t)bytes > q->limit) {
 		core->quotas->urgent = true; /* others may have deleted keys */
+		q->tight_until_us = core->now.mono_us + QUOTA_REFRESH_US;
 		return false;
 	}
 	*held = (uint32_t)bytes;

@@ -5,7 +5,8 @@
  * A write is judged by how much it makes its bucket grow, so one that does not grow always passes. All writes ask quota_reserve: a ballot
  * once it knows the old value and the new one, a transaction for the sum of its keys (txn/reservation.h). A put without a ballot does not
  * know the old value, and reserves its whole size. If that does not fit, a strong put takes a ballot, and an eventual one reads this
- * node's copy (overwrite.h). Expired keys stop counting when feed/expiry.h has replaced them with tombstones.
+ * node's copy (overwrite.h). Expired keys stop counting when feed/expiry.h has replaced them with tombstones. Without a quorum,
+ * expired_bytes.h and held/held_expiry.h subtract them.
  *
  * Each core estimates the size of a bucket as the cluster's total at the last census (census.h), plus the growth of its own
  * partitions, held writes and losers since, plus what it has admitted and not seen stored. It refreshes the total every QUOTA_REFRESH_US. It does so at once
@@ -19,9 +20,10 @@
 
 #include "replication/core/core.h"
 
+struct expired_bytes;
 struct quota;
 
-/** All private. */
+/** Private, except that `round_count` may be read. */
 struct quotas {
 	struct quota *items; /* in order of number */
 	uint32_t count;
@@ -29,6 +31,8 @@ struct quotas {
 	usec_t asked_us;
 	bool asking; /* a total is awaited */
 	bool urgent;
+	struct expired_bytes *expired; /* by partition; NULL before the first round (expired_bytes.h) */
+	uint32_t round_count;          /* partitions that have one */
 };
 
 void quotas_release(struct node_core *core);
@@ -46,6 +50,9 @@ void quotas_hear(struct node_core *core, const struct msg *m);
 void quotas_grown(struct node_core *core, uint16_t partition, uint32_t bucket, int64_t bytes);
 
 bool quota_is_set(const struct node_core *core, uint32_t bucket);
+
+/** True if some bucket has used more than half of its quota, or a write has just not fitted. */
+bool quotas_are_tight(const struct node_core *core);
 
 /** The size of BUCKET in the cluster at the last census; 0 if it has no quota. */
 uint64_t quota_used(const struct node_core *core, uint32_t bucket);

@@ -4,6 +4,8 @@
 #include "base/hash.h"
 #include "base/mutant.h"
 #include "collection/page.h"
+#include "replication/bucket/expired_bytes.h"
+#include "replication/bucket/quota.h"
 #include "replication/core/actions.h"
 #include "replication/feed/feed.h"
 #include "replication/feed/lazy_tombstones.h"
@@ -12,6 +14,7 @@
 #include "replication/op/op.h"
 #include "replication/op/op_rescue.h"
 #include "replication/peers/detector.h"
+#include "replication/peers/isolation.h"
 #include "replication/replica/due_walk.h"
 #include "replication/replica/replica.h"
 #include "replication/tree/tree.h"
@@ -159,6 +162,8 @@ static void schedule(struct node_core *core, const struct disk_key *key, const s
 void expiry_stored(struct node_core *core, const struct stored_change *change)
 {
 	struct expiry_schedule *e = &core->feed->expiry;
+	expired_bytes_stored(core, change);
+
 	struct expiry_key *known = find_key(e, change->key);
 	if (known)
 		forget_key(e, known);
@@ -205,6 +210,52 @@ static uint64_t backoff_ms(uint64_t expires_ms, uint64_t now_ms)
 	return MIN(overdue_ms / 8, (uint64_t)EXPIRY_AGAIN_MAX_MS);
 }
 
+/** Later than any row that has been visited. */
+static uint64_t visit_time_ms(const struct node_core *core)
+{
+	return MAX(hlc_ms(core_clock(core)), core->due->visited_ms);
+}
+
+/** Takes the value of V out of its bucket's size, and leaves it to the next round. */
+static void count_expired(struct node_core *core, const struct due_visit *v)
+{
+	uint16_t partition = v->key->partition;
+	uint64_t now_ms = visit_time_ms(core);
+	if (!expired_bytes_round(core, partition))
+		expired_bytes_begin_round(core, partition, now_ms, now_ms + EXPIRY_AGAIN_MS);
+
+	expired_bytes_add(core, v->key, v->rec, /* is_first= */ !v->postponed);
+	due_walk_add(core, v, (struct due_time){DUE_EXPIRY, expired_bytes_round(core, partition)->end_ms + 1});
+}
+
+static bool is_walked(const struct expiry_schedule *e, uint16_t partition)
+{
+	for (uint32_t i = 0; i < EXPIRY_WALKS_MAX; i++) {
+		if (e->walks[i].walk && e->walks[i].partition == partition)
+			return true;
+	}
+	return false;
+}
+
+/** A round is over once all rows up to its end have been visited. */
+static void renew_rounds(struct node_core *core)
+{
+	uint64_t now_ms = visit_time_ms(core);
+	for (uint32_t p = core->config.shard; core->quotas->round_count > 0 && p < core->due->count;
+	     p += core->config.shard_count) {
+		const struct expired_bytes *round = expired_bytes_round(core, (uint16_t)p);
+		if (!round || now_ms <= round->end_ms)
+			continue;
+
+		if (core->due->of[p].first_ms[DUE_EXPIRY] <= round->end_ms ||
+		    is_walked(&core->feed->expiry, (uint16_t)p))
+			continue;
+
+		expired_bytes_begin_round(core, (uint16_t)p, now_ms,
+					  now_ms + EXPIRY_AGAIN_MS + backoff_ms(round->since_ms, now_ms));
+	}
+}
+
 static void on_expired(struct node_core *core, void *owner, const struct due_visit *v)
 {
 	bool wanted = is_wanted(core, v->key, v->rec) && !MUTANT(feedoldttl);
@@ -215,7 +266,13 @@ static void on_expired(struct node_core *core, void *owner, const struct due_vis
 		lazy_tombstones_note(core->feed->expiry.lapsed, v->key->partition, due_purge_time(v->rec).ms);
 		return;
 	}
-	uint64_t now_ms = MAX(hlc_ms(core_clock(core)), core->due->visited_ms);
+
+	if (has_quota(core, v->key->bucket) && !isolation_has_quorum(core, v->key->partition)) {
+		count_expired(core, v);
+		return;
+	}
+
+	uint64_t now_ms = visit_time_ms(core);
 	due_walk_add(
 		core, v,
 		(struct due_time){DUE_EXPIRY, now_ms + EXPIRY_AGAIN_MS + backoff_ms(v->rec->expires_ms, now_ms)});
@@ -252,6 +309,13 @@ static void walk_due(struct node_core *core, struct expiry_walk *w)
 		if (first_ms > now_ms || !due_is_complete(core, partition) || !replica_may_inspect(core, partition))
 			continue;
 		uint64_t until_ms = now_ms - MIN(now_ms, turn_ms(core, partition, EXPIRY_LAG_MS));
+
+		/* A round must not meet the rows that it has postponed. */
+		const struct expired_bytes *round = expired_bytes_round(core, partition);
+		if (round)
+			until_ms = MIN(until_ms, round->end_ms);
+
+		w->partition = partition;
 		if (first_ms <= until_ms)
 			w->walk = due_walk_start(core, &(struct due_walk_plan){.partition = partition,
 									       .kind = DUE_EXPIRY,
@@ -279,6 +343,7 @@ static bool review(struct node_core *core, uint16_t partition)
 		struct expiry_walk *w = &e->walks[i];
 		if (w->walk)
 			continue;
+		w->partition = partition;
 		w->walk = due_walk_start(core, &(struct due_walk_plan){.partition = partition,
 								       .kind = DUE_PURGE,
 								       .until_ms = hlc_ms(core_clock(core)),
@@ -504,6 +569,7 @@ void expiry_tick(struct node_core *core)
 		begin_survey(core, /* review_ms= */ 0);
 	if (core->due->of && !core->feed->expiry.lapsed)
 		core->feed->expiry.lapsed = lazy_tombstones_new(core);
+	renew_rounds(core);
 	if (due_may_expire(core, hlc_ms(core_clock(core))))
 		core->feed->expiry.walk_looks = core->due->count / core->config.shard_count + 1;
 	survey_some(core);

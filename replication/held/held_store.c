@@ -90,7 +90,8 @@ enum kv_status held_store_admit(struct node_core *core, const struct held_key *k
 	if (rec->tombstone ? core->disk.state.exhausted : core->disk.state.low)
 		return KV_NO_SPACE;
 	*ret_text = QUOTA_FULL_TEXT;
-	bool fits = quota_reserve(core, k->bucket, charge_of(k, e) - charge_of(k, &k->entry), &reserved);
+	int64_t counted = charge_of(k, &k->entry) - held_expiry_credit(core, k);
+	bool fits = quota_reserve(core, k->bucket, charge_of(k, e) - counted, &reserved);
 	return quota_reserve(core, k->bucket, 0, &reserved) && fits ? KV_OK : KV_NO_SPACE;
 }
 
@@ -114,6 +115,7 @@ static void account(struct node_core *core, const struct held_key *k, int64_t si
 		tally_add(charges, k->bucket, sign * charge_of(k, &k->entry));
 		tally_add(&core->unlanded, k->bucket, sign * charge_of(k, &k->entry));
 	}
+	held_expiry_account(core, k, sign);
 }
 
 static void pin(struct held_store *store, struct held_key *k)
@@ -417,6 +419,7 @@ void held_store_release(struct node_core *core)
 	for (struct hmap_node *node; (node = hmap_first(&store->keys));)
 		key_unref(store, container_of(node, struct held_key, node)); /* for its read */
 	hmap_release(&store->keys);
+	held_expiry_release(core);
 	for (uint32_t p = 0; p < store->partitions; p++)
 		tally_release(&store->charges[p]);
 	free(store->charges);

@@ -14,6 +14,7 @@
 
 #include "replication/core/core.h"
 #include "replication/held/held_clock.h"
+#include "replication/held/held_expiry.h"
 
 /** A key in use. Read-only outside held_store.c, except for `landings`. */
 struct held_key {
@@ -50,6 +51,7 @@ struct held_store {
 	struct tally *charges; /* the same: its part of node_core.unlanded */
 	uint32_t partitions;
 	struct held_clock clock;
+	struct held_expiry expiry;
 	uint64_t holders;  /* node_event.holders, as of the last message; node_core.c sets it */
 	usec_t removed_us; /* when a row was last removed; 0: never */
 	struct hmap keys;

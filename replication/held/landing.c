@@ -355,6 +355,8 @@ void landings_tick(struct node_core *core)
 	if (store->count == 0 || store->loading || !core->catalog || core->catalog->standby.active ||
 	    backup_needs_rows(core))
 		return;
+
+	held_expiry_tick(core); /* for the rows that cannot land */
 	while (!store->scanning && all->count <= window / 2 && all->bytes < WINDOW_BYTES &&
 	       core->now.mono_us >= all->rest_us) {
 		if (store->sums[all->partition].count > 0 && reaches_quorum(core, (uint16_t)all->partition))

@@ -2,6 +2,7 @@
 replication_sources += files(
   'held.c',
   'held_clock.c',
+  'held_expiry.c',
   'held_gate.c',
   'held_invariants.c',
   'held_store.c',

@@ -10,11 +10,13 @@ import sys
 
 from helpers.cluster import Cluster, contains, equal, pause, run_tests, wait_for
 from helpers.node_state import pid_of
+from helpers.outages import selected
 from helpers.resp import PATIENCE, addresses, connect, wait_until_serving
 
 EAST, WEST = ['n1', 'n2', 'n3'], ['n4', 'n5', 'n6']
 N4, N5, N6 = 3, 4, 5  # positions
 BUCKETS = {'near': 4, 'shop': 2}
+QUOTA = 100_000
 
 
 class TwoRegions(Cluster):
@@ -74,6 +76,13 @@ def commands_that_only_read_have_the_level_of_their_bucket(c):
     contains(c.run('ttl', 'count0', '--timeout', '1s')[2], '--may-hold')
 
 
+def expired_values_leave_the_quota(c):
+    for name in BUCKETS:
+        with selected(c, name, N5) as r:
+            for i in range(2 * QUOTA // 10_000):
+                wait_for('space', lambda: r('SET', f'cached{i}', 'x' * 10_000, 'PX', 100) == '+OK', PATIENCE)
+
+
 def a_lone_region_replaces_its_master(c):
     c.kill('n4')
     wait_for_masters(c, 'kvd-local', {N5: N5, N6: N5})
@@ -92,12 +101,13 @@ def main(kvctl, kvd):
         c.environment.update(KVCTL_REGION='west', KVCTL_TIMEOUT='30s',
                              KVCTL_ENDPOINTS=','.join(c.environment['KVCTL_ENDPOINTS'].split(',')[N4:]))
         for name, flags in ('near', 'eventual --acks local --replies local'), ('shop', 'available'):
-            c.must('bucket', 'create', name, '--number', str(BUCKETS[name]), '-c', *flags.split())
+            c.must('bucket', 'create', name, '--number', str(BUCKETS[name]), '--quota', str(QUOTA), '-c', *flags.split())
         return run_tests([increments_and_conditions_stay_in_the_region_of_their_client,
                           each_region_agrees_on_a_local_master_and_all_on_the_single_one,
                           east_hangs,
                           a_lone_region_names_its_own_master,
                           commands_that_only_read_have_the_level_of_their_bucket,
+                          expired_values_leave_the_quota,
                           a_lone_region_replaces_its_master,
                           no_name_leads_to_a_dead_node], c)
 

@@ -526,6 +526,60 @@ static void limits_apply_when_a_write_is_held_and_not_when_it_lands(void **state
 	assert_ends_as(c, "87654321");
 }
 
+/** Node I writes fresh keys with a TTL of a second until the quota is full. Returns how many fitted. */
+static uint32_t fill_quota(struct cluster *c, node_id i, enum msg_acks acks, uint32_t first)
+{
+	for (uint32_t count = 0;; count++) {
+		char key[16];
+		snprintf(key, sizeof key, "k%04u", first + count);
+		struct msg_request how = request(c, (struct msg_txn){0});
+		how.level = LEVEL_EVENTUAL;
+		how.acks = acks;
+		how.ttl_ms = 1000;
+		enum kv_status status = call(c, i, OP_PUT, key, "12345", how);
+		if (status == KV_NO_SPACE)
+			return count;
+
+		assert_int_equal(status, KV_OK);
+		assert_true(count < 100);
+	}
+}
+
+/** The quota has room for ten values, however many have expired. */
+static void assert_expiry_frees_the_quota(node_id i, enum msg_acks acks)
+{
+	enum { FITTING = 10, ROUNDS = 12 };
+	struct cluster *c = cluster_at(FEATURE_DUE, (struct bucket_policy){.quota_bytes = FITTING * 10});
+	cut_off(c, i);
+	pass(c, NOTICED_US);
+	for (uint32_t round = 0; round < ROUNDS; round++) {
+		if (round == ROUNDS - 2) {
+			crash(c, i);
+			boot(c, i);
+			pass(c, 4 * NOTICED_US);
+		}
+
+		/* Every other round replaces the values that have just expired. */
+		assert_int_equal(fill_quota(c, i, acks, round / 2 * FITTING), FITTING);
+		pass(c, NOTICED_US);
+	}
+
+	rejoin(c);
+	pass(c, 8 * NOTICED_US);
+	assert_int_equal(fill_quota(c, REPLICA, ACKS_ALL, 0), FITTING);
+	cluster_free(c);
+}
+
+static void held_values_leave_the_quota_when_they_expire(void **state)
+{
+	assert_expiry_frees_the_quota(OUTSIDER, ACKS_ANY);
+}
+
+static void stored_values_leave_the_quota_without_a_quorum(void **state)
+{
+	assert_expiry_frees_the_quota(REPLICA, ACKS_ONE);
+}
+
 static void the_policy_and_the_feature_level_have_to_allow_it(void **state)
 {
 	struct cluster *c = cluster_at(FEATURE_HELD - 1, (struct bucket_policy){0});
@@ -762,6 +816,8 @@ int main(int argc, char **argv)
 		cmocka_unit_test(a_replica_keeps_the_purge_below_its_held_writes),
 		cmocka_unit_test(a_leaving_node_holds_no_more_and_hands_over_first),
 		cmocka_unit_test(limits_apply_when_a_write_is_held_and_not_when_it_lands),
+		cmocka_unit_test(held_values_leave_the_quota_when_they_expire),
+		cmocka_unit_test(stored_values_leave_the_quota_without_a_quorum),
 		cmocka_unit_test(the_policy_and_the_feature_level_have_to_allow_it),
 		cmocka_unit_test(rows_stay_on_a_standby_and_during_a_backup),
 		cmocka_unit_test(the_writes_of_a_dropped_bucket_are_forgotten),
