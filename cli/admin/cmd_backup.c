@@ -3,6 +3,7 @@
 #include <kv/admin.h>
 #include <kv/catalog.h>
 #include <poll.h>
+#include <sys/stat.h>
 
 #include "backup/backup_dir.h"
 #include "backup/backup_parts.h"
@@ -714,6 +715,14 @@ static int verify_on_nodes(struct asking *a)
 			a->name, a->name);
 		return EXIT_NOT_FOUND;
 	}
+
+	/* A restore would take the same word for that directory. */
+	struct stat local;
+	if (stat(a->name, &local) == 0 && S_ISDIR(local.st_mode))
+		ctl_say(a->ctl,
+			"warning: this checks the backup on the nodes, not the directory ./%s; for that, run kvctl backup verify ./%s",
+			a->name, a->name);
+
 	for (size_t i = 0; i < a->count; i++)
 		a->parts[i].open &= entry_of(&a->parts[i], a->name) != NULL;
 	if (!work_and_wait(a, KV_BACKUP_VERIFY))
