@@ -4,7 +4,7 @@
 #include <csv.h>
 #include <strings.h>
 
-enum { CELL_GROWTH = 4096 };
+enum { CELL_GROWTH = 4096, CSV_OPTIONS = CSV_STRICT | CSV_STRICT_FINI };
 
 size_t cells_count_byte(struct slice text, uint8_t byte)
 {
@@ -38,6 +38,15 @@ bool cells_is_named(struct slice cell, const char *word)
 }
 
 bool cells_is_comment(struct slice line) { return line.size > 0 && line.data[0] == '#'; }
+
+size_t cells_find_escaped_quote(struct slice text)
+{
+	for (size_t i = 0; i + 1 < text.size; i++) {
+		if (text.data[i] == '\\' && text.data[++i] == '"')
+			return i;
+	}
+	return text.size;
+}
 
 /* ---- Records ------------------------------------------------------------------------------------------------------ */
 
@@ -103,30 +112,61 @@ static int is_nothing(unsigned char byte)
 
 static int is_blank(unsigned char byte) { return byte == ' '; }
 
+static bool feed(struct csv_parser *parser, struct slice text, struct rows_record *record)
+{
+	return csv_parse(parser, text.data, text.size, on_cell, NULL, record) == text.size;
+}
+
+/** libcsv knows no backslashes. It takes a quote for data if it is doubled in a quoted cell, or if it is lenient in any other. */
+static bool feed_escaped_quote(struct csv_parser *parser, bool open, struct rows_record *record)
+{
+	csv_set_opts(parser, 0);
+	bool good = feed(parser, slice_str(open ? "\"\"" : "\""), record);
+	csv_set_opts(parser, CSV_OPTIONS);
+	return good;
+}
+
+/** Parses LINE, whose escapes stay in the cells. *OPEN: a quoted cell goes on, before and after the line. */
+static bool feed_line(struct rows_table *table, struct csv_parser *parser, struct slice line, bool *open)
+{
+	for (;;) {
+		size_t size = table->options.escapes == ROWS_YES ? cells_find_escaped_quote(line) : line.size;
+		struct slice part = slice_of(line.data, size);
+		*open ^= cells_count_byte(part, '"') % 2 != 0;
+		if (size == line.size)
+			return feed(parser, *open ? part : cells_without_return(part), &table->record);
+
+		if (!feed(parser, part, &table->record) || !feed_escaped_quote(parser, *open, &table->record))
+			return false;
+		line = slice_of(line.data + size + 1, line.size - size - 1);
+	}
+}
+
 /** Parses the record that begins with LINE, and takes further lines while a quote is open. */
 static enum kv_status parse_quoted(struct rows_table *table, struct rows_input *input, struct slice line,
 				   struct error *err)
 {
 	CLEANUP(csv_free) struct csv_parser parser;
-	csv_init(&parser, CSV_STRICT | CSV_STRICT_FINI);
+	csv_init(&parser, CSV_OPTIONS);
 	csv_set_delim(&parser, table->delimiter);
 	csv_set_space_func(&parser, table->padded ? is_blank : is_nothing);
 	csv_set_term_func(&parser, is_nothing);
 	csv_set_blk_size(&parser, CELL_GROWTH);
 	clear_cells(&table->record);
-	for (size_t size = 0, quotes = 0; size <= ROWS_LINE_SIZE_MAX; size += line.size + 1) {
-		quotes += cells_count_byte(line, '"');
-		bool open = quotes % 2 != 0;
-		if (!open)
-			line = cells_without_return(line);
-		bool good = csv_parse(&parser, line.data, line.size, on_cell, NULL, &table->record) == line.size;
+
+	bool open = false, looks_escaped = false;
+	for (size_t size = 0; size <= ROWS_LINE_SIZE_MAX; size += line.size + 1) {
+		looks_escaped |= table->options.escapes == ROWS_AUTO && cells_find_escaped_quote(line) < line.size;
+		bool good = feed_line(table, &parser, line, &open);
 		if (good && !open && csv_fini(&parser, on_cell, NULL, &table->record) == 0)
 			return KV_OK;
 		/* After a record of several lines has gone wrong, nobody can tell where the next one begins. */
-		if (!good || !open || csv_parse(&parser, &input->newline, 1, on_cell, NULL, &table->record) != 1)
+		if (!good || !open || !feed(&parser, slice_of(&input->newline, 1), &table->record))
 			return error_set(
-				err, size == 0 ? KV_INVALID : KV_CORRUPT,
-				"a quote is misplaced or not closed; write \"\" for a quote inside a quoted cell, or keep all quotes with --quotes no");
+				err, size == 0 ? KV_INVALID : KV_CORRUPT, "a quote is misplaced or not closed; %s",
+				looks_escaped
+					? CELLS_ESCAPES_ADVICE
+					: "write \"\" for a quote inside a quoted cell, or keep all quotes with --quotes no");
 		enum kv_status status = rows_input_line(input, &line, err);
 		input->ends_early = status == KV_NOT_FOUND;
 		if (input->ends_early)
@@ -134,7 +174,8 @@ static enum kv_status parse_quoted(struct rows_table *table, struct rows_input *
 		if (status != KV_OK)
 			return status;
 	}
-	return error_set(err, KV_CORRUPT, "a quote is not closed; close it, or keep all quotes with --quotes no");
+	return error_set(err, KV_CORRUPT, "a quote is not closed; %s",
+			 looks_escaped ? CELLS_ESCAPES_ADVICE : "close it, or keep all quotes with --quotes no");
 }
 
 /** What is to be cut into cells of a LINE that begins with #. */

@@ -8,6 +8,8 @@
 
 #include "cli/text/rows_table.h"
 
+#define CELLS_ESCAPES_ADVICE "--escapes yes reads \\\" as a quote, as Cassandra writes it"
+
 /** Reads the next record that has anything in it into table->record. Results as for rows_read. */
 MUST_USE enum kv_status cells_read(struct rows_table *table, struct rows_input *input, struct error *err);
 
@@ -22,6 +24,10 @@ size_t cells_place_of(const struct rows_record *record, const char *name);
 
 struct slice cells_trim(struct slice text);
 struct slice cells_without_return(struct slice line);
+
+/** The position of the first quote in TEXT that a backslash escapes; the size of TEXT if there is none. */
+size_t cells_find_escaped_quote(struct slice text);
+
 bool cells_is_comment(struct slice line);
 bool cells_contain(struct slice text, uint8_t byte);
 size_t cells_count_byte(struct slice text, uint8_t byte);

@@ -29,11 +29,33 @@ static enum kv_status check_encoding(const struct rows_table *table, struct rows
 	return KV_OK;
 }
 
+/** True if CELL has \" or \\, and nothing that a writer of such escapes would have escaped too. So JSON with escapes of its own does not. */
+static bool looks_escaped(struct slice cell)
+{
+	bool seen = false;
+	for (size_t i = 0; i < cell.size; i++) {
+		if (cell.data[i] == '"')
+			return false;
+		if (cell.data[i] != '\\')
+			continue;
+
+		uint8_t code = ++i < cell.size ? cell.data[i] : 0;
+		if (code == 0 || !strchr("tnr\\\"", code))
+			return false;
+		seen |= code == '\\' || code == '"';
+	}
+	return seen;
+}
+
 static enum kv_status unescape(struct rows_table *table, struct rows_input *input, struct slice cell,
 			       struct buf *out, struct error *err)
 {
-	if (!text_unescape(out, cell)) {
+	if (!text_unescape(out, cell, /* with_quotes= */ table->options.escapes == ROWS_YES)) {
 		table->bad_escape_line = table->bad_escape_line ? table->bad_escape_line : input->row_line;
+		if (looks_escaped(cell))
+			return error_set(err, KV_INVALID,
+					 "a backslash precedes a quote; " CELLS_ESCAPES_ADVICE
+					 ", and --escapes no keeps it");
 		return error_set(
 			err, KV_INVALID,
 			"a backslash begins none of the escapes \\t, \\n, \\r and \\\\; --escapes no keeps backslashes as they are");
@@ -44,6 +66,24 @@ static enum kv_status unescape(struct rows_table *table, struct rows_input *inpu
 			input, NOTICE_ESCAPES,
 			"line %llu: the escapes \\t, \\n, \\r and \\\\ are decoded, as kvctl export writes them; --escapes no keeps backslashes as they are",
 			(unsigned long long)input->row_line);
+	return KV_OK;
+}
+
+/** Appends what CELL stands for. */
+static enum kv_status decode_cell(struct rows_table *table, struct rows_input *input, struct slice cell,
+				  struct buf *out, struct error *err)
+{
+	bool has_backslash = cells_contain(cell, '\\');
+	if (has_backslash && table->escapes)
+		return unescape(table, input, cell, out, err);
+
+	bool is_export = table->places[ROWS_COLUMN_BASE64] != 0;
+	if (has_backslash && table->options.escapes == ROWS_AUTO && !is_export && looks_escaped(cell))
+		rows_notice(input, NOTICE_ESCAPES,
+			    "line %llu: the backslashes look like escapes, but are stored; " CELLS_ESCAPES_ADVICE
+			    ", and \\\\ as a backslash",
+			    (unsigned long long)input->row_line);
+	buf_append_slice(out, cell);
 	return KV_OK;
 }
 
@@ -123,10 +163,7 @@ static enum kv_status read_bytes(struct rows_table *table, struct rows_input *in
 		return error_set(
 			err, KV_INVALID,
 			"the column base64 must be empty, \"key\", \"value\" or \"key value\"; a collection has its type in place of \"value\"");
-	if (table->escapes && cells_contain(cell, '\\'))
-		return unescape(table, input, cell, out, err);
-	buf_append_slice(out, cell);
-	return KV_OK;
+	return decode_cell(table, input, cell, out, err);
 }
 
 /** Reads what follows key and value in a file without a header. */
@@ -187,9 +224,7 @@ static enum kv_status read_object(struct rows_table *table, struct rows_input *i
 		buf_append_slice(&name, cells_trim(cells_at(&table->header, place)));
 		if (name.size == 0)
 			buf_printf(&name, "%zu", place);
-		if (!table->escapes || !cells_contain(cell, '\\'))
-			buf_append_slice(&text, cell);
-		else if (unescape(table, input, cell, &text, err) != KV_OK)
+		if (decode_cell(table, input, cell, &text, err) != KV_OK)
 			return KV_INVALID;
 		if (json_object_get(object, buf_cstr(&name)))
 			return error_set(err, KV_INVALID, "two columns are named \"%.40s\"; rename one",

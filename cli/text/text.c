@@ -154,18 +154,32 @@ void text_escape_all(struct buf *out, struct slice bytes)
 	}
 }
 
-bool text_unescape(struct buf *out, struct slice text)
+/** What a backslash and CODE stand for; 0: nothing. */
+static uint8_t escaped_byte(uint8_t code, bool with_quotes)
+{
+	switch (code) {
+	case 't':
+		return '\t';
+	case 'n':
+		return '\n';
+	case 'r':
+		return '\r';
+	case '\\':
+		return code;
+	case '"':
+		return with_quotes ? code : 0;
+	default:
+		return 0;
+	}
+}
+
+bool text_unescape(struct buf *out, struct slice text, bool with_quotes)
 {
 	size_t before = out->size;
 	for (size_t i = 0; i < text.size; i++) {
 		uint8_t byte = text.data[i];
 		if (byte == '\\') {
-			uint8_t code = i + 1 < text.size ? text.data[++i] : 0;
-			byte = code == 't'    ? '\t'
-			       : code == 'n'  ? '\n'
-			       : code == 'r'  ? '\r'
-			       : code == '\\' ? '\\'
-					      : 0;
+			byte = i + 1 < text.size ? escaped_byte(text.data[++i], with_quotes) : 0;
 			if (byte == 0) {
 				out->size = before;
 				return false;

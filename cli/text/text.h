@@ -41,8 +41,8 @@ void text_escape_all(struct buf *out, struct slice bytes);
 /** Appends BYTES on one line: \t \n \r \\ for those four, every other byte as it is. */
 void text_escape(struct buf *out, struct slice bytes);
 
-/** The reverse. False, and OUT as before, if a backslash is followed by anything but t, n, r or another one. */
-MUST_USE bool text_unescape(struct buf *out, struct slice text);
+/** The reverse. False, and OUT as before, if a backslash is followed by anything but t, n, r, another one or, WITH_QUOTES, a quote. */
+MUST_USE bool text_unescape(struct buf *out, struct slice text, bool with_quotes);
 
 /**
  * The one of COUNT words (NULL entries are passed over) that WORD is most likely a misspelling of, or NULL: fewest

@@ -182,6 +182,24 @@ def what_tsv_leaves_open_is_reported_with_its_flag(c):
     check(c, 'a.txt', '{user1}:name\tAlice\n', {'{user1}:name': 'Alice'})
 
 
+def quotes_with_backslashes_are_noticed_and_can_be_read(c):
+    values = {'a': '{"item":"lamp","count":2}', 'b': '"5" disk', 'c': 'D:\\carts,\\', 'd': '1"\n2"', 'e': '\\"'}
+    for name, delimiter in ('a.csv', ','), ('a.tsv', '\t'):
+        text = io.StringIO()
+        writer = csv.writer(text, delimiter=delimiter, escapechar='\\', doublequote=False)
+        writer.writerows([('key', 'value'), *values.items()])
+        check(c, name, text.getvalue(), values, '--escapes', 'yes', '--header', 'yes', '--quotes', 'yes')
+
+    for cell in r'the \"large\" one', r'D:\\carts':
+        check(c, 'a.csv', f'key,value\na,{cell}\n', {'a': cell}, says=['line 2', '--escapes yes'])
+    check(c, 'a.csv', 'a,5\\"\n', {'a': '5\\"'}, '--escapes', 'no', '--header', 'no')
+    refused(c, 'a.csv', 'key,value\na,"[\\"x\\",1]"\n', '--escapes yes')
+    refused(c, 'a.csv', 'key,value\na,"1,5\\""\nb,2\n', '--escapes yes')
+    refused(c, 'a.tsv', 'a\t5\\"\n', '--escapes yes')
+    check(c, 'a.csv', 'a,"[""x\\""y""]"\nb,\\\\host\\share\n', {'a': r'["x\"y"]', 'b': r'\\host\share'},
+          '--header', 'no')
+
+
 def a_tsv_export_is_never_taken_for_another_dialect(c):
     for key in [b'\xff\xfe', b'\xfe\xff\x00k', b'\x1f\x8b', b'PK\x03\x04', b'[{"a":1}]', b'k\x00', b'"a', b'a,b;c']:
         check(c, 'export', key + b'\t"\xe9"\nkey\tvalue\n', {key: b'"\xe9"', 'key': 'value'}, says=['not UTF-8'])
@@ -309,6 +327,7 @@ def main():
              a_small_file_cannot_take_gigabytes,
              a_header_is_skipped_and_names_the_columns, tsv_has_titles_and_headers_as_csv_has,
              columns_and_numbers_are_read_as_spreadsheets_write_them, csv_follows_rfc_4180,
+             quotes_with_backslashes_are_noticed_and_can_be_read,
              what_tsv_leaves_open_is_reported_with_its_flag, a_tsv_export_is_never_taken_for_another_dialect,
              json_comes_in_several_layouts, exports_of_etcd_and_consul_are_decoded,
              a_file_in_the_wrong_format_stores_nothing, the_last_row_of_a_key_wins,

@@ -76,7 +76,7 @@ static void random_bytes_survive_escaping(void **state)
 			assert_null(memchr(text.data, '\n', text.size));
 			assert_null(memchr(text.data, '\t', text.size));
 		}
-		assert_true(text_unescape(&back, buf_slice(&text)));
+		assert_true(text_unescape(&back, buf_slice(&text), /* with_quotes= */ false));
 		assert_slice_equal(buf_slice(&back), slice_of(bytes, size));
 	}
 }
@@ -87,7 +87,7 @@ static void a_wrong_escape_is_refused(void **state)
 	static const char *const bad[] = {"\\", "a\\x", "\\0", "\\\\\\"};
 	for (size_t i = 0; i < ARRAY_SIZE(bad); i++) {
 		CLEANUP(buf_release) struct buf out = BUF_INIT;
-		assert_false(text_unescape(&out, slice_str(bad[i])));
+		assert_false(text_unescape(&out, slice_str(bad[i]), /* with_quotes= */ true));
 		assert_int_equal(out.size, 0);
 	}
 }
