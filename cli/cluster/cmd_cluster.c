@@ -18,34 +18,29 @@ static const char *name_of_new_cluster(const struct args *args)
 	return expects_name && !args_given(args, FLAG_NAME) ? args->own_cluster : args->name;
 }
 
-/** How many regions the new cluster has; -1 if its map cannot be read, as without a login. */
-static int count_regions(struct ctl *ctl)
-{
-	struct kv_regions *regions;
-	if (kv_regions_get(ctl->client, &regions, NULL) != KV_OK)
-		return -1;
-
-	int count = (int)regions->count;
-	kv_regions_free(regions);
-	return count;
-}
-
 static int say_formed(struct ctl *ctl, int count)
 {
 	const struct args *args = &ctl->args;
-	if (args->regions && count_regions(ctl) == 0) {
+	CLEANUP(buf_release) struct buf layout = BUF_INIT;
+	bool is_known = region_view_layout(ctl, &layout);
+	if (args->regions && is_known && layout.size == 0) {
 		ctl_say(ctl,
 			"the nodes formed a cluster without regions, because they are older than --regions; upgrade them, and run kvctl region name");
 		return status_exit_code(KV_UNSUPPORTED);
 	}
 
-	/* Two nodes in two regions have a replica each. */
 	bool has_one_replica = args->replicas == 1 || (args->replicas == 0 && count < 3);
-	bool may_grow = !args->regions && has_one_replica && count_regions(ctl) <= 0;
-	ctl_say(ctl, "formed a cluster of %d node%s%s", count, text_plural((uint64_t)count),
-		may_grow ? "; the replication factor is 1. To tolerate a failure, grow to three nodes and run "
-			   "kvctl cluster replicas 3"
-			 : "");
+	CLEANUP(buf_release) struct buf more = BUF_INIT;
+	if (layout.size > 0)
+		buf_printf(&more, ": %s", buf_cstr(&layout));
+	else if (!args->regions && has_one_replica)
+		buf_append_str(
+			&more,
+			"; the replication factor is 1. To tolerate a failure, grow to three nodes and run kvctl cluster replicas 3");
+	else if (!is_known)
+		buf_append_str(&more, "; to see its layout, log in and run kvctl status");
+
+	ctl_say(ctl, "formed a cluster of %d node%s%s", count, text_plural((uint64_t)count), buf_cstr(&more));
 	return 0;
 }
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/cluster/region_view.h"
 
+#include "base/region_list.h"
 #include "cli/text/json.h"
 
 enum kv_status region_view_read(struct ctl *ctl, struct region_view *view, struct kv_error *err)
@@ -30,4 +31,18 @@ json_t *region_view_row(const struct kv_region *region)
 	if (region->replicas_next != region->replicas)
 		json_set_number(row, "replicas_staged", region->replicas_next);
 	return row;
+}
+
+bool region_view_layout(struct ctl *ctl, struct buf *out)
+{
+	struct kv_regions *regions;
+	if (kv_regions_get(ctl->client, &regions, NULL) != KV_OK)
+		return false;
+
+	for (size_t i = 0; i < regions->count; i++) {
+		const struct kv_region *region = regions->regions[i];
+		region_append_layout(out, region->name, region->replicas, region->node_count);
+	}
+	kv_regions_free(regions);
+	return true;
 }

@@ -37,4 +37,7 @@ const char *region_view_region_of(const struct region_view *view, uint16_t node)
 /** A new JSON object with the name of REGION, its replicas, and the staged number if there is one. */
 json_t *region_view_row(const struct kv_region *region);
 
+/** Appends the replicas and nodes of each region to OUT, which is empty. False if the map cannot be read, as without a login. */
+bool region_view_layout(struct ctl *ctl, struct buf *out);
+
 #endif

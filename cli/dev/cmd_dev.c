@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "base/region_list.h"
+#include "cli/cluster/region_view.h"
 #include "cli/ctl/context.h"
 #include "cli/ctl/output.h"
 #include "cli/dev/commands.h"
@@ -149,6 +150,10 @@ static int run_up(struct dev *dev, unsigned count, const struct region_list *reg
 	char http[DEV_ADDRESS_SIZE];
 	if (dev_node_port(&dev->nodes[0], "http", http))
 		ctl_say(dev->ctl, "status page: http://%s/", http);
+
+	CLEANUP(buf_release) struct buf layout = BUF_INIT;
+	if (regions->count > 0 && region_view_layout(dev->ctl, &layout))
+		ctl_say(dev->ctl, "%s", buf_cstr(&layout));
 	warn_of_context(dev->ctl);
 	ctl_say(dev->ctl, "%u node%s running in %s; to connect, run:", dev->count, text_plural(dev->count),
 		dev->dir);
@@ -232,6 +237,7 @@ int cmd_dev_up(struct ctl *ctl)
 		return 1;
 	}
 	struct dev dev;
+	struct error err;
 	if (!dev_open(&dev, ctl))
 		return 1;
 	if (dev.count > 0 && ctl->operand_count > 0 && dev.count != count)
@@ -242,6 +248,8 @@ int cmd_dev_up(struct ctl *ctl)
 		code = ctl_usage(
 			ctl, "%s already holds a cluster with other regions; use another --dir, or omit --regions",
 			dev.dir);
+	else if (dev.count == 0 && region_list_check_names(&regions, &err) != KV_OK)
+		code = ctl_usage(ctl, "--regions: %s", err.message);
 	else if ((code = take_trips(&dev, &trips)) == 0)
 		code = run_up(&dev, dev.count > 0 ? dev.count : (unsigned)count, &regions);
 	dev_close(&dev);

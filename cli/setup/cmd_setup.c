@@ -5,6 +5,7 @@
 
 #include "cli/ctl/context.h"
 #include "cli/setup/commands.h"
+#include "cli/setup/node_config.h"
 #include "cli/setup/pki.h"
 #include "cli/setup/regions.h"
 #include "cli/setup/site.h"
@@ -150,6 +151,11 @@ static int create(const struct ctl *ctl, struct host_list *hosts)
 	}
 	if (hosts->count < 3 && !hosts->items[0].region[0])
 		ctl_say(ctl, "with fewer than three hosts, each key has only one replica");
+
+	CLEANUP(buf_release) struct buf layout = BUF_INIT;
+	regions_append_layout(&plan, &layout);
+	if (layout.size > 0)
+		printf("Regions: %s.\n", buf_cstr(&layout));
 	print_steps(ctl, &plan, contexts.current && strcmp(contexts.current, plan.name) == 0);
 	return 0;
 }
@@ -166,6 +172,8 @@ static int add_nodes(const struct ctl *ctl, struct host_list *hosts)
 		return fail(ctl, &err);
 	size_t first = hosts->count;
 	if (add_operands(ctl, hosts, &err) != KV_OK)
+		return fail(ctl, &err);
+	if (node_config_check_regions(dir, hosts, first, &err) != KV_OK)
 		return fail(ctl, &err);
 	for (size_t i = first; i < hosts->count; i++) {
 		CLEANUP(buf_release) struct buf undecided = BUF_INIT;

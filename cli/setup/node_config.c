@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/setup/node_config.h"
 
+#include "base/region_list.h"
 #include "base/yaml_tree.h"
 #include "cli/setup/folder.h"
 
@@ -225,6 +226,35 @@ static enum kv_status read_config(const char *dir, const struct host *host, stru
 		return error_set(err, KV_INVALID,
 				 "%.150s lacks node.data_dir; restore the file from /etc/kvd on its host",
 				 buf_cstr(&name));
+	return KV_OK;
+}
+
+enum kv_status node_config_check_regions(const char *dir, const struct host_list *hosts, size_t old_count,
+					 struct error *err)
+{
+	struct region_list regions = {0};
+	for (size_t i = 0; i < old_count; i++) {
+		CLEANUP(yaml_tree_release) struct yaml_tree file = {0};
+		enum kv_status status = read_config(dir, &hosts->items[i], &file, err);
+		if (status != KV_OK)
+			return status;
+
+		const struct yaml_tree *region = child(child(&file, "node"), "region");
+		if (region && region->text && strlen(region->text) <= REGION_NAME_SIZE_MAX)
+			(void)region_list_count(&regions, region->text);
+	}
+
+	for (const struct host *host = hosts->items + old_count; host < hosts->items + hosts->count; host++) {
+		if (region_list_number(&regions, host->region) > 0)
+			continue;
+
+		for (uint32_t i = 0; i < regions.count; i++) {
+			struct slice known = slice_str(regions.entries[i].name), name = slice_str(host->region);
+			if (region_names_clash(known, name))
+				return region_refuse_clash(known, name, KV_INVALID, err);
+		}
+		(void)region_list_count(&regions, host->region);
+	}
 	return KV_OK;
 }
 

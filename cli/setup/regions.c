@@ -73,8 +73,26 @@ enum kv_status regions_check_plan(const struct site_plan *plan, struct error *er
 	KV_ASSERT(plan->hosts->count > 0);
 	struct region_list hosts = {0};
 	enum kv_status status = count_hosts(plan->hosts, &hosts, err);
+	if (status == KV_OK)
+		status = region_list_check_names(&hosts, err);
 	if (status != KV_OK)
 		return status;
 
 	return plan->regions ? check_wish(plan, &hosts, err) : check_default(plan, &hosts, err);
+}
+
+void regions_append_layout(const struct site_plan *plan, struct buf *out)
+{
+	struct region_list hosts = {0}, wish = {0};
+	struct error err;
+	enum kv_status status = count_hosts(plan->hosts, &hosts, &err);
+	if (status == KV_OK && plan->regions)
+		status = region_list_parse(plan->regions, REGION_REPLICAS_MAX, "replicas", &wish, &err);
+	KV_ASSERT(status == KV_OK);
+
+	for (const struct region_entry *region = hosts.entries; region < hosts.entries + hosts.count; region++) {
+		uint32_t replicas = plan->regions ? region_list_number(&wish, region->name) : plan->replicas;
+		region_append_layout(out, region->name,
+				     replicas ? replicas : region_default_replicas(region->number), region->number);
+	}
 }

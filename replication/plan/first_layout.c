@@ -70,6 +70,17 @@ static enum kv_status check_nodes_agree(const struct map_desc *first, struct err
 	return KV_OK;
 }
 
+static enum kv_status check_spelling(const struct map_desc *first, struct error *err)
+{
+	for (const struct map_node *node = first->nodes; node < first->nodes + first->node_count; node++) {
+		for (const struct map_node *other = first->nodes; other < node; other++) {
+			if (region_names_clash(other->region, node->region))
+				return region_refuse_clash(other->region, node->region, KV_INVALID, err);
+		}
+	}
+	return KV_OK;
+}
+
 /** This comes first, because a misspelled name also leaves some region without replicas. */
 static enum kv_status check_wish_has_nodes(const struct map_desc *first, const struct layout_wish *wish,
 					   struct error *err)
@@ -91,6 +102,8 @@ enum kv_status first_layout_choose(struct map_desc *first, const struct layout_w
 {
 	KV_ASSERT(first->node_count > 0 && first->replicas == 0 && first->region_count == 0);
 	enum kv_status status = check_nodes_agree(first, err);
+	if (status == KV_OK)
+		status = check_spelling(first, err);
 	if (status == KV_OK)
 		status = check_wish_has_nodes(first, wish, err);
 	for (uint32_t i = 0; status == KV_OK && i < first->node_count; i++) {

@@ -19,6 +19,24 @@ static bool refuse_named(struct error *err, const char *before, struct slice nam
 	return false;
 }
 
+/** A region that has nodes may get more, whatever the others are called. */
+static bool is_spelled_well(const struct map_desc *map, struct slice name, struct error *err)
+{
+	const struct map_node *clashing = NULL;
+	for (const struct map_node *node = map->nodes; node < map->nodes + map->node_count; node++) {
+		if (node->state == NODE_REMOVED)
+			continue;
+		if (slice_equal(node->region, name))
+			return true;
+		if (region_names_clash(node->region, name))
+			clashing = node;
+	}
+
+	if (clashing && !map_region_named(map, name))
+		return region_refuse_clash(clashing->region, name, KV_REFUSED, err) == KV_OK;
+	return true;
+}
+
 bool region_admits(const struct map_desc *map, const struct map_node *node, node_id replaces, struct error *err)
 {
 	if (map->region_count == 0)
@@ -37,7 +55,7 @@ bool region_admits(const struct map_desc *map, const struct map_node *node, node
 		return refuse_named(err, "the name of that node's region has the same hash as ", same_id,
 				    "; choose another node.region");
 
-	return true;
+	return is_spelled_well(map, node->region, err);
 }
 
 static bool may_name(const struct map_desc *map, struct slice name, struct error *err)

@@ -91,8 +91,8 @@ static const struct config_key keys[] = {
 	    "Number of partitions of the cluster that they form: a power of two, 16 to 4096"),
 	KEY("join", "initial_replicas", CONFIG_COUNT, "0", 0, REPLICAS_MAX, join_initial_replicas,
 	    "Its replication factor: 1, 3, 5 or 7. 0 means 3, or 1 with fewer than three nodes"),
-	KEY("join", "initial_regions", CONFIG_TEXT, "", 0, 3072, join_initial_regions,
-	    "In place of that, the replicas of each region, like `east=3,west=3`. Empty means that default for each"),
+	KEY("join", "initial_regions", CONFIG_REGIONS, "", 0, 3072, join_initial_regions,
+	    "In place of that, the replicas of each region, like `east=3,west=3`, or as a list or a map. Empty means that default for each"),
 	KEY("join", "cluster_name", CONFIG_NAME, "kvd", 1, NAME_SIZE_MAX, join_cluster_name, "Its name"),
 	KEY("join", "initial_permit_file", CONFIG_TEXT, "", 0, 3072, join_initial_permit_file,
 	    "If set, an initial node forms a cluster only if this file exists at its start. "

@@ -114,6 +114,7 @@ enum config_kind {
 	CONFIG_ADDRESS,   /* host:port */
 	CONFIG_DOOR,      /* the same, or off */
 	CONFIG_ADDRESSES, /* up to JOIN_SEEDS_MAX of them, separated by commas */
+	CONFIG_REGIONS,   /* as base/region_list.h reads them; in YAML also a list or a map */
 	CONFIG_COUNT,
 	CONFIG_OFFSET,   /* whole number with sign */
 	CONFIG_SIZE,     /* bytes; in text with a unit */

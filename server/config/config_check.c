@@ -156,6 +156,24 @@ static const char *initial_fault(const struct config *c, struct error *room)
 	return c->join_initial_regions[0] ? regions_fault(c, count, room) : NULL;
 }
 
+/** These are no errors, because a member starts with any layout in its file. */
+static void warn_of_regions(const struct config *c, const char *file, struct buf *why)
+{
+	struct region_list regions;
+	struct error err;
+	if (region_list_parse(c->join_initial_regions, REPLICAS_MAX, "replicas", &regions, &err) != KV_OK)
+		return;
+
+	if (region_list_check_names(&regions, &err) != KV_OK)
+		buf_printf(why, "%s: warning: join.initial_regions: %s\n", file, err.message);
+
+	if (region_list_number(&regions, c->node_region) == 0)
+		buf_printf(
+			why,
+			"%s: warning: join.initial_regions does not list node.region %s, so no cluster can form with this node; check the spelling\n",
+			file, c->node_region);
+}
+
 static bool check_join(const struct config *c, const char *file, struct buf *why)
 {
 	struct error room;
@@ -169,6 +187,8 @@ static bool check_join(const struct config *c, const char *file, struct buf *why
 			"tls.cert_file or peer.secret_file";
 	if (fault)
 		buf_printf(why, "%s: %s\n", file, fault);
+	else
+		warn_of_regions(c, file, why);
 	return !fault;
 }
 

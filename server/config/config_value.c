@@ -75,6 +75,9 @@ void config_tell_allowed(const struct config_key *key, struct buf *why)
 		buf_printf(why, "expected up to %u host:port addresses, as a list or separated by commas",
 			   JOIN_SEEDS_MAX);
 		return;
+	case CONFIG_REGIONS:
+		buf_append_str(why, "expected regions with their replicas, such as east=3,west=3");
+		return;
 	case CONFIG_BOOL:
 		buf_append_str(why, "expected true or false");
 		return;
@@ -222,6 +225,7 @@ bool config_store(struct config *c, const struct config_key *key, const char *te
 	case CONFIG_ADDRESS:
 	case CONFIG_DOOR:
 	case CONFIG_ADDRESSES:
+	case CONFIG_REGIONS:
 		return text_store(key, text, field);
 	case CONFIG_COUNT:
 		return number_store(key, text, no_units, field);
@@ -257,6 +261,7 @@ void config_value(const struct config *c, const struct config_key *key, struct b
 	case CONFIG_ADDRESS:
 	case CONFIG_DOOR:
 	case CONFIG_ADDRESSES:
+	case CONFIG_REGIONS:
 		buf_append_str(out, *(char *const *)field);
 		return;
 	case CONFIG_COUNT:
@@ -293,5 +298,5 @@ void config_value(const struct config *c, const struct config_key *key, struct b
 bool config_is_text(enum config_kind kind)
 {
 	return kind == CONFIG_TEXT || kind == CONFIG_NAME || kind == CONFIG_ADDRESS || kind == CONFIG_DOOR ||
-	       kind == CONFIG_ADDRESSES;
+	       kind == CONFIG_ADDRESSES || kind == CONFIG_REGIONS;
 }

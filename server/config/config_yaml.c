@@ -170,17 +170,56 @@ static void note_word(struct walk *w, const char *section, const char *word, siz
 	buf_append_str(w->why, "\n");
 }
 
-/** Takes the value of a key: one scalar, or for a key that takes several addresses a list of them. Null leaves it unset. */
+/** Appends a text or a map of numbers as entries of a region list. False for anything else. */
+static bool append_regions(const struct yaml_tree *value, struct buf *out)
+{
+	if (value->kind == YAML_TREE_TEXT)
+		buf_printf(out, "%s%s", out->size ? "," : "", value->text);
+	if (value->kind != YAML_TREE_MAP)
+		return value->kind == YAML_TREE_TEXT;
+
+	for (const struct yaml_tree *pair = value->items; pair < value->items + value->count; pair += 2) {
+		if (pair[0].kind != YAML_TREE_TEXT || pair[1].kind != YAML_TREE_TEXT)
+			return false;
+		buf_printf(out, "%s%s=%s", out->size ? "," : "", pair[0].text, pair[1].text);
+	}
+	return true;
+}
+
+static bool join_regions(const struct yaml_tree *value, struct buf *out)
+{
+	if (value->kind != YAML_TREE_LIST)
+		return append_regions(value, out);
+
+	for (size_t i = 0; i < value->count; i++) {
+		if (!append_regions(&value->items[i], out))
+			return false;
+	}
+	return true;
+}
+
+/** Appends VALUE as one text. Returns NULL, or what a key of that KIND needs instead. */
+static const char *join_value(enum config_kind kind, const struct yaml_tree *value, struct buf *out)
+{
+	if (kind == CONFIG_ADDRESSES)
+		return yaml_tree_join(value, out) ? NULL : "a list of host:port";
+	if (kind == CONFIG_REGIONS)
+		return join_regions(value, out) ? NULL : "regions with their replicas, such as {east: 3, west: 3}";
+	return value->kind != YAML_TREE_LIST && yaml_tree_join(value, out) ? NULL : "one value";
+}
+
+/** Takes the value of a key. Null leaves it unset. */
 static void walk_value(struct walk *w, size_t index, unsigned line, const struct yaml_tree *value)
 {
 	CLEANUP(buf_release) struct buf joined = BUF_INIT;
 	const struct config_key *key = &w->keys[index];
 	struct config_text *text = &w->texts[index];
-	bool takes_list = key->kind == CONFIG_ADDRESSES;
+	bool takes_list = key->kind == CONFIG_ADDRESSES || key->kind == CONFIG_REGIONS;
 	bool unset = value->kind == YAML_TREE_NULL || (takes_list && value->kind == YAML_TREE_EMPTY);
-	if (!unset && ((value->kind == YAML_TREE_LIST && !takes_list) || !yaml_tree_join(value, &joined))) {
+	const char *needed = unset ? NULL : join_value(key->kind, value, &joined);
+	if (needed) {
 		note(w, line);
-		buf_printf(w->why, "%s needs %s\n", key->name, takes_list ? "a list of host:port" : "one value");
+		buf_printf(w->why, "%s needs %s\n", key->name, needed);
 	} else if (text->line) {
 		note(w, line);
 		buf_printf(w->why, "%s is set twice, first on line %u\n", key->name, text->line);

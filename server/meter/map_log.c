@@ -2,6 +2,7 @@
 #include "server/meter/map_log.h"
 
 #include "base/klog.h"
+#include "proto/region.h"
 
 const char *map_log_state(enum node_state state)
 {
@@ -97,6 +98,17 @@ static void log_voters(const struct map_desc *before, const struct map_desc *aft
 	log_info("voters.changed", L_STR("from", from), L_STR("to", to), L_U64("epoch", after->epoch));
 }
 
+/** Nodes that form a cluster by themselves have no other place to say what they formed. BEFORE may be NULL. */
+static void log_regions(const struct map_desc *before, const struct map_desc *after)
+{
+	for (const struct map_region *now = after->regions; now < after->regions + after->region_count; now++) {
+		const struct map_region *old = before ? map_region_named(before, now->name) : NULL;
+		if (!old || old->replicas != now->replicas)
+			log_info("region.changed", L_BYTES("name", now->name), L_U64("replicas", now->replicas),
+				 L_U64("epoch", after->epoch));
+	}
+}
+
 void map_log_changed(struct map_log *log, const struct map_desc *map)
 {
 	struct cluster_map *last = log->last;
@@ -111,6 +123,7 @@ void map_log_changed(struct map_log *log, const struct map_desc *map)
 		if (last->desc.paused != map->paused)
 			log_info(map->paused ? "moves.paused" : "moves.resumed", L_U64("epoch", map->epoch));
 	}
+	log_regions(last ? &last->desc : NULL, map);
 	log_info("map.changed", L_U64("epoch", map->epoch), L_U64("nodes", map->node_count),
 		 L_U64("moves", map->move_count));
 	cluster_map_free(last);

@@ -186,16 +186,21 @@ def hosts_get_their_regions(c):
     for words, said in (([*hosts, 'db6'], 'db6 has no region'), (['far east=db1'], 'is not a region'),
                         ([*hosts, '--regions', 'east=3,west=3'], 'region west needs a host for each'),
                         ([*hosts, '--regions', 'east=3'], 'region west has hosts but no replicas'),
+                        ([*hosts, 'West=db6'], 'west and West differ only in case'),
                         ([*hosts, '--replicas', '3'], 'several regions'),
                         (['a=a1,a2,a3', 'b=b1,b2,b3', 'c=c1,c2,c3'], 'the limit is 7')):
         code, _, talk = c.run('setup', site, *words)
         equal((code, said in talk or talk, os.path.exists(site)), (2, True, False))
     steps = c.must('setup', site, *hosts, '--regions', 'east=3,west=2').decode()
     contains(steps, 'deploy node db1 db2 db3 db4 db5\n')
+    contains(steps, 'east has 3 replicas on 3 nodes, west has 2 replicas on 2 nodes')
     for part in '\n  region: "west"\n', '\n  initial_regions: "east=3,west=2"\n':
         contains(files(c)['far/nodes/db4/kvd.yaml'].decode(), part)
 
     contains(c.run('setup', site, '--add', 'db6')[2], 'REGION=db6')
+    for words in ['West=db6'], ['north=db6', 'North=db7']:
+        contains(c.run('setup', site, '--add', *words)[2], 'differ only in case')
+    contains(c.run('dev', 'up', '--regions', 'a=1,A=1', '--dir', c.path('typo'))[2], 'differ only in case')
     contains(c.must('setup', site, '--add', 'north=db6').decode(), 'deploy node db6\n')
     equal(re.findall('.*region.*', files(c)['far/nodes/db6/kvd.yaml'].decode()), ['  region: "north"'])
 

@@ -109,6 +109,22 @@ def contradictions_are_refused(c):
         c.wipe(0)
 
 
+def a_layout_is_read_in_every_form_and_must_list_the_region(c):
+    def check(region, layout):
+        file = write(c.path('layout.yaml'), f'node: {{region: {region}}}\njoin:\n  initial_regions: {layout}', 0o600)
+        done = subprocess.run([c.environment['KVD'], '--config', file, '--check-config'], env=c.variables(0),
+                              capture_output=True, encoding='utf-8', check=False)
+        return done.returncode, done.stderr
+
+    for layout in 'a=2, b=1', '[a=2, b=1]', '{a: 2, b: 1}', '\n    - a: 2\n    - b: 1', '[]', '':
+        equal((layout, check('b', layout)), (layout, (0, '')))
+    for region, layout, code, said in (('B', '{a: 2, b: 1}', 0, 'does not list node.region B'),
+                                       ('b', 'b=2,B=1', 0, 'differ only in case'),
+                                       ('b', '{a: [2]}', 2, 'needs regions with their replicas')):
+        got, talk = check(region, layout)
+        equal((got, said in talk or talk), (code, True))
+
+
 def an_empty_node_already_requires_the_admin(c):
     c.up(1)
     c.up(2)
@@ -227,6 +243,7 @@ def the_initial_nodes_form_regions_and_a_further_region_joins(c):
     c.await_log(0, 'region west needs a node for each of its replicas (2), but would have 1; add 1 more')
     start('east=2,west=1')
     c.await_members(3)
+    contains(c.log(0), 'region.changed name=west replicas=1')
     c.up(3)
     c.await_log(3, 'set its node.region')
     c.wipe(3)
@@ -253,7 +270,7 @@ def cluster_init_names_the_region_that_lacks_nodes(c):
                         (['--re', '3'], 'several regions')):
         code, _, talk = c.run(*init, *words)
         equal((code, said in talk or talk), (2, True))
-    c.must(*init, '--regions', 'east=2,west=1')
+    contains(c.run(*init, '--regions', 'east=2, west=1')[2], 'east has 2 replicas on 2 nodes, west has 1 replica on')
     c.await_members(3)
     equal([row['replicas'] for row in c.json('region', 'ls')], [2, 1])
     c.wipe(*c.processes)
@@ -291,7 +308,8 @@ def main():
     c = Pods(*sys.argv[1:3])
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     try:
-        return run_tests([contradictions_are_refused, an_empty_node_already_requires_the_admin,
+        return run_tests([contradictions_are_refused, a_layout_is_read_in_every_form_and_must_list_the_region,
+                          an_empty_node_already_requires_the_admin,
                           no_open_cluster_is_formed_with_nodes_that_have_an_admin,
                           the_initial_nodes_form_a_cluster_with_users, a_wiped_first_node_replaces_its_predecessor,
                           a_namesake_at_another_address_replaces_nobody,

@@ -428,6 +428,26 @@ static void a_first_layout_that_cannot_be_met_is_refused_with_its_reason(void **
 
 /* ---- changes ---- */
 
+static void no_new_region_differs_from_another_only_in_case(void **state)
+{
+	CLEANUP(bed_release) struct bed typo = {0}, b = {0};
+	add_nodes(&typo, "west", 2);
+	add_nodes(&typo, "West", 1);
+	assert_int_equal(form(&typo), KV_INVALID);
+	assert_says(&typo, "the regions west and West differ only in case");
+
+	form_three(&b, 3, 3, 0);
+	assert_refused(&b, joining(&b, "West"), "the regions west and West differ only in case");
+	must(&b, joining(&b, "north"));
+	assert_refused(&b, joining(&b, "North"), "the regions north and North differ only in case");
+
+	/* An earlier release has admitted such a name. */
+	b.d.nodes[b.d.desc.node_count - 1].region = slice_str("West");
+	must(&b, joining(&b, "West"));
+	must(&b, joining(&b, "west"));
+	must(&b, of_region(REGION_REPLICAS, "West", 1));
+}
+
 static void a_cluster_is_named_once_and_only_at_its_level(void **state)
 {
 	CLEANUP(bed_release) struct bed b = {0};
@@ -556,6 +576,7 @@ int main(void)
 		cmocka_unit_test(the_voters_survive_the_loss_of_a_region_whenever_the_data_does),
 		cmocka_unit_test(each_region_gets_the_default_for_its_nodes),
 		cmocka_unit_test(a_first_layout_that_cannot_be_met_is_refused_with_its_reason),
+		cmocka_unit_test(no_new_region_differs_from_another_only_in_case),
 		cmocka_unit_test(a_cluster_is_named_once_and_only_at_its_level),
 		cmocka_unit_test(replicas_stay_within_the_nodes_and_the_limit),
 		cmocka_unit_test(a_change_that_keeps_the_total_is_staged_until_it_is_taken_back),

@@ -589,7 +589,7 @@ static void a_copy_owns_all_its_texts(void **state)
 		char *const *theirs = (char *const *)(const void *)((const char *)&copy + keys[i].offset);
 		bool text = keys[i].kind == CONFIG_TEXT || keys[i].kind == CONFIG_NAME ||
 			    keys[i].kind == CONFIG_ADDRESS || keys[i].kind == CONFIG_DOOR ||
-			    keys[i].kind == CONFIG_ADDRESSES;
+			    keys[i].kind == CONFIG_ADDRESSES || keys[i].kind == CONFIG_REGIONS;
 		if (!text)
 			continue;
 		texts++;
