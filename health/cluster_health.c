@@ -39,7 +39,8 @@ void cluster_health_init(struct cluster_health *h, const struct node_health *nod
 				     .node_count = node_count,
 				     .replicas = replicas,
 				     .present_min = UINT32_MAX,
-				     .losable = UINT32_MAX};
+				     .losable = UINT32_MAX,
+				     .losable_strong = UINT32_MAX};
 
 	for (size_t i = 0; i < node_count; i++) {
 		size_t first = 0;
@@ -158,11 +159,18 @@ static void note_places(struct cluster_health *h, struct health_row row)
 		uint8_t zone = h->zone_of[row.nodes[i]], region = h->region_of[row.nodes[i]];
 		h->zones[zone].is_needed |= depends_on(h, row, h->zone_of, zone);
 		h->regions[region].is_needed |= depends_on(h, row, h->region_of, region);
-		if (part.count == row.count || !should_spare(h, part))
+		if (part.count == row.count || count_in(h, part, is_member) == 0)
+			continue;
+
+		int sure = spare(h, part).sure;
+		h->regions[region].needs_all |= sure <= 0;
+
+		/* Losing a region's only replica is losing that region, which is judged by itself. */
+		if (part.count == 1)
 			continue;
 
 		h->zones[zone].is_needed |= depends_on(h, part, h->zone_of, zone);
-		h->losable = MIN(h->losable, (uint32_t)MAX(spare(h, part).sure, 0));
+		h->losable = MIN(h->losable, (uint32_t)MAX(sure, 0));
 	}
 }
 
@@ -193,6 +201,7 @@ static void note_local_quorums(struct cluster_health *h, struct health_row row, 
 			continue; /* its region is counted already */
 
 		struct place_tally *region = &h->regions[h->region_of[row.nodes[i]]];
+		region->partitions++;
 		region->replicas = MAX(region->replicas, (uint32_t)part.count);
 		region->without_local_quorum +=
 			lacks_local_quorum(h, part) ||
@@ -275,6 +284,13 @@ bool cluster_health_region(const struct cluster_health *h, size_t position, stru
 				      .stops_map = members.stops_map};
 	ret->losable = !ret->stops_strong && !ret->stops_map;
 	return true;
+}
+
+uint32_t cluster_health_unserved_locally(const struct cluster_health *h, size_t position)
+{
+	KV_ASSERT(position < h->node_count);
+	const struct place_tally *tally = &h->regions[h->region_of[position]];
+	return h->partitions - tally->partitions + tally->without_local_quorum;
 }
 
 size_t region_health_stops(const struct region_health *region, const char *ret[REGION_STOPS_MAX])
@@ -383,7 +399,8 @@ void cluster_health_add_partition(struct cluster_health *h, struct health_row ro
 	h->under_replicated += now.present < h->replicas;
 	h->present_min = MIN(h->present_min, now.present);
 	h->present_max = MAX(h->present_max, now.present);
-	h->losable = MIN(h->losable, (uint32_t)MAX(MIN(now.sure, then.sure), 0));
+	h->losable_strong = MIN(h->losable_strong, (uint32_t)MAX(MIN(now.sure, then.sure), 0));
+	h->losable = MIN(h->losable, h->losable_strong);
 }
 
 void cluster_health_judge(struct cluster_health *h)
@@ -407,7 +424,7 @@ void cluster_health_judge(struct cluster_health *h)
 	}
 	if (h->partitions == 0) {
 		h->state = CLUSTER_NONE;
-		h->present_min = h->losable = 0;
+		h->present_min = h->losable = h->losable_strong = 0;
 	} else if (h->without_quorum > 0) {
 		h->state = CLUSTER_QUORUM_LOST;
 	} else {
@@ -611,6 +628,31 @@ static void append_work(const struct cluster_health *h, struct buf *out)
 		buf_append_str(out, "; moves are paused until kvctl cluster resume");
 }
 
+static void append_losable(const struct cluster_health *h, struct buf *out)
+{
+	if (h->losable_strong == 0) {
+		if (h->without_quorum == 0)
+			buf_append_str(out, "; no further node can be lost");
+		return;
+	}
+
+	if (h->losable > 0)
+		buf_printf(out, "; any %u node%s can be lost", h->losable, plural(h->losable));
+	else
+		buf_printf(out, "; strong requests survive the loss of any %u node%s", h->losable_strong,
+			   plural(h->losable_strong));
+
+	size_t named = 0;
+	for (size_t i = 0; i < h->node_count; i++) {
+		if (!h->regions[i].needs_all)
+			continue;
+		buf_append_str(out, named++ == 0 ? ", but local requests in " : " and in ");
+		buf_append_slice(out, h->nodes[i].region);
+	}
+	if (named > 0)
+		buf_append_str(out, " have no node to spare");
+}
+
 void cluster_health_words(const struct cluster_health *h, struct buf *out)
 {
 	if (h->state == CLUSTER_NONE) {
@@ -630,10 +672,7 @@ void cluster_health_words(const struct cluster_health *h, struct buf *out)
 		buf_append_str(out,
 			       "; the map's voters have no quorum, so nodes, buckets and users cannot be changed");
 	append_work(h, out);
-	if (h->losable > 0)
-		buf_printf(out, "; any %u node%s can be lost", h->losable, plural(h->losable));
-	else if (h->without_quorum == 0)
-		buf_append_str(out, "; no further node can be lost");
+	append_losable(h, out);
 	append_names(h, is_insecure, "has insecure: true", "have insecure: true", out);
 	append_names(h, is_odd_plain, "is not encrypted at rest, unlike other nodes",
 		     "are not encrypted at rest, unlike other nodes", out);

@@ -52,7 +52,7 @@ struct node_health {
 
 enum { HEALTH_NODES_MAX = 256 };
 
-/** A region with fewer replicas can never spare one, so its local quorum does not count for what may be lost or stopped. */
+/** A region with fewer replicas can never spare one, so the stop check does not wait for its local quorum. */
 enum { HEALTH_SPARING_REPLICAS = 3 };
 
 #define HEALTH_STALLED_TEXT "has stalled all writes until its disk catches up"
@@ -61,8 +61,10 @@ enum { HEALTH_SPARING_REPLICAS = 3 };
 /** What the partitions say of a zone or a region. */
 struct place_tally {
 	uint32_t quorums;              /* partitions that have most of their replicas in it */
+	uint32_t partitions;           /* of a region: it has replicas of so many */
 	uint32_t without_local_quorum; /* of a region: its local requests are refused in so many partitions */
 	uint32_t replicas;             /* of a region: the most that it has of one partition */
+	bool needs_all;                /* of a region: some local quorum has no replica to spare */
 	bool is_needed;                /* some partition has no quorum without it */
 };
 
@@ -88,7 +90,8 @@ struct cluster_health {
 	uint32_t unreachable;              /* without any replica that serves */
 	uint32_t under_replicated;         /* with fewer of them than REPLICAS */
 	uint32_t present_min, present_max; /* replicas that serve, strong requests or only eventual ones */
-	uint32_t losable;    /* nodes any of which may be lost besides, and every key keeps its quorums */
+	uint32_t losable;        /* nodes any of which may be lost besides, and every key keeps its quorums */
+	uint32_t losable_strong; /* the same without the local quorums */
 	uint32_t stop_harms; /* of the partitions of STOPPING, those without a quorum of other, sound replicas */
 	uint32_t stop_harms_locally; /* of them: only the quorum of its region is the reason */
 	bool stop_pauses_region;     /* its region has too few replicas to serve local requests without it */
@@ -150,6 +153,9 @@ struct region_health {
 
 /** Judges the region of the node at POSITION. False unless that is the region's first member, and always without regions. */
 MUST_USE bool cluster_health_region(const struct cluster_health *h, size_t position, struct region_health *ret);
+
+/** In how many partitions the region of the node at POSITION has no local quorum, or no replica yet. */
+uint32_t cluster_health_unserved_locally(const struct cluster_health *h, size_t position);
 
 enum { REGION_STOPS_MAX = 3 };
 

@@ -453,7 +453,7 @@ static void a_region_can_be_lost_if_most_replicas_are_up_elsewhere(void **state)
 		bool losable; /* region a */
 		uint32_t without_local_quorum, nodes_losable;
 	} cases[] = {{"aaabbb", false, 0, 1}, {"aaabbbc", true, 0, 1}, {"aaabbBc", false, 0, 0},
-		     {"aAAbbbc", true, 1, 0}, {"aabbb", false, 0, 1},  {"aabbc", true, 0, 2},
+		     {"aAAbbbc", true, 1, 0}, {"aabbb", false, 0, 0},  {"aabbc", true, 0, 0},
 		     {"aaaBBB", false, 0, 0}};
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct spread s;
@@ -468,6 +468,36 @@ static void a_region_can_be_lost_if_most_replicas_are_up_elsewhere(void **state)
 		/* All zones have the same name. */
 		assert_true(cluster_health_zone(&s.health, 0, &zone) && zone.members == region.members);
 	}
+}
+
+static void the_summary_names_the_regions_that_cannot_spare_a_node(void **state)
+{
+	static const char *const cases[][2] = {
+		{"aaabbb", "; any 1 node can be lost"},
+		{"aaabb",
+		 "; strong requests survive the loss of any 2 nodes, but local requests in b have no node to spare"},
+		{"aaabbbc", "; any 1 node can be lost, but local requests in c have no node to spare"},
+		{"aabbc", "any 2 nodes, but local requests in a and in b and in c have no node to spare"},
+		{"aaAbbb", "any 1 node, but local requests in a have no node to spare"},
+		{"abC", "; no further node can be lost"},
+	};
+	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+		CLEANUP(buf_release) struct buf text = BUF_INIT;
+		struct spread s;
+		judge_spread(&s, cases[i][0], -1);
+		cluster_health_words(&s.health, &text);
+		if (!strstr(buf_cstr(&text), cases[i][1]))
+			fail_msg("%s: %s", cases[i][0], buf_cstr(&text));
+	}
+}
+
+static void a_region_serves_only_the_partitions_that_have_arrived(void **state)
+{
+	struct spread s;
+	judge_spread(&s, "aaabbb", -1);
+	cluster_health_add_partition(&s.health, (struct health_row){(const uint16_t[]){0, 1, 2}, 3}, STAYS);
+	assert_int_equal(cluster_health_unserved_locally(&s.health, 1), 0);
+	assert_int_equal(cluster_health_unserved_locally(&s.health, 4), 1);
 }
 
 static void a_stop_keeps_the_local_quorum(void **state)
@@ -523,6 +553,8 @@ int main(void)
 		cmocka_unit_test(the_weakest_partition_decides),
 		cmocka_unit_test(without_a_map_there_is_no_cluster),
 		cmocka_unit_test(a_region_can_be_lost_if_most_replicas_are_up_elsewhere),
+		cmocka_unit_test(the_summary_names_the_regions_that_cannot_spare_a_node),
+		cmocka_unit_test(a_region_serves_only_the_partitions_that_have_arrived),
 		cmocka_unit_test(a_stop_keeps_the_local_quorum),
 		cmocka_unit_test(a_zone_with_most_voters_cannot_be_lost),
 	};
