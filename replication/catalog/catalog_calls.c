@@ -94,9 +94,7 @@ static void call_give_up(struct node_core *core, struct catalog_call *call)
 			"the change may or may not have been made, because a quorum of the voters did not confirm it in "
 			"time; list the catalog to find out");
 	else
-		call_end(
-			core, call, KV_UNAVAILABLE,
-			"a quorum of the voters did not respond in time, and nothing was changed; see 'kvctl status'");
+		call_end(core, call, KV_UNAVAILABLE, map_register_refusal(core, &(struct error){0}));
 }
 
 /* ---- through the register ---- */
@@ -242,10 +240,19 @@ static void call_spread(struct node_core *core, struct catalog_call *call)
 		struct error err;
 		error_set(
 			&err, KV_IN_DOUBT,
-			"the change is committed, but node %u (%.*s) did not confirm in time that it is in force there",
-			awaited, (int)name.size, name.size > 0 ? (const char *)name.data : "");
+			"the change is committed, but node %.*s did not confirm in time that it is in force there",
+			(int)name.size, name.size > 0 ? (const char *)name.data : "");
 		call_end(core, call, err.status, err.message);
 	}
+}
+
+static bool is_late(const struct node_core *core, const struct catalog_call *call)
+{
+	/* It may have been made, and only the voters can tell. */
+	if (call->version != 0)
+		return core->now.mono_us >= call->deadline_us;
+
+	return map_register_is_too_late(core, call->deadline_us);
 }
 
 void catalog_calls_advance(struct node_core *core)
@@ -257,7 +264,7 @@ void catalog_calls_advance(struct node_core *core)
 		const struct catalog *c = catalog_copy_current(core);
 		if (call->phase == CALL_COMMITTED)
 			call_spread(core, call);
-		else if (call->phase == CALL_WAITING && core->now.mono_us >= call->deadline_us)
+		else if (call->phase == CALL_WAITING && is_late(core, call))
 			call_give_up(core, call);
 		else if (call->phase == CALL_WAITING && c && !map_register_is_busy(core) &&
 			 !membership_is_busy(core))

@@ -14,10 +14,12 @@
 #define FORM_LISTEN_US   (3 * USEC_PER_SEC) /* an empty node waits for members of a cluster that it may belong to */
 
 /* Changing the cluster. */
-#define DRIVER_INTERVAL_US  (100 * USEC_PER_MSEC) /* between two maps that the same node proposes */
-#define VOTE_TIMEOUT_US     (500 * USEC_PER_MSEC) /* of one phase of a vote on the map */
-#define VOTE_LINGERS_US     (2 * USEC_PER_SEC) /* a voter that does not hear what came of its vote asks the others */
-#define VOTE_RESEND_US      (100 * USEC_PER_MSEC)
+#define DRIVER_INTERVAL_US (100 * USEC_PER_MSEC) /* between two maps that the same node proposes */
+#define VOTE_TIMEOUT_US    (500 * USEC_PER_MSEC) /* of one phase of a vote on the map */
+#define VOTE_LINGERS_US    (2 * USEC_PER_SEC) /* a voter that does not hear what came of its vote asks the others */
+#define VOTE_RESEND_US     (100 * USEC_PER_MSEC)
+#define VOTE_REFUSAL_US                                                                                            \
+	(1 * USEC_PER_SEC) /* before its deadline, a change stops waiting for voters that are down */
 #define VOTE_BACKOFF_MIN_US (10 * USEC_PER_MSEC) /* between two ballots on one map, doubled six times at most */
 #define VOTER_SILENT_US                                                                                            \
 	(30 * USEC_PER_SEC)      /* a voter that is silent for so long is replaced, if another can vote */

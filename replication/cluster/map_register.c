@@ -292,6 +292,51 @@ void map_register_map_changed(struct node_core *core)
 		map_spread_push_all(core);
 }
 
+/** A voter that has just responded again is about to be up. */
+static bool is_missing(const struct node_core *core, node_id voter)
+{
+	return !detector_is_reachable(core, voter) &&
+	       (!core->detector->peers[voter].known ||
+		detector_silent_ms(core, voter) * USEC_PER_MSEC >= PING_SUSPECT_US);
+}
+
+bool map_register_lacks_quorum(const struct node_core *core)
+{
+	const struct map_desc *map = &core->map->desc;
+	uint32_t present = 0;
+	for (uint32_t i = 0; i < map->voter_count; i++)
+		present += !is_missing(core, map->voters[i]);
+	return present < quorum_majority(map->voter_count);
+}
+
+bool map_register_is_too_late(const struct node_core *core, usec_t deadline_us)
+{
+	usec_t early_us = map_register_lacks_quorum(core) ? VOTE_REFUSAL_US : 0;
+	return core->now.mono_us + early_us >= deadline_us;
+}
+
+const char *map_register_refusal(const struct node_core *core, struct error *room)
+{
+	enum { NAMES_SIZE_MAX = 44 }; /* clients cut a longer message off before the way out */
+	if (!map_register_lacks_quorum(core))
+		return "the map's voters were busy with other changes, or slow; nothing was changed, so try again";
+
+	const struct map_desc *map = &core->map->desc;
+	CLEANUP(buf_release) struct buf names = BUF_INIT;
+	for (uint32_t i = 0; i < map->voter_count; i++) {
+		if (!is_missing(core, map->voters[i]))
+			continue;
+		buf_append_str(&names, names.size > 0 ? ", " : "");
+		buf_append_slice(&names, map->nodes[map->voters[i]].name);
+	}
+
+	(void)!error_set(
+		room, KV_UNAVAILABLE,
+		"no quorum without the voters %.*s%s; nothing was changed; bring them back, or see 'kvctl unsafe recover'",
+		NAMES_SIZE_MAX, buf_cstr(&names), names.size > NAMES_SIZE_MAX ? "..." : "");
+	return room->message;
+}
+
 static void give_up(struct node_core *core)
 {
 	COVER(map_given_up);
@@ -318,7 +363,7 @@ void map_register_tick(struct node_core *core)
 	case MAP_PAUSING:
 		break;
 	}
-	if (now >= r->give_up_us)
+	if (r->sent ? now >= r->give_up_us : map_register_is_too_late(core, r->give_up_us))
 		give_up(core);
 	else if (r->phase == MAP_PAUSING && now >= r->deadline_us)
 		begin_round(core);

@@ -74,6 +74,18 @@ void map_register_map_changed(struct node_core *core);
 void map_register_heard(struct node_core *core);
 void map_register_tick(struct node_core *core);
 
+/** True if the failure detector has too many voters down for any change. */
+bool map_register_lacks_quorum(const struct node_core *core);
+
+/**
+ * True if a change with DEADLINE_US, which has had no effect, should wait no longer. Without a quorum of the voters that is
+ * VOTE_REFUSAL_US early: a client retries while it has time, and a last try too short for any response would end in doubt.
+ */
+bool map_register_is_too_late(const struct node_core *core, usec_t deadline_us);
+
+/** Why such a change has failed, with the voters that are missing and the way out. The result points to ROOM. */
+const char *map_register_refusal(const struct node_core *core, struct error *room);
+
 /** True while a proposal is under way here. */
 bool map_register_is_busy(const struct node_core *core);
 

@@ -130,6 +130,17 @@ static void fill_live(const struct node_core *core, bool live[NODES_MAX])
 		live[i] = detector_is_reachable(core, i);
 }
 
+/** IS_OPEN: the voters may still decide for its last proposal. */
+static void change_give_up(struct node_core *core, struct change *c, bool is_open)
+{
+	if (is_open || c->order.may_have_happened)
+		change_end(core, c, KV_IN_DOUBT,
+			   "a quorum of the map voters did not respond in time, so the change may or may not have "
+			   "been applied; check 'kvctl status' and retry");
+	else
+		change_end(core, c, KV_UNAVAILABLE, map_register_refusal(core, &(struct error){0}));
+}
+
 static void change_decided(struct node_core *core, void *owner, enum map_verdict verdict)
 {
 	struct change *c = owner;
@@ -138,12 +149,8 @@ static void change_decided(struct node_core *core, void *owner, enum map_verdict
 	c->phase = CHANGE_WAITING;
 	if (verdict == MAP_DONE)
 		change_end(core, c, KV_OK, "");
-	else if (verdict == MAP_OPEN || (verdict == MAP_FAILED && c->order.may_have_happened))
-		change_end(core, c, KV_IN_DOUBT,
-			   "a quorum of the map voters did not respond in time, so the change may or may not have "
-			   "been applied; check 'kvctl status' and retry");
-	else if (verdict == MAP_FAILED)
-		change_end(core, c, KV_UNAVAILABLE, "cannot reach a quorum of the map voters; nothing was changed");
+	else if (verdict != MAP_OTHER)
+		change_give_up(core, c, verdict == MAP_OPEN);
 	else /* If the next epoch has another map this one was not made; behind a later one it may lie unseen. */
 		c->order.may_have_happened |= core->map->desc.epoch > core->map_register->base + 1;
 }
@@ -170,9 +177,7 @@ static void change_looked(struct node_core *core, void *owner, enum map_verdict 
 	if (verdict == MAP_DONE)
 		c->looked = true;
 	else if (verdict != MAP_OTHER)
-		change_end(
-			core, c, c->order.may_have_happened ? KV_IN_DOUBT : KV_UNAVAILABLE,
-			"cannot reach a quorum of the map voters; start them, or see 'kvctl unsafe recover' if they are lost");
+		change_give_up(core, c, /* is_open= */ false);
 }
 
 /**
@@ -393,6 +398,12 @@ void membership_change(struct node_core *core, uint64_t client, const struct msg
 	}
 	if (in->kind == CHANGE_TOKEN && in->ttl_ms > TOKEN_TTL_MAX_MS) {
 		answer_client(core, client, KV_INVALID, "a join token can be valid for at most 7 days",
+			      slice_of(NULL, 0));
+		return;
+	}
+	/* OP_CONFIG_SET has no deadline, so its client would give up first, in doubt. */
+	if (in->kind == CHANGE_SETTINGS && in->deadline_ms == 0 && map_register_lacks_quorum(core)) {
+		answer_client(core, client, KV_UNAVAILABLE, map_register_refusal(core, &(struct error){0}),
 			      slice_of(NULL, 0));
 		return;
 	}
@@ -619,9 +630,8 @@ static void change_tick(struct node_core *core, struct change *c)
 		send_reserve(core, c);
 	else if (c->phase == CHANGE_HELD && late)
 		change_end(core, c, KV_REFUSED, "another node has that address");
-	else if (c->phase == CHANGE_WAITING && late)
-		change_end(core, c, c->order.may_have_happened ? KV_IN_DOUBT : KV_UNAVAILABLE,
-			   "the change conflicted with other membership changes; retry");
+	else if (c->phase == CHANGE_WAITING && map_register_is_too_late(core, c->deadline_us))
+		change_give_up(core, c, /* is_open= */ false);
 }
 
 void membership_tick(struct node_core *core)
