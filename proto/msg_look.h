@@ -195,6 +195,10 @@ struct status_peer {
 	uint32_t disk_p99_us; /* 0 = not known */
 	uint32_t disk_free_pct;
 	bool disk_low; /* the peer refuses writes that need more disk space */
+
+	/* Not encoded: a reply has these among its counters. */
+	bool one_way;     /* its heartbeats arrive here, but this node's do not reach it */
+	bool owes_region; /* it has yet to deliver what this node's region missed while they were apart */
 };
 
 struct status_counter {

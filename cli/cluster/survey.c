@@ -45,11 +45,16 @@ static void ask_again(void *arg, size_t i)
 	ask(arg, i);
 }
 
-static bool is_seen_up(const struct survey *s, uint16_t index)
+/** True if some node has the one at place AT up, or at least gets its heartbeats. */
+static bool is_heard(const struct survey *s, size_t at)
 {
 	for (size_t i = 0; i < s->node_count; i++) {
+		if (survey_peer_counter(s, i, at, "one_way") != 0)
+			return true;
+
 		for (size_t j = 0; s->answers[i] && j < s->answers[i]->peer_count; j++) {
-			if (s->answers[i]->peers[j].node == index && s->answers[i]->peers[j].state == KV_PEER_UP)
+			const struct kv_peer_status *peer = &s->answers[i]->peers[j];
+			if (peer->node == s->nodes[at].index && peer->state == KV_PEER_UP)
 				return true;
 		}
 	}
@@ -62,8 +67,7 @@ static bool find_out_of_reach(struct survey *s)
 	bool any = false;
 	for (size_t i = 0; i < s->node_count; i++) {
 		bool silent = !s->answers[i] && s->errors[i].status != KV_NOT_READY;
-		s->out_of_reach[i] =
-			silent && s->nodes[i].state != KV_NODE_REMOVED && is_seen_up(s, s->nodes[i].index);
+		s->out_of_reach[i] = silent && s->nodes[i].state != KV_NODE_REMOVED && is_heard(s, i);
 		any |= s->out_of_reach[i];
 	}
 	return any;
@@ -280,6 +284,13 @@ uint64_t survey_counter(const struct kv_node_status *answer, const char *name)
 	return counter ? counter->value : 0;
 }
 
+uint64_t survey_peer_counter(const struct survey *s, size_t i, size_t peer, const char *what)
+{
+	char name[64];
+	snprintf(name, sizeof name, "peer_%u_%s", s->nodes[peer].index, what);
+	return survey_counter(s->answers[i], name);
+}
+
 uint64_t survey_waiting_writes(const struct kv_node_status *answer)
 {
 	uint64_t count = 0;
@@ -297,11 +308,9 @@ bool survey_has_counter(const struct kv_node_status *answer, const char *name)
 
 uint64_t survey_silent_ms(const struct survey *s, size_t i)
 {
-	char name[sizeof "peer_65535_silent_ms"];
-	snprintf(name, sizeof name, "peer_%u_silent_ms", s->nodes[i].index);
 	uint64_t silent_ms = 0;
 	for (size_t other = 0; other < s->node_count; other++)
-		silent_ms = MAX(silent_ms, survey_counter(s->answers[other], name));
+		silent_ms = MAX(silent_ms, survey_peer_counter(s, other, i, "silent_ms"));
 	return silent_ms;
 }
 

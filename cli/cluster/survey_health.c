@@ -61,12 +61,10 @@ static void find_cut_off(const struct survey *s, struct node_health *nodes)
 /** The fewest delays that another member reports for the node at place I, since any one of them may be at fault itself. */
 static uint32_t link_delays(const struct survey *s, const struct node_health *nodes, size_t i)
 {
-	char name[sizeof "peer_65535_link_delays"];
-	snprintf(name, sizeof name, "peer_%u_link_delays", s->nodes[i].index);
 	uint64_t least = UINT64_MAX;
 	for (size_t k = 0; k < s->node_count; k++) {
 		if (k != i && nodes[k].member && s->answers[k])
-			least = MIN(least, survey_counter(s->answers[k], name));
+			least = MIN(least, survey_peer_counter(s, k, i, "link_delays"));
 	}
 	return least == UINT64_MAX ? 0 : (uint32_t)least;
 }
@@ -83,11 +81,8 @@ static void find_slow(const struct survey *s, struct node_health *nodes)
 /** Which nodes still wait for the hints of the node at place HOLDER. */
 static void find_backlogs(const struct survey *s, struct node_health *nodes, size_t holder)
 {
-	for (size_t i = 0; i < s->node_count; i++) {
-		char name[sizeof "peer_65535_backlog"];
-		snprintf(name, sizeof name, "peer_%u_backlog", s->nodes[i].index);
-		nodes[i].awaits_hints = survey_counter(s->answers[holder], name) != 0;
-	}
+	for (size_t i = 0; i < s->node_count; i++)
+		nodes[i].awaits_hints = survey_peer_counter(s, holder, i, "backlog") != 0;
 }
 
 /** Which clocks are further from those of most nodes than strong requests allow. */

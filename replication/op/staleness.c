@@ -125,6 +125,7 @@ void staleness_hear(struct node_core *core, node_id from, const struct msg *m)
 	uint64_t lag_ms = hlc_ms(m->hlc - h->stored_hlc) + 1;
 	bool is_ahead = lag_ms > distance_allow_us(core, STALENESS_BEHIND_US, 1) / USEC_PER_MSEC;
 	p->ahead_us = is_ahead ? MAX(core->now.mono_us, (usec_t)1) : 0;
+	catch_up_hear(core, from, h->sent_us, is_ahead);
 	/* With another number of cores, the one that answered has other partitions than this one. */
 	if (h->shards != core->config.shard_count || h->map_epoch != core->map->desc.epoch)
 		return;

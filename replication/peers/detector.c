@@ -462,17 +462,34 @@ node_id detector_first_unreachable(const struct node_core *core)
 	return NODE_NONE;
 }
 
+bool detector_others_hear(const struct node_core *core, node_id node)
+{
+	KV_ASSERT(node < NODES_MAX);
+	usec_t reached_us = core->detector->peers[node].probe.reached_us;
+	usec_t believed_us = distance_allow_us(core, PROBE_AGAIN_US + PROBE_TIMEOUT_US, 1);
+	return reached_us != 0 && core->now.mono_us < reached_us + believed_us;
+}
+
+/** True if the heartbeats of P arrive. */
+static bool asks(const struct node_core *core, const struct peer *p)
+{
+	return p->asked_us != 0 && core->now.mono_us < p->asked_us + PING_SUSPECT_US;
+}
+
 bool detector_link_is_bad(const struct node_core *core, node_id node)
 {
 	if (node >= NODES_MAX || !core->detector->peers[node].known)
 		return false;
 	const struct peer *p = &core->detector->peers[node];
-	usec_t now = core->now.mono_us;
-	bool silent = now >= silent_since_us(p) + PING_SUSPECT_US;
-	bool asks = p->asked_us != 0 && now < p->asked_us + PING_SUSPECT_US;
-	usec_t believed_us = distance_allow_us(core, PROBE_AGAIN_US + PROBE_TIMEOUT_US, 1);
-	bool heard = p->probe.reached_us != 0 && now < p->probe.reached_us + believed_us;
-	return silent && (asks || heard);
+	bool silent = core->now.mono_us >= silent_since_us(p) + PING_SUSPECT_US;
+	return silent && (asks(core, p) || detector_others_hear(core, node));
+}
+
+/** Its answers would take the same link as its heartbeats, so it is ours that do not arrive. */
+static bool is_one_way(const struct node_core *core, node_id node)
+{
+	const struct peer *p = &core->detector->peers[node];
+	return p->state == PEER_DOWN && asks(core, p) && detector_link_is_bad(core, node);
 }
 
 bool detector_others_may_hold(const struct node_core *core)
@@ -531,6 +548,8 @@ void detector_tell(const struct node_core *core, node_id node, struct status_pee
 		.disk_p99_us = disk->p99_us,
 		.disk_free_pct = disk->free_pct,
 		.disk_low = disk->low,
+		.one_way = is_one_way(core, node),
+		.owes_region = catch_up_awaits(core, node),
 	};
 }
 

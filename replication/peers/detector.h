@@ -23,6 +23,7 @@
 #include "replication/core/step.h"
 #include "replication/model/replica_took.h"
 #include "replication/peers/backlog.h"
+#include "replication/peers/catch_up.h"
 #include "replication/peers/distance.h"
 #include "replication/peers/health.h"
 #include "replication/peers/one_read.h"
@@ -63,6 +64,7 @@ struct peer {
 	struct distance distance;
 	struct standing standing;
 	struct rejoin welcome;
+	struct catch_up catch_up;
 	struct one_read_peer one_read;
 
 	/* As it tells itself. */
@@ -152,6 +154,9 @@ bool detector_is_reachable(const struct node_core *core, node_id node);
 
 /** The lowest node of the map that is neither removed nor reachable; NODE_NONE if there is none. */
 node_id detector_first_unreachable(const struct node_core *core);
+
+/** True if another node has lately said that it hears NODE, which is silent here. */
+bool detector_others_hear(const struct node_core *core, node_id node);
 
 /** True if NODE does not answer this core although it asks us, or others hear it: the link is at fault. */
 bool detector_link_is_bad(const struct node_core *core, node_id node);

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 replication_sources += files(
   'backlog.c',
+  'catch_up.c',
   'detector.c',
   'distance.c',
   'health.c',

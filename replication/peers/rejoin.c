@@ -33,14 +33,6 @@ static bool counts_us(const struct node_core *core, const struct peer *p)
 	return p->welcome.answers && p->state != PEER_DOWN;
 }
 
-/** True if NODE is down for the others too. A node that WORKS_ALONE may have nobody to ask. */
-static bool is_dead(const struct node_core *core, node_id node, bool works_alone)
-{
-	const struct peer *p = &core->detector->peers[node];
-	bool answered = p->probe.asked > 0 && p->probe.answered == (1u << p->probe.asked) - 1;
-	return p->state == PEER_DOWN && (answered || works_alone) && !detector_link_is_bad(core, node);
-}
-
 /** What keeps the core from being welcomed. */
 struct lack {
 	node_id node; /* NODE_NONE: nothing does */
@@ -58,6 +50,21 @@ static bool is_in_own_region(const struct node_core *core, node_id node)
 	const struct map_desc *map = &core->map->desc;
 	const struct map_region *own = map_region_named(map, map->nodes[core->self].region);
 	return own && own->replicas > 0 && slice_equal(map->nodes[node].region, own->name);
+}
+
+/** True if NODE is down for the others too. A node that WORKS_ALONE may have nobody to ask. */
+static bool is_dead(const struct node_core *core, node_id node, bool works_alone)
+{
+	const struct peer *p = &core->detector->peers[node];
+	bool answered = p->probe.asked > 0 && p->probe.answered == (1u << p->probe.asked) - 1;
+	if (p->state != PEER_DOWN || !(answered || works_alone))
+		return false;
+
+	/* A region that cannot reach another one is alone, even if a firewall lets the other's heartbeats in. */
+	if (is_in_own_region(core, core->self) && !is_in_own_region(core, node))
+		return !detector_others_hear(core, node);
+
+	return !detector_link_is_bad(core, node);
 }
 
 static struct lack find_lack(const struct node_core *core)

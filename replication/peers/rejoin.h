@@ -10,6 +10,7 @@
  * after that many shows it. This needs nothing of the peer but its ordinary heartbeats. A core is welcomed when that holds for a
  * majority of the members, and a probe has shown of each other member that nobody hears it. It then stays so.
  * A majority of the node's own region is enough too, because a region serves local requests while the others are gone.
+ * They count as gone if they respond to none of its nodes.
  */
 #ifndef KV_REPLICATION_PEERS_REJOIN_H
 #define KV_REPLICATION_PEERS_REJOIN_H

@@ -71,60 +71,39 @@ static void add_latencies(struct counters *c, struct server *server)
 	}
 }
 
-/** "peer_3_silent_ms". These are counters because the client's struct kv_peer_status cannot grow. False: out of memory. */
-static bool add_silent_peers(struct counters *c, const struct status *s, struct arena *arena)
+/** "peer_3_WHAT", unless VALUE is 0 or it does not fit. These are counters because the client's struct kv_peer_status cannot grow. */
+static void add_of_peer(struct counters *c, struct arena *arena, node_id peer, const char *what, uint64_t value)
 {
-	for (uint32_t i = 0; i < s->core.peer_count && c->count < COUNTERS_MAX; i++) {
-		if (s->core.peer_silent_ms[i] == 0)
-			continue;
-		const size_t size = sizeof "peer_65535_silent_ms";
-		char *name = arena_alloc(arena, size);
-		if (!name)
-			return false;
-		snprintf(name, size, "peer_%u_silent_ms", s->core.peers[i].index);
-		add(c, name, s->core.peer_silent_ms[i]);
-	}
-	return true;
+	const size_t size = sizeof "peer_65535_" + strlen(what);
+	char *name = value != 0 && c->count < COUNTERS_MAX ? arena_alloc(arena, size) : NULL;
+	if (!name)
+		return;
+
+	snprintf(name, size, "peer_%u_%s", peer, what);
+	add(c, name, value);
 }
 
-/** "peer_3_reverted", for as many as fit. */
-static void add_reverted_peers(struct counters *c, const struct server *server, struct arena *arena)
+/** Those that matter most come first. */
+static void add_peers(struct counters *c, const struct server *server, const struct core_stats *core,
+		      struct arena *arena)
 {
-	const size_t size = sizeof "peer_65535_reverted";
-	for (node_id i = 0; i < NODES_MAX && c->count < COUNTERS_MAX; i++) {
-		char *name = progress_refused(server->progress, i) ? arena_alloc(arena, size) : NULL;
-		if (!name)
-			continue;
-		snprintf(name, size, "peer_%u_reverted", i);
-		add(c, name, 1);
-	}
-}
+	for (uint32_t i = 0; i < core->peer_count; i++)
+		add_of_peer(c, arena, core->peers[i].index, "silent_ms", core->peer_silent_ms[i]);
 
-/** "peer_3_backlog", for as many as fit. */
-static void add_backlogs(struct counters *c, const struct core_stats *core, struct arena *arena)
-{
-	const size_t size = sizeof "peer_65535_backlog";
-	for (uint32_t i = 0; i < core->peer_count && c->count < COUNTERS_MAX; i++) {
-		char *name = core->peer_backlog[i] ? arena_alloc(arena, size) : NULL;
-		if (!name)
-			continue;
-		snprintf(name, size, "peer_%u_backlog", core->peers[i].index);
-		add(c, name, 1);
-	}
-}
+	for (node_id i = 0; i < NODES_MAX; i++)
+		add_of_peer(c, arena, i, "reverted", progress_refused(server->progress, i));
 
-/** "starved_intervals" and "peer_3_link_delays", where they are not 0 and fit. */
-static void add_slowness(struct counters *c, const struct core_stats *core, struct arena *arena)
-{
+	for (uint32_t i = 0; i < core->peer_count; i++)
+		add_of_peer(c, arena, core->peers[i].index, "backlog", core->peer_backlog[i]);
+
 	if (core->starved_intervals > 0 && c->count < COUNTERS_MAX)
 		add(c, "starved_intervals", core->starved_intervals);
-	const size_t size = sizeof "peer_65535_link_delays";
-	for (uint32_t i = 0; i < core->peer_count && c->count < COUNTERS_MAX; i++) {
-		char *name = core->peer_link_delays[i] > 0 ? arena_alloc(arena, size) : NULL;
-		if (!name)
-			continue;
-		snprintf(name, size, "peer_%u_link_delays", core->peers[i].index);
-		add(c, name, core->peer_link_delays[i]);
+
+	for (uint32_t i = 0; i < core->peer_count; i++) {
+		const struct status_peer *peer = &core->peers[i];
+		add_of_peer(c, arena, peer->index, "link_delays", core->peer_link_delays[i]);
+		add_of_peer(c, arena, peer->index, "one_way", peer->one_way);
+		add_of_peer(c, arena, peer->index, "owes_region", peer->owes_region);
 	}
 }
 
@@ -139,11 +118,7 @@ enum kv_status admin_status(struct server *server, struct arena *arena, struct m
 	add_all(&counters, s);
 	add_capacities(&counters, s);
 	add_latencies(&counters, server);
-	if (!add_silent_peers(&counters, s, arena))
-		return KV_OVERLOADED;
-	add_reverted_peers(&counters, server, arena);
-	add_backlogs(&counters, &s->core, arena);
-	add_slowness(&counters, &s->core, arena);
+	add_peers(&counters, server, &s->core, arena);
 	memcpy(peers, s->core.peers, s->core.peer_count * sizeof *peers);
 	*ret = (struct msg_status){
 		.cluster = s->cluster,

@@ -14,6 +14,7 @@
 struct readiness_query {
 	enum msg_level level; /* LEVEL_DEFAULT: none was named. "available" is LEVEL_EVENTUAL */
 	bool writes;
+	bool local; /* the clients send local requests, and want the writes of the other regions */
 };
 
 /** Returns NULL, or what is wrong with the parameters of REQUEST, in static storage. */

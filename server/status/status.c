@@ -136,6 +136,8 @@ static void merge_peer(struct core_stats *into, uint32_t at, const struct core_s
 	to->disk_p99_us = MAX(to->disk_p99_us, other->disk_p99_us);
 	to->disk_free_pct = MAX(to->disk_free_pct, other->disk_free_pct);
 	to->disk_low |= other->disk_low;
+	to->one_way |= other->one_way;
+	to->owes_region |= other->owes_region;
 	into->peer_silent_ms[at] = MAX(into->peer_silent_ms[at], from->peer_silent_ms[from_at]);
 	into->peer_link_delays[at] = MAX(into->peer_link_delays[at], from->peer_link_delays[from_at]);
 	into->peer_hints_elsewhere[at] += from->peer_hints_elsewhere[from_at];

@@ -107,14 +107,23 @@ def a_stop_must_leave_the_region_its_quorum(c):
     wait_for('the finding', lambda: 'region east has no local quorum' in rules(c)['region.quorum_lost']['what'])
 
 
+def local_requests_are_not_offered_without_a_local_quorum(c):
+    wait_for('the reason', lambda: '16 of 16 partitions have no local quorum' in c.ask('n1', '/readyz?local=1').text)
+    equal([c.ask(node, '/readyz' + query).status for node, query in
+           (('n1', '?level=eventual'), ('n4', '?local=1&writes=1'), ('n4', '?local=yes'))], [200, 200, 400])
+
+
 def east_restarts_and_serves_without_west(c):
     c.must('put', 'once', 'strong', '-c', 'strong', '--timeout', '30s')  # n1 is the only node of east that has it
     for node in WEST + ['n1']:
         c.kill(node)
     for node in 'n2', 'n3':
         c.start(node)
-    queries = '', '?level=eventual&writes=1', '?level=strong'
-    wait_for('readiness', lambda: [c.ask('n2', '/readyz' + query).status for query in queries] == [200, 200, 503])
+    queries = '', '?level=eventual&writes=1', '?local=1&writes=1', '?level=strong'
+    wait_for('readiness', lambda: [c.ask('n2', '/readyz' + query).status for query in queries] == [200, 200, 200, 503])
+    for words in ('config', 'set', 'deletes.keep', '24h'), ('role', 'add', 'r', '--timeout', '2s'):
+        code, _, talk = c.run(*words)
+        equal((code, 'no quorum without the voters n' in talk and 'unsafe recover' in talk or talk), (5, True))
     c.put_locally('east', 'alone', 'local')
     equal(c.get_locally('east', 'alone'), 'local')
 
@@ -189,6 +198,7 @@ def main():
                           a_backup_has_the_local_writes_of_both_regions,
                           the_parts_of_one_region_are_a_backup_with_a_warning,
                           a_stop_must_leave_the_region_its_quorum,
+                          local_requests_are_not_offered_without_a_local_quorum,
                           east_restarts_and_serves_without_west,
                           the_backlog_of_west_has_a_size_and_an_age,
                           one_node_recovers_east_while_the_others_serve,

@@ -377,6 +377,91 @@ static void a_region_without_a_majority_fails_at_once_and_is_named(void **state)
 	cluster_free(c);
 }
 
+/* ---- a region that returns ---- */
+
+static bool awaits_east(const struct cluster *c, node_id i) { return stats_of(c, i).peers[A].owes_region; }
+
+static void put_in_east(struct cluster *c)
+{
+	assert_int_equal(call(c, A, OP_PUT, key, "new", EVENTUAL(.acks = ACKS_LOCAL)), KV_OK);
+}
+
+/** West has missed a write and is back, but E gets no hints yet. */
+static struct cluster *with_returned_west(bool restarts)
+{
+	struct cluster *c = begin();
+	cut_off(c, D);
+	cut_off(c, E);
+	pass(c, 3 * USEC_PER_SEC);
+	put_in_east(c);
+	pass(c, USEC_PER_SEC);
+	assert_false(awaits_east(c, D));
+
+	heal(c);
+	drop(c, ANY, E, OP_HINT_OPEN, FOR_REQUESTS);
+	if (restarts) {
+		lose_west(c);
+		start(c, D, E);
+	} else {
+		pass(c, 2 * USEC_PER_SEC);
+	}
+	return c;
+}
+
+static void a_region_catches_up_until_all_its_nodes_have_their_hints(void **state)
+{
+	for (int restarts = 0; restarts <= 1; restarts++) {
+		struct cluster *c = with_returned_west(restarts);
+		pass(c, 2 * USEC_PER_SEC);
+		assert_true(holds(c, D, "new"));
+		assert_true(awaits_east(c, D) && awaits_east(c, E));
+		assert_false(stats_of(c, A).peers[D].owes_region);
+
+		heal(c);
+		pass(c, 4 * USEC_PER_SEC);
+		assert_true(holds(c, E, "new"));
+		assert_false(awaits_east(c, D) || awaits_east(c, E));
+		cluster_free(c);
+	}
+}
+
+/** E refuses a write now and then, so there is always a hint for it. */
+static void steady_writes_do_not_keep_a_region_catching_up(void **state)
+{
+	enum { WRITES = 130, WRITES_TO_CATCH_UP = 100 };
+	struct cluster *c = with_returned_west(/* restarts= */ true);
+	heal(c);
+
+	for (uint32_t i = 0; i < WRITES; i++) {
+		c->nodes[E].wall_us = -10 * USEC_PER_SEC;
+		put_in_east(c);
+		c->nodes[E].wall_us = 0;
+		assert_true(stats_of(c, A).hints_pending > 0);
+		assert_true(i < WRITES_TO_CATCH_UP || !awaits_east(c, E));
+		pass(c, 100 * USEC_PER_MSEC);
+	}
+	cluster_free(c);
+}
+
+static void a_region_that_cannot_reach_the_other_knows_the_direction_and_starts_alone(void **state)
+{
+	struct cluster *c = begin();
+	for (node_id i = 0; i < NODES; i++) {
+		if (i != D && i != E) {
+			drop(c, D, i, ANY, FOR_BOTH);
+			drop(c, E, i, ANY, FOR_BOTH);
+		}
+	}
+	lose_west(c);
+	start(c, D, E);
+	pass(c, STALL_US);
+
+	assert_true(stats_of(c, D).peers[A].one_way);
+	assert_false(stats_of(c, A).peers[D].one_way);
+	assert_false(stats_of(c, D).starting);
+	cluster_free(c);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -389,6 +474,9 @@ int main(void)
 		cmocka_unit_test(a_region_is_not_removed_before_the_others_have_its_local_writes),
 		cmocka_unit_test(a_request_is_forwarded_into_the_region_that_it_names),
 		cmocka_unit_test(a_region_without_a_majority_fails_at_once_and_is_named),
+		cmocka_unit_test(a_region_catches_up_until_all_its_nodes_have_their_hints),
+		cmocka_unit_test(steady_writes_do_not_keep_a_region_catching_up),
+		cmocka_unit_test(a_region_that_cannot_reach_the_other_knows_the_direction_and_starts_alone),
 	};
 	return test_run("core_regions", tests);
 }
