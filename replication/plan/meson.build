@@ -7,6 +7,7 @@ replication_sources += files(
   'membership_rules.c',
   'placement.c',
   'region_rules.c',
+  'shard_spread.c',
   'staged.c',
   'voters.c',
 )

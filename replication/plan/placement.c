@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "replication/model/cluster_map.h"
+#include "replication/plan/shard_spread.h"
 
 /** Working state; loads and wishes are scaled by SCALE to stay in integers. */
 struct plan {
@@ -386,6 +387,20 @@ static bool balance_step(struct plan *p, struct roads *r)
 	return balance_by_way(p, r);
 }
 
+static void spread_over_shards(struct plan *p)
+{
+	uint8_t zones[NODES_MAX] = {0};
+	for (uint32_t i = 0; i < p->usable; i++)
+		zones[p->nodes[i]->index] = p->zone[i];
+
+	const struct shard_spread_input in = {.partitions = p->in->partitions,
+					      .replicas = p->in->replicas,
+					      .zones = zones,
+					      .old_rows = p->in->rows,
+					      .old_width = old_width(p)};
+	shard_spread(&in, p->rows);
+}
+
 static bool row_is_kept(const struct plan *p, uint32_t partition)
 {
 	if (!p->in->rows || (p->in->replicas < old_width(p) && old_row(p, partition)[p->in->replicas] != NODE_NONE))
@@ -483,6 +498,7 @@ enum kv_status placement_plan(const struct placement_input *in, node_id *ret_row
 	for (uint32_t steps = 0; steps < in->partitions * in->replicas * 2 && balance_step(&p, roads); steps++)
 		;
 	free(roads);
+	spread_over_shards(&p);
 	spread_firsts(&p);
 	return KV_OK;
 }

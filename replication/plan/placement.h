@@ -6,6 +6,7 @@
  * Rows are balanced by weight, spread over zones where that is possible, and moved as little as possible. A node shares
  * its partitions with many others, so its replacement copies from many. The first node of a row is the preferred coordinator;
  * firsts are spread evenly too. The partitions that a node gives away are neighbours on its disk, so removing them rewrites little else.
+ * Among the tables that move equally little, it looks for one that gives all shards of a node work (shard_spread.h).
  */
 #ifndef KV_REPLICATION_PLACEMENT_H
 #define KV_REPLICATION_PLACEMENT_H

@@ -514,6 +514,118 @@ static void nodes_of_any_weight_and_zone_get_whole_rows(void **state)
 	}
 }
 
+/* ---- shards ---- */
+
+/** The shards of NODE that have less than half of an even share of eight or more, over all numbers of shards up to SHARDS_END. */
+static uint32_t starved_shards(const node_id *rows, uint32_t partitions, node_id node, uint32_t shards_end)
+{
+	uint32_t load = load_of(rows, partitions * 3, node), starved = 0;
+	for (uint32_t shards = 2; shards <= MIN(shards_end, load / 8); shards++) {
+		uint32_t counts[SHARDS_MAX] = {0};
+		for (uint32_t p = 0; p < partitions; p++)
+			counts[p % shards] += load_of(rows + p * 3, 3, node);
+		for (uint32_t i = 0; i < shards; i++)
+			starved += 2 * counts[i] * shards < load;
+	}
+	return starved;
+}
+
+/** Starts the first moves of PLAN, so many into each node as the driver would, and ends them. Returns the replicas copied. */
+static uint32_t move_some(node_id *present, const node_id *plan, uint32_t partitions)
+{
+	uint32_t arriving[NODES] = {0}, moved = 0;
+	for (uint32_t p = 0; p < partitions; p++) {
+		bool may_start = true;
+		for (uint32_t i = p * 3; i < p * 3 + 3; i++)
+			may_start &= load_of(present + p * 3, 3, plan[i]) == 1 || arriving[plan[i]] < 32;
+		if (!may_start)
+			continue;
+
+		for (uint32_t i = p * 3; i < p * 3 + 3; i++)
+			arriving[plan[i]] += load_of(present + p * 3, 3, plan[i]) == 0;
+		moved += replicas_moved(present + p * 3, plan + p * 3, 1, 3);
+		memcpy(present + p * 3, plan + p * 3, 3 * sizeof *plan);
+	}
+	return moved;
+}
+
+/** Brings PRESENT to what IN asks for, and plans anew after each batch of moves. Returns the replicas copied. */
+static uint32_t rebalance(struct bed *b, struct placement_input in, node_id *present)
+{
+	uint32_t moved = 0, more;
+	in.rows = present;
+	do {
+		assert_int_equal(placement_plan(&in, b->rows, NULL), KV_OK);
+		more = move_some(present, b->rows, in.partitions);
+		moved += more;
+	} while (more > 0);
+	return moved;
+}
+
+static void expect_busy_shards(const node_id *rows, uint32_t partitions, uint32_t nodes)
+{
+	for (node_id i = 0; i < nodes; i++) {
+		if (starved_shards(rows, partitions, i, SHARDS_MAX) > 0)
+			fail_msg("node %u of %u has a shard with too few of %u partitions", i, nodes, partitions);
+	}
+}
+
+/** Growth copies only what the new nodes hold. In each story, a positive step is the new node count, and a negative one a leaver. */
+static void after_any_change_each_shard_has_half_of_its_share(void **state)
+{
+	static const int stories[][4] = {
+		{3, 9, -1, 15}, {3, 15, 18, -4}, {3, 6, 12, -2}, {9, -2, 12, 30}, {6, 7, -1, 9}};
+	static struct bed b;
+	static node_id present[1024 * 3];
+	for (uint32_t run = 0; run < 4 * ARRAY_SIZE(stories); run++) {
+		const int *steps = stories[run / 4];
+		uint32_t partitions = run % 2 ? 256 : 1024, zones = run % 4 < 2 ? 1 : 3, nodes = (uint32_t)steps[0];
+		bed_init(&b, NODES, zones);
+		struct placement_input in = input(&b, nodes, partitions, 3);
+		assert_int_equal(placement_plan(&in, present, NULL), KV_OK);
+		expect_busy_shards(present, partitions, nodes);
+
+		for (uint32_t i = 1; i < ARRAY_SIZE(stories[0]); i++) {
+			if (steps[i] < 0)
+				b.nodes[-steps[i]].state = NODE_LEAVING;
+			else
+				in.node_count = (uint32_t)steps[i];
+			uint32_t moved = rebalance(&b, in, present), of_new_nodes = 0;
+			expect_busy_shards(present, partitions, in.node_count);
+
+			for (; nodes < in.node_count; nodes++)
+				of_new_nodes += load_of(present, partitions * 3, (node_id)nodes);
+			if (steps[i] > 0)
+				assert_in_range(moved, of_new_nodes, of_new_nodes + of_new_nodes / 50);
+		}
+	}
+}
+
+/** As 0.10.0 could leave it. Doubling a node's weight and setting it back is what doctor advises. */
+static void a_skewed_table_stays_until_a_change_of_weight_evens_it_out(void **state)
+{
+	static struct bed b;
+	static node_id present[1024 * 3];
+	for (uint32_t zones = 1; zones <= 3; zones += 2) {
+		bed_init(&b, 9, zones);
+		for (uint32_t i = 0; i < 1024 * 3; i++)
+			present[i] = (node_id)(i % 3 + (i / 3 >= 682 ? 0 : 3 + i / 3 % 2 * 3));
+		struct placement_input in = input(&b, 9, 1024, 3);
+		assert_int_equal(rebalance(&b, in, present), 0);
+		assert_true(starved_shards(present, 1024, 3, /* shards_end= */ 2) > 0);
+
+		for (node_id i = 0; i < 9; i++) {
+			if (starved_shards(present, 1024, i, SHARDS_MAX) == 0)
+				continue;
+			b.nodes[i].weight = 2;
+			rebalance(&b, in, present);
+			b.nodes[i].weight = 1;
+			rebalance(&b, in, present);
+		}
+		expect_busy_shards(present, 1024, 9);
+	}
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -538,6 +650,8 @@ int main(void)
 		cmocka_unit_test(planning_anew_half_way_moves_nothing_twice),
 		cmocka_unit_test(a_table_that_needs_no_change_keeps_every_row_as_it_is),
 		cmocka_unit_test(nodes_of_any_weight_and_zone_get_whole_rows),
+		cmocka_unit_test(after_any_change_each_shard_has_half_of_its_share),
+		cmocka_unit_test(a_skewed_table_stays_until_a_change_of_weight_evens_it_out),
 	};
 	return test_run("placement", tests);
 }

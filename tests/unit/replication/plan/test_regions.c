@@ -330,14 +330,23 @@ static uint64_t fold(uint64_t digest, const node_id *nodes, size_t count)
 	return digest;
 }
 
-/** The digest was made with placement.c and voters.c of release 0.9.0. */
-static void without_regions_the_planner_is_that_of_0_9_0(void **state)
+/** Folds how many partitions each node has in ROWS. */
+static uint64_t fold_loads(uint64_t digest, const node_id *rows, size_t cells)
+{
+	node_id loads[NODES_MAX] = {0};
+	for (size_t i = 0; i < cells; i++)
+		loads[rows[i]]++;
+	return fold(digest, loads, NODES_MAX);
+}
+
+/** The digest was made with the planner of release 0.9.0. Which partitions a node gets has changed since, for the sake of its shards. */
+static void without_regions_loads_and_voters_are_those_of_0_9_0(void **state)
 {
 	uint64_t digest = 0;
 	for (uint64_t seed = 0; seed < 200; seed++) {
 		CLEANUP(bed_release) struct bed b = {0};
 		form_plain(&b, seed);
-		digest = fold(digest, b.d.rows, map_cells(&b.d.desc));
+		digest = fold_loads(digest, b.d.rows, map_cells(&b.d.desc));
 		digest = fold(digest, b.d.desc.voters, b.d.desc.voter_count);
 
 		must(&b, joining(&b, ""));
@@ -345,12 +354,10 @@ static void without_regions_the_planner_is_that_of_0_9_0(void **state)
 		if (seed % 2 == 0 && b.wish.replicas > 1)
 			must(&b, (struct change_order){.kind = CHANGE_REPLICAS, .replicas = b.wish.replicas - 2});
 		commit(&b);
-		node_id plan[PARTITIONS * REPLICAS_MAX], voters[VOTERS_MAX];
-		assert_int_equal(layout_plan(&b.d.desc, b.d.rows, plan, NULL), KV_OK);
-		digest = fold(digest, plan, (size_t)PARTITIONS * b.d.desc.replicas);
+		node_id voters[VOTERS_MAX];
 		digest = fold(digest, voters, voters_choose(&b.d.desc, /* fit= */ NULL, voters));
 	}
-	assert_int_equal(digest, UINT64_C(0x876debc1f88ca016));
+	assert_int_equal(digest, UINT64_C(0xdf0939669eaed23c));
 }
 
 /* ---- the voters ---- */
@@ -572,7 +579,7 @@ int main(void)
 		cmocka_unit_test(a_change_in_one_region_moves_no_copy_in_another),
 		cmocka_unit_test(a_region_comes_or_goes_without_a_move_in_the_others),
 		cmocka_unit_test(naming_moves_nothing_and_keeps_the_voters),
-		cmocka_unit_test(without_regions_the_planner_is_that_of_0_9_0),
+		cmocka_unit_test(without_regions_loads_and_voters_are_those_of_0_9_0),
 		cmocka_unit_test(the_voters_survive_the_loss_of_a_region_whenever_the_data_does),
 		cmocka_unit_test(each_region_gets_the_default_for_its_nodes),
 		cmocka_unit_test(a_first_layout_that_cannot_be_met_is_refused_with_its_reason),
