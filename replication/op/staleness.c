@@ -13,6 +13,8 @@ void staleness_release(struct node_core *core)
 {
 	free(core->staleness->checked);
 	core->staleness->checked = NULL;
+	for (node_id i = 0; i < NODES_MAX; i++)
+		staleness_forget(core, i);
 }
 
 /* ---- telling ---- */
@@ -53,7 +55,8 @@ static void presume_behind(struct node_core *core)
 
 		for (uint32_t i = 0; i < row.count; i++) {
 			if (row.nodes[i] != core->self)
-				core->staleness->peers[row.nodes[i]].ahead_us = MAX(core->now.mono_us, (usec_t)1);
+				core->staleness->peers[row.nodes[i]].all.ahead_us =
+					MAX(core->now.mono_us, (usec_t)1);
 		}
 	}
 }
@@ -80,6 +83,7 @@ void staleness_set_map(struct node_core *core, const struct cluster_map *before)
 void staleness_forget(struct node_core *core, node_id node)
 {
 	struct staleness_peer *p = &core->staleness->peers[node];
+	free(p->lanes);
 	*p = (struct staleness_peer){.missed_us = p->missed_us}; /* that ends with its hints */
 }
 
@@ -108,13 +112,48 @@ hlc_t staleness_tell(struct node_core *core, node_id peer)
 
 /* ---- hearing ---- */
 
+/** What was known of all of the node's shards holds for each of its new ones. */
+static void make_lanes(struct staleness_peer *p, uint32_t shards, uint32_t count)
+{
+	p->shards = shards;
+	p->lanes = xrealloc(p->lanes, count * sizeof *p->lanes);
+	for (uint32_t i = 0; i < count; i++)
+		p->lanes[i] = p->all;
+}
+
+static void take_report(const struct node_core *core, struct staleness_report *lane, const struct msg *m)
+{
+	const struct msg_heartbeat *h = &m->heartbeat;
+	uint64_t lag_ms = hlc_ms(m->hlc - h->stored_hlc) + 1;
+	bool is_ahead = lag_ms > distance_allow_us(core, STALENESS_BEHIND_US, 1) / USEC_PER_MSEC;
+	lane->ahead_us = is_ahead ? MAX(core->now.mono_us, (usec_t)1) : 0;
+
+	if (h->map_epoch != core->map->desc.epoch)
+		return;
+	if (lag_ms >= h->sent_us / USEC_PER_MSEC || h->sent_us - lag_ms * USEC_PER_MSEC < lane->known_us)
+		return;
+	lane->known_us = h->sent_us - lag_ms * USEC_PER_MSEC;
+	lane->told_us = h->sent_us;
+}
+
+static struct staleness_report worst_of(const struct staleness_report *lanes, uint32_t count)
+{
+	struct staleness_report worst = lanes[0];
+	for (uint32_t i = 1; i < count; i++) {
+		worst.known_us = MIN(worst.known_us, lanes[i].known_us);
+		worst.told_us = MIN(worst.told_us, lanes[i].told_us);
+		worst.ahead_us = MAX(worst.ahead_us, lanes[i].ahead_us);
+	}
+	return worst;
+}
+
 void staleness_hear(struct node_core *core, node_id from, const struct msg *m)
 {
 	const struct msg_heartbeat *h = &m->heartbeat;
 	struct staleness_peer *p = &core->staleness->peers[from];
 	/* An answer to an earlier life of this core carries the time of another clock. */
 	bool ours = m->id > core->config.incarnation << 40 && h->sent_us <= core->now.mono_us;
-	if (!ours || h->incarnation < p->incarnation)
+	if (!ours || h->incarnation < p->incarnation || h->shards == 0 || h->shards > SHARDS_MAX)
 		return;
 	if (h->incarnation > p->incarnation) {
 		p->incarnation = h->incarnation;
@@ -122,17 +161,16 @@ void staleness_hear(struct node_core *core, node_id from, const struct msg *m)
 	}
 	if (h->stored_hlc == 0 || h->stored_hlc > m->hlc)
 		return;
-	uint64_t lag_ms = hlc_ms(m->hlc - h->stored_hlc) + 1;
-	bool is_ahead = lag_ms > distance_allow_us(core, STALENESS_BEHIND_US, 1) / USEC_PER_MSEC;
-	p->ahead_us = is_ahead ? MAX(core->now.mono_us, (usec_t)1) : 0;
-	catch_up_hear(core, from, h->sent_us, is_ahead);
-	/* With another number of cores, the one that answered has other partitions than this one. */
-	if (h->shards != core->config.shard_count || h->map_epoch != core->map->desc.epoch)
-		return;
-	if (lag_ms >= h->sent_us / USEC_PER_MSEC || h->sent_us - lag_ms * USEC_PER_MSEC < p->known_us)
-		return;
-	p->known_us = h->sent_us - lag_ms * USEC_PER_MSEC;
-	p->told_us = h->sent_us;
+
+	uint32_t lane = m->shard / core->config.shard_count, count = detector_lane_count(core, h->shards);
+	if (lane >= count)
+		return; /* asked when the node had other shards */
+
+	if (p->shards != h->shards)
+		make_lanes(p, h->shards, count);
+	take_report(core, &p->lanes[lane], m);
+	p->all = worst_of(p->lanes, count);
+	catch_up_hear(core, from, h->sent_us, /* is_ahead= */ p->all.ahead_us != 0);
 }
 
 void staleness_note_common(struct node_core *core, uint16_t partition, usec_t at_us)
@@ -144,7 +182,7 @@ void staleness_note_common(struct node_core *core, uint16_t partition, usec_t at
 static bool is_behind_node(const struct node_core *core, uint16_t partition, node_id node)
 {
 	const struct staleness *s = core->staleness;
-	usec_t ahead_us = s->peers[node].ahead_us;
+	usec_t ahead_us = s->peers[node].all.ahead_us;
 	if (ahead_us == 0)
 		return false;
 
@@ -178,7 +216,7 @@ bool staleness_is_behind(const struct node_core *core, node_id node)
 static bool has_ahead_peer(const struct node_core *core)
 {
 	for (node_id i = 0; i < core->detector->peers_end; i++) {
-		if (core->staleness->peers[i].ahead_us != 0)
+		if (core->staleness->peers[i].all.ahead_us != 0)
 			return true;
 	}
 	return false;
@@ -332,7 +370,7 @@ usec_t staleness_known_us(struct node_core *core, const struct op *op)
 		const struct staleness_peer *p = &s->peers[op->row.nodes[i]];
 		if (op->row.nodes[i] == core->self)
 			continue;
-		known_us = MIN(known_us, p->told_us >= joined_us ? p->known_us : 0);
+		known_us = MIN(known_us, p->all.told_us >= joined_us ? p->all.known_us : 0);
 		if (p->incarnation > 1)
 			check_us = MAX(check_us, p->life_us);
 	}
@@ -347,9 +385,9 @@ static bool may_owe(const struct node_core *core, const struct op *op, node_id n
 		return s->own_lost_us > checked_us(s, hash_of(op)) || own_find(s, hash_of(op)) >= 0;
 
 	const struct staleness_peer *p = &s->peers[node];
-	if (p->known_us == 0 || p->told_us < s->joined_us[op->partition])
+	if (p->all.known_us == 0 || p->all.told_us < s->joined_us[op->partition])
 		return true;
-	return core->now.mono_us - p->known_us > op->read.staleness_max_us;
+	return core->now.mono_us - p->all.known_us > op->read.staleness_max_us;
 }
 
 /** True if each acknowledged write of BUCKET is on a quorum. One that promotes writes has taken eventual ones before it got its name. */

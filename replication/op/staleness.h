@@ -37,14 +37,21 @@ struct row;
 #define STALENESS_WAIT_US   (100 * USEC_PER_MSEC) /* for better copies, before it answers from its own after all */
 #define STALENESS_LOOK_US   (100 * USEC_PER_MSEC) /* between looks at all partitions, while a peer is ahead */
 
+/** What some shards of another node have reported. */
+struct staleness_report {
+	usec_t known_us; /* what they acknowledged before then, in the node's present life, is here; 0: not known */
+	usec_t told_us;  /* when they were asked for that */
+	usec_t ahead_us; /* when one last said that this node is behind; 0: it has taken that back */
+};
+
 /** What is known of one other node. */
 struct staleness_peer {
+	struct staleness_report all;    /* the worst of the lanes */
+	struct staleness_report *lanes; /* one for each lane (peers/detector.h); NULL before the first answer */
+	uint32_t shards;                /* of the node, when those were made */
 	usec_t missed_us;     /* it may lack what this core acknowledged from then on and has hinted; 0: nothing */
-	usec_t known_us;      /* what it acknowledged before then, in its present life, is here; 0: not known */
-	usec_t told_us;       /* when it was asked for that */
 	usec_t life_us;       /* when its present life was first heard of */
 	uint64_t incarnation; /* of that life; 0: none yet */
-	usec_t ahead_us;      /* when it last said that this node is behind; 0: it has taken that back */
 };
 
 struct staleness_key {

@@ -80,17 +80,42 @@ static void fill(struct node_core *core, struct msg_heartbeat *h)
 	one_read_report(core, h);
 }
 
-static void send_heartbeat(struct node_core *core, node_id to, uint32_t shard, bool drained)
+static struct msg *heartbeat_for(struct node_core *core, uint32_t shard)
 {
 	struct msg *m = core_msg(core, OP_HEARTBEAT, core_next_id(core), /* reply= */ false);
 	m->shard = shard;
-	m->heartbeat = (struct msg_heartbeat){.seq = core->detector->seq,
-					      .sent_us = core->now.mono_us,
-					      .drained = drained,
-					      .backlog = core->detector->backlog};
+	m->heartbeat = (struct msg_heartbeat){.seq = core->detector->seq, .sent_us = core->now.mono_us};
 	fill(core, &m->heartbeat);
+	return m;
+}
+
+static void send_heartbeat(struct node_core *core, node_id to, uint32_t shard, bool drained)
+{
+	struct msg *m = heartbeat_for(core, shard);
+	m->heartbeat.drained = drained;
+	m->heartbeat.backlog = core->detector->backlog;
 	core_send(core, to, m);
 	standing_asked(core, to, /* size= */ 0);
+}
+
+uint32_t detector_lane_count(const struct node_core *core, uint32_t shards)
+{
+	uint32_t own = core->config.shard_count, count = 1;
+	while (shards > 0 && count * own % shards != 0 &&
+	       core->config.shard + count * own < core->map->desc.partitions)
+		count++;
+	return count;
+}
+
+/** Every release answers a heartbeat only if its `core` is its `shard`, so a lane passes for a further core of this node. */
+static void ask_other_lanes(struct node_core *core, node_id to)
+{
+	uint32_t count = detector_lane_count(core, core->detector->peers[to].shards);
+	for (uint32_t lane = 1; lane < count; lane++) {
+		struct msg *m = heartbeat_for(core, core->config.shard + lane * core->config.shard_count);
+		m->heartbeat.core = m->shard;
+		core_send(core, to, m);
+	}
 }
 
 void detector_ping(struct node_core *core, node_id node)
@@ -109,6 +134,7 @@ static void send_heartbeats(struct node_core *core, bool drained)
 		if (!d->peers[i].known)
 			continue;
 		send_heartbeat(core, i, core->config.shard, drained);
+		ask_other_lanes(core, i);
 		if (report)
 			send_heartbeat(core, i, /* shard= */ 0, drained);
 	}
@@ -233,13 +259,18 @@ static void take_word(struct node_core *core, node_id from, const struct msg_hea
 	p->stopping |= h->stopping;
 	p->has_bad_link = h->has_bad_link;
 	p->distance.quorum_us = h->quorum_us;
-	p->shards = h->shards;
 	p->disk.free_pct = MIN(h->disk_free_pct, 100u);
 	p->disk.low = h->disk_low;
 	p->disk.stalled = h->disk_stalled;
 	disk_state_note(&p->disk, h->disk_p99_us, core->now.mono_us);
 	one_read_hear(core, &p->one_read, h);
 	take_drained(core, from, h);
+
+	/* New lanes do not wait for the next interval. */
+	uint32_t shards = MIN(h->shards, SHARDS_MAX);
+	if (shards != p->shards && detector_lane_count(core, shards) > 1)
+		core->detector->ping_us = core->now.mono_us;
+	p->shards = shards;
 }
 
 struct msg *detector_heartbeat(struct node_core *core, node_id from, const struct msg *m)
@@ -341,6 +372,9 @@ bool detector_answer(struct node_core *core, node_id from, const struct msg *m)
 	struct peer *p = peer_of(core, from);
 	if (!p)
 		return false;
+	if (m->shard != core->config.shard)
+		return true; /* of another lane */
+
 	usec_t now = core->now.mono_us;
 	const struct msg_heartbeat *h = &m->heartbeat;
 	take_word(core, from, h);
@@ -350,7 +384,6 @@ bool detector_answer(struct node_core *core, node_id from, const struct msg *m)
 	standing_measured(core, from, took_us);
 	p->heard_us = now;
 	p->map_epoch = h->map_epoch;
-	p->shards = h->shards;
 	note_clock(core, p, m);
 	p->answers++;
 	p->welcome.answers = true;

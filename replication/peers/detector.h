@@ -13,6 +13,10 @@
  * Heartbeats carry how the sender is: its health, how long requests wait there, and how slow its disk is. A node whose disk is
  * degraded is asked last.
  *
+ * A shard owns the partitions with `partition % shards == shard`, so on a peer with another number, several shards may hold this one's
+ * partitions. Each gets its own regular heartbeat, on a *lane*. The heartbeat of lane L carries `shard + L * shards` as its shard, which
+ * is a partition of that lane, so both nodes route it as they route that partition. Only the answers on lane 0 judge the peer.
+ *
  * It also compares clocks: a core whose physical clock disagrees with a majority of the nodes does not issue versions.
  */
 #ifndef KV_REPLICATION_DETECTOR_H
@@ -114,6 +118,9 @@ void detector_set_map(struct node_core *core);
  * True if a peer has just stalled or hung (standing.h).
  */
 bool detector_tick(struct node_core *core, bool drained);
+
+/** How many lanes lead to a peer with so many SHARDS. At least 1. */
+uint32_t detector_lane_count(const struct node_core *core, uint32_t shards);
 
 /** Sends NODE a heartbeat before its time. */
 void detector_ping(struct node_core *core, node_id node);

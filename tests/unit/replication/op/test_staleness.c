@@ -178,7 +178,7 @@ static void answers_that_say_nothing_are_passed_over(void **state)
 	struct msg unknown = answer_now(&b, 0), shards = unknown, map = unknown, ahead = unknown, life = unknown,
 		   future = unknown;
 	unknown.heartbeat.stored_hlc = 0;
-	shards.heartbeat.shards = 3; /* its cores have other partitions than ours */
+	shards.heartbeat.shards = 3; /* two more of its cores have partitions of ours */
 	map.heartbeat.map_epoch = 2;
 	ahead.heartbeat.stored_hlc = ahead.hlc + 1;
 	life.id = 5; /* asked by this core's life before, by another monotonic clock */
@@ -192,6 +192,28 @@ static void answers_that_say_nothing_are_passed_over(void **state)
 	assert_int_equal(age_ms(&b), UINT64_MAX);
 	hear(&b, 2, answer_now(&b, 0));
 	assert_in_range(age_ms(&b), 0, 2);
+	bed_release(&b);
+}
+
+/** This core has the even partitions. Of a node with six shards, 0, 2 and 4 have those. */
+static void a_node_with_other_shards_counts_once_each_lane_has_told(void **state)
+{
+	struct bed b;
+	bed_init(&b, 1);
+	struct msg fewer = answer_now(&b, 0);
+	fewer.heartbeat.shards = 1;
+	hear(&b, 1, fewer);
+
+	static const uint64_t lags_ms[] = {0, LATER_MS, 0};
+	for (uint32_t lane = 0; lane < ARRAY_SIZE(lags_ms); lane++) {
+		assert_int_equal(age_ms(&b), UINT64_MAX);
+		struct msg more = answer_now(&b, lags_ms[lane]);
+		more.heartbeat.shards = 6;
+		more.shard = 2 * lane;
+		hear(&b, 2, more);
+	}
+	assert_in_range(age_ms(&b), LATER_MS, LATER_MS + 2);
+	assert_true(staleness_lags_in(b.core, 2, &b.op.row));
 	bed_release(&b);
 }
 
@@ -342,6 +364,7 @@ int main(void)
 		cmocka_unit_test(the_slowest_teller_counts_and_silence_ages),
 		cmocka_unit_test(the_age_counts_from_the_question_not_the_answer),
 		cmocka_unit_test(answers_that_say_nothing_are_passed_over),
+		cmocka_unit_test(a_node_with_other_shards_counts_once_each_lane_has_told),
 		cmocka_unit_test(after_its_own_restart_a_core_checks_a_key_first),
 		cmocka_unit_test(a_key_checked_before_a_peer_restarted_is_checked_again),
 		cmocka_unit_test(a_key_that_the_own_copy_missed_is_in_doubt_until_it_has_it),

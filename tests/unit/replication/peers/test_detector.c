@@ -711,6 +711,26 @@ static void a_starting_node_waits_for_a_peer_that_others_hear_but_not_for_a_dead
 	bed_release(&b);
 }
 
+static void each_shard_of_a_larger_peer_gets_a_heartbeat_and_only_one_judges_it(void **state)
+{
+	struct bed b;
+	bed_init(&b);
+	b.says = (struct msg_heartbeat){.incarnation = 1, .map_epoch = 1, .shards = 3};
+	pass(&b, 1000, 0x6, 0);
+	uint32_t sent = b.sent, answers = b.core->detector->peers[1].answers;
+	pass(&b, 1000, 0x6, 0);
+	assert_int_equal(b.sent - sent, 2 * 3);
+	assert_int_equal(b.last.core, 2);
+	assert_int_equal(b.core->detector->peers[1].answers - answers, 2);
+
+	/* No lane leads to a shard without partitions. */
+	assert_int_equal(detector_lane_count(b.core, SHARDS_MAX), 16);
+	b.core->config.shard_count = 6;
+	assert_int_equal(detector_lane_count(b.core, 3), 1);
+	assert_int_equal(detector_lane_count(b.core, 4), 2);
+	bed_release(&b);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -744,6 +764,7 @@ int main(void)
 		cmocka_unit_test(a_node_has_its_own_number_or_none),
 		cmocka_unit_test(who_is_only_in_a_newer_map_may_bring_it),
 		cmocka_unit_test(whoever_goes_by_this_nodes_own_identity_is_kept_out),
+		cmocka_unit_test(each_shard_of_a_larger_peer_gets_a_heartbeat_and_only_one_judges_it),
 	};
 	return test_run("detector", tests);
 }
