@@ -17,7 +17,7 @@ from itertools import cycle
 from pathlib import Path
 
 from cost_cluster import CODE, Cluster, Figures
-from cost_requests import KINDS, LIVES
+from cost_requests import KINDS, LIVES, SHARDED
 from lockstep import Conductor
 
 # By how much a figure may exceed its limit: a part of it, and an amount. The amounts cover a heartbeat or a row of
@@ -32,6 +32,7 @@ TOLERANCES = {
     'bytes': (0.001, 0.7),
     'reads': (0, 0.03),
     'messages': (0, 0.03),
+    'handovers': (0, 0.03),
 }
 FUNCTIONS_SHOWN = 8
 LIFE_PARTITIONS = 16  # so that one purge covers many keys, as it does in a real store
@@ -42,11 +43,12 @@ Limits = dict[tuple[str, str], float]
 
 
 @contextlib.contextmanager
-def new_cluster(build: Path, arguments: argparse.Namespace, profiled: bool, *init_flags: str) -> Iterator[Cluster]:
+def new_cluster(build: Path, arguments: argparse.Namespace, profiled: bool, *init_flags: str,
+                shards: int = 1) -> Iterator[Cluster]:
     tools = arguments.tools.resolve()
     conductor = Conductor(tools / 'bench/cost/lockstep.so', arguments.seed)
     with tempfile.TemporaryDirectory(prefix='kvd-cost-') as home, contextlib.closing(conductor):
-        yield Cluster(conductor, Path(home), build.resolve(), tools, profiled, init_flags)
+        yield Cluster(conductor, Path(home), build.resolve(), tools, profiled, init_flags, shards)
 
 
 def measure(build: Path, cpu: int, arguments: argparse.Namespace) -> Result:
@@ -61,10 +63,14 @@ def measure(build: Path, cpu: int, arguments: argparse.Namespace) -> Result:
     with new_cluster(build, arguments, False, '--partitions', str(LIFE_PARTITIONS)) as cluster:
         lives = {kind.name: cluster.measure_life(kind) for kind in LIVES}
 
+    with new_cluster(build, arguments, False, shards=8) as cluster:
+        sharded = {kind.name: cluster.measure(kind) for kind in SHARDED}
+
     with new_cluster(build, arguments, not arguments.no_instructions) as cluster:
         cluster.load()
         requests = {kind.name: cluster.measure(kind) for kind in KINDS}
-        return {'figures': requests | lives, 'functions': cluster.functions, 'system_calls': cluster.system_calls}
+        return {'figures': requests | sharded | lives, 'functions': cluster.functions,
+                'system_calls': cluster.system_calls}
 
 
 def read_limits(path: Path) -> Limits:
@@ -78,7 +84,7 @@ def read_limits(path: Path) -> Limits:
             limits[kind, figure] = float(ratio)
         except ValueError:
             sys.exit(f'{path}:{number}: a line needs a request, a figure, a ratio and a reason')
-        if figure not in TOLERANCES or kind not in (known.name for known in KINDS + LIVES):
+        if figure not in TOLERANCES or kind not in (known.name for known in KINDS + SHARDED + LIVES):
             sys.exit(f'{path}:{number}: the gate does not count "{kind} {figure}"; use the names in its table')
     return limits
 

@@ -27,7 +27,6 @@ LIFE_TIME = 66 * SECOND  # also covers the 30 s between two purges
 
 CONFIG = {
     'listen': dict.fromkeys(('client', 'peer', 'http', 'redis'), '127.0.0.1:0'),
-    'shards': 1,
     'limits': {'memory': '256MiB', 'disk_reserve': '1MiB'},
     # The write buffer never fills, because a flush would be charged to whichever kind of request it meets.
     'storage': {'cache_size': '8MiB', 'record_cache_size': '2MiB', 'write_buffer_size': '128MiB'},
@@ -40,6 +39,7 @@ COUNTERS = {
     'bytes': ('kvd_commit_total{what="bytes"}', NODES),
     'reads': ('kvd_engine_total{what="reads"}', 1),
     'messages': ('kvd_peer_messages_total{result="sent"}', 1),
+    'handovers': ('kvd_requests_crossed_total', 1),
 }
 PURGED = {'purged': ('kvd_gc_purged_total', NODES)}
 # A node's function belongs to the first figure that matches it. Most calls of memcmp come from the skip lists.
@@ -63,8 +63,9 @@ class Cluster:
     """BUILD supplies kvd and libkvclient, and TOOLS the rest. Methods raise RuntimeError if a request fails."""
 
     def __init__(self, conductor: Conductor, home: Path, build: Path, tools: Path, profiled: bool,
-                 init_flags: Sequence[str]) -> None:
+                 init_flags: Sequence[str], shards: int) -> None:
         self.conductor, self.home, self.tools, self.profiled = conductor, home, tools, profiled
+        self.config = dict(CONFIG, shards=shards)
         self.functions: dict[str, Figures] = {}  # the instructions of each, by kind of request
         self.system_calls: dict[str, Figures] = {}  # how many of each, likewise
 
@@ -81,7 +82,7 @@ class Cluster:
 
     def start_node(self, build: Path, name: str) -> Process:
         config = self.home / f'{name}.yaml'
-        config.write_text(json.dumps(dict(CONFIG, node={'name': name, 'data_dir': f'{self.home}/{name}/data'})))
+        config.write_text(json.dumps(dict(self.config, node={'name': name, 'data_dir': f'{self.home}/{name}/data'})))
         command = [str(build / 'server/kvd'), '--config', str(config)]
         return self.conductor.start(self.home / name, command, self.profiled)
 

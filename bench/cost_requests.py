@@ -170,6 +170,12 @@ KINDS = [
 ]
 
 # Each request makes a key that soon ends, and is counted until that key is purged.
+# On nodes with eight shards.
+SHARDED = [
+    Kind('put_strong_sharded', put_cached('strong')),
+    Kind('get_strong_sharded', get_cached('strong')),
+]
+
 LIVES = [
     Kind('life_small_ttl', lambda n: call('put', f'small/{n:09}', '1', ttl_ms=1000), 2048),
 ]

@@ -225,6 +225,12 @@ const struct conn_events native_conn_events = {.hello = on_hello,
 					       .streams_coming = on_streams_coming,
 					       .message = on_message};
 
+static void on_dialling(void *owner, int fd, const struct address *to)
+{
+	const struct shard *s = owner;
+	doors_bind_link(fd, to->storage.ss_family, s->index, s->server->shard_count);
+}
+
 static void on_link_hello(void *owner, node_id to, struct msg_hello *ret)
 {
 	greeting_fill(owner, ret);
@@ -278,7 +284,8 @@ static void on_failed(void *owner, node_id index, const char *why)
 	loop_post(&s->loop, &f->item);
 }
 
-const struct peer_events native_peer_events = {.hello = on_link_hello,
+const struct peer_events native_peer_events = {.dialling = on_dialling,
+					       .hello = on_link_hello,
 					       .greeted = on_link_greeted,
 					       .name = on_link_name,
 					       .rejected = on_rejected,

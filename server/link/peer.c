@@ -13,7 +13,6 @@
 #include "proto/codec.h"
 #include "server/link/flow.h"
 #include "server/link/peerq.h"
-#include "server/sys/address.h"
 
 enum { READ_SIZE = TRANSPORT_ROOM_MIN, WARN_INTERVAL_US = 10 * 1000 * 1000 };
 
@@ -375,6 +374,9 @@ static void dial_next(struct peer_link *link)
 		fail(link, strerror(errno), 0);
 		return;
 	}
+	if (link->set->config.events->dialling)
+		link->set->config.events->dialling(link->set->config.owner, fd, address);
+
 	int on = 1;
 	setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
 	/* A node that is gone without a word is found out by its silence, not after minutes of retransmission. */

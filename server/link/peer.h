@@ -20,6 +20,7 @@
 #include "base/rng.h"
 #include "net/tls.h"
 #include "proto/msg.h"
+#include "server/sys/address.h"
 #include "server/sys/budget.h"
 #include "server/sys/loop.h"
 #include "server/sys/stats.h"
@@ -34,6 +35,8 @@
 #define PEER_KERNEL_UNSENT_MAX  (512 << 10)        /* bytes in the socket, where nothing can overtake them */
 
 struct peer_events {
+	/* FD is about to connect to TO, and may be bound first. NULL: nobody wants to. */
+	void (*dialling)(void *owner, int fd, const struct address *to);
 	/* Fills the HELLO to say to node TO, perhaps inside a call of this header; it is valid until the next one. */
 	void (*hello)(void *owner, node_id to, struct msg_hello *ret);
 	/* The right node has accepted HELLO, or refused it with progress marks. Unless this returns KV_OK the link fails, before it has sent anything else. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/shard/doors.h"
 
+#include <netinet/in.h>
 #include <unistd.h>
 
 #include "base/klog.h"
@@ -11,6 +12,7 @@
 #include "server/sys/files.h"
 
 #define PEER_CONNECTIONS_MAX 16384u /* each core of 256 nodes with 64 cores */
+#define BIND_TRIES_MAX       16u
 
 static void take_door(struct server *s, struct server_door *door, const char *name, const struct door_port *port)
 {
@@ -96,7 +98,55 @@ uint32_t doors_silent_max(const struct server *s, enum hello_kind kind)
 	return (uint32_t)MAX(all / s->config->shards, (uint64_t)1);
 }
 
-/** On shard 0's thread: deals connections out in turn. */
+static struct address any_address(sa_family_t family, uint16_t port)
+{
+	struct address any = {.storage.ss_family = family,
+			      .size = family == AF_INET6 ? sizeof(struct sockaddr_in6)
+							 : sizeof(struct sockaddr_in)};
+	address_set_port(&any, port);
+	return any;
+}
+
+/** Some free port in the range that the system gives out; 0 if there is none. */
+static uint16_t free_port(sa_family_t family)
+{
+	int fd = socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	if (fd < 0)
+		return 0;
+
+	struct address at = any_address(family, /* port= */ 0);
+	bool is_bound = bind(fd, (struct sockaddr *)&at.storage, at.size) == 0 &&
+			getsockname(fd, (struct sockaddr *)&at.storage, &at.size) == 0;
+	close(fd);
+	return is_bound ? address_port(&at) : 0;
+}
+
+void doors_bind_link(int fd, sa_family_t family, uint32_t shard, uint32_t shards)
+{
+	KV_ASSERT(shard < shards);
+	for (uint32_t i = 0; shards > 1 && i < BIND_TRIES_MAX; i++) {
+		uint32_t near = free_port(family);
+		if (near == 0)
+			return;
+
+		uint32_t port = near - near % (2 * shards) + 2 * shard;
+		struct address at = any_address(family, (uint16_t)port);
+		if (port <= UINT16_MAX && bind(fd, (struct sockaddr *)&at.storage, at.size) == 0)
+			return;
+	}
+}
+
+/** The shard that the source port of FD names. */
+static uint32_t shard_of_link(int fd, uint32_t shards)
+{
+	KV_ASSERT(shards > 0);
+	struct address from = {.size = sizeof from.storage};
+	if (getpeername(fd, (struct sockaddr *)&from.storage, &from.size) != 0)
+		return 0;
+	return address_port(&from) / 2u % shards;
+}
+
+/** On shard 0's thread: deals clients out in turn, and gives the link of a node to the shard that its messages are for. */
 static void on_accepted(void *owner, int fd)
 {
 	struct server_door *door = owner;
@@ -118,7 +168,8 @@ static void on_accepted(void *owner, int fd)
 		}
 		return;
 	}
-	uint32_t to = s->next_shard++ % s->shard_count;
+	uint32_t to =
+		door->kind == HELLO_PEER ? shard_of_link(fd, s->shard_count) : s->next_shard++ % s->shard_count;
 	if (to == 0)
 		conn_accept_stream(&s->shards[0]->conns, fd, door->kind, door->stream);
 	else

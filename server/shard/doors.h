@@ -3,6 +3,11 @@
  * Where a node can be reached: its ports for clients, for other nodes and for HTTP. A port that the system chose is written down in
  * DATA_DIR/addresses and taken again at the next start.
  *
+ * Each shard opens its own link to a peer, and nearly all that it sends is for the peer's shard of the same number. If another shard read
+ * the link, every message would be handed between threads. The shard has to be chosen before TLS and HELLO, so the source port names it,
+ * as in Seastar: `port / 2 % shards`. The lowest bit does not count, because Linux gives even ports to connections and odd ones to
+ * listeners. A link with any other port works too, such as one from an older release or through a proxy.
+ *
  * All of it is for the thread that opens and closes the server, but where it says otherwise.
  */
 #ifndef KV_SERVER_DOORS_H
@@ -37,6 +42,9 @@ MUST_USE enum kv_status doors_record(struct server *s, struct error *err);
 
 /** Lets clients and nodes in, dealt out to the shards; before those run. */
 void doors_listen(struct server *s);
+
+/** Binds FD, a new TCP socket of FAMILY, to a port that names SHARD of SHARDS. It stays unbound if there is none. Any thread. */
+void doors_bind_link(int fd, sa_family_t family, uint32_t shard, uint32_t shards);
 
 /** Stops accepting. On shard 0's thread. */
 void doors_stop(struct server *s);

@@ -81,6 +81,36 @@ static void five_nodes_of_three_shards_survive_the_loss_of_one_and_agree(void **
 	judge(c, load);
 }
 
+static uint64_t crossed_in_all(struct cluster *c)
+{
+	uint64_t crossed = 0;
+	for (unsigned i = 0; i < c->count; i++)
+		crossed += cluster_counter_of(c, i, "requests_crossed");
+	return crossed;
+}
+
+/** Only the client's connection hands a request over. */
+static void messages_between_equal_nodes_arrive_at_their_shard(void **state)
+{
+	enum { GETS = 1000 };
+	struct cluster *c = cluster_new(&(struct cluster_options){.shards = 16});
+	struct wire wire;
+	cluster_connect(&wire, c->nodes[0].client);
+	assert_int_equal(wire_hello(&wire, HELLO_CLIENT), KV_OK);
+
+	char keys[KEYS][32];
+	for (unsigned k = 0; k < KEYS; k++) {
+		snprintf(keys[k], sizeof keys[k], "equal-%u", k);
+		call(&wire, OP_PUT, keys[k], "v", LEVEL_STRONG);
+	}
+
+	uint64_t before = crossed_in_all(c);
+	for (unsigned i = 0; i < GETS; i++)
+		call(&wire, OP_GET, keys[i % KEYS], "v", LEVEL_STRONG);
+	assert_in_range(crossed_in_all(c) - before, 1, 3 * GETS / 2);
+	wire_close(&wire);
+}
+
 /** Half of the shards own no partition. A restart makes each of them look for hints and for what it has left unfinished. */
 static void a_node_may_have_more_shards_than_partitions(void **state)
 {
@@ -101,6 +131,7 @@ int main(int argc, char **argv)
 	static const struct CMUnitTest tests[] = {
 		harness_test(any_node_carries_out_requests_for_any_key),
 		harness_test(five_nodes_of_three_shards_survive_the_loss_of_one_and_agree),
+		harness_test(messages_between_equal_nodes_arrive_at_their_shard),
 		harness_test(a_node_may_have_more_shards_than_partitions),
 	};
 	return harness_run(argc, argv, "shards", tests);
