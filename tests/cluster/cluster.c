@@ -69,7 +69,7 @@ static void start_first(struct cluster *c, unsigned index)
 	char name[16];
 	snprintf(name, sizeof name, "n%u", index);
 	process_init(p, c->directory, name);
-	p->shards = MAX(o->shards, harness_shards());
+	p->shards = MAX(o->shards, harness_shards(index));
 	p->settings = o->settings;
 	p->compare_ms = o->compare_ms;
 	p->listen_peer = index + 1 == (o->nodes ? o->nodes : 3) ? o->listen_peer : NULL;

@@ -149,7 +149,12 @@ static unsigned number_from(const char *variable, unsigned otherwise)
 	return number ? number : otherwise;
 }
 
-unsigned harness_shards(void) { return number_from("KV_TEST_SHARDS", 1); }
+unsigned harness_shards(unsigned node)
+{
+	static const unsigned mixed[] = {1, 3, 16};
+	unsigned first = number_from("KV_TEST_MIXED_SHARDS", 0);
+	return first ? mixed[(first - 1 + node) % ARRAY_SIZE(mixed)] : number_from("KV_TEST_SHARDS", 1);
+}
 
 unsigned harness_ms(unsigned ms) { return ms * number_from("KV_TEST_TIME_SCALE", SANITIZED ? 4 : 1); }
 

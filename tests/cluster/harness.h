@@ -57,8 +57,11 @@ void harness_at_teardown(void (*end)(void *arg), void *arg);
 /** Calls now what harness_at_teardown was given, and not again. */
 void harness_end_now(void (*end)(void *arg), void *arg);
 
-/** The fewest shards that a node of a cluster gets: KV_TEST_SHARDS, or 1. */
-unsigned harness_shards(void);
+/**
+ * The fewest shards that NODE of a cluster gets: KV_TEST_SHARDS, or 1. With KV_TEST_MIXED_SHARDS the nodes get 1, 3 and 16 in turn, and its
+ * value, from 1 on, says with which of these they begin.
+ */
+unsigned harness_shards(unsigned node);
 
 /** MS milliseconds, stretched by KV_TEST_TIME_SCALE or, without it, by what sanitizers cost. For upper limits only. */
 unsigned harness_ms(unsigned ms);

@@ -95,7 +95,7 @@ static void sixty_four_clients_share_syncs(void **state)
 		assert_true(cost.records + THREADS >= THREADS * PUTS_EACH);
 		assert_true(cost.records > 4 * cost.syncs);
 		/* A group that several shards split takes a second sync. One group may be under way. */
-		assert_in_range(cost.syncs, 1, cost.groups + cost.split_groups + MIN(harness_shards(), 2u));
+		assert_in_range(cost.syncs, 1, cost.groups + cost.split_groups + MIN(harness_shards(i), 2u));
 	}
 }
 

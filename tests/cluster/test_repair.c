@@ -206,7 +206,8 @@ static void plant_and_wait(struct cluster *c, const struct fill *keys, bool at_r
 	fprintf(stderr, "# leaves mended %llu, repaired %llu, comparisons %llu\n",
 		(unsigned long long)cluster_counter_of(c, 1, "tree_leaves_mended"), (unsigned long long)repaired,
 		(unsigned long long)m.outlived);
-	assert_in_range(m.outlived, 0, 2 * PAIRS * harness_shards());
+	assert_in_range(m.outlived, 0,
+			2 * PAIRS * MAX(MAX(c->nodes[0].shards, c->nodes[1].shards), c->nodes[2].shards));
 	fill_check(c, keys);
 }
 
