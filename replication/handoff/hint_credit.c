@@ -9,7 +9,6 @@
 #include "replication/peers/detector.h"
 #include "replication/peers/health.h"
 #include "replication/repair/repair_limits.h"
-#include "replication/replica/rescue.h"
 
 enum {
 	SLOW_DIVISOR = 8, /* a degraded disk gets this fraction of the minimum rate */
@@ -77,8 +76,7 @@ static uint64_t page_of(const struct node_core *core, node_id from, uint32_t sen
 	uint64_t count = HINT_PAGE_ITEMS * span_us(core, from) / SHARE_MAX_US;
 
 	/* While pushes replace eventual writes, each may need a rescue. */
-	if (!rescues_are_done(core))
-		count = MIN(count, (uint64_t)op_rescue_spare_count(core));
+	count = MIN(count, (uint64_t)op_rescue_spare_count(core));
 	return MAX(count / senders, (uint64_t)HINT_GRANT_MIN);
 }
 

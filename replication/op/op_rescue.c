@@ -29,6 +29,9 @@ void op_rescue_tick(struct node_core *core)
 
 uint32_t op_rescue_spare_count(const struct node_core *core)
 {
+	if (core->rescues->entries.count == 0)
+		return UINT32_MAX;
+
 	size_t most = RESCUE_ENTRIES_MAX / 2;
 	return (uint32_t)(most - MIN(core->rescues->entries.count, most));
 }

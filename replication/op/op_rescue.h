@@ -13,7 +13,10 @@ struct node_core;
 /** Starts operations for the saved writes that are due. */
 void op_rescue_tick(struct node_core *core);
 
-/** How many more rescues upkeep may cause now. A full list makes clients wait, so half of it is kept for them. */
+/**
+ * How many more records upkeep may replace now. Each may need a rescue, and a full list makes clients wait, so half of it is kept for
+ * them. UINT32_MAX while the list is empty, since most upkeep needs none.
+ */
 uint32_t op_rescue_spare_count(const struct node_core *core);
 
 #endif
