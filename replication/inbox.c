@@ -66,7 +66,19 @@ static void on_replica_request(struct node_core *core, node_id from, const struc
 
 static void on_heartbeat(struct node_core *core, node_id from, const struct msg *m)
 {
+	if (from == core->self) {
+		watermark_hear_sibling(core, m);
+		return;
+	}
+
 	watermark_hear(core, from, &m->heartbeat.watermark);
+	if (detector_is_announcement(m)) {
+		detector_announced(core, from, m);
+		if (!m->reply)
+			watermark_pass_on(core, from);
+		return;
+	}
+
 	if (m->reply) {
 		held_gate_note_report(core, from, m->heartbeat.holds_nothing);
 		if (detector_answer(core, from, m))

@@ -392,9 +392,11 @@ static void announce(struct node_core *core)
 
 	w->announced = d->watermark.on_quorum;
 	w->announced_us = core->now.mono_us;
-	for (node_id i = 0; i < d->peers_end; i++) {
+
+	/* The watermark is the whole node's, so one shard speaks for all. The others only note when it does. */
+	for (node_id i = 0; core->config.shard == 0 && i < d->peers_end; i++) {
 		if (d->peers[i].known && detector_is_reachable(core, i))
-			detector_ping(core, i);
+			detector_announce(core, i);
 	}
 }
 
@@ -421,7 +423,7 @@ bool watermark_delays_stop(const struct node_core *core)
 	if (w->latest < position_at(core, now_us - MIN(now_us, STOP_WAIT_US)))
 		return false;
 
-	/* The other shards need a tick to send theirs. */
+	/* Shard 0 needs a tick to send it. */
 	return w->announced <= w->latest || now_us < w->announced_us + STOP_NOTICE_US;
 }
 
@@ -434,6 +436,27 @@ void watermark_hear(struct node_core *core, node_id from, const struct session_w
 	heard->on_quorum = MAX(heard->on_quorum, marks->on_quorum);
 	heard->on_all = MAX(heard->on_all, marks->on_all);
 	heard->left_epoch = MAX(heard->left_epoch, marks->left_epoch);
+}
+
+/** Within a node, a heartbeat has the source of its watermark as its `seq`. */
+void watermark_pass_on(struct node_core *core, node_id source)
+{
+	for (uint32_t shard = 0; shard < core->config.shard_count; shard++) {
+		if (shard == core->config.shard)
+			continue;
+
+		struct msg *m = core_msg(core, OP_HEARTBEAT, core_next_id(core), /* reply= */ false);
+		m->shard = shard;
+		m->heartbeat = (struct msg_heartbeat){.seq = source, .watermark = core->watermarks->heard[source]};
+		core_send_shard(core, core->self, shard, m);
+	}
+}
+
+void watermark_hear_sibling(struct node_core *core, const struct msg *m)
+{
+	/* Under another map, the index may be that of another node. */
+	if (m->epoch == core_epoch(core) && m->heartbeat.seq < NODES_MAX)
+		watermark_hear(core, (node_id)m->heartbeat.seq, &m->heartbeat.watermark);
 }
 
 void watermark_forget(struct node_core *core, node_id node)

@@ -8,7 +8,8 @@
  * The algorithm: a position is a node's incarnation and monotonic time, so no wall clock matters. The source follows each copy that it
  * shows until the replicas have confirmed it: by their replies to the same operation, or else by a read of their versions afterwards.
  * The watermark is the lowest position that is still open on any shard, and responses and heartbeats carry it. While sessions wait for it,
- * heartbeats go out early. A read needs no source whose watermark is above the session's position, because any quorum then has the copy.
+ * shard 0 announces it early, once to each peer (detector_announce).
+ * A read needs no source whose watermark is above the session's position, because any quorum then has the copy.
  *
  * A copy that is not confirmed soon leaves a doubt on its partition, which holds the watermark back. Anti-entropy ends the doubt when it
  * finds that others have all that this node has, and so does the handover of a partition that the node has left. A restart doubts all
@@ -77,6 +78,10 @@ bool watermark_delays_stop(const struct node_core *core);
 /* ---- as a coordinator ---- */
 
 void watermark_hear(struct node_core *core, node_id from, const struct session_watermark *marks);
+
+/** Sends what this shard has heard from SOURCE to the node's other shards, which take that message with watermark_hear_sibling. */
+void watermark_pass_on(struct node_core *core, node_id source);
+void watermark_hear_sibling(struct node_core *core, const struct msg *m);
 
 /** NODE's index has passed to another node. */
 void watermark_forget(struct node_core *core, node_id node);

@@ -123,6 +123,30 @@ void detector_ping(struct node_core *core, node_id node)
 	send_heartbeat(core, node, core->config.shard, core->detector->drained);
 }
 
+/** No release answers a heartbeat for another SHARD than its `core` in the regular way. */
+static void send_report(struct node_core *core, node_id to, uint32_t shard)
+{
+	KV_ASSERT(shard != core->config.shard);
+	struct msg *m = heartbeat_for(core, shard);
+	m->heartbeat.drained = core->detector->drained;
+	core_send(core, to, m);
+}
+
+void detector_announce(struct node_core *core, node_id node)
+{
+	KV_ASSERT(core->config.shard == 0);
+	const struct peer *p = &core->detector->peers[node];
+	if (p->shards <= 1) {
+		detector_ping(core, node);
+		return;
+	}
+
+	/* The number is above every lane, and routes the answer to shard 0. */
+	send_report(core, node, PARTITIONS_MAX * core->config.shard_count);
+	for (uint32_t shard = 1; !p->passes_on && shard <= p->shards; shard++)
+		send_report(core, node, shard);
+}
+
 static void send_heartbeats(struct node_core *core, bool drained)
 {
 	struct detector *d = core->detector;
@@ -227,7 +251,7 @@ void detector_hear_life(struct peer *p, uint64_t incarnation, usec_t now_us)
 	p->one_read = (struct one_read_peer){0};
 	p->starting_cores = p->building_cores = 0;
 	p->drained_cores = 0;
-	p->drained = p->stopping = false;
+	p->drained = p->stopping = p->passes_on = false;
 }
 
 /** Only while it leaves: other cores than the first report no more once it stays, and what they said last is no word for later. */
@@ -271,6 +295,24 @@ static void take_word(struct node_core *core, node_id from, const struct msg_hea
 	if (shards != p->shards && detector_lane_count(core, shards) > 1)
 		core->detector->ping_us = core->now.mono_us;
 	p->shards = shards;
+}
+
+void detector_announced(struct node_core *core, node_id from, const struct msg *m)
+{
+	KV_ASSERT(detector_is_announcement(m));
+	struct peer *p = peer_of(core, from);
+	if (!p)
+		return;
+
+	if (m->reply) {
+		p->passes_on |= m->heartbeat.incarnation == p->incarnation;
+		return;
+	}
+
+	struct msg *reply = core_msg(core, OP_HEARTBEAT, m->id, /* reply= */ true);
+	reply->shard = m->shard;
+	fill(core, &reply->heartbeat);
+	core_send(core, from, reply);
 }
 
 struct msg *detector_heartbeat(struct node_core *core, node_id from, const struct msg *m)

@@ -4,6 +4,7 @@
 #include "replication/core/core.h"
 #include "replication/hello.h"
 #include "replication/node_core.h"
+#include "replication/op/watermark.h"
 #include "replication/peers/detector.h"
 
 /** What the test's nodes answer to a probe. */
@@ -731,6 +732,92 @@ static void each_shard_of_a_larger_peer_gets_a_heartbeat_and_only_one_judges_it(
 	bed_release(&b);
 }
 
+/** The messages to node TO that the core has sent, of which *RET_LAST is the last. It stays valid until the actions are reset. */
+static uint32_t sent_to(const struct bed *b, node_id to, const struct msg **ret_last)
+{
+	uint32_t count = 0;
+	for (const struct action *a = b->out.items; a < b->out.items + b->out.count; a++) {
+		if (a->kind != ACT_SEND || a->send.to != to)
+			continue;
+		*ret_last = a->send.msg;
+		count++;
+	}
+	return count;
+}
+
+static void take(struct bed *b, node_id from, struct msg m)
+{
+	actions_reset(&b->out);
+	struct node_event ev = {.kind = EV_MESSAGE, .now = b->now, .message = {.from = from, .msg = &m}};
+	node_core_step(b->core, &ev, &b->out);
+}
+
+/** Another shard has just served a session. Returns how many messages this one then sends to node 1. */
+static uint32_t announce_session(struct bed *b)
+{
+	const struct msg *last;
+	struct shard_watermark siblings = {.marks = {UINT64_MAX, UINT64_MAX, UINT64_MAX}};
+	siblings.latest = b->core->watermarks->own.marks.on_quorum;
+	b->now.mono_us += 20 * USEC_PER_MSEC;
+	b->now.wall_us += 20 * USEC_PER_MSEC;
+	b->core->now = b->now;
+	actions_reset(&b->out);
+	b->core->out = &b->out;
+	watermark_tick(b->core, &siblings, /* owes= */ NULL);
+	b->core->out = NULL;
+	return sent_to(b, 1, &last);
+}
+
+static void a_watermark_goes_once_to_a_peer_that_passes_it_on(void **state)
+{
+	struct bed b;
+	bed_init(&b);
+	b.says = (struct msg_heartbeat){.incarnation = 1, .map_epoch = 1, .shards = 16};
+	pass(&b, 1000, 0x6, 0);
+	assert_int_equal(announce_session(&b), 1 + 16);
+
+	struct msg answer = {
+		.opcode = OP_HEARTBEAT, .id = 1, .reply = true, .shard = PARTITIONS_MAX, .heartbeat = b.says};
+	take(&b, 1, answer);
+	assert_int_equal(announce_session(&b), 1);
+
+	/* It may have restarted as an older release. */
+	detector_hear_life(&b.core->detector->peers[1], 2, b.now.mono_us);
+	take(&b, 1, answer);
+	assert_int_equal(announce_session(&b), 1 + 16);
+
+	b.core->config.shard = 1;
+	b.core->config.shard_count = 2;
+	assert_int_equal(announce_session(&b), 0);
+	bed_release(&b);
+}
+
+static void an_announcement_is_answered_and_reaches_the_other_shards(void **state)
+{
+	struct bed b, sibling;
+	bed_init(&b);
+	bed_init(&sibling);
+	b.core->config.shard_count = 4;
+	const struct msg *last = NULL;
+	take(&b, 2,
+	     (struct msg){.opcode = OP_HEARTBEAT,
+			  .id = 1,
+			  .shard = PARTITIONS_MAX,
+			  .heartbeat.watermark.on_quorum = 77});
+	assert_int_equal(sent_to(&b, 2, &last), 1);
+	assert_true(last->reply && detector_is_announcement(last));
+	assert_int_equal(sent_to(&b, 0, &last), 3);
+
+	struct msg outdated = *last;
+	outdated.epoch++;
+	take(&sibling, 0, outdated);
+	assert_int_equal(sibling.core->watermarks->heard[2].on_quorum, 0);
+	take(&sibling, 0, *last);
+	assert_int_equal(sibling.core->watermarks->heard[2].on_quorum, 77);
+	bed_release(&b);
+	bed_release(&sibling);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -765,6 +852,8 @@ int main(void)
 		cmocka_unit_test(who_is_only_in_a_newer_map_may_bring_it),
 		cmocka_unit_test(whoever_goes_by_this_nodes_own_identity_is_kept_out),
 		cmocka_unit_test(each_shard_of_a_larger_peer_gets_a_heartbeat_and_only_one_judges_it),
+		cmocka_unit_test(a_watermark_goes_once_to_a_peer_that_passes_it_on),
+		cmocka_unit_test(an_announcement_is_answered_and_reaches_the_other_shards),
 	};
 	return test_run("detector", tests);
 }
