@@ -145,10 +145,10 @@ configure() {
 	}
 }
 
-# install_node_libraries DIRECTORY: the Redis libraries that the tests and benchmarks use.
+# install_node_libraries DIRECTORY [FOLDER]: the Redis libraries that the tests and benchmarks use, or those of a FOLDER of tests/libraries.
 install_node_libraries() {
 	mkdir -p "$1"
-	cp "$ROOT/tests/libraries/package.json" "$ROOT/tests/libraries/package-lock.json" "$1"
+	cp "$ROOT/tests/libraries/${2:-.}/package.json" "$ROOT/tests/libraries/${2:-.}/package-lock.json" "$1"
 	(cd "$1" && npm ci --ignore-scripts --no-audit --no-fund)
 }
 
