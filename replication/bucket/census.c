@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/bucket/census.h"
 
-#include "replication/bucket/expired_bytes.h"
 #include "replication/core/actions.h"
 #include "replication/core/core.h"
+#include "replication/index/expired_bytes.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/reply_clock.h"
 #include "replication/tree/tree.h"

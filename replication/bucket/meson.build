@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 replication_sources += files(
   'census.c',
-  'expired_bytes.c',
   'overwrite.c',
   'policy.c',
   'quota.c',

@@ -2,7 +2,6 @@
 #include "replication/bucket/quota.h"
 
 #include "replication/bucket/census.h"
-#include "replication/bucket/expired_bytes.h"
 
 struct quota {
 	uint32_t bucket;
@@ -21,7 +20,6 @@ struct quota {
 
 void quotas_release(struct node_core *core)
 {
-	expired_bytes_release(core);
 	free(core->quotas->items);
 	*core->quotas = (struct quotas){0};
 }

@@ -6,7 +6,7 @@
  * once it knows the old value and the new one, a transaction for the sum of its keys (txn/reservation.h). A put without a ballot does not
  * know the old value, and reserves its whole size. If that does not fit, a strong put takes a ballot, and an eventual one reads this
  * node's copy (overwrite.h). Expired keys stop counting when feed/expiry.h has replaced them with tombstones. Without a quorum,
- * expired_bytes.h and held/held_expiry.h subtract them.
+ * index/expired_bytes.h and held/held_expiry.h subtract them.
  *
  * Each core estimates the size of a bucket as the cluster's total at the last census (census.h), plus the growth of its own
  * partitions, held writes and losers since, plus what it has admitted and not seen stored. It refreshes the total every QUOTA_REFRESH_US. It does so at once
@@ -20,10 +20,9 @@
 
 #include "replication/core/core.h"
 
-struct expired_bytes;
 struct quota;
 
-/** Private, except that `round_count` may be read. */
+/** All private. */
 struct quotas {
 	struct quota *items; /* in order of number */
 	uint32_t count;
@@ -31,8 +30,6 @@ struct quotas {
 	usec_t asked_us;
 	bool asking; /* a total is awaited */
 	bool urgent;
-	struct expired_bytes *expired; /* by partition; NULL before the first round (expired_bytes.h) */
-	uint32_t round_count;          /* partitions that have one */
 };
 
 void quotas_release(struct node_core *core);

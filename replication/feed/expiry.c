@@ -4,11 +4,10 @@
 #include "base/hash.h"
 #include "base/mutant.h"
 #include "collection/page.h"
-#include "replication/bucket/expired_bytes.h"
-#include "replication/bucket/quota.h"
 #include "replication/core/actions.h"
 #include "replication/feed/feed.h"
 #include "replication/feed/lazy_tombstones.h"
+#include "replication/index/expired_bytes.h"
 #include "replication/index/index_limits.h"
 #include "replication/model/intent.h"
 #include "replication/op/op.h"
@@ -241,7 +240,7 @@ static bool is_walked(const struct expiry_schedule *e, uint16_t partition)
 static void renew_rounds(struct node_core *core)
 {
 	uint64_t now_ms = visit_time_ms(core);
-	for (uint32_t p = core->config.shard; core->quotas->round_count > 0 && p < core->due->count;
+	for (uint32_t p = core->config.shard; core->due->round_count > 0 && p < core->due->count;
 	     p += core->config.shard_count) {
 		const struct expired_bytes *round = expired_bytes_round(core, (uint16_t)p);
 		if (!round || now_ms <= round->end_ms)

@@ -12,7 +12,7 @@
  *
  * The replicas of a key take turns by their position in the row, so normally only the first one reads. A read that fails is
  * repeated later. Clients queue behind the reads in flight, so these are few at first, and more the later the keys are.
- * While a key with a quota has no quorum, it is not read, but counted (bucket/expired_bytes.h). The core owns all memory here.
+ * While a key with a quota has no quorum, it is not read, but counted (index/expired_bytes.h). The core owns all memory here.
  */
 #ifndef KV_REPLICATION_FEED_EXPIRY_H
 #define KV_REPLICATION_FEED_EXPIRY_H

@@ -4,6 +4,7 @@
 #include "base/bytes.h"
 #include "base/mutant.h"
 #include "replication/core/actions.h"
+#include "replication/index/expired_bytes.h"
 #include "replication/index/index_limits.h"
 #include "replication/model/intent.h"
 #include "replication/tree/tree.h"
@@ -37,6 +38,7 @@ void due_release(struct node_core *core)
 	if (d->of)
 		unfinished_release(&d->journal);
 	free(d->of);
+	expired_bytes_release(core);
 	free(d->recent);
 	*d = (struct due){0};
 }

@@ -71,6 +71,8 @@ struct due {
 	uint16_t scanned;          /* of this partition */
 	usec_t page_us;            /* since then */
 	struct unfinished_journal journal;
+	struct expired_bytes *expired; /* by partition; NULL before the first round (expired_bytes.h) */
+	uint32_t round_count;          /* partitions that have one */
 };
 
 void due_set_map(struct node_core *core);

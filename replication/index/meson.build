@@ -2,6 +2,7 @@
 replication_sources += files(
   'due.c',
   'due_build.c',
+  'expired_bytes.c',
   'index.c',
   'index_build.c',
   'unfinished.c',

@@ -101,7 +101,8 @@ def main(kvctl, kvd):
         c.environment.update(KVCTL_REGION='west', KVCTL_TIMEOUT='30s',
                              KVCTL_ENDPOINTS=','.join(c.environment['KVCTL_ENDPOINTS'].split(',')[N4:]))
         for name, flags in ('near', 'eventual --acks local --replies local'), ('shop', 'available'):
-            c.must('bucket', 'create', name, '--number', str(BUCKETS[name]), '--quota', str(QUOTA), '-c', *flags.split())
+            c.must('bucket', 'create', name, '--number', str(BUCKETS[name]), '--quota', str(QUOTA),
+                   '-c', *flags.split())
         return run_tests([increments_and_conditions_stay_in_the_region_of_their_client,
                           each_region_agrees_on_a_local_master_and_all_on_the_single_one,
                           east_hangs,

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "replication/bucket/expired_bytes.h"
+#include "replication/index/expired_bytes.h"
 
-#include "replication/bucket/quota.h"
+#include "replication/index/due.h"
 
 static struct expired_bytes *round_of(const struct node_core *core, uint16_t partition)
 {
-	const struct quotas *all = core->quotas;
+	const struct due *all = core->due;
 	return all->expired && all->expired[partition].end_ms != 0 ? &all->expired[partition] : NULL;
 }
 
-static void end_rounds(struct quotas *all, struct expired_bytes *x)
+static void end_rounds(struct due *all, struct expired_bytes *x)
 {
 	KV_ASSERT(all->round_count > 0);
 	all->round_count--;
@@ -20,7 +20,7 @@ static void end_rounds(struct quotas *all, struct expired_bytes *x)
 
 void expired_bytes_release(struct node_core *core)
 {
-	struct quotas *all = core->quotas;
+	struct due *all = core->due;
 	for (struct expired_bytes *x = all->expired; all->round_count > 0; x++) {
 		if (x->end_ms != 0)
 			end_rounds(all, x);
@@ -35,7 +35,7 @@ const struct expired_bytes *expired_bytes_round(const struct node_core *core, ui
 
 void expired_bytes_begin_round(struct node_core *core, uint16_t partition, uint64_t now_ms, uint64_t end_ms)
 {
-	struct quotas *all = core->quotas;
+	struct due *all = core->due;
 	KV_ASSERT(partition < core->map->desc.partitions);
 	KV_ASSERT(now_ms < end_ms);
 	if (!all->expired)
@@ -102,7 +102,9 @@ void expired_bytes_stored(struct node_core *core, const struct stored_change *ch
 	take(&x->recounted, key->bucket, size_of(key, before));
 
 	/* The hash tree reports the old value as freed, but it did not count any more. */
-	quotas_grown(core, key->partition, key->bucket, take(&x->counted, key->bucket, size_of(key, before)));
+	int64_t uncounted = take(&x->counted, key->bucket, size_of(key, before));
+	if (core->hooks.grown)
+		core->hooks.grown(core, key->partition, key->bucket, uncounted);
 }
 
 uint64_t expired_bytes_of(const struct node_core *core, uint16_t partition, uint32_t bucket)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * The bytes of expired values that cannot get their tombstones, so that a quota (quota.h) does not count them.
+ * The bytes of expired values that cannot get their tombstones, so that a quota (bucket/quota.h) does not count them.
  *
  * The problem: a tombstone needs a quorum. In a region that is alone, local writes go on, so a cache would fill with values that have
  * expired. There can be any number of them, and memory has only sums.
@@ -13,8 +13,8 @@
  * So an error lasts for one round, and nothing is stored. The rounds of a partition stop after one that has counted nothing. The core
  * owns all memory, and nothing fails. Times are milliseconds on the cluster's clock.
  */
-#ifndef KV_REPLICATION_BUCKET_EXPIRED_BYTES_H
-#define KV_REPLICATION_BUCKET_EXPIRED_BYTES_H
+#ifndef KV_REPLICATION_INDEX_EXPIRED_BYTES_H
+#define KV_REPLICATION_INDEX_EXPIRED_BYTES_H
 
 #include "replication/core/core.h"
 
