@@ -102,7 +102,8 @@ def missing_tests(root):
     with open(f'{root}/docs/reference/retry-rules.md', encoding='utf-8') as file:
         cells = re.findall(r'\| ((?:`\w+`(?:, )?)+) \|$', file.read(), re.MULTILINE)
     words = set()
-    for path in f'{root}/tests/progress/scenarios.py', *glob.glob(f'{root}/tests/unit/client/*.c'):
+    for path in (f'{root}/tests/progress/scenarios.py', f'{root}/tests/progress/stories.py',
+                 *glob.glob(f'{root}/tests/unit/client/*.c')):
         with open(path, encoding='utf-8') as file:
             words.update(re.findall(r'\w+', file.read()))
     return sorted(set(re.findall(r'\w+', ' '.join(cells))) - words) if cells else ['the page names no test']

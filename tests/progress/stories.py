@@ -24,9 +24,10 @@ STORIES = [
     ('a_call_waits_for_the_only_node_to_start', 1500, RESTARTED._replace(
         jobs=(Job(level='strong', filled=1, start_ms=200, timeout_ms=30_000),))),
 
-    *((f'blocking_large_{mix}s_leave_a_burst_its_share', 2000, Program(client_mbit=400, jobs=(
+    *((name, 2000, Program(client_mbit=400, jobs=(
         BURST, Job(mix, threads=16, rounds=12, keys=16, filled=16, size=1_000_000, level='strong'))))
-      for mix in ('put', 'get')),
+      for name, mix in (('blocking_large_puts_leave_a_burst_its_share', 'put'),
+                        ('blocking_large_gets_leave_a_burst_its_share', 'get'))),
 
     ('a_blocking_large_put_passes_a_distant_burst', 300, Program(rtt_ms=80, zoned=1, jobs=(
         Job('put', rounds=5, size=1_000_000, level='strong', start_ms=300), BURST._replace(timeout_ms=0)))),
