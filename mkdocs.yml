@@ -13,6 +13,7 @@ theme:
 hooks:
   - docs/site/hooks.py
 markdown_extensions:
+  - sane_lists
   - toc:
       permalink: '#'
 nav:

@@ -16,7 +16,7 @@
  *
  * Witnesses store progress marks with their own counter, pass them on to each other, and show a node its marks in both HELLOs of every
  * connection. A reverted node thus exchanges no other message with a node that knows better, as a replica or as a coordinator.
- * docs/reference/guarantees.md#reverted-nodes lists what stays undetected.
+ * docs/internals/consistency.md#reverted-nodes lists what stays undetected.
  *
  * A copy of a node that has run elsewhere, with copies of the others, has progress marks that contradict every healthy node. So one witness
  * stops a node only if the node has dialled it, at its address in the map, and the witness has found the node's marks of itself true.
