@@ -95,7 +95,7 @@ static void grant(struct node_core *core, node_id from, struct msg_hint *reply)
 
 	/* The rescues may lack a quorum for hours, so a few hints go on. */
 	if (op_rescue_spare_count(core) == 0)
-		reply->pace_ms = HINT_PACE_MS;
+		reply->pace_ms = HINT_PACE_LONG_MS;
 
 	/* Hints go first: moves get what is left of the budget. */
 	pace_spend(core, PACE_IN, (uint64_t)reply->granted * mean_size(core));

@@ -5,6 +5,8 @@
 #include "replication/replica/replica_limits.h"
 #include "replication/replica/rescue.h"
 
+#define LULL_US (1 * USEC_PER_SEC) /* without a rescue, until upkeep is taken to need none */
+
 static void finished(struct node_core *core, const struct op *op, bool complete)
 {
 	/* A backlog does not wait for the next tick. */
@@ -29,7 +31,7 @@ void op_rescue_tick(struct node_core *core)
 
 uint32_t op_rescue_spare_count(const struct node_core *core)
 {
-	if (core->rescues->entries.count == 0)
+	if (core->rescues->entries.count == 0 && core->now.mono_us >= core->rescues->last_ended_us + LULL_US)
 		return UINT32_MAX;
 
 	size_t most = RESCUE_ENTRIES_MAX / 2;

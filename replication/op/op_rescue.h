@@ -15,7 +15,7 @@ void op_rescue_tick(struct node_core *core);
 
 /**
  * How many more records upkeep may replace now. Each may need a rescue, and a full list makes clients wait, so half of it is kept for
- * them. UINT32_MAX while the list is empty, since most upkeep needs none.
+ * them. UINT32_MAX if there has been no rescue lately, since most upkeep needs none.
  */
 uint32_t op_rescue_spare_count(const struct node_core *core);
 

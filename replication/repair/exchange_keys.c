@@ -11,6 +11,7 @@
 #include "replication/core/page.h"
 #include "replication/model/regions.h"
 #include "replication/op/op.h"
+#include "replication/op/op_rescue.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/health.h"
 #include "replication/peers/reply_clock.h"
@@ -405,6 +406,9 @@ static bool has_room(const struct node_core *core, const struct exchange_key *k)
 		return k->x->moving_count < EXCHANGE_WINDOW || fits(core, k, /* nearby_count= */ 0);
 
 	if (core_yields(core) || !pace_allows(core, way_of(core, k)))
+		return false;
+
+	if (way_of(core, k) == PACE_IN && op_rescue_spare_count(core) == 0 && k->x->moving_count > 0)
 		return false;
 
 	node_id peer = k->x->members[0];
