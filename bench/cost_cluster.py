@@ -82,7 +82,8 @@ class Cluster:
 
     def start_node(self, build: Path, name: str) -> Process:
         config = self.home / f'{name}.yaml'
-        config.write_text(json.dumps(dict(self.config, node={'name': name, 'data_dir': f'{self.home}/{name}/data'})))
+        node = {'name': name, 'data_dir': f'{self.home}/{name}/data'}
+        config.write_text(json.dumps(dict(self.config, node=node)))
         command = [str(build / 'server/kvd'), '--config', str(config)]
         return self.conductor.start(self.home / name, command, self.profiled)
 
